@@ -35,40 +35,40 @@ type keyHistory struct {
 
 // loader builds the steps of one key at a time, reusing its buffers.
 type loader struct {
-	h     Operations
-	buf   OpBuffer
-	in    interner
-	steps []step
+	h        Operations
+	buf      OpBuffer
+	interner interner
+	steps    []step
 }
 
 // load returns the steps of a key and the strings of its values. Both are valid until the next
 // call.
 func (l *loader) load(k *keyHistory) (steps []step, values []string) {
-	l.in.reset(k.writes)
+	l.interner.reset(k.writes)
 	l.steps = slices.Grow(l.steps[:0], len(k.ops)+len(k.scans))
-	intern := l.in.number
+	intern := l.interner.intern
 	scans := k.scans
 	for _, i := range k.ops {
 		for ; len(scans) > 0 && scans[0] < i; scans = scans[1:] {
-			l.scan(k.key, scans[0])
+			l.appendScanStep(k.key, scans[0])
 		}
 		if st, ok := pointStep(l.h.At(int(i), &l.buf), i, intern); ok {
 			l.steps = append(l.steps, st)
 		}
 	}
 	for _, i := range scans {
-		l.scan(k.key, i)
+		l.appendScanStep(k.key, i)
 	}
-	return l.steps, l.in.names
+	return l.steps, l.interner.names
 }
 
-// scan appends the step for a scan's read of a key in its range.
-func (l *loader) scan(key string, index int32) {
+// appendScanStep appends the step for a scan's read of a key in its range.
+func (l *loader) appendScanStep(key string, index int32) {
 	o := l.h.At(int(index), &l.buf)
 	st := step{Call: o.Invoke, Ret: o.Return, Op: index, Expect: anything, Kind: register.Read, Certain: true}
 	at, found := slices.BinarySearchFunc(o.Pairs, key, func(kv KV, key string) int { return strings.Compare(kv.Key, key) })
 	if found {
-		st.Value = l.in.number(o.Pairs[at].Value)
+		st.Value = l.interner.intern(o.Pairs[at].Value)
 	}
 	l.steps = append(l.steps, st)
 }
@@ -83,12 +83,12 @@ func (k *keyHistory) loadSteps(h Operations) {
 type splitter struct {
 	// keys is sorted by key.
 	keys []*keyHistory
-	// scans holds the violations of ScanForm.
-	scans []Violation
-	// succeeded reports whether any operation has the outcome Ok.
-	succeeded bool
-	// checked is the number of operations that may have had an effect or have a response.
-	checked int
+	// scanViolations holds the violations of ScanForm.
+	scanViolations []Violation
+	// anySucceeded reports whether any operation has the outcome Ok.
+	anySucceeded bool
+	// opsChecked is the number of operations that may have had an effect or have a response.
+	opsChecked int
 	// malformed is the error of the first invalid operation. If it is set, the rest is incomplete.
 	malformed error
 }
@@ -98,12 +98,12 @@ type splitter struct {
 func split(h Operations, validate func(*Op) error) *splitter {
 	s, registers := &splitter{}, validate == nil
 	if registers {
-		validate = (*Op).register
+		validate = (*Op).validateRegisterOp
 	}
 	var names interner
 	names.reset(64)
 	lookup := func(key string) *keyHistory {
-		n := int(names.number(key))
+		n := int(names.intern(key))
 		if n > len(s.keys) {
 			s.keys = append(s.keys, &keyHistory{key: key})
 		}
@@ -116,10 +116,10 @@ func split(h Operations, validate func(*Op) error) *splitter {
 		if s.malformed = validate(o); s.malformed != nil {
 			return s
 		}
-		s.succeeded = s.succeeded || o.Outcome == Ok
+		s.anySucceeded = s.anySucceeded || o.Outcome == Ok
 		silent := o.Outcome == Failed || o.Outcome == Unknown && isRead(o) || o.Kind.Historical()
 		if !silent {
-			s.checked++
+			s.opsChecked++
 		}
 		if registers && o.Kind == Scan {
 			scans = append(scans, i)
@@ -134,7 +134,7 @@ func split(h Operations, validate func(*Op) error) *splitter {
 	}
 	slices.SortFunc(s.keys, func(a, b *keyHistory) int { return strings.Compare(a.key, b.key) })
 	for _, i := range scans {
-		s.scan(h.At(int(i), nil), i)
+		s.addScan(h.At(int(i), nil), i)
 	}
 	return s
 }
@@ -178,15 +178,15 @@ func pointStep(o *Op, index int32, intern func(string) value) (st step, ok bool)
 	return st, true
 }
 
-// scan records a scan as a read of each known key in its range. This is sound whether or not the
+// addScan records a scan as a read of each known key in its range. This is sound whether or not the
 // system's scans are atomic across keys. A scan that reached its limit does not cover keys after
 // the last key it returned.
-func (s *splitter) scan(o *Op, index int32) {
+func (s *splitter) addScan(o *Op, index int32) {
 	if o.Outcome != Ok {
 		return
 	}
-	if problem := scanForm(o); problem != "" {
-		s.scans = append(s.scans, Violation{Check: ScanForm, Ops: []Op{*o}, Message: o.subject() + " " + o.span() + " " + problem})
+	if problem := scanFormViolation(o); problem != "" {
+		s.scanViolations = append(s.scanViolations, Violation{Check: ScanForm, Ops: []Op{*o}, Message: o.label() + " " + o.formatInterval() + " " + problem})
 		return
 	}
 	from, _ := slices.BinarySearchFunc(s.keys, o.Start, func(k *keyHistory, key string) int { return strings.Compare(k.key, key) })

@@ -28,23 +28,23 @@ func TestDetectionRate(t *testing.T) {
 	stale, absences := 0, 0
 	for range rounds {
 		h := registertest.Random(r, shape)
-		require.Equal(t, keyLinearizable, j.key(h.Steps, h.Values), "unmodified history")
+		require.Equal(t, keyLinearizable, j.checkKey(h.Steps, h.Values), "unmodified history")
 		i, v := pickStaleRead(r, h)
-		stale += found(t, &j, h, i, v)
-		i, v = falseAbsent(r, h)
-		absences += found(t, &j, h, i, v)
+		stale += countDetected(t, &j, h, i, v)
+		i, v = pickFalseAbsent(r, h)
+		absences += countDetected(t, &j, h, i, v)
 	}
 	t.Logf("found %d stale reads and %d false absents of %d each", stale, absences, rounds)
 	require.GreaterOrEqual(t, 100*stale, staleFoundMin*rounds, "stale reads found of %d: %d", rounds, stale)
 	require.GreaterOrEqual(t, 100*absences, absentFoundMin*rounds, "false absents found of %d: %d", rounds, absences)
 }
 
-// found temporarily sets the value of read i to v. It returns 1 if the checker rejects the history,
+// countDetected temporarily sets the value of read i to v. It returns 1 if the checker rejects the history,
 // and 0 otherwise.
-func found(t *testing.T, j *keyChecker, h registertest.Steps, i int, v register.Value) int {
+func countDetected(t *testing.T, j *keyChecker, h registertest.Steps, i int, v register.Value) int {
 	was := h.Steps[i].Value
 	h.Steps[i].Value = v
-	answer := j.key(h.Steps, h.Values)
+	answer := j.checkKey(h.Steps, h.Values)
 	h.Steps[i].Value = was
 	require.Contains(t, []keyResult{keyLinearizable, keyNotLinearizable}, answer)
 	if answer == keyNotLinearizable {
@@ -67,8 +67,8 @@ func pickStaleRead(r *rand.Rand, h registertest.Steps) (int, register.Value) {
 	}
 }
 
-// falseAbsent returns a read that found a value, and absent as its replacement.
-func falseAbsent(r *rand.Rand, h registertest.Steps) (int, register.Value) {
+// pickFalseAbsent returns a read that found a value, and absent as its replacement.
+func pickFalseAbsent(r *rand.Rand, h registertest.Steps) (int, register.Value) {
 	for {
 		i := 100 + r.IntN(len(h.Steps)-100)
 		if s := &h.Steps[i]; s.Kind == register.Read && s.Expect == anything && s.Value != absent {

@@ -25,18 +25,18 @@ type diagnoser struct {
 	// shown points to the operations of the violation, in the order of their returns, and
 	// responses to those of them that observed the key.
 	shown, responses []*Op
-	// on holds the operations on the key that succeeded or may have taken effect.
-	on []*Op
-	// denied holds the writes to the key that failed or did not swap.
-	denied []*Op
-	// foreign holds the writes to other keys of a value in responses.
-	foreign []*Op
-	// ahead holds, for each response, an operation that had returned from a later log position
+	// keyOps holds the operations on the key that succeeded or may have taken effect.
+	keyOps []*Op
+	// rejectedWrites holds the writes to the key that failed or did not swap.
+	rejectedWrites []*Op
+	// otherKeyWrites holds the writes to other keys of a value in responses.
+	otherKeyWrites []*Op
+	// laterInLog holds, for each response, an operation that had returned from a later log position
 	// before the response was requested, or nil.
-	ahead []*Op
+	laterInLog []*Op
 	// isObject reports that the key is not a register. hasLogPositions reports that the responses
 	// have log positions.
-	object, positioned bool
+	isObject, hasLogPositions bool
 	// shrunk reports that the operations come from the shrinker, and therefore include every write
 	// that could explain one of the responses.
 	shrunk bool
@@ -46,31 +46,31 @@ func newDiagnoser(v *Violation, h Operations) *diagnoser {
 	c := &diagnoser{Violation: v}
 	for _, o := range v.Ops {
 		c.shown = append(c.shown, &o)
-		c.positioned = c.positioned || o.Region != 0
-		c.object = c.object || o.Kind.OfObject() || len(o.Items) > 0
+		c.hasLogPositions = c.hasLogPositions || o.Region != 0
+		c.isObject = c.isObject || o.Kind.OfObject() || len(o.Items) > 0
 	}
 	slices.SortStableFunc(c.shown, func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) })
 	c.responses = filter(c.shown, (*Op).observes)
-	c.ahead = make([]*Op, len(c.responses))
+	c.laterInLog = make([]*Op, len(c.responses))
 	var buf OpBuffer
 	for i := range h.Len() {
 		o := h.At(i, &buf)
 		for n, r := range c.responses {
-			if o.Outcome == Ok && o.Return < r.Invoke && servedLater(o, r, o.covers(c.Key)) && c.betterEvidence(o, c.ahead[n]) {
-				c.ahead[n] = h.At(i, nil)
+			if o.Outcome == Ok && o.Return < r.Invoke && servedLater(o, r, o.covers(c.Key)) && c.isBetterEvidence(o, c.laterInLog[n]) {
+				c.laterInLog[n] = h.At(i, nil)
 			}
 		}
 		switch {
 		case o.Kind.Historical():
 		case !o.covers(c.Key):
-			if o.Kind.Writes() && slices.ContainsFunc(c.responses, func(r *Op) bool { return c.saw(r) == content{true, o.Value} }) {
-				c.foreign = append(c.foreign, h.At(i, nil))
+			if o.Kind.Writes() && slices.ContainsFunc(c.responses, func(r *Op) bool { return c.observedContent(r) == content{true, o.Value} }) {
+				c.otherKeyWrites = append(c.otherKeyWrites, h.At(i, nil))
 			}
 		case o.Outcome == Ok || o.mayWrite():
-			c.on = append(c.on, h.At(i, nil))
+			c.keyOps = append(c.keyOps, h.At(i, nil))
 		}
 		if o.Key == c.Key && o.Kind.Writes() && !o.mayWrite() {
-			c.denied = append(c.denied, h.At(i, nil))
+			c.rejectedWrites = append(c.rejectedWrites, h.At(i, nil))
 		}
 	}
 	return c
@@ -88,11 +88,11 @@ func firstOp(ops []*Op, match func(*Op) bool) *Op {
 	return nil
 }
 
-// betterEvidence reports whether o is better evidence than best, which may be nil. A write to the key is
+// isBetterEvidence reports whether o is better evidence than best, which may be nil. A write to the key is
 // best, then any operation on the key; of two equal ones, the later is better.
-func (c *diagnoser) betterEvidence(o, best *Op) bool {
+func (dg *diagnoser) isBetterEvidence(o, best *Op) bool {
 	rank := func(o *Op) int {
-		return slices.Index([]bool{o.covers(c.Key) && o.wrote(), o.covers(c.Key), true}, true)
+		return slices.Index([]bool{o.covers(dg.Key) && o.wrote(), o.covers(dg.Key), true}, true)
 	}
 	return best == nil || cmp.Or(rank(best)-rank(o), cmp.Compare(o.Return, best.Return)) > 0
 }
@@ -110,55 +110,55 @@ func servedLater(a, b *Op, sameKey bool) bool {
 	}
 }
 
-// saw returns the content that o observed.
-func (c *diagnoser) saw(o *Op) content {
+// observedContent returns the content that o observed.
+func (dg *diagnoser) observedContent(o *Op) content {
 	switch {
 	case o.Kind == Scan:
-		if i := slices.IndexFunc(o.Pairs, func(kv KV) bool { return kv.Key == c.Key }); i >= 0 {
+		if i := slices.IndexFunc(o.Pairs, func(kv KV) bool { return kv.Key == dg.Key }); i >= 0 {
 			return content{true, o.Pairs[i].Value}
 		}
-	case o.conditional() && o.Swapped:
-		return o.expected()
+	case o.isConditional() && o.Swapped:
+		return o.expectedContent()
 	case o.Found:
 		return content{true, o.Read}
 	}
 	return content{}
 }
 
-// after returns the content of the key right after o, which succeeded.
-func (c *diagnoser) after(o *Op) content {
+// contentAfter returns the content of the key right after o, which succeeded.
+func (dg *diagnoser) contentAfter(o *Op) content {
 	if o.wrote() {
-		return o.written()
+		return o.writtenContent()
 	}
-	return c.saw(o)
+	return dg.observedContent(o)
 }
 
 // writers returns the operations that may have written v.
-func (c *diagnoser) writers(v content) []*Op {
-	return filter(c.on, func(o *Op) bool { return o.mayWrite() && o.written() == v })
+func (dg *diagnoser) writers(v content) []*Op {
+	return filter(dg.keyOps, func(o *Op) bool { return o.mayWrite() && o.writtenContent() == v })
 }
 
 // readers returns the operations that observed v.
-func (c *diagnoser) readers(v content) []*Op {
-	return filter(c.on, func(o *Op) bool { return o.observes() && !o.ReadUnknown && c.saw(o) == v })
+func (dg *diagnoser) readers(v content) []*Op {
+	return filter(dg.keyOps, func(o *Op) bool { return o.observes() && !o.ReadUnknown && dg.observedContent(o) == v })
 }
 
 // diagnose applies the rules in order, each to every response. Rules that need no order of the
 // operations come first: a value that was never written is not stale.
-func (c *diagnoser) diagnose() diagnosis {
-	wrong := firstOp(c.responses, func(o *Op) bool { return o.ID == c.Wrong })
-	rules := []func(*Op) diagnosis{c.unwritten, c.behindWrite, c.behind, c.lostUpdate, c.wrongRefusal, c.missingInLog, c.outdated}
+func (dg *diagnoser) diagnose() diagnosis {
+	wrong := firstOp(dg.responses, func(o *Op) bool { return o.ID == dg.Wrong })
+	rules := []func(*Op) diagnosis{dg.matchUnwrittenValue, dg.matchMissedWrite, dg.matchLogRegression, dg.matchLostUpdate, dg.matchWrongRefusal, dg.matchMissingInLog, dg.matchOutdatedRead}
 	switch {
-	case c.Check == ScanForm:
-		return diagnosis{anomaly.MalformedScan, completeScans, nil, c.shown[0]}
-	case c.object:
-		if wrong == nil && len(c.responses) > 0 {
-			wrong = c.responses[len(c.responses)-1]
+	case dg.Check == ScanForm:
+		return diagnosis{anomaly.MalformedScan, completeScans, nil, dg.shown[0]}
+	case dg.isObject:
+		if wrong == nil && len(dg.responses) > 0 {
+			wrong = dg.responses[len(dg.responses)-1]
 		}
-		rules = []func(*Op) diagnosis{c.behindWrite, c.behind, func(o *Op) diagnosis { return c.lostElement(o, wrong) }}
+		rules = []func(*Op) diagnosis{dg.matchMissedWrite, dg.matchLogRegression, func(o *Op) diagnosis { return dg.matchLostElement(o, wrong) }}
 	}
 	for _, rule := range rules {
-		for _, o := range c.responses {
+		for _, o := range dg.responses {
 			if d := rule(o); d.anomaly != "" {
 				return d
 			}
@@ -167,12 +167,12 @@ func (c *diagnoser) diagnose() diagnosis {
 	return diagnosis{anomaly.Contradiction, durability, nil, wrong}
 }
 
-// unwritten matches a response with a value that had not been written to the key.
-func (c *diagnoser) unwritten(o *Op) diagnosis {
-	v := c.saw(o)
-	writers := c.writers(v)
-	wroteIt := func(w *Op) bool { return w.written() == v }
-	switch failed := firstOp(c.denied, wroteIt); {
+// matchUnwrittenValue matches a response with a value that had not been written to the key.
+func (dg *diagnoser) matchUnwrittenValue(o *Op) diagnosis {
+	v := dg.observedContent(o)
+	writers := dg.writers(v)
+	wroteIt := func(w *Op) bool { return w.writtenContent() == v }
+	switch failed := firstOp(dg.rejectedWrites, wroteIt); {
 	case !v.found || slices.ContainsFunc(writers, func(w *Op) bool { return w.Invoke <= o.Return }):
 		return diagnosis{}
 	case len(writers) > 0:
@@ -180,31 +180,31 @@ func (c *diagnoser) unwritten(o *Op) diagnosis {
 	case failed != nil:
 		return diagnosis{anomaly.AbortedRead, atMostOnce, failed, o}
 	}
-	return diagnosis{anomaly.FromNowhere, durability, firstOp(c.foreign, wroteIt), o}
+	return diagnosis{anomaly.FromNowhere, durability, firstOp(dg.otherKeyWrites, wroteIt), o}
 }
 
-// behind matches a response from an earlier log position than one that had returned before.
-func (c *diagnoser) behind(o *Op) diagnosis {
-	switch earlier := c.ahead[slices.Index(c.responses, o)]; {
+// matchLogRegression matches a response from an earlier log position than one that had returned before.
+func (dg *diagnoser) matchLogRegression(o *Op) diagnosis {
+	switch earlier := dg.laterInLog[slices.Index(dg.responses, o)]; {
 	case earlier == nil:
 		return diagnosis{}
 	case o.wrote(): // its entry precedes an acknowledged one, so the log has lost entries
 		return diagnosis{anomaly.LostWrite, durability, earlier, o}
 	default:
-		return staleRead(earlier, o)
+		return diagnoseStaleRead(earlier, o)
 	}
 }
 
-// behindWrite is like matchLogRegression, but matches only responses that miss a write to the key.
-func (c *diagnoser) behindWrite(o *Op) diagnosis {
-	if d := c.behind(o); d.other != nil && d.other.wrote() && d.other.Key == c.Key && d.other.written() != c.saw(o) {
+// matchMissedWrite is like matchLogRegression, but matches only responses that miss a write to the key.
+func (dg *diagnoser) matchMissedWrite(o *Op) diagnosis {
+	if d := dg.matchLogRegression(o); d.other != nil && d.other.wrote() && d.other.Key == dg.Key && d.other.writtenContent() != dg.observedContent(o) {
 		return d
 	}
 	return diagnosis{}
 }
 
-// staleRead returns the diagnosis of o being served from a state before earlier.
-func staleRead(earlier, o *Op) diagnosis {
+// diagnoseStaleRead returns the diagnosis of o being served from a state before earlier.
+func diagnoseStaleRead(earlier, o *Op) diagnosis {
 	guarantee := appliedReads
 	switch {
 	case earlier.Region != o.Region:
@@ -217,28 +217,28 @@ func staleRead(earlier, o *Op) diagnosis {
 	return diagnosis{anomaly.StaleRead, guarantee, earlier, o}
 }
 
-// lostUpdate matches the second of two conditional writes that replaced a value written only once.
-func (c *diagnoser) lostUpdate(o *Op) diagnosis {
-	v := c.saw(o)
-	first := firstOp(c.responses, func(r *Op) bool { return r.wrote() && c.saw(r) == v })
-	if !o.wrote() || first == o || !v.found || len(c.writers(v)) != 1 {
+// matchLostUpdate matches the second of two conditional writes that replaced a value written only once.
+func (dg *diagnoser) matchLostUpdate(o *Op) diagnosis {
+	v := dg.observedContent(o)
+	first := firstOp(dg.responses, func(r *Op) bool { return r.wrote() && dg.observedContent(r) == v })
+	if !o.wrote() || first == o || !v.found || len(dg.writers(v)) != 1 {
 		return diagnosis{}
 	}
 	return diagnosis{anomaly.LostUpdate, atomicCompare, first, o}
 }
 
-// wrongRefusal matches a conditional write that observed its expected value and did not swap.
-func (c *diagnoser) wrongRefusal(o *Op) diagnosis {
-	if !o.refused() || o.ReadUnknown || c.saw(o) != o.expected() {
+// matchWrongRefusal matches a conditional write that observed its expected value and did not swap.
+func (dg *diagnoser) matchWrongRefusal(o *Op) diagnosis {
+	if !o.refused() || o.ReadUnknown || dg.observedContent(o) != o.expectedContent() {
 		return diagnosis{}
 	}
 	return diagnosis{anomaly.WrongRefusal, atomicCompare, nil, o}
 }
 
-// missingInLog matches a response that lacks the last write before its own log position.
-func (c *diagnoser) missingInLog(o *Op) diagnosis {
+// matchMissingInLog matches a response that lacks the last write before its own log position.
+func (dg *diagnoser) matchMissingInLog(o *Op) diagnosis {
 	var last *Op
-	for _, w := range c.on {
+	for _, w := range dg.keyOps {
 		if w.wrote() && w.ID != o.ID && servedLater(o, w, true) && (last == nil || servedLater(w, last, true)) {
 			last = w
 		}
@@ -247,82 +247,82 @@ func (c *diagnoser) missingInLog(o *Op) diagnosis {
 	unplaced := func(w *Op) bool {
 		return w.Invoke < o.Return && (w.Outcome == Unknown || w.Region == 0 && w.Return > last.Invoke)
 	}
-	if last == nil || o.ReadUnknown || last.written() == c.saw(o) || slices.ContainsFunc(c.writers(c.saw(o)), unplaced) {
+	if last == nil || o.ReadUnknown || last.writtenContent() == dg.observedContent(o) || slices.ContainsFunc(dg.writers(dg.observedContent(o)), unplaced) {
 		return diagnosis{}
 	}
-	return c.lost(last, o)
+	return dg.diagnoseLostWrite(last, o)
 }
 
-// lost returns the diagnosis of o missing the effect of w, which no other write can have replaced.
-func (c *diagnoser) lost(w, o *Op) diagnosis {
-	d, present := diagnosis{anomaly.LostWrite, durability, w, o}, c.saw(o).found
+// diagnoseLostWrite returns the diagnosis of o missing the effect of w, which no other write can have replaced.
+func (dg *diagnoser) diagnoseLostWrite(w, o *Op) diagnosis {
+	d, present := diagnosis{anomaly.LostWrite, durability, w, o}, dg.observedContent(o).found
 	// Refused connections are common, so only a log position is reason to suspect a failed delete.
-	failed := firstOp(c.denied, func(d *Op) bool { return d.Kind == Delete && d.Invoke < o.Return && d.Return > w.Invoke })
+	failed := firstOp(dg.rejectedWrites, func(d *Op) bool { return d.Kind == Delete && d.Invoke < o.Return && d.Return > w.Invoke })
 	if !present && failed != nil && o.Region != 0 {
 		return diagnosis{anomaly.AbortedRead, atMostOnce, failed, o}
 	}
 	if !present && o.Kind == Scan {
 		// The scan is incomplete, unless a later point read of the key also misses w.
-		deletes := c.writers(content{})
-		if !slices.ContainsFunc(c.readers(content{}), func(r *Op) bool { return r.Kind != Scan && r.Invoke > o.Return && !between(deletes, w, r) }) {
+		deletes := dg.writers(content{})
+		if !slices.ContainsFunc(dg.readers(content{}), func(r *Op) bool { return r.Kind != Scan && r.Invoke > o.Return && !anyWriteBetween(deletes, w, r) }) {
 			return diagnosis{anomaly.IncompleteScan, completeScans, w, o}
 		}
 	}
 	if w.Region != 0 && o.Region != 0 && w.Region != o.Region {
 		d.guarantee = regionHandover
 	}
-	if present && !c.after(w).found {
+	if present && !dg.contentAfter(w).found {
 		d.anomaly = anomaly.Resurrected
 	}
 	return d
 }
 
-// between reports whether one of writes may have taken effect after a and before b.
-func between(writes []*Op, a, b *Op) bool {
-	return slices.ContainsFunc(writes, func(w *Op) bool { return w.Invoke <= b.Return && w.deadline() >= a.Invoke })
+// anyWriteBetween reports whether one of writes may have taken effect after a and before b.
+func anyWriteBetween(writes []*Op, a, b *Op) bool {
+	return slices.ContainsFunc(writes, func(w *Op) bool { return w.Invoke <= b.Return && w.latestEffectTime() >= a.Invoke })
 }
 
-// outdated matches a response that is older than an operation that had returned before it was
+// matchOutdatedRead matches a response that is older than an operation that had returned before it was
 // requested. The read is stale if other operations still observe the newer state; otherwise that
 // state is lost.
-func (c *diagnoser) outdated(o *Op) diagnosis {
-	writers := filter(c.writers(c.saw(o)), func(w *Op) bool { return w.Invoke <= o.Return })
-	last := c.newer(o, filter(c.on, (*Op).wrote), writers)
-	if c.shrunk {
-		writers = filter(writers, c.shows)
+func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
+	writers := filter(dg.writers(dg.observedContent(o)), func(w *Op) bool { return w.Invoke <= o.Return })
+	last := dg.lastNewerOp(o, filter(dg.keyOps, (*Op).wrote), writers)
+	if dg.shrunk {
+		writers = filter(writers, dg.containsOp)
 	}
-	shown := c.newer(o, c.shown, writers)
+	shown := dg.lastNewerOp(o, dg.shown, writers)
 	last = cmp.Or(last, shown)
 	if last == nil {
 		return diagnosis{}
 	}
-	d := c.lost(last, o)
-	persists := slices.ContainsFunc(c.readers(c.saw(o)), func(r *Op) bool { return r.Invoke > o.Return })
+	d := dg.diagnoseLostWrite(last, o)
+	persists := slices.ContainsFunc(dg.readers(dg.observedContent(o)), func(r *Op) bool { return r.Invoke > o.Return })
 	visible := func(r *Op) bool { return r.Invoke > o.Return || r.Return > o.Invoke && (r.wrote() || !persists) }
-	if d.anomaly != anomaly.IncompleteScan && slices.ContainsFunc(c.readers(c.after(last)), visible) {
-		d = staleRead(last, o)
+	if d.anomaly != anomaly.IncompleteScan && slices.ContainsFunc(dg.readers(dg.contentAfter(last)), visible) {
+		d = diagnoseStaleRead(last, o)
 	}
-	if shown != nil && d.other == last && (d.anomaly != anomaly.Resurrected || !c.after(shown).found) {
+	if shown != nil && d.other == last && (d.anomaly != anomaly.Resurrected || !dg.contentAfter(shown).found) {
 		d.other = shown // keeps the counterexample minimal
 	}
 	return d
 }
 
-// newer returns the last of ops that proves that the content which o observed had been replaced
+// lastNewerOp returns the last of ops that proves that the content which o observed had been replaced
 // before o was invoked, or nil. writers are the possible sources of that content.
-func (c *diagnoser) newer(o *Op, ops, writers []*Op) (last *Op) {
-	v := c.saw(o)
+func (dg *diagnoser) lastNewerOp(o *Op, ops, writers []*Op) (last *Op) {
+	v := dg.observedContent(o)
 	written := Beginning - 1 // the latest time at which v may have been written
 	for _, w := range writers {
-		written = max(written, w.deadline())
+		written = max(written, w.latestEffectTime())
 	}
 	if v.found && len(writers) == 1 {
-		for _, r := range c.readers(v) {
+		for _, r := range dg.readers(v) {
 			written = min(written, r.Return)
 		}
 	}
 	for _, n := range ops {
-		proves := n.Outcome == Ok && !n.ReadUnknown && c.after(n) != v && n.Invoke > written && n.Return < o.Invoke
+		proves := n.Outcome == Ok && !n.ReadUnknown && dg.contentAfter(n) != v && n.Invoke > written && n.Return < o.Invoke
 		if proves && !o.ReadUnknown && (last == nil || n.Invoke > last.Return) {
 			last = n
 		}
@@ -330,9 +330,9 @@ func (c *diagnoser) newer(o *Op, ops, writers []*Op) (last *Op) {
 	return last
 }
 
-// lostElement matches the wrong read of a list or set if it lacks an acknowledged element.
-func (c *diagnoser) lostElement(o, wrong *Op) diagnosis {
-	w := firstOp(c.shown, func(w *Op) bool {
+// matchLostElement matches the wrong read of a list or set if it lacks an acknowledged element.
+func (dg *diagnoser) matchLostElement(o, wrong *Op) diagnosis {
+	w := firstOp(dg.shown, func(w *Op) bool {
 		return (w.Kind == Append || w.Kind == Add) && w.wrote() && w.Return < o.Invoke && !slices.Contains(o.Items, w.Value)
 	})
 	if o != wrong || w == nil {
@@ -350,17 +350,17 @@ const (
 
 // diagnoseSession diagnoses a violation of a weaker read level (see Reads). Real time does not
 // constrain such reads.
-func (c *diagnoser) diagnoseSession() diagnosis {
-	o := firstOp(c.responses, func(o *Op) bool { return o.ID == c.Wrong })
+func (dg *diagnoser) diagnoseSession() diagnosis {
+	o := firstOp(dg.responses, func(o *Op) bool { return o.ID == dg.Wrong })
 	if o == nil {
 		return diagnosis{anomaly: anomaly.Contradiction}
 	}
-	if d := c.unwritten(o); d.anomaly != "" {
+	if d := dg.matchUnwrittenValue(o); d.anomaly != "" {
 		return d
 	}
-	others := filter(c.shown, func(r *Op) bool { return r != o && r.Outcome == Ok && c.after(r) != c.saw(o) })
+	others := filter(dg.shown, func(r *Op) bool { return r != o && r.Outcome == Ok && dg.contentAfter(r) != dg.observedContent(o) })
 	slices.Reverse(others)
-	if r := firstOp(c.responses, func(r *Op) bool { return isRead(r) && r.Client != o.Client }); r != nil {
+	if r := firstOp(dg.responses, func(r *Op) bool { return isRead(r) && r.Client != o.Client }); r != nil {
 		return diagnosis{divergentOrder, "", r, o}
 	}
 	if r := firstOp(others, isRead); r != nil {

@@ -13,9 +13,9 @@ import (
 // ms returns the time n milliseconds after the start.
 func ms(n int) world.Time { return world.Time(n) * world.Time(time.Millisecond) }
 
-// at returns o as a 1 ms operation of client on key x, invoked at from milliseconds. The optional
+// opAt returns o as a 1 ms operation of client on key x, invoked at from milliseconds. The optional
 // arguments give the origin of the response: store, region, term, index and epoch version.
-func at(client, from int, o Op, where ...uint64) Op {
+func opAt(client, from int, o Op, where ...uint64) Op {
 	o.Client, o.Key, o.Invoke, o.Return = client, "x", ms(from), ms(from+1)
 	if o.Outcome == "" {
 		o.Outcome = Ok
@@ -28,13 +28,13 @@ func at(client, from int, o Op, where ...uint64) Op {
 	return o
 }
 
-func put(v string) Op { return Op{Kind: Put, Value: v} }
-func got(v string) Op { return Op{Kind: Get, Found: v != "", Read: v} }
-func swap(from, to string) Op {
+func put(v string) Op   { return Op{Kind: Put, Value: v} }
+func getOp(v string) Op { return Op{Kind: Get, Found: v != "", Read: v} }
+func casOp(from, to string) Op {
 	return Op{Kind: CAS, Expect: &from, Value: to, Swapped: true}
 }
 
-var deleted = Op{Kind: Delete}
+var deleteOp = Op{Kind: Delete}
 
 // TestDiagnosis checks the anomaly, headline and violated guarantee reported for histories with one
 // violation each. Client 9 always has the wrong response.
@@ -42,47 +42,47 @@ func TestDiagnosis(t *testing.T) {
 	t.Parallel()
 	failed := put("7")
 	failed.Outcome = Failed
-	refused := Op{Kind: CAS, Expect: swap("1", "2").Expect, Value: "2", Found: true, Read: "1"}
+	refused := Op{Kind: CAS, Expect: casOp("1", "2").Expect, Value: "2", Found: true, Read: "1"}
 	for _, c := range []struct {
 		name, headline, guarantee string
 		ops                       []Op
 	}{
 		{"read from a deposed leader", "Stale read: store 4 served a read from term 5 after store 2 had acknowledged a delete in term 6", leaderReads,
-			[]Op{at(1, 0, put("1"), 4, 7, 5, 10), at(2, 2, deleted, 2, 7, 6, 12), at(9, 4, got("1"), 4, 7, 5, 11), at(3, 6, got(""), 2, 7, 6, 13)}},
+			[]Op{opAt(1, 0, put("1"), 4, 7, 5, 10), opAt(2, 2, deleteOp, 2, 7, 6, 12), opAt(9, 4, getOp("1"), 4, 7, 5, 11), opAt(3, 6, getOp(""), 2, 7, 6, 13)}},
 		{"read from a follower", "Stale read: store 3 served a read as of index 10 after store 2 had acknowledged a put at index 12", followerReads,
-			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(2, 2, put("2"), 2, 7, 5, 12), at(9, 4, got("1"), 3, 7, 5, 10)}},
+			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12), opAt(9, 4, getOp("1"), 3, 7, 5, 10)}},
 		{"stale response between fresh ones", "Stale read: store 4 served a read from term 5 after store 2 had acknowledged a put in term 6", leaderReads,
-			[]Op{at(1, 0, put("1"), 4, 7, 5, 10), at(2, 2, put("2"), 2, 7, 6, 12), at(3, 4, got("2"), 2, 7, 6, 12), at(9, 6, got("1"), 4, 7, 5, 10),
-				at(4, 8, got("2"), 2, 7, 6, 13)}},
+			[]Op{opAt(1, 0, put("1"), 4, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 6, 12), opAt(3, 4, getOp("2"), 2, 7, 6, 12), opAt(9, 6, getOp("1"), 4, 7, 5, 10),
+				opAt(4, 8, getOp("2"), 2, 7, 6, 13)}},
 		{"read from the former region", "Stale read: store 1 served a read from region 7 after store 2 had acknowledged a put in region 8", regionHandover,
-			[]Op{at(1, 0, put("1"), 1, 7, 5, 10, 1), at(2, 2, put("2"), 2, 8, 6, 6, 2), at(9, 4, got("1"), 1, 7, 5, 11, 1)}},
+			[]Op{opAt(1, 0, put("1"), 1, 7, 5, 10, 1), opAt(2, 2, put("2"), 2, 8, 6, 6, 2), opAt(9, 4, getOp("1"), 1, 7, 5, 11, 1)}},
 		{"lost write", `Lost write: store 3 found x = "1" as of index 14, after store 2 had acknowledged a put at index 12`, durability,
-			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(2, 2, put("2"), 2, 7, 5, 12), at(9, 4, got("1"), 3, 7, 5, 14)}},
+			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, put("2"), 2, 7, 5, 12), opAt(9, 4, getOp("1"), 3, 7, 5, 14)}},
 		{"resurrected value", `Resurrected value: store 3 found x = "1" as of index 14, after store 2 had acknowledged a delete at index 12`, durability,
-			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(2, 2, deleted, 2, 7, 5, 12), at(9, 4, got("1"), 3, 7, 5, 14)}},
+			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, deleteOp, 2, 7, 5, 12), opAt(9, 4, getOp("1"), 3, 7, 5, 14)}},
 		{"read of a failed write", `Aborted read: c9's get found x = "7", although c1's put x = "7" failed`, atMostOnce,
-			[]Op{at(1, 0, failed), at(9, 2, got("7"), 3, 7, 5, 14)}},
+			[]Op{opAt(1, 0, failed), opAt(9, 2, getOp("7"), 3, 7, 5, 14)}},
 		{"read of a failed delete", "Aborted read: c9's get found x absent, although c1's delete x failed",
-			atMostOnce, []Op{at(2, 0, put("1"), 2, 7, 5, 10),
-				at(1, 2, Op{Kind: Delete, Outcome: Failed}), at(9, 4, got(""), 3, 7, 5, 14)}},
+			atMostOnce, []Op{opAt(2, 0, put("1"), 2, 7, 5, 10),
+				opAt(1, 2, Op{Kind: Delete, Outcome: Failed}), opAt(9, 4, getOp(""), 3, 7, 5, 14)}},
 		{"value never written", `Read from nowhere: c9's get found x = "5", but that value was never written to the key`, durability,
-			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(9, 2, got("5"), 3, 7, 5, 14)}},
+			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 2, getOp("5"), 3, 7, 5, 14)}},
 		{"two swaps replace one value", `Lost update: c9's cas x from "1" to "3" was acknowledged, and c2's cas x from "1" to "2" was acknowledged: both replaced x = "1", which was written once`, atomicCompare,
-			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(2, 2, swap("1", "2"), 2, 7, 5, 12), at(9, 4, swap("1", "3"), 2, 7, 5, 14)}},
+			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, casOp("1", "2"), 2, 7, 5, 12), opAt(9, 4, casOp("1", "3"), 2, 7, 5, 14)}},
 		{"refusal despite a match", `Wrong refusal: c9's cas found x = "1", which is the expected value, but did not swap`, atomicCompare,
-			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(9, 4, refused, 2, 7, 5, 14)}},
+			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 4, refused, 2, 7, 5, 14)}},
 
 		{"scan omits a key", `Incomplete scan: c9's scan left out x, after store 2 had acknowledged a put`, completeScans,
-			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(9, 4, Op{Kind: Scan, Start: "a"}), at(2, 6, got("1"), 2, 7, 5, 10)}},
+			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 4, Op{Kind: Scan, Start: "a"}), opAt(2, 6, getOp("1"), 2, 7, 5, 10)}},
 
 		{"no log positions, newer value still observed", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
-			[]Op{at(1, 0, put("1")), at(2, 2, put("2")), at(9, 4, got("1")), at(4, 6, got("2"))}},
+			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("2"))}},
 		{"newer value observed concurrently, then overwritten", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
-			[]Op{at(1, 0, put("1")), at(2, 2, put("2")), at(9, 4, got("1")), at(4, 4, got("2")), at(2, 6, put("3"))}},
+			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 4, getOp("2")), opAt(2, 6, put("3"))}},
 		{"an indeterminate delete cannot explain the absence", `Lost write: c9 found x absent, after a put had been acknowledged`, linearizable,
-			[]Op{at(2, 0, Op{Kind: CAD, Expect: new("0"), Outcome: Unknown}), at(1, 2, put("1")), at(9, 4, got(""))}},
+			[]Op{opAt(2, 0, Op{Kind: CAD, Expect: new("0"), Outcome: Unknown}), opAt(1, 2, put("1")), opAt(9, 4, getOp(""))}},
 		{"no log positions, value never observed again", `Lost write: c9 found x absent, after a put had been acknowledged`, linearizable,
-			[]Op{at(1, 0, put("1")), at(9, 4, got("")), at(4, 6, got(""))}},
+			[]Op{opAt(1, 0, put("1")), opAt(9, 4, getOp("")), opAt(4, 6, getOp(""))}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

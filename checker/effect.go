@@ -2,11 +2,11 @@ package checker
 
 import "ordeal/world"
 
-// conditional reports whether o is a compare-and-swap or a compare-and-delete.
-func (o *Op) conditional() bool { return o.Kind == CAS || o.Kind == CAD }
+// isConditional reports whether o is a compare-and-swap or a compare-and-delete.
+func (o *Op) isConditional() bool { return o.Kind == CAS || o.Kind == CAD }
 
 // observes reports whether the response of o depends on the state of a key.
-func (o *Op) observes() bool { return o.Outcome == Ok && (isRead(o) || o.conditional()) }
+func (o *Op) observes() bool { return o.Outcome == Ok && (isRead(o) || o.isConditional()) }
 
 // wrote reports whether o certainly changed its key, and mayWrite whether it may have.
 func (o *Op) wrote() bool    { return o.Outcome == Ok && o.Kind.Writes() && !o.refused() }
@@ -27,23 +27,23 @@ type content struct {
 	value string
 }
 
-func (o *Op) expected() content {
+func (o *Op) expectedContent() content {
 	if o.Expect == nil {
 		return content{}
 	}
 	return content{true, *o.Expect}
 }
 
-// written returns the content that o leaves if it takes effect as a write.
-func (o *Op) written() content {
+// writtenContent returns the content that o leaves if it takes effect as a write.
+func (o *Op) writtenContent() content {
 	if o.Kind == Delete || o.Kind == CAD {
 		return content{}
 	}
 	return content{true, o.Value}
 }
 
-// deadline returns the latest time at which o may have taken effect.
-func (o *Op) deadline() world.Time {
+// latestEffectTime returns the latest time at which o may have taken effect.
+func (o *Op) latestEffectTime() world.Time {
 	if o.Outcome == Unknown {
 		return Never
 	}

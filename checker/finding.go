@@ -29,12 +29,12 @@ type Finding struct {
 	// Confirmed is porcupine's result for the counterexample, or "" if porcupine did not check it.
 	Confirmed porcupine.CheckResult
 
-	// Doubt is the reason why the key could not be checked. It makes the verdict UNKNOWN, or
+	// UndecidedReason is the reason why the key could not be checked. It makes the verdict UNKNOWN, or
 	// INCONCLUSIVE if Inconclusive is set.
-	Doubt        string
-	Inconclusive bool
-	// Wide reports that the search reached its limits, and might finish within larger ones.
-	Wide bool
+	UndecidedReason string
+	Inconclusive    bool
+	// LimitReached reports that the search reached its limits, and might finish within larger ones.
+	LimitReached bool
 	// Note is a remark that does not affect the verdict.
 	Note string
 }
@@ -50,11 +50,11 @@ func (o *Options) checkKeys(keys []*keyHistory, worker func() keyCheck) []*Findi
 		check := worker()
 		return func(i int, limits frontier.Limits) frontier.Result {
 			f := check(keys[i], limits)
-			if found[i] = nil; f.Message != "" || f.Doubt != "" || f.Note != "" {
+			if found[i] = nil; f.Message != "" || f.UndecidedReason != "" || f.Note != "" {
 				found[i] = new(f)
 			}
 			switch {
-			case f.Wide:
+			case f.LimitReached:
 				return frontier.TooWide
 			case f.Message != "":
 				return frontier.NotLinearizable
@@ -63,7 +63,7 @@ func (o *Options) checkKeys(keys []*keyHistory, worker func() keyCheck) []*Findi
 		}
 	})
 	for _, i := range skipped {
-		found[i] = &Finding{Doubt: SkippedKey}
+		found[i] = &Finding{UndecidedReason: SkippedKey}
 	}
 	return found
 }
@@ -128,14 +128,14 @@ func (f *Finding) violation(key string) Violation {
 	return v
 }
 
-// disagreement begins the reason for a key on which two engines contradict each other.
-const disagreement = "checkers disagree (this is a bug in one of them): "
+// disagreementPrefix begins the reason for a key on which two engines contradict each other.
+const disagreementPrefix = "checkers disagree (this is a bug in one of them): "
 
 // result combines the findings of all keys. The first violation is the first reason, and keys with
 // the same UndecidedReason or Note share one reason.
 func (s *splitter) result(found []*Finding) Result {
-	r := Result{Verdict: OK, KeysChecked: len(s.keys), OpsChecked: s.checked, Violations: s.scans}
-	if !s.succeeded {
+	r := Result{Verdict: OK, KeysChecked: len(s.keys), OpsChecked: s.opsChecked, Violations: s.scanViolations}
+	if !s.anySucceeded {
 		r.Lower(INCONCLUSIVE, "no operation succeeded: nothing to check")
 	}
 	var remarks []string
@@ -158,11 +158,11 @@ func (s *splitter) result(found []*Finding) Result {
 			doubtful = INCONCLUSIVE
 		}
 		if f.Confirmed == porcupine.Ok {
-			remark(key, UNKNOWN, disagreement+"porcupine linearized this counterexample: "+f.Message)
+			remark(key, UNKNOWN, disagreementPrefix+"porcupine linearized this counterexample: "+f.Message)
 		} else if f.Message != "" {
 			r.Violations = append(r.Violations, f.violation(key))
 		}
-		remark(key, doubtful, f.Doubt)
+		remark(key, doubtful, f.UndecidedReason)
 		remark(key, OK, f.Note)
 	}
 	r.Rank()

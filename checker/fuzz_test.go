@@ -35,8 +35,8 @@ func FuzzHistory(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		h, mutations := historyFromBytes(data)
-		plain := plainVerdict(h)
-		require.Equal(t, plain, engineVerdict(Auto, h), "porcupine returned %v%s", plain, formatHistory(h))
+		plain := oracleAccepts(h)
+		require.Equal(t, plain, engineAccepts(Auto, h), "porcupine returned %v%s", plain, formatHistory(h))
 		require.True(t, plain || mutations > 0, "linearizable by construction%s", formatHistory(h))
 		res := Check(h, Options{KeyTimeout: time.Minute})
 		require.Equal(t, plain, res.Verdict != FAIL, "%v%s", res.Reasons, formatHistory(h))

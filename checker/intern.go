@@ -24,61 +24,61 @@ type interner struct {
 const recentSize = 1 << 12
 
 // reset removes all strings and reserves capacity for the given number.
-func (n *interner) reset(capacity int) {
+func (in *interner) reset(capacity int) {
 	size := 1 << bits.Len(uint(max(capacity+capacity/2, 8)))
-	if cap(n.slots) < size {
-		n.slots = make([]uint64, size)
+	if cap(in.slots) < size {
+		in.slots = make([]uint64, size)
 	} else {
-		n.slots = n.slots[:size]
-		clear(n.slots)
+		in.slots = in.slots[:size]
+		clear(in.slots)
 	}
-	clear(n.names)
-	n.names = append(slices.Grow(n.names[:0], capacity+1), "")
+	clear(in.names)
+	in.names = append(slices.Grow(in.names[:0], capacity+1), "")
 }
 
-// number returns the number of s, assigning the next one if s is new.
-func (n *interner) number(s string) uint32 {
+// intern returns the number of s, assigning the next one if s is new.
+func (in *interner) intern(s string) uint32 {
 	h := xxhash.Sum64String(s)
-	recent := &n.recent[h%recentSize]
-	if id := *recent; id > 0 && int(id) < len(n.names) && n.names[id] == s {
+	recent := &in.recent[h%recentSize]
+	if id := *recent; id > 0 && int(id) < len(in.names) && in.names[id] == s {
 		return id
 	}
-	*recent = n.find(s, h)
+	*recent = in.find(s, h)
 	return *recent
 }
 
-func (n *interner) find(s string, h uint64) uint32 {
-	mask := uint64(len(n.slots) - 1)
+func (in *interner) find(s string, h uint64) uint32 {
+	mask := uint64(len(in.slots) - 1)
 	for i := h & mask; ; i = (i + 1) & mask {
-		e := n.slots[i]
+		e := in.slots[i]
 		if e == 0 {
-			return n.add(s, h, i)
+			return in.add(s, h, i)
 		}
-		if e>>32 == h>>32 && n.names[uint32(e)] == s {
+		if e>>32 == h>>32 && in.names[uint32(e)] == s {
 			return uint32(e)
 		}
 	}
 }
 
-func (n *interner) add(s string, h, slot uint64) uint32 {
-	id := uint32(len(n.names))
-	n.names = append(n.names, s)
-	n.slots[slot] = h>>32<<32 | uint64(id)
-	if 4*len(n.names) > 3*len(n.slots) {
-		n.grow()
+func (in *interner) add(s string, h, slot uint64) uint32 {
+	id := uint32(len(in.names))
+	in.names = append(in.names, s)
+	in.slots[slot] = h>>32<<32 | uint64(id)
+	if 4*len(in.names) > 3*len(in.slots) {
+		in.grow()
 	}
 	return id
 }
 
-func (n *interner) grow() {
-	n.slots = make([]uint64, 2*len(n.slots))
-	mask := uint64(len(n.slots) - 1)
-	for id, s := range n.names[1:] {
+func (in *interner) grow() {
+	in.slots = make([]uint64, 2*len(in.slots))
+	mask := uint64(len(in.slots) - 1)
+	for id, s := range in.names[1:] {
 		h := xxhash.Sum64String(s)
 		i := h & mask
-		for n.slots[i] != 0 {
+		for in.slots[i] != 0 {
 			i = (i + 1) & mask
 		}
-		n.slots[i] = h>>32<<32 | uint64(id+1)
+		in.slots[i] = h>>32<<32 | uint64(id+1)
 	}
 }

@@ -39,12 +39,12 @@ const (
 	tooWide
 	// undecided means that package linear could not decide, and no fallback was allowed.
 	undecided
-	// ambiguous means that a value was written twice, and that a search that does not assume unique
+	// duplicateValue means that a value was written twice, and that a search that does not assume unique
 	// values found no violation.
-	ambiguous
-	// untraced means that, at a weaker read level, the writers of the observed values could not be
+	duplicateValue
+	// writersUnknown means that, at a weaker read level, the writers of the observed values could not be
 	// determined.
-	untraced
+	writersUnknown
 	// clientOverlap means that a client has no program order, because its operations overlap.
 	clientOverlap
 )
@@ -57,19 +57,19 @@ type keyChecker struct {
 	timeout time.Duration
 	// repeats allows a value to be written more than once.
 	repeats bool
-	// brief limits searches to a fraction of a second, unless porcupine was selected explicitly.
-	brief bool
+	// useNarrowLimits limits searches to a fraction of a second, unless porcupine was selected explicitly.
+	useNarrowLimits bool
 
-	linear   linear.Checker
-	refusals refusalPlacer
-	t        tightener
-	work     []step
-	spans    []frontier.Span
-	ops      []porcupine.Operation
+	linear       linear.Checker
+	refusals     refusalPlacer
+	tightener    tightener
+	scratchSteps []step
+	spans        []frontier.Span
+	ops          []porcupine.Operation
 	// searches counts the keys that required a search.
 	searches int
-	// bug is set if an engine contradicts its own certificate.
-	bug error
+	// internalErr is set if an engine contradicts its own certificate.
+	internalErr error
 }
 
 // registerModel returns porcupine's model of a register that holds initial. Its inputs are *step.
@@ -77,7 +77,7 @@ func registerModel(initial value) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return initial },
 		Step: func(state, input, _ any) (bool, any) {
-			ok, next := input.(*step).Act(state.(value))
+			ok, next := input.(*step).Apply(state.(value))
 			if next == state.(value) {
 				return ok, state // avoids an allocation
 			}
@@ -87,91 +87,91 @@ func registerModel(initial value) porcupine.Model {
 	}
 }
 
-// key checks the steps of one key without modifying them.
-func (j *keyChecker) key(steps []step, values int) keyResult {
-	if j.engine == Porcupine || j.engine == Frontier {
-		return j.searchReduced(steps, values)
+// checkKey checks the steps of one key without modifying them.
+func (kc *keyChecker) checkKey(steps []step, values int) keyResult {
+	if kc.engine == Porcupine || kc.engine == Frontier {
+		return kc.searchReduced(steps, values)
 	}
 	sorted := steps
 	if !register.Sorted(steps) {
-		j.work = append(j.work[:0], steps...)
-		register.Sort(j.work)
-		sorted = j.work
+		kc.scratchSteps = append(kc.scratchSteps[:0], steps...)
+		register.Sort(kc.scratchSteps)
+		sorted = kc.scratchSteps
 	}
-	answer, err := j.chains(sorted, values)
+	result, err := kc.checkChains(sorted, values)
 	switch {
-	case answer == linear.Linearizable:
+	case result == linear.Linearizable:
 		return keyLinearizable
-	case answer == linear.NotLinearizable:
+	case result == linear.NotLinearizable:
 		return keyNotLinearizable
 	case !errors.Is(err, linear.ErrDuplicateValue) && !errors.Is(err, linear.ErrIndeterminateDelete):
-		j.bug = err
+		kc.internalErr = err
 	}
-	if j.engine == Fast {
+	if kc.engine == Fast {
 		return undecided
 	}
-	return j.searchReduced(steps, values)
+	return kc.searchReduced(steps, values)
 }
 
 // searchReduced removes redundant steps from a copy of steps and searches for a linearization.
-func (j *keyChecker) searchReduced(steps []step, values int) keyResult {
-	j.searches++
-	j.work = append(j.work[:0], steps...)
-	register.Sort(j.work)
-	search := j.frontier
-	if j.engine == Porcupine {
-		search = j.segments
+func (kc *keyChecker) searchReduced(steps []step, values int) keyResult {
+	kc.searches++
+	kc.scratchSteps = append(kc.scratchSteps[:0], steps...)
+	register.Sort(kc.scratchSteps)
+	search := kc.searchFrontier
+	if kc.engine == Porcupine {
+		search = kc.checkSegments
 	}
-	if !j.t.index(j.work, values) {
-		if j.repeats && j.engine == Auto {
-			return j.searchRepeats()
+	if !kc.tightener.indexWriters(kc.scratchSteps, values) {
+		if kc.repeats && kc.engine == Auto {
+			return kc.searchRepeats()
 		}
-		if answer := search(j.work, false); answer == keyNotLinearizable || j.repeats || j.brief && answer == tooWide {
-			return answer
+		if result := search(kc.scratchSteps, false); result == keyNotLinearizable || kc.repeats || kc.useNarrowLimits && result == tooWide {
+			return result
 		}
-		return ambiguous
+		return duplicateValue
 	}
-	if j.t.refutes(j.work) {
+	if kc.tightener.refutes(kc.scratchSteps) {
 		return keyNotLinearizable
 	}
-	if anyBlindRefusal(j.work) {
-		return search(j.work, false) // an unobserved write may be the reason for a refusal
+	if anyBlindRefusal(kc.scratchSteps) {
+		return search(kc.scratchSteps, false) // an unobserved write may be the reason for a refusal
 	}
-	return search(j.t.reduce(j.work), true)
+	return search(kc.tightener.reduce(kc.scratchSteps), true)
 }
 
 // searchRepeats checks steps with repeated values. Writes of unknown outcome cannot be resolved in that
 // case, and they widen the frontier. Porcupine's depth-first search is often fast if a
 // linearization exists, so it is tried as soon as a narrow frontier search fails.
-func (j *keyChecker) searchRepeats() keyResult {
-	answer := j.within(j.work, false, narrow)
-	if answer != tooWide || j.brief {
-		return answer
+func (kc *keyChecker) searchRepeats() keyResult {
+	result := kc.searchWithLimits(kc.scratchSteps, false, narrowLimits)
+	if result != tooWide || kc.useNarrowLimits {
+		return result
 	}
-	work := slices.Clone(j.work) // a search that timed out may still be reading the original
-	all := j.timeout
-	j.timeout = min(all, firstTryTimeout)
-	answer = j.segments(j.work, false)
-	j.timeout = all
-	if answer == keyLinearizable || answer == keyNotLinearizable {
-		return answer
+	work := slices.Clone(kc.scratchSteps) // a search that timed out may still be reading the original
+	all := kc.timeout
+	kc.timeout = min(all, firstTryTimeout)
+	result = kc.checkSegments(kc.scratchSteps, false)
+	kc.timeout = all
+	if result == keyLinearizable || result == keyNotLinearizable {
+		return result
 	}
-	if wide := j.within(work, false, frontier.DefaultLimits); wide != tooWide {
+	if wide := kc.searchWithLimits(work, false, frontier.DefaultLimits); wide != tooWide {
 		return wide
 	}
-	return j.segments(work, false)
+	return kc.checkSegments(work, false)
 }
 
-// frontier checks steps with package frontier. unique reports that no value is written twice.
-func (j *keyChecker) frontier(steps []step, unique bool) keyResult {
-	if j.brief {
-		return j.within(steps, unique, narrow)
+// searchFrontier checks steps with package frontier. unique reports that no value is written twice.
+func (kc *keyChecker) searchFrontier(steps []step, unique bool) keyResult {
+	if kc.useNarrowLimits {
+		return kc.searchWithLimits(steps, unique, narrowLimits)
 	}
-	return j.within(steps, unique, frontier.DefaultLimits)
+	return kc.searchWithLimits(steps, unique, frontier.DefaultLimits)
 }
 
-func (j *keyChecker) within(steps []step, unique bool, limits frontier.Limits) keyResult {
-	j.spans = j.spans[:0]
+func (kc *keyChecker) searchWithLimits(steps []step, unique bool, limits frontier.Limits) keyResult {
+	kc.spans = kc.spans[:0]
 	for i := range steps {
 		st := &steps[i]
 		span := frontier.Span{Call: st.Call, Ret: st.Ret}
@@ -186,13 +186,13 @@ func (j *keyChecker) within(steps []step, unique bool, limits frontier.Limits) k
 		default:
 			span.Mode = frontier.Optional
 		}
-		j.spans = append(j.spans, span)
+		kc.spans = append(kc.spans, span)
 	}
 	model := func(state uint64, op int32) (uint64, bool) {
-		ok, next := steps[op].Act(value(state))
+		ok, next := steps[op].Apply(value(state))
 		return uint64(next), ok
 	}
-	switch frontier.Check(j.spans, model, uint64(absent), limits) {
+	switch frontier.Check(kc.spans, model, uint64(absent), limits) {
 	case frontier.Linearizable:
 		return keyLinearizable
 	case frontier.NotLinearizable:
@@ -202,11 +202,11 @@ func (j *keyChecker) within(steps []step, unique bool, limits frontier.Limits) k
 	}
 }
 
-// segments checks steps, which are sorted by call, with porcupine. A step that overlaps no other
+// checkSegments checks steps, which are sorted by call, with porcupine. A step that overlaps no other
 // step determines the state of the key at that time, so the history is split after it and each
 // segment is checked separately. A segment of one step needs no search, so a key whose operations
 // never overlap is checked in linear time.
-func (j *keyChecker) segments(steps []step, _ bool) keyResult {
+func (kc *keyChecker) checkSegments(steps []step, _ bool) keyResult {
 	state, from, busyUntil := absent, 0, world.Time(math.MinInt64)
 	for i := range steps {
 		st := &steps[i]
@@ -215,36 +215,36 @@ func (j *keyChecker) segments(steps []step, _ bool) keyResult {
 		if !alone && i+1 < len(steps) {
 			continue
 		}
-		if answer := j.segment(state, steps[from:i+1]); answer != keyLinearizable {
-			return answer
+		if result := kc.checkSegment(state, steps[from:i+1]); result != keyLinearizable {
+			return result
 		}
 		state, from = st.Value, i+1
 	}
 	return keyLinearizable
 }
 
-// segment checks steps that start in a known state.
-func (j *keyChecker) segment(state value, steps []step) keyResult {
+// checkSegment checks steps that start in a known state.
+func (kc *keyChecker) checkSegment(state value, steps []step) keyResult {
 	if len(steps) == 1 {
-		if ok, _ := steps[0].Act(state); ok {
+		if ok, _ := steps[0].Apply(state); ok {
 			return keyLinearizable
 		}
 		return keyNotLinearizable
 	}
-	if len(steps) > explicitStepsMax || len(steps) > segmentStepsMax && j.engine != Porcupine {
+	if len(steps) > explicitStepsMax || len(steps) > segmentStepsMax && kc.engine != Porcupine {
 		return tooLarge
 	}
-	j.ops = j.ops[:0]
+	kc.ops = kc.ops[:0]
 	for i := range steps {
-		j.ops = append(j.ops, porcupine.Operation{Input: &steps[i], Call: int64(steps[i].Call), Return: int64(steps[i].Ret)})
+		kc.ops = append(kc.ops, porcupine.Operation{Input: &steps[i], Call: int64(steps[i].Call), Return: int64(steps[i].Ret)})
 	}
-	switch porcupine.CheckOperationsTimeout(registerModel(state), j.ops, j.timeout) {
+	switch porcupine.CheckOperationsTimeout(registerModel(state), kc.ops, kc.timeout) {
 	case porcupine.Ok:
 		return keyLinearizable
 	case porcupine.Illegal:
 		return keyNotLinearizable
 	default:
-		j.work, j.ops = nil, nil // the search that timed out may still be reading them
+		kc.scratchSteps, kc.ops = nil, nil // the search that timed out may still be reading them
 		return timedOut
 	}
 }

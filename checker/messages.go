@@ -36,9 +36,9 @@ func Explain(v *Violation, h Operations) {
 	}
 }
 
-// describe sets the message of a violation that Check found at the given read level. The names of
+// describeViolation sets the message of a violation that Check found at the given read level. The names of
 // anomalies presume linearizable reads, so they are not set for a weaker level.
-func describe(v *Violation, h Operations, level Reads) {
+func describeViolation(v *Violation, h Operations, level Reads) {
 	c := newDiagnoser(v, h)
 	c.shrunk = true
 	diagnose := c.diagnose
@@ -46,21 +46,21 @@ func describe(v *Violation, h Operations, level Reads) {
 		diagnose = c.diagnoseSession
 	}
 	d := diagnose()
-	if v.Message = c.sentence(d, true); level == "" {
+	if v.Message = c.formatMessage(d, true); level == "" {
 		c.annotate(d)
 	}
 }
 
 // noLinearization is the message of a violation without a more specific diagnosis.
 func noLinearization(key string, ops int) string {
-	return fmt.Sprintf("%d operations on %s have no linearization", ops, object(key))
+	return fmt.Sprintf("%d operations on %s have no linearization", ops, objectName(key))
 }
 
 // annotate stores d in the violation.
-func (c *diagnoser) annotate(d diagnosis) {
-	c.Anomaly, c.Headline = d.anomaly, Capitalize(d.anomaly)+": "+c.headline(d)
-	if c.Guarantee = linearizable; c.positioned {
-		c.Guarantee = d.guarantee
+func (dg *diagnoser) annotate(d diagnosis) {
+	dg.Anomaly, dg.Headline = d.anomaly, Capitalize(d.anomaly)+": "+dg.formatHeadline(d)
+	if dg.Guarantee = linearizable; dg.hasLogPositions {
+		dg.Guarantee = d.guarantee
 	}
 	if d.wrong == nil {
 		return
@@ -68,28 +68,28 @@ func (c *diagnoser) annotate(d diagnosis) {
 	ops := []*Op{d.wrong}
 	if d.other != nil && d.anomaly != anomaly.FromNowhere && d.anomaly != anomaly.FromFuture {
 		ops = []*Op{d.other, d.wrong}
-		v := c.saw(d.wrong)
-		if w := c.writers(v); v.found && len(w) == 1 && w[0].Outcome == Ok && w[0].Return < d.other.Return {
+		v := dg.observedContent(d.wrong)
+		if w := dg.writers(v); v.found && len(w) == 1 && w[0].Outcome == Ok && w[0].Return < d.other.Return {
 			ops = slices.Insert(ops, 0, w[0])
 		}
 	}
 	var events []Event
 	for _, o := range ops {
-		events = append(events, Event{At: o.Return, Text: c.event(o) + servedBy(o)})
-		c.show(o)
+		events = append(events, Event{At: o.Return, Text: dg.formatEvent(o) + servedBy(o)})
+		dg.addOp(o)
 	}
-	c.Wrong = d.wrong.ID
-	c.SetEvents(events...)
+	dg.Wrong = d.wrong.ID
+	dg.SetEvents(events...)
 }
 
-// shows reports whether o is among the operations of the violation.
-func (v *Violation) shows(o *Op) bool {
+// containsOp reports whether o is among the operations of the violation.
+func (v *Violation) containsOp(o *Op) bool {
 	return slices.ContainsFunc(v.Ops, func(shown Op) bool { return shown.ID == o.ID })
 }
 
-// show adds o to the operations of the violation, unless it is there or arrows refer to indexes.
-func (v *Violation) show(o *Op) {
-	if len(v.Arrows) > 0 || v.shows(o) {
+// addOp adds o to the operations of the violation, unless it is there or arrows refer to indexes.
+func (v *Violation) addOp(o *Op) {
+	if len(v.Arrows) > 0 || v.containsOp(o) {
 		return
 	}
 	at, _ := slices.BinarySearchFunc(v.Ops, *o, byInvocation)
@@ -98,31 +98,31 @@ func (v *Violation) show(o *Op) {
 	}
 }
 
-// sentence states the wrong response and why it is wrong, with times and log positions if detailed.
-func (c *diagnoser) sentence(d diagnosis, detailed bool) string {
+// formatMessage states the wrong response and why it is wrong, with times and log positions if detailed.
+func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 	describe := func(o *Op) string {
 		if !detailed || o.Client == Start {
-			return c.event(o)
+			return dg.formatEvent(o)
 		}
-		return c.event(o) + " " + o.span() + servedBy(o)
+		return dg.formatEvent(o) + " " + o.formatInterval() + servedBy(o)
 	}
 	var why string
 	switch d.anomaly {
 	case anomaly.Contradiction, anomaly.MalformedScan:
-		return c.Message
+		return dg.Message
 	case anomaly.FromNowhere:
 		if why = "but that value was never written to the key"; d.other != nil {
 			why += fmt.Sprintf(": %s wrote it to %s", d.other.ClientName(), KeyName(d.other.Key))
 		}
 	case anomaly.FromFuture:
-		why = fmt.Sprintf("before %s was invoked at %s", d.other.subject(), Clock(d.other.Invoke))
+		why = fmt.Sprintf("before %s was invoked at %s", d.other.label(), Clock(d.other.Invoke))
 	case anomaly.WrongRefusal:
 		why = "which is the expected value, but did not swap"
 	case anomaly.LostUpdate:
-		why = fmt.Sprintf("and %s: both replaced %s, which was written once", describe(d.other), c.state(c.saw(d.wrong)))
+		why = fmt.Sprintf("and %s: both replaced %s, which was written once", describe(d.other), dg.formatContent(dg.observedContent(d.wrong)))
 	case anomaly.AbortedRead:
 		if why = "although " + describe(d.other); d.other.refused() {
-			why = fmt.Sprintf("although %s did not swap", d.other.subject())
+			why = fmt.Sprintf("although %s did not swap", d.other.label())
 		}
 	case divergentOrder:
 		why = fmt.Sprintf("which contradicts the order in which %s observed the writes", d.other.ClientName())
@@ -131,19 +131,19 @@ func (c *diagnoser) sentence(d diagnosis, detailed bool) string {
 	case missedOwnWrite:
 		why = "which is older than the same client's earlier write: " + describe(d.other)
 	default:
-		if why = "although " + describe(d.other); !c.positioned && c.saw(d.wrong).found && !d.other.wrote() {
-			why += fmt.Sprintf(", after %s had been written", quote(c.saw(d.wrong).value))
+		if why = "although " + describe(d.other); !dg.hasLogPositions && dg.observedContent(d.wrong).found && !d.other.wrote() {
+			why += fmt.Sprintf(", after %s had been written", quote(dg.observedContent(d.wrong).value))
 		}
 	}
 	return describe(d.wrong) + ", " + why
 }
 
-// headline is like sentence, but without detail. If a response misses an earlier operation, it
+// formatHeadline is like sentence, but without detail. If a response misses an earlier operation, it
 // names the servers and their log positions, if those are known.
-func (c *diagnoser) headline(d diagnosis) string {
+func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	earlier, o := d.other, d.wrong
 	if !slices.Contains([]string{anomaly.StaleRead, anomaly.LostWrite, anomaly.Resurrected, anomaly.IncompleteScan}, d.anomaly) {
-		return c.sentence(d, false)
+		return dg.formatMessage(d, false)
 	}
 	kind, verb := "a "+earlier.Kind.String(), "served"
 	if strings.ContainsAny(kind[2:3], "aeiou") {
@@ -154,54 +154,54 @@ func (c *diagnoser) headline(d diagnosis) string {
 	}
 	in, from := logPositions(earlier, o)
 	after := fmt.Sprintf("after %s had been %s", kind, verb)
-	if by := server(earlier); by != "" {
+	if by := serverName(earlier); by != "" {
 		after = fmt.Sprintf("after %s had %s %s%s", by, verb, kind, in)
 	}
-	who := cmp.Or(server(o), o.ClientName())
+	who := cmp.Or(serverName(o), o.ClientName())
 	switch {
-	case d.anomaly == anomaly.StaleRead && server(o) != "":
+	case d.anomaly == anomaly.StaleRead && serverName(o) != "":
 		return fmt.Sprintf("%s served a read%s %s", who, from, after)
 	case d.anomaly == anomaly.StaleRead:
-		return fmt.Sprintf("%s found %s %s", who, c.state(c.saw(o)), after)
+		return fmt.Sprintf("%s found %s %s", who, dg.formatContent(dg.observedContent(o)), after)
 	case d.anomaly == anomaly.IncompleteScan:
-		return fmt.Sprintf("%s left out %s, %s", cmp.Or(server(o), who+"'s scan"), object(c.Key), after)
+		return fmt.Sprintf("%s left out %s, %s", cmp.Or(serverName(o), who+"'s scan"), objectName(dg.Key), after)
 	case len(o.Items) > 0 || o.Kind.OfObject():
-		return fmt.Sprintf("%s returned a result without %s, %s", who, earlier.subject(), after)
+		return fmt.Sprintf("%s returned a result without %s, %s", who, earlier.label(), after)
 	}
-	return fmt.Sprintf("%s found %s%s, %s", who, c.state(c.saw(o)), from, after)
+	return fmt.Sprintf("%s found %s%s, %s", who, dg.formatContent(dg.observedContent(o)), from, after)
 }
 
-// event states the outcome of o, for example `c3's get found x = "7"`.
-func (c *diagnoser) event(o *Op) string {
+// formatEvent states the outcome of o, for example `c3's get found x = "7"`.
+func (dg *diagnoser) formatEvent(o *Op) string {
 	switch {
 	case o.Client == Start:
 		return o.String()
 	case o.Outcome == Failed:
-		return o.subject() + " failed"
-	case o.observes() && (c.object || !o.covers(c.Key)):
-		return o.subject() + " returned " + o.Response()
+		return o.label() + " failed"
+	case o.observes() && (dg.isObject || !o.covers(dg.Key)):
+		return o.label() + " returned " + o.Response()
 	case o.ReadUnknown:
-		return o.subject() + " was refused"
+		return o.label() + " was refused"
 	case o.observes() && !o.wrote():
-		return fmt.Sprintf("%s's %s found %s", o.ClientName(), o.Kind, c.state(c.saw(o)))
+		return fmt.Sprintf("%s's %s found %s", o.ClientName(), o.Kind, dg.formatContent(dg.observedContent(o)))
 	}
-	return o.subject() + " was acknowledged"
+	return o.label() + " was acknowledged"
 }
 
-func (o *Op) subject() string { return o.ClientName() + "'s " + o.Call() }
+func (o *Op) label() string { return o.ClientName() + "'s " + o.Call() }
 
-func (c *diagnoser) state(v content) string { return v.of(c.Key) }
+func (dg *diagnoser) formatContent(v content) string { return v.format(dg.Key) }
 
-// of returns `x = "7"` or `x absent`.
-func (v content) of(key string) string {
+// format returns `x = "7"` or `x absent`.
+func (v content) format(key string) string {
 	if v.found {
-		return object(key) + " = " + quote(v.value)
+		return objectName(key) + " = " + quote(v.value)
 	}
-	return object(key) + " absent"
+	return objectName(key) + " absent"
 }
 
-// server names the store or the region that responded, or returns "" if neither is known.
-func server(o *Op) string {
+// serverName names the store or the region that responded, or returns "" if neither is known.
+func serverName(o *Op) string {
 	if o.Store != 0 {
 		return fmt.Sprintf("store %d", o.Store)
 	} else if o.Region != 0 {
@@ -213,9 +213,9 @@ func server(o *Op) string {
 // servedBy returns the server and log position of o as a suffix for event, or "".
 func servedBy(o *Op) (s string) {
 	if o.Store != 0 && o.observes() && !o.wrote() {
-		s = " at " + server(o)
+		s = " at " + serverName(o)
 	} else if o.Store != 0 {
-		s = " by " + server(o)
+		s = " by " + serverName(o)
 	}
 	if o.Region != 0 {
 		s += fmt.Sprintf(" (region %d, term %d, index %d)", o.Region, o.Term, o.ApplyIndex)
@@ -240,7 +240,7 @@ func logPositions(earlier, later *Op) (in, from string) {
 func (k *keyHistory) note(st *step, o *Op) string {
 	switch {
 	case o.Kind == Scan:
-		return "found " + content{st.Value != absent, k.values[st.Value]}.of(k.key)
+		return "found " + content{st.Value != absent, k.values[st.Value]}.format(k.key)
 	case st.Weak:
 		return "its condition does not matter"
 	case st.Open && o.Outcome == Ok:
@@ -249,8 +249,8 @@ func (k *keyHistory) note(st *step, o *Op) string {
 	return ""
 }
 
-// scanForm returns how the result of a scan violates ScanForm, or "".
-func scanForm(o *Op) string {
+// scanFormViolation returns how the result of a scan violates ScanForm, or "".
+func scanFormViolation(o *Op) string {
 	if o.Limit > 0 && len(o.Pairs) > o.Limit {
 		return fmt.Sprintf("returned %d pairs, more than its limit", len(o.Pairs))
 	}

@@ -15,9 +15,9 @@ import (
 // porcupine much memory and be unreadable.
 const pictureStepsMax = 100
 
-// draw checks the unreduced steps with porcupine. If they are not linearizable, it also returns
+// confirmAndVisualize checks the unreduced steps with porcupine. If they are not linearizable, it also returns
 // porcupine's visualization; otherwise the page is nil.
-func draw(h Operations, k *keyHistory, steps []step, timeout time.Duration) (porcupine.CheckResult, []byte) {
+func confirmAndVisualize(h Operations, k *keyHistory, steps []step, timeout time.Duration) (porcupine.CheckResult, []byte) {
 	if len(steps) > pictureStepsMax {
 		return porcupine.Unknown, nil
 	}
@@ -35,20 +35,20 @@ func draw(h Operations, k *keyHistory, steps []step, timeout time.Duration) (por
 	}
 	model := registerModel(absent)
 	model.DescribeOperation = func(input, _ any) string { return k.describe(h, input.(*step)) }
-	model.DescribeState = func(state any) string { return seen(state.(value) != absent, k.values[state.(value)]) }
-	answer, info := porcupine.CheckOperationsVerbose(model, ops, timeout)
-	if answer != porcupine.Illegal {
-		return answer, nil
+	model.DescribeState = func(state any) string { return formatRead(state.(value) != absent, k.values[state.(value)]) }
+	result, info := porcupine.CheckOperationsVerbose(model, ops, timeout)
+	if result != porcupine.Illegal {
+		return result, nil
 	}
 	var page bytes.Buffer
 	if err := porcupine.Visualize(model, info, &page); err != nil {
-		return answer, nil
+		return result, nil
 	}
-	return answer, canonical(bytes.Replace(page.Bytes(), []byte("</head>"), legend, 1))
+	return result, canonicalizePage(bytes.Replace(page.Bytes(), []byte("</head>"), legendStyle, 1))
 }
 
-// legend is a style that keeps the text of porcupine's legend from being clipped.
-var legend = []byte("<style>#legend svg { overflow: visible }</style></head>")
+// legendStyle is a style that keeps the text of porcupine's legend from being clipped.
+var legendStyle = []byte("<style>#legend svg { overflow: visible }</style></head>")
 
 // describe returns the label of a step in the visualization.
 func (k *keyHistory) describe(h Operations, st *step) string {
@@ -64,43 +64,43 @@ func (k *keyHistory) describe(h Operations, st *step) string {
 var (
 	pictureData = []byte("const data = ")
 	pictureEnd  = []byte("\n")
-	pictureDraw = []byte("render(data)")
-	// pictureDrawLater defers rendering until the page has a size. Porcupine measures its labels
+	renderCall  = []byte("render(data)")
+	// deferredRenderCall defers rendering until the page has a size. Porcupine measures its labels
 	// while it renders, and an iframe in a report initially has no layout.
-	pictureDrawLater = []byte(`new ResizeObserver((_, seen) => {
+	deferredRenderCall = []byte(`new ResizeObserver((_, seen) => {
         if (innerWidth > 0) { seen.disconnect(); render(data) }
       }).observe(document.documentElement)`)
 )
 
-// drawing is the part of porcupine's data that must be sorted.
-type drawing struct {
+// visualizationData is the part of porcupine's data that must be sorted.
+type visualizationData struct {
 	Partitions []struct {
 		History               json.RawMessage
-		PartialLinearizations [][]drawnStep
+		PartialLinearizations [][]visualizedStep
 		Largest               map[int]int
 	}
 	Annotations json.RawMessage
 }
 
-type drawnStep struct {
+type visualizedStep struct {
 	Index            int
 	StateDescription string
 }
 
-// canonical makes porcupine's page deterministic and suitable for an iframe. Porcupine collects
+// canonicalizePage makes porcupine's page deterministic and suitable for an iframe. Porcupine collects
 // partial linearizations in a map, so those of equal length appear in random order. A page in an
 // unexpected format is returned unchanged.
-func canonical(page []byte) []byte {
+func canonicalizePage(page []byte) []byte {
 	head, rest, ok := bytes.Cut(page, pictureData)
 	data, tail, ok2 := bytes.Cut(rest, pictureEnd)
-	var d drawing
+	var d visualizationData
 	if !ok || !ok2 || json.Unmarshal(data, &d) != nil {
 		return page
 	}
 	for p := range d.Partitions {
 		part := &d.Partitions[p]
-		slices.SortFunc(part.PartialLinearizations, func(a, b []drawnStep) int {
-			return cmp.Or(len(b)-len(a), slices.CompareFunc(a, b, func(x, y drawnStep) int { return x.Index - y.Index }))
+		slices.SortFunc(part.PartialLinearizations, func(a, b []visualizedStep) int {
+			return cmp.Or(len(b)-len(a), slices.CompareFunc(a, b, func(x, y visualizedStep) int { return x.Index - y.Index }))
 		})
 		part.Largest = map[int]int{}
 		for i, order := range part.PartialLinearizations {
@@ -115,6 +115,6 @@ func canonical(page []byte) []byte {
 	if err != nil {
 		return page
 	}
-	tail = bytes.Replace(tail, pictureDraw, pictureDrawLater, 1)
+	tail = bytes.Replace(tail, renderCall, deferredRenderCall, 1)
 	return slices.Concat(head, pictureData, sorted, pictureEnd, tail)
 }

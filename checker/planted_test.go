@@ -55,7 +55,7 @@ var plantedBugs = []testutil.PlantedBug{
 // sample.
 func TestPlantedBugs(t *testing.T) {
 	t.Parallel()
-	if testutil.InsidePlanted() {
+	if testutil.IsPlantedBinary() {
 		t.Skip("running inside a binary with planted bugs")
 	}
 	program := testutil.BuildPlanted(t, plantedBugs, map[string]string{"internal/linear/": "linear", "internal/frontier/": "frontier", "": "checker"})

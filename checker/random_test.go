@@ -62,7 +62,7 @@ func randomHistory(r *rand.Rand, s shape) *History {
 	slices.SortStableFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
 	state, past := map[string]string{}, []string{}
 	for _, e := range events {
-		play(r, e.op, state, &past, s.keys)
+		applyOp(r, e.op, state, &past, s.keys)
 	}
 	sortHistory(h)
 	return h
@@ -85,8 +85,8 @@ func randomKind(r *rand.Rand, s shape) OpKind {
 	return kinds[r.IntN(len(kinds))]
 }
 
-// play applies an operation to the registers and fills in its response.
-func play(r *rand.Rand, o *Op, state map[string]string, past *[]string, keys int) {
+// applyOp applies an operation to the registers and fills in its response.
+func applyOp(r *rand.Rand, o *Op, state map[string]string, past *[]string, keys int) {
 	cur, found := state[o.Key]
 	if o.Kind == CAS || o.Kind == CAD {
 		switch {

@@ -72,9 +72,9 @@ func (r Reads) level() readsLevel {
 // violates linearizability.
 func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 	opts.Engine, opts.Reads = Auto, ""
-	c := checking{h, opts}
+	c := checkRun{h, opts}
 	s := split(h, nil)
-	if s.malformed != nil || len(s.scans) > 0 {
+	if s.malformed != nil || len(s.scanViolations) > 0 {
 		return "", false
 	}
 	var failed []*keyHistory
@@ -103,8 +103,8 @@ func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 func isRead(o *Op) bool { return o.Kind == Get || o.Kind == Scan }
 
 // checkLevel checks the steps of a key at the given read level.
-func (c *checking) checkLevel(steps []step, level Reads) keyResult {
-	all, start := c.sessions(steps)
+func (c *checkRun) checkLevel(steps []step, level Reads) keyResult {
+	all, start := c.sessionSteps(steps)
 	if _, _, overlap := reads.Overlap(all); overlap && level != StaleReads {
 		return clientOverlap
 	}
@@ -114,13 +114,13 @@ func (c *checking) checkLevel(steps []step, level Reads) keyResult {
 	case reads.Inconsistent:
 		return keyNotLinearizable
 	default:
-		return untraced
+		return writersUnknown
 	}
 }
 
-// sessions annotates steps with their clients. It returns the initial value separately instead of
+// sessionSteps annotates steps with their clients. It returns the initial value separately instead of
 // as a step.
-func (c *checking) sessions(steps []step) (all []reads.Step, start value) {
+func (c *checkRun) sessionSteps(steps []step) (all []reads.Step, start value) {
 	all = make([]reads.Step, 0, len(steps))
 	var buf OpBuffer
 	for _, st := range steps {
@@ -135,9 +135,9 @@ func (c *checking) sessions(steps []step) (all []reads.Step, start value) {
 }
 
 // explainLevel returns the counterexample of a key whose reads violate the requested level.
-func (c *checking) explainLevel(k *keyHistory) Finding {
+func (c *checkRun) explainLevel(k *keyHistory) Finding {
 	s := shrinker{check: func(steps []step) keyResult { return c.checkLevel(steps, c.opts.Reads) }}
-	core := ddmin.Minimize(s.prefix(k.steps), without, func(steps []step) bool { return s.check(steps) == keyNotLinearizable })
+	core := ddmin.Minimize(s.shortestFailingPrefix(k.steps), removeStepsAndReaders, func(steps []step) bool { return s.check(steps) == keyNotLinearizable })
 	register.Sort(core)
 	f := c.counterexample(k, core, isRead)
 	f.Check, f.Confirmed = c.violatedLevel(core), porcupine.Illegal
@@ -145,7 +145,7 @@ func (c *checking) explainLevel(k *keyHistory) Finding {
 }
 
 // violatedLevel returns the name of the weakest level that core violates.
-func (c *checking) violatedLevel(core []step) string {
+func (c *checkRun) violatedLevel(core []step) string {
 	for _, l := range slices.Backward(readsLevels) {
 		if c.checkLevel(core, l.name) == keyNotLinearizable {
 			return l.property
@@ -154,9 +154,9 @@ func (c *checking) violatedLevel(core []step) string {
 	return checkLinear
 }
 
-// without removes steps[from:to], and all reads of the values that these steps wrote, regardless of
+// removeStepsAndReaders removes steps[from:to], and all reads of the values that these steps wrote, regardless of
 // the actual writer. If steps were valid, so is the result.
-func without(steps []step, from, to int) []step {
+func removeStepsAndReaders(steps []step, from, to int) []step {
 	gone := map[value]bool{}
 	for i := from; i < to; i++ {
 		if steps[i].Kind != register.Read {

@@ -12,8 +12,8 @@ import (
 	"ordeal/world"
 )
 
-// strength returns the rank of a level, with 0 for the weakest.
-func strength(level string) int {
+// levelRank returns the rank of a level, with 0 for the weakest.
+func levelRank(level string) int {
 	return slices.Index([]string{"none", "stale", "monotonic", "own-writes", "linearizable"}, level)
 }
 
@@ -23,17 +23,17 @@ func TestReadLevels(t *testing.T) {
 	t.Parallel()
 	for _, s := range readScripts(t, "testdata/reads.txt") {
 		level, _, _ := strings.Cut(s.title, " ")
-		require.GreaterOrEqual(t, strength(level), 0, s.title)
-		for _, asked := range []string{"stale", "monotonic", "own-writes", "linearizable"} {
-			reads, err := ParseReads(asked)
+		require.GreaterOrEqual(t, levelRank(level), 0, s.title)
+		for _, required := range []string{"stale", "monotonic", "own-writes", "linearizable"} {
+			reads, err := ParseReads(required)
 			require.NoError(t, err)
 			r := Check(s.h, Options{Reads: reads})
-			if strength(asked) <= strength(level) {
-				require.Equal(t, OK, r.Verdict, "%s, at level %s: %q", s.title, asked, r.Reasons)
+			if levelRank(required) <= levelRank(level) {
+				require.Equal(t, OK, r.Verdict, "%s, at level %s: %q", s.title, required, r.Reasons)
 				continue
 			}
-			require.Equal(t, FAIL, r.Verdict, "%s, at level %s", s.title, asked)
-			if strength(asked) == strength(level)+1 {
+			require.Equal(t, FAIL, r.Verdict, "%s, at level %s", s.title, required)
+			if levelRank(required) == levelRank(level)+1 {
 				for _, words := range s.words {
 					require.Contains(t, r.Violations[0].Message, words, s.title)
 				}
@@ -62,7 +62,7 @@ func TestReadLevelsAreOrdered(t *testing.T) {
 		for range n % 3 {
 			mutate(r, h)
 		}
-		if touching(h) {
+		if hasClientOverlap(h) {
 			continue
 		}
 		before := Check(h, Options{}).Verdict
@@ -84,10 +84,10 @@ func TestReadLevelsAreOrdered(t *testing.T) {
 	require.Greater(t, failed, histories/6)
 }
 
-// touching reports whether a client invoked an operation at or before the return of its previous
+// hasClientOverlap reports whether a client invoked an operation at or before the return of its previous
 // one, which a mutation can cause. Linearizability treats the two as concurrent, whereas read
 // levels use program order.
-func touching(h *History) bool {
+func hasClientOverlap(h *History) bool {
 	ends := map[int]world.Time{}
 	for i := range h.Ops {
 		o := &h.Ops[i]

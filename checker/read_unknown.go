@@ -29,28 +29,28 @@ func anyBlindRefusal(steps []step) bool {
 // refusalPlacer inserts refusals without a value into a linearization of the other steps.
 type refusalPlacer struct {
 	// others holds the other steps, and indexes holds their positions among all steps.
-	others []step
-	at     []int32
+	others  []step
+	indexes []int32
 	// order is the resulting order of all steps.
 	order    []int32
 	verifier register.Verifier
 }
 
-// chains checks steps, which must be sorted by call, with package linear.
-func (j *keyChecker) chains(steps []step, values int) (linear.Result, error) {
+// checkChains checks steps, which must be sorted by call, with package linear.
+func (kc *keyChecker) checkChains(steps []step, values int) (linear.Result, error) {
 	if !anyBlindRefusal(steps) {
-		return j.linear.Check(steps, values)
+		return kc.linear.Check(steps, values)
 	}
-	u := &j.refusals
-	u.others, u.at = u.others[:0], u.at[:0]
+	u := &kc.refusals
+	u.others, u.indexes = u.others[:0], u.indexes[:0]
 	for i := range steps {
 		if !steps[i].ValueUnknown() {
-			u.others, u.at = append(u.others, steps[i]), append(u.at, int32(i))
+			u.others, u.indexes = append(u.others, steps[i]), append(u.indexes, int32(i))
 		}
 	}
-	answer, err := j.linear.Check(u.others, values)
-	if answer != linear.Linearizable || u.place(steps, j.linear.Order()) {
-		return answer, err
+	result, err := kc.linear.Check(u.others, values)
+	if result != linear.Linearizable || u.insertRefusals(steps, kc.linear.Order()) {
+		return result, err
 	}
 	// this error makes the caller fall back to a search
 	return linear.Undecided, linear.ErrDuplicateValue
@@ -61,26 +61,26 @@ type gap struct {
 	state value
 	// from and to bound the instants at which a step can take effect in the gap.
 	from, to world.Time
-	// other is the next gap in which the key holds a different value.
-	other int32
+	// nextChange is the next gap in which the key holds a different value.
+	nextChange int32
 }
 
-// place inserts the refusals into an order of the other steps. A false result is inconclusive,
+// insertRefusals inserts the refusals into an order of the other steps. A false result is inconclusive,
 // since they may fit into another order.
-func (u *refusalPlacer) place(steps []step, order []int32) bool {
+func (p *refusalPlacer) insertRefusals(steps []step, order []int32) bool {
 	gaps := make([]gap, len(order)+1)
 	state, now := absent, Beginning
 	for n, i := range order {
 		gaps[n] = gap{state: state, from: now}
-		_, state = u.others[i].Act(state)
-		now = max(now, u.others[i].Call)
+		_, state = p.others[i].Apply(state)
+		now = max(now, p.others[i].Call)
 	}
 	last := len(order)
-	gaps[last] = gap{state: state, from: now, to: Never, other: int32(last + 1)}
+	gaps[last] = gap{state: state, from: now, to: Never, nextChange: int32(last + 1)}
 	for n := last - 1; n >= 0; n-- {
-		gaps[n].to = min(gaps[n+1].to, u.others[order[n]].Ret)
-		if gaps[n].other = gaps[n+1].other; gaps[n].state != gaps[n+1].state {
-			gaps[n].other = int32(n + 1)
+		gaps[n].to = min(gaps[n+1].to, p.others[order[n]].Ret)
+		if gaps[n].nextChange = gaps[n+1].nextChange; gaps[n].state != gaps[n+1].state {
+			gaps[n].nextChange = int32(n + 1)
 		}
 	}
 	type placed struct{ gap, step int32 }
@@ -93,7 +93,7 @@ func (u *refusalPlacer) place(steps []step, order []int32) bool {
 		// Find the first gap that does not end before the step is invoked.
 		n, _ := slices.BinarySearchFunc(gaps, st.Call, func(g gap, t world.Time) int { return cmp.Compare(g.to, t) })
 		if n < len(gaps) && gaps[n].state == st.Expect {
-			n = int(gaps[n].other)
+			n = int(gaps[n].nextChange)
 		}
 		if n >= len(gaps) || gaps[n].from > st.Ret {
 			return false
@@ -101,16 +101,16 @@ func (u *refusalPlacer) place(steps []step, order []int32) bool {
 		all = append(all, placed{int32(n), int32(i)})
 	}
 	slices.SortStableFunc(all, func(a, b placed) int { return cmp.Or(cmp.Compare(a.gap, b.gap), cmp.Compare(a.step, b.step)) })
-	u.order = u.order[:0]
+	p.order = p.order[:0]
 	for n := range gaps {
 		for ; len(all) > 0 && all[0].gap == int32(n); all = all[1:] {
-			u.order = append(u.order, all[0].step)
+			p.order = append(p.order, all[0].step)
 		}
 		if n < len(order) {
-			u.order = append(u.order, u.at[order[n]])
+			p.order = append(p.order, p.indexes[order[n]])
 		}
 	}
-	return u.verifier.Verify(steps, u.order) == nil
+	return p.verifier.Verify(steps, p.order) == nil
 }
 
 // dropBlindRefusals removes the refusals without a value if the other steps are not linearizable by
@@ -119,15 +119,15 @@ func (s *shrinker) dropBlindRefusals(steps []step) []step {
 	if !anyBlindRefusal(steps) {
 		return steps
 	}
-	told := slices.DeleteFunc(slices.Clone(steps), isBlindRefusal)
-	if s.fails(told) {
-		return told
+	remaining := slices.DeleteFunc(slices.Clone(steps), isBlindRefusal)
+	if s.fails(remaining) {
+		return remaining
 	}
 	// Any write may be the reason for a refusal and must be kept, unless the tightener refutes the
 	// steps. It then refutes a subset only for a reason that also holds for all steps.
 	var t tightener
 	check := func(steps []step) keyResult {
-		if t.index(steps, s.values) && t.refutes(slices.Clone(steps)) {
+		if t.indexWriters(steps, s.values) && t.refutes(slices.Clone(steps)) {
 			return keyNotLinearizable
 		}
 		return keyLinearizable

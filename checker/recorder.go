@@ -61,9 +61,9 @@ func (r *Recorder) LastOK() world.Time { return r.lastOK }
 func (r *Recorder) Len() int { return r.n }
 
 // From calls visit for each operation from the 0-based index n on, in its current state.
-func (r *Recorder) From(n int, give func(*Op)) {
+func (r *Recorder) From(n int, visit func(*Op)) {
 	for i := n; i < r.n; i++ {
-		give(&r.chunks[i/recorderChunk][i%recorderChunk])
+		visit(&r.chunks[i/recorderChunk][i%recorderChunk])
 	}
 }
 

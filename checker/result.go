@@ -111,8 +111,8 @@ type Options struct {
 	Parallel func(n int, worker func() (do func(i int)))
 }
 
-// work runs n tasks, using o.Parallel if it is set.
-func (o *Options) work(n int, worker func() (do func(i int))) {
+// runTasks runs n tasks, using o.Parallel if it is set.
+func (o *Options) runTasks(n int, worker func() (do func(i int))) {
 	if o.Parallel != nil {
 		o.Parallel(n, worker)
 		return

@@ -140,8 +140,8 @@ func parseMillis(s string) (world.Time, error) {
 // goldenMin is the minimum number of valid histories, and of invalid histories.
 const goldenMin = 60
 
-// golden returns the scripts of all test files.
-func golden(t *testing.T) []script {
+// allScripts returns the scripts of all test files.
+func allScripts(t *testing.T) []script {
 	var all []script
 	for _, file := range []string{"histories.txt", "accept.txt", "reject.txt"} {
 		all = append(all, readScripts(t, "testdata/"+file)...)
@@ -149,12 +149,12 @@ func golden(t *testing.T) []script {
 	return all
 }
 
-// TestEnoughScripts checks that there are enough scripts of each verdict, and that their titles are
+// TestScriptCoverage checks that there are enough scripts of each verdict, and that their titles are
 // unique.
-func TestEnoughScripts(t *testing.T) {
+func TestScriptCoverage(t *testing.T) {
 	t.Parallel()
 	titles, kinds := map[string]bool{}, map[bool]int{}
-	for _, s := range golden(t) {
+	for _, s := range allScripts(t) {
 		require.False(t, titles[s.title], "duplicate title %q", s.title)
 		titles[s.title] = true
 		kinds[s.reject]++
@@ -167,10 +167,10 @@ func TestEnoughScripts(t *testing.T) {
 // script.
 func TestScripts(t *testing.T) {
 	t.Parallel()
-	for _, s := range golden(t) {
+	for _, s := range allScripts(t) {
 		t.Run(s.title, func(t *testing.T) {
 			for _, engine := range []Engine{Frontier, Porcupine} {
-				require.Equal(t, !s.reject, engineVerdict(engine, s.h), "engine %s", engine)
+				require.Equal(t, !s.reject, engineAccepts(engine, s.h), "engine %s", engine)
 			}
 			if fast := Check(s.h, Options{Engine: Fast}); fast.Verdict != UNKNOWN {
 				// the fast engine may be undecided
@@ -182,7 +182,7 @@ func TestScripts(t *testing.T) {
 				want = FAIL
 			}
 			require.Equal(t, want, r.Verdict, "reasons: %q", r.Reasons)
-			require.Equal(t, !s.reject, plainVerdict(s.h), "porcupine alone must agree")
+			require.Equal(t, !s.reject, oracleAccepts(s.h), "porcupine alone must agree")
 			for _, w := range s.words {
 				require.Contains(t, r.Violations[0].Message, w)
 			}

@@ -11,8 +11,8 @@ import (
 	"ordeal/checker/internal/register/registertest"
 )
 
-// repeating returns a linearizable history of reads and writes of only the values 1 to 5.
-func repeating(r *rand.Rand, ops, clients int, unknown float64) []step {
+// repeatedValueSteps returns a linearizable history of reads and writes of only the values 1 to 5.
+func repeatedValueSteps(r *rand.Rand, ops, clients int, unknown float64) []step {
 	shape := registertest.Shape{Ops: ops, Clients: clients, Span: 1000, Unknown: unknown, Busy: true, Mix: []int{10, 8, 0, 0, 0}}
 	steps := registertest.Random(r, shape).Steps
 	for i := range steps {
@@ -28,8 +28,8 @@ func TestSuffixOfRepeatedValuesStaysLinearizable(t *testing.T) {
 	t.Parallel()
 	r, s := rand.New(rand.NewPCG(5, 1)), shrinker{repeated: true}
 	for range 2000 {
-		steps := repeating(r, 20, 1+r.IntN(4), 0.1)
-		suffix := s.around(slices.Clone(steps), steps[r.IntN(len(steps))].Call, Never)
+		steps := repeatedValueSteps(r, 20, 1+r.IntN(4), 0.1)
+		suffix := s.restrictToWindow(slices.Clone(steps), steps[r.IntN(len(steps))].Call, Never)
 		legal, _ := registertest.Porcupine(suffix, 0)
 		require.True(t, legal, "%s", registertest.Steps{Steps: steps})
 	}
@@ -39,12 +39,12 @@ func TestSuffixOfRepeatedValuesStaysLinearizable(t *testing.T) {
 // confirm it, although every earlier write has a value that is read again.
 func TestShrinkRepeatedValues(t *testing.T) {
 	t.Parallel()
-	steps := repeating(rand.New(rand.NewPCG(5, 2)), 2000, 6, 0)
+	steps := repeatedValueSteps(rand.New(rand.NewPCG(5, 2)), 2000, 6, 0)
 	for v := range value(2) {
 		at := steps[len(steps)-1].Call + 100_000
 		steps = append(steps, step{Kind: register.Read, Value: 1 + v, Expect: anything, Certain: true, Call: at, Ret: at + 1})
 	}
-	core := (&shrinker{j: &keyChecker{engine: Auto, repeats: true}, values: 6}).shrink(steps)
+	core := (&shrinker{checker: &keyChecker{engine: Auto, repeats: true}, values: 6}).shrink(steps)
 	legal, _ := registertest.Porcupine(core, 0)
 	require.False(t, legal)
 	require.Less(t, len(core), 50)

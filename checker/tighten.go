@@ -17,12 +17,12 @@ type tightener struct {
 	// it, and lastSeen is the last invoked certain step that observed it. Each may be none.
 	writer, consumer, lastSeen []int32
 	// seenRet is, for each value, the earliest return of a certain step that observed it, or Never.
-	seenRet []world.Time
-	queue   []value
-	needed  []bool
-	keep    []bool
-	nils    []int32
-	last    []int32
+	seenRet     []world.Time
+	queue       []value
+	needed      []bool
+	keep        []bool
+	absentSteps []int32
+	last        []int32
 }
 
 // none is the invalid step index.
@@ -37,8 +37,8 @@ func filled[T any](s []T, n int, v T) []T {
 	return s
 }
 
-// index finds the writer of each value, and reports whether no value is written twice.
-func (t *tightener) index(steps []step, values int) (unique bool) {
+// indexWriters finds the writer of each value, and reports whether no value is written twice.
+func (t *tightener) indexWriters(steps []step, values int) (unique bool) {
 	t.writer = filled(t.writer, values, none)
 	for i := range steps {
 		if st := &steps[i]; st.Kind != register.Read && st.Value != absent {
@@ -51,20 +51,20 @@ func (t *tightener) index(steps []step, values int) (unique bool) {
 	return true
 }
 
-// impossible reports whether st fails in every state: it observed its expected value and did not
+// isImpossible reports whether st fails in every state: it observed its expected value and did not
 // swap.
-func impossible(st step) bool { return st.Kind == register.Read && st.Value == st.Expect }
+func isImpossible(st step) bool { return st.Kind == register.Read && st.Value == st.Expect }
 
 // refutes marks the observed writes, and reports whether some step is impossible in any order. It
 // must be called after indexWriters.
 func (t *tightener) refutes(steps []step) bool {
-	t.settle(steps)
+	t.markObservedWrites(steps)
 	t.consumer, t.lastSeen = filled(t.consumer, len(t.writer), none), filled(t.lastSeen, len(t.writer), none)
 	for i := range steps {
 		st := &steps[i]
 		v := st.Observed()
 		switch w := t.writer[v]; {
-		case impossible(*st):
+		case isImpossible(*st):
 			return true
 		case !st.Certain || v == absent:
 			continue
@@ -84,9 +84,9 @@ func (t *tightener) refutes(steps []step) bool {
 	})
 }
 
-// settle marks as certain each write whose value a certain step observed, and lowers its return to
+// markObservedWrites marks as certain each write whose value a certain step observed, and lowers its return to
 // that of the first such step. It must be called after indexWriters.
-func (t *tightener) settle(steps []step) {
+func (t *tightener) markObservedWrites(steps []step) {
 	t.seenRet, t.queue = filled(t.seenRet, len(t.writer), Never), t.queue[:0]
 	see := func(st *step) {
 		if v := st.Observed(); st.Certain && v != absent && st.Ret < t.seenRet[v] {
@@ -161,19 +161,19 @@ func (t *tightener) dropReads(steps []step) {
 // observe the initial state, and those whose interval contains another such read.
 func (t *tightener) dropAbsentReads(steps []step) {
 	first := Never
-	t.nils = t.nils[:0]
+	t.absentSteps = t.absentSteps[:0]
 	for i := range steps {
 		if st := &steps[i]; st.Kind != register.Read {
 			first = min(first, st.Call)
 		} else if st.Value == absent {
-			t.nils = append(t.nils, int32(i))
+			t.absentSteps = append(t.absentSteps, int32(i))
 		}
 	}
-	slices.SortFunc(t.nils, func(a, b int32) int {
+	slices.SortFunc(t.absentSteps, func(a, b int32) int {
 		return cmp.Or(cmp.Compare(steps[a].Ret, steps[b].Ret), cmp.Compare(steps[b].Call, steps[a].Call))
 	})
 	latest := int32(none) // the last invoked of the kept reads
-	for _, i := range t.nils {
+	for _, i := range t.absentSteps {
 		st := &steps[i]
 		if st.Call <= first || latest != none && steps[latest].Call >= st.Call {
 			t.keep[i] = false
@@ -250,7 +250,7 @@ func (t *tightener) dropUnknownDeletes(steps []step) {
 			until = max(until, st.Ret)
 		}
 	}
-	t.nils = t.nils[:0]
+	t.absentSteps = t.absentSteps[:0]
 	for i := range steps {
 		st := &steps[i]
 		if !t.keep[i] || st.Certain || st.Value != absent {
@@ -259,13 +259,13 @@ func (t *tightener) dropUnknownDeletes(steps []step) {
 		if finds == 0 || st.Call > until {
 			t.keep[i] = false
 		} else if st.Kind == register.Write {
-			t.nils = append(t.nils, int32(i))
+			t.absentSteps = append(t.absentSteps, int32(i))
 		}
 	}
-	slices.SortFunc(t.nils, func(a, b int32) int {
+	slices.SortFunc(t.absentSteps, func(a, b int32) int {
 		return cmp.Or(cmp.Compare(steps[a].Call, steps[b].Call), cmp.Compare(a, b))
 	})
-	for _, i := range t.nils[min(finds, len(t.nils)):] {
+	for _, i := range t.absentSteps[min(finds, len(t.absentSteps)):] {
 		t.keep[i] = false
 	}
 }
@@ -274,26 +274,26 @@ func (t *tightener) dropUnknownDeletes(steps []step) {
 // later write had replaced before they were invoked. It returns 0 if values repeat.
 func countWrong(steps []step, values int) int {
 	var t tightener
-	if !t.index(steps, values) {
+	if !t.indexWriters(steps, values) {
 		return 0
 	}
 	steps = slices.Clone(steps)
-	t.settle(steps)
-	var writes, sights []int32
+	t.markObservedWrites(steps)
+	var writes, observations []int32
 	for i := range steps {
 		st := &steps[i]
 		if st.Certain && st.Kind != register.Read {
 			writes = append(writes, int32(i))
 		}
 		if st.Certain && st.Observed() != absent {
-			sights = append(sights, int32(i))
+			observations = append(observations, int32(i))
 		}
 	}
 	slices.SortFunc(writes, func(a, b int32) int { return cmp.Compare(steps[a].Ret, steps[b].Ret) })
-	slices.SortFunc(sights, func(a, b int32) int { return cmp.Compare(steps[a].Call, steps[b].Call) })
+	slices.SortFunc(observations, func(a, b int32) int { return cmp.Compare(steps[a].Call, steps[b].Call) })
 	wrong := 0
 	latest, other := int32(none), int32(none) // the latest writes of two distinct values
-	for _, i := range sights {
+	for _, i := range observations {
 		st := &steps[i]
 		for ; len(writes) > 0 && steps[writes[0]].Ret < st.Call; writes = writes[1:] {
 			switch w := writes[0]; {

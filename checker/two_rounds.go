@@ -7,8 +7,8 @@ import (
 	"ordeal/checker/internal/frontier"
 )
 
-// narrow holds limits that a search reaches in a fraction of a second.
-var narrow = frontier.Limits{Width: 10_000, Work: 5_000_000}
+// narrowLimits holds limits that a search reaches in a fraction of a second.
+var narrowLimits = frontier.Limits{Width: 10_000, Work: 5_000_000}
 
 // SearchKeys searches n keys in two rounds, so that one violation among many keys is found quickly.
 // The first round searches all keys within narrow limits. If it finds no violation, the second
@@ -16,23 +16,23 @@ var narrow = frontier.Limits{Width: 10_000, Work: 5_000_000}
 // SearchKeys returns the undecided keys that it skipped because a violation had been found. The
 // caller must ignore any result for them, so that the outcome does not depend on scheduling.
 func (o *Options) SearchKeys(n int, worker func() (search func(i int, limits frontier.Limits) frontier.Result)) (skipped []int) {
-	answers := make([]frontier.Result, n)
-	o.work(n, func() func(int) {
+	results := make([]frontier.Result, n)
+	o.runTasks(n, func() func(int) {
 		search := worker()
-		return func(i int) { answers[i] = search(i, narrow) }
+		return func(i int) { results[i] = search(i, narrowLimits) }
 	})
 	var wide []int
-	for i, a := range answers {
+	for i, a := range results {
 		if a == frontier.TooWide {
 			wide = append(wide, i)
 		}
 	}
-	if slices.Contains(answers, frontier.NotLinearizable) {
+	if slices.Contains(results, frontier.NotLinearizable) {
 		return wide
 	}
 	var end atomic.Int64 // one past the first key in wide that fails
 	end.Store(int64(len(wide)))
-	o.work(len(wide), func() func(int) {
+	o.runTasks(len(wide), func() func(int) {
 		search := worker()
 		return func(i int) {
 			if int64(i) >= end.Load() || search(wide[i], frontier.DefaultLimits) != frontier.NotLinearizable {

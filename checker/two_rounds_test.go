@@ -9,9 +9,9 @@ import (
 	"ordeal/checker/internal/frontier"
 )
 
-// TestFirstViolationEndsTheSearch checks that expensive keys are searched only until a violation is
+// TestSearchStopsAtFirstViolation checks that expensive keys are searched only until a violation is
 // found, and that the skipped keys do not depend on the order of execution.
-func TestFirstViolationEndsTheSearch(t *testing.T) {
+func TestSearchStopsAtFirstViolation(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		// keys encodes the result of each key: x fails, w passes but needs the default limits, and

@@ -18,20 +18,20 @@ import (
 
 // admin executes a nemesis's commands on a cluster through a client, as an operator would.
 type admin struct {
-	// find returns the current descriptor of a region, or nil if the region does not exist.
-	find func(p world.Proc, id uint64) *metapb.Region
+	// findRegion returns the current descriptor of a region, or nil if the region does not exist.
+	findRegion func(p world.Proc, id uint64) *metapb.Region
 	// pdMembers returns the addresses of the PD members, in the order in which they are tried.
 	pdMembers func() []world.Addr
 	// timeout bounds one command.
 	timeout time.Duration
-	// replied receives the region descriptors found in responses. It may be nil.
-	replied *event.Topic[event.AdminReplied]
-	// evicted lists every store that PD was ever asked to evict leaders from. Stores stay listed
+	// replies receives the region descriptors found in responses. It may be nil.
+	replies *event.Topic[event.AdminReplied]
+	// evictedStores lists every store that PD was ever asked to evict leaders from. Stores stay listed
 	// because a delayed request may arrive after the one that cancels it.
-	evicted *[]world.NodeID
-	// kept holds the regions that were asked to stay in a joint configuration and are not known to
+	evictedStores *[]world.NodeID
+	// explicitJoint holds the regions that were asked to stay in a joint configuration and are not known to
 	// have left it.
-	kept map[uint64]bool
+	explicitJoint map[uint64]bool
 	// splitEmpty allows splitting regions that have too little data. In a cluster with thousands of
 	// regions, most are empty.
 	splitEmpty bool
@@ -41,11 +41,11 @@ type admin struct {
 }
 
 // userKey returns the user key of a region boundary. It is the inverse of admin.boundary.
-func (a admin) userKey(border []byte) []byte {
-	if a.txn && len(border) > 0 {
-		return mvcc.Decode(border)
+func (a admin) userKey(boundary []byte) []byte {
+	if a.txn && len(boundary) > 0 {
+		return mvcc.Decode(boundary)
 	}
-	return border
+	return boundary
 }
 
 func (a admin) boundary(key []byte) []byte {
@@ -65,8 +65,8 @@ func newClient(p world.Proc, pdMembers []world.Addr, o kvclient.Options) *kvclie
 
 // publishRegion publishes the region of a successful response, if any, and returns err.
 func (a admin) publishRegion(r *metapb.Region, err error) error {
-	if err == nil && r != nil && a.replied != nil {
-		a.replied.Publish(event.AdminReplied{Region: r})
+	if err == nil && r != nil && a.replies != nil {
+		a.replies.Publish(event.AdminReplied{Region: r})
 	}
 	return err
 }
@@ -78,7 +78,7 @@ func (a admin) TransferPD(p world.Proc, to world.NodeID) error {
 
 // TransferLeader implements nemesis.Transfers.
 func (a admin) TransferLeader(p world.Proc, id uint64, to world.NodeID) error {
-	r := a.find(p, id)
+	r := a.findRegion(p, id)
 	m := region.FindPeer(r, uint64(to))
 	if m == nil {
 		return fmt.Errorf("region %d has no peer on store %d", id, to)
@@ -88,7 +88,7 @@ func (a admin) TransferLeader(p world.Proc, id uint64, to world.NodeID) error {
 
 // AddPeer implements nemesis.Members.
 func (a admin) AddPeer(p world.Proc, id uint64, on world.NodeID) error {
-	r := a.find(p, id)
+	r := a.findRegion(p, id)
 	if r == nil {
 		return fmt.Errorf("region %d not found", id)
 	}
@@ -102,7 +102,7 @@ func (a admin) AddPeer(p world.Proc, id uint64, on world.NodeID) error {
 
 // RemovePeer implements nemesis.Members.
 func (a admin) RemovePeer(p world.Proc, id uint64, from world.NodeID) error {
-	r := a.find(p, id)
+	r := a.findRegion(p, id)
 	m := region.FindPeer(r, uint64(from))
 	if m == nil {
 		return fmt.Errorf("region %d has no peer on store %d", id, from)
@@ -112,7 +112,7 @@ func (a admin) RemovePeer(p world.Proc, id uint64, from world.NodeID) error {
 
 // ChangePeers implements nemesis.JointMembers.
 func (a admin) ChangePeers(p world.Proc, id uint64, changes []nemesis.PeerChange, explicitLeave bool) error {
-	r := a.find(p, id)
+	r := a.findRegion(p, id)
 	if r == nil {
 		return fmt.Errorf("region %d not found", id)
 	}
@@ -130,7 +130,7 @@ func (a admin) ChangePeers(p world.Proc, id uint64, changes []nemesis.PeerChange
 		requests = append(requests, &pdpb.ChangePeer{Peer: m, ChangeType: changeTypes[c.Kind]})
 	}
 	if explicitLeave {
-		a.kept[id] = true
+		a.explicitJoint[id] = true
 	}
 	return a.publishRegion(cl.ChangePeers(r, requests, explicitLeave))
 }
@@ -144,20 +144,20 @@ var changeTypes = map[nemesis.PeerChangeKind]pdpb.ConfChangeType{
 
 // LeaveJoint implements nemesis.JointMembers.
 func (a admin) LeaveJoint(p world.Proc, id uint64) error {
-	r := a.find(p, id)
+	r := a.findRegion(p, id)
 	if r == nil {
 		return fmt.Errorf("region %d not found", id)
 	}
 	left, err := a.client(p).LeaveJoint(r)
 	if err == nil {
-		delete(a.kept, id)
+		delete(a.explicitJoint, id)
 	}
 	return a.publishRegion(left, err)
 }
 
 // Merge implements nemesis.Merges.
 func (a admin) Merge(p world.Proc, source, target uint64) error {
-	from, to := a.find(p, source), a.find(p, target)
+	from, to := a.findRegion(p, source), a.findRegion(p, target)
 	if from == nil || to == nil {
 		return fmt.Errorf("region %d or region %d not found", source, target)
 	}
@@ -166,7 +166,7 @@ func (a admin) Merge(p world.Proc, source, target uint64) error {
 
 // Check implements nemesis.Health.
 func (a admin) Check(p world.Proc, id uint64) error {
-	r := a.find(p, id)
+	r := a.findRegion(p, id)
 	if r == nil {
 		return fmt.Errorf("region %d not found", id)
 	}
@@ -191,14 +191,14 @@ func (a admin) BatchSplit(p world.Proc, keys [][]byte, right bool) error {
 // sends no further request after splitScanTimeout. The time limit is needed because a store may
 // return a single pair per response.
 const (
-	splitScan        = 64
-	splitScanBatch   = 8
-	splitScanTimeout = 50 * time.Millisecond
+	splitScanPairsMax = 64
+	splitScanBatch    = 8
+	splitScanTimeout  = 50 * time.Millisecond
 )
 
 // SplitKey implements nemesis.Splits.
 func (a admin) SplitKey(p world.Proc, id uint64) []byte {
-	if keys := a.dataKeys(p, a.find(p, id), 1); len(keys) > 0 {
+	if keys := a.dataKeys(p, a.findRegion(p, id), 1); len(keys) > 0 {
 		return keys[0]
 	}
 	if a.splitEmpty {
@@ -213,7 +213,7 @@ func (a admin) SplitKey(p world.Proc, id uint64) []byte {
 // which produces empty regions.
 func (a admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
 	n = min(n, region.SplitKeysMax)
-	r := a.find(p, id)
+	r := a.findRegion(p, id)
 	keys := a.dataKeys(p, r, n)
 	if r == nil || len(keys) == n {
 		return keys
@@ -223,7 +223,7 @@ func (a admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
 		last = keys[len(keys)-1]
 	}
 	for i := len(keys); i < n; i++ {
-		key := append(bytes.Clone(a.userKey(last)), emptySplit...)
+		key := append(bytes.Clone(a.userKey(last)), emptySplitSuffix...)
 		if key = a.boundary(append(key, byte('a'+i))); region.Contains(r, key) {
 			keys = append(keys, key)
 		}
@@ -231,9 +231,9 @@ func (a admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
 	return keys
 }
 
-// emptySplit is part of the split keys generated for ranges without data. No workload key contains
+// emptySplitSuffix is part of the split keys generated for ranges without data. No workload key contains
 // it.
-const emptySplit = "~cut"
+const emptySplitSuffix = "~cut"
 
 // scanHead returns the first pairs of a region, within the limits splitScanPairsMax and
 // splitScanTimeout.
@@ -241,11 +241,11 @@ func (a admin) scanHead(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPair
 	cl, start := a.client(p), r.GetStartKey()
 	if a.txn {
 		if t, err := cl.Begin(kvclient.TxnOptions{}); err == nil {
-			pairs, _ = t.Scan(append(bytes.Clone(a.userKey(start)), 0), a.userKey(r.GetEndKey()), splitScan)
+			pairs, _ = t.Scan(append(bytes.Clone(a.userKey(start)), 0), a.userKey(r.GetEndKey()), splitScanPairsMax)
 		}
 		return pairs
 	}
-	for end := p.Now().Add(splitScanTimeout); len(pairs) < splitScan && (len(pairs) == 0 || p.Now() < end); {
+	for end := p.Now().Add(splitScanTimeout); len(pairs) < splitScanPairsMax && (len(pairs) == 0 || p.Now() < end); {
 		piece, _, err := cl.Scan(start, r.GetEndKey(), splitScanBatch)
 		if pairs = append(pairs, piece...); err != nil || len(piece) < splitScanBatch {
 			break

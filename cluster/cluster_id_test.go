@@ -13,9 +13,9 @@ import (
 	"ordeal/world/real"
 )
 
-// mixMax bounds the time for nodes to detect that they belong to different clusters, and to
+// clusterMismatchTimeout bounds the time for nodes to detect that they belong to different clusters, and to
 // recover.
-const mixMax = time.Minute
+const clusterMismatchTimeout = time.Minute
 
 // testCluster is a cluster in which each node has its own world, like a separate process.
 type testCluster struct {
@@ -86,7 +86,7 @@ func (c *testCluster) connect(to *testCluster) {
 func (c *testCluster) connectNode(id world.NodeID, to *testCluster) {
 	for other, n := range to.nodes {
 		if other != id {
-			c.nodes[id].World.Reach(other, n.World.Addr(other))
+			c.nodes[id].World.SetAddr(other, n.World.Addr(other))
 		}
 	}
 }
@@ -97,14 +97,14 @@ func (c *testCluster) call(f func(*kvclient.Client) error) {
 	w := real.New(real.Config{})
 	defer func() { require.NoError(c.t, w.Shutdown()) }()
 	for id, n := range c.nodes {
-		w.Reach(id, n.World.Addr(id))
+		w.SetAddr(id, n.World.Addr(id))
 	}
 	done := make(chan error, 1)
 	w.Go(cluster.FirstClient, "client", func(p world.Proc) {
 		pd := []world.Addr{{Node: cluster.PDNode}, {Node: cluster.PDNode + 1}, {Node: cluster.PDNode + 2}}
 		cl := kvclient.New(p, pd, kvclient.Options{CallTimeout: time.Second, OpTimeout: 5 * time.Second})
 		err := f(cl)
-		for began := p.Now(); err != nil && p.Now().Sub(began) < mixMax; err = f(cl) {
+		for began := p.Now(); err != nil && p.Now().Sub(began) < clusterMismatchTimeout; err = f(cl) {
 			p.Sleep(20 * time.Millisecond)
 		}
 		done <- err
@@ -147,7 +147,7 @@ func TestClustersDoNotMix(t *testing.T) {
 		select {
 		case err := <-by.refused:
 			require.ErrorContains(t, err, "correct the address in the configuration, or start this node with the data of that cluster")
-		case <-time.After(mixMax):
+		case <-time.After(clusterMismatchTimeout):
 			require.Fail(t, "connection not refused: "+how)
 		}
 	}

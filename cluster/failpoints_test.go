@@ -9,16 +9,16 @@ import (
 	"ordeal/world/sim"
 )
 
-// TestCrashInTheFirstStart checks that a failpoint can crash a new store before its first start has
+// TestCrashDuringFirstStart checks that a failpoint can crash a new store before its first start has
 // completed.
-func TestCrashInTheFirstStart(t *testing.T) {
+func TestCrashDuringFirstStart(t *testing.T) {
 	t.Parallel()
 	w := sim.New(sim.Config{Seed: 1})
 	c, err := NewSim(w, DefaultConfig())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
-	s := &simStore{id: c.nextStore()}
+	s := &simStore{id: c.allocStoreID()}
 	c.stores = append(c.stores, s)
 	require.NotPanics(t, func() { c.onCrash(s.id, &world.Crash{Node: s.id, Point: "crashAfterCommit"}) })
-	require.Empty(t, c.views(s))
+	require.Empty(t, c.peersOf(s))
 }

@@ -20,19 +20,19 @@ func TestDelivers(t *testing.T) {
 	vote, entries := event.Message{Region: 7, Kind: event.MessageVote}, event.Message{Region: 7, Kind: event.MessageLog}
 
 	c.Cut(1, 2)
-	require.False(t, c.Delivers(1, 2, vote))
-	require.True(t, c.Delivers(2, 1, vote))
+	require.False(t, c.CanDeliver(1, 2, vote))
+	require.True(t, c.CanDeliver(2, 1, vote))
 	w.HealNetwork()
 
-	c.HoldMessages(nemesis.Held{Kind: nemesis.HeldVotes, Region: 7, Store: 1})
-	require.False(t, c.Delivers(1, 2, vote), "held")
-	require.False(t, c.Delivers(2, 1, entries), "dropped")
-	require.True(t, c.Delivers(1, 2, entries))
-	require.True(t, c.Delivers(2, 3, vote))
-	require.True(t, c.Delivers(1, 1, vote), "a store's messages to itself are not filtered")
-	require.True(t, c.Delivers(PDNode, 1, entries), "PD's messages are not filtered")
-	require.True(t, c.Delivers(1, 2, event.Message{Region: 8, Kind: event.MessageVote}))
+	c.HoldMessages(nemesis.MessageSelector{Kind: nemesis.HeldVotes, Region: 7, Store: 1})
+	require.False(t, c.CanDeliver(1, 2, vote), "held")
+	require.False(t, c.CanDeliver(2, 1, entries), "dropped")
+	require.True(t, c.CanDeliver(1, 2, entries))
+	require.True(t, c.CanDeliver(2, 3, vote))
+	require.True(t, c.CanDeliver(1, 1, vote), "a store's messages to itself are not filtered")
+	require.True(t, c.CanDeliver(PDNode, 1, entries), "PD's messages are not filtered")
+	require.True(t, c.CanDeliver(1, 2, event.Message{Region: 8, Kind: event.MessageVote}))
 
 	c.ReleaseMessages()
-	require.True(t, c.Delivers(1, 2, vote))
+	require.True(t, c.CanDeliver(1, 2, vote))
 }

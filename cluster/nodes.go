@@ -13,8 +13,8 @@ import (
 type bootHooks[C, A any] struct {
 	// configure adjusts the configuration before the actor is created.
 	configure func(*C, world.Env)
-	// booted receives the new actor.
-	booted func(A)
+	// onBoot receives the new actor.
+	onBoot func(A)
 }
 
 type (
@@ -52,8 +52,8 @@ func bootActor[C any, A world.Actor](name string, disk engine.Disk, config func(
 		if err != nil {
 			return nil, err
 		}
-		if hooks.booted != nil {
-			hooks.booted(actor)
+		if hooks.onBoot != nil {
+			hooks.onBoot(actor)
 		}
 		return []world.Actor{actor}, nil
 	}

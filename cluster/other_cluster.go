@@ -12,9 +12,9 @@ import (
 	"ordeal/world"
 )
 
-// otherClusterLead is the amount by which the other cluster's peer IDs, epochs and terms are
+// otherClusterOffset is the amount by which the other cluster's peer IDs, epochs and terms are
 // higher.
-const otherClusterLead = 1 << 20
+const otherClusterOffset = 1 << 20
 
 var _ nemesis.OtherClusters = (*Sim)(nil)
 
@@ -23,10 +23,10 @@ var _ nemesis.OtherClusters = (*Sim)(nil)
 func (c *Sim) SendAsOtherCluster(r nemesis.Region) (sent int) {
 	id, ours := c.cfg.Store.ClusterID+1, c.region(r.ID)
 	theirs := proto.CloneOf(ours)
-	theirs.RegionEpoch.ConfVer += otherClusterLead
-	theirs.RegionEpoch.Version += otherClusterLead
+	theirs.RegionEpoch.ConfVer += otherClusterOffset
+	theirs.RegionEpoch.Version += otherClusterOffset
 	for _, p := range theirs.GetPeers() {
-		p.Id += otherClusterLead
+		p.Id += otherClusterOffset
 	}
 	leader := region.FindPeer(theirs, uint64(r.Leader))
 	send := func(to world.NodeID, m proto.Message) {
@@ -44,7 +44,7 @@ func (c *Sim) SendAsOtherCluster(r nemesis.Region) (sent int) {
 	}
 	if to := c.PDLeader(); to != 0 {
 		send(to, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_RegionHeartbeat{RegionHeartbeat: &pdpb.RegionHeartbeatRequest{
-			Header: &pdpb.RequestHeader{ClusterId: id}, Region: theirs, Leader: leader, Term: r.Term + otherClusterLead,
+			Header: &pdpb.RequestHeader{ClusterId: id}, Region: theirs, Leader: leader, Term: r.Term + otherClusterOffset,
 		}}})
 	}
 	return sent

@@ -26,9 +26,9 @@ func TestInFlightConfChange(t *testing.T) {
 	})
 	c.World.Run(begun.Add(adminTimeout / 2))
 	require.Contains(t, c.UnhealthyOn(1), "membership change pending")
-	c.World.Run(begun.Add(adminTimeout + changeLinger/2))
+	c.World.Run(begun.Add(adminTimeout + confChangeGracePeriod/2))
 	require.Contains(t, c.UnhealthyOn(1), "membership change pending")
 	require.Len(t, c.Regions()[0].Peers, 3)
-	c.World.Run(begun.Add(adminTimeout + changeLinger))
+	c.World.Run(begun.Add(adminTimeout + confChangeGracePeriod))
 	require.Empty(t, c.UnhealthyOn(1))
 }

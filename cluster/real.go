@@ -15,8 +15,8 @@ const (
 	// realTick is the default tick of real stores and PD members. It gives an election timeout of
 	// 0.2 s to 0.4 s.
 	realTick = 20 * time.Millisecond
-	// realSchedule is the scheduling interval of a real PD.
-	realSchedule = 100 * time.Millisecond
+	// realScheduleInterval is the scheduling interval of a real PD.
+	realScheduleInterval = 100 * time.Millisecond
 	// realSplitBytes keeps regions well below real.FrameBytesMaxDefault, because a snapshot is sent
 	// as one message.
 	realSplitBytes = 16 << 20
@@ -37,7 +37,7 @@ func DefaultRealConfig() Config {
 	c.Stores = 3
 	c.Store.TickInterval = realTick
 	c.Store.RegionSplitBytes = realSplitBytes
-	c.PD.ScheduleEvery = realSchedule
+	c.PD.ScheduleEvery = realScheduleInterval
 	c.PD.Tick = realTick
 	return c
 }

@@ -34,31 +34,31 @@ const (
 // for leaked goroutines.
 func TestRealSmoke(t *testing.T) {
 	t.Parallel()
-	c := start(t)
-	do(t, c, "basics", func(p world.Proc) error { return basics(c.Client(p)) })
-	do(t, c, "split", func(p world.Proc) error { return splitAt(p, c, "m") })
+	c := startRealCluster(t)
+	runProc(t, c, "basics", func(p world.Proc) error { return runBasicOps(c.Client(p)) })
+	runProc(t, c, "split", func(p world.Proc) error { return splitAt(p, c, "m") })
 
 	writers := startWriters(t, c, "a", "z")
 	writers.awaitMore(t)
-	victim := leaders(t, c, 0)[0]
+	victim := awaitLeaders(t, c, 0)[0]
 	_, err := c.Crash(victim)
 	require.NoError(t, err)
 	require.False(t, c.Up(victim))
 	writers.awaitMore(t)
-	leaders(t, c, victim)
+	awaitLeaders(t, c, victim)
 	require.NoError(t, c.Restart(victim))
 	writers.awaitMore(t)
 	acked := writers.stop(t)
 
 	require.Empty(t, c.WaitQuiescent(waitTimeout))
-	do(t, c, "read", func(p world.Proc) error { return readAll(c.Client(p), acked) })
+	runProc(t, c, "read", func(p world.Proc) error { return readAll(c.Client(p), acked) })
 	// The restarted store has caught up if it can become leader and serve all data.
-	do(t, c, "transfer", func(p world.Proc) error { return leadAll(p, c, victim) })
-	do(t, c, "read again", func(p world.Proc) error { return readAll(c.Client(p), acked) })
+	runProc(t, c, "transfer", func(p world.Proc) error { return transferAllLeaders(p, c, victim) })
+	runProc(t, c, "read again", func(p world.Proc) error { return readAll(c.Client(p), acked) })
 	require.NoError(t, c.Close())
 }
 
-func start(t *testing.T) *cluster.Real {
+func startRealCluster(t *testing.T) *cluster.Real {
 	cfg := cluster.DefaultRealConfig()
 	cfg.Clients = 2
 	// Only the test transfers leadership.
@@ -70,13 +70,13 @@ func start(t *testing.T) *cluster.Real {
 	return c
 }
 
-func do(t *testing.T, c *cluster.Real, name string, f func(world.Proc) error) {
+func runProc(t *testing.T, c *cluster.Real, name string, f func(world.Proc) error) {
 	t.Helper()
 	require.NoError(t, c.Do(cluster.SetupNode, name, f), name)
 }
 
-// basics runs each basic client operation once.
-func basics(cl *kvclient.Client) error {
+// runBasicOps runs each basic client operation once.
+func runBasicOps(cl *kvclient.Client) error {
 	key, value := []byte("basic"), []byte("one")
 	if _, err := cl.Put(key, value); err != nil {
 		return err
@@ -133,12 +133,12 @@ func splitAt(p world.Proc, c *cluster.Real, border string) error {
 	return nil
 }
 
-// leaders waits until both regions have a leader that is not on the excluded store, and returns the
+// awaitLeaders waits until both regions have a leader that is not on the excluded store, and returns the
 // leaders' stores.
-func leaders(t *testing.T, c *cluster.Real, not world.NodeID) []world.NodeID {
+func awaitLeaders(t *testing.T, c *cluster.Real, not world.NodeID) []world.NodeID {
 	t.Helper()
 	var stores []world.NodeID
-	do(t, c, "leaders", func(p world.Proc) error {
+	runProc(t, c, "leaders", func(p world.Proc) error {
 		return poll(p, "leaders of both halves", func() error {
 			stores = nil
 			for _, r := range c.Regions() {
@@ -155,8 +155,8 @@ func leaders(t *testing.T, c *cluster.Real, not world.NodeID) []world.NodeID {
 	return stores
 }
 
-// leadAll transfers the leadership of every region to the given store.
-func leadAll(p world.Proc, c *cluster.Real, store world.NodeID) error {
+// transferAllLeaders transfers the leadership of every region to the given store.
+func transferAllLeaders(p world.Proc, c *cluster.Real, store world.NodeID) error {
 	return poll(p, "transfer", func() error {
 		var waiting error
 		for _, r := range c.Regions() {
@@ -180,9 +180,9 @@ func readAll(cl *kvclient.Client, acked map[string]string) error {
 }
 
 // poll calls the given function until it returns nil.
-func poll(p world.Proc, what string, ask func() error) error {
+func poll(p world.Proc, what string, cond func() error) error {
 	for end := p.Now().Add(waitTimeout); ; p.Sleep(pollPause) {
-		err := ask()
+		err := cond()
 		if err == nil {
 			return nil
 		}
@@ -194,15 +194,15 @@ func poll(p world.Proc, what string, ask func() error) error {
 
 // writers is a set of clients that write disjoint keys until they are stopped.
 type writers struct {
-	c     *cluster.Real
-	stops atomic.Bool
+	c       *cluster.Real
+	stopped atomic.Bool
 	// acked counts each writer's acknowledged writes, and results receives them when the writer
 	// stops.
 	acked   []atomic.Int64
-	results []chan result
+	results []chan writerResult
 }
 
-type result struct {
+type writerResult struct {
 	acked map[string]string
 	err   error
 }
@@ -212,10 +212,10 @@ func startWriters(t *testing.T, c *cluster.Real, prefixes ...string) *writers {
 	t.Helper()
 	w := &writers{c: c, acked: make([]atomic.Int64, len(prefixes))}
 	for i, prefix := range prefixes {
-		done := make(chan result, 1)
+		done := make(chan writerResult, 1)
 		w.results = append(w.results, done)
 		c.World.Go(cluster.FirstClient+world.NodeID(i), "writer "+prefix, func(p world.Proc) {
-			r := result{err: errors.New("writer was terminated")}
+			r := writerResult{err: errors.New("writer was terminated")}
 			defer func() { done <- r }()
 			r.acked, r.err = w.write(c.Client(p), prefix, &w.acked[i])
 		})
@@ -226,7 +226,7 @@ func startWriters(t *testing.T, c *cluster.Real, prefixes ...string) *writers {
 // write writes until it is stopped. It returns only errors that no fault can explain.
 func (w *writers) write(cl *kvclient.Client, prefix string, count *atomic.Int64) (map[string]string, error) {
 	acked := map[string]string{}
-	for i := 0; !w.stops.Load(); i++ {
+	for i := 0; !w.stopped.Load(); i++ {
 		key, value := fmt.Sprintf("%s%06d", prefix, i), fmt.Sprint("value ", i)
 		_, err := cl.Put([]byte(key), []byte(value))
 		switch {
@@ -248,7 +248,7 @@ func (w *writers) awaitMore(t *testing.T) {
 	for i := range w.acked {
 		target = append(target, w.acked[i].Load()+ackedMin)
 	}
-	do(t, w.c, "await writes", func(p world.Proc) error {
+	runProc(t, w.c, "await writes", func(p world.Proc) error {
 		return poll(p, "writes", func() error {
 			for i := range w.acked {
 				if n := w.acked[i].Load(); n < target[i] {
@@ -263,7 +263,7 @@ func (w *writers) awaitMore(t *testing.T) {
 // stop stops the writers and returns all acknowledged writes.
 func (w *writers) stop(t *testing.T) map[string]string {
 	t.Helper()
-	w.stops.Store(true)
+	w.stopped.Store(true)
 	all := map[string]string{}
 	for _, done := range w.results {
 		r := <-done

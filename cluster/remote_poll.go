@@ -24,24 +24,24 @@ const statusTimeout = 300 * time.Millisecond
 func (c *Remote) poll(p world.Proc) ([]storeView, error) {
 	cl := newClient(p, c.cfg.pdMembers(), kvclient.Options{CallTimeout: realAdminTimeout, OpTimeout: realAdminTimeout})
 	regions, err := []*pdpb.Region(nil), errors.New("PD is down")
-	if slices.ContainsFunc(c.cfg.pdNodes(), c.up) {
+	if slices.ContainsFunc(c.cfg.pdNodes(), c.isUp) {
 		regions, err = cl.Regions()
 	}
 	if err != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return c.seen, err
+		return c.lastViews, err
 	}
 	all := make([]storeView, c.cfg.Stores)
 	for i, id := range c.cfg.storeNodes() {
-		all[i] = storeView{store: id, up: c.up(id)}
+		all[i] = storeView{store: id, up: c.isUp(id)}
 	}
 	cl = newClient(p, c.cfg.pdMembers(), kvclient.Options{CallTimeout: statusTimeout, OpTimeout: statusTimeout})
 	// Locate the PD leader first, because Status tries each node only once.
 	if _, err := cl.Stores(); err != nil {
 		return nil, err
 	}
-	silent := map[uint64]bool{}
+	timedOut := map[uint64]bool{}
 	for _, info := range regions {
 		r := info.GetRegion()
 		for _, m := range r.GetPeers() {
@@ -50,27 +50,27 @@ func (c *Remote) poll(p world.Proc) ([]storeView, error) {
 					m.GetStoreId())
 			}
 			k := &all[m.GetStoreId()-1]
-			if !k.up || silent[m.GetStoreId()] {
+			if !k.up || timedOut[m.GetStoreId()] {
 				continue
 			}
 			// A peer that does not respond is omitted. After a timeout, the store's other peers are
 			// skipped, because a stalled store would time out once per region.
 			began := p.Now()
-			status, its, err := cl.Status(r, m)
-			if err == nil && its != nil {
-				k.peers = append(k.peers, viewOf(m, its, status))
+			status, desc, err := cl.Status(r, m)
+			if err == nil && desc != nil {
+				k.peers = append(k.peers, peerFromStatus(m, desc, status))
 			}
-			silent[m.GetStoreId()] = err != nil && p.Now().Sub(began) >= statusTimeout
+			timedOut[m.GetStoreId()] = err != nil && p.Now().Sub(began) >= statusTimeout
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.seen = all
+	c.lastViews = all
 	return all, nil
 }
 
-// viewOf converts a peer's status response to an event.Peer.
-func viewOf(m *metapb.Peer, r *metapb.Region, st *ordealpb.RegionStatus) event.Peer {
+// peerFromStatus converts a peer's status response to an event.Peer.
+func peerFromStatus(m *metapb.Peer, r *metapb.Region, st *ordealpb.RegionStatus) event.Peer {
 	v := event.Peer{
 		Region: r, Peer: m.GetId(), Initialized: true,
 		Leader: st.GetLeader().GetId() == m.GetId(), Term: st.GetTerm(), Truncated: st.GetTruncatedIndex(),
@@ -82,7 +82,7 @@ func viewOf(m *metapb.Peer, r *metapb.Region, st *ordealpb.RegionStatus) event.P
 // quiescenceBlocker returns the reason why the polled cluster is not quiescent, or "" if it is.
 func (c *Remote) quiescenceBlocker(all []storeView) string {
 	// PD may not know yet of a region that was just split off.
-	regions := currentOf(all)
+	regions := currentRegions(all)
 	next := []byte{}
 	for i, r := range regions {
 		if string(r.region.GetStartKey()) != string(next) {
@@ -102,7 +102,7 @@ func (c *Remote) quiescenceBlocker(all []storeView) string {
 // region returns the current descriptor of a region, or nil.
 func (c *Remote) region(p world.Proc, id uint64) *metapb.Region {
 	all, _ := c.poll(p)
-	return findRegion(currentOf(all), id)
+	return findRegion(currentRegions(all), id)
 }
 
 // Regions implements nemesis.RegionMap. It queries the cluster, so it blocks, especially when nodes
@@ -116,7 +116,7 @@ func (c *Remote) Regions() []nemesis.Region {
 	if err != nil {
 		return nil
 	}
-	return regionsOf(currentOf(all), c.kept)
+	return toNemesisRegions(currentRegions(all), c.explicitJoint)
 }
 
 // PDLeader implements nemesis.PDMembers. It blocks while it queries the members in turn, until one
@@ -125,7 +125,7 @@ func (c *Remote) PDLeader() world.NodeID {
 	var leader world.NodeID
 	_ = c.Do(ProbeNode, "look", func(p world.Proc) error {
 		for i, at := range c.cfg.pdMembers() {
-			if leader != 0 || !c.up(c.cfg.pdNodes()[i]) {
+			if leader != 0 || !c.isUp(c.cfg.pdNodes()[i]) {
 				continue
 			}
 			cl := newClient(p, []world.Addr{at},

@@ -21,20 +21,20 @@ type SingleNode struct {
 	inspections chan func()
 }
 
-// watched wraps an actor so that it can be inspected. It also passes the cluster ID to the world
+// inspectableActor wraps an actor so that it can be inspected. It also passes the cluster ID to the world
 // before the step's messages are sent.
-type watched struct {
+type inspectableActor struct {
 	world.Actor
-	part *SingleNode
+	node *SingleNode
 }
 
 // Step implements world.Actor.
-func (w watched) Step(now world.Time, in []world.Event, out *world.Effects) {
+func (w inspectableActor) Step(now world.Time, in []world.Event, out *world.Effects) {
 	w.Actor.Step(now, in, out)
-	w.part.World.SetClusterID(w.part.clusterID())
+	w.node.World.SetClusterID(w.node.clusterID())
 	select {
-	case look := <-w.part.inspections:
-		look()
+	case inspect := <-w.node.inspections:
+		inspect()
 	default:
 	}
 }
@@ -48,9 +48,9 @@ func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (
 	}
 	p := &SingleNode{World: real.New(net), inspections: make(chan func())}
 	disk := engine.NewDirDisk(filepath.Join(dir, "data"))
-	node := cfg.storeNode(id, disk, storeHooks{booted: func(n *store.Store) { p.store = n }})
+	node := cfg.storeNode(id, disk, storeHooks{onBoot: func(n *store.Store) { p.store = n }})
 	if id >= PDNode && id < FirstClient {
-		node = cfg.pdNode(id, disk, pdHooks{booted: func(m *pd.Member) { p.pd = m }})
+		node = cfg.pdNode(id, disk, pdHooks{onBoot: func(m *pd.Member) { p.pd = m }})
 	}
 	boot := node.Boot
 	node.Boot = func(envs []world.Env) ([]world.Actor, error) {
@@ -60,7 +60,7 @@ func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (
 		}
 		p.World.SetClusterID(p.clusterID())
 		for i, a := range actors {
-			actors[i] = watched{Actor: a, part: p}
+			actors[i] = inspectableActor{Actor: a, node: p}
 		}
 		return actors, nil
 	}
@@ -69,20 +69,20 @@ func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (
 
 // clusterID returns the ID of the node's cluster, or 0 if it has not joined one. It must be called
 // only from the node's own steps.
-func (p *SingleNode) clusterID() uint64 {
-	if p.store != nil {
-		return p.store.ClusterID()
+func (sn *SingleNode) clusterID() uint64 {
+	if sn.store != nil {
+		return sn.store.ClusterID()
 	}
-	return p.pd.ClusterID()
+	return sn.pd.ClusterID()
 }
 
 // Inspect calls f between two steps of the node, passing the store or the PD member and nil for the
 // other. The function must return quickly and must not retain mutable state. It returns ctx's
 // error if no step finishes before ctx is done.
-func (p *SingleNode) Inspect(ctx context.Context, f func(*store.Store, *pd.Member)) error {
+func (sn *SingleNode) Inspect(ctx context.Context, f func(*store.Store, *pd.Member)) error {
 	done := make(chan struct{})
 	select {
-	case p.inspections <- func() { f(p.store, p.pd); close(done) }:
+	case sn.inspections <- func() { f(sn.store, sn.pd); close(done) }:
 		<-done
 		return nil
 	case <-ctx.Done():

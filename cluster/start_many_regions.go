@@ -21,37 +21,37 @@ const (
 	// firstParts is the approximate number of parts in the first generation: few enough to be
 	// spread quickly, but enough for the final regions to be balanced.
 	firstParts = region.SplitKeysMax
-	// evenWithin is the difference in leader or replica counts up to which two stores count as
+	// balanceTolerance is the difference in leader or replica counts up to which two stores count as
 	// balanced. PD tolerates the same difference.
-	evenWithin = 2
-	// spreadMax bounds the wait for the first generation to become balanced. A timeout only leaves
+	balanceTolerance = 2
+	// balanceTimeout bounds the wait for the first generation to become balanced. A timeout only leaves
 	// the regions less balanced.
-	spreadMax = 30 * time.Second
+	balanceTimeout = 30 * time.Second
 )
 
-// startMany implements Start for a cluster with many regions.
-func (c *Sim) startMany() error {
+// startManyRegions implements Start for a cluster with many regions.
+func (c *Sim) startManyRegions() error {
 	keys := c.cfg.SplitKeys
-	if why := c.WaitQuiescent(startMax); why != "" {
-		return fmt.Errorf("cluster: the first region is not ready after %v: %s", startMax, why)
+	if why := c.WaitQuiescent(startTimeout); why != "" {
+		return fmt.Errorf("cluster: the first region is not ready after %v: %s", startTimeout, why)
 	}
-	first, rest := generations(keys, len(c.stores))
+	first, rest := splitKeyGenerations(keys, len(c.stores))
 	if err := c.splitAll([][][]byte{first}); err != nil {
 		return err
 	}
-	c.awaitEven(spreadMax)
+	c.awaitBalanced(balanceTimeout)
 	if err := c.splitAll(rest); err != nil {
 		return err
 	}
-	if why := c.WaitQuiescent(startMax); why != "" {
-		return fmt.Errorf("cluster: not ready after %v: %s", startMax, why)
+	if why := c.WaitQuiescent(startTimeout); why != "" {
+		return fmt.Errorf("cluster: not ready after %v: %s", startTimeout, why)
 	}
 	return nil
 }
 
-// generations divides the split keys into those that split the first region into parts, an equal
+// splitKeyGenerations divides the split keys into those that split the first region into parts, an equal
 // number per store, and those that split each part further.
-func generations(keys [][]byte, stores int) (first [][]byte, rest [][][]byte) {
+func splitKeyGenerations(keys [][]byte, stores int) (first [][]byte, rest [][][]byte) {
 	parts := max(firstParts/stores*stores, 1)
 	regions := len(keys) + 1
 	from := 0
@@ -69,25 +69,25 @@ func generations(keys [][]byte, stores int) (first [][]byte, rest [][][]byte) {
 // splitAll splits regions concurrently, with one proc per list of keys.
 func (c *Sim) splitAll(lists [][][]byte) error {
 	var failed error
-	cutting := len(lists)
+	remaining := len(lists)
 	for _, keys := range lists {
 		c.World.Go(SetupNode, "cut", func(p world.Proc) {
 			if err := splitRegion(p, c.cfg.pdMembers(), keys); err != nil {
 				failed = err
 			}
-			cutting--
+			remaining--
 		})
 	}
-	if !c.World.RunWhile(func() bool { return cutting > 0 }, c.World.Now().Add(startMax)) {
-		return fmt.Errorf("cluster: not split into %d regions after %v", len(c.cfg.SplitKeys)+1, startMax)
+	if !c.World.RunWhile(func() bool { return remaining > 0 }, c.World.Now().Add(startTimeout)) {
+		return fmt.Errorf("cluster: not split into %d regions after %v", len(c.cfg.SplitKeys)+1, startTimeout)
 	}
 	return failed
 }
 
 // splitRegion splits one region at keys, in batches of the maximum size, within startTimeout.
 func splitRegion(p world.Proc, pdMembers []world.Addr, keys [][]byte) error {
-	end := p.Now().Add(startMax)
-	cl := newClient(p, pdMembers, kvclient.Options{OpTimeout: startMax})
+	end := p.Now().Add(startTimeout)
+	cl := newClient(p, pdMembers, kvclient.Options{OpTimeout: startTimeout})
 	for len(keys) > 0 {
 		r, _, err := cl.LocateRegion(keys[0])
 		if err != nil {
@@ -102,7 +102,7 @@ func splitRegion(p world.Proc, pdMembers []world.Addr, keys [][]byte) error {
 		// iteration checks the outcome.
 		_, err = cl.BatchSplit(some, true)
 		if p.Now() >= end {
-			return fmt.Errorf("cluster: split at %q timed out after %v (last error: %v)", keys[0], startMax, err)
+			return fmt.Errorf("cluster: split at %q timed out after %v (last error: %v)", keys[0], startTimeout, err)
 		}
 		if err != nil {
 			p.Sleep(splitPause)
@@ -111,17 +111,17 @@ func splitRegion(p world.Proc, pdMembers []world.Addr, keys [][]byte) error {
 	return nil
 }
 
-// awaitEven runs the simulation for up to limit, until replicas and leaders are balanced across the
+// awaitBalanced runs the simulation for up to limit, until replicas and leaders are balanced across the
 // stores.
-func (c *Sim) awaitEven(limit time.Duration) {
+func (c *Sim) awaitBalanced(limit time.Duration) {
 	end := c.World.Now().Add(limit)
-	for c.World.Now() < end && !(c.QuiescenceBlocker() == "" && even(currentOf(c.storeViews()), len(c.stores))) {
-		c.World.Run(min(end, c.World.Now().Add(settleStep)))
+	for c.World.Now() < end && !(c.QuiescenceBlocker() == "" && isBalanced(currentRegions(c.storeViews()), len(c.stores))) {
+		c.World.Run(min(end, c.World.Now().Add(settlePollInterval)))
 	}
 }
 
-// even reports whether leaders and replicas are balanced across the stores.
-func even(all []regionView, stores int) bool {
+// isBalanced reports whether leaders and replicas are balanced across the stores.
+func isBalanced(all []regionView, stores int) bool {
 	leaders, replicas := make([]int, stores), make([]int, stores)
 	for _, r := range all {
 		if r.leader == 0 {
@@ -139,5 +139,5 @@ func even(all []regionView, stores int) bool {
 		}
 		return most - least
 	}
-	return differ(leaders) <= evenWithin && differ(replicas) <= evenWithin
+	return differ(leaders) <= balanceTolerance && differ(replicas) <= balanceTolerance
 }

@@ -13,16 +13,16 @@ import (
 	"ordeal/world"
 )
 
-// TestGenerations checks that the two generations contain every split key once, and that all parts
+// TestSplitKeyGenerations checks that the two generations contain every split key once, and that all parts
 // get about the same number of regions.
-func TestGenerations(t *testing.T) {
+func TestSplitKeyGenerations(t *testing.T) {
 	for _, stores := range []int{1, 3, 5, 25, 99} {
 		for _, n := range []int{manyRegions, 1000, 9999, 16383} {
 			var keys [][]byte
 			for i := range n {
 				keys = append(keys, fmt.Appendf(nil, "%05d", i))
 			}
-			first, rest := generations(keys, stores)
+			first, rest := splitKeyGenerations(keys, stores)
 			require.LessOrEqual(t, len(first), region.SplitKeysMax)
 			require.Len(t, rest, len(first)+1)
 			var all [][]byte
@@ -40,7 +40,7 @@ func TestGenerations(t *testing.T) {
 	}
 }
 
-func TestEven(t *testing.T) {
+func TestIsBalanced(t *testing.T) {
 	led := func(by world.NodeID, on ...uint64) regionView {
 		r := &metapb.Region{}
 		for _, s := range on {
@@ -49,8 +49,8 @@ func TestEven(t *testing.T) {
 		return regionView{region: r, leader: by}
 	}
 	all := []regionView{led(1, 1, 2), led(1, 1, 3)}
-	require.True(t, even(all, 3))
-	require.False(t, even(append(all, led(1, 1, 2, 3)), 3), "store 1 has all three leaders")
-	require.False(t, even(append(all, led(0, 1, 2, 3)), 3), "one region has no leader")
-	require.False(t, even([]regionView{led(1, 1), led(2, 1), led(3, 1)}, 3), "store 1 has all replicas")
+	require.True(t, isBalanced(all, 3))
+	require.False(t, isBalanced(append(all, led(1, 1, 2, 3)), 3), "store 1 has all three leaders")
+	require.False(t, isBalanced(append(all, led(0, 1, 2, 3)), 3), "one region has no leader")
+	require.False(t, isBalanced([]regionView{led(1, 1), led(2, 1), led(3, 1)}, 3), "store 1 has all replicas")
 }

@@ -24,11 +24,11 @@ func (c *Sim) Peers(all []event.Peer) []event.Peer {
 func (c *Sim) Machine(on world.NodeID) event.Machine {
 	s, now := c.store(on), c.World.Now()
 	m := event.Machine{
-		Up: now.Sub(s.upSince), Healthy: c.isHealthy(on) && !c.failsAt(on), Blocked: s.deaf,
+		Uptime: now.Sub(s.upSince), Healthy: c.isHealthy(on) && !c.hasErrorFailpoint(on), Blocked: s.diskStalled,
 		DiskFails: s.diskFault != nemesis.DiskFault{}, DiskStalls: s.diskFault.Stalls, DiskLow: s.diskFault.Low,
 	}
 	if !m.Blocked && !c.World.Paused(on) {
-		m.Responsive = now.Sub(max(c.resumed, s.responsiveSince))
+		m.ResponsiveFor = now.Sub(max(c.resumedAt, s.responsiveSince))
 	}
 	return m
 }
@@ -60,7 +60,7 @@ func (c *Sim) PDRegions() (leader world.NodeID, regions []uint64) {
 
 // LinksHealthy implements event.View.
 func (c *Sim) LinksHealthy() bool {
-	return c.activeFaults&faultLinks == 0 && c.World.Now() >= c.linkedFrom
+	return c.activeFaults&faultLinks == 0 && c.World.Now() >= c.linksHealthyFrom
 }
 
 // OnlyDisksFail implements event.View.
@@ -81,50 +81,50 @@ func (c *Sim) MergingOn(id uint64) (stores []world.NodeID) {
 	return stores
 }
 
-// MayElect implements event.View.
-func (c *Sim) MayElect(region uint64, peer *metapb.Peer) bool {
+// CanVote implements event.View.
+func (c *Sim) CanVote(region uint64, peer *metapb.Peer) bool {
 	s := c.store(world.NodeID(peer.GetStoreId()))
-	return s != nil && c.World.Up(s.id) && s.store.MayElect(region, peer.GetId())
+	return s != nil && c.World.Up(s.id) && s.store.CanVote(region, peer.GetId())
 }
 
-// Silence implements event.View. It also supports PD leaders.
-func (c *Sim) Silence(leader world.NodeID, region, peer uint64) uint64 {
+// TimeoutsSinceContact implements event.View. It also supports PD leaders.
+func (c *Sim) TimeoutsSinceContact(leader world.NodeID, region, peer uint64) uint64 {
 	if slices.Contains(c.PDs(), leader) {
 		return c.PDMember(leader).ContactAge(peer)
 	}
-	return c.store(leader).store.Silence(region, peer)
+	return c.store(leader).store.TimeoutsSinceContact(region, peer)
 }
 
-// Waiting implements event.View.
-func (c *Sim) Waiting(on world.NodeID, region uint64) int {
+// PendingWrites implements event.View.
+func (c *Sim) PendingWrites(on world.NodeID, region uint64) int {
 	if s := c.store(on); s != nil {
 		p, _ := s.store.Peer(region)
-		return p.Waiting
+		return p.PendingWrites
 	}
 	return 0
 }
 
-// noteDeaf records whether a store ignores messages because its disk is stalled.
-func (c *Sim) noteDeaf(e event.Load) {
+// recordDiskStall records whether a store ignores messages because its disk is stalled.
+func (c *Sim) recordDiskStall(e event.Load) {
 	switch s := c.store(e.Store); {
 	case e.DiskStalled:
-		s.deaf = true
-	case s.deaf:
-		s.deaf = false
+		s.diskStalled = true
+	case s.diskStalled:
+		s.diskStalled = false
 		s.responsiveSince = c.World.Now()
 	}
 }
 
 // CountHibernating returns the number of hibernating peers and the total number of peers on running
 // stores.
-func (c *Sim) CountHibernating() (asleep, all int) {
+func (c *Sim) CountHibernating() (hibernating, all int) {
 	for _, p := range c.Peers(nil) {
 		all++
 		if p.Hibernating {
-			asleep++
+			hibernating++
 		}
 	}
-	return asleep, all
+	return hibernating, all
 }
 
 // SizeCheckPending returns a region, if any, that its leader still has to measure, split or merge

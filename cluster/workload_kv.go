@@ -35,9 +35,9 @@ var _ interface {
 // NewKV returns a KV that uses c.
 func NewKV(c *kvclient.Client) *KV { return &KV{c: c} }
 
-// NewWatchedKV is like NewKV, but also passes the statistics of each operation to the callback.
-func NewWatchedKV(c *kvclient.Client, tried func(kvclient.OpStats)) *KV {
-	return &KV{c: c, onStats: tried}
+// NewKVWithStats is like NewKV, but also passes the statistics of each operation to the callback.
+func NewKVWithStats(c *kvclient.Client, onStats func(kvclient.OpStats)) *KV {
+	return &KV{c: c, onStats: onStats}
 }
 
 // Positions implements workloads.LogPositions.
@@ -87,16 +87,16 @@ func (k *KV) Delete(_ context.Context, key string) error {
 // CompareAndSwap implements workloads.KV.
 func (k *KV) CompareAndSwap(_ context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
 	swapped, seen, found, w, err := k.c.CompareAndSwap([]byte(key), []byte(old.Value), !old.Found, []byte(value))
-	return swap(swapped, seen, found), k.recordResponse(err, w)
+	return newSwapResult(swapped, seen, found), k.recordResponse(err, w)
 }
 
 // CompareAndDelete implements workloads.CompareAndDeleter.
 func (k *KV) CompareAndDelete(_ context.Context, key, old string) (workloads.Swap, error) {
 	swapped, seen, found, w, err := k.c.CompareAndDelete([]byte(key), []byte(old))
-	return swap(swapped, seen, found), k.recordResponse(err, w)
+	return newSwapResult(swapped, seen, found), k.recordResponse(err, w)
 }
 
-func swap(swapped bool, seen []byte, found bool) workloads.Swap {
+func newSwapResult(swapped bool, seen []byte, found bool) workloads.Swap {
 	return workloads.Swap{Swapped: swapped, Seen: &workloads.Value{Found: found, Value: string(seen)}}
 }
 

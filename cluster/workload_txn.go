@@ -33,8 +33,8 @@ var _ interface {
 
 // NewTxnKV returns a TxnKV that uses c. If mayCrash is true, the client may crash at any point in a
 // transaction. If onStats is not nil, it receives the statistics of each transaction.
-func NewTxnKV(c *kvclient.Client, rand *rand.Rand, dies bool, tried func(kvclient.OpStats)) *TxnKV {
-	return &TxnKV{c: c, rand: rand, mayCrash: dies, onStats: tried}
+func NewTxnKV(c *kvclient.Client, rand *rand.Rand, mayCrash bool, onStats func(kvclient.OpStats)) *TxnKV {
+	return &TxnKV{c: c, rand: rand, mayCrash: mayCrash, onStats: onStats}
 }
 
 const (
@@ -108,7 +108,7 @@ func (k *TxnKV) read(t *kvclient.Txn, keys [][]byte) ([]workloads.Value, error) 
 			found[string(p.GetKey())] = string(p.GetValue())
 		}
 		if len(pairs) < scanLimit {
-			return inOrder(keys, found), nil
+			return valuesInKeyOrder(keys, found), nil
 		}
 	}
 	values, err := t.Get(keys...)
@@ -117,10 +117,10 @@ func (k *TxnKV) read(t *kvclient.Txn, keys [][]byte) ([]workloads.Value, error) 
 			found[string(keys[i])] = string(v.Value)
 		}
 	}
-	return inOrder(keys, found), err
+	return valuesInKeyOrder(keys, found), err
 }
 
-func inOrder(keys [][]byte, found map[string]string) (values []workloads.Value) {
+func valuesInKeyOrder(keys [][]byte, found map[string]string) (values []workloads.Value) {
 	for _, key := range keys {
 		value, ok := found[string(key)]
 		values = append(values, workloads.Value{Found: ok, Value: value})

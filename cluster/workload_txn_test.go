@@ -13,8 +13,8 @@ import (
 	"ordeal/world/sim"
 )
 
-// inTxnCluster runs f as a client of a transactional cluster with two regions.
-func inTxnCluster(t *testing.T, f func(world.Proc, *kvclient.Client)) {
+// withTxnCluster runs f as a client of a transactional cluster with two regions.
+func withTxnCluster(t *testing.T, f func(world.Proc, *kvclient.Client)) {
 	t.Helper()
 	net := sim.DefaultNet()
 	net.Loss = 0
@@ -34,14 +34,14 @@ func inTxnCluster(t *testing.T, f func(world.Proc, *kvclient.Client)) {
 	require.NoError(t, w.Close())
 }
 
-func puts(value string, keys ...string) (all []*kvrpcpb.Mutation) {
+func putMutations(value string, keys ...string) (all []*kvrpcpb.Mutation) {
 	for _, k := range keys {
 		all = append(all, &kvrpcpb.Mutation{Key: []byte(k), Value: []byte(value)})
 	}
 	return all
 }
 
-func read(t *testing.T, c *kvclient.Client, keys ...string) (values []string) {
+func readKeys(t *testing.T, c *kvclient.Client, keys ...string) (values []string) {
 	t.Helper()
 	x, err := c.Begin(kvclient.TxnOptions{})
 	require.NoError(t, err)
@@ -59,24 +59,24 @@ func read(t *testing.T, c *kvclient.Client, keys ...string) (values []string) {
 
 func TestTransactions(t *testing.T) {
 	t.Parallel()
-	inTxnCluster(t, func(_ world.Proc, c *kvclient.Client) {
+	withTxnCluster(t, func(_ world.Proc, c *kvclient.Client) {
 		begin := func() *kvclient.Txn {
 			x, err := c.Begin(kvclient.TxnOptions{})
 			require.NoError(t, err)
 			return x
 		}
 		early, late := begin(), begin()
-		require.NoError(t, late.Commit(puts("1", "a", "z")))
+		require.NoError(t, late.Commit(putMutations("1", "a", "z")))
 		got, err := early.Get([]byte("a"))
 		require.NoError(t, err)
 		require.False(t, got[0].Found, "the key was committed after the transaction began")
-		require.ErrorIs(t, early.Commit(puts("2", "z", "b")), kvclient.ErrNotExecuted)
-		require.Equal(t, []string{"1", "", "1"}, read(t, c, "a", "b", "z"))
+		require.ErrorIs(t, early.Commit(putMutations("2", "z", "b")), kvclient.ErrNotExecuted)
+		require.Equal(t, []string{"1", "", "1"}, readKeys(t, c, "a", "b", "z"))
 
 		locks := begin()
 		require.NoError(t, locks.Lock([]byte("a"), []byte("z")))
-		require.NoError(t, locks.Commit(puts("3", "z")))
-		require.Equal(t, []string{"1", "3"}, read(t, c, "a", "z"))
+		require.NoError(t, locks.Commit(putMutations("3", "z")))
+		require.Equal(t, []string{"1", "3"}, readKeys(t, c, "a", "z"))
 
 		pairs, err := begin().Scan([]byte("a"), nil, 10)
 		require.NoError(t, err)
@@ -91,11 +91,11 @@ func TestTransactions(t *testing.T) {
 // wait for it to expire.
 func TestLockOfCrashedClient(t *testing.T) {
 	t.Parallel()
-	inTxnCluster(t, func(p world.Proc, c *kvclient.Client) {
+	withTxnCluster(t, func(p world.Proc, c *kvclient.Client) {
 		left := 2 // allow the calls that begin the transaction and lock the key
 		x, err := c.Begin(kvclient.TxnOptions{Crash: func() bool { left--; return left < 0 }})
 		require.NoError(t, err)
-		require.ErrorIs(t, x.Commit(puts("1", "a")), kvclient.ErrClientCrashed)
+		require.ErrorIs(t, x.Commit(putMutations("1", "a")), kvclient.ErrClientCrashed)
 		began := p.Now()
 		pairs, _, last, err := c.Txn().ScanPart([]byte("a"), []byte("b"), 10)
 		require.NoError(t, err)
@@ -107,11 +107,11 @@ func TestLockOfCrashedClient(t *testing.T) {
 	})
 }
 
-// TestClientDies crashes a client at each of its calls and checks that readers see all of its
+// TestClientCrashAtomicity crashes a client at each of its calls and checks that readers see all of its
 // transaction or none of it.
-func TestClientDies(t *testing.T) {
+func TestClientCrashAtomicity(t *testing.T) {
 	t.Parallel()
-	inTxnCluster(t, func(_ world.Proc, c *kvclient.Client) {
+	withTxnCluster(t, func(_ world.Proc, c *kvclient.Client) {
 		for _, locks := range []bool{false, true} {
 			committed := 0
 			for calls, alive := 0, false; !alive; calls++ {
@@ -121,9 +121,9 @@ func TestClientDies(t *testing.T) {
 					err = x.Lock([]byte(a), []byte(z))
 				}
 				if err == nil {
-					err = x.Commit(puts("1", a, z))
+					err = x.Commit(putMutations("1", a, z))
 				}
-				seen := read(t, c, a, z)
+				seen := readKeys(t, c, a, z)
 				require.Equal(t, seen[0], seen[1], "after %d calls", calls)
 				require.Equal(t, err == nil, seen[0] == "1")
 				if alive = left >= 0; err == nil {

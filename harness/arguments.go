@@ -25,7 +25,7 @@ func ParseArgs(fs *flag.FlagSet, args []string) (rest []string, err error) {
 		// Package flag stops at the first positional argument, but more flags may follow it.
 		args = fs.Args()
 		switch {
-		case err != nil && strings.HasPrefix(err.Error(), undefinedFlag) && negative.MatchString(last):
+		case err != nil && strings.HasPrefix(err.Error(), undefinedFlag) && negativeNumber.MatchString(last):
 			rest = append(rest, last)
 			continue
 		case err != nil:
@@ -43,8 +43,8 @@ func ParseArgs(fs *flag.FlagSet, args []string) (rest []string, err error) {
 // undefinedFlag is the prefix of package flag's error for an unknown flag.
 const undefinedFlag = "flag provided but not defined: "
 
-// negative matches the start of a negative number, which is not a flag.
-var negative = regexp.MustCompile(`^-\.?[0-9]`)
+// negativeNumber matches the start of a negative number, which is not a flag.
+var negativeNumber = regexp.MustCompile(`^-\.?[0-9]`)
 
 // flagError rewrites an error from package flag. For an unknown flag it lists the valid ones.
 func flagError(fs *flag.FlagSet, err error) error {

@@ -18,7 +18,7 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-func TestArgumentsThatBeginWithADash(t *testing.T) {
+func TestDashPrefixedArguments(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		args, want string

@@ -19,19 +19,19 @@ var capabilities = []reflect.Type{
 // checkCapabilities returns an error if s implements only part of a capability or has a capability's
 // method with the wrong signature.
 func checkCapabilities(s System) error {
-	is := reflect.TypeOf(s)
-	for _, power := range capabilities {
-		for i := 0; i < power.NumMethod() && !is.Implements(power); i++ {
-			want := power.Method(i)
+	typ := reflect.TypeOf(s)
+	for _, capability := range capabilities {
+		for i := 0; i < capability.NumMethod() && !typ.Implements(capability); i++ {
+			want := capability.Method(i)
 			have := reflect.ValueOf(s).MethodByName(want.Name)
 			switch {
 			case !have.IsValid():
 			case have.Type() != want.Type:
 				return fmt.Errorf("%v: method %s has type %v, but nemesis.%s requires %v; rename it or change its signature",
-					is, want.Name, have.Type(), power.Name(), want.Type)
-			case power.NumMethod() > 1:
+					typ, want.Name, have.Type(), capability.Name(), want.Type)
+			case capability.NumMethod() > 1:
 				return fmt.Errorf("%v has %s but does not fully implement nemesis.%s; see go doc %s %s",
-					is, want.Name, power.Name(), power.PkgPath(), power.Name())
+					typ, want.Name, capability.Name(), capability.PkgPath(), capability.Name())
 			}
 		}
 	}

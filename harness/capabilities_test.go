@@ -11,22 +11,22 @@ import (
 	"ordeal/world"
 )
 
-type numbersLeader struct{ toy }
+type wrongLeaderSignature struct{ toy }
 
-func (numbersLeader) Leader() uint64 { return 1 }
+func (wrongLeaderSignature) Leader() uint64 { return 1 }
 
-type halfMember struct{ toy }
+type partialMembers struct{ toy }
 
-func (halfMember) AddPeer(world.Proc, uint64, world.NodeID) error { return nil }
+func (partialMembers) AddPeer(world.Proc, uint64, world.NodeID) error { return nil }
 
 // TestMismatchedCapabilities checks that a nearly implemented capability is an error instead of
 // silently disabling its faults.
 func TestMismatchedCapabilities(t *testing.T) {
 	t.Parallel()
-	_, err := harness.Run(harness.Config{System: numbersLeader{}})
+	_, err := harness.Run(harness.Config{System: wrongLeaderSignature{}})
 	require.EqualError(t, err, "harness_test.numbersLeader: method Leader has type func() uint64, but nemesis.Leaders requires "+
 		"func() world.NodeID; rename it or change its signature")
-	_, err = harness.Run(harness.Config{System: halfMember{}})
+	_, err = harness.Run(harness.Config{System: partialMembers{}})
 	require.EqualError(t, err,
 		"harness_test.halfMember has AddPeer but does not fully implement nemesis.Members; see go doc "+
 			reflect.TypeFor[nemesis.Members]().PkgPath()+" Members")

@@ -37,21 +37,21 @@ func (s *Session) RecordPanic(recovered any) (evidence string) {
 // and affects the verdict only once it is passed to Add.
 func (s *Session) CheckHistory() (checker.Result, error) {
 	if s.history != nil {
-		return s.checked, s.checkErr
+		return s.checkResult, s.checkErr
 	}
 	s.checkErr = s.checkHistory()
-	for i := range s.checked.Violations {
+	for i := range s.checkResult.Violations {
 		if s.Reads != "" || s.Load.Transactions {
 			break // anomalies depend on the consistency model, and package txn names its own
 		}
-		v := &s.checked.Violations[i]
+		v := &s.checkResult.Violations[i]
 		was := v.Message
 		checker.Explain(v, s.history)
-		if at := slices.Index(s.checked.Reasons, was); at >= 0 {
-			s.checked.Reasons[at] = v.Title()
+		if at := slices.Index(s.checkResult.Reasons, was); at >= 0 {
+			s.checkResult.Reasons[at] = v.Title()
 		}
 	}
-	return s.checked, s.checkErr
+	return s.checkResult, s.checkErr
 }
 
 func (s *Session) checkHistory() (err error) {
@@ -59,17 +59,17 @@ func (s *Session) checkHistory() (err error) {
 	s.counts = s.history.Count()
 	opts := checker.Options{Engine: s.Engine}
 	if s.Load.Transactions {
-		s.checked = txn.Check(txn.FromOperations(s.history), txn.Options{Level: s.Level, Rewrites: true}).Result
+		s.checkResult = txn.Check(txn.FromOperations(s.history), txn.Options{Level: s.Level, Rewrites: true}).Result
 		return nil
 	}
 	if m := objects.ByName(s.Load.Model); m != nil {
-		s.checked, err = m.Check(s.history, "", opts)
+		s.checkResult, err = m.Check(s.history, "", opts)
 		return err
 	}
 	opts.Reads = s.Reads
-	s.checked = checker.Check(s.history, opts)
-	if ops := revision.FromHistory(s.history); ops != nil && s.Reads == "" && s.checked.Verdict == checker.OK {
-		s.checked = revision.Check(ops, revision.Store, opts)
+	s.checkResult = checker.Check(s.history, opts)
+	if ops := revision.FromHistory(s.history); ops != nil && s.Reads == "" && s.checkResult.Verdict == checker.OK {
+		s.checkResult = revision.Check(ops, revision.Store, opts)
 	}
 	return nil
 }
@@ -93,19 +93,19 @@ func (s *Session) Conclude(cut bool) {
 		return // the run was incomplete
 	}
 	if s.counts.Ok == 0 {
-		s.inconclusive(KindNoOperations, nil)
+		s.markInconclusive(KindNoOperations, nil)
 	}
 	tookEffect := slices.ContainsFunc(s.faults(), func(f Fault) bool { return f.TookEffect })
 	if (s.Config.Schedule != "" || s.Nemesis != noFaults) && !tookEffect {
-		s.inconclusive(KindNoFaults, nil)
+		s.markInconclusive(KindNoFaults, nil)
 	}
 }
 
 // Panicked reports whether a panic ended the run.
 func (s *Session) Panicked() bool { return s.panicked }
 
-// inconclusive makes the verdict at best INCONCLUSIVE. cause, if not nil, is added to the reason.
-func (s *Session) inconclusive(kind string, cause error) {
+// markInconclusive makes the verdict at best INCONCLUSIVE. cause, if not nil, is added to the reason.
+func (s *Session) markInconclusive(kind string, cause error) {
 	if s.verdict == checker.OK {
 		s.verdict, s.kind = checker.INCONCLUSIVE, kind
 	}

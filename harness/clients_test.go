@@ -19,8 +19,8 @@ func TestReaders(t *testing.T) {
 	for _, c := range []struct{ asked, clients, nodes, want int }{
 		{0, 5, 3, 1}, {0, 6, 3, 3}, {0, 64, 3, 21}, {0, 20, 3, 6}, {0, 10, 1, 3}, {2, 64, 3, 2}, {-1, 64, 3, -1},
 	} {
-		require.Equal(t, c.want, readers(c.asked, c.clients, c.nodes, system), "%+v", c)
+		require.Equal(t, c.want, numReaders(c.asked, c.clients, c.nodes, system), "%+v", c)
 	}
-	require.Zero(t, readers(0, 64, 3, nil))
+	require.Zero(t, numReaders(0, 64, 3, nil))
 	require.Equal(t, 2, NodeOfClient(5, 3))
 }

@@ -13,21 +13,21 @@ import (
 type Isolated interface{ Isolation() txn.Level }
 
 // resolveConsistency normalizes t.Reads and returns the isolation level to check for transactions.
-func (t *Config) resolveConsistency(load workloads.Workload) (level txn.Level, err error) {
-	if t.Reads, err = checker.ParseReads(string(t.Reads)); err != nil {
+func (c *Config) resolveConsistency(load workloads.Workload) (level txn.Level, err error) {
+	if c.Reads, err = checker.ParseReads(string(c.Reads)); err != nil {
 		return level, fmt.Errorf("reads: %w", err)
 	}
-	if t.Reads == checker.EventualReads {
-		return level, fmt.Errorf("reads %q: only supported by `ordeal check`, for recorded histories", t.Reads)
+	if c.Reads == checker.EventualReads {
+		return level, fmt.Errorf("reads %q: only supported by `ordeal check`, for recorded histories", c.Reads)
 	}
-	if t.Reads != "" && load.Model != "" {
-		return level, fmt.Errorf("reads %q: applies only to registers, and workload %s has none", t.Reads, t.Workload)
+	if c.Reads != "" && load.Model != "" {
+		return level, fmt.Errorf("reads %q: applies only to registers, and workload %s has none", c.Reads, c.Workload)
 	}
-	if t.Consistency != "" {
-		if level, err = txn.ParseLevel(t.Consistency); err != nil {
-			return level, fmt.Errorf("consistency %q: %w", t.Consistency, err)
+	if c.Consistency != "" {
+		if level, err = txn.ParseLevel(c.Consistency); err != nil {
+			return level, fmt.Errorf("consistency %q: %w", c.Consistency, err)
 		}
-	} else if s, ok := t.System.(Isolated); ok {
+	} else if s, ok := c.System.(Isolated); ok {
 		level = s.Isolation()
 	}
 	return level, nil

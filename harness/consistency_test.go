@@ -14,19 +14,19 @@ import (
 	"ordeal/world"
 )
 
-// snapshots is a system with snapshot isolation. A transaction aborts only on a write-write
+// snapshotSystem is a system with snapshot isolation. A transaction aborts only on a write-write
 // conflict.
-type snapshots struct{ data map[string]string }
+type snapshotSystem struct{ data map[string]string }
 
-func (s *snapshots) Start(*harness.Testbed) error {
+func (s *snapshotSystem) Start(*harness.Testbed) error {
 	s.data = map[string]string{}
 	return nil
 }
 
-func (s *snapshots) Client(p world.Proc, _ int) workloads.KV { return snapshotClient{s, p} }
+func (s *snapshotSystem) Client(p world.Proc, _ int) workloads.KV { return snapshotClient{s, p} }
 
 type snapshotClient struct {
-	*snapshots
+	*snapshotSystem
 	p world.Proc
 }
 
@@ -76,11 +76,11 @@ func TestConsistency(t *testing.T) {
 	for level, want := range map[string]checker.Verdict{
 		"": checker.FAIL, "serializable": checker.FAIL, "strong-snapshot-isolation": checker.OK, "read-committed": checker.OK,
 	} {
-		r, err := harness.Run(harness.Config{System: &snapshots{}, Workload: "txn", Nemesis: "none", Duration: time.Second, Consistency: level})
+		r, err := harness.Run(harness.Config{System: &snapshotSystem{}, Workload: "txn", Nemesis: "none", Duration: time.Second, Consistency: level})
 		require.NoError(t, err)
 		require.Equal(t, want, r.Verdict, "%s: %q", level, r.Reasons)
 	}
-	_, err := harness.Run(harness.Config{System: &snapshots{}, Workload: "txn", Consistency: "perfect"})
+	_, err := harness.Run(harness.Config{System: &snapshotSystem{}, Workload: "txn", Consistency: "perfect"})
 	require.ErrorContains(t, err, "want strict-serializable")
 	_, err = harness.Run(harness.Config{System: toy{}, Workload: "txn", Nemesis: "none"})
 	require.ErrorContains(t, err, "needs a client with transactions")

@@ -16,8 +16,8 @@ const (
 	statusWidth = 78
 	// lineWidth is the width to which results and help are wrapped.
 	lineWidth = 100
-	// statusEvery is the interval between status lines if the output is not a terminal.
-	statusEvery = 10 * time.Second
+	// statusInterval is the interval between status lines if the output is not a terminal.
+	statusInterval = 10 * time.Second
 )
 
 // Console displays progress. On a terminal it overwrites one status line; otherwise it prints a new
@@ -70,7 +70,7 @@ func (c *Console) Status(text string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.terminal {
-		if now := time.Now(); now.Sub(c.last) >= statusEvery {
+		if now := time.Now(); now.Sub(c.last) >= statusInterval {
 			c.last = now
 			fmt.Fprintln(c.w, text)
 		}

@@ -22,7 +22,7 @@ func TestConsoleOverwritesOnlyOnTerminals(t *testing.T) {
 	out.Reset()
 	c = NewConsole(&out)
 	c.Status("not yet")
-	c.last = time.Now().Add(-statusEvery)
+	c.last = time.Now().Add(-statusInterval)
 	c.Status("now")
 	c.Status("not again")
 	require.Equal(t, "now\n", out.String())

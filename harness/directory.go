@@ -21,8 +21,8 @@ import (
 
 // Subdirectories of a run's directory.
 const (
-	// SmallDir holds the shrunk run.
-	SmallDir = "small"
+	// ShrunkDir holds the shrunk run.
+	ShrunkDir = "small"
 	// ReplayDir holds the latest replay.
 	ReplayDir = "replay"
 )
@@ -31,7 +31,7 @@ const (
 const partSuffix = ".part"
 
 // runFiles are the names that a run writes, in addition to logs.
-var runFiles = []string{SummaryFile, ScheduleFile, HistoryFile, ReportFile, CrashFile, SmallDir, ReplayDir}
+var runFiles = []string{SummaryFile, ScheduleFile, HistoryFile, ReportFile, CrashFile, ShrunkDir, ReplayDir}
 
 // RemoveRun removes the files of the run in dir, and dir itself unless it contains other files.
 // It returns a usage error if dir is neither missing, nor empty, nor the directory of a run.
@@ -126,8 +126,8 @@ func (c Config) writeFile(name, text string) error {
 	return os.WriteFile(filepath.Join(c.Out, name), []byte(text), 0o644)
 }
 
-// write writes the history, the notes and the report.
-func (s *Session) write(sum *Summary) (err error) {
+// writeResults writes the history, the notes and the report.
+func (s *Session) writeResults(sum *Summary) (err error) {
 	if s.Notes != "" {
 		err = s.writeFile(CrashFile, s.Notes)
 	}
@@ -156,8 +156,8 @@ func (s *Session) Page() report.Data {
 	return d
 }
 
-// linkSmaller adds a link to the shrunk run, whose size is given, to the report in dir.
-func linkSmaller(dir, size string) error {
+// linkShrunkRun adds a link to the shrunk run, whose size is given, to the report in dir.
+func linkShrunkRun(dir, size string) error {
 	name := filepath.Join(dir, ReportFile)
 	page, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -165,5 +165,5 @@ func linkSmaller(dir, size string) error {
 	} else if err != nil {
 		return err
 	}
-	return os.WriteFile(name, report.LinkShrunk(page, SmallDir+"/"+ReportFile, size), 0o644)
+	return os.WriteFile(name, report.LinkShrunk(page, ShrunkDir+"/"+ReportFile, size), 0o644)
 }

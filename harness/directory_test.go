@@ -43,19 +43,19 @@ func TestMainKeepsDirectories(t *testing.T) {
 		out := t.TempDir()
 		cfg := harness.Config{System: toy{anyReads: bad}, Nemesis: "partition", Duration: time.Second, Out: out}
 		code, _ := runMain(cfg, "-shrink=0", "-seeds=2", "-keep=1")
-		folders, err := os.ReadDir(out)
+		dirs, err := os.ReadDir(out)
 		require.NoError(t, err)
 		if bad {
 			require.Equal(t, harness.ExitFail, code)
-			require.Len(t, folders, 2)
+			require.Len(t, dirs, 2)
 		} else {
 			require.Equal(t, harness.ExitOK, code)
-			require.Len(t, folders, 1)
+			require.Len(t, dirs, 1)
 		}
 	}
 }
 
-func TestOnlyDirectoriesOfRunsAreReplaced(t *testing.T) {
+func TestOnlyRunDirectoriesAreReplaced(t *testing.T) {
 	t.Parallel()
 	c := harness.Config{System: toy{}, Nemesis: "none", Duration: 100 * time.Millisecond, Out: t.TempDir()}
 	run := func() error {
@@ -63,7 +63,7 @@ func TestOnlyDirectoriesOfRunsAreReplaced(t *testing.T) {
 		return err
 	}
 	require.NoError(t, run(), "an empty directory")
-	oldLog, oldSmall := filepath.Join(c.Out, "n7.log"), filepath.Join(c.Out, harness.SmallDir)
+	oldLog, oldSmall := filepath.Join(c.Out, "n7.log"), filepath.Join(c.Out, harness.ShrunkDir)
 	require.NoError(t, errors.Join(os.WriteFile(oldLog, nil, 0o644), os.Mkdir(oldSmall, 0o755)))
 	require.NoError(t, run(), "the directory of an earlier run")
 	require.NoFileExists(t, oldLog)
@@ -79,7 +79,7 @@ func TestOnlyDirectoriesOfRunsAreReplaced(t *testing.T) {
 	require.True(t, harness.IsUsage(run()), "a file")
 }
 
-func TestDamagedDirectories(t *testing.T) {
+func TestCorruptRunDirectories(t *testing.T) {
 	t.Parallel()
 	good := `{"verdict":"OK","config":{"workload":"scan","seed":7,"nemesis":"none","duration_ns":20000000000,"clients":8}}`
 	for _, c := range []struct{ summary, schedule, want string }{

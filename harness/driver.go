@@ -102,7 +102,7 @@ func (d *Driver) Configs(yield func(Config) bool) {
 	began := time.Now()
 	for i := range uint64(d.Seeds) {
 		for _, workload := range d.Workloads() {
-			for n := 1; n <= d.Again; n++ {
+			for n := 1; n <= d.Repetitions; n++ {
 				c := d.ConfigFor(workload, d.Seed+i)
 				if n > 1 && c.Out != "" {
 					c.Out, c.FailedOnly = fmt.Sprintf("%s-again-%d", c.Out, n), true
@@ -190,15 +190,15 @@ func (d *Driver) replayCommand(c Config) string {
 	return d.ReplayCommand(c.Out)
 }
 
-// errEnough cancels the remaining runs of Each.
-var errEnough = errors.New("no more runs are needed")
+// errStopped cancels the remaining runs of Each.
+var errStopped = errors.New("no more runs are needed")
 
 // Each performs runs and passes each summary to take, with the index of its configuration in
 // configs, in completion order. When take returns false, the other runs are canceled. configs and
 // take are never called concurrently. Each returns the first error of a run. Cancellation of ctx is
 // not an error.
 func (d *Driver) Each(ctx context.Context, configs iter.Seq[Config], take func(int, *Summary) bool) error {
-	within, cancel := context.WithCancelCause(ctx)
+	runCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	next, stop := iter.Pull(configs)
 	defer stop()
@@ -207,7 +207,7 @@ func (d *Driver) Each(ctx context.Context, configs iter.Seq[Config], take func(i
 	work := func() {
 		mu.Lock()
 		defer mu.Unlock()
-		for within.Err() == nil {
+		for runCtx.Err() == nil {
 			c, more := next()
 			if !more {
 				return
@@ -215,12 +215,12 @@ func (d *Driver) Each(ctx context.Context, configs iter.Seq[Config], take func(i
 			i := started
 			started++
 			mu.Unlock()
-			s, err := d.Run(within, c)
+			s, err := d.Run(runCtx, c)
 			mu.Lock()
 			if err != nil {
 				cancel(err)
-			} else if context.Cause(within) != errEnough && !take(i, s) {
-				cancel(errEnough)
+			} else if context.Cause(runCtx) != errStopped && !take(i, s) {
+				cancel(errStopped)
 			}
 		}
 	}
@@ -230,7 +230,7 @@ func (d *Driver) Each(ctx context.Context, configs iter.Seq[Config], take func(i
 	}
 	work()
 	wg.Wait()
-	if err := context.Cause(within); err != errEnough && ctx.Err() == nil {
+	if err := context.Cause(runCtx); err != errStopped && ctx.Err() == nil {
 		return err
 	}
 	return nil

@@ -34,10 +34,10 @@ func runMain(c harness.Config, args ...string) (int, string) {
 	return d.Main(args), out.String()
 }
 
-// fake is an executor whose runs are OK unless the function changes the summary.
-type fake func(context.Context, harness.Config, *harness.Summary) error
+// fakeExecutor is an executor whose runs are OK unless the function changes the summary.
+type fakeExecutor func(context.Context, harness.Config, *harness.Summary) error
 
-func (f fake) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
 	s := &harness.Summary{
 		Verdict: checker.OK, TraceHash: "c0ffee", VirtualS: 20, Ops: harness.Ops{OK: 7, Failed: 2, Unknown: 1},
 		Reached: map[string]uint64{"split": 2, "merging": 0},
@@ -52,7 +52,7 @@ func (f fake) Run(ctx context.Context, c harness.Config) (*harness.Summary, erro
 }
 
 // main runs a program with one worker in a new directory, which appears as "out" in the output.
-func (f fake) main(t *testing.T, args ...string) (code int, text, dir string) {
+func (f fakeExecutor) main(t *testing.T, args ...string) (code int, text, dir string) {
 	d, out := newDriver(harness.Config{Out: t.TempDir()})
 	d.Executor, d.Workers, d.States = f, 1, map[string]string{"merging": "a region is frozen"}
 	d.Console = harness.NewConsole(io.Discard)
@@ -60,11 +60,11 @@ func (f fake) main(t *testing.T, args ...string) (code int, text, dir string) {
 	return code, regexp.MustCompile(` in \d+s:`).ReplaceAllString(strings.ReplaceAll(out.String(), d.Out, "out"), " in 0s:"), d.Out
 }
 
-var passing fake = func(context.Context, harness.Config, *harness.Summary) error { return nil }
+var passingExecutor fakeExecutor = func(context.Context, harness.Config, *harness.Summary) error { return nil }
 
-// failing fails seed 2 with one kind of failure and seeds 4 and above with another. Seed 3 is
+// failingExecutor fails seed 2 with one kind of failure and seeds 4 and above with another. Seed 3 is
 // UNKNOWN.
-var failing fake = func(_ context.Context, c harness.Config, s *harness.Summary) error {
+var failingExecutor fakeExecutor = func(_ context.Context, c harness.Config, s *harness.Summary) error {
 	switch {
 	case c.Seed == 2:
 		s.Verdict, s.Reasons = checker.FAIL, []string{`c4 read "x" < y`, "two", "three", "four", "five"}
@@ -78,7 +78,7 @@ var failing fake = func(_ context.Context, c harness.Config, s *harness.Summary)
 
 func TestOutputOfPassingRuns(t *testing.T) {
 	t.Parallel()
-	code, text, _ := passing.main(t, "-seeds=200", "-keep=2")
+	code, text, _ := passingExecutor.main(t, "-seeds=200", "-keep=2")
 	require.Equal(t, harness.ExitOK, code)
 	require.Equal(t, `200 runs in 0s: 200 OK
 operations: 1400 ok, 400 failed, 200 unknown, in 4000 s on the runs' clocks
@@ -87,7 +87,7 @@ states: 1 of 2 reached; never: merging
 reports of 2 runs: out/*/report.html
 verdict: OK
 `, text)
-	_, text, _ = passing.main(t, "-seeds=2", "-v")
+	_, text, _ = passingExecutor.main(t, "-seeds=2", "-v")
 	require.Contains(t, text, "register seed 2: OK, 10 operations (1 unknown), 1 of 3 faults took effect")
 	require.Regexp(t, `\nkill +2 +4 +0 +cut cut .*…\nsplit +0 +0 +2 *\n`, text)
 	require.Regexp(t, `\nmerging +0 +a region is frozen\nsplit +2 *\n`, text, "the rarest state comes first")
@@ -95,7 +95,7 @@ verdict: OK
 
 func TestOutputOfFailures(t *testing.T) {
 	t.Parallel()
-	code, text, _ := failing.main(t, "-seeds=6", "-shrink=0")
+	code, text, _ := failingExecutor.main(t, "-seeds=6", "-shrink=0")
 	require.Equal(t, harness.ExitFail, code)
 	require.Contains(t, text, "6 runs in 0s: 1 OK, 4 FAIL, 1 UNKNOWN\n")
 	require.Regexp(t, `(?s)verdict: FAIL
@@ -114,7 +114,7 @@ $`, text)
 func TestJSONAndJUnit(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "junit.xml")
-	code, text, _ := failing.main(t, "-seeds=3", "-json", "-junit="+file)
+	code, text, _ := failingExecutor.main(t, "-seeds=3", "-json", "-junit="+file)
 	require.Equal(t, harness.ExitFail, code)
 	var verdicts []checker.Verdict
 	for line := range strings.Lines(text) {
@@ -144,7 +144,7 @@ func TestAnnotationsAreOneLine(t *testing.T) {
 
 func TestSearchStopsAtTheFirstFailure(t *testing.T) {
 	t.Parallel()
-	code, text, dir := failing.main(t, "-until-fail", "-shrink=0", "-keep=0")
+	code, text, dir := failingExecutor.main(t, "-until-fail", "-shrink=0", "-keep=0")
 	require.Equal(t, harness.ExitFail, code)
 	require.Contains(t, text, "2 runs in 0s: 1 OK, 1 FAIL\n")
 	require.NotContains(t, text, "not finished")
@@ -152,14 +152,14 @@ func TestSearchStopsAtTheFirstFailure(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{filepath.Join(dir, "register-2")}, left)
 
-	code, text, _ = passing.main(t, "-for=1ns")
+	code, text, _ = passingExecutor.main(t, "-for=1ns")
 	require.Equal(t, harness.ExitOK, code)
 	require.Contains(t, text, "1 run in 0s: 1 OK\n")
 }
 
 func TestErrorKeepsFinishedRuns(t *testing.T) {
 	t.Parallel()
-	code, text, dir := fake(func(_ context.Context, c harness.Config, _ *harness.Summary) error {
+	code, text, dir := fakeExecutor(func(_ context.Context, c harness.Config, _ *harness.Summary) error {
 		if c.Seed == 2 {
 			return errors.New("no space left")
 		}
@@ -180,7 +180,7 @@ func TestEachCancelsRunsInProgress(t *testing.T) {
 		d, _ := newDriver(harness.Config{Out: t.TempDir()})
 		started := make(chan struct{})
 		d.Seeds, d.Workers = 2, 2
-		d.Executor = fake(func(ctx context.Context, c harness.Config, _ *harness.Summary) error {
+		d.Executor = fakeExecutor(func(ctx context.Context, c harness.Config, _ *harness.Summary) error {
 			if c.Seed == 1 {
 				<-started
 				return nil
@@ -240,7 +240,7 @@ func TestReplayInRealTime(t *testing.T) {
 	dir, attempts := t.TempDir(), 0
 	run := func(args ...string) (int, string) {
 		d, out := newDriver(harness.Config{Wall: true, Out: dir})
-		d.Workers, d.Executor = 1, fake(func(_ context.Context, _ harness.Config, s *harness.Summary) error {
+		d.Workers, d.Executor = 1, fakeExecutor(func(_ context.Context, _ harness.Config, s *harness.Summary) error {
 			if s.TraceHash, attempts = "", attempts+1; attempts%3 == 1 {
 				s.Verdict = checker.FAIL
 			}

@@ -24,7 +24,7 @@ const (
 	SeedsMax    = 1_000_000
 	DurationMax = 24 * time.Hour
 	// searchMax bounds -for and -shrink, and againMax bounds -again.
-	searchMax, againMax = 1000 * time.Hour, 1000
+	searchMax, repetitionsMax = 1000 * time.Hour, 1000
 	// defaultKeep limits the directories of passing runs, which take about 2 MB each.
 	defaultKeep = 100
 	// defaultShrink is the time limit for shrinking a simulated run. It is doubled for real-time
@@ -38,14 +38,14 @@ const ListValue = "list"
 // Flags holds the common flags that concern a series of runs. Config holds the others.
 type Flags struct {
 	// Seeds is the number of consecutive seeds, and Repetitions is the number of runs per seed.
-	Seeds, Again int
+	Seeds, Repetitions int
 	// UntilFail stops at the first failure. For, if not 0, is the time after which no run starts.
 	UntilFail bool
 	For       time.Duration
-	// ShrinkFor is the time to spend on shrinking the first failure.
-	ShrinkFor time.Duration
-	// ReplayOf is the directory of the run to repeat, "" for a search.
-	ReplayOf string
+	// ShrinkBudget is the time to spend on shrinking the first failure.
+	ShrinkBudget time.Duration
+	// ReplayPath is the directory of the run to repeat, "" for a search.
+	ReplayPath string
 	// Keep is the number of initial seeds whose passing runs keep their directories.
 	Keep int
 	// JUnit names the file for a JUnit report; "" writes none.
@@ -86,9 +86,9 @@ func NewDriver(name string, fs *flag.FlagSet, c Config) *Driver {
 
 	fs.BoolVar(&d.UntilFail, "until-fail", false, "try seeds until a run fails; -seeds is then an upper bound")
 	DefineFlag(fs, "for", time.Duration(0), "try seeds for this `duration`; -seeds is then an upper bound", timeFlag(&d.For, 0, searchMax))
-	DefineFlag(fs, "shrink", defaultShrink, "`time` to spend on shrinking a failure; 0 disables it", timeFlag(&d.ShrinkFor, 0, searchMax))
-	fs.StringVar(&d.ReplayOf, "replay", "", "`directory` of a run to repeat")
-	DefineFlag(fs, "again", 1, "`number` of runs of each seed, with the same faults; real time only", Number(&d.Again, 1, againMax))
+	DefineFlag(fs, "shrink", defaultShrink, "`time` to spend on shrinking a failure; 0 disables it", timeFlag(&d.ShrinkBudget, 0, searchMax))
+	fs.StringVar(&d.ReplayPath, "replay", "", "`directory` of a run to repeat")
+	DefineFlag(fs, "again", 1, "`number` of runs of each seed, with the same faults; real time only", Number(&d.Repetitions, 1, repetitionsMax))
 
 	fs.StringVar(&d.Out, "out", cmp.Or(d.Out, DefaultOut), "`directory` for the results")
 	DefineFlag(fs, "keep", defaultKeep, "`number` of seeds whose passing runs keep their directories", Number(&d.Keep, 0, SeedsMax))
@@ -127,7 +127,7 @@ func (d *Driver) Open(ctx context.Context) error {
 	if err := d.checkFlags(); err != nil {
 		return Usagef("%w", err)
 	}
-	if d.ReplayOf != "" {
+	if d.ReplayPath != "" {
 		if err := d.loadRecorded(); err != nil {
 			return err
 		}
@@ -146,8 +146,8 @@ func (d *Driver) Open(ctx context.Context) error {
 			return err
 		}
 	}
-	if d.Again > 1 && !d.Wall {
-		return errors.Join(Usagef("-again does not apply to simulated runs, which repeat exactly; use -seeds=%d", d.Again), d.Close())
+	if d.Repetitions > 1 && !d.Wall {
+		return errors.Join(Usagef("-again does not apply to simulated runs, which repeat exactly; use -seeds=%d", d.Repetitions), d.Close())
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func (d *Driver) checkFlags() error {
 	if d.Seed+uint64(d.Seeds-1) < d.Seed {
 		return fmt.Errorf("-seed=%d -seeds=%d: the last seed would be larger than %d", d.Seed, d.Seeds, uint64(math.MaxUint64))
 	}
-	if d.Workload = strings.ReplaceAll(d.Workload, " ", ""); d.JSON || d.ReplayOf != "" || d.Out == "" {
+	if d.Workload = strings.ReplaceAll(d.Workload, " ", ""); d.JSON || d.ReplayPath != "" || d.Out == "" {
 		d.SetDefault("shrink", time.Duration(0))
 	}
 	if r := d.Knobs.Readers; r < -1 || r > d.Clients && IsSet(fs, "readers") {
@@ -188,13 +188,13 @@ func (d *Driver) checkFlags() error {
 		transactions, keyValue = transactions || load.Transactions, keyValue || load.Final == nil
 	}
 	return cmp.Or(
-		RejectFlags(fs, d.ReplayOf != "", "to a replay, which uses the recorded settings", commonExcept("replay", "shrink", "again", "json", "v")...),
+		RejectFlags(fs, d.ReplayPath != "", "to a replay, which uses the recorded settings", commonExcept("replay", "shrink", "again", "json", "v")...),
 		RejectFlags(fs, d.Nemesis == ListValue, "with -nemesis=list", commonExcept("nemesis")...),
 		RejectFlags(fs, d.Schedule != "", "with -schedule, which lists the faults", "nemesis"),
 		RejectFlags(fs, d.JSON, "with -json", "v"),
-		RejectFlags(fs, d.JSON && d.ShrinkFor > 0, "with -json", "shrink"),
+		RejectFlags(fs, d.JSON && d.ShrinkBudget > 0, "with -json", "shrink"),
 		RejectFlags(fs, d.Out == "", "with an empty -out", "keep"),
-		RejectFlags(fs, d.Out == "" && d.ShrinkFor > 0, "with an empty -out", "shrink"),
+		RejectFlags(fs, d.Out == "" && d.ShrinkBudget > 0, "with an empty -out", "shrink"),
 		RejectFlags(fs, !transactions, "without -workload=txn", "consistency"),
 		RejectFlags(fs, !keyValue, "to -workload="+d.Workload, "readers"))
 }

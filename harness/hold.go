@@ -10,24 +10,24 @@ import (
 // clientHolds implements nemesis.Holds, which suspends the clients of a run.
 type clientHolds struct {
 	session *Session
-	turn    func(func())
+	locked  func(func())
 }
 
 // Hold implements nemesis.Holds.
 func (h clientHolds) Hold(of world.NodeID) {
 	stores := nemesis.NodesOf(h.session.Target, nemesis.RoleStore)
 	at := slices.Index(stores, of)
-	h.turn(func() {
+	h.locked(func() {
 		h.session.hold.Begin(func(client int) bool { return NodeOfClient(client, len(stores)) == at })
 	})
 }
 
 // Follow implements nemesis.Holds.
-func (h clientHolds) Follow() { h.turn(func() { h.session.hold.Follow(h.session.Runtime.Now()) }) }
+func (h clientHolds) Follow() { h.locked(func() { h.session.hold.Follow(h.session.Runtime.Now()) }) }
 
 // Release implements nemesis.Holds.
 func (h clientHolds) Release() (reads uint64) {
-	h.turn(func() { reads = h.session.hold.End() })
+	h.locked(func() { reads = h.session.hold.End() })
 	return reads
 }
 

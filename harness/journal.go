@@ -20,14 +20,14 @@ type journal struct {
 	out  *checker.Writer
 	// written counts each client's operations in the file, and total is their sum. lastFlush is the
 	// time of the last write.
-	written []int
-	given   int
-	at      world.Time
-	err     error
+	written   []int
+	total     int
+	lastFlush world.Time
+	err       error
 }
 
-// journalEvery is the interval between journal writes.
-const journalEvery = 250 * time.Millisecond
+// journalInterval is the interval between journal writes.
+const journalInterval = 250 * time.Millisecond
 
 // openJournal creates the journal in the run's directory, if there is one.
 func (s *Session) openJournal() error {
@@ -45,10 +45,10 @@ func (s *Session) openJournal() error {
 // flush writes the operations recorded since the last call. The caller holds the scheduler's lock,
 // which is released during the write.
 func (j *journal) flush(s *Session, now world.Time) {
-	if j == nil || j.err != nil || now.Sub(j.at) < journalEvery {
+	if j == nil || j.err != nil || now.Sub(j.lastFlush) < journalInterval {
 		return
 	}
-	j.at = now
+	j.lastFlush = now
 	var ops []checker.Op
 	for i, r := range s.recs {
 		if i == len(j.written) {
@@ -68,15 +68,15 @@ func (j *journal) flush(s *Session, now world.Time) {
 // write writes operations in an order in which no read precedes the write that it observed.
 func (j *journal) write(ops []checker.Op) {
 	visible := func(o checker.Op) world.Time {
-		if changes(&o) {
+		if mayHaveEffect(&o) {
 			return o.Invoke
 		}
 		return o.Return
 	}
 	slices.SortStableFunc(ops, func(a, b checker.Op) int { return cmp.Compare(visible(a), visible(b)) })
 	for i := range ops {
-		j.given++
-		if ops[i].ID = j.given; j.err == nil {
+		j.total++
+		if ops[i].ID = j.total; j.err == nil {
 			j.err = j.out.Write(&ops[i])
 		}
 	}
@@ -85,8 +85,8 @@ func (j *journal) write(ops []checker.Op) {
 	}
 }
 
-// changes reports whether an operation may have an effect that others can observe.
-func changes(o *checker.Op) bool {
+// mayHaveEffect reports whether an operation may have an effect that others can observe.
+func mayHaveEffect(o *checker.Op) bool {
 	refused := (o.Kind == checker.CAS || o.Kind == checker.CAD) && o.Outcome == checker.Ok && !o.Swapped
 	return o.Kind.Writes() && !refused
 }

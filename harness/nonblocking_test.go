@@ -14,22 +14,24 @@ import (
 	"ordeal/world"
 )
 
-// nonblocking is a client that returns immediately and never yields to other procs.
-type nonblocking struct{ err error }
+// nonblockingClient is a client that returns immediately and never yields to other procs.
+type nonblockingClient struct{ err error }
 
-func (h nonblocking) Get(context.Context, string) (workloads.Value, error) {
-	return workloads.Value{}, h.err
+func (c nonblockingClient) Get(context.Context, string) (workloads.Value, error) {
+	return workloads.Value{}, c.err
 }
-func (h nonblocking) Put(context.Context, string, string) error { return workloads.NoEffect(h.err) }
-func (h nonblocking) Delete(context.Context, string) error      { return workloads.NoEffect(h.err) }
-func (h nonblocking) CompareAndSwap(context.Context, string, workloads.Value, string) (workloads.Swap, error) {
-	return workloads.Swap{}, workloads.NoEffect(h.err)
+func (c nonblockingClient) Put(context.Context, string, string) error {
+	return workloads.NoEffect(c.err)
+}
+func (c nonblockingClient) Delete(context.Context, string) error { return workloads.NoEffect(c.err) }
+func (c nonblockingClient) CompareAndSwap(context.Context, string, workloads.Value, string) (workloads.Swap, error) {
+	return workloads.Swap{}, workloads.NoEffect(c.err)
 }
 
 // TestNonblockingClientsStop checks that clients that never block still stop.
 func TestNonblockingClientsStop(t *testing.T) {
 	t.Parallel()
-	system := configurable{client: func(world.Proc) workloads.KV { return nonblocking{errors.New("out of order")} }}
+	system := configurableSystem{client: func(world.Proc) workloads.KV { return nonblockingClient{errors.New("out of order")} }}
 	for _, wall := range []bool{false, true} {
 		cfg := system.config(wall, 100*time.Millisecond)
 		cfg.Knobs.FinalWithin = 100 * time.Millisecond

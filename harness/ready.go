@@ -12,18 +12,18 @@ func (s *Session) awaitReady() error {
 	if !ok {
 		return nil
 	}
-	err, given := errors.New("no response yet"), permanentError{}
-	s.Runtime.GoBlocking(s.NodeIDs.Helper, "ready", func(p world.Proc, turn func(func())) {
-		for again := true; again; {
+	err, permanent := errors.New("no response yet"), permanentError{}
+	s.Runtime.GoBlocking(s.NodeIDs.Helper, "ready", func(p world.Proc, locked func(func())) {
+		for retry := true; retry; {
 			now := system.Ready(p)
-			turn(func() { err, again = now, now != nil && !s.stop && !errors.As(now, &given) })
-			if again {
-				p.Sleep(progressStep)
+			locked(func() { err, retry = now, now != nil && !s.stop && !errors.As(now, &permanent) })
+			if retry {
+				p.Sleep(progressInterval)
 			}
 		}
 	})
-	if s.Await(func() bool { return err != nil && given.error == nil }, StartMax) {
-		return given.error
+	if s.Await(func() bool { return err != nil && permanent.error == nil }, StartTimeout) {
+		return permanent.error
 	}
-	return fmt.Errorf("not ready after %v: %w", StartMax, err)
+	return fmt.Errorf("not ready after %v: %w", StartTimeout, err)
 }

@@ -17,9 +17,9 @@ type Supervised interface {
 }
 
 const (
-	// superviseEvery is the interval for restarting exited nodes, from healing until the end of the
+	// superviseInterval is the interval for restarting exited nodes, from healing until the end of the
 	// run.
-	superviseEvery = 250 * time.Millisecond
+	superviseInterval = 250 * time.Millisecond
 	// crashLoopWait is how long the final reads may continue once a node is in a crash loop.
 	crashLoopWait = 3 * time.Second
 )
@@ -30,12 +30,12 @@ func (s *Session) supervise(system System) {
 	if s.supervised, ok = system.(Supervised); !ok {
 		return
 	}
-	s.Runtime.GoBlocking(s.NodeIDs.Helper, "supervisor", func(p world.Proc, turn func(func())) {
-		for ; ; p.Sleep(superviseEvery) {
+	s.Runtime.GoBlocking(s.NodeIDs.Helper, "supervisor", func(p world.Proc, locked func(func())) {
+		for ; ; p.Sleep(superviseInterval) {
 			loops := s.supervised.Supervise()
-			turn(func() {
-				if s.crashLoop += superviseEvery; !loops {
-					s.crashLoop = 0
+			locked(func() {
+				if s.crashLoopDuration += superviseInterval; !loops {
+					s.crashLoopDuration = 0
 				}
 			})
 		}

@@ -11,13 +11,13 @@ import (
 	"ordeal/harness"
 )
 
-// looping is a toy that serves its clients while one of its nodes is in a crash loop.
-type looping struct{ toy }
+// crashLoopSystem is a toy that serves its clients while one of its nodes is in a crash loop.
+type crashLoopSystem struct{ toy }
 
-func (looping) Supervise() bool  { return true }
-func (looping) Diagnose() string { return "n2 exited 10 times in a row" }
+func (crashLoopSystem) Supervise() bool  { return true }
+func (crashLoopSystem) Diagnose() string { return "n2 exited 10 times in a row" }
 
-func (looping) Documented(_, message string) string {
+func (crashLoopSystem) Documented(_, message string) string {
 	if strings.Contains(message, "n2") {
 		return "see its manual"
 	}
@@ -26,7 +26,7 @@ func (looping) Documented(_, message string) string {
 
 func TestCrashLoopFailsWithItsCause(t *testing.T) {
 	t.Parallel()
-	r, err := harness.Run(harness.Config{System: looping{}, Nemesis: "none", Duration: harness.DefaultDuration / 100})
+	r, err := harness.Run(harness.Config{System: crashLoopSystem{}, Nemesis: "none", Duration: harness.DefaultDuration / 100})
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, r.Verdict)
 	require.Contains(t, r.Reasons[0], "n2 exited 10 times in a row")
@@ -35,7 +35,7 @@ func TestCrashLoopFailsWithItsCause(t *testing.T) {
 
 func TestSystemThatDoesNotStartIsNotBlamed(t *testing.T) {
 	t.Parallel()
-	r, err := harness.Run(harness.Config{System: configurable{start: func(*harness.Testbed) error { return errors.New("no program") }}})
+	r, err := harness.Run(harness.Config{System: configurableSystem{start: func(*harness.Testbed) error { return errors.New("no program") }}})
 	require.NoError(t, err)
 	require.Equal(t, harness.ExitUnknown, harness.ExitCode(r.Verdict))
 	require.Equal(t, []string{"the system did not start: no program"}, r.Reasons)

@@ -19,24 +19,24 @@ const replayTries = 5
 // loadRecorded replaces the configuration with that of the run that -replay names. An option that
 // the user has given, such as the path of a fixed server, overrides the recorded one.
 func (d *Driver) loadRecorded() (err error) {
-	if d.recorded, err = ReadSummary(d.ReplayOf); err != nil {
+	if d.recorded, err = ReadSummary(d.ReplayPath); err != nil {
 		return err
 	}
 	if builtinSystem(d.recorded.Program) != builtinSystem(d.Name) {
-		return Usagef("%s is a run of %q; repeat it with: %s", d.ReplayOf, d.recorded.Program, d.recorded.Replay)
+		return Usagef("%s is a run of %q; repeat it with: %s", d.ReplayPath, d.recorded.Program, d.recorded.Replay)
 	}
 	c := d.recorded.Config
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
 		if !slices.Contains(d.options, name) {
-			return Usagef("%s has the unknown option -%s: it is a run of %q", d.ReplayOf, name, d.recorded.Program)
+			return Usagef("%s has the unknown option -%s: it is a run of %q", d.ReplayPath, name, d.recorded.Program)
 		}
 		if !IsSet(d.FlagSet, name) {
 			if err := d.FlagSet.Set(name, c.Options[name]); err != nil {
-				return Usagef("%s: -%s=%s: %w", filepath.Join(d.ReplayOf, SummaryFile), name, c.Options[name], err)
+				return Usagef("%s: -%s=%s: %w", filepath.Join(d.ReplayPath, SummaryFile), name, c.Options[name], err)
 			}
 		}
 	}
-	c.System, c.Wall, c.Net, c.Disk, c.Trace, c.Out = d.System, d.Wall, d.Net, d.Disk, d.Trace, d.ReplayOf
+	c.System, c.Wall, c.Net, c.Disk, c.Trace, c.Out = d.System, d.Wall, d.Net, d.Disk, d.Trace, d.ReplayPath
 	d.Config = c
 	return nil
 }
@@ -64,11 +64,11 @@ type Comparison struct {
 // replay repeats the recorded run, compares the two, and shrinks the run if -shrink is set. The
 // verdict is that of the new run, or UNKNOWN if the traces differ.
 func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
-	was, c, tries := d.recorded, d.Config, d.Again
-	if d.ShrinkFor > 0 && was.Verdict != checker.FAIL {
-		return "", Usagef("-shrink: the run ended %s, and only a failed run can be shrunk", was.Verdict)
+	recorded, c, tries := d.recorded, d.Config, d.Repetitions
+	if d.ShrinkBudget > 0 && recorded.Verdict != checker.FAIL {
+		return "", Usagef("-shrink: the run ended %s, and only a failed run can be shrunk", recorded.Verdict)
 	}
-	if c.Out = filepath.Join(d.ReplayOf, ReplayDir); c.Wall && was.Verdict == checker.FAIL && !IsSet(d.FlagSet, "again") {
+	if c.Out = filepath.Join(d.ReplayPath, ReplayDir); c.Wall && recorded.Verdict == checker.FAIL && !IsSet(d.FlagSet, "again") {
 		tries = replayTries
 	}
 	var s *Summary
@@ -78,16 +78,16 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 		if s, err = d.Run(ctx, c); err != nil {
 			return "", err
 		}
-		if c.Schedule == "" && was.Schedule != "" && s.Schedule != was.Schedule {
+		if c.Schedule == "" && recorded.Schedule != "" && s.Schedule != recorded.Schedule {
 			d.Console.Line("the seed now generates different faults; replaying the recorded ones")
-			c.Schedule, s, try = was.Schedule, nil, try-1
+			c.Schedule, s, try = recorded.Schedule, nil, try-1
 		} else if d.Console.Done(); !d.JSON {
 			fmt.Fprintln(d.Stdout, s)
 		}
 	}
-	result, verdict := Comparison{was, s, was.TraceHash == s.TraceHash}, s.Verdict
-	if was.TraceHash == "" {
-		result.Agree = was.Verdict == s.Verdict
+	result, verdict := Comparison{recorded, s, recorded.TraceHash == s.TraceHash}, s.Verdict
+	if recorded.TraceHash == "" {
+		result.Agree = recorded.Verdict == s.Verdict
 	} else if !result.Agree {
 		verdict = checker.UNKNOWN
 	}
@@ -97,13 +97,13 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	if err := d.printComparison(result); err != nil {
 		return "", err
 	}
-	s.RunDir = d.ReplayOf // store the shrunk run under the recorded one
+	s.RunDir = d.ReplayPath // store the shrunk run under the recorded one
 	d.ShrinkAndPrint(ctx, s)
 	return verdict, nil
 }
 
 func (d *Driver) printComparison(c Comparison) error {
-	w, was, s := d.Stdout, c.Recorded, c.Replayed
+	w, recorded, s := d.Stdout, c.Recorded, c.Replayed
 	if d.Verbose {
 		lines, err := ReadLogs(os.DirFS(s.RunDir))
 		if err != nil {
@@ -114,19 +114,19 @@ func (d *Driver) printComparison(c Comparison) error {
 		}
 	}
 	fmt.Fprintf(w, "verdict: %s\n", Colored(w, s.Verdict))
-	s.Replay = d.ReplayCommand(d.ReplayOf) // not a replay of the replay
+	s.Replay = d.ReplayCommand(d.ReplayPath) // not a replay of the replay
 	var failures Failures
 	failures.Add(s)
 	failures.Print(w)
 	switch {
-	case was.TraceHash == "":
-		fmt.Fprintf(w, "the recorded run ended %s; it has no trace to compare, because it ran in real time or did not finish\n", was.Verdict)
+	case recorded.TraceHash == "":
+		fmt.Fprintf(w, "the recorded run ended %s; it has no trace to compare, because it ran in real time or did not finish\n", recorded.Verdict)
 	case c.Agree:
 		fmt.Fprintln(w, "the traces agree: this is the same run, event by event")
 	default:
 		fmt.Fprintf(w, "replay diverged: the recorded run ended %s with trace %s\n"+
-			"The code, Go version or schedule has changed, or the simulation is not deterministic.\n", was.Verdict, was.TraceHash)
-		PrintDifference(w, d.ReplayOf, s.RunDir)
+			"The code, Go version or schedule has changed, or the simulation is not deterministic.\n", recorded.Verdict, recorded.TraceHash)
+		PrintDifference(w, d.ReplayPath, s.RunDir)
 	}
 	return nil
 }

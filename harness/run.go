@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// StartMax is how long a system may take to become ready.
-	StartMax = 60 * time.Second
+	// StartTimeout is how long a system may take to become ready.
+	StartTimeout = 60 * time.Second
 	// scheduleStream separates the schedule's random numbers from others of the same seed.
 	scheduleStream = 1
 )
@@ -66,7 +66,7 @@ func (s *Session) Prepare() (err error) {
 	case errors.Is(err, errors.ErrUnsupported) || IsUsage(err):
 		return Usagef("%w", err)
 	case err != nil:
-		s.inconclusive(KindNotStarted, err)
+		s.markInconclusive(KindNotStarted, err)
 		return nil
 	}
 	if s.Target == nil {
@@ -108,15 +108,15 @@ func (s *Session) openSimulation() error {
 func (s *Session) generateSchedule() (err error) {
 	families, _ := nemesis.ParseFamilies(s.Nemesis) // check has reported the error
 	if s.Stores == 0 {
-		s.Stores = s.stores()
+		s.Stores = s.numStores()
 	}
 	if s.Config.Schedule != "" {
 		s.Schedule, err = nemesis.ParseSchedule(s.Config.Schedule)
 	} else {
 		err = s.generate(families)
 	}
-	if err == nil && s.Hooks.Scheduled != nil {
-		return s.Hooks.Scheduled(families)
+	if err == nil && s.Hooks.OnSchedule != nil {
+		return s.Hooks.OnSchedule(families)
 	}
 	return err
 }
@@ -144,13 +144,13 @@ func (s *Session) generate(families []nemesis.Family) error {
 // NewSession returns a run that has not started.
 func NewSession(c Config) *Session {
 	return &Session{
-		Config: c, original: c, NodeIDs: defaultNodeIDs, Keys: workloads.NewKeySet(), verdict: checker.OK, began: startWall(),
+		Config: c, original: c, NodeIDs: defaultNodeIDs, Keys: workloads.NewKeySet(), verdict: checker.OK, startTime: startWall(),
 		FaultRand: rand.New(rand.NewPCG(c.Seed, scheduleStream)), close: func() error { return nil },
 	}
 }
 
-// stores returns the number of nodes that hold data.
-func (s *Session) stores() int { return len(nemesis.NodesOf(s.Target, nemesis.RoleStore)) }
+// numStores returns the number of nodes that hold data.
+func (s *Session) numStores() int { return len(nemesis.NodesOf(s.Target, nemesis.RoleStore)) }
 
 // recoverPanic records a panic. It must be deferred directly.
 func (s *Session) recoverPanic() {
@@ -159,8 +159,8 @@ func (s *Session) recoverPanic() {
 	}
 }
 
-// reach notifies a Verifier of a phase, and reports whether the run continues.
-func (s *Session) reach(p Phase) bool {
+// enterPhase notifies a Verifier of a phase, and reports whether the run continues.
+func (s *Session) enterPhase(p Phase) bool {
 	v, ok := s.System.(Verifier)
 	return !ok || v.Verify(p)
 }
@@ -169,38 +169,38 @@ func (s *Session) reach(p Phase) bool {
 // if the system has not started. A panic ends it and is recorded.
 func (s *Session) Play() {
 	defer s.recoverPanic()
-	if s.Target == nil || s.panicked || !s.reach(Starting) {
+	if s.Target == nil || s.panicked || !s.enterPhase(Starting) {
 		return
 	}
 	if err := s.awaitReady(); err != nil {
-		s.inconclusive(KindNotStarted, err)
+		s.markInconclusive(KindNotStarted, err)
 		return
 	}
 	if _, real := s.System.(nemesis.Target); real {
 		s.ReadFrom = s.Stores
 	}
 	if s.Wall {
-		s.Knobs.Readers = readers(s.Knobs.Readers, s.Clients, s.Stores, s.System)
+		s.Knobs.Readers = numReaders(s.Knobs.Readers, s.Clients, s.Stores, s.System)
 		if s.err = s.openJournal(); s.err != nil {
 			return
 		}
 	}
 	s.StartClients()
-	s.reach(ClientsStarted)
-	s.cut = s.InjectFaults(func() bool { return s.unsupported != "" || s.Hooks.Enough != nil && s.Hooks.Enough() })
-	if s.cut || s.Unhealed || !s.reach(FaultsEnded) {
+	s.enterPhase(ClientsStarted)
+	s.stoppedEarly = s.InjectFaults(func() bool { return s.unsupported != "" || s.Hooks.ShouldStop != nil && s.Hooks.ShouldStop() })
+	if s.stoppedEarly || s.Unhealed || !s.enterPhase(FaultsEnded) {
 		s.stop = true
 		return
 	}
 	s.Heal()
 	s.supervise(s.System)
-	s.reach(Healed)
-	if s.Drain(); !s.reach(Drained) {
+	s.enterPhase(Healed)
+	if s.Drain(); !s.enterPhase(Drained) {
 		return
 	}
 	s.FinalReads()
 	s.compareReplicas(s.System)
-	s.reach(Quiescent)
+	s.enterPhase(Quiescent)
 }
 
 // Finish stops the system, checks the history, and writes the history and the report.
@@ -219,15 +219,15 @@ func (s *Session) Finish() (*Summary, error) {
 	if started {
 		s.Add(result)
 	}
-	if s.reach(Checked); started {
-		s.Conclude(s.cut)
+	if s.enterPhase(Checked); started {
+		s.Conclude(s.stoppedEarly)
 	}
 	s.noteDocumented(s.System)
 	sum := s.Summary()
 	if s.Out == "" || s.FailedOnly && sum.Verdict == checker.OK {
 		return sum, nil
 	}
-	if err := s.write(sum); err != nil {
+	if err := s.writeResults(sum); err != nil {
 		return nil, fmt.Errorf("write run directory %s: %w", s.Out, err)
 	}
 	return sum, nil

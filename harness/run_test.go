@@ -21,14 +21,14 @@ import (
 // return a stale value.
 type toy struct{ anyReads bool }
 
-type ask struct {
+type toyRequest struct {
 	Op, Key, Value string
 	Old            workloads.Value
 }
 
-type server struct{ data map[string]string }
+type toyServer struct{ data map[string]string }
 
-func pack(v any) []byte {
+func mustMarshal(v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {
 		panic(err)
@@ -36,16 +36,16 @@ func pack(v any) []byte {
 	return b
 }
 
-func unpack[T any](b []byte) (v T) {
+func mustUnmarshal[T any](b []byte) (v T) {
 	if err := json.Unmarshal(b, &v); err != nil {
 		panic(err)
 	}
 	return v
 }
 
-func (s *server) Step(_ world.Time, in []world.Event, out *world.Effects) {
+func (s *toyServer) Step(_ world.Time, in []world.Event, out *world.Effects) {
 	for _, ev := range in {
-		q := unpack[ask](ev.Payload)
+		q := mustUnmarshal[toyRequest](ev.Payload)
 		value, found := s.data[q.Key]
 		seen := workloads.Value{Found: found, Value: value}
 		swap := workloads.Swap{Swapped: q.Op == "put" || q.Op == "cas" && q.Old == seen, Seen: &seen}
@@ -58,13 +58,13 @@ func (s *server) Step(_ world.Time, in []world.Event, out *world.Effects) {
 		if ev.Kind != world.EventRequest {
 			continue
 		}
-		out.Reply(ev.From, ev.Call, pack(swap))
+		out.Reply(ev.From, ev.Call, mustMarshal(swap))
 		for n := world.NodeID(2); n <= 3 && (swap.Swapped || q.Op == "delete"); n++ {
-			tell := q
+			replicated := q
 			if q.Op == "cas" {
-				tell.Op = "put"
+				replicated.Op = "put"
 			}
-			out.Send(world.Addr{Node: n}, pack(tell))
+			out.Send(world.Addr{Node: n}, mustMarshal(replicated))
 		}
 	}
 }
@@ -75,7 +75,7 @@ func (toy) Start(testbed *harness.Testbed) error {
 			continue
 		}
 		err := testbed.AddNode(world.Node{ID: world.NodeID(id), Name: name, Actors: 1, Boot: func([]world.Env) ([]world.Actor, error) {
-			return []world.Actor{&server{data: map[string]string{}}}, nil
+			return []world.Actor{&toyServer{data: map[string]string{}}}, nil
 		}})
 		if err != nil {
 			return err
@@ -84,48 +84,48 @@ func (toy) Start(testbed *harness.Testbed) error {
 	return nil
 }
 
-func (t toy) Client(p world.Proc, _ int) workloads.KV { return &kv{p, t.anyReads} }
+func (t toy) Client(p world.Proc, _ int) workloads.KV { return &toyClient{p, t.anyReads} }
 
-type kv struct {
+type toyClient struct {
 	p        world.Proc
 	anyReads bool
 }
 
-func (k *kv) ask(to world.NodeID, q ask) (workloads.Swap, error) {
-	reply, err := k.p.Call(world.Addr{Node: to}, pack(q), 100*time.Millisecond)
+func (k *toyClient) call(to world.NodeID, q toyRequest) (workloads.Swap, error) {
+	reply, err := k.p.Call(world.Addr{Node: to}, mustMarshal(q), 100*time.Millisecond)
 	if errors.Is(err, world.ErrRefused) {
 		return workloads.Swap{}, workloads.NoEffect(err)
 	}
 	if err != nil {
 		return workloads.Swap{}, err
 	}
-	return unpack[workloads.Swap](reply), nil
+	return mustUnmarshal[workloads.Swap](reply), nil
 }
 
-func (k *kv) Get(_ context.Context, key string) (workloads.Value, error) {
+func (k *toyClient) Get(_ context.Context, key string) (workloads.Value, error) {
 	to := world.NodeID(1)
 	if k.anyReads {
 		to += world.NodeID(k.p.Rand().IntN(3))
 	}
-	a, err := k.ask(to, ask{Op: "get", Key: key})
+	a, err := k.call(to, toyRequest{Op: "get", Key: key})
 	if err != nil {
 		return workloads.Value{}, err
 	}
 	return *a.Seen, nil
 }
 
-func (k *kv) Put(_ context.Context, key, value string) error {
-	_, err := k.ask(1, ask{Op: "put", Key: key, Value: value})
+func (k *toyClient) Put(_ context.Context, key, value string) error {
+	_, err := k.call(1, toyRequest{Op: "put", Key: key, Value: value})
 	return err
 }
 
-func (k *kv) Delete(_ context.Context, key string) error {
-	_, err := k.ask(1, ask{Op: "delete", Key: key})
+func (k *toyClient) Delete(_ context.Context, key string) error {
+	_, err := k.call(1, toyRequest{Op: "delete", Key: key})
 	return err
 }
 
-func (k *kv) CompareAndSwap(_ context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
-	return k.ask(1, ask{Op: "cas", Key: key, Value: value, Old: old})
+func (k *toyClient) CompareAndSwap(_ context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+	return k.call(1, toyRequest{Op: "cas", Key: key, Value: value, Old: old})
 }
 
 func TestToy(t *testing.T) {

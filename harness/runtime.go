@@ -44,5 +44,5 @@ func Outside(p world.Proc, f func()) {
 	f()
 }
 
-// pollEvery is the interval at which RunWhile polls in real time.
-const pollEvery = 2 * time.Millisecond
+// pollInterval is the interval at which RunWhile polls in real time.
+const pollInterval = 2 * time.Millisecond

@@ -22,7 +22,7 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 	var failures Failures
 	var unavailable []string // fault families that were unavailable in every run
 	junit := JUnit{Name: d.Name}
-	began, planned, kept := time.Now(), d.Seeds*len(d.Workloads())*d.Again, 0
+	began, planned, kept := time.Now(), d.Seeds*len(d.Workloads())*d.Repetitions, 0
 	if d.Executor == nil || planned == 1 {
 		d.OnProgress = func(p Progress) {
 			d.Console.Status(fmt.Sprintf("run %d, %.0f s: %d operations, %d faults  %s", tally.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))

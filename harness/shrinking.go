@@ -31,7 +31,7 @@ func (d *Driver) Shrink(ctx context.Context, s *Summary, budget time.Duration) (
 	if err != nil {
 		return nil, err
 	}
-	within, cancel := context.WithTimeout(ctx, budget)
+	budgetCtx, cancel := context.WithTimeout(ctx, budget)
 	defer cancel()
 	c := s.Config
 	c.Out, c.Trace, c.Replay, c.OnProgress = "", "", "", nil
@@ -43,20 +43,20 @@ func (d *Driver) Shrink(ctx context.Context, s *Summary, budget time.Duration) (
 	}
 	if c.Wall {
 		search.Tries = wallTries
-		search.Run = d.runInTime(time.Duration(s.WallS*float64(time.Second)) - c.Duration)
+		search.Run = d.runBeforeDeadline(time.Duration(s.WallS*float64(time.Second)) - c.Duration)
 	}
-	best, err := search.Shrink(within, shrink.Found[Config, Summary]{Config: c, Summary: s}, shrink.Common{
+	best, err := search.Shrink(budgetCtx, shrink.Found[Config, Summary]{Config: c, Summary: s}, shrink.Common{
 		Duration: c.Duration, Clients: c.Clients, Schedule: schedule, SecondSeed: c.SecondSeed, Unhealed: c.Unhealed,
 	})
 	if d.Console.Done(); err != nil || best.Summary == s || ctx.Err() != nil {
 		return s, err
 	}
 	if c = best.Config; s.RunDir != "" {
-		c.Out, c.FailedOnly = filepath.Join(s.RunDir, SmallDir), true
+		c.Out, c.FailedOnly = filepath.Join(s.RunDir, ShrunkDir), true
 	}
-	small, err := d.confirm(ctx, within, c, best.Summary)
+	small, err := d.confirm(ctx, budgetCtx, c, best.Summary)
 	if err == nil && s.RunDir != "" {
-		err = linkSmaller(s.RunDir, small.size())
+		err = linkShrunkRun(s.RunDir, small.size())
 	}
 	return small, err
 }
@@ -72,10 +72,10 @@ func (d *Driver) runUntil(ctx context.Context, configs []Config, fits func(*Summ
 	return at, found, err
 }
 
-// runInTime returns a variant of runUntil for real-time runs, which cannot be canceled. It skips
+// runBeforeDeadline returns a variant of runUntil for real-time runs, which cannot be canceled. It skips
 // runs that cannot be performed and confirmed before the deadline, assuming that each takes
 // overhead in addition to its duration.
-func (d *Driver) runInTime(overhead time.Duration) func(context.Context, []Config, func(*Summary) bool) (int, *Summary, error) {
+func (d *Driver) runBeforeDeadline(overhead time.Duration) func(context.Context, []Config, func(*Summary) bool) (int, *Summary, error) {
 	return func(ctx context.Context, configs []Config, fits func(*Summary) bool) (int, *Summary, error) {
 		for i, c := range configs {
 			if end, _ := ctx.Deadline(); time.Until(end) >= 2*c.Duration+overhead {
@@ -111,11 +111,11 @@ func (d *Driver) confirm(ctx, budget context.Context, c Config, best *Summary) (
 // nothing if that duration is 0 or the run has not failed. Errors are printed instead of returned,
 // so that they do not hide the verdict.
 func (d *Driver) ShrinkAndPrint(ctx context.Context, s *Summary) {
-	if d.ShrinkFor == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
+	if d.ShrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
 		return
 	}
-	d.Console.Line("shrinking %s for at most %v (-shrink=0 skips this)", s.Title(), d.ShrinkFor)
-	small, err := d.Shrink(ctx, s, d.ShrinkFor)
+	d.Console.Line("shrinking %s for at most %v (-shrink=0 skips this)", s.Title(), d.ShrinkBudget)
+	small, err := d.Shrink(ctx, s, d.ShrinkBudget)
 	switch {
 	case err != nil:
 		fmt.Fprintf(d.Stdout, "\nshrinking failed: %v\n", err)

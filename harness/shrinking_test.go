@@ -38,7 +38,7 @@ func TestShrink(t *testing.T) {
 			require.LessOrEqual(t, len(found.Faults), 3)
 			require.Less(t, found.Ops.All(), 100)
 			for _, f := range []string{harness.SummaryFile, harness.ReportFile, harness.ScheduleFile} {
-				require.FileExists(t, filepath.Join(large.Out, harness.SmallDir, f))
+				require.FileExists(t, filepath.Join(large.Out, harness.ShrunkDir, f))
 			}
 			again, err := harness.Run(found.Config)
 			require.NoError(t, err)
@@ -54,22 +54,22 @@ func TestShrinkRequiresFailure(t *testing.T) {
 	require.EqualError(t, err, "the run ended OK, and only a failed run can be shrunk")
 }
 
-// stateful keeps state across runs: it fails in its first two runs and never again.
-type stateful struct {
+// statefulSystem keeps state across runs: it fails in its first two runs and never again.
+type statefulSystem struct {
 	toy
 	runs *int
 }
 
-func (f stateful) Start(testbed *harness.Testbed) error {
-	if *f.runs++; *f.runs > 2 {
-		return f.toy.Start(testbed)
+func (s statefulSystem) Start(testbed *harness.Testbed) error {
+	if *s.runs++; *s.runs > 2 {
+		return s.toy.Start(testbed)
 	}
 	panic(io.ErrUnexpectedEOF)
 }
 
 func TestShrinkReportsNondeterminism(t *testing.T) {
 	t.Parallel()
-	cfg := harness.Config{System: stateful{runs: new(int)}, Nemesis: "none", Duration: time.Second}
+	cfg := harness.Config{System: statefulSystem{runs: new(int)}, Nemesis: "none", Duration: time.Second}
 	r, err := harness.Run(cfg)
 	require.NoError(t, err)
 	_, err = new(harness.Driver).Shrink(t.Context(), r, time.Second)
@@ -77,8 +77,8 @@ func TestShrinkReportsNondeterminism(t *testing.T) {
 }
 
 var (
-	traceHash = regexp.MustCompile(`trace (\w+)`)
-	again     = regexp.MustCompile(`replay: (.*)`)
+	traceHashPattern = regexp.MustCompile(`trace (\w+)`)
+	replayPattern    = regexp.MustCompile(`replay: (.*)`)
 )
 
 // TestMainShrinksFirstFailure checks that the printed command replays the shrunk run
@@ -96,14 +96,14 @@ func TestMainShrinksFirstFailure(t *testing.T) {
 	require.Regexp(t, `shrunk to \d\d operations of 1 client and 1 fault in \d+ms, `+
 		`from \d+ operations of 5 clients and \d+ faults in 3s`, text)
 	require.Equal(t, 1, strings.Count(text, "shrunk to"), "only the first failure is shrunk")
-	small, err := os.ReadFile(filepath.Join(out, "register-1", harness.SmallDir, harness.SummaryFile))
+	small, err := os.ReadFile(filepath.Join(out, "register-1", harness.ShrunkDir, harness.SummaryFile))
 	require.NoError(t, err)
 
-	commands := again.FindAllStringSubmatch(text, -1)
+	commands := replayPattern.FindAllStringSubmatch(text, -1)
 	require.Len(t, commands, 2)
 	_, flags, _ := strings.Cut(commands[1][1], " -")
 	replayed := run(strings.Fields("-" + flags)...)
-	require.Contains(t, string(small), traceHash.FindStringSubmatch(replayed)[1])
+	require.Contains(t, string(small), traceHashPattern.FindStringSubmatch(replayed)[1])
 	require.NotContains(t, replayed, "shrunk to")
 }
 
@@ -131,10 +131,10 @@ func TestTestShrinksFirstFailure(t *testing.T) {
 	_, text, _ = strings.Cut(text, "shrunk to")
 	words := regexp.MustCompile(`replay: ORDEAL_FLAGS=(.*) go test -run '(.*)'`).FindStringSubmatch(text)
 	require.NotNil(t, words)
-	small, err := os.ReadFile(filepath.Join(dir, "out/TestLosesData/register-1", harness.SmallDir, harness.SummaryFile))
+	small, err := os.ReadFile(filepath.Join(dir, "out/TestLosesData/register-1", harness.ShrunkDir, harness.SummaryFile))
 	require.NoError(t, err)
 	replayed := run(words[2], words[1])
-	require.Contains(t, string(small), traceHash.FindStringSubmatch(replayed)[1])
+	require.Contains(t, string(small), traceHashPattern.FindStringSubmatch(replayed)[1])
 	require.NoError(t, filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
 		require.NotEqual(t, ".go", filepath.Ext(path), "%s would become a part of go test ./...", path)
 		return err

@@ -35,5 +35,5 @@ func (t *simTarget) Nodes() []nemesis.Node { return t.nodes }
 // Crash implements nemesis.Target.
 func (t *simTarget) Crash(n world.NodeID) (nemesis.LostWrites, error) {
 	lost, err := t.CrashNode(n)
-	return nemesis.LostWrites{Count: lost, Of: "commit"}, err
+	return nemesis.LostWrites{Count: lost, Unit: "commit"}, err
 }

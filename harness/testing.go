@@ -19,8 +19,8 @@ import (
 //	ORDEAL_FLAGS='-seeds=1000 -duration=1m' go test -run '^TestStore$'
 const FlagsVariable = "ORDEAL_FLAGS"
 
-// shrinkInTests is the default of -shrink in Test.
-const shrinkInTests = 5 * time.Second
+// testShrinkBudget is the default of -shrink in Test.
+const testShrinkBudget = 5 * time.Second
 
 // Test performs one run per seed, each as a subtest: `go test -run 'TestStore/seed=7$'` repeats
 // one. A run that is not OK fails its subtest and leaves its files below out/TESTNAME in the
@@ -36,7 +36,7 @@ func Test(t *testing.T, c Config, seeds int) {
 	d.ReplayCommand = func(dir string) string { return FlagsVariable + "=" + ShellQuote("-replay="+dir) + " " + command }
 	d.SetDefault("seeds", seeds)
 	d.SetDefault("keep", 0)
-	d.SetDefault("shrink", shrinkInTests)
+	d.SetDefault("shrink", testShrinkBudget)
 	d.SetDefault("out", filepath.Join(cmp.Or(c.Out, DefaultOut), t.Name()))
 	d.Job = func(ctx context.Context) (checker.Verdict, error) {
 		for c := range d.Configs {
@@ -69,6 +69,6 @@ func (d *Driver) test(t *testing.T, c Config) {
 	}
 	if s.Verdict == checker.FAIL {
 		d.ShrinkAndPrint(t.Context(), s)
-		d.ShrinkFor = 0
+		d.ShrinkBudget = 0
 	}
 }

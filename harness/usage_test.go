@@ -11,16 +11,16 @@ import (
 	"ordeal/world"
 )
 
-// rangesOnly is a system whose clients support ranges but not batches.
-type rangesOnly struct{ instant }
+// rangesOnlySystem is a system whose clients support ranges but not batches.
+type rangesOnlySystem struct{ instantSystem }
 
 type rangesKV struct {
 	workloads.KV
 	workloads.Ranges
 }
 
-func (r rangesOnly) Client(p world.Proc, i int) workloads.KV {
-	return rangesKV{KV: r.instant.Client(p, i)}
+func (r rangesOnlySystem) Client(p world.Proc, i int) workloads.KV {
+	return rangesKV{KV: r.instantSystem.Client(p, i)}
 }
 
 // TestInvalidConfigIsUsageError checks that an invalid Config yields a usage error instead of a
@@ -37,7 +37,7 @@ func TestInvalidConfigIsUsageError(t *testing.T) {
 		"invalid number of clients 1001: want 1 to":    {System: toy{}, Clients: 1001},
 		"this system has no placement driver":          {System: toy{}, Nemesis: "pd-kill"},
 		"workload scan needs a client that scans":      {System: toy{}, Workload: "scan"},
-		"workload batch needs a client that reads and": {System: rangesOnly{newInstant()}, Workload: "batch", Wall: true},
+		"workload batch needs a client that reads and": {System: rangesOnlySystem{newInstant()}, Workload: "batch", Wall: true},
 		"Wall requires a System that":                  {System: toy{}, Wall: true},
 	} {
 		_, err := harness.Run(cfg)

@@ -10,7 +10,7 @@ import (
 
 var bitRot = Family{
 	Name: "bit-rot", About: "a block of a store's data, or its log, is corrupted", Weight: 2,
-	storesMin: 3, takes: takesDisk | needsSpareStore, heal: healRot, needs: []Capability{needCorruption, needHealth}, generate: randomBitRot,
+	storesMin: 3, traits: takesDisk | needsSpareStore, heal: healBitRot, needs: []Capability{needCorruption, needHealth}, generate: randomBitRot,
 	forms: []form{
 		{text: "bit-rot {Nodes} block({Block})", prototype: BitRot{},
 			about: "cuts a store's power, corrupts a data block, and restarts the store. Healing runs a consistency check, so that the corruption is detected"},
@@ -20,10 +20,10 @@ var bitRot = Family{
 			needs: []Capability{needRegions, needSplits, needMerges, needStates, needDisks},
 			about: "a region in that block is merged while the store detects the corruption"},
 		{text: "bit-rot {Nodes} last-block", prototype: BitRot{Last: true}, about: "corrupts the last eligible block"},
-		{text: "bit-rot {Nodes} last-record({Record})", prototype: RotLog{Last: true}, needs: []Capability{needDecommissions, needReplacements},
-			takes: takesStore, about: "corrupts the last record of the write-ahead log, which must not be mistaken for a torn write"},
-		{text: "bit-rot {Nodes} log({Record})", prototype: RotLog{}, needs: []Capability{needDecommissions, needReplacements},
-			takes: takesStore, about: "corrupts a record of the write-ahead log: the store must refuse to start, and is permanently lost"},
+		{text: "bit-rot {Nodes} last-record({Record})", prototype: CorruptLog{Last: true}, needs: []Capability{needDecommissions, needReplacements},
+			traits: takesStore, about: "corrupts the last record of the write-ahead log, which must not be mistaken for a torn write"},
+		{text: "bit-rot {Nodes} log({Record})", prototype: CorruptLog{}, needs: []Capability{needDecommissions, needReplacements},
+			traits: takesStore, about: "corrupts a record of the write-ahead log: the store must refuse to start, and is permanently lost"},
 	},
 }
 
@@ -43,9 +43,9 @@ type BitRot struct {
 	Merged bool
 }
 
-// rotVotersMin is the minimum number of voters that a region needs to keep a quorum when one is
+// corruptionVotersMin is the minimum number of voters that a region needs to keep a quorum when one is
 // corrupted.
-const rotVotersMin = 3
+const corruptionVotersMin = 3
 
 // Apply cuts the power of the first selected store, corrupts its disk, and restarts it.
 func (f BitRot) Apply(p world.Proc, t Target) (Evidence, error) {
@@ -54,7 +54,7 @@ func (f BitRot) Apply(p world.Proc, t Target) (Evidence, error) {
 		return skipped("%s", why)
 	}
 	on := nodes[0]
-	if why := missingReplica(t); why != "" {
+	if why := missingReplicaReason(t); why != "" {
 		return skipped("%s", why)
 	}
 	if f.Merged {
@@ -69,12 +69,12 @@ func (f BitRot) Apply(p world.Proc, t Target) (Evidence, error) {
 		if _, _, ok := colocatedNeighbor(all, r.ID); f.Merged && !ok {
 			continue
 		}
-		if !r.Joint && len(r.voters()) >= rotVotersMin && slices.Contains(r.stores(), on) && unhealthy[r.ID] == "" {
+		if !r.Joint && len(r.voters()) >= corruptionVotersMin && slices.Contains(r.stores(), on) && unhealthy[r.ID] == "" {
 			regions = append(regions, r.ID)
 		}
 	}
 	if len(regions) == 0 {
-		return skipped("s%d has no region with %d healthy voters", on, rotVotersMin)
+		return skipped("s%d has no region with %d healthy voters", on, corruptionVotersMin)
 	}
 	what, err := capability[Corruption](t).CorruptBlock(on, regions, ordinalOrLast(f.Block, f.Last))
 	if err != nil {
@@ -85,24 +85,24 @@ func (f BitRot) Apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	r := withEffect("s%d: %s", on, what)
 	if f.Sent && err == nil {
-		r = r.and(send(p, t, on))
+		r = r.merge(forceSnapshotSend(p, t, on))
 	}
 	if f.Merged && err == nil {
-		r = r.and(mergeDamaged(p, t))
+		r = r.merge(mergeCorruptedRegion(p, t))
 	}
 	return r, err
 }
 
-// sendWithin is the time allowed for a corrupted store to become leader of the region that it
+// snapshotSendTimeout is the time allowed for a corrupted store to become leader of the region that it
 // should send.
-const sendWithin = time.Second
+const snapshotSendTimeout = time.Second
 
-// send adds a learner that needs the corrupted data. The store may detect the corruption first, or
+// forceSnapshotSend adds a learner that needs the corrupted data. The store may detect the corruption first, or
 // may never become leader.
-func send(p world.Proc, t Target, on world.NodeID) Evidence {
+func forceSnapshotSend(p world.Proc, t Target, on world.NodeID) Evidence {
 	damages := damagesOf(t)
 	regions := damages[len(damages)-1].Undetected
-	for end := p.Now().Add(sendWithin); len(regions) > 0 && p.Now() < end; p.Sleep(settleEvery) {
+	for end := p.Now().Add(snapshotSendTimeout); len(regions) > 0 && p.Now() < end; p.Sleep(settleInterval) {
 		r, ok := regionByID(t, regions[0])
 		free := spareStores(t, r)
 		if !ok || len(free) == 0 {
@@ -124,20 +124,20 @@ func send(p world.Proc, t Target, on world.NodeID) Evidence {
 // between rounds. A single heal gives up early, because other faults may be active. HealAll waits
 // long enough for regions to elect leaders.
 const (
-	repairWithin    = time.Second
-	repairAllWithin = 20 * time.Second
-	repairPause     = 200 * time.Millisecond
+	repairTimeout    = time.Second
+	repairAllTimeout = 20 * time.Second
+	repairPause      = 200 * time.Millisecond
 )
 
-// healRot runs consistency checks on stores with undetected corruption and waits briefly for the
+// healBitRot runs consistency checks on stores with undetected corruption and waits briefly for the
 // repair. It also reports lost stores to PD.
-func healRot(_ Fault, p world.Proc, t Target) (Evidence, error) {
-	reported, err := decommissionLost(p, t, giveUpWithin)
-	return repair(p, t, repairWithin).and(reported), err
+func healBitRot(_ Fault, p world.Proc, t Target) (Evidence, error) {
+	reported, err := decommissionLost(p, t, reportLostTimeout)
+	return repair(p, t, repairTimeout).merge(reported), err
 }
 
-// unrepaired returns the corruptions that have not been repaired.
-func unrepaired(t Target) []Damage {
+// unrepairedDamages returns the corruptions that have not been repaired.
+func unrepairedDamages(t Target) []Damage {
 	return slices.DeleteFunc(damagesOf(t), func(d Damage) bool { return d.Repaired })
 }
 
@@ -147,7 +147,7 @@ func unrepaired(t Target) []Damage {
 func repair(p world.Proc, t Target, within time.Duration) Evidence {
 	for end := p.Now().Add(within); ; p.Sleep(repairPause) {
 		// Hidden corruption cannot be read, and lost stores need no check.
-		left := slices.DeleteFunc(unrepaired(t), func(d Damage) bool {
+		left := slices.DeleteFunc(unrepairedDamages(t), func(d Damage) bool {
 			return d.Hidden || d.Lost && len(d.Undetected) == 0
 		})
 		if len(left) == 0 || p.Now() >= end {
@@ -196,25 +196,25 @@ func (d Damage) status() string {
 // that hid a block was removed or new keys were written next to it. Corruption is only detected by
 // reading the block. Repair returns an error if some remains undetected.
 func Repair(p world.Proc, t Target) error {
-	repair(p, t, repairAllWithin)
+	repair(p, t, repairAllTimeout)
 	return undetectedCorruption(t)
 }
 
 // undetectedCorruption returns an error for each corruption that is still undetected after all replicas were
 // checked.
 func undetectedCorruption(t Target) (err error) {
-	for _, d := range unrepaired(t) {
-		if len(d.Undetected) > 0 && !d.Behind {
+	for _, d := range unrepairedDamages(t) {
+		if len(d.Undetected) > 0 && !d.AwaitingSnapshot {
 			err = joinErrors(err, fmt.Errorf("s%d has not detected the corruption of regions %d (%s)", d.Store,
-				d.Undetected, d.What))
+				d.Undetected, d.Description))
 		}
 	}
 	return err
 }
 
-// rotRecordEnd bounds generated record ordinals. The quotient by the number of records selects the
+// logRecordOrdinalLimit bounds generated record ordinals. The quotient by the number of records selects the
 // bit to flip.
-const rotRecordEnd = 1 << 20
+const logRecordOrdinalLimit = 1 << 20
 
 // ordinalOrLast encodes an ordinal for the methods of Corruption.
 func ordinalOrLast(n uint64, last bool) uint64 {
@@ -228,11 +228,11 @@ func ordinalOrLast(n uint64, last bool) uint64 {
 // is read most. Half of all corruptions hit the first or last record or block, where code has edge
 // cases.
 func randomBitRot(d *generator) Fault {
-	end := d.aim()
+	end := d.randomExtremity()
 	if d.rng.IntN(4) == 0 {
-		f := RotLog{Nodes: d.store(), Last: end == lastEnd}
+		f := CorruptLog{Nodes: d.store(), Last: end == lastEnd}
 		if end != firstEnd {
-			f.Record = d.rng.Uint64N(rotRecordEnd)
+			f.Record = d.rng.Uint64N(logRecordOrdinalLimit)
 		}
 		return f
 	}
@@ -246,10 +246,10 @@ func randomBitRot(d *generator) Fault {
 	return f
 }
 
-// RotLog cuts a store's power and corrupts its write-ahead log. The log holds acknowledged votes
+// CorruptLog cuts a store's power and corrupts its write-ahead log. The log holds acknowledged votes
 // and entries of all its regions, so the store must refuse to start and is permanently lost, as
 // with Wipe.
-type RotLog struct {
+type CorruptLog struct {
 	Nodes Selector
 	// Record is an ordinal among the log's records, and also selects the bit to flip. Last selects
 	// the last record instead.
@@ -258,12 +258,12 @@ type RotLog struct {
 }
 
 // Apply cuts the power of the first selected store, corrupts its log, and tries to restart it.
-func (f RotLog) Apply(p world.Proc, t Target) (Evidence, error) {
-	on, why := f.Nodes.staying(t)
+func (f CorruptLog) Apply(p world.Proc, t Target) (Evidence, error) {
+	on, why := f.Nodes.resolveInService(t)
 	if why != "" {
 		return skipped("%s", why)
 	}
-	if why := indispensable(t, on); why != "" {
+	if why := unsafeWipeReason(t, on); why != "" {
 		return skipped("%s", why)
 	}
 	held := replicasOn(t, on)
@@ -276,14 +276,14 @@ func (f RotLog) Apply(p world.Proc, t Target) (Evidence, error) {
 	case refused == "":
 		return withEffect("s%d: %s, and did not detect it at startup", on, what), nil
 	}
-	joined, err := replenish(p, t)
+	joined, err := addReplacementStores(p, t)
 	r := withEffect("s%d: %s, and refused to start with its %s", on, what, Plural(held, "replica"))
-	return r.and(joined), err
+	return r.merge(joined), err
 }
 
-// slowAbsorb is the extra fsync latency while a corrupted region is frozen, so that its store reads
+// frozenSyncDelay is the extra fsync latency while a corrupted region is frozen, so that its store reads
 // the corruption before the merge commits.
-const slowAbsorb = 200 * time.Millisecond
+const frozenSyncDelay = 200 * time.Millisecond
 
 // colocatedNeighbor returns the region with the given ID and a neighbor whose replicas are on the same
 // stores, and reports whether there is such a neighbor.
@@ -297,26 +297,26 @@ func colocatedNeighbor(regions []Region, id uint64) (source, target Region, ok b
 	return Region{}, Region{}, false
 }
 
-// mergeDamaged merges the most recently corrupted region right after starting a consistency check,
+// mergeCorruptedRegion merges the most recently corrupted region right after starting a consistency check,
 // so that the replicas apply the check, freeze, and only then read their data.
-func mergeDamaged(p world.Proc, t Target) Evidence {
+func mergeCorruptedRegion(p world.Proc, t Target) Evidence {
 	damages := damagesOf(t)
 	hit := damages[len(damages)-1].Undetected
 	if len(hit) == 0 {
 		return Evidence{Text: "no replica has that data any more"}
 	}
-	forget, err := capability[StateWatch](t).Await(Condition{State: "merging"}, hit[0], func(world.Proc, Match) {
+	cancel, err := capability[StateWatch](t).Await(Condition{State: "merging"}, hit[0], func(world.Proc, Match) {
 		for _, n := range upOnly(t, storesOf(t)) {
 			// on failure the region is just frozen for a shorter time
-			_ = capability[Disks](t).InjectDiskFault(n, DiskFault{Slow: slowAbsorb})
+			_ = capability[Disks](t).InjectDiskFault(n, DiskFault{Slow: frozenSyncDelay})
 		}
 	})
 	if err != nil {
 		return Evidence{Text: err.Error()}
 	}
 	defer capability[Disks](t).HealDisks()
-	defer forget()
-	for end := p.Now().Add(sendWithin); p.Now() < end; p.Sleep(settleEvery) {
+	defer cancel()
+	for end := p.Now().Add(snapshotSendTimeout); p.Now() < end; p.Sleep(settleInterval) {
 		source, target, ok := colocatedNeighbor(regionsOf(t), hit[0])
 		if !ok {
 			break
@@ -325,7 +325,7 @@ func mergeDamaged(p world.Proc, t Target) Evidence {
 			capability[Merges](t).Merge(p, source.ID, target.ID) != nil {
 			continue // the store has just restarted, and others may not know yet
 		}
-		p.Sleep(2 * slowAbsorb)
+		p.Sleep(2 * frozenSyncDelay)
 		return withoutEffect("requested a merge of region %d into region %d", source.ID, target.ID)
 	}
 	return withoutEffect("region %d was not merged", hit[0])

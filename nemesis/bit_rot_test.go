@@ -34,11 +34,11 @@ func TestUndetectedCorruption(t *testing.T) {
 	f.adminErr = errors.New("no leader")
 	records := run(t, f, "+1s for 1s bit-rot store(3) block(7)")
 	require.Equal(t, "s3: block 7; s3 quarantined 0 replicas, and has not detected the corruption of regions [1001]", records[0].Text)
-	require.Equal(t, at(2*time.Second).Add(repairWithin), records[0].HealedAt)
+	require.Equal(t, at(2*time.Second).Add(repairTimeout), records[0].HealedAt)
 	before := f.p.now
 	_, err := HealAll(f.p, f)
 	require.EqualError(t, err, "s3 has not detected the corruption of regions [1001] (block 7)")
-	require.Equal(t, repairAllWithin+leavePoll, f.p.now.Sub(before))
+	require.Equal(t, repairAllTimeout+leavePoll, f.p.now.Sub(before))
 	f.damages[0].Undetected = nil
 	r, err := HealAll(f.p, f)
 	require.NoError(t, err, "the replica is quarantined and will be replaced")
@@ -61,13 +61,13 @@ func TestCorruptionOfManyRegions(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
 	f.adminErr, f.adminTime = errors.New("no leader"), 300*time.Millisecond
-	d := Damage{Store: 3, What: "block 7"}
+	d := Damage{Store: 3, Description: "block 7"}
 	for id := range uint64(100) {
 		d.Undetected = append(d.Undetected, 1001+id)
 	}
 	f.damages = []Damage{d}
 	before := f.p.now
-	repair(f.p, f, repairWithin)
+	repair(f.p, f, repairTimeout)
 	require.Equal(t, []string{"check 1001", "check 1002", "check 1003", "check 1004"}, f.calls)
-	require.Less(t, f.p.now.Sub(before), repairWithin+f.adminTime+repairPause)
+	require.Less(t, f.p.now.Sub(before), repairTimeout+f.adminTime+repairPause)
 }

@@ -44,7 +44,7 @@ type LinkQuality interface {
 // delivering all others.
 type HeldMessages interface {
 	// HoldMessages starts holding the selected messages.
-	HoldMessages(what Held)
+	HoldMessages(what MessageSelector)
 	// HeldCount returns the number of held messages and the destination of the last one.
 	HeldCount() (n uint64, to world.NodeID)
 	// ReleaseMessages stops holding messages and delivers the held ones in the order in which they
@@ -52,8 +52,8 @@ type HeldMessages interface {
 	ReleaseMessages()
 }
 
-// Held selects the messages to hold by kind, region and destination store.
-type Held struct {
+// MessageSelector selects the messages to hold by kind, region and destination store.
+type MessageSelector struct {
 	Kind   HeldKind
 	Region uint64
 	Store  world.NodeID

@@ -17,8 +17,8 @@ type PDWipes interface {
 	WipePD(n world.NodeID) (why string, err error)
 }
 
-// PDRenewals is implemented by targets that can replace PD members.
-type PDRenewals interface {
+// PDReplacements is implemented by targets that can replace PD members.
+type PDReplacements interface {
 	// ReplacePDMember adds a new member and then permanently removes the old one, unless PD had too
 	// few members. It returns the new member, or 0 if the replacement could not start, and the
 	// reason if it did not start or finish.
@@ -41,11 +41,11 @@ type PDMessages interface {
 	EndTamper() LinkEffects
 }
 
-// PDOrders is implemented by targets whose PD accepts requests for operators.
-type PDOrders interface {
+// PDOperators is implemented by targets whose PD accepts requests for operators.
+type PDOperators interface {
 	// Order requests an operator for a region. It returns a description of the operator that PD
 	// started, or "".
-	Order(p world.Proc, o Order) (begun string, err error)
+	Order(p world.Proc, o OperatorRequest) (begun string, err error)
 }
 
 // Evictions is implemented by targets that can keep leaders off a store.

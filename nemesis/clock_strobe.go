@@ -23,11 +23,11 @@ type ClockStrobe struct {
 	Times uint64
 }
 
-// strobeEvery is the time that a clock stays at each of the two offsets. Together with strobesMax,
+// strobeInterval is the time that a clock stays at each of the two offsets. Together with strobesMax,
 // it bounds the delay of the next fault.
 const (
-	strobeEvery = 10 * time.Millisecond
-	strobesMax  = 50
+	strobeInterval = 10 * time.Millisecond
+	strobesMax     = 50
 )
 
 // Apply strobes the clocks of the selected nodes that are up.
@@ -44,15 +44,15 @@ func (f ClockStrobe) Apply(p world.Proc, t Target) (Evidence, error) {
 			if err != nil {
 				return Evidence{}, err
 			}
-			p.Sleep(strobeEvery)
+			p.Sleep(strobeInterval)
 		}
 	}
 	if len(reached) == 0 {
 		return withoutEffect("%v", ErrClockUnreachable), nil
 	}
-	return withEffect("clock of %s jumped by %s and back, %d times", f.Nodes.names(t, reached), seconds(f.By), f.Times), nil
+	return withEffect("clock of %s jumped by %s and back, %d times", f.Nodes.names(t, reached), formatSeconds(f.By), f.Times), nil
 }
 
 func randomClockStrobe(d *generator) Fault {
-	return ClockStrobe{Nodes: d.victims(4), By: d.logUniform(jumpMin, jumpMax), Times: 1 + d.rng.Uint64N(strobesMax)}
+	return ClockStrobe{Nodes: d.randomNodeSelector(4), By: d.logUniform(jumpMin, jumpMax), Times: 1 + d.rng.Uint64N(strobesMax)}
 }

@@ -12,7 +12,7 @@ import (
 
 func TestClockStrobe(t *testing.T) {
 	t.Parallel()
-	s := newProcesses(3)
+	s := newProcessTarget(3)
 	r := runOn(t, s.f, "+1s clock-strobe store(3) by 2s times(2)", s)[0]
 	require.Equal(t, "clock of node3 jumped by 2.000s and back, 2 times", r.Text)
 	require.True(t, r.TookEffect)
@@ -21,7 +21,7 @@ func TestClockStrobe(t *testing.T) {
 
 // stuckClocks allows only one clock jump.
 type stuckClocks struct {
-	*processes
+	*processTarget
 	moved time.Duration
 }
 
@@ -33,9 +33,9 @@ func (s *stuckClocks) JumpWallClock(_ world.NodeID, by time.Duration) error {
 	return nil
 }
 
-func TestClockStrobeThatFails(t *testing.T) {
+func TestClockStrobeError(t *testing.T) {
 	t.Parallel()
-	s := &stuckClocks{processes: newProcesses(3)}
+	s := &stuckClocks{processTarget: newProcessTarget(3)}
 	r := runOn(t, s.f, "+1s clock-strobe store(3) by 2s times(2)", s)[0]
 	require.EqualError(t, r.Err, "move the clock of node3: the clock is stuck")
 	require.False(t, r.TookEffect)

@@ -21,11 +21,11 @@ func anyEntryFault(t *rapid.T) Fault {
 	if rapid.Bool().Draw(t, "seen") {
 		f = Kill{Selector{Kind: SelectorKind(rapid.IntRange(int(SelectMatchedStore), int(SelectOtherLeader)).Draw(t, "nodes"))}}
 	}
-	c := Condition{At: rapid.Bool().Draw(t, "at"), One: rapid.Bool().Draw(t, "one")}
-	if c.State = anyPoint(t); !c.At {
+	c := Condition{AtFailpoint: rapid.Bool().Draw(t, "at"), SingleRegion: rapid.Bool().Draw(t, "one")}
+	if c.State = anyPoint(t); !c.AtFailpoint {
 		c.State += "-seen"
 	}
-	if c.One {
+	if c.SingleRegion {
 		c.Region = uint64(rapid.Uint32().Draw(t, "region"))
 	}
 	return When{Cond: c, Within: time.Duration(rapid.Int64Range(1, int64(whenMax)).Draw(t, "within")), Fault: f}
@@ -40,10 +40,10 @@ func TestConditionText(t *testing.T) {
 		"when merging within 2.000s: kill other-leader": When{
 			Cond: Condition{State: "merging"}, Within: 2 * time.Second, Fault: Kill{Selector{Kind: SelectOtherLeader}}},
 		"when snapshot-arriving region(3) within 0.500s: partition isolate(matched-store)": When{
-			Cond: Condition{State: "snapshot-arriving", One: true, Region: 3}, Within: 500 * time.Millisecond,
+			Cond: Condition{State: "snapshot-arriving", SingleRegion: true, Region: 3}, Within: 500 * time.Millisecond,
 			Fault: Partition{First: Selector{Kind: SelectMatchedStore}, Second: rest, PD: SideBoth, Clients: SideBoth}},
 		"when at crashAfterSplit within 1.000s: delay-at crashAfterCommit its-leader by 0.100s": When{
-			Cond: Condition{State: "crashAfterSplit", At: true}, Within: time.Second,
+			Cond: Condition{State: "crashAfterSplit", AtFailpoint: true}, Within: time.Second,
 			Fault: CrashAt{Point: "crashAfterCommit", Nodes: Selector{Kind: SelectItsLeader}, Act: Act{ActDelay, 100 * time.Millisecond}}},
 	} {
 		require.Equal(t, text, Text(f))

@@ -12,11 +12,11 @@ var confChanges = Family{
 	storesMin: 2, needs: []Capability{needRegions, needMembers}, generate: randomConfChange,
 	forms: []form{
 		{text: "conf-change add region({Region}) on({To})", prototype: ConfChange{Kind: AddReplica},
-			takes: needsSpareStore, about: "adds a replica on the TO-th store that has none"},
+			traits: needsSpareStore, about: "adds a replica on the TO-th store that has none"},
 		{text: "conf-change remove region({Region}) from({From})", prototype: ConfChange{Kind: RemoveReplica},
 			about: "removes the FROM-th replica"},
 		{text: "conf-change replace region({Region}) {From}->{To}", prototype: ConfChange{Kind: ReplaceReplica},
-			takes: needsSpareStore, about: "adds a replica, then removes another"},
+			traits: needsSpareStore, about: "adds a replica, then removes another"},
 		{text: "conf-change shrink region({Region})", prototype: ConfChange{Kind: ShrinkRegion},
 			about: "removes all replicas except the leader's"},
 	},
@@ -64,19 +64,19 @@ func (f ConfChange) Apply(p world.Proc, t Target) (Evidence, error) {
 	if f.Kind != RemoveReplica && len(free) == 0 {
 		return skipped("every running store already has a replica of region %d", before.ID)
 	}
-	if why := f.unsafe(t, before, holders, free); why != "" {
+	if why := f.unsafeReason(t, before, holders, free); why != "" {
 		return skipped("%s", why)
 	}
 	steps := uint64(1)
 	if f.Kind == ReplaceReplica {
 		steps = 2
 	}
-	err := f.change(p, t, before.ID, holders, free)
-	return changedMembers(p, t, before, steps, err == nil), err
+	err := f.issueCommands(p, t, before.ID, holders, free)
+	return membershipEvidence(p, t, before, steps, err == nil), err
 }
 
-// change issues the admin commands.
-func (f ConfChange) change(p world.Proc, t Target, region uint64, holders, free []world.NodeID) error {
+// issueCommands issues the admin commands.
+func (f ConfChange) issueCommands(p world.Proc, t Target, region uint64, holders, free []world.NodeID) error {
 	if f.Kind != RemoveReplica {
 		on := pick(free, f.To)
 		if err := capability[Members](t).AddPeer(p, region, on); err != nil {
@@ -103,14 +103,14 @@ func shrink(p world.Proc, t Target, before Region) (Evidence, error) {
 	if before.Leader == 0 {
 		return skipped("region %d has no known leader", before.ID)
 	}
-	if why := damagedStore(t, before.ID, before.stores()); why != "" {
+	if why := corruptedStoreReason(t, before.ID, before.stores()); why != "" {
 		return skipped("%s", why)
 	}
 	away := without(before.stores(), []world.NodeID{before.Leader})
 	var err error
 	for _, n := range away {
 		err = retryChange(p, func() error {
-			if why := damagedStore(t, before.ID, before.stores()); why != "" {
+			if why := corruptedStoreReason(t, before.ID, before.stores()); why != "" {
 				return errors.New(why)
 			}
 			return capability[Members](t).RemovePeer(p, before.ID, n)
@@ -120,11 +120,11 @@ func shrink(p world.Proc, t Target, before Region) (Evidence, error) {
 			break
 		}
 	}
-	return changedMembers(p, t, before, uint64(len(away)), err == nil), err
+	return membershipEvidence(p, t, before, uint64(len(away)), err == nil), err
 }
 
-// unsafe returns the reason why the replica must not be removed, or "".
-func (f ConfChange) unsafe(t Target, before Region, holders, free []world.NodeID) string {
+// unsafeReason returns the reason why the replica must not be removed, or "".
+func (f ConfChange) unsafeReason(t Target, before Region, holders, free []world.NodeID) string {
 	if f.Kind == AddReplica {
 		return ""
 	}
@@ -135,7 +135,7 @@ func (f ConfChange) unsafe(t Target, before Region, holders, free []world.NodeID
 	if len(left) == len(before.voters()) && f.Kind == RemoveReplica {
 		return "" // removing a learner is safe
 	}
-	return endangers(t, before, left)
+	return unsafeVotersReason(t, before, left)
 }
 
 func randomConfChange(d *generator) Fault {

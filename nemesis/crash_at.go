@@ -11,8 +11,8 @@ import (
 
 var failpointFaults = Family{
 	Name: "crash-at", About: "power loss, a stall or an error at a failpoint in the code", Weight: 3,
-	storesMin: 3, takes: takesPoint | needsSpareStore, heal: disarm, needs: []Capability{needFailpoints}, generate: randomCrashAt,
-	cause: func(_ *generator, f Fault) string { return leadsTo(f.(CrashAt).Point) },
+	storesMin: 3, traits: takesPoint | needsSpareStore, heal: disarm, needs: []Capability{needFailpoints}, generate: randomCrashAt,
+	cause: func(_ *generator, f Fault) string { return familyForFailpoint(f.(CrashAt).Point) },
 	forms: []form{
 		{text: "crash-at {Point} {Nodes}", prototype: CrashAt{}, about: "the store loses power when it next reaches the failpoint"},
 		{text: fmt.Sprintf("delay-at {Point} {Nodes} by {Act.By:1ns..%v}", delayMax), prototype: CrashAt{Act: Act{Kind: ActDelay}},
@@ -20,8 +20,8 @@ var failpointFaults = Family{
 		{text: "error-at {Point} {Nodes}", prototype: CrashAt{Act: Act{Kind: ActError}},
 			about: "the operation fails at the failpoint, whose name must start with error"},
 	},
-	in:    func(o Options) bool { return len(o.CrashPoints) > 0 },
-	lacks: "crash points",
+	precondition:     func(o Options) bool { return len(o.CrashPoints) > 0 },
+	preconditionText: "crash points",
 }
 
 // Act is the action of an armed failpoint.
@@ -66,7 +66,7 @@ func (f CrashAt) maxDelays() (stall, network time.Duration) { return f.Act.By, 0
 
 // Apply arms the failpoint. Whether it was hit is only known when it is disarmed.
 func (f CrashAt) Apply(_ world.Proc, t Target) (Evidence, error) {
-	why := cannotArm(t, f.Point)
+	why := unarmableReason(t, f.Point)
 	if why == "" && f.Act.Kind == ActError && !strings.HasPrefix(f.Point, errorPrefix) {
 		why = fmt.Sprintf("failpoint %s cannot inject errors (valid: %s)", f.Point,
 			strings.Join(withPrefix(failpointsOf(t), errorPrefix), ", "))
@@ -74,11 +74,11 @@ func (f CrashAt) Apply(_ world.Proc, t Target) (Evidence, error) {
 	if why != "" {
 		return skipped("%s", why)
 	}
-	up, why := f.Nodes.up(t)
+	up, why := f.Nodes.resolveUp(t)
 	if why != "" {
 		return skipped("%s", why)
 	}
-	n, where := up[0], names(t, up[:1])
+	n, where := up[0], formatNodes(t, up[:1])
 	if f.Nodes.Kind == SelectAll {
 		n, where = AnyNode, "all"
 	}
@@ -88,8 +88,8 @@ func (f CrashAt) Apply(_ world.Proc, t Target) (Evidence, error) {
 	return Evidence{Text: "armed on " + where}, nil
 }
 
-// cannotArm returns the reason why a failpoint cannot be armed, or "".
-func cannotArm(t Target, point string) string {
+// unarmableReason returns the reason why a failpoint cannot be armed, or "".
+func unarmableReason(t Target, point string) string {
 	points := failpointsOf(t)
 	if len(points) == 0 {
 		return "this system has no failpoints"
@@ -126,12 +126,12 @@ func (f CrashAt) ownEvidence(healed Evidence) Evidence {
 		verdict.Text = "hit"
 	}
 	healed.TookEffect = false
-	return verdict.and(healed)
+	return verdict.merge(healed)
 }
 
-// leadsTo returns the fault family that drives stores to a failpoint, or "" if they reach it in
+// familyForFailpoint returns the fault family that drives stores to a failpoint, or "" if they reach it in
 // normal operation.
-func leadsTo(point string) string {
+func familyForFailpoint(point string) string {
 	for _, way := range []struct{ what, family string }{
 		{"Merge", "merge"}, {"Split", "batch-split"}, {"Snapshot", "replace"}, {"Destroy", "replace"},
 		{"ConfChange", "conf-change"},
@@ -152,13 +152,13 @@ const (
 
 // chooseAct chooses a failpoint's action. Power loss is the most frequent, because it finds the
 // most bugs.
-func (d *generator) chooseAct(f *CrashAt) {
-	switch d.weighted([]float64{4, 1, 1}) {
+func (g *generator) chooseAct(f *CrashAt) {
+	switch g.weightedIndex([]float64{4, 1, 1}) {
 	case 1:
-		f.Act = Act{Kind: ActDelay, By: min(delayMax, d.logUniform(d.spread(stallMin, stallMax)))}
+		f.Act = Act{Kind: ActDelay, By: min(delayMax, g.logUniform(g.scaleRange(stallMin, stallMax)))}
 	case 2:
-		if n := len(d.opts.ErrorPoints); n > 0 {
-			f.Point, f.Act = d.opts.ErrorPoints[d.rng.IntN(n)], Act{Kind: ActError}
+		if n := len(g.opts.ErrorPoints); n > 0 {
+			f.Point, f.Act = g.opts.ErrorPoints[g.rng.IntN(n)], Act{Kind: ActError}
 		}
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"ordeal/world"
 )
 
-var aimedCrashes = Family{
+var targetedCrashes = Family{
 	Name: "crash-on", About: "a store crashes repeatedly, each time at a sync, a rename, a snapshot or a leader change",
-	Weight: 3, storesMin: 1, takes: takesStore | waitsLong, needs: []Capability{needAimedCrashes}, generate: randomCrashOn,
+	Weight: 3, storesMin: 1, traits: takesStore | outlastsTimeouts, needs: []Capability{needTargetedCrashes}, generate: randomCrashOn,
 	heal: endCrashOn,
 	forms: []form{{text: "crash-on {Event:sync|rename|snapshot|new-leader} {Nodes} [process]", prototype: CrashOn{},
 		about: "each of STORES repeatedly loses power at the event and restarts immediately; with `process`, only its process is killed"}},
@@ -36,15 +36,15 @@ func (e CrashEvent) needs() []Capability {
 	return nil
 }
 
-// AimedCrashes is implemented by targets that can crash an unmodified process at a chosen event.
-type AimedCrashes interface {
-	// AimCrashes repeatedly crashes a node at an event and restarts it immediately, so crashes hit
+// TargetedCrashes is implemented by targets that can crash an unmodified process at a chosen event.
+type TargetedCrashes interface {
+	// StartTargetedCrashes repeatedly crashes a node at an event and restarts it immediately, so crashes hit
 	// recovery as well as normal operation. In the meantime the node may be throttled, or sent
 	// admin commands that provoke the event.
-	AimCrashes(n world.NodeID, on CrashEvent, powerLoss bool)
-	// EndAimedCrashes stops crashing all nodes. It returns the number of crashes and the location
+	StartTargetedCrashes(n world.NodeID, on CrashEvent, powerLoss bool)
+	// EndTargetedCrashes stops crashing all nodes. It returns the number of crashes and the location
 	// of the last one.
-	EndAimedCrashes() (crashes uint64, last string)
+	EndTargetedCrashes() (crashes uint64, last string)
 }
 
 // CrashOn crashes a real server in the middle of an update to its disk. Crashes at random times
@@ -58,18 +58,18 @@ type CrashOn struct {
 
 // Apply starts the crash loop. The evidence is collected when the fault is healed.
 func (f CrashOn) Apply(_ world.Proc, t Target) (Evidence, error) {
-	up, why := f.Nodes.up(t)
+	up, why := f.Nodes.resolveUp(t)
 	if why != "" {
 		return skipped("%s", why)
 	}
 	for _, n := range up {
-		capability[AimedCrashes](t).AimCrashes(n, f.Event, !f.Process)
+		capability[TargetedCrashes](t).StartTargetedCrashes(n, f.Event, !f.Process)
 	}
 	return Evidence{}, nil
 }
 
 func endCrashOn(_ Fault, _ world.Proc, t Target) (Evidence, error) {
-	crashes, last := capability[AimedCrashes](t).EndAimedCrashes()
+	crashes, last := capability[TargetedCrashes](t).EndTargetedCrashes()
 	if crashes == 0 {
 		return withoutEffect("the event did not occur"), nil
 	}
@@ -78,31 +78,31 @@ func endCrashOn(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 
 // randomCrashOn favors syncs, which every server performs constantly.
 func randomCrashOn(d *generator) Fault {
-	f := CrashOn{Event: OnSync + CrashEvent(d.weighted([]float64{6, 1, 1, 1})), Process: d.rng.IntN(2) == 0}
+	f := CrashOn{Event: OnSync + CrashEvent(d.weightedIndex([]float64{6, 1, 1, 1})), Process: d.rng.IntN(2) == 0}
 	if f.Nodes = d.store(); f.Event == OnNewLeader {
 		f.Nodes = Selector{Kind: SelectAll}
 	}
 	return f
 }
 
-// When crash-on is the only family, each fault lasts crashOnSyncs if it targets syncs, and
-// crashOnOthers if it targets other events, which may never occur. crashOnRest is the gap between
+// When crash-on is the only family, each fault lasts crashOnSyncDuration if it targets syncs, and
+// crashOnOtherDuration if it targets other events, which may never occur. crashOnGap is the gap between
 // faults.
-const crashOnSyncs, crashOnOthers, crashOnRest = 15 * time.Second, 3 * time.Second, 100 * time.Millisecond
+const crashOnSyncDuration, crashOnOtherDuration, crashOnGap = 15 * time.Second, 3 * time.Second, 100 * time.Millisecond
 
-// crashesOnly fills a run with targeted crashes, because few of them hit a bug. It starts with
+// crashOnSchedule fills a run with targeted crashes, because few of them hit a bug. It starts with
 // syncs.
-func (d *generator) crashesOnly() (s Schedule) {
-	for at := min(crashOnRest, d.end/2); at < d.end && len(s) < generatedMax; at = s[len(s)-1].end() + crashOnRest {
-		f, ok := d.fault(aimedCrashes).(CrashOn)
+func (g *generator) crashOnSchedule() (s Schedule) {
+	for at := min(crashOnGap, g.end/2); at < g.end && len(s) < generatedMax; at = s[len(s)-1].end() + crashOnGap {
+		f, ok := g.fault(targetedCrashes).(CrashOn)
 		if !ok || len(s) == 0 {
-			f.Event, f.Nodes = OnSync, d.store()
+			f.Event, f.Nodes = OnSync, g.store()
 		}
-		length := crashOnOthers
+		length := crashOnOtherDuration
 		if f.Event == OnSync {
-			length = crashOnSyncs
+			length = crashOnSyncDuration
 		}
-		s = append(s, Entry{At: at, For: min(length, d.end-at), Fault: f})
+		s = append(s, Entry{At: at, For: min(length, g.end-at), Fault: f})
 	}
 	return s
 }

@@ -61,8 +61,8 @@ func TestDecommissionIsRefused(t *testing.T) {
 	require.Equal(t, "store 9 does not exist", r.Skipped)
 }
 
-// TestHealAllReplenishes checks that HealAll adds a replacement for a departing store.
-func TestHealAllReplenishes(t *testing.T) {
+// TestHealAllAddsReplacements checks that HealAll adds a replacement for a departing store.
+func TestHealAllAddsReplacements(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
 	f.leaving = []world.NodeID{3}

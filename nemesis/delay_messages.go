@@ -36,15 +36,15 @@ type DelayMessages struct {
 	Fault Fault
 }
 
-// heldMax is the time to wait for a message to be held, and heldPoll is the polling interval.
+// holdTimeout is the time to wait for a message to be held, and heldPoll is the polling interval.
 const (
-	heldMax  = 2500 * time.Millisecond
-	heldPoll = 5 * time.Millisecond
+	holdTimeout = 2500 * time.Millisecond
+	heldPoll    = 5 * time.Millisecond
 )
 
 // Apply changes the region and returns with the messages still held.
 func (f DelayMessages) Apply(p world.Proc, t Target) (Evidence, error) {
-	r, ok := ledRegion(t, f.Region)
+	r, ok := regionWithLeader(t, f.Region)
 	if !ok {
 		return skipped("no region has a known leader")
 	}
@@ -55,27 +55,27 @@ func (f DelayMessages) Apply(p world.Proc, t Target) (Evidence, error) {
 	on := pick(stores, f.On)
 	switch f.What {
 	case HeldVotes:
-		return f.remove(p, t, r, on)
+		return f.removeReplica(p, t, r, on)
 	case HeldSnapshot:
 		var err error
-		if on, err = f.move(p, t, r, on); err != nil || on == 0 {
+		if on, err = f.moveReplica(p, t, r, on); err != nil || on == 0 {
 			return withoutEffect("region %d got no new replica", r.ID), err
 		}
 	default:
-		capability[HeldMessages](t).HoldMessages(Held{f.What, r.ID, on})
+		capability[HeldMessages](t).HoldMessages(MessageSelector{f.What, r.ID, on})
 	}
 	before := regionsOf(t)
 	done, err := f.Fault.Apply(p, matchTarget{t, Match{Store: on, Region: r.ID}})
 	if f.Renew {
-		err = joinErrors(err, renewed(p, t, before, on))
+		err = joinErrors(err, recreateNewReplicas(p, t, before, on))
 	}
 	return withoutEffect("region %d on s%d: %s%s", r.ID, on, done.Text, done.Skipped), err
 }
 
-// move removes a replica and holds the snapshot for the replacement that PD creates, on the same
+// moveReplica removes a replica and holds the snapshot for the replacement that PD creates, on the same
 // store or another.
-func (f DelayMessages) move(p world.Proc, t Target, r Region, from world.NodeID) (to world.NodeID, err error) {
-	capability[HeldMessages](t).HoldMessages(Held{Kind: f.What, Region: r.ID})
+func (f DelayMessages) moveReplica(p world.Proc, t Target, r Region, from world.NodeID) (to world.NodeID, err error) {
+	capability[HeldMessages](t).HoldMessages(MessageSelector{Kind: f.What, Region: r.ID})
 	if err := changePeer(p, t, r.ID, Drop, from); err != nil {
 		return 0, err
 	}
@@ -84,9 +84,9 @@ func (f DelayMessages) move(p world.Proc, t Target, r Region, from world.NodeID)
 	return to, nil
 }
 
-// renewed removes the store's replicas of the regions that are not in before, so that PD recreates
+// recreateNewReplicas removes the store's replicas of the regions that are not in before, so that PD recreates
 // them.
-func renewed(p world.Proc, t Target, before []Region, on world.NodeID) (err error) {
+func recreateNewReplicas(p world.Proc, t Target, before []Region, on world.NodeID) (err error) {
 	for _, r := range regionsOf(t) {
 		old := slices.ContainsFunc(before, func(o Region) bool { return o.ID == r.ID })
 		if old || !slices.Contains(r.stores(), on) {
@@ -101,11 +101,11 @@ func renewed(p world.Proc, t Target, before []Region, on world.NodeID) (err erro
 // removalApplied is the state that releases a removed replica's vote requests.
 const removalApplied = "removal-applied"
 
-// remove removes an isolated replica that is campaigning. Its vote requests are delivered right
+// removeReplica removes an isolated replica that is campaigning. Its vote requests are delivered right
 // after another replica has applied the removal, which may not be durable yet.
-func (f DelayMessages) remove(p world.Proc, t Target, r Region, on world.NodeID) (Evidence, error) {
+func (f DelayMessages) removeReplica(p world.Proc, t Target, r Region, on world.NodeID) (Evidence, error) {
 	held := capability[HeldMessages](t)
-	held.HoldMessages(Held{f.What, r.ID, on})
+	held.HoldMessages(MessageSelector{f.What, r.ID, on})
 	awaitHeld(p, t)
 	caught, _ := held.HeldCount()
 	if caught == 0 {
@@ -125,7 +125,7 @@ func (f DelayMessages) remove(p world.Proc, t Target, r Region, on world.NodeID)
 
 // awaitHeld waits up to heldMax for a message to be held.
 func awaitHeld(p world.Proc, t Target) {
-	waitUntil(p, heldMax, heldPoll, func() bool {
+	waitUntil(p, holdTimeout, heldPoll, func() bool {
 		n, _ := capability[HeldMessages](t).HeldCount()
 		return n > 0
 	})
@@ -141,20 +141,20 @@ func releaseMessages(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 
 // randomDelayMessages omits the variants that are only useful in combination with other faults.
 func randomDelayMessages(d *generator) Fault {
-	f := DelayMessages{What: HeldKind(1 + d.weighted([]float64{2, 3, 1})), Region: d.region(), On: d.ordinal()}
+	f := DelayMessages{What: HeldKind(1 + d.weightedIndex([]float64{2, 3, 1})), Region: d.region(), On: d.ordinal()}
 	switch f.What {
 	case HeldLog:
-		f.Fault = d.change(BatchSplit{Keys: 2}, Split{}, Merge{Right: d.rng.IntN(2) == 0}, ConfChange{Kind: AddReplica})
+		f.Fault = d.pickFault(BatchSplit{Keys: 2}, Split{}, Merge{Right: d.rng.IntN(2) == 0}, ConfChange{Kind: AddReplica})
 	case HeldSnapshot:
 		if f.Renew = d.rng.IntN(2) == 0; f.Renew {
 			f.Fault = BatchSplit{Keys: 2, Right: d.rng.IntN(2) == 0}
 			break
 		}
-		f.Fault = d.change(BatchSplit{Keys: 2}, ConfChange{Kind: AddReplica, To: d.ordinal()},
+		f.Fault = d.pickFault(BatchSplit{Keys: 2}, ConfChange{Kind: AddReplica, To: d.ordinal()},
 			ConfChange{Kind: RemoveReplica, From: d.ordinal()}, ConfChange{Kind: ReplaceReplica, From: d.ordinal(), To: d.ordinal()})
 	}
 	return f
 }
 
-// change returns one of the given faults at random.
-func (d *generator) change(of ...Fault) Fault { return of[d.rng.IntN(len(of))] }
+// pickFault returns one of the given faults at random.
+func (g *generator) pickFault(of ...Fault) Fault { return of[g.rng.IntN(len(of))] }

@@ -9,10 +9,10 @@ import (
 
 var delayedLeaders = Family{
 	Name: "delayed-leader", About: "a leader is deposed while stale responses are still reaching it", Weight: 2,
-	storesMin: 3, takes: takesAll, needs: []Capability{needLatencies, needLeader}, generate: randomDelayedLeader,
-	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return endLate(t), nil },
+	storesMin: 3, traits: takesAll, needs: []Capability{needLatencies, needLeader}, generate: randomDelayedLeader,
+	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return endDelays(t), nil },
 	forms: []form{{
-		text: fmt.Sprintf("delayed-leader first({First}) others({Others}) heard({Heard}) times({Times:1..%d})", lateTimesMax), prototype: DelayedLeader{},
+		text: fmt.Sprintf("delayed-leader first({First}) others({Others}) heard({Heard}) times({Times:1..%d})", delayRoundsMax), prototype: DelayedLeader{},
 		about: "repeatedly delays one follower's messages to the leader, the other followers' by more, and the leader's own by enough that they elect a new one. The old leader receives stale responses and may believe that it still leads. Its clients wait until others have written, and then read those keys"}},
 }
 
@@ -32,30 +32,30 @@ type DelayedLeader struct {
 	Heard time.Duration
 	// Times is the number of rounds. Each round waits for the system to be healthy and picks a
 	// different follower for First. The last round lasts until the fault ends, and the others last
-	// lateRound.
+	// delayRoundDuration.
 	Times uint64
 }
 
 const (
-	// lateTimesMax bounds the number of rounds, and thus the delay of the next fault.
-	lateTimesMax = 20
-	// lateRound is long enough for the last stale response, and for the responses to clients.
-	lateRound = 3 * time.Second
-	// lateSilence is how long the leader's clients are suspended before a round, so that pending
+	// delayRoundsMax bounds the number of rounds, and thus the delay of the next fault.
+	delayRoundsMax = 20
+	// delayRoundDuration is long enough for the last stale response, and for the responses to clients.
+	delayRoundDuration = 3 * time.Second
+	// clientDrainTime is how long the leader's clients are suspended before a round, so that pending
 	// requests finish.
-	lateSilence = 200 * time.Millisecond
-	// lateGap is the time between delaying messages to the leader and delaying messages from it.
+	clientDrainTime = 200 * time.Millisecond
+	// delayOnsetGap is the time between delaying messages to the leader and delaying messages from it.
 	// Requests sent in that window reach the followers, and their responses become the stale ones.
-	lateGap = 10 * time.Millisecond
-	// lateLeast is the delay between rounds. Starting or ending a delay breaks connections, which
+	delayOnsetGap = 10 * time.Millisecond
+	// idleLinkDelay is the delay between rounds. Starting or ending a delay breaks connections, which
 	// would lose the responses that should arrive late, so the delay never drops to zero.
-	lateLeast = time.Millisecond
-	// lateSettle is the time that broken connections need to reconnect.
-	lateSettle = time.Second
-	// lateUsual is the time that the system usually needs to recover.
-	lateUsual = 1500 * time.Millisecond
-	// lateRecoveryMax is the maximum time to wait for recovery before the next round.
-	lateRecoveryMax = 5 * time.Second
+	idleLinkDelay = time.Millisecond
+	// reconnectTime is the time that broken connections need to reconnect.
+	reconnectTime = time.Second
+	// typicalRecoveryTime is the time that the system usually needs to recover.
+	typicalRecoveryTime = 1500 * time.Millisecond
+	// recoveryTimeout is the maximum time to wait for recovery before the next round.
+	recoveryTimeout = 5 * time.Second
 )
 
 // Apply runs all rounds and returns with the last leader still delayed.
@@ -63,20 +63,20 @@ func (f DelayedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 	if _, why := awaitHealthy(p, t); why != "" {
 		return skipped("%s", why)
 	}
-	between(storesOf(t), storesOf(t), func(a, b world.NodeID) { capability[Latencies](t).Delay(a, b, lateLeast) })
-	p.Sleep(lateSettle)
+	forEachPair(storesOf(t), storesOf(t), func(a, b world.NodeID) { capability[Latencies](t).Delay(a, b, idleLinkDelay) })
+	p.Sleep(reconnectTime)
 	all := Evidence{}
 	for i := range f.Times {
 		r, why := awaitHealthy(p, t)
 		if why != "" {
-			return all.and(withoutEffect("%s", why)), nil
+			return all.merge(withoutEffect("%s", why)), nil
 		}
-		all = all.and(withoutEffect("%s late", nameOf(t, r.Leader)))
+		all = all.merge(withoutEffect("%s late", nameOf(t, r.Leader)))
 		f.delay(p, t, r, i)
 		if i+1 < f.Times {
-			p.Sleep(lateRound)
+			p.Sleep(delayRoundDuration)
 			flushDelayed(p, t, r)
-			all = all.and(release(t))
+			all = all.merge(resumeClients(t))
 		}
 	}
 	return all, nil
@@ -88,18 +88,18 @@ func flushDelayed(p world.Proc, t Target, r Region) {
 	links := capability[Latencies](t)
 	leader, followers := []world.NodeID{r.Leader}, without(r.stores(), []world.NodeID{r.Leader})
 	for _, way := range [][2][]world.NodeID{{leader, followers}, {followers, leader}} {
-		between(way[0], way[1], func(a, b world.NodeID) { links.Delay(a, b, 0) })
-		p.Sleep(lateGap)
-		between(way[0], way[1], func(a, b world.NodeID) { links.Delay(a, b, lateLeast) })
+		forEachPair(way[0], way[1], func(a, b world.NodeID) { links.Delay(a, b, 0) })
+		p.Sleep(delayOnsetGap)
+		forEachPair(way[0], way[1], func(a, b world.NodeID) { links.Delay(a, b, idleLinkDelay) })
 	}
 }
 
 // awaitHealthy returns the region once it has a leader and all stores are serving, or after
-// lateRecoveryMax if all are at least up. Otherwise it returns the reason.
+// recoveryTimeout if all are at least up. Otherwise it returns the reason.
 func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
-	for end := p.Now().Add(lateRecoveryMax); ; p.Sleep(servesPoll) {
-		r, led := ledRegion(t, 0)
-		down := notServing(p, t)
+	for end := p.Now().Add(recoveryTimeout); ; p.Sleep(servingPoll) {
+		r, led := regionWithLeader(t, 0)
+		down := firstNotServing(p, t)
 		switch {
 		case led && down == 0 && len(r.Peers) > 2:
 			return r, ""
@@ -119,10 +119,10 @@ func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
 // delay delays the leader's messages, applying First to the k-th follower.
 func (f DelayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 	followers := without(r.stores(), []world.NodeID{r.Leader})
-	holds, held := As[Holds](t)
+	holds, held := As[ClientControl](t)
 	if held {
 		holds.Hold(r.Leader)
-		p.Sleep(lateSilence)
+		p.Sleep(clientDrainTime)
 	}
 	links := capability[Latencies](t)
 	for _, n := range followers {
@@ -132,7 +132,7 @@ func (f DelayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 		}
 		links.Delay(n, r.Leader, late)
 	}
-	p.Sleep(lateGap)
+	p.Sleep(delayOnsetGap)
 	for _, n := range followers {
 		links.Delay(r.Leader, n, f.Heard)
 	}
@@ -141,32 +141,32 @@ func (f DelayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 	}
 }
 
-// endLate removes all delays and resumes all clients. The evidence is the number of delayed
+// endDelays removes all delays and resumes all clients. The evidence is the number of delayed
 // messages.
-func endLate(t Target) Evidence {
+func endDelays(t Target) Evidence {
 	var r Evidence
 	if late := callOptional(t, Latencies.EndDelays); late > 0 {
 		r = withEffect("%s late", Plural(late, "message"))
 	}
-	return r.and(release(t))
+	return r.merge(resumeClients(t))
 }
 
-// release resumes all clients.
-func release(t Target) Evidence {
-	if reads := callOptional(t, Holds.Release); reads > 0 {
+// resumeClients resumes all clients.
+func resumeClients(t Target) Evidence {
+	if reads := callOptional(t, ClientControl.Release); reads > 0 {
 		return withoutEffect("%s of other clients' writes", Plural(reads, "read"))
 	}
 	return Evidence{}
 }
 
-// wait returns the time until the last round starts.
-func (f DelayedLeader) wait() time.Duration {
-	return lateSettle + time.Duration(max(f.Times, 1)-1)*(lateRound+lateUsual+lateSilence+lateGap)
+// startDelay returns the time until the last round starts.
+func (f DelayedLeader) startDelay() time.Duration {
+	return reconnectTime + time.Duration(max(f.Times, 1)-1)*(delayRoundDuration+typicalRecoveryTime+clientDrainTime+delayOnsetGap)
 }
 
 // fit implements delayedFault.
 func (f DelayedLeader) fit(_ *generator, room time.Duration) (Fault, bool) {
-	for f.Times > 1 && f.wait()+lateRound > room {
+	for f.Times > 1 && f.startDelay()+delayRoundDuration > room {
 		f.Times--
 	}
 	return f, true
@@ -176,20 +176,20 @@ func (f DelayedLeader) fit(_ *generator, room time.Duration) (Fault, bool) {
 // responses must arrive before the leader times out, after one second. Those of the others must
 // arrive after the leader's retry, half a second later.
 const (
-	lateFirstMin, lateFirstMax = 850 * time.Millisecond, 980 * time.Millisecond
-	lateMoreMin, lateMoreMax   = 540 * time.Millisecond, 700 * time.Millisecond
-	lateHeardMin, lateHeardMax = 3600 * time.Millisecond, 4400 * time.Millisecond
-	lateTimesRandom            = 4
-	lateTimesAlone             = 10
+	firstDelayMin, firstDelayMax       = 850 * time.Millisecond, 980 * time.Millisecond
+	extraDelayMin, extraDelayMax       = 540 * time.Millisecond, 700 * time.Millisecond
+	outboundDelayMin, outboundDelayMax = 3600 * time.Millisecond, 4400 * time.Millisecond
+	delayRoundsMixed                   = 4
+	delayRoundsAlone                   = 10
 )
 
 func randomDelayedLeader(d *generator) Fault {
-	first := d.logUniform(lateFirstMin, lateFirstMax)
-	times := 1 + d.rng.Uint64N(lateTimesRandom)
-	if d.alone {
+	first := d.logUniform(firstDelayMin, firstDelayMax)
+	times := 1 + d.rng.Uint64N(delayRoundsMixed)
+	if d.singleFamily {
 		// no other fault is waiting, so avoid the gaps between separate faults
-		times = lateTimesAlone
+		times = delayRoundsAlone
 	}
-	return DelayedLeader{First: first, Others: first + d.logUniform(lateMoreMin, lateMoreMax),
-		Heard: d.logUniform(lateHeardMin, lateHeardMax), Times: times}
+	return DelayedLeader{First: first, Others: first + d.logUniform(extraDelayMin, extraDelayMax),
+		Heard: d.logUniform(outboundDelayMin, outboundDelayMax), Times: times}
 }

@@ -10,10 +10,10 @@ import (
 
 var deposedLeaders = Family{
 	Name: "deposed-leader", About: "a region elects a new leader without the old one noticing", Weight: 4,
-	storesMin: 3, takes: takesLinks, heal: healCuts, needs: []Capability{needLinks, needLeader}, generate: randomDeposedLeader,
+	storesMin: 3, traits: takesLinks, heal: healCuts, needs: []Capability{needLinks, needLeader}, generate: randomDeposedLeader,
 	forms: []form{
 		{text: "deposed-leader restart region({Region}) clients={Clients:0x0..} after {After}", prototype: DeposedLeader{},
-			takes: hitsAlways, about: "cuts one replica off from the leader for TIME, then all stores, and restarts the other replicas. Only the clients in MASK can reach the leader"},
+			traits: alwaysEffective, about: "cuts one replica off from the leader for TIME, then all stores, and restarts the other replicas. Only the clients in MASK can reach the leader"},
 		{text: "deposed-leader transfer region({Region})", prototype: DeposedLeader{Transfer: true},
 			needs: []Capability{needTransfers},
 			about: "the leader accepts a transfer and then receives no more messages"},
@@ -27,14 +27,14 @@ var deposedLeaders = Family{
 			prototype: DeposedLeader{Merge: true, Long: true}, needs: append(mergeByTransfer, needHealth),
 			about: "then grows the log until that follower needs a snapshot"},
 		{text: "deposed-leader late({Late:1ns..}) region({Region}) clients={Clients:0x0..} after {After}", prototype: DeposedLeader{},
-			needs: []Capability{needLinkQuality},
-			takes: hitsAlways, about: "delays all of the leader's messages by up to the first TIME. After the second TIME its outgoing messages are dropped, while stale responses still arrive"},
+			needs:  []Capability{needLinkQuality},
+			traits: alwaysEffective, about: "delays all of the leader's messages by up to the first TIME. After the second TIME its outgoing messages are dropped, while stale responses still arrive"},
 		{text: "deposed-leader newcomer region({Region})", prototype: IsolatedNewVoter{},
-			needs: []Capability{needRegions, needJointMembers},
-			takes: needsSpareStore | waitsLong, about: "isolates half of the followers while a new voter joins, then partitions them together with it"},
-		{text: "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After}", prototype: Tail{},
+			needs:  []Capability{needRegions, needJointMembers},
+			traits: needsSpareStore | outlastsTimeouts, about: "isolates half of the followers while a new voter joins, then partitions them together with it"},
+		{text: "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After}", prototype: DivergentLog{},
 			about: "isolates the leader with the clients in MASK until a new one is elected, reconnects it for TIME, and restarts it"},
-		{text: "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After} asks", prototype: Tail{Asks: true},
+		{text: "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After} asks", prototype: DivergentLog{Campaigns: true},
 			needs: []Capability{needHeldMessages, needHealth},
 			about: "reconnects it to all but the new leader instead, so that it campaigns with the longest log but the oldest last term"},
 	},
@@ -72,8 +72,8 @@ type DeposedLeader struct {
 	Clients uint64
 }
 
-// deposedQuiet is the time allowed for the clients' last writes to reach every replica.
-const deposedQuiet = 50 * time.Millisecond
+// replicationWait is the time allowed for the clients' last writes to reach every replica.
+const replicationWait = 50 * time.Millisecond
 
 func (f DeposedLeader) maxDelays() (stall, network time.Duration) { return 0, f.Late }
 
@@ -82,7 +82,7 @@ func (f DeposedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 	if f.Merge {
 		return f.merge(p, t)
 	}
-	r, ok := ledRegion(t, f.Region)
+	r, ok := regionWithLeader(t, f.Region)
 	if !ok {
 		return skipped("no region has a known leader")
 	}
@@ -91,7 +91,7 @@ func (f DeposedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 		return skipped("region %d has fewer than two running followers", r.ID)
 	}
 	if f.Late > 0 {
-		return f.late(p, t, r)
+		return f.delayLeaderMessages(p, t, r)
 	}
 	next := others[0]
 	if f.Transfer {
@@ -99,20 +99,20 @@ func (f DeposedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 			return Evidence{Text: "the leader rejected the request"}, fmt.Errorf("transfer region %d from s%d to s%d: %w",
 				r.ID, r.Leader, next, err)
 		}
-		between(storesOf(t), []world.NodeID{r.Leader}, capability[Links](t).Cut)
+		forEachPair(storesOf(t), []world.NodeID{r.Leader}, capability[Links](t).Cut)
 		return withoutEffect("region %d to s%d, and s%d receives nothing", r.ID, next, r.Leader), nil
 	}
 	cutClients(t, f.Clients, r.Leader)
-	p.Sleep(timeScaleOf(t).of(deposedQuiet))
+	p.Sleep(timeScaleOf(t).scale(replicationWait))
 	cutAll(t, others[:1], []world.NodeID{r.Leader})
 	p.Sleep(f.After)
 	cutAll(t, storesOf(t), []world.NodeID{r.Leader})
-	_, err := each(t, upOnly(t, others[1:]), "crash", func(n world.NodeID) error {
+	_, err := forEachNode(t, upOnly(t, others[1:]), "crash", func(n world.NodeID) error {
 		_, err := t.Crash(n)
 		return err
 	})
 	_, e := restart(t, others[1:])
-	return withoutEffect("s%d campaigns against s%d, the leader of region %d; %s restarted", next, r.Leader, r.ID, names(t, others[1:])),
+	return withoutEffect("s%d campaigns against s%d, the leader of region %d; %s restarted", next, r.Leader, r.ID, formatNodes(t, others[1:])),
 		joinErrors(err, e)
 }
 
@@ -123,7 +123,7 @@ func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 	if r, err := m.prepare(p, t); !r.TookEffect {
 		return r, err
 	}
-	source, target, ok := m.pair(regionsOf(t))
+	source, target, ok := m.colocatedPair(regionsOf(t))
 	if !ok || source.Leader == 0 || !t.Up(source.Leader) {
 		return skipped("no region with a known leader has its replicas on the same stores as that neighbor")
 	}
@@ -132,26 +132,26 @@ func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 		return skipped("region %d has fewer than two running followers", source.ID)
 	}
 	if f.After > 0 {
-		return f.mergeWithout(p, t, source, target)
+		return f.mergeWithIsolatedFollower(p, t, source, target)
 	}
 	if target.Leader == source.Leader {
 		if err := capability[Transfers](t).TransferLeader(p, target.ID, others[0]); err != nil {
 			return Evidence{Text: "the target's leader rejected the transfer"}, fmt.Errorf("transfer region %d to s%d: %w",
 				target.ID, others[0], err)
 		}
-		p.Sleep(deposedQuiet)
+		p.Sleep(replicationWait)
 	}
 	if err := capability[Merges](t).Merge(p, source.ID, target.ID); err != nil {
 		return Evidence{Text: "the leader rejected the request"}, fmt.Errorf("merge region %d into region %d: %w",
 			source.ID, target.ID, err)
 	}
-	between(storesOf(t), []world.NodeID{source.Leader}, capability[Links](t).Cut)
+	forEachPair(storesOf(t), []world.NodeID{source.Leader}, capability[Links](t).Cut)
 	return withoutEffect("region %d merges into region %d, and s%d receives nothing", source.ID, target.ID, source.Leader), nil
 }
 
-// mergeWithout merges a region while a store that leads neither the source nor the target has been
+// mergeWithIsolatedFollower merges a region while a store that leads neither the source nor the target has been
 // isolated for a while.
-func (f DeposedLeader) mergeWithout(p world.Proc, t Target, source, target Region) (Evidence, error) {
+func (f DeposedLeader) mergeWithIsolatedFollower(p world.Proc, t Target, source, target Region) (Evidence, error) {
 	away := without(upOnly(t, source.stores()), []world.NodeID{source.Leader, target.Leader})
 	if len(away) == 0 {
 		return skipped("no store is a follower of both region %d and region %d", source.ID, target.ID)
@@ -159,45 +159,45 @@ func (f DeposedLeader) mergeWithout(p world.Proc, t Target, source, target Regio
 	cutAll(t, storesOf(t), away[:1])
 	p.Sleep(f.After)
 	text := fmt.Sprintf("region %d merges into region %d, and s%d has been isolated for %s", source.ID, target.ID,
-		away[0], seconds(f.After))
+		away[0], formatSeconds(f.After))
 	if err := retryChange(p, func() error { return capability[Merges](t).Merge(p, source.ID, target.ID) }); err != nil {
 		return Evidence{Text: text}, fmt.Errorf("merge region %d into region %d: %w", source.ID, target.ID, err)
 	}
-	if r, _ := (Merge{}).outcome(p, t, source, target, len(regionsOf(t)), nil); r.TookEffect && f.Long {
-		lengthen(p, t, target.ID)
+	if r, _ := (Merge{}).awaitOutcome(p, t, source, target, len(regionsOf(t)), nil); r.TookEffect && f.Long {
+		growLog(p, t, target.ID)
 	}
 	return Evidence{Text: text}, nil
 }
 
-// lengthenBy is the maximum number of entries that growLog adds, and lengthenWithin is its timeout.
-const lengthenBy, lengthenWithin = 64, 500 * time.Millisecond
+// growLogEntriesMax is the maximum number of entries that growLog adds, and growLogTimeout is its timeout.
+const growLogEntriesMax, growLogTimeout = 64, 500 * time.Millisecond
 
-// lengthen appends entries without side effects to a region's log.
-func lengthen(p world.Proc, t Target, region uint64) {
-	end := p.Now().Add(lengthenWithin)
-	for i := 0; i < lengthenBy && p.Now() < end; i++ {
+// growLog appends entries without side effects to a region's log.
+func growLog(p world.Proc, t Target, region uint64) {
+	end := p.Now().Add(growLogTimeout)
+	for i := 0; i < growLogEntriesMax && p.Now() < end; i++ {
 		if capability[Health](t).Check(p, region) != nil {
 			return
 		}
 	}
 }
 
-// deposedLateSteps is the number of steps in which the delay is ramped up.
-const deposedLateSteps = 10
+// delayRampSteps is the number of steps in which the delay is ramped up.
+const delayRampSteps = 10
 
-// late delays all of the leader's messages. Clients that are cut off from it write to the new
+// delayLeaderMessages delays all of the leader's messages. Clients that are cut off from it write to the new
 // leader.
-func (f DeposedLeader) late(p world.Proc, t Target, r Region) (Evidence, error) {
+func (f DeposedLeader) delayLeaderMessages(p world.Proc, t Target, r Region) (Evidence, error) {
 	// Applying the whole delay at once would cause a silence long enough to trigger an election.
-	for i := time.Duration(1); i <= deposedLateSteps; i++ {
+	for i := time.Duration(1); i <= delayRampSteps; i++ {
 		if err := capability[LinkQuality](t).DegradeLinks(FamilyOf(f), r.Leader,
-			LinkFault{Delay: f.Late * i / deposedLateSteps}); err != nil {
+			LinkFault{Delay: f.Late * i / delayRampSteps}); err != nil {
 			return Evidence{}, err
 		}
-		p.Sleep(f.After / deposedLateSteps)
+		p.Sleep(f.After / delayRampSteps)
 	}
 	done := capability[LinkQuality](t).RestoreLinks(FamilyOf(f))
-	between([]world.NodeID{r.Leader}, storesOf(t), capability[Links](t).Cut)
+	forEachPair([]world.NodeID{r.Leader}, storesOf(t), capability[Links](t).Cut)
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(f.Late) // responses can keep arriving for this long
 	return withoutEffect("s%d, the leader of region %d, was delayed and now cannot send; %d messages delayed", r.Leader,
@@ -217,7 +217,7 @@ const (
 	deposedLateMin, deposedLateMax   = 500 * time.Millisecond, 2500 * time.Millisecond
 	// Bounds on how long a follower is isolated before a merge. Any longer, and it lags too far for
 	// the merge to proceed.
-	deposedAwayMin, deposedAwayMax = 10 * time.Millisecond, 800 * time.Millisecond
+	followerIsolationMin, followerIsolationMax = 10 * time.Millisecond, 800 * time.Millisecond
 	// Bounds on the time between a deposed leader reconnecting and losing power: a few messages and
 	// fsyncs.
 	deposedTailMin, deposedTailMax = 500 * time.Microsecond, 20 * time.Millisecond
@@ -230,20 +230,20 @@ func randomDeposedLeader(d *generator) Fault {
 	case 1:
 		return DeposedLeader{Region: d.region(), Merge: true, Right: d.rng.IntN(2) == 0}
 	case 2:
-		late := d.logUniform(d.spread(deposedLateMin, deposedLateMax))
+		late := d.logUniform(d.scaleRange(deposedLateMin, deposedLateMax))
 		return DeposedLeader{Region: d.region(), Late: late, After: late, Clients: 1 + d.rng.Uint64N(3)}
 	case 3, 4:
-		if !d.opts.Full {
+		if !d.opts.FullyReplicated {
 			return IsolatedNewVoter{Region: d.region()}
 		}
 	case 5, 6:
-		return Tail{Region: d.region(), Clients: d.mask(d.opts.Clients),
+		return DivergentLog{Region: d.region(), Clients: d.mask(d.opts.Clients),
 			After: d.logUniform(deposedTailMin, deposedTailMax)}
 	case 7, 8:
 		return DeposedLeader{Region: d.region(), Merge: true, Right: d.rng.IntN(2) == 0,
-			After: d.logUniform(d.spread(deposedAwayMin, deposedAwayMax)), Long: d.rng.IntN(2) == 0}
+			After: d.logUniform(d.scaleRange(followerIsolationMin, followerIsolationMax)), Long: d.rng.IntN(2) == 0}
 	}
-	f := DeposedLeader{Region: d.region(), After: d.logUniform(d.spread(deposedAfterMin, deposedAfterMax)),
+	f := DeposedLeader{Region: d.region(), After: d.logUniform(d.scaleRange(deposedAfterMin, deposedAfterMax)),
 		Clients: d.mask(d.opts.Clients)}
 	if d.rng.IntN(4) != 0 {
 		// In workloads with read-only clients, those are the first clients.
@@ -263,7 +263,7 @@ type IsolatedNewVoter struct {
 
 // Apply returns with the former leader's side still cut off.
 func (f IsolatedNewVoter) Apply(p world.Proc, t Target) (Evidence, error) {
-	r, ok := ledRegion(t, f.Region)
+	r, ok := regionWithLeader(t, f.Region)
 	if !ok {
 		return skipped("no region has a known leader")
 	}
@@ -275,21 +275,21 @@ func (f IsolatedNewVoter) Apply(p world.Proc, t Target) (Evidence, error) {
 			Plural(uint64(len(others)), "voter"), Plural(uint64(len(free)), "store"))
 	}
 	behind, leaving, joining := others[:quorum-1], others[quorum-1], free[0]
-	if why := endangers(t, r, append(without(r.voters(), []world.NodeID{leaving}), joining)); why != "" {
+	if why := unsafeVotersReason(t, r, append(without(r.voters(), []world.NodeID{leaving}), joining)); why != "" {
 		return skipped("%s", why)
 	}
 	cutAll(t, behind, storesOf(t))
-	if err := (Joint{}).enter(p, t, r.ID, []PeerChange{{MakeVoter, joining}, {MakeLearner, leaving}}); err != nil {
-		return Evidence{Text: names(t, behind) + " cut off"}, err
+	if err := (Joint{}).enterJoint(p, t, r.ID, []PeerChange{{MakeVoter, joining}, {MakeLearner, leaving}}); err != nil {
+		return Evidence{Text: formatNodes(t, behind) + " cut off"}, err
 	}
 	now, changed := awaitRegion(p, t, r.ID, true, func(r Region) bool { return !r.Joint && r.Leader != 0 })
 	if !changed {
-		return Evidence{Text: names(t, behind) + fmt.Sprintf(" cut off, and region %d has not left its joint configuration", r.ID)}, nil
+		return Evidence{Text: formatNodes(t, behind) + fmt.Sprintf(" cut off, and region %d has not left its joint configuration", r.ID)}, nil
 	}
-	p.Sleep(deposedQuiet) // until the new peer learns that it is a voter
+	p.Sleep(replicationWait) // until the new peer learns that it is a voter
 	left := append(behind, joining)
 	uncutAll(t, left, storesOf(t))
 	cutAll(t, left, without(now.stores(), left))
-	return withoutEffect("region %d is left with %s, and %s did not know of s%d", r.ID, names(t, left), names(t, behind),
+	return withoutEffect("region %d is left with %s, and %s did not know of s%d", r.ID, formatNodes(t, left), formatNodes(t, behind),
 		joining), nil
 }

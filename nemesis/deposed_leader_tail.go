@@ -8,10 +8,10 @@ import (
 	"ordeal/world"
 )
 
-// Tail isolates a leader together with some clients, whose writes it appends to its log until a new
+// DivergentLog isolates a leader together with some clients, whose writes it appends to its log until a new
 // leader is elected. It is then reconnected, must truncate more entries than it receives in their
 // place, and loses power immediately afterward.
-type Tail struct {
+type DivergentLog struct {
 	// Region is an ordinal among the regions.
 	Region uint64
 	// Clients is a bit mask of the clients that can reach only the old leader. The others reach no
@@ -19,27 +19,27 @@ type Tail struct {
 	Clients uint64
 	// After is the time between the truncation and the power loss.
 	After time.Duration
-	// Asks instead reconnects the old leader to all stores but the new leader. The old leader then
+	// Campaigns instead reconnects the old leader to all stores but the new leader. The old leader then
 	// campaigns with the longest log but the oldest last term, after which the new leader is cut
 	// off and the others must hold an election.
-	Asks bool
+	Campaigns bool
 }
 
-// tailMax is the time to wait for a new leader, and tailPoll is the polling interval.
+// newLeaderTimeout is the time to wait for a new leader, and newLeaderPoll is the polling interval.
 const (
-	tailMax  = 4 * time.Second
-	tailPoll = 5 * time.Millisecond
-	// conflictMax is the time to wait for the old leader's log conflict, and conflictPoll is the
+	newLeaderTimeout = 4 * time.Second
+	newLeaderPoll    = 5 * time.Millisecond
+	// conflictTimeout is the time to wait for the old leader's log conflict, and conflictPoll is the
 	// polling interval.
-	conflictMax  = time.Second
-	conflictPoll = 500 * time.Microsecond
-	// campaignMax is the time to wait for the old leader to campaign.
-	campaignMax = 2 * time.Second
+	conflictTimeout = time.Second
+	conflictPoll    = 500 * time.Microsecond
+	// campaignTimeout is the time to wait for the old leader to campaign.
+	campaignTimeout = 2 * time.Second
 )
 
 // Apply isolates, reconnects and restarts the leader.
-func (f Tail) Apply(p world.Proc, t Target) (Evidence, error) {
-	r, ok := ledRegion(t, f.Region)
+func (f DivergentLog) Apply(p world.Proc, t Target) (Evidence, error) {
+	r, ok := regionWithLeader(t, f.Region)
 	if !ok {
 		return skipped("no region has a known leader")
 	}
@@ -48,8 +48,8 @@ func (f Tail) Apply(p world.Proc, t Target) (Evidence, error) {
 	if up := len(upOnly(t, storesOf(t))); up-1 <= len(storesOf(t))/2 {
 		return skipped("cannot isolate s%d, the leader of region %d, without losing a quorum", old, r.ID)
 	}
-	if f.Asks {
-		f.lengthen(p, t, r.ID)
+	if f.Campaigns {
+		f.appendUnreplicated(p, t, r.ID)
 	}
 	cutAll(t, others, []world.NodeID{old})
 	_, cutOff := splitByMask(f.Clients, clientsOf(t))
@@ -60,7 +60,7 @@ func (f Tail) Apply(p world.Proc, t Target) (Evidence, error) {
 		}
 	}
 	next := world.NodeID(0)
-	for end := p.Now().Add(timeScaleOf(t).of(tailMax)); next == 0 && p.Now() < end; p.Sleep(tailPoll) {
+	for end := p.Now().Add(timeScaleOf(t).scale(newLeaderTimeout)); next == 0 && p.Now() < end; p.Sleep(newLeaderPoll) {
 		if now, ok := regionByID(t, r.ID); ok && now.Leader != old {
 			next = now.Leader
 		}
@@ -69,10 +69,10 @@ func (f Tail) Apply(p world.Proc, t Target) (Evidence, error) {
 		healNetwork(t)
 		return withoutEffect("no other store became the leader of region %d, which s%d led", r.ID, old), nil
 	}
-	if f.Asks {
+	if f.Campaigns {
 		return f.campaign(p, t, r.ID, old, next)
 	}
-	awaitState(p, t, "log-conflict", r.ID, conflictMax, func() { healNetwork(t) })
+	awaitState(p, t, "log-conflict", r.ID, conflictTimeout, func() { healNetwork(t) })
 	p.Sleep(f.After)
 	lost, err := t.Crash(old)
 	if err != nil {
@@ -82,24 +82,24 @@ func (f Tail) Apply(p world.Proc, t Target) (Evidence, error) {
 	return withoutEffect("region %d passed to s%d; s%d restarted%s", r.ID, next, old, lost.evidence()), err
 }
 
-// tailEntries is the number of unreplicated entries added to the leader's log. Client writes would
+// unreplicatedEntries is the number of unreplicated entries added to the leader's log. Client writes would
 // not suffice, because they wait for each other.
-const tailEntries = 2
+const unreplicatedEntries = 2
 
-// lengthen appends entries to the leader's log while replication, but not heartbeats, is held.
-func (f Tail) lengthen(p world.Proc, t Target, region uint64) {
-	capability[HeldMessages](t).HoldMessages(Held{Kind: HeldLog, Region: region})
-	for range tailEntries {
+// appendUnreplicated appends entries to the leader's log while replication, but not heartbeats, is held.
+func (f DivergentLog) appendUnreplicated(p world.Proc, t Target, region uint64) {
+	capability[HeldMessages](t).HoldMessages(MessageSelector{Kind: HeldLog, Region: region})
+	for range unreplicatedEntries {
 		_ = capability[Health](t).Check(p, region) // always times out
 	}
 	capability[HeldMessages](t).ReleaseMessages() // the links are cut before anything is delivered
 }
 
 // campaign leaves the region to the old leader and the remaining followers.
-func (f Tail) campaign(p world.Proc, t Target, region uint64, old, next world.NodeID) (Evidence, error) {
+func (f DivergentLog) campaign(p world.Proc, t Target, region uint64, old, next world.NodeID) (Evidence, error) {
 	p.Sleep(f.After)
 	others := without(storesOf(t), []world.NodeID{old, next})
-	awaitState(p, t, "long-old-log", region, campaignMax, func() {
+	awaitState(p, t, "long-old-log", region, campaignTimeout, func() {
 		// clients still write only to the old leader
 		uncutAll(t, []world.NodeID{old}, others)
 	})
@@ -116,12 +116,12 @@ func awaitState(p world.Proc, t Target, state string, region uint64, within time
 		return
 	}
 	seen := false
-	forget, err := states.Await(Condition{State: state}, region, func(world.Proc, Match) { seen = true })
+	cancel, err := states.Await(Condition{State: state}, region, func(world.Proc, Match) { seen = true })
 	do()
 	if err != nil {
 		return // the target does not report this state
 	}
 	if !waitUntil(p, within, conflictPoll, func() bool { return seen }) {
-		forget()
+		cancel()
 	}
 }

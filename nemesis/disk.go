@@ -8,18 +8,18 @@ import (
 
 var diskFaults = Family{
 	Name: "disk", About: "fsyncs are slow, stall or fail; disks are full or unreadable", Weight: 3,
-	storesMin: 1, takes: takesDisk, heal: healDisks, needs: []Capability{needDisks}, generate: randomDisk,
+	storesMin: 1, traits: takesDisk, heal: healDisks, needs: []Capability{needDisks}, generate: randomDisk,
 	forms: []form{
 		{text: "disk {Nodes} slow({Slow})", prototype: Disk{}, about: "adds TIME to each fsync"},
-		{text: "disk {Nodes} stalls", prototype: Disk{DiskFault: DiskFault{Stalls: true}}, takes: waitsLong, about: "no fsync completes"},
+		{text: "disk {Nodes} stalls", prototype: Disk{DiskFault: DiskFault{Stalls: true}}, traits: outlastsTimeouts, about: "no fsync completes"},
 		{text: "disk {Nodes} fails", prototype: Disk{DiskFault: DiskFault{Fails: true}},
-			takes: takesStore, about: "the next fsync fails and the node's process exits. As on Linux, the unwritten data stays readable until a power loss, and no later fsync writes it"},
+			traits: takesStore, about: "the next fsync fails and the node's process exits. As on Linux, the unwritten data stays readable until a power loss, and no later fsync writes it"},
 		{text: "disk {Nodes} low", prototype: Disk{DiskFault: DiskFault{Low: true}}, needs: []Capability{needStorage},
 			about: "only reserved space is left: stores must reject further writes"},
 		{text: "disk {Nodes} full", prototype: Disk{DiskFault: DiskFault{Full: true}}, needs: []Capability{needStorage},
-			takes: takesStore, about: "all writes fail: the node exits, and cannot start until there is space"},
+			traits: takesStore, about: "all writes fail: the node exits, and cannot start until there is space"},
 		{text: "disk {Nodes} unreadable", prototype: Disk{DiskFault: DiskFault{Unreadable: true}}, needs: []Capability{needStorage},
-			takes: takesStore, about: "restarts the nodes and makes all tables unreadable: a node exits when it needs one"},
+			traits: takesStore, about: "restarts the nodes and makes all tables unreadable: a node exits when it needs one"},
 	},
 }
 
@@ -58,21 +58,21 @@ func healDisks(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	r := Evidence{TookEffect: touched > 0, Text: Plural(touched, "disk operation") + " slow, held or refused"}
 	up, err := restartStores(t)
 	pds, e := restartPDs(t)
-	return r.and(up).and(pds), joinErrors(err, e)
+	return r.merge(up).merge(pds), joinErrors(err, e)
 }
 
 // fsyncMin and fsyncMax bound the extra latency of a slow fsync.
 const fsyncMin, fsyncMax = time.Millisecond, 500 * time.Millisecond
 
 func randomDisk(d *generator) Fault {
-	f := Disk{Nodes: d.victims(4)}
+	f := Disk{Nodes: d.randomNodeSelector(4)}
 	kinds := []float64{3, 2, 2, 2, 1, 1}
 	if d.downMax() == 0 {
 		kinds = kinds[:3] // exclude the kinds that take the node down
 	}
-	switch d.weighted(kinds) {
+	switch d.weightedIndex(kinds) {
 	case 0:
-		f.Slow = d.logUniform(fsyncMin, d.pace.of(fsyncMax))
+		f.Slow = d.logUniform(fsyncMin, d.pace.scale(fsyncMax))
 	case 1:
 		f.Stalls = true
 	case 2:

@@ -10,7 +10,9 @@ import (
 var evictions = Family{
 	Name: "evict-leader", About: "all leaders are evicted from a store for a while", Weight: 1,
 	storesMin: 2, needs: []Capability{needEvictions}, generate: randomEvictLeader,
-	heal:  func(_ Fault, p world.Proc, t Target) (Evidence, error) { return allowLeaders(p, t, allowLeadersWithin) },
+	heal: func(_ Fault, p world.Proc, t Target) (Evidence, error) {
+		return allowLeaders(p, t, allowLeadersTimeout)
+	},
 	forms: []form{{text: "evict-leader {Nodes}", prototype: EvictLeader{}, about: "PD moves all leaders off the store and assigns it no new ones"}},
 }
 
@@ -23,7 +25,7 @@ type EvictLeader struct {
 
 // Apply sends the request to PD. PD's acceptance counts as the effect.
 func (f EvictLeader) Apply(p world.Proc, t Target) (Evidence, error) {
-	store, why := f.Nodes.staying(t)
+	store, why := f.Nodes.resolveInService(t)
 	if why != "" {
 		return skipped("%s", why)
 	}
@@ -37,9 +39,9 @@ func (f EvictLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 // Timeouts for ending evictions, in a single heal and in HealAll, and the pause between attempts.
 // PD may have no leader at first.
 const (
-	allowLeadersWithin    = time.Second
-	allowLeadersAllWithin = 10 * time.Second
-	allowLeadersPause     = 200 * time.Millisecond
+	allowLeadersTimeout    = time.Second
+	allowLeadersAllTimeout = 10 * time.Second
+	allowLeadersPause      = 200 * time.Millisecond
 )
 
 // allowLeaders ends all evictions. HealAll also calls it, so the target may lack the capability.
@@ -59,7 +61,7 @@ func allowLeaders(p world.Proc, t Target, within time.Duration) (Evidence, error
 		if len(stores) == 0 {
 			return Evidence{}, nil
 		}
-		return Evidence{Text: names(t, stores) + " may lead again"}, nil
+		return Evidence{Text: formatNodes(t, stores) + " may lead again"}, nil
 	}
 }
 

@@ -36,7 +36,7 @@ func faultsList() string {
 	var b strings.Builder
 	for _, f := range allFamilies {
 		fmt.Fprintf(&b, "- **`%s`**: %s", f.Name, f.About)
-		if why := (Options{}).lacking(f.leastNeeds()); why != "" {
+		if why := (Options{}).missingCapability(f.minCapabilities()); why != "" {
 			b.WriteString(" (real systems only)")
 		}
 		for _, m := range f.forms {
@@ -48,7 +48,7 @@ func faultsList() string {
 }
 
 // usage formats a form's syntax for the documentation.
-func usage(of reflect.Type, parts []part) (text string) {
+func usage(of reflect.Type, parts []formToken) (text string) {
 	names := map[reflect.Type]string{
 		reflect.TypeFor[Selector](): "STORES", reflect.TypeFor[PDSelector](): "MEMBERS", reflect.TypeFor[NodeSelector](): "NODES",
 		reflect.TypeFor[Side](): "SIDE", reflect.TypeFor[Condition](): "STATE", reflect.TypeFor[time.Duration](): "TIME",

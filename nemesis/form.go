@@ -24,36 +24,36 @@ type form struct {
 	prototype Fault
 	// needs lists the capabilities that the form requires. Selectors and nested faults may require
 	// more.
-	needs []Capability
-	takes takes
+	needs  []Capability
+	traits faultTraits
 	// about describes the form for docs/faults.md.
 	about string
 
 	family *Family
-	parts  []part
+	parts  []formToken
 }
 
-// part is a token of a form's text.
-type part struct {
+// formToken is a token of a form's text.
+type formToken struct {
 	text  string
-	field []int  // index of the field to print, or of the boolean that enables the group
-	valid string // valid values of the field
-	group []part // contents of an optional group
+	field []int       // index of the field to print, or of the boolean that enables the group
+	valid string      // valid values of the field
+	group []formToken // contents of an optional group
 }
 
-var partPattern = regexp.MustCompile(`\{([\w.]+):?([^}]*)\}|\[([^\]]+)\]|\w+(?:-\w+)*|->| |[^\w\s]`)
+var tokenPattern = regexp.MustCompile(`\{([\w.]+):?([^}]*)\}|\[([^\]]+)\]|\w+(?:-\w+)*|->| |[^\w\s]`)
 
-// partsOf tokenizes a form's text for faults of the given type.
-func partsOf(text string, of reflect.Type) (parts []part) {
-	for _, m := range partPattern.FindAllStringSubmatch(text, -1) {
-		p := part{text: m[0], valid: m[2]}
+// tokenizeForm tokenizes a form's text for faults of the given type.
+func tokenizeForm(text string, of reflect.Type) (parts []formToken) {
+	for _, m := range tokenPattern.FindAllStringSubmatch(text, -1) {
+		p := formToken{text: m[0], valid: m[2]}
 		switch {
 		case m[1] != "":
-			p.field = fieldOf(of, m[1])
+			p.field = fieldIndex(of, m[1])
 		case m[3] != "":
-			p.group = partsOf(m[3], of)
+			p.group = tokenizeForm(m[3], of)
 			if !strings.Contains(m[3], "{") {
-				p.field = fieldOf(of, m[3])
+				p.field = fieldIndex(of, m[3])
 			}
 		}
 		parts = append(parts, p)
@@ -61,7 +61,7 @@ func partsOf(text string, of reflect.Type) (parts []part) {
 	return parts
 }
 
-func fieldOf(of reflect.Type, path string) (index []int) {
+func fieldIndex(of reflect.Type, path string) (index []int) {
 	for _, name := range strings.Split(path, ".") {
 		f, ok := of.FieldByNameFunc(func(n string) bool { return strings.EqualFold(n, name) })
 		if !ok {
@@ -112,12 +112,12 @@ func needsOf(f Fault) (needs []Capability) {
 }
 
 // setFields copies the fields named in parts and reports whether all are within their valid ranges.
-func setFields(to, from reflect.Value, parts []part) bool {
+func setFields(to, from reflect.Value, parts []formToken) bool {
 	complete := true
 	for _, p := range parts {
 		if p.field != nil {
 			v := from.FieldByIndex(p.field)
-			if strings.Contains(p.valid, "..") && !within(v.Convert(reflect.TypeFor[uint64]()).Uint(), p.valid) {
+			if strings.Contains(p.valid, "..") && !inRange(v.Convert(reflect.TypeFor[uint64]()).Uint(), p.valid) {
 				complete = false
 			}
 			to.FieldByIndex(p.field).Set(v)
@@ -130,16 +130,16 @@ func setFields(to, from reflect.Value, parts []part) bool {
 // Text returns the text form of a fault. It is the inverse of [ParseFault].
 func Text(f Fault) string {
 	m := formOf(f)
-	return textOf(reflect.ValueOf(f), reflect.ValueOf(m.prototype), m.parts)
+	return formatTokens(reflect.ValueOf(f), reflect.ValueOf(m.prototype), m.parts)
 }
 
-// textOf formats the given parts of a fault, omitting optional groups that equal the prototype.
-func textOf(f, is reflect.Value, parts []part) (text string) {
+// formatTokens formats the given parts of a fault, omitting optional groups that equal the prototype.
+func formatTokens(f, prototype reflect.Value, parts []formToken) (text string) {
 	for _, p := range parts {
 		switch {
 		case p.group != nil:
-			part := textOf(f, is, p.group)
-			if flag := p.field != nil; flag && !f.FieldByIndex(p.field).Bool() || !flag && part == textOf(is, is, p.group) {
+			part := formatTokens(f, prototype, p.group)
+			if flag := p.field != nil; flag && !f.FieldByIndex(p.field).Bool() || !flag && part == formatTokens(prototype, prototype, p.group) {
 				text = strings.TrimSuffix(text, " ")
 				continue
 			}
@@ -153,11 +153,11 @@ func textOf(f, is reflect.Value, parts []part) (text string) {
 	return text
 }
 
-func fieldText(v reflect.Value, may string) string {
-	words := strings.Split(may, "|")
+func fieldText(v reflect.Value, valid string) string {
+	words := strings.Split(valid, "|")
 	switch x := v.Interface().(type) {
 	case time.Duration:
-		return seconds(x)
+		return formatSeconds(x)
 	case Fault:
 		return Text(x)
 	case bool:
@@ -169,9 +169,9 @@ func fieldText(v reflect.Value, may string) string {
 	switch {
 	case len(words) > 1:
 		return words[v.Uint()-1]
-	case v.CanUint() && v.Uint() == lastOrdinal && cmp.Or(may, ordinal) == ordinal:
+	case v.CanUint() && v.Uint() == lastOrdinal && cmp.Or(valid, ordinalRange) == ordinalRange:
 		return lastWord
-	case strings.HasPrefix(may, "0x"):
+	case strings.HasPrefix(valid, "0x"):
 		return fmt.Sprintf("%#x", v.Uint())
 	}
 	return fmt.Sprint(v.Interface())
@@ -179,29 +179,29 @@ func fieldText(v reflect.Value, may string) string {
 
 // ParseFault parses the output of [Text]. An error gives the column and the expected input.
 func ParseFault(text string) (Fault, error) {
-	s := &scanner{text: currentParts(text)}
+	s := &scanner{text: replaceLegacyArgs(text)}
 	f, ok := s.fault()
 	if !ok {
-		return nil, fmt.Errorf("fault %q: %w", text, s.missing())
+		return nil, fmt.Errorf("fault %q: %w", text, s.parseError())
 	}
 	return f, nil
 }
 
 // fault parses a fault that extends to the end of the text.
 func (s *scanner) fault() (Fault, bool) {
-	s.space()
+	s.skipSpace()
 	start := s.pos
-	verb := current(s.word())
+	verb := canonicalName(s.word())
 	body := s.pos
 	for _, family := range allFamilies {
 		for _, m := range family.forms {
 			if s.pos = body; m.parts[0].text != verb {
-				s.miss(start, m.parts[0].text)
+				s.recordExpected(start, m.parts[0].text)
 				continue
 			}
 			f := reflect.New(reflect.TypeOf(m.prototype)).Elem()
 			f.Set(reflect.ValueOf(m.prototype))
-			if s.read(f, m.parts[1:]) && s.end() {
+			if s.read(f, m.parts[1:]) && s.atEnd() {
 				return f.Interface().(Fault), true
 			}
 		}
@@ -210,24 +210,24 @@ func (s *scanner) fault() (Fault, bool) {
 }
 
 // read parses parts into the fields of f.
-func (s *scanner) read(f reflect.Value, parts []part) bool {
+func (s *scanner) read(f reflect.Value, parts []formToken) bool {
 	for _, p := range parts {
 		start := s.pos
 		switch {
 		case p.group != nil:
-			there := s.read(f, p.group)
-			if !there && s.pos > start {
+			present := s.read(f, p.group)
+			if !present && s.pos > start {
 				return false
 			}
-			if there && p.field != nil {
+			if present && p.field != nil {
 				f.FieldByIndex(p.field).SetBool(true)
 			}
 		case p.field != nil:
-			if s.space(); !s.field(f.FieldByIndex(p.field), p.valid) {
+			if s.skipSpace(); !s.field(f.FieldByIndex(p.field), p.valid) {
 				return false
 			}
 		case p.text == " ":
-			s.space()
+			s.skipSpace()
 		default:
 			if !s.literal(p.text) {
 				return false
@@ -238,21 +238,21 @@ func (s *scanner) read(f reflect.Value, parts []part) bool {
 }
 
 // field parses a field, given its valid values.
-func (s *scanner) field(v reflect.Value, may string) bool {
+func (s *scanner) field(v reflect.Value, valid string) bool {
 	switch to := v.Addr().Interface().(type) {
 	case *uint64:
-		return s.number(to, cmp.Or(may, ordinal))
+		return s.number(to, cmp.Or(valid, ordinalRange))
 	case *time.Duration:
-		return s.time(to, may)
+		return s.time(to, valid)
 	case *string:
 		*to = s.word()
-		return *to != "" || s.miss(s.pos, "a name")
+		return *to != "" || s.recordExpected(s.pos, "a name")
 	case interface{ read(*scanner) bool }:
 		return to.read(s)
 	case *Fault:
-		return s.nestedFault(to, may)
+		return s.nestedFault(to, valid)
 	}
-	i := s.oneOf(strings.Split(may, "|"))
+	i := s.oneOf(strings.Split(valid, "|"))
 	switch {
 	case i < 0:
 		return false
@@ -266,7 +266,7 @@ func (s *scanner) field(v reflect.Value, may string) bool {
 
 // nestedFault parses a fault within another. The nested fault must not be a When and, if the form
 // restricts the field, must be instantaneous.
-func (s *scanner) nestedFault(to *Fault, may string) (ok bool) {
+func (s *scanner) nestedFault(to *Fault, valid string) (ok bool) {
 	start, was := s.pos, s.nested
 	s.nested = true
 	*to, ok = s.fault()
@@ -275,9 +275,9 @@ func (s *scanner) nestedFault(to *Fault, may string) (ok bool) {
 		return false
 	}
 	if _, waits := (*to).(When); waits {
-		s.refused = s.errorAt(start, "when cannot be nested")
-	} else if may != "" && lasts(*to) {
-		s.refused = s.errorAt(start, "%s has a duration: want an instantaneous fault", FamilyOf(*to))
+		s.nestedErr = s.errorAt(start, "when cannot be nested")
+	} else if valid != "" && hasDuration(*to) {
+		s.nestedErr = s.errorAt(start, "%s has a duration: want an instantaneous fault", FamilyOf(*to))
 	}
-	return s.refused == nil
+	return s.nestedErr == nil
 }

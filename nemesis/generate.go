@@ -13,23 +13,23 @@ import (
 // Parameters of schedule generation. Rates and durations are log-uniform, so that every order of
 // magnitude is equally likely.
 const (
-	holdMin = 50 * time.Millisecond // duration of a fault
-	holdMax = 3 * time.Second
-	// patienceMin and patienceMax bound faults that must outlast timeouts, such as a disk stall or
+	faultDurationMin = 50 * time.Millisecond // duration of a fault
+	faultDurationMax = 3 * time.Second
+	// longFaultMin and longFaultMax bound faults that must outlast timeouts, such as a disk stall or
 	// the loss of a leader.
-	patienceMin, patienceMax = 500 * time.Millisecond, 6 * time.Second
+	longFaultMin, longFaultMax = 500 * time.Millisecond, 6 * time.Second
 	// mean gap between faults, chosen once per run
-	gapMin               = 100 * time.Millisecond
-	gapMax               = 1500 * time.Millisecond
-	ownGapMin, ownGapMax = 60 * time.Millisecond, time.Second // mean gap for Ordeal's own store
+	gapMin                       = 100 * time.Millisecond
+	gapMax                       = 1500 * time.Millisecond
+	builtinGapMin, builtinGapMax = 60 * time.Millisecond, time.Second // mean gap for Ordeal's own store
 	// lightGap is the factor by which gaps are longer in a light schedule.
 	lightGap = 4
-	// entriesUsual bounds the expected number of faults in a schedule. Long runs get larger gaps,
+	// expectedEntriesMax bounds the expected number of faults in a schedule. Long runs get larger gaps,
 	// so that faults continue to the end.
-	entriesUsual = generatedMax * 3 / 4
-	// entriesAtOnce is the maximum number of entries generated together: a conditional fault, the
+	expectedEntriesMax = generatedMax * 3 / 4
+	// entryBatchMax is the maximum number of entries generated together: a conditional fault, the
 	// fault that causes its condition, and a fallback in case all others have no effect.
-	entriesAtOnce = 3
+	entryBatchMax = 3
 	skew          = 2 // a seed scales each family's weight by up to 2^skew in either direction
 
 	overlapOdds = 4 // one in n faults may overlap another of its family
@@ -39,7 +39,7 @@ const (
 	quietMax   = 2 * time.Second
 
 	// exclusive bound on generated ordinals; they wrap around, so any value works
-	ordinalEnd     = 64
+	ordinalLimit   = 64
 	clientsDefault = 8
 
 	// lastOrdinal selects the last of up to 22 items: ordinals wrap around, and it is one less than
@@ -53,15 +53,15 @@ const (
 
 // generator holds the state of schedule generation.
 type generator struct {
-	rng     *rand.Rand
-	stores  int
-	opts    Options
-	pace    timeScale     // the target's time scale
-	end     time.Duration // all faults end by this time
-	quiet   time.Duration // remainder of the phase after end
-	alone   bool          // only one family was requested
-	focus   end           // the region that most faults target
-	lasting []Entry       // the entries so far that have a duration
+	rng          *rand.Rand
+	stores       int
+	opts         Options
+	pace         timeScale     // the target's time scale
+	end          time.Duration // all faults end by this time
+	quiet        time.Duration // remainder of the phase after end
+	singleFamily bool          // only one family was requested
+	focus        extremity     // the region that most faults target
+	timedEntries []Entry       // the entries so far that have a duration
 }
 
 // Plan is a schedule together with the parameters from which it was generated.
@@ -75,8 +75,8 @@ type Plan struct {
 
 // Share is a family's expected fraction of the faults, from 0 to 1.
 type Share struct {
-	Family string
-	Of     float64
+	Family   string
+	Fraction float64
 }
 
 // Generate generates a schedule for a chaos phase of the given duration on a cluster with the given
@@ -99,15 +99,15 @@ func GeneratePlan(rng *rand.Rand, families []Family, duration time.Duration, sto
 		return plan
 	}
 	enabled := families
-	families = slices.DeleteFunc(slices.Clone(enabled), scenarioOnly)
+	families = slices.DeleteFunc(slices.Clone(enabled), isScenarioOnly)
 	if len(families) == 0 {
 		plan.Schedule = d.addScenarios(enabled, 0)
 		return plan
 	}
 	all := families
-	d.alone = len(all) == 1
-	if opts.Target == nil && len(opts.Busy) == 0 {
-		d.focus = d.aim()
+	d.singleFamily = len(all) == 1
+	if opts.Target == nil && len(opts.BusyRegions) == 0 {
+		d.focus = d.randomExtremity()
 	}
 	families = d.swarm(families)
 	rates := make([]float64, len(families))
@@ -123,15 +123,15 @@ func GeneratePlan(rng *rand.Rand, families []Family, duration time.Duration, sto
 		plan.Gap, plan.Shares = killLoopGap, []Share{{kills.Name, 1}}
 		return plan
 	}
-	if d.alone && families[0].Name == aimedCrashes.Name {
-		plan.Schedule, plan.Gap = d.crashesOnly(), crashOnSyncs
+	if d.singleFamily && families[0].Name == targetedCrashes.Name {
+		plan.Schedule, plan.Gap = d.crashOnSchedule(), crashOnSyncDuration
 		return plan
 	}
-	plan.Gap = d.logUniform(d.gaps())
+	plan.Gap = d.logUniform(d.gapRange())
 	if opts.Light {
 		plan.Gap *= lightGap
 	}
-	plan.Gap = max(plan.Gap, d.end/entriesUsual)
+	plan.Gap = max(plan.Gap, d.end/expectedEntriesMax)
 	plan.Schedule = append(d.schedule(families, all, rates, plan.Gap), d.blackout(families)...)
 	plan.Schedule = append(plan.Schedule, d.addScenarios(enabled, len(plan.Schedule))...)
 	plan.Schedule = append(plan.Schedule, d.pdRemovals(enabled, len(plan.Schedule))...)
@@ -141,58 +141,58 @@ func GeneratePlan(rng *rand.Rand, families []Family, duration time.Duration, sto
 
 func newGenerator(rng *rand.Rand, duration time.Duration, stores int, opts Options) *generator {
 	pace := timeScaleOf(opts.Target)
-	quiet := min(duration/quietShare, pace.of(quietMax))
+	quiet := min(duration/quietShare, pace.scale(quietMax))
 	return &generator{rng: rng, stores: stores, opts: opts, pace: pace, end: duration - quiet, quiet: quiet}
 }
 
 // schedule generates faults of the participating families at the given rates. all lists every
 // available family.
-func (d *generator) schedule(families, all []Family, rates []float64, gap time.Duration) (s Schedule) {
-	for at := d.gap(gap); at < d.end && len(s)+entriesAtOnce <= generatedMax; at += d.gap(gap) {
-		if e, ok := d.entry(families[d.weighted(rates)], at, d.randomLength); ok {
-			s = append(append(s, e), d.withCause(e)...)
+func (g *generator) schedule(families, all []Family, rates []float64, gap time.Duration) (s Schedule) {
+	for at := g.gap(gap); at < g.end && len(s)+entryBatchMax <= generatedMax; at += g.gap(gap) {
+		if e, ok := g.entry(families[g.weightedIndex(rates)], at, g.randomLength); ok {
+			s = append(append(s, e), g.causingEntries(e)...)
 		}
 	}
 	for i := 0; len(s) == 0 && i < len(families); i++ {
 		// A run that is too short for its rate still gets one fault.
-		if e, ok := d.entry(families[i], 0, d.randomLength); ok {
-			s = append(append(s, e), d.withCause(e)...)
+		if e, ok := g.entry(families[i], 0, g.randomLength); ok {
+			s = append(append(s, e), g.causingEntries(e)...)
 		}
 	}
-	hits := func(f Fault) bool { return takesOf(f)&hitsAlways != 0 }
+	hits := func(f Fault) bool { return traitsOf(f)&alwaysEffective != 0 }
 	if len(s) < fewFaults && !slices.ContainsFunc(s, func(e Entry) bool { return hits(e.Fault) }) {
 		// With so few faults, all of them might have no effect, and the run would test nothing.
-		if e, ok := d.oneThat(hits, all); ok {
+		if e, ok := g.matchingEntry(hits, all); ok {
 			return append(s, e)
 		}
 	}
-	needsNone := func(f Fault) bool { return takesOf(f)&needsSpareStore == 0 }
-	if d.opts.Full && !slices.ContainsFunc(s, func(e Entry) bool { return needsNone(e.Fault) }) {
+	needsNone := func(f Fault) bool { return traitsOf(f)&needsSpareStore == 0 }
+	if g.opts.FullyReplicated && !slices.ContainsFunc(s, func(e Entry) bool { return needsNone(e.Fault) }) {
 		// All of these faults might have no effect, so add one that will.
-		if e, ok := d.oneThat(needsNone, all); ok {
+		if e, ok := g.matchingEntry(needsNone, all); ok {
 			return append(s, e)
 		}
 	}
 	return s
 }
 
-// oneThat generates a fault that satisfies want for the middle of the phase, from the first family
+// matchingEntry generates a fault that satisfies want for the middle of the phase, from the first family
 // that yields one.
-func (d *generator) oneThat(want func(Fault) bool, families []Family) (Entry, bool) {
-	for range oneThatTries {
+func (g *generator) matchingEntry(want func(Fault) bool, families []Family) (Entry, bool) {
+	for range matchingEntryTries {
 		for _, f := range families {
-			lasting := d.lasting
-			if e, ok := d.entry(f, d.end/2, d.randomLength); ok && want(e.Fault) {
+			lasting := g.timedEntries
+			if e, ok := g.entry(f, g.end/2, g.randomLength); ok && want(e.Fault) {
 				return e, true
 			}
-			d.lasting = lasting // a discarded fault must not constrain later ones
+			g.timedEntries = lasting // a discarded fault must not constrain later ones
 		}
 	}
 	return Entry{}, false
 }
 
-// oneThatTries is the number of attempts per family.
-const oneThatTries = 8
+// matchingEntryTries is the number of attempts per family.
+const matchingEntryTries = 8
 
 // fewFaults is the schedule length below which one fault must be guaranteed to take effect.
 const fewFaults = 8
@@ -202,14 +202,14 @@ const fewFaults = 8
 // faults to coincide is masked in runs where ten others interfere.
 //
 // Real systems get few, long runs, so all families participate in each.
-func (d *generator) swarm(families []Family) []Family {
-	if d.pace != simTimeScale || d.rng.IntN(3) == 0 {
+func (g *generator) swarm(families []Family) []Family {
+	if g.pace != simTimeScale || g.rng.IntN(3) == 0 {
 		return families
 	}
-	sure := d.rng.IntN(len(families))
+	sure := g.rng.IntN(len(families))
 	var in []Family
 	for i, f := range families {
-		if flip := d.rng.IntN(2) == 0; flip || i == sure {
+		if flip := g.rng.IntN(2) == 0; flip || i == sure {
 			in = append(in, f)
 		}
 	}
@@ -218,86 +218,86 @@ func (d *generator) swarm(families []Family) []Family {
 
 // entry generates a fault of a family at the given time. ok is false if it does not fit there.
 // length chooses the duration, given the fault's usual range and the time available.
-func (d *generator) entry(
-	f Family, at time.Duration, length func(low, high, room time.Duration) time.Duration,
+func (g *generator) entry(
+	f Family, at time.Duration, length func(low, high, remaining time.Duration) time.Duration,
 ) (e Entry, ok bool) {
-	e = Entry{At: at, Fault: d.fault(f)}
+	e = Entry{At: at, Fault: g.fault(f)}
 	if e.Fault == nil {
 		return e, false
 	}
-	room := d.end - at
+	remaining := g.end - at
 	if w, waits := e.Fault.(delayedFault); waits {
-		if e.Fault, ok = w.fit(d, room); !ok {
+		if e.Fault, ok = w.fit(g, remaining); !ok {
 			return e, false
 		}
-		room -= waitOf(e.Fault)
+		remaining -= startDelayOf(e.Fault)
 	}
-	if !lasts(e.Fault) {
+	if !hasDuration(e.Fault) {
 		return e, true
 	}
-	if room < time.Millisecond {
+	if remaining < time.Millisecond {
 		return e, false
 	}
-	low, high := d.holds(e.Fault)
-	e.For = length(low, high, room)
-	if !d.fits(e) {
+	low, high := g.durationRange(e.Fault)
+	e.For = length(low, high, remaining)
+	if !g.fits(e) {
 		return e, false
 	}
-	d.lasting = append(d.lasting, e)
+	g.timedEntries = append(g.timedEntries, e)
 	return e, true
 }
 
 // randomLength returns a log-uniform duration in [low, high], capped at the remaining time.
-func (d *generator) randomLength(low, high, room time.Duration) time.Duration {
-	return d.logUniform(min(low, room), min(high, room))
+func (g *generator) randomLength(low, high, remaining time.Duration) time.Duration {
+	return g.logUniform(min(low, remaining), min(high, remaining))
 }
 
 // faultTries is the number of attempts to generate a fault that the target supports.
 const faultTries = 32
 
 // fault generates a fault of a family that the target supports, or returns nil.
-func (d *generator) fault(f Family) Fault {
+func (g *generator) fault(f Family) Fault {
 	for range faultTries {
-		if fault := f.generate(d); d.opts.missing(fault) == "" {
+		if fault := f.generate(g); g.opts.unsupportedReason(fault) == "" {
 			return fault
 		}
 	}
 	return nil
 }
 
-// holds returns the range of durations for a fault.
-func (d *generator) holds(f Fault) (low, high time.Duration) {
-	switch takes := takesOf(f); {
+// durationRange returns the range of durations for a fault.
+func (g *generator) durationRange(f Fault) (low, high time.Duration) {
+	switch takes := traitsOf(f); {
 	case takes&takesAll != 0:
-		return lateRound, lateRound
-	case takes&waitsLong != 0:
-		return d.spread(patienceMin, patienceMax)
+		return delayRoundDuration, delayRoundDuration
+	case takes&outlastsTimeouts != 0:
+		return g.scaleRange(longFaultMin, longFaultMax)
 	case takes&takesStores != 0:
 		// not scaled: a short outage exercises as much recovery, and clients are blocked meanwhile
-		return holdMin, holdMax
+		return faultDurationMin, faultDurationMax
 	}
-	return d.spread(holdMin, holdMax)
+	return g.scaleRange(faultDurationMin, faultDurationMax)
 }
 
 // gap returns an exponentially distributed time to the next fault, truncated to milliseconds and at
 // least 1 ms.
-func (d *generator) gap(mean time.Duration) time.Duration {
-	return max(time.Millisecond, time.Duration(d.rng.ExpFloat64()*float64(mean)).Truncate(time.Millisecond))
+func (g *generator) gap(mean time.Duration) time.Duration {
+	return max(time.Millisecond, time.Duration(g.rng.ExpFloat64()*float64(mean)).Truncate(time.Millisecond))
 }
 
 // logUniform returns a log-uniform duration in [lo, hi], truncated to milliseconds.
-func (d *generator) logUniform(lo, hi time.Duration) time.Duration {
-	x := float64(lo) * math.Pow(float64(hi)/float64(lo), d.rng.Float64())
+func (g *generator) logUniform(lo, hi time.Duration) time.Duration {
+	x := float64(lo) * math.Pow(float64(hi)/float64(lo), g.rng.Float64())
 	return max(time.Millisecond, time.Duration(x).Truncate(time.Millisecond))
 }
 
-// weighted returns a random index with probability proportional to its rate.
-func (d *generator) weighted(rates []float64) int {
+// weightedIndex returns a random index with probability proportional to its rate.
+func (g *generator) weightedIndex(rates []float64) int {
 	sum := 0.0
 	for _, r := range rates {
 		sum += r
 	}
-	x := d.rng.Float64() * sum
+	x := g.rng.Float64() * sum
 	for i, r := range rates {
 		if x -= r; x < 0 {
 			return i
@@ -306,82 +306,84 @@ func (d *generator) weighted(rates []float64) int {
 	return len(rates) - 1
 }
 
-func (d *generator) ordinal() uint64 { return d.rng.Uint64N(ordinalEnd) }
+func (g *generator) ordinal() uint64 { return g.rng.Uint64N(ordinalLimit) }
 
-// end selects the first or last item of a sequence, or neither.
-type end uint8
+// extremity selects the first or last item of a sequence, or neither.
+type extremity uint8
 
 const (
-	noEnd end = iota
+	noEnd extremity = iota
 	firstEnd
 	lastEnd
 )
 
-// aim returns firstEnd and lastEnd with probability 1/4 each.
-func (d *generator) aim() end { return []end{noEnd, noEnd, firstEnd, lastEnd}[d.rng.IntN(4)] }
+// randomExtremity returns firstEnd and lastEnd with probability 1/4 each.
+func (g *generator) randomExtremity() extremity {
+	return []extremity{noEnd, noEnd, firstEnd, lastEnd}[g.rng.IntN(4)]
+}
 
 // region returns a random region ordinal.
-func (d *generator) region() uint64 {
+func (g *generator) region() uint64 {
 	switch {
-	case d.focus != noEnd && d.rng.IntN(unfocusedOdds) > 0:
-		if d.focus == firstEnd {
+	case g.focus != noEnd && g.rng.IntN(unfocusedOdds) > 0:
+		if g.focus == firstEnd {
 			return 0
 		}
 		return lastOrdinal
-	case len(d.opts.Busy) == 0:
-		return d.ordinal()
-	case d.rng.IntN(2) == 0:
-		return d.opts.Busy[d.rng.IntN(len(d.opts.Busy))]
+	case len(g.opts.BusyRegions) == 0:
+		return g.ordinal()
+	case g.rng.IntN(2) == 0:
+		return g.opts.BusyRegions[g.rng.IntN(len(g.opts.BusyRegions))]
 	default:
-		return d.rng.Uint64N(d.opts.Regions)
+		return g.rng.Uint64N(g.opts.Regions)
 	}
 }
 
 // store returns a selector for a random store.
-func (d *generator) store() Selector {
-	i := d.rng.IntN(d.stores)
-	if d.opts.Target != nil {
-		return Store(storesOf(d.opts.Target)[i])
+func (g *generator) store() Selector {
+	i := g.rng.IntN(g.stores)
+	if g.opts.Target != nil {
+		return Store(storesOf(g.opts.Target)[i])
 	}
 	return Store(world.NodeID(1 + i))
 }
 
 // leader returns a selector for a random region's leader, or for any store if the target cannot
 // identify leaders.
-func (d *generator) leader() Selector {
-	k := d.region()
-	if d.opts.Target != nil && !knowsLeaders(d.opts.Target) {
+func (g *generator) leader() Selector {
+	k := g.region()
+	if g.opts.Target != nil && !canIdentifyLeaders(g.opts.Target) {
 		return Selector{Kind: SelectAny, N: k}
 	}
 	return Leader(k)
 }
 
 // mask returns a random non-empty subset of n nodes, which is a proper subset if n > 1.
-func (d *generator) mask(n int) uint64 {
+func (g *generator) mask(n int) uint64 {
 	all := ^uint64(0) >> (64 - min(max(n, 1), 64))
 	for all > 1 {
 		// Only two of the 2^n values are rejected, so this terminates quickly.
-		if m := d.rng.Uint64() & all; m != 0 && m != all {
+		if m := g.rng.Uint64() & all; m != 0 && m != all {
 			return m
 		}
 	}
 	return all
 }
 
-// withCause generates a second fault right after e that causes the state or failpoint e waits for,
+// causingEntries generates a second fault right after e that causes the state or failpoint e waits for,
 // or makes stale messages dangerous. Otherwise the condition would rarely occur in time, especially
 // in schedules with few faults.
-func (d *generator) withCause(e Entry) []Entry {
+func (g *generator) causingEntries(e Entry) []Entry {
 	cause := formOf(e.Fault).family.cause
 	if cause == nil {
 		return nil
 	}
-	by := cause(d, e.Fault)
+	by := cause(g, e.Fault)
 	for _, f := range allFamilies {
-		if f.Name != by || f.Unavailable(d.stores, d.opts) != "" {
+		if f.Name != by || f.Unavailable(g.stores, g.opts) != "" {
 			continue
 		}
-		if cause, ok := d.entry(f, e.At+time.Millisecond, d.randomLength); ok {
+		if cause, ok := g.entry(f, e.At+time.Millisecond, g.randomLength); ok {
 			return []Entry{cause}
 		}
 	}

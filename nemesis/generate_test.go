@@ -13,7 +13,7 @@ import (
 
 func generateSeed(seed uint64, stores int, points ...string) Schedule {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	return Generate(rng, Families(), 20*time.Second, stores, Options{CrashPoints: points, ErrorPoints: []string{"errorA"}, States: []Awaited{{"merging", "merge"}, {State: "hibernating"}}, PDs: 3})
+	return Generate(rng, Families(), 20*time.Second, stores, Options{CrashPoints: points, ErrorPoints: []string{"errorA"}, States: []TriggerState{{"merging", "merge"}, {State: "hibernating"}}, PDs: 3})
 }
 
 func TestGenerateIsDeterministic(t *testing.T) {
@@ -40,7 +40,7 @@ func TestGenerateIsVariedAndBounded(t *testing.T) {
 		for _, e := range s {
 			in[FamilyOf(e.Fault)] = true
 			require.LessOrEqual(t, e.end(), 18*time.Second, "the end must be quiet")
-			require.Equal(t, lasts(e.Fault), e.For > 0)
+			require.Equal(t, hasDuration(e.Fault), e.For > 0)
 			if p, ok := e.Fault.(Partition); ok && !p.OneWay && p.First.Kind != SelectStores {
 				isolated++
 				if p.First.Kind == SelectLeader {
@@ -61,7 +61,7 @@ func TestGenerateIsVariedAndBounded(t *testing.T) {
 			several++
 		}
 	}
-	for _, f := range simulated() {
+	for _, f := range simulatedFamilies() {
 		require.Greater(t, runsWith[f.Name], seeds/5, f.Name)
 		require.Less(t, runsWith[f.Name], seeds, "swarm: %s must be missing in some runs", f.Name)
 	}
@@ -81,10 +81,10 @@ func TestGenerateKeepsAMajorityUp(t *testing.T) {
 			for _, e := range s {
 				down, armed := 0, 0
 				for _, o := range s {
-					single := slices.Contains([]string{"kill", "crash-at", "snapshot-crash"}, kindOf(o.Fault)) && Text(inner(o.Fault)) != "kill all"
+					single := slices.Contains([]string{"kill", "crash-at", "snapshot-crash"}, healingFamily(o.Fault)) && Text(unwrapWhen(o.Fault)) != "kill all"
 					if single && o.At <= e.At && e.At <= o.end() {
 						down++
-						if arms(o.Fault) {
+						if armsFailpoint(o.Fault) {
 							armed++
 						}
 					}
@@ -114,11 +114,11 @@ func TestGenerateForSmallClusters(t *testing.T) {
 
 func TestGenerateForShortRuns(t *testing.T) {
 	t.Parallel()
-	families := simulated()
+	families := simulatedFamilies()
 	for _, f := range families {
 		for seed := range uint64(20) {
 			rng := rand.New(rand.NewPCG(seed, 2))
-			s := Generate(rng, []Family{f}, 20*time.Millisecond, 3, Options{CrashPoints: []string{"crashA", "crashInSnapshot"}, States: []Awaited{{"merging", "merge"}}, PDs: 3})
+			s := Generate(rng, []Family{f}, 20*time.Millisecond, 3, Options{CrashPoints: []string{"crashA", "crashInSnapshot"}, States: []TriggerState{{"merging", "merge"}}, PDs: 3})
 			require.NotEmpty(t, s, "%s seed %d", f.Name, seed)
 			require.LessOrEqual(t, s.Duration(), 20*time.Millisecond)
 		}
@@ -169,7 +169,7 @@ func TestGenerateForSinglePD(t *testing.T) {
 func TestGenerateTargetsBusyRegions(t *testing.T) {
 	t.Parallel()
 	busy, others, far := 0, 0, 0
-	opts := Options{Busy: []uint64{17, 4711}, Regions: 10_000}
+	opts := Options{BusyRegions: []uint64{17, 4711}, Regions: 10_000}
 	family, err := ParseFamilies("transfer-leader")
 	require.NoError(t, err)
 	for seed := range uint64(50) {
@@ -199,15 +199,15 @@ func TestGenerateWithoutSpareStores(t *testing.T) {
 	families, err := ParseFamilies("partition,joint,learner,replace,crash-at,bit-rot")
 	require.NoError(t, err)
 	for seed := range uint64(300) {
-		draw := func(full bool) Schedule {
-			opts := Options{Full: full, CrashPoints: []string{"crashA"}}
+		generate := func(full bool) Schedule {
+			opts := Options{FullyReplicated: full, CrashPoints: []string{"crashA"}}
 			return Generate(rand.New(rand.NewPCG(seed, 1)), families, 5*time.Second, 3, opts)
 		}
-		room := slices.ContainsFunc(draw(false), func(e Entry) bool { return takesOf(e.Fault)&needsSpareStore == 0 })
-		s := draw(true)
-		require.True(t, slices.ContainsFunc(s, func(e Entry) bool { return takesOf(e.Fault)&needsSpareStore == 0 }), "seed %d: %v", seed, s)
+		room := slices.ContainsFunc(generate(false), func(e Entry) bool { return traitsOf(e.Fault)&needsSpareStore == 0 })
+		s := generate(true)
+		require.True(t, slices.ContainsFunc(s, func(e Entry) bool { return traitsOf(e.Fault)&needsSpareStore == 0 }), "seed %d: %v", seed, s)
 		if room {
-			require.Equal(t, draw(false), s, "nothing else changes")
+			require.Equal(t, generate(false), s, "nothing else changes")
 			continue
 		}
 		changed++
@@ -229,7 +229,7 @@ func TestShortSchedulesTakeEffect(t *testing.T) {
 			continue
 		}
 		few++
-		require.True(t, len(s) == fewFaults || slices.ContainsFunc(s, func(e Entry) bool { return takesOf(e.Fault)&hitsAlways != 0 }), "seed %d: %v", seed, s)
+		require.True(t, len(s) == fewFaults || slices.ContainsFunc(s, func(e Entry) bool { return traitsOf(e.Fault)&alwaysEffective != 0 }), "seed %d: %v", seed, s)
 		require.LessOrEqual(t, s[len(s)-1].At+s[len(s)-1].For, 4*time.Second)
 	}
 	require.Positive(t, few)

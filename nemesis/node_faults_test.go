@@ -38,7 +38,7 @@ func TestNodeFaults(t *testing.T) {
 		require.True(t, records[0].TookEffect, c.text)
 		require.NoError(t, records[0].Err)
 		require.Empty(t, f.paused)
-		require.Empty(t, f.badLinks)
+		require.Empty(t, f.linkFaults)
 		require.Zero(t, f.diskFaultCount)
 	}
 }
@@ -52,7 +52,7 @@ func TestLinkFaultsArePerFamily(t *testing.T) {
 		records := run(t, f, "+1s for 8s net all loss(5) duplicate(6) reorder(7) delay(0.008s)\n"+other)
 		require.Contains(t, records[0].Text, "5 messages lost, 6 duplicated, 7 reordered, 0 replayed, 8 delayed", other)
 		require.Empty(t, records[1].Skipped)
-		require.Empty(t, f.badLinks)
+		require.Empty(t, f.linkFaults)
 	}
 }
 
@@ -96,8 +96,8 @@ func cutsOf(t *testing.T, f *fakeTarget) map[world.NodeID][]world.NodeID {
 	cuts := map[world.NodeID][]world.NodeID{}
 	for _, a := range f.stores {
 		for _, b := range f.stores {
-			require.Equal(t, f.cut(a, b), f.cut(b, a))
-			if f.cut(a, b) {
+			require.Equal(t, f.isCut(a, b), f.isCut(b, a))
+			if f.isCut(a, b) {
 				cuts[a] = append(cuts[a], b)
 			}
 		}
@@ -105,7 +105,7 @@ func cutsOf(t *testing.T, f *fakeTarget) map[world.NodeID][]world.NodeID {
 	return cuts
 }
 
-func TestShapesOfPartitions(t *testing.T) {
+func TestPartitionTopologies(t *testing.T) {
 	t.Parallel()
 	ids := func(n ...world.NodeID) []world.NodeID { return n }
 	for text, want := range map[string]struct {
@@ -143,6 +143,6 @@ func TestFlapsTakeTime(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
 	records := run(t, f, "+1s for 1s partition flap(store(2)) times(3)")
-	require.Equal(t, at(time.Second+4*flapEvery+time.Second), records[0].HealedAt)
+	require.Equal(t, at(time.Second+4*flapInterval+time.Second), records[0].HealedAt)
 	require.True(t, slices.Contains(f.calls, "heal"))
 }

@@ -27,7 +27,7 @@ type OtherCluster struct {
 
 // Apply sends the messages.
 func (f OtherCluster) Apply(_ world.Proc, t Target) (Evidence, error) {
-	r, ok := ledRegion(t, f.Region)
+	r, ok := regionWithLeader(t, f.Region)
 	if !ok {
 		return skipped("no region has a known leader")
 	}

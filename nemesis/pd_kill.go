@@ -31,9 +31,9 @@ func restartPDs(t Target) (Evidence, error) { return restartAll(t, pdsOf(t), pdN
 // randomKillPD also wipes the disk one time in wipePDOdds, if the other members can form a quorum.
 func randomKillPD(d *generator) Fault {
 	if d.opts.PDs > 2 && d.rng.IntN(wipePDOdds) == 0 {
-		return WipePD{d.member(3, 2, 0)}
+		return WipePD{d.randomPDSelector(3, 2, 0)}
 	}
-	return KillPD{d.member(3, 2, 1)}
+	return KillPD{d.randomPDSelector(3, 2, 1)}
 }
 
 const wipePDOdds = 6

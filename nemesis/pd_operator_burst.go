@@ -8,28 +8,28 @@ import (
 
 var pdOperatorBursts = Family{
 	Name: "pd-operator-burst", About: "many operators are requested from PD at once", Weight: 1,
-	storesMin: 2, needs: []Capability{needPDOrders}, generate: randomPDOperatorBurst,
+	storesMin: 2, needs: []Capability{needPDOperators}, generate: randomPDOperatorBurst,
 	forms: []form{{text: fmt.Sprintf("pd-operator-burst orders({Orders:0..%d}) pick({Pick})", burstMax), prototype: PDOperatorBurst{},
 		about: "requests the given number of operators from PD at once; PICK seeds their choice"}},
 }
 
-// OrderKind is a kind of PD operator.
-type OrderKind uint8
+// OperatorKind is a kind of PD operator.
+type OperatorKind uint8
 
 // The kinds of operators.
 const (
-	OrderLead OrderKind = iota
-	OrderMove
-	OrderSplit
-	OrderMerge
-	OrderScatter
-	OrderCancel
-	orderKinds
+	OperatorTransferLeader OperatorKind = iota
+	OperatorMovePeer
+	OperatorSplit
+	OperatorMerge
+	OperatorScatter
+	OperatorCancel
+	operatorKindCount
 )
 
-// Order is a request for a PD operator on a region. Which other fields are used depends on Kind.
-type Order struct {
-	Kind   OrderKind
+// OperatorRequest is a request for a PD operator on a region. Which other fields are used depends on Kind.
+type OperatorRequest struct {
+	Kind   OperatorKind
 	Region uint64
 	// To is the store that should become leader, or receive the peer that is on From.
 	From, To world.NodeID
@@ -44,26 +44,26 @@ type PDOperatorBurst struct {
 	Orders, Pick uint64
 }
 
-// burstMax is the maximum number of requests in a burst. A burst is aborted after burstSilent
+// burstMax is the maximum number of requests in a burst. A burst is aborted after burstTimeoutsMax
 // timeouts.
-const burstMax, burstSilent = 64, 2
+const burstMax, burstTimeoutsMax = 64, 2
 
 // Apply sends the requests. PD rejects those that are unsafe or conflict with others. The fault
 // takes effect if PD starts any operator.
 func (f PDOperatorBurst) Apply(p world.Proc, t Target) (Evidence, error) {
-	if d := unrepaired(t); len(d) > 0 {
+	if d := unrepairedDamages(t); len(d) > 0 {
 		return skipped("the corruption on s%d is not repaired yet", d[0].Store)
 	}
-	begun, silent := uint64(0), 0
+	begun, timeouts := uint64(0), 0
 	first := ""
 	var last error
 	for i := range f.Orders {
-		o, ok := f.order(t, i)
+		o, ok := f.requestAt(t, i)
 		if !ok {
 			return skipped("the cluster has no regions or no stores")
 		}
-		asked := p.Now()
-		what, err := capability[PDOrders](t).Order(p, o)
+		sentAt := p.Now()
+		what, err := capability[PDOperators](t).Order(p, o)
 		switch {
 		case err == nil && what != "":
 			if begun++; begun == 1 {
@@ -71,11 +71,11 @@ func (f PDOperatorBurst) Apply(p world.Proc, t Target) (Evidence, error) {
 			}
 		case err != nil:
 			last = err
-			if p.Now().Sub(asked) >= settleEvery*settlePolls {
-				silent++
+			if p.Now().Sub(sentAt) >= settleInterval*settlePolls {
+				timeouts++
 			}
 		}
-		if silent == burstSilent {
+		if timeouts == burstTimeoutsMax {
 			break
 		}
 	}
@@ -85,44 +85,44 @@ func (f PDOperatorBurst) Apply(p world.Proc, t Target) (Evidence, error) {
 	return withEffect("%d of %s started, the first: %s", begun, Plural(f.Orders, "order"), first), nil
 }
 
-// order returns the i-th request of the burst.
-func (f PDOperatorBurst) order(t Target, i uint64) (o Order, ok bool) {
-	regions, stores := regionsOf(t), without(storesOf(t), leavingOf(t))
+// requestAt returns the i-th request of the burst.
+func (f PDOperatorBurst) requestAt(t Target, i uint64) (o OperatorRequest, ok bool) {
+	regions, stores := regionsOf(t), without(storesOf(t), decommissionedStores(t))
 	if len(regions) == 0 || len(stores) == 0 {
 		return o, false
 	}
 	n := f.Pick<<8 + i
-	dice := func(below int) int { // SplitMix64, so that the choices depend only on Pick and i
+	randN := func(below int) int { // SplitMix64, so that the choices depend only on Pick and i
 		n += 0x9e3779b97f4a7c15
 		z := n
 		z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
 		z = (z ^ z>>27) * 0x94d049bb133111eb
 		return int((z ^ z>>31) % uint64(below))
 	}
-	at := dice(len(regions))
+	at := randN(len(regions))
 	r := regions[at]
-	o = Order{Kind: OrderKind(dice(int(orderKinds))), Region: r.ID, To: stores[dice(len(stores))]}
+	o = OperatorRequest{Kind: OperatorKind(randN(int(operatorKindCount))), Region: r.ID, To: stores[randN(len(stores))]}
 	switch o.Kind {
-	case OrderLead:
+	case OperatorTransferLeader:
 		if len(r.Peers) > 0 {
-			o.To = r.Peers[dice(len(r.Peers))].Store
+			o.To = r.Peers[randN(len(r.Peers))].Store
 		}
-	case OrderMove:
+	case OperatorMovePeer:
 		if len(r.Peers) > 0 {
-			o.From = r.Peers[dice(len(r.Peers))].Store
+			o.From = r.Peers[randN(len(r.Peers))].Store
 		}
 		if free := without(stores, r.stores()); len(free) > 0 {
-			o.To = free[dice(len(free))]
+			o.To = free[randN(len(free))]
 		}
-	case OrderMerge:
+	case OperatorMerge:
 		o.Into = regions[(at+1)%len(regions)].ID
 	}
 	return o, true
 }
 
-// burstOrders is the maximum number of requests in a generated burst.
-const burstOrders = 32
+// generatedBurstMax is the maximum number of requests in a generated burst.
+const generatedBurstMax = 32
 
 func randomPDOperatorBurst(d *generator) Fault {
-	return PDOperatorBurst{Orders: 1 + d.rng.Uint64N(burstOrders), Pick: uint64(d.rng.Uint32())}
+	return PDOperatorBurst{Orders: 1 + d.rng.Uint64N(generatedBurstMax), Pick: uint64(d.rng.Uint32())}
 }

@@ -8,7 +8,7 @@ import (
 
 var pdPartitions = Family{
 	Name: "pd-partition", About: "PD members are partitioned from each other or from stores", Weight: 1,
-	storesMin: 1, takes: takesLinks, heal: healCuts, needs: []Capability{needPD, needLinks}, generate: randomPDPartition,
+	storesMin: 1, traits: takesLinks, heal: healCuts, needs: []Capability{needPD, needLinks}, generate: randomPDPartition,
 	forms: []form{
 		{text: "pd-partition {Nodes} members [stores={Stores:0x0..}] [oneway]", prototype: PDPartition{Members: true},
 			about: "separates MEMBERS from the other members (for all: each from each) and from the stores in MASK. With oneway, only messages from MEMBERS are dropped"},
@@ -52,7 +52,7 @@ func (f PDPartition) Apply(_ world.Proc, t Target) (Evidence, error) {
 		text += " | " + pdNames(t, others)
 	}
 	if len(stores) > 0 {
-		text += " | " + names(t, stores)
+		text += " | " + formatNodes(t, stores)
 	}
 	return Evidence{Text: text}, nil
 }
@@ -60,7 +60,7 @@ func (f PDPartition) Apply(_ world.Proc, t Target) (Evidence, error) {
 // randomPDPartition usually separates the leader from the other members, so that it is deposed while
 // clients and some stores keep querying it.
 func randomPDPartition(d *generator) Fault {
-	f := PDPartition{Nodes: d.member(4, 2, 1)}
+	f := PDPartition{Nodes: d.randomPDSelector(4, 2, 1)}
 	f.Members = d.opts.PDs > 1 && d.rng.IntN(4) > 0
 	if !f.Members || d.rng.IntN(2) == 0 {
 		f.Stores = d.mask(d.stores)

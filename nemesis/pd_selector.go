@@ -29,43 +29,43 @@ type PDSelector struct {
 }
 
 // String returns the selector in schedule syntax.
-func (w PDSelector) String() string {
-	switch w.Kind {
+func (sel PDSelector) String() string {
+	switch sel.Kind {
 	case PDLeader:
 		return "leader"
 	case PDAny:
-		return fmt.Sprintf("any(%d)", w.N)
+		return fmt.Sprintf("any(%d)", sel.N)
 	}
 	return "all"
 }
 
-func (w *PDSelector) read(s *scanner) bool {
+func (sel *PDSelector) read(s *scanner) bool {
 	start := s.pos
 	switch s.word() {
 	case "all":
-		*w = PDSelector{}
+		*sel = PDSelector{}
 		return true
 	case "leader":
-		*w = PDSelector{Kind: PDLeader}
+		*sel = PDSelector{Kind: PDLeader}
 		return true
 	case "any":
-		w.Kind = PDAny
-		return s.literal("(") && s.number(&w.N, ordinal) && s.literal(")")
+		sel.Kind = PDAny
+		return s.literal("(") && s.number(&sel.N, ordinalRange) && s.literal(")")
 	}
 	s.pos = start
-	return s.miss(start, "all", "leader", "any(K)")
+	return s.recordExpected(start, "all", "leader", "any(K)")
 }
 
 // resolve returns the selected members in ascending order, or the reason why there are none.
-func (w PDSelector) resolve(t Target) (nodes []world.NodeID, why string) {
-	switch w.Kind {
+func (sel PDSelector) resolve(t Target) (nodes []world.NodeID, why string) {
+	switch sel.Kind {
 	case PDLeader:
 		if leader := pdLeader(t); leader != 0 {
 			return []world.NodeID{leader}, ""
 		}
 		return nil, "the placement driver has no known leader"
 	case PDAny:
-		return []world.NodeID{pick(pdsOf(t), w.N)}, ""
+		return []world.NodeID{pick(pdsOf(t), sel.N)}, ""
 	}
 	return pdsOf(t), ""
 }
@@ -83,17 +83,17 @@ func pdNames(t Target, nodes []world.NodeID) string {
 	return strings.Join(words, " ")
 }
 
-// member returns a random PD selector with the given weights. With a single member it always
+// randomPDSelector returns a random PD selector with the given weights. With a single member it always
 // selects all.
-func (d *generator) member(leader, one, all float64) PDSelector {
-	if d.opts.PDs < 2 {
+func (g *generator) randomPDSelector(leader, one, all float64) PDSelector {
+	if g.opts.PDs < 2 {
 		return PDSelector{}
 	}
-	switch d.weighted([]float64{leader, one, all}) {
+	switch g.weightedIndex([]float64{leader, one, all}) {
 	case 0:
 		return PDSelector{Kind: PDLeader}
 	case 1:
-		return PDSelector{Kind: PDAny, N: d.ordinal()}
+		return PDSelector{Kind: PDAny, N: g.ordinal()}
 	}
 	return PDSelector{}
 }

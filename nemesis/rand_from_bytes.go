@@ -2,15 +2,15 @@ package nemesis
 
 import "math/rand/v2"
 
-// spread repeats a byte across a uint64, because some of rand's methods use the high bits and
+// byteRepeater repeats a byte across a uint64, because some of rand's methods use the high bits and
 // others the low bits. Most of them reject an all-zero value, so nonzeroBit is always set.
 const (
-	spread = 0x0101010101010101
-	bit    = 1 << 40
+	byteRepeater = 0x0101010101010101
+	nonzeroBit   = 1 << 40
 )
 
-// source implements rand.Source.
-type source struct {
+// byteSource implements rand.Source.
+type byteSource struct {
 	data []byte
 	rest *rand.PCG
 }
@@ -22,15 +22,15 @@ type source struct {
 // guides the fuzzer. When data is exhausted, values come from a fixed-seed generator, because
 // rejection sampling would otherwise never terminate.
 func RandFromBytes(data []byte) *rand.Rand {
-	return rand.New(&source{data: data, rest: rand.NewPCG(0, 0)})
+	return rand.New(&byteSource{data: data, rest: rand.NewPCG(0, 0)})
 }
 
 // Uint64 implements rand.Source.
-func (s *source) Uint64() uint64 {
+func (s *byteSource) Uint64() uint64 {
 	if len(s.data) == 0 {
 		return s.rest.Uint64()
 	}
 	b := s.data[0]
 	s.data = s.data[1:]
-	return uint64(b)*spread | bit
+	return uint64(b)*byteRepeater | nonzeroBit
 }

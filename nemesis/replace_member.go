@@ -8,7 +8,7 @@ import (
 
 var memberReplacements = Family{
 	Name: "replace-member", About: "a member is removed, wiped, and added back as a new one", Weight: 1,
-	storesMin: replaceMemberMin, needs: []Capability{needRenewals}, generate: randomReplaceMember,
+	storesMin: replaceMemberMin, needs: []Capability{needMemberReplacements}, generate: randomReplaceMember,
 	forms: []form{{text: "replace-member {Nodes}", prototype: ReplaceMember{}, about: "replaces the first of STORES that is up"}},
 }
 
@@ -26,22 +26,22 @@ const replaceMemberMin = 3
 
 // Apply replaces the member and waits until it is serving.
 func (f ReplaceMember) Apply(p world.Proc, t Target) (Evidence, error) {
-	nodes, why := f.Nodes.up(t)
+	nodes, why := f.Nodes.resolveUp(t)
 	if why != "" {
 		return skipped("%s", why)
 	}
 	if all := len(storesOf(t)); all < replaceMemberMin {
 		return skipped("cannot replace %s: the cluster size is only %d", nameOf(t, nodes[0]), all)
 	}
-	if n := notServing(p, t); n != 0 {
+	if n := firstNotServing(p, t); n != 0 {
 		return skipped("cannot replace %s: %s is not serving", nameOf(t, nodes[0]), nameOf(t, n))
 	}
-	if err := capability[Renewals](t).ReplaceMember(p, nodes[0]); err != nil {
+	if err := capability[MemberReplacements](t).ReplaceMember(p, nodes[0]); err != nil {
 		return Evidence{}, fmt.Errorf("replace %s with an empty member: %w", nameOf(t, nodes[0]), err)
 	}
 	r := withEffect("%s lost its disk and is a new member", nameOf(t, nodes[0]))
 	if !awaitServing(p, t, nodes[0]) {
-		r.Text += fmt.Sprintf(", which is not serving after %v", servesMax)
+		r.Text += fmt.Sprintf(", which is not serving after %v", servingTimeout)
 	}
 	return r, nil
 }

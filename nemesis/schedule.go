@@ -25,13 +25,13 @@ type Entry struct {
 // String returns the entry in schedule syntax.
 func (e Entry) String() string {
 	if e.For == 0 {
-		return fmt.Sprintf("+%s %s", seconds(e.At), Text(e.Fault))
+		return fmt.Sprintf("+%s %s", formatSeconds(e.At), Text(e.Fault))
 	}
-	return fmt.Sprintf("+%s for %s %s", seconds(e.At), seconds(e.For), Text(e.Fault))
+	return fmt.Sprintf("+%s for %s %s", formatSeconds(e.At), formatSeconds(e.For), Text(e.Fault))
 }
 
 // end returns the latest time at which the fault ends.
-func (e Entry) end() time.Duration { return e.At + waitOf(e.Fault) + e.For }
+func (e Entry) end() time.Duration { return e.At + startDelayOf(e.Fault) + e.For }
 
 // Schedule is the list of faults for one run. The order of entries matters only among those with
 // the same start time.
@@ -48,8 +48,8 @@ func (s Schedule) String() string {
 	return b.String()
 }
 
-// seconds formats a duration in seconds, with at least millisecond precision and without rounding.
-func seconds(d time.Duration) string {
+// formatSeconds formats a duration in seconds, with at least millisecond precision and without rounding.
+func formatSeconds(d time.Duration) string {
 	text := fmt.Sprintf("%d.%09d", d/time.Second, d%time.Second)
 	short := strings.TrimRight(text, "0")
 	if msEnd := len(text) - 6; len(short) < msEnd {
@@ -71,7 +71,7 @@ func ParseSchedule(text string) (Schedule, error) {
 		if len(s) == entriesMax {
 			return nil, fmt.Errorf("schedule, line %d: more than %d entries", i+1, entriesMax)
 		}
-		e, err := (&scanner{text: currentParts(line)}).entry()
+		e, err := (&scanner{text: replaceLegacyArgs(line)}).entry()
 		if err != nil {
 			return nil, fmt.Errorf("schedule, line %d, %w", i+1, err)
 		}
@@ -82,18 +82,18 @@ func ParseSchedule(text string) (Schedule, error) {
 
 // entry parses one line.
 func (s *scanner) entry() (e Entry, err error) {
-	s.space()
+	s.skipSpace()
 	if !strings.HasPrefix(s.text[s.pos:], "+") {
 		return e, s.errorAt(s.pos, "want a time such as +1.250s, found %q", s.text[s.pos:])
 	}
 	if s.pos++; !s.time(&e.At, "") {
-		return e, s.missing()
+		return e, s.parseError()
 	}
-	s.space()
+	s.skipSpace()
 	forAt := s.pos
 	if s.literal("for") {
-		if s.space(); !s.time(&e.For, "") {
-			return e, s.missing()
+		if s.skipSpace(); !s.time(&e.For, "") {
+			return e, s.parseError()
 		}
 		if e.For == 0 {
 			return e, s.errorAt(forAt, "duration must be positive, such as for 0.800s")
@@ -101,23 +101,23 @@ func (s *scanner) entry() (e Entry, err error) {
 	}
 	var ok bool
 	if e.Fault, ok = s.fault(); !ok {
-		return e, s.missing()
+		return e, s.parseError()
 	}
-	if !lasts(e.Fault) && e.For > 0 {
+	if !hasDuration(e.Fault) && e.For > 0 {
 		return e, s.errorAt(forAt, "%s is instantaneous and takes no duration", FamilyOf(e.Fault))
 	}
-	if lasts(e.Fault) && e.For == 0 {
+	if hasDuration(e.Fault) && e.For == 0 {
 		return e, s.errorAt(forAt, "%s needs a duration, such as for 0.800s", FamilyOf(e.Fault))
 	}
 	return e, nil
 }
 
-// HoldUpMax returns the longest delay that the schedule's faults can add to a message between
+// MessageDelayMax returns the longest delay that the schedule's faults can add to a message between
 // stores: the largest network delay plus the longest stall of the receiver.
-func (s Schedule) HoldUpMax() time.Duration {
+func (s Schedule) MessageDelayMax() time.Duration {
 	stall, network := time.Duration(0), time.Duration(0)
 	for _, e := range s {
-		if f, ok := inner(e.Fault).(interface {
+		if f, ok := unwrapWhen(e.Fault).(interface {
 			maxDelays() (stall, network time.Duration)
 		}); ok {
 			a, b := f.maxDelays()

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestHoldUpMax checks that network delays and stalls add up.
-func TestHoldUpMax(t *testing.T) {
+// TestMessageDelayMax checks that network delays and stalls add up.
+func TestMessageDelayMax(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]time.Duration{
 		"+1.000s for 1.000s kill all\n":                                              0,
@@ -20,6 +20,6 @@ func TestHoldUpMax(t *testing.T) {
 	} {
 		s, err := ParseSchedule(text)
 		require.NoError(t, err)
-		require.Equal(t, want, s.HoldUpMax(), text)
+		require.Equal(t, want, s.MessageDelayMax(), text)
 	}
 }

@@ -43,10 +43,10 @@ var selectorWords = []struct {
 	word  string
 	valid string
 }{
-	{SelectStore, "store", ordinal},
-	{SelectAny, "any", ordinal},
-	{SelectLeader, "leader", ordinal},
-	{SelectMajority, "majority", ordinal},
+	{SelectStore, "store", ordinalRange},
+	{SelectAny, "any", ordinalRange},
+	{SelectLeader, "leader", ordinalRange},
+	{SelectMajority, "majority", ordinalRange},
 	{SelectStores, "stores", "0x0.."},
 	{SelectAll, "all", ""},
 	{SelectRest, "rest", ""},
@@ -82,73 +82,73 @@ func Leader(k uint64) Selector { return Selector{Kind: SelectLeader, N: k} }
 func Stores(mask uint64) Selector { return Selector{Kind: SelectStores, N: mask} }
 
 // String returns the selector in schedule syntax.
-func (w Selector) String() string {
+func (sel Selector) String() string {
 	for _, k := range selectorWords {
-		if k.kind == w.Kind && k.valid == "" {
+		if k.kind == sel.Kind && k.valid == "" {
 			return k.word
 		}
-		if k.kind == w.Kind {
-			return fmt.Sprintf("%s(%s)", k.word, fieldText(reflect.ValueOf(w.N), k.valid))
+		if k.kind == sel.Kind {
+			return fmt.Sprintf("%s(%s)", k.word, fieldText(reflect.ValueOf(sel.N), k.valid))
 		}
 	}
-	return fmt.Sprintf("selector(%d)", w.Kind)
+	return fmt.Sprintf("selector(%d)", sel.Kind)
 }
 
 // read parses a selector. It does not accept SelectRest, which forms spell out as a literal.
-func (w *Selector) read(s *scanner) bool {
+func (sel *Selector) read(s *scanner) bool {
 	start := s.pos
 	word := s.word()
 	for _, k := range selectorWords {
 		if k.word == word && k.kind != SelectRest && (s.nested || k.kind < SelectRest) {
-			*w = Selector{Kind: k.kind}
-			return k.valid == "" || s.literal("(") && s.number(&w.N, k.valid) && s.literal(")")
+			*sel = Selector{Kind: k.kind}
+			return k.valid == "" || s.literal("(") && s.number(&sel.N, k.valid) && s.literal(")")
 		}
 	}
 	s.pos = start
 	if s.nested {
-		s.miss(start, selectorMatched...)
+		s.recordExpected(start, selectorMatched...)
 	}
-	return s.miss(start, selectorAllowed...)
+	return s.recordExpected(start, selectorAllowed...)
 }
 
-// staying returns the first selected store that is not being decommissioned, or the reason why
+// resolveInService returns the first selected store that is not being decommissioned, or the reason why
 // there is none.
-func (w Selector) staying(t Target) (on world.NodeID, why string) {
-	nodes, why := w.resolve(t)
+func (sel Selector) resolveInService(t Target) (on world.NodeID, why string) {
+	nodes, why := sel.resolve(t)
 	if why != "" {
 		return 0, why
 	}
-	staying := without(nodes, leavingOf(t))
+	staying := without(nodes, decommissionedStores(t))
 	if len(staying) == 0 {
-		return 0, names(t, nodes) + " is already being decommissioned"
+		return 0, formatNodes(t, nodes) + " is already being decommissioned"
 	}
 	return staying[0], ""
 }
 
 // resolve returns the selected stores in ascending order, or the reason why there are none.
-func (w Selector) resolve(t Target) (nodes []world.NodeID, why string) {
-	switch w.Kind {
+func (sel Selector) resolve(t Target) (nodes []world.NodeID, why string) {
+	switch sel.Kind {
 	case SelectStore:
 		stores := storesOf(t)
-		for n := world.NodeID(w.N); n != 0; n = replacementOf(t, n) {
+		for n := world.NodeID(sel.N); n != 0; n = replacementOf(t, n) {
 			if slices.Contains(stores, n) {
 				return []world.NodeID{n}, ""
 			}
 		}
-		return nil, fmt.Sprintf("store %d does not exist", w.N)
+		return nil, fmt.Sprintf("store %d does not exist", sel.N)
 	case SelectAny:
 		up := upOnly(t, storesOf(t))
 		if len(up) == 0 {
 			return nil, "no store is up"
 		}
-		return []world.NodeID{pick(up, w.N)}, ""
+		return []world.NodeID{pick(up, sel.N)}, ""
 	case SelectLeader:
-		if r, ok := ledRegion(t, w.N); ok {
+		if r, ok := regionWithLeader(t, sel.N); ok {
 			return []world.NodeID{r.Leader}, ""
 		}
 		return nil, "no region has a known leader"
 	case SelectMajority:
-		r, ok := regionAt(t, w.N)
+		r, ok := regionAt(t, sel.N)
 		if !ok || len(r.Peers) == 0 {
 			return nil, "no known region"
 		}
@@ -161,8 +161,8 @@ func (w Selector) resolve(t Target) (nodes []world.NodeID, why string) {
 		}
 		return others, ""
 	case SelectStores:
-		if nodes, _ = splitByMask(w.N, storesOf(t)); len(nodes) == 0 {
-			return nil, fmt.Sprintf("mask %#x selects no store", w.N)
+		if nodes, _ = splitByMask(sel.N, storesOf(t)); len(nodes) == 0 {
+			return nil, fmt.Sprintf("mask %#x selects no store", sel.N)
 		}
 		return nodes, ""
 	case SelectAll:
@@ -171,14 +171,14 @@ func (w Selector) resolve(t Target) (nodes []world.NodeID, why string) {
 		}
 		return nodes, ""
 	case SelectMatchedStore, SelectItsLeader, SelectOtherLeader:
-		return w.resolveMatch(t)
+		return sel.resolveMatch(t)
 	default:
-		return nil, fmt.Sprintf("%v selects no store here", w)
+		return nil, fmt.Sprintf("%v selects no store here", sel)
 	}
 }
 
-// ledRegion returns the first region, starting at the k-th, whose leader is known and up.
-func ledRegion(t Target, k uint64) (Region, bool) {
+// regionWithLeader returns the first region, starting at the k-th, whose leader is known and up.
+func regionWithLeader(t Target, k uint64) (Region, bool) {
 	regions := regionsOf(t)
 	for i := range regions {
 		r := regions[(k+uint64(i))%uint64(len(regions))]
@@ -211,53 +211,53 @@ type NodeSelector struct {
 }
 
 // String returns the selector in schedule syntax.
-func (v NodeSelector) String() string {
-	if v.PD {
-		return "pd " + v.Members.String()
+func (sel NodeSelector) String() string {
+	if sel.PD {
+		return "pd " + sel.Members.String()
 	}
-	return v.Stores.String()
+	return sel.Stores.String()
 }
 
 // needs returns the capabilities required to resolve the selector.
-func (v NodeSelector) needs() []Capability {
-	if v.PD {
+func (sel NodeSelector) needs() []Capability {
+	if sel.PD {
 		return []Capability{needPD}
 	}
 	return nil
 }
 
-func (v *NodeSelector) read(s *scanner) bool {
+func (sel *NodeSelector) read(s *scanner) bool {
 	start := s.pos
-	if *v = (NodeSelector{}); s.literal("pd") {
-		s.space()
-		v.PD = true
-		return v.Members.read(s)
+	if *sel = (NodeSelector{}); s.literal("pd") {
+		s.skipSpace()
+		sel.PD = true
+		return sel.Members.read(s)
 	}
 	s.pos = start
-	return v.Stores.read(s)
+	return sel.Stores.read(s)
 }
 
 // resolve returns the selected nodes that are up, in ascending order, or the reason why there are
 // none.
-func (v NodeSelector) resolve(t Target) (nodes []world.NodeID, why string) {
-	if !v.PD {
-		return v.Stores.up(t)
+func (sel NodeSelector) resolve(t Target) (nodes []world.NodeID, why string) {
+	if !sel.PD {
+		return sel.Stores.resolveUp(t)
 	}
-	if nodes, why = v.Members.resolve(t); why != "" {
+	if nodes, why = sel.Members.resolve(t); why != "" {
 		return nil, why
 	}
-	return upOf(t, nodes, pdNames)
+	return requireUp(t, nodes, pdNames)
 }
 
-// up is like resolve, but returns only the stores that are up.
-func (w Selector) up(t Target) (nodes []world.NodeID, why string) {
-	if nodes, why = w.resolve(t); why != "" {
+// resolveUp is like resolve, but returns only the stores that are up.
+func (sel Selector) resolveUp(t Target) (nodes []world.NodeID, why string) {
+	if nodes, why = sel.resolve(t); why != "" {
 		return nil, why
 	}
-	return upOf(t, nodes, names)
+	return requireUp(t, nodes, formatNodes)
 }
 
-func upOf(t Target, nodes []world.NodeID, names func(Target, []world.NodeID) string) (up []world.NodeID, why string) {
+func requireUp(t Target, nodes []world.NodeID, names func(Target, []world.NodeID) string) (up []world.NodeID, why string) {
 	if up = upOnly(t, nodes); len(up) == 0 {
 		return nil, names(t, nodes) + " already down"
 	}
@@ -265,21 +265,21 @@ func upOf(t Target, nodes []world.NodeID, names func(Target, []world.NodeID) str
 }
 
 // names formats resolved nodes.
-func (v NodeSelector) names(t Target, nodes []world.NodeID) string {
-	if v.PD {
+func (sel NodeSelector) names(t Target, nodes []world.NodeID) string {
+	if sel.PD {
 		return pdNames(t, nodes)
 	}
-	return names(t, nodes)
+	return formatNodes(t, nodes)
 }
 
-// victims returns a selector for a region's leader, a store or, with probability 1/pd, a PD member.
-func (d *generator) victims(pd int) NodeSelector {
+// randomNodeSelector returns a selector for a region's leader, a store or, with probability 1/pd, a PD member.
+func (g *generator) randomNodeSelector(pd int) NodeSelector {
 	switch {
-	case d.rng.IntN(pd) == 0:
-		return NodeSelector{PD: true, Members: d.member(3, 1, 0)}
-	case d.rng.IntN(2) == 0:
-		return NodeSelector{Stores: d.leader()}
+	case g.rng.IntN(pd) == 0:
+		return NodeSelector{PD: true, Members: g.randomPDSelector(3, 1, 0)}
+	case g.rng.IntN(2) == 0:
+		return NodeSelector{Stores: g.leader()}
 	default:
-		return NodeSelector{Stores: d.store()}
+		return NodeSelector{Stores: g.store()}
 	}
 }

@@ -11,11 +11,11 @@ import (
 
 var snapshotCrashes = Family{
 	Name: "snapshot-crash", About: "a store falls behind, and loses power while receiving a snapshot", Weight: 2,
-	storesMin: 3, takes: takesLinks | takesPoint | needsSpareStore, heal: healSnapshotCrash, needs: []Capability{needLinks, needFailpoints}, generate: randomSnapshotCrash,
+	storesMin: 3, traits: takesLinks | takesPoint | needsSpareStore, heal: healSnapshotCrash, needs: []Capability{needLinks, needFailpoints}, generate: randomSnapshotCrash,
 	forms: []form{{text: "snapshot-crash {Nodes} {Point}", prototype: SnapshotCrash{},
 		about: "isolates the store from the others. When the fault ends it is reconnected, and the first store to reach the failpoint loses power"}},
-	in:    func(o Options) bool { return len(snapshotPoints(o.CrashPoints)) > 0 },
-	lacks: "crash points in the snapshot path",
+	precondition:     func(o Options) bool { return len(snapshotPoints(o.CrashPoints)) > 0 },
+	preconditionText: "crash points in the snapshot path",
 }
 
 // SnapshotCrash isolates a store until it needs snapshots to catch up. After it is reconnected, it
@@ -27,20 +27,20 @@ type SnapshotCrash struct {
 	Point string
 }
 
-// While the store catches up, it is polled for the crash up to lagPolls times at intervals of
-// lagPoll, which bounds the delay of the next fault. It then stays down for lagDown.
+// While the store catches up, it is polled for the crash up to snapshotCrashPollsMax times at intervals of
+// snapshotCrashPoll, which bounds the delay of the next fault. It then stays down for snapshotCrashDowntime.
 const (
-	lagPoll  = 20 * time.Millisecond
-	lagPolls = 75
-	lagDown  = 100 * time.Millisecond
+	snapshotCrashPoll     = 20 * time.Millisecond
+	snapshotCrashPollsMax = 75
+	snapshotCrashDowntime = 100 * time.Millisecond
 )
 
 // Apply isolates the store from the other stores. It can still reach clients and PD.
 func (f SnapshotCrash) Apply(_ world.Proc, t Target) (Evidence, error) {
-	if why := cannotArm(t, f.Point); why != "" {
+	if why := unarmableReason(t, f.Point); why != "" {
 		return skipped("%s", why)
 	}
-	nodes, why := f.Nodes.up(t)
+	nodes, why := f.Nodes.resolveUp(t)
 	if why != "" {
 		return skipped("%s", why)
 	}
@@ -54,18 +54,18 @@ func (f SnapshotCrash) Apply(_ world.Proc, t Target) (Evidence, error) {
 func healSnapshotCrash(fault Fault, p world.Proc, t Target) (Evidence, error) {
 	f := fault.(SnapshotCrash)
 	defer healNetwork(t)
-	if why := cannotArm(t, f.Point); why != "" {
+	if why := unarmableReason(t, f.Point); why != "" {
 		return skipped("%s", why)
 	}
 	if err := capability[FailpointControl](t).Arm(f.Point, AnyNode, Act{Kind: ActCrash}); err != nil {
 		return Evidence{}, fmt.Errorf("arm %s: %w", f.Point, err)
 	}
-	were := len(upOnly(t, storesOf(t)))
+	upBefore := len(upOnly(t, storesOf(t)))
 	healNetwork(t)
-	for look := 0; look < lagPolls && len(upOnly(t, storesOf(t))) >= were; look++ {
-		p.Sleep(lagPoll)
+	for poll := 0; poll < snapshotCrashPollsMax && len(upOnly(t, storesOf(t))) >= upBefore; poll++ {
+		p.Sleep(snapshotCrashPoll)
 	}
-	p.Sleep(lagDown)
+	p.Sleep(snapshotCrashDowntime)
 	return disarm(CrashAt{Point: f.Point}, p, t)
 }
 

@@ -14,42 +14,42 @@ type scanner struct {
 	pos  int
 	// nested is true while parsing a fault within another, where selectors may refer to the match.
 	nested bool
-	// far is the furthest position that any attempt reached, and expected lists the tokens that are
+	// furthest is the furthest position that any attempt reached, and expected lists the tokens that are
 	// valid there.
-	far   int
-	wants []string
-	// refused is the reason why a nested fault is invalid.
-	refused error
+	furthest int
+	expected []string
+	// nestedErr is the reason why a nested fault is invalid.
+	nestedErr error
 }
 
-// miss records the tokens that were expected at a position, and returns false.
-func (s *scanner) miss(at int, wants ...string) bool {
-	if at > s.far {
-		s.far, s.wants = at, nil
+// recordExpected records the tokens that were expected at a position, and returns false.
+func (s *scanner) recordExpected(at int, wants ...string) bool {
+	if at > s.furthest {
+		s.furthest, s.expected = at, nil
 	}
 	for _, w := range wants {
-		if at == s.far && !slices.Contains(s.wants, w) {
-			s.wants = append(s.wants, w)
+		if at == s.furthest && !slices.Contains(s.expected, w) {
+			s.expected = append(s.expected, w)
 		}
 	}
 	return false
 }
 
-// missing returns the error for a failed parse.
-func (s *scanner) missing() error {
-	if s.refused != nil {
-		return s.refused
+// parseError returns the error for a failed parse.
+func (s *scanner) parseError() error {
+	if s.nestedErr != nil {
+		return s.nestedErr
 	}
-	last := len(s.wants) - 1
-	wants := s.wants[last]
+	last := len(s.expected) - 1
+	wants := s.expected[last]
 	if last > 0 {
-		wants = strings.Join(s.wants[:last], ", ") + " or " + wants
+		wants = strings.Join(s.expected[:last], ", ") + " or " + wants
 	}
 	found := "the end of the line"
-	if s.far < len(s.text) {
-		found = strconv.Quote(s.text[s.far:])
+	if s.furthest < len(s.text) {
+		found = strconv.Quote(s.text[s.furthest:])
 	}
-	return s.errorAt(s.far, "want %s, found %s", wants, found)
+	return s.errorAt(s.furthest, "want %s, found %s", wants, found)
 }
 
 // errorAt returns an error at a position. Columns count bytes, starting at 1.
@@ -57,17 +57,17 @@ func (s *scanner) errorAt(at int, format string, args ...any) error {
 	return fmt.Errorf("column %d: %s", at+1, fmt.Sprintf(format, args...))
 }
 
-// space skips spaces and tabs.
-func (s *scanner) space() {
+// skipSpace skips spaces and tabs.
+func (s *scanner) skipSpace() {
 	for s.pos < len(s.text) && (s.text[s.pos] == ' ' || s.text[s.pos] == '\t') {
 		s.pos++
 	}
 }
 
-// end reports whether only whitespace remains.
-func (s *scanner) end() bool {
-	s.space()
-	return s.pos == len(s.text) || s.miss(s.pos, "the end of the line")
+// atEnd reports whether only whitespace remains.
+func (s *scanner) atEnd() bool {
+	s.skipSpace()
+	return s.pos == len(s.text) || s.recordExpected(s.pos, "the end of the line")
 }
 
 // literal consumes the given word or punctuation, and reports whether it was present.
@@ -78,13 +78,13 @@ func (s *scanner) literal(text string) bool {
 			s.pos += len(text)
 			return true
 		}
-		return s.miss(start, strconv.Quote(text))
+		return s.recordExpected(start, strconv.Quote(text))
 	}
 	if s.word() == text {
 		return true
 	}
 	s.pos = start
-	return s.miss(start, text)
+	return s.recordExpected(start, text)
 }
 
 // word consumes a run of letters, digits, underscores and inner hyphens, which may be empty.
@@ -110,13 +110,13 @@ func (s *scanner) oneOf(words []string) int {
 	i := slices.Index(words, s.word())
 	if i < 0 {
 		s.pos = start
-		s.miss(start, words...)
+		s.recordExpected(start, words...)
 	}
 	return i
 }
 
-// ordinal is the default range of a number.
-const ordinal = "0..4294967295"
+// ordinalRange is the default range of a number.
+const ordinalRange = "0..4294967295"
 
 // number parses a number within limits. It expects hexadecimal if limits is hexadecimal.
 func (s *scanner) number(to *uint64, limits string) bool {
@@ -124,7 +124,7 @@ func (s *scanner) number(to *uint64, limits string) bool {
 	for s.pos < len(s.text) && isWordByte(s.text[s.pos]) {
 		s.pos++
 	}
-	if limits == ordinal && s.text[start:s.pos] == lastWord {
+	if limits == ordinalRange && s.text[start:s.pos] == lastWord {
 		*to = lastOrdinal
 		return true
 	}
@@ -133,11 +133,11 @@ func (s *scanner) number(to *uint64, limits string) bool {
 		base, want = 16, "a mask of up to 64 nodes such as 0x15"
 	}
 	n, err := strconv.ParseUint(digits, base, 64)
-	if *to = n; err == nil && isMask == (base == 16) && within(n, limits) {
+	if *to = n; err == nil && isMask == (base == 16) && inRange(n, limits) {
 		return true
 	}
 	s.pos = start
-	return s.miss(start, want)
+	return s.recordExpected(start, want)
 }
 
 // time parses a duration within limits, which may be empty.
@@ -151,21 +151,21 @@ func (s *scanner) time(to *time.Duration, limits string) bool {
 	}
 	text := s.text[start:s.pos]
 	d, err := time.ParseDuration(text)
-	if *to = d; err == nil && d >= 0 && text[0] != '+' && (limits == "" || within(uint64(d), limits)) {
+	if *to = d; err == nil && d >= 0 && text[0] != '+' && (limits == "" || inRange(uint64(d), limits)) {
 		return true
 	}
 	s.pos = start
-	return s.miss(start, want)
+	return s.recordExpected(start, want)
 }
 
-// within reports whether a number, or a duration in nanoseconds, is within limits such as 1..8,
+// inRange reports whether a number, or a duration in nanoseconds, is within limits such as 1..8,
 // 0x0.. or 1ns..1h.
-func within(n uint64, limits string) bool {
+func inRange(n uint64, limits string) bool {
 	low, high, _ := strings.Cut(limits, "..")
-	return n >= limit(low) && (high == "" || n <= limit(high))
+	return n >= parseLimit(low) && (high == "" || n <= parseLimit(high))
 }
 
-func limit(text string) uint64 {
+func parseLimit(text string) uint64 {
 	if d, err := time.ParseDuration(text); err == nil {
 		return uint64(d)
 	}

@@ -8,24 +8,24 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// slow is a target that elects leaders as slowly as real systems do.
-type slow struct {
+// slowTarget is a target that elects leaders as slowly as real systems do.
+type slowTarget struct {
 	Target
 	election time.Duration
 }
 
-func (s slow) Unwrap() Target             { return s.Target }
-func (s slow) ElectionMax() time.Duration { return s.election }
+func (s slowTarget) Unwrap() Target             { return s.Target }
+func (s slowTarget) ElectionMax() time.Duration { return s.election }
 
-// TestSchedulesFollowThePace checks that a slow system gets fewer but longer faults, that no
+// TestSchedulesScaleWithElectionTime checks that a slow system gets fewer but longer faults, that no
 // schedule is empty, and that all faults end in time.
-func TestSchedulesFollowThePace(t *testing.T) {
+func TestSchedulesScaleWithElectionTime(t *testing.T) {
 	t.Parallel()
 	const length = time.Minute
 	measure := func(election time.Duration) (faults int, lasts time.Duration) {
 		for seed := range uint64(50) {
 			rng := rand.New(rand.NewPCG(seed, 1))
-			s := GenerateFor(rng, Families(), length, slow{newFake(5), election})
+			s := GenerateFor(rng, Families(), length, slowTarget{newFake(5), election})
 			require.NotEmpty(t, s)
 			require.LessOrEqual(t, s.Duration(), length-quietMax)
 			for _, e := range s {
@@ -38,8 +38,8 @@ func TestSchedulesFollowThePace(t *testing.T) {
 		}
 		return faults, lasts / time.Duration(faults)
 	}
-	quick, short := measure(ElectionUsual / 2)
-	usual, _ := measure(ElectionUsual)
+	quick, short := measure(SimElectionTime / 2)
+	usual, _ := measure(SimElectionTime)
 	slower, long := measure(2 * time.Second)
 	require.Equal(t, usual, quick, "the time scale is never below the default")
 	require.Less(t, slower, usual/3)

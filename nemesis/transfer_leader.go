@@ -21,7 +21,7 @@ type TransferLeader struct {
 
 // Apply requests the transfer and waits briefly for the new leader.
 func (f TransferLeader) Apply(p world.Proc, t Target) (Evidence, error) {
-	before, ok := ledRegion(t, f.Region)
+	before, ok := regionWithLeader(t, f.Region)
 	if !ok {
 		return skipped("no region has a known leader")
 	}

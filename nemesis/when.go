@@ -9,13 +9,13 @@ import (
 	"ordeal/world"
 )
 
-var awaitingFaults = Family{
+var conditionalFaults = Family{
 	Name: "when", About: "faults triggered by a region's state or by a failpoint", Weight: 4,
-	storesMin: 3, takes: needsSpareStore, needs: []Capability{needStates}, generate: randomWhen, cause: causeOfState,
+	storesMin: 3, traits: needsSpareStore, needs: []Capability{needStates}, generate: randomWhen, cause: causeOfState,
 	forms: []form{{text: fmt.Sprintf("when {Cond} within {Within:1ns..%v}: {Fault}", whenMax), prototype: When{},
 		about: "injects FAULT when a store reaches a state in some region, such as merging, or with at, a failpoint. Appending region(N) to the state restricts it to that region"}},
-	in:    func(o Options) bool { return len(o.States) > 0 },
-	lacks: "observable states, but there are none",
+	precondition:     func(o Options) bool { return len(o.States) > 0 },
+	preconditionText: "observable states, but there are none",
 }
 
 // Condition is the trigger of a conditional fault: a state that a store reaches in one of its
@@ -23,21 +23,21 @@ var awaitingFaults = Family{
 type Condition struct {
 	// State is one of StateWatch.States or, if AtFailpoint is set, one of
 	// FailpointControl.Failpoints.
-	State string
-	At    bool
-	// One restricts the condition to a single region: the one with ordinal Region, by start key,
+	State       string
+	AtFailpoint bool
+	// SingleRegion restricts the condition to a single region: the one with ordinal Region, by start key,
 	// when the wait begins.
-	One    bool
-	Region uint64
+	SingleRegion bool
+	Region       uint64
 }
 
 // String returns the condition in schedule syntax.
 func (c Condition) String() string {
 	text := c.State
-	if c.At {
+	if c.AtFailpoint {
 		text = "at " + text
 	}
-	if c.One {
+	if c.SingleRegion {
 		text += fmt.Sprintf(" region(%d)", c.Region)
 	}
 	return text
@@ -46,25 +46,25 @@ func (c Condition) String() string {
 func (c *Condition) read(s *scanner) bool {
 	start := s.pos
 	if c.State = s.word(); c.State == "at" {
-		s.space()
+		s.skipSpace()
 		start = s.pos
-		*c = Condition{State: s.word(), At: true}
+		*c = Condition{State: s.word(), AtFailpoint: true}
 	}
-	if c.State == "" || c.State == "within" || c.At && strings.Contains(c.State, "-") {
+	if c.State == "" || c.State == "within" || c.AtFailpoint && strings.Contains(c.State, "-") {
 		s.pos = start
-		return s.miss(start, "the name of a state, or at and the name of a failpoint")
+		return s.recordExpected(start, "the name of a state, or at and the name of a failpoint")
 	}
-	s.space()
+	s.skipSpace()
 	if s.literal("region") {
-		c.One = true
-		return s.literal("(") && s.number(&c.Region, ordinal) && s.literal(")")
+		c.SingleRegion = true
+		return s.literal("(") && s.number(&c.Region, ordinalRange) && s.literal(")")
 	}
 	return true
 }
 
 // needs returns the capabilities required to wait for the condition.
 func (c Condition) needs() []Capability {
-	if c.At {
+	if c.AtFailpoint {
 		return []Capability{needFailpoints}
 	}
 	return nil
@@ -81,16 +81,16 @@ type Match struct {
 
 // String returns a phrase to follow the state's name, such as "of region 7 on s2", or "" for the
 // zero Match.
-func (s Match) String() string {
+func (m Match) String() string {
 	var words []string
-	if s.Region != 0 {
-		words = append(words, fmt.Sprintf("of region %d", s.Region))
+	if m.Region != 0 {
+		words = append(words, fmt.Sprintf("of region %d", m.Region))
 	}
-	if s.Other != 0 {
-		words = append(words, fmt.Sprintf("with region %d", s.Other))
+	if m.Other != 0 {
+		words = append(words, fmt.Sprintf("with region %d", m.Other))
 	}
-	if s.Store != 0 {
-		words = append(words, fmt.Sprintf("on s%d", s.Store))
+	if m.Store != 0 {
+		words = append(words, fmt.Sprintf("on s%d", m.Store))
 	}
 	return strings.Join(words, " ")
 }
@@ -113,16 +113,16 @@ const whenMax = time.Hour
 // condition.
 func (f When) Apply(p world.Proc, t Target) (Evidence, error) { return f.Fault.Apply(p, t) }
 
-// Unknown returns the reason why t cannot wait for the condition, or "" if it can.
-func (c Condition) Unknown(t Target) string {
+// UnsupportedReason returns the reason why t cannot wait for the condition, or "" if it can.
+func (c Condition) UnsupportedReason(t Target) string {
 	names, what := statesOf(t), "state"
-	if c.At {
+	if c.AtFailpoint {
 		names, what = failpointsOf(t), "failpoint"
 	}
 	switch {
 	case slices.Contains(names, c.State):
 		return ""
-	case len(names) == 0 && c.At:
+	case len(names) == 0 && c.AtFailpoint:
 		return "this system has no failpoints"
 	case len(names) == 0:
 		return "states can only be observed in simulation"
@@ -134,7 +134,7 @@ func (c Condition) Unknown(t Target) string {
 // starting at the matched one.
 type matchTarget struct {
 	Target
-	seen Match
+	match Match
 }
 
 // Unwrap lets As find the underlying target's capabilities.
@@ -143,7 +143,7 @@ func (t matchTarget) Unwrap() Target { return t.Target }
 // Regions implements RegionMap.
 func (t matchTarget) Regions() []Region {
 	regions := regionsOf(t.Target)
-	i := slices.IndexFunc(regions, func(r Region) bool { return r.ID == t.seen.Region })
+	i := slices.IndexFunc(regions, func(r Region) bool { return r.ID == t.match.Region })
 	if i <= 0 {
 		return regions
 	}
@@ -151,23 +151,23 @@ func (t matchTarget) Regions() []Region {
 }
 
 // resolveMatch resolves a selector that refers to the match.
-func (w Selector) resolveMatch(t Target) (nodes []world.NodeID, why string) {
+func (sel Selector) resolveMatch(t Target) (nodes []world.NodeID, why string) {
 	s, ok := As[matchTarget](t)
 	if !ok {
-		return nil, fmt.Sprintf("%v selects no store: the fault has no condition", w)
+		return nil, fmt.Sprintf("%v selects no store: the fault has no condition", sel)
 	}
-	if w.Kind == SelectMatchedStore {
-		if s.seen.Store == 0 {
+	if sel.Kind == SelectMatchedStore {
+		if s.match.Store == 0 {
 			return nil, "the match has no store"
 		}
-		return []world.NodeID{s.seen.Store}, ""
+		return []world.NodeID{s.match.Store}, ""
 	}
-	id := s.seen.Region
-	if w.Kind == SelectOtherLeader {
-		id = s.seen.Other
+	id := s.match.Region
+	if sel.Kind == SelectOtherLeader {
+		id = s.match.Other
 	}
 	if id == 0 {
-		return nil, fmt.Sprintf("the match has no %v", w)
+		return nil, fmt.Sprintf("the match has no %v", sel)
 	}
 	for _, r := range regionsOf(t) {
 		if r.ID == id && r.Leader != 0 && t.Up(r.Leader) {
@@ -188,77 +188,77 @@ const (
 func randomWhen(d *generator) Fault {
 	f := When{Fault: d.triggeredFault()}
 	points := len(d.opts.CrashPoints)
-	if points > 0 && d.rng.IntN(4) == 0 && !arms(f.Fault) {
-		f.Cond = Condition{State: d.opts.CrashPoints[d.rng.IntN(points)], At: true}
+	if points > 0 && d.rng.IntN(4) == 0 && !armsFailpoint(f.Fault) {
+		f.Cond = Condition{State: d.opts.CrashPoints[d.rng.IntN(points)], AtFailpoint: true}
 		return f
 	}
 	f.Cond = Condition{State: d.opts.States[d.rng.IntN(len(d.opts.States))].State}
-	if strings.HasPrefix(f.Cond.State, ofPD) && d.rng.IntN(4) > 0 {
-		f.Fault = KillPD{d.member(3, 1, 2)}
+	if strings.HasPrefix(f.Cond.State, pdStatePrefix) && d.rng.IntN(4) > 0 {
+		f.Fault = KillPD{d.randomPDSelector(3, 1, 2)}
 	}
 	return f
 }
 
-// ofPD is the prefix of PD's state names. These states involve no store, so their faults mostly
+// pdStatePrefix is the prefix of PD's state names. These states involve no store, so their faults mostly
 // target PD.
-const ofPD = "pd-"
+const pdStatePrefix = "pd-"
 
 // fit implements delayedFault.
 func (f When) fit(d *generator, room time.Duration) (Fault, bool) {
 	if room < 2*time.Millisecond {
 		return f, false
 	}
-	low, high := d.spread(withinMin, withinMax)
+	low, high := d.scaleRange(withinMin, withinMax)
 	f.Within = d.logUniform(min(low, room/2), min(high, room/2))
 	return f, true
 }
 
-func (f When) wait() time.Duration { return f.Within }
+func (f When) startDelay() time.Duration { return f.Within }
 
 // causeOfState returns the family that causes the condition a fault waits for.
 func causeOfState(d *generator, fault Fault) string {
 	f := fault.(When)
-	if f.Cond.At {
-		return leadsTo(f.Cond.State)
+	if f.Cond.AtFailpoint {
+		return familyForFailpoint(f.Cond.State)
 	}
-	return d.opts.States[slices.IndexFunc(d.opts.States, func(a Awaited) bool { return a.State == f.Cond.State })].By
+	return d.opts.States[slices.IndexFunc(d.opts.States, func(a TriggerState) bool { return a.State == f.Cond.State })].By
 }
 
 // triggeredFault generates the fault to inject when a condition becomes true, usually on a store involved
 // in the match.
-func (d *generator) triggeredFault() Fault {
-	near := d.rng.Uint64N(2) // the matched region or the next one, which may be involved
-	switch d.weighted([]float64{5, 3, 2, 2, 2, 1, 1}) {
+func (g *generator) triggeredFault() Fault {
+	near := g.rng.Uint64N(2) // the matched region or the next one, which may be involved
+	switch g.weightedIndex([]float64{5, 3, 2, 2, 2, 1, 1}) {
 	case 0:
-		if d.downMax() == 0 || d.rng.IntN(8) == 0 {
+		if g.downMax() == 0 || g.rng.IntN(8) == 0 {
 			return Kill{Selector{Kind: SelectAll}}
 		}
-		return Kill{d.relatedStore()}
+		return Kill{g.relatedStore()}
 	case 1:
-		f := Partition{First: d.relatedStore(), Second: Selector{Kind: SelectRest}, Clients: SideBoth}
-		f.OneWay = d.rng.IntN(4) == 0
-		f.PD = []Side{SideOut, SideIn, SideBoth}[d.rng.IntN(3)]
+		f := Partition{First: g.relatedStore(), Second: Selector{Kind: SelectRest}, Clients: SideBoth}
+		f.OneWay = g.rng.IntN(4) == 0
+		f.PD = []Side{SideOut, SideIn, SideBoth}[g.rng.IntN(3)]
 		return f
 	case 2:
-		if len(d.opts.CrashPoints) == 0 {
-			return Kill{d.relatedStore()}
+		if len(g.opts.CrashPoints) == 0 {
+			return Kill{g.relatedStore()}
 		}
-		f := CrashAt{Point: d.opts.CrashPoints[d.rng.IntN(len(d.opts.CrashPoints))], Nodes: d.relatedStore()}
-		d.chooseAct(&f)
+		f := CrashAt{Point: g.opts.CrashPoints[g.rng.IntN(len(g.opts.CrashPoints))], Nodes: g.relatedStore()}
+		g.chooseAct(&f)
 		return f
 	case 3:
-		return TransferLeader{Region: near, To: d.ordinal()}
+		return TransferLeader{Region: near, To: g.ordinal()}
 	case 4:
-		return ConfChange{Kind: RemoveReplica, Region: near, From: d.ordinal()}
+		return ConfChange{Kind: RemoveReplica, Region: near, From: g.ordinal()}
 	case 5:
 		return Split{Region: near}
 	default:
-		return Merge{Region: 0, Right: d.rng.IntN(2) == 0}
+		return Merge{Region: 0, Right: g.rng.IntN(2) == 0}
 	}
 }
 
 // relatedStore returns a random selector for a store involved in the match.
-func (d *generator) relatedStore() Selector {
+func (g *generator) relatedStore() Selector {
 	kinds := []SelectorKind{SelectMatchedStore, SelectItsLeader, SelectOtherLeader}
-	return Selector{Kind: kinds[d.weighted([]float64{3, 3, 1})]}
+	return Selector{Kind: kinds[g.weightedIndex([]float64{3, 3, 1})]}
 }

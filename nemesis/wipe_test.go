@@ -55,8 +55,8 @@ func TestWipeDead(t *testing.T) {
 	require.Equal(t, "the disk of s2 failed permanently (2 replicas), but was not accessed for 1s, and the store is still running", records[0].Text)
 }
 
-// TestLostAndLeaving checks that a replacement joins for each lost and each decommissioned store.
-func TestLostAndLeaving(t *testing.T) {
+// TestLostAndDecommissionedStores checks that a replacement joins for each lost and each decommissioned store.
+func TestLostAndDecommissionedStores(t *testing.T) {
 	t.Parallel()
 	f := newFake(5)
 	run(t, f, "+1s for 3s decommission store(1)\n+2s for 1s wipe store(2)\n")
@@ -65,9 +65,9 @@ func TestLostAndLeaving(t *testing.T) {
 	require.Equal(t, []world.NodeID{1, 2}, f.leaving)
 }
 
-// TestRotLog checks the evidence for a store that refuses to start with a corrupt log, and for one
+// TestCorruptLog checks the evidence for a store that refuses to start with a corrupt log, and for one
 // that wrongly starts.
-func TestRotLog(t *testing.T) {
+func TestCorruptLog(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
 	records := run(t, f, "+1s for 1s bit-rot store(3) log(7)\n")
@@ -92,15 +92,15 @@ func TestRotLog(t *testing.T) {
 func TestLostStoresAreReportedToPD(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
-	f.lose(3)
+	f.markLost(3)
 	f.adminErr, f.adminTime = errors.New("no leader"), 300*time.Millisecond
 	before := f.p.now
-	_, err := decommissionLost(f.p, f, giveUpWithin)
+	_, err := decommissionLost(f.p, f, reportLostTimeout)
 	require.EqualError(t, err, "report lost store s3 to the placement driver: no leader")
-	require.Less(t, f.p.now.Sub(before), giveUpWithin+2*f.adminTime)
+	require.Less(t, f.p.now.Sub(before), reportLostTimeout+2*f.adminTime)
 	require.Equal(t, []string{"join 4", "leave 3", "leave 3", "leave 3"}, f.calls)
 	f.adminErr = nil
-	r, err := decommissionLost(f.p, f, giveUpWithin)
+	r, err := decommissionLost(f.p, f, reportLostTimeout)
 	require.NoError(t, err)
 	require.Equal(t, "decommissioning lost store s3 with 3 replicas", r.Text)
 }

@@ -45,7 +45,7 @@ func (r *replica) loadClusterID() error {
 // proposeClusterID proposes a cluster ID on a new leader if the group has none. The ID is derived
 // from the nonce, so it consumes no further randomness.
 func (r *replica) proposeClusterID() {
-	if r.clusterID != 0 || !r.hasCaughtUp() || r.idProposed == r.group.Term() {
+	if r.clusterID != 0 || !r.hasCaughtUp() || r.clusterIDProposalTerm == r.group.Term() {
 		return
 	}
 	id := max(r.nonce, 1)
@@ -55,20 +55,20 @@ func (r *replica) proposeClusterID() {
 	w := &ordealpb.PDWrites{Writes: []*ordealpb.PDWrite{
 		{Key: engine.PDKey(keyClusterID), Value: binary.BigEndian.AppendUint64(nil, id)},
 	}}
-	if r.group.Propose(r.reached, wire.Marshal(w)) == nil {
-		r.idProposed = r.group.Term()
+	if r.group.Propose(r.appliedSeq, wire.Marshal(w)) == nil {
+		r.clusterIDProposalTerm = r.group.Term()
 	}
 }
 
-// noteClusterID adopts the cluster ID if w writes it.
-func (r *replica) noteClusterID(w *ordealpb.PDWrites) {
+// adoptClusterID adopts the cluster ID if w writes it.
+func (r *replica) adoptClusterID(w *ordealpb.PDWrites) {
 	if r.clusterID != 0 {
 		return
 	}
 	key := engine.PDKey(keyClusterID)
-	for _, one := range w.GetWrites() {
-		if slices.Equal(one.GetKey(), key) {
-			r.clusterID = binary.BigEndian.Uint64(one.GetValue())
+	for _, write := range w.GetWrites() {
+		if slices.Equal(write.GetKey(), key) {
+			r.clusterID = binary.BigEndian.Uint64(write.GetValue())
 		}
 	}
 }

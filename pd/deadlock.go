@@ -14,24 +14,24 @@ import (
 // transactions that are still blocked soon register again with a new leader.
 
 const (
-	// waitMax is the lifetime of a wait-for edge. Stores never block a single call for longer.
-	waitMax = 2 * time.Second
-	// waitsMax limits the number of wait-for edges. Further waits are not recorded, so their
+	// waitEdgeTTL is the lifetime of a wait-for edge. Stores never block a single call for longer.
+	waitEdgeTTL = 2 * time.Second
+	// waitEdgesMax limits the number of wait-for edges. Further waits are not recorded, so their
 	// deadlocks are resolved only by client timeouts.
-	waitsMax = 1 << 16
+	waitEdgesMax = 1 << 16
 )
 
-// waits is the wait-for graph, keyed by the waiting transaction.
-type waits struct {
-	of    map[uint64][]wait
+// waitForGraph is the wait-for graph, keyed by the waiting transaction.
+type waitForGraph struct {
+	edges map[uint64][]waitEdge
 	count int
-	// swept is the time at which expired edges were last removed.
-	swept world.Time
+	// lastSweep is the time at which expired edges were last removed.
+	lastSweep world.Time
 }
 
-type wait struct {
+type waitEdge struct {
 	*kvrpcpb.WaitForEntry
-	ends world.Time
+	expiresAt world.Time
 }
 
 // waitFor adds or removes a wait-for edge. If the new edge would close a cycle, waitFor returns the
@@ -39,51 +39,51 @@ type wait struct {
 func (m *Member) waitFor(req *ordealpb.WaitForRequest) *ordealpb.WaitForResponse {
 	w, e := &m.waits, req.GetEntry()
 	w.sweep(m.now)
-	w.end(e)
+	w.removeEdge(e)
 	if req.GetEnded() {
 		return &ordealpb.WaitForResponse{}
 	}
-	if path := w.path(e.GetWaitForTxn(), e.GetTxn(), m.now); path != nil {
+	if path := w.findPath(e.GetWaitForTxn(), e.GetTxn(), m.now); path != nil {
 		return &ordealpb.WaitForResponse{Chain: append(path, e)}
 	}
-	if w.count < waitsMax {
-		w.of[e.GetTxn()] = append(w.of[e.GetTxn()], wait{e, m.now.Add(waitMax)})
+	if w.count < waitEdgesMax {
+		w.edges[e.GetTxn()] = append(w.edges[e.GetTxn()], waitEdge{e, m.now.Add(waitEdgeTTL)})
 		w.count++
 	}
 	return &ordealpb.WaitForResponse{}
 }
 
-// end removes a wait-for edge.
-func (w *waits) end(e *kvrpcpb.WaitForEntry) {
-	w.keep(e.GetTxn(), func(x wait) bool {
+// removeEdge removes a wait-for edge.
+func (w *waitForGraph) removeEdge(e *kvrpcpb.WaitForEntry) {
+	w.filterEdges(e.GetTxn(), func(x waitEdge) bool {
 		return x.GetWaitForTxn() != e.GetWaitForTxn() || string(x.GetKey()) != string(e.GetKey())
 	})
 }
 
 // sweep removes expired edges whose end was never reported.
-func (w *waits) sweep(now world.Time) {
-	if now.Sub(w.swept) < waitMax {
+func (w *waitForGraph) sweep(now world.Time) {
+	if now.Sub(w.lastSweep) < waitEdgeTTL {
 		return
 	}
-	w.swept = now
+	w.lastSweep = now
 	//tidy:maporder each transaction is processed independently
-	for txn := range w.of {
-		w.keep(txn, func(x wait) bool { return x.ends > now })
+	for txn := range w.edges {
+		w.filterEdges(txn, func(x waitEdge) bool { return x.expiresAt > now })
 	}
 }
 
-func (w *waits) keep(txn uint64, stays func(wait) bool) {
-	before := len(w.of[txn])
-	left := slices.DeleteFunc(w.of[txn], func(x wait) bool { return !stays(x) })
+func (w *waitForGraph) filterEdges(txn uint64, stays func(waitEdge) bool) {
+	before := len(w.edges[txn])
+	left := slices.DeleteFunc(w.edges[txn], func(x waitEdge) bool { return !stays(x) })
 	if w.count -= before - len(left); len(left) > 0 {
-		w.of[txn] = left
+		w.edges[txn] = left
 	} else {
-		delete(w.of, txn)
+		delete(w.edges, txn)
 	}
 }
 
-// path returns the edges of a path between two transactions, or nil if there is none.
-func (w *waits) path(from, to uint64, now world.Time) []*kvrpcpb.WaitForEntry {
+// findPath returns the edges of a path between two transactions, or nil if there is none.
+func (w *waitForGraph) findPath(from, to uint64, now world.Time) []*kvrpcpb.WaitForEntry {
 	type step struct {
 		txn uint64
 		// by is the edge that led to txn, and before is the index of the previous step.
@@ -100,8 +100,8 @@ func (w *waits) path(from, to uint64, now world.Time) []*kvrpcpb.WaitForEntry {
 			slices.Reverse(path)
 			return path
 		}
-		for _, x := range w.of[steps[i].txn] {
-			if next := x.GetWaitForTxn(); x.ends > now && !seen[next] {
+		for _, x := range w.edges[steps[i].txn] {
+			if next := x.GetWaitForTxn(); x.expiresAt > now && !seen[next] {
 				seen[next] = true
 				steps = append(steps, step{next, x.WaitForEntry, i})
 			}

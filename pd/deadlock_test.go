@@ -11,7 +11,7 @@ import (
 
 func TestDeadlocks(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	wait := func(txn, holder uint64, ended bool) (cycle []uint64) {
 		resp := h.call(&ordealpb.PDRequest{Body: &ordealpb.PDRequest_WaitFor{WaitFor: &ordealpb.WaitForRequest{
 			Entry: &kvrpcpb.WaitForEntry{Txn: txn, WaitForTxn: holder, Key: []byte{byte(holder)}}, Ended: ended,
@@ -28,6 +28,6 @@ func TestDeadlocks(t *testing.T) {
 	require.Equal(t, []uint64{1, 2}, wait(2, 1, false))
 	require.Empty(t, wait(1, 2, true))
 	require.Empty(t, wait(2, 3, false))
-	h.advance(2 * waitMax)
+	h.advance(2 * waitEdgeTTL)
 	require.Empty(t, wait(4, 1, false), "the wait for 4 must expire even though its end was not reported")
 }

@@ -16,24 +16,24 @@ func TestDiffWithDisk(t *testing.T) {
 	t.Parallel()
 	d := newPDGroup(t, 3, func(c *Config) { c.LogEntriesMax = 4 })
 	defer d.close()
-	alike := func() {
+	requireNoDiff := func() {
 		d.runFor(time.Second)
 		for _, m := range d.members {
 			require.Empty(t, m.DiffWithDisk())
 		}
 	}
-	alike()
+	requireNoDiff()
 	down := (d.awaitLeader(-1) + 1) % 3
 	d.crash(down)
 	d.mustCall(bootstrap(1))
 	d.start(true)
-	d.change(addMember(3))
+	d.mustChangeMembers(addMember(3))
 	for id := range uint64(10) {
 		d.mustCall(putStore(id + 1))
 	}
 	d.restart(down)
 	d.runFor(3 * time.Second)
-	alike() // the restarted member received a snapshot with a different member list
+	requireNoDiff() // the restarted member received a snapshot with a different member list
 
 	leader := d.members[d.awaitLeader(-1)]
 	leader.ids.bound++
@@ -46,16 +46,16 @@ func TestDiffWithDisk(t *testing.T) {
 	require.Contains(t, d.members[down].DiffWithDisk(), "membership differs")
 }
 
-// TestRemovedBeforeItHasJoined checks that a member learns of its removal even if it never received
+// TestMemberRemovedBeforeJoining checks that a member learns of its removal even if it never received
 // any state.
-func TestRemovedBeforeItHasJoined(t *testing.T) {
+func TestMemberRemovedBeforeJoining(t *testing.T) {
 	t.Parallel()
 	d := newPDGroup(t, 3)
 	defer d.close()
 	d.start(true)
 	d.crash(3)
-	d.change(addMember(3))
-	d.change(removeMember(3))
+	d.mustChangeMembers(addMember(3))
+	d.mustChangeMembers(removeMember(3))
 	d.restart(3)
 	d.runFor(5 * time.Second)
 	require.True(t, d.members[3].Removed())

@@ -15,7 +15,7 @@ import (
 
 func TestIDs(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	got := h.call(allocID(0)).GetAllocId()
 	require.Equal(t, uint64(firstID), got.GetId())
 	require.Equal(t, uint32(1), got.GetCount())
@@ -27,14 +27,14 @@ func TestIDs(t *testing.T) {
 	require.Equal(t, before, h.disk.Position(), "allocating from the reserved batch must not cause a write")
 	h.call(allocID(allocCountMax))
 	require.Greater(t, h.disk.Position(), before)
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, allocID(allocCountMax+1))
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, allocID(allocCountMax+1))
 }
 
 // TestBootstrapIDsAreNotReused checks that IDs chosen by the bootstrapping store are never allocated.
 func TestBootstrapIDsAreNotReused(t *testing.T) {
 	t.Parallel()
 	for _, ids := range [][2]uint64{{50_000, 60_000}, {60_000, 50_000}, {1, 2}} {
-		h := newHost(t)
+		h := newMemberHarness(t)
 		boot := bootstrap(1)
 		boot.GetBootstrap().GetRegion().Id = ids[0]
 		boot.GetBootstrap().GetRegion().GetPeers()[0].Id = ids[1]
@@ -50,7 +50,7 @@ func TestBootstrapIDsAreNotReused(t *testing.T) {
 // second step writes nothing, but allocates from a batch that the first step has not yet synced.
 func TestResponsesWaitForEarlierWrites(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	first := h.startCall(allocID(1))
 	second := h.startCall(allocID(1))
 	third := h.startCall(isBootstrapped())
@@ -76,7 +76,7 @@ func TestResponsesWaitForEarlierWrites(t *testing.T) {
 
 func TestOneBarrierPerStep(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	var in []world.Event
 	for i := range uint64(20) {
 		in = append(in, world.Event{
@@ -93,7 +93,7 @@ func TestOneBarrierPerStep(t *testing.T) {
 
 func TestHeldResponsesAreBounded(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	h.startCall(allocID(1))
 	h.m.outbox.held = append(h.m.outbox.held, make([]outgoing, heldMax-1)...)
 	h.startCall(isBootstrapped())
@@ -106,15 +106,15 @@ func TestHeldResponsesAreBounded(t *testing.T) {
 func TestAcknowledgedStateSurvivesCrashes(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		h := newHost(t, func(c *Config) { c.IDBatch = 5 })
-		given, stores, bootstrapped := map[uint64]bool{}, map[uint64]world.CallID{}, false
+		h := newMemberHarness(t, func(c *Config) { c.IDBatch = 5 })
+		allocated, stores, bootstrapped := map[uint64]bool{}, map[uint64]world.CallID{}, false
 		seen := func(from world.CallID) {
 			for id := from; id <= h.calls; id++ {
 				resp := h.replies[id]
 				if a := resp.GetAllocId(); a.GetId() != 0 {
 					for i := range uint64(a.GetCount()) {
-						require.False(t, given[a.GetId()-i], "ID %d allocated twice", a.GetId()-i)
-						given[a.GetId()-i] = true
+						require.False(t, allocated[a.GetId()-i], "ID %d allocated twice", a.GetId()-i)
+						allocated[a.GetId()-i] = true
 					}
 				}
 				if b := resp.GetBootstrap(); b != nil && b.GetHeader().GetError() == nil {
@@ -158,18 +158,18 @@ func TestAcknowledgedStateSurvivesCrashes(t *testing.T) {
 
 func TestRegionsSurviveRestart(t *testing.T) {
 	t.Parallel()
-	h := newHost(t, func(c *Config) { c.Replicas = 1 })
+	h := newMemberHarness(t, func(c *Config) { c.Replicas = 1 })
 	h.bootstrapCluster(1)
-	h.report("r1 [,m) v2 c1 {s1:2} leader=1 term=5")
-	h.report("r2 [m,) v2 c1 {s1:3} leader=1 term=5")
+	h.sendRegionHeartbeat("r1 [,m) v2 c1 {s1:2} leader=1 term=5")
+	h.sendRegionHeartbeat("r2 [m,) v2 c1 {s1:3} leader=1 term=5")
 	h.advance(h.cfg.ScheduleEvery, 1)
 	before := h.disk.Position()
-	h.report("r2 [m,) v2 c1 {s1:3} leader=1 term=6 size=9")
+	h.sendRegionHeartbeat("r2 [m,) v2 c1 {s1:3} leader=1 term=6 size=9")
 	h.advance(h.cfg.ScheduleEvery, 1)
 	require.Equal(t, before, h.disk.Position(), "an unchanged epoch must not cause a write")
-	h.report("r3 [k,) v3 c1 {s1:4} leader=1 term=1")
+	h.sendRegionHeartbeat("r3 [k,) v3 c1 {s1:4} leader=1 term=1")
 	h.advance(h.cfg.ScheduleEvery, 1)
-	h.report("r3 [k,) v4 c1 {s1:4} leader=1 term=1") // not flushed
+	h.sendRegionHeartbeat("r3 [k,) v4 c1 {s1:4} leader=1 term=1") // not flushed
 
 	h.crash(0)
 	require.Len(t, h.m.Regions(), 1)
@@ -184,12 +184,12 @@ func TestRegionsSurviveRestart(t *testing.T) {
 // would reappear once nothing overlaps them.
 func TestEvictedRegionsAreDeleted(t *testing.T) {
 	t.Parallel()
-	h := newHost(t, func(c *Config) { c.Replicas = 1 })
+	h := newMemberHarness(t, func(c *Config) { c.Replicas = 1 })
 	h.bootstrapCluster(1)
-	h.report("r1 [,m) v2 c1 {s1:2} leader=1 term=5")
+	h.sendRegionHeartbeat("r1 [,m) v2 c1 {s1:2} leader=1 term=5")
 	h.advance(h.cfg.ScheduleEvery, 1)
-	h.report("r3 [k,) v3 c1 {s1:4} leader=1 term=1")
-	h.report("r3 [x,) v4 c1 {s1:4} leader=1 term=1")
+	h.sendRegionHeartbeat("r3 [k,) v3 c1 {s1:4} leader=1 term=1")
+	h.sendRegionHeartbeat("r3 [x,) v4 c1 {s1:4} leader=1 term=1")
 	h.advance(h.cfg.ScheduleEvery, 1)
 	h.crash(0)
 	require.Len(t, h.m.Regions(), 1)
@@ -200,7 +200,7 @@ func TestEvictedRegionsAreDeleted(t *testing.T) {
 // batches, so the disk may hold overlapping states from different times.
 func TestLoadOverlappingRegions(t *testing.T) {
 	t.Parallel()
-	h := newHost(t, func(c *Config) { c.Replicas = 1 })
+	h := newMemberHarness(t, func(c *Config) { c.Replicas = 1 })
 	h.bootstrapCluster(1)
 	batch := h.m.rep.eng.NewBatch()
 	for _, line := range []string{"r5 [m,) v2 c1 {s1:6} leader=1 term=1", "r6 [a,f) v3 c1 {s1:7} leader=1 term=1"} {
@@ -224,11 +224,11 @@ func TestLoadOverlappingRegions(t *testing.T) {
 // 64 MiB, and still contains all acknowledged state.
 func TestSnapshotIsBounded(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	h.call(putStore(1))
 	h.sync()
-	promised := readWrites(h.m.rep.eng).GetWrites()
-	require.NotEmpty(t, promised)
+	reserved := readAllKeys(h.m.rep.eng).GetWrites()
+	require.NotEmpty(t, reserved)
 	for first := uint64(1); first < 9000; first += 1000 {
 		// 9000 regions with maximum-length keys take 70 MiB
 		batch := h.m.rep.eng.NewBatch()
@@ -246,7 +246,7 @@ func TestSnapshotIsBounded(t *testing.T) {
 	for _, w := range got.GetWrites() {
 		has[string(w.GetKey())] = true
 	}
-	for _, w := range promised {
+	for _, w := range reserved {
 		require.True(t, has[string(w.GetKey())], "%q", w.GetKey())
 	}
 }
@@ -262,7 +262,7 @@ func TestUnreadableDisk(t *testing.T) {
 		{append([]byte{0x04}, keyIDs...), []byte{1}, "ID limit: got 1 bytes, want 8"},
 		{append([]byte{0x04}, keyCluster...), []byte{8, 2}, "cluster ID mismatch: disk has 2, configuration has 1"},
 	} {
-		h := newHost(t)
+		h := newMemberHarness(t)
 		batch := h.m.rep.eng.NewBatch()
 		batch.Put(c.key, c.value)
 		h.m.rep.eng.Commit(batch)

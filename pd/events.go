@@ -49,9 +49,9 @@ func (r *replica) id() world.NodeID { return world.NodeID(r.self) }
 // groupRegion represents the Raft group with the given members as a region.
 func groupRegion(list *ordealpb.PDMembers) *metapb.Region {
 	r := &metapb.Region{Id: GroupID, RegionEpoch: &metapb.RegionEpoch{ConfVer: 1 + list.GetVersion(), Version: 1}}
-	for _, one := range list.GetMembers() {
-		p := &metapb.Peer{Id: one.GetId(), StoreId: one.GetId()}
-		if one.GetLearner() {
+	for _, member := range list.GetMembers() {
+		p := &metapb.Peer{Id: member.GetId(), StoreId: member.GetId()}
+		if member.GetLearner() {
 			p.Role = metapb.PeerRole_Learner
 		}
 		r.Peers = append(r.Peers, p)
@@ -77,23 +77,23 @@ func (r *replica) publishStart() {
 
 // publishReady publishes the events for a Ready: the group's writes and this member's election.
 func (r *replica) publishReady(rd *raft.Ready) {
-	all := r.cfg.Events
+	events := r.cfg.Events
 	if rd.Snapshot != nil {
-		all.SnapshotApplied.Publish(event.SnapshotApplied{
+		events.SnapshotApplied.Publish(event.SnapshotApplied{
 			Store: r.id(), Region: groupRegion(r.members), Index: r.applied.Index, Term: r.applied.Term,
 		})
 	}
-	if all.Appended.HasSubscribers() {
+	if events.Appended.HasSubscribers() {
 		for _, e := range rd.Appended {
-			all.Appended.Publish(event.Appended{
+			events.Appended.Publish(event.Appended{
 				Store: r.id(), Region: GroupID, Index: e.GetIndex(), Term: e.GetTerm(), Hash: xxhash.Sum64(e.GetData()),
 			})
 		}
 	}
 	for _, e := range rd.Appended {
-		if all.ConfChangeProposed.HasSubscribers() && raft.IsConfChange(e) && r.group.IsLeader() {
+		if events.ConfChangeProposed.HasSubscribers() && raft.IsConfChange(e) && r.group.IsLeader() {
 			w, _ := r.decode(e)
-			all.ConfChangeProposed.Publish(event.ConfChangeProposed{
+			events.ConfChangeProposed.Publish(event.ConfChangeProposed{
 				Store: r.id(), Before: groupRegion(r.members), After: groupRegion(r.membersIn(w)),
 				Index: e.GetIndex(), Term: e.GetTerm(), Applied: r.applied.Index, PromoteLagMax: promoteLagMax,
 			})
@@ -101,10 +101,10 @@ func (r *replica) publishReady(rd *raft.Ready) {
 	}
 	if rd.HardStateChanged {
 		h := r.group.HardState()
-		all.HardState.Publish(event.HardState{Store: r.id(), Region: GroupID, Term: h.Term, Vote: h.Vote, Commit: h.Commit})
+		events.HardState.Publish(event.HardState{Store: r.id(), Region: GroupID, Term: h.Term, Vote: h.Vote, Commit: h.Commit})
 	}
 	if rd.LeaderChanged && r.group.IsLeader() {
-		all.Elected.Publish(event.Elected{Store: r.id(), Region: GroupID, Term: r.group.Term()})
+		events.Elected.Publish(event.Elected{Store: r.id(), Region: GroupID, Term: r.group.Term()})
 	}
 }
 

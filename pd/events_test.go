@@ -14,32 +14,32 @@ import (
 // that the invariants need.
 func TestMemberEvents(t *testing.T) {
 	t.Parallel()
-	all := &Events{}
+	events := &Events{}
 	changes := map[uint64]event.ConfChangeProposed{} // keyed by the resulting conf_ver
 	applied := map[world.NodeID]uint64{}
 	var transfers []event.LeaderTransferStarted
-	all.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
+	events.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
 		require.Greater(t, e.Index, e.Applied)
 		require.NotZero(t, e.Applied)
 		require.EqualValues(t, promoteLagMax, e.PromoteLagMax)
 		changes[e.After.GetRegionEpoch().GetConfVer()] = e
 	})
-	all.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) { transfers = append(transfers, e) })
-	all.Applied.On(func(e event.Applied) { applied[e.Store] = e.Index })
-	all.RegionChanged.On(func(e event.RegionChanged) {
+	events.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) { transfers = append(transfers, e) })
+	events.Applied.On(func(e event.Applied) { applied[e.Store] = e.Index })
+	events.RegionChanged.On(func(e event.RegionChanged) {
 		if c, is := changes[e.Region.GetRegionEpoch().GetConfVer()]; is && applied[e.Store] != 0 {
 			// otherwise the member started from a snapshot
 			require.Equal(t, c.Index, applied[e.Store], "Applied must be published before the entry takes effect")
 		}
 	})
-	d := newPDGroup(t, 3, func(c *Config) { c.Events = all })
+	d := newPDGroup(t, 3, func(c *Config) { c.Events = events })
 	defer d.close()
 	d.start(true)
-	d.change(addMember(3))
+	d.mustChangeMembers(addMember(3))
 	require.True(t, d.w.RunWhile(func() bool { return len(changes) < 2 }, d.w.Now().Add(5*time.Second)))
 	leader := d.awaitLeader(-1)
 	term := d.members[leader].Term()
-	d.change(removeMember(leader))
+	d.mustChangeMembers(removeMember(leader))
 	require.Len(t, changes, 3, "want three changes: add learner, promote, remove")
 	require.Equal(t, event.LeaderTransferStarted{
 		Store: memberAddr(leader).Node, Region: GroupID, Term: term, Applied: transfers[0].Applied, Peer: transfers[0].Peer,
@@ -51,11 +51,11 @@ func TestMemberEvents(t *testing.T) {
 // group.
 func TestHeartbeatEvents(t *testing.T) {
 	t.Parallel()
-	all, heard := &Events{}, 0
-	all.RegionHeartbeat.On(func(e event.RegionReported) { heard++ })
-	all.RegionReported.On(func(e event.RegionReported) { t.Errorf("published as an event of PD's group: %v", e.Region) })
-	h := newHost(t, func(c *Config) { c.Events = all })
+	events, heartbeats := &Events{}, 0
+	events.RegionHeartbeat.On(func(e event.RegionReported) { heartbeats++ })
+	events.RegionReported.On(func(e event.RegionReported) { t.Errorf("published as an event of PD's group: %v", e.Region) })
+	h := newMemberHarness(t, func(c *Config) { c.Events = events })
 	h.bootstrapCluster(1)
 	h.call(heartbeat("r5000 [,) v2 c1 {s1:9000} leader=1 term=5"))
-	require.Equal(t, 1, heard)
+	require.Equal(t, 1, heartbeats)
 }

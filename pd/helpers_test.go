@@ -16,9 +16,9 @@ import (
 	"ordeal/world"
 )
 
-// host runs a single member that the test steps manually. Nothing is durable before sync, so tests
+// memberHarness runs a single member that the test steps manually. Nothing is durable before sync, so tests
 // control which writes a crash loses.
-type host struct {
+type memberHarness struct {
 	t    require.TestingT
 	cfg  Config
 	disk *engine.SimDisk
@@ -43,8 +43,8 @@ func memberAddr(i int) world.Addr { return world.Addr{Node: world.NodeID(100 + i
 
 func storeAddr(id uint64) world.Addr { return world.Addr{Node: world.NodeID(id)} }
 
-func newHost(t require.TestingT, change ...func(*Config)) *host {
-	h := &host{
+func newMemberHarness(t require.TestingT, change ...func(*Config)) *memberHarness {
+	h := &memberHarness{
 		t: t, cfg: DefaultConfig(), disk: engine.NewSimDisk(),
 		replies: map[world.CallID]*ordealpb.PDResponse{}, messages: map[world.Addr][]*ordealpb.PDResponse{},
 	}
@@ -58,7 +58,7 @@ func newHost(t require.TestingT, change ...func(*Config)) *host {
 	return h
 }
 
-func (h *host) boot() {
+func (h *memberHarness) boot() {
 	eng, err := h.disk.Open()
 	require.NoError(h.t, err)
 	h.boots++
@@ -74,13 +74,13 @@ func (h *host) boot() {
 }
 
 // crash simulates a power loss that preserves up to keep unsynced commits, and reboots.
-func (h *host) crash(keep uint64) {
+func (h *memberHarness) crash(keep uint64) {
 	h.disk.Crash(min(h.durable+keep, h.disk.Position()), false)
 	h.durable = h.disk.Position()
 	h.boot()
 }
 
-func (h *host) step(in ...world.Event) {
+func (h *memberHarness) step(in ...world.Event) {
 	var out world.Effects
 	h.m.Step(h.now, in, &out)
 	for _, b := range out.Barriers {
@@ -102,7 +102,7 @@ func (h *host) step(in ...world.Event) {
 }
 
 // sync makes all writes durable and notifies the member.
-func (h *host) sync() {
+func (h *memberHarness) sync() {
 	require.NoError(h.t, h.disk.Sync())
 	h.durable = h.disk.Position()
 	barriers := h.barriers
@@ -114,26 +114,26 @@ func (h *host) sync() {
 
 // advance advances time by d, one scheduling tick at a time, and sends heartbeats from the given
 // stores.
-func (h *host) advance(d time.Duration, alive ...uint64) {
+func (h *memberHarness) advance(d time.Duration, alive ...uint64) {
 	for ; d > 0; d -= h.cfg.ScheduleEvery {
 		h.now = h.now.Add(h.cfg.ScheduleEvery)
 		for _, id := range alive {
 			h.send(id, storeHeartbeat(id))
 		}
-		h.step(world.Event{Kind: world.EventTimer, Token: tickToken})
+		h.step(world.Event{Kind: world.EventTimer, Token: scheduleTickToken})
 		h.sync()
 	}
 }
 
 // startCall sends a request and returns its call ID without waiting for the response.
-func (h *host) startCall(req *ordealpb.PDRequest) world.CallID {
+func (h *memberHarness) startCall(req *ordealpb.PDRequest) world.CallID {
 	h.calls++
 	h.step(world.Event{Kind: world.EventRequest, From: client, Call: h.calls, Payload: marshal(req)})
 	return h.calls
 }
 
 // call sends a request, syncs the disk and returns the response.
-func (h *host) call(req *ordealpb.PDRequest) *ordealpb.PDResponse {
+func (h *memberHarness) call(req *ordealpb.PDRequest) *ordealpb.PDResponse {
 	req.Id = 77
 	id := h.startCall(req)
 	h.sync()
@@ -143,13 +143,13 @@ func (h *host) call(req *ordealpb.PDRequest) *ordealpb.PDResponse {
 }
 
 // send sends a message from a store.
-func (h *host) send(store uint64, req *ordealpb.PDRequest) {
+func (h *memberHarness) send(store uint64, req *ordealpb.PDRequest) {
 	h.step(world.Event{Kind: world.EventMessage, From: storeAddr(store), Payload: marshal(req)})
 }
 
-// report sends a region heartbeat from the region's leader and returns the resulting command, or
+// sendRegionHeartbeat sends a region heartbeat from the region's leader and returns the resulting command, or
 // nil.
-func (h *host) report(line string) *pdpb.RegionHeartbeatResponse {
+func (h *memberHarness) sendRegionHeartbeat(line string) *pdpb.RegionHeartbeatResponse {
 	req := heartbeat(line)
 	from := req.GetRegionHeartbeat().GetLeader().GetStoreId()
 	delete(h.messages, storeAddr(from))
@@ -165,7 +165,7 @@ func (h *host) report(line string) *pdpb.RegionHeartbeatResponse {
 }
 
 // bootstrapCluster bootstraps a cluster of n live stores, with the first region on store 1.
-func (h *host) bootstrapCluster(n uint64) {
+func (h *memberHarness) bootstrapCluster(n uint64) {
 	h.call(bootstrap(1))
 	for id := uint64(1); id <= n; id++ {
 		h.call(putStore(id))

@@ -3,30 +3,30 @@ package pd
 // firstID is the default for Config.FirstID. Lower IDs are reserved for manual use and tests.
 const firstID = 1001
 
-// allocator allocates IDs. IDs up to bound are reserved for this leader in the log, and the next
+// idAllocator allocates IDs. IDs up to bound are reserved for this leader in the log, and the next
 // leader starts above bound. No ID is allocated twice, provided that none is sent before its bound
 // is committed. The outbox ensures this by holding each response until the preceding log entries
 // are committed.
-type allocator struct {
+type idAllocator struct {
 	next, bound, batch uint64
 }
 
 // allocate allocates n consecutive IDs and returns the first. It calls save with a new bound if the
 // current one is too low.
-func (a *allocator) allocate(n uint64, save func(bound uint64)) uint64 {
+func (a *idAllocator) allocate(n uint64, save func(bound uint64)) uint64 {
 	first := a.next
 	a.next += n
-	a.cover(save)
+	a.extendBound(save)
 	return first
 }
 
 // skip ensures that id, which is already in use, is never allocated.
-func (a *allocator) skip(id uint64, save func(bound uint64)) {
+func (a *idAllocator) skip(id uint64, save func(bound uint64)) {
 	a.next = max(a.next, id+1)
-	a.cover(save)
+	a.extendBound(save)
 }
 
-func (a *allocator) cover(save func(bound uint64)) {
+func (a *idAllocator) extendBound(save func(bound uint64)) {
 	if a.next-1 > a.bound {
 		a.bound = a.next - 1 + a.batch
 		save(a.bound)

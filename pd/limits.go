@@ -26,9 +26,9 @@ const (
 	membersMax = 7
 	// changesMax is the maximum number of pending membership change requests.
 	changesMax = 16
-	// changeTicks is how long a membership change waits for a majority, in ticks. It is shorter
+	// changeTimeoutTicks is how long a membership change waits for a majority, in ticks. It is shorter
 	// than the client timeout.
-	changeTicks = electionTicks / 2
+	changeTimeoutTicks = electionTicks / 2
 	// electionTicks is the minimum election timeout in ticks; the maximum is twice that. A leader
 	// that has no contact with a quorum for that long steps down.
 	electionTicks, heartbeatTicks = 10, 2

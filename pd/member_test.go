@@ -18,8 +18,8 @@ import (
 	"ordeal/world"
 )
 
-// requireRefused checks that a request of any kind fails with the given error type.
-func requireRefused(t *testing.T, h *host, want pdpb.ErrorType, req *ordealpb.PDRequest) {
+// requireErrorType checks that a request of any kind fails with the given error type.
+func requireErrorType(t *testing.T, h *memberHarness, want pdpb.ErrorType, req *ordealpb.PDRequest) {
 	t.Helper()
 	got := h.call(req)
 	r := got.ProtoReflect()
@@ -31,42 +31,42 @@ func requireRefused(t *testing.T, h *host, want pdpb.ErrorType, req *ordealpb.PD
 
 func TestBootstrap(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	require.False(t, h.call(isBootstrapped()).GetIsBootstrapped().GetBootstrapped())
 	for _, req := range []*ordealpb.PDRequest{
 		getRegion("a"), getRegionByID(1), scanRegions("", "", 0), askBatchSplit(firstRegionLine, 1),
 		heartbeat(firstRegionLine + " leader=1 term=1"),
 	} {
-		requireRefused(t, h, pdpb.ErrorType_NOT_BOOTSTRAPPED, req)
+		requireErrorType(t, h, pdpb.ErrorType_NOT_BOOTSTRAPPED, req)
 	}
 	// An invalid bootstrap has no effect; it does not even register the store.
 	bad := bootstrap(1)
 	bad.GetBootstrap().GetRegion().EndKey = []byte("m")
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, bad)
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, bad)
 	bad = bootstrap(1)
 	bad.GetBootstrap().GetRegion().RegionEpoch = nil
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, bad)
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, bad)
 	bad = bootstrap(1)
 	bad.GetBootstrap().GetRegion().GetPeers()[0].StoreId = 2
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, bad)
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, bad)
 	require.Empty(t, h.m.Stores())
 	require.False(t, h.call(isBootstrapped()).GetIsBootstrapped().GetBootstrapped())
 
 	require.Nil(t, h.call(bootstrap(1)).GetBootstrap().GetHeader().GetError())
-	requireRefused(t, h, pdpb.ErrorType_ALREADY_BOOTSTRAPPED, bootstrap(1))
-	requireRefused(t, h, pdpb.ErrorType_ALREADY_BOOTSTRAPPED, bootstrap(2))
+	requireErrorType(t, h, pdpb.ErrorType_ALREADY_BOOTSTRAPPED, bootstrap(1))
+	requireErrorType(t, h, pdpb.ErrorType_ALREADY_BOOTSTRAPPED, bootstrap(2))
 	require.True(t, h.call(isBootstrapped()).GetIsBootstrapped().GetBootstrapped())
 	require.Equal(t, firstRegionLine, region.Format(h.call(getRegionByID(1)).GetGetRegionById().GetRegion()))
 
 	h.crash(0)
 	require.True(t, h.call(isBootstrapped()).GetIsBootstrapped().GetBootstrapped())
-	requireRefused(t, h, pdpb.ErrorType_ALREADY_BOOTSTRAPPED, bootstrap(2))
+	requireErrorType(t, h, pdpb.ErrorType_ALREADY_BOOTSTRAPPED, bootstrap(2))
 	require.Equal(t, firstRegionLine, region.Format(h.call(getRegion("k")).GetGetRegion().GetRegion()))
 }
 
 func TestBootstrapIsAllOrNothing(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	id := h.startCall(bootstrap(1))
 	require.NotContains(t, h.replies, id, "replied before the bootstrap was durable")
 	h.crash(0)
@@ -79,20 +79,20 @@ func TestBootstrapIsAllOrNothing(t *testing.T) {
 
 func TestStores(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	requireRefused(t, h, pdpb.ErrorType_ENTRY_NOT_FOUND, storeHeartbeat(1))
-	requireRefused(t, h, pdpb.ErrorType_ENTRY_NOT_FOUND, getStore(1))
+	h := newMemberHarness(t)
+	requireErrorType(t, h, pdpb.ErrorType_ENTRY_NOT_FOUND, storeHeartbeat(1))
+	requireErrorType(t, h, pdpb.ErrorType_ENTRY_NOT_FOUND, getStore(1))
 	require.Nil(t, h.call(putStore(1)).GetPutStore().GetHeader().GetError(), "stores may register before the bootstrap")
 	require.Nil(t, h.call(putStore(2)).GetPutStore().GetHeader().GetError())
 	before := h.disk.Position()
 	require.Nil(t, h.call(putStore(2)).GetPutStore().GetHeader().GetError())
 	require.Equal(t, before, h.disk.Position(), "an unchanged store must not cause a write")
 
-	requireRefused(t, h, pdpb.ErrorType_DUPLICATED_ENTRY, putStoreAs(&metapb.Store{Id: 3, Address: "2/0"}))
-	requireRefused(t, h, pdpb.ErrorType_DUPLICATED_ENTRY, putStoreAs(&metapb.Store{Id: 2, Address: "3/0"}))
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, putStoreAs(&metapb.Store{Id: 3}))
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, putStoreAs(nil))
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE,
+	requireErrorType(t, h, pdpb.ErrorType_DUPLICATED_ENTRY, putStoreAs(&metapb.Store{Id: 3, Address: "2/0"}))
+	requireErrorType(t, h, pdpb.ErrorType_DUPLICATED_ENTRY, putStoreAs(&metapb.Store{Id: 2, Address: "3/0"}))
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, putStoreAs(&metapb.Store{Id: 3}))
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, putStoreAs(nil))
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE,
 		putStoreAs(&metapb.Store{Id: 3, Address: "3/0", State: metapb.StoreState_Tombstone}))
 
 	// A store cannot change its own state.
@@ -112,10 +112,10 @@ func TestStores(t *testing.T) {
 
 func TestTombstones(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	require.NoError(t, h.m.cluster.PutStore(&metapb.Store{Id: 5, Address: "5/0", State: metapb.StoreState_Tombstone}, 0))
-	requireRefused(t, h, pdpb.ErrorType_STORE_TOMBSTONE, putStore(5))
-	requireRefused(t, h, pdpb.ErrorType_STORE_TOMBSTONE, storeHeartbeat(5))
+	requireErrorType(t, h, pdpb.ErrorType_STORE_TOMBSTONE, putStore(5))
+	requireErrorType(t, h, pdpb.ErrorType_STORE_TOMBSTONE, storeHeartbeat(5))
 	require.Len(t, h.call(getAllStores()).GetGetAllStores().GetStores(), 1)
 	req := getAllStores()
 	req.GetGetAllStores().ExcludeTombstoneStores = true
@@ -124,7 +124,7 @@ func TestTombstones(t *testing.T) {
 
 func TestRestartResetsStoreLiveness(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	h.bootstrapCluster(2)
 	state := func() []core.StoreState { return []core.StoreState{h.m.Stores()[0].State, h.m.Stores()[1].State} }
 	h.advance(time.Second, 1)
@@ -145,9 +145,9 @@ func TestRestartResetsStoreLiveness(t *testing.T) {
 
 func TestLookups(t *testing.T) {
 	t.Parallel()
-	h := newHost(t, func(c *Config) { c.Replicas = 1 })
+	h := newMemberHarness(t, func(c *Config) { c.Replicas = 1 })
 	h.bootstrapCluster(1)
-	require.Nil(t, h.report("r1001 [m,) v2 c1 {s1:1002} leader=1 term=5"))
+	require.Nil(t, h.sendRegionHeartbeat("r1001 [m,) v2 c1 {s1:1002} leader=1 term=5"))
 
 	got := h.call(getRegion("z")).GetGetRegion()
 	require.Equal(t, uint64(1001), got.GetRegion().GetId())
@@ -157,7 +157,7 @@ func TestLookups(t *testing.T) {
 	require.Nil(t, h.call(getRegionByID(1)).GetGetRegionById().GetRegion())
 	require.Len(t, h.call(scanRegions("", "", 0)).GetScanRegions().GetRegions(), 1)
 
-	h.report("r1 [,m) v2 c1 {s1:2} leader=1 term=5")
+	h.sendRegionHeartbeat("r1 [,m) v2 c1 {s1:2} leader=1 term=5")
 	scan := h.call(scanRegions("a", "n", 0)).GetScanRegions()
 	require.Len(t, scan.GetRegions(), 2)
 	require.Len(t, scan.GetLeaders(), 2)
@@ -169,17 +169,17 @@ func TestLookups(t *testing.T) {
 
 func TestRejectedHeartbeats(t *testing.T) {
 	t.Parallel()
-	h := newHost(t, func(c *Config) { c.Replicas = 1 })
+	h := newMemberHarness(t, func(c *Config) { c.Replicas = 1 })
 	h.bootstrapCluster(1)
-	require.Nil(t, h.report("r1 [,) v3 c3 {s1:2} leader=1 term=5"))
+	require.Nil(t, h.sendRegionHeartbeat("r1 [,) v3 c3 {s1:2} leader=1 term=5"))
 	for _, line := range []string{"r1 [,) v2 c3 {s1:2} leader=1 term=5", "r1 [,) v3 c3 {s1:2} leader=1 term=4"} {
-		require.Nil(t, h.report(line), "a stale one-way heartbeat must get no response")
-		requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, heartbeat(line))
+		require.Nil(t, h.sendRegionHeartbeat(line), "a stale one-way heartbeat must get no response")
+		requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, heartbeat(line))
 	}
 	for _, line := range []string{
 		"r1 [,) v3 c3 {s1:2} term=5", "r1 [,) v3 c3 {s1:2} leader=1", "r1 [,) v0 c3 {s1:2} leader=1 term=9",
 	} {
-		requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, heartbeat(line))
+		requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, heartbeat(line))
 	}
 	c := h.m.Counters()
 	require.Equal(t, uint64(4), c.StaleHeartbeats)
@@ -192,10 +192,10 @@ func TestRejectedHeartbeats(t *testing.T) {
 
 func TestSplitIDs(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	h.bootstrapCluster(3)
 	const line = "r1 [,) v2 c3 {s1:2,s2:3,s3:4}"
-	h.report(line + " leader=1 term=5")
+	h.sendRegionHeartbeat(line + " leader=1 term=5")
 
 	ids := h.call(askBatchSplit(line, 2)).GetAskBatchSplit().GetIds()
 	require.Len(t, ids, 2)
@@ -205,19 +205,19 @@ func TestSplitIDs(t *testing.T) {
 	newer := h.call(askBatchSplit("r1 [,) v3 c3 {s1:2,s2:3}", 1)).GetAskBatchSplit().GetIds()
 	require.Len(t, newer[0].GetNewPeerIds(), 2, "a newer epoch must be accepted")
 
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, askBatchSplit("r1 [,) v1 c3 {s1:2}", 1))
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, askBatchSplit("r1 [,) v2 c2 {s1:2}", 1))
-	requireRefused(t, h, pdpb.ErrorType_REGION_NOT_FOUND, askBatchSplit("r9 [,) v2 c3 {s1:2}", 1))
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, askBatchSplit(line, 0))
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, askBatchSplit(line, region.SplitKeysMax+1))
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, askBatchSplit("r1 [,) v2 c3 {}", 1))
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, askBatchSplit("r1 [,) v1 c3 {s1:2}", 1))
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, askBatchSplit("r1 [,) v2 c2 {s1:2}", 1))
+	requireErrorType(t, h, pdpb.ErrorType_REGION_NOT_FOUND, askBatchSplit("r9 [,) v2 c3 {s1:2}", 1))
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, askBatchSplit(line, 0))
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, askBatchSplit(line, region.SplitKeysMax+1))
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, askBatchSplit("r1 [,) v2 c3 {}", 1))
 }
 
 func TestReplicasAreAdded(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	h.bootstrapCluster(3)
-	cmd := h.report("r1 [,) v1 c1 {s1:2} leader=1 term=5")
+	cmd := h.sendRegionHeartbeat("r1 [,) v1 c1 {s1:2} leader=1 term=5")
 	require.Equal(t, "r1 v1 c1 to s1:2: AddLearnerNode s2:1001", schedule.FormatCommand(cmd))
 	require.Len(t, h.m.Operators(), 1)
 	h.advance(2*time.Second, 1, 2, 3)
@@ -225,12 +225,12 @@ func TestReplicasAreAdded(t *testing.T) {
 	require.Nil(t, o)
 	require.Zero(t, by)
 
-	require.Nil(t, h.report("r1 [,) v1 c2 {s1:2,s2:1001(Learner)} leader=1 term=5 pending=2"))
-	cmd = h.report("r1 [,) v1 c2 {s1:2,s2:1001(Learner)} leader=1 term=5")
+	require.Nil(t, h.sendRegionHeartbeat("r1 [,) v1 c2 {s1:2,s2:1001(Learner)} leader=1 term=5 pending=2"))
+	cmd = h.sendRegionHeartbeat("r1 [,) v1 c2 {s1:2,s2:1001(Learner)} leader=1 term=5")
 	require.Equal(t, "r1 v1 c2 to s1:2: AddNode s2:1001", schedule.FormatCommand(cmd))
-	cmd = h.report("r1 [,) v1 c3 {s1:2,s2:1001} leader=1 term=5")
+	cmd = h.sendRegionHeartbeat("r1 [,) v1 c3 {s1:2,s2:1001} leader=1 term=5")
 	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s3:1002", schedule.FormatCommand(cmd), "the next operator must start immediately")
-	require.Nil(t, h.report("r1 [,) v1 c5 {s1:2,s2:1001,s3:1002} leader=1 term=5"))
+	require.Nil(t, h.sendRegionHeartbeat("r1 [,) v1 c5 {s1:2,s2:1001,s3:1002} leader=1 term=5"))
 	require.Empty(t, h.m.Operators())
 	c := h.m.Counters()
 	require.Equal(t, [2]uint64{2, 2}, [2]uint64{c.OperatorsStarted, c.OperatorsFinished})
@@ -238,7 +238,7 @@ func TestReplicasAreAdded(t *testing.T) {
 
 func TestOnlyLastHeartbeatOfStepIsDispatched(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	h.bootstrapCluster(3)
 	var in []world.Event
 	for _, line := range []string{"r1 [,) v1 c1 {s1:2} leader=1 term=5", "r1 [,) v1 c2 {s1:2,s2:3} leader=1 term=5"} {
@@ -256,14 +256,14 @@ func TestOnlyLastHeartbeatOfStepIsDispatched(t *testing.T) {
 func TestManyHeartbeatsInOneStep(t *testing.T) {
 	t.Parallel()
 	const regions, stores = 2000, 4
-	h := newHost(t, func(c *Config) { c.Replicas, c.Schedulers = 1, nil })
+	h := newMemberHarness(t, func(c *Config) { c.Replicas, c.Schedulers = 1, nil })
 	h.bootstrapCluster(stores)
 	var in []world.Event
 	for i := range regions {
 		from := uint64(i%stores + 1)
 		line := fmt.Sprintf("r%d [k%04d,k%04d) v2 c1 {s%d:%d} leader=%d term=5", 5000+i, i, i+1, from, 9000+i, from)
-		news := world.Event{Kind: world.EventMessage, From: storeAddr(from), Payload: marshal(heartbeat(line))}
-		in = append(in, news, news)
+		hb := world.Event{Kind: world.EventMessage, From: storeAddr(from), Payload: marshal(heartbeat(line))}
+		in = append(in, hb, hb)
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
 	rng.Shuffle(len(in), func(a, b int) { in[a], in[b] = in[b], in[a] })
@@ -287,28 +287,28 @@ func TestManyHeartbeatsInOneStep(t *testing.T) {
 
 func TestDownStoreIsReplaced(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	h.bootstrapCluster(4)
 	const line = "r1 [,) v1 c3 {s1:2,s2:3,s3:4} leader=1 term=5"
 	h.advance(9*time.Second, 1, 2, 4)
-	require.Nil(t, h.report(line))
+	require.Nil(t, h.sendRegionHeartbeat(line))
 	h.advance(time.Second, 1, 2, 4)
 	require.Len(t, h.m.Operators(), 1, "a tick must create the operator without a region heartbeat")
-	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s4:1001", schedule.FormatCommand(h.report(line)))
-	cmd := h.report("r1 [,) v1 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
+	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s4:1001", schedule.FormatCommand(h.sendRegionHeartbeat(line)))
+	cmd := h.sendRegionHeartbeat("r1 [,) v1 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
 	require.Equal(t, "r1 v1 c5 to s1:2: RemoveNode s3:4", schedule.FormatCommand(cmd))
 
 	h.advance(16*time.Second, 1, 2, 4)
 	require.Equal(t, uint64(1), h.m.Counters().OperatorsExpired)
-	cmd = h.report("r1 [,) v1 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
+	cmd = h.sendRegionHeartbeat("r1 [,) v1 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
 	require.Equal(t, "r1 v1 c5 to s1:2: RemoveNode s3:4", schedule.FormatCommand(cmd), "a new operator must replace the expired one")
-	h.report("r1 [m,) v2 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
+	h.sendRegionHeartbeat("r1 [m,) v2 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
 	require.Equal(t, uint64(1), h.m.Counters().OperatorsCanceled)
 }
 
 func TestTicksCheckRegionsRoundRobin(t *testing.T) {
 	t.Parallel()
-	h := newHost(t, func(c *Config) { c.RegionsPerTick, c.Schedulers = 2, nil })
+	h := newMemberHarness(t, func(c *Config) { c.RegionsPerTick, c.Schedulers = 2, nil })
 	h.bootstrapCluster(3)
 	// Insert the regions directly, bypassing heartbeat handling, so that only ticks find the
 	// missing replicas.
@@ -327,7 +327,7 @@ func TestTicksCheckRegionsRoundRobin(t *testing.T) {
 
 func TestUnreadableInput(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	for _, kind := range []world.EventKind{world.EventMessage, world.EventRequest} {
 		for _, payload := range [][]byte{nil, {0xff}, marshal(&ordealpb.PDRequest{Id: 3})} {
 			h.step(world.Event{Kind: kind, From: client, Call: 900, Payload: payload})
@@ -340,14 +340,14 @@ func TestUnreadableInput(t *testing.T) {
 
 	req := isBootstrapped()
 	req.GetIsBootstrapped().Header = &pdpb.RequestHeader{ClusterId: 2}
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, req)
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, req)
 	req.GetIsBootstrapped().GetHeader().ClusterId = 1
 	require.Nil(t, h.call(req).GetIsBootstrapped().GetHeader().GetError())
 }
 
 func TestConfig(t *testing.T) {
 	t.Parallel()
-	eng := newHost(t).m.rep.eng
+	eng := newMemberHarness(t).m.rep.eng
 	for _, c := range []struct {
 		change func(*Config)
 		want   string
@@ -383,7 +383,7 @@ func FuzzStep(f *testing.F) {
 		f.Add(marshal(req), true)
 	}
 	f.Fuzz(func(t *testing.T, payload []byte, request bool) {
-		h := newHost(t)
+		h := newMemberHarness(t)
 		h.bootstrapCluster(2)
 		kind := world.EventMessage
 		if request {
@@ -399,7 +399,7 @@ func FuzzStep(f *testing.F) {
 // since it has lost its Raft state.
 func TestStoreWithAnotherDisk(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	with := func(disk string) *ordealpb.PDRequest {
 		s := pdtest.Store(4)
 		if disk != "" {
@@ -411,9 +411,9 @@ func TestStoreWithAnotherDisk(t *testing.T) {
 		require.Nil(t, h.call(with(disk)).GetPutStore().GetHeader().GetError())
 	}
 	for _, disk := range []string{"b2", ""} {
-		requireRefused(t, h, pdpb.ErrorType_DUPLICATED_ENTRY, with(disk))
+		requireErrorType(t, h, pdpb.ErrorType_DUPLICATED_ENTRY, with(disk))
 	}
 	h.crash(h.disk.Position())
-	requireRefused(t, h, pdpb.ErrorType_DUPLICATED_ENTRY, with("b2"))
+	requireErrorType(t, h, pdpb.ErrorType_DUPLICATED_ENTRY, with("b2"))
 	require.Nil(t, h.call(with("a1")).GetPutStore().GetHeader().GetError())
 }

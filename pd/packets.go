@@ -15,29 +15,29 @@ type packet struct {
 	body *ordealpb.PDPacket
 }
 
-// of returns the packet for a member.
-func (b *packets) of(to uint64) *ordealpb.PDPacket {
-	for _, l := range *b {
+// getOrCreate returns the packet for a member.
+func (ps *packets) getOrCreate(to uint64) *ordealpb.PDPacket {
+	for _, l := range *ps {
 		if l.to == to {
 			return l.body
 		}
 	}
-	*b = append(*b, packet{to: to, body: &ordealpb.PDPacket{}})
-	return (*b)[len(*b)-1].body
+	*ps = append(*ps, packet{to: to, body: &ordealpb.PDPacket{}})
+	return (*ps)[len(*ps)-1].body
 }
 
-func (b *packets) add(m *raft.Message) {
-	p := b.of(m.GetTo())
+func (ps *packets) add(m *raft.Message) {
+	p := ps.getOrCreate(m.GetTo())
 	p.Raft = append(p.Raft, wire.Marshal(m))
 }
 
 // take returns one packet for each member and empties the list.
-func (b *packets) take(clusterID uint64) []world.Send {
-	out := make([]world.Send, 0, len(*b))
-	for _, l := range *b {
+func (ps *packets) take(clusterID uint64) []world.Send {
+	out := make([]world.Send, 0, len(*ps))
+	for _, l := range *ps {
 		l.body.ClusterId = clusterID
-		out = append(out, world.Send{To: memberAt(l.to), Payload: wire.Marshal(&ordealpb.PDRequest{PdPacket: l.body})})
+		out = append(out, world.Send{To: addrOfMember(l.to), Payload: wire.Marshal(&ordealpb.PDRequest{PdPacket: l.body})})
 	}
-	*b = nil
+	*ps = nil
 	return out
 }

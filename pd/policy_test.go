@@ -11,20 +11,20 @@ import (
 	"ordeal/internal/proto/pdpb"
 )
 
-func policy(req *ordealpb.PolicyRequest) *ordealpb.PDRequest {
+func policyRequest(req *ordealpb.PolicyRequest) *ordealpb.PDRequest {
 	return &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Policy{Policy: req}}
 }
 
-func add(name string) *ordealpb.PDRequest {
-	return policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: name}})
+func addSchedulerRequest(name string) *ordealpb.PDRequest {
+	return policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: name}})
 }
 
-func remove(name string) *ordealpb.PDRequest {
-	return policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: name}})
+func removeSchedulerRequest(name string) *ordealpb.PDRequest {
+	return policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: name}})
 }
 
-func pause(name string, d time.Duration) *ordealpb.PDRequest {
-	return policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{
+func pauseSchedulerRequest(name string, d time.Duration) *ordealpb.PDRequest {
+	return policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{
 		Pause: &ordealpb.SchedulerPause{Name: name, Milliseconds: uint64(d / time.Millisecond)},
 	}})
 }
@@ -34,32 +34,32 @@ func adminOperator(req *ordealpb.OperatorRequest) *ordealpb.PDRequest {
 	return &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Operator{Operator: req}}
 }
 
-func TestPolicyChangesAndIsKept(t *testing.T) {
+func TestPolicyChangesArePersisted(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	h.bootstrapCluster(3)
 	rules := &ordealpb.PlacementRules{LocationLabels: []string{"zone"}, TolerancePercent: 5, SplitBytes: 1 << 20, HotBytes: 100}
-	h.call(add("hot-region"))
-	h.call(add("scatter"))
-	h.call(add("scatter"))
-	h.call(add("evict-leader-3"))
-	h.call(remove("balance-leader"))
-	h.call(remove("balance-leader"))
-	h.call(pause("balance-region", time.Minute))
-	got := h.call(policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: rules}})).GetPolicy().GetPolicy()
+	h.call(addSchedulerRequest("hot-region"))
+	h.call(addSchedulerRequest("scatter"))
+	h.call(addSchedulerRequest("scatter"))
+	h.call(addSchedulerRequest("evict-leader-3"))
+	h.call(removeSchedulerRequest("balance-leader"))
+	h.call(removeSchedulerRequest("balance-leader"))
+	h.call(pauseSchedulerRequest("balance-region", time.Minute))
+	got := h.call(policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: rules}})).GetPolicy().GetPolicy()
 	want := &ordealpb.PlacementPolicy{
 		Schedulers: []string{"replica", "evict-leader-3", "balance-region", "hot-region", "scatter"}, Rules: rules,
 		Pauses: []*ordealpb.SchedulerPause{{Name: "balance-region", Milliseconds: 60_000}},
 	}
 	require.True(t, proto.Equal(want, got), "%v", got)
-	require.Equal(t, []uint64{3}, h.m.plan.NoLeaders())
+	require.Equal(t, []uint64{3}, h.m.schedulers.EvictLeaderStores())
 
 	h.now = h.now.Add(40 * time.Second)
 	h.crash(0)
-	got = h.call(policy(&ordealpb.PolicyRequest{})).GetPolicy().GetPolicy()
+	got = h.call(policyRequest(&ordealpb.PolicyRequest{})).GetPolicy().GetPolicy()
 	require.True(t, proto.Equal(want, got), "%v", got)
 	running := func() (names []string) {
-		for _, s := range h.m.plan.Running(h.now) {
+		for _, s := range h.m.schedulers.Running(h.now) {
 			names = append(names, s.Name)
 		}
 		return names
@@ -68,42 +68,42 @@ func TestPolicyChangesAndIsKept(t *testing.T) {
 	require.Equal(t, []string{"evict-leader-3", "hot-region", "scatter"}, running(), "the pause must restart with the new leader")
 	h.now = h.now.Add(time.Second)
 	require.Contains(t, running(), "balance-region")
-	h.call(pause("balance-region", 0))
-	require.Empty(t, h.call(policy(&ordealpb.PolicyRequest{})).GetPolicy().GetPolicy().GetPauses())
+	h.call(pauseSchedulerRequest("balance-region", 0))
+	require.Empty(t, h.call(policyRequest(&ordealpb.PolicyRequest{})).GetPolicy().GetPolicy().GetPauses())
 }
 
 // TestPolicyIsDurableBeforeResponse checks that a policy change is not acknowledged while a crash
 // can still undo it.
 func TestPolicyIsDurableBeforeResponse(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	h.bootstrapCluster(3)
-	call := h.startCall(add("hot-region"))
+	call := h.startCall(addSchedulerRequest("hot-region"))
 	require.NotContains(t, h.replies, call)
 	h.crash(0)
-	require.False(t, h.m.plan.Has("hot-region"))
+	require.False(t, h.m.schedulers.Has("hot-region"))
 }
 
 func TestInvalidPolicyChanges(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	h.bootstrapCluster(3)
 	for _, req := range []*ordealpb.PDRequest{
-		add("shuffle"), remove("replica"), pause("hot-region", time.Second), pause("replica", 2*time.Hour),
-		policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: &ordealpb.PlacementRules{TolerancePercent: 101}}}),
+		addSchedulerRequest("shuffle"), removeSchedulerRequest("replica"), pauseSchedulerRequest("hot-region", time.Second), pauseSchedulerRequest("replica", 2*time.Hour),
+		policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: &ordealpb.PlacementRules{TolerancePercent: 101}}}),
 	} {
-		requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, req)
+		requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, req)
 	}
 	h.crash(0)
-	require.Equal(t, []string{"replica", "balance-region", "balance-leader"}, h.m.plan.Names())
+	require.Equal(t, []string{"replica", "balance-region", "balance-leader"}, h.m.schedulers.Names())
 }
 
 func TestAdminOperators(t *testing.T) {
 	t.Parallel()
-	h := newHost(t, func(c *Config) { c.Schedulers = nil })
+	h := newMemberHarness(t, func(c *Config) { c.Schedulers = nil })
 	h.bootstrapCluster(4)
 	const healthy = "r1 [,) v1 c4 {s1:2,s2:3,s3:4} leader=1 term=5"
-	h.report(healthy)
+	h.sendRegionHeartbeat(healthy)
 	for _, c := range []struct {
 		req  *ordealpb.OperatorRequest
 		want string // the resulting operator
@@ -113,8 +113,8 @@ func TestAdminOperators(t *testing.T) {
 		{&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Split{Split: true}}, "r1 ordered (admin request): split in the middle"},
 	} {
 		require.Equal(t, c.want, h.call(adminOperator(c.req)).GetOperator().GetOperator())
-		require.NotNil(t, h.report(healthy), "the operator must be dispatched")
-		requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, adminOperator(&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Split{Split: true}}))
+		require.NotNil(t, h.sendRegionHeartbeat(healthy), "the operator must be dispatched")
+		requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, adminOperator(&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Split{Split: true}}))
 		cancel := adminOperator(&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Cancel{Cancel: true}})
 		require.Equal(t, c.want, h.call(cancel).GetOperator().GetOperator())
 		require.Empty(t, h.call(cancel).GetOperator().GetOperator())
@@ -129,13 +129,13 @@ func TestAdminOperators(t *testing.T) {
 		{What: &ordealpb.OperatorRequest_MergeInto{MergeInto: 7}},
 		{What: &ordealpb.OperatorRequest_MergeInto{MergeInto: 1}},
 	} {
-		requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, adminOperator(req))
+		requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, adminOperator(req))
 	}
-	h.report("r1 [,) v1 c4 {s1:2,s2:3,s3:4} leader=1 term=5 pending=2")
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, adminOperator(&ordealpb.OperatorRequest{
+	h.sendRegionHeartbeat("r1 [,) v1 c4 {s1:2,s2:3,s3:4} leader=1 term=5 pending=2")
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, adminOperator(&ordealpb.OperatorRequest{
 		What: &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: 3, ToStore: 4}},
 	}))
 	unknown := adminOperator(&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Scatter{Scatter: true}})
 	unknown.GetOperator().RegionId = 9
-	requireRefused(t, h, pdpb.ErrorType_REGION_NOT_FOUND, unknown)
+	requireErrorType(t, h, pdpb.ErrorType_REGION_NOT_FOUND, unknown)
 }

@@ -30,27 +30,27 @@ const queryAfterElections = 2
 type quorum struct {
 	// queryBase is the number that precedes this incarnation's first query, and lastQuery is the
 	// number of the latest query.
-	first, lastQuery uint64
+	queryBase, lastQuery uint64
 	// responses holds each other member's latest response since the list last changed.
 	responses map[uint64]queryResponse
-	// durable is the version of the list on this member's disk.
-	durable uint64
+	// durableVersion is the version of the list on this member's disk.
+	durableVersion uint64
 	// received is a newer list received in this step. adopted is a list that the Raft group already
 	// uses although this member has not applied it. Both are normally nil.
 	received, adopted *ordealpb.PDMembers
-	// ledAt is the last tick at which this member had a leader or queried the others.
-	ledAt uint64
+	// lastLeaderTick is the last tick at which this member had a leader or queried the others.
+	lastLeaderTick uint64
 }
 
 // queryResponse is a response to a quorum query: the query's number, the list version on the sender's
 // disk, and the arrival tick.
-type queryResponse struct{ query, version, at uint64 }
+type queryResponse struct{ query, version, receivedTick uint64 }
 
 // newQuorum numbers queries from a random start, so that delayed responses to an earlier
 // incarnation are ignored.
 func newQuorum(nonce, durable uint64) quorum {
 	first := nonce >> 1
-	return quorum{first: first, lastQuery: first, responses: map[uint64]queryResponse{}, durable: durable}
+	return quorum{queryBase: first, lastQuery: first, responses: map[uint64]queryResponse{}, durableVersion: durable}
 }
 
 // newestMembers returns the newest member list that is known to be committed.
@@ -66,7 +66,7 @@ func (r *replica) newestMembers() *ordealpb.PDMembers {
 func (r *replica) contacts() *ordealpb.PDMembers {
 	list := r.newestMembers()
 	if r.isEmpty() && list.GetVersion() == 0 {
-		return r.cfg.firstMembers(r.cfg.memberIDs())
+		return r.cfg.initialMembers(r.cfg.memberIDs())
 	}
 	return list
 }
@@ -75,9 +75,9 @@ func (r *replica) contacts() *ordealpb.PDMembers {
 func (r *replica) sendQuery() {
 	list := r.contacts()
 	r.quorum.lastQuery++
-	for _, one := range list.GetMembers() {
-		if one.GetId() != r.self {
-			p := r.now.of(one.GetId())
+	for _, member := range list.GetMembers() {
+		if member.GetId() != r.self {
+			p := r.sendNow.getOrCreate(member.GetId())
 			p.Question, p.MembersVersion = r.quorum.lastQuery, list.GetVersion()
 		}
 	}
@@ -90,8 +90,8 @@ func (r *replica) respondToQuery(from uint64, p *ordealpb.PDPacket) {
 	if r.isEmpty() || p.GetQuestion() == 0 && (len(p.GetRaft()) == 0 || !r.wasRemoved(from)) {
 		return
 	}
-	a := r.now.of(from)
-	a.Answer, a.MembersVersion = p.GetQuestion(), r.quorum.durable
+	a := r.sendNow.getOrCreate(from)
+	a.Answer, a.MembersVersion = p.GetQuestion(), r.quorum.durableVersion
 	if list := r.newestMembers(); list.GetVersion() > p.GetMembersVersion() {
 		a.Members = list
 	}
@@ -102,14 +102,14 @@ func (r *replica) respondToQuery(from uint64, p *ordealpb.PDPacket) {
 // count toward a quorum.
 func (r *replica) redirect(from uint64, p *ordealpb.PDPacket) {
 	if list := r.newestMembers(); p.GetQuestion() != 0 && list.GetVersion() > p.GetMembersVersion() {
-		r.now.of(from).Members = list
+		r.sendNow.getOrCreate(from).Members = list
 	}
 }
 
 // recordResponse records the query response in p.
 func (r *replica) recordResponse(from uint64, p *ordealpb.PDPacket) {
-	if n := p.GetAnswer(); n > r.quorum.first && n <= r.quorum.lastQuery {
-		r.quorum.responses[from] = queryResponse{query: max(n, r.quorum.responses[from].query), version: p.GetMembersVersion(), at: r.ticks}
+	if n := p.GetAnswer(); n > r.quorum.queryBase && n <= r.quorum.lastQuery {
+		r.quorum.responses[from] = queryResponse{query: max(n, r.quorum.responses[from].query), version: p.GetMembersVersion(), receivedTick: r.ticks}
 	}
 	if p.GetMembers().GetVersion() > r.quorum.received.GetVersion() {
 		r.quorum.received = p.GetMembers()
@@ -119,20 +119,20 @@ func (r *replica) recordResponse(from uint64, p *ordealpb.PDPacket) {
 // hasQuorum reports whether a majority of the voters in list has confirmed that it has the newest
 // list on disk. Only responses to queries numbered since or higher count.
 func (r *replica) hasQuorum(list *ordealpb.PDMembers, since uint64) bool {
-	has, voters := r.confirmations(list, since)
-	return has > voters/2
+	confirmed, voters := r.countConfirmations(list, since)
+	return confirmed > voters/2
 }
 
-func (r *replica) confirmations(list *ordealpb.PDMembers, since uint64) (has, voters int) {
+func (r *replica) countConfirmations(list *ordealpb.PDMembers, since uint64) (confirmed, voters int) {
 	version := r.newestMembers().GetVersion()
 	for _, id := range confState(list).GetVoters() {
 		a, ok := r.quorum.responses[id]
-		if id == r.self && r.quorum.durable >= version || ok && a.query >= since && a.version >= version {
-			has++
+		if id == r.self && r.quorum.durableVersion >= version || ok && a.query >= since && a.version >= version {
+			confirmed++
 		}
 		voters++
 	}
-	return has, voters
+	return confirmed, voters
 }
 
 // queryWithoutLeader queries the other members if this member has had no leader for a while or was
@@ -147,9 +147,9 @@ func (r *replica) queryWithoutLeader() {
 			r.sendQuery()
 		}
 	case r.group.Leader() != 0 && !findMember(r.newestMembers(), r.self).GetLearner():
-		r.quorum.ledAt = r.ticks
-	case r.ticks-r.quorum.ledAt >= queryAfterElections*electionTicks:
-		r.quorum.ledAt = r.ticks
+		r.quorum.lastLeaderTick = r.ticks
+	case r.ticks-r.quorum.lastLeaderTick >= queryAfterElections*electionTicks:
+		r.quorum.lastLeaderTick = r.ticks
 		r.sendQuery()
 	}
 }
@@ -167,17 +167,17 @@ func (r *replica) adoptMembers() {
 	if r.isEmpty() {
 		return // the configuration will arrive with a snapshot
 	}
-	for _, one := range list.GetMembers() {
+	for _, member := range list.GetMembers() {
 		// add before removing, since the group must always have a voter
-		change := raft.PeerChange{Change: raft.AddVoter, Peer: one.GetId()}
-		if one.GetLearner() {
+		change := raft.PeerChange{Change: raft.AddVoter, Peer: member.GetId()}
+		if member.GetLearner() {
 			change.Change = raft.AddLearner
 		}
 		r.group.ApplyConfChange(raft.ConfChange{Changes: []raft.PeerChange{change}})
 	}
-	for _, one := range old.GetMembers() {
-		if findMember(list, one.GetId()) == nil {
-			change := raft.PeerChange{Change: raft.Remove, Peer: one.GetId()}
+	for _, member := range old.GetMembers() {
+		if findMember(list, member.GetId()) == nil {
+			change := raft.PeerChange{Change: raft.Remove, Peer: member.GetId()}
 			r.group.ApplyConfChange(raft.ConfChange{Changes: []raft.PeerChange{change}})
 		}
 	}

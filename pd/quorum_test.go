@@ -38,13 +38,13 @@ type quorumScript struct {
 	lists []*ordealpb.PDMembers
 	// lostDisk is the set of members that have lost their disks. shutDown is the set of removed
 	// members whose machines were shut down.
-	lost, off map[uint64]bool
+	lostDisk, shutDown map[uint64]bool
 	// inDoubtUntil is the time until which a leader may still handle an unacknowledged request.
 	inDoubtUntil time.Duration
 }
 
-// lateMax is the maximum message delay.
-const lateMax = 1500 * time.Millisecond
+// messageDelayMax is the maximum message delay.
+const messageDelayMax = 1500 * time.Millisecond
 
 // TestMajorityIsKept checks that PD elects a leader as long as a majority of its members has kept
 // its disks, despite membership changes, restarts, disk losses and delayed messages. Until a change
@@ -71,7 +71,7 @@ func TestMajorityIsKept(t *testing.T) {
 }
 
 func newQuorumScript(t require.TestingT, seed uint64) *quorumScript {
-	s := &quorumScript{rng: rand.New(rand.NewPCG(seed, 0)), lost: map[uint64]bool{}, off: map[uint64]bool{}}
+	s := &quorumScript{rng: rand.New(rand.NewPCG(seed, 0)), lostDisk: map[uint64]bool{}, shutDown: map[uint64]bool{}}
 	w := sim.New(sim.Config{Seed: seed, Net: sim.DefaultNet(), Disk: sim.DefaultDisk(), KindOf: func([]byte) uint64 { return 1 }})
 	s.pdGroup = newPDGroupIn(t, w, 2+s.rng.IntN(4), func(c *Config) {
 		c.LogEntriesMax = 1 + s.rng.Uint64N(20)
@@ -81,7 +81,7 @@ func newQuorumScript(t require.TestingT, seed uint64) *quorumScript {
 			c.Events.ConfChangeProposed.On(func(e event.ConfChangeProposed) { s.lists = append(s.lists, membersOf(e.After)) })
 		}
 	})
-	s.settle()
+	s.recordLeaderList()
 	return s
 }
 
@@ -98,27 +98,27 @@ func (s *quorumScript) logf(format string, args ...any) {
 	s.lines = append(s.lines, fmt.Sprintf("%8.3fs  ", time.Duration(s.w.Now()).Seconds())+fmt.Sprintf(format, args...))
 }
 
-// settle records that the leader's member list is in effect.
-func (s *quorumScript) settle() {
+// recordLeaderList records that the leader's member list is in effect.
+func (s *quorumScript) recordLeaderList() {
 	now := s.members[s.awaitLeader(-1)].Members()
 	s.lists = slices.DeleteFunc(s.lists, func(l *ordealpb.PDMembers) bool { return l.GetVersion() <= now.GetVersion() })
 	s.lists = append(s.lists, now)
 }
 
-// any returns a random member whose machine has not been shut down.
-func (s *quorumScript) any() int {
+// randomMember returns a random member whose machine has not been shut down.
+func (s *quorumScript) randomMember() int {
 	for {
-		if i := s.rng.IntN(len(s.members)); !s.off[memberID(memberAddr(i))] {
+		if i := s.rng.IntN(len(s.members)); !s.shutDown[memberID(memberAddr(i))] {
 			return i
 		}
 	}
 }
 
 func (s *quorumScript) step() {
-	i := s.any()
+	i := s.randomMember()
 	switch s.rng.IntN(8) {
 	case 0, 1:
-		s.change("remove", i, removeMember(i))
+		s.requestChange("remove", i, removeMember(i))
 	case 2:
 		s.wipe(i)
 	case 3:
@@ -131,7 +131,7 @@ func (s *quorumScript) step() {
 	case 4:
 		q := world.LinkFault{}
 		if s.rng.IntN(3) > 0 {
-			q = world.LinkFault{Loss: 10, Duplicate: 30, Reorder: 30, Replay: 30, Delay: time.Duration(s.rng.Int64N(int64(lateMax)))}
+			q = world.LinkFault{Loss: 10, Duplicate: 30, Reorder: 30, Replay: 30, Delay: time.Duration(s.rng.Int64N(int64(messageDelayMax)))}
 		}
 		s.logf("links of %d %+v", i, q)
 		require.NoError(s.t, s.w.DegradeLinks("script", memberAddr(i).Node, q))
@@ -139,7 +139,7 @@ func (s *quorumScript) step() {
 		if len(s.members) < 8 {
 			i = len(s.members)
 			s.start(true)
-			s.change("add", i, addMember(i))
+			s.requestChange("add", i, addMember(i))
 		}
 	case 6:
 		s.logf("restart all")
@@ -156,18 +156,18 @@ func (s *quorumScript) step() {
 	}
 }
 
-// change requests a membership change from the leader, without always waiting for the response. The
+// requestChange requests a membership change from the leader, without always waiting for the response. The
 // machine of a removed member may be shut down.
-func (s *quorumScript) change(what string, i int, req *ordealpb.PDRequest) {
+func (s *quorumScript) requestChange(what string, i int, req *ordealpb.PDRequest) {
 	leader := s.leader()
 	if leader < 0 {
 		return
 	}
 	resp := s.call(leader, req, time.Duration(1+s.rng.IntN(1000))*time.Millisecond)
-	done := resp.GetChangePdMember() != nil && refusedChange(resp) == ""
+	done := resp.GetChangePdMember() != nil && changeErrorMessage(resp) == ""
 	s.logf("%s %d, by %d: %v", what, i, leader, resp)
 	if !done {
-		s.inDoubtUntil = time.Duration(s.w.Now()) + lateMax + time.Second
+		s.inDoubtUntil = time.Duration(s.w.Now()) + messageDelayMax + time.Second
 		return
 	}
 	if what != "remove" {
@@ -178,19 +178,19 @@ func (s *quorumScript) change(what string, i int, req *ordealpb.PDRequest) {
 	})
 	if id := memberID(memberAddr(i)); s.rng.IntN(2) == 0 {
 		s.logf("shut down %d", i)
-		s.off[id] = true
+		s.shutDown[id] = true
 		if s.w.Up(memberAddr(i).Node) {
 			s.crash(i)
 		}
 	}
 }
 
-// possible returns all lists that may be in effect, including those in which a learner has been
+// possibleLists returns all lists that may be in effect, including those in which a learner has been
 // promoted.
-func (s *quorumScript) possible() []*ordealpb.PDMembers {
+func (s *quorumScript) possibleLists() []*ordealpb.PDMembers {
 	all := slices.Clone(s.lists)
 	for _, list := range s.lists {
-		if one := learnerOf(list); one != nil {
+		if one := findLearner(list); one != nil {
 			list = proto.CloneOf(list)
 			findMember(list, one.GetId()).Learner = false
 			all = append(all, list)
@@ -203,13 +203,13 @@ func (s *quorumScript) possible() []*ordealpb.PDMembers {
 // may be in effect.
 func (s *quorumScript) wipe(i int) {
 	id := memberID(memberAddr(i))
-	if s.lost[id] || time.Duration(s.w.Now()) < s.inDoubtUntil {
+	if s.lostDisk[id] || time.Duration(s.w.Now()) < s.inDoubtUntil {
 		return
 	}
-	for _, list := range s.possible() {
+	for _, list := range s.possibleLists() {
 		voters, kept := confState(list).GetVoters(), 0
 		for _, v := range voters {
-			if v != id && !s.lost[v] {
+			if v != id && !s.lostDisk[v] {
 				kept++
 			}
 		}
@@ -218,7 +218,7 @@ func (s *quorumScript) wipe(i int) {
 		}
 	}
 	s.logf("wipe %d", i)
-	s.lost[id] = true
+	s.lostDisk[id] = true
 	if s.w.Up(memberAddr(i).Node) {
 		s.crash(i)
 	}
@@ -229,10 +229,10 @@ func (s *quorumScript) wipe(i int) {
 // boot restarts a crashed member, unless its machine was shut down.
 func (s *quorumScript) boot(i int) {
 	id := memberID(memberAddr(i))
-	if s.w.Up(memberAddr(i).Node) || s.off[id] {
+	if s.w.Up(memberAddr(i).Node) || s.shutDown[id] {
 		return
 	}
-	s.cfg.DiskReplaced = s.lost[id]
+	s.cfg.DiskReplaced = s.lostDisk[id]
 	if err := s.w.Restart(memberAddr(i).Node); err != nil {
 		require.ErrorIs(s.t, err, ErrRemoved)
 	}
@@ -246,7 +246,7 @@ func (s *quorumScript) finish() {
 	for i := range s.members {
 		s.boot(i)
 	}
-	s.runFor(lateMax)
+	s.runFor(messageDelayMax)
 	for end := s.w.Now().Add(20 * time.Second); s.w.Now() < end && s.leader() < 0; {
 		s.runFor(100 * time.Millisecond)
 	}
@@ -266,19 +266,19 @@ func TestMemberListPropagatesWithoutLeader(t *testing.T) {
 	}
 	first := d.awaitLeader(-1)
 	d.runFor(time.Second)
-	knows, late, gone := (first+1)%4, (first+2)%4, (first+3)%4
+	upToDate, late, removed := (first+1)%4, (first+2)%4, (first+3)%4
 	group := d.members[late].rep.group
 	last := group.LastIndex()
-	d.w.Go(caller, "administrator", func(p world.Proc) {
-		_, _ = p.Call(memberAddr(first), marshal(removeMember(gone)), time.Second)
+	d.w.Go(callerNode, "administrator", func(p world.Proc) {
+		_, _ = p.Call(memberAddr(first), marshal(removeMember(removed)), time.Second)
 	})
-	until(func() bool { return group.Durable() > last })
+	until(func() bool { return group.DurableIndex() > last })
 	d.isolate(late)
-	d.change(removeMember(gone))
+	d.mustChangeMembers(removeMember(removed))
 	require.Zero(t, d.members[late].Members().GetVersion())
 
 	// The lagging member is elected, but the first entry of its term reaches no other member.
-	for _, i := range []int{gone, first, knows, late} {
+	for _, i := range []int{removed, first, upToDate, late} {
 		d.crash(i)
 	}
 	d.w.HealNetwork()
@@ -286,13 +286,13 @@ func TestMemberListPropagatesWithoutLeader(t *testing.T) {
 	d.w.Uncut(memberAddr(first).Node, memberAddr(late).Node)
 	d.w.Uncut(memberAddr(late).Node, memberAddr(first).Node)
 	d.restart(first)
-	d.restart(knows)
+	d.restart(upToDate)
 	d.runFor(100 * time.Millisecond)
 	d.restart(late)
 	until(func() bool { return d.members[late].rep.group.IsLeader() })
 	d.isolate(late)
 	d.runFor(100 * time.Millisecond)
-	require.Greater(t, d.members[late].rep.group.LastIndex(), d.members[knows].rep.group.LastIndex())
+	require.Greater(t, d.members[late].rep.group.LastIndex(), d.members[upToDate].rep.group.LastIndex())
 
 	d.crash(first) // never restarted, as if its disk were lost
 	d.crash(late)

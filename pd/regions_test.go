@@ -13,7 +13,7 @@ import (
 func TestScanIsBounded(t *testing.T) {
 	t.Parallel()
 	const regions = 700
-	h := newHost(t, func(c *Config) { c.Replicas, c.Schedulers = 1, nil })
+	h := newMemberHarness(t, func(c *Config) { c.Replicas, c.Schedulers = 1, nil })
 	h.bootstrapCluster(1)
 	key := func(i int) string { return fmt.Sprintf("k%04d%04000d", i, 0) }
 	for i := range regions {
@@ -23,9 +23,9 @@ func TestScanIsBounded(t *testing.T) {
 	for next := ""; seen < regions; {
 		resp := h.call(scanRegions(next, "", 0))
 		require.Less(t, proto.Size(resp), scanBytesMax+1<<20)
-		some := resp.GetScanRegions().GetRegions()
-		require.NotEmpty(t, some)
-		for _, r := range some {
+		page := resp.GetScanRegions().GetRegions()
+		require.NotEmpty(t, page)
+		for _, r := range page {
 			require.Equal(t, key(seen), string(r.GetRegion().GetStartKey()))
 			seen++
 		}

@@ -31,18 +31,18 @@ func (m *Member) loadSafePoints() error {
 	return nil
 }
 
-// raiseSafePoints advances the safe points and returns their new values. The GC safe point never
+// advanceSafePoints advances the safe points and returns their new values. The GC safe point never
 // exceeds the transaction safe point, since transactions may still read older versions, and neither
 // advances past a barrier.
-func (m *Member) raiseSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGCStateResponse, error) {
+func (m *Member) advanceSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGCStateResponse, error) {
 	old, second := m.safePoints, int64(time.Duration(m.now.Add(m.cfg.ClockOrigin))/time.Second)
-	begun := second + 1 // exclude the current second, so that a barrier lasts its full TTL
+	ttlStart := second + 1 // exclude the current second, so that a barrier lasts its full TTL
 	now := &pdpb.GCState{TxnSafePoint: old.GetTxnSafePoint()}
-	most := uint64(math.MaxUint64)
+	limit := uint64(math.MaxUint64)
 	for _, b := range old.GetGcBarriers() {
 		if b.GetTtlSeconds() > second && b.GetBarrierId() != req.GetBarrier().GetBarrierId() {
 			now.GcBarriers = append(now.GcBarriers, b)
-			most = min(most, b.GetBarrierTs())
+			limit = min(limit, b.GetBarrierTs())
 		}
 	}
 	if b := req.GetBarrier(); b.GetTtlSeconds() > 0 {
@@ -51,19 +51,19 @@ func (m *Member) raiseSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGCSt
 				"and at most %d barriers may exist", b.GetBarrierId(), b.GetBarrierTs(), old.GetTxnSafePoint(), gcBarriersMax)
 		}
 		b = proto.CloneOf(b)
-		b.TtlSeconds = begun + min(b.GetTtlSeconds(), math.MaxInt64-begun)
+		b.TtlSeconds = ttlStart + min(b.GetTtlSeconds(), math.MaxInt64-ttlStart)
 		now.GcBarriers = append(now.GcBarriers, b)
-		most = min(most, b.GetBarrierTs())
+		limit = min(limit, b.GetBarrierTs())
 	}
-	now.TxnSafePoint = max(now.GetTxnSafePoint(), min(req.GetRaise().GetTxnSafePoint(), most))
+	now.TxnSafePoint = max(now.GetTxnSafePoint(), min(req.GetRaise().GetTxnSafePoint(), limit))
 	now.GcSafePoint = min(now.GetTxnSafePoint(), max(old.GetGcSafePoint(), req.GetRaise().GetGcSafePoint()))
 	if !proto.Equal(old, now) {
 		m.safePoints = now
 		m.outbox.put(engine.PDKey(keySafePoints), wire.Marshal(now))
 	}
-	answer := proto.CloneOf(now)
-	for _, b := range answer.GetGcBarriers() {
-		b.TtlSeconds -= begun
+	result := proto.CloneOf(now)
+	for _, b := range result.GetGcBarriers() {
+		b.TtlSeconds -= ttlStart
 	}
-	return &pdpb.GetGCStateResponse{GcState: answer}, nil
+	return &pdpb.GetGCStateResponse{GcState: result}, nil
 }

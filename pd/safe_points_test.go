@@ -15,7 +15,7 @@ import (
 
 func TestSafePointsAreMonotonic(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	raise := func(txn, gc uint64) [2]uint64 {
 		now := h.call(&ordealpb.PDRequest{Body: &ordealpb.PDRequest_SafePoints{SafePoints: &ordealpb.SafePointsRequest{
 			Raise: &pdpb.GCState{TxnSafePoint: txn, GcSafePoint: gc},
@@ -29,33 +29,33 @@ func TestSafePointsAreMonotonic(t *testing.T) {
 	require.Equal(t, [2]uint64{10, 10}, raise(0, 0))
 }
 
-func TestBarriersHoldSafePointsBack(t *testing.T) {
+func TestGCBarriersLimitSafePoints(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
-	ask := func(req *ordealpb.SafePointsRequest) *ordealpb.PDRequest {
+	h := newMemberHarness(t)
+	newRequest := func(req *ordealpb.SafePointsRequest) *ordealpb.PDRequest {
 		return &ordealpb.PDRequest{Body: &ordealpb.PDRequest_SafePoints{SafePoints: req}}
 	}
 	raise := func(ts uint64) uint64 {
-		now := h.call(ask(&ordealpb.SafePointsRequest{Raise: &pdpb.GCState{TxnSafePoint: ts, GcSafePoint: ts}}))
+		now := h.call(newRequest(&ordealpb.SafePointsRequest{Raise: &pdpb.GCState{TxnSafePoint: ts, GcSafePoint: ts}}))
 		return now.GetSafePoints().GetGcState().GetGcSafePoint()
 	}
 	for id, ts := range map[string]uint64{"backup": 20, "other": 30} {
-		h.call(ask(&ordealpb.SafePointsRequest{Barrier: &pdpb.GCBarrierInfo{BarrierId: id, BarrierTs: ts, TtlSeconds: math.MaxInt64}}))
+		h.call(newRequest(&ordealpb.SafePointsRequest{Barrier: &pdpb.GCBarrierInfo{BarrierId: id, BarrierTs: ts, TtlSeconds: math.MaxInt64}}))
 	}
 	require.EqualValues(t, 10, raise(10))
 	require.EqualValues(t, 20, raise(100))
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, ask(&ordealpb.SafePointsRequest{
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, newRequest(&ordealpb.SafePointsRequest{
 		Barrier: &pdpb.GCBarrierInfo{BarrierId: "late", BarrierTs: 19, TtlSeconds: 100},
 	}))
 	h.crash(0)
 	require.EqualValues(t, 20, raise(100))
-	h.call(ask(&ordealpb.SafePointsRequest{Barrier: &pdpb.GCBarrierInfo{BarrierId: "backup"}}))
+	h.call(newRequest(&ordealpb.SafePointsRequest{Barrier: &pdpb.GCBarrierInfo{BarrierId: "backup"}}))
 	require.EqualValues(t, 30, raise(100))
 }
 
 func TestStoresMustShareOneAPI(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	txn := func(id uint64) *metapb.Store {
 		s := pdtest.Store(id)
 		s.Labels = append(s.Labels, &metapb.StoreLabel{Key: region.APILabel, Value: region.APITxn})
@@ -63,5 +63,5 @@ func TestStoresMustShareOneAPI(t *testing.T) {
 	}
 	h.call(putStoreAs(txn(1)))
 	h.call(putStoreAs(txn(2)))
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, putStore(3))
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, putStore(3))
 }

@@ -18,7 +18,7 @@ func tso(n uint32) *ordealpb.PDRequest {
 
 func TestTimestamps(t *testing.T) {
 	t.Parallel()
-	h := newHost(t)
+	h := newMemberHarness(t)
 	h.now = world.Time(5 * time.Millisecond)
 	get := func(n uint32) [2]int64 {
 		ts := h.call(tso(n)).GetTso().GetTimestamp()
@@ -34,7 +34,7 @@ func TestTimestamps(t *testing.T) {
 	}
 	require.Equal(t, [2]int64{6, tsoCountMax}, get(tsoCountMax), "an exhausted millisecond must roll over to the next")
 	require.Equal(t, written, h.disk.Position(), "allocating from the reserved batch must not cause a write")
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, tso(tsoCountMax+1))
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, tso(tsoCountMax+1))
 	h.crash(0)
 	require.Equal(t, [2]int64{5 + tsoBatchMS + 1, 1}, get(1))
 	h.now = h.now.Add(100 * time.Millisecond)
@@ -45,7 +45,7 @@ func TestTimestamps(t *testing.T) {
 func TestTimestampsAreMonotonic(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		h := newHost(t)
+		h := newMemberHarness(t)
 		last := [2]int64{}
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
 			switch rapid.IntRange(0, 4).Draw(t, "what") {

@@ -2,11 +2,11 @@ package raft
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// add appends m to the messages of one Ready, or merges it into one of them. A leader that advances
+// appendCoalesced appends m to the messages of one Ready, or merges it into one of them. A leader that advances
 // its commit index and then appends sends two messages where one would do, and the follower
 // responds to both although the second response subsumes the first. Raft tolerates message loss, so
 // dropping the redundant message is safe.
-func add(messages []*raftpb.Message, m *raftpb.Message) []*raftpb.Message {
+func appendCoalesced(messages []*raftpb.Message, m *raftpb.Message) []*raftpb.Message {
 	for i := len(messages) - 1; i >= 0; i-- {
 		before := messages[i]
 		if before.GetTo() != m.GetTo() {
@@ -14,10 +14,10 @@ func add(messages []*raftpb.Message, m *raftpb.Message) []*raftpb.Message {
 		}
 		if before.GetType() == m.GetType() && before.GetTerm() == m.GetTerm() {
 			switch {
-			case covers(before, m):
+			case supersedes(before, m):
 				messages[i] = m
 				return messages
-			case onlyCommits(before, m):
+			case isCommitOnly(before, m):
 				before.Commit = m.Commit
 				return messages
 			}
@@ -28,8 +28,8 @@ func add(messages []*raftpb.Message, m *raftpb.Message) []*raftpb.Message {
 	return append(messages, m)
 }
 
-// covers reports whether m makes an earlier message redundant.
-func covers(earlier, m *raftpb.Message) bool {
+// supersedes reports whether m makes an earlier message redundant.
+func supersedes(earlier, m *raftpb.Message) bool {
 	switch m.GetType() {
 	case raftpb.MsgApp:
 		return len(earlier.GetEntries()) == 0 && earlier.GetCommit() <= m.GetCommit() &&
@@ -40,8 +40,8 @@ func covers(earlier, m *raftpb.Message) bool {
 	return false
 }
 
-// onlyCommits reports whether m adds only a commit index to an earlier append.
-func onlyCommits(earlier, m *raftpb.Message) bool {
+// isCommitOnly reports whether m adds only a commit index to an earlier append.
+func isCommitOnly(earlier, m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0 && earlier.GetCommit() <= m.GetCommit() &&
 		m.GetIndex() == earlier.GetIndex()+uint64(len(earlier.GetEntries()))
 }

@@ -8,7 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-func app(to, index, commit uint64, entries int) *Message {
+func newMsgApp(to, index, commit uint64, entries int) *Message {
 	m := &Message{
 		Type: raftpb.MsgApp.Enum(), To: new(to), Term: new(uint64(5)), LogTerm: new(uint64(5)), Index: new(index), Commit: new(commit),
 	}
@@ -18,7 +18,7 @@ func app(to, index, commit uint64, entries int) *Message {
 	return m
 }
 
-func appResp(to, index uint64, reject bool) *Message {
+func newMsgAppResp(to, index uint64, reject bool) *Message {
 	m := &Message{Type: raftpb.MsgAppResp.Enum(), To: new(to), Term: new(uint64(5)), Index: new(index)}
 	if reject {
 		m.Reject = new(true)
@@ -28,45 +28,45 @@ func appResp(to, index uint64, reject bool) *Message {
 
 func TestCoalesceMessages(t *testing.T) {
 	t.Parallel()
-	later := app(2, 10, 9, 1)
+	later := newMsgApp(2, 10, 9, 1)
 	later.Term = new(uint64(6))
 	heartbeat := &Message{Type: raftpb.MsgHeartbeat.Enum(), To: new(uint64(2)), Term: new(uint64(5))}
 	for name, c := range map[string]struct{ in, want []*Message }{
 		"a commit before entries": {
-			[]*Message{app(2, 10, 9, 0), app(2, 10, 9, 2)}, []*Message{app(2, 10, 9, 2)},
+			[]*Message{newMsgApp(2, 10, 9, 0), newMsgApp(2, 10, 9, 2)}, []*Message{newMsgApp(2, 10, 9, 2)},
 		},
 		"a commit after entries": {
-			[]*Message{app(2, 10, 8, 2), app(2, 12, 9, 0)}, []*Message{app(2, 10, 9, 2)},
+			[]*Message{newMsgApp(2, 10, 8, 2), newMsgApp(2, 12, 9, 0)}, []*Message{newMsgApp(2, 10, 9, 2)},
 		},
 		"consecutive appends are not merged": {
-			[]*Message{app(2, 10, 8, 2), app(2, 12, 9, 1)}, []*Message{app(2, 10, 8, 2), app(2, 12, 9, 1)},
+			[]*Message{newMsgApp(2, 10, 8, 2), newMsgApp(2, 12, 9, 1)}, []*Message{newMsgApp(2, 10, 8, 2), newMsgApp(2, 12, 9, 1)},
 		},
 		"a commit after unrelated entries is not merged": {
-			[]*Message{app(2, 10, 8, 2), app(2, 13, 9, 0)}, []*Message{app(2, 10, 8, 2), app(2, 13, 9, 0)},
+			[]*Message{newMsgApp(2, 10, 8, 2), newMsgApp(2, 13, 9, 0)}, []*Message{newMsgApp(2, 10, 8, 2), newMsgApp(2, 13, 9, 0)},
 		},
 		"to different peers": {
-			[]*Message{app(2, 10, 9, 0), app(3, 10, 9, 2), app(2, 10, 9, 1)}, []*Message{app(2, 10, 9, 1), app(3, 10, 9, 2)},
+			[]*Message{newMsgApp(2, 10, 9, 0), newMsgApp(3, 10, 9, 2), newMsgApp(2, 10, 9, 1)}, []*Message{newMsgApp(2, 10, 9, 1), newMsgApp(3, 10, 9, 2)},
 		},
 		"different terms": {
-			[]*Message{app(2, 10, 9, 0), later}, []*Message{app(2, 10, 9, 0), later},
+			[]*Message{newMsgApp(2, 10, 9, 0), later}, []*Message{newMsgApp(2, 10, 9, 0), later},
 		},
 		"messages are not reordered": {
-			[]*Message{app(2, 10, 9, 0), heartbeat, app(2, 10, 9, 2)}, []*Message{app(2, 10, 9, 0), heartbeat, app(2, 10, 9, 2)},
+			[]*Message{newMsgApp(2, 10, 9, 0), heartbeat, newMsgApp(2, 10, 9, 2)}, []*Message{newMsgApp(2, 10, 9, 0), heartbeat, newMsgApp(2, 10, 9, 2)},
 		},
 		"answers": {
-			[]*Message{appResp(1, 10, false), appResp(1, 12, false)}, []*Message{appResp(1, 12, false)},
+			[]*Message{newMsgAppResp(1, 10, false), newMsgAppResp(1, 12, false)}, []*Message{newMsgAppResp(1, 12, false)},
 		},
 		"decreasing responses are not merged": {
-			[]*Message{appResp(1, 12, false), appResp(1, 10, false)}, []*Message{appResp(1, 12, false), appResp(1, 10, false)},
+			[]*Message{newMsgAppResp(1, 12, false), newMsgAppResp(1, 10, false)}, []*Message{newMsgAppResp(1, 12, false), newMsgAppResp(1, 10, false)},
 		},
 		"rejections are not merged": {
-			[]*Message{appResp(1, 10, true), appResp(1, 12, false), appResp(1, 13, true)},
-			[]*Message{appResp(1, 10, true), appResp(1, 12, false), appResp(1, 13, true)},
+			[]*Message{newMsgAppResp(1, 10, true), newMsgAppResp(1, 12, false), newMsgAppResp(1, 13, true)},
+			[]*Message{newMsgAppResp(1, 10, true), newMsgAppResp(1, 12, false), newMsgAppResp(1, 13, true)},
 		},
 	} {
 		var got []*Message
 		for _, m := range c.in {
-			got = add(got, proto.CloneOf(m))
+			got = appendCoalesced(got, proto.CloneOf(m))
 		}
 		require.Len(t, got, len(c.want), name)
 		for i := range got {

@@ -56,8 +56,8 @@ type ConfChange struct {
 	Context       []byte
 }
 
-// Leaves reports whether the change leaves a joint configuration.
-func (c ConfChange) Leaves() bool { return len(c.Changes) == 0 }
+// LeavesJoint reports whether the change leaves a joint configuration.
+func (c ConfChange) LeavesJoint() bool { return len(c.Changes) == 0 }
 
 // EntersJoint reports whether the change enters a joint configuration.
 func (c ConfChange) EntersJoint() bool {
@@ -69,15 +69,15 @@ func (c ConfChange) encode() *raftpb.ConfChangeV2 {
 	if c.EntersJoint() && c.ExplicitLeave {
 		v2.Transition = raftpb.ConfChangeTransitionJointExplicit.Enum()
 	}
-	for _, one := range c.Changes {
+	for _, change := range c.Changes {
 		t := raftpb.ConfChangeAddNode
-		switch one.Change {
+		switch change.Change {
 		case AddLearner:
 			t = raftpb.ConfChangeAddLearnerNode
 		case Remove:
 			t = raftpb.ConfChangeRemoveNode
 		}
-		v2.Changes = append(v2.Changes, &raftpb.ConfChangeSingle{Type: t.Enum(), NodeId: new(one.Peer)})
+		v2.Changes = append(v2.Changes, &raftpb.ConfChangeSingle{Type: t.Enum(), NodeId: new(change.Peer)})
 	}
 	return v2
 }
@@ -95,9 +95,9 @@ func DecodeConfChange(e *Entry) (ConfChange, error) {
 		ExplicitLeave: v2.GetTransition() == raftpb.ConfChangeTransitionJointExplicit,
 		Context:       v2.GetContext(),
 	}
-	for _, one := range v2.GetChanges() {
-		to := PeerChange{Peer: one.GetNodeId()}
-		switch one.GetType() {
+	for _, change := range v2.GetChanges() {
+		to := PeerChange{Peer: change.GetNodeId()}
+		switch change.GetType() {
 		case raftpb.ConfChangeAddNode:
 			to.Change = AddVoter
 		case raftpb.ConfChangeAddLearnerNode:
@@ -105,7 +105,7 @@ func DecodeConfChange(e *Entry) (ConfChange, error) {
 		case raftpb.ConfChangeRemoveNode:
 			to.Change = Remove
 		default:
-			return ConfChange{}, fmt.Errorf("decode conf change at index %d: unsupported type %v", e.GetIndex(), one.GetType())
+			return ConfChange{}, fmt.Errorf("decode conf change at index %d: unsupported type %v", e.GetIndex(), change.GetType())
 		}
 		c.Changes = append(c.Changes, to)
 	}
@@ -120,34 +120,34 @@ func (g *Group) ProposeConfChange(token uint64, cc ConfChange) error {
 	if g.rn.BasicStatus().RaftState != etcd.StateLeader {
 		return ErrNotLeader
 	}
-	if !g.ownTermApplied() || g.changePending() {
+	if !g.hasAppliedCurrentTerm() || g.hasPendingConfChange() {
 		return ErrBusy
 	}
-	if cc.Leaves() != g.Joint() {
+	if cc.LeavesJoint() != g.Joint() {
 		return ErrRefused
 	}
 	return g.propose(token, &raftpb.Entry{Type: raftpb.EntryConfChangeV2.Enum(), Data: mustMarshal(cc.encode())})
 }
 
-// changePending reports whether this leader has an unapplied conf change, including one that leaves
+// hasPendingConfChange reports whether this leader has an unapplied conf change, including one that leaves
 // a joint configuration. The library would accept a second change but replace it with an empty
 // entry. Once an entry of the current term is applied, no change from an earlier term is pending.
-func (g *Group) changePending() bool {
-	if slices.ContainsFunc(g.proposed, func(p proposal) bool { return p.change }) {
+func (g *Group) hasPendingConfChange() bool {
+	if slices.ContainsFunc(g.proposed, func(p proposal) bool { return p.isConfChange }) {
 		return true
 	}
-	return g.changeAt.Term == g.term && g.changeAt.Index > g.applied.Index
+	return g.lastConfChange.Term == g.term && g.lastConfChange.Index > g.applied.Index
 }
 
 // ApplyConfChange applies a committed change and returns the new membership. The owner calls it
 // while applying the entry, unless it rejects the change.
 func (g *Group) ApplyConfChange(cc ConfChange) *ConfState {
-	g.changing = true
+	g.applyingConfChange = true
 	g.log.conf = g.rn.ApplyConfChange(cc.encode())
-	g.changing = false
-	g.reads.restart()
+	g.applyingConfChange = false
+	g.reads.requeueRounds()
 	g.DropLease()
-	g.fixJitter()
+	g.resetElectionTimeout()
 	return g.log.conf
 }
 
@@ -191,11 +191,11 @@ func (g *Group) TransferLeader(peer uint64) error {
 		return ErrRefused
 	}
 	// The pending change may remove the target peer.
-	if !g.ownTermApplied() || g.changePending() {
+	if !g.hasAppliedCurrentTerm() || g.hasPendingConfChange() {
 		return ErrBusy
 	}
-	g.forbidLease()
+	g.disableLeaseForTerm()
 	g.rn.TransferLeader(peer)
-	g.fixJitter()
+	g.resetElectionTimeout()
 	return nil
 }

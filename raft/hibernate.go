@@ -10,7 +10,7 @@ import (
 // monitored by other means.
 func (g *Group) CanHibernate() bool {
 	last := g.log.lastIndex()
-	if g.applied.Index != last || !g.ownTermApplied() || g.busy() || len(g.log.conf.GetVotersOutgoing()) > 0 {
+	if g.applied.Index != last || !g.hasAppliedCurrentTerm() || g.hasPendingWork() || len(g.log.conf.GetVotersOutgoing()) > 0 {
 		return false
 	}
 	st := g.rn.BasicStatus()
@@ -28,12 +28,12 @@ func (g *Group) CanHibernate() bool {
 // CanHibernateAt reports whether this follower can hibernate with a leader that has the given term
 // and last index. The follower's log must end at the same index and be fully committed and applied.
 func (g *Group) CanHibernateAt(term, last uint64) bool {
-	return g.role == etcd.StateFollower && g.lead != 0 && g.term == term && !g.busy() &&
-		g.log.lastIndex() == last && g.applied.Index == last && g.log.hard.GetCommit() == last
+	return g.role == etcd.StateFollower && g.lead != 0 && g.term == term && !g.hasPendingWork() &&
+		g.log.lastIndex() == last && g.applied.Index == last && g.log.hardState.GetCommit() == last
 }
 
-// busy reports whether the group has output for Ready, or has pending proposals or reads.
-func (g *Group) busy() bool {
+// hasPendingWork reports whether the group has output for Ready, or has pending proposals or reads.
+func (g *Group) hasPendingWork() bool {
 	return len(g.proposed) > 0 || len(g.reads.rounds) > 0 || g.reads.size() > 0 || g.HasReady()
 }
 
@@ -57,5 +57,5 @@ func (g *Group) LeaderSilent() {
 			g.rn.Tick()
 		}
 	}
-	g.fixJitter()
+	g.resetElectionTimeout()
 }

@@ -47,21 +47,21 @@ func (m *logModel) append(*rapid.T) {
 	m.commit(func(b *engine.Batch) { m.l.append(b, es) })
 	m.entries = append(m.entries[:first-m.truncated.Index-1:first-m.truncated.Index-1], es...)
 	if rapid.Bool().Draw(m.t, "durable") {
-		m.l.tail.stable = m.last()
+		m.l.cache.stable = m.last()
 	}
 }
 
 func (m *logModel) apply(*rapid.T) {
-	if m.applied = max(m.applied, m.truncated.Index); m.applied < m.l.tail.stable {
-		m.applied = rapid.Uint64Range(m.applied, m.l.tail.stable).Draw(m.t, "applied")
+	if m.applied = max(m.applied, m.truncated.Index); m.applied < m.l.cache.stable {
+		m.applied = rapid.Uint64Range(m.applied, m.l.cache.stable).Draw(m.t, "applied")
 	}
-	m.l.tail.trim(m.l, m.applied)
-	require.LessOrEqual(m.t, m.l.tail.bytes, 2*m.max+m.bytes(min(m.applied, m.l.tail.stable)))
+	m.l.cache.trim(m.l, m.applied)
+	require.LessOrEqual(m.t, m.l.cache.bytes, 2*m.max+m.bytesAfter(min(m.applied, m.l.cache.stable)))
 }
 
-func (m *logModel) bytes(behind uint64) (n uint64) {
+func (m *logModel) bytesAfter(index uint64) (n uint64) {
 	for _, e := range m.entries {
-		if e.GetIndex() > behind {
+		if e.GetIndex() > index {
 			n += uint64(proto.Size(e))
 		}
 	}
@@ -73,16 +73,16 @@ func (m *logModel) compact(*rapid.T) {
 		return
 	}
 	to := rapid.Uint64Range(m.truncated.Index+1, m.applied).Draw(m.t, "to")
-	gone := m.entries[:to-m.truncated.Index]
-	at := ID{Index: to, Term: gone[len(gone)-1].GetTerm()}
+	removed := m.entries[:to-m.truncated.Index]
+	at := ID{Index: to, Term: removed[len(removed)-1].GetTerm()}
 	m.commit(func(b *engine.Batch) { m.l.compact(b, at) })
-	m.entries, m.truncated = m.entries[len(gone):], at
+	m.entries, m.truncated = m.entries[len(removed):], at
 }
 
 func (m *logModel) restart(*rapid.T) {
 	m.term++
 	at := ID{Index: m.last() + 3, Term: m.term}
-	m.commit(func(b *engine.Batch) { m.l.restart(b, at) })
+	m.commit(func(b *engine.Batch) { m.l.resetToSnapshot(b, at) })
 	m.entries, m.truncated, m.applied = nil, at, at.Index
 }
 
@@ -97,7 +97,7 @@ func (m *logModel) check(*rapid.T) {
 	last, err := m.l.LastIndex()
 	require.NoError(m.t, err)
 	require.Equal(m.t, m.last(), last)
-	require.Equal(m.t, m.bytes(m.truncated.Index), m.l.bytes)
+	require.Equal(m.t, m.bytesAfter(m.truncated.Index), m.l.bytes)
 	term, err := m.l.Term(m.truncated.Index)
 	require.NoError(m.t, err)
 	require.Equal(m.t, m.truncated.Term, term)
@@ -127,9 +127,9 @@ func (m *logModel) check(*rapid.T) {
 	for i := range want {
 		require.True(m.t, proto.Equal(want[i], got[i]), "entry %d", want[i].GetIndex())
 	}
-	keep := m.l.keepBytes(size)
-	require.LessOrEqual(m.t, m.bytes(keep), size)
-	require.True(m.t, keep == m.truncated.Index || m.bytes(keep-1) > size)
+	keep := m.l.firstIndexWithin(size)
+	require.LessOrEqual(m.t, m.bytesAfter(keep), size)
+	require.True(m.t, keep == m.truncated.Index || m.bytesAfter(keep-1) > size)
 }
 
 // TestLogMatchesModel checks that a log behaves like a fully in-memory log, regardless of which
@@ -163,8 +163,8 @@ func TestLogMissingOnDisk(t *testing.T) {
 	b := eng.NewBatch()
 	l.append(b, []*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(1))}, {Index: new(uint64(2)), Term: new(uint64(1))}})
 	eng.Commit(b)
-	l.tail.stable = 2
-	l.tail.trim(l, 2)
+	l.cache.stable = 2
+	l.cache.trim(l, 2)
 	b.Delete(engine.RaftLogKey(7, 2))
 	eng.Commit(b)
 	require.PanicsWithValue(t, "raft: region 7: entries [1, 3) of log (0, 2] missing on disk: got 1, <nil>",

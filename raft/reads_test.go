@@ -12,7 +12,7 @@ import (
 // restart does not confirm a later read, for which its index is stale.
 func TestReadIndexResponseFromBeforeRestart(t *testing.T) {
 	t.Parallel()
-	s := &script{cut: map[uint64]bool{}}
+	s := &script{isolated: map[uint64]bool{}}
 	do := func(line string) {
 		t.Helper()
 		cmd, args, err := datadriven.ParseLine(line)
@@ -23,14 +23,14 @@ func TestReadIndexResponseFromBeforeRestart(t *testing.T) {
 		do(line)
 	}
 	p := s.byID(2)
-	ask := func(token uint64) (context []byte) {
+	requestRead := func(token uint64) (context []byte) {
 		t.Helper()
 		require.NoError(t, p.g.Read(token, true))
 		require.True(t, p.g.HasReady())
 		p.g.Ready(p.eng.NewBatch())
 		return p.g.readContext(p.g.reads.seq)
 	}
-	answer := func(index uint64, context []byte) []ConfirmedRead {
+	respond := func(index uint64, context []byte) []ConfirmedRead {
 		t.Helper()
 		p.g.Step(&Message{
 			Type: raftpb.MsgReadIndexResp.Enum(), From: new(uint64(1)), To: new(uint64(2)), Term: new(p.g.Term()),
@@ -42,12 +42,12 @@ func TestReadIndexResponseFromBeforeRestart(t *testing.T) {
 		rd := p.g.Ready(p.eng.NewBatch())
 		return rd.Reads
 	}
-	early := ask(71)
+	early := requestRead(71)
 	for _, line := range []string{"propose 1 b", "crash 2", "propose 1 c", "restart 2", "tick 1"} {
 		do(line)
 	}
-	late := ask(72)
+	late := requestRead(72)
 	require.Equal(t, early[16:], late[16:], "both incarnations start at sequence number 1")
-	require.Empty(t, answer(7, early))
-	require.Equal(t, []ConfirmedRead{{Token: 72, Index: 9}}, answer(9, late))
+	require.Empty(t, respond(7, early))
+	require.Equal(t, []ConfirmedRead{{Token: 72, Index: 9}}, respond(9, late))
 }

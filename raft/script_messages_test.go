@@ -10,16 +10,16 @@ import (
 	"ordeal/internal/engine"
 )
 
-// fill writes the initial state from a peer's input line to its disk: term, vote, commit index, and
+// writeInitialState writes the initial state from a peer's input line to its disk: term, vote, commit index, and
 // the entries after InitialIndex, given by their terms. Entries with the same index and term are
 // identical.
-func (s *script) fill(m *member, lines string) {
+func (s *script) writeInitialState(m *member, lines string) {
 	for line := range strings.Lines(lines) {
 		id, args, err := datadriven.ParseLine(line)
 		if err != nil {
 			panic(err)
 		}
-		if number(id) != m.id {
+		if mustParseUint(id) != m.id {
 			continue
 		}
 		eng, err := m.disk.Open()
@@ -28,9 +28,9 @@ func (s *script) fill(m *member, lines string) {
 		}
 		b := eng.NewBatch()
 		b.Put(engine.HardStateKey(1), mustMarshal(&raftpb.HardState{
-			Term: new(value(args, "term")), Vote: new(value(args, "vote")), Commit: new(max(m.applied.Index, value(args, "commit"))),
+			Term: new(uintArg(args, "term")), Vote: new(uintArg(args, "vote")), Commit: new(max(m.applied.Index, uintArg(args, "commit"))),
 		}))
-		for _, e := range entries(m.trunc, args, "log") {
+		for _, e := range entriesArg(m.truncated, args, "log") {
 			b.Put(engine.RaftLogKey(1, e.GetIndex()), mustMarshal(e))
 		}
 		eng.Commit(b)
@@ -39,8 +39,8 @@ func (s *script) fill(m *member, lines string) {
 	}
 }
 
-// values returns the values of the named argument, or nil if it is absent.
-func values(args []datadriven.CmdArg, name string) []string {
+// argValues returns the values of the named argument, or nil if it is absent.
+func argValues(args []datadriven.CmdArg, name string) []string {
 	for _, a := range args {
 		if a.Key == name {
 			return a.Vals
@@ -49,30 +49,30 @@ func values(args []datadriven.CmdArg, name string) []string {
 	return nil
 }
 
-// value returns the named numeric argument, or 0 if it is absent.
-func value(args []datadriven.CmdArg, name string) uint64 {
-	if v := values(args, name); len(v) > 0 {
-		return number(v[0])
+// uintArg returns the named numeric argument, or 0 if it is absent.
+func uintArg(args []datadriven.CmdArg, name string) uint64 {
+	if v := argValues(args, name); len(v) > 0 {
+		return mustParseUint(v[0])
 	}
 	return 0
 }
 
 // positionArg parses an argument of the form INDEX/TERM.
 func positionArg(args []datadriven.CmdArg, name string) ID {
-	v := values(args, name)
+	v := argValues(args, name)
 	if len(v) == 0 {
 		return ID{}
 	}
 	i, t, _ := strings.Cut(v[0], "/")
-	return ID{Index: number(i), Term: number(t)}
+	return ID{Index: mustParseUint(i), Term: mustParseUint(t)}
 }
 
-// entries builds consecutive entries starting at after.Index+1, with the terms in the named
+// entriesArg builds consecutive entries starting at after.Index+1, with the terms in the named
 // argument.
-func entries(after ID, args []datadriven.CmdArg, name string) []*Entry {
+func entriesArg(after ID, args []datadriven.CmdArg, name string) []*Entry {
 	var out []*Entry
-	for i, v := range values(args, name) {
-		at := ID{Index: after.Index + uint64(i) + 1, Term: number(v)}
+	for i, v := range argValues(args, name) {
+		at := ID{Index: after.Index + uint64(i) + 1, Term: mustParseUint(v)}
 		out = append(out, &Entry{Index: new(at.Index), Term: new(at.Term), Data: fmt.Appendf(nil, "%d/%d", at.Index, at.Term)})
 	}
 	return out
@@ -90,14 +90,14 @@ func (s *script) step(m *member, d *datadriven.TestData) {
 	after := positionArg(args, "after")
 	msg := &Message{
 		Type: raftpb.MessageType(raftpb.MessageType_value[d.CmdArgs[1].Key]).Enum(), To: new(m.id),
-		From: new(value(args, "from")), Term: new(value(args, "term")), Commit: new(value(args, "commit")),
-		Index: new(after.Index), LogTerm: new(after.Term), Entries: entries(after, args, "entries"),
+		From: new(uintArg(args, "from")), Term: new(uintArg(args, "term")), Commit: new(uintArg(args, "commit")),
+		Index: new(after.Index), LogTerm: new(after.Term), Entries: entriesArg(after, args, "entries"),
 		Reject: new(d.HasArg("reject")),
 	}
 	if msg.GetType() == raftpb.MsgSnap {
 		conf := &ConfState{}
-		for _, v := range values(args, "voters") {
-			conf.Voters = append(conf.Voters, number(v))
+		for _, v := range argValues(args, "voters") {
+			conf.Voters = append(conf.Voters, mustParseUint(v))
 		}
 		msg.Snapshot = &raftpb.Snapshot{
 			Data:     []byte("from a snapshot"),
@@ -108,8 +108,8 @@ func (s *script) step(m *member, d *datadriven.TestData) {
 	s.settle()
 }
 
-// message formats a message.
-func message(m *Message) string {
+// formatMessage formats a message.
+func formatMessage(m *Message) string {
 	out := fmt.Sprintf("%d>%d %s term %d", m.GetFrom(), m.GetTo(), m.GetType(), m.GetTerm())
 	switch m.GetType() {
 	case raftpb.MsgApp, raftpb.MsgVote, raftpb.MsgPreVote:
@@ -132,8 +132,8 @@ func message(m *Message) string {
 	return out
 }
 
-// logs prints each peer's hard state and the index and term of its log entries.
-func (s *script) logs() {
+// printLogs prints each peer's hard state and the index and term of its log entries.
+func (s *script) printLogs() {
 	for _, m := range s.peers {
 		var out strings.Builder
 		list, _ := m.g.Entries(m.g.Truncated().Index, m.g.LastIndex())

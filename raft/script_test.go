@@ -23,7 +23,7 @@ func TestScripts(t *testing.T) {
 			return // fuzz corpus file
 		}
 		t.Parallel()
-		s := &script{cut: map[uint64]bool{}}
+		s := &script{isolated: map[uint64]bool{}}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string { return s.run(t, d) })
 	})
 }
@@ -31,8 +31,8 @@ func TestScripts(t *testing.T) {
 // script is a group of peers connected by a network that delivers messages in rounds. A crash loses
 // unsynced writes, and the "stall" command prevents a peer's disk from syncing.
 type script struct {
-	peers []*member
-	cut   map[uint64]bool
+	peers    []*member
+	isolated map[uint64]bool
 	// printMessages causes messages to be printed instead of delivered.
 	printMessages bool
 	out           strings.Builder
@@ -50,12 +50,12 @@ type member struct {
 	stalled bool
 	down    bool
 	// data is the state machine: the payloads in order.
-	data    []string
-	applied ID
-	trunc   ID
-	conf    *ConfState
-	leading bool
-	leases  Leases
+	data      []string
+	applied   ID
+	truncated ID
+	conf      *ConfState
+	isLeader  bool
+	leases    Leases
 }
 
 func (s *script) run(t *testing.T, d *datadriven.TestData) string {
@@ -86,7 +86,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "step":
 		s.step(s.peer(d), d)
 	case "logs":
-		s.logs()
+		s.printLogs()
 	case "propose": // propose N data [data...]
 		s.propose(s.peer(d), d.CmdArgs[1:])
 	case "read": // read N [any-replica]
@@ -99,10 +99,10 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.printf("transfer: %v", s.peer(d).g.TransferLeader(to))
 		s.settle()
 	case "change": // change N [explicit] add|add-learner|remove=ID ...
-		s.change(s.peer(d), d.CmdArgs[1:])
+		s.proposeConfChange(s.peer(d), d.CmdArgs[1:])
 	case "cut", "heal":
 		for _, a := range d.CmdArgs {
-			s.cut[number(a.Key)] = d.Cmd == "cut"
+			s.isolated[mustParseUint(a.Key)] = d.Cmd == "cut"
 		}
 	case "stall":
 		s.peer(d).stalled = true
@@ -120,13 +120,13 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		m := s.peer(d)
 		b := m.eng.NewBatch()
 		if at, ok := m.g.Compact(b, to); ok {
-			m.trunc = at
+			m.truncated = at
 		} else {
 			s.printf("not compacted")
 		}
 		m.eng.Commit(b)
 	case "status":
-		s.status()
+		s.printStatus()
 	default:
 		d.Fatalf(t, "unknown command %s", d.Cmd)
 	}
@@ -135,7 +135,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 
 func (s *script) printf(format string, args ...any) { fmt.Fprintf(&s.out, format+"\n", args...) }
 
-func number(s string) uint64 {
+func mustParseUint(s string) uint64 {
 	n, err := strconv.ParseUint(s, 10, 64)
 	if err != nil {
 		panic("script: invalid number: " + s)
@@ -143,7 +143,7 @@ func number(s string) uint64 {
 	return n
 }
 
-func (s *script) peer(d *datadriven.TestData) *member { return s.byID(number(d.CmdArgs[0].Key)) }
+func (s *script) peer(d *datadriven.TestData) *member { return s.byID(mustParseUint(d.CmdArgs[0].Key)) }
 
 func (s *script) byID(id uint64) *member {
 	for _, m := range s.peers {
@@ -159,10 +159,10 @@ func (s *script) byID(id uint64) *member {
 func (s *script) newGroup(d *datadriven.TestData) {
 	conf := &ConfState{}
 	s.peers = nil
-	clear(s.cut)
+	clear(s.isolated)
 	for _, a := range d.CmdArgs {
 		for _, v := range a.Vals {
-			m := &member{id: number(v), disk: engine.NewSimDisk(), conf: &ConfState{}}
+			m := &member{id: mustParseUint(v), disk: engine.NewSimDisk(), conf: &ConfState{}}
 			if d.HasArg("leases") {
 				m.leases = Leases{Length: 8 * time.Second, Promise: 10}
 			}
@@ -170,14 +170,14 @@ func (s *script) newGroup(d *datadriven.TestData) {
 				conf.Voters = append(conf.Voters, m.id)
 				m.conf = conf
 				m.applied = ID{Index: InitialIndex, Term: InitialTerm}
-				m.trunc = m.applied
+				m.truncated = m.applied
 			}
 			s.peers = append(s.peers, m)
 		}
 	}
 	for _, m := range s.peers {
 		m.conf = proto.CloneOf(m.conf)
-		s.fill(m, d.Input)
+		s.writeInitialState(m, d.Input)
 		s.start(m)
 	}
 }
@@ -193,7 +193,7 @@ func (s *script) start(m *member) {
 	m.g, err = Open(Config{
 		Region: 1, Peer: m.id, ElectionTicks: 10, HeartbeatTicks: 1, Nonce: m.disk.Position() + 1, Leases: &m.leases,
 		Jitter: func(term uint64) int { return int((m.id + term) % 10) },
-		Conf:   m.conf, Applied: m.applied, Truncated: m.trunc,
+		Conf:   m.conf, Applied: m.applied, Truncated: m.truncated,
 		Snapshot: func() []byte { return []byte(strings.Join(m.data, " ")) },
 	}, m.eng)
 	if err != nil {
@@ -217,8 +217,8 @@ func (s *script) propose(m *member, args []datadriven.CmdArg) {
 	s.settle()
 }
 
-// change proposes a membership change. With no changes, it leaves the joint configuration.
-func (s *script) change(m *member, args []datadriven.CmdArg) {
+// proposeConfChange proposes a membership change. With no changes, it leaves the joint configuration.
+func (s *script) proposeConfChange(m *member, args []datadriven.CmdArg) {
 	kinds := map[string]Change{"add": AddVoter, "add-learner": AddLearner, "remove": Remove}
 	cc := ConfChange{Context: []byte("made by a script")}
 	for _, a := range args {
@@ -226,18 +226,18 @@ func (s *script) change(m *member, args []datadriven.CmdArg) {
 			cc.ExplicitLeave = true
 			continue
 		}
-		cc.Changes = append(cc.Changes, PeerChange{Change: kinds[a.Key], Peer: number(a.Vals[0])})
+		cc.Changes = append(cc.Changes, PeerChange{Change: kinds[a.Key], Peer: mustParseUint(a.Vals[0])})
 	}
 	s.token++
 	if err := m.g.ProposeConfChange(s.token, cc); err != nil {
-		s.printf("%s: %v", describe(cc), err)
+		s.printf("%s: %v", formatConfChange(cc), err)
 	}
 	s.settle()
 }
 
-// describe formats a conf change.
-func describe(cc ConfChange) string {
-	if cc.Leaves() {
+// formatConfChange formats a conf change.
+func formatConfChange(cc ConfChange) string {
+	if cc.LeavesJoint() {
 		if cc.Context == nil {
 			return "auto-leave"
 		}
@@ -258,15 +258,15 @@ func (s *script) settle() {
 	for busy := true; busy; {
 		busy = false
 		for _, m := range s.peers {
-			if !m.down && s.turn(m) {
+			if !m.down && s.runIteration(m) {
 				busy = true
 			}
 		}
 	}
 }
 
-// turn runs one iteration of an owner's event loop: step, ready, write, apply, sync and send.
-func (s *script) turn(m *member) bool {
+// runIteration runs one iteration of an owner's event loop: step, ready, write, apply, sync and send.
+func (s *script) runIteration(m *member) bool {
 	in := m.inbox
 	m.inbox = nil
 	for _, msg := range in {
@@ -277,7 +277,7 @@ func (s *script) turn(m *member) bool {
 		busy = true
 		b := m.eng.NewBatch()
 		rd := m.g.Ready(b)
-		s.ready(m, &rd)
+		s.handleReady(m, &rd)
 		m.eng.Commit(b)
 	}
 	if !m.stalled && len(m.waiting) > 0 {
@@ -292,10 +292,10 @@ func (s *script) turn(m *member) bool {
 	return busy
 }
 
-func (s *script) ready(m *member, rd *Ready) {
-	if m.leading != m.g.IsLeader() {
-		m.leading = m.g.IsLeader()
-		s.printf("%d is leader: %v, term %d", m.id, m.leading, m.g.Term())
+func (s *script) handleReady(m *member, rd *Ready) {
+	if m.isLeader != m.g.IsLeader() {
+		m.isLeader = m.g.IsLeader()
+		s.printf("%d is leader: %v, term %d", m.id, m.isLeader, m.g.Term())
 		for _, tok := range m.g.DropReads(false) {
 			s.printf("%d dropped read %d", m.id, tok)
 		}
@@ -303,7 +303,7 @@ func (s *script) ready(m *member, rd *Ready) {
 	if rd.Snapshot != nil {
 		m.data = strings.Fields(string(rd.Snapshot.GetData()))
 		m.applied = ID{Index: rd.Snapshot.GetMetadata().GetIndex(), Term: rd.Snapshot.GetMetadata().GetTerm()}
-		m.trunc, m.conf = m.applied, rd.Snapshot.GetMetadata().GetConfState()
+		m.truncated, m.conf = m.applied, rd.Snapshot.GetMetadata().GetConfState()
 		s.printf("%d applied snapshot at %d", m.id, m.applied.Index)
 	}
 	s.send(m, rd.Send)
@@ -319,7 +319,7 @@ func (s *script) ready(m *member, rd *Ready) {
 				panic(err)
 			}
 			m.conf = m.g.ApplyConfChange(cc)
-			s.printf("%d applied %s", m.id, describe(cc))
+			s.printf("%d applied %s", m.id, formatConfChange(cc))
 		} else if len(e.GetData()) > 0 {
 			m.data = append(m.data, string(e.GetData()))
 		}
@@ -343,17 +343,17 @@ func (s *script) send(from *member, msgs []*Message) {
 	for _, msg := range msgs {
 		to := s.byID(msg.GetTo())
 		if s.printMessages {
-			s.printf("%s", message(msg))
+			s.printf("%s", formatMessage(msg))
 			continue
 		}
-		if to == nil || to.down || s.cut[from.id] || s.cut[to.id] {
+		if to == nil || to.down || s.isolated[from.id] || s.isolated[to.id] {
 			continue
 		}
 		to.inbox = append(to.inbox, proto.CloneOf(msg))
 	}
 }
 
-func (s *script) status() {
+func (s *script) printStatus() {
 	for _, m := range s.peers {
 		if m.down {
 			s.printf("%d: down", m.id)

@@ -61,11 +61,11 @@ const (
 	batchRetiredPct = 2 // read a retired key
 	batchPutPct     = 27
 	batchDeletePct  = 1
-	// batchAlonePct is the share of writes to the companion alone.
-	batchAlonePct   = 18
-	batchGetPct     = 16
-	batchScanPct    = 16
-	batchReversePct = 16
+	// batchCompanionPct is the share of writes to the companion alone.
+	batchCompanionPct = 18
+	batchGetPct       = 16
+	batchScanPct      = 16
+	batchReversePct   = 16
 	// batchLimitMax bounds the limits of scans, some of which are smaller than a group.
 	batchLimitMax = 2 * groupKeys
 )
@@ -74,24 +74,24 @@ func (b *batchClient) step() {
 	key, last := b.use(b.Rand.IntN(len(b.slots)))
 	g, d := groupOf(key), b.roll()
 	switch {
-	case d.in(batchRetiredPct) && len(b.Keys.retired) > 0:
+	case d.selects(batchRetiredPct) && len(b.Keys.retired) > 0:
 		b.getRetired()
-	case d.in(batchPutPct) && !b.reads():
+	case d.selects(batchPutPct) && !b.isReadOnly():
 		b.putGroup(g)
-	case d.in(batchDeletePct) && !b.reads():
+	case d.selects(batchDeletePct) && !b.isReadOnly():
 		b.deleteGroup(g)
-	case d.in(batchAlonePct) && !b.reads():
-		b.writeAlone(g, last)
-	case d.in(batchGetPct):
+	case d.selects(batchCompanionPct) && !b.isReadOnly():
+		b.writeCompanion(g, last)
+	case d.selects(batchGetPct):
 		b.getGroup(g)
-	case d.in(batchScanPct):
+	case d.selects(batchScanPct):
 		limit := 1 + b.Rand.IntN(batchLimitMax)
-		pairs, atOnce := b.scan(g.prefix, g.end(), limit, false)
-		b.checkWhole(g, "scan", pairs, limit, atOnce)
-	case d.in(batchReversePct):
+		pairs, isAtomic := b.scan(g.prefix, g.end(), limit, false)
+		b.checkAtomic(g, "scan", pairs, limit, isAtomic)
+	case d.selects(batchReversePct):
 		limit := 1 + b.Rand.IntN(batchLimitMax)
-		pairs, atOnce := b.scan(g.prefix, g.end(), limit, true)
-		b.checkWhole(g, "reverse scan", pairs, limit, atOnce)
+		pairs, isAtomic := b.scan(g.prefix, g.end(), limit, true)
+		b.checkAtomic(g, "reverse scan", pairs, limit, isAtomic)
 	case b.Rand.IntN(2) == 0:
 		*last = b.get(g.companion())
 	default:
@@ -99,26 +99,26 @@ func (b *batchClient) step() {
 	}
 }
 
-// aloneWrites is the mix of conditional writes to a companion key. Another companionRecreatePct
+// companionWrites is the mix of conditional writes to a companion key. Another companionRecreatePct
 // percent delete and recreate the key, and the rest are puts.
-var aloneWrites = writeMix{cas: 55, compareAndDelete: 15, wrong: 25}
+var companionWrites = writeMix{cas: 55, compareAndDelete: 15, mismatchPct: 25}
 
-const aloneRenewPct = 10
+const companionRecreatePct = 10
 
-// writeAlone writes a group's companion, and updates *last, the client's knowledge of it.
-func (b *batchClient) writeAlone(g group, last *keyState) {
+// writeCompanion writes a group's companion, and updates *last, the client's knowledge of it.
+func (b *batchClient) writeCompanion(g group, last *keyState) {
 	switch d := b.roll(); {
-	case b.tryWrite(d, aloneWrites, g.companion(), last):
-	case d.in(aloneRenewPct):
-		*last = b.renew(g)
+	case b.tryWrite(d, companionWrites, g.companion(), last):
+	case d.selects(companionRecreatePct):
+		*last = b.recreateCompanion(g)
 	default:
 		*last = b.put(g.companion(), b.value())
 	}
 }
 
-// renew writes a group's companion, deletes a range that contains only that key, and writes it
+// recreateCompanion writes a group's companion, deletes a range that contains only that key, and writes it
 // again if it is absent. The result must be the same if a store applies all three in one batch.
-func (b *batchClient) renew(g group) keyState {
+func (b *batchClient) recreateCompanion(g group) keyState {
 	key := g.companion()
 	b.put(key, b.value())
 	op := b.begin(checker.Op{Kind: checker.Delete, Key: key})
@@ -147,7 +147,7 @@ func (b *batchClient) deleteGroup(g group) {
 	w.deleting++
 	_, err := b.deleteRange(g.prefix, g.endOfAll())
 	b.endAll(ops, err)
-	b.report(w.deleted(b.atomic(err)))
+	b.report(w.finishDeletion(b.wasAtomic(err)))
 }
 
 func (b *batchClient) getGroup(g group) {
@@ -164,13 +164,13 @@ func (b *batchClient) getGroup(g group) {
 	}
 	b.endAll(ops, err)
 	b.checkSnapshot("batch get", err)
-	b.checkWhole(g, "batch get", pairs, groupKeys, b.atomic(err))
+	b.checkAtomic(g, "batch get", pairs, groupKeys, b.wasAtomic(err))
 }
 
-// checkWhole reports a violation if an atomic read of a group observed parts of several batches, or
+// checkAtomic reports a violation if an atomic read of a group observed parts of several batches, or
 // only part of one. pairs must be in ascending order.
-func (b *batchClient) checkWhole(g group, what string, pairs []checker.KV, limit int, atOnce bool) {
-	if !atOnce || len(pairs) == 0 || b.torn {
+func (b *batchClient) checkAtomic(g group, what string, pairs []checker.KV, limit int, isAtomic bool) {
+	if !isAtomic || len(pairs) == 0 || b.torn {
 		return // the read failed, was not atomic, or returned nothing
 	}
 	b.Keys.batches++
@@ -179,15 +179,15 @@ func (b *batchClient) checkWhole(g group, what string, pairs []checker.KV, limit
 		whole = whole && batchOf(p) == batchOf(pairs[0])
 	}
 	if b.torn = !whole; b.torn {
-		b.report(b.Keys.atomicityOf(g).seen(fmt.Sprintf(
+		b.report(b.Keys.atomicityOf(g).recordTornRead(fmt.Sprintf(
 			"%s of client %d saw a torn batch at %s: of the %d keys of %s, which are only written together, %v",
 			what, b.ID, b.Proc.Now(), groupKeys, g.prefix, pairs)))
 	}
 }
 
 // report fails the run for each torn read.
-func (b *batchClient) report(sightings []string) {
-	for _, torn := range sightings {
+func (b *batchClient) report(tornReads []string) {
+	for _, torn := range tornReads {
 		b.Fail(AtomicBatches, "%s", torn)
 	}
 }

@@ -14,7 +14,7 @@ import (
 // TestTornBatchesAreReported checks which atomic reads of a group count as torn.
 func TestTornBatchesAreReported(t *testing.T) {
 	t.Parallel()
-	g := groupOf(coarse.hotKey("/b", 3, 8, 2))
+	g := groupOf(coarseGrid.hotKey("/b", 3, 8, 2))
 	pairs := func(tags ...string) (kvs []checker.KV) {
 		for i, tag := range tags {
 			kvs = append(kvs, checker.KV{Key: g.key(i), Value: fmt.Sprintf("%s.%d", tag, i)})
@@ -40,7 +40,7 @@ func TestTornBatchesAreReported(t *testing.T) {
 		ctx := &Ctx{Proc: noProc{}, Keys: NewKeySet(), Fail: func(checker.Property, string, ...any) { reports++ }}
 		b := &batchClient{hotSet: hotSet{Ctx: ctx}}
 		for range 2 {
-			b.checkWhole(g, "scan", c.pairs, c.limit, c.atOnce)
+			b.checkAtomic(g, "scan", c.pairs, c.limit, c.atOnce)
 		}
 		require.Equal(t, c.torn, reports == 1, "%s: %d reports", c.what, reports)
 	}
@@ -51,32 +51,32 @@ func TestTornBatchesAreReported(t *testing.T) {
 // batch was written.
 func TestMultiPartDeletions(t *testing.T) {
 	t.Parallel()
-	g := groupOf(coarse.hotKey("/b", 3, 8, 2))
+	g := groupOf(coarseGrid.hotKey("/b", 3, 8, 2))
 	for _, c := range []struct {
 		what          string
-		do            func(w *atomicity) [][]string
+		do            func(w *atomicityTracker) [][]string
 		before, after int // reports before and after the last step
 	}{
-		{"seen during an atomic deletion", func(w *atomicity) [][]string {
+		{"seen during an atomic deletion", func(w *atomicityTracker) [][]string {
 			w.deleting++
-			return [][]string{w.seen("torn"), w.deleted(true)}
+			return [][]string{w.recordTornRead("torn"), w.finishDeletion(true)}
 		}, 0, 1},
-		{"seen during a multi-part deletion", func(w *atomicity) [][]string {
+		{"seen during a multi-part deletion", func(w *atomicityTracker) [][]string {
 			w.deleting++
-			return [][]string{w.seen("torn"), w.deleted(false)}
+			return [][]string{w.recordTornRead("torn"), w.finishDeletion(false)}
 		}, 0, 0},
-		{"seen after a multi-part deletion", func(w *atomicity) [][]string {
+		{"seen after a multi-part deletion", func(w *atomicityTracker) [][]string {
 			w.deleting++
-			return [][]string{w.deleted(false), w.seen("torn")}
+			return [][]string{w.finishDeletion(false), w.recordTornRead("torn")}
 		}, 0, 0},
-		{"seen after an atomic deletion", func(w *atomicity) [][]string {
+		{"seen after an atomic deletion", func(w *atomicityTracker) [][]string {
 			w.deleting++
-			return [][]string{w.deleted(true), w.seen("torn")}
+			return [][]string{w.finishDeletion(true), w.recordTornRead("torn")}
 		}, 0, 1},
-		{"one of two deletions is still in progress", func(w *atomicity) [][]string {
+		{"one of two deletions is still in progress", func(w *atomicityTracker) [][]string {
 			w.deleting += 2
-			w.seen("torn")
-			return [][]string{w.deleted(true), w.deleted(true)}
+			w.recordTornRead("torn")
+			return [][]string{w.finishDeletion(true), w.finishDeletion(true)}
 		}, 0, 1},
 	} {
 		steps := c.do(NewKeySet().atomicityOf(g))
@@ -89,7 +89,7 @@ func TestMultiPartDeletions(t *testing.T) {
 // the group do not.
 func TestCompanion(t *testing.T) {
 	t.Parallel()
-	g := groupOf(coarse.hotKey("/b", 3, 8, 2))
+	g := groupOf(coarseGrid.hotKey("/b", 3, 8, 2))
 	require.Contains(t, g.all(), g.companion())
 	require.NotContains(t, g.keys(), g.companion())
 	for _, k := range g.keys() {
@@ -97,7 +97,7 @@ func TestCompanion(t *testing.T) {
 	}
 	require.GreaterOrEqual(t, g.companion(), g.end())
 	require.Less(t, g.companion(), g.endOfAll())
-	next := groupOf(coarse.hotKey("/b", 3, 8, 3))
+	next := groupOf(coarseGrid.hotKey("/b", 3, 8, 3))
 	require.False(t, g.prefix < next.key(0) && next.key(0) < g.endOfAll(), "no other keys may lie in the group's range")
 }
 

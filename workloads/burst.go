@@ -26,39 +26,39 @@ const (
 )
 
 // Expect sets the times at which faults will start or end. It is a no-op on a nil Burst.
-func (r *Burst) Expect(due []world.Time) {
-	if r != nil {
-		r.due = slices.Sorted(slices.Values(due))
+func (b *Burst) Expect(due []world.Time) {
+	if b != nil {
+		b.due = slices.Sorted(slices.Values(due))
 	}
 }
 
 // Begin starts a burst at now. It is a no-op on a nil Burst.
-func (r *Burst) Begin(now world.Time) {
-	if r != nil {
-		r.until = now.Add(burstAfter)
+func (b *Burst) Begin(now world.Time) {
+	if b != nil {
+		b.until = now.Add(burstAfter)
 	}
 }
 
 // untilNext returns the time until the next burst, capped at limit.
-func (r *Burst) untilNext(now world.Time, limit time.Duration) time.Duration {
-	for len(r.due) > 0 && r.due[0].Add(burstAfter) <= now {
-		r.due = r.due[1:]
+func (b *Burst) untilNext(now world.Time, limit time.Duration) time.Duration {
+	for len(b.due) > 0 && b.due[0].Add(burstAfter) <= now {
+		b.due = b.due[1:]
 	}
-	if now < r.until {
+	if now < b.until {
 		return 0
 	}
-	if len(r.due) > 0 {
-		return min(limit, max(0, r.due[0].Sub(now)-burstBefore))
+	if len(b.due) > 0 {
+		return min(limit, max(0, b.due[0].Sub(now)-burstBefore))
 	}
 	return limit
 }
 
-// idle pauses a client between two bursts.
-func (c *Ctx) idle() {
+// waitForBurst pauses a client between two bursts.
+func (c *Ctx) waitForBurst() {
 	if c.Burst == nil {
 		return
 	}
-	if pause := c.Burst.untilNext(c.Proc.Now(), c.upTo(burstPauseMax)); pause > 0 {
+	if pause := c.Burst.untilNext(c.Proc.Now(), c.randomDuration(burstPauseMax)); pause > 0 {
 		c.Proc.Sleep(pause)
 	}
 }

@@ -18,8 +18,8 @@ const churnValueMin, churnValueMax = 100, 1000
 type churnClient struct {
 	*Ctx
 	grid grid
-	// mine holds the keys that this client has created.
-	mine []ownKey
+	// ownKeys holds the keys that this client has created.
+	ownKeys []ownKey
 }
 
 type ownKey struct {
@@ -28,7 +28,7 @@ type ownKey struct {
 }
 
 // churnWrites is the mix of writes to the client's existing keys.
-var churnWrites = writeMix{put: 6, cas: 8, compareAndDelete: 8, delete: 1, wrong: 10}
+var churnWrites = writeMix{put: 6, cas: 8, compareAndDelete: 8, delete: 1, mismatchPct: 10}
 
 // The rest of churn's operation mix, in percent. The remaining operations read a random key of any
 // client.
@@ -40,29 +40,29 @@ const (
 	// churnHotPct is the percentage of new keys that go to the hot range. The range is
 	// churnHotBuckets wide and moves after every churnHotKeys keys of a client.
 	churnHotPct, churnHotBuckets, churnHotKeys = 70, 16, 128
-	// churnBusyParts is the number of hot ranges that a run of a few seconds reaches.
-	churnBusyParts = 4
+	// churnInitialHotRanges is the number of hot ranges that a run of a few seconds reaches.
+	churnInitialHotRanges = 4
 )
 
 // churnKey returns the n-th key of a client. Clients of similar speed share a hot range.
 func (g grid) churnKey(id, n int) string {
-	h := mix(uint64(id)<<32 | uint64(n))
+	h := splitMix64(uint64(id)<<32 | uint64(n))
 	bucket := int(h % uint64(g))
 	if (h>>16)%100 < churnHotPct {
-		bucket = g.hotPart(n) + bucket%churnHotBuckets
+		bucket = g.hotRangeStart(n) + bucket%churnHotBuckets
 	}
 	return g.key(bucket, fmt.Sprintf("/c/%d/%d", id, n))
 }
 
-// hotPart returns the first bucket of the hot range for a client's n-th key.
-func (g grid) hotPart(n int) int { return int(mix(uint64(n/churnHotKeys)) % uint64(g)) }
+// hotRangeStart returns the first bucket of the hot range for a client's n-th key.
+func (g grid) hotRangeStart(n int) int { return int(splitMix64(uint64(n/churnHotKeys)) % uint64(g)) }
 
 // churnBuckets returns the buckets of the first hot ranges.
 func churnBuckets(k Knobs) []int {
 	var buckets []int
-	for part := range churnBusyParts {
+	for part := range churnInitialHotRanges {
 		for i := range churnHotBuckets {
-			buckets = append(buckets, gridFor(k.Regions).hotPart(part*churnHotKeys)+i)
+			buckets = append(buckets, gridFor(k.Regions).hotRangeStart(part*churnHotKeys)+i)
 		}
 	}
 	return buckets
@@ -70,20 +70,20 @@ func churnBuckets(k Knobs) []int {
 
 func (c *churnClient) step() {
 	d := c.roll()
-	if c.reads() && len(c.Keys.Used()) > 0 {
+	if c.isReadOnly() && len(c.Keys.Used()) > 0 {
 		c.getRecent()
 		return
 	}
-	if insert := d.in(churnInsertPct); len(c.mine) == 0 || (insert && len(c.mine) < c.Knobs.KeysMax) {
-		o := ownKey{key: c.grid.churnKey(c.ID, len(c.mine))}
+	if insert := d.selects(churnInsertPct); len(c.ownKeys) == 0 || (insert && len(c.ownKeys) < c.Knobs.KeysMax) {
+		o := ownKey{key: c.grid.churnKey(c.ID, len(c.ownKeys))}
 		o.last = c.put(o.key, c.value())
-		c.mine = append(c.mine, o)
+		c.ownKeys = append(c.ownKeys, o)
 		return
 	}
-	o := &c.mine[c.Rand.IntN(len(c.mine))]
+	o := &c.ownKeys[c.Rand.IntN(len(c.ownKeys))]
 	switch {
 	case c.tryWrite(d, churnWrites, o.key, &o.last):
-	case d.in(churnRecentPct):
+	case d.selects(churnRecentPct):
 		c.getRecent()
 	default:
 		used := c.Keys.Used()

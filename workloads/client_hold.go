@@ -12,8 +12,8 @@ import (
 // another node has accepted a write, and then the held clients read that key. The other clients use
 // a short timeout, so that the write happens as early as possible.
 type Hold struct {
-	// held reports whether a client is held. It is nil if none is.
-	held func(client int) bool
+	// stepIfHeld reports whether a client is held. It is nil if none is.
+	isHeld func(client int) bool
 	// since is the time from which writes are tracked, or 0 before Follow.
 	since world.Time
 	// written is the key of the first tracked write, or "" if there is none yet.
@@ -33,7 +33,7 @@ const (
 )
 
 // Begin pauses the clients for which held returns true.
-func (h *Hold) Begin(held func(client int) bool) { *h = Hold{held: held} }
+func (h *Hold) Begin(held func(client int) bool) { *h = Hold{isHeld: held} }
 
 // Follow makes the held clients read the first key that another client writes from now on.
 func (h *Hold) Follow(now world.Time) { h.since = now }
@@ -45,9 +45,9 @@ func (h *Hold) End() (reads uint64) {
 	return reads
 }
 
-// wrote records an acknowledged operation if it is the first tracked write.
-func (h *Hold) wrote(client int, op *checker.Op) {
-	if h == nil || h.held == nil || h.since == 0 || h.written != "" || op.Invoke < h.since || h.held(client) {
+// recordWrite records an acknowledged operation if it is the first tracked write.
+func (h *Hold) recordWrite(client int, op *checker.Op) {
+	if h == nil || h.isHeld == nil || h.since == 0 || h.written != "" || op.Invoke < h.since || h.isHeld(client) {
 		return
 	}
 	compares := op.Kind == checker.CAS || op.Kind == checker.CAD
@@ -56,18 +56,18 @@ func (h *Hold) wrote(client int, op *checker.Op) {
 	}
 }
 
-// isHeld reports whether the client is held, and if so performs one step of a held client.
-func (c *Ctx) isHeld() bool {
+// stepIfHeld reports whether the client is held, and if so performs one step of a held client.
+func (c *Ctx) stepIfHeld() bool {
 	h := c.Hold
 	if h == nil || c.Final != nil {
 		// a held client reads keys, which only workloads without a Final do
 		return false
 	}
 	switch {
-	case h.held == nil:
+	case h.isHeld == nil:
 		c.timeout = 0
 		return false
-	case !h.held(c.ID):
+	case !h.isHeld(c.ID):
 		c.timeout = unheldTimeout
 		return false
 	}

@@ -22,9 +22,9 @@ func init() { workloads.StartCluster = startCluster }
 
 // simCluster implements workloads.TestCluster.
 type simCluster struct {
-	sim    *cluster.Sim
-	t      *testing.T
-	forget float64
+	sim           *cluster.Sim
+	t             *testing.T
+	lostWriteRate float64
 }
 
 func startCluster(t *testing.T, w *sim.World, splitKeys [][]byte) workloads.TestCluster {
@@ -38,14 +38,14 @@ func startCluster(t *testing.T, w *sim.World, splitKeys [][]byte) workloads.Test
 
 func (c *simCluster) Go(client int, f func(world.Proc, workloads.KV)) {
 	c.sim.World.Go(cluster.FirstClient+world.NodeID(client), "client", func(p world.Proc) {
-		caller := forgetfulCaller{kvclient.ProcCaller(p), c}
+		caller := lossyCaller{kvclient.ProcCaller(p), c}
 		pd := []world.Addr{{Node: cluster.PDNode}}
 		f(p, cluster.NewKV(kvclient.NewCaller(caller, pd, kvclient.Options{CallTimeout: 200 * time.Millisecond})))
 	})
 }
 
 func (c *simCluster) InjectFaults(f workloads.TestFaults, d time.Duration) {
-	c.forget = f.Forget
+	c.lostWriteRate = f.LostWriteRate
 	if !f.Nemesis {
 		return
 	}
@@ -69,20 +69,20 @@ func (c *simCluster) Contents(p world.Proc) map[string]string {
 	return contents
 }
 
-// forgetfulCaller acknowledges a fraction of the writes without sending them.
-type forgetfulCaller struct {
+// lossyCaller acknowledges a fraction of the writes without sending them.
+type lossyCaller struct {
 	kvclient.Caller
 	cluster *simCluster
 }
 
-func (f forgetfulCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
+func (f lossyCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
 	req := wire.Wrap(&ordealpb.Request{}, call)
 	read := req.GetGet() != nil || req.GetBatchGet() != nil || req.GetScan() != nil
-	if read || f.Rand().Float64() >= f.cluster.forget {
+	if read || f.Rand().Float64() >= f.cluster.lostWriteRate {
 		return f.Caller.CallStore(to, call, timeout)
 	}
 	f.Sleep(time.Millisecond)
-	resp := wire.Failure(req, nil, "") // without an error, it is an acknowledgment
+	resp := wire.RejectRequest(req, nil, "") // without an error, it is an acknowledgment
 	if cas := resp.GetCas(); cas != nil {
 		cas.Succeed = true
 	}

@@ -13,8 +13,8 @@ func (c *Ctx) deleteRange(start, end string) (done string, err error) {
 	done, err = request(c, writing, func(ctx context.Context, kv Ranges) (string, error) {
 		return kv.DeleteRange(ctx, start, end)
 	})
-	if errors.Is(err, ErrNoEffect) && done > start && !c.Keys.denied {
-		c.Keys.denied = true
+	if errors.Is(err, ErrNoEffect) && done > start && !c.Keys.reportedRejectedDelete {
+		c.Keys.reportedRejectedDelete = true
 		c.Fail(rejectedDeletions,
 			"range deletion by client %d at %s was reported as not executed, but deleted the keys before %q: %v", c.ID,
 			c.Proc.Now(), done, err)

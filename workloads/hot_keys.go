@@ -33,7 +33,7 @@ func (c *Ctx) newHotSet(dir string) hotSet {
 // hotKey returns the key of a slot's generation. Each generation lies in a different part of the
 // key space, and the slots stay evenly spread.
 func (g grid) hotKey(dir string, slot, slots, generation int) string {
-	return g.key(g.home(slot, slots, generation), fmt.Sprintf("%s/%d/%d", dir, slot, generation))
+	return g.key(g.slotBucket(slot, slots, generation), fmt.Sprintf("%s/%d/%d", dir, slot, generation))
 }
 
 // use counts an operation on slot i. It returns the slot's key and the last state that this client
@@ -59,22 +59,22 @@ func (c *Ctx) getRetired() { c.get(c.Keys.retired[c.Rand.IntN(len(c.Keys.retired
 // writeMix holds the shares of single-key writes, in percent of all operations.
 type writeMix struct {
 	put, cas, compareAndDelete, delete int
-	// wrong is the percentage of compare-and-swaps that expect a value that is believed to be
+	// mismatchPct is the percentage of compare-and-swaps that expect a value that is believed to be
 	// wrong.
-	wrong int
+	mismatchPct int
 }
 
 // tryWrite performs the write that the roll d selects from the mix, and updates *last. It returns
 // false if the roll selects none, or if that write is not possible.
 func (c *Ctx) tryWrite(d *opMix, m writeMix, key string, last *keyState) bool {
 	switch {
-	case d.in(m.put):
+	case d.selects(m.put):
 		*last = c.put(key, c.value())
-	case d.in(m.cas):
-		*last = c.cas(key, c.guess(*last, m.wrong), c.value())
-	case d.in(m.compareAndDelete) && last.found && has[CompareAndDeleter](c.Client):
+	case d.selects(m.cas):
+		*last = c.cas(key, c.chooseExpected(*last, m.mismatchPct), c.value())
+	case d.selects(m.compareAndDelete) && last.found && implements[CompareAndDeleter](c.Client):
 		*last = c.compareAndDelete(key, last.value)
-	case d.in(m.delete):
+	case d.selects(m.delete):
 		*last = c.delete(key)
 	default:
 		return false

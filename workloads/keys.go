@@ -8,8 +8,8 @@ import "fmt"
 type grid int
 
 const (
-	coarse grid = 1 << 8
-	fine   grid = 1 << 16
+	coarseGrid grid = 1 << 8
+	fineGrid   grid = 1 << 16
 	// RegionsMax is the maximum number of regions that the keys can be split into. It is a quarter
 	// of the fine buckets, so that the bucket before a boundary belongs to the region before it.
 	RegionsMax = 1 << 14
@@ -17,16 +17,16 @@ const (
 
 // gridFor returns the grid for the given number of regions.
 func gridFor(regions int) grid {
-	if regions <= int(coarse) {
-		return coarse
+	if regions <= int(coarseGrid) {
+		return coarseGrid
 	}
-	return fine
+	return fineGrid
 }
 
 // key returns the prefix of a bucket followed by rest. Bucket numbers wrap around.
 func (g grid) key(bucket int, rest string) string {
 	digits := 2
-	if g == fine {
+	if g == fineGrid {
 		digits = 4
 	}
 	return fmt.Sprintf("k%0*x", digits, bucket%int(g)) + rest
@@ -35,20 +35,22 @@ func (g grid) key(bucket int, rest string) string {
 // stride returns the distance in buckets between two generations of a key. It is about a seventh of
 // the buckets and coprime to their number, so that generations visit every bucket.
 func (g grid) stride() int {
-	if g == coarse {
+	if g == coarseGrid {
 		return 37
 	}
-	return 37*int(fine/coarse) + 1
+	return 37*int(fineGrid/coarseGrid) + 1
 }
 
-// home returns the bucket of a slot's generation. The slots stay evenly spread.
-func (g grid) home(slot, slots, generation int) int { return slot*int(g)/slots + generation*g.stride() }
+// slotBucket returns the bucket of a slot's generation. The slots stay evenly spread.
+func (g grid) slotBucket(slot, slots, generation int) int {
+	return slot*int(g)/slots + generation*g.stride()
+}
 
 // hotBuckets returns the buckets of the first generation of every slot.
 func hotBuckets(k Knobs) []int {
 	var buckets []int
 	for slot := range k.HotKeys {
-		buckets = append(buckets, gridFor(k.Regions).home(slot, k.HotKeys, 0))
+		buckets = append(buckets, gridFor(k.Regions).slotBucket(slot, k.HotKeys, 0))
 	}
 	return buckets
 }
@@ -75,8 +77,8 @@ func boundaries(n int) []int {
 	return buckets
 }
 
-// mix is a deterministic 64-bit hash, the output function of SplitMix64.
-func mix(x uint64) uint64 {
+// splitMix64 is a deterministic 64-bit hash, the output function of SplitMix64.
+func splitMix64(x uint64) uint64 {
 	x += 0x9e3779b97f4a7c15
 	x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9
 	x = (x ^ (x >> 27)) * 0x94d049bb133111eb
@@ -94,19 +96,19 @@ type KeySet struct {
 	used    []string
 	// seen and groups are never iterated.
 	seen   map[string]struct{}
-	groups map[string]*atomicity
+	groups map[string]*atomicityTracker
 	// acked has the highest acknowledged offset of each stream, or revision of each watched key.
 	acked map[string]int64
-	// stuck is set once a consumer was reported for not making progress.
-	stuck bool
+	// reportedStall is set once a consumer was reported for not making progress.
+	reportedStall bool
 	// batches counts the atomicity checks of groups.
 	batches uint64
 	// partialReads counts the multi-key reads that were served in parts. reportedReadSkew is set
 	// once such a read was reported for observing two states of one region.
-	partialReads uint64
-	apart        bool
-	// denied is set once a deletion was reported for taking effect despite being rejected.
-	denied bool
+	partialReads     uint64
+	reportedReadSkew bool
+	// reportedRejectedDelete is set once a deletion was reported for taking effect despite being rejected.
+	reportedRejectedDelete bool
 }
 
 // Batches returns the number of reads that checked the atomicity of a group of keys.
@@ -122,7 +124,7 @@ type slot struct {
 
 // NewKeySet returns an empty KeySet.
 func NewKeySet() *KeySet {
-	return &KeySet{seen: map[string]struct{}{}, groups: map[string]*atomicity{}, acked: map[string]int64{}}
+	return &KeySet{seen: map[string]struct{}{}, groups: map[string]*atomicityTracker{}, acked: map[string]int64{}}
 }
 
 // Used returns all keys that were ever used, in order of first use. The caller must not modify the

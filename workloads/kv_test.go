@@ -103,7 +103,7 @@ func TestMinimalClient(t *testing.T) {
 			continue
 		}
 		ctx, steps := newCtx(kv), 0
-		ctx.Proc, ctx.Rand, ctx.Model = &ticking{}, rand.New(rand.NewPCG(1, 1)), w.Model
+		ctx.Proc, ctx.Rand, ctx.Model = &tickingProc{}, rand.New(rand.NewPCG(1, 1)), w.Model
 		ctx.Stop = func() bool { steps++; return steps > 500 }
 		w.Client(ctx)
 		require.Equal(t, checker.OK, checkHistory(t, w, checker.Merge(ctx.Rec)).Verdict, w.Name)
@@ -111,15 +111,15 @@ func TestMinimalClient(t *testing.T) {
 	}
 }
 
-// ticking is a proc whose clock advances when it sleeps, and by 1 ns on each call to Now.
-type ticking struct {
+// tickingProc is a proc whose clock advances when it sleeps, and by 1 ns on each call to Now.
+type tickingProc struct {
 	noProc
 	now world.Time
 }
 
-func (p *ticking) Now() world.Time {
+func (p *tickingProc) Now() world.Time {
 	p.now++
 	return p.now
 }
 
-func (p *ticking) Sleep(d time.Duration) { p.now = p.now.Add(d) }
+func (p *tickingProc) Sleep(d time.Duration) { p.now = p.now.Add(d) }

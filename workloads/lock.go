@@ -15,9 +15,9 @@ import (
 const (
 	// lockTTL is the shortest lease that etcd grants.
 	lockTTL = 2 * time.Second
-	// lockTrusted is how long a client relies on a lease. The rest allows for clocks that run at
+	// lockValidity is how long a client relies on a lease. The rest allows for clocks that run at
 	// different speeds.
-	lockTrusted    = lockTTL * 9 / 10
+	lockValidity   = lockTTL * 9 / 10
 	lockRenewEvery = lockTTL / 5
 	// The first lock is held for up to lockShortMax, so that it changes holders often. The others
 	// are held for up to lockLongMax, across faults.
@@ -39,8 +39,8 @@ func locks(c *Ctx) {
 			hold = lockShortMax
 		}
 		name := fmt.Sprint("lock-", lock)
-		if !c.holdLock(name, c.upTo(hold), c.Rand.IntN(100) < lockAbandonPct) {
-			c.Proc.Sleep(c.upTo(lockRetryMax))
+		if !c.holdLock(name, c.randomDuration(hold), c.Rand.IntN(100) < lockAbandonPct) {
+			c.Proc.Sleep(c.randomDuration(lockRetryMax))
 		}
 	})
 }
@@ -62,11 +62,11 @@ func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
 		return false
 	}
 	renew := func(ctx context.Context, l Locks) error { return l.Renew(ctx, name, lockTTL) }
-	trusted := op.Invoke.Add(lockTrusted)
+	trusted := op.Invoke.Add(lockValidity)
 	for end := c.Proc.Now().Add(hold); c.Proc.Now() < end && !c.Stop(); {
 		c.Proc.Sleep(min(lockRenewEvery, end.Sub(c.Proc.Now())))
 		if began := c.Proc.Now(); began < end && write(c, renew) == nil {
-			trusted = began.Add(lockTrusted)
+			trusted = began.Add(lockValidity)
 		}
 	}
 	if abandon {

@@ -30,9 +30,9 @@ var notInTests = []string{"until-fail", "for", "shrink", "replay", "again", "v",
 
 func TestMain(m *testing.M) {
 	runner.Child()
-	asked := false
+	flagsSet := false
 	for _, name := range harness.FlagsExcept(driver.FlagSet, notInTests...) {
-		set := func(value string) error { asked = true; return driver.FlagSet.Set(name, value) }
+		set := func(value string) error { flagsSet = true; return driver.FlagSet.Set(name, value) }
 		if f := driver.FlagSet.Lookup(name); f.DefValue == "false" {
 			flag.BoolFunc(name, f.Usage, set)
 		} else {
@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 		}
 	}
 	flag.Parse()
-	if !asked {
+	if !flagsSet {
 		for name, value := range short {
 			driver.SetDefault(name, value)
 		}

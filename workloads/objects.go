@@ -40,10 +40,10 @@ const (
 var errContended = NoEffect(errors.New("too much contention: every compare-and-swap attempt failed"))
 
 func lists(c *Ctx) {
-	c.objects("/a", checker.Append, appended)
+	c.runObjectClient("/a", checker.Append, appendElement)
 }
 
-func appended(old, element string) string {
+func appendElement(old, element string) string {
 	if old == "" {
 		return element
 	}
@@ -51,7 +51,7 @@ func appended(old, element string) string {
 }
 
 func sets(c *Ctx) {
-	c.objects("/s", checker.Add, func(old, element string) string {
+	c.runObjectClient("/s", checker.Add, func(old, element string) string {
 		all := []string{element}
 		if old != "" {
 			all = append(all, strings.Split(old, objectSeparator)...)
@@ -62,7 +62,7 @@ func sets(c *Ctx) {
 }
 
 func counters(c *Ctx) {
-	c.objects("/n", checker.Increment, func(old, _ string) string {
+	c.runObjectClient("/n", checker.Increment, func(old, _ string) string {
 		n, err := strconv.ParseInt(old, 10, 64)
 		if err != nil && old != "" {
 			return old // no client wrote this value; a read will report it
@@ -73,8 +73,8 @@ func counters(c *Ctx) {
 
 type objectClient struct {
 	hotSet
-	kind    checker.OpKind
-	changed func(old, element string) string
+	kind  checker.OpKind
+	apply func(old, element string) string
 }
 
 // newObjectSet returns hot keys that hold objects, which are retired sooner than registers.
@@ -84,9 +84,9 @@ func (c *Ctx) newObjectSet(dir string) hotSet {
 	return h
 }
 
-// objects runs a client on a few hot objects under dir.
-func (c *Ctx) objects(dir string, kind checker.OpKind, changed func(old, element string) string) {
-	o := &objectClient{hotSet: c.newObjectSet(dir), kind: kind, changed: changed}
+// runObjectClient runs a client on a few hot objects under dir.
+func (c *Ctx) runObjectClient(dir string, kind checker.OpKind, changed func(old, element string) string) {
+	o := &objectClient{hotSet: c.newObjectSet(dir), kind: kind, apply: changed}
 	c.loop(o.step)
 }
 
@@ -94,17 +94,17 @@ func (o *objectClient) step() {
 	key, _ := o.use(o.Rand.IntN(len(o.slots)))
 	d := o.roll()
 	switch {
-	case d.in(objectRetiredPct) && len(o.Keys.retired) > 0:
+	case d.selects(objectRetiredPct) && len(o.Keys.retired) > 0:
 		o.getRetired()
-	case d.in(objectWritePct) && !o.reads():
-		o.change(key)
+	case d.selects(objectWritePct) && !o.isReadOnly():
+		o.update(key)
 	default:
 		o.get(key)
 	}
 }
 
-// change applies one update to an object, retrying on contention.
-func (o *objectClient) change(key string) {
+// update applies one update to an object, retrying on contention.
+func (o *objectClient) update(key string) {
 	element := o.newValue(0, 0)
 	if o.kind == checker.Increment {
 		element = "1"
@@ -117,7 +117,7 @@ func (o *objectClient) change(key string) {
 			break
 		}
 		var swap Swap
-		swap, err = o.requestSwap(key, old, o.changed(old.Value, element))
+		swap, err = o.requestSwap(key, old, o.apply(old.Value, element))
 		if err != nil || swap.Swapped {
 			break
 		}

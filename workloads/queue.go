@@ -26,7 +26,7 @@ func queues(c *Ctx) {
 	c.loop(func() {
 		queue := fmt.Sprint("queue-", c.Rand.IntN(queueCount))
 		if c.Rand.IntN(100) >= queueEnqueuePct {
-			c.work(queue, c.Rand.IntN(100) >= queueDropPct)
+			c.consumeMessage(queue, c.Rand.IntN(100) >= queueDropPct)
 			return
 		}
 		value := c.newValue(0, 0)
@@ -35,8 +35,8 @@ func queues(c *Ctx) {
 	})
 }
 
-// work takes a message and, if acknowledge is set, acknowledges it. It reports whether it got one.
-func (c *Ctx) work(queue string, acknowledge bool) (found bool) {
+// consumeMessage takes a message and, if acknowledge is set, acknowledges it. It reports whether it got one.
+func (c *Ctx) consumeMessage(queue string, acknowledge bool) (found bool) {
 	op := c.begin(checker.Op{Kind: checker.Dequeue, Key: queue})
 	m, err := request(c, reading, func(ctx context.Context, q Queues) (Message, error) {
 		return q.Take(ctx, queue, redeliverAfter)
@@ -57,7 +57,7 @@ func (c *Ctx) work(queue string, acknowledge bool) (found bool) {
 // redelivery for hours.
 func finalQueue(c *Ctx, queue string) bool {
 	for polls := 1; ; polls++ {
-		if c.work(queue, true) {
+		if c.consumeMessage(queue, true) {
 			polls = 0
 			continue
 		}
@@ -65,12 +65,12 @@ func finalQueue(c *Ctx, queue string) bool {
 		left, err := request(c, reading, func(ctx context.Context, q Queues) (int, error) {
 			return q.Backlog(ctx, queue)
 		})
-		answered := err == nil
-		if answered && left > 0 {
+		responded := err == nil
+		if responded && left > 0 {
 			err = fmt.Errorf("%d messages remain in the queue", left)
 		}
 		if c.end(op, NoEffect(err)) || polls == drainPollsMax {
-			return answered
+			return responded
 		}
 		c.Proc.Sleep(drainPollInterval)
 	}

@@ -27,8 +27,8 @@ func CheckRate(rate int) error {
 // can take the next slot, so oversleeping does not accumulate, and the other clients continue while
 // one waits for a response.
 type RateLimiter struct {
-	every time.Duration
-	next  world.Time
+	interval time.Duration
+	next     world.Time
 }
 
 // NewRateLimiter returns a RateLimiter for rate operations per second, or nil if rate is 0.
@@ -36,31 +36,31 @@ func NewRateLimiter(rate int) *RateLimiter {
 	if rate == 0 {
 		return nil
 	}
-	return &RateLimiter{every: time.Second / time.Duration(rate)}
+	return &RateLimiter{interval: time.Second / time.Duration(rate)}
 }
 
 const (
-	// missedMax bounds the backlog of late operations, so that a system is not flooded after a long
+	// backlogMax bounds the backlog of late operations, so that a system is not flooded after a long
 	// stall.
-	missedMax = 200 * time.Millisecond
+	backlogMax = 200 * time.Millisecond
 	// stopPollInterval is the interval at which a waiting client checks whether to stop.
 	stopPollInterval = 50 * time.Millisecond
 )
 
-// take reserves the next slot for the caller and returns its time.
-func (p *RateLimiter) take(now world.Time) world.Time {
-	due := max(p.next, now.Add(-missedMax))
-	p.next = due.Add(p.every)
+// reserve reserves the next slot for the caller and returns its time.
+func (l *RateLimiter) reserve(now world.Time) world.Time {
+	due := max(l.next, now.Add(-backlogMax))
+	l.next = due.Add(l.interval)
 	return due
 }
 
-// await waits until this client's next operation is due. It returns early if the client should
+// waitForRateLimit waits until this client's next operation is due. It returns early if the client should
 // stop.
-func (c *Ctx) await() {
+func (c *Ctx) waitForRateLimit() {
 	if c.Pace == nil {
 		return
 	}
-	due := c.Pace.take(c.Proc.Now())
+	due := c.Pace.reserve(c.Proc.Now())
 	for wait := due.Sub(c.Proc.Now()); wait > 0; wait = due.Sub(c.Proc.Now()) {
 		if c.Proc.Sleep(min(wait, stopPollInterval)); c.Stop() {
 			return
@@ -74,7 +74,7 @@ func (c *Ctx) await() {
 const (
 	hotRate        = 100
 	hotMin, hotMax = 2, 64
-	retireEvery    = 10
+	retireSeconds  = 10
 	retireMin      = 20
 )
 
@@ -91,5 +91,5 @@ func rotateAfter(rate, keys int) int {
 	if rate == 0 {
 		return most
 	}
-	return min(most, max(retireMin, rate/keys*retireEvery))
+	return min(most, max(retireMin, rate/keys*retireSeconds))
 }

@@ -43,17 +43,17 @@ func (c *Ctx) checkSnapshot(what string, err error) {
 		return
 	}
 	c.Keys.partialReads++
-	if p, q, found := differentSnapshots(at); found && !c.Keys.apart {
-		c.Keys.apart = true
+	if p, q, found := differentSnapshots(at); found && !c.Keys.reportedReadSkew {
+		c.Keys.reportedReadSkew = true
 		c.Fail(AtomicRegionReads,
 			"%s of client %d at %s observed two states of one region: region %d, version %d, was read at index %d and "+
 				"at %d", what, c.ID, c.Proc.Now(), p.Region, p.Epoch.Version, p.Index, q.Index)
 	}
 }
 
-// checkScanned calls checkSnapshot for a scan, unless the response is large enough to have been
+// checkScanSnapshot calls checkSnapshot for a scan, unless the response is large enough to have been
 // paginated.
-func (c *Ctx) checkScanned(what string, pairs []checker.KV, err error) {
+func (c *Ctx) checkScanSnapshot(what string, pairs []checker.KV, err error) {
 	size := 0
 	for _, p := range pairs {
 		size += len(p.Key) + len(p.Value)

@@ -39,13 +39,13 @@ func TestSnapshotReads(t *testing.T) {
 	} {
 		reports := 0
 		ctx := &Ctx{Proc: noProc{}, Client: positionedKV{at: c.at}, Keys: NewKeySet(), Fail: func(checker.Property, string, ...any) { reports++ }}
-		require.Equal(t, c.once, ctx.atomic(nil), c.what)
+		require.Equal(t, c.once, ctx.wasAtomic(nil), c.what)
 		ctx.checkSnapshot("batch get", errors.New("read failed"))
-		ctx.checkScanned("scan", nil, nil) // the page size is unknown
+		ctx.checkScanSnapshot("scan", nil, nil) // the page size is unknown
 		ctx.Knobs.PageBytes = 3
-		ctx.checkScanned("scan", []checker.KV{{Key: "ab", Value: "c"}}, nil)
+		ctx.checkScanSnapshot("scan", []checker.KV{{Key: "ab", Value: "c"}}, nil)
 		require.Zero(t, reports, c.what)
-		ctx.checkScanned("scan", []checker.KV{{Key: "a", Value: "b"}}, nil)
+		ctx.checkScanSnapshot("scan", []checker.KV{{Key: "a", Value: "b"}}, nil)
 		ctx.checkSnapshot("batch get", nil)
 		require.Equal(t, c.apart, reports == 1, "%s: %d reports", c.what, reports)
 	}

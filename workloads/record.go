@@ -39,8 +39,8 @@ func (c *Ctx) position() *LogPosition {
 	return nil
 }
 
-// atomic reports whether the last call succeeded and was atomic.
-func (c *Ctx) atomic(err error) bool { return err == nil && sameSnapshot(c.positions()) }
+// wasAtomic reports whether the last call succeeded and was atomic.
+func (c *Ctx) wasAtomic(err error) bool { return err == nil && sameSnapshot(c.positions()) }
 
 // begin records the invocation of an operation.
 func (c *Ctx) begin(op checker.Op) *checker.Op {
@@ -73,7 +73,7 @@ func (c *Ctx) endAs(op *checker.Op, err error) bool {
 	}
 	c.Rec.End(op, outcome, c.Proc.Now())
 	if outcome == checker.Ok {
-		c.Hold.wrote(c.ID, op)
+		c.Hold.recordWrite(c.ID, op)
 	}
 	return outcome == checker.Ok
 }
@@ -127,21 +127,21 @@ func (c *Ctx) delete(key string) keyState {
 
 // cas writes value if the key is as expected.
 func (c *Ctx) cas(key string, expect keyState, value string) keyState {
-	op := c.begin(checker.Op{Kind: checker.CAS, Key: key, Value: short(value), Expect: expected(expect)})
+	op := c.begin(checker.Op{Kind: checker.CAS, Key: key, Value: short(value), Expect: expectedValue(expect)})
 	swap, err := c.requestSwap(key, Value{Found: expect.found, Value: expect.value}, value)
-	return c.compared(op, swap, err, present(value))
+	return c.finishSwap(op, swap, err, present(value))
 }
 
 // compareAndDelete deletes the key if it holds expect.
 func (c *Ctx) compareAndDelete(key, expect string) keyState {
-	op := c.begin(checker.Op{Kind: checker.CAD, Key: key, Expect: expected(present(expect))})
+	op := c.begin(checker.Op{Kind: checker.CAD, Key: key, Expect: expectedValue(present(expect))})
 	swap, err := request(c, writing, func(ctx context.Context, kv CompareAndDeleter) (Swap, error) {
 		return kv.CompareAndDelete(ctx, key, expect)
 	})
-	return c.compared(op, swap, err, absent)
+	return c.finishSwap(op, swap, err, absent)
 }
 
-func expected(s keyState) *string {
+func expectedValue(s keyState) *string {
 	if !s.found {
 		return nil
 	}
@@ -149,7 +149,7 @@ func expected(s keyState) *string {
 	return &value
 }
 
-func (c *Ctx) compared(op *checker.Op, swap Swap, err error, after keyState) keyState {
+func (c *Ctx) finishSwap(op *checker.Op, swap Swap, err error, after keyState) keyState {
 	if err == nil {
 		op.Swapped = swap.Swapped
 		op.ReadUnknown = !swap.Swapped && swap.Seen == nil
@@ -170,7 +170,7 @@ func (c *Ctx) compared(op *checker.Op, swap Swap, err error, after keyState) key
 // scan returns the pairs read, in ascending order, and reports whether the read was atomic. A
 // reverse scan is recorded as a forward scan without a limit. If the limit truncated it, the
 // recorded range starts at the lowest key returned.
-func (c *Ctx) scan(start, end string, limit int, reverse bool) (seen []checker.KV, atOnce bool) {
+func (c *Ctx) scan(start, end string, limit int, reverse bool) (seen []checker.KV, isAtomic bool) {
 	what, recorded := "scan", limit
 	if reverse {
 		what, recorded = "reverse scan", 0
@@ -188,6 +188,6 @@ func (c *Ctx) scan(start, end string, limit int, reverse bool) (seen []checker.K
 		op.Pairs = append(op.Pairs, checker.KV{Key: p.Key, Value: short(p.Value)})
 	}
 	c.end(op, err)
-	c.checkScanned(what, pairs, err)
-	return pairs, c.atomic(err)
+	c.checkScanSnapshot(what, pairs, err)
+	return pairs, c.wasAtomic(err)
 }

@@ -16,26 +16,26 @@ func register(c *Ctx) {
 
 type registerClient struct {
 	hotSet
-	// at is the slot that a reader uses, and readsLeft is the number of reads before it chooses
+	// currentSlot is the slot that a reader uses, and readsLeft is the number of reads before it chooses
 	// another.
-	at, stay int
+	currentSlot, readsLeft int
 }
 
-// visitKey returns a rarely used key in the given bucket.
-func (g grid) visitKey(bucket int) string { return g.key(bucket, "/v") }
+// coldKey returns a rarely used key in the given bucket.
+func (g grid) coldKey(bucket int) string { return g.key(bucket, "/v") }
 
 // registerWrites is the write mix of register. The other operations read the hot key.
-var registerWrites = writeMix{put: 30, cas: 13, compareAndDelete: 6, delete: 1, wrong: 25}
+var registerWrites = writeMix{put: 30, cas: 13, compareAndDelete: 6, delete: 1, mismatchPct: 25}
 
 const (
 	// registerRetiredPct is the percentage of operations that read a retired key.
 	registerRetiredPct = 2
 	// A reader stays on one key for fewer than 2^registerStayLog reads.
 	registerStayLog = 10
-	// registerVisitPct is the percentage of operations that go to a random region, if there are too
+	// registerColdPct is the percentage of operations that go to a random region, if there are too
 	// many regions for the hot keys to reach most of them. These operations wake hibernating
 	// regions.
-	registerVisitPct = 20
+	registerColdPct = 20
 	// In a store with revisions, registerPastPct percent of the operations are followed by a read
 	// at a past revision, at most registerPastMax revisions old. One in registerCompactEvery of
 	// those reads is replaced by a compaction.
@@ -43,43 +43,43 @@ const (
 )
 
 func (r *registerClient) step() {
-	if r.grid == fine && r.Rand.IntN(100) < registerVisitPct {
-		r.act(r.grid.visitKey(r.Rand.IntN(int(r.grid))), new(absent))
+	if r.grid == fineGrid && r.Rand.IntN(100) < registerColdPct {
+		r.doOperation(r.grid.coldKey(r.Rand.IntN(int(r.grid))), new(absent))
 		return
 	}
-	r.act(r.use(r.slot(len(r.slots))))
+	r.doOperation(r.use(r.chooseSlot(len(r.slots))))
 }
 
-// slot chooses the next key. A reader stays on one key for a while. If it switched constantly, it
+// chooseSlot chooses the next key. A reader stays on one key for a while. If it switched constantly, it
 // would soon block on an unavailable part of the cluster and miss the stale reads of a deposed
 // leader.
-func (r *registerClient) slot(slots int) int {
-	if !r.reads() {
+func (r *registerClient) chooseSlot(slots int) int {
+	if !r.isReadOnly() {
 		return r.Rand.IntN(slots)
 	}
-	if r.stay == 0 {
-		r.at, r.stay = r.Rand.IntN(slots), 1<<r.Rand.IntN(registerStayLog)
+	if r.readsLeft == 0 {
+		r.currentSlot, r.readsLeft = r.Rand.IntN(slots), 1<<r.Rand.IntN(registerStayLog)
 	}
-	r.stay--
-	return r.at
+	r.readsLeft--
+	return r.currentSlot
 }
 
-// act performs one operation and updates *last, the client's knowledge of the key.
-func (r *registerClient) act(key string, last *keyState) {
+// doOperation performs one operation and updates *last, the client's knowledge of the key.
+func (r *registerClient) doOperation(key string, last *keyState) {
 	d := r.roll()
-	if d.in(registerRetiredPct) && !r.reads() && len(r.Keys.retired) > 0 {
+	if d.selects(registerRetiredPct) && !r.isReadOnly() && len(r.Keys.retired) > 0 {
 		r.getRetired()
-	} else if r.reads() || !r.tryWrite(d, registerWrites, key, last) {
+	} else if r.isReadOnly() || !r.tryWrite(d, registerWrites, key, last) {
 		*last = r.get(key)
 	}
 	if at := r.position(); at != nil && at.Revision > 0 && r.Rand.IntN(100) < registerPastPct {
-		r.revisit(key, max(1, at.Revision-r.Rand.Int64N(registerPastMax)))
+		r.accessPastRevision(key, max(1, at.Revision-r.Rand.Int64N(registerPastMax)))
 	}
 }
 
-// revisit reads a key at a past revision, or compacts the store up to that revision. A refused read
+// accessPastRevision reads a key at a past revision, or compacts the store up to that revision. A refused read
 // is recorded as failed, since faults and the store itself may compact too.
-func (c *Ctx) revisit(key string, revision int64) {
+func (c *Ctx) accessPastRevision(key string, revision int64) {
 	if c.Rand.IntN(registerCompactEvery) == 0 {
 		op := c.Rec.Begin(checker.Op{Kind: checker.Compact, Value: fmt.Sprint(revision)}, c.Proc.Now())
 		c.endAs(op, write(c, func(ctx context.Context, kv Revisions) error { return kv.Compact(ctx, revision) }))
@@ -94,10 +94,10 @@ func (c *Ctx) revisit(key string, revision int64) {
 // neverWritten is a value that no client writes.
 const neverWritten = "none"
 
-// guess returns the expected state for a conditional write: the last known state or, in wrongPct
+// chooseExpected returns the expected state for a conditional write: the last known state or, in wrongPct
 // percent of the cases, a different one. An unknown key is expected to be absent, since most
 // unknown keys are new.
-func (c *Ctx) guess(last keyState, wrongPct int) keyState {
+func (c *Ctx) chooseExpected(last keyState, wrongPct int) keyState {
 	switch {
 	case c.Rand.IntN(100) >= wrongPct:
 		return last

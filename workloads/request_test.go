@@ -9,26 +9,26 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// spy is a Wrapper that records its requests. Its own KV is nil, so calling it panics.
-type spy struct {
+// recordingWrapper is a Wrapper that records its requests. Its own KV is nil, so calling it panics.
+type recordingWrapper struct {
 	KV
 	inner    KV
 	wrote    []bool
 	timeouts []time.Duration
 }
 
-func (s *spy) Unwrap() KV { return s.inner }
+func (s *recordingWrapper) Unwrap() KV { return s.inner }
 
-func (s *spy) Request(timeout time.Duration, f func(context.Context) (bool, error)) error {
+func (s *recordingWrapper) Request(timeout time.Duration, f func(context.Context) (bool, error)) error {
 	wrote, err := f(context.Background())
 	s.wrote, s.timeouts = append(s.wrote, wrote), append(s.timeouts, timeout)
 	return err
 }
 
-func TestWrapperLearnsOfAcknowledgedWrites(t *testing.T) {
+func TestWrapperSeesAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
 	inner := &minimalKV{data: map[string]string{}}
-	s := &spy{inner: inner}
+	s := &recordingWrapper{inner: inner}
 	c := newCtx(s)
 	require.Equal(t, present("1"), c.put("a", "1"))
 	require.Equal(t, present("1"), c.get("a"))
@@ -41,24 +41,24 @@ func TestWrapperLearnsOfAcknowledgedWrites(t *testing.T) {
 
 func TestHoldSetsTimeouts(t *testing.T) {
 	t.Parallel()
-	s := &spy{inner: &minimalKV{}}
+	s := &recordingWrapper{inner: &minimalKV{}}
 	c := newCtx(s)
-	c.Proc, c.Hold = &ticking{}, &Hold{}
+	c.Proc, c.Hold = &tickingProc{}, &Hold{}
 	for _, held := range []func(int) bool{func(int) bool { return true }, func(int) bool { return false }, nil} {
 		c.Hold.Begin(held)
-		c.isHeld()
+		c.stepIfHeld()
 		c.get("a")
 	}
 	require.Equal(t, []time.Duration{heldTimeout, unheldTimeout, 0}, s.timeouts)
 }
 
-func TestWrapperHasTheAbilitiesOfItsClient(t *testing.T) {
+func TestWrapperForwardsCapabilities(t *testing.T) {
 	t.Parallel()
 	type locker struct {
 		KV
 		Locks
 	}
-	require.Contains(t, Supported(&spy{inner: locker{}}), "lock")
-	require.NotContains(t, Supported(&spy{inner: &minimalKV{}}), "lock")
-	require.NotContains(t, Supported(&spy{}), "lock")
+	require.Contains(t, Supported(&recordingWrapper{inner: locker{}}), "lock")
+	require.NotContains(t, Supported(&recordingWrapper{inner: &minimalKV{}}), "lock")
+	require.NotContains(t, Supported(&recordingWrapper{}), "lock")
 }

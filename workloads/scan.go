@@ -20,7 +20,7 @@ func scanSetup(c *Ctx) {
 	for _, w := range newWindows(c.Knobs.withDefaults().Regions) {
 		for side := range sides {
 			for n := range windowShared {
-				c.put(w.shared(side, n), c.value())
+				c.put(w.sharedKey(side, n), c.value())
 			}
 		}
 	}
@@ -32,9 +32,9 @@ const (
 	windowsMax, windowsMin = 16, 8
 	// windowShared is the number of shared keys on each side of a window.
 	windowShared = 4
-	// seamKeys is the number of keys directly next to a boundary on each side.
-	seamKeys = 1
-	sides    = 2
+	// boundaryKeysPerSide is the number of keys directly next to a boundary on each side.
+	boundaryKeysPerSide = 1
+	sides               = 2
 	// generationsMax bounds the generations of a window. Higher numbers would not sort correctly.
 	generationsMax = 1_000_000
 )
@@ -81,33 +81,33 @@ func (w *window) key(side int, name string) string {
 	return w.grid.key(w.bucket, fmt.Sprintf("/s/%06d/%s", generationsMax-1-w.generation, name))
 }
 
-func (w *window) shared(side, n int) string { return w.key(side, fmt.Sprint(n)) }
+func (w *window) sharedKey(side, n int) string { return w.key(side, fmt.Sprint(n)) }
 
-// own returns the key that only one client writes.
-func (w *window) own(id int) string { return w.key(id%sides, fmt.Sprintf("c%d", id)) }
+// privateKey returns the key that only one client writes.
+func (w *window) privateKey(id int) string { return w.key(id%sides, fmt.Sprintf("c%d", id)) }
 
-// borderKeys returns the keys closest to the boundary on both sides. They have no generations.
-func (w *window) borderKeys() (keys []string) {
+// boundaryKeys returns the keys closest to the boundary on both sides. They have no generations.
+func (w *window) boundaryKeys() (keys []string) {
 	for side, first := range [sides]string{"/t/", "/r/"} {
-		for n := range seamKeys {
+		for n := range boundaryKeysPerSide {
 			keys = append(keys, w.grid.key(w.bucket-1+side, fmt.Sprint(first, n)))
 		}
 	}
 	return keys
 }
 
-// renew advances the window to a generation and returns the keys of the previous one.
-func (w *window) renew(generation, clients int) (retired []string) {
+// rotate advances the window to a generation and returns the keys of the previous one.
+func (w *window) rotate(generation, clients int) (retired []string) {
 	if generation >= generationsMax {
 		panic(fmt.Sprintf("workloads: window generation %d exceeds the maximum of %d", generation,
 			generationsMax))
 	}
 	w.generation = generation - 1
 	for n := range windowShared {
-		retired = append(retired, w.shared(0, n), w.shared(1, n))
+		retired = append(retired, w.sharedKey(0, n), w.sharedKey(1, n))
 	}
 	for id := range clients {
-		retired = append(retired, w.own(id))
+		retired = append(retired, w.privateKey(id))
 	}
 	w.generation, w.seen = generation, map[string]keyState{}
 	return retired
@@ -120,16 +120,16 @@ type scanClient struct {
 }
 
 // scanWrites is the mix of single-key writes of scan.
-var scanWrites = writeMix{put: 30, cas: 9, compareAndDelete: 9, delete: 1, wrong: 25}
+var scanWrites = writeMix{put: 30, cas: 9, compareAndDelete: 9, delete: 1, mismatchPct: 25}
 
 // The rest of scan's operation mix, in percent. The remaining operations read one key.
 const (
-	scanWindowPct  = 35 // scan a window
-	scanWidePct    = 5  // scan to the next window, across retired keys
-	scanRetiredPct = 2  // read a retired key
-	scanSeamPct    = 3  // write or delete the keys next to the boundary
-	// seamDeletePct is the percentage of those operations that delete all of the keys.
-	seamDeletePct = 30
+	scanWindowPct   = 35 // scan a window
+	scanWidePct     = 5  // scan to the next window, across retired keys
+	scanRetiredPct  = 2  // read a retired key
+	scanBoundaryPct = 3  // write or delete the keys next to the boundary
+	// boundaryDeletePct is the percentage of those operations that delete all of the keys.
+	boundaryDeletePct = 30
 	// scanReversePct is the percentage of window scans that are reversed.
 	scanReversePct = 25
 	// scanOwnPct is the percentage of single-key operations on the client's private key.
@@ -145,16 +145,16 @@ func (s *scanClient) step() {
 	w := &s.windows[i]
 	generation, rotated := s.Keys.advance(i, len(s.windows), s.rotateAfter)
 	if w.generation != generation {
-		retired := w.renew(generation, s.Clients)
+		retired := w.rotate(generation, s.Clients)
 		if rotated {
 			s.Keys.retire(retired...)
 		}
 	}
 	d := s.roll()
 	switch {
-	case d.in(scanWindowPct):
+	case d.selects(scanWindowPct):
 		s.scanWindow(w)
-	case d.in(scanWidePct):
+	case d.selects(scanWidePct):
 		next := &s.windows[(i+1)%len(s.windows)]
 		end := ""
 		if next.bucket > w.bucket && next.bucket-w.bucket <= scanWideBuckets {
@@ -163,17 +163,17 @@ func (s *scanClient) step() {
 			end = w.grid.key(far, "")
 		}
 		s.scan(w.key(0, ""), end, scanWideLimit, false)
-	case d.in(scanRetiredPct) && len(s.Keys.retired) > 0:
+	case d.selects(scanRetiredPct) && len(s.Keys.retired) > 0:
 		s.getRetired()
-	case !s.reads() && d.in(scanSeamPct):
-		s.workOnSeam(w)
+	case !s.isReadOnly() && d.selects(scanBoundaryPct):
+		s.mutateBoundaryKeys(w)
 	default:
-		key := w.shared(s.Rand.IntN(sides), s.Rand.IntN(windowShared))
+		key := w.sharedKey(s.Rand.IntN(sides), s.Rand.IntN(windowShared))
 		if s.Rand.IntN(100) < scanOwnPct {
-			key = w.own(s.ID)
+			key = w.privateKey(s.ID)
 		}
 		last := w.seen[key]
-		if s.reads() || !s.tryWrite(d, scanWrites, key, &last) {
+		if s.isReadOnly() || !s.tryWrite(d, scanWrites, key, &last) {
 			last = s.get(key)
 		}
 		w.seen[key] = last
@@ -199,15 +199,15 @@ func (s *scanClient) scanWindow(w *window) {
 	if from < to {
 		limit := 1 + s.Rand.IntN(scanLimitMax)
 		pairs, _ := s.scan(from, to, limit, s.Rand.IntN(100) < scanReversePct)
-		s.remember(w, pairs)
+		s.cachePairs(w, pairs)
 	}
 }
 
-// workOnSeam writes or deletes the keys next to the boundary. No other keys lie between them, so
+// mutateBoundaryKeys writes or deletes the keys next to the boundary. No other keys lie between them, so
 // they can be deleted as one range, which may succeed in one region and fail in the other.
-func (s *scanClient) workOnSeam(w *window) {
-	keys := w.borderKeys()
-	if s.Rand.IntN(100) >= seamDeletePct {
+func (s *scanClient) mutateBoundaryKeys(w *window) {
+	keys := w.boundaryKeys()
+	if s.Rand.IntN(100) >= boundaryDeletePct {
 		s.put(keys[s.Rand.IntN(len(keys))], s.value())
 		return
 	}
@@ -222,9 +222,9 @@ func (s *scanClient) workOnSeam(w *window) {
 	}
 }
 
-// remember records the pairs that a scan returned. Other keys are left unchanged, since they may
+// cachePairs records the pairs that a scan returned. Other keys are left unchanged, since they may
 // lie beyond its limit.
-func (s *scanClient) remember(w *window, pairs []checker.KV) {
+func (s *scanClient) cachePairs(w *window, pairs []checker.KV) {
 	for _, p := range pairs {
 		w.seen[p.Key] = present(p.Value)
 	}

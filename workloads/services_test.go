@@ -24,11 +24,11 @@ type service struct {
 	// counter generates offsets and fencing tokens.
 	counter, compacted int64
 	records            map[string][]workloads.Record
-	queues             map[string][]*queued
+	queues             map[string][]*queuedMessage
 	locks              map[string]lease
 }
 
-type queued struct {
+type queuedMessage struct {
 	value string
 	due   world.Time
 }
@@ -39,7 +39,7 @@ type lease struct {
 }
 
 func (s *service) Start(*harness.Testbed) error {
-	s.records, s.queues, s.locks = map[string][]workloads.Record{}, map[string][]*queued{}, map[string]lease{}
+	s.records, s.queues, s.locks = map[string][]workloads.Record{}, map[string][]*queuedMessage{}, map[string]lease{}
 	return nil
 }
 
@@ -87,7 +87,7 @@ func (c serviceClient) do(f func() error) error {
 func (c serviceClient) Enqueue(_ context.Context, queue, value string) error {
 	return c.do(func() error {
 		if !c.triggers("loses messages") {
-			c.queues[queue] = append(c.queues[queue], &queued{value: value})
+			c.queues[queue] = append(c.queues[queue], &queuedMessage{value: value})
 		}
 		return nil
 	})
@@ -95,7 +95,7 @@ func (c serviceClient) Enqueue(_ context.Context, queue, value string) error {
 
 func (c serviceClient) Take(_ context.Context, queue string, redeliverAfter time.Duration) (m workloads.Message, err error) {
 	err = c.do(func() error {
-		if i := slices.IndexFunc(c.queues[queue], func(q *queued) bool { return q.due <= c.p.Now() }); i >= 0 {
+		if i := slices.IndexFunc(c.queues[queue], func(q *queuedMessage) bool { return q.due <= c.p.Now() }); i >= 0 {
 			q := c.queues[queue][i]
 			m, q.due = workloads.Message{Found: true, Value: q.value}, c.p.Now().Add(redeliverAfter)
 			if c.bug == "never redelivers" {
@@ -110,7 +110,7 @@ func (c serviceClient) Take(_ context.Context, queue string, redeliverAfter time
 func (c serviceClient) Acknowledge(_ context.Context, queue string, m workloads.Message) error {
 	return c.do(func() error {
 		if !c.triggers("forgets acks") {
-			c.queues[queue] = slices.DeleteFunc(c.queues[queue], func(q *queued) bool { return q.value == m.Value })
+			c.queues[queue] = slices.DeleteFunc(c.queues[queue], func(q *queuedMessage) bool { return q.value == m.Value })
 		}
 		return nil
 	})
@@ -238,13 +238,13 @@ func TestServices(t *testing.T) {
 	}
 }
 
-// backlogged is a service that delivers nothing until the final reads begin.
-type backlogged struct {
+// backloggedService is a service that delivers nothing until the final reads begin.
+type backloggedService struct {
 	service
 	until world.Time
 }
 
-func (s *backlogged) Client(p world.Proc, i int) workloads.KV {
+func (s *backloggedService) Client(p world.Proc, i int) workloads.KV {
 	return backloggedClient{serviceClient{service: &s.service, p: p, id: i}, s.until}
 }
 
@@ -265,7 +265,7 @@ func (c backloggedClient) Take(ctx context.Context, queue string, redeliverAfter
 func TestFinalDrainEmptiesALongQueue(t *testing.T) {
 	t.Parallel()
 	const duration = 8 * time.Second
-	system := &backlogged{until: world.Time(0).Add(duration)}
+	system := &backloggedService{until: world.Time(0).Add(duration)}
 	r, err := harness.Run(harness.Config{System: system, Workload: "queue", Nemesis: "none", Duration: duration, Clients: 3})
 	require.NoError(t, err)
 	require.Equal(t, checker.OK, r.Verdict, r.Reasons)

@@ -31,9 +31,9 @@ const (
 	watchValueBytes = 4200
 	// watchCompactEvery is the mean time between two compactions.
 	watchCompactEvery = 4 * time.Second
-	// catchUpMax is how long a consumer may receive nothing after the faults have healed, while an
+	// catchUpTimeout is how long a consumer may receive nothing after the faults have healed, while an
 	// acknowledged record is outstanding.
-	catchUpMax = 20 * time.Second
+	catchUpTimeout = 20 * time.Second
 )
 
 // streamClient produces records for all streams, and consumes one. A is Streams or Watches.
@@ -47,7 +47,7 @@ type streamClient[A any] struct {
 	compact func(to A, ctx context.Context, revision int64) error
 	// after is the offset of the last consumed record. rewindOffset is the offset that the next
 	// rewind returns to.
-	after, mark                  int64
+	after, rewindOffset          int64
 	slow                         bool
 	phaseEnd, nextSend, nextPoll world.Time
 }
@@ -88,13 +88,13 @@ func (s *streamClient[A]) run() {
 		s.Proc.Sleep(max(0, min(s.nextSend, s.nextPoll).Sub(s.Proc.Now())))
 		now := s.Proc.Now()
 		if now >= s.phaseEnd {
-			s.slow, s.phaseEnd = !s.slow, now.Add(s.upTo(streamPhaseMax))
+			s.slow, s.phaseEnd = !s.slow, now.Add(s.randomDuration(streamPhaseMax))
 		}
 		switch {
 		case s.nextSend <= s.nextPoll:
-			s.nextSend = now.Add(s.upTo(2 * sendEvery))
+			s.nextSend = now.Add(s.randomDuration(2 * sendEvery))
 			key := s.key(s.Rand.IntN(streamCount))
-			if s.produce(key) && s.compact != nil && s.upTo(watchCompactEvery) < time.Second/streamRate {
+			if s.produce(key) && s.compact != nil && s.randomDuration(watchCompactEvery) < time.Second/streamRate {
 				revision := s.Keys.acked[key]
 				// The error is ignored: watchers must work whether or not the compaction happened.
 				_ = write(s.Ctx, func(ctx context.Context, to A) error { return s.compact(to, ctx, revision) })
@@ -103,9 +103,9 @@ func (s *streamClient[A]) run() {
 			s.nextPoll = now.Add(streamSlowEvery)
 			s.consume(mine, 1)
 		default:
-			s.nextPoll = now.Add(s.upTo(2 * sendEvery))
+			s.nextPoll = now.Add(s.randomDuration(2 * sendEvery))
 			if s.Rand.IntN(100) < streamRewindPct {
-				s.after, s.mark = s.mark, s.after
+				s.after, s.rewindOffset = s.rewindOffset, s.after
 			}
 			s.consume(mine, streamPollMax)
 		}
@@ -141,7 +141,7 @@ func (s *streamClient[A]) consume(key string, limit int) bool {
 		}
 	case errors.Is(err, ErrCompacted):
 		s.after = max(s.after, s.Keys.acked[key])
-		s.mark = s.after
+		s.rewindOffset = s.after
 	}
 	return s.end(op, NoEffect(err))
 }
@@ -157,13 +157,13 @@ func (s *streamClient[A]) catchUp(key string) bool {
 			return s.after >= last
 		case s.after > before:
 			since = s.Proc.Now()
-		case s.Proc.Now().Sub(since) > catchUpMax:
-			if !s.Keys.stuck {
+		case s.Proc.Now().Sub(since) > catchUpTimeout:
+			if !s.Keys.reportedStall {
 				s.Fail(consumerProgress,
 					"c%d received nothing from %s after offset %d for %v once all faults had healed, although offset %d is acknowledged",
-					s.ID, key, s.after, catchUpMax, last)
+					s.ID, key, s.after, catchUpTimeout, last)
 			}
-			s.Keys.stuck = true
+			s.Keys.reportedStall = true
 			return true
 		}
 	}

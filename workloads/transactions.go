@@ -30,7 +30,7 @@ func (a *accountClient) step() {
 	slots := len(a.slots)
 	first, n := a.Rand.IntN(slots), 1+a.Rand.IntN(min(accountsMax, slots))
 	d := a.roll()
-	if d.in(accountRetiredPct) && len(a.Keys.retired) > 0 {
+	if d.selects(accountRetiredPct) && len(a.Keys.retired) > 0 {
 		a.getRetired()
 		return
 	}
@@ -40,7 +40,7 @@ func (a *accountClient) step() {
 		keys = append(keys, key)
 	}
 	appends := 1 + a.Rand.IntN(min(2, len(keys)))
-	if a.reads() || d.in(accountAuditPct) {
+	if a.isReadOnly() || d.selects(accountAuditPct) {
 		appends = 0
 	}
 	a.transact(keys, appends)
@@ -57,7 +57,7 @@ func (c *Ctx) transact(keys []string, appends int) {
 	if appends > 0 {
 		change = func(old []Value) (writes []checker.KV) {
 			for i, key := range keys[:appends] {
-				writes = append(writes, checker.KV{Key: key, Value: appended(old[i].Value, element)})
+				writes = append(writes, checker.KV{Key: key, Value: appendElement(old[i].Value, element)})
 			}
 			return writes
 		}

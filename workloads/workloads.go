@@ -46,8 +46,8 @@ type Workload struct {
 	// Lease is the duration of the leases that clients hold, or 0. A fault must last longer to have
 	// an effect.
 	Lease time.Duration
-	// busy returns the buckets that clients use first.
-	busy func(Knobs) []int
+	// initialBuckets returns the buckets that clients use first.
+	initialBuckets func(Knobs) []int
 	// needs lists the interfaces that the client must implement in addition to KV.
 	needs []capability
 }
@@ -56,92 +56,92 @@ type Workload struct {
 // initial regions.
 func (w Workload) Busy(k Knobs) []uint64 {
 	k = k.withDefaults()
-	var places []uint64
-	for _, bucket := range w.busy(k) {
-		place, _ := slices.BinarySearch(boundaries(k.Regions),
+	var indexes []uint64
+	for _, bucket := range w.initialBuckets(k) {
+		index, _ := slices.BinarySearch(boundaries(k.Regions),
 			bucket%int(gridFor(k.Regions))+1) // a boundary belongs to the region after it
-		places = append(places, uint64(place))
+		indexes = append(indexes, uint64(index))
 	}
-	return places
+	return indexes
 }
 
 // All returns all workloads.
-func All() []Workload { return append(onKeys(), onServices()...) }
+func All() []Workload { return append(kvWorkloads(), serviceWorkloads()...) }
 
-// onKeys returns the workloads of a key-value store.
-func onKeys() []Workload {
+// kvWorkloads returns the workloads of a key-value store.
+func kvWorkloads() []Workload {
 	return []Workload{
 		{
-			Name:   "register",
-			About:  "get, put, compare-and-swap and delete on a few hot keys, spread over all regions",
-			Client: register,
-			busy:   hotBuckets,
+			Name:           "register",
+			About:          "get, put, compare-and-swap and delete on a few hot keys, spread over all regions",
+			Client:         register,
+			initialBuckets: hotBuckets,
 		},
 		{
-			Name:   "scan",
-			About:  "writes on both sides of region boundaries, and scans across them",
-			Setup:  scanSetup,
-			Client: scan,
-			busy:   windowBuckets,
-			needs:  []capability{canRanges},
+			Name:           "scan",
+			About:          "writes on both sides of region boundaries, and scans across them",
+			Setup:          scanSetup,
+			Client:         scan,
+			initialBuckets: windowBuckets,
+			needs:          []capability{rangesCapability},
 		},
 		{
-			Name:   "churn",
-			About:  "inserts of large values until regions split, with reads, updates and deletes of old keys",
-			Client: churn,
-			busy:   churnBuckets,
+			Name:           "churn",
+			About:          "inserts of large values until regions split, with reads, updates and deletes of old keys",
+			Client:         churn,
+			initialBuckets: churnBuckets,
 		},
 		{
-			Name:   "batch",
-			About:  "atomic writes, deletes and reads of groups of keys: no batch may be torn",
-			Client: batch,
-			busy:   hotBuckets,
-			needs:  []capability{canRanges, canBatches},
+			Name:           "batch",
+			About:          "atomic writes, deletes and reads of groups of keys: no batch may be torn",
+			Client:         batch,
+			initialBuckets: hotBuckets,
+			needs:          []capability{rangesCapability, batchesCapability},
 		},
 		{
-			Name:   "append",
-			About:  "reads of lists, and appends implemented with compare-and-swap",
-			Client: lists,
-			Model:  modelAppend,
-			busy:   hotBuckets,
+			Name:           "append",
+			About:          "reads of lists, and appends implemented with compare-and-swap",
+			Client:         lists,
+			Model:          modelAppend,
+			initialBuckets: hotBuckets,
 		},
 		{
-			Name:   "set",
-			About:  "reads of sets, and adds implemented with compare-and-swap",
-			Client: sets,
-			Model:  modelSet,
-			busy:   hotBuckets,
+			Name:           "set",
+			About:          "reads of sets, and adds implemented with compare-and-swap",
+			Client:         sets,
+			Model:          modelSet,
+			initialBuckets: hotBuckets,
 		},
 		{
-			Name:   "counter",
-			About:  "reads of counters, and increments implemented with compare-and-swap",
-			Client: counters,
-			Model:  modelCounter,
-			busy:   hotBuckets,
+			Name:           "counter",
+			About:          "reads of counters, and increments implemented with compare-and-swap",
+			Client:         counters,
+			Model:          modelCounter,
+			initialBuckets: hotBuckets,
 		},
 		{
-			Name:         "txn",
-			About:        "transactions on lists: transfers that append to two lists, and multi-key reads",
-			Client:       accounts,
-			Model:        modelAppend,
-			Transactions: true,
-			busy:         hotBuckets,
-			needs:        []capability{canTransactions},
+			Name:           "txn",
+			About:          "transactions on lists: transfers that append to two lists, and multi-key reads",
+			Client:         accounts,
+			Model:          modelAppend,
+			Transactions:   true,
+			initialBuckets: hotBuckets,
+			needs:          []capability{txnCapability},
 		},
 	}
 }
 
-// onServices returns the workloads of queues, streams, watches and locks.
-func onServices() []Workload {
+// serviceWorkloads returns the workloads of queues, streams, watches and locks.
+func serviceWorkloads() []Workload {
 	return []Workload{
 		{Name: "queue", About: "enqueue, take and acknowledge: no message is lost, or redelivered after its acknowledgment",
-			Client: queues, Final: finalQueue, Model: "work-queue", needs: []capability{canQueues}},
+			Client: queues, Final: finalQueue, Model: "work-queue", needs: []capability{queuesCapability}},
 		{Name: "stream", About: "append records and read from an offset: no record is lost, duplicated or reordered",
-			Client: streams, Final: finalStream, Model: "stream", needs: []capability{canStreams}},
+			Client: streams, Final: finalStream, Model: "stream", needs: []capability{streamsCapability}},
 		{Name: "watch", About: "change keys and watch them, sometimes slowly: each change is delivered once, in order",
-			Client: watches, Final: finalWatch, Model: "stream", needs: []capability{canWatches}},
+			Client: watches, Final: finalWatch, Model: "stream", needs: []capability{watchesCapability}},
 		{Name: "lock", About: "acquire, renew and release leased locks: mutual exclusion holds and fencing tokens increase",
-			Client: locks, Final: finalLock, Model: "mutex", Lease: lockTTL, needs: []capability{canLocks}},
+			Client: locks, Final: finalLock, Model: "mutex", Lease: lockTTL, needs: []capability{locksCapability}},
 	}
 }
 
@@ -269,8 +269,8 @@ type Ctx struct {
 	timeout time.Duration
 }
 
-// reads reports whether this client is read-only.
-func (c *Ctx) reads() bool { return c.ID < c.Knobs.Readers }
+// isReadOnly reports whether this client is read-only.
+func (c *Ctx) isReadOnly() bool { return c.ID < c.Knobs.Readers }
 
 const (
 	// idlePause is the interval at which an idle client checks whether to stop.
@@ -287,17 +287,17 @@ func (c *Ctx) loop(step func()) {
 			continue
 		}
 		c.sharedPause()
-		c.idle()
-		if c.isHeld() {
+		c.waitForBurst()
+		if c.stepIfHeld() {
 			continue
 		}
-		if c.await(); c.Pace != nil && c.Stop() {
+		if c.waitForRateLimit(); c.Pace != nil && c.Stop() {
 			return
 		}
 		began := c.Proc.Now()
 		step()
 		if c.Knobs.ThinkMax > 0 {
-			c.Proc.Sleep(c.upTo(c.Knobs.ThinkMax))
+			c.Proc.Sleep(c.randomDuration(c.Knobs.ThinkMax))
 		}
 		if c.Proc.Now() == began {
 			c.Proc.Sleep(instantPause)
@@ -305,8 +305,8 @@ func (c *Ctx) loop(step func()) {
 	}
 }
 
-// upTo returns a random duration in [0, limit].
-func (c *Ctx) upTo(limit time.Duration) time.Duration {
+// randomDuration returns a random duration in [0, limit].
+func (c *Ctx) randomDuration(limit time.Duration) time.Duration {
 	return time.Duration(c.Rand.Int64N(int64(limit) + 1))
 }
 
@@ -329,9 +329,9 @@ func (c *Ctx) roll() *opMix {
 	return &d
 }
 
-// in reports whether the roll falls into the next pct percent. It returns true for at most one
+// selects reports whether the roll falls into the next pct percent. It returns true for at most one
 // call. If the selected operation is not possible, the caller performs its default.
-func (d *opMix) in(pct int) bool {
+func (d *opMix) selects(pct int) bool {
 	hit := *d >= 0 && *d < opMix(pct)
 	*d -= opMix(pct)
 	return hit

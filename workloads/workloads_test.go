@@ -21,8 +21,8 @@ import (
 const (
 	clients = 6
 	regions = 8
-	// latest is the longest delay after which a request may still take effect.
-	latest = 4 * time.Second
+	// requestDelayMax is the longest delay after which a request may still take effect.
+	requestDelayMax = 4 * time.Second
 )
 
 // TestCluster is a simulated cluster; client_test.go implements it.
@@ -39,15 +39,15 @@ type TestCluster interface {
 type TestFaults struct {
 	// Nemesis changes regions, crashes and pauses stores, and drops some of a client's messages.
 	Nemesis bool
-	// Forget is the probability that a write is acknowledged but not executed.
-	Forget float64
+	// LostWriteRate is the probability that a write is acknowledged but not executed.
+	LostWriteRate float64
 }
 
 // StartCluster starts a cluster that is split at the given keys; client_test.go sets it.
 var StartCluster func(t *testing.T, w *sim.World, splitKeys [][]byte) TestCluster
 
-// outcome is the result of a run.
-type outcome struct {
+// runResult is the result of a run.
+type runResult struct {
 	contents map[string]string
 	history  *checker.History
 	keys     *KeySet
@@ -56,14 +56,14 @@ type outcome struct {
 }
 
 // run runs a workload's clients against a cluster for d, and then reads all keys.
-func run(t *testing.T, seed uint64, w Workload, knobs Knobs, faults TestFaults, d time.Duration) outcome {
+func run(t *testing.T, seed uint64, w Workload, knobs Knobs, faults TestFaults, d time.Duration) runResult {
 	t.Helper()
 	net := sim.DefaultNet()
 	net.Loss = 0
 	sw := sim.New(sim.Config{Seed: seed, Net: net})
 	defer sw.Close()
 	c := StartCluster(t, sw, SplitKeys(regions))
-	o := outcome{keys: NewKeySet(), model: w.Model}
+	o := runResult{keys: NewKeySet(), model: w.Model}
 	knobs.Regions = regions
 	var recs []*checker.Recorder
 	var end world.Time // zero until the setup is complete
@@ -93,7 +93,7 @@ func run(t *testing.T, seed uint64, w Workload, knobs Knobs, faults TestFaults, 
 				p.Sleep(10 * time.Millisecond)
 			}
 			if faults.Nemesis {
-				p.Sleep(latest)
+				p.Sleep(requestDelayMax)
 			}
 			o.unread = append(o.unread, FinalReads(ctx, Share(o.keys.Used(), id, clients))...)
 			if reading--; reading == 0 {
@@ -107,8 +107,8 @@ func run(t *testing.T, seed uint64, w Workload, knobs Knobs, faults TestFaults, 
 	return o
 }
 
-// paced limits the rate of operations, so that a run is cheap but long enough for faults.
-var paced = Knobs{RotateAfter: 100, KeysMax: 300, ThinkMax: 20 * time.Millisecond}
+// pacedKnobs limits the rate of operations, so that a run is cheap but long enough for faults.
+var pacedKnobs = Knobs{RotateAfter: 100, KeysMax: 300, ThinkMax: 20 * time.Millisecond}
 
 // checkHistory checks a history against the workload's model.
 func checkHistory(t *testing.T, w Workload, h *checker.History) checker.Result {
@@ -136,7 +136,7 @@ var kindsOf = map[string][]checker.OpKind{
 // withoutTransactions returns the workloads that the test cluster supports. TestNemesis covers the
 // others.
 func withoutTransactions() []Workload {
-	return slices.DeleteFunc(onKeys(), func(w Workload) bool { return w.Transactions })
+	return slices.DeleteFunc(kvWorkloads(), func(w Workload) bool { return w.Transactions })
 }
 
 func TestHistoriesAreValid(t *testing.T) {
@@ -144,7 +144,7 @@ func TestHistoriesAreValid(t *testing.T) {
 	for _, w := range withoutTransactions() {
 		kinds, total := map[checker.OpKind]checker.Counts{}, 0
 		for seed := range testutil.Size[uint64](2, 6) {
-			o := run(t, seed, w, paced, TestFaults{Nemesis: true}, 5*time.Second)
+			o := run(t, seed, w, pacedKnobs, TestFaults{Nemesis: true}, 5*time.Second)
 			require.Empty(t, o.unread, "%s, seed %d", w.Name, seed)
 			r := checkHistory(t, w, o.history)
 			require.Equal(t, checker.OK, r.Verdict, "%s, seed %d: %v", w.Name, seed, r.Reasons)
@@ -180,7 +180,7 @@ func requireUniqueValues(t *testing.T, h *checker.History) {
 }
 
 // requireFinalReads compares the last read of each key with the cluster's contents.
-func requireFinalReads(t *testing.T, o outcome) {
+func requireFinalReads(t *testing.T, o runResult) {
 	t.Helper()
 	last := map[string]checker.Op{}
 	for _, op := range o.history.Ops {
@@ -208,7 +208,7 @@ func TestLostWritesAreDetected(t *testing.T) {
 		found, missed := 0, 0
 		for seed := uint64(0); found < missed+lead; seed++ {
 			require.Less(t, seed, uint64(seedsMax), "%s: found with only %d seeds", w.Name, found)
-			o := run(t, seed, w, paced, TestFaults{Forget: 0.01}, 3*time.Second)
+			o := run(t, seed, w, pacedKnobs, TestFaults{LostWriteRate: 0.01}, 3*time.Second)
 			if checkHistory(t, w, o.history).Verdict == checker.FAIL {
 				found++
 			} else {
@@ -222,8 +222,8 @@ func TestLostWritesAreDetected(t *testing.T) {
 func TestSameSeedSameHistory(t *testing.T) {
 	t.Parallel()
 	for _, w := range withoutTransactions() {
-		a := run(t, 3, w, paced, TestFaults{Nemesis: true}, time.Second)
-		b := run(t, 3, w, paced, TestFaults{Nemesis: true}, time.Second)
+		a := run(t, 3, w, pacedKnobs, TestFaults{Nemesis: true}, time.Second)
+		b := run(t, 3, w, pacedKnobs, TestFaults{Nemesis: true}, time.Second)
 		require.Equal(t, a.history, b.history, w.Name)
 		require.Equal(t, a.keys.Used(), b.keys.Used(), w.Name)
 	}
@@ -280,7 +280,7 @@ func TestScansCrossBoundaries(t *testing.T) {
 			}
 		}
 		if op.Limit < scanWideLimit {
-			require.LessOrEqual(t, len(op.Pairs), sides*(windowShared+seamKeys)+clients)
+			require.LessOrEqual(t, len(op.Pairs), sides*(windowShared+boundaryKeysPerSide)+clients)
 		}
 	}
 	require.Greater(t, crossed*10, scans*7)
@@ -333,7 +333,7 @@ func TestKeysAreSpread(t *testing.T) {
 		}
 		for n := range 4000 {
 			keys["churn"] = append(keys["churn"], g.churnKey(n%clients, n/clients*5))
-			keys["visits"] = append(keys["visits"], g.visitKey(n*int(g)/4000))
+			keys["visits"] = append(keys["visits"], g.coldKey(n*int(g)/4000))
 		}
 		borders := SplitKeys(regions)
 		for name, all := range keys {
@@ -365,8 +365,8 @@ func TestSplitKeys(t *testing.T) {
 		require.True(t, slices.IsSortedFunc(borders, bytes.Compare))
 		require.Len(t, slices.CompactFunc(borders, bytes.Equal), n-1)
 		for _, w := range newWindows(n) {
-			before, behind := w.key(0, "x"), w.key(1, "x")
-			require.Less(t, before, behind)
+			before, after := w.key(0, "x"), w.key(1, "x")
+			require.Less(t, before, after)
 			if n > 1 {
 				border, found := slices.BinarySearchFunc(borders, []byte(w.grid.key(w.bucket, "")), bytes.Compare)
 				require.True(t, found)
@@ -388,17 +388,17 @@ func TestBusyRegions(t *testing.T) {
 		"counter":  {g.hotKey("/n", 3, 16, 0)},
 		"batch":    {groupOf(g.hotKey("/b", 15, 16, 0)).key(1), groupOf(g.hotKey("/b", 15, 16, 0)).companion()},
 		"scan":     {newWindows(n)[1].key(0, "x"), newWindows(n)[1].key(1, "x")},
-		"churn":    {g.key(g.hotPart(0), "/c/1/0"), g.key(g.hotPart(churnHotKeys)+churnHotBuckets-1, "/c/1/200")},
+		"churn":    {g.key(g.hotRangeStart(0), "/c/1/0"), g.key(g.hotRangeStart(churnHotKeys)+churnHotBuckets-1, "/c/1/200")},
 	} {
 		w, err := ByName(name)
 		require.NoError(t, err)
 		busy := w.Busy(k)
 		for _, key := range keys {
-			place := 0
-			for place < len(borders) && string(borders[place]) <= key {
-				place++
+			index := 0
+			for index < len(borders) && string(borders[index]) <= key {
+				index++
 			}
-			require.Contains(t, busy, uint64(place), "%s: %s", name, key)
+			require.Contains(t, busy, uint64(index), "%s: %s", name, key)
 		}
 	}
 }

@@ -19,15 +19,15 @@ import (
 
 // userCase is a case of testdata/cases.txt.
 type userCase struct {
-	name, args, right string
-	// needs is a flag without which the history cannot be checked. The output must suggest it.
-	needs string
-	words []string
-	files []string
-	texts map[string]string
+	name, args, wantVerdicts string
+	// requiredFlag is a flag without which the history cannot be checked. The output must suggest it.
+	requiredFlag string
+	wantOutput   []string
+	files        []string
+	texts        map[string]string
 }
 
-func userCases(t *testing.T) []*userCase {
+func loadUserCases(t *testing.T) []*userCase {
 	t.Helper()
 	text, err := os.ReadFile("testdata/cases.txt")
 	require.NoError(t, err)
@@ -49,11 +49,11 @@ func userCases(t *testing.T) []*userCase {
 		case word == "args":
 			c.args = rest
 		case word == "needs":
-			c.needs = rest
+			c.requiredFlag = rest
 		case word == "right":
-			c.right = rest
+			c.wantVerdicts = rest
 		case word == "words":
-			c.words = append(c.words, rest)
+			c.wantOutput = append(c.wantOutput, rest)
 		case word == "file":
 			file = rest
 			c.files = append(c.files, rest)
@@ -98,13 +98,13 @@ func (c *userCase) check(t *testing.T) (verdict, output string) {
 	}
 	var r checker.Result
 	if *level != "" || f.Transactional() {
-		asked := f.Level()
+		wantLevel := f.Level()
 		if *level != "" {
-			asked, err = txn.ParseLevel(*level)
+			wantLevel, err = txn.ParseLevel(*level)
 			require.NoError(t, err)
 		}
 		var all txn.Result
-		all, err = CheckTransactions(f, txn.Options{Level: asked})
+		all, err = CheckTransactions(f, txn.Options{Level: wantLevel})
 		r = all.Result
 	} else {
 		r, err = Check(f, ModelFor(f), checker.Options{Reads: as})
@@ -126,23 +126,23 @@ func (c *userCase) check(t *testing.T) (verdict, output string) {
 // actionable message.
 func TestUserCases(t *testing.T) {
 	t.Parallel()
-	cases := userCases(t)
+	cases := loadUserCases(t)
 	require.Greater(t, len(cases), 25)
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			verdict, output := c.check(t)
-			if c.needs != "" {
+			if c.requiredFlag != "" {
 				require.Contains(t, []string{"refused", string(checker.UNKNOWN)}, verdict, output)
-				args := strings.Fields(c.args + " " + c.needs)
+				args := strings.Fields(c.args + " " + c.requiredFlag)
 				require.Contains(t, output, Command(args, c.files))
 				c.args = strings.Join(args, " ")
 				var more string
 				verdict, more = c.check(t)
 				output += more
 			}
-			require.Contains(t, strings.Fields(c.right), verdict, output)
-			for _, words := range c.words {
+			require.Contains(t, strings.Fields(c.wantVerdicts), verdict, output)
+			for _, words := range c.wantOutput {
 				require.Contains(t, output, words)
 			}
 		})

@@ -19,9 +19,9 @@ type client struct {
 	name string
 }
 
-// client returns the index of the client of an operation named f. It returns false, and counts the
+// resolveClient returns the index of the client of an operation named f. It returns false, and counts the
 // line as unchecked, if the line is not a client's or -ops declares the operation irrelevant.
-func (r *reader) client(process *value, typ, f string, line int) (index int32, checked bool) {
+func (r *reader) resolveClient(process *value, typ, f string, line int) (index int32, checked bool) {
 	c := client{r.file, process.text}
 	index, known := r.clients.indexes[c]
 	_, isNumber := process.number()
@@ -31,9 +31,9 @@ func (r *reader) client(process *value, typ, f string, line int) (index int32, c
 	case known:
 		return index, true
 	case c.name == "nemesis" || !isNumber && typ == typeInfo || c.name == "-1" || c.name == "": // -1 is jepsen.history's nemesis
-		matters := verbs[f] != "" && c.name != "nemesis"
+		matters := opKindsByName[f] != "" && c.name != "nemesis"
 		reason := map[bool]string{false: "not operations of clients", true: "they resemble operations but have no client"}[matters]
-		r.skip(line, Unchecked{What: "lines of process " + process.String(), Reason: reason, Hides: matters, Explains: matters})
+		r.skip(line, Unchecked{What: "lines of process " + process.String(), Reason: reason, CouldHide: matters, CouldExplain: matters})
 	default:
 		c.name = strings.Clone(c.name)
 		r.clients.indexes[c], r.clients.all = int32(len(r.clients.all)), append(r.clients.all, c)
@@ -42,22 +42,22 @@ func (r *reader) client(process *value, typ, f string, line int) (index int32, c
 	return 0, false
 }
 
-// numbers returns the number of each client in the history. Clients that are already numbered keep
+// assignNumbers returns the number of each client in the history. Clients that are already numbered keep
 // their numbers. A client that has a name, or whose number is taken by an earlier file, gets an
 // unused number, and renamed describes those assignments.
-func (s *clients) numbers(files []string) (numbers []int, renamed string) {
+func (cs *clients) assignNumbers(files []string) (numbers []int, renamed string) {
 	const most = 20 // maximum number of assignments listed
 	var names []string
 	taken, free := map[int]bool{none: true}, 0
-	for _, c := range s.all {
+	for _, c := range cs.all {
 		n, err := strconv.Atoi(strings.TrimPrefix(c.name, "c"))
-		if err != nil || taken[n] || n < 0 || n > processMax-len(s.all) {
+		if err != nil || taken[n] || n < 0 || n > processMax-len(cs.all) {
 			// for example, an operating system's thread ID
 			n = none
 		}
 		numbers, taken[n], free = append(numbers, n), true, max(free, n+1)
 	}
-	for i, c := range s.all {
+	for i, c := range cs.all {
 		if numbers[i] == none {
 			if len(files) > 1 {
 				c.name += " of " + files[c.file]

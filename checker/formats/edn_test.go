@@ -121,7 +121,7 @@ func TestEDNRoundTrip(t *testing.T) {
 		want, got := checker.Check(h, opts), checker.Check(again, opts)
 		require.Equal(t, want.Verdict, got.Verdict, "%s%v\n%v", b.String(), want.Reasons, got.Reasons)
 		require.Equal(t, want.OpsChecked, got.OpsChecked, b.String())
-		require.Equal(t, h.Count(), count(again), b.String())
+		require.Equal(t, h.Count(), countOutcomes(again), b.String())
 		verdicts[want.Verdict]++
 	})
 	require.Positive(t, verdicts[checker.OK])
@@ -156,7 +156,7 @@ func TestEDNRoundTripOfObjects(t *testing.T) {
 			for _, file := range []*File{f, ours} {
 				got, err := Check(file, model, checker.Options{})
 				require.NoError(t, err, b.String())
-				if ops, _ := file.history(model); !file.tally(ops) {
+				if ops, _ := file.history(model); !file.countUnconstrained(ops) {
 					require.Equal(t, checker.INCONCLUSIVE, checker.Worst(want.Verdict, got.Verdict), b.String())
 					continue
 				}
@@ -165,7 +165,7 @@ func TestEDNRoundTripOfObjects(t *testing.T) {
 			}
 			again, err := model.History(f)
 			require.NoError(t, err)
-			require.Equal(t, h.Count(), count(again), b.String())
+			require.Equal(t, h.Count(), countOutcomes(again), b.String())
 			verdicts[want.Verdict]++
 		})
 		require.Positive(t, verdicts[checker.OK], name)
@@ -191,7 +191,7 @@ func TestKVAgreesWithPorcupine(t *testing.T) {
 			}
 		},
 	}
-	answers := map[bool]int{}
+	results := map[bool]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		var calls []call
 		var ops []porcupine.Operation
@@ -203,7 +203,7 @@ func TestKVAgreesWithPorcupine(t *testing.T) {
 			from := int64(rapid.IntRange(0, 9).Draw(t, "from"))*100 + int64(2*i)
 			to := from + int64(rapid.IntRange(0, 6).Draw(t, "takes"))*100 + 1
 			sure := f == "get" || rapid.IntRange(0, 3).Draw(t, "sure") > 0
-			c := call{f: f, key: &value{kind: kindString, text: "k"}, outcome: checker.Ok, began: mark{time: from}, ended: mark{time: to}}
+			c := call{f: f, key: &value{kind: kindString, text: "k"}, outcome: checker.Ok, invokePos: eventPos{time: from}, returnPos: eventPos{time: to}}
 			c.in = &value{kind: kindString, text: text}
 			c.out = c.in
 			if !sure {
@@ -215,13 +215,13 @@ func TestKVAgreesWithPorcupine(t *testing.T) {
 		want := porcupine.CheckOperations(model, ops)
 		strings, err := ParseModel(kv)
 		require.NoError(t, err)
-		r, err := Check(&File{Options: Options{Format: EDN}, calls: calls, names: names{known: map[string]text{}}}, strings, checker.Options{})
+		r, err := Check(&File{Options: Options{Format: EDN}, calls: calls, names: interner{known: map[string]internedText{}}}, strings, checker.Options{})
 		require.NoError(t, err)
 		require.Equal(t, want, r.Verdict != checker.FAIL, "%v", r.Reasons)
-		answers[want]++
+		results[want]++
 	})
-	require.Positive(t, answers[true])
-	require.Positive(t, answers[false])
+	require.Positive(t, results[true])
+	require.Positive(t, results[false])
 }
 
 // FuzzEDN checks that arbitrary input is either refused or checked without a panic, and that a
@@ -257,8 +257,8 @@ func FuzzEDN(f *testing.F) {
 	})
 }
 
-// count counts operations by outcome.
-func count(h checker.Operations) (c checker.Counts) {
+// countOutcomes counts operations by outcome.
+func countOutcomes(h checker.Operations) (c checker.Counts) {
 	for i := range h.Len() {
 		c.Add(h.At(i, nil).Outcome)
 	}

@@ -17,12 +17,12 @@ type etcdRecord struct {
 	in, response *value
 }
 
-// etcdRequests lists the request types.
-var etcdRequests = []string{"range", "txn", "leaseRevoke", "leaseGrant", "defragment", "compact"}
+// etcdRequestTypes lists the request types.
+var etcdRequestTypes = []string{"range", "txn", "leaseRevoke", "leaseGrant", "defragment", "compact"}
 
 func isEtcd(input *value) bool {
 	typ, _ := input.at("Type").name()
-	return slices.Contains(etcdRequests, typ) && input.kind == kindMap
+	return slices.Contains(etcdRequestTypes, typ) && input.kind == kindMap
 }
 
 // at returns the value at a path of keys in nested maps, or a nil value if the path does not exist.
@@ -39,7 +39,7 @@ func (v *value) at(path ...string) *value {
 		}
 		v = next
 	}
-	return orNothing(v)
+	return orNilValue(v)
 }
 
 // etcdLeases maps a lease ID to the puts attached to that lease.
@@ -65,7 +65,7 @@ func (r *reader) addEtcd() *Broken {
 		if refusal := r.etcd[i].response.at("ClientError").text; len(calls) == 0 {
 			// the rejection itself may have been incorrect
 			what := cmp.Or(refusal, "requests that touch no key")
-			r.skip(line, Unchecked{What: what, Reason: "they had no effect on keys", Hides: refusal != ""})
+			r.skip(line, Unchecked{What: what, Reason: "they had no effect on keys", CouldHide: refusal != ""})
 		}
 		if slices.ContainsFunc(calls, func(c call) bool { return c.key.at().text != calls[0].key.at().text }) {
 			r.File.warn("the operations of a multi-key request are related only by their revision")
@@ -106,8 +106,8 @@ func etcdValue(v *value) *value {
 	return &value{kind: kindString}
 }
 
-// unknown reports whether the outcome of the request is indeterminate.
-func (r *etcdRecord) unknown() bool {
+// isIndeterminate reports whether the outcome of the request is indeterminate.
+func (r *etcdRecord) isIndeterminate() bool {
 	return r.call.outcome != checker.Ok || r.response.at("Error").text != "" || r.response.at("Persisted").text == "true"
 }
 
@@ -115,7 +115,7 @@ func (r *etcdRecord) unknown() bool {
 // whether a condition was false.
 func (r *etcdRecord) branch() (ops []value, failed bool) {
 	success, failure := r.in.at("Txn", "OperationsOnSuccess").items, r.in.at("Txn", "OperationsOnFailure").items
-	if r.unknown() {
+	if r.isIndeterminate() {
 		reads := func(op value) bool { return op.at("Type").text == "range-operation" }
 		return slices.Concat(success, slices.DeleteFunc(slices.Clone(failure), reads)), false
 	} else if r.response.at("Txn", "Failure").text == "true" {
@@ -124,24 +124,24 @@ func (r *etcdRecord) branch() (ops []value, failed bool) {
 	return success, false
 }
 
-// part returns an operation of the request, with the outcome and revision of the response.
-func (r *etcdRecord) part(f string, key, in *value) call {
+// newCall returns an operation of the request, with the outcome and revision of the response.
+func (r *etcdRecord) newCall(f string, key, in *value) call {
 	c := *r.call
 	c.f, c.key, c.revision = f, key, &revision.Op{}
 	if in != nil {
 		c.in = in
 	}
-	if r.unknown() {
-		c.outcome, c.note = checker.Unknown, r.response.at("Error")
+	if r.isIndeterminate() {
+		c.outcome, c.errValue = checker.Unknown, r.response.at("Error")
 	} else if n := r.response.at("Revision").integer(); n > 0 {
 		c.revision.Revision, c.revision.HasRevision = n, true
 	}
 	return c
 }
 
-// check returns an operation that only package revision checks. It takes the form of a read.
-func (r *etcdRecord) check(kind checker.OpKind, key *value) call {
-	c := r.part("read", key, nil)
+// newRevisionCall returns an operation that only package revision checks. It takes the form of a read.
+func (r *etcdRecord) newRevisionCall(kind checker.OpKind, key *value) call {
+	c := r.newCall("read", key, nil)
 	c.revision.Kind = kind
 	return c
 }
@@ -154,9 +154,9 @@ func (r *etcdRecord) calls(leases etcdLeases) (all []call, err error) {
 	switch {
 	case refusal != "" && (asOf == 0 || !strings.Contains(refusal, "compacted")): // it had no effect
 	case typ == "range" || typ == "compact":
-		c := r.check(checker.Compact, noKey)
+		c := r.newRevisionCall(checker.Compact, noKey)
 		if typ == "range" {
-			c = r.read(r.in.at("Range"), r.response.at("Range"))
+			c = r.newReadCall(r.in.at("Range"), r.response.at("Range"))
 		}
 		c.revision.AsOf, c.revision.Compacted = asOf, refusal != ""
 		if asOf == 0 && r.response.at("Revision").text == "-1" {
@@ -164,13 +164,13 @@ func (r *etcdRecord) calls(leases etcdLeases) (all []call, err error) {
 		}
 		return []call{c}, nil
 	case typ == "txn":
-		return r.transaction()
+		return r.txnCalls()
 	case typ != "defragment": // a lease is granted or revoked at a revision
-		all = append(all, r.check(revision.Compare, noKey))
+		all = append(all, r.newRevisionCall(revision.Compare, noKey))
 		for _, put := range leases[r.in.at("LeaseRevoke", "LeaseID").text] {
 			// For the value check, the revocation may delete the key while it holds the put's
 			// value.
-			c := r.part("cas", put.at("Key"), pairOf(etcdValue(put.at("Value")), nilValue))
+			c := r.newCall("cas", put.at("Key"), pairOf(etcdValue(put.at("Value")), nilValue))
 			c.revision.Kind, c.revision.Lease = checker.Delete, put.at("LeaseID").integer()
 			all = append(all, c)
 		}
@@ -181,20 +181,20 @@ func (r *etcdRecord) calls(leases etcdLeases) (all []call, err error) {
 // noKey is the key of operations on the whole store.
 var noKey = &value{kind: kindString}
 
-// transaction returns the conditions, and the operations of the branch that was taken.
-func (r *etcdRecord) transaction() (all []call, err error) {
+// txnCalls returns the conditions, and the operations of the branch that was taken.
+func (r *etcdRecord) txnCalls() (all []call, err error) {
 	ops, failed := r.branch()
 	results := append(r.response.at("Txn", "Results").items, make([]value, len(ops))...)
 	for i := range ops {
 		var c call
 		switch op, deleted := &ops[i], results[i].at("Deleted").text; op.at("Type").text {
 		case "range-operation":
-			c = r.read(op.at("Range"), &results[i])
+			c = r.newReadCall(op.at("Range"), &results[i])
 		case "put-operation":
-			c = r.part("write", op.at("Put", "Key"), etcdValue(op.at("Put", "Value")))
+			c = r.newCall("write", op.at("Put", "Key"), etcdValue(op.at("Put", "Value")))
 			c.revision.Lease = op.at("Put", "LeaseID").integer()
 		case "delete-operation":
-			if c = r.part("delete", op.at("Delete", "Key"), nil); deleted == "0" && !r.unknown() {
+			if c = r.newCall("delete", op.at("Delete", "Key"), nil); deleted == "0" && !r.isIndeterminate() {
 				c.f = "read" // it found the key absent
 			} else if deleted != "" {
 				c.revision.Found, c.revision.Count = true, new(results[i].at("Deleted").integer())
@@ -206,7 +206,7 @@ func (r *etcdRecord) transaction() (all []call, err error) {
 	}
 	var compares []call
 	for _, condition := range r.in.at("Txn", "Conditions").items {
-		c := r.check(revision.Compare, condition.at("Key"))
+		c := r.newRevisionCall(revision.Compare, condition.at("Key"))
 		o := c.revision
 		o.Key, o.Swapped = c.key.bytes(), !failed
 		o.If = &revision.Condition{Modified: condition.at("ExpectedRevision").integer(), Version: condition.at("ExpectedVersion").integer()}
@@ -241,18 +241,18 @@ func (r *etcdRecord) transaction() (all []call, err error) {
 	return all, nil
 }
 
-// read returns a read of one key or of a range, given the request and its result.
-func (r *etcdRecord) read(asked, result *value) call {
-	c := r.part("read", r.call.key, nil)
+// newReadCall returns a read of one key or of a range, given the request and its result.
+func (r *etcdRecord) newReadCall(request, result *value) call {
+	c := r.newCall("read", r.call.key, nil)
 	var pairs []value
 	for _, kv := range result.at("KVs").items {
 		c.revision.Seen = append(c.revision.Seen, revision.Condition{Modified: kv.at("ModRevision").integer(), Version: kv.at("Version").integer()})
 		pairs = append(pairs, *pairOf(kv.at("Key"), etcdValue(kv.at("Value"))))
 	}
-	if c.revision.KeysOnly = asked.at("KeysOnly").text == "true"; result.at("Count").text != "" {
+	if c.revision.KeysOnly = request.at("KeysOnly").text == "true"; result.at("Count").text != "" {
 		c.revision.Count = new(result.at("Count").integer())
 	}
-	start, end := asked.at("Start"), asked.at("End")
+	start, end := request.at("Start"), request.at("End")
 	if end.text == "" {
 		if c.key = start; len(pairs) > 0 {
 			c.out = pairs[0].item(1)
@@ -260,7 +260,7 @@ func (r *etcdRecord) read(asked, result *value) call {
 		return c
 	}
 	text := func(s string) value { return value{kind: kindString, text: s} }
-	limit := value{kind: kindAtom, text: cmp.Or(asked.at("Limit").text, "0")}
+	limit := value{kind: kindAtom, text: cmp.Or(request.at("Limit").text, "0")}
 	if c.f = scanCall; end.text == "\x00" {
 		end = noKey
 	}

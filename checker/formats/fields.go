@@ -27,8 +27,8 @@ const (
 	fieldRead
 	fieldExpect
 	fieldNew
-	// fieldSaw is the value that a failed compare-and-set observed, in files written by WriteEDN.
-	fieldSaw
+	// fieldObserved is the value that a failed compare-and-set observed, in files written by WriteEDN.
+	fieldObserved
 	// fieldStart marks the initial state in files written by WriteEDN.
 	fieldStart
 	fieldFound
@@ -64,54 +64,54 @@ const (
 type fieldRow struct {
 	// name is the meaning as spelled in -fields. aliases lists alternative names, in lower case and
 	// without _ and -. The name of a time field may end in its unit.
-	name, others string
-	// only lists the operations that can have the field, or is nil for all.
-	only []checker.OpKind
+	name, aliases string
+	// opKinds lists the operations that can have the field, or is nil for all.
+	opKinds []checker.OpKind
 }
 
-var swaps = []checker.OpKind{checker.CAS, checker.CAD}
+var swapKinds = []checker.OpKind{checker.CAS, checker.CAD}
 
-var revised = []checker.OpKind{checker.Get, checker.Put, checker.Delete, checker.CAS, checker.Compact}
+var revisionKinds = []checker.OpKind{checker.Get, checker.Put, checker.Delete, checker.CAS, checker.Compact}
 
 // fieldTable maps the names of fields to their meanings.
 var fieldTable = [fieldCount]fieldRow{
-	fieldIgnored: {name: "ignore", others: "id opid requestid uuid host node server store region zone dc addr address ip port pid " +
+	fieldIgnored: {name: "ignore", aliases: "id opid requestid uuid host node server store region zone dc addr address ip port pid " +
 		"run test trace traceid span spanid latency duration elapsed took attempt attempts retry retries message msg " +
 		"logger source debug comment metadata confver applyindex"},
-	fieldExpiry:   {name: "expiry", others: "ttl expire expires expiration expiresat expiresin lease leaseid leasetime"},
-	fieldClient:   {name: "client", others: "process proc p clientid worker session"},
-	fieldThread:   {name: "thread", others: "goroutine"},
-	fieldKind:     {name: "kind", others: "f op operation method command cmd action function fn name"},
-	fieldKey:      {name: "key", others: "k register topic lock resource"},
-	fieldValue:    {name: "value", others: "val v arg argument body data payload content"},
+	fieldExpiry:   {name: "expiry", aliases: "ttl expire expires expiration expiresat expiresin lease leaseid leasetime"},
+	fieldClient:   {name: "client", aliases: "process proc p clientid worker session"},
+	fieldThread:   {name: "thread", aliases: "goroutine"},
+	fieldKind:     {name: "kind", aliases: "f op operation method command cmd action function fn name"},
+	fieldKey:      {name: "key", aliases: "k register topic lock resource"},
+	fieldValue:    {name: "value", aliases: "val v arg argument body data payload content"},
 	fieldRead:     {name: "read"},
-	fieldExpect:   {name: "expect", others: "expected old from", only: swaps},
-	fieldNew:      {name: "new", others: "to", only: swaps},
-	fieldSaw:      {name: "saw", only: swaps},
-	fieldFound:    {name: "found", others: "exists"},
-	fieldFence:    {name: "fence", others: "token fencingtoken fencetoken", only: []checker.OpKind{checker.Acquire, checker.Release}},
-	fieldOffset:   {name: "offset", others: "position lsn seqnum sequence", only: []checker.OpKind{checker.Send, checker.Poll}},
-	fieldFinal:    {name: "final", others: "last"},
-	fieldRevision: {name: "revision", others: "rev storerevision headerrevision currentrevision", only: revised},
-	fieldModified: {name: "modrevision", others: "modrev modifiedrevision modifiedindex modifyindex", only: revised},
-	fieldVersion:  {name: "version", others: "ver", only: revised},
-	fieldAsOf: {name: "asof", others: "asofrevision atrevision atrev readrevision requestedrevision compactrevision " +
-		"ifrevision ifrev ifmodrevision expectrevision expectedrevision expectedrev expectedmodrevision", only: revised},
-	fieldIfVersion: {name: "ifversion", others: "expectversion expectedversion atversion", only: revised},
-	fieldOutcome:   {name: "outcome", others: "type status event phase state"},
-	fieldOk:        {name: "ok", others: "swapped success succeeded"},
-	fieldError:     {name: "error", others: "err clienterror exception"},
-	fieldTime:      {name: "time", others: "t ts timestamp at"},
-	fieldIndex:     {name: "index", others: "idx i"},
-	fieldCall:      {name: "call", others: "invoke start begin called invoked started began"},
-	fieldReturn:    {name: "return", others: "ret finish end complete finished ended completed"},
-	fieldInput:     {name: "input", others: "request args"},
-	fieldOutput:    {name: "output", others: "response result got returned answer"},
+	fieldExpect:   {name: "expect", aliases: "expected old from", opKinds: swapKinds},
+	fieldNew:      {name: "new", aliases: "to", opKinds: swapKinds},
+	fieldObserved: {name: "saw", opKinds: swapKinds},
+	fieldFound:    {name: "found", aliases: "exists"},
+	fieldFence:    {name: "fence", aliases: "token fencingtoken fencetoken", opKinds: []checker.OpKind{checker.Acquire, checker.Release}},
+	fieldOffset:   {name: "offset", aliases: "position lsn seqnum sequence", opKinds: []checker.OpKind{checker.Send, checker.Poll}},
+	fieldFinal:    {name: "final", aliases: "last"},
+	fieldRevision: {name: "revision", aliases: "rev storerevision headerrevision currentrevision", opKinds: revisionKinds},
+	fieldModified: {name: "modrevision", aliases: "modrev modifiedrevision modifiedindex modifyindex", opKinds: revisionKinds},
+	fieldVersion:  {name: "version", aliases: "ver", opKinds: revisionKinds},
+	fieldAsOf: {name: "asof", aliases: "asofrevision atrevision atrev readrevision requestedrevision compactrevision " +
+		"ifrevision ifrev ifmodrevision expectrevision expectedrevision expectedrev expectedmodrevision", opKinds: revisionKinds},
+	fieldIfVersion: {name: "ifversion", aliases: "expectversion expectedversion atversion", opKinds: revisionKinds},
+	fieldOutcome:   {name: "outcome", aliases: "type status event phase state"},
+	fieldOk:        {name: "ok", aliases: "swapped success succeeded"},
+	fieldError:     {name: "error", aliases: "err clienterror exception"},
+	fieldTime:      {name: "time", aliases: "t ts timestamp at"},
+	fieldIndex:     {name: "index", aliases: "idx i"},
+	fieldCall:      {name: "call", aliases: "invoke start begin called invoked started began"},
+	fieldReturn:    {name: "return", aliases: "ret finish end complete finished ended completed"},
+	fieldInput:     {name: "input", aliases: "request args"},
+	fieldOutput:    {name: "output", aliases: "response result got returned answer"},
 }
 
-// units maps the suffixes of time field names to their units in nanoseconds. A unit of 0 marks a
+// timeSuffixes maps the suffixes of time field names to their units in nanoseconds. A unit of 0 marks a
 // suffix that only identifies the field as a time.
-var units = []struct {
+var timeSuffixes = []struct {
 	end  string
 	unit int64
 }{{"nanos", 1}, {"ns", 1}, {"micros", 1e3}, {"us", 1e3}, {"millis", 1e6}, {"ms", 1e6}, {"seconds", 1e9}, {"sec", 1e9},
@@ -127,13 +127,13 @@ type fieldName struct {
 
 // fieldOf looks a name up in the table. reader.field caches the results.
 func fieldOf(name string) fieldName {
-	name = marks.Replace(strings.ToLower(name))
+	name = punctuationRemover.Replace(strings.ToLower(name))
 	for f, row := range fieldTable {
-		if name == row.name || slices.Contains(strings.Fields(row.others), name) {
+		if name == row.name || slices.Contains(strings.Fields(row.aliases), name) {
 			return fieldName{field: field(f)}
 		}
 	}
-	for _, u := range units {
+	for _, u := range timeSuffixes {
 		if short, has := strings.CutSuffix(name, u.end); has && short != "" {
 			switch f := fieldOf(short); f.field {
 			case fieldTime, fieldCall, fieldReturn, fieldExpiry, fieldIgnored:
@@ -162,17 +162,19 @@ func ParseFields(text string) (Fields, error) {
 	return fields, nil
 }
 
-// field returns the meaning of a field, taking -fields into account.
-func (r *reader) field(key *value) *fieldName {
-	as := r.known[key.text]
+// lookupField returns the meaning of a field, taking -fields into account.
+func (r *reader) lookupField(key *value) *fieldName {
+	as := r.fieldCache[key.text]
 	if as == nil {
 		name := strings.Clone(strings.TrimPrefix(key.text, ":"))
 		found := fieldOf(name)
 		found.name, found.field, as = name, cmp.Or(r.Fields[name], found.field), &found
-		r.known[strings.Clone(key.text)] = as
+		r.fieldCache[strings.Clone(key.text)] = as
 	}
 	return as
 }
 
 // fieldNames lists the meanings that -fields takes.
-func fieldNames() string { return listed(fieldTable[:], func(row fieldRow) string { return row.name }) }
+func fieldNames() string {
+	return joinNames(fieldTable[:], func(row fieldRow) string { return row.name })
+}

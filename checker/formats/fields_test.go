@@ -18,7 +18,7 @@ import (
 	"ordeal/world"
 )
 
-var misread = flag.Int("misread", testutil.Size(500, 20_000), "number of valid histories to check with renamed, dropped and added fields")
+var mutatedHistories = flag.Int("misread", testutil.Size(500, 20_000), "number of valid histories to check with renamed, dropped and added fields")
 
 // validHistory returns a linearizable history of a few registers, in which each operation takes
 // effect at its invocation.
@@ -46,20 +46,20 @@ func validHistory(r *rand.Rand) *checker.History {
 	return h
 }
 
-// line is a JSON object with ordered fields.
-type line []struct {
+// jsonLine is a JSON object with ordered fields.
+type jsonLine []struct {
 	name string
 	v    any
 }
 
-func (l *line) add(name string, v any) {
+func (l *jsonLine) add(name string, v any) {
 	*l = append(*l, struct {
 		name string
 		v    any
 	}{name, v})
 }
 
-func (l line) String() string {
+func (l jsonLine) String() string {
 	var all []string
 	for _, f := range l {
 		text, _ := json.Marshal(f.v) // strings and numbers
@@ -68,13 +68,13 @@ func (l line) String() string {
 	return "{" + strings.Join(all, ",") + "}\n"
 }
 
-// shapes render a history in the layouts that other tools use.
-var shapes = []func(h *checker.History) []line{
-	func(h *checker.History) (all []line) { // events
+// layouts render a history in the layouts that other tools use.
+var layouts = []func(h *checker.History) []jsonLine{
+	func(h *checker.History) (all []jsonLine) { // events
 		for i := range h.Ops {
 			o := &h.Ops[i]
 			for _, typ := range []string{typeInvoke, typeOK} {
-				l := line{}
+				l := jsonLine{}
 				l.add("process", o.Client)
 				l.add("type", typ)
 				l.add("f", map[checker.OpKind]string{checker.Get: "read", checker.Put: "write", checker.CAS: "cas"}[o.Kind])
@@ -95,9 +95,9 @@ var shapes = []func(h *checker.History) []line{
 		}
 		return all
 	},
-	func(h *checker.History) (all []line) { // whole operations
+	func(h *checker.History) (all []jsonLine) { // whole operations
 		for i := range h.Ops {
-			o, l := &h.Ops[i], line{}
+			o, l := &h.Ops[i], jsonLine{}
 			l.add("client", o.Client)
 			l.add("op", o.Kind)
 			l.add("key", o.Key)
@@ -119,11 +119,11 @@ var shapes = []func(h *checker.History) []line{
 		}
 		return all
 	},
-	func(h *checker.History) (all []line) { // Ordeal's format
+	func(h *checker.History) (all []jsonLine) { // Ordeal's format
 		var b bytes.Buffer
 		_ = checker.WriteJSONL(&b, h) // writing to a buffer cannot fail
 		for text := range strings.Lines(b.String()) {
-			dec, l := json.NewDecoder(strings.NewReader(text)), line{}
+			dec, l := json.NewDecoder(strings.NewReader(text)), jsonLine{}
 			_, _ = dec.Token()
 			for dec.More() {
 				name, _ := dec.Token()
@@ -148,7 +148,7 @@ const addedNames = 10
 // one.
 //
 // It also returns the entries of -fields that describe the changes correctly.
-func mutateFields(r *rand.Rand, all []line, ours bool) (what string, truths []string) {
+func mutateFields(r *rand.Rand, all []jsonLine, ours bool) (what string, correctFlags []string) {
 	l := all[r.IntN(len(all))]
 	name, other := l[r.IntN(len(l))].name, unknownNames[r.IntN(len(unknownNames))]
 	one, act := r.IntN(len(all)), []string{"rename", "drop", "drop one", "rename"}[r.IntN(4)]
@@ -174,19 +174,19 @@ func mutateFields(r *rand.Rand, all []line, ours bool) (what string, truths []st
 		}
 	}
 	if added != other {
-		truths = append(truths, "ignore="+added)
+		correctFlags = append(correctFlags, "ignore="+added)
 	}
 	if act == "rename" {
-		truths = append(truths, fieldTable[fieldOf(name).field].name+"="+other)
+		correctFlags = append(correctFlags, fieldTable[fieldOf(name).field].name+"="+other)
 	}
-	return fmt.Sprintf("%s %s (%s, line %d)\n", act, name, other, one+1), truths
+	return fmt.Sprintf("%s %s (%s, line %d)\n", act, name, other, one+1), correctFlags
 }
 
 var printedFields = regexp.MustCompile(`ordeal check -fields=(\S+) '`)
 
-// checkFollowing checks a history and reruns the check with each suggested command whose flags are
+// checkWithSuggestedFlags checks a history and reruns the check with each suggested command whose flags are
 // correct. It returns "" if the history is still rejected.
-func checkFollowing(t *testing.T, text, fields string, truths []string) (_ checker.Verdict, output string) {
+func checkWithSuggestedFlags(t *testing.T, text, fields string, correctFlags []string) (_ checker.Verdict, output string) {
 	t.Helper()
 	c := userCase{files: []string{"the file"}, texts: map[string]string{"the file": text}}
 	if fields != "" {
@@ -198,9 +198,9 @@ func checkFollowing(t *testing.T, text, fields string, truths []string) (_ check
 	}
 	for _, m := range printedFields.FindAllStringSubmatch(output, -1) {
 		entries := strings.Split(m[1], ",")
-		isFalse := func(entry string) bool { return !slices.Contains(truths, entry) }
-		if len(m[1]) > len(fields) && len(entries) <= len(truths) && !slices.ContainsFunc(entries, isFalse) {
-			return checkFollowing(t, text, m[1], truths)
+		isFalse := func(entry string) bool { return !slices.Contains(correctFlags, entry) }
+		if len(m[1]) > len(fields) && len(entries) <= len(correctFlags) && !slices.ContainsFunc(entries, isFalse) {
+			return checkWithSuggestedFlags(t, text, m[1], correctFlags)
 		}
 	}
 	return checker.Verdict(strings.TrimPrefix(verdict, "refused")), output
@@ -212,19 +212,19 @@ func TestMutatedFieldsNeverFail(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(9, 9))
 	verdicts := map[checker.Verdict]int{}
-	for range *misread {
+	for range *mutatedHistories {
 		h := validHistory(r)
-		shape := r.IntN(len(shapes))
-		lines := shapes[shape](h)
-		what, truths := mutateFields(r, lines, shape == 2)
+		shape := r.IntN(len(layouts))
+		lines := layouts[shape](h)
+		what, correctFlags := mutateFields(r, lines, shape == 2)
 		text := ""
 		for _, l := range lines {
 			text += l.String()
 		}
-		verdict, output := checkFollowing(t, text, "", truths)
+		verdict, output := checkWithSuggestedFlags(t, text, "", correctFlags)
 		require.NotEqual(t, checker.FAIL, verdict, "%s%s%s", what, text, output)
 		verdicts[verdict]++
 	}
 	t.Log(verdicts)
-	require.Greater(t, verdicts[checker.OK], *misread/5)
+	require.Greater(t, verdicts[checker.OK], *mutatedHistories/5)
 }

@@ -45,7 +45,7 @@ func OpenFiles(names []string, stdin io.Reader) (*Files, error) {
 			f.Sources = append(f.Sources, Source{stdinName, stdin})
 			continue
 		}
-		found, err := find(name)
+		found, err := findHistoryFiles(name)
 		for i := 0; err == nil && i < len(found); i++ {
 			var file *os.File
 			if file, err = os.Open(found[i]); err == nil {
@@ -59,8 +59,8 @@ func OpenFiles(names []string, stdin io.Reader) (*Files, error) {
 	return f, nil
 }
 
-// find returns name if it is a file, or the history files in it if it is a directory.
-func find(name string) ([]string, error) {
+// findHistoryFiles returns name if it is a file, or the history files in it if it is a directory.
+func findHistoryFiles(name string) ([]string, error) {
 	if info, err := os.Stat(name); err != nil || !info.IsDir() {
 		return []string{name}, err
 	}
@@ -85,13 +85,13 @@ const byteOrderMark = "\ufeff"
 const (
 	// peekBytes is the number of bytes inspected to detect a file's format.
 	peekBytes = 1 << 16
-	// headShown is the number of leading bytes that an error quotes.
-	headShown = 40
+	// quotedBytesMax is the number of leading bytes that an error quotes.
+	quotedBytesMax = 40
 )
 
-// open decompresses the input if it is compressed, skips a byte order mark, and resolves the format
+// openAndDetect decompresses the input if it is compressed, skips a byte order mark, and resolves the format
 // Auto by the signatures.
-func open(r io.Reader, format Format) (*bufio.Reader, Format, error) {
+func openAndDetect(r io.Reader, format Format) (*bufio.Reader, Format, error) {
 	buf := bufio.NewReaderSize(r, peekBytes)
 	head, err := buf.Peek(4)
 	switch r = buf; {
@@ -115,14 +115,14 @@ func open(r io.Reader, format Format) (*bufio.Reader, Format, error) {
 	if head, err = buf.Peek(peekBytes); errors.Is(err, io.EOF) {
 		err = nil
 	}
-	at := slices.IndexFunc(signatures, func(s signature) bool { return s.begins.Match(bytes.TrimLeft(head, " \t\r\n,")) })
+	at := slices.IndexFunc(signatures, func(s signature) bool { return s.pattern.Match(bytes.TrimLeft(head, " \t\r\n,")) })
 	return buf, signatures[at].format, err
 }
 
 // signature identifies a format by the beginning of a file, after blanks.
 type signature struct {
-	begins *regexp.Regexp
-	format Format
+	pattern *regexp.Regexp
+	format  Format
 }
 
 // signatures are tried in order.
@@ -135,7 +135,7 @@ var signatures = []signature{
 	{regexp.MustCompile(``), Log},
 }
 
-func unrecognized(head []byte) error {
+func unrecognizedFormatError(head []byte) error {
 	return fmt.Errorf("unrecognized history format: file begins with %q; want Ordeal's JSON lines, EDN or JSON events, operations with Call and Return, or a Jepsen log with :invoke and :ok; specify it with -format=",
-		head[:min(len(head), headShown)])
+		head[:min(len(head), quotedBytesMax)])
 }

@@ -43,7 +43,7 @@ func oneOf[S ~string](option, name string, valid ...S) (S, error) {
 	if slices.Contains(valid, S(name)) {
 		return S(name), nil
 	}
-	return "", fmt.Errorf("unknown %s %q: want one of %s", option, name, listed(valid, func(s S) string { return string(s) }))
+	return "", fmt.Errorf("unknown %s %q: want one of %s", option, name, joinNames(valid, func(s S) string { return string(s) }))
 }
 
 // Broken is an error that marks where parsing of a file stopped.
@@ -88,34 +88,34 @@ type File struct {
 	// files holds the names of all input files.
 	files     []string
 	unchecked []Unchecked
-	// inferred is set if reads determined the initial value, which makes the keys depend on each
+	// initialInferred is set if reads determined the initial value, which makes the keys depend on each
 	// other.
-	inferred bool
+	initialInferred bool
 	// versioned is set if the fields have versions of keys, but no revisions of the store.
 	versioned bool
 	// untimed is set if only the order of each client's transactions is known.
 	untimed bool
 	// rows counts the maps that were read. wholeOps is set if each map is a complete operation
 	// rather than an event.
-	rows  int
-	whole bool
+	rows     int
+	wholeOps bool
 	// model is the result of inferModelName. cachedShape and converted cache the results of shape
 	// and history.
-	model     string
-	shaped    Values
-	converted map[*Model]checker.Operations
+	model       string
+	cachedShape Values
+	converted   map[*Model]checker.Operations
 	// ops holds the operations of a JSONL file, and calls those of all other formats. unsorted is
 	// set if the unread part of a broken file may precede the part that was read.
 	ops *checker.Packed
 	// lines has the line of each operation in ops.
 	lines []int32
 	calls []call
-	// taken counts the calls that were converted to transactions and removed from calls.
-	taken    int
-	made     *txn.History
-	unsorted bool
+	// convertedCalls counts the calls that were converted to transactions and removed from calls.
+	convertedCalls int
+	txnHistory     *txn.History
+	unsorted       bool
 
-	names    names
+	names    interner
 	prefixes prefixes
 	txns     txnsSeen
 }
@@ -124,12 +124,12 @@ type File struct {
 // built.
 func (f *File) Len() int {
 	switch {
-	case f.ops != nil && f.made != nil:
-		return len(f.made.Txns)
+	case f.ops != nil && f.txnHistory != nil:
+		return len(f.txnHistory.Txns)
 	case f.ops != nil:
 		return f.ops.Len()
 	}
-	return f.taken + len(f.calls)
+	return f.convertedCalls + len(f.calls)
 }
 
 // Source is one input of a history. Name identifies it in messages.
@@ -148,21 +148,21 @@ type reader struct {
 	*File
 	// requested is the requested format.
 	requested Format
-	// many is set if there are several files.
-	many bool
+	// multiFile is set if there are several files.
+	multiFile bool
 	// file is the index of the current file.
 	file    int32
 	clients clients
 	pairs   pairing
-	// known caches the fields seen so far. outcomeInOutput is set if the output field holds the
+	// fieldCache caches the fields seen so far. outcomeInOutput is set if the output field holds the
 	// outcome.
-	known        map[string]*fieldName
-	endsInOutput bool
-	// words caches the results of canonicalName.
-	words map[string]string
+	fieldCache      map[string]*fieldName
+	outcomeInOutput bool
+	// wordCache caches the results of canonicalName.
+	wordCache map[string]string
 	// row is the current map.
 	row row
-	recent
+	scalarCache
 	// etcd holds the requests of all files, since one client may depend on another's writes.
 	etcd []etcdRecord
 	// packed holds the operations of a JSONL file, op is the current one, and opFields has its
@@ -175,32 +175,32 @@ type reader struct {
 // ReadAll reads one history from sources, up to the first malformed line. It returns an error if a
 // reader fails or if a format is not recognized. Errors in the content are reported in File.Broken.
 func ReadAll(sources []Source, opts Options) (*File, error) {
-	f := &File{Options: opts, names: names{known: map[string]text{}}, prefixes: prefixes{}}
-	r := &reader{File: f, requested: opts.Format, many: len(sources) > 1, known: map[string]*fieldName{}, words: map[string]string{},
-		clients: clients{indexes: map[client]int32{}}, pairs: pairing{open: map[int32][]int{}, last: map[int32]mark{}}}
+	f := &File{Options: opts, names: interner{known: map[string]internedText{}}, prefixes: prefixes{}}
+	r := &reader{File: f, requested: opts.Format, multiFile: len(sources) > 1, fieldCache: map[string]*fieldName{}, wordCache: map[string]string{},
+		clients: clients{indexes: map[client]int32{}}, pairs: pairing{open: map[int32][]int{}, last: map[int32]eventPos{}}}
 	for _, s := range sources {
 		f.files = append(f.files, s.Name)
 	}
 	for ; int(r.file) < len(sources) && f.Broken == nil; r.file++ {
-		if err := r.read(sources[r.file]); err != nil && r.many {
+		if err := r.read(sources[r.file]); err != nil && r.multiFile {
 			return nil, fmt.Errorf("%s: %w", f.files[r.file], err)
 		} else if err != nil {
 			return nil, err
 		}
 	}
 	err := r.finish()
-	f.model = f.findObjects()
+	f.model = f.inferModelName()
 	return f, err
 }
 
 // read reads one file.
 func (r *reader) read(s Source) error {
-	buf, format, err := open(s.Reader, r.requested)
+	buf, format, err := openAndDetect(s.Reader, r.requested)
 	if err != nil {
 		return fmt.Errorf("read history: %w", err)
 	}
 	renames := slices.ContainsFunc(slices.Sorted(maps.Values(r.Fields)), func(means field) bool { return means != fieldIgnored })
-	if format == Records || format == JSONL && (renames || len(r.Ops) > 0 || r.many) {
+	if format == Records || format == JSONL && (renames || len(r.Ops) > 0 || r.multiFile) {
 		format = JSON // each line shows whether it is an event or a whole operation
 	}
 	if r.file > 0 && format != r.Format && r.Len()+r.pairs.events+len(r.etcd) > 0 {
@@ -209,13 +209,13 @@ func (r *reader) read(s Source) error {
 	r.Format = format
 	switch format {
 	case JSONL:
-		r.opFields = ownFields(&r.op)
-		return r.stop(newEDN(buf, true).each(r.own))
+		r.opFields = nativeFields(&r.op)
+		return r.recordParseError(newEDN(buf, true).each(r.readNativeOp))
 	case EDN, JSON:
 		return r.readMaps(s, newEDN(buf, format != EDN))
 	case Sessions:
 		if head, _ := buf.Peek(1); string(head) == "{" {
-			return r.stop(newEDN(buf, true).each(r.readSessions))
+			return r.recordParseError(newEDN(buf, true).each(r.readSessions))
 		}
 		return r.readCalls(buf)
 	default:
@@ -223,8 +223,8 @@ func (r *reader) read(s Source) error {
 	}
 }
 
-// stop records where parsing stopped. It returns only errors of the input stream.
-func (r *reader) stop(err error) error {
+// recordParseError records where parsing stopped. It returns only errors of the input stream.
+func (r *reader) recordParseError(err error) error {
 	if err == nil || errors.As(err, &r.Broken) || errors.Is(err, io.EOF) {
 		return nil
 	}
@@ -241,11 +241,11 @@ func (r *reader) readMaps(s Source, edn *ednReader) error {
 			size = info.Size()
 		}
 	}
-	return r.stop(edn.each(func(v *value, line int) error {
-		if calls := &r.pairs.calls; len(*calls) == cap(*calls) && len(*calls) > 10_000 && !r.many {
+	return r.recordParseError(edn.each(func(v *value, line int) error {
+		if calls := &r.pairs.calls; len(*calls) == cap(*calls) && len(*calls) > 10_000 && !r.multiFile {
 			*calls = slices.Grow(*calls, max(len(*calls), int(1.05*float64(len(*calls))*float64(size)/float64(edn.consumed))))
 		}
-		return r.take(v, line)
+		return r.parseRow(v, line)
 	}))
 }
 
@@ -262,31 +262,31 @@ func (r *reader) finish() error {
 	p := &r.pairs
 	order, err := r.chooseOrder()
 	if err == nil {
-		err = r.stop(p.settle(order))
+		err = r.recordParseError(p.finalize(order))
 	}
 	if err != nil {
 		return err
 	}
 	if p.pipelined && p.ambiguous.line != 0 {
-		r.skip(int(p.ambiguous.line), Unchecked{What: "the pairing of completions", Hides: true, Explains: true,
+		r.skip(int(p.ambiguous.line), Unchecked{What: "the pairing of completions", CouldHide: true, CouldExplain: true,
 			Reason: "a client has several indistinguishable operations in flight; give each its own :process"})
 	}
-	r.untimed, r.whole = r.untimed || p.onlyEnds, p.records
-	r.unsorted = p.records || r.many || p.indexes.unsorted() || p.times.unsorted() || p.ambiguous.line != 0
-	if r.whole && r.Format == JSON {
+	r.untimed, r.wholeOps = r.untimed || p.onlyCompletions, p.records
+	r.unsorted = p.records || r.multiFile || p.indexes.isUnsorted() || p.times.isUnsorted() || p.ambiguous.line != 0
+	if r.wholeOps && r.Format == JSON {
 		r.Format = Records
 	}
 	r.calls, r.pairs.calls = r.pairs.calls, nil
-	numbers, renamed := r.clients.numbers(r.files)
+	numbers, renamed := r.clients.assignNumbers(r.files)
 	for i := range r.calls {
 		c := &r.calls[i]
 		if c.client = int32(numbers[c.client]); c.outcome == checker.Ok && slices.ContainsFunc(c.ops, lacksResult) {
-			r.skipPart(c, c.f+".result", Unchecked{Reason: "the completion lacks the results of the reads", Hides: true})
+			r.skipPart(c, c.f+".result", Unchecked{Reason: "the completion lacks the results of the reads", CouldHide: true})
 		}
 	}
 	r.warn(renamed)
 	r.readRevisions()
-	return r.refuseOps()
+	return r.rejectUnknownOps()
 }
 
 // warn adds a warning, unless it is empty or a duplicate.

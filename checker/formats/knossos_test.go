@@ -29,7 +29,7 @@ var knossosRegister = porcupine.Model{
 			return true, val.String()
 		default:
 			if val.items[0].String() != state {
-				return !op.ended, state // it may never have happened
+				return !op.completed, state // it may never have happened
 			}
 			return true, val.items[1].String()
 		}
@@ -38,12 +38,12 @@ var knossosRegister = porcupine.Model{
 
 type knossosOp struct {
 	value
-	ended bool
+	completed bool
 }
 
-// asKnossos checks a single-register history as Knossos does: failed operations did not happen, and
+// checkLikeKnossos checks a single-register history as Knossos does: failed operations did not happen, and
 // indeterminate ones may have.
-func asKnossos(t require.TestingT, text []byte) bool {
+func checkLikeKnossos(t require.TestingT, text []byte) bool {
 	edn := newEDN(bytes.NewReader(text), false)
 	open := map[string]int{}
 	var ops []porcupine.Operation
@@ -96,7 +96,7 @@ func TestKnossosAgrees(t *testing.T) {
 		var b bytes.Buffer
 		require.NoError(t, WriteEDN(&b, h))
 		want := checker.Check(h, checker.Options{Repeats: true})
-		require.Equal(t, want.Verdict != checker.FAIL, asKnossos(t, b.Bytes()), "%v\n%s", want.Reasons, b.String())
+		require.Equal(t, want.Verdict != checker.FAIL, checkLikeKnossos(t, b.Bytes()), "%v\n%s", want.Reasons, b.String())
 		verdicts[want.Verdict]++
 	})
 	require.Positive(t, verdicts[checker.OK])
@@ -130,7 +130,7 @@ func TestInitialValuesAreExported(t *testing.T) {
 	var edn, jsonl bytes.Buffer
 	require.NoError(t, WriteEDN(&edn, h))
 	require.NoError(t, checker.WriteJSONL(&jsonl, h))
-	require.True(t, asKnossos(t, edn.Bytes()), edn.String())
+	require.True(t, checkLikeKnossos(t, edn.Bytes()), edn.String())
 	for _, text := range []string{edn.String(), jsonl.String()} {
 		_, r := checkText(t, text)
 		require.Equal(t, checker.OK, r.Verdict, "%s%v", text, r.Reasons)

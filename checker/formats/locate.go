@@ -18,11 +18,11 @@ func (f *File) locate(r *checker.Result) {
 			if o.Client == checker.Start {
 				continue
 			}
-			places, end := f.positions(&o)
+			location, end := f.positions(&o)
 			if o.Outcome != checker.Ok && o.Err != "" {
-				places = join("; ", places, "error: "+o.Err)
+				location = joinNonEmpty("; ", location, "error: "+o.Err)
 			}
-			if v.Notes[n] = join("; ", v.Notes[n], places); v.Wrong == o.ID && o.ID != 0 && end != "" {
+			if v.Notes[n] = joinNonEmpty("; ", v.Notes[n], location); v.Wrong == o.ID && o.ID != 0 && end != "" {
 				v.Message += ". The first invalid result is in " + end
 			}
 		}
@@ -35,8 +35,8 @@ func (f *File) locate(r *checker.Result) {
 	}
 }
 
-// join joins the parts that are not empty.
-func join(separator string, parts ...string) string {
+// joinNonEmpty joins the parts that are not empty.
+func joinNonEmpty(separator string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), separator)
 }
 
@@ -48,26 +48,26 @@ func (f *File) positions(o *checker.Op) (both, end string) {
 	}
 	c := &f.calls[o.ID-1]
 	span := func(name string, began, ended int32) string {
-		if c.ended.line == 0 {
+		if c.returnPos.line == 0 {
 			return fmt.Sprintf("%s %d, never completed", name, began)
 		}
 		return fmt.Sprintf("%s %d and %d", name, began, ended)
 	}
-	end = fmt.Sprintf("line %d", c.ended.line)
+	end = fmt.Sprintf("line %d", c.returnPos.line)
 	// The operation's timestamps may already be line numbers or indexes; do not repeat them.
-	_, timeless := checker.FilePosition(c.invoke())
-	byLine := c.invoke() == checker.AtLine(int(c.began.line))
+	_, timeless := checker.FilePosition(c.invokeTime())
+	byLine := c.invokeTime() == checker.AtLine(int(c.invokePos.line))
 	if !byLine {
-		both = map[bool]string{true: end, false: span("lines", c.began.line, c.ended.line)}[c.ended.line == c.began.line]
+		both = map[bool]string{true: end, false: span("lines", c.invokePos.line, c.returnPos.line)}[c.returnPos.line == c.invokePos.line]
 	}
-	if c.began.index != none && (byLine || !timeless) {
-		both = join(", ", both, span(":index", c.began.index, c.ended.index))
+	if c.invokePos.index != none && (byLine || !timeless) {
+		both = joinNonEmpty(", ", both, span(":index", c.invokePos.index, c.returnPos.index))
 	}
 	if len(f.files) > 1 {
-		both, end = join(", ", both, f.files[c.began.file]), end+" of "+f.files[c.ended.file]
+		both, end = joinNonEmpty(", ", both, f.files[c.invokePos.file]), end+" of "+f.files[c.returnPos.file]
 	}
-	if c.ended.index != none {
-		end += fmt.Sprintf(" (:index %d)", c.ended.index)
+	if c.returnPos.index != none {
+		end += fmt.Sprintf(" (:index %d)", c.returnPos.index)
 	}
 	return both, end
 }

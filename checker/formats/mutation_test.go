@@ -65,8 +65,8 @@ func collection(add, observe string, result func(held *[]int) any) workload {
 
 func elementsOf(held *[]int) any { return append([]int{}, *held...) }
 
-// taking returns a function that removes the first or the last element.
-func taking(last bool) func(held *[]int) any {
+// removeFunc returns a function that removes the first or the last element.
+func removeFunc(last bool) func(held *[]int) any {
 	return func(held *[]int) any {
 		if len(*held) == 0 {
 			return nil
@@ -96,8 +96,8 @@ func transactions(write string, result func(held *[]int) any) workload {
 var workloads = map[string]workload{
 	"set":   collection("add", "read", elementsOf),
 	"list":  collection("append", "read", elementsOf),
-	"queue": collection("enqueue", "dequeue", taking(false)),
-	"stack": collection("push", "pop", taking(true)),
+	"queue": collection("enqueue", "dequeue", removeFunc(false)),
+	"stack": collection("push", "pop", removeFunc(true)),
 	"counter": collection("add", "read", func(held *[]int) any {
 		sum := 0
 		for _, n := range *held {
@@ -122,21 +122,21 @@ func (w workload) generate(t *rapid.T, valid bool) (m mutant) {
 	for i := range 2 * rapid.IntRange(1, 5).Draw(t, "pairs") {
 		steps = append(steps, w.next(rapid.Bool().Draw(t, "write"), i, &held))
 	}
-	if m.planted = len(steps); !valid {
+	if m.violationStart = len(steps); !valid {
 		steps = append(steps, w.violation(held)...)
 	}
 	whole := rapid.Bool().Draw(t, "whole")
 	for i, s := range steps {
 		client := i / 2 % 2
-		if i >= m.planted { // one session, except for two holders of a lock
+		if i >= m.violationStart { // one session, except for two holders of a lock
 			client = map[bool]int{true: i, false: 20}[s.f == "acquire"]
 		}
-		var start line
+		var start jsonLine
 		start.add("process", client)
 		if start.add("f", s.f); s.f != txnCall {
 			start.add("key", "a")
 		}
-		lines := []line{slices.Clone(start), start}
+		lines := []jsonLine{slices.Clone(start), start}
 		for n, v := range []any{s.in, s.out} {
 			lines[n].add("type", []string{typeInvoke, typeOK}[n])
 			lines[n].add("value", v)
@@ -148,7 +148,7 @@ func (w workload) generate(t *rapid.T, valid bool) (m mutant) {
 			l.add("call", 100*i)
 			l.add("return", 100*i+50)
 			l.add("status", "ok")
-			lines = []line{l}
+			lines = []jsonLine{l}
 		}
 		m.ops = append(m.ops, lines)
 	}
@@ -158,12 +158,12 @@ func (w workload) generate(t *rapid.T, valid bool) (m mutant) {
 // genRegisters generates a history of registers in one of the shapes.
 func genRegisters(t *rapid.T, valid bool) mutant {
 	h := validHistory(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)))
-	shape := rapid.IntRange(0, len(shapes)-1).Draw(t, "shape")
-	m := mutant{planted: len(h.Ops), ours: shape == 2}
+	shape := rapid.IntRange(0, len(layouts)-1).Draw(t, "shape")
+	m := mutant{violationStart: len(h.Ops), native: shape == 2}
 	if !valid {
-		m.planted = plantStaleRead(h)
+		m.violationStart = plantStaleRead(h)
 	}
-	all := shapes[shape](h)
+	all := layouts[shape](h)
 	m.ops = slices.Collect(slices.Chunk(all, len(all)/len(h.Ops)))
 	return m
 }
@@ -181,10 +181,10 @@ func (m *mutant) verdict(t *testing.T) (verdict checker.Verdict, details string)
 // mutant is a history, stored as the lines of each operation. The operations from index
 // violationStart onward form a violation.
 type mutant struct {
-	ops     [][]line
-	planted int
-	// ours is set for Ordeal's native format, which omits empty fields.
-	ours bool
+	ops            [][]jsonLine
+	violationStart int
+	// native is set for Ordeal's native format, which omits empty fields.
+	native bool
 	// removed is set once a mutation has removed part of the violation.
 	removed bool
 }
@@ -195,9 +195,9 @@ var (
 	opFields      = []string{"f", "op", "kind"}
 )
 
-// each calls change for every line that has one of the named fields, in one random operation or in
+// forEachField calls change for every line that has one of the named fields, in one random operation or in
 // all of them.
-func (m *mutant) each(t *rapid.T, names []string, change func(l *line, at, op int)) {
+func (m *mutant) forEachField(t *rapid.T, names []string, change func(l *jsonLine, at, op int)) {
 	only := rapid.IntRange(-len(m.ops), len(m.ops)-1).Draw(t, "only")
 	for i := range m.ops {
 		for n := range m.ops[i] {
@@ -212,11 +212,11 @@ func (m *mutant) each(t *rapid.T, names []string, change func(l *line, at, op in
 	}
 }
 
-// takes reports whether an operation removes an element or releases a lock. If such an operation is
+// removesElement reports whether an operation removes an element or releases a lock. If such an operation is
 // incomplete, it can explain a lost element or a second lock holder.
-func takes(l line) bool { return takers.MatchString(l.String()) }
+func removesElement(l jsonLine) bool { return removalPattern.MatchString(l.String()) }
 
-var takers = regexp.MustCompile(`"(pop|dequeue|release)"`)
+var removalPattern = regexp.MustCompile(`"(pop|dequeue|release)"`)
 
 func (m *mutant) mutate(t *rapid.T) {
 	op := rapid.IntRange(0, len(m.ops)-1).Draw(t, "op")
@@ -225,40 +225,40 @@ func (m *mutant) mutate(t *rapid.T) {
 	switch rapid.SampledFrom([]string{"rename field", "drop field", "add field", "rename op", "drop op", "add op"}).Draw(t, "mutation") {
 	case "rename field":
 		to := rapid.SampledFrom(unknownFields).Draw(t, "to")
-		m.each(t, []string{name}, func(l *line, at, _ int) { (*l)[at].name = to })
+		m.forEachField(t, []string{name}, func(l *jsonLine, at, _ int) { (*l)[at].name = to })
 	case "drop field":
-		if m.ours || name == "key" || slices.Contains(unknownFields, name) {
+		if m.native || name == "key" || slices.Contains(unknownFields, name) {
 			// without keys, it is a history of one register
 			return
 		}
-		m.each(t, []string{name}, func(l *line, at, op int) {
+		m.forEachField(t, []string{name}, func(l *jsonLine, at, op int) {
 			*l = slices.Delete(slices.Clone(*l), at, at+1)
 			open := len(m.ops[op]) == 1 && !strings.Contains(l.String(), `"return"`) && !strings.Contains(l.String(), `"status"`)
-			m.removed = m.removed || (name == "value" || open) && op >= m.planted || open && takes(*l)
+			m.removed = m.removed || (name == "value" || open) && op >= m.violationStart || open && removesElement(*l)
 		})
 	case "add field":
 		added, kind := rapid.SampledFrom(unknownFields).Draw(t, "name"), rapid.IntRange(0, 2).Draw(t, "values")
-		m.each(t, opFields, func(l *line, _, op int) { l.add(added, []any{op, "same", fmt.Sprint("v", op)}[kind]) })
+		m.forEachField(t, opFields, func(l *jsonLine, _, op int) { l.add(added, []any{op, "same", fmt.Sprint("v", op)}[kind]) })
 	case "rename op":
 		to := rapid.SampledFrom(unknownOps).Draw(t, "to")
-		m.each(t, opFields, func(l *line, at, _ int) { (*l)[at].v = to })
+		m.forEachField(t, opFields, func(l *jsonLine, at, _ int) { (*l)[at].v = to })
 	case "drop op": // a read entirely, or the completion of any operation
 		switch text := sample.String(); {
 		case len(m.ops[op]) == 2:
 			m.ops[op] = m.ops[op][:1]
 		case len(m.ops) > 1 && (strings.Contains(text, `:"get"`) || strings.Contains(text, `:"read"`)):
-			m.removed = m.removed || op >= m.planted
-			if m.ops = slices.Delete(m.ops, op, op+1); op < m.planted {
-				m.planted--
+			m.removed = m.removed || op >= m.violationStart
+			if m.ops = slices.Delete(m.ops, op, op+1); op < m.violationStart {
+				m.violationStart--
 			}
 			return
 		default:
 			return
 		}
-		m.removed = m.removed || op >= m.planted || takes(sample)
+		m.removed = m.removed || op >= m.violationStart || removesElement(sample)
 	case "add op":
 		to := rapid.SampledFrom(unknownOps).Draw(t, "name")
-		var twin []line
+		var twin []jsonLine
 		for _, l := range m.ops[op] {
 			l = slices.Clone(l)
 			for at := range l {
@@ -281,16 +281,16 @@ func (m *mutant) mutate(t *rapid.T) {
 // may become FAIL, and no invalid one OK unless the violation itself was removed.
 func TestMutationsNeverFlipTheVerdict(t *testing.T) {
 	t.Parallel()
-	draws := map[string]func(*rapid.T, bool) mutant{"registers": genRegisters}
+	generators := map[string]func(*rapid.T, bool) mutant{"registers": genRegisters}
 	for name, w := range workloads {
-		draws[name] = w.generate
+		generators[name] = w.generate
 	}
-	for name, draw := range draws {
+	for name, generate := range generators {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rapid.Check(t, func(rt *rapid.T) {
 				valid := rapid.Bool().Draw(rt, "valid")
-				m := draw(rt, valid)
+				m := generate(rt, valid)
 				if verdict, details := m.verdict(t); verdict != checker.INCONCLUSIVE || !valid {
 					// the history may contain no reads
 					require.Equal(rt, map[bool]checker.Verdict{true: checker.OK, false: checker.FAIL}[valid], verdict, details)

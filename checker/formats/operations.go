@@ -13,7 +13,7 @@ import (
 // converter converts the calls of a file to operations of a model.
 type converter struct {
 	f      *File
-	of     *Model
+	model  *Model
 	values Values
 	// lockNames is set if a bare value is the name of a lock.
 	lockNames bool
@@ -22,16 +22,16 @@ type converter struct {
 	// offsets is set if the sends to a stream return offsets, and unnumbered if a poll returned a
 	// record without one.
 	offsets, unnumbered bool
-	// stored records the kinds of values written to registers. firstRead holds the first read of
+	// storedKinds records the kinds of values written to registers. firstRead holds the first read of
 	// each kind.
-	stored [kindMap + 1]bool
-	found  [kindMap + 1]*call
+	storedKinds [kindMap + 1]bool
+	firstRead   [kindMap + 1]*call
 }
 
-// at prefixes err with the name and location of c.
-func (f *File) at(c *call, err error) error {
+// wrapCallError prefixes err with the name and location of c.
+func (f *File) wrapCallError(c *call, err error) error {
 	if len(f.files) > 1 {
-		return fmt.Errorf("the :%s of line %d of %s: %w", c.f, c.line(), f.files[c.began.file], err)
+		return fmt.Errorf("the :%s of line %d of %s: %w", c.f, c.line(), f.files[c.invokePos.file], err)
 	}
 	return fmt.Errorf("the :%s of line %d: %w", c.f, c.line(), err)
 }
@@ -45,10 +45,10 @@ func (f *File) history(m *Model) (checker.Operations, error) {
 	if h := f.converted[m]; h != nil {
 		return h, nil
 	}
-	r := converter{f: f, of: m, values: Plain}
-	build := r.operations
+	r := converter{f: f, model: m, values: Plain}
+	build := r.convertOps
 	if m.Name == "stream" {
-		build = r.streams
+		build = r.convertStreams
 	}
 	h, err := build()
 	if err == nil {
@@ -57,218 +57,218 @@ func (f *File) history(m *Model) (checker.Operations, error) {
 	return h, err
 }
 
-// operations converts each call to one operation.
-func (r *converter) operations() (h checker.Operations, err error) {
-	f := r.f
-	if r.of.Name != "bank" {
-		r.values, err = f.shape()
+// convertOps converts each call to one operation.
+func (cv *converter) convertOps() (h checker.Operations, err error) {
+	f := cv.f
+	if cv.model.Name != "bank" {
+		cv.values, err = f.shape()
 	}
-	if err == nil && slices.Contains(r.of.kinds, checker.Acquire) {
-		err = r.locks()
+	if err == nil && slices.Contains(cv.model.kinds, checker.Acquire) {
+		err = cv.inferLockValues()
 	}
-	if err = cmp.Or(err, f.txns.agree()); err != nil {
+	if err = cmp.Or(err, f.txns.checkKeyTypes()); err != nil {
 		return nil, err
 	}
 	var packer checker.Packer
 	var op checker.Op
 	for i := range f.calls {
 		c := &f.calls[i]
-		op = checker.Op{ID: i + 1, Client: int(c.client), Invoke: c.invoke(), Return: c.finish(), Outcome: c.outcome, Err: c.problem()}
-		if err := r.op(c, &op); err != nil {
-			return nil, f.at(c, err)
+		op = checker.Op{ID: i + 1, Client: int(c.client), Invoke: c.invokeTime(), Return: c.returnTime(), Outcome: c.outcome, Err: c.errorText()}
+		if err := cv.convertOp(c, &op); err != nil {
+			return nil, f.wrapCallError(c, err)
 		}
-		if c.revision != nil && r.of.Name != "register" {
-			f.skipPart(c, "revisions", unused)
+		if c.revision != nil && cv.model.Name != "register" {
+			f.skipPart(c, "revisions", skipUnused)
 		} else if c.revision != nil && !c.revision.Current() {
 			op.Outcome = checker.Unknown // it does not report the current value of a register
 		}
 		packer.Add(&op)
 	}
 	for _, k := range []kind{kindList, kindMap} {
-		if c := r.found[k]; c != nil && !r.stored[k] && r.of.Name == "register" {
-			return nil, f.refuseShape(c, map[bool]Values{false: Versioned, true: KeyedVersioned}[r.values.keyed()], fmt.Sprintf(
+		if c := cv.firstRead[k]; c != nil && !cv.storedKinds[k] && cv.model.Name == "register" {
+			return nil, f.shapeError(c, map[bool]Values{false: Versioned, true: KeyedVersioned}[cv.values.isKeyed()], fmt.Sprintf(
 				"result %.60s matches no written value: a register holds a single value, not a list, a set or the balances of accounts (see -model=bank)", c.out))
 		}
 	}
 	return packer.Packed(), nil
 }
 
-// op fills in the kind, arguments and result of op from c.
-func (r *converter) op(c *call, op *checker.Op) error {
+// convertOp fills in the kind, arguments and result of op from c.
+func (cv *converter) convertOp(c *call, op *checker.Op) error {
 	if len(c.ops) == 1 {
-		return r.single(c, op)
+		return cv.convertSingleOpTxn(c, op)
 	}
 	if c.ops != nil || c.f == txnCall {
 		return errors.New("multi-operation transaction: unsupported by single-object models")
 	}
-	if op.Kind = c.kind(); op.Kind == checker.Add && r.of.Name == "counter" {
+	if op.Kind = c.kind(); op.Kind == checker.Add && cv.model.Name == "counter" {
 		op.Kind = checker.Increment
 	}
-	if !slices.Contains(r.of.kinds, op.Kind) {
-		return r.unsupported(c, op.Kind)
+	if !slices.Contains(cv.model.kinds, op.Kind) {
+		return cv.unsupportedError(c, op.Kind)
 	}
 	if op.Kind == checker.Scan {
-		return r.scan(c, op)
+		return cv.parseScan(c, op)
 	}
-	key, in, out, err := r.key(c)
+	key, in, out, err := cv.splitKey(c)
 	if err != nil {
 		return err
 	}
-	if op.Key = key; r.values.versioned() && in.pair() {
+	if op.Key = key; cv.values.isVersioned() && in.isPair() {
 		in = in.item(1)
 	}
-	if r.values.versioned() && out.pair() {
+	if cv.values.isVersioned() && out.isPair() {
 		out = out.item(1)
 	}
-	if c.outcome == checker.Ok && out.isBool() && out.text == "false" && !c.in.equal(out) && slices.Contains(declinable, op.Kind) {
+	if c.outcome == checker.Ok && out.isBool() && out.text == "false" && !c.in.equal(out) && slices.Contains(falseMeansFailKinds, op.Kind) {
 		op.Outcome, out = checker.Failed, nilValue
 	}
-	r.leftovers(c, op.Kind, in, out)
-	text, answered := r.f.names.text, op.Outcome == checker.Ok && out.kind != kindNil
+	cv.skipUncheckedParts(c, op.Kind, in, out)
+	text, hasResult := cv.f.names.text, op.Outcome == checker.Ok && out.kind != kindNil
 	switch op.Kind {
 	case checker.Get:
 		if op.Outcome == checker.Ok {
-			r.found[out.kind], err = cmp.Or(r.found[out.kind], c), r.read(out, op)
+			cv.firstRead[out.kind], err = cmp.Or(cv.firstRead[out.kind], c), cv.parseRead(out, op)
 		}
 	case checker.Put:
-		r.stored[in.kind] = true
-		if op.Value = text(in); in.absent() {
+		cv.storedKinds[in.kind] = true
+		if op.Value = text(in); in.isAbsent() {
 			op.Kind, op.Value = checker.Delete, ""
 		}
 	case checker.CAS:
-		err = r.cas(c, in, op)
+		err = cv.parseCAS(c, in, op)
 	case checker.Increment:
 		op.Value, err = parseInteger(in)
 	case checker.Transfer:
-		op.Pairs, err = r.transfer(in)
+		op.Pairs, err = cv.parseTransfer(in)
 	case checker.Drain:
-		if answered {
-			op.Items, err = r.elements(out)
+		if hasResult {
+			op.Items, err = cv.parseElements(out)
 		}
 	case checker.Dequeue, checker.Pop, checker.Generate:
-		if answered && !out.meansEmpty() {
+		if hasResult && !out.isEmptyMarker() {
 			op.Found, op.Read = true, text(out)
 		}
 	case checker.Acquire:
-		if fence, named := fenceOf(c, in, out); fence != nil && (named || r.fenced) {
+		if fence, named := fenceOf(c, in, out); fence != nil && (named || cv.fenced) {
 			op.Found, op.Read = true, fence.text
 		}
 	case checker.Delete, checker.Release:
 	default:
 		op.Value = text(in)
 	}
-	if r.of.Name == kv && op.Kind != checker.Get && in.kind != kindString {
+	if cv.model.Name == kv && op.Kind != checker.Get && in.kind != kindString {
 		err = fmt.Errorf("invalid value %.60s: want a string", in)
 	}
 	return err
 }
 
-// read parses the result of a read.
-func (r *converter) read(out *value, op *checker.Op) (err error) {
-	if r.of.Name == "bank" {
-		op.Pairs, err = r.balances(out)
+// parseRead parses the result of a read.
+func (cv *converter) parseRead(out *value, op *checker.Op) (err error) {
+	if cv.model.Name == "bank" {
+		op.Pairs, err = cv.parseBalances(out)
 		return err
 	}
-	if out.absent() {
+	if out.isAbsent() {
 		return nil
 	}
 	op.Found = true
-	switch r.of.Name {
+	switch cv.model.Name {
 	case "append", "set":
-		op.Items, err = r.elements(out)
+		op.Items, err = cv.parseElements(out)
 	case "counter":
 		op.Read, err = parseInteger(out)
 	default:
-		op.Read = r.f.names.text(out)
+		op.Read = cv.f.names.text(out)
 	}
 	return err
 }
 
-// key splits the key from an operation's argument and result.
-func (r *converter) key(c *call) (key string, in, out *value, err error) {
+// splitKey splits the key from an operation's argument and result.
+func (cv *converter) splitKey(c *call) (key string, in, out *value, err error) {
 	in, out = c.in, c.out
 	from := c.key
-	if r.lockNames && from == nil && in.isName() {
+	if cv.lockNames && from == nil && in.isName() {
 		from = in
 	}
-	if from == nil && r.values.keyed() {
+	if from == nil && cv.values.isKeyed() {
 		tuple := in
 		if tuple.kind == kindNil { // the key of a read may appear only in its completion
 			tuple = out
 		}
 		switch {
-		case c.kind() == checker.CAS && tuple.triple():
+		case c.kind() == checker.CAS && tuple.isTriple():
 			from, in = &tuple.items[0], &value{kind: kindList, items: tuple.items[1:]}
-		case tuple.pair():
+		case tuple.isPair():
 			from, in = &tuple.items[0], &tuple.items[1]
 		default:
 			return "", nil, nil, fmt.Errorf("missing key in value %.60s, but other operations have one: want [key value]", tuple)
 		}
 		if c.outcome == checker.Ok && out.kind != kindNil && !out.isBool() {
-			if !out.pair() && (!out.triple() || c.kind() != checker.CAS) || out.items[0].String() != from.String() {
+			if !out.isPair() && (!out.isTriple() || c.kind() != checker.CAS) || out.items[0].String() != from.String() {
 				return "", nil, nil, fmt.Errorf("invalid result %.60s: want [key value] with key %.60s, as in the invocation", out, from)
 			}
 			out = &out.items[1]
 		}
 	}
-	return r.f.names.key(from), in, out, nil
+	return cv.f.names.key(from), in, out, nil
 }
 
-// declinable are the operations for which the result false means :fail, unless false is also the
+// falseMeansFailKinds are the operations for which the result false means :fail, unless false is also the
 // argument.
-var declinable = []checker.OpKind{checker.CAS, checker.Acquire, checker.Release, checker.Enqueue, checker.Push, checker.Transfer}
+var falseMeansFailKinds = []checker.OpKind{checker.CAS, checker.Acquire, checker.Release, checker.Enqueue, checker.Push, checker.Transfer}
 
-// cas parses [expected new]. A failed cas had no effect, but the value that it observed is checked
+// parseCAS parses [expected new]. A failed cas had no effect, but the value that it observed is checked
 // if the file records it.
-func (r *converter) cas(c *call, in *value, op *checker.Op) error {
-	if !in.pair() {
+func (cv *converter) parseCAS(c *call, in *value, op *checker.Op) error {
+	if !in.isPair() {
 		return fmt.Errorf("invalid value %.60s: want [expected new] or [key [expected new]]", in)
 	}
-	if !in.items[0].absent() {
-		expect := r.f.names.text(&in.items[0])
+	if !in.items[0].isAbsent() {
+		expect := cv.f.names.text(&in.items[0])
 		op.Expect = &expect
 	}
-	if op.Value = r.f.names.text(&in.items[1]); in.items[1].absent() {
+	if op.Value = cv.f.names.text(&in.items[1]); in.items[1].isAbsent() {
 		op.Kind, op.Value = checker.CAD, ""
 	}
-	op.Swapped, r.stored[in.items[1].kind] = op.Outcome == checker.Ok, true
-	if c.saw != nil && op.Outcome == checker.Failed {
+	op.Swapped, cv.storedKinds[in.items[1].kind] = op.Outcome == checker.Ok, true
+	if c.observed != nil && op.Outcome == checker.Failed {
 		op.Outcome = checker.Ok
-		if op.ReadUnknown = c.saw.kind == kindWord && c.saw.text == unknownWord; !op.ReadUnknown && !c.saw.absent() {
-			op.Found, op.Read = true, r.f.names.text(c.saw)
+		if op.ReadUnknown = c.observed.kind == kindKeyword && c.observed.text == unknownWord; !op.ReadUnknown && !c.observed.isAbsent() {
+			op.Found, op.Read = true, cv.f.names.text(c.observed)
 		}
 	}
 	return nil
 }
 
-// scan parses a scan in the form that WriteEDN writes.
-func (r *converter) scan(c *call, op *checker.Op) error {
+// parseScan parses a scan in the form that WriteEDN writes.
+func (cv *converter) parseScan(c *call, op *checker.Op) error {
 	limit, ok := c.in.at("limit").number()
 	if c.in.kind != kindMap || !ok && c.in.at("limit").kind != kindNil || limit < 0 || limit > math.MaxInt32 {
 		return fmt.Errorf("invalid value %.60s (:limit is %.60s): want a map with :start, :end and a non-negative :limit", c.in, c.in.at("limit"))
 	}
-	op.Start, op.End, op.Limit = r.f.names.key(c.in.at("start")), r.f.names.key(c.in.at("end")), int(limit)
+	op.Start, op.End, op.Limit = cv.f.names.key(c.in.at("start")), cv.f.names.key(c.in.at("end")), int(limit)
 	for _, p := range c.out.at("pairs").items {
-		if !p.pair() {
+		if !p.isPair() {
 			return fmt.Errorf("invalid pair %.60s in result: want [key value]", &p)
 		}
 		if c.outcome == checker.Ok {
-			op.Pairs = append(op.Pairs, checker.KV{Key: r.f.names.text(&p.items[0]), Value: r.f.names.text(&p.items[1])})
+			op.Pairs = append(op.Pairs, checker.KV{Key: cv.f.names.text(&p.items[0]), Value: cv.f.names.text(&p.items[1])})
 		}
 	}
 	return nil
 }
 
-// single converts a transaction with a single micro-operation.
-func (r *converter) single(c *call, op *checker.Op) error {
+// convertSingleOpTxn converts a transaction with a single micro-operation.
+func (cv *converter) convertSingleOpTxn(c *call, op *checker.Op) error {
 	step := &c.ops[0]
-	if op.Kind, op.Key, op.Value = stepKinds[step.Kind], step.Key, step.Value; !slices.Contains(r.of.kinds, op.Kind) {
-		return r.unsupported(c, op.Kind)
+	if op.Kind, op.Key, op.Value = microOpKinds[step.Kind], step.Key, step.Value; !slices.Contains(cv.model.kinds, op.Kind) {
+		return cv.unsupportedError(c, op.Kind)
 	}
 	if lacksResult(*step) && c.outcome == checker.Ok {
 		return errors.New("completion has no result: want the invoked micro-operation with its result")
 	}
-	if op.Found = c.outcome == checker.Ok && len(step.Saw) > 0; op.Found && r.f.txns.lists.line != 0 {
+	if op.Found = c.outcome == checker.Ok && len(step.Saw) > 0; op.Found && cv.f.txns.lists.line != 0 {
 		op.Items = step.Saw
 	} else if op.Found {
 		op.Read = step.Saw[0]
@@ -276,12 +276,12 @@ func (r *converter) single(c *call, op *checker.Op) error {
 	return nil
 }
 
-func (r *converter) elements(v *value) (texts []string, err error) {
+func (cv *converter) parseElements(v *value) (texts []string, err error) {
 	if v.kind != kindList {
 		err = fmt.Errorf("invalid result %.60s: want a list of elements", v)
 	}
 	for i := range v.items {
-		texts = append(texts, r.f.names.text(&v.items[i]))
+		texts = append(texts, cv.f.names.text(&v.items[i]))
 	}
 	return texts, err
 }
@@ -294,26 +294,26 @@ func parseInteger(v *value) (string, error) {
 	return "", fmt.Errorf("invalid value %.60s: want an integer", v)
 }
 
-// transfer parses {:from account, :to account, :amount n}.
-func (r *converter) transfer(v *value) ([]checker.KV, error) {
+// parseTransfer parses {:from account, :to account, :amount n}.
+func (cv *converter) parseTransfer(v *value) ([]checker.KV, error) {
 	if changes := v.at("changes"); changes.kind != kindNil {
-		return r.balances(changes)
+		return cv.parseBalances(changes)
 	}
 	n, ok := v.at("amount").number()
 	if !ok || v.at("from").kind == kindNil || v.at("to").kind == kindNil {
 		return nil, fmt.Errorf("invalid value %.60s: want {:from account, :to account, :amount n} with an integer amount", v)
 	}
-	return []checker.KV{{Key: r.f.names.text(v.at("from")), Value: fmt.Sprint(-n)}, {Key: r.f.names.text(v.at("to")), Value: fmt.Sprint(n)}}, nil
+	return []checker.KV{{Key: cv.f.names.text(v.at("from")), Value: fmt.Sprint(-n)}, {Key: cv.f.names.text(v.at("to")), Value: fmt.Sprint(n)}}, nil
 }
 
-// balances parses {account n, account n}.
-func (r *converter) balances(v *value) ([]checker.KV, error) {
+// parseBalances parses {account n, account n}.
+func (cv *converter) parseBalances(v *value) ([]checker.KV, error) {
 	if v.kind != kindMap || len(v.items) == 0 {
 		return nil, fmt.Errorf("invalid result %.60s: want the balances of all accounts, {account n, account n}", v)
 	}
 	var all []checker.KV
 	for i := 0; i+1 < len(v.items); i += 2 {
-		all = append(all, checker.KV{Key: r.f.names.text(&v.items[i]), Value: r.f.names.text(&v.items[i+1])})
+		all = append(all, checker.KV{Key: cv.f.names.text(&v.items[i]), Value: cv.f.names.text(&v.items[i+1])})
 	}
 	return all, nil
 }

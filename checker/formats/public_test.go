@@ -15,8 +15,8 @@ import (
 	"ordeal/internal/testutil"
 )
 
-// expected extracts the expected verdicts from porcupine's tests.
-var expected = regexp.MustCompile(`check(Jepsen|Kv)\(t, (?:(\d+)|"(.+?)"), (true|false)`)
+// expectedVerdictPattern extracts the expected verdicts from porcupine's tests.
+var expectedVerdictPattern = regexp.MustCompile(`check(Jepsen|Kv)\(t, (?:(\d+)|"(.+?)"), (true|false)`)
 
 // TestPublicHistories checks that every engine agrees with porcupine's tests on the Jepsen etcd
 // histories and the key-value histories that ship with porcupine. Only the frontier engine may
@@ -28,21 +28,21 @@ func TestPublicHistories(t *testing.T) {
 	root := strings.TrimSpace(string(dir))
 	tests, err := os.ReadFile(filepath.Join(root, "porcupine_test.go"))
 	require.NoError(t, err)
-	judged, undecided := map[string]bool{}, 0
-	for _, m := range expected.FindAllStringSubmatch(string(tests), -1) {
+	checked, undecided := map[string]bool{}, 0
+	for _, m := range expectedVerdictPattern.FindAllStringSubmatch(string(tests), -1) {
 		name := filepath.Join("kv", m[3]+".txt")
 		if m[1] == "Jepsen" {
 			name = fmt.Sprintf("jepsen/etcd_%03s.log", m[2])
 		}
-		if judged[name] {
+		if checked[name] {
 			continue
 		}
-		judged[name] = true
+		checked[name] = true
 		want := map[string]checker.Verdict{"true": checker.OK, "false": checker.FAIL}[m[4]]
 		text, err := os.ReadFile(filepath.Join(root, "test_data", name))
 		require.NoError(t, err)
 		engines := []checker.Engine{checker.Auto}
-		if len(judged)%testutil.Size(5, 1) == 0 { // short mode runs the other engines on a sample
+		if len(checked)%testutil.Size(5, 1) == 0 { // short mode runs the other engines on a sample
 			engines = append(engines, checker.Porcupine, checker.Frontier)
 		}
 		for _, engine := range engines {
@@ -58,5 +58,5 @@ func TestPublicHistories(t *testing.T) {
 		}
 	}
 	require.Less(t, undecided, 5)
-	require.Greater(t, len(judged), 100)
+	require.Greater(t, len(checked), 100)
 }

@@ -70,9 +70,9 @@ func TestWindowBoundaries(t *testing.T) {
 	}
 }
 
-// TestTextsOutliveTheBuffer verifies that nothing that is kept shares memory with the input buffer,
+// TestStringsDoNotAliasBuffer verifies that nothing that is kept shares memory with the input buffer,
 // which later lines overwrite.
-func TestTextsOutliveTheBuffer(t *testing.T) {
+func TestStringsDoNotAliasBuffer(t *testing.T) {
 	t.Parallel()
 	var events, own strings.Builder
 	for i := range 4000 {

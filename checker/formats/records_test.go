@@ -83,8 +83,8 @@ func TestEtcdRevisions(t *testing.T) {
 		return `{"ClientId":1,"Input":{"Type":"txn","Txn":{"OperationsOnSuccess":[{"Type":"put-operation","Put":{"Key":"` + key + `","Value":{"Value":"` + key +
 			`1"}}}]}},"Call":` + call + `,"Output":{"Txn":{"Failure":false,"Results":[{}]},"Revision":` + revision + `},"Return":` + ret + `}`
 	}
-	read := func(call, asked, revision string) string {
-		return `{"ClientId":2,"Input":{"Type":"range","Range":{"Start":"a","Revision":` + asked + `}},"Call":` + call +
+	read := func(call, asOf, revision string) string {
+		return `{"ClientId":2,"Input":{"Type":"range","Range":{"Start":"a","Revision":` + asOf + `}},"Call":` + call +
 			`,"Output":{"Range":{"KVs":[{"Key":"a","Value":{"Value":"a1"},"ModRevision":2}]},"Revision":` + revision + `},"Return":60}`
 	}
 	refused := `{"ClientId":2,"Input":{"Type":"txn","Txn":{"Conditions":[{"Key":"a","ExpectedRevision":2}],"OperationsOnSuccess":[]}},"Call":50,` +
@@ -110,8 +110,8 @@ func TestEtcdRevisions(t *testing.T) {
 	}
 }
 
-// TestEtcdPast covers reads of past revisions, compactions and conditions on versions.
-func TestEtcdPast(t *testing.T) {
+// TestEtcdPastRevisions covers reads of past revisions, compactions and conditions on versions.
+func TestEtcdPastRevisions(t *testing.T) {
 	t.Parallel()
 	type request struct{ input, output string }
 	put := func(conditions, value, revision string) request {

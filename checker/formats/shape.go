@@ -29,14 +29,14 @@ func ParseValues(name string) (Values, error) {
 	return oneOf("shape of values", name, AnyValues, Plain, Keyed, Versioned, KeyedVersioned)
 }
 
-func (v Values) keyed() bool     { return v == Keyed || v == KeyedVersioned }
-func (v Values) versioned() bool { return v == Versioned || v == KeyedVersioned }
+func (v Values) isKeyed() bool     { return v == Keyed || v == KeyedVersioned }
+func (v Values) isVersioned() bool { return v == Versioned || v == KeyedVersioned }
 
-// pair reports whether v is a list of two items.
-func (v *value) pair() bool { return v.kind == kindList && len(v.items) == 2 }
+// isPair reports whether v is a list of two items.
+func (v *value) isPair() bool { return v.kind == kindList && len(v.items) == 2 }
 
-// triple reports whether v is a list of three items.
-func (v *value) triple() bool { return v.kind == kindList && len(v.items) == 3 }
+// isTriple reports whether v is a list of three items.
+func (v *value) isTriple() bool { return v.kind == kindList && len(v.items) == 3 }
 
 // shapeOf returns the shape of the argument with which a call is invoked. For an operation on x:
 //
@@ -45,12 +45,12 @@ func (v *value) triple() bool { return v.kind == kindList && len(v.items) == 3 }
 //	[nil x]          versioned        (the completion fills in the version)
 //	[key [nil x]]    keyed-versioned
 func shapeOf(c *call) Values {
-	wraps := func(v *value) bool { return v.pair() && (c.kind() != checker.CAS || v.items[1].pair()) }
+	wraps := func(v *value) bool { return v.isPair() && (c.kind() != checker.CAS || v.items[1].isPair()) }
 	versioned := func(v *value) bool { return wraps(v) && v.items[0].kind == kindNil }
 	switch {
 	case versioned(c.in):
 		return Versioned
-	case c.key != nil || !wraps(c.in) && (!c.in.triple() || c.kind() != checker.CAS):
+	case c.key != nil || !wraps(c.in) && (!c.in.isTriple() || c.kind() != checker.CAS):
 		return Plain
 	case versioned(&c.in.items[1]):
 		return KeyedVersioned
@@ -61,7 +61,7 @@ func shapeOf(c *call) Values {
 // shape returns the shape of -values, or else the shape that all invocations have. Results are not
 // considered. The elements of an object may have any shape if its reads are plain.
 func (f *File) shape() (Values, error) {
-	if known := cmp.Or(f.shaped, f.Values, AnyValues); known != AnyValues {
+	if known := cmp.Or(f.cachedShape, f.Values, AnyValues); known != AnyValues {
 		return known, nil
 	}
 	var first *call
@@ -74,24 +74,24 @@ func (f *File) shape() (Values, error) {
 		if c := &f.calls[i]; c.hasShape() {
 			want, got := shapeOf(first), shapeOf(c)
 			if (c.key == nil) != (first.key == nil) {
-				return "", f.at(c, fmt.Errorf("only one of this operation and the :%s of line %d has a key: want a key for all operations or for none", first.f, first.line()))
+				return "", f.wrapCallError(c, fmt.Errorf("only one of this operation and the :%s of line %d has a key: want a key for all operations or for none", first.f, first.line()))
 			}
 			if got != want && (want != Plain || !c.needsArgument() || f.model == "") {
-				return "", f.refuseShape(c, cmp.Or(map[Values]Values{Plain: want}[got], got),
+				return "", f.shapeError(c, cmp.Or(map[Values]Values{Plain: want}[got], got),
 					fmt.Sprintf("value %.60s is %s, but that of the :%s of line %d is %s", c.in, got, first.f, first.line(), want))
 			}
 		}
 	}
-	f.shaped = shapeOf(cmp.Or(first, &call{in: nilValue}))
-	return f.shaped, nil
+	f.cachedShape = shapeOf(cmp.Or(first, &call{in: nilValue}))
+	return f.cachedShape, nil
 }
 
 func (c *call) hasShape() bool { return c.ops == nil && c.f != scanCall }
 
-// refuseShape returns the error for a call whose value does not have the file's shape, and suggests
+// shapeError returns the error for a call whose value does not have the file's shape, and suggests
 // another shape.
-func (f *File) refuseShape(c *call, other Values, problem string) error {
-	return f.at(c, &NotUnderstoodError{fmt.Sprintf("%s\nif values are %s: %s\nif values are opaque: %s",
+func (f *File) shapeError(c *call, other Values, problem string) error {
+	return f.wrapCallError(c, &NotUnderstoodError{fmt.Sprintf("%s\nif values are %s: %s\nif values are opaque: %s",
 		problem, other, f.command("-values="+string(other)), f.command("-values=plain"))})
 }
 

@@ -33,9 +33,9 @@ func TestTransactions(t *testing.T) {
 	}, h.Txns)
 }
 
-// TestOwnTransactions checks that JSONL operations are grouped by their txn field, as the txn
+// TestNativeTransactions checks that JSONL operations are grouped by their txn field, as the txn
 // workload records them.
-func TestOwnTransactions(t *testing.T) {
+func TestNativeTransactions(t *testing.T) {
 	t.Parallel()
 	for saw, want := range map[string]checker.Verdict{`,"items":["1"]`: checker.OK, "": checker.FAIL} {
 		f := read(t, lines(
@@ -92,7 +92,7 @@ func TestMixedListsAndRegisters(t *testing.T) {
 // TestListsShareMemory checks lists that are, or are not, a prefix of the longest list read.
 func TestListsShareMemory(t *testing.T) {
 	t.Parallel()
-	n, p := names{known: map[string]text{}}, prefixes{}
+	n, p := interner{known: map[string]internedText{}}, prefixes{}
 	for _, text := range []string{"1 2 3", "1", "1 2 3 4 5", "", "1 2 4", "1 2 3 4 6", "1 2 3 4 5 6", "7"} {
 		edn := value{kind: kindList}
 		for _, item := range strings.Fields(text) {

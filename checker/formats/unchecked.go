@@ -17,15 +17,15 @@ type Unchecked struct {
 	Count  int    `json:"count"`
 	// Line is the line of the first occurrence, or 0 if it is unknown.
 	Line int `json:"line,omitempty"`
-	// Hides is set if the items could hide a violation, and CouldExplain if they could explain one.
-	Hides    bool `json:"could_hide,omitempty"`
-	Explains bool `json:"could_explain,omitempty"`
+	// CouldHide is set if the items could hide a violation, and CouldExplain if they could explain one.
+	CouldHide    bool `json:"could_hide,omitempty"`
+	CouldExplain bool `json:"could_explain,omitempty"`
 	// Flag is the flag of `ordeal check` that resolves the items, if there is one.
 	Flag string `json:"flag,omitempty"`
 
-	// local is set if the items could only explain violations on the keys of calls with unchecked
+	// keyLocal is set if the items could only explain violations on the keys of calls with unchecked
 	// fields.
-	local bool
+	keyLocal bool
 	// unknown is the name of a field that is not in fieldTable. sample is its first value, and text
 	// is the first line that contains it.
 	unknown, sample, text string
@@ -44,10 +44,10 @@ const uncheckedMax = 50
 
 // skip counts one occurrence of u at the given line, and returns the running total for its kind.
 func (f *File) skip(line int, u Unchecked) *Unchecked {
-	if len(f.unchecked) >= uncheckedMax && !slices.ContainsFunc(f.unchecked, u.same) {
-		u = Unchecked{What: "others", Reason: "too many to list", Hides: true, Explains: true}
+	if len(f.unchecked) >= uncheckedMax && !slices.ContainsFunc(f.unchecked, u.sameKind) {
+		u = Unchecked{What: "others", Reason: "too many to list", CouldHide: true, CouldExplain: true}
 	}
-	at := slices.IndexFunc(f.unchecked, u.same)
+	at := slices.IndexFunc(f.unchecked, u.sameKind)
 	if at < 0 {
 		at, u.Line = len(f.unchecked), line
 		f.unchecked = append(f.unchecked, u)
@@ -56,7 +56,7 @@ func (f *File) skip(line int, u Unchecked) *Unchecked {
 	return &f.unchecked[at]
 }
 
-func (u *Unchecked) same(o Unchecked) bool { return u.What == o.What && u.Reason == o.Reason }
+func (u *Unchecked) sameKind(o Unchecked) bool { return u.What == o.What && u.Reason == o.Reason }
 
 // Unchecked returns the input that was excluded from the last check.
 func (f *File) Unchecked() []Unchecked { return f.unchecked }
@@ -69,7 +69,7 @@ var fieldReasons = [...]string{fieldUnknown: "its meaning is unknown", fieldIgno
 func (f *File) skipField(name string, means field, v *value, line int, text func() string) bool {
 	u := Unchecked{What: `field "` + name + `"`, Reason: fieldReasons[means]}
 	if means != fieldIgnored {
-		u.Hides, u.Explains, u.local, u.Flag = true, true, true, "-fields=ignore="+name
+		u.CouldHide, u.CouldExplain, u.keyLocal, u.Flag = true, true, true, "-fields=ignore="+name
 	}
 	total := f.skip(line, u)
 	if means == fieldUnknown {
@@ -78,23 +78,23 @@ func (f *File) skipField(name string, means field, v *value, line int, text func
 		}
 		total.varies = total.varies || v.String() != total.sample
 	}
-	return u.Explains
+	return u.CouldExplain
 }
 
-// conclude applies the rule for unchecked input: OK is kept only if none of it could hide a
+// adjustVerdict applies the rule for unchecked input: OK is kept only if none of it could hide a
 // violation, and FAIL only if none of it could explain one. Otherwise the verdict becomes UNKNOWN,
 // or, if an unknown field is the cause, the file is refused. h is the history that was checked, or
 // nil if its keys are not independent.
-func (f *File) conclude(r *checker.Result, h checker.Operations) error {
+func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 	var flags, causes []string
 	var unknown *Unchecked
-	failed, independent := r.Verdict == checker.FAIL, f.independent(r, h)
+	failed, independent := r.Verdict == checker.FAIL, f.hasIndependentViolation(r, h)
 	for i := range f.unchecked {
 		u := &f.unchecked[i]
 		if u.unknown != "" { // a field that is constant on every line is neither a key nor a result
-			u.Hides = u.varies || u.Count < f.rows
+			u.CouldHide = u.varies || u.Count < f.rows
 		}
-		if failed && u.Explains && !(u.local && independent) || !failed && u.Hides {
+		if failed && u.CouldExplain && !(u.keyLocal && independent) || !failed && u.CouldHide {
 			if causes = append(causes, u.What); u.Flag != "" {
 				flags = append(flags, u.Flag)
 			}
@@ -105,7 +105,7 @@ func (f *File) conclude(r *checker.Result, h checker.Operations) error {
 	}
 	switch {
 	case unknown != nil:
-		return f.refuseField(unknown, flags)
+		return f.unknownFieldError(unknown, flags)
 	case causes == nil:
 		return nil
 	case failed:
@@ -120,15 +120,15 @@ func (f *File) conclude(r *checker.Result, h checker.Operations) error {
 	return nil
 }
 
-// independent reports whether there is a violation on a key that no call with unchecked fields
+// hasIndependentViolation reports whether there is a violation on a key that no call with unchecked fields
 // accesses.
-func (f *File) independent(r *checker.Result, h checker.Operations) bool {
-	if h == nil || f.ops != nil || r.Verdict != checker.FAIL || f.inferred {
+func (f *File) hasIndependentViolation(r *checker.Result, h checker.Operations) bool {
+	if h == nil || f.ops != nil || r.Verdict != checker.FAIL || f.initialInferred {
 		return false
 	}
 	doubtful := map[string]bool{}
-	for o := range all(h) {
-		if o.ID > 0 && o.ID <= len(f.calls) && f.calls[o.ID-1].doubtful {
+	for o := range allOps(h) {
+		if o.ID > 0 && o.ID <= len(f.calls) && f.calls[o.ID-1].hasUnchecked {
 			doubtful[o.Key] = true
 		}
 	}
@@ -141,14 +141,14 @@ type NotUnderstoodError struct{ message string }
 
 func (e *NotUnderstoodError) Error() string { return e.message }
 
-// refuseField returns the error for an unknown field. flags would declare all relevant unknown
+// unknownFieldError returns the error for an unknown field. flags would declare all relevant unknown
 // fields irrelevant.
-func (f *File) refuseField(u *Unchecked, flags []string) error {
+func (f *File) unknownFieldError(u *Unchecked, flags []string) error {
 	means := fieldKey
 	switch {
 	case slices.ContainsFunc(f.calls, func(c call) bool { return c.kind() == checker.Acquire }) && u.Count < f.rows:
 		means = fieldFence
-	case slices.ContainsFunc(f.calls, func(c call) bool { return c.key != nil || c.incomplete() && u.Count < f.rows }):
+	case slices.ContainsFunc(f.calls, func(c call) bool { return c.key != nil || c.lacksValue() && u.Count < f.rows }):
 		means = fieldValue
 	}
 	name := fieldTable[means].name
@@ -197,6 +197,6 @@ func (f *File) skipRest(r *checker.Result, earlier bool) {
 			text = "%v; the %d operations before it were checked, treating incomplete ones as indeterminate"
 		}
 		r.Reasons = append(r.Reasons, fmt.Sprintf(text, b, f.Len()))
-		f.skip(b.Line, Unchecked{What: "the rest of the file", Reason: "it could not be read", Hides: !b.Truncated, Explains: earlier})
+		f.skip(b.Line, Unchecked{What: "the rest of the file", Reason: "it could not be read", CouldHide: !b.Truncated, CouldExplain: earlier})
 	}
 }

@@ -17,8 +17,8 @@ const (
 	// kindAtom is a number, a symbol, a boolean or a character. Its text is the literal source
 	// text.
 	kindAtom
-	// kindWord is a keyword; its text has no colon.
-	kindWord
+	// kindKeyword is a keyword; its text has no colon.
+	kindKeyword
 	kindString
 	// kindList is a list, a vector or a set.
 	kindList
@@ -33,21 +33,23 @@ type value struct {
 	items []value
 }
 
-// absent reports whether v is nil or absentWord.
-func (v *value) absent() bool { return v.kind == kindNil || v.kind == kindWord && v.text == absentWord }
+// isAbsent reports whether v is nil or absentWord.
+func (v *value) isAbsent() bool {
+	return v.kind == kindNil || v.kind == kindKeyword && v.text == absentWord
+}
 
 // isBool reports whether v is a boolean.
 func (v *value) isBool() bool {
 	return v.kind == kindAtom && (v.text == "true" || v.text == "false")
 }
 
-// meansEmpty reports whether v is a keyword that denotes an empty queue or stack.
-func (v *value) meansEmpty() bool {
-	return v.kind == kindWord && (v.text == "empty" || v.text == "exhausted")
+// isEmptyMarker reports whether v is a keyword that denotes an empty queue or stack.
+func (v *value) isEmptyMarker() bool {
+	return v.kind == kindKeyword && (v.text == "empty" || v.text == "exhausted")
 }
 
-// empty reports whether v is nil, an empty string or an empty collection.
-func (v *value) empty() bool { return v.text == "" && len(v.items) == 0 }
+// isEmpty reports whether v is nil, an empty string or an empty collection.
+func (v *value) isEmpty() bool { return v.text == "" && len(v.items) == 0 }
 
 // equal reports whether two values are the same.
 func (v *value) equal(o *value) bool {
@@ -63,11 +65,11 @@ func (v *value) clone() value {
 	return c
 }
 
-// recent is a cache of cloned scalars: most keys and results repeat a recent one.
-type recent [1 << 12]*value
+// scalarCache is a cache of cloned scalars: most keys and results repeat a recent one.
+type scalarCache [1 << 12]*value
 
-// keep returns a clone of v, which may be nil. Callers must not modify the clone.
-func (c *recent) keep(v *value) *value {
+// intern returns a clone of v, which may be nil. Callers must not modify the clone.
+func (c *scalarCache) intern(v *value) *value {
 	if v == nil {
 		return nil
 	}
@@ -84,12 +86,12 @@ func (c *recent) keep(v *value) *value {
 
 // isName reports whether v is a scalar that can serve as a name.
 func (v *value) isName() bool {
-	return v.kind == kindAtom || v.kind == kindWord || v.kind == kindString
+	return v.kind == kindAtom || v.kind == kindKeyword || v.kind == kindString
 }
 
 // name returns the name of a keyword, or of a string that represents one in JSON.
 func (v *value) name() (string, bool) {
-	return strings.TrimPrefix(v.text, ":"), v.kind == kindWord || v.kind == kindString
+	return strings.TrimPrefix(v.text, ":"), v.kind == kindKeyword || v.kind == kindString
 }
 
 // get returns the value of a field of a map, or nil.
@@ -130,7 +132,7 @@ func (v *value) format(null, between, colon string) string {
 	switch v.kind {
 	case kindNil:
 		return null
-	case kindWord:
+	case kindKeyword:
 		return ":" + v.text
 	case kindString:
 		return `"` + escaper.Replace(v.text) + `"`
@@ -148,20 +150,20 @@ var escaper = strings.NewReplacer(`"`, `\"`, `\`, `\\`, "\n", `\n`, "\r", `\r`, 
 // format, a string that itself starts with the prefix is encoded too.
 const base64Prefix = "b64:"
 
-// names converts values to the strings of a history, and interns them.
+// interner converts values to the strings of a history, and interns them.
 //
 // Many stores keep only strings, and return "3" for 3 and "a" for :a. A string is therefore equal
 // to any other value with the same text.
-type names struct {
-	known map[string]text
+type interner struct {
+	known map[string]internedText
 	// mixed is the first text that occurred with two different types.
 	mixed string
-	// words is set once a keyword was seen. A keyword is displayed differently from the string that
+	// hasKeywords is set once a keyword was seen. A keyword is displayed differently from the string that
 	// it equals.
-	words bool
+	hasKeywords bool
 }
 
-type text struct {
+type internedText struct {
 	shown string
 	kind  kind
 }
@@ -180,7 +182,7 @@ func (v *value) bytes() string {
 	return v.text
 }
 
-func (n *names) text(v *value) string {
+func (n *interner) text(v *value) string {
 	s := v.bytes()
 	if !v.isName() {
 		s = v.String()
@@ -188,10 +190,10 @@ func (n *names) text(v *value) string {
 	t, known := n.known[s]
 	if !known {
 		s = strings.Clone(s)
-		if t = (text{s, v.kind}); v.kind == kindWord {
-			t.shown, n.words = ":"+s, true
+		if t = (internedText{s, v.kind}); v.kind == kindKeyword {
+			t.shown, n.hasKeywords = ":"+s, true
 		}
-		if len(n.known) < namesMax || n.words {
+		if len(n.known) < namesMax || n.hasKeywords {
 			n.known[s] = t
 		}
 	}
@@ -202,7 +204,7 @@ func (n *names) text(v *value) string {
 }
 
 // key returns the text of a key, which is "" if there is none.
-func (n *names) key(v *value) string {
+func (n *interner) key(v *value) string {
 	if v == nil || v.kind == kindNil {
 		return ""
 	}

@@ -11,9 +11,9 @@ import (
 	"ordeal/checker/objects"
 )
 
-// verbs maps operation names, in lower case and without _ and -, to their kinds. Add is used by
+// opKindsByName maps operation names, in lower case and without _ and -, to their kinds. Add is used by
 // both sets and counters.
-var verbs = map[string]checker.OpKind{
+var opKindsByName = map[string]checker.OpKind{
 	"read": checker.Get, "get": checker.Get, "r": checker.Get,
 	"write": checker.Put, "put": checker.Put, "set": checker.Put, "w": checker.Put,
 	"delete": checker.Delete, "del": checker.Delete,
@@ -28,8 +28,8 @@ var verbs = map[string]checker.OpKind{
 	"poll": checker.Poll, "consume": checker.Poll, "fetch": checker.Poll,
 }
 
-// controls are the operations that change which records a consumer of a stream polls.
-var controls = []string{"assign", "subscribe", "crash", "seek", "debug-topic-partitions"}
+// streamControlOps are the operations that change which records a consumer of a stream polls.
+var streamControlOps = []string{"assign", "subscribe", "crash", "seek", "debug-topic-partitions"}
 
 // outcomeWords maps words for the type of an event or the outcome of an operation to the four types.
 var outcomeWords = map[string]string{
@@ -46,9 +46,9 @@ var outcomeWords = map[string]string{
 // field.
 var eventWords = []string{typeInvoke, "invocation", "call", typeOK, "response", "return", typeFail, typeInfo}
 
-// ending returns the event type for the outcome of a whole operation, which may be an HTTP status.
+// completionTypeOf returns the event type for the outcome of a whole operation, which may be an HTTP status.
 // It returns "" for an unknown outcome.
-func ending(word string) string {
+func completionTypeOf(word string) string {
 	switch {
 	case len(word) != 3 || word < "100" || word > "599":
 		return outcomeWords[word]
@@ -58,49 +58,49 @@ func ending(word string) string {
 	return typeInfo
 }
 
-// marks removes the punctuation that is insignificant in names.
-var marks = strings.NewReplacer("_", "", "-", "", "?", "", " ", "", ":", "")
+// punctuationRemover removes the punctuation that is insignificant in names.
+var punctuationRemover = strings.NewReplacer("_", "", "-", "", "?", "", " ", "", ":", "")
 
 // plainWord returns the text of a scalar in lower case and without punctuation.
-func plainWord(v *value) string { return marks.Replace(strings.ToLower(v.text)) }
+func plainWord(v *value) string { return punctuationRemover.Replace(strings.ToLower(v.text)) }
 
-func (c *call) kind() checker.OpKind { return verbs[c.f] }
+func (c *call) kind() checker.OpKind { return opKindsByName[c.f] }
 
 // needsArgument reports whether the operation is meaningless without an argument.
-func (c *call) needsArgument() bool { return slices.Contains(withArgument, c.kind()) }
+func (c *call) needsArgument() bool { return slices.Contains(argumentKinds, c.kind()) }
 
-// observers are the operations that have a result and no argument.
-var observers = []checker.OpKind{checker.Get, checker.Dequeue, checker.Pop, checker.Drain}
+// observerKinds are the operations that have a result and no argument.
+var observerKinds = []checker.OpKind{checker.Get, checker.Dequeue, checker.Pop, checker.Drain}
 
-var withArgument = []checker.OpKind{checker.Put, checker.CAS, checker.Append, checker.Add, checker.Remove,
+var argumentKinds = []checker.OpKind{checker.Put, checker.CAS, checker.Append, checker.Add, checker.Remove,
 	checker.Increment, checker.Enqueue, checker.Push, checker.Transfer, checker.Send}
 
 // jepsenNames has the names in Jepsen's files that differ from the kinds of operations.
 var jepsenNames = map[checker.OpKind]string{checker.Get: "read", checker.Put: "write", checker.Increment: "add"}
 
-// wanted lists operations by their names in Jepsen's files.
-func wanted(kinds []checker.OpKind) string {
-	return strings.Replace(listed(kinds, func(k checker.OpKind) string { return ":" + cmp.Or(jepsenNames[k], string(k)) }), ", :cad", "", 1)
+// formatOpKinds lists operations by their names in Jepsen's files.
+func formatOpKinds(kinds []checker.OpKind) string {
+	return strings.Replace(joinNames(kinds, func(k checker.OpKind) string { return ":" + cmp.Or(jepsenNames[k], string(k)) }), ", :cad", "", 1)
 }
 
-// listed joins the names of items with commas.
-func listed[T any](items []T, name func(T) string) string {
-	return strings.Join(strings.Fields(joined("", items, "", name)), ", ")
+// joinNames joins the names of items with commas.
+func joinNames[T any](items []T, name func(T) string) string {
+	return strings.Join(strings.Fields(formatList("", items, "", name)), ", ")
 }
 
-// unsupported returns the error for an operation that the model does not support.
-func (r *converter) unsupported(c *call, kind checker.OpKind) error {
+// unsupportedError returns the error for an operation that the model does not support.
+func (cv *converter) unsupportedError(c *call, kind checker.OpKind) error {
 	also := ""
-	if other := ofObject(kind); other != "" {
+	if other := modelNameOf(kind); other != "" {
 		also = "; model " + other + " supports it"
 	}
 	return &NotUnderstoodError{fmt.Sprintf("unsupported by model %s: want one of %s%s; valid for -model: %s\nif it does not matter: %s",
-		r.of.Name, wanted(r.of.kinds), also, ModelNames(), r.f.command("-ops="+c.f+"=ignore"))}
+		cv.model.Name, formatOpKinds(cv.model.kinds), also, ModelNames(), cv.f.command("-ops="+c.f+"=ignore"))}
 }
 
-// ofObject returns the name of the model that an operation kind identifies, or "". The operations
+// modelNameOf returns the name of the model that an operation kind identifies, or "". The operations
 // of lists, sets and counters identify no model, because other models use the same names.
-func ofObject(kind checker.OpKind) string {
+func modelNameOf(kind checker.OpKind) string {
 	for i := range objects.All {
 		if kind != checker.Get && !objects.All[i].IsCollection() && slices.Contains(objects.All[i].Kinds, kind) {
 			return objects.All[i].Name
@@ -109,10 +109,10 @@ func ofObject(kind checker.OpKind) string {
 	return ""
 }
 
-// findObjects returns the name of the model for the names of the operations, or "" for registers.
+// inferModelName returns the name of the model for the names of the operations, or "" for registers.
 // Two names belong to two models each, and the type of read results selects one: append is for
 // lists or else strings, and add is for numbers or else sets.
-func (f *File) findObjects() string {
+func (f *File) inferModelName() string {
 	if f.ops != nil {
 		return cmp.Or(objects.For(f.ops), &objects.Object{}).Name
 	}
@@ -120,14 +120,14 @@ func (f *File) findObjects() string {
 	lists, numbers := false, false
 	for i := range f.calls {
 		c := &f.calls[i]
-		if c.in.steps() {
+		if c.in.isStreamOps() {
 			return "stream"
 		}
 		kind, saw := c.kind(), c.out
-		if !did[kind] && ofObject(kind) != "" {
-			return ofObject(kind)
+		if !did[kind] && modelNameOf(kind) != "" {
+			return modelNameOf(kind)
 		}
-		if did[kind] = true; c.key == nil && c.in.pair() && saw.pair() {
+		if did[kind] = true; c.key == nil && c.in.isPair() && saw.isPair() {
 			saw = saw.item(1)
 		}
 		if kind == checker.Get && c.outcome == checker.Ok {
@@ -136,7 +136,7 @@ func (f *File) findObjects() string {
 		lists = lists || kind == checker.Append && c.in.kind == kindAtom // only a list can hold a number
 	}
 	switch {
-	case f.txns.onLists(), did[checker.Append] && lists:
+	case f.txns.usesLists(), did[checker.Append] && lists:
 		return "append"
 	case did[checker.Append]:
 		return kv
@@ -160,7 +160,7 @@ func ParseOps(text string) (Ops, error) {
 	ops := Ops{}
 	for pair := range strings.FieldsFuncSeq(text, isComma) {
 		name, means, _ := strings.Cut(pair, "=")
-		if name == "" || verbs[means] == "" && outcomeWords[means] == "" && !slices.Contains(controls, means) && means != ignored && means != txnCall {
+		if name == "" || opKindsByName[means] == "" && outcomeWords[means] == "" && !slices.Contains(streamControlOps, means) && means != ignored && means != txnCall {
 			return nil, fmt.Errorf("invalid pair %q: want NAME=MEANING, such as publish=append (valid meanings: %s)", pair, opNames())
 		}
 		ops[strings.TrimPrefix(name, ":")] = means
@@ -170,50 +170,52 @@ func ParseOps(text string) (Ops, error) {
 
 func isComma(r rune) bool { return r == ',' }
 
-func opNames() string { return ignored + ", " + strings.Join(slices.Sorted(maps.Keys(verbs)), ", ") }
+func opNames() string {
+	return ignored + ", " + strings.Join(slices.Sorted(maps.Keys(opKindsByName)), ", ")
+}
 
-// word returns the canonical name of an operation or event type, taking -ops into account. An
+// canonicalName returns the canonical name of an operation or event type, taking -ops into account. An
 // unknown name is returned as the file spells it. The result is "" if v is not a name.
-func (r *reader) word(v *value) string {
+func (r *reader) canonicalName(v *value) string {
 	if v == nil || !v.isName() {
 		return ""
 	}
-	word, known := r.words[v.text]
+	word, known := r.wordCache[v.text]
 	if !known {
 		word = strings.Clone(strings.TrimPrefix(v.text, ":"))
 		if means := cmp.Or(r.Ops[word], r.Ops[plainWord(v)]); means != "" {
 			word = means
-		} else if plain := plainWord(v); verbs[plain] != "" || outcomeWords[plain] != "" || plain == txnCall {
+		} else if plain := plainWord(v); opKindsByName[plain] != "" || outcomeWords[plain] != "" || plain == txnCall {
 			word = strings.Clone(plain)
 		}
-		r.words[strings.Clone(v.text)] = word
+		r.wordCache[strings.Clone(v.text)] = word
 	}
 	return word
 }
 
-// refuseOps returns an error if the file has operations that are not in the table.
-func (f *File) refuseOps() error {
+// rejectUnknownOps returns an error if the file has operations that are not in the table.
+func (f *File) rejectUnknownOps() error {
 	var first *call
 	var mapped, dropped []string
 	for i := range f.calls {
 		c := &f.calls[i]
-		known := c.kind() != "" || c.f == txnCall || c.ops != nil || c.in.steps() || slices.Contains(controls, c.f)
+		known := c.kind() != "" || c.f == txnCall || c.ops != nil || c.in.isStreamOps() || slices.Contains(streamControlOps, c.f)
 		if !known && len(dropped) < uncheckedMax && !slices.Contains(dropped, "-ops="+c.f+"=ignore") {
-			first, mapped, dropped = cmp.Or(first, c), append(mapped, "-ops="+c.f+"="+string(f.propose(c.f))), append(dropped, "-ops="+c.f+"=ignore")
+			first, mapped, dropped = cmp.Or(first, c), append(mapped, "-ops="+c.f+"="+string(f.guessOpKind(c.f))), append(dropped, "-ops="+c.f+"=ignore")
 		}
 	}
 	if first == nil {
 		return nil
 	}
 	slices.Sort(mapped)
-	return f.at(first, &NotUnderstoodError{fmt.Sprintf("unknown operation, with the argument %.60s and the result %.60s\n"+
+	return f.wrapCallError(first, &NotUnderstoodError{fmt.Sprintf("unknown operation, with the argument %.60s and the result %.60s\n"+
 		"if the suggested mapping is correct: %s\nif the operations do not matter: %s\nvalid meanings for -ops: %s",
 		first.in, first.out, f.command(mapped...), f.command(dropped...), opNames())})
 }
 
-// propose returns a likely meaning of an operation, from its arguments and results. The proposal
+// guessOpKind returns a likely meaning of an operation, from its arguments and results. The proposal
 // only appears in a message: the user has to confirm it.
-func (f *File) propose(name string) checker.OpKind {
+func (f *File) guessOpKind(name string) checker.OpKind {
 	const sample = 100 // arguments that are compared with each result
 	written, heads := map[string]bool{}, map[int32]string{}
 	var args []*value
@@ -221,7 +223,7 @@ func (f *File) propose(name string) checker.OpKind {
 	for i := range f.calls {
 		c := &f.calls[i]
 		switch {
-		case !c.in.empty():
+		case !c.in.isEmpty():
 			if c.f == name && len(args) < sample {
 				args, fresh = append(args, c.in), fresh || !written[c.in.text] || !c.in.isName()
 			}
@@ -230,7 +232,7 @@ func (f *File) propose(name string) checker.OpKind {
 			head := c.out.items[0].String()
 			advances = advances || cmp.Or(heads[c.client], head) != head
 			heads[c.client], appends, returns = head, true, returns || c.f == name
-		case !c.out.empty():
+		case !c.out.isEmpty():
 			extends := func(arg *value) bool { return arg.kind == kindString && strings.HasSuffix(c.out.text, arg.text) }
 			others, returns, appends = true, returns || c.f == name, appends || !written[c.out.text] && slices.ContainsFunc(args, extends)
 		}
@@ -239,11 +241,11 @@ func (f *File) propose(name string) checker.OpKind {
 	case advances:
 		return map[bool]checker.OpKind{true: checker.Poll, false: checker.Send}[args == nil]
 	// the value field may hold the result
-	case args == nil && (returns || !others), args != nil && f.whole && !fresh:
+	case args == nil && (returns || !others), args != nil && f.wholeOps && !fresh:
 		return checker.Get
 	case args == nil:
 		return checker.Delete
-	case args[0].pair():
+	case args[0].isPair():
 		return checker.CAS
 	case appends:
 		return checker.Append

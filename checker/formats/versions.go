@@ -11,17 +11,17 @@ import (
 	"ordeal/checker/revision"
 )
 
-// requested maps a field to its meaning in a request, where that differs from its meaning in a
+// requestFields maps a field to its meaning in a request, where that differs from its meaning in a
 // response.
-var requested = [fieldCount]field{fieldRevision: fieldAsOf, fieldModified: fieldAsOf, fieldVersion: fieldIfVersion}
+var requestFields = [fieldCount]field{fieldRevision: fieldAsOf, fieldModified: fieldAsOf, fieldVersion: fieldIfVersion}
 
 // revisions returns the revisions and versions in a row, or nil. Negative numbers are treated as
 // absent.
 func (w *row) revisions() (all map[field]int64) {
 	for f := fieldRevision; f <= fieldIfVersion; f++ {
-		if w.of[f] == nil {
+		if w.values[f] == nil {
 			continue
-		} else if n, err := strconv.ParseInt(w.of[f].text, 10, 64); err != nil {
+		} else if n, err := strconv.ParseInt(w.values[f].text, 10, 64); err != nil {
 			w.markUnknown(f)
 		} else if n >= 0 && all == nil {
 			all = map[field]int64{f: n}
@@ -38,24 +38,24 @@ func (f *File) readRevisions() {
 	var store, compacts, varies bool
 	for i := range f.calls {
 		c := &f.calls[i]
-		store = store || c.got[fieldRevision]+c.got[fieldModified] > 0
+		store = store || c.responseRevisions[fieldRevision]+c.responseRevisions[fieldModified] > 0
 		compacts = compacts || c.f == string(checker.Compact)
-		varies = varies || len(c.got) != 1 || c.got[fieldVersion] != f.calls[0].got[fieldVersion] || !f.whole && !maps.Equal(c.asked, c.got)
+		varies = varies || len(c.responseRevisions) != 1 || c.responseRevisions[fieldVersion] != f.calls[0].responseRevisions[fieldVersion] || !f.wholeOps && !maps.Equal(c.requestRevisions, c.responseRevisions)
 	}
 	for i := range f.calls {
 		c := &f.calls[i]
-		if c.asked == nil && c.got == nil && c.f != string(checker.Compact) {
+		if c.requestRevisions == nil && c.responseRevisions == nil && c.f != string(checker.Compact) {
 			continue
-		} else if !varies && !store && c.got[fieldVersion] > 0 {
+		} else if !varies && !store && c.responseRevisions[fieldVersion] > 0 {
 			f.skip(int(c.line()), Unchecked{What: "versions", Reason: "the value is identical on all lines, so it is not a per-key version"})
 			continue
 		}
-		if f.versioned = !store; c.got[fieldRevision] > 0 {
+		if f.versioned = !store; c.responseRevisions[fieldRevision] > 0 {
 			f.warn("revisions count the changes of all keys; if each key has its own, use -fields=version=NAME")
 		}
-		if c.setRevision(store); compacts && c.revision.AsOf > 0 && strings.Contains(orNothing(c.note).String(), "compacted") {
+		if c.setRevision(store); compacts && c.revision.AsOf > 0 && strings.Contains(orNilValue(c.errValue).String(), "compacted") {
 			// In a file without compactions, the store may have compacted automatically.
-			c.outcome, c.bare, c.revision.Compacted = checker.Ok, false, true
+			c.outcome, c.noValue, c.revision.Compacted = checker.Ok, false, true
 		}
 	}
 }
@@ -63,19 +63,19 @@ func (f *File) readRevisions() {
 // setRevision sets c.revision from the fields of the call.
 func (c *call) setRevision(store bool) {
 	n, o, kind := map[field]int64{}, &revision.Op{}, c.kind()
-	maps.Copy(n, c.got)
+	maps.Copy(n, c.responseRevisions)
 	for f := fieldRevision; f <= fieldIfVersion; f++ {
 		// If the response only echoes the request, a put has chosen its version. For other
 		// operations the field names a state.
-		if v, ok := c.asked[f]; ok && (v != n[f] || v == 0 || kind != checker.Put) {
+		if v, ok := c.requestRevisions[f]; ok && (v != n[f] || v == 0 || kind != checker.Put) {
 			maps.DeleteFunc(n, func(g field, w int64) bool { return g == f && w == v })
-			n[cmp.Or(requested[f], f)] = v
+			n[cmp.Or(requestFields[f], f)] = v
 		}
 	}
 	c.revision, o.Revision = o, n[fieldRevision]
 	asOf := cmp.Or(n[fieldAsOf], n[fieldIfVersion])
 	if _, ok := n[fieldVersion]; !store {
-		o.Revision, o.HasRevision = n[fieldVersion], ok && (n[fieldVersion] > 0 || !c.out.absent())
+		o.Revision, o.HasRevision = n[fieldVersion], ok && (n[fieldVersion] > 0 || !c.out.isAbsent())
 	} else if kind.Writes() {
 		o.Revision = cmp.Or(o.Revision, n[fieldModified])
 	}
@@ -94,7 +94,7 @@ func (c *call) setRevision(store bool) {
 	case onVersion || onRevision:
 		o.If = &revision.Condition{Modified: asOf}
 	}
-	if o.If != nil && kind == checker.CAS && !c.in.pair() {
+	if o.If != nil && kind == checker.CAS && !c.in.isPair() {
 		c.f = "write" // it has no expected value
 	}
 }
@@ -108,7 +108,7 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 	}
 	scope := revision.Store
 	r := converter{f: f}
-	if r.values, _ = f.shape(); r.values.versioned() || f.versioned {
+	if r.values, _ = f.shape(); r.values.isVersioned() || f.versioned {
 		scope = revision.Key
 	} else if !slices.ContainsFunc(f.calls, func(c call) bool { return c.revision != nil }) {
 		return nil, scope
@@ -121,7 +121,7 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 		}
 		c := &f.calls[plain.ID-1]
 		if c.revision == nil {
-			if r.values.versioned() {
+			if r.values.isVersioned() {
 				o.Revision, o.HasRevision = r.versionOf(c)
 			}
 			continue
@@ -140,12 +140,12 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 }
 
 // versionOf returns the version in the value of an operation, and reports whether there is one.
-func (r *converter) versionOf(c *call) (int64, bool) {
-	_, in, out, err := r.key(c)
-	if out.pair() {
+func (cv *converter) versionOf(c *call) (int64, bool) {
+	_, in, out, err := cv.splitKey(c)
+	if out.isPair() {
 		in = out
 	}
-	if err != nil || c.outcome != checker.Ok || !in.pair() || in.items[0].kind == kindNil {
+	if err != nil || c.outcome != checker.Ok || !in.isPair() || in.items[0].kind == kindNil {
 		return 0, false
 	}
 	n, ok := in.items[0].number()

@@ -10,8 +10,8 @@ import (
 	"ordeal/checker"
 )
 
-// sequential returns sequential whole operations of one client with the given fields.
-func sequential(fields ...string) string {
+// sequentialOps returns sequential whole operations of one client with the given fields.
+func sequentialOps(fields ...string) string {
 	var all []string
 	for i, f := range fields {
 		all = append(all, fmt.Sprintf(`{"client":0,"call":%d,"return":%d,%s}`, 10*i+1, 10*i+5, f))
@@ -23,12 +23,12 @@ func sequential(fields ...string) string {
 func TestRevisionFields(t *testing.T) {
 	t.Parallel()
 	store := func(then ...string) string {
-		return sequential(append([]string{`"op":"put","key":"k","value":"a","revision":2`,
+		return sequentialOps(append([]string{`"op":"put","key":"k","value":"a","revision":2`,
 			`"op":"put","key":"k","value":"b","revision":3`, `"op":"put","key":"j","value":"c","revision":4`,
 			`"op":"get","key":"j","value":"c","revision":4`}, then...)...)
 	}
 	keys := func(then ...string) string {
-		return sequential(append([]string{`"op":"put","key":"k","value":"a","version":0`,
+		return sequentialOps(append([]string{`"op":"put","key":"k","value":"a","version":0`,
 			`"op":"put","key":"k","value":"b","version":1`, `"op":"put","key":"j","value":"c","version":0`,
 			`"op":"get","key":"j","value":"c","version":0`}, then...)...)
 	}
@@ -60,7 +60,7 @@ func TestRevisionFields(t *testing.T) {
 			"compacted by store": store(refused),
 			"condition":          store(`"op":"cas","key":"k","value":"d","expected_revision":3,"ok":true,"revision":5`),
 			"versions":           keys(`"op":"put","key":"j","value":"d","if_version":0,"version":1`),
-			"version of a file":  sequential(`"op":"put","value":1,"version":1`, `"op":"put","value":2,"version":1`, `"op":"get","value":2,"version":1`),
+			"version of a file":  sequentialOps(`"op":"put","value":1,"version":1`, `"op":"put","value":2,"version":1`, `"op":"get","value":2,"version":1`),
 			"after a delete": keys(`"op":"delete","key":"k"`, `"op":"put","key":"k","value":"d","version":0`,
 				`"op":"put","key":"k","value":"e","if_version":0,"version":1`),
 			"past event":     events(`:f :read :rev 2`, `:f :read :value 1 :rev 3`),
@@ -161,7 +161,7 @@ func TestEtcdResults(t *testing.T) {
 	} {
 		for name, then := range cases {
 			start := []string{txn("", put("a", "1", 0), "", at(2)), txn("", put("b", "2", 7), "", at(3)), read(`"Start":"a"`, a, 1, 3)}
-			_, r := checkText(t, sequential(append(start, then...)...))
+			_, r := checkText(t, sequentialOps(append(start, then...)...))
 			require.Equal(t, want, r.Verdict, "%s: %v", name, r.Reasons)
 		}
 	}

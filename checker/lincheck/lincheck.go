@@ -77,14 +77,14 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 			// the first of two rounds: one hard partition must not delay the others
 			s.stepsMax = limits.Work / stepCost
 		}
-		core, wrong, answer := s.run(ops)
-		if answer == porcupine.Unknown {
-			return checker.Finding{Wide: true, Doubt: fmt.Sprintf("the search timed out after %s (see Options.KeyTimeout)", s.timeout)}
-		} else if answer == porcupine.Ok {
+		core, wrong, result := s.run(ops)
+		if result == porcupine.Unknown {
+			return checker.Finding{LimitReached: true, UndecidedReason: fmt.Sprintf("the search timed out after %s (see Options.KeyTimeout)", s.timeout)}
+		} else if result == porcupine.Ok {
 			return checker.Finding{}
 		}
 		for _, o := range core {
-			r.label(o)
+			r.setDescription(o)
 			cores[wrong.ID] = append(cores[wrong.ID], r.ops[o.ID-1])
 		}
 		return checker.Finding{Anomaly: "not linearizable", Ops: core, Wrong: wrong,
@@ -133,8 +133,8 @@ func (r *Result) convert(partitions [][]porcupine.Operation) {
 	}
 }
 
-// label describes an operation. By porcupine's convention, an arrow precedes the output.
-func (r *Result) label(o *checker.Op) {
+// setDescription describes an operation. By porcupine's convention, an arrow precedes the output.
+func (r *Result) setDescription(o *checker.Op) {
 	op := &r.ops[o.ID-1]
 	o.Value, o.Read, _ = strings.Cut(strings.ReplaceAll(r.describe(op.Input, op.Output), " → ", " -> "), " -> ")
 }
@@ -155,7 +155,7 @@ func (r *Result) String() string {
 func (r *Result) WriteReport(path string) error {
 	h := &checker.History{Ops: slices.Clone(r.history.Ops)}
 	for i := range h.Ops {
-		r.label(&h.Ops[i])
+		r.setDescription(&h.Ops[i])
 	}
 	slices.SortStableFunc(h.Ops, func(a, b checker.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
 	var page bytes.Buffer

@@ -140,7 +140,7 @@ func TestNondeterministicModel(t *testing.T) {
 	require.Equal(t, history, Check(lossy.ToModel(), history, checker.Options{}).Counterexample)
 }
 
-func TestUncheckedIsNotOK(t *testing.T) {
+func TestUndecidedVerdicts(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, checker.INCONCLUSIVE, Check(registers, nil, checker.Options{}).Verdict)
 	history := []porcupine.Operation{{Input: request{}, Output: -1, Call: 5, Return: 4}}

@@ -34,7 +34,7 @@ type search struct {
 
 // run checks ops. If they are not linearizable, it returns the first operation whose response made
 // them so, and a counterexample.
-func (s *search) run(ops []*checker.Op) (core []*checker.Op, wrong *checker.Op, answer porcupine.CheckResult) {
+func (s *search) run(ops []*checker.Op) (core []*checker.Op, wrong *checker.Op, result porcupine.CheckResult) {
 	if s.model.StepContext == nil {
 		step := s.model.Step
 		s.model.StepContext = func(_ context.Context, state, input, output any) (bool, any) { return step(state, input, output) }
@@ -44,12 +44,12 @@ func (s *search) run(ops []*checker.Op) (core []*checker.Op, wrong *checker.Op, 
 	}
 	returns := slices.SortedFunc(slices.Values(ops), byReturn)
 	last := len(returns) - 1
-	if answer = s.check(ops, returns[last], nil); answer != porcupine.Illegal {
-		return nil, nil, answer
+	if result = s.check(ops, returns[last], nil); result != porcupine.Illegal {
+		return nil, nil, result
 	}
 	wrong = returns[sort.Search(last, func(i int) bool { return s.check(ops, returns[i], nil) == porcupine.Illegal })]
 	ops = slices.DeleteFunc(ops, func(o *checker.Op) bool { return o.Invoke > wrong.Return })
-	return s.shrink(ops, wrong), wrong, answer
+	return s.shrink(ops, wrong), wrong, result
 }
 
 func byReturn(a, b *checker.Op) int {
@@ -77,11 +77,11 @@ func (s *search) shrink(ops []*checker.Op, wrong *checker.Op) []*checker.Op {
 	}
 	return ddmin.Minimize(ops, without, func(rest []*checker.Op) bool {
 		var got trace
-		answer := s.check(rest, wrong, got.record(s, op, &want))
-		if answer == porcupine.Unknown {
+		result := s.check(rest, wrong, got.record(s, op, &want))
+		if result == porcupine.Unknown {
 			budget = 0
 		}
-		return answer == porcupine.Illegal && len(got.rejected) == len(want.rejected) &&
+		return result == porcupine.Illegal && len(got.rejected) == len(want.rejected) &&
 			(got.acceptable || !want.acceptable) && got.onlyWrongLeft
 	})
 }
@@ -108,7 +108,7 @@ func (t *trace) record(s *search, wrong *porcupine.Operation, among *trace) obse
 		if op != wrong || ok {
 			return
 		}
-		t.onlyWrongLeft = t.onlyWrongLeft || from.left == 1
+		t.onlyWrongLeft = t.onlyWrongLeft || from.remaining == 1
 		same := func(other any) bool { return s.model.Equal(from.model, other) }
 		if len(t.rejected) < statesMax && !slices.ContainsFunc(t.rejected, same) && (among == nil || slices.ContainsFunc(among.rejected, same)) {
 			t.rejected = append(t.rejected, from.model)
@@ -118,8 +118,8 @@ func (t *trace) record(s *search, wrong *porcupine.Operation, among *trace) obse
 
 // state is a state of the model, with the number of operations that still have to take effect.
 type state struct {
-	model any
-	left  int
+	model     any
+	remaining int
 }
 
 // check checks ops as they were known when last returned. An operation that was still pending then
@@ -140,7 +140,7 @@ func (s *search) check(ops []*checker.Op, last *checker.Op, observe observer) po
 		Init: func() any { return state{s.model.Init(), required} },
 		StepContext: func(ctx context.Context, before, input, _ any) (bool, any) {
 			from, o := before.(state), input.(*checker.Op)
-			if from.left == 0 || s.stepsMax > 0 && steps.Add(1) > int64(s.stepsMax) { // end the search
+			if from.remaining == 0 || s.stepsMax > 0 && steps.Add(1) > int64(s.stepsMax) { // end the search
 				return true, before
 			}
 			op := &s.ops[o.ID-1]
@@ -149,17 +149,17 @@ func (s *search) check(ops []*checker.Op, last *checker.Op, observe observer) po
 				observe(ctx, from, op, ok)
 			}
 			if byReturn(o, last) <= 0 {
-				from.left--
+				from.remaining--
 			}
-			return ok, state{next, from.left}
+			return ok, state{next, from.remaining}
 		},
 		Equal: func(a, b any) bool { return s.model.Equal(a.(state).model, b.(state).model) },
 	}
 	if s.model.Hash != nil {
 		model.Hash = func(a any) uint64 { return s.model.Hash(a.(state).model) }
 	}
-	if answer := porcupine.CheckOperationsTimeout(model, history, s.timeout); steps.Load() <= int64(s.stepsMax) {
-		return answer
+	if result := porcupine.CheckOperationsTimeout(model, history, s.timeout); steps.Load() <= int64(s.stepsMax) {
+		return result
 	}
 	return porcupine.Unknown
 }

@@ -19,7 +19,7 @@ func validateBank(o *checker.Op) error {
 	}
 	sum := int64(0)
 	for _, kv := range o.Pairs {
-		n, ok := money(kv.Value)
+		n, ok := parseAmount(kv.Value)
 		if !ok {
 			return fmt.Errorf("operation %d: invalid amount for account %q: %q (want an integer of magnitude at most %d)", o.ID, kv.Key, kv.Value, int64(balanceMax))
 		}
@@ -42,7 +42,7 @@ func checkBank(k *keyed) finding {
 		}
 		sum := int64(0)
 		for _, kv := range o.Pairs {
-			n, ok := money(kv.Value)
+			n, ok := parseAmount(kv.Value)
 			if !ok {
 				return finding{Ops: []*checker.Op{o}, Wrong: o,
 					Message: fmt.Sprintf("%s: account %s held %q, which is not a valid amount", describe(o), checker.KeyName(kv.Key), kv.Value)}
@@ -59,16 +59,16 @@ func checkBank(k *keyed) finding {
 		}
 	}
 	f := bankModel(k.ops).search(k.ops, k.limits)
-	if f.Doubt != "" {
-		f.Doubt = fmt.Sprintf("every read has the total %d, but there are %s", total, f.Doubt)
+	if f.UndecidedReason != "" {
+		f.UndecidedReason = fmt.Sprintf("every read has the total %d, but there are %s", total, f.UndecidedReason)
 	} else if f.Message == "" {
 		f.Note = note
 	}
 	return f
 }
 
-// money parses a balance or an amount, and reports whether it is valid.
-func money(text string) (int64, bool) {
+// parseAmount parses a balance or an amount, and reports whether it is valid.
+func parseAmount(text string) (int64, bool) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	return n, err == nil && n <= balanceMax && n >= -balanceMax
 }
@@ -88,7 +88,7 @@ func bankModel(ops []*checker.Op) Model[string] {
 		}
 	}
 	learns := func(get *checker.Op) bool { return get.Invoke <= firstRead }
-	return Model[string]{anonymous: true, learns: learns, Step: func(now string, o *checker.Op) (string, bool) {
+	return Model[string]{clientIndependent: true, revealsState: learns, Step: func(now string, o *checker.Op) (string, bool) {
 		if now == "" && o.Kind == checker.Transfer {
 			return now, true
 		}
@@ -98,7 +98,7 @@ func bankModel(ops []*checker.Op) Model[string] {
 		}
 		for _, kv := range o.Pairs {
 			balance := next[accounts[kv.Key]:]
-			binary.BigEndian.PutUint64(balance, binary.BigEndian.Uint64(balance)+uint64(integer(kv.Value)))
+			binary.BigEndian.PutUint64(balance, binary.BigEndian.Uint64(balance)+uint64(parseValidatedInt(kv.Value)))
 		}
 		return string(next), o.Kind == checker.Transfer || now == "" || now == string(next)
 	}}

@@ -13,23 +13,23 @@ import (
 // amountMax bounds the increments whose sums are compared, so that the sums do not overflow.
 const amountMax = 1 << 40
 
-// bounds checks the reads of a counter that only grows. A read must be at least the sum of the
+// checkCounterBounds checks the reads of a counter that only grows. A read must be at least the sum of the
 // increments acknowledged before its invocation, and at most the sum of those invoked before its
 // return. This needs no search and yields a simple message. The result is nil if all reads are in
 // range, which does not imply that the history is linearizable.
-func (k *keyed) bounds() *finding {
+func (k *keyed) checkCounterBounds() *finding {
 	var begun []*checker.Op
 	for _, o := range k.ops {
 		if o.Kind == checker.Get {
 			continue
 		}
-		if n := integer(o.Value); n < 0 || n > amountMax {
+		if n := parseValidatedInt(o.Value); n < 0 || n > amountMax {
 			return nil
 		}
 		begun = append(begun, o) // sorted by invocation
 	}
 	acknowledged := completed(begun)
-	most, least := sums(begun), sums(acknowledged)
+	most, least := prefixSums(begun), prefixSums(acknowledged)
 	for _, o := range k.ops {
 		n := int64(0)
 		if o.Kind != checker.Get {
@@ -43,35 +43,35 @@ func (k *keyed) bounds() *finding {
 		}
 		done, _ := slices.BinarySearchFunc(acknowledged, o.Invoke, func(w *checker.Op, at world.Time) int { return cmp.Compare(w.Return, at) })
 		if n < least[done] {
-			return k.beyond(acknowledged[:done], o, fmt.Sprintf(
+			return k.boundsViolation(acknowledged[:done], o, fmt.Sprintf(
 				"although increments totaling %d had been acknowledged before %s", least[done], checker.Clock(o.Invoke)))
 		}
 		tried, _ := slices.BinarySearchFunc(begun, o.Return+1, func(w *checker.Op, at world.Time) int { return cmp.Compare(w.Invoke, at) })
 		if n > most[tried] {
-			return k.beyond(begun[:tried], o, fmt.Sprintf(
+			return k.boundsViolation(begun[:tried], o, fmt.Sprintf(
 				"although the increments invoked by %s total only %d", checker.Clock(o.Return), most[tried]))
 		}
 	}
 	return nil
 }
 
-// integer parses a number that has been validated.
-func integer(text string) int64 {
+// parseValidatedInt parses a number that has been validated.
+func parseValidatedInt(text string) int64 {
 	n, _ := strconv.ParseInt(text, 10, 64)
 	return n
 }
 
-// sums returns the prefix sums of the increments.
-func sums(ops []*checker.Op) []int64 {
+// prefixSums returns the prefix sums of the increments.
+func prefixSums(ops []*checker.Op) []int64 {
 	all := make([]int64, len(ops)+1)
 	for i, o := range ops {
-		all[i+1] = all[i] + integer(o.Value)
+		all[i+1] = all[i] + parseValidatedInt(o.Value)
 	}
 	return all
 }
 
-// beyond returns the violation for a read that is outside the bounds set by increments.
-func (k *keyed) beyond(increments []*checker.Op, read *checker.Op, why string) *finding {
+// boundsViolation returns the violation for a read that is outside the bounds set by increments.
+func (k *keyed) boundsViolation(increments []*checker.Op, read *checker.Op, why string) *finding {
 	const shown = 23
 	ops, hidden := append(slices.Clone(increments), read), max(0, len(increments)-shown)
 	if hidden > 0 {

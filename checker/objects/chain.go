@@ -36,9 +36,9 @@ const (
 type chain struct {
 	*keyed
 	writer map[string]*checker.Op
-	// refused holds the failed writes by value.
-	refused map[string]*checker.Op
-	reads   []*checker.Op
+	// failedWrites holds the failed writes by value.
+	failedWrites map[string]*checker.Op
+	reads        []*checker.Op
 	// rank holds the rank of each observed element.
 	rank map[string]int
 }
@@ -49,10 +49,10 @@ func newChain(k *keyed) *chain {
 	if k.collection.chain == noOrder {
 		return nil
 	}
-	c := &chain{keyed: k, writer: map[string]*checker.Op{}, refused: map[string]*checker.Op{}, rank: map[string]int{}}
+	c := &chain{keyed: k, writer: map[string]*checker.Op{}, failedWrites: map[string]*checker.Op{}, rank: map[string]int{}}
 	for _, o := range k.failed {
 		if o.Kind != checker.Get {
-			c.refused[o.Value] = o
+			c.failedWrites[o.Value] = o
 		}
 	}
 	for _, o := range k.ops {
@@ -70,39 +70,39 @@ func newChain(k *keyed) *chain {
 
 func (c *chain) check() *finding {
 	for _, r := range c.reads {
-		if f := c.form(r); f != nil {
+		if f := c.checkRead(r); f != nil {
 			return f
 		}
 	}
 	slices.SortStableFunc(c.reads, func(a, b *checker.Op) int { return cmp.Compare(len(a.Items), len(b.Items)) })
 	for i := 1; i < len(c.reads); i++ {
-		if f := c.grows(c.reads[i-1], c.reads[i]); f != nil {
+		if f := c.checkExtends(c.reads[i-1], c.reads[i]); f != nil {
 			return f
 		}
 	}
-	return c.checkRealTime(c.ranked())
+	return c.checkRealTime(c.opsByRank())
 }
 
-// form returns a violation if r is invalid regardless of other reads, and nil otherwise.
-func (c *chain) form(r *checker.Op) *finding {
+// checkRead returns a violation if r is invalid regardless of other reads, and nil otherwise.
+func (c *chain) checkRead(r *checker.Op) *finding {
 	seen := map[string]bool{}
 	for _, e := range r.Items {
 		w := c.writer[e]
 		switch {
-		case w == nil && c.refused[e] != nil:
-			return c.fault([]*checker.Op{r}, []string{e}, fmt.Sprintf("%s contains %q, although %s failed", describe(r), e, brief(c.refused[e])))
+		case w == nil && c.failedWrites[e] != nil:
+			return c.projectedViolation([]*checker.Op{r}, []string{e}, fmt.Sprintf("%s contains %q, although %s failed", describe(r), e, describeWrite(c.failedWrites[e])))
 		case w == nil:
-			return c.fault([]*checker.Op{r}, []string{e}, fmt.Sprintf("%s contains %q, which was never written", describe(r), e))
+			return c.projectedViolation([]*checker.Op{r}, []string{e}, fmt.Sprintf("%s contains %q, which was never written", describe(r), e))
 		case seen[e]:
-			return c.fault([]*checker.Op{w, r}, []string{e}, fmt.Sprintf("%s contains %q twice, although it was written once", describe(r), e))
+			return c.projectedViolation([]*checker.Op{w, r}, []string{e}, fmt.Sprintf("%s contains %q twice, although it was written once", describe(r), e))
 		}
 		seen[e] = true
 	}
 	return nil
 }
 
-// grows checks that read b, which has at least as many elements as read a, extends a.
-func (c *chain) grows(a, b *checker.Op) *finding {
+// checkExtends checks that read b, which has at least as many elements as read a, extends a.
+func (c *chain) checkExtends(a, b *checker.Op) *finding {
 	var only, instead string
 	if c.collection.chain == inList {
 		i := 0
@@ -114,23 +114,23 @@ func (c *chain) grows(a, b *checker.Op) *finding {
 		}
 		only, instead = a.Items[i], b.Items[i]
 	} else {
-		has := elements(b)
+		has := elementSet(b)
 		i := slices.IndexFunc(a.Items, func(e string) bool { return !has[e] })
 		if i < 0 {
 			return nil
 		}
-		had := elements(a)
+		had := elementSet(a)
 		only, instead = a.Items[i], b.Items[slices.IndexFunc(b.Items, func(e string) bool { return !had[e] })]
 	}
 	what := "contains %q and lacks %q"
 	if c.collection.chain == inList {
 		what = "contains %q where another read has %q"
 	}
-	return c.fault([]*checker.Op{c.writer[only], c.writer[instead], a, b}, []string{only, instead},
+	return c.projectedViolation([]*checker.Op{c.writer[only], c.writer[instead], a, b}, []string{only, instead},
 		fmt.Sprintf("%s "+what+", and %s contradicts it", describe(b), instead, only, describe(a)))
 }
 
-func elements(r *checker.Op) map[string]bool {
+func elementSet(r *checker.Op) map[string]bool {
 	has := make(map[string]bool, len(r.Items))
 	for _, e := range r.Items {
 		has[e] = true
@@ -141,8 +141,8 @@ func elements(r *checker.Op) map[string]bool {
 // unseen is the rank of writes that no read observed.
 const unseen = math.MaxInt
 
-// ranked returns the operations that took effect, ordered by rank. c.reads must be sorted by size.
-func (c *chain) ranked() []*checker.Op {
+// opsByRank returns the operations that took effect, ordered by rank. c.reads must be sorted by size.
+func (c *chain) opsByRank() []*checker.Op {
 	for _, r := range c.reads {
 		for i, e := range r.Items {
 			if _, known := c.rank[e]; known {
@@ -180,7 +180,7 @@ func (c *chain) checkRealTime(ops []*checker.Op) *finding {
 	for _, o := range ops {
 		switch {
 		case latest != nil && o.Outcome == checker.Ok && o.Return < latest.Invoke:
-			return c.contradiction(latest, o)
+			return c.orderViolation(latest, o)
 		case latest == nil || o.Invoke > latest.Invoke:
 			latest = o
 		}
@@ -188,21 +188,21 @@ func (c *chain) checkRealTime(ops []*checker.Op) *finding {
 	return nil
 }
 
-// contradiction returns the violation in which first must precede second, although it was invoked
+// orderViolation returns the violation in which first must precede second, although it was invoked
 // after second returned.
-func (c *chain) contradiction(first, second *checker.Op) *finding {
+func (c *chain) orderViolation(first, second *checker.Op) *finding {
 	reads := func(o *checker.Op) bool { return o.Kind == checker.Get }
 	switch {
 	case !reads(first) && reads(second):
-		return c.fault([]*checker.Op{second, first}, []string{first.Value},
-			fmt.Sprintf("%s contains %q, although %s was not invoked until %s", describe(second), first.Value, brief(first), checker.Clock(first.Invoke)))
+		return c.projectedViolation([]*checker.Op{second, first}, []string{first.Value},
+			fmt.Sprintf("%s contains %q, although %s was not invoked until %s", describe(second), first.Value, describeWrite(first), checker.Clock(first.Invoke)))
 	case reads(first) && !reads(second):
-		return c.fault([]*checker.Op{second, first}, []string{second.Value},
-			fmt.Sprintf("%s lacks %q, although %s had been acknowledged at %s", describe(first), second.Value, brief(second), checker.Clock(second.Return)))
+		return c.projectedViolation([]*checker.Op{second, first}, []string{second.Value},
+			fmt.Sprintf("%s lacks %q, although %s had been acknowledged at %s", describe(first), second.Value, describeWrite(second), checker.Clock(second.Return)))
 	case reads(first):
-		had := elements(first)
+		had := elementSet(first)
 		gone := second.Items[slices.IndexFunc(second.Items, func(e string) bool { return !had[e] })]
-		return c.fault([]*checker.Op{c.writer[gone], second, first}, []string{gone},
+		return c.projectedViolation([]*checker.Op{c.writer[gone], second, first}, []string{gone},
 			fmt.Sprintf("%s lacks %q, although %s's get had found it by %s", describe(first), gone, second.ClientName(), checker.Clock(second.Return)))
 	}
 	// Find the read that proves the order: the longest read of a list, or the first read of a set
@@ -211,19 +211,19 @@ func (c *chain) contradiction(first, second *checker.Op) *finding {
 	if c.collection.chain == inList {
 		i = len(c.reads) - 1
 	}
-	return c.fault([]*checker.Op{second, first, c.reads[i]}, []string{second.Value, first.Value},
+	return c.projectedViolation([]*checker.Op{second, first, c.reads[i]}, []string{second.Value, first.Value},
 		fmt.Sprintf("%s contains %q without %q before it, although %s had been acknowledged at %s, before %s was invoked",
-			describe(c.reads[i]), first.Value, second.Value, brief(second), checker.Clock(second.Return), brief(first)))
+			describe(c.reads[i]), first.Value, second.Value, describeWrite(second), checker.Clock(second.Return), describeWrite(first)))
 }
 
-// brief returns a short description of a write.
-func brief(o *checker.Op) string {
+// describeWrite returns a short description of a write.
+func describeWrite(o *checker.Op) string {
 	return fmt.Sprintf("%s's %s of %q", o.ClientName(), o.Kind, o.Value)
 }
 
-// fault returns a violation that concerns only some elements. Porcupine confirms it on the
+// projectedViolation returns a violation that concerns only some elements. Porcupine confirms it on the
 // projection of ops to these elements: if that has no linearization, the whole history has none.
-func (c *chain) fault(ops []*checker.Op, elements []string, message string) *finding {
+func (c *chain) projectedViolation(ops []*checker.Op, elements []string, message string) *finding {
 	slices.SortStableFunc(ops, func(a, b *checker.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
 	f := &finding{Message: message, Ops: ops, Notes: make([]string, len(ops))}
 	var projected []*checker.Op

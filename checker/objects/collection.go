@@ -26,27 +26,27 @@ func (c *collection) check(k *keyed) finding {
 		return finding{}
 	}
 	if c.chain == noOrder {
-		if f := k.bounds(); f != nil {
+		if f := k.checkCounterBounds(); f != nil {
 			return *f
 		}
 	}
-	return k.ordered()
+	return k.searchCollection()
 }
 
-// ordered searches for a linearization.
-func (k *keyed) ordered() finding {
+// searchCollection searches for a linearization.
+func (k *keyed) searchCollection() finding {
 	m := k.collection.model()
-	f := m.search(k.relevant(), k.limits)
+	f := m.search(k.relevantOps(), k.limits)
 	if f.Message != "" {
 		f.Confirmed = m.confirm(f.Ops, k.timeout)
 	}
 	return f
 }
 
-// relevant returns the operations without the irrelevant writes of unknown outcome. An element that
+// relevantOps returns the operations without the irrelevant writes of unknown outcome. An element that
 // no read observed need never have been written: a later read would have observed it unless it had
 // been removed, in which case the write makes no difference.
-func (k *keyed) relevant() []*checker.Op {
+func (k *keyed) relevantOps() []*checker.Op {
 	if k.collection.chain == noOrder {
 		return k.ops
 	}

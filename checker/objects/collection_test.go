@@ -14,10 +14,10 @@ import (
 	"ordeal/world"
 )
 
-// TestUnknownCollectionIsNotPassed checks that a search that reaches its limits yields UNKNOWN, a
+// TestUndecidedCollectionVerdicts checks that a search that reaches its limits yields UNKNOWN, a
 // history without successful operations yields INCONCLUSIVE, and an operation that the model does
 // not support yields an error.
-func TestUnknownCollectionIsNotPassed(t *testing.T) {
+func TestUndecidedCollectionVerdicts(t *testing.T) {
 	t.Parallel()
 	var h checker.History
 	for i := range 200 {
@@ -122,11 +122,11 @@ func TestCollectionsAgreeWithPorcupine(t *testing.T) {
 			r, legal, n := rand.New(rand.NewPCG(*historiesSeed, uint64(i))), 0, *histories
 			for range n {
 				h := randomCollection(r, m.Name, unique)
-				want := porcupine.CheckOperations(referenceModel(m.Name), events(h.Ops))
+				want := porcupine.CheckOperations(referenceModel(m.Name), porcupineOps(h.Ops))
 				got, err := m.Check(h, "", checker.Options{})
 				require.NoError(t, err)
-				require.Equal(t, want, got.Verdict == checker.OK || got.Verdict == checker.INCONCLUSIVE, "%s: %q\n%v", m.Name, got.Reasons, listed(h))
-				require.Equal(t, !want, got.Verdict == checker.FAIL, "%s: %q\n%v", m.Name, got.Reasons, listed(h))
+				require.Equal(t, want, got.Verdict == checker.OK || got.Verdict == checker.INCONCLUSIVE, "%s: %q\n%v", m.Name, got.Reasons, formatHistory(h))
+				require.Equal(t, !want, got.Verdict == checker.FAIL, "%s: %q\n%v", m.Name, got.Reasons, formatHistory(h))
 				if want {
 					legal++
 				}
@@ -138,7 +138,7 @@ func TestCollectionsAgreeWithPorcupine(t *testing.T) {
 	}
 }
 
-func events(ops []checker.Op) []porcupine.Operation {
+func porcupineOps(ops []checker.Op) []porcupine.Operation {
 	var all []porcupine.Operation
 	for _, o := range ops {
 		ret := int64(o.Return)
@@ -163,7 +163,7 @@ func randomCollection(r *rand.Rand, model string, unique bool) *checker.History 
 		at := int64(20 + gap*i)
 		o := checker.Op{ID: i + 1, Client: i, Key: "x", Outcome: checker.Ok,
 			Invoke: world.Time(at - r.Int64N(9)), Return: world.Time(at + r.Int64N(9))}
-		write(r, &o, model, i, unique)
+		makeWrite(r, &o, model, i, unique)
 		if r.IntN(3) == 0 {
 			o.Kind, o.Value, o.Found = checker.Get, "", true
 			saw := s.(refState)
@@ -206,8 +206,8 @@ func mutateRead(r *rand.Rand, o *checker.Op) {
 	}
 }
 
-// write makes o the i-th write.
-func write(r *rand.Rand, o *checker.Op, model string, i int, unique bool) {
+// makeWrite makes o the i-th write.
+func makeWrite(r *rand.Rand, o *checker.Op, model string, i int, unique bool) {
 	element := fmt.Sprint("v", i)
 	if !unique {
 		element = fmt.Sprint("v", r.IntN(3))

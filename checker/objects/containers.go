@@ -20,15 +20,15 @@ const codeSize = 4
 // codes maps values to their codes.
 type codes map[string]string
 
-func (c codes) of(value string) string {
+func (c codes) codeFor(value string) string {
 	if c[value] == "" {
 		c[value] = string(binary.BigEndian.AppendUint32(nil, uint32(len(c))))
 	}
 	return c[value]
 }
 
-// find returns the offset of code in a sorted state, or the offset at which it belongs.
-func find(state, code string) (at int, found bool) {
+// findCode returns the offset of code in a sorted state, or the offset at which it belongs.
+func findCode(state, code string) (at int, found bool) {
 	at = codeSize * sort.Search(len(state)/codeSize, func(i int) bool { return state[i*codeSize:] >= code })
 	return at, strings.HasPrefix(state[at:], code)
 }
@@ -37,13 +37,13 @@ func find(state, code string) (at int, found bool) {
 // in order.
 func listModel() Model[string] {
 	c := codes{}
-	return Model[string]{anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
+	return Model[string]{clientIndependent: true, Step: func(now string, o *checker.Op) (string, bool) {
 		if o.Kind == checker.Append {
-			return now + c.of(o.Value), true
+			return now + c.codeFor(o.Value), true
 		}
 		ok := len(now) == codeSize*len(o.Items)
 		for i := len(o.Items) - 1; ok && i >= 0; i-- {
-			ok = strings.HasPrefix(now[i*codeSize:], c.of(o.Items[i]))
+			ok = strings.HasPrefix(now[i*codeSize:], c.codeFor(o.Items[i]))
 		}
 		return now, ok
 	}}
@@ -53,25 +53,25 @@ func listModel() Model[string] {
 // and get returns all values.
 func setModel() Model[string] {
 	c, reads := codes{}, map[*checker.Op]string{}
-	return Model[string]{anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
+	return Model[string]{clientIndependent: true, Step: func(now string, o *checker.Op) (string, bool) {
 		if o.Kind == checker.Get {
 			if reads[o] == "" {
 				var all []string
 				for _, item := range o.Items {
-					all = append(all, c.of(item))
+					all = append(all, c.codeFor(item))
 				}
 				slices.Sort(all)
 				reads[o] = strings.Join(all, "")
 			}
 			return now, now == reads[o]
 		}
-		switch at, found := find(now, c.of(o.Value)); {
+		switch at, found := findCode(now, c.codeFor(o.Value)); {
 		case found == (o.Kind == checker.Add):
 			return now, true
 		case found:
 			return now[:at] + now[at+codeSize:], true
 		default:
-			return now[:at] + c.of(o.Value) + now[at:], true
+			return now[:at] + c.codeFor(o.Value) + now[at:], true
 		}
 	}}
 }
@@ -79,12 +79,12 @@ func setModel() Model[string] {
 // counterModel returns the model of a counter that starts at 0 and wraps around. An absent counter
 // reads as 0.
 func counterModel() Model[string] {
-	return Model[string]{Start: "0", anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
+	return Model[string]{Start: "0", clientIndependent: true, Step: func(now string, o *checker.Op) (string, bool) {
 		if o.Kind == checker.Increment {
-			return strconv.FormatInt(integer(now)+integer(o.Value), 10), true
+			return strconv.FormatInt(parseValidatedInt(now)+parseValidatedInt(o.Value), 10), true
 		}
 		n, err := strconv.ParseInt(o.Read, 10, 64)
-		return now, o.Found && err == nil && n == integer(now) || !o.Found && now == "0"
+		return now, o.Found && err == nil && n == parseValidatedInt(now) || !o.Found && now == "0"
 	}}
 }
 
@@ -92,9 +92,9 @@ func counterModel() Model[string] {
 // removes the first one.
 func queueModel() Model[string] {
 	c := codes{}
-	return Model[string]{anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
+	return Model[string]{clientIndependent: true, Step: func(now string, o *checker.Op) (string, bool) {
 		if isPut(o) {
-			return now + c.of(o.Value), true
+			return now + c.codeFor(o.Value), true
 		}
 		return c.takeFirst(now, o)
 	}}
@@ -106,10 +106,10 @@ func queueModel() Model[string] {
 func stackModel(ops []*checker.Op, c codes) Model[string] {
 	for _, o := range ops {
 		if o.Found {
-			c.of(o.Read)
+			c.codeFor(o.Read)
 		}
 	}
-	return Model[string]{anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
+	return Model[string]{clientIndependent: true, Step: func(now string, o *checker.Op) (string, bool) {
 		if isPut(o) {
 			return cmp.Or(c[o.Value], wildcard) + now, true
 		}
@@ -122,7 +122,7 @@ func (c codes) takeFirst(now string, o *checker.Op) (string, bool) {
 	if now == "" {
 		return now, !o.Found
 	}
-	return now[codeSize:], o.Outcome == checker.Unknown || o.Found && strings.HasPrefix(now, c.of(o.Read))
+	return now[codeSize:], o.Outcome == checker.Unknown || o.Found && strings.HasPrefix(now, c.codeFor(o.Read))
 }
 
 // wildcard is a code that no value has. It sorts after all others.
@@ -132,25 +132,25 @@ const wildcard = "\xff\xff\xff\xff"
 // unknown outcome only leaves a wildcard, which removes one value when the bag is next found empty.
 func bagModel() Model[string] {
 	c := codes{}
-	return Model[string]{anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
+	return Model[string]{clientIndependent: true, Step: func(now string, o *checker.Op) (string, bool) {
 		switch {
 		case isPut(o):
-			at, _ := find(now, c.of(o.Value))
-			return now[:at] + c.of(o.Value) + now[at:], true
+			at, _ := findCode(now, c.codeFor(o.Value))
+			return now[:at] + c.codeFor(o.Value) + now[at:], true
 		case o.Outcome == checker.Unknown:
 			return now + wildcard, true
 		case !o.Found:
-			values, _ := find(now, wildcard)
+			values, _ := findCode(now, wildcard)
 			return now[min(2*values, len(now)):], 2*values <= len(now)
 		}
-		at, found := find(now, c.of(o.Read))
+		at, found := findCode(now, c.codeFor(o.Read))
 		return now[:at] + now[min(at+codeSize, len(now)):], found
 	}}
 }
 
-// search checks a queue, a bag or a stack. A drain counts as a dequeue for each of its items, and
+// searchContainer checks a queue, a bag or a stack. A drain counts as a dequeue for each of its items, and
 // one that finds the object empty.
-func (k *keyed) search(m Model[string], ops []*checker.Op) finding {
+func (k *keyed) searchContainer(m Model[string], ops []*checker.Op) finding {
 	var single []*checker.Op
 	for _, o := range ops {
 		if o.Kind != checker.Drain {
@@ -158,7 +158,7 @@ func (k *keyed) search(m Model[string], ops []*checker.Op) finding {
 			continue
 		}
 		if o.Outcome == checker.Unknown {
-			return finding{Doubt: "values were inserted more than once, and drains of unknown outcome may have removed any of them"}
+			return finding{UndecidedReason: "values were inserted more than once, and drains of unknown outcome may have removed any of them"}
 		}
 		empty := *o
 		empty.Kind, empty.Found, empty.Items = checker.Dequeue, false, nil

@@ -21,29 +21,29 @@ type element struct {
 
 type span struct{ from, to world.Time }
 
-// certain reports whether there was a time at which the element was certainly present. Otherwise it
+// wasCertainlyPresent reports whether there was a time at which the element was certainly present. Otherwise it
 // may have been removed immediately after its insertion.
-func (e *element) certain() bool { return e.in.to < e.out.from }
+func (e *element) wasCertainlyPresent() bool { return e.in.to < e.out.from }
 
 // content holds all elements that passed through a queue or a stack.
 type content struct {
 	elements []element
-	// empties holds the operations that found the container empty.
-	empties []*checker.Op
-	// loose holds the sorted invocation times of the operations that may have removed an unknown
+	// emptyReads holds the operations that found the container empty.
+	emptyReads []*checker.Op
+	// unknownRemovals holds the sorted invocation times of the operations that may have removed an unknown
 	// element.
-	loose []world.Time
-	// all is the invocation time of the first drain of unknown outcome, which may have removed any
+	unknownRemovals []world.Time
+	// firstUnknownDrain is the invocation time of the first drain of unknown outcome, which may have removed any
 	// number of elements, or Never.
-	all world.Time
+	firstUnknownDrain world.Time
 }
 
 func isPut(o *checker.Op) bool { return o.Kind == checker.Enqueue || o.Kind == checker.Push }
 
-// contentOf matches insertions with removals. twice reports that a value was inserted more than
+// matchElements matches insertions with removals. twice reports that a value was inserted more than
 // once, which makes the matching ambiguous.
-func (k *keyed) contentOf() (c *content, wrong *finding, twice bool) {
-	c = &content{all: checker.Never}
+func (k *keyed) matchElements() (c *content, wrong *finding, twice bool) {
+	c = &content{firstUnknownDrain: checker.Never}
 	at := map[string]int{}
 	for _, o := range k.ops {
 		if !isPut(o) {
@@ -63,21 +63,21 @@ func (k *keyed) contentOf() (c *content, wrong *finding, twice bool) {
 		switch {
 		case isPut(o):
 		case o.Outcome == checker.Unknown && o.Kind == checker.Drain:
-			c.all = min(c.all, o.Invoke)
+			c.firstUnknownDrain = min(c.firstUnknownDrain, o.Invoke)
 		case o.Outcome == checker.Unknown:
-			c.loose = append(c.loose, o.Invoke)
+			c.unknownRemovals = append(c.unknownRemovals, o.Invoke)
 		default:
-			for _, value := range taken(o) {
+			for _, value := range removedValues(o) {
 				i, known := at[value]
 				if !known {
-					return nil, k.fromNowhere(o, value), false
+					return nil, k.unknownValueViolation(o, value), false
 				}
-				if wrong := c.elements[i].takenBy(o); wrong != nil {
+				if wrong := c.elements[i].recordRemoval(o); wrong != nil {
 					return nil, wrong, false
 				}
 			}
 			if o.Kind == checker.Drain || !o.Found {
-				c.empties = append(c.empties, o)
+				c.emptyReads = append(c.emptyReads, o)
 			}
 		}
 	}
@@ -86,8 +86,8 @@ func (k *keyed) contentOf() (c *content, wrong *finding, twice bool) {
 	return c, nil, false
 }
 
-// taken returns the values that o removed.
-func taken(o *checker.Op) []string {
+// removedValues returns the values that o removed.
+func removedValues(o *checker.Op) []string {
 	switch {
 	case o.Kind == checker.Drain:
 		return o.Items
@@ -97,7 +97,7 @@ func taken(o *checker.Op) []string {
 	return nil
 }
 
-func (k *keyed) fromNowhere(o *checker.Op, value string) *finding {
+func (k *keyed) unknownValueViolation(o *checker.Op, value string) *finding {
 	for _, f := range k.failed {
 		if isPut(f) && f.Value == value {
 			return &finding{Message: fmt.Sprintf("%s: %q was removed, although %s's %s had failed", describe(o), value, f.ClientName(), f.Call()), Ops: []*checker.Op{f, o}}
@@ -111,7 +111,7 @@ func (k *keyed) fromNowhere(o *checker.Op, value string) *finding {
 	return &finding{Message: fmt.Sprintf("%s: %q was removed but never inserted", describe(o), value), Ops: []*checker.Op{o}}
 }
 
-func (e *element) takenBy(o *checker.Op) *finding {
+func (e *element) recordRemoval(o *checker.Op) *finding {
 	switch {
 	case e.take != nil:
 		return &finding{Message: fmt.Sprintf("%s: %q was inserted once but removed twice, also by %s's %s", describe(o), e.value, e.take.ClientName(), e.take.Call()),

@@ -15,11 +15,11 @@ import (
 func Converged(h checker.Operations, marked bool, opts checker.Options) (checker.Result, error) {
 	return check(h, opts, (*checker.Op).Validate, func(k *keyed) finding {
 		if !slices.ContainsFunc(k.ops, func(o *checker.Op) bool { return o.Kind == checker.Get }) {
-			return finding{Inconclusive: true, Doubt: "no read after the last write: nothing to check"}
+			return finding{Inconclusive: true, UndecidedReason: "no read after the last write: nothing to check"}
 		}
-		checkKey := k.union
+		checkKey := k.checkFinalSet
 		if slices.ContainsFunc(k.ops, func(o *checker.Op) bool { return o.Kind == checker.Increment }) {
-			checkKey = k.sum
+			checkKey = k.checkFinalCounter
 		}
 		never, late := checkKey()
 		switch {
@@ -28,17 +28,17 @@ func Converged(h checker.Operations, marked bool, opts checker.Options) (checker
 		case marked:
 			return late // the missing update occurs first in the history
 		}
-		return finding{Inconclusive: true, Doubt: late.Message + "; replicas may not have converged yet: mark the final reads with :final? true"}
+		return finding{Inconclusive: true, UndecidedReason: late.Message + "; replicas may not have converged yet: mark the final reads with :final? true"}
 	})
 }
 
 // sumsMax bounds the number of distinct sums of the increments of unknown outcome.
 const sumsMax = 1 << 20
 
-// sum checks a counter. It returns two findings: late is the first wrong read that could be due to
+// checkFinalCounter checks a counter. It returns two findings: late is the first wrong read that could be due to
 // increments that have not propagated yet, and never is the first wrong read that propagation
 // cannot explain, which ends the check.
-func (k *keyed) sum() (never, late finding) {
+func (k *keyed) checkFinalCounter() (never, late finding) {
 	sure, sums := int64(0), map[int64]bool{0: true}
 	low, high := int64(0), int64(0)
 	for _, o := range k.ops {
@@ -49,7 +49,7 @@ func (k *keyed) sum() (never, late finding) {
 		switch {
 		case o.Kind != checker.Increment:
 		case err != nil:
-			return finding{Doubt: fmt.Sprintf("%s: increment is not an integer", describe(o))}, late
+			return finding{UndecidedReason: fmt.Sprintf("%s: increment is not an integer", describe(o))}, late
 		case o.Outcome == checker.Ok:
 			sure += n
 		default:
@@ -59,7 +59,7 @@ func (k *keyed) sum() (never, late finding) {
 				more[sum], more[sum+n] = true, true
 			}
 			if sums = more; len(sums) > sumsMax {
-				return finding{Doubt: "too many increments of unknown outcome"}, late
+				return finding{UndecidedReason: "too many increments of unknown outcome"}, late
 			}
 		}
 	}
@@ -81,9 +81,9 @@ func (k *keyed) sum() (never, late finding) {
 	return never, late
 }
 
-// union checks a set, with the same results as checkFinalCounter. Removed elements are not required
+// checkFinalSet checks a set, with the same results as checkFinalCounter. Removed elements are not required
 // to be present, since the order of an add and a remove is unknown.
-func (k *keyed) union() (never, late finding) {
+func (k *keyed) checkFinalSet() (never, late finding) {
 	added, removed := map[string]*checker.Op{}, map[string]bool{}
 	for _, o := range k.ops {
 		switch {

@@ -33,9 +33,9 @@ func TestGenerated(t *testing.T) {
 	for i := range collections() {
 		g := &generator{r: rand.New(rand.NewPCG(11, uint64(i))), model: collections()[i].Name, known: map[string]bool{}}
 		for n := range generatedEach {
-			ops, about := g.legal(n)
+			ops, about := g.validHistory(n)
 			g.write(&accept, "accept", fmt.Sprintf("%d: %s", n+1, about), ops)
-			ops, about = g.illegal(n)
+			ops, about = g.invalidHistory(n)
 			g.write(&reject, "reject", fmt.Sprintf("%d: %s", n+1, about), ops)
 		}
 	}
@@ -57,40 +57,40 @@ type generator struct {
 	known map[string]bool
 }
 
-// legal returns a linearizable history and its description. It executes operations sequentially,
+// validHistory returns a linearizable history and its description. It executes operations sequentially,
 // and gives each an interval around its linearization point. In every second history, elements are
 // written once and never removed, and a counter is only incremented by 1.
-func (g *generator) legal(n int) ([]checker.Op, string) {
+func (g *generator) validHistory(n int) ([]checker.Op, string) {
 	for {
-		ops := g.play(n%2 == 0)
+		ops := g.generateOps(n%2 == 0)
 		reads := func(o checker.Op) bool { return o.Kind == checker.Get && o.Outcome == checker.Ok }
-		if slices.ContainsFunc(ops, reads) && referenceAcceptsCollection(g.model, ops) && g.fresh(ops) {
-			return ops, g.about(ops)
+		if slices.ContainsFunc(ops, reads) && referenceAcceptsCollection(g.model, ops) && g.addIfNew(ops) {
+			return ops, g.summarize(ops)
 		}
 	}
 }
 
-// illegal applies one mutation to a linearizable history, such that it is no longer linearizable.
-func (g *generator) illegal(n int) ([]checker.Op, string) {
+// invalidHistory applies one mutation to a linearizable history, such that it is no longer linearizable.
+func (g *generator) invalidHistory(n int) ([]checker.Op, string) {
 	kinds := mutationsOf(g.model)
 	m := kinds[n%len(kinds)]
 	for {
-		ops := g.play(n/len(kinds)%2 == 0)
-		if i := g.r.IntN(len(ops)); referenceAcceptsCollection(g.model, ops) && m.do(g.r, ops, i) && !referenceAcceptsCollection(g.model, ops) && g.fresh(ops) {
+		ops := g.generateOps(n/len(kinds)%2 == 0)
+		if i := g.r.IntN(len(ops)); referenceAcceptsCollection(g.model, ops) && m.do(g.r, ops, i) && !referenceAcceptsCollection(g.model, ops) && g.addIfNew(ops) {
 			return ops, m.name
 		}
 	}
 }
 
-// fresh records ops and reports whether the history is new.
-func (g *generator) fresh(ops []checker.Op) bool {
+// addIfNew records ops and reports whether the history is new.
+func (g *generator) addIfNew(ops []checker.Op) bool {
 	text := asScript(ops)
 	was := g.known[text]
 	g.known[text] = true
 	return !was
 }
 
-func (g *generator) about(ops []checker.Op) string {
+func (g *generator) summarize(ops []checker.Op) string {
 	clients, unknown, failed := 0, 0, 0
 	for _, o := range ops {
 		clients = max(clients, o.Client)
@@ -108,14 +108,14 @@ func (g *generator) write(to *strings.Builder, verdict, title string, ops []chec
 	fmt.Fprintf(to, "\n%s %s generated %s\n%s", verdict, g.model, title, asScript(ops))
 }
 
-func (g *generator) play(unique bool) []checker.Op {
+func (g *generator) generateOps(unique bool) []checker.Op {
 	step, s := referenceModel(g.model).Step, any(refState{})
 	spread := []int{8, 20, 40}[g.r.IntN(3)]
 	var ops []checker.Op
 	for i := range 4 + g.r.IntN(9) {
 		at := 50 + 10*i
 		o := checker.Op{Key: "x", Outcome: checker.Ok, Invoke: ms(at - g.r.IntN(spread)), Return: ms(at + g.r.IntN(spread))}
-		write(g.r, &o, g.model, i, unique)
+		makeWrite(g.r, &o, g.model, i, unique)
 		acts := true
 		switch g.r.IntN(10) {
 		case 0, 1, 2, 3:
@@ -171,34 +171,34 @@ type mutation struct {
 
 func mutationsOf(model string) []mutation {
 	all := []mutation{
-		{"a read returns the result of another read", otherRead},
-		{"an applied write is reported as failed", failedWrite},
-		{"a read is delayed by about 40 ms", laterRead},
+		{"a read returns the result of another read", copyOtherRead},
+		{"an applied write is reported as failed", markWriteFailed},
+		{"a read is delayed by about 40 ms", delayRead},
 	}
 	if model == "counter" {
 		return append(all,
-			mutation{"a read is too low by 1", readOf(func(r *rand.Rand, o *checker.Op) { o.Read = shifted(o.Read, -1) })},
-			mutation{"a read is too high by 1", readOf(func(r *rand.Rand, o *checker.Op) { o.Read = shifted(o.Read, 1) })},
-			mutation{"a read is far too high", readOf(func(r *rand.Rand, o *checker.Op) { o.Read = shifted(o.Read, 5+r.Int64N(90)) })})
+			mutation{"a read is too low by 1", readMutation(func(r *rand.Rand, o *checker.Op) { o.Read = addToDecimal(o.Read, -1) })},
+			mutation{"a read is too high by 1", readMutation(func(r *rand.Rand, o *checker.Op) { o.Read = addToDecimal(o.Read, 1) })},
+			mutation{"a read is far too high", readMutation(func(r *rand.Rand, o *checker.Op) { o.Read = addToDecimal(o.Read, 5+r.Int64N(90)) })})
 	}
 	all = append(all,
-		mutation{"a read lacks an element", readOf(func(r *rand.Rand, o *checker.Op) {
+		mutation{"a read lacks an element", readMutation(func(r *rand.Rand, o *checker.Op) {
 			if n := len(o.Items); n > 0 {
 				i := r.IntN(n)
 				o.Items = slices.Delete(o.Items, i, i+1)
 			}
 			o.Found = len(o.Items) > 0
 		})},
-		mutation{"a read has an element that was never written", readOf(func(r *rand.Rand, o *checker.Op) {
+		mutation{"a read has an element that was never written", readMutation(func(r *rand.Rand, o *checker.Op) {
 			o.Items, o.Found = slices.Insert(o.Items, r.IntN(len(o.Items)+1), "w"), true
 		})},
-		mutation{"a read has a duplicate element", readOf(func(r *rand.Rand, o *checker.Op) {
+		mutation{"a read has a duplicate element", readMutation(func(r *rand.Rand, o *checker.Op) {
 			if n := len(o.Items); n > 0 {
 				o.Items = append(o.Items, o.Items[r.IntN(n)])
 			}
 		})})
 	if model == "append" {
-		all = append(all, mutation{"a read has two elements in the wrong order", readOf(func(r *rand.Rand, o *checker.Op) {
+		all = append(all, mutation{"a read has two elements in the wrong order", readMutation(func(r *rand.Rand, o *checker.Op) {
 			if n := len(o.Items); n > 1 {
 				i := r.IntN(n - 1)
 				o.Items[i], o.Items[i+1] = o.Items[i+1], o.Items[i]
@@ -208,8 +208,8 @@ func mutationsOf(model string) []mutation {
 	return all
 }
 
-// readOf returns a mutation that applies change to a successful read.
-func readOf(change func(r *rand.Rand, o *checker.Op)) func(*rand.Rand, []checker.Op, int) bool {
+// readMutation returns a mutation that applies change to a successful read.
+func readMutation(change func(r *rand.Rand, o *checker.Op)) func(*rand.Rand, []checker.Op, int) bool {
 	return func(r *rand.Rand, ops []checker.Op, i int) bool {
 		if ops[i].Kind != checker.Get || ops[i].Outcome != checker.Ok {
 			return false
@@ -219,12 +219,12 @@ func readOf(change func(r *rand.Rand, o *checker.Op)) func(*rand.Rand, []checker
 	}
 }
 
-func shifted(number string, by int64) string {
+func addToDecimal(number string, by int64) string {
 	n, _ := strconv.ParseInt(number, 10, 64) // makeRead always writes a valid number
 	return strconv.FormatInt(n+by, 10)
 }
 
-func otherRead(r *rand.Rand, ops []checker.Op, i int) bool {
+func copyOtherRead(r *rand.Rand, ops []checker.Op, i int) bool {
 	from := &ops[r.IntN(len(ops))]
 	if ops[i].Kind != checker.Get || from.Kind != checker.Get {
 		return false
@@ -233,7 +233,7 @@ func otherRead(r *rand.Rand, ops []checker.Op, i int) bool {
 	return true
 }
 
-func failedWrite(_ *rand.Rand, ops []checker.Op, i int) bool {
+func markWriteFailed(_ *rand.Rand, ops []checker.Op, i int) bool {
 	if ops[i].Kind == checker.Get || ops[i].Outcome != checker.Ok {
 		return false
 	}
@@ -241,7 +241,7 @@ func failedWrite(_ *rand.Rand, ops []checker.Op, i int) bool {
 	return true
 }
 
-func laterRead(r *rand.Rand, ops []checker.Op, i int) bool {
+func delayRead(r *rand.Rand, ops []checker.Op, i int) bool {
 	if ops[i].Kind != checker.Get || ops[i].Outcome != checker.Ok {
 		return false
 	}

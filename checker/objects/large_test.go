@@ -23,7 +23,7 @@ func longHistory(seed uint64, name string, ops, clients, lost int) *checker.Hist
 	r := rand.New(rand.NewPCG(seed, 1))
 	h := &checker.History{}
 	free := make([]int64, clients)
-	state := startOf(name)
+	state := initialState(name)
 	for i := range ops {
 		c := slices.Index(free, slices.Min(free))
 		// Each operation takes effect before the next one does.
@@ -48,26 +48,26 @@ func longHistory(seed uint64, name string, ops, clients, lost int) *checker.Hist
 	return h
 }
 
-// never is an argument for longHistory so large that no outcome is unknown.
-const never = 1 << 40
+// noUnknownOutcomes is an argument for longHistory so large that no outcome is unknown.
+const noUnknownOutcomes = 1 << 40
 
-// TestLong checks histories of 10,000 operations by eight clients, with and without unknown
+// TestLongHistories checks histories of 10,000 operations by eight clients, with and without unknown
 // outcomes. A wrong response in the middle must be found if all outcomes are known; otherwise the
 // unknown operations may account for it.
-func TestLong(t *testing.T) {
+func TestLongHistories(t *testing.T) {
 	t.Parallel()
-	for i := range compared {
-		for _, lost := range []int{never, 100, 20} {
-			name := compared[i].Name
+	for i := range modeledObjects {
+		for _, lost := range []int{noUnknownOutcomes, 100, 20} {
+			name := modeledObjects[i].Name
 			t.Run(fmt.Sprint(name, " ", lost), func(t *testing.T) {
 				t.Parallel()
 				h := longHistory(3, name, 10_000, 8, lost)
-				require.Equal(t, checker.OK, checked(t, name, h).Verdict)
+				require.Equal(t, checker.OK, checkAndLog(t, name, h).Verdict)
 				if name == "bank" && lost == 20 {
 					return // with a wrong response, the search takes seconds to give up
 				}
 				corrupt(h, name)
-				if verdict := checked(t, name, h).Verdict; lost == never {
+				if verdict := checkAndLog(t, name, h).Verdict; lost == noUnknownOutcomes {
 					require.Equal(t, checker.FAIL, verdict)
 				}
 			})
@@ -79,11 +79,11 @@ func TestLong(t *testing.T) {
 func TestLongStacks(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(8) {
-		require.Equal(t, checker.OK, checked(t, "stack", longHistory(seed, "stack", 3000, 8, 100)).Verdict, seed)
+		require.Equal(t, checker.OK, checkAndLog(t, "stack", longHistory(seed, "stack", 3000, 8, 100)).Verdict, seed)
 	}
 }
 
-func checked(t *testing.T, name string, h *checker.History) checker.Result {
+func checkAndLog(t *testing.T, name string, h *checker.History) checker.Result {
 	begun := time.Now()
 	r, err := ByName(name).Check(h, "2", checker.Options{})
 	require.NoError(t, err)
@@ -98,11 +98,11 @@ func TestSearchLimitsExceeded(t *testing.T) {
 	t.Run("bank", func(t *testing.T) {
 		t.Parallel()
 		h := longHistory(3, "bank", 50_000, 2*frontier.OverlapMax, 20)
-		r := checked(t, "bank", h)
+		r := checkAndLog(t, "bank", h)
 		require.Equal(t, checker.UNKNOWN, r.Verdict)
 		require.Contains(t, r.Reasons[0], "every read has the total 30")
 		h.Ops = append(h.Ops, balances(0, "10", "21", 1000, 1001))
-		r = checked(t, "bank", h)
+		r = checkAndLog(t, "bank", h)
 		require.Equal(t, checker.FAIL, r.Verdict)
 		require.Contains(t, r.Reasons[0], "the total was 31")
 	})
@@ -112,12 +112,12 @@ func TestSearchLimitsExceeded(t *testing.T) {
 		for i := range frontier.OverlapMax + 1 {
 			h.Ops = append(h.Ops, op(100+i, checker.Push, fmt.Sprint("w", i), 500, 501))
 		}
-		require.Equal(t, checker.UNKNOWN, checked(t, "stack", h).Verdict)
+		require.Equal(t, checker.UNKNOWN, checkAndLog(t, "stack", h).Verdict)
 		fifo := &checker.History{Ops: append(slices.Clone(h.Ops), op(0, checker.Push, "x", 600, 601),
 			op(0, checker.Push, "y", 602, 603), op(0, checker.Pop, "x", 604, 605), op(0, checker.Pop, "y", 606, 607))}
-		require.Equal(t, checker.FAIL, checked(t, "stack", fifo).Verdict)
+		require.Equal(t, checker.FAIL, checkAndLog(t, "stack", fifo).Verdict)
 		h.Ops = append(h.Ops, op(0, checker.Pop, "never pushed", 1000, 1001))
-		require.Equal(t, checker.FAIL, checked(t, "stack", h).Verdict)
+		require.Equal(t, checker.FAIL, checkAndLog(t, "stack", h).Verdict)
 	})
 }
 

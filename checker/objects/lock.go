@@ -13,9 +13,9 @@ import (
 // acquired it.
 
 func checkMutex(k *keyed) finding {
-	f := k.permits(1)
+	f := k.checkPermits(1)
 	if f.Message != "" {
-		if takes(f.Wrong) {
+		if isAcquire(f.Wrong) {
 			f.Anomaly = "two holders of a lock"
 		}
 		if n := k.minPermits(); n > 1 && !f.Wrong.Found { // a semaphore has no fencing tokens
@@ -23,7 +23,7 @@ func checkMutex(k *keyed) finding {
 		}
 		return f
 	}
-	if f := k.fences(); f.Message != "" {
+	if f := k.checkFencingTokens(); f.Message != "" {
 		return f
 	}
 	if o := k.foreignRelease(); o != nil {
@@ -33,12 +33,12 @@ func checkMutex(k *keyed) finding {
 	return f
 }
 
-// fences checks the fencing tokens of a lock, if it returns any. They must increase with each
+// checkFencingTokens checks the fencing tokens of a lock, if it returns any. They must increase with each
 // holder, so that a resource can reject a previous holder.
-func (k *keyed) fences() finding {
+func (k *keyed) checkFencingTokens() finding {
 	var fenced []*checker.Op
 	for _, o := range k.ops {
-		if !takes(o) || o.Outcome != checker.Ok || !o.Found {
+		if !isAcquire(o) || o.Outcome != checker.Ok || !o.Found {
 			continue
 		}
 		if _, err := strconv.ParseInt(o.Read, 10, 64); err != nil {
@@ -61,11 +61,11 @@ func firstNotIncreasing(ops []*checker.Op) (highest, o *checker.Op) {
 	byReturn := completed(ops)
 	for _, o := range ops {
 		for ; len(byReturn) > 0 && byReturn[0].Return < o.Invoke; byReturn = byReturn[1:] {
-			if highest == nil || integer(byReturn[0].Read) > integer(highest.Read) {
+			if highest == nil || parseValidatedInt(byReturn[0].Read) > parseValidatedInt(highest.Read) {
 				highest = byReturn[0]
 			}
 		}
-		if highest != nil && integer(o.Read) <= integer(highest.Read) {
+		if highest != nil && parseValidatedInt(o.Read) <= parseValidatedInt(highest.Read) {
 			return highest, o
 		}
 	}
@@ -77,7 +77,7 @@ func (k *keyed) foreignRelease() *checker.Op {
 	held := map[int]int{} // possible acquisitions that each client has not released
 	for _, o := range k.ops {
 		switch {
-		case takes(o):
+		case isAcquire(o):
 			held[o.Client]++
 		case o.Outcome == checker.Ok && held[o.Client] == 0:
 			return o
@@ -90,41 +90,41 @@ func (k *keyed) foreignRelease() *checker.Op {
 
 func checkSemaphore(k *keyed) finding {
 	if n, err := strconv.Atoi(k.initial); err == nil && n > 0 {
-		return k.permits(n)
+		return k.checkPermits(n)
 	}
-	if f := k.permits(len(k.ops) + 1); f.Message != "" || f.Doubt != "" {
+	if f := k.checkPermits(len(k.ops) + 1); f.Message != "" || f.UndecidedReason != "" {
 		return f // more releases than acquisitions, for any number of permits
 	}
 	n := k.minPermits()
-	return finding{Inconclusive: true, Doubt: fmt.Sprintf("the number of permits is unknown: the history requires at least %d; specify it with -initial=%d", n, n)}
+	return finding{Inconclusive: true, UndecidedReason: fmt.Sprintf("the number of permits is unknown: the history requires at least %d; specify it with -initial=%d", n, n)}
 }
 
 // minPermits returns the smallest number of permits for which the history is valid, or 0 if there is
 // none or the search is undecided.
 func (k *keyed) minPermits() int {
-	if f := k.permits(len(k.ops) + 1); f.Message != "" || f.Doubt != "" {
+	if f := k.checkPermits(len(k.ops) + 1); f.Message != "" || f.UndecidedReason != "" {
 		return 0
 	}
-	return 1 + sort.Search(len(k.ops), func(n int) bool { return k.permits(n+1).Message == "" })
+	return 1 + sort.Search(len(k.ops), func(n int) bool { return k.checkPermits(n+1).Message == "" })
 }
 
-func takes(o *checker.Op) bool { return o.Kind == checker.Acquire }
+func isAcquire(o *checker.Op) bool { return o.Kind == checker.Acquire }
 
 // semaphoreModel returns a model that counts the held permits. An operation with an unknown outcome
 // can always be delayed until another one needs it, so it takes effect only if no permit is held,
 // or none is free.
 func semaphoreModel(permits int) Model[int] {
-	return Model[int]{anonymous: true, Step: func(held int, o *checker.Op) (int, bool) {
+	return Model[int]{clientIndependent: true, Step: func(held int, o *checker.Op) (int, bool) {
 		certain := o.Outcome == checker.Ok
-		if takes(o) {
+		if isAcquire(o) {
 			return held + 1, held < permits && (certain || held == 0)
 		}
 		return held - 1, held > 0 && (certain || held == permits)
 	}}
 }
 
-// permits checks a semaphore with n permits. If the holders are evident, the violation names them.
-func (k *keyed) permits(n int) finding {
+// checkPermits checks a semaphore with n permits. If the holders are evident, the violation names them.
+func (k *keyed) checkPermits(n int) finding {
 	f := semaphoreModel(n).search(k.ops, k.limits)
 	o := f.Wrong
 	if o == nil {
@@ -132,15 +132,15 @@ func (k *keyed) permits(n int) finding {
 	}
 	released := checker.Beginning
 	for _, b := range f.Ops {
-		if !takes(b) {
+		if !isAcquire(b) {
 			released = max(released, b.Return)
 		}
 	}
 	holders := slices.DeleteFunc(completed(f.Ops), func(b *checker.Op) bool {
-		return b == o || !takes(b) || b.Invoke <= released || b.Return > o.Return
+		return b == o || !isAcquire(b) || b.Invoke <= released || b.Return > o.Return
 	})
 	switch {
-	case !takes(o):
+	case !isAcquire(o):
 		f.Message = describe(o) + ": released a permit that was not held"
 	case len(holders) == n && n == 1:
 		f.Ops, f.Message = append(holders, o), fmt.Sprintf("%s: %s had held the lock since %s at the latest, and no release had been invoked",

@@ -116,9 +116,9 @@ func TestBankMessages(t *testing.T) {
 	require.ErrorContains(t, err, "transfer amounts sum to 1, want 0")
 }
 
-// TestUnknownIsNotPassed checks that a search that reaches its limits yields UNKNOWN, and a
+// TestUndecidedVerdicts checks that a search that reaches its limits yields UNKNOWN, and a
 // semaphore with an unknown number of permits INCONCLUSIVE.
-func TestUnknownIsNotPassed(t *testing.T) {
+func TestUndecidedVerdicts(t *testing.T) {
 	t.Parallel()
 	var h checker.History
 	for i := range 40 {

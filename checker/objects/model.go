@@ -21,16 +21,16 @@ type Model[S comparable] struct {
 	// An operation of unknown outcome has no response, so Step must accept any. Step must not
 	// modify o.
 	Step func(now S, o *checker.Op) (next S, ok bool)
-	// anonymous reports that Step depends only on an operation's kind, arguments and response, and
+	// clientIndependent reports that Step depends only on an operation's kind, arguments and response, and
 	// not on its client or its times. The search can then exchange equal operations.
-	anonymous bool
-	// learns, if not nil, reports whether a Get may change the state by revealing an unknown part
+	clientIndependent bool
+	// revealsState, if not nil, reports whether a Get may change the state by revealing an unknown part
 	// of it.
-	learns func(get *checker.Op) bool
-	// promising, if not nil, reports whether a step may lead to a linearization. Only the
+	revealsState func(get *checker.Op) bool
+	// hint, if not nil, reports whether a step may lead to a linearization. Only the
 	// depth-first pass skips other steps, so a wrong hint costs time but never causes a wrong
 	// verdict.
-	promising func(now S, o *checker.Op) bool
+	hint func(now S, o *checker.Op) bool
 }
 
 // Check verifies that the history of each key is linearizable with respect to m. The running time

@@ -20,55 +20,57 @@ import (
 // never returned, provided that the dequeue was invoked before the value had to leave.
 
 func checkQueue(k *keyed) finding {
-	f := k.first((*keyed).queue)
-	if f.Message != "" && k.bag().Message == "" {
+	f := k.firstViolation((*keyed).checkQueueRules)
+	if f.Message != "" && k.checkBagRules().Message == "" {
 		f.Note = "no value was lost or dequeued twice; if the queue does not guarantee FIFO order, use -model=bag"
 	}
 	return f
 }
 
-func checkBag(k *keyed) finding   { return k.first((*keyed).bag) }
-func checkStack(k *keyed) finding { return k.first((*keyed).stack) }
+func checkBag(k *keyed) finding   { return k.firstViolation((*keyed).checkBagRules) }
+func checkStack(k *keyed) finding { return k.firstViolation((*keyed).checkStackRules) }
 
-func (k *keyed) queue() finding {
-	return k.container(queueModel(), func(c *content) *finding { return cmp.Or(c.overtakes(), c.missed()) })
+func (k *keyed) checkQueueRules() finding {
+	return k.checkContainer(queueModel(), func(c *content) *finding { return cmp.Or(c.checkFIFO(), c.checkEmptyReads()) })
 }
 
-func (k *keyed) bag() finding { return k.container(bagModel(), (*content).missed) }
+func (k *keyed) checkBagRules() finding {
+	return k.checkContainer(bagModel(), (*content).checkEmptyReads)
+}
 
-// stack applies the rules of a bag, which scale to any size, and then checks the order. That
+// checkStackRules applies the rules of a bag, which scale to any size, and then checks the order. That
 // requires a search if pops have unknown outcomes.
-func (k *keyed) stack() finding {
-	return k.container(stackModel(k.ops, codes{}), func(c *content) *finding {
-		if f := cmp.Or(c.missed(), c.outOfOrder()); f != nil || len(c.loose) == 0 {
+func (k *keyed) checkStackRules() finding {
+	return k.checkContainer(stackModel(k.ops, codes{}), func(c *content) *finding {
+		if f := cmp.Or(c.checkEmptyReads(), c.checkLIFO()); f != nil || len(c.unknownRemovals) == 0 {
 			return f
 		}
 		// An overlapping push and pop of one value can take effect back to back in any state.
 		keep := map[*checker.Op]bool{}
 		for _, e := range c.elements {
-			keep[e.put], keep[e.take] = e.certain(), e.certain()
+			keep[e.put], keep[e.take] = e.wasCertainlyPresent(), e.wasCertainlyPresent()
 		}
 		ops := slices.DeleteFunc(slices.Clone(k.ops), func(o *checker.Op) bool { return (isPut(o) || o.Found) && !keep[o] })
 		codes := codes{}
 		m := stackModel(ops, codes)
-		m.promising = c.hint(codes)
+		m.hint = c.stackHint(codes)
 		return new(m.search(ops, k.limits))
 	})
 }
 
-// container checks the content with rule if all values are unique, and searches m otherwise.
-func (k *keyed) container(m Model[string], rule func(*content) *finding) finding {
-	c, wrong, twice := k.contentOf()
+// checkContainer checks the content with rule if all values are unique, and searches m otherwise.
+func (k *keyed) checkContainer(m Model[string], rule func(*content) *finding) finding {
+	c, wrong, twice := k.matchElements()
 	if twice {
-		return k.search(m, k.ops)
+		return k.searchContainer(m, k.ops)
 	} else if wrong != nil {
 		return *wrong
 	}
 	return *cmp.Or(rule(c), &finding{})
 }
 
-// overtakes returns a violation if a value was dequeued ahead of an earlier one.
-func (c *content) overtakes() *finding {
+// checkFIFO returns a violation if a value was dequeued ahead of an earlier one.
+func (c *content) checkFIFO() *finding {
 	byCall := c.pointers()
 	slices.SortStableFunc(byCall, func(a, b *element) int { return cmp.Compare(a.in.from, b.in.from) })
 	byIn := c.pointers()
@@ -82,13 +84,13 @@ func (c *content) overtakes() *finding {
 			}
 		}
 		if e.take != nil && front != nil && e.out.to < front.out.from {
-			return overtaken(front, e)
+			return overtakeViolation(front, e)
 		}
 	}
-	return c.stuck(byCall, byIn)
+	return c.checkNeverDequeued(byCall, byIn)
 }
 
-func overtaken(front, e *element) *finding {
+func overtakeViolation(front, e *element) *finding {
 	f := &finding{Ops: evidence(front, e)}
 	f.Message = fmt.Sprintf("%s: %q was removed, although %q was ahead of it: %s's %s had returned at %s, before %s's %s was invoked at %s",
 		describe(e.take), e.value, front.value, front.put.ClientName(), front.put.Call(), checker.Clock(front.in.to), e.put.ClientName(), e.put.Call(), checker.Clock(e.in.from))
@@ -100,9 +102,9 @@ func overtaken(front, e *element) *finding {
 	return f
 }
 
-// stuck returns a violation if values were never dequeued although later ones were, and there are
+// checkNeverDequeued returns a violation if values were never dequeued although later ones were, and there are
 // too few operations of unknown outcome to account for them.
-func (c *content) stuck(byCall, byIn []*element) *finding {
+func (c *content) checkNeverDequeued(byCall, byIn []*element) *finding {
 	type must struct {
 		leave *element
 		// before is the first value to be dequeued among those enqueued after leave.
@@ -123,20 +125,20 @@ func (c *content) stuck(byCall, byIn []*element) *finding {
 	}
 	slices.SortStableFunc(all, func(a, b must) int { return cmp.Compare(a.before.out.to, b.before.out.to) })
 	for i, m := range all {
-		if by := m.before.out.to; c.mayHaveTaken(by) <= i {
-			return overtaken(m.leave, m.before)
+		if by := m.before.out.to; c.maxUnknownRemovals(by) <= i {
+			return overtakeViolation(m.leave, m.before)
 		}
 	}
 	return nil
 }
 
-// mayHaveTaken returns the maximum number of values removed by the operations of unknown outcome
+// maxUnknownRemovals returns the maximum number of values removed by the operations of unknown outcome
 // that were invoked by the given time.
-func (c *content) mayHaveTaken(by world.Time) int {
-	if c.all <= by {
+func (c *content) maxUnknownRemovals(by world.Time) int {
+	if c.firstUnknownDrain <= by {
 		return len(c.elements)
 	}
-	n, _ := slices.BinarySearch(c.loose, by+1)
+	n, _ := slices.BinarySearch(c.unknownRemovals, by+1)
 	return n
 }
 
@@ -148,10 +150,10 @@ func (c *content) pointers() []*element {
 	return all
 }
 
-// missed returns a violation if an operation found the container empty although a value was present
+// checkEmptyReads returns a violation if an operation found the container empty although a value was present
 // at every instant.
-func (c *content) missed() *finding {
-	if len(c.empties) == 0 {
+func (c *content) checkEmptyReads() *finding {
+	if len(c.emptyReads) == 0 {
 		return nil
 	}
 	// came and left are the insertion and removal times of the removed values. stayed holds the
@@ -161,7 +163,7 @@ func (c *content) missed() *finding {
 		switch e := &c.elements[i]; {
 		case e.out.from == checker.Never:
 			stayed = append(stayed, e.in.to)
-		case e.certain():
+		case e.wasCertainlyPresent():
 			came, left = append(came, e.in.to), append(left, e.out.from)
 		}
 	}
@@ -170,31 +172,31 @@ func (c *content) missed() *finding {
 	slices.Sort(stayed)
 	before := func(times []world.Time, t world.Time) int { n, _ := slices.BinarySearch(times, t); return n }
 	nothing := func(t world.Time) bool {
-		return before(came, t) == before(left, t+1) && before(stayed, t) <= c.mayHaveTaken(t)
+		return before(came, t) == before(left, t+1) && before(stayed, t) <= c.maxUnknownRemovals(t)
 	}
 	// The container can become empty only when a value is removed.
 	var moments []world.Time
-	for _, t := range slices.Concat(left, c.loose, []world.Time{c.all}) {
+	for _, t := range slices.Concat(left, c.unknownRemovals, []world.Time{c.firstUnknownDrain}) {
 		if t != checker.Never && nothing(t) {
 			moments = append(moments, t)
 		}
 	}
 	slices.Sort(moments)
-	for _, o := range c.empties {
+	for _, o := range c.emptyReads {
 		next, _ := slices.BinarySearch(moments, o.Invoke)
 		if !nothing(o.Invoke) && (next == len(moments) || moments[next] > o.Return) {
-			return c.notEmpty(o)
+			return c.emptyReadViolation(o)
 		}
 	}
 	return nil
 }
 
-// notEmpty returns the violation for o, listing the values that were present while o found the
+// emptyReadViolation returns the violation for o, listing the values that were present while o found the
 // container empty.
-func (c *content) notEmpty(o *checker.Op) *finding {
+func (c *content) emptyReadViolation(o *checker.Op) *finding {
 	var there []*element
 	for _, e := range c.pointers() {
-		if e.certain() && e.in.to <= o.Return && e.out.from >= o.Invoke {
+		if e.wasCertainlyPresent() && e.in.to <= o.Return && e.out.from >= o.Invoke {
 			there = append(there, e)
 		}
 	}

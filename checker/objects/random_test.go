@@ -109,25 +109,25 @@ func referenceAccepts(name, start string, ops []checker.Op) bool {
 	return porcupine.CheckOperations(model.ToModel(), all)
 }
 
-// compared lists the objects that refStep models. IDs, streams, work queues and collections have
+// modeledObjects lists the objects that refStep models. IDs, streams, work queues and collections have
 // their own tests.
-var compared = slices.DeleteFunc(slices.Clone(All), func(o Object) bool {
+var modeledObjects = slices.DeleteFunc(slices.Clone(All), func(o Object) bool {
 	return o.Name == "ids" || o.Name == "stream" || o.Name == "work-queue" || o.IsCollection()
 })
 
-// startOf returns the initial state of the reference model.
-func startOf(name string) string {
+// initialState returns the initial state of the reference model.
+func initialState(name string) string {
 	if name == "bank" {
 		return "10 10 10"
 	}
 	return ""
 }
 
-// random executes random operations on an object, each taking effect between its call and its
+// randomHistory executes random operations on an object, each taking effect between its call and its
 // return, and then may mutate the history.
-func random(r *rand.Rand, name string, unique bool) *checker.History {
+func randomHistory(r *rand.Rand, name string, unique bool) *checker.History {
 	h := &checker.History{}
-	state := startOf(name)
+	state := initialState(name)
 	gap, spread := []int{2, 5, 12}[r.IntN(3)], []int64{3, 9, 25}[r.IntN(3)]
 	most := 9
 	if name == "bag" { // porcupine is very slow on bags with unknown outcomes
@@ -214,7 +214,7 @@ func mutate(r *rand.Rand, ops []checker.Op) {
 	}
 }
 
-func listed(h *checker.History) string {
+func formatHistory(h *checker.History) string {
 	var b strings.Builder
 	for i := range h.Ops {
 		fmt.Fprintln(&b, h.Ops[i].String())
@@ -226,15 +226,15 @@ func listed(h *checker.History) string {
 // and with repeated values.
 func TestAgreesWithPorcupine(t *testing.T) {
 	t.Parallel()
-	for i := range compared {
-		object := &compared[i]
+	for i := range modeledObjects {
+		object := &modeledObjects[i]
 		for _, unique := range []bool{true, false} {
 			t.Run(fmt.Sprint(object.Name, unique), func(t *testing.T) {
 				t.Parallel()
 				r, legal := rand.New(rand.NewPCG(*historiesSeed, uint64(i))), 0
 				for range *histories {
-					h := random(r, object.Name, unique)
-					want := agreed(t, object, h)
+					h := randomHistory(r, object.Name, unique)
+					want := requireAgreement(t, object, h)
 					if want {
 						legal++
 					}
@@ -247,22 +247,22 @@ func TestAgreesWithPorcupine(t *testing.T) {
 	}
 }
 
-func agreed(t *testing.T, object *Object, h *checker.History) bool {
-	want := referenceAccepts(object.Name, startOf(object.Name), h.Ops)
-	drained(h)
+func requireAgreement(t *testing.T, object *Object, h *checker.History) bool {
+	want := referenceAccepts(object.Name, initialState(object.Name), h.Ops)
+	mergeIntoDrain(h)
 	if object.Name == "bank" && !want {
-		want = anyStart(h.Ops)
+		want = acceptsAnyInitialBalances(h.Ops)
 	}
 	got, err := object.Check(h, "2", checker.Options{})
 	require.NoError(t, err)
-	require.Equal(t, want, got.Verdict == checker.OK || got.Verdict == checker.INCONCLUSIVE, "%s: %q\n%v", object.Name, got.Reasons, listed(h))
-	require.Equal(t, !want, got.Verdict == checker.FAIL, "%s: %q\n%v", object.Name, got.Reasons, listed(h))
+	require.Equal(t, want, got.Verdict == checker.OK || got.Verdict == checker.INCONCLUSIVE, "%s: %q\n%v", object.Name, got.Reasons, formatHistory(h))
+	require.Equal(t, !want, got.Verdict == checker.FAIL, "%s: %q\n%v", object.Name, got.Reasons, formatHistory(h))
 	return want
 }
 
-// drained merges an empty dequeue and the successful dequeues with the same interval into one
+// mergeIntoDrain merges an empty dequeue and the successful dequeues with the same interval into one
 // drain.
-func drained(h *checker.History) {
+func mergeIntoDrain(h *checker.History) {
 	for i := range h.Ops {
 		o := &h.Ops[i]
 		if o.Kind != checker.Dequeue || o.Found || o.Outcome != checker.Ok {
@@ -280,9 +280,9 @@ func drained(h *checker.History) {
 	}
 }
 
-// anyStart reports whether the history is linearizable for some initial balances. The candidates
+// acceptsAnyInitialBalances reports whether the history is linearizable for some initial balances. The candidates
 // are the first read minus any subset of the transfers that may precede it.
-func anyStart(ops []checker.Op) bool {
+func acceptsAnyInitialBalances(ops []checker.Op) bool {
 	for _, read := range ops {
 		if read.Kind != checker.Get || read.Outcome != checker.Ok {
 			continue

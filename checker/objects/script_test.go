@@ -115,11 +115,11 @@ func allScripts(t *testing.T) []script {
 // orders of the unobserved appends.
 func referenceAcceptsCollection(model string, ops []checker.Op) bool {
 	known := slices.DeleteFunc(slices.Clone(ops), func(o checker.Op) bool { return o.Outcome == checker.Unknown })
-	return porcupine.CheckOperations(referenceModel(model), events(known)) || porcupine.CheckOperations(referenceModel(model), events(ops))
+	return porcupine.CheckOperations(referenceModel(model), porcupineOps(known)) || porcupine.CheckOperations(referenceModel(model), porcupineOps(ops))
 }
 
-// loaded returns the only key of a history.
-func loaded(t *testing.T, m *Object, h *checker.History) *keyed {
+// loadOnlyKey returns the only key of a history.
+func loadOnlyKey(t *testing.T, m *Object, h *checker.History) *keyed {
 	var k *keyed
 	_, err := check(h, checker.Options{}, m.validate, func(only *keyed) finding { k = only; return finding{} })
 	require.NoError(t, err)
@@ -139,9 +139,9 @@ func TestScripts(t *testing.T) {
 		require.Equal(t, !s.reject, referenceAcceptsCollection(s.model, s.h.Ops), name)
 		r, err := m.Check(&s.h, "", checker.Options{})
 		require.NoError(t, err, name)
-		key := loaded(t, m, &s.h)
-		bySearch := key.ordered()
-		require.Empty(t, bySearch.Doubt, name)
+		key := loadOnlyKey(t, m, &s.h)
+		bySearch := key.searchCollection()
+		require.Empty(t, bySearch.UndecidedReason, name)
 		require.Equal(t, s.reject, bySearch.Message != "", name)
 		if newChain(key) != nil {
 			byChain[fmt.Sprint(s.model, " ", s.reject)]++

@@ -10,7 +10,7 @@ import (
 	"ordeal/world"
 )
 
-// notLIFO decides whether unique values with known pushes and pops can form a stack. It returns nil
+// findLIFOViolation decides whether unique values with known pushes and pops can form a stack. It returns nil
 // if they can, and otherwise a subset that cannot. It needs no search, but applies three
 // reductions, none of which changes the result:
 //   - A value that need not have been present at any instant is dropped.
@@ -18,8 +18,8 @@ import (
 //   - A value that may have been pushed before all others and popped after them is dropped.
 //
 // If none applies, the stack was never empty, yet no value can have been at its bottom.
-func notLIFO(elements []*element) []*element {
-	elements = slices.DeleteFunc(slices.Clone(elements), func(e *element) bool { return !e.certain() })
+func findLIFOViolation(elements []*element) []*element {
+	elements = slices.DeleteFunc(slices.Clone(elements), func(e *element) bool { return !e.wasCertainlyPresent() })
 	slices.SortStableFunc(elements, func(a, b *element) int { return cmp.Compare(a.in.to, b.in.to) })
 	for parts := [][]*element{elements}; len(parts) > 0; {
 		part := parts[len(parts)-1]
@@ -45,14 +45,14 @@ func notLIFO(elements []*element) []*element {
 	return nil
 }
 
-// hint returns Model.hint for the search of a stack with unique values:
+// stackHint returns Model.hint for the search of a stack with unique values:
 //   - A pushed value must be poppable before the deadline of each value below it. It cannot be
 //     popped before the values that were certainly pushed onto it.
 //   - A value that no pop returned stays on the stack if possible, to conserve pops of unknown
 //     outcome.
 //   - A pop of unknown outcome does not remove a value that another pop returned.
-func (c *content) hint(codes codes) func(now string, o *checker.Op) bool {
-	popped := slices.DeleteFunc(c.pointers(), func(e *element) bool { return e.take == nil || !e.certain() })
+func (c *content) stackHint(codes codes) func(now string, o *checker.Op) bool {
+	popped := slices.DeleteFunc(c.pointers(), func(e *element) bool { return e.take == nil || !e.wasCertainlyPresent() })
 	slices.SortStableFunc(popped, func(a, b *element) int { return cmp.Compare(a.in.to, b.in.to) })
 	// gone returns the first time from t on at which no value pushed after since is certainly
 	// present.
@@ -68,7 +68,7 @@ func (c *content) hint(codes codes) func(now string, o *checker.Op) bool {
 	for i, e := range popped {
 		earliest[e.put], latest[codes[e.value]] = gone(popped[i:], e.in.to, e.out.from), e.out.to
 	}
-	for _, o := range c.empties {
+	for _, o := range c.emptyReads {
 		emptied = max(emptied, o.Invoke)
 	}
 	for _, e := range c.elements {
@@ -86,17 +86,17 @@ func (c *content) hint(codes codes) func(now string, o *checker.Op) bool {
 	}
 }
 
-// outOfOrder returns a violation of the order of a stack, or nil. It ignores the values that a pop
+// checkLIFO returns a violation of the order of a stack, or nil. It ignores the values that a pop
 // of unknown outcome may have taken.
-func (c *content) outOfOrder() *finding {
-	bad := notLIFO(slices.DeleteFunc(c.pointers(), func(e *element) bool { return e.take == nil && len(c.loose) > 0 }))
+func (c *content) checkLIFO() *finding {
+	bad := findLIFOViolation(slices.DeleteFunc(c.pointers(), func(e *element) bool { return e.take == nil && len(c.unknownRemovals) > 0 }))
 	if bad == nil {
 		return nil
 	}
 	for size := len(bad) / 2; size > 0; size /= 2 {
 		// drop the values that the violation does not need
 		for at := 0; at < len(bad); at += size {
-			if still := notLIFO(slices.Concat(bad[:at], bad[min(len(bad), at+size):])); still != nil {
+			if still := findLIFOViolation(slices.Concat(bad[:at], bad[min(len(bad), at+size):])); still != nil {
 				bad, at = still, -size
 			}
 		}

@@ -33,29 +33,29 @@ func checkIDs(k *keyed) finding {
 
 // record is a value at an offset, and the operation that observed it.
 type record struct {
-	at    int64
-	value string
-	by    *checker.Op
+	offset   int64
+	value    string
+	observer *checker.Op
 }
 
 type stream struct {
 	// sent maps each value to its last send, which may have an unknown outcome. times counts its
 	// sends.
-	sent  map[string]*checker.Op
-	times map[string]int
+	sent       map[string]*checker.Op
+	sendCounts map[string]int
 	// known holds the observed records, sorted by offset.
 	known []record
 }
 
 func checkStream(k *keyed) finding {
-	s := stream{sent: map[string]*checker.Op{}, times: map[string]int{}}
+	s := stream{sent: map[string]*checker.Op{}, sendCounts: map[string]int{}}
 	for _, o := range k.ops {
 		if o.Kind == checker.Send {
 			s.sent[o.Value] = o
-			s.times[o.Value]++
+			s.sendCounts[o.Value]++
 		}
 	}
-	if f := s.learn(completed(k.ops)); f.Message != "" {
+	if f := s.collectOffsets(completed(k.ops)); f.Message != "" {
 		return f
 	}
 	placed := slices.DeleteFunc(slices.Clone(k.ops), func(o *checker.Op) bool { return o.Kind != checker.Send || !o.Found })
@@ -69,29 +69,29 @@ func checkStream(k *keyed) finding {
 		if o.Kind != checker.Poll || o.Outcome != checker.Ok || len(o.Pairs) == 0 {
 			continue
 		}
-		before, goesOn := last[o.Client]
+		before, continues := last[o.Client]
 		if !o.Found {
-			goesOn = false
+			continues = false
 		}
 		if o.Value != "" {
-			before, goesOn = record{at: integer(o.Value), by: o}, true
+			before, continues = record{offset: parseValidatedInt(o.Value), observer: o}, true
 		}
 		for _, pair := range o.Pairs {
-			r := record{integer(pair.Key), pair.Value, o}
-			if goesOn {
-				if f := s.follows(before, r); f.Message != "" {
+			r := record{parseValidatedInt(pair.Key), pair.Value, o}
+			if continues {
+				if f := s.checkSuccessor(before, r); f.Message != "" {
 					return f
 				}
 			}
-			before, goesOn = r, true
+			before, continues = r, true
 		}
 		last[o.Client] = before
 	}
 	return finding{}
 }
 
-// learn collects the offsets of all records, and returns a violation if they conflict.
-func (s *stream) learn(ops []*checker.Op) finding {
+// collectOffsets collects the offsets of all records, and returns a violation if they conflict.
+func (s *stream) collectOffsets(ops []*checker.Op) finding {
 	at, of := map[int64]record{}, map[string]record{}
 	for _, o := range ops {
 		pairs := o.Pairs
@@ -99,37 +99,37 @@ func (s *stream) learn(ops []*checker.Op) finding {
 			pairs = []checker.KV{{Key: o.Read, Value: o.Value}}
 		}
 		for _, pair := range pairs {
-			r := record{integer(pair.Key), pair.Value, o}
+			r := record{parseValidatedInt(pair.Key), pair.Value, o}
 			sent := s.sent[r.value]
 			if sent == nil {
 				return finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: %q was never sent", describe(o), r.value)}
 			}
-			other, known := at[r.at]
+			other, known := at[r.offset]
 			if known && other.value != r.value {
-				return finding{Anomaly: "two records at one offset", Wrong: o, Ops: []*checker.Op{other.by, o}, Message: fmt.Sprintf("%s: offset %d holds %q, but %s had found %q there", describe(o), r.at, r.value, other.by.ClientName(), other.value)}
+				return finding{Anomaly: "two records at one offset", Wrong: o, Ops: []*checker.Op{other.observer, o}, Message: fmt.Sprintf("%s: offset %d holds %q, but %s had found %q there", describe(o), r.offset, r.value, other.observer.ClientName(), other.value)}
 			}
-			if twin, doubled := of[r.value]; doubled && twin.at != r.at && s.times[r.value] == 1 && sent.Outcome == checker.Ok {
-				return finding{Anomaly: "duplicate record", Wrong: o, Ops: []*checker.Op{sent, twin.by, o}, Message: fmt.Sprintf("%s: %q is at offsets %d and %d, but was sent once", describe(o), r.value, twin.at, r.at)}
+			if twin, doubled := of[r.value]; doubled && twin.offset != r.offset && s.sendCounts[r.value] == 1 && sent.Outcome == checker.Ok {
+				return finding{Anomaly: "duplicate record", Wrong: o, Ops: []*checker.Op{sent, twin.observer, o}, Message: fmt.Sprintf("%s: %q is at offsets %d and %d, but was sent once", describe(o), r.value, twin.offset, r.offset)}
 			}
 			if !known {
-				at[r.at], of[r.value] = r, r
+				at[r.offset], of[r.value] = r, r
 				s.known = append(s.known, r)
 			}
 		}
 	}
-	slices.SortFunc(s.known, func(a, b record) int { return cmp.Compare(a.at, b.at) })
+	slices.SortFunc(s.known, func(a, b record) int { return cmp.Compare(a.offset, b.offset) })
 	return finding{}
 }
 
-// follows returns a violation unless r is the next known record after before.
-func (s *stream) follows(before, r record) finding {
-	if r.at <= before.at {
-		return finding{Anomaly: "record out of order", Wrong: r.by, Ops: []*checker.Op{before.by, r.by}, Message: fmt.Sprintf("%s: offset %d came after offset %d", describe(r.by), r.at, before.at)}
+// checkSuccessor returns a violation unless r is the next known record after before.
+func (s *stream) checkSuccessor(before, r record) finding {
+	if r.offset <= before.offset {
+		return finding{Anomaly: "record out of order", Wrong: r.observer, Ops: []*checker.Op{before.observer, r.observer}, Message: fmt.Sprintf("%s: offset %d came after offset %d", describe(r.observer), r.offset, before.offset)}
 	}
-	i, _ := slices.BinarySearchFunc(s.known, before.at+1, func(k record, at int64) int { return cmp.Compare(k.at, at) })
-	if skipped := s.known[i]; skipped.at < r.at {
-		return finding{Anomaly: "skipped record", Wrong: r.by, Ops: []*checker.Op{skipped.by, before.by, r.by}, Message: fmt.Sprintf("%s: %q at offset %d was skipped, between offsets %d and %d",
-			describe(r.by), skipped.value, skipped.at, before.at, r.at)}
+	i, _ := slices.BinarySearchFunc(s.known, before.offset+1, func(k record, at int64) int { return cmp.Compare(k.offset, at) })
+	if skipped := s.known[i]; skipped.offset < r.offset {
+		return finding{Anomaly: "skipped record", Wrong: r.observer, Ops: []*checker.Op{skipped.observer, before.observer, r.observer}, Message: fmt.Sprintf("%s: %q at offset %d was skipped, between offsets %d and %d",
+			describe(r.observer), skipped.value, skipped.offset, before.offset, r.offset)}
 	}
 	return finding{}
 }

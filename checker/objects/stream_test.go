@@ -12,9 +12,9 @@ import (
 	"ordeal/world"
 )
 
-// sentAndPolled returns a history of a correct stream. Each operation takes effect at a distinct
+// randomStreamHistory returns a history of a correct stream. Each operation takes effect at a distinct
 // instant. Some sends have no response, and some consumers seek to a random position.
-func sentAndPolled(r *rand.Rand) *checker.History {
+func randomStreamHistory(r *rand.Rand) *checker.History {
 	h := &checker.History{}
 	var records []checker.KV
 	position, offset := map[int]int{}, 0
@@ -56,11 +56,11 @@ func TestStreams(t *testing.T) {
 		require.NoError(t, err)
 		return result
 	}
-	spoiled := 0
+	corrupted := 0
 	for range 5_000 {
-		h := sentAndPolled(r)
+		h := randomStreamHistory(r)
 		result := checkKey(h)
-		require.NotEqual(t, checker.FAIL, result.Verdict, "%v\n%s", result.Reasons, listed(h))
+		require.NotEqual(t, checker.FAIL, result.Verdict, "%v\n%s", result.Reasons, formatHistory(h))
 		for i := range h.Ops {
 			o := &h.Ops[i]
 			if len(o.Pairs) < 3 {
@@ -73,15 +73,15 @@ func TestStreams(t *testing.T) {
 				o.Pairs = wrong
 				known := slices.ContainsFunc(h.Ops, func(s checker.Op) bool { return s.Found && s.Value == whole[1].Value })
 				if known || wrong[1] != whole[2] {
-					require.Equal(t, checker.FAIL, checkKey(h).Verdict, "%d: %v\n%s", o.ID, wrong, listed(h))
-					spoiled++
+					require.Equal(t, checker.FAIL, checkKey(h).Verdict, "%d: %v\n%s", o.ID, wrong, formatHistory(h))
+					corrupted++
 				}
 			}
 			o.Pairs = whole
 			break
 		}
 	}
-	require.Greater(t, spoiled, 1_000)
+	require.Greater(t, corrupted, 1_000)
 }
 
 // TestIDs checks that a duplicate ID is a violation.

@@ -19,7 +19,7 @@ func checkWorkQueue(k *keyed) finding {
 	for _, o := range k.ops {
 		switch {
 		case o.Kind == checker.Enqueue && enqueued[o.Value] != nil:
-			return finding{Doubt: fmt.Sprintf("%q was enqueued twice, but values must be unique", o.Value)}
+			return finding{UndecidedReason: fmt.Sprintf("%q was enqueued twice, but values must be unique", o.Value)}
 		case o.Kind == checker.Enqueue:
 			enqueued[o.Value] = o
 		case o.Kind == checker.Drain && o.Outcome == checker.Ok:
@@ -39,7 +39,7 @@ func checkWorkQueue(k *keyed) finding {
 		}
 		put := enqueued[o.Read]
 		if put == nil || put.Invoke > o.Return {
-			return *k.fromNowhere(o, o.Read)
+			return *k.unknownValueViolation(o, o.Read)
 		}
 		if ack := acked[o.Read]; ack != nil && ack.Return < o.Invoke {
 			return finding{Anomaly: "redelivery after ack", Wrong: o, Ops: []*checker.Op{put, ack, o},
@@ -56,7 +56,7 @@ func checkWorkQueue(k *keyed) finding {
 		}
 	}
 	if len(drains) == 0 {
-		return finding{Inconclusive: true, Doubt: "the queue was never drained, so a lost message would go undetected"}
+		return finding{Inconclusive: true, UndecidedReason: "the queue was never drained, so a lost message would go undetected"}
 	}
 	return finding{}
 }

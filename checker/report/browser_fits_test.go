@@ -10,8 +10,8 @@ import (
 	"ordeal/internal/browsertest"
 )
 
-// brokenWords is a script that returns the words of up to 24 letters that are split across lines.
-const brokenWords = `(() => {
+// splitWordsScript is a script that returns the words of up to 24 letters that are split across lines.
+const splitWordsScript = `(() => {
 	const broken = [], walk = document.createTreeWalker(document.querySelector('main'), NodeFilter.SHOW_TEXT);
 	while (walk.nextNode()) {
 		const node = walk.currentNode;
@@ -27,18 +27,18 @@ const brokenWords = `(() => {
 	return broken;
 })()`
 
-// cutDrawings is a script that counts the drawings and canvases that are clipped.
-const cutDrawings = `[...document.querySelectorAll('.drawn svg, canvas')].filter((n) => {
+// clippedDrawingsScript is a script that counts the drawings and canvases that are clipped.
+const clippedDrawingsScript = `[...document.querySelectorAll('.drawn svg, canvas')].filter((n) => {
 	const box = n.getBoundingClientRect(), around = n.closest('.card, .bar').getBoundingClientRect();
 	return n.checkVisibility() && box.width > 0 && (box.right > around.right + 1 || box.left < around.left - 1);
 }).length`
 
 // requireFits checks that no word is split and no drawing is clipped at any screen size.
-func (b *tab) requireFits(name string) {
-	b.t.Helper()
-	browsertest.OnScreens(b.t, b.ctx, name, func(s browsertest.Screen) {
-		require.Empty(b.t, evaluate[[]string](b, brokenWords), "%s on %s", name, s.Name)
-		require.Zero(b.t, evaluate[int](b, cutDrawings), "%s on %s", name, s.Name)
+func (tb *tab) requireFits(name string) {
+	tb.t.Helper()
+	browsertest.OnScreens(tb.t, tb.ctx, name, func(s browsertest.Screen) {
+		require.Empty(tb.t, evaluate[[]string](tb, splitWordsScript), "%s on %s", name, s.Name)
+		require.Zero(tb.t, evaluate[int](tb, clippedDrawingsScript), "%s on %s", name, s.Name)
 	})
 }
 
@@ -48,8 +48,8 @@ func TestBrowserFitsOtherReports(t *testing.T) {
 	for _, file := range filepath.SplitList(os.Getenv("ORDEAL_REPORTS")) {
 		page, err := os.ReadFile(file)
 		require.NoError(t, err)
-		b := open(t, string(page))
-		b.drawn()
+		b := openReport(t, string(page))
+		b.waitDrawn()
 		b.requireFits(filepath.Base(filepath.Dir(file)))
 		require.Empty(t, b.consoleErrors())
 	}

@@ -38,8 +38,8 @@ type tab struct {
 	console []string
 }
 
-// open loads a report in a headless browser.
-func open(t *testing.T, page string) *tab {
+// openReport loads a report in a headless browser.
+func openReport(t *testing.T, page string) *tab {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "report.html")
 	require.NoError(t, os.WriteFile(file, []byte(page), 0o644))
@@ -56,91 +56,91 @@ func open(t *testing.T, page string) *tab {
 	return b
 }
 
-func (b *tab) logError(text string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.console = append(b.console, text)
+func (tb *tab) logError(text string) {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	tb.console = append(tb.console, text)
 }
 
 // consoleErrors returns the errors that the browser has logged so far.
-func (b *tab) consoleErrors() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return strings.Join(b.console, "\n")
+func (tb *tab) consoleErrors() string {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	return strings.Join(tb.console, "\n")
 }
 
-func (b *tab) do(actions ...chromedp.Action[chromedp.Void]) {
-	b.t.Helper()
-	require.NoError(b.t, chromedp.Do(b.ctx, actions...), "%s", b.consoleErrors())
+func (tb *tab) do(actions ...chromedp.Action[chromedp.Void]) {
+	tb.t.Helper()
+	require.NoError(tb.t, chromedp.Do(tb.ctx, actions...), "%s", tb.consoleErrors())
 }
 
 // evaluate evaluates a JavaScript expression and returns its value.
 func evaluate[T any](b *tab, expression string) T {
 	b.t.Helper()
-	answer, err := chromedp.Run(b.ctx, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
+	result, err := chromedp.Run(b.ctx, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
 	require.NoError(b.t, err, "%s: %s", expression, b.consoleErrors())
-	return answer
+	return result
 }
 
 // await waits until an expression is true. Only the test's own timeout applies.
-func (b *tab) await(expression string) {
-	b.t.Helper()
-	_, err := chromedp.Run(b.ctx, chromedp.Poll[bool](expression, chromedp.WithPollingInterval(20*time.Millisecond), chromedp.WithPollingTimeout(0)))
-	require.NoError(b.t, err, "%s: %s", expression, b.consoleErrors())
+func (tb *tab) await(expression string) {
+	tb.t.Helper()
+	_, err := chromedp.Run(tb.ctx, chromedp.Poll[bool](expression, chromedp.WithPollingInterval(20*time.Millisecond), chromedp.WithPollingTimeout(0)))
+	require.NoError(tb.t, err, "%s: %s", expression, tb.consoleErrors())
 }
 
-// drawn waits until the timeline has been drawn.
-func (b *tab) drawn() {
-	b.t.Helper()
-	b.await(`document.querySelector('#stretch')?.textContent.includes(' to ')`)
+// waitDrawn waits until the timeline has been drawn.
+func (tb *tab) waitDrawn() {
+	tb.t.Helper()
+	tb.await(`document.querySelector('#stretch')?.textContent.includes(' to ')`)
 }
 
-// parts returns the visible sections of the page, from top to bottom.
-func (b *tab) parts() []string {
-	return evaluate[[]string](b, `[...document.querySelectorAll('header, section')].filter((n) => n.getBoundingClientRect().height > 0)
+// visibleSections returns the visible sections of the page, from top to bottom.
+func (tb *tab) visibleSections() []string {
+	return evaluate[[]string](tb, `[...document.querySelectorAll('header, section')].filter((n) => n.getBoundingClientRect().height > 0)
 		.sort((a, b) => a.getBoundingClientRect().top - b.getBoundingClientRect().top).map((n) => n.id || n.tagName.toLowerCase())`)
 }
 
-func (b *tab) text(selector string) string {
-	return evaluate[string](b, fmt.Sprintf("document.querySelector(%q).textContent", selector))
+func (tb *tab) text(selector string) string {
+	return evaluate[string](tb, fmt.Sprintf("document.querySelector(%q).textContent", selector))
 }
 
-// stretch returns the visible time range, in seconds.
-func (b *tab) stretch() (from, to float64) {
-	b.t.Helper()
-	_, err := fmt.Sscanf(b.text("#stretch"), "%f s to %f s", &from, &to)
-	require.NoError(b.t, err)
+// visibleRange returns the visible time range, in seconds.
+func (tb *tab) visibleRange() (from, to float64) {
+	tb.t.Helper()
+	_, err := fmt.Sscanf(tb.text("#stretch"), "%f s to %f s", &from, &to)
+	require.NoError(tb.t, err)
 	return from, to
 }
 
-// shot takes a screenshot of the selected element, or of the whole page if selector is empty. It
+// screenshot takes a screenshot of the selected element, or of the whole page if selector is empty. It
 // saves the image in the directory ORDEAL_SCREENSHOTS, if that is set.
-func (b *tab) shot(name, selector string) image.Image {
-	b.t.Helper()
+func (tb *tab) screenshot(name, selector string) image.Image {
+	tb.t.Helper()
 	take := chromedp.FullScreenshot(100)
 	if selector != "" {
 		take = chromedp.Screenshot(chromedp.CSS(selector))
 	}
-	buf, err := chromedp.Run(b.ctx, take)
-	require.NoError(b.t, err)
+	buf, err := chromedp.Run(tb.ctx, take)
+	require.NoError(tb.t, err)
 	if dir := os.Getenv("ORDEAL_SCREENSHOTS"); dir != "" && name != "" {
-		require.NoError(b.t, os.MkdirAll(dir, 0o755))
-		require.NoError(b.t, os.WriteFile(filepath.Join(dir, name+".png"), buf, 0o644))
+		require.NoError(tb.t, os.MkdirAll(dir, 0o755))
+		require.NoError(tb.t, os.WriteFile(filepath.Join(dir, name+".png"), buf, 0o644))
 	}
 	picture, err := png.Decode(bytes.NewReader(buf))
-	require.NoError(b.t, err)
+	require.NoError(tb.t, err)
 	return picture
 }
 
 // drag drags the mouse across an element. from and to are fractions of its width.
-func (b *tab) drag(selector string, from, to float64) {
-	b.t.Helper()
-	b.do(run(fmt.Sprintf("document.querySelector(%q).scrollIntoView({block: 'center'})", selector)))
-	at := evaluate[struct{ X, Y, W, H float64 }](b, fmt.Sprintf(`(() => { const r = document.querySelector(%q).getBoundingClientRect();
+func (tb *tab) drag(selector string, from, to float64) {
+	tb.t.Helper()
+	tb.do(runScript(fmt.Sprintf("document.querySelector(%q).scrollIntoView({block: 'center'})", selector)))
+	at := evaluate[struct{ X, Y, W, H float64 }](tb, fmt.Sprintf(`(() => { const r = document.querySelector(%q).getBoundingClientRect();
 		return {X: r.x, Y: r.y, W: r.width, H: r.height} })()`, selector))
 	y := at.Y + at.H/3
 	left := chromedp.ButtonLeft
-	b.do(
+	tb.do(
 		chromedp.MouseEvent(input.DispatchMouseEventTypeMousePressed, at.X+from*at.W, y, left, chromedp.ClickCount(1)),
 		chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, at.X+(from+to)/2*at.W, y, left),
 		chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, at.X+to*at.W, y, left),
@@ -148,30 +148,30 @@ func (b *tab) drag(selector string, from, to float64) {
 	)
 }
 
-// choose selects a value in a filter's drop-down list.
-func choose(filter, value string) chromedp.Action[chromedp.Void] {
-	return run(fmt.Sprintf("{ const f = document.getElementById(%q); f.value = %q; f.dispatchEvent(new Event('input')); }", filter, value))
+// selectOption selects a value in a filter's drop-down list.
+func selectOption(filter, value string) chromedp.Action[chromedp.Void] {
+	return runScript(fmt.Sprintf("{ const f = document.getElementById(%q); f.value = %q; f.dispatchEvent(new Event('input')); }", filter, value))
 }
 
-// run runs JavaScript.
-func run(script string) chromedp.Action[chromedp.Void] {
+// runScript runs JavaScript.
+func runScript(script string) chromedp.Action[chromedp.Void] {
 	return chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
 		_, err := chromedp.Evaluate[any](script)(ctx, t)
 		return err
 	})
 }
 
-// painted returns the number of distinct colors in a canvas.
-func (b *tab) painted(selector string) int {
-	return evaluate[int](b, fmt.Sprintf(`(() => { const c = document.querySelector(%q);
+// countColors returns the number of distinct colors in a canvas.
+func (tb *tab) countColors(selector string) int {
+	return evaluate[int](tb, fmt.Sprintf(`(() => { const c = document.querySelector(%q);
 		return new Set(new Uint32Array(c.getContext('2d').getImageData(0, 0, c.width, c.height).data.buffer)).size })()`, selector))
 }
 
 func TestBrowserShowsAnOKRun(t *testing.T) {
 	t.Parallel()
-	b := open(t, render(t, sample(checker.OK)))
-	b.drawn()
-	require.Equal(t, []string{"header", "timeline", "latency", "moves", "faults", "regions", "checks", "run"}, b.parts())
+	b := openReport(t, render(t, sampleRun(checker.OK)))
+	b.waitDrawn()
+	require.Equal(t, []string{"header", "timeline", "latency", "moves", "faults", "regions", "checks", "run"}, b.visibleSections())
 	require.Equal(t, "OK", b.text(".badge"))
 	b.requireFits("report-ok")
 	require.Empty(t, b.consoleErrors())
@@ -181,18 +181,18 @@ func TestBrowserShowsAnOKRun(t *testing.T) {
 // by all other sections.
 func TestBrowserShowsAFailure(t *testing.T) {
 	t.Parallel()
-	d := sample(checker.FAIL)
-	b := open(t, render(t, d))
-	b.drawn()
-	require.Equal(t, []string{"header", "violations", "timeline", "latency", "moves", "faults", "regions", "checks", "run"}, b.parts())
+	d := sampleRun(checker.FAIL)
+	b := openReport(t, render(t, d))
+	b.waitDrawn()
+	require.Equal(t, []string{"header", "violations", "timeline", "latency", "moves", "faults", "regions", "checks", "run"}, b.visibleSections())
 	require.Equal(t, "FAIL", b.text(".badge"))
 	require.Equal(t, len(d.Violations[0].Ops), evaluate[int](b, "document.querySelectorAll('.first .drawn g').length"))
 	require.Equal(t, 1, evaluate[int](b, "document.querySelectorAll('.first .drawn g.subject').length"))
 	for _, panel := range []string{"faults", "river", "clients", "moves"} {
-		require.Greater(t, b.painted("#panel-"+panel+" canvas"), 4, panel)
+		require.Greater(t, b.countColors("#panel-"+panel+" canvas"), 4, panel)
 	}
 	for _, plot := range []string{"latency", "throughput"} {
-		require.Greater(t, b.painted("#plot-"+plot+" canvas"), 4, plot)
+		require.Greater(t, b.countColors("#plot-"+plot+" canvas"), 4, plot)
 	}
 	b.requireFits("report-fail")
 	require.Empty(t, b.consoleErrors())
@@ -201,13 +201,13 @@ func TestBrowserShowsAFailure(t *testing.T) {
 func TestBrowserShowsPorcupineVisualization(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
-	d := sample(checker.FAIL)
+	d := sampleRun(checker.FAIL)
 	require.NotEmpty(t, d.Violations[0].Picture)
-	b := open(t, render(t, d))
-	b.drawn()
-	require.Zero(t, count(b.shot("", "#violations"), porcupineBlue))
+	b := openReport(t, render(t, d))
+	b.waitDrawn()
+	require.Zero(t, countPixels(b.screenshot("", "#violations"), porcupineBlue))
 	b.do(chromedp.Click(chromedp.CSS(".porcupine summary")), chromedp.ScrollIntoView(chromedp.CSS("iframe")))
-	require.Eventually(t, func() bool { return count(b.shot("report-porcupine", "#violations"), porcupineBlue) > 1000 },
+	require.Eventually(t, func() bool { return countPixels(b.screenshot("report-porcupine", "#violations"), porcupineBlue) > 1000 },
 		browsertest.Timeout, 50*time.Millisecond, "pixels in porcupine's color")
 	require.Empty(t, b.consoleErrors())
 }
@@ -215,21 +215,21 @@ func TestBrowserShowsPorcupineVisualization(t *testing.T) {
 func TestBrowserZooms(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
-	b := open(t, render(t, sample(checker.FAIL)))
-	b.drawn()
+	b := openReport(t, render(t, sampleRun(checker.FAIL)))
+	b.waitDrawn()
 	requireStretch := func(from, to float64) {
 		t.Helper()
 		b.await(fmt.Sprintf(`(() => { const [a, b] = document.querySelector('#stretch').textContent.split(' to ').map(parseFloat);
 			return Math.abs(a - %g) < .1 && Math.abs(b - %g) < .1 })()`, from, to))
 	}
-	from, to := b.stretch()
+	from, to := b.visibleRange()
 	require.Less(t, to-from, 1., "the page opens at the violation")
 	b.do(chromedp.Click(chromedp.CSS("#fit")))
 	requireStretch(0, 20)
-	before := b.shot("", "#panel-clients")
+	before := b.screenshot("", "#panel-clients")
 	b.do(chromedp.Click(chromedp.CSS("#in")))
 	requireStretch(5, 15)
-	require.NotEqual(t, before, b.shot("report-zoomed", "#panel-clients"), "the drawing must follow the zoom")
+	require.NotEqual(t, before, b.screenshot("report-zoomed", "#panel-clients"), "the drawing must follow the zoom")
 	b.do(chromedp.Click(chromedp.CSS("#in")))
 	requireStretch(7.5, 12.5)
 	b.do(chromedp.Click(chromedp.CSS("#out")))
@@ -247,7 +247,7 @@ func TestBrowserZooms(t *testing.T) {
 	b.drag("#panel-faults canvas", .5, .9)
 	// The label gutter takes up some of the width.
 	b.await(`(() => { const [a, b] = document.querySelector('#stretch').textContent.split(' to ').map(parseFloat); return a > 8 && b < 14.5 && b > a })()`)
-	b.do(run("scrollTo(0, document.querySelector('#timeline').offsetTop - 300)"), chromedp.DoubleClick(chromedp.CSS("#panel-faults canvas")))
+	b.do(runScript("scrollTo(0, document.querySelector('#timeline').offsetTop - 300)"), chromedp.DoubleClick(chromedp.CSS("#panel-faults canvas")))
 	requireStretch(0, 20)
 	b.drag("#plot-latency .u-over", .5, .75)
 	requireStretch(10, 15)
@@ -259,28 +259,28 @@ func TestBrowserZooms(t *testing.T) {
 func TestBrowserShowsAViolationOnTheTimeline(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
-	d := sample(checker.FAIL)
-	b := open(t, render(t, d))
-	b.drawn()
+	d := sampleRun(checker.FAIL)
+	b := openReport(t, render(t, d))
+	b.waitDrawn()
 	b.do(chromedp.Click(chromedp.CSS(".first .show")))
 	from, to := span(&d.Violations[0])
 	b.await(`!document.querySelector('#stretch').textContent.startsWith('0')`)
-	shownFrom, shownTo := b.stretch()
+	shownFrom, shownTo := b.visibleRange()
 	require.LessOrEqual(t, shownFrom, from.Seconds())
 	require.GreaterOrEqual(t, shownTo, to.Seconds())
 	require.Less(t, shownTo-shownFrom, 5*to.Sub(from).Seconds()+1)
 	require.Equal(t, d.Violations[0].Key, evaluate[string](b, "document.querySelector('#key').value"))
 	require.Regexp(t, fmt.Sprintf(`^%d operations of the counterexample, among \d+ on x$`, len(d.Violations[0].Ops)), b.text("#shown"))
-	b.shot("report-violation-zoomed", "")
+	b.screenshot("report-violation-zoomed", "")
 	require.Empty(t, b.consoleErrors())
 }
 
 func TestBrowserFilters(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
-	d := sample(checker.FAIL)
-	b := open(t, render(t, d))
-	b.drawn()
+	d := sampleRun(checker.FAIL)
+	b := openReport(t, render(t, d))
+	b.waitDrawn()
 	all := len(d.History.Ops)
 	requireShown := func(keep func(o *checker.Op) bool) {
 		t.Helper()
@@ -291,19 +291,19 @@ func TestBrowserFilters(t *testing.T) {
 			}
 		}
 		require.Less(t, n, all)
-		want := fmt.Sprintf("%s of %s operations", grouped(n), grouped(all))
+		want := fmt.Sprintf("%s of %s operations", formatCount(n), formatCount(all))
 		b.await(fmt.Sprintf("document.querySelector('#shown').textContent === %q", want))
 	}
 	b.do(chromedp.Click(chromedp.CSS("#fit")), chromedp.SendKeys(chromedp.CSS("#key"), "x"))
 	requireShown(func(o *checker.Op) bool { return o.Key == "x" })
-	b.do(choose("client", "3"))
+	b.do(selectOption("client", "3"))
 	requireShown(func(o *checker.Op) bool { return o.Key == "x" && o.Client == 3 })
-	b.shot("report-filtered", "")
+	b.screenshot("report-filtered", "")
 	b.do(chromedp.Click(chromedp.CSS("#fit")))
-	b.await(fmt.Sprintf("document.querySelector('#shown').textContent === %q", fmt.Sprintf("%s of %s operations", grouped(all), grouped(all))))
-	b.do(choose("region", "1003"))
+	b.await(fmt.Sprintf("document.querySelector('#shown').textContent === %q", fmt.Sprintf("%s of %s operations", formatCount(all), formatCount(all))))
+	b.do(selectOption("region", "1003"))
 	requireShown(func(o *checker.Op) bool { return o.Region == 1003 })
-	b.do(choose("kind", "put"))
+	b.do(selectOption("kind", "put"))
 	requireShown(func(o *checker.Op) bool { return o.Region == 1003 && o.Kind == checker.Put })
 	require.Equal(t, "get okput okcas okfailedunknown", b.text("#rates"))
 	require.Empty(t, b.consoleErrors())
@@ -312,12 +312,12 @@ func TestBrowserFilters(t *testing.T) {
 func TestBrowserTooltip(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
-	d := sample(checker.FAIL)
-	b := open(t, render(t, d))
-	b.drawn()
+	d := sampleRun(checker.FAIL)
+	b := openReport(t, render(t, d))
+	b.waitDrawn()
 	b.do(chromedp.Click(chromedp.CSS(".first .show")))
 	b.await(`!document.querySelector('#stretch').textContent.startsWith('0')`)
-	b.do(run(`(() => {
+	b.do(runScript(`(() => {
 		const canvas = document.querySelector('#panel-clients canvas'), box = canvas.getBoundingClientRect();
 		for (let y = 2; y < box.height - 20; y += 4) for (let x = 110; x < box.width; x += 3) {
 			canvas.dispatchEvent(new PointerEvent('pointermove', {clientX: box.x + x, clientY: box.y + y, bubbles: true}));
@@ -331,9 +331,9 @@ func TestBrowserTooltip(t *testing.T) {
 func TestBrowserCopies(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
-	d := sample(checker.FAIL)
-	b := open(t, render(t, d))
-	b.drawn()
+	d := sampleRun(checker.FAIL)
+	b := openReport(t, render(t, d))
+	b.waitDrawn()
 	b.do(chromedp.Click(chromedp.CSS(".copy")))
 	b.await(`document.querySelector('.copy').textContent === 'Copied'`)
 	// Paste the copied text.
@@ -351,13 +351,13 @@ func TestBrowserCopies(t *testing.T) {
 func TestBrowserShowsALargeRun(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
-	page := render(t, large(100_000))
-	b := open(t, page)
-	b.drawn()
+	page := render(t, largeRun(100_000))
+	b := openReport(t, page)
+	b.waitDrawn()
 	require.Equal(t, "100\u202f000 of 100\u202f000 operations", b.text("#shown"))
 	require.Less(t, evaluate[int](b, "document.querySelectorAll('*').length"), 2000)
 	t.Logf("%d KiB; drawn %.0f ms after the page was requested", len(page)>>10, evaluate[float64](b, "window.performance.getEntriesByName('drawn')[0].startTime"))
-	b.shot("report-large", "")
+	b.screenshot("report-large", "")
 	require.Empty(t, b.consoleErrors())
 }
 
@@ -365,9 +365,9 @@ func TestBrowserShowsALargeRun(t *testing.T) {
 // tests rely on.
 func TestBrowserLogsErrors(t *testing.T) {
 	t.Parallel()
-	page := strings.Replace(render(t, sample(checker.FAIL)), "</body>", `<script>bugInThePage()</script><img src="http://localhost/forbidden"></body>`, 1)
-	b := open(t, page)
-	b.drawn()
+	page := strings.Replace(render(t, sampleRun(checker.FAIL)), "</body>", `<script>bugInThePage()</script><img src="http://localhost/forbidden"></body>`, 1)
+	b := openReport(t, page)
+	b.waitDrawn()
 	for _, want := range []string{"bugInThePage", "forbidden"} {
 		require.Contains(t, b.consoleErrors(), want)
 	}
@@ -378,11 +378,11 @@ func TestBrowserLogsErrors(t *testing.T) {
 func TestBrowserCorruptTimeline(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
-	page := strings.Replace(render(t, sample(checker.FAIL)), `id="packed">"`, `id="packed">"AAAA`, 1)
-	b := open(t, page)
+	page := strings.Replace(render(t, sampleRun(checker.FAIL)), `id="packed">"`, `id="packed">"AAAA`, 1)
+	b := openReport(t, page)
 	b.await(`document.body.textContent.includes('The timeline cannot be drawn')`)
 	require.Equal(t, "FAIL", b.text(".badge"))
-	require.Contains(t, b.parts(), "violations")
+	require.Contains(t, b.visibleSections(), "violations")
 	require.NotEmpty(t, b.consoleErrors())
 }
 
@@ -390,8 +390,8 @@ func TestBrowserCorruptTimeline(t *testing.T) {
 // not use it.
 var porcupineBlue = color.RGBA{0x42, 0xd1, 0xf5, 0xff}
 
-// count returns the number of pixels of the given color.
-func count(picture image.Image, of color.Color) int {
+// countPixels returns the number of pixels of the given color.
+func countPixels(picture image.Image, of color.Color) int {
 	r, g, b, a := of.RGBA()
 	n := 0
 	for y := picture.Bounds().Min.Y; y < picture.Bounds().Max.Y; y++ {

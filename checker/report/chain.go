@@ -36,9 +36,9 @@ type link struct {
 	At, Kind, What string
 }
 
-// chain returns the causal chain of the first violation: the faults active at the time, any
+// causalChain returns the causal chain of the first violation: the faults active at the time, any
 // invariant that a node violated earlier, and the events of the violation.
-func chain(d *Data) []link {
+func causalChain(d *Data) []link {
 	if len(d.Violations) == 0 {
 		return nil
 	}
@@ -51,7 +51,7 @@ func chain(d *Data) []link {
 	if d.Cause != nil {
 		all = insertByTime(all, link{at: d.Cause.At, Kind: linkInvariant, What: d.Cause.Title()})
 	}
-	if last := lastSuccess(d.History); len(v.Ops) == 0 && last > 0 && v.At.Sub(last) > outageMin && failsAfter(d.History, last) {
+	if last := lastSuccess(d.History); len(v.Ops) == 0 && last > 0 && v.At.Sub(last) > outageMin && hasOpsAfter(d.History, last) {
 		all = insertByTime(all, link{at: last, Kind: linkEvent, What: "last successful operation"})
 	}
 	for _, f := range slices.Backward(faultLinks(d, regionsOf(v), all)) {
@@ -85,8 +85,8 @@ func lastSuccess(h *checker.History) (last world.Time) {
 	return last
 }
 
-// failsAfter reports whether clients invoked operations after the last success.
-func failsAfter(h *checker.History, last world.Time) bool { return h.Ops[len(h.Ops)-1].Invoke > last }
+// hasOpsAfter reports whether clients invoked operations after the last success.
+func hasOpsAfter(h *checker.History, last world.Time) bool { return h.Ops[len(h.Ops)-1].Invoke > last }
 
 // eventLinks returns a link for each event of a violation. The last one is the failure.
 func eventLinks(v *checker.Violation) (all []link) {
@@ -110,10 +110,10 @@ func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
 		}
 	}
 	for _, f := range d.Faults {
-		if !f.TookEffect || f.From() > end || f.To() < begin.Add(-aroundBefore) {
+		if !f.TookEffect || f.From() > end || f.To() < begin.Add(-contextWindow) {
 			continue
 		}
-		of := regionsNamed(f.Evidence)
+		of := regionsInText(f.Evidence)
 		if len(of) > 0 && len(regions) > 0 && !slices.ContainsFunc(of, func(id uint64) bool { return slices.Contains(regions, id) }) {
 			continue
 		}
@@ -127,8 +127,8 @@ func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
 	return all[max(0, len(all)-chainFaultsMax):]
 }
 
-// redundantReason reports whether a reason repeats one of the violations.
-func redundantReason(d *Data, reason string) bool {
+// isRedundantReason reports whether a reason repeats one of the violations.
+func isRedundantReason(d *Data, reason string) bool {
 	return slices.ContainsFunc(d.Violations, func(v checker.Violation) bool {
 		return v.Message != "" && strings.Contains(reason, v.Detail()) || v.Headline != "" && strings.Contains(reason, v.Headline)
 	})

@@ -25,10 +25,10 @@ func TestChain(t *testing.T) {
 			Events: []checker.Event{{At: 6 * second, Text: "store 1 acknowledged a put"}, {At: 7 * second, Text: "store 2 answered"}}}},
 		Cause: &checker.Violation{Check: "two leaders", Message: "at 5.000 s: in region 7", At: 5 * second},
 	}
-	var told []string
-	for _, l := range chain(&d) {
-		told = append(told, l.At+" "+l.Kind+" "+l.What)
+	var got []string
+	for _, l := range causalChain(&d) {
+		got = append(got, l.At+" "+l.Kind+" "+l.What)
 	}
 	require.Equal(t, []string{"2.000 s fault kill store(2): s2 down", "4.000 s fault merge: region 7 became part of region 9",
-		"5.000 s invariant Two leaders: in region 7", "6.000 s event store 1 acknowledged a put", "7.000 s failure store 2 answered"}, told)
+		"5.000 s invariant Two leaders: in region 7", "6.000 s event store 1 acknowledged a put", "7.000 s failure store 2 answered"}, got)
 }

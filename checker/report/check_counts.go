@@ -12,7 +12,7 @@ func (v *view) addChecks(d *Data) {
 			row.Broken = row.Broken || d.Violations[i].Check == l.Title
 		}
 		if l.Times > 0 {
-			row.Times = grouped(int(l.Times))
+			row.Times = formatCount(int(l.Times))
 		}
 		switch {
 		case row.Broken:

@@ -12,15 +12,15 @@ import (
 
 // Dimensions of a drawing, in pixels.
 const (
-	drawnLeft  = 52 // margin for the client names
-	drawnLane  = 78 // the height of a client's lane
-	drawnBox   = 60
-	drawnGap   = 16  // the minimum distance between two instants
-	drawnChar  = 7.3 // the width of a character
-	drawnSmall = 6.2 // the width of a small character
-	drawnPad   = 22
-	// drawnTextMax bounds a line of text in a box, in bytes.
-	drawnTextMax = 43
+	leftMargin     = 52 // margin for the client names
+	laneHeight     = 78 // the height of a client's lane
+	boxHeight      = 60
+	instantGap     = 16  // the minimum distance between two instants
+	charWidth      = 7.3 // the width of a character
+	smallCharWidth = 6.2 // the width of a small character
+	boxPadding     = 22
+	// boxTextMax bounds a line of text in a box, in bytes.
+	boxTextMax = 43
 )
 
 // drawing is a counterexample drawn as one lane per client. The time axis is not to scale: instants
@@ -29,18 +29,18 @@ type drawing struct {
 	Width, Height int
 	// Class is the CSS class for the page width that the drawing needs.
 	Class  string
-	Lanes  []drawnClient
-	Boxes  []drawnOp
-	Arrows []drawnArrow
+	Lanes  []drawingLane
+	Boxes  []drawingBox
+	Arrows []drawingArrow
 }
 
-type drawnClient struct {
+type drawingLane struct {
 	Name    string
 	Y, Text int
 }
 
-// drawnOp is the box of an operation. Open reports that it has no end.
-type drawnOp struct {
+// drawingBox is the box of an operation. Open reports that it has no end.
+type drawingBox struct {
 	X, Y, W              int
 	Call, Answer, Clock  string
 	Class                string
@@ -48,8 +48,8 @@ type drawnOp struct {
 	TextX, Y1, Y2, Y3, H int
 }
 
-// drawnArrow is an ordering constraint between two operations. Line is SVG path data.
-type drawnArrow struct {
+// drawingArrow is an ordering constraint between two operations. Line is SVG path data.
+type drawingArrow struct {
 	Line string
 	// TextX and TextY are the position of the label Why.
 	TextX, TextY int
@@ -63,28 +63,28 @@ func newDrawing(v *checker.Violation) *drawing {
 		return nil
 	}
 	rows, lanes := lanesOf(v)
-	g := &drawing{Lanes: lanes, Height: drawnLane * len(lanes)}
-	x, right := placeMoments(v)
-	g.Width = right + drawnGap
+	g := &drawing{Lanes: lanes, Height: laneHeight * len(lanes)}
+	x, right := layoutInstants(v)
+	g.Width = right + instantGap
 	for i := range v.Ops {
 		o := &v.Ops[i]
-		b := drawnOp{X: x[o.Invoke], Call: clipTo(o.Call(), drawnTextMax), Answer: "→ " + clipTo(o.Response(), drawnTextMax), Clock: drawnClock(o), Class: drawnClass(o)}
-		if b.Open = endless(o); b.Open {
-			b.W = right + drawnGap - b.X
+		b := drawingBox{X: x[o.Invoke], Call: clipTo(o.Call(), boxTextMax), Answer: "→ " + clipTo(o.Response(), boxTextMax), Clock: formatOpTimes(o), Class: opClass(o)}
+		if b.Open = isOpenEnded(o); b.Open {
+			b.W = right + instantGap - b.X
 		} else {
 			b.W = x[o.Return] - b.X
 		}
 		if o.ID != 0 && o.ID == v.Wrong {
 			b.Class += " subject"
 		}
-		top := drawnLane*rows[i] + (drawnLane-drawnBox)/2
-		b.Y, b.H, b.TextX, b.Y1, b.Y2, b.Y3 = top, drawnBox, b.X+drawnPad/2, top+20, top+37, top+52
+		top := laneHeight*rows[i] + (laneHeight-boxHeight)/2
+		b.Y, b.H, b.TextX, b.Y1, b.Y2, b.Y3 = top, boxHeight, b.X+boxPadding/2, top+20, top+37, top+52
 		g.Boxes = append(g.Boxes, b)
 	}
 	for i, a := range v.Arrows {
 		arrow := newArrow(&g.Boxes[a.From], &g.Boxes[a.To], i, a.Why)
 		g.Arrows = append(g.Arrows, arrow)
-		g.Width = max(g.Width, arrow.TextX+int(drawnSmall*float64(len(a.Why)))+drawnPad)
+		g.Width = max(g.Width, arrow.TextX+int(smallCharWidth*float64(len(a.Why)))+boxPadding)
 	}
 	g.Class = widthClass(g.Width)
 	return g
@@ -106,7 +106,7 @@ func widthClass(width int) string {
 // lanesOf assigns each operation a row. A client's operations share a row unless they overlap, as
 // those of one transaction do. Clients are ordered by their first operation, so that time runs down
 // as well as to the right.
-func lanesOf(v *checker.Violation) (rows []int, lanes []drawnClient) {
+func lanesOf(v *checker.Violation) (rows []int, lanes []drawingLane) {
 	var clients []int
 	for i := range v.Ops {
 		if c := v.Ops[i].Client; !slices.Contains(clients, c) {
@@ -122,12 +122,12 @@ func lanesOf(v *checker.Violation) (rows []int, lanes []drawnClient) {
 			if o.Client != c {
 				continue
 			}
-			free := func(l *checker.Op) bool { return !endless(l) && l.Return <= o.Invoke && l.Invoke < o.Invoke }
+			free := func(l *checker.Op) bool { return !isOpenEnded(l) && l.Return <= o.Invoke && l.Invoke < o.Invoke }
 			row := first + slices.IndexFunc(last[first:], free)
 			if row < first {
 				row = len(last)
 				last = append(last, nil)
-				lanes = append(lanes, drawnClient{Y: drawnLane*row + drawnLane/2, Text: drawnLane*row + drawnLane/2 + 4})
+				lanes = append(lanes, drawingLane{Y: laneHeight*row + laneHeight/2, Text: laneHeight*row + laneHeight/2 + 4})
 			}
 			rows[i], last[row] = row, o
 		}
@@ -138,13 +138,13 @@ func lanesOf(v *checker.Violation) (rows []int, lanes []drawnClient) {
 
 // newArrow returns the i-th arrow. It runs directly to a box that starts later, and otherwise loops
 // around on the right, further out for larger i.
-func newArrow(from, to *drawnOp, i int, why string) drawnArrow {
+func newArrow(from, to *drawingBox, i int, why string) drawingArrow {
 	x1, y1, x2, y2 := from.X+from.W, from.Y+from.H/2, to.X, to.Y+to.H/2
-	bend1, bend2 := x1+drawnGap, x2-drawnGap
-	a := drawnArrow{TextX: (x1 + x2) / 2, TextY: (y1+y2)/2 + 4, Why: why}
-	if x2 < x1+drawnGap {
+	bend1, bend2 := x1+instantGap, x2-instantGap
+	a := drawingArrow{TextX: (x1 + x2) / 2, TextY: (y1+y2)/2 + 4, Why: why}
+	if x2 < x1+instantGap {
 		x2 = to.X + to.W
-		bend1 = max(x1, x2) + drawnLane*(i+1)
+		bend1 = max(x1, x2) + laneHeight*(i+1)
 		bend2 = bend1
 		a.TextX = (x1+x2)/8 + bend1*3/4 + 4 // the apex of the curve
 	}
@@ -152,47 +152,49 @@ func newArrow(from, to *drawnOp, i int, why string) drawnArrow {
 	return a
 }
 
-// placeMoments assigns each instant the smallest x at which the text of all operations that end
+// layoutInstants assigns each instant the smallest x at which the text of all operations that end
 // there fits. It also returns the right edge.
-func placeMoments(v *checker.Violation) (x map[world.Time]int, right int) {
-	var moments []world.Time
+func layoutInstants(v *checker.Violation) (x map[world.Time]int, right int) {
+	var instants []world.Time
 	for i := range v.Ops {
-		moments = append(moments, v.Ops[i].Invoke)
-		if !endless(&v.Ops[i]) {
-			moments = append(moments, v.Ops[i].Return)
+		instants = append(instants, v.Ops[i].Invoke)
+		if !isOpenEnded(&v.Ops[i]) {
+			instants = append(instants, v.Ops[i].Return)
 		}
 	}
-	slices.Sort(moments)
+	slices.Sort(instants)
 	x = map[world.Time]int{}
-	at := drawnLeft
-	for _, t := range slices.Compact(moments) {
+	at := leftMargin
+	for _, t := range slices.Compact(instants) {
 		for i := range v.Ops {
-			if o := &v.Ops[i]; !endless(o) && o.Return == t && o.Invoke < t {
+			if o := &v.Ops[i]; !isOpenEnded(o) && o.Return == t && o.Invoke < t {
 				at = max(at, x[o.Invoke]+textWidth(o))
 			}
 		}
 		x[t] = at
-		at += drawnGap
+		at += instantGap
 	}
-	right = at - drawnGap
+	right = at - instantGap
 	for i := range v.Ops {
-		if o := &v.Ops[i]; endless(o) || o.Invoke == o.Return {
+		if o := &v.Ops[i]; isOpenEnded(o) || o.Invoke == o.Return {
 			right = max(right, x[o.Invoke]+textWidth(o))
 		}
 	}
 	return x, right
 }
 
-// endless reports whether an operation may take effect at any later time.
-func endless(o *checker.Op) bool { return o.Outcome == checker.Unknown || o.Return == checker.Never }
+// isOpenEnded reports whether an operation may take effect at any later time.
+func isOpenEnded(o *checker.Op) bool {
+	return o.Outcome == checker.Unknown || o.Return == checker.Never
+}
 
 // textWidth returns the width of an operation's text.
 func textWidth(o *checker.Op) int {
-	letters := max(utf8.RuneCountInString(clipTo(o.Call(), drawnTextMax)), 2+utf8.RuneCountInString(clipTo(o.Response(), drawnTextMax)))
-	return int(max(float64(letters)*drawnChar, float64(utf8.RuneCountInString(drawnClock(o)))*drawnSmall)) + drawnPad
+	letters := max(utf8.RuneCountInString(clipTo(o.Call(), boxTextMax)), 2+utf8.RuneCountInString(clipTo(o.Response(), boxTextMax)))
+	return int(max(float64(letters)*charWidth, float64(utf8.RuneCountInString(formatOpTimes(o)))*smallCharWidth)) + boxPadding
 }
 
-func drawnClock(o *checker.Op) string {
+func formatOpTimes(o *checker.Op) string {
 	from := strings.TrimSuffix(checker.Clock(o.Invoke), " s")
 	if o.Return == checker.Never {
 		return from + " s, still open"
@@ -200,7 +202,7 @@ func drawnClock(o *checker.Op) string {
 	return from + " – " + checker.Clock(o.Return)
 }
 
-func drawnClass(o *checker.Op) string {
+func opClass(o *checker.Op) string {
 	switch {
 	case o.Outcome != checker.Ok:
 		return string(o.Outcome)

@@ -68,7 +68,7 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 	}
 	regions, nodes := regionsOf(v), []string(nil)
 	if len(regions) == 0 {
-		for _, m := range storeNamed.FindAllStringSubmatch(v.Message, -1) {
+		for _, m := range storePattern.FindAllStringSubmatch(v.Message, -1) {
 			nodes = append(nodes, "s"+m[1])
 		}
 	}
@@ -86,7 +86,7 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 		near = others
 	}
 	var rows []logRow
-	for _, i := range nearest(d.Logs, near, []timeRange{when}, logAroundMax) {
+	for _, i := range nearestLines(d.Logs, near, []timeRange{when}, logAroundMax) {
 		l := &d.Logs[i]
 		row := logRow{At: fmt.Sprintf("%.6f s", l.At.Seconds()), Node: clip(l.Node), Text: logText(l)}
 		if l.Region != 0 {
@@ -97,14 +97,14 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 	return rows
 }
 
-// nearest returns at most limit of the given line indexes, preferring those nearest to any of the
+// nearestLines returns at most limit of the given line indexes, preferring those nearest to any of the
 // ranges, sorted by time.
-func nearest(all []nodelog.Line, of []int, stretches []timeRange, limit int) []int {
+func nearestLines(all []nodelog.Line, of []int, ranges []timeRange, limit int) []int {
 	if len(of) > limit {
 		distance := make([]time.Duration, len(all))
 		for _, i := range of {
 			distance[i] = math.MaxInt64
-			for _, s := range stretches {
+			for _, s := range ranges {
 				distance[i] = min(distance[i], s.distance(all[i].At))
 			}
 		}
@@ -120,19 +120,19 @@ func logText(l *nodelog.Line) string {
 	return clipTo(strings.Join(strings.Fields(l.Message()), " "), logLineMax)
 }
 
-// logs fills the columns with at most limit lines. If there is no violation, the last lines are
+// packLogs fills the columns with at most limit lines. If there is no violation, the last lines are
 // kept.
-func (p *packed) logs(d *Data, regions *names[uint64], limit int) {
+func (p *timelineData) packLogs(d *Data, regions *dictionary[uint64], limit int) {
 	c := &p.Logs
 	*c = logColumns{All: len(d.Logs), Nodes: []string{}, At: []int64{}, Node: []int{}, Region: []int{}}
-	var stretches []timeRange
+	var ranges []timeRange
 	for i := range d.Violations {
-		if s, known := timeRangeOf(&d.Violations[i]); known && len(stretches) < violationsMax {
-			stretches = append(stretches, s)
+		if s, known := timeRangeOf(&d.Violations[i]); known && len(ranges) < violationsMax {
+			ranges = append(ranges, s)
 		}
 	}
-	if len(stretches) == 0 {
-		stretches = []timeRange{{checker.Never, checker.Never}}
+	if len(ranges) == 0 {
+		ranges = []timeRange{{checker.Never, checker.Never}}
 	}
 	all, size := make([]int, len(d.Logs)), 0
 	for i := range d.Logs {
@@ -142,27 +142,27 @@ func (p *packed) logs(d *Data, regions *names[uint64], limit int) {
 	if size > logBytesMax {
 		limit = min(limit, logBytesMax/logLineMax)
 	}
-	kept := nearest(d.Logs, all, stretches, limit)
+	kept := nearestLines(d.Logs, all, ranges, limit)
 	var nodes []string
 	for _, i := range kept {
 		nodes = append(nodes, clip(d.Logs[i].Node))
 	}
-	who := newNames(nodes)
-	c.Nodes = who.all
+	nodeNames := newDictionary(nodes)
+	c.Nodes = nodeNames.all
 	var text strings.Builder
 	for _, i := range kept {
 		l := &d.Logs[i]
-		c.At, c.Node = append(c.At, micros(l.At-beginning(d))), append(c.Node, who.index(clip(l.Node)))
+		c.At, c.Node = append(c.At, micros(l.At-timelineStart(d))), append(c.Node, nodeNames.index(clip(l.Node)))
 		c.Region = append(c.Region, regions.index(l.Region))
 		text.WriteString(logText(l) + "\n")
 	}
 	c.Text = text.String()
 }
 
-// logsLeftOut returns a note on the omitted lines, or "" if none were omitted.
-func logsLeftOut(all, kept int) string {
+// omittedLogsNote returns a note on the omitted lines, or "" if none were omitted.
+func omittedLogsNote(all, kept int) string {
 	if all == kept {
 		return ""
 	}
-	return fmt.Sprintf("Showing %s of %s lines: those nearest to the violations, or else the latest.", grouped(kept), grouped(all))
+	return fmt.Sprintf("Showing %s of %s lines: those nearest to the violations, or else the latest.", formatCount(kept), formatCount(all))
 }

@@ -14,9 +14,9 @@ import (
 	"ordeal/world/nodelog"
 )
 
-// chatty returns a run whose three nodes together log one line per millisecond.
-func chatty(verdict checker.Verdict) Data {
-	d := sample(verdict)
+// sampleWithLogs returns a run whose three nodes together log one line per millisecond.
+func sampleWithLogs(verdict checker.Verdict) Data {
+	d := sampleRun(verdict)
 	for at := world.Time(0); at < 20*second; at += world.Time(time.Millisecond) {
 		n := int(at / world.Time(time.Millisecond))
 		d.Logs = append(d.Logs, nodelog.Line{
@@ -28,7 +28,7 @@ func chatty(verdict checker.Verdict) Data {
 
 func TestLogsAroundAViolation(t *testing.T) {
 	t.Parallel()
-	d := chatty(checker.FAIL)
+	d := sampleWithLogs(checker.FAIL)
 	d.Logs = append(d.Logs, nodelog.Line{Node: "pd", At: d.Violations[0].Ops[0].Invoke, Text: "of no region,\nin two lines"})
 	rows := logsAround(&d, &d.Violations[0])
 	require.Len(t, rows, logAroundMax)
@@ -50,7 +50,7 @@ func TestLogsAroundAViolation(t *testing.T) {
 // volume.
 func TestLogsAreBounded(t *testing.T) {
 	t.Parallel()
-	d := large(testutil.Size(10_000, 100_000))
+	d := largeRun(testutil.Size(10_000, 100_000))
 	d.Verdict, d.Violations = checker.FAIL, []checker.Violation{{Check: "x", Message: "x", At: 3 * second}}
 	lines := testutil.Size(80_000, 400_000)
 	for i := range lines {
@@ -60,7 +60,7 @@ func TestLogsAreBounded(t *testing.T) {
 	html := render(t, d)
 	require.Less(t, len(html), 8<<20)
 	require.Contains(t, html, fmt.Sprint(lines/1000, "\u202f000 lines: those nearest"))
-	p := unpacked(t, d, opsDrawnMax)
+	p := packAndDecode(t, d, opsDrawnMax)
 	require.NotEmpty(t, p.Logs.At)
 	require.LessOrEqual(t, len(p.Logs.Text), logBytesMax+2*logBytesMax/logLineMax*len("…"))
 	require.Less(t, p.Logs.At[0], int64(3e6))
@@ -70,15 +70,15 @@ func TestLogsAreBounded(t *testing.T) {
 func TestBrowserShowsLogs(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
-	b := open(t, render(t, chatty(checker.FAIL)))
-	b.drawn()
-	require.Contains(t, b.parts(), "logs")
-	b.do(run("document.querySelector('.first .show').click()"))
+	b := openReport(t, render(t, sampleWithLogs(checker.FAIL)))
+	b.waitDrawn()
+	require.Contains(t, b.visibleSections(), "logs")
+	b.do(runScript("document.querySelector('.first .show').click()"))
 	b.await(`document.querySelector('#lines li') && !document.querySelector('#stretch').textContent.startsWith('0')`)
-	from, to := b.stretch()
+	from, to := b.visibleRange()
 	b.await(fmt.Sprintf(`[...document.querySelectorAll('#lines time')].map((t) => parseFloat(t.textContent))
 			.every((t) => t >= %g && t <= %g)`, from-.01, to+.01))
-	b.do(choose("region", "1003"), choose("node", "s2"))
+	b.do(selectOption("region", "1003"), selectOption("node", "s2"))
 	b.await(`[...document.querySelectorAll('#lines li')].every((l) => l.textContent.includes('s2region 1003'))`)
 	b.requireFits("report-logs")
 	require.Empty(t, b.consoleErrors())

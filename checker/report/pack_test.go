@@ -13,22 +13,22 @@ import (
 	"ordeal/world"
 )
 
-// unpacked packs the timeline and decodes it as the page's script does.
-func unpacked(t *testing.T, d Data, operations int) packed {
+// packAndDecode packs the timeline and decodes it as the page's script does.
+func packAndDecode(t *testing.T, d Data, operations int) timelineData {
 	t.Helper()
-	text, _, _, err := pack(&d, sizes{operations: operations, logs: logLinesMax})
+	text, _, _, err := pack(&d, pageLimits{operations: operations, logs: logLinesMax})
 	require.NoError(t, err)
 	zip, err := gzip.NewReader(base64.NewDecoder(base64.RawURLEncoding, strings.NewReader(text)))
 	require.NoError(t, err)
-	var p packed
+	var p timelineData
 	require.NoError(t, json.NewDecoder(zip).Decode(&p))
 	return p
 }
 
 func TestPackKeepsEveryOperation(t *testing.T) {
 	t.Parallel()
-	d := sample(checker.FAIL)
-	p := unpacked(t, d, opsDrawnMax)
+	d := sampleRun(checker.FAIL)
+	p := packAndDecode(t, d, opsDrawnMax)
 	lines := strings.Split(p.Ops.Text, "\n")
 	require.Len(t, p.Ops.At, len(d.History.Ops))
 	at := int64(0)
@@ -52,12 +52,12 @@ func TestPackKeepsEveryOperation(t *testing.T) {
 // and that the page reports the sampling.
 func TestPackSamplesSuccessfulOps(t *testing.T) {
 	t.Parallel()
-	d := sample(checker.FAIL)
-	p := unpacked(t, d, 300)
+	d := sampleRun(checker.FAIL)
+	p := packAndDecode(t, d, 300)
 	require.Greater(t, p.Ops.Weight, 10)
 	counts := d.History.Count()
-	require.Less(t, len(p.Ops.At), counts.Failed+counts.Unknown+counts.Ok/p.Ops.Weight+300/wholeShare+10)
-	require.Equal(t, 300/wholeShare/2*2, p.Ops.Whole[1]-p.Ops.Whole[0], "all operations near the violation must be kept")
+	require.Less(t, len(p.Ops.At), counts.Failed+counts.Unknown+counts.Ok/p.Ops.Weight+300/unsampledDivisor+10)
+	require.Equal(t, 300/unsampledDivisor/2*2, p.Ops.Whole[1]-p.Ops.Whole[0], "all operations near the violation must be kept")
 	notOk := 0
 	for _, o := range p.Ops.Outcome {
 		if o != 0 {
@@ -66,7 +66,7 @@ func TestPackSamplesSuccessfulOps(t *testing.T) {
 	}
 	require.Equal(t, counts.Failed+counts.Unknown, notOk)
 	require.Len(t, p.Marks[0].Ops, len(d.Violations[0].Ops))
-	v, err := newView(&d, sizes{operations: 300})
+	v, err := newView(&d, pageLimits{operations: 300})
 	require.NoError(t, err)
 	require.Contains(t, v.Drawn, "operations are drawn: all that were not ok")
 }
@@ -80,7 +80,7 @@ func TestLeaderMap(t *testing.T) {
 			{Region: 2, Start: []byte("m"), From: 2 * second, To: 8 * second}, {Region: 1, From: 8 * second, To: Open}},
 		Leaders: []Leader{{Region: 1, Store: 3, From: second, Term: 6}, {Region: 2, Store: 1, From: 3 * second, Term: 6}, {Region: 2, Store: 2, From: 5 * second, Term: 7}},
 	}
-	p := unpacked(t, d, 1)
+	p := packAndDecode(t, d, 1)
 	r := p.River
 	require.Equal(t, []string{`"m"`}, r.Borders)
 	type piece struct {
@@ -100,13 +100,13 @@ func TestLeaderMap(t *testing.T) {
 // TestLeaderMapManyRegions checks that the leader map includes every region of a large cluster.
 func TestLeaderMapManyRegions(t *testing.T) {
 	t.Parallel()
-	d := sample(checker.OK)
+	d := sampleRun(checker.OK)
 	d.Ranges, d.Regions, d.Leaders = nil, nil, nil
 	for id := range uint64(10_000) {
 		d.Ranges = append(d.Ranges, Range{Region: id + 1, Start: []byte{byte(id >> 8), byte(id)}, End: []byte{byte((id + 1) >> 8), byte(id + 1)}, To: Open})
 		d.Leaders = append(d.Leaders, Leader{Region: id + 1, Store: 1, From: second})
 	}
-	p := unpacked(t, d, opsDrawnMax)
+	p := packAndDecode(t, d, opsDrawnMax)
 	require.Len(t, p.River.Region, 20_000)
 	require.Zero(t, p.River.Lost)
 	require.Less(t, len(render(t, d)), 2<<20)
@@ -118,18 +118,18 @@ func TestViolationContext(t *testing.T) {
 	t.Parallel()
 	put := checker.Op{Client: 1, Kind: checker.Put, Key: "x", Invoke: 1, Return: 2, Outcome: checker.Ok, Region: 5, Term: 7, ApplyIndex: 9}
 	get := checker.Op{Client: 2, Kind: checker.Get, Key: "x", Invoke: 3, Return: 4, Outcome: checker.Ok, Region: 5, Term: 7, ApplyIndex: 8}
-	tell := func() string {
+	describe := func() string {
 		v := checker.Violation{Key: "x", Ops: []checker.Op{put, get}}
 		checker.Explain(&v, &checker.History{Ops: []checker.Op{put, get}})
 		d := &Data{Faults: []world.FaultRecord{{Fault: "kill(s1)", AtS: 2e-9, HealS: 3e-9, Evidence: "down"}, {Fault: "nightfall", AtS: 9, HealS: 9}}}
-		return strings.Join(append(around(d, &v), v.Headline), "\n")
+		return strings.Join(append(violationContext(d, &v), v.Headline), "\n")
 	}
 	put.ID, get.ID = 1, 2
-	require.Contains(t, tell(), "Stale read: region 5 served a read as of index 8 after region 5 had acknowledged a put at index 9")
-	require.Contains(t, tell(), "Fault kill(s1), 2 ns to 3 ns: down.")
-	require.NotContains(t, tell(), "nightfall")
+	require.Contains(t, describe(), "Stale read: region 5 served a read as of index 8 after region 5 had acknowledged a put at index 9")
+	require.Contains(t, describe(), "Fault kill(s1), 2 ns to 3 ns: down.")
+	require.NotContains(t, describe(), "nightfall")
 	get.Term = 6
-	require.Contains(t, tell(), "Stale read: region 5 served a read from term 6")
+	require.Contains(t, describe(), "Stale read: region 5 served a read from term 6")
 	get.Term, get.ApplyIndex = 7, 9
-	require.NotContains(t, tell(), "Stale read")
+	require.NotContains(t, describe(), "Stale read")
 }

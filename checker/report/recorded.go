@@ -11,18 +11,18 @@ import (
 // axis has microsecond resolution.
 const spanMin = 100 * time.Microsecond
 
-// recorded fills in the summary of an imported history.
-func (v *view) recorded(d *Data) {
+// addImportSummary fills in the summary of an imported history.
+func (v *view) addImportSummary(d *Data) {
 	v.Chips = []pair{{"history", clip(d.Source)}, {"checked as", d.Workload}}
 	if d.History != nil {
 		c := d.History.Count()
-		v.Chips = append(v.Chips, pair{"operations", grouped(c.Total())}, pair{"unknown", grouped(c.Unknown)})
+		v.Chips = append(v.Chips, pair{"operations", formatCount(c.Total())}, pair{"unknown", formatCount(c.Unknown)})
 	}
 	v.Run = []pair{{"history", clip(d.Source)}, {"checked as", d.Workload}}
 }
 
-// timed reports whether h has timestamps that span at least spanMin.
-func timed(h *checker.History) bool {
+// hasTimestamps reports whether h has timestamps that span at least spanMin.
+func hasTimestamps(h *checker.History) bool {
 	if h == nil || len(h.Ops) == 0 {
 		return false
 	}
@@ -32,14 +32,14 @@ func timed(h *checker.History) bool {
 		if _, timeless := checker.FilePosition(o.Invoke); timeless {
 			return false
 		}
-		first, last = min(first, o.Invoke), max(last, moment(o))
+		first, last = min(first, o.Invoke), max(last, opTime(o))
 	}
 	return last.Sub(first) >= spanMin
 }
 
-// beginning returns the start of the timeline. The clock of an imported history may have started
+// timelineStart returns the start of the timeline. The clock of an imported history may have started
 // long before its first operation.
-func beginning(d *Data) world.Time {
+func timelineStart(d *Data) world.Time {
 	if d.Source == "" || d.History == nil || len(d.History.Ops) == 0 {
 		return 0
 	}

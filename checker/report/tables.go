@@ -13,8 +13,8 @@ import (
 // bucket aggregates operations.
 type bucket struct {
 	checker.Counts
-	// took holds the latencies of the successful operations, in seconds.
-	took []float64
+	// latencies holds the latencies of the successful operations, in seconds.
+	latencies []float64
 }
 
 // percentile returns the p-quantile (0 to 1) of sorted values, or 0 if there are none.
@@ -25,8 +25,8 @@ func percentile(sorted []float64, p float64) float64 {
 	return sorted[min(int(p*float64(len(sorted))), len(sorted)-1)]
 }
 
-// seconds formats a duration given in seconds, choosing a suitable unit.
-func seconds(s float64) string {
+// formatSeconds formats a duration given in seconds, choosing a suitable unit.
+func formatSeconds(s float64) string {
 	switch {
 	case s == 0:
 		return "–"
@@ -62,7 +62,7 @@ func kindRows(h *checker.History) []kindRow {
 			}
 			b.Add(o.Outcome)
 			if o.Outcome == checker.Ok {
-				b.took = append(b.took, o.Return.Sub(o.Invoke).Seconds())
+				b.latencies = append(b.latencies, o.Return.Sub(o.Invoke).Seconds())
 			}
 		}
 	}
@@ -76,13 +76,13 @@ func kindRows(h *checker.History) []kindRow {
 }
 
 func (b *bucket) row(kind string) kindRow {
-	slices.Sort(b.took)
-	return kindRow{Kind: kind, Total: grouped(b.Total()), Ok: grouped(b.Ok), Failed: grouped(b.Failed), Unknown: grouped(b.Unknown),
-		P50: seconds(percentile(b.took, 0.5)), P99: seconds(percentile(b.took, 0.99)), Max: seconds(percentile(b.took, 1))}
+	slices.Sort(b.latencies)
+	return kindRow{Kind: kind, Total: formatCount(b.Total()), Ok: formatCount(b.Ok), Failed: formatCount(b.Failed), Unknown: formatCount(b.Unknown),
+		P50: formatSeconds(percentile(b.latencies, 0.5)), P99: formatSeconds(percentile(b.latencies, 0.99)), Max: formatSeconds(percentile(b.latencies, 1))}
 }
 
-// moveRows counts operators by kind, most frequent first.
-func moveRows(all []Operator) []moveRow {
+// operatorRows counts operators by kind, most frequent first.
+func operatorRows(all []Operator) []operatorRow {
 	byKind := map[string][]*Operator{}
 	var kinds []string
 	for i := range all {
@@ -95,14 +95,14 @@ func moveRows(all []Operator) []moveRow {
 	slices.SortFunc(kinds, func(a, b string) int {
 		return cmp.Or(cmp.Compare(len(byKind[b]), len(byKind[a])), cmp.Compare(a, b))
 	})
-	var rows []moveRow
-	for _, k := range kinds[:min(len(kinds), moveRowsMax)] {
-		rows = append(rows, newMoveRow(k, byKind[k]))
+	var rows []operatorRow
+	for _, k := range kinds[:min(len(kinds), operatorRowsMax)] {
+		rows = append(rows, newOperatorRow(k, byKind[k]))
 	}
 	return rows
 }
 
-func newMoveRow(kind string, all []*Operator) moveRow {
+func newOperatorRow(kind string, all []*Operator) operatorRow {
 	finished, others := 0, map[string]int{}
 	var took []float64
 	for _, o := range all {
@@ -119,8 +119,8 @@ func newMoveRow(kind string, all []*Operator) moveRow {
 	slices.Sort(took)
 	var rest []string
 	for _, how := range slices.Sorted(maps.Keys(others)) {
-		rest = append(rest, fmt.Sprintf("%s %s", grouped(others[how]), how))
+		rest = append(rest, fmt.Sprintf("%s %s", formatCount(others[how]), how))
 	}
-	return moveRow{Kind: clip(kind), Total: grouped(len(all)), Finished: grouped(finished), Other: strings.Join(rest, ", "),
-		Median: seconds(percentile(took, 0.5)), Example: clip(all[0].describe())}
+	return operatorRow{Kind: clip(kind), Total: formatCount(len(all)), Finished: formatCount(finished), Other: strings.Join(rest, ", "),
+		Median: formatSeconds(percentile(took, 0.5)), Example: clip(all[0].describe())}
 }

@@ -10,8 +10,8 @@ import (
 	"ordeal/checker"
 )
 
-// skew returns a violation in which two transactions miss each other's appends.
-func skew() checker.Violation {
+// writeSkewViolation returns a violation in which two transactions miss each other's appends.
+func writeSkewViolation() checker.Violation {
 	op := func(client int, kind checker.OpKind, key, value string) checker.Op {
 		return checker.Op{ID: client, Client: client, Kind: kind, Key: key, Value: value, Invoke: 1e9, Return: 2e9 + 1e8, Outcome: checker.Ok}
 	}
@@ -24,7 +24,7 @@ func skew() checker.Violation {
 // arrows connect the boxes.
 func TestTransactionsAreDrawn(t *testing.T) {
 	t.Parallel()
-	v := skew()
+	v := writeSkewViolation()
 	g := newDrawing(&v)
 	require.Len(t, g.Lanes, 4)
 	require.Equal(t, []string{"c1", "", "c2", ""}, []string{g.Lanes[0].Name, g.Lanes[1].Name, g.Lanes[2].Name, g.Lanes[3].Name})

@@ -16,17 +16,17 @@ import (
 const (
 	violationsMax = 10
 	// opsMax is the maximum number of operations listed for one violation.
-	opsMax        = 60
-	picturesMax   = 3
-	pictureMax    = 384 << 10 // bytes
-	faultRowsMax  = 400
-	regionRowsMax = 400
-	reasonsMax    = 20
-	moveRowsMax   = 30
+	opsMax          = 60
+	picturesMax     = 3
+	pictureMax      = 384 << 10 // bytes
+	faultRowsMax    = 400
+	regionRowsMax   = 400
+	reasonsMax      = 20
+	operatorRowsMax = 30
 	// regionChoicesMax is the maximum number of regions in the filter.
 	regionChoicesMax = 500
-	// colors is the number of colors that the style sheet defines for stores and fault kinds.
-	colors = 9
+	// paletteSize is the number of colors that the style sheet defines for stores and fault kinds.
+	paletteSize = 9
 	// textMax bounds any caller-supplied text, in bytes.
 	textMax = 600
 )
@@ -62,7 +62,7 @@ type view struct {
 	LogsKept string
 
 	Kinds      []kindRow
-	Moves      []moveRow
+	Moves      []operatorRow
 	MovesLost  int
 	Faults     []faultRow
 	MoreFaults int
@@ -115,8 +115,8 @@ type faultRow struct {
 	TookEffect                      bool
 }
 
-// moveRow summarizes PD's operators of one kind.
-type moveRow struct {
+// operatorRow summarizes PD's operators of one kind.
+type operatorRow struct {
 	Kind, Total, Finished, Other, Median, Example string
 }
 
@@ -130,7 +130,7 @@ type regionRow struct {
 	ID, Range, Epoch, Peers, Leader, Term string
 }
 
-func newView(d *Data, size sizes) (*view, error) {
+func newView(d *Data, size pageLimits) (*view, error) {
 	v := &view{CSS: template.CSS(styles), Library: template.JS(library), JS: template.JS(scripts), Verdict: string(d.Verdict),
 		Class: strings.ToLower(string(d.Verdict)), Headline: headline(d)}
 	v.Title = fmt.Sprintf("%s · %s · seed %d · Ordeal", d.Verdict, d.Workload, d.Seed)
@@ -139,31 +139,31 @@ func newView(d *Data, size sizes) (*view, error) {
 		v.Title = fmt.Sprintf("%s · %s · %s · Ordeal", d.Verdict, d.Workload, clip(d.Source))
 	}
 	v.Order, v.MoreOrder = opRows(&checker.Violation{Ops: d.Order}), d.OrderLost
-	v.failure(d)
+	v.addFailure(d)
 	for _, full := range d.Reasons[:min(len(d.Reasons), reasonsMax)] {
-		if r := clip(full); r != v.Lead && r != v.Headline && !redundantReason(d, full) {
+		if r := clip(full); r != v.Lead && r != v.Headline && !isRedundantReason(d, full) {
 			v.Reasons = append(v.Reasons, r)
 		}
 	}
 	v.addChecks(d)
-	v.violations(d, size)
+	v.addViolations(d, size)
 	v.Kinds = kindRows(d.History)
-	v.Moves = moveRows(d.Operators)
+	v.Moves = operatorRows(d.Operators)
 	v.MovesLost = d.OperatorsLost
-	v.faults(d)
-	v.regions(d)
-	v.run(d)
-	return v, v.timeline(d, size)
+	v.addFaults(d)
+	v.addRegions(d)
+	v.addRunSummary(d)
+	return v, v.addTimeline(d, size)
 }
 
-// failure fills in the top of the page: the causal chain of the first violation, and the check that
+// addFailure fills in the top of the page: the causal chain of the first violation, and the check that
 // detected it.
-func (v *view) failure(d *Data) {
+func (v *view) addFailure(d *Data) {
 	v.Replay, v.Failed = strings.TrimSpace(d.Replay), d.Verdict == checker.FAIL
 	if len(d.Violations) == 0 {
 		return
 	}
-	v.Chain = chain(d)
+	v.Chain = causalChain(d)
 	first := &d.Violations[0]
 	if len(first.Events) == 0 && first.Headline != "" {
 		v.Lead = clip(first.Message)
@@ -171,8 +171,8 @@ func (v *view) failure(d *Data) {
 	v.DetectedBy = cmp.Or(d.DetectedBy, first.Check)
 }
 
-// violations adds the first violation of each property, with the number of occurrences.
-func (v *view) violations(d *Data, size sizes) {
+// addViolations adds the first violation of each property, with the number of occurrences.
+func (v *view) addViolations(d *Data, size pageLimits) {
 	mark, times := -1, map[string]int{}
 	for i := range d.Violations {
 		from := &d.Violations[i]
@@ -199,19 +199,19 @@ func (v *view) violations(d *Data, size sizes) {
 	v.MoreViol = len(times) - len(v.Violations)
 	for i := range v.Violations {
 		if n := times[v.Violations[i].Check]; n > 1 {
-			v.Violations[i].Times = grouped(n)
+			v.Violations[i].Times = formatCount(n)
 		}
 	}
 	v.Further = v.Violations[min(1, len(v.Violations)):]
 }
 
-// timeline packs the timeline data, if there is any.
-func (v *view) timeline(d *Data, size sizes) error {
+// addTimeline packs the timeline data, if there is any.
+func (v *view) addTimeline(d *Data, size pageLimits) error {
 	all := 0
 	if d.History != nil {
 		all = len(d.History.Ops)
 	}
-	if d.Source != "" && !timed(d.History) {
+	if d.Source != "" && !hasTimestamps(d.History) {
 		return nil
 	}
 	if all+len(d.Faults)+len(d.Leaders)+len(d.Ranges)+len(d.Operators)+len(d.Logs) == 0 {
@@ -222,20 +222,20 @@ func (v *view) timeline(d *Data, size sizes) error {
 		return err
 	}
 	v.Timeline, v.HasOps = text, all > 0
-	v.HasLogs, v.LogsKept = logged > 0, logsLeftOut(len(d.Logs), logged)
+	v.HasLogs, v.LogsKept = logged > 0, omittedLogsNote(len(d.Logs), logged)
 	if drawn < all {
 		v.Drawn = fmt.Sprintf("%s of %s operations are drawn: all that were not ok, those in counterexamples, "+
 			"those near the first violation, and a sample of the others.",
-			grouped(drawn), grouped(all))
+			formatCount(drawn), formatCount(all))
 	}
 	if all > 0 {
 		var clients []int
 		for i := range d.History.Ops {
 			clients = append(clients, d.History.Ops[i].Client)
 		}
-		v.Clients = newNames(clients).all
+		v.Clients = newDictionary(clients).all
 	}
-	v.Regions = newNames(regionIDs(d)).all
+	v.Regions = newDictionary(regionIDs(d)).all
 	v.Regions = v.Regions[:min(len(v.Regions), regionChoicesMax)]
 	return nil
 }
@@ -245,7 +245,7 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 	v.More = len(from.Ops) - len(v.Rows)
 	v.Noted = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.Note != "" })
 	v.Traced = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.ServedAt != "" })
-	v.Around = around(d, from)
+	v.Around = violationContext(d, from)
 	v.Logs = logsAround(d, from)
 	switch {
 	case len(from.Picture) == 0:
@@ -290,7 +290,7 @@ func opRows(v *checker.Violation) []opRow {
 	return rows
 }
 
-func (v *view) faults(d *Data) {
+func (v *view) addFaults(d *Data) {
 	var kinds []string
 	for _, f := range d.Faults[:min(len(d.Faults), faultRowsMax)] {
 		kind := kindOf(f.Fault)
@@ -298,12 +298,12 @@ func (v *view) faults(d *Data) {
 			kinds = append(kinds, kind)
 		}
 		v.Faults = append(v.Faults, faultRow{Name: clip(f.Fault), From: checker.Clock(f.From()), To: checker.Clock(f.To()),
-			Evidence: clip(f.Evidence), TookEffect: f.TookEffect, Class: fmt.Sprintf("c%d", slices.Index(kinds, kind)%colors)})
+			Evidence: clip(f.Evidence), TookEffect: f.TookEffect, Class: fmt.Sprintf("c%d", slices.Index(kinds, kind)%paletteSize)})
 	}
 	v.MoreFaults = len(d.Faults) - len(v.Faults)
 }
 
-func (v *view) regions(d *Data) {
+func (v *view) addRegions(d *Data) {
 	for _, r := range d.Regions[:min(len(d.Regions), regionRowsMax)] {
 		row := regionRow{ID: strconv.FormatUint(r.ID, 10), Range: keyRange(r.Start, r.End),
 			Epoch: fmt.Sprintf("%d / %d", r.ConfVer, r.Version), Leader: "none", Term: strconv.FormatUint(r.Term, 10)}
@@ -320,9 +320,9 @@ func (v *view) regions(d *Data) {
 	v.MoreEnds = len(d.Regions) - len(v.Ends)
 }
 
-func (v *view) run(d *Data) {
+func (v *view) addRunSummary(d *Data) {
 	if d.Source != "" {
-		v.recorded(d)
+		v.addImportSummary(d)
 		return
 	}
 	tookEffect := 0
@@ -339,13 +339,13 @@ func (v *view) run(d *Data) {
 		{clock, fmt.Sprintf("%.1f s", d.Virtual.Seconds())}}
 	if d.History != nil {
 		c := d.History.Count()
-		v.Chips = append(v.Chips, pair{"operations", grouped(c.Total())}, pair{"unknown", grouped(c.Unknown)})
+		v.Chips = append(v.Chips, pair{"operations", formatCount(c.Total())}, pair{"unknown", formatCount(c.Unknown)})
 	}
 	v.Chips = append(v.Chips, pair{"faults that took effect", fmt.Sprintf("%d of %d", tookEffect, len(d.Faults))})
 	v.Run = []pair{{"workload", d.Workload}, {"seed", strconv.FormatUint(d.Seed, 10)}, {"flags", clip(d.Flags)},
 		{clock, fmt.Sprintf("%.3f s", d.Virtual.Seconds())}}
 	if d.Events > 0 {
-		v.Run = append(v.Run, pair{"trace hash", d.TraceHash}, pair{"events", grouped(int(d.Events))})
+		v.Run = append(v.Run, pair{"trace hash", d.TraceHash}, pair{"events", formatCount(int(d.Events))})
 	}
 	if d.Wall > 0 && d.Events > 0 {
 		v.Run = append(v.Run, pair{"wall time", fmt.Sprintf("%.3f s (%.0f times faster than real time)",
@@ -356,8 +356,8 @@ func (v *view) run(d *Data) {
 	}
 }
 
-// bound formats a region boundary, or returns none if it is empty.
-func bound(key []byte, none string) string {
+// formatBoundary formats a region boundary, or returns none if it is empty.
+func formatBoundary(key []byte, none string) string {
 	if len(key) == 0 {
 		return none
 	}
@@ -376,8 +376,8 @@ func clipTo(s string, limit int) string {
 	return strings.ToValidUTF8(s[:limit], "") + "…"
 }
 
-// grouped formats n with thousands separators.
-func grouped(n int) string {
+// formatCount formats n with thousands separators.
+func formatCount(n int) string {
 	s := strconv.Itoa(n)
 	for i := len(s) - 3; i > 0; i -= 3 {
 		s = s[:i] + "\u202f" + s[i:]
@@ -387,5 +387,5 @@ func grouped(n int) string {
 
 // keyRange formats the key range of a region.
 func keyRange(start, end []byte) string {
-	return "[" + bound(start, "start") + ", " + bound(end, "end") + ")"
+	return "[" + formatBoundary(start, "start") + ", " + formatBoundary(end, "end") + ")"
 }

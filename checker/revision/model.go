@@ -20,18 +20,18 @@ type state struct {
 	version int64
 	// lease is the lease of the last put, or 0.
 	lease int64
-	// now is the lowest revision that the store can have.
-	now int64
+	// minRevision is the lowest revision that the store can have.
+	minRevision int64
 	// done is the number of operations with a revision that have taken effect.
 	done int
 	// unobserved is set if the last operation was a write of unknown outcome.
 	unobserved bool
 }
 
-// modifiedAt reports whether the last change can have been at a revision, and if so records it.
-func (s *state) modifiedAt(revision int64) bool {
+// constrainModified reports whether the last change can have been at a revision, and if so records it.
+func (s *state) constrainModified(revision int64) bool {
 	ok := revision == s.modified || !s.exact && revision > s.modified
-	s.modified, s.exact, s.now = revision, true, max(s.now, revision)
+	s.modified, s.exact, s.minRevision = revision, true, max(s.minRevision, revision)
 	return ok
 }
 
@@ -43,7 +43,7 @@ func (s *state) satisfies(o *Op, result bool) bool {
 	case c.Version > 0:
 		return s.version < 0 || result == (s.version == c.Version)
 	case result:
-		return s.modifiedAt(o.base + c.Modified)
+		return s.constrainModified(o.base + c.Modified)
 	}
 	return !s.exact || s.modified != o.base+o.If.Modified
 }
@@ -55,15 +55,15 @@ type key struct {
 	name string
 	// writes is the subsequence of ops that may change the key.
 	ops, writes []*Op
-	// counted is set if a condition depends on the number of puts.
-	counted bool
+	// tracksVersion is set if a condition depends on the number of puts.
+	tracksVersion bool
 }
 
 // step is the sequential model: it applies operation i, and reports whether its result is possible.
 func (k *key) step(s state, i int) (state, bool) {
 	o := k.ops[i]
 	conditional := o.Kind == checker.CAS || o.Kind == checker.CAD
-	if s.now = max(s.now, o.floor); o.known && s.done != i ||
+	if s.minRevision = max(s.minRevision, o.floor); o.known && s.done != i ||
 		o.If != nil && !s.satisfies(o, o.Kind != Compare || o.Swapped) ||
 		conditional && o.writes() != (s.found == (o.Expect != nil) && (!s.found || s.value == *o.Expect)) {
 		return s, false
@@ -71,15 +71,15 @@ func (k *key) step(s state, i int) (state, bool) {
 	// A write of unknown outcome that is overwritten without being observed is equivalent to one
 	// that never happened. Rejecting that order keeps the search narrow.
 	blind := o.If == nil && (o.Kind == checker.Put || o.Kind == checker.Delete && s.found && !o.Found && o.Lease == 0)
-	ok := !s.unobserved || !blind || k.counted
+	ok := !s.unobserved || !blind || k.tracksVersion
 	if o.writes() {
-		ok = k.write(&s, o) && ok && k.seen(&s, o)
+		ok = k.write(&s, o) && ok && k.matchesResponse(&s, o)
 	} else if o.Kind != Compare && !o.ReadUnknown {
-		ok = s.found == o.Found && (!s.found || o.KeysOnly || s.value == o.Read) && k.seen(&s, o)
+		ok = s.found == o.Found && (!s.found || o.KeysOnly || s.value == o.Read) && k.matchesResponse(&s, o)
 	}
 	if s.unobserved = o.Outcome != checker.Ok; o.known {
-		ok = ok && s.now <= o.at
-		s.now, s.done = o.at, s.done+1
+		ok = ok && s.minRevision <= o.at
+		s.minRevision, s.done = o.at, s.done+1
 	}
 	return s, ok
 }
@@ -90,17 +90,17 @@ func (k *key) write(s *state, o *Op) bool {
 		// no change; one of unknown outcome need not be tried
 		return o.Outcome == checker.Ok && !o.Found
 	}
-	next := state{found: put, exact: o.known, done: s.done, now: s.now + 1}
+	next := state{found: put, exact: o.known, done: s.done, minRevision: s.minRevision + 1}
 	if next.modified = o.at; !o.known {
-		next.now = k.free(next.now)
-		next.modified = next.now
+		next.minRevision = k.nextUnusedRevision(next.minRevision)
+		next.modified = next.minRevision
 	}
 	if put {
 		next.value, next.version, next.lease = o.Value, s.version+1, o.Lease
 	}
 	// Unless the key's version is tracked, the search omits writes that were overwritten without
 	// being observed.
-	omitted := !k.counted && (!o.known || !k.writes[len(k.writes)-1].known && k.free(s.modified+1) < o.at)
+	omitted := !k.tracksVersion && (!o.known || !k.writes[len(k.writes)-1].known && k.nextUnusedRevision(s.modified+1) < o.at)
 	if put && (s.version < 0 || omitted || o.Client == checker.Start) {
 		next.version = -1
 	}
@@ -108,8 +108,8 @@ func (k *key) write(s *state, o *Op) bool {
 	return true
 }
 
-// seen reports whether the key can have the revision and version in the response to o.
-func (k *key) seen(s *state, o *Op) bool {
+// matchesResponse reports whether the key can have the revision and version in the response to o.
+func (k *key) matchesResponse(s *state, o *Op) bool {
 	if !s.found || len(o.Seen) == 0 {
 		return true
 	}
@@ -120,7 +120,7 @@ func (k *key) seen(s *state, o *Op) bool {
 	}
 	// In a store, a revision that no recorded write created may have rewritten the same value.
 	s.exact = s.exact && (k.scope == Key || k.unused[seen.Modified] != 0)
-	return ok && s.modifiedAt(seen.Modified)
+	return ok && s.constrainModified(seen.Modified)
 }
 
 // stateAt returns the state at the revision of o, as determined by the writes with a known
@@ -129,12 +129,12 @@ func (k *key) stateAt(o *Op) (s state, certain bool) {
 	var since int64
 	for _, w := range k.writes {
 		if w.known && w.at <= o.at {
-			if k.write(&s, w); w.creates() {
+			if k.write(&s, w); w.createsRevision() {
 				since = w.at
 			}
 		} else if !w.known && w.Invoke <= o.Return {
 			s.version = -1
-			return s, o.known && k.free(max(since, w.floor)+1) > o.at
+			return s, o.known && k.nextUnusedRevision(max(since, w.floor)+1) > o.at
 		}
 	}
 	return s, o.known
@@ -145,7 +145,7 @@ func (k *key) stateAt(o *Op) (s state, certain bool) {
 func newKey(c *clock, name string, ops []*Op) *key {
 	rank := func(o *Op) int {
 		// A delete whose revision had already been seen changed nothing.
-		return slices.Index([]bool{o.creates(), o.writes() && o.floor < o.at, o.AsOf != 0, true}, true)
+		return slices.Index([]bool{o.createsRevision(), o.writes() && o.floor < o.at, o.AsOf != 0, true}, true)
 	}
 	counted := slices.ContainsFunc(ops, func(o *Op) bool { return o.If != nil && o.If.Version > 0 })
 	others := slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return o.known })
@@ -157,12 +157,12 @@ func newKey(c *clock, name string, ops []*Op) *key {
 	return &key{c, name, ops, slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return !o.writes() }), counted}
 }
 
-// greedy tries the order given by the revisions, inserting a write of unknown outcome wherever the
+// tryGreedyOrder tries the order given by the revisions, inserting a write of unknown outcome wherever the
 // next operation needs one. This avoids searching the many choices among writes of equal values. If
 // it returns false, another order may still exist.
-func (k *key) greedy() bool {
+func (k *key) tryGreedyOrder() bool {
 	var open, puts []int
-	s, now := state{now: -1}, checker.Beginning
+	s, now := state{minRevision: -1}, checker.Beginning
 	for i, o := range k.ops {
 		if o.Client == checker.Start {
 			s, _ = k.step(s, i)
@@ -214,8 +214,8 @@ func (k *key) greedy() bool {
 
 // search searches for a linearization. If there is none, wrong is the index of the operation that
 // could not take effect.
-func (k *key) search(limits frontier.Limits) (answer frontier.Result, wrong int) {
-	if k.greedy() {
+func (k *key) search(limits frontier.Limits) (result frontier.Result, wrong int) {
+	if k.tryGreedyOrder() {
 		return frontier.Linearizable, 0
 	}
 	spans, call := make([]frontier.Span, len(k.ops)), checker.Beginning
@@ -232,9 +232,9 @@ func (k *key) search(limits frontier.Limits) (answer frontier.Result, wrong int)
 			spans[i].Mode = frontier.Optional
 		}
 	}
-	states, ids := []state{{now: -1}}, map[state]uint64{{now: -1}: 0}
+	states, ids := []state{{minRevision: -1}}, map[state]uint64{{minRevision: -1}: 0}
 	passed := make([]bool, len(k.ops))
-	answer = frontier.Check(spans, func(id uint64, i int32) (uint64, bool) {
+	result = frontier.Check(spans, func(id uint64, i int32) (uint64, bool) {
 		next, ok := k.step(states[id], int(i))
 		if !ok {
 			return id, false
@@ -254,5 +254,5 @@ func (k *key) search(limits frontier.Limits) (answer frontier.Result, wrong int)
 			wrong = i
 		}
 	}
-	return answer, wrong
+	return result, wrong
 }

@@ -77,9 +77,9 @@ func (o *Op) writes() bool {
 	return o.Kind.Writes() && (!conditional || o.Swapped || o.Outcome != checker.Ok)
 }
 
-// creates reports whether the operation certainly created its revision. A delete of an absent key
+// createsRevision reports whether the operation certainly created its revision. A delete of an absent key
 // does not create one.
-func (o *Op) creates() bool {
+func (o *Op) createsRevision() bool {
 	return o.known && o.writes() && (o.Kind != checker.Delete || o.If != nil || o.Found)
 }
 
@@ -139,28 +139,28 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 		if scope == Key {
 			separateIncarnations(group)
 		}
-		c.monotonic(group)
-		c.unique(group)
-		c.compactions(group)
+		c.checkMonotonic(group)
+		c.checkUnique(group)
+		c.checkCompactions(group)
 		split := c.split(group)
-		c.acrossKeys(group, split)
+		c.checkMultiKeyResults(group, split)
 		if r.KeysChecked += len(split); c.violation != nil {
 			r.Violations = append(r.Violations, *c.violation)
 		} else {
 			keys = append(keys, split...)
 		}
 	}
-	answers, wrong := make([]frontier.Result, len(keys)), make([]int, len(keys))
+	results, wrong := make([]frontier.Result, len(keys)), make([]int, len(keys))
 	skipped := opts.SearchKeys(len(keys), func() func(int, frontier.Limits) frontier.Result {
 		return func(i int, limits frontier.Limits) frontier.Result {
-			answers[i], wrong[i] = keys[i].search(limits)
-			return answers[i]
+			results[i], wrong[i] = keys[i].search(limits)
+			return results[i]
 		}
 	})
 	for i, k := range keys {
-		if answers[i] == frontier.TooWide || slices.Contains(skipped, i) {
+		if results[i] == frontier.TooWide || slices.Contains(skipped, i) {
 			r.Lower(checker.UNKNOWN, "key %s: too many possible orders of the operations without a %s", checker.KeyName(k.name), scope)
-		} else if answers[i] == frontier.NotLinearizable {
+		} else if results[i] == frontier.NotLinearizable {
 			r.Violations = append(r.Violations, *k.explain(wrong[i]))
 		}
 	}
@@ -177,8 +177,8 @@ type clock struct {
 	violation *checker.Violation
 }
 
-// free returns the first revision, at or after the given one, that no known write created.
-func (c *clock) free(revision int64) int64 { return cmp.Or(c.unused[revision], revision) }
+// nextUnusedRevision returns the first revision, at or after the given one, that no known write created.
+func (c *clock) nextUnusedRevision(revision int64) int64 { return cmp.Or(c.unused[revision], revision) }
 
 // fail records a violation. The message starts with a description of the wrong operation.
 func (c *clock) fail(wrong *Op, others []*Op, format string, args ...any) {
@@ -192,7 +192,7 @@ func (c *clock) newViolation(wrong *Op, others []*Op, text string) *checker.Viol
 	v := &checker.Violation{Check: string(c.scope) + "s", Key: wrong.Key, Wrong: wrong.ID, Message: c.describe(wrong) + text}
 	v.Anomaly, v.Headline = "inconsistent "+v.Check, "Inconsistent "+v.Check+": "+v.Message
 	for _, o := range append(others, wrong) {
-		v.Ops, v.Notes = append(v.Ops, o.Op), append(v.Notes, c.position(o))
+		v.Ops, v.Notes = append(v.Ops, o.Op), append(v.Notes, c.formatRevision(o))
 	}
 	return v
 }
@@ -214,8 +214,8 @@ func (k *key) explain(i int) *checker.Violation {
 	return k.newViolation(wrong, nil, text)
 }
 
-// position formats the revision of an operation, or returns "" if it has none.
-func (c *clock) position(o *Op) string {
+// formatRevision formats the revision of an operation, or returns "" if it has none.
+func (c *clock) formatRevision(o *Op) string {
 	switch {
 	case o.AsOf != 0:
 		return fmt.Sprintf("as of %s %d", c.scope, o.AsOf)
@@ -226,7 +226,7 @@ func (c *clock) position(o *Op) string {
 }
 
 func (c *clock) describe(o *Op) string {
-	return strings.TrimSpace(fmt.Sprintf("%s's %s %s", o.ClientName(), o.Call(), c.position(o)))
+	return strings.TrimSpace(fmt.Sprintf("%s's %s %s", o.ClientName(), o.Call(), c.formatRevision(o)))
 }
 
 // separateIncarnations makes the versions of one key comparable across deletes, by placing the
@@ -253,9 +253,9 @@ func separateIncarnations(ops []*Op) {
 	}
 }
 
-// monotonic checks that revisions never decrease in real time, and sets the floor of each
+// checkMonotonic checks that revisions never decrease in real time, and sets the floor of each
 // operation. It sorts ops by invocation.
-func (c *clock) monotonic(ops []*Op) {
+func (c *clock) checkMonotonic(ops []*Op) {
 	slices.SortStableFunc(ops, func(a, b *Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
 	ended := slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return !o.known })
 	slices.SortStableFunc(ended, func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) })
@@ -272,14 +272,14 @@ func (c *clock) monotonic(ops []*Op) {
 			if o.floor = -1; o.HasRevision && o.AsOf > o.Revision && o.Kind != checker.Compact && c.scope == Store {
 				c.fail(o, nil, " succeeded, although the store was only at revision %d", o.Revision)
 			}
-		case o.at < o.floor || o.creates() && o.at == o.floor:
+		case o.at < o.floor || o.createsRevision() && o.at == o.floor:
 			c.fail(o, []*Op{highest}, " began after %s had returned, by %s", c.describe(highest), checker.Clock(highest.Return))
 		}
 	}
 }
 
-// compactions checks that exactly the compacted revisions are refused.
-func (c *clock) compactions(ops []*Op) {
+// checkCompactions checks that exactly the compacted revisions are refused.
+func (c *clock) checkCompactions(ops []*Op) {
 	all := slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return o.Kind != checker.Compact || o.Compacted })
 	for _, o := range ops {
 		if o.AsOf == 0 || o.Kind == checker.Compact && !o.Compacted {
@@ -298,25 +298,25 @@ func (c *clock) compactions(ops []*Op) {
 	}
 }
 
-// unique checks that no two clients created the same revision, and fills in c.unused.
-func (c *clock) unique(ops []*Op) {
+// checkUnique checks that no two clients created the same revision, and fills in c.unused.
+func (c *clock) checkUnique(ops []*Op) {
 	creators := map[int64]*Op{}
 	for _, o := range ops {
-		if other := creators[o.at]; o.creates() && other != nil && other.Client != o.Client {
+		if other := creators[o.at]; o.createsRevision() && other != nil && other.Client != o.Client {
 			c.fail(o, []*Op{other}, " created the same %s as %s", c.scope, c.describe(other))
-		} else if o.creates() {
+		} else if o.createsRevision() {
 			creators[o.at] = o
 		}
 	}
 	c.unused = map[int64]int64{}
 	for _, at := range slices.Backward(slices.Sorted(maps.Keys(creators))) {
-		c.unused[at] = c.free(at + 1)
+		c.unused[at] = c.nextUnusedRevision(at + 1)
 	}
 }
 
-// acrossKeys checks the results that depend on several keys at one revision: counts, and conditions
+// checkMultiKeyResults checks the results that depend on several keys at one revision: counts, and conditions
 // of which one was false. A key that a write of unknown outcome may have changed counts either way.
-func (c *clock) acrossKeys(ops []*Op, keys []*key) {
+func (c *clock) checkMultiKeyResults(ops []*Op, keys []*key) {
 	for _, o := range ops {
 		if o.Count == nil && o.Several == nil {
 			continue

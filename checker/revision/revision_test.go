@@ -17,31 +17,31 @@ const anyVersion = -1
 
 // content is the optional value of a register.
 type content struct {
-	some bool
-	text string
+	present bool
+	text    string
 }
 
-// vOp is an operation on a register with versions.
-type vOp struct {
+// versionedOp is an operation on a register with versions.
+type versionedOp struct {
 	kind          checker.OpKind
 	version       int64
 	value, expect content
 	call, ret     world.Time
-	sure          bool
+	certain       bool
 }
 
-func (v *vOp) op(i int) Op {
+func (v *versionedOp) op(i int) Op {
 	o := Op{Op: checker.Op{ID: i + 1, Client: i, Kind: v.kind, Invoke: v.call, Return: v.ret, Outcome: checker.Unknown}}
-	if v.sure {
+	if v.certain {
 		o.Outcome, o.Swapped = checker.Ok, v.kind == checker.CAS
 	}
 	if v.version != anyVersion {
 		o.Revision, o.HasRevision = v.version, true
 	}
 	if o.Value = v.value.text; v.kind == checker.Get {
-		o.Value, o.Found, o.Read = "", v.value.some, v.value.text
+		o.Value, o.Found, o.Read = "", v.value.present, v.value.text
 	}
-	if v.expect.some {
+	if v.expect.present {
 		o.Expect = &v.expect.text
 	}
 	return o
@@ -50,8 +50,8 @@ func (v *vOp) op(i int) Op {
 // versionsMax exceeds every version in randomVersions.
 const versionsMax = 8
 
-// heldVersion is a state of a register that counts its changes.
-type heldVersion struct {
+// versionedState is a state of a register that counts its changes.
+type versionedState struct {
 	version int64
 	value   content
 }
@@ -61,12 +61,12 @@ var versionModel = porcupine.NondeterministicModel{
 	Init: func() []any {
 		var all []any
 		for v := range int64(versionsMax) {
-			all = append(all, heldVersion{version: v - 1})
+			all = append(all, versionedState{version: v - 1})
 		}
 		return all
 	},
 	Step: func(state, input, _ any) (next []any) {
-		s, o := state.(heldVersion), input.(*vOp)
+		s, o := state.(versionedState), input.(*versionedOp)
 		if o.kind == checker.Get {
 			if o.value == s.value && (o.version == anyVersion || o.version == s.version) {
 				return []any{s}
@@ -74,14 +74,14 @@ var versionModel = porcupine.NondeterministicModel{
 			return nil
 		}
 		if o.kind == checker.CAS && o.expect != s.value {
-			if o.sure {
+			if o.certain {
 				return nil
 			}
 			return []any{s}
 		}
 		for v := s.version + 1; v <= 2*versionsMax; v++ {
 			if o.version == anyVersion || o.version == v {
-				next = append(next, heldVersion{v, o.value})
+				next = append(next, versionedState{v, o.value})
 			}
 		}
 		return next
@@ -90,26 +90,26 @@ var versionModel = porcupine.NondeterministicModel{
 }
 
 // randomVersions returns a random history of a versioned register, with occasional wrong responses.
-func randomVersions(r *rand.Rand) (ops []vOp) {
-	state := heldVersion{}
+func randomVersions(r *rand.Rand) (ops []versionedOp) {
+	state := versionedState{}
 	for i := range 2 + r.IntN(6) {
 		at := world.Time(10 * (i + 1))
-		o := vOp{version: anyVersion, call: at - world.Time(r.IntN(25)), ret: at + world.Time(r.IntN(25)), sure: r.IntN(6) > 0}
+		o := versionedOp{version: anyVersion, call: at - world.Time(r.IntN(25)), ret: at + world.Time(r.IntN(25)), certain: r.IntN(6) > 0}
 		value := content{true, string(rune('a' + r.IntN(3)))}
 		switch r.IntN(4) {
 		case 0, 1:
-			o.kind, o.value, o.sure = checker.Get, state.value, true
+			o.kind, o.value, o.certain = checker.Get, state.value, true
 		case 2:
 			o.kind, o.value = checker.Put, value
-			state = heldVersion{state.version + 1, value}
+			state = versionedState{state.version + 1, value}
 		default:
 			o.kind, o.expect, o.value = checker.CAS, state.value, value
-			state = heldVersion{state.version + 1, value}
+			state = versionedState{state.version + 1, value}
 		}
-		if o.sure && r.IntN(8) > 0 {
+		if o.certain && r.IntN(8) > 0 {
 			o.version = state.version
 		}
-		if !o.sure {
+		if !o.certain {
 			o.ret = checker.Never
 		}
 		if r.IntN(12) == 0 && o.version > 0 {
@@ -160,8 +160,8 @@ type entry struct {
 	modified, version int64
 }
 
-// do executes a random operation. A write of unknown outcome may have no effect.
-func (s *simulatedStore) do(o *Op) {
+// execute executes a random operation. A write of unknown outcome may have no effect.
+func (s *simulatedStore) execute(o *Op) {
 	r, k := s.r, s.r.IntN(2)
 	now := int64(len(s.past) - 1)
 	state := s.past[now]
@@ -232,7 +232,7 @@ func TestStore(t *testing.T) {
 			at := world.Time(10*i + 50)
 			ops[i].Op = checker.Op{ID: i + 1, Client: i, Outcome: checker.Ok,
 				Invoke: at - world.Time(s.r.IntN(25)), Return: at + world.Time(s.r.IntN(25))}
-			s.do(&ops[i])
+			s.execute(&ops[i])
 		}
 		r := Check(ops, Store, checker.Options{})
 		require.Equal(t, checker.OK, r.Verdict, "seed %d: %v", seed, r.Reasons)
@@ -258,9 +258,9 @@ func TestManyUnknownWrites(t *testing.T) {
 	var ops []Op
 	for i := range 600 {
 		at := world.Time(10 * i)
-		v := vOp{kind: checker.Put, version: anyVersion, value: content{true, string(rune('a' + i/3%3))}, call: at, ret: checker.Never}
+		v := versionedOp{kind: checker.Put, version: anyVersion, value: content{true, string(rune('a' + i/3%3))}, call: at, ret: checker.Never}
 		if i%3 == 2 {
-			v.kind, v.version, v.ret, v.sure = checker.Get, int64(i/3+1), at+5, true
+			v.kind, v.version, v.ret, v.certain = checker.Get, int64(i/3+1), at+5, true
 		}
 		ops = append(ops, v.op(i))
 	}

@@ -20,22 +20,22 @@ type serialGenerator struct {
 	r       *rand.Rand
 	h       *History
 	clients int
-	// most is the number of writes after which a key is retired.
-	most   int
-	keys   []int
-	next   int
-	writes map[int]int
-	store  map[int][]string
+	// maxWritesPerKey is the number of writes after which a key is retired.
+	maxWritesPerKey int
+	keys            []int
+	next            int
+	writes          map[int]int
+	store           map[int][]string
 }
 
-func play(txns, clients, most int, lists bool, seed uint64) *History {
+func serialHistory(txns, clients, most int, lists bool, seed uint64) *History {
 	p := newSerialGenerator(clients, most, lists, seed)
 	p.run(txns)
 	return p.h
 }
 
 func newSerialGenerator(clients, most int, lists bool, seed uint64) *serialGenerator {
-	p := &serialGenerator{r: rand.New(rand.NewPCG(seed, 2)), h: &History{Lists: lists}, clients: clients, most: most, next: 10,
+	p := &serialGenerator{r: rand.New(rand.NewPCG(seed, 2)), h: &History{Lists: lists}, clients: clients, maxWritesPerKey: most, next: 10,
 		writes: map[int]int{}, store: map[int][]string{}}
 	for k := range p.next {
 		p.keys = append(p.keys, k)
@@ -43,74 +43,74 @@ func newSerialGenerator(clients, most int, lists bool, seed uint64) *serialGener
 	return p
 }
 
-func (p *serialGenerator) run(txns int) {
-	open := make([]int, p.clients) // 1-based transaction indexes
-	done := make([]bool, p.clients)
-	for at, left := 0, 0; len(p.h.Txns) < txns || left > 0; {
-		c := p.r.IntN(p.clients)
+func (g *serialGenerator) run(txns int) {
+	open := make([]int, g.clients) // 1-based transaction indexes
+	done := make([]bool, g.clients)
+	for at, left := 0, 0; len(g.h.Txns) < txns || left > 0; {
+		c := g.r.IntN(g.clients)
 		switch t := open[c] - 1; {
-		case t < 0 && len(p.h.Txns) < txns:
-			p.begin(c, at)
-			open[c], done[c] = len(p.h.Txns), false
+		case t < 0 && len(g.h.Txns) < txns:
+			g.begin(c, at)
+			open[c], done[c] = len(g.h.Txns), false
 			left++
 			at++
 		case t < 0:
-		case done[c] || p.r.IntN(20) == 0:
-			p.end(t, done[c], at)
+		case done[c] || g.r.IntN(20) == 0:
+			g.end(t, done[c], at)
 			open[c] = 0
 			left--
 			at++
 		default:
-			p.act(t)
+			g.execute(t)
 			done[c] = true
 		}
 	}
 }
 
-func (p *serialGenerator) begin(c, at int) {
+func (g *serialGenerator) begin(c, at int) {
 	t := Txn{Client: strconv.Itoa(c), Invoke: world.Time(at), Index: -1}
-	for range 1 + p.r.IntN(4) {
-		i := p.r.IntN(len(p.keys))
-		k := p.keys[i]
+	for range 1 + g.r.IntN(4) {
+		i := g.r.IntN(len(g.keys))
+		k := g.keys[i]
 		o := Op{Key: strconv.Itoa(k)}
-		if p.r.IntN(2) == 0 {
-			p.writes[k]++
-			if o.Kind = Write; p.h.Lists {
+		if g.r.IntN(2) == 0 {
+			g.writes[k]++
+			if o.Kind = Write; g.h.Lists {
 				o.Kind = Append
 			}
-			if o.Value = strconv.Itoa(p.writes[k]); p.writes[k] == p.most {
-				p.keys[i] = p.next
-				p.next++
+			if o.Value = strconv.Itoa(g.writes[k]); g.writes[k] == g.maxWritesPerKey {
+				g.keys[i] = g.next
+				g.next++
 			}
 		}
 		t.Ops = append(t.Ops, o)
 	}
-	p.h.Txns = append(p.h.Txns, t)
+	g.h.Txns = append(g.h.Txns, t)
 }
 
-func (p *serialGenerator) act(t int) {
-	for i := range p.h.Txns[t].Ops {
-		o := &p.h.Txns[t].Ops[i]
+func (g *serialGenerator) execute(t int) {
+	for i := range g.h.Txns[t].Ops {
+		o := &g.h.Txns[t].Ops[i]
 		k, _ := strconv.Atoi(o.Key)
 		switch o.Kind {
 		case Read:
-			o.Known, o.Saw = true, slices.Clone(p.store[k])
+			o.Known, o.Saw = true, slices.Clone(g.store[k])
 		case Append:
-			p.store[k] = append(p.store[k], o.Value)
+			g.store[k] = append(g.store[k], o.Value)
 		case Write:
-			p.store[k] = []string{o.Value}
+			g.store[k] = []string{o.Value}
 		}
 	}
 }
 
-func (p *serialGenerator) end(t int, done bool, at int) {
-	txn := &p.h.Txns[t]
+func (g *serialGenerator) end(t int, done bool, at int) {
+	txn := &g.h.Txns[t]
 	if txn.Return, txn.Outcome = world.Time(at), checker.Ok; done {
 		return
 	}
 	txn.Outcome = checker.Unknown
-	if p.r.IntN(2) == 0 {
-		p.act(t)
+	if g.r.IntN(2) == 0 {
+		g.execute(t)
 		for i := range txn.Ops {
 			txn.Ops[i].Known, txn.Ops[i].Saw = false, nil
 		}
@@ -130,7 +130,7 @@ func BenchmarkCheck(b *testing.B) {
 	for _, lists := range []bool{true, false} {
 		for _, n := range []int{100_000, 1_000_000} {
 			b.Run(fmt.Sprintf("lists=%v/txns=%d", lists, n), func(b *testing.B) {
-				h := play(n, 20, 32, lists, 1)
+				h := serialHistory(n, 20, 32, lists, 1)
 				var before, after runtime.MemStats
 				runtime.GC()
 				runtime.ReadMemStats(&before)

@@ -13,19 +13,19 @@ import (
 // the version that was read. That is either impossible or orders two writes, and the level holds if
 // these constraints are acyclic (Biswas and Enea, 2019).
 
-// visible decides whether the history satisfies l, which is Causal or ReadAtomic.
-func (j *analysis) visible(l Level) (answer, *proof) {
-	g := j.graphFor(l)
-	order := g.order(nil)
+// checkVisibility decides whether the history satisfies l, which is Causal or ReadAtomic.
+func (an *analysis) checkVisibility(l Level) (decision, *proof) {
+	g := an.graphFor(l)
+	order := g.topologicalOrder(nil)
 	if len(order) < int(g.nodes) {
 		return no, &proof{graph: g, order: order}
 	}
-	s := &visibility{analysis: j, graph: g, order: order}
+	s := &visibility{analysis: an, graph: g, order: order}
 	missed, known := arc{from: none}, true
 	switch {
 	case l == Causal:
-		missed, known = s.missed()
-	case j.h.Lists:
+		missed, known = s.findMissedWrite()
+	case an.h.Lists:
 		missed = s.fracturedLists()
 	default:
 		missed = s.fracturedRegisters()
@@ -37,33 +37,33 @@ func (j *analysis) visible(l Level) (answer, *proof) {
 		return no, &proof{graph: g, order: order, missed: &missed}
 	}
 	newer := newGraph(int(g.txns), false, len(s.newer)+len(g.out))
-	newer.nodes, newer.moments = g.nodes, g.moments
+	newer.nodes, newer.firstTimeNode = g.nodes, g.firstTimeNode
 	for v := range g.nodes {
-		for _, w := range g.next(v) {
+		for _, w := range g.successors(v) {
 			newer.add(v, w)
 		}
 	}
-	for k := range j.lists {
-		v := j.lists[k].versions
+	for k := range an.lists {
+		v := an.lists[k].versions
 		for i := 1; i < len(v); i++ {
-			s.newer = append(s.newer, inferred{arc{from: v[i-1].txn, to: v[i].txn, key: int32(k)}, none})
+			s.newer = append(s.newer, inferredEdge{arc{from: v[i-1].txn, to: v[i].txn, key: int32(k)}, none})
 		}
 	}
-	for i := range j.uses {
-		u := &j.uses[i]
-		if v := j.versionsOf(u.key); u.wrote && len(v) > 0 { // the append was never read
-			s.newer = append(s.newer, inferred{arc{from: v[len(v)-1].txn, to: u.txn, key: u.key}, none})
+	for i := range an.uses {
+		u := &an.uses[i]
+		if v := an.versionsOf(u.key); u.wrote && len(v) > 0 { // the append was never read
+			s.newer = append(s.newer, inferredEdge{arc{from: v[len(v)-1].txn, to: u.txn, key: u.key}, none})
 		}
 	}
 	for _, a := range s.newer {
 		newer.add(a.from, a.to)
 	}
-	newer.close()
-	if order = newer.order(nil); len(order) < int(newer.nodes) {
-		return no, &proof{graph: newer, order: order, newer: s.newer, sight: &proof{graph: g, order: s.order}}
+	newer.finalize()
+	if order = newer.topologicalOrder(nil); len(order) < int(newer.nodes) {
+		return no, &proof{graph: newer, order: order, newer: s.newer, visibilityProof: &proof{graph: g, order: s.order}}
 	}
-	if l == Causal && !j.h.Lists {
-		j.newer, j.sight = s.newer, &proof{graph: g, order: s.order}
+	if l == Causal && !an.h.Lists {
+		an.newer, an.visibilityProof = s.newer, &proof{graph: g, order: s.order}
 	}
 	return yes, nil
 }
@@ -80,13 +80,13 @@ type visibility struct {
 	chains          int
 	// seen holds a vector clock for each node: the last visible position in each chain.
 	seen  [][]int32
-	newer []inferred
+	newer []inferredEdge
 }
 
-// inferred is an edge between two writers of a key. The field by is a transaction that read the
+// inferredEdge is an edge between two writers of a key. The field by is a transaction that read the
 // second write while the first was visible to it. For lists it is none, since reads show their
 // order.
-type inferred struct {
+type inferredEdge struct {
 	arc
 	by int32
 }
@@ -94,16 +94,16 @@ type inferred struct {
 // clockEntriesMax bounds the total size of the vector clocks, in 4-byte entries.
 const clockEntriesMax = 1 << 28
 
-// missed returns a read that lacks a write that had to be visible to it. known is false if the
+// findMissedWrite returns a read that lacks a write that had to be visible to it. known is false if the
 // vector clocks would exceed clockEntriesMax.
-func (s *visibility) missed() (missed arc, known bool) {
+func (s *visibility) findMissedWrite() (missed arc, known bool) {
 	if s.buildChains(); int(s.nodes)*s.chains > clockEntriesMax {
 		return missed, false
 	}
 	s.computeClocks()
 	writers := make([][]int32, len(s.keys)) // sorted by chain and position
-	for t, counts := range s.counts {
-		for _, key := range s.written(int32(t)) {
+	for t, counts := range s.committed {
+		for _, key := range s.writtenKeys(int32(t)) {
 			if counts {
 				writers[key] = append(writers[key], int32(t))
 			}
@@ -116,7 +116,7 @@ func (s *visibility) missed() (missed arc, known bool) {
 	}
 	for i := range s.uses {
 		u := &s.uses[i]
-		for all := writers[u.key]; u.saw != none && len(all) > 0; {
+		for all := writers[u.key]; u.readVersion != none && len(all) > 0; {
 			chain := s.chain[all[0]]
 			n := 1
 			for n < len(all) && s.chain[all[n]] == chain {
@@ -143,7 +143,7 @@ func (s *visibility) buildChains() {
 	begins, _ := s.byTime()
 	for _, t := range begins {
 		of := last[s.h.Txns[t].Client]
-		if i := slices.IndexFunc(of, func(b int32) bool { return s.ended(b, t) }); i >= 0 {
+		if i := slices.IndexFunc(of, func(b int32) bool { return s.endedBefore(b, t) }); i >= 0 {
 			s.chain[t], s.position[t] = s.chain[of[i]], s.position[of[i]]
 			of[i] = t
 		} else {
@@ -165,7 +165,7 @@ func (s *visibility) computeClocks() {
 		if t := s.txnOf(v); t != none && s.position[t] > 0 {
 			s.seen[v][s.chain[t]] = s.position[t]
 		}
-		for _, w := range s.next(v) {
+		for _, w := range s.successors(v) {
 			if s.seen[w] == nil {
 				s.seen[w] = slices.Clone(s.seen[v])
 				continue
@@ -182,21 +182,21 @@ func (s *visibility) computeClocks() {
 func (s *visibility) isNewer(t int32, u *use) bool {
 	if s.h.Lists {
 		v := s.versionOf(u.key, t)
-		return v == none || v >= u.saw
+		return v == none || v >= u.readVersion
 	}
-	read := u.saw - 1
+	read := u.readVersion - 1
 	if read != none && read != t {
-		s.newer = append(s.newer, inferred{arc{from: t, to: read, key: u.key}, u.txn})
+		s.newer = append(s.newer, inferredEdge{arc{from: t, to: read, key: u.key}, u.txn})
 		return s.seen != nil && s.seen[t][s.chain[read]] >= s.position[read]
 	}
 	return read == none
 }
 
-// written returns the distinct keys that a transaction wrote.
-func (j *analysis) written(t int32) []int32 {
+// writtenKeys returns the distinct keys that a transaction wrote.
+func (an *analysis) writtenKeys(t int32) []int32 {
 	var keys []int32
-	for _, o := range j.of(t) {
-		if o.write != none && !j.off[o.key] && !slices.Contains(keys, o.key) {
+	for _, o := range an.txnOps(t) {
+		if o.write != none && !an.excluded[o.key] && !slices.Contains(keys, o.key) {
 			keys = append(keys, o.key)
 		}
 	}
@@ -204,19 +204,19 @@ func (j *analysis) written(t int32) []int32 {
 }
 
 // versionsOf returns the versions of a list, or nil for a register.
-func (j *analysis) versionsOf(key int32) []version {
-	if !j.h.Lists {
+func (an *analysis) versionsOf(key int32) []version {
+	if !an.h.Lists {
 		return nil
 	}
-	return j.lists[key].versions
+	return an.lists[key].versions
 }
 
 // versionOf returns the index of the version that transaction t created in a list, or none if that
 // version was never read.
-func (j *analysis) versionOf(key, t int32) int32 {
-	for _, o := range j.of(t) {
-		if o.key == key && o.write != none && j.writes[o.write].at > 0 {
-			return j.lists[key].at[j.writes[o.write].at-1]
+func (an *analysis) versionOf(key, t int32) int32 {
+	for _, o := range an.txnOps(t) {
+		if o.key == key && o.write != none && an.writes[o.write].at > 0 {
+			return an.lists[key].at[an.writes[o.write].at-1]
 		}
 	}
 	return none
@@ -226,18 +226,18 @@ func (j *analysis) versionOf(key, t int32) int32 {
 // transaction but missed a second.
 func (s *visibility) fracturedRegisters() arc {
 	reads := make([]*use, len(s.keys))
-	for t := range s.counts {
+	for t := range s.committed {
 		mine := s.uses[s.usesOf[t]:s.usesOf[t+1]]
 		for i := range mine {
 			reads[mine[i].key] = &mine[i]
 		}
 		for i := range mine {
-			if mine[i].saw <= 0 {
+			if mine[i].readVersion <= 0 {
 				continue
 			}
-			for _, key := range s.written(mine[i].saw - 1) {
-				if u := reads[key]; u != nil && u.saw != none && s.isNewer(mine[i].saw-1, u) {
-					return arc{from: u.txn, to: mine[i].saw - 1, key: key, rw: true}
+			for _, key := range s.writtenKeys(mine[i].readVersion - 1) {
+				if u := reads[key]; u != nil && u.readVersion != none && s.isNewer(mine[i].readVersion-1, u) {
+					return arc{from: u.txn, to: mine[i].readVersion - 1, key: key, rw: true}
 				}
 			}
 		}
@@ -256,8 +256,8 @@ func (s *visibility) fracturedLists() arc {
 	// the first list; latest and txn then hold the running maximum of the versions of the second.
 	type both struct{ version, latest, txn int32 }
 	all := map[pair][]both{}
-	for t, counts := range s.counts {
-		keys := s.written(int32(t))
+	for t, counts := range s.committed {
+		keys := s.writtenKeys(int32(t))
 		for _, a := range keys {
 			v := s.versionOf(a, int32(t))
 			for _, b := range keys {
@@ -279,17 +279,17 @@ func (s *visibility) fracturedLists() arc {
 			}
 		}
 	}
-	for t := range s.counts {
+	for t := range s.committed {
 		mine := s.uses[s.usesOf[t]:s.usesOf[t+1]]
 		for i := range mine {
 			for k := range mine {
 				a, b := &mine[i], &mine[k]
 				of := all[pair{a.key, b.key}]
-				if a.saw <= 0 || b.saw == none || len(of) == 0 {
+				if a.readVersion <= 0 || b.readVersion == none || len(of) == 0 {
 					continue
 				}
-				n, _ := slices.BinarySearchFunc(of, a.saw, func(x both, v int32) int { return cmp.Compare(x.version, v) })
-				if n > 0 && of[n-1].latest >= b.saw {
+				n, _ := slices.BinarySearchFunc(of, a.readVersion, func(x both, v int32) int { return cmp.Compare(x.version, v) })
+				if n > 0 && of[n-1].latest >= b.readVersion {
 					return arc{from: int32(t), to: of[n-1].txn, key: b.key, rw: true}
 				}
 			}

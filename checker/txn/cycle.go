@@ -9,8 +9,8 @@ import (
 // bound.
 const cycleSteps = 20_000_000
 
-// cycle returns the nodes of a short cycle in a graph whose topological order is incomplete.
-func (j *analysis) cycle(g *graph, order []int32, l Level) []int32 {
+// findCycle returns the nodes of a short cycle in a graph whose topological order is incomplete.
+func (an *analysis) findCycle(g *graph, order []int32, l Level) []int32 {
 	left := make([]bool, g.nodes)
 	for v := range left {
 		left[v] = true
@@ -18,8 +18,8 @@ func (j *analysis) cycle(g *graph, order []int32, l Level) []int32 {
 	for _, v := range order {
 		left[v] = false
 	}
-	if l.inTime() {
-		if c := j.realTimeCycle(g, left); c != nil {
+	if l.requiresRealTime() {
+		if c := an.realTimeCycle(g, left); c != nil {
 			return c
 		}
 	}
@@ -29,7 +29,7 @@ func (j *analysis) cycle(g *graph, order []int32, l Level) []int32 {
 	for v := range g.nodes {
 		if left[v] {
 			starts = append(starts, v)
-			for _, w := range g.next(v) {
+			for _, w := range g.successors(v) {
 				before[w] = v
 			}
 		}
@@ -38,7 +38,7 @@ func (j *analysis) cycle(g *graph, order []int32, l Level) []int32 {
 	for n := 1; n < len(starts) || g.txnOf(starts[0]) == none; n++ {
 		starts[0] = before[starts[0]]
 	}
-	w := walk{graph: g}
+	w := cycleFinder{graph: g}
 	w.via, w.seen, w.length = make([]int32, g.nodes), make([]int32, g.nodes), make([]int32, g.nodes)
 	var best []int32
 	most := int32(math.MaxInt32)
@@ -46,7 +46,7 @@ func (j *analysis) cycle(g *graph, order []int32, l Level) []int32 {
 		if g.txnOf(v) == none || best != nil && (most <= 2 || w.steps > cycleSteps) {
 			continue
 		}
-		if c, length := w.around(v, int32(i)+1, most); c != nil {
+		if c, length := w.shortestCycleThrough(v, int32(i)+1, most); c != nil {
 			if best, most = c, length; i == 0 {
 				most++ // prefer an equally short cycle that starts at an earlier transaction
 			}
@@ -57,24 +57,24 @@ func (j *analysis) cycle(g *graph, order []int32, l Level) []int32 {
 
 // realTimeCycle returns a cycle for the first transaction that must precede one that ended before it
 // began, or nil. One time node represents the whole path between the two.
-func (j *analysis) realTimeCycle(g *graph, left []bool) []int32 {
+func (an *analysis) realTimeCycle(g *graph, left []bool) []int32 {
 	steps := 0
-	for _, t := range j.begins {
+	for _, t := range an.begins {
 		for _, v := range []int32{g.begin(t), g.commit(t)} {
 			if !left[v] {
 				continue
 			}
-			for _, w := range g.next(v) {
-				if u := g.txnOf(w); u != none && j.ended(u, t) {
-					return []int32{v, w, g.moments}
+			for _, w := range g.successors(v) {
+				if u := g.txnOf(w); u != none && an.endedBefore(u, t) {
+					return []int32{v, w, g.firstTimeNode}
 				}
-				if g.txnOf(w) != none || w >= g.moments || steps > cycleSteps {
+				if g.txnOf(w) != none || w >= g.firstTimeNode || steps > cycleSteps {
 					continue
 				}
-				for _, x := range g.next(w) {
+				for _, x := range g.successors(w) {
 					steps++
-					if j.ended(g.txnOf(x), t) {
-						return []int32{v, w, x, g.moments}
+					if an.endedBefore(g.txnOf(x), t) {
+						return []int32{v, w, x, g.firstTimeNode}
 					}
 				}
 			}
@@ -83,13 +83,13 @@ func (j *analysis) realTimeCycle(g *graph, left []bool) []int32 {
 	return nil
 }
 
-// ended reports whether a ended before b began.
-func (j *analysis) ended(a, b int32) bool {
-	return j.endOf(a) < j.h.Txns[b].Invoke
+// endedBefore reports whether a ended before b began.
+func (an *analysis) endedBefore(a, b int32) bool {
+	return an.returnTime(a) < an.h.Txns[b].Invoke
 }
 
-// walk searches for cycles through one node.
-type walk struct {
+// cycleFinder searches for cycles through one node.
+type cycleFinder struct {
 	*graph
 	// For each node, seen is the stamp of the last walk that reached it, via is its predecessor,
 	// and length is its distance in transactions.
@@ -97,18 +97,18 @@ type walk struct {
 	steps             int
 }
 
-// around returns the cycle through start with the fewest transactions, if it has fewer than most.
-func (w *walk) around(start, stamp, most int32) ([]int32, int32) {
+// shortestCycleThrough returns the cycle through start with the fewest transactions, if it has fewer than most.
+func (w *cycleFinder) shortestCycleThrough(start, stamp, most int32) ([]int32, int32) {
 	now, later := []int32{start}, []int32(nil)
 	w.seen[start], w.via[start], w.length[start] = stamp, none, 0
 	for length := int32(1); len(now) > 0 && length < most; length++ {
 		for len(now) > 0 {
 			v := now[len(now)-1]
 			now = now[:len(now)-1]
-			for _, x := range w.next(v) {
+			for _, x := range w.successors(v) {
 				w.steps++
 				if x == start {
-					return w.back(v), length
+					return w.pathTo(v), length
 				}
 				// Only a node of another transaction adds to the length.
 				u, far := w.txnOf(x), length
@@ -131,8 +131,8 @@ func (w *walk) around(start, stamp, most int32) ([]int32, int32) {
 	return nil, 0
 }
 
-// back returns the path from the start to v.
-func (w *walk) back(v int32) []int32 {
+// pathTo returns the path from the start to v.
+func (w *cycleFinder) pathTo(v int32) []int32 {
 	var way []int32
 	for ; v != none; v = w.via[v] {
 		way = append(way, v)

@@ -15,7 +15,7 @@ type arc struct {
 // reverse order.
 type dynamic struct {
 	*graph
-	order, place []int32
+	order, nodeIndex []int32
 	// added holds the edges added to the base graph. last is the 1-based index of the latest added
 	// edge from each node.
 	added []addedEdge
@@ -32,22 +32,22 @@ type dynamic struct {
 // addedEdge is an edge that the search added.
 type addedEdge struct {
 	arc
-	// before is the previous added edge from the same node.
-	before int32
+	// prev is the previous added edge from the same node.
+	prev int32
 	// guess reports that the edge was chosen over the alternative in the field other. Otherwise it
 	// is implied by the edges in causes, which are indexes into added.
-	guess bool
-	other arc
-	why   []int32
-	// near holds the transactions on the paths that imply the edge.
-	near []int32
+	guess  bool
+	other  arc
+	causes []int32
+	// txns holds the transactions on the paths that imply the edge.
+	txns []int32
 }
 
 func newDynamic(g *graph, order []int32) *dynamic {
-	d := &dynamic{graph: g, order: order, place: make([]int32, g.nodes), last: make([]int32, g.nodes),
+	d := &dynamic{graph: g, order: order, nodeIndex: make([]int32, g.nodes), last: make([]int32, g.nodes),
 		seen: make([]int32, g.nodes), via: make([]int32, g.nodes), by: make([]int32, g.nodes)}
 	for i, v := range order {
-		d.place[v] = int32(i)
+		d.nodeIndex[v] = int32(i)
 	}
 	return d
 }
@@ -56,18 +56,18 @@ func newDynamic(g *graph, order []int32) *dynamic {
 // is none, seen marks the nodes that are reachable from the first and precede the second.
 func (d *dynamic) reaches(from, to int32) bool {
 	d.searches++
-	end := d.place[to]
-	if d.place[from] > end {
+	end := d.nodeIndex[to]
+	if d.nodeIndex[from] > end {
 		return false
 	}
 	d.seen[from], d.via[from], d.by[from] = d.searches, none, 0
 	d.queue = append(d.queue[:0], from)
 	for i := 0; i < len(d.queue) && d.seen[to] != d.searches; i++ {
 		v := d.queue[i]
-		for _, w := range d.next(v) {
+		for _, w := range d.successors(v) {
 			d.visit(v, w, 0, end)
 		}
-		for e := d.last[v]; e != 0; e = d.added[e-1].before {
+		for e := d.last[v]; e != 0; e = d.added[e-1].prev {
 			d.visit(v, d.added[e-1].to, e, end)
 		}
 	}
@@ -76,7 +76,7 @@ func (d *dynamic) reaches(from, to int32) bool {
 
 func (d *dynamic) visit(v, w, by, end int32) {
 	d.steps++
-	if d.place[w] <= end && d.seen[w] != d.searches {
+	if d.nodeIndex[w] <= end && d.seen[w] != d.searches {
 		d.seen[w], d.via[w], d.by[w] = d.searches, v, by
 		d.queue = append(d.queue, w)
 	}
@@ -103,10 +103,10 @@ func (d *dynamic) path(to int32) (arcs []arc, added, txns []int32) {
 	return arcs, added, txns
 }
 
-// put adds an edge, which must not close a cycle, and repairs the order by moving the affected
+// insertEdge adds an edge, which must not close a cycle, and repairs the order by moving the affected
 // nodes after its source. It first calls rewind with the earliest position that changes.
-func (d *dynamic) put(e addedEdge, rewind func(place int32)) {
-	if first, last := d.place[e.to], d.place[e.from]; first < last {
+func (d *dynamic) insertEdge(e addedEdge, rewind func(place int32)) {
+	if first, last := d.nodeIndex[e.to], d.nodeIndex[e.from]; first < last {
 		d.reaches(e.to, e.from)
 		rewind(first)
 		at, later := first, d.queue[:0]
@@ -115,16 +115,16 @@ func (d *dynamic) put(e addedEdge, rewind func(place int32)) {
 				later = append(later, v)
 				continue
 			}
-			d.order[at], d.place[v] = v, at
+			d.order[at], d.nodeIndex[v] = v, at
 			at++
 		}
 		for _, v := range later {
-			d.order[at], d.place[v] = v, at
+			d.order[at], d.nodeIndex[v] = v, at
 			at++
 		}
 		d.steps += int(last - first)
 	}
-	e.before = d.last[e.from]
+	e.prev = d.last[e.from]
 	d.added = append(d.added, e)
 	d.last[e.from] = int32(len(d.added))
 }
@@ -132,7 +132,7 @@ func (d *dynamic) put(e addedEdge, rewind func(place int32)) {
 // removeFrom removes the added edges at index first and later.
 func (d *dynamic) removeFrom(first int32) {
 	for i := int32(len(d.added)) - 1; i >= first; i-- {
-		d.last[d.added[i].from] = d.added[i].before
+		d.last[d.added[i].from] = d.added[i].prev
 	}
 	clear(d.added[first:])
 	d.added = d.added[:first]
@@ -153,8 +153,8 @@ func (d *dynamic) causes(edges, near []int32) (guesses, txns []int32) {
 		if d.added[e].guess {
 			guesses = append(guesses, e)
 		}
-		edges = append(edges, d.added[e].why...)
-		txns = append(txns, d.added[e].near...)
+		edges = append(edges, d.added[e].causes...)
+		txns = append(txns, d.added[e].txns...)
 	}
 	slices.Sort(guesses)
 	slices.Sort(txns)

@@ -8,40 +8,40 @@ import (
 )
 
 // explain converts the proof of a violation of level l into an anomaly.
-func (j *analysis) explain(l Level, p *proof) anomaly {
-	if p.clash != nil {
-		return j.explainClash(l, p)
+func (an *analysis) explain(l Level, p *proof) anomaly {
+	if p.conflict != nil {
+		return an.explainConflict(l, p)
 	}
-	var way []arc
+	var arcs []arc
 	var seen []edge
 	if p.missed != nil {
-		way = append(p.path(p.missed.to, p.missed.from), *p.missed)
+		arcs = append(p.path(p.missed.to, p.missed.from), *p.missed)
 	} else {
-		nodes := j.cycle(p.graph, p.order, l)
+		nodes := an.findCycle(p.graph, p.order, l)
 		for i, v := range nodes {
 			a := arc{from: v, to: nodes[(i+1)%len(nodes)], key: none}
 			for _, n := range p.newer {
 				if n.from == p.txnOf(a.from) && n.to == p.txnOf(a.to) && a.from == p.commit(n.from) {
 					if a = n.arc; n.by != none {
-						seen = append(seen, j.edges(p.sight.graph, p.sight.path(n.from, n.by))...)
+						seen = append(seen, an.edges(p.visibilityProof.graph, p.visibilityProof.path(n.from, n.by))...)
 					}
 					break
 				}
 			}
-			way = append(way, a)
+			arcs = append(arcs, a)
 		}
 	}
-	a := anomaly{Cycle: j.shorten(j.edges(p.graph, way))}
+	a := anomaly{Cycle: an.shortenCycle(an.edges(p.graph, arcs))}
 	for _, e := range seen {
 		a.Txns, a.Keys = append(a.Txns, e.From, e.To), append(a.Keys, e.Key)
 	}
-	j.nameCycle(&a)
-	t := describer{analysis: j}
+	an.nameCycle(&a)
+	t := describer{analysis: an}
 	a.Message = t.describeAnomaly(&a)
-	if p.missed != nil && !j.h.Lists {
+	if p.missed != nil && !an.h.Lists {
 		t.addOlder(&a, p)
 	}
-	j.addWitnesses(&a)
+	an.addWitnesses(&a)
 	return a
 }
 
@@ -49,25 +49,25 @@ func (j *analysis) explain(l Level, p *proof) anomaly {
 func (p *proof) path(from, to int32) []arc {
 	d := newDynamic(p.graph, p.order)
 	d.reaches(from, to)
-	way, _, _ := d.path(to)
-	return way
+	arcs, _, _ := d.path(to)
+	return arcs
 }
 
-// explainClash describes a conflict in which both possible orders of two writes form a cycle.
-func (j *analysis) explainClash(l Level, p *proof) anomaly {
-	c := p.clash
-	a := anomaly{Cycle: j.edges(p.graph, append([]arc{c.or}, c.orWay...))}
-	if j.nameCycle(&a); a.Breaks != l {
+// explainConflict describes a conflict in which both possible orders of two writes form a cycle.
+func (an *analysis) explainConflict(l Level, p *proof) anomaly {
+	c := p.conflict
+	a := anomaly{Cycle: an.edges(p.graph, append([]arc{c.or}, c.orPath...))}
+	if an.nameCycle(&a); a.Breaks != l {
 		// The cycle includes edges that were inferred from the level.
-		a.Name, a.Elle, a.Breaks = clashNames[l][0], clashNames[l][1], l
+		a.Name, a.Elle, a.Breaks = conflictNames[l][0], conflictNames[l][1], l
 	}
 	for _, txn := range c.txns {
 		a.Txns = append(a.Txns, int(txn))
 	}
-	j.addWitnesses(&a)
-	t := describer{analysis: j}
+	an.addWitnesses(&a)
+	t := describer{analysis: an}
 	if !c.or.rw {
-		for _, e := range j.edges(p.graph, c.eitherWay) {
+		for _, e := range an.edges(p.graph, c.eitherPath) {
 			a.Keys = append(a.Keys, e.Key)
 		}
 		a.Name, a.Elle = "write conflict", ""
@@ -80,7 +80,7 @@ func (j *analysis) explainClash(l Level, p *proof) anomaly {
 	return a
 }
 
-var clashNames = [levels][2]string{
+var conflictNames = [levels][2]string{
 	StrictSerializable:             {"stale read", "G2-item-realtime"},
 	StrongSessionSerializable:      {"stale read", "G2-item-process"},
 	Serializable:                   {"write skew", "G2-item"},
@@ -90,10 +90,10 @@ var clashNames = [levels][2]string{
 }
 
 // explainCore minimizes a register history that violates level l, and describes the result.
-func (j *analysis) explainCore(l Level, txns []int32) anomaly {
-	c := j.shrink(l, txns)
+func (an *analysis) explainCore(l Level, txns []int32) anomaly {
+	c := an.shrink(l, txns)
 	if c == nil {
-		a := anomaly{Name: clashNames[l][0], Elle: clashNames[l][1], Breaks: l,
+		a := anomaly{Name: conflictNames[l][0], Elle: conflictNames[l][1], Breaks: l,
 			Message: fmt.Sprintf("no order of %d transactions is consistent with their reads", len(txns))}
 		for _, t := range txns[:min(len(txns), coreShown)] {
 			a.Txns = append(a.Txns, int(t))
@@ -115,31 +115,31 @@ func (j *analysis) explainCore(l Level, txns []int32) anomaly {
 
 // edges converts a path between nodes into edges between transactions. If the path is a cycle, the
 // last edge ends where the first starts.
-func (j *analysis) edges(g *graph, way []arc) []edge {
+func (an *analysis) edges(g *graph, arcs []arc) []edge {
 	// Rotate a cycle to start at a transaction boundary, so that no transaction is split.
-	if way[0].from == way[len(way)-1].to {
-		for range way {
-			if t := g.txnOf(way[0].from); t != none && t != g.txnOf(way[len(way)-1].from) {
+	if arcs[0].from == arcs[len(arcs)-1].to {
+		for range arcs {
+			if t := g.txnOf(arcs[0].from); t != none && t != g.txnOf(arcs[len(arcs)-1].from) {
 				break
 			}
-			way = append(slices.Clone(way[1:]), way[0])
+			arcs = append(slices.Clone(arcs[1:]), arcs[0])
 		}
 	}
 	var all []edge
-	from, moment := way[0].from, false
-	for _, a := range way {
+	from, moment := arcs[0].from, false
+	for _, a := range arcs {
 		t := g.txnOf(a.to)
 		switch {
 		case t == none:
-			moment = moment || a.to >= g.moments
+			moment = moment || a.to >= g.firstTimeNode
 			continue
 		case t == g.txnOf(from):
 		case a.key == none:
-			all = append(all, j.edge(g, from, a.to, moment))
+			all = append(all, an.edge(g, from, a.to, moment))
 		case a.rw:
-			all = append(all, edge{int(g.txnOf(from)), int(t), readWrite, j.keys[a.key], false})
+			all = append(all, edge{int(g.txnOf(from)), int(t), readWrite, an.keys[a.key], false})
 		default:
-			all = append(all, edge{int(g.txnOf(from)), int(t), writeWrite, j.keys[a.key], false})
+			all = append(all, edge{int(g.txnOf(from)), int(t), writeWrite, an.keys[a.key], false})
 		}
 		from, moment = a.to, false
 	}
@@ -148,19 +148,19 @@ func (j *analysis) edges(g *graph, way []arc) []edge {
 
 // edge determines the kind and key of the dependency between two nodes. moment reports that the
 // path between them passes through a time node.
-func (j *analysis) edge(g *graph, from, to int32, moment bool) edge {
+func (an *analysis) edge(g *graph, from, to int32, moment bool) edge {
 	a, b := g.txnOf(from), g.txnOf(to)
 	// With snapshots, only anti-dependencies start at the begin of a transaction.
-	readsOnly := g.two && from == g.begin(a)
-	for _, e := range []edge{{Kind: writeRead}, {Kind: writeWrite}, {Kind: readWrite, apart: true}, {Kind: readWrite}} {
-		if e.readsOnly() && moment || !e.readsOnly() && readsOnly {
+	readsOnly := g.splitNodes && from == g.begin(a)
+	for _, e := range []edge{{Kind: writeRead}, {Kind: writeWrite}, {Kind: readWrite, bothWrote: true}, {Kind: readWrite}} {
+		if e.isPureAntiDependency() && moment || !e.isPureAntiDependency() && readsOnly {
 			continue
 		}
-		for i := j.usesOf[a]; i < j.usesOf[a+1]; i++ {
-			for k := j.usesOf[b]; k < j.usesOf[b+1]; k++ {
-				u, w := &j.uses[i], &j.uses[k]
-				if u.key == w.key && j.follows(e.Kind, u, w) && (!e.apart || u.wrote && w.wrote) {
-					e.From, e.To, e.Key = int(a), int(b), j.keys[u.key]
+		for i := an.usesOf[a]; i < an.usesOf[a+1]; i++ {
+			for k := an.usesOf[b]; k < an.usesOf[b+1]; k++ {
+				u, w := &an.uses[i], &an.uses[k]
+				if u.key == w.key && an.hasDependency(e.Kind, u, w) && (!e.bothWrote || u.wrote && w.wrote) {
+					e.From, e.To, e.Key = int(a), int(b), an.keys[u.key]
 					return e
 				}
 			}
@@ -169,34 +169,34 @@ func (j *analysis) edge(g *graph, from, to int32, moment bool) edge {
 	return edge{From: int(a), To: int(b), Kind: realTime}
 }
 
-// follows reports whether there is a dependency of the given kind from a to b, two uses of one key.
-func (j *analysis) follows(kind edgeKind, a, b *use) bool {
-	if !j.h.Lists {
-		return kind == writeRead && b.saw == a.txn+1
+// hasDependency reports whether there is a dependency of the given kind from a to b, two uses of one key.
+func (an *analysis) hasDependency(kind edgeKind, a, b *use) bool {
+	if !an.h.Lists {
+		return kind == writeRead && b.readVersion == a.txn+1
 	}
-	v := j.lists[a.key].versions
+	v := an.lists[a.key].versions
 	n := int32(len(v))
 	switch kind {
 	case writeRead:
-		return b.saw > 0 && slices.ContainsFunc(v[:b.saw], func(v version) bool { return v.txn == a.txn })
+		return b.readVersion > 0 && slices.ContainsFunc(v[:b.readVersion], func(v version) bool { return v.txn == a.txn })
 	case readWrite:
-		return a.saw != none && (a.saw < n && v[a.saw].txn == b.txn || a.saw == n && b.wrote)
+		return a.readVersion != none && (a.readVersion < n && v[a.readVersion].txn == b.txn || a.readVersion == n && b.wrote)
 	}
 	i := slices.IndexFunc(v, func(v version) bool { return v.txn == a.txn })
 	return i >= 0 && (i+1 < len(v) && v[i+1].txn == b.txn || i+1 == len(v) && b.wrote)
 }
 
-// shorten removes intermediate appenders from a cycle: a read that misses one append also misses
+// shortenCycle removes intermediate appenders from a cycle: a read that misses one append also misses
 // the next, and a read that observes the next observes both.
-func (j *analysis) shorten(cycle []edge) []edge {
-	for i := 0; j.h.Lists && len(cycle) > 2 && i < len(cycle); i++ {
+func (an *analysis) shortenCycle(cycle []edge) []edge {
+	for i := 0; an.h.Lists && len(cycle) > 2 && i < len(cycle); i++ {
 		next := (i + 1) % len(cycle)
 		a, b := &cycle[i], cycle[next]
-		appends := b.Kind == writeWrite || b.apart
+		appends := b.Kind == writeWrite || b.bothWrote
 		if a.Key != b.Key || !(appends && a.Kind != writeRead || b.Kind == writeRead && a.Kind == writeWrite) {
 			continue
 		}
-		if a.readsOnly() && cycle[(next+1)%len(cycle)].readsOnly() {
+		if a.isPureAntiDependency() && cycle[(next+1)%len(cycle)].isPureAntiDependency() {
 			// keep the transaction that separates two anti-dependencies, without which snapshot
 			// isolation would allow the cycle
 			continue
@@ -213,23 +213,23 @@ func (j *analysis) shorten(cycle []edge) []edge {
 
 // witness returns the transaction and the key whose read proves that t, of unknown outcome,
 // committed.
-func (j *analysis) witness(t int) (by int, key int32) {
-	op := j.seenBy[t]
-	after, _ := slices.BinarySearch(j.first, op+1)
-	return after - 1, j.ops[op].key
+func (an *analysis) witness(t int) (by int, key int32) {
+	op := an.seenBy[t]
+	after, _ := slices.BinarySearch(an.first, op+1)
+	return after - 1, an.ops[op].key
 }
 
 // addWitnesses adds to a the readers that prove that its transactions of unknown outcome committed.
-func (j *analysis) addWitnesses(a *anomaly) {
+func (an *analysis) addWitnesses(a *anomaly) {
 	for _, e := range a.Cycle {
 		a.Txns = append(a.Txns, e.From)
 	}
 	for i := 0; i < len(a.Txns); i++ {
-		if j.h.Txns[a.Txns[i]].Outcome != checker.Unknown {
+		if an.h.Txns[a.Txns[i]].Outcome != checker.Unknown {
 			continue
 		}
-		by, key := j.witness(a.Txns[i])
-		a.Keys = append(a.Keys, j.keys[key])
+		by, key := an.witness(a.Txns[i])
+		a.Keys = append(a.Keys, an.keys[key])
 		if !slices.Contains(a.Txns, by) {
 			a.Txns = append(a.Txns, by)
 		}

@@ -36,8 +36,8 @@ var classes = []struct {
 	{nil, 60},
 }
 
-// strongest returns the strongest levels that the oracle accepts.
-func strongest(h *History) (holds []Level) {
+// strongestLevels returns the strongest levels that the oracle accepts.
+func strongestLevels(h *History) (holds []Level) {
 	for l := range levels {
 		if !slices.ContainsFunc(holds, func(s Level) bool { return s.Implies(l) }) && oracle(h, l) {
 			holds = append(holds, l)
@@ -59,17 +59,17 @@ func TestGenerated(t *testing.T) {
 			known := map[string]bool{}
 			for seed := uint64(0); len(known) < c.many/2; seed++ {
 				h := randomHistory(rand.New(rand.NewPCG(27, seed)), lists)
-				if repeated(h) || !anyCommitted(h) || !slices.Equal(strongest(h), c.holds) {
+				if hasRepeatedValues(h) || !anyCommitted(h) || !slices.Equal(strongestLevels(h), c.holds) {
 					continue
 				}
 				least := 2 + int(seed%3)
 				if len(c.holds) == 1 && c.holds[0] == StrictSerializable {
 					least = 6 // smaller valid histories are trivial
 				}
-				h = smaller(h, c.holds, least)
+				h = minimizeHistory(h, c.holds, least)
 				if text := asScript(h); !known[text] && strings.Count(text, "\n") > 1 {
 					known[text] = true
-					fmt.Fprintf(&b, "\n%s: generated %d of %s\n%s", head(lists, c.holds), len(known), head(lists, c.holds), text)
+					fmt.Fprintf(&b, "\n%s: generated %d of %s\n%s", scriptHeader(lists, c.holds), len(known), scriptHeader(lists, c.holds), text)
 				}
 			}
 		}
@@ -77,7 +77,7 @@ func TestGenerated(t *testing.T) {
 	require.NoError(t, os.WriteFile("testdata/generated.txt", []byte(b.String()), 0o600))
 }
 
-func head(lists bool, holds []Level) string {
+func scriptHeader(lists bool, holds []Level) string {
 	kind, names := "registers", []string{}
 	if lists {
 		kind = "lists"
@@ -91,9 +91,9 @@ func head(lists bool, holds []Level) string {
 	return kind + " " + strings.Join(names, " and ")
 }
 
-// smaller removes operations and empty transactions while the levels stay the same and at least
+// minimizeHistory removes operations and empty transactions while the levels stay the same and at least
 // least operations remain.
-func smaller(h *History, holds []Level, least int) *History {
+func minimizeHistory(h *History, holds []Level, least int) *History {
 	for t := 0; t < len(h.Txns); t++ {
 		for i := 0; i < len(h.Txns[t].Ops); i++ {
 			fewer := &History{Lists: h.Lists, Txns: slices.Clone(h.Txns)}
@@ -105,8 +105,8 @@ func smaller(h *History, holds []Level, least int) *History {
 			for k := range fewer.Txns {
 				ops += len(fewer.Txns[k].Ops)
 			}
-			if ops >= least && anyCommitted(fewer) && slices.Equal(strongest(fewer), holds) {
-				return smaller(fewer, holds, least)
+			if ops >= least && anyCommitted(fewer) && slices.Equal(strongestLevels(fewer), holds) {
+				return minimizeHistory(fewer, holds, least)
 			}
 		}
 	}

@@ -8,19 +8,19 @@ import "ordeal/world/heap"
 // writers.
 type graph struct {
 	txns int32
-	// two reports that each transaction has two nodes.
-	two   bool
-	nodes int32
-	// moments is the first time node.
-	moments  int32
-	from, to []int32
+	// splitNodes reports that each transaction has two nodes.
+	splitNodes bool
+	nodes      int32
+	// firstTimeNode is the first time node.
+	firstTimeNode int32
+	from, to      []int32
 	// out holds the edge targets grouped by source: the successors of node v are
 	// out[head[v]:head[v+1]].
 	head, out []int32
 }
 
 func newGraph(txns int, two bool, size int) *graph {
-	g := &graph{txns: int32(txns), two: two, nodes: int32(txns)}
+	g := &graph{txns: int32(txns), splitNodes: two, nodes: int32(txns)}
 	g.from, g.to = make([]int32, 0, size), make([]int32, 0, size)
 	if two {
 		g.nodes *= 2
@@ -33,7 +33,7 @@ func (g *graph) begin(t int32) int32 { return t }
 
 // commit returns the node at which a transaction writes.
 func (g *graph) commit(t int32) int32 {
-	if g.two {
+	if g.splitNodes {
 		return g.txns + t
 	}
 	return t
@@ -44,14 +44,14 @@ func (g *graph) txnOf(v int32) int32 {
 	switch {
 	case v < g.txns:
 		return v
-	case g.two && v < 2*g.txns:
+	case g.splitNodes && v < 2*g.txns:
 		return v - g.txns
 	}
 	return none
 }
 
-// node adds an auxiliary node.
-func (g *graph) node() int32 {
+// addNode adds an auxiliary node.
+func (g *graph) addNode() int32 {
 	g.nodes++
 	return g.nodes - 1
 }
@@ -63,8 +63,8 @@ func (g *graph) add(from, to int32) {
 	}
 }
 
-// close groups the edges by source. No edge may be added afterward.
-func (g *graph) close() {
+// finalize groups the edges by source. No edge may be added afterward.
+func (g *graph) finalize() {
 	g.head = make([]int32, g.nodes+2)
 	for _, v := range g.from {
 		g.head[v+2]++
@@ -81,12 +81,12 @@ func (g *graph) close() {
 	g.from, g.to = nil, nil
 }
 
-func (g *graph) next(v int32) []int32 { return g.out[g.head[v]:g.head[v+1]] }
+func (g *graph) successors(v int32) []int32 { return g.out[g.head[v]:g.head[v+1]] }
 
-// order returns a topological order. It omits the nodes in or reachable from a cycle, so the graph
+// topologicalOrder returns a topological order. It omits the nodes in or reachable from a cycle, so the graph
 // has a cycle if and only if the order is shorter than nodes. If rank is not nil, the ready node
 // with the lowest rank comes first.
-func (g *graph) order(rank []int32) []int32 {
+func (g *graph) topologicalOrder(rank []int32) []int32 {
 	before := make([]int32, g.nodes)
 	for _, v := range g.out {
 		before[v]++
@@ -109,7 +109,7 @@ func (g *graph) order(rank []int32) []int32 {
 		if rank != nil {
 			order = append(order, ready.Pop())
 		}
-		for _, w := range g.next(order[i]) {
+		for _, w := range g.successors(order[i]) {
 			if before[w]--; before[w] == 0 {
 				release(w)
 			}

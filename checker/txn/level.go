@@ -69,21 +69,23 @@ func (l Level) Implies(o Level) bool {
 	return l == o || slices.ContainsFunc(weaker[l], func(w Level) bool { return w.Implies(o) })
 }
 
-// inTime reports whether the level requires a transaction to observe those that ended before it
+// requiresRealTime reports whether the level requires a transaction to observe those that ended before it
 // began.
-func (l Level) inTime() bool { return l == StrictSerializable || l == StrongSnapshotIsolation }
+func (l Level) requiresRealTime() bool {
+	return l == StrictSerializable || l == StrongSnapshotIsolation
+}
 
 // RealTime reports whether the level depends on real time, so that checking it requires the start and
 // end times of transactions.
-func (l Level) RealTime() bool { return l.inTime() }
+func (l Level) RealTime() bool { return l.requiresRealTime() }
 
-// inSessions reports whether the level requires a transaction to observe its client's earlier
+// requiresSessionOrder reports whether the level requires a transaction to observe its client's earlier
 // transactions.
-func (l Level) inSessions() bool {
+func (l Level) requiresSessionOrder() bool {
 	return l == StrongSessionSerializable || l == StrongSessionSnapshotIsolation || l == Causal
 }
 
-// snapshots reports whether a transaction may read at one time and commit at a later one.
-func (l Level) snapshots() bool {
+// usesSnapshots reports whether a transaction may read at one time and commit at a later one.
+func (l Level) usesSnapshots() bool {
 	return l == StrongSnapshotIsolation || l == StrongSessionSnapshotIsolation || l == SnapshotIsolation
 }

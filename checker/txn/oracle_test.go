@@ -35,8 +35,8 @@ func (s state) apply(h *History, t *Txn) (state, bool) {
 	return s, true
 }
 
-// lettered returns a copy of h with its keys renamed to the letters that the oracle expects.
-func lettered(h *History) *History {
+// renameKeysToLetters returns a copy of h with its keys renamed to the letters that the oracle expects.
+func renameKeysToLetters(h *History) *History {
 	letters := map[string]string{}
 	l := &History{Lists: h.Lists, Txns: slices.Clone(h.Txns)}
 	for i := range l.Txns {
@@ -52,7 +52,7 @@ func lettered(h *History) *History {
 	return l
 }
 
-func writes(t *Txn) (keys int) {
+func writeSet(t *Txn) (keys int) {
 	for i := range t.Ops {
 		if t.Ops[i].Kind != Read {
 			keys |= 1 << keyOf(&t.Ops[i])
@@ -61,7 +61,7 @@ func writes(t *Txn) (keys int) {
 	return keys
 }
 
-func endOf(t *Txn) world.Time {
+func returnTime(t *Txn) world.Time {
 	if t.Outcome == checker.Ok {
 		return t.Return
 	}
@@ -106,24 +106,24 @@ type partialOrder struct {
 	from [][oracleKeys]int
 }
 
-func (r *partialOrder) tryAll(left int) bool {
-	r.states, r.done, r.from = append(r.states[:0], state{}), r.done[:0], r.from[:0]
-	return r.next(left)
+func (po *partialOrder) tryAll(left int) bool {
+	po.states, po.done, po.from = append(po.states[:0], state{}), po.done[:0], po.from[:0]
+	return po.next(left)
 }
 
-func (r *partialOrder) next(left int) bool {
-	if left == 0 && r.level == ReadUncommitted {
-		return r.writesOrdered()
+func (po *partialOrder) next(left int) bool {
+	if left == 0 && po.level == ReadUncommitted {
+		return po.writesOrdered()
 	}
 	if left == 0 {
-		return r.level != Causal && r.level != ReadAtomic || r.allVisible()
+		return po.level != Causal && po.level != ReadAtomic || po.allVisible()
 	}
-	for i := range r.h.Txns {
-		t := &r.h.Txns[i]
-		if left>>i&1 == 0 || r.tooEarly(t, left) || !r.canCommit(t) {
+	for i := range po.h.Txns {
+		t := &po.h.Txns[i]
+		if left>>i&1 == 0 || po.tooEarly(t, left) || !po.canCommit(t) {
 			continue
 		}
-		after := r.states[len(r.states)-1]
+		after := po.states[len(po.states)-1]
 		for k := range t.Ops {
 			if o := &t.Ops[k]; o.Kind == Append {
 				after[keyOf(o)] = append(slices.Clip(after[keyOf(o)]), o.Value)
@@ -131,24 +131,24 @@ func (r *partialOrder) next(left int) bool {
 				after[keyOf(o)] = []string{o.Value}
 			}
 		}
-		r.states, r.done = append(r.states, after), append(r.done, t)
-		if r.next(left &^ (1 << i)) {
+		po.states, po.done = append(po.states, after), append(po.done, t)
+		if po.next(left &^ (1 << i)) {
 			return true
 		}
-		r.states, r.done, r.from = r.states[:len(r.states)-1], r.done[:len(r.done)-1], r.from[:min(len(r.from), len(r.done)-1)]
+		po.states, po.done, po.from = po.states[:len(po.states)-1], po.done[:len(po.done)-1], po.from[:min(len(po.from), len(po.done)-1)]
 	}
 	return false
 }
 
 // follows reports whether the level requires b to follow a.
-func (r *partialOrder) follows(a, b *Txn) bool {
-	return endOf(a) < b.Invoke && (r.level.inTime() || r.level.inSessions() && a.Client == b.Client)
+func (po *partialOrder) follows(a, b *Txn) bool {
+	return returnTime(a) < b.Invoke && (po.level.requiresRealTime() || po.level.requiresSessionOrder() && a.Client == b.Client)
 }
 
 // tooEarly reports whether t must follow a transaction that has not been ordered yet.
-func (r *partialOrder) tooEarly(t *Txn, left int) bool {
-	for i := range r.h.Txns {
-		if left>>i&1 == 1 && r.follows(&r.h.Txns[i], t) {
+func (po *partialOrder) tooEarly(t *Txn, left int) bool {
+	for i := range po.h.Txns {
+		if left>>i&1 == 1 && po.follows(&po.h.Txns[i], t) {
 			return true
 		}
 	}
@@ -156,40 +156,40 @@ func (r *partialOrder) tooEarly(t *Txn, left int) bool {
 }
 
 // canCommit reports whether t can commit next.
-func (r *partialOrder) canCommit(t *Txn) bool {
-	last := len(r.states) - 1
-	switch r.level {
+func (po *partialOrder) canCommit(t *Txn) bool {
+	last := len(po.states) - 1
+	switch po.level {
 	case StrictSerializable, StrongSessionSerializable, Serializable:
-		_, ok := r.states[last].apply(r.h, t)
+		_, ok := po.states[last].apply(po.h, t)
 		return ok
 	case ReadUncommitted:
 		return true
 	case ReadCommitted:
-		return r.committed(t)
+		return po.readsCommitted(t)
 	}
-	if r.level == Causal || r.level == ReadAtomic {
-		return r.readsEach(t)
+	if po.level == Causal || po.level == ReadAtomic {
+		return po.assignReadStates(t)
 	}
 	first := 0
-	for i, u := range r.done {
-		if r.follows(u, t) {
+	for i, u := range po.done {
+		if po.follows(u, t) {
 			first = i + 1
 		}
 	}
 	for s := last; s >= first; s-- {
-		if _, ok := r.states[s].apply(r.h, t); ok {
+		if _, ok := po.states[s].apply(po.h, t); ok {
 			return true
 		}
-		if s > 0 && writes(r.done[s-1])&writes(t) != 0 {
+		if s > 0 && writeSet(po.done[s-1])&writeSet(t) != 0 {
 			return false // an older snapshot would cause a write conflict
 		}
 	}
 	return false
 }
 
-// committed reports whether each read of t observed the state after some earlier commit, or a
+// readsCommitted reports whether each read of t observed the state after some earlier commit, or a
 // prefix of t's own writes. The appends of t follow the last commit.
-func (r *partialOrder) committed(t *Txn) bool {
+func (po *partialOrder) readsCommitted(t *Txn) bool {
 	for i := range t.Ops {
 		o := &t.Ops[i]
 		if o.Kind != Read || !o.Known {
@@ -201,23 +201,23 @@ func (r *partialOrder) committed(t *Txn) bool {
 				own = append(own, t.Ops[k].Value)
 			}
 		}
-		if !r.readable(o, own) {
+		if !po.readable(o, own) {
 			return false
 		}
 	}
 	return true
 }
 
-func (r *partialOrder) readable(o *Op, own []string) bool {
-	for _, s := range r.states {
+func (po *partialOrder) readable(o *Op, own []string) bool {
+	for _, s := range po.states {
 		if slices.Equal(s[keyOf(o)], o.Saw) {
 			return true
 		}
 	}
 	for n := range own {
 		seen := own[n : n+1]
-		if r.h.Lists {
-			seen = slices.Concat(r.states[len(r.states)-1][keyOf(o)], own[:n+1])
+		if po.h.Lists {
+			seen = slices.Concat(po.states[len(po.states)-1][keyOf(o)], own[:n+1])
 		}
 		if slices.Equal(seen, o.Saw) {
 			return true
@@ -227,14 +227,14 @@ func (r *partialOrder) readable(o *Op, own []string) bool {
 }
 
 // writesOrdered reports whether the commit order is consistent with every read at read uncommitted.
-func (r *partialOrder) writesOrdered() bool {
-	for n, t := range r.done {
+func (po *partialOrder) writesOrdered() bool {
+	for n, t := range po.done {
 		for i := range t.Ops {
 			o := &t.Ops[i]
 			if !o.Known || len(o.Saw) == 0 {
 				continue
 			}
-			if r.h.Lists && !r.dirtyPrefix(o.Key, o.Saw, r.states[len(r.done)][keyOf(o)]) || !r.h.Lists && !r.dirtyRead(n, i) {
+			if po.h.Lists && !po.isDirtyPrefix(o.Key, o.Saw, po.states[len(po.done)][keyOf(o)]) || !po.h.Lists && !po.isValidDirtyRead(n, i) {
 				return false
 			}
 		}
@@ -253,34 +253,34 @@ func wroteValue(t *Txn, key, value string) (wrote, replaced bool) {
 	return wrote, replaced
 }
 
-// dirtyPrefix reports whether saw is a prefix of list, apart from uncommitted elements.
-func (r *partialOrder) dirtyPrefix(key string, saw, list []string) bool {
-	if len(saw) == 0 || len(list) > 0 && saw[0] == list[0] && r.dirtyPrefix(key, saw[1:], list[1:]) {
+// isDirtyPrefix reports whether saw is a prefix of list, apart from uncommitted elements.
+func (po *partialOrder) isDirtyPrefix(key string, saw, list []string) bool {
+	if len(saw) == 0 || len(list) > 0 && saw[0] == list[0] && po.isDirtyPrefix(key, saw[1:], list[1:]) {
 		return true
 	}
-	return slices.ContainsFunc(r.h.Txns, func(t Txn) bool {
+	return slices.ContainsFunc(po.h.Txns, func(t Txn) bool {
 		wrote, _ := wroteValue(&t, key, saw[0])
 		return wrote && t.Outcome != checker.Ok
-	}) && r.dirtyPrefix(key, saw[1:], list)
+	}) && po.isDirtyPrefix(key, saw[1:], list)
 }
 
-// dirtyRead reports whether read i of the n-th commit saw a value that was written. A committed
+// isValidDirtyRead reports whether read i of the n-th commit saw a value that was written. A committed
 // version that the reader overwrites must precede the reader.
-func (r *partialOrder) dirtyRead(n, i int) bool {
-	o := &r.done[n].Ops[i]
-	overwrites := writes(&Txn{Ops: r.done[n].Ops[i:]})>>keyOf(o)&1 == 1
-	for w := range r.h.Txns {
-		wrote, replaced := wroteValue(&r.h.Txns[w], o.Key, o.Saw[0])
-		if wrote && (!overwrites || replaced || slices.Index(r.done, &r.h.Txns[w]) <= n) {
+func (po *partialOrder) isValidDirtyRead(n, i int) bool {
+	o := &po.done[n].Ops[i]
+	overwrites := writeSet(&Txn{Ops: po.done[n].Ops[i:]})>>keyOf(o)&1 == 1
+	for w := range po.h.Txns {
+		wrote, replaced := wroteValue(&po.h.Txns[w], o.Key, o.Saw[0])
+		if wrote && (!overwrites || replaced || slices.Index(po.done, &po.h.Txns[w]) <= n) {
 			return true
 		}
 	}
 	return false
 }
 
-// readsEach reports whether each key that t read matches some state, and records the first such
+// assignReadStates reports whether each key that t read matches some state, and records the first such
 // state.
-func (r *partialOrder) readsEach(t *Txn) bool {
+func (po *partialOrder) assignReadStates(t *Txn) bool {
 	var from [oracleKeys]int
 	for k := range oracleKeys {
 		from[k] = -1
@@ -295,48 +295,48 @@ func (r *partialOrder) readsEach(t *Txn) bool {
 		}
 		own := slices.IndexFunc(only.Ops, func(o Op) bool { return o.Kind != Read })
 		first := 0
-		if own >= 0 && r.h.Lists && slices.ContainsFunc(only.Ops[own:], func(o Op) bool { return o.Kind == Read && o.Known }) {
-			first = len(r.states) - 1 // its own appends follow the last commit
+		if own >= 0 && po.h.Lists && slices.ContainsFunc(only.Ops[own:], func(o Op) bool { return o.Kind == Read && o.Known }) {
+			first = len(po.states) - 1 // its own appends follow the last commit
 		}
-		from[k] = slices.IndexFunc(r.states[first:], func(s state) bool { _, ok := s.apply(r.h, &only); return ok })
+		from[k] = slices.IndexFunc(po.states[first:], func(s state) bool { _, ok := s.apply(po.h, &only); return ok })
 		if from[k] < 0 {
 			return false
 		}
 		from[k] += first
-		if own >= 0 && !r.h.Lists && !slices.ContainsFunc(only.Ops[:own], func(o Op) bool { return o.Known }) {
+		if own >= 0 && !po.h.Lists && !slices.ContainsFunc(only.Ops[:own], func(o Op) bool { return o.Known }) {
 			from[k] = -1 // it read only its own write
 		}
 	}
-	r.from = append(r.from[:len(r.done)], from)
+	po.from = append(po.from[:len(po.done)], from)
 	return true
 }
 
 // allVisible reports whether each transaction observed all writes of the transactions that it
 // observed and, for causal consistency, everything that those observed.
-func (r *partialOrder) allVisible() bool {
-	saw := make([]int, len(r.done))
-	for t := range r.done {
-		for k, from := range r.from[t] {
-			for w := range r.done[:max(from, 0)] {
-				last := !slices.ContainsFunc(r.done[w+1:from], func(u *Txn) bool { return writes(u)>>k&1 == 1 })
-				if writes(r.done[w])>>k&1 == 1 && (r.h.Lists || last) {
+func (po *partialOrder) allVisible() bool {
+	saw := make([]int, len(po.done))
+	for t := range po.done {
+		for k, from := range po.from[t] {
+			for w := range po.done[:max(from, 0)] {
+				last := !slices.ContainsFunc(po.done[w+1:from], func(u *Txn) bool { return writeSet(u)>>k&1 == 1 })
+				if writeSet(po.done[w])>>k&1 == 1 && (po.h.Lists || last) {
 					saw[t] |= 1 << w
 				}
 			}
 		}
-		for w := range r.done[:t] {
-			if r.level == Causal && r.follows(r.done[w], r.done[t]) {
+		for w := range po.done[:t] {
+			if po.level == Causal && po.follows(po.done[w], po.done[t]) {
 				saw[t] |= 1 << w
 			}
 		}
-		for w := range r.done[:t] {
-			if r.level == Causal && saw[t]>>w&1 == 1 {
+		for w := range po.done[:t] {
+			if po.level == Causal && saw[t]>>w&1 == 1 {
 				saw[t] |= saw[w]
 			}
 		}
-		for k, from := range r.from[t] {
+		for k, from := range po.from[t] {
 			for w := max(from, 0); w < t && from >= 0; w++ {
-				if saw[t]>>w&1 == 1 && writes(r.done[w])>>k&1 == 1 {
+				if saw[t]>>w&1 == 1 && writeSet(po.done[w])>>k&1 == 1 {
 					return false
 				}
 			}

@@ -19,9 +19,9 @@ type write struct {
 	// at is the 1-based position in the list once a read has observed the write, and 0 before. For
 	// a register, it is 1 if the transaction overwrote the value.
 	at int32
-	// twice reports that another transaction that did not fail wrote the same value to the same
+	// duplicate reports that another transaction that did not fail wrote the same value to the same
 	// key, so that a read does not identify the writer.
-	twice bool
+	duplicate bool
 }
 
 // packed is a history in which keys and writes are interned as numbers.
@@ -75,7 +75,7 @@ func pack(h *History) *packed {
 				p.writes = append(p.writes, write{txn: int32(i), op: int32(k)})
 			}
 			if p.ops = append(p.ops, packedOp{key, id}); id != none {
-				p.enter(id, key, o.Value)
+				p.indexWrite(id, key, o.Value)
 			}
 		}
 	}
@@ -83,8 +83,8 @@ func pack(h *History) *packed {
 	return p
 }
 
-// of returns the operations of a transaction.
-func (p *packed) of(t int32) []packedOp { return p.ops[p.first[t]:p.first[t+1]] }
+// txnOps returns the operations of a transaction.
+func (p *packed) txnOps(t int32) []packedOp { return p.ops[p.first[t]:p.first[t+1]] }
 
 // source returns the operation in the history for a write.
 func (p *packed) source(id int32) *Op {
@@ -118,9 +118,9 @@ func (p *packed) slot(key int32, value string) (slot, h uint64) {
 	}
 }
 
-// enter adds a write to the table. Among writes of the same value, one that did not fail takes
+// indexWrite adds a write to the table. Among writes of the same value, one that did not fail takes
 // precedence, since a failed write cannot be the source of a read.
-func (p *packed) enter(id, key int32, value string) {
+func (p *packed) indexWrite(id, key int32, value string) {
 	slot, h := p.slot(key, value)
 	if e := p.slots[slot]; e != 0 {
 		other := &p.writes[int32(uint32(e))-1]
@@ -128,7 +128,7 @@ func (p *packed) enter(id, key int32, value string) {
 			return
 		}
 		if !p.failed(other.txn) {
-			other.twice = true
+			other.duplicate = true
 			return
 		}
 	}

@@ -57,7 +57,7 @@ var plantedBugs = []testutil.PlantedBug{
 // form tries a sample.
 func TestPlantedBugs(t *testing.T) {
 	t.Parallel()
-	if testutil.InsidePlanted() {
+	if testutil.IsPlantedBinary() {
 		t.Skip("running inside a binary with planted bugs")
 	}
 	program := testutil.BuildPlanted(t, plantedBugs, map[string]string{"": "txn"})

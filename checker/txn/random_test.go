@@ -30,19 +30,19 @@ type faultyStore struct {
 	past []state
 	lag  int
 	// On average, one in corruptOneIn reads is corrupted; 0 means none.
-	odd     int
-	written [oracleKeys]int
+	corruptOneIn int
+	written      [oracleKeys]int
 	// repeats allows values to be written twice.
 	repeats bool
 }
 
 // value returns the next value to write to a key.
-func (g *faultyStore) value(k int) string {
-	if g.repeats && g.r.IntN(4) == 0 {
-		return strconv.Itoa(1 + g.r.IntN(g.written[k]+1))
+func (fs *faultyStore) value(k int) string {
+	if fs.repeats && fs.r.IntN(4) == 0 {
+		return strconv.Itoa(1 + fs.r.IntN(fs.written[k]+1))
 	}
-	g.written[k]++
-	return strconv.Itoa(g.written[k])
+	fs.written[k]++
+	return strconv.Itoa(fs.written[k])
 }
 
 func randomHistory(r *rand.Rand, lists bool) *History {
@@ -53,13 +53,13 @@ func randomHistory(r *rand.Rand, lists bool) *History {
 func randomHistoryOfSize(r *rand.Rand, lists bool, n int) *History {
 	g := &faultyStore{r: r, past: []state{{}}, lag: 1 + r.IntN(4), repeats: r.IntN(8) == 0}
 	if r.IntN(2) == 0 {
-		g.odd = 3
+		g.corruptOneIn = 3
 	}
 	keys := 1 + r.IntN(3)
 	h := &History{Lists: lists, Txns: make([]Txn, n)}
 	snapshots := make([]int, n)
 	begun := make([]bool, n)
-	for at, i := range moments(r, n) {
+	for at, i := range randomSchedule(r, n) {
 		t := &h.Txns[i]
 		if !begun[i] {
 			begun[i] = true
@@ -80,9 +80,9 @@ func randomHistoryOfSize(r *rand.Rand, lists bool, n int) *History {
 	return h
 }
 
-// moments returns a schedule that lists each transaction twice, for its begin and its end. In a
+// randomSchedule returns a schedule that lists each transaction twice, for its begin and its end. In a
 // third of the schedules, transactions rarely overlap.
-func moments(r *rand.Rand, n int) []int {
+func randomSchedule(r *rand.Rand, n int) []int {
 	var all []int
 	for i := range n {
 		all = append(all, i, i)
@@ -99,9 +99,9 @@ func moments(r *rand.Rand, n int) []int {
 }
 
 // run generates and executes the operations of a transaction at its end.
-func (g *faultyStore) run(h *History, t *Txn, snapshot, keys int) {
-	r, now := g.r, g.past[len(g.past)-1]
-	view := g.past[snapshot]
+func (fs *faultyStore) run(h *History, t *Txn, snapshot, keys int) {
+	r, now := fs.r, fs.past[len(fs.past)-1]
+	view := fs.past[snapshot]
 	if r.IntN(6) == 0 {
 		view = now
 	}
@@ -110,7 +110,7 @@ func (g *faultyStore) run(h *History, t *Txn, snapshot, keys int) {
 		o := Op{Key: string(rune('a' + k)), Known: t.Outcome == checker.Ok || r.IntN(2) == 0}
 		switch {
 		case r.IntN(2) == 0:
-			o.Saw = g.garble(slices.Clone(view[k]), now[k], k)
+			o.Saw = fs.maybeCorrupt(slices.Clone(view[k]), now[k], k)
 			if !o.Known {
 				o.Saw = nil
 			}
@@ -118,26 +118,26 @@ func (g *faultyStore) run(h *History, t *Txn, snapshot, keys int) {
 				o.Saw = o.Saw[:1]
 			}
 		case h.Lists:
-			o.Kind, o.Value, o.Known = Append, g.value(k), false
+			o.Kind, o.Value, o.Known = Append, fs.value(k), false
 			now[k], view[k] = append(slices.Clip(now[k]), o.Value), append(slices.Clip(view[k]), o.Value)
 		default:
-			o.Kind, o.Value, o.Known = Write, g.value(k), false
+			o.Kind, o.Value, o.Known = Write, fs.value(k), false
 			now[k], view[k] = []string{o.Value}, []string{o.Value}
 		}
 		t.Ops = append(t.Ops, o)
 	}
 	acts := map[checker.Outcome]int{checker.Ok: 1, checker.Unknown: 2, checker.Failed: 10}
 	if r.IntN(acts[t.Outcome]) == 0 {
-		g.past = append(g.past, now)
+		fs.past = append(fs.past, now)
 	}
 }
 
-func (g *faultyStore) garble(saw, now []string, k int) []string {
-	if g.odd == 0 || g.r.IntN(g.odd) > 0 {
+func (fs *faultyStore) maybeCorrupt(saw, now []string, k int) []string {
+	if fs.corruptOneIn == 0 || fs.r.IntN(fs.corruptOneIn) > 0 {
 		return saw
 	}
-	any := strconv.Itoa(1 + g.r.IntN(g.written[k]+1)) // an existing value, or the next one
-	switch n := len(saw); g.r.IntN(5) {
+	any := strconv.Itoa(1 + fs.r.IntN(fs.written[k]+1)) // an existing value, or the next one
+	switch n := len(saw); fs.r.IntN(5) {
 	case 0:
 		return saw[:n/2]
 	case 1:
@@ -158,13 +158,13 @@ func (g *faultyStore) garble(saw, now []string, k int) []string {
 func disagreement(h *History) (text string, has [levels]bool) {
 	r := Check(h, Options{})
 	for l := range levels {
-		if has[l] = oracle(h, l); (l == Causal || l == ReadAtomic) && repeated(h) {
+		if has[l] = oracle(h, l); (l == Causal || l == ReadAtomic) && hasRepeatedValues(h) {
 			continue // the oracle assumes that a read observed the first writer of a value
 		}
 		found := slices.ContainsFunc(r.Holds, func(s Level) bool { return s.Implies(l) })
 		switch {
 		case slices.Contains(r.Open, l):
-			if !repeated(h) && (l != ReadUncommitted || !repeatedAmong(h, true)) {
+			if !hasRepeatedValues(h) && (l != ReadUncommitted || !hasRepeatedValuesAmong(h, true)) {
 				text = fmt.Sprintf("%s: the checker is undecided", l)
 			}
 		case found != has[l]:
@@ -181,11 +181,11 @@ func disagreement(h *History) (text string, has [levels]bool) {
 	return text, has
 }
 
-// repeated reports whether transactions that did not fail wrote a value to a key twice.
-func repeated(h *History) bool { return repeatedAmong(h, false) }
+// hasRepeatedValues reports whether transactions that did not fail wrote a value to a key twice.
+func hasRepeatedValues(h *History) bool { return hasRepeatedValuesAmong(h, false) }
 
-// repeatedAmong is like hasRepeatedValues, but includes failed transactions if failed is set.
-func repeatedAmong(h *History, failed bool) bool {
+// hasRepeatedValuesAmong is like hasRepeatedValues, but includes failed transactions if failed is set.
+func hasRepeatedValuesAmong(h *History, failed bool) bool {
 	known := map[string]bool{}
 	for i := range h.Txns {
 		for _, o := range h.Txns[i].Ops {
@@ -215,7 +215,7 @@ func invalidAnomaly(h *History, r *Result, a *anomaly) string {
 			return "no cycle"
 		case e.Kind == realTime && (from.Outcome != checker.Ok || from.Return >= to.Invoke):
 			return "real-time edge contradicts the times"
-		case e.Kind != realTime && !(uses(from, e.Key) && uses(to, e.Key)):
+		case e.Kind != realTime && !(accessesKey(from, e.Key) && accessesKey(to, e.Key)):
 			return "edge on a key that a transaction does not use"
 		}
 	}
@@ -225,7 +225,7 @@ func invalidAnomaly(h *History, r *Result, a *anomaly) string {
 	return ""
 }
 
-func uses(t *Txn, key string) bool {
+func accessesKey(t *Txn, key string) bool {
 	return slices.ContainsFunc(t.Ops, func(o Op) bool { return o.Key == key })
 }
 
@@ -266,11 +266,11 @@ func TestAgreesWithOracle(t *testing.T) {
 // contain the last appended element. This covers histories that are too large for the oracle.
 func TestRegistersOfLists(t *testing.T) {
 	t.Parallel()
-	held, told := 0, 0
+	held, counterexamples := 0, 0
 	for i := range *histories / 10 {
 		r := rand.New(rand.NewPCG(*firstSeed+2, uint64(i)))
 		lists := randomHistoryOfSize(r, true, 6+r.IntN(20))
-		if repeated(lists) {
+		if hasRepeatedValues(lists) {
 			continue
 		}
 		registers := &History{Txns: slices.Clone(lists.Txns)}
@@ -293,18 +293,18 @@ func TestRegistersOfLists(t *testing.T) {
 		}
 		for _, a := range got.anomalies {
 			if len(a.Cycle) > 0 && len(a.Txns) <= 6 {
-				told++
-				part := only(registers, a.Txns)
+				counterexamples++
+				part := subHistory(registers, a.Txns)
 				require.False(t, oracle(part, a.Breaks), "history %d: the oracle accepts the counterexample for %s: %s\n%s", i, a.Breaks, a.Message, asScript(part))
 			}
 		}
 	}
 	require.Greater(t, held, *histories/50)
-	require.Greater(t, told, *histories/100)
+	require.Greater(t, counterexamples, *histories/100)
 }
 
-// only returns a sub-history of registers. Reads of values that it does not write become unknown.
-func only(h *History, txns []int) *History {
+// subHistory returns a sub-history of registers. Reads of values that it does not write become unknown.
+func subHistory(h *History, txns []int) *History {
 	part := &History{}
 	written := map[string]bool{}
 	for _, t := range txns {

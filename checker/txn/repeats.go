@@ -13,53 +13,53 @@ import (
 // operations on a single sequential object. This decides serializability if few transactions
 // overlap.
 
-// repeated decides the levels that keys with repeated values left open.
-func (j *analysis) repeated(answers *[levels]answer) {
-	for l, a := range answers {
+// checkRepeatedValues decides the levels that keys with repeated values left open.
+func (an *analysis) checkRepeatedValues(decisions *[levels]decision) {
+	for l, a := range decisions {
 		if a == yes {
-			answers[l] = unknown // the level holds only for the checked keys
+			decisions[l] = unknown // the level holds only for the checked keys
 		}
 	}
 	strongest := [...]Level{StrictSerializable, Serializable}
 	for _, l := range strongest {
-		if answers[l] != unknown || l == Serializable && j.required == StrictSerializable || j.h.Untimed && l.inTime() {
+		if decisions[l] != unknown || l == Serializable && an.required == StrictSerializable || an.h.Untimed && l.requiresRealTime() {
 			continue
 		}
-		a, at := j.play(l.inTime())
-		if answers[l] = a; a == no {
-			j.report(none, anomaly{Name: "no order", Breaks: l, Txns: []int{at}, Keys: j.keysOf(at),
-				Message: fmt.Sprintf("no serial order of the transactions is consistent with the reads of %s", j.txnLabel(at))})
+		a, at := an.searchSerialOrder(l.requiresRealTime())
+		if decisions[l] = a; a == no {
+			an.report(none, anomaly{Name: "no order", Breaks: l, Txns: []int{at}, Keys: an.keysOf(at),
+				Message: fmt.Sprintf("no serial order of the transactions is consistent with the reads of %s", an.txnLabel(at))})
 		}
 		if a != yes {
 			continue
 		}
 		for o := range levels {
 			if l.Implies(o) {
-				answers[o] = yes
+				decisions[o] = yes
 			}
 		}
-		if answers[j.required] == yes {
-			j.doubts = 0
+		if decisions[an.required] == yes {
+			an.ambiguousKeys = 0
 		}
 		return
 	}
 }
 
-func (j *analysis) keysOf(t int) []string {
+func (an *analysis) keysOf(t int) []string {
 	var keys []string
-	for _, o := range j.h.Txns[t].Ops {
+	for _, o := range an.h.Txns[t].Ops {
 		keys = append(keys, o.Key)
 	}
 	return keys
 }
 
-// play searches for a serial order, which must respect real time if inTime is set. If there is
+// searchSerialOrder searches for a serial order, which must respect real time if inTime is set. If there is
 // none, at is the transaction at whose return the search failed.
-func (j *analysis) play(inTime bool) (a answer, at int) {
-	p := player{analysis: j, values: map[string]uint32{}, lists: map[uint64]uint32{}, ids: map[string]uint64{}}
-	search := frontier.Search[uint64]{Start: p.id(make([]byte, 4*len(j.keys)))}
+func (an *analysis) searchSerialOrder(inTime bool) (a decision, at int) {
+	p := serialModel{analysis: an, values: map[string]uint32{}, lists: map[uint64]uint32{}, ids: map[string]uint64{}}
+	search := frontier.Search[uint64]{Start: p.internState(make([]byte, 4*len(an.keys)))}
 	var txns []int32
-	for t, txn := range j.h.Txns {
+	for t, txn := range an.h.Txns {
 		span := frontier.Span{Call: txn.Invoke, Ret: txn.Return}
 		if !inTime {
 			span.Call = checker.Beginning
@@ -81,8 +81,8 @@ func (j *analysis) play(inTime bool) (a answer, at int) {
 	return yes, 0
 }
 
-// player interns the states of the whole store. A state holds the ID of each key's value or list.
-type player struct {
+// serialModel interns the states of the whole store. A state holds the ID of each key's value or list.
+type serialModel struct {
 	*analysis
 	values map[string]uint32
 	lists  map[uint64]uint32
@@ -90,7 +90,7 @@ type player struct {
 	states [][]byte
 }
 
-func (p *player) id(state []byte) uint64 {
+func (p *serialModel) internState(state []byte) uint64 {
 	id, known := p.ids[string(state)]
 	if !known {
 		id = uint64(len(p.states))
@@ -100,8 +100,8 @@ func (p *player) id(state []byte) uint64 {
 	return id
 }
 
-// next returns the ID of a key's content after a write or append of value.
-func (p *player) next(held uint32, value string) uint32 {
+// applyWrite returns the ID of a key's content after a write or append of value.
+func (p *serialModel) applyWrite(held uint32, value string) uint32 {
 	v, known := p.values[value]
 	if !known {
 		v = uint32(len(p.values) + 1)
@@ -118,23 +118,23 @@ func (p *player) next(held uint32, value string) uint32 {
 }
 
 // step executes a transaction atomically. It returns false if a read has a different result.
-func (p *player) step(state uint64, t int32) (uint64, bool) {
+func (p *serialModel) step(state uint64, t int32) (uint64, bool) {
 	now := slices.Clone(p.states[state])
-	for i, o := range p.of(t) {
+	for i, o := range p.txnOps(t) {
 		op, held := &p.h.Txns[t].Ops[i], now[4*o.key:]
 		was := binary.LittleEndian.Uint32(held)
 		switch {
 		case op.Kind != Read:
-			binary.LittleEndian.PutUint32(held, p.next(was, op.Value))
+			binary.LittleEndian.PutUint32(held, p.applyWrite(was, op.Value))
 		case op.Known:
 			saw := uint32(0)
 			for _, value := range op.Saw {
-				saw = p.next(saw, value)
+				saw = p.applyWrite(saw, value)
 			}
 			if saw != was {
 				return state, false
 			}
 		}
 	}
-	return p.id(now), true
+	return p.internState(now), true
 }

@@ -108,21 +108,21 @@ func parseMillis(s string) (world.Time, error) {
 	return world.Time(n * 1e6), err
 }
 
-// golden returns the scripts of all test files.
-func golden(t *testing.T) []script {
+// allScripts returns the scripts of all test files.
+func allScripts(t *testing.T) []script {
 	return append(readScripts(t, "testdata/known.txt"), readScripts(t, "testdata/generated.txt")...)
 }
 
 // goldenMin is the minimum number of valid histories, and of invalid histories, for each level.
 const goldenMin = 60
 
-// TestEnoughScripts checks that each level has enough scripts of each verdict, and that their
+// TestScriptCoverage checks that each level has enough scripts of each verdict, and that their
 // titles are unique.
-func TestEnoughScripts(t *testing.T) {
+func TestScriptCoverage(t *testing.T) {
 	t.Parallel()
 	titles := map[string]bool{}
 	var accepted, rejected [levels]int
-	for _, s := range golden(t) {
+	for _, s := range allScripts(t) {
 		require.False(t, titles[s.title], "duplicate title %q", s.title)
 		titles[s.title] = true
 		for l := range levels {
@@ -147,7 +147,7 @@ func (s *script) has(l Level) bool {
 // required level, and that the oracle agrees.
 func TestScripts(t *testing.T) {
 	t.Parallel()
-	for _, s := range golden(t) {
+	for _, s := range allScripts(t) {
 		t.Run(s.title, func(t *testing.T) {
 			for l := range levels {
 				r := Check(s.h, Options{Level: l})
@@ -157,7 +157,7 @@ func TestScripts(t *testing.T) {
 					want = checker.OK
 				}
 				require.Equal(t, want, r.Verdict, "as %s: %q", l, r.Reasons)
-				require.Equal(t, s.has(l), oracle(lettered(s.h), l), "oracle at %s", l)
+				require.Equal(t, s.has(l), oracle(renameKeysToLetters(s.h), l), "oracle at %s", l)
 				require.Equal(t, want == checker.FAIL, len(r.Violations) > 0)
 			}
 			r := Check(s.h, Options{})

@@ -6,11 +6,11 @@ import (
 	"ordeal/checker"
 )
 
-// uncommitted decides read uncommitted, Adya's PL-1: the writes of committed transactions have no
+// checkReadUncommitted decides read uncommitted, Adya's PL-1: the writes of committed transactions have no
 // cycle (G0). It checks read committed on a copy of the history that keeps only the reads, or the
 // parts of reads, that reveal the order of those writes or a value that was never written.
-func (j *analysis) uncommitted() answer {
-	h := &History{Lists: j.h.Lists, Txns: slices.Clone(j.h.Txns)}
+func (an *analysis) checkReadUncommitted() decision {
+	h := &History{Lists: an.h.Lists, Txns: slices.Clone(an.h.Txns)}
 	for t := range h.Txns {
 		if h.Txns[t].Ops = slices.Clone(h.Txns[t].Ops); h.Txns[t].Outcome == checker.Failed {
 			h.Txns[t].Outcome = checker.Unknown // its writes may be read
@@ -36,15 +36,15 @@ func (j *analysis) uncommitted() answer {
 		found = append(found, cycle)
 	}
 	for _, a := range found {
-		j.found = slices.DeleteFunc(j.found, func(b anomaly) bool { return b.Name == a.Name && b.Breaks == ReadCommitted })
+		an.found = slices.DeleteFunc(an.found, func(b anomaly) bool { return b.Name == a.Name && b.Breaks == ReadCommitted })
 		a.Breaks, a.Message = ReadUncommitted, a.Message+note
-		j.found = append(j.found, a)
+		an.found = append(an.found, a)
 	}
 	if len(found) > 0 {
 		return no
 	}
-	if j.doubts == 0 {
-		j.doubts, j.doubted = sub.doubts, sub.doubted
+	if an.ambiguousKeys == 0 {
+		an.ambiguousKeys, an.ambiguityReason = sub.ambiguousKeys, sub.ambiguityReason
 	}
 	return yes
 }
@@ -54,12 +54,12 @@ func (j *analysis) uncommitted() answer {
 // unknown outcome may have aborted, so it counts as uncommitted. A read of a register orders two
 // writes only if the reader then overwrites the value.
 func (p *packed) keepWriteOrder(t int32, i int) bool {
-	o, key := &p.h.Txns[t].Ops[i], p.of(t)[i].key
+	o, key := &p.h.Txns[t].Ops[i], p.txnOps(t)[i].key
 	if o.Known = o.Known && p.h.Txns[t].Outcome == checker.Ok; !o.Known {
 		return false
 	}
 	writesAfter := func(t, op int32) bool {
-		return slices.ContainsFunc(p.of(t)[op+1:], func(o packedOp) bool { return o.key == key && o.write != none })
+		return slices.ContainsFunc(p.txnOps(t)[op+1:], func(o packedOp) bool { return o.key == key && o.write != none })
 	}
 	n := len(o.Saw)
 	o.Saw = slices.DeleteFunc(slices.Clone(o.Saw), func(value string) bool {
@@ -71,7 +71,7 @@ func (p *packed) keepWriteOrder(t int32, i int) bool {
 		if !p.h.Lists && !writesAfter(t, int32(i)) {
 			return true
 		}
-		return !w.twice && (p.h.Txns[w.txn].Outcome != checker.Ok || !p.h.Lists && (w.txn == t || writesAfter(w.txn, w.op)))
+		return !w.duplicate && (p.h.Txns[w.txn].Outcome != checker.Ok || !p.h.Lists && (w.txn == t || writesAfter(w.txn, w.op)))
 	})
 	o.Known = len(o.Saw) > 0
 	return p.h.Lists && len(o.Saw) < n

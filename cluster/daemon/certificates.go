@@ -35,7 +35,7 @@ func (c *Certificates) Identity() (*secure.Identity, error) {
 // World returns a world configuration that encrypts traffic between nodes if id is not nil.
 func World(id *secure.Identity) (c real.Config) {
 	if id != nil {
-		c.Accept, c.Dial = id.Nodes()
+		c.Accept, c.Dial = id.PeerConfigs()
 	}
 	return c
 }

@@ -15,19 +15,19 @@ var ErrNotProbed = errors.New("not probed")
 // Diagnose returns the problems of a cluster, most severe first, and PD's view, which is nil if PD
 // has no leader. The view can be several seconds old, so Diagnose also queries each node. If probe
 // is not nil, it must read from each region and return the errors by region ID.
-func (a *StatusClient) Diagnose(ctx context.Context, nodes Topology, probe func([]RegionView) map[uint64]error) ([]string, *View) {
-	v, err := a.View(ctx, nodes.PD, "")
+func (c *StatusClient) Diagnose(ctx context.Context, nodes Topology, probe func([]RegionView) map[uint64]error) ([]string, *View) {
+	v, err := c.View(ctx, nodes.PD, "")
 	if err != nil {
-		return append(a.unhealthy(ctx, nodes).down, "PD has no reachable leader, so clients cannot locate uncached regions. "+
+		return append(c.checkNodes(ctx, nodes).down, "PD has no reachable leader, so clients cannot locate uncached regions. "+
 			"PD needs a majority of its members: start the members that are down."), nil
 	}
 	nodes.Stores = nil // stores may have joined, left or moved
 	for _, s := range v.Stores {
 		nodes.Stores = append(nodes.Stores, NodeAddrs{ID: s.ID, Clients: s.Clients})
 	}
-	seen := a.unhealthy(ctx, nodes)
+	seen := c.checkNodes(ctx, nodes)
 	if probe != nil {
-		seen.unread = probe(v.Regions)
+		seen.readErrors = probe(v.Regions)
 	}
 	return diagnose(v, seen), v
 }
@@ -35,20 +35,20 @@ func (a *StatusClient) Diagnose(ctx context.Context, nodes Topology, probe func(
 // findings holds the results of Diagnose's own checks.
 type findings struct {
 	// down describes each unreachable node. The next field holds the IDs of the unreachable stores.
-	down   []string
-	silent []uint64
-	// unread holds the read errors by region ID. It is nil if no region was probed.
-	unread map[uint64]error
+	down       []string
+	downStores []uint64
+	// readErrors holds the read errors by region ID. It is nil if no region was probed.
+	readErrors map[uint64]error
 }
 
-// unhealthy returns the nodes that fail their health check. It checks them concurrently because
+// checkNodes returns the nodes that fail their health check. It checks them concurrently because
 // each check may take requestTimeout.
-func (a *StatusClient) unhealthy(ctx context.Context, nodes Topology) (seen findings) {
+func (c *StatusClient) checkNodes(ctx context.Context, nodes Topology) (seen findings) {
 	all := slices.Concat(nodes.PD, nodes.Stores)
 	errs := make([]error, len(all))
 	var wg sync.WaitGroup
 	for i, at := range all {
-		wg.Go(func() { errs[i] = a.Healthy(ctx, at.Clients) })
+		wg.Go(func() { errs[i] = c.Healthy(ctx, at.Clients) })
 	}
 	wg.Wait()
 	for i, at := range all {
@@ -57,7 +57,7 @@ func (a *StatusClient) unhealthy(ctx context.Context, nodes Topology) (seen find
 		}
 		role := "Member pd"
 		if i >= len(nodes.PD) {
-			role, seen.silent = "Store ", append(seen.silent, at.ID)
+			role, seen.downStores = "Store ", append(seen.downStores, at.ID)
 		}
 		seen.down = append(seen.down,
 			fmt.Sprintf("%s%d is unreachable at %s: %v. Start it, or check its log.", role, at.ID, at.Clients, errs[i]))
@@ -72,9 +72,9 @@ const examplesMax = 5
 func diagnose(v *View, seen findings) (found []string) {
 	var lost, stuck, unknown, few, lags, missing []uint64
 	for _, r := range v.Regions {
-		alive := len(slices.DeleteFunc(slices.Clone(r.Voters), func(id uint64) bool { return slices.Contains(seen.silent, id) }))
-		switch err := seen.unread[r.ID]; {
-		case (err != nil || seen.unread == nil) && 2*alive <= len(r.Voters):
+		alive := len(slices.DeleteFunc(slices.Clone(r.Voters), func(id uint64) bool { return slices.Contains(seen.downStores, id) }))
+		switch err := seen.readErrors[r.ID]; {
+		case (err != nil || seen.readErrors == nil) && 2*alive <= len(r.Voters):
 			lost = append(lost, r.ID)
 		case errors.Is(err, ErrNotProbed):
 			unknown = append(unknown, r.ID)
@@ -91,13 +91,13 @@ func diagnose(v *View, seen findings) (found []string) {
 	}
 	add := func(regions []uint64, problem string) {
 		if len(regions) > 0 {
-			found = append(found, fmt.Sprintf("%s: %s", countRegions(regions), problem))
+			found = append(found, fmt.Sprintf("%s: %s", formatRegions(regions), problem))
 		}
 	}
 	add(lost, "unavailable because at least half of the replicas are on stores that are down. Start those stores.")
 	if len(stuck) > 0 {
 		add(stuck, fmt.Sprintf("unreadable although a majority of the replicas are on stores that are up. Check the stores' logs and "+
-			"the network between them. First error: %v", seen.unread[stuck[0]]))
+			"the network between them. First error: %v", seen.readErrors[stuck[0]]))
 	}
 	add(unknown, "not checked because too many other regions are unreadable.")
 	if len(v.Regions) == 0 {
@@ -109,7 +109,7 @@ func diagnose(v *View, seen findings) (found []string) {
 	add(lags, "available, with a replica that lags far behind. If this persists, its store is too slow "+
 		"or unreachable from the leader.")
 	for _, s := range v.Stores {
-		if !s.Alive && !slices.Contains(seen.silent, s.ID) {
+		if !s.Alive && !slices.Contains(seen.downStores, s.ID) {
 			found = append(found, fmt.Sprintf("Store %d is up, but PD has received no recent heartbeat from it. If this "+
 				"persists, check its log and its connection to PD.", s.ID))
 		}
@@ -121,8 +121,8 @@ func diagnose(v *View, seen findings) (found []string) {
 	return found
 }
 
-// countRegions formats the number of regions and up to examplesMax of their IDs.
-func countRegions(regions []uint64) string {
+// formatRegions formats the number of regions and up to examplesMax of their IDs.
+func formatRegions(regions []uint64) string {
 	text := "1 region"
 	if len(regions) > 1 {
 		text = fmt.Sprintf("%d regions", len(regions))

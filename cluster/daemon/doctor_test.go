@@ -45,14 +45,14 @@ func TestDiagnose(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			c.view.Replicas = 3
-			seen := findings{unread: map[uint64]error{}}
+			seen := findings{readErrors: map[uint64]error{}}
 			for _, s := range c.view.Stores {
 				if !s.Alive && c.name != "no heartbeats" {
-					seen.silent = append(seen.silent, s.ID)
+					seen.downStores = append(seen.downStores, s.ID)
 				}
 			}
 			for _, id := range unread[c.name] {
-				seen.unread[id] = errors.New("no leader")
+				seen.readErrors[id] = errors.New("no leader")
 			}
 			found := diagnose(&c.view, seen)
 			require.Len(t, found, len(c.want), "%q", found)

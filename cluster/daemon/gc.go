@@ -18,13 +18,13 @@ import (
 const (
 	// defaultGCLifeTime is how long old versions are retained. The value is TiDB's default.
 	defaultGCLifeTime = 10 * time.Minute
-	// The interval between garbage collections is the GC life time, clamped to [gcPauseMin,
+	// The interval between garbage collections is the GC life time, clamped to [gcIntervalMin,
 	// gcIntervalMax]. The first collection starts after at most gcFirstDelayMax.
-	gcPauseMin, gcPauseMax, gcPauseFirst = time.Second, 10 * time.Minute, 10 * time.Second
-	// gcPauseClients is the interval at which PD polls the safe point when only clients advance it.
-	gcPauseClients = time.Minute
-	// gcCallMax bounds one GC request, and gcOpTimeout bounds a request including its retries.
-	gcCallMax, gcOpMax = 5 * time.Second, 30 * time.Second
+	gcIntervalMin, gcIntervalMax, gcFirstDelayMax = time.Second, 10 * time.Minute, 10 * time.Second
+	// gcPollInterval is the interval at which PD polls the safe point when only clients advance it.
+	gcPollInterval = time.Minute
+	// gcCallTimeout bounds one GC request, and gcOpTimeout bounds a request including its retries.
+	gcCallTimeout, gcOpTimeout = 5 * time.Second, 30 * time.Second
 )
 
 // RegisterGC adds the -gc-life-time flag to fs.
@@ -36,14 +36,14 @@ func RegisterGC(fs *flag.FlagSet, life *time.Duration) {
 // collectGarbage periodically removes old versions from a transactional cluster while this member
 // is the PD leader.
 func (n *node) collectGarbage(p world.Proc) {
-	c, done := n.client(p, kvclient.Options{CallTimeout: gcCallMax, OpTimeout: gcOpMax}), uint64(0)
-	pause := min(max(n.GCLifeTime, gcPauseMin), gcPauseMax)
+	c, done := n.client(p, kvclient.Options{CallTimeout: gcCallTimeout, OpTimeout: gcOpTimeout}), uint64(0)
+	pause := min(max(n.GCLifeTime, gcIntervalMin), gcIntervalMax)
 	if n.GCLifeTime == 0 {
-		pause = gcPauseClients
+		pause = gcPollInterval
 	}
-	for next := min(pause, gcPauseFirst); ; next = pause {
+	for next := min(pause, gcFirstDelayMax); ; next = pause {
 		p.Sleep(next)
-		if !n.leadsTxn() {
+		if !n.isTxnPDLeader() {
 			continue
 		}
 		points, err := c.SafePoints(nil, nil)
@@ -61,11 +61,11 @@ func (n *node) collectGarbage(p world.Proc) {
 	}
 }
 
-// leadsTxn reports whether this member is the PD leader of a transactional cluster.
-func (n *node) leadsTxn() (leads bool) {
+// isTxnPDLeader reports whether this member is the PD leader of a transactional cluster.
+func (n *node) isTxnPDLeader() (leads bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), inspectTimeout)
 	defer cancel()
-	_ = n.part.Inspect(ctx, func(_ *store.Store, m *pd.Member) {
+	_ = n.instance.Inspect(ctx, func(_ *store.Store, m *pd.Member) {
 		leads = m != nil && m.Term() > 0 &&
 			slices.ContainsFunc(m.Stores(), func(s core.StoreInfo) bool { return ServesTxn(s.Meta) })
 	})

@@ -7,8 +7,8 @@ import (
 
 // The heat map covers half an hour and takes at most about 1 MB.
 const (
-	// heatEvery is the sampling interval. It equals the interval at which stores report traffic.
-	heatEvery = 10 * time.Second
+	// heatInterval is the sampling interval. It equals the interval at which stores report traffic.
+	heatInterval = 10 * time.Second
 	// heatSamplesMax bounds the number of samples, and heatRangesMax the key ranges per sample.
 	heatSamplesMax, heatRangesMax = 180, 64
 	// heatKeyMax is the length in bytes to which keys are truncated.
@@ -31,9 +31,9 @@ type heatRange struct {
 	Traffic
 }
 
-// with returns a copy of the map with one more sample. If there are too many regions, adjacent
+// withSample returns a copy of the map with one more sample. If there are too many regions, adjacent
 // regions share a range.
-func (h *heatMap) with(at time.Time, regions []RegionView) *heatMap {
+func (h *heatMap) withSample(at time.Time, regions []RegionView) *heatMap {
 	sample := heatSample{At: at, Ranges: []heatRange{}}
 	each := (len(regions) + heatRangesMax - 1) / heatRangesMax
 	for i, r := range regions {
@@ -55,13 +55,13 @@ func (h *heatMap) with(at time.Time, regions []RegionView) *heatMap {
 // sampleTraffic updates the heat map while this member is the PD leader. A new leader starts with
 // an empty map.
 func (n *node) sampleTraffic(ctx context.Context) {
-	for tick := time.Tick(heatEvery); ; {
+	for tick := time.Tick(heatInterval); ; {
 		select {
 		case <-ctx.Done():
 			return
 		case now := <-tick:
 			if v, err := n.view(ctx, false); err == nil {
-				n.heat.Store(n.heat.Load().with(now, v.Regions))
+				n.heat.Store(n.heat.Load().withSample(now, v.Regions))
 			} else {
 				n.heat.Store(nil)
 			}
@@ -78,7 +78,7 @@ func (n *node) heatMap(ctx context.Context, others bool) (*heatMap, error) {
 	if !others {
 		return nil, errNotLeader
 	}
-	if h, err := fromFirst[heatMap](ctx, n.status, n.topology.Load().PD, heatPath+hereQuery); err == nil {
+	if h, err := fetchFromAny[heatMap](ctx, n.status, n.topology.Load().PD, heatPath+noForwardQuery); err == nil {
 		return h, nil
 	}
 	return &heatMap{Samples: []heatSample{}}, nil // the view reports a missing PD leader

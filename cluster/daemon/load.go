@@ -27,8 +27,8 @@ func Load(fs *flag.FlagSet, path string, env func(string) (string, bool)) error 
 	var errs []error
 	fs.VisitAll(func(f *flag.Flag) {
 		name := envPrefix + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
-		value, there := env(name)
-		if !there || set[f.Name] {
+		value, found := env(name)
+		if !found || set[f.Name] {
 			return
 		}
 		set[f.Name] = true
@@ -50,9 +50,9 @@ func loadFile(fs *flag.FlagSet, path string, set map[string]bool) error {
 	}
 	var values map[string]any
 	if err := toml.Unmarshal(text, &values); err != nil {
-		var wrong *toml.DecodeError
-		if errors.As(err, &wrong) {
-			line, _ := wrong.Position()
+		var decodeErr *toml.DecodeError
+		if errors.As(err, &decodeErr) {
+			line, _ := decodeErr.Position()
 			return fmt.Errorf("%s, line %d: %w", path, line, err)
 		}
 		return fmt.Errorf("%s: %w", path, err)

@@ -25,16 +25,16 @@ import (
 const (
 	// TopologyFile is the file in a cluster's directory that lists the addresses of its nodes.
 	TopologyFile = "cluster.json"
-	// nodes is the number of PD members, and also of stores.
-	nodes = 3
-	// tick gives an election timeout of 0.5 s to 1 s.
-	tick = 50 * time.Millisecond
-	// readyMax bounds the wait for a cluster to become ready. stopTimeout is how long a process may
+	// localNodeCount is the number of PD members, and also of stores.
+	localNodeCount = 3
+	// localTick gives an election timeout of 0.5 s to 1 s.
+	localTick = 50 * time.Millisecond
+	// readyTimeout bounds the wait for a cluster to become ready. stopTimeout is how long a process may
 	// take to stop before it is killed.
-	readyMax = time.Minute
-	stopMax  = 10 * time.Second
-	// slowAfter is the interval between progress messages while waiting for a cluster.
-	slowAfter = 5 * time.Second
+	readyTimeout = time.Minute
+	stopTimeout  = 10 * time.Second
+	// progressInterval is the interval between progress messages while waiting for a cluster.
+	progressInterval = 5 * time.Second
 )
 
 // LocalOptions configures a LocalCluster.
@@ -57,23 +57,23 @@ type LocalOptions struct {
 // process. Processes that exit are not restarted, so users can kill one and watch the cluster
 // continue.
 type LocalCluster struct {
-	Topology Topology
-	lock     *os.File
-	all      []*process
-	// changed receives each process that exits unexpectedly.
-	changed chan *process
+	Topology  Topology
+	lock      *os.File
+	processes []*process
+	// exits receives each process that exits unexpectedly.
+	exits chan *process
 }
 
 // process is the operating system process of one node.
 type process struct {
-	name   string
-	args   []string
-	at     NodeAddrs
-	log    string
-	cmd    *exec.Cmd
-	stdin  io.Closer
-	exited chan struct{}
-	err    error
+	name    string
+	args    []string
+	addrs   NodeAddrs
+	logPath string
+	cmd     *exec.Cmd
+	stdin   io.Closer
+	exited  chan struct{}
+	err     error
 	// stopping is true if the process was asked to stop, so its exit is not reported.
 	stopping atomic.Bool
 }
@@ -85,12 +85,12 @@ func StartLocal(o LocalOptions) (*LocalCluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &LocalCluster{lock: lock, changed: make(chan *process, 2*nodes)}
+	c := &LocalCluster{lock: lock, exits: make(chan *process, 2*localNodeCount)}
 	if c.Topology, err = choosePorts(o.Port); err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
 	c.Topology.PD = slices.DeleteFunc(c.Topology.PD, func(p NodeAddrs) bool {
-		return Removed(filepath.Join(o.Dir, fmt.Sprintf("%s%d", RolePD, p.ID)))
+		return IsRemoved(filepath.Join(o.Dir, fmt.Sprintf("%s%d", RolePD, p.ID)))
 	})
 	if len(c.Topology.PD) == 0 {
 		return nil, errors.Join(fmt.Errorf("all PD members in %s were removed: start their "+
@@ -132,13 +132,13 @@ func choosePorts(first int) (Topology, error) {
 		return l.Addr().String(), nil
 	}
 	var p Topology
-	for i := range 2 * nodes {
+	for i := range 2 * localNodeCount {
 		clients, peers := 0, 0
 		if first > 0 {
-			clients = first + 1 + i%nodes + i/nodes*10
+			clients = first + 1 + i%localNodeCount + i/localNodeCount*10
 			peers = clients + 50
 		}
-		one := NodeAddrs{ID: uint64(i%nodes + 1)}
+		one := NodeAddrs{ID: uint64(i%localNodeCount + 1)}
 		var err, err2 error
 		one.Clients, err = take(clients)
 		one.Peers, err2 = take(peers)
@@ -148,7 +148,7 @@ func choosePorts(first int) (Topology, error) {
 			}
 			return choosePorts(0)
 		}
-		if i < nodes {
+		if i < localNodeCount {
 			p.PD = append(p.PD, one)
 		} else {
 			p.Stores = append(p.Stores, one)
@@ -170,7 +170,7 @@ func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 	config := filepath.Join(o.Dir, name+".toml")
 	settings := []any{
 		"id", at.ID, "data", filepath.Join(o.Dir, name), "listen", at.Peers, "clients", at.Clients,
-		"pd", pdMembers, "pd-clients", clients, "stores", stores, "tick", tick.String(),
+		"pd", pdMembers, "pd-clients", clients, "stores", stores, "tick", localTick.String(),
 	}
 	if role == Store && o.API != "" {
 		settings = append(settings, "api", o.API)
@@ -181,15 +181,15 @@ func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 	if err := writeConfig(config, settings); err != nil {
 		return fmt.Errorf("write settings of %s: %w", name, err)
 	}
-	p := &process{name: name, args: []string{string(role), "-config=" + config}, at: at, log: filepath.Join(o.Dir, name+".log")}
-	c.all = append(c.all, p)
+	p := &process{name: name, args: []string{string(role), "-config=" + config}, addrs: at, logPath: filepath.Join(o.Dir, name+".log")}
+	c.processes = append(c.processes, p)
 	return c.launch(o, p)
 }
 
 // Ready waits until every region has all its replicas.
 func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 	cfg := cluster.DefaultConfig()
-	cfg.Stores, cfg.Replicas = nodes, nodes
+	cfg.Stores, cfg.Replicas = localNodeCount, localNodeCount
 	for _, at := range c.Topology.PD {
 		cfg.PDNodes = append(cfg.PDNodes, PDNode(at.ID))
 	}
@@ -201,8 +201,8 @@ func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 	settled := make(chan string, 1)
 	go func() {
 		why := ""
-		for end := time.Now().Add(readyMax); time.Now().Before(end); {
-			if why = remote.WaitQuiescent(slowAfter); why == "" || ctx.Err() != nil {
+		for end := time.Now().Add(readyTimeout); time.Now().Before(end); {
+			if why = remote.WaitQuiescent(progressInterval); why == "" || ctx.Err() != nil {
 				break
 			}
 			fmt.Fprintf(o.Out, "still waiting: %s\n", why)
@@ -216,24 +216,24 @@ func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 				return ctx.Err()
 			}
 			if why != "" {
-				return fmt.Errorf("cluster not ready after %v: %s", readyMax, why)
+				return fmt.Errorf("cluster not ready after %v: %s", readyTimeout, why)
 			}
-			return c.keepClusterID(ctx, o.Dir)
-		case p := <-c.changed:
-			if !p.removed() { // a member may exit on learning of an earlier removal
+			return c.saveClusterID(ctx, o.Dir)
+		case p := <-c.exits:
+			if !p.isRemoved() { // a member may exit on learning of an earlier removal
 				return fmt.Errorf("%s exited before the cluster was ready: %s", p.name, p.lastLogLine())
 			}
 		}
 	}
 }
 
-// keepClusterID records the cluster ID in TopologyFile, because another cluster may reuse the ports
+// saveClusterID records the cluster ID in TopologyFile, because another cluster may reuse the ports
 // later.
-func (c *LocalCluster) keepClusterID(ctx context.Context, dir string) (err error) {
+func (c *LocalCluster) saveClusterID(ctx context.Context, dir string) (err error) {
 	for _, at := range c.Topology.Stores {
-		var told Topology
-		if err = NewStatusClient(nil).JSON(ctx, at.Clients, TopologyPath, &told); err == nil {
-			c.Topology.Cluster = told.Cluster
+		var reported Topology
+		if err = NewStatusClient(nil).GetJSON(ctx, at.Clients, TopologyPath, &reported); err == nil {
+			c.Topology.Cluster = reported.Cluster
 			return c.Topology.Write(filepath.Join(dir, TopologyFile))
 		}
 	}
@@ -244,7 +244,7 @@ func (c *LocalCluster) keepClusterID(ctx context.Context, dir string) (err error
 func (c *LocalCluster) Stop() error {
 	var wg sync.WaitGroup
 	for _, role := range []Role{Store, RolePD} {
-		for _, p := range c.all {
+		for _, p := range c.processes {
 			if strings.HasPrefix(p.name, string(role)) {
 				wg.Go(p.stop)
 			}
@@ -254,12 +254,12 @@ func (c *LocalCluster) Stop() error {
 	return c.lock.Close()
 }
 
-// removed reports whether the process is a member that was removed from PD.
-func (p *process) removed() bool { return Removed(filepath.Join(filepath.Dir(p.log), p.name)) }
+// isRemoved reports whether the process is a member that was removed from PD.
+func (p *process) isRemoved() bool { return IsRemoved(filepath.Join(filepath.Dir(p.logPath), p.name)) }
 
 // lastLogLine returns the last log line of a process that has exited.
 func (p *process) lastLogLine() string {
-	text, err := os.ReadFile(p.log)
+	text, err := os.ReadFile(p.logPath)
 	if err != nil {
 		return p.err.Error()
 	}
@@ -271,7 +271,7 @@ func (p *process) stop() {
 	p.stdin.Close()
 	select {
 	case <-p.exited:
-	case <-time.After(stopMax):
+	case <-time.After(stopTimeout):
 		_ = p.cmd.Process.Kill() // it may have exited already
 		<-p.exited
 	}
@@ -293,14 +293,14 @@ func writeConfig(path string, settings []any) error {
 
 // Describe writes the name, process ID and address of each node to w.
 func (c *LocalCluster) Describe(w io.Writer) {
-	for _, p := range c.all {
-		fmt.Fprintf(w, "  %-7s process %-8d http://%s\n", p.name, p.cmd.Process.Pid, p.at.Clients)
+	for _, p := range c.processes {
+		fmt.Fprintf(w, "  %-7s process %-8d http://%s\n", p.name, p.cmd.Process.Pid, p.addrs.Clients)
 	}
 }
 
 // PIDs returns the process IDs of the nodes.
 func (c *LocalCluster) PIDs() []int {
-	return xslices.Map(c.all, func(p *process) int { return p.cmd.Process.Pid })
+	return xslices.Map(c.processes, func(p *process) int { return p.cmd.Process.Pid })
 }
 
 // Wait reports each process that exits to w, until ctx is done. It does not restart processes.
@@ -309,8 +309,8 @@ func (c *LocalCluster) Wait(ctx context.Context, w io.Writer) {
 		select {
 		case <-ctx.Done():
 			return
-		case p := <-c.changed:
-			if p.removed() {
+		case p := <-c.exits:
+			if p.isRemoved() {
 				fmt.Fprintf(w, "%s exited: removed from PD\n", p.name)
 				continue
 			}

@@ -11,12 +11,12 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// readyStep is the interval between readiness checks.
-const readyStep = 50 * time.Millisecond
+// readyPollInterval is the interval between readiness checks.
+const readyPollInterval = 50 * time.Millisecond
 
 // launch starts or restarts a process.
 func (c *LocalCluster) launch(o LocalOptions, p *process) error {
-	log, err := os.OpenFile(p.log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	log, err := os.OpenFile(p.logPath, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		return fmt.Errorf("open log of %s: %w", p.name, err)
 	}
@@ -38,10 +38,10 @@ func (c *LocalCluster) launch(o LocalOptions, p *process) error {
 	p.stopping.Store(false)
 	go func() {
 		p.err = cmd.Wait()
-		told := p.stopping.Load()
+		expected := p.stopping.Load()
 		close(ended)
-		if !told {
-			c.changed <- p
+		if !expected {
+			c.exits <- p
 		}
 	}()
 	return nil
@@ -49,13 +49,13 @@ func (c *LocalCluster) launch(o LocalOptions, p *process) error {
 
 // Nodes returns the names of the processes, PD members first.
 func (c *LocalCluster) Nodes() []string {
-	return xslices.Map(c.all, func(p *process) string { return p.name })
+	return xslices.Map(c.processes, func(p *process) string { return p.name })
 }
 
 // Restart stops the named node gracefully, so that it transfers its leaderships, then starts it and
 // waits until it is ready. Calling it for each node in turn performs a rolling restart.
 func (c *LocalCluster) Restart(ctx context.Context, o LocalOptions, name string) error {
-	for _, p := range c.all {
+	for _, p := range c.processes {
 		if p.name != name {
 			continue
 		}
@@ -71,15 +71,15 @@ func (c *LocalCluster) Restart(ctx context.Context, o LocalOptions, name string)
 		if err := c.launch(o, p); err != nil {
 			return err
 		}
-		return p.ready(ctx)
+		return p.waitReady(ctx)
 	}
 	return fmt.Errorf("unknown node %s", name)
 }
 
-// ready waits until the node reports that it is ready.
-func (p *process) ready(ctx context.Context) error {
+// waitReady waits until the node reports that it is ready.
+func (p *process) waitReady(ctx context.Context) error {
 	for status := NewStatusClient(nil); ; {
-		err := status.Ready(ctx, p.at.Clients)
+		err := status.Ready(ctx, p.addrs.Clients)
 		if err == nil {
 			return nil
 		}
@@ -88,7 +88,7 @@ func (p *process) ready(ctx context.Context) error {
 			return fmt.Errorf("%s is not ready: %w", p.name, err)
 		case <-p.exited:
 			return fmt.Errorf("%s exited: %s", p.name, p.lastLogLine())
-		case <-time.After(readyStep):
+		case <-time.After(readyPollInterval):
 		}
 	}
 }

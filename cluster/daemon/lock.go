@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// lockStep is the retry interval for a lock that another process holds.
-const lockStep = 20 * time.Millisecond
+// lockRetryInterval is the retry interval for a lock that another process holds.
+const lockRetryInterval = 20 * time.Millisecond
 
 // Lock creates dir if necessary and locks it exclusively until the returned file is closed or the
 // process exits. If another process holds the lock, Lock waits up to timeout.
@@ -23,7 +23,7 @@ func Lock(dir string, timeout time.Duration) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock data directory: %w", err)
 	}
-	for end := time.Now().Add(timeout); ; time.Sleep(lockStep) {
+	for end := time.Now().Add(timeout); ; time.Sleep(lockRetryInterval) {
 		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 		if err == nil {
 			break

@@ -31,9 +31,9 @@ func TestDashboard(t *testing.T) {
 			}
 		}
 	}
-	there := map[string]bool{}
-	for _, m := range all {
-		there[m.name] = true
+	declared := map[string]bool{}
+	for _, m := range allMetrics {
+		declared[m.name] = true
 	}
-	require.Equal(t, there, shown)
+	require.Equal(t, declared, shown)
 }

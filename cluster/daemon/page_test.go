@@ -14,9 +14,9 @@ import (
 	"ordeal/internal/browsertest"
 )
 
-// TestBrowserShowsTheCluster checks that the page shows regions, load, operators and findings for
+// TestBrowserClusterPage checks that the page shows regions, load, operators and findings for
 // arbitrary key bytes, and that its buttons send the right requests to PD.
-func TestBrowserShowsTheCluster(t *testing.T) {
+func TestBrowserClusterPage(t *testing.T) {
 	t.Parallel()
 	began := time.Now()
 	view := &View{Leader: "pd2", Replicas: 3, Operators: []OperatorView{}, Ended: []OperatorView{
@@ -33,7 +33,7 @@ func TestBrowserShowsTheCluster(t *testing.T) {
 	orders := make(chan string, 1)
 	mux := http.NewServeMux()
 	for path, what := range map[string]any{
-		ViewPath: view, doctorPath: diagnose(view, findings{silent: []uint64{1}}), heatPath: new(heatMap).with(began, view.Regions[:1]).with(began, view.Regions),
+		ViewPath: view, doctorPath: diagnose(view, findings{downStores: []uint64{1}}), heatPath: new(heatMap).withSample(began, view.Regions[:1]).withSample(began, view.Regions),
 	} {
 		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, what) })
 	}
@@ -81,7 +81,7 @@ func TestHeatMapIsBounded(t *testing.T) {
 	}
 	var h *heatMap
 	for i := range int64(heatSamplesMax + 5) {
-		h = h.with(time.Unix(i, 0), regions)
+		h = h.withSample(time.Unix(i, 0), regions)
 	}
 	require.Len(t, h.Samples, heatSamplesMax)
 	require.EqualValues(t, 5, h.Samples[0].At.Unix())

@@ -22,11 +22,11 @@ import (
 const (
 	// inspectTimeout bounds a status query to the node's event loop. A normal iteration is much shorter.
 	inspectTimeout = time.Second
-	// headerMax and headerBytesMax bound the read time and size of a monitoring request's header.
-	headerMax, headerBytesMax = 5 * time.Second, 16 << 10
+	// headerTimeout and headerBytesMax bound the read time and size of a monitoring request's header.
+	headerTimeout, headerBytesMax = 5 * time.Second, 16 << 10
 	// monitorConnsMax bounds the connections to the monitoring listener, and monitorTimeout the
 	// duration of one request.
-	monitorConnsMax, monitorMax = 256, 10 * time.Second
+	monitorConnsMax, monitorTimeout = 256, 10 * time.Second
 	// reservedFiles is the number of file descriptors reserved for storage and peer connections.
 	reservedFiles = 4096
 )
@@ -38,16 +38,16 @@ const (
 	TopologyPath = "/places.json"
 	heatPath     = "/heat.json"
 	doctorPath   = "/doctor.json"
-	// hereQuery tells a node not to forward the request to other nodes.
-	hereQuery = "?here=1"
+	// noForwardQuery tells a node not to forward the request to other nodes.
+	noForwardQuery = "?here=1"
 )
 
 // serve starts the client, web and monitoring listeners. They run until stop is called.
 func (n *node) serve() (stop func(), err error) {
-	cfg := server.Config{World: n.part.World, Node: n.id(), HTTP: n.pages(), Identity: n.identity, Insecure: n.Insecure,
+	cfg := server.Config{World: n.instance.World, Node: n.id(), HTTP: n.httpHandler(), Identity: n.identity, Insecure: n.Insecure,
 		ConnsMax: clientsMax(), Members: n.pdMembersForClients}
 	if n.Role == Store {
-		cfg.IsStore, cfg.OnResponse = true, n.counts.call
+		cfg.IsStore, cfg.OnResponse = true, n.counts.recordCall
 	}
 	s, err := server.New(cfg)
 	if err != nil {
@@ -71,8 +71,8 @@ func (n *node) serve() (stop func(), err error) {
 		return nil, fmt.Errorf("listen for monitoring: %w", err)
 	}
 	mux := http.NewServeMux()
-	n.monitoring(mux)
-	web := &http.Server{Handler: mux, ReadHeaderTimeout: headerMax, ReadTimeout: monitorMax, WriteTimeout: monitorMax,
+	n.registerMonitoring(mux)
+	web := &http.Server{Handler: mux, ReadHeaderTimeout: headerTimeout, ReadTimeout: monitorTimeout, WriteTimeout: monitorTimeout,
 		MaxHeaderBytes: headerBytesMax, IdleTimeout: time.Minute}
 	// returns when the server is closed
 	go func() { _ = web.Serve(real.LimitListener(plain, monitorConnsMax)) }()
@@ -90,24 +90,24 @@ func clientsMax() int {
 	return int(min(max(most, files.Cur/2, 1), server.ConnsMaxDefault))
 }
 
-// monitoring registers the endpoints that reveal no user data.
-func (n *node) monitoring(mux *http.ServeMux) {
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) { writeStatus(w, n.healthy(r.Context())) })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { writeStatus(w, n.ready(r.Context())) })
+// registerMonitoring registers the endpoints that reveal no user data.
+func (n *node) registerMonitoring(mux *http.ServeMux) {
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) { writeStatus(w, n.checkHealth(r.Context())) })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { writeStatus(w, n.checkReady(r.Context())) })
 	mux.Handle("GET /metrics", n.metrics())
 }
 
-// pages returns the handler for the web page, status and monitoring endpoints.
-func (n *node) pages() http.Handler {
+// httpHandler returns the handler for the web page, status and monitoring endpoints.
+func (n *node) httpHandler() http.Handler {
 	mux := http.NewServeMux()
-	n.monitoring(mux)
+	n.registerMonitoring(mux)
 	mux.HandleFunc("GET "+TopologyPath, func(w http.ResponseWriter, _ *http.Request) {
-		places := *n.topology.Load()
-		places.Cluster = n.part.World.ClusterID()
-		writeJSON(w, places)
+		topo := *n.topology.Load()
+		topo.Cluster = n.instance.World.ClusterID()
+		writeJSON(w, topo)
 	})
-	mux.HandleFunc("GET "+ViewPath, fromLeader(n.view))
-	mux.HandleFunc("GET "+heatPath, fromLeader(n.heatMap))
+	mux.HandleFunc("GET "+ViewPath, leaderHandler(n.view))
+	mux.HandleFunc("GET "+heatPath, leaderHandler(n.heatMap))
 	mux.HandleFunc("GET "+doctorPath, func(w http.ResponseWriter, r *http.Request) {
 		// probe reads would prevent hibernation
 		found, _ := n.status.Diagnose(r.Context(), *n.topology.Load(), nil)
@@ -117,9 +117,9 @@ func (n *node) pages() http.Handler {
 	return mux
 }
 
-// fromLeader returns a handler that serves data from the PD leader. The get function may query
+// leaderHandler returns a handler that serves data from the PD leader. The get function may query
 // other nodes unless the request itself came from a node.
-func fromLeader[T any](get func(ctx context.Context, others bool) (*T, error)) http.HandlerFunc {
+func leaderHandler[T any](get func(ctx context.Context, others bool) (*T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v, err := get(r.Context(), r.URL.RawQuery == "")
 		if err != nil {
@@ -144,51 +144,51 @@ func writeStatus(w http.ResponseWriter, err error) {
 	fmt.Fprintln(w, "ok")
 }
 
-// healthy returns an error if the node's event loop is unresponsive. Such a node should be
+// checkHealth returns an error if the node's event loop is unresponsive. Such a node should be
 // restarted.
-func (n *node) healthy(ctx context.Context) error {
+func (n *node) checkHealth(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	if n.part.Inspect(ctx, func(*store.Store, *pd.Member) {}) != nil {
+	if n.instance.Inspect(ctx, func(*store.Store, *pd.Member) {}) != nil {
 		return fmt.Errorf("no progress for %v: the disk may be stalled, or the machine overloaded", inspectTimeout)
 	}
 	return nil
 }
 
-// ready returns an error unless the node can serve clients, so that it is safe to stop another
+// checkReady returns an error unless the node can serve clients, so that it is safe to stop another
 // node.
-func (n *node) ready(ctx context.Context) error {
+func (n *node) checkReady(ctx context.Context) error {
 	if n.stopping.Load() {
 		return errors.New("shutting down")
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	var why error
-	err := n.part.Inspect(ctx, func(s *store.Store, m *pd.Member) {
+	err := n.instance.Inspect(ctx, func(s *store.Store, m *pd.Member) {
 		if s == nil {
 			why = checkVoter(m, n.id())
 			return
 		}
 		for _, v := range s.Peers() {
-			if !v.Initialized || v.Leads == 0 && !v.Leader {
+			if !v.Initialized || v.LeaderStore == 0 && !v.Leader {
 				why = fmt.Errorf("region %d has no known leader", v.Region.GetId())
 				return
 			}
 		}
 	})
 	if err != nil {
-		return n.healthy(ctx)
+		return n.checkHealth(ctx)
 	}
 	if why != nil {
 		return why
 	}
-	return n.pdLeads(ctx)
+	return n.checkPDLeader(ctx)
 }
 
-// pdLeads returns an error unless PD has a reachable leader.
-func (n *node) pdLeads(ctx context.Context) error {
+// checkPDLeader returns an error unless PD has a reachable leader.
+func (n *node) checkPDLeader(ctx context.Context) error {
 	got := make(chan error, 1)
-	n.part.World.Go(cluster.ProbeNode, "ready", func(p world.Proc) {
+	n.instance.World.Go(cluster.ProbeNode, "ready", func(p world.Proc) {
 		c := n.client(p, kvclient.Options{CallTimeout: inspectTimeout / 2, OpTimeout: inspectTimeout})
 		_, err := c.Stores()
 		got <- err
@@ -207,9 +207,9 @@ var errNotLeader = errors.New("node is not the PD leader")
 // true, it fetches the view from that node.
 func (n *node) view(ctx context.Context, others bool) (*View, error) {
 	var v *View
-	look, cancel := context.WithTimeout(ctx, inspectTimeout)
+	inspectCtx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	_ = n.part.Inspect(look, func(_ *store.Store, m *pd.Member) {
+	_ = n.instance.Inspect(inspectCtx, func(_ *store.Store, m *pd.Member) {
 		if m != nil && m.Term() > 0 {
 			v = n.viewOf(m)
 		}
@@ -221,5 +221,5 @@ func (n *node) view(ctx context.Context, others bool) (*View, error) {
 	if !others {
 		return nil, errNotLeader
 	}
-	return n.status.View(ctx, n.topology.Load().PD, hereQuery)
+	return n.status.View(ctx, n.topology.Load().PD, noForwardQuery)
 }

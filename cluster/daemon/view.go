@@ -86,12 +86,12 @@ type Traffic struct {
 	WriteKeys  uint64 `json:"write_keys"`
 }
 
-// endedMax is the maximum number of ended operators in a View.
-const endedMax = 20
+// endedOperatorsMax is the maximum number of ended operators in a View.
+const endedOperatorsMax = 20
 
 // viewOf returns m's view of the cluster. It must be called between two steps of m.
 func (n *node) viewOf(m *pd.Member) *View {
-	zero := time.Now().Add(-n.part.World.Now().Sub(0))
+	zero := time.Now().Add(-n.instance.World.Now().Sub(0))
 	wall := func(t world.Time) time.Time { return zero.Add(t.Sub(0)).Round(time.Millisecond) }
 	v := &View{Stores: []StoreView{}, Regions: []RegionView{}, Operators: []OperatorView{}, Ended: []OperatorView{}}
 	for _, s := range m.Stores() {
@@ -101,7 +101,7 @@ func (n *node) viewOf(m *pd.Member) *View {
 		v.Stores = append(v.Stores, StoreView{
 			ID: s.ID(), Clients: StoreAddrs(s.Meta).Clients, State: s.State.String(), Alive: s.Alive,
 			Leaders: s.Counts.Leaders, Replicas: s.Counts.Regions, Size: s.Counts.Size,
-			Capacity: s.Stats.GetCapacity(), Available: s.Stats.GetAvailable(), LowSpace: s.LowSpace(),
+			Capacity: s.Stats.GetCapacity(), Available: s.Stats.GetAvailable(), LowSpace: s.IsLowSpace(),
 		})
 	}
 	for _, r := range m.Regions() {
@@ -111,7 +111,7 @@ func (n *node) viewOf(m *pd.Member) *View {
 		v.Operators = append(v.Operators, operatorView(o, wall(o.Start)))
 	}
 	ends := m.History()
-	for i := len(ends) - 1; i >= 0 && len(v.Ended) < endedMax; i-- {
+	for i := len(ends) - 1; i >= 0 && len(v.Ended) < endedOperatorsMax; i-- {
 		e := ends[i]
 		o := operatorView(e.Operator, wall(e.Operator.Start))
 		if o.Ended, o.Outcome = wall(e.At), fmt.Sprint(e.Outcome); e.Reason != "" {

@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkAddressee = property("message delivered to the wrong peer",
+var checkAddressee = newCheck("message delivered to the wrong peer",
 	"A message is delivered to the peer that it is addressed to, never to a later peer on the same store.")
 
 func watchAddressees(v *Observer) {
@@ -14,7 +14,7 @@ func watchAddressees(v *Observer) {
 		v.countCheck(checkAddressee)
 		if e.Peer != e.To {
 			v.fail(checkAddressee,
-				earlier("a message for peer %d of region %d arrived at store %d, which now has peer %d", e.To, e.Region, e.Store,
+				untimedEvent("a message for peer %d of region %d arrived at store %d, which now has peer %d", e.To, e.Region, e.Store,
 					e.Peer),
 				v.eventNow("the store delivered it to that peer"))
 		}

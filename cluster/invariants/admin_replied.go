@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkAdminReply = property("admin request acknowledged too early",
+var checkAdminReply = newCheck("admin request acknowledged too early",
 	"A request to change a region is acknowledged only after the change has been applied.")
 
 func watchAdminReplies(v *Observer) {
@@ -15,11 +15,11 @@ func watchAdminReplies(v *Observer) {
 		if r := v.regions[id]; r != nil {
 			_, rangeKnown := r.ranges.find(at.Version)
 			_, membersKnown := r.members.find(at.ConfVer)
-			if rangeKnown && membersKnown || len(r.ranges.at) == 0 || at.Version < r.ranges.at[0] || at.ConfVer < r.members.at[0] {
+			if rangeKnown && membersKnown || len(r.ranges.keys) == 0 || at.Version < r.ranges.keys[0] || at.ConfVer < r.members.keys[0] {
 				return // applied, or older than the recorded history
 			}
 		}
 		v.fail(checkAdminReply, v.eventNow("an admin request for region %d was acknowledged with epoch (%s)", id, at),
-			earlier("no store had applied it yet"))
+			untimedEvent("no store had applied it yet"))
 	})
 }

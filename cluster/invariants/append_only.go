@@ -2,7 +2,7 @@ package invariants
 
 import "ordeal/internal/event"
 
-var checkAppendOnly = property("leader rewrites its log",
+var checkAppendOnly = newCheck("leader rewrites its log",
 	"A leader only appends to its log: it never overwrites or skips an index.")
 
 func watchAppendOnly(v *Observer) {
@@ -24,7 +24,7 @@ func watchAppendOnly(v *Observer) {
 		v.countCheck(checkAppendOnly)
 		if l.last != 0 && e.Index != l.last+1 {
 			v.fail(checkAppendOnly,
-				earlier("store %d was leader of region %d in term %d, and its log ended at index %d", e.Store, e.Region, e.Term, l.last),
+				untimedEvent("store %d was leader of region %d in term %d, and its log ended at index %d", e.Store, e.Region, e.Term, l.last),
 				v.eventNow("it appended the next entry of that term at index %d", e.Index))
 		}
 		leaders[key] = leading{e.Term, e.Index}

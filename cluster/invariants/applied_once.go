@@ -12,57 +12,57 @@ import (
 // if another client writes in between and a later read observes it. The region logs reveal it
 // immediately, because workloads never write the same value twice.
 
-var checkOnce = property("write applied twice",
+var checkAppliedOnce = newCheck("write applied twice",
 	"An operation takes effect at most once, even if its outcome was unknown to the client.")
 
 // writesMax is the number of recent writes that are remembered.
 const writesMax = 1 << 16
 
-// effect identifies the log entry that wrote a value.
-type effect struct {
+// writeLocation identifies the log entry that wrote a value.
+type writeLocation struct {
 	region, index uint64
 }
 
-// writes holds the most recent writes, indexed by the hash of key and value.
-type writes struct {
-	by map[uint64]effect
+// recentWrites holds the most recent writes, indexed by the hash of key and value.
+type recentWrites struct {
+	byHash map[uint64]writeLocation
 	// ring holds the hashes. Once it is full, next is the index of the oldest.
 	ring []uint64
 	next int
 }
 
 // put returns the recorded effect of a write. If there is none, it records and returns at.
-func (w *writes) put(hash uint64, at effect) effect {
-	if known, ok := w.by[hash]; ok {
+func (w *recentWrites) put(hash uint64, at writeLocation) writeLocation {
+	if known, ok := w.byHash[hash]; ok {
 		return known
 	}
-	if w.by == nil {
-		w.by = map[uint64]effect{}
+	if w.byHash == nil {
+		w.byHash = map[uint64]writeLocation{}
 	}
 	if len(w.ring) < writesMax {
 		w.ring = append(w.ring, hash)
 	} else {
-		delete(w.by, w.ring[w.next])
+		delete(w.byHash, w.ring[w.next])
 		w.ring[w.next] = hash
 		w.next = (w.next + 1) % writesMax
 	}
-	w.by[hash] = at
+	w.byHash[hash] = at
 	return at
 }
 
 func watchAppliedOnce(v *Observer) {
-	var known writes
+	var known recentWrites
 	transactional := false // transactional commands may be retried
 	v.TxnApplied.On(func(event.TxnApplied) { transactional = true })
 	v.Wrote.On(func(e event.Wrote) {
 		if len(e.Value) == 0 || transactional {
 			return // such values can be written more than once
 		}
-		at := effect{e.Region, e.Index}
-		v.countCheck(checkOnce)
+		at := writeLocation{e.Region, e.Index}
+		v.countCheck(checkAppliedOnce)
 		if first := known.put(31*xxhash.Sum64(e.Key)+xxhash.Sum64(e.Value), at); first != at {
-			v.fail(checkOnce,
-				earlier("entry %d of region %d wrote %s", first.index, first.region, checker.KeyName(string(e.Key))),
+			v.fail(checkAppliedOnce,
+				untimedEvent("entry %d of region %d wrote %s", first.index, first.region, checker.KeyName(string(e.Key))),
 				v.eventNow("entry %d of region %d wrote the same value again: a client or store %d repeated a "+
 					"write that had taken effect", e.Index, e.Region, e.Store))
 		}

@@ -9,7 +9,7 @@ import (
 func TestAppliedOnce(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
-		{"two entries write the same value", checkOnce, func(v *Observer) {
+		{"two entries write the same value", checkAppliedOnce, func(v *Observer) {
 			v.Wrote.Publish(event.Wrote{Store: 1, Region: 7, Index: 12, Key: []byte("k"), Value: []byte("c1-1")})
 			v.Wrote.Publish(event.Wrote{Store: 1, Region: 7, Index: 14, Key: []byte("k"), Value: []byte("c1-1")})
 		}},

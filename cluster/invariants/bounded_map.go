@@ -9,27 +9,27 @@ import (
 // boundedMap is a sorted map that keeps only its highest keys, such as the leaders of the latest
 // terms. It also records when each value was inserted.
 type boundedMap[T any] struct {
-	at    []uint64
-	value []T
-	since []world.Time
+	keys       []uint64
+	values     []T
+	insertedAt []world.Time
 }
 
 // find returns the position of key n, or its insertion point, and whether it is present.
-func (m *boundedMap[T]) find(n uint64) (int, bool) { return slices.BinarySearch(m.at, n) }
+func (m *boundedMap[T]) find(n uint64) (int, bool) { return slices.BinarySearch(m.keys, n) }
 
 // put returns the value of key n and its insertion time, inserting v if n is absent. At most keep
 // keys are retained.
 func (m *boundedMap[T]) put(n uint64, v T, keep int, now world.Time) (T, world.Time) {
 	i, found := m.find(n)
 	if found {
-		return m.value[i], m.since[i]
+		return m.values[i], m.insertedAt[i]
 	}
-	if i == 0 && len(m.at) >= keep {
+	if i == 0 && len(m.keys) >= keep {
 		return v, now // older than every retained key
 	}
-	m.at, m.value, m.since = slices.Insert(m.at, i, n), slices.Insert(m.value, i, v), slices.Insert(m.since, i, now)
-	if len(m.at) > keep {
-		m.at, m.value, m.since = slices.Delete(m.at, 0, 1), slices.Delete(m.value, 0, 1), slices.Delete(m.since, 0, 1)
+	m.keys, m.values, m.insertedAt = slices.Insert(m.keys, i, n), slices.Insert(m.values, i, v), slices.Insert(m.insertedAt, i, now)
+	if len(m.keys) > keep {
+		m.keys, m.values, m.insertedAt = slices.Delete(m.keys, 0, 1), slices.Delete(m.values, 0, 1), slices.Delete(m.insertedAt, 0, 1)
 	}
 	return v, now
 }

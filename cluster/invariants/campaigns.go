@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkCampaigns = property("disruptive elections",
+var checkCampaigns = newCheck("disruptive elections",
 	"A peer that cannot win does not start an election: it runs a pre-vote first.")
 
 // campaignsMax is the number of consecutive elections that a peer may lose while no other peer
@@ -16,21 +16,21 @@ const campaignsMax = 12
 func watchCampaigns(v *Observer) {
 	v.Campaigned.On(func(e event.Campaigned) {
 		p := v.peer(e.Store, e.Region)
-		if e.Term <= p.campaigned || v.View != nil && !v.View.Healthy() {
+		if e.Term <= p.campaignTerm || v.View != nil && !v.View.Healthy() {
 			return
 		}
-		p.campaigned = e.Term
+		p.campaignTerm = e.Term
 		v.countCheck(checkCampaigns)
-		if p.campaigns++; p.campaigns == campaignsMax {
+		if p.lostElections++; p.lostElections == campaignsMax {
 			v.fail(checkCampaigns,
-				earlier("store %d could not win an election in region %d", e.Store, e.Region),
+				untimedEvent("store %d could not win an election in region %d", e.Store, e.Region),
 				v.eventNow("it kept campaigning, up to term %d; each campaign deposes the leader", e.Term))
 		}
 	})
 	v.HardState.On(func(e event.HardState) {
-		if p := v.peer(e.Store, e.Region); e.Term != p.campaigned {
-			p.campaigns = 0
+		if p := v.peer(e.Store, e.Region); e.Term != p.campaignTerm {
+			p.lostElections = 0
 		}
 	})
-	v.Elected.On(func(e event.Elected) { v.peer(e.Store, e.Region).campaigns = 0 })
+	v.Elected.On(func(e event.Elected) { v.peer(e.Store, e.Region).lostElections = 0 })
 }

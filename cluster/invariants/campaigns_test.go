@@ -16,11 +16,11 @@ func TestCampaigns(t *testing.T) {
 	}
 	runScenarios(t, []scenario{
 		{"peer repeatedly loses elections", checkCampaigns, func(v *Observer) {
-			v.View = view{}
+			v.View = fakeView{}
 			lose(v, campaignsMax)
 		}},
 		{"votes lost or delayed by slow disks", nil, func(v *Observer) {
-			v.View = view{faulty: true}
+			v.View = fakeView{faulty: true}
 			lose(v, 2*campaignsMax)
 		}},
 		{"peer wins or another peer campaigns", nil, func(v *Observer) {

@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkChangePersisted = property("membership change persisted with a stale commit index",
+var checkChangePersisted = newCheck("membership change persisted with a stale commit index",
 	"A peer that persists a membership change also persists that the previous one is committed, so it uses the right voters after a crash.")
 
 // After a crash, a peer uses the membership implied by its persisted commit index. If two changes
@@ -14,16 +14,16 @@ func watchPersistedConfChanges(v *Observer) {
 	v.ConfChangePersisted.On(func(e event.ConfChangePersisted) {
 		p := v.peer(e.Store, e.Region)
 		v.countCheck(checkChangePersisted)
-		if p.changeKept > e.Commit {
+		if p.confChangeIndex > e.Commit {
 			v.fail(checkChangePersisted,
-				earlier("store %d had a membership change of region %d at log index %d", e.Store, e.Region, p.changeKept),
+				untimedEvent("store %d had a membership change of region %d at log index %d", e.Store, e.Region, p.confChangeIndex),
 				v.eventNow("it persisted the next change, at index %d, with commit index %d", e.Index, e.Commit))
 		}
-		p.changeKept = e.Index
+		p.confChangeIndex = e.Index
 	})
 	v.Appended.On(func(e event.Appended) {
-		if p := v.peer(e.Store, e.Region); e.Index <= p.changeKept {
-			p.changeKept = 0
+		if p := v.peer(e.Store, e.Region); e.Index <= p.confChangeIndex {
+			p.confChangeIndex = 0
 		}
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"ordeal/world"
 )
 
-var checkQuorum = property("membership change without a quorum",
+var checkQuorum = newCheck("membership change without a quorum",
 	"A membership change leaves a majority of responsive voters.")
 
 // silenceMax is the number of election timeouts without a message after which a peer counts as
@@ -18,36 +18,36 @@ const silenceMax = 2
 
 func watchConfChangeQuorum(v *Observer) {
 	v.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
-		if v.View == nil || v.mayLeaveQuorum(e.Before, e.After) {
+		if v.View == nil || v.isExemptFromQuorum(e.Before, e.After) {
 			return
 		}
 		halves := []*metapb.Region{e.After}
-		if region.Joint(e.After) {
+		if region.IsJoint(e.After) {
 			halves = append(halves, e.Before) // a joint configuration needs both majorities
 		}
 		for _, r := range halves {
-			silent, voters := 0, region.Voters(r)
+			silent, voters := 0, region.CountVoters(r)
 			for _, m := range r.GetPeers() {
 				if world.NodeID(m.GetStoreId()) != e.Store && region.IsVoter(m) &&
-					v.View.Silence(e.Store, r.GetId(), m.GetId()) >= silenceMax {
+					v.View.TimeoutsSinceContact(e.Store, r.GetId(), m.GetId()) >= silenceMax {
 					silent++
 				}
 			}
 			v.countCheck(checkQuorum)
 			if voters-silent <= voters/2 {
-				v.fail(checkQuorum, earlier("%d voters of region %d had long been unresponsive", silent, r.GetId()),
+				v.fail(checkQuorum, untimedEvent("%d voters of region %d had long been unresponsive", silent, r.GetId()),
 					v.eventNow("its leader on store %d proposed a change that leaves %d voters, including those", e.Store, voters))
 			}
 		}
 	})
 }
 
-// mayLeaveQuorum reports whether a change is allowed no matter how few voters respond. That is true
+// isExemptFromQuorum reports whether a change is allowed no matter how few voters respond. That is true
 // for leaving a joint configuration, for adding a second voter (which cannot exist yet), and for
 // adding a PD member (which joins as a learner).
-func (v *Observer) mayLeaveQuorum(before, after *metapb.Region) bool {
-	if v.parent != nil {
+func (ob *Observer) isExemptFromQuorum(before, after *metapb.Region) bool {
+	if ob.parent != nil {
 		return len(before.GetPeers()) < len(after.GetPeers())
 	}
-	return region.Joint(before) || region.Voters(before) == 1 && !region.Joint(after)
+	return region.IsJoint(before) || region.CountVoters(before) == 1 && !region.IsJoint(after)
 }

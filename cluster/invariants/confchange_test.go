@@ -9,7 +9,7 @@ import (
 func TestConfchange(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
-		{"transfer with a pending change", checkHandover, func(v *Observer) {
+		{"transfer with a pending change", checkTransferDuringChange, func(v *Observer) {
 			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 11})
 			v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Applied: 11, Peer: 2})
 		}},

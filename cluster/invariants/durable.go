@@ -10,7 +10,7 @@ import (
 	"ordeal/world"
 )
 
-var checkMajorityDurable = property("committed entry not durable on a majority",
+var checkMajorityDurable = newCheck("committed entry not durable on a majority",
 	"An entry is committed only after it is durable on a majority.")
 
 // logRun is a sequence of a peer's log entries, identified by its last index, and the engine commit
@@ -22,95 +22,97 @@ type logRun struct {
 // storedLog tracks the part of a region's log that is on a peer's disk. It outlives the peer,
 // because lagging stores still need the log of a merged region.
 type storedLog struct {
-	// kept is the last durable index. The entries after it are not synced yet.
-	kept      uint64
-	stretches []logRun
+	// durableIndex is the last durable index. The entries after it are not synced yet.
+	durableIndex uint64
+	unsynced     []logRun
 }
 
-// diskGone is the log of a peer that is missing after its store restarted. If the disk was wiped,
+// lostDiskLog is the log of a peer that is missing after its store restarted. If the disk was wiped,
 // the peer may have had any entry.
-var diskGone = storedLog{kept: math.MaxUint64}
+var lostDiskLog = storedLog{durableIndex: math.MaxUint64}
 
 // put records that an engine commit writes the entry at index, replacing all entries from that
 // index on.
 func (l *storedLog) put(index, commit uint64) {
-	l.kept = min(l.kept, index-1)
-	n := len(l.stretches)
-	for n > 0 && l.stretches[n-1].last >= index {
+	l.durableIndex = min(l.durableIndex, index-1)
+	n := len(l.unsynced)
+	for n > 0 && l.unsynced[n-1].last >= index {
 		n--
 	}
-	if n < len(l.stretches) { // a replaced run may start before index
-		part := logRun{index - 1, l.stretches[n].commit}
-		if l.stretches = l.stretches[:n]; index-1 > l.end() {
-			l.stretches = append(l.stretches, part)
+	if n < len(l.unsynced) { // a replaced run may start before index
+		part := logRun{index - 1, l.unsynced[n].commit}
+		if l.unsynced = l.unsynced[:n]; index-1 > l.lastIndex() {
+			l.unsynced = append(l.unsynced, part)
 		}
 	}
-	if n := len(l.stretches); n > 0 && l.stretches[n-1].commit == commit {
-		l.stretches[n-1].last = index
+	if n := len(l.unsynced); n > 0 && l.unsynced[n-1].commit == commit {
+		l.unsynced[n-1].last = index
 		return
 	}
-	l.stretches = append(l.stretches, logRun{index, commit})
+	l.unsynced = append(l.unsynced, logRun{index, commit})
 }
 
-// end returns the last index of the log.
-func (l *storedLog) end() uint64 {
-	if n := len(l.stretches); n > 0 {
-		return l.stretches[n-1].last
+// lastIndex returns the last index of the log.
+func (l *storedLog) lastIndex() uint64 {
+	if n := len(l.unsynced); n > 0 {
+		return l.unsynced[n-1].last
 	}
-	return l.kept
+	return l.durableIndex
 }
 
 // sync advances the durable index, given the number of durable engine commits.
 func (l *storedLog) sync(durable uint64) {
 	n := 0
-	for n < len(l.stretches) && l.stretches[n].commit <= durable {
-		l.kept = l.stretches[n].last
+	for n < len(l.unsynced) && l.unsynced[n].commit <= durable {
+		l.durableIndex = l.unsynced[n].last
 		n++
 	}
-	l.stretches = slices.Delete(l.stretches, 0, n)
+	l.unsynced = slices.Delete(l.unsynced, 0, n)
 }
 
 func watchDurableLogs(v *Observer) {
-	v.Appended.On(func(e event.Appended) { v.record(1, e.Store, v.peer(e.Store, e.Region), e.Index) })
-	v.SnapshotApplied.On(func(e event.SnapshotApplied) { v.record(0, e.Store, v.peer(e.Store, e.Region.GetId()), e.Index) })
+	v.Appended.On(func(e event.Appended) { v.recordLogWrite(1, e.Store, v.peer(e.Store, e.Region), e.Index) })
+	v.SnapshotApplied.On(func(e event.SnapshotApplied) {
+		v.recordLogWrite(0, e.Store, v.peer(e.Store, e.Region.GetId()), e.Index)
+	})
 	v.Started.On(func(e event.Started) {
 		if v.commits != nil { // entries that were not durable are lost
 			made, _ := v.commits(e.Store)
 			p := v.peer(e.Store, e.Region.GetId())
 			p.log.sync(made)
-			p.log.stretches = nil
+			p.log.unsynced = nil
 		}
 	})
 	v.Recovered.On(func(e event.Recovered) { // the store may have crashed before reporting them
 		p := v.peer(e.Store, e.Region)
-		p.log.kept = max(p.log.kept, e.Index)
+		p.log.durableIndex = max(p.log.durableIndex, e.Index)
 	})
-	v.committed.On(v.checkMajorityHas)
+	v.committed.On(v.checkDurableOnMajority)
 }
 
-// record notes that a peer's log extends to index as of an engine commit. That is the store's
+// recordLogWrite notes that a peer's log extends to index as of an engine commit. That is the store's
 // latest commit if ahead is 0, and its next commit if ahead is 1.
-func (v *Observer) record(ahead uint64, store world.NodeID, p *peerState, index uint64) {
-	if v.commits == nil {
+func (ob *Observer) recordLogWrite(ahead uint64, store world.NodeID, p *peerState, index uint64) {
+	if ob.commits == nil {
 		return
 	}
-	made, durable := v.commits(store)
+	made, durable := ob.commits(store)
 	p.log.sync(durable)
 	p.log.put(index, made+ahead)
 }
 
-// checkMajorityHas checks that an entry is durable on a majority when it is first applied. A store
+// checkDurableOnMajority checks that an entry is durable on a majority when it is first applied. A store
 // that has since lost its disk counts as having the entry.
-func (v *Observer) checkMajorityHas(e entryCommitted) {
-	r := v.region(e.region)
-	if v.commits == nil || len(r.members.at) == 0 {
+func (ob *Observer) checkDurableOnMajority(e entryCommitted) {
+	r := ob.region(e.region)
+	if ob.commits == nil || len(r.members.keys) == 0 {
 		return
 	}
-	v.countCheck(checkMajorityDurable)
+	ob.countCheck(checkMajorityDurable)
 	need, have := r.majority(), 0
 	for _, p := range r.peers {
-		made, durable := v.commits(p.store)
-		if p.state.log.sync(durable); made == 0 || p.state.log.kept >= e.index {
+		made, durable := ob.commits(p.store)
+		if p.state.log.sync(durable); made == 0 || p.state.log.durableIndex >= e.index {
 			have++
 		}
 	}
@@ -119,10 +121,10 @@ func (v *Observer) checkMajorityHas(e entryCommitted) {
 	}
 	var kept []string
 	for _, p := range r.peers {
-		kept = append(kept, fmt.Sprintf("store %d up to %d", p.store, p.state.log.kept))
+		kept = append(kept, fmt.Sprintf("store %d up to %d", p.store, p.state.log.durableIndex))
 	}
-	v.fail(checkMajorityDurable,
-		earlier("entry %d of region %d was acknowledged before it was synced (synced: %s)", e.index,
+	ob.fail(checkMajorityDurable,
+		untimedEvent("entry %d of region %d was acknowledged before it was synced (synced: %s)", e.index,
 			e.region, strings.Join(kept, ", ")),
-		v.eventNow("it was applied while durable on %d stores; a majority is %d", have, need))
+		ob.eventNow("it was applied while durable on %d stores; a majority is %d", have, need))
 }

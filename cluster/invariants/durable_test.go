@@ -13,7 +13,7 @@ func TestDurable(t *testing.T) {
 		{"entry durable on one of three stores", checkMajorityDurable, func(v *Observer) {
 			durable := map[world.NodeID]uint64{1: 4, 2: 5, 3: 4}
 			v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return 4, durable[s] })
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2, 3))})
+			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2, 3))})
 			for s := world.NodeID(1); s <= 3; s++ {
 				v.Appended.Publish(event.Appended{Store: s, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			}
@@ -22,7 +22,7 @@ func TestDurable(t *testing.T) {
 		{"entry lost in a restart", checkMajorityDurable, func(v *Observer) {
 			made, durable := uint64(4), uint64(4)
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return made, durable })
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1))})
+			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, newVoters(1))})
 			v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.Started.Publish(event.Started{Store: 1, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
 			made, durable = 9, 9
@@ -31,7 +31,7 @@ func TestDurable(t *testing.T) {
 		{"entries durable on a majority, counting a lost disk", nil, func(v *Observer) {
 			made, durable := map[world.NodeID]uint64{1: 4, 2: 4, 3: 4}, map[world.NodeID]uint64{1: 5, 2: 5, 3: 4}
 			v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return made[s], durable[s] })
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2, 3))})
+			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2, 3))})
 			for s := world.NodeID(1); s <= 3; s++ {
 				v.Appended.Publish(event.Appended{Store: s, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 				v.Appended.Publish(event.Appended{Store: s, Region: 7, Index: 11, Term: 5, Hash: 0xb})
@@ -44,7 +44,7 @@ func TestDurable(t *testing.T) {
 		{"entry was on a store that restarted with an empty disk", nil, func(v *Observer) {
 			made, durable := uint64(4), uint64(5)
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return made, durable })
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1))})
+			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, newVoters(1))})
 			v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			made, durable = 1, 1
 			v.Loaded.Publish(event.Loaded{Store: 1})
@@ -52,7 +52,7 @@ func TestDurable(t *testing.T) {
 		}},
 		{"entry was on peers destroyed by a merge", nil, func(v *Observer) {
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, 5 })
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2))})
+			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2))})
 			v.Appended.Publish(event.Appended{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
 			v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
@@ -61,7 +61,7 @@ func TestDurable(t *testing.T) {
 		{"unsynced suffix is replaced and the prefix is kept", checkMajorityDurable, func(v *Observer) {
 			durable := uint64(4)
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, durable })
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1))})
+			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, newVoters(1))})
 			for i := uint64(10); i < 20; i++ {
 				v.Appended.Publish(event.Appended{Store: 1, Region: 7, Index: i, Term: 5, Hash: i})
 			}

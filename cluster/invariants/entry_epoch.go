@@ -11,20 +11,20 @@ import (
 // usually still belongs to the region. This invariant therefore compares every effect with the
 // epoch that its entry was proposed for.
 
-var checkEntryEpoch = property("entry applied at the wrong epoch",
+var checkEntryEpoch = newCheck("entry applied at the wrong epoch",
 	"An entry takes effect only on the region and at the epoch that it was proposed for.")
 
 // proposedEpoch describes a peer's latest entry that carries an epoch: the entry's epoch, and the
 // region's epoch when it was applied.
 type proposedEpoch struct {
-	index      uint64
-	epoch, was checker.Epoch
+	index            uint64
+	epoch, appliedAt checker.Epoch
 }
 
 func watchEntryEpochs(v *Observer) {
 	v.EntryEpoch.On(func(e event.EntryEpoch) {
 		p := v.peer(e.Store, e.Region)
-		p.made = proposedEpoch{e.Index, checker.Epoch{ConfVer: e.Epoch.GetConfVer(), Version: e.Epoch.GetVersion()}, p.epoch}
+		p.lastProposed = proposedEpoch{e.Index, checker.Epoch{ConfVer: e.Epoch.GetConfVer(), Version: e.Epoch.GetVersion()}, p.epoch}
 	})
 	v.Wrote.On(func(e event.Wrote) { v.checkProposedEpoch(e.Store, e.Region, e.Index, true) })
 	v.RegionState.On(func(e event.RegionState) {
@@ -37,19 +37,19 @@ func watchEntryEpochs(v *Observer) {
 // checkProposedEpoch checks an effect of the entry at index, either on data or on the region, whose epoch
 // may have changed as a result. A write requires a matching version, a membership change a matching
 // conf version, and a range change both.
-func (v *Observer) checkProposedEpoch(store world.NodeID, region, index uint64, wrote bool) {
-	p := v.peer(store, region)
-	m := p.made
+func (ob *Observer) checkProposedEpoch(store world.NodeID, region, index uint64, wrote bool) {
+	p := ob.peer(store, region)
+	m := p.lastProposed
 	if m.index != index {
 		return
 	}
-	v.countCheck(checkEntryEpoch)
-	ranges := wrote || p.epoch.Version != m.was.Version
-	members := p.epoch.ConfVer != m.was.ConfVer || ranges && !wrote
-	if ranges && m.epoch.Version != m.was.Version || members && m.epoch.ConfVer != m.was.ConfVer {
-		v.fail(checkEntryEpoch,
-			earlier("a command was proposed for region %d at (%s)", region, m.epoch),
-			earlier("the region's epoch became (%s) before the command was applied", m.was),
-			v.eventNow("store %d executed the stale command, at index %d", store, index))
+	ob.countCheck(checkEntryEpoch)
+	ranges := wrote || p.epoch.Version != m.appliedAt.Version
+	members := p.epoch.ConfVer != m.appliedAt.ConfVer || ranges && !wrote
+	if ranges && m.epoch.Version != m.appliedAt.Version || members && m.epoch.ConfVer != m.appliedAt.ConfVer {
+		ob.fail(checkEntryEpoch,
+			untimedEvent("a command was proposed for region %d at (%s)", region, m.epoch),
+			untimedEvent("the region's epoch became (%s) before the command was applied", m.appliedAt),
+			ob.eventNow("store %d executed the stale command, at index %d", store, index))
 	}
 }

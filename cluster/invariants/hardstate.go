@@ -7,7 +7,7 @@ import (
 	"ordeal/world"
 )
 
-var checkHardState = property("hard state regressed",
+var checkHardState = newCheck("hard state regressed",
 	"A peer's term, vote and commit index survive a crash and never regress.")
 
 // hardState is the state that Raft must persist.
@@ -40,9 +40,9 @@ func watchHardStates(v *Observer) {
 }
 
 // checkHardStateOrder checks that to is a valid successor of the hard state from.
-func (v *Observer) checkHardStateOrder(store world.NodeID, region uint64, had string, from, to hardState) {
+func (ob *Observer) checkHardStateOrder(store world.NodeID, region uint64, had string, from, to hardState) {
 	if from != (hardState{}) {
-		v.countCheck(checkHardState)
+		ob.countCheck(checkHardState)
 	}
 	var what string
 	switch {
@@ -55,7 +55,7 @@ func (v *Observer) checkHardStateOrder(store world.NodeID, region uint64, had st
 	default:
 		return
 	}
-	v.fail(checkHardState,
-		earlier("store %d %s %s, for its peer of region %d", store, had, from, region),
-		v.eventNow("it now has %s: %s", to, what))
+	ob.fail(checkHardState,
+		untimedEvent("store %d %s %s, for its peer of region %d", store, had, from, region),
+		ob.eventNow("it now has %s: %s", to, what))
 }

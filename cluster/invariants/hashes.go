@@ -9,10 +9,10 @@ import (
 	"ordeal/world"
 )
 
-var checkHashes = property("replicas differ at one applied index",
+var checkHashes = newCheck("replicas differ at one applied index",
 	"Replicas with the same applied index hold the same data.")
 
-var checkMajority = property("consistency check without a majority",
+var checkMajority = newCheck("consistency check without a majority",
 	"A consistency check decides which data is correct by a majority of voters.")
 
 // statesMax is the number of recent data hashes that are remembered per region.
@@ -34,40 +34,40 @@ func watchHashes(v *Observer) {
 		if known, _ := r.states.put(e.Index, has, statesMax, v.clock()); known.Hash != e.Hash || known.Pairs != e.Pairs {
 			v.CheckHashes([]ReplicaHash{known, has})
 		}
-		r.hashed.put(e.Index, nil, statesMax, v.clock())
-		if i, found := r.hashed.find(e.Index); found && !slices.Contains(r.hashed.value[i], e.Store) {
-			r.hashed.value[i] = append(r.hashed.value[i], e.Store)
+		r.hashedBy.put(e.Index, nil, statesMax, v.clock())
+		if i, found := r.hashedBy.find(e.Index); found && !slices.Contains(r.hashedBy.values[i], e.Store) {
+			r.hashedBy.values[i] = append(r.hashedBy.values[i], e.Store)
 		}
 	})
 	v.Inconsistent.On(func(e event.Inconsistent) {
 		v.countCheck(checkHashes)
-		v.fail(checkHashes, earlier("all replicas of region %d applied entry %d", e.Region, e.Index),
+		v.fail(checkHashes, untimedEvent("all replicas of region %d applied entry %d", e.Region, e.Index),
 			v.eventNow("store %d found that the majority's hash %016x differs from its own (%016x)", e.Store,
 				e.Majority, e.Hash))
 	})
-	v.HashAgreed.On(v.checkAgreed)
+	v.HashAgreed.On(v.checkHashMajority)
 }
 
-// checkAgreed checks that a majority of voters computed the hash that a leader accepts. While all
+// checkHashMajority checks that a majority of voters computed the hash that a leader accepts. While all
 // replicas agree, nothing else would reveal a miscounted majority.
-func (v *Observer) checkAgreed(e event.HashAgreed) {
-	hashed := &v.region(e.Region.GetId()).hashed
+func (ob *Observer) checkHashMajority(e event.HashAgreed) {
+	hashed := &ob.region(e.Region.GetId()).hashedBy
 	i, found := hashed.find(e.Index)
 	if !found {
 		return
 	}
 	n, voters := 0, votersOf(e.Region)
 	for _, s := range voters {
-		if slices.Contains(hashed.value[i], s) {
+		if slices.Contains(hashed.values[i], s) {
 			n++
 		}
 	}
-	v.countCheck(checkMajority)
+	ob.countCheck(checkMajority)
 	if n <= len(voters)/2 {
-		v.fail(checkMajority,
-			eventAt(hashed.since[i], "only stores %v had computed the hash of region %d at index %d", hashed.value[i],
+		ob.fail(checkMajority,
+			eventAt(hashed.insertedAt[i], "only stores %v had computed the hash of region %d at index %d", hashed.values[i],
 				e.Region.GetId(), e.Index),
-			v.eventNow("store %d treated their responses as a majority of stores %v", e.Store, voters))
+			ob.eventNow("store %d treated their responses as a majority of stores %v", e.Store, voters))
 	}
 }
 
@@ -83,7 +83,7 @@ func votersOf(r *metapb.Region) (stores []world.NodeID) {
 }
 
 // CheckHashes checks that replicas of a region with the same applied index have the same data.
-func (v *Observer) CheckHashes(hashes []ReplicaHash) {
+func (ob *Observer) CheckHashes(hashes []ReplicaHash) {
 	hashes = slices.Clone(hashes)
 	slices.SortStableFunc(hashes, func(a, b ReplicaHash) int {
 		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Applied, b.Applied), cmp.Compare(a.Store, b.Store))
@@ -93,12 +93,12 @@ func (v *Observer) CheckHashes(hashes []ReplicaHash) {
 		if a.Region != b.Region || a.Applied != b.Applied {
 			continue
 		}
-		v.countCheck(checkHashes)
+		ob.countCheck(checkHashes)
 		if a.Hash != b.Hash || a.Pairs != b.Pairs {
-			v.fail(checkHashes,
-				earlier("store %d had %d keys in region %d at applied index %d", a.Store, a.Pairs, a.Region,
+			ob.fail(checkHashes,
+				untimedEvent("store %d had %d keys in region %d at applied index %d", a.Store, a.Pairs, a.Region,
 					a.Applied),
-				v.eventNow("store %d has %d keys and a different hash at that index", b.Store,
+				ob.eventNow("store %d has %d keys and a different hash at that index", b.Store,
 					b.Pairs))
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"ordeal/world"
 )
 
-var checkHibernation = property("region hibernates with a lagging peer",
+var checkHibernation = newCheck("region hibernates with a lagging peer",
 	"A region hibernates only when all of its peers have the whole log.")
 
 // A lagging follower would never catch up while the region hibernates. Entries that a follower has
@@ -15,7 +15,7 @@ var checkHibernation = property("region hibernates with a lagging peer",
 
 func watchHibernation(v *Observer) {
 	v.Hibernated.On(func(e event.Hibernated) {
-		if !e.Leads {
+		if !e.IsLeader {
 			return
 		}
 		id := e.Region.GetId()
@@ -23,7 +23,7 @@ func watchHibernation(v *Observer) {
 		for _, m := range e.Region.GetPeers() {
 			on := world.NodeID(m.GetStoreId())
 			if p := v.peer(on, id); p.tombstone < m.GetId() && p.maxApplied < e.Applied {
-				v.fail(checkHibernation, earlier("store %d had applied region %d only up to index %d", on, id, p.maxApplied),
+				v.fail(checkHibernation, untimedEvent("store %d had applied region %d only up to index %d", on, id, p.maxApplied),
 					v.eventNow("its leader on store %d, at index %d, let the region hibernate", e.Store, e.Applied))
 				return
 			}

@@ -15,21 +15,21 @@ func TestHibernation(t *testing.T) {
 		{"hibernation with a lagging peer", checkHibernation, func(v *Observer) {
 			v.Started.Publish(event.Started{Store: 1, Region: regionOf(7), Applied: 10, Term: 5, Vote: 1, Commit: 10})
 			v.Started.Publish(event.Started{Store: 2, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
-			v.Hibernated.Publish(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), Leads: true, Applied: 10})
+			v.Hibernated.Publish(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), IsLeader: true, Applied: 10})
 		}},
 		{"peer loses applied entries in a crash", nil, func(v *Observer) {
 			v.Started.Publish(event.Started{Store: 1, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
 			v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 2, Region: regionOf(7), Index: 10, Term: 5})
 			v.Started.Publish(event.Started{Store: 2, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
-			v.Hibernated.Publish(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), Leads: true, Applied: 10})
+			v.Hibernated.Publish(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), IsLeader: true, Applied: 10})
 		}},
 		{"stalled leader hibernates after a peer was destroyed", nil, func(v *Observer) {
 			v.Started.Publish(event.Started{Store: 1, Region: regionOf(7), Applied: 10, Term: 5, Vote: 1, Commit: 10})
 			v.PeerCreated.Publish(event.PeerCreated{Store: 2, Region: 7, Peer: 12})
 			v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 2, Region: 7, Peer: 12})
 			v.PeerCreated.Publish(event.PeerCreated{Store: 2, Region: 7, Peer: 19})
-			v.Hibernated.Publish(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), Leads: true, Applied: 10})
+			v.Hibernated.Publish(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), IsLeader: true, Applied: 10})
 		}},
 	})
 }
@@ -48,7 +48,7 @@ func TestHibernationWithLostPeer(t *testing.T) {
 		if again != 0 {
 			v.PeerCreated.Publish(event.PeerCreated{Store: 2, Region: 7, Peer: again}) // the new peer is empty
 		}
-		v.Hibernated.Publish(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), Leads: true, Applied: 10})
+		v.Hibernated.Publish(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), IsLeader: true, Applied: 10})
 		require.Equal(t, violates, len(v.Violations()) > 0, again)
 	}
 }

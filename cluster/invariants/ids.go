@@ -7,7 +7,7 @@ import (
 	"ordeal/world"
 )
 
-var checkIDs = property("ID allocated twice",
+var checkIDs = newCheck("ID allocated twice",
 	"PD allocates each ID only once.")
 
 // idsMax is the number of IDs that are remembered. The highest are kept.
@@ -33,20 +33,20 @@ func (o idOwner) String() string {
 func watchIDs(v *Observer) {
 	v.RegionChanged.On(func(e event.RegionChanged) {
 		for _, m := range e.Region.GetPeers() {
-			v.IDUsed(m.GetId(), e.Region.GetId(), world.NodeID(m.GetStoreId()))
+			v.RecordID(m.GetId(), e.Region.GetId(), world.NodeID(m.GetStoreId()))
 		}
-		v.IDUsed(e.Region.GetId(), e.Region.GetId(), 0)
+		v.RecordID(e.Region.GetId(), e.Region.GetId(), 0)
 	})
 }
 
-// IDUsed records that id belongs to a region's peer on a store, or to the region itself if store is
+// RecordID records that id belongs to a region's peer on a store, or to the region itself if store is
 // zero. A zero region means that the ID was allocated but is unused.
-func (v *Observer) IDUsed(id, region uint64, store world.NodeID) {
+func (ob *Observer) RecordID(id, region uint64, store world.NodeID) {
 	is := idOwner{region, store}
-	v.countCheck(checkIDs)
-	if first, since := v.ids.put(id, is, idsMax, v.clock()); first != is {
-		v.fail(checkIDs,
+	ob.countCheck(checkIDs)
+	if first, since := ob.ids.put(id, is, idsMax, ob.clock()); first != is {
+		ob.fail(checkIDs,
 			eventAt(since, "PD allocated ID %d: it is %s", id, first),
-			v.eventNow("PD allocated the same ID again: it is %s", is))
+			ob.eventNow("PD allocated the same ID again: it is %s", is))
 	}
 }

@@ -2,7 +2,7 @@ package invariants
 
 import "ordeal/world"
 
-var checkIsolatedLeader = property("leader without a quorum does not step down",
+var checkIsolatedLeader = newCheck("leader without a quorum does not step down",
 	"A leader that loses contact with a majority steps down.")
 
 // An isolated leader can neither commit entries nor confirm reads, yet clients keep contacting it
@@ -22,19 +22,19 @@ func watchIsolatedLeaders(v *Observer) {
 	v.polled.On(func(c *pollState) {
 		next := map[leadership]silence{}
 		for _, p := range c.peers {
-			if p.QuorumSilence == 0 {
+			if p.TicksSinceQuorum == 0 {
 				continue
 			}
 			key := leadership{p.Store, p.Region.GetId(), p.Region.GetRegionEpoch().GetConfVer(), p.Term}
 			was, known := all[key]
-			if !known || p.QuorumSilence < was.last {
-				was.first = p.QuorumSilence
+			if !known || p.TicksSinceQuorum < was.last {
+				was.first = p.TicksSinceQuorum
 			}
-			next[key] = silence{was.first, p.QuorumSilence}
+			next[key] = silence{was.first, p.TicksSinceQuorum}
 			v.countCheck(checkIsolatedLeader)
-			if ticks := p.QuorumSilence - was.first; ticks > v.Limits.Isolated {
+			if ticks := p.TicksSinceQuorum - was.first; ticks > v.Limits.Isolated {
 				v.fail(checkIsolatedLeader,
-					earlier("store %d, leader of region %d in term %d, last had contact with a majority %d ticks ago",
+					untimedEvent("store %d, leader of region %d in term %d, last had contact with a majority %d ticks ago",
 						p.Store, key.region, p.Term, ticks),
 					v.eventNow("it is still leader; the limit is %d ticks", v.Limits.Isolated))
 			}

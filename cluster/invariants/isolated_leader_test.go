@@ -8,10 +8,10 @@ func TestIsolatedLeaders(t *testing.T) {
 	t.Parallel()
 	silent := func(ticks func(second int) uint64) func(*Observer) {
 		return func(v *Observer) {
-			pollView(v, func(s int) view {
-				all := threeOf(7, 1)
-				all[0].QuorumSilence = ticks(s)
-				return view{peers: all}
+			pollView(v, func(s int) fakeView {
+				all := threePeers(7, 1)
+				all[0].TicksSinceQuorum = ticks(s)
+				return fakeView{peers: all}
 			})
 		}
 	}

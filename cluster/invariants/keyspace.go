@@ -11,7 +11,7 @@ import (
 	"ordeal/internal/proto/metapb"
 )
 
-var checkKeySpace = property("gap or overlap in the key space",
+var checkKeySpace = newCheck("gap or overlap in the key space",
 	"Every key belongs to exactly one region.")
 
 // regionKeys is a region's key range at its newest epoch.
@@ -28,7 +28,7 @@ func (r regionKeys) String() string {
 func watchKeySpace(v *Observer) {
 	regions := map[uint64]regionKeys{} // applied changes are committed, so they never revert
 	var starting *metapb.Region
-	learn := func(r *metapb.Region) (news bool) {
+	learn := func(r *metapb.Region) (updated bool) {
 		id, epoch := r.GetId(), epochOf(r)
 		if old, ok := regions[id]; v.MergeTarget(id) != 0 || ok && old.epoch.Version >= epoch.Version {
 			return false
@@ -41,18 +41,18 @@ func watchKeySpace(v *Observer) {
 		delete(regions, region)
 	}
 	v.Split.On(func(e event.Split) {
-		news := false
+		updated := false
 		for _, r := range e.Parts {
-			news = learn(r) || news
+			updated = learn(r) || updated
 		}
-		if news { // otherwise this store is just catching up
+		if updated { // otherwise this store is just catching up
 			v.compareKeys(regions)
 		}
 	})
 	v.MergeCommitted.On(func(e event.MergeCommitted) {
-		news := learn(e.Region) || v.MergeTarget(e.Source.GetId()) == 0
+		updated := learn(e.Region) || v.MergeTarget(e.Source.GetId()) == 0
 		end(e.Source.GetId(), e.Region.GetId())
-		if news {
+		if updated {
 			v.compareKeys(regions)
 		}
 	})
@@ -70,12 +70,12 @@ func watchKeySpace(v *Observer) {
 }
 
 // MergeTarget returns the ID of the region that the given region was merged into, or 0.
-func (v *Observer) MergeTarget(region uint64) uint64 { return v.mergeTargets[region] }
+func (ob *Observer) MergeTarget(region uint64) uint64 { return ob.mergeTargets[region] }
 
 // compareKeys checks that the regions cover every key exactly once.
-func (v *Observer) compareKeys(regions map[uint64]regionKeys) {
-	v.countCheck(checkKeySpace)
-	changed := earlier("a region was split or merged")
+func (ob *Observer) compareKeys(regions map[uint64]regionKeys) {
+	ob.countCheck(checkKeySpace)
+	changed := untimedEvent("a region was split or merged")
 	next, ended := "", false // keys before next are covered; all keys if ended
 	var before regionKeys
 	for _, r := range slices.SortedFunc(maps.Values(regions), func(a, b regionKeys) int {
@@ -83,9 +83,9 @@ func (v *Observer) compareKeys(regions map[uint64]regionKeys) {
 	}) {
 		switch {
 		case ended || r.keys.start < next:
-			v.fail(checkKeySpace, changed, v.eventNow("%s and %s overlap", before, r))
+			ob.fail(checkKeySpace, changed, ob.eventNow("%s and %s overlap", before, r))
 		case r.keys.start > next:
-			v.fail(checkKeySpace, changed, v.eventNow("no region covers %s", keyRange{next, r.keys.start}))
+			ob.fail(checkKeySpace, changed, ob.eventNow("no region covers %s", keyRange{next, r.keys.start}))
 		}
 		if r.keys.end == "" {
 			ended, before = true, r
@@ -94,6 +94,6 @@ func (v *Observer) compareKeys(regions map[uint64]regionKeys) {
 		}
 	}
 	if !ended {
-		v.fail(checkKeySpace, changed, v.eventNow("no region covers %s", keyRange{next, ""}))
+		ob.fail(checkKeySpace, changed, ob.eventNow("no region covers %s", keyRange{next, ""}))
 	}
 }

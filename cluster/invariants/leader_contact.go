@@ -11,15 +11,15 @@ import (
 // acknowledged it since the request arrived, which rules out another leader in the meantime. Every
 // response is checked, whether or not its value is stale.
 
-var checkConfirmed = property("response from an unconfirmed leader",
+var checkConfirmed = newCheck("response from an unconfirmed leader",
 	"A leader responds only after a majority has confirmed its leadership since the request arrived.")
 
-// followedMax is the number of leader contacts that are kept per region.
-const followedMax = 64
+// leaderContactsMax is the number of leader contacts that are kept per region.
+const leaderContactsMax = 64
 
-// followed records when a store last accepted a message from the leader of a term. It stays valid
+// leaderContact records when a store last accepted a message from the leader of a term. It stays valid
 // even if the store later loses its disk.
-type followed struct {
+type leaderContact struct {
 	store world.NodeID
 	term  uint64
 	at    world.Time
@@ -28,30 +28,30 @@ type followed struct {
 func watchLeaderContact(v *Observer) {
 	v.LeaderMessage.On(func(e event.LeaderMessage) {
 		r := v.region(e.Region)
-		i := slices.IndexFunc(r.followed, func(f followed) bool { return f.store == e.Store && f.term == e.Term })
+		i := slices.IndexFunc(r.contacts, func(f leaderContact) bool { return f.store == e.Store && f.term == e.Term })
 		if i >= 0 {
-			r.followed[i].at = v.clock()
+			r.contacts[i].at = v.clock()
 			return
 		}
-		if len(r.followed) == followedMax {
-			r.followed = slices.Delete(r.followed, 0, 1)
+		if len(r.contacts) == leaderContactsMax {
+			r.contacts = slices.Delete(r.contacts, 0, 1)
 		}
-		r.followed = append(r.followed, followed{e.Store, e.Term, v.clock()})
+		r.contacts = append(r.contacts, leaderContact{e.Store, e.Term, v.clock()})
 	})
-	v.LeaderAnswered.On(func(e event.LeaderAnswered) {
+	v.LeaderReplied.On(func(e event.LeaderReplied) {
 		v.countCheck(checkConfirmed)
 		r, follow := v.region(e.Region), 0
 		if e.Term != 0 {
 			follow = 1 // the leader counts itself
 		}
-		for _, f := range r.followed {
-			if f.term == e.Term && f.store != e.Store && f.at >= e.Asked {
+		for _, f := range r.contacts {
+			if f.term == e.Term && f.store != e.Store && f.at >= e.ReceivedAt {
 				follow++
 			}
 		}
 		if need := r.majority(); follow < need {
 			v.fail(checkConfirmed,
-				eventAt(e.Asked, "store %d received a request as leader of region %d in term %d", e.Store,
+				eventAt(e.ReceivedAt, "store %d received a request as leader of region %d in term %d", e.Store,
 					e.Region, e.Term),
 				v.eventNow("it responded when only %d voters had confirmed its leadership since then; %d "+
 					"are needed", follow, need))

@@ -8,7 +8,7 @@ import (
 	"ordeal/world"
 )
 
-var checkLeaderless = property("region without a leader",
+var checkLeaderless = newCheck("region without a leader",
 	"A region elects a leader promptly whenever a majority of its voters is able to.")
 
 // LeaderlessMax is the number of election timeouts that a region may remain without a leader. A
@@ -28,7 +28,7 @@ func watchLeaderless(v *Observer) {
 			// a restart resets a peer's election timer
 			candidate, up := world.NodeID(0), time.Duration(0)
 			for _, p := range g.peers {
-				if d := c.Machine(p.Store).Up; d > up && c.wouldWin(p, g.peers, c.mayVote) {
+				if d := c.Machine(p.Store).Uptime; d > up && c.wouldWin(p, g.peers, c.mayVote) {
 					candidate, up = p.Store, d
 				}
 			}
@@ -36,10 +36,10 @@ func watchLeaderless(v *Observer) {
 				continue
 			}
 			v.countCheck(checkLeaderless)
-			if lasts := min(since.see(c, g.region), up); lasts > LeaderlessMax*v.Limits.Election {
+			if elapsed := min(since.observe(c, g.region), up); elapsed > LeaderlessMax*v.Limits.Election {
 				v.fail(checkLeaderless,
-					eventAt(v.before(lasts), "region %d lost its leader, although a majority could elect another", g.region),
-					v.eventNow("it still has no leader after %v; store %d could be elected", lasts, candidate))
+					eventAt(v.timeAgo(elapsed), "region %d lost its leader, although a majority could elect another", g.region),
+					v.eventNow("it still has no leader after %v; store %d could be elected", elapsed, candidate))
 			}
 		}
 	})

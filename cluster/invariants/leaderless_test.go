@@ -12,27 +12,29 @@ func TestLeaderless(t *testing.T) {
 	free := []uint64{1, 2, 3}
 	runScenarios(t, []scenario{
 		{"no leader for too long", checkLeaderless, func(v *Observer) {
-			pollView(v, func(int) view { return view{peers: threeOf(7, 0), free: free} })
+			pollView(v, func(int) fakeView { return fakeView{peers: threePeers(7, 0), mayElect: free} })
 		}},
 		{"no majority available", nil, func(v *Observer) {
-			pollView(v, func(int) view { return view{peers: threeOf(7, 0), free: free[:1]} })
+			pollView(v, func(int) fakeView { return fakeView{peers: threePeers(7, 0), mayElect: free[:1]} })
 		}},
 		{"intermittent leader", nil, func(v *Observer) {
-			pollView(v, func(s int) view { return view{peers: threeOf(7, world.NodeID(s%2)), free: free} })
+			pollView(v, func(s int) fakeView { return fakeView{peers: threePeers(7, world.NodeID(s%2)), mayElect: free} })
 		}},
 		{"vote requests are held", nil, func(v *Observer) {
 			held := []event.Message{{Region: 7, Kind: event.MessageVote}}
-			pollView(v, func(int) view { return view{peers: threeOf(7, 0), free: free, blocked: held} })
+			pollView(v, func(int) fakeView { return fakeView{peers: threePeers(7, 0), mayElect: free, blocked: held} })
 		}},
 		{"the responses are dropped", nil, func(v *Observer) {
-			pollView(v, func(int) view { return view{peers: threeOf(7, 0), free: free, blocked: []event.Message{{Region: 7}}} })
+			pollView(v, func(int) fakeView {
+				return fakeView{peers: threePeers(7, 0), mayElect: free, blocked: []event.Message{{Region: 7}}}
+			})
 		}},
 		{"only other messages are held", checkLeaderless, func(v *Observer) {
 			held := []event.Message{{Region: 8, Kind: event.MessageVote}, {Region: 7, Kind: event.MessageSnapshot}}
-			pollView(v, func(int) view { return view{peers: threeOf(7, 0), free: free, blocked: held} })
+			pollView(v, func(int) fakeView { return fakeView{peers: threePeers(7, 0), mayElect: free, blocked: held} })
 		}},
 		{"faults are active", nil, func(v *Observer) {
-			pollView(v, func(int) view { return view{peers: threeOf(7, 0), free: free, faulty: true} })
+			pollView(v, func(int) fakeView { return fakeView{peers: threePeers(7, 0), mayElect: free, faulty: true} })
 		}},
 	})
 }

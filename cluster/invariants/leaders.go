@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkLeader = property("two leaders in one term",
+var checkLeader = newCheck("two leaders in one term",
 	"A region has at most one leader per term: each voter votes once per term and persists its vote.")
 
 // termsMax is the number of recent terms whose leaders are remembered per region.

@@ -7,10 +7,10 @@ import (
 	"ordeal/world"
 )
 
-var checkLease = property("lease read by a former leader",
+var checkLease = newCheck("lease read by a former leader",
 	"A lease expires before another leader can be elected, and when its region is merged.")
 
-var checkPromise = property("lease without a majority's promise",
+var checkPromise = newCheck("lease without a majority's promise",
 	"While a leader serves lease reads, a majority has promised not to elect another leader.")
 
 func watchLeases(v *Observer) {
@@ -22,35 +22,35 @@ func watchLeases(v *Observer) {
 		id := e.Region.GetId()
 		v.countCheck(checkPromise)
 		v.countCheck(checkLease)
-		answered := func() checker.Event {
+		readEvent := func() checker.Event {
 			return v.eventNow("store %d served reads of region %d under its lease of term %d", e.Store, id, e.Term)
 		}
 		// The lease is unsafe if a majority would vote for another peer now, even if none has
 		// campaigned.
-		if free, voters := v.freeVoters(e), region.Voters(e.Region); free > voters/2 {
-			v.fail(checkPromise, earlier("%d of %d voters were free to elect another leader", free, voters),
-				answered())
+		if free, voters := v.freeVoters(e), region.CountVoters(e.Region); free > voters/2 {
+			v.fail(checkPromise, untimedEvent("%d of %d voters were free to elect another leader", free, voters),
+				readEvent())
 		}
 		// Voters may elect the transferee regardless of their promise, and the transfer message may
 		// arrive late.
 		if transferred[id] == e.Term {
-			v.fail(checkPromise, earlier("store %d began to transfer leadership in term %d", e.Store, e.Term), answered())
+			v.fail(checkPromise, untimedEvent("store %d began to transfer leadership in term %d", e.Store, e.Term), readEvent())
 		}
 		leaders, merge := &v.region(id).leaders, &v.region(id).merge
-		if n := len(leaders.at); n > 0 && leaders.at[n-1] > e.Term {
-			v.fail(checkLease, eventAt(leaders.since[n-1], "store %d was elected leader of region %d in term %d",
-				leaders.value[n-1], id, leaders.at[n-1]), answered())
+		if n := len(leaders.keys); n > 0 && leaders.keys[n-1] > e.Term {
+			v.fail(checkLease, eventAt(leaders.insertedAt[n-1], "store %d was elected leader of region %d in term %d",
+				leaders.values[n-1], id, leaders.keys[n-1]), readEvent())
 		}
 		if merge.into != 0 {
-			v.fail(checkLease, merge.mergedEvent(id), answered())
+			v.fail(checkLease, merge.mergedEvent(id), readEvent())
 		}
 	})
 }
 
 // freeVoters returns the number of other voters that would vote for a different leader right now.
-func (v *Observer) freeVoters(e event.LeaseRead) (free int) {
+func (ob *Observer) freeVoters(e event.LeaseRead) (free int) {
 	for _, m := range e.Region.GetPeers() {
-		if v.View != nil && world.NodeID(m.GetStoreId()) != e.Store && region.IsVoter(m) && v.View.MayElect(e.Region.GetId(), m) {
+		if ob.View != nil && world.NodeID(m.GetStoreId()) != e.Store && region.IsVoter(m) && ob.View.CanVote(e.Region.GetId(), m) {
 			free++
 		}
 	}

@@ -10,7 +10,7 @@ import (
 func TestLeases(t *testing.T) {
 	t.Parallel()
 	read := func(v *Observer, store world.NodeID, region, term uint64, free ...uint64) {
-		v.View = view{free: free}
+		v.View = fakeView{mayElect: free}
 		v.LeaseRead.Publish(event.LeaseRead{Store: store, Region: regionOf(region, peers...), Term: term})
 	}
 	runScenarios(t, []scenario{
@@ -32,9 +32,9 @@ func TestLeases(t *testing.T) {
 		}},
 		{"lease read with just enough promises", nil, func(v *Observer) {
 			v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
-			v.View = view{free: []uint64{2, 3}}
-			v.LeaseRead.Publish(event.LeaseRead{Store: 1, Region: regionOf(7, voting(1, 2, 3, 4)...), Term: 5})
-			v.LeaseRead.Publish(event.LeaseRead{Store: 1, Region: regionOf(7, voting(1)...), Term: 5})
+			v.View = fakeView{mayElect: []uint64{2, 3}}
+			v.LeaseRead.Publish(event.LeaseRead{Store: 1, Region: regionOf(7, newVoters(1, 2, 3, 4)...), Term: 5})
+			v.LeaseRead.Publish(event.LeaseRead{Store: 1, Region: regionOf(7, newVoters(1)...), Term: 5})
 		}},
 		{"lease read during a leader transfer", checkPromise, func(v *Observer) {
 			v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Peer: 2})

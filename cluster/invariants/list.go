@@ -2,9 +2,9 @@ package invariants
 
 import "ordeal/checker"
 
-// all lists the invariants in report order. To add one, write a file like removal.go and add a line
+// registry lists the invariants in report order. To add one, write a file like removal.go and add a line
 // here.
-var all = []struct {
+var registry = []struct {
 	watch  func(*Observer)
 	checks []*check
 }{
@@ -12,7 +12,7 @@ var all = []struct {
 	{watchLeases, []*check{checkLease, checkPromise}},
 	{watchLeaderContact, []*check{checkConfirmed}},
 	{watchCampaigns, []*check{checkCampaigns}},
-	{watchConfChanges, []*check{checkOneChange, checkHandover}},
+	{watchConfChanges, []*check{checkOneChange, checkTransferDuringChange}},
 	{watchConfChangeQuorum, []*check{checkQuorum}},
 	{watchPersistedConfChanges, []*check{checkChangePersisted}},
 	{watchPromotions, []*check{checkPromoted}},
@@ -29,12 +29,12 @@ var all = []struct {
 	{watchReporters, []*check{checkReporter}},
 	{watchIDs, []*check{checkIDs}},
 	{watchKeySpace, []*check{checkKeySpace}},
-	{watchAppliedOnce, []*check{checkOnce}},
-	{watchTransactions, []*check{checkOneOutcome, checkPassedLock}},
+	{watchAppliedOnce, []*check{checkAppliedOnce}},
+	{watchTransactions, []*check{checkOneOutcome, checkBypassedLock}},
 	{watchSplits, []*check{checkSplitJoint}},
 	{watchEntryEpochs, []*check{checkEntryEpoch}},
 	{watchNotExecuted, []*check{checkNotExecuted}},
-	{watchNothing, []*check{checkStray, checkRefusal}},
+	{watchNothing, []*check{checkLeftoverData, checkMisdirected}},
 	{watchHashes, []*check{checkHashes, checkMajority}},
 	{watchRegionData, []*check{checkRecovered, checkSnapshot}},
 	{watchRegionStates, []*check{checkState}},
@@ -70,17 +70,17 @@ type check struct {
 	index int
 }
 
-// checks is the number of declared invariants.
-var checks int
+// numChecks is the number of declared invariants.
+var numChecks int
 
-// property declares an invariant. title names a violation, and text states the guarantee.
-func property(title, text string) *check {
-	checks++
-	return &check{checker.Property{Title: title, Text: text}, checks - 1}
+// newCheck declares an invariant. title names a violation, and text states the guarantee.
+func newCheck(title, text string) *check {
+	numChecks++
+	return &check{checker.Property{Title: title, Text: text}, numChecks - 1}
 }
 
-// follows marks the invariant as secondary: any bug that prevents recovery can also violate it.
-func (c *check) follows() *check {
+// markSecondary marks the invariant as secondary: any bug that prevents recovery can also violate it.
+func (c *check) markSecondary() *check {
 	c.Follows = true
 	return c
 }

@@ -42,14 +42,14 @@ func runScenarios(t *testing.T, all []scenario) {
 	}
 }
 
-// view is a fake event.View.
-type view struct {
+// fakeView is a fake event.View.
+type fakeView struct {
 	event.View
-	// free lists the peers that would elect another leader. The silent field lists the peers that
+	// mayElect lists the peers that would elect another leader. The silent field lists the peers that
 	// have long been unresponsive.
-	free, silent []uint64
-	waiting      int
-	damaged      bool
+	mayElect, silent []uint64
+	waiting          int
+	damaged          bool
 	// These fields define the result of a poll. Stores that are not listed in machines are healthy.
 	peers    []event.Peer
 	machines map[world.NodeID]event.Machine
@@ -60,35 +60,35 @@ type view struct {
 	blocked []event.Message
 }
 
-func (v view) Delivers(from, to world.NodeID, m event.Message) bool {
+func (v fakeView) CanDeliver(from, to world.NodeID, m event.Message) bool {
 	return from == to || !slices.Contains(v.blocked, m)
 }
 
-func (v view) Peers([]event.Peer) []event.Peer      { return v.peers }
-func (v view) Down() map[world.NodeID]time.Duration { return v.down }
-func (v view) LinksHealthy() bool                   { return !v.faulty }
-func (v view) OnlyDisksFail() bool                  { return !v.faulty }
-func (v view) PDRegions() (world.NodeID, []uint64)  { return 100, v.known }
+func (v fakeView) Peers([]event.Peer) []event.Peer      { return v.peers }
+func (v fakeView) Down() map[world.NodeID]time.Duration { return v.down }
+func (v fakeView) LinksHealthy() bool                   { return !v.faulty }
+func (v fakeView) OnlyDisksFail() bool                  { return !v.faulty }
+func (v fakeView) PDRegions() (world.NodeID, []uint64)  { return 100, v.known }
 
-func (v view) Machine(on world.NodeID) event.Machine {
+func (v fakeView) Machine(on world.NodeID) event.Machine {
 	if m, odd := v.machines[on]; odd {
 		return m
 	}
-	return event.Machine{Up: time.Hour, Responsive: time.Hour, Healthy: true}
+	return event.Machine{Uptime: time.Hour, ResponsiveFor: time.Hour, Healthy: true}
 }
 
-// threeOf returns the peers of a region on stores 1 to 3. A leader of 0 means that there is none.
-func threeOf(region uint64, leader world.NodeID) (all []event.Peer) {
+// threePeers returns the peers of a region on stores 1 to 3. A leader of 0 means that there is none.
+func threePeers(region uint64, leader world.NodeID) (all []event.Peer) {
 	for on := world.NodeID(1); on <= 3; on++ {
 		r := regionAt(region, nil, nil, 1, 1, peers)
 		all = append(all, event.Peer{Store: on, Region: r, Peer: uint64(on), Initialized: true, Leader: on == leader, Term: 5,
-			Leads: leader})
+			LeaderStore: leader})
 	}
 	return all
 }
 
 // pollView polls the cluster once per second, for ten seconds or until a violation is found.
-func pollView(v *Observer, see func(second int) view) {
+func pollView(v *Observer, see func(second int) fakeView) {
 	now := world.Time(0)
 	v.now = func() world.Time { return now }
 	v.Limits = Limits{Election: 200 * time.Millisecond, Isolated: 20, WakeUp: time.Second, PDView: time.Second,
@@ -100,12 +100,14 @@ func pollView(v *Observer, see func(second int) view) {
 	}
 }
 
-func (v view) MayElect(_ uint64, p *metapb.Peer) bool              { return slices.Contains(v.free, p.GetId()) }
-func (v view) Waiting(world.NodeID, uint64) int                    { return v.waiting }
-func (v view) MayReadCorruption(world.NodeID, *metapb.Region) bool { return v.damaged }
-func (v view) Healthy() bool                                       { return !v.faulty }
+func (v fakeView) CanVote(_ uint64, p *metapb.Peer) bool {
+	return slices.Contains(v.mayElect, p.GetId())
+}
+func (v fakeView) PendingWrites(world.NodeID, uint64) int              { return v.waiting }
+func (v fakeView) MayReadCorruption(world.NodeID, *metapb.Region) bool { return v.damaged }
+func (v fakeView) Healthy() bool                                       { return !v.faulty }
 
-func (v view) Silence(_ world.NodeID, _, peer uint64) uint64 {
+func (v fakeView) TimeoutsSinceContact(_ world.NodeID, _, peer uint64) uint64 {
 	if slices.Contains(v.silent, peer) {
 		return silenceMax
 	}
@@ -114,14 +116,14 @@ func (v view) Silence(_ world.NodeID, _, peer uint64) uint64 {
 
 var (
 	keyA, keyB    = []byte("a"), []byte("b")
-	peers, others = voting(1, 2, 3), voting(1, 2, 4)
+	peers, others = newVoters(1, 2, 3), newVoters(1, 2, 4)
 )
 
 // peerOn returns a voter on the given store.
 func peerOn(store, id uint64) *metapb.Peer { return &metapb.Peer{Id: id, StoreId: store} }
 
-// voting returns voters whose store IDs equal their peer IDs.
-func voting(ids ...uint64) (peers []*metapb.Peer) {
+// newVoters returns voters whose store IDs equal their peer IDs.
+func newVoters(ids ...uint64) (peers []*metapb.Peer) {
 	for _, id := range ids {
 		peers = append(peers, peerOn(id, id))
 	}
@@ -142,10 +144,10 @@ func TestProperties(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	list := []*check{checkLogOrder}
-	for _, one := range all {
+	for _, one := range registry {
 		list = append(list, one.checks...)
 	}
-	require.Len(t, list, checks, "an invariant is missing from the list")
+	require.Len(t, list, numChecks, "an invariant is missing from the list")
 	for _, p := range list {
 		require.NotEmpty(t, p.Title)
 		require.False(t, seen[p.Title], p.Title)

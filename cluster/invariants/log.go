@@ -8,13 +8,13 @@ import (
 	"ordeal/world"
 )
 
-var checkCommitted = property("committed entry changed",
+var checkCommitted = newCheck("committed entry changed",
 	"A committed entry never changes.")
 
-var checkLogMatch = property("different entries with the same index and term",
+var checkLogMatch = newCheck("different entries with the same index and term",
 	"An index and a term identify the same entry in every log.")
 
-var checkOrder = property("entries applied out of order",
+var checkOrder = newCheck("entries applied out of order",
 	"A replica applies each log entry once and in order, and a snapshot never moves it backward.")
 
 const (
@@ -37,16 +37,16 @@ func (e entry) String() string { return fmt.Sprintf("(term %d, hash %016x)", e.t
 type logSlot struct {
 	// committed is the first entry observed as committed. The next two fields record which store
 	// reported it, and when.
-	committed entry
-	by        world.NodeID
-	at        world.Time
+	committed   entry
+	committedBy world.NodeID
+	at          world.Time
 	// These fields hold the entries appended at this index, one per term. There is rarely more than
 	// one.
-	seen  entry
-	more  []entry
-	known bool
+	seen   entry
+	others []entry
+	known  bool
 	// The checksum of the region's data as of this index, and whether it is known.
-	summed bool
+	hasSum bool
 	sum    uint64
 }
 
@@ -80,7 +80,7 @@ func (r *regionModel) prune() {
 	}
 	lowest := ^uint64(0)
 	for _, p := range r.peers {
-		if p.state.inOrder && !p.state.gone {
+		if p.state.appliedKnown && !p.state.destroyed {
 			lowest = min(lowest, p.state.applied)
 		}
 	}
@@ -100,29 +100,29 @@ func (r *regionModel) prune() {
 type entryCommitted struct{ region, index, term uint64 }
 
 func watchLogs(v *Observer) {
-	v.Appended.On(v.appended)
-	v.Applied.On(v.applied)
-	v.SnapshotApplied.On(v.snapshotApplied)
+	v.Appended.On(v.onAppended)
+	v.Applied.On(v.onApplied)
+	v.SnapshotApplied.On(v.onSnapshotApplied)
 }
 
-// appended checks an entry that a store appended: its index and term must identify a unique entry,
+// onAppended checks an entry that a store appended: its index and term must identify a unique entry,
 // and it must not replace an entry that the store has committed.
-func (v *Observer) appended(e event.Appended) {
-	r, p := v.region(e.Region), v.peer(e.Store, e.Region)
+func (ob *Observer) onAppended(e event.Appended) {
+	r, p := ob.region(e.Region), ob.peer(e.Store, e.Region)
 	s := r.log.slot(e.Index)
 	if s == nil {
 		return
 	}
 	put := entry{e.Term, e.Hash}
-	v.countCheck(checkLogMatch)
+	ob.countCheck(checkLogMatch)
 	if other, differs := s.observe(put); differs {
-		v.fail(checkLogMatch, earlier("the log of region %d had %s at index %d", e.Region, other, e.Index),
-			v.eventNow("store %d appended %s there, a different entry of the same term", e.Store, put))
+		ob.fail(checkLogMatch, untimedEvent("the log of region %d had %s at index %d", e.Region, other, e.Index),
+			ob.eventNow("store %d appended %s there, a different entry of the same term", e.Store, put))
 	}
 	if e.Index <= p.commit && s.known && s.committed != put {
-		v.fail(checkCommitted,
-			eventAt(s.at, "store %d had committed %s at index %d of region %d", s.by, s.committed, e.Index, e.Region),
-			v.eventNow("store %d replaced it with %s", e.Store, put))
+		ob.fail(checkCommitted,
+			eventAt(s.at, "store %d had committed %s at index %d of region %d", s.committedBy, s.committed, e.Index, e.Region),
+			ob.eventNow("store %d replaced it with %s", e.Store, put))
 	}
 	r.prune()
 }
@@ -136,70 +136,70 @@ func (s *logSlot) observe(e entry) (other entry, differs bool) {
 	if s.seen.term == e.term {
 		return s.seen, s.seen != e
 	}
-	for _, m := range s.more {
+	for _, m := range s.others {
 		if m.term == e.term {
 			return m, m != e
 		}
 	}
-	s.more = append(s.more, e)
+	s.others = append(s.others, e)
 	return e, false
 }
 
-// applied checks that a peer applies each index once and in order. A snapshot or a restart resets
+// onApplied checks that a peer applies each index once and in order. A snapshot or a restart resets
 // the expected index.
-func (v *Observer) applied(e event.Applied) {
-	p := v.peer(e.Store, e.Region)
-	if p.gone {
-		v.fail(checkOrder,
-			earlier("store %d destroyed its peer of region %d", e.Store, e.Region),
-			v.eventNow("that peer applied entry %d", e.Index))
+func (ob *Observer) onApplied(e event.Applied) {
+	p := ob.peer(e.Store, e.Region)
+	if p.destroyed {
+		ob.fail(checkOrder,
+			untimedEvent("store %d destroyed its peer of region %d", e.Store, e.Region),
+			ob.eventNow("that peer applied entry %d", e.Index))
 	}
-	v.countCheck(checkOrder)
-	if p.inOrder && e.Index != p.applied+1 {
-		v.fail(checkOrder,
-			earlier("store %d had applied region %d up to index %d", e.Store, e.Region, p.applied),
-			v.eventNow("it applied entry %d next", e.Index))
+	ob.countCheck(checkOrder)
+	if p.appliedKnown && e.Index != p.applied+1 {
+		ob.fail(checkOrder,
+			untimedEvent("store %d had applied region %d up to index %d", e.Store, e.Region, p.applied),
+			ob.eventNow("it applied entry %d next", e.Index))
 	}
-	v.agree(e)
+	ob.checkSameCommitted(e)
 }
 
-// agree checks that all stores commit the same entry at an index.
-func (v *Observer) agree(e event.Applied) {
-	s, one := v.region(e.Region).log.slot(e.Index), entry{e.Term, e.Hash}
+// checkSameCommitted checks that all stores commit the same entry at an index.
+func (ob *Observer) checkSameCommitted(e event.Applied) {
+	s, one := ob.region(e.Region).log.slot(e.Index), entry{e.Term, e.Hash}
 	if s == nil {
 		return
 	}
 	if !s.known {
-		s.known, s.committed, s.by, s.at = true, one, e.Store, v.clock()
-		s.more = nil
-		v.committed.Publish(entryCommitted{e.Region, e.Index, e.Term})
+		s.known, s.committed, s.committedBy, s.at = true, one, e.Store, ob.clock()
+		s.others = nil
+		ob.committed.Publish(entryCommitted{e.Region, e.Index, e.Term})
 		return
 	}
-	v.countCheck(checkCommitted)
+	ob.countCheck(checkCommitted)
 	if s.committed != one {
-		v.fail(checkCommitted,
-			eventAt(s.at, "store %d had committed %s at index %d of region %d", s.by, s.committed, e.Index, e.Region),
-			v.eventNow("store %d applied %s there", e.Store, one))
+		ob.fail(checkCommitted,
+			eventAt(s.at, "store %d had committed %s at index %d of region %d", s.committedBy, s.committed, e.Index, e.Region),
+			ob.eventNow("store %d applied %s there", e.Store, one))
 	}
 }
 
-// snapshotApplied checks that a snapshot is not older than the peer's state and ends with the
+// onSnapshotApplied checks that a snapshot is not older than the peer's state and ends with the
 // committed entry.
-func (v *Observer) snapshotApplied(e event.SnapshotApplied) {
+func (ob *Observer) onSnapshotApplied(e event.SnapshotApplied) {
 	region := e.Region.GetId()
-	r, p := v.region(region), v.peer(e.Store, region)
-	if p.inOrder && e.Index < p.applied {
-		v.fail(checkOrder,
-			earlier("store %d had applied region %d up to index %d", e.Store, region, p.applied),
-			v.eventNow("it replaced its data with an older snapshot at index %d", e.Index))
+	r, p := ob.region(region), ob.peer(e.Store, region)
+	if p.appliedKnown && e.Index < p.applied {
+		ob.fail(checkOrder,
+			untimedEvent("store %d had applied region %d up to index %d", e.Store, region, p.applied),
+			ob.eventNow("it replaced its data with an older snapshot at index %d", e.Index))
 	}
 	if e.Index < r.log.first || e.Index-r.log.first >= uint64(len(r.log.slots)) {
 		return
 	}
 	if s := &r.log.slots[e.Index-r.log.first]; s.known && s.committed.term != e.Term {
-		v.fail(checkCommitted,
-			eventAt(s.at, "store %d had committed %s at index %d of region %d", s.by, s.committed, e.Index, region),
-			v.eventNow("store %d applied a snapshot that ends there in term %d", e.Store, e.Term))
+		ob.fail(checkCommitted,
+			eventAt(s.at, "store %d had committed %s at index %d of region %d", s.committedBy, s.committed, e.Index, region),
+			ob.eventNow("store %d applied a snapshot that ends there in term %d", e.Store, e.Term))
 	}
 }
 

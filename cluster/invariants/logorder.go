@@ -8,7 +8,7 @@ import (
 	"ordeal/world/heap"
 )
 
-var checkLogOrder = property("stale read (by log order)",
+var checkLogOrder = newCheck("stale read (by log order)",
 	"A response reflects at least the log index that its region had reached before the request was sent.")
 
 // logOrder detects stale responses by their log positions. Each response carries the index of its
@@ -40,8 +40,8 @@ type logOrder struct {
 // returns the number of responses that it could check. If an Observer is given, a response must
 // also reflect every entry that any store had applied when the operation was invoked, even if no
 // client had seen it yet.
-func CheckLogOrder(h *checker.History, truth *Observer) (checker.Result, checker.CheckCount) {
-	w := &logOrder{latest: map[uint64]*checker.Op{}, observer: truth}
+func CheckLogOrder(h *checker.History, observer *Observer) (checker.Result, checker.CheckCount) {
+	w := &logOrder{latest: map[uint64]*checker.Op{}, observer: observer}
 	for i := range h.Ops {
 		w.check(&h.Ops[i])
 	}
@@ -49,38 +49,38 @@ func CheckLogOrder(h *checker.History, truth *Observer) (checker.Result, checker
 }
 
 // check checks one operation. Operations must be passed in invocation order.
-func (w *logOrder) check(o *checker.Op) {
+func (lo *logOrder) check(o *checker.Op) {
 	if o.Outcome != checker.Ok || o.Region == 0 {
 		return
 	}
-	for len(w.open) > 0 && w.open[0].Key < o.Invoke {
-		e := w.open.Pop()
-		if last := w.latest[e.Region]; last == nil || e.ApplyIndex > last.ApplyIndex {
-			w.latest[e.Region] = e
+	for len(lo.open) > 0 && lo.open[0].Key < o.Invoke {
+		e := lo.open.Pop()
+		if last := lo.latest[e.Region]; last == nil || e.ApplyIndex > last.ApplyIndex {
+			lo.latest[e.Region] = e
 		}
 	}
-	w.open.Push(o.Return, 0, o)
-	early := w.latest[o.Region]
-	if early != nil || w.observer != nil {
-		w.checked++
+	lo.open.Push(o.Return, 0, o)
+	early := lo.latest[o.Region]
+	if early != nil || lo.observer != nil {
+		lo.checked++
 	}
 	if early != nil && isStale(o, early.ApplyIndex) {
-		first := eventAt(early.Return, "%s served %s's %s (region %d, term %d, index %d)", server(early), early.ClientName(),
+		first := eventAt(early.Return, "%s served %s's %s (region %d, term %d, index %d)", serverName(early), early.ClientName(),
 			early.Call(),
 			early.Region, early.Term, early.ApplyIndex)
-		w.fail(o, early.ApplyIndex, fmt.Sprintf("when %s's %s returned at %s, before", early.ClientName(), early.Kind,
+		lo.fail(o, early.ApplyIndex, fmt.Sprintf("when %s's %s returned at %s, before", early.ClientName(), early.Kind,
 			checker.Clock(early.Return)), first, *early, *o)
 		return
 	}
-	if w.observer == nil {
+	if lo.observer == nil {
 		return
 	}
-	if r := w.observer.reachedBefore(o.Region, o.Invoke); isStale(o, r.index) {
-		w.fail(o, r.index, "by some store before",
+	if r := lo.observer.appliedBefore(o.Region, o.Invoke); isStale(o, r.index) {
+		lo.fail(o, r.index, "by some store before",
 			eventAt(r.at, "store %d had applied region %d up to index %d", r.store, o.Region, r.index), *o)
 	}
-	if m := w.observer.endOf(o.Region); m.into != 0 && o.ApplyIndex >= m.commit {
-		w.add(o, m.mergedEvent(o.Region), fmt.Sprintf("it had been merged into region %d", m.into),
+	if m := lo.observer.mergeStateOf(o.Region); m.into != 0 && o.ApplyIndex >= m.commit {
+		lo.add(o, m.mergedEvent(o.Region), fmt.Sprintf("it had been merged into region %d", m.into),
 			fmt.Sprintf("%s's %s was served at index %d of region %d, which had been frozen at index %d for "+
 				"a merge into region %d",
 				o.ClientName(), o.Kind, o.ApplyIndex, o.Region, m.commit, m.into), *o)
@@ -93,8 +93,8 @@ func isStale(o *checker.Op, index uint64) bool {
 }
 
 // fail records that o was served from a state older than index, which had already been reached.
-func (w *logOrder) fail(o *checker.Op, index uint64, earlier string, first checker.Event, shown ...checker.Op) {
-	w.add(o, first, fmt.Sprintf("index %d had been reached", index),
+func (lo *logOrder) fail(o *checker.Op, index uint64, earlier string, first checker.Event, shown ...checker.Op) {
+	lo.add(o, first, fmt.Sprintf("index %d had been reached", index),
 		fmt.Sprintf("%s's %s was served at index %d of region %d, although index %d had been reached "+
 			"there %s it was invoked at %s",
 			o.ClientName(), o.Kind, o.ApplyIndex, o.Region, index, earlier, checker.Clock(o.Invoke)), shown...)
@@ -102,22 +102,22 @@ func (w *logOrder) fail(o *checker.Op, index uint64, earlier string, first check
 
 // add records that o was served from a superseded state. The first argument is the event that
 // superseded the state, and the ended argument summarizes that event for the headline.
-func (w *logOrder) add(o *checker.Op, first checker.Event, ended, message string, shown ...checker.Op) {
-	if w.total++; len(w.found) < repeatsMax {
+func (lo *logOrder) add(o *checker.Op, first checker.Event, ended, message string, shown ...checker.Op) {
+	if lo.total++; len(lo.found) < repeatsMax {
 		found := checker.Violation{Key: o.Key, Message: message, Ops: shown, Wrong: o.ID}
-		found.Headline = fmt.Sprintf("Stale read: %s served index %d of region %d after %s", server(o),
+		found.Headline = fmt.Sprintf("Stale read: %s served index %d of region %d after %s", serverName(o),
 			o.ApplyIndex, o.Region, ended)
 		found.SetProperty(checkLogOrder.Property)
 		found.Anomaly = "stale read"
 		found.SetEvents(first, eventAt(o.Return, "%s served %s's %s, which was invoked at %s (region %d, term %d, "+
-			"index %d)", server(o),
+			"index %d)", serverName(o),
 			o.ClientName(), o.Call(), checker.Clock(o.Invoke), o.Region, o.Term, o.ApplyIndex))
-		w.found = append(w.found, found)
+		lo.found = append(lo.found, found)
 	}
 }
 
-// server returns the name of the store that served o.
-func server(o *checker.Op) string {
+// serverName returns the name of the store that served o.
+func serverName(o *checker.Op) string {
 	if o.Store == 0 {
 		return "a store"
 	}
@@ -125,13 +125,13 @@ func server(o *checker.Op) string {
 }
 
 // result returns the violations in the order in which they were found.
-func (w *logOrder) result() checker.Result {
-	r := checker.Result{Verdict: checker.OK, Violations: w.found}
-	if w.total > 0 {
-		r.Lower(checker.FAIL, "%s", w.found[0].Title())
+func (lo *logOrder) result() checker.Result {
+	r := checker.Result{Verdict: checker.OK, Violations: lo.found}
+	if lo.total > 0 {
+		r.Lower(checker.FAIL, "%s", lo.found[0].Title())
 	}
-	if w.total > 1 {
-		r.Reasons = append(r.Reasons, fmt.Sprintf("%d stale responses in total", w.total))
+	if lo.total > 1 {
+		r.Reasons = append(r.Reasons, fmt.Sprintf("%d stale responses in total", lo.total))
 	}
 	return r
 }

@@ -52,15 +52,15 @@ func TestServedAtOrder(t *testing.T) {
 func TestLogOrderWithObserver(t *testing.T) {
 	t.Parallel()
 	now := world.Time(0)
-	truth := New(func() world.Time { return now }, &event.Bus{})
+	observer := New(func() world.Time { return now }, &event.Bus{})
 	for i, at := range []time.Duration{1000, 1200, 5000, 9000} {
 		// the first two are in the same millisecond
 		now = world.Time(at * time.Microsecond)
-		truth.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: uint64(i + 10), Term: 5})
-		truth.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: uint64(i + 10), Term: 5})
+		observer.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: uint64(i + 10), Term: 5})
+		observer.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: uint64(i + 10), Term: 5})
 	}
-	require.Zero(t, truth.reachedBefore(8, now))
-	require.Zero(t, truth.reachedBefore(7, world.Time(1200*time.Microsecond)), "only strictly earlier times count")
+	require.Zero(t, observer.appliedBefore(8, now))
+	require.Zero(t, observer.appliedBefore(7, world.Time(1200*time.Microsecond)), "only strictly earlier times count")
 	for _, c := range []struct {
 		kind  checker.OpKind
 		at    time.Duration
@@ -70,7 +70,7 @@ func TestLogOrderWithObserver(t *testing.T) {
 		{checker.Get, 4, 11, false}, {checker.Get, 4, 10, true}, {checker.Get, 5, 11, false}, {checker.Get, 6, 11, true}, {checker.Get, 6, 13, false}, {checker.Put, 6, 13, false}, {checker.Put, 6, 12, true},
 	} {
 		o := checker.Op{Kind: c.kind, Key: "k", Invoke: world.Time(c.at * time.Millisecond), Return: now, Outcome: checker.Ok, Region: 7, ApplyIndex: c.index}
-		r, _ := CheckLogOrder(&checker.History{Ops: []checker.Op{o}}, truth)
+		r, _ := CheckLogOrder(&checker.History{Ops: []checker.Op{o}}, observer)
 		require.Equal(t, c.bad, r.Verdict == checker.FAIL, "%+v", c)
 		if c.bad {
 			require.Contains(t, r.Violations[0].Message, "had been reached there by some store before it was invoked at")
@@ -82,14 +82,14 @@ func TestLogOrderWithObserver(t *testing.T) {
 // index.
 func TestLogOrderAfterMerge(t *testing.T) {
 	t.Parallel()
-	truth := New(nil, &event.Bus{})
-	truth.MergeCommitted.Publish(event.MergeCommitted{Store: 1, Region: regionOf(8), Source: regionOf(7), Commit: 20})
+	observer := New(nil, &event.Bus{})
+	observer.MergeCommitted.Publish(event.MergeCommitted{Store: 1, Region: regionOf(8), Source: regionOf(7), Commit: 20})
 	for _, c := range []struct {
 		region, index uint64
 		bad           bool
 	}{{7, 19, false}, {7, 20, true}, {7, 21, true}, {8, 21, false}} {
 		o := checker.Op{Kind: checker.Get, Key: "k", Invoke: 1, Return: 2, Outcome: checker.Ok, Region: c.region, ApplyIndex: c.index}
-		r, _ := CheckLogOrder(&checker.History{Ops: []checker.Op{o}}, truth)
+		r, _ := CheckLogOrder(&checker.History{Ops: []checker.Op{o}}, observer)
 		require.Equal(t, c.bad, r.Verdict == checker.FAIL, "%+v", c)
 		if c.bad {
 			require.Contains(t, r.Violations[0].Message, "of region 7, which had been frozen at index 20 for a merge into region 8")
@@ -97,18 +97,18 @@ func TestLogOrderAfterMerge(t *testing.T) {
 	}
 }
 
-// TestReachedIsBounded checks that the oldest records are dropped.
-func TestReachedIsBounded(t *testing.T) {
+// TestApplyProgressIsBounded checks that the oldest records are dropped.
+func TestApplyProgressIsBounded(t *testing.T) {
 	t.Parallel()
 	now := world.Time(0)
-	truth := New(func() world.Time { return now }, &event.Bus{})
-	for i := range uint64(reachedMax + 1) {
+	observer := New(func() world.Time { return now }, &event.Bus{})
+	for i := range uint64(progressRecordsMax + 1) {
 		now = now.Add(time.Millisecond)
-		truth.reach(truth.region(7), 1, i+1)
+		observer.recordApplied(observer.region(7), 1, i+1)
 	}
-	require.Len(t, truth.region(7).reached, reachedMax/2+1)
-	require.EqualValues(t, reachedMax, truth.reachedBefore(7, now).index)
-	require.Zero(t, truth.reachedBefore(7, world.Time(time.Second)))
+	require.Len(t, observer.region(7).applyProgress, progressRecordsMax/2+1)
+	require.EqualValues(t, progressRecordsMax, observer.appliedBefore(7, now).index)
+	require.Zero(t, observer.appliedBefore(7, world.Time(time.Second)))
 }
 
 // TestServedAtOrderBounds checks that memory use does not grow with the number of violations or

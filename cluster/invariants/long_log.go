@@ -2,9 +2,9 @@ package invariants
 
 import "ordeal/world"
 
-// LongLog is the factor by which a log may exceed its configured length. A follower that needs a
+// LongLogFactor is the factor by which a log may exceed its configured length. A follower that needs a
 // snapshot can hold back four times the configured length.
-const LongLog = 8
+const LongLogFactor = 8
 
 // CompactMax is the number of election timeouts that a leader may take to compact a longer log. For
 // example, it cannot compact during a leader transfer.
@@ -27,7 +27,7 @@ func watchLongLogs(v *Observer) {
 		next := map[log]growth{}
 		for _, p := range c.peers {
 			n := p.Applied - min(p.Truncated, p.Applied)
-			if !p.Leader || n <= LongLog*v.Limits.LogEntries {
+			if !p.Leader || n <= LongLogFactor*v.Limits.LogEntries {
 				continue
 			}
 			one := log{p.Store, p.Region.GetId(), p.Term, p.Truncated}
@@ -37,7 +37,7 @@ func watchLongLogs(v *Observer) {
 			}
 			next[one] = was
 			if c.at.Sub(was.since) > CompactMax*v.Limits.Election && n > was.entries {
-				v.Queue(p.Store, "uncompacted Raft log entries", n, was.entries)
+				v.CheckQueue(p.Store, "uncompacted Raft log entries", n, was.entries)
 			}
 		}
 		all = next

@@ -8,10 +8,10 @@ func TestLongLogs(t *testing.T) {
 	t.Parallel()
 	grow := func(entries, truncated func(second int) uint64) func(*Observer) {
 		return func(v *Observer) {
-			pollView(v, func(s int) view {
-				all := threeOf(7, 1)
+			pollView(v, func(s int) fakeView {
+				all := threePeers(7, 1)
 				all[0].Applied, all[0].Truncated = entries(s), truncated(s)
-				return view{peers: all}
+				return fakeView{peers: all}
 			})
 		}
 	}

@@ -6,10 +6,10 @@ import (
 	"ordeal/world"
 )
 
-var checkMerge = property("region merged twice",
+var checkMerge = newCheck("region merged twice",
 	"A merge is either committed or rolled back, and a region is merged into at most one other region.")
 
-var checkFrozen = property("merge source not fully applied",
+var checkFrozen = newCheck("merge source not fully applied",
 	"A store commits a merge only after it has applied the source region's whole log.")
 
 // mergeModel records the merge events that stores reported for one source region. A merge is
@@ -50,38 +50,38 @@ func watchMerges(v *Observer) {
 		}
 		m.rolledBack.put(e.Commit, e.Store, rollbacksMax, v.clock())
 	})
-	v.MergeCommitted.On(v.mergeCommitted)
+	v.MergeCommitted.On(v.onMergeCommitted)
 }
 
-// mergeCommitted checks a store's merge of e.Source, frozen at index e.Commit, into e.Region.
-func (v *Observer) mergeCommitted(e event.MergeCommitted) {
+// onMergeCommitted checks a store's merge of e.Source, frozen at index e.Commit, into e.Region.
+func (ob *Observer) onMergeCommitted(e event.MergeCommitted) {
 	into, source := e.Region.GetId(), e.Source.GetId()
-	m := &v.region(source).merge
-	v.countCheck(checkMerge)
-	v.countCheck(checkFrozen)
+	m := &ob.region(source).merge
+	ob.countCheck(checkMerge)
+	ob.countCheck(checkFrozen)
 	made := func() checker.Event {
-		return v.eventNow("store %d merged region %d, frozen at index %d, into region %d", e.Store, source, e.Commit, into)
+		return ob.eventNow("store %d merged region %d, frozen at index %d, into region %d", e.Store, source, e.Commit, into)
 	}
 	if i, found := m.rolledBack.find(e.Commit); found {
-		v.fail(checkMerge,
-			eventAt(m.rolledBack.since[i], "store %d rolled back the merge of region %d, prepared at index %d",
-				m.rolledBack.value[i], source, e.Commit),
+		ob.fail(checkMerge,
+			eventAt(m.rolledBack.insertedAt[i], "store %d rolled back the merge of region %d, prepared at index %d",
+				m.rolledBack.values[i], source, e.Commit),
 			made())
 	}
 	if m.into != 0 && (m.into != into || m.commit != e.Commit) {
-		v.fail(checkMerge, m.mergedEvent(source), made())
+		ob.fail(checkMerge, m.mergedEvent(source), made())
 	}
-	if p := v.peer(e.Store, source); p.inOrder && p.applied < e.Commit {
-		v.fail(checkFrozen, earlier("store %d had applied region %d only up to index %d", e.Store, source, p.applied), made())
+	if p := ob.peer(e.Store, source); p.appliedKnown && p.applied < e.Commit {
+		ob.fail(checkFrozen, untimedEvent("store %d had applied region %d only up to index %d", e.Store, source, p.applied), made())
 	}
 	if m.into == 0 {
-		m.into, m.commit, m.by, m.at = into, e.Commit, e.Store, v.clock()
+		m.into, m.commit, m.by, m.at = into, e.Commit, e.Store, ob.clock()
 	}
 }
 
-// endOf returns the merge state of a region. Its into field is 0 if no store has reported a merge.
-func (v *Observer) endOf(region uint64) mergeModel {
-	if r := v.regions[region]; r != nil {
+// mergeStateOf returns the merge state of a region. Its into field is 0 if no store has reported a merge.
+func (ob *Observer) mergeStateOf(region uint64) mergeModel {
+	if r := ob.regions[region]; r != nil {
 		return r.merge
 	}
 	return mergeModel{}

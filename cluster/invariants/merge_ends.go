@@ -2,7 +2,7 @@ package invariants
 
 import "ordeal/internal/event"
 
-var checkMergeEnds = property("merge is stuck",
+var checkMergeEnds = newCheck("merge is stuck",
 	"A region that is frozen for a merge is promptly merged or unfrozen.")
 
 // MergeMax is the number of election timeouts that a merge may take. The target's leader may be
@@ -17,24 +17,24 @@ func watchMergeEnds(v *Observer) {
 		if !c.Healthy() {
 			return
 		}
-		works := map[uint64]event.Peer{}
+		leaders := map[uint64]event.Peer{}
 		for _, g := range c.groups {
-			if p, ok := c.working(g); ok {
-				works[g.region] = p
+			if p, ok := c.availableLeader(g); ok {
+				leaders[g.region] = p
 			}
 		}
 		for _, g := range c.groups {
-			source, ok := works[g.region]
-			target, there := works[source.Into]
-			if !ok || !source.Merging || !there || !c.roundTrip(source.Store, target.Store, source.Into, event.MessageOther) ||
-				!c.roundTrip(target.Store, source.Store, g.region, event.MessageOther) {
+			source, ok := leaders[g.region]
+			target, there := leaders[source.MergeTarget]
+			if !ok || !source.Merging || !there || !c.canRoundTrip(source.Store, target.Store, source.MergeTarget, event.MessageOther) ||
+				!c.canRoundTrip(target.Store, source.Store, g.region, event.MessageOther) {
 				continue
 			}
 			v.countCheck(checkMergeEnds)
-			lasts := since.see(c, merge{g.region, source.Region.GetRegionEpoch().GetVersion(), source.Into})
-			if lasts > MergeMax*v.Limits.Election {
+			elapsed := since.observe(c, merge{g.region, source.Region.GetRegionEpoch().GetVersion(), source.MergeTarget})
+			if elapsed > MergeMax*v.Limits.Election {
 				v.fail(checkMergeEnds,
-					eventAt(v.before(lasts), "region %d was frozen for a merge into region %d", g.region, source.Into),
+					eventAt(v.timeAgo(elapsed), "region %d was frozen for a merge into region %d", g.region, source.MergeTarget),
 					v.eventNow("it is still frozen, although both regions have a leader and a quorum; its leader is on store %d", source.Store))
 			}
 		}

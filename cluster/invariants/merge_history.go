@@ -7,7 +7,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 )
 
-var checkMergeHistory = property("merge missing from the merge history",
+var checkMergeHistory = newCheck("merge missing from the merge history",
 	"A region records which regions were merged into it, so that stores that were offline can learn of the merges.")
 
 // mergesMax is the number of recent merges that are checked against the regions' merge histories.
@@ -45,7 +45,7 @@ func watchMergeHistory(v *Observer) {
 			if version >= s.version && e.Merged.GetForgotten() < s.version && keys.overlaps(s.keys) &&
 				!slices.ContainsFunc(e.Merged.GetRegions(), knows) {
 				v.fail(checkMergeHistory,
-					earlier("region %d was merged into region %d at version %d, with range %s", s.source, s.into, s.version, s.keys),
+					untimedEvent("region %d was merged into region %d at version %d, with range %s", s.source, s.into, s.version, s.keys),
 					v.eventNow("store %d has the descendant region %d at version %d, which has no record of the merge",
 						e.Store, e.Region.GetId(), version))
 				return

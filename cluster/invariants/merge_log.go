@@ -6,7 +6,7 @@ import (
 	"ordeal/world"
 )
 
-var checkMergeLog = property("merge relies on entries that are not durable",
+var checkMergeLog = newCheck("merge relies on entries that are not durable",
 	"A merge omits only those log entries that are durable on all of the source's stores.")
 
 // firstIndex is the initial log index of a new region. No entries exist up to that index.
@@ -18,32 +18,32 @@ const firstIndex = 5
 
 func watchMergeLogs(v *Observer) {
 	v.Proposed.On(func(e event.Proposed) {
-		source, relies := e.Region, e.Command.GetPrepareMerge().GetMinIndex()
+		source, required := e.Region, e.Command.GetPrepareMerge().GetMinIndex()
 		if c := e.Command.GetCommitMerge(); c != nil {
-			source, relies = c.GetSource(), c.GetCommitIndex()-uint64(len(c.GetEntries()))
+			source, required = c.GetSource(), c.GetCommitIndex()-uint64(len(c.GetEntries()))
 		}
-		if relies > firstIndex && v.commits != nil {
-			v.checkMergeLog(e.Store, source, relies)
+		if required > firstIndex && v.commits != nil {
+			v.checkMergeLog(e.Store, source, required)
 		}
 	})
 }
 
 // checkMergeLog checks that the source's log is durable up to index on all of its stores.
-func (v *Observer) checkMergeLog(leader world.NodeID, source *metapb.Region, index uint64) {
-	v.countCheck(checkMergeLog)
+func (ob *Observer) checkMergeLog(leader world.NodeID, source *metapb.Region, index uint64) {
+	ob.countCheck(checkMergeLog)
 	for _, m := range source.GetPeers() {
 		s := world.NodeID(m.GetStoreId())
-		p := v.peers[peerKey{s, source.GetId()}]
-		made, durable := v.commits(s)
-		if p == nil || p.gone || made == 0 {
+		p := ob.peers[peerKey{s, source.GetId()}]
+		made, durable := ob.commits(s)
+		if p == nil || p.destroyed || made == 0 {
 			continue // the peer was lost with its disk
 		}
-		if p.log.sync(durable); p.log.kept >= index {
+		if p.log.sync(durable); p.log.durableIndex >= index {
 			continue
 		}
-		v.fail(checkMergeLog,
-			earlier("store %d had persisted the log of region %d up to index %d", s, source.GetId(), p.log.kept),
-			v.eventNow("store %d proceeded with a merge of that region that requires all stores to have index %d", leader, index))
+		ob.fail(checkMergeLog,
+			untimedEvent("store %d had persisted the log of region %d up to index %d", s, source.GetId(), p.log.durableIndex),
+			ob.eventNow("store %d proceeded with a merge of that region that requires all stores to have index %d", leader, index))
 		return
 	}
 }

@@ -15,7 +15,7 @@ func TestMergeLog(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, raft.InitialIndex, firstIndex)
 	prepare := func(v *Observer, stores ...uint64) {
-		v.Proposed.Publish(event.Proposed{Store: 1, Region: regionOf(7, voting(stores...)...), Command: &ordealpb.AdminCommand{
+		v.Proposed.Publish(event.Proposed{Store: 1, Region: regionOf(7, newVoters(stores...)...), Command: &ordealpb.AdminCommand{
 			Body: &ordealpb.AdminCommand_PrepareMerge{PrepareMerge: &ordealpb.PrepareMergeCommand{MinIndex: 10}},
 		}})
 	}

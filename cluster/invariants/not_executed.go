@@ -9,35 +9,35 @@ import (
 // It rarely does even with a bug, so this invariant instead checks whether the store could have
 // been certain.
 
-var checkNotExecuted = property("write reported as not executed may still commit",
+var checkNotExecuted = newCheck("write reported as not executed may still commit",
 	"A store reports a write as not executed only if the write can no longer take effect.")
 
-func watchNotExecuted(v *Observer) { v.WriteNotExecuted.On(v.notExecuted) }
+func watchNotExecuted(v *Observer) { v.WriteNotExecuted.On(v.onNotExecuted) }
 
-// notExecuted checks a store's "not executed" response for an entry that it had appended at the
+// onNotExecuted checks a store's "not executed" response for an entry that it had appended at the
 // given index and term. The response is valid when the store applies that index, or when the entry
 // can no longer commit: another entry has committed at its index, or an entry of a later term has
 // committed before it.
-func (v *Observer) notExecuted(e event.WriteNotExecuted) {
-	p := v.peer(e.Store, e.Region)
-	if !p.inOrder || p.applied == e.Index {
+func (ob *Observer) onNotExecuted(e event.WriteNotExecuted) {
+	p := ob.peer(e.Store, e.Region)
+	if !p.appliedKnown || p.applied == e.Index {
 		return
 	}
-	v.countCheck(checkNotExecuted)
+	ob.countCheck(checkNotExecuted)
 	denied := func() checker.Event {
-		return v.eventNow("store %d reported a write as not executed: region %d, index %d, term %d",
+		return ob.eventNow("store %d reported a write as not executed: region %d, index %d, term %d",
 			e.Store, e.Region, e.Index, e.Term)
 	}
-	l := &v.region(e.Region).log
+	l := &ob.region(e.Region).log
 	switch there, known := l.committed(e.Index); {
 	case known && there.term == e.Term:
-		v.fail(checkNotExecuted, earlier("that entry was committed"), denied())
+		ob.fail(checkNotExecuted, untimedEvent("that entry was committed"), denied())
 	case known, p.applied > e.Index: // replaced, or older than the remembered log
 	default:
 		if last, known := l.committed(p.applied); known && last.term <= e.Term {
-			v.fail(checkNotExecuted,
+			ob.fail(checkNotExecuted,
 				denied(),
-				earlier("the log is committed up to index %d, term %d, so that entry may still commit", p.applied, last.term))
+				untimedEvent("the log is committed up to index %d, term %d, so that entry may still commit", p.applied, last.term))
 		}
 	}
 }

@@ -51,10 +51,10 @@ type Observer struct {
 	// last caches the result of the most recent peer lookup.
 	last    *peerState
 	lastKey peerKey
-	// on lists the regions that each store has ever reported.
-	on map[world.NodeID][]uint64
-	// ended lists the latest endedMax regions that lost their last peer.
-	ended []uint64
+	// regionsByStore lists the regions that each store has ever reported.
+	regionsByStore map[world.NodeID][]uint64
+	// endedRegions lists the latest endedMax regions that lost their last peer.
+	endedRegions []uint64
 	// committed publishes each entry when it is first known to be committed.
 	committed event.Topic[entryCommitted]
 	// mergeTargets maps each merged region to its target.
@@ -72,68 +72,70 @@ type Observer struct {
 // New returns an Observer that subscribes to the events of all stores. The now function timestamps
 // violations and may be nil.
 func New(now func() world.Time, stores *event.Bus) *Observer {
-	v := &Observer{Bus: stores, now: now, checkCounts: make([]uint64, checks), regions: map[uint64]*regionModel{},
-		peers: map[peerKey]*peerState{}, on: map[world.NodeID][]uint64{}, mergeTargets: map[uint64]uint64{}}
-	for _, one := range all {
+	v := &Observer{Bus: stores, now: now, checkCounts: make([]uint64, numChecks), regions: map[uint64]*regionModel{},
+		peers: map[peerKey]*peerState{}, regionsByStore: map[world.NodeID][]uint64{}, mergeTargets: map[uint64]uint64{}}
+	for _, one := range registry {
 		one.watch(v)
 	}
-	v.followPeers()
+	v.trackPeers()
 	return v
 }
 
-// Of returns an Observer for a separate set of Raft groups, such as PD's. It reports its violations
+// NewChild returns an Observer for a separate set of Raft groups, such as PD's. It reports its violations
 // and check counts to v but keeps its own state. The rename function replaces the store and region
 // names in a message with the names used by those groups.
-func (v *Observer) Of(rename func(text string) string, members *event.Bus) *Observer {
-	of := New(v.now, members)
-	of.commits, of.checkCounts, of.parent, of.rename = v.commits, v.checkCounts, v, rename
+func (ob *Observer) NewChild(rename func(text string) string, members *event.Bus) *Observer {
+	of := New(ob.now, members)
+	of.commits, of.checkCounts, of.parent, of.rename = ob.commits, ob.checkCounts, ob, rename
 	return of
 }
 
 // WatchDisks sets the function that returns the number of commits on a store's disk, and how many
 // of them are durable.
-func (v *Observer) WatchDisks(commits func(world.NodeID) (made, durable uint64)) { v.commits = commits }
+func (ob *Observer) WatchDisks(commits func(world.NodeID) (made, durable uint64)) {
+	ob.commits = commits
+}
 
 // Violations returns the first few violations of each invariant, in the order in which they
 // occurred.
-func (v *Observer) Violations() []checker.Violation { return v.violations }
+func (ob *Observer) Violations() []checker.Violation { return ob.violations }
 
 // Count returns the total number of violations, including those that were not kept.
-func (v *Observer) Count() int { return v.count }
+func (ob *Observer) Count() int { return ob.count }
 
 // Result returns the verdict so far: FAIL if there was a violation, and OK otherwise.
-func (v *Observer) Result() checker.Result {
-	r := checker.Result{Verdict: checker.OK, Violations: v.violations}
-	if v.count > 0 {
-		r.Lower(checker.FAIL, "%s", v.violations[0].Title())
+func (ob *Observer) Result() checker.Result {
+	r := checker.Result{Verdict: checker.OK, Violations: ob.violations}
+	if ob.count > 0 {
+		r.Lower(checker.FAIL, "%s", ob.violations[0].Title())
 	}
-	if v.count > 1 {
-		r.Reasons = append(r.Reasons, fmt.Sprintf("%d invariant violations in total", v.count))
+	if ob.count > 1 {
+		r.Reasons = append(r.Reasons, fmt.Sprintf("%d invariant violations in total", ob.count))
 	}
 	return r
 }
 
 // CheckCounts returns how often each invariant was evaluated.
-func (v *Observer) CheckCounts() []checker.CheckCount {
+func (ob *Observer) CheckCounts() []checker.CheckCount {
 	var counts []checker.CheckCount
-	for _, one := range all {
+	for _, one := range registry {
 		for _, c := range one.checks {
-			counts = append(counts, checker.CheckCount{Property: c.Property, Times: v.checkCounts[c.index]})
+			counts = append(counts, checker.CheckCount{Property: c.Property, Times: ob.checkCounts[c.index]})
 		}
 	}
 	return counts
 }
 
 // countCheck counts one evaluation of an invariant.
-func (v *Observer) countCheck(c *check) { v.checkCounts[c.index]++ }
+func (ob *Observer) countCheck(c *check) { ob.checkCounts[c.index]++ }
 
 // fail records a violation with the events that led to it.
-func (v *Observer) fail(c *check, events ...checker.Event) {
-	to, about := v, ""
-	if v.parent != nil {
-		to = v.parent
+func (ob *Observer) fail(c *check, events ...checker.Event) {
+	to, about := ob, ""
+	if ob.parent != nil {
+		to = ob.parent
 		for i := range events {
-			events[i].Text = v.rename(events[i].Text)
+			events[i].Text = ob.rename(events[i].Text)
 		}
 	}
 	to.count++
@@ -142,7 +144,7 @@ func (v *Observer) fail(c *check, events ...checker.Event) {
 			return
 		}
 	}
-	found := checker.Violation{At: v.clock(), Count: 1}
+	found := checker.Violation{At: ob.clock(), Count: 1}
 	found.SetProperty(c.Property)
 	found.SetEvents(events...)
 	texts := xslices.Map(found.Events, func(e checker.Event) string { return e.Text })
@@ -154,25 +156,25 @@ func (v *Observer) fail(c *check, events ...checker.Event) {
 }
 
 // clock returns the current time, or 0 if the observer has no clock.
-func (v *Observer) clock() world.Time {
-	if v.now == nil {
+func (ob *Observer) clock() world.Time {
+	if ob.now == nil {
 		return 0
 	}
-	return v.now()
+	return ob.now()
 }
 
-// before returns the current time minus ago, or 0 if the observer has no clock.
-func (v *Observer) before(ago time.Duration) world.Time { return max(0, v.clock().Add(-ago)) }
+// timeAgo returns the current time minus ago, or 0 if the observer has no clock.
+func (ob *Observer) timeAgo(ago time.Duration) world.Time { return max(0, ob.clock().Add(-ago)) }
 
 // eventAt returns an event at the given time. A time of 0 means unknown.
 func eventAt(at world.Time, format string, args ...any) checker.Event {
 	return checker.Event{At: at, Text: fmt.Sprintf(format, args...)}
 }
 
-// earlier returns an event at an unknown time.
-func earlier(format string, args ...any) checker.Event { return eventAt(0, format, args...) }
+// untimedEvent returns an event at an unknown time.
+func untimedEvent(format string, args ...any) checker.Event { return eventAt(0, format, args...) }
 
 // eventNow returns an event at the current time.
-func (v *Observer) eventNow(format string, args ...any) checker.Event {
-	return eventAt(v.clock(), format, args...)
+func (ob *Observer) eventNow(format string, args ...any) checker.Event {
+	return eventAt(ob.clock(), format, args...)
 }

@@ -22,14 +22,14 @@ func TestObserverMemoryIsBounded(t *testing.T) {
 		}
 		v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: i})
 		if i%100 == 0 {
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, i, i, voting(entries+i))})
+			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, i, i, newVoters(entries+i))})
 		}
 	}
 	require.Empty(t, v.Violations())
 	r := v.regions[7]
 	require.LessOrEqual(t, len(r.log.slots), 4*logKeep)
-	require.LessOrEqual(t, len(r.leaders.at), termsMax)
-	require.LessOrEqual(t, len(r.ranges.at), versionsMax)
+	require.LessOrEqual(t, len(r.leaders.keys), termsMax)
+	require.LessOrEqual(t, len(r.ranges.keys), versionsMax)
 
 	v.Started.Publish(event.Started{Store: 2, Region: regionOf(7), Applied: entries - logKeep, Term: 5, Commit: entries - logKeep})
 	v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: entries - logKeep + 1, Term: 5, Hash: 666})
@@ -65,7 +65,7 @@ func TestObserverPrunesEndedRegions(t *testing.T) {
 		v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 1, Region: r, Peer: 10 * r})
 		v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 2, Region: r, Peer: 10 * r})
 	}
-	require.Len(t, v.ended, endedMax)
+	require.Len(t, v.endedRegions, endedMax)
 	slots := 0
 	for _, r := range v.regions {
 		slots += len(r.log.slots)
@@ -83,10 +83,10 @@ func TestObserverPrunesEndedRegions(t *testing.T) {
 	v.Applied.Publish(event.Applied{Store: 1, Region: regions + 1, Index: 1, Term: 5, Hash: 1})
 	v.Applied.Publish(event.Applied{Store: 1, Region: regions + 2, Index: 1, Term: 5, Hash: 1})
 	v.Loaded.Publish(event.Loaded{Store: 1, Regions: []uint64{regions + 2}})
-	require.Equal(t, uint64(regions+1), v.ended[len(v.ended)-1])
+	require.Equal(t, uint64(regions+1), v.endedRegions[len(v.endedRegions)-1])
 	v.Loaded.Publish(event.Loaded{Store: 1, Regions: []uint64{regions + 2}})
-	require.Len(t, v.ended, endedMax)
-	require.NotContains(t, v.ended[:len(v.ended)-1], uint64(regions+1), "a region ends only once")
+	require.Len(t, v.endedRegions, endedMax)
+	require.NotContains(t, v.endedRegions[:len(v.endedRegions)-1], uint64(regions+1), "a region ends only once")
 	require.Len(t, v.Violations(), 2)
 
 	// An ended region that reappears on another store is kept.

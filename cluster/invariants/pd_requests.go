@@ -11,7 +11,7 @@ import (
 // response to a new request, so request IDs must be unique across restarts. The IDs are checked
 // directly because such a delayed response is rare.
 
-var checkRequestID = property("request ID reused after a restart",
+var checkRequestID = newCheck("request ID reused after a restart",
 	"A store never mistakes the response to a request from before its restart for the response to a new one.")
 
 // incarnationsMax is the number of recent incarnations that are remembered per store.
@@ -31,7 +31,7 @@ func watchPDRequests(v *Observer) {
 		}
 		if slices.ContainsFunc(ranges, func(q requestIDRange) bool { return q.first <= e.ID && e.ID <= q.last }) {
 			v.fail(checkRequestID,
-				earlier("store %d sent PD a request with ID %d and restarted", e.Store, e.ID),
+				untimedEvent("store %d sent PD a request with ID %d and restarted", e.Store, e.ID),
 				v.eventNow("it used the same ID for a new request, so it would accept a late response to the old one"))
 		}
 		all[e.Store] = append(ranges[max(0, len(ranges)+1-incarnationsMax):], requestIDRange{e.ID, e.ID})

@@ -35,9 +35,9 @@ type Limits struct {
 // one.
 type pollState struct {
 	event.View
-	at, before world.Time
-	peers      []event.Peer
-	groups     []group
+	at, previousAt world.Time
+	peers          []event.Peer
+	groups         []group
 }
 
 // group holds a region's peers on the stores that are up.
@@ -48,14 +48,14 @@ type group struct {
 
 // Poll polls the current state of the cluster. If many is true, the cluster has so many regions
 // that a full poll would dominate the run time, and only the cheap invariants are checked.
-func (v *Observer) Poll(many bool) {
-	c := &v.lastPoll
-	c.View, c.before, c.at = v.View, c.at, v.clock()
-	v.anyPolled.Publish(c)
+func (ob *Observer) Poll(many bool) {
+	c := &ob.lastPoll
+	c.View, c.previousAt, c.at = ob.View, c.at, ob.clock()
+	ob.anyPolled.Publish(c)
 	if !many {
 		c.peers = c.Peers(c.peers[:0])
 		c.groups = groupsOf(c.peers, c.groups)
-		v.polled.Publish(c)
+		ob.polled.Publish(c)
 	}
 }
 
@@ -84,15 +84,15 @@ func groupsOf(peers []event.Peer, earlier []group) []group {
 }
 
 // durationTracker tracks, for each key, the span of consecutive polls in which it was seen.
-type durationTracker[K comparable] map[K]seen
+type durationTracker[K comparable] map[K]timeSpan
 
-type seen struct{ first, last world.Time }
+type timeSpan struct{ first, last world.Time }
 
-// see records that k is present at this poll and returns how long it has been continuously present.
-func (l durationTracker[K]) see(c *pollState, k K) time.Duration {
+// observe records that k is present at this poll and returns how long it has been continuously present.
+func (l durationTracker[K]) observe(c *pollState, k K) time.Duration {
 	s, known := l[k]
-	if !known || s.last < c.before {
-		maps.DeleteFunc(l, func(_ K, s seen) bool { return s.last < c.before })
+	if !known || s.last < c.previousAt {
+		maps.DeleteFunc(l, func(_ K, s timeSpan) bool { return s.last < c.previousAt })
 		s.first = c.at
 	}
 	s.last = c.at
@@ -111,52 +111,52 @@ func (g *group) leader() (top event.Peer, ok bool) {
 	return top, top.Leader
 }
 
-// roundTrip reports whether a message about a region can get from one node to another, and the
+// canRoundTrip reports whether a message about a region can get from one node to another, and the
 // response back.
-func (c *pollState) roundTrip(from, to world.NodeID, region uint64, kind event.MessageKind) bool {
-	return c.Delivers(from, to, event.Message{Region: region, Kind: kind}) &&
-		c.Delivers(to, from, event.Message{Region: region})
+func (ps *pollState) canRoundTrip(from, to world.NodeID, region uint64, kind event.MessageKind) bool {
+	return ps.CanDeliver(from, to, event.Message{Region: region, Kind: kind}) &&
+		ps.CanDeliver(to, from, event.Message{Region: region})
 }
 
-// working returns a region's leader, and reports whether it can exchange messages with a majority
+// availableLeader returns a region's leader, and reports whether it can exchange messages with a majority
 // of voters that need no snapshot.
-func (c *pollState) working(g group) (leader event.Peer, ok bool) {
-	if leader, ok = g.leader(); !ok || region.Joint(leader.Region) {
+func (ps *pollState) availableLeader(g group) (leader event.Peer, ok bool) {
+	if leader, ok = g.leader(); !ok || region.IsJoint(leader.Region) {
 		return leader, false
 	}
-	there := 0
+	reachable := 0
 	for _, p := range g.peers {
 		m := region.FindPeerByID(leader.Region, p.Peer)
 		if m == nil || !region.IsVoter(m) || !p.Initialized || p.Last < leader.Truncated {
 			continue
 		}
-		on := c.Machine(p.Store)
-		if on.Healthy && !on.Blocked && c.roundTrip(leader.Store, p.Store, g.region, event.MessageLog) {
-			there++
+		on := ps.Machine(p.Store)
+		if on.Healthy && !on.Blocked && ps.canRoundTrip(leader.Store, p.Store, g.region, event.MessageLog) {
+			reachable++
 		}
 	}
-	return leader, there > region.Voters(leader.Region)/2
+	return leader, reachable > region.CountVoters(leader.Region)/2
 }
 
 // wouldWin reports whether p would win an election: a majority of the voters that it knows may
 // vote, are reachable, and have logs that are no more up to date than its own.
-func (c *pollState) wouldWin(p event.Peer, all []event.Peer, may func(event.Peer, *metapb.Peer) bool) bool {
+func (ps *pollState) wouldWin(p event.Peer, all []event.Peer, canVote func(event.Peer, *metapb.Peer) bool) bool {
 	self := region.FindPeerByID(p.Region, p.Peer)
-	if self == nil || !region.IsVoter(self) || region.Joint(p.Region) || !may(p, self) {
+	if self == nil || !region.IsVoter(self) || region.IsJoint(p.Region) || !canVote(p, self) {
 		return false
 	}
 	votes := 0
 	for _, q := range all {
 		m := region.FindPeerByID(p.Region, q.Peer)
-		if m != nil && region.IsVoter(m) && may(q, m) && c.roundTrip(p.Store, q.Store, p.Region.GetId(), event.MessageVote) &&
+		if m != nil && region.IsVoter(m) && canVote(q, m) && ps.canRoundTrip(p.Store, q.Store, p.Region.GetId(), event.MessageVote) &&
 			cmp.Or(cmp.Compare(q.LastTerm, p.LastTerm), cmp.Compare(q.Last, p.Last)) <= 0 {
 			votes++
 		}
 	}
-	return votes > region.Voters(p.Region)/2
+	return votes > region.CountVoters(p.Region)/2
 }
 
 // mayVote reports whether peer p, described by m, is awake and not bound by a promise to a leader.
-func (c *pollState) mayVote(p event.Peer, m *metapb.Peer) bool {
-	return p.Initialized && !p.Hibernating && !c.Machine(p.Store).Blocked && c.MayElect(p.Region.GetId(), m)
+func (ps *pollState) mayVote(p event.Peer, m *metapb.Peer) bool {
+	return p.Initialized && !p.Hibernating && !ps.Machine(p.Store).Blocked && ps.CanVote(p.Region.GetId(), m)
 }

@@ -15,9 +15,9 @@ func TestDurationTracker(t *testing.T) {
 	t.Parallel()
 	l, c := durationTracker[int]{}, &pollState{}
 	for i := range 1000 {
-		c.before, c.at = c.at, world.Time(0).Add(time.Duration(i)*time.Second)
-		require.Zero(t, l.see(c, i))
-		require.Equal(t, time.Duration(i%10)*time.Second, l.see(c, -1-i/10))
+		c.previousAt, c.at = c.at, world.Time(0).Add(time.Duration(i)*time.Second)
+		require.Zero(t, l.observe(c, i))
+		require.Equal(t, time.Duration(i%10)*time.Second, l.observe(c, -1-i/10))
 		require.LessOrEqual(t, len(l), 4)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"ordeal/world"
 )
 
-var checkPromoted = property("lagging learner promoted",
+var checkPromoted = newCheck("lagging learner promoted",
 	"A learner is promoted to voter only when it has nearly the whole log.")
 
 // Promoting a lagging learner could make the region's quorum depend on a voter that has no data
@@ -22,9 +22,9 @@ func watchPromotions(v *Observer) {
 			}
 			v.countCheck(checkPromoted)
 			id, on := e.Before.GetId(), world.NodeID(m.GetStoreId())
-			if end := v.peer(on, id).log.end(); end < e.Applied && e.Applied-end > e.PromoteLagMax {
+			if end := v.peer(on, id).log.lastIndex(); end < e.Applied && e.Applied-end > e.PromoteLagMax {
 				v.fail(checkPromoted,
-					earlier("the learner of region %d on store %d had the log up to index %d", id, on, end),
+					untimedEvent("the learner of region %d on store %d had the log up to index %d", id, on, end),
 					v.eventNow("store %d, at applied index %d, proposed to promote it", e.Store, e.Applied))
 			}
 		}

@@ -13,7 +13,7 @@ func TestPromotions(t *testing.T) {
 	promote := func(v *Observer, applied uint64) {
 		learner := &metapb.Peer{Id: 2, StoreId: 2, Role: metapb.PeerRole_Learner}
 		v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7, peerOn(1, 1), learner),
-			After: regionOf(7, voting(1, 2)...), Applied: applied, PromoteLagMax: 64})
+			After: regionOf(7, newVoters(1, 2)...), Applied: applied, PromoteLagMax: 64})
 	}
 	disks := func(world.NodeID) (made, durable uint64) { return 4, 4 }
 	runScenarios(t, []scenario{

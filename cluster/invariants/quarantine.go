@@ -6,13 +6,13 @@ import (
 	"ordeal/world"
 )
 
-var checkIntact = property("replica quarantined on a healthy disk",
+var checkIntact = newCheck("replica quarantined on a healthy disk",
 	"Only replicas with corrupt data are quarantined.")
 
-var checkRepaired = property("disk corruption not repaired",
+var checkRepaired = newCheck("disk corruption not repaired",
 	"A store detects disk corruption and replaces the lost data.")
 
-var checkQuarantine = property("quarantined replica in service",
+var checkQuarantine = newCheck("quarantined replica in service",
 	"A quarantined replica stays out of service, even across restarts.")
 
 // quarantineRecord identifies a quarantined peer and the engine commit that recorded the
@@ -26,8 +26,8 @@ func watchQuarantines(v *Observer) {
 		id := e.Region.GetId()
 		v.countCheck(checkIntact)
 		if v.View != nil && !v.View.MayReadCorruption(e.Store, e.Region) {
-			v.fail(checkIntact, earlier("no fault had corrupted the data of store %d in region %d", e.Store, id),
-				v.eventNow("it quarantined its peer %d: %s", e.Peer, e.Why))
+			v.fail(checkIntact, untimedEvent("no fault had corrupted the data of store %d in region %d", e.Store, id),
+				v.eventNow("it quarantined its peer %d: %s", e.Peer, e.Reason))
 		}
 		if v.commits != nil {
 			made, _ := v.commits(e.Store)
@@ -44,7 +44,7 @@ func watchQuarantines(v *Observer) {
 		v.countCheck(checkQuarantine)
 		if made, _ := v.commits(e.Store); p.quarantined.commit <= made {
 			v.fail(checkQuarantine,
-				earlier("store %d quarantined peer %d of region %d", e.Store, self, id),
+				untimedEvent("store %d quarantined peer %d of region %d", e.Store, self, id),
 				v.eventNow("it restarted and put that peer back in service"))
 		}
 		p.quarantined = quarantineRecord{}
@@ -54,11 +54,11 @@ func watchQuarantines(v *Observer) {
 // CheckRepaired checks that a store of a quiescent cluster has detected the corruption described by
 // what and replaced the lost data. The unreadable argument lists the regions whose active peers on
 // the store cannot read their data.
-func (v *Observer) CheckRepaired(store world.NodeID, what string, unreadable []uint64) {
-	v.countCheck(checkRepaired)
+func (ob *Observer) CheckRepaired(store world.NodeID, what string, unreadable []uint64) {
+	ob.countCheck(checkRepaired)
 	if len(unreadable) > 0 {
-		v.fail(checkRepaired,
-			earlier("the disk of store %d was corrupted: %s", store, what),
-			v.eventNow("it still serves regions %d, whose data it cannot read", unreadable))
+		ob.fail(checkRepaired,
+			untimedEvent("the disk of store %d was corrupted: %s", store, what),
+			ob.eventNow("it still serves regions %d, whose data it cannot read", unreadable))
 	}
 }

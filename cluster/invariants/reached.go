@@ -9,47 +9,47 @@ import (
 )
 
 const (
-	// reachedStep is the time resolution at which a region's apply progress is recorded.
-	reachedStep = world.Time(time.Millisecond)
-	// reachedMax is the number of progress records kept per region. Operations invoked before the
+	// progressResolution is the time resolution at which a region's apply progress is recorded.
+	progressResolution = world.Time(time.Millisecond)
+	// progressRecordsMax is the number of progress records kept per region. Operations invoked before the
 	// oldest record cannot be checked.
-	reachedMax = 1 << 16
+	progressRecordsMax = 1 << 16
 )
 
-// reachedAt records the first store to apply a region's log up to index, and when it did so.
-type reachedAt struct {
+// applyRecord records the first store to apply a region's log up to index, and when it did so.
+type applyRecord struct {
 	at    world.Time
 	index uint64
 	store world.NodeID
 }
 
-// reach records that a store has applied the region's log up to index.
-func (v *Observer) reach(r *regionModel, store world.NodeID, index uint64) {
-	last := len(r.reached) - 1
-	if v.now == nil || last >= 0 && index <= r.reached[last].index {
+// recordApplied records that a store has applied the region's log up to index.
+func (ob *Observer) recordApplied(r *regionModel, store world.NodeID, index uint64) {
+	last := len(r.applyProgress) - 1
+	if ob.now == nil || last >= 0 && index <= r.applyProgress[last].index {
 		return
 	}
-	next := reachedAt{v.now(), index, store}
-	if last >= 0 && next.at/reachedStep == r.reached[last].at/reachedStep {
-		r.reached[last] = next
+	next := applyRecord{ob.now(), index, store}
+	if last >= 0 && next.at/progressResolution == r.applyProgress[last].at/progressResolution {
+		r.applyProgress[last] = next
 		return
 	}
-	if len(r.reached) == reachedMax {
-		r.reached = slices.Delete(r.reached, 0, reachedMax/2)
+	if len(r.applyProgress) == progressRecordsMax {
+		r.applyProgress = slices.Delete(r.applyProgress, 0, progressRecordsMax/2)
 	}
-	r.reached = append(r.reached, next)
+	r.applyProgress = append(r.applyProgress, next)
 }
 
-// reachedBefore returns the highest index of a region that is known to have been applied, and thus
+// appliedBefore returns the highest index of a region that is known to have been applied, and thus
 // committed, before the given time. It returns the zero value if there is no record.
-func (v *Observer) reachedBefore(region uint64, before world.Time) reachedAt {
-	r := v.regions[region]
+func (ob *Observer) appliedBefore(region uint64, before world.Time) applyRecord {
+	r := ob.regions[region]
 	if r == nil {
-		return reachedAt{}
+		return applyRecord{}
 	}
-	i := sort.Search(len(r.reached), func(i int) bool { return r.reached[i].at >= before })
+	i := sort.Search(len(r.applyProgress), func(i int) bool { return r.applyProgress[i].at >= before })
 	if i == 0 {
-		return reachedAt{}
+		return applyRecord{}
 	}
-	return r.reached[i-1]
+	return r.applyProgress[i-1]
 }

@@ -11,10 +11,10 @@ import (
 // client notices a read index that is too low only if the key was just written, whereas this
 // invariant checks every read.
 
-var checkReadIndex = property("stale read index",
+var checkReadIndex = newCheck("stale read index",
 	"A read waits for every entry of its region that any store had applied before the read was requested.")
 
-var checkOwnTerm = property("read served before the leader committed in its term",
+var checkOwnTerm = newCheck("read served before the leader committed in its term",
 	"A new leader serves reads only after it has committed an entry of its own term.")
 
 // readBoundsMax is the number of readBound records kept per peer. A record is added only when the
@@ -24,20 +24,20 @@ const readBoundsMax = 64
 // readBound records the index that had been applied when a peer received the reads starting at token.
 type readBound struct {
 	token uint64
-	reachedAt
+	applyRecord
 }
 
 func watchReads(v *Observer) {
 	v.ReadReceived.On(func(e event.ReadReceived) {
 		r, p := v.region(e.Region), v.peer(e.Store, e.Region)
-		last, n := len(r.reached)-1, len(p.reads)
-		if last < 0 || n > 0 && p.reads[n-1].index == r.reached[last].index {
+		last, n := len(r.applyProgress)-1, len(p.reads)
+		if last < 0 || n > 0 && p.reads[n-1].index == r.applyProgress[last].index {
 			return
 		}
 		if n == readBoundsMax {
 			p.reads = slices.Delete(p.reads, 0, readBoundsMax/2)
 		}
-		p.reads = append(p.reads, readBound{e.Token, r.reached[last]})
+		p.reads = append(p.reads, readBound{e.Token, r.applyProgress[last]})
 	})
 	v.ReadConfirmed.On(func(e event.ReadConfirmed) {
 		p := v.peer(e.Store, e.Region)
@@ -59,19 +59,19 @@ func watchReads(v *Observer) {
 			return
 		}
 		v.countCheck(checkOwnTerm)
-		if s := &l.slots[e.Index-l.first]; !s.has(e.Term) {
+		if s := &l.slots[e.Index-l.first]; !s.mayHaveTerm(e.Term) {
 			v.fail(checkOwnTerm,
-				earlier("store %d became leader of region %d in term %d, and its first entry was not yet committed", e.Store,
+				untimedEvent("store %d became leader of region %d in term %d, and its first entry was not yet committed", e.Store,
 					e.Region, e.Term),
 				v.eventNow("it allowed reads at index %d, which belongs to an earlier term", e.Index))
 		}
 	})
 }
 
-// has reports whether the entry at this index may have the given term.
-func (s *logSlot) has(term uint64) bool {
+// mayHaveTerm reports whether the entry at this index may have the given term.
+func (s *logSlot) mayHaveTerm(term uint64) bool {
 	if s.known {
 		return s.committed.term == term
 	}
-	return s.seen.term == term || slices.ContainsFunc(s.more, func(e entry) bool { return e.term == term })
+	return s.seen.term == term || slices.ContainsFunc(s.others, func(e entry) bool { return e.term == term })
 }

@@ -12,13 +12,13 @@ import (
 	"ordeal/world"
 )
 
-var checkEpoch = property("region epoch regressed",
+var checkEpoch = newCheck("region epoch regressed",
 	"The epoch of a region never regresses.")
 
-var checkRange = property("different ranges at the same region version",
+var checkRange = newCheck("different ranges at the same region version",
 	"All replicas of a region agree on its range at each version, and a new range has a new version.")
 
-var checkMembers = property("different memberships at the same conf_ver",
+var checkMembers = newCheck("different memberships at the same conf_ver",
 	"All replicas of a region agree on its members at each conf_ver.")
 
 // versionsMax is the number of recent ranges and memberships that are remembered per region.
@@ -63,7 +63,7 @@ func (p RegionPeer) String() string {
 
 func watchRegions(v *Observer) {
 	v.RegionChanged.On(func(e event.RegionChanged) {
-		if known(e.Region) {
+		if isInitialized(e.Region) {
 			v.compareRegion(e.Store, e.Region)
 		}
 	})
@@ -71,27 +71,27 @@ func watchRegions(v *Observer) {
 
 // compareRegion compares a region with this store's previous state, and with the state of other
 // stores at the same epoch.
-func (v *Observer) compareRegion(store world.NodeID, now *metapb.Region) {
+func (ob *Observer) compareRegion(store world.NodeID, now *metapb.Region) {
 	id, next, keys := now.GetId(), epochOf(now), keysOf(now)
-	r, p := v.region(id), v.peer(store, id)
-	v.countCheck(checkEpoch)
+	r, p := ob.region(id), ob.peer(store, id)
+	ob.countCheck(checkEpoch)
 	if next.Before(p.epoch) {
-		v.fail(checkEpoch, earlier("store %d had region %d at epoch (%s)", store, id, p.epoch),
-			v.eventNow("it now has the region at epoch (%s)", next))
+		ob.fail(checkEpoch, untimedEvent("store %d had region %d at epoch (%s)", store, id, p.epoch),
+			ob.eventNow("it now has the region at epoch (%s)", next))
 	}
-	v.countCheck(checkRange)
-	if has, since := r.ranges.put(next.Version, keys, versionsMax, v.clock()); has != keys {
-		v.fail(checkRange, eventAt(since, "region %d had range %s at version %d", id, has, next.Version),
-			v.eventNow("store %d has range %s at the same version", store, keys))
+	ob.countCheck(checkRange)
+	if has, since := r.ranges.put(next.Version, keys, versionsMax, ob.clock()); has != keys {
+		ob.fail(checkRange, eventAt(since, "region %d had range %s at version %d", id, has, next.Version),
+			ob.eventNow("store %d has range %s at the same version", store, keys))
 	}
 	var members []RegionPeer
 	for _, m := range now.GetPeers() {
 		members = append(members, RegionPeer{ID: m.GetId(), Votes: region.IsVoter(m)})
 	}
 	slices.SortFunc(members, func(a, b RegionPeer) int { return cmp.Compare(a.ID, b.ID) })
-	v.countCheck(checkMembers)
-	if has, since := r.members.put(next.ConfVer, members, versionsMax, v.clock()); !slices.Equal(has, members) {
-		v.fail(checkMembers, eventAt(since, "region %d had peers %v at conf_ver %d", id, has, next.ConfVer),
-			v.eventNow("store %d has peers %v at the same conf_ver", store, members))
+	ob.countCheck(checkMembers)
+	if has, since := r.members.put(next.ConfVer, members, versionsMax, ob.clock()); !slices.Equal(has, members) {
+		ob.fail(checkMembers, eventAt(since, "region %d had peers %v at conf_ver %d", id, has, next.ConfVer),
+			ob.eventNow("store %d has peers %v at the same conf_ver", store, members))
 	}
 }

@@ -14,10 +14,10 @@ import (
 // reported by the first store to apply each entry. The data that a store finds at startup must
 // match its applied index.
 
-var checkRecovered = property("recovered data differs from the applied index",
+var checkRecovered = newCheck("recovered data differs from the applied index",
 	"The data on a store's disk matches its applied index before the store replays any entry.")
 
-var checkSnapshot = property("snapshot differs from its applied index",
+var checkSnapshot = newCheck("snapshot differs from its applied index",
 	"A snapshot contains exactly the data that its region held at the snapshot's index.")
 
 // regionData is a region's data as of the latest entry that any store has applied.
@@ -28,13 +28,13 @@ type regionData struct {
 	// pairs.
 	applied, sum uint64
 	// initial is the region's initial data, at the index before its first entry.
-	initial heldAt
+	initial checksumAtIndex
 	// lost is true if entries were missed, so that the data is no longer known.
 	lost bool
 }
 
-// heldAt is the checksum of a region's data at an index.
-type heldAt struct{ index, sum uint64 }
+// checksumAtIndex is the checksum of a region's data at an index.
+type checksumAtIndex struct{ index, sum uint64 }
 
 // Sum is an order-independent checksum of key-value pairs. The zero value is the checksum of no
 // pairs.
@@ -48,17 +48,17 @@ func (s *Sum) Add(key, value []byte) { *s += Sum(hashPair(key, value)) }
 func hashPair(key, value []byte) uint64 { return xxhash.Sum64(key) * (xxhash.Sum64(value) | 1) }
 
 func watchRegionData(v *Observer) {
-	v.Started.On(func(e event.Started) { v.covers(e.Store, e.Region) })
-	v.RegionChanged.On(func(e event.RegionChanged) { v.covers(e.Store, e.Region) })
-	v.Applied.On(func(e event.Applied) { v.region(e.Region).follow(v.peer(e.Store, e.Region), e.Index) })
+	v.Started.On(func(e event.Started) { v.recordKeyRange(e.Store, e.Region) })
+	v.RegionChanged.On(func(e event.RegionChanged) { v.recordKeyRange(e.Store, e.Region) })
+	v.Applied.On(func(e event.Applied) { v.region(e.Region).advanceData(v.peer(e.Store, e.Region), e.Index) })
 	v.Wrote.On(func(e event.Wrote) {
-		if v.follows(e.Store, e.Region, e.Index) {
+		if v.shouldRecordEffects(e.Store, e.Region, e.Index) {
 			hash := hashPair(e.Key, e.Value)
 			old, _ := v.pairs.Set(string(e.Key), hash)
-			v.region(e.Region).held.sum += hash - old
+			v.region(e.Region).data.sum += hash - old
 		}
 	})
-	v.Deleted.On(v.deleted)
+	v.Deleted.On(v.onDeleted)
 	v.Recovered.On(func(e event.Recovered) {
 		v.compareData(checkRecovered, e.Store, e.Region, e.Index, e.Pairs,
 			"store %d restarted with region %d at applied index %d")
@@ -75,37 +75,37 @@ func watchRegionData(v *Observer) {
 
 // compareData compares pairs with a region's data at index, if that is known. Read errors are
 // ignored, because the store itself must detect corrupt blocks.
-func (v *Observer) compareData(c *check, store world.NodeID, region, index uint64, pairs event.Pairs, did string) {
-	want, known := v.region(region).heldAt(index)
+func (ob *Observer) compareData(c *check, store world.NodeID, region, index uint64, pairs event.Pairs, did string) {
+	want, known := ob.region(region).checksumAt(index)
 	var sum Sum
 	if !known || pairs(sum.Add) != nil {
 		return
 	}
-	v.countCheck(c)
+	ob.countCheck(c)
 	if uint64(sum) != want {
-		v.fail(c, earlier(did, store, region, index),
-			v.eventNow("the data differs from the result of the log up to that index: its hash is %016x, want %016x",
+		ob.fail(c, untimedEvent(did, store, region, index),
+			ob.eventNow("the data differs from the result of the log up to that index: its hash is %016x, want %016x",
 				uint64(sum), want))
 	}
 }
 
-// covers records the key range of a store's peer. A removed peer follows the log for a while but
+// recordKeyRange records the key range of a store's peer. A removed peer follows the log for a while but
 // writes nothing.
-func (v *Observer) covers(store world.NodeID, now *metapb.Region) {
-	r, version, member := v.region(now.GetId()), now.GetRegionEpoch().GetVersion(), region.FindPeer(now, uint64(store)) != nil
-	v.peer(store, now.GetId()).outside = !member
-	if !member || version <= r.held.version || r.merge.into != 0 {
+func (ob *Observer) recordKeyRange(store world.NodeID, now *metapb.Region) {
+	r, version, member := ob.region(now.GetId()), now.GetRegionEpoch().GetVersion(), region.FindPeer(now, uint64(store)) != nil
+	ob.peer(store, now.GetId()).removed = !member
+	if !member || version <= r.data.version || r.merge.into != 0 {
 		return
 	}
-	if keys := keysOf(now); r.held.version == 0 || r.held.keys != keys {
-		r.held.keys, r.held.sum = keys, v.sumOf(keys)
+	if keys := keysOf(now); r.data.version == 0 || r.data.keys != keys {
+		r.data.keys, r.data.sum = keys, ob.sumOf(keys)
 	}
-	r.held.version = version
+	r.data.version = version
 }
 
 // sumOf returns the checksum of the current pairs in a range.
-func (v *Observer) sumOf(keys keyRange) (sum uint64) {
-	v.pairs.Ascend(keys.start, func(key string, hash uint64) bool {
+func (ob *Observer) sumOf(keys keyRange) (sum uint64) {
+	ob.pairs.Ascend(keys.start, func(key string, hash uint64) bool {
 		if keys.end != "" && key >= keys.end {
 			return false
 		}
@@ -115,39 +115,39 @@ func (v *Observer) sumOf(keys keyRange) (sum uint64) {
 	return sum
 }
 
-// follow records that a peer is applying the entry at index, which completes the region's data for
+// advanceData records that a peer is applying the entry at index, which completes the region's data for
 // the previous index.
-func (r *regionModel) follow(p *peerState, index uint64) {
-	h := &r.held
+func (r *regionModel) advanceData(p *peerState, index uint64) {
+	h := &r.data
 	switch {
-	case p.outside || h.version == 0 || index <= h.applied:
+	case p.removed || h.version == 0 || index <= h.applied:
 		return
 	case h.applied == 0:
-		h.initial = heldAt{index - 1, h.sum}
+		h.initial = checksumAtIndex{index - 1, h.sum}
 	case index != h.applied+1:
 		h.lost = true
 	default:
 		if s := r.log.slot(h.applied); s != nil {
-			s.summed, s.sum = true, h.sum
+			s.hasSum, s.sum = true, h.sum
 		}
 	}
 	h.applied = index
 }
 
-// follows reports whether a peer's effects for the entry at index must be recorded. That holds for
+// shouldRecordEffects reports whether a peer's effects for the entry at index must be recorded. That holds for
 // the latest entry on every store, because the first store to apply it may have crashed halfway.
-func (v *Observer) follows(store world.NodeID, region, index uint64) bool {
-	return index == v.region(region).held.applied && !v.peer(store, region).outside
+func (ob *Observer) shouldRecordEffects(store world.NodeID, region, index uint64) bool {
+	return index == ob.region(region).data.applied && !ob.peer(store, region).removed
 }
 
-// deleted records the deletion of the keys in [e.Start, e.End). An empty end means the end of the
+// onDeleted records the deletion of the keys in [e.Start, e.End). An empty end means the end of the
 // key space.
-func (v *Observer) deleted(e event.Deleted) {
-	if !v.follows(e.Store, e.Region, e.Index) {
+func (ob *Observer) onDeleted(e event.Deleted) {
+	if !ob.shouldRecordEffects(e.Store, e.Region, e.Index) {
 		return
 	}
 	var gone []string
-	v.pairs.Ascend(string(e.Start), func(key string, _ uint64) bool {
+	ob.pairs.Ascend(string(e.Start), func(key string, _ uint64) bool {
 		if len(e.End) > 0 && key >= string(e.End) {
 			return false
 		}
@@ -155,14 +155,14 @@ func (v *Observer) deleted(e event.Deleted) {
 		return true
 	})
 	for _, key := range gone {
-		old, _ := v.pairs.Delete(key)
-		v.region(e.Region).held.sum -= old
+		old, _ := ob.pairs.Delete(key)
+		ob.region(e.Region).data.sum -= old
 	}
 }
 
-// heldAt returns the checksum of the region's data after the entry at index was applied.
-func (r *regionModel) heldAt(index uint64) (sum uint64, known bool) {
-	h := &r.held
+// checksumAt returns the checksum of the region's data after the entry at index was applied.
+func (r *regionModel) checksumAt(index uint64) (sum uint64, known bool) {
+	h := &r.data
 	switch {
 	case h.version == 0 || h.lost:
 		return 0, false
@@ -174,5 +174,5 @@ func (r *regionModel) heldAt(index uint64) (sum uint64, known bool) {
 		return 0, false
 	}
 	s := &r.log.slots[index-r.log.first]
-	return s.sum, s.summed
+	return s.sum, s.hasSum
 }

@@ -19,13 +19,13 @@ type dataTest struct {
 
 func newDataTest(t *testing.T) dataTest {
 	s := dataTest{t, New(nil, &event.Bus{})}
-	s.covers(1, 7, nil, nil, 1)
-	s.covers(2, 7, nil, nil, 1)
+	s.publishRange(1, 7, nil, nil, 1)
+	s.publishRange(2, 7, nil, nil, 1)
 	return s
 }
 
-// covers publishes the key range of a store's peer.
-func (s dataTest) covers(store world.NodeID, region uint64, start, end []byte, version uint64) {
+// publishRange publishes the key range of a store's peer.
+func (s dataTest) publishRange(store world.NodeID, region uint64, start, end []byte, version uint64) {
 	peers := []*metapb.Peer{peerOn(1, 10*region+1), peerOn(2, 10*region+2)}
 	s.v.RegionChanged.Publish(event.RegionChanged{Store: store, Region: regionAt(region, start, end, 1, version, peers)})
 }
@@ -46,9 +46,9 @@ func (s dataTest) put(store world.NodeID, region, index uint64, key, value strin
 	s.v.Wrote.Publish(event.Wrote{Store: store, Region: region, Index: index, Key: []byte(key), Value: []byte(value)})
 }
 
-// recovers publishes that store 2 recovered the given keys and values, and reports whether the
+// acceptsRecovered publishes that store 2 recovered the given keys and values, and reports whether the
 // observer accepts them.
-func (s dataTest) recovers(region, applied uint64, pairs ...string) bool {
+func (s dataTest) acceptsRecovered(region, applied uint64, pairs ...string) bool {
 	before := s.v.Count()
 	s.v.Recovered.Publish(event.Recovered{Store: 2, Region: region, Index: applied, Pairs: pairsOf(pairs...)})
 	return s.v.Count() == before
@@ -79,22 +79,22 @@ func TestSnapshotData(t *testing.T) {
 func TestRecoveredData(t *testing.T) {
 	t.Parallel()
 	s := newDataTest(t)
-	require.True(t, s.recovers(7, 5))
+	require.True(t, s.acceptsRecovered(7, 5))
 	s.put(1, 7, 6, "a", "1")
 	s.put(1, 7, 7, "b", "1")
 	s.put(2, 7, 6, "a", "1") // a lagging store repeats a known entry
 	s.put(1, 7, 8, "a", "2")
 	s.v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9})
 	s.v.Deleted.Publish(event.Deleted{Store: 1, Region: 7, Index: 9, Start: []byte("a"), End: []byte("a\x00")})
-	require.True(t, s.recovers(7, 5))
-	require.True(t, s.recovers(7, 6, "a", "1"))
-	require.True(t, s.recovers(7, 7, "a", "1", "b", "1"))
-	require.True(t, s.recovers(7, 8, "a", "2", "b", "1"))
-	require.True(t, s.recovers(7, 9, "b", "1"))
-	require.False(t, s.recovers(7, 7, "a", "2", "b", "1"), "data includes the next entry")
-	require.False(t, s.recovers(7, 8, "a", "1", "b", "2"), "values are swapped")
-	require.False(t, s.recovers(7, 9), "all data is missing")
-	require.True(t, s.recovers(8, 9, "a", "1"), "unknown region")
+	require.True(t, s.acceptsRecovered(7, 5))
+	require.True(t, s.acceptsRecovered(7, 6, "a", "1"))
+	require.True(t, s.acceptsRecovered(7, 7, "a", "1", "b", "1"))
+	require.True(t, s.acceptsRecovered(7, 8, "a", "2", "b", "1"))
+	require.True(t, s.acceptsRecovered(7, 9, "b", "1"))
+	require.False(t, s.acceptsRecovered(7, 7, "a", "2", "b", "1"), "data includes the next entry")
+	require.False(t, s.acceptsRecovered(7, 8, "a", "1", "b", "2"), "values are swapped")
+	require.False(t, s.acceptsRecovered(7, 9), "all data is missing")
+	require.True(t, s.acceptsRecovered(8, 9, "a", "1"), "unknown region")
 	requireWellFormed(t, s.v.Violations()[0])
 }
 
@@ -107,7 +107,7 @@ func TestRecoveredDataAfterPartialApply(t *testing.T) {
 	s.put(2, 7, 6, "a", "1")
 	s.v.Wrote.Publish(event.Wrote{Store: 2, Region: 7, Index: 6, Key: []byte("b"), Value: []byte("1")})
 	s.put(2, 7, 7, "c", "1")
-	require.True(t, s.recovers(7, 6, "a", "1", "b", "1"))
+	require.True(t, s.acceptsRecovered(7, 6, "a", "1", "b", "1"))
 }
 
 // TestRecoveredDataAfterSplitsAndMerges checks that pairs move between regions with splits and merges.
@@ -117,22 +117,22 @@ func TestRecoveredDataAfterSplitsAndMerges(t *testing.T) {
 	s.put(1, 7, 6, "a", "1")
 	s.put(1, 7, 7, "b", "1")
 	s.v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 8, Term: 5, Hash: 8})
-	s.covers(1, 7, nil, keyB, 2)
-	s.covers(1, 9, keyB, nil, 2)
+	s.publishRange(1, 7, nil, keyB, 2)
+	s.publishRange(1, 9, keyB, nil, 2)
 	s.put(1, 9, 6, "b", "2")
-	require.True(t, s.recovers(7, 7, "a", "1", "b", "1"))
-	require.True(t, s.recovers(7, 8, "a", "1"))
-	require.True(t, s.recovers(9, 5, "b", "1"))
-	require.True(t, s.recovers(9, 6, "b", "2"))
+	require.True(t, s.acceptsRecovered(7, 7, "a", "1", "b", "1"))
+	require.True(t, s.acceptsRecovered(7, 8, "a", "1"))
+	require.True(t, s.acceptsRecovered(9, 5, "b", "1"))
+	require.True(t, s.acceptsRecovered(9, 6, "b", "2"))
 
 	s.v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9})
-	s.covers(1, 7, nil, nil, 3)
+	s.publishRange(1, 7, nil, nil, 3)
 	s.v.MergeCommitted.Publish(event.MergeCommitted{Store: 1, Region: regionOf(7), Source: regionOf(9), Commit: 6})
 	s.put(1, 7, 10, "b", "3")
-	s.covers(2, 9, keyB, nil, 2) // a lagging store
-	require.True(t, s.recovers(9, 5, "b", "1"))
-	require.True(t, s.recovers(7, 9, "a", "1", "b", "2"))
-	require.True(t, s.recovers(7, 10, "a", "1", "b", "3"))
+	s.publishRange(2, 9, keyB, nil, 2) // a lagging store
+	require.True(t, s.acceptsRecovered(9, 5, "b", "1"))
+	require.True(t, s.acceptsRecovered(7, 9, "a", "1", "b", "2"))
+	require.True(t, s.acceptsRecovered(7, 10, "a", "1", "b", "3"))
 	require.Empty(t, s.v.Violations())
 }
 
@@ -145,7 +145,7 @@ func TestRecoveredDataOfRemovedPeer(t *testing.T) {
 	s.v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 7, Term: 5, Hash: 7})
 	s.v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 8, Term: 5, Hash: 8})
 	s.put(1, 7, 7, "a", "2")
-	require.True(t, s.recovers(7, 7, "a", "2"))
+	require.True(t, s.acceptsRecovered(7, 7, "a", "2"))
 	s.v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9}) // an entry was skipped
-	require.True(t, s.recovers(7, 7, "b", "2"))
+	require.True(t, s.acceptsRecovered(7, 7, "b", "2"))
 }

@@ -5,7 +5,7 @@ import (
 	"ordeal/world"
 )
 
-var checkState = property("region states differ at one applied index",
+var checkState = newCheck("region states differ at one applied index",
 	"Replicas with the same applied index agree on their region's range, members and merge state.")
 
 // regionState is a region's state and the first store that reported it.
@@ -19,18 +19,18 @@ func watchRegionStates(v *Observer) { v.RegionState.On(v.compareState) }
 // compareState checks a peer's region state at e.Index. If e.Changed is set, that entry produced
 // the state. Otherwise the peer loaded the state from disk or a snapshot, and it must equal the
 // result of the last change up to that index.
-func (v *Observer) compareState(e event.RegionState) {
-	known := &v.region(e.Region).regions
+func (ob *Observer) compareState(e event.RegionState) {
+	known := &ob.region(e.Region).regions
 	has := regionState{store: e.Store, state: e.State}
 	i, found := known.find(e.Index)
 	switch {
 	case e.Changed:
-		v.countCheck(checkState)
-		if first, since := known.put(e.Index, has, statesMax, v.clock()); first.state != e.State {
-			v.fail(checkState,
+		ob.countCheck(checkState)
+		if first, since := known.put(e.Index, has, statesMax, ob.clock()); first.state != e.State {
+			ob.fail(checkState,
 				eventAt(since, "store %d applied entry %d of region %d and has %s", first.store, e.Index,
 					e.Region, first.state),
-				v.eventNow("store %d applied the same entry and has %s", e.Store, e.State))
+				ob.eventNow("store %d applied the same entry and has %s", e.Store, e.State))
 		}
 		return
 	case !found && i == 0:
@@ -38,11 +38,11 @@ func (v *Observer) compareState(e event.RegionState) {
 	case !found:
 		i--
 	}
-	v.countCheck(checkState)
-	if last := known.value[i]; last.state != e.State {
-		v.fail(checkState,
-			eventAt(known.since[i], "store %d applied entry %d of region %d and had %s", last.store,
-				known.at[i], e.Region, last.state),
-			v.eventNow("store %d loaded the region from disk or a snapshot at index %d and has %s", e.Store, e.Index, e.State))
+	ob.countCheck(checkState)
+	if last := known.values[i]; last.state != e.State {
+		ob.fail(checkState,
+			eventAt(known.insertedAt[i], "store %d applied entry %d of region %d and had %s", last.store,
+				known.keys[i], e.Region, last.state),
+			ob.eventNow("store %d loaded the region from disk or a snapshot at index %d and has %s", e.Store, e.Index, e.State))
 	}
 }

@@ -43,7 +43,7 @@ func TestRegion(t *testing.T) {
 		{"epoch regresses across a restart", nil, func(v *Observer) {
 			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 0, 0, nil)})
 			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, peers)})
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, keyB, 1, 2, voting(3, 2, 1))})
+			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, keyB, 1, 2, newVoters(3, 2, 1))})
 			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, keyB, 2, 2, others)})
 			v.Started.Publish(event.Started{Store: 1, Region: regionAt(7, nil, nil, 1, 1, nil)})
 			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, keyB, 1, 2, peers)})

@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkRemoved = property("peer destroyed based on a stale epoch",
+var checkRemoved = newCheck("peer destroyed based on a stale epoch",
 	"A peer is destroyed only based on a region epoch that is at least as new as its own.")
 
 func watchRemovals(v *Observer) {
@@ -12,8 +12,8 @@ func watchRemovals(v *Observer) {
 		v.countCheck(checkRemoved)
 		if p := v.peer(e.Store, e.Region); e.ConfVer < p.epoch.ConfVer {
 			v.fail(checkRemoved,
-				earlier("store %d had its peer of region %d at epoch (%s)", e.Store, e.Region, p.epoch),
-				earlier("it learned that the peer was not a member at the older conf_ver %d", e.ConfVer),
+				untimedEvent("store %d had its peer of region %d at epoch (%s)", e.Store, e.Region, p.epoch),
+				untimedEvent("it learned that the peer was not a member at the older conf_ver %d", e.ConfVer),
 				v.eventNow("it destroyed the peer"))
 		}
 	})

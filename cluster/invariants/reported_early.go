@@ -12,11 +12,11 @@ import (
 // must therefore not report a state before it is durable. The simulated disks let this be checked
 // without a crash.
 
-var checkReportedEarly = property("region reported before it was durable",
+var checkReportedEarly = newCheck("region reported before it was durable",
 	"A store persists a region's state before reporting it to other nodes.")
 
-// onDisk is a region epoch and the engine commit that writes it to disk.
-type onDisk struct {
+// epochWrite is a region epoch and the engine commit that writes it to disk.
+type epochWrite struct {
 	epoch  checker.Epoch
 	commit uint64
 }
@@ -27,12 +27,12 @@ const writtenMax = 16
 func watchReportedEarly(v *Observer) {
 	v.RegionChanged.On(func(e event.RegionChanged) {
 		p, epoch := v.peer(e.Store, e.Region.GetId()), epochOf(e.Region)
-		if v.commits == nil || epoch == p.epoch || !known(e.Region) {
+		if v.commits == nil || epoch == p.epoch || !isInitialized(e.Region) {
 			return
 		}
 		made, _ := v.commits(e.Store)
-		if p.written = append(p.written, onDisk{epoch: epoch, commit: made + 1}); len(p.written) > writtenMax {
-			p.written = slices.Delete(p.written, 0, 1)
+		if p.epochWrites = append(p.epochWrites, epochWrite{epoch: epoch, commit: made + 1}); len(p.epochWrites) > writtenMax {
+			p.epochWrites = slices.Delete(p.epochWrites, 0, 1)
 		}
 	})
 	v.RegionReported.On(func(e event.RegionReported) {
@@ -40,7 +40,7 @@ func watchReportedEarly(v *Observer) {
 		v.countCheck(checkReportedEarly)
 		if v.commits != nil && p != nil && !v.isDurable(e.Store, p, func(has checker.Epoch) bool { return has == epoch }) {
 			v.fail(checkReportedEarly,
-				earlier("region %d reached epoch (%s) on store %d, which had not synced it", e.Region.GetId(), epoch, e.Store),
+				untimedEvent("region %d reached epoch (%s) on store %d, which had not synced it", e.Region.GetId(), epoch, e.Store),
 				v.eventNow("PD received a heartbeat with that epoch, which a crash can still undo"))
 		}
 	})
@@ -50,41 +50,41 @@ func watchReportedEarly(v *Observer) {
 // isDurable reports whether the first epoch of the peer that satisfies the predicate would survive
 // a crash of the store now. A destroyed machine has no disk and cannot crash again, but its earlier
 // messages may still arrive.
-func (v *Observer) isDurable(store world.NodeID, p *peerState, had func(checker.Epoch) bool) bool {
-	made, durable := v.commits(store)
-	i := slices.IndexFunc(p.written, func(w onDisk) bool { return had(w.epoch) })
-	return i < 0 || p.written[i].commit <= durable || made == 0
+func (ob *Observer) isDurable(store world.NodeID, p *peerState, had func(checker.Epoch) bool) bool {
+	made, durable := ob.commits(store)
+	i := slices.IndexFunc(p.epochWrites, func(w epochWrite) bool { return had(w.epoch) })
+	return i < 0 || p.epochWrites[i].commit <= durable || made == 0
 }
 
 // checkSecondVoterRemoval checks that when one of two voters is destroyed, the other has durably applied the
 // removal. Otherwise, after a crash, it would wait forever for the destroyed peer's vote.
-func (v *Observer) checkSecondVoterRemoval(store world.NodeID, region, peerID uint64) {
-	r := v.region(region)
-	n := len(r.members.at)
-	if v.commits == nil || n < 2 || r.merge.into != 0 || !secondVoter(peerID, r.members.value[n-2],
-		r.members.value[n-1]) {
+func (ob *Observer) checkSecondVoterRemoval(store world.NodeID, region, peerID uint64) {
+	r := ob.region(region)
+	n := len(r.members.keys)
+	if ob.commits == nil || n < 2 || r.merge.into != 0 || !removesSecondVoter(peerID, r.members.values[n-2],
+		r.members.values[n-1]) {
 		return
 	}
-	alone := func(e checker.Epoch) bool { return e.ConfVer >= r.members.at[n-1] }
+	alone := func(e checker.Epoch) bool { return e.ConfVer >= r.members.keys[n-1] }
 	for _, o := range r.peers {
-		if o.store != store && !o.state.gone && alone(o.state.epoch) && v.isDurable(o.store, o.state, alone) {
+		if o.store != store && !o.state.destroyed && alone(o.state.epoch) && ob.isDurable(o.store, o.state, alone) {
 			return
 		}
 	}
-	v.fail(checkReportedEarly,
-		earlier("one of the two voters of region %d was removed, and the other had not synced the removal", region),
-		v.eventNow("store %d destroyed the removed voter, whose vote may still be needed after a crash", store))
+	ob.fail(checkReportedEarly,
+		untimedEvent("one of the two voters of region %d was removed, and the other had not synced the removal", region),
+		ob.eventNow("store %d destroyed the removed voter, whose vote may still be needed after a crash", store))
 }
 
-// secondVoter reports whether a change removed the peer and thereby reduced two voters to one.
-func secondVoter(peerID uint64, before, after []RegionPeer) bool {
+// removesSecondVoter reports whether a change removed the peer and thereby reduced two voters to one.
+func removesSecondVoter(peerID uint64, before, after []RegionPeer) bool {
 	is := func(p RegionPeer) bool { return p.ID == peerID }
 	i := slices.IndexFunc(before, is)
-	return i >= 0 && before[i].Votes && voters(before) == 2 && voters(after) == 1 && !slices.ContainsFunc(after, is)
+	return i >= 0 && before[i].Votes && countVoters(before) == 2 && countVoters(after) == 1 && !slices.ContainsFunc(after, is)
 }
 
-// voters returns the number of voters among peers.
-func voters(peers []RegionPeer) int {
+// countVoters returns the number of voters among peers.
+func countVoters(peers []RegionPeer) int {
 	n := 0
 	for _, p := range peers {
 		if p.Votes {

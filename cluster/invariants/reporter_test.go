@@ -11,7 +11,7 @@ func TestReporter(t *testing.T) {
 	runScenarios(t, []scenario{
 		{"region reported by a removed peer", checkReporter, func(v *Observer) { v.RegionReported.Publish(event.RegionReported{Store: 1, Region: regionOf(7)}) }},
 		{"a region is reported by a member", nil, func(v *Observer) {
-			v.RegionReported.Publish(event.RegionReported{Store: 1, Region: regionOf(7, voting(1)...)})
+			v.RegionReported.Publish(event.RegionReported{Store: 1, Region: regionOf(7, newVoters(1)...)})
 		}},
 	})
 }

@@ -5,7 +5,7 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-var checkSplitJoint = property("split in a joint configuration",
+var checkSplitJoint = newCheck("split in a joint configuration",
 	"A region does not split during a membership change.")
 
 func watchSplits(v *Observer) {
@@ -14,8 +14,8 @@ func watchSplits(v *Observer) {
 	v.Split.On(func(e event.Split) {
 		for _, r := range e.Parts {
 			v.countCheck(checkSplitJoint)
-			if region.Joint(r) {
-				v.fail(checkSplitJoint, earlier("a region on store %d entered a joint configuration", e.Store),
+			if region.IsJoint(r) {
+				v.fail(checkSplitJoint, untimedEvent("a region on store %d entered a joint configuration", e.Store),
 					v.eventNow("it split before leaving it, so region %d started in a joint configuration", r.GetId()))
 			}
 		}

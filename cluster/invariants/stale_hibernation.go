@@ -5,7 +5,7 @@ import (
 	"ordeal/world"
 )
 
-var checkStaleHibernation = property("peer hibernates although its leader is down",
+var checkStaleHibernation = newCheck("peer hibernates although its leader is down",
 	"A hibernating peer wakes up when its leader's store is down.")
 
 func watchStaleHibernation(v *Observer) {
@@ -20,15 +20,15 @@ func watchStaleHibernation(v *Observer) {
 			if !p.Hibernating {
 				continue
 			}
-			for _, gone := range reliesOn(p) {
+			for _, gone := range requiredStores(p) {
 				since, isDown := down[gone]
 				if !isDown {
 					continue
 				}
 				v.countCheck(checkStaleHibernation)
-				if lasts := min(since, c.Machine(p.Store).Responsive); lasts > v.Limits.WakeUp {
+				if lasts := min(since, c.Machine(p.Store).ResponsiveFor); lasts > v.Limits.WakeUp {
 					v.fail(checkStaleHibernation,
-						eventAt(v.before(lasts), "store %d, which hosts the leader or a follower of region %d, went down", gone, p.Region.GetId()),
+						eventAt(v.timeAgo(lasts), "store %d, which hosts the leader or a follower of region %d, went down", gone, p.Region.GetId()),
 						v.eventNow("the peer on store %d still hibernates and starts no election", p.Store))
 				}
 			}
@@ -36,11 +36,11 @@ func watchStaleHibernation(v *Observer) {
 	})
 }
 
-// reliesOn returns the stores that a hibernating peer depends on: the leader's store for a
+// requiredStores returns the stores that a hibernating peer depends on: the leader's store for a
 // follower, and the followers' stores for a leader.
-func reliesOn(p event.Peer) (stores []world.NodeID) {
+func requiredStores(p event.Peer) (stores []world.NodeID) {
 	if !p.Leader {
-		return []world.NodeID{p.Leads}
+		return []world.NodeID{p.LeaderStore}
 	}
 	for _, m := range p.Region.GetPeers() {
 		if m.GetId() != p.Peer {

@@ -10,21 +10,21 @@ import (
 
 func TestStaleHibernation(t *testing.T) {
 	t.Parallel()
-	asleep := threeOf(7, 1)[1:]
-	for i := range asleep {
-		asleep[i].Hibernating = true
+	hibernating := threePeers(7, 1)[1:]
+	for i := range hibernating {
+		hibernating[i].Hibernating = true
 	}
-	look := func(gone world.NodeID, hearing time.Duration) func(*Observer) {
+	pollWith := func(gone world.NodeID, responsive time.Duration) func(*Observer) {
 		return func(v *Observer) {
-			pollView(v, func(s int) view {
-				m := map[world.NodeID]event.Machine{3: {}, 2: {Responsive: hearing}}
-				return view{peers: asleep, machines: m, down: map[world.NodeID]time.Duration{gone: time.Duration(s) * time.Second}}
+			pollView(v, func(s int) fakeView {
+				m := map[world.NodeID]event.Machine{3: {}, 2: {ResponsiveFor: responsive}}
+				return fakeView{peers: hibernating, machines: m, down: map[world.NodeID]time.Duration{gone: time.Duration(s) * time.Second}}
 			})
 		}
 	}
 	runScenarios(t, []scenario{
-		{"peer keeps hibernating", checkStaleHibernation, look(1, time.Hour)},
-		{"peer has only just become reachable", nil, look(1, time.Second)},
-		{"another store is down", nil, look(4, time.Hour)},
+		{"peer keeps hibernating", checkStaleHibernation, pollWith(1, time.Hour)},
+		{"peer has only just become reachable", nil, pollWith(1, time.Second)},
+		{"another store is down", nil, pollWith(4, time.Hour)},
 	})
 }

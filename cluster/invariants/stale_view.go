@@ -9,7 +9,7 @@ import (
 	"ordeal/world"
 )
 
-var checkStaleView = property("store missed a merge or removal",
+var checkStaleView = newCheck("store missed a merge or removal",
 	"Stores and PD promptly learn of merges and peer removals that they missed.")
 
 // A store with a stale view takes part in elections that no peer can win, and PD with a stale view
@@ -30,14 +30,14 @@ func watchStaleViews(v *Observer) {
 		}
 		leaders := map[uint64]event.Peer{} // leaders that can reach PD
 		for _, g := range c.groups {
-			if leader, ok := c.working(g); ok && c.roundTrip(leader.Store, pd, g.region, event.MessageOther) {
+			if leader, ok := c.availableLeader(g); ok && c.canRoundTrip(leader.Store, pd, g.region, event.MessageOther) {
 				leaders[g.region] = leader
 			}
 		}
 		check := func(s staleView, limit time.Duration) {
 			v.countCheck(checkStaleView)
-			lasts := since.see(c, s)
-			if lasts <= limit {
+			elapsed := since.observe(c, s)
+			if elapsed <= limit {
 				return
 			}
 			node := fmt.Sprintf("store %d", s.node)
@@ -48,7 +48,7 @@ func watchStaleViews(v *Observer) {
 			if s.region == s.into {
 				what = fmt.Sprintf("the peer of region %d on %s was removed", s.region, node)
 			}
-			v.fail(checkStaleView, eventAt(v.before(lasts), "%s", what),
+			v.fail(checkStaleView, eventAt(v.timeAgo(elapsed), "%s", what),
 				v.eventNow("%s still has the stale region, although it can reach the region's leader", node))
 		}
 		for _, id := range known {
@@ -61,8 +61,8 @@ func watchStaleViews(v *Observer) {
 			into := v.lastMergeTarget(id)
 			leader := leaders[into]
 			over := into != id || region.FindPeerByID(leader.Region, p.Peer) == nil
-			if leader.Leader && over && c.Machine(p.Store).Healthy && c.roundTrip(p.Store, pd, id, event.MessageOther) &&
-				c.roundTrip(p.Store, leader.Store, id, event.MessageVote) {
+			if leader.Leader && over && c.Machine(p.Store).Healthy && c.canRoundTrip(p.Store, pd, id, event.MessageOther) &&
+				c.canRoundTrip(p.Store, leader.Store, id, event.MessageVote) {
 				check(staleView{p.Store, id, into}, v.Limits.StalePeer)
 			}
 		}
@@ -71,8 +71,8 @@ func watchStaleViews(v *Observer) {
 
 // lastMergeTarget follows a region's merges and returns the final target, or id if the region was
 // not merged.
-func (v *Observer) lastMergeTarget(id uint64) uint64 {
-	for next := v.MergeTarget(id); next != 0; next = v.MergeTarget(id) {
+func (ob *Observer) lastMergeTarget(id uint64) uint64 {
+	for next := ob.MergeTarget(id); next != 0; next = ob.MergeTarget(id) {
 		id = next
 	}
 	return id

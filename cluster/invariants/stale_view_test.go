@@ -14,23 +14,23 @@ func TestStaleViews(t *testing.T) {
 	runScenarios(t, []scenario{
 		{"PD keeps a merged region", checkStaleView, func(v *Observer) {
 			merge(v)
-			pollView(v, func(int) view { return view{peers: threeOf(8, 1), known: []uint64{7, 8}} })
+			pollView(v, func(int) fakeView { return fakeView{peers: threePeers(8, 1), known: []uint64{7, 8}} })
 		}},
 		{"store keeps a removed peer", checkStaleView, func(v *Observer) {
 			left := event.Peer{Store: 4, Region: regionAt(8, nil, nil, 1, 1, others), Peer: 4, Initialized: true}
-			pollView(v, func(int) view { return view{peers: append(threeOf(8, 1), left)} })
+			pollView(v, func(int) fakeView { return fakeView{peers: append(threePeers(8, 1), left)} })
 		}},
 		{"store keeps a merged region", checkStaleView, func(v *Observer) {
 			merge(v)
-			pollView(v, func(int) view { return view{peers: append(threeOf(8, 1), threeOf(7, 0)[2])} })
+			pollView(v, func(int) fakeView { return fakeView{peers: append(threePeers(8, 1), threePeers(7, 0)[2])} })
 		}},
 		{"PD learns of a merge in time", nil, func(v *Observer) {
 			merge(v)
-			pollView(v, func(s int) view { return view{peers: threeOf(8, 1), known: []uint64{7, 8}[min(s, 1):]} })
+			pollView(v, func(s int) fakeView { return fakeView{peers: threePeers(8, 1), known: []uint64{7, 8}[min(s, 1):]} })
 		}},
 		{"no leader can report the merge", nil, func(v *Observer) {
 			merge(v)
-			pollView(v, func(int) view { return view{peers: threeOf(8, 0), known: []uint64{7, 8}} })
+			pollView(v, func(int) fakeView { return fakeView{peers: threePeers(8, 0), known: []uint64{7, 8}} })
 		}},
 	})
 }

@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkStaleWaiters = property("write still pending after a snapshot",
+var checkStaleWaiters = newCheck("write still pending after a snapshot",
 	"When a snapshot replaces a log, writes that wait for its entries complete with an unknown outcome.")
 
 // The snapshot may include the entries that clients wait for, but the store cannot know, and later
@@ -18,8 +18,8 @@ func watchStaleWaiters(v *Observer) {
 		}
 		v.countCheck(checkStaleWaiters)
 		id := e.Region.GetId()
-		if writes := v.View.Waiting(e.Store, id); writes > 0 {
-			v.fail(checkStaleWaiters, earlier("store %d accepted writes as leader of region %d", e.Store, id),
+		if writes := v.View.PendingWrites(e.Store, id); writes > 0 {
+			v.fail(checkStaleWaiters, untimedEvent("store %d accepted writes as leader of region %d", e.Store, id),
 				v.eventNow("a snapshot replaced its log, and %d writes still wait for their entries", writes))
 		}
 	})

@@ -12,11 +12,11 @@ func TestStaleWaiters(t *testing.T) {
 	t.Parallel()
 	runScenarios(t, []scenario{
 		{"writes wait for entries that a snapshot has replaced", checkStaleWaiters, func(v *Observer) {
-			v.View = view{waiting: 2}
+			v.View = fakeView{waiting: 2}
 			v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
 		}},
 		{"no pending writes", nil, func(v *Observer) {
-			v.View = view{}
+			v.View = fakeView{}
 			v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
 		}},
 	})
@@ -27,8 +27,8 @@ func TestStaleWaiters(t *testing.T) {
 func TestNoWaitersInPD(t *testing.T) {
 	t.Parallel()
 	v := New(nil, &event.Bus{})
-	members := v.Of(nil, &event.Bus{})
-	members.View = view{}
+	members := v.NewChild(nil, &event.Bus{})
+	members.View = fakeView{}
 	members.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
 	for _, c := range v.CheckCounts() {
 		require.False(t, c.Title == checkStaleWaiters.Title && c.Times > 0)

@@ -9,7 +9,7 @@ import (
 	"ordeal/world"
 )
 
-var checkStalledLeader = property("leader with a stalled disk does not step down",
+var checkStalledLeader = newCheck("leader with a stalled disk does not step down",
 	"A leader whose disk is stalled steps down.")
 
 // StalledLeaderMax is the number of election timeouts that a leader with a stalled disk may remain
@@ -26,13 +26,13 @@ func watchStalledLeaders(v *Observer) {
 		if !c.OnlyDisksFail() {
 			return
 		}
-		isWell := func(p event.Peer, _ *metapb.Peer) bool {
+		isHealthy := func(p event.Peer, _ *metapb.Peer) bool {
 			on := c.Machine(p.Store)
 			return p.Initialized && !p.Hibernating && !on.Blocked && !on.DiskFails
 		}
 		up := time.Duration(c.at) // a store that has just started withholds its vote for a while
 		for _, p := range c.peers {
-			up = min(up, c.Machine(p.Store).Up)
+			up = min(up, c.Machine(p.Store).Uptime)
 		}
 		for _, g := range c.groups {
 			// Only consider leaders that have entries that they cannot apply.
@@ -41,16 +41,16 @@ func watchStalledLeaders(v *Observer) {
 				continue
 			}
 			i := slices.IndexFunc(g.peers, func(p event.Peer) bool {
-				return p.Store != top.Store && c.wouldWin(p, g.peers, isWell)
+				return p.Store != top.Store && c.wouldWin(p, g.peers, isHealthy)
 			})
 			if i < 0 {
 				continue
 			}
 			v.countCheck(checkStalledLeader)
-			lasts := min(since.see(c, leadership{g.region, top.Term, top.Store}), up)
-			if lasts > StalledLeaderMax*v.Limits.Election {
+			elapsed := min(since.observe(c, leadership{g.region, top.Term, top.Store}), up)
+			if elapsed > StalledLeaderMax*v.Limits.Election {
 				v.fail(checkStalledLeader,
-					eventAt(v.before(lasts), "the disk of store %d, which leads region %d, stalled", top.Store, g.region),
+					eventAt(v.timeAgo(elapsed), "the disk of store %d, which leads region %d, stalled", top.Store, g.region),
 					v.eventNow("it is still leader and cannot write; store %d could be elected", g.peers[i].Store))
 			}
 		}

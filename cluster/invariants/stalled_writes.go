@@ -11,7 +11,7 @@ import (
 	"ordeal/world"
 )
 
-var checkStalledWrites = property("region makes no progress on writes",
+var checkStalledWrites = newCheck("region makes no progress on writes",
 	"A region promptly accepts writes whenever a majority of its voters can reach each other.")
 
 const (
@@ -35,24 +35,24 @@ func watchStalledWrites(v *Observer) {
 		why            string
 	}
 	all := map[uint64]wanted{}
-	v.WriteAnswered.On(func(e event.WriteAnswered) {
-		if e.Refused == nil {
+	v.WriteReplied.On(func(e event.WriteReplied) {
+		if e.RegionError == nil {
 			delete(all, e.Region)
-		} else if e.Refused.GetServerIsBusy() != nil { // other errors mean that the client chose the wrong store
+		} else if e.RegionError.GetServerIsBusy() != nil { // other errors mean that the client chose the wrong store
 			w, known := all[e.Region]
 			if !known {
 				w.since = v.clock()
 			}
-			w.refused, w.why = v.clock(), e.Refused.GetMessage()
+			w.refused, w.why = v.clock(), e.RegionError.GetMessage()
 			all[e.Region] = w
 		}
 	})
 	v.polled.On(func(c *pollState) {
 		next := map[uint64]wanted{}
 		for _, g := range c.groups {
-			leader, able := c.writable(g)
+			leader, able := c.isWritable(g)
 			w, known := all[g.region]
-			if !able || leader.Waiting == 0 && (w.refused == 0 || c.at.Sub(w.refused) > retryWindow) {
+			if !able || leader.PendingWrites == 0 && (w.refused == 0 || c.at.Sub(w.refused) > retryWindow) {
 				continue // unavailable, or no writes are wanted
 			}
 			if !known {
@@ -60,16 +60,16 @@ func watchStalledWrites(v *Observer) {
 			}
 			next[g.region] = w
 			v.countCheck(checkStalledWrites)
-			if lasts := c.at.Sub(w.since); lasts > stalledWritesMax*v.Limits.Election {
-				v.fail(checkStalledWrites, eventAt(v.before(lasts), "region %d had pending writes and a connected majority", g.region),
-					v.eventNow("it has committed none since: %s", whyStalled(leader, w.why)))
+			if elapsed := c.at.Sub(w.since); elapsed > stalledWritesMax*v.Limits.Election {
+				v.fail(checkStalledWrites, eventAt(v.timeAgo(elapsed), "region %d had pending writes and a connected majority", g.region),
+					v.eventNow("it has committed none since: %s", stallReason(leader, w.why)))
 			}
 		}
 		all = next
 	})
 }
 
-func whyStalled(leader event.Peer, refusal string) string {
+func stallReason(leader event.Peer, refusal string) string {
 	now := "it has no leader"
 	if leader.Leader {
 		now = fmt.Sprintf("its leader is on store %d", leader.Store)
@@ -77,22 +77,22 @@ func whyStalled(leader event.Peer, refusal string) string {
 	return now + "; " + cmp.Or(refusal, "writes are pending there")
 }
 
-// writable reports whether a region should be able to commit writes, and returns its leader, if
+// isWritable reports whether a region should be able to commit writes, and returns its leader, if
 // any. That requires a healthy majority of voters that follows the leader or could elect one. It
 // returns false while links lose messages, while the region is frozen for a merge, and while the
 // leader's disk is nearly full, because such a leader rejects writes but does not step down.
-func (c *pollState) writable(g group) (leader event.Peer, able bool) {
-	if !c.LinksHealthy() || slices.ContainsFunc(g.peers, func(p event.Peer) bool { return p.Merging }) {
+func (ps *pollState) isWritable(g group) (leader event.Peer, able bool) {
+	if !ps.LinksHealthy() || slices.ContainsFunc(g.peers, func(p event.Peer) bool { return p.Merging }) {
 		return leader, false
 	}
-	if leader, able = c.working(g); able {
-		return leader, !c.Machine(leader.Store).DiskLow
+	if leader, able = ps.availableLeader(g); able {
+		return leader, !ps.Machine(leader.Store).DiskLow
 	}
 	return event.Peer{}, slices.ContainsFunc(g.peers, func(p event.Peer) bool {
-		return c.wouldWin(p, g.peers, func(q event.Peer, m *metapb.Peer) bool {
+		return ps.wouldWin(p, g.peers, func(q event.Peer, m *metapb.Peer) bool {
 			// A peer that needs a snapshot can vote but cannot acknowledge entries yet.
-			return c.Machine(q.Store).Healthy && c.mayVote(q, m) && q.Last >= p.Truncated &&
-				c.roundTrip(p.Store, q.Store, g.region, event.MessageLog)
+			return ps.Machine(q.Store).Healthy && ps.mayVote(q, m) && q.Last >= p.Truncated &&
+				ps.canRoundTrip(p.Store, q.Store, g.region, event.MessageLog)
 		})
 	})
 }

@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkTombstone = property("destroyed peer recreated",
+var checkTombstone = newCheck("destroyed peer recreated",
 	"A destroyed peer is never recreated, even by delayed messages.")
 
 func watchTombstones(v *Observer) {
@@ -17,7 +17,7 @@ func watchTombstones(v *Observer) {
 		}
 		v.countCheck(checkTombstone)
 		if e.Peer <= dead {
-			v.fail(checkTombstone, earlier("store %d destroyed peer %d of region %d", e.Store, dead, e.Region),
+			v.fail(checkTombstone, untimedEvent("store %d destroyed peer %d of region %d", e.Store, dead, e.Region),
 				v.eventNow("it created peer %d of that region, whose ID is not higher", e.Peer))
 		}
 	})

@@ -14,18 +14,18 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 )
 
-var checkOneOutcome = property("transaction with two outcomes",
+var checkOneOutcome = newCheck("transaction with two outcomes",
 	"A transaction has the same outcome on all of its keys: committed at one timestamp, or rolled back.")
 
-var checkPassedLock = property("commit below a read that bypassed its lock",
+var checkBypassedLock = newCheck("commit below a read that bypassed its lock",
 	"A transaction commits above the timestamp of every read that bypassed its lock.")
 
-// endsMax is the number of recent transactions that are remembered.
-const endsMax = 1 << 12
+// txnOutcomesMax is the number of recent transactions that are remembered.
+const txnOutcomesMax = 1 << 12
 
-// endOf reports whether a command ended a transaction or found it ended, and returns its start and
+// txnOutcome reports whether a command ended a transaction or found it ended, and returns its start and
 // commit timestamps. The commit timestamp is 0 for a rollback.
-func endOf(call, response proto.Message) (start, commit uint64, ended bool) {
+func txnOutcome(call, response proto.Message) (start, commit uint64, ended bool) {
 	switch r := call.(type) {
 	case *kvrpcpb.CommitRequest:
 		// A delayed request changes nothing, and its response has the timestamp of the actual
@@ -37,20 +37,20 @@ func endOf(call, response proto.Message) (start, commit uint64, ended bool) {
 	case *kvrpcpb.ResolveLockRequest:
 		return r.GetStartVersion(), r.GetCommitVersion(), true
 	case *kvrpcpb.CheckTxnStatusRequest:
-		is := response.(*kvrpcpb.CheckTxnStatusResponse)
-		open := is.GetError() != nil || is.GetLockTtl() > 0 || is.GetAction() == kvrpcpb.Action_LockNotExistDoNothing ||
-			is.GetAction() == kvrpcpb.Action_TTLExpirePessimisticRollback
-		return r.GetLockTs(), is.GetCommitVersion(), !open
+		status := response.(*kvrpcpb.CheckTxnStatusResponse)
+		open := status.GetError() != nil || status.GetLockTtl() > 0 || status.GetAction() == kvrpcpb.Action_LockNotExistDoNothing ||
+			status.GetAction() == kvrpcpb.Action_TTLExpirePessimisticRollback
+		return r.GetLockTs(), status.GetCommitVersion(), !open
 	}
 	return 0, 0, false
 }
 
-// passes returns the timestamp of a read that was allowed to bypass the lock of a live transaction,
+// bypassingReadTS returns the timestamp of a read that was allowed to bypass the lock of a live transaction,
 // or 0.
-func passes(call, response proto.Message) uint64 {
+func bypassingReadTS(call, response proto.Message) uint64 {
 	req, _ := call.(*kvrpcpb.CheckTxnStatusRequest)
-	is, _ := response.(*kvrpcpb.CheckTxnStatusResponse)
-	if is.GetAction() != kvrpcpb.Action_MinCommitTSPushed || req.GetCallerStartTs() == math.MaxUint64 {
+	status, _ := response.(*kvrpcpb.CheckTxnStatusResponse)
+	if status.GetAction() != kvrpcpb.Action_MinCommitTSPushed || req.GetCallerStartTs() == math.MaxUint64 {
 		return 0 // a read of the latest version accepts any commit timestamp
 	}
 	return req.GetCallerStartTs()
@@ -89,15 +89,15 @@ func watchTransactions(v *Observer) {
 		return fmt.Sprintf("entry %d of region %d, %s, %s", e.index, e.region, e.by, what)
 	}
 	v.TxnApplied.On(func(e event.TxnApplied) {
-		start, commit, ended := endOf(e.Call, e.Answer)
-		if reader := passes(e.Call, e.Answer); reader != 0 {
-			passed.put(start, reader, endsMax, v.clock())
+		start, commit, ended := txnOutcome(e.Request, e.Response)
+		if reader := bypassingReadTS(e.Request, e.Response); reader != 0 {
+			passed.put(start, reader, txnOutcomesMax, v.clock())
 			if i, known := passed.find(start); known {
-				passed.value[i] = max(passed.value[i], reader)
+				passed.values[i] = max(passed.values[i], reader)
 			}
 		}
-		if i, known := ends.find(primaryPrewritten(e.Call, e.Answer)); known {
-			if was := &ends.value[i]; was.commit == 0 && was.region == e.Region && was.index < e.Index {
+		if i, known := ends.find(primaryPrewritten(e.Request, e.Response)); known {
+			if was := &ends.values[i]; was.commit == 0 && was.region == e.Region && was.index < e.Index {
 				was.prewritten = e.Index
 			}
 		}
@@ -105,16 +105,16 @@ func watchTransactions(v *Observer) {
 			return // a transaction whose record was collected is rolled back with no effect
 		}
 		if i, known := passed.find(start); known && commit != 0 {
-			v.countCheck(checkPassedLock)
-			if reader := passed.value[i]; commit <= reader {
-				v.fail(checkPassedLock,
-					eventAt(passed.since[i], "a read at timestamp %d bypassed a lock of transaction %d, which promised to commit later", reader, start),
+			v.countCheck(checkBypassedLock)
+			if reader := passed.values[i]; commit <= reader {
+				v.fail(checkBypassedLock,
+					eventAt(passed.insertedAt[i], "a read at timestamp %d bypassed a lock of transaction %d, which promised to commit later", reader, start),
 					v.eventNow("entry %d of region %d committed it at timestamp %d", e.Index, e.Region, commit))
 			}
 		}
 		v.countCheck(checkOneOutcome)
-		now := end{commit, e.Region, e.Index, strings.TrimPrefix(fmt.Sprintf("%T", e.Call), "*kvrpcpb."), 0}
-		if first, at := ends.put(start, now, endsMax, v.clock()); first.commit != commit {
+		now := end{commit, e.Region, e.Index, strings.TrimPrefix(fmt.Sprintf("%T", e.Request), "*kvrpcpb."), 0}
+		if first, at := ends.put(start, now, txnOutcomesMax, v.clock()); first.commit != commit {
 			v.fail(checkOneOutcome,
 				eventAt(at, "transaction %d: %s", start, describe(first)), v.eventNow("%s", describe(now)))
 		}

@@ -6,7 +6,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkElected = property("leader's votes not durable on a majority",
+var checkElected = newCheck("leader's votes not durable on a majority",
 	"A voter persists its vote before sending it to the candidate.")
 
 // voteRecord is a peer's vote in a term (0 for none) and the engine commit that writes it to disk.
@@ -41,31 +41,31 @@ func watchVotes(v *Observer) {
 // checkVotes checks that the votes for a new leader are durable on a majority. A voter that loses
 // its vote in a crash could elect a second leader in the same term. A voter that has persisted a
 // later term cannot, so it counts as durable, as does a store that has lost its disk.
-func (v *Observer) checkVotes(e event.Elected) {
-	r, own := v.region(e.Region), uint64(0)
-	for _, b := range v.peer(e.Store, e.Region).votes {
+func (ob *Observer) checkVotes(e event.Elected) {
+	r, own := ob.region(e.Region), uint64(0)
+	for _, b := range ob.peer(e.Store, e.Region).votes {
 		if b.term == e.Term {
 			own = b.vote
 		}
 	}
-	if v.commits == nil || len(r.members.at) == 0 || own == 0 {
+	if ob.commits == nil || len(r.members.keys) == 0 || own == 0 {
 		return
 	}
-	v.countCheck(checkElected)
+	ob.countCheck(checkElected)
 	need, have := r.majority(), 0
 	for _, p := range r.peers {
-		made, durable := v.commits(p.store)
+		made, durable := ob.commits(p.store)
 		voted := func(b voteRecord) bool {
 			return b.commit <= durable && (b.term > e.Term || b.term == e.Term && b.vote == own)
 		}
-		if made == 0 || p.state.log.kept == diskGone.kept || slices.ContainsFunc(p.state.votes, voted) {
+		if made == 0 || p.state.log.durableIndex == lostDiskLog.durableIndex || slices.ContainsFunc(p.state.votes, voted) {
 			have++
 		}
 	}
 	if have < need {
-		v.fail(checkElected,
-			earlier("voters of region %d granted their votes to store %d in term %d", e.Region, e.Store, e.Term),
-			v.eventNow("it became leader with only %d of these votes synced: a crash could allow "+
+		ob.fail(checkElected,
+			untimedEvent("voters of region %d granted their votes to store %d in term %d", e.Region, e.Store, e.Term),
+			ob.eventNow("it became leader with only %d of these votes synced: a crash could allow "+
 				"a second leader", have))
 	}
 }

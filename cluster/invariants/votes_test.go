@@ -14,7 +14,7 @@ func TestVotes(t *testing.T) {
 		{"one of two votes is not durable", checkElected, func(v *Observer) {
 			durable := map[world.NodeID]uint64{1: 5, 2: 4, 3: 5}
 			v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return 4, durable[s] })
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2, 3))})
+			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2, 3))})
 			v.HardState.Publish(event.HardState{Store: 1, Region: 7, Term: 5, Vote: 1, Commit: 9})
 			v.HardState.Publish(event.HardState{Store: 2, Region: 7, Term: 5, Vote: 1, Commit: 9})
 			v.HardState.Publish(event.HardState{Store: 3, Region: 7, Term: 5, Vote: 3, Commit: 9})
@@ -22,7 +22,7 @@ func TestVotes(t *testing.T) {
 		}},
 		{"vote lost in a crash", checkElected, func(v *Observer) {
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, 4 })
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2, 3))})
+			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2, 3))})
 			v.HardState.Publish(event.HardState{Store: 2, Region: 7, Term: 5, Vote: 1, Commit: 9})
 			v.Started.Publish(event.Started{Store: 2, Region: regionOf(7), Applied: 9, Term: 4, Vote: 1, Commit: 9})
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 5, 5 })
@@ -32,7 +32,7 @@ func TestVotes(t *testing.T) {
 		{"durable votes, including destroyed peers and lost disks", nil, func(v *Observer) {
 			durable := uint64(5)
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, durable })
-			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2, 3))})
+			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, newVoters(1, 2, 3))})
 			v.HardState.Publish(event.HardState{Store: 1, Region: 7, Term: 5, Vote: 1, Commit: 9})
 			v.HardState.Publish(event.HardState{Store: 2, Region: 7, Term: 5, Vote: 1, Commit: 9})
 			v.HardState.Publish(event.HardState{Store: 2, Region: 7, Term: 6, Commit: 9})

@@ -52,29 +52,29 @@ func (j *Journal) write(node string, region uint64, event, format string, args .
 	j.log(nodelog.Line{At: j.now(), Node: node, Region: region, Event: event, Text: fmt.Sprintf(format, args...)})
 }
 
-// rememberMax bounds the size of each map, because a long-running cluster sees an unbounded number
+// mapSizeMax bounds the size of each map, because a long-running cluster sees an unbounded number
 // of regions.
-const rememberMax = 1 << 16
+const mapSizeMax = 1 << 16
 
-// remember stores a value in known, clearing the map first if it is full. A line may then be logged
+// putBounded stores a value in known, clearing the map first if it is full. A line may then be logged
 // twice.
-func remember[K comparable, V any](known map[K]V, key K, value V) {
-	if _, old := known[key]; !old && len(known) == rememberMax {
+func putBounded[K comparable, V any](known map[K]V, key K, value V) {
+	if _, old := known[key]; !old && len(known) == mapSizeMax {
 		clear(known)
 	}
 	known[key] = value
 }
 
-// stateEvery is the minimum interval between lines for the same state and region.
-const stateEvery = world.Time(1e9)
+// stateLogInterval is the minimum interval between lines for the same state and region.
+const stateLogInterval = world.Time(1e9)
 
-// state logs that a node reached a coverage state, with the state's description.
-func (j *Journal) state(node, name, about string, region, other uint64) {
+// logState logs that a node reached a coverage state, with the state's description.
+func (j *Journal) logState(node, name, about string, region, other uint64) {
 	key := stateKey{node, name, region, other}
-	if last, before := j.lastLogged[key]; before && j.now() < last+stateEvery {
+	if last, before := j.lastLogged[key]; before && j.now() < last+stateLogInterval {
 		return
 	}
-	remember(j.lastLogged, key, j.now())
+	putBounded(j.lastLogged, key, j.now())
 	if other != 0 {
 		about += fmt.Sprintf("; other region=%d", other)
 	}

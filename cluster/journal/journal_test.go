@@ -21,8 +21,8 @@ func listen(j *Journal) (*event.Bus, *pd.Events) {
 	return stores, pds
 }
 
-// recorded returns a journal and the lines that it has written.
-func recorded(now func() world.Time) (*Journal, *[]nodelog.Line) {
+// newRecordingJournal returns a journal and the lines that it has written.
+func newRecordingJournal(now func() world.Time) (*Journal, *[]nodelog.Line) {
 	var lines []nodelog.Line
 	return New(now, func(l nodelog.Line) { lines = append(lines, l) }), &lines
 }
@@ -30,7 +30,7 @@ func recorded(now func() world.Time) (*Journal, *[]nodelog.Line) {
 func TestJournalWritesLines(t *testing.T) {
 	t.Parallel()
 	now := world.Time(0)
-	j, written := recorded(func() world.Time { return now })
+	j, written := newRecordingJournal(func() world.Time { return now })
 	l, _ := listen(j)
 	for term := range uint64(5) {
 		now = world.Time(term) * world.Time(time.Second)
@@ -53,10 +53,10 @@ func TestJournalWritesLines(t *testing.T) {
 func TestJournalDeduplicates(t *testing.T) {
 	t.Parallel()
 	now := world.Time(0)
-	j, written := recorded(func() world.Time { return now })
+	j, written := newRecordingJournal(func() world.Time { return now })
 	s, d := listen(j)
 	r := &metapb.Region{Id: 7, RegionEpoch: &metapb.RegionEpoch{Version: 3, ConfVer: 2}}
-	for ; now < 2*stateEvery; now += stateEvery / 10 {
+	for ; now < 2*stateLogInterval; now += stateLogInterval / 10 {
 		s.Reached.Publish(event.Reached{Store: 1, State: "store-full", Region: 7})
 		d.RegionHeartbeat.Publish(event.RegionReported{Store: 1, Region: r})
 	}
@@ -69,7 +69,7 @@ func TestJournalDeduplicates(t *testing.T) {
 
 func TestJournalLogsProposals(t *testing.T) {
 	t.Parallel()
-	j, written := recorded(func() world.Time { return 0 })
+	j, written := newRecordingJournal(func() world.Time { return 0 })
 	split := &ordealpb.SplitCommand{Regions: []*ordealpb.NewRegion{
 		{SplitKey: []byte("k1"), RegionId: 8}, {SplitKey: []byte("k2"), RegionId: 9},
 	}}
@@ -84,7 +84,7 @@ func TestJournalForgetsRegions(t *testing.T) {
 	t.Parallel()
 	j := New(func() world.Time { return 0 }, func(nodelog.Line) {})
 	s, d := listen(j)
-	for id := range uint64(rememberMax + 10) {
+	for id := range uint64(mapSizeMax + 10) {
 		s.Reached.Publish(event.Reached{Store: 1, State: "store-full", Region: id})
 		s.Campaigned.Publish(event.Campaigned{Store: 1, Region: id, Term: 5})
 		d.RegionHeartbeat.Publish(event.RegionReported{Store: 1, Region: &metapb.Region{Id: id, RegionEpoch: &metapb.RegionEpoch{Version: 1}}})

@@ -48,8 +48,8 @@ type adapter struct {
 	settled atomic.Bool
 }
 
-// pdMembersOf returns the number of PD members for a cluster with the given number of stores.
-func pdMembersOf(stores int) int {
+// pdMemberCount returns the number of PD members for a cluster with the given number of stores.
+func pdMemberCount(stores int) int {
 	if stores < 3 {
 		return 1
 	}
@@ -58,7 +58,7 @@ func pdMembersOf(stores int) int {
 
 // Helpers implements process.Helpers.
 func (*adapter) Helpers(stores int) (all []process.Helper) {
-	for i := range pdMembersOf(stores) {
+	for i := range pdMemberCount(stores) {
 		all = append(all, process.Helper{Name: fmt.Sprintf("pd%d", i+1), Role: nemesis.RolePD})
 	}
 	return all
@@ -148,15 +148,15 @@ func (a *adapter) cluster() *cluster.Remote {
 	return a.remote
 }
 
-// opMax bounds a client operation, including its retries.
-const opMax = 2 * time.Second
+// opTimeout bounds a client operation, including its retries.
+const opTimeout = 2 * time.Second
 
 // Client implements process.Native.
 func (a *adapter) Client(p world.Proc, _ int) workloads.KV {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	at := xslices.Map(a.pdMembers, func(n *process.Node) world.Addr { return world.Addr{Node: idOf(n)} })
-	c := kvclient.New(p, at, kvclient.Options{OpTimeout: opMax})
+	c := kvclient.New(p, at, kvclient.Options{OpTimeout: opTimeout})
 	if a.txn {
 		return cluster.NewTxnKV(c, p.Rand(), true, nil)
 	}
@@ -166,8 +166,8 @@ func (a *adapter) Client(p world.Proc, _ int) workloads.KV {
 // Isolation implements harness.Isolated.
 func (*adapter) Isolation() txn.Level { return txn.StrongSnapshotIsolation }
 
-// settleMax bounds one wait for the cluster to become quiescent.
-const settleMax = 300 * time.Millisecond
+// settleTimeout bounds one wait for the cluster to become quiescent.
+const settleTimeout = 300 * time.Millisecond
 
 // Ready implements process.Ready. At first it waits for the cluster to be quiescent and fully
 // replicated. A cluster is never quiescent while clients write, so later calls use the node's
@@ -182,7 +182,7 @@ func (a *adapter) Ready(ctx context.Context, n *process.Node) error {
 	if n.ID != 1 {
 		return nil // the check on node 1 covers the whole cluster
 	}
-	if why := a.cluster().WaitQuiescent(settleMax); why != "" {
+	if why := a.cluster().WaitQuiescent(settleTimeout); why != "" {
 		return errors.New(why)
 	}
 	a.settled.Store(true)

@@ -22,7 +22,7 @@ var _ interface {
 	nemesis.BatchSplits
 	nemesis.Merges
 	nemesis.PDMembers
-	nemesis.PDOrders
+	nemesis.PDOperators
 	nemesis.Evictions
 } = adminCommands{}
 
@@ -30,9 +30,9 @@ var _ interface {
 func (a *adapter) Capabilities() []any { return []any{adminCommands{a.cluster(), a}} }
 
 // PDLeader implements nemesis.PDMembers.
-func (o adminCommands) PDLeader() world.NodeID {
-	leader := o.Remote.PDLeader()
-	for _, n := range o.a.pdMembers {
+func (c adminCommands) PDLeader() world.NodeID {
+	leader := c.Remote.PDLeader()
+	for _, n := range c.a.pdMembers {
 		if idOf(n) == leader {
 			return world.NodeID(n.ID)
 		}
@@ -41,6 +41,6 @@ func (o adminCommands) PDLeader() world.NodeID {
 }
 
 // TransferPD implements nemesis.PDMembers.
-func (o adminCommands) TransferPD(p world.Proc, to world.NodeID) error {
-	return o.Remote.TransferPD(p, cluster.PDNode+to-world.NodeID(o.a.pdMembers[0].ID))
+func (c adminCommands) TransferPD(p world.Proc, to world.NodeID) error {
+	return c.Remote.TransferPD(p, cluster.PDNode+to-world.NodeID(c.a.pdMembers[0].ID))
 }

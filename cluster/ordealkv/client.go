@@ -24,9 +24,9 @@ func (a *adapter) Dial(context.Context, *process.Node) (process.Client, error) {
 	return rawClient{c}, err
 }
 
-// outcome translates an error of package client. Every error except ErrUnknown means that the
+// translateError translates an error of package client. Every error except ErrUnknown means that the
 // operation had no effect.
-func outcome(err error) error {
+func translateError(err error) error {
 	if err == nil || errors.Is(err, client.ErrUnknown) {
 		return err
 	}
@@ -41,20 +41,20 @@ type rawClient struct{ c *client.Client }
 
 func (r rawClient) Get(ctx context.Context, key string) (workloads.Value, error) {
 	value, found, err := r.c.Get(ctx, []byte(key))
-	return valueOf(client.Value{Value: value, Found: found}), outcome(err)
+	return valueOf(client.Value{Value: value, Found: found}), translateError(err)
 }
 
 func (r rawClient) Put(ctx context.Context, key, value string) error {
-	return outcome(r.c.Put(ctx, []byte(key), []byte(value)))
+	return translateError(r.c.Put(ctx, []byte(key), []byte(value)))
 }
 
 func (r rawClient) Delete(ctx context.Context, key string) error {
-	return outcome(r.c.Delete(ctx, []byte(key)))
+	return translateError(r.c.Delete(ctx, []byte(key)))
 }
 
 func (r rawClient) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
 	swapped, seen, err := r.c.CompareAndSwap(ctx, []byte(key), client.Value{Value: []byte(old.Value), Found: old.Found}, []byte(value))
-	return workloads.Swap{Swapped: swapped, Seen: new(valueOf(seen))}, outcome(err)
+	return workloads.Swap{Swapped: swapped, Seen: new(valueOf(seen))}, translateError(err)
 }
 
 func (r rawClient) Close() { _ = r.c.Close() } // only closes connections
@@ -77,7 +77,7 @@ func (t txnClient) Transact(ctx context.Context, keys []string, change func([]wo
 		}
 		return writes
 	})
-	return seen, outcome(err)
+	return seen, translateError(err)
 }
 
 func (t txnClient) Get(ctx context.Context, key string) (workloads.Value, error) {

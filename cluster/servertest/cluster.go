@@ -21,46 +21,46 @@ import (
 type Cluster struct {
 	*cluster.Real
 	// PDs and Stores hold the client addresses of the nodes.
-	PDs    []string
-	Stores map[world.NodeID]string
-	lines  []*breakable
+	PDs       []string
+	Stores    map[world.NodeID]string
+	listeners []*trackingListener
 }
 
 // Break closes all client connections, including those with requests in flight.
 func (c *Cluster) Break() {
-	for _, l := range c.lines {
+	for _, l := range c.listeners {
 		l.closeAll()
 	}
 }
 
-// breakable is a listener that tracks the connections that it has accepted.
-type breakable struct {
+// trackingListener is a listener that tracks the connections that it has accepted.
+type trackingListener struct {
 	net.Listener
 	mu    sync.Mutex
 	conns []net.Conn
 }
 
-func (b *breakable) Accept() (net.Conn, error) {
-	c, err := b.Listener.Accept()
+func (l *trackingListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
 	if err == nil {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		b.conns = append(b.conns, c)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.conns = append(l.conns, c)
 	}
 	return c, err
 }
 
-func (b *breakable) closeAll() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, c := range b.conns {
+func (l *trackingListener) closeAll() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range l.conns {
 		_ = c.Close() // it may be closed already
 	}
-	b.conns = nil
+	l.conns = nil
 }
 
-// readyMax bounds the wait for a cluster to become quiescent on a busy machine.
-const readyMax = 30 * time.Second
+// readyTimeout bounds the wait for a cluster to become quiescent on a busy machine.
+const readyTimeout = 30 * time.Second
 
 // Start starts a cluster that is stopped when the test ends. If change is not nil, it can modify
 // each server's configuration.
@@ -84,8 +84,8 @@ func start(t testing.TB, cfg cluster.Config, change func(*server.Config)) *Clust
 	for _, id := range []world.NodeID{1, 2, 3, cluster.PDNode} {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
-		line := &breakable{Listener: ln}
-		listeners[id], c.lines = line, append(c.lines, line)
+		line := &trackingListener{Listener: ln}
+		listeners[id], c.listeners = line, append(c.listeners, line)
 		if id < cluster.PDNode {
 			c.Stores[id] = ln.Addr().String()
 		} else {
@@ -115,6 +115,6 @@ func start(t testing.TB, cfg cluster.Config, change func(*server.Config)) *Clust
 			require.NoError(t, <-served)
 		})
 	}
-	require.Empty(t, c.WaitQuiescent(readyMax))
+	require.Empty(t, c.WaitQuiescent(readyTimeout))
 	return c
 }

@@ -51,14 +51,14 @@ type App struct {
 	// These maps are keyed by node and never iterated.
 	conns      map[world.NodeID]*conn
 	idle       map[world.NodeID][]*worker
-	timestamps map[world.NodeID]*timestamps
+	timestamps map[world.NodeID]*timestampBatcher
 }
 
 // New returns an application on the given node, with no clients yet. The seed determines its
 // latencies and faults.
 func New(w *sim.World, node world.NodeID, seed uint64, cfg Config) *App {
 	return &App{w: w, cfg: cfg, node: node, rand: rand.New(rand.NewPCG(seed, uint64(node))),
-		conns: map[world.NodeID]*conn{}, idle: map[world.NodeID][]*worker{}, timestamps: map[world.NodeID]*timestamps{}}
+		conns: map[world.NodeID]*conn{}, idle: map[world.NodeID][]*worker{}, timestamps: map[world.NodeID]*timestampBatcher{}}
 }
 
 // shouldInject reports whether to inject a fault that occurs with probability 1/every.
@@ -66,7 +66,9 @@ func (a *App) shouldInject(every int) bool {
 	return every > 0 && !a.cfg.Healed() && a.rand.IntN(every) == 0
 }
 
-func (a *App) upTo(d time.Duration) time.Duration { return time.Duration(a.rand.Int64N(int64(d) + 1)) }
+func (a *App) randDuration(d time.Duration) time.Duration {
+	return time.Duration(a.rand.Int64N(int64(d) + 1))
+}
 
 // Caller returns the kvclient.Caller for a client that runs in p.
 func (a *App) Caller(p world.Proc) kvclient.Caller { return &caller{kvclient.ProcCaller(p), a} }
@@ -81,7 +83,7 @@ type caller struct {
 func (a *App) connect(to world.NodeID, timeout time.Duration) (*conn, time.Duration, error) {
 	if a.conns[to] == nil {
 		took := min(a.latency()+a.latency(), timeout)
-		if !a.reaches(to) {
+		if !a.canReach(to) {
 			took = timeout
 		}
 		a.w.Current().Sleep(took)
@@ -95,8 +97,8 @@ func (a *App) connect(to world.NodeID, timeout time.Duration) (*conn, time.Durat
 	return a.conns[to], timeout, nil
 }
 
-// pending is a call that a client is waiting for.
-type pending struct {
+// pendingCall is a call that a client is waiting for.
+type pendingCall struct {
 	w    *sim.World
 	proc world.Proc
 	done bool
@@ -105,10 +107,10 @@ type pending struct {
 	err     error
 }
 
-func (a *App) newPending() *pending { return &pending{w: a.w, proc: a.w.Current()} }
+func (a *App) newPending() *pendingCall { return &pendingCall{w: a.w, proc: a.w.Current()} }
 
 // Complete implements multiplex.Caller.
-func (p *pending) Complete(resp proto.Message, err error) {
+func (p *pendingCall) Complete(resp proto.Message, err error) {
 	if !p.done {
 		p.batched, p.err, p.done = resp, err, true
 		p.w.Wake(p.proc)
@@ -116,7 +118,7 @@ func (p *pending) Complete(resp proto.Message, err error) {
 }
 
 // wait returns the error of the call, or world.ErrTimeout.
-func (p *pending) wait(timeout time.Duration) error {
+func (p *pendingCall) wait(timeout time.Duration) error {
 	if !p.done {
 		p.w.Park(timeout)
 	}
@@ -131,7 +133,7 @@ func (c *caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 	if err != nil {
 		return nil, err
 	}
-	if multiplex.Unary(call) {
+	if multiplex.IsUnary(call) {
 		body := wire.KindOf(call).Response.New().Interface()
 		err := conn.invoke(call, body, timeout, func(got proto.Message, then func(proto.Message, error)) {
 			conn.store.Start(conn.ctx, got.(wire.Call), func(resp proto.Message) { then(resp, nil) })
@@ -145,7 +147,7 @@ func (c *caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 	}
 	conn.up.notify()
 	c.app.w.Park(timeout)
-	conn.calls.GiveUp(id)
+	conn.calls.Abandon(id)
 	return multiplex.Result(call, p.batched), p.err
 }
 

@@ -24,7 +24,7 @@ type conn struct {
 
 	// Client side.
 	calls multiplex.Calls
-	unary []*pending
+	unary []*pendingCall
 
 	// Server side, tied to one incarnation of the node.
 	incarnation uint64
@@ -42,9 +42,9 @@ type conn struct {
 }
 
 var (
-	errBroken  = errors.New("stream broken")
-	errSilent  = errors.New("keepalive timed out")
-	errStopped = errors.New("server stopped")
+	errBroken    = errors.New("stream broken")
+	errKeepalive = errors.New("keepalive timed out")
+	errStopped   = errors.New("server stopped")
 )
 
 func newConn(a *App, node world.NodeID) *conn {
@@ -88,7 +88,7 @@ func (c *conn) sendResponses() {
 }
 
 // invoke makes a unary call, which serve executes on the server side.
-func (c *conn) invoke(call, answer proto.Message, timeout time.Duration, serve func(proto.Message, func(proto.Message, error))) error {
+func (c *conn) invoke(call, response proto.Message, timeout time.Duration, serve func(proto.Message, func(proto.Message, error))) error {
 	p, sent, got := c.app.newPending(), wire.Marshal(call), call.ProtoReflect().New().Interface()
 	var reply []byte
 	c.unary = append(c.unary, p)
@@ -100,40 +100,40 @@ func (c *conn) invoke(call, answer proto.Message, timeout time.Duration, serve f
 		})
 	})
 	err := p.wait(timeout)
-	c.unary = slices.DeleteFunc(c.unary, func(o *pending) bool { return o == p })
+	c.unary = slices.DeleteFunc(c.unary, func(o *pendingCall) bool { return o == p })
 	if err == nil {
-		must(proto.Unmarshal(reply, answer))
+		must(proto.Unmarshal(reply, response))
 	}
 	return err
 }
 
 func (c *conn) toServer(read func()) {
 	c.up.send(func() {
-		if c.serves() && !c.stopping {
+		if c.isServing() && !c.stopping {
 			read()
 		}
 	})
-	c.mayBreak()
+	c.maybeBreak()
 }
 
 func (c *conn) toClient(read func()) {
-	if c.serves() {
+	if c.isServing() {
 		c.down.send(read)
-		c.mayBreak()
+		c.maybeBreak()
 	}
 }
 
-// serves reports whether the server side is still alive.
-func (c *conn) serves() bool {
+// isServing reports whether the server side is still alive.
+func (c *conn) isServing() bool {
 	if c.app.w.Incarnation(c.node) != c.incarnation {
 		c.endServer(errBroken)
 	}
 	return c.ctx.Err() == nil
 }
 
-// mayBreak randomly closes one end of the connection. Messages already in flight to the other end
+// maybeBreak randomly closes one end of the connection. Messages already in flight to the other end
 // are still delivered.
-func (c *conn) mayBreak() {
+func (c *conn) maybeBreak() {
 	if !c.app.shouldInject(c.app.cfg.Faults.BreakEvery) {
 		return
 	}

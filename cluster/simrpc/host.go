@@ -75,14 +75,14 @@ func (h host) CallPD(ctx context.Context, req *ordealpb.PDRequest, timeout time.
 	var resp *ordealpb.PDResponse
 	h.Go(func() {
 		var err error
-		resp, err = h.askLeader(ctx, req)
+		resp, err = h.callPDLeader(ctx, req)
 		p.Complete(nil, err)
 	})
 	err := p.wait(timeout)
 	return resp, err
 }
 
-func (c *conn) askLeader(ctx context.Context, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
+func (c *conn) callPDLeader(ctx context.Context, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
 	resp, at, err := tikvrpc.CallLeader(ctx, c.app.w.Current(), c.pdLeader, c.app.cfg.PD, req)
 	if err == nil {
 		c.pdLeader = at

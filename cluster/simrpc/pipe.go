@@ -14,16 +14,16 @@ const (
 	lingerMax = 400 * time.Microsecond
 	// windowMax is the number of unread messages at which the sender of a stream blocks.
 	windowMax = 2
-	// resendEvery is the retransmission interval while a link is cut, and keepaliveTimeout is the
+	// resendInterval is the retransmission interval while a link is cut, and keepaliveTimeout is the
 	// time after which the connection fails.
-	resendEvery, silenceMax = 40 * time.Millisecond, 3 * time.Second
+	resendInterval, keepaliveTimeout = 40 * time.Millisecond, 3 * time.Second
 )
 
-func (a *App) latency() time.Duration { return latencyMin + a.upTo(latencyMax-latencyMin) }
+func (a *App) latency() time.Duration { return latencyMin + a.randDuration(latencyMax-latencyMin) }
 
-// reaches reports whether messages can pass between the application and node n. TCP needs both
+// canReach reports whether messages can pass between the application and node n. TCP needs both
 // directions.
-func (a *App) reaches(n world.NodeID) bool {
+func (a *App) canReach(n world.NodeID) bool {
 	return a.w.Delivers(a.node, n) && a.w.Delivers(n, a.node) && !a.w.Paused(n)
 }
 
@@ -33,8 +33,8 @@ type pipe struct {
 	unread []message
 	// fill sends the stream's pending data. The flags record whether there is such data, and
 	// whether a call of fill is scheduled.
-	fill            func()
-	wanted, planned bool
+	fill                   func()
+	hasData, fillScheduled bool
 }
 
 type message struct {
@@ -44,12 +44,12 @@ type message struct {
 
 // notify schedules a call of fill, or defers it until the window has space.
 func (p *pipe) notify() {
-	if p.wanted = true; p.planned || len(p.unread) >= windowMax {
+	if p.hasData = true; p.fillScheduled || len(p.unread) >= windowMax {
 		return
 	}
-	p.planned = true
-	p.conn.app.w.After(p.conn.app.upTo(lingerMax), func() {
-		p.wanted, p.planned = false, false
+	p.fillScheduled = true
+	p.conn.app.w.After(p.conn.app.randDuration(lingerMax), func() {
+		p.hasData, p.fillScheduled = false, false
 		p.fill()
 	})
 }
@@ -59,7 +59,7 @@ func (p *pipe) send(read func()) {
 	a := p.conn.app
 	takes := a.latency()
 	if a.shouldInject(a.cfg.Faults.SlowEvery) {
-		takes += a.upTo(a.cfg.Faults.SlowMax)
+		takes += a.randDuration(a.cfg.Faults.SlowMax)
 	}
 	if p.unread = append(p.unread, message{a.w.Now().Add(takes), read}); len(p.unread) == 1 {
 		a.w.After(takes, p.deliver)
@@ -69,20 +69,20 @@ func (p *pipe) send(read func()) {
 // deliver delivers the first unread message. A call is scheduled whenever the pipe is not empty.
 func (p *pipe) deliver() {
 	c, w, first := p.conn, p.conn.app.w, p.unread[0]
-	if !c.app.reaches(c.node) {
-		if w.Now().Sub(first.due) < silenceMax {
-			w.After(resendEvery, p.deliver)
+	if !c.app.canReach(c.node) {
+		if w.Now().Sub(first.due) < keepaliveTimeout {
+			w.After(resendInterval, p.deliver)
 			return
 		}
 		c.cancel()
-		c.endClient(errSilent)
+		c.endClient(errKeepalive)
 		p.unread = nil
 		return
 	}
 	if p.unread = p.unread[1:]; len(p.unread) > 0 {
 		w.After(p.unread[0].due.Sub(w.Now()), p.deliver)
 	}
-	if first.read(); p.wanted {
+	if first.read(); p.hasData {
 		p.notify()
 	}
 }

@@ -11,13 +11,13 @@ import (
 	"ordeal/world"
 )
 
-// roundMax bounds one timestamp request, as in package client.
-const roundMax = 2 * time.Second
+// roundTimeout bounds one timestamp request, as in package client.
+const roundTimeout = 2 * time.Second
 
-// timestamps batches the timestamp requests to one PD member into sequential rounds.
-type timestamps struct {
-	multiplex.Timestamps[[]*pending]
-	asking bool
+// timestampBatcher batches the timestamp requests to one PD member into sequential rounds.
+type timestampBatcher struct {
+	multiplex.Timestamps[[]*pendingCall]
+	inFlight bool
 }
 
 // CallPD sends timestamp requests over the application's connections, and other requests directly
@@ -28,12 +28,12 @@ func (c *caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 	}
 	a := c.app
 	if a.timestamps[to.Node] == nil {
-		a.timestamps[to.Node] = &timestamps{}
+		a.timestamps[to.Node] = &timestampBatcher{}
 	}
 	t, p := a.timestamps[to.Node], a.newPending()
 	r, before := t.Join()
-	if r.Waiting = append(r.Waiting, p); !t.asking {
-		t.asking = true
+	if r.Waiting = append(r.Waiting, p); !t.inFlight {
+		t.inFlight = true
 		a.spawn(a.node, func() { a.runRounds(to.Node, t) })
 	}
 	if err := p.wait(timeout); err != nil {
@@ -43,13 +43,13 @@ func (c *caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 	return &ordealpb.PDResponse{Body: &ordealpb.PDResponse_Tso{Tso: got}}, r.Share(before, got)
 }
 
-func (a *App) runRounds(member world.NodeID, t *timestamps) {
+func (a *App) runRounds(member world.NodeID, t *timestampBatcher) {
 	for {
 		r, req := t.Begin(&pdpb.RequestHeader{ClusterId: a.cfg.ClusterID})
-		if t.asking = r != nil; !t.asking {
+		if t.inFlight = r != nil; !t.inFlight {
 			return
 		}
-		conn, timeout, err := a.connect(member, roundMax)
+		conn, timeout, err := a.connect(member, roundTimeout)
 		if r.Err = err; err == nil {
 			r.Err = conn.invoke(req, &r.Resp, timeout, conn.serveTso)
 		}
@@ -62,7 +62,7 @@ func (a *App) runRounds(member world.NodeID, t *timestamps) {
 // serveTso forwards a timestamp request to the PD leader.
 func (c *conn) serveTso(call proto.Message, then func(proto.Message, error)) {
 	c.app.spawn(c.node, func() {
-		resp, err := c.askLeader(c.ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: call.(*pdpb.TsoRequest)}})
+		resp, err := c.callPDLeader(c.ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: call.(*pdpb.TsoRequest)}})
 		then(resp.GetTso(), err)
 	})
 }

@@ -7,14 +7,14 @@ import (
 	"ordeal/nemesis"
 )
 
-// awaited lists the coverage states that random conditional faults wait for, with the fault
+// awaitedStates lists the coverage states that random conditional faults wait for, with the fault
 // families that can cause them. In each state, an operation is in progress that a fault may break.
 // Handwritten schedules may name any declared state. A state that is listed twice is chosen twice
 // as often.
 //
 // PD reserves IDs and timestamps constantly, so a fault that waits for pd-promised always triggers,
 // and at a critical moment.
-var awaited = append(slices.Repeat([]nemesis.Awaited{{State: "pd-promised"}}, 8), []nemesis.Awaited{
+var awaitedStates = append(slices.Repeat([]nemesis.TriggerState{{State: "pd-promised"}}, 8), []nemesis.TriggerState{
 	{State: "merging", By: "merge"},
 	{State: "merging", By: "merge"},
 	{State: "merge-catches-up", By: "merge"},
@@ -58,7 +58,7 @@ func (r *run) checkConditions() error {
 		if !ok {
 			continue
 		}
-		if why := w.Cond.Unknown(r.cluster); why != "" {
+		if why := w.Cond.UnsupportedReason(r.cluster); why != "" {
 			return fmt.Errorf("schedule: %v: %s", e, why)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // TestAwaitedStatesAreDeclared checks that the states and fault families in awaited exist.
 func TestAwaitedStatesAreDeclared(t *testing.T) {
 	t.Parallel()
-	for _, a := range awaited {
+	for _, a := range awaitedStates {
 		require.True(t, slices.ContainsFunc(cluster.States(), func(s coverage.State) bool { return s.Name == a.State }), a.State)
 		known := a.By == "" || slices.ContainsFunc(nemesis.Families(), func(f nemesis.Family) bool { return f.Name == a.By })
 		require.True(t, known, a.By)

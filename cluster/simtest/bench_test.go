@@ -29,7 +29,7 @@ func BenchmarkLoad(b *testing.B) {
 	ops, virtual := 0, 0.0
 	for i := range b.N {
 		r := newRun(benchConfig(uint64(i + 1)))
-		r.tune = func(k *knobs) { k.turn, k.traffic.ThinkMax = 400*time.Microsecond, 0 }
+		r.tune = func(k *knobs) { k.turnDelay, k.traffic.ThinkMax = 400*time.Microsecond, 0 }
 		require.NoError(b, r.Prepare())
 		r.Play()
 		s, err := r.Finish()

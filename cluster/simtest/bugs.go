@@ -16,8 +16,8 @@ import (
 // the fields below and the code change, in the format that package failpoint describes.
 type Bug struct {
 	Name string
-	// Wrong describes the defect in one line, and Symptom how it usually manifests.
-	Wrong, Symptom string
+	// Defect describes the defect in one line, and Symptom how it usually manifests.
+	Defect, Symptom string
 	// Workload and Nemesis are flag values that find the bug within a few seeds. The defaults need
 	// more seeds.
 	Workload, Nemesis string
@@ -51,7 +51,7 @@ func Bugs() (all []Bug) {
 func parseBug(name, text string) Bug {
 	b := Bug{Name: name}
 	fields := map[string]*string{
-		"wrong": &b.Wrong, "symptom": &b.Symptom, "workload": &b.Workload, "nemesis": &b.Nemesis, "origin": &b.Origin,
+		"wrong": &b.Defect, "symptom": &b.Symptom, "workload": &b.Workload, "nemesis": &b.Nemesis, "origin": &b.Origin,
 	}
 	for line := range strings.Lines(text) {
 		line = strings.TrimSuffix(line, "\n")
@@ -70,7 +70,7 @@ func (r *run) enableBug() error {
 	if r.cfg.Bug == "" {
 		return nil
 	}
-	points := failpoint.OfBug(r.cfg.Bug, gofail.List())
+	points := failpoint.BugPoints(r.cfg.Bug, gofail.List())
 	if len(points) == 0 {
 		return fmt.Errorf("bug %s is not compiled into this binary", r.cfg.Bug)
 	}
@@ -84,7 +84,7 @@ func (r *run) enableBug() error {
 
 // disableBug disables the planted bug, so that it does not affect the next run in this process.
 func (r *run) disableBug() {
-	for _, point := range failpoint.OfBug(r.cfg.Bug, gofail.List()) {
+	for _, point := range failpoint.BugPoints(r.cfg.Bug, gofail.List()) {
 		_ = gofail.Disable(point) // fails only if it is already disabled
 	}
 }

@@ -27,8 +27,8 @@ func TestEveryBugIsDescribed(t *testing.T) {
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, len(Bugs()), 40)
 	for _, b := range Bugs() {
-		require.NotEmpty(t, failpoint.OfBug(b.Name, points), b.Name)
-		require.True(t, b.Wrong != "" && b.Symptom != "" && len(b.Files) > 0,
+		require.NotEmpty(t, failpoint.BugPoints(b.Name, points), b.Name)
+		require.True(t, b.Defect != "" && b.Symptom != "" && len(b.Files) > 0,
 			"%s/%s.txt: want lines that begin with wrong: and symptom:", failpoint.BugDir, b.Name)
 		_, err := Decode(harness.Config{Workload: b.Workload, Nemesis: b.Nemesis})
 		require.NoError(t, err, b.Name)
@@ -47,8 +47,8 @@ func TestBugsPage(t *testing.T) {
 	slices.SortStableFunc(bugs, func(a, b Bug) int { return strings.Compare(a.Files[0], b.Files[0]) })
 	var table strings.Builder
 	for _, b := range bugs {
-		fmt.Fprintf(&table, "|%s|%s|%s|%s: %s|%s|\n", b.Name, strings.Join(b.Files, ", "), b.Wrong,
-			b.Workload, strings.ReplaceAll(b.Nemesis, ",", ", "), links(b.Origin))
+		fmt.Fprintf(&table, "|%s|%s|%s|%s: %s|%s|\n", b.Name, strings.Join(b.Files, ", "), b.Defect,
+			b.Workload, strings.ReplaceAll(b.Nemesis, ",", ", "), linkifyIssues(b.Origin))
 	}
 	want := before + head + table.String()
 	if *rewrite {
@@ -60,8 +60,8 @@ func TestBugsPage(t *testing.T) {
 
 var issueRef = regexp.MustCompile(`([\w.-]+/([\w.-]+))#(\d+)`)
 
-// links converts references such as etcd-io/etcd#741 to Markdown links. GitHub redirects them to
+// linkifyIssues converts references such as etcd-io/etcd#741 to Markdown links. GitHub redirects them to
 // pull requests as needed.
-func links(origin string) string {
+func linkifyIssues(origin string) string {
 	return issueRef.ReplaceAllString(origin, "[$2#$3](https://github.com/$1/issues/$3)")
 }

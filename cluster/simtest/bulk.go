@@ -49,22 +49,22 @@ func (r *run) fillRegions(rng *rand.Rand) {
 	}
 	r.countChecks(checkBulk, 1)
 	r.untilViolated(
-		func() { r.eachPair("written", pairs, r.writesBulk) },
+		func() { r.eachPair("written", pairs, r.writeBulkValue) },
 		func() { r.compareHashes(regions[first].ID) },
-		func() { r.eachPair("scanned", pairs[:1], scansOf(pairs[:bulkValues[0]])) },
+		func() { r.eachPair("scanned", pairs[:1], scanVerifier(pairs[:bulkValues[0]])) },
 		func() { r.injectBulkFaults(first) },
-		func() { r.eachPair("read", pairs, readsBack) },
-		r.compare, func() { r.measureDisks(costDiskBulk) },
+		func() { r.eachPair("read", pairs, verifyValue) },
+		r.settleAndCompare, func() { r.measureDisks(costDiskBulk) },
 	)
 }
 
 // eachPair calls do for each pair, retrying until it succeeds or gets an incorrect result.
 func (r *run) eachPair(what string, pairs []checker.KV, do func(workloads.KV, *checker.KV) error) {
-	r.do("bulk", settleMax+drainMax, func(p world.Proc) {
-		kv, end := r.cluster.KV(p, kvclient.Leader), p.Now().Add(settleMax)
+	r.do("bulk", settleTimeout+drainTimeout, func(p world.Proc) {
+		kv, end := r.cluster.KV(p, kvclient.Leader), p.Now().Add(settleTimeout)
 		for i := range pairs {
 			pair := &pairs[i]
-			if err := until(p, end, func() error { return do(kv, pair) }); err != nil {
+			if err := retryUntil(p, end, func() error { return do(kv, pair) }); err != nil {
 				r.violate(checkBulk, "key %q with %d bytes cannot be %s: %v", pair.Key, len(pair.Value), what, err)
 				return
 			}
@@ -72,20 +72,20 @@ func (r *run) eachPair(what string, pairs []checker.KV, do func(workloads.KV, *c
 	})
 }
 
-// writesBulk assigns a new unique value to p and writes it.
-func (r *run) writesBulk(kv workloads.KV, p *checker.KV) error {
+// writeBulkValue assigns a new unique value to p and writes it.
+func (r *run) writeBulkValue(kv workloads.KV, p *checker.KV) error {
 	word := fmt.Sprintf("%20d", r.w.Now())
 	p.Value = strings.Repeat(word, bulkValueBytes/len(word))
 	return kv.Put(context.Background(), p.Key, p.Value)
 }
 
-func readsBack(kv workloads.KV, p *checker.KV) error {
+func verifyValue(kv workloads.KV, p *checker.KV) error {
 	got, err := kv.Get(context.Background(), p.Key)
-	return mustBe(err, got == workloads.Some(p.Value), "got %d bytes: %.40q", len(got.Value), got.Value)
+	return expectResult(err, got == workloads.Some(p.Value), "got %d bytes: %.40q", len(got.Value), got.Value)
 }
 
-// scansOf returns a function that verifies pairs by scanning in both directions.
-func scansOf(pairs []checker.KV) func(workloads.KV, *checker.KV) error {
+// scanVerifier returns a function that verifies pairs by scanning in both directions.
+func scanVerifier(pairs []checker.KV) func(workloads.KV, *checker.KV) error {
 	return func(kv workloads.KV, from *checker.KV) error {
 		ranges, ok := kv.(workloads.Ranges)
 		for i := 0; ok && i < 2; i++ {
@@ -93,7 +93,7 @@ func scansOf(pairs []checker.KV) func(workloads.KV, *checker.KV) error {
 			if i == 1 {
 				slices.Reverse(got)
 			}
-			if err := mustBe(err, slices.Equal(got, pairs), "got %d pairs that differ from the %d written", len(got), len(pairs)); err != nil {
+			if err := expectResult(err, slices.Equal(got, pairs), "got %d pairs that differ from the %d written", len(got), len(pairs)); err != nil {
 				return err
 			}
 		}
@@ -103,7 +103,7 @@ func scansOf(pairs []checker.KV) func(workloads.KV, *checker.KV) error {
 
 // compareHashes starts a consistency check of a region and waits for it to run.
 func (r *run) compareHashes(region uint64) {
-	r.do("bulk", harness.RecoverMax, func(p world.Proc) {
+	r.do("bulk", harness.RecoveryTimeout, func(p world.Proc) {
 		_ = r.cluster.Check(p, region) // skipped if PD is moving the region
 		p.Sleep(r.knobs.elections(1))
 	})
@@ -114,5 +114,5 @@ func (r *run) injectBulkFaults(region int) {
 	if err != nil {
 		panic(err) // the schedule is a constant
 	}
-	r.do("bulk", drainMax, func(p world.Proc) { nemesis.Run(p, r.cluster, faults, drainMax, nil) })
+	r.do("bulk", drainTimeout, func(p world.Proc) { nemesis.Run(p, r.cluster, faults, drainTimeout, nil) })
 }

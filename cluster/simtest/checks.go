@@ -47,7 +47,7 @@ type finding struct {
 	why   string
 }
 
-func (c *check) found(format string, args ...any) finding {
+func (c *check) newFinding(format string, args ...any) finding {
 	return finding{c, fmt.Sprintf(format, args...)}
 }
 
@@ -60,9 +60,9 @@ func (r *run) countChecks(c *check, n int) { r.checkCounts[c] += uint64(n) }
 // listChecks returns all checks other than that of the history, with the number of times that each
 // was evaluated.
 func (r *run) listChecks() []checker.CheckCount {
-	all := append(r.watch.inv.CheckCounts(), r.logOrderCount)
-	r.checkCounts[checkSafeOperators] = uint64(r.watch.placement.operators)
-	r.checkCounts[checkNewPDLeader] = uint64(r.watch.placement.leaders)
+	all := append(r.observer.inv.CheckCounts(), r.logOrderCount)
+	r.checkCounts[checkSafeOperators] = uint64(r.observer.placement.operators)
+	r.checkCounts[checkNewPDLeader] = uint64(r.observer.placement.leaders)
 	for _, c := range checks {
 		all = append(all, checker.CheckCount{Property: c.Property, Times: r.checkCounts[c.counter]})
 	}

@@ -5,9 +5,9 @@ import "ordeal/system/kvclient"
 var checkAttempts = phaseCheck("client retries without backoff",
 	"An operation makes no more attempts than its backoff allows.")
 
-// countTries checks that a client operation made no more attempts than its backoff allows. Only the
+// checkAttemptCount checks that a client operation made no more attempts than its backoff allows. Only the
 // first violation is reported.
-func (r *run) countTries(t kvclient.OpStats) {
+func (r *run) checkAttemptCount(t kvclient.OpStats) {
 	r.countChecks(checkAttempts, 1)
 	if limit := r.knobs.Client.TriesMax(t.Parts, t.Took); t.Attempts > limit && !r.tooManyAttempts {
 		r.tooManyAttempts = true

@@ -62,23 +62,23 @@ const CheckerUsage = "`name` of the linearizability checker: auto (fast, falling
 // Special values of options.
 const (
 	noNames = "none"
-	// drawnValue means that the value is generated from the seed.
-	drawnValue = "drawn"
+	// randomValue means that the value is generated from the seed.
+	randomValue = "drawn"
 )
 
 // DefineOptions adds the store's options to fs, as flags that set the fields of c.
 func (c *Config) DefineOptions(fs *flag.FlagSet) {
-	harness.DefineFlag(fs, "stores", drawnValue, fmt.Sprintf("`number` of stores, 1 to %d; %s picks %d to %d based on the seed",
-		StoresMax, drawnValue, drawnStoresMin, drawnStoresMax), numberOrDrawn(&c.Stores, StoresMax))
-	harness.DefineFlag(fs, "replicas", drawnValue, fmt.Sprintf("`number` of replicas per region, 1 to %d; %s picks %d or %d based on the seed",
-		ReplicasMax, drawnValue, usualReplicas, usualStores), numberOrDrawn(&c.Replicas, ReplicasMax))
+	harness.DefineFlag(fs, "stores", randomValue, fmt.Sprintf("`number` of stores, 1 to %d; %s picks %d to %d based on the seed",
+		StoresMax, randomValue, randomStoresMin, randomStoresMax), numberOrRandom(&c.Stores, StoresMax))
+	harness.DefineFlag(fs, "replicas", randomValue, fmt.Sprintf("`number` of replicas per region, 1 to %d; %s picks %d or %d based on the seed",
+		ReplicasMax, randomValue, defaultReplicas, defaultStores), numberOrRandom(&c.Replicas, ReplicasMax))
 	harness.DefineFlag(fs, "regions", 4, "initial `number` of regions", harness.Number(&c.Regions, 1, workloads.RegionsMax))
 	harness.DefineFlag(fs, "joining-stores", 0, "`number` of empty stores that join during the run; enables strict checks of PD's balancing",
 		harness.Number(&c.Join, 0, StoresMax))
 	harness.DefineFlag(fs, "bug", "", "`name` of a planted bug to enable, or list to print the names; requires Go and the source tree", c.setBug)
-	harness.DefineFlag(fs, "defaults", drawnValue, fmt.Sprintf("comma-separated `groups` of knobs that get their simplest values: %s; or all, "+
+	harness.DefineFlag(fs, "defaults", randomValue, fmt.Sprintf("comma-separated `groups` of knobs that get their simplest values: %s; or all, "+
 		"or none; with %s, each other knob has its production value in one run in %d, and all do in every %dth seed",
-		strings.Join(KnobGroups(), ", "), drawnValue, productionOdds, productionEvery), c.setDefaults)
+		strings.Join(KnobGroups(), ", "), randomValue, productionOdds, productionEvery), c.setDefaults)
 	harness.DefineFlag(fs, "checker", checker.Auto, CheckerUsage, func(name string) (err error) {
 		c.Checker, err = checker.ParseEngine(name)
 		return err
@@ -106,7 +106,7 @@ func Decode(h harness.Config) (Config, error) {
 			return c, harness.Usagef("-%s=%s: %w", name, h.Options[name], err)
 		}
 	}
-	switch joinMax := max(cmp.Or(c.Stores, usualStores)-cmp.Or(c.Replicas, usualReplicas), 0); {
+	switch joinMax := max(cmp.Or(c.Stores, defaultStores)-cmp.Or(c.Replicas, defaultReplicas), 0); {
 	case !slices.Contains(workloads.ForStore(), c.Workload):
 		return c, harness.Usagef("-workload=%s: want all, or a list of %s", c.Workload, strings.Join(workloads.ForStore(), ","))
 	case c.Clients > ClientsMax:
@@ -116,7 +116,7 @@ func Decode(h harness.Config) (Config, error) {
 	case c.Join > joinMax:
 		return c, harness.Usagef("-joining-stores=%d: want an integer from 0 to %d", c.Join, joinMax)
 	}
-	c.drawShape()
+	c.generateShape()
 	return c, nil
 }
 
@@ -135,21 +135,21 @@ func (c Config) Encode() harness.Config {
 	return h
 }
 
-// numberOrDrawn parses a number from 1 to hi, or randomValue as 0.
-func numberOrDrawn(to *int, hi uint64) func(string) error {
+// numberOrRandom parses a number from 1 to hi, or randomValue as 0.
+func numberOrRandom(to *int, hi uint64) func(string) error {
 	return func(text string) error {
-		if *to = 0; text == drawnValue {
+		if *to = 0; text == randomValue {
 			return nil
 		}
 		if err := harness.Number(to, 1, hi)(text); err != nil {
-			return fmt.Errorf("%w, or %s", err, drawnValue)
+			return fmt.Errorf("%w, or %s", err, randomValue)
 		}
 		return nil
 	}
 }
 
 func (c *Config) setDefaults(list string) error {
-	valid := append([]string{drawnValue}, KnobGroups()...)
+	valid := append([]string{randomValue}, KnobGroups()...)
 	switch c.Defaults = strings.Split(strings.ReplaceAll(list, " ", ""), ","); list {
 	case noNames:
 		c.Defaults = nil
@@ -174,8 +174,8 @@ func (c *Config) setBug(name string) error {
 // Passes are the shrinking passes for the store's own options: random knobs, regions, and spare
 // stores.
 var Passes = []shrink.Pass[harness.Config]{
-	pass(func(c Config) int { return len(c.drawnGroups()) }, func(c Config, n int) (all []Config) {
-		for groups := range slices.Chunk(c.drawnGroups(), n) {
+	pass(func(c Config) int { return len(c.randomGroups()) }, func(c Config, n int) (all []Config) {
+		for groups := range slices.Chunk(c.randomGroups(), n) {
 			all = append(all, c)
 			all[len(all)-1].Defaults = slices.Concat(c.Defaults, groups)
 		}
@@ -204,7 +204,7 @@ func pass(parts func(Config) int, smaller func(Config, int) []Config) shrink.Pas
 	}
 }
 
-// drawnGroups returns the groups of knobs that are generated from the seed.
-func (c Config) drawnGroups() []string {
+// randomGroups returns the groups of knobs that are generated from the seed.
+func (c Config) randomGroups() []string {
 	return slices.DeleteFunc(KnobGroups(), func(name string) bool { return slices.Contains(c.Defaults, name) })
 }

@@ -95,15 +95,15 @@ const (
 // Bounded reports whether the cost bounds apply to a run with this configuration.
 func (c Config) Bounded() bool {
 	return c.Regions <= boundedRegions && c.Clients <= boundedClients && c.Duration <= boundedDuration && c.Join == 0 &&
-		c.Stores <= drawnStoresMax && c.Replicas >= usualReplicas && c.Replicas <= usualStores
+		c.Stores <= randomStoresMax && c.Replicas >= defaultReplicas && c.Replicas <= defaultStores
 }
 
-// measured records a cost and fails the run if the cost exceeds its bound. The last argument names
+// recordCost records a cost and fails the run if the cost exceeds its bound. The last argument names
 // the subject of the measurement.
-func (r *run) measured(c *Cost, value float64, of string) {
+func (r *run) recordCost(c *Cost, value float64, of string) {
 	r.costs[c.Name] = math.Round(value*100) / 100
 	bound, known := costBounds[c.Name]
-	if !known || !r.cfg.Bounded() || r.violated() { // costs are meaningless after a violation
+	if !known || !r.cfg.Bounded() || r.hasViolation() { // costs are meaningless after a violation
 		return
 	}
 	if r.countChecks(c.check, 1); value > bound {

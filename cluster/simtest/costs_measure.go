@@ -30,23 +30,23 @@ type recovery struct {
 
 // tally counts occurrences by key, and tracks the first key to reach the highest count.
 type tally[K comparable] struct {
-	counts map[K]int
-	top    K
-	most   int
+	counts   map[K]int
+	top      K
+	topCount int
 }
 
 func (t *tally[K]) add(k K) {
 	if t.counts == nil {
 		t.counts = map[K]int{}
 	}
-	if t.counts[k]++; t.counts[k] > t.most {
-		t.top, t.most = k, t.counts[k]
+	if t.counts[k]++; t.counts[k] > t.topCount {
+		t.top, t.topCount = k, t.counts[k]
 	}
 }
 
 // watchRecovery starts measuring recovery. All faults must have ended.
 func (r *run) watchRecovery() *recovery {
-	c, bus := &recovery{hasData: map[peerKey]bool{}, seen: map[[2]uint64]bool{}}, r.watch.stores
+	c, bus := &recovery{hasData: map[peerKey]bool{}, seen: map[[2]uint64]bool{}}, r.observer.stores
 	for _, p := range r.cluster.Peers(nil) {
 		c.hasData[peerKey{p.Store, p.Region.GetId()}] = p.Initialized
 	}
@@ -84,10 +84,10 @@ func (r *run) watchRecovery() *recovery {
 
 // measureRecovery records the costs of recovery. The cluster must be quiescent.
 func (r *run) measureRecovery(c *recovery) {
-	r.measured(costReversals, float64(c.reversals.most), fmt.Sprintf("key %q", c.reversals.top))
-	r.measured(costSnapshots, float64(c.snapshots.most), fmt.Sprintf("region %d on store %d", c.snapshots.top.region, c.snapshots.top.store))
-	r.measured(costServe, c.wait.Seconds(), "the cluster")
-	r.measured(costQuiesce, max(0, r.w.Now().Sub(c.served)-r.snapshotTime()).Seconds(), "the cluster")
+	r.recordCost(costReversals, float64(c.reversals.topCount), fmt.Sprintf("key %q", c.reversals.top))
+	r.recordCost(costSnapshots, float64(c.snapshots.topCount), fmt.Sprintf("region %d on store %d", c.snapshots.top.region, c.snapshots.top.store))
+	r.recordCost(costServe, c.wait.Seconds(), "the cluster")
+	r.recordCost(costQuiesce, max(0, r.w.Now().Sub(c.served)-r.snapshotTime()).Seconds(), "the cluster")
 }
 
 const (
@@ -107,7 +107,7 @@ func (r *run) measureDisks(c *Cost) {
 			most, whose = float64(used)/float64(live+diskSlack), fmt.Sprintf("%d bytes on disk for %d bytes of data", used, live)
 		}
 	}
-	r.measured(c, most, whose)
+	r.recordCost(c, most, whose)
 }
 
 // measureWrites records the disk usage, and the write and network amplification of a healthy
@@ -120,13 +120,13 @@ func (r *run) measureWrites() {
 	r.measureDisks(costDisk)
 	totals := func() (sent, written uint64) {
 		for _, d := range disks {
-			written += d.Written()
+			written += d.BytesWritten()
 		}
-		_, sent = r.sent(slices.Concat(r.cluster.Stores(), r.cluster.PDs())...)
+		_, sent = r.trafficFrom(slices.Concat(r.cluster.Stores(), r.cluster.PDs())...)
 		return sent, written
 	}
 	var sent, committed []float64
-	r.do("costs", harness.RecoverMax, func(p world.Proc) {
+	r.do("costs", harness.RecoveryTimeout, func(p world.Proc) {
 		kv, key := r.cluster.KV(p, kvclient.Leader), r.cluster.FirstKey(regions[0])
 		for i := range measuredWrites {
 			sentBefore, writtenBefore := totals()
@@ -139,7 +139,7 @@ func (r *run) measureWrites() {
 	})
 	if len(sent) == measuredWrites {
 		of := fmt.Sprintf("writes of %d bytes to region %d", measuredBytes, regions[0].ID)
-		r.measured(costWritten, median(committed)/measuredBytes/float64(r.cfg.Replicas), of)
-		r.measured(costSent, median(sent)/measuredBytes/float64(r.cfg.Replicas-1), of)
+		r.recordCost(costWritten, median(committed)/measuredBytes/float64(r.cfg.Replicas), of)
+		r.recordCost(costSent, median(sent)/measuredBytes/float64(r.cfg.Replicas-1), of)
 	}
 }

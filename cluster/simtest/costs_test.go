@@ -23,13 +23,13 @@ func TestCostsBeyondTheirBoundsFail(t *testing.T) {
 		bound := costBounds[c.Name]
 		require.Positive(t, bound, "costs.txt lacks %s: see docs/TESTING.md", c.Name)
 		r := shortRun(t, 3)
-		r.measured(c, bound, "it")
+		r.recordCost(c, bound, "it")
 		require.Equal(t, checker.OK, r.Verdict(), c.Name)
 		r.cfg.Clients = boundedClients + 1
-		r.measured(c, bound+1, "it")
+		r.recordCost(c, bound+1, "it")
 		require.Equal(t, checker.OK, r.Verdict(), "%s must not be checked in a larger run", c.Name)
 		r.cfg.Clients = boundedClients
-		r.measured(c, bound+1, "it")
+		r.recordCost(c, bound+1, "it")
 		require.Equal(t, c.check.Title, r.Failures()[0].Check)
 	}
 }
@@ -37,7 +37,7 @@ func TestCostsBeyondTheirBoundsFail(t *testing.T) {
 func TestRegionsOfSeveralMiB(t *testing.T) {
 	r := newRun(Config{Workload: "register", Seed: 9, Duration: 200 * time.Millisecond, Stores: 4, Replicas: 3, Regions: 3,
 		// seed 9 has all production values
-		Clients: 2, Nemesis: []string{"split"}, Defaults: []string{drawnValue}})
+		Clients: 2, Nemesis: []string{"split"}, Defaults: []string{randomValue}})
 	r.bulk = true
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
@@ -52,21 +52,21 @@ func TestRunsEndSoonAfterAViolation(t *testing.T) {
 	r.cfg.Duration, r.Duration = time.Minute, time.Minute
 	r.w.After(time.Second, func() { r.violate(checkServes, "injected violation") })
 	r.Play()
-	require.True(t, r.failedLongAgo())
-	require.Less(t, r.w.Now().Sub(r.seen), 2*consequencesWithin)
+	require.True(t, r.canEndEarly())
+	require.Less(t, r.w.Now().Sub(r.firstViolationAt), 2*postViolationPeriod)
 }
 
-// TestShortages runs each shortage with as many stores as replicas, so that PD has no spare store.
-func TestShortages(t *testing.T) {
-	for _, s := range shortages {
+// TestSustainedFaults runs each shortage with as many stores as replicas, so that PD has no spare store.
+func TestSustainedFaults(t *testing.T) {
+	for _, s := range sustainedFaults {
 		r := shortRun(t, 3)
-		r.shortage = &s
+		r.forcedFault = &s
 		r.Play()
 		sum, err := r.Finish()
 		require.NoError(t, err)
-		require.Equal(t, checker.OK, sum.Verdict, "%s: %v", s.what, sum.Reasons)
-		require.Positive(t, r.checkCounts[checkShortage], s.what)
-		require.Contains(t, sum.Costs, costOperators.Name, s.what)
-		require.Greater(t, sum.VirtualS, (shortageTicks * tickMin).Seconds(), s.what)
+		require.Equal(t, checker.OK, sum.Verdict, "%s: %v", s.description, sum.Reasons)
+		require.Positive(t, r.checkCounts[checkShortage], s.description)
+		require.Contains(t, sum.Costs, costOperators.Name, s.description)
+		require.Greater(t, sum.VirtualS, (shortageTicks * tickMin).Seconds(), s.description)
 	}
 }

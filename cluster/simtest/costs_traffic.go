@@ -17,19 +17,19 @@ import (
 // A retry without backoff, or a response to a response, changes no result. It is visible only in
 // the traffic of a cluster that is idle or waiting for a shortage to end.
 
-// traffic is a kind of traffic, with its costs while idle and during a shortage.
-type traffic struct {
+// trafficKind is a kind of traffic, with its costs while idle and during a shortage.
+type trafficKind struct {
 	idle, shortage *Cost
 	toPD, bytes    bool
 }
 
-var traffics = []traffic{
-	trafficCosts("packets", "packets per tick from one store to another", "stores exchange too many messages", traffic{}),
-	trafficCosts("bytes", "hundreds of bytes per tick and peer from one store to another", "stores exchange too many bytes", traffic{bytes: true}),
-	trafficCosts("pd-calls", "messages per ten ticks and peer from a store to PD", "store calls PD too often", traffic{toPD: true}),
+var trafficKinds = []trafficKind{
+	trafficCosts("packets", "packets per tick from one store to another", "stores exchange too many messages", trafficKind{}),
+	trafficCosts("bytes", "hundreds of bytes per tick and peer from one store to another", "stores exchange too many bytes", trafficKind{bytes: true}),
+	trafficCosts("pd-calls", "messages per ten ticks and peer from a store to PD", "store calls PD too often", trafficKind{toPD: true}),
 }
 
-func trafficCosts(name, unit, title string, t traffic) traffic {
+func trafficCosts(name, unit, title string, t trafficKind) trafficKind {
 	const margin = 2.5
 	t.idle = cost("idle-"+name, unit, margin, title+" while idle")
 	t.shortage = cost("shortage-"+name, unit, margin, title+" during a shortage")
@@ -42,15 +42,15 @@ type trafficMeter struct {
 	r     *run
 	began world.Time
 	// before holds each link's counters at the start of the window.
-	before []map[[2]world.NodeID]uint64
-	least  []float64
-	where  []string
+	before   []map[[2]world.NodeID]uint64
+	minRates []float64
+	links    []string
 }
 
 func (r *run) meterTraffic() *trafficMeter {
-	m := &trafficMeter{r: r, began: r.w.Now(), where: make([]string, len(traffics))}
-	for range traffics {
-		m.before, m.least = append(m.before, map[[2]world.NodeID]uint64{}), append(m.least, math.Inf(1))
+	m := &trafficMeter{r: r, began: r.w.Now(), links: make([]string, len(trafficKinds))}
+	for range trafficKinds {
+		m.before, m.minRates = append(m.before, map[[2]world.NodeID]uint64{}), append(m.minRates, math.Inf(1))
 	}
 	m.endWindow()
 	return m
@@ -64,7 +64,7 @@ func (m *trafficMeter) endWindow() {
 	for _, p := range r.cluster.Peers(nil) {
 		peers[p.Store]++
 	}
-	for i, t := range traffics {
+	for i, t := range trafficKinds {
 		most, where, targets := 0.0, "", r.cluster.Stores()
 		if t.toPD {
 			targets = r.cluster.PDs()
@@ -84,17 +84,17 @@ func (m *trafficMeter) endWindow() {
 				m.before[i][[2]world.NodeID{from, to}] = n
 			}
 		}
-		if ticks >= 1 && most < m.least[i] {
-			m.least[i], m.where[i] = most, where
+		if ticks >= 1 && most < m.minRates[i] {
+			m.minRates[i], m.links[i] = most, where
 		}
 	}
 }
 
 // record records the selected cost of each kind of traffic, if at least one window was measured.
-func (m *trafficMeter) record(of func(traffic) *Cost) {
-	for i, t := range traffics {
-		if !math.IsInf(m.least[i], 1) {
-			m.r.measured(of(t), m.least[i], m.where[i])
+func (m *trafficMeter) record(of func(trafficKind) *Cost) {
+	for i, t := range trafficKinds {
+		if !math.IsInf(m.minRates[i], 1) {
+			m.r.recordCost(of(t), m.minRates[i], m.links[i])
 		}
 	}
 }
@@ -108,20 +108,20 @@ const smallOps = 21
 func (r *run) measureSmallOps() {
 	regions := r.cluster.Regions()
 	var calls, puts, gets []float64
-	r.do("costs", harness.RecoverMax, func(p world.Proc) {
+	r.do("costs", harness.RecoveryTimeout, func(p world.Proc) {
 		kv := r.cluster.KV(p, kvclient.Leader)
 		for i := range len(regions) + smallOps {
 			key, began := r.cluster.FirstKey(regions[i%len(regions)]), p.Now()
-			before, _ := r.sent(cluster.SetupNode)
-			if kv.Put(context.Background(), key, writtenNow(p)) != nil {
+			before, _ := r.trafficFrom(cluster.SetupNode)
+			if kv.Put(context.Background(), key, uniqueValue(p)) != nil {
 				return
 			}
 			written := p.Now()
 			if _, err := kv.Get(context.Background(), key); err != nil {
 				return
 			}
-			if after, _ := r.sent(cluster.SetupNode); i >= len(regions) {
-				hop := quietNet().LatencyMax + r.knobs.turn
+			if after, _ := r.trafficFrom(cluster.SetupNode); i >= len(regions) {
+				hop := quietNet().LatencyMax + r.knobs.turnDelay
 				calls = append(calls, float64(after-before)/2)
 				puts = append(puts, ratio(written.Sub(began), 4*hop+r.knobs.disk.SyncMax))
 				gets = append(gets, ratio(p.Now().Sub(written), 4*hop+r.knobs.stallMax()))
@@ -129,9 +129,9 @@ func (r *run) measureSmallOps() {
 		}
 	})
 	if len(calls) == smallOps {
-		r.measured(costCalls, median(calls), "a client with a warm region cache")
-		r.measured(costPut, median(puts), "small puts")
-		r.measured(costGet, median(gets), "small gets")
+		r.recordCost(costCalls, median(calls), "a client with a warm region cache")
+		r.recordCost(costPut, median(puts), "small puts")
+		r.recordCost(costGet, median(gets), "small gets")
 	}
 }
 
@@ -149,7 +149,7 @@ func (k *knobs) stallMax() time.Duration {
 func (r *run) measureTimestamps() {
 	const timestamps, apart = 20, 5 * time.Millisecond
 	var rounds []uint64
-	r.do("costs", harness.RecoverMax, func(p world.Proc) {
+	r.do("costs", harness.RecoveryTimeout, func(p world.Proc) {
 		for cl := r.cluster.Client(p); len(rounds) < 2; {
 			before := r.commits(r.cluster.PDs())
 			for range timestamps {
@@ -160,12 +160,12 @@ func (r *run) measureTimestamps() {
 		}
 	})
 	if len(rounds) == 2 {
-		r.measured(costTSO, float64(slices.Min(rounds))/float64(len(r.cluster.PDs())), "one client")
+		r.recordCost(costTSO, float64(slices.Min(rounds))/float64(len(r.cluster.PDs())), "one client")
 	}
 }
 
-// sent returns the total traffic from the given nodes to stores and PD.
-func (r *run) sent(nodes ...world.NodeID) (packets, bytes uint64) {
+// trafficFrom returns the total traffic from the given nodes to stores and PD.
+func (r *run) trafficFrom(nodes ...world.NodeID) (packets, bytes uint64) {
 	for _, to := range slices.Concat(r.cluster.Stores(), r.cluster.PDs()) {
 		for _, from := range nodes {
 			p, b := r.w.Sent(from, to)

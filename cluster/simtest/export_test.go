@@ -7,7 +7,7 @@ func (c Config) RandSeed() uint64 { return c.randSeed() }
 // For returns the configuration of a run, with its shape generated from the seed.
 func (c Config) For(workload string, seed uint64) Config {
 	c.Workload, c.Seed = workload, seed
-	c.drawShape()
+	c.generateShape()
 	return c
 }
 

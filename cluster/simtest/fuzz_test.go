@@ -18,16 +18,16 @@ import (
 	"ordeal/workloads"
 )
 
-// fuzzed returns the configuration of a FuzzSchedule run. The run is short, because the fuzzer
+// fuzzConfig returns the configuration of a FuzzSchedule run. The run is short, because the fuzzer
 // aborts after ten seconds. It has spare stores so that replicas can move, and few clients so that
 // most new coverage comes from the faults.
-func fuzzed(workload byte, seed uint16, faults []byte) Config {
+func fuzzConfig(workload byte, seed uint16, faults []byte) Config {
 	all := workloads.Defaults()
 	cfg := Config{
 		Workload: all[int(workload)%len(all)], Seed: uint64(seed), Duration: 1500 * time.Millisecond,
 		Stores: 5, Replicas: 3, Regions: 3, Clients: 4,
 	}
-	members := drawKnobs(cfg).PDs
+	members := generateKnobs(cfg).PDs
 	schedule := nemesis.FromBytes(faults, nemesis.Families(), cfg.Duration, cfg.Stores, nemesis.Options{Clients: cfg.Clients, PDs: members})
 	if cfg.Schedule = schedule.String(); cfg.Schedule != "" {
 		cfg.Nemesis = nemesisNames()
@@ -47,7 +47,7 @@ func FuzzSchedule(f *testing.F) {
 		f.Add(byte(i), uint16(i), []byte{90, 200, family, 7, 1, 3, 2, 9, 60, 120, 70, 40, 5, 1, 2, 3})
 	}
 	f.Fuzz(func(t *testing.T, workload byte, seed uint16, faults []byte) {
-		cfg := fuzzed(workload, seed, faults)
+		cfg := fuzzConfig(workload, seed, faults)
 		s, err := Execute(cfg.Encode())
 		require.NoError(t, err)
 		switch s.Verdict {
@@ -56,15 +56,15 @@ func FuzzSchedule(f *testing.F) {
 			t.Skip(strings.Join(s.Reasons, "; "))
 		default:
 			t.Errorf("%s %s seed %d: %s\nkind: %s\nschedule:\n%s%s", s.Verdict, s.Workload, s.Seed,
-				strings.Join(s.Reasons, "; "), s.Kind, cfg.Schedule, keepFuzzed(t, cfg))
+				strings.Join(s.Reasons, "; "), s.Kind, cfg.Schedule, saveFuzzFailure(t, cfg))
 		}
 	})
 }
 
-// keepFuzzed writes the output directory of a failed run, for `ordeal replay` and `ordeal replay
+// saveFuzzFailure writes the output directory of a failed run, for `ordeal replay` and `ordeal replay
 // -shrink`, and returns instructions. It writes nothing while fuzzing, because minimizing an input
 // produces many failing runs.
-func keepFuzzed(t *testing.T, cfg Config) string {
+func saveFuzzFailure(t *testing.T, cfg Config) string {
 	if f := flag.Lookup("test.fuzz"); f == nil || f.Value.String() != "" {
 		return "rerun this test with the input that the fuzzer wrote to get a directory for replay and shrinking"
 	}
@@ -78,7 +78,7 @@ func keepFuzzed(t *testing.T, cfg Config) string {
 // FuzzSummary checks that reading an arbitrary summary yields either a UsageError, or a valid
 // configuration whose summary survives a round trip.
 func FuzzSummary(f *testing.F) {
-	good := harness.Summary{Workload: "register", Seed: 7, Verdict: checker.OK, Config: fuzzed(0, 7, nil).Encode()}
+	good := harness.Summary{Workload: "register", Seed: 7, Verdict: checker.OK, Config: fuzzConfig(0, 7, nil).Encode()}
 	b, err := json.Marshal(&good)
 	require.NoError(f, err)
 	f.Add(b, "+1s for 1s kill all\n")

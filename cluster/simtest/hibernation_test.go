@@ -22,7 +22,7 @@ func TestHibernatingRegionReachesPD(t *testing.T) {
 	require.NoError(t, r.Prepare())
 	require.NoError(t, r.start())
 	pdNode := r.cluster.PDs()[0]
-	r.watch.stores.Proposed.On(func(event.Proposed) { // the split has obtained its IDs
+	r.observer.stores.Proposed.On(func(event.Proposed) { // the split has obtained its IDs
 		r.w.RunAfterStep(func() {
 			for _, n := range r.cluster.Stores() {
 				r.cluster.Cut(n, pdNode)

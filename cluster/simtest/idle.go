@@ -54,26 +54,26 @@ const (
 	hibernatePct = 90
 )
 
-// noteHibernating records a HibernationSample.
-func (r *run) noteHibernating(when string) {
-	asleep, peers := r.cluster.CountHibernating()
-	r.hibernationSamples = append(r.hibernationSamples, HibernationSample{When: when, Hibernating: asleep, Peers: peers})
+// sampleHibernation records a HibernationSample.
+func (r *run) sampleHibernation(when string) {
+	hibernating, peers := r.cluster.CountHibernating()
+	r.hibernationSamples = append(r.hibernationSamples, HibernationSample{When: when, Hibernating: hibernating, Peers: peers})
 }
 
 // awaitMostHibernate waits until most regions hibernate, if there are too many to keep awake. In
 // such a cluster, hibernation is as essential as correctness.
 func (r *run) awaitMostHibernate(when string) {
 	if r.cfg.Regions > manyRegions {
-		var asleep, peers int
+		var hibernating, peers int
 		enough := func() bool {
-			asleep, peers = r.cluster.CountHibernating()
-			return asleep*100 >= peers*hibernatePct
+			hibernating, peers = r.cluster.CountHibernating()
+			return hibernating*100 >= peers*hibernatePct
 		}
 		if r.countChecks(checkHibernation, 1); !r.poll(hibernateTimeout, progressStep, enough) {
-			r.violate(checkHibernation, "only %d of %d peers hibernate after %v of idleness (%s)", asleep, peers, hibernateTimeout, when)
+			r.violate(checkHibernation, "only %d of %d peers hibernate after %v of idleness (%s)", hibernating, peers, hibernateTimeout, when)
 		}
 	}
-	r.noteHibernating(when)
+	r.sampleHibernation(when)
 }
 
 // measureAwake measures how long it takes until all peers hibernate.
@@ -86,7 +86,7 @@ func (r *run) measureAwake() {
 		}
 		return len(awake) == 0
 	})
-	r.measured(costAwake, float64(r.w.Now().Sub(began)/r.knobs.ticks(1)), fmt.Sprintf("region %d", last))
+	r.recordCost(costAwake, float64(r.w.Now().Sub(began)/r.knobs.ticks(1)), fmt.Sprintf("region %d", last))
 }
 
 // measureIdle measures the traffic and the disk writes of a cluster without clients.
@@ -102,13 +102,13 @@ func (r *run) measureIdle() {
 func (r *run) measureIdleTraffic() {
 	meter := r.meterTraffic()
 	for i, quiet := 0, 0; i < idleWindows && quiet < idleTrafficWindows; i++ {
-		started, running := r.watch.placement.operators, len(r.cluster.PD().Operators())
+		started, running := r.observer.placement.operators, len(r.cluster.PD().Operators())
 		r.advance(r.knobs.ticks(idleWindowTicks))
-		if meter.endWindow(); running == 0 && started == r.watch.placement.operators {
+		if meter.endWindow(); running == 0 && started == r.observer.placement.operators {
 			quiet++
 		}
 	}
-	meter.record(func(t traffic) *Cost { return t.idle })
+	meter.record(func(t trafficKind) *Cost { return t.idle })
 }
 
 func (r *run) measureIdleCommits(c *Cost, nodes []world.NodeID) {
@@ -118,7 +118,7 @@ func (r *run) measureIdleCommits(c *Cost, nodes []world.NodeID) {
 		r.advance(idleWindowTicks * max(r.knobs.Store.TickInterval, r.knobs.PD.Tick))
 		least = min(least, r.commits(nodes)-before)
 	}
-	r.measured(c, float64(least), "without clients")
+	r.recordCost(c, float64(least), "without clients")
 }
 
 func (r *run) commits(nodes []world.NodeID) (sum uint64) {
@@ -131,13 +131,13 @@ func (r *run) commits(nodes []world.NodeID) (sum uint64) {
 
 // awaitIdleReports waits until each region has sent a heartbeat to PD.
 func (r *run) awaitIdleReports() {
-	heard := map[uint64]bool{}
-	r.watch.pds.RegionHeartbeat.On(func(e event.RegionReported) { heard[e.Region.GetId()] = true })
+	reported := map[uint64]bool{}
+	r.observer.pds.RegionHeartbeat.On(func(e event.RegionReported) { reported[e.Region.GetId()] = true })
 	limit := reportsMax * r.knobs.ticks(max(r.knobs.Store.HibernateReportTicks, r.knobs.Store.RegionHeartbeatTicks))
 	r.countChecks(checkIdleReports, len(r.cluster.Regions()))
 	var silent []nemesis.Region
-	if !r.poll(limit, idleStep, func() bool {
-		silent = slices.DeleteFunc(r.cluster.Regions(), func(g nemesis.Region) bool { return heard[g.ID] })
+	if !r.poll(limit, idlePollInterval, func() bool {
+		silent = slices.DeleteFunc(r.cluster.Regions(), func(g nemesis.Region) bool { return reported[g.ID] })
 		return len(silent) == 0
 	}) {
 		id := silent[0].ID

@@ -28,7 +28,7 @@ const (
 	joinShare = 4
 	// At the end, a store's peer and leader counts may differ from the mean by balancePercent
 	// percent, or by balanceSlackMin if that is more.
-	evenPercent, evenLeast = 10, 1
+	balancePercent, balanceSlackMin = 10, 1
 	// movesPercent bounds the balancing moves as a percentage of the necessary ones. Peers move one
 	// at a time to the emptiest store, so few move twice.
 	movesPercent = 110
@@ -56,12 +56,12 @@ func (r *run) joinStores() {
 		return
 	}
 	rng := r.cfg.rand(joinStream)
-	r.watch.placement.begin()
+	r.observer.placement.startCounting()
 	for range r.cfg.Join {
 		wait := time.Duration(rng.Int64N(int64(r.cfg.Duration) / joinShare))
 		r.w.Go(cluster.SetupNode, "join", func(p world.Proc) {
 			p.Sleep(wait)
-			if id, err := r.cluster.Extend(); err != nil {
+			if id, err := r.cluster.AddEmptyStore(); err != nil {
 				r.Fail("store %d could not join: %v", id, err)
 			}
 		})
@@ -80,7 +80,7 @@ func (r *run) addPDFaults(rng *rand.Rand, families []nemesis.Family) {
 // checkPlacement checks how PD balanced a cluster in which stores joined. The cluster must be
 // quiescent.
 func (r *run) checkPlacement() {
-	p := r.watch.placement
+	p := r.observer.placement
 	regions, stores := r.cluster.Regions(), r.cluster.Stores()
 	b := &Balance{Moves: p.moves, Unfinished: p.unfinished, Others: p.others}
 	b.Peers, b.Leaders = countPeers(regions, int(slices.Max(stores)))
@@ -94,8 +94,8 @@ func (r *run) checkPlacement() {
 			"operators did not "+
 			"finish, %d changes were made by others", b.Moves, b.Allowed, b.Necessary, b.Unfinished, b.Others)
 	}
-	r.verify(checkBalance, unevenStore(b.Peers, r.cluster.Decommissioning()), "peer counts are unbalanced")
-	r.verify(checkBalance, unevenStore(b.Leaders, r.cluster.Decommissioning()), "leader counts are unbalanced")
+	r.verify(checkBalance, describeImbalance(b.Peers, r.cluster.Decommissioning()), "peer counts are unbalanced")
+	r.verify(checkBalance, describeImbalance(b.Leaders, r.cluster.Decommissioning()), "leader counts are unbalanced")
 }
 
 // countPeers returns the number of peers and of leaders on each store.
@@ -112,16 +112,16 @@ func countPeers(regions []nemesis.Region, stores int) (peers, leaders []int) {
 	return peers, leaders
 }
 
-// unevenStore describes a store whose count is too far from the mean of the remaining stores, or
+// describeImbalance describes a store whose count is too far from the mean of the remaining stores, or
 // returns "". It scales by the number of stores instead of dividing, to avoid rounding.
-func unevenStore(n []int, left []world.NodeID) string {
+func describeImbalance(n []int, left []world.NodeID) string {
 	sum, stores := 0, len(n)-len(left)
 	for _, x := range n {
 		sum += x
 	}
 	for i, x := range n {
 		far := x*stores - sum
-		if !slices.Contains(left, world.NodeID(i+1)) && max(far, -far) > max(sum*evenPercent/100, evenLeast*stores) {
+		if !slices.Contains(left, world.NodeID(i+1)) && max(far, -far) > max(sum*balancePercent/100, balanceSlackMin*stores) {
 			return fmt.Sprintf("store %d has %d of %d; counts of all %d stores: %v", i+1, x, sum, stores, n)
 		}
 	}

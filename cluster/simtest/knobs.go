@@ -20,18 +20,18 @@ import (
 // knobs_table.go describes each of them; most rows point directly into the cluster's configuration.
 type knobs struct {
 	cluster.Config
-	net     sim.NetConfig
-	disk    sim.DiskConfig
-	turn    time.Duration
-	traffic workloads.Knobs
+	net       sim.NetConfig
+	disk      sim.DiskConfig
+	turnDelay time.Duration
+	traffic   workloads.Knobs
 	// burst slows clients down between faults.
 	burst bool
 	// readFrom is the kind of replica that each client reads from.
 	readFrom []kvclient.ReadFrom
 	// The number of clients, counted from the last, that use TiKV's protocol, and the faults of
 	// their streams.
-	frontClients int
-	frontFaults  simrpc.Faults
+	rpcClients int
+	rpcFaults  simrpc.Faults
 	// startLoss is the message loss rate while the cluster bootstraps, or 0 for the rate of net.
 	startLoss float64
 	// lateSnapshots makes stores generate snapshots in the middle of a step; see delaySnapshots.
@@ -40,7 +40,7 @@ type knobs struct {
 	zones, racks int
 
 	// The remaining fields only affect other knobs; see their rows.
-	crowdKeys, snapshotTicks                int
+	contendedKeys, snapshotTicks            int
 	shortPDTimeouts, jointChanges, pdSplits bool
 }
 
@@ -49,8 +49,8 @@ const (
 	manyRegions = 256
 	// fewRegions is the number of regions up to which a run may have tiny per-store limits.
 	fewRegions = 16
-	// productionBegan is a present-day time, as a duration since 1970.
-	productionBegan = 56 * 365 * 24 * time.Hour
+	// productionClockOrigin is a present-day time, as a duration since 1970.
+	productionClockOrigin = 56 * 365 * 24 * time.Hour
 	// capacityBytes is the capacity that stores report. No run comes near it.
 	capacityBytes = 1 << 30
 )
@@ -66,10 +66,10 @@ func productionKnobs(cfg Config) knobs {
 	return k
 }
 
-// drawKnobs generates the knobs of a run. It applies the rows of the table in order, and then the
+// generateKnobs generates the knobs of a run. It applies the rows of the table in order, and then the
 // constraints between them.
-func drawKnobs(cfg Config) knobs {
-	k, production := productionKnobs(cfg), drawProduction(cfg)
+func generateKnobs(cfg Config) knobs {
+	k, production := productionKnobs(cfg), pickProductionSets(cfg)
 	if cfg.Regions > manyRegions {
 		cfg.Defaults = append(slices.Clone(cfg.Defaults), "buffers")
 	}
@@ -88,11 +88,11 @@ func drawKnobs(cfg Config) knobs {
 // resolve applies the knobs that override other knobs.
 func (k *knobs) resolve(cfg Config, production []string) {
 	s := &k.Store
-	if cfg.drawsDefaults() {
-		k.PD.ClockOrigin = productionBegan
+	if cfg.allowsProductionValues() {
+		k.PD.ClockOrigin = productionClockOrigin
 	}
-	if k.crowdKeys > 0 {
-		k.traffic.HotKeys = k.crowdKeys
+	if k.contendedKeys > 0 {
+		k.traffic.HotKeys = k.contendedKeys
 	}
 	k.traffic.PageBytes = s.ScanBytesMax
 	clear(k.readFrom[:k.traffic.Readers]) // read-only clients read from leaders

@@ -15,9 +15,9 @@ import (
 const (
 	// startLossMax is how long the network may be lossy during the bootstrap.
 	startLossMax = 2 * time.Second
-	// lateTries is the number of consecutive snapshot attempts that may fail for a region. An idle
+	// snapshotRefusalsMax is the number of consecutive snapshot attempts that may fail for a region. An idle
 	// region makes one attempt per heartbeat.
-	lateTries = 12
+	snapshotRefusalsMax = 12
 )
 
 // start bootstraps the cluster, on a lossy network if the knob is set.
@@ -42,12 +42,12 @@ func (r *run) start() error {
 // appOf returns the application that client i uses for TiKV's protocol, or nil if the client calls
 // stores directly.
 func (r *run) appOf(i int) *simrpc.App {
-	if i < r.cfg.Clients-r.knobs.frontClients {
+	if i < r.cfg.Clients-r.knobs.rpcClients {
 		return nil
 	}
 	if r.app == nil {
 		r.app = r.cluster.NewApp(cluster.FirstClient+world.NodeID(r.cfg.Clients-1),
-			harness.WorldSeed(r.cfg.randSeed(), r.cfg.SecondSeed), r.knobs.frontFaults, r.Stopped)
+			harness.WorldSeed(r.cfg.randSeed(), r.cfg.SecondSeed), r.knobs.rpcFaults, r.Stopped)
 	}
 	return r.app
 }
@@ -68,11 +68,11 @@ func (r *run) delaySnapshots() error {
 		return nil
 	}
 	applied := map[peerKey]world.Time{} // time of the last apply, which identifies the step
-	r.watch.stores.Applied.On(func(e event.Applied) { applied[peerKey{e.Store, e.Region}] = r.w.Now() })
+	r.observer.stores.Applied.On(func(e event.Applied) { applied[peerKey{e.Store, e.Region}] = r.w.Now() })
 	tries := map[peerKey]int{}
 	return r.cluster.RefuseSnapshots(func(on world.NodeID, region uint64) bool {
 		p := peerKey{on, region}
-		if applied[p] == r.w.Now() || tries[p] >= lateTries {
+		if applied[p] == r.w.Now() || tries[p] >= snapshotRefusalsMax {
 			tries[p] = 0
 			return false
 		}

@@ -16,11 +16,11 @@ func TestFrontKnobs(t *testing.T) {
 	t.Parallel()
 	drawn := 0
 	for seed := range uint64(300) {
-		cfg := Config{Seed: seed, Clients: 8, Regions: 4, Defaults: []string{drawnValue}}
-		drawn += min(drawKnobs(cfg).frontClients, 1)
+		cfg := Config{Seed: seed, Clients: 8, Regions: 4, Defaults: []string{randomValue}}
+		drawn += min(generateKnobs(cfg).rpcClients, 1)
 		cfg.Defaults = append(cfg.Defaults, "front")
-		require.Zero(t, drawKnobs(cfg).frontClients)
-		require.Zero(t, drawKnobs(cfg).frontFaults)
+		require.Zero(t, generateKnobs(cfg).rpcClients)
+		require.Zero(t, generateKnobs(cfg).rpcFaults)
 	}
 	require.InDelta(t, 100, drawn, 25)
 }
@@ -35,7 +35,7 @@ func TestStreamsBreak(t *testing.T) {
 			r := newRun(Config{Workload: workload, Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 4})
 			defer r.Close()
 			r.tune = func(k *knobs) {
-				k.frontClients, k.frontFaults = 4, simrpc.Faults{BreakEvery: 40, SlowEvery: 50, SlowMax: 4 * time.Millisecond}
+				k.rpcClients, k.rpcFaults = 4, simrpc.Faults{BreakEvery: 40, SlowEvery: 50, SlowMax: 4 * time.Millisecond}
 			}
 			require.NoError(t, r.Prepare())
 			r.Play()

@@ -24,17 +24,17 @@ var productionSets = []string{
 // productionEvery.
 const productionOdds, productionEvery = 4, 10
 
-// drawProduction returns the sets that have their production values in a run.
-func drawProduction(cfg Config) []string {
+// pickProductionSets returns the sets that have their production values in a run.
+func pickProductionSets(cfg Config) []string {
 	rng, all := cfg.rand(0x960d), cfg.Seed%productionEvery == productionEvery-1
 	return slices.DeleteFunc(slices.Clone(productionSets), func(string) bool {
-		return !cfg.drawsDefaults() || !all && rng.IntN(productionOdds) > 0
+		return !cfg.allowsProductionValues() || !all && rng.IntN(productionOdds) > 0
 	})
 }
 
-// drawsDefaults reports whether the seed may select production values. It is false in the
+// allowsProductionValues reports whether the seed may select production values. It is false in the
 // configurations of regression tests, whose runs must not change when a knob is added.
-func (c Config) drawsDefaults() bool { return slices.Contains(c.Defaults, drawnValue) }
+func (c Config) allowsProductionValues() bool { return slices.Contains(c.Defaults, randomValue) }
 
 // A knobStream is a part of the knob table whose rows consume one random stream in order. Adding a
 // row at the end of a stream, or in a new stream, does not change the other knobs of a seed.
@@ -55,7 +55,7 @@ type row struct {
 
 // knob returns a row for the knob in *field, whose current value is its production value. The
 // simplest value defaults to the production value, and is also the generator's fallback.
-func knob[T any](name, group, set string, field *T, d draw[T], simplest ...T) row {
+func knob[T any](name, group, set string, field *T, d generator[T], simplest ...T) row {
 	production, fallback := *field, append(simplest, *field)[0]
 	apply := func(rng *rand.Rand, useSimplest, useProduction bool) {
 		// Generate a value even if it is discarded, so that the following rows are not affected.
@@ -69,42 +69,42 @@ func knob[T any](name, group, set string, field *T, d draw[T], simplest ...T) ro
 	return row{name, group, set, apply, func() any { return *field }}
 }
 
-// A draw is a generator that returns a random value for a knob, or the fallback.
-type draw[T any] func(rng *rand.Rand, fallback T) T
+// A generator is a generator that returns a random value for a knob, or the fallback.
+type generator[T any] func(rng *rand.Rand, fallback T) T
 
 type integer interface{ int | uint64 | time.Duration }
 
 // doubled returns a generator of least << i, for a random i in [0, n).
-func doubled[T integer](least T, n int) draw[T] {
+func doubled[T integer](least T, n int) generator[T] {
 	return func(rng *rand.Rand, _ T) T { return least << rng.IntN(n) }
 }
 
 // between returns a generator of numbers from least to most, inclusive.
-func between(least, most int) draw[int] {
+func between(least, most int) generator[int] {
 	return func(rng *rand.Rand, _ int) int { return least + rng.IntN(most-least+1) }
 }
 
 // multiple returns a generator of 1 to n times unit.
-func multiple[T integer](unit T, n int) draw[T] {
+func multiple[T integer](unit T, n int) generator[T] {
 	return func(rng *rand.Rand, _ T) T { return unit * T(1+rng.IntN(n)) }
 }
 
 // oneOf returns a generator that picks one of the values uniformly.
-func oneOf[T any](values ...T) draw[T] {
+func oneOf[T any](values ...T) generator[T] {
 	return func(rng *rand.Rand, _ T) T { return values[rng.IntN(len(values))] }
 }
 
 // fixed returns a generator that yields v without consuming a random number.
-func fixed[T any](v T) draw[T] { return func(*rand.Rand, T) T { return v } }
+func fixed[T any](v T) generator[T] { return func(*rand.Rand, T) T { return v } }
 
 // oneIn returns a generator that uses d with probability 1/n.
-func oneIn[T any](n int, d draw[T]) draw[T] {
+func oneIn[T any](n int, d generator[T]) generator[T] {
 	return func(rng *rand.Rand, fallback T) T { return when(rng.IntN(n) == 0, d)(rng, fallback) }
 }
 
 // when returns d if cond is true, and otherwise a generator that yields the fallback without
 // consuming a random number.
-func when[T any](cond bool, d draw[T]) draw[T] {
+func when[T any](cond bool, d generator[T]) generator[T] {
 	if cond {
 		return d
 	}
@@ -112,6 +112,6 @@ func when[T any](cond bool, d draw[T]) draw[T] {
 }
 
 // ifSet returns a generator that uses d if an earlier row has set its knob to a nonzero value.
-func ifSet[K comparable, T any](earlier *K, d draw[T]) draw[T] {
+func ifSet[K comparable, T any](earlier *K, d generator[T]) generator[T] {
 	return func(rng *rand.Rand, fallback T) T { return when(*earlier != *new(K), d)(rng, fallback) }
 }

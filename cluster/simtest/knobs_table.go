@@ -18,7 +18,7 @@ const (
 	tickMin, tickMax = 15 * ms, 100 * ms
 	// One run in contentionOdds has at most contendedKeysMax hot keys, unless it has more than
 	// contendedClientsMax clients.
-	crowdEvery, crowdKeysMax, crowdClientsMax = 5, 4, 16
+	contentionOdds, contendedKeysMax, contendedClientsMax = 5, 4, 16
 )
 
 // regionBytes is the typical size of a region for each workload.
@@ -40,17 +40,17 @@ func (k *knobs) generalRows(cfg Config) []knobStream {
 	faults, small := len(cfg.Nemesis) > 0, cfg.Regions <= manyRegions
 	return []knobStream{
 		{0x0b5e55ed, []row{
-			knob("net", "net", "", &k.net, drawNet, quietNet()),
-			knob("disk", "disk", "", &k.disk, oneIn(3, drawSlowDisk)),
+			knob("net", "net", "", &k.net, randomNet, quietNet()),
+			knob("disk", "disk", "", &k.disk, oneIn(3, randomSlowDisk)),
 			knob("log-entries", "", "log", &s.LogEntriesMax, doubled[uint64](16, 5)),
 			// Short timeouts cause more requests, and more writes with an unknown outcome.
 			knob("call-timeout", "", "call-timeout", &k.Client.CallTimeout, doubled(60*ms, 5)),
 			// Short steps interleave more, and long ones batch more.
-			knob("turn", "", "", &k.turn, doubled(50*time.Microsecond, 4)),
+			knob("turn", "", "", &k.turnDelay, doubled(50*time.Microsecond, 4)),
 			knob("split-bytes", "", "sizes", &s.RegionSplitBytes,
 				when(cfg.Workload == "churn", doubled[uint64](16<<10, 3)), 0),
 			// Faults do not scale with the tick, so one fault can span ten elections or none.
-			knob("tick", "", "tick", &s.TickInterval, drawTick),
+			knob("tick", "", "tick", &s.TickInterval, randomTick),
 			// The checker's time is exponential in the clients per key, so more clients get more
 			// keys.
 			knob("traffic.hot-keys", "", "", &t.HotKeys,
@@ -59,23 +59,23 @@ func (k *knobs) generalRows(cfg Config) []knobStream {
 			knob("reads.leases", "reads", "leases", &s.LeaseReads, coin, false),
 			// Real clocks are much better, but a large drift exposes a wrong lease sooner.
 			knob("drift", "clocks", "drift", &s.ClockDrift, oneOf(0, 0.05, 0.3, 1, 1, 1), 0),
-			knob("reads.from", "reads", "", &k.readFrom, drawReadFrom),
+			knob("reads.from", "reads", "", &k.readFrom, randomReadFrom),
 			// Read-only clients notice a deposed leader that still responds.
 			knob("reads.readers", "reads", "", &t.Readers, oneIn(2, fixed(cfg.Clients/4))),
 		}},
 		// With a short timeout, clients often have to report that an operation was not executed.
-		{0x9a71e, []row{knob("reads.op-timeout", "reads", "op-timeout", &k.Client.OpTimeout, drawOpTimeout)}},
+		{0x9a71e, []row{knob("reads.op-timeout", "reads", "op-timeout", &k.Client.OpTimeout, randomOpTimeout)}},
 		// Only with very few keys do several operations in one step use the same key.
-		{0xc20fd, []row{knob("traffic.crowd-keys", "", "", &k.crowdKeys,
-			when(small && cfg.Clients <= crowdClientsMax, oneIn(crowdEvery, between(1, crowdKeysMax))))}},
+		{0xc20fd, []row{knob("traffic.crowd-keys", "", "", &k.contendedKeys,
+			when(small && cfg.Clients <= contendedClientsMax, oneIn(contentionOdds, between(1, contendedKeysMax))))}},
 		{0x2054, []row{knob("traffic.burst", "", "", &k.burst,
-			when(faults && small && cfg.Join == 0 && cfg.drawsDefaults(),
+			when(faults && small && cfg.Join == 0 && cfg.allowsProductionValues(),
 				func(rng *rand.Rand, _ bool) bool { return rng.IntN(8) > 0 }))}},
 		// The other clients call stores directly, and learn the log position of each response.
 		{0xf207, []row{
-			knob("front.clients", "front", "", &k.frontClients, when(cfg.drawsDefaults(),
+			knob("front.clients", "front", "", &k.rpcClients, when(cfg.allowsProductionValues(),
 				oneIn(3, oneOf(cfg.Clients-cfg.Clients/2, cfg.Clients-cfg.Clients/4)))),
-			knob("front.faults", "front", "", &k.frontFaults, when(faults, ifSet(&k.frontClients, drawStreamFaults))),
+			knob("front.faults", "front", "", &k.rpcFaults, when(faults, ifSet(&k.rpcClients, randomStreamFaults))),
 		}},
 		// Faults start after the bootstrap, which would otherwise always have a good network.
 		{0x20c6, []row{knob("start-loss", "", "", &k.startLoss,
@@ -128,15 +128,15 @@ func (k *knobs) storeRows(cfg Config) []knobStream {
 			knob("buffers.ids", "buffers", "buffers", &k.PD.IDBatch, oneIn(3, doubled[uint64](1, 6))),
 			knob("buffers.regions-per-tick", "buffers", "buffers", &k.PD.RegionsPerTick, oneIn(3, doubled(1, 4))),
 			knob("buffers.entries", "buffers", "buffers", &s.EntriesInFlightMax, doubled(1, 5)),
-			knob("buffers.first-id", "buffers", "buffers", &k.PD.FirstID, oneIn(5, drawHighID)),
+			knob("buffers.first-id", "buffers", "buffers", &k.PD.FirstID, oneIn(5, randomHighID)),
 		}},
 		// Small values find most bugs, because regions hibernate and wake all the time. A region in
 		// use never hibernates, so in some runs all clients pause periodically.
 		{0x51ee9, []row{
 			knob("hibernate.ticks", "hibernate", "hibernate", &s.HibernateTicks, oneOf(0, 1, 1, 2, 3, 5, 10, 20), 0),
 			knob("hibernate.report-ticks", "hibernate", "hibernate", &s.HibernateReportTicks, doubled(20, 4), 20),
-			knob("hibernate.pause-for", "hibernate", "", &t.PauseFor, ifSet(&s.HibernateTicks, oneIn(2, k.drawPause))),
-			knob("hibernate.pause-every", "hibernate", "", &t.PauseEvery, ifSet(&t.PauseFor, k.drawPauseInterval)),
+			knob("hibernate.pause-for", "hibernate", "", &t.PauseFor, ifSet(&s.HibernateTicks, oneIn(2, k.randomPause))),
+			knob("hibernate.pause-every", "hibernate", "", &t.PauseEvery, ifSet(&t.PauseFor, k.randomPauseInterval)),
 		}},
 	}
 }
@@ -179,8 +179,8 @@ func (k *knobs) pdRows(cfg Config) []knobStream {
 	}
 }
 
-// drawNet returns an unreliable network in one run in three.
-func drawNet(rng *rand.Rand, _ sim.NetConfig) sim.NetConfig {
+// randomNet returns an unreliable network in one run in three.
+func randomNet(rng *rand.Rand, _ sim.NetConfig) sim.NetConfig {
 	n := sim.DefaultNet()
 	if rng.IntN(3) == 0 {
 		n.Loss, n.Duplicate, n.Reorder = rng.Float64()*0.05, rng.Float64()*0.05, rng.Float64()*0.2
@@ -190,23 +190,23 @@ func drawNet(rng *rand.Rand, _ sim.NetConfig) sim.NetConfig {
 	return n
 }
 
-func drawSlowDisk(rng *rand.Rand, d sim.DiskConfig) sim.DiskConfig {
+func randomSlowDisk(rng *rand.Rand, d sim.DiskConfig) sim.DiskConfig {
 	d.SyncMax, d.Stall = multiple(ms, 20)(rng, 0), rng.Float64()*0.01
 	return d
 }
 
-// drawTick returns a tick interval from a log-uniform distribution.
-func drawTick(rng *rand.Rand, _ time.Duration) time.Duration {
+// randomTick returns a tick interval from a log-uniform distribution.
+func randomTick(rng *rand.Rand, _ time.Duration) time.Duration {
 	return time.Duration(float64(tickMin) * math.Pow(float64(tickMax)/float64(tickMin), rng.Float64()))
 }
 
-// drawOpTimeout returns a short timeout in half of the runs.
-func drawOpTimeout(rng *rand.Rand, usual time.Duration) time.Duration {
+// randomOpTimeout returns a short timeout in half of the runs.
+func randomOpTimeout(rng *rand.Rand, usual time.Duration) time.Duration {
 	return when(rng.IntN(2) == 1, doubled(100*ms, 5))(rng, usual)
 }
 
-// drawReadFrom lets no client, every client, or a random half of the clients read from any replica.
-func drawReadFrom(rng *rand.Rand, leaders []kvclient.ReadFrom) []kvclient.ReadFrom {
+// randomReadFrom lets no client, every client, or a random half of the clients read from any replica.
+func randomReadFrom(rng *rand.Rand, leaders []kvclient.ReadFrom) []kvclient.ReadFrom {
 	from, mode := slices.Clone(leaders), rng.IntN(3)
 	for i := range from {
 		if mode == 1 || mode == 2 && rng.IntN(2) == 0 {
@@ -216,21 +216,21 @@ func drawReadFrom(rng *rand.Rand, leaders []kvclient.ReadFrom) []kvclient.ReadFr
 	return from
 }
 
-func drawStreamFaults(rng *rand.Rand, _ simrpc.Faults) simrpc.Faults {
+func randomStreamFaults(rng *rand.Rand, _ simrpc.Faults) simrpc.Faults {
 	return simrpc.Faults{BreakEvery: 40 << rng.IntN(4), SlowEvery: 50 << rng.IntN(4), SlowMax: 4 * ms << rng.IntN(7)}
 }
 
-// drawHighID returns an ID just below 2^16 or 2^32, so that an early split gets the last ID before
+// randomHighID returns an ID just below 2^16 or 2^32, so that an early split gets the last ID before
 // a carry.
-func drawHighID(rng *rand.Rand, _ uint64) uint64 {
+func randomHighID(rng *rand.Rand, _ uint64) uint64 {
 	return 1<<(16*(1+rng.IntN(2))) - 1 - uint64(rng.IntN(2)*rng.IntN(64))
 }
 
-// drawPause returns a pause that is long enough for all regions to hibernate.
-func (k *knobs) drawPause(rng *rand.Rand, _ time.Duration) time.Duration {
+// randomPause returns a pause that is long enough for all regions to hibernate.
+func (k *knobs) randomPause(rng *rand.Rand, _ time.Duration) time.Duration {
 	return k.ticks(k.Store.HibernateTicks + 2*k.Store.HeartbeatTicks + rng.IntN(2*k.Store.ElectionTicks))
 }
 
-func (k *knobs) drawPauseInterval(rng *rand.Rand, _ time.Duration) time.Duration {
+func (k *knobs) randomPauseInterval(rng *rand.Rand, _ time.Duration) time.Duration {
 	return 2*k.traffic.PauseFor + time.Duration(100+rng.IntN(900))*ms
 }

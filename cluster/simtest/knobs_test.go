@@ -46,13 +46,13 @@ func TestGroupsAreIndependent(t *testing.T) {
 	for _, group := range KnobGroups() {
 		var simplest map[string]any
 		for seed := range uint64(20) {
-			cfg := Config{Clients: 8, Regions: 4, Nemesis: []string{"kill"}, Defaults: []string{drawnValue}}.For("scan", seed)
-			drawn := drawKnobs(cfg)
+			cfg := Config{Clients: 8, Regions: 4, Nemesis: []string{"kill"}, Defaults: []string{randomValue}}.For("scan", seed)
+			drawn := generateKnobs(cfg)
 			if drawn.pdSplits {
 				continue // PD takes over some of the sizes
 			}
 			cfg.Defaults = append(cfg.Defaults, group)
-			k := drawKnobs(cfg)
+			k := generateKnobs(cfg)
 			if simplest == nil {
 				simplest = knobValues(&k, group)
 			}

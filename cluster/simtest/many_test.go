@@ -65,7 +65,7 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 		}
 	}
 	// The probe wrote to every region, so each leader must have woken up and then hibernated again.
-	require.Greater(t, r.watch.hibernations, r.hibernationSamples[0].Hibernating+regions)
+	require.Greater(t, r.observer.hibernations, r.hibernationSamples[0].Hibernating+regions)
 }
 
 // peakMemory returns the peak resident size of this process, if the system reports it.

@@ -25,12 +25,12 @@ var checkRollback = phaseCheck("region stays frozen on a store that missed the r
 func (r *run) mergeDuringSplit() {
 	if _, _, _, ok := r.neighbors(false); !ok {
 		// The halves of a split are on the same stores.
-		r.do("merges", pdLeaderMax, func(p world.Proc) { _, _ = nemesis.Split{}.Apply(p, r.cluster) })
+		r.do("merges", pdLeaderTimeout, func(p world.Proc) { _, _ = nemesis.Split{}.Apply(p, r.cluster) })
 	}
 	source, target, _, ok := r.neighbors(false)
 	for i := 0; i < 3 && ok; i++ {
 		var key []byte
-		r.do("merges", pdLeaderMax, func(p world.Proc) { key = r.cluster.SplitKey(p, target.ID) })
+		r.do("merges", pdLeaderTimeout, func(p world.Proc) { key = r.cluster.SplitKey(p, target.ID) })
 		if key == nil {
 			return
 		}
@@ -48,11 +48,11 @@ func (r *run) mergeDuringSplit() {
 // The invariants check that the merge does not rely on that entry.
 func (r *run) mergeWithSlowDisk() {
 	source, target, _, ok := r.neighbors(false)
-	if !ok || r.write(1, harness.RecoverMax, source) != "" { // the write wakes the region
+	if !ok || r.write(1, harness.RecoveryTimeout, source) != "" { // the write wakes the region
 		return
 	}
 	heal := r.breakDisks(nemesis.DiskFault{Slow: 200 * ms}, source.Leader)
-	wait := r.startWrites(1, harness.RecoverMax, source)
+	wait := r.startWrites(1, harness.RecoveryTimeout, source)
 	r.advance(20 * ms) // the entry reaches the followers, but not the leader's disk
 	r.merge(source, target)
 	heal()
@@ -91,7 +91,7 @@ func (r *run) missMergeRollback() {
 			r.must(r.cluster.DegradeLinks("merges", other, nemesis.LinkFault{Loss: 100}), "cut the links of store %d", other)
 		}
 	})
-	r.do("merges", pdLeaderMax, func(p world.Proc) {
+	r.do("merges", pdLeaderTimeout, func(p world.Proc) {
 		if key := r.cluster.SplitKey(p, target.ID); key != nil {
 			r.startSplit(key)
 		}
@@ -112,7 +112,7 @@ func (r *run) startSplit(key []byte) {
 
 // merge tries to merge two regions, and waits until the source is no longer frozen.
 func (r *run) merge(source, target nemesis.Region) {
-	r.do("merges", pdLeaderMax, func(p world.Proc) { _ = r.cluster.Merge(p, source.ID, target.ID) })
+	r.do("merges", pdLeaderTimeout, func(p world.Proc) { _ = r.cluster.Merge(p, source.ID, target.ID) })
 	limit := r.knobs.elections(invariants.LeaderlessMax + 2*invariants.MergeMax)
 	r.poll(limit, progressStep, func() bool { return !r.cluster.Merging(source.ID) })
 }

@@ -35,8 +35,8 @@ type misdirected struct {
 	call wire.Call
 }
 
-// misdirections returns requests that r's leader must reject.
-func misdirections(r nemesis.Region) (all []misdirected) {
+// misdirectedRequests returns requests that r's leader must reject.
+func misdirectedRequests(r nemesis.Region) (all []misdirected) {
 	now, inside := contextOf(r, 0, 0), successor(r.Start)
 	refuse := func(why string, calls ...wire.Call) {
 		for _, call := range calls {
@@ -136,11 +136,11 @@ func contextOf(r nemesis.Region, confVer, version int) *kvrpcpb.Context {
 	return ctx
 }
 
-// misdirect sends the regions' leaders requests that they must reject. A missing response is not a
+// sendMisdirected sends the regions' leaders requests that they must reject. A missing response is not a
 // violation.
-func misdirect(p world.Proc, regions []nemesis.Region, inv *invariants.Observer) {
+func sendMisdirected(p world.Proc, regions []nemesis.Region, inv *invariants.Observer) {
 	for _, r := range regions[:min(len(regions), misdirectedMax)] {
-		for _, m := range misdirections(r) {
+		for _, m := range misdirectedRequests(r) {
 			resp, err := kvclient.ProcCaller(p).CallStore(world.Addr{Node: r.Leader}, m.call, misdirectedTimeout)
 			if err != nil {
 				continue
@@ -148,7 +148,7 @@ func misdirect(p world.Proc, regions []nemesis.Region, inv *invariants.Observer)
 			// A response of the wrong type does not count as a rejection.
 			regionErr, invalid, _ := wire.Errors(m.call, resp)
 			if wire.Inner(resp) != nil && regionErr == nil && invalid == "" && resp.GetError() == "" {
-				inv.Misdirected(r.Leader, r.ID, m.why)
+				inv.ReportMisdirected(r.Leader, r.ID, m.why)
 			}
 		}
 	}

@@ -25,11 +25,11 @@ var (
 // crashWhileHibernating crashes the busiest store twice, each time while all regions hibernate. The
 // invariants check that its followers wake up both times.
 func (r *run) crashWhileHibernating() {
-	on := r.busiest()
-	for i := 0; i < 2 && on != 0 && len(r.cluster.Stores()) > 1 && !r.violated(); i++ {
+	on := r.busiestStore()
+	for i := 0; i < 2 && on != 0 && len(r.cluster.Stores()) > 1 && !r.hasViolation(); i++ {
 		r.awaitHibernation()
 		restart := r.crash(on)
-		r.advance(r.knobs.wakeUpMax() + r.Schedule.HoldUpMax() + 2*progressStep)
+		r.advance(r.knobs.wakeUpMax() + r.Schedule.MessageDelayMax() + 2*progressStep)
 		restart()
 	}
 }
@@ -38,8 +38,8 @@ func (r *run) crashWhileHibernating() {
 // moving a region.
 func (r *run) awaitHibernation() {
 	r.poll(10*time.Second, progressStep, func() bool {
-		asleep, peers := r.cluster.CountHibernating()
-		return asleep == peers
+		hibernating, peers := r.cluster.CountHibernating()
+		return hibernating == peers
 	})
 }
 
@@ -71,7 +71,7 @@ func (r *run) compactWhileDown() {
 	problem := r.forceCompaction(g)
 	r.verify(nil, problem, "store %d is down, and region %d was written to", g.Leader, g.ID)
 	for _, p := range r.cluster.Peers(nil) {
-		if problem == "" && p.Leader && p.Region.GetId() == g.ID && p.Applied > p.Truncated+invariants.LongLog*entries {
+		if problem == "" && p.Leader && p.Region.GetId() == g.ID && p.Applied > p.Truncated+invariants.LongLogFactor*entries {
 			r.violate(checkCompaction, "store %d is down, and the log of region %d has %d entries instead of %d",
 				g.Leader, g.ID, p.Applied-p.Truncated, entries)
 		}
@@ -83,13 +83,13 @@ func (r *run) compactWhileDown() {
 // forceCompaction writes to a region until its log must be compacted even if a follower lags, and
 // waits for the compaction. It returns a description of a write that failed, or "".
 func (r *run) forceCompaction(g nemesis.Region) string {
-	problem := r.write(invariants.LongLog*int(r.knobs.Store.LogEntriesMax)+1, harness.RecoverMax, g)
+	problem := r.write(invariants.LongLogFactor*int(r.knobs.Store.LogEntriesMax)+1, harness.RecoveryTimeout, g)
 	r.advance(r.knobs.elections(invariants.CompactMax))
 	return problem
 }
 
-// busiest returns the store that leads the most regions, or 0 if no region has a leader.
-func (r *run) busiest() (most world.NodeID) {
+// busiestStore returns the store that leads the most regions, or 0 if no region has a leader.
+func (r *run) busiestStore() (most world.NodeID) {
 	leads := map[world.NodeID]int{}
 	for _, g := range r.cluster.Regions() {
 		if leads[g.Leader]++; g.Leader != 0 && (most == 0 || leads[g.Leader] > leads[most]) {
@@ -102,7 +102,7 @@ func (r *run) busiest() (most world.NodeID) {
 // busiestLeaderRegions returns up to three regions that the busiest store leads, and that have a
 // quorum without it.
 func (r *run) busiestLeaderRegions() []nemesis.Region {
-	on := r.busiest()
+	on := r.busiestStore()
 	led := slices.DeleteFunc(r.cluster.Regions(), func(g nemesis.Region) bool {
 		return on == 0 || g.Leader != on || len(g.Peers) < 3
 	})

@@ -8,14 +8,14 @@ import (
 	"ordeal/pd/schedule"
 )
 
-// planned is the weight and the number of leaders that running operators will add to a store.
-type planned struct{ weight, leaders int64 }
+// plannedLoad is the weight and the number of leaders that running operators will add to a store.
+type plannedLoad struct{ weight, leaders int64 }
 
-// overshoots returns the reason why a balancing operator would have to be undone, or "". Once all
+// overshootReason returns the reason why a balancing operator would have to be undone, or "". Once all
 // running operators finish, including this one, the source store must not have less than the
 // target. A scheduler that ignores running operators repeats the same moves until their effect
 // becomes visible.
-func overshoots(o *schedule.Operator, s *core.Snapshot, all []*schedule.Operator) string {
+func overshootReason(o *schedule.Operator, s *core.Snapshot, all []*schedule.Operator) string {
 	var from, to uint64
 	for _, step := range o.Steps {
 		switch step := step.(type) {
@@ -29,33 +29,33 @@ func overshoots(o *schedule.Operator, s *core.Snapshot, all []*schedule.Operator
 			}
 		}
 	}
-	gives, takes := s.Store(from), s.Store(to)
-	if gives == nil || takes == nil {
+	source, target := s.Store(from), s.Store(to)
+	if source == nil || target == nil {
 		return ""
 	}
-	will := map[uint64]planned{}
+	pending := map[uint64]plannedLoad{}
 	for _, x := range all {
 		if r := s.Region(x.Region); r != nil {
-			addPlanned(will, x, r)
+			addPlanned(pending, x, r)
 		}
 	}
-	what, kept, there := "MiB", gives.Counts.Weight+will[from].weight, takes.Counts.Weight+will[to].weight
+	what, kept, targetLoad := "MiB", source.Counts.Weight+pending[from].weight, target.Counts.Weight+pending[to].weight
 	if o.Kind == schedule.KindBalanceLeader {
-		what, kept, there = "leaders", int64(gives.Counts.Leaders)+will[from].leaders,
-			int64(takes.Counts.Leaders)+will[to].leaders
+		what, kept, targetLoad = "leaders", int64(source.Counts.Leaders)+pending[from].leaders,
+			int64(target.Counts.Leaders)+pending[to].leaders
 	}
-	if kept >= there {
+	if kept >= targetLoad {
 		return ""
 	}
 	return fmt.Sprintf("when all running operators are done, store %d would have %d %s and store %d %d", from, kept,
-		what, to, there)
+		what, to, targetLoad)
 }
 
 // addPlanned adds to the map the effects of an operator that region r does not reflect yet.
-func addPlanned(will map[uint64]planned, o *schedule.Operator, r *core.RegionInfo) {
+func addPlanned(pending map[uint64]plannedLoad, o *schedule.Operator, r *core.RegionInfo) {
 	add := func(store uint64, weight, leaders int64) {
-		w := will[store]
-		will[store] = planned{w.weight + weight, w.leaders + leaders}
+		w := pending[store]
+		pending[store] = plannedLoad{w.weight + weight, w.leaders + leaders}
 	}
 	for _, step := range o.Steps {
 		peer, store, delta := peerChange(step)

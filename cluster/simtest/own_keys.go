@@ -46,7 +46,7 @@ func (r *run) useOwnKeys() {
 	if !r.cluster.Transactional() {
 		return
 	}
-	r.Busy(cluster.ProbeNode, "own keys", func(p world.Proc) {
+	r.GoTracked(cluster.ProbeNode, "own keys", func(p world.Proc) {
 		// known omits the keys whose last write failed. A later successful write has waited for
 		// that write's lock.
 		kv, rng, known := r.cluster.KV(p, kvclient.Leader), p.Rand(), map[string]workloads.Value{}
@@ -54,10 +54,10 @@ func (r *run) useOwnKeys() {
 		for n := 0; !r.Stopped(); n++ {
 			p.Sleep(time.Duration(rng.Int64N(int64(ownPauseMax))))
 			keys := xslices.Map(rng.Perm(ownKeys)[:1+rng.IntN(ownReadsMax)], ownKey)
-			if !r.readsOwn(kv.(workloads.Transactions), keys, known) {
+			if !r.verifyOwnReads(kv.(workloads.Transactions), keys, known) {
 				return
 			}
-			if n%ownScanEvery == 0 && !r.scansOld(p, &old, known) {
+			if n%ownScanEvery == 0 && !r.verifyOldScan(p, &old, known) {
 				return
 			}
 			var next workloads.Value
@@ -75,12 +75,12 @@ func (r *run) useOwnKeys() {
 	})
 }
 
-// readsOwn reads keys in one transaction and reports whether the results match known.
-func (r *run) readsOwn(kv workloads.Transactions, keys []string, known map[string]workloads.Value) bool {
+// verifyOwnReads reads keys in one transaction and reports whether the results match known.
+func (r *run) verifyOwnReads(kv workloads.Transactions, keys []string, known map[string]workloads.Value) bool {
 	seen, err := kv.Transact(context.Background(), keys, nil)
 	for i := 0; err == nil && i < len(keys); i++ {
 		r.countChecks(checkOwnKeys, 1)
-		if want, sure := known[keys[i]]; sure && seen[i] != want {
+		if want, ok := known[keys[i]]; ok && seen[i] != want {
 			r.violate(checkOwnKeys, "key %q, one of %d: committed %.20q (found: %v), and read %.20q (found: %v)", keys[i], len(keys),
 				want.Value, want.Found, seen[i].Value, seen[i].Found)
 			return false
@@ -95,9 +95,9 @@ type oldSnapshot struct {
 	known map[string]workloads.Value
 }
 
-// scansOld scans between two own keys in an old snapshot and reports whether the result is correct.
+// verifyOldScan scans between two own keys in an old snapshot and reports whether the result is correct.
 // Garbage collection may abort the transaction but must not change its results.
-func (r *run) scansOld(p world.Proc, old *oldSnapshot, known map[string]workloads.Value) bool {
+func (r *run) verifyOldScan(p world.Proc, old *oldSnapshot, known map[string]workloads.Value) bool {
 	var err error
 	if old.txn == nil || p.Rand().IntN(ownRenewOdds) == 0 {
 		old.known = maps.Clone(known)
@@ -117,11 +117,11 @@ func (r *run) scansOld(p world.Proc, old *oldSnapshot, known map[string]workload
 		got = workloads.Some(string(pairs[0].GetValue()))
 	}
 	outside := slices.IndexFunc(pairs, func(pair *kvrpcpb.KvPair) bool { return string(pair.GetKey()) < start || string(pair.GetKey()) >= end })
-	if want, sure := old.known[start]; outside >= 0 {
+	if want, ok := old.known[start]; outside >= 0 {
 		r.violate(checkOldScans, "a scan of [%q, %q) returned %q", start, end, pairs[outside].GetKey())
-	} else if sure && got != want {
+	} else if ok && got != want {
 		r.violate(checkOldScans, "key %q had %.20q (found: %v) when the transaction began, and its scan saw %.20q (found: %v)", start,
 			want.Value, want.Found, got.Value, got.Found)
 	}
-	return !r.violated()
+	return !r.hasViolation()
 }

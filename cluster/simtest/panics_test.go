@@ -23,7 +23,7 @@ func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 		"in a phase":          func(r *run) { r.Hooks.OnPoll = func() { panic("boom") } },
 		"in an accessor":      func(r *run) { r.Hooks.OnPoll = func() { down.Counters() } },
 		"in a proc":           func(r *run) { r.w.Go(r.NodeIDs.Nemesis, "bug", func(world.Proc) { down.Counters() }) },
-		"in an event handler": func(r *run) { r.watch.stores.WriteAnswered.On(func(event.WriteAnswered) { panic("boom") }) },
+		"in an event handler": func(r *run) { r.observer.stores.WriteReplied.On(func(event.WriteReplied) { panic("boom") }) },
 	} {
 		r := shortRun(t, 3)
 		plant(r)

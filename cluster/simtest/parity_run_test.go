@@ -17,7 +17,7 @@ import (
 // parityRun is one run of a scenario.
 type parityRun struct {
 	t       *testing.T
-	row     parity
+	row     parityScenario
 	w       *sim.World
 	c       *cluster.Sim
 	watch   *observer
@@ -155,7 +155,7 @@ func (r *parityRun) verify() {
 	if r.row.split {
 		require.NotEmpty(r.t, r.c.Regions()[0].End, "the first region was never split")
 	}
-	require.True(r.t, r.w.RunWhile(func() bool { return !r.quiescent() }, r.w.Now().Add(parityTimeout)),
+	require.True(r.t, r.w.RunWhile(func() bool { return !r.isQuiescent() }, r.w.Now().Add(parityTimeout)),
 		"replicas have different applied indexes %v after the last round: %+v", parityTimeout, r.c.Replicas())
 	r.watch.compareReplicas(r.c.Replicas())
 	require.Zero(r.t, r.watch.inv.Count(), "%v", r.watch.inv.Violations())
@@ -167,8 +167,8 @@ func (r *parityRun) verify() {
 	require.Equal(r.t, checker.OK, result.Verdict, "%v", result.Reasons)
 }
 
-// quiescent reports whether all members of each region have the same applied index.
-func (r *parityRun) quiescent() bool {
+// isQuiescent reports whether all members of each region have the same applied index.
+func (r *parityRun) isQuiescent() bool {
 	type place struct {
 		region uint64
 		store  world.NodeID

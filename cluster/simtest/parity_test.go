@@ -18,8 +18,8 @@ import (
 // paritySeeds is the number of seeds per scenario.
 var paritySeeds = flag.Int("parity.seeds", testutil.Size(1, 20), "`number` of seeds per TestParity scenario")
 
-// parity is a scenario of TinyKV's GenericTest, described by that function's parameters.
-type parity struct {
+// parityScenario is a scenario of TinyKV's GenericTest, described by that function's parameters.
+type parityScenario struct {
 	name    string
 	clients int
 	// unreliable drops one message in ten on every link.
@@ -42,9 +42,9 @@ const parityFew, parityMany = 5, 20
 // parityLog is the log length limit of the snapshot scenarios.
 const parityLog = 100
 
-// parities returns the scenarios, with TinyKV's names and in its order.
-func parities() []parity {
-	return []parity{
+// parityScenarios returns the scenarios, with TinyKV's names and in its order.
+func parityScenarios() []parityScenario {
+	return []parityScenario{
 		{name: "Basic2B", clients: 1},
 		{name: "Concurrent2B", clients: parityFew},
 		{name: "Unreliable2B", clients: parityFew, unreliable: true},
@@ -87,7 +87,7 @@ func parities() []parity {
 // -parity.seeds=50`.
 func TestParity(t *testing.T) {
 	t.Parallel()
-	for _, row := range parities() {
+	for _, row := range parityScenarios() {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			for seed := range *paritySeeds {
@@ -117,7 +117,7 @@ const (
 )
 
 // config returns the cluster configuration for a scenario.
-func (row parity) config() cluster.Config {
+func (row parityScenario) config() cluster.Config {
 	c := cluster.DefaultConfig()
 	c.Stores, c.Replicas, c.Clients = parityStores, parityStores, row.clients
 	c.Store.TickInterval, c.Store.ElectionTicks = parityTick, parityElection
@@ -136,10 +136,10 @@ func (row parity) config() cluster.Config {
 }
 
 // runParity runs a scenario with a seed.
-func runParity(t *testing.T, row parity, seed uint64) {
+func runParity(t *testing.T, row parityScenario, seed uint64) {
 	w := sim.New(sim.Config{Seed: seed, Net: quietNet()})
 	defer func() { require.NoError(t, w.Close()) }()
-	watch := newWatch(w, 1)
+	watch := newObserver(w, 1)
 	cfg := row.config()
 	cfg.Store.Events = watch.stores
 	// clients retry writes, so values repeat

@@ -50,8 +50,8 @@ const (
 	idleFor, idleMax = 3 * time.Second, 180 * time.Second
 	// aheadMax exceeds the total clock offset that the faults of a run can cause.
 	aheadMax = 365 * 24 * time.Hour
-	// idleStep is the polling interval.
-	idleStep = 500 * time.Millisecond
+	// idlePollInterval is the polling interval.
+	idlePollInterval = 500 * time.Millisecond
 )
 
 // pdObserver checks PD's guarantees during a run: IDs and timestamps strictly increase under all
@@ -62,8 +62,8 @@ type pdObserver struct {
 	count func(c *check, n int)
 	// member returns a running PD member, or nil if it is down.
 	member func(world.NodeID) *pd.Member
-	// taken is called with every ID that the observer receives.
-	taken             func(id uint64)
+	// onID is called with every ID that the observer receives.
+	onID              func(id uint64)
 	id                uint64
 	physical, logical int64
 	// leader and term identify the PD leader whose view is recorded in known.
@@ -80,8 +80,8 @@ type pdRegion struct {
 
 // observePD starts the observer, which runs until the clients are stopped.
 func (r *run) observePD() {
-	r.Busy(cluster.ProbeNode, "witness", func(p world.Proc) {
-		w := &pdObserver{count: r.countChecks, member: r.cluster.PDMember, taken: func(id uint64) { r.watch.inv.IDUsed(id, 0, 0) }}
+	r.GoTracked(cluster.ProbeNode, "witness", func(p world.Proc) {
+		w := &pdObserver{count: r.countChecks, member: r.cluster.PDMember, onID: func(id uint64) { r.observer.inv.RecordID(id, 0, 0) }}
 		for !r.Stopped() {
 			var bad finding
 			for _, n := range r.cluster.PDs() {
@@ -91,13 +91,13 @@ func (r *run) observePD() {
 			}
 			if ahead := time.Duration(w.physical)*time.Millisecond - r.knobs.PD.ClockOrigin - time.Duration(p.Now()); bad.check == nil &&
 				w.physical > 0 && ahead > aheadMax {
-				bad = checkTimestampsAhead.found("timestamp %d is %v ahead of the clock", w.physical, ahead)
+				bad = checkTimestampsAhead.newFinding("timestamp %d is %v ahead of the clock", w.physical, ahead)
 			}
 			if bad.check == nil && r.cfg.Regions <= manyRegions {
 				bad = w.checkView(r.cluster.PD())
 			}
 			if miscounted := r.cluster.PD().CheckOperatorCounts(); bad.check == nil && miscounted != "" {
-				bad = checkOperatorCounts.found("PD counts %s", miscounted)
+				bad = checkOperatorCounts.newFinding("PD counts %s", miscounted)
 			}
 			// A member that is down, was stalled or had a clock jump may not have checked its
 			// timeouts yet.
@@ -115,46 +115,46 @@ func (r *run) observePD() {
 
 // checkAllocations requests IDs and timestamps from a member, whether or not it is the leader. The requests
 // are sequential, so each response must be higher than the previous one.
-func (w *pdObserver) checkAllocations(p world.Proc, member world.NodeID) finding {
-	life := w.member(member)
+func (po *pdObserver) checkAllocations(p world.Proc, member world.NodeID) finding {
+	incarnation := po.member(member)
 	req := &pdpb.AllocIDRequest{Count: observeIDs}
-	ids := w.call(p, member, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_AllocId{AllocId: req}}).GetAllocId()
+	ids := po.call(p, member, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_AllocId{AllocId: req}}).GetAllocId()
 	if last := ids.GetId(); last != 0 {
 		first := last - uint64(ids.GetCount()) + 1
-		w.count(checkIDs, int(ids.GetCount()))
-		if first <= w.id {
-			return checkIDs.found("ID %d was allocated after ID %d", first, w.id)
+		po.count(checkIDs, int(ids.GetCount()))
+		if first <= po.id {
+			return checkIDs.newFinding("ID %d was allocated after ID %d", first, po.id)
 		}
-		if promised, _, known := w.reserved(member, life); known && last > promised {
-			return checkIDs.found("ID %d was allocated, but the log reserves IDs only up to %d", last, promised)
+		if promised, _, known := po.reserved(member, incarnation); known && last > promised {
+			return checkIDs.newFinding("ID %d was allocated, but the log reserves IDs only up to %d", last, promised)
 		}
 		for id := first; id <= last; id++ {
-			w.taken(id)
+			po.onID(id)
 		}
-		w.id = last
+		po.id = last
 	}
 	// Request timestamps twice, so that both often fall in the same millisecond.
-	if bad := w.timestamps(p, member, life); bad.check != nil {
+	if bad := po.checkTimestampOrder(p, member, incarnation); bad.check != nil {
 		return bad
 	}
-	return w.timestamps(p, member, life)
+	return po.checkTimestampOrder(p, member, incarnation)
 }
 
-func (w *pdObserver) timestamps(p world.Proc, member world.NodeID, life *pd.Member) finding {
-	tso := w.call(p, member,
+func (po *pdObserver) checkTimestampOrder(p world.Proc, member world.NodeID, incarnation *pd.Member) finding {
+	tso := po.call(p, member,
 		&ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: &pdpb.TsoRequest{Count: observeTimestamps}}}).GetTso()
 	if ts := tso.GetTimestamp(); ts != nil {
 		first := ts.GetLogical() - int64(tso.GetCount()) + 1
-		w.count(checkTimestamps, int(tso.GetCount()))
-		if ts.GetPhysical() < w.physical || ts.GetPhysical() == w.physical && first <= w.logical {
-			return checkTimestamps.found("timestamp %d.%d was allocated after %d.%d", ts.GetPhysical(), first, w.physical,
-				w.logical)
+		po.count(checkTimestamps, int(tso.GetCount()))
+		if ts.GetPhysical() < po.physical || ts.GetPhysical() == po.physical && first <= po.logical {
+			return checkTimestamps.newFinding("timestamp %d.%d was allocated after %d.%d", ts.GetPhysical(), first, po.physical,
+				po.logical)
 		}
-		if _, promised, known := w.reserved(member, life); known && ts.GetPhysical() > promised {
-			return checkTimestamps.found("timestamp %d.%d was allocated, but the log reserves timestamps only up to %d", ts.GetPhysical(),
+		if _, promised, known := po.reserved(member, incarnation); known && ts.GetPhysical() > promised {
+			return checkTimestamps.newFinding("timestamp %d.%d was allocated, but the log reserves timestamps only up to %d", ts.GetPhysical(),
 				first, promised)
 		}
-		w.physical, w.logical = ts.GetPhysical(), ts.GetLogical()
+		po.physical, po.logical = ts.GetPhysical(), ts.GetLogical()
 	}
 	return finding{}
 }
@@ -162,16 +162,16 @@ func (w *pdObserver) timestamps(p world.Proc, member world.NodeID, life *pd.Memb
 // reserved returns the highest ID and timestamp reserved in the log of a member that has just
 // responded. The next leader may allocate anything above them. They are unknown if the member has
 // restarted since the request.
-func (w *pdObserver) reserved(member world.NodeID, life *pd.Member) (id uint64, ms int64, known bool) {
-	if life == nil || w.member(member) != life {
+func (po *pdObserver) reserved(member world.NodeID, incarnation *pd.Member) (id uint64, ms int64, known bool) {
+	if incarnation == nil || po.member(member) != incarnation {
 		return 0, 0, false
 	}
-	id, ms = life.Reserved()
+	id, ms = incarnation.Reserved()
 	return id, ms, true
 }
 
 // call sends a request to a member and returns the response, or nil if none arrives.
-func (w *pdObserver) call(p world.Proc, member world.NodeID, req *ordealpb.PDRequest) *ordealpb.PDResponse {
+func (po *pdObserver) call(p world.Proc, member world.NodeID, req *ordealpb.PDRequest) *ordealpb.PDResponse {
 	payload := wire.Marshal(req)
 	reply, err := p.Call(world.Addr{Node: member}, payload, observeTimeout)
 	if err != nil {
@@ -188,33 +188,33 @@ func (w *pdObserver) call(p world.Proc, member world.NodeID, req *ordealpb.PDReq
 // is too long.
 func overdueOperator(m *pd.Member, usual time.Duration) finding {
 	if o, by := m.Overdue(); by > overdueMax {
-		return checkOperatorEnds.found("an operator has exceeded its timeout by %v: %s", by, o)
+		return checkOperatorEnds.newFinding("an operator has exceeded its timeout by %v: %s", by, o)
 	}
 	for _, o := range m.Operators() {
 		if most := schedule.TimeoutFactorMax * usual; o.Timeout > most {
-			return checkOperatorEnds.found("an operator has a timeout of %v, above the limit of %v: %s", o.Timeout, most, o)
+			return checkOperatorEnds.newFinding("an operator has a timeout of %v, above the limit of %v: %s", o.Timeout, most, o)
 		}
 	}
 	return finding{}
 }
 
 // checkView compares PD's view of each region with the previous observation.
-func (w *pdObserver) checkView(m *pd.Member) finding {
-	w.count(checkPDView, 1)
-	if m != w.leader || m.Term() != w.term {
-		w.leader, w.term, w.known = m, m.Term(), map[uint64]pdRegion{}
+func (po *pdObserver) checkView(m *pd.Member) finding {
+	po.count(checkPDView, 1)
+	if m != po.leader || m.Term() != po.term {
+		po.leader, po.term, po.known = m, m.Term(), map[uint64]pdRegion{}
 	}
 	var before *metapb.Region
 	for _, r := range m.Regions() {
 		e := checker.Epoch{ConfVer: r.Region.GetRegionEpoch().GetConfVer(),
 			Version: r.Region.GetRegionEpoch().GetVersion()}
-		if last := w.known[r.ID()]; e.Before(last.epoch) || r.Term < last.term {
-			return checkPDView.found("PD's view of a region regressed to %s from %s of term %d", r, last.epoch, last.term)
+		if last := po.known[r.ID()]; e.Before(last.epoch) || r.Term < last.term {
+			return checkPDView.newFinding("PD's view of a region regressed to %s from %s of term %d", r, last.epoch, last.term)
 		}
-		w.known[r.ID()] = pdRegion{e, r.Term}
+		po.known[r.ID()] = pdRegion{e, r.Term}
 		if before != nil && (len(before.GetEndKey()) == 0 ||
 			string(before.GetEndKey()) > string(r.Region.GetStartKey())) {
-			return checkPDOverlap.found("two regions overlap in PD's view: %s and %s", region.Format(before), r)
+			return checkPDOverlap.newFinding("two regions overlap in PD's view: %s and %s", region.Format(before), r)
 		}
 		before = r.Region
 	}

@@ -33,8 +33,8 @@ var (
 const (
 	// pdProc is the name of the procs that call PD.
 	pdProc = "office"
-	// pdLeaderMax is how long a member may take to become leader and to start scheduling.
-	pdLeaderMax = 20 * time.Second
+	// pdLeaderTimeout is how long a member may take to become leader and to start scheduling.
+	pdLeaderTimeout = 20 * time.Second
 	// pdFaultTicks is the duration of a network fault of a PD member, in its ticks.
 	pdFaultTicks = 100
 )
@@ -45,7 +45,7 @@ const (
 func (r *run) rotatePDLeader() {
 	policy, staying := r.changePolicy(), r.cancelStoreRemoval()
 	for _, n := range r.cluster.PDs() {
-		if r.cluster.Fenced(n) {
+		if r.cluster.IsFenced(n) {
 			continue
 		}
 		if len(r.cluster.PDs()) == 1 {
@@ -67,15 +67,15 @@ func (r *run) makePDLeader(n world.NodeID) string {
 	if member == nil {
 		return "is down"
 	}
-	end, ticks := r.w.Now().Add(pdLeaderMax), member.Counters().ScheduleTicks
+	end, ticks := r.w.Now().Add(pdLeaderTimeout), member.Counters().ScheduleTicks
 	for ; r.cluster.PDLeader() != n || r.cluster.PD().Counters().ScheduleTicks <= ticks; r.advance(500 * ms) {
 		switch leads, late := r.cluster.PDLeader() == n, r.w.Now() >= end; {
 		case late && leads:
 			return "is leader but does not schedule"
 		case late:
-			return "did not become leader within " + pdLeaderMax.String()
+			return "did not become leader within " + pdLeaderTimeout.String()
 		case !leads:
-			r.do(pdProc, pdLeaderMax, func(p world.Proc) { _ = r.cluster.TransferPD(p, n) }) // retried if it is refused
+			r.do(pdProc, pdLeaderTimeout, func(p world.Proc) { _ = r.cluster.TransferPD(p, n) }) // retried if it is refused
 		}
 	}
 	return ""
@@ -84,8 +84,8 @@ func (r *run) makePDLeader(n world.NodeID) string {
 // checkRetired checks that removed PD members learn of their removal; otherwise they would query
 // the others forever. A member is exempt only while no running member that it knows can inform it.
 func (r *run) checkRetired() {
-	unaware := func(m *pd.Member) bool { return !m.Removed() && !r.cluster.Stranded(m) }
-	if !r.Await(func() bool { return slices.ContainsFunc(r.cluster.Retired(), unaware) }, pdLeaderMax) {
+	unaware := func(m *pd.Member) bool { return !m.Removed() && !r.cluster.IsStranded(m) }
+	if !r.Await(func() bool { return slices.ContainsFunc(r.cluster.Retired(), unaware) }, pdLeaderTimeout) {
 		r.violate(checkPDMembers, "a removed PD member has not learned of its removal"+harness.AfterHealing)
 	}
 }
@@ -94,7 +94,7 @@ func (r *run) checkRetired() {
 // members.
 func (r *run) completePD() {
 	why := "failed operation"
-	r.do(pdProc, pdLeaderMax+drainMax, func(p world.Proc) { why = r.cluster.CompletePD(p, pdLeaderMax) })
+	r.do(pdProc, pdLeaderTimeout+drainTimeout, func(p world.Proc) { why = r.cluster.RestorePDMembership(p, pdLeaderTimeout) })
 	r.verify(checkPDMembers, why, "PD does not return to its full size"+harness.AfterHealing)
 }
 
@@ -104,7 +104,7 @@ func (r *run) completePD() {
 // becomes leader, because a leader repairs its own state.
 func (r *run) restorePDMember() {
 	followers := slices.DeleteFunc(slices.Clone(r.cluster.PDs()), func(n world.NodeID) bool { return n == r.cluster.PDLeader() })
-	if len(followers) == 0 || slices.ContainsFunc(r.cluster.PDs(), r.cluster.Fenced) {
+	if len(followers) == 0 || slices.ContainsFunc(r.cluster.PDs(), r.cluster.IsFenced) {
 		return
 	}
 	n := followers[0]
@@ -120,13 +120,13 @@ func (r *run) restorePDMember() {
 	r.advance(pdFaultTicks * r.knobs.PD.Tick)
 	r.cluster.RestoreLinks(pdProc)
 	r.advance(pdFaultTicks * r.knobs.PD.Tick)
-	r.watch.comparePDMembers(r.cluster)
+	r.observer.comparePDMembers(r.cluster)
 }
 
 // isolatePDMember partitions the member that clients try first from the other members, until it
 // neither is the leader nor knows the leader. A new client must then try the next member.
 func (r *run) isolatePDMember() {
-	if all := r.cluster.PDs(); len(all) > 1 && !slices.ContainsFunc(all, r.cluster.Fenced) {
+	if all := r.cluster.PDs(); len(all) > 1 && !slices.ContainsFunc(all, r.cluster.IsFenced) {
 		heal := r.partition(all[0], all...)
 		r.advance(pdFaultTicks * r.knobs.PD.Tick)
 		r.withPolicy(func(*kvclient.Client, *ordealpb.PlacementPolicy) error { return nil })
@@ -183,7 +183,7 @@ func (r *run) checkPolicy(n world.NodeID, want *ordealpb.PlacementPolicy) {
 // cancelStoreRemoval starts and then cancels the removal of the store that leads the most regions,
 // and returns that store. It returns 0 if no store can be spared.
 func (r *run) cancelStoreRemoval() world.NodeID {
-	store, staying := r.busiest(), 0
+	store, staying := r.busiestStore(), 0
 	for _, s := range r.cluster.PD().Stores() {
 		if s.State < core.StoreDown {
 			staying++
@@ -215,7 +215,7 @@ func (r *run) checkStoreStays(n, store world.NodeID) {
 // retryPD retries f, each time with a new client, until it succeeds. PD must respond within
 // pdLeaderTimeout.
 func (r *run) retryPD(f func(*kvclient.Client) error) {
-	if err := r.retry(pdProc, pdLeaderMax, func(p world.Proc) error { return f(r.cluster.Client(p)) }); err != nil {
+	if err := r.retry(pdProc, pdLeaderTimeout, func(p world.Proc) error { return f(r.cluster.Client(p)) }); err != nil {
 		r.violate(checkPDServes, "PD does not respond"+harness.AfterHealing+": %v", err)
 	}
 }
@@ -234,7 +234,7 @@ func (r *run) withPolicy(f func(*kvclient.Client, *ordealpb.PlacementPolicy) err
 // awaitRegionReports checks that a new PD leader gets a heartbeat from every region, even from
 // those that hibernate.
 func (r *run) awaitRegionReports() {
-	limit := pdLeaderMax + r.knobs.ticks(2*r.knobs.Store.HibernateReportTicks)
+	limit := pdLeaderTimeout + r.knobs.ticks(2*r.knobs.Store.HibernateReportTicks)
 	reported := func() bool {
 		return !slices.ContainsFunc(r.cluster.PD().Regions(), func(g *core.RegionInfo) bool { return g.Leader == nil })
 	}

@@ -8,7 +8,7 @@ type phase struct {
 	// selected reports whether the run includes the phase. It depends only on the configuration and
 	// the knobs. A selected phase does nothing if the cluster has no suitable region or store.
 	selected bool
-	play     func()
+	run      func()
 }
 
 // phases returns all phases in the order in which they run.
@@ -38,7 +38,7 @@ func (r *run) phases() []phase {
 		{"pd-lost-responses", k.Client.OpTimeout > 0, r.changePolicyWithLostResponses},
 		{"pd-rotation", true, r.rotatePDLeader},
 		{"pd-heartbeats", small, r.awaitRegionReports},
-		{"pd-compare", true, func() { r.watch.comparePDMembers(r.cluster) }},
+		{"pd-compare", true, func() { r.observer.comparePDMembers(r.cluster) }},
 
 		{"crash-while-hibernating", small && hibernates, r.crashWhileHibernating},
 		{"stalled-disk", small && seed%3 == 0, r.stallDisk},
@@ -48,8 +48,8 @@ func (r *run) phases() []phase {
 		{"missed-merge-rollback", merges && shortLog, r.missMergeRollback},
 		{"compact-while-down", small && shortLog && !txns, r.compactWhileDown},
 		{"single-voter", small && seed%2 == 1, r.reduceToOneVoter},
-		{"shortage", shortageRand.IntN(5) == 0 || r.shortage != nil, func() { r.lastingShortage(shortageRand) }},
-		{"compare", true, func() { r.watch.compareReplicas(r.cluster.Replicas()) }},
+		{"shortage", shortageRand.IntN(5) == 0 || r.forcedFault != nil, func() { r.runSustainedFault(shortageRand) }},
+		{"compare", true, func() { r.observer.compareReplicas(r.cluster.Replicas()) }},
 
 		// These come last, because their values are too large for the slow snapshots of some runs.
 		{"write-costs", bounded, r.measureWrites},
@@ -57,11 +57,11 @@ func (r *run) phases() []phase {
 	}
 }
 
-// playPhases runs the selected phases until the run has failed.
-func (r *run) playPhases() {
+// runPhases runs the selected phases until the run has failed.
+func (r *run) runPhases() {
 	for _, p := range r.phases() {
 		if p.selected {
-			r.untilViolated(p.play)
+			r.untilViolated(p.run)
 		}
 	}
 }

@@ -15,7 +15,7 @@ func TestEveryPhaseIsSelected(t *testing.T) {
 	t.Parallel()
 	selected := map[string]bool{}
 	for seed := range uint64(200) {
-		cfg := Config{Clients: 8, Regions: 4, Nemesis: []string{"kill"}, Defaults: []string{drawnValue}}
+		cfg := Config{Clients: 8, Regions: 4, Nemesis: []string{"kill"}, Defaults: []string{randomValue}}
 		if seed == 0 {
 			cfg.Join = 1
 		}
@@ -23,7 +23,7 @@ func TestEveryPhaseIsSelected(t *testing.T) {
 		var err error
 		r.Load, err = workloads.ByName(r.cfg.Workload)
 		require.NoError(t, err)
-		r.knobs = drawKnobs(r.cfg)
+		r.knobs = generateKnobs(r.cfg)
 		for _, p := range r.phases() {
 			selected[p.name] = selected[p.name] || p.selected
 		}

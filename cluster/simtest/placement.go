@@ -32,27 +32,27 @@ type placement struct {
 	// regions holds the newest membership of each region that any store has applied.
 	regions map[uint64]*membership
 	// adds and removes map a peer ID to the operator that adds or removes that peer.
-	adds, removes map[uint64]plan
+	adds, removes map[uint64]startedOperator
 	// open holds the running balancing operators of the current PD leader.
 	open map[*schedule.Operator]bool
 	// since is when counting began, or -1.
 	since world.Time
-	// left holds the start time of each balancing operator that moved a region off a store, by
+	// movedOffAt holds the start time of each balancing operator that moved a region off a store, by
 	// region and store.
-	left map[[2]uint64]world.Time
+	movedOffAt map[[2]uint64]world.Time
 	// moves counts the peers moved for balance, and unfinished counts the balancing operators that
 	// failed or were lost in a PD leader change. The remaining fields hold the number of all other
 	// membership and range changes, and the time of the latest one.
 	moves, unfinished, others int
-	disturbed                 world.Time
+	lastOtherChange           world.Time
 	// violations lists the violations by PD, and firstViolationAt is the time of the first.
 	violations       []finding
 	firstViolationAt world.Time
 	// leaders counts the PD leader changes.
 	leaders int
 	// The number of operators that PD has started, in total and by kind.
-	operators int
-	plans     map[schedule.Kind]int
+	operators       int
+	operatorsByKind map[schedule.Kind]int
 }
 
 // membership holds a region's epoch and peers.
@@ -61,29 +61,31 @@ type membership struct {
 	peers            []*metapb.Peer
 }
 
-// plan is an operator, or nil, with its start in simulated time. The operator's own times come from
+// startedOperator is an operator, or nil, with its start in simulated time. The operator's own times come from
 // its member's clock.
-type plan struct {
+type startedOperator struct {
 	*schedule.Operator
 	at world.Time
 }
 
 func newPlacement(now func() world.Time) *placement {
 	return &placement{
-		now: now, regions: map[uint64]*membership{}, adds: map[uint64]plan{}, removes: map[uint64]plan{},
-		left: map[[2]uint64]world.Time{}, since: -1, plans: map[schedule.Kind]int{},
+		now: now, regions: map[uint64]*membership{}, adds: map[uint64]startedOperator{}, removes: map[uint64]startedOperator{},
+		movedOffAt: map[[2]uint64]world.Time{}, since: -1, operatorsByKind: map[schedule.Kind]int{},
 		open: map[*schedule.Operator]bool{},
 	}
 }
 
-// begin starts counting moves. It is called before stores join.
-func (p *placement) begin() { p.since = p.now() }
+// startCounting starts counting moves. It is called before stores join.
+func (p *placement) startCounting() { p.since = p.now() }
 
-// counts reports whether moves are being counted.
-func (p *placement) counts() bool { return p.since >= 0 }
+// isCounting reports whether moves are being counted.
+func (p *placement) isCounting() bool { return p.since >= 0 }
 
-// forBalance reports whether o is a region balancing operator. It accepts nil.
-func forBalance(o *schedule.Operator) bool { return o != nil && o.Kind == schedule.KindBalanceRegion }
+// isBalanceOperator reports whether o is a region balancing operator. It accepts nil.
+func isBalanceOperator(o *schedule.Operator) bool {
+	return o != nil && o.Kind == schedule.KindBalanceRegion
+}
 
 // reportDelayMax bounds how late PD may learn of a change, since heartbeats may be lost and PD may be
 // down.
@@ -96,53 +98,53 @@ func (p *placement) fail(f finding) {
 	p.violations = append(p.violations, f)
 }
 
-// booted records a new PD leader, which starts without operators. It has no heartbeats yet either,
+// onNewLeader records a new PD leader, which starts without operators. It has no heartbeats yet either,
 // so it must not consider any store down.
-func (p *placement) booted(s *core.Snapshot) {
+func (p *placement) onNewLeader(s *core.Snapshot) {
 	p.leaders++
 	p.unfinished += len(p.open)
 	clear(p.open)
 	for _, store := range s.Stores() {
 		if store.State == core.StoreDown {
-			p.fail(checkNewPDLeader.found("a new leader considers store %d down before it could receive a heartbeat", store.ID()))
+			p.fail(checkNewPDLeader.newFinding("a new leader considers store %d down before it could receive a heartbeat", store.ID()))
 		}
 	}
 }
 
-func (p *placement) storeChanged(s core.StoreInfo) {
+func (p *placement) onStoreChanged(s core.StoreInfo) {
 	if s.State == core.StoreTombstone && s.Counts.Regions > 0 {
-		p.fail(checkTombstones.found("store %d became a tombstone, but PD knows of %d peers on it", s.ID(), s.Counts.Regions))
+		p.fail(checkTombstones.newFinding("store %d became a tombstone, but PD knows of %d peers on it", s.ID(), s.Counts.Regions))
 	}
 }
 
-// started records a new operator and checks it against PD's own view of the cluster. The all
+// onOperatorStarted records a new operator and checks it against PD's own view of the cluster. The all
 // argument lists the running operators, including o.
-func (p *placement) started(o *schedule.Operator, in schedule.Input, all []*schedule.Operator) {
-	p.plans[o.Kind]++
+func (p *placement) onOperatorStarted(o *schedule.Operator, in schedule.Input, all []*schedule.Operator) {
+	p.operatorsByKind[o.Kind]++
 	p.operators++
-	if forBalance(o) {
+	if isBalanceOperator(o) {
 		p.open[o] = true
 	}
 	for _, step := range o.Steps {
 		if peer, _, delta := peerChange(step); delta > 0 {
-			p.adds[peer] = plan{o, p.now()}
+			p.adds[peer] = startedOperator{o, p.now()}
 		} else if delta < 0 {
-			p.removes[peer] = plan{o, p.now()}
+			p.removes[peer] = startedOperator{o, p.now()}
 		}
 	}
-	why := cmp.Or(unsafePlan(o, in.Snapshot), leadsEvictedStore(o, in.Rules.NoLeaders))
+	why := cmp.Or(unsafeReason(o, in.Snapshot), leadsEvictedStore(o, in.Rules.EvictLeaderStores))
 	if why == "" { // implies that the region is known
 		why = underReplicates(o, len(in.Snapshot.Region(o.Region).Region.GetPeers()), in.Replicas)
 	}
-	if why == "" && (forBalance(o) || o.Kind == schedule.KindBalanceLeader) {
-		why = overshoots(o, in.Snapshot, all)
+	if why == "" && (isBalanceOperator(o) || o.Kind == schedule.KindBalanceLeader) {
+		why = overshootReason(o, in.Snapshot, all)
 	}
 	if why != "" {
-		p.fail(checkSafeOperators.found("operator %s: %s", o, why))
+		p.fail(checkSafeOperators.newFinding("operator %s: %s", o, why))
 	}
 }
 
-func (p *placement) ended(e schedule.OperatorRecord) {
+func (p *placement) onOperatorEnded(e schedule.OperatorRecord) {
 	if !p.open[e.Operator] {
 		return // not a balancing operator, or started by a deposed leader
 	}
@@ -152,8 +154,8 @@ func (p *placement) ended(e schedule.OperatorRecord) {
 	}
 }
 
-// changed records the membership of a region that a store has applied.
-func (p *placement) changed(r *metapb.Region) {
+// onRegionChanged records the membership of a region that a store has applied.
+func (p *placement) onRegionChanged(r *metapb.Region) {
 	e := r.GetRegionEpoch()
 	known := p.regions[r.GetId()]
 	if known == nil {
@@ -162,7 +164,7 @@ func (p *placement) changed(r *metapb.Region) {
 	}
 	if e.GetVersion() > known.version {
 		known.version = e.GetVersion()
-		p.disturb() // it was split or merged
+		p.recordOtherChange() // it was split or merged
 	}
 	if e.GetConfVer() <= known.confVer {
 		return
@@ -181,42 +183,42 @@ func (p *placement) changed(r *metapb.Region) {
 	}
 }
 
-func (p *placement) disturb() {
-	if p.counts() {
+func (p *placement) recordOtherChange() {
+	if p.isCounting() {
 		p.others++
 	}
-	p.disturbed = p.now()
+	p.lastOtherChange = p.now()
 }
 
-// merged forgets a region that was merged into another.
-func (p *placement) merged(source uint64) { delete(p.regions, source) }
+// onMerged forgets a region that was merged into another.
+func (p *placement) onMerged(source uint64) { delete(p.regions, source) }
 
 func (p *placement) peerAdded(region uint64, m *metapb.Peer) {
 	planned := p.adds[m.GetId()]
 	delete(p.adds, m.GetId()) // a peer ID is added only once
-	if !forBalance(planned.Operator) {
-		p.disturb()
+	if !isBalanceOperator(planned.Operator) {
+		p.recordOtherChange()
 		return
 	}
-	if !p.counts() {
+	if !p.isCounting() {
 		return
 	}
 	p.moves++
-	left, was := p.left[[2]uint64{region, m.GetStoreId()}]
-	if was && left > p.disturbed.Add(reportDelayMax) {
-		p.fail(checkMovesBack.found("region %d was moved off store %d by an operator started at %v and moved back, although nothing "+
-			"else has changed since %v", region, m.GetStoreId(), left, p.disturbed))
+	left, was := p.movedOffAt[[2]uint64{region, m.GetStoreId()}]
+	if was && left > p.lastOtherChange.Add(reportDelayMax) {
+		p.fail(checkMovesBack.newFinding("region %d was moved off store %d by an operator started at %v and moved back, although nothing "+
+			"else has changed since %v", region, m.GetStoreId(), left, p.lastOtherChange))
 	}
 }
 
 func (p *placement) peerRemoved(region uint64, m *metapb.Peer) {
 	left := p.removes[m.GetId()]
 	delete(p.removes, m.GetId())
-	if !forBalance(left.Operator) {
-		p.disturb()
+	if !isBalanceOperator(left.Operator) {
+		p.recordOtherChange()
 		return
 	}
-	p.left[[2]uint64{region, m.GetStoreId()}] = left.at
+	p.movedOffAt[[2]uint64{region, m.GetStoreId()}] = left.at
 }
 
 // peerChange returns the peer that a step adds (delta is 1) or removes (-1), and its store. All
@@ -233,10 +235,10 @@ func peerChange(step schedule.Step) (peer, store uint64, delta int) {
 	return 0, 0, 0
 }
 
-// unsafePlan returns the reason why an operator is unsafe according to PD's own view, or "". An
+// unsafeReason returns the reason why an operator is unsafe according to PD's own view, or "". An
 // operator must not rely on stores that are not up, must not move an unhealthy region for balance,
 // and must leave each region with a healthy quorum.
-func unsafePlan(o *schedule.Operator, s *core.Snapshot) string {
+func unsafeReason(o *schedule.Operator, s *core.Snapshot) string {
 	r := s.Region(o.Region)
 	if r == nil {
 		return "unknown region"
@@ -260,17 +262,17 @@ func unsafePlan(o *schedule.Operator, s *core.Snapshot) string {
 		if store := s.Store(target); at == nil && (store == nil || store.State != core.StoreUp) {
 			return fmt.Sprintf("store %d is not up", target)
 		}
-		if store := s.Store(target); at == nil && forBalance(o) && store.Stats.GetCapacity() > 0 && store.Stats.GetAvailable() == 0 {
+		if store := s.Store(target); at == nil && isBalanceOperator(o) && store.Stats.GetCapacity() > 0 && store.Stats.GetAvailable() == 0 {
 			return fmt.Sprintf("store %d has reported a full disk", target)
 		}
-		if leads && at != nil && !healthy(s, r, at) {
+		if leads && at != nil && !isHealthyVoter(s, r, at) {
 			return fmt.Sprintf("it transfers leadership to peer %s, which is not healthy", region.FormatPeer(at))
 		}
 	}
 	voters, healthyVoters := added, added
 	for _, m := range r.Region.GetPeers() {
-		fine := healthy(s, r, m)
-		if forBalance(o) && !fine && !gone[m.GetId()] {
+		fine := isHealthyVoter(s, r, m)
+		if isBalanceOperator(o) && !fine && !gone[m.GetId()] {
 			return fmt.Sprintf("peer %s is not healthy", region.FormatPeer(m))
 		}
 		if region.IsVoter(m) && !gone[m.GetId()] {
@@ -318,8 +320,8 @@ func underReplicates(o *schedule.Operator, peers, wanted int) string {
 	return ""
 }
 
-// healthy reports whether a peer is a voter that is up and not lagging.
-func healthy(s *core.Snapshot, r *core.RegionInfo, m *metapb.Peer) bool {
+// isHealthyVoter reports whether a peer is a voter that is up and not lagging.
+func isHealthyVoter(s *core.Snapshot, r *core.RegionInfo, m *metapb.Peer) bool {
 	store := s.Store(m.GetStoreId())
 	return region.IsVoter(m) && store != nil && store.Alive && !r.IsPending(m.GetId()) && !r.IsDown(m.GetId())
 }

@@ -13,34 +13,34 @@ import (
 	"ordeal/world"
 )
 
-// placed is a placement with a manual clock and one region on stores 1, 2 and 3.
-type placed struct {
+// placementFixture is a placement with a manual clock and one region on stores 1, 2 and 3.
+type placementFixture struct {
 	*placement
 	at     world.Time
 	region *metapb.Region
 }
 
-func newPlaced() *placed {
-	p := &placed{at: world.Time(time.Hour), region: &metapb.Region{Id: 7, RegionEpoch: &metapb.RegionEpoch{ConfVer: 3, Version: 1}}}
+func newPlacementFixture() *placementFixture {
+	p := &placementFixture{at: world.Time(time.Hour), region: &metapb.Region{Id: 7, RegionEpoch: &metapb.RegionEpoch{ConfVer: 3, Version: 1}}}
 	p.placement = newPlacement(func() world.Time { return p.at })
 	for i := range uint64(3) {
 		p.region.Peers = append(p.region.Peers, &metapb.Peer{Id: 11 + i, StoreId: 1 + i})
 	}
-	p.changed(p.region)
-	p.begin()
+	p.onRegionChanged(p.region)
+	p.startCounting()
 	return p
 }
 
 // move adds one peer and removes another a second later.
-func (p *placed) move(kind schedule.Kind, from *metapb.Peer, to *metapb.Peer) {
-	p.started(&schedule.Operator{Region: 7, Kind: kind, Start: p.at, Steps: []schedule.Step{
+func (p *placementFixture) move(kind schedule.Kind, from *metapb.Peer, to *metapb.Peer) {
+	p.onOperatorStarted(&schedule.Operator{Region: 7, Kind: kind, Start: p.at, Steps: []schedule.Step{
 		schedule.AddPeer{Store: to.GetStoreId(), PeerID: to.GetId()}, schedule.RemovePeer{Store: from.GetStoreId(), PeerID: from.GetId()},
 	}}, schedule.Input{Snapshot: p.snapshot(nil, nil)}, nil)
 	next := func(peers []*metapb.Peer) {
 		p.at = p.at.Add(time.Second)
 		e := p.region.GetRegionEpoch()
 		p.region = &metapb.Region{Id: 7, RegionEpoch: &metapb.RegionEpoch{ConfVer: e.GetConfVer() + 1, Version: e.GetVersion()}, Peers: peers}
-		p.changed(p.region)
+		p.onRegionChanged(p.region)
 	}
 	next(append(p.region.GetPeers(), to))
 	var rest []*metapb.Peer
@@ -54,7 +54,7 @@ func (p *placed) move(kind schedule.Kind, from *metapb.Peer, to *metapb.Peer) {
 
 // snapshot returns PD's view of five stores and the region. The stores in down are unresponsive,
 // and the peers in pending lag.
-func (p *placed) snapshot(down []uint64, pending []*metapb.Peer) *core.Snapshot {
+func (p *placementFixture) snapshot(down []uint64, pending []*metapb.Peer) *core.Snapshot {
 	c := core.NewCluster(core.Liveness{DisconnectAfter: time.Second, DownAfter: time.Minute})
 	now := world.Time(time.Hour)
 	for id := uint64(1); id <= 5; id++ {
@@ -88,7 +88,7 @@ func peerOn(id, store uint64) *metapb.Peer { return &metapb.Peer{Id: id, StoreId
 
 func TestPlacementFindsMovesBackAndForth(t *testing.T) {
 	t.Parallel()
-	p := newPlaced()
+	p := newPlacementFixture()
 	p.move(schedule.KindBalanceRegion, p.region.GetPeers()[2], peerOn(21, 4))
 	require.Equal(t, 1, p.moves)
 	require.Empty(t, p.violations)
@@ -102,7 +102,7 @@ func TestPlacementFindsMovesBackAndForth(t *testing.T) {
 // only balancing moves are counted.
 func TestPlacementIgnoresOtherMoves(t *testing.T) {
 	t.Parallel()
-	p := newPlaced()
+	p := newPlacementFixture()
 	p.move(schedule.KindBalanceRegion, p.region.GetPeers()[2], peerOn(21, 4))
 	p.move(schedule.KindReplica, p.region.GetPeers()[1], peerOn(22, 5))
 	p.move(schedule.KindBalanceRegion, peerOn(21, 4), peerOn(23, 3))
@@ -114,7 +114,7 @@ func TestPlacementIgnoresOtherMoves(t *testing.T) {
 
 func TestPlacementFindsUnsafeOperators(t *testing.T) {
 	t.Parallel()
-	p := newPlaced()
+	p := newPlacementFixture()
 	peers := p.region.GetPeers()
 	plan := func(kind schedule.Kind, steps ...schedule.Step) *schedule.Operator {
 		return &schedule.Operator{Region: 7, Kind: kind, Steps: steps}
@@ -136,7 +136,7 @@ func TestPlacementFindsUnsafeOperators(t *testing.T) {
 		{plan: plan(schedule.KindBalanceLeader, schedule.TransferLeader{From: 1, To: 2}), down: []uint64{2}, want: "it transfers leadership to peer s2:12, which is not healthy"},
 		{plan: &schedule.Operator{Region: 8, Steps: []schedule.Step{add}}, want: "unknown region"},
 	} {
-		require.Equal(t, c.want, unsafePlan(c.plan, p.snapshot(c.down, c.pending)))
+		require.Equal(t, c.want, unsafeReason(c.plan, p.snapshot(c.down, c.pending)))
 	}
 }
 
@@ -144,42 +144,42 @@ func TestPlacementFindsUnsafeOperators(t *testing.T) {
 // second region does not follow the first to the emptier store.
 func TestPlacementCountsRunningOperators(t *testing.T) {
 	t.Parallel()
-	p := newPlaced()
+	p := newPlacementFixture()
 	s := p.snapshot(nil, nil)
 	move := &schedule.Operator{Region: 7, Kind: schedule.KindBalanceRegion, Steps: []schedule.Step{
 		schedule.AddPeer{Store: 4, PeerID: 21}, schedule.RemovePeer{Store: 3, PeerID: 13},
 	}}
-	require.Empty(t, overshoots(move, s, nil))
-	require.Equal(t, "when all running operators are done, store 3 would have 0 MiB and store 4 1", overshoots(move, s, []*schedule.Operator{move}))
+	require.Empty(t, overshootReason(move, s, nil))
+	require.Equal(t, "when all running operators are done, store 3 would have 0 MiB and store 4 1", overshootReason(move, s, []*schedule.Operator{move}))
 	back := &schedule.Operator{Region: 7, Kind: schedule.KindReplica, Steps: []schedule.Step{schedule.AddPeer{Store: 3, PeerID: 22}}}
-	require.Empty(t, overshoots(move, s, []*schedule.Operator{move, back}))
+	require.Empty(t, overshootReason(move, s, []*schedule.Operator{move, back}))
 	lead := &schedule.Operator{Region: 7, Kind: schedule.KindBalanceLeader, Steps: []schedule.Step{schedule.TransferLeader{From: 1, To: 2}}}
-	require.Equal(t, "when all running operators are done, store 1 would have 0 leaders and store 2 1", overshoots(lead, s, []*schedule.Operator{lead}))
-	require.Empty(t, overshoots(lead, s, nil))
+	require.Equal(t, "when all running operators are done, store 1 would have 0 leaders and store 2 1", overshootReason(lead, s, []*schedule.Operator{lead}))
+	require.Empty(t, overshootReason(lead, s, nil))
 }
 
 func TestUnevenStores(t *testing.T) {
 	t.Parallel()
-	require.Empty(t, unevenStore([]int{45, 45, 49, 41, 45, 45}, nil))
-	require.Equal(t, "store 3 has 50 of 270; counts of all 6 stores: [45 45 50 40 45 45]", unevenStore([]int{45, 45, 50, 40, 45, 45}, nil))
-	require.Empty(t, unevenStore([]int{2, 1, 1, 0, 1, 1}, nil), "a difference of one is allowed")
-	require.Empty(t, unevenStore([]int{45, 0, 45, 45}, []world.NodeID{2}))
-	require.NotEmpty(t, unevenStore([]int{3, 1, 1, 0, 0, 1}, nil))
+	require.Empty(t, describeImbalance([]int{45, 45, 49, 41, 45, 45}, nil))
+	require.Equal(t, "store 3 has 50 of 270; counts of all 6 stores: [45 45 50 40 45 45]", describeImbalance([]int{45, 45, 50, 40, 45, 45}, nil))
+	require.Empty(t, describeImbalance([]int{2, 1, 1, 0, 1, 1}, nil), "a difference of one is allowed")
+	require.Empty(t, describeImbalance([]int{45, 0, 45, 45}, []world.NodeID{2}))
+	require.NotEmpty(t, describeImbalance([]int{3, 1, 1, 0, 0, 1}, nil))
 }
 
 // TestPlacementChecksNewLeaders checks that a new PD leader must not consider stores down for
 // heartbeats missed before its election.
 func TestPlacementChecksNewLeaders(t *testing.T) {
 	t.Parallel()
-	believes := func(heard world.Time) *core.Snapshot {
+	snapshotWith := func(lastHeartbeat world.Time) *core.Snapshot {
 		c := core.NewCluster(core.Liveness{DisconnectAfter: time.Second, DownAfter: time.Minute})
-		require.NoError(t, c.PutStore(&metapb.Store{Id: 1, Address: "a"}, heard))
+		require.NoError(t, c.PutStore(&metapb.Store{Id: 1, Address: "a"}, lastHeartbeat))
 		return c.View(world.Time(time.Hour))
 	}
-	p := newPlaced()
-	p.booted(believes(world.Time(time.Hour)))
+	p := newPlacementFixture()
+	p.onNewLeader(snapshotWith(world.Time(time.Hour)))
 	require.Empty(t, p.violations)
-	p.booted(believes(0))
+	p.onNewLeader(snapshotWith(0))
 	require.Equal(t, []finding{{checkNewPDLeader, "a new leader considers store 1 down before it could receive a heartbeat"}}, p.violations)
 }
 

@@ -58,7 +58,7 @@ func (r *run) explainFaults(w io.Writer) {
 	in := map[string]bool{}
 	for _, s := range r.Plan.Shares {
 		in[s.Family] = true
-		fmt.Fprintf(w, "  %-20s %3.0f %%  one every %v\n", s.Family, 100*s.Of, time.Duration(float64(r.Plan.Gap)/s.Of).Round(ms))
+		fmt.Fprintf(w, "  %-20s %3.0f %%  one every %v\n", s.Family, 100*s.Fraction, time.Duration(float64(r.Plan.Gap)/s.Fraction).Round(ms))
 	}
 	for _, e := range r.Schedule {
 		in[nemesis.FamilyOf(e.Fault)] = true // the schedule may include families without a share

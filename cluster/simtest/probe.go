@@ -28,9 +28,9 @@ const (
 	probeShare, probersMax = 256, 64
 )
 
-// probers divides regions among concurrent probers. Each prober has one time limit for all of its
+// partitionRegions divides regions among concurrent probers. Each prober has one time limit for all of its
 // regions.
-func probers(regions []nemesis.Region) [][]nemesis.Region {
+func partitionRegions(regions []nemesis.Region) [][]nemesis.Region {
 	n := min(max(len(regions)/probeShare, 1), probersMax)
 	shares := make([][]nemesis.Region, n)
 	for i := range shares {
@@ -43,12 +43,12 @@ func probers(regions []nemesis.Region) [][]nemesis.Region {
 // responded correctly within the time limit.
 func (r *run) probe() bool {
 	var failed, wrong finding
-	shares := probers(r.cluster.Regions())
+	shares := partitionRegions(r.cluster.Regions())
 	excused := time.Duration(0)
 	if quorumNeedsSnapshot(r.cluster.Peers(nil)) {
 		excused = r.snapshotTime() // some runs send only a few kB per second
 	}
-	limit := harness.RecoverMax + time.Duration(r.cfg.Regions)*recoverEach + excused
+	limit := harness.RecoveryTimeout + time.Duration(r.cfg.Regions)*recoverTimePerRegion + excused
 	deadline := r.w.Now().Add(limit)
 	wait := r.spawn(cluster.ProbeNode, "probe", len(shares), func(p world.Proc, i int) {
 		share, kv := shares[i], r.cluster.KV(p, kvclient.Leader)
@@ -65,11 +65,11 @@ func (r *run) probe() bool {
 			wrong = cmp.Or(wrong, found)
 		}
 		if wrong.check == nil {
-			misdirect(p, share, r.watch.inv)
+			sendMisdirected(p, share, r.observer.inv)
 		}
 	})
-	if !wait(limit + compareMax + drainMax) {
-		failed = checkServes.found("not every region served reads and writes")
+	if !wait(limit + compareTimeout + drainTimeout) {
+		failed = checkServes.newFinding("not every region served reads and writes")
 	}
 	r.slowestProbe = max(0, r.slowestProbe-excused)
 	wrong = cmp.Or(failed, wrong)
@@ -94,7 +94,7 @@ func quorumNeedsSnapshot(peers []event.Peer) bool {
 				current++
 			}
 		}
-		return 2*current <= region.Voters(leader.Region)
+		return 2*current <= region.CountVoters(leader.Region)
 	})
 }
 
@@ -116,7 +116,7 @@ func (r *run) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadl
 		}},
 		{"reads", func() error {
 			got, err := kv.Get(context.Background(), key)
-			return mustBe(err, got == workloads.Some(value), "wrote %q and read %q (found: %v)", value, got.Value, got.Found)
+			return expectResult(err, got == workloads.Some(value), "wrote %q and read %q (found: %v)", value, got.Value, got.Found)
 		}},
 	}
 	if ranges, ok := kv.(workloads.Ranges); ok {
@@ -125,7 +125,7 @@ func (r *run) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadl
 	for _, step := range steps {
 		began := p.Now()
 		// The steps are idempotent, so they are also retried after an unknown outcome.
-		if err := until(p, deadline, step.do); err != nil {
+		if err := retryUntil(p, deadline, step.do); err != nil {
 			return fmt.Sprintf("region %d does not serve %s: %v (%s)", g.ID, step.what, err, r.cluster.Describe(g.ID))
 		}
 		r.slowestProbe = max(r.slowestProbe, p.Now().Sub(began))
@@ -139,21 +139,21 @@ func probeRanges(kv workloads.Ranges, first, end string) []probeStep {
 	return []probeStep{
 		{"scans from its first key", func() error {
 			kvs, err := kv.Scan(context.Background(), first, end, 1, false)
-			return mustBe(err, len(kvs) == 1 && kvs[0].Key == first, "got %q", kvs)
+			return expectResult(err, len(kvs) == 1 && kvs[0].Key == first, "got %q", kvs)
 		}},
 		{"reverse scans from its end", func() error {
 			kvs, err := kv.Scan(context.Background(), first, end, 1, true)
 			if err == nil && len(kvs) == 1 {
 				last = kvs[0].Key
 			}
-			return mustBe(err, last >= first, "got %q", kvs)
+			return expectResult(err, last >= first, "got %q", kvs)
 		}},
 		{"deletions up to its end", func() error {
-			behind := last + "\x00" // the range from here on is empty
-			if behind == end {
+			after := last + "\x00" // the range from here on is empty
+			if after == end {
 				return nil
 			}
-			_, err := kv.DeleteRange(context.Background(), behind, end)
+			_, err := kv.DeleteRange(context.Background(), after, end)
 			return err
 		}},
 	}
@@ -164,8 +164,8 @@ type wrongResult struct{ text string }
 
 func (w *wrongResult) Error() string { return w.text }
 
-// mustBe returns err if it is not nil, and otherwise a wrongResult unless right is true.
-func mustBe(err error, right bool, format string, args ...any) error {
+// expectResult returns err if it is not nil, and otherwise a wrongResult unless right is true.
+func expectResult(err error, right bool, format string, args ...any) error {
 	if err != nil || right {
 		return err
 	}

@@ -10,10 +10,10 @@ import (
 )
 
 // AddToReport implements harness.Reporter.
-func (y system) AddToReport(d *report.Data) {
-	r := y.r
-	d.Ranges, d.Operators, d.OperatorsLost = r.watch.timeline.ranges, r.watch.timeline.operators,
-		r.watch.timeline.dropped
+func (sys system) AddToReport(d *report.Data) {
+	r := sys.r
+	d.Ranges, d.Operators, d.OperatorsLost = r.observer.timeline.ranges, r.observer.timeline.operators,
+		r.observer.timeline.dropped
 	d.Logs = r.log.Since(0)
 	for _, n := range r.hibernationSamples {
 		d.Hibernating = append(d.Hibernating, fmt.Sprintf("%d of %d peers (%s)", n.Hibernating, n.Peers, n.When))
@@ -33,8 +33,8 @@ func (y system) AddToReport(d *report.Data) {
 
 // leaders returns the leader history of all regions, sorted by region and time.
 func (r *run) leaders() []report.Leader {
-	all := make([]report.Leader, 0, len(r.watch.leaders))
-	for _, l := range r.watch.leaders {
+	all := make([]report.Leader, 0, len(r.observer.leaders))
+	for _, l := range r.observer.leaders {
 		all = append(all, report.Leader{Region: l.region, Store: l.store, From: l.at, Term: l.term})
 	}
 	slices.SortStableFunc(all, func(a, b report.Leader) int {

@@ -23,18 +23,18 @@ var (
 
 // Time limits for a healed cluster, in virtual time.
 const (
-	// recoverEach is added to harness.RecoverMax for each region, since regions are probed one
+	// recoverTimePerRegion is added to harness.RecoveryTimeout for each region, since regions are probed one
 	// after another.
-	recoverEach = 2 * time.Millisecond
-	// settleMax bounds the time until every region is fully replicated and its replicas agree.
-	settleMax = 120 * time.Second
-	// responseMax bounds the time until stores have responded to or dropped all client requests.
-	responseMax = 10 * time.Second
-	// drainMax bounds the time until clients have finished their last operations.
-	drainMax = 30 * time.Second
-	// consequencesWithin is how long faults continue after a violation, so that the report shows
+	recoverTimePerRegion = 2 * time.Millisecond
+	// settleTimeout bounds the time until every region is fully replicated and its replicas agree.
+	settleTimeout = 120 * time.Second
+	// responseTimeout bounds the time until stores have responded to or dropped all client requests.
+	responseTimeout = 10 * time.Second
+	// drainTimeout bounds the time until clients have finished their last operations.
+	drainTimeout = 30 * time.Second
+	// postViolationPeriod is how long faults continue after a violation, so that the report shows
 	// its effect on clients.
-	consequencesWithin = time.Second
+	postViolationPeriod = time.Second
 	// progressStep is how often a run reports its progress, in virtual time.
 	progressStep = 100 * time.Millisecond
 )
@@ -46,25 +46,25 @@ type run struct {
 
 	log *nodelog.Writer
 
-	w       *sim.World
-	cluster *cluster.Sim
-	app     *simrpc.App
-	watch   *observer
-	knobs   knobs
+	w        *sim.World
+	cluster  *cluster.Sim
+	app      *simrpc.App
+	observer *observer
+	knobs    knobs
 	// tune, if not nil, modifies the generated knobs. Benchmarks and tests use it.
 	tune func(*knobs)
 	// These fields, if set, force the sustained-fault and bulk phases regardless of the seed. Tests
 	// use them.
-	shortage *shortage
-	bulk     bool
+	forcedFault *sustainedFault
+	bulk        bool
 
 	// The time at which healing ended, and the measurements of the subsequent recovery.
-	healed             world.Time
-	recovered          *recovery
+	healedAt           world.Time
+	recovery           *recovery
 	hibernationSamples []HibernationSample
 	balance            *Balance
-	// seen is when the first violation was noticed, or 0.
-	seen world.Time
+	// firstViolationAt is when the first violation was noticed, or 0.
+	firstViolationAt world.Time
 	// logOrder is the result of checking the log positions of responses, and logOrderCount the
 	// number of responses checked.
 	logOrder      checker.Result
@@ -78,43 +78,43 @@ type run struct {
 	tooManyAttempts bool
 }
 
-// violated reports whether a violation has been found so far.
-func (r *run) violated() bool {
-	return r.Violated() || len(r.watch.placement.violations) > 0
+// hasViolation reports whether a violation has been found so far.
+func (r *run) hasViolation() bool {
+	return r.Violated() || len(r.observer.placement.violations) > 0
 }
 
 // checkQuiescent runs the checks that need a healed cluster without clients.
 func (r *run) checkQuiescent() {
-	r.untilViolated(r.compare, func() { r.measureRecovery(r.recovered) }, r.playPhases)
+	r.untilViolated(r.settleAndCompare, func() { r.measureRecovery(r.recovery) }, r.runPhases)
 }
 
-// failedLongAgo reports whether the faults can end early because of an earlier violation. An
+// canEndEarly reports whether the faults can end early because of an earlier violation. An
 // unhealed run continues, because shrinking looks for the effect on clients.
-func (r *run) failedLongAgo() bool {
-	return r.seen != 0 && !r.cfg.Unhealed && r.w.Now().Sub(r.seen) >= consequencesWithin
+func (r *run) canEndEarly() bool {
+	return r.firstViolationAt != 0 && !r.cfg.Unhealed && r.w.Now().Sub(r.firstViolationAt) >= postViolationPeriod
 }
 
 // untilViolated runs phases in order until a violation is found. Later failures are mostly
 // consequences, and are slow to detect.
 func (r *run) untilViolated(phases ...func()) {
 	for _, phase := range phases {
-		if r.violated() {
+		if r.hasViolation() {
 			return
 		}
 		phase()
 	}
 }
 
-// compare waits until the cluster is quiescent and compares its replicas.
-func (r *run) compare() {
-	r.Report()
-	limit := settleMax + r.snapshotTime()
-	behind := func(d nemesis.Damage) bool { return d.Behind }
+// settleAndCompare waits until the cluster is quiescent and compares its replicas.
+func (r *run) settleAndCompare() {
+	r.ReportProgress()
+	limit := settleTimeout + r.snapshotTime()
+	behind := func(d nemesis.Damage) bool { return d.AwaitingSnapshot }
 	for end := r.w.Now().Add(limit); slices.ContainsFunc(r.cluster.Damages(), behind) && r.w.Now() < end; {
-		r.advance(idleStep)
+		r.advance(idlePollInterval)
 	}
 	if slices.ContainsFunc(r.cluster.Damages(), func(d nemesis.Damage) bool { return len(d.Undetected) > 0 }) {
-		r.HealBy("repair", nemesis.Repair)
+		r.HealWith("repair", nemesis.Repair)
 	}
 	left := limit
 	if !r.awaitRemovedStores() || !r.awaitPDIdle() || !r.awaitSizes() {
@@ -124,24 +124,24 @@ func (r *run) compare() {
 	if why := r.cluster.WaitQuiescent(left); why != "" {
 		r.violate(checkSettles, "the cluster is not quiescent %v"+harness.AfterHealing+": %s", limit, why)
 	}
-	r.watch.compareReplicas(r.cluster.Replicas())
-	r.watch.comparePDMembers(r.cluster)
+	r.observer.compareReplicas(r.cluster.Replicas())
+	r.observer.comparePDMembers(r.cluster)
 	for _, s := range r.cluster.Leftovers() {
-		r.watch.inv.LeftoverData(s.Store, s.What)
+		r.observer.inv.LeftoverData(s.Store, s.What)
 	}
 	for _, d := range r.cluster.Damages() {
-		r.watch.inv.CheckRepaired(d.Store, d.What, d.Undetected)
+		r.observer.inv.CheckRepaired(d.Store, d.Description, d.Undetected)
 		if d.Lost {
-			r.watch.forget(d.Store) // its machine may have been removed from the cluster too
+			r.observer.dropPendingRequests(d.Store) // its machine may have been removed from the cluster too
 		}
 	}
 	// All clients have finished, so their last requests must complete or be dropped.
-	owe := func() bool {
+	pdHasPending := func() bool {
 		return slices.ContainsFunc(r.cluster.PDs(), func(n world.NodeID) bool { return r.w.PendingRequests(n) > 0 })
 	}
-	r.Await(func() bool { return r.watch.anyWaiting() || owe() }, responseMax)
-	r.watch.checkNoPendingRequests()
+	r.Await(func() bool { return r.observer.hasPendingRequests() || pdHasPending() }, responseTimeout)
+	r.observer.checkNoPendingRequests()
 	for _, n := range r.cluster.PDs() {
-		r.watch.inv.Queue(n, "requests that PD never responds to", uint64(r.w.PendingRequests(n)), 0)
+		r.observer.inv.CheckQueue(n, "requests that PD never responds to", uint64(r.w.PendingRequests(n)), 0)
 	}
 }

@@ -38,7 +38,7 @@ func (r *run) verify(c *check, problem, format string, args ...any) {
 // settle waits until the cluster is quiescent, and otherwise reports a violation of c. format
 // describes when it should have been. A run that has already failed does not wait.
 func (r *run) settle(c *check, format string, args ...any) {
-	if limit := settleMax + r.snapshotTime(); !r.violated() {
+	if limit := settleTimeout + r.snapshotTime(); !r.hasViolation() {
 		r.verify(c, r.cluster.WaitQuiescent(limit), "the cluster is not quiescent %v %s", limit, fmt.Sprintf(format, args...))
 	}
 }
@@ -115,7 +115,7 @@ func (r *run) do(name string, limit time.Duration, f func(world.Proc)) {
 // retry repeats f in a proc until it succeeds or limit has passed, and returns its last error.
 func (r *run) retry(name string, limit time.Duration, f func(world.Proc) error) error {
 	err := errors.New("no response")
-	r.do(name, limit+drainMax, func(p world.Proc) {
+	r.do(name, limit+drainTimeout, func(p world.Proc) {
 		for end := p.Now().Add(limit); err != nil && p.Now() < end; p.Sleep(probePause) {
 			err = f(p)
 		}
@@ -123,8 +123,8 @@ func (r *run) retry(name string, limit time.Duration, f func(world.Proc) error) 
 	return err
 }
 
-// until repeats an operation until it succeeds, returns a wrongResult, or the time is past end.
-func until(p world.Proc, end world.Time, do func() error) error {
+// retryUntil repeats an operation until it succeeds, returns a wrongResult, or the time is past end.
+func retryUntil(p world.Proc, end world.Time, do func() error) error {
 	for ; ; p.Sleep(probePause) {
 		if err := do(); err == nil || errors.As(err, new(*wrongResult)) || p.Now() >= end {
 			return err
@@ -139,14 +139,14 @@ func (r *run) startWrites(n int, limit time.Duration, regions ...nemesis.Region)
 	await := r.spawn(cluster.ProbeNode, "writer", len(regions), func(p world.Proc, i int) {
 		g, kv := regions[i], r.cluster.KV(p, kvclient.Leader)
 		for range n {
-			if err := until(p, end, func() error { return kv.Put(context.Background(), r.cluster.FirstKey(g), writtenNow(p)) }); err != nil {
+			if err := retryUntil(p, end, func() error { return kv.Put(context.Background(), r.cluster.FirstKey(g), uniqueValue(p)) }); err != nil {
 				problem = fmt.Sprintf("region %d does not accept writes: %v (%s)", g.ID, err, r.cluster.Describe(g.ID))
 				return
 			}
 		}
 	})
 	return func() string {
-		await(limit + drainMax)
+		await(limit + drainTimeout)
 		return problem
 	}
 }
@@ -156,5 +156,5 @@ func (r *run) write(n int, limit time.Duration, regions ...nemesis.Region) strin
 	return r.startWrites(n, limit, regions...)()
 }
 
-// writtenNow returns a unique value. An invariant treats a repeated value as a repeated write.
-func writtenNow(p world.Proc) string { return fmt.Sprintf("written at %d", p.Now()) }
+// uniqueValue returns a unique value. An invariant treats a repeated value as a repeated write.
+func uniqueValue(p world.Proc) string { return fmt.Sprintf("written at %d", p.Now()) }

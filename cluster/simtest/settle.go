@@ -17,8 +17,8 @@ var checkStoreRemoval = phaseCheck("store removal does not finish",
 var checkSizes = phaseCheck("region size does not converge",
 	"Oversized regions are split and undersized regions are merged until none remains.").countedAs(checkSettles)
 
-// endsShown is the number of recent PD operators that a failure message lists.
-const endsShown = 4
+// operatorsShownMax is the number of recent PD operators that a failure message lists.
+const operatorsShownMax = 4
 
 // removalMax is how long a healed cluster may take to move all replicas off the stores that are
 // being removed, excluding the time for snapshots.
@@ -39,12 +39,12 @@ func (r *run) snapshotTime() time.Duration {
 // passed, and then reports a violation of c. It returns whether the problem was resolved. Unlike
 // poll, it does not run the watchdog while it waits.
 func (r *run) awaitResolved(c *check, limit func() time.Duration, problem func() string) bool {
-	for began := r.w.Now(); ; r.w.Run(r.w.Now().Add(idleStep)) {
+	for began := r.w.Now(); ; r.w.Run(r.w.Now().Add(idlePollInterval)) {
 		if why := problem(); why == "" || r.w.Now().Sub(began) >= limit() {
 			r.verify(c, why, "%v"+harness.AfterHealing, limit())
 			return why == ""
 		}
-		r.Report()
+		r.ReportProgress()
 	}
 }
 
@@ -67,7 +67,7 @@ func (r *run) awaitSizes() bool {
 		}
 		return ""
 	}
-	return r.cfg.Regions > manyRegions || r.awaitResolved(checkSizes, func() time.Duration { return settleMax }, pending)
+	return r.cfg.Regions > manyRegions || r.awaitResolved(checkSizes, func() time.Duration { return settleTimeout }, pending)
 }
 
 // awaitPDIdle waits until PD's view is correct and PD has stopped scheduling, and reports whether
@@ -88,7 +88,7 @@ func (r *run) awaitPDIdle() bool {
 			started = m.Counters().OperatorsStarted
 			why = "it keeps scheduling"
 			ends := m.History()
-			for _, e := range ends[max(0, len(ends)-endsShown):] {
+			for _, e := range ends[max(0, len(ends)-operatorsShownMax):] {
 				why += fmt.Sprintf("; %v, started at %.3f s and %s at %.3f s", e.Operator, e.Operator.Start.Seconds(),
 					e.Outcome, e.At.Seconds())
 				if e.Reason != "" {
@@ -101,11 +101,11 @@ func (r *run) awaitPDIdle() bool {
 		}
 		if labels := r.knobs.PD.Rules.LocationLabels; why == "" {
 			why = cluster.PoorlyIsolated(m, labels)
-			if uneven := cluster.Unbalanced(m, evenTolerance, labels); why == "" && uneven != "" {
+			if uneven := cluster.Unbalanced(m, balanceTolerancePercent, labels); why == "" && uneven != "" {
 				why = "stores are unbalanced: " + uneven
 			}
 		}
-		idle += idleStep
+		idle += idlePollInterval
 		ticks := m.Counters().ScheduleTicks
 		if why == "" && idle >= idleFor && ticks == lastTicks {
 			why = "its schedulers have stopped running"
@@ -117,12 +117,12 @@ func (r *run) awaitPDIdle() bool {
 			r.violate(checkPDIdle, "PD is not idle %v"+harness.AfterHealing+": %s", limit, why)
 			return false
 		}
-		r.Report()
-		r.w.Run(r.w.Now().Add(idleStep))
+		r.ReportProgress()
+		r.w.Run(r.w.Now().Add(idlePollInterval))
 	}
 	return true
 }
 
-// evenTolerance is the allowed difference between stores, as a percentage of the mean, in addition
+// balanceTolerancePercent is the allowed difference between stores, as a percentage of the mean, in addition
 // to the effect of one move.
-const evenTolerance = 10
+const balanceTolerancePercent = 10

@@ -9,13 +9,13 @@ import (
 
 // These constants define the cluster shape when the flags leave it to the seed.
 const (
-	drawnStoresMin, drawnStoresMax = 3, 9
+	randomStoresMin, randomStoresMax = 3, 9
 	// One in fiveReplicasOdds runs with enough stores has five replicas per region. The others have
 	// three.
 	fiveReplicasOdds = 3
-	// usualStores and defaultReplicas are the fixed shape of runs that do not benefit from a random
+	// defaultStores and defaultReplicas are the fixed shape of runs that do not benefit from a random
 	// one.
-	usualStores, usualReplicas = 5, 3
+	defaultStores, defaultReplicas = 5, 3
 )
 
 // workloadStride is prime, so that choices based on a remainder of the seed also differ between
@@ -28,26 +28,26 @@ func (c Config) randSeed() uint64 {
 	return c.Seed + uint64(max(0, slices.Index(workloads.Names(), c.Workload)))*workloadStride
 }
 
-// drawShape generates the numbers of stores and replicas if they are 0. If one is given, it bounds
+// generateShape generates the numbers of stores and replicas if they are 0. If one is given, it bounds
 // the other.
-func (c *Config) drawShape() {
+func (c *Config) generateShape() {
 	if c.Stores != 0 && c.Replicas != 0 {
 		return
 	}
 	rng := c.rand(0x5a9e)
 	// Favor small clusters: a fault affects more of their regions, they have no spare store, and
 	// they are cheaper.
-	const choices = drawnStoresMax - drawnStoresMin + 1
-	stores := drawnStoresMin + rng.IntN(choices)
+	const choices = randomStoresMax - randomStoresMin + 1
+	stores := randomStoresMin + rng.IntN(choices)
 	if rng.IntN(2) == 0 {
-		stores = min(stores, drawnStoresMin+rng.IntN(choices))
+		stores = min(stores, randomStoresMin+rng.IntN(choices))
 	}
-	replicas := usualReplicas
+	replicas := defaultReplicas
 	if rng.IntN(fiveReplicasOdds) == 0 {
-		replicas = usualStores
+		replicas = defaultStores
 	}
 	if c.Join > 0 || c.Regions > manyRegions {
-		stores, replicas = usualStores, usualReplicas
+		stores, replicas = defaultStores, defaultReplicas
 	}
 	if c.Replicas == 0 {
 		most := stores
@@ -55,7 +55,7 @@ func (c *Config) drawShape() {
 			most = c.Stores
 		}
 		if c.Replicas = replicas; c.Replicas > most {
-			c.Replicas = min(usualReplicas, most)
+			c.Replicas = min(defaultReplicas, most)
 		}
 	}
 	c.Stores = cmp.Or(c.Stores, max(stores, c.Replicas))

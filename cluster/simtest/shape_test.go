@@ -13,48 +13,48 @@ import (
 	"ordeal/harness"
 )
 
-func TestShapeIsDrawn(t *testing.T) {
+func TestRandomShape(t *testing.T) {
 	t.Parallel()
 	stores, replicas := map[int]int{}, map[int]int{}
 	for seed := range uint64(500) {
 		c := Config{Seed: seed}
-		c.drawShape()
+		c.generateShape()
 		require.GreaterOrEqual(t, c.Stores, c.Replicas)
 		stores[c.Stores]++
 		replicas[c.Replicas]++
 		again := Config{Seed: seed}
-		again.drawShape()
+		again.generateShape()
 		require.Equal(t, c, again)
 		given := Config{Seed: seed, Stores: 4}
-		given.drawShape()
+		given.generateShape()
 		require.Equal(t, 4, given.Stores)
 		require.Equal(t, 3, given.Replicas, "five replicas do not fit on four stores")
 		given = Config{Seed: seed, Replicas: 7}
-		given.drawShape()
+		given.generateShape()
 		require.Equal(t, 7, given.Replicas)
 		require.GreaterOrEqual(t, given.Stores, 7)
 		many := Config{Seed: seed, Regions: 1000}
-		many.drawShape()
-		require.Equal(t, [2]int{usualStores, usualReplicas}, [2]int{many.Stores, many.Replicas})
+		many.generateShape()
+		require.Equal(t, [2]int{defaultStores, defaultReplicas}, [2]int{many.Stores, many.Replicas})
 	}
-	for n := drawnStoresMin; n <= drawnStoresMax; n++ {
+	for n := randomStoresMin; n <= randomStoresMax; n++ {
 		require.Greater(t, stores[n], 25, n)
 	}
-	require.Len(t, stores, drawnStoresMax-drawnStoresMin+1)
+	require.Len(t, stores, randomStoresMax-randomStoresMin+1)
 	require.Greater(t, replicas[5], 50)
 	require.Greater(t, replicas[3], 250)
 	require.Len(t, replicas, 2)
 }
 
-// TestBuffersAreOftenTiny checks that every buffer limit is tiny in some runs and has its default
+// TestBufferLimitDistribution checks that every buffer limit is tiny in some runs and has its default
 // value in others.
-func TestBuffersAreOftenTiny(t *testing.T) {
+func TestBufferLimitDistribution(t *testing.T) {
 	t.Parallel()
 	plain := productionKnobs(Config{})
 	tiny := [8]int{}
 	const seeds = 400
 	for seed := range uint64(seeds) {
-		k := drawKnobs(Config{Seed: seed, Regions: 4})
+		k := generateKnobs(Config{Seed: seed, Regions: 4})
 		s, def := k.Store, plain.Store
 		for i, small := range [8]bool{
 			s.BarriersMax < def.BarriersMax, s.OpsPerEntryMax < def.OpsPerEntryMax,
@@ -71,7 +71,7 @@ func TestBuffersAreOftenTiny(t *testing.T) {
 		require.Greater(t, n, seeds/16, i)
 		require.Less(t, n, seeds/2, i)
 	}
-	k := drawKnobs(Config{Workload: "register", Seed: 3, Clients: 1, Defaults: []string{"buffers"}})
+	k := generateKnobs(Config{Workload: "register", Seed: 3, Clients: 1, Defaults: []string{"buffers"}})
 	require.Equal(t, knobValues(&plain, "buffers"), knobValues(&k, "buffers"))
 }
 
@@ -84,18 +84,18 @@ func TestContendedKeys(t *testing.T) {
 	const seeds = 200
 	for seed := range uint64(seeds) {
 		few.Seed, many.Seed = seed, seed
-		n := drawKnobs(few).crowdKeys
-		require.LessOrEqual(t, n, crowdKeysMax)
+		n := generateKnobs(few).contendedKeys
+		require.LessOrEqual(t, n, contendedKeysMax)
 		if n > 0 {
 			crowds++
-			require.Equal(t, n, drawKnobs(few).traffic.HotKeys)
+			require.Equal(t, n, generateKnobs(few).traffic.HotKeys)
 		}
-		many.Clients, many.Regions = crowdClientsMax+1, 4
-		require.Zero(t, drawKnobs(many).crowdKeys)
+		many.Clients, many.Regions = contendedClientsMax+1, 4
+		require.Zero(t, generateKnobs(many).contendedKeys)
 		many.Clients, many.Regions = 8, manyRegions+1
-		require.Zero(t, drawKnobs(many).crowdKeys)
+		require.Zero(t, generateKnobs(many).contendedKeys)
 	}
-	require.InDelta(t, seeds/crowdEvery, crowds, seeds/10)
+	require.InDelta(t, seeds/contentionOdds, crowds, seeds/10)
 }
 
 func TestExplain(t *testing.T) {
@@ -125,9 +125,9 @@ func TestExplain(t *testing.T) {
 	require.Error(t, Explain(Config{Workload: "nothing"}.Encode(), &bytes.Buffer{}))
 }
 
-// TestWrittenSchedulesNameStates checks that a schedule that waits for an undeclared state is
+// TestScheduleWithUnknownState checks that a schedule that waits for an undeclared state is
 // rejected.
-func TestWrittenSchedulesNameStates(t *testing.T) {
+func TestScheduleWithUnknownState(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Workload: "register", Seed: 1, Nemesis: []string{"when"}, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 1, Clients: 1,
 		Schedule: "+0.1s when frozen within 1s: split region(0)\n"}
@@ -136,17 +136,17 @@ func TestWrittenSchedulesNameStates(t *testing.T) {
 	require.ErrorContains(t, err, "unknown state frozen (valid: merging, ")
 }
 
-// TestDefaultsAreDrawn checks that each knob has its production value in at least a quarter of the
+// TestProductionValueFrequency checks that each knob has its production value in at least a quarter of the
 // runs, and that all do in every tenth.
-func TestDefaultsAreDrawn(t *testing.T) {
+func TestProductionValueFrequency(t *testing.T) {
 	t.Parallel()
 	const seeds = 1000
 	def, kept := cluster.DefaultConfig(), map[string]int{}
 	def.Store.LeaseReads, def.Store.MeasureSizes, def.Store.CapacityBytes = true, true, capacityBytes
-	def.PD.ClockOrigin = productionBegan
+	def.PD.ClockOrigin = productionClockOrigin
 	for seed := range uint64(seeds) {
-		cfg := Config{Clients: 8, Regions: 4, Defaults: []string{drawnValue}}.For("churn", seed)
-		c := drawKnobs(cfg).cluster(cfg)
+		cfg := Config{Clients: 8, Regions: 4, Defaults: []string{randomValue}}.For("churn", seed)
+		c := generateKnobs(cfg).cluster(cfg)
 		for _, of := range [][2]any{{c.Store, def.Store}, {c.PD, def.PD}} {
 			got, want := reflect.ValueOf(of[0]), reflect.ValueOf(of[1])
 			for i := range got.NumField() {
@@ -165,7 +165,7 @@ func TestDefaultsAreDrawn(t *testing.T) {
 	}
 }
 
-func TestFlagsRepeatDefaults(t *testing.T) {
+func TestDefaultsFlagRoundTrip(t *testing.T) {
 	t.Parallel()
 	for list, want := range map[string][]string{"drawn": {"drawn"}, "none": nil, "pd": {"pd"}, "drawn,pd": {"drawn", "pd"}} {
 		cfg, err := Decode(harness.Config{Workload: "register", Nemesis: "all", Options: map[string]string{"defaults": list}})

@@ -27,7 +27,7 @@ var (
 		"Regions stay available while one store is partitioned or slow, or PD is unreachable. While a disk is full, they serve reads and deletes.")
 	checkReserve = phaseCheck("store with a full disk accepts writes",
 		"A leader whose disk has reached its reserve rejects all writes that add data.").countedAs(checkShortage)
-	checkFullGetsNone = phaseCheck("PD moves a replica to a store with a full disk",
+	checkNoMoveToFullStore = phaseCheck("PD moves a replica to a store with a full disk",
 		"A store that reports a full disk receives no new replicas.").countedAs(checkShortage)
 	checkNoMerges = phaseCheck("regions merged although merging is disabled",
 		"Without a merge threshold, regions are never merged.").countedAs(checkShortage)
@@ -39,40 +39,40 @@ var (
 // cluster in shortageRounds rounds after it starts.
 const shortageTicks, shortageRounds = 1200, 6
 
-// shortage is a long-lasting fault. Its begin function receives a region of the store that leads
+// sustainedFault is a long-lasting fault. Its begin function receives a region of the store that leads
 // the most regions.
-type shortage struct {
-	what  string
-	begin func(r *run, g nemesis.Region)
+type sustainedFault struct {
+	description string
+	begin       func(r *run, g nemesis.Region)
 	// These flags specify whether the store rejects writes, whether it stops responding, and
 	// whether regions may become unavailable.
-	full, silent, fatal bool
+	diskFull, unresponsive, losesQuorum bool
 }
 
-var shortages = []shortage{
-	{what: "is partitioned", silent: true, begin: func(r *run, g nemesis.Region) { r.isolate(g.Leader) }},
-	{what: "has a full disk", full: true, begin: func(r *run, g nemesis.Region) {
+var sustainedFaults = []sustainedFault{
+	{description: "is partitioned", unresponsive: true, begin: func(r *run, g nemesis.Region) { r.isolate(g.Leader) }},
+	{description: "has a full disk", diskFull: true, begin: func(r *run, g nemesis.Region) {
 		r.breakDisks(nemesis.DiskFault{Low: true}, g.Leader)
 	}},
-	{what: "has a slow disk", begin: func(r *run, g nemesis.Region) {
+	{description: "has a slow disk", begin: func(r *run, g nemesis.Region) {
 		// A sync must be faster than the clients' timeouts, or no write would succeed.
 		c := r.knobs.Client
 		timeout := min(r.knobs.elections(1), c.CallTimeout, cmp.Or(c.OpTimeout, c.CallTimeout))
 		r.breakDisks(nemesis.DiskFault{Slow: timeout / 8}, g.Leader)
 	}},
-	{what: "is joined by a new store with a full disk", begin: func(r *run, _ nemesis.Region) {
-		if n, err := r.cluster.Extend(); r.must(err, "add a store") {
+	{description: "is joined by a new store with a full disk", begin: func(r *run, _ nemesis.Region) {
+		if n, err := r.cluster.AddEmptyStore(); r.must(err, "add a store") {
 			r.breakDisks(nemesis.DiskFault{Low: true}, n)
 		}
 	}},
-	{what: "has lost its followers", fatal: true, begin: func(r *run, g nemesis.Region) {
+	{description: "has lost its followers", losesQuorum: true, begin: func(r *run, g nemesis.Region) {
 		for _, m := range g.Peers {
 			if m.Store != g.Leader {
 				r.isolate(m.Store)
 			}
 		}
 	}},
-	{what: "and all others have lost PD", begin: func(r *run, _ nemesis.Region) {
+	{description: "and all others have lost PD", begin: func(r *run, _ nemesis.Region) {
 		for _, n := range r.cluster.PDs() {
 			r.partition(n, r.cluster.Stores()...)
 		}
@@ -87,30 +87,30 @@ func (r *run) isolate(on world.NodeID) {
 	r.partition(on, cluster.SetupNode)
 }
 
-// lastingShortage injects a random shortage into the store that leads the most regions. If there
+// runSustainedFault injects a random shortage into the store that leads the most regions. If there
 // are as many replicas as stores, PD has no store to replace it with.
-func (r *run) lastingShortage(rng *rand.Rand) {
+func (r *run) runSustainedFault(rng *rand.Rand) {
 	r.advance(r.knobs.elections(1)) // a merge of an earlier phase may be in progress
 	r.settle(nil, "before a shortage")
 	// The first shortage is twice as likely as each of the others.
-	s, led := cmp.Or(r.shortage, &shortages[rng.IntN(len(shortages)+1)%len(shortages)]), r.busiestLeaderRegions()
-	if len(led) == 0 || r.cfg.Regions > manyRegions || r.violated() {
+	s, led := cmp.Or(r.forcedFault, &sustainedFaults[rng.IntN(len(sustainedFaults)+1)%len(sustainedFaults)]), r.busiestLeaderRegions()
+	if len(led) == 0 || r.cfg.Regions > manyRegions || r.hasViolation() {
 		return
 	}
-	stores, regions, operators := r.cluster.Stores(), len(r.cluster.Regions()), r.watch.placement.operators
-	about, lasts := fmt.Sprintf("store %d %s", led[0].Leader, s.what), r.knobs.ticks(shortageTicks)
-	timeouts, wrong := r.useDuring(s, led, lasts)
+	stores, regions, operators := r.cluster.Stores(), len(r.cluster.Regions()), r.observer.placement.operators
+	about, duration := fmt.Sprintf("store %d %s", led[0].Leader, s.description), r.knobs.ticks(shortageTicks)
+	timeouts, wrong := r.runClientsDuringFault(s, led, duration)
 	r.countChecks(checkShortage, len(led))
 	r.verify(wrong.check, wrong.why, "%s", about)
 	r.checkUnchanged(stores, regions, about)
-	if r.measured(costOperators, float64(r.watch.placement.operators-operators)/float64(regions), about); s.silent {
-		r.measured(costTimeouts, float64(timeouts), about)
+	if r.recordCost(costOperators, float64(r.observer.placement.operators-operators)/float64(regions), about); s.unresponsive {
+		r.recordCost(costTimeouts, float64(timeouts), about)
 	}
 	r.cluster.HealNetwork()
 	r.cluster.HealDisks()
 	r.untilViolated(func() {
-		r.verify(checkAfterShortage, r.write(1, harness.RecoverMax+r.snapshotTime(), led...), "after %v in which %s", lasts, about)
-	}, r.compare)
+		r.verify(checkAfterShortage, r.write(1, harness.RecoveryTimeout+r.snapshotTime(), led...), "after %v in which %s", duration, about)
+	}, r.settleAndCompare)
 }
 
 // checkUnchanged checks that a shortage caused no merges and moved no peer to a new store. The
@@ -121,50 +121,50 @@ func (r *run) checkUnchanged(stores []world.NodeID, regions int, about string) {
 	}
 	for _, p := range r.cluster.Peers(nil) {
 		if !slices.Contains(stores, p.Store) {
-			r.violate(checkFullGetsNone, "%s, which received a peer of region %d", about, p.Region.GetId())
+			r.violate(checkNoMoveToFullStore, "%s, which received a peer of region %d", about, p.Region.GetId())
 			return
 		}
 	}
 }
 
-// useDuring starts a shortage and runs rounds in which one client writes to some regions and
+// runClientsDuringFault starts a shortage and runs rounds in which one client writes to some regions and
 // another reads from them. Both clients have warm region caches. It returns the number of requests
 // that timed out after the first round.
-func (r *run) useDuring(s *shortage, regions []nemesis.Region, lasts time.Duration) (timeouts int, wrong finding) {
-	r.do("shortage", lasts+(shortageRounds+2)*(harness.RecoverMax+drainMax), func(p world.Proc) {
+func (r *run) runClientsDuringFault(s *sustainedFault, regions []nemesis.Region, duration time.Duration) (timeouts int, wrong finding) {
+	r.do("shortage", duration+(shortageRounds+2)*(harness.RecoveryTimeout+drainTimeout), func(p world.Proc) {
 		var began world.Time
 		round := -1 // precedes the shortage and warms the clients' caches
 		connect := func() workloads.KV {
 			if r.Load.Transactions {
 				return r.cluster.KV(p, kvclient.Leader)
 			}
-			return cluster.NewWatchedKV(r.cluster.Client(p), func(o kvclient.OpStats) { timeouts += min(max(round, 0), 1) * o.Timeouts })
+			return cluster.NewKVWithStats(r.cluster.Client(p), func(o kvclient.OpStats) { timeouts += min(max(round, 0), 1) * o.Timeouts })
 		}
 		writer, reader, meter := connect(), connect(), r.meterTraffic()
-		defer meter.record(func(t traffic) *Cost { return t.shortage })
+		defer meter.record(func(t trafficKind) *Cost { return t.shortage })
 		for ; round <= shortageRounds && wrong.check == nil; round++ {
 			if round == 0 {
 				began = p.Now()
 				s.begin(r, regions[0])
 			}
-			p.Sleep(max(0, began.Add(lasts*time.Duration(round)/shortageRounds).Sub(p.Now())))
+			p.Sleep(max(0, began.Add(duration*time.Duration(round)/shortageRounds).Sub(p.Now())))
 			if round > 0 {
 				meter.endWindow()
 			}
-			for end, i := p.Now().Add(harness.RecoverMax), 0; i < len(regions) && wrong.check == nil; i++ {
+			for end, i := p.Now().Add(harness.RecoveryTimeout), 0; i < len(regions) && wrong.check == nil; i++ {
 				g, key := regions[i], r.cluster.FirstKey(regions[i])
-				if s.fatal {
+				if s.losesQuorum {
 					// meant to stay pending in the store
-					_ = writer.Put(context.Background(), key, writtenNow(p))
+					_ = writer.Put(context.Background(), key, uniqueValue(p))
 					break
 				}
-				if err := r.useRegion(p, writer, reader, s, key, end); err != nil {
-					wrong = checkShortage.found("in round %d, region %d is unavailable: %v (%s)", round, g.ID, err, r.cluster.Describe(g.ID))
-					if r.useRegion(p, connect(), connect(), s, key, p.Now().Add(r.knobs.elections(1))) == nil {
-						wrong = costTimeouts.check.found("region %d serves new clients, but not one that had cached it: %v", g.ID, err)
+				if err := r.exerciseRegion(p, writer, reader, s, key, end); err != nil {
+					wrong = checkShortage.newFinding("in round %d, region %d is unavailable: %v (%s)", round, g.ID, err, r.cluster.Describe(g.ID))
+					if r.exerciseRegion(p, connect(), connect(), s, key, p.Now().Add(r.knobs.elections(1))) == nil {
+						wrong = costTimeouts.check.newFinding("region %d serves new clients, but not one that had cached it: %v", g.ID, err)
 					}
-				} else if s.full && round > 0 {
-					wrong = tryToGrow(p, writer, key, regions[0].Leader)
+				} else if s.diskFull && round > 0 {
+					wrong = checkWritesRejected(p, writer, key, regions[0].Leader)
 				}
 			}
 		}
@@ -172,13 +172,13 @@ func (r *run) useDuring(s *shortage, regions []nemesis.Region, lasts time.Durati
 	return timeouts, wrong
 }
 
-// useRegion runs the operations that a region must serve during a shortage, retrying until they
+// exerciseRegion runs the operations that a region must serve during a shortage, retrying until they
 // succeed or the time is past end.
-func (r *run) useRegion(p world.Proc, writer, reader workloads.KV, s *shortage, key string, end world.Time) error {
-	return until(p, end, func() (err error) {
+func (r *run) exerciseRegion(p world.Proc, writer, reader workloads.KV, s *sustainedFault, key string, end world.Time) error {
+	return retryUntil(p, end, func() (err error) {
 		switch {
-		case !s.full:
-			err = writer.Put(context.Background(), key, writtenNow(p))
+		case !s.diskFull:
+			err = writer.Put(context.Background(), key, uniqueValue(p))
 		case !r.Load.Transactions: // a transactional delete also needs space
 			err = writer.Delete(context.Background(), key)
 		}
@@ -189,25 +189,25 @@ func (r *run) useRegion(p world.Proc, writer, reader workloads.KV, s *shortage, 
 	})
 }
 
-// tryToGrow tries each kind of raw write on an absent key. The store whose disk is full must reject
+// checkWritesRejected tries each kind of raw write on an absent key. The store whose disk is full must reject
 // all of them.
-func tryToGrow(p world.Proc, kv workloads.KV, key string, full world.NodeID) finding {
+func checkWritesRejected(p world.Proc, kv workloads.KV, key string, full world.NodeID) finding {
 	raw, ok := kv.(*cluster.KV)
 	if !ok {
 		return finding{}
 	}
 	for _, write := range []probeStep{
 		{"compare-and-swap", func() error {
-			_, err := raw.CompareAndSwap(context.Background(), key, workloads.Value{}, writtenNow(p))
+			_, err := raw.CompareAndSwap(context.Background(), key, workloads.Value{}, uniqueValue(p))
 			return err
 		}},
-		{"put", func() error { return raw.Put(context.Background(), key, writtenNow(p)) }},
+		{"put", func() error { return raw.Put(context.Background(), key, uniqueValue(p)) }},
 		{"batch put", func() error {
-			return raw.BatchPut(context.Background(), []checker.KV{{Key: key, Value: writtenNow(p)}})
+			return raw.BatchPut(context.Background(), []checker.KV{{Key: key, Value: uniqueValue(p)}})
 		}},
 	} {
 		if write.do() == nil && slices.ContainsFunc(raw.Positions(), func(at workloads.LogPosition) bool { return at.Store == uint64(full) }) {
-			return checkReserve.found("it accepted a %s", write.what)
+			return checkReserve.newFinding("it accepted a %s", write.what)
 		}
 	}
 	return finding{}

@@ -39,7 +39,7 @@ func (r *run) reduceToOneVoter() {
 	on := r.removeVoters(g.ID)
 	if stop(); on != 0 {
 		r.countChecks(checkSingleVoter, 1)
-		r.readWhileAlone(g, on)
+		r.readFromSingleVoter(g, on)
 	}
 	r.settle(checkSingleVoter, "after region %d had a single voter", g.ID)
 }
@@ -48,7 +48,7 @@ func (r *run) reduceToOneVoter() {
 func (r *run) removeLeader(g nemesis.Region) bool {
 	leader := g.Peers[slices.IndexFunc(g.Peers, func(m nemesis.Peer) bool { return m.Store == g.Leader })]
 	r.countChecks(checkLeaderRemoval, 1)
-	err := r.retry("members", harness.RecoverMax, func(p world.Proc) error {
+	err := r.retry("members", harness.RecoveryTimeout, func(p world.Proc) error {
 		err := r.cluster.RemovePeer(p, g.ID, g.Leader)
 		if now, _ := r.findRegion(g.ID); slices.ContainsFunc(now.Peers, func(m nemesis.Peer) bool { return m.ID == leader.ID }) {
 			return fmt.Errorf("%v (%s)", err, r.cluster.Describe(g.ID))
@@ -57,7 +57,7 @@ func (r *run) removeLeader(g nemesis.Region) bool {
 	})
 	if err != nil {
 		r.violate(checkLeaderRemoval, "store %d, the leader of region %d, could not be removed within %v: %v",
-			g.Leader, g.ID, harness.RecoverMax, err)
+			g.Leader, g.ID, harness.RecoveryTimeout, err)
 	}
 	return err == nil
 }
@@ -104,7 +104,7 @@ func (r *run) removeVoters(id uint64) world.NodeID {
 		if at < 0 {
 			return 0
 		}
-		r.do("members", pdLeaderMax, func(p world.Proc) {
+		r.do("members", pdLeaderTimeout, func(p world.Proc) {
 			_, _ = nemesis.ConfChange{Kind: nemesis.ShrinkRegion, Region: uint64(at)}.Apply(p, r.cluster) // checked below
 		})
 		now, _ := r.findRegion(id)
@@ -116,13 +116,13 @@ func (r *run) removeVoters(id uint64) world.NodeID {
 	return 0
 }
 
-// readWhileAlone power-cycles the store with the only voter of a region, while clients read from
+// readFromSingleVoter power-cycles the store with the only voter of a region, while clients read from
 // it.
-func (r *run) readWhileAlone(g nemesis.Region, on world.NodeID) {
+func (r *run) readFromSingleVoter(g nemesis.Region, on world.NodeID) {
 	r.advance(50 * ms) // the voter persists its configuration
 	heal := r.breakDisks(slowSync, on)
 	r.powerCycle(on)
-	end, key := r.w.Now().Add(harness.RecoverMax), r.cluster.FirstKey(g)
+	end, key := r.w.Now().Add(harness.RecoveryTimeout), r.cluster.FirstKey(g)
 	from := []kvclient.ReadFrom{kvclient.Leader, kvclient.AnyReplica}
 	wait := r.spawn(cluster.ProbeNode, "reader", len(from), func(p world.Proc, i int) {
 		for kv := r.cluster.KV(p, from[i]); p.Now() < end; p.Sleep(time.Millisecond) {
@@ -131,6 +131,6 @@ func (r *run) readWhileAlone(g nemesis.Region, on world.NodeID) {
 			}
 		}
 	})
-	wait(harness.RecoverMax + drainMax)
+	wait(harness.RecoveryTimeout + drainTimeout)
 	heal()
 }

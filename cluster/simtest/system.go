@@ -44,9 +44,9 @@ type system struct{ r *run }
 func (system) Isolation() txn.Level { return txn.StrongSnapshotIsolation }
 
 // Configure implements harness.Verifier. It generates the knobs.
-func (y system) Configure(s *harness.Session, w *sim.Config) {
-	r, cfg := y.r, y.r.cfg
-	r.Session, r.checkCounts, r.costs, r.knobs = s, map[*check]uint64{}, map[string]float64{}, drawKnobs(cfg)
+func (sys system) Configure(s *harness.Session, w *sim.Config) {
+	r, cfg := sys.r, sys.r.cfg
+	r.Session, r.checkCounts, r.costs, r.knobs = s, map[*check]uint64{}, map[string]float64{}, generateKnobs(cfg)
 	k := &r.knobs
 	if r.tune != nil {
 		r.tune(k)
@@ -55,7 +55,7 @@ func (y system) Configure(s *harness.Session, w *sim.Config) {
 		// PD's timestamps follow the wall clock, which must be the same for all members
 		k.Store.ClockDrift = 0
 	}
-	*w = sim.Config{Seed: harness.WorldSeed(cfg.randSeed(), cfg.SecondSeed), Net: k.net, Disk: k.disk, TurnDelay: k.turn,
+	*w = sim.Config{Seed: harness.WorldSeed(cfg.randSeed(), cfg.SecondSeed), Net: k.net, Disk: k.disk, TurnDelay: k.turnDelay,
 		ClockDrift: k.Store.ClockDrift, KindOf: cluster.KindOf}
 	k.traffic.Rate, k.traffic.Readers = cmp.Or(s.Knobs.Rate, k.traffic.Rate), cmp.Or(s.Knobs.Readers, k.traffic.Readers)
 	s.Knobs, s.Engine, s.Stores = k.traffic, cfg.Checker, cfg.Stores
@@ -63,36 +63,36 @@ func (y system) Configure(s *harness.Session, w *sim.Config) {
 	if k.burst {
 		s.Burst = &workloads.Burst{}
 	}
-	opts := nemesis.Options{Clients: cfg.Clients, Full: cfg.Replicas == cfg.Stores, PDs: k.PDs, States: awaited, Light: cfg.Join > 0}
+	opts := nemesis.Options{Clients: cfg.Clients, FullyReplicated: cfg.Replicas == cfg.Stores, PDs: k.PDs, States: awaitedStates, Light: cfg.Join > 0}
 	opts.CrashPoints, opts.ErrorPoints = nemesis.SplitPoints(cluster.Failpoints())
 	if cfg.Regions > manyRegions {
-		opts.Busy, opts.Regions = s.Load.Busy(k.traffic), uint64(cfg.Regions)
+		opts.BusyRegions, opts.Regions = s.Load.Busy(k.traffic), uint64(cfg.Regions)
 	}
 	s.FaultOptions, s.FaultRand = &opts, cfg.rand(scheduleStream)
 	s.Hooks = harness.Hooks{
-		Scheduled: r.scheduled, Enough: r.failedLongAgo, Summarize: r.summarize, Leaders: r.leaders, CheckCounts: r.listChecks,
+		OnSchedule: r.finalizeSchedule, ShouldStop: r.canEndEarly, Summarize: r.summarize, Leaders: r.leaders, CheckCounts: r.listChecks,
 		Violations: func(seen []checker.Violation) []checker.Violation {
-			return slices.Concat(r.watch.inv.Violations(), seen, r.logOrder.Violations)
+			return slices.Concat(r.observer.inv.Violations(), seen, r.logOrder.Violations)
 		},
 		OnPoll: func() {
-			if r.seen == 0 && r.violated() {
-				r.seen = r.w.Now()
+			if r.firstViolationAt == 0 && r.hasViolation() {
+				r.firstViolationAt = r.w.Now()
 			}
-			r.watchdog()
+			r.pollInvariants()
 		},
 	}
 }
 
 // Start implements harness.System. It creates the cluster, which boots in the phase Starting.
-func (y system) Start(*harness.Testbed) (err error) {
-	r := y.r
-	r.w, r.watch = r.Sim, newWatch(r.Sim, r.cfg.Regions)
+func (sys system) Start(*harness.Testbed) (err error) {
+	r := sys.r
+	r.w, r.observer = r.Sim, newObserver(r.Sim, r.cfg.Regions)
 	journal, err := r.openLog()
 	if err := cmp.Or(r.enableBug(), err); err != nil {
 		return harness.Usagef("%w", err)
 	}
 	cc := r.knobs.cluster(r.cfg)
-	cc.Store.Events, cc.PD.Events, cc.Journal = r.watch.stores, r.watch.pds, journal
+	cc.Store.Events, cc.PD.Events, cc.Journal = r.observer.stores, r.observer.pds, journal
 	if r.Load.Transactions {
 		cc.EnableTransactions()
 	}
@@ -100,16 +100,16 @@ func (y system) Start(*harness.Testbed) (err error) {
 		return harness.Usagef("%w", err)
 	}
 	r.Target = r.cluster
-	r.watch.follow(r.cluster, r.knobs.limits())
+	r.observer.attach(r.cluster, r.knobs.limits())
 	return r.delaySnapshots()
 }
 
-// scheduled completes and checks the schedule.
-func (r *run) scheduled(families []nemesis.Family) error {
+// finalizeSchedule completes and checks the schedule.
+func (r *run) finalizeSchedule(families []nemesis.Family) error {
 	if r.cfg.Join > 0 && r.cfg.Schedule == "" {
 		r.addPDFaults(r.FaultRand, families)
 	}
-	r.watch.inv.Limits.WakeUp += r.Schedule.HoldUpMax()
+	r.observer.inv.Limits.WakeUp += r.Schedule.MessageDelayMax()
 	if r.cfg.Schedule == "" {
 		return nil
 	}
@@ -117,13 +117,13 @@ func (r *run) scheduled(families []nemesis.Family) error {
 }
 
 // Client implements harness.System.
-func (y system) Client(p world.Proc, i int) workloads.KV {
-	return y.r.cluster.WorkloadKV(p, y.r.appOf(i), y.r.knobs.readFrom[i], y.r.countTries)
+func (sys system) Client(p world.Proc, i int) workloads.KV {
+	return sys.r.cluster.WorkloadKV(p, sys.r.appOf(i), sys.r.knobs.readFrom[i], sys.r.checkAttemptCount)
 }
 
 // Verify implements harness.Verifier.
-func (y system) Verify(phase harness.Phase) (proceed bool) {
-	switch r := y.r; phase {
+func (sys system) Verify(phase harness.Phase) (proceed bool) {
+	switch r := sys.r; phase {
 	case harness.Starting:
 		if err := r.start(); err != nil {
 			r.violate(checkStarts, "%v", err)
@@ -136,22 +136,22 @@ func (y system) Verify(phase harness.Phase) (proceed bool) {
 		r.useOwnKeys()
 		r.joinStores()
 	case harness.FaultsEnded:
-		r.noteHibernating(SampleChaos)
+		r.sampleHibernation(SampleChaos)
 		r.w.SetNet(quietNet())
 	case harness.Healed:
-		if r.cluster.Incomplete() {
+		if r.cluster.NeedsPDRepair() {
 			r.completePD()
 		}
-		r.recovered, r.healed = r.watchRecovery(), r.w.Now()
+		r.recovery, r.healedAt = r.watchRecovery(), r.w.Now()
 	case harness.Drained:
-		drained := r.w.Now().Sub(r.healed)
+		drained := r.w.Now().Sub(r.healedAt)
 		if r.Load.Transactions {
 			r.awaitLocks()
 		}
 		if !r.probe() {
 			return false
 		}
-		r.recovered.wait, r.recovered.served = drained+r.slowestProbe, r.w.Now()
+		r.recovery.wait, r.recovery.served = drained+r.slowestProbe, r.w.Now()
 	case harness.Quiescent:
 		r.checkHistory()
 		r.checkQuiescent()
@@ -164,15 +164,15 @@ func (y system) Verify(phase harness.Phase) (proceed bool) {
 // checkHistory checks the history and the log positions of its responses, once.
 func (r *run) checkHistory() {
 	if _, err := r.CheckHistory(); err == nil && r.logOrder.Verdict == "" { // Finish reports the error
-		r.logOrder, r.logOrderCount = invariants.CheckLogOrder(r.History(), r.watch.inv)
+		r.logOrder, r.logOrderCount = invariants.CheckLogOrder(r.History(), r.observer.inv)
 	}
 }
 
 // conclude adds the results of the invariants to the verdict.
 func (r *run) conclude() {
 	r.checkHistory()
-	r.Add(r.watch.inv.Result(), r.logOrder)
-	if p := r.watch.placement; len(p.violations) > 0 {
+	r.Add(r.observer.inv.Result(), r.logOrder)
+	if p := r.observer.placement; len(p.violations) > 0 {
 		r.ViolateAt(p.firstViolationAt, p.violations[0].check.Property, p.violations[0].why)
 	}
 	if r.Panicked() {
@@ -181,12 +181,12 @@ func (r *run) conclude() {
 }
 
 // Stop implements harness.Stopper. It resets the state that the runs of a process share.
-func (y system) Stop() error {
-	if y.r.disableBug(); y.r.cluster != nil {
-		_ = y.r.cluster.RefuseSnapshots(nil) // disabling cannot fail
-		y.r.cluster.Disarm()
+func (sys system) Stop() error {
+	if sys.r.disableBug(); sys.r.cluster != nil {
+		_ = sys.r.cluster.RefuseSnapshots(nil) // disabling cannot fail
+		sys.r.cluster.Disarm()
 	}
-	return y.r.log.Close()
+	return sys.r.log.Close()
 }
 
 // Details is the store's part of a summary.
@@ -202,6 +202,6 @@ type Details struct {
 }
 
 func (r *run) summarize(s *harness.Summary) {
-	s.Reached, s.Costs = r.watch.reached, r.costs
-	s.Details, _ = json.Marshal(Details{r.cfg.Stores, r.cfg.Replicas, r.hibernationSamples, r.watch.placement.plans, r.balance}) // plain data
+	s.Reached, s.Costs = r.observer.reached, r.costs
+	s.Details, _ = json.Marshal(Details{r.cfg.Stores, r.cfg.Replicas, r.hibernationSamples, r.observer.placement.operatorsByKind, r.balance}) // plain data
 }

@@ -19,7 +19,7 @@ func TestTestingPages(t *testing.T) {
 	for _, page := range []string{"TESTING.md", "bugs.md"} {
 		text, err := os.ReadFile("../../docs/" + page)
 		require.NoError(t, err)
-		for _, row := range parities() {
+		for _, row := range parityScenarios() {
 			require.True(t, page != "TESTING.md" || strings.Contains(string(text), row.name), "%s: no scenario %s", page, row.name)
 		}
 		named := regexp.MustCompile("`(Test[A-Za-z0-9]+)[`/]").FindAllStringSubmatch(string(text), -1)

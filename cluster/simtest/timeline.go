@@ -45,71 +45,71 @@ func newTimeline(now func() world.Time, regions int) *timeline {
 	}
 }
 
-// region records the key range of a region that a store has applied. It uses the version to ignore
+// recordRange records the key range of a region that a store has applied. It uses the version to ignore
 // old ranges from lagging stores.
-func (f *timeline) region(r *metapb.Region) {
+func (tl *timeline) recordRange(r *metapb.Region) {
 	id, version := r.GetId(), r.GetRegionEpoch().GetVersion()
-	if version == 0 || f.ended[id] || version <= f.version[id] || len(f.ranges) >= f.rangesMax {
+	if version == 0 || tl.ended[id] || version <= tl.version[id] || len(tl.ranges) >= tl.rangesMax {
 		return
 	}
-	f.version[id] = version
-	i, known := f.last[id]
+	tl.version[id] = version
+	i, known := tl.last[id]
 	if known {
-		if old := &f.ranges[i]; string(old.Start) == string(r.GetStartKey()) &&
+		if old := &tl.ranges[i]; string(old.Start) == string(r.GetStartKey()) &&
 			string(old.End) == string(r.GetEndKey()) {
 			return
 		}
-		f.ranges[i].To = f.now()
+		tl.ranges[i].To = tl.now()
 	}
-	f.last[id] = len(f.ranges)
-	f.ranges = append(f.ranges, report.Range{
-		Region: id, Start: slices.Clone(r.GetStartKey()), End: slices.Clone(r.GetEndKey()), From: f.now(),
+	tl.last[id] = len(tl.ranges)
+	tl.ranges = append(tl.ranges, report.Range{
+		Region: id, Start: slices.Clone(r.GetStartKey()), End: slices.Clone(r.GetEndKey()), From: tl.now(),
 		To: report.Open,
 	})
 }
 
-// merged ends the range of a source region.
-func (f *timeline) merged(source uint64) {
-	if f.ended[source] {
+// onMerged ends the range of a source region.
+func (tl *timeline) onMerged(source uint64) {
+	if tl.ended[source] {
 		return
 	}
-	f.ended[source] = true
-	if i, known := f.last[source]; known {
-		f.ranges[i].To = f.now()
+	tl.ended[source] = true
+	if i, known := tl.last[source]; known {
+		tl.ranges[i].To = tl.now()
 	}
 }
 
-func (f *timeline) started(o *schedule.Operator) {
-	if len(f.operators) >= timelineMax {
-		f.dropped++
+func (tl *timeline) onOperatorStarted(o *schedule.Operator) {
+	if len(tl.operators) >= timelineMax {
+		tl.dropped++
 		return
 	}
 	steps := make([]string, len(o.Steps))
 	for i, s := range o.Steps {
 		steps[i] = s.String()
 	}
-	f.open[o] = len(f.operators)
-	f.operators = append(f.operators, report.Operator{
-		Kind: string(o.Kind), Region: o.Region, Why: o.Reason, Steps: strings.Join(steps, ", then "), From: f.now(),
+	tl.open[o] = len(tl.operators)
+	tl.operators = append(tl.operators, report.Operator{
+		Kind: string(o.Kind), Region: o.Region, Why: o.Reason, Steps: strings.Join(steps, ", then "), From: tl.now(),
 		To: report.Open,
 	})
 }
 
-func (f *timeline) stopped(e schedule.OperatorRecord) {
-	i, known := f.open[e.Operator]
+func (tl *timeline) onOperatorEnded(e schedule.OperatorRecord) {
+	i, known := tl.open[e.Operator]
 	if !known {
 		return // started by an earlier PD leader, or dropped
 	}
-	delete(f.open, e.Operator)
-	f.operators[i].To, f.operators[i].Outcome, f.operators[i].End = f.now(), string(e.Outcome), e.Reason
+	delete(tl.open, e.Operator)
+	tl.operators[i].To, tl.operators[i].Outcome, tl.operators[i].End = tl.now(), string(e.Outcome), e.Reason
 }
 
-// booted ends all running operators, because a new PD leader does not inherit them.
-func (f *timeline) booted() {
+// onNewLeader ends all running operators, because a new PD leader does not inherit them.
+func (tl *timeline) onNewLeader() {
 	//tidy:maporder each is ended in the same way
-	for _, i := range f.open {
-		f.operators[i].To, f.operators[i].Outcome, f.operators[i].End = f.now(), report.Forgotten,
+	for _, i := range tl.open {
+		tl.operators[i].To, tl.operators[i].Outcome, tl.operators[i].End = tl.now(), report.Forgotten,
 			"PD leader changed"
 	}
-	clear(f.open)
+	clear(tl.open)
 }

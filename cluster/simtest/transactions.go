@@ -18,11 +18,11 @@ var checkTimestampsAdvance = phaseCheck("PD's timestamps stall",
 	"Timestamps track the clock, so that locks expire.").countedAs(checkTimestamps)
 
 const (
-	// lockMax exceeds the lock TTL of every client.
-	lockMax = 5 * time.Second
-	// timestampsMax is how long PD's timestamps may stall. Each leader change can add several
+	// lockTTLMax exceeds the lock TTL of every client.
+	lockTTLMax = 5 * time.Second
+	// timestampStallMax is how long PD's timestamps may stall. Each leader change can add several
 	// seconds.
-	timestampsMax = 120 * time.Second
+	timestampStallMax = 120 * time.Second
 )
 
 // awaitLocks waits for the locks of crashed clients to expire. Locks expire by PD's timestamps.
@@ -30,17 +30,17 @@ const (
 // there until the clock catches up.
 func (r *run) awaitLocks() {
 	passed := time.Duration(0)
-	r.do("locks", timestampsMax, func(p world.Proc) {
+	r.do("locks", timestampStallMax, func(p world.Proc) {
 		cl, first := r.cluster.Client(p), uint64(0)
-		for end := p.Now().Add(timestampsMax); passed <= lockMax && p.Now() < end; p.Sleep(probePause) {
+		for end := p.Now().Add(timestampStallMax); passed <= lockTTLMax && p.Now() < end; p.Sleep(probePause) {
 			if now, err := cl.Timestamp(); err == nil {
 				first = cmp.Or(first, now)
 				passed = kvclient.Elapsed(first, now)
 			}
 		}
 	})
-	if passed <= lockMax {
-		r.violate(checkTimestampsAdvance, "PD's timestamps advanced by only %v in %v", passed, timestampsMax)
+	if passed <= lockTTLMax {
+		r.violate(checkTimestampsAdvance, "PD's timestamps advanced by only %v in %v", passed, timestampStallMax)
 	}
 }
 
@@ -48,8 +48,8 @@ func (r *run) awaitLocks() {
 // are aborted.
 var gcLifeTimes = []time.Duration{300 * time.Millisecond, 2 * time.Second, 10 * time.Second}
 
-// garbagePause is the interval between garbage collections.
-const garbagePause = 200 * time.Millisecond
+// gcInterval is the interval between garbage collections.
+const gcInterval = 200 * time.Millisecond
 
 // collectGarbage runs garbage collection during the workload, as PD's leader does in a real
 // cluster.
@@ -58,11 +58,11 @@ func (r *run) collectGarbage() {
 		return
 	}
 	keep := gcLifeTimes[r.cfg.randSeed()%uint64(len(gcLifeTimes))]
-	r.Busy(cluster.ProbeNode, "garbage", func(p world.Proc) {
+	r.GoTracked(cluster.ProbeNode, "garbage", func(p world.Proc) {
 		for !r.Stopped() {
 			// faults may cause errors; the next round retries
 			_ = r.cluster.Client(p).CollectGarbage(keep)
-			p.Sleep(garbagePause)
+			p.Sleep(gcInterval)
 		}
 	})
 }
@@ -75,10 +75,10 @@ const keyOverhead, garbageSlack = 100, 2000
 // advances the safe point.
 func (r *run) measureGarbage() {
 	visible := 0
-	r.do("garbage", harness.RecoverMax, func(p world.Proc) {
+	r.do("garbage", harness.RecoveryTimeout, func(p world.Proc) {
 		cl := r.cluster.Client(p)
 		for range 3 {
-			if p.Sleep(garbagePause); cl.CollectGarbage(time.Millisecond) != nil {
+			if p.Sleep(gcInterval); cl.CollectGarbage(time.Millisecond) != nil {
 				return
 			}
 		}
@@ -87,7 +87,7 @@ func (r *run) measureGarbage() {
 			return
 		}
 		pairs, _ := t.Scan([]byte("k"), []byte("l"), math.MaxInt32) // on error, nothing is measured
-		p.Sleep(garbagePause)                                       // let followers apply
+		p.Sleep(gcInterval)                                         // let followers apply
 		for _, pair := range pairs {
 			visible += keyOverhead + len(pair.GetKey()) + len(pair.GetValue())
 		}
@@ -98,6 +98,6 @@ func (r *run) measureGarbage() {
 		kept += live
 	}
 	if visible > 0 {
-		r.measured(costGarbage, float64(kept)/float64(r.cfg.Replicas*(visible+garbageSlack)), fmt.Sprintf("%d bytes stored for %d visible", kept, visible))
+		r.recordCost(costGarbage, float64(kept)/float64(r.cfg.Replicas*(visible+garbageSlack)), fmt.Sprintf("%d bytes stored for %d visible", kept, visible))
 	}
 }

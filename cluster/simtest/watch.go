@@ -57,19 +57,19 @@ type leadership struct {
 	term   uint64
 }
 
-var storeNamed = regexp.MustCompile(`\bstore (\d+)`)
+var storeNamePattern = regexp.MustCompile(`\bstore (\d+)`)
 
 // renameForPD rewrites an invariant's message for PD's own Raft group, in which members are stores.
 func renameForPD(text string) string {
 	text = strings.ReplaceAll(text, fmt.Sprintf("region %d", pd.GroupID), "PD's group")
-	return storeNamed.ReplaceAllStringFunc(text, func(store string) string {
+	return storeNamePattern.ReplaceAllStringFunc(text, func(store string) string {
 		// the pattern matches only digits
-		id, _ := strconv.Atoi(storeNamed.FindStringSubmatch(store)[1])
+		id, _ := strconv.Atoi(storeNamePattern.FindStringSubmatch(store)[1])
 		return cluster.PDName(world.NodeID(id))
 	})
 }
 
-func newWatch(w *sim.World, regions int) *observer {
+func newObserver(w *sim.World, regions int) *observer {
 	v := &observer{
 		w: w, stores: &event.Bus{}, pds: &pd.Events{}, reached: coverage.NewCounts(cluster.States()),
 		placement: newPlacement(w.Now), timeline: newTimeline(w.Now, regions), waiting: map[world.NodeID]uint64{},
@@ -77,78 +77,78 @@ func newWatch(w *sim.World, regions int) *observer {
 	}
 	v.inv = invariants.New(w.Now, v.stores)
 	v.inv.WatchDisks(w.Commits)
-	v.members = v.inv.Of(renameForPD, &v.pds.Bus)
-	v.listen()
+	v.members = v.inv.NewChild(renameForPD, &v.pds.Bus)
+	v.subscribe()
 	return v
 }
 
-// follow attaches the observer to a cluster that publishes to the observer's event buses.
-func (v *observer) follow(c *cluster.Sim, l invariants.Limits) {
-	v.inv.View, v.members.View, v.inv.Limits = c, c, l
+// attach attaches the observer to a cluster that publishes to the observer's event buses.
+func (ob *observer) attach(c *cluster.Sim, l invariants.Limits) {
+	ob.inv.View, ob.members.View, ob.inv.Limits = c, c, l
 }
 
-// listen subscribes to the events that the report and the phases need.
-func (v *observer) listen() {
-	v.pds.RegionHeartbeat.On(v.stores.RegionReported.Publish)
-	v.stores.Elected.On(func(e event.Elected) {
-		if len(v.leaders) < v.leadersMax {
-			v.leaders = append(v.leaders, leadership{v.w.Now(), e.Region, e.Store, e.Term})
+// subscribe subscribes to the events that the report and the phases need.
+func (ob *observer) subscribe() {
+	ob.pds.RegionHeartbeat.On(ob.stores.RegionReported.Publish)
+	ob.stores.Elected.On(func(e event.Elected) {
+		if len(ob.leaders) < ob.leadersMax {
+			ob.leaders = append(ob.leaders, leadership{ob.w.Now(), e.Region, e.Store, e.Term})
 		}
 	})
-	v.stores.Hibernated.On(func(event.Hibernated) { v.hibernations++ })
-	v.stores.Load.On(func(e event.Load) { v.waiting[e.Store] = e.Requests })
-	reached := func(e event.Reached) { v.reached.Reached(e.State) }
-	v.stores.Reached.On(reached)
-	v.pds.Reached.On(reached)
+	ob.stores.Hibernated.On(func(event.Hibernated) { ob.hibernations++ })
+	ob.stores.Load.On(func(e event.Load) { ob.waiting[e.Store] = e.Requests })
+	reached := func(e event.Reached) { ob.reached.Reached(e.State) }
+	ob.stores.Reached.On(reached)
+	ob.pds.Reached.On(reached)
 
-	v.stores.RegionChanged.On(func(e event.RegionChanged) {
-		if v.inv.MergeTarget(e.Region.GetId()) == 0 {
-			v.placement.changed(e.Region)
+	ob.stores.RegionChanged.On(func(e event.RegionChanged) {
+		if ob.inv.MergeTarget(e.Region.GetId()) == 0 {
+			ob.placement.onRegionChanged(e.Region)
 		}
-		v.timeline.region(e.Region)
+		ob.timeline.recordRange(e.Region)
 	})
-	v.stores.Split.On(func(e event.Split) {
+	ob.stores.Split.On(func(e event.Split) {
 		for _, r := range e.Parts {
-			v.timeline.region(r)
+			ob.timeline.recordRange(r)
 		}
 	})
-	v.stores.MergeCommitted.On(func(e event.MergeCommitted) {
-		v.ended(e.Source.GetId())
-		v.timeline.region(e.Region)
+	ob.stores.MergeCommitted.On(func(e event.MergeCommitted) {
+		ob.onMerged(e.Source.GetId())
+		ob.timeline.recordRange(e.Region)
 	})
-	v.stores.MergeHistory.On(func(e event.MergeHistory) {
+	ob.stores.MergeHistory.On(func(e event.MergeHistory) {
 		for _, m := range e.Merged.GetRegions() {
-			v.ended(m.GetId())
+			ob.onMerged(m.GetId())
 		}
 	})
-	v.pds.TookOver.On(func(s *core.Snapshot) {
-		v.placement.booted(s)
-		v.timeline.booted()
+	ob.pds.TookOver.On(func(s *core.Snapshot) {
+		ob.placement.onNewLeader(s)
+		ob.timeline.onNewLeader()
 	})
-	v.pds.StoreChanged.On(v.placement.storeChanged)
-	v.pds.OperatorStarted.On(func(e pd.OperatorStarted) {
-		v.placement.started(e.Operator, e.Input, e.Running)
-		v.timeline.started(e.Operator)
+	ob.pds.StoreChanged.On(ob.placement.onStoreChanged)
+	ob.pds.OperatorStarted.On(func(e pd.OperatorStarted) {
+		ob.placement.onOperatorStarted(e.Operator, e.Input, e.Running)
+		ob.timeline.onOperatorStarted(e.Operator)
 	})
-	v.pds.OperatorEnded.On(func(e pd.OperatorEnded) {
-		v.placement.ended(e.OperatorRecord)
-		v.timeline.stopped(e.OperatorRecord)
+	ob.pds.OperatorEnded.On(func(e pd.OperatorEnded) {
+		ob.placement.onOperatorEnded(e.OperatorRecord)
+		ob.timeline.onOperatorEnded(e.OperatorRecord)
 	})
 }
 
-// ended records that a region was merged into another.
-func (v *observer) ended(region uint64) {
-	v.timeline.merged(region)
-	v.placement.merged(region)
+// onMerged records that a region was merged into another.
+func (ob *observer) onMerged(region uint64) {
+	ob.timeline.onMerged(region)
+	ob.placement.onMerged(region)
 }
 
-// forget drops the pending requests of a lost store.
-func (v *observer) forget(s world.NodeID) { delete(v.waiting, s) }
+// dropPendingRequests drops the pending requests of a lost store.
+func (ob *observer) dropPendingRequests(s world.NodeID) { delete(ob.waiting, s) }
 
-// anyWaiting reports whether any store has a pending client request.
-func (v *observer) anyWaiting() bool {
+// hasPendingRequests reports whether any store has a pending client request.
+func (ob *observer) hasPendingRequests() bool {
 	//tidy:maporder any one will do
-	for _, n := range v.waiting {
+	for _, n := range ob.waiting {
 		if n > 0 {
 			return true
 		}
@@ -158,33 +158,33 @@ func (v *observer) anyWaiting() bool {
 
 // checkNoPendingRequests checks that no client request is still pending. It is called when all clients have
 // finished.
-func (v *observer) checkNoPendingRequests() {
-	for _, s := range slices.Sorted(maps.Keys(v.waiting)) {
-		v.inv.Queue(s, "client requests that never complete", v.waiting[s], 0)
+func (ob *observer) checkNoPendingRequests() {
+	for _, s := range slices.Sorted(maps.Keys(ob.waiting)) {
+		ob.inv.CheckQueue(s, "client requests that never complete", ob.waiting[s], 0)
 	}
 }
 
 // compareReplicas checks that the replicas of a quiescent cluster hold the same data.
-func (v *observer) compareReplicas(replicas []cluster.Replica) {
+func (ob *observer) compareReplicas(replicas []cluster.Replica) {
 	hashes := make([]invariants.ReplicaHash, 0, len(replicas))
 	for _, r := range replicas {
 		hashes = append(hashes, invariants.ReplicaHash(r))
 	}
-	v.inv.CheckHashes(hashes)
+	ob.inv.CheckHashes(hashes)
 }
 
 // comparePDMembers checks that PD members with the same applied index hold the same data.
-func (v *observer) comparePDMembers(c *cluster.Sim) {
+func (ob *observer) comparePDMembers(c *cluster.Sim) {
 	if len(c.Regions()) > manyRegions {
 		return // a snapshot may omit some regions
 	}
 	var hashes []invariants.ReplicaHash
 	for _, n := range c.PDs() {
-		if m := c.PDMember(n); m != nil && !c.Fenced(n) {
+		if m := c.PDMember(n); m != nil && !c.IsFenced(n) {
 			applied, hash, pairs := m.Data()
 			hashes = append(hashes, invariants.ReplicaHash{Store: n, Region: pd.GroupID, Applied: applied, Hash: hash,
 				Pairs: pairs})
 		}
 	}
-	v.members.CheckHashes(hashes)
+	ob.members.CheckHashes(hashes)
 }

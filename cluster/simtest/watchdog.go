@@ -6,13 +6,13 @@ import (
 	"ordeal/cluster/invariants"
 )
 
-// watchdog polls the whole cluster for invariant violations.
-func (r *run) watchdog() {
+// pollInvariants polls the whole cluster for invariant violations.
+func (r *run) pollInvariants() {
 	many := r.cfg.Regions > manyRegions
 	if !many {
 		r.cluster.CompareMemory()
 	}
-	r.watch.inv.Poll(many)
+	r.observer.inv.Poll(many)
 }
 
 // ticks returns the duration of n ticks of a store.

@@ -76,29 +76,29 @@ func (o benchOptions) run(ctx context.Context, topology daemon.Topology, id *sec
 // memory use does not grow with the duration of the benchmark.
 type histogram map[uint64]int
 
-func (t histogram) add(d time.Duration) {
+func (h histogram) add(d time.Duration) {
 	us := uint64(max(d.Microseconds(), 1))
 	const digits = 6 // significant bits
 	rest := max(bits.Len64(us)-digits, 0)
-	t[us>>rest<<rest]++
+	h[us>>rest<<rest]++
 }
 
-func (t histogram) count() (n int) {
-	for _, some := range t {
+func (h histogram) count() (n int) {
+	for _, some := range h {
 		n += some
 	}
 	return n
 }
 
 // quantile returns the latency at the given quantile, in milliseconds.
-func (t histogram) quantile(share float64) (ms float64) {
-	left := int(share * float64(t.count()))
+func (h histogram) quantile(share float64) (ms float64) {
+	left := int(share * float64(h.count()))
 	var last uint64
-	for _, us := range slices.Sorted(maps.Keys(t)) {
-		if last = us; left < t[us] {
+	for _, us := range slices.Sorted(maps.Keys(h)) {
+		if last = us; left < h[us] {
 			break
 		}
-		left -= t[us]
+		left -= h[us]
 	}
 	return float64(last) / 1000
 }
@@ -107,18 +107,18 @@ func (t histogram) quantile(share float64) (ms float64) {
 type benchResult struct {
 	get, put histogram
 	failures int
-	last     error
+	lastErr  error
 }
 
-func (m *benchResult) add(o benchResult) {
+func (r *benchResult) add(o benchResult) {
 	for us, n := range o.get {
-		m.get[us] += n
+		r.get[us] += n
 	}
 	for us, n := range o.put {
-		m.put[us] += n
+		r.put[us] += n
 	}
-	if m.failures += o.failures; o.last != nil {
-		m.last = o.last
+	if r.failures += o.failures; o.lastErr != nil {
+		r.lastErr = o.lastErr
 	}
 }
 
@@ -134,7 +134,7 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	began := time.Now()
 	for range o.clients {
 		work.Go(func() {
-			m := load(ctx, c, o, began.Add(o.duration))
+			m := runBenchClient(ctx, c, o, began.Add(o.duration))
 			mu.Lock()
 			defer mu.Unlock()
 			all.add(m)
@@ -154,13 +154,13 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 		}
 	}
 	if all.failures > 0 {
-		fmt.Fprintf(out, "  %d failed; last error: %v\n", all.failures, all.last)
+		fmt.Fprintf(out, "  %d failed; last error: %v\n", all.failures, all.lastErr)
 	}
 	return c.DeleteRange(context.WithoutCancel(ctx), []byte(benchPrefix), []byte(benchEnd))
 }
 
-// load runs one client until end and returns its measurements.
-func load(ctx context.Context, c *client.Client, o benchOptions, end time.Time) benchResult {
+// runBenchClient runs one client until end and returns its measurements.
+func runBenchClient(ctx context.Context, c *client.Client, o benchOptions, end time.Time) benchResult {
 	m := benchResult{get: histogram{}, put: histogram{}}
 	value := make([]byte, o.bytes)
 	for ctx.Err() == nil {
@@ -182,7 +182,7 @@ func load(ctx context.Context, c *client.Client, o benchOptions, end time.Time) 
 			to.add(time.Since(began))
 		case ctx.Err() == nil:
 			m.failures++
-			m.last = err
+			m.lastErr = err
 		}
 	}
 	return m

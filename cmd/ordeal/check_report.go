@@ -13,12 +13,12 @@ import (
 	"ordeal/harness"
 )
 
-// orderShown is the maximum number of operations of a linearization that a report shows.
-const orderShown = 60
+// linearizationOpsMax is the maximum number of operations of a linearization that a report shows.
+const linearizationOpsMax = 60
 
-// history returns the history for the report's timeline, or nil if the operations cannot be
+// reportHistory returns the history for the report's timeline, or nil if the operations cannot be
 // converted to a checker.History.
-func (c *checkArgs) history(f *formats.File, model *formats.Model) *checker.History {
+func (c *checkArgs) reportHistory(f *formats.File, model *formats.Model) *checker.History {
 	if c.report == "" {
 		return nil
 	}
@@ -42,12 +42,12 @@ func (c *checkArgs) writeReport(as string, f *formats.File, h *checker.History, 
 	if filepath.Ext(c.report) != ".html" {
 		return harness.Usagef("-report=%s: want a file name ending in .html", c.report)
 	}
-	d := report.Data{Workload: as, Source: strings.Join(c.files, ", "), Verdict: r.Verdict, Reasons: append(remarks(f), r.Reasons...),
+	d := report.Data{Workload: as, Source: strings.Join(c.files, ", "), Verdict: r.Verdict, Reasons: append(inputWarnings(f), r.Reasons...),
 		Violations: r.Violations, History: h, Replay: formats.Command(c.read.Flags, c.files)}
 	d.Linearizable = as == "register" && c.opts.Reads == ""
 	if r.Verdict == checker.OK && h != nil && d.Linearizable {
 		d.Order = f.Linearization()
-		d.OrderLost = max(0, len(d.Order)-orderShown)
+		d.OrderLost = max(0, len(d.Order)-linearizationOpsMax)
 		d.Order = d.Order[:len(d.Order)-d.OrderLost]
 	}
 	if err := os.MkdirAll(filepath.Dir(c.report), 0o755); err != nil {
@@ -57,11 +57,11 @@ func (c *checkArgs) writeReport(as string, f *formats.File, h *checker.History, 
 	if err != nil {
 		return harness.Usagef("-report=%s: %v", c.report, err)
 	}
-	return failed(errors.Join(report.Write(file, d), file.Close()))
+	return asFailure(errors.Join(report.Write(file, d), file.Close()))
 }
 
-// givenFlags returns the flags that determine the verdict.
-func givenFlags(fs *flag.FlagSet) (flags []string) {
+// verdictFlags returns the flags that determine the verdict.
+func verdictFlags(fs *flag.FlagSet) (flags []string) {
 	fs.Visit(func(f *flag.Flag) {
 		if f.Name != "report" && f.Name != "out" {
 			flags = append(flags, "-"+f.Name+"="+f.Value.String())

@@ -21,8 +21,8 @@ const staleRead = `{:type :invoke, :process 0, :f :write, :value 1, :time 100000
 {:type :ok, :process 1, :f :read, :value 1, :time 6000000}
 `
 
-// tags matches HTML tags.
-var tags = regexp.MustCompile(`<[^>]*>`)
+// htmlTagPattern matches HTML tags.
+var htmlTagPattern = regexp.MustCompile(`<[^>]*>`)
 
 // TestCheckWeakerReads checks that a FAIL names the weaker level that holds, that the
 // history passes at that level, and that both checks write a report.
@@ -41,7 +41,7 @@ func TestCheckWeakerReads(t *testing.T) {
 	} {
 		html, err := os.ReadFile(filepath.Join(dir, "pages", page, "report.html"))
 		require.NoError(t, err)
-		read := string(html) + tags.ReplaceAllString(string(html), "")
+		read := string(html) + htmlTagPattern.ReplaceAllString(string(html), "")
 		for _, w := range words {
 			require.Contains(t, read, w)
 		}

@@ -30,7 +30,7 @@ func TestCheckStandardInput(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			dir, first := t.TempDir(), history(t, c.read)
+			dir, first := t.TempDir(), putGetHistory(t, c.read)
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "h.jsonl"), []byte(first+last), 0o644))
 			code, want, _ := ordeal(t, dir, "check", "h.jsonl")
 			require.Equal(t, c.code, code)

@@ -12,9 +12,9 @@ import (
 	"ordeal/harness"
 )
 
-// transactional reports whether f is checked for isolation, which is the case if it has
+// isTransactional reports whether f is checked for isolation, which is the case if it has
 // multi-operation transactions or a level was requested.
-func (c *checkArgs) transactional(f *formats.File) bool {
+func (c *checkArgs) isTransactional(f *formats.File) bool {
 	return c.level != "" || c.model == nil && f.Transactional()
 }
 
@@ -41,7 +41,7 @@ func (c *checkArgs) runTransactions(name string, f *formats.File) error {
 		if filepath.Ext(c.out) != ".edn" || h.Untimed {
 			return harness.Usagef("-out=%s: writing transactions requires a file name ending in .edn and a history with timestamps", c.out)
 		}
-		if err := toNewFile(c.out, func(w io.Writer) error { return formats.WriteTransactions(w, h) }); err != nil {
+		if err := writeNewFile(c.out, func(w io.Writer) error { return formats.WriteTransactions(w, h) }); err != nil {
 			return err
 		}
 	}
@@ -63,7 +63,7 @@ func (c *checkArgs) runTransactions(name string, f *formats.File) error {
 		line := newCheckJSON("transactions", f, &r.Result)
 		line.Consistency, line.Holds = level.String(), r.Holds
 		if err := harness.WriteJSON(os.Stdout, &line); err != nil {
-			return failed(err)
+			return asFailure(err)
 		}
 		return exitWith(r.Verdict)
 	}

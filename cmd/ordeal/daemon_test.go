@@ -40,7 +40,7 @@ func TestDaemonMutualTLS(t *testing.T) {
 		require.NoError(t, c.cmd.Start())
 		t.Cleanup(func() {
 			if c.cmd.ProcessState == nil {
-				c.end(t, syscall.SIGKILL)
+				c.stop(t, syscall.SIGKILL)
 			}
 		})
 		return c
@@ -49,16 +49,16 @@ func TestDaemonMutualTLS(t *testing.T) {
 		start("pd", "-replicas=1", "-listen="+at[0], "-clients="+at[1]),
 		start("store", "-listen="+at[2], "-clients="+at[3], "-monitor="+at[4]),
 	}
-	ctl := func(who []string, args ...string) (int, string) {
-		code, out, errs := ordeal(t, dir, append(append([]string{"ctl", "-timeout=2s", "-at=" + at[1]}, who...), args...)...)
+	ctl := func(certFlags []string, args ...string) (int, string) {
+		code, out, errs := ordeal(t, dir, append(append([]string{"ctl", "-timeout=2s", "-at=" + at[1]}, certFlags...), args...)...)
 		return code, out + errs
 	}
 	require.Eventually(t, func() bool {
 		_, out := ctl(known, "put", "a", "1")
 		return out == "OK\n"
-	}, upMax, 50*time.Millisecond, "%s", nodes)
-	for _, stranger := range [][]string{nil, certificates(testutil.NewAuthority(t).Issue(t, "node"))} {
-		code, out := ctl(stranger, "get", "a")
+	}, upTimeout, 50*time.Millisecond, "%s", nodes)
+	for _, untrusted := range [][]string{nil, certificates(testutil.NewAuthority(t).Issue(t, "node"))} {
+		code, out := ctl(untrusted, "get", "a")
 		require.Equal(t, harness.ExitUnknown, code, out)
 		require.Contains(t, out, "no node responded")
 	}
@@ -68,7 +68,7 @@ func TestDaemonMutualTLS(t *testing.T) {
 	require.Equal(t, http.StatusOK, resp.StatusCode)
 	for i := range nodes {
 		n := nodes[len(nodes)-1-i]
-		require.Equal(t, harness.ExitOK, n.end(t, syscall.SIGTERM), fmt.Sprint(n))
+		require.Equal(t, harness.ExitOK, n.stop(t, syscall.SIGTERM), fmt.Sprint(n))
 		require.True(t, strings.Contains(n.String(), "msg=stopped"), fmt.Sprint(n))
 	}
 }

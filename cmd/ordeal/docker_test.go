@@ -21,8 +21,8 @@ import (
 	"ordeal/internal/testutil"
 )
 
-// containerWait is the timeout for a container. It allows for a busy machine.
-const containerWait = 2 * time.Minute
+// containerTimeout is the timeout for a container. It allows for a busy machine.
+const containerTimeout = 2 * time.Minute
 
 // docker runs the Docker client and returns its exit code and output.
 func docker(t *testing.T, args ...string) (int, string) {
@@ -120,7 +120,7 @@ func TestImage(t *testing.T) {
 		victim, first, last := shard(1, ""), shard(0, "-runs=1"), shard(2, "-runs=1")
 		d.wait(first, harness.ExitOK)
 		d.wait(last, harness.ExitOK)
-		require.Eventually(t, func() bool { return d.read(victim, "nightly/shard-1/nightly.json") != "" }, containerWait, 100*time.Millisecond)
+		require.Eventually(t, func() bool { return d.read(victim, "nightly/shard-1/nightly.json") != "" }, containerTimeout, 100*time.Millisecond)
 		require.Contains(t, d.wait(shard(1, ""), harness.ExitUsage), "shard 1 is already running")
 
 		code, out := docker(t, "kill", victim)

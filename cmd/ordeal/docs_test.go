@@ -114,24 +114,24 @@ func ordealArgs(line string) []string {
 	return nil
 }
 
-// page runs the samples of one document in order and in one directory, as a reader would.
-type page struct {
+// sampleRunner runs the samples of one document in order and in one directory, as a reader would.
+type sampleRunner struct {
 	dir string
 	// example is the binary that `go run .` refers to after a `cd` to its directory.
 	example string
 }
 
-// print runs a sample's command and returns its output.
-func (p *page) print(t *testing.T, s sample) string {
+// run runs a sample's command and returns its output.
+func (p *sampleRunner) run(t *testing.T, s sample) string {
 	if name, ok := strings.CutPrefix(s.command, "cat "); ok {
 		// create the file with the contents shown
 		require.NoError(t, os.WriteFile(filepath.Join(p.dir, name), []byte(strings.Join(s.want, "\n")+"\n"), 0o644))
 		return strings.Join(s.want, "\n")
 	}
-	if folder, ok := strings.CutPrefix(s.command, "cd "); ok {
+	if dir, ok := strings.CutPrefix(s.command, "cd "); ok {
 		p.example = filepath.Join(p.dir, "example")
 		build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-w", "-o", p.example, ".")
-		build.Dir = filepath.Join(root, folder)
+		build.Dir = filepath.Join(root, dir)
 		out, err := build.CombinedOutput()
 		require.NoError(t, err, "%s", out)
 		return ""
@@ -176,13 +176,13 @@ func TestSamples(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			p := &page{dir: t.TempDir()}
+			p := &sampleRunner{dir: t.TempDir()}
 			for _, s := range samples {
 				want := slices.Clone(s.want)
 				for i := range want {
 					want[i] = strings.ReplaceAll(want[i], "go run ./cmd/ordeal", "ordeal")
 				}
-				if printed := p.print(t, s); !matchesOutput(want, printed) {
+				if printed := p.run(t, s); !matchesOutput(want, printed) {
 					t.Errorf("$ %s\noutput differs from the document:\n%s", s.command, printed)
 				}
 			}

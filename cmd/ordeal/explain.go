@@ -20,7 +20,7 @@ func explainCommand() command {
 				if err != nil {
 					return err
 				}
-				return failed(showLesson(topic, os.Stdout))
+				return asFailure(showLesson(topic, os.Stdout))
 			}
 		},
 	}

@@ -3,7 +3,7 @@ package main
 import "ordeal/cluster/journal"
 
 // step explains the first occurrence of an event. file and function locate the code that logs it.
-type step struct{ file, function, about string }
+type step struct{ file, function, explanation string }
 
 var steps = map[string]step{
 	journal.SplitRequested: {
@@ -81,7 +81,7 @@ var steps = map[string]step{
 		"The new replica has applied a snapshot at this index and replicates the log from there.",
 	},
 	journal.OperatorEnded: {
-		"pd/member.go", "ended",
+		"pd/member.go", "onOperatorEnded",
 		"The leader's heartbeats show that the region has reached the operator's target state.",
 	},
 }

@@ -23,34 +23,34 @@ type lesson struct {
 	regions  int
 	schedule string
 	from, to string
-	takes    time.Duration
+	duration time.Duration
 }
 
 var lessons = []lesson{
 	{
 		Name: "split", About: "a region splits in two",
 		regions: 1, schedule: "+0.300s split region(0)\n",
-		from: journal.SplitRequested, to: journal.Reported, takes: 100 * time.Millisecond,
+		from: journal.SplitRequested, to: journal.Reported, duration: 100 * time.Millisecond,
 	},
 	{
 		Name: "merge", About: "a region merges into its neighbor",
 		regions: 2, schedule: "+0.300s merge region(0) left\n",
-		from: journal.MergeProposed, to: journal.Reported, takes: 100 * time.Millisecond,
+		from: journal.MergeProposed, to: journal.Reported, duration: 100 * time.Millisecond,
 	},
 	{
 		Name: "election", About: "the leader's machine crashes, and another replica is elected",
 		regions: 1, schedule: "+0.300s for 2.000s kill store(1)\n",
-		from: journal.Campaigned, to: journal.Elected, takes: time.Second,
+		from: journal.Campaigned, to: journal.Elected, duration: time.Second,
 	},
 	{
 		Name: "replace", About: "a machine stays down, and the placement driver replaces its replica",
 		regions: 1, schedule: "+0.300s for 5.000s kill store(1)\n",
-		from: journal.OperatorStarted, to: journal.OperatorEnded, takes: 4 * time.Second,
+		from: journal.OperatorStarted, to: journal.OperatorEnded, duration: 4 * time.Second,
 	},
 }
 
-// aboutWidth is the column at which explanations are wrapped.
-const aboutWidth = 100
+// explanationWidth is the column at which explanations are wrapped.
+const explanationWidth = 100
 
 // lessonNames returns the names of all lessons.
 func lessonNames() []string {
@@ -64,7 +64,7 @@ const faultsStart = 400 * time.Millisecond
 // config returns the lesson's run: four stores, three replicas, one client and no randomized knobs.
 func (l *lesson) config() simtest.Config {
 	return simtest.Config{
-		Workload: "register", Seed: 1, Duration: l.takes + 2*time.Second, Stores: 4, Replicas: 3, Regions: l.regions,
+		Workload: "register", Seed: 1, Duration: l.duration + 2*time.Second, Stores: 4, Replicas: 3, Regions: l.regions,
 		Clients: 1, Defaults: simtest.KnobGroups(), Schedule: l.schedule,
 	}
 }
@@ -90,7 +90,7 @@ func showLesson(name string, w io.Writer) error {
 	for _, line := range shown {
 		if s, known := steps[line.Event]; known && !explained[line.Event] {
 			explained[line.Event] = true
-			fmt.Fprintf(w, "\n%s\n  %s: %s\n\n", harness.Wrap(s.about, aboutWidth, 0), s.file, s.function)
+			fmt.Fprintf(w, "\n%s\n  %s: %s\n\n", harness.Wrap(s.explanation, explanationWidth, 0), s.file, s.function)
 		}
 		fmt.Fprintln(w, line)
 	}
@@ -107,7 +107,7 @@ func (l *lesson) excerpt(lines []nodelog.Line) []nodelog.Line {
 	}
 	last := first
 	for i, x := range lines[first:] {
-		if x.Event == l.to && x.At.Sub(lines[first].At) <= l.takes {
+		if x.Event == l.to && x.At.Sub(lines[first].At) <= l.duration {
 			last = first + i
 		}
 	}

@@ -53,8 +53,8 @@ func ordeal(t *testing.T, dir string, args ...string) (code int, stdout, stderr 
 	return cmd.ProcessState.ExitCode(), out.String(), errs.String()
 }
 
-// history returns a JSONL history of two clients on one key: a put, then a get that returns read.
-func history(t *testing.T, read string) string {
+// putGetHistory returns a JSONL history of two clients on one key: a put, then a get that returns read.
+func putGetHistory(t *testing.T, read string) string {
 	h := &checker.History{Ops: []checker.Op{
 		{ID: 1, Client: 1, Kind: "put", Key: "k", Value: "v1", Invoke: 1, Return: 2, Outcome: "ok"},
 		{ID: 2, Client: 2, Kind: "get", Key: "k", Found: read != "", Read: read, Invoke: 3, Return: 4, Outcome: "ok"},
@@ -71,7 +71,7 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644))
 	}
-	good := history(t, "v1")
+	good := putGetHistory(t, "v1")
 	write("cut.jsonl", good[:len(good)-20])
 	write("first.jsonl", good[:20])
 	write("thesis.txt", "years of work\n")
@@ -155,7 +155,7 @@ func TestInapplicableFlags(t *testing.T) {
 	dir := t.TempDir()
 	for name, content := range map[string]string{
 		"faults.txt": "+1.000s for 1.000s kill all\n",
-		"h.jsonl":    history(t, "v1"),
+		"h.jsonl":    putGetHistory(t, "v1"),
 		"txn.edn":    "{:process 0 :type :invoke :f :txn :value [[:r 1 nil] [:append 1 2]]}\n",
 		"set.log":    "INFO - 0\t:invoke\t:add\t7\nINFO - 0\t:ok\t:add\t7\n",
 	} {
@@ -186,13 +186,13 @@ func TestCheckRegisters(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, harness.HistoryFile)
-	require.NoError(t, os.WriteFile(file, []byte(history(t, "v1")), 0o644))
+	require.NoError(t, os.WriteFile(file, []byte(putGetHistory(t, "v1")), 0o644))
 	for _, arg := range []string{file, dir} {
 		code, stdout, stderr := ordeal(t, dir, "check", arg)
 		require.Equal(t, harness.ExitOK, code, stderr)
 		require.Contains(t, stdout, "verdict: OK (2 operations recorded")
 	}
-	require.NoError(t, os.WriteFile(file, []byte(history(t, "")), 0o644))
+	require.NoError(t, os.WriteFile(file, []byte(putGetHistory(t, "")), 0o644))
 	code, stdout, stderr := ordeal(t, dir, "check", "-timeout=1m", file)
 	require.Equal(t, harness.ExitFail, code, stderr)
 	require.Contains(t, stdout, "verdict: FAIL")
@@ -264,7 +264,7 @@ func TestCheckTransactions(t *testing.T) {
 func TestCheckTruncatedHistory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	good := history(t, "v1")
+	good := putGetHistory(t, "v1")
 	third := `{"id":3,"client":1,"kind":"get","key":"j","invoke_ns":9,"return_ns":10,"outcome":"ok"}` + "\n"
 	for text, want := range map[string]struct {
 		code  int
@@ -272,9 +272,9 @@ func TestCheckTruncatedHistory(t *testing.T) {
 	}{
 		good + third + third[:20]: {harness.ExitOK, []string{"verdict: OK (3 operations recorded, 2 checked",
 			"line 4: the file is truncated in the middle of a value; the 3 operations before it were checked, treating incomplete ones as indeterminate"}},
-		good + third + "{}\n":                              {harness.ExitUnknown, []string{"verdict: UNKNOWN", "line 4: ", "only the 3 operations before it were checked"}},
-		history(t, "") + third + third[:20]:                {harness.ExitFail, []string{"verdict: FAIL", "line 4: "}},
-		history(t, "") + third + third[:20] + "\n" + third: {harness.ExitFail, []string{"verdict: FAIL", "line 4: ", "only the 3"}},
+		good + third + "{}\n":                                    {harness.ExitUnknown, []string{"verdict: UNKNOWN", "line 4: ", "only the 3 operations before it were checked"}},
+		putGetHistory(t, "") + third + third[:20]:                {harness.ExitFail, []string{"verdict: FAIL", "line 4: "}},
+		putGetHistory(t, "") + third + third[:20] + "\n" + third: {harness.ExitFail, []string{"verdict: FAIL", "line 4: ", "only the 3"}},
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "history.jsonl"), []byte(text), 0o644))
 		code, stdout, stderr := ordeal(t, dir, "check", "history.jsonl")

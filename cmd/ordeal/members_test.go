@@ -35,32 +35,32 @@ func TestPDMembershipChange(t *testing.T) {
 		return all
 	}
 	c := startCluster(t, dir)
-	places, err := daemon.ReadTopology(filepath.Join(dir, "ordeal-data", "cluster.json"))
+	topology, err := daemon.ReadTopology(filepath.Join(dir, "ordeal-data", "cluster.json"))
 	require.NoError(t, err)
 	require.Equal(t, "OK", ctl("put", "a", "1"))
 
 	var peers, clients []string
-	for _, at := range places.PD {
+	for _, at := range topology.PD {
 		peers, clients = append(peers, at.Peers), append(clients, at.Clients)
 	}
 	joined := &cluster{cmd: exec.Command(binary, "pd", "-id=4", "-join", "-data=pd4", "-tick=50ms", "-parent",
 		"-pd="+strings.Join(peers, ","), "-pd-clients="+strings.Join(clients, ","),
-		"-listen="+freePort(t), "-clients="+freePort(t))}
+		"-listen="+freeAddr(t), "-clients="+freeAddr(t))}
 	joined.cmd.Dir, joined.cmd.Stdout, joined.cmd.Stderr = dir, joined, joined
 	_, err = joined.cmd.StdinPipe() // closing stdin stops the node when this process exits
 	require.NoError(t, err)
 	require.NoError(t, joined.cmd.Start())
-	t.Cleanup(func() { joined.end(t, syscall.SIGTERM) })
+	t.Cleanup(func() { joined.stop(t, syscall.SIGTERM) })
 	require.Eventually(t, func() bool {
 		all := members()
 		return len(all) == 4 && !all[3].Learner
-	}, upMax, 100*time.Millisecond)
+	}, upTimeout, 100*time.Millisecond)
 
 	// After removing one member and killing another, PD has a quorum only if the new member votes.
 	require.Equal(t, "OK", ctl("remove-member", "pd1"))
 	require.Equal(t, []member{{ID: 2}, {ID: 3}, {ID: 4}}, members())
 	gone := "pd1 exited: removed from PD"
-	require.Eventually(t, func() bool { return strings.Contains(c.String(), gone) }, upMax, 20*time.Millisecond)
+	require.Eventually(t, func() bool { return strings.Contains(c.String(), gone) }, upTimeout, 20*time.Millisecond)
 	c.kill(t, "pd2")
 	ctl("split", "m") // requires PD to allocate IDs
 	require.Equal(t, "1", ctl("get", "a"))
@@ -73,8 +73,8 @@ func TestPDMembershipChange(t *testing.T) {
 	require.Contains(t, errs, "member pd1 not found")
 }
 
-// freePort returns an unused local address.
-func freePort(t *testing.T) string {
+// freeAddr returns an unused local address.
+func freeAddr(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -25,18 +25,18 @@ var rollingRounds = flag.Int("rolling.rounds", 1, "number of times that TestRoll
 const (
 	// rollingWriters is the number of clients. Each writes and reads one key in its own region.
 	rollingWriters = 8
-	// rollingPace is the interval between a client's writes. It produces moderate load, not peak
+	// rollingInterval is the interval between a client's writes. It produces moderate load, not peak
 	// load.
-	rollingPace = 10 * time.Millisecond
+	rollingInterval = 10 * time.Millisecond
 	// rollingDeadline is the timeout of each call. It is generous even for a busy machine.
 	rollingDeadline = 10 * time.Second
 	// rollingSlack is how long after its deadline a call may return on a busy machine.
 	rollingSlack = 5 * time.Second
-	// rollingUnknown is the tolerated fraction of indeterminate calls, since a process may be too
+	// rollingUnknownFraction is the tolerated fraction of indeterminate calls, since a process may be too
 	// slow to shut down gracefully.
-	rollingUnknown = 0.01
-	// rollingNodeMax is the timeout for restarting one node.
-	rollingNodeMax = time.Minute
+	rollingUnknownFraction = 0.01
+	// rollingRestartTimeout is the timeout for restarting one node.
+	rollingRestartTimeout = time.Minute
 )
 
 // rollingStats holds the observations of one writer.
@@ -44,8 +44,8 @@ type rollingStats struct {
 	calls, unknown int
 	worst          time.Duration
 	worstAt        time.Time
-	// wrong lists the violations.
-	wrong []string
+	// violations lists the violations.
+	violations []string
 }
 
 // TestRollingRestarts restarts the nodes of a cluster one at a time, as in an upgrade, while
@@ -81,7 +81,7 @@ func TestRollingRestarts(t *testing.T) {
 	for range *rollingRounds {
 		for _, name := range c.Nodes() {
 			began := time.Now()
-			ctx, cancel := context.WithTimeout(t.Context(), rollingNodeMax)
+			ctx, cancel := context.WithTimeout(t.Context(), rollingRestartTimeout)
 			err = errors.Join(err, c.Restart(ctx, o, name))
 			cancel()
 			t.Logf("%s %s restarted %s after %v", began.Format("15:04:05.000"), time.Now().Format("15:04:05.000"), name, time.Since(began))
@@ -98,18 +98,18 @@ func TestRollingRestarts(t *testing.T) {
 		if s.worst > total.worst {
 			total.worst, total.worstAt = s.worst, s.worstAt
 		}
-		total.wrong = append(total.wrong, s.wrong...)
+		total.violations = append(total.violations, s.violations...)
 	}
 	t.Logf("%d restarts, %d calls, %d indeterminate, %d violations; slowest call took %v, starting at %s", restarted, total.calls,
-		total.unknown, len(total.wrong), total.worst, total.worstAt.Format("15:04:05.000"))
-	require.Empty(t, total.wrong)
-	require.LessOrEqual(t, float64(total.unknown), rollingUnknown*float64(total.calls))
+		total.unknown, len(total.violations), total.worst, total.worstAt.Format("15:04:05.000"))
+	require.Empty(t, total.violations)
+	require.LessOrEqual(t, float64(total.unknown), rollingUnknownFraction*float64(total.calls))
 }
 
 // run writes increasing numbers to a key that only this client writes, and reads them back.
 func (r *rollingStats) run(kv *client.Client, key []byte, stop <-chan struct{}) {
 	acked, sent := 0, 0
-	pace := time.NewTicker(rollingPace)
+	pace := time.NewTicker(rollingInterval)
 	defer pace.Stop()
 	for {
 		select {
@@ -134,7 +134,7 @@ func (r *rollingStats) run(kv *client.Client, key []byte, stop <-chan struct{}) 
 		// persist.
 		got, _ := strconv.Atoi(string(bytes.TrimSpace(value)))
 		if got < acked || got > sent {
-			r.wrong = append(r.wrong, fmt.Sprintf("key %s is %q after %d was acknowledged and %d sent", key, value, acked, sent))
+			r.violations = append(r.violations, fmt.Sprintf("key %s is %q after %d was acknowledged and %d sent", key, value, acked, sent))
 		}
 	}
 }
@@ -150,11 +150,11 @@ func (r *rollingStats) call(f func(context.Context) error) error {
 	}
 	switch {
 	case took > rollingDeadline+rollingSlack:
-		r.wrong = append(r.wrong, fmt.Sprintf("returned after %v: %v", took, err))
+		r.violations = append(r.violations, fmt.Sprintf("returned after %v: %v", took, err))
 	case errors.Is(err, client.ErrUnknown):
 		r.unknown++
 	case err != nil:
-		r.wrong = append(r.wrong, fmt.Sprintf("%s, after %v: %v", began.Format("15:04:05.000"), took, err))
+		r.violations = append(r.violations, fmt.Sprintf("%s, after %v: %v", began.Format("15:04:05.000"), took, err))
 	}
 	return err
 }

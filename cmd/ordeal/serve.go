@@ -17,9 +17,9 @@ import (
 const (
 	// serveAddr is the default listen address, which is reachable only from this machine.
 	serveAddr = "127.0.0.1:7474"
-	// serveHeader is the timeout for reading a request header, and shutdownGrace is the shutdown grace
+	// readHeaderTimeout is the timeout for reading a request header, and shutdownGrace is the shutdown grace
 	// period.
-	serveHeader, shutdownGrace = 10 * time.Second, 2 * time.Second
+	readHeaderTimeout, shutdownGrace = 10 * time.Second, 2 * time.Second
 )
 
 func serveCommand() command {
@@ -55,14 +55,14 @@ func serveRuns(ctx context.Context, dir, addr string) error {
 		return harness.Usagef("-addr=%s: %v; want an address and a free port, such as %s", addr, err, serveAddr)
 	}
 	fmt.Printf("serving runs in %s at http://%s\n", dir, l.Addr())
-	server := &http.Server{Handler: serve.Handler(root), ReadHeaderTimeout: serveHeader}
+	server := &http.Server{Handler: serve.Handler(root), ReadHeaderTimeout: readHeaderTimeout}
 	context.AfterFunc(ctx, func() {
 		end, cancel := context.WithTimeout(context.Background(), shutdownGrace)
 		defer cancel()
 		_ = server.Shutdown(end) // responses still in flight after the grace period are dropped
 	})
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-		return failed(err)
+		return asFailure(err)
 	}
 	return nil
 }

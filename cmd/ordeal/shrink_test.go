@@ -27,7 +27,7 @@ func TestShrunkRunLeavesNoGoFile(t *testing.T) {
 	replays := regexp.MustCompile(`(?m)^replay: .* replay (\S+)$`).FindAllStringSubmatch(out, -1)
 	require.Len(t, replays, 2, out)
 	small := replays[1][1]
-	require.Equal(t, filepath.Join(replays[0][1], harness.SmallDir), small)
+	require.Equal(t, filepath.Join(replays[0][1], harness.ShrunkDir), small)
 	code, out, stderr = ordeal(t, dir, "replay", small)
 	require.Equal(t, harness.ExitFail, code, "%s%s", out, stderr)
 	require.Contains(t, out, "the traces agree")

@@ -17,8 +17,8 @@ import (
 	"ordeal/harness"
 )
 
-// upMax is the timeout for a cluster to start or stop. It allows for a busy machine.
-const upMax = time.Minute
+// upTimeout is the timeout for a cluster to start or stop. It allows for a busy machine.
+const upTimeout = time.Minute
 
 // cluster is a running `ordeal up` process.
 type cluster struct {
@@ -48,19 +48,19 @@ func startCluster(t *testing.T, dir string) *cluster {
 	require.NoError(t, c.cmd.Start())
 	t.Cleanup(func() {
 		if c.cmd.ProcessState == nil {
-			c.end(t, syscall.SIGINT)
+			c.stop(t, syscall.SIGINT)
 		}
 	})
-	require.Eventually(t, func() bool { return strings.Contains(c.String(), "Ctrl-C") }, upMax, 20*time.Millisecond, "%s", c)
+	require.Eventually(t, func() bool { return strings.Contains(c.String(), "Ctrl-C") }, upTimeout, 20*time.Millisecond, "%s", c)
 	return c
 }
 
-// end signals the process, waits for it and returns its exit code.
-func (c *cluster) end(t *testing.T, how syscall.Signal) int {
+// stop signals the process, waits for it and returns its exit code.
+func (c *cluster) stop(t *testing.T, how syscall.Signal) int {
 	t.Helper()
 	require.NoError(t, c.cmd.Process.Signal(how))
 	// The nodes inherit the output pipe, so Wait returns only after all of them have exited.
-	late := time.AfterFunc(upMax, func() { _ = c.cmd.Process.Kill() })
+	late := time.AfterFunc(upTimeout, func() { _ = c.cmd.Process.Kill() })
 	defer late.Stop()
 	_ = c.cmd.Wait()
 	return c.cmd.ProcessState.ExitCode()
@@ -128,10 +128,10 @@ func TestUp(t *testing.T) {
 	require.Contains(t, errs, "add a store first")
 
 	// The nodes exit with their parent, even if it is killed.
-	c.end(t, syscall.SIGKILL)
+	c.stop(t, syscall.SIGKILL)
 	c = startCluster(t, dir)
 	require.Equal(t, "2", ctl("get", "a"))
-	require.Equal(t, harness.ExitOK, c.end(t, syscall.SIGINT), c)
+	require.Equal(t, harness.ExitOK, c.stop(t, syscall.SIGINT), c)
 }
 
 func TestCtlErrors(t *testing.T) {

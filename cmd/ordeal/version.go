@@ -9,8 +9,8 @@ import (
 	"ordeal/harness"
 )
 
-// version prints the program's revision, toolchain and source tree.
-func version(w io.Writer) {
+// printVersion prints the program's revision, toolchain and source tree.
+func printVersion(w io.Writer) {
 	fmt.Fprintf(w, "ordeal %s\n%s %s/%s\n", harness.Revision(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 	if tree, err := runner.SourceTree(); err == nil {
 		fmt.Fprintf(w, "planted bugs are built from %s\n", tree)

@@ -11,6 +11,6 @@ import (
 func TestVersion(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	version(&out)
+	printVersion(&out)
 	require.Regexp(t, `(?s)^ordeal \S+\n`+runtime.Version()+".*planted bugs are built from /", out.String())
 }

@@ -13,10 +13,10 @@ import (
 	"ordeal/harness/nightly"
 )
 
-// passing is an executor whose runs always pass.
-type passing struct{}
+// passingExecutor is an executor whose runs always pass.
+type passingExecutor struct{}
 
-func (passing) Run(context.Context, harness.Config) (*harness.Summary, error) {
+func (passingExecutor) Run(context.Context, harness.Config) (*harness.Summary, error) {
 	return &harness.Summary{Verdict: checker.OK}, nil
 }
 
@@ -29,7 +29,7 @@ func ExampleMain() {
 	defer os.RemoveAll(dir)
 	run := func(args ...string) int {
 		d := harness.NewDriver("example", flag.NewFlagSet("example", flag.ContinueOnError), harness.Config{})
-		d.Stdout, d.Executor, d.Prepare = io.Discard, passing{}, func(context.Context) error { return nil }
+		d.Stdout, d.Executor, d.Prepare = io.Discard, passingExecutor{}, func(context.Context) error { return nil }
 		return nightly.Main(d, append(args, "-out="+dir), false)
 	}
 	run("-shard=0/2", "-runs=3", "-workload=register")

@@ -36,7 +36,7 @@ const (
 	// staleAfter is the age at which -merge treats a shard's results as stale.
 	staleAfter = 24 * time.Hour
 	// lockTries and lockPause bound the wait for a shard's lock, which readers hold briefly.
-	lockTries, lockPause = 20, 50 * time.Millisecond
+	lockTries, lockRetryInterval = 20, 50 * time.Millisecond
 )
 
 // command holds the state of one invocation.
@@ -58,11 +58,11 @@ type command struct {
 func Main(d *harness.Driver, args []string, inner bool) int {
 	c := &command{Driver: d, release: func() {}}
 	defer func() { c.release() }()
-	c.define(time.Now())
+	c.defineFlags(time.Now())
 	prepare := d.Prepare
 	d.Job, d.Prepare = c.run, func(ctx context.Context) error {
 		err := harness.RejectFlags(d.FlagSet, true, "to a replay or a list", "shard", "runs", "merge", "notify")
-		if d.ReplayOf == "" && d.Nemesis != harness.ListValue {
+		if d.ReplayPath == "" && d.Nemesis != harness.ListValue {
 			err = c.open(inner)
 		}
 		if err != nil {
@@ -73,7 +73,7 @@ func Main(d *harness.Driver, args []string, inner bool) int {
 	return d.Main(args)
 }
 
-func (c *command) define(now time.Time) {
+func (c *command) defineFlags(now time.Time) {
 	fs := c.FlagSet
 	harness.DefineFlag(fs, "shard", "0/1", "`i/n` selects shard i of n, counted from 0; no two shards share a seed", c.setShard)
 	harness.DefineFlag(fs, "runs", 0, "maximum `number` of runs of this shard per session", harness.Number(&c.runs, 0, math.MaxInt32))
@@ -168,7 +168,7 @@ func (c *command) lock() (*os.File, error) {
 		if err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
 			return f, nil
 		}
-		time.Sleep(lockPause)
+		time.Sleep(lockRetryInterval)
 	}
 	if f.Close(); err == syscall.EWOULDBLOCK {
 		return nil, harness.Usagef("shard %d is already running in %s: give each process its own -shard", c.index, dir)
@@ -176,14 +176,18 @@ func (c *command) lock() (*os.File, error) {
 	return nil, fmt.Errorf("lock %s: %w", dir, err)
 }
 
-// replay returns the command that repeats a run whose directory is relative to the root.
-func (c *command) replay(dir string) string { return c.ReplayCommand(filepath.Join(c.root, dir)) }
+// replayCommand returns the command that repeats a run whose directory is relative to the root.
+func (c *command) replayCommand(dir string) string {
+	return c.ReplayCommand(filepath.Join(c.root, dir))
+}
 
-func (c *command) page() *results.Page { return results.NewPage(os.DirFS(c.root), c.root, c.replay) }
+func (c *command) page() *results.Page {
+	return results.NewPage(os.DirFS(c.root), c.root, c.replayCommand)
+}
 
 // publish writes the page and the JUnit files.
 func (c *command) publish(p *results.Page) error {
-	junit := p.Nightly.JUnit(c.replay)
+	junit := p.Nightly.JUnit(c.replayCommand)
 	err := errors.Join(harness.ReplaceFile(filepath.Join(c.root, results.IndexFile), p.Write), junit.Write(filepath.Join(c.root, results.JUnitFile)))
 	if c.JUnit != "" {
 		return errors.Join(err, junit.Write(c.JUnit))
@@ -209,7 +213,7 @@ func (c *command) mergeShards() error {
 	if err := c.publish(p); err != nil {
 		return err
 	}
-	note := fmt.Sprintf("%s; %d of %d shards finished", describe(r.Latest()), len(r.Shards)-len(r.Incomplete()), len(r.Shards))
+	note := fmt.Sprintf("%s; %d of %d shards finished", describeSession(r.Latest()), len(r.Shards)-len(r.Incomplete()), len(r.Shards))
 	for _, s := range r.Incomplete() {
 		note += fmt.Sprintf("; shard %d: %s", s.Index, s.Status)
 	}
@@ -217,7 +221,7 @@ func (c *command) mergeShards() error {
 	return harness.Exit(harness.ExitCode(r.Verdict()))
 }
 
-func describe(n results.Session) string {
+func describeSession(n results.Session) string {
 	return fmt.Sprintf("session %d: %s", n.Number, nemesis.Plural(uint64(n.Runs), "run"))
 }
 
@@ -233,7 +237,7 @@ func (c *command) print(r *results.Report, verdict checker.Verdict, notes ...str
 		}
 		open = append(open, harness.Failure{Count: f.Count, Summary: &harness.Summary{
 			Verdict: f.Verdict, Kind: f.Kind, Workload: f.Run.Workload, Seed: f.Run.Seed, DetectedBy: f.Run.DetectedBy,
-			Reasons: []string{"(" + r.Status(f) + ") " + f.Run.Reason}, RunDir: filepath.Join(c.root, f.Run.Dir), Replay: c.replay(f.Run.Dir),
+			Reasons: []string{"(" + r.Status(f) + ") " + f.Run.Reason}, RunDir: filepath.Join(c.root, f.Run.Dir), Replay: c.replayCommand(f.Run.Dir),
 		}})
 	}
 	if c.States = r.States; len(r.Sessions) > 1 {

@@ -33,8 +33,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// site is a directory of shards with a fake executor.
-type site struct {
+// fixture is a directory of shards with a fake executor.
+type fixture struct {
 	t   *testing.T
 	dir string
 	// kinds maps each failing seed to its kind of failure.
@@ -46,73 +46,73 @@ type site struct {
 	performed []string
 }
 
-func newSite(t *testing.T, kinds map[uint64]string) *site {
-	return &site{t: t, dir: filepath.Join(t.TempDir(), "night"), kinds: kinds}
+func newFixture(t *testing.T, kinds map[uint64]string) *fixture {
+	return &fixture{t: t, dir: filepath.Join(t.TempDir(), "night"), kinds: kinds}
 }
 
-func (s *site) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+func (f *fixture) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
 	sum := &harness.Summary{Verdict: checker.OK, TraceHash: "c0ffee", WallS: 1000 / float64(c.Seed), Reached: map[string]uint64{"split": 2, "merging": 0}}
-	if kind := s.kinds[c.Seed]; kind != "" {
+	if kind := f.kinds[c.Seed]; kind != "" {
 		sum.Verdict, sum.Kind, sum.Reasons = checker.FAIL, kind, []string{kind + " of k1"}
 	}
-	if s.hook != nil {
-		if err := s.hook(c, sum); err != nil {
+	if f.hook != nil {
+		if err := f.hook(c, sum); err != nil {
 			return nil, err
 		}
 	}
 	if c.Out != "" {
-		s.performed = append(s.performed, filepath.Base(c.Out))
+		f.performed = append(f.performed, filepath.Base(c.Out))
 	}
 	return sum, nil
 }
 
-func (s *site) driver() (*harness.Driver, *bytes.Buffer) {
-	d, out := harness.NewDriver("toy", flag.NewFlagSet("toy", flag.ContinueOnError), harness.Config{Wall: s.wall}), &bytes.Buffer{}
-	d.Stdout, d.Console, d.Executor, d.Workers = out, harness.NewConsole(out), s, 1
+func (f *fixture) driver() (*harness.Driver, *bytes.Buffer) {
+	d, out := harness.NewDriver("toy", flag.NewFlagSet("toy", flag.ContinueOnError), harness.Config{Wall: f.wall}), &bytes.Buffer{}
+	d.Stdout, d.Console, d.Executor, d.Workers = out, harness.NewConsole(out), f, 1
 	d.Prepare = func(context.Context) error { return nil }
 	return d, out
 }
 
 // main runs the command, requires its exit code, and returns its output.
-func (s *site) main(code int, args string, more ...string) string {
-	s.t.Helper()
-	d, out := s.driver()
-	all := []string{"-out=" + s.dir}
+func (f *fixture) main(code int, args string, more ...string) string {
+	f.t.Helper()
+	d, out := f.driver()
+	all := []string{"-out=" + f.dir}
 	if !strings.Contains(args, "-merge") {
 		all = append(all, "-workload=register", "-seed=100")
 	}
-	require.Equal(s.t, code, Main(d, slices.Concat(all, strings.Fields(args), more), false), out)
+	require.Equal(f.t, code, Main(d, slices.Concat(all, strings.Fields(args), more), false), out)
 	return out.String()
 }
 
-func (s *site) report() *results.Report {
-	p := results.NewPage(os.DirFS(s.dir), "", nil)
-	require.Empty(s.t, p.Problems)
+func (f *fixture) report() *results.Report {
+	p := results.NewPage(os.DirFS(f.dir), "", nil)
+	require.Empty(f.t, p.Problems)
 	return p.Nightly
 }
 
-func (s *site) read(name string) string {
-	text, err := os.ReadFile(filepath.Join(s.dir, name))
-	require.NoError(s.t, err)
+func (f *fixture) read(name string) string {
+	text, err := os.ReadFile(filepath.Join(f.dir, name))
+	require.NoError(f.t, err)
 	return string(text)
 }
 
 // edit changes the saved state of a shard.
-func (s *site) edit(dir string, change func(*results.Shard)) {
-	state, err := results.ReadShard(os.DirFS(s.dir), dir)
-	require.NoError(s.t, err)
+func (f *fixture) edit(dir string, change func(*results.Shard)) {
+	state, err := results.ReadShard(os.DirFS(f.dir), dir)
+	require.NoError(f.t, err)
 	change(state)
 	text, err := json.Marshal(state)
-	require.NoError(s.t, err)
-	require.NoError(s.t, os.WriteFile(filepath.Join(s.dir, dir, results.StateFile), text, 0o644))
+	require.NoError(f.t, err)
+	require.NoError(f.t, os.WriteFile(filepath.Join(f.dir, dir, results.StateFile), text, 0o644))
 }
 
 // files returns the contents of all files, by path.
-func (s *site) files() map[string]string {
+func (f *fixture) files() map[string]string {
 	all := map[string]string{}
-	require.NoError(s.t, fs.WalkDir(os.DirFS(s.dir), ".", func(name string, e fs.DirEntry, err error) error {
+	require.NoError(f.t, fs.WalkDir(os.DirFS(f.dir), ".", func(name string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() && e.Name() != results.LockFile {
-			all[name] = s.read(name)
+			all[name] = f.read(name)
 		}
 		return err
 	}))
@@ -121,7 +121,7 @@ func (s *site) files() map[string]string {
 
 func TestShardsPartitionTheSeeds(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, nil)
+	s := newFixture(t, nil)
 	for shard := range 3 {
 		s.main(harness.ExitOK, fmt.Sprintf("-shard=%d/3 -workload=register,set -seeds=10", shard))
 	}
@@ -135,18 +135,18 @@ func TestShardsPartitionTheSeeds(t *testing.T) {
 
 func TestShardsWithDifferentFirstSeedsDoNotOverlap(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, nil)
+	s := newFixture(t, nil)
 	s.main(harness.ExitOK, "-shard=0/2 -runs=2")
 	s.main(harness.ExitOK, "-shard=1/2 -runs=2 -seed=101")
 	require.Equal(t, []string{"register-100", "register-102", "register-101", "register-103"}, s.performed)
 	require.Contains(t, s.main(harness.ExitOK, "-shard=1/2 -runs=1"), "-seed is not used")
 }
 
-// TestMergeMatchesNightsByTime checks that sessions are matched by time, since machines with
+// TestMergeMatchesSessionsByTime checks that sessions are matched by time, since machines with
 // separate directories may number them differently.
-func TestMergeMatchesNightsByTime(t *testing.T) {
+func TestMergeMatchesSessionsByTime(t *testing.T) {
 	t.Parallel()
-	all, a, b := newSite(t, nil), newSite(t, nil), newSite(t, nil)
+	all, a, b := newFixture(t, nil), newFixture(t, nil), newFixture(t, nil)
 	a.main(harness.ExitOK, "-shard=0/2 -runs=1")
 	a.main(harness.ExitOK, "-shard=0/2 -runs=1")
 	b.main(harness.ExitOK, "-shard=1/2 -runs=1")
@@ -161,14 +161,14 @@ func TestMergeMatchesNightsByTime(t *testing.T) {
 
 func TestDefaultSeedIsTheDate(t *testing.T) {
 	t.Parallel()
-	d, _ := newSite(t, nil).driver()
-	(&command{Driver: d}).define(time.Date(2026, 11, 28, 23, 0, 0, 0, time.UTC))
+	d, _ := newFixture(t, nil).driver()
+	(&command{Driver: d}).defineFlags(time.Date(2026, 11, 28, 23, 0, 0, 0, time.UTC))
 	require.Equal(t, uint64(20261128_000000000), d.Seed)
 }
 
 func TestOneRunOfEachKindIsKept(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, map[uint64]string{101: "stale read", 102: "panic", 104: "stale read"})
+	s := newFixture(t, map[uint64]string{101: "stale read", 102: "panic", 104: "stale read"})
 	text := s.main(harness.ExitFail, "-runs=8")
 	require.Contains(t, text, ": 5 OK, 3 FAIL\n")
 	require.Contains(t, text, "verdict: FAIL\nFAIL 2× register seed 104: (new) stale read of k1\nFAIL 1× register seed 102")
@@ -180,9 +180,9 @@ func TestOneRunOfEachKindIsKept(t *testing.T) {
 	}
 }
 
-func TestFlagsOfASearchApply(t *testing.T) {
+func TestSearchFlagsApply(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, map[uint64]string{102: "stale read"})
+	s := newFixture(t, map[uint64]string{102: "stale read"})
 	junit := filepath.Join(t.TempDir(), "junit.xml")
 	require.Equal(t, 3, strings.Count(s.main(harness.ExitFail, "-until-fail -keep=1 -json", "-junit="+junit), "\n"))
 	require.FileExists(t, junit)
@@ -192,7 +192,7 @@ func TestFlagsOfASearchApply(t *testing.T) {
 
 func TestRunWhoseReplayDiffers(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, map[uint64]string{100: "stale read"})
+	s := newFixture(t, map[uint64]string{100: "stale read"})
 	s.hook = func(c harness.Config, sum *harness.Summary) error { sum.TraceHash = c.Out; return nil }
 	require.Contains(t, s.main(harness.ExitFail, "-runs=1"), "differs: trace")
 	require.Contains(t, s.read(results.IndexFile), "its replay differs")
@@ -200,7 +200,7 @@ func TestRunWhoseReplayDiffers(t *testing.T) {
 
 func TestInterruptedShardResumes(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, nil)
+	s := newFixture(t, nil)
 	s.hook = func(c harness.Config, _ *harness.Summary) error {
 		if c.Seed == 103 {
 			return errors.New("no space left")
@@ -228,25 +228,25 @@ func TestInterruptedShardResumes(t *testing.T) {
 // however rarely it recurs.
 func TestFailuresBecomeKnownAndFixed(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, map[uint64]string{100: "stale read", 102: "stale read"})
-	told := filepath.Join(t.TempDir(), "told")
-	night := func(code, runs int, status string, notifications int) {
+	s := newFixture(t, map[uint64]string{100: "stale read", 102: "stale read"})
+	notified := filepath.Join(t.TempDir(), "told")
+	session := func(code, runs int, status string, notifications int) {
 		t.Helper()
-		s.main(code, fmt.Sprint("-runs=", runs), `-notify=echo "$ORDEAL_KIND" $(cat) >> `+harness.ShellQuote(told))
-		text, err := os.ReadFile(told)
+		s.main(code, fmt.Sprint("-runs=", runs), `-notify=echo "$ORDEAL_KIND" $(cat) >> `+harness.ShellQuote(notified))
+		text, err := os.ReadFile(notified)
 		require.NoError(t, err)
 		require.Regexp(t, `^stale read \{"kind":"stale read",.*"replay":"toy -replay=.*register-100"`, string(text))
 		require.Equal(t, status, s.report().Status(s.report().Failures[0]))
 		require.Equal(t, notifications, strings.Count(string(text), "\n"))
 	}
-	night(harness.ExitFail, 100, "new", 1)
+	session(harness.ExitFail, 100, "new", 1)
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100"), "the run of the notification")
-	night(harness.ExitFail, 1, "known", 1)
+	session(harness.ExitFail, 1, "known", 1)
 	s.kinds = map[uint64]string{202: "stale read"}
-	night(harness.ExitOK, 1, "fixed", 1)
+	session(harness.ExitOK, 1, "fixed", 1)
 	require.Equal(t, "its saved run now passes", s.report().Failures[0].Fixed)
 	require.Contains(t, s.read(results.IndexFile), `<tr class="fixed">`)
-	night(harness.ExitFail, 1, "new", 2)
+	session(harness.ExitFail, 1, "new", 2)
 }
 
 // TestFailuresExpireInRealTime checks expiry for runs that cannot be replayed exactly. A failure
@@ -254,7 +254,7 @@ func TestFailuresBecomeKnownAndFixed(t *testing.T) {
 // which it occurred.
 func TestFailuresExpireInRealTime(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, map[uint64]string{139: "stale read"})
+	s := newFixture(t, map[uint64]string{139: "stale read"})
 	s.wall = true
 	s.main(harness.ExitFail, "-runs=40")
 	s.main(harness.ExitFail, "-runs=119")
@@ -264,16 +264,16 @@ func TestFailuresExpireInRealTime(t *testing.T) {
 
 func TestStateIsBounded(t *testing.T) {
 	t.Parallel()
-	d, _ := newSite(t, nil).driver()
+	d, _ := newFixture(t, nil).driver()
 	s := &shard{Shard: &results.Shard{}, c: &command{Driver: d}}
 	for i := range results.SessionsMax + 5 {
-		s.begin(i+1, time.Now())
+		s.startSession(i+1, time.Now())
 	}
 	require.Len(t, s.Sessions, results.SessionsMax)
 	for i := range uint64(kindsMax + 12) {
 		sum := &harness.Summary{Verdict: checker.FAIL, Kind: fmt.Sprint("kind ", i), Config: harness.Config{Wall: true}}
 		s.addFailure(t.Context(), sum)
-		s.count(i^7, sum)
+		s.countRun(i^7, sum)
 	}
 	require.Len(t, s.Failures, kindsMax)
 	require.Equal(t, 12, s.Others)
@@ -285,9 +285,9 @@ func TestStateIsBounded(t *testing.T) {
 func TestMergeCountsEachFailureOnce(t *testing.T) {
 	t.Parallel()
 	kinds := map[uint64]string{100: "stale read", 101: "stale read", 104: "panic"}
-	all := newSite(t, nil)
+	all := newFixture(t, nil)
 	for shard, code := range []int{harness.ExitOK, harness.ExitFail, harness.ExitFail} {
-		own := newSite(t, kinds)
+		own := newFixture(t, kinds)
 		own.main(code, fmt.Sprintf("-shard=%d/3 -runs=2", shard))
 		require.NoError(t, os.CopyFS(filepath.Join(all.dir, fmt.Sprint("machine-", shard)), os.DirFS(own.dir)))
 	}
@@ -305,14 +305,14 @@ func TestMergeCountsEachFailureOnce(t *testing.T) {
 
 func TestOnlyTheFirstShardNotifies(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, map[uint64]string{100: "stale read", 101: "stale read"})
+	s := newFixture(t, map[uint64]string{100: "stale read", 101: "stale read"})
 	require.Contains(t, s.main(harness.ExitFail, "-shard=0/2 -runs=1", "-notify=echo called; false"), "-notify failed: exit status 1: called")
 	require.NotContains(t, s.main(harness.ExitFail, "-shard=1/2 -runs=1", "-notify=false"), "-notify")
 }
 
 func TestMergeMarksIncompleteShards(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, nil)
+	s := newFixture(t, nil)
 	s.main(harness.ExitOK, "-shard=0/3 -runs=1")
 	s.main(harness.ExitOK, "-shard=1/3 -runs=1")
 	s.edit("shard-1", func(state *results.Shard) { state.Status = results.Running })
@@ -340,7 +340,7 @@ func TestMergeMarksIncompleteShards(t *testing.T) {
 
 func TestSameShardTwice(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, nil)
+	s := newFixture(t, nil)
 	s.hook = func(harness.Config, *harness.Summary) error {
 		before := s.files()
 		require.Contains(t, s.main(harness.ExitUsage, "-runs=1"), "shard 0 is already running")
@@ -353,7 +353,7 @@ func TestSameShardTwice(t *testing.T) {
 
 func TestUnusableStateChangesNothing(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, map[uint64]string{100: "stale read"})
+	s := newFixture(t, map[uint64]string{100: "stale read"})
 	s.main(harness.ExitFail, "-shard=0/2 -runs=2")
 	refused := func(args, want string) {
 		t.Helper()
@@ -379,7 +379,7 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 	require.Contains(t, s.main(harness.ExitOK, "-shard=1/2 -runs=1"), "shard-0/nightly.json is corrupt", "other shards run, with a warning")
 	require.Equal(t, page, s.read(results.IndexFile))
 
-	s = newSite(t, nil)
+	s = newFixture(t, nil)
 	require.NoError(t, errors.Join(os.Mkdir(s.dir, 0o755), os.WriteFile(filepath.Join(s.dir, results.IndexFile), []byte("mine"), 0o644)))
 	refused("", "refusing to use")
 }
@@ -388,7 +388,7 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 // violation, with the logs of its region.
 func TestBrowserPageLinksToViolation(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, map[uint64]string{100: "two leaders in one term", 101: "two leaders in one term"})
+	s := newFixture(t, map[uint64]string{100: "two leaders in one term", 101: "two leaders in one term"})
 	s.hook = func(c harness.Config, sum *harness.Summary) error {
 		if c.Out == "" {
 			return nil

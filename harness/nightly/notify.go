@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	// notifyEvery is the interval for checking the state for new failures, and notifyMax is the
+	// notifyInterval is the interval for checking the state for new failures, and notifyTimeout is the
 	// command's timeout.
-	notifyEvery, notifyMax = 2 * time.Second, 30 * time.Second
+	notifyInterval, notifyTimeout = 2 * time.Second, 30 * time.Second
 	// outputMax is the maximum number of characters shown of a failed command's output.
 	outputMax = 300
 )
@@ -34,7 +34,7 @@ func (c *command) startNotifier() (stop func()) {
 			select {
 			case <-stopped:
 				last = true
-			case <-time.After(notifyEvery):
+			case <-time.After(notifyInterval):
 			}
 		}
 	}()
@@ -71,13 +71,13 @@ func (c *command) announce(f *results.Failure) {
 	dir := filepath.Join(c.name, f.Run.Dir)
 	input, _ := json.Marshal(map[string]any{ // cannot fail
 		"verdict": f.Verdict, "kind": f.Kind, "reason": f.Run.Reason, "workload": f.Run.Workload, "seed": f.Run.Seed,
-		"replay": c.replay(dir), "report": filepath.Join(c.root, dir, harness.ReportFile),
+		"replay": c.replayCommand(dir), "report": filepath.Join(c.root, dir, harness.ReportFile),
 	})
-	ctx, cancel := context.WithTimeout(context.Background(), notifyMax)
+	ctx, cancel := context.WithTimeout(context.Background(), notifyTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", "-c", c.notify)
 	cmd.Stdin, cmd.WaitDelay = bytes.NewReader(input), time.Second
-	cmd.Env = append(os.Environ(), "ORDEAL_KIND="+f.Kind, "ORDEAL_REPLAY="+c.replay(dir))
+	cmd.Env = append(os.Environ(), "ORDEAL_KIND="+f.Kind, "ORDEAL_REPLAY="+c.replayCommand(dir))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		c.Console.Line("-notify failed: %v: %s", err, harness.Clip(string(out), outputMax))
 	}

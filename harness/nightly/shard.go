@@ -21,11 +21,11 @@ import (
 )
 
 const (
-	// saveEvery is how often the state is saved; after a crash, later runs are repeated.
-	// publishEvery is how often the page is refreshed, which reads the states of all shards.
-	saveEvery, publishEvery = 10 * time.Second, time.Minute
-	// nightGap is the age at which an unfinished session is no longer resumed or joined.
-	nightGap = 12 * time.Hour
+	// saveInterval is how often the state is saved; after a crash, later runs are repeated.
+	// publishInterval is how often the page is refreshed, which reads the states of all shards.
+	saveInterval, publishInterval = 10 * time.Second, time.Minute
+	// sessionGap is the age at which an unfinished session is no longer resumed or joined.
+	sessionGap = 12 * time.Hour
 	// kindsMax bounds the kinds of failure of a shard; further ones are only counted.
 	kindsMax = 500
 	// retriesMax bounds the number of known failures that are rerun when a session starts.
@@ -78,16 +78,16 @@ func (c *command) load(now time.Time) (*shard, error) {
 	}
 	s := &shard{Shard: state, c: c}
 	switch behind := len(s.Sessions) == 0 || s.Latest().Number < latest.Number; {
-	case behind && now.Sub(latest.Begun) < nightGap:
-		s.begin(latest.Number, now)
-	case behind || s.Status == results.Finished || now.Sub(s.Updated) >= nightGap:
-		s.begin(latest.Number+1, now)
+	case behind && now.Sub(latest.Begun) < sessionGap:
+		s.startSession(latest.Number, now)
+	case behind || s.Status == results.Finished || now.Sub(s.Updated) >= sessionGap:
+		s.startSession(latest.Number+1, now)
 	}
 	s.States, s.Status, s.resumed = c.States, results.Running, now.Add(-s.Latest().Elapsed)
 	return s, nil
 }
 
-func (s *shard) begin(number int, now time.Time) {
+func (s *shard) startSession(number int, now time.Time) {
 	s.Sessions = append(s.Sessions[max(0, len(s.Sessions)-results.SessionsMax+1):], results.Session{Number: number, Begun: now})
 	s.Seen = map[string]bool{}
 }
@@ -101,7 +101,7 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 	if err := s.save(true); err != nil {
 		return "", err
 	}
-	if err := s.retry(ctx); err != nil {
+	if err := s.rerunKnownFailures(ctx); err != nil {
 		return "", err
 	}
 	var saveErr error
@@ -110,7 +110,7 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 		number := pending[i]
 		delete(pending, i)
 		saveErr = cmp.Or(c.PrintRun(sum), s.add(ctx, number, sum))
-		c.Console.Status(fmt.Sprintf("%s, %v of %v", describe(*s.Latest()), time.Since(s.resumed).Round(time.Second), c.For))
+		c.Console.Status(fmt.Sprintf("%s, %v of %v", describeSession(*s.Latest()), time.Since(s.resumed).Round(time.Second), c.For))
 		return saveErr == nil && !(c.UntilFail && sum.Verdict == checker.FAIL)
 	})
 	c.Console.Done()
@@ -126,7 +126,7 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
 	}
 	if !c.JSON {
-		c.print(r, verdict, fmt.Sprintf("%s; shard %d of %d: %s", describe(*s.Latest()), s.Index, s.Count, s.Status))
+		c.print(r, verdict, fmt.Sprintf("%s; shard %d of %d: %s", describeSession(*s.Latest()), s.Index, s.Count, s.Status))
 	}
 	return verdict, nil
 }
@@ -173,8 +173,8 @@ func (s *shard) add(ctx context.Context, number uint64, sum *harness.Summary) (e
 	if sum.Verdict != checker.OK {
 		obsolete = s.addFailure(ctx, sum)
 	}
-	s.count(number, sum)
-	if sum.Verdict != checker.OK || time.Since(s.saved) >= saveEvery {
+	s.countRun(number, sum)
+	if sum.Verdict != checker.OK || time.Since(s.saved) >= saveInterval {
 		err = s.save(false)
 	}
 	if err == nil && obsolete != "" {
@@ -184,8 +184,8 @@ func (s *shard) add(ctx context.Context, number uint64, sum *harness.Summary) (e
 	return err
 }
 
-// count marks a run as finished, and closes the failures that have not occurred for long enough.
-func (s *shard) count(number uint64, sum *harness.Summary) {
+// countRun marks a run as finished, and closes the failures that have not occurred for long enough.
+func (s *shard) countRun(number uint64, sum *harness.Summary) {
 	s.Ahead = append(s.Ahead, number)
 	for slices.Sort(s.Ahead); len(s.Ahead) > 0 && s.Ahead[0] == s.Next; s.Next++ {
 		s.Ahead = s.Ahead[1:]
@@ -225,7 +225,7 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 		if obsolete = ""; f.Count > 0 {
 			obsolete = s.path(f.Run.Dir)
 		}
-		f.Run = s.keep(ctx, sum)
+		f.Run = s.keepRun(ctx, sum)
 	}
 	if isNew {
 		f.Found, f.Session, f.Revision, f.Fixed = time.Now(), n.Number, sum.Revision, ""
@@ -237,11 +237,11 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 	return obsolete
 }
 
-// keep returns the description of a run whose directory is kept. It repeats a simulated run,
+// keepRun returns the description of a run whose directory is kept. It repeats a simulated run,
 // because a different result indicates a bug in the simulation, and shrinks the run if -shrink is
 // set.
-func (s *shard) keep(ctx context.Context, sum *harness.Summary) results.Kept {
-	k := results.Kept{
+func (s *shard) keepRun(ctx context.Context, sum *harness.Summary) results.KeptRun {
+	k := results.KeptRun{
 		Workload: sum.Workload, Seed: sum.Seed, WallS: sum.WallS, Reason: cmp.Or(sum.Headline, sum.Reason()),
 		DetectedBy: sum.DetectedBy, Dir: path.Join(results.RunsDir, filepath.Base(sum.RunDir)),
 	}
@@ -257,9 +257,9 @@ func (s *shard) keep(ctx context.Context, sum *harness.Summary) results.Kept {
 	return k
 }
 
-// retry reruns the saved runs of known failures with the current code when a session starts. A
+// rerunKnownFailures reruns the saved runs of known failures with the current code when a session starts. A
 // failure whose simulated run now passes is marked as fixed.
-func (s *shard) retry(ctx context.Context) error {
+func (s *shard) rerunKnownFailures(ctx context.Context) error {
 	var failures []*results.Failure
 	var configs []harness.Config
 	for _, f := range s.Failures {
@@ -289,7 +289,7 @@ func (s *shard) save(publish bool) error {
 	s.saved = time.Now()
 	s.Updated, s.Latest().Elapsed = s.saved, s.saved.Sub(s.resumed)
 	err := harness.ReplaceFile(s.path(results.StateFile), func(w io.Writer) error { return json.NewEncoder(w).Encode(s.Shard) })
-	if err != nil || !publish && time.Since(s.published) < publishEvery {
+	if err != nil || !publish && time.Since(s.published) < publishInterval {
 		return err
 	}
 	s.published = s.saved

@@ -34,9 +34,9 @@ type Client interface {
 	Close()
 }
 
-// Leads is implemented by an adapter that can report whether a node is the leader. Faults can then
+// LeaderReporter is implemented by an adapter that can report whether a node is the leader. Faults can then
 // target the leader.
-type Leads interface {
+type LeaderReporter interface {
 	Leads(ctx context.Context, n *Node) (bool, error)
 }
 

@@ -15,13 +15,13 @@ import (
 	"ordeal/world"
 )
 
-// aimedCrashes implements nemesis.AimedCrashes for real-time processes whose system calls are
+// aimedCrashes implements nemesis.TargetedCrashes for real-time processes whose system calls are
 // intercepted.
 type aimedCrashes struct {
 	sys *System
 
 	mu      sync.Mutex
-	aims    []func()
+	stops   []func()
 	crashes uint64
 	last    string
 }
@@ -30,38 +30,38 @@ const (
 	// The delay before a sync is trapped is sampled log-uniformly between these bounds.
 	aimAfterMin, aimAfterMax = 300 * time.Millisecond, 900 * time.Millisecond
 	// One crash in recoveryOdds does not wait until the node serves, which is polled every
-	// servesEvery.
-	recoveryOdds = 5
-	servesEvery  = 50 * time.Millisecond
-	// provokeEvery is the pause between admin commands while a crash waits for a rename or a
+	// servingPollInterval.
+	recoveryOdds        = 5
+	servingPollInterval = 50 * time.Millisecond
+	// adminCommandInterval is the pause between admin commands while a crash waits for a rename or a
 	// snapshot.
-	provokeEvery = 200 * time.Millisecond
-	// A throttled node is stopped for fallBehind at first and for throttleStop afterward. In
+	adminCommandInterval = 200 * time.Millisecond
+	// A throttled node is stopped for initialThrottleStop at first and for throttleStop afterward. In
 	// between, it runs for a time within these bounds.
-	fallBehind, throttleStop       = 500 * time.Millisecond, 100 * time.Millisecond
-	throttleRunMin, throttleRunMax = 100 * time.Microsecond, 2 * time.Millisecond
+	initialThrottleStop, throttleStop = 500 * time.Millisecond, 100 * time.Millisecond
+	throttleRunMin, throttleRunMax    = 100 * time.Microsecond, 2 * time.Millisecond
 )
 
-// newLeaderEvery is the polling interval while a crash waits for a node to become leader.
-const newLeaderEvery = 10 * time.Millisecond
+// newLeaderPollInterval is the polling interval while a crash waits for a node to become leader.
+const newLeaderPollInterval = 10 * time.Millisecond
 
 // snapshotName matches common names of snapshot files.
 var snapshotName = regexp.MustCompile(`(?i)snap|\.rdb|checkpoint`)
 
-// AimCrashes implements nemesis.AimedCrashes.
-func (a *aimedCrashes) AimCrashes(id world.NodeID, on nemesis.CrashEvent, powerLoss bool) {
-	stop := background(context.Background(), func(ctx context.Context) { a.crashLoop(ctx, a.sys.node(id), on, powerLoss) })
+// StartTargetedCrashes implements nemesis.TargetedCrashes.
+func (a *aimedCrashes) StartTargetedCrashes(id world.NodeID, on nemesis.CrashEvent, powerLoss bool) {
+	stop := startBackground(context.Background(), func(ctx context.Context) { a.crashLoop(ctx, a.sys.node(id), on, powerLoss) })
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.aims = append(a.aims, stop)
+	a.stops = append(a.stops, stop)
 }
 
 func (a *aimedCrashes) crashLoop(ctx context.Context, m *machine, on nemesis.CrashEvent, powerLoss bool) {
 	if admin, ok := a.sys.cfg.Adapter.(Maintenance); ok && (on == nemesis.OnRename || on == nemesis.OnSnapshot) {
-		defer background(ctx, func(ctx context.Context) { provoke(ctx, admin, m.Node) })()
+		defer startBackground(ctx, func(ctx context.Context) { runAdminCommands(ctx, admin, m.Node) })()
 	}
 	for {
-		where := a.aim(ctx, m, on, powerLoss)
+		where := a.awaitEvent(ctx, m, on, powerLoss)
 		if where == "" {
 			return
 		}
@@ -69,7 +69,7 @@ func (a *aimedCrashes) crashLoop(ctx context.Context, m *machine, on nemesis.Cra
 		if powerLoss {
 			a.sys.powerLost.Store(true)
 		}
-		if err := m.bounce(powerLoss); err != nil {
+		if err := m.crashAndRestart(powerLoss); err != nil {
 			m.log.note(err.Error()) // healing restarts the node and reports any error
 		}
 		a.mu.Lock()
@@ -78,30 +78,30 @@ func (a *aimedCrashes) crashLoop(ctx context.Context, m *machine, on nemesis.Cra
 	}
 }
 
-// provoke repeatedly runs a node's admin commands. Without a request to compact, defragment or
+// runAdminCommands repeatedly runs a node's admin commands. Without a request to compact, defragment or
 // save, most servers rename files and take snapshots only every few minutes.
-func provoke(ctx context.Context, admin Maintenance, n *Node) {
-	for names := admin.AdminCommands(); len(names) > 0 && sleep(ctx, provokeEvery); names = append(names[1:], names[0]) {
-		call, cancel := context.WithTimeout(ctx, adminCommandMax)
+func runAdminCommands(ctx context.Context, admin Maintenance, n *Node) {
+	for names := admin.AdminCommands(); len(names) > 0 && sleep(ctx, adminCommandInterval); names = append(names[1:], names[0]) {
+		call, cancel := context.WithTimeout(ctx, adminCommandTimeout)
 		_ = admin.Do(call, n, names[0]) // the crash makes the command fail
 		cancel()
 	}
 }
 
-// aim waits for an event and describes it, or returns "" if ctx ends. It usually waits until the
+// awaitEvent waits for an event and describes it, or returns "" if ctx ends. It usually waits until the
 // node serves; the remaining crashes hit its recovery. Syncs are frequent, so it skips some and
 // throttles a serving node. It does not throttle for renames and snapshots, which would then never
 // occur.
-func (a *aimedCrashes) aim(ctx context.Context, m *machine, on nemesis.CrashEvent, powerLoss bool) (where string) {
+func (a *aimedCrashes) awaitEvent(ctx context.Context, m *machine, on nemesis.CrashEvent, powerLoss bool) (where string) {
 	if on == nemesis.OnNewLeader {
 		return a.awaitLeader(ctx, m)
 	}
 	if rand.IntN(recoveryOdds) > 0 {
-		for a.sys.serves(m) != nil && sleep(ctx, servesEvery) {
+		for a.sys.checkServing(m) != nil && sleep(ctx, servingPollInterval) {
 		}
 		if on == nemesis.OnSync {
-			defer background(ctx, m.throttle)()
-			sleep(ctx, fallBehind)
+			defer startBackground(ctx, m.throttle)()
+			sleep(ctx, initialThrottleStop)
 		}
 	}
 	if on == nemesis.OnSync {
@@ -114,7 +114,7 @@ func (a *aimedCrashes) aim(ctx context.Context, m *machine, on nemesis.CrashEven
 	if on == nemesis.OnSnapshot {
 		trap.Name = snapshotName
 	}
-	if call := m.computer.(*localComputer).disk.Await(ctx, trap); call != "" {
+	if call := m.backend.(*localBackend).disk.Await(ctx, trap); call != "" {
 		return "at the " + call
 	}
 	return ""
@@ -124,23 +124,23 @@ func (a *aimedCrashes) aim(ctx context.Context, m *machine, on nemesis.CrashEven
 // the middle of other work, so a periodic commit or checkpoint observes partial updates. On a fast
 // machine, that happens only once in hundreds of times.
 func (m *machine) throttle(ctx context.Context) {
-	for stop := fallBehind; ctx.Err() == nil; stop = throttleStop {
-		m.stutter(syscall.SIGSTOP)
+	for stop := initialThrottleStop; ctx.Err() == nil; stop = throttleStop {
+		m.signalUnlessPaused(syscall.SIGSTOP)
 		sleep(ctx, stop)
-		m.stutter(syscall.SIGCONT)
+		m.signalUnlessPaused(syscall.SIGCONT)
 		sleep(ctx, logUniform(throttleRunMin, throttleRunMax))
 	}
 }
 
-// stutter sends a signal, unless another fault has paused the node.
-func (m *machine) stutter(s syscall.Signal) {
+// signalUnlessPaused sends a signal, unless another fault has paused the node.
+func (m *machine) signalUnlessPaused(s syscall.Signal) {
 	if !m.paused.Load() {
 		m.signal(s)
 	}
 }
 
-// background runs f in a goroutine. stop cancels f's context and waits for f to return.
-func background(ctx context.Context, f func(context.Context)) (stop func()) {
+// startBackground runs f in a goroutine. stop cancels f's context and waits for f to return.
+func startBackground(ctx context.Context, f func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var done sync.WaitGroup
 	done.Go(func() { f(ctx) })
@@ -153,7 +153,7 @@ func logUniform(low, high time.Duration) time.Duration {
 
 // awaitLeader waits until the node is the leader. It returns "" if ctx ends first.
 func (a *aimedCrashes) awaitLeader(ctx context.Context, m *machine) (where string) {
-	for sleep(ctx, newLeaderEvery) {
+	for sleep(ctx, newLeaderPollInterval) {
 		if leads, err := queryNode(a.sys.leaders.adapter.Leads, m.Node); err == nil && leads {
 			return "as the leader"
 		}
@@ -161,11 +161,11 @@ func (a *aimedCrashes) awaitLeader(ctx context.Context, m *machine) (where strin
 	return ""
 }
 
-// EndAimedCrashes implements nemesis.AimedCrashes.
-func (a *aimedCrashes) EndAimedCrashes() (crashes uint64, last string) {
+// EndTargetedCrashes implements nemesis.TargetedCrashes.
+func (a *aimedCrashes) EndTargetedCrashes() (crashes uint64, last string) {
 	a.mu.Lock()
-	aims := a.aims
-	a.aims = nil
+	aims := a.stops
+	a.stops = nil
 	a.mu.Unlock()
 	for _, end := range aims {
 		end()
@@ -176,24 +176,24 @@ func (a *aimedCrashes) EndAimedCrashes() (crashes uint64, last string) {
 	return crashes, a.last
 }
 
-// bounce crashes and restarts the node, atomically with respect to other faults.
-func (m *machine) bounce(powerLoss bool) error {
+// crashAndRestart crashes and restarts the node, atomically with respect to other faults.
+func (m *machine) crashAndRestart(powerLoss bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	ran := m.runs()
+	ran := m.isRunningLocked()
 	if powerLoss {
-		m.computer.cutPower(nil, nil)
+		m.backend.cutPower(nil, nil)
 	}
-	if err := m.end(); err != nil {
+	if err := m.killLocked(); err != nil {
 		return err
 	}
-	if _, err := m.computer.settle(); err != nil {
+	if _, err := m.backend.settle(); err != nil {
 		return fmt.Errorf("%s: %w", m.Name, err)
 	}
 	if !ran { // another fault has stopped the node
 		return nil
 	}
-	return m.launch()
+	return m.startLocked()
 }
 
 // sleep waits for d. It returns false if ctx ends first.

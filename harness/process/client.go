@@ -41,7 +41,7 @@ func (c *client) Unwrap() workloads.KV { return c.Client }
 // other procs run.
 func (c *client) Request(timeout time.Duration, f func(context.Context) (bool, error)) (err error) {
 	harness.Outside(c.proc, func() {
-		err = within(cmp.Or(timeout, c.sys.cfg.Timeout), func(ctx context.Context) error {
+		err = withTimeout(cmp.Or(timeout, c.sys.cfg.Timeout), func(ctx context.Context) error {
 			if c.Client == nil {
 				conn, err := c.sys.cfg.Adapter.Dial(ctx, c.node)
 				if err != nil {
@@ -77,8 +77,8 @@ func (c *client) Positions() []workloads.LogPosition {
 // chooseWorkloads resolves -workload=all and rejects workloads that the adapter's client does not
 // support, before anything is built or started. If Dial requires a running node, the check is left
 // to the run.
-func (t *test) chooseWorkloads(cfg *harness.Config) error {
-	if _, native := t.Adapter.(Native); native || cfg.Workload == harness.DefaultWorkload {
+func (c *command) chooseWorkloads(cfg *harness.Config) error {
+	if _, native := c.Adapter.(Native); native || cfg.Workload == harness.DefaultWorkload {
 		return nil
 	}
 	net, err := network.NewPlain()
@@ -86,9 +86,9 @@ func (t *test) chooseWorkloads(cfg *harness.Config) error {
 		return err
 	}
 	defer func() { _ = net.Close() }() // no node was started
-	n := &Node{ID: 1, Name: "n1", Role: nemesis.RoleStore, Settings: t.Settings, net: net}
+	n := &Node{ID: 1, Name: "n1", Role: nemesis.RoleStore, Settings: c.Settings, net: net}
 	n.All = []*Node{n}
-	conn, err := queryNode(t.Adapter.Dial, n)
+	conn, err := queryNode(c.Adapter.Dial, n)
 	if err != nil {
 		return nil
 	}

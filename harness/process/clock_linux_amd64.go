@@ -23,11 +23,11 @@ import (
 // on one monotonic clock and waits on another would hang. It is safe for concurrent use.
 type wallClock struct {
 	mu sync.Mutex
-	// memory is the process's memory, in which clockCode is at offset at. It is nil while the
+	// memFile is the process's memory, in which clockCode is at offset at. It is nil while the
 	// process is a shell.
-	memory *os.File
-	at     int64
-	ahead  time.Duration
+	memFile *os.File
+	at      int64
+	offset  time.Duration
 	// untraced is closed when the process is no longer traced.
 	untraced chan struct{}
 }
@@ -41,17 +41,17 @@ type wallClock struct {
 //
 // The calling thread becomes the parent of the process, which matters for Pdeathsig.
 func startClocked(c *exec.Cmd, execs int) (*wallClock, error) {
-	why := clockAllowed()
+	why := probeClockSupport()
 	if why != nil {
 		if err := c.Start(); err != nil {
 			return nil, err
 		}
-		return nil, noClock(why)
+		return nil, clockUnsupportedError(why)
 	}
 	// Only the tracing thread can detach.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	if err := trace(c, execs); err != nil {
+	if err := startTraced(c, execs); err != nil {
 		return nil, err
 	}
 	k, pid := &wallClock{untraced: make(chan struct{})}, c.Process.Pid
@@ -64,7 +64,7 @@ func startClocked(c *exec.Cmd, execs int) (*wallClock, error) {
 		return nil, fmt.Errorf("detach from process: %w", err)
 	}
 	if why != nil {
-		return nil, noClock(why)
+		return nil, clockUnsupportedError(why)
 	}
 	return k, nil
 }
@@ -74,25 +74,25 @@ func startClocked(c *exec.Cmd, execs int) (*wallClock, error) {
 func (c *wallClock) install(pid int) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.memory, c.at, err = redirect(pid); err != nil {
+	if c.memFile, c.at, err = installClockCode(pid); err != nil {
 		return err
 	}
-	return c.write(c.memory)
+	return c.write(c.memFile)
 }
 
-func noClock(why error) error {
+func clockUnsupportedError(why error) error {
 	return fmt.Errorf("cannot adjust the process's clock: %w: %w", why, errors.ErrUnsupported)
 }
 
-// clockAllowed probes once, with a process that never runs, whether clocks can be installed.
-var clockAllowed = sync.OnceValue(func() error {
+// probeClockSupport probes once, with a process that never runs, whether clocks can be installed.
+var probeClockSupport = sync.OnceValue(func() error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	c := exec.Command("/proc/self/exe")
-	if err := trace(c, 0); err != nil {
+	if err := startTraced(c, 0); err != nil {
 		return err
 	}
-	memory, _, err := redirect(c.Process.Pid)
+	memory, _, err := installClockCode(c.Process.Pid)
 	if err == nil {
 		memory.Close()
 	}
@@ -101,8 +101,8 @@ var clockAllowed = sync.OnceValue(func() error {
 	return err
 })
 
-// trace starts a command and stops it before the first instruction of its final program.
-func trace(c *exec.Cmd, execs int) error {
+// startTraced starts a command and stops it before the first instruction of its final program.
+func startTraced(c *exec.Cmd, execs int) error {
 	if c.SysProcAttr == nil {
 		c.SysProcAttr = &syscall.SysProcAttr{}
 	}
@@ -111,7 +111,7 @@ func trace(c *exec.Cmd, execs int) error {
 		return err
 	}
 	pid := c.Process.Pid
-	if _, err := stopped(pid); err != nil {
+	if _, err := awaitStop(pid); err != nil {
 		return err
 	}
 	for signal := 0; execs > 0; {
@@ -121,7 +121,7 @@ func trace(c *exec.Cmd, execs int) error {
 		if err := syscall.PtraceCont(pid, signal); err != nil {
 			return fmt.Errorf("continue process: %w", err)
 		}
-		status, err := stopped(pid)
+		status, err := awaitStop(pid)
 		if err != nil {
 			return err
 		}
@@ -135,8 +135,8 @@ func trace(c *exec.Cmd, execs int) error {
 	return nil
 }
 
-// stopped waits until the process stops. If the process exits, it is left for c.Wait to reap.
-func stopped(pid int) (syscall.WaitStatus, error) {
+// awaitStop waits until the process stops. If the process exits, it is left for c.Wait to reap.
+func awaitStop(pid int) (syscall.WaitStatus, error) {
 	var info unix.Siginfo
 	var status syscall.WaitStatus
 	for {
@@ -170,10 +170,10 @@ func (c *wallClock) set(ahead time.Duration, relatives ...int) error {
 	if time.Now().Add(ahead).UnixNano() < 0 {
 		return fmt.Errorf("the clock would be before 1970: %v", ahead)
 	}
-	if c.ahead = ahead; c.memory == nil {
+	if c.offset = ahead; c.memFile == nil {
 		return nemesis.ErrClockUnreachable
 	}
-	err := c.write(c.memory)
+	err := c.write(c.memFile)
 	for _, pid := range relatives {
 		if memory, err := os.OpenFile(sandbox.ProcPath(pid, "mem"), os.O_RDWR, 0); err == nil {
 			_ = c.write(memory) // the process may have executed another program or exited
@@ -190,8 +190,8 @@ func (c *wallClock) write(memory *os.File) error {
 		return nemesis.ErrClockUnreachable
 	}
 	// The process may read concurrently, so write the inactive slot first and then switch to it.
-	use := settingSize - int64(found[useAt])
-	for _, w := range []struct{ at, value int64 }{{settingsAt + use, int64(c.ahead)}, {useAt, use}} {
+	use := settingSize - int64(found[activeSlotOffset])
+	for _, w := range []struct{ at, value int64 }{{settingsOffset + use, int64(c.offset)}, {activeSlotOffset, use}} {
 		if _, err := memory.WriteAt(binary.LittleEndian.AppendUint64(nil, uint64(w.value)), c.at+w.at); err != nil {
 			return fmt.Errorf("%w: %w", nemesis.ErrClockUnreachable, err) // the process has just exited
 		}
@@ -204,4 +204,4 @@ func (c *wallClock) write(memory *os.File) error {
 func (c *wallClock) awaitUntraced() { <-c.untraced }
 
 // close releases the process's memory file and leaves its clock unchanged.
-func (c *wallClock) close() error { return c.memory.Close() }
+func (c *wallClock) close() error { return c.memFile.Close() }

@@ -44,14 +44,14 @@ func (c *wallClock) followShell(pid int) error {
 	if err := syscall.Kill(pid, syscall.SIGCONT); err != nil || why == nil {
 		return err
 	}
-	return noClock(why)
+	return clockUnsupportedError(why)
 }
 
 // awaitServer lets a seized shell run until it execs a program that is not a shell. It returns
 // false if the shell exits.
 func awaitServer(pid int) bool {
 	for {
-		status, err := stopped(pid)
+		status, err := awaitStop(pid)
 		if err != nil {
 			return false
 		}

@@ -37,7 +37,7 @@ type clockProcess struct {
 	lines *bufio.Scanner
 }
 
-func beginClocked(t *testing.T, c *exec.Cmd, execs int) (*clockProcess, *wallClock) {
+func startClockProcess(t *testing.T, c *exec.Cmd, execs int) (*clockProcess, *wallClock) {
 	t.Helper()
 	in, err := c.StdinPipe()
 	require.NoError(t, err)
@@ -60,35 +60,35 @@ func beginClocked(t *testing.T, c *exec.Cmd, execs int) (*clockProcess, *wallClo
 	return &clockProcess{t, in, bufio.NewScanner(out)}, k
 }
 
-func self(t *testing.T) string {
+func testExecutable(t *testing.T) string {
 	path, err := os.Executable()
 	require.NoError(t, err)
 	return path
 }
 
-// ahead returns the offset of the process's wall clock and its elapsed monotonic time.
-func (a *clockProcess) ahead() (ahead, passed time.Duration) {
-	a.t.Helper()
-	fmt.Fprintln(a.in)
-	require.True(a.t, a.lines.Scan(), "process exited")
+// readClocks returns the offset of the process's wall clock and its elapsed monotonic time.
+func (p *clockProcess) readClocks() (ahead, passed time.Duration) {
+	p.t.Helper()
+	fmt.Fprintln(p.in)
+	require.True(p.t, p.lines.Scan(), "process exited")
 	var wall int64
-	_, err := fmt.Sscan(a.lines.Text(), &wall, &passed)
-	require.NoError(a.t, err)
+	_, err := fmt.Sscan(p.lines.Text(), &wall, &passed)
+	require.NoError(p.t, err)
 	return time.Duration(wall - time.Now().UnixNano()), passed
 }
 
-// near is the tolerance for response time on a busy machine.
-const near = float64(5 * time.Second)
+// clockTolerance is the tolerance for response time on a busy machine.
+const clockTolerance = float64(5 * time.Second)
 
 func TestWallClockMoves(t *testing.T) {
 	t.Parallel()
-	c := exec.Command(self(t))
+	c := exec.Command(testExecutable(t))
 	c.Env = append(os.Environ(), ClockVariable+"=1")
-	a, k := beginClocked(t, c, 0)
+	a, k := startClockProcess(t, c, 0)
 	for _, want := range []time.Duration{0, time.Hour, -24 * time.Hour, 0} {
 		require.NoError(t, k.set(want))
-		got, passed := a.ahead()
-		require.InDelta(t, want, got, near)
+		got, passed := a.readClocks()
+		require.InDelta(t, want, got, clockTolerance)
 		require.Less(t, passed, time.Minute, "only the wall clock moves")
 	}
 	require.Error(t, k.set(-100*365*24*time.Hour))
@@ -99,24 +99,24 @@ func TestWallClockMoves(t *testing.T) {
 // the meantime.
 func TestClockThroughShell(t *testing.T) {
 	t.Parallel()
-	c := exec.Command("sh", "-c", `trap 'echo trapped' USR1; kill -USR1 $$; read go; env true; exec sh -c 'exec "$0"' "$0"`, self(t))
+	c := exec.Command("sh", "-c", `trap 'echo trapped' USR1; kill -USR1 $$; read go; env true; exec sh -c 'exec "$0"' "$0"`, testExecutable(t))
 	c.Env = append(os.Environ(), ClockVariable+"=1")
-	a, k := beginClocked(t, c, 0)
+	a, k := startClockProcess(t, c, 0)
 	require.True(t, a.lines.Scan())
 	require.ErrorIs(t, k.set(time.Hour), nemesis.ErrClockUnreachable)
 	require.NoError(t, c.Process.Signal(syscall.SIGSTOP))
 	fmt.Fprintln(a.in)
 	require.NoError(t, c.Process.Signal(syscall.SIGCONT))
-	got, _ := a.ahead()
-	require.InDelta(t, time.Hour, got, near)
+	got, _ := a.readClocks()
+	require.InDelta(t, time.Hour, got, clockTolerance)
 	require.NoError(t, k.set(-time.Hour))
-	got, _ = a.ahead()
-	require.InDelta(t, -time.Hour, got, near)
+	got, _ = a.readClocks()
+	require.InDelta(t, -time.Hour, got, clockTolerance)
 }
 
-// TestClockOfProgramsInC checks all three libc time functions, and that a forked child, such as a
+// TestClockInCPrograms checks all three libc time functions, and that a forked child, such as a
 // PostgreSQL backend, sees later jumps.
-func TestClockOfProgramsInC(t *testing.T) {
+func TestClockInCPrograms(t *testing.T) {
 	t.Parallel()
 	compiler, err := exec.LookPath("cc")
 	if err != nil {
@@ -152,7 +152,7 @@ int main() {
 		program := filepath.Join(dir, "tell"+kind)
 		out, err := exec.Command(compiler, kind, "-o", program, source).CombinedOutput()
 		require.NoError(t, err, string(out))
-		a, k := beginClocked(t, exec.Command("sh", "-c", "exec "+program), 1)
+		a, k := startClockProcess(t, exec.Command("sh", "-c", "exec "+program), 1)
 		require.True(t, a.lines.Scan())
 		child, err := strconv.Atoi(a.lines.Text())
 		require.NoError(t, err)

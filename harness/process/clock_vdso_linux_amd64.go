@@ -28,14 +28,14 @@ type clockHeader struct {
 }
 
 const (
-	useAt       = 0
-	settingsAt  = 8
-	settingSize = 8
+	activeSlotOffset = 0
+	settingsOffset   = 8
+	settingSize      = 8
 )
 
-// redirect installs clockCode in the vDSO of a process that has not executed any instruction yet.
+// installClockCode installs clockCode in the vDSO of a process that has not executed any instruction yet.
 // It returns the process's memory and the address of clockCode.
-func redirect(pid int) (memory *os.File, at int64, err error) {
+func installClockCode(pid int) (memory *os.File, at int64, err error) {
 	from, to, err := findVDSO(pid)
 	if err != nil {
 		return nil, 0, err
@@ -53,11 +53,11 @@ func redirect(pid int) (memory *os.File, at int64, err error) {
 	if _, err := memory.ReadAt(image, from); err != nil {
 		return nil, 0, err
 	}
-	room := int64(len(image)-len(clockCode)) &^ 15
-	if room < 0 || len(bytes.Trim(image[room:], "\x00")) > 0 {
+	codeOffset := int64(len(image)-len(clockCode)) &^ 15
+	if codeOffset < 0 || len(bytes.Trim(image[codeOffset:], "\x00")) > 0 {
 		return nil, 0, errors.New("no free space in this kernel's vDSO")
 	}
-	patches, err := patchVDSO(image, from, room)
+	patches, err := patchVDSO(image, from, codeOffset)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -66,7 +66,7 @@ func redirect(pid int) (memory *os.File, at int64, err error) {
 			return nil, 0, err
 		}
 	}
-	return memory, from + room, nil
+	return memory, from + codeOffset, nil
 }
 
 // findVDSO returns the address range of the vDSO.
@@ -86,7 +86,7 @@ func findVDSO(pid int) (from, to int64, err error) {
 
 // patchVDSO returns the patches, by offset, for the image of a vDSO mapped at base. They write
 // clockCode at the given offset and redirect the symbols of the time functions to it.
-func patchVDSO(image []byte, base, room int64) (map[int64][]byte, error) {
+func patchVDSO(image []byte, base, codeOffset int64) (map[int64][]byte, error) {
 	file, err := elf.NewFile(bytes.NewReader(image))
 	if err != nil {
 		return nil, fmt.Errorf("read the vDSO: %w", err)
@@ -115,7 +115,7 @@ func patchVDSO(image []byte, base, room int64) (map[int64][]byte, error) {
 		}
 		// DynamicSymbols omits the null symbol. The value is at offset 8 of a symbol.
 		at := int64(table.Offset) + int64(i+1)*elf.Sym64Size + 8
-		patches[at] = binary.LittleEndian.AppendUint64(nil, uint64(room)+to)
+		patches[at] = binary.LittleEndian.AppendUint64(nil, uint64(codeOffset)+to)
 	}
 	if h.Kernel == 0 {
 		return nil, errors.New("this kernel's vDSO has no clock_gettime")
@@ -124,6 +124,6 @@ func patchVDSO(image []byte, base, room int64) (map[int64][]byte, error) {
 	if _, err := binary.Encode(code, binary.LittleEndian, &h); err != nil {
 		panic(err)
 	}
-	patches[room] = code
+	patches[codeOffset] = code
 	return patches, nil
 }

@@ -9,20 +9,20 @@ import (
 	"time"
 )
 
-// A node is in a crash loop if it has exited unexpectedly crashLoopFrom times without serving in
-// between, most recently within crashLoopRecent. A node that has run for longer may be recovering.
-const crashLoopFrom, crashLoopRecent = 10, 15 * time.Second
+// A node is in a crash loop if it has exited unexpectedly crashLoopExits times without serving in
+// between, most recently within crashLoopWindow. A node that has run for longer may be recovering.
+const crashLoopExits, crashLoopWindow = 10, 15 * time.Second
 
 // Supervise implements harness.Supervised.
 func (s *System) Supervise() (crashLoop bool) {
 	for _, m := range s.nodes {
-		if m.died() != "" {
+		if m.unexpectedExit() != "" {
 			_ = m.start() // Diagnose reports a node that stays down
-		} else if m.exits().inRow > 0 {
-			_ = s.serves(m) // success resets the count
+		} else if m.exits().consecutive > 0 {
+			_ = s.checkServing(m) // success resets the count
 		}
 		e := m.exits()
-		crashLoop = crashLoop || e.inRow >= crashLoopFrom && time.Since(e.at) < crashLoopRecent
+		crashLoop = crashLoop || e.consecutive >= crashLoopExits && time.Since(e.at) < crashLoopWindow
 	}
 	return crashLoop
 }
@@ -30,41 +30,41 @@ func (s *System) Supervise() (crashLoop bool) {
 // Diagnose implements harness.Supervised. If any nodes keep exiting, it lists only those, because
 // the others may merely lack a quorum.
 func (s *System) Diagnose() string {
-	var ending, others []string
+	var exiting, others []string
 	for _, m := range s.nodes {
-		err := s.serves(m)
+		err := s.checkServing(m)
 		switch e := m.exits(); {
 		case err == nil:
-		case e.inRow > 0:
-			ending = append(ending, m.Name+" "+e.String())
+		case e.consecutive > 0:
+			exiting = append(exiting, m.Name+" "+e.String())
 		default:
-			others = append(others, fmt.Sprintf("%s is not serving (%v)%s", m.Name, err, quoted(m.likelyCause())))
+			others = append(others, fmt.Sprintf("%s is not serving (%v)%s", m.Name, err, logSuffix(m.likelyCause())))
 		}
 	}
-	if len(ending) == 0 {
-		ending = others
+	if len(exiting) == 0 {
+		exiting = others
 	}
-	return strings.Join(ending, "; ")
+	return strings.Join(exiting, "; ")
 }
 
-// exits describes the unexpected exits of a node's process.
-type exits struct {
-	// inRow counts the exits since the node last served.
-	inRow int
+// exitHistory describes the unexpected exits of a node's process.
+type exitHistory struct {
+	// consecutive counts the exits since the node last served.
+	consecutive int
 	// at, status and line are the time, exit status and most relevant log line of the last exit.
-	at        time.Time
-	how, line string
+	at           time.Time
+	status, line string
 }
 
-func (e exits) String() string {
+func (e exitHistory) String() string {
 	times := ""
-	if e.inRow > 1 {
-		times = fmt.Sprintf(" %d times in a row, last", e.inRow)
+	if e.consecutive > 1 {
+		times = fmt.Sprintf(" %d times in a row, last", e.consecutive)
 	}
-	return fmt.Sprintf("exited%s with %s%s", times, e.how, quoted(e.line))
+	return fmt.Sprintf("exited%s with %s%s", times, e.status, logSuffix(e.line))
 }
 
-func quoted(line string) string {
+func logSuffix(line string) string {
 	if line == "" {
 		return ""
 	}
@@ -75,8 +75,8 @@ func quoted(line string) string {
 // also searches the server's own log files.
 func (m *machine) likelyCause() string {
 	var lines []string
-	if _, local := m.computer.(*localComputer); local {
-		logs := serverLogs(m.Dir, ownLogEnd)
+	if _, local := m.backend.(*localBackend); local {
+		logs := serverLogs(m.Dir, serverLogTailBytes)
 		for _, name := range slices.Sorted(maps.Keys(logs)) {
 			// the first line may be truncated
 			lines = append(lines, strings.Split(string(logs[name]), "\n")[1:]...)
@@ -85,8 +85,8 @@ func (m *machine) likelyCause() string {
 	return likelyCause(append(lines, m.log.lastLines()...))
 }
 
-// ownLogEnd is the number of bytes searched at the end of each log file.
-const ownLogEnd = 4 << 10
+// serverLogTailBytes is the number of bytes searched at the end of each log file.
+const serverLogTailBytes = 4 << 10
 
 // lineScores scores log lines by how likely they are to explain a server's exit.
 var lineScores = []struct {

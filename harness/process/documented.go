@@ -5,9 +5,9 @@ import (
 	"ordeal/harness"
 )
 
-// Documents is implemented by an adapter that can identify failures that the system's authors have
+// Documenter is implemented by an adapter that can identify failures that the system's authors have
 // documented. Such a run still has the verdict FAIL, and its reasons include the note.
-type Documents interface {
+type Documenter interface {
 	// Documented returns a note on the documented behavior, its source and the flag that prevents
 	// it. It returns "" for a failure that must not happen with these settings.
 	Documented(f Failure) string
@@ -38,7 +38,7 @@ func (f Failure) IsLoss() bool {
 
 // Documented implements harness.Documenter.
 func (s *System) Documented(name, message string) string {
-	d, ok := s.cfg.Adapter.(Documents)
+	d, ok := s.cfg.Adapter.(Documenter)
 	if !ok {
 		return ""
 	}

@@ -18,26 +18,26 @@ import (
 const pathFile = "path"
 
 // fetch locates the system's executable, and fetches and builds it if necessary.
-func (t *test) fetch() error {
-	if t.Settings.Bin != "" {
-		if t.version != "" {
+func (c *command) fetch() error {
+	if c.Settings.Bin != "" {
+		if c.version != "" {
 			return errors.New("want a version or -bin, not both")
 		}
-		path, err := filepath.Abs(t.Settings.Bin)
+		path, err := filepath.Abs(c.Settings.Bin)
 		if err == nil {
 			_, err = os.Stat(path)
 		}
-		t.Settings.Bin = path
+		c.Settings.Bin = path
 		return err
 	}
-	v, ok := t.Adapter.(Versions)
+	v, ok := c.Adapter.(Versions)
 	if !ok {
-		if t.version != "" {
+		if c.version != "" {
 			return errors.New("this system cannot be fetched by version: install it and set -bin")
 		}
 		return nil // the adapter searches the default locations
 	}
-	version := t.version
+	version := c.version
 	if version == "" || version == "latest" {
 		version = v.Newest()
 	} else if '0' <= version[0] && version[0] <= '9' && strings.Contains(version, ".") {
@@ -47,25 +47,25 @@ func (t *test) fetch() error {
 	if err != nil {
 		return err
 	}
-	dir, err := t.cache(version)
+	dir, err := c.cacheDir(version)
 	if err != nil {
 		return err
 	}
 	if path, err := os.ReadFile(filepath.Join(dir, pathFile)); err == nil {
 		if _, err := os.Stat(string(path)); err == nil {
-			t.Settings.Bin = string(path)
+			c.Settings.Bin = string(path)
 			now := time.Now()
 			_ = os.Chtimes(dir, now, now) // best effort, for removeOldBuilds
 			return nil
 		}
 	}
-	if t.Settings.Bin, err = program.Build(dir, t.simulated, t.status); err != nil {
+	if c.Settings.Bin, err = program.Build(dir, c.simulated, c.status); err != nil {
 		return err
 	}
-	if t.simulated {
+	if c.simulated {
 		removeOldBuilds(filepath.Dir(dir))
 	}
-	return os.WriteFile(filepath.Join(dir, pathFile), []byte(t.Settings.Bin), 0o644)
+	return os.WriteFile(filepath.Join(dir, pathFile), []byte(c.Settings.Bin), 0o644)
 }
 
 // Each change to Go or to the simulation produces new simulated builds. For each system, the most
@@ -96,12 +96,12 @@ func removeOldBuilds(system string) {
 // build.
 const simulatedInfix = "-simulated-"
 
-// cache returns the directory of a version in the user's cache directory.
-func (t *test) cache(version string) (string, error) {
+// cacheDir returns the directory of a version in the user's cache directory.
+func (c *command) cacheDir(version string) (string, error) {
 	// An adapter is identified by its package name.
-	name, _, _ := strings.Cut(strings.TrimLeft(fmt.Sprintf("%T", t.Adapter), "*"), ".")
+	name, _, _ := strings.Cut(strings.TrimLeft(fmt.Sprintf("%T", c.Adapter), "*"), ".")
 	version = filepath.Base(version)
-	if t.simulated {
+	if c.simulated {
 		id, err := toolchain.ID(context.Background())
 		if err != nil {
 			return "", err

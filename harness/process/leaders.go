@@ -9,10 +9,10 @@ import (
 	"ordeal/world"
 )
 
-// leaders tracks the leader by polling. Faults need the current leader immediately, and reports
+// leaderTracker tracks the leader by polling. Faults need the current leader immediately, and reports
 // need the history of leaders.
-type leaders struct {
-	adapter Leads
+type leaderTracker struct {
+	adapter LeaderReporter
 	nodes   []*machine
 	now     func() world.Time
 	// stop ends the polling.
@@ -29,21 +29,21 @@ type Leadership struct {
 	Since world.Time
 }
 
-// leadersEvery is the interval for polling the nodes for leadership.
-const leadersEvery = 200 * time.Millisecond
+// leaderPollInterval is the interval for polling the nodes for leadership.
+const leaderPollInterval = 200 * time.Millisecond
 
-// leaderMax is how long a fault that targets the leader waits for one.
-const leaderMax = time.Second
+// leaderTimeout is how long a fault that targets the leader waits for one.
+const leaderTimeout = time.Second
 
 // watchLeaders starts polling. It returns nil if the adapter does not implement Leads.
-func watchLeaders(a Adapter, nodes []*machine, now func() world.Time) *leaders {
-	asks, ok := a.(Leads)
+func watchLeaders(a Adapter, nodes []*machine, now func() world.Time) *leaderTracker {
+	reporter, ok := a.(LeaderReporter)
 	if !ok {
 		return nil
 	}
-	l := &leaders{adapter: asks, nodes: nodes, now: now}
-	l.stop = background(context.Background(), func(ctx context.Context) {
-		for l.poll(); sleep(ctx, leadersEvery); {
+	l := &leaderTracker{adapter: reporter, nodes: nodes, now: now}
+	l.stop = startBackground(context.Background(), func(ctx context.Context) {
+		for l.poll(); sleep(ctx, leaderPollInterval); {
 			l.poll()
 		}
 	})
@@ -51,13 +51,13 @@ func watchLeaders(a Adapter, nodes []*machine, now func() world.Time) *leaders {
 }
 
 // poll polls all nodes concurrently. If several claim to be the leader, it prefers the new one.
-func (l *leaders) poll() {
-	says := make([]bool, len(l.nodes))
+func (l *leaderTracker) poll() {
+	isLeader := make([]bool, len(l.nodes))
 	var all sync.WaitGroup
 	for i, m := range l.nodes {
-		if m.up() {
+		if m.isUp() {
 			// a failing node is not the leader
-			all.Go(func() { says[i], _ = queryNode(l.adapter.Leads, m.Node) })
+			all.Go(func() { isLeader[i], _ = queryNode(l.adapter.Leads, m.Node) })
 		}
 	}
 	all.Wait()
@@ -65,7 +65,7 @@ func (l *leaders) poll() {
 	defer l.mu.Unlock()
 	last, leader := l.leader(), 0
 	for i, m := range l.nodes {
-		if says[i] && (leader == 0 || m.ID != last) {
+		if isLeader[i] && (leader == 0 || m.ID != last) {
 			leader = m.ID
 		}
 	}
@@ -75,22 +75,22 @@ func (l *leaders) poll() {
 }
 
 // leader returns the ID of the leader, or 0 if none is known. l.mu must be held.
-func (l *leaders) leader() int {
+func (l *leaderTracker) leader() int {
 	if len(l.spans) == 0 {
 		return 0
 	}
 	return l.spans[len(l.spans)-1].Node
 }
 
-func (l *leaders) current() int {
+func (l *leaderTracker) current() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.leader()
 }
 
-// awaited is like current but waits up to leaderMax for an election to finish.
-func (l *leaders) awaited() int {
-	for end := time.Now().Add(leaderMax); ; time.Sleep(leadersEvery / 4) {
+// await is like current but waits up to leaderTimeout for an election to finish.
+func (l *leaderTracker) await() int {
+	for end := time.Now().Add(leaderTimeout); ; time.Sleep(leaderPollInterval / 4) {
 		if leader := l.current(); leader != 0 || time.Now().After(end) {
 			return leader
 		}
@@ -98,7 +98,7 @@ func (l *leaders) awaited() int {
 }
 
 // all returns the history of leaders in time order.
-func (l *leaders) all() []Leadership {
+func (l *leaderTracker) all() []Leadership {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.spans)

@@ -21,9 +21,9 @@ type links struct {
 	net   network.Network
 	nodes []nemesis.Node
 
-	mu   sync.Mutex
-	cut  map[directedLink]bool
-	late map[directedLink]time.Duration
+	mu      sync.Mutex
+	cut     map[directedLink]bool
+	latency map[directedLink]time.Duration
 	// lateSince is the network's Late count before the first of these delays.
 	lateSince uint64
 	// degraded is ordered oldest first. The newest fault on either end of a link applies.
@@ -42,12 +42,12 @@ type degradation struct {
 }
 
 func newLinks(net network.Network, nodes []nemesis.Node) *links {
-	return &links{net: net, nodes: nodes, cut: map[directedLink]bool{}, late: map[directedLink]time.Duration{}}
+	return &links{net: net, nodes: nodes, cut: map[directedLink]bool{}, latency: map[directedLink]time.Duration{}}
 }
 
 // update passes the current state of a link to the network. The caller holds s.mu.
 func (s *links) update(l directedLink) error {
-	link := world.Link{Cut: s.cut[l], Latency: s.late[l]}
+	link := world.Link{Cut: s.cut[l], Latency: s.latency[l]}
 	for _, d := range s.degraded {
 		if d.node == l.from || d.node == l.to {
 			link.LinkFault = d.fault
@@ -98,14 +98,14 @@ func (s *links) HealNetwork() {
 }
 
 // MessagesCut implements nemesis.Links. It counts packets, or segments of a stream.
-func (s *links) MessagesCut() uint64 { return s.net.Done().Cut }
+func (s *links) MessagesCut() uint64 { return s.net.Effects().Cut }
 
 // DegradeLinks implements nemesis.LinkQuality.
 func (s *links) DegradeLinks(family string, n world.NodeID, f world.LinkFault) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.degraded = slices.DeleteFunc(s.degraded, func(d degradation) bool { return d.family == family && d.node == n })
-	s.degraded = append(s.degraded, degradation{family: family, node: n, fault: f, since: s.net.Done()})
+	s.degraded = append(s.degraded, degradation{family: family, node: n, fault: f, since: s.net.Effects()})
 	return s.updateNode(n)
 }
 
@@ -118,7 +118,7 @@ func (s *links) RestoreLinks(family string) world.LinkEffects {
 	if len(ended) == 0 {
 		return world.LinkEffects{}
 	}
-	since, now := ended[0].since, s.net.Done()
+	since, now := ended[0].since, s.net.Effects()
 	s.degraded = slices.DeleteFunc(s.degraded, func(d degradation) bool { return d.family == family })
 	for _, d := range ended {
 		_ = s.updateNode(d.node)
@@ -133,10 +133,10 @@ func (s *links) RestoreLinks(family string) world.LinkEffects {
 func (s *links) Delay(from, to world.NodeID, late time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.late) == 0 {
-		s.lateSince = s.net.Done().Late
+	if len(s.latency) == 0 {
+		s.lateSince = s.net.Effects().Late
 	}
-	s.late[directedLink{from, to}] = late
+	s.latency[directedLink{from, to}] = late
 	_ = s.update(directedLink{from, to})
 }
 
@@ -144,12 +144,12 @@ func (s *links) Delay(from, to world.NodeID, late time.Duration) {
 func (s *links) EndDelays() (late uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.late) == 0 {
+	if len(s.latency) == 0 {
 		return 0
 	}
-	for l := range s.late {
-		delete(s.late, l)
+	for l := range s.latency {
+		delete(s.latency, l)
 		_ = s.update(l)
 	}
-	return s.net.Done().Late - s.lateSince
+	return s.net.Effects().Late - s.lateSince
 }

@@ -25,7 +25,7 @@ func (n *recordingNetwork) Set(from, to int, l world.Link) error {
 	return n.err
 }
 
-func (n *recordingNetwork) Done() world.LinkEffects { return n.done }
+func (n *recordingNetwork) Effects() world.LinkEffects { return n.done }
 
 func TestLinksCombineFaults(t *testing.T) {
 	t.Parallel()

@@ -54,8 +54,8 @@ const (
 	pausesDefault     = 60
 )
 
-// test holds the settings from the command line.
-type test struct {
+// command holds the settings from the command line.
+type command struct {
 	Config
 	version string
 	args    string
@@ -68,8 +68,8 @@ type test struct {
 	// delayed.
 	simulated bool
 	pauses    int
-	// typed are the arguments that make this program call NewDriver for the same system.
-	typed []string
+	// selfArgs are the arguments that make this program call NewDriver for the same system.
+	selfArgs []string
 	// self is the path of this program's simulated build.
 	self   string
 	status io.Writer
@@ -91,75 +91,75 @@ func NewDriver(a Adapter, version, name string, typed []string) *harness.Driver 
 		}
 		os.Exit(harness.ExitOK)
 	}
-	t := &test{typed: typed, Config: Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault}, version: version,
+	t := &command{selfArgs: typed, Config: Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault}, version: version,
 		status: os.Stderr, flags: flag.NewFlagSet(name, flag.ContinueOnError)}
 	if own, ok := a.(Flags); ok {
 		own.Flags(t.flags)
 	}
 	t.adapterFlags = harness.FlagsExcept(t.flags)
-	t.define(t.flags)
+	t.defineFlags(t.flags)
 	d := harness.NewDriver(name, t.flags, harness.Config{Wall: true, Duration: durationDefault, Clients: clientsDefault})
 	d.Prepare = func(context.Context) error { return t.prepare(d) }
 	return d
 }
 
-func (t *test) define(fs *flag.FlagSet) {
-	fs.IntVar(&t.Nodes, "nodes", t.Nodes, "`number` of data nodes")
-	fs.StringVar(&t.Settings.Bin, "bin", "", "`path` of the system's executable")
-	fs.StringVar(&t.args, "args", "", "additional `arguments` for each node, separated by spaces")
-	fs.StringVar(&t.Settings.Read, "read", "", "read `mode` of the clients; list prints the valid modes")
-	fs.DurationVar(&t.Timeout, "timeout", t.Timeout, "timeout for each request")
-	fs.StringVar(&t.net, "net", netAuto, "network `type`: namespaces, proxies, or plain (loopback without link "+
+func (c *command) defineFlags(fs *flag.FlagSet) {
+	fs.IntVar(&c.Nodes, "nodes", c.Nodes, "`number` of data nodes")
+	fs.StringVar(&c.Settings.Bin, "bin", "", "`path` of the system's executable")
+	fs.StringVar(&c.args, "args", "", "additional `arguments` for each node, separated by spaces")
+	fs.StringVar(&c.Settings.Read, "read", "", "read `mode` of the clients; list prints the valid modes")
+	fs.DurationVar(&c.Timeout, "timeout", c.Timeout, "timeout for each request")
+	fs.StringVar(&c.net, "net", netAuto, "network `type`: namespaces, proxies, or plain (loopback without link "+
 		"faults); auto selects the first that this machine supports")
-	fs.BoolVar(&t.noDisk, "no-disk", false, "disable disk faults and the loss of unsynced writes")
-	fs.BoolVar(&t.simulated, "simulated", false, "run nodes and clients in simulated time, so that a seed reproduces a run "+
+	fs.BoolVar(&c.noDisk, "no-disk", false, "disable disk faults and the loss of unsynced writes")
+	fs.BoolVar(&c.simulated, "simulated", false, "run nodes and clients in simulated time, so that a seed reproduces a run "+
 		"exactly; Go systems only")
-	fs.IntVar(&t.pauses, "pauses", pausesDefault, "with -simulated, delay a node's goroutine at one in `n` "+
+	fs.IntVar(&c.pauses, "pauses", pausesDefault, "with -simulated, delay a node's goroutine at one in `n` "+
 		"allocations to expose races; 0 disables it")
 }
 
 // prepare fetches the system's executable and enters the sandbox. It runs twice: in the process
 // that the user started, and again inside the sandbox.
-func (t *test) prepare(d *harness.Driver) (err error) {
-	if err := cmp.Or(t.check(), t.chooseWorkloads(&d.Config)); err != nil {
+func (c *command) prepare(d *harness.Driver) (err error) {
+	if err := cmp.Or(c.check(), c.chooseWorkloads(&d.Config)); err != nil {
 		return harness.Usagef("%w", err)
 	}
-	if t.dry = d.Nemesis == harness.ListValue && !t.simulated; !t.dry {
-		if err := t.fetch(); err != nil {
+	if c.dryRun = d.Nemesis == harness.ListValue && !c.simulated; !c.dryRun {
+		if err := c.fetch(); err != nil {
 			return harness.Usagef("%w", err)
 		}
 	}
-	if t.simulated {
-		if t.self, err = buildSelf(t.status); err != nil {
+	if c.simulated {
+		if c.self, err = buildSelf(c.status); err != nil {
 			return harness.Usagef("%w", err)
 		}
 	}
-	here, code, err := sandbox.Enter()
-	if here == nil {
+	box, code, err := sandbox.Enter()
+	if box == nil {
 		return cmp.Or(err, error(harness.Exit(code)))
 	}
-	if t.simulated {
-		d.Wall, d.Executor = false, &simulator{Config: t.Config, here: here, program: t.self, args: t.typed, pauses: t.pauses}
-		if d.ReplayOf == "" {
+	if c.simulated {
+		d.Wall, d.Executor = false, &simulator{Config: c.Config, sandbox: box, program: c.self, args: c.selfArgs, pauses: c.pauses}
+		if d.ReplayPath == "" {
 			d.SetDefault("duration", simulatedDuration)
 		}
 	} else {
-		t.choose(here.Allows)
-		t.Stopped = d.Console.Done
-		d.System = New(t.Config)
+		c.selectFeatures(box.Features)
+		c.Stopped = d.Console.Done
+		d.System = New(c.Config)
 	}
-	return t.createDirs(here, &d.Config)
+	return c.createDirs(box, &d.Config)
 }
 
 // createDirs creates the run's directories. The nodes' data is on the same disk as the report and is
 // removed with the sandbox.
-func (t *test) createDirs(here *sandbox.Sandbox, cfg *harness.Config) error {
+func (c *command) createDirs(box *sandbox.Sandbox, cfg *harness.Config) error {
 	if cfg.Out != "" {
 		if err := os.MkdirAll(cfg.Out, 0o755); err != nil {
 			return err
 		}
 	}
-	dir, err := here.Temporary(cfg.Out)
+	dir, err := box.MkdirTemp(cfg.Out)
 	if err != nil {
 		return fmt.Errorf("create data directory: %w", err)
 	}
@@ -170,51 +170,51 @@ func (t *test) createDirs(here *sandbox.Sandbox, cfg *harness.Config) error {
 }
 
 // check checks the flags. It returns a harness.Exit if they only request a list.
-func (t *test) check() error {
-	t.Settings.Args = strings.Fields(t.args)
+func (c *command) check() error {
+	c.Settings.Args = strings.Fields(c.args)
 	if err := cmp.Or(
-		harness.RejectFlags(t.flags, t.Settings.Read == harness.ListValue, "with -read=list", harness.FlagsExcept(t.flags, "read")...),
-		harness.RejectFlags(t.flags, t.simulated, "with -simulated", append(t.adapterFlags, "net", "no-disk")...),
-		harness.RejectFlags(t.flags, !t.simulated, "without -simulated", "pauses"),
+		harness.RejectFlags(c.flags, c.Settings.Read == harness.ListValue, "with -read=list", harness.FlagsExcept(c.flags, "read")...),
+		harness.RejectFlags(c.flags, c.simulated, "with -simulated", append(c.adapterFlags, "net", "no-disk")...),
+		harness.RejectFlags(c.flags, !c.simulated, "without -simulated", "pauses"),
 	); err != nil {
 		return err
 	}
 	switch {
-	case t.Nodes < 1 || t.Nodes > nodesMax:
-		return fmt.Errorf("-nodes=%d: want 1 to %d", t.Nodes, nodesMax)
-	case t.Timeout <= 0:
-		return fmt.Errorf("-timeout=%v: want a positive duration", t.Timeout)
-	case !slices.Contains(netKinds, t.net):
-		return fmt.Errorf("-net=%s: want %s", t.net, strings.Join(netKinds, ", "))
+	case c.Nodes < 1 || c.Nodes > nodesMax:
+		return fmt.Errorf("-nodes=%d: want 1 to %d", c.Nodes, nodesMax)
+	case c.Timeout <= 0:
+		return fmt.Errorf("-timeout=%v: want a positive duration", c.Timeout)
+	case !slices.Contains(netKinds, c.net):
+		return fmt.Errorf("-net=%s: want %s", c.net, strings.Join(netKinds, ", "))
 	}
-	if own, ok := t.Adapter.(FlagChecker); ok {
+	if own, ok := c.Adapter.(FlagChecker); ok {
 		if err := own.CheckFlags(); err != nil {
 			return err
 		}
 	}
-	return t.checkRead()
+	return c.checkRead()
 }
 
 // checkRead validates -read against the adapter's read modes.
-func (t *test) checkRead() error {
-	if t.Settings.Read == "" {
+func (c *command) checkRead() error {
+	if c.Settings.Read == "" {
 		return nil
 	}
 	var names []string
-	if r, ok := t.Adapter.(Reads); ok {
+	if r, ok := c.Adapter.(Reads); ok {
 		for _, read := range r.Reads() {
-			if names = append(names, read.Name); t.Settings.Read == "list" {
-				fmt.Fprintf(t.status, "%s: %s\n", read.Name, read.About)
+			if names = append(names, read.Name); c.Settings.Read == "list" {
+				fmt.Fprintf(c.status, "%s: %s\n", read.Name, read.About)
 			}
 		}
 	}
 	switch {
 	case len(names) == 0:
-		return fmt.Errorf("-read=%s: this system has only one read mode", t.Settings.Read)
-	case t.Settings.Read == "list":
+		return fmt.Errorf("-read=%s: this system has only one read mode", c.Settings.Read)
+	case c.Settings.Read == "list":
 		return harness.Exit(harness.ExitOK)
-	case !slices.Contains(names, t.Settings.Read):
-		return fmt.Errorf("-read=%s: want %s", t.Settings.Read, strings.Join(names, ", "))
+	case !slices.Contains(names, c.Settings.Read):
+		return fmt.Errorf("-read=%s: want %s", c.Settings.Read, strings.Join(names, ", "))
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func (n *Node) Stores() (all []*Node) {
 const queryTimeout = 500 * time.Millisecond
 
 // query calls f with the timeout of a status query.
-func query(f func(context.Context) error) error { return within(queryTimeout, f) }
+func query(f func(context.Context) error) error { return withTimeout(queryTimeout, f) }
 
 // queryNode calls an adapter's method for a node, with the timeout of a status query.
 func queryNode[T any](method func(context.Context, *Node) (T, error), n *Node) (T, error) {

@@ -50,7 +50,7 @@ type request struct {
 	Old            workloads.Value
 }
 
-type answer struct {
+type testResponse struct {
 	Value   workloads.Value
 	Swapped bool
 }
@@ -121,7 +121,7 @@ func saveSnapshot(path string) error {
 	return errors.Join(f.Sync(), f.Close(), os.Rename(f.Name(), path))
 }
 
-func apply(data map[string]workloads.Value, r request) (a answer) {
+func apply(data map[string]workloads.Value, r request) (a testResponse) {
 	a.Value = data[r.Key]
 	switch {
 	case r.Do == "put":
@@ -156,7 +156,7 @@ func (adapter) AdminCommands() []string { return []string{"snapshot"} }
 func (adapter) Do(ctx context.Context, n *process.Node, command string) error {
 	c := &client{at: n.Addr(port)}
 	defer c.Close()
-	_, err := c.ask(ctx, request{Do: command})
+	_, err := c.call(ctx, request{Do: command})
 	return err
 }
 
@@ -177,7 +177,7 @@ func (c *client) Close() {
 	}
 }
 
-func (c *client) ask(ctx context.Context, r request) (a answer, err error) {
+func (c *client) call(ctx context.Context, r request) (a testResponse, err error) {
 	if c.conn == nil {
 		if c.conn, err = new(net.Dialer).DialContext(ctx, "tcp", c.at); err != nil {
 			c.conn = nil
@@ -197,22 +197,22 @@ func (c *client) ask(ctx context.Context, r request) (a answer, err error) {
 }
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
-	a, err := c.ask(ctx, request{Do: "get", Key: key})
+	a, err := c.call(ctx, request{Do: "get", Key: key})
 	return a.Value, err
 }
 
 func (c *client) Put(ctx context.Context, key, value string) error {
-	_, err := c.ask(ctx, request{Do: "put", Key: key, Value: value})
+	_, err := c.call(ctx, request{Do: "put", Key: key, Value: value})
 	return err
 }
 
 func (c *client) Delete(ctx context.Context, key string) error {
-	_, err := c.ask(ctx, request{Do: "delete", Key: key})
+	_, err := c.call(ctx, request{Do: "delete", Key: key})
 	return err
 }
 
 func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
-	a, err := c.ask(ctx, request{Do: "cas", Key: key, Old: old, Value: value})
+	a, err := c.call(ctx, request{Do: "cas", Key: key, Old: old, Value: value})
 	return workloads.Swap{Swapped: a.Swapped, Seen: &a.Value}, err
 }
 
@@ -259,8 +259,8 @@ func TestPowerLossDetectsMissingSync(t *testing.T) {
 	}
 }
 
-// evidence runs one fault and returns its evidence from the summary.
-func evidence(t *testing.T, mode, fault, duration string, wantCode int) string {
+// runFaultEvidence runs one fault and returns its evidence from the summary.
+func runFaultEvidence(t *testing.T, mode, fault, duration string, wantCode int) string {
 	t.Helper()
 	faults := filepath.Join(t.TempDir(), "faults")
 	require.NoError(t, os.WriteFile(faults, []byte("+0.100s "+fault), 0o644))
@@ -283,7 +283,7 @@ func TestAimedCrashes(t *testing.T) {
 	} {
 		t.Run(event, func(t *testing.T) {
 			t.Parallel()
-			got := evidence(t, "careful", "for 2.000s crash-on "+event+" store(1)", "3s", harness.ExitOK)
+			got := runFaultEvidence(t, "careful", "for 2.000s crash-on "+event+" store(1)", "3s", harness.ExitOK)
 			require.Regexp(t, `^crashed \d+ times?, last n1 at the `+want+`$`, got)
 		})
 	}
@@ -293,8 +293,8 @@ func TestAimedCrashes(t *testing.T) {
 func TestClockJumpThroughShell(t *testing.T) {
 	t.Parallel()
 	const jump = "clock store(1) jump(60.000s)"
-	require.Contains(t, evidence(t, "exec", jump, "1s", harness.ExitOK), "jumped by")
-	require.Contains(t, evidence(t, "fork", jump, "1s", harness.ExitUnknown), "no server observed the jump")
+	require.Contains(t, runFaultEvidence(t, "exec", jump, "1s", harness.ExitOK), "jumped by")
+	require.Contains(t, runFaultEvidence(t, "fork", jump, "1s", harness.ExitUnknown), "no server observed the jump")
 }
 
 // TestUsageErrors checks the messages for invalid flags.

@@ -16,8 +16,8 @@ type Digests interface {
 	Digest(ctx context.Context, n *Node) (string, error)
 }
 
-// replicasMax is how long the replicas may take to converge.
-const replicasMax = 5 * time.Second
+// convergenceTimeout is how long the replicas may take to converge.
+const convergenceTimeout = 5 * time.Second
 
 // CompareReplicas implements harness.Replicated.
 func (s *System) CompareReplicas(world.Proc) (differ string) {
@@ -25,7 +25,7 @@ func (s *System) CompareReplicas(world.Proc) (differ string) {
 	if !ok {
 		return ""
 	}
-	for end := time.Now().Add(replicasMax); ; time.Sleep(leadersEvery) {
+	for end := time.Now().Add(convergenceTimeout); ; time.Sleep(leaderPollInterval) {
 		var digests, named []string
 		var failed error
 		for _, m := range s.stores() {

@@ -15,20 +15,20 @@ import (
 var logName = regexp.MustCompile(`\.(log|err|out)$|^LOG$`)
 
 const (
-	// ownLogsMax is the number of log files kept per node, and ownLogBytesMax is the number of
+	// serverLogsMax is the number of log files kept per node, and serverLogBytesMax is the number of
 	// trailing bytes kept of each.
-	ownLogsMax     = 16
-	ownLogBytesMax = 4 << 20
+	serverLogsMax     = 16
+	serverLogBytesMax = 4 << 20
 )
 
 // serverLogs returns the last n bytes of each log file in a server's directory, by relative path.
 func serverLogs(dir string, n int64) map[string][]byte {
 	logs := map[string][]byte{}
 	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error { // unreadable files are skipped
-		if err != nil || !e.Type().IsRegular() || !logName.MatchString(e.Name()) || len(logs) == ownLogsMax {
+		if err != nil || !e.Type().IsRegular() || !logName.MatchString(e.Name()) || len(logs) == serverLogsMax {
 			return nil
 		}
-		if text := fileEnd(path, n); len(text) > 0 && bytes.IndexByte(text, 0) < 0 {
+		if text := readTail(path, n); len(text) > 0 && bytes.IndexByte(text, 0) < 0 {
 			logs[strings.TrimPrefix(path, dir+"/")] = text
 		}
 		return nil
@@ -36,8 +36,8 @@ func serverLogs(dir string, n int64) map[string][]byte {
 	return logs
 }
 
-// fileEnd returns up to the last n bytes of a file, ignoring errors.
-func fileEnd(path string, n int64) []byte {
+// readTail returns up to the last n bytes of a file, ignoring errors.
+func readTail(path string, n int64) []byte {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil
@@ -53,7 +53,7 @@ func copyServerLogs(dir, to string) error {
 	if err := os.RemoveAll(to); err != nil {
 		return err
 	}
-	for name, text := range serverLogs(dir, ownLogBytesMax) {
+	for name, text := range serverLogs(dir, serverLogBytesMax) {
 		path := filepath.Join(to, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			return err

@@ -30,7 +30,7 @@ type simulator struct {
 	// program is this program's simulated build, and args are the arguments that precede the flags.
 	program string
 	args    []string
-	here    *sandbox.Sandbox
+	sandbox *sandbox.Sandbox
 	// pauses is simproc.Command.GoroutinePauses for nodes.
 	pauses int
 }
@@ -45,9 +45,9 @@ const (
 // overheadMax is the simulated time that a run may take in addition to its fault phase.
 const overheadMax = 10 * time.Minute
 
-// checkMax is the real time that the harness process may take for one turn. Its last turn checks
+// checkTimeout is the real time that the harness process may take for one turn. Its last turn checks
 // the history.
-const checkMax = 10 * time.Minute
+const checkTimeout = 10 * time.Minute
 
 // Run implements harness.Executor. A process can observe the name of its directory, and the
 // resulting allocations affect its memory layout. For determinism, the same plan therefore always
@@ -58,7 +58,7 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	if err != nil {
 		return nil, err
 	}
-	dir, end, err := s.enter(ctx, plan)
+	dir, end, err := s.createRunDir(ctx, plan)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 		return nil, err
 	}
 	defer world.Close()
-	console, err := s.play(ctx, world, p, dir)
+	console, err := s.simulate(ctx, world, p, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -92,15 +92,15 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	if t.Out == "" || t.FailedOnly && r.Verdict == checker.OK {
 		return r, nil
 	}
-	return r, errors.Join(os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(report, harness.EventsFile)), s.keep(report, t, r))
+	return r, errors.Join(os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(report, harness.EventsFile)), s.moveResults(report, t, r))
 }
 
-// play runs the simulation to completion. If the run has no summary, play returns the reason.
-func (s *simulator) play(ctx context.Context, world *simproc.World, p runPlan, dir string) (console string, err error) {
+// simulate runs the simulation to completion. If the run has no summary, play returns the reason.
+func (s *simulator) simulate(ctx context.Context, world *simproc.World, p runPlan, dir string) (console string, err error) {
 	host := newSimulationHost(world, s)
 	host.seed = p.worldSeed()
 	var out bytes.Buffer
-	if err := host.harnessNode.Start(simproc.Command{Path: s.program, Args: s.args, Dir: dir, Output: &out, TurnMax: checkMax,
+	if err := host.harnessNode.Start(simproc.Command{Path: s.program, Args: s.args, Dir: dir, Output: &out, TurnMax: checkTimeout,
 		Env: []string{simulatedVariable + "=1", "TMPDIR=" + filepath.Join(dir, dataDir)}}); err != nil {
 		return "", err
 	}
@@ -112,16 +112,16 @@ func (s *simulator) play(ctx context.Context, world *simproc.World, p runPlan, d
 		err = fmt.Errorf("simulated run did not finish within %v: %s", world.Now(), &out)
 	}
 	if console, ok := strings.CutSuffix(out.String(), doneLine); !ok {
-		return cmp.Or(strings.TrimSpace(console), "simulated run exited without a result: "+host.harnessNode.Ended()), err
+		return cmp.Or(strings.TrimSpace(console), "simulated run exited without a result: "+host.harnessNode.ExitStatus()), err
 	}
 	return "", err
 }
 
-// enter creates the run's directory and writes the plan to it. The directory is in the user's cache
+// createRunDir creates the run's directory and writes the plan to it. The directory is in the user's cache
 // and never under the output directory, because a process can query its real path. If an identical
 // run is in progress, enter waits for it. Directories of killed runs were removed when the sandbox
 // started.
-func (s *simulator) enter(ctx context.Context, plan []byte) (dir string, end func(), err error) {
+func (s *simulator) createRunDir(ctx context.Context, plan []byte) (dir string, end func(), err error) {
 	runs, err := toolchain.CacheDir("runs")
 	if err != nil {
 		return "", nil, err
@@ -130,22 +130,22 @@ func (s *simulator) enter(ctx context.Context, plan []byte) (dir string, end fun
 	hash.Write(plan)
 	dir = filepath.Join(runs, fmt.Sprintf("%016x", hash.Sum64()))
 	for err = os.Mkdir(dir, 0o755); errors.Is(err, os.ErrExist) && ctx.Err() == nil; err = os.Mkdir(dir, 0o755) {
-		time.Sleep(enterEvery)
+		time.Sleep(runDirPollInterval)
 	}
 	if err != nil {
 		return "", nil, err
 	}
 	end = func() {
 		if os.RemoveAll(dir) == nil { // otherwise the sandbox removes it
-			_ = s.here.Removed(dir) // so that another sandbox can reuse the path
+			_ = s.sandbox.CancelRemoval(dir) // so that another sandbox can reuse the path
 		}
 	}
-	return dir, end, errors.Join(s.here.RemoveAtEnd(dir), os.WriteFile(filepath.Join(dir, planFile), plan, 0o644),
+	return dir, end, errors.Join(s.sandbox.RemoveOnExit(dir), os.WriteFile(filepath.Join(dir, planFile), plan, 0o644),
 		os.Mkdir(filepath.Join(dir, dataDir), 0o755))
 }
 
-// enterEvery is the polling interval while an identical run is in progress.
-const enterEvery = 100 * time.Millisecond
+// runDirPollInterval is the polling interval while an identical run is in progress.
+const runDirPollInterval = 100 * time.Millisecond
 
 // A run's process prints doneLine last if it has written a summary, and usagePrefix before a usage
 // error.
@@ -157,8 +157,8 @@ const (
 	tracePlaceholder  = "ORDEAL-TRACE-HASH"
 )
 
-// keep moves the run's files to the output directory.
-func (s *simulator) keep(dir string, t harness.Config, r *harness.Summary) error {
+// moveResults moves the run's files to the output directory.
+func (s *simulator) moveResults(dir string, t harness.Config, r *harness.Summary) error {
 	page := filepath.Join(dir, harness.ReportFile)
 	text, err := os.ReadFile(page)
 	if err != nil {
@@ -209,7 +209,7 @@ type simulationHost struct {
 
 func newSimulationHost(w *simproc.World, s *simulator) *simulationHost {
 	h := &simulationHost{simulator: s, world: w}
-	for _, n := range New(s.Config).plan("") {
+	for _, n := range New(s.Config).planNodes("") {
 		h.nodes = append(h.nodes, w.AddNode(n.Name))
 	}
 	h.harnessNode = w.AddNode("trial")
@@ -264,7 +264,7 @@ func (h *simulationHost) do(r request, a *response) error {
 			return fmt.Errorf("%w: test it in real time, without -simulated", err)
 		}
 		return n.Start(simproc.Command{Path: r.Path, Args: r.Args, Env: r.Env, Dir: r.Dir, GoroutinePauses: h.pauses,
-			Output: outputOf{h, r.Node}, Ended: func(how string) { h.send(response{Node: r.Node, Ended: how}) }})
+			Output: outputForwarder{h, r.Node}, OnExit: func(how string) { h.send(response{Node: r.Node, Ended: how}) }})
 	case doCutPower:
 		a.Lost = n.CutPower()
 	case doDisk:
@@ -290,13 +290,13 @@ func (h *simulationHost) do(r request, a *response) error {
 	return nil
 }
 
-// outputOf forwards a node's output to the harness process.
-type outputOf struct {
+// outputForwarder forwards a node's output to the harness process.
+type outputForwarder struct {
 	host *simulationHost
 	node int
 }
 
-func (o outputOf) Write(b []byte) (int, error) {
+func (o outputForwarder) Write(b []byte) (int, error) {
 	o.host.send(response{Node: o.node, Output: b})
 	return len(b), nil
 }

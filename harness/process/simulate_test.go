@@ -34,16 +34,16 @@ func TestOldBuildsAreRemoved(t *testing.T) {
 	require.NoDirExists(t, newest)
 }
 
-type versioned struct{ Adapter }
+type versionedAdapter struct{ Adapter }
 
-func (versioned) Newest() string                    { return "v1" }
-func (versioned) Program(string) (GoProgram, error) { return GoProgram{}, nil }
+func (versionedAdapter) Newest() string                    { return "v1" }
+func (versionedAdapter) Program(string) (GoProgram, error) { return GoProgram{}, nil }
 
 // TestBuildIsMarkedAsUsed checks that using a cached build updates its modification time.
 func TestBuildIsMarkedAsUsed(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	c := test{Config: Config{Adapter: versioned{}}}
-	dir, err := c.cache("v1")
+	c := command{Config: Config{Adapter: versionedAdapter{}}}
+	dir, err := c.cacheDir("v1")
 	require.NoError(t, err)
 	program := filepath.Join(dir, "program")
 	require.NoError(t, os.WriteFile(program, nil, 0o755))

@@ -100,15 +100,15 @@ func (s *simulation) receive() {
 			panic(fmt.Sprintf("decode simulation response %q: %v", buf[:n], err))
 		}
 		s.mu.Lock()
-		answered, p := s.waiting[r.ID], s.running[r.Node]
+		waiter, p := s.waiting[r.ID], s.running[r.Node]
 		delete(s.waiting, r.ID)
 		if r.Ended != "" {
 			delete(s.running, r.Node)
 		}
 		s.mu.Unlock()
 		switch {
-		case answered != nil:
-			answered <- r
+		case waiter != nil:
+			waiter <- r
 		case p != nil:
 			_, _ = p.output.Write(r.Output)
 			if r.Ended != "" {
@@ -121,11 +121,11 @@ func (s *simulation) receive() {
 
 // call sends a request and waits for the response, which takes about a simulated millisecond.
 func (s *simulation) call(r request) (response, error) {
-	answer := make(chan response, 1)
+	done := make(chan response, 1)
 	s.mu.Lock()
 	s.last++
 	r.ID = s.last
-	s.waiting[r.ID] = answer
+	s.waiting[r.ID] = done
 	s.mu.Unlock()
 	b, err := json.Marshal(r)
 	if err != nil {
@@ -134,7 +134,7 @@ func (s *simulation) call(r request) (response, error) {
 	if _, err := s.conn.Write(b); err != nil {
 		return response{}, err
 	}
-	a := <-answer
+	a := <-done
 	if a.Unsupported {
 		return a, fmt.Errorf("%s: %w", a.Err, errors.ErrUnsupported)
 	}
@@ -152,19 +152,19 @@ func (s *simulation) reseed() {
 	}
 }
 
-// simulatedComputer is a node of the simulation.
-type simulatedComputer struct {
+// simulatedBackend is a node of the simulation.
+type simulatedBackend struct {
 	*simulation
 	node *Node
-	log  *journal
+	log  *nodeLog
 	// diskFault is the disk's current fault, and lost is the number of writes lost in the last
 	// power cut.
 	diskFault world.DiskFault
 	lost      int
 }
 
-func (s *simulation) computer(n *Node, log *journal) (computer, error) {
-	return &simulatedComputer{simulation: s, node: n, log: log}, nil
+func (s *simulation) newBackend(n *Node, log *nodeLog) (backend, error) {
+	return &simulatedBackend{simulation: s, node: n, log: log}, nil
 }
 
 type simulatedProgram struct {
@@ -174,14 +174,14 @@ type simulatedProgram struct {
 	ended  chan string
 }
 
-func (c *simulatedComputer) start(cmd *exec.Cmd) (program, error) {
+func (b *simulatedBackend) start(cmd *exec.Cmd) (program, error) {
 	r, w := io.Pipe()
-	p := &simulatedProgram{simulation: c.simulation, node: c.node.ID, output: w, ended: make(chan string, 1)}
-	go c.log.read(r)
-	c.mu.Lock()
-	c.running[p.node] = p
-	c.mu.Unlock()
-	_, err := c.call(request{Do: doStart, Node: p.node, Path: cmd.Path, Args: cmd.Args[1:], Env: cmd.Env, Dir: cmd.Dir})
+	p := &simulatedProgram{simulation: b.simulation, node: b.node.ID, output: w, ended: make(chan string, 1)}
+	go b.log.read(r)
+	b.mu.Lock()
+	b.running[p.node] = p
+	b.mu.Unlock()
+	_, err := b.call(request{Do: doStart, Node: p.node, Path: cmd.Path, Args: cmd.Args[1:], Env: cmd.Env, Dir: cmd.Dir})
 	return p, err
 }
 
@@ -194,50 +194,50 @@ func (p *simulatedProgram) signal(s syscall.Signal) {
 
 // cutPower first slows down syncs, as localComputer does, so that a write that is acknowledged
 // without a sync is lost.
-func (c *simulatedComputer) cutPower(p program, acked func() time.Time) {
-	c.lost = 0
+func (b *simulatedBackend) cutPower(p program, acked func() time.Time) {
+	b.lost = 0
 	if p == nil {
 		return
 	}
-	c.setDisk(world.DiskFault{Slow: lastSync})
+	b.setDisk(world.DiskFault{Slow: powerCutSyncDelay})
 	slow := time.Now()
-	for end := slow.Add(lastSyncs); time.Now().Before(end) && !acked().After(slow); time.Sleep(lastSyncPoll) {
+	for end := slow.Add(powerCutTimeout); time.Now().Before(end) && !acked().After(slow); time.Sleep(powerCutPollInterval) {
 	}
-	a, _ := c.call(request{Do: doCutPower, Node: c.node.ID}) // cannot fail
-	c.lost = a.Lost
+	a, _ := b.call(request{Do: doCutPower, Node: b.node.ID}) // cannot fail
+	b.lost = a.Lost
 }
 
-func (c *simulatedComputer) settle() (nemesis.LostWrites, error) {
-	c.setDisk(c.diskFault)
-	return nemesis.LostWrites{Count: uint64(c.lost), Of: "write"}, nil
+func (b *simulatedBackend) settle() (nemesis.LostWrites, error) {
+	b.setDisk(b.diskFault)
+	return nemesis.LostWrites{Count: uint64(b.lost), Unit: "write"}, nil
 }
 
-func (c *simulatedComputer) setDisk(f world.DiskFault) {
-	_, _ = c.call(request{Do: doDisk, Node: c.node.ID, Disk: f}) // cannot fail
+func (b *simulatedBackend) setDisk(f world.DiskFault) {
+	_, _ = b.call(request{Do: doDisk, Node: b.node.ID, Disk: f}) // cannot fail
 }
 
-func (c *simulatedComputer) injectDiskFault(f world.DiskFault) {
-	c.diskFault = f
-	c.setDisk(f)
+func (b *simulatedBackend) injectDiskFault(f world.DiskFault) {
+	b.diskFault = f
+	b.setDisk(f)
 }
 
 // heal returns 1 if the disk had a fault, because the simulation does not count the affected calls.
-func (c *simulatedComputer) heal() (touched uint64) {
-	if c.diskFault != (world.DiskFault{}) {
+func (b *simulatedBackend) heal() (touched uint64) {
+	if b.diskFault != (world.DiskFault{}) {
 		touched = 1
 	}
-	c.injectDiskFault(world.DiskFault{})
+	b.injectDiskFault(world.DiskFault{})
 	return touched
 }
 
-func (c *simulatedComputer) wipe() error { return emptyDir(c.node.Dir) }
+func (b *simulatedBackend) wipe() error { return emptyDir(b.node.Dir) }
 
-func (c *simulatedComputer) setClock(_ program, ahead time.Duration) error {
-	_, err := c.call(request{Do: doClock, Node: c.node.ID, Ahead: ahead})
+func (b *simulatedBackend) setClock(_ program, ahead time.Duration) error {
+	_, err := b.call(request{Do: doClock, Node: b.node.ID, Ahead: ahead})
 	return err
 }
 
-func (*simulatedComputer) close() {}
+func (*simulatedBackend) close() {}
 
 // simulatedNetwork implements network.Network in the simulation.
 type simulatedNetwork struct{ *simulation }
@@ -258,7 +258,7 @@ func (n simulatedNetwork) Set(from, to int, l world.Link) error {
 	return err
 }
 
-func (n simulatedNetwork) Done() world.LinkEffects {
+func (n simulatedNetwork) Effects() world.LinkEffects {
 	a, err := n.call(request{Do: doCount})
 	if err != nil {
 		panic(err) // cannot fail

@@ -34,8 +34,8 @@ type Config struct {
 	simulation *simulation
 	// Timeout bounds each client request.
 	Timeout time.Duration
-	// dry starts no processes. It is used to list the supported faults.
-	dry bool
+	// dryRun starts no processes. It is used to list the supported faults.
+	dryRun bool
 	// Stopped, if not nil, is called after all nodes have exited.
 	Stopped func()
 }
@@ -48,7 +48,7 @@ type System struct {
 	nodes    []*machine
 	workload workloads.Workload
 	links    *links
-	leaders  *leaders
+	leaders  *leaderTracker
 	ready    atomic.Bool
 	// lastAck is the time at which a client last received an acknowledgment of a write, in Unix
 	// nanoseconds.
@@ -56,8 +56,8 @@ type System struct {
 	// powerLost is set once any node has lost power in this run.
 	powerLost atomic.Bool
 	aimed     *aimedCrashes
-	// out is the run's directory, or "".
-	out string
+	// outDir is the run's directory, or "".
+	outDir string
 	// isSetUp is set once the adapter's Setup has succeeded.
 	isSetUp bool
 }
@@ -87,9 +87,9 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	s.net = net
 	s.ready.Store(false)
 	s.powerLost.Store(false)
-	s.aimed, s.out, s.isSetUp = &aimedCrashes{sys: s}, testbed.Out, false
-	for _, n := range s.plan(testbed.Dir) {
-		m, err := s.machine(n, cmp.Or(testbed.Out, testbed.Dir), testbed.Now)
+	s.aimed, s.outDir, s.isSetUp = &aimedCrashes{sys: s}, testbed.Out, false
+	for _, n := range s.planNodes(testbed.Dir) {
+		m, err := s.newMachine(n, cmp.Or(testbed.Out, testbed.Dir), testbed.Now)
 		if err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ func (s *System) Start(testbed *harness.Testbed) error {
 		n.Reach(s.nodes[0].All, testbed)
 	}
 	for _, m := range s.nodes {
-		m.gone = s.cfg.dry
+		m.retired = s.cfg.dryRun
 		if err := m.start(); err != nil {
 			return err
 		}
@@ -110,8 +110,8 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	return nil
 }
 
-// plan assigns names and directories to the nodes.
-func (s *System) plan(dir string) []*Node {
+// planNodes assigns names and directories to the nodes.
+func (s *System) planNodes(dir string) []*Node {
 	var all []*Node
 	add := func(name string, role nemesis.Role) {
 		all = append(all, &Node{ID: len(all) + 1, Name: name, Role: role, Dir: filepath.Join(dir, name),
@@ -131,42 +131,42 @@ func (s *System) plan(dir string) []*Node {
 	return all
 }
 
-func (s *System) machine(n *Node, logs string, now func() world.Time) (*machine, error) {
+func (s *System) newMachine(n *Node, logs string, now func() world.Time) (*machine, error) {
 	if err := os.MkdirAll(n.Dir, 0o755); err != nil {
 		return nil, err
 	}
-	w, err := nodelog.Create(filepath.Join(logs, n.Name+".log"), journalLinesMax)
+	w, err := nodelog.Create(filepath.Join(logs, n.Name+".log"), logLinesMax)
 	if err != nil {
 		return nil, err
 	}
-	log := &journal{Writer: w, node: n.Name, now: now}
+	log := &nodeLog{Writer: w, node: n.Name, now: now}
 	m := &machine{Node: n, adapter: s.cfg.Adapter, log: log}
-	n.up = m.up
-	place := s.localComputer
+	n.up = m.isUp
+	newBackend := s.newLocalBackend
 	if s.cfg.simulation != nil {
-		place = s.cfg.simulation.computer
+		newBackend = s.cfg.simulation.newBackend
 	}
-	m.computer, err = place(n, log)
+	m.backend, err = newBackend(n, log)
 	return m, err
 }
 
 // Ready implements harness.Ready. It returns nil once every node responds.
 func (s *System) Ready(world.Proc) error {
 	for _, m := range s.nodes {
-		if m.died() != "" && !s.ready.Load() {
+		if m.unexpectedExit() != "" && !s.ready.Load() {
 			return harness.Permanent(fmt.Errorf("%s %v", m.Name, m.exits()))
 		}
 	}
 	if a, ok := s.cfg.Adapter.(Setup); ok && !s.isSetUp {
 		first := s.nodes[0]
-		if err := within(commandMax, func(ctx context.Context) error { return a.Setup(ctx, first.Node) }); err != nil {
-			return fmt.Errorf("set up %s: %w%s", first.Name, err, quoted(first.likelyCause()))
+		if err := withTimeout(commandTimeout, func(ctx context.Context) error { return a.Setup(ctx, first.Node) }); err != nil {
+			return fmt.Errorf("set up %s: %w%s", first.Name, err, logSuffix(first.likelyCause()))
 		}
 		s.isSetUp = true
 	}
 	for _, m := range s.nodes {
-		if err := s.serves(m); err != nil {
-			return fmt.Errorf("%s: %w%s", m.Name, err, quoted(m.likelyCause()))
+		if err := s.checkServing(m); err != nil {
+			return fmt.Errorf("%s: %w%s", m.Name, err, logSuffix(m.likelyCause()))
 		}
 	}
 	if !s.ready.Swap(true) {
@@ -178,17 +178,17 @@ func (s *System) Ready(world.Proc) error {
 // readyKey is read to check that a node responds. No workload writes it.
 const readyKey = "ordeal-ready"
 
-// serves returns nil if the node is ready.
-func (s *System) serves(m *machine) error {
-	before := m.ended.Load()
-	err := s.askReady(m)
-	if err == nil && m.up() { // the client may have used another node
-		m.ended.CompareAndSwap(before, nil)
+// checkServing returns nil if the node is ready.
+func (s *System) checkServing(m *machine) error {
+	before := m.lastExits.Load()
+	err := s.probeReady(m)
+	if err == nil && m.isUp() { // the client may have used another node
+		m.lastExits.CompareAndSwap(before, nil)
 	}
 	return err
 }
 
-func (s *System) askReady(m *machine) error {
+func (s *System) probeReady(m *machine) error {
 	if r, ok := s.cfg.Adapter.(Ready); ok {
 		return query(func(ctx context.Context) error { return r.Ready(ctx, m.Node) })
 	}
@@ -251,17 +251,17 @@ func (s *System) Stop() error {
 		s.leaders.stop()
 	}
 	if s.aimed != nil {
-		s.aimed.EndAimedCrashes()
+		s.aimed.EndTargetedCrashes()
 	}
 	for _, m := range s.nodes {
 		errs = append(errs, m.retire())
 	}
 	for _, m := range s.nodes {
-		if s.out != "" && s.cfg.simulation == nil {
-			errs = append(errs, copyServerLogs(m.Dir, filepath.Join(s.out, m.Name+"-logs")))
+		if s.outDir != "" && s.cfg.simulation == nil {
+			errs = append(errs, copyServerLogs(m.Dir, filepath.Join(s.outDir, m.Name+"-logs")))
 		}
 		errs = append(errs, m.log.Close())
-		m.computer.close()
+		m.backend.close()
 	}
 	if s.net != nil {
 		errs = append(errs, s.net.Close())

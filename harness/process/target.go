@@ -33,7 +33,7 @@ func (s *System) node(id world.NodeID) *machine {
 }
 
 // Up implements nemesis.Target. A node whose process has exited is not up.
-func (s *System) Up(id world.NodeID) bool { return id == clientsNode || s.node(id).up() }
+func (s *System) Up(id world.NodeID) bool { return id == clientsNode || s.node(id).isUp() }
 
 // Crash implements nemesis.Target.
 func (s *System) Crash(id world.NodeID) (nemesis.LostWrites, error) {
@@ -67,7 +67,7 @@ func (s *System) Unwrap() []any {
 	} else if s.cfg.Disks {
 		parts = append(parts, s.aimed)
 	}
-	return append(parts, s.commands()...)
+	return append(parts, s.adapterCapabilities()...)
 }
 
 type manyRuns struct{}
@@ -87,7 +87,7 @@ func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs er
 	all.Wait()
 	for _, id := range ids {
 		lost, err := s.sys.node(id).settle()
-		sum.Count, sum.Of = sum.Count+lost.Count, cmp.Or(sum.Of, lost.Of)
+		sum.Count, sum.Unit = sum.Count+lost.Count, cmp.Or(sum.Unit, lost.Unit)
 		errs = errors.Join(errs, err)
 	}
 	return sum, errs
@@ -99,7 +99,7 @@ func (s processes) Kill(id world.NodeID) error { return s.sys.node(id).kill() }
 // Exited implements nemesis.Exits.
 func (s processes) Exited() (ids []world.NodeID) {
 	for _, m := range s.sys.nodes {
-		if m.died() != "" {
+		if m.unexpectedExit() != "" {
 			ids = append(ids, world.NodeID(m.ID))
 		}
 	}
@@ -108,7 +108,7 @@ func (s processes) Exited() (ids []world.NodeID) {
 
 // Serves implements nemesis.Serving.
 func (s processes) Serves(_ world.Proc, id world.NodeID) bool {
-	return s.sys.serves(s.sys.node(id)) == nil
+	return s.sys.checkServing(s.sys.node(id)) == nil
 }
 
 // ElectionMax implements nemesis.Pace.
@@ -134,7 +134,7 @@ func (s processes) Pause(id world.NodeID) error {
 // queued messages is unknown.
 func (s processes) Resume() (waiting uint64) {
 	for _, m := range s.sys.nodes {
-		if m.paused.Store(false); m.up() {
+		if m.paused.Store(false); m.isUp() {
 			m.signal(syscall.SIGCONT)
 			waiting++
 		}
@@ -165,5 +165,5 @@ type clocks struct{ sys *System }
 
 // JumpWallClock implements nemesis.WallClocks.
 func (s clocks) JumpWallClock(id world.NodeID, by time.Duration) error {
-	return s.sys.node(id).jump(by)
+	return s.sys.node(id).jumpClock(by)
 }

@@ -14,9 +14,9 @@ import (
 // headMax is the number of bytes of a page that are searched for its title.
 const headMax = 4 << 10
 
-// readPage describes a history checked by `ordeal check`, based on the report in a directory. ok is
+// readCheckedHistory describes a history checked by `ordeal check`, based on the report in a directory. ok is
 // false for any other directory, including that of a run, which has a summary.
-func readPage(dir fs.FS, name string) (run Run, alone bool) {
+func readCheckedHistory(dir fs.FS, name string) (run Run, ok bool) {
 	if _, err := fs.Stat(dir, path.Join(name, harness.SummaryFile)); err == nil {
 		return Run{}, false
 	}

@@ -63,8 +63,8 @@ func (p *Page) Write(w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	found := slices.DeleteFunc(slices.Clone(all), func(r Run) bool { return !r.passes(p.Query) })
-	failures := groupFailures(slices.DeleteFunc(slices.Clone(found), p.inShard))
+	found := slices.DeleteFunc(slices.Clone(all), func(r Run) bool { return !r.matches(p.Query) })
+	failures := groupFailures(slices.DeleteFunc(slices.Clone(found), p.isInShard))
 	var filters []filter
 	for _, name := range filterNames {
 		filters = append(filters, newFilter(name, all))
@@ -75,8 +75,8 @@ func (p *Page) Write(w io.Writer) error {
 	})
 }
 
-// inShard reports whether a run belongs to a shard, whose state has counted it.
-func (p *Page) inShard(r Run) bool {
+// isInShard reports whether a run belongs to a shard, whose state has counted it.
+func (p *Page) isInShard(r Run) bool {
 	return p.Nightly != nil && slices.ContainsFunc(p.Nightly.Shards, func(s *Shard) bool {
 		return s.Dir == "." || strings.HasPrefix(r.Path, s.Dir+"/")
 	})

@@ -47,7 +47,7 @@ func findRuns(dir fs.FS) (runs []Run, broken []string, err error) {
 		case e.IsDir() && strings.Count(name, "/") >= depthMax:
 			return fs.SkipDir
 		case !e.IsDir() && e.Name() == harness.ReportFile:
-			if run, alone := readPage(dir, path.Dir(name)); alone {
+			if run, ok := readCheckedHistory(dir, path.Dir(name)); ok {
 				runs = append(runs, run)
 			}
 			return nil
@@ -89,8 +89,8 @@ func readRun(dir fs.FS, name string) (Run, error) {
 	return r, nil
 }
 
-// passes reports whether a run matches all filters and the search text of a query.
-func (r Run) passes(q url.Values) bool {
+// matches reports whether a run matches all filters and the search text of a query.
+func (r Run) matches(q url.Values) bool {
 	text := strings.ToLower(strings.Join(append([]string{r.Path, r.Kind, r.DetectedBy}, r.Reasons...), "\n"))
 	if !strings.Contains(text, strings.ToLower(strings.TrimSpace(q.Get("q")))) {
 		return false
@@ -103,8 +103,8 @@ func (r Run) passes(q url.Values) bool {
 	return true
 }
 
-// failures is a group of runs with the same verdict and kind.
-type failures struct {
+// failureGroup is a group of runs with the same verdict and kind.
+type failureGroup struct {
 	// Run is the group's fastest run that has a report.
 	Run
 	Times int
@@ -112,21 +112,21 @@ type failures struct {
 
 // groupFailures groups the runs that are not OK by verdict and kind, ordered by severity and then
 // frequency. Shrunk and replayed runs are not counted.
-func groupFailures(all []Run) (groups []failures) {
+func groupFailures(all []Run) (groups []failureGroup) {
 	for _, r := range all {
-		if r.Verdict == checker.OK || r.Recorded || path.Base(r.Path) == harness.SmallDir || path.Base(r.Path) == harness.ReplayDir {
+		if r.Verdict == checker.OK || r.Recorded || path.Base(r.Path) == harness.ShrunkDir || path.Base(r.Path) == harness.ReplayDir {
 			continue
 		}
-		i := slices.IndexFunc(groups, func(g failures) bool { return g.Verdict == r.Verdict && g.Kind == r.Kind })
+		i := slices.IndexFunc(groups, func(g failureGroup) bool { return g.Verdict == r.Verdict && g.Kind == r.Kind })
 		if i < 0 {
-			groups = append(groups, failures{Run: r, Times: 1})
+			groups = append(groups, failureGroup{Run: r, Times: 1})
 			continue
 		}
 		if groups[i].Times++; r.HasReport && (!groups[i].HasReport || r.WallS < groups[i].WallS) {
 			groups[i].Run = r
 		}
 	}
-	slices.SortStableFunc(groups, func(a, b failures) int {
+	slices.SortStableFunc(groups, func(a, b failureGroup) int {
 		return cmp.Or(checker.CompareWorst(a.Verdict, b.Verdict), cmp.Compare(b.Times, a.Times))
 	})
 	return groups

@@ -117,11 +117,11 @@ type Failure struct {
 	// Fixed is the reason why the failure counts as fixed; "" if it does not.
 	Fixed string `json:"fixed,omitempty"`
 	// Run is the fastest of the runs, and the only one whose directory is kept.
-	Run Kept `json:"run"`
+	Run KeptRun `json:"run"`
 }
 
-// Kept describes a run whose directory is kept.
-type Kept struct {
+// KeptRun describes a run whose directory is kept.
+type KeptRun struct {
 	Workload   string  `json:"workload"`
 	Seed       uint64  `json:"seed"`
 	WallS      float64 `json:"wall_s"`
@@ -153,7 +153,7 @@ func (s *Shard) Compatible(o *Shard) error {
 // ReadShard reads the state of the shard in dir. The error wraps fs.ErrNotExist if there is none.
 func ReadShard(fsys fs.FS, dir string) (*Shard, error) {
 	// The lock is tested first: a shard saves its final status before it releases the lock.
-	alive, file := locked(fsys, path.Join(dir, LockFile)), path.Join(dir, StateFile)
+	alive, file := isLocked(fsys, path.Join(dir, LockFile)), path.Join(dir, StateFile)
 	text, err := fs.ReadFile(fsys, file)
 	if err != nil {
 		return nil, err
@@ -168,7 +168,7 @@ func ReadShard(fsys fs.FS, dir string) (*Shard, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s is corrupt or from another version of Ordeal: %w", file, err)
 	}
-	if s.Status == Running && !alive && !locked(fsys, path.Join(dir, LockFile)) {
+	if s.Status == Running && !alive && !isLocked(fsys, path.Join(dir, LockFile)) {
 		s.Status = Died
 	}
 	return s, nil
@@ -195,8 +195,8 @@ func (s *Shard) check() error {
 	return nil
 }
 
-// locked reports whether a process holds an exclusive lock on a file.
-func locked(fsys fs.FS, name string) bool {
+// isLocked reports whether a process holds an exclusive lock on a file.
+func isLocked(fsys fs.FS, name string) bool {
 	f, err := fsys.Open(name)
 	if err != nil {
 		return false

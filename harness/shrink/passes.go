@@ -36,17 +36,17 @@ const (
 func (s *Shrinker[C, S]) passes() []pass[C] {
 	one := func() int { return 1 }
 	return []pass[C]{
-		{one, s.untilFailed, 1},
-		{one, s.withoutIdle, 1},
-		{one, func(int) []candidate[C] { return s.leaner(s.with(func(*Common) {})) }, 1},
+		{one, s.truncatedAtFailure, 1},
+		{one, s.withoutIneffective, 1},
+		{one, func(int) []candidate[C] { return s.inSmallestSystems(s.with(func(*Common) {})) }, 1},
 		{func() int { return 2 }, s.fewerClients, manySeeds},
-		{func() int { return timeSteps }, s.shorter, 1},
+		{func() int { return timeSteps }, s.shorterRuns, 1},
 	}
 }
 
-// simpler returns passes that mainly make a small run easier to read, so they are applied once. The
+// simplifyingPasses returns passes that mainly make a small run easier to read, so they are applied once. The
 // first restores the original second seed.
-func (s *Shrinker[C, S]) simpler(secondSeed uint64) (all []pass[C]) {
+func (s *Shrinker[C, S]) simplifyingPasses(secondSeed uint64) (all []pass[C]) {
 	one := func() int { return 1 }
 	all = append(all, pass[C]{one, func(int) []candidate[C] {
 		if s.common.SecondSeed == secondSeed {
@@ -55,13 +55,13 @@ func (s *Shrinker[C, S]) simpler(secondSeed uint64) (all []pass[C]) {
 		return []candidate[C]{s.with(func(c *Common) { c.SecondSeed = secondSeed })}
 	}, 1})
 	for _, p := range s.Passes {
-		all = append(all, pass[C]{func() int { return p.Parts(s.best.Config) }, s.special(p), 1})
+		all = append(all, pass[C]{func() int { return p.Parts(s.best.Config) }, s.adaptPass(p), 1})
 	}
 	return append(all, pass[C]{func() int { return 2 }, s.shorterFaults, 1})
 }
 
-// special adapts a system-specific Pass.
-func (s *Shrinker[C, S]) special(p Pass[C]) func(n int) []candidate[C] {
+// adaptPass adapts a system-specific Pass.
+func (s *Shrinker[C, S]) adaptPass(p Pass[C]) func(n int) []candidate[C] {
 	return func(n int) (all []candidate[C]) {
 		for _, smaller := range p.Smaller(s.best.Config, n) {
 			all = append(all, candidate[C]{config: smaller, common: s.common})
@@ -83,18 +83,18 @@ func (s *Shrinker[C, S]) with(change func(*Common)) candidate[C] {
 	return c
 }
 
-// bare returns very short runs without faults, in the original system and in the smallest systems.
+// withoutFaults returns very short runs without faults, in the original system and in the smallest systems.
 // Clients usually perform the fewest operations in the original one.
-func (s *Shrinker[C, S]) bare() []candidate[C] {
-	c := s.with(func(c *Common) { c.Schedule, c.Duration = nil, min(c.Duration, bareTime) })
-	c.lean = true
-	return append([]candidate[C]{c}, s.leaner(c)...)
+func (s *Shrinker[C, S]) withoutFaults() []candidate[C] {
+	c := s.with(func(c *Common) { c.Schedule, c.Duration = nil, min(c.Duration, noFaultsDuration) })
+	c.allowMoreOps = true
+	return append([]candidate[C]{c}, s.inSmallestSystems(c)...)
 }
 
-// leaner returns c in the smallest systems: first with all passes except the first applied, since
+// inSmallestSystems returns c in the smallest systems: first with all passes except the first applied, since
 // the first may matter, and then with all of them applied. It returns nil if there are no
 // system-specific passes.
-func (s *Shrinker[C, S]) leaner(c candidate[C]) (all []candidate[C]) {
+func (s *Shrinker[C, S]) inSmallestSystems(c candidate[C]) (all []candidate[C]) {
 	for first := min(2, len(s.Passes)) - 1; first >= 0; first-- {
 		small, parts := c, 0
 		for _, p := range s.Passes[first:] {
@@ -110,31 +110,31 @@ func (s *Shrinker[C, S]) leaner(c candidate[C]) (all []candidate[C]) {
 	return all
 }
 
-// untilFailed ends the run right after its failure, if that time is known and doing so skips
+// truncatedAtFailure ends the run right after its failure, if that time is known and doing so skips
 // healing or saves more than one time step. The run is identical up to that point, so it still
 // fails.
-func (s *Shrinker[C, S]) untilFailed(int) []candidate[C] {
+func (s *Shrinker[C, S]) truncatedAtFailure(int) []candidate[C] {
 	failed := s.outcome.FailedAfter
 	d := max(DurationMin, failed.Truncate(time.Millisecond)+time.Millisecond)
 	if failed == 0 || s.common.Unhealed && d > s.common.Duration/timeSteps*(timeSteps-1) {
 		return nil
 	}
-	c := s.part(0, min(d, s.common.Duration))
+	c := s.window(0, min(d, s.common.Duration))
 	c.common.Unhealed = true
 	return []candidate[C]{c}
 }
 
-// withoutIdle removes the faults that had no effect.
-func (s *Shrinker[C, S]) withoutIdle(int) []candidate[C] {
-	c := s.with(func(c *Common) { c.Schedule = s.effective(c.Schedule) })
+// withoutIneffective removes the faults that had no effect.
+func (s *Shrinker[C, S]) withoutIneffective(int) []candidate[C] {
+	c := s.with(func(c *Common) { c.Schedule = s.effectiveFaults(c.Schedule) })
 	if len(c.common.Schedule) == len(s.common.Schedule) {
 		return nil
 	}
 	return []candidate[C]{c}
 }
 
-// withoutLate removes the trailing faults that never started. The run is otherwise identical.
-func (s *Shrinker[C, S]) withoutLate() []candidate[C] {
+// withoutUnstarted removes the trailing faults that never started. The run is otherwise identical.
+func (s *Shrinker[C, S]) withoutUnstarted() []candidate[C] {
 	late := 0
 	for _, f := range s.outcome.Faults {
 		if f.AtS >= s.outcome.EndS {
@@ -149,8 +149,8 @@ func (s *Shrinker[C, S]) withoutLate() []candidate[C] {
 	})}
 }
 
-// effective returns the faults that took effect in the best run.
-func (s *Shrinker[C, S]) effective(all nemesis.Schedule) nemesis.Schedule {
+// effectiveFaults returns the faults that took effect in the best run.
+func (s *Shrinker[C, S]) effectiveFaults(all nemesis.Schedule) nemesis.Schedule {
 	left := map[string]int{}
 	for _, f := range s.outcome.Faults {
 		if f.TookEffect {
@@ -163,9 +163,9 @@ func (s *Shrinker[C, S]) effective(all nemesis.Schedule) nemesis.Schedule {
 	})
 }
 
-// shorter returns runs without the end or without the beginning. With the same second seed, a run
+// shorterRuns returns runs without the end or without the beginning. With the same second seed, a run
 // is a prefix of the original, so in that case it is not cut off before its failure.
-func (s *Shrinker[C, S]) shorter(n int) (all []candidate[C]) {
+func (s *Shrinker[C, S]) shorterRuns(n int) (all []candidate[C]) {
 	whole := s.common.Duration
 	d := (whole / timeSteps * time.Duration(timeSteps-n)).Truncate(time.Millisecond)
 	if n == timeSteps {
@@ -175,9 +175,9 @@ func (s *Shrinker[C, S]) shorter(n int) (all []candidate[C]) {
 		return nil
 	}
 	if s.round > 0 || s.outcome.FailedAfter == 0 {
-		all = append(all, s.part(0, d))
+		all = append(all, s.window(0, d))
 	}
-	return append(all, s.part(whole-d, whole))
+	return append(all, s.window(whole-d, whole))
 }
 
 // fewerFaults returns runs with n consecutive faults removed.

@@ -15,37 +15,37 @@ const (
 	sizeStep = 3
 )
 
-// partsMax is the maximum number of candidates of each type and size. Each of the seekRounds rounds
+// partsMax is the maximum number of candidates of each type and size. Each of the searchRounds rounds
 // uses different parts, systems and second seeds.
 const (
-	partsMax   = 12
-	seekRounds = 3
+	partsMax     = 12
+	searchRounds = 3
 )
 
 // packGap is the gap between faults that are packed into a short run.
 const packGap = 60 * time.Millisecond
 
-// seek searches for a short run that fails in the same way and is built from parts of the long one:
+// searchShortRuns searches for a short run that fails in the same way and is built from parts of the long one:
 // single faults, closely packed faults of one family, and time windows. It tries the shortest
 // first. These runs are not prefixes of the original. However, a long run mostly waits for the
 // right few faults to coincide, and a 300 ms run costs little more than its startup. All runs of
 // one size together therefore cost about as much as the original, and a hit is nearly minimal.
-func (s *Shrinker[C, S]) seek(ctx context.Context) error {
+func (s *Shrinker[C, S]) searchShortRuns(ctx context.Context) error {
 	if s.Tries > 0 {
 		return nil
 	}
 	whole := s.common.Duration
 	for d := sizeMin; 2*d <= whole && ctx.Err() == nil; d *= sizeStep {
 		var all []candidate[C]
-		for round := range seekRounds {
-			parts := slices.Concat(s.singles(d, round), s.families(d, round), s.windows(d, round))
+		for round := range searchRounds {
+			parts := slices.Concat(s.singleFaultRuns(d, round), s.familyRuns(d, round), s.windowRuns(d, round))
 			for i, c := range parts {
 				c.common.SecondSeed += uint64(round)
-				c.lean = true
+				c.allowMoreOps = true
 				all = append(all, s.inSystem(c, i+round))
 			}
 		}
-		if found, err := s.first(ctx, all, 1); found != nil || err != nil {
+		if found, err := s.tryCandidates(ctx, all, 1); found != nil || err != nil {
 			return err
 		}
 	}
@@ -55,28 +55,28 @@ func (s *Shrinker[C, S]) seek(ctx context.Context) error {
 // inSystem returns c in one of three systems, chosen round-robin: the smallest, the smallest
 // without the first pass applied, and the original.
 func (s *Shrinker[C, S]) inSystem(c candidate[C], turn int) candidate[C] {
-	systems := append(s.leaner(c), c)
+	systems := append(s.inSmallestSystems(c), c)
 	return systems[turn%len(systems)]
 }
 
-// singles returns runs with a single fault. It takes the last effective fault of each family in
+// singleFaultRuns returns runs with a single fault. It takes the last effective fault of each family in
 // round 0, the one before it in round 1, and so on.
-func (s *Shrinker[C, S]) singles(d time.Duration, round int) (all []candidate[C]) {
+func (s *Shrinker[C, S]) singleFaultRuns(d time.Duration, round int) (all []candidate[C]) {
 	for _, family := range s.byFamily() {
 		if round >= len(family) {
 			continue
 		}
 		e := family[len(family)-1-round]
-		if all = append(all, s.packed(d, e)); len(all) == partsMax {
+		if all = append(all, s.packedRun(d, e)); len(all) == partsMax {
 			break
 		}
 	}
 	return all
 }
 
-// families returns a run for each family with as many of its last faults as fit into d, if that is
+// familyRuns returns a run for each family with as many of its last faults as fit into d, if that is
 // more than one.
-func (s *Shrinker[C, S]) families(d time.Duration, _ int) (all []candidate[C]) {
+func (s *Shrinker[C, S]) familyRuns(d time.Duration, _ int) (all []candidate[C]) {
 	for _, family := range s.byFamily() {
 		from, takes := len(family), packGap
 		for from > 0 && takes+family[from-1].For+packGap <= d {
@@ -84,7 +84,7 @@ func (s *Shrinker[C, S]) families(d time.Duration, _ int) (all []candidate[C]) {
 			takes += family[from].For + packGap
 		}
 		if len(family)-from > 1 && len(all) < partsMax {
-			all = append(all, s.packed(d, family[from:]...))
+			all = append(all, s.packedRun(d, family[from:]...))
 		}
 	}
 	return all
@@ -93,7 +93,7 @@ func (s *Shrinker[C, S]) families(d time.Duration, _ int) (all []candidate[C]) {
 // byFamily groups the effective faults by family, starting with the family that was injected last.
 func (s *Shrinker[C, S]) byFamily() (all []nemesis.Schedule) {
 	at := map[string]int{}
-	for _, e := range slices.Backward(s.effective(s.common.Schedule)) {
+	for _, e := range slices.Backward(s.effectiveFaults(s.common.Schedule)) {
 		name := nemesis.FamilyOf(e.Fault)
 		i, known := at[name]
 		if !known {
@@ -108,8 +108,8 @@ func (s *Shrinker[C, S]) byFamily() (all []nemesis.Schedule) {
 	return all
 }
 
-// packed returns a run of duration d that injects the given faults one after another.
-func (s *Shrinker[C, S]) packed(d time.Duration, faults ...nemesis.Entry) candidate[C] {
+// packedRun returns a run of duration d that injects the given faults one after another.
+func (s *Shrinker[C, S]) packedRun(d time.Duration, faults ...nemesis.Entry) candidate[C] {
 	part, at := slices.Clone(faults), packGap
 	for i := range part {
 		part[i].At = at
@@ -119,28 +119,28 @@ func (s *Shrinker[C, S]) packed(d time.Duration, faults ...nemesis.Entry) candid
 	return s.with(func(c *Common) { c.Schedule, c.Duration = part, d })
 }
 
-// windows returns time windows of duration d, the latest first, because the run ends right after
+// windowRuns returns time windows of duration d, the latest first, because the run ends right after
 // its failure.
-func (s *Shrinker[C, S]) windows(d time.Duration, round int) (all []candidate[C]) {
-	shift := d / seekRounds * time.Duration(round)
+func (s *Shrinker[C, S]) windowRuns(d time.Duration, round int) (all []candidate[C]) {
+	shift := d / searchRounds * time.Duration(round)
 	for to := s.common.Duration - shift; to > 0 && len(all) < partsMax; to -= d {
-		if c := s.part(max(0, to-d), to); len(c.common.Schedule) > 0 {
+		if c := s.window(max(0, to-d), to); len(c.common.Schedule) > 0 {
 			all = append(all, c)
 		}
 	}
 	return all
 }
 
-// part returns the run restricted to the time between from and to.
-func (s *Shrinker[C, S]) part(from, to time.Duration) candidate[C] {
+// window returns the run restricted to the time between from and to.
+func (s *Shrinker[C, S]) window(from, to time.Duration) candidate[C] {
 	return s.with(func(c *Common) {
 		c.Duration = max(DurationMin, to-from)
-		c.Schedule = between(s.common.Schedule, from, to)
+		c.Schedule = sliceSchedule(s.common.Schedule, from, to)
 	})
 }
 
-// between returns the part of a schedule between from and to, with times relative to from.
-func between(all nemesis.Schedule, from, to time.Duration) (part nemesis.Schedule) {
+// sliceSchedule returns the part of a schedule between from and to, with times relative to from.
+func sliceSchedule(all nemesis.Schedule, from, to time.Duration) (part nemesis.Schedule) {
 	for _, e := range all {
 		if e.At >= to || e.At < from && e.At+e.For <= from {
 			continue

@@ -24,11 +24,11 @@ import (
 	"ordeal/world"
 )
 
-// DurationMin is the shortest fault phase that is tried, and bareTime is the duration of a run
+// DurationMin is the shortest fault phase that is tried, and noFaultsDuration is the duration of a run
 // without faults.
 const (
-	DurationMin = 20 * time.Millisecond
-	bareTime    = 100 * time.Millisecond
+	DurationMin      = 20 * time.Millisecond
+	noFaultsDuration = 100 * time.Millisecond
 )
 
 // Common holds the shrinkable settings that all systems share.
@@ -103,9 +103,9 @@ type Progress[C, S any] struct {
 type candidate[C any] struct {
 	config C
 	common Common
-	// lean is set for short runs, which may have more operations than the best run.
-	lean     bool
-	position position
+	// allowMoreOps is set for short runs, which may have more operations than the best run.
+	allowMoreOps bool
+	position     position
 }
 
 // Shrink returns the smallest run found that fails in the same way as from. It returns when no
@@ -113,35 +113,35 @@ type candidate[C any] struct {
 // settings. An error means that a run could not be performed.
 func (s *Shrinker[C, S]) Shrink(ctx context.Context, from Found[C, S], common Common) (Found[C, S], error) {
 	s.best, s.common, s.outcome = from, common, s.Outcome(from.Summary)
-	if err := s.begin(ctx); err != nil {
+	if err := s.tryLargestReductions(ctx); err != nil {
 		return s.best, err
 	}
 	if err := s.reduce(ctx); err != nil {
 		return s.best, err
 	}
 	s.round = 0 // simplification keeps the second seed
-	for _, pass := range s.simpler(common.SecondSeed) {
+	for _, pass := range s.simplifyingPasses(common.SecondSeed) {
 		if err := s.exhaust(ctx, pass); err != nil {
 			return s.best, err
 		}
 	}
-	return s.best, s.tidy(ctx)
+	return s.best, s.removeUnusedFaults(ctx)
 }
 
-// tidy removes the faults that had no effect or never started. It runs even after the deadline,
+// removeUnusedFaults removes the faults that had no effect or never started. It runs even after the deadline,
 // because it takes only two runs and makes the schedule easier to read. In real time, where a run
 // may take minutes, it respects the deadline.
-func (s *Shrinker[C, S]) tidy(ctx context.Context) error {
+func (s *Shrinker[C, S]) removeUnusedFaults(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil
 	}
 	if s.Tries == 0 {
 		ctx = context.WithoutCancel(ctx)
 	}
-	if _, err := s.first(ctx, s.withoutLate(), 1); err != nil {
+	if _, err := s.tryCandidates(ctx, s.withoutUnstarted(), 1); err != nil {
 		return err
 	}
-	_, err := s.first(ctx, s.withoutIdle(0), 1)
+	_, err := s.tryCandidates(ctx, s.withoutIneffective(0), 1)
 	return err
 }
 
@@ -150,12 +150,12 @@ func (s *Shrinker[C, S]) tidy(ctx context.Context) error {
 func (s *Shrinker[C, S]) reduce(ctx context.Context) error {
 	for gained := true; gained && ctx.Err() == nil; s.round++ {
 		before, ops := s.common, s.outcome.Ops
-		steps := []func(context.Context) error{s.smallerAll, s.seek}
+		steps := []func(context.Context) error{s.applyMainPasses, s.searchShortRuns}
 		if !s.common.Unhealed {
 			// Healing dominates the run time, so first search for a part that fails without it.
 			slices.Reverse(steps)
 		}
-		for _, step := range append(steps, s.withFewerFaults) {
+		for _, step := range append(steps, s.removeFaults) {
 			if err := step(ctx); err != nil {
 				return err
 			}
@@ -166,8 +166,8 @@ func (s *Shrinker[C, S]) reduce(ctx context.Context) error {
 	return nil
 }
 
-// smallerAll applies the passes that shrink the run as a whole.
-func (s *Shrinker[C, S]) smallerAll(ctx context.Context) error {
+// applyMainPasses applies the passes that shrink the run as a whole.
+func (s *Shrinker[C, S]) applyMainPasses(ctx context.Context) error {
 	for _, pass := range s.passes() {
 		if err := s.exhaust(ctx, pass); err != nil {
 			return err
@@ -176,19 +176,19 @@ func (s *Shrinker[C, S]) smallerAll(ctx context.Context) error {
 	return nil
 }
 
-// withFewerFaults removes faults. It runs last because there may be many.
-func (s *Shrinker[C, S]) withFewerFaults(ctx context.Context) error {
+// removeFaults removes faults. It runs last because there may be many.
+func (s *Shrinker[C, S]) removeFaults(ctx context.Context) error {
 	faults := func() int { return len(s.common.Schedule) }
 	return s.exhaust(ctx, pass[C]{faults, s.fewerFaults, defaultSeeds})
 }
 
-// begin tries the largest reductions: a minimal run without faults, and truncating the run at its
+// tryLargestReductions tries the largest reductions: a minimal run without faults, and truncating the run at its
 // failure.
-func (s *Shrinker[C, S]) begin(ctx context.Context) error {
-	if found, err := s.first(ctx, s.bare(), manySeeds); err != nil || found != nil {
+func (s *Shrinker[C, S]) tryLargestReductions(ctx context.Context) error {
+	if found, err := s.tryCandidates(ctx, s.withoutFaults(), manySeeds); err != nil || found != nil {
 		return err
 	}
-	if _, err := s.first(ctx, s.untilFailed(0), 1); err != nil {
+	if _, err := s.tryCandidates(ctx, s.truncatedAtFailure(0), 1); err != nil {
 		return err
 	}
 	return s.halve(ctx)
@@ -200,7 +200,7 @@ func (s *Shrinker[C, S]) begin(ctx context.Context) error {
 func (s *Shrinker[C, S]) halve(ctx context.Context) error {
 	for s.Tries == 0 && s.outcome.FailedAfter == 0 && s.common.Duration >= 2*sizeMin {
 		half, whole := (s.common.Duration / 2).Truncate(time.Millisecond), s.common.Duration
-		found, err := s.first(ctx, []candidate[C]{s.part(0, half), s.part(half, whole)}, defaultSeeds)
+		found, err := s.tryCandidates(ctx, []candidate[C]{s.window(0, half), s.window(half, whole)}, defaultSeeds)
 		if err != nil || found == nil {
 			return err
 		}
@@ -224,7 +224,7 @@ func (s *Shrinker[C, S]) exhaust(ctx context.Context, p pass[C]) error {
 				}
 			}
 		}
-		found, err := s.first(ctx, all, min(max(int(seedsTime/s.common.Duration), 1), p.seeds))
+		found, err := s.tryCandidates(ctx, all, min(max(int(seedsTime/s.common.Duration), 1), p.seeds))
 		if err != nil || found == nil {
 			return err
 		}
@@ -233,9 +233,9 @@ func (s *Shrinker[C, S]) exhaust(ctx context.Context, p pass[C]) error {
 	return nil
 }
 
-// first tries each candidate with the given number of second seeds. It adopts and returns the first
+// tryCandidates tries each candidate with the given number of second seeds. It adopts and returns the first
 // that fails in the same way, or returns nil.
-func (s *Shrinker[C, S]) first(ctx context.Context, all []candidate[C], seeds int) (*candidate[C], error) {
+func (s *Shrinker[C, S]) tryCandidates(ctx context.Context, all []candidate[C], seeds int) (*candidate[C], error) {
 	if len(all) == 0 {
 		return nil, nil
 	}
@@ -255,7 +255,7 @@ func (s *Shrinker[C, S]) first(ctx context.Context, all []candidate[C], seeds in
 		s.runs++
 		s.reportProgress()
 		o := s.Outcome(sum)
-		return o.Failed && o.Kind == s.outcome.Kind && (all[0].lean || s.smaller(o))
+		return o.Failed && o.Kind == s.outcome.Kind && (all[0].allowMoreOps || s.isSmaller(o))
 	})
 	if err != nil || summary == nil {
 		return nil, err
@@ -266,8 +266,8 @@ func (s *Shrinker[C, S]) first(ctx context.Context, all []candidate[C], seeds in
 	return &c, nil
 }
 
-// smaller reports whether a run has fewer faults than the best one, or at most 10% more operations.
-func (s *Shrinker[C, S]) smaller(o Outcome) bool {
+// isSmaller reports whether a run has fewer faults than the best one, or at most 10% more operations.
+func (s *Shrinker[C, S]) isSmaller(o Outcome) bool {
 	return len(o.Faults) < len(s.outcome.Faults) || o.Ops*10 <= s.outcome.Ops*11
 }
 

@@ -26,18 +26,18 @@ func (c config) has(fault string) bool {
 	return slices.ContainsFunc(c.Schedule, func(e nemesis.Entry) bool { return nemesis.Text(e.Fault) == fault })
 }
 
-// opsOf returns an operation count of one per client and millisecond.
-func opsOf(c shrink.Common) int { return int(c.Duration.Milliseconds()) * c.Clients }
+// opCount returns an operation count of one per client and millisecond.
+func opCount(c shrink.Common) int { return int(c.Duration.Milliseconds()) * c.Clients }
 
-// searchFor returns a shrinker with fake runs, which fail if fails returns true.
-func searchFor(fails func(config) bool) *shrink.Shrinker[config, shrink.Outcome] {
+// newFakeShrinker returns a shrinker with fake runs, which fail if fails returns true.
+func newFakeShrinker(fails func(config) bool) *shrink.Shrinker[config, shrink.Outcome] {
 	return &shrink.Shrinker[config, shrink.Outcome]{
 		Run: func(ctx context.Context, configs []config, fits func(*shrink.Outcome) bool) (int, *shrink.Outcome, error) {
 			for i, c := range configs {
 				if ctx.Err() != nil {
 					break
 				}
-				o := shrink.Outcome{Failed: fails(c), Kind: "stale read", Ops: opsOf(c.Common)}
+				o := shrink.Outcome{Failed: fails(c), Kind: "stale read", Ops: opCount(c.Common)}
 				if fits(&o) {
 					return i, &o, nil
 				}
@@ -56,12 +56,12 @@ func searchFor(fails func(config) bool) *shrink.Shrinker[config, shrink.Outcome]
 	}
 }
 
-func shrunk(t *testing.T, s *shrink.Shrinker[config, shrink.Outcome], schedule string, d time.Duration) config {
+func mustShrink(t *testing.T, s *shrink.Shrinker[config, shrink.Outcome], schedule string, d time.Duration) config {
 	t.Helper()
 	faults, err := nemesis.ParseSchedule(schedule)
 	require.NoError(t, err)
 	all := shrink.Common{Duration: d, Clients: 5, Schedule: faults}
-	first := shrink.Outcome{Failed: true, Kind: "stale read", Ops: opsOf(all)}
+	first := shrink.Outcome{Failed: true, Kind: "stale read", Ops: opCount(all)}
 	best, err := s.Shrink(t.Context(), shrink.Found[config, shrink.Outcome]{Config: config{all, 16}, Summary: &first}, all)
 	require.NoError(t, err)
 	return best.Config
@@ -72,11 +72,11 @@ func shrunk(t *testing.T, s *shrink.Shrinker[config, shrink.Outcome], schedule s
 func TestShrinkKeepsRequiredParts(t *testing.T) {
 	t.Parallel()
 	var shards []int
-	s := searchFor(func(c config) bool { return c.has("partition isolate(store(1))") && c.Clients >= 2 && c.shards >= 3 })
+	s := newFakeShrinker(func(c config) bool { return c.has("partition isolate(store(1))") && c.Clients >= 2 && c.shards >= 3 })
 	s.OnProgress = func(p shrink.Progress[config, shrink.Outcome]) {
 		shards = append(shards, p.Best.Config.shards)
 	}
-	got := shrunk(t, s, `
+	got := mustShrink(t, s, `
 		+0.500s for 1.000s kill all
 		+2.000s for 1.000s partition isolate(store(1))
 		+4.000s for 1.000s kill store(2)`, 6*time.Second)
@@ -93,8 +93,8 @@ func TestShrinkKeepsRequiredParts(t *testing.T) {
 // them.
 func TestShrinkTriesSecondSeeds(t *testing.T) {
 	t.Parallel()
-	s := searchFor(func(c config) bool { return c.SecondSeed == 2 })
-	got := shrunk(t, s, "+0.500s for 1.000s kill all\n", 6*time.Second)
+	s := newFakeShrinker(func(c config) bool { return c.SecondSeed == 2 })
+	got := mustShrink(t, s, "+0.500s for 1.000s kill all\n", 6*time.Second)
 	require.Equal(t, uint64(2), got.SecondSeed)
 	require.Empty(t, got.Schedule)
 }
@@ -103,19 +103,19 @@ func TestShrinkTriesSecondSeeds(t *testing.T) {
 // long fault.
 func TestShrinkEndsWithALongFault(t *testing.T) {
 	t.Parallel()
-	made := 0
-	s := searchFor(func(c config) bool {
-		made++
+	runs := 0
+	s := newFakeShrinker(func(c config) bool {
+		runs++
 		return c.has("partition isolate(store(1))") && c.Duration >= 25*time.Second
 	})
 	run := s.Run
 	s.Run = func(ctx context.Context, configs []config, fits func(*shrink.Outcome) bool) (int, *shrink.Outcome, error) {
-		if made > 1000 {
+		if runs > 1000 {
 			return 0, nil, errors.New("the search does not terminate")
 		}
 		return run(ctx, configs, fits)
 	}
-	got := shrunk(t, s, "+0.500s for 28.000s partition isolate(store(1))\n+29.000s for 0.100s kill store(2)\n", 30*time.Second)
+	got := mustShrink(t, s, "+0.500s for 28.000s partition isolate(store(1))\n+29.000s for 0.100s kill store(2)\n", 30*time.Second)
 	require.Len(t, got.Schedule, 1)
 	require.Less(t, got.Duration, 29*time.Second)
 }
@@ -132,28 +132,28 @@ func TestShrinkFindsTheCulprit(t *testing.T) {
 		}
 		fmt.Fprintf(&all, "+%d.%03ds for 0.900s %s\n", i/8, i%8*125, fault)
 	}
-	made, ops := 0, 0
-	s := searchFor(func(c config) bool {
-		made, ops = made+1, ops+opsOf(c.Common)
+	runs, ops := 0, 0
+	s := newFakeShrinker(func(c config) bool {
+		runs, ops = runs+1, ops+opCount(c.Common)
 		return c.has("partition isolate(store(1))")
 	})
-	got := shrunk(t, s, all.String(), 10*time.Second)
+	got := mustShrink(t, s, all.String(), 10*time.Second)
 	require.Len(t, got.Schedule, 1)
 	require.Equal(t, 1, got.Clients)
 	require.LessOrEqual(t, got.Duration, 100*time.Millisecond)
-	require.Less(t, made, 150)
+	require.Less(t, runs, 150)
 	require.Less(t, ops, 3*5*10_000, "the search costs less than three original runs")
 }
 
 // TestShrinkEndsWithoutOperations checks that the search terminates if the run has no operations.
 func TestShrinkEndsWithoutOperations(t *testing.T) {
 	t.Parallel()
-	made := 0
-	s := searchFor(func(config) bool { made++; return true })
+	runs := 0
+	s := newFakeShrinker(func(config) bool { runs++; return true })
 	s.Outcome = func(o *shrink.Outcome) shrink.Outcome { o.Ops = 0; return *o }
-	got := shrunk(t, s, "+0.500s for 1.000s kill all\n", 6*time.Second)
+	got := mustShrink(t, s, "+0.500s for 1.000s kill all\n", 6*time.Second)
 	require.Empty(t, got.Schedule)
-	require.Less(t, made, 50)
+	require.Less(t, runs, 50)
 }
 
 // TestShrinkRemovesIneffectiveFaults checks that ineffective faults are removed even if the
@@ -161,11 +161,11 @@ func TestShrinkEndsWithoutOperations(t *testing.T) {
 func TestShrinkRemovesIneffectiveFaults(t *testing.T) {
 	t.Parallel()
 	const struck, idle = "partition isolate(store(1))", "kill all"
-	s := searchFor(func(c config) bool { return c.has(struck) })
+	s := newFakeShrinker(func(c config) bool { return c.has(struck) })
 	schedule, err := nemesis.ParseSchedule("+0.100s for 0.100s " + struck + "\n+0.200s for 0.100s " + idle)
 	require.NoError(t, err)
 	all := shrink.Common{Duration: time.Second, Clients: 5, Schedule: schedule}
-	first := shrink.Outcome{Failed: true, Kind: "stale read", Ops: opsOf(all), EndS: 1,
+	first := shrink.Outcome{Failed: true, Kind: "stale read", Ops: opCount(all), EndS: 1,
 		Faults: []world.FaultRecord{{Fault: struck, TookEffect: true}, {Fault: idle}}}
 	ctx, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()

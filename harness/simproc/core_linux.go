@@ -32,16 +32,16 @@ func lockCore(dir string) (c core) {
 		if !allowed.IsSet(i) {
 			continue
 		}
-		folder, err := os.Open(filepath.Join(dir, "cpu"+strconv.Itoa(i)))
+		f, err := os.Open(filepath.Join(dir, "cpu"+strconv.Itoa(i)))
 		if err != nil {
 			return c
 		}
-		if unix.Flock(int(folder.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
-			c.lock = folder
+		if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
+			c.lock = f
 			c.Set(i)
 			return c
 		}
-		_ = folder.Close() // nothing was written
+		_ = f.Close() // nothing was written
 	}
 	return c
 }

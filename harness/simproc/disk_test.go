@@ -22,8 +22,8 @@ import (
 // Each case runs with seedsMin seeds, and with up to seedsMax until all its outcomes have occurred.
 var seedsMin, seedsMax = testutil.Size[uint64](8, 40), uint64(200)
 
-// hangMax is a generous bound on the time until the program starts to spin.
-const hangMax = 5 * time.Second
+// hangTimeout is a generous bound on the time until the program starts to spin.
+const hangTimeout = 5 * time.Second
 
 // TestPowerLoss checks that the files left after a power loss are exactly the outcomes that ext4
 // allows. Any difference would cause false positives or false negatives.
@@ -33,11 +33,11 @@ func TestPowerLoss(t *testing.T) {
 	require.NoError(t, toolchain.Build(t.Context(), toolchain.Options{Package: "./testdata/files", Out: program}))
 	t.Run("stopped", func(t *testing.T) {
 		t.Parallel()
-		stoppedLoss(t, program)
+		checkPausedPowerLoss(t, program)
 	})
 	t.Run("hung", func(t *testing.T) {
 		t.Parallel()
-		ended, printed := hang(t, program)
+		ended, printed := runHungProcess(t, program)
 		require.Contains(t, ended, "hung without ending its turn")
 		require.Contains(t, printed, "main.main()")
 	})
@@ -47,12 +47,12 @@ func TestPowerLoss(t *testing.T) {
 		if err := fixAddresses(); err != nil {
 			t.Skip("cannot disable address randomization: ", err)
 		}
-		require.Equal(t, mappedAt(t, program), mappedAt(t, program))
+		require.Equal(t, mappedAddress(t, program), mappedAddress(t, program))
 	})
-	for way, why := range map[string]string{"panic": "for a reason", "fatal": "fatal error: sync: unlock of unlocked mutex"} {
-		t.Run("output of "+way, func(t *testing.T) {
+	for mode, why := range map[string]string{"panic": "for a reason", "fatal": "fatal error: sync: unlock of unlocked mutex"} {
+		t.Run("output of "+mode, func(t *testing.T) {
 			t.Parallel()
-			lastOutput(t, program, way, why)
+			checkCrashOutput(t, program, mode, why)
 		})
 	}
 	// The shared cases, and those that depend on the simulated runtime.
@@ -65,15 +65,15 @@ func TestPowerLoss(t *testing.T) {
 			t.Parallel()
 			seen := map[string]bool{}
 			for seed := uint64(0); seed < seedsMin || seed < seedsMax && len(seen) < len(c.Outcomes); seed++ {
-				seen[powerLoss(t, program, seed, c)] = true
+				seen[runPowerLossCase(t, program, seed, c)] = true
 			}
 			require.Equal(t, slices.Sorted(slices.Values(c.Outcomes)), slices.Sorted(maps.Keys(seen)))
 		})
 	}
 }
 
-// powerLoss runs a case and returns its outcome.
-func powerLoss(t *testing.T, program string, seed uint64, c *disktest.Case) string {
+// runPowerLossCase runs a case and returns its outcome.
+func runPowerLossCase(t *testing.T, program string, seed uint64, c *disktest.Case) string {
 	t.Helper()
 	w, err := New(Config{Seed: seed, Dir: t.TempDir()})
 	require.NoError(t, err)
@@ -89,27 +89,27 @@ func powerLoss(t *testing.T, program string, seed uint64, c *disktest.Case) stri
 			n.Kill()
 		}
 	}
-	require.True(t, n.Up(), n.Ended())
+	require.True(t, n.Up(), n.ExitStatus())
 	n.CutPower()
 	left, err := disktest.Describe(n.Dir())
 	require.NoError(t, err)
 	return left
 }
 
-// hang runs a process that never ends its turn, and returns its exit status and output.
-func hang(t *testing.T, program string) (ended, printed string) {
+// runHungProcess runs a process that never ends its turn, and returns its exit status and output.
+func runHungProcess(t *testing.T, program string) (ended, printed string) {
 	t.Helper()
-	w, err := New(Config{Dir: t.TempDir(), TurnMax: hangMax})
+	w, err := New(Config{Dir: t.TempDir(), TurnMax: hangTimeout})
 	require.NoError(t, err)
 	defer w.Close()
 	n := w.AddNode("server")
 	var out bytes.Buffer
 	require.NoError(t, n.Start(Command{Path: program, Args: []string{"spin"}, Output: &out}))
-	return n.Ended(), out.String()
+	return n.ExitStatus(), out.String()
 }
 
-// stoppedLoss checks that a paused process makes no progress when its power is cut.
-func stoppedLoss(t *testing.T, program string) {
+// checkPausedPowerLoss checks that a paused process makes no progress when its power is cut.
+func checkPausedPowerLoss(t *testing.T, program string) {
 	t.Helper()
 	w, err := New(Config{Dir: t.TempDir()})
 	require.NoError(t, err)
@@ -130,18 +130,18 @@ func stoppedLoss(t *testing.T, program string) {
 	require.LessOrEqual(t, size(), before)
 }
 
-// lastOutput checks the output of a crashing process. Printing takes real time, so all output must
+// checkCrashOutput checks the output of a crashing process. Printing takes real time, so all output must
 // be delivered at once after the process exits.
-func lastOutput(t *testing.T, program, way, why string) {
+func checkCrashOutput(t *testing.T, program, mode, why string) {
 	t.Helper()
 	w, err := New(Config{Dir: t.TempDir()})
 	require.NoError(t, err)
 	defer w.Close()
 	n := w.AddNode("server")
 	out := &timedOutput{world: w, times: map[time.Duration]bool{}}
-	require.NoError(t, n.Start(Command{Path: program, Args: []string{way}, Output: out}))
+	require.NoError(t, n.Start(Command{Path: program, Args: []string{mode}, Output: out}))
 	require.NoError(t, w.Run(time.Second))
-	require.Equal(t, "exit status 2", n.Ended())
+	require.Equal(t, "exit status 2", n.ExitStatus())
 	require.Contains(t, out.String(), "it ends")
 	require.Contains(t, out.String(), why)
 	require.Contains(t, out.String(), "main.main()")
@@ -160,8 +160,8 @@ func (o *timedOutput) Write(b []byte) (int, error) {
 	return o.Buffer.Write(b)
 }
 
-// mappedAt returns the address at which a process maps a file.
-func mappedAt(t *testing.T, program string) string {
+// mappedAddress returns the address at which a process maps a file.
+func mappedAddress(t *testing.T, program string) string {
 	t.Helper()
 	w, err := New(Config{Dir: t.TempDir()})
 	require.NoError(t, err)

@@ -37,5 +37,5 @@ func Example() {
 	check(server.Start(simproc.Command{Path: program}))
 	_, err = world.RunWhile(client.Up, time.Minute)
 	check(err)
-	fmt.Println(client.Ended(), world.TraceHash()) // equal for equal seeds
+	fmt.Println(client.ExitStatus(), world.TraceHash()) // equal for equal seeds
 }

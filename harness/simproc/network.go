@@ -7,8 +7,8 @@ import (
 	"ordeal/world"
 )
 
-// resendMax is the maximum delay of a TCP retransmission after a link heals.
-const resendMax = int64(200 * time.Millisecond)
+// retransmitDelayMax is the maximum delay of a TCP retransmission after a link heals.
+const retransmitDelayMax = int64(200 * time.Millisecond)
 
 type path struct{ from, to *Node }
 
@@ -41,9 +41,9 @@ func (w *World) SetLink(from, to *Node, how world.Link) {
 	l.Link = how
 	if held := l.held; !how.Cut && len(held) > 0 {
 		l.held = nil
-		again := w.now + w.rng.Int64N(resendMax)
+		again := w.now + w.rng.Int64N(retransmitDelayMax)
 		for _, p := range held {
-			w.carry(l, p, again)
+			w.scheduleArrival(l, p, again)
 		}
 	}
 }
@@ -53,31 +53,31 @@ func (w *World) PacketCounts() world.LinkEffects { return w.counts }
 
 // send routes a packet from a process.
 func (w *World) send(from *Node, b []byte) {
-	ip := [4]byte(b[atIP:])
-	at := int64(binary.LittleEndian.Uint64(b[atTime:]))
-	if b[atKind] == kindLost {
+	ip := [4]byte(b[offsetIP:])
+	at := int64(binary.LittleEndian.Uint64(b[offsetTime:]))
+	if b[offsetKind] == kindLost {
 		from.lost = int(binary.LittleEndian.Uint64(b[headerSize:]))
 		return
 	}
 	w.sent++
-	p := packet{no: w.sent, from: from, to: from, b: b}
+	p := packet{seq: w.sent, from: from, to: from, b: b}
 	if ip == hostIP {
 		p.at, p.to = at+latencyMin, nil
-		w.queue.Push(p.at, p.no, p)
+		w.queue.Push(p.at, p.seq, p)
 		return
 	}
 	if ip[0] != 127 && ip != from.ip {
 		if p.to = w.byIP[ip]; p.to == nil {
 			return // unknown destination
 		}
-		copy(b[atIP:], from.ip[:])
+		copy(b[offsetIP:], from.ip[:])
 	}
-	w.carry(w.link(from, p.to), p, at)
+	w.scheduleArrival(w.link(from, p.to), p, at)
 }
 
-// carry schedules the arrival of a packet that is sent at the given time, applying the link's
+// scheduleArrival schedules the arrival of a packet that is sent at the given time, applying the link's
 // faults.
-func (w *World) carry(l *link, p packet, at int64) {
+func (w *World) scheduleArrival(l *link, p packet, at int64) {
 	stream := p.kind() != kindDatagram
 	switch {
 	case l.Cut:
@@ -89,7 +89,7 @@ func (w *World) carry(l *link, p packet, at int64) {
 		if w.counts.Lost++; !stream {
 			return
 		}
-		at += resendMax
+		at += retransmitDelayMax
 	}
 	if l.Reorder > 0 && w.rng.Uint64N(100) < l.Reorder {
 		w.counts.Reordered++
@@ -112,9 +112,9 @@ func (w *World) carry(l *link, p packet, at int64) {
 		again := p
 		again.at += w.rng.Int64N(jitterMax)
 		again.b = append([]byte(nil), p.b...)
-		w.queue.Push(again.at, again.no, again)
+		w.queue.Push(again.at, again.seq, again)
 	}
-	w.queue.Push(p.at, p.no, p)
+	w.queue.Push(p.at, p.seq, p)
 }
 
 // deliver queues an arriving packet for the receiver's next turn.
@@ -124,16 +124,16 @@ func (w *World) deliver(p packet) {
 	case to == nil:
 		w.serveHost(p)
 	case to.run != nil:
-		binary.LittleEndian.PutUint64(p.b[atTime:], uint64(p.at))
+		binary.LittleEndian.PutUint64(p.b[offsetTime:], uint64(p.at))
 		to.inbox = append(to.inbox, p.b)
-	case to.off:
+	case to.poweredOff:
 		if p.kind() == kindConnect { // the dialer retries until the node has power
-			to.calls = append(to.calls, p)
+			to.pendingConnects = append(to.pendingConnects, p)
 		}
 	case p.from.run != nil && p.kind() != kindReset && p.kind() != kindGone && p.kind() != kindDatagram:
 		refusal := newPacket(kindReset, w.now, p.from.ip)
-		refusal[atSide] = p.b[atSide] ^ 1
-		copy(refusal[atConn:], p.b[atConn:atIP])
+		refusal[offsetSide] = p.b[offsetSide] ^ 1
+		copy(refusal[offsetConn:], p.b[offsetConn:offsetIP])
 		w.send(to, refusal)
 	}
 }
@@ -141,7 +141,7 @@ func (w *World) deliver(p packet) {
 // serveHost handles a request that a process sent to the host.
 func (w *World) serveHost(p packet) {
 	if w.serve != nil && p.kind() == kindDatagram && p.from.run != nil {
-		w.serve(p.from, int(binary.LittleEndian.Uint16(p.b[atFrom:])), p.b[headerSize:])
+		w.serve(p.from, int(binary.LittleEndian.Uint16(p.b[offsetSourcePort:])), p.b[headerSize:])
 	}
 }
 
@@ -151,7 +151,7 @@ func (n *Node) Send(port int, data []byte) {
 		return
 	}
 	b := newPacket(kindDatagram, n.w.now, hostIP, data...)
-	binary.LittleEndian.PutUint16(b[atPort:], uint16(port))
-	binary.LittleEndian.PutUint16(b[atFrom:], hostPort)
+	binary.LittleEndian.PutUint16(b[offsetPort:], uint16(port))
+	binary.LittleEndian.PutUint16(b[offsetSourcePort:], hostPort)
 	n.inbox = append(n.inbox, b)
 }

@@ -27,21 +27,21 @@ type Node struct {
 	// run is nil while no process runs.
 	run          *process
 	incarnations int
-	ended        string
+	exitStatus   string
 	// timer is the time of the process's next timer.
 	timer int64
 	inbox [][]byte
 	// paused is set while the process is not scheduled, and poweredOff while the machine has no
 	// power. pendingConnects holds the connection attempts that wait for power to return.
-	paused, off bool
-	disk        world.DiskFault
-	ahead       time.Duration
+	paused, poweredOff bool
+	disk               world.DiskFault
+	clockOffset        time.Duration
 	// lost is the number of writes lost in the last power cut.
-	lost    int
-	calls   []packet
-	command Command
-	printed int64
-	out     *os.File
+	lost            int
+	pendingConnects []packet
+	command         Command
+	outputOffset    int64
+	out             *os.File
 }
 
 // Command specifies the process that a node runs.
@@ -55,8 +55,8 @@ type Command struct {
 	Dir string
 	// Output, if not nil, receives the process's output after each turn.
 	Output io.Writer
-	// Ended, if not nil, is called with the exit status when the process exits.
-	Ended func(how string)
+	// OnExit, if not nil, is called with the exit status when the process exits.
+	OnExit func(how string)
 	// TurnMax, if not 0, overrides Config.TurnMax.
 	TurnMax time.Duration
 	// GoroutinePauses, if not 0, delays a goroutine for up to 2 ms at one in this many allocations,
@@ -105,8 +105,8 @@ func (n *Node) Addr(port int) string { return net.JoinHostPort(n.IP(), strconv.I
 // Up reports whether a process is running on the node.
 func (n *Node) Up() bool { return n.run != nil }
 
-// Ended returns the exit status of the latest process, or "" while it is running.
-func (n *Node) Ended() string { return n.ended }
+// ExitStatus returns the exit status of the latest process, or "" while it is running.
+func (n *Node) ExitStatus() string { return n.exitStatus }
 
 // memoryMax is the heap size, in MiB, that triggers garbage collection before the end of a
 // simulated second.
@@ -135,23 +135,23 @@ func (n *Node) Start(c Command) error {
 	c.Env = append(append([]string{"TZ=UTC", "HOME=/", "PATH=/usr/bin:/bin"}, c.Env...),
 		"GOMAXPROCS=1", "GOGC=off", fmt.Sprintf("GOMEMLIMIT=%dMiB", memoryMax), "PWD="+c.Dir,
 		fmt.Sprint("SIM=", w.rng.Uint32(), " ", w.now, " ", c.GoroutinePauses), "SIM_IP="+n.IP(), fmt.Sprint("SIM_LIFE=", n.incarnations),
-		fmt.Sprint("SIM_AHEAD=", int64(n.ahead)), fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", n.diskFlags()), "SIM_KEPT="+n.dir+".kept",
-		"SIM_HOSTS="+w.hosts())
+		fmt.Sprint("SIM_AHEAD=", int64(n.clockOffset)), fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", n.diskFlags()), "SIM_KEPT="+n.dir+".kept",
+		"SIM_HOSTS="+w.hostsPath())
 	run, err := startProcess(c, n.out, &w.core)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
-	n.run, n.command, n.ended, n.paused, n.inbox = run, c, "", false, nil
+	n.run, n.command, n.exitStatus, n.paused, n.inbox = run, c, "", false, nil
 	w.logEvent("%s starts", n.name)
-	if n.off {
-		n.off = false
+	if n.poweredOff {
+		n.poweredOff = false
 		n.resetConnections()
 	}
-	for _, p := range n.calls {
-		w.carry(w.link(p.from, n), p, w.now+w.rng.Int64N(int64(time.Second)))
+	for _, p := range n.pendingConnects {
+		w.scheduleArrival(w.link(p.from, n), p, w.now+w.rng.Int64N(int64(time.Second)))
 	}
-	n.calls = nil
-	n.takeReport()
+	n.pendingConnects = nil
+	n.finishTurn()
 	return nil
 }
 
@@ -160,7 +160,7 @@ func (n *Node) prepareFiles() error {
 	for _, o := range n.w.nodes {
 		hosts = fmt.Appendln(hosts, o.IP(), o.name)
 	}
-	err := errors.Join(os.MkdirAll(n.dir, 0o755), os.WriteFile(n.w.hosts(), hosts, 0o600))
+	err := errors.Join(os.MkdirAll(n.dir, 0o755), os.WriteFile(n.w.hostsPath(), hosts, 0o600))
 	if err != nil || n.out != nil {
 		return err
 	}
@@ -184,30 +184,30 @@ func (n *Node) stop(why string) {
 		return
 	}
 	how := p.end()
-	n.passOutput()
-	if n.ended = how; why != "" {
-		n.ended = why
+	n.forwardOutput()
+	if n.exitStatus = how; why != "" {
+		n.exitStatus = why
 	}
-	n.w.logEvent("%s exited: %s", n.name, n.ended)
-	if how == refusedStatus {
-		n.w.failed = cmp.Or(n.w.failed, n.refusal())
+	n.w.logEvent("%s exited: %s", n.name, n.exitStatus)
+	if how == unsupportedStatus {
+		n.w.err = cmp.Or(n.w.err, n.unsupportedError())
 	}
 	n.run, n.timer, n.inbox = nil, never, nil
-	if !n.off {
+	if !n.poweredOff {
 		n.resetConnections()
 	}
-	if n.command.Ended != nil {
-		n.command.Ended(n.ended)
+	if n.command.OnExit != nil {
+		n.command.OnExit(n.exitStatus)
 	}
 }
 
-// refusedStatus is the exit status of a process that used an unsupported feature. The process
+// unsupportedStatus is the exit status of a process that used an unsupported feature. The process
 // prints the feature first.
-const refusedStatus = "exit status 97"
+const unsupportedStatus = "exit status 97"
 
-// refusal returns the unsupported feature that the process printed, or nil if the program itself
+// unsupportedError returns the unsupported feature that the process printed, or nil if the program itself
 // exited with that status.
-func (n *Node) refusal() error {
+func (n *Node) unsupportedError() error {
 	const most = 1 << 16 // includes the stack trace
 	end, err := n.out.Seek(0, io.SeekEnd)
 	if err != nil {
@@ -236,7 +236,7 @@ func (n *Node) resetConnections() {
 // lost if the next process loses power soon.
 func (n *Node) Kill() {
 	if n.run != nil {
-		n.giveLastTurn(kindKill)
+		n.runLastTurn(kindKill)
 		n.stop("killed")
 	}
 }
@@ -248,7 +248,7 @@ func (n *Node) Signal(s syscall.Signal) {
 		return
 	}
 	b := newPacket(kindSignal, n.w.now, n.ip)
-	binary.LittleEndian.PutUint16(b[atPort:], uint16(s))
+	binary.LittleEndian.PutUint16(b[offsetPort:], uint16(s))
 	n.inbox = append(n.inbox, b)
 }
 
@@ -258,8 +258,8 @@ func (n *Node) CutPower() (lost int) {
 	if n.run == nil {
 		return 0
 	}
-	n.off, n.lost = true, 0
-	n.giveLastTurn(kindPowerCut)
+	n.poweredOff, n.lost = true, 0
+	n.runLastTurn(kindPowerCut)
 	n.stop("power lost")
 	return n.lost
 }
@@ -296,7 +296,7 @@ func (n *Node) SetDisk(d world.DiskFault) {
 // SetClock sets the offset of the node's wall clock from simulated time, for this process and later
 // ones.
 func (n *Node) SetClock(ahead time.Duration) {
-	n.ahead = ahead
+	n.clockOffset = ahead
 	n.sendSettings()
 }
 
@@ -310,7 +310,7 @@ func (n *Node) sendSettings() {
 	if n.run == nil {
 		return
 	}
-	clock := binary.LittleEndian.AppendUint64(nil, uint64(n.ahead))
+	clock := binary.LittleEndian.AppendUint64(nil, uint64(n.clockOffset))
 	disk := append(binary.LittleEndian.AppendUint64(nil, uint64(n.disk.Slow)), n.diskFlags())
 	n.inbox = append(n.inbox, newPacket(kindClock, n.w.now, n.ip, clock...), newPacket(kindDisk, n.w.now, n.ip, disk...))
 }

@@ -9,7 +9,7 @@ import "encoding/binary"
 // All integers are little-endian. The address is the destination when a process sends a packet, and
 // the source when it receives one.
 const (
-	atKind, atSide, atTime, atConn, atIP, atPort, atFrom, headerSize = 4, 5, 6, 14, 22, 26, 28, 30
+	offsetKind, offsetSide, offsetTime, offsetConn, offsetIP, offsetPort, offsetSourcePort, headerSize = 4, 5, 6, 14, 22, 26, 28, 30
 )
 
 // Packet kinds. The world forwards the other kinds, for stream data and shutdown, without
@@ -31,20 +31,20 @@ const (
 
 type packet struct {
 	at int64
-	// no is a sequence number that orders packets with equal times.
-	no       uint64
+	// seq is a sequence number that orders packets with equal times.
+	seq      uint64
 	from, to *Node // to is nil for the host
 	b        []byte
 }
 
-func (p packet) kind() byte { return p.b[atKind] }
+func (p packet) kind() byte { return p.b[offsetKind] }
 
 // newPacket returns a packet that originates from the world.
 func newPacket(kind byte, at int64, ip [4]byte, data ...byte) []byte {
 	b := append(make([]byte, headerSize, headerSize+len(data)), data...)
 	binary.LittleEndian.PutUint32(b, uint32(len(b)))
-	b[atKind] = kind
-	binary.LittleEndian.PutUint64(b[atTime:], uint64(at))
-	copy(b[atIP:], ip[:])
+	b[offsetKind] = kind
+	binary.LittleEndian.PutUint64(b[offsetTime:], uint64(at))
+	copy(b[offsetIP:], ip[:])
 	return b
 }

@@ -14,11 +14,11 @@ import (
 
 // process is one incarnation of a program.
 type process struct {
-	cmd  *exec.Cmd
-	to   pipe
-	from *bufio.Reader
-	ours [2]*os.File // the files underlying to and from
-	hung atomic.Bool
+	cmd   *exec.Cmd
+	to    pipe
+	from  *bufio.Reader
+	files [2]*os.File // the files underlying to and from
+	hung  atomic.Bool
 }
 
 func supported() error { return nil }
@@ -73,7 +73,7 @@ func startProcess(c Command, out *os.File, on *core) (*process, error) {
 		return nil, err
 	}
 	defer theirOut.Close()
-	p := &process{cmd: exec.Command(c.Path, c.Args...), ours: [2]*os.File{toThem, fromThem}}
+	p := &process{cmd: exec.Command(c.Path, c.Args...), files: [2]*os.File{toThem, fromThem}}
 	p.cmd.Dir, p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = c.Dir, c.Env, out, out
 	p.cmd.ExtraFiles = []*os.File{theirIn, theirOut}
 	// Use a new process group so that Ctrl-C does not reach the child.
@@ -92,7 +92,7 @@ func startProcess(c Command, out *os.File, on *core) (*process, error) {
 
 // end kills the process if it is running, and returns its exit status.
 func (p *process) end() string {
-	for _, f := range p.ours {
+	for _, f := range p.files {
 		_ = f.Close() // no longer in use
 	}
 	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
@@ -133,12 +133,12 @@ func onStarter(f func() error) error {
 	return <-done
 }
 
-// dumpMax is how long a process may take to print its goroutines.
-const dumpMax = 2 * time.Second
+// dumpTimeout is how long a process may take to print its goroutines.
+const dumpTimeout = 2 * time.Second
 
 // endHung kills a process that does not end its turn, after making it dump its goroutines.
 func (p *process) endHung() {
 	p.hung.Store(true)
 	_ = p.cmd.Process.Signal(syscall.SIGQUIT)
-	time.AfterFunc(dumpMax, func() { _ = p.cmd.Process.Kill() })
+	time.AfterFunc(dumpTimeout, func() { _ = p.cmd.Process.Kill() })
 }

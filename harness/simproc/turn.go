@@ -7,11 +7,11 @@ import (
 	"io"
 )
 
-// timerEnds is the timer value in a process's last report. Its exit is detected in its next turn.
-const timerEnds = 1
+// timerExiting is the timer value in a process's last report. Its exit is detected in its next turn.
+const timerExiting = 1
 
-// giveTurn sends the process its inbox and lets it run until the given time.
-func (n *Node) giveTurn(until int64) {
+// startTurn sends the process its inbox and lets it run until the given time.
+func (n *Node) startTurn(until int64) {
 	size := 0
 	for _, b := range n.inbox {
 		size += len(b)
@@ -24,11 +24,11 @@ func (n *Node) giveTurn(until int64) {
 	clear(n.inbox)
 	n.inbox, n.w.turn = n.inbox[:0], turn
 	n.w.turns++
-	_, _ = n.run.to.Write(turn) // takeReport detects an exited process
+	_, _ = n.run.to.Write(turn) // finishTurn detects an exited process
 }
 
-// takeReport waits for the end of the process's turn and collects its packets and output.
-func (n *Node) takeReport() {
+// finishTurn waits for the end of the process's turn and collects its packets and output.
+func (n *Node) finishTurn() {
 	w, p := n.w, n.run
 	w.watchdog.watch(p, cmp.Or(n.command.TurnMax, w.cfg.TurnMax))
 	defer w.watchdog.watch(nil, 0)
@@ -40,7 +40,7 @@ func (n *Node) takeReport() {
 	if n.timer = int64(binary.LittleEndian.Uint64(head[:])); n.timer == 0 {
 		n.timer = never
 	}
-	ends := n.timer == timerEnds
+	ends := n.timer == timerExiting
 	packets := make([]byte, binary.LittleEndian.Uint64(head[8:]))
 	if _, err := io.ReadFull(p.from, packets); err != nil {
 		n.stop("")
@@ -54,20 +54,20 @@ func (n *Node) takeReport() {
 		packets = packets[size:]
 	}
 	if !ends { // an exiting process may still be printing, which is not deterministic
-		n.passOutput()
+		n.forwardOutput()
 	}
 }
 
-// passOutput forwards the process's new output.
-func (n *Node) passOutput() {
+// forwardOutput forwards the process's new output.
+func (n *Node) forwardOutput() {
 	if n.command.Output == nil {
 		return
 	}
 	buf := n.w.buf[:]
 	for {
-		got, err := n.out.ReadAt(buf, n.printed)
+		got, err := n.out.ReadAt(buf, n.outputOffset)
 		if got > 0 {
-			n.printed += int64(got)
+			n.outputOffset += int64(got)
 			_, _ = n.command.Output.Write(buf[:got]) // the reader may have stopped
 		}
 		if err != nil || got < len(buf) {
@@ -76,16 +76,16 @@ func (n *Node) passOutput() {
 	}
 }
 
-// giveLastTurn makes the process exit. A paused process first gets the current time.
-func (n *Node) giveLastTurn(kind byte) {
+// runLastTurn makes the process exit. A paused process first gets the current time.
+func (n *Node) runLastTurn(kind byte) {
 	clear(n.inbox)
 	n.inbox = n.inbox[:0]
 	if n.paused {
 		n.inbox = append(n.inbox, newPacket(kindJump, n.w.now, n.ip))
 	}
 	n.inbox = append(n.inbox, newPacket(kind, n.w.now, n.ip))
-	n.giveTurn(n.w.now)
-	n.takeReport()
+	n.startTurn(n.w.now)
+	n.finishTurn()
 }
 
 // readerBytes is a buffer size that holds most reports.

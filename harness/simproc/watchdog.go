@@ -8,20 +8,20 @@ import (
 // watchdog kills a process that does not end its turn, because it blocks on something that is not
 // simulated or spins waiting for time to pass. The process dumps its goroutines first.
 type watchdog struct {
-	mu    sync.Mutex
-	timer *time.Timer
-	on    *process
-	since time.Time
-	limit time.Duration
-	done  bool
+	mu      sync.Mutex
+	timer   *time.Timer
+	process *process
+	since   time.Time
+	limit   time.Duration
+	done    bool
 }
 
-// watchEvery is the watchdog's polling interval.
-const watchEvery = time.Second
+// watchdogInterval is the watchdog's polling interval.
+const watchdogInterval = time.Second
 
 func newWatchdog() *watchdog {
 	d := &watchdog{}
-	d.timer = time.AfterFunc(watchEvery, d.poll)
+	d.timer = time.AfterFunc(watchdogInterval, d.poll)
 	return d
 }
 
@@ -29,7 +29,7 @@ func newWatchdog() *watchdog {
 func (d *watchdog) watch(p *process, limit time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.on, d.limit, d.since = p, limit, time.Time{}
+	d.process, d.limit, d.since = p, limit, time.Time{}
 }
 
 func (d *watchdog) poll() {
@@ -38,13 +38,13 @@ func (d *watchdog) poll() {
 	if d.done {
 		return
 	}
-	if now := time.Now(); d.on != nil && d.since.IsZero() {
+	if now := time.Now(); d.process != nil && d.since.IsZero() {
 		d.since = now
-	} else if d.on != nil && now.Sub(d.since) > d.limit {
-		d.on.endHung()
-		d.on = nil
+	} else if d.process != nil && now.Sub(d.since) > d.limit {
+		d.process.endHung()
+		d.process = nil
 	}
-	d.timer.Reset(watchEvery)
+	d.timer.Reset(watchdogInterval)
 }
 
 func (d *watchdog) stop() {

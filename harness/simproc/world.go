@@ -61,9 +61,9 @@ type World struct {
 	buf      [1 << 14]byte
 	watchdog *watchdog
 	core     core
-	// failed is the error that invalidated the simulation, such as the use of an unsupported
+	// err is the error that invalidated the simulation, such as the use of an unsupported
 	// feature.
-	failed error
+	err error
 }
 
 // New returns a world without nodes. The caller must close it.
@@ -109,16 +109,16 @@ func (w *World) Run(d time.Duration) error {
 // stopped holding. After an error, the simulation cannot continue.
 func (w *World) RunWhile(cond func() bool, limit time.Duration) (bool, error) {
 	defer w.core.enter()()
-	for end := w.now + int64(limit); w.failed == nil; {
+	for end := w.now + int64(limit); w.err == nil; {
 		if !cond() {
 			return true, nil
 		}
 		if w.now >= end {
 			return false, nil
 		}
-		w.window(end)
+		w.step(end)
 	}
-	return false, w.failed
+	return false, w.err
 }
 
 // Close kills all processes and removes their files.
@@ -130,16 +130,16 @@ func (w *World) Close() error {
 		n.stop("the simulation is over")
 		errs = append(errs, n.close())
 	}
-	errs = append(errs, os.RemoveAll(w.hosts()))
+	errs = append(errs, os.RemoveAll(w.hostsPath()))
 	return errors.Join(errs...)
 }
 
-// hosts returns the path of the file that nodes see as /etc/hosts.
-func (w *World) hosts() string { return filepath.Join(w.cfg.Dir, "hosts") }
+// hostsPath returns the path of the file that nodes see as /etc/hosts.
+func (w *World) hostsPath() string { return filepath.Join(w.cfg.Dir, "hosts") }
 
-// window runs one turn of every process that has work within the minimum packet latency. It skips
+// step runs one turn of every process that has work within the minimum packet latency. It skips
 // idle time.
-func (w *World) window(limit int64) {
+func (w *World) step(limit int64) {
 	next := limit
 	for _, n := range w.nodes {
 		if n.paused {
@@ -160,12 +160,12 @@ func (w *World) window(limit int64) {
 	var busy []*Node
 	for _, n := range w.nodes {
 		if n.run != nil && !n.paused && (len(n.inbox) > 0 || n.timer <= until) {
-			n.giveTurn(until)
+			n.startTurn(until)
 			busy = append(busy, n)
 		}
 	}
 	for _, n := range busy { // the turns run in parallel
-		n.takeReport()
+		n.finishTurn()
 	}
 	w.now = until + 1
 }

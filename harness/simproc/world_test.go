@@ -13,9 +13,9 @@ import (
 	"ordeal/harness/simproc/toolchain"
 )
 
-// greet runs a server that temporarily loses power, and a client. It returns the client's output
+// runGreet runs a server that temporarily loses power, and a client. It returns the client's output
 // and the trace hash.
-func greet(t *testing.T, program string, seed uint64) (string, uint64) {
+func runGreet(t *testing.T, program string, seed uint64) (string, uint64) {
 	w, err := New(Config{Seed: seed, Dir: t.TempDir()})
 	require.NoError(t, err)
 	var out bytes.Buffer
@@ -30,7 +30,7 @@ func greet(t *testing.T, program string, seed uint64) (string, uint64) {
 	done, err := w.RunWhile(client.Up, time.Minute)
 	require.NoError(t, err)
 	require.True(t, done)
-	require.Equal(t, "exit status 0", client.Ended())
+	require.Equal(t, "exit status 0", client.ExitStatus())
 	require.NoError(t, w.Close())
 	return out.String(), w.TraceHash()
 }
@@ -39,14 +39,14 @@ func TestSeedDeterminesRun(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "greet")
 	require.NoError(t, toolchain.Build(t.Context(), toolchain.Options{Package: "./testdata/greet", Out: program}))
-	out, trace := greet(t, program, 1)
+	out, trace := runGreet(t, program, 1)
 	require.Equal(t, 5, strings.Count(out, "\n"), out)
 	require.Contains(t, out, "hello 10.0.0.2:")
 	require.Contains(t, out, "deadline exceeded", "a machine without power does not respond")
-	again, traceAgain := greet(t, program, 1)
+	again, traceAgain := runGreet(t, program, 1)
 	require.Equal(t, out, again)
 	require.Equal(t, trace, traceAgain)
-	other, _ := greet(t, program, 2)
+	other, _ := runGreet(t, program, 2)
 	require.NotEqual(t, out, other)
 }
 

@@ -19,8 +19,8 @@ import (
 	"ordeal/internal/testutil"
 )
 
-// browsers lists the executable names to search for.
-var browsers = []string{"chromium", "chromium-browser", "google-chrome-stable", "google-chrome", "chrome"}
+// browserNames lists the executable names to search for.
+var browserNames = []string{"chromium", "chromium-browser", "google-chrome-stable", "google-chrome", "chrome"}
 
 // Timeout bounds the duration of one test. A test takes a few seconds, but starting a browser on a
 // busy machine takes much longer.
@@ -40,9 +40,9 @@ var Desktop = Screen{"1400", 1400, 900, false, false}
 var screens = []Screen{{"phone", 390, 844, false, true}, {"800", 800, 900, false, false}, {"800-dark", 800, 900, true, false},
 	{"1400-dark", 1400, 900, true, false}, Desktop}
 
-// shared is the browser shared by all tests in the process, because starting one takes longer than
+// sharedBrowser is the browser shared by all tests in the process, because starting one takes longer than
 // most tests.
-var shared struct {
+var sharedBrowser struct {
 	once sync.Once
 	ctx  context.Context
 	err  error
@@ -52,46 +52,46 @@ var shared struct {
 // Close stops the browser, if one was started. A package that calls Open must call Close from
 // TestMain.
 func Close() {
-	if shared.stop != nil {
-		shared.stop()
+	if sharedBrowser.stop != nil {
+		sharedBrowser.stop()
 	}
 }
 
-func start(path string) {
+func startBrowser(path string) {
 	// The browser's temporary files include sockets, whose paths must be short.
 	temp, err := os.MkdirTemp("", "page")
-	if shared.err = err; err != nil {
+	if sharedBrowser.err = err; err != nil {
 		return
 	}
 	ctx, stop := chromedp.NewExecAllocator(context.Background(), append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU, chromedp.UserDataDir(filepath.Join(temp, "user")),
 		chromedp.Env("TMPDIR="+temp), chromedp.WSURLReadTimeout(Timeout))...)
 	ctx, cancel := chromedp.NewContext(ctx)
-	shared.ctx, shared.stop = ctx, func() {
+	sharedBrowser.ctx, sharedBrowser.stop = ctx, func() {
 		cancel()
 		stop()
 		_ = os.RemoveAll(temp) // a browser that is slow to exit may still write there
 	}
-	shared.err = chromedp.Do(ctx)
+	sharedBrowser.err = chromedp.Do(ctx)
 }
 
 // Open loads a page on Desktop, in a window that is closed when the test ends. If no browser is
 // installed, it skips the test, or fails it if the environment variable CI is "true".
 func Open(t *testing.T, address string, options ...chromedp.ContextOption) context.Context {
 	t.Helper()
-	path := find(t)
-	shared.once.Do(func() { start(path) })
-	require.NoError(t, shared.err)
-	ctx, cancel := context.WithTimeout(shared.ctx, Timeout)
+	path := findBrowser(t)
+	sharedBrowser.once.Do(func() { startBrowser(path) })
+	require.NoError(t, sharedBrowser.err)
+	ctx, cancel := context.WithTimeout(sharedBrowser.ctx, Timeout)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx, options...)
 	t.Cleanup(cancel)
-	show(t, ctx, Desktop)
+	emulateScreen(t, ctx, Desktop)
 	require.NoError(t, chromedp.Do(ctx, chromedp.Navigate(address)))
 	return ctx
 }
 
-func show(t *testing.T, ctx context.Context, s Screen) {
+func emulateScreen(t *testing.T, ctx context.Context, s Screen) {
 	t.Helper()
 	scheme := "light"
 	if s.Dark {
@@ -101,7 +101,7 @@ func show(t *testing.T, ctx context.Context, s Screen) {
 		chromedp.EmulateViewport(s.Width, s.Height, func(m *emulation.SetDeviceMetricsOverrideParams, touch *emulation.SetTouchEmulationEnabledParams) {
 			m.Mobile, touch.Enabled = s.Touch, s.Touch
 		}),
-		command(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}),
+		commandAction(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}),
 	))
 }
 
@@ -113,7 +113,7 @@ func OnScreens(t *testing.T, ctx context.Context, name string, check func(Screen
 	t.Helper()
 	for i := 0; i < len(screens); i += testutil.Size(2, 1) {
 		s := screens[i]
-		show(t, ctx, s)
+		emulateScreen(t, ctx, s)
 		Eval[bool](t, ctx, "new Promise((f) => requestAnimationFrame(() => requestAnimationFrame(() => requestAnimationFrame(() => f(true)))))")
 		if dir := os.Getenv("ORDEAL_SCREENSHOTS"); dir != "" {
 			picture, err := chromedp.Run(ctx, chromedp.FullScreenshot(100))
@@ -146,17 +146,17 @@ func Await(t *testing.T, ctx context.Context, expression string) {
 	require.NoError(t, err, expression)
 }
 
-// command returns an action that sends a command to the browser and discards the response.
-func command[P, R any](c cdp.Command[P, R], params P) chromedp.Action[chromedp.Void] {
+// commandAction returns an action that sends a command to the browser and discards the response.
+func commandAction[P, R any](c cdp.Command[P, R], params P) chromedp.Action[chromedp.Void] {
 	return chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
 		_, err := cdp.Call(ctx, t, c, params)
 		return err
 	})
 }
 
-func find(t *testing.T) string {
+func findBrowser(t *testing.T) string {
 	t.Helper()
-	for _, name := range browsers {
+	for _, name := range browserNames {
 		if path, err := exec.LookPath(name); err == nil {
 			return path
 		}

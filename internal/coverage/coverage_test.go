@@ -7,13 +7,13 @@ import (
 )
 
 var (
-	some = []State{{Name: "up", About: "the node started"}, {Name: "down", About: "the node stopped"}}
-	more = []State{{Name: "out", About: "the node was removed"}}
+	lifecycleStates = []State{{Name: "up", About: "the node started"}, {Name: "down", About: "the node stopped"}}
+	removalStates   = []State{{Name: "out", About: "the node was removed"}}
 )
 
 func TestCounts(t *testing.T) {
 	t.Parallel()
-	c := NewCounts(some, more)
+	c := NewCounts(lifecycleStates, removalStates)
 	c.Reached("up")
 	c.Reached("up")
 	require.Equal(t, Counts{"up": 2, "down": 0, "out": 0}, c)

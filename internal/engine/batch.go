@@ -15,19 +15,19 @@ type Batch struct {
 	entries []byte
 	// count is the total number of operations.
 	count int
-	// payload is the total size of keys and values. pebbleBytes is the part written to Pebble,
+	// payloadBytes is the total size of keys and values. pebbleBytes is the part written to Pebble,
 	// which the flush scheduler needs.
-	payload, data int
+	payloadBytes, pebbleBytes int
 }
 
 // Put sets key to value.
 func (b *Batch) Put(key, value []byte) {
 	if region, index, ok := DecodeRaftLogKey(key); ok {
 		b.entries = appendPut(b.entries, position{region, index}, value)
-		b.added(len(key) + len(value))
+		b.accountOp(len(key) + len(value))
 		return
 	}
-	b.addedData(len(key)+len(value), b.batch.Set(key, value, nil))
+	b.accountPebbleOp(len(key)+len(value), b.batch.Set(key, value, nil))
 }
 
 // Delete removes key if it exists.
@@ -35,10 +35,10 @@ func (b *Batch) Delete(key []byte) {
 	if region, index, ok := DecodeRaftLogKey(key); ok {
 		at := position{region, index}
 		b.entries = appendRemove(b.entries, at, at.next())
-		b.added(len(key))
+		b.accountOp(len(key))
 		return
 	}
-	b.addedData(len(key), b.batch.Delete(key, nil))
+	b.accountPebbleOp(len(key), b.batch.Delete(key, nil))
 }
 
 // DeleteRange removes all keys in [start, end). It does nothing if start >= end. It panics if end
@@ -50,27 +50,27 @@ func (b *Batch) DeleteRange(start, end []byte) {
 	if bytes.Compare(start, end) >= 0 {
 		return
 	}
-	if from, to := positionOf(start), positionOf(end); from.less(to) {
+	if from, to := positionAtOrAfter(start), positionAtOrAfter(end); from.less(to) {
 		b.entries = appendRemove(b.entries, from, to)
 	}
-	if onlyEntries(start, end) {
-		b.added(len(start) + len(end))
+	if isRaftLogRange(start, end) {
+		b.accountOp(len(start) + len(end))
 		return
 	}
-	b.addedData(len(start)+len(end), b.batch.DeleteRange(start, end, nil))
+	b.accountPebbleOp(len(start)+len(end), b.batch.DeleteRange(start, end, nil))
 }
 
-// addedData accounts for an operation that was added to the Pebble batch.
-func (b *Batch) addedData(payload int, err error) {
+// accountPebbleOp accounts for an operation that was added to the Pebble batch.
+func (b *Batch) accountPebbleOp(payload int, err error) {
 	if err != nil {
 		panic(fmt.Sprintf("engine: operation %d of a batch of %d bytes: %v", b.Count(), b.Size(), err))
 	}
-	b.data += payload
-	b.added(payload)
+	b.pebbleBytes += payload
+	b.accountOp(payload)
 }
 
-func (b *Batch) added(payload int) {
-	b.payload += payload
+func (b *Batch) accountOp(payload int) {
+	b.payloadBytes += payload
 	b.count++
 }
 
@@ -87,5 +87,5 @@ func (b *Batch) Size() int { return b.batch.Len() + len(b.entries) }
 // Reset discards all operations added since the last commit.
 func (b *Batch) Reset() {
 	b.batch.Reset()
-	b.entries, b.count, b.payload, b.data = b.entries[:0], 0, 0, 0
+	b.entries, b.count, b.payloadBytes, b.pebbleBytes = b.entries[:0], 0, 0, 0
 }

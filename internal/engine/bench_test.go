@@ -68,7 +68,7 @@ func BenchmarkBusyDisk(b *testing.B) {
 	r := rand.New(rand.NewPCG(1, 1))
 	batch, key, value := e.NewBatch(), make([]byte, 0, 16), make([]byte, 128)
 	var last [regions]uint64
-	turn := func() {
+	commitAndSync := func() {
 		for range writes {
 			k := r.IntN(keys)
 			region := uint64(k * regions / keys)
@@ -89,11 +89,11 @@ func BenchmarkBusyDisk(b *testing.B) {
 		require.NoError(b, d.Sync())
 	}
 	for range 2000 {
-		turn()
+		commitAndSync()
 	}
 	begin := cpuTime(b)
 	for b.Loop() {
-		turn()
+		commitAndSync()
 	}
 	b.ReportMetric(float64(cpuTime(b)-begin)/float64(b.N*writes), "cpu-ns/write")
 	require.NoError(b, d.Close())

@@ -36,19 +36,19 @@ func (b *Block) Overlaps(start, end []byte) bool {
 // satisfies the predicate and contains at least one live key, so that a full scan detects the
 // corruption. It chooses the nth candidate, modulo their number, and returns it, or nil if there is
 // none. It first flushes the log to tables, and skips tables that were partly excised.
-func (d *SimDisk) CorruptBlock(n uint64, fits func(*Block) bool) (*Block, error) {
-	found, err := d.blocks(func(e *Engine, b *Block) bool { return b.First[0] == spaceData && fits(b) && e.hasAny(b.keys) })
+func (d *SimDisk) CorruptBlock(n uint64, match func(*Block) bool) (*Block, error) {
+	found, err := d.findBlocks(func(e *Engine, b *Block) bool { return b.First[0] == spaceData && match(b) && e.hasAny(b.keys) })
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}
 	b := found[world.Pick(n, len(found))]
-	d.fs.flip(b.Table, (b.From+b.To)/2)
+	d.fs.flipLowBit(b.Table, (b.From+b.To)/2)
 	return b, nil
 }
 
-// Has reports whether a live table still contains part of b, in which case a read may encounter it.
+// HasBlock reports whether a live table still contains part of b, in which case a read may encounter it.
 // The disk must be open.
-func (d *SimDisk) Has(b *Block) bool {
+func (d *SimDisk) HasBlock(b *Block) bool {
 	levels, err := d.db.(*pebble.DB).SSTables()
 	if err != nil {
 		panic(fmt.Sprintf("engine: list tables: %v", err))
@@ -63,7 +63,7 @@ func (d *SimDisk) Has(b *Block) bool {
 // CorruptKey is like CorruptBlock, but corrupts every block that contains key, regardless of its
 // other contents.
 func (d *SimDisk) CorruptKey(key []byte) error {
-	found, err := d.blocks(func(_ *Engine, b *Block) bool {
+	found, err := d.findBlocks(func(_ *Engine, b *Block) bool {
 		return slices.ContainsFunc(b.keys, func(k []byte) bool { return bytes.Equal(k, key) })
 	})
 	if err != nil {
@@ -73,7 +73,7 @@ func (d *SimDisk) CorruptKey(key []byte) error {
 		return fmt.Errorf("corrupt disk: no table contains key %x", key)
 	}
 	for _, b := range found {
-		d.fs.flip(b.Table, (b.From+b.To)/2)
+		d.fs.flipLowBit(b.Table, (b.From+b.To)/2)
 	}
 	return nil
 }
@@ -86,9 +86,9 @@ func (e *Engine) hasAny(keys [][]byte) bool {
 	})
 }
 
-// blocks returns the blocks that satisfy the predicate, ordered by level and key. The disk must be
+// findBlocks returns the blocks that satisfy the predicate, ordered by level and key. The disk must be
 // closed.
-func (d *SimDisk) blocks(fits func(*Engine, *Block) bool) (found []*Block, err error) {
+func (d *SimDisk) findBlocks(match func(*Engine, *Block) bool) (found []*Block, err error) {
 	if d.db != nil {
 		return nil, errors.New("corrupt disk: simulated disk is open")
 	}
@@ -107,12 +107,12 @@ func (d *SimDisk) blocks(fits func(*Engine, *Block) bool) (found []*Block, err e
 			if t.Virtual {
 				continue
 			}
-			blocks, err := d.blocksOf(t)
+			blocks, err := d.dataBlocks(t)
 			if err != nil && !pebble.IsCorruptionError(err) {
 				return nil, fmt.Errorf("corrupt disk: table %s: %w", tableName(t), err)
 			}
 			// If the table is already corrupt, use the blocks that precede the corruption.
-			found = append(found, slices.DeleteFunc(blocks, func(b *Block) bool { return !fits(e, b) })...)
+			found = append(found, slices.DeleteFunc(blocks, func(b *Block) bool { return !match(e, b) })...)
 		}
 	}
 	return found, nil
@@ -121,9 +121,9 @@ func (d *SimDisk) blocks(fits func(*Engine, *Block) bool) (found []*Block, err e
 // blockTrailer is the length of the trailer after each block: compression type and checksum.
 const blockTrailer = 5
 
-// blocksOf returns the data blocks of a table. If a block is corrupt, it returns the preceding
+// dataBlocks returns the data blocks of a table. If a block is corrupt, it returns the preceding
 // blocks and an error.
-func (d *SimDisk) blocksOf(t pebble.SSTableInfo) (found []*Block, err error) {
+func (d *SimDisk) dataBlocks(t pebble.SSTableInfo) (found []*Block, err error) {
 	r, err := openTable(d.fs, simDir+"/"+tableName(t))
 	if err != nil {
 		return nil, err
@@ -165,8 +165,8 @@ func (d *SimDisk) blocksOf(t pebble.SSTableInfo) (found []*Block, err error) {
 	return found, it.Error()
 }
 
-// flip inverts one bit of a file, on disk and for all open handles.
-func (fs *crashFS) flip(name string, at int) { fs.flipBit(name, at, 0) }
+// flipLowBit inverts one bit of a file, on disk and for all open handles.
+func (fs *crashFS) flipLowBit(name string, at int) { fs.flipBit(name, at, 0) }
 
 // flipBit inverts the given bit (0 to 7) of the byte at offset at.
 func (fs *crashFS) flipBit(name string, at int, bit uint) {

@@ -32,7 +32,7 @@ func corruptDisk(t *testing.T, n uint64) (*SimDisk, *Engine, string) {
 	return d, open(t, d), string(UserKey(block.First))
 }
 
-func corrupt(err error) bool {
+func isCorruptError(err error) bool {
 	var bad *CorruptError
 	return errors.As(err, &bad)
 }
@@ -42,16 +42,16 @@ func TestCorruptionIsDetected(t *testing.T) {
 	for n := range uint64(6) {
 		d, e, key := corruptDisk(t, n)
 		_, _, err := e.Read(DataKey([]byte(key)))
-		require.True(t, corrupt(err), "block %d with %s: %v", n, key, err)
+		require.True(t, isCorruptError(err), "block %d with %s: %v", n, key, err)
 		require.Panics(t, func() { e.Get(DataKey([]byte(key))) })
 		lo, hi := DataRange(nil, nil)
 		view := e.View()
 		_, _, err = view.Hash(lo, hi)
-		require.True(t, corrupt(err))
+		require.True(t, isCorruptError(err))
 		view.Close()
 		for _, read := range []func(lo, hi []byte, fn func(k, v []byte) bool) error{e.ReadRange, e.ReverseReadRange} {
 			pairs := 0
-			require.True(t, corrupt(read(lo, hi, func(_, _ []byte) bool { pairs++; return true })))
+			require.True(t, isCorruptError(read(lo, hi, func(_, _ []byte) bool { pairs++; return true })))
 			require.Less(t, pairs, 500)
 		}
 		_, ok := e.Get(RegionStateKey(1))
@@ -65,7 +65,7 @@ func TestExciseRemovesCorruption(t *testing.T) {
 	d, e, key := corruptDisk(t, 5)
 	// An excision that splits the corrupt block fails and has no effect.
 	lo, hi := DataRange([]byte(key+"+"), []byte("k499"))
-	require.True(t, corrupt(e.Excise(lo, hi)))
+	require.True(t, isCorruptError(e.Excise(lo, hi)))
 	lo, hi = DataRange([]byte("k010"), []byte("k490"))
 	require.NoError(t, e.Excise(lo, hi))
 	_, ok, err := e.Read(DataKey([]byte(key)))
@@ -89,9 +89,9 @@ func TestExciseRemovesCorruption(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestCorruptDataSparesMetadata corrupts the first data block and checks that reads of other key
+// TestMetadataReadableWithCorruptData corrupts the first data block and checks that reads of other key
 // spaces do not touch it, even for missing keys that would sort next to it.
-func TestCorruptDataSparesMetadata(t *testing.T) {
+func TestMetadataReadableWithCorruptData(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
@@ -108,7 +108,7 @@ func TestCorruptDataSparesMetadata(t *testing.T) {
 	e = open(t, d)
 	lo, hi := RegionStateRange()
 	e.Scan(lo, hi, func(_, _ []byte) bool { return true })
-	lo, hi = AllSpools()
+	lo, hi = AllSpoolsRange()
 	e.ReverseScan(lo, hi, func(_, _ []byte) bool { return true })
 	_, ok := e.Get(RegionStateKey(1))
 	require.False(t, ok)
@@ -186,7 +186,7 @@ func TestWritesWithCorruptBlock(t *testing.T) {
 		e.Commit(b)
 	}
 	_, _, err := e.Read(DataKey([]byte(key)))
-	require.True(t, corrupt(err))
+	require.True(t, isCorruptError(err))
 	v, ok := e.Get(DataKey([]byte("m02000")))
 	require.True(t, ok)
 	require.Len(t, v, 1000)
@@ -206,30 +206,30 @@ func TestCompactionReportsCorruption(t *testing.T) {
 			e.Commit(b)
 		}
 	}
-	require.False(t, e.Damaged())
+	require.False(t, e.HasDamage())
 	for range 2 {
 		fill()
-		require.True(t, e.Damaged())
+		require.True(t, e.HasDamage())
 		found := e.TakeDamages()
-		require.False(t, e.Damaged())
+		require.False(t, e.HasDamage())
 		require.Len(t, found, 1)
 		start, end := found[0].Range()
 		require.True(t, bytes.Compare(start, DataKey([]byte(key))) < 0 && bytes.Compare(DataKey([]byte(key)), end) < 0)
-		harms := func(from, to string) bool {
+		affects := func(from, to string) bool {
 			lo, hi := DataRange([]byte(from), []byte(to))
 			return e.Affects(found[0], lo, hi)
 		}
-		require.True(t, harms("", ""))
-		require.True(t, harms(key, key+"+"))
-		require.True(t, harms("k0", "k4"))
-		require.False(t, harms("k0", "k01"))
-		require.False(t, harms("k4", ""))
+		require.True(t, affects("", ""))
+		require.True(t, affects(key, key+"+"))
+		require.True(t, affects("k0", "k4"))
+		require.False(t, affects("k0", "k01"))
+		require.False(t, affects("k4", ""))
 	}
 	lo, hi := DataRange([]byte("k010"), []byte("k490"))
 	require.NoError(t, e.Excise(lo, hi))
 	e.TakeDamages() // Excise flushes first, so a compaction may have hit the block again
 	fill()
-	require.False(t, e.Damaged())
+	require.False(t, e.HasDamage())
 	require.NoError(t, d.Close())
 }
 
@@ -282,7 +282,7 @@ func corruptDiskIn(t *testing.T, from, to string) (*SimDisk, *Engine, *Block) {
 func TestReadNearCorruptBlock(t *testing.T) {
 	t.Parallel()
 	d, e, block := corruptDiskIn(t, "k300", "k400")
-	require.True(t, d.Has(block))
+	require.True(t, d.HasBlock(block))
 	in := string(UserKey(block.Last))
 	start, end := DataRange([]byte("k100"), []byte(in))
 	b := e.NewBatch()
@@ -292,15 +292,15 @@ func TestReadNearCorruptBlock(t *testing.T) {
 	err := e.ReadRange(lo, hi, func(_, _ []byte) bool { return true })
 	var bad *CorruptError
 	require.True(t, errors.As(err, &bad))
-	require.True(t, bad.In.Known())
-	require.False(t, e.Affects(bad.In, lo, hi))
+	require.True(t, bad.Damage.Known())
+	require.False(t, e.Affects(bad.Damage, lo, hi))
 	_, _, err = e.Read(DataKey([]byte("k150")))
 	require.NoError(t, err, "a point read does not touch other keys")
 	require.NoError(t, e.ReadMany([][]byte{DataKey([]byte("k150"))}, func(int, []byte, bool) bool { return true }))
-	require.True(t, e.Affects(bad.In, DataKey([]byte(in)), nil))
-	require.True(t, d.Has(block))
+	require.True(t, e.Affects(bad.Damage, DataKey([]byte(in)), nil))
+	require.True(t, d.HasBlock(block))
 	require.NoError(t, e.Excise(DataKey([]byte("k200")), DataKey([]byte("k450"))))
-	require.False(t, d.Has(block))
+	require.False(t, d.HasBlock(block))
 	require.NoError(t, e.ReadRange(lo, hi, func(_, _ []byte) bool { return true }))
 	require.NoError(t, d.Close())
 }
@@ -312,20 +312,20 @@ func TestReverseReadNearCorruptBlock(t *testing.T) {
 	d, e, block := corruptDiskIn(t, "k300", "k301")
 	start, end := DataRange(UserKey(block.Before), []byte("k490"))
 	require.NoError(t, e.Excise(DataKey([]byte("k200")), start))
-	var there, back []string
+	var forward, backward []string
 	require.NoError(t, e.ReadRange(start, end, func(k, _ []byte) bool {
-		there = append(there, string(k))
+		forward = append(forward, string(k))
 		return true
 	}))
 	require.NoError(t, e.ReverseReadRange(start, end, func(k, v []byte) bool {
 		require.Len(t, v, 40)
-		back = append(back, string(k))
+		backward = append(backward, string(k))
 		return true
 	}))
-	slices.Reverse(back)
-	require.Equal(t, there, back)
-	require.NotEmpty(t, there)
-	for n := range there {
+	slices.Reverse(backward)
+	require.Equal(t, forward, backward)
+	require.NotEmpty(t, forward)
+	for n := range forward {
 		left := n + 1
 		require.NoError(t, e.ReverseReadRange(start, end, func(_, _ []byte) bool {
 			left--
@@ -336,13 +336,13 @@ func TestReverseReadNearCorruptBlock(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// busyFS compacts all tables before the first one is opened.
-type busyFS struct {
+// compactingFS compacts all tables before the first one is opened.
+type compactingFS struct {
 	vfs.FS
 	e *Engine
 }
 
-func (fs *busyFS) Open(path string, o ...vfs.OpenOption) (vfs.File, error) {
+func (fs *compactingFS) Open(path string, o ...vfs.OpenOption) (vfs.File, error) {
 	if e := fs.e; e != nil {
 		fs.e = nil
 		commit(e, [2]string{"a", "2"}, [2]string{"e", "2"})
@@ -361,7 +361,7 @@ func TestExciseWhileTablesAreCompacted(t *testing.T) {
 	d := NewDirDisk(t.TempDir())
 	e := open(t, d)
 	commit(e, [2]string{"a", "1"}, [2]string{"c", "1"}, [2]string{"e", "1"})
-	e.fs = &busyFS{FS: e.fs, e: e}
+	e.fs = &compactingFS{FS: e.fs, e: e}
 	require.NoError(t, e.Excise([]byte("b"), []byte("d")))
 	require.Equal(t, "a=2 e=2 ", dump(e, "", ""))
 	require.NoError(t, d.Close())

@@ -11,13 +11,13 @@ import (
 // CorruptLog flips a bit in a log record that has not been flushed to tables. The disk must be
 // closed. n selects the record, modulo the number of candidates, and the bit. It returns a
 // description of the corruption, or "" if there is no such record.
-func (d *SimDisk) CorruptLog(n uint64) (what string, err error) {
+func (d *SimDisk) CorruptLog(n uint64) (desc string, err error) {
 	if d.db != nil {
 		return "", errors.New("corrupt disk: simulated disk is open")
 	}
 	var records []wal.Record
 	err = wal.Scan(logDir{d.fs, simDir}, func(r wal.Record) error {
-		if r.Body = nil; r.Seq >= d.unflushed {
+		if r.Body = nil; r.Seq >= d.firstUnflushed {
 			records = append(records, r)
 		}
 		return nil
@@ -37,7 +37,7 @@ func (d *SimDisk) Wipe() error {
 	if d.db != nil {
 		return errors.New("wipe: simulated disk is open")
 	}
-	d.fs, d.flushes, d.tables = newCrashFS(), 0, 0
+	d.fs, d.flushes, d.tableBytes = newCrashFS(), 0, 0
 	d.synced = d.committed.Load()
 	return nil
 }

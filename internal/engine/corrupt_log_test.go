@@ -10,10 +10,10 @@ import (
 func TestCorruptLog(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
-	what, err := d.CorruptLog(7)
+	desc, err := d.CorruptLog(7)
 	require.NoError(t, err)
-	require.Empty(t, what, "the disk has no log yet")
-	numbered(open(t, d), 0, 10, 30)
+	require.Empty(t, desc, "the disk has no log yet")
+	writeNumbered(open(t, d), 0, 10, 30)
 	_, err = d.CorruptLog(7)
 	require.EqualError(t, err, "corrupt disk: simulated disk is open")
 	require.Zero(t, d.Crash(10, false))
@@ -22,12 +22,12 @@ func TestCorruptLog(t *testing.T) {
 		for _, r := range logRecords(t, d) {
 			before[r.File] = bytes.Join(d.fs.names[r.File].data, nil)
 		}
-		what, err := d.CorruptLog(n * 7919)
+		desc, err := d.CorruptLog(n * 7919)
 		require.NoError(t, err)
-		require.NotEmpty(t, what)
+		require.NotEmpty(t, desc)
 		_, err = d.Open()
 		var damaged *LogDamagedError
-		require.ErrorAs(t, err, &damaged, what)
+		require.ErrorAs(t, err, &damaged, desc)
 		for name, content := range before {
 			d.fs.names[name].data.writeAt(content, 0) // undo the corruption
 		}
@@ -42,7 +42,7 @@ func TestMissingLog(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{10, 3000} { // without and with tables
 		d := NewSimDisk()
-		numbered(open(t, d), 0, 300, size)
+		writeNumbered(open(t, d), 0, 300, size)
 		require.NoError(t, d.Close())
 		refused := 0
 		for _, r := range logRecords(t, d) {

@@ -12,8 +12,8 @@ import (
 	"ordeal/internal/engine/wal"
 )
 
-// numbered writes the keys in [from, n), one per commit, with values of the given size.
-func numbered(e *Engine, from, n, valueSize int) {
+// writeNumbered writes the keys in [from, n), one per commit, with values of the given size.
+func writeNumbered(e *Engine, from, n, valueSize int) {
 	b := e.NewBatch()
 	for i := from; i < n; i++ {
 		b.Put([]byte(fmt.Sprintf("%06d", i)), bytes.Repeat([]byte{byte(i)}, valueSize))
@@ -48,7 +48,7 @@ func TestCrashKeepsRequestedCommits(t *testing.T) {
 				commits := min(20, flushBytes/(valueSize+entryBytesMax))
 				for keep := 0; keep <= commits; keep++ {
 					d := NewSimDisk()
-					numbered(open(t, d), 0, commits, valueSize)
+					writeNumbered(open(t, d), 0, commits, valueSize)
 					require.Zero(t, d.Durable(), "everything fits in the memtable")
 					require.Equal(t, uint64(commits-keep), d.Crash(uint64(keep), torn))
 					require.Equal(t, uint64(keep), d.Position())
@@ -62,7 +62,7 @@ func TestCrashKeepsRequestedCommits(t *testing.T) {
 					requireNumbered(t, e, keep)
 
 					// The next incarnation continues where the previous one stopped.
-					numbered(e, keep, commits, valueSize)
+					writeNumbered(e, keep, commits, valueSize)
 					require.Equal(t, uint64(commits), d.Position())
 					requireNumbered(t, e, commits)
 					require.NoError(t, d.Close())
@@ -80,7 +80,7 @@ func TestCrashAnywhereInARecord(t *testing.T) {
 		d := NewSimDisk()
 		e := open(t, d)
 		for i, size := range sizes {
-			numbered(e, i, i+1, size)
+			writeNumbered(e, i, i+1, size)
 		}
 		require.Zero(t, d.Crash(3, false))
 		records := logRecords(t, d)
@@ -126,9 +126,9 @@ func TestCrashAtTheEndOfASegment(t *testing.T) {
 	for short := range 100 {
 		d := NewSimDisk()
 		e := open(t, d)
-		numbered(e, 0, 1, 100)
-		numbered(e, 1, 2, simLogSizes.SegmentBytes-350+2*short)
-		numbered(e, 2, 4, 100)
+		writeNumbered(e, 0, 1, 100)
+		writeNumbered(e, 1, 2, simLogSizes.SegmentBytes-350+2*short)
+		writeNumbered(e, 2, 4, 100)
 		require.Equal(t, uint64(2), d.Crash(2, short%2 == 0))
 		requireNumbered(t, open(t, d), 2)
 		require.NoError(t, d.Close())
@@ -140,7 +140,7 @@ func TestCrashKeepsFlushedCommits(t *testing.T) {
 	d := NewSimDisk()
 	e := open(t, d)
 	const size = 1000
-	numbered(e, 0, 1000, size)
+	writeNumbered(e, 0, 1000, size)
 	durable := d.Durable()
 	require.Positive(t, durable, "a megabyte exceeds the memtable")
 	require.Less(t, durable, uint64(1000))
@@ -155,12 +155,12 @@ func TestCrashKeepsSyncedCommits(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
-	numbered(e, 0, 5, 10)
+	writeNumbered(e, 0, 5, 10)
 	require.NoError(t, d.Sync())
 	require.Equal(t, uint64(5), d.Durable())
-	numbered(e, 5, 8, 10)
+	writeNumbered(e, 5, 8, 10)
 	require.Equal(t, uint64(2), d.Crash(6, true))
-	numbered(open(t, d), 6, 7, 10)
+	writeNumbered(open(t, d), 6, 7, 10)
 	require.Equal(t, uint64(1), d.Crash(0, false), "recovery makes the replayed commits durable")
 	requireNumbered(t, open(t, d), 6)
 	require.NoError(t, d.Close())
@@ -171,9 +171,9 @@ func TestLargeBatchIsDurableImmediately(t *testing.T) {
 	for _, size := range []int{largeBatchBytes - 300, largeBatchBytes, flushBytes, memTableSize, 4 * memTableSize} {
 		d := NewSimDisk()
 		e := open(t, d)
-		numbered(e, 0, 1, 10)
-		numbered(e, 1, 2, size)
-		numbered(e, 2, 4, 10)
+		writeNumbered(e, 0, 1, 10)
+		writeNumbered(e, 1, 2, size)
+		writeNumbered(e, 2, 4, 10)
 		want := uint64(2)
 		if size < largeBatchBytes-200 {
 			want = 0
@@ -186,7 +186,7 @@ func TestLargeBatchIsDurableImmediately(t *testing.T) {
 	}
 }
 
-func TestManyTinyEntriesFitIntoMemory(t *testing.T) {
+func TestTinyEntriesFitInMemTable(t *testing.T) {
 	t.Parallel()
 	// Skiplist node overhead matters most for the smallest entries. The flush scheduler panics if
 	// Pebble's memtable fills up first.
@@ -210,7 +210,7 @@ func TestManyCrashesLeaveFewFiles(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	for i := range 100 {
-		numbered(open(t, d), 0, 2, 10)
+		writeNumbered(open(t, d), 0, 2, 10)
 		d.Crash(d.Position()-1, true)
 		names, err := d.fs.List(simDir)
 		require.NoError(t, err)
@@ -233,11 +233,11 @@ func TestCrashedDatabaseWritesNothing(t *testing.T) {
 		return all
 	}
 	d := NewSimDisk()
-	numbered(open(t, d), 0, 2, 10)
+	writeNumbered(open(t, d), 0, 2, 10)
 	d.Crash(2, false)
 	require.Empty(t, logs(d))
 
-	numbered(open(t, d), 2, 3, 10)
+	writeNumbered(open(t, d), 2, 3, 10)
 	require.NoError(t, d.Close())
 	require.NotEmpty(t, logs(d))
 }
@@ -247,10 +247,10 @@ func TestCrashMisuse(t *testing.T) {
 	d := NewSimDisk()
 	require.Zero(t, d.Crash(0, true), "a disk that was never opened loses nothing")
 	e := open(t, d)
-	numbered(e, 0, 3, 10)
+	writeNumbered(e, 0, 3, 10)
 	require.PanicsWithValue(t, "engine: crash cannot keep 4 commits: only 3 exist", func() { d.Crash(4, false) })
 	require.Zero(t, d.Crash(3, true), "there is no record to tear after the last commit")
-	require.Panics(t, func() { numbered(e, 3, 4, 10) }, "the engine of a crashed incarnation is unusable")
+	require.Panics(t, func() { writeNumbered(e, 3, 4, 10) }, "the engine of a crashed incarnation is unusable")
 	requireNumbered(t, open(t, d), 3)
 	require.NoError(t, d.Close())
 }
@@ -259,7 +259,7 @@ func TestCrashInsideAScan(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
-	numbered(e, 0, 3, 10)
+	writeNumbered(e, 0, 3, 10)
 	require.PanicsWithValue(t, "failpoint", func() {
 		e.Scan(nil, nil, func(_, _ []byte) bool { panic("failpoint") })
 	})
@@ -268,15 +268,15 @@ func TestCrashInsideAScan(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestNoGoroutineOutlivesADisk is not parallel, so that it sees only the goroutines of its own
+// TestNoGoroutineLeaks is not parallel, so that it sees only the goroutines of its own
 // disk.
-func TestNoGoroutineOutlivesADisk(t *testing.T) {
+func TestNoGoroutineLeaks(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	d := NewSimDisk()
 	for i := range 3 {
-		numbered(open(t, d), 1000*i, 1000*(i+1), 1000)
+		writeNumbered(open(t, d), 1000*i, 1000*(i+1), 1000)
 		d.Crash(d.Position()-10, true)
-		numbered(open(t, d), 1000*(i+1)-10, 1000*(i+1), 10)
+		writeNumbered(open(t, d), 1000*(i+1)-10, 1000*(i+1), 10)
 		require.NoError(t, d.Close())
 		require.NoError(t, goleak.Find(before))
 	}

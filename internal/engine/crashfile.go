@@ -10,16 +10,16 @@ import (
 
 // file is an open file of a crashFS, with its own read offset. Write appends.
 type file struct {
-	fs    *crashFS
-	name  string
-	inode *inode
-	read  int
+	fs         *crashFS
+	name       string
+	inode      *inode
+	readOffset int
 }
 
 // Read implements vfs.File.
 func (f *file) Read(p []byte) (int, error) {
-	n, err := f.ReadAt(p, int64(f.read))
-	f.read += n
+	n, err := f.ReadAt(p, int64(f.readOffset))
+	f.readOffset += n
 	if n > 0 {
 		return n, nil
 	}
@@ -30,7 +30,7 @@ func (f *file) Read(p []byte) (int, error) {
 func (f *file) ReadAt(p []byte, off int64) (int, error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	if err := f.fs.readable(f.name); err != nil {
+	if err := f.fs.checkReadable(f.name); err != nil {
 		return 0, err
 	}
 	if off > int64(f.inode.data.size()) {
@@ -48,7 +48,7 @@ func (f *file) Write(p []byte) (int, error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	if !f.fs.frozen {
-		f.inode.touch(f.inode.data.size(), len(p), f.fs.syncsFail)
+		f.inode.markDirty(f.inode.data.size(), len(p), f.fs.syncsFail)
 		f.inode.data.writeAt(p, f.inode.data.size())
 	}
 	return len(p), nil
@@ -59,7 +59,7 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	if !f.fs.frozen {
-		f.inode.touch(int(off), len(p), f.fs.syncsFail)
+		f.inode.markDirty(int(off), len(p), f.fs.syncsFail)
 		f.inode.data.writeAt(p, int(off))
 	}
 	return len(p), nil
@@ -85,7 +85,7 @@ func (f *file) SyncTo(int64) (fullSync bool, err error) { return false, nil }
 func (f *file) Stat() (vfs.FileInfo, error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	return info{name: f.name, size: int64(f.inode.data.size())}, nil
+	return fileInfo{name: f.name, size: int64(f.inode.data.size())}, nil
 }
 
 // Close implements vfs.File.
@@ -121,21 +121,21 @@ func (d *dir) SyncData() error { return d.Sync() }
 // Stat implements vfs.File.
 func (d *dir) Stat() (vfs.FileInfo, error) { return d.fs.Stat(d.path) }
 
-// info describes a file. It has no timestamps, which would differ between runs.
-type info struct {
+// fileInfo describes a file. It has no timestamps, which would differ between runs.
+type fileInfo struct {
 	name string
 	size int64
 	dir  bool
 }
 
 // Name implements os.FileInfo.
-func (i info) Name() string { return i.name }
+func (i fileInfo) Name() string { return i.name }
 
 // Size implements os.FileInfo.
-func (i info) Size() int64 { return i.size }
+func (i fileInfo) Size() int64 { return i.size }
 
 // Mode implements os.FileInfo.
-func (i info) Mode() os.FileMode {
+func (i fileInfo) Mode() os.FileMode {
 	if i.dir {
 		return os.ModeDir | 0o755
 	}
@@ -143,13 +143,13 @@ func (i info) Mode() os.FileMode {
 }
 
 // ModTime implements os.FileInfo.
-func (i info) ModTime() time.Time { return time.Time{} }
+func (i fileInfo) ModTime() time.Time { return time.Time{} }
 
 // IsDir implements os.FileInfo.
-func (i info) IsDir() bool { return i.dir }
+func (i fileInfo) IsDir() bool { return i.dir }
 
 // Sys implements os.FileInfo.
-func (i info) Sys() any { return nil }
+func (i fileInfo) Sys() any { return nil }
 
 // DeviceID implements vfs.FileInfo.
-func (i info) DeviceID() vfs.DeviceID { return vfs.DeviceID{} }
+func (i fileInfo) DeviceID() vfs.DeviceID { return vfs.DeviceID{} }

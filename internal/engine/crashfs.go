@@ -79,14 +79,14 @@ func (fs *crashFS) syncDir() {
 	}
 }
 
-// base returns the name of p within the directory. inside is false for the directory itself and for
+// baseName returns the name of p within the directory. inside is false for the directory itself and for
 // paths outside it.
-func base(p string) (name string, inside bool) {
+func baseName(p string) (name string, inside bool) {
 	dir, name := path.Split(path.Clean(p))
 	return name, path.Clean(dir) == simDir
 }
 
-func notExist(op, p string) error {
+func notExistError(op, p string) error {
 	return &os.PathError{Op: op, Path: p, Err: os.ErrNotExist}
 }
 
@@ -94,15 +94,15 @@ func notExist(op, p string) error {
 func (fs *crashFS) Create(p string, _ vfs.DiskWriteCategory) (vfs.File, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	return fs.put("create", p, &inode{})
+	return fs.linkInode("create", p, &inode{})
 }
 
-// put links n into the directory. If the file system is frozen, the directory is unchanged but the
+// linkInode links n into the directory. If the file system is frozen, the directory is unchanged but the
 // returned file is usable.
-func (fs *crashFS) put(op, p string, n *inode) (vfs.File, error) {
-	name, inside := base(p)
+func (fs *crashFS) linkInode(op, p string, n *inode) (vfs.File, error) {
+	name, inside := baseName(p)
 	if !inside {
-		return nil, notExist(op, p)
+		return nil, notExistError(op, p)
 	}
 	if !fs.frozen {
 		fs.names[name] = n
@@ -113,7 +113,7 @@ func (fs *crashFS) put(op, p string, n *inode) (vfs.File, error) {
 // Open implements vfs.FS.
 func (fs *crashFS) Open(p string, opts ...vfs.OpenOption) (vfs.File, error) {
 	fs.mu.Lock()
-	n, name, err := fs.find("open", p)
+	n, name, err := fs.lookup("open", p)
 	fs.mu.Unlock()
 	if err != nil {
 		return nil, err
@@ -125,11 +125,11 @@ func (fs *crashFS) Open(p string, opts ...vfs.OpenOption) (vfs.File, error) {
 	return f, nil
 }
 
-func (fs *crashFS) find(op, p string) (*inode, string, error) {
-	name, inside := base(p)
+func (fs *crashFS) lookup(op, p string) (*inode, string, error) {
+	name, inside := baseName(p)
 	n := fs.names[name]
 	if !inside || n == nil {
-		return nil, "", notExist(op, p)
+		return nil, "", notExistError(op, p)
 	}
 	return n, name, nil
 }
@@ -139,10 +139,10 @@ func (fs *crashFS) find(op, p string) (*inode, string, error) {
 func (fs *crashFS) OpenReadWrite(p string, _ vfs.DiskWriteCategory, _ ...vfs.OpenOption) (vfs.File, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	if n, name, err := fs.find("open for writing", p); err == nil {
+	if n, name, err := fs.lookup("open for writing", p); err == nil {
 		return &file{fs: fs, name: name, inode: n}, nil
 	}
-	return fs.put("open for writing", p, &inode{})
+	return fs.linkInode("open for writing", p, &inode{})
 }
 
 // OpenDir implements vfs.FS.
@@ -154,7 +154,7 @@ func (fs *crashFS) OpenDir(p string) (vfs.File, error) {
 func (fs *crashFS) Remove(p string) error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	_, name, err := fs.find("remove", p)
+	_, name, err := fs.lookup("remove", p)
 	if err == nil && !fs.frozen {
 		delete(fs.names, name)
 	}
@@ -173,14 +173,14 @@ func (fs *crashFS) RemoveAll(p string) error {
 func (fs *crashFS) Link(oldPath, newPath string) error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	n, _, err := fs.find("link", oldPath)
+	n, _, err := fs.lookup("link", oldPath)
 	if err != nil {
 		return err
 	}
-	if _, _, err := fs.find("link", newPath); err == nil {
+	if _, _, err := fs.lookup("link", newPath); err == nil {
 		return &os.LinkError{Op: "link", Old: oldPath, New: newPath, Err: os.ErrExist}
 	}
-	_, err = fs.put("link", newPath, n)
+	_, err = fs.linkInode("link", newPath, n)
 	return err
 }
 
@@ -188,14 +188,14 @@ func (fs *crashFS) Link(oldPath, newPath string) error {
 func (fs *crashFS) Rename(oldPath, newPath string) error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	n, name, err := fs.find("rename", oldPath)
+	n, name, err := fs.lookup("rename", oldPath)
 	if err != nil {
 		return err
 	}
 	if !fs.frozen {
 		delete(fs.names, name)
 	}
-	_, err = fs.put("rename", newPath, n)
+	_, err = fs.linkInode("rename", newPath, n)
 	return err
 }
 
@@ -240,7 +240,7 @@ func (l *lock) Close() error {
 // List implements vfs.FS. Names are sorted, so that callers do not depend on map order.
 func (fs *crashFS) List(p string) ([]string, error) {
 	if path.Clean(p) != simDir {
-		return nil, notExist("list", p)
+		return nil, notExistError("list", p)
 	}
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -250,15 +250,15 @@ func (fs *crashFS) List(p string) ([]string, error) {
 // Stat implements vfs.FS.
 func (fs *crashFS) Stat(p string) (vfs.FileInfo, error) {
 	if c := path.Clean(p); c == simDir || c == path.Dir(simDir) {
-		return info{name: path.Base(c), dir: true}, nil
+		return fileInfo{name: path.Base(c), dir: true}, nil
 	}
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	n, name, err := fs.find("stat", p)
+	n, name, err := fs.lookup("stat", p)
 	if err != nil {
 		return nil, err
 	}
-	return info{name: name, size: int64(n.data.size())}, nil
+	return fileInfo{name: name, size: int64(n.data.size())}, nil
 }
 
 // PathBase implements vfs.FS.
@@ -276,7 +276,7 @@ func (fs *crashFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	defer fs.mu.Unlock()
 	u := vfs.DiskUsage{AvailBytes: 1 << 40, TotalBytes: 1 << 40}
 	if fs.fault.OutOfSpace() {
-		fs.fault.refused++
+		fs.fault.failedOps++
 		u.AvailBytes = 0
 	}
 	return u, nil

@@ -23,8 +23,8 @@ type Damage struct {
 // Known reports whether the table was identified. Not every corruption error names a table.
 func (d Damage) Known() bool { return d.table != "" }
 
-// same reports whether d and o refer to the same table.
-func (d Damage) same(o Damage) bool { return o.table == d.table && bytes.Equal(o.start, d.start) }
+// sameTable reports whether d and o refer to the same table.
+func (d Damage) sameTable(o Damage) bool { return o.table == d.table && bytes.Equal(o.start, d.start) }
 
 // Range returns the bounds of the table's keys as [start, end).
 func (d Damage) Range() (start, end []byte) { return d.start, append(slices.Clone(d.last), 0) }
@@ -33,23 +33,23 @@ func (d Damage) Range() (start, end []byte) { return d.start, append(slices.Clon
 // by the next read or compaction.
 const maxDamages = 64
 
-// damages tracks the corrupt tables found by compactions or reported by reads.
-type damages struct {
-	mu    sync.Mutex
-	found []Damage
-	// known holds the latest maxDamages reports, whether or not they were taken.
-	known []Damage
+// damageTracker tracks the corrupt tables found by compactions or reported by reads.
+type damageTracker struct {
+	mu     sync.Mutex
+	queued []Damage
+	// recent holds the latest maxDamages reports, whether or not they were taken.
+	recent []Damage
 }
 
-// compacted records the corrupt table, if any, that made a compaction fail.
-func (ds *damages) compacted(info pebble.CompactionInfo) {
-	if d := damageOf(info.Err); d.Known() {
-		ds.add(d)
+// onCompactionEnd records the corrupt table, if any, that made a compaction fail.
+func (ds *damageTracker) onCompactionEnd(info pebble.CompactionInfo) {
+	if d := damageFromError(info.Err); d.Known() {
+		ds.enqueue(d)
 	}
 }
 
-// damageOf returns the corrupt table named by a Pebble error, or the zero Damage.
-func damageOf(err error) Damage {
+// damageFromError returns the corrupt table named by a Pebble error, or the zero Damage.
+func damageFromError(err error) Damage {
 	at := pebble.ExtractDataCorruptionInfo(err)
 	if at == nil {
 		return Damage{}
@@ -57,58 +57,58 @@ func damageOf(err error) Damage {
 	return Damage{table: filepath.Base(at.Path), start: slices.Clone(at.Bounds.Start), last: slices.Clone(at.Bounds.End.Key)}
 }
 
-// add queues d for TakeDamages.
-func (ds *damages) add(d Damage) {
-	ds.remember(d)
+// enqueue queues d for TakeDamages.
+func (ds *damageTracker) enqueue(d Damage) {
+	ds.addRecent(d)
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
-	known := slices.ContainsFunc(ds.found, d.same)
-	if !known && len(ds.found) < maxDamages {
-		ds.found = append(ds.found, d)
+	known := slices.ContainsFunc(ds.queued, d.sameTable)
+	if !known && len(ds.queued) < maxDamages {
+		ds.queued = append(ds.queued, d)
 	}
 }
 
-func (ds *damages) remember(d Damage) {
+func (ds *damageTracker) addRecent(d Damage) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
-	ds.known = slices.DeleteFunc(ds.known, d.same)
-	ds.known = append(ds.known[max(0, len(ds.known)+1-maxDamages):], d)
+	ds.recent = slices.DeleteFunc(ds.recent, d.sameTable)
+	ds.recent = append(ds.recent[max(0, len(ds.recent)+1-maxDamages):], d)
 }
 
-// forget clears the known corruptions after an excision, because the remaining parts of a table
+// clearRecent clears the known corruptions after an excision, because the remaining parts of a table
 // still refer to the corrupt file. Any corruption that remains is rediscovered.
-func (ds *damages) forget() {
+func (ds *damageTracker) clearRecent() {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
-	ds.known = nil
+	ds.recent = nil
 }
 
-// RememberDamage records corruption found by a read for CheckDamage, without queuing it for
+// RecordDamage records corruption found by a read for CheckDamage, without queuing it for
 // TakeDamages.
-func (e *Engine) RememberDamage(d Damage) { e.damages.remember(d) }
+func (e *Engine) RecordDamage(d Damage) { e.damages.addRecent(d) }
 
-// DamageIn reports whether a corrupt block found since the last excision prevents reading [start,
+// CheckDamage reports whether a corrupt block found since the last excision prevents reading [start,
 // end). It queues such a block for TakeDamages again, so that it is eventually excised.
-func (e *Engine) DamageIn(start, end []byte) bool {
+func (e *Engine) CheckDamage(start, end []byte) bool {
 	e.damages.mu.Lock()
-	known := slices.Clone(e.damages.known)
+	known := slices.Clone(e.damages.recent)
 	e.damages.mu.Unlock()
 	i := slices.IndexFunc(known, func(d Damage) bool { return e.Affects(d, start, end) })
 	if i >= 0 {
-		e.damages.add(known[i])
+		e.damages.enqueue(known[i])
 	}
 	return i >= 0
 }
 
-// Damaged reports whether TakeDamages would return anything.
-func (e *Engine) Damaged() bool {
+// HasDamage reports whether TakeDamages would return anything.
+func (e *Engine) HasDamage() bool {
 	e.damages.mu.Lock()
 	defer e.damages.mu.Unlock()
-	return len(e.damages.found) > 0
+	return len(e.damages.queued) > 0
 }
 
 // ReportDamage queues corruption found by a read for TakeDamages.
-func (e *Engine) ReportDamage(d Damage) { e.damages.add(d) }
+func (e *Engine) ReportDamage(d Damage) { e.damages.enqueue(d) }
 
 // TakeDamages returns up to maxDamages corrupt tables that compactions found or callers reported
 // since the last call. The caller must excise the corrupt blocks; until then, compactions of these
@@ -116,8 +116,8 @@ func (e *Engine) ReportDamage(d Damage) { e.damages.add(d) }
 func (e *Engine) TakeDamages() []Damage {
 	e.damages.mu.Lock()
 	defer e.damages.mu.Unlock()
-	found := e.damages.found
-	e.damages.found = nil
+	found := e.damages.queued
+	e.damages.queued = nil
 	return found
 }
 

@@ -17,23 +17,23 @@ import (
 // Sync and Position may be called concurrently with reads and commits; Close must not be.
 type DirDisk struct {
 	path string
-	// open guards db. Sync holds it for reading, so that it never uses a database that is being
+	// dbMu guards db. Sync holds it for reading, so that it never uses a database that is being
 	// closed.
-	open  sync.RWMutex
+	dbMu  sync.RWMutex
 	db    database
 	log   *engineLog
-	views *views
+	views *viewSet
 	// compactions schedules the compactions of db.
-	compactions *scheduler
+	compactions *compactionScheduler
 	// lock is the directory's lock file.
 	lock *pebble.Lock
 	// sizes configures the log.
 	sizes logSizes
-	// full is called when a write fails with ENOSPC, before Pebble retries. It may run on any of
+	// onDiskFull is called when a write fails with ENOSPC, before Pebble retries. It may run on any of
 	// Pebble's goroutines.
-	full func()
-	// under is the underlying file system.
-	under vfs.FS
+	onDiskFull func()
+	// baseFS is the underlying file system.
+	baseFS vfs.FS
 	// committed counts commits since this process first opened the disk. Positions are only
 	// compared within a process.
 	committed atomic.Uint64
@@ -43,7 +43,7 @@ var _ Disk = (*DirDisk)(nil)
 
 // NewDirDisk returns a disk in the directory path. Open creates the directory if necessary.
 func NewDirDisk(path string) *DirDisk {
-	return &DirDisk{path: path, sizes: dirLogSizes, under: vfs.Default, full: func() {
+	return &DirDisk{path: path, sizes: dirLogSizes, baseFS: vfs.Default, onDiskFull: func() {
 		// Pebble would retry forever and block all commits in the meantime.
 		panic(&FailedError{Op: "write to disk " + path, Cause: syscall.ENOSPC})
 	}}
@@ -51,31 +51,31 @@ func NewDirDisk(path string) *DirDisk {
 
 // Open implements Disk.
 func (d *DirDisk) Open() (*Engine, error) {
-	d.open.Lock()
-	defer d.open.Unlock()
+	d.dbMu.Lock()
+	defer d.dbMu.Unlock()
 	if d.db != nil {
 		return nil, fmt.Errorf("open disk %s: already open; close it first", d.path)
 	}
-	found := &damages{}
-	if err := d.acquire(found); err != nil {
+	tracker := &damageTracker{}
+	if err := d.acquire(tracker); err != nil {
 		return nil, fmt.Errorf("open disk %s: %w", d.path, errors.Join(err, d.release()))
 	}
-	d.views = &views{}
+	d.views = &viewSet{}
 	return &Engine{
-		db: d.db, log: d.log, fs: vfs.Default, dir: d.path, committed: &d.committed, views: d.views, damages: found,
+		db: d.db, log: d.log, fs: vfs.Default, dir: d.path, committed: &d.committed, views: d.views, damages: tracker,
 	}, nil
 }
 
 // acquire locks and opens the directory. If it fails, the caller must call release.
-func (d *DirDisk) acquire(found *damages) (err error) {
+func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 	if err := vfs.Default.MkdirAll(d.path, 0o755); err != nil {
 		return err
 	}
 	if d.lock, err = pebble.LockDirectory(d.path, vfs.Default); err != nil {
 		return fmt.Errorf("lock directory (is another process using it?): %w", err)
 	}
-	fs := &orderedFS{FS: vfs.OnDiskFull(d.under, d.full)}
-	o := dirOptions(found)
+	fs := &orderedFS{FS: vfs.OnDiskFull(d.baseFS, d.onDiskFull)}
+	o := dirOptions(tracker)
 	d.compactions = newScheduler()
 	o.FS, o.Lock, o.Experimental.CompactionScheduler = fs, d.lock, d.compactions
 	var flushed atomic.Pointer[engineLog]
@@ -104,13 +104,13 @@ func (d *DirDisk) acquire(found *damages) (err error) {
 
 // release closes everything that acquire opened.
 func (d *DirDisk) release() (err error) {
-	db, turns, lock := d.db, d.log, d.lock
+	db, elog, lock := d.db, d.log, d.lock
 	d.db, d.log, d.lock = nil, nil, nil
 	if db != nil {
 		err = db.Close() // Pebble may still be flushing, which needs the log
 	}
-	if turns != nil {
-		err = errors.Join(err, turns.log.Close())
+	if elog != nil {
+		err = errors.Join(err, elog.log.Close())
 	}
 	if lock != nil {
 		err = errors.Join(err, lock.Close())
@@ -123,8 +123,8 @@ func (d *DirDisk) Position() uint64 { return d.committed.Load() }
 
 // Sync implements world.Disk. Concurrent syncs are coalesced.
 func (d *DirDisk) Sync() error {
-	d.open.RLock()
-	defer d.open.RUnlock()
+	d.dbMu.RLock()
+	defer d.dbMu.RUnlock()
 	if d.db == nil {
 		return fmt.Errorf("sync disk %s: not open", d.path)
 	}
@@ -147,8 +147,8 @@ func (d *DirDisk) Crash(uint64, bool) uint64 {
 // Close implements world.Disk. It syncs the log, which the next Open replays. It does not flush,
 // because a flush would block forever on a full disk.
 func (d *DirDisk) Close() error {
-	d.open.Lock()
-	defer d.open.Unlock()
+	d.dbMu.Lock()
+	defer d.dbMu.Unlock()
 	if d.db == nil {
 		return nil
 	}
@@ -162,8 +162,8 @@ func (d *DirDisk) Close() error {
 // dirLogSizes configures the log of a real disk. Files are preallocated 1 MiB at a time, so that a
 // small store uses little space.
 var dirLogSizes = logSizes{
-	Options: wal.Options{SegmentBytes: 16 << 20, FillBytes: 1 << 20, FreeMax: 16},
-	Spare:   64 << 20, Move: 1 << 20, Grow: 128 << 20, Wait: 8 << 20,
+	Options:      wal.Options{SegmentBytes: 16 << 20, PreallocBytes: 1 << 20, FreeMax: 16},
+	GarbageBytes: 64 << 20, MoveBytes: 1 << 20, FlushBytes: 128 << 20, BufferBytes: 8 << 20,
 }
 
 const (
@@ -185,7 +185,7 @@ const (
 // dirOptions returns the Pebble options for a store that shares its machine with a few others. The
 // caller must set the file system, because Pebble's default starts goroutines that outlive a failed
 // Open.
-func dirOptions(found *damages) *pebble.Options {
+func dirOptions(tracker *damageTracker) *pebble.Options {
 	o := &pebble.Options{
 		FormatMajorVersion:          formatVersion,
 		Logger:                      logger{},
@@ -196,6 +196,6 @@ func dirOptions(found *damages) *pebble.Options {
 		L0StopWritesThreshold:       dirL0Stop,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, dirCompactions },
 	}
-	addCommon(o, found)
+	setCommonOptions(o, tracker)
 	return o
 }

@@ -57,8 +57,8 @@ func TestDirDiskErrors(t *testing.T) {
 	require.ErrorContains(t, err, file)
 }
 
-// TestDirDiskFromManyGoroutines commits, reads and syncs concurrently, for the race detector.
-func TestDirDiskFromManyGoroutines(t *testing.T) {
+// TestDirDiskConcurrentAccess commits, reads and syncs concurrently, for the race detector.
+func TestDirDiskConcurrentAccess(t *testing.T) {
 	t.Parallel()
 	const writers, commits = 4, 50
 	d := NewDirDisk(t.TempDir())

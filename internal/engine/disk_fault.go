@@ -54,10 +54,10 @@ func (e *FailedError) DiskFailure() string {
 // diskFault is the current fault of a simulated disk. It is guarded by the file system's mutex.
 type diskFault struct {
 	world.DiskFault
-	// dead makes all reads and writes fail until the disk is wiped.
-	dead bool
-	// refused counts failed operations and reports of no free space.
-	refused uint64
+	// permanent makes all reads and writes fail until the disk is wiped.
+	permanent bool
+	// failedOps counts failed operations and reports of no free space.
+	failedOps uint64
 }
 
 // InjectFault injects a fault; the zero value clears it. Full makes commits and Open fail. Low
@@ -74,14 +74,14 @@ func (d *SimDisk) InjectFault(f world.DiskFault) {
 func (d *SimDisk) FailPermanently() {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
-	d.fs.fault = diskFault{dead: true}
+	d.fs.fault = diskFault{permanent: true}
 }
 
-// Refused returns the number of operations that have failed since the fault began.
-func (d *SimDisk) Refused() uint64 {
+// FailedOps returns the number of operations that have failed since the fault began.
+func (d *SimDisk) FailedOps() uint64 {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
-	return d.fs.fault.refused
+	return d.fs.fault.failedOps
 }
 
 // ClearFaults clears all faults and returns the number of operations that have failed since the
@@ -89,8 +89,8 @@ func (d *SimDisk) Refused() uint64 {
 func (d *SimDisk) ClearFaults() (refused uint64) {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
-	refused = d.fs.fault.refused
-	if d.fs.fault.dead {
+	refused = d.fs.fault.failedOps
+	if d.fs.fault.permanent {
 		return 0 // keep the count as evidence that the disk has failed
 	}
 	d.fs.fault = diskFault{}
@@ -100,52 +100,52 @@ func (d *SimDisk) ClearFaults() (refused uint64) {
 // WithoutFaults calls f with all faults suspended. It is intended for observers.
 func (d *SimDisk) WithoutFaults(f func()) {
 	d.fs.mu.Lock()
-	was := d.fs.fault
+	saved := d.fs.fault
 	d.fs.fault = diskFault{}
 	d.fs.mu.Unlock()
 	defer func() {
 		d.fs.mu.Lock()
 		defer d.fs.mu.Unlock()
-		d.fs.fault = was
+		d.fs.fault = saved
 	}()
 	f()
 }
 
-// writable returns ENOSPC if the disk is full, and EIO if it has failed permanently.
-func (fs *crashFS) writable() error {
+// checkWritable returns ENOSPC if the disk is full, and EIO if it has failed permanently.
+func (fs *crashFS) checkWritable() error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	why := syscall.ENOSPC
+	errno := syscall.ENOSPC
 	switch {
-	case fs.fault.dead:
-		why = syscall.EIO
+	case fs.fault.permanent:
+		errno = syscall.EIO
 	case !fs.fault.Full:
 		return nil
 	}
-	fs.fault.refused++
-	return why
+	fs.fault.failedOps++
+	return errno
 }
 
-// readable returns EIO if the file is unreadable. The caller must hold the mutex.
-func (fs *crashFS) readable(name string) error {
+// checkReadable returns EIO if the file is unreadable. The caller must hold the mutex.
+func (fs *crashFS) checkReadable(name string) error {
 	if !strings.HasSuffix(name, ".sst") {
 		return nil // the log stays readable during recovery; later reads are checked separately
 	}
-	return fs.refuse(name)
+	return fs.readError(name)
 }
 
-// entriesReadable returns EIO if old Raft entries are unreadable.
-func (fs *crashFS) entriesReadable() error {
+// checkEntriesReadable returns EIO if old Raft entries are unreadable.
+func (fs *crashFS) checkEntriesReadable() error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	return fs.refuse("the log")
+	return fs.readError("the log")
 }
 
-// refuse returns EIO if the disk is unreadable. The caller must hold the mutex.
-func (fs *crashFS) refuse(name string) error {
-	if !fs.fault.Unreadable && !fs.fault.dead {
+// readError returns EIO if the disk is unreadable. The caller must hold the mutex.
+func (fs *crashFS) readError(name string) error {
+	if !fs.fault.Unreadable && !fs.fault.permanent {
 		return nil
 	}
-	fs.fault.refused++
+	fs.fault.failedOps++
 	return &FailedError{Op: "read of " + name, Cause: syscall.EIO}
 }

@@ -13,8 +13,8 @@ import (
 	"ordeal/world"
 )
 
-// failure returns the *FailedError that f panics with.
-func failure(t *testing.T, f func()) (bad *FailedError) {
+// requireFailedError returns the *FailedError that f panics with.
+func requireFailedError(t *testing.T, f func()) (bad *FailedError) {
 	t.Helper()
 	defer func() {
 		var ok bool
@@ -29,50 +29,50 @@ func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
-	numbered(e, 0, 5, 10)
-	room := e.FreeBytes()
-	require.Positive(t, room)
+	writeNumbered(e, 0, 5, 10)
+	freeBytes := e.FreeBytes()
+	require.Positive(t, freeBytes)
 	d.InjectFault(world.DiskFault{Full: true})
 	require.Zero(t, e.FreeBytes())
-	bad := failure(t, func() { numbered(e, 5, 6, 10) })
+	bad := requireFailedError(t, func() { writeNumbered(e, 5, 6, 10) })
 	require.Equal(t, DiskFull, bad.DiskFailure())
 	require.ErrorIs(t, bad, syscall.ENOSPC)
 	require.ErrorContains(t, bad, "free some space and restart")
 	require.Equal(t, uint64(5), d.Position(), "a failed commit does not advance the position")
 	requireNumbered(t, e, 5)
-	failure(t, func() { _ = e.Excise([]byte("a"), []byte("b")) })
+	requireFailedError(t, func() { _ = e.Excise([]byte("a"), []byte("b")) })
 
 	require.Zero(t, d.Crash(5, false))
 	_, err := d.Open()
 	require.ErrorIs(t, err, syscall.ENOSPC, "recovery needs to write")
 	require.Equal(t, uint64(4), d.ClearFaults())
 	e = open(t, d)
-	require.Equal(t, room, e.FreeBytes())
+	require.Equal(t, freeBytes, e.FreeBytes())
 	requireNumbered(t, e, 5)
 	require.Zero(t, d.ClearFaults())
 	require.NoError(t, d.Close())
 }
 
-// TestDeadDisk checks that a permanently failed disk rejects every operation until it is wiped,
+// TestPermanentDiskFailure checks that a permanently failed disk rejects every operation until it is wiped,
 // regardless of other injected or cleared faults.
-func TestDeadDisk(t *testing.T) {
+func TestPermanentDiskFailure(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
-	numbered(open(t, d), 0, 100, 100)
+	writeNumbered(open(t, d), 0, 100, 100)
 	require.NoError(t, d.Close())
 	e := open(t, d)
 	d.FailPermanently()
 	d.InjectFault(world.DiskFault{Low: true})
 	require.Zero(t, d.ClearFaults())
-	require.Zero(t, d.Refused())
-	for _, ask := range []func(){
-		func() { numbered(e, 100, 101, 10) },
+	require.Zero(t, d.FailedOps())
+	for _, access := range []func(){
+		func() { writeNumbered(e, 100, 101, 10) },
 		func() { e.Get([]byte("000007")) },
 	} {
-		bad := failure(t, ask)
+		bad := requireFailedError(t, access)
 		require.ErrorIs(t, bad, syscall.EIO)
 	}
-	require.Equal(t, uint64(2), d.Refused())
+	require.Equal(t, uint64(2), d.FailedOps())
 	require.Equal(t, uint64(100), d.Position())
 	require.Zero(t, d.Crash(100, false))
 	_, err := d.Open()
@@ -87,7 +87,7 @@ func TestUnreadableDisk(t *testing.T) {
 	d := NewSimDisk()
 	e := open(t, d)
 	commit(e, [2]string{string(RaftLogKey(1, 1)), "old"})
-	numbered(e, 0, 100, 100)
+	writeNumbered(e, 0, 100, 100)
 	require.NoError(t, d.Close())
 	e = open(t, d) // no table blocks are cached
 	commit(e, [2]string{string(RaftLogKey(1, 2)), "new"})
@@ -101,7 +101,7 @@ func TestUnreadableDisk(t *testing.T) {
 		"hash": func() { e.Hash(nil, nil) },
 		"log":  func() { e.Get(RaftLogKey(1, 1)) },
 	} {
-		bad := failure(t, read)
+		bad := requireFailedError(t, read)
 		require.Equal(t, DiskUnreadable, bad.DiskFailure(), name)
 	}
 	_, ok := e.Get(RaftLogKey(1, 2))
@@ -113,7 +113,7 @@ func TestUnreadableDisk(t *testing.T) {
 	d.WithoutFaults(func() { requireNumbered(t, e, 100) })
 
 	// The failed reads leaked no iterators, and the next incarnation has all the data.
-	numbered(e, 100, 101, 10)
+	writeNumbered(e, 100, 101, 10)
 	require.Zero(t, d.Crash(d.Position(), false))
 	require.Positive(t, d.ClearFaults())
 	requireNumbered(t, open(t, d), 101)
@@ -134,7 +134,7 @@ func TestUnreadableDiskWhileOpening(t *testing.T) {
 			d.ClearFaults()
 			e = open(t, d)
 		}
-		numbered(e, i, i+1, 10)
+		writeNumbered(e, i, i+1, 10)
 		require.Zero(t, d.Crash(d.Position(), false))
 		d.InjectFault(world.DiskFault{Unreadable: true})
 	}
@@ -148,14 +148,14 @@ func TestWipedDisk(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
-	numbered(e, 0, 5, 10)
+	writeNumbered(e, 0, 5, 10)
 	require.EqualError(t, d.Wipe(), "wipe: simulated disk is open")
 	d.Crash(5, false)
 	require.NoError(t, d.Wipe())
 	require.Equal(t, uint64(5), d.Position(), "positions never decrease")
 	e = open(t, d)
 	requireNumbered(t, e, 0)
-	numbered(e, 0, 2, 10)
+	writeNumbered(e, 0, 2, 10)
 	require.Equal(t, uint64(1), d.Crash(6, true))
 	requireNumbered(t, open(t, d), 1)
 	require.NoError(t, d.Close())
@@ -193,15 +193,15 @@ func (f *fullFile) Write(p []byte) (int, error) {
 func TestFullDirDisk(t *testing.T) {
 	t.Parallel()
 	path := t.TempDir()
-	bad := failure(t, func() { NewDirDisk(path).full() })
+	bad := requireFailedError(t, func() { NewDirDisk(path).onDiskFull() })
 	require.Equal(t, DiskFull, bad.DiskFailure())
 	require.ErrorContains(t, bad, path)
 
 	fs := &fullFS{FS: vfs.Default}
 	d := NewDirDisk(path)
-	d.under = fs
+	d.baseFS = fs
 	reported := make(chan struct{}, 100)
-	d.full = func() {
+	d.onDiskFull = func() {
 		select {
 		case reported <- struct{}{}:
 		default:
@@ -209,7 +209,7 @@ func TestFullDirDisk(t *testing.T) {
 	}
 	e := open(t, d)
 	for i := range 20 {
-		numbered(e, i, i+1, 1000)
+		writeNumbered(e, i, i+1, 1000)
 		require.NoError(t, d.Sync())
 	}
 	require.Positive(t, e.FreeBytes())

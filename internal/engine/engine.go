@@ -64,17 +64,17 @@ type Engine struct {
 	dir string
 	// committed is owned by the disk, so that the count continues when the disk is reopened.
 	committed *atomic.Uint64
-	// pace makes Pebble's flushes deterministic. It is nil on a real disk.
-	pace *flushScheduler
+	// flusher makes Pebble's flushes deterministic. It is nil on a real disk.
+	flusher *flushScheduler
 	// views are closed with the disk.
-	views   *views
-	damages *damages
+	views   *viewSet
+	damages *damageTracker
 }
 
 // UsedBytes returns the approximate disk usage in bytes, excluding the log.
 func (e *Engine) UsedBytes() uint64 {
-	if e.pace != nil {
-		return uint64(*e.pace.tables + e.pace.held)
+	if e.flusher != nil {
+		return uint64(*e.flusher.tableBytes + e.flusher.pendingBytes)
 	}
 	n, err := e.db.EstimateDiskUsage([]byte{0}, keysEnd)
 	if err != nil {
@@ -104,11 +104,11 @@ func (e *Engine) Commit(b *Batch) {
 	if b.Empty() {
 		return
 	}
-	if e.pace != nil {
-		if err := e.pace.fs.writable(); err != nil {
+	if e.flusher != nil {
+		if err := e.flusher.fs.checkWritable(); err != nil {
 			panic(&FailedError{Op: fmt.Sprintf("commit %d", e.committed.Load()+1), Cause: err})
 		}
-		e.pace.before(b)
+		e.flusher.beforeCommit(b)
 	}
 	if err := e.log.commit(e.db, b); err != nil {
 		panic(&FailedError{
@@ -116,8 +116,8 @@ func (e *Engine) Commit(b *Batch) {
 		})
 	}
 	e.committed.Add(1)
-	if e.pace != nil {
-		e.pace.after(b)
+	if e.flusher != nil {
+		e.flusher.afterCommit(b)
 	}
 	b.Reset()
 }

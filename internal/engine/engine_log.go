@@ -21,10 +21,10 @@ import (
 type engineLog struct {
 	log   *wal.Log
 	sizes logSizes
-	// readable is set on simulated disks. It may fail reads from segments up to
+	// checkReadable is set on simulated disks. It may fail reads from segments up to
 	// lastRecoveredSegment, which were written by earlier incarnations.
-	readable func() error
-	old      uint32
+	checkReadable        func() error
+	lastRecoveredSegment uint32
 
 	mu      sync.RWMutex
 	entries *entries
@@ -36,21 +36,21 @@ type engineLog struct {
 	// unflushedBytes is the size of the unflushed part of the log, and flushRequested is set once a
 	// flush of that part has been requested.
 	flushed, flushRequested atomic.Bool
-	grown                   atomic.Int64
+	unflushedBytes          atomic.Int64
 }
 
 // logSizes configures an engine's log. All sizes are in bytes.
 type logSizes struct {
 	wal.Options
-	// Spare is the amount of garbage allowed in old segments, on top of an amount equal to the live
+	// GarbageBytes is the amount of garbage allowed in old segments, on top of an amount equal to the live
 	// data.
-	Spare int64
-	// Move bounds the amount of live data copied forward in one step, to limit latency.
-	Move int64
-	// Grow is the unflushed log size that triggers a Pebble flush, and BufferBytes limits the data
+	GarbageBytes int64
+	// MoveBytes bounds the amount of live data copied forward in one step, to limit latency.
+	MoveBytes int64
+	// FlushBytes is the unflushed log size that triggers a Pebble flush, and BufferBytes limits the data
 	// buffered in memory. Zero means no limit; simulated disks schedule their own flushes.
-	Grow int64
-	Wait int
+	FlushBytes  int64
+	BufferBytes int
 }
 
 // markerKey lies outside all key spaces. Each Pebble batch sets it to a sequence number such that,
@@ -65,13 +65,13 @@ var firstKey = []byte{0, 0}
 type LogDamagedError = wal.DamagedError
 
 // commit writes b to the log and applies it.
-func (t *engineLog) commit(db database, b *Batch) error {
-	t.mu.Lock()
-	seq := t.log.Next()
-	t.applying = append(t.applying, seq)
+func (l *engineLog) commit(db database, b *Batch) error {
+	l.mu.Lock()
+	seq := l.log.Next()
+	l.applying = append(l.applying, seq)
 	// A batch that another goroutine is still applying may be ordered after this one in Pebble.
 	upTo := seq
-	if first := t.applying[0]; first < seq {
+	if first := l.applying[0]; first < seq {
 		upTo = first - 1
 	}
 	var marker [8]byte
@@ -79,44 +79,44 @@ func (t *engineLog) commit(db database, b *Batch) error {
 	if err := b.batch.Set(markerKey, marker[:], nil); err != nil {
 		panic(fmt.Sprintf("engine: set marker in a batch of %d bytes: %v", b.Size(), err))
 	}
-	t.append(b.entries, b.batch.Repr())
-	t.mu.Unlock()
+	l.append(b.entries, b.batch.Repr())
+	l.mu.Unlock()
 
 	err := db.(*pebble.DB).Apply(b.batch.(*pebble.Batch), pebble.NoSync)
 
-	t.mu.Lock()
-	t.applying = slices.DeleteFunc(t.applying, func(n uint64) bool { return n == seq })
-	t.mu.Unlock()
+	l.mu.Lock()
+	l.applying = slices.DeleteFunc(l.applying, func(n uint64) bool { return n == seq })
+	l.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	return t.bound(db)
+	return l.enforceLimits(db)
 }
 
-// opsAt is the offset of the entry operations in a record. They are preceded by their length.
-const opsAt = 4
+// opsOffset is the offset of the entry operations in a record. They are preceded by their length.
+const opsOffset = 4
 
 // append appends a record. The caller must hold the lock.
-func (t *engineLog) append(ops, batch []byte) {
-	var length [opsAt]byte
+func (l *engineLog) append(ops, batch []byte) {
+	var length [opsOffset]byte
 	binary.LittleEndian.PutUint32(length[:], uint32(len(ops)))
-	_, at := t.log.Append(length[:], ops, batch)
-	at.Offset += opsAt
-	t.entries.apply(ops, at)
-	t.grown.Add(int64(len(ops) + len(batch)))
+	_, at := l.log.Append(length[:], ops, batch)
+	at.Offset += opsOffset
+	l.entries.apply(ops, at)
+	l.unflushedBytes.Add(int64(len(ops) + len(batch)))
 }
 
 // openLog opens the log in db's directory and replays the batches that db has not flushed. It
 // reports whether there were any.
-func openLog(fs vfs.FS, folder string, db database, sizes logSizes) (t *engineLog, replayed bool, err error) {
-	marker, err := markerOf(db)
+func openLog(fs vfs.FS, dirPath string, db database, sizes logSizes) (t *engineLog, replayed bool, err error) {
+	marker, err := readMarker(db)
 	if err != nil {
 		return nil, false, err
 	}
 	t = &engineLog{sizes: sizes, entries: newEntries()}
-	t.log, err = wal.Open(logDir{fs, folder}, sizes.Options, func(r wal.Record) error {
+	t.log, err = wal.Open(logDir{fs, dirPath}, sizes.Options, func(r wal.Record) error {
 		ops, batch := splitRecord(r.Body)
-		r.At.Offset += opsAt
+		r.At.Offset += opsOffset
 		t.entries.apply(ops, r.At)
 		if r.Seq <= marker || len(batch) == 0 {
 			return nil
@@ -136,20 +136,20 @@ func openLog(fs vfs.FS, folder string, db database, sizes logSizes) (t *engineLo
 		return nil, false, errors.Join(err, t.log.Close())
 	}
 	if segs := t.log.Segments(); len(segs) > 0 {
-		t.old = segs[len(segs)-1].Number
+		t.lastRecoveredSegment = segs[len(segs)-1].Number
 	}
 	return t, replayed, nil
 }
 
 // splitRecord splits a record into its entry operations and its Pebble batch.
 func splitRecord(body []byte) (ops, batch []byte) {
-	n := opsAt + int(binary.LittleEndian.Uint32(body))
-	return body[opsAt:n], body[n:]
+	n := opsOffset + int(binary.LittleEndian.Uint32(body))
+	return body[opsOffset:n], body[n:]
 }
 
-// markerOf returns the marker in Pebble's tables, or 0 if there is none. A disk whose marker is
+// readMarker returns the marker in Pebble's tables, or 0 if there is none. A disk whose marker is
 // unreadable cannot be opened.
-func markerOf(db database) (marker uint64, err error) {
+func readMarker(db database) (marker uint64, err error) {
 	it, err := db.(*pebble.DB).NewIter(&pebble.IterOptions{LowerBound: markerKey, UpperBound: firstKey, OnlyReadGuaranteedDurable: true})
 	if err != nil {
 		return 0, err
@@ -158,20 +158,20 @@ func markerOf(db database) (marker uint64, err error) {
 		marker = binary.BigEndian.Uint64(it.Value())
 	}
 	if err = it.Close(); pebble.IsCorruptionError(err) {
-		err = &CorruptError{Op: "flush marker", Cause: err, In: damageOf(err)}
+		err = &CorruptError{Op: "flush marker", Cause: err, Damage: damageFromError(err)}
 	}
 	return marker, err
 }
 
 // read returns the value of an entry. The caller must hold the lock or be counted in readers.
-func (t *engineLog) read(region uint64, e entry, into []byte) ([]byte, error) {
+func (l *engineLog) read(region uint64, e entry, into []byte) ([]byte, error) {
 	into = slices.Grow(into[:0], int(e.size))[:e.size]
 	var err error
-	if t.readable != nil && e.at.Segment <= t.old {
-		err = t.readable()
+	if l.checkReadable != nil && e.at.Segment <= l.lastRecoveredSegment {
+		err = l.checkReadable()
 	}
 	if err == nil {
-		err = t.log.Read(e.at, into)
+		err = l.log.Read(e.at, into)
 	}
 	if err == nil && crc32.Checksum(into, castagnoli) != e.checksum {
 		err = fmt.Errorf("log segment %d is corrupt at byte %d", e.at.Segment, e.at.Offset)
@@ -184,29 +184,29 @@ func (t *engineLog) read(region uint64, e entry, into []byte) ([]byte, error) {
 }
 
 // get returns the entry at a position.
-func (t *engineLog) get(at position) (value []byte, ok bool, err error) {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	all := t.entries.of[at.region]
-	i := search(all, at.index)
+func (l *engineLog) get(at position) (value []byte, ok bool, err error) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	all := l.entries.byRegion[at.region]
+	i := searchEntries(all, at.index)
 	if i == len(all) || all[i].index != at.index {
 		return nil, false, nil
 	}
-	value, err = t.read(at.region, all[i], []byte{})
+	value, err = l.read(at.region, all[i], []byte{})
 	return value, err == nil, err
 }
 
-// walk returns an iterator over a snapshot of the entries in [from, to). next returns a nil key
+// iterate returns an iterator over a snapshot of the entries in [from, to). next returns a nil key
 // after the last entry. The caller must call done.
-func (t *engineLog) walk(from, to position, reverse bool) (next func() (key, value []byte, err error), done func()) {
-	t.mu.Lock()
-	runs := t.entries.within(from, to)
-	t.entries.readers++
-	t.mu.Unlock()
+func (l *engineLog) iterate(from, to position, reverse bool) (next func() (key, value []byte, err error), done func()) {
+	l.mu.Lock()
+	runs := l.entries.runsInRange(from, to)
+	l.entries.readers++
+	l.mu.Unlock()
 	done = func() {
-		t.mu.Lock()
-		t.entries.readers--
-		t.mu.Unlock()
+		l.mu.Lock()
+		l.entries.readers--
+		l.mu.Unlock()
 	}
 	var buf []byte
 	return func() (key, value []byte, err error) {
@@ -230,7 +230,7 @@ func (t *engineLog) walk(from, to position, reverse bool) (next func() (key, val
 		if len(r.entries) == 0 {
 			runs = slices.Delete(runs, i, i+1)
 		}
-		buf, err = t.read(region, e, buf)
+		buf, err = l.read(region, e, buf)
 		return RaftLogKey(region, e.index), buf, err
 	}, done
 }

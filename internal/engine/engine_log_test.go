@@ -13,7 +13,7 @@ import (
 	"ordeal/internal/engine/wal"
 )
 
-func entryOf(region, index uint64) []byte {
+func testEntry(region, index uint64) []byte {
 	return bytes.Repeat([]byte{byte(region), byte(index)}, int(100+region+index))
 }
 
@@ -32,23 +32,23 @@ func logBytes(t *testing.T, path string) (n int64) {
 
 // smallLogSizes configures a log that soon has to release segments and move entries.
 var smallLogSizes = logSizes{
-	Options: wal.Options{SegmentBytes: 64 << 10, FillBytes: 16 << 10, FreeMax: 4},
-	Spare:   256 << 10, Move: 16 << 10, Grow: 256 << 10, Wait: 64 << 10,
+	Options:      wal.Options{SegmentBytes: 64 << 10, PreallocBytes: 16 << 10, FreeMax: 4},
+	GarbageBytes: 256 << 10, MoveBytes: 16 << 10, FlushBytes: 256 << 10, BufferBytes: 64 << 10,
 }
 
 // writeWithIdleRegions commits one entry for each of many idle regions, then the writes of one busy region that
 // periodically compacts its log. It returns the number of bytes written.
-func writeWithIdleRegions(t *testing.T, d Disk, e *Engine, regions, turns int) (written int) {
+func writeWithIdleRegions(t *testing.T, d Disk, e *Engine, regions, commits int) (written int) {
 	t.Helper()
 	b := e.NewBatch()
 	for r := range regions {
-		b.Put(RaftLogKey(uint64(100+r), 7), entryOf(uint64(r%50), 7))
+		b.Put(RaftLogKey(uint64(100+r), 7), testEntry(uint64(r%50), 7))
 		b.Put(HardStateKey(uint64(100+r)), []byte("term"))
 		if r%10 == 9 {
 			e.Commit(b)
 		}
 	}
-	for i := range uint64(turns) {
+	for i := range uint64(commits) {
 		b.Put(RaftLogKey(1, i), make([]byte, 1000))
 		b.Put(DataKey(fmt.Append(nil, i%500)), make([]byte, 1000))
 		if i%100 == 99 {
@@ -73,15 +73,15 @@ func TestIdleRegionsDoNotPinLog(t *testing.T) {
 	e := open(t, d)
 	written := writeWithIdleRegions(t, d, e, 1000, 5000)
 	require.NoError(t, d.Sync())
-	live := int64(1000*(opPutBytes+len(entryOf(50, 7))) + 200*1000)
-	bound := 2*live + smallLogSizes.Spare + growMax*smallLogSizes.Grow + int64(smallLogSizes.FreeMax+4)*int64(smallLogSizes.SegmentBytes)
+	live := int64(1000*(opPutBytes+len(testEntry(50, 7))) + 200*1000)
+	bound := 2*live + smallLogSizes.GarbageBytes + unflushedFactorMax*smallLogSizes.FlushBytes + int64(smallLogSizes.FreeMax+4)*int64(smallLogSizes.SegmentBytes)
 	require.Greater(t, int64(written), 3*bound)
 	require.Less(t, logBytes(t, d.path), bound)
 	check := func(e *Engine) {
 		for r := range uint64(1000) {
 			v, ok := e.Get(RaftLogKey(100+r, 7))
 			require.True(t, ok)
-			require.Equal(t, entryOf(r%50, 7), v)
+			require.Equal(t, testEntry(r%50, 7), v)
 		}
 	}
 	check(e)
@@ -109,7 +109,7 @@ func TestIdleRegionsDoNotPinSimLog(t *testing.T) {
 	for r := range uint64(1000) {
 		v, ok := e.Get(RaftLogKey(100+r, 7))
 		require.True(t, ok)
-		require.Equal(t, entryOf(r%50, 7), v)
+		require.Equal(t, testEntry(r%50, 7), v)
 	}
 	require.NoError(t, d.Close())
 }
@@ -118,13 +118,13 @@ func TestIdleRegionsDoNotPinSimLog(t *testing.T) {
 // both clean and unclean shutdowns.
 func TestDirDiskDetectsLogCorruption(t *testing.T) {
 	t.Parallel()
-	for how, leave := range map[string]func(t *testing.T, d *DirDisk, e *Engine) string{
+	for how, shutDown := range map[string]func(t *testing.T, d *DirDisk, e *Engine) string{
 		"closed": func(t *testing.T, d *DirDisk, _ *Engine) string {
 			require.NoError(t, d.Close())
 			return d.path
 		},
 		"killed": func(t *testing.T, d *DirDisk, e *Engine) string {
-			numbered(e, 40, 41, 10) // not synced
+			writeNumbered(e, 40, 41, 10) // not synced
 			left := filepath.Join(t.TempDir(), "left")
 			require.NoError(t, os.CopyFS(left, os.DirFS(d.path)))
 			require.NoError(t, d.Close())
@@ -137,17 +137,17 @@ func TestDirDiskDetectsLogCorruption(t *testing.T) {
 			d.sizes = smallLogSizes
 			e := open(t, d)
 			for i := range 40 {
-				numbered(e, i, i+1, 150*i)
+				writeNumbered(e, i, i+1, 150*i)
 				require.NoError(t, d.Sync())
 			}
-			path := leave(t, d, e)
+			path := shutDown(t, d, e)
 			var records []wal.Record
 			require.NoError(t, wal.Scan(logDir{vfs.Default, path}, func(r wal.Record) error {
 				records = append(records, r)
 				return nil
 			}))
 			require.Len(t, records, 40)
-			refused := func(name string, content []byte) {
+			requireOpenFails := func(name string, content []byte) {
 				file := filepath.Join(path, name)
 				whole, err := os.ReadFile(file)
 				require.NoError(t, err)
@@ -161,11 +161,11 @@ func TestDirDiskDetectsLogCorruption(t *testing.T) {
 				bad, err := os.ReadFile(filepath.Join(path, r.File))
 				require.NoError(t, err)
 				bad[r.To-1] ^= 4
-				refused(r.File, bad)
-				refused(r.File, bad[:r.To-1])
+				requireOpenFails(r.File, bad)
+				requireOpenFails(r.File, bad[:r.To-1])
 			}
-			refused(records[0].File, nil)
-			refused(records[39].File, nil)
+			requireOpenFails(records[0].File, nil)
+			requireOpenFails(records[39].File, nil)
 			after := NewDirDisk(path)
 			_, ok := open(t, after).Get([]byte("000039"))
 			require.True(t, ok)
@@ -180,16 +180,16 @@ func TestCleanlyClosedLogReopens(t *testing.T) {
 	t.Parallel()
 	for short := range 170 {
 		d := NewSimDisk()
-		numbered(open(t, d), 0, 1, simLogSizes.SegmentBytes-short)
+		writeNumbered(open(t, d), 0, 1, simLogSizes.SegmentBytes-short)
 		require.NoError(t, d.Close())
 		requireNumbered(t, open(t, d), 1)
 		require.NoError(t, d.Close())
 	}
 }
 
-// TestTablesNeverRunAhead checks that flushed tables never contain a commit that a crash would
+// TestFlushSyncsLog checks that flushed tables never contain a commit that a crash would
 // remove from the log.
-func TestTablesNeverRunAhead(t *testing.T) {
+func TestFlushSyncsLog(t *testing.T) {
 	t.Parallel()
 	d := NewDirDisk(t.TempDir())
 	d.sizes = smallLogSizes

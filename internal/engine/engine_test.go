@@ -226,7 +226,7 @@ func TestOpenTwice(t *testing.T) {
 	})
 }
 
-func TestCloseKeepsEverything(t *testing.T) {
+func TestClosePersistsCommits(t *testing.T) {
 	onBothDisks(t, func(t *testing.T, d Disk) {
 		require.Error(t, d.Sync(), "Sync fails before the first Open")
 		require.NoError(t, d.Close())
@@ -256,11 +256,11 @@ func TestReadMany(t *testing.T) {
 	var got []string
 	read := func(until int, keys ...string) {
 		got = nil
-		var asked [][]byte
+		var requested [][]byte
 		for _, k := range keys {
-			asked = append(asked, []byte(k))
+			requested = append(requested, []byte(k))
 		}
-		require.NoError(t, e.ReadMany(asked, func(i int, v []byte, ok bool) bool {
+		require.NoError(t, e.ReadMany(requested, func(i int, v []byte, ok bool) bool {
 			got = append(got, fmt.Sprintf("%s=%s %v", keys[i], v, ok))
 			return len(got) < until
 		}))

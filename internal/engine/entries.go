@@ -20,18 +20,18 @@ func (e entry) bytes() int64 { return opPutBytes + int64(e.size) }
 // entries is the in-memory index of all Raft entries. The values stay in the log, and callers do
 // their own caching.
 type entries struct {
-	// of holds each region's entries, sorted by index. regions holds the keys of that map, sorted.
-	of      map[uint64][]entry
-	regions []uint64
-	// live maps each log segment to the total size of its live entries.
-	live map[uint32]int64
+	// byRegion holds each region's entries, sorted by index. regions holds the keys of that map, sorted.
+	byRegion map[uint64][]entry
+	regions  []uint64
+	// liveBytes maps each log segment to the total size of its live entries.
+	liveBytes map[uint32]int64
 	// readers is the number of iterators that hold a region's slice of entries. While it is
 	// nonzero, those slices must not be modified in place.
 	readers int
 }
 
 func newEntries() *entries {
-	return &entries{of: map[uint64][]entry{}, live: map[uint32]int64{}}
+	return &entries{byRegion: map[uint64][]entry{}, liveBytes: map[uint32]int64{}}
 }
 
 // apply updates the index with ops, which are stored in the log at the given address.
@@ -51,11 +51,11 @@ func (es *entries) apply(ops []byte, at wal.Addr) {
 }
 
 func (es *entries) put(region uint64, e entry) {
-	all := es.of[region]
-	es.live[e.at.Segment] += e.bytes()
+	all := es.byRegion[region]
+	es.liveBytes[e.at.Segment] += e.bytes()
 	i := len(all)
 	if i > 0 && all[i-1].index >= e.index {
-		i = search(all, e.index)
+		i = searchEntries(all, e.index)
 	}
 	switch {
 	case i == len(all):
@@ -73,11 +73,11 @@ func (es *entries) put(region uint64, e entry) {
 	default:
 		all = slices.Insert(slices.Clone(all), i, e)
 	}
-	es.of[region] = all
+	es.byRegion[region] = all
 }
 
-// search returns the position of the first entry whose index is at least index.
-func search(all []entry, index uint64) int {
+// searchEntries returns the position of the first entry whose index is at least index.
+func searchEntries(all []entry, index uint64) int {
 	i, _ := slices.BinarySearchFunc(all, index, func(e entry, index uint64) int { return cmp.Compare(e.index, index) })
 	return i
 }
@@ -85,56 +85,56 @@ func search(all []entry, index uint64) int {
 // untrack subtracts the dropped entries from the live sizes.
 func (es *entries) untrack(dropped []entry) {
 	for _, e := range dropped {
-		es.live[e.at.Segment] -= e.bytes()
-		if es.live[e.at.Segment] == 0 {
-			delete(es.live, e.at.Segment)
+		es.liveBytes[e.at.Segment] -= e.bytes()
+		if es.liveBytes[e.at.Segment] == 0 {
+			delete(es.liveBytes, e.at.Segment)
 		}
 	}
 }
 
 // remove removes the entries in [from, to).
 func (es *entries) remove(from, to position) {
-	for _, r := range es.within(from, to) {
+	for _, r := range es.runsInRange(from, to) {
 		es.untrack(r.entries)
-		all := es.of[r.region]
-		i := search(all, r.entries[0].index)
-		before, behind := all[:i:i], all[i+len(r.entries):]
+		all := es.byRegion[r.region]
+		i := searchEntries(all, r.entries[0].index)
+		before, after := all[:i:i], all[i+len(r.entries):]
 		switch {
-		case len(before)+len(behind) == 0:
-			delete(es.of, r.region)
+		case len(before)+len(after) == 0:
+			delete(es.byRegion, r.region)
 			at, _ := slices.BinarySearch(es.regions, r.region)
 			es.regions = slices.Delete(es.regions, at, at+1)
 			continue
-		case len(behind) == 0:
-			es.of[r.region] = before
-		case len(before) == 0 && len(behind) > len(r.entries):
-			es.of[r.region] = behind // not worth a copy to free the prefix
+		case len(after) == 0:
+			es.byRegion[r.region] = before
+		case len(before) == 0 && len(after) > len(r.entries):
+			es.byRegion[r.region] = after // not worth a copy to free the prefix
 		default:
-			es.of[r.region] = append(before, behind...)
+			es.byRegion[r.region] = append(before, after...)
 		}
 	}
 }
 
-// run is a contiguous slice of one region's entries.
-type run struct {
+// entryRun is a contiguous slice of one region's entries.
+type entryRun struct {
 	region  uint64
 	entries []entry
 }
 
-// within returns the entries in [from, to), without empty runs.
-func (es *entries) within(from, to position) (found []run) {
+// runsInRange returns the entries in [from, to), without empty runs.
+func (es *entries) runsInRange(from, to position) (found []entryRun) {
 	i, _ := slices.BinarySearch(es.regions, from.region)
 	for ; i < len(es.regions) && es.regions[i] <= to.region; i++ {
 		region := es.regions[i]
-		all := es.of[region]
+		all := es.byRegion[region]
 		if region == to.region {
-			all = all[:search(all, to.index)]
+			all = all[:searchEntries(all, to.index)]
 		}
 		if region == from.region {
-			all = all[min(search(all, from.index), len(all)):]
+			all = all[min(searchEntries(all, from.index), len(all)):]
 		}
 		if len(all) > 0 {
-			found = append(found, run{region, all})
+			found = append(found, entryRun{region, all})
 		}
 	}
 	return found

@@ -45,8 +45,8 @@ func (p position) next() position {
 	return positionsEnd
 }
 
-// positionOf returns the first position whose key is at least key.
-func positionOf(key []byte) position {
+// positionAtOrAfter returns the first position whose key is at least key.
+func positionAtOrAfter(key []byte) position {
 	switch {
 	case len(key) == 0 || key[0] < spaceRaft:
 		return position{}
@@ -67,8 +67,8 @@ func positionOf(key []byte) position {
 	return p
 }
 
-// onlyEntries reports whether [start, end) can only contain Raft entries of a single region.
-func onlyEntries(start, end []byte) bool {
+// isRaftLogRange reports whether [start, end) can only contain Raft entries of a single region.
+func isRaftLogRange(start, end []byte) bool {
 	return len(start) >= raftKeyLen && len(end) >= raftKeyLen && start[0] == spaceRaft && start[raftKeyLen-1] == raftLog &&
 		bytes.Equal(start[:raftKeyLen], end[:raftKeyLen])
 }

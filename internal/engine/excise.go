@@ -18,33 +18,33 @@ import (
 // falls inside a corrupt block, it returns a *CorruptError and removes nothing. The excision and
 // all earlier commits are durable when it returns.
 func (e *Engine) Excise(start, end []byte) error {
-	if e.pace != nil {
-		if err := e.pace.fs.writable(); err != nil {
+	if e.flusher != nil {
+		if err := e.flusher.fs.checkWritable(); err != nil {
 			panic(&FailedError{Op: fmt.Sprintf("excise [%x, %x)", start, end), Cause: err})
 		}
-		e.pace.flush()
+		e.flusher.flush()
 	} else if err := e.db.Flush(); err != nil {
 		panic(&FailedError{Op: fmt.Sprintf("excise [%x, %x): flush", start, end), Cause: err})
 	}
-	in, err := e.checkCuts(start, end)
-	for gone := ""; errors.Is(err, os.ErrNotExist) && in.table != gone; {
+	in, err := e.checkExciseBounds(start, end)
+	for missing := ""; errors.Is(err, os.ErrNotExist) && in.table != missing; {
 		// On a real disk, a compaction may have removed the table since it was listed. If the same
 		// table is listed again, its file is really missing.
-		gone = in.table
-		in, err = e.checkCuts(start, end)
+		missing = in.table
+		in, err = e.checkExciseBounds(start, end)
 	}
 	if err != nil {
-		bad := failed(err, "excise [%x, %x)", start, end)
-		bad.In = in
+		bad := corruptionOrPanic(err, "excise [%x, %x)", start, end)
+		bad.Damage = in
 		return bad
 	}
 	e.views.excise(start, end)
-	e.damages.forget()
+	e.damages.clearRecent()
 	if err := e.db.(*pebble.DB).Excise(context.Background(), pebble.KeyRange{Start: start, End: end}); err != nil {
 		panic(&FailedError{Op: fmt.Sprintf("excise [%x, %x)", start, end), Cause: err})
 	}
-	if e.pace != nil {
-		e.pace.settle()
+	if e.flusher != nil {
+		e.flusher.waitAndReleaseLog()
 	} else if err := e.db.Flush(); err != nil {
 		// Concurrent commits may have made Pebble queue the excision in memory, and Pebble's WAL is
 		// disabled.
@@ -53,10 +53,10 @@ func (e *Engine) Excise(start, end []byte) error {
 	return nil
 }
 
-// checkCuts reads the keys that Pebble needs to split tables at the bounds: the last key before
+// checkExciseBounds reads the keys that Pebble needs to split tables at the bounds: the last key before
 // start and the first key at or after end. Pebble would mistake a corrupt block for the end of the
 // table and drop everything after it.
-func (e *Engine) checkCuts(start, end []byte) (Damage, error) {
+func (e *Engine) checkExciseBounds(start, end []byte) (Damage, error) {
 	levels, err := e.db.(*pebble.DB).SSTables()
 	if err != nil {
 		return Damage{}, err
@@ -70,7 +70,7 @@ func (e *Engine) checkCuts(start, end []byte) (Damage, error) {
 	for _, t := range slices.Concat(levels...) {
 		d := Damage{table: tableName(t), start: t.Smallest.UserKey, last: t.Largest.UserKey}
 		if cutAt(t, start) {
-			err = e.checkCut(t, func(it sstable.Iterator) { it.SeekLT(start, 0) })
+			err = e.checkSeek(t, func(it sstable.Iterator) { it.SeekLT(start, 0) })
 			// A previously excised table still shares the whole backing file, so the last key
 			// before start may be in a corrupt block that was already excised. In that case the
 			// table has no keys before start, and reading that range succeeds.
@@ -80,7 +80,7 @@ func (e *Engine) checkCuts(start, end []byte) (Damage, error) {
 		}
 		// A table that ends before end is not split there, so its last block may be corrupt.
 		if err == nil && cutAt(t, end) {
-			err = e.checkCut(t, func(it sstable.Iterator) { it.SeekGE(end, 0) })
+			err = e.checkSeek(t, func(it sstable.Iterator) { it.SeekGE(end, 0) })
 		}
 		if err != nil {
 			return d, err
@@ -92,8 +92,8 @@ func (e *Engine) checkCuts(start, end []byte) (Damage, error) {
 // tableName returns the name of a table's backing file.
 func tableName(t pebble.SSTableInfo) string { return fmt.Sprintf("%v.sst", t.BackingSSTNum) }
 
-// checkCut runs seek on a table and returns the iterator's error.
-func (e *Engine) checkCut(t pebble.SSTableInfo, seek func(sstable.Iterator)) error {
+// checkSeek runs seek on a table and returns the iterator's error.
+func (e *Engine) checkSeek(t pebble.SSTableInfo, seek func(sstable.Iterator)) error {
 	r, err := openTable(e.fs, e.fs.PathJoin(e.dir, tableName(t)))
 	if err != nil {
 		return err
@@ -119,7 +119,7 @@ func openTable(fs vfs.FS, path string) (*sstable.Reader, error) {
 		return nil, err
 	}
 	opts := &pebble.Options{}
-	addCommon(opts, &damages{})
+	setCommonOptions(opts, &damageTracker{})
 	opts.EnsureDefaults()
 	return sstable.NewReader(context.Background(), readable, opts.MakeReaderOptions())
 }

@@ -23,9 +23,9 @@ type page struct {
 	dirty bool
 }
 
-// touch must be called before writing length bytes at off. While syncs fail, it saves the on-disk
+// markDirty must be called before writing length bytes at off. While syncs fail, it saves the on-disk
 // content of the affected pages. Pages that were lost earlier become dirty again.
-func (n *inode) touch(off, length int, syncsFail bool) {
+func (n *inode) markDirty(off, length int, syncsFail bool) {
 	for at := off / pageBytes; at*pageBytes < off+length; at++ {
 		i := slices.IndexFunc(n.lostPages, func(p page) bool { return p.number == at })
 		switch {
@@ -68,29 +68,29 @@ func (fs *crashFS) failSyncs(fail bool) {
 	fs.syncsFail = fail
 }
 
-// release simulates a process exit without power loss: the file system keeps the state that it had
+// unfreeze simulates a process exit without power loss: the file system keeps the state that it had
 // before freeze.
-func (fs *crashFS) release() {
+func (fs *crashFS) unfreeze() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.frozen, fs.locked = false, false
 }
 
 // FailSync implements world.SyncFailer.
-func (d *SimDisk) FailSync(durable, upTo uint64) (left uint64) {
+func (d *SimDisk) FailSync(durable, upTo uint64) (surviving uint64) {
 	if d.db == nil {
 		return d.committed.Load()
 	}
-	p := d.pace
+	p := d.flusher
 	durable = max(durable, d.Durable())
-	err := p.log.log.Keep(p.record(durable))
+	err := p.log.log.SyncUpTo(p.seqForCommit(durable))
 	d.fs.failSyncs(true)
-	last, failed := p.log.log.Fail(p.record(max(upTo, durable)))
+	last, failed := p.log.log.SimulateFailedSync(p.seqForCommit(max(upTo, durable)))
 	d.fs.failSyncs(false)
 	if err = errors.Join(err, failed); err != nil {
 		panic(fmt.Sprintf("engine: simulate failed sync of %d commits: %v", upTo, err))
 	}
-	left = p.flushed + last + 1 - p.next
-	d.end(left, d.fs.release)
-	return left
+	surviving = p.flushed + last + 1 - p.nextSeq
+	d.abort(surviving, d.fs.unfreeze)
+	return surviving
 }

@@ -57,12 +57,12 @@ func TestFailedSync(t *testing.T) {
 		60_000: 1, // each record has its own file, and syncing stops at the first failure
 	} {
 		d := NewSimDisk()
-		numbered(open(t, d), 0, 3, valueSize)
+		writeNumbered(open(t, d), 0, 3, valueSize)
 		require.Equal(t, uint64(left), d.FailSync(0, 2))
 		require.Equal(t, uint64(left), d.FailSync(0, 2), "a closed disk loses nothing more")
 		e := open(t, d)
 		requireNumbered(t, e, left)
-		numbered(e, left, 3, valueSize)
+		writeNumbered(e, left, 3, valueSize)
 		require.Equal(t, uint64(3-left), d.Crash(0, false))
 		requireNumbered(t, open(t, d), left)
 		require.NoError(t, d.Close())
@@ -76,7 +76,7 @@ func TestFailedSyncKeepsSyncedCommits(t *testing.T) {
 	for _, valueSize := range []int{10, 1000, 60_000} {
 		for durable := range 4 {
 			d := NewSimDisk()
-			numbered(open(t, d), 0, 3, valueSize)
+			writeNumbered(open(t, d), 0, 3, valueSize)
 			left := d.FailSync(uint64(durable), 3)
 			require.GreaterOrEqual(t, left, uint64(durable))
 			d.fs.freeze()
@@ -93,7 +93,7 @@ func TestFailedSyncKeepsSyncedCommits(t *testing.T) {
 func TestPowerLossAfterFailedSync(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
-	numbered(open(t, d), 0, 3, 10)
+	writeNumbered(open(t, d), 0, 3, 10)
 	require.Equal(t, uint64(3), d.FailSync(0, 3))
 	records := func() (n int) {
 		require.NoError(t, wal.Scan(logDir{d.fs, simDir}, func(wal.Record) error { n++; return nil }))

@@ -43,115 +43,115 @@ type flushScheduler struct {
 	committed *atomic.Uint64
 	// flushed is the number of commits that are durable in tables. next is the log sequence number
 	// of the following commit.
-	flushed, next uint64
-	// began counts all flushes that Pebble has started, and flushesRequested counts those that the
+	flushed, nextSeq uint64
+	// flushesStarted counts all flushes that Pebble has started, and flushesRequested counts those that the
 	// scheduler requested.
-	began *atomic.Uint64
-	known uint64
-	// held is the number of bytes committed since the last flush, including entryBytes per entry.
+	flushesStarted   *atomic.Uint64
+	flushesRequested uint64
+	// pendingBytes is the number of bytes committed since the last flush, including entryBytes per entry.
 	// memTableBytes is the memtable's share: everything except Raft entries, plus one marker per
 	// commit.
-	held, memory int
+	pendingBytes, memTableBytes int
 	// flushes counts flushes since the last compaction. The disk owns it, because recovery also
 	// flushes and a disk that crashes often must not accumulate small tables.
 	flushes *int
-	// tables is the approximate size of all tables in bytes, excluding data overwritten before the
+	// tableBytes is the approximate size of all tables in bytes, excluding data overwritten before the
 	// last compaction. It depends only on the commits, and the disk owns it.
-	tables *int
+	tableBytes *int
 	// written is the total payload committed by this incarnation, in bytes.
 	written uint64
 }
 
 // start takes over a newly opened database, and flushes it if batches were replayed from the log.
-func (p *flushScheduler) start(replayed bool) {
-	p.known = p.began.Load()
+func (s *flushScheduler) start(replayed bool) {
+	s.flushesRequested = s.flushesStarted.Load()
 	if replayed {
-		p.flush()
+		s.flush()
 		return
 	}
-	p.afterFlush()
+	s.afterFlush()
 }
 
-// before flushes the memtable if b might not fit.
-func (p *flushScheduler) before(b *Batch) {
-	full := p.held+bytesMax(b) > flushBytes || p.memory+b.data+(int(b.batch.Count())+1)*entryBytesMax > flushBytes
-	if p.held > 0 && (full || large(b)) {
-		if n := p.began.Load(); n != p.known {
-			panic(fmt.Sprintf("engine: commit %d: unscheduled Pebble flush at %d bytes", p.committed.Load(), p.held))
+// beforeCommit flushes the memtable if b might not fit.
+func (s *flushScheduler) beforeCommit(b *Batch) {
+	full := s.pendingBytes+reservedBytes(b) > flushBytes || s.memTableBytes+b.pebbleBytes+(int(b.batch.Count())+1)*entryBytesMax > flushBytes
+	if s.pendingBytes > 0 && (full || isLargeBatch(b)) {
+		if n := s.flushesStarted.Load(); n != s.flushesRequested {
+			panic(fmt.Sprintf("engine: commit %d: unscheduled Pebble flush at %d bytes", s.committed.Load(), s.pendingBytes))
 		}
-		p.flush()
+		s.flush()
 	}
-	p.held += b.payload + b.Count()*entryBytes
-	p.memory += b.data + (int(b.batch.Count())+1)*entryBytes
+	s.pendingBytes += b.payloadBytes + b.Count()*entryBytes
+	s.memTableBytes += b.pebbleBytes + (int(b.batch.Count())+1)*entryBytes
 }
 
-// after flushes a large batch, which Pebble would otherwise flush at an arbitrary time.
-func (p *flushScheduler) after(b *Batch) {
-	p.written += uint64(b.payload)
-	if large(b) {
-		p.flush()
+// afterCommit flushes a large batch, which Pebble would otherwise flush at an arbitrary time.
+func (s *flushScheduler) afterCommit(b *Batch) {
+	s.written += uint64(b.payloadBytes)
+	if isLargeBatch(b) {
+		s.flush()
 	}
 }
 
-// bytesMax returns the memtable space that Pebble would reserve for b if it also stored the Raft
+// reservedBytes returns the memtable space that Pebble would reserve for b if it also stored the Raft
 // entries.
-func bytesMax(b *Batch) int { return b.payload + b.Count()*entryBytesMax }
+func reservedBytes(b *Batch) int { return b.payloadBytes + b.Count()*entryBytesMax }
 
-func large(b *Batch) bool { return bytesMax(b) > largeBatchBytes }
+func isLargeBatch(b *Batch) bool { return reservedBytes(b) > largeBatchBytes }
 
-// record returns the log sequence number of a commit, which must be the last flushed commit or a
+// seqForCommit returns the log sequence number of a commit, which must be the last flushed commit or a
 // later one.
-func (p *flushScheduler) record(commit uint64) uint64 {
-	if next := p.log.log.Next(); next-p.next != p.committed.Load()-p.flushed {
-		panic(fmt.Sprintf("engine: log records %d to %d do not match commits %d to %d", p.next, next-1, p.flushed+1, p.committed.Load()))
+func (s *flushScheduler) seqForCommit(commit uint64) uint64 {
+	if next := s.log.log.Next(); next-s.nextSeq != s.committed.Load()-s.flushed {
+		panic(fmt.Sprintf("engine: log records %d to %d do not match commits %d to %d", s.nextSeq, next-1, s.flushed+1, s.committed.Load()))
 	}
-	return p.next - 1 + commit - p.flushed
+	return s.nextSeq - 1 + commit - s.flushed
 }
 
 // flush makes all commits durable and waits until Pebble is idle.
-func (p *flushScheduler) flush() {
-	if err := errors.Join(p.log.log.Sync(), p.db.Flush()); err != nil {
-		panic(&FailedError{Op: fmt.Sprintf("flush after commit %d", p.committed.Load()), Cause: err})
+func (s *flushScheduler) flush() {
+	if err := errors.Join(s.log.log.Sync(), s.db.Flush()); err != nil {
+		panic(&FailedError{Op: fmt.Sprintf("flush after commit %d", s.committed.Load()), Cause: err})
 	}
-	*p.tables += p.held
-	p.afterFlush()
+	*s.tableBytes += s.pendingBytes
+	s.afterFlush()
 }
 
 // afterFlush runs a compaction if one is due.
-func (p *flushScheduler) afterFlush() {
-	*p.flushes++
-	if *p.flushes >= compactFlushes {
-		*p.flushes = 0
+func (s *flushScheduler) afterFlush() {
+	*s.flushes++
+	if *s.flushes >= compactFlushes {
+		*s.flushes = 0
 		// A corrupt block makes the compaction fail until it is excised; see TakeDamages.
-		err := p.db.Compact(context.Background(), nil, keysEnd, false)
+		err := s.db.Compact(context.Background(), nil, keysEnd, false)
 		if err != nil && !pebble.IsCorruptionError(err) {
-			panic(&FailedError{Op: fmt.Sprintf("compact after commit %d", p.committed.Load()), Cause: err})
+			panic(&FailedError{Op: fmt.Sprintf("compact after commit %d", s.committed.Load()), Cause: err})
 		}
-		*p.tables = 0
-		_ = scan(p.db, nil, nil, false, func(k, v []byte) bool { // stops at the first corrupt block
-			*p.tables += len(k) + len(v)
+		*s.tableBytes = 0
+		_ = scan(s.db, nil, nil, false, func(k, v []byte) bool { // stops at the first corrupt block
+			*s.tableBytes += len(k) + len(v)
 			return true
 		})
 	}
-	p.settle()
+	s.waitAndReleaseLog()
 }
 
-// settle waits for Pebble's background work and releases obsolete parts of the log.
-func (p *flushScheduler) settle() {
+// waitAndReleaseLog waits for Pebble's background work and releases obsolete parts of the log.
+func (s *flushScheduler) waitAndReleaseLog() {
 	// Another goroutine removes obsolete files. Despite its name, this method is the way to wait
 	// for it.
-	p.db.TestOnlyWaitForCleaning()
-	p.fs.syncDir()
+	s.db.TestOnlyWaitForCleaning()
+	s.fs.syncDir()
 	for more := true; more; {
 		var err error
-		if more, err = p.log.release(p.db); more && err == nil {
+		if more, err = s.log.release(s.db); more && err == nil {
 			// once the moved entries are durable, the old copies can be released
-			err = p.log.log.Sync()
+			err = s.log.log.Sync()
 		}
 		if err != nil {
-			panic(&FailedError{Op: fmt.Sprintf("release log before commit %d", p.committed.Load()), Cause: err})
+			panic(&FailedError{Op: fmt.Sprintf("release log before commit %d", s.committed.Load()), Cause: err})
 		}
 	}
-	p.held, p.memory = 0, 0
-	p.flushed, p.next, p.known = p.committed.Load(), p.log.log.Next(), p.began.Load()
+	s.pendingBytes, s.memTableBytes = 0, 0
+	s.flushed, s.nextSeq, s.flushesRequested = s.committed.Load(), s.log.log.Next(), s.flushesStarted.Load()
 }

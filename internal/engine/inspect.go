@@ -14,7 +14,7 @@ import (
 // engine and its cache, so it does not change how later disk faults affect the engine.
 func (d *SimDisk) Inspect(f func(*DiskReader) error) (err error) {
 	d.WithoutFaults(func() {
-		o := simOptions(readOnlyFS{d.fs}, &damages{}, &atomic.Uint64{})
+		o := simOptions(readOnlyFS{d.fs}, &damageTracker{}, &atomic.Uint64{})
 		o.ReadOnly = true
 		var db *pebble.DB
 		if db, err = pebble.Open(simDir, o); err != nil {
@@ -31,8 +31,8 @@ func (d *SimDisk) Inspect(f func(*DiskReader) error) (err error) {
 type DiskReader struct{ db database }
 
 // Scan is like [View.Scan].
-func (g *DiskReader) Scan(start, end []byte, fn func(key, value []byte) bool) error {
-	return scan(g.db, start, end, false, fn)
+func (r *DiskReader) Scan(start, end []byte, fn func(key, value []byte) bool) error {
+	return scan(r.db, start, end, false, fn)
 }
 
 // readOnlyFS lets a reader open a disk that an engine has locked.

@@ -14,7 +14,7 @@ import (
 func TestInspect(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
-	numbered(open(t, d), 0, 100, 1000)
+	writeNumbered(open(t, d), 0, 100, 1000)
 	d.Crash(d.Position(), false)
 	e := open(t, d)
 	pairs := 0

@@ -94,8 +94,8 @@ func SpoolRange(region, lo, hi uint64) (start, end []byte) {
 	return SpoolKey(region, lo), SpoolKey(region, hi)
 }
 
-// AllSpools returns the key range of all incoming snapshots.
-func AllSpools() (start, end []byte) { return []byte{spaceSpool}, []byte{spaceSpool + 1} }
+// AllSpoolsRange returns the key range of all incoming snapshots.
+func AllSpoolsRange() (start, end []byte) { return []byte{spaceSpool}, []byte{spaceSpool + 1} }
 
 // DataKey returns the engine key for a user key. Any user key is valid, including the empty one.
 func DataKey(user []byte) []byte {

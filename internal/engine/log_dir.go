@@ -17,20 +17,20 @@ type logDir struct {
 }
 
 // List implements wal.Dir.
-func (f logDir) List() ([]string, error) { return f.fs.List(f.path) }
+func (d logDir) List() ([]string, error) { return d.fs.List(d.path) }
 
 // Open implements wal.Dir.
-func (f logDir) Open(name string) (wal.File, error) {
-	file, err := f.fs.OpenReadWrite(f.fs.PathJoin(f.path, name), vfs.WriteCategoryUnspecified)
+func (d logDir) Open(name string) (wal.File, error) {
+	file, err := d.fs.OpenReadWrite(d.fs.PathJoin(d.path, name), vfs.WriteCategoryUnspecified)
 	return logFile{file}, err
 }
 
 // Remove implements wal.Dir.
-func (f logDir) Remove(name string) error { return f.fs.Remove(f.fs.PathJoin(f.path, name)) }
+func (d logDir) Remove(name string) error { return d.fs.Remove(d.fs.PathJoin(d.path, name)) }
 
 // Sync implements wal.Dir.
-func (f logDir) Sync() error {
-	dir, err := f.fs.OpenDir(f.path)
+func (d logDir) Sync() error {
+	dir, err := d.fs.OpenDir(d.path)
 	if err != nil {
 		return err
 	}

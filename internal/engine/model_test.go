@@ -27,8 +27,8 @@ type model struct {
 	pending [][]op
 }
 
-// settle makes the first n pending commits durable.
-func (m *model) settle(n int) {
+// makeDurable makes the first n pending commits durable.
+func (m *model) makeDurable(n int) {
 	for _, ops := range m.pending[:n] {
 		apply(m.durable, ops)
 	}
@@ -70,14 +70,14 @@ func commitOps(e *Engine, b *Batch, ops []op) {
 	e.Commit(b)
 }
 
-// source returns a random number in [0, n). It is backed either by rapid, which can shrink, or by a
+// randSource returns a random number in [0, n). It is backed either by rapid, which can shrink, or by a
 // seeded generator.
-type source func(name string, n int) int
+type randSource func(name string, n int) int
 
 // randomKey picks a key from a small set that spans several key spaces, so that batches overlap.
-func randomKey(draw source) []byte {
-	region, n := uint64(draw("region", 3)), draw("key", 40)
-	switch draw("space", 4) {
+func randomKey(intN randSource) []byte {
+	region, n := uint64(intN("region", 3)), intN("key", 40)
+	switch intN("space", 4) {
 	case 0:
 		return RaftLogKey(region, uint64(n))
 	case 1:
@@ -87,22 +87,22 @@ func randomKey(draw source) []byte {
 	}
 }
 
-func randomOps(draw source) []op {
-	ops := make([]op, 1+draw("ops", 5))
+func randomOps(intN randSource) []op {
+	ops := make([]op, 1+intN("ops", 5))
 	for i := range ops {
-		switch draw("kind", 8) {
+		switch intN("kind", 8) {
 		case 0:
-			ops[i].key = randomKey(draw)
+			ops[i].key = randomKey(intN)
 		case 1:
-			ops[i].key, ops[i].end = randomKey(draw), randomKey(draw)
+			ops[i].key, ops[i].end = randomKey(intN), randomKey(intN)
 			if bytes.Compare(ops[i].key, ops[i].end) > 0 {
 				ops[i].key, ops[i].end = ops[i].end, ops[i].key
 			}
 			ops[i].end = append(ops[i].end, 0)
 		default:
 			sizes := []int{0, 1, 30, 1000, 10_000, 40_000, 130_000, 300_000}
-			size := sizes[min(draw("size", len(sizes)), draw("size", len(sizes)), draw("size", len(sizes)))]
-			ops[i].key, ops[i].value = randomKey(draw), bytes.Repeat([]byte{byte('a' + draw("byte", 26))}, size)
+			size := sizes[min(intN("size", len(sizes)), intN("size", len(sizes)), intN("size", len(sizes)))]
+			ops[i].key, ops[i].value = randomKey(intN), bytes.Repeat([]byte{byte('a' + intN("byte", 26))}, size)
 		}
 	}
 	return ops
@@ -111,125 +111,125 @@ func randomOps(draw source) []op {
 // modelRun applies random steps to a disk and its model and compares the two.
 type modelRun struct {
 	t     require.TestingT
-	draw  source
+	intN  randSource
 	disk  *SimDisk
 	e     *Engine
 	batch *Batch
 	model model
-	// settled is the number of commits that are durable in the model.
-	settled int
-	trace   []string
+	// durableCommits is the number of commits that are durable in the model.
+	durableCommits int
+	trace          []string
 }
 
-func newModelRun(t require.TestingT, draw source) *modelRun {
-	l := &modelRun{t: t, draw: draw, disk: NewSimDisk(), model: model{durable: map[string]string{}}}
+func newModelRun(t require.TestingT, intN randSource) *modelRun {
+	l := &modelRun{t: t, intN: intN, disk: NewSimDisk(), model: model{durable: map[string]string{}}}
 	l.open()
 	return l
 }
 
-func (l *modelRun) open() {
-	e, err := l.disk.Open()
-	require.NoError(l.t, err)
-	l.e, l.batch = e, e.NewBatch()
-	l.settle()
+func (m *modelRun) open() {
+	e, err := m.disk.Open()
+	require.NoError(m.t, err)
+	m.e, m.batch = e, e.NewBatch()
+	m.advanceDurable()
 }
 
-func (l *modelRun) commit() {
-	l.commitOps(randomOps(l.draw))
+func (m *modelRun) commit() {
+	m.commitOps(randomOps(m.intN))
 }
 
 // burst commits equal-sized values until the memtable is nearly full, to check that the flush
 // happens at exactly the right commit.
-func (l *modelRun) burst() {
-	size := 200 + l.draw("burst size", 2000)
-	for i := range 100 + l.draw("burst", 200) {
+func (m *modelRun) burst() {
+	size := 200 + m.intN("burst size", 2000)
+	for i := range 100 + m.intN("burst", 200) {
 		value := bytes.Repeat([]byte{byte(i)}, size)
-		l.commitOps([]op{{key: DataKey([]byte(fmt.Sprint(i % 50))), value: value}})
+		m.commitOps([]op{{key: DataKey([]byte(fmt.Sprint(i % 50))), value: value}})
 	}
 }
 
-func (l *modelRun) commitOps(ops []op) {
-	l.model.pending = append(l.model.pending, ops)
-	commitOps(l.e, l.batch, ops)
-	l.settle()
+func (m *modelRun) commitOps(ops []op) {
+	m.model.pending = append(m.model.pending, ops)
+	commitOps(m.e, m.batch, ops)
+	m.advanceDurable()
 }
 
-// settle advances the model to the disk's durable position.
-func (l *modelRun) settle() {
-	durable := int(l.disk.Durable())
-	require.GreaterOrEqual(l.t, durable, l.settled, "the durable position never decreases")
-	l.model.settle(durable - l.settled)
-	l.settled = durable
+// advanceDurable advances the model to the disk's durable position.
+func (m *modelRun) advanceDurable() {
+	durable := int(m.disk.Durable())
+	require.GreaterOrEqual(m.t, durable, m.durableCommits, "the durable position never decreases")
+	m.model.makeDurable(durable - m.durableCommits)
+	m.durableCommits = durable
 }
 
 // crash crashes the disk, keeping a random number of commits that may be below the durable
 // position.
-func (l *modelRun) crash() {
-	durable, position, pending := l.disk.Durable(), l.disk.Position(), len(l.model.pending)
-	keep := position - min(position, uint64(l.draw("lose", pending+3)))
-	lost := l.disk.Crash(keep, l.draw("torn", 2) == 0)
-	require.Equal(l.t, position-max(keep, durable), lost)
-	l.model.pending = l.model.pending[:pending-int(lost)]
-	l.trace = append(l.trace, fmt.Sprintf("crash: durable %d, keep %d, lost %d", durable, keep, lost))
-	l.open()
+func (m *modelRun) crash() {
+	durable, position, pending := m.disk.Durable(), m.disk.Position(), len(m.model.pending)
+	keep := position - min(position, uint64(m.intN("lose", pending+3)))
+	lost := m.disk.Crash(keep, m.intN("torn", 2) == 0)
+	require.Equal(m.t, position-max(keep, durable), lost)
+	m.model.pending = m.model.pending[:pending-int(lost)]
+	m.trace = append(m.trace, fmt.Sprintf("crash: durable %d, keep %d, lost %d", durable, keep, lost))
+	m.open()
 }
 
-func (l *modelRun) sync() {
-	require.NoError(l.t, l.disk.Sync())
-	require.Equal(l.t, l.disk.Position(), l.disk.Durable())
-	l.settle()
+func (m *modelRun) sync() {
+	require.NoError(m.t, m.disk.Sync())
+	require.Equal(m.t, m.disk.Position(), m.disk.Durable())
+	m.advanceDurable()
 }
 
-func (l *modelRun) reopen() {
-	require.NoError(l.t, l.disk.Close())
-	l.open()
+func (m *modelRun) reopen() {
+	require.NoError(m.t, m.disk.Close())
+	m.open()
 }
 
 // check compares all pairs, in both directions, and single reads.
-func (l *modelRun) check() {
-	want := l.model.content()
+func (m *modelRun) check() {
+	want := m.model.content()
 	keys := slices.Sorted(maps.Keys(want))
 	i := 0
-	l.e.Scan(nil, nil, func(k, v []byte) bool {
-		require.Less(l.t, i, len(keys), "unexpected key %q", k)
-		require.Equal(l.t, keys[i], string(k))
-		require.True(l.t, want[keys[i]] == string(v), "value of %q", k)
+	m.e.Scan(nil, nil, func(k, v []byte) bool {
+		require.Less(m.t, i, len(keys), "unexpected key %q", k)
+		require.Equal(m.t, keys[i], string(k))
+		require.True(m.t, want[keys[i]] == string(v), "value of %q", k)
 		i++
 		return true
 	})
-	require.Equal(l.t, len(keys), i)
-	l.e.ReverseScan(nil, nil, func(k, _ []byte) bool {
+	require.Equal(m.t, len(keys), i)
+	m.e.ReverseScan(nil, nil, func(k, _ []byte) bool {
 		i--
-		require.Equal(l.t, keys[i], string(k))
+		require.Equal(m.t, keys[i], string(k))
 		return true
 	})
-	require.Zero(l.t, i)
-	key := randomKey(l.draw)
-	v, ok := l.e.Get(key)
+	require.Zero(m.t, i)
+	key := randomKey(m.intN)
+	v, ok := m.e.Get(key)
 	w, wok := want[string(key)]
-	require.Equal(l.t, wok, ok)
-	require.True(l.t, string(v) == w, "value of %q", key)
-	require.Equal(l.t, uint64(l.settled+len(l.model.pending)), l.disk.Position())
+	require.Equal(m.t, wok, ok)
+	require.True(m.t, string(v) == w, "value of %q", key)
+	require.Equal(m.t, uint64(m.durableCommits+len(m.model.pending)), m.disk.Position())
 }
 
-func (l *modelRun) step() {
-	switch l.draw("step", 40) {
+func (m *modelRun) step() {
+	switch m.intN("step", 40) {
 	case 0, 1:
-		l.crash()
+		m.crash()
 	case 2:
-		l.reopen()
+		m.reopen()
 	case 3:
-		l.sync()
+		m.sync()
 	case 4:
-		l.check()
+		m.check()
 	case 5:
-		l.burst()
+		m.burst()
 	default:
-		l.commit()
+		m.commit()
 	}
 }
 
-func TestSimDiskEqualsItsModel(t *testing.T) {
+func TestSimDiskMatchesModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		l := newModelRun(t, func(name string, n int) int { return rapid.IntRange(0, n-1).Draw(t, name) })

@@ -35,12 +35,12 @@ const (
 // simLogSizes configures the log of a simulated disk. The sizes are small, so that runs use many
 // segments.
 var simLogSizes = logSizes{
-	Options: wal.Options{SegmentBytes: 64 << 10, FreeMax: 4}, Spare: 128 << 10, Move: 32 << 10,
+	Options: wal.Options{SegmentBytes: 64 << 10, FreeMax: 4}, GarbageBytes: 128 << 10, MoveBytes: 32 << 10,
 }
 
 // simOptions returns Pebble options that disable automatic flushes, compactions and statistics.
 // Each flush increments the given counter.
-func simOptions(fs vfs.FS, found *damages, began *atomic.Uint64) *pebble.Options {
+func simOptions(fs vfs.FS, tracker *damageTracker, flushesStarted *atomic.Uint64) *pebble.Options {
 	o := &pebble.Options{
 		FS:                          fs,
 		FormatMajorVersion:          formatVersion,
@@ -61,17 +61,17 @@ func simOptions(fs vfs.FS, found *damages, began *atomic.Uint64) *pebble.Options
 		o.Levels[i].BlockSize = simBlockBytes
 		o.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
 	}
-	addCommon(o, found)
-	o.EventListener.FlushBegin = func(pebble.FlushInfo) { began.Add(1) }
+	setCommonOptions(o, tracker)
+	o.EventListener.FlushBegin = func(pebble.FlushInfo) { flushesStarted.Add(1) }
 	return o
 }
 
-// addCommon sets the options shared by both kinds of disk: Bloom filters and a corruption listener.
+// setCommonOptions sets the options shared by both kinds of disk: Bloom filters and a corruption listener.
 // With the listener, reading a corrupt block returns an error and failed compactions are recorded
 // in the tracker; by default Pebble would exit the process.
-func addCommon(o *pebble.Options, found *damages) {
+func setCommonOptions(o *pebble.Options, tracker *damageTracker) {
 	o.DisableWAL = true // see engine_log.go
-	o.EventListener = &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}, CompactionEnd: found.compacted}
+	o.EventListener = &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}, CompactionEnd: tracker.onCompactionEnd}
 	o.Experimental.SpanPolicyFunc = separateDataPolicy
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)

@@ -31,11 +31,11 @@ func (e *Engine) Read(key []byte) (value []byte, ok bool, err error) {
 		return nil, false, nil
 	}
 	if err != nil {
-		return nil, false, failed(err, "get %x", key)
+		return nil, false, corruptionOrPanic(err, "get %x", key)
 	}
 	value = append([]byte{}, v...)
 	if err := closer.Close(); err != nil {
-		return nil, false, failed(err, "get %x: close", key)
+		return nil, false, corruptionOrPanic(err, "get %x: close", key)
 	}
 	return value, true, nil
 }
@@ -45,10 +45,10 @@ func (e *Engine) Read(key []byte) (value []byte, ok bool, err error) {
 // Read. Unlike an iterator that seeks a missing key, it touches no other keys. It does not find
 // Raft entries.
 func (e *Engine) ReadMany(keys [][]byte, fn func(i int, value []byte, ok bool) bool) error {
-	moment := e.View()
-	defer moment.Close()
+	view := e.View()
+	defer view.Close()
 	for i, key := range keys {
-		value, closer, err := moment.snap.Get(key)
+		value, closer, err := view.snap.Get(key)
 		if errors.Is(err, pebble.ErrNotFound) {
 			if !fn(i, nil, false) {
 				return nil
@@ -56,11 +56,11 @@ func (e *Engine) ReadMany(keys [][]byte, fn func(i int, value []byte, ok bool) b
 			continue
 		}
 		if err != nil {
-			return failed(err, "get %x", key)
+			return corruptionOrPanic(err, "get %x", key)
 		}
 		more := fn(i, value, true)
 		if err := closer.Close(); err != nil {
-			return failed(err, "get %x: close", key)
+			return corruptionOrPanic(err, "get %x: close", key)
 		}
 		if !more {
 			return nil
@@ -99,7 +99,7 @@ func (e *Engine) ReverseReadRange(start, end []byte, fn func(key, value []byte) 
 		return more
 	})
 	var bad *CorruptError
-	if !more || !errors.As(err, &bad) || !bad.In.Known() || e.Affects(bad.In, start, end) {
+	if !more || !errors.As(err, &bad) || !bad.Damage.Known() || e.Affects(bad.Damage, start, end) {
 		return err
 	}
 	if last == nil {
@@ -117,14 +117,14 @@ func (e *Engine) ReverseReadRange(start, end []byte, fn func(key, value []byte) 
 
 // scan iterates over [start, end), merging Pebble's pairs with the Raft entries.
 func (e *Engine) scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error {
-	from, to := positionOf(start), positionsEnd
-	if end := orSpaceEnd(start, end); end != nil {
-		to = positionOf(end)
+	from, to := positionAtOrAfter(start), positionsEnd
+	if end := effectiveEnd(start, end); end != nil {
+		to = positionAtOrAfter(end)
 	}
 	if !from.less(to) {
 		return scan(e.db, start, end, reverse, fn)
 	}
-	next, done := e.log.walk(from, to, reverse)
+	next, done := e.log.iterate(from, to, reverse)
 	defer done()
 	key, value, err := next()
 	more := true
@@ -137,7 +137,7 @@ func (e *Engine) scan(start, end []byte, reverse bool, fn func(key, value []byte
 		}
 		return more && err == nil
 	}
-	if !onlyEntries(start, end) {
+	if !isRaftLogRange(start, end) {
 		bad := scan(e.db, start, end, reverse, func(k, v []byte) bool {
 			more = entriesUpTo(k) && fn(k, v)
 			return more
@@ -152,17 +152,17 @@ func (e *Engine) scan(start, end []byte, reverse bool, fn func(key, value []byte
 
 // scan iterates over [start, end) of a database or snapshot.
 func scan(from reader, start, end []byte, reverse bool, fn func(key, value []byte) bool) (err error) {
-	start, end = bounds(start, end)
+	start, end = iterBounds(start, end)
 	it, err := from.(pebble.Reader).NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
 	if err != nil {
-		return failed(err, "scan [%x, %x)", start, end)
+		return corruptionOrPanic(err, "scan [%x, %x)", start, end)
 	}
 	// Deferred, so that a crash injected into fn does not leak the iterator. An iterator that hits
 	// a corrupt block stops early and reports the error only on Close.
 	defer func() {
 		bad := it.Close()
 		if bad != nil && err == nil {
-			err = failed(bad, "scan from %x", start)
+			err = corruptionOrPanic(bad, "scan from %x", start)
 		}
 	}()
 	first, next := it.First, it.Next
@@ -172,7 +172,7 @@ func scan(from reader, start, end []byte, reverse bool, fn func(key, value []byt
 	for ok := first(); ok; ok = next() {
 		v, bad := it.ValueAndErr()
 		if bad != nil {
-			return failed(bad, "value of %x", it.Key())
+			return corruptionOrPanic(bad, "value of %x", it.Key())
 		}
 		if !fn(it.Key(), v) {
 			return nil
@@ -181,9 +181,9 @@ func scan(from reader, start, end []byte, reverse bool, fn func(key, value []byt
 	return nil
 }
 
-// bounds returns the iterator bounds for a scan. A nil upper bound means unbounded.
-func bounds(start, end []byte) (lower, upper []byte) {
-	end = orSpaceEnd(start, end)
+// iterBounds returns the iterator bounds for a scan. A nil upper bound means unbounded.
+func iterBounds(start, end []byte) (lower, upper []byte) {
+	end = effectiveEnd(start, end)
 	if bytes.Compare(start, firstKey) < 0 {
 		start = firstKey
 	}
@@ -198,10 +198,10 @@ type CorruptError struct {
 	// Op is the failed read, and Cause is the underlying error.
 	Op    string
 	Cause error
-	// In is the corrupt table, if known. The block may be outside the range that was read, because
+	// Damage is the corrupt table, if known. The block may be outside the range that was read, because
 	// Pebble seeks to the end of a range tombstone in lower-level tables. [Engine.Affects] reports
 	// whether the block overlaps a range.
-	In Damage
+	Damage Damage
 }
 
 // Error implements error.
@@ -212,17 +212,17 @@ func (e *CorruptError) Error() string {
 // Unwrap returns the underlying error.
 func (e *CorruptError) Unwrap() error { return e.Cause }
 
-// failed converts a Pebble corruption error, which affects only a known range, to a *CorruptError.
+// corruptionOrPanic converts a Pebble corruption error, which affects only a known range, to a *CorruptError.
 // It panics with a *FailedError on any other error.
-func failed(err error, what string, args ...any) *CorruptError {
+func corruptionOrPanic(err error, format string, args ...any) *CorruptError {
 	if pebble.IsCorruptionError(err) {
-		return &CorruptError{Op: fmt.Sprintf(what, args...), Cause: err, In: damageOf(err)}
+		return &CorruptError{Op: fmt.Sprintf(format, args...), Cause: err, Damage: damageFromError(err)}
 	}
-	panic(&FailedError{Op: fmt.Sprintf(what, args...), Cause: err})
+	panic(&FailedError{Op: fmt.Sprintf(format, args...), Cause: err})
 }
 
-// orSpaceEnd returns end if it is not empty, and otherwise spaceEnd(start).
-func orSpaceEnd(start, end []byte) []byte {
+// effectiveEnd returns end if it is not empty, and otherwise spaceEnd(start).
+func effectiveEnd(start, end []byte) []byte {
 	if len(end) == 0 {
 		return spaceEnd(start)
 	}

@@ -16,102 +16,102 @@ import (
 //
 // plus a few segments that are free or being written (wal.Options.FreeMax).
 
-// growMax bounds the unflushed part of the log, as a multiple of FlushBytes. Beyond it, commits
+// unflushedFactorMax bounds the unflushed part of the log, as a multiple of FlushBytes. Beyond it, commits
 // block.
-const growMax = 3
+const unflushedFactorMax = 3
 
 // release frees obsolete segments and, if necessary, copies about MoveBytes bytes of live
 // entries forward. It reports whether more work remains.
-func (t *engineLog) release(db database) (more bool, err error) {
-	marker, err := markerOf(db)
+func (l *engineLog) release(db database) (more bool, err error) {
+	marker, err := readMarker(db)
 	if err != nil {
 		return false, err
 	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.entries.readers > 0 {
-		t.flushed.Store(true) // retry after the next sync
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.entries.readers > 0 {
+		l.flushed.Store(true) // retry after the next sync
 		return false, nil
 	}
-	segs := t.log.Segments()
+	segs := l.log.Segments()
 	if len(segs) == 0 {
 		return false, nil
 	}
 	last := len(segs) - 1 // the active segment
 	oldest := 0
-	for oldest < last && segs[oldest].Last <= marker && t.entries.live[segs[oldest].Number] == 0 {
+	for oldest < last && segs[oldest].Last <= marker && l.entries.liveBytes[segs[oldest].Number] == 0 {
 		oldest++
 	}
-	t.log.Release(segs[oldest].Number)
+	l.log.Release(segs[oldest].Number)
 	unflushed := int64(0)
 	for i := last; i >= 0 && segs[i].Last > marker; i-- {
 		unflushed += segs[i].Bytes
 	}
-	t.grown.Store(unflushed)
+	l.unflushedBytes.Store(unflushed)
 	var total, live int64
 	for i := oldest; i < last && segs[i].Last <= marker; i++ {
-		total, live = total+segs[i].Bytes, live+t.entries.live[segs[i].Number]
+		total, live = total+segs[i].Bytes, live+l.entries.liveBytes[segs[i].Number]
 	}
-	if total <= 2*live+t.sizes.Spare {
+	if total <= 2*live+l.sizes.GarbageBytes {
 		return false, nil
 	}
-	return true, t.moveFrom(segs[oldest].Number)
+	return true, l.relocateEntries(segs[oldest].Number)
 }
 
 // afterSync runs one step of release if Pebble has flushed since the last call or work remains.
-func (t *engineLog) afterSync(db database) error {
-	if !t.flushed.Load() || !t.flushed.Swap(false) {
+func (l *engineLog) afterSync(db database) error {
+	if !l.flushed.Load() || !l.flushed.Swap(false) {
 		return nil
 	}
-	t.flushRequested.Store(false)
-	more, err := t.release(db)
+	l.flushRequested.Store(false)
+	more, err := l.release(db)
 	if more {
-		t.flushed.Store(true)
+		l.flushed.Store(true)
 	}
 	return err
 }
 
-// bound limits the size of the log: it syncs if too much is buffered in memory, and triggers a
+// enforceLimits limits the size of the log: it syncs if too much is buffered in memory, and triggers a
 // Pebble flush if too much is unflushed.
-func (t *engineLog) bound(db database) error {
-	if t.sizes.Wait > 0 && t.log.Waiting() > t.sizes.Wait {
-		if err := t.log.Sync(); err != nil {
+func (l *engineLog) enforceLimits(db database) error {
+	if l.sizes.BufferBytes > 0 && l.log.BufferedBytes() > l.sizes.BufferBytes {
+		if err := l.log.Sync(); err != nil {
 			return err
 		}
 	}
-	grown, most := t.grown.Load(), t.sizes.Grow
+	grown, limit := l.unflushedBytes.Load(), l.sizes.FlushBytes
 	switch {
-	case most == 0 || grown < most:
-	case grown > growMax*most:
+	case limit == 0 || grown < limit:
+	case grown > unflushedFactorMax*limit:
 		if err := db.Flush(); err != nil {
 			return err
 		}
-		return t.afterSync(db)
-	case !t.flushRequested.Swap(true):
+		return l.afterSync(db)
+	case !l.flushRequested.Swap(true):
 		_, err := db.(*pebble.DB).AsyncFlush() // only real disks set a limit
 		return err
 	}
 	return nil
 }
 
-// moveFrom copies a segment's live entries to the end of the log.
-func (t *engineLog) moveFrom(segment uint32) error {
+// relocateEntries copies a segment's live entries to the end of the log.
+func (l *engineLog) relocateEntries(segment uint32) error {
 	var ops, buf []byte
-	for _, region := range t.entries.regions {
-		for _, e := range t.entries.of[region] {
+	for _, region := range l.entries.regions {
+		for _, e := range l.entries.byRegion[region] {
 			if e.at.Segment != segment {
 				continue
 			}
 			var err error
-			if buf, err = t.read(region, e, buf); err != nil {
+			if buf, err = l.read(region, e, buf); err != nil {
 				return fmt.Errorf("move log entries: %w", err)
 			}
 			ops = appendPut(ops, position{region, e.index}, buf)
 		}
-		if int64(len(ops)) >= t.sizes.Move {
+		if int64(len(ops)) >= l.sizes.MoveBytes {
 			break
 		}
 	}
-	t.append(ops, nil)
+	l.append(ops, nil)
 	return nil
 }

@@ -6,27 +6,27 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// scheduler is Pebble's compaction scheduler without its ticker, which wakes an idle process ten
+// compactionScheduler is Pebble's compaction scheduler without its ticker, which wakes an idle process ten
 // times per second to check whether more compactions may run. The limit only changes after a flush,
 // which is soon followed by a sync.
-type scheduler struct {
+type compactionScheduler struct {
 	*pebble.ConcurrencyLimitScheduler
 	flushed atomic.Bool
 }
 
-func newScheduler() *scheduler {
+func newScheduler() *compactionScheduler {
 	// Pebble intends this constructor for tests, because nothing would start waiting compactions.
 	// Here afterSync starts them.
-	return &scheduler{ConcurrencyLimitScheduler: pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()}
+	return &compactionScheduler{ConcurrencyLimitScheduler: pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()}
 }
 
 // UpdateGetAllowedWithoutPermission implements pebble.CompactionScheduler. The caller holds the
 // database's lock.
-func (s *scheduler) UpdateGetAllowedWithoutPermission() { s.flushed.Store(true) }
+func (s *compactionScheduler) UpdateGetAllowedWithoutPermission() { s.flushed.Store(true) }
 
 // afterSync starts the waiting compactions that are now allowed to run. The end of a compaction
 // does the same.
-func (s *scheduler) afterSync() {
+func (s *compactionScheduler) afterSync() {
 	if !s.flushed.Load() || !s.flushed.Swap(false) {
 		return
 	}

@@ -7,20 +7,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// backlog is a fake database that always has a compaction waiting and allows a given number to run
+// fakeCompactionDB is a fake database that always has a compaction waiting and allows a given number to run
 // concurrently.
-type backlog struct{ allowed, running int }
+type fakeCompactionDB struct{ allowed, running int }
 
-func (b *backlog) GetAllowedWithoutPermission() int { return b.allowed }
+func (b *fakeCompactionDB) GetAllowedWithoutPermission() int { return b.allowed }
 
-func (b *backlog) GetWaitingCompaction() (bool, pebble.WaitingCompaction) {
+func (b *fakeCompactionDB) GetWaitingCompaction() (bool, pebble.WaitingCompaction) {
 	return true, pebble.WaitingCompaction{}
 }
 
-func (b *backlog) Schedule(pebble.CompactionGrantHandle) bool { b.running++; return true }
+func (b *fakeCompactionDB) Schedule(pebble.CompactionGrantHandle) bool { b.running++; return true }
 
 func TestSchedulerStartsWaitingCompactions(t *testing.T) {
-	db, s := &backlog{allowed: 1}, newScheduler()
+	db, s := &fakeCompactionDB{allowed: 1}, newScheduler()
 	s.Register(1, db)
 	defer s.Unregister()
 	free, first := s.TrySchedule()

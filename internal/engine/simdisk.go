@@ -16,21 +16,21 @@ import (
 type SimDisk struct {
 	fs *crashFS
 	db database
-	// pace schedules the flushes of the current incarnation.
-	pace *flushScheduler
+	// flusher schedules the flushes of the current incarnation.
+	flusher *flushScheduler
 	// views holds the open views of the current incarnation.
-	views *views
+	views *viewSet
 	// committed counts the commits on the disk, whether or not they are durable.
 	committed atomic.Uint64
 	// synced is the position at the last Sync or Close.
 	synced uint64
 	// flushes counts flushes since the last compaction, across incarnations.
 	flushes int
-	// tables is the approximate size of all tables in bytes.
-	tables int
-	// unflushed is the sequence number of the first log record that was not flushed when the last
+	// tableBytes is the approximate size of all tables in bytes.
+	tableBytes int
+	// firstUnflushed is the sequence number of the first log record that was not flushed when the last
 	// incarnation ended.
-	unflushed uint64
+	firstUnflushed uint64
 }
 
 var (
@@ -48,12 +48,12 @@ func (d *SimDisk) Open() (*Engine, error) {
 	if d.db != nil {
 		return nil, errors.New("open simulated disk: already open; close or crash it first")
 	}
-	if err := d.fs.writable(); err != nil {
+	if err := d.fs.checkWritable(); err != nil {
 		return nil, &FailedError{Op: "open simulated disk", Cause: err} // recovery needs to write
 	}
-	found := &damages{}
-	p := &flushScheduler{fs: d.fs, committed: &d.committed, flushes: &d.flushes, tables: &d.tables, began: &atomic.Uint64{}}
-	db, err := pebble.Open(simDir, simOptions(d.fs, found, p.began))
+	tracker := &damageTracker{}
+	p := &flushScheduler{fs: d.fs, committed: &d.committed, flushes: &d.flushes, tableBytes: &d.tableBytes, flushesStarted: &atomic.Uint64{}}
+	db, err := pebble.Open(simDir, simOptions(d.fs, tracker, p.flushesStarted))
 	if err == nil {
 		p.db = db
 		err = d.recover(p)
@@ -61,9 +61,9 @@ func (d *SimDisk) Open() (*Engine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open simulated disk after %d commits: %w", d.committed.Load(), err)
 	}
-	d.db, d.pace, d.views = db, p, &views{}
+	d.db, d.flusher, d.views = db, p, &viewSet{}
 	return &Engine{
-		db: db, log: p.log, fs: d.fs, dir: simDir, committed: &d.committed, pace: p, views: d.views, damages: found,
+		db: db, log: p.log, fs: d.fs, dir: simDir, committed: &d.committed, flusher: p, views: d.views, damages: tracker,
 	}, nil
 }
 
@@ -87,7 +87,7 @@ func (d *SimDisk) recover(p *flushScheduler) (err error) {
 		return err
 	}
 	p.start(replayed)
-	p.log.readable = d.fs.entriesReadable // set only now, so that recovery is not affected
+	p.log.checkReadable = d.fs.checkEntriesReadable // set only now, so that recovery is not affected
 	return nil
 }
 
@@ -100,7 +100,7 @@ func (d *SimDisk) Durable() uint64 {
 	if d.db == nil {
 		return d.committed.Load()
 	}
-	return max(d.synced, d.pace.flushed)
+	return max(d.synced, d.flusher.flushed)
 }
 
 // Sync implements world.Disk.
@@ -127,25 +127,25 @@ func (d *SimDisk) Crash(keep uint64, torn bool) (lost uint64) {
 
 	// Commits since the last flush exist only in memory, and each is one log record, so truncating
 	// the log fully determines which of them survive.
-	if err := d.pace.log.log.Cut(d.pace.record(keep), torn); err != nil {
+	if err := d.flusher.log.log.SimulateCrash(d.flusher.seqForCommit(keep), torn); err != nil {
 		panic(fmt.Sprintf("engine: crash: write log of %d commits: %v", position, err))
 	}
-	d.end(keep, d.fs.thaw)
+	d.abort(keep, d.fs.thaw)
 	return position - keep
 }
 
-// end closes the database after a simulated process exit, discarding any further writes, and sets
+// abort closes the database after a simulated process exit, discarding any further writes, and sets
 // the position to the number of surviving commits. The callback runs after the close and restores
 // the file system.
-func (d *SimDisk) end(left uint64, then func()) {
+func (d *SimDisk) abort(surviving uint64, resetFS func()) {
 	d.fs.freeze()
 	d.views.closeAll()
 	if err := d.db.Close(); err != nil {
 		panic(fmt.Sprintf("engine: crash: operation in progress or iterator still open: %v", err))
 	}
-	then()
-	d.db, d.pace, d.unflushed = nil, nil, d.pace.next
-	d.committed.Store(left)
+	resetFS()
+	d.db, d.flusher, d.firstUnflushed = nil, nil, d.flusher.nextSeq
+	d.committed.Store(surviving)
 }
 
 // Close implements world.Disk. It does nothing if the disk is not open.
@@ -153,8 +153,8 @@ func (d *SimDisk) Close() error {
 	if d.db == nil {
 		return nil
 	}
-	db, log := d.db, d.pace.log.log
-	d.db, d.pace, d.unflushed = nil, nil, d.pace.next
+	db, log := d.db, d.flusher.log.log
+	d.db, d.flusher, d.firstUnflushed = nil, nil, d.flusher.nextSeq
 	d.views.closeAll()
 	if err := errors.Join(log.Close(), db.Close()); err != nil {
 		return fmt.Errorf("close simulated disk after %d commits: %w", d.committed.Load(), err)

@@ -4,7 +4,7 @@ package engine
 // data alone (live). It excludes garbage that awaits compaction, because a simulated disk compacts
 // rarely. It stops counting at a corrupt block.
 func (d *SimDisk) Usage() (used, live uint64) {
-	for _, s := range d.pace.log.log.Segments() {
+	for _, s := range d.flusher.log.log.Segments() {
 		used += uint64(s.Bytes)
 	}
 	_ = scan(d.db, nil, nil, false, func(k, v []byte) bool {
@@ -16,5 +16,5 @@ func (d *SimDisk) Usage() (used, live uint64) {
 	return used, live
 }
 
-// Written returns the number of bytes committed since the disk was opened. The disk must be open.
-func (d *SimDisk) Written() uint64 { return d.pace.written }
+// BytesWritten returns the number of bytes committed since the disk was opened. The disk must be open.
+func (d *SimDisk) BytesWritten() uint64 { return d.flusher.written }

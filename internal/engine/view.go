@@ -21,15 +21,15 @@ var ErrExcised = errors.New("engine: part of the view was excised")
 // Unlike the engine's methods of the same names, its methods return corruption as an error. Excise
 // also removes keys from views; reading a range that overlaps an excision returns ErrExcised.
 type View struct {
-	views *views
+	views *viewSet
 	snap  reader
 	// excised holds the [start, end) ranges excised since the view was opened. It is guarded by
 	// views.mu.
 	excised [][2][]byte
 }
 
-// views tracks the open views of one engine.
-type views struct {
+// viewSet tracks the open views of one engine.
+type viewSet struct {
 	mu   sync.Mutex
 	open []*View
 }
@@ -60,29 +60,29 @@ func (v *View) Close() {
 	defer v.views.mu.Unlock()
 	if i := slices.Index(v.views.open, v); i >= 0 {
 		v.views.open = slices.Delete(v.views.open, i, i+1)
-		v.end()
+		v.closeSnapshot()
 	}
 }
 
-// end closes the Pebble snapshot.
-func (v *View) end() {
+// closeSnapshot closes the Pebble snapshot.
+func (v *View) closeSnapshot() {
 	if err := v.snap.Close(); err != nil {
 		panic(fmt.Sprintf("engine: close view: %v", err))
 	}
 }
 
 // closeAll closes all views. It must be called before the database is closed.
-func (vs *views) closeAll() {
+func (vs *viewSet) closeAll() {
 	vs.mu.Lock()
 	defer vs.mu.Unlock()
 	for _, v := range vs.open {
-		v.end()
+		v.closeSnapshot()
 	}
 	vs.open = nil
 }
 
 // excise records that a range is about to be excised.
-func (vs *views) excise(start, end []byte) {
+func (vs *viewSet) excise(start, end []byte) {
 	vs.mu.Lock()
 	defer vs.mu.Unlock()
 	for _, v := range vs.open {

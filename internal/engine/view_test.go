@@ -11,16 +11,16 @@ func TestViewIsASnapshot(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
-	numbered(e, 0, 10, 1000)
+	writeNumbered(e, 0, 10, 1000)
 	before := e.View()
 	want, pairs := e.Hash(nil, nil)
 	require.Equal(t, 10, pairs)
 	// Overwrites, deletes, flushes and compactions do not affect the view.
-	numbered(e, 0, 5000, 1000)
+	writeNumbered(e, 0, 5000, 1000)
 	b := e.NewBatch()
 	b.DeleteRange([]byte("000003"), []byte("000007"))
 	e.Commit(b)
-	numbered(e, 5000, 6000, 1000)
+	writeNumbered(e, 5000, 6000, 1000)
 	got, pairs, err := before.Hash(nil, nil)
 	require.NoError(t, err)
 	require.Equal(t, want, got)
@@ -34,7 +34,7 @@ func TestViewAfterExcise(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
-	numbered(e, 0, 10, 1000)
+	writeNumbered(e, 0, 10, 1000)
 	v := e.View()
 	require.NoError(t, e.Excise([]byte("000003"), []byte("000007")))
 	_, pairs, err := v.Hash([]byte("000000"), []byte("000003"))
@@ -51,7 +51,7 @@ func TestViewsCloseWithTheDisk(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
-	numbered(e, 0, 5, 10)
+	writeNumbered(e, 0, 5, 10)
 	left := e.View()
 	require.Equal(t, uint64(2), d.Crash(3, true))
 	left.Close() // the owner may not know of the crash yet
@@ -89,7 +89,7 @@ func TestViewsDoNotAffectDurability(t *testing.T) {
 			if views && i%50 == 10 {
 				e.View()
 			}
-			numbered(e, i*10, i*10+10, 1000)
+			writeNumbered(e, i*10, i*10+10, 1000)
 			marks = append(marks, d.Durable())
 		}
 		d.Crash(d.Position(), false)

@@ -16,7 +16,7 @@ type DataTopics struct {
 	Wrote               Topic[Wrote]
 	TxnApplied          Topic[TxnApplied]
 	Deleted             Topic[Deleted]
-	WriteAnswered       Topic[WriteAnswered]
+	WriteReplied        Topic[WriteReplied]
 	WriteNotExecuted    Topic[WriteNotExecuted]
 	SnapshotBuilt       Topic[SnapshotBuilt]
 	SnapshotDataApplied Topic[SnapshotDataApplied]
@@ -49,9 +49,9 @@ type Wrote struct {
 // TxnApplied reports the request and response of an entry that held a command of TiKV's transaction
 // protocol. The command's writes are published separately.
 type TxnApplied struct {
-	Store         world.NodeID
-	Region, Index uint64
-	Call, Answer  proto.Message
+	Store             world.NodeID
+	Region, Index     uint64
+	Request, Response proto.Message
 	// SafePoint is the region's GC safe point. The outcomes of older transactions may have been
 	// discarded.
 	SafePoint uint64
@@ -65,12 +65,12 @@ type Deleted struct {
 	Start, End    []byte
 }
 
-// WriteAnswered reports that the region's peer responded to a client's write. The region error is
+// WriteReplied reports that the region's peer responded to a client's write. The region error is
 // nil if the write was executed.
-type WriteAnswered struct {
-	Store   world.NodeID
-	Region  uint64
-	Refused *errorpb.Error
+type WriteReplied struct {
+	Store       world.NodeID
+	Region      uint64
+	RegionError *errorpb.Error
 }
 
 // WriteNotExecuted reports that the clients waiting for an entry were notified that it will never

@@ -4,23 +4,23 @@ package event
 
 // Topic delivers events of one type to its subscribers. The zero value has no subscribers, and
 // publishing to it is nearly free.
-type Topic[E any] struct{ listeners []func(E) }
+type Topic[E any] struct{ subscribers []func(E) }
 
 // On adds a subscriber. Subscribers are called synchronously on the publishing node's event loop,
 // in the order in which they were added. f must not block or retain memory that the event points
 // to.
-func (t *Topic[E]) On(f func(E)) { t.listeners = append(t.listeners, f) }
+func (t *Topic[E]) On(f func(E)) { t.subscribers = append(t.subscribers, f) }
 
 // Publish delivers e to all subscribers.
 func (t *Topic[E]) Publish(e E) {
-	for _, f := range t.listeners {
+	for _, f := range t.subscribers {
 		f(e)
 	}
 }
 
 // HasSubscribers reports whether the topic has subscribers. Publishers use it to skip building expensive
 // events.
-func (t *Topic[E]) HasSubscribers() bool { return len(t.listeners) > 0 }
+func (t *Topic[E]) HasSubscribers() bool { return len(t.subscribers) > 0 }
 
 // Bus holds the topics of all stores, or of all PD members. PD's Raft group publishes the same
 // events as a region's.

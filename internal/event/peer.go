@@ -65,14 +65,14 @@ type Quarantined struct {
 	Store  world.NodeID
 	Region *metapb.Region
 	Peer   uint64
-	Why    string
+	Reason string
 }
 
 // RegistrationRefused reports that PD rejected the store with its current disk. The store keeps
 // retrying.
 type RegistrationRefused struct {
-	Store world.NodeID
-	Why   string
+	Store  world.NodeID
+	Reason string
 }
 
 // Load reports a store's queue lengths and their limits at the end of an event loop iteration.

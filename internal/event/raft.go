@@ -23,7 +23,7 @@ type GroupTopics struct {
 	ReadReceived          Topic[ReadReceived]
 	ReadConfirmed         Topic[ReadConfirmed]
 	ReadIndexServed       Topic[ReadIndexServed]
-	LeaderAnswered        Topic[LeaderAnswered]
+	LeaderReplied         Topic[LeaderReplied]
 }
 
 // Campaigned reports that a peer voted for itself in Term. It may be published more than once.
@@ -103,10 +103,10 @@ type ConfChangePersisted struct {
 
 // Hibernated reports that a peer began to hibernate at the given applied index.
 type Hibernated struct {
-	Store   world.NodeID
-	Region  *metapb.Region
-	Leads   bool
-	Applied uint64
+	Store    world.NodeID
+	Region   *metapb.Region
+	IsLeader bool
+	Applied  uint64
 }
 
 // LeaseRead reports that the leader of Term served reads under its lease.
@@ -137,10 +137,10 @@ type ReadIndexServed struct {
 	Region, Term, Index uint64
 }
 
-// LeaderAnswered reports that a node sent a response that only a region's leader may send. Term is
+// LeaderReplied reports that a node sent a response that only a region's leader may send. Term is
 // the term in which it was leader when the request arrived, or 0 if it was not the leader.
-type LeaderAnswered struct {
+type LeaderReplied struct {
 	Store        world.NodeID
 	Region, Term uint64
-	Asked        world.Time
+	ReceivedAt   world.Time
 }

@@ -25,20 +25,20 @@ type View interface {
 	Healthy() bool
 	LinksHealthy() bool
 	OnlyDisksFail() bool
-	// Delivers reports whether m, if sent now, could get from one node to the other. It is false if
+	// CanDeliver reports whether m, if sent now, could get from one node to the other. It is false if
 	// a fault drops or holds all such messages. Random loss and delay are reported by LinksHealthy.
-	Delivers(from, to world.NodeID, m Message) bool
+	CanDeliver(from, to world.NodeID, m Message) bool
 	// MayReadCorruption reports whether reading a region on a store may hit a block that a fault
 	// corrupted.
 	MayReadCorruption(on world.NodeID, r *metapb.Region) bool
 
-	// MayElect reports whether a peer is running and would grant its vote to another candidate.
-	MayElect(region uint64, peer *metapb.Peer) bool
-	// Silence returns the number of election timeouts since a region's leader last received a
+	// CanVote reports whether a peer is running and would grant its vote to another candidate.
+	CanVote(region uint64, peer *metapb.Peer) bool
+	// TimeoutsSinceContact returns the number of election timeouts since a region's leader last received a
 	// message from peer.
-	Silence(leader world.NodeID, region, peer uint64) uint64
-	// Waiting returns the number of client writes pending at a store's peer of a region.
-	Waiting(on world.NodeID, region uint64) int
+	TimeoutsSinceContact(leader world.NodeID, region, peer uint64) uint64
+	// PendingWrites returns the number of client writes pending at a store's peer of a region.
+	PendingWrites(on world.NodeID, region uint64) int
 }
 
 // Message holds the attributes by which faults select messages between nodes.
@@ -63,9 +63,9 @@ const (
 
 // Machine is the state of a store's machine.
 type Machine struct {
-	// Up is the time since the machine started. ResponsiveFor is the time since it was last paused
+	// Uptime is the time since the machine started. ResponsiveFor is the time since it was last paused
 	// or blocked.
-	Up, Responsive time.Duration
+	Uptime, ResponsiveFor time.Duration
 	// Healthy is true if the machine has no current or recent fault.
 	Healthy bool
 	// Blocked is true if the store processes only disk completions.
@@ -90,18 +90,18 @@ type Peer struct {
 	Initialized bool
 	// Merging is true if the region is frozen to be merged into the target region. Merged lists the
 	// regions in its merge history.
-	Merging bool
-	Into    uint64
-	Merged  []uint64
-	// QuorumSilence is the number of ticks since a non-hibernating leader was last in contact with
+	Merging     bool
+	MergeTarget uint64
+	Merged      []uint64
+	// TicksSinceQuorum is the number of ticks since a non-hibernating leader was last in contact with
 	// a majority of voters.
-	QuorumSilence uint64
+	TicksSinceQuorum uint64
 	// Hibernating is true if the peer hibernates and receives no ticks. LeaderStore is the store
 	// that the peer considers to be the leader.
 	Hibernating bool
-	Leads       world.NodeID
-	// Waiting is the number of client writes pending at the peer.
-	Waiting int
+	LeaderStore world.NodeID
+	// PendingWrites is the number of client writes pending at the peer.
+	PendingWrites int
 	// SizeCheckPending is true if the peer leads a region whose size has yet to be checked, or that
 	// awaits a size-based split or merge.
 	SizeCheckPending bool

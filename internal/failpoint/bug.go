@@ -22,8 +22,8 @@ var (
 	bugField = regexp.MustCompile(`^[a-z]+: `)
 )
 
-// OfBug returns the failpoints in points that belong to a planted bug, one per section of its file.
-func OfBug(bug string, points []string) (own []string) {
+// BugPoints returns the failpoints in points that belong to a planted bug, one per section of its file.
+func BugPoints(bug string, points []string) (own []string) {
 	for slices.Contains(points, bugPoint(bug, len(own)+1)) {
 		own = append(own, bugPoint(bug, len(own)+1))
 	}
@@ -35,32 +35,32 @@ func bugPoint(bug string, nth int) string {
 	return fmt.Sprintf("bug_%s_%d", strings.ReplaceAll(bug, "-", "_"), nth)
 }
 
-// change is one section of a bug file: an edit at a single location.
-type change struct {
+// hunk is one section of a bug file: an edit at a single location.
+type hunk struct {
 	point string
-	// bug is the path of the bug file, and sourcePath is the path of the file to edit. Both are
+	// bugPath is the path of the bug file, and sourcePath is the path of the file to edit. Both are
 	// relative to the module root.
-	bug, source string
+	bugPath, sourcePath string
 	// line and firstChangedLine are line numbers in the bug file. line is the start of the section.
-	line, first int
+	line, firstChangedLine int
 	// before and after are the context around the lines that the bug removes. All three must be
 	// consecutive in the source, ignoring indentation, comments and blank lines.
-	before, out, after []string
-	// in holds the lines that the bug inserts directly after the removed lines.
-	in []string
+	before, removed, after []string
+	// added holds the lines that the bug inserts directly after the removed lines.
+	added []string
 }
 
-func (c *change) errorf(line int, format string, args ...any) error {
-	return fmt.Errorf("%s:%d: %s", c.bug, line, fmt.Sprintf(format, args...))
+func (h *hunk) errorf(line int, format string, args ...any) error {
+	return fmt.Errorf("%s:%d: %s", h.bugPath, line, fmt.Sprintf(format, args...))
 }
 
 // readBugs returns the changes of all planted bugs, keyed by the file that they edit.
-func readBugs(root string) (map[string][]*change, error) {
+func readBugs(root string) (map[string][]*hunk, error) {
 	entries, err := os.ReadDir(filepath.Join(root, filepath.FromSlash(BugDir)))
 	if err != nil {
 		return nil, err
 	}
-	bySource := map[string][]*change{}
+	bySource := map[string][]*hunk{}
 	for _, e := range entries {
 		file, name := path.Join(BugDir, e.Name()), bugFile.FindStringSubmatch(e.Name())
 		if name == nil {
@@ -75,23 +75,23 @@ func readBugs(root string) (map[string][]*change, error) {
 			return nil, err
 		}
 		for _, c := range changes {
-			bySource[c.source] = append(bySource[c.source], c)
+			bySource[c.sourcePath] = append(bySource[c.sourcePath], c)
 		}
 	}
 	return bySource, nil
 }
 
 // parseBug parses one bug file.
-func parseBug(name, file, text string) (changes []*change, err error) {
-	c := &change{bug: file, line: 1}
+func parseBug(name, file, text string) (changes []*hunk, err error) {
+	c := &hunk{bugPath: file, line: 1}
 	for i, line := range strings.Split(text, "\n") {
 		switch {
 		case len(changes) == 0 && bugField.MatchString(line):
 		case line != "" && !strings.ContainsAny(line[:1], " \t+-"):
-			c = &change{point: bugPoint(name, len(changes)+1), bug: file, source: strings.TrimSpace(line), line: i + 1}
+			c = &hunk{point: bugPoint(name, len(changes)+1), bugPath: file, sourcePath: strings.TrimSpace(line), line: i + 1}
 			changes = append(changes, c)
 		case len(changes) > 0:
-			err = c.add(line, i+1)
+			err = c.addLine(line, i+1)
 		case strings.TrimSpace(line) != "":
 			err = c.errorf(i+1, "code outside a section: precede it with the path of a Go file, relative to the module root")
 		}
@@ -100,7 +100,7 @@ func parseBug(name, file, text string) (changes []*change, err error) {
 		}
 	}
 	for _, c := range changes {
-		if err := c.check(); err != nil {
+		if err := c.validate(); err != nil {
 			return nil, err
 		}
 	}
@@ -110,43 +110,43 @@ func parseBug(name, file, text string) (changes []*change, err error) {
 	return changes, nil
 }
 
-// add appends a line to the section.
-func (c *change) add(line string, number int) error {
+// addLine appends a line to the section.
+func (h *hunk) addLine(line string, number int) error {
 	kind, code := ' ', line
 	if strings.HasPrefix(line, "+") || strings.HasPrefix(line, "-") {
 		kind, code = rune(line[0]), line[1:]
 	}
 	switch {
-	case kind != ' ' && len(c.after) > 0, kind == '-' && len(c.in) > 0:
-		return c.errorf(number, "second change in one section: start a new section with the line %s", c.source)
+	case kind != ' ' && len(h.after) > 0, kind == '-' && len(h.added) > 0:
+		return h.errorf(number, "second change in one section: start a new section with the line %s", h.sourcePath)
 	case kind == '+':
-		if len(c.in) == 0 {
-			c.first = number
+		if len(h.added) == 0 {
+			h.firstChangedLine = number
 		}
-		c.in = append(c.in, code)
+		h.added = append(h.added, code)
 	case kind == '-':
-		if len(c.out) == 0 {
-			c.first = number
+		if len(h.removed) == 0 {
+			h.firstChangedLine = number
 		}
-		c.out = append(c.out, code)
-	case len(c.in)+len(c.out) > 0:
-		c.after = append(c.after, code)
+		h.removed = append(h.removed, code)
+	case len(h.added)+len(h.removed) > 0:
+		h.after = append(h.after, code)
 	default:
-		c.before = append(c.before, code)
+		h.before = append(h.before, code)
 	}
 	return nil
 }
 
-// check rejects a section that has no change, no context, or invalid Go code.
-func (c *change) check() error {
-	if len(c.out)+len(c.in) == 0 {
-		return c.errorf(c.line, "section has no change: prefix added lines with + and removed lines with -")
+// validate rejects a section that has no change, no context, or invalid Go code.
+func (h *hunk) validate() error {
+	if len(h.removed)+len(h.added) == 0 {
+		return h.errorf(h.line, "section has no change: prefix added lines with + and removed lines with -")
 	}
-	c.before, c.out, c.after = codeLines(c.before), codeLines(c.out), codeLines(c.after)
-	if len(c.before)+len(c.out)+len(c.after) == 0 {
-		return c.errorf(c.line, "section has no context: add the source line before or after the change")
+	h.before, h.removed, h.after = codeLines(h.before), codeLines(h.removed), codeLines(h.after)
+	if len(h.before)+len(h.removed)+len(h.after) == 0 {
+		return h.errorf(h.line, "section has no context: add the source line before or after the change")
 	}
-	body := fmt.Sprintf("package p\nfunc _() {\n//line %s:%d\n%s\n}", c.bug, c.first, strings.Join(c.in, "\n"))
+	body := fmt.Sprintf("package p\nfunc _() {\n//line %s:%d\n%s\n}", h.bugPath, h.firstChangedLine, strings.Join(h.added, "\n"))
 	_, err := parser.ParseFile(token.NewFileSet(), "", body, parser.SkipObjectResolution)
 	return err
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// buggedMain prints line numbers, which planting a bug must preserve.
-const buggedMain = `package main
+// sampleMain prints line numbers, which planting a bug must preserve.
+const sampleMain = `package main
 
 import (
 	"fmt"
@@ -49,8 +49,8 @@ func TestPlantedBugs(t *testing.T) {
 	t.Parallel()
 	goBin, gofail := gofailDir(t)
 	files := map[string]string{
-		"go.mod":  withGofail(gofail),
-		"main.go": buggedMain,
+		"go.mod":  goModWithGofail(gofail),
+		"main.go": sampleMain,
 		BugDir + "/puts-in.txt": `main.go
  func sum(n int) (sum int) {
 +	more := 100
@@ -75,14 +75,14 @@ main.go
 +		sum -= 2 * i
 `,
 	}
-	root := module(t, files)
-	before := tree(t, root)
+	root := writeModule(t, files)
+	before := readTree(t, root)
 	overlay, points, err := Build(root, filepath.Join(root, ".cache"))
 	require.NoError(t, err)
 	require.Equal(t, []string{"bug_puts_in_1", "bug_puts_in_2", "bug_takes_out_1", "bug_takes_out_2"}, points)
-	require.Equal(t, before, tree(t, root), "the source tree must not change")
+	require.Equal(t, before, readTree(t, root), "the source tree must not change")
 	bin := filepath.Join(root, "bugged")
-	out, err := command(root, goBin, "build", "-o", bin, "-overlay="+overlay, ".")
+	out, err := runCommand(root, goBin, "build", "-o", bin, "-overlay="+overlay, ".")
 	require.NoError(t, err, out)
 	for want, on := range map[string][]string{
 		"6 /main.go:34\n": nil,
@@ -91,7 +91,7 @@ main.go
 		"0 /main.go:34\n":  {"bug_takes_out_1"},
 		"-3 /main.go:34\n": {"bug_takes_out_2"},
 	} {
-		out, err := command(root, append([]string{bin, root}, on...)...)
+		out, err := runCommand(root, append([]string{bin, root}, on...)...)
 		require.NoError(t, err, out)
 		require.Equal(t, want, out, on)
 	}
@@ -101,13 +101,13 @@ main.go
 func TestBugDoesNotCompile(t *testing.T) {
 	t.Parallel()
 	goBin, gofail := gofailDir(t)
-	root := module(t, map[string]string{
-		"go.mod": withGofail(gofail), "main.go": buggedMain,
+	root := writeModule(t, map[string]string{
+		"go.mod": goModWithGofail(gofail), "main.go": sampleMain,
 		BugDir + "/wrong.txt": "main.go\n 	for i := range n {\n+		sum += i\n+		sum += nothing\n",
 	})
 	overlay, _, err := Build(root, filepath.Join(root, ".cache"))
 	require.NoError(t, err)
-	out, err := command(root, goBin, "build", "-o", filepath.Join(root, "bugged"), "-overlay="+overlay, ".")
+	out, err := runCommand(root, goBin, "build", "-o", filepath.Join(root, "bugged"), "-overlay="+overlay, ".")
 	require.Error(t, err)
 	require.Contains(t, out, BugDir+"/wrong.txt:4: undefined: nothing")
 }
@@ -127,11 +127,11 @@ func TestBuildRejectsInvalidBugFiles(t *testing.T) {
 		"main.go\n+	return\n func main() {\n":         `:1: expected declaration`,
 		"main.go\n 	return sum\n+	sum = = 1\n":        `wrong.txt:3: expected operand`,
 	} {
-		root := module(t, map[string]string{"main.go": buggedMain, "main_test.go": "package main\n", BugDir + "/wrong.txt": text})
+		root := writeModule(t, map[string]string{"main.go": sampleMain, "main_test.go": "package main\n", BugDir + "/wrong.txt": text})
 		_, _, err := Build(root, t.TempDir())
 		require.ErrorContains(t, err, BugDir+"/wrong.txt", text)
 		require.ErrorContains(t, err, want, text)
 	}
-	_, _, err := Build(module(t, map[string]string{BugDir + "/Wrong_name.txt": "main.go\n"}), t.TempDir())
+	_, _, err := Build(writeModule(t, map[string]string{BugDir + "/Wrong_name.txt": "main.go\n"}), t.TempDir())
 	require.ErrorContains(t, err, BugDir+"/Wrong_name.txt: invalid bug file name")
 }

@@ -56,7 +56,7 @@ func build(root, cacheDir string) (overlayJSON string, points []string, err erro
 		if text, err = plant(root, file, text, changes); err != nil {
 			return "", nil, err
 		}
-		if o.Replace[file], err = store(cacheDir, filepath.Base(file), text); err != nil {
+		if o.Replace[file], err = writeCached(cacheDir, filepath.Base(file), text); err != nil {
 			return "", nil, err
 		}
 		for _, c := range changes {
@@ -64,12 +64,12 @@ func build(root, cacheDir string) (overlayJSON string, points []string, err erro
 		}
 	}
 	text, _ := json.MarshalIndent(o, "", "\t") // a map of strings always marshals
-	overlayJSON, err = store(cacheDir, "overlay.json", text)
+	overlayJSON, err = writeCached(cacheDir, "overlay.json", text)
 	return overlayJSON, points, err
 }
 
-// store writes a file to a content-addressed directory, unless it already exists.
-func store(cacheDir, name string, text []byte) (string, error) {
+// writeCached writes a file to a content-addressed directory, unless it already exists.
+func writeCached(cacheDir, name string, text []byte) (string, error) {
 	sum := sha256.Sum256(text)
 	dir := filepath.Join(cacheDir, hex.EncodeToString(sum[:16]))
 	file := filepath.Join(dir, name)

@@ -38,6 +38,6 @@
 //   - A function's final return cannot be removed. Add another return before it instead.
 //   - Added lines can use only the packages that the file already imports.
 //
-// Errors from Build and from the compiler refer to lines in the bug file. [OfBug] returns the
+// Errors from Build and from the compiler refer to lines in the bug file. [BugPoints] returns the
 // failpoints that enable a bug through runtime.Enable(point, "return").
 package failpoint

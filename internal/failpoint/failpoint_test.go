@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// module writes a module with the given files to a new directory.
-func module(t *testing.T, files map[string]string) string {
+// writeModule writes a module with the given files to a new directory.
+func writeModule(t *testing.T, files map[string]string) string {
 	t.Helper()
 	root, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)
@@ -43,12 +43,12 @@ func gofailDir(t *testing.T) (goBin, dir string) {
 	return goBin, strings.TrimSpace(string(out))
 }
 
-func withGofail(dir string) string {
+func goModWithGofail(dir string) string {
 	return "module sample\n\ngo 1.26\n\nrequire go.etcd.io/gofail v0.2.0\n\nreplace go.etcd.io/gofail => " + dir + "\n"
 }
 
-// command runs a command in a self-contained module, without network access.
-func command(root string, args ...string) (output string, err error) {
+// runCommand runs a command in a self-contained module, without network access.
+func runCommand(root string, args ...string) (output string, err error) {
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Dir = root
 	cmd.Env = append(cmd.Environ(), "GOFLAGS=-mod=mod", "GOPROXY=off", "GOWORK=off")
@@ -56,8 +56,8 @@ func command(root string, args ...string) (output string, err error) {
 	return string(out), err
 }
 
-// tree returns the contents of all files in a module, excluding its caches.
-func tree(t *testing.T, root string) map[string]string {
+// readTree returns the contents of all files in a module, excluding its caches.
+func readTree(t *testing.T, root string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
 	require.NoError(t, filepath.WalkDir(root, func(file string, e fs.DirEntry, err error) error {
@@ -81,18 +81,18 @@ func tree(t *testing.T, root string) map[string]string {
 func TestBuildIsStableAndCached(t *testing.T) {
 	t.Parallel()
 	cache := t.TempDir()
-	root := module(t, map[string]string{
-		"main.go": buggedMain, "a.go": "package main\n", BugDir + "/a.txt": "main.go\n-	sum++\n",
+	root := writeModule(t, map[string]string{
+		"main.go": sampleMain, "a.go": "package main\n", BugDir + "/a.txt": "main.go\n-	sum++\n",
 	})
 	file, _, err := Build(root, cache)
 	require.NoError(t, err)
-	first := tree(t, cache)
+	first := readTree(t, cache)
 	again, _, err := Build(root, cache)
 	require.NoError(t, err)
 	require.Equal(t, file, again)
-	require.Equal(t, first, tree(t, cache))
+	require.Equal(t, first, readTree(t, cache))
 
-	require.NoError(t, os.WriteFile(filepath.Join(root, "main.go"), []byte(buggedMain+"\n"), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(root, "main.go"), []byte(sampleMain+"\n"), 0o644))
 	changed, _, err := Build(root, cache)
 	require.NoError(t, err)
 	require.NotEqual(t, file, changed)
@@ -113,7 +113,7 @@ func TestBuildOutsideASourceTree(t *testing.T) {
 
 func TestModuleRoot(t *testing.T) {
 	t.Parallel()
-	root := module(t, map[string]string{
+	root := writeModule(t, map[string]string{
 		"go.mod":       "// The module.\nmodule \"" + ModuleName + "\" // yes\n",
 		"tools/go.mod": "module " + ModuleName + "/tools\n", "tools/a/a.go": "package a\n",
 	})

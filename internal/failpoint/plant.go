@@ -11,27 +11,27 @@ import (
 
 // plant inserts the changes into the text of a file, each guarded by a failpoint. Line directives
 // attribute the original lines to the file and the added lines to the bug file.
-func plant(root, file string, text []byte, changes []*change) ([]byte, error) {
+func plant(root, file string, text []byte, changes []*hunk) ([]byte, error) {
 	lines := strings.SplitAfter(string(text), "\n")
 	// Both slices are indexed by the source line that the inserted text precedes.
-	front, ends := make([]string, len(lines)+1), make([]string, len(lines)+1)
+	inserts, labels := make([]string, len(lines)+1), make([]string, len(lines)+1)
 	clause := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "package ") })
-	front[clause+1] = "import bug_gofail \"go.etcd.io/gofail/runtime\"\n"
+	inserts[clause+1] = "import bug_gofail \"go.etcd.io/gofail/runtime\"\n"
 	var declarations string
 	for _, c := range changes {
 		from, to, err := c.find(lines)
 		if err != nil {
 			return nil, err
 		}
-		front[from] += c.guarded(root)
-		if len(c.out) > 0 {
-			ends[to] += c.label() + ":;\n"
+		inserts[from] += c.guardedCode(root)
+		if len(c.removed) > 0 {
+			labels[to] += c.label() + ":;\n"
 		}
 		declarations += fmt.Sprintf("\nvar %s = bug_gofail.NewFailpoint(%[1]q)\n", c.point)
 	}
 	var planted []byte
 	for i, line := range lines {
-		if added := ends[i] + front[i]; added != "" {
+		if added := labels[i] + inserts[i]; added != "" {
 			planted = fmt.Appendf(planted, "%s//line %s:%d\n", added, file, i+1)
 		}
 		planted = append(planted, line...)
@@ -43,7 +43,7 @@ func plant(root, file string, text []byte, changes []*change) ([]byte, error) {
 
 // find returns the index of the source line before which the change is inserted and, if the change
 // removes lines, the index of the line after them.
-func (c *change) find(lines []string) (from, to int, err error) {
+func (h *hunk) find(lines []string) (from, to int, err error) {
 	var code []string
 	var numbers []int
 	for i, line := range lines {
@@ -51,7 +51,7 @@ func (c *change) find(lines []string) (from, to int, err error) {
 			code, numbers = append(code, counts...), append(numbers, i)
 		}
 	}
-	want := slices.Concat(c.before, c.out, c.after)
+	want := slices.Concat(h.before, h.removed, h.after)
 	var found []int
 	for i := range len(code) - len(want) + 1 {
 		if slices.Equal(code[i:i+len(want)], want) {
@@ -59,31 +59,31 @@ func (c *change) find(lines []string) (from, to int, err error) {
 		}
 	}
 	if len(found) == 0 {
-		return 0, 0, c.errorf(c.line, "context not found in %s: update the section to match the current source", c.source)
+		return 0, 0, h.errorf(h.line, "context not found in %s: update the section to match the current source", h.sourcePath)
 	}
 	if len(found) > 1 {
-		return 0, 0, c.errorf(c.line, "ambiguous context in %s (lines %d and %d): add more context lines",
-			c.source, numbers[found[0]]+1, numbers[found[1]]+1)
+		return 0, 0, h.errorf(h.line, "ambiguous context in %s (lines %d and %d): add more context lines",
+			h.sourcePath, numbers[found[0]]+1, numbers[found[1]]+1)
 	}
-	at := found[0] + len(c.before)
-	if len(c.before) == len(want) {
+	at := found[0] + len(h.before)
+	if len(h.before) == len(want) {
 		return numbers[at-1] + 1, 0, nil
 	}
-	if len(c.out) > 0 {
-		to = numbers[at+len(c.out)-1] + 1
+	if len(h.removed) > 0 {
+		to = numbers[at+len(h.removed)-1] + 1
 	}
 	return numbers[at], to, nil
 }
 
-// guarded returns the statement that executes the change while its failpoint is enabled.
-func (c *change) guarded(root string) string {
+// guardedCode returns the statement that executes the change while its failpoint is enabled.
+func (h *hunk) guardedCode(root string) string {
 	var skip string
-	if len(c.out) > 0 {
-		skip = "goto " + c.label()
+	if len(h.removed) > 0 {
+		skip = "goto " + h.label()
 	}
 	return fmt.Sprintf("//line %s:%d\nif _, bug_off := %s.Acquire(); bug_off == nil {\n%s\n%s}\n",
-		filepath.Join(root, filepath.FromSlash(c.bug)), c.first-1, c.point, strings.Join(c.in, "\n"), skip)
+		filepath.Join(root, filepath.FromSlash(h.bugPath)), h.firstChangedLine-1, h.point, strings.Join(h.added, "\n"), skip)
 }
 
 // label returns the name of the label that follows the removed lines.
-func (c *change) label() string { return "behind_" + c.point }
+func (h *hunk) label() string { return "behind_" + h.point }

@@ -24,7 +24,7 @@ func ModuleRoot(dir string) (string, error) {
 		return "", fmt.Errorf("find module root from %s: %w", dir, err)
 	}
 	for at := start; ; at = filepath.Dir(at) {
-		name, err := moduleOf(at)
+		name, err := readModulePath(at)
 		if err == nil && name == ModuleName {
 			return at, nil
 		}
@@ -38,8 +38,8 @@ func ModuleRoot(dir string) (string, error) {
 	}
 }
 
-// moduleOf returns the module path declared by the go.mod in dir.
-func moduleOf(dir string) (string, error) {
+// readModulePath returns the module path declared by the go.mod in dir.
+func readModulePath(dir string) (string, error) {
 	file := filepath.Join(dir, "go.mod")
 	text, err := os.ReadFile(file)
 	if err != nil {

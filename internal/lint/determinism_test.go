@@ -69,8 +69,8 @@ var bannedImports = map[string]string{
 	"net/http":     "send messages through package world",
 	"os/exec":      "processes are not simulated",
 	"os/signal":    "signals are not simulated",
-	"sync":         "actors run one at a time; if other goroutines call this package, name them in a trailing " + syncImport + " comment",
-	"sync/atomic":  "actors run one at a time; if other goroutines call this package, name them in a trailing " + syncImport + " comment",
+	"sync":         "actors run one at a time; if other goroutines call this package, name them in a trailing " + syncDirective + " comment",
+	"sync/atomic":  "actors run one at a time; if other goroutines call this package, name them in a trailing " + syncDirective + " comment",
 }
 
 // bannedFunctions maps qualified function names to the reason or the alternative.
@@ -105,13 +105,13 @@ func TestSimulatedCodeIsDeterministic(t *testing.T) {
 	}
 	packages := slices.Sorted(maps.Keys(files))
 	checker := newTypeChecker(t, repo.fset, packages)
-	excused := make(map[string]bool)
+	usedExemptions := make(map[string]bool)
 	for _, pkg := range packages {
 		info, built := checker.check(t, pkg, files[pkg])
 		for _, file := range built {
 			for _, found := range findViolations(repo.fset, info, file.syntax) {
 				pattern := exemptionFor(file.path)
-				excused[pattern] = true
+				usedExemptions[pattern] = true
 				if pattern == "" {
 					t.Errorf("%s: %s", found.pos, found.text)
 				}
@@ -119,7 +119,7 @@ func TestSimulatedCodeIsDeterministic(t *testing.T) {
 		}
 	}
 	for _, row := range exemptFiles {
-		if len(files[path.Dir(row.files)]) > 0 && !excused[row.files] {
+		if len(files[path.Dir(row.files)]) > 0 && !usedExemptions[row.files] {
 			t.Errorf("%s suppresses no violation: remove it from the exempt files", row.files)
 		}
 	}
@@ -204,16 +204,16 @@ func (c *typeChecker) check(t *testing.T, pkg string, files []goFile) (*types.In
 			syntax = append(syntax, file.syntax)
 		}
 	}
-	info, err := typesOf(c.fset, c.importer, syntax)
+	info, err := typeCheck(c.fset, c.importer, syntax)
 	if err != nil {
 		t.Errorf("cannot check package %s: it does not compile: %v", pkg, err)
 	}
 	return info, built
 }
 
-// typesOf type-checks the files of one package. It returns the possibly partial type information
+// typeCheck type-checks the files of one package. It returns the possibly partial type information
 // and the first error.
-func typesOf(fset *token.FileSet, imports types.Importer, files []*ast.File) (*types.Info, error) {
+func typeCheck(fset *token.FileSet, imports types.Importer, files []*ast.File) (*types.Info, error) {
 	info := &types.Info{Types: make(map[ast.Expr]types.TypeAndValue), Uses: make(map[*ast.Ident]types.Object)}
 	// With an error handler, type checking continues after the first error.
 	config := types.Config{Importer: imports, Error: func(error) {}}

@@ -79,8 +79,8 @@ func deadLinks(t *testing.T, page string) (dead []string) {
 	return dead
 }
 
-// pages returns the paths of the repository's Markdown files.
-func pages(t *testing.T) (found []string) {
+// markdownFiles returns the paths of the repository's Markdown files.
+func markdownFiles(t *testing.T) (found []string) {
 	for _, name := range slices.Sorted(maps.Keys(load(t).texts)) {
 		if filepath.Ext(name) == ".md" && !strings.HasPrefix(name, ".") {
 			found = append(found, name)
@@ -92,7 +92,7 @@ func pages(t *testing.T) (found []string) {
 
 func TestLinksResolve(t *testing.T) {
 	t.Parallel()
-	for _, page := range pages(t) {
+	for _, page := range markdownFiles(t) {
 		for _, l := range deadLinks(t, page) {
 			t.Errorf("%s: broken link to %s", page, l)
 		}
@@ -135,7 +135,7 @@ var (
 // file exists and declares the function.
 func TestCodeReferencesExist(t *testing.T) {
 	t.Parallel()
-	for _, page := range pages(t) {
+	for _, page := range markdownFiles(t) {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
 		for _, ref := range codeReference.FindAllStringSubmatch(string(text), -1) {
@@ -149,8 +149,8 @@ func TestCodeReferencesExist(t *testing.T) {
 	}
 }
 
-// TestDependenciesAreExplained checks that ARCHITECTURE.md names each direct dependency.
-func TestDependenciesAreExplained(t *testing.T) {
+// TestDependenciesAreDocumented checks that ARCHITECTURE.md names each direct dependency.
+func TestDependenciesAreDocumented(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("docs/ARCHITECTURE.md")
 	require.NoError(t, err)

@@ -20,19 +20,19 @@ type violation struct {
 	text string
 }
 
-// mapOrder is a directive that allows map iteration on the next line because the order is
+// mapOrderDirective is a directive that allows map iteration on the next line because the order is
 // unobservable. It must be followed by a reason.
-const mapOrder = "//tidy:maporder"
+const mapOrderDirective = "//tidy:maporder"
 
-// syncImport is a trailing directive that allows an import of sync or sync/atomic because other
+// syncDirective is a trailing directive that allows an import of sync or sync/atomic because other
 // goroutines call the package. It must be followed by a reason.
-const syncImport = "//tidy:sync"
+const syncDirective = "//tidy:sync"
 
 // finder collects the violations in one file.
 type finder struct {
 	fset *token.FileSet
 	info *types.Info
-	// marked holds the lines that follow a mapOrder directive. A line is removed when the directive
+	// marked holds the lines that follow a mapOrderDirective directive. A line is removed when the directive
 	// is used.
 	marked map[int]bool
 	// sorted holds the uses of maps.Keys and similar functions whose result is sorted immediately.
@@ -48,9 +48,9 @@ func findViolations(fset *token.FileSet, info *types.Info, file *ast.File) []vio
 	}
 	for _, group := range file.Comments {
 		for _, comment := range group.List {
-			reason, marked := strings.CutPrefix(comment.Text, mapOrder)
+			reason, marked := strings.CutPrefix(comment.Text, mapOrderDirective)
 			if marked && strings.TrimSpace(reason) == "" {
-				f.report(comment, "%s without a reason: explain why the order is unobservable", mapOrder)
+				f.report(comment, "%s without a reason: explain why the order is unobservable", mapOrderDirective)
 			}
 			if marked {
 				f.marked[fset.Position(comment.Pos()).Line+1] = true
@@ -63,7 +63,7 @@ func findViolations(fset *token.FileSet, info *types.Info, file *ast.File) []vio
 	})
 	for line := range f.marked {
 		pos := token.Position{Filename: fset.Position(file.Pos()).Filename, Line: line - 1}
-		f.found = append(f.found, violation{pos, mapOrder + " above a line that does not iterate over a map: delete it"})
+		f.found = append(f.found, violation{pos, mapOrderDirective + " above a line that does not iterate over a map: delete it"})
 	}
 	slices.SortStableFunc(f.found, func(a, b violation) int { return a.pos.Line - b.pos.Line })
 	return f.found
@@ -77,15 +77,15 @@ func (f *finder) inspectImport(spec *ast.ImportSpec) {
 	var reason string
 	var marked bool
 	if spec.Comment != nil {
-		reason, marked = strings.CutPrefix(spec.Comment.List[0].Text, syncImport)
+		reason, marked = strings.CutPrefix(spec.Comment.List[0].Text, syncDirective)
 	}
 	imported := strings.Trim(spec.Path.Value, `"`)
 	why, banned := bannedImports[imported]
 	switch {
 	case marked && imported != "sync" && imported != "sync/atomic":
-		f.report(spec, "%s on an import other than sync: delete it", syncImport)
+		f.report(spec, "%s on an import other than sync: delete it", syncDirective)
 	case marked && strings.TrimSpace(reason) == "":
-		f.report(spec, "%s without a reason: name the goroutines that call this package", syncImport)
+		f.report(spec, "%s without a reason: name the goroutines that call this package", syncDirective)
 	case banned && !marked:
 		f.report(spec, "import of %s: %s", imported, why)
 	}
@@ -131,7 +131,7 @@ func (f *finder) inspectRange(loop *ast.RangeStmt) {
 // inspectCall records iterators that are sorted immediately. A call is visited before its
 // arguments.
 func (f *finder) inspectCall(call *ast.CallExpr) {
-	if !strings.HasPrefix(f.qualified(calledName(call)), "slices.Sorted") || len(call.Args) == 0 {
+	if !strings.HasPrefix(f.qualifiedName(calledName(call)), "slices.Sorted") || len(call.Args) == 0 {
 		return
 	}
 	if iterator, ok := call.Args[0].(*ast.CallExpr); ok {
@@ -140,7 +140,7 @@ func (f *finder) inspectCall(call *ast.CallExpr) {
 }
 
 func (f *finder) inspectUse(name *ast.Ident) {
-	qualified := f.qualified(name)
+	qualified := f.qualifiedName(name)
 	if why, banned := bannedFunctions[qualified]; banned {
 		f.report(name, "%s: %s", qualified, why)
 	}
@@ -162,7 +162,7 @@ func (f *finder) reportMapOrder(node ast.Node) {
 		return
 	}
 	f.report(node, "map iteration order differs between runs: use slices.Sorted(maps.Keys(m)), "+
-		"or, if the order is unobservable, explain why in a %s comment on the line above", mapOrder)
+		"or, if the order is unobservable, explain why in a %s comment on the line above", mapOrderDirective)
 }
 
 // calledName returns the identifier of the called function, or nil if it has none.
@@ -180,9 +180,9 @@ func calledName(call *ast.CallExpr) *ast.Ident {
 	return nil
 }
 
-// qualified returns the package path and name of the package-level function that name refers to, or
+// qualifiedName returns the package path and name of the package-level function that name refers to, or
 // "".
-func (f *finder) qualified(name *ast.Ident) string {
+func (f *finder) qualifiedName(name *ast.Ident) string {
 	function, ok := f.info.Uses[name].(*types.Func)
 	if !ok || function.Pkg() == nil || function.Signature().Recv() != nil {
 		return ""
@@ -190,9 +190,9 @@ func (f *finder) qualified(name *ast.Ident) string {
 	return function.Pkg().Path() + "." + function.Name()
 }
 
-// TestFinderFinds checks the finder itself, because a broken finder would make the repository look
+// TestFindViolations checks the finder itself, because a broken finder would make the repository look
 // clean.
-func TestFinderFinds(t *testing.T) {
+func TestFindViolations(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name string
@@ -207,8 +207,8 @@ func TestFinderFinds(t *testing.T) {
 		{"deadline", `import "context"; var _, _ = context.WithTimeout(nil, 0)`, []string{"context.WithTimeout"}},
 		{"lock", `import "sync"; var _ sync.Mutex`, []string{"import of sync:"}},
 		{"lock with a directive", "import \"sync\" //tidy:sync Pebble calls back\nvar _ sync.Mutex", nil},
-		{"sync directive on another import", "import \"time\" //tidy:sync old\nvar _ time.Time", []string{syncImport + " on an import"}},
-		{"sync directive without a reason", "import \"sync\" //tidy:sync\nvar _ sync.Mutex", []string{syncImport + " without"}},
+		{"sync directive on another import", "import \"time\" //tidy:sync old\nvar _ time.Time", []string{syncDirective + " on an import"}},
+		{"sync directive without a reason", "import \"sync\" //tidy:sync\nvar _ sync.Mutex", []string{syncDirective + " without"}},
 		{"global randomness", `import "math/rand/v2"; var _ = rand.IntN(2)`, []string{"math/rand/v2.IntN"}},
 		{"generic global randomness", `import "math/rand/v2"; var _ = rand.N[int](2)`, []string{"math/rand/v2.N"}},
 		{"seeded randomness", `import "math/rand/v2"; var _ = rand.New(rand.NewPCG(1, 2)).IntN(2)`, nil},
@@ -219,8 +219,8 @@ func TestFinderFinds(t *testing.T) {
 		{"loop over a map", `type m map[int]int; func f(x m) { for range x {} }`, []string{"map iteration order"}},
 		{"loop over a slice", `func f(x []int) { for range x {} }`, nil},
 		{"map loop with a directive", "func f(x map[int]int) (n int) {\n//tidy:maporder a sum\nfor _, v := range x { n += v }; return }", nil},
-		{"map directive without a reason", "func f(x map[int]int) {\n//tidy:maporder\nfor range x {}}", []string{mapOrder + " without"}},
-		{"unused map directive", "//tidy:maporder old\nvar _ int", []string{mapOrder + " above"}},
+		{"map directive without a reason", "func f(x map[int]int) {\n//tidy:maporder\nfor range x {}}", []string{mapOrderDirective + " without"}},
+		{"unused map directive", "//tidy:maporder old\nvar _ int", []string{mapOrderDirective + " above"}},
 		{"keys", `import ("maps"; "slices"); var _ = slices.Collect(maps.Keys(map[int]int{}))`, []string{"map iteration order"}},
 		{"sorted keys", `import ("maps"; "slices"); var _ = slices.Sorted(maps.Keys(map[int]int{}))`, nil},
 	}
@@ -229,7 +229,7 @@ func TestFinderFinds(t *testing.T) {
 	for _, test := range tests {
 		file, err := parser.ParseFile(fset, test.name, "package p; "+test.code, parser.ParseComments)
 		require.NoError(t, err, test.name)
-		info, err := typesOf(fset, imports, []*ast.File{file})
+		info, err := typeCheck(fset, imports, []*ast.File{file})
 		require.NoError(t, err, test.name)
 		found := findViolations(fset, info, file)
 		require.Len(t, found, len(test.want), "%s: %v", test.name, found)

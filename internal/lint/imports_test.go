@@ -31,8 +31,8 @@ var layers = []struct {
 	{"cmd", []string{"world", "internal", "pd", "system", "checker", "harness", "cluster"}, "commands only parse flags and print"},
 }
 
-// foreign restricts third-party libraries to specific packages. It also applies to tests.
-var foreign = []struct {
+// restrictedLibraries restricts third-party libraries to specific packages. It also applies to tests.
+var restrictedLibraries = []struct {
 	library string
 	only    []string
 	why     string
@@ -66,30 +66,30 @@ func TestLayout(t *testing.T) {
 	}
 }
 
-func TestImportsPointDown(t *testing.T) {
+func TestImportLayering(t *testing.T) {
 	t.Parallel()
-	may := make(map[string]string) // directory to space-delimited list of allowed imports
+	allowedImports := make(map[string]string) // directory to space-delimited list of allowed imports
 	for _, layer := range layers {
 		for _, lower := range layer.imports {
-			if may[lower] == "" {
+			if allowedImports[lower] == "" {
 				t.Errorf("%s may import %s, which does not precede it in layers", layer.dir, lower)
 			}
 		}
-		may[layer.dir] = " " + strings.Join(append(layer.imports, layer.dir), " ") + " "
+		allowedImports[layer.dir] = " " + strings.Join(append(layer.imports, layer.dir), " ") + " "
 	}
 	for _, file := range load(t).sources {
 		if file.nested || file.test {
 			continue
 		}
 		dir, _, _ := strings.Cut(file.pkg(), "/")
-		if may[dir] == "" {
+		if allowedImports[dir] == "" {
 			t.Errorf("%s: add %s to layers, with its allowed imports and the reason", file.path, dir)
 			continue
 		}
-		for _, imported := range importsOf(file) {
-			name, own := strings.CutPrefix(imported, module+"/")
+		for _, imported := range importPaths(file) {
+			name, inModule := strings.CutPrefix(imported, module+"/")
 			lower, _, _ := strings.Cut(name, "/")
-			if own && !strings.Contains(may[dir], " "+lower+" ") {
+			if inModule && !strings.Contains(allowedImports[dir], " "+lower+" ") {
 				t.Errorf("%s imports %s, which is not allowed in %s: see layers", file.path, name, dir)
 			}
 		}
@@ -102,9 +102,9 @@ func TestThirdPartyImportsAreRestricted(t *testing.T) {
 		if file.nested {
 			continue
 		}
-		for _, imported := range importsOf(file) {
-			for _, row := range foreign {
-				if matches(row.library+"/...", imported) && !allowed(row.only, file.pkg()) {
+		for _, imported := range importPaths(file) {
+			for _, row := range restrictedLibraries {
+				if matches(row.library+"/...", imported) && !matchesAny(row.only, file.pkg()) {
 					t.Errorf("%s imports %s, which is only allowed in %s: %s",
 						file.path, imported, strings.Join(row.only, ", "), row.why)
 				}
@@ -137,13 +137,13 @@ func TestModuleNameIsOnlyInImports(t *testing.T) {
 	}
 }
 
-func allowed(patterns []string, name string) bool {
+func matchesAny(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		return pattern == "..." || matches(pattern, name)
 	})
 }
 
-func importsOf(file goFile) []string {
+func importPaths(file goFile) []string {
 	var paths []string
 	for _, spec := range file.syntax.Imports {
 		imported, err := strconv.Unquote(spec.Path.Value)

@@ -182,16 +182,16 @@ func TestPackageDocs(t *testing.T) {
 	}
 }
 
-// openWork matches notes about unfinished work, which must reference an issue. The pattern is split
+// todoPattern matches notes about unfinished work, which must reference an issue. The pattern is split
 // so that it does not match itself.
-var openWork = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME)\b(\(#\d+\))?`)
+var todoPattern = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME)\b(\(#\d+\))?`)
 
 func TestTodosReferenceAnIssue(t *testing.T) {
 	t.Parallel()
 	repo := load(t)
 	for _, name := range slices.Sorted(maps.Keys(repo.texts)) {
 		for number, line := range strings.Split(string(repo.texts[name]), "\n") {
-			for _, match := range openWork.FindAllStringSubmatch(line, -1) {
+			for _, match := range todoPattern.FindAllStringSubmatch(line, -1) {
 				if match[2] == "" {
 					t.Errorf("%s:%d: %s without an issue: resolve it, or write %s(#N)", name, number+1, match[1], match[1])
 				}

@@ -14,9 +14,9 @@ const (
 	functionLinesMax = 70
 )
 
-// tooLong is a ratchet of known violations and their lengths, which may only decrease. Keys are
+// lengthExceptions is a ratchet of known violations and their lengths, which may only decrease. Keys are
 // "path" for a file, and "path:Function" or "path:Type.Method" for a function.
-var tooLong = map[string]int{}
+var lengthExceptions = map[string]int{}
 
 // countLines returns the number of lines in source that are not comments.
 func countLines(source []byte) (n int) {
@@ -32,18 +32,18 @@ func TestLengths(t *testing.T) {
 	t.Parallel()
 	repo := load(t)
 	used := make(map[string]bool)
-	check := func(what string, lines, limit int) {
-		exception, excepted := tooLong[what]
-		used[what] = true
+	check := func(name string, lines, limit int) {
+		exception, excepted := lengthExceptions[name]
+		used[name] = true
 		switch {
 		case !excepted && lines > limit:
-			t.Errorf("%s has %d lines (limit %d): split it by responsibility", what, lines, limit)
+			t.Errorf("%s has %d lines (limit %d): split it by responsibility", name, lines, limit)
 		case excepted && lines <= limit:
-			t.Errorf("%s has %d lines, which is within the limit: remove it from tooLong", what, lines)
+			t.Errorf("%s has %d lines, which is within the limit: remove it from tooLong", name, lines)
 		case excepted && lines > exception:
-			t.Errorf("%s grew from %d to %d lines: split it by responsibility", what, exception, lines)
+			t.Errorf("%s grew from %d to %d lines: split it by responsibility", name, exception, lines)
 		case excepted && lines < exception:
-			t.Errorf("%s now has %d lines: lower its entry in tooLong from %d", what, lines, exception)
+			t.Errorf("%s now has %d lines: lower its entry in tooLong from %d", name, lines, exception)
 		}
 	}
 	for _, file := range repo.sources {
@@ -58,9 +58,9 @@ func TestLengths(t *testing.T) {
 			}
 		}
 	}
-	for _, what := range slices.Sorted(maps.Keys(tooLong)) {
-		if !used[what] {
-			t.Errorf("%s no longer exists: remove it from tooLong", what)
+	for _, name := range slices.Sorted(maps.Keys(lengthExceptions)) {
+		if !used[name] {
+			t.Errorf("%s no longer exists: remove it from tooLong", name)
 		}
 	}
 }

@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// partsOfStore maps each component of store.Store to its files, as path.Match patterns. Other files
+// storeComponents maps each component of store.Store to its files, as path.Match patterns. Other files
 // may use a component's fields only to initialize it, so that all changes to its state are in one
 // place.
-var partsOfStore = map[string][]string{
+var storeComponents = map[string][]string{
 	"applier":     {"apply.go", "overlay.go"},
 	"hashes":      {"integrity.go"},
 	"hibernator":  {"liveness.go"},
@@ -26,7 +26,7 @@ var partsOfStore = map[string][]string{
 	"turn":        {"turn.go", "unsynced.go"},
 }
 
-func TestPartsOfTheStoreOwnTheirState(t *testing.T) {
+func TestStoreComponentsOwnTheirFields(t *testing.T) {
 	t.Parallel()
 	repo := load(t)
 	var files []goFile
@@ -40,7 +40,7 @@ func TestPartsOfTheStoreOwnTheirState(t *testing.T) {
 	for _, file := range files {
 		ast.Inspect(file.syntax, func(node ast.Node) bool {
 			if part, ok := node.(*ast.TypeSpec); ok && embedsStore(part) {
-				if partsOfStore[part.Name.Name] == nil {
+				if storeComponents[part.Name.Name] == nil {
 					t.Errorf("%s is a store component: add its files to partsOfStore", part.Name.Name)
 				}
 				for field := range info.Types[part.Type].Type.(*types.Struct).Fields() {
@@ -60,12 +60,12 @@ func TestPartsOfTheStoreOwnTheirState(t *testing.T) {
 			}
 			if name, ok := node.(*ast.Ident); ok && !setUp[name] && owner[info.Uses[name]] != "" {
 				part := owner[info.Uses[name]]
-				if !slices.ContainsFunc(partsOfStore[part], func(pattern string) bool {
+				if !slices.ContainsFunc(storeComponents[part], func(pattern string) bool {
 					own, err := path.Match("system/store/"+pattern, file.path)
 					return own && err == nil
 				}) {
 					t.Errorf("%s: field %s of %s may only be used in %v: add a method there",
-						repo.fset.Position(name.Pos()), name.Name, part, partsOfStore[part])
+						repo.fset.Position(name.Pos()), name.Name, part, storeComponents[part])
 				}
 			}
 			return true

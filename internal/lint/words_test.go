@@ -48,8 +48,8 @@ func TestIdentifiersUseStandardTerms(t *testing.T) {
 			for _, word := range identifierWords.FindAllString(id.Name, -1) {
 				word = strings.TrimSuffix(strings.ToLower(word), "s")
 				// Outside the store, "driver" means harness.Driver or a database/sql driver.
-				excused := word == "driver" && allowed(runPackages, file.pkg())
-				if better := standardTerms[word]; better != "" && !excused {
+				exempt := word == "driver" && matchesAny(runPackages, file.pkg())
+				if better := standardTerms[word]; better != "" && !exempt {
 					t.Errorf("%s: %s: use %s instead of %s", repo.fset.Position(id.Pos()), id.Name, better, word)
 				}
 			}

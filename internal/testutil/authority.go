@@ -41,7 +41,7 @@ func NewAuthority(t *testing.T) *Authority {
 	require.NoError(t, err)
 	a.cert, err = x509.ParseCertificate(der)
 	require.NoError(t, err)
-	write(t, a.path, "CERTIFICATE", der)
+	writePEM(t, a.path, "CERTIFICATE", der)
 	return a
 }
 
@@ -73,11 +73,11 @@ func (a *Authority) Renew(t *testing.T, f secure.Files, role string, ips ...net.
 	require.NoError(t, err)
 	secret, err := x509.MarshalPKCS8PrivateKey(key)
 	require.NoError(t, err)
-	write(t, f.Key, "PRIVATE KEY", secret)
-	write(t, f.Cert, "CERTIFICATE", der)
+	writePEM(t, f.Key, "PRIVATE KEY", secret)
+	writePEM(t, f.Cert, "CERTIFICATE", der)
 }
 
-func write(t *testing.T, path, kind string, der []byte) {
+func writePEM(t *testing.T, path, kind string, der []byte) {
 	t.Helper()
 	require.NoError(t, os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600))
 }

@@ -17,14 +17,14 @@ import (
 // expression. All mutations in a list are compiled into one test binary and selected by an
 // environment variable, so production code is unaffected. The type is an alias so that literals can
 // omit field names.
-type PlantedBug = struct{ File, Is, Planted string }
+type PlantedBug = struct{ File, Original, Planted string }
 
-// chosen is the environment variable that selects the active mutation.
-const chosen = "ORDEAL_PLANTED_MISTAKE"
+// plantedBugEnv is the environment variable that selects the active mutation.
+const plantedBugEnv = "ORDEAL_PLANTED_MISTAKE"
 
-// InsidePlanted reports whether this process is a test binary with planted bugs. Such a process
+// IsPlantedBinary reports whether this process is a test binary with planted bugs. Such a process
 // must not build another one.
-func InsidePlanted() bool { return os.Getenv(chosen) != "" }
+func IsPlantedBinary() bool { return os.Getenv(plantedBugEnv) != "" }
 
 // PlantedProgram is the path of a test binary with planted bugs.
 type PlantedProgram string
@@ -33,7 +33,7 @@ type PlantedProgram string
 // combined output.
 func (p PlantedProgram) Run(bug int, args ...string) (string, error) {
 	cmd := exec.Command(string(p), args...)
-	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", chosen, bug))
+	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", plantedBugEnv, bug))
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
@@ -53,11 +53,11 @@ func BuildPlanted(t *testing.T, bugs []PlantedBug, packages map[string]string) P
 			require.NoError(t, err)
 			texts[m.File] = string(source)
 		}
-		require.Equal(t, 1, strings.Count(texts[m.File], m.Is), "bug %d: %q must occur exactly once in %s", n, m.Is, m.File)
-		texts[m.File] = strings.Replace(texts[m.File], m.Is, strings.ReplaceAll(m.Planted, "(N,", fmt.Sprintf("(%d,", n)), 1)
+		require.Equal(t, 1, strings.Count(texts[m.File], m.Original), "bug %d: %q must occur exactly once in %s", n, m.Original, m.File)
+		texts[m.File] = strings.Replace(texts[m.File], m.Original, strings.ReplaceAll(m.Planted, "(N,", fmt.Sprintf("(%d,", n)), 1)
 	}
 	for pkgDir, name := range packages {
-		texts[pkgDir+"planted_choice.go"] = fmt.Sprintf(choice, name, chosen)
+		texts[pkgDir+"planted_choice.go"] = fmt.Sprintf(selectorSource, name, plantedBugEnv)
 	}
 	for file, text := range texts {
 		copied := filepath.Join(dir, strings.ReplaceAll(file, "/", "_"))
@@ -73,8 +73,8 @@ func BuildPlanted(t *testing.T, bugs []PlantedBug, packages map[string]string) P
 	return PlantedProgram(program)
 }
 
-// choice is the source file added to each mutated package.
-const choice = `package %s
+// selectorSource is the source file added to each mutated package.
+const selectorSource = `package %s
 
 import (
 	"os"

@@ -63,9 +63,9 @@ func fullCluster(b *testing.B) *core.Cluster {
 	return c
 }
 
-// benchReports returns heartbeats of n distinct regions. Each is allocated separately, as if it had
+// benchHeartbeats returns heartbeats of n distinct regions. Each is allocated separately, as if it had
 // just been unmarshaled.
-func benchReports(seed, n int) []*core.RegionInfo {
+func benchHeartbeats(seed, n int) []*core.RegionInfo {
 	rng := rand.New(rand.NewPCG(2, uint64(seed)))
 	var out []*core.RegionInfo
 	for _, i := range rng.Perm(benchRegions)[:n] {
@@ -98,7 +98,7 @@ func BenchmarkHeartbeat(b *testing.B) {
 			for i := range b.N {
 				if i%reports == 0 {
 					b.StopTimer()
-					in = benchReports(i, reports)
+					in = benchHeartbeats(i, reports)
 					for _, r := range in {
 						old := c.Region(r.ID())
 						r.Term, r.Leader, r.Load = old.Term, old.Leader, old.Load
@@ -167,16 +167,16 @@ func BenchmarkLookup(b *testing.B) {
 func BenchmarkMemory(b *testing.B) {
 	benchShared = nil
 	for range b.N {
-		before := heap()
+		before := heapAlloc()
 		c := fullCluster(b)
-		used := heap() - before
+		used := heapAlloc() - before
 		b.ReportMetric(float64(used)/benchRegions, "B/region")
 		require.Less(b, used, uint64(1536<<20))
 		runtime.KeepAlive(c)
 	}
 }
 
-func heap() uint64 {
+func heapAlloc() uint64 {
 	var m runtime.MemStats
 	runtime.GC()
 	runtime.GC()

@@ -83,12 +83,12 @@ func TestHeartbeatsInAnyOrder(t *testing.T) {
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			m.step()
 			for range m.rng.IntN(4) {
-				news := m.history[m.rng.IntN(len(m.history))]
-				before := c.Region(news.ID())
-				_, err := c.ProcessHeartbeat(news)
+				hb := m.history[m.rng.IntN(len(m.history))]
+				before := c.Region(hb.ID())
+				_, err := c.ProcessHeartbeat(hb)
 				require.NotErrorIs(t, err, core.ErrInvalid)
-				require.NoError(t, consistent(c, 0))
-				if after := c.Region(news.ID()); before != nil {
+				require.NoError(t, checkInvariants(c, 0))
+				if after := c.Region(hb.ID()); before != nil {
 					require.NotNil(t, after)
 					require.GreaterOrEqual(t, after.Region.GetRegionEpoch().GetVersion(),
 						before.Region.GetRegionEpoch().GetVersion())
@@ -103,7 +103,7 @@ func TestHeartbeatsInAnyOrder(t *testing.T) {
 			_, err := c.ProcessHeartbeat(m.regions[i].info())
 			require.NoError(t, err)
 		}
-		require.NoError(t, consistent(c, 0))
+		require.NoError(t, checkInvariants(c, 0))
 		require.Equal(t, len(m.regions), c.RegionCount())
 		for i, r := range c.Scan(nil, nil, 0) {
 			require.Equal(t, m.regions[i].info().String(), r.String())

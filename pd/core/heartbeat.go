@@ -11,12 +11,12 @@ import (
 	"ordeal/world"
 )
 
-// Change describes the effect of a heartbeat.
-type Change struct {
+// HeartbeatResult describes the effect of a heartbeat.
+type HeartbeatResult struct {
 	// Old is the previous state of the region, or nil if the region was unknown.
 	Old *RegionInfo
-	// Now is the current state of the region. It equals Old if the heartbeat changed nothing.
-	Now *RegionInfo
+	// New is the current state of the region. It equals Old if the heartbeat changed nothing.
+	New *RegionInfo
 	// Evicted are the other regions that the heartbeat superseded, in key order.
 	Evicted []*RegionInfo
 }
@@ -32,50 +32,50 @@ type Change struct {
 //
 // Most heartbeats change nothing and cost one lookup and one comparison. A heartbeat that changes
 // only the leader or the statistics needs no overlap check.
-func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (Change, error) {
+func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 	old := c.Region(r.ID())
-	if old != nil && sameShape(old.Region, r.Region) && r.Term >= old.Term &&
+	if old != nil && sameMeta(old.Region, r.Region) && r.Term >= old.Term &&
 		(r.Leader == nil || isPeer(old.Region, r.Leader)) {
 		c.recordHeartbeatTime(r)
-		r.keepSize(old)
+		r.inheritSize(old)
 		if sameState(old, r) {
-			return Change{Old: old, Now: old}, nil
+			return HeartbeatResult{Old: old, New: old}, nil
 		}
 		r.Region = old.Region // equal, so the new copy can be freed
 		c.put(old, r)
-		return Change{Old: old, Now: r}, nil
+		return HeartbeatResult{Old: old, New: r}, nil
 	}
 	if err := r.validate(); err != nil {
-		return Change{}, err
+		return HeartbeatResult{}, err
 	}
-	stale := old != nil && (region.StaleEpoch(r.Region.GetRegionEpoch(), old.Region.GetRegionEpoch()) || r.Term < old.Term)
+	stale := old != nil && (region.IsEpochStale(r.Region.GetRegionEpoch(), old.Region.GetRegionEpoch()) || r.Term < old.Term)
 	if stale {
-		return Change{}, staleError(r, old)
+		return HeartbeatResult{}, staleError(r, old)
 	}
-	evicted, err := c.overlapped(r)
+	evicted, err := c.findOverlaps(r)
 	if err != nil {
-		return Change{}, err
+		return HeartbeatResult{}, err
 	}
 	for _, o := range evicted {
-		c.drop(o)
+		c.removeRegion(o)
 		c.evicted.add(o)
 	}
 	c.recordHeartbeatTime(r)
-	r.keepSize(old)
+	r.inheritSize(old)
 	c.put(old, r)
-	return Change{Old: old, Now: r, Evicted: evicted}, nil
+	return HeartbeatResult{Old: old, New: r, Evicted: evicted}, nil
 }
 
-// keepSize retains the last known size of a range if the leader has not computed it yet, for
+// inheritSize retains the last known size of a range if the leader has not computed it yet, for
 // example after a restart.
-func (r *RegionInfo) keepSize(old *RegionInfo) {
+func (r *RegionInfo) inheritSize(old *RegionInfo) {
 	if r.ApproximateSize == 0 && old != nil && sameRange(old.Region, r.Region) {
 		r.ApproximateSize, r.ApproximateKeys = old.ApproximateSize, old.ApproximateKeys
 	}
 }
 
-// overlapped returns the older regions that r overlaps, or ErrStale if one of them is newer than r.
-func (c *Cluster) overlapped(r *RegionInfo) ([]*RegionInfo, error) {
+// findOverlaps returns the older regions that r overlaps, or ErrStale if one of them is newer than r.
+func (c *Cluster) findOverlaps(r *RegionInfo) ([]*RegionInfo, error) {
 	var evicted []*RegionInfo
 	var newer *RegionInfo
 	version := r.Region.GetRegionEpoch().GetVersion()
@@ -103,13 +103,13 @@ func staleError(r, known *RegionInfo) error {
 	return fmt.Errorf("%w: got %s, have %s", ErrStale, r, known)
 }
 
-// Reported returns the time of a region's last heartbeat since this PD leader was elected, or 0 if
+// LastHeartbeat returns the time of a region's last heartbeat since this PD leader was elected, or 0 if
 // there was none.
-func (c *Cluster) Reported(id uint64) world.Time { return c.reported[id] }
+func (c *Cluster) LastHeartbeat(id uint64) world.Time { return c.lastHeartbeat[id] }
 
 func (c *Cluster) recordHeartbeatTime(r *RegionInfo) {
 	if r.Reported != 0 {
-		c.reported[r.ID()] = r.Reported
+		c.lastHeartbeat[r.ID()] = r.Reported
 	}
 }
 
@@ -124,18 +124,18 @@ func (c *Cluster) put(old, r *RegionInfo) {
 		c.remove(old)
 		c.insert(r)
 	}
-	c.account(old, r)
+	c.updateStoreStats(old, r)
 }
 
-// drop removes a region.
-func (c *Cluster) drop(r *RegionInfo) {
+// removeRegion removes a region.
+func (c *Cluster) removeRegion(r *RegionInfo) {
 	c.remove(r)
-	c.account(r, nil)
-	delete(c.reported, r.ID())
+	c.updateStoreStats(r, nil)
+	delete(c.lastHeartbeat, r.ID())
 }
 
-// sameShape reports whether two states of a region have the same epoch, range and peers.
-func sameShape(a, b *metapb.Region) bool {
+// sameMeta reports whether two states of a region have the same epoch, range and peers.
+func sameMeta(a, b *metapb.Region) bool {
 	return region.SameEpoch(a.GetRegionEpoch(), b.GetRegionEpoch()) && sameRange(a, b) &&
 		slices.EqualFunc(a.GetPeers(), b.GetPeers(), samePeer)
 }
@@ -148,13 +148,13 @@ func sameRange(a, b *metapb.Region) bool {
 func sameState(a, b *RegionInfo) bool {
 	return a.Term == b.Term && a.Leader.GetId() == b.Leader.GetId() && (a.Leader == nil) == (b.Leader == nil) &&
 		a.ApproximateSize == b.ApproximateSize && a.ApproximateKeys == b.ApproximateKeys && a.Load == b.Load &&
-		slices.EqualFunc(a.Pending, b.Pending, samePeer) && slices.EqualFunc(a.Down, b.Down, sameDown)
+		slices.EqualFunc(a.Pending, b.Pending, samePeer) && slices.EqualFunc(a.Down, b.Down, sameDownPeer)
 }
 
 func samePeer(a, b *metapb.Peer) bool {
 	return a.GetId() == b.GetId() && a.GetStoreId() == b.GetStoreId() && a.GetRole() == b.GetRole()
 }
 
-func sameDown(a, b *pdpb.PeerStats) bool {
+func sameDownPeer(a, b *pdpb.PeerStats) bool {
 	return samePeer(a.GetPeer(), b.GetPeer()) && a.GetDownSeconds() == b.GetDownSeconds()
 }

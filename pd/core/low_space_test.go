@@ -24,6 +24,6 @@ func TestLowSpace(t *testing.T) {
 		{regions: 100}, // no disk statistics
 	} {
 		s := StoreInfo{Counts: Counts{Regions: c.regions}, Stats: &pdpb.StoreStats{Available: c.available, Capacity: c.capacity}}
-		require.Equal(t, c.low, s.LowSpace(), "%+v", c)
+		require.Equal(t, c.low, s.IsLowSpace(), "%+v", c)
 	}
 }

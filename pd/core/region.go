@@ -48,13 +48,13 @@ func FromHeartbeat(req *pdpb.RegionHeartbeatRequest) *RegionInfo {
 	return &RegionInfo{
 		Region: req.GetRegion(), Leader: req.GetLeader(), Term: req.GetTerm(),
 		Down: req.GetDownPeers(), Pending: req.GetPendingPeers(),
-		ApproximateSize: req.GetApproximateSize(), ApproximateKeys: req.GetApproximateKeys(), Load: loadOf(req),
+		ApproximateSize: req.GetApproximateSize(), ApproximateKeys: req.GetApproximateKeys(), Load: loadFromHeartbeat(req),
 	}
 }
 
-// loadOf returns the traffic rates over the heartbeat's interval, or zero if the interval is
+// loadFromHeartbeat returns the traffic rates over the heartbeat's interval, or zero if the interval is
 // missing or empty.
-func loadOf(req *pdpb.RegionHeartbeatRequest) Load {
+func loadFromHeartbeat(req *pdpb.RegionHeartbeatRequest) Load {
 	from, to := req.GetInterval().GetStartTimestamp(), req.GetInterval().GetEndTimestamp()
 	if to <= from {
 		return Load{}
@@ -126,34 +126,34 @@ func (r *RegionInfo) String() string {
 // region tree and the store counts.
 func (r *RegionInfo) validate() error {
 	m := r.Region
-	fault := ""
+	problem := ""
 	switch {
 	case m.GetId() == 0:
-		fault = "missing ID"
+		problem = "missing ID"
 	case m.GetRegionEpoch() == nil || m.GetRegionEpoch().GetVersion() == 0 || m.GetRegionEpoch().GetConfVer() == 0:
-		fault = "missing epoch"
+		problem = "missing epoch"
 	case len(m.GetEndKey()) > 0 && bytes.Compare(m.GetStartKey(), m.GetEndKey()) >= 0:
-		fault = "empty key range"
+		problem = "empty key range"
 	case len(m.GetPeers()) == 0 || len(m.GetPeers()) > region.PeersMax:
-		fault = fmt.Sprintf("%d peers (want 1..%d)", len(m.GetPeers()), region.PeersMax)
+		problem = fmt.Sprintf("%d peers (want 1..%d)", len(m.GetPeers()), region.PeersMax)
 	case r.Leader != nil && !isPeer(m, r.Leader):
-		fault = fmt.Sprintf("leader %s is not a peer", region.FormatPeer(r.Leader))
+		problem = fmt.Sprintf("leader %s is not a peer", region.FormatPeer(r.Leader))
 	}
 	for i, p := range m.GetPeers() {
-		if fault != "" {
+		if problem != "" {
 			break
 		}
 		if p.GetId() == 0 || p.GetStoreId() == 0 {
-			fault = fmt.Sprintf("peer %s lacks an ID or a store", region.FormatPeer(p))
+			problem = fmt.Sprintf("peer %s lacks an ID or a store", region.FormatPeer(p))
 		}
 		for _, q := range m.GetPeers()[:i] {
 			if p.GetStoreId() == q.GetStoreId() || p.GetId() == q.GetId() {
-				fault = fmt.Sprintf("peers %s and %s share an ID or a store", region.FormatPeer(q), region.FormatPeer(p))
+				problem = fmt.Sprintf("peers %s and %s share an ID or a store", region.FormatPeer(q), region.FormatPeer(p))
 			}
 		}
 	}
-	if fault != "" {
-		return fmt.Errorf("%w: %s in %s", ErrInvalid, fault, region.Format(m))
+	if problem != "" {
+		return fmt.Errorf("%w: %s in %s", ErrInvalid, problem, region.Format(m))
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func TestScripts(t *testing.T) {
 		})}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			out := s.run(t, d)
-			if err := consistent(s.cluster, s.now); err != nil {
+			if err := checkInvariants(s.cluster, s.now); err != nil {
 				t.Fatalf("%s: %v", d.Pos, err)
 			}
 			return out
@@ -60,12 +60,12 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		if key, value, ok := strings.Cut(label, ":"); ok {
 			meta.Labels = []*metapb.StoreLabel{{Key: key, Value: value}}
 		}
-		return verdict(s.cluster.PutStore(meta, s.now))
+		return formatResult(s.cluster.PutStore(meta, s.now))
 	case "store-heartbeat":
 		stats := &pdpb.StoreStats{StoreId: id}
 		d.MaybeScanArgs(t, "capacity", &stats.Capacity)
 		d.MaybeScanArgs(t, "available", &stats.Available)
-		return verdict(s.cluster.HeartbeatStore(stats, s.now))
+		return formatResult(s.cluster.HeartbeatStore(stats, s.now))
 	case "boot":
 		s.cluster.StartLiveness(s.now)
 		return s.stores()
@@ -83,7 +83,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "lookup":
 		return s.lookups(d)
 	case "regions":
-		return lines(s.cluster.Scan(nil, nil, 0))
+		return formatRegions(s.cluster.Scan(nil, nil, 0))
 	case "stores":
 		return s.stores()
 	}
@@ -99,11 +99,11 @@ func (s *script) heartbeats(t *testing.T, d *datadriven.TestData) string {
 			d.Fatalf(t, "%v", err)
 		}
 		change, err := s.cluster.ProcessHeartbeat(r)
-		if err == nil && change.Now == change.Old {
+		if err == nil && change.New == change.Old {
 			out.WriteString("ok, unchanged\n")
 			continue
 		}
-		out.WriteString(verdict(err))
+		out.WriteString(formatResult(err))
 		for _, e := range change.Evicted {
 			fmt.Fprintf(&out, "  evicted %s\n", e)
 		}
@@ -131,14 +131,14 @@ func (s *script) stores() string {
 	return out.String()
 }
 
-func verdict(err error) string {
+func formatResult(err error) string {
 	if err != nil {
 		return err.Error() + "\n"
 	}
 	return "ok\n"
 }
 
-func lines(regions []*core.RegionInfo) string {
+func formatRegions(regions []*core.RegionInfo) string {
 	var out strings.Builder
 	for _, r := range regions {
 		fmt.Fprintln(&out, r)
@@ -146,15 +146,15 @@ func lines(regions []*core.RegionInfo) string {
 	return out.String()
 }
 
-// consistent checks the invariants that must hold after any sequence of heartbeats: regions are
+// checkInvariants checks the invariants that must hold after any sequence of heartbeats: regions are
 // ordered and do not overlap, both indexes agree, and the incrementally maintained counts and
 // regions of each store match a recount.
-func consistent(c *core.Cluster, now world.Time) error {
+func checkInvariants(c *core.Cluster, now world.Time) error {
 	all := c.Scan(nil, nil, 0)
 	counts := map[uint64]core.Counts{}
 	roles := map[string][]uint64{}
 	for i, r := range all {
-		if i > 0 && !ordered(all[i-1], r) {
+		if i > 0 && !isOrdered(all[i-1], r) {
 			return fmt.Errorf("%s and %s overlap", all[i-1], r)
 		}
 		if c.Region(r.ID()) != r || c.RegionByKey(r.Region.GetStartKey()) != r || c.At(i) != r {
@@ -195,19 +195,19 @@ func consistent(c *core.Cluster, now world.Time) error {
 			return fmt.Errorf("store %d: counts are %+v, want %+v", s.ID(), s.Counts, counts[s.ID()])
 		}
 	}
-	return sameRoles(c.View(now), roles)
+	return checkRoles(c.View(now), roles)
 }
 
-func sameRoles(s *core.Snapshot, want map[string][]uint64) error {
+func checkRoles(s *core.Snapshot, want map[string][]uint64) error {
 	for i := range s.Stores() {
 		id := s.Stores()[i].ID()
 		for _, role := range []core.Role{core.RoleLeader, core.RoleFollower, core.RoleLearner, core.RolePending} {
 			var got []uint64
-			s.AscendOf(id, role, 0, func(r *core.RegionInfo) bool {
+			s.AscendByRole(id, role, 0, func(r *core.RegionInfo) bool {
 				got = append(got, r.ID())
 				return true
 			})
-			if !slices.Equal(got, want[fmt.Sprint(id, role)]) || s.CountOf(id, role) != len(got) {
+			if !slices.Equal(got, want[fmt.Sprint(id, role)]) || s.CountByRole(id, role) != len(got) {
 				return fmt.Errorf("store %d, role %d: regions are %v, want %v", id, role, got, want[fmt.Sprint(id, role)])
 			}
 		}
@@ -215,7 +215,7 @@ func sameRoles(s *core.Snapshot, want map[string][]uint64) error {
 	return nil
 }
 
-func ordered(a, b *core.RegionInfo) bool {
+func isOrdered(a, b *core.RegionInfo) bool {
 	end := a.Region.GetEndKey()
 	return len(end) > 0 && string(end) <= string(b.Region.GetStartKey())
 }

@@ -22,8 +22,8 @@ func (c *Cluster) View(now world.Time) *Snapshot {
 	s := &Snapshot{regionTree: c.regionTree, now: now, stores: c.Stores(now)}
 	s.roles = make([]roleTrees, len(s.stores))
 	for i := range s.stores {
-		if has := c.statsByStore[s.stores[i].ID()]; has != nil {
-			s.roles[i] = has.byRole
+		if stats := c.statsByStore[s.stores[i].ID()]; stats != nil {
+			s.roles[i] = stats.byRole
 		}
 	}
 	return s

@@ -10,7 +10,7 @@ import (
 	"ordeal/pd/internal/pdtest"
 )
 
-func TestRegionsOfAStore(t *testing.T) {
+func TestStoreRegionsByRole(t *testing.T) {
 	t.Parallel()
 	c := core.NewCluster(core.Liveness{})
 	require.NoError(t, c.PutStore(pdtest.Store(1), 0))
@@ -23,7 +23,7 @@ func TestRegionsOfAStore(t *testing.T) {
 	}
 	s := c.View(0)
 	var around []uint64
-	s.AscendOf(2, core.RoleLeader, 7, func(r *core.RegionInfo) bool {
+	s.AscendByRole(2, core.RoleLeader, 7, func(r *core.RegionInfo) bool {
 		// 7 mod 4 selects the last region
 		around = append(around, r.ID())
 		return len(around) < 3
@@ -33,5 +33,5 @@ func TestRegionsOfAStore(t *testing.T) {
 	// A new view has the new roles.
 	_, err := c.ProcessHeartbeat(pdtest.MustRegion("r1 [b,c) v1 c1 {s1:10,s2:11} leader=2 term=2"))
 	require.NoError(t, err)
-	require.Equal(t, 4, c.View(0).CountOf(1, core.RoleLeader))
+	require.Equal(t, 4, c.View(0).CountByRole(1, core.RoleLeader))
 }

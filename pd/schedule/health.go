@@ -8,8 +8,8 @@ import (
 	"ordeal/pd/core"
 )
 
-// healthy reports whether p is a voter on a live store that keeps up with its leader.
-func healthy(s *core.Snapshot, r *core.RegionInfo, p *metapb.Peer) bool {
+// isHealthy reports whether p is a voter on a live store that keeps up with its leader.
+func isHealthy(s *core.Snapshot, r *core.RegionInfo, p *metapb.Peer) bool {
 	store := s.Store(p.GetStoreId())
 	return p.GetRole() == metapb.PeerRole_Voter && store != nil && store.Alive &&
 		!r.IsPending(p.GetId()) && !r.IsDown(p.GetId())
@@ -19,7 +19,7 @@ func healthy(s *core.Snapshot, r *core.RegionInfo, p *metapb.Peer) bool {
 // checkers.
 func allHealthy(s *core.Snapshot, r *core.RegionInfo) bool {
 	for _, p := range r.Region.GetPeers() {
-		if !healthy(s, r, p) {
+		if !isHealthy(s, r, p) {
 			return false
 		}
 	}
@@ -28,11 +28,11 @@ func allHealthy(s *core.Snapshot, r *core.RegionInfo) bool {
 
 func quorum(voters int) int { return voters/2 + 1 }
 
-// quorumHazard returns the reason why it is unsafe for r to lose the listed voters and gain the
+// quorumRiskReason returns the reason why it is unsafe for r to lose the listed voters and gain the
 // given number of healthy voters, or "" if it is safe. The healthy voters must form a quorum both
 // before the change, so that it can commit, and after it. All quorum safety checks for membership
 // changes go through this function.
-func quorumHazard(s *core.Snapshot, r *core.RegionInfo, without []uint64, added int) string {
+func quorumRiskReason(s *core.Snapshot, r *core.RegionInfo, without []uint64, added int) string {
 	voters, up, votersAfter, upAfter := 0, 0, added, added
 	for _, p := range r.Region.GetPeers() {
 		if p.GetRole() == metapb.PeerRole_Learner {
@@ -43,7 +43,7 @@ func quorumHazard(s *core.Snapshot, r *core.RegionInfo, without []uint64, added 
 		if stays {
 			votersAfter++
 		}
-		if healthy(s, r, p) {
+		if isHealthy(s, r, p) {
 			up++
 			if stays {
 				upAfter++

@@ -22,17 +22,17 @@ func BalanceHot(in Input) *Operator {
 	return in.balanceWrites()
 }
 
-func (in Input) readOn(s *core.StoreInfo) int64 {
+func (in Input) readLoad(s *core.StoreInfo) int64 {
 	return int64(s.Counts.ReadLoad) + in.Running.stores[s.ID()].read
 }
 
-func (in Input) writeOn(s *core.StoreInfo) int64 {
+func (in Input) writeLoad(s *core.StoreInfo) int64 {
 	return int64(s.Counts.WriteLoad) + in.Running.stores[s.ID()].write
 }
 
-// hottest returns hot regions with a peer in one of the given roles on the store, sorted by
+// hotRegions returns hot regions with a peer in one of the given roles on the store, sorted by
 // descending load.
-func (in Input) hottest(store uint64, roles []core.Role, load func(*core.RegionInfo) uint64) []*core.RegionInfo {
+func (in Input) hotRegions(store uint64, roles []core.Role, load func(*core.RegionInfo) uint64) []*core.RegionInfo {
 	var out []*core.RegionInfo
 	for _, role := range roles {
 		out = append(out, in.candidates(store, role, func(r *core.RegionInfo) bool {
@@ -47,24 +47,24 @@ func (in Input) hottest(store uint64, roles []core.Role, load func(*core.RegionI
 
 func (in Input) balanceReads() *Operator {
 	read := func(r *core.RegionInfo) uint64 { return r.Load.ReadBytes }
-	targets := in.ranked(in.readOn, notUp, busyTransfers, slow, noLeaders)
-	sources := in.ranked(in.readOn, notUp, busyTransfers)
+	targets := in.rankStores(in.readLoad, filterNotUp, filterTransferLimit, filterSlow, filterEvicting)
+	sources := in.rankStores(in.readLoad, filterNotUp, filterTransferLimit)
 	if len(targets) == 0 || len(sources) == 0 {
 		return nil
 	}
 	from := sources[len(sources)-1]
-	slack := in.tolerance(in.readOn)
-	for _, r := range in.hottest(from.ID(), []core.Role{core.RoleLeader}, read) {
+	slack := in.tolerance(in.readLoad)
+	for _, r := range in.hotRegions(from.ID(), []core.Role{core.RoleLeader}, read) {
 		for _, to := range targets {
-			diff := in.readOn(from) - in.readOn(to)
-			if !in.imbalanced(diff, int64(read(r)), slack) {
+			diff := in.readLoad(from) - in.readLoad(to)
+			if !in.isImbalanced(diff, int64(read(r)), slack) {
 				break
 			}
 			if region.FindPeer(r.Region, to.ID()) == nil {
 				continue
 			}
-			why := fmt.Sprintf("read load %d B/s, s%d serves %d B/s more than s%d", read(r), from.ID(), diff, to.ID())
-			if op := in.transfer([]*core.RegionInfo{r}, KindHotRegion, from.ID(), to.ID(), why); op != nil {
+			reason := fmt.Sprintf("read load %d B/s, s%d serves %d B/s more than s%d", read(r), from.ID(), diff, to.ID())
+			if op := in.planTransfer([]*core.RegionInfo{r}, KindHotRegion, from.ID(), to.ID(), reason); op != nil {
 				return op
 			}
 		}
@@ -74,24 +74,24 @@ func (in Input) balanceReads() *Operator {
 
 func (in Input) balanceWrites() *Operator {
 	written := func(r *core.RegionInfo) uint64 { return r.Load.WriteBytes }
-	targets := in.ranked(in.writeOn, balanceFilters...)
-	sources := in.ranked(in.writeOn, notUp, busyMoves, removeLimit)
+	targets := in.rankStores(in.writeLoad, balanceFilters...)
+	sources := in.rankStores(in.writeLoad, filterNotUp, filterMoveLimit, filterRemoveRate)
 	if len(targets) == 0 || len(sources) == 0 {
 		return nil
 	}
 	from := sources[len(sources)-1]
-	slack := in.tolerance(in.writeOn)
-	for _, r := range in.hottest(from.ID(), []core.Role{core.RoleFollower, core.RoleLeader}, written) {
+	slack := in.tolerance(in.writeLoad)
+	for _, r := range in.hotRegions(from.ID(), []core.Role{core.RoleFollower, core.RoleLeader}, written) {
 		for _, to := range targets {
-			diff := in.writeOn(from) - in.writeOn(to)
-			if !in.imbalanced(diff, int64(written(r)), slack) {
+			diff := in.writeLoad(from) - in.writeLoad(to)
+			if !in.isImbalanced(diff, int64(written(r)), slack) {
 				break
 			}
-			if !in.fits(r, from.ID(), to.ID()) {
+			if !in.canMovePeer(r, from.ID(), to.ID()) {
 				continue
 			}
-			why := fmt.Sprintf("write load %d B/s, s%d serves %d B/s more than s%d", written(r), from.ID(), diff, to.ID())
-			if op := in.move(r, KindHotRegion, why, from.ID(), to.ID()); op != nil {
+			reason := fmt.Sprintf("write load %d B/s, s%d serves %d B/s more than s%d", written(r), from.ID(), diff, to.ID())
+			if op := in.planMove(r, KindHotRegion, reason, from.ID(), to.ID()); op != nil {
 				return op
 			}
 		}

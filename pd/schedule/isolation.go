@@ -11,10 +11,10 @@ import (
 // a region.
 const isolationBase = 100
 
-// isolation returns a score for the distance between a store and the stores of r's other peers. The
+// isolationScore returns a score for the distance between a store and the stores of r's other peers. The
 // last argument is a store whose peer is ignored, or 0. A missing label counts as equal to any
 // value.
-func (in Input) isolation(r *core.RegionInfo, store, without uint64) int {
+func (in Input) isolationScore(r *core.RegionInfo, store, without uint64) int {
 	labels := in.Rules.LocationLabels
 	s := in.Snapshot.Store(store)
 	sum := 0
@@ -23,15 +23,15 @@ func (in Input) isolation(r *core.RegionInfo, store, without uint64) int {
 		if p.GetStoreId() == without || other == nil || s == nil || other.ID() == store {
 			continue
 		}
-		worth := 1
+		labelWeight := 1
 		for range labels {
-			worth *= isolationBase
+			labelWeight *= isolationBase
 		}
 		for _, label := range labels {
-			worth /= isolationBase
+			labelWeight /= isolationBase
 			a, b := s.Label(label), other.Label(label)
 			if a != "" && b != "" && a != b {
-				sum += worth
+				sum += labelWeight
 				break
 			}
 		}
@@ -52,14 +52,14 @@ func CheckIsolation(in Input, r *core.RegionInfo) *Operator {
 		if best == 0 {
 			continue
 		}
-		more := in.isolation(r, best, p.GetStoreId()) - in.isolation(r, p.GetStoreId(), p.GetStoreId())
+		improvement := in.isolationScore(r, best, p.GetStoreId()) - in.isolationScore(r, p.GetStoreId(), p.GetStoreId())
 		// On a tie, prefer a peer that is not the leader.
-		if more > gain || (more == gain && more > 0 && from == r.LeaderStore()) {
-			from, to, gain = p.GetStoreId(), best, more
+		if improvement > gain || (improvement == gain && improvement > 0 && from == r.LeaderStore()) {
+			from, to, gain = p.GetStoreId(), best, improvement
 		}
 	}
 	if gain == 0 {
 		return nil
 	}
-	return in.move(r, KindIsolation, fmt.Sprintf("s%d is more isolated than s%d", to, from), from, to)
+	return in.planMove(r, KindIsolation, fmt.Sprintf("s%d is more isolated than s%d", to, from), from, to)
 }

@@ -14,7 +14,7 @@ func EvictLeader(in Input, store uint64) *Operator {
 		if to == 0 || in.leaderPenalty(in.Snapshot.Store(to)) != 0 {
 			continue
 		}
-		if op := in.transfer([]*core.RegionInfo{r}, KindEvictLeader, store, to, fmt.Sprintf("s%d is evicting leaders", store)); op != nil {
+		if op := in.planTransfer([]*core.RegionInfo{r}, KindEvictLeader, store, to, fmt.Sprintf("s%d is evicting leaders", store)); op != nil {
 			return op
 		}
 	}
@@ -25,12 +25,12 @@ func EvictLeader(in Input, store uint64) *Operator {
 // given store, or nil.
 func GrantLeader(in Input, store uint64) *Operator {
 	s := in.Snapshot.Store(store)
-	if s == nil || reject(in, s, notUp, busyTransfers, noLeaders) != "" {
+	if s == nil || rejectReason(in, s, filterNotUp, filterTransferLimit, filterEvicting) != "" {
 		return nil
 	}
 	regions := in.candidates(store, core.RoleFollower, func(r *core.RegionInfo) bool { return in.hasLiveLeader(r) })
 	for _, r := range regions {
-		if op := in.transfer([]*core.RegionInfo{r}, KindGrantLeader, r.LeaderStore(), store, fmt.Sprintf("s%d is granted leaders", store)); op != nil {
+		if op := in.planTransfer([]*core.RegionInfo{r}, KindGrantLeader, r.LeaderStore(), store, fmt.Sprintf("s%d is granted leaders", store)); op != nil {
 			return op
 		}
 	}

@@ -20,11 +20,11 @@ const (
 	replicas = 3
 	// catchUpTicks is the number of ticks that a new peer needs to catch up.
 	catchUpTicks = 3
-	// operatorsEach is the per-store limit for operators and, separately, for leader transfers.
-	operatorsEach = 32
-	// roundMax is the number of operators that a scheduler may start per tick.
-	roundMax        = 64
-	operatorTimeout = time.Minute
+	// operatorsPerStore is the per-store limit for operators and, separately, for leader transfers.
+	operatorsPerStore = 32
+	// operatorsPerTick is the number of operators that a scheduler may start per tick.
+	operatorsPerTick = 64
+	operatorTimeout  = time.Minute
 	// regionMiBMax is the maximum region size, at which stores would split it.
 	regionMiBMax = 96
 )
@@ -39,21 +39,21 @@ type scale struct {
 // time. Regions execute commands immediately, a new peer needs a few ticks to catch up, and only
 // changes are reported. There are no clients or faults. One tick is one second.
 type model struct {
-	rng     *rand.Rand
-	now     world.Time
-	cluster *core.Cluster
-	ctl     *schedule.Controller
-	plan    *schedule.SchedulerSet
-	stores  uint64
-	lastID  uint64
+	rng        *rand.Rand
+	now        world.Time
+	cluster    *core.Cluster
+	ctl        *schedule.Controller
+	schedulers *schedule.SchedulerSet
+	stores     uint64
+	lastID     uint64
 	// catchUp maps a region to the tick at which its new peer will have caught up.
 	catchUp map[uint64]int
 	ticks   int
-	// left is the set of (region, store) pairs for which the region has left the store. A return is
+	// movedOff is the set of (region, store) pairs for which the region has left the store. A return is
 	// counted in moveBacks.
-	left          map[[2]uint64]bool
-	moves, swings int
-	transfers     int
+	movedOff         map[[2]uint64]bool
+	moves, moveBacks int
+	transfers        int
 }
 
 // newModel places regions of 1 to regionMiBMax MiB on all stores except the empty ones. The first
@@ -63,10 +63,10 @@ func newModel(o scale) (*model, error) {
 		rng:     rand.New(rand.NewPCG(o.seed, 5)),
 		cluster: core.NewCluster(core.Liveness{DisconnectAfter: 3 * time.Second, DownAfter: time.Hour}),
 		ctl:     schedule.NewController(limits(o.stores)),
-		stores:  uint64(o.stores), lastID: uint64((1 + replicas) * o.regions), catchUp: map[uint64]int{}, left: map[[2]uint64]bool{},
+		stores:  uint64(o.stores), lastID: uint64((1 + replicas) * o.regions), catchUp: map[uint64]int{}, movedOff: map[[2]uint64]bool{},
 	}
 	var err error
-	m.plan, err = schedule.NewSchedulerSet(string(schedule.KindReplica), string(schedule.KindBalanceRegion), string(schedule.KindBalanceLeader))
+	m.schedulers, err = schedule.NewSchedulerSet(string(schedule.KindReplica), string(schedule.KindBalanceRegion), string(schedule.KindBalanceLeader))
 	if err != nil {
 		return nil, err
 	}
@@ -101,8 +101,8 @@ func newModel(o scale) (*model, error) {
 // limits returns equal limits for moves and leader transfers.
 func limits(stores int) schedule.Limits {
 	return schedule.Limits{
-		OperatorsMax: operatorsEach * stores / 2, OperatorsPerStoreMax: operatorsEach,
-		LeaderTransfersMax: operatorsEach * stores / 2, LeaderTransfersPerStoreMax: operatorsEach,
+		OperatorsMax: operatorsPerStore * stores / 2, OperatorsPerStoreMax: operatorsPerStore,
+		LeaderTransfersMax: operatorsPerStore * stores / 2, LeaderTransfersPerStoreMax: operatorsPerStore,
 	}
 }
 
@@ -141,8 +141,8 @@ func (m *model) tick() (started int, err error) {
 			return 0, err
 		}
 	}
-	for _, scheduler := range m.plan.Running(m.now) {
-		for range roundMax {
+	for _, scheduler := range m.schedulers.Running(m.now) {
+		for range operatorsPerTick {
 			o := scheduler.Schedule(m.input())
 			if o == nil || m.ctl.Add(o) != "" {
 				break
@@ -187,14 +187,14 @@ func (m *model) execute(old *core.RegionInfo, cmd *pdpb.RegionHeartbeatResponse)
 		r.Pending = []*metapb.Peer{p}
 		m.catchUp[r.ID()] = m.ticks + catchUpTicks
 		m.moves++
-		if m.left[[2]uint64{r.ID(), p.GetStoreId()}] {
-			m.swings++
+		if m.movedOff[[2]uint64{r.ID(), p.GetStoreId()}] {
+			m.moveBacks++
 		}
 	case pdpb.ConfChangeType_AddNode:
 		region.FindPeer(r.Region, p.GetStoreId()).Role = metapb.PeerRole_Voter
 	case pdpb.ConfChangeType_RemoveNode:
 		region.RemovePeer(r.Region, p.GetStoreId())
-		m.left[[2]uint64{r.ID(), p.GetStoreId()}] = true
+		m.movedOff[[2]uint64{r.ID(), p.GetStoreId()}] = true
 	}
 	return m.report(r)
 }
@@ -204,9 +204,9 @@ func copyOf(r *core.RegionInfo) *core.RegionInfo {
 	return &core.RegionInfo{Region: region.Clone(r.Region), Leader: r.Leader, Term: r.Term, ApproximateSize: r.ApproximateSize}
 }
 
-// worst returns the largest deviation of any store from the mean weight and the mean leader count,
+// maxDeviation returns the largest deviation of any store from the mean weight and the mean leader count,
 // in percent.
-func (m *model) worst() (weights, leaders float64) {
+func (m *model) maxDeviation() (weights, leaders float64) {
 	stores := m.cluster.Stores(m.now)
 	var w, l float64
 	for _, st := range stores {
@@ -220,9 +220,9 @@ func (m *model) worst() (weights, leaders float64) {
 	return weights, leaders
 }
 
-// necessary estimates the minimum number of peer moves from the excess weight of the stores above
+// minMoves estimates the minimum number of peer moves from the excess weight of the stores above
 // the mean, assuming equal region weights.
-func (m *model) necessary() float64 {
+func (m *model) minMoves() float64 {
 	var sum, over float64
 	stores := m.cluster.Stores(m.now)
 	for _, st := range stores {

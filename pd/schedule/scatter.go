@@ -20,7 +20,7 @@ func ScatterAny(in Input) *Operator {
 // isolation, and transfers leadership to a random peer that stays. It returns nil if r cannot move
 // or nothing would change. It is meant for freshly split regions, which all share the same stores.
 func Scatter(in Input, r *core.RegionInfo) *Operator {
-	if in.Running.Has(r.ID()) || !in.hasLiveLeader(r) || !in.mergeable(r) {
+	if in.Running.Has(r.ID()) || !in.hasLiveLeader(r) || !in.isMergeable(r) {
 		return nil
 	}
 	var from, to, stay []uint64
@@ -31,7 +31,7 @@ func Scatter(in Input, r *core.RegionInfo) *Operator {
 		stores := in.Snapshot.Stores()
 		for i := range stores {
 			id := stores[i].ID()
-			if !slices.Contains(to, id) && in.fits(r, p.GetStoreId(), id) && reject(in, &stores[i], balanceFilters...) == "" {
+			if !slices.Contains(to, id) && in.canMovePeer(r, p.GetStoreId(), id) && rejectReason(in, &stores[i], balanceFilters...) == "" {
 				open = append(open, id)
 			}
 		}
@@ -45,7 +45,7 @@ func Scatter(in Input, r *core.RegionInfo) *Operator {
 		from, to = append(from, p.GetStoreId()), append(to, next)
 	}
 	mayLead := slices.DeleteFunc(slices.Clone(stay), func(id uint64) bool {
-		return reject(in, in.Snapshot.Store(id), notUp, noLeaders) != ""
+		return rejectReason(in, in.Snapshot.Store(id), filterNotUp, filterEvicting) != ""
 	})
 	if len(mayLead) == 0 {
 		return nil
@@ -54,5 +54,5 @@ func Scatter(in Input, r *core.RegionInfo) *Operator {
 	if len(to) == 0 && leader == r.LeaderStore() {
 		return nil
 	}
-	return in.build(r, KindScatter, "scatter", from, to, leader)
+	return in.buildOperator(r, KindScatter, "scatter", from, to, leader)
 }

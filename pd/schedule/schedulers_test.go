@@ -14,7 +14,7 @@ func TestSchedulerSetChanges(t *testing.T) {
 	p, err := NewSchedulerSet("balance-leader", "replica", "evict-leader-3", "joint-state", "balance-region")
 	require.NoError(t, err)
 	require.Equal(t, []string{"joint-state", "replica", "evict-leader-3", "balance-region", "balance-leader"}, p.Names(), "names must be in execution order")
-	require.Equal(t, []uint64{3}, p.NoLeaders())
+	require.Equal(t, []uint64{3}, p.EvictLeaderStores())
 	running := func(now world.Time) (names []string) {
 		for _, s := range p.Running(now) {
 			names = append(names, s.Name)
@@ -27,7 +27,7 @@ func TestSchedulerSetChanges(t *testing.T) {
 	require.NoError(t, p.Pause("balance-region", 0))
 	require.Len(t, running(world.Time(time.Second)), 3)
 	require.NoError(t, p.Remove("evict-leader-3"))
-	require.Empty(t, p.NoLeaders())
+	require.Empty(t, p.EvictLeaderStores())
 	require.NoError(t, p.Add("grant-leader-2"))
 	require.Equal(t, []string{"grant-leader-2", "balance-region", "balance-leader"}, running(0))
 	for _, err := range []error{

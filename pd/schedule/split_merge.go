@@ -11,9 +11,9 @@ import (
 	"ordeal/pd/core"
 )
 
-// reshapes marks steps that change their region's range. For these, a higher version does not mean
+// rangeChanger marks steps that change their region's range. For these, a higher version does not mean
 // that the operator is stale.
-type reshapes interface{ reshapes() }
+type rangeChanger interface{ reshapes() }
 
 // SplitRegion is a step that splits a region at Keys or, if Keys is empty, at a key chosen by its
 // leader. It is done when the version has increased.
@@ -30,27 +30,27 @@ type SplitRegion struct {
 func (SplitRegion) reshapes() {}
 
 // String returns a description of the step.
-func (c SplitRegion) String() string {
-	if len(c.Keys) == 0 {
+func (sr SplitRegion) String() string {
+	if len(sr.Keys) == 0 {
 		return "split in the middle"
 	}
-	keys := xslices.Map(c.Keys, region.FormatKey)
+	keys := xslices.Map(sr.Keys, region.FormatKey)
 	return "split at " + strings.Join(keys, ", ")
 }
 
 // Done reports whether the region's version has increased.
-func (c SplitRegion) Done(r *core.RegionInfo) bool {
-	return r.Region.GetRegionEpoch().GetVersion() > c.Version
+func (sr SplitRegion) Done(r *core.RegionInfo) bool {
+	return r.Region.GetRegionEpoch().GetVersion() > sr.Version
 }
 
 // CheckInProgress implements Step. It rejects a region in a joint configuration, which no operator
 // would leave for the new regions, and a region that turns out to be below the split thresholds.
-func (c SplitRegion) CheckInProgress(_ *core.Snapshot, r *core.RegionInfo) string {
-	if region.Joint(r.Region) {
+func (sr SplitRegion) CheckInProgress(_ *core.Snapshot, r *core.RegionInfo) string {
+	if region.IsJoint(r.Region) {
 		return "the region is in a joint configuration"
 	}
-	if c.BytesMin+c.KeysMin > 0 && r.ApproximateSize > 0 && !outgrown(r.ApproximateSize, c.BytesMin) &&
-		!outgrown(r.ApproximateKeys, c.KeysMin) {
+	if sr.BytesMin+sr.KeysMin > 0 && r.ApproximateSize > 0 && !reachesThreshold(r.ApproximateSize, sr.BytesMin) &&
+		!reachesThreshold(r.ApproximateKeys, sr.KeysMin) {
 		return fmt.Sprintf("the region has only %d B and %d keys", r.ApproximateSize, r.ApproximateKeys)
 	}
 	return ""
@@ -58,10 +58,10 @@ func (c SplitRegion) CheckInProgress(_ *core.Snapshot, r *core.RegionInfo) strin
 
 func (SplitRegion) confChanges(*core.RegionInfo) uint64 { return 0 }
 
-func (c SplitRegion) writeCommand(_ *core.RegionInfo, cmd *pdpb.RegionHeartbeatResponse) bool {
+func (sr SplitRegion) writeCommand(_ *core.RegionInfo, cmd *pdpb.RegionHeartbeatResponse) bool {
 	cmd.SplitRegion = &pdpb.SplitRegion{Policy: pdpb.CheckPolicy_APPROXIMATE}
-	if len(c.Keys) > 0 {
-		cmd.SplitRegion = &pdpb.SplitRegion{Policy: pdpb.CheckPolicy_USEKEY, Keys: c.Keys}
+	if len(sr.Keys) > 0 {
+		cmd.SplitRegion = &pdpb.SplitRegion{Policy: pdpb.CheckPolicy_USEKEY, Keys: sr.Keys}
 	}
 	return true
 }
@@ -86,10 +86,10 @@ func (MergeInto) Done(*core.RegionInfo) bool { return false }
 // CheckInProgress implements Step. It rejects a merge that was rolled back, a target that has
 // changed or has its peers on other stores, and unhealthy peers.
 func (m MergeInto) CheckInProgress(s *core.Snapshot, r *core.RegionInfo) string {
-	if m.rolledBack(r) {
+	if m.isRolledBack(r) {
 		return "the merge was rolled back"
 	}
-	if m.begun(r) {
+	if m.hasStarted(r) {
 		return "" // only the stores can roll it back
 	}
 	t := s.Region(m.Target.GetId())
@@ -104,13 +104,13 @@ func (m MergeInto) CheckInProgress(s *core.Snapshot, r *core.RegionInfo) string 
 	return ""
 }
 
-func (m MergeInto) begun(r *core.RegionInfo) bool {
+func (m MergeInto) hasStarted(r *core.RegionInfo) bool {
 	return r.Region.GetRegionEpoch().GetVersion() != m.Version
 }
 
-// rolledBack reports whether the stores started the merge and rolled it back. Each of the two
+// isRolledBack reports whether the stores started the merge and rolled it back. Each of the two
 // increments the version.
-func (m MergeInto) rolledBack(r *core.RegionInfo) bool {
+func (m MergeInto) isRolledBack(r *core.RegionInfo) bool {
 	return r.Region.GetRegionEpoch().GetVersion() > m.Version+1
 }
 
@@ -118,7 +118,7 @@ func (MergeInto) confChanges(*core.RegionInfo) uint64 { return 1 }
 
 func (m MergeInto) writeCommand(r *core.RegionInfo, cmd *pdpb.RegionHeartbeatResponse) bool {
 	cmd.Merge = &pdpb.Merge{Target: m.Target}
-	return !m.begun(r)
+	return !m.hasStarted(r)
 }
 
 // sameStores reports whether two regions have peers with the same roles on the same stores.

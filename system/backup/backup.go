@@ -81,8 +81,8 @@ func (j *Job) retry(ctx context.Context, f func() error) error {
 	}
 }
 
-// read returns one page of a scan; see client.Client.ScanPart.
-func (j *Job) read(ctx context.Context, from, to []byte) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
+// readCheckedHistory returns one page of a scan; see client.Client.ScanPart.
+func (j *Job) readPage(ctx context.Context, from, to []byte) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
 	err = j.retry(ctx, func() (err error) {
 		pairs, next, last, err = j.Client.ScanPart(from, to, region.ScanLimitMax)
 		return err
@@ -98,7 +98,7 @@ func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 	}
 	m, err := j.begin(from, to)
 	for err == nil && m.Unfinished {
-		if err = j.nextFile(ctx, &m); err == nil {
+		if err = j.writeNextFile(ctx, &m); err == nil {
 			err = m.write(j.Dir)
 		}
 	}
@@ -134,16 +134,16 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 			"another directory", j.Dir, m.Cluster, j.Cluster)
 	case !bytes.Equal(m.From, from) || !bytes.Equal(m.To, to):
 		return m, fmt.Errorf("%s contains an unfinished backup of another range, %s; specify that range or use another directory", j.Dir,
-			rangeText(m.From, m.To))
+			formatRange(m.From, m.To))
 	}
-	return m, sweep(j.Dir)
+	return m, removeTempFiles(j.Dir)
 }
 
 // isOtherCluster reports whether m describes a backup of a cluster other than the job's.
 func (j *Job) isOtherCluster(m Manifest) bool { return m.Cluster != 0 && m.Cluster != j.Cluster }
 
-// sweep removes the temporary files of an interrupted backup.
-func sweep(dir string) error {
+// removeTempFiles removes the temporary files of an interrupted backup.
+func removeTempFiles(dir string) error {
 	left, err := filepath.Glob(filepath.Join(strings.NewReplacer("*", `\*`, "?", `\?`, "[", `\[`).Replace(dir), "*.new"))
 	for _, path := range left {
 		err = errors.Join(err, os.Remove(path))
@@ -151,8 +151,8 @@ func sweep(dir string) error {
 	return err
 }
 
-// rangeText formats a key range for messages.
-func rangeText(from, to []byte) string {
+// formatRange formats a key range for messages.
+func formatRange(from, to []byte) string {
 	begin, end := "the beginning", "the end"
 	if len(from) > 0 {
 		begin = region.FormatKey(from)
@@ -163,21 +163,21 @@ func rangeText(from, to []byte) string {
 	return begin + " to " + end
 }
 
-// nextFile writes the next file and adds it to m.
-func (j *Job) nextFile(ctx context.Context, m *Manifest) (err error) {
-	w, err := create(j.Dir, len(m.Files))
+// writeNextFile writes the next file and adds it to m.
+func (j *Job) writeNextFile(ctx context.Context, m *Manifest) (err error) {
+	w, err := newFileWriter(j.Dir, len(m.Files))
 	if err != nil {
 		return err
 	}
 	defer func() {
 		if err != nil {
-			w.abandon()
+			w.abort()
 		}
 	}()
-	most := cmp.Or(j.FileBytesMax, fileBytesMax)
+	limit := cmp.Or(j.FileBytesMax, fileBytesMax)
 	next, last := m.Next, false
-	for !last && w.file.Bytes < most {
-		pairs, after, end, err := j.read(ctx, next, m.To)
+	for !last && w.file.Bytes < limit {
+		pairs, after, end, err := j.readPage(ctx, next, m.To)
 		if err != nil {
 			return err
 		}
@@ -185,9 +185,9 @@ func (j *Job) nextFile(ctx context.Context, m *Manifest) (err error) {
 		if err := w.write(pairs); err != nil {
 			return err
 		}
-		so := m.Total
-		so.add(w.file.Total)
-		j.reportProgress(so, next)
+		total := m.Total
+		total.add(w.file.Total)
+		j.reportProgress(total, next)
 	}
 	f, err := w.finish()
 	if err != nil {

@@ -83,7 +83,7 @@ type busyCaller struct{ kvclient.Caller }
 
 func (c busyCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
 	if c.Rand().IntN(10) > 0 {
-		return wire.Failure(wire.Wrap(&ordealpb.Request{}, call), region.ServerIsBusy("injected"), ""), nil
+		return wire.RejectRequest(wire.Wrap(&ordealpb.Request{}, call), region.ServerIsBusy("injected"), ""), nil
 	}
 	return c.Caller.CallStore(to, call, timeout)
 }
@@ -154,11 +154,11 @@ func TestInterrupted(t *testing.T) {
 	t.Parallel()
 	runJob(t, newCluster(t, 1, 3, key(100), key(500)), func(j *backup.Job) {
 		want := fill(t, j)
-		tells := 0
+		reports := 0
 		interrupted := func() context.Context {
 			ctx, cancel := context.WithCancel(t.Context())
 			j.Proc.Sleep(5 * time.Second) // makes the first progress report immediate
-			j.Progress = func(backup.Total, []byte) { tells++; cancel() }
+			j.Progress = func(backup.Total, []byte) { reports++; cancel() }
 			return ctx
 		}
 		_, err := j.Backup(interrupted(), key(10), key(2400))
@@ -177,10 +177,10 @@ func TestInterrupted(t *testing.T) {
 		require.NoError(t, err)
 		_, err = j.Restore(interrupted(), false)
 		require.ErrorIs(t, err, context.Canceled)
-		require.Equal(t, 2, tells)
-		some := len(contents(t, j))
-		require.Greater(t, some, 0)
-		require.Less(t, some, 2390)
+		require.Equal(t, 2, reports)
+		restored := len(contents(t, j))
+		require.Greater(t, restored, 0)
+		require.Less(t, restored, 2390)
 		_, err = j.Restore(t.Context(), false)
 		require.NoError(t, err)
 		maps.DeleteFunc(want, func(k, _ string) bool { return k < string(key(10)) || k >= string(key(2400)) })
@@ -192,11 +192,11 @@ func TestInterrupted(t *testing.T) {
 // cluster makes progress.
 func TestSlowDeletion(t *testing.T) {
 	t.Parallel()
-	var borders [][]byte
+	var splitKeys [][]byte
 	for i := 10; i < keys; i += 10 {
-		borders = append(borders, key(i))
+		splitKeys = append(splitKeys, key(i))
 	}
-	c := newCluster(t, 1, 3, borders...)
+	c := newCluster(t, 1, 3, splitKeys...)
 	runJob(t, c, func(j *backup.Job) {
 		fill(t, j)
 		busy := *j

@@ -17,7 +17,7 @@ func writeTestBackup(t testing.TB, value string) string {
 	dir := t.TempDir()
 	m := Manifest{Kind: kind, Version: version, To: []byte("z")}
 	for i := range 2 {
-		w, err := create(dir, i)
+		w, err := newFileWriter(dir, i)
 		require.NoError(t, err)
 		for j := range 100 {
 			require.NoError(t, w.write([]*kvrpcpb.KvPair{{Key: fmt.Appendf(nil, "%d%02d", i, j), Value: []byte(value)}}))
@@ -96,7 +96,7 @@ func FuzzPairs(f *testing.F) {
 			return
 		}
 		dir := t.TempDir()
-		w, err := create(dir, 0)
+		w, err := newFileWriter(dir, 0)
 		require.NoError(t, err)
 		require.NoError(t, w.write(pairs))
 		file, err := w.finish()

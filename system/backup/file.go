@@ -25,7 +25,7 @@ const (
 	lineBytesMax = 2 << 20
 	// windowBytesMax limits the zstd window size, and thus the reader's memory use.
 	windowBytesMax = 8 << 20
-	fileBuffer     = 256 << 10
+	fileBufferSize = 256 << 10
 )
 
 // pair is one line of a data file.
@@ -38,23 +38,23 @@ func (p pair) bytes() int64 { return int64(len(p.Key) + len(p.Value)) }
 
 // fileWriter writes one data file under a temporary name, and renames it when it is complete.
 type fileWriter struct {
-	dir  string
-	file File
-	f    *os.File
-	out  *bufio.Writer
-	sum  hash.Hash
-	pack *zstd.Encoder
-	line []byte
+	dir        string
+	file       File
+	f          *os.File
+	buf        *bufio.Writer
+	sum        hash.Hash
+	compressor *zstd.Encoder
+	line       []byte
 }
 
-func create(dir string, number int) (*fileWriter, error) {
+func newFileWriter(dir string, number int) (*fileWriter, error) {
 	w := &fileWriter{dir: dir, file: File{Name: fileName(number)}, sum: sha256.New()}
 	var err error
 	if w.f, err = os.Create(filepath.Join(dir, w.file.Name+".new")); err != nil {
 		return nil, err
 	}
-	w.out = bufio.NewWriterSize(io.MultiWriter(w.f, w.sum), fileBuffer)
-	w.pack, err = zstd.NewWriter(w.out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+	w.buf = bufio.NewWriterSize(io.MultiWriter(w.f, w.sum), fileBufferSize)
+	w.compressor, err = zstd.NewWriter(w.buf, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
 		zstd.WithWindowSize(windowBytesMax/2))
 	return w, err
 }
@@ -67,7 +67,7 @@ func (w *fileWriter) write(pairs []*kvrpcpb.KvPair) error {
 		w.line = append(w.line, `","value":"`...)
 		w.line = base64.StdEncoding.AppendEncode(w.line, p.GetValue())
 		w.line = append(w.line, "\"}\n"...)
-		if _, err := w.pack.Write(w.line); err != nil {
+		if _, err := w.compressor.Write(w.line); err != nil {
 			return err
 		}
 		w.file.add(Total{1, int64(len(p.GetKey()) + len(p.GetValue()))})
@@ -77,7 +77,7 @@ func (w *fileWriter) write(pairs []*kvrpcpb.KvPair) error {
 
 // finish completes the file and makes it durable.
 func (w *fileWriter) finish() (File, error) {
-	err := errors.Join(w.pack.Close(), w.out.Flush())
+	err := errors.Join(w.compressor.Close(), w.buf.Flush())
 	if info, errInfo := w.f.Stat(); errInfo == nil {
 		w.file.Size = info.Size()
 	}
@@ -85,9 +85,9 @@ func (w *fileWriter) finish() (File, error) {
 	return w.file, commitFile(w.f, filepath.Join(w.dir, w.file.Name), err)
 }
 
-// abandon closes and removes an incomplete file.
-func (w *fileWriter) abandon() {
-	w.pack.Close()
+// abort closes and removes an incomplete file.
+func (w *fileWriter) abort() {
+	w.compressor.Close()
 	w.f.Close()
 	os.Remove(w.f.Name())
 }
@@ -102,19 +102,19 @@ func (want File) read(dir string, f func(pair) error) error {
 	}
 	defer file.Close()
 	sum := sha256.New()
-	packed := bufio.NewReaderSize(io.TeeReader(file, sum), fileBuffer)
-	lines, err := zstd.NewReader(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(windowBytesMax),
+	compressed := bufio.NewReaderSize(io.TeeReader(file, sum), fileBufferSize)
+	lines, err := zstd.NewReader(compressed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(windowBytesMax),
 		zstd.WithDecoderLowmem(true))
 	if err != nil {
 		return err
 	}
 	defer lines.Close()
 	got, err := readPairs(lines, f)
-	var why *corruptionError
-	if err != nil && !errors.As(err, &why) {
+	var corruption *corruptionError
+	if err != nil && !errors.As(err, &corruption) {
 		return err
 	}
-	if _, errRest := io.Copy(io.Discard, packed); err == nil {
+	if _, errRest := io.Copy(io.Discard, compressed); err == nil {
 		err = errRest
 	}
 	if err == nil && (got != want.Total || hex.EncodeToString(sum.Sum(nil)) != want.SHA256) {
@@ -129,7 +129,7 @@ func (want File) read(dir string, f func(pair) error) error {
 // corruptionError is the error for malformed file contents.
 type corruptionError struct{ text string }
 
-func (d *corruptionError) Error() string { return d.text }
+func (e *corruptionError) Error() string { return e.text }
 
 // readPairs calls f for each pair in r. It returns f's error, or a *corruptionError if the input is
 // malformed.

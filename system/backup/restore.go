@@ -12,8 +12,8 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// errFound stops an iteration early.
-var errFound = errors.New("found")
+// errStopIteration stops an iteration early.
+var errStopIteration = errors.New("found")
 
 // Verify reads the whole backup in dir and returns its manifest. It returns an error if the backup
 // is unfinished or corrupt.
@@ -54,16 +54,16 @@ func (m Manifest) checkUnlistedFiles(dir string) error {
 	if err != nil {
 		return err
 	}
-	for _, one := range found {
-		if one.Name() != manifestFile && !slices.ContainsFunc(m.Files, func(f File) bool { return f.Name == one.Name() }) {
-			return fmt.Errorf("unexpected file %s in the backup directory; move it elsewhere", one.Name())
+	for _, entry := range found {
+		if entry.Name() != manifestFile && !slices.ContainsFunc(m.Files, func(f File) bool { return f.Name == entry.Name() }) {
+			return fmt.Errorf("unexpected file %s in the backup directory; move it elsewhere", entry.Name())
 		}
 	}
 	return nil
 }
 
-// roundsMax is the number of times that a restore checks the cluster and writes the missing pairs.
-const roundsMax = 5
+// restoreRoundsMax is the number of times that a restore checks the cluster and writes the missing pairs.
+const restoreRoundsMax = 5
 
 // Restore verifies the backup in j.Dir and writes it to the cluster. The range must contain no
 // other data, unless replace is true, in which case it is deleted first. Pairs written by an
@@ -80,7 +80,7 @@ func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 	if err == nil && replace {
 		err = j.clearRange(ctx, m)
 	}
-	for range roundsMax {
+	for range restoreRoundsMax {
 		if err != nil {
 			return m, err
 		}
@@ -116,10 +116,10 @@ func (j *Job) write(ctx context.Context, m Manifest, from int64) error {
 
 // clearRange deletes all keys in the backup's range. Any progress resets the retry timeout.
 func (j *Job) clearRange(ctx context.Context, m Manifest) error {
-	for next, further := m.From, true; further; {
+	for next, progressed := m.From, true; progressed; {
 		if err := j.retry(ctx, func() error {
 			done, _, err := j.Client.DeleteRange(next, m.To)
-			if further = err != nil && bytes.Compare(done, next) > 0; further {
+			if progressed = err != nil && bytes.Compare(done, next) > 0; progressed {
 				next = done
 				return nil
 			}
@@ -139,16 +139,16 @@ func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (int64, error) {
 	gap := false
 	for _, f := range m.Files {
 		err := f.read(j.Dir, func(p pair) error {
-			has, err := c.peek()
+			existing, err := c.peek()
 			switch {
 			case err != nil:
 				return err
-			case has == nil:
-				return errFound // the cluster has no more keys
-			case bytes.Compare(has.GetKey(), p.Key) > 0:
+			case existing == nil:
+				return errStopIteration // the cluster has no more keys
+			case bytes.Compare(existing.GetKey(), p.Key) > 0:
 				gap = true
-			case !bytes.Equal(has.GetKey(), p.Key) || !bytes.Equal(has.GetValue(), p.Value):
-				return occupied(m, has.GetKey())
+			case !bytes.Equal(existing.GetKey(), p.Key) || !bytes.Equal(existing.GetValue(), p.Value):
+				return rangeNotEmptyError(m, existing.GetKey())
 			default:
 				c.pairs = c.pairs[1:]
 			}
@@ -157,23 +157,23 @@ func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (int64, error) {
 			}
 			return nil
 		})
-		if errors.Is(err, errFound) {
+		if errors.Is(err, errStopIteration) {
 			return prefix, nil
 		}
 		if err != nil {
 			return 0, err
 		}
 	}
-	has, err := c.peek()
-	if err == nil && has != nil {
-		err = occupied(m, has.GetKey())
+	existing, err := c.peek()
+	if err == nil && existing != nil {
+		err = rangeNotEmptyError(m, existing.GetKey())
 	}
 	return prefix, err
 }
 
-func occupied(m Manifest, key []byte) error {
+func rangeNotEmptyError(m Manifest, key []byte) error {
 	return fmt.Errorf("the cluster contains other data in the backup's range (%s), such as key %s; specify replace to delete all keys "+
-		"in the range, or restore into an empty cluster", rangeText(m.From, m.To), region.FormatKey(key))
+		"in the range, or restore into an empty cluster", formatRange(m.From, m.To), region.FormatKey(key))
 }
 
 // cursor iterates over the cluster's pairs.
@@ -189,7 +189,7 @@ type cursor struct {
 func (c *cursor) peek() (*kvrpcpb.KvPair, error) {
 	for len(c.pairs) == 0 && !c.last {
 		var err error
-		if c.pairs, c.next, c.last, err = c.job.read(c.ctx, c.next, c.to); err != nil {
+		if c.pairs, c.next, c.last, err = c.job.readPage(c.ctx, c.next, c.to); err != nil {
 			return nil, err
 		}
 	}

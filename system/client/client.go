@@ -73,8 +73,8 @@ type Client struct {
 	net     *transport.Network
 	timeout time.Duration
 	// idle holds the unused sessions. slots is a semaphore with one element per session in use.
-	idle chan *session
-	open chan struct{}
+	idle  chan *session
+	slots chan struct{}
 }
 
 // session runs one call at a time and has its own region cache.
@@ -100,7 +100,7 @@ func New(pdMembers []string, o Options) (*Client, error) {
 	}
 	return &Client{
 		net: transport.New(pdMembers, o.ClusterID, o.TLS), timeout: o.Timeout,
-		idle: make(chan *session, o.CallsMax), open: make(chan struct{}, o.CallsMax),
+		idle: make(chan *session, o.CallsMax), slots: make(chan struct{}, o.CallsMax),
 	}, nil
 }
 
@@ -115,11 +115,11 @@ func (c *Client) do(ctx context.Context, f func(*kvclient.Client) error) error {
 		defer cancel()
 	}
 	select {
-	case c.open <- struct{}{}:
+	case c.slots <- struct{}{}:
 	case <-ctx.Done():
 		return fmt.Errorf("%w: %w", ErrNotDone, context.Cause(ctx))
 	}
-	defer func() { <-c.open }()
+	defer func() { <-c.slots }()
 	c.net.RefreshMembers()
 	pdMembers, version := c.net.PDMembers()
 	var s *session

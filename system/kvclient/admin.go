@@ -28,14 +28,14 @@ func (c *Client) BatchSplit(keys [][]byte, rightDerive bool) ([]*metapb.Region, 
 	if err := checkSplitKeys(keys); err != nil {
 		return nil, fmt.Errorf("split: %w", err)
 	}
-	o := c.begin(split, "split at", keys[0])
+	o := c.newOp(split, "split at", keys[0])
 	var resp *ordealpb.Response
 	err := o.run(func() *failure {
 		e, f := o.locate(keys[0])
 		if f != nil {
 			return f
 		}
-		resp, f = o.change(e, &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_Split{
+		resp, f = o.sendRegionChange(e, &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_Split{
 			Split: &ordealpb.SplitRequest{SplitKeys: keys, RightDerive: rightDerive},
 		}})
 		if f != nil && f.cause == keyNotInRegion && !splitsRegion(e.region, keys) {
@@ -52,7 +52,7 @@ func checkSplitKeys(keys [][]byte) error {
 		return fmt.Errorf("%w: %d keys, want 1 to %d", ErrInvalid, len(keys), region.SplitKeysMax)
 	}
 	for i, k := range keys {
-		if err := invalid(region.CheckKey(k)); err != nil {
+		if err := wrapInvalid(region.CheckKey(k)); err != nil {
 			return err
 		}
 		if i > 0 && bytes.Compare(keys[i-1], k) >= 0 {
@@ -140,14 +140,14 @@ func (c *Client) CheckConsistency(r *metapb.Region) error {
 // region is nil if the peer did not return one. Status does not retry; it returns ErrNotExecuted if
 // the request fails.
 func (c *Client) Status(r *metapb.Region, peer *metapb.Peer) (*ordealpb.RegionStatus, *metapb.Region, error) {
-	o := c.begin(read, "status", nil)
+	o := c.newOp(read, "status", nil)
 	o.attempts = 1
 	resp, f := o.sendAdmin(newEntry(r, peer), &ordealpb.AdminRequest{
 		Body: &ordealpb.AdminRequest_Status{Status: &ordealpb.StatusRequest{}},
 	})
 	if f != nil {
 		return nil, nil, fmt.Errorf("peer %s of %s: %w", region.FormatPeer(peer), region.Format(r),
-			o.failed(ErrNotExecuted, f))
+			o.finalError(ErrNotExecuted, f))
 	}
 	return resp.GetAdmin().GetStatus(), firstRegion(resp), nil
 }
@@ -171,10 +171,10 @@ func (c *Client) changeRegion(r *metapb.Region, label string, req *ordealpb.Admi
 		leader = known.leader
 	}
 	e := newEntry(r, leader)
-	o := c.begin(admin, "change region", nil)
+	o := c.newOp(admin, "change region", nil)
 	var resp *ordealpb.Response
 	err := o.run(func() (f *failure) {
-		resp, f = o.change(e, req)
+		resp, f = o.sendRegionChange(e, req)
 		return f
 	})
 	if err != nil {
@@ -183,11 +183,11 @@ func (c *Client) changeRegion(r *metapb.Region, label string, req *ordealpb.Admi
 	return firstRegion(resp), nil
 }
 
-// change sends an admin request to e's leader and caches the resulting regions.
-func (o *op) change(e *entry, req *ordealpb.AdminRequest) (*ordealpb.Response, *failure) {
+// sendRegionChange sends an admin request to e's leader and caches the resulting regions.
+func (o *op) sendRegionChange(e *entry, req *ordealpb.AdminRequest) (*ordealpb.Response, *failure) {
 	resp, f := o.sendAdmin(e, req)
 	if f == nil {
-		o.c.remember(resp.GetAdmin().GetRegions(), e.leader.GetStoreId())
+		o.c.cacheRegions(resp.GetAdmin().GetRegions(), e.leader.GetStoreId())
 	}
 	return resp, f
 }

@@ -26,15 +26,15 @@ type Value struct {
 // with one log position per region. The keys of one region are read atomically. It returns
 // ErrNotExecuted if the values in one region exceed region.BatchBytesMax.
 func (c *Client) BatchGet(keys [][]byte) ([]Value, []*ordealpb.ServedAt, error) {
-	if err := invalid(region.CheckBatchGet(keys)); err != nil {
+	if err := wrapInvalid(region.CheckBatchGet(keys)); err != nil {
 		return nil, nil, fmt.Errorf("batch get: %w", err)
 	}
 	var positions []*ordealpb.ServedAt
 	found := map[string][]byte{}
-	o := c.begin(read, "batch get from", keys[0])
+	o := c.newOp(read, "batch get from", keys[0])
 	for rest := keys; len(rest) > 0; {
 		var left [][]byte
-		resp, err := o.atKey(rest[0], func(e *entry) wire.Call {
+		resp, err := o.sendToKey(rest[0], func(e *entry) wire.Call {
 			get := &kvrpcpb.RawBatchGetRequest{Context: o.context(e)}
 			left = nil
 			for _, k := range rest {
@@ -66,12 +66,12 @@ func (c *Client) BatchGet(keys [][]byte) ([]Value, []*ordealpb.ServedAt, error) 
 // If a key is repeated, the last value wins. All keys must be in one region; otherwise nothing is
 // written, and the error wraps ErrSpansRegions and names the region's range.
 func (c *Client) BatchPut(pairs []*kvrpcpb.KvPair) (*ordealpb.ServedAt, error) {
-	if err := invalid(region.CheckBatchPut(pairs)); err != nil {
+	if err := wrapInvalid(region.CheckBatchPut(pairs)); err != nil {
 		return nil, fmt.Errorf("batch put: %w", err)
 	}
-	o := c.begin(write, "batch put from", pairs[0].GetKey())
+	o := c.newOp(write, "batch put from", pairs[0].GetKey())
 	var resp *ordealpb.Response
-	looked := false
+	refreshed := false
 	err := o.run(func() *failure {
 		e, f := o.locate(pairs[0].GetKey())
 		if f != nil {
@@ -83,10 +83,10 @@ func (c *Client) BatchPut(pairs []*kvrpcpb.KvPair) (*ordealpb.ServedAt, error) {
 			}
 			f := &failure{cause: keyNotInRegion, entry: e, err: fmt.Errorf("%w: %s is outside %s", ErrSpansRegions,
 				region.FormatKey(p.GetKey()), region.Format(e.region))}
-			if looked {
+			if refreshed {
 				f.cause = rejected
 			}
-			looked = true // the cache may be stale, so query PD once
+			refreshed = true // the cache may be stale, so query PD once
 			return f
 		}
 		resp, f = o.send(e, &kvrpcpb.RawBatchPutRequest{Context: e.context(), Pairs: pairs})
@@ -98,11 +98,11 @@ func (c *Client) BatchPut(pairs []*kvrpcpb.KvPair) (*ordealpb.ServedAt, error) {
 // BatchPutPart is like BatchPut, but accepts pairs that span regions. It writes the longest prefix
 // of pairs that lies in one region, and returns the length of that prefix.
 func (c *Client) BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error) {
-	if err := invalid(region.CheckBatchPut(pairs)); err != nil {
+	if err := wrapInvalid(region.CheckBatchPut(pairs)); err != nil {
 		return 0, fmt.Errorf("batch put: %w", err)
 	}
-	o := c.begin(write, "batch put from", pairs[0].GetKey())
-	_, err = o.atKey(pairs[0].GetKey(), func(e *entry) wire.Call {
+	o := c.newOp(write, "batch put from", pairs[0].GetKey())
+	_, err = o.sendToKey(pairs[0].GetKey(), func(e *entry) wire.Call {
 		done = slices.IndexFunc(pairs, func(p *kvrpcpb.KvPair) bool { return !region.Contains(e.region, p.GetKey()) })
 		if done < 0 {
 			done = len(pairs)
@@ -122,14 +122,14 @@ func (c *Client) BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error) {
 // ErrOutcomeUnknown means that keys at or after done may have been deleted, or that only the keys
 // before done were. ErrNotExecuted means that no key was deleted.
 func (c *Client) DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error) {
-	if err := invalid(region.CheckRange(start, end)); err != nil {
+	if err := wrapInvalid(region.CheckRange(start, end)); err != nil {
 		return nil, nil, fmt.Errorf("delete range: %w", err)
 	}
-	o := c.begin(write, "delete range from", start)
+	o := c.newOp(write, "delete range from", start)
 	for cursor, last := start, false; !last; {
 		var to []byte
-		resp, err := o.atKey(cursor, func(e *entry) wire.Call {
-			to, last = clip(end, e.region.GetEndKey())
+		resp, err := o.sendToKey(cursor, func(e *entry) wire.Call {
+			to, last = clampEnd(end, e.region.GetEndKey())
 			return &kvrpcpb.RawDeleteRangeRequest{Context: e.context(), StartKey: cursor, EndKey: to}
 		})
 		if errors.Is(err, ErrNotExecuted) && !bytes.Equal(cursor, start) {

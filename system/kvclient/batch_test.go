@@ -95,8 +95,8 @@ func TestReverseScan(t *testing.T) {
 	for seed := range testutil.Size[uint64](8, 20) {
 		c := newCluster(t, seed, 4, key(300), key(600))
 		want := putEvery(c, 7)
-		c.faults = faults{disturb: 0.2, notReady: 0.1}
-		opts := patient
+		c.faults = faults{topologyChange: 0.2, notReady: 0.1}
+		opts := longTimeout
 		opts.ReadFrom = kvclient.ReadFrom(seed % 2)
 		c.run(opts, func(p world.Proc, cl *kvclient.Client) {
 			for range 40 {
@@ -107,7 +107,7 @@ func TestReverseScan(t *testing.T) {
 				limit := 1 + p.Rand().IntN(200)
 				pairs, positions, err := cl.ReverseScan(key(from), key(to), limit)
 				require.NoError(t, err)
-				in := between(want, string(key(from)), string(key(to)), len(want))
+				in := keysInRange(want, string(key(from)), string(key(to)), len(want))
 				slices.Reverse(in)
 				require.Equal(t, in[:min(limit, len(in))], keysOf(pairs), "seed %d", seed)
 				require.NotEmpty(t, positions)
@@ -130,7 +130,7 @@ func TestDeleteRange(t *testing.T) {
 	for round := range 60 {
 		all := putEvery(c, 50)
 		c.run(kvclient.Options{}, func(p world.Proc, cl *kvclient.Client) {
-			c.faults = faults{disturb: 0.1, busy: 0.3, lost: 0.05, undetermined: 0.05}
+			c.faults = faults{topologyChange: 0.1, busy: 0.3, lost: 0.05, undetermined: 0.05}
 			from, to := key(130), key(820)
 			done, positions, err := cl.DeleteRange(from, to)
 			switch {

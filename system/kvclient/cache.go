@@ -17,8 +17,8 @@ type entry struct {
 	leader *metapb.Peer
 	// failedPeers counts the peers that have failed since the last successful response.
 	failedPeers int
-	// busy counts the current peer's consecutive busy errors, across all operations.
-	busy int
+	// busyErrors counts the current peer's consecutive busy errors, across all operations.
+	busyErrors int
 }
 
 // newEntry returns an entry with the given leader, or with the region's first peer if that is
@@ -35,15 +35,15 @@ func (e *entry) context() *kvrpcpb.Context {
 	return &kvrpcpb.Context{RegionId: e.region.GetId(), RegionEpoch: e.region.GetRegionEpoch(), Peer: e.leader}
 }
 
-// next switches to the next peer. It returns false once all peers have been tried.
-func (e *entry) next() bool {
+// switchPeer switches to the next peer. It returns false once all peers have been tried.
+func (e *entry) switchPeer() bool {
 	peers := e.region.GetPeers()
 	if len(peers) == 0 {
 		return false
 	}
 	at := slices.IndexFunc(peers, func(p *metapb.Peer) bool { return p.GetId() == e.leader.GetId() })
 	e.leader = peers[(at+1)%len(peers)]
-	e.busy = 0
+	e.busyErrors = 0
 	e.failedPeers++
 	return e.failedPeers < len(peers)
 }
@@ -76,7 +76,7 @@ func (c *cache) insert(e *entry) bool {
 	})
 	to := from
 	for to < len(c.entries) && (len(end) == 0 || bytes.Compare(c.entries[to].region.GetStartKey(), end) < 0) {
-		if !replaces(e.region, c.entries[to].region) {
+		if !isNewerRegion(e.region, c.entries[to].region) {
 			return false
 		}
 		to++
@@ -85,19 +85,19 @@ func (c *cache) insert(e *entry) bool {
 	return true
 }
 
-// replaces reports whether r is newer than old, which it overlaps. Overlapping regions descend from
+// isNewerRegion reports whether r is newer than old, which it overlaps. Overlapping regions descend from
 // one another, and every range change increases the version, so versions are comparable even across
 // regions; conf_ver is not.
-func replaces(r, old *metapb.Region) bool {
+func isNewerRegion(r, old *metapb.Region) bool {
 	if r.GetId() == old.GetId() {
 		e, o := r.GetRegionEpoch(), old.GetRegionEpoch()
-		return !region.StaleEpoch(e, o) && !region.SameEpoch(e, o)
+		return !region.IsEpochStale(e, o) && !region.SameEpoch(e, o)
 	}
 	return r.GetRegionEpoch().GetVersion() > old.GetRegionEpoch().GetVersion()
 }
 
-// forget removes e if it is still cached.
-func (c *cache) forget(e *entry) {
+// remove removes e if it is still cached.
+func (c *cache) remove(e *entry) {
 	if i := slices.Index(c.entries, e); i >= 0 {
 		c.entries = slices.Delete(c.entries, i, i+1)
 	}

@@ -81,7 +81,7 @@ func TestCacheNeverOverlaps(t *testing.T) {
 		if e := c.find([]byte("15")); e != nil {
 			require.True(t, region.Contains(e.region, []byte("15")))
 			if rnd.IntN(3) == 0 {
-				c.forget(e)
+				c.remove(e)
 				require.Nil(t, c.find([]byte("15")))
 			}
 		}

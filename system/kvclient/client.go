@@ -95,9 +95,9 @@ func (o Options) withDefaults() Options {
 	}
 	or(&o.CallTimeout, time.Second)
 	or(&o.OpTimeout, 5*time.Second)
-	most := min(o.CallTimeout, o.OpTimeout)
-	or(&o.AttemptMin, most/20)
-	o.AttemptMin = min(o.AttemptMin, most)
+	limit := min(o.CallTimeout, o.OpTimeout)
+	or(&o.AttemptMin, limit/20)
+	o.AttemptMin = min(o.AttemptMin, limit)
 	or(&o.BackoffMin, 2*time.Millisecond)
 	or(&o.BackoffMax, 200*time.Millisecond)
 	if o.ImmediateRetriesMax <= 0 {
@@ -149,11 +149,11 @@ func (c *Client) SetOpTimeout(d time.Duration) {
 // Get returns the value of key. found is false if the key does not exist. w is the log position at
 // which the read was served.
 func (c *Client) Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt, err error) {
-	if err := invalid(region.CheckKey(key)); err != nil {
+	if err := wrapInvalid(region.CheckKey(key)); err != nil {
 		return nil, false, nil, fmt.Errorf("get: %w", err)
 	}
-	o := c.begin(read, "get", key)
-	resp, err := o.atKey(key, func(e *entry) wire.Call {
+	o := c.newOp(read, "get", key)
+	resp, err := o.sendToKey(key, func(e *entry) wire.Call {
 		return &kvrpcpb.RawGetRequest{Context: o.context(e), Key: key}
 	})
 	if err != nil {
@@ -165,11 +165,11 @@ func (c *Client) Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt
 
 // Put sets the value of key and returns the log position of the write.
 func (c *Client) Put(key, value []byte) (*ordealpb.ServedAt, error) {
-	if err := invalid(region.CheckKey(key), region.CheckValue(value)); err != nil {
+	if err := wrapInvalid(region.CheckKey(key), region.CheckValue(value)); err != nil {
 		return nil, fmt.Errorf("put: %w", err)
 	}
-	o := c.begin(write, "put", key)
-	resp, err := o.atKey(key, func(e *entry) wire.Call {
+	o := c.newOp(write, "put", key)
+	resp, err := o.sendToKey(key, func(e *entry) wire.Call {
 		return &kvrpcpb.RawPutRequest{Context: e.context(), Key: key, Value: value}
 	})
 	return resp.GetServedAt(), err
@@ -178,11 +178,11 @@ func (c *Client) Put(key, value []byte) (*ordealpb.ServedAt, error) {
 // Delete removes key and returns the log position of the write. Deleting a missing key is not an
 // error.
 func (c *Client) Delete(key []byte) (*ordealpb.ServedAt, error) {
-	if err := invalid(region.CheckKey(key)); err != nil {
+	if err := wrapInvalid(region.CheckKey(key)); err != nil {
 		return nil, fmt.Errorf("delete: %w", err)
 	}
-	o := c.begin(write, "delete", key)
-	resp, err := o.atKey(key, func(e *entry) wire.Call {
+	o := c.newOp(write, "delete", key)
+	resp, err := o.sendToKey(key, func(e *entry) wire.Call {
 		return &kvrpcpb.RawDeleteRequest{Context: e.context(), Key: key}
 	})
 	return resp.GetServedAt(), err
@@ -194,7 +194,7 @@ func (c *Client) Delete(key []byte) (*ordealpb.ServedAt, error) {
 func (c *Client) CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (
 	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
 ) {
-	if err := invalid(region.CheckValue(value)); err != nil {
+	if err := wrapInvalid(region.CheckValue(value)); err != nil {
 		return false, nil, false, nil, fmt.Errorf("compare-and-swap: %w", err)
 	}
 	return c.compare("compare-and-swap", &kvrpcpb.RawCASRequest{
@@ -212,11 +212,11 @@ func (c *Client) CompareAndDelete(key, expect []byte) (
 func (c *Client) compare(label string, req *kvrpcpb.RawCASRequest) (
 	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
 ) {
-	if err := invalid(region.CheckKey(req.GetKey()), region.CheckValue(req.GetPreviousValue())); err != nil {
+	if err := wrapInvalid(region.CheckKey(req.GetKey()), region.CheckValue(req.GetPreviousValue())); err != nil {
 		return false, nil, false, nil, fmt.Errorf("%s: %w", label, err)
 	}
-	o := c.begin(write, label, req.GetKey())
-	resp, err := o.atKey(req.GetKey(), func(e *entry) wire.Call {
+	o := c.newOp(write, label, req.GetKey())
+	resp, err := o.sendToKey(req.GetKey(), func(e *entry) wire.Call {
 		req.Context = e.context()
 		return req
 	})
@@ -227,8 +227,8 @@ func (c *Client) compare(label string, req *kvrpcpb.RawCASRequest) (
 	return cas.GetSucceed(), cas.GetPreviousValue(), !cas.GetPreviousNotExist(), resp.GetServedAt(), nil
 }
 
-// invalid joins argument errors and wraps them in ErrInvalid. It returns nil if all are nil.
-func invalid(errs ...error) error {
+// wrapInvalid joins argument errors and wraps them in ErrInvalid. It returns nil if all are nil.
+func wrapInvalid(errs ...error) error {
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}

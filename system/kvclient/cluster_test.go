@@ -18,8 +18,8 @@ import (
 	"ordeal/world"
 )
 
-// patient gives an operation enough time to outlast all injected faults.
-var patient = kvclient.Options{OpTimeout: time.Minute}
+// longTimeout gives an operation enough time to outlast all injected faults.
+var longTimeout = kvclient.Options{OpTimeout: time.Minute}
 
 // putEvery writes every step-th of the 1,000 keys, and returns the keys written.
 func putEvery(c *testCluster, step int) (keys []string) {
@@ -122,10 +122,10 @@ func TestAdmin(t *testing.T) {
 		grown, err := cl.ChangePeer(merged, pdpb.ConfChangeType_AddNode, added)
 		require.NoError(t, err)
 		require.Len(t, grown.GetPeers(), 4)
-		status, told, err := cl.Status(grown, to)
+		status, reported, err := cl.Status(grown, to)
 		require.NoError(t, err)
 		require.Equal(t, to.GetId(), status.GetLeader().GetId())
-		require.Equal(t, grown.GetRegionEpoch().GetConfVer(), told.GetRegionEpoch().GetConfVer())
+		require.Equal(t, grown.GetRegionEpoch().GetConfVer(), reported.GetRegionEpoch().GetConfVer())
 
 		_, err = cl.Split(key(300))
 		require.NoError(t, err)
@@ -140,8 +140,8 @@ func TestScan(t *testing.T) {
 	for seed := range testutil.Size[uint64](8, 30) {
 		c := newCluster(t, seed, 4, key(300), key(600))
 		want := putEvery(c, 7)
-		c.faults = faults{disturb: 0.2}
-		c.run(patient, func(p world.Proc, cl *kvclient.Client) {
+		c.faults = faults{topologyChange: 0.2}
+		c.run(longTimeout, func(p world.Proc, cl *kvclient.Client) {
 			for range 60 {
 				from, to := p.Rand().IntN(1000), p.Rand().IntN(1000)
 				if from >= to {
@@ -150,7 +150,7 @@ func TestScan(t *testing.T) {
 				limit := 1 + p.Rand().IntN(200)
 				pairs, positions, err := cl.Scan(key(from), key(to), limit)
 				require.NoError(t, err)
-				require.Equal(t, between(want, string(key(from)), string(key(to)), limit), keysOf(pairs), "seed %d", seed)
+				require.Equal(t, keysInRange(want, string(key(from)), string(key(to)), limit), keysOf(pairs), "seed %d", seed)
 				require.NotEmpty(t, positions)
 			}
 			c.faults = faults{}
@@ -168,11 +168,11 @@ func TestScan(t *testing.T) {
 func TestScanResetsBackoffPerRegion(t *testing.T) {
 	t.Parallel()
 	const regions = 80
-	var borders [][]byte
+	var splitKeys [][]byte
 	for i := 1; i < regions; i++ {
-		borders = append(borders, key(i))
+		splitKeys = append(splitKeys, key(i))
 	}
-	c := newCluster(t, 1, 3, borders...)
+	c := newCluster(t, 1, 3, splitKeys...)
 	c.run(kvclient.Options{}, func(p world.Proc, cl *kvclient.Client) {
 		for range 2 {
 			began := p.Now()
@@ -211,7 +211,7 @@ func TestScanOfLargeValues(t *testing.T) {
 	})
 }
 
-func between(keys []string, from, to string, limit int) []string {
+func keysInRange(keys []string, from, to string, limit int) []string {
 	in := []string{}
 	for _, k := range keys {
 		if from <= k && k < to && len(in) < limit {
@@ -233,17 +233,17 @@ func keysOf(pairs []*kvrpcpb.KvPair) []string {
 // once, ErrNotExecuted never, and ErrOutcomeUnknown at most once.
 func TestOutcomes(t *testing.T) {
 	t.Parallel()
-	told := map[string]int{}
+	reported := map[string]int{}
 	for seed := range testutil.Size[uint64](3, 20) {
 		c := newCluster(t, seed, 5, key(250), key(500), key(750))
-		c.faults = faults{disturb: 0.02, busy: 0.1, lost: 0.04, late: 0.02, undetermined: 0.01}
+		c.faults = faults{topologyChange: 0.02, busy: 0.1, lost: 0.04, late: 0.02, undetermined: 0.01}
 		outcomes := map[string]error{}
 		written := 0
 		write := func(p world.Proc, cl *kvclient.Client) {
 			for written < 800 {
 				written++
 				value := fmt.Sprint(written)
-				_, outcomes[value] = cl.Put(anyKey(p.Rand()), []byte(value))
+				_, outcomes[value] = cl.Put(randomKey(p.Rand()), []byte(value))
 			}
 		}
 		c.run(kvclient.Options{CallTimeout: 100 * time.Millisecond, OpTimeout: time.Second}, write, write, write, write)
@@ -252,23 +252,23 @@ func TestOutcomes(t *testing.T) {
 			n := len(c.applied[value])
 			switch {
 			case err == nil:
-				told["done"]++
+				reported["done"]++
 				require.Equal(t, 1, n, "seed %d, %s", seed, value)
 			case errors.Is(err, kvclient.ErrOutcomeUnknown):
-				told[fmt.Sprintf("unknown, applied %d times", n)]++
+				reported[fmt.Sprintf("unknown, applied %d times", n)]++
 				require.LessOrEqual(t, n, 1, "seed %d, %s: %v", seed, value, err)
 			default:
 				require.ErrorIs(t, err, kvclient.ErrNotExecuted)
-				told["not executed"]++
+				reported["not executed"]++
 				require.Zero(t, n, "seed %d, %s: %v", seed, value, err)
 			}
 		}
 	}
-	t.Log(told)
-	require.Greater(t, told["done"], 1_500)
-	require.NotZero(t, told["not executed"])
-	require.NotZero(t, told["unknown, applied 0 times"])
-	require.NotZero(t, told["unknown, applied 1 times"])
+	t.Log(reported)
+	require.Greater(t, reported["done"], 1_500)
+	require.NotZero(t, reported["not executed"])
+	require.NotZero(t, reported["unknown, applied 0 times"])
+	require.NotZero(t, reported["unknown, applied 1 times"])
 }
 
 // TestSlowPD checks that a write is not sent if routing it has left too little time for a response.
@@ -290,10 +290,10 @@ func TestSameSeedSameRun(t *testing.T) {
 	t.Parallel()
 	run := func() (results []string) {
 		c := newCluster(t, 7, 5, key(500))
-		c.faults = faults{disturb: 0.1, busy: 0.1, lost: 0.05, late: 0.05}
+		c.faults = faults{topologyChange: 0.1, busy: 0.1, lost: 0.05, late: 0.05}
 		c.run(kvclient.Options{}, func(p world.Proc, cl *kvclient.Client) {
 			for range 100 {
-				w, err := cl.Put(anyKey(p.Rand()), []byte("v"))
+				w, err := cl.Put(randomKey(p.Rand()), []byte("v"))
 				results = append(results, fmt.Sprint(p.Now(), w.GetRegionId(), w.GetApplyIndex(), err))
 			}
 		})

@@ -57,7 +57,7 @@ func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (n
 	if resolve {
 		req.LocksUntil = points.GetTxnSafePoint()
 	}
-	resp, err := c.begin(read, "collect garbage from", from).atKey(from, func(e *entry) wire.Call {
+	resp, err := c.newOp(read, "collect garbage from", from).sendToKey(from, func(e *entry) wire.Call {
 		return &ordealpb.AdminRequest{Context: e.context(), Body: &ordealpb.AdminRequest_CollectGarbage{CollectGarbage: req}}
 	})
 	if err != nil {
@@ -88,10 +88,10 @@ func (c *Client) resolveAll(locks []*kvrpcpb.LockInfo) error {
 		if keys[start] == nil {
 			continue // already resolved with the transaction's first lock
 		}
-		t := &Txn{o: c.begin(read, "resolve lock on", l.GetKey())}
-		is, err := t.status(l, 0, latest)
+		t := &Txn{o: c.newOp(read, "resolve lock on", l.GetKey())}
+		status, err := t.checkTxnStatus(l, 0, latestTS)
 		if err == nil {
-			err = t.resolveLocks(start, is.GetCommitVersion(), keys[start])
+			err = t.resolveLocks(start, status.GetCommitVersion(), keys[start])
 		}
 		if err != nil {
 			return err

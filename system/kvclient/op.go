@@ -17,7 +17,7 @@ import (
 
 // failure describes a failed attempt.
 type failure struct {
-	cause cause
+	cause failureCause
 	err   error
 	// entry is the region to which the request was sent, or nil.
 	entry *entry
@@ -33,7 +33,7 @@ type failure struct {
 // op is one operation with all its attempts.
 type op struct {
 	c     *Client
-	class class
+	class opClass
 	label string
 	key   []byte
 
@@ -63,7 +63,7 @@ const busyTriesMax = 8
 // next heartbeat, which a hibernating region sends only once a minute.
 const notFoundMax = 3
 
-func (c *Client) begin(cl class, what string, key []byte) *op {
+func (c *Client) newOp(cl opClass, what string, key []byte) *op {
 	now := c.p.Now()
 	c.last = &op{
 		c: c, class: cl, label: what, key: key,
@@ -72,9 +72,9 @@ func (c *Client) begin(cl class, what string, key []byte) *op {
 	return c.last
 }
 
-// atKey sends a call to the region that contains key until it succeeds or the operation fails.
+// sendToKey sends a call to the region that contains key until it succeeds or the operation fails.
 // build creates the call for each attempt from the current cache entry.
-func (o *op) atKey(key []byte, build func(*entry) wire.Call) (*ordealpb.Response, error) {
+func (o *op) sendToKey(key []byte, build func(*entry) wire.Call) (*ordealpb.Response, error) {
 	var resp *ordealpb.Response
 	err := o.run(func() *failure {
 		e, f := o.locate(key)
@@ -97,7 +97,7 @@ func (o *op) run(attempt func() *failure) error {
 			if last == nil && o.attempts > 0 {
 				last = outOfTimeFailure(left) // an earlier part of the operation used up the time
 			}
-			return o.failed(ErrNotExecuted, last)
+			return o.finalError(ErrNotExecuted, last)
 		}
 		o.attempts++
 		f := attempt()
@@ -110,54 +110,54 @@ func (o *op) run(attempt func() *failure) error {
 		if last = f; f.cause == timedOut {
 			o.timeouts++
 		}
-		act := policy[f.cause][o.class]
+		act := retryPolicy[f.cause][o.class]
 		if f.cause == regionNotFound {
 			if o.notFound++; o.notFound > notFoundMax {
 				act = nextPeer
 			}
 		}
 		if o.replica == nil || act != nextPeer {
-			o.learn(act, f.entry)
+			o.updateRoute(act, f.entry)
 		}
 		if o.replica == nil && f.entry != nil {
 			o.countBusy(f)
 		}
 		switch act {
 		case giveUp:
-			return o.failed(ErrNotExecuted, f)
+			return o.finalError(ErrNotExecuted, f)
 		case unknown:
-			return o.failed(ErrOutcomeUnknown, f)
+			return o.finalError(ErrOutcomeUnknown, f)
 		case retryNow:
 			if o.immediateRetries < o.c.opts.ImmediateRetriesMax {
 				o.immediateRetries++
 				continue
 			}
 		}
-		o.pause(f.waitMin)
+		o.sleepBackoff(f.waitMin)
 	}
 }
 
 // countBusy switches to another peer after too many consecutive busy errors.
 func (o *op) countBusy(f *failure) {
 	if f.cause != serverIsBusy {
-		f.entry.busy = 0
-	} else if f.entry.busy++; f.entry.busy == busyTriesMax {
-		o.learn(nextPeer, f.entry)
+		f.entry.busyErrors = 0
+	} else if f.entry.busyErrors++; f.entry.busyErrors == busyTriesMax {
+		o.updateRoute(nextPeer, f.entry)
 	}
 }
 
-// learn updates the cached region after a failed attempt.
-func (o *op) learn(act action, e *entry) {
+// updateRoute updates the cached region after a failed attempt.
+func (o *op) updateRoute(act retryAction, e *entry) {
 	if e == nil {
 		return
 	}
 	switch act {
 	case refresh:
-		o.c.cache.forget(e)
+		o.c.cache.remove(e)
 	case nextPeer, unknown:
 		// Even if this operation ends here, the next one should avoid the unresponsive store.
-		if !e.next() {
-			o.c.cache.forget(e)
+		if !e.switchPeer() {
+			o.c.cache.remove(e)
 			e.failedPeers = 0
 			// Look up unresponsive stores again along with the region, since they may have
 			// restarted at another address.
@@ -168,11 +168,11 @@ func (o *op) learn(act action, e *entry) {
 
 func (o *op) remaining() time.Duration { return o.deadline.Sub(o.c.p.Now()) }
 
-// pause backs off before the next attempt.
-func (o *op) pause(least time.Duration) {
+// sleepBackoff backs off before the next attempt.
+func (o *op) sleepBackoff(minDelay time.Duration) {
 	d := o.backoff - time.Duration(o.c.p.Rand().Int64N(int64(o.backoff/2)+1))
 	o.backoff = min(2*o.backoff, o.c.opts.BackoffMax)
-	o.c.p.Sleep(min(max(d, least), o.c.opts.BackoffMax, max(o.remaining(), 0)))
+	o.c.p.Sleep(min(max(d, minDelay), o.c.opts.BackoffMax, max(o.remaining(), 0)))
 }
 
 // callTimeout returns the timeout for the next request, or a failure if earlier requests of the
@@ -189,7 +189,7 @@ func outOfTimeFailure(left time.Duration) *failure {
 	return &failure{cause: outOfTime, err: fmt.Errorf("only %v left for the next request", max(left, 0))}
 }
 
-func (o *op) failed(as error, last *failure) error {
+func (o *op) finalError(as error, last *failure) error {
 	what := o.label
 	if len(o.key) > 0 {
 		what += " " + region.FormatKey(o.key)
@@ -233,7 +233,7 @@ func (o *op) send(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 		f.entry = e
 		return nil, f
 	}
-	fail := func(c cause, err error) (*ordealpb.Response, *failure) {
+	fail := func(c failureCause, err error) (*ordealpb.Response, *failure) {
 		err = fmt.Errorf("store %d at %s, region %d: %w", storeID, addr, e.region.GetId(), err)
 		return nil, &failure{cause: c, err: err, entry: e}
 	}
@@ -254,45 +254,45 @@ func (o *op) send(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 	case !ok:
 		return fail(malformed, fmt.Errorf("unexpected response %T to request %T", wire.Inner(resp), call))
 	case regionErr != nil:
-		_, f := fail(regionCause(regionErr, o.c.learnFrom(e, storeID, regionErr)), reasonOf(regionErr))
+		_, f := fail(regionCause(regionErr, o.c.applyRegionError(e, storeID, regionErr)), regionErrorToError(regionErr))
 		f.waitMin = time.Duration(regionErr.GetServerIsBusy().GetBackoffMs()) * time.Millisecond
 		return nil, f
 	case reason != "":
 		return fail(rejected, fmt.Errorf("rejected: %s", reason))
 	}
 	if o.replica == nil {
-		e.failedPeers, e.busy = 0, 0
+		e.failedPeers, e.busyErrors = 0, 0
 	}
 	o.c.servedBy = storeID
 	return resp, nil
 }
 
-// learnFrom updates the cache with the regions and the leader in a region error from storeID. It
+// applyRegionError updates the cache with the regions and the leader in a region error from storeID. It
 // reports whether the next attempt will use another peer or epoch.
-func (c *Client) learnFrom(e *entry, storeID uint64, refusal *errorpb.Error) bool {
-	if hint := refusal.GetNotLeader().GetLeader(); hint.GetStoreId() != 0 && hint.GetId() != e.leader.GetId() {
-		e.leader, e.busy = hint, 0
+func (c *Client) applyRegionError(e *entry, storeID uint64, regionErr *errorpb.Error) bool {
+	if hint := regionErr.GetNotLeader().GetLeader(); hint.GetStoreId() != 0 && hint.GetId() != e.leader.GetId() {
+		e.leader, e.busyErrors = hint, 0
 		return true
 	}
-	if n := refusal.GetStoreNotMatch(); n != nil {
+	if n := regionErr.GetStoreNotMatch(); n != nil {
 		delete(c.stores, storeID)
 	}
-	return c.remember(refusal.GetEpochNotMatch().GetCurrentRegions(), e.leader.GetStoreId())
+	return c.cacheRegions(regionErr.GetEpochNotMatch().GetCurrentRegions(), e.leader.GetStoreId())
 }
 
-// remember caches regions returned by their leader on storeID. It reports whether any was new.
-func (c *Client) remember(regions []*metapb.Region, storeID uint64) bool {
-	news := false
+// cacheRegions caches regions returned by their leader on storeID. It reports whether any was new.
+func (c *Client) cacheRegions(regions []*metapb.Region, storeID uint64) bool {
+	inserted := false
 	for _, r := range regions {
 		if c.cache.insert(newEntry(r, region.FindPeer(r, storeID))) {
-			news = true
+			inserted = true
 		}
 	}
-	return news
+	return inserted
 }
 
-// reasonOf converts a region error to an error.
-func reasonOf(e *errorpb.Error) error {
+// regionErrorToError converts a region error to an error.
+func regionErrorToError(e *errorpb.Error) error {
 	if e.GetMessage() != "" {
 		return fmt.Errorf("rejected: %s", e.GetMessage())
 	}

@@ -17,7 +17,7 @@ import (
 // The leader is nil if unknown. The result may be stale.
 func (c *Client) LocateRegion(key []byte) (*metapb.Region, *metapb.Peer, error) {
 	var got *pdpb.GetRegionResponse
-	o := c.begin(read, "locate", key)
+	o := c.newOp(read, "locate", key)
 	err := o.run(func() (f *failure) {
 		got, f = o.getRegion(key)
 		return f
@@ -35,12 +35,12 @@ func (c *Client) Regions() ([]*pdpb.Region, error) {
 		if err != nil {
 			return nil, err
 		}
-		some := resp.GetRegions()
-		all = append(all, some...)
-		if len(some) == 0 || len(some[len(some)-1].GetRegion().GetEndKey()) == 0 {
+		page := resp.GetRegions()
+		all = append(all, page...)
+		if len(page) == 0 || len(page[len(page)-1].GetRegion().GetEndKey()) == 0 {
 			return all, nil
 		}
-		next = some[len(some)-1].GetRegion().GetEndKey()
+		next = page[len(page)-1].GetRegion().GetEndKey()
 	}
 }
 
@@ -101,10 +101,10 @@ func (c *Client) ClusterID() uint64 { return c.clusterID }
 
 // ChangedPD returns the newest PD member list from any response, or nil if the membership never
 // changed.
-func (c *Client) ChangedPD() *ordealpb.PDMembers { return c.pd.Changed() }
+func (c *Client) ChangedPD() *ordealpb.PDMembers { return c.pd.LatestMembers() }
 
 // UsePD replaces the PD members that the client calls. pd must not be empty.
-func (c *Client) UsePD(pd []world.Addr) { c.pd.Use(pd) }
+func (c *Client) UsePD(pd []world.Addr) { c.pd.SetMembers(pd) }
 
 // locate returns the entry of the region that contains key, from the cache or else from PD.
 func (o *op) locate(key []byte) (*entry, *failure) {
@@ -145,9 +145,9 @@ type storeAddr struct {
 }
 
 // recordResponse records whether a store responded at its cached address.
-func (c *Client) recordResponse(storeID uint64, answered bool) {
-	if a := c.stores[storeID]; a.unresponsive == answered {
-		a.unresponsive = !answered
+func (c *Client) recordResponse(storeID uint64, responded bool) {
+	if a := c.stores[storeID]; a.unresponsive == responded {
+		a.unresponsive = !responded
 		c.stores[storeID] = a
 	}
 }
@@ -182,7 +182,7 @@ type pdBody interface {
 // callPD runs an operation that consists of a single PD request, whose response has type B.
 func callPD[B pdBody](c *Client, label string, body proto.Message) (B, error) {
 	var got B
-	o := c.begin(read, label, nil)
+	o := c.newOp(read, label, nil)
 	err := o.run(func() (f *failure) {
 		got, f = pdCall[B](o, body)
 		o.indeterminate = o.indeterminate || f != nil && (f.cause == pdNoResponse || f.deposed) && changesPD(wire.Wrap(&ordealpb.PDRequest{}, body))
@@ -205,16 +205,16 @@ func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 	defer func() {
 		switch {
 		case f == nil || f.cause == pdRetryable || f.notFound:
-			c.pd.Found()
+			c.pd.ResetSearch()
 		// the member may belong to another cluster
 		case f.cause == pdNoResponse || f.cause == pdNotLeader || f.cause == pdRejected:
 			c.pd.Next(at)
 		}
 	}()
-	fail := func(as cause, err error) *failure {
+	fail := func(as failureCause, err error) *failure {
 		return &failure{cause: as, err: fmt.Errorf("placement driver at %s: %w", at, err)}
 	}
-	req := wire.Wrap(&ordealpb.PDRequest{MembersVersion: c.pd.Changed().GetVersion()}, body)
+	req := wire.Wrap(&ordealpb.PDRequest{MembersVersion: c.pd.LatestMembers().GetVersion()}, body)
 	timeout, f := o.callTimeout()
 	if f != nil {
 		return got, f
@@ -223,14 +223,14 @@ func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 	if err != nil {
 		return got, fail(pdNoResponse, err)
 	}
-	if c.pd.Learn(resp.GetPdMembers()) && c.opts.PDChanged != nil {
+	if c.pd.UpdateMembers(resp.GetPdMembers()) && c.opts.PDChanged != nil {
 		c.opts.PDChanged(resp.GetPdMembers())
 	}
 	var none B
-	if no := resp.GetNotLeader(); no != nil {
-		f := fail(pdNotLeader, fmt.Errorf("not the leader (leader hint: %q)", no.GetLeader()))
-		f.deposed = no.GetDeposed()
-		if c.pd.Follow(no.GetLeader()) && c.pd.Leader() != at {
+	if notLeader := resp.GetNotLeader(); notLeader != nil {
+		f := fail(pdNotLeader, fmt.Errorf("not the leader (leader hint: %q)", notLeader.GetLeader()))
+		f.deposed = notLeader.GetDeposed()
+		if c.pd.Follow(notLeader.GetLeader()) && c.pd.Leader() != at {
 			f.cause = pdRedirected
 		}
 		return none, f

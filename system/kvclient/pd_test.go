@@ -14,8 +14,8 @@ import (
 	"ordeal/world"
 )
 
-// members is a fake Proc with three PD members, on nodes 100 to 102.
-type members struct {
+// fakePD is a fake Proc with three PD members, on nodes 100 to 102.
+type fakePD struct {
 	now    world.Time
 	rand   *rand.Rand
 	leader world.NodeID
@@ -27,37 +27,37 @@ type members struct {
 	called  []world.NodeID
 }
 
-func newMembers(leader world.NodeID) *members {
-	return &members{rand: rand.New(rand.NewPCG(1, 2)), leader: leader, down: map[world.NodeID]bool{}, hints: map[world.NodeID]string{}}
+func newFakePD(leader world.NodeID) *fakePD {
+	return &fakePD{rand: rand.New(rand.NewPCG(1, 2)), leader: leader, down: map[world.NodeID]bool{}, hints: map[world.NodeID]string{}}
 }
 
-func (m *members) client(o Options) *Client {
+func (m *fakePD) client(o Options) *Client {
 	return New(m, []world.Addr{{Node: 100}, {Node: 101}, {Node: 102}}, o)
 }
 
-func (m *members) Now() world.Time       { return m.now }
-func (m *members) Rand() *rand.Rand      { return m.rand }
-func (m *members) Sleep(d time.Duration) { m.now = m.now.Add(d) }
+func (m *fakePD) Now() world.Time       { return m.now }
+func (m *fakePD) Rand() *rand.Rand      { return m.rand }
+func (m *fakePD) Sleep(d time.Duration) { m.now = m.now.Add(d) }
 
-func (m *members) Call(to world.Addr, _ []byte, timeout time.Duration) ([]byte, error) {
+func (m *fakePD) Call(to world.Addr, _ []byte, timeout time.Duration) ([]byte, error) {
 	m.called = append(m.called, to.Node)
 	switch {
 	case m.down[to.Node]:
 		m.now = m.now.Add(timeout)
 		return nil, world.ErrTimeout
 	case to.Node != m.leader:
-		says, ok := m.hints[to.Node]
+		hint, ok := m.hints[to.Node]
 		if !ok {
-			says = world.Addr{Node: m.leader}.String()
+			hint = world.Addr{Node: m.leader}.String()
 		}
-		return proto.Marshal(&ordealpb.PDResponse{NotLeader: &ordealpb.NotPDLeader{Leader: says, Deposed: m.deposed == to.Node}})
+		return proto.Marshal(&ordealpb.PDResponse{NotLeader: &ordealpb.NotPDLeader{Leader: hint, Deposed: m.deposed == to.Node}})
 	}
 	return proto.Marshal(&ordealpb.PDResponse{Body: &ordealpb.PDResponse_AllocId{AllocId: &pdpb.AllocIDResponse{Id: 7, Count: 1}}})
 }
 
 func TestPDLeaderDiscovery(t *testing.T) {
 	t.Parallel()
-	m := newMembers(102)
+	m := newFakePD(102)
 	c := m.client(Options{})
 	for range 2 {
 		id, err := c.AllocID()
@@ -83,7 +83,7 @@ func TestPDLeaderDiscovery(t *testing.T) {
 // bounded number of requests.
 func TestPDRedirectLoop(t *testing.T) {
 	t.Parallel()
-	m := newMembers(0)
+	m := newFakePD(0)
 	m.hints[100], m.hints[101], m.hints[102] = "101/0", "100/0", "77/0"
 	_, err := m.client(Options{OpTimeout: time.Second}).AllocID()
 	require.ErrorIs(t, err, ErrNotExecuted)
@@ -96,7 +96,7 @@ func TestPDRedirectLoop(t *testing.T) {
 // an unknown outcome, since it may be in the log.
 func TestDeposedPDLeaderOutcomeUnknown(t *testing.T) {
 	t.Parallel()
-	m := newMembers(0)
+	m := newFakePD(0)
 	m.hints[100], m.hints[101], m.hints[102] = "", "", ""
 	require.ErrorIs(t, m.client(Options{}).RemoveStore(1, false), ErrNotExecuted, "no member was ever the leader")
 	m.deposed = 101
@@ -109,7 +109,7 @@ func TestDeposedPDLeaderOutcomeUnknown(t *testing.T) {
 // outcome.
 func TestPDTimeoutOutcomeUnknown(t *testing.T) {
 	t.Parallel()
-	m := newMembers(100)
+	m := newFakePD(100)
 	m.down[100], m.down[101], m.down[102] = true, true, true
 	c := m.client(Options{})
 	require.ErrorIs(t, c.RemoveStore(1, false), ErrOutcomeUnknown)
@@ -124,11 +124,11 @@ func TestPDTimeoutOutcomeUnknown(t *testing.T) {
 	require.ErrorIs(t, err, ErrNotExecuted)
 }
 
-// changedMembers is a fake Proc whose PD membership differs from the client's initial list.
-type changedMembers struct{ *members }
+// reconfiguredPD is a fake Proc whose PD membership differs from the client's initial list.
+type reconfiguredPD struct{ *fakePD }
 
-func (m changedMembers) Call(to world.Addr, request []byte, timeout time.Duration) ([]byte, error) {
-	reply, err := m.members.Call(to, request, timeout)
+func (m reconfiguredPD) Call(to world.Addr, request []byte, timeout time.Duration) ([]byte, error) {
+	reply, err := m.fakePD.Call(to, request, timeout)
 	resp, req := &ordealpb.PDResponse{}, &ordealpb.PDRequest{}
 	if err := errors.Join(err, proto.Unmarshal(reply, resp), proto.Unmarshal(request, req)); err != nil {
 		return nil, err
@@ -141,9 +141,9 @@ func (m changedMembers) Call(to world.Addr, request []byte, timeout time.Duratio
 	return proto.Marshal(resp)
 }
 
-func TestNewMembersOfPDAreLearned(t *testing.T) {
+func TestPDMemberListIsUpdated(t *testing.T) {
 	t.Parallel()
-	m := changedMembers{newMembers(104)}
+	m := reconfiguredPD{newFakePD(104)}
 	c := New(m, []world.Addr{{Node: 100}, {Node: 101}, {Node: 102}}, Options{})
 	_, err := c.AllocID()
 	require.NoError(t, err)

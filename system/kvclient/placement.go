@@ -24,7 +24,7 @@ func (c *Client) Policy(req *ordealpb.PolicyRequest) (*ordealpb.PlacementPolicy,
 // ErrNotExecuted if PD rejects the request. It follows redirects to find the leader, but leaves
 // retrying a rejected request to the caller.
 func (c *Client) AddOperator(req *ordealpb.OperatorRequest) (string, error) {
-	o := c.begin(read, "add operator", nil)
+	o := c.newOp(read, "add operator", nil)
 	for {
 		o.attempts++
 		resp, f := pdCall[*ordealpb.OperatorResponse](o, req)
@@ -33,7 +33,7 @@ func (c *Client) AddOperator(req *ordealpb.OperatorRequest) (string, error) {
 		}
 		o.indeterminate = f.cause == pdNoResponse // a follower has not started anything
 		if (f.cause != pdNotLeader && f.cause != pdRedirected) || o.attempts > len(c.pd.Members()) {
-			return "", o.failed(ErrNotExecuted, f)
+			return "", o.finalError(ErrNotExecuted, f)
 		}
 	}
 }

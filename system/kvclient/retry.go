@@ -8,12 +8,12 @@ import (
 	"ordeal/world"
 )
 
-// class is the kind of an operation, which determines how its failures are handled.
-type class int
+// opClass is the kind of an operation, which determines how its failures are handled.
+type opClass int
 
 const (
 	// read is idempotent and can always be retried.
-	read class = iota
+	read opClass = iota
 	// write must take effect at most once.
 	write
 	// split is routed by key like a write, but an error that is not about routing is final.
@@ -22,12 +22,12 @@ const (
 	admin
 )
 
-// cause is the reason why an attempt failed.
-type cause int
+// failureCause is the reason why an attempt failed.
+type failureCause int
 
 const (
 	// Errors returned by the store; see errorpb.
-	notLeaderHinted cause = iota // NotLeader with a leader hint
+	notLeaderHinted failureCause = iota // NotLeader with a leader hint
 	notLeader
 	epochLearned // the region has changed, and the cache was updated
 	epochUnknown // the epochs differ, but the store returned no newer region
@@ -63,15 +63,15 @@ const (
 	// The operation timed out.
 	outOfTime
 
-	causes // the number of causes
+	causeCount // the number of causes
 )
 
-// action is the reaction to a failure.
-type action int
+// retryAction is the reaction to a failure.
+type retryAction int
 
 const (
 	// retryNow retries immediately, since the cache was corrected.
-	retryNow action = iota + 1
+	retryNow retryAction = iota + 1
 	// nextPeer tries another peer of the region, and queries PD once all were tried.
 	nextPeer
 	// refresh evicts the region from the cache and queries PD.
@@ -84,11 +84,11 @@ const (
 	unknown
 )
 
-// policy is the retry policy for all failures. The columns are read, write, split and admin.
+// retryPolicy is the retry policy for all failures. The columns are read, write, split and admin.
 //
 // The last three columns must be unknown for every cause that does not guarantee that the request
 // had no effect.
-var policy = [causes][4]action{
+var retryPolicy = [causeCount][4]retryAction{
 	notLeaderHinted:      {retryNow, retryNow, retryNow, retryNow},
 	notLeader:            {nextPeer, nextPeer, nextPeer, nextPeer},
 	epochLearned:         {retryNow, retryNow, retryNow, giveUp},
@@ -126,7 +126,7 @@ var policy = [causes][4]action{
 
 // transportCause classifies an error of Proc.Call. An unknown error counts as a reset: the request
 // may have been executed.
-func transportCause(err error) cause {
+func transportCause(err error) failureCause {
 	switch {
 	case errors.Is(err, world.ErrRefused):
 		return refused
@@ -138,7 +138,7 @@ func transportCause(err error) cause {
 }
 
 // pdCause classifies a PD error.
-func pdCause(e *pdpb.Error) cause {
+func pdCause(e *pdpb.Error) failureCause {
 	switch e.GetType() {
 	case pdpb.ErrorType_UNKNOWN, pdpb.ErrorType_NOT_BOOTSTRAPPED, pdpb.ErrorType_REGION_NOT_FOUND:
 		return pdRetryable
@@ -147,7 +147,7 @@ func pdCause(e *pdpb.Error) cause {
 }
 
 // regionCause classifies a region error. learned indicates that the cache was updated from it.
-func regionCause(e *errorpb.Error, learned bool) cause {
+func regionCause(e *errorpb.Error, learned bool) failureCause {
 	switch {
 	case e.GetUndeterminedResult() != nil:
 		// Checked first, so that it takes precedence if a store ever sets two errors.

@@ -40,8 +40,8 @@ type script struct {
 	actor uint16
 }
 
-func newScript(answers ...handler) *script {
-	return &script{rand: rand.New(rand.NewPCG(1, 2)), region: testRegion(1, "", "", 1, 1), handlers: answers}
+func newScript(handlers ...handler) *script {
+	return &script{rand: rand.New(rand.NewPCG(1, 2)), region: testRegion(1, "", "", 1, 1), handlers: handlers}
 }
 
 func testRegion(id uint64, start, end string, version, confVer uint64) *metapb.Region {
@@ -102,12 +102,12 @@ func (s *script) servePD(request []byte) ([]byte, error) {
 }
 
 func succeed(req *ordealpb.Request) (*ordealpb.Response, error) {
-	return refusing(nil, "")(req)
+	return errorHandler(nil, "")(req)
 }
 
-// refusing returns a handler that responds with the region error e or the error text reason. If
+// errorHandler returns a handler that responds with the region error e or the error text reason. If
 // both are empty, it succeeds.
-func refusing(e *errorpb.Error, reason string) handler {
+func errorHandler(e *errorpb.Error, reason string) handler {
 	return func(req *ordealpb.Request) (*ordealpb.Response, error) {
 		resp := &ordealpb.Response{}
 		switch req.GetBody().(type) {
@@ -124,7 +124,7 @@ func refusing(e *errorpb.Error, reason string) handler {
 	}
 }
 
-func failing(err error) handler {
+func transportErrorHandler(err error) handler {
 	return func(*ordealpb.Request) (*ordealpb.Response, error) { return nil, err }
 }
 
@@ -145,9 +145,9 @@ var ops = [4]func(*Client) error{
 
 // Outcomes of an operation whose first attempt fails and whose second would succeed.
 const (
-	retried = "retried"
-	refusal = "not executed"
-	lost    = "outcome unknown"
+	retried        = "retried"
+	notExecuted    = "not executed"
+	outcomeUnknown = "outcome unknown"
 )
 
 func TestPolicy(t *testing.T) {
@@ -159,32 +159,32 @@ func TestPolicy(t *testing.T) {
 		first                     handler
 		read, write, split, admin string
 	}{
-		{"NotLeader with a hint", refusing(region.NotLeader(1, &metapb.Peer{Id: 12, StoreId: 2}), ""), retried, retried, retried, retried},
-		{"NotLeader", refusing(region.NotLeader(1, nil), ""), retried, retried, retried, retried},
-		{"NotLeader with a hint to itself", refusing(region.NotLeader(1, &metapb.Peer{Id: 11, StoreId: 1}), ""), retried, retried, retried, retried},
-		{"EpochNotMatch with a newer region", refusing(region.EpochNotMatch(newer), ""), retried, retried, retried, refusal},
-		{"EpochNotMatch", refusing(region.EpochNotMatch(), ""), retried, retried, retried, refusal},
-		{"RegionNotFound", refusing(region.RegionNotFound(1), ""), retried, retried, retried, retried},
-		{"RegionNotInitialized", refusing(&errorpb.Error{RegionNotInitialized: &errorpb.RegionNotInitialized{}}, ""), retried, retried, retried, retried},
-		{"KeyNotInRegion", refusing(region.KeyNotInRegion([]byte("k"), newer), ""), retried, retried, retried, refusal},
-		{"StoreNotMatch", refusing(region.StoreNotMatch(1, 2), ""), retried, retried, retried, retried},
-		{"MismatchPeerId", refusing(region.MismatchPeerID(1, 2), ""), retried, retried, retried, retried},
-		{"ServerIsBusy", refusing(region.ServerIsBusy("x"), ""), retried, retried, retried, retried},
-		{"StaleCommand", refusing(region.StaleCommand(), ""), retried, retried, retried, retried},
-		{"RaftEntryTooLarge", refusing(region.RaftEntryTooLarge(1, 9), ""), refusal, refusal, refusal, refusal},
-		{"ReadIndexNotReady", refusing(&errorpb.Error{ReadIndexNotReady: &errorpb.ReadIndexNotReady{}}, ""), retried, retried, retried, retried},
-		{"ProposalInMergingMode", refusing(&errorpb.Error{ProposalInMergingMode: &errorpb.ProposalInMergingMode{}}, ""), retried, retried, retried, retried},
-		{"DiskFull", refusing(&errorpb.Error{DiskFull: &errorpb.DiskFull{}}, ""), retried, retried, retried, retried},
-		{"UndeterminedResult", refusing(region.UndeterminedResult("x"), ""), retried, lost, lost, lost},
-		{"UndeterminedResult with another error", refusing(&errorpb.Error{
+		{"NotLeader with a hint", errorHandler(region.NotLeader(1, &metapb.Peer{Id: 12, StoreId: 2}), ""), retried, retried, retried, retried},
+		{"NotLeader", errorHandler(region.NotLeader(1, nil), ""), retried, retried, retried, retried},
+		{"NotLeader with a hint to itself", errorHandler(region.NotLeader(1, &metapb.Peer{Id: 11, StoreId: 1}), ""), retried, retried, retried, retried},
+		{"EpochNotMatch with a newer region", errorHandler(region.EpochNotMatch(newer), ""), retried, retried, retried, notExecuted},
+		{"EpochNotMatch", errorHandler(region.EpochNotMatch(), ""), retried, retried, retried, notExecuted},
+		{"RegionNotFound", errorHandler(region.RegionNotFound(1), ""), retried, retried, retried, retried},
+		{"RegionNotInitialized", errorHandler(&errorpb.Error{RegionNotInitialized: &errorpb.RegionNotInitialized{}}, ""), retried, retried, retried, retried},
+		{"KeyNotInRegion", errorHandler(region.KeyNotInRegion([]byte("k"), newer), ""), retried, retried, retried, notExecuted},
+		{"StoreNotMatch", errorHandler(region.StoreNotMatch(1, 2), ""), retried, retried, retried, retried},
+		{"MismatchPeerId", errorHandler(region.MismatchPeerID(1, 2), ""), retried, retried, retried, retried},
+		{"ServerIsBusy", errorHandler(region.ServerIsBusy("x"), ""), retried, retried, retried, retried},
+		{"StaleCommand", errorHandler(region.StaleCommand(), ""), retried, retried, retried, retried},
+		{"RaftEntryTooLarge", errorHandler(region.RaftEntryTooLarge(1, 9), ""), notExecuted, notExecuted, notExecuted, notExecuted},
+		{"ReadIndexNotReady", errorHandler(&errorpb.Error{ReadIndexNotReady: &errorpb.ReadIndexNotReady{}}, ""), retried, retried, retried, retried},
+		{"ProposalInMergingMode", errorHandler(&errorpb.Error{ProposalInMergingMode: &errorpb.ProposalInMergingMode{}}, ""), retried, retried, retried, retried},
+		{"DiskFull", errorHandler(&errorpb.Error{DiskFull: &errorpb.DiskFull{}}, ""), retried, retried, retried, retried},
+		{"UndeterminedResult", errorHandler(region.UndeterminedResult("x"), ""), retried, outcomeUnknown, outcomeUnknown, outcomeUnknown},
+		{"UndeterminedResult with another error", errorHandler(&errorpb.Error{
 			UndeterminedResult: &errorpb.UndeterminedResult{}, StaleCommand: &errorpb.StaleCommand{},
-		}, ""), retried, lost, lost, lost},
-		{"unknown region error", refusing(&errorpb.Error{Message: "x"}, ""), retried, lost, lost, lost},
-		{"refused", failing(world.ErrRefused), retried, retried, retried, retried},
-		{"timeout", failing(world.ErrTimeout), retried, lost, lost, lost},
-		{"reset", failing(world.ErrReset), retried, lost, lost, lost},
-		{"unknown transport error", failing(errors.New("network is unreachable")), retried, lost, lost, lost},
-		{"response of the wrong kind", wrongKind, retried, lost, lost, lost},
+		}, ""), retried, outcomeUnknown, outcomeUnknown, outcomeUnknown},
+		{"unknown region error", errorHandler(&errorpb.Error{Message: "x"}, ""), retried, outcomeUnknown, outcomeUnknown, outcomeUnknown},
+		{"refused", transportErrorHandler(world.ErrRefused), retried, retried, retried, retried},
+		{"timeout", transportErrorHandler(world.ErrTimeout), retried, outcomeUnknown, outcomeUnknown, outcomeUnknown},
+		{"reset", transportErrorHandler(world.ErrReset), retried, outcomeUnknown, outcomeUnknown, outcomeUnknown},
+		{"unknown transport error", transportErrorHandler(errors.New("network is unreachable")), retried, outcomeUnknown, outcomeUnknown, outcomeUnknown},
+		{"response of the wrong kind", wrongKind, retried, outcomeUnknown, outcomeUnknown, outcomeUnknown},
 	} {
 		want := [4]string{read: tc.read, write: tc.write, split: tc.split, admin: tc.admin}
 		for class, do := range ops {
@@ -207,15 +207,15 @@ func outcome(err error) string {
 	case err == nil:
 		return retried
 	case strings.Contains(err.Error(), ErrOutcomeUnknown.Error()):
-		return lost
+		return outcomeUnknown
 	default:
-		return refusal
+		return notExecuted
 	}
 }
 
 func TestRejectedRequest(t *testing.T) {
 	t.Parallel()
-	s := newScript(refusing(nil, "ttl is not supported"))
+	s := newScript(errorHandler(nil, "ttl is not supported"))
 	_, err := New(s, []world.Addr{pdAddr}, Options{}).Put([]byte("k"), []byte("v"))
 	require.ErrorIs(t, err, ErrNotExecuted)
 	require.ErrorContains(t, err, "ttl is not supported")
@@ -226,13 +226,13 @@ func TestRejectedRequest(t *testing.T) {
 // retried forever, and that only reads are retried after an indeterminate failure.
 func TestPolicyIsComplete(t *testing.T) {
 	t.Parallel()
-	for c := range causes {
-		for class, act := range policy[c] {
+	for c := range causeCount {
+		for class, act := range retryPolicy[c] {
 			require.NotZero(t, act, "cause %d, class %d", c, class)
 		}
 	}
-	for _, c := range []cause{undetermined, unknownReason, timedOut, reset, malformed} {
-		require.Equal(t, [4]action{nextPeer, unknown, unknown, unknown}, policy[c], "cause %d", c)
+	for _, c := range []failureCause{undetermined, unknownReason, timedOut, reset, malformed} {
+		require.Equal(t, [4]retryAction{nextPeer, unknown, unknown, unknown}, retryPolicy[c], "cause %d", c)
 	}
 }
 
@@ -241,7 +241,7 @@ func TestGiveUpAtTheDeadline(t *testing.T) {
 	for class, do := range ops {
 		s := newScript()
 		for range 10_000 {
-			s.handlers = append(s.handlers, refusing(region.ServerIsBusy("full"), ""))
+			s.handlers = append(s.handlers, errorHandler(region.ServerIsBusy("full"), ""))
 		}
 		err := do(New(s, []world.Addr{pdAddr}, Options{OpTimeout: 3 * time.Second}))
 		require.ErrorIs(t, err, ErrNotExecuted)
@@ -252,9 +252,9 @@ func TestGiveUpAtTheDeadline(t *testing.T) {
 	}
 }
 
-// TestScanTimesOutBetweenPieces checks the error of a scan whose first page leaves no time for the
+// TestScanTimesOutBetweenPages checks the error of a scan whose first page leaves no time for the
 // next.
-func TestScanTimesOutBetweenPieces(t *testing.T) {
+func TestScanTimesOutBetweenPages(t *testing.T) {
 	t.Parallel()
 	s := newScript()
 	s.handlers = []handler{func(*ordealpb.Request) (*ordealpb.Response, error) {
@@ -268,14 +268,14 @@ func TestScanTimesOutBetweenPieces(t *testing.T) {
 	require.Len(t, s.called, 1)
 }
 
-// TestPingPong checks that two stores that redirect to each other do not cause a busy loop.
-func TestPingPong(t *testing.T) {
+// TestStoreRedirectLoop checks that two stores that redirect to each other do not cause a busy loop.
+func TestStoreRedirectLoop(t *testing.T) {
 	t.Parallel()
 	s := newScript()
 	for range 10_000 {
 		s.handlers = append(s.handlers,
-			refusing(region.NotLeader(1, &metapb.Peer{Id: 12, StoreId: 2}), ""),
-			refusing(region.NotLeader(1, &metapb.Peer{Id: 11, StoreId: 1}), ""))
+			errorHandler(region.NotLeader(1, &metapb.Peer{Id: 12, StoreId: 2}), ""),
+			errorHandler(region.NotLeader(1, &metapb.Peer{Id: 11, StoreId: 1}), ""))
 	}
 	_, _, _, err := New(s, []world.Addr{pdAddr}, Options{}).Get([]byte("k"))
 	require.ErrorIs(t, err, ErrNotExecuted)
@@ -285,7 +285,7 @@ func TestPingPong(t *testing.T) {
 // TestNextPeer checks that without a leader hint, the client tries all peers and then queries PD.
 func TestNextPeer(t *testing.T) {
 	t.Parallel()
-	none := refusing(region.NotLeader(1, nil), "")
+	none := errorHandler(region.NotLeader(1, nil), "")
 	s := newScript(none, none, none, none)
 	_, err := New(s, []world.Addr{pdAddr}, Options{}).Put([]byte("k"), []byte("v"))
 	require.NoError(t, err)
@@ -296,7 +296,7 @@ func TestNextPeer(t *testing.T) {
 // TestSuccessResetsFailedPeers checks that a successful response resets the count of failed peers.
 func TestSuccessResetsFailedPeers(t *testing.T) {
 	t.Parallel()
-	none := refusing(region.NotLeader(1, nil), "")
+	none := errorHandler(region.NotLeader(1, nil), "")
 	s := newScript(none, succeed, none, none)
 	c := New(s, []world.Addr{pdAddr}, Options{})
 	for range 2 {
@@ -311,7 +311,7 @@ func TestSuccessResetsFailedPeers(t *testing.T) {
 // not earlier: the failure of a single store must not require PD.
 func TestMovedStores(t *testing.T) {
 	t.Parallel()
-	none := refusing(region.NotLeader(1, nil), "")
+	none := errorHandler(region.NotLeader(1, nil), "")
 	s := newScript(none, none)
 	c := New(s, []world.Addr{pdAddr}, Options{})
 	for _, actor := range []uint16{1, 0} {
@@ -339,7 +339,7 @@ func (s *withoutPD) Call(to world.Addr, request []byte, timeout time.Duration) (
 // when another region fails, since PD may be down.
 func TestRecoveredStoreAddressStaysCached(t *testing.T) {
 	t.Parallel()
-	s := &withoutPD{script: newScript(failing(world.ErrTimeout))}
+	s := &withoutPD{script: newScript(transportErrorHandler(world.ErrTimeout))}
 	c := New(s, []world.Addr{pdAddr}, Options{OpTimeout: 5 * time.Second})
 	get := func(key string) error { _, _, _, err := c.Get([]byte(key)); return err }
 	s.region = testRegion(1, "", "m", 1, 1)
@@ -349,7 +349,7 @@ func TestRecoveredStoreAddressStaysCached(t *testing.T) {
 	require.Equal(t, []uint64{1, 2, 1}, s.called)
 
 	s.down = true
-	s.handlers = slices.Repeat([]handler{refusing(region.NotLeader(1, nil), "")}, 100)
+	s.handlers = slices.Repeat([]handler{errorHandler(region.NotLeader(1, nil), "")}, 100)
 	require.ErrorIs(t, get("a"), ErrNotExecuted)
 	s.handlers = nil
 	require.NoError(t, get("z"))
@@ -359,7 +359,7 @@ func TestRecoveredStoreAddressStaysCached(t *testing.T) {
 // next write goes to another peer.
 func TestLostWriteSwitchesPeer(t *testing.T) {
 	t.Parallel()
-	s := newScript(failing(world.ErrTimeout))
+	s := newScript(transportErrorHandler(world.ErrTimeout))
 	c := New(s, []world.Addr{pdAddr}, Options{})
 	_, err := c.Put([]byte("k"), []byte("1"))
 	require.ErrorIs(t, err, ErrOutcomeUnknown)
@@ -376,7 +376,7 @@ func TestSplitAtRegionBoundary(t *testing.T) {
 	s := newScript()
 	s.region = testRegion(1, "k", "", 1, 1)
 	for range 10 {
-		s.handlers = append(s.handlers, refusing(region.KeyNotInRegion([]byte("k"), s.region), ""))
+		s.handlers = append(s.handlers, errorHandler(region.KeyNotInRegion([]byte("k"), s.region), ""))
 	}
 	_, err := New(s, []world.Addr{pdAddr}, Options{}).Split([]byte("k"))
 	require.ErrorIs(t, err, ErrNotExecuted)
@@ -389,7 +389,7 @@ func TestBusyStoreSwitchesPeer(t *testing.T) {
 	t.Parallel()
 	busy := func(req *ordealpb.Request) (*ordealpb.Response, error) {
 		if req.GetPut().GetContext().GetPeer().GetStoreId() == 1 {
-			return refusing(region.BusyFor("disk is stalled", 20*time.Millisecond), "")(req)
+			return errorHandler(region.BusyWithBackoff("disk is stalled", 20*time.Millisecond), "")(req)
 		}
 		return succeed(req)
 	}
@@ -407,7 +407,7 @@ func TestBusyStoreSwitchesPeer(t *testing.T) {
 // each too short to switch peers.
 func TestBusyErrorsAccumulateAcrossOperations(t *testing.T) {
 	t.Parallel()
-	s := newScript(slices.Repeat([]handler{refusing(region.BusyFor("disk is stalled", 20*time.Millisecond), "")}, busyTriesMax)...)
+	s := newScript(slices.Repeat([]handler{errorHandler(region.BusyWithBackoff("disk is stalled", 20*time.Millisecond), "")}, busyTriesMax)...)
 	c := New(s, []world.Addr{pdAddr}, Options{OpTimeout: 50 * time.Millisecond})
 	for tries := 0; ; tries++ {
 		require.Less(t, tries, busyTriesMax)
@@ -420,7 +420,7 @@ func TestBusyErrorsAccumulateAcrossOperations(t *testing.T) {
 
 func TestBusyStoreBackoffHint(t *testing.T) {
 	t.Parallel()
-	s := newScript(refusing(&errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{BackoffMs: 120}}, ""))
+	s := newScript(errorHandler(&errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{BackoffMs: 120}}, ""))
 	_, err := New(s, []world.Addr{pdAddr}, Options{}).Put([]byte("k"), []byte("v"))
 	require.NoError(t, err)
 	require.Equal(t, 120*time.Millisecond, s.waited)
@@ -478,7 +478,7 @@ func TestBatchSplitKeys(t *testing.T) {
 	// A split at keys in two regions can never succeed, so it is not retried.
 	s = newScript()
 	s.region = testRegion(1, "k", "p", 1, 1)
-	s.handlers = append(s.handlers, refusing(region.KeyNotInRegion([]byte("q"), s.region), ""))
+	s.handlers = append(s.handlers, errorHandler(region.KeyNotInRegion([]byte("q"), s.region), ""))
 	_, err := New(s, []world.Addr{pdAddr}, Options{}).BatchSplit([][]byte{[]byte("m"), []byte("q")}, true)
 	require.ErrorIs(t, err, ErrNotExecuted)
 	require.Len(t, s.called, 1)

@@ -16,17 +16,17 @@ func (c *Client) ReverseScan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, [
 	if err := checkScan(start, end, limit); err != nil {
 		return nil, nil, fmt.Errorf("reverse scan: %w", err)
 	}
-	o := c.begin(read, "reverse scan to", start)
-	return collect("below", end, limit, func(cursor []byte, limit int) (piece, error) {
-		return o.reversePiece(start, cursor, limit)
+	o := c.newOp(read, "reverse scan to", start)
+	return collectPages("below", end, limit, func(cursor []byte, limit int) (scanPage, error) {
+		return o.readReversePage(start, cursor, limit)
 	})
 }
 
-// reversePiece reads backward from end (exclusive) to start or to the region boundary, whichever
+// readReversePage reads backward from end (exclusive) to start or to the region boundary, whichever
 // comes first.
-func (o *op) reversePiece(start, end []byte, limit int) (piece, error) {
-	var p piece
-	resp, err := o.atKey(before(end), func(e *entry) wire.Call {
+func (o *op) readReversePage(start, end []byte, limit int) (scanPage, error) {
+	var p scanPage
+	resp, err := o.sendToKey(prevKey(end), func(e *entry) wire.Call {
 		p.next = e.region.GetStartKey()
 		p.last = bytes.Compare(p.next, start) <= 0
 		return &kvrpcpb.RawScanRequest{Context: o.context(e), StartKey: end, EndKey: start, Limit: uint32(limit), Reverse: true}
@@ -42,9 +42,9 @@ func (o *op) reversePiece(start, end []byte, limit int) (piece, error) {
 	return p, err
 }
 
-// before returns the largest key that is less than end; an empty end means no upper bound. Such a
+// prevKey returns the largest key that is less than end; an empty end means no upper bound. Such a
 // key exists because the key size is limited.
-func before(end []byte) []byte {
+func prevKey(end []byte) []byte {
 	if len(end) == 0 {
 		return bytes.Repeat([]byte{0xff}, region.MaxKeySize)
 	}

@@ -24,15 +24,15 @@ func (c *Client) Scan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []*ordea
 	if err := checkScan(start, end, limit); err != nil {
 		return nil, nil, fmt.Errorf("scan: %w", err)
 	}
-	o := c.begin(read, "scan from", start)
-	return collect("from", start, limit, func(cursor []byte, limit int) (piece, error) {
-		return o.scanPiece(cursor, end, limit)
+	o := c.newOp(read, "scan from", start)
+	return collectPages("from", start, limit, func(cursor []byte, limit int) (scanPage, error) {
+		return o.readPage(cursor, end, limit)
 	})
 }
 
-// collect reads consecutive pages, starting at cursor, until it has limit pairs or the last page.
+// collectPages reads consecutive pages, starting at cursor, until it has limit pairs or the last page.
 // Errors use direction to describe where the failed page lies relative to its cursor.
-func collect(direction string, cursor []byte, limit int, read func(cursor []byte, limit int) (piece, error)) (
+func collectPages(direction string, cursor []byte, limit int, read func(cursor []byte, limit int) (scanPage, error)) (
 	pairs []*kvrpcpb.KvPair, positions []*ordealpb.ServedAt, err error,
 ) {
 	for {
@@ -56,17 +56,17 @@ func (c *Client) ScanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair
 	if err := checkScan(start, end, limit); err != nil {
 		return nil, nil, false, fmt.Errorf("scan: %w", err)
 	}
-	p, err := c.begin(read, "scan from", start).scanPiece(start, end, min(limit, region.ScanLimitMax))
+	p, err := c.newOp(read, "scan from", start).readPage(start, end, min(limit, region.ScanLimitMax))
 	return p.pairs, p.next, p.last, err
 }
 
 // Probe performs an empty read in the region that begins at start. txn indicates that the cluster
 // uses the transactional API.
 func (c *Client) Probe(start []byte, txn bool) error {
-	o := c.begin(read, "read at", start)
-	_, err := o.atKey(start, func(e *entry) wire.Call {
+	o := c.newOp(read, "read at", start)
+	_, err := o.sendToKey(start, func(e *entry) wire.Call {
 		if txn {
-			return &kvrpcpb.ScanRequest{Context: o.context(e), Version: latest}
+			return &kvrpcpb.ScanRequest{Context: o.context(e), Version: latestTS}
 		}
 		return &kvrpcpb.RawScanRequest{Context: o.context(e), StartKey: start}
 	})
@@ -77,11 +77,11 @@ func checkScan(start, end []byte, limit int) error {
 	if limit < 1 {
 		return fmt.Errorf("%w: limit %d, want at least 1", ErrInvalid, limit)
 	}
-	return invalid(region.CheckRange(start, end))
+	return wrapInvalid(region.CheckRange(start, end))
 }
 
-// piece is one region's response to a scan.
-type piece struct {
+// scanPage is one region's response to a scan.
+type scanPage struct {
 	pairs    []*kvrpcpb.KvPair
 	position *ordealpb.ServedAt
 	// next is the key at which the next page begins, unless last is set.
@@ -89,17 +89,17 @@ type piece struct {
 	last bool
 }
 
-// scanPiece reads from start to end or to the region boundary, whichever comes first.
-func (o *op) scanPiece(start, end []byte, limit int) (piece, error) {
-	var p piece
-	resp, err := o.atKey(start, func(e *entry) wire.Call {
+// readCheckedHistory reads from start to end or to the region boundary, whichever comes first.
+func (o *op) readPage(start, end []byte, limit int) (scanPage, error) {
+	var p scanPage
+	resp, err := o.sendToKey(start, func(e *entry) wire.Call {
 		// The store rejects any epoch but its own, so a successful response covers at most the
 		// region in e.
-		p.next, p.last = clip(end, e.region.GetEndKey())
+		p.next, p.last = clampEnd(end, e.region.GetEndKey())
 		return &kvrpcpb.RawScanRequest{Context: o.context(e), StartKey: start, EndKey: end, Limit: uint32(limit)}
 	})
 	if err != nil {
-		return piece{}, err
+		return scanPage{}, err
 	}
 	p.pairs, p.position = resp.GetScan().GetKvs(), resp.GetServedAt()
 	if resp.GetMore() && len(p.pairs) > 0 {
@@ -113,9 +113,9 @@ func (o *op) scanPiece(start, end []byte, limit int) (piece, error) {
 	return p, nil
 }
 
-// clip returns the smaller of two end keys, where an empty key means no bound, and whether it is
+// clampEnd returns the smaller of two end keys, where an empty key means no bound, and whether it is
 // the end of the whole range.
-func clip(end, regionEnd []byte) (to []byte, last bool) {
+func clampEnd(end, regionEnd []byte) (to []byte, last bool) {
 	if len(regionEnd) == 0 || (len(end) > 0 && bytes.Compare(end, regionEnd) <= 0) {
 		return end, true
 	}

@@ -21,13 +21,13 @@ import (
 
 func key(i int) []byte { return fmt.Appendf(nil, "k%03d", i) }
 
-func anyKey(r *rand.Rand) []byte { return key(r.IntN(1000)) }
+func randomKey(r *rand.Rand) []byte { return key(r.IntN(1000)) }
 
 // faults describes the faults to inject. Probabilities are per request to a store.
 type faults struct {
-	// disturb changes the cluster after the client has routed the request; see
+	// topologyChange changes the cluster after the client has routed the request; see
 	// testCluster.changeTopology.
-	disturb float64
+	topologyChange float64
 	// busy rejects the request with ServerIsBusy, and notReady rejects a replica read with
 	// ReadIndexNotReady.
 	busy, notReady float64
@@ -91,15 +91,15 @@ func (c *testCluster) run(opts kvclient.Options, clients ...func(world.Proc, *kv
 	require.True(c.t, finished, "a client did not finish")
 }
 
-// disturb splits or merges a random region, moves its leader or a replica, or crashes its leader.
+// changeTopology splits or merges a random region, moves its leader or a replica, or crashes its leader.
 // It ignores errors, because the cluster may reject any of these changes.
-func (c *testCluster) disturb(p world.Proc) {
+func (c *testCluster) changeTopology(p world.Proc) {
 	rnd, regions, stores := p.Rand(), c.Regions(), c.Stores()
 	i := rnd.IntN(len(regions))
 	r := regions[i]
 	switch rnd.IntN(10) {
 	case 0, 1, 2:
-		_ = c.Split(p, anyKey(rnd))
+		_ = c.Split(p, randomKey(rnd))
 	case 3, 4:
 		_, _ = nemesis.Merge{Region: uint64(i), Right: rnd.IntN(2) == 0}.Apply(p, c.Sim)
 	case 5, 6:
@@ -122,28 +122,28 @@ type faultyCaller struct {
 
 func (f faultyCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
 	c, req := f.cluster, wire.Wrap(&ordealpb.Request{}, call)
-	chance := func(p float64) bool { return f.Rand().Float64() < p }
+	happens := func(p float64) bool { return f.Rand().Float64() < p }
 	maybeSend := func() {
-		if chance(0.5) {
+		if happens(0.5) {
 			_, _ = f.Caller.CallStore(to, call, timeout)
 		}
 	}
-	if chance(c.faults.disturb) {
-		c.disturb(f.proc)
+	if happens(c.faults.topologyChange) {
+		c.changeTopology(f.proc)
 	}
 	switch ctx := call.GetContext(); {
-	case chance(c.faults.busy):
-		return wire.Failure(req, region.ServerIsBusy("injected"), ""), nil
-	case ctx.GetReplicaRead() && chance(c.faults.notReady):
-		return wire.Failure(req, region.ReadIndexNotReady(ctx.GetRegionId(), "injected"), ""), nil
-	case chance(c.faults.undetermined):
+	case happens(c.faults.busy):
+		return wire.RejectRequest(req, region.ServerIsBusy("injected"), ""), nil
+	case ctx.GetReplicaRead() && happens(c.faults.notReady):
+		return wire.RejectRequest(req, region.ReadIndexNotReady(ctx.GetRegionId(), "injected"), ""), nil
+	case happens(c.faults.undetermined):
 		maybeSend()
-		return wire.Failure(req, region.UndeterminedResult("injected"), ""), nil
-	case chance(c.faults.lost):
+		return wire.RejectRequest(req, region.UndeterminedResult("injected"), ""), nil
+	case happens(c.faults.lost):
 		maybeSend()
 		f.Sleep(timeout)
 		return nil, world.ErrTimeout
-	case chance(c.faults.late):
+	case happens(c.faults.late):
 		f.Sleep(timeout)
 		c.World.Go(cluster.ProbeNode, "late request", func(p world.Proc) {
 			_, _ = kvclient.ProcCaller(p).CallStore(to, call, timeout)

@@ -30,12 +30,12 @@ type Txn struct {
 	opts TxnOptions
 	// startTS is the start timestamp, which identifies the transaction. readTS is the snapshot
 	// timestamp.
-	start, read uint64
+	startTS, readTS uint64
 	// primary is the key whose lock determines the transaction's outcome.
 	primary []byte
 	// locked are the keys with pessimistic locks, and forUpdateTS is their latest for_update_ts.
-	locked    [][]byte
-	forUpdate uint64
+	locked      [][]byte
+	forUpdateTS uint64
 	// bypassed are the transactions whose locks reads may ignore, because they commit after readTS.
 	bypassed []uint64
 }
@@ -55,8 +55,8 @@ type TxnOptions struct {
 var ErrClientCrashed = errors.New("client crashed")
 
 const (
-	// lockPause is the interval at which a transaction polls another transaction's lock.
-	lockPause = 10 * time.Millisecond
+	// lockPollInterval is the interval at which a transaction polls another transaction's lock.
+	lockPollInterval = 10 * time.Millisecond
 	// lockTriesMax is the number of lock conflicts after which a transaction that holds locks
 	// aborts, since it may be deadlocked.
 	lockTriesMax = 20
@@ -67,37 +67,37 @@ func (c *Client) Begin(opts TxnOptions) (*Txn, error) {
 	if opts.LockTTL <= 0 {
 		opts.LockTTL = lockTTL * time.Millisecond
 	}
-	t := &Txn{o: c.begin(read, "transaction", nil), opts: opts}
+	t := &Txn{o: c.newOp(read, "transaction", nil), opts: opts}
 	start, err := t.timestamp()
-	t.start, t.read = start, start
+	t.startTS, t.readTS = start, start
 	return t, err
 }
 
-// crashes reports whether the client crashes before its next request.
-func (t *Txn) crashes() bool { return t.opts.Crash != nil && t.opts.Crash() }
+// shouldCrash reports whether the client crashes before its next request.
+func (t *Txn) shouldCrash() bool { return t.opts.Crash != nil && t.opts.Crash() }
 
 func (t *Txn) timestamp() (ts uint64, err error) {
-	if t.crashes() {
+	if t.shouldCrash() {
 		return 0, ErrClientCrashed
 	}
 	return t.o.timestamp()
 }
 
-// part is a call for the keys of one region, with its response.
-type part struct {
+// regionCall is a call for the keys of one region, with its response.
+type regionCall struct {
 	ctx    *kvrpcpb.Context
 	region *metapb.Region
 	keys   [][]byte
 	*ordealpb.Response
 }
 
-// builder creates the call for a part.
-type builder func(part) wire.Call
+// callBuilder creates the call for a part.
+type callBuilder func(regionCall) wire.Call
 
 // send sends the call that build creates for the keys in the region of keys[0], and returns the
 // remaining keys. Commands are idempotent and may be retried, but must go to the leader.
-func (t *Txn) send(keys [][]byte, command bool, build builder) (p part, rest [][]byte, err error) {
-	if t.crashes() {
+func (t *Txn) send(keys [][]byte, command bool, build callBuilder) (p regionCall, rest [][]byte, err error) {
+	if t.shouldCrash() {
 		return p, nil, ErrClientCrashed
 	}
 	err = t.o.run(func() *failure {
@@ -105,7 +105,7 @@ func (t *Txn) send(keys [][]byte, command bool, build builder) (p part, rest [][
 		if f != nil {
 			return f
 		}
-		p, rest = part{ctx: t.o.context(e), region: e.region}, nil
+		p, rest = regionCall{ctx: t.o.context(e), region: e.region}, nil
 		for _, k := range keys {
 			if region.Contains(e.region, mvcc.Encode(k)) {
 				p.keys = append(p.keys, k)
@@ -117,15 +117,15 @@ func (t *Txn) send(keys [][]byte, command bool, build builder) (p part, rest [][
 			t.o.replica, p.ctx = nil, e.context()
 		}
 		p.Response, f = t.o.send(e, build(p))
-		t.o.indeterminate = command && f != nil && (t.o.indeterminate || policy[f.cause][write] == unknown)
+		t.o.indeterminate = command && f != nil && (t.o.indeterminate || retryPolicy[f.cause][write] == unknown)
 		return f
 	})
 	return p, rest, err
 }
 
-// command sends a command for keys to each of their regions in sequence. It stops if the response
+// sendCommand sends a command for keys to each of their regions in sequence. It stops if the response
 // callback returns an error.
-func (t *Txn) command(keys [][]byte, build builder, take func(proto.Message) error) error {
+func (t *Txn) sendCommand(keys [][]byte, build callBuilder, take func(proto.Message) error) error {
 	for len(keys) > 0 {
 		p, rest, err := t.send(keys, true, build)
 		if err == nil && take != nil {
@@ -141,21 +141,21 @@ func (t *Txn) command(keys [][]byte, build builder, take func(proto.Message) err
 
 // txnError converts a store's key error to an error.
 func txnError(e *kvrpcpb.KeyError) error {
-	why := "refused"
+	reason := "refused"
 	switch {
 	case e.GetConflict() != nil:
-		why = fmt.Sprintf("%s was written at %d", region.FormatKey(e.GetConflict().GetKey()), e.GetConflict().GetConflictCommitTs())
+		reason = fmt.Sprintf("%s was written at %d", region.FormatKey(e.GetConflict().GetKey()), e.GetConflict().GetConflictCommitTs())
 	case e.GetLocked() != nil:
-		why = fmt.Sprintf("%s is locked by transaction %d", region.FormatKey(e.GetLocked().GetKey()), e.GetLocked().GetLockVersion())
+		reason = fmt.Sprintf("%s is locked by transaction %d", region.FormatKey(e.GetLocked().GetKey()), e.GetLocked().GetLockVersion())
 	case e.GetTxnLockNotFound() != nil:
-		why = "rolled back by another transaction"
+		reason = "rolled back by another transaction"
 	case e.GetAbort() != "":
-		why = e.GetAbort()
+		reason = e.GetAbort()
 	}
 	if e.GetConflict() != nil || e.GetTxnLockNotFound() != nil {
-		return fmt.Errorf("%w: %w: %s", ErrNotExecuted, ErrConflict, why)
+		return fmt.Errorf("%w: %w: %s", ErrNotExecuted, ErrConflict, reason)
 	}
-	return fmt.Errorf("%w: %s", ErrNotExecuted, why)
+	return fmt.Errorf("%w: %s", ErrNotExecuted, reason)
 }
 
 // ErrConflict indicates that another transaction wrote one of this transaction's keys or rolled it
@@ -166,11 +166,11 @@ var ErrConflict = errors.New("transaction conflict")
 func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 	found := map[string][]byte{}
 	for rest := slices.Clone(keys); len(rest) > 0; {
-		p, others, err := t.send(rest, false, func(p part) wire.Call {
+		p, others, err := t.send(rest, false, func(p regionCall) wire.Call {
 			if p.ctx.ResolvedLocks = t.bypassed; len(p.keys) == 1 {
-				return &kvrpcpb.GetRequest{Context: p.ctx, Key: p.keys[0], Version: t.read}
+				return &kvrpcpb.GetRequest{Context: p.ctx, Key: p.keys[0], Version: t.readTS}
 			}
-			return &kvrpcpb.BatchGetRequest{Context: p.ctx, Keys: p.keys, Version: t.read}
+			return &kvrpcpb.BatchGetRequest{Context: p.ctx, Keys: p.keys, Version: t.readTS}
 		})
 		if err != nil {
 			return nil, err
@@ -204,11 +204,11 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 // Scan returns up to limit pairs in [start, end) from the transaction's snapshot.
 func (t *Txn) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, err error) {
 	for last := false; !last && len(pairs) < limit; {
-		var some []*kvrpcpb.KvPair
-		if some, start, last, err = t.scanPart(start, end, limit-len(pairs)); err != nil {
+		var page []*kvrpcpb.KvPair
+		if page, start, last, err = t.scanPart(start, end, limit-len(pairs)); err != nil {
 			return nil, err
 		}
-		pairs = append(pairs, some...)
+		pairs = append(pairs, page...)
 	}
 	return pairs, nil
 }
@@ -216,10 +216,10 @@ func (t *Txn) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, err e
 // scanPart returns the first page of a Scan, from one region. next is the key at which to continue,
 // unless last is true.
 func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
-	p, _, err := t.send([][]byte{start}, false, func(p part) wire.Call {
+	p, _, err := t.send([][]byte{start}, false, func(p regionCall) wire.Call {
 		p.ctx.ResolvedLocks = t.bypassed
 		return &kvrpcpb.ScanRequest{
-			Context: p.ctx, StartKey: start, EndKey: end, Version: t.read, Limit: uint32(min(limit, math.MaxUint32)),
+			Context: p.ctx, StartKey: start, EndKey: end, Version: t.readTS, Limit: uint32(min(limit, math.MaxUint32)),
 		}
 	})
 	if err != nil {
@@ -227,8 +227,8 @@ func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, n
 	}
 	pairs = p.GetTxn().GetScan().GetPairs()
 	if i := slices.IndexFunc(pairs, func(pair *kvrpcpb.KvPair) bool { return pair.GetError() != nil }); i >= 0 {
-		met := pairs[i].GetError()
-		return pairs[:i], met.GetLocked().GetKey(), false, t.handleReadLock(met)
+		keyErr := pairs[i].GetError()
+		return pairs[:i], keyErr.GetLocked().GetKey(), false, t.handleReadLock(keyErr)
 	}
 	if p.GetMore() {
 		return pairs, slices.Clone(p.GetNextKey()), false, nil
@@ -246,11 +246,11 @@ func (t *Txn) handleReadLock(e *kvrpcpb.KeyError) error {
 	if lock == nil {
 		return txnError(e)
 	}
-	gone, later, err := t.resolve(lock, t.read)
+	resolved, later, err := t.resolve(lock, t.readTS)
 	if later {
 		t.bypassed = append(t.bypassed, lock.GetLockVersion())
-	} else if !gone {
-		t.o.c.p.Sleep(lockPause)
+	} else if !resolved {
+		t.o.c.p.Sleep(lockPollInterval)
 	}
 	return err
 }
@@ -258,50 +258,50 @@ func (t *Txn) handleReadLock(e *kvrpcpb.KeyError) error {
 // resolve determines the status of the lock's transaction from its primary key, and resolves the
 // lock if the transaction has ended. Otherwise, later reports whether the transaction will commit
 // after reader, which is a read timestamp or 0.
-func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (gone, later bool, err error) {
+func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (resolved, later bool, err error) {
 	now, err := t.timestamp()
 	if err != nil {
 		return false, false, err
 	}
-	is, err := t.status(l, reader, now)
-	if err != nil || is.GetLockTtl() > 0 || is.GetError() != nil {
-		return false, is.GetAction() == kvrpcpb.Action_MinCommitTSPushed, err
+	status, err := t.checkTxnStatus(l, reader, now)
+	if err != nil || status.GetLockTtl() > 0 || status.GetError() != nil {
+		return false, status.GetAction() == kvrpcpb.Action_MinCommitTSPushed, err
 	}
 	if l.GetLockType() != kvrpcpb.Op_PessimisticLock {
-		return true, false, t.resolveLocks(l.GetLockVersion(), is.GetCommitVersion(), [][]byte{l.GetKey()})
+		return true, false, t.resolveLocks(l.GetLockVersion(), status.GetCommitVersion(), [][]byte{l.GetKey()})
 	}
-	return true, false, t.command([][]byte{l.GetKey()}, func(p part) wire.Call {
+	return true, false, t.sendCommand([][]byte{l.GetKey()}, func(p regionCall) wire.Call {
 		return &kvrpcpb.PessimisticRollbackRequest{
 			Context: p.ctx, StartVersion: l.GetLockVersion(), ForUpdateTs: l.GetLockForUpdateTs(), Keys: p.keys,
 		}
 	}, nil)
 }
 
-// status checks the transaction's status at the lock's primary key, and rolls the transaction back
+// checkTxnStatus checks the transaction's status at the lock's primary key, and rolls the transaction back
 // if it has expired at the timestamp now. An error in the response means that the primary is not
 // locked yet. If now is latestTS, the transaction is rolled back permanently even if it holds only
 // pessimistic locks; otherwise it may acquire those again.
-func (t *Txn) status(l *kvrpcpb.LockInfo, reader, now uint64) (is *kvrpcpb.CheckTxnStatusResponse, err error) {
-	err = t.command([][]byte{l.GetPrimaryLock()}, func(p part) wire.Call {
+func (t *Txn) checkTxnStatus(l *kvrpcpb.LockInfo, reader, now uint64) (status *kvrpcpb.CheckTxnStatusResponse, err error) {
+	err = t.sendCommand([][]byte{l.GetPrimaryLock()}, func(p regionCall) wire.Call {
 		return &kvrpcpb.CheckTxnStatusRequest{
 			Context: p.ctx, PrimaryKey: l.GetPrimaryLock(), LockTs: l.GetLockVersion(), CallerStartTs: reader, CurrentTs: now,
 			RollbackIfNotExist:       l.GetLockVersion()>>logicalBits+l.GetLockTtl() < now>>logicalBits,
-			ResolvingPessimisticLock: l.GetLockType() == kvrpcpb.Op_PessimisticLock && now != latest,
+			ResolvingPessimisticLock: l.GetLockType() == kvrpcpb.Op_PessimisticLock && now != latestTS,
 		}
-	}, func(answer proto.Message) error {
-		is = answer.(*kvrpcpb.CheckTxnStatusResponse)
-		if e := is.GetError(); e != nil && e.GetTxnNotFound() == nil {
+	}, func(resp proto.Message) error {
+		status = resp.(*kvrpcpb.CheckTxnStatusResponse)
+		if e := status.GetError(); e != nil && e.GetTxnNotFound() == nil {
 			return txnError(e)
 		}
 		return nil
 	})
-	return is, err
+	return status, err
 }
 
 // resolveLocks commits a transaction's locks on keys at the timestamp commit, or rolls them back if
 // commit is 0.
 func (t *Txn) resolveLocks(start, commit uint64, keys [][]byte) error {
-	return t.command(keys, func(p part) wire.Call {
+	return t.sendCommand(keys, func(p regionCall) wire.Call {
 		return &kvrpcpb.ResolveLockRequest{Context: p.ctx, StartVersion: start, CommitVersion: commit, Keys: p.keys}
 	}, nil)
 }

@@ -18,20 +18,20 @@ import (
 func (t *Txn) Lock(keys ...[]byte) error {
 	t.primary, t.locked = keys[0], keys
 	var err error
-	if t.forUpdate, err = t.timestamp(); err != nil {
+	if t.forUpdateTS, err = t.timestamp(); err != nil {
 		return notCommitted(err)
 	}
-	err = t.write(keys, func(p part) wire.Call {
+	err = t.write(keys, func(p regionCall) wire.Call {
 		return &kvrpcpb.PessimisticLockRequest{
-			Context: p.ctx, Mutations: mutations(kvrpcpb.Op_PessimisticLock, p.keys), PrimaryLock: t.primary, StartVersion: t.start,
-			LockTtl: t.ttl(), ForUpdateTs: t.forUpdate, MinCommitTs: t.forUpdate + 1,
+			Context: p.ctx, Mutations: mutations(kvrpcpb.Op_PessimisticLock, p.keys), PrimaryLock: t.primary, StartVersion: t.startTS,
+			LockTtl: t.ttl(), ForUpdateTs: t.forUpdateTS, MinCommitTs: t.forUpdateTS + 1,
 		}
 	}, func() (err error) {
-		t.forUpdate, err = t.timestamp()
+		t.forUpdateTS, err = t.timestamp()
 		return err
 	})
 	if err == nil {
-		t.read, err = t.timestamp()
+		t.readTS, err = t.timestamp()
 	}
 	return t.rollback(err, keys)
 }
@@ -44,42 +44,42 @@ func (t *Txn) ttl() uint64 { return uint64(t.opts.LockTTL / time.Millisecond) }
 
 // write sends a command that locks keys, waiting for other transactions' locks. On a write
 // conflict, it calls onConflict and retries, unless onConflict is nil.
-func (t *Txn) write(keys [][]byte, build builder, newer func() error) error {
-	holds := t.forUpdate != 0
+func (t *Txn) write(keys [][]byte, build callBuilder, onConflict func() error) error {
+	holdsLocks := t.forUpdateTS != 0
 	for tries := 0; len(keys) > 0; {
-		var met []*kvrpcpb.KeyError
+		var keyErrs []*kvrpcpb.KeyError
 		p, rest, err := t.send(keys, true, build)
 		if err != nil {
 			return err
 		}
-		if met = p.GetTxn().GetPrewrite().GetErrors(); met == nil {
-			met = p.GetTxn().GetPessimisticLock().GetErrors()
+		if keyErrs = p.GetTxn().GetPrewrite().GetErrors(); keyErrs == nil {
+			keyErrs = p.GetTxn().GetPessimisticLock().GetErrors()
 		}
-		if len(met) == 0 {
-			keys, holds = rest, true
+		if len(keyErrs) == 0 {
+			keys, holdsLocks = rest, true
 			continue
 		}
-		if holds {
+		if holdsLocks {
 			tries++
 		}
 		if tries == lockTriesMax {
-			return txnError(met[0])
+			return txnError(keyErrs[0])
 		}
 		switch {
-		case met[0].GetLocked() != nil:
-			gone, _, err := t.resolve(met[0].GetLocked(), 0)
+		case keyErrs[0].GetLocked() != nil:
+			resolved, _, err := t.resolve(keyErrs[0].GetLocked(), 0)
 			if err != nil {
 				return err
 			}
-			if !gone {
-				t.o.c.p.Sleep(lockPause)
+			if !resolved {
+				t.o.c.p.Sleep(lockPollInterval)
 			}
-		case met[0].GetConflict() != nil && newer != nil:
-			if err := newer(); err != nil {
+		case keyErrs[0].GetConflict() != nil && onConflict != nil:
+			if err := onConflict(); err != nil {
 				return err
 			}
 		default:
-			return txnError(met[0])
+			return txnError(keyErrs[0])
 		}
 	}
 	return nil
@@ -104,11 +104,11 @@ func (t *Txn) Commit(writes []*kvrpcpb.Mutation) error {
 	t.primary = keys[0]
 	// TiKV's clients lock in any order, so the protocol must work even if the primary is last
 	slices.Reverse(keys)
-	err := t.write(keys, func(p part) wire.Call {
-		req := &kvrpcpb.PrewriteRequest{Context: p.ctx, PrimaryLock: t.primary, StartVersion: t.start, LockTtl: t.ttl(),
-			MinCommitTs: max(t.start, t.forUpdate) + 1, ForUpdateTs: t.forUpdate}
+	err := t.write(keys, func(p regionCall) wire.Call {
+		req := &kvrpcpb.PrewriteRequest{Context: p.ctx, PrimaryLock: t.primary, StartVersion: t.startTS, LockTtl: t.ttl(),
+			MinCommitTs: max(t.startTS, t.forUpdateTS) + 1, ForUpdateTs: t.forUpdateTS}
 		for _, k := range p.keys {
-			if req.Mutations = append(req.Mutations, byKey[string(k)]); t.forUpdate != 0 {
+			if req.Mutations = append(req.Mutations, byKey[string(k)]); t.forUpdateTS != 0 {
 				req.PessimisticActions = append(req.PessimisticActions, kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK)
 			}
 		}
@@ -134,23 +134,23 @@ func (t *Txn) commitPrimary() (at uint64, err error) {
 			return 0, notCommitted(err)
 		}
 		err = t.commitAt(at, [][]byte{t.primary})
-		if !errors.Is(err, errReadLater) {
+		if !errors.Is(err, errCommitTSExpired) {
 			return at, err
 		}
 	}
 }
 
-// errReadLater indicates that a commit timestamp was rejected because a key was read at a later
+// errCommitTSExpired indicates that a commit timestamp was rejected because a key was read at a later
 // timestamp.
-var errReadLater = errors.New("a key was read at a later timestamp")
+var errCommitTSExpired = errors.New("a key was read at a later timestamp")
 
 func (t *Txn) commitAt(at uint64, keys [][]byte) error {
-	return t.command(keys, func(p part) wire.Call {
-		return &kvrpcpb.CommitRequest{Context: p.ctx, StartVersion: t.start, Keys: p.keys, CommitVersion: at}
-	}, func(answer proto.Message) error {
-		switch e := answer.(*kvrpcpb.CommitResponse).GetError(); {
+	return t.sendCommand(keys, func(p regionCall) wire.Call {
+		return &kvrpcpb.CommitRequest{Context: p.ctx, StartVersion: t.startTS, Keys: p.keys, CommitVersion: at}
+	}, func(resp proto.Message) error {
+		switch e := resp.(*kvrpcpb.CommitResponse).GetError(); {
 		case e.GetCommitTsExpired() != nil:
-			return errReadLater
+			return errCommitTSExpired
 		case e != nil:
 			return txnError(e)
 		}
@@ -166,8 +166,8 @@ func (t *Txn) rollback(err error, keys [][]byte) error {
 	// If the rollback fails, other transactions must wait for the locks to expire, so allow it some
 	// time even past the deadline.
 	t.o.deadline = max(t.o.deadline, t.o.c.p.Now().Add(t.o.c.opts.CallTimeout))
-	_ = t.command(keys, func(p part) wire.Call {
-		return &kvrpcpb.BatchRollbackRequest{Context: p.ctx, StartVersion: t.start, Keys: p.keys}
+	_ = t.sendCommand(keys, func(p regionCall) wire.Call {
+		return &kvrpcpb.BatchRollbackRequest{Context: p.ctx, StartVersion: t.startTS, Keys: p.keys}
 	}, nil)
 	return notCommitted(err)
 }

@@ -17,21 +17,21 @@ import (
 // call runs as its own transaction, and returns no log positions.
 type TxnClient struct {
 	c *Client
-	// at is the timestamp of scans, or 0 for the time of the call.
-	at uint64
+	// readTS is the timestamp of scans, or 0 for the time of the call.
+	readTS uint64
 }
 
 // Txn returns a TxnClient that uses c.
 func (c *Client) Txn() *TxnClient { return &TxnClient{c: c} }
 
 // At returns a client whose scans read the snapshot at timestamp ts.
-func (t *TxnClient) At(ts uint64) *TxnClient { return &TxnClient{c: t.c, at: ts} }
+func (t *TxnClient) At(ts uint64) *TxnClient { return &TxnClient{c: t.c, readTS: ts} }
 
 const (
 	// logicalBits is the width of a timestamp's logical part.
 	logicalBits = 18
-	// latest is greater than all timestamps.
-	latest = math.MaxUint64
+	// latestTS is greater than all timestamps.
+	latestTS = math.MaxUint64
 	// lockTTL is the default lock TTL in milliseconds, as in TiKV's client.
 	lockTTL = 3000
 )
@@ -43,7 +43,7 @@ func Elapsed(from, to uint64) time.Duration {
 
 // Timestamp allocates a timestamp from PD.
 func (c *Client) Timestamp() (uint64, error) {
-	return c.begin(read, "get timestamp", nil).timestamp()
+	return c.newOp(read, "get timestamp", nil).timestamp()
 }
 
 func (o *op) timestamp() (uint64, error) {
@@ -129,9 +129,9 @@ func (t *TxnClient) CompareAndSwap(key, expect []byte, expectAbsent bool, value 
 
 // beginScan starts a transaction that reads at the client's timestamp.
 func (t *TxnClient) beginScan(start []byte) (x *Txn, err error) {
-	x = &Txn{o: t.c.begin(read, "scan from", start), read: t.at}
-	if x.read == 0 {
-		x.read, err = x.timestamp()
+	x = &Txn{o: t.c.newOp(read, "scan from", start), readTS: t.readTS}
+	if x.readTS == 0 {
+		x.readTS, err = x.timestamp()
 	}
 	return x, err
 }
@@ -159,14 +159,14 @@ func (t *TxnClient) ScanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvP
 // DeleteRange deletes all versions of the keys in [start, end), one region at a time. All keys in
 // [start, done) were deleted.
 func (t *TxnClient) DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error) {
-	x := &Txn{o: t.c.begin(read, "delete range from", start)}
+	x := &Txn{o: t.c.newOp(read, "delete range from", start)}
 	for last := false; !last; {
 		var to []byte
-		if err := x.command([][]byte{start}, func(p part) wire.Call {
+		if err := x.sendCommand([][]byte{start}, func(p regionCall) wire.Call {
 			if to = nil; len(p.region.GetEndKey()) > 0 {
 				to = mvcc.Decode(p.region.GetEndKey())
 			}
-			to, last = clip(end, to)
+			to, last = clampEnd(end, to)
 			return &kvrpcpb.DeleteRangeRequest{Context: p.ctx, StartKey: start, EndKey: to}
 		}, nil); err != nil {
 			return start, nil, err

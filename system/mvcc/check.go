@@ -11,8 +11,8 @@ import (
 )
 
 // IsRead reports whether call is read-only.
-func IsRead(call proto.Message) bool {
-	switch call.(type) {
+func IsRead(req proto.Message) bool {
+	switch req.(type) {
 	case *kvrpcpb.GetRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.ScanRequest, *kvrpcpb.ScanLockRequest:
 		return true
 	}
@@ -21,8 +21,8 @@ func IsRead(call proto.Message) bool {
 
 // Keys returns the unencoded keys of a request, all of which must be in the region. Range bounds
 // are not included.
-func Keys(call proto.Message) [][]byte {
-	switch r := call.(type) {
+func Keys(req proto.Message) [][]byte {
+	switch r := req.(type) {
 	case *kvrpcpb.GetRequest:
 		return [][]byte{r.GetKey()}
 	case *kvrpcpb.CheckTxnStatusRequest:
@@ -45,22 +45,22 @@ const (
 	// keysMax is the maximum number of keys in a request. TiKV's client fills batches up to 16 KiB,
 	// however small the keys are.
 	keysMax = 16 << 10
-	// callSizeMax is the maximum request size in bytes. It leaves space in a log entry for a copy
+	// requestSizeMax is the maximum request size in bytes. It leaves space in a log entry for a copy
 	// of the first key.
-	callSizeMax = region.RaftEntrySizeMax - 2*region.MaxKeySize
+	requestSizeMax = region.RaftEntrySizeMax - 2*region.MaxKeySize
 )
 
-// mutations lists the operations that can be prewritten.
-var mutations = []kvrpcpb.Op{kvrpcpb.Op_Put, kvrpcpb.Op_Del, kvrpcpb.Op_Lock, kvrpcpb.Op_Insert, kvrpcpb.Op_CheckNotExists}
+// prewriteOps lists the operations that can be prewritten.
+var prewriteOps = []kvrpcpb.Op{kvrpcpb.Op_Put, kvrpcpb.Op_Del, kvrpcpb.Op_Lock, kvrpcpb.Op_Insert, kvrpcpb.Op_CheckNotExists}
 
 // Check validates a request independently of its region. It returns an error if the request type or
 // a mutation is unsupported, or if a size limit is exceeded.
-func Check(call proto.Message) error {
-	keys, size := Keys(call), 0
-	if n := proto.Size(call); len(keys) > keysMax || n > callSizeMax {
-		return fmt.Errorf("request too large: %d keys and %d B (limit: %d keys and %d B)", len(keys), n, keysMax, callSizeMax)
+func Check(req proto.Message) error {
+	keys, size := Keys(req), 0
+	if n := proto.Size(req); len(keys) > keysMax || n > requestSizeMax {
+		return fmt.Errorf("request too large: %d keys and %d B (limit: %d keys and %d B)", len(keys), n, keysMax, requestSizeMax)
 	}
-	if r, ok := call.(interface{ GetPrimaryLock() []byte }); ok && len(r.GetPrimaryLock()) > KeySizeMax {
+	if r, ok := req.(interface{ GetPrimaryLock() []byte }); ok && len(r.GetPrimaryLock()) > KeySizeMax {
 		return fmt.Errorf("primary key too large: %d B (limit: %d B)", len(r.GetPrimaryLock()), KeySizeMax)
 	}
 	for _, key := range keys {
@@ -69,7 +69,7 @@ func Check(call proto.Message) error {
 		}
 		size += len(key)
 	}
-	switch r := call.(type) {
+	switch r := req.(type) {
 	case *kvrpcpb.ScanRequest, *kvrpcpb.ScanLockRequest, *kvrpcpb.DeleteRangeRequest:
 		return nil
 	case *kvrpcpb.PrewriteRequest:
@@ -77,7 +77,7 @@ func Check(call proto.Message) error {
 			return fmt.Errorf("prewrite: %d pessimistic_actions for %d mutations (want one per mutation)", n, len(keys))
 		}
 		for _, m := range r.GetMutations() {
-			if !slices.Contains(mutations, m.GetOp()) {
+			if !slices.Contains(prewriteOps, m.GetOp()) {
 				return fmt.Errorf("prewrite: unsupported mutation type %d", m.GetOp())
 			}
 			if err := region.CheckValue(m.GetValue()); err != nil {
@@ -95,7 +95,7 @@ func Check(call proto.Message) error {
 		*kvrpcpb.CommitRequest, *kvrpcpb.BatchRollbackRequest, *kvrpcpb.CheckTxnStatusRequest, *kvrpcpb.TxnHeartBeatRequest,
 		*kvrpcpb.ResolveLockRequest:
 	default:
-		return fmt.Errorf("%T is not a transactional request", call)
+		return fmt.Errorf("%T is not a transactional request", req)
 	}
 	if len(keys) == 0 || size > region.BatchBytesMax {
 		return fmt.Errorf("invalid request size: %d keys and %d B of keys and values (want at least one key and at most %d B)",

@@ -19,35 +19,35 @@ type Reader interface {
 
 // Execute evaluates a write command and returns its response and the writes to apply. It returns
 // only an error if a read fails, and panics if call is not a write command.
-func Execute(data Reader, call proto.Message) (proto.Message, []*ordealpb.Op, error) {
+func Execute(data Reader, req proto.Message) (proto.Message, []*ordealpb.Op, error) {
 	c := &command{data: data}
-	var answer proto.Message
-	switch r := call.(type) {
+	var resp proto.Message
+	switch r := req.(type) {
 	case *kvrpcpb.PrewriteRequest:
-		answer = c.prewrite(r)
+		resp = c.prewrite(r)
 	case *kvrpcpb.PessimisticLockRequest:
-		answer = c.pessimisticLock(r)
+		resp = c.pessimisticLock(r)
 	case *kvrpcpb.PessimisticRollbackRequest:
-		answer = c.pessimisticRollback(r)
+		resp = c.pessimisticRollback(r)
 	case *kvrpcpb.CommitRequest:
-		answer = c.commit(r)
+		resp = c.commit(r)
 	case *kvrpcpb.BatchRollbackRequest:
-		answer = c.batchRollback(r)
+		resp = c.batchRollback(r)
 	case *kvrpcpb.CheckTxnStatusRequest:
-		answer = c.checkTxnStatus(r)
+		resp = c.checkTxnStatus(r)
 	case *kvrpcpb.TxnHeartBeatRequest:
-		answer = c.heartbeat(r)
+		resp = c.heartbeat(r)
 	case *kvrpcpb.ResolveLockRequest:
-		answer = c.resolveLock(r)
+		resp = c.resolveLock(r)
 	case *kvrpcpb.DeleteRangeRequest:
-		answer = c.deleteRange(r)
+		resp = c.deleteRange(r)
 	default:
-		panic(fmt.Sprintf("mvcc: %T is not a write command", call))
+		panic(fmt.Sprintf("mvcc: %T is not a write command", req))
 	}
 	if c.err != nil {
 		return nil, nil, c.err
 	}
-	return answer, c.writes, nil
+	return resp, c.writes, nil
 }
 
 // command holds the state of a command being evaluated.
@@ -79,12 +79,12 @@ type record struct {
 func (c *command) load(key []byte) record {
 	r := record{key: key, encoded: Encode(key), TxnKey: &ordealpb.TxnKey{}}
 	if b, ok := c.read(stateKey(r.encoded)); ok {
-		r.TxnKey = readState(b)
+		r.TxnKey = decodeState(b)
 	}
 	return r
 }
 
-func readState(b []byte) *ordealpb.TxnKey {
+func decodeState(b []byte) *ordealpb.TxnKey {
 	t := &ordealpb.TxnKey{}
 	if err := proto.Unmarshal(b, t); err != nil {
 		panic(fmt.Sprintf("mvcc: decode key state: %v", err))
@@ -100,11 +100,13 @@ func (c *command) save(r record) {
 	c.put(stateKey(r.encoded), wire.Marshal(r.TxnKey))
 }
 
-// lockedBy reports whether the transaction with the given start timestamp holds the lock.
-func (r record) lockedBy(start uint64) bool { return r.Lock != nil && r.Lock.GetLockVersion() == start }
+// isLockedBy reports whether the transaction with the given start timestamp holds the lock.
+func (r record) isLockedBy(start uint64) bool {
+	return r.Lock != nil && r.Lock.GetLockVersion() == start
+}
 
-// locked returns the error for a request that is blocked by the lock.
-func (r record) locked() *kvrpcpb.KeyError { return &kvrpcpb.KeyError{Locked: r.lockInfo()} }
+// lockedError returns the error for a request that is blocked by the lock.
+func (r record) lockedError() *kvrpcpb.KeyError { return &kvrpcpb.KeyError{Locked: r.lockInfo()} }
 
 // lockInfo returns a copy of the lock for a response.
 func (r record) lockInfo() *kvrpcpb.LockInfo {
@@ -113,28 +115,28 @@ func (r record) lockInfo() *kvrpcpb.LockInfo {
 	return lock
 }
 
-// ended returns a transaction's commit timestamp at a key, or 0 if it was rolled back. ok is false
+// loadOutcome returns a transaction's commit timestamp at a key, or 0 if it was rolled back. ok is false
 // if no outcome is recorded.
-func (c *command) ended(r record, start uint64) (commit uint64, ok bool) {
-	b, ok := c.read(timeKey(r.encoded, recordEnd, start))
+func (c *command) loadOutcome(r record, start uint64) (commit uint64, ok bool) {
+	b, ok := c.read(timestampedKey(r.encoded, recordOutcome, start))
 	if !ok {
 		return 0, false
 	}
 	return binary.BigEndian.Uint64(b), true
 }
 
-// end records a transaction's outcome at a key and releases its lock, if it holds one. commit is 0
+// finishTxn records a transaction's outcome at a key and releases its lock, if it holds one. commit is 0
 // for a rollback.
-func (c *command) end(r record, start, commit uint64) {
-	if r.lockedBy(start) {
+func (c *command) finishTxn(r record, start, commit uint64) {
+	if r.isLockedBy(start) {
 		if commit != 0 {
 			c.commitValue(r, commit)
 		} else if r.ValueApart {
-			c.writes = append(c.writes, &ordealpb.Op{Kind: ordealpb.Op_DELETE, Key: timeKey(r.encoded, recordValue, start)})
+			c.writes = append(c.writes, &ordealpb.Op{Kind: ordealpb.Op_DELETE, Key: timestampedKey(r.encoded, recordValue, start)})
 		}
 		c.unlock(r)
 	}
-	c.put(timeKey(r.encoded, recordEnd, start), binary.BigEndian.AppendUint64(nil, commit))
+	c.put(timestampedKey(r.encoded, recordOutcome, start), binary.BigEndian.AppendUint64(nil, commit))
 }
 
 // commitValue turns the value stored in the lock into a committed version.
@@ -152,7 +154,7 @@ func (c *command) commitValue(r record, commit uint64) {
 	default:
 		return // a lock without a write creates no version
 	}
-	c.put(timeKey(r.encoded, recordVersion, commit), v.marshal())
+	c.put(timestampedKey(r.encoded, recordVersion, commit), v.marshal())
 }
 
 // commit atomically commits the given keys. If all of them are already committed, the response has
@@ -163,8 +165,8 @@ func (c *command) commit(req *kvrpcpb.CommitRequest) *kvrpcpb.CommitResponse {
 	var earlier uint64
 	for _, key := range req.GetKeys() {
 		r := c.load(key)
-		if !r.lockedBy(start) {
-			if commit, ok := c.ended(r, start); ok && commit != 0 {
+		if !r.isLockedBy(start) {
+			if commit, ok := c.loadOutcome(r, start); ok && commit != 0 {
 				earlier = commit
 				continue // duplicate request, or another client resolved the lock
 			}
@@ -173,12 +175,12 @@ func (c *command) commit(req *kvrpcpb.CommitRequest) *kvrpcpb.CommitResponse {
 				TxnLockNotFound: &kvrpcpb.TxnLockNotFound{Key: key},
 			})
 		}
-		if least := r.Lock.GetMinCommitTs(); at < least {
+		if minCommitTS := r.Lock.GetMinCommitTs(); at < minCommitTS {
 			return c.failCommit(&kvrpcpb.KeyError{CommitTsExpired: &kvrpcpb.CommitTsExpired{
-				StartTs: start, AttemptedCommitTs: at, Key: key, MinCommitTs: least,
+				StartTs: start, AttemptedCommitTs: at, Key: key, MinCommitTs: minCommitTS,
 			}})
 		}
-		c.end(r, start, at)
+		c.finishTxn(r, start, at)
 	}
 	if len(c.writes) == 0 {
 		at = earlier
@@ -187,9 +189,9 @@ func (c *command) commit(req *kvrpcpb.CommitRequest) *kvrpcpb.CommitResponse {
 }
 
 // failCommit discards the command's writes and returns an error response.
-func (c *command) failCommit(why *kvrpcpb.KeyError) *kvrpcpb.CommitResponse {
+func (c *command) failCommit(keyErr *kvrpcpb.KeyError) *kvrpcpb.CommitResponse {
 	c.writes = nil
-	return &kvrpcpb.CommitResponse{Error: why}
+	return &kvrpcpb.CommitResponse{Error: keyErr}
 }
 
 // batchRollback rolls back the given keys. It records the rollback even if the transaction holds no
@@ -198,7 +200,7 @@ func (c *command) batchRollback(req *kvrpcpb.BatchRollbackRequest) *kvrpcpb.Batc
 	start := req.GetStartVersion()
 	for _, key := range req.GetKeys() {
 		r := c.load(key)
-		commit, ok := c.ended(r, start)
+		commit, ok := c.loadOutcome(r, start)
 		if commit != 0 {
 			c.writes = nil
 			return &kvrpcpb.BatchRollbackResponse{Error: &kvrpcpb.KeyError{
@@ -206,7 +208,7 @@ func (c *command) batchRollback(req *kvrpcpb.BatchRollbackRequest) *kvrpcpb.Batc
 			}}
 		}
 		if !ok {
-			c.end(r, start, 0)
+			c.finishTxn(r, start, 0)
 		}
 	}
 	return &kvrpcpb.BatchRollbackResponse{}
@@ -214,7 +216,7 @@ func (c *command) batchRollback(req *kvrpcpb.BatchRollbackRequest) *kvrpcpb.Batc
 
 func (c *command) heartbeat(req *kvrpcpb.TxnHeartBeatRequest) *kvrpcpb.TxnHeartBeatResponse {
 	r := c.load(req.GetPrimaryLock())
-	if !r.lockedBy(req.GetStartVersion()) {
+	if !r.isLockedBy(req.GetStartVersion()) {
 		return &kvrpcpb.TxnHeartBeatResponse{Error: &kvrpcpb.KeyError{TxnNotFound: &kvrpcpb.TxnNotFound{
 			StartTs: req.GetStartVersion(), PrimaryKey: req.GetPrimaryLock(),
 		}}}
@@ -229,8 +231,8 @@ func (c *command) heartbeat(req *kvrpcpb.TxnHeartBeatRequest) *kvrpcpb.TxnHeartB
 // resolveLock commits or rolls back a transaction's locks according to its known outcome.
 func (c *command) resolveLock(req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveLockResponse {
 	for _, key := range req.GetKeys() {
-		if r := c.load(key); r.lockedBy(req.GetStartVersion()) {
-			c.end(r, req.GetStartVersion(), req.GetCommitVersion())
+		if r := c.load(key); r.isLockedBy(req.GetStartVersion()) {
+			c.finishTxn(r, req.GetStartVersion(), req.GetCommitVersion())
 		}
 	}
 	return &kvrpcpb.ResolveLockResponse{}

@@ -19,8 +19,8 @@ type Garbage struct {
 	Ops []*ordealpb.Op
 	// Locks holds the locks of transactions that started at or before locksUntil.
 	Locks []*kvrpcpb.LockInfo
-	// Later is set if a later safe point may yield more garbage, even without further writes.
-	Later bool
+	// MoreLater is set if a later safe point may yield more garbage, even without further writes.
+	MoreLater bool
 }
 
 // FindGarbage scans a region's records starting at from. It stops after about r.BytesMax bytes and
@@ -45,9 +45,9 @@ func FindGarbage(r Region, from []byte, safePoint, locksUntil uint64) (g Garbage
 		return true
 	})
 	if next == nil {
-		s.endVersions()
+		s.flushDeletion()
 	} else if s.deletion != nil {
-		s.Later = true
+		s.MoreLater = true
 	}
 	return s.Garbage, next, err
 }
@@ -62,7 +62,7 @@ type sweep struct {
 	// encoded is the current key. foundVisible is set once its newest version at or before the safe
 	// point has been seen. deletion is that version's record key if it is a deletion.
 	encoded, deletion []byte
-	found             bool
+	foundVisible      bool
 }
 
 // resume restores the state that the sweep would have if it had started at the key's first record.
@@ -75,8 +75,8 @@ func (s *sweep) resume(r Region, from []byte) error {
 	if kind != recordVersion || ts >= s.safePoint {
 		return nil
 	}
-	return r.Scan(timeKey(encoded, recordVersion, s.safePoint), from, false, func(_, _ []byte) bool {
-		s.found = true
+	return r.Scan(timestampedKey(encoded, recordVersion, s.safePoint), from, false, func(_, _ []byte) bool {
+		s.foundVisible = true
 		return false
 	})
 }
@@ -84,8 +84,8 @@ func (s *sweep) resume(r Region, from []byte) error {
 func (s *sweep) visit(k, v []byte) {
 	encoded, kind, ts := splitRecord(k)
 	if !bytes.Equal(encoded, s.encoded) {
-		s.endVersions()
-		s.encoded, s.found = bytes.Clone(encoded), false
+		s.flushDeletion()
+		s.encoded, s.foundVisible = bytes.Clone(encoded), false
 	}
 	switch kind {
 	case recordState:
@@ -93,32 +93,32 @@ func (s *sweep) visit(k, v []byte) {
 	case recordVersion:
 		switch {
 		case ts > s.safePoint:
-			s.Later = true
-		case s.found:
+			s.MoreLater = true
+		case s.foundVisible:
 			s.remove(k)
-			if old := readVersion(v); old.kind == versionLongValue {
-				s.remove(timeKey(encoded, recordValue, old.startTS))
+			if old := decodeVersion(v); old.kind == versionLongValue {
+				s.remove(timestampedKey(encoded, recordValue, old.startTS))
 			}
 		default:
-			if s.found = true; readVersion(v).kind == versionDelete {
+			if s.foundVisible = true; decodeVersion(v).kind == versionDelete {
 				s.deletion = bytes.Clone(k)
 			}
 		}
-	case recordEnd:
-		s.endVersions()
+	case recordOutcome:
+		s.flushDeletion()
 		if ts < s.safePoint && binary.BigEndian.Uint64(v) <= s.safePoint {
 			s.remove(k)
 		} else {
-			s.Later = true
+			s.MoreLater = true
 		}
 	}
 }
 
 func (s *sweep) visitState(k, v []byte) {
-	r := record{key: Decode(s.encoded), encoded: s.encoded, TxnKey: readState(v)}
+	r := record{key: Decode(s.encoded), encoded: s.encoded, TxnKey: decodeState(v)}
 	switch {
 	case r.Lock != nil:
-		s.Later = true
+		s.MoreLater = true
 		if r.Lock.GetLockVersion() <= s.locksUntil {
 			s.Locks = append(s.Locks, r.lockInfo())
 		}
@@ -127,13 +127,13 @@ func (s *sweep) visitState(k, v []byte) {
 		// Another transaction may lock the key before this is applied.
 		s.Ops = append(s.Ops, &ordealpb.Op{Kind: ordealpb.Op_COMPARE_AND_DELETE, Key: bytes.Clone(k), Expect: bytes.Clone(v)})
 	default:
-		s.Later = true
+		s.MoreLater = true
 	}
 }
 
-// endVersions removes a deletion marker after all the versions that it shadows. If the sweep stops
+// flushDeletion removes a deletion marker after all the versions that it shadows. If the sweep stops
 // in between, the next sweep removes the marker.
-func (s *sweep) endVersions() {
+func (s *sweep) flushDeletion() {
 	if s.deletion != nil {
 		s.remove(s.deletion)
 		s.deletion = nil
@@ -144,24 +144,24 @@ func (s *sweep) remove(k []byte) {
 	s.Ops = append(s.Ops, &ordealpb.Op{Kind: ordealpb.Op_DELETE, Key: bytes.Clone(k)})
 }
 
-// tooOld returns the error for a transaction that started before the safe point. The versions it
+// safePointError returns the error for a transaction that started before the safe point. The versions it
 // should read, and the records it would conflict with, may have been collected.
-func tooOld(start, safePoint uint64) *kvrpcpb.KeyError {
+func safePointError(start, safePoint uint64) *kvrpcpb.KeyError {
 	return &kvrpcpb.KeyError{Abort: fmt.Sprintf("transaction %d started before GC safe point %d: "+
 		"retry with a new transaction", start, safePoint)}
 }
 
 // CheckSafePoint returns an error response if call would lock keys for a transaction that started before
 // the safe point, and nil otherwise.
-func CheckSafePoint(call proto.Message, safePoint uint64) proto.Message {
-	switch r := call.(type) {
+func CheckSafePoint(req proto.Message, safePoint uint64) proto.Message {
+	switch r := req.(type) {
 	case *kvrpcpb.PrewriteRequest:
 		if r.GetStartVersion() < safePoint {
-			return &kvrpcpb.PrewriteResponse{Errors: []*kvrpcpb.KeyError{tooOld(r.GetStartVersion(), safePoint)}}
+			return &kvrpcpb.PrewriteResponse{Errors: []*kvrpcpb.KeyError{safePointError(r.GetStartVersion(), safePoint)}}
 		}
 	case *kvrpcpb.PessimisticLockRequest:
 		if r.GetStartVersion() < safePoint {
-			return &kvrpcpb.PessimisticLockResponse{Errors: []*kvrpcpb.KeyError{tooOld(r.GetStartVersion(), safePoint)}}
+			return &kvrpcpb.PessimisticLockResponse{Errors: []*kvrpcpb.KeyError{safePointError(r.GetStartVersion(), safePoint)}}
 		}
 	}
 	return nil

@@ -82,13 +82,13 @@ func Decode(encoded []byte) []byte {
 const (
 	recordState   = 0
 	recordVersion = 1
-	recordEnd     = 2
+	recordOutcome = 2
 	recordValue   = 3
 )
 
 func stateKey(encoded []byte) []byte { return append(encoded[:len(encoded):len(encoded)], recordState) }
 
-func timeKey(encoded []byte, kind byte, ts uint64) []byte {
+func timestampedKey(encoded []byte, kind byte, ts uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(encoded[:len(encoded):len(encoded)], kind), ^ts)
 }
 
@@ -133,27 +133,27 @@ func (v version) marshal() []byte {
 	return append(append(b, v.kind), v.value...)
 }
 
-// readVersion decodes a version. The returned value aliases b.
-func readVersion(b []byte) version {
+// decodeVersion decodes a version. The returned value aliases b.
+func decodeVersion(b []byte) version {
 	if len(b) < 9 || !bytes.ContainsRune([]byte{versionPut, versionLongValue, versionDelete}, rune(b[8])) {
 		panic(fmt.Sprintf("mvcc: invalid version record %x", b[:min(len(b), 9)]))
 	}
 	return version{startTS: binary.BigEndian.Uint64(b), kind: b[8], value: b[9:]}
 }
 
-// valueOf returns the value of a version, or nil for a deletion.
-func valueOf(data Reader, encoded []byte, v version) ([]byte, error) {
+// readValue returns the value of a version, or nil for a deletion.
+func readValue(data Reader, encoded []byte, v version) ([]byte, error) {
 	switch v.kind {
 	case versionDelete:
 		return nil, nil
 	case versionLongValue:
-		return longValue(data, encoded, v.startTS)
+		return readLongValue(data, encoded, v.startTS)
 	}
 	return v.value, nil
 }
 
-func longValue(data Reader, encoded []byte, start uint64) ([]byte, error) {
-	value, ok, err := data.Read(timeKey(encoded, recordValue, start))
+func readLongValue(data Reader, encoded []byte, start uint64) ([]byte, error) {
+	value, ok, err := data.Read(timestampedKey(encoded, recordValue, start))
 	if err == nil && !ok {
 		panic(fmt.Sprintf("mvcc: missing value of transaction %d for key %x", start, encoded))
 	}

@@ -31,7 +31,7 @@ func FuzzEncode(f *testing.F) {
 		require.True(t, bytes.Equal(a, Decode(Encode(a))))
 		require.Equal(t, bytes.Compare(a, b), bytes.Compare(Encode(a), Encode(b)), "encoding must preserve order")
 		require.True(t, IsEncodedKey(Encode(a)))
-		require.Equal(t, Encode(a), EncodedPrefix(timeKey(Encode(a), recordEnd, 7)))
+		require.Equal(t, Encode(a), EncodedPrefix(timestampedKey(Encode(a), recordOutcome, 7)))
 		if IsEncodedKey(b) {
 			require.Equal(t, b, Encode(Decode(b)))
 		}

@@ -16,15 +16,15 @@ import (
 	"ordeal/internal/proto/ordealpb"
 )
 
-// memory is an in-memory implementation of Snapshot.
-type memory map[string][]byte
+// memSnapshot is an in-memory implementation of Snapshot.
+type memSnapshot map[string][]byte
 
-func (m memory) Read(key []byte) ([]byte, bool, error) {
+func (m memSnapshot) Read(key []byte) ([]byte, bool, error) {
 	v, ok := m[string(key)]
 	return v, ok, nil
 }
 
-func (m memory) Scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error {
+func (m memSnapshot) Scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error {
 	keys := slices.Sorted(maps.Keys(m))
 	if reverse {
 		slices.Reverse(keys)
@@ -38,14 +38,14 @@ func (m memory) Scan(start, end []byte, reverse bool, fn func(key, value []byte)
 }
 
 // execute evaluates a command and applies its writes.
-func execute[R proto.Message](t *testing.T, m memory, call proto.Message) R {
-	answer, writes, err := Execute(m, call)
+func execute[R proto.Message](t *testing.T, m memSnapshot, call proto.Message) R {
+	result, writes, err := Execute(m, call)
 	require.NoError(t, err)
 	m.apply(writes)
-	return answer.(R)
+	return result.(R)
 }
 
-func (m memory) apply(writes []*ordealpb.Op) {
+func (m memSnapshot) apply(writes []*ordealpb.Op) {
 	for _, w := range writes {
 		switch w.GetKind() {
 		case ordealpb.Op_DELETE:
@@ -61,7 +61,7 @@ func (m memory) apply(writes []*ordealpb.Op) {
 }
 
 // commit prewrites and commits a single key.
-func commit(t *testing.T, data memory, start, at uint64, key, value string) {
+func commit(t *testing.T, data memSnapshot, start, at uint64, key, value string) {
 	t.Helper()
 	require.Empty(t, execute[*kvrpcpb.PrewriteResponse](t, data, &kvrpcpb.PrewriteRequest{
 		Mutations: []*kvrpcpb.Mutation{{Key: []byte(key), Value: []byte(value)}}, PrimaryLock: []byte(key), StartVersion: start,
@@ -75,52 +75,52 @@ func commit(t *testing.T, data memory, start, at uint64, key, value string) {
 type transaction struct {
 	start, commit uint64
 	keys          []string
-	// since holds, for each key, the timestamp after which no other transaction may commit it. For
+	// conflictTS holds, for each key, the timestamp after which no other transaction may commit it. For
 	// a pessimistic transaction, this is the timestamp of its lock; forUpdate is the latest such
 	// timestamp.
-	since       map[string]uint64
+	conflictTS  map[string]uint64
 	pessimistic bool
 	forUpdate   uint64
 	// numPrewritten and numCommitted count the keys that are prewritten and committed.
-	locked, done int
+	numPrewritten, numCommitted int
 }
 
 // model runs clients against a region and tracks the expected results.
 type model struct {
 	t    *testing.T
 	rng  *rand.Rand
-	data memory
+	data memSnapshot
 	last uint64
 	open []*transaction
 	// all holds every transaction started, whose requests may be delayed or duplicated.
 	all []*transaction
 	// committed holds the transactions whose primary is committed.
 	committed []*transaction
-	// seen holds the result of the read at each timestamp. Later commits must not change it.
-	seen map[uint64]map[string]string
+	// readResults holds the result of the read at each timestamp. Later commits must not change it.
+	readResults map[uint64]map[string]string
 	// safePoint is the timestamp before which versions were removed.
 	safePoint uint64
 }
 
 const modelTTL = 3 // milliseconds
 
-// now returns a new timestamp, occasionally advancing the physical time.
-func (m *model) now() uint64 {
+// nextTS returns a new timestamp, occasionally advancing the physical time.
+func (m *model) nextTS() uint64 {
 	if m.last++; m.rng.IntN(20) == 0 {
 		m.last += 1 << 18
 	}
 	return m.last
 }
 
-func value(start uint64, key string) string {
+func valueForTxn(start uint64, key string) string {
 	if start%5 == 0 {
 		return "" // deleted
 	}
 	return strings.Repeat(fmt.Sprintf("%s by %d ", key, start), 1+int(start%3)*20)
 }
 
-// want returns the expected value of key at ts, or "" if the key does not exist.
-func (m *model) want(key string, ts uint64) string {
+// expectedValue returns the expected value of key at ts, or "" if the key does not exist.
+func (m *model) expectedValue(key string, ts uint64) string {
 	newest := &transaction{}
 	for _, x := range m.committed {
 		if x.commit <= ts && x.commit > newest.commit && slices.Contains(x.keys, key) {
@@ -130,16 +130,16 @@ func (m *model) want(key string, ts uint64) string {
 	if newest.commit == 0 {
 		return ""
 	}
-	return value(newest.start, key)
+	return valueForTxn(newest.start, key)
 }
 
 func (m *model) begin() {
 	all := []string{"a", "b", "c", "longer-than-eight", "longer-than-eight2"}
 	m.rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	x := &transaction{start: m.now(), keys: all[:1+m.rng.IntN(3)], since: map[string]uint64{}, pessimistic: m.rng.IntN(3) == 0}
+	x := &transaction{start: m.nextTS(), keys: all[:1+m.rng.IntN(3)], conflictTS: map[string]uint64{}, pessimistic: m.rng.IntN(3) == 0}
 	if !x.pessimistic {
 		for _, key := range x.keys {
-			x.since[key] = x.start
+			x.conflictTS[key] = x.start
 		}
 	}
 	m.open = append(m.open, x)
@@ -151,7 +151,7 @@ func (m *model) lock(x *transaction, key string) bool {
 	if x.start < m.safePoint {
 		return false
 	}
-	x.forUpdate = m.now()
+	x.forUpdate = m.nextTS()
 	resp := execute[*kvrpcpb.PessimisticLockResponse](m.t, m.data, &kvrpcpb.PessimisticLockRequest{
 		Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: []byte(key)}}, PrimaryLock: []byte(x.keys[0]),
 		StartVersion: x.start, ForUpdateTs: x.forUpdate, MinCommitTs: x.forUpdate + 1, LockTtl: modelTTL, ReturnValues: true,
@@ -159,8 +159,8 @@ func (m *model) lock(x *transaction, key string) bool {
 	if errs := resp.GetErrors(); len(errs) > 0 {
 		return m.handleLockError(x, errs[0])
 	}
-	require.Equal(m.t, m.want(key, x.forUpdate), string(resp.GetValues()[0]))
-	x.since[key] = x.forUpdate
+	require.Equal(m.t, m.expectedValue(key, x.forUpdate), string(resp.GetValues()[0]))
+	x.conflictTS[key] = x.forUpdate
 	return true
 }
 
@@ -171,58 +171,58 @@ func (m *model) handleLockError(x *transaction, e *kvrpcpb.KeyError) bool {
 		m.rollback(x)
 		return false
 	}
-	m.resolve(e.GetLocked(), m.now())
+	m.resolve(e.GetLocked(), m.nextTS())
 	return true
 }
 
 // step makes a transaction's next request and reports whether more will follow.
 func (m *model) step(x *transaction) bool {
-	if len(x.since) < len(x.keys) {
-		return m.lock(x, x.keys[len(x.since)])
+	if len(x.conflictTS) < len(x.keys) {
+		return m.lock(x, x.keys[len(x.conflictTS)])
 	}
-	if x.locked < len(x.keys) {
-		if errs := m.prewrite(x, x.keys[x.locked]); len(errs) > 0 {
+	if x.numPrewritten < len(x.keys) {
+		if errs := m.prewrite(x, x.keys[x.numPrewritten]); len(errs) > 0 {
 			return m.handleLockError(x, errs[0])
 		}
-		x.locked++
+		x.numPrewritten++
 		return true
 	}
 	if x.commit == 0 {
-		x.commit = m.now()
+		x.commit = m.nextTS()
 		return true
 	}
 	resp := execute[*kvrpcpb.CommitResponse](m.t, m.data, &kvrpcpb.CommitRequest{
-		StartVersion: x.start, CommitVersion: x.commit, Keys: [][]byte{[]byte(x.keys[x.done])},
+		StartVersion: x.start, CommitVersion: x.commit, Keys: [][]byte{[]byte(x.keys[x.numCommitted])},
 	})
 	switch e := resp.GetError(); {
-	case e.GetCommitTsExpired() != nil && x.done == 0:
+	case e.GetCommitTsExpired() != nil && x.numCommitted == 0:
 		x.commit = 0
 		return true
 	case e != nil:
-		require.Zero(m.t, x.done, "commit of a secondary failed after the primary committed: %v", e)
+		require.Zero(m.t, x.numCommitted, "commit of a secondary failed after the primary committed: %v", e)
 		require.NotNil(m.t, e.GetTxnLockNotFound())
 		return false
 	}
-	if x.done == 0 {
+	if x.numCommitted == 0 {
 		m.committed = append(m.committed, x)
 	}
-	x.done++
-	return x.done < len(x.keys)
+	x.numCommitted++
+	return x.numCommitted < len(x.keys)
 }
 
 func (m *model) prewrite(x *transaction, key string) []*kvrpcpb.KeyError {
 	op := kvrpcpb.Op_Put
-	if value(x.start, key) == "" {
+	if valueForTxn(x.start, key) == "" {
 		op = kvrpcpb.Op_Del
 	}
 	if x.start < m.safePoint {
-		return []*kvrpcpb.KeyError{tooOld(x.start, m.safePoint)}
+		return []*kvrpcpb.KeyError{safePointError(x.start, m.safePoint)}
 	}
 	return execute[*kvrpcpb.PrewriteResponse](m.t, m.data, &kvrpcpb.PrewriteRequest{
 		ForUpdateTs: x.forUpdate, PessimisticActions: []kvrpcpb.PrewriteRequest_PessimisticAction{
 			kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK,
 		},
-		Mutations: []*kvrpcpb.Mutation{{Op: op, Key: []byte(key), Value: []byte(value(x.start, key))}}, StartVersion: x.start,
+		Mutations: []*kvrpcpb.Mutation{{Op: op, Key: []byte(key), Value: []byte(valueForTxn(x.start, key))}}, StartVersion: x.start,
 		PrimaryLock: []byte(x.keys[0]), LockTtl: modelTTL, MinCommitTs: x.start + 1,
 	}).GetErrors()
 }
@@ -240,7 +240,7 @@ func (m *model) rollback(x *transaction) {
 func (m *model) resolve(l *kvrpcpb.LockInfo, caller uint64) (out bool) {
 	pessimistic := l.GetLockType() == kvrpcpb.Op_PessimisticLock
 	status := execute[*kvrpcpb.CheckTxnStatusResponse](m.t, m.data, &kvrpcpb.CheckTxnStatusRequest{
-		PrimaryKey: l.GetPrimaryLock(), LockTs: l.GetLockVersion(), CallerStartTs: caller, CurrentTs: m.now(), RollbackIfNotExist: true,
+		PrimaryKey: l.GetPrimaryLock(), LockTs: l.GetLockVersion(), CallerStartTs: caller, CurrentTs: m.nextTS(), RollbackIfNotExist: true,
 		ResolvingPessimisticLock: pessimistic,
 	})
 	require.Nil(m.t, status.GetError())
@@ -265,10 +265,10 @@ func (m *model) read(ts uint64) {
 	scan := &kvrpcpb.ScanRequest{Version: ts, Limit: uint32(1 + m.rng.IntN(4)), Reverse: m.rng.IntN(2) == 0, Context: &kvrpcpb.Context{}}
 	got := map[string]string{}
 	for range 1000 {
-		answer, next, err := Read(region, scan)
+		result, next, err := Read(region, scan)
 		require.NoError(m.t, err)
 		blocked := false
-		for _, p := range answer.(*kvrpcpb.ScanResponse).GetPairs() {
+		for _, p := range result.(*kvrpcpb.ScanResponse).GetPairs() {
 			if l := p.GetError().GetLocked(); l != nil {
 				blocked = true
 				if m.resolve(l, ts) {
@@ -285,7 +285,7 @@ func (m *model) read(ts uint64) {
 			continue
 		}
 		if !next.More {
-			m.seen[ts] = got
+			m.readResults[ts] = got
 			m.compare(ts, got)
 			return
 		}
@@ -296,11 +296,11 @@ func (m *model) read(ts uint64) {
 
 func (m *model) compare(ts uint64, got map[string]string) {
 	for _, key := range []string{"a", "b", "c", "longer-than-eight", "longer-than-eight2"} {
-		require.Equal(m.t, m.want(key, ts), got[key], "%s at %d", key, ts)
-		answer, _, err := Read(Region{Snapshot: m.data}, &kvrpcpb.GetRequest{Key: []byte(key), Version: ts, NeedCommitTs: true})
+		require.Equal(m.t, m.expectedValue(key, ts), got[key], "%s at %d", key, ts)
+		result, _, err := Read(Region{Snapshot: m.data}, &kvrpcpb.GetRequest{Key: []byte(key), Version: ts, NeedCommitTs: true})
 		require.NoError(m.t, err)
-		if get := answer.(*kvrpcpb.GetResponse); get.GetError() == nil {
-			require.Equal(m.t, m.want(key, ts), string(get.GetValue()))
+		if get := result.(*kvrpcpb.GetResponse); get.GetError() == nil {
+			require.Equal(m.t, m.expectedValue(key, ts), string(get.GetValue()))
 		}
 	}
 }
@@ -308,9 +308,9 @@ func (m *model) compare(ts uint64, got map[string]string) {
 // collectGarbage resolves all locks up to safePoint and then collects garbage in small batches.
 func (m *model) collectGarbage(safePoint uint64) {
 	m.last += modelTTL << 19 // all locks expire
-	answer, _, err := Read(Region{Snapshot: m.data, BytesMax: 1 << 20}, &kvrpcpb.ScanLockRequest{MaxVersion: safePoint})
+	result, _, err := Read(Region{Snapshot: m.data, BytesMax: 1 << 20}, &kvrpcpb.ScanLockRequest{MaxVersion: safePoint})
 	require.NoError(m.t, err)
-	for _, l := range answer.(*kvrpcpb.ScanLockResponse).GetLocks() {
+	for _, l := range result.(*kvrpcpb.ScanLockResponse).GetLocks() {
 		m.resolve(l, 0)
 	}
 	region := Region{Snapshot: m.data, BytesMax: m.rng.IntN(400)}
@@ -334,7 +334,7 @@ func (m *model) checkIsolation() {
 	for i, x := range m.committed {
 		for _, y := range m.committed[:i] {
 			for _, k := range x.keys {
-				if slices.Contains(y.keys, k) && x.since[k] < y.commit && y.since[k] < x.commit {
+				if slices.Contains(y.keys, k) && x.conflictTS[k] < y.commit && y.conflictTS[k] < x.commit {
 					m.t.Fatalf("%+v and %+v both wrote %s", x, y, k)
 				}
 			}
@@ -347,39 +347,39 @@ func TestAgainstModel(t *testing.T) {
 	t.Parallel()
 	total := 0
 	for seed := range uint64(100) {
-		m := &model{t: t, rng: rand.New(rand.NewPCG(seed, 0)), data: memory{}, seen: map[uint64]map[string]string{}}
+		m := &model{t: t, rng: rand.New(rand.NewPCG(seed, 0)), data: memSnapshot{}, readResults: map[uint64]map[string]string{}}
 		for range 300 {
 			switch n := m.rng.IntN(10); {
 			case n == 0 || len(m.open) == 0:
 				m.begin()
 			case n == 1:
-				m.read(m.now())
+				m.read(m.nextTS())
 			case n == 2:
-				m.read(max(m.safePoint, 1+m.rng.Uint64N(m.now())))
+				m.read(max(m.safePoint, 1+m.rng.Uint64N(m.nextTS())))
 			case n == 3 && m.rng.IntN(10) == 0:
-				m.collectGarbage(max(m.safePoint, 1+m.rng.Uint64N(m.now())))
+				m.collectGarbage(max(m.safePoint, 1+m.rng.Uint64N(m.nextTS())))
 			case n == 3:
 				late := m.all[m.rng.IntN(len(m.all))]
-				if late.locked > 0 {
-					m.prewrite(late, late.keys[m.rng.IntN(late.locked)])
+				if late.numPrewritten > 0 {
+					m.prewrite(late, late.keys[m.rng.IntN(late.numPrewritten)])
 				}
 			default:
 				i := m.rng.IntN(len(m.open))
-				if dies := m.rng.IntN(20) == 0; !m.step(m.open[i]) || dies {
+				if crashes := m.rng.IntN(20) == 0; !m.step(m.open[i]) || crashes {
 					m.open = slices.Delete(m.open, i, i+1)
 				}
 			}
 		}
 		m.open = nil
 		m.last += modelTTL << 19
-		m.read(m.now())
-		for ts, got := range m.seen {
+		m.read(m.nextTS())
+		for ts, got := range m.readResults {
 			if ts >= m.safePoint {
 				m.compare(ts, got)
 			}
 		}
 		m.checkIsolation()
-		m.collectGarbage(m.now())
+		m.collectGarbage(m.nextTS())
 		require.LessOrEqual(t, len(m.data), 3*5, "want at most a state, a version and a long value per key: %v", m.data)
 		total += len(m.committed)
 	}
@@ -397,7 +397,7 @@ func TestCommandsAreAtomic(t *testing.T) {
 		&kvrpcpb.CommitRequest{StartVersion: 7, CommitVersion: 20, Keys: keys},
 		&kvrpcpb.BatchRollbackRequest{StartVersion: 10, Keys: keys},
 	} {
-		data := memory{}
+		data := memSnapshot{}
 		commit(t, data, 10, 11, "bad", "")
 		if call, ok := call.(*kvrpcpb.CommitRequest); ok {
 			require.Empty(t, execute[*kvrpcpb.PrewriteResponse](t, data, &kvrpcpb.PrewriteRequest{
@@ -405,8 +405,8 @@ func TestCommandsAreAtomic(t *testing.T) {
 			}).GetErrors())
 		}
 		before := maps.Clone(data)
-		answer := execute[proto.Message](t, data, call)
-		require.Contains(t, fmt.Sprint(answer), "error", "%T", call)
+		result := execute[proto.Message](t, data, call)
+		require.Contains(t, fmt.Sprint(result), "error", "%T", call)
 		require.Equal(t, before, data, "%T", call)
 	}
 }
@@ -414,7 +414,7 @@ func TestCommandsAreAtomic(t *testing.T) {
 // TestDelayedCommit delivers a commit request after its retry at a later timestamp has succeeded.
 func TestDelayedCommit(t *testing.T) {
 	t.Parallel()
-	data, key := memory{}, []byte("a")
+	data, key := memSnapshot{}, []byte("a")
 	require.Empty(t, execute[*kvrpcpb.PrewriteResponse](t, data, &kvrpcpb.PrewriteRequest{
 		Mutations: []*kvrpcpb.Mutation{{Key: key}}, PrimaryLock: key, StartVersion: 5, MinCommitTs: 9,
 	}).GetErrors())

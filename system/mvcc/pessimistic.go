@@ -14,17 +14,17 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 	force := req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock
 	for _, m := range req.GetMutations() {
 		r := c.load(m.GetKey())
-		if why := c.checkPessimisticLock(r, req, m); why != nil && (!force || why.GetConflict() == nil) {
-			resp.Errors = append(resp.Errors, why)
+		if keyErr := c.checkPessimisticLock(r, req, m); keyErr != nil && (!force || keyErr.GetConflict() == nil) {
+			resp.Errors = append(resp.Errors, keyErr)
 			continue
 		}
 		var value []byte
 		// With force, a conflicting key is locked at its last commit timestamp and its current
 		// value is returned.
 		conflict, forUpdate := r.CommitTs > req.GetForUpdateTs(), max(r.CommitTs, req.GetForUpdateTs())
-		if b, ok := c.read(timeKey(r.encoded, recordVersion, r.ValueTs)); ok && (conflict || req.GetReturnValues()) {
+		if b, ok := c.read(timestampedKey(r.encoded, recordVersion, r.ValueTs)); ok && (conflict || req.GetReturnValues()) {
 			var err error
-			if value, err = valueOf(c.data, r.encoded, readVersion(b)); c.err == nil {
+			if value, err = readValue(c.data, r.encoded, decodeVersion(b)); c.err == nil {
 				c.err = err
 			}
 		}
@@ -70,13 +70,13 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 // nil.
 func (c *command) checkPessimisticLock(r record, req *kvrpcpb.PessimisticLockRequest, m *kvrpcpb.Mutation) *kvrpcpb.KeyError {
 	start := req.GetStartVersion()
-	switch _, ended := c.ended(r, start); {
-	case ended || r.lockedBy(start) && r.Lock.GetLockType() != kvrpcpb.Op_PessimisticLock:
+	switch _, ended := c.loadOutcome(r, start); {
+	case ended || r.isLockedBy(start) && r.Lock.GetLockType() != kvrpcpb.Op_PessimisticLock:
 		return &kvrpcpb.KeyError{Abort: fmt.Sprintf("pessimistic lock: transaction %d is already prewritten or finished", start)}
-	case r.Lock != nil && !r.lockedBy(start):
-		return r.locked()
+	case r.Lock != nil && !r.isLockedBy(start):
+		return r.lockedError()
 	case r.CommitTs > req.GetForUpdateTs():
-		return r.conflict(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_PessimisticRetry)
+		return r.writeConflictError(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_PessimisticRetry)
 	case r.ValueTs != 0 && m.GetAssertion() == kvrpcpb.Assertion_NotExist:
 		return &kvrpcpb.KeyError{AlreadyExist: &kvrpcpb.AlreadyExist{Key: m.GetKey()}}
 	}
@@ -86,7 +86,7 @@ func (c *command) checkPessimisticLock(r record, req *kvrpcpb.PessimisticLockReq
 func (c *command) pessimisticRollback(req *kvrpcpb.PessimisticRollbackRequest) *kvrpcpb.PessimisticRollbackResponse {
 	for _, key := range req.GetKeys() {
 		r := c.load(key)
-		if r.lockedBy(req.GetStartVersion()) && r.Lock.GetLockType() == kvrpcpb.Op_PessimisticLock &&
+		if r.isLockedBy(req.GetStartVersion()) && r.Lock.GetLockType() == kvrpcpb.Op_PessimisticLock &&
 			r.Lock.GetLockForUpdateTs() <= req.GetForUpdateTs() {
 			c.unlock(r)
 		}

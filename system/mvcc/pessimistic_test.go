@@ -14,7 +14,7 @@ import (
 // changed after its lock was lost, even if it has since locked another key at a later timestamp.
 func TestLostPessimisticLock(t *testing.T) {
 	t.Parallel()
-	data := memory{}
+	data := memSnapshot{}
 	lock := func(key string, at uint64) {
 		resp := execute[*kvrpcpb.PessimisticLockResponse](t, data, &kvrpcpb.PessimisticLockRequest{
 			Mutations: []*kvrpcpb.Mutation{{Key: []byte(key)}}, PrimaryLock: []byte("b"), StartVersion: 5, ForUpdateTs: at,
@@ -47,7 +47,7 @@ func TestLostPessimisticLock(t *testing.T) {
 // fails.
 func TestFailedLockResponses(t *testing.T) {
 	t.Parallel()
-	data := memory{}
+	data := memSnapshot{}
 	mutations := []*kvrpcpb.Mutation{{Key: []byte("a")}}
 	require.Empty(t, execute[*kvrpcpb.PrewriteResponse](t, data, &kvrpcpb.PrewriteRequest{
 		Mutations: mutations, PrimaryLock: []byte("a"), StartVersion: 5, LockTtl: 3000,
@@ -71,7 +71,7 @@ func TestFailedLockResponses(t *testing.T) {
 
 func TestPessimisticLockResponseLimit(t *testing.T) {
 	t.Parallel()
-	data := memory{}
+	data := memSnapshot{}
 	lock := &kvrpcpb.PessimisticLockRequest{PrimaryLock: []byte("a"), StartVersion: 20, ForUpdateTs: 20, ReturnValues: true}
 	for i := range 5 {
 		key := []byte{'a' + byte(i)}

@@ -19,7 +19,7 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 			action = req.GetPessimisticActions()[i]
 		}
 		old := r.Lock
-		if !r.lockedBy(req.GetStartVersion()) {
+		if !r.isLockedBy(req.GetStartVersion()) {
 			old = nil
 		} else if old.GetLockType() != kvrpcpb.Op_PessimisticLock {
 			continue // duplicate request
@@ -36,7 +36,7 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 			kind = kvrpcpb.Op_Put
 		}
 		if r.Value, r.ValueApart = m.GetValue(), len(m.GetValue()) > shortValueMax; r.ValueApart {
-			c.put(timeKey(r.encoded, recordValue, req.GetStartVersion()), r.Value)
+			c.put(timestampedKey(r.encoded, recordValue, req.GetStartVersion()), r.Value)
 			r.Value = nil
 		}
 		r.Lock = &kvrpcpb.LockInfo{
@@ -58,9 +58,9 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 	return resp
 }
 
-// lostLock returns the error for a transaction that has lost a pessimistic lock. Clients match the
+// lockNotFoundError returns the error for a transaction that has lost a pessimistic lock. Clients match the
 // prefix of the message.
-func lostLock(start uint64) *kvrpcpb.KeyError {
+func lockNotFoundError(start uint64) *kvrpcpb.KeyError {
 	return &kvrpcpb.KeyError{Abort: fmt.Sprintf("pessimistic lock not found: transaction %d no longer holds the lock", start)}
 }
 
@@ -70,29 +70,29 @@ func (c *command) checkPrewrite(r record, req *kvrpcpb.PrewriteRequest, mutation
 	action kvrpcpb.PrewriteRequest_PessimisticAction) *kvrpcpb.KeyError {
 	start, m := req.GetStartVersion(), req.GetMutations()[mutation]
 	for _, want := range req.GetForUpdateTsConstraints() {
-		if int(want.GetIndex()) == mutation && (!r.lockedBy(start) || r.Lock.GetLockForUpdateTs() != want.GetExpectedForUpdateTs()) {
-			return lostLock(start) // another transaction may have committed between the two locks
+		if int(want.GetIndex()) == mutation && (!r.isLockedBy(start) || r.Lock.GetLockForUpdateTs() != want.GetExpectedForUpdateTs()) {
+			return lockNotFoundError(start) // another transaction may have committed between the two locks
 		}
 	}
-	if !r.lockedBy(start) {
+	if !r.isLockedBy(start) {
 		// Losing a pessimistic lock is harmless if the key has had no commit since the transaction
 		// started.
 		mustBeLocked := action == kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK
 		if mustBeLocked && (r.Lock != nil || r.CommitTs > start) {
-			return lostLock(start)
+			return lockNotFoundError(start)
 		}
 		if r.Lock != nil {
-			why := r.locked()
+			why := r.lockedError()
 			if req.GetForUpdateTs() != 0 {
 				why.Locked.LockTtl = 0 // as in TiKV: the client checks the primary without waiting
 			}
 			return why
 		}
 		if action == kvrpcpb.PrewriteRequest_DO_CONSTRAINT_CHECK && r.CommitTs > start {
-			return r.conflict(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_Optimistic)
+			return r.writeConflictError(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_Optimistic)
 		}
-		if _, ok := c.ended(r, start); ok {
-			return r.conflict(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_SelfRolledBack)
+		if _, ok := c.loadOutcome(r, start); ok {
+			return r.writeConflictError(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_SelfRolledBack)
 		}
 	}
 	exists := r.ValueTs != 0
@@ -106,8 +106,8 @@ func (c *command) checkPrewrite(r record, req *kvrpcpb.PrewriteRequest, mutation
 	return nil
 }
 
-// conflict returns a write conflict error.
-func (r record) conflict(start uint64, primary []byte, why kvrpcpb.WriteConflict_Reason) *kvrpcpb.KeyError {
+// writeConflictError returns a write conflict error.
+func (r record) writeConflictError(start uint64, primary []byte, why kvrpcpb.WriteConflict_Reason) *kvrpcpb.KeyError {
 	return &kvrpcpb.KeyError{Conflict: &kvrpcpb.WriteConflict{
 		StartTs: start, ConflictTs: r.StartTs, ConflictCommitTs: r.CommitTs, Key: r.key, Primary: primary, Reason: why,
 	}}
@@ -117,22 +117,22 @@ func (c *command) assertionFailed(r record, start uint64, m *kvrpcpb.Mutation) *
 	failed := &kvrpcpb.AssertionFailed{
 		StartTs: start, Key: m.GetKey(), Assertion: m.GetAssertion(), ExistingCommitTs: r.ValueTs,
 	}
-	if b, ok := c.read(timeKey(r.encoded, recordVersion, r.ValueTs)); ok {
-		failed.ExistingStartTs = readVersion(b).startTS
+	if b, ok := c.read(timestampedKey(r.encoded, recordVersion, r.ValueTs)); ok {
+		failed.ExistingStartTs = decodeVersion(b).startTS
 	}
 	return &kvrpcpb.KeyError{AssertionFailed: failed}
 }
 
-// physical returns the physical part of a timestamp, in milliseconds.
-func physical(ts uint64) uint64 { return ts >> 18 }
+// physicalMillis returns the physical part of a timestamp, in milliseconds.
+func physicalMillis(ts uint64) uint64 { return ts >> 18 }
 
 // checkTxnStatus returns a transaction's status from its primary key. If the lock has expired, it
 // rolls the transaction back to unblock waiters. Otherwise it pushes the transaction's minimum
 // commit timestamp past the caller's start timestamp, so that the caller need not wait.
 func (c *command) checkTxnStatus(req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.CheckTxnStatusResponse {
 	r, start := c.load(req.GetPrimaryKey()), req.GetLockTs()
-	if !r.lockedBy(start) {
-		return c.checkEnded(r, req)
+	if !r.isLockedBy(start) {
+		return c.checkUnlockedPrimary(r, req)
 	}
 	if req.GetVerifyIsPrimary() && string(r.Lock.GetPrimaryLock()) != string(req.GetPrimaryKey()) {
 		return &kvrpcpb.CheckTxnStatusResponse{Error: &kvrpcpb.KeyError{
@@ -140,37 +140,37 @@ func (c *command) checkTxnStatus(req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.Ch
 		}}
 	}
 	lock := r.lockInfo()
-	if physical(start)+lock.GetLockTtl() < physical(req.GetCurrentTs()) {
+	if physicalMillis(start)+lock.GetLockTtl() < physicalMillis(req.GetCurrentTs()) {
 		if req.GetResolvingPessimisticLock() && lock.GetLockType() == kvrpcpb.Op_PessimisticLock {
 			c.unlock(r)
 			return &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_TTLExpirePessimisticRollback, LockInfo: lock}
 		}
-		c.end(r, start, 0)
+		c.finishTxn(r, start, 0)
 		return &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_TTLExpireRollback, LockInfo: lock}
 	}
 	resp := &kvrpcpb.CheckTxnStatusResponse{LockTtl: lock.GetLockTtl(), LockInfo: lock}
 	caller := req.GetCallerStartTs()
-	if least := lock.GetMinCommitTs(); least != 0 && caller != 0 && caller != latest && caller >= least {
+	if minCommitTS := lock.GetMinCommitTs(); minCommitTS != 0 && caller != 0 && caller != latestTS && caller >= minCommitTS {
 		lock.MinCommitTs = max(caller+1, req.GetCurrentTs())
 		r.Lock.MinCommitTs = lock.MinCommitTs
 		c.save(r)
 	}
-	if caller == latest || caller != 0 && lock.GetMinCommitTs() > caller {
+	if caller == latestTS || caller != 0 && lock.GetMinCommitTs() > caller {
 		resp.Action = kvrpcpb.Action_MinCommitTSPushed
 	}
 	return resp
 }
 
-// checkEnded returns the status of a transaction that holds no lock on its primary.
-func (c *command) checkEnded(r record, req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.CheckTxnStatusResponse {
-	commit, ok := c.ended(r, req.GetLockTs())
+// checkUnlockedPrimary returns the status of a transaction that holds no lock on its primary.
+func (c *command) checkUnlockedPrimary(r record, req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.CheckTxnStatusResponse {
+	commit, ok := c.loadOutcome(r, req.GetLockTs())
 	switch {
 	case ok:
 		return &kvrpcpb.CheckTxnStatusResponse{CommitVersion: commit}
 	case req.GetRollbackIfNotExist() && req.GetResolvingPessimisticLock():
 		return &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistDoNothing}
 	case req.GetRollbackIfNotExist():
-		c.end(r, req.GetLockTs(), 0)
+		c.finishTxn(r, req.GetLockTs(), 0)
 		return &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistRollback}
 	}
 	return &kvrpcpb.CheckTxnStatusResponse{Error: &kvrpcpb.KeyError{TxnNotFound: &kvrpcpb.TxnNotFound{

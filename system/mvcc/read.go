@@ -13,8 +13,8 @@ import (
 	"ordeal/internal/proto/ordealpb"
 )
 
-// latest is the timestamp for reading the latest committed version.
-const latest = math.MaxUint64
+// latestTS is the timestamp for reading the latest committed version.
+const latestTS = math.MaxUint64
 
 // Snapshot is a consistent point-in-time view of a region's records.
 type Snapshot interface {
@@ -46,13 +46,13 @@ type Next struct {
 
 // Read serves a read-only request. If it reaches a limit, it returns a partial response and the
 // resume position. It returns an error if the snapshot fails, and panics if IsRead(call) is false.
-func Read(r Region, call proto.Message) (answer proto.Message, next Next, err error) {
-	switch q := call.(type) {
+func Read(r Region, req proto.Message) (resp proto.Message, next Next, err error) {
+	switch q := req.(type) {
 	case *kvrpcpb.GetRequest:
 		if q.GetVersion() < r.SafePoint {
-			return &kvrpcpb.GetResponse{Error: tooOld(q.GetVersion(), r.SafePoint)}, next, nil
+			return &kvrpcpb.GetResponse{Error: safePointError(q.GetVersion(), r.SafePoint)}, next, nil
 		}
-		at := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext(), commitTS: q.GetNeedCommitTs()}
+		at := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext(), needCommitTS: q.GetNeedCommitTs()}
 		pair, err := at.get(q.GetKey())
 		if pair == nil {
 			return &kvrpcpb.GetResponse{NotFound: true}, next, err
@@ -60,14 +60,14 @@ func Read(r Region, call proto.Message) (answer proto.Message, next Next, err er
 		return &kvrpcpb.GetResponse{Error: pair.GetError(), Value: pair.GetValue(), CommitTs: pair.GetCommitTs()}, next, err
 	case *kvrpcpb.BatchGetRequest:
 		if q.GetVersion() < r.SafePoint {
-			return &kvrpcpb.BatchGetResponse{Pairs: []*kvrpcpb.KvPair{{Error: tooOld(q.GetVersion(), r.SafePoint)}}}, next, nil
+			return &kvrpcpb.BatchGetResponse{Pairs: []*kvrpcpb.KvPair{{Error: safePointError(q.GetVersion(), r.SafePoint)}}}, next, nil
 		}
-		at := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext(), commitTS: q.GetNeedCommitTs()}
+		at := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext(), needCommitTS: q.GetNeedCommitTs()}
 		pairs, next, err := at.batchGet(q.GetKeys())
 		return &kvrpcpb.BatchGetResponse{Pairs: pairs}, next, err
 	case *kvrpcpb.ScanRequest:
 		if q.GetVersion() < r.SafePoint {
-			return &kvrpcpb.ScanResponse{Pairs: []*kvrpcpb.KvPair{{Error: tooOld(q.GetVersion(), r.SafePoint)}}}, next, nil
+			return &kvrpcpb.ScanResponse{Pairs: []*kvrpcpb.KvPair{{Error: safePointError(q.GetVersion(), r.SafePoint)}}}, next, nil
 		}
 		at := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext()}
 		pairs, next, err := at.scan(q)
@@ -76,7 +76,7 @@ func Read(r Region, call proto.Message) (answer proto.Message, next Next, err er
 		locks, next, err := scanLock(r, q)
 		return &kvrpcpb.ScanLockResponse{Locks: locks}, next, err
 	}
-	panic(fmt.Sprintf("mvcc: %T is not a read request", call))
+	panic(fmt.Sprintf("mvcc: %T is not a read request", req))
 }
 
 // snapshotRead is a read at a timestamp.
@@ -84,18 +84,18 @@ type snapshotRead struct {
 	Region
 	ts      uint64
 	context *kvrpcpb.Context
-	// commitTS is set if the client requested commit timestamps.
-	commitTS bool
+	// needCommitTS is set if the client requested commit timestamps.
+	needCommitTS bool
 }
 
 // get returns the key with its value or with the lock that blocks the read, or nil if the key does
 // not exist.
-func (at *snapshotRead) get(key []byte) (*kvrpcpb.KvPair, error) {
-	r, err := at.load(Encode(key))
+func (s *snapshotRead) get(key []byte) (*kvrpcpb.KvPair, error) {
+	r, err := s.load(Encode(key))
 	if err != nil {
 		return nil, err
 	}
-	return at.getLoaded(r)
+	return s.getLoaded(r)
 }
 
 // load reads the state of a key.
@@ -103,32 +103,32 @@ func (r Region) load(encoded []byte) (record, error) {
 	found := record{key: Decode(encoded), encoded: encoded, TxnKey: &ordealpb.TxnKey{}}
 	b, ok, err := r.Read(stateKey(encoded))
 	if ok && err == nil {
-		found.TxnKey = readState(b)
+		found.TxnKey = decodeState(b)
 	}
 	return found, err
 }
 
 // getLoaded is like get for a key whose state is already loaded.
-func (at *snapshotRead) getLoaded(r record) (*kvrpcpb.KvPair, error) {
-	if pair, done, err := at.fromLock(r); done || err != nil {
+func (s *snapshotRead) getLoaded(r record) (*kvrpcpb.KvPair, error) {
+	if pair, done, err := s.checkLock(r); done || err != nil {
 		return pair, err
 	}
-	if r.CommitTs <= at.ts {
+	if r.CommitTs <= s.ts {
 		if r.ValueTs == 0 {
 			return nil, nil
 		}
-		b, ok, err := at.Read(timeKey(r.encoded, recordVersion, r.ValueTs))
+		b, ok, err := s.Read(timestampedKey(r.encoded, recordVersion, r.ValueTs))
 		if err == nil && !ok {
 			panic(fmt.Sprintf("mvcc: key %x: missing latest version %d", r.key, r.ValueTs))
 		}
 		if err != nil {
 			return nil, err
 		}
-		return at.pair(r, r.ValueTs, b)
+		return s.decodePair(r, r.ValueTs, b)
 	}
 	var commit uint64
 	var stored []byte
-	err := at.Scan(timeKey(r.encoded, recordVersion, at.ts), timeKey(r.encoded, recordEnd, latest), false, func(k, v []byte) bool {
+	err := s.Scan(timestampedKey(r.encoded, recordVersion, s.ts), timestampedKey(r.encoded, recordOutcome, latestTS), false, func(k, v []byte) bool {
 		_, _, commit = splitRecord(k)
 		stored = bytes.Clone(v)
 		return false
@@ -136,54 +136,54 @@ func (at *snapshotRead) getLoaded(r record) (*kvrpcpb.KvPair, error) {
 	if stored == nil || err != nil {
 		return nil, err
 	}
-	return at.pair(r, commit, stored)
+	return s.decodePair(r, commit, stored)
 }
 
-// pair converts a stored version to a response pair, or to nil for a deletion.
-func (at *snapshotRead) pair(r record, commit uint64, stored []byte) (*kvrpcpb.KvPair, error) {
-	v := readVersion(stored)
-	value, err := valueOf(at, r.encoded, v)
+// decodePair converts a stored version to a response pair, or to nil for a deletion.
+func (s *snapshotRead) decodePair(r record, commit uint64, stored []byte) (*kvrpcpb.KvPair, error) {
+	v := decodeVersion(stored)
+	value, err := readValue(s, r.encoded, v)
 	if err != nil || v.kind == versionDelete {
 		return nil, err
 	}
 	pair := &kvrpcpb.KvPair{Key: r.key, Value: value}
-	if at.commitTS {
+	if s.needCommitTS {
 		pair.CommitTs = commit
 	}
 	return pair, nil
 }
 
-// fromLock returns done if the key's lock determines the result: either it blocks the read, or the
+// checkLock returns done if the key's lock determines the result: either it blocks the read, or the
 // client has listed its transaction as committed.
-func (at *snapshotRead) fromLock(r record) (pair *kvrpcpb.KvPair, done bool, err error) {
+func (s *snapshotRead) checkLock(r record) (pair *kvrpcpb.KvPair, done bool, err error) {
 	l := r.Lock
 	writes := l.GetLockType() == kvrpcpb.Op_Put || l.GetLockType() == kvrpcpb.Op_Del
 	switch start := l.GetLockVersion(); {
-	case l == nil, !writes, start > at.ts, l.GetMinCommitTs() > at.ts,
-		at.context.GetIsolationLevel() == kvrpcpb.IsolationLevel_RC,
+	case l == nil, !writes, start > s.ts, l.GetMinCommitTs() > s.ts,
+		s.context.GetIsolationLevel() == kvrpcpb.IsolationLevel_RC,
 		// the transaction commits after this read
-		at.ts == latest && bytes.Equal(l.GetPrimaryLock(), r.key),
-		slices.Contains(at.context.GetResolvedLocks(), start):
+		s.ts == latestTS && bytes.Equal(l.GetPrimaryLock(), r.key),
+		slices.Contains(s.context.GetResolvedLocks(), start):
 		return nil, false, nil
-	case !slices.Contains(at.context.GetCommittedLocks(), start):
-		return &kvrpcpb.KvPair{Key: r.key, Error: r.locked()}, true, nil
+	case !slices.Contains(s.context.GetCommittedLocks(), start):
+		return &kvrpcpb.KvPair{Key: r.key, Error: r.lockedError()}, true, nil
 	case l.GetLockType() == kvrpcpb.Op_Del:
 		return nil, true, nil
 	}
 	value := r.Value
 	if r.ValueApart {
-		value, err = longValue(at, r.encoded, l.GetLockVersion())
+		value, err = readLongValue(s, r.encoded, l.GetLockVersion())
 	}
 	return &kvrpcpb.KvPair{Key: r.key, Value: value}, true, err
 }
 
-func (at *snapshotRead) batchGet(keys [][]byte) (pairs []*kvrpcpb.KvPair, next Next, err error) {
+func (s *snapshotRead) batchGet(keys [][]byte) (pairs []*kvrpcpb.KvPair, next Next, err error) {
 	size := 0
 	for _, key := range keys {
-		if size > at.BytesMax {
+		if size > s.BytesMax {
 			return pairs, Next{More: true, Key: key}, nil
 		}
-		pair, err := at.get(key)
+		pair, err := s.get(key)
 		if err != nil {
 			return nil, next, err
 		}
@@ -208,13 +208,13 @@ func (r Region) clip(start, end []byte) (lo, hi []byte) {
 	return lo, hi
 }
 
-func (at *snapshotRead) scan(q *kvrpcpb.ScanRequest) (pairs []*kvrpcpb.KvPair, next Next, err error) {
-	lo, hi := at.clip(q.GetStartKey(), q.GetEndKey())
+func (s *snapshotRead) scan(q *kvrpcpb.ScanRequest) (pairs []*kvrpcpb.KvPair, next Next, err error) {
+	lo, hi := s.clip(q.GetStartKey(), q.GetEndKey())
 	if q.GetReverse() {
-		lo, hi = at.clip(q.GetEndKey(), q.GetStartKey())
+		lo, hi = s.clip(q.GetEndKey(), q.GetStartKey())
 	}
-	next, err = at.eachKey(lo, hi, q.GetReverse(), int(q.GetLimit()), func(r record) (size int, accepted bool, err error) {
-		pair, err := at.getLoaded(r)
+	next, err = s.eachKey(lo, hi, q.GetReverse(), int(q.GetLimit()), func(r record) (size int, accepted bool, err error) {
+		pair, err := s.getLoaded(r)
 		if pair == nil || err != nil {
 			return 0, false, err
 		}

@@ -27,14 +27,14 @@ func authorize(ctx context.Context, needs secure.Role) error {
 	if remote == nil {
 		return nil
 	}
-	shown, ok := remote.AuthInfo.(credentials.TLSInfo)
+	tlsInfo, ok := remote.AuthInfo.(credentials.TLSInfo)
 	if !ok {
 		return nil
 	}
-	return permitted(secure.RoleOf(&shown.State), needs)
+	return checkRole(secure.RoleOf(&tlsInfo.State), needs)
 }
 
-func permitted(has, needs secure.Role) error {
+func checkRole(has, needs secure.Role) error {
 	if has >= needs {
 		return nil
 	}
@@ -59,9 +59,9 @@ func requiredRole(req wire.Call) secure.Role {
 
 // withAccessControl wraps an HTTP handler with access control. GET and HEAD require the read role, and other
 // methods the administer role.
-func (c Config) withAccessControl(pages http.Handler) http.Handler {
+func (c Config) withAccessControl(handler http.Handler) http.Handler {
 	// Prevent cross-site request forgery from a browser that can reach this port.
-	pages = http.NewCrossOriginProtection().Handler(pages)
+	handler = http.NewCrossOriginProtection().Handler(handler)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c.Identity == nil && !c.Insecure && r.Header.Get("Origin") != "" && !isLoopback(r.Host) {
 			// A site can make its own name resolve to loopback (DNS rebinding); its requests then
@@ -74,12 +74,12 @@ func (c Config) withAccessControl(pages http.Handler) http.Handler {
 			needs = secure.Read
 		}
 		if state, ok := r.Context().Value(stateKey{}).(*tls.ConnectionState); ok {
-			if err := permitted(secure.RoleOf(state), needs); err != nil {
+			if err := checkRole(secure.RoleOf(state), needs); err != nil {
 				writeJSON(w, http.StatusForbidden, status.Convert(err).Message())
 				return
 			}
 		}
-		pages.ServeHTTP(w, r)
+		handler.ServeHTTP(w, r)
 	})
 }
 

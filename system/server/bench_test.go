@@ -22,25 +22,25 @@ import (
 func BenchmarkBatchCommands(b *testing.B) {
 	const perMessage, messages = 64, 8
 	c := servertest.Start(b, nil)
-	conn, about := leader(b, c)
+	conn, reqCtx := dialLeader(b, c)
 	for name, request := range map[string]func(key []byte) *tikvpb.BatchCommandsRequest_Request{
 		"put": func(key []byte) *tikvpb.BatchCommandsRequest_Request {
 			return &tikvpb.BatchCommandsRequest_Request{Cmd: &tikvpb.BatchCommandsRequest_Request_RawPut{
-				RawPut: &kvrpcpb.RawPutRequest{Context: about, Key: key, Value: make([]byte, 128)},
+				RawPut: &kvrpcpb.RawPutRequest{Context: reqCtx, Key: key, Value: make([]byte, 128)},
 			}}
 		},
 		"get": func(key []byte) *tikvpb.BatchCommandsRequest_Request {
 			return &tikvpb.BatchCommandsRequest_Request{Cmd: &tikvpb.BatchCommandsRequest_Request_RawGet{
-				RawGet: &kvrpcpb.RawGetRequest{Context: about, Key: key},
+				RawGet: &kvrpcpb.RawGetRequest{Context: reqCtx, Key: key},
 			}}
 		},
 	} {
 		b.Run(name, func(b *testing.B) {
 			stream, err := conn.NewStream(b.Context(), &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/tikvpb.Tikv/BatchCommands")
 			require.NoError(b, err)
-			room := make(chan struct{}, perMessage*messages)
-			var answers sync.WaitGroup
-			answers.Go(func() {
+			slots := make(chan struct{}, perMessage*messages)
+			var receiver sync.WaitGroup
+			receiver.Go(func() {
 				for done := 0; done < b.N; {
 					got := &tikvpb.BatchCommandsResponse{}
 					if err := stream.RecvMsg(got); err != nil {
@@ -48,14 +48,14 @@ func BenchmarkBatchCommands(b *testing.B) {
 						return
 					}
 					for range got.GetResponses() {
-						<-room
+						<-slots
 						done++
 					}
 				}
 			})
 			batch := &tikvpb.BatchCommandsRequest{}
 			for i := range b.N {
-				room <- struct{}{}
+				slots <- struct{}{}
 				batch.RequestIds = append(batch.RequestIds, uint64(i))
 				batch.Requests = append(batch.Requests, request(fmt.Appendf(nil, "%08d", i%100_000)))
 				if len(batch.Requests) == perMessage || i == b.N-1 {
@@ -63,14 +63,14 @@ func BenchmarkBatchCommands(b *testing.B) {
 					batch.Reset()
 				}
 			}
-			answers.Wait()
+			receiver.Wait()
 		})
 	}
 }
 
-// leader connects to the leader of the first region, and returns the request context for calls to
+// dialLeader connects to the leader of the first region, and returns the request context for calls to
 // it.
-func leader(b testing.TB, c *servertest.Cluster) (*grpc.ClientConn, *kvrpcpb.Context) {
+func dialLeader(b testing.TB, c *servertest.Cluster) (*grpc.ClientConn, *kvrpcpb.Context) {
 	b.Helper()
 	dial := func(at string) *grpc.ClientConn {
 		conn, err := grpc.NewClient(at, grpc.WithTransportCredentials(insecure.NewCredentials()))

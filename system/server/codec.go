@@ -20,7 +20,7 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 		if err != nil {
 			return nil, err
 		}
-		return c.Marshal(&tikvrpc.Encoded{Bytes: b, Holds: holds{m.Hold}})
+		return c.Marshal(&tikvrpc.Encoded{Bytes: b, Holds: holdPool{m.Hold}})
 	case *tikvrpc.Encoded:
 		b := m.Bytes
 		if m.Holds == nil {
@@ -29,19 +29,19 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 		for _, h := range m.Holds {
 			h.Keep()
 		}
-		return mem.BufferSlice{mem.NewBuffer(&b, holds(m.Holds))}, nil
+		return mem.BufferSlice{mem.NewBuffer(&b, holdPool(m.Holds))}, nil
 	}
 	return c.CodecV2.Marshal(v)
 }
 
-// holds acts as the mem.BufferPool of one message, in order to release its holds.
-type holds []*tikvrpc.Hold
+// holdPool acts as the mem.BufferPool of one message, in order to release its holds.
+type holdPool []*tikvrpc.Hold
 
 // Get implements mem.BufferPool.
-func (holds) Get(n int) *[]byte { return new(make([]byte, n)) }
+func (holdPool) Get(n int) *[]byte { return new(make([]byte, n)) }
 
 // Put implements mem.BufferPool. gRPC calls it after sending or dropping the message.
-func (all holds) Put(*[]byte) {
+func (all holdPool) Put(*[]byte) {
 	for _, h := range all {
 		h.Release()
 	}

@@ -11,27 +11,27 @@ import (
 // registerEtcd registers the services that TiKV's clients expect from the etcd embedded in TiKV's
 // PD: the member list, the transaction safe point, and stored settings, which are always empty
 // here.
-func (d *pdService) registerEtcd(r grpc.ServiceRegistrar) {
+func (svc *pdService) registerEtcd(r grpc.ServiceRegistrar) {
 	r.RegisterService(&grpc.ServiceDesc{
 		ServiceName: "etcdserverpb.Cluster", HandlerType: (*any)(nil),
-		Methods: []grpc.MethodDesc{unary("MemberList", reader(d.memberList))},
-	}, d)
+		Methods: []grpc.MethodDesc{unary("MemberList", requireReadRole(svc.memberList))},
+	}, svc)
 	r.RegisterService(&grpc.ServiceDesc{
 		ServiceName: "etcdserverpb.KV", HandlerType: (*any)(nil),
-		Methods: []grpc.MethodDesc{unary("Range", d.etcdRange), unary("Put", d.etcdPut)},
-	}, d)
+		Methods: []grpc.MethodDesc{unary("Range", svc.etcdRange), unary("Put", svc.etcdPut)},
+	}, svc)
 	r.RegisterService(&grpc.ServiceDesc{
 		ServiceName: "meta_storagepb.MetaStorage", HandlerType: (*any)(nil),
-		Methods: []grpc.MethodDesc{unary("Get", reader(d.metaStorageGet))},
-	}, d)
+		Methods: []grpc.MethodDesc{unary("Get", requireReadRole(svc.metaStorageGet))},
+	}, svc)
 }
 
-func (d *pdService) memberList(ctx context.Context, _ *pdpb.MemberListRequest) (*pdpb.MemberListResponse, error) {
-	got, err := d.getMembers(ctx, &pdpb.GetMembersRequest{})
+func (svc *pdService) memberList(ctx context.Context, _ *pdpb.MemberListRequest) (*pdpb.MemberListResponse, error) {
+	got, err := svc.getMembers(ctx, &pdpb.GetMembersRequest{})
 	if err != nil {
 		return nil, err
 	}
-	resp := &pdpb.MemberListResponse{Header: d.etcdHeader(got.GetHeader())}
+	resp := &pdpb.MemberListResponse{Header: svc.etcdHeader(got.GetHeader())}
 	for _, m := range got.GetMembers() {
 		resp.Members = append(resp.Members, &pdpb.EtcdMember{
 			ID: m.GetMemberId(), Name: m.GetName(), PeerURLs: m.GetPeerUrls(), ClientURLs: m.GetClientUrls(),
@@ -40,7 +40,7 @@ func (d *pdService) memberList(ctx context.Context, _ *pdpb.MemberListRequest) (
 	return resp, nil
 }
 
-func (d *pdService) metaStorageGet(ctx context.Context, _ *pdpb.MetaStorageGetRequest) (*pdpb.MetaStorageGetResponse, error) {
-	got, err := d.getMembers(ctx, &pdpb.GetMembersRequest{})
+func (svc *pdService) metaStorageGet(ctx context.Context, _ *pdpb.MetaStorageGetRequest) (*pdpb.MetaStorageGetResponse, error) {
+	got, err := svc.getMembers(ctx, &pdpb.GetMembersRequest{})
 	return &pdpb.MetaStorageGetResponse{Header: &pdpb.ResponseHeader{ClusterId: got.GetHeader().GetClusterId()}}, err
 }

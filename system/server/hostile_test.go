@@ -62,9 +62,9 @@ func TestHostileConnectionsDoNotBlockClients(t *testing.T) {
 			return false
 		}
 		require.NoError(t, late.SetReadDeadline(time.Now().Add(time.Second)))
-		answer := make([]byte, 8)
-		_, err = io.ReadFull(late, answer)
-		return err == nil && string(answer) == "HTTP/1.1"
+		reply := make([]byte, 8)
+		_, err = io.ReadFull(late, reply)
+		return err == nil && string(reply) == "HTTP/1.1"
 	}, time.Minute, 50*time.Millisecond)
 }
 

@@ -23,68 +23,68 @@ const bodyBytesMax = 1 << 20
 
 const addOperatorRoute = "POST /pd/api/v1/operators"
 
-// pages registers the HTTP API on mux.
-func (d *pdService) pages(mux *http.ServeMux) {
+// registerHTTP registers the HTTP API on mux.
+func (svc *pdService) registerHTTP(mux *http.ServeMux) {
 	for path, show := range map[string]func(*http.Request) (any, error){
 		"GET /pd/api/v1/ping":                    func(*http.Request) (any, error) { return nil, nil },
-		"GET /pd/api/v1/cluster":                 d.showCluster,
-		"GET /pd/api/v1/members":                 d.showMembers,
-		"GET /pd/api/v1/leader":                  d.showLeader,
-		"GET /pd/api/v1/health":                  d.showHealth,
-		"GET /pd/api/v1/stores":                  d.showStores,
-		"GET /pd/api/v1/store/{id}":              d.showStore,
-		"DELETE /pd/api/v1/store/{id}":           d.removeStore,
-		"GET /pd/api/v1/regions":                 d.showRegions,
-		"GET /pd/api/v1/region/id/{id}":          d.showRegion,
-		"GET /pd/api/v1/region/key/{key}":        d.showRegionOf,
-		addOperatorRoute:                         d.addOperator,
-		"DELETE /pd/api/v1/operators/{id}":       d.cancelOperator,
-		"GET /pd/api/v1/min-resolved-ts":         d.showMinResolvedTS,
-		"GET /pd/api/v1/schedulers":              d.showSchedulers,
-		"POST /pd/api/v1/schedulers":             d.addScheduler,
-		"DELETE /pd/api/v1/schedulers/{name}":    d.removeScheduler,
-		"POST /pd/api/v1/schedulers/{name}":      d.pauseScheduler,
-		"POST /pd/api/v1/leader/transfer/{name}": d.transferLeader,
+		"GET /pd/api/v1/cluster":                 svc.showCluster,
+		"GET /pd/api/v1/members":                 svc.showMembers,
+		"GET /pd/api/v1/leader":                  svc.showLeader,
+		"GET /pd/api/v1/health":                  svc.showHealth,
+		"GET /pd/api/v1/stores":                  svc.showStores,
+		"GET /pd/api/v1/store/{id}":              svc.showStore,
+		"DELETE /pd/api/v1/store/{id}":           svc.removeStore,
+		"GET /pd/api/v1/regions":                 svc.showRegions,
+		"GET /pd/api/v1/region/id/{id}":          svc.showRegion,
+		"GET /pd/api/v1/region/key/{key}":        svc.showRegionByKey,
+		addOperatorRoute:                         svc.addOperator,
+		"DELETE /pd/api/v1/operators/{id}":       svc.cancelOperator,
+		"GET /pd/api/v1/min-resolved-ts":         svc.showMinResolvedTS,
+		"GET /pd/api/v1/schedulers":              svc.showSchedulers,
+		"POST /pd/api/v1/schedulers":             svc.addScheduler,
+		"DELETE /pd/api/v1/schedulers/{name}":    svc.removeScheduler,
+		"POST /pd/api/v1/schedulers/{name}":      svc.pauseScheduler,
+		"POST /pd/api/v1/leader/transfer/{name}": svc.transferLeader,
 	} {
-		mux.HandleFunc(path, d.page(show))
+		mux.HandleFunc(path, svc.jsonHandler(show))
 	}
 	mux.HandleFunc("/pd/", func(w http.ResponseWriter, r *http.Request) {
 		writeJSON(w, http.StatusNotFound, "unknown endpoint "+r.Method+" "+r.URL.Path+"; see docs/wire.md for the supported endpoints")
 	})
 }
 
-// page returns a handler that responds with the JSON encoding of show's result.
-func (d *pdService) page(show func(*http.Request) (any, error)) http.HandlerFunc {
+// jsonHandler returns a handler that responds with the JSON encoding of show's result.
+func (svc *pdService) jsonHandler(show func(*http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, bodyBytesMax)
-		ctx, cancel := context.WithTimeout(r.Context(), tikvrpc.LeaderMax)
+		ctx, cancel := context.WithTimeout(r.Context(), tikvrpc.LeaderTimeout)
 		defer cancel()
-		shown, err := show(r.WithContext(ctx))
-		var wrong *badRequest
+		result, err := show(r.WithContext(ctx))
+		var httpErr *httpError
 		switch {
-		case errors.As(err, &wrong):
-			writeJSON(w, wrong.status, wrong.text)
+		case errors.As(err, &httpErr):
+			writeJSON(w, httpErr.status, httpErr.text)
 		case err != nil:
 			writeJSON(w, http.StatusServiceUnavailable, err.Error())
-		case shown != nil:
-			writeJSON(w, http.StatusOK, shown)
+		case result != nil:
+			writeJSON(w, http.StatusOK, result)
 		}
 	}
 }
 
-func writeJSON(w http.ResponseWriter, status int, what any) {
+func writeJSON(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(what) // a write error means that the client has disconnected
+	_ = json.NewEncoder(w).Encode(body) // a write error means that the client has disconnected
 }
 
-// badRequest is a client error with its HTTP status.
-type badRequest struct {
+// httpError is a client error with its HTTP status.
+type httpError struct {
 	status int
 	text   string
 }
 
-func (w *badRequest) Error() string { return w.text }
+func (e *httpError) Error() string { return e.text }
 
 // headerError returns the error in a PD response header as an *httpError, or nil.
 func headerError(header *pdpb.ResponseHeader) error {
@@ -93,42 +93,42 @@ func headerError(header *pdpb.ResponseHeader) error {
 	case pdpb.ErrorType_OK:
 		return nil
 	case pdpb.ErrorType_ENTRY_NOT_FOUND, pdpb.ErrorType_REGION_NOT_FOUND:
-		return &badRequest{http.StatusNotFound, e.GetMessage()}
+		return &httpError{http.StatusNotFound, e.GetMessage()}
 	}
-	return &badRequest{http.StatusBadRequest, e.GetMessage()}
+	return &httpError{http.StatusBadRequest, e.GetMessage()}
 }
 
-func number(r *http.Request, name string) (uint64, error) {
+func parsePathID(r *http.Request, name string) (uint64, error) {
 	n, err := strconv.ParseUint(r.PathValue(name), 10, 64)
 	if err != nil {
-		return 0, &badRequest{http.StatusBadRequest, strconv.Quote(r.PathValue(name)) + " is not a valid " + name + ": want a number"}
+		return 0, &httpError{http.StatusBadRequest, strconv.Quote(r.PathValue(name)) + " is not a valid " + name + ": want a number"}
 	}
 	return n, nil
 }
 
-func (d *pdService) showCluster(r *http.Request) (any, error) {
-	got, err := d.getMembers(r.Context(), &pdpb.GetMembersRequest{})
+func (svc *pdService) showCluster(r *http.Request) (any, error) {
+	got, err := svc.getMembers(r.Context(), &pdpb.GetMembersRequest{})
 	return map[string]any{"id": got.GetHeader().GetClusterId()}, err
 }
 
-func (d *pdService) showMembers(r *http.Request) (any, error) {
-	got, err := d.getMembers(r.Context(), &pdpb.GetMembersRequest{})
+func (svc *pdService) showMembers(r *http.Request) (any, error) {
+	got, err := svc.getMembers(r.Context(), &pdpb.GetMembersRequest{})
 	return got, err
 }
 
-func (d *pdService) showLeader(r *http.Request) (any, error) {
-	got, err := d.getMembers(r.Context(), &pdpb.GetMembersRequest{})
+func (svc *pdService) showLeader(r *http.Request) (any, error) {
+	got, err := svc.getMembers(r.Context(), &pdpb.GetMembersRequest{})
 	if err == nil && got.GetLeader() == nil {
 		err = errors.New("this member does not know the leader")
 	}
 	return got.GetLeader(), err
 }
 
-func (d *pdService) showHealth(r *http.Request) (any, error) {
-	got, err := d.getMembers(r.Context(), &pdpb.GetMembersRequest{})
+func (svc *pdService) showHealth(r *http.Request) (any, error) {
+	got, err := svc.getMembers(r.Context(), &pdpb.GetMembersRequest{})
 	all := []map[string]any{}
 	for _, m := range got.GetMembers() {
-		_, bad := d.pd.member(r.Context(), world.NodeID(m.GetMemberId()),
+		_, bad := svc.pd.callMember(r.Context(), world.NodeID(m.GetMemberId()),
 			&ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetMembers{GetMembers: &pdpb.GetMembersRequest{}}})
 		all = append(all, map[string]any{
 			"name": m.GetName(), "member_id": m.GetMemberId(), "client_urls": m.GetClientUrls(), "health": bad == nil,
@@ -154,14 +154,14 @@ type storeStatus struct {
 	RegionCount uint32 `json:"region_count"`
 }
 
-func (d *pdService) showStores(r *http.Request) (any, error) {
-	got, err := d.getAllStores(r.Context(), &pdpb.GetAllStoresRequest{ExcludeTombstoneStores: true})
+func (svc *pdService) showStores(r *http.Request) (any, error) {
+	got, err := svc.getAllStores(r.Context(), &pdpb.GetAllStoresRequest{ExcludeTombstoneStores: true})
 	if err != nil {
 		return nil, err
 	}
 	all := []*storeJSON{}
 	for _, s := range got.GetStores() {
-		one, err := d.store(r.Context(), s.GetId())
+		one, err := svc.store(r.Context(), s.GetId())
 		if err != nil {
 			return nil, err
 		}
@@ -170,16 +170,16 @@ func (d *pdService) showStores(r *http.Request) (any, error) {
 	return map[string]any{"count": len(all), "stores": all}, nil
 }
 
-func (d *pdService) showStore(r *http.Request) (any, error) {
-	id, err := number(r, "id")
+func (svc *pdService) showStore(r *http.Request) (any, error) {
+	id, err := parsePathID(r, "id")
 	if err != nil {
 		return nil, err
 	}
-	return d.store(r.Context(), id)
+	return svc.store(r.Context(), id)
 }
 
-func (d *pdService) store(ctx context.Context, id uint64) (*storeJSON, error) {
-	got, err := d.getStore(ctx, &pdpb.GetStoreRequest{StoreId: id})
+func (svc *pdService) store(ctx context.Context, id uint64) (*storeJSON, error) {
+	got, err := svc.getStore(ctx, &pdpb.GetStoreRequest{StoreId: id})
 	if err == nil {
 		err = headerError(got.GetHeader())
 	}
@@ -212,10 +212,10 @@ func newRegionJSON(r *metapb.Region, leader *metapb.Peer, down []*pdpb.PeerStats
 	}
 }
 
-func (d *pdService) showRegions(r *http.Request) (any, error) {
+func (svc *pdService) showRegions(r *http.Request) (any, error) {
 	all := []*regionJSON{}
 	for next := []byte(nil); ; {
-		got, err := d.scanRegions(r.Context(), &pdpb.ScanRegionsRequest{StartKey: next})
+		got, err := svc.scanRegions(r.Context(), &pdpb.ScanRegionsRequest{StartKey: next})
 		if err == nil {
 			err = headerError(got.GetHeader())
 		}
@@ -232,33 +232,33 @@ func (d *pdService) showRegions(r *http.Request) (any, error) {
 	}
 }
 
-func (d *pdService) showRegion(r *http.Request) (any, error) {
-	id, err := number(r, "id")
+func (svc *pdService) showRegion(r *http.Request) (any, error) {
+	id, err := parsePathID(r, "id")
 	if err != nil {
 		return nil, err
 	}
-	got, err := d.getRegionByID(r.Context(), &pdpb.GetRegionByIDRequest{RegionId: id})
-	return oneRegion(got, err)
+	got, err := svc.getRegionByID(r.Context(), &pdpb.GetRegionByIDRequest{RegionId: id})
+	return regionResult(got, err)
 }
 
-func (d *pdService) showRegionOf(r *http.Request) (any, error) {
+func (svc *pdService) showRegionByKey(r *http.Request) (any, error) {
 	key := []byte(r.PathValue("key"))
 	if r.URL.Query().Get("format") == "hex" {
 		var err error
 		if key, err = hex.DecodeString(string(key)); err != nil {
-			return nil, &badRequest{http.StatusBadRequest, "invalid hexadecimal key: " + err.Error()}
+			return nil, &httpError{http.StatusBadRequest, "invalid hexadecimal key: " + err.Error()}
 		}
 	}
-	got, err := d.getRegion(r.Context(), &pdpb.GetRegionRequest{RegionKey: key})
-	return oneRegion(got, err)
+	got, err := svc.getRegion(r.Context(), &pdpb.GetRegionRequest{RegionKey: key})
+	return regionResult(got, err)
 }
 
-func oneRegion(got *pdpb.GetRegionResponse, err error) (any, error) {
+func regionResult(got *pdpb.GetRegionResponse, err error) (any, error) {
 	if err == nil {
 		err = headerError(got.GetHeader())
 	}
 	if err == nil && got.GetRegion() == nil {
-		err = &badRequest{http.StatusNotFound, "region not found"}
+		err = &httpError{http.StatusNotFound, "region not found"}
 	}
 	if err != nil {
 		return nil, err

@@ -31,7 +31,7 @@ type operatorRequest struct {
 }
 
 // addOperator handles a request to add an operator.
-func (d *pdService) addOperator(r *http.Request) (any, error) {
+func (svc *pdService) addOperator(r *http.Request) (any, error) {
 	var o operatorRequest
 	if err := decode(r, &o); err != nil {
 		return nil, err
@@ -48,70 +48,70 @@ func (d *pdService) addOperator(r *http.Request) (any, error) {
 		req.What = &ordealpb.OperatorRequest_Scatter{Scatter: true}
 	case "split-region":
 		if len(o.SplitKey) > 0 {
-			return d.splitAt(r.Context(), o.SplitKey)
+			return svc.splitAt(r.Context(), o.SplitKey)
 		}
 		req.What = &ordealpb.OperatorRequest_Split{Split: true}
 	default:
-		return nil, &badRequest{http.StatusBadRequest, fmt.Sprintf("unknown operator %q (valid: transfer-leader, "+
+		return nil, &httpError{http.StatusBadRequest, fmt.Sprintf("unknown operator %q (valid: transfer-leader, "+
 			"transfer-peer, merge-region, scatter-region, split-region)", o.Name)}
 	}
-	return d.operator(r.Context(), req)
+	return svc.operator(r.Context(), req)
 }
 
-func (d *pdService) cancelOperator(r *http.Request) (any, error) {
-	id, err := number(r, "id")
+func (svc *pdService) cancelOperator(r *http.Request) (any, error) {
+	id, err := parsePathID(r, "id")
 	if err != nil {
 		return nil, err
 	}
 	req := &ordealpb.OperatorRequest{RegionId: id, What: &ordealpb.OperatorRequest_Cancel{Cancel: true}}
-	return d.operator(r.Context(), req)
+	return svc.operator(r.Context(), req)
 }
 
 // command sends a request to the PD leader. If PD rejects it, the error is an *httpError.
-func (d *pdService) command(ctx context.Context, req proto.Message) (*ordealpb.PDResponse, error) {
-	resp, err := d.pd.leader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
+func (svc *pdService) command(ctx context.Context, req proto.Message) (*ordealpb.PDResponse, error) {
+	resp, err := svc.pd.callLeader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
 	if body, ok := wire.Inner(resp).(interface{ GetHeader() *pdpb.ResponseHeader }); ok && err == nil {
 		err = headerError(body.GetHeader())
 	}
 	return resp, err
 }
 
-func (d *pdService) operator(ctx context.Context, req *ordealpb.OperatorRequest) (any, error) {
-	resp, err := d.command(ctx, req)
+func (svc *pdService) operator(ctx context.Context, req *ordealpb.OperatorRequest) (any, error) {
+	resp, err := svc.command(ctx, req)
 	return resp.GetOperator().GetOperator(), err
 }
 
 // splitAt splits a region at the given hexadecimal keys.
-func (d *pdService) splitAt(ctx context.Context, texts []string) (any, error) {
+func (svc *pdService) splitAt(ctx context.Context, texts []string) (any, error) {
 	keys := make([][]byte, len(texts))
 	for i, text := range texts {
 		var err error
 		if keys[i], err = hex.DecodeString(text); err != nil {
-			return nil, &badRequest{http.StatusBadRequest, fmt.Sprintf("invalid hexadecimal key %q: %v", text, err)}
+			return nil, &httpError{http.StatusBadRequest, fmt.Sprintf("invalid hexadecimal key %q: %v", text, err)}
 		}
 	}
-	_, err := d.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
-		_, err := kvclient.New(p, d.pd.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderMax}).BatchSplit(keys, false)
+	_, err := svc.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
+		_, err := kvclient.New(p, svc.pd.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderTimeout}).BatchSplit(keys, false)
 		return nil, err
 	})
 	return "split", err
 }
 
-func (d *pdService) removeStore(r *http.Request) (any, error) {
-	id, err := number(r, "id")
+func (svc *pdService) removeStore(r *http.Request) (any, error) {
+	id, err := parsePathID(r, "id")
 	if err != nil {
 		return nil, err
 	}
-	_, err = d.command(r.Context(), &ordealpb.RemoveStoreRequest{StoreId: id})
+	_, err = svc.command(r.Context(), &ordealpb.RemoveStoreRequest{StoreId: id})
 	return "the store is offline and its peers are being moved", err
 }
 
-func (d *pdService) showSchedulers(r *http.Request) (any, error) {
-	p, err := d.policy(r.Context(), &ordealpb.PolicyRequest{})
+func (svc *pdService) showSchedulers(r *http.Request) (any, error) {
+	p, err := svc.policy(r.Context(), &ordealpb.PolicyRequest{})
 	return append([]string{}, p.GetSchedulers()...), err
 }
 
-func (d *pdService) addScheduler(r *http.Request) (any, error) {
+func (svc *pdService) addScheduler(r *http.Request) (any, error) {
 	var s struct {
 		Name  string `json:"name"`
 		Store uint64 `json:"store_id"`
@@ -124,18 +124,18 @@ func (d *pdService) addScheduler(r *http.Request) (any, error) {
 	} else {
 		s.Name = name
 	}
-	_, err := d.policy(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: s.Name}})
+	_, err := svc.policy(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: s.Name}})
 	return "added", err
 }
 
-func (d *pdService) removeScheduler(r *http.Request) (any, error) {
+func (svc *pdService) removeScheduler(r *http.Request) (any, error) {
 	name := strings.TrimSuffix(r.PathValue("name"), "-scheduler")
-	_, err := d.policy(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: name}})
+	_, err := svc.policy(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: name}})
 	return "removed", err
 }
 
 // pauseScheduler pauses a scheduler for the given number of seconds. A delay of 0 resumes it.
-func (d *pdService) pauseScheduler(r *http.Request) (any, error) {
+func (svc *pdService) pauseScheduler(r *http.Request) (any, error) {
 	var s struct {
 		Delay uint64 `json:"delay"`
 	}
@@ -143,28 +143,28 @@ func (d *pdService) pauseScheduler(r *http.Request) (any, error) {
 		return nil, err
 	}
 	pause := &ordealpb.SchedulerPause{Name: strings.TrimSuffix(r.PathValue("name"), "-scheduler"), Milliseconds: 1000 * s.Delay}
-	_, err := d.policy(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
+	_, err := svc.policy(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
 	return "paused", err
 }
 
-func (d *pdService) policy(ctx context.Context, req *ordealpb.PolicyRequest) (*ordealpb.PlacementPolicy, error) {
-	resp, err := d.command(ctx, req)
+func (svc *pdService) policy(ctx context.Context, req *ordealpb.PolicyRequest) (*ordealpb.PlacementPolicy, error) {
+	resp, err := svc.command(ctx, req)
 	return resp.GetPolicy().GetPolicy(), err
 }
 
 // transferLeader transfers PD's leadership to the named member.
-func (d *pdService) transferLeader(r *http.Request) (any, error) {
+func (svc *pdService) transferLeader(r *http.Request) (any, error) {
 	var id uint64
 	if _, err := fmt.Sscanf(r.PathValue("name"), "pd-%d", &id); err != nil {
-		return nil, &badRequest{http.StatusBadRequest, "invalid member name " + r.PathValue("name") + " (example: pd-100)"}
+		return nil, &httpError{http.StatusBadRequest, "invalid member name " + r.PathValue("name") + " (example: pd-100)"}
 	}
-	_, err := d.command(r.Context(), &ordealpb.TransferPDLeaderRequest{MemberId: id})
+	_, err := svc.command(r.Context(), &ordealpb.TransferPDLeaderRequest{MemberId: id})
 	return "leader transfer started", err
 }
 
 func decode(r *http.Request, into any) error {
 	if err := json.NewDecoder(r.Body).Decode(into); err != nil {
-		return &badRequest{http.StatusBadRequest, "invalid JSON body: " + err.Error()}
+		return &httpError{http.StatusBadRequest, "invalid JSON body: " + err.Error()}
 	}
 	return nil
 }

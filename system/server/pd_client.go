@@ -19,50 +19,50 @@ const pdRequestsMax = 1024
 // pdClient sends requests to the PD members over the internal protocol.
 type pdClient struct {
 	cfg Config
-	// last is the node of the last known leader.
-	last atomic.Uint64
-	open chan struct{}
+	// lastLeader is the node of the last known leader.
+	lastLeader atomic.Uint64
+	slots      chan struct{}
 }
 
 func newPDClient(cfg Config) *pdClient {
-	a := &pdClient{cfg: cfg, open: make(chan struct{}, pdRequestsMax)}
-	if a.last.Store(uint64(cfg.Node)); cfg.IsStore {
-		a.last.Store(uint64(a.members()[0]))
+	a := &pdClient{cfg: cfg, slots: make(chan struct{}, pdRequestsMax)}
+	if a.lastLeader.Store(uint64(cfg.Node)); cfg.IsStore {
+		a.lastLeader.Store(uint64(a.members()[0]))
 	}
 	return a
 }
 
 // members returns the node IDs of the current members, sorted.
-func (a *pdClient) members() []world.NodeID { return slices.Sorted(maps.Keys(a.cfg.Members())) }
+func (c *pdClient) members() []world.NodeID { return slices.Sorted(maps.Keys(c.cfg.Members())) }
 
-// member sends a request to one member.
-func (a *pdClient) member(ctx context.Context, id world.NodeID, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
-	return a.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) { return tikvrpc.CallMember(p, id, req) })
+// callMember sends a request to one member.
+func (c *pdClient) callMember(ctx context.Context, id world.NodeID, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
+	return c.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) { return tikvrpc.CallMember(p, id, req) })
 }
 
-// leader sends a request to the PD leader, searching for it for up to tikvrpc.LeaderTimeout.
-func (a *pdClient) leader(ctx context.Context, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
-	return a.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
-		resp, at, err := tikvrpc.CallLeader(ctx, p, world.NodeID(a.last.Load()), a.addresses, req)
+// callLeader sends a request to the PD leader, searching for it for up to tikvrpc.LeaderTimeout.
+func (c *pdClient) callLeader(ctx context.Context, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
+	return c.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
+		resp, at, err := tikvrpc.CallLeader(ctx, p, world.NodeID(c.lastLeader.Load()), c.addresses, req)
 		if err == nil {
-			a.last.Store(uint64(at))
+			c.lastLeader.Store(uint64(at))
 		}
 		return resp, err
 	})
 }
 
 var (
-	errBusy  = errors.New("too many pending placement driver requests; retry later")
-	errEnded = errors.New("this placement driver member is shutting down")
+	errBusy         = errors.New("too many pending placement driver requests; retry later")
+	errShuttingDown = errors.New("this placement driver member is shutting down")
 )
 
 // run runs f as a proc and waits until it returns or ctx ends.
-func (a *pdClient) run(ctx context.Context, f func(world.Proc) (*ordealpb.PDResponse, error)) (*ordealpb.PDResponse, error) {
+func (c *pdClient) run(ctx context.Context, f func(world.Proc) (*ordealpb.PDResponse, error)) (*ordealpb.PDResponse, error) {
 	// f never runs if the world has stopped
-	ctx, cancel := context.WithTimeout(ctx, tikvrpc.LeaderMax+tikvrpc.MemberMax)
+	ctx, cancel := context.WithTimeout(ctx, tikvrpc.LeaderTimeout+tikvrpc.MemberTimeout)
 	defer cancel()
 	select {
-	case a.open <- struct{}{}:
+	case c.slots <- struct{}{}:
 	default:
 		return nil, errBusy
 	}
@@ -71,10 +71,10 @@ func (a *pdClient) run(ctx context.Context, f func(world.Proc) (*ordealpb.PDResp
 		err  error
 	}
 	ended := make(chan result, 1)
-	a.cfg.World.Go(a.cfg.Node, "client", func(p world.Proc) {
-		r := result{err: errEnded}
+	c.cfg.World.Go(c.cfg.Node, "client", func(p world.Proc) {
+		r := result{err: errShuttingDown}
 		defer func() {
-			<-a.open
+			<-c.slots
 			ended <- r
 		}()
 		r.resp, r.err = f(p)
@@ -88,6 +88,6 @@ func (a *pdClient) run(ctx context.Context, f func(world.Proc) (*ordealpb.PDResp
 }
 
 // addresses returns the internal addresses of the members, for use with kvclient.
-func (a *pdClient) addresses() []world.Addr {
-	return xslices.Map(a.members(), func(id world.NodeID) world.Addr { return world.Addr{Node: id} })
+func (c *pdClient) addresses() []world.Addr {
+	return xslices.Map(c.members(), func(id world.NodeID) world.Addr { return world.Addr{Node: id} })
 }

@@ -28,65 +28,65 @@ type pdService struct {
 	pd  *pdClient
 }
 
-func newPD(cfg Config) *pdService { return &pdService{cfg: cfg, pd: newPDClient(cfg)} }
+func newPDService(cfg Config) *pdService { return &pdService{cfg: cfg, pd: newPDClient(cfg)} }
 
-func (d *pdService) register(r grpc.ServiceRegistrar) {
-	tso := relay[*pdpb.TsoRequest, *pdpb.TsoResponse](d)
+func (svc *pdService) register(r grpc.ServiceRegistrar) {
+	tso := forwardingHandler[*pdpb.TsoRequest, *pdpb.TsoResponse](svc)
 	r.RegisterService(&grpc.ServiceDesc{
 		ServiceName: "pdpb.PD",
 		HandlerType: (*any)(nil),
 		Methods: []grpc.MethodDesc{
-			unary("GetMembers", reader(d.getMembers)),
-			unary("IsBootstrapped", reader(relay[*pdpb.IsBootstrappedRequest, *pdpb.IsBootstrappedResponse](d))),
-			unary("AllocID", reader(relay[*pdpb.AllocIDRequest, *pdpb.AllocIDResponse](d))),
-			unary("GetStore", reader(d.getStore)),
-			unary("GetAllStores", reader(d.getAllStores)),
-			unary("GetRegion", reader(d.getRegion)),
-			unary("GetPrevRegion", reader(d.getPrevRegion)),
-			unary("GetRegionByID", reader(d.getRegionByID)),
-			unary("ScanRegions", reader(d.scanRegions)),
-			unary("SplitRegions", d.splitRegions),
-			unary("GetGCState", d.getGCState),
-			unary("AdvanceTxnSafePoint", d.advanceTxnSafePoint),
-			unary("UpdateGCSafePoint", d.updateGCSafePoint),
-			unary("UpdateServiceGCSafePoint", d.updateServiceGCSafePoint),
-			unary("SetGCBarrier", d.setGCBarrier),
-			unary("DeleteGCBarrier", d.deleteGCBarrier),
+			unary("GetMembers", requireReadRole(svc.getMembers)),
+			unary("IsBootstrapped", requireReadRole(forwardingHandler[*pdpb.IsBootstrappedRequest, *pdpb.IsBootstrappedResponse](svc))),
+			unary("AllocID", requireReadRole(forwardingHandler[*pdpb.AllocIDRequest, *pdpb.AllocIDResponse](svc))),
+			unary("GetStore", requireReadRole(svc.getStore)),
+			unary("GetAllStores", requireReadRole(svc.getAllStores)),
+			unary("GetRegion", requireReadRole(svc.getRegion)),
+			unary("GetPrevRegion", requireReadRole(svc.getPrevRegion)),
+			unary("GetRegionByID", requireReadRole(svc.getRegionByID)),
+			unary("ScanRegions", requireReadRole(svc.scanRegions)),
+			unary("SplitRegions", svc.splitRegions),
+			unary("GetGCState", svc.getGCState),
+			unary("AdvanceTxnSafePoint", svc.advanceTxnSafePoint),
+			unary("UpdateGCSafePoint", svc.updateGCSafePoint),
+			unary("UpdateServiceGCSafePoint", svc.updateServiceGCSafePoint),
+			unary("SetGCBarrier", svc.setGCBarrier),
+			unary("DeleteGCBarrier", svc.deleteGCBarrier),
 		},
 		Streams: []grpc.StreamDesc{{
 			StreamName: "Tso", ServerStreams: true, ClientStreams: true,
 			Handler: func(_ any, stream grpc.ServerStream) error { return serveEach(stream, tso) },
 		}, {
 			StreamName: "QueryRegion", ServerStreams: true, ClientStreams: true,
-			Handler: func(_ any, stream grpc.ServerStream) error { return serveEach(stream, d.queryRegion) },
+			Handler: func(_ any, stream grpc.ServerStream) error { return serveEach(stream, svc.queryRegion) },
 		}},
-	}, d)
-	d.registerEtcd(r)
+	}, svc)
+	svc.registerEtcd(r)
 }
 
 // getMembers is served by the local member, since clients use it to find a live one.
-func (d *pdService) getMembers(ctx context.Context, req *pdpb.GetMembersRequest) (*pdpb.GetMembersResponse, error) {
-	resp, err := d.pd.member(ctx, d.cfg.Node, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetMembers{GetMembers: req}})
+func (svc *pdService) getMembers(ctx context.Context, req *pdpb.GetMembersRequest) (*pdpb.GetMembersResponse, error) {
+	resp, err := svc.pd.callMember(ctx, svc.cfg.Node, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetMembers{GetMembers: req}})
 	if err != nil {
 		return nil, unavailable(err)
 	}
 	got := resp.GetGetMembers()
 	for _, m := range got.GetMembers() {
-		d.locate(m)
+		svc.setClientURL(m)
 	}
 	if l := got.GetLeader(); l != nil {
-		d.locate(l)
+		svc.setClientURL(l)
 		got.EtcdLeader = l
 	}
 	return got, nil
 }
 
-// locate sets the client URL of a member.
-func (d *pdService) locate(m *pdpb.Member) {
+// setClientURL sets the client URL of a member.
+func (svc *pdService) setClientURL(m *pdpb.Member) {
 	m.ClientUrls = nil
-	if at := d.cfg.Members()[world.NodeID(m.GetMemberId())]; at != "" {
+	if at := svc.cfg.Members()[world.NodeID(m.GetMemberId())]; at != "" {
 		scheme := "http://"
-		if d.cfg.Identity != nil {
+		if svc.cfg.Identity != nil {
 			scheme = "https://"
 		}
 		m.ClientUrls = []string{scheme + at}
@@ -96,32 +96,32 @@ func (d *pdService) locate(m *pdpb.Member) {
 // forward sends a request to the PD leader and returns the response, which has type R. Its errors
 // are gRPC statuses.
 func forward[R proto.Message](ctx context.Context, d *pdService, req proto.Message) (R, error) {
-	resp, err := d.pd.leader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
+	resp, err := d.pd.callLeader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
 	got, _ := wire.Inner(resp).(R)
 	return got, unavailable(err)
 }
 
-// relay returns a handler that only forwards its request.
-func relay[Q, R proto.Message](d *pdService) func(context.Context, Q) (R, error) {
+// forwardingHandler returns a handler that only forwards its request.
+func forwardingHandler[Q, R proto.Message](d *pdService) func(context.Context, Q) (R, error) {
 	return func(ctx context.Context, req Q) (R, error) { return forward[R](ctx, d, req) }
 }
 
-func (d *pdService) getStore(ctx context.Context, req *pdpb.GetStoreRequest) (*pdpb.GetStoreResponse, error) {
-	got, err := forward[*pdpb.GetStoreResponse](ctx, d, req)
-	forClients(got.GetStore())
+func (svc *pdService) getStore(ctx context.Context, req *pdpb.GetStoreRequest) (*pdpb.GetStoreResponse, error) {
+	got, err := forward[*pdpb.GetStoreResponse](ctx, svc, req)
+	toClientView(got.GetStore())
 	return got, err
 }
 
-func (d *pdService) getAllStores(ctx context.Context, req *pdpb.GetAllStoresRequest) (*pdpb.GetAllStoresResponse, error) {
-	got, err := forward[*pdpb.GetAllStoresResponse](ctx, d, req)
+func (svc *pdService) getAllStores(ctx context.Context, req *pdpb.GetAllStoresRequest) (*pdpb.GetAllStoresResponse, error) {
+	got, err := forward[*pdpb.GetAllStoresResponse](ctx, svc, req)
 	for _, s := range got.GetStores() {
-		forClients(s)
+		toClientView(s)
 	}
 	return got, err
 }
 
-// forClients replaces a store's address with its client address, and removes the internal labels.
-func forClients(s *metapb.Store) {
+// toClientView replaces a store's address with its client address, and removes the internal labels.
+func toClientView(s *metapb.Store) {
 	if s == nil {
 		return
 	}
@@ -134,23 +134,23 @@ func forClients(s *metapb.Store) {
 	})
 }
 
-func (d *pdService) getRegion(ctx context.Context, req *pdpb.GetRegionRequest) (*pdpb.GetRegionResponse, error) {
-	return forward[*pdpb.GetRegionResponse](ctx, d, req)
+func (svc *pdService) getRegion(ctx context.Context, req *pdpb.GetRegionRequest) (*pdpb.GetRegionResponse, error) {
+	return forward[*pdpb.GetRegionResponse](ctx, svc, req)
 }
 
 // getPrevRegion returns the region that precedes the one containing the key.
-func (d *pdService) getPrevRegion(ctx context.Context, req *pdpb.GetRegionRequest) (*pdpb.GetRegionResponse, error) {
-	got, err := d.getRegion(ctx, req)
+func (svc *pdService) getPrevRegion(ctx context.Context, req *pdpb.GetRegionRequest) (*pdpb.GetRegionResponse, error) {
+	got, err := svc.getRegion(ctx, req)
 	start := got.GetRegion().GetStartKey()
 	if err != nil || len(start) == 0 {
 		return &pdpb.GetRegionResponse{Header: got.GetHeader()}, err
 	}
-	return d.getRegion(ctx, &pdpb.GetRegionRequest{Header: req.GetHeader(), RegionKey: before(start)})
+	return svc.getRegion(ctx, &pdpb.GetRegionRequest{Header: req.GetHeader(), RegionKey: prevKey(start)})
 }
 
-// before returns a key less than start such that no region boundary lies between the two. It exists
+// prevKey returns a key less than start such that no region boundary lies between the two. It exists
 // because boundaries are limited to the maximum key size.
-func before(start []byte) []byte {
+func prevKey(start []byte) []byte {
 	last := len(start) - 1
 	key := slices.Clone(start[:last])
 	if start[last] == 0 {
@@ -160,12 +160,12 @@ func before(start []byte) []byte {
 	return append(key, strings.Repeat("\xff", region.MaxKeySize)...)
 }
 
-func (d *pdService) getRegionByID(ctx context.Context, req *pdpb.GetRegionByIDRequest) (*pdpb.GetRegionResponse, error) {
-	return forward[*pdpb.GetRegionResponse](ctx, d, req)
+func (svc *pdService) getRegionByID(ctx context.Context, req *pdpb.GetRegionByIDRequest) (*pdpb.GetRegionResponse, error) {
+	return forward[*pdpb.GetRegionResponse](ctx, svc, req)
 }
 
-func (d *pdService) scanRegions(ctx context.Context, req *pdpb.ScanRegionsRequest) (*pdpb.ScanRegionsResponse, error) {
-	return forward[*pdpb.ScanRegionsResponse](ctx, d, req)
+func (svc *pdService) scanRegions(ctx context.Context, req *pdpb.ScanRegionsRequest) (*pdpb.ScanRegionsResponse, error) {
+	return forward[*pdpb.ScanRegionsResponse](ctx, svc, req)
 }
 
 // serveEach serves the requests of a stream sequentially. It requires the read role.

@@ -17,8 +17,8 @@ import (
 // on this port.
 const preface = "PRI "
 
-// acceptPause is the delay after a failed Accept.
-const acceptPause = 10 * time.Millisecond
+// acceptRetryDelay is the delay after a failed Accept.
+const acceptRetryDelay = 10 * time.Millisecond
 
 // protocolMux accepts the connections of one port and dispatches them to the gRPC or the HTTP
 // server.
@@ -37,22 +37,22 @@ func newProtocolMux(ln net.Listener, connsMax int) *protocolMux {
 }
 
 // run accepts connections until the listener is closed.
-func (s *protocolMux) run() error {
-	defer s.rpc.Close()
-	defer s.web.Close()
+func (m *protocolMux) run() error {
+	defer m.rpc.Close()
+	defer m.web.Close()
 	for {
-		c, err := s.ln.Accept()
+		c, err := m.ln.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return err
 		}
 		if err != nil {
-			time.Sleep(acceptPause) // the process may be out of file descriptors
+			time.Sleep(acceptRetryDelay) // the process may be out of file descriptors
 			continue
 		}
-		if guest := s.limiter.Acquire(c); guest != nil {
-			accepted := &conn{Conn: c, limited: guest, nextScan: make(chan struct{}, 1)}
-			accepted.open, accepted.cancel = context.WithCancel(context.Background())
-			go s.dispatch(accepted)
+		if limited := m.limiter.Acquire(c); limited != nil {
+			accepted := &conn{Conn: c, limited: limited, nextScan: make(chan struct{}, 1)}
+			accepted.ctx, accepted.cancel = context.WithCancel(context.Background())
+			go m.dispatch(accepted)
 		} else {
 			c.Close()
 		}
@@ -60,11 +60,11 @@ func (s *protocolMux) run() error {
 }
 
 // dispatch detects a connection's protocol from its first bytes and passes it to the matching server.
-func (s *protocolMux) dispatch(c *conn) {
+func (m *protocolMux) dispatch(c *conn) {
 	first := make([]byte, len(preface))
-	err := c.SetDeadline(time.Now().Add(firstBytesMax))
-	if err == nil && s.tls != nil {
-		encrypted := tls.Server(c.Conn, s.tls)
+	err := c.SetDeadline(time.Now().Add(protocolDetectTimeout))
+	if err == nil && m.tls != nil {
+		encrypted := tls.Server(c.Conn, m.tls)
 		err = encrypted.Handshake()
 		state := encrypted.ConnectionState()
 		c.Conn, c.state = encrypted, &state
@@ -80,10 +80,10 @@ func (s *protocolMux) dispatch(c *conn) {
 		return
 	}
 	c.limited.MarkActive()
-	c.first = first
-	to := s.web
+	c.peeked = first
+	to := m.web
 	if string(first) == preface {
-		to = s.rpc
+		to = m.rpc
 	}
 	select {
 	case to.conns <- c:
@@ -95,12 +95,12 @@ func (s *protocolMux) dispatch(c *conn) {
 // conn is a connection whose first bytes have been read.
 type conn struct {
 	net.Conn
-	first []byte
+	peeked []byte
 	// state is the TLS state, or nil for an unencrypted connection.
 	state   *tls.ConnectionState
 	limited *real.LimitedConn
-	// open is canceled when the connection is closed.
-	open   context.Context
+	// ctx is canceled when the connection is closed.
+	ctx    context.Context
 	cancel context.CancelFunc
 	// unread is the total size of the unsent scan responses, in bytes. nextScan is held by the scan
 	// that is waiting for admission.
@@ -118,11 +118,11 @@ type connAddr struct {
 func (c *conn) RemoteAddr() net.Addr { return connAddr{c.Conn.RemoteAddr(), c} }
 
 func (c *conn) Read(b []byte) (int, error) {
-	if len(c.first) == 0 {
+	if len(c.peeked) == 0 {
 		return c.Conn.Read(b)
 	}
-	n := copy(b, c.first)
-	c.first = c.first[n:]
+	n := copy(b, c.peeked)
+	c.peeked = c.peeked[n:]
 	return n, nil
 }
 
@@ -144,18 +144,18 @@ func newMuxListener(ln net.Listener) *muxListener {
 	return &muxListener{ln: ln, conns: make(chan net.Conn), closed: make(chan struct{})}
 }
 
-func (h *muxListener) Accept() (net.Conn, error) {
+func (l *muxListener) Accept() (net.Conn, error) {
 	select {
-	case c := <-h.conns:
+	case c := <-l.conns:
 		return c, nil
-	case <-h.closed:
+	case <-l.closed:
 		return nil, net.ErrClosed
 	}
 }
 
-func (h *muxListener) Close() error {
-	h.once.Do(func() { close(h.closed) })
-	return h.ln.Close()
+func (l *muxListener) Close() error {
+	l.once.Do(func() { close(l.closed) })
+	return l.ln.Close()
 }
 
-func (h *muxListener) Addr() net.Addr { return h.ln.Addr() }
+func (l *muxListener) Addr() net.Addr { return l.ln.Addr() }

@@ -15,15 +15,15 @@ import (
 const queryMax = 10_000
 
 // queryRegion serves a batch of region lookups. The results equal those of individual calls.
-func (d *pdService) queryRegion(ctx context.Context, req *pdpb.QueryRegionRequest) (*pdpb.QueryRegionResponse, error) {
+func (svc *pdService) queryRegion(ctx context.Context, req *pdpb.QueryRegionRequest) (*pdpb.QueryRegionResponse, error) {
 	if n := len(req.GetIds()) + len(req.GetKeys()) + len(req.GetPrevKeys()); n > queryMax {
 		return nil, status.Errorf(codes.InvalidArgument, "too many region lookups: %d (maximum %d)", n, queryMax)
 	}
 	q := &regionQuery{resp: &pdpb.QueryRegionResponse{}, found: map[uint64]bool{}}
 	for _, key := range req.GetKeys() {
-		id := q.holding(key)
+		id := q.findRegionID(key)
 		if id == 0 {
-			got, err := d.getRegion(ctx, &pdpb.GetRegionRequest{Header: req.GetHeader(), RegionKey: key})
+			got, err := svc.getRegion(ctx, &pdpb.GetRegionRequest{Header: req.GetHeader(), RegionKey: key})
 			if err != nil {
 				return nil, err
 			}
@@ -32,7 +32,7 @@ func (d *pdService) queryRegion(ctx context.Context, req *pdpb.QueryRegionReques
 		q.resp.KeyIdMap = append(q.resp.KeyIdMap, id)
 	}
 	for _, key := range req.GetPrevKeys() {
-		got, err := d.getPrevRegion(ctx, &pdpb.GetRegionRequest{Header: req.GetHeader(), RegionKey: key})
+		got, err := svc.getPrevRegion(ctx, &pdpb.GetRegionRequest{Header: req.GetHeader(), RegionKey: key})
 		if err != nil {
 			return nil, err
 		}
@@ -42,7 +42,7 @@ func (d *pdService) queryRegion(ctx context.Context, req *pdpb.QueryRegionReques
 		if q.found[id] {
 			continue
 		}
-		got, err := d.getRegionByID(ctx, &pdpb.GetRegionByIDRequest{Header: req.GetHeader(), RegionId: id})
+		got, err := svc.getRegionByID(ctx, &pdpb.GetRegionByIDRequest{Header: req.GetHeader(), RegionId: id})
 		if err != nil {
 			return nil, err
 		}
@@ -57,9 +57,9 @@ type regionQuery struct {
 	found map[uint64]bool
 }
 
-// holding returns the ID of a region already in the response that contains key, or 0. The keys of a
+// findRegionID returns the ID of a region already in the response that contains key, or 0. The keys of a
 // batch usually fall into a few regions.
-func (q *regionQuery) holding(key []byte) uint64 {
+func (q *regionQuery) findRegionID(key []byte) uint64 {
 	for _, e := range q.resp.GetRegionsById() {
 		if region.Contains(e.GetValue().GetRegion(), key) {
 			return e.GetKey()

@@ -21,11 +21,11 @@ const savedSafePoint = "/tidb/store/gcworker/saved_safe_point"
 
 // safePoints advances the safe points, which requires the write role, and returns them. If raise is
 // nil, it only reads them.
-func (d *pdService) safePoints(ctx context.Context, header *pdpb.RequestHeader, raise *pdpb.GCState) (*pdpb.GetGCStateResponse, error) {
-	return d.updateSafePoints(ctx, &ordealpb.SafePointsRequest{Header: header, Raise: raise})
+func (svc *pdService) safePoints(ctx context.Context, header *pdpb.RequestHeader, raise *pdpb.GCState) (*pdpb.GetGCStateResponse, error) {
+	return svc.updateSafePoints(ctx, &ordealpb.SafePointsRequest{Header: header, Raise: raise})
 }
 
-func (d *pdService) updateSafePoints(ctx context.Context, req *ordealpb.SafePointsRequest) (*pdpb.GetGCStateResponse, error) {
+func (svc *pdService) updateSafePoints(ctx context.Context, req *ordealpb.SafePointsRequest) (*pdpb.GetGCStateResponse, error) {
 	role := secure.Write
 	if req.GetRaise() == nil && req.GetBarrier() == nil {
 		role = secure.Read
@@ -33,19 +33,19 @@ func (d *pdService) updateSafePoints(ctx context.Context, req *ordealpb.SafePoin
 	if err := authorize(ctx, role); err != nil {
 		return nil, err
 	}
-	return forward[*pdpb.GetGCStateResponse](ctx, d, req)
+	return forward[*pdpb.GetGCStateResponse](ctx, svc, req)
 }
 
-func (d *pdService) getGCState(ctx context.Context, req *pdpb.GetGCStateRequest) (*pdpb.GetGCStateResponse, error) {
-	return d.safePoints(ctx, req.GetHeader(), nil)
+func (svc *pdService) getGCState(ctx context.Context, req *pdpb.GetGCStateRequest) (*pdpb.GetGCStateResponse, error) {
+	return svc.safePoints(ctx, req.GetHeader(), nil)
 }
 
-func (d *pdService) advanceTxnSafePoint(ctx context.Context, req *pdpb.AdvanceTxnSafePointRequest) (*pdpb.AdvanceTxnSafePointResponse, error) {
-	old, err := d.safePoints(ctx, req.GetHeader(), nil)
+func (svc *pdService) advanceTxnSafePoint(ctx context.Context, req *pdpb.AdvanceTxnSafePointRequest) (*pdpb.AdvanceTxnSafePointResponse, error) {
+	old, err := svc.safePoints(ctx, req.GetHeader(), nil)
 	if err != nil {
 		return nil, err
 	}
-	now, err := d.safePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: req.GetTarget()})
+	now, err := svc.safePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: req.GetTarget()})
 	return &pdpb.AdvanceTxnSafePointResponse{Header: now.GetHeader(),
 		OldTxnSafePoint: old.GetGcState().GetTxnSafePoint(), NewTxnSafePoint: now.GetGcState().GetTxnSafePoint(),
 	}, err
@@ -53,20 +53,20 @@ func (d *pdService) advanceTxnSafePoint(ctx context.Context, req *pdpb.AdvanceTx
 
 // updateGCSafePoint also advances the transaction safe point, since it is the only call that older
 // clients make for garbage collection.
-func (d *pdService) updateGCSafePoint(ctx context.Context, req *pdpb.UpdateGCSafePointRequest) (*pdpb.UpdateGCSafePointResponse, error) {
+func (svc *pdService) updateGCSafePoint(ctx context.Context, req *pdpb.UpdateGCSafePointRequest) (*pdpb.UpdateGCSafePointResponse, error) {
 	ts := req.GetSafePoint()
-	now, err := d.safePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: ts, GcSafePoint: ts})
+	now, err := svc.safePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: ts, GcSafePoint: ts})
 	return &pdpb.UpdateGCSafePointResponse{Header: now.GetHeader(), NewSafePoint: now.GetGcState().GetGcSafePoint()}, err
 }
 
-func (d *pdService) setGCBarrier(ctx context.Context, req *pdpb.SetGCBarrierRequest) (*pdpb.SetGCBarrierResponse, error) {
+func (svc *pdService) setGCBarrier(ctx context.Context, req *pdpb.SetGCBarrierRequest) (*pdpb.SetGCBarrierResponse, error) {
 	b := &pdpb.GCBarrierInfo{BarrierId: req.GetBarrierId(), BarrierTs: req.GetBarrierTs(), TtlSeconds: max(req.GetTtlSeconds(), 1)}
-	now, err := d.updateSafePoints(ctx, &ordealpb.SafePointsRequest{Header: req.GetHeader(), Barrier: b})
+	now, err := svc.updateSafePoints(ctx, &ordealpb.SafePointsRequest{Header: req.GetHeader(), Barrier: b})
 	return &pdpb.SetGCBarrierResponse{Header: now.GetHeader(), NewBarrierInfo: b}, err
 }
 
-func (d *pdService) deleteGCBarrier(ctx context.Context, req *pdpb.DeleteGCBarrierRequest) (*pdpb.DeleteGCBarrierResponse, error) {
-	old, err := d.safePoints(ctx, req.GetHeader(), nil)
+func (svc *pdService) deleteGCBarrier(ctx context.Context, req *pdpb.DeleteGCBarrierRequest) (*pdpb.DeleteGCBarrierResponse, error) {
+	old, err := svc.safePoints(ctx, req.GetHeader(), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func (d *pdService) deleteGCBarrier(ctx context.Context, req *pdpb.DeleteGCBarri
 			resp.DeletedBarrierInfo = b
 		}
 	}
-	now, err := d.updateSafePoints(ctx, &ordealpb.SafePointsRequest{
+	now, err := svc.updateSafePoints(ctx, &ordealpb.SafePointsRequest{
 		Header: req.GetHeader(), Barrier: &pdpb.GCBarrierInfo{BarrierId: req.GetBarrierId()},
 	})
 	resp.Header = now.GetHeader()
@@ -87,31 +87,31 @@ func (d *pdService) deleteGCBarrier(ctx context.Context, req *pdpb.DeleteGCBarri
 // of setting a barrier.
 const gcWorker = "gc_worker"
 
-func (d *pdService) updateServiceGCSafePoint(ctx context.Context, req *pdpb.UpdateServiceGCSafePointRequest) (
+func (svc *pdService) updateServiceGCSafePoint(ctx context.Context, req *pdpb.UpdateServiceGCSafePointRequest) (
 	*pdpb.UpdateServiceGCSafePointResponse, error) {
-	ask, id := &ordealpb.SafePointsRequest{Header: req.GetHeader()}, string(req.GetServiceId())
-	now, err := d.updateSafePoints(ctx, ask)
+	update, id := &ordealpb.SafePointsRequest{Header: req.GetHeader()}, string(req.GetServiceId())
+	now, err := svc.updateSafePoints(ctx, update)
 	if err != nil {
 		return nil, err
 	}
 	switch {
 	case id == gcWorker:
-		ask.Raise = &pdpb.GCState{TxnSafePoint: req.GetSafePoint()}
+		update.Raise = &pdpb.GCState{TxnSafePoint: req.GetSafePoint()}
 	case req.GetTTL() <= 0:
-		ask.Barrier = &pdpb.GCBarrierInfo{BarrierId: id}
+		update.Barrier = &pdpb.GCBarrierInfo{BarrierId: id}
 	case req.GetSafePoint() >= now.GetGcState().GetTxnSafePoint():
-		ask.Barrier = &pdpb.GCBarrierInfo{BarrierId: id, BarrierTs: req.GetSafePoint(), TtlSeconds: req.GetTTL()}
+		update.Barrier = &pdpb.GCBarrierInfo{BarrierId: id, BarrierTs: req.GetSafePoint(), TtlSeconds: req.GetTTL()}
 	}
-	now, err = d.updateSafePoints(ctx, ask)
+	now, err = svc.updateSafePoints(ctx, update)
 	return &pdpb.UpdateServiceGCSafePointResponse{
 		Header: now.GetHeader(), ServiceId: []byte(gcWorker), TTL: math.MaxInt64, MinSafePoint: now.GetGcState().GetTxnSafePoint(),
 	}, err
 }
 
 // etcdRange serves the transaction safe point. No other key exists.
-func (d *pdService) etcdRange(ctx context.Context, req *pdpb.EtcdRangeRequest) (*pdpb.EtcdRangeResponse, error) {
-	now, err := d.safePoints(ctx, nil, nil)
-	resp := &pdpb.EtcdRangeResponse{Header: d.etcdHeader(now.GetHeader())}
+func (svc *pdService) etcdRange(ctx context.Context, req *pdpb.EtcdRangeRequest) (*pdpb.EtcdRangeResponse, error) {
+	now, err := svc.safePoints(ctx, nil, nil)
+	resp := &pdpb.EtcdRangeResponse{Header: svc.etcdHeader(now.GetHeader())}
 	if ts := now.GetGcState().GetTxnSafePoint(); ts != 0 && string(req.GetKey()) == savedSafePoint {
 		resp.Kvs = []*pdpb.EtcdKeyValue{{Key: req.GetKey(), Value: strconv.AppendUint(nil, ts, 10)}}
 		resp.Count = 1
@@ -119,31 +119,31 @@ func (d *pdService) etcdRange(ctx context.Context, req *pdpb.EtcdRangeRequest) (
 	return resp, err
 }
 
-func (d *pdService) etcdPut(ctx context.Context, req *pdpb.EtcdPutRequest) (*pdpb.EtcdPutResponse, error) {
+func (svc *pdService) etcdPut(ctx context.Context, req *pdpb.EtcdPutRequest) (*pdpb.EtcdPutResponse, error) {
 	ts, err := strconv.ParseUint(string(req.GetValue()), 10, 64)
 	if err != nil || string(req.GetKey()) != savedSafePoint {
 		return nil, status.Errorf(codes.InvalidArgument, "unsupported put: the key must be %s and the value a timestamp", savedSafePoint)
 	}
-	now, err := d.safePoints(ctx, nil, &pdpb.GCState{TxnSafePoint: ts})
-	return &pdpb.EtcdPutResponse{Header: d.etcdHeader(now.GetHeader())}, err
+	now, err := svc.safePoints(ctx, nil, &pdpb.GCState{TxnSafePoint: ts})
+	return &pdpb.EtcdPutResponse{Header: svc.etcdHeader(now.GetHeader())}, err
 }
 
-func (d *pdService) etcdHeader(h *pdpb.ResponseHeader) *pdpb.EtcdHeader {
-	return &pdpb.EtcdHeader{ClusterId: h.GetClusterId(), MemberId: uint64(d.cfg.Node)}
+func (svc *pdService) etcdHeader(h *pdpb.ResponseHeader) *pdpb.EtcdHeader {
+	return &pdpb.EtcdHeader{ClusterId: h.GetClusterId(), MemberId: uint64(svc.cfg.Node)}
 }
 
 // showMinResolvedTS returns the timestamp before which no transaction can still commit, for the
 // cluster and, if scope is set, for each store. It uses the GC safe point, since the locks of all
 // earlier transactions are known to be resolved.
-func (d *pdService) showMinResolvedTS(r *http.Request) (any, error) {
-	now, err := d.pd.leader(r.Context(), wire.Wrap(&ordealpb.PDRequest{}, &ordealpb.SafePointsRequest{}))
+func (svc *pdService) showMinResolvedTS(r *http.Request) (any, error) {
+	now, err := svc.pd.callLeader(r.Context(), wire.Wrap(&ordealpb.PDRequest{}, &ordealpb.SafePointsRequest{}))
 	if err != nil {
 		return nil, err
 	}
 	ts := now.GetSafePoints().GetGcState().GetGcSafePoint()
-	shown := map[string]any{"min_resolved_ts": ts, "is_real_time": true}
+	result := map[string]any{"min_resolved_ts": ts, "is_real_time": true}
 	if r.URL.Query().Get("scope") != "" {
-		all, err := d.getAllStores(r.Context(), &pdpb.GetAllStoresRequest{ExcludeTombstoneStores: true})
+		all, err := svc.getAllStores(r.Context(), &pdpb.GetAllStoresRequest{ExcludeTombstoneStores: true})
 		if err != nil {
 			return nil, err
 		}
@@ -151,7 +151,7 @@ func (d *pdService) showMinResolvedTS(r *http.Request) (any, error) {
 		for _, s := range all.GetStores() {
 			of[s.GetId()] = ts
 		}
-		shown["stores_min_resolved_ts"] = of
+		result["stores_min_resolved_ts"] = of
 	}
-	return shown, nil
+	return result, nil
 }

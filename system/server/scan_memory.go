@@ -25,26 +25,26 @@ const (
 	unreadMax, connUnreadMax = 96 << 20, 8 << 20
 	// heldBytesMin is the minimum size of a response that counts toward the limits.
 	heldBytesMin = 16 << 10
-	// readMax is how long a client may take to read a response before its connection is closed.
-	readMax = 30 * time.Second
-	// unreadPause is the interval at which a waiting scan polls the unread bytes.
-	unreadPause = 2 * time.Millisecond
-	// fewKeys is the number of keys that a batch get may read without counting as a scan.
-	fewKeys = 16
+	// responseReadTimeout is how long a client may take to read a response before its connection is closed.
+	responseReadTimeout = 30 * time.Second
+	// admissionPollInterval is the interval at which a waiting scan polls the unread bytes.
+	admissionPollInterval = 2 * time.Millisecond
+	// smallBatchKeysMax is the number of keys that a batch get may read without counting as a scan.
+	smallBatchKeysMax = 16
 )
 
-// scans performs admission control for a store's scans.
-type scans struct {
+// scanLimiter performs admission control for a store's scans.
+type scanLimiter struct {
 	running chan struct{}
 	unread  atomic.Int64
 }
 
-func newScans() *scans { return &scans{running: make(chan struct{}, scansMax)} }
+func newScanLimiter() *scanLimiter { return &scanLimiter{running: make(chan struct{}, scansMax)} }
 
 // Scan runs scan once it is admitted. It responds with ServerIsBusy if that takes longer than
 // tikvrpc.CallTimeout.
-func (s *scans) Scan(ctx context.Context, req wire.Call, scan func() proto.Message) proto.Message {
-	if batch, ok := req.(interface{ GetKeys() [][]byte }); ok && len(batch.GetKeys()) <= fewKeys {
+func (s *scanLimiter) Scan(ctx context.Context, req wire.Call, scan func() proto.Message) proto.Message {
+	if batch, ok := req.(interface{ GetKeys() [][]byte }); ok && len(batch.GetKeys()) <= smallBatchKeysMax {
 		return scan()
 	}
 	remote, _ := peer.FromContext(ctx)
@@ -60,13 +60,13 @@ func (s *scans) Scan(ctx context.Context, req wire.Call, scan func() proto.Messa
 	}
 	s.unread.Add(size)
 	c.unread.Add(size)
-	late := time.AfterFunc(readMax, func() { c.Close() })
+	late := time.AfterFunc(responseReadTimeout, func() { c.Close() })
 	free := sync.OnceFunc(func() {
 		late.Stop()
 		s.unread.Add(-size)
 		c.unread.Add(-size)
 	})
-	unwatch := context.AfterFunc(c.open, free)
+	unwatch := context.AfterFunc(c.ctx, free)
 	release := func() {
 		unwatch()
 		free()
@@ -76,8 +76,8 @@ func (s *scans) Scan(ctx context.Context, req wire.Call, scan func() proto.Messa
 
 // admit waits until a scan may run. Only one scan per connection competes at a time, which keeps
 // admission fair across connections.
-func (s *scans) admit(ctx context.Context, c *conn) bool {
-	ctx, cancel := context.WithTimeout(ctx, tikvrpc.CallMax)
+func (s *scanLimiter) admit(ctx context.Context, c *conn) bool {
+	ctx, cancel := context.WithTimeout(ctx, tikvrpc.CallTimeout)
 	defer cancel()
 	select {
 	case c.nextScan <- struct{}{}:
@@ -98,7 +98,7 @@ func (s *scans) admit(ctx context.Context, c *conn) bool {
 			}
 			<-s.running
 		}
-		time.Sleep(unreadPause)
+		time.Sleep(admissionPollInterval)
 	}
 	return false
 }

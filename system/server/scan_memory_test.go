@@ -21,11 +21,11 @@ func TestUnreadScansWait(t *testing.T) {
 	t.Parallel()
 	// the per-connection limit of 8 MiB, plus the concurrent scans
 	const scans, values, unreadMost = 24, 2, 4 + 4
-	var answered atomic.Int64
+	var responded atomic.Int64
 	c := servertest.Start(t, func(s *server.Config) {
 		s.OnResponse = func(call string, _ time.Duration, reason string) {
 			if call == "RawScan" && reason == "" {
-				answered.Add(1)
+				responded.Add(1)
 			}
 		}
 	})
@@ -33,7 +33,7 @@ func TestUnreadScansWait(t *testing.T) {
 	for i := range values {
 		require.NoError(t, kv.Put(t.Context(), fmt.Append(nil, i), make([]byte, 1<<20)))
 	}
-	found, about := leader(t, c)
+	found, reqCtx := dialLeader(t, c)
 	const window = 64 << 10 // otherwise gRPC grows the window and buffers the responses
 	conn, err := grpc.NewClient(found.Target(), grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithStaticStreamWindowSize(window))
@@ -44,25 +44,25 @@ func TestUnreadScansWait(t *testing.T) {
 	for range scans {
 		s, err := conn.NewStream(t.Context(), &grpc.StreamDesc{}, "/tikvpb.Tikv/RawScan")
 		require.NoError(t, err)
-		require.NoError(t, s.SendMsg(&kvrpcpb.RawScanRequest{Context: about, Limit: values}))
+		require.NoError(t, s.SendMsg(&kvrpcpb.RawScanRequest{Context: reqCtx, Limit: values}))
 		go func() {
 			<-read
 			ended <- s.RecvMsg(&kvrpcpb.RawScanResponse{})
 		}()
 	}
-	require.Eventually(t, func() bool { return answered.Load() >= 4 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return responded.Load() >= 4 }, time.Minute, time.Millisecond)
 	for range scans {
 		pairs, err := kv.Scan(t.Context(), nil, nil, values)
 		require.NoError(t, err)
 		require.Len(t, pairs, values)
 		require.NoError(t, kv.Put(t.Context(), []byte("small"), nil))
 	}
-	require.LessOrEqual(t, answered.Load(), int64(scans+unreadMost))
+	require.LessOrEqual(t, responded.Load(), int64(scans+unreadMost))
 	close(read)
 	for range scans {
 		require.NoError(t, <-ended)
 	}
 	got := &kvrpcpb.RawScanResponse{}
-	require.NoError(t, conn.Invoke(t.Context(), "/tikvpb.Tikv/RawScan", &kvrpcpb.RawScanRequest{Context: about, Limit: values}, got))
+	require.NoError(t, conn.Invoke(t.Context(), "/tikvpb.Tikv/RawScan", &kvrpcpb.RawScanRequest{Context: reqCtx, Limit: values}, got))
 	require.Nil(t, got.GetRegionError().GetServerIsBusy(), "responses that were read must no longer count")
 }

@@ -33,7 +33,7 @@ func connect(t *testing.T, c *servertest.Cluster, secure *tls.Config) *client.Cl
 
 func TestCertificateRoles(t *testing.T) {
 	t.Parallel()
-	ours, stranger := testutil.NewAuthority(t), testutil.NewAuthority(t)
+	ours, otherCA := testutil.NewAuthority(t), testutil.NewAuthority(t)
 	servers := open(t, ours.Issue(t, "node"))
 	c := servertest.Start(t, func(s *server.Config) { s.Identity = servers })
 	ctx, key := t.Context(), []byte("a")
@@ -49,7 +49,7 @@ func TestCertificateRoles(t *testing.T) {
 	require.ErrorContains(t, err, "the client certificate has role read, but this call requires write")
 
 	for name, config := range map[string]*tls.Config{
-		"no role": open(t, ours.Issue(t, "")).Client(), "another authority": open(t, stranger.Issue(t, "node")).Client(),
+		"no role": open(t, ours.Issue(t, "")).Client(), "another authority": open(t, otherCA.Issue(t, "node")).Client(),
 		"no certificate": {InsecureSkipVerify: true}, "no encryption": nil,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -40,18 +40,18 @@ const (
 	messageBytesMax = 64 << 20
 	// headerBytesMax is the maximum size of the headers of a call or HTTP request.
 	headerBytesMax = 16 << 10
-	// firstBytesMax is how long a new connection may take to identify its protocol.
-	firstBytesMax = 5 * time.Second
+	// protocolDetectTimeout is how long a new connection may take to identify its protocol.
+	protocolDetectTimeout = 5 * time.Second
 	// httpReadTimeout and httpWriteTimeout limit reading an HTTP request and writing its response.
-	requestMax, pageMax = 10 * time.Second, time.Minute
-	// readBuffer is the size of the buffer allocated for every connection, even an idle one. Longer
+	httpReadTimeout, httpWriteTimeout = 10 * time.Second, time.Minute
+	// readBufferSize is the size of the buffer allocated for every connection, even an idle one. Longer
 	// messages bypass it.
-	readBuffer = 4 << 10
+	readBufferSize = 4 << 10
 	// keepaliveInterval and keepaliveTimeout configure gRPC keepalive pings. pingIntervalMin is the
 	// minimum interval between a client's pings.
-	aliveEvery, aliveMax, pingsMin = 30 * time.Second, 10 * time.Second, 2 * time.Second
-	// stopMax is how long Stop waits for calls in progress.
-	stopMax = 5 * time.Second
+	keepaliveInterval, keepaliveTimeout, pingIntervalMin = 30 * time.Second, 10 * time.Second, 2 * time.Second
+	// stopTimeout is how long Stop waits for calls in progress.
+	stopTimeout = 5 * time.Second
 )
 
 // Config configures a Server.
@@ -117,10 +117,10 @@ func New(cfg Config) (*Server, error) {
 		grpc.Creds(creds), grpc.ForceServerCodecV2(codec{encoding.GetCodecV2(proto.Name)}),
 		grpc.NumStreamWorkers(callWorkers), grpc.MaxConcurrentStreams(streamsMax),
 		grpc.MaxRecvMsgSize(messageBytesMax), grpc.MaxSendMsgSize(messageBytesMax),
-		grpc.MaxHeaderListSize(headerBytesMax), grpc.ConnectionTimeout(firstBytesMax),
-		grpc.ReadBufferSize(readBuffer),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: aliveEvery, Timeout: aliveMax}),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingsMin, PermitWithoutStream: true}),
+		grpc.MaxHeaderListSize(headerBytesMax), grpc.ConnectionTimeout(protocolDetectTimeout),
+		grpc.ReadBufferSize(readBufferSize),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: keepaliveInterval, Timeout: keepaliveTimeout}),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingIntervalMin, PermitWithoutStream: true}),
 		grpc.UnknownServiceHandler(handleUnknownMethod),
 	)
 	grpc_health_v1.RegisterHealthServer(s.rpc, s.health)
@@ -128,17 +128,17 @@ func New(cfg Config) (*Server, error) {
 	if cfg.HTTP != nil {
 		pages.Handle("/", cfg.HTTP)
 	}
-	if d := newPD(cfg); cfg.IsStore {
+	if d := newPDService(cfg); cfg.IsStore {
 		newStore(cfg, s.stopping.Done()).register(s.rpc)
 		// used by the buttons on the cluster page, which every node serves
-		pages.HandleFunc(addOperatorRoute, d.page(d.addOperator))
+		pages.HandleFunc(addOperatorRoute, d.jsonHandler(d.addOperator))
 	} else {
 		d.register(s.rpc)
-		d.pages(pages)
+		d.registerHTTP(pages)
 	}
 	s.web = &http.Server{
 		Handler: cfg.withAccessControl(pages), ConnContext: withState,
-		ReadHeaderTimeout: firstBytesMax, ReadTimeout: requestMax, WriteTimeout: pageMax, IdleTimeout: time.Minute,
+		ReadHeaderTimeout: protocolDetectTimeout, ReadTimeout: httpReadTimeout, WriteTimeout: httpWriteTimeout, IdleTimeout: time.Minute,
 		MaxHeaderBytes: headerBytesMax,
 	}
 	return s, nil
@@ -150,14 +150,14 @@ func (s *Server) Serve(ln net.Listener) error {
 	if err := s.cfg.checkListenAddr(ln.Addr()); err != nil {
 		return errors.Join(err, ln.Close())
 	}
-	split := newProtocolMux(ln, s.cfg.ConnsMax)
+	mux := newProtocolMux(ln, s.cfg.ConnsMax)
 	if s.cfg.Identity != nil {
-		split.tls = s.cfg.Identity.Server()
+		mux.tls = s.cfg.Identity.Server()
 	}
 	ends := make(chan error, 2)
-	go func() { ends <- s.rpc.Serve(split.rpc) }()
-	go func() { ends <- s.web.Serve(split.web) }()
-	err := split.run()
+	go func() { ends <- s.rpc.Serve(mux.rpc) }()
+	go func() { ends <- s.web.Serve(mux.web) }()
+	err := mux.run()
 	for range cap(ends) {
 		<-ends // both servers exit when the listener is closed
 	}
@@ -172,7 +172,7 @@ func (s *Server) Serve(ln net.Listener) error {
 func (s *Server) Stop() {
 	s.health.Shutdown()
 	s.stop()
-	ctx, cancel := context.WithTimeout(context.Background(), stopMax)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	stopped := make(chan struct{})
 	go func() {

@@ -22,7 +22,7 @@ const splitKeysMax = 1024
 
 // splitRegions splits regions at arbitrary keys. It responds once PD knows the new regions, since
 // tools use their IDs next. Splits that do not complete in time reduce FinishedPercentage.
-func (d *pdService) splitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest) (*pdpb.SplitRegionsResponse, error) {
+func (svc *pdService) splitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest) (*pdpb.SplitRegionsResponse, error) {
 	if err := authorize(ctx, secure.Administer); err != nil {
 		return nil, err
 	}
@@ -31,9 +31,9 @@ func (d *pdService) splitRegions(ctx context.Context, req *pdpb.SplitRegionsRequ
 		return nil, status.Errorf(codes.InvalidArgument, "invalid split key count %d (want 1 to %d)", len(keys), splitKeysMax)
 	}
 	resp, done := &pdpb.SplitRegionsResponse{Header: &pdpb.ResponseHeader{ClusterId: req.GetHeader().GetClusterId()}}, 0
-	_, err := d.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
-		end := p.Now().Add(tikvrpc.LeaderMax)
-		c := kvclient.New(p, d.pd.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderMax})
+	_, err := svc.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
+		end := p.Now().Add(tikvrpc.LeaderTimeout)
+		c := kvclient.New(p, svc.pd.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderTimeout})
 		for _, key := range keys {
 			if p.Now() >= end || ctx.Err() != nil {
 				break

@@ -28,23 +28,23 @@ type caller struct {
 }
 
 func connectToLeader(t *testing.T, c *servertest.Cluster) *caller {
-	conn, about := leader(t, c)
-	return &caller{T: t, cluster: c, conn: conn, reqContext: about}
+	conn, reqCtx := dialLeader(t, c)
+	return &caller{T: t, cluster: c, conn: conn, reqContext: reqCtx}
 }
 
 // call sends req in a BatchCommands message, together with an unsupported call.
 func call[R interface{ GetRegionError() *errorpb.Error }](
-	c *caller, req proto.Message, answer func(*tikvpb.BatchCommandsResponse_Response) R,
+	c *caller, req proto.Message, extract func(*tikvpb.BatchCommandsResponse_Response) R,
 ) R {
 	c.Helper()
 	for {
 		context := req.ProtoReflect().Descriptor().Fields().ByName("context")
 		req.ProtoReflect().Set(context, protoreflect.ValueOfMessage(c.reqContext.ProtoReflect()))
-		got := answer(c.batch(req))
+		got := extract(c.batch(req))
 		if e := got.GetRegionError(); e == nil || e.GetRaftEntryTooLarge() != nil || e.GetKeyNotInRegion() != nil {
 			return got
 		}
-		c.conn, c.reqContext = leader(c.T, c.cluster)
+		c.conn, c.reqContext = dialLeader(c.T, c.cluster)
 	}
 }
 
@@ -128,9 +128,9 @@ func TestLargeResponsesAreComplete(t *testing.T) {
 	check(call(c, get, (*tikvpb.BatchCommandsResponse_Response).GetBatchGet).GetPairs(), 0, keys-1)
 }
 
-// TestLocksOfARegion checks that a garbage collector can scan the locks of a region and resolve
+// TestScanAndResolveRegionLocks checks that a garbage collector can scan the locks of a region and resolve
 // those of many transactions at once.
-func TestLocksOfARegion(t *testing.T) {
+func TestScanAndResolveRegionLocks(t *testing.T) {
 	t.Parallel()
 	c := connectToLeader(t, servertest.StartTxn(t))
 	c.commit(10, 0, 7, 1)
@@ -205,7 +205,7 @@ func TestTxnSplitKeysAreEncoded(t *testing.T) {
 			if e := got.GetRegionError(); e == nil || e.GetRaftEntryTooLarge() != nil {
 				return got
 			}
-			c.conn, c.reqContext = leader(t, c.cluster)
+			c.conn, c.reqContext = dialLeader(t, c.cluster)
 		}
 	}
 	require.Contains(t, split(true, key(1)).GetRegionError().GetMessage(), "must be encoded")

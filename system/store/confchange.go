@@ -30,7 +30,7 @@ import (
 // leaving the region remains a voter.
 func confState(r *metapb.Region, self *metapb.Peer, autoLeave bool) *raft.ConfState {
 	cs := &raft.ConfState{}
-	joint := region.Joint(r)
+	joint := region.IsJoint(r)
 	for _, m := range r.GetPeers() {
 		role, id := m.GetRole(), m.GetId()
 		if region.IsVoter(m) {
@@ -55,8 +55,8 @@ func confState(r *metapb.Region, self *metapb.Peer, autoLeave bool) *raft.ConfSt
 	return cs
 }
 
-// autoLeave reads from disk whether a region leaves its joint configuration automatically.
-func (s *membership) autoLeave(id uint64) (bool, error) {
+// loadAutoLeave reads from disk whether a region leaves its joint configuration automatically.
+func (s *membership) loadAutoLeave(id uint64) (bool, error) {
 	v, ok := s.eng.Get(engine.RegionStateKey(id))
 	if !ok {
 		return false, nil
@@ -68,18 +68,18 @@ func (s *membership) autoLeave(id uint64) (bool, error) {
 	return st.GetAutoLeave(), nil
 }
 
-// raftChange converts a request to a raft.ConfChange.
-func raftChange(c *ordealpb.ChangePeerV2Request) raft.ConfChange {
+// toRaftConfChange converts a request to a raft.ConfChange.
+func toRaftConfChange(c *ordealpb.ChangePeerV2Request) raft.ConfChange {
 	cc := raft.ConfChange{ExplicitLeave: c.GetExplicitLeave()}
 	for _, one := range c.GetChanges() {
-		change := raft.PeerChange{Change: changeOf(one.GetChangeType()), Peer: one.GetPeer().GetId()}
+		change := raft.PeerChange{Change: toRaftChangeType(one.GetChangeType()), Peer: one.GetPeer().GetId()}
 		cc.Changes = append(cc.Changes, change)
 	}
 	return cc
 }
 
-// changeOf converts a change type. The protocol and the library number the types differently.
-func changeOf(t pdpb.ConfChangeType) raft.Change {
+// toRaftChangeType converts a change type. The protocol and the library number the types differently.
+func toRaftChangeType(t pdpb.ConfChangeType) raft.Change {
 	switch t {
 	case pdpb.ConfChangeType_RemoveNode:
 		return raft.Remove
@@ -95,7 +95,7 @@ func regionAfterChange(r *metapb.Region, c *ordealpb.ChangePeerV2Request) *metap
 		return regionAfterLeaveJoint(r)
 	}
 	r = region.Clone(r)
-	joint := raftChange(c).EntersJoint()
+	joint := toRaftConfChange(c).EntersJoint()
 	for _, one := range c.GetChanges() {
 		applyPeerChange(r, one, joint)
 	}

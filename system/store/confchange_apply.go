@@ -34,16 +34,16 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 		return
 	}
 	r := regionAfterChange(p.region, c)
-	if !p.member() {
+	if !p.isMember() {
 		// The leader that proposed this change had applied the earlier removal, and any log with
 		// this change also has the earlier one. This peer's vote is therefore no longer needed.
 		s.destroyWithData(p, r, "membership changed again after the peer was removed")
 		return
 	}
 	m := region.FindPeerByID(r, p.meta.GetId())
-	if m == nil && p.meta.GetRole() == metapb.PeerRole_Voter && region.Voters(p.region) == 2 {
+	if m == nil && p.meta.GetRole() == metapb.PeerRole_Voter && region.CountVoters(p.region) == 2 {
 		s.recordPeerState(p, stateSecondVoterLeaves)
-		s.leave(p, r)
+		s.lingerAfterRemoval(p, r)
 		return
 	}
 	s.recordChange(p, c, cc, e, m == nil)
@@ -69,22 +69,22 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 
 // recordChange records the coverage states of a membership change that is about to be applied.
 // removed is set if the change removes this peer.
-func (s *membership) recordChange(p *peer, c *ordealpb.ChangePeerV2Request, cc raft.ConfChange, e *raft.Entry, gone bool) {
+func (s *membership) recordChange(p *peer, c *ordealpb.ChangePeerV2Request, cc raft.ConfChange, e *raft.Entry, removed bool) {
 	if s.snapshots.isSending(p) {
 		s.recordPeerState(p, stateSnapshotWhileChanging)
 	}
-	if !gone && slices.ContainsFunc(c.GetChanges(), func(one *ordealpb.ChangePeerRequest) bool {
+	if !removed && slices.ContainsFunc(c.GetChanges(), func(one *ordealpb.ChangePeerRequest) bool {
 		return one.GetChangeType() == pdpb.ConfChangeType_RemoveNode
 	}) {
 		s.recordPeerState(p, stateRemovalApplied)
 	}
 	switch {
-	case gone && p.group.IsLeader():
+	case removed && p.group.IsLeader():
 		s.recordPeerState(p, stateLeaderRemoved)
 	case cc.EntersJoint():
 		p.jointTerm = e.GetTerm()
 		s.recordPeerState(p, stateJoint)
-	case cc.Leaves() && p.jointTerm != 0 && p.jointTerm != e.GetTerm():
+	case cc.LeavesJoint() && p.jointTerm != 0 && p.jointTerm != e.GetTerm():
 		s.recordPeerState(p, stateJointLeftByOther)
 	}
 }
@@ -94,8 +94,8 @@ func (s *membership) recordChange(p *peer, c *ordealpb.ChangePeerV2Request, cc r
 // leader had applied that configuration, and no other can be entered until it is left.
 func (s *membership) decodeChange(p *peer, e *raft.Entry) (cc raft.ConfChange, c *ordealpb.ChangePeerV2Request, fits bool) {
 	cc, err := raft.DecodeConfChange(e)
-	if err == nil && cc.Leaves() && len(cc.Context) == 0 {
-		return cc, &ordealpb.ChangePeerV2Request{}, region.Joint(p.region)
+	if err == nil && cc.LeavesJoint() && len(cc.Context) == 0 {
+		return cc, &ordealpb.ChangePeerV2Request{}, region.IsJoint(p.region)
 	}
 	cmd := &ordealpb.Command{}
 	if err == nil {
@@ -109,7 +109,7 @@ func (s *membership) decodeChange(p *peer, e *raft.Entry) (cc raft.ConfChange, c
 	return cc, c, region.CheckEpoch(cmd.GetEpoch(), p.region.GetRegionEpoch(), true, false)
 }
 
-// leave handles this peer's removal from a region with two voters. The remaining voter may not yet
+// lingerAfterRemoval handles this peer's removal from a region with two voters. The remaining voter may not yet
 // know that the removal is committed, or may lose that knowledge in a crash, and would then need
 // this peer's vote. This peer therefore stays in the Raft group although the region no longer
 // includes it. That is safe because every quorum also includes the other voter. The peer transfers
@@ -119,7 +119,7 @@ func (s *membership) decodeChange(p *peer, e *raft.Entry) (cc raft.ConfChange, c
 //
 // In a larger region, the remaining peers are a majority of the former voters and do not need the
 // removed peer.
-func (s *membership) leave(p *peer, r *metapb.Region) {
+func (s *membership) lingerAfterRemoval(p *peer, r *metapb.Region) {
 	s.setRegion(p, r)
 	s.transferFromRemoved(p)
 }
@@ -135,11 +135,11 @@ func (s *membership) transferFromRemoved(p *peer) {
 
 // destroyWithData removes a peer and its data from this store and leaves a tombstone. r is a
 // version of the region that no longer includes the peer.
-func (s *Store) destroyWithData(p *peer, r *metapb.Region, why string) {
+func (s *Store) destroyWithData(p *peer, r *metapb.Region, reason string) {
 	s.cfg.Events.PeerRemoved.Publish(event.PeerRemoved{
 		Store: s.id(), Region: p.region.GetId(), ConfVer: r.GetRegionEpoch().GetConfVer(),
 	})
-	s.ops.failAll(p, why)
+	s.ops.failAll(p, reason)
 	if p.initialized() {
 		lo, hi := engine.DataRange(p.region.GetStartKey(), p.region.GetEndKey())
 		s.batch.DeleteRange(lo, hi)
@@ -148,7 +148,7 @@ func (s *Store) destroyWithData(p *peer, r *metapb.Region, why string) {
 	// The overlay does not track this deletion, so commit now to hide the data from later reads in
 	// this turn.
 	s.commit()
-	s.at(crashAfterDestroy, p.region.GetId())
+	s.evalFailpoint(crashAfterDestroy, p.region.GetId())
 }
 
 // createByMessage creates the uninitialized peer that a message is addressed to. It returns nil if
@@ -165,7 +165,7 @@ func (s *Store) createByMessage(m *ordealpb.RaftMessage, kind raft.Kind) *peer {
 	if o := s.quarantines.find(id); o != nil && !s.quarantines.purge(o) {
 		return nil
 	}
-	if s.ranges.overlapping(id, m.GetStartKey(), m.GetEndKey()) != nil {
+	if s.ranges.findOverlapping(id, m.GetStartKey(), m.GetEndKey()) != nil {
 		// The sender has probably applied a split that this store has not. Buffer its vote request,
 		// or the new region would wait for another election timeout.
 		if kind == raft.KindVote {
@@ -178,7 +178,7 @@ func (s *Store) createByMessage(m *ordealpb.RaftMessage, kind raft.Kind) *peer {
 	if err != nil {
 		panic(fmt.Sprintf("store %d: create peer %d of region %d: %v", s.cfg.StoreID, to.GetId(), id, err))
 	}
-	p.creator = &metapb.Region{
+	p.creationRegion = &metapb.Region{
 		Id: id, RegionEpoch: m.GetRegionEpoch(), StartKey: m.GetStartKey(), EndKey: m.GetEndKey(),
 	}
 	s.recordPeerState(p, statePeerByMessage)

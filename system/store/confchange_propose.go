@@ -23,13 +23,13 @@ func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request,
 	if !p.acceptsConfChanges() {
 		return regionError{region.ProposalInMergingMode(p.region.GetId())}
 	}
-	if why := validateChanges(p.region, c); why != "" {
-		return errors.New("change peer: " + why + " in " + region.Format(p.region))
+	if reason := validateChanges(p.region, c); reason != "" {
+		return errors.New("change peer: " + reason + " in " + region.Format(p.region))
 	}
-	if why := s.delayChanges(p, c); why != "" {
-		return regionError{region.ServerIsBusy(why)}
+	if reason := s.confChangeDelayReason(p, c); reason != "" {
+		return regionError{region.ServerIsBusy(reason)}
 	}
-	if s.at(errorConfChange, p.region.GetId()) {
+	if s.evalFailpoint(errorConfChange, p.region.GetId()) {
 		return regionError{region.ServerIsBusy("conf change failed at failpoint")}
 	}
 
@@ -37,13 +37,13 @@ func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request,
 		Epoch: p.region.GetRegionEpoch(),
 		Admin: &ordealpb.AdminCommand{Body: &ordealpb.AdminCommand_ChangePeerV2{ChangePeerV2: c}},
 	}
-	cc := raftChange(c)
+	cc := toRaftConfChange(c)
 	cc.Context = wire.Marshal(cmd)
 	s.nextToken++
 	if err := p.group.ProposeConfChange(s.nextToken, cc); err != nil {
 		return regionError{s.ops.groupError(p, err)}
 	}
-	if region.Voters(p.region) == 2 && region.Voters(regionAfterChange(p.region, c)) == 1 {
+	if region.CountVoters(p.region) == 2 && region.CountVoters(regionAfterChange(p.region, c)) == 1 {
 		s.recordPeerState(p, stateSecondVoterRemovalProposed)
 	}
 	p.unindexed = append(p.unindexed, proposal{token: s.nextToken, admin: req})
@@ -53,11 +53,11 @@ func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request,
 
 // validateChanges returns the reason that c is invalid for r, or "" if it is valid.
 func validateChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
-	cc := raftChange(c)
-	switch joint := region.Joint(r); {
-	case cc.Leaves() && !joint:
+	cc := toRaftConfChange(c)
+	switch joint := region.IsJoint(r); {
+	case cc.LeavesJoint() && !joint:
 		return "no joint configuration to leave"
-	case cc.Leaves():
+	case cc.LeavesJoint():
 		return ""
 	case joint:
 		return "must leave the joint configuration first"
@@ -72,8 +72,8 @@ func validateChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
 				return "multiple changes for the same peer or store"
 			}
 		}
-		if why := validateChange(r, one, cc.EntersJoint()); why != "" {
-			return why
+		if reason := validateChange(r, one, cc.EntersJoint()); reason != "" {
+			return reason
 		}
 		on := region.FindPeer(r, one.GetPeer().GetStoreId())
 		voting = voting || one.GetChangeType() == pdpb.ConfChangeType_AddNode || (on != nil && region.IsVoter(on))
@@ -83,7 +83,7 @@ func validateChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
 	case cc.EntersJoint() && !voting:
 		// No peer's role would indicate that the configuration is joint.
 		return "joint change must change a voter"
-	case region.Voters(after) == 0:
+	case region.CountVoters(after) == 0:
 		return "cannot remove the last voter"
 	case len(after.GetPeers()) > region.PeersMax:
 		return "too many peers"
@@ -118,10 +118,10 @@ func validateChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool)
 	return ""
 }
 
-// delayChanges returns the reason that a valid change must wait, or "". A change waits if it
+// confChangeDelayReason returns the reason that a valid change must wait, or "". A change waits if it
 // removes or demotes the leader, which must first transfer leadership; if it promotes a lagging
 // learner; or if either configuration would lack a healthy majority.
-func (s *membership) delayChanges(p *peer, c *ordealpb.ChangePeerV2Request) string {
+func (s *membership) confChangeDelayReason(p *peer, c *ordealpb.ChangePeerV2Request) string {
 	after := regionAfterChange(p.region, c)
 	self := region.FindPeerByID(after, p.meta.GetId())
 	if (self == nil || !region.IsVoter(self)) && region.IsVoter(p.meta) ||
@@ -148,7 +148,7 @@ func (s *membership) delayChanges(p *peer, c *ordealpb.ChangePeerV2Request) stri
 			return fmt.Sprintf("learner %s has not responded recently", region.FormatPeer(m))
 		}
 	}
-	if region.Voters(p.region) == 1 && !raftChange(c).EntersJoint() {
+	if region.CountVoters(p.region) == 1 && !toRaftConfChange(c).EntersJoint() {
 		return "" // a peer added to a single voter cannot have caught up yet
 	}
 	return s.checkQuorumAfter(p, after, followers)
@@ -158,14 +158,14 @@ func (s *membership) delayChanges(p *peer, c *ordealpb.ChangePeerV2Request) stri
 func (s *membership) checkQuorumAfter(p *peer, after *metapb.Region, followers map[uint64]raft.PeerProgress) string {
 	cs := confState(after, p.meta, false)
 	for _, half := range [][]uint64{cs.GetVoters(), cs.GetVotersOutgoing()} {
-		well := 0
+		healthy := 0
 		for _, id := range half {
 			if f, ok := followers[id]; id == p.meta.GetId() || (ok && s.isHealthyFollower(p, f)) {
-				well++
+				healthy++
 			}
 		}
-		if len(half) > 0 && well <= len(half)/2 {
-			return fmt.Sprintf("only %d of %d voters would be healthy after the change", well, len(half))
+		if len(half) > 0 && healthy <= len(half)/2 {
+			return fmt.Sprintf("only %d of %d voters would be healthy after the change", healthy, len(half))
 		}
 	}
 	return ""
@@ -189,7 +189,7 @@ func (s *membership) transferBeforeRemoval(p *peer, after *metapb.Region) string
 		m := region.FindPeerByID(p.region, f.Peer)
 		then := region.FindPeerByID(after, f.Peer)
 		votes := m != nil && region.IsVoter(m) && then != nil && region.IsVoter(then)
-		if votes && s.isHealthyFollower(p, f) && !s.failedTransferee(p, f.Peer) && f.Match > best {
+		if votes && s.isHealthyFollower(p, f) && !s.transferRecentlyFailed(p, f.Peer) && f.Match > best {
 			to, best = m, f.Match
 		}
 	}
@@ -202,10 +202,10 @@ func (s *membership) transferBeforeRemoval(p *peer, after *metapb.Region) string
 	return "cannot remove or demote the leader: transferring leadership to " + region.FormatPeer(to)
 }
 
-// transfereePause is the number of election timeouts before leadership is transferred again to a
+// transferBackoffElections is the number of election timeouts before leadership is transferred again to a
 // peer whose last transfer failed. In a partial partition, that peer may reach this leader but not
 // a majority, and PD would immediately request the same transfer again.
-const transfereePause = 10
+const transferBackoffElections = 10
 
 // transferee records the target and tick of the last leader transfer. It is cleared once the target
 // becomes leader.
@@ -213,10 +213,10 @@ type transferee struct {
 	peer, at uint64
 }
 
-// failedTransferee reports whether a recent transfer to peer id ended with p being reelected.
-func (s *membership) failedTransferee(p *peer, id uint64) bool {
-	return p.transferee.peer == id && p.elected > p.transferee.at &&
-		s.ticks-p.elected < uint64(transfereePause*s.cfg.ElectionTicks)
+// transferRecentlyFailed reports whether a recent transfer to peer id ended with p being reelected.
+func (s *membership) transferRecentlyFailed(p *peer, id uint64) bool {
+	return p.transferee.peer == id && p.electedTick > p.transferee.at &&
+		s.ticks-p.electedTick < uint64(transferBackoffElections*s.cfg.ElectionTicks)
 }
 
 // transferLeader starts a leader transfer. The request is not replicated, and success means only
@@ -233,7 +233,7 @@ func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 	if s.quorumSilence(p) > uint64(s.cfg.ElectionTicks) {
 		return regionError{region.ServerIsBusy("leader has lost contact with a quorum")}
 	}
-	if s.failedTransferee(p, m.GetId()) {
+	if s.transferRecentlyFailed(p, m.GetId()) {
 		return regionError{region.ServerIsBusy("a recent transfer to this peer failed")}
 	}
 	switch err := p.group.TransferLeader(m.GetId()); {

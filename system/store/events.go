@@ -22,10 +22,10 @@ func (s *Store) id() world.NodeID { return world.NodeID(s.cfg.StoreID) }
 
 // publishPersisting publishes the entries and hard state that a group is writing.
 func (s *Store) publishPersisting(p *peer, rd *raft.Ready) {
-	id, all := p.region.GetId(), s.cfg.Events
-	if all.Appended.HasSubscribers() {
+	id, bus := p.region.GetId(), s.cfg.Events
+	if bus.Appended.HasSubscribers() {
 		for _, e := range rd.Appended {
-			all.Appended.Publish(event.Appended{
+			bus.Appended.Publish(event.Appended{
 				Store: s.id(), Region: id, Index: e.GetIndex(), Term: e.GetTerm(), Hash: xxhash.Sum64(e.GetData()),
 			})
 		}
@@ -36,11 +36,11 @@ func (s *Store) publishPersisting(p *peer, rd *raft.Ready) {
 	}
 	hard := p.group.HardState()
 	if hard.Vote == p.meta.GetId() {
-		all.Campaigned.Publish(event.Campaigned{Store: s.id(), Region: id, Term: hard.Term})
+		bus.Campaigned.Publish(event.Campaigned{Store: s.id(), Region: id, Term: hard.Term})
 	}
 	now := event.HardState{Store: s.id(), Region: id, Term: hard.Term, Vote: hard.Vote, Commit: hard.Commit}
-	all.HardState.Publish(now)
-	if all.HardStateDurable.HasSubscribers() && rd.Persisted != nil {
+	bus.HardState.Publish(now)
+	if bus.HardStateDurable.HasSubscribers() && rd.Persisted != nil {
 		// The term and vote may have been written earlier, but the messages after this barrier
 		// still depend on them.
 		if !rd.HardStateWritten {
@@ -48,7 +48,7 @@ func (s *Store) publishPersisting(p *peer, rd *raft.Ready) {
 		}
 		s.turn.whenDurable(func() {
 			if !p.destroyed {
-				all.HardStateDurable.Publish(event.HardStateDurable(now))
+				bus.HardStateDurable.Publish(event.HardStateDurable(now))
 			}
 		})
 	}
@@ -153,7 +153,7 @@ func (s *Store) publishStateHash(p *peer) {
 	if s.cfg.Events.StateHash.HasSubscribers() {
 		hash, pairs, err := s.HashRegion(p.region)
 		if err != nil {
-			s.quarantines.readFailed(p, err)
+			s.quarantines.handleReadError(p, err)
 			return
 		}
 		s.cfg.Events.StateHash.Publish(event.StateHash{

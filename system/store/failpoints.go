@@ -36,13 +36,13 @@ type failpoint struct {
 
 func newFailpoint(name string) failpoint { return failpoint{name, gofail.NewFailpoint(name)} }
 
-// at evaluates a failpoint for a region (0 for none), and reports whether the operation must fail.
+// evalFailpoint evaluates a failpoint for a region (0 for none), and reports whether the operation must fail.
 // It panics if the hook crashes the store, so the caller must hold no lock and must not be inside a
 // call from a library.
 //
 // A store without Config.Failpoint never evaluates gofail's terms. Neither GOFAIL_FAILPOINTS nor
 // GOFAIL_HTTP can therefore make a production store panic or sleep.
-func (s *Store) at(point failpoint, region uint64) (fail bool) {
+func (s *Store) evalFailpoint(point failpoint, region uint64) (fail bool) {
 	if s.cfg.Failpoint == nil {
 		return false
 	}

@@ -47,63 +47,63 @@ func (s *operations) tick() {
 // either is at capacity. Reads and writes count equally, because both hold memory until they
 // complete.
 func (s *operations) admit(p *peer, req *request, size int) *errorpb.Error {
-	cost := costOf(req.body, size)
-	if s.diskLow && grows(req.body) {
+	cost := requestCost(req.body, size)
+	if s.diskLow && addsData(req.body) {
 		s.recordPeerState(p, stateDiskLow)
-		return region.BusyFor("disk is nearly full", regionBackoff)
+		return region.BusyWithBackoff("disk is nearly full", regionBackoff)
 	}
-	err := s.overload(p, cost)
+	err := s.checkOverload(p, cost)
 	if err != nil {
 		s.recordPeerState(p, stateBusy)
 		return err
 	}
-	req.waits = [2]*load{&p.load, &s.load}
-	req.cost, req.since = cost, s.ticks
-	for _, l := range req.waits {
+	req.chargedTo = [2]*load{&p.load, &s.load}
+	req.cost, req.admittedTick = cost, s.ticks
+	for _, l := range req.chargedTo {
 		l.requests++
 		l.bytes += cost
 	}
 	return nil
 }
 
-// costOf returns the number of bytes charged for a request of the given size.
-func costOf(body *ordealpb.Request, size int) uint64 {
-	if readsMany(body) {
+// requestCost returns the number of bytes charged for a request of the given size.
+func requestCost(body *ordealpb.Request, size int) uint64 {
+	if isMultiKeyRead(body) {
 		size += scanCost
 	}
 	return uint64(size) + requestOverhead
 }
 
-// overload returns a ServerIsBusy error with a backoff hint if the request would exceed a limit.
-func (s *operations) overload(p *peer, cost uint64) *errorpb.Error {
+// checkOverload returns a ServerIsBusy error with a backoff hint if the request would exceed a limit.
+func (s *operations) checkOverload(p *peer, cost uint64) *errorpb.Error {
 	switch {
 	case p.load.requests >= max(1, s.cfg.WaitingMax/RegionShare), p.load.requests > 0 && p.load.bytes+cost > s.cfg.WaitingBytesMax/RegionShare:
-		return region.BusyFor("too many pending requests for the region", regionBackoff)
+		return region.BusyWithBackoff("too many pending requests for the region", regionBackoff)
 	case s.load.requests >= s.cfg.WaitingMax || s.load.bytes+cost > s.cfg.WaitingBytesMax:
-		return region.BusyFor("too many pending requests in the store", storeBackoff)
+		return region.BusyWithBackoff("too many pending requests in the store", storeBackoff)
 	}
 	return nil
 }
 
 // release releases the capacity charged to a request, if any.
 func (req *request) release() {
-	if req.waits[0] == nil {
+	if req.chargedTo[0] == nil {
 		return
 	}
-	for _, l := range req.waits {
+	for _, l := range req.chargedTo {
 		l.requests--
 		l.bytes -= req.cost
 	}
-	req.waits = [2]*load{}
+	req.chargedTo = [2]*load{}
 }
 
-// ignore handles an event while the disk is stalled.
-func (s *operations) ignore(ev *world.Event) {
+// rejectWhileStalled handles an event while the disk is stalled.
+func (s *operations) rejectWhileStalled(ev *world.Event) {
 	s.recordState(stateDiskStalled, 0, 0)
 	switch ev.Kind {
 	case world.EventRequest:
 		if req, ok := s.decode(ev); ok {
-			s.replyError(&req, nil, region.BusyFor("disk is stalled", storeBackoff))
+			s.replyError(&req, nil, region.BusyWithBackoff("disk is stalled", storeBackoff))
 		}
 	case world.EventTimer:
 		s.out.After(s.cfg.TickInterval, tokenTick)
@@ -116,8 +116,8 @@ func (s *operations) publishLoad() {
 		Store:    s.id(),
 		Requests: uint64(s.load.requests), RequestsMax: uint64(s.cfg.WaitingMax),
 		Bytes: s.load.bytes, BytesMax: s.cfg.WaitingBytesMax,
-		Barriers: s.turn.openBarriers(), BarriersMax: uint64(s.cfg.BarriersMax), DiskStalled: s.turn.diskStalled(),
-		PDCalls: s.pd.openCalls(), PDCallsMax: MaxPDCalls,
+		Barriers: s.turn.numPendingBarriers(), BarriersMax: uint64(s.cfg.BarriersMax), DiskStalled: s.turn.diskStalled(),
+		PDCalls: s.pd.numPendingCalls(), PDCallsMax: MaxPDCalls,
 		Votes: s.splits.bufferedVotes(), VotesMax: MaxPendingVotes,
 	})
 }

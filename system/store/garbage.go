@@ -25,14 +25,14 @@ type garbageState struct {
 	// lastWriteTurn is the last turn that wrote to the region. scanStartTurn is the turn in which
 	// the current full scan started. foundGarbage is set if that scan has seen current or future
 	// garbage, and scannedClean if it completed without seeing any.
-	written, began uint64
-	found, none    bool
+	lastWriteTurn, scanStartTurn uint64
+	foundGarbage, scannedClean   bool
 	// next is the resume key of the scan.
 	next []byte
 }
 
-// clean reports whether a scan would find no garbage at any safe point.
-func (g *garbageState) clean() bool { return g.none && g.written < g.began }
+// isClean reports whether a scan would find no garbage at any safe point.
+func (g *garbageState) isClean() bool { return g.scannedClean && g.lastWriteTurn < g.scanStartTurn }
 
 // collectGarbage scans for garbage and locks, and proposes to delete the garbage.
 //
@@ -52,7 +52,7 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 	}
 	found, next, err := s.findGarbage(p, c)
 	if err != nil {
-		s.quarantines.readFailed(p, err)
+		s.quarantines.handleReadError(p, err)
 		return regionError{region.ServerIsBusy("failed to read region data")}
 	}
 	cmd := &ordealpb.Command{Epoch: p.region.GetRegionEpoch(), Admin: &ordealpb.AdminCommand{
@@ -60,8 +60,8 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 			CollectGarbage: &ordealpb.CollectGarbageCommand{SafePoint: c.GetSafePoint(), Ops: found.Ops},
 		},
 	}}
-	answer := &ordealpb.AdminResponse{Regions: []*metapb.Region{p.region}, Locks: found.Locks, NextKey: next}
-	if err := s.propose(p, wire.Marshal(cmd), proposal{admin: req, response: answer}); err != nil {
+	resp := &ordealpb.AdminResponse{Regions: []*metapb.Region{p.region}, Locks: found.Locks, NextKey: next}
+	if err := s.propose(p, wire.Marshal(cmd), proposal{admin: req, response: resp}); err != nil {
 		return regionError{err}
 	}
 	return nil
@@ -71,17 +71,17 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 func (s *operations) findGarbage(p *peer, c *ordealpb.CollectGarbageRequest) (found mvcc.Garbage, next []byte, err error) {
 	from, g := maxKey(c.GetStartKey(), p.region.GetStartKey()), &p.garbage
 	if bytes.Equal(from, p.region.GetStartKey()) {
-		if g.clean() {
+		if g.isClean() {
 			return found, nil, nil
 		}
-		g.began, g.found, g.none, g.next = s.turns, false, false, from
+		g.scanStartTurn, g.foundGarbage, g.scannedClean, g.next = s.turns, false, false, from
 	}
 	found, next, err = mvcc.FindGarbage(mvcc.Region{
-		Snapshot: snapshot{s.eng}, Start: p.region.GetStartKey(), End: p.region.GetEndKey(), BytesMax: garbageBytesMax,
+		Snapshot: engineSnapshot{s.eng}, Start: p.region.GetStartKey(), End: p.region.GetEndKey(), BytesMax: garbageBytesMax,
 	}, from, c.GetSafePoint(), c.GetLocksUntil())
 	if err == nil {
-		g.found = g.found || found.Later || len(found.Ops) > 0 || !bytes.Equal(from, g.next)
-		g.none, g.next = next == nil && !g.found, next
+		g.foundGarbage = g.foundGarbage || found.MoreLater || len(found.Ops) > 0 || !bytes.Equal(from, g.next)
+		g.scannedClean, g.next = next == nil && !g.foundGarbage, next
 	}
 	return found, next, err
 }
@@ -100,7 +100,7 @@ func (s *applier) applyGarbage(p *peer, epoch *metapb.RegionEpoch, c *ordealpb.C
 			s.quarantines.add(p, p.region, err.Error())
 			return
 		}
-		if out.done {
+		if out.applied {
 			s.recordWrite(p, op)
 		}
 	}

@@ -12,7 +12,7 @@ func newLeases(cfg Config) *raft.Leases {
 	if !cfg.LeaseReads {
 		return nil
 	}
-	promise := cfg.promise()
+	promise := cfg.maxLeasePromise()
 	if cfg.LeasePromise > 0 {
 		promise = cfg.LeasePromise
 	}
@@ -23,9 +23,11 @@ func newLeases(cfg Config) *raft.Leases {
 	return &raft.Leases{Length: length, Promise: uint64(cfg.ElectionTicks)}
 }
 
-// promise returns the guaranteed time for which a peer withholds votes after responding to a
+// maxLeasePromise returns the guaranteed time for which a peer withholds votes after responding to a
 // heartbeat.
-func (c Config) promise() time.Duration { return time.Duration(c.ElectionTicks-1) * c.TickInterval }
+func (c Config) maxLeasePromise() time.Duration {
+	return time.Duration(c.ElectionTicks-1) * c.TickInterval
+}
 
 // setClock passes the current turn's time to the groups.
 func (s *Store) setClock() {
@@ -33,7 +35,7 @@ func (s *Store) setClock() {
 		return
 	}
 	s.leases.Now, s.leases.Ticks = s.now, s.ticks
-	if !s.booted {
+	if !s.started {
 		s.leases.NoVotesUntil = s.leases.Promise - 1 // the first tick follows a full interval
 	}
 }

@@ -13,73 +13,73 @@ import (
 // there is none. The store must be quiescent, because snapshot chunks count as leftovers. Data in
 // corrupt blocks is not detected.
 func (s *Store) LeftoverData() string {
-	for _, look := range []func() string{s.strayData, s.strayRaft, s.strayChunks, s.strayViews} {
-		if what := look(); what != "" {
-			return what
+	for _, find := range []func() string{s.findStrayData, s.findStrayRaftState, s.findStrayChunks, s.findStrayViews} {
+		if desc := find(); desc != "" {
+			return desc
 		}
 	}
 	return ""
 }
 
-// strayData checks for data in the gaps between regions.
-func (s *Store) strayData() (what string) {
+// findStrayData checks for data in the gaps between regions.
+func (s *Store) findStrayData() (desc string) {
 	var from []byte
-	for _, r := range append(s.ranges.overlap(0, nil, nil), nil) {
+	for _, r := range append(s.ranges.allOverlapping(0, nil, nil), nil) {
 		if r == nil || len(r.GetStartKey()) > 0 {
 			lo, hi := engine.DataRange(from, r.GetStartKey())
-			s.firstKey(lo, hi, func(k []byte) { what = "data for key " + region.FormatKey(engine.UserKey(k)) })
+			s.visitFirstKey(lo, hi, func(k []byte) { desc = "data for key " + region.FormatKey(engine.UserKey(k)) })
 		}
-		if from = r.GetEndKey(); what != "" || r != nil && len(from) == 0 {
+		if from = r.GetEndKey(); desc != "" || r != nil && len(from) == 0 {
 			break
 		}
 	}
-	return what
+	return desc
 }
 
-// strayRaft checks for logs without a peer and for entries outside a peer's log. A lone hard state
+// findStrayRaftState checks for logs without a peer and for entries outside a peer's log. A lone hard state
 // is allowed: an uninitialized peer may have voted before a restart, and needs that vote if a
 // message recreates it.
-func (s *Store) strayRaft() (what string) {
+func (s *Store) findStrayRaftState() (desc string) {
 	_, end := engine.RegionRaftRange(^uint64(0))
-	for next, found := uint64(0), true; found && what == ""; {
+	for next, found := uint64(0), true; found && desc == ""; {
 		start, _ := engine.RegionRaftRange(next)
 		found = false
-		s.firstKey(start, end, func(k []byte) {
+		s.visitFirstKey(start, end, func(k []byte) {
 			id, _ := engine.DecodeRaftKey(k)
 			found, next = true, id+1
 			p := s.peers[id]
 			switch {
 			case p != nil:
-				what = s.strayEntry(p)
+				desc = s.findStrayEntry(p)
 			case !bytes.Equal(k, engine.HardStateKey(id)):
-				what = fmt.Sprintf("a log for region %d", id)
+				desc = fmt.Sprintf("a log for region %d", id)
 			}
 		})
 	}
-	return what
+	return desc
 }
 
-// strayEntry checks for entries before and after a peer's log.
-func (s *Store) strayEntry(p *peer) (what string) {
+// findStrayEntry checks for entries before and after a peer's log.
+func (s *Store) findStrayEntry(p *peer) (desc string) {
 	id, first, last := p.region.GetId(), p.group.Truncated().Index+1, p.group.LastIndex()
 	for _, side := range [][2]uint64{{0, first}, {last + 1, math.MaxUint64}} {
 		lo, hi := engine.RaftLogRange(id, side[0], side[1])
-		s.firstKey(lo, hi, func(k []byte) {
-			what = fmt.Sprintf("an entry of region %d (%x) outside its log [%d, %d]", id, k, first, last)
+		s.visitFirstKey(lo, hi, func(k []byte) {
+			desc = fmt.Sprintf("an entry of region %d (%x) outside its log [%d, %d]", id, k, first, last)
 		})
 	}
-	return what
+	return desc
 }
 
-func (s *Store) strayChunks() (what string) {
-	lo, hi := engine.AllSpools()
-	s.firstKey(lo, hi, func(k []byte) { what = fmt.Sprintf("a snapshot chunk (%x)", k) })
-	return what
+func (s *Store) findStrayChunks() (desc string) {
+	lo, hi := engine.AllSpoolsRange()
+	s.visitFirstKey(lo, hi, func(k []byte) { desc = fmt.Sprintf("a snapshot chunk (%x)", k) })
+	return desc
 }
 
-// strayViews checks for open views that no snapshot or hash uses. An open view prevents the engine
+// findStrayViews checks for open views that no snapshot or hash uses. An open view prevents the engine
 // from reclaiming overwritten data.
-func (s *Store) strayViews() string {
+func (s *Store) findStrayViews() string {
 	used := map[*engine.View]bool{}
 	s.hashes.addViews(used)
 	s.snapshots.addViews(used)
@@ -89,8 +89,8 @@ func (s *Store) strayViews() string {
 	return ""
 }
 
-// firstKey calls fn with the first key in [lo, hi), if any.
-func (s *Store) firstKey(lo, hi []byte, fn func(k []byte)) {
+// visitFirstKey calls fn with the first key in [lo, hi), if any.
+func (s *Store) visitFirstKey(lo, hi []byte, fn func(k []byte)) {
 	_ = s.eng.ReadRange(lo, hi, func(k, _ []byte) bool {
 		fn(k)
 		return false

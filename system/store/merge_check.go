@@ -8,33 +8,33 @@ import (
 // merged.
 const mergeChecks = 3
 
-func (c *Config) merges() bool { return c.RegionMergeBytes > 0 || c.RegionMergeKeys > 0 }
+func (c *Config) mergeEnabled() bool { return c.RegionMergeBytes > 0 || c.RegionMergeKeys > 0 }
 
 // isSmall reports whether a region is within every configured merge limit.
-func (z *sizeState) isSmall(c *Config) bool {
-	return z.known && (c.RegionMergeBytes == 0 || z.bytes <= c.RegionMergeBytes) &&
-		(c.RegionMergeKeys == 0 || z.keys <= c.RegionMergeKeys)
+func (s *sizeState) isSmall(c *Config) bool {
+	return s.known && (c.RegionMergeBytes == 0 || s.bytes <= c.RegionMergeBytes) &&
+		(c.RegionMergeKeys == 0 || s.keys <= c.RegionMergeKeys)
 }
 
-// check merges a leader's region into a neighbor if the region has been small for mergeChecks
+// maybeMerge merges a leader's region into a neighbor if the region has been small for mergeChecks
 // checks, is not growing, and was not split recently.
-func (s *merges) check(p *peer) {
+func (s *merges) maybeMerge(p *peer) {
 	z := &p.size
 	switch {
-	case !s.cfg.merges() || !z.isSmall(&s.cfg) || s.ticks < z.mergeAfter:
-		z.small = 0
+	case !s.cfg.mergeEnabled() || !z.isSmall(&s.cfg) || s.ticks < z.mergeAfter:
+		z.smallChecks = 0
 		return
-	case z.small > 0 && z.bytes-min(z.bytes, z.smallBytes) > s.cfg.RegionMergeBytes/rescanPart:
-		z.small = 0 // the region is growing
+	case z.smallChecks > 0 && z.bytes-min(z.bytes, z.smallBytes) > s.cfg.RegionMergeBytes/rescanDivisor:
+		z.smallChecks = 0 // the region is growing
 	}
-	if z.small++; z.small == 1 {
+	if z.smallChecks++; z.smallChecks == 1 {
 		z.smallBytes = z.bytes
 	}
-	if z.small < mergeChecks {
+	if z.smallChecks < mergeChecks {
 		return
 	}
-	z.small, z.mergeChecked = 0, true
-	if !p.destroyed && p.member() && p.group.IsLeader() {
+	z.smallChecks, z.mergeChecked = 0, true
+	if !p.destroyed && p.isMember() && p.group.IsLeader() {
 		s.mergeIntoNeighbor(p)
 	}
 }
@@ -44,9 +44,9 @@ func (s *merges) check(p *peer) {
 // other expects. This store may not lead the neighbor, but it has the neighbor's data and measures
 // it, over several attempts if necessary.
 func (s *merges) mergeIntoNeighbor(p *peer) {
-	before, behind := s.ranges.neighbors(p.region)
+	before, after := s.ranges.neighbors(p.region)
 	var best *peer
-	for _, r := range []*metapb.Region{before, behind} {
+	for _, r := range []*metapb.Region{before, after} {
 		if r == nil || r.GetId() > p.region.GetId() {
 			continue
 		}
@@ -54,7 +54,7 @@ func (s *merges) mergeIntoNeighbor(p *peer) {
 		if validateMerge(p, t) != "" {
 			continue
 		}
-		if t.merging() || t.size.due(&s.cfg) && !s.splits.scanSize(t) {
+		if t.isMerging() || t.size.isScanDue(&s.cfg) && !s.splits.scanSize(t) {
 			p.size.mergeChecked = false // the neighbor's size is not known yet
 			continue
 		}

@@ -18,7 +18,7 @@ import (
 // without them.
 func New(cfg Config, env world.Env, eng *engine.Engine) (s *Store, err error) {
 	defer func() {
-		if bad := corruption(recover()); bad != nil {
+		if bad := corruptionFromPanic(recover()); bad != nil {
 			s, err = nil, fmt.Errorf("store %d: local state is corrupt and its replicas are lost; "+
 				"restart it with an empty disk and a new store ID: %w", cfg.StoreID, bad)
 		}

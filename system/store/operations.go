@@ -20,21 +20,21 @@ func isRead(body *ordealpb.Request) bool {
 		body.GetTxn() != nil && mvcc.IsRead(wire.Inner(body.GetTxn()))
 }
 
-// readsMany reports whether a request is a scan or a batch of reads.
-func readsMany(body *ordealpb.Request) bool {
+// isMultiKeyRead reports whether a request is a scan or a batch of reads.
+func isMultiKeyRead(body *ordealpb.Request) bool {
 	txn := body.GetTxn()
 	return body.GetScan() != nil || body.GetBatchGet() != nil ||
 		txn.GetScan() != nil || txn.GetBatchGet() != nil || txn.GetScanLock() != nil
 }
 
-// grows reports whether a request adds persistent data.
-func grows(body *ordealpb.Request) bool {
+// addsData reports whether a request adds persistent data.
+func addsData(body *ordealpb.Request) bool {
 	return body.GetPut() != nil || body.GetBatchPut() != nil || (body.GetCas() != nil && !body.GetCas().GetDelete()) ||
 		body.GetTxn().GetPrewrite() != nil
 }
 
-// check validates a data request independently of its region.
-func check(body *ordealpb.Request) error {
+// validateRequest validates a data request independently of its region.
+func validateRequest(body *ordealpb.Request) error {
 	if r, ok := wire.Inner(body).(interface{ GetCf() string }); ok && r.GetCf() != "" && r.GetCf() != "default" {
 		return fmt.Errorf("unknown column family %q (only the default is supported)", r.GetCf())
 	}
@@ -68,9 +68,9 @@ func check(body *ordealpb.Request) error {
 	return errors.New("request has no body")
 }
 
-// outside returns a key of a data request that lies outside r, if any. For a scan, only the
+// findKeyOutside returns a key of a data request that lies outside r, if any. For a scan, only the
 // position at which it starts must be in r.
-func outside(r *metapb.Region, body *ordealpb.Request) (key []byte, out bool) {
+func findKeyOutside(r *metapb.Region, body *ordealpb.Request) (key []byte, out bool) {
 	switch b := body.GetBody().(type) {
 	case *ordealpb.Request_Get:
 		key = b.Get.GetKey()
@@ -105,7 +105,7 @@ func outside(r *metapb.Region, body *ordealpb.Request) (key []byte, out bool) {
 			return end, true
 		}
 	case *ordealpb.Request_Txn:
-		return txnOutside(r, wire.Inner(b.Txn))
+		return findTxnKeyOutside(r, wire.Inner(b.Txn))
 	}
 	return key, !region.Contains(r, key)
 }
@@ -142,8 +142,8 @@ func logOp(body *ordealpb.Request) *ordealpb.Op {
 	return nil
 }
 
-// opOutside returns a key that an operation would write and that is not in r.
-func opOutside(r *metapb.Region, op *ordealpb.Op) (key []byte, out bool) {
+// findOpKeyOutside returns a key that an operation would write and that is not in r.
+func findOpKeyOutside(r *metapb.Region, op *ordealpb.Op) (key []byte, out bool) {
 	switch op.GetKind() {
 	case ordealpb.Op_BATCH_PUT:
 		for _, kv := range op.GetPairs() {

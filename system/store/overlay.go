@@ -23,8 +23,8 @@ type overlayValue struct {
 
 type keyRange struct{ start, end []byte }
 
-// reset empties the overlay and keeps its memory.
-func (s *applier) reset() {
+// resetOverlay empties the overlay and keeps its memory.
+func (s *applier) resetOverlay() {
 	clear(s.overlay.values)
 	s.overlay.deleted = s.overlay.deleted[:0]
 }

@@ -27,7 +27,7 @@ func (s *pdClient) confirmLater(p *peer) {
 // they send regular heartbeats.
 func (s *pdClient) confirmRegions() {
 	s.unconfirmed = slices.DeleteFunc(s.unconfirmed, func(p *peer) bool {
-		p.confirming = !p.destroyed && p.hibernation.hibernated() && p.group.IsLeader() &&
+		p.confirming = !p.destroyed && p.hibernation.isHibernating() && p.group.IsLeader() &&
 			p.versionAtPD < p.region.GetRegionEpoch().GetVersion()
 		return !p.confirming
 	})

@@ -68,22 +68,22 @@ func (s *pdClient) header() *pdpb.RequestHeader {
 	return &pdpb.RequestHeader{ClusterId: s.ClusterID()}
 }
 
-// admitted reports whether the store may participate in regions.
-func (s *Store) admitted() bool { return s.pd.ident.GetRegistered() || s.pd.ident.GetDiskId() == 0 }
+// isAdmitted reports whether the store may participate in regions.
+func (s *Store) isAdmitted() bool { return s.pd.ident.GetRegistered() || s.pd.ident.GetDiskId() == 0 }
 
 // onRegistered handles PD's response to the store's registration.
 func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse) {
 	if bad := resp.GetHeader().GetError(); bad != nil {
-		s.refused = true
-		s.final = bad.GetType() == pdpb.ErrorType_STORE_TOMBSTONE || bad.GetType() == pdpb.ErrorType_DUPLICATED_ENTRY
-		if !s.admitted() {
-			s.cfg.Events.RegistrationRefused.Publish(event.RegistrationRefused{Store: s.id(), Why: bad.GetMessage()})
+		s.retryRegistration = true
+		s.permanentlyRejected = bad.GetType() == pdpb.ErrorType_STORE_TOMBSTONE || bad.GetType() == pdpb.ErrorType_DUPLICATED_ENTRY
+		if !s.isAdmitted() {
+			s.cfg.Events.RegistrationRefused.Publish(event.RegistrationRefused{Store: s.id(), Reason: bad.GetMessage()})
 		}
 		return
 	}
-	s.registered, s.refused = true, false
-	s.moved = true // PD places no peers on a store before its first heartbeat
-	if !s.admitted() {
+	s.registered, s.retryRegistration = true, false
+	s.heartbeatDue = true // PD places no peers on a store before its first heartbeat
+	if !s.isAdmitted() {
 		id := proto.Clone(s.ident).(*ordealpb.StoreIdent)
 		id.Registered = true
 		id.ClusterId = cmp.Or(id.GetClusterId(), resp.GetHeader().GetClusterId())

@@ -22,44 +22,44 @@ type emptyStore struct {
 	s            *Store
 	refused      []string
 	incarnations uint64
-	// change, if not nil, modifies the store's configuration.
-	change func(*Config)
+	// configure, if not nil, modifies the store's configuration.
+	configure func(*Config)
 }
 
-func (n *emptyStore) boot() {
-	e, err := n.disk.Open()
-	require.NoError(n.t, err)
+func (es *emptyStore) boot() {
+	e, err := es.disk.Open()
+	require.NoError(es.t, err)
 	cfg := DefaultConfig()
 	cfg.StoreID = 3
 	cfg.PD = []world.Addr{{Node: pdNode}}
 	cfg.Events = &event.Bus{}
-	cfg.Events.RegistrationRefused.On(func(e event.RegistrationRefused) { n.refused = append(n.refused, e.Why) })
-	if n.change != nil {
-		n.change(&cfg)
+	cfg.Events.RegistrationRefused.On(func(e event.RegistrationRefused) { es.refused = append(es.refused, e.Reason) })
+	if es.configure != nil {
+		es.configure(&cfg)
 	}
-	n.incarnations++
-	n.s, err = New(cfg, world.Env{Nonce: n.incarnations << 16}, e)
-	require.NoError(n.t, err)
+	es.incarnations++
+	es.s, err = New(cfg, world.Env{Nonce: es.incarnations << 16}, e)
+	require.NoError(es.t, err)
 }
 
 // step runs one turn and returns the requests that the store sends to PD immediately and after its
 // barriers.
-func (n *emptyStore) step(payloads ...proto.Message) (now, durable []*ordealpb.PDRequest) {
+func (es *emptyStore) step(payloads ...proto.Message) (now, durable []*ordealpb.PDRequest) {
 	var in []world.Event
 	for _, m := range payloads {
 		b, err := proto.Marshal(m)
-		require.NoError(n.t, err)
+		require.NoError(es.t, err)
 		in = append(in, world.Event{Kind: world.EventMessage, Payload: b})
 	}
 	var out world.Effects
-	n.s.Step(0, in, &out)
+	es.s.Step(0, in, &out)
 	read := func(sends []world.Send) (all []*ordealpb.PDRequest) {
 		for _, s := range sends {
 			if s.To.Node != pdNode {
 				continue
 			}
 			req := &ordealpb.PDRequest{}
-			require.NoError(n.t, proto.Unmarshal(s.Payload, req))
+			require.NoError(es.t, proto.Unmarshal(s.Payload, req))
 			all = append(all, req)
 		}
 		return all
@@ -70,7 +70,7 @@ func (n *emptyStore) step(payloads ...proto.Message) (now, durable []*ordealpb.P
 	return read(out.Sends), durable
 }
 
-func diskOf(m *metapb.Store) string {
+func diskLabel(m *metapb.Store) string {
 	for _, l := range m.GetLabels() {
 		if l.GetKey() == region.DiskLabel {
 			return l.GetValue()
@@ -79,8 +79,8 @@ func diskOf(m *metapb.Store) string {
 	return ""
 }
 
-// heartbeat returns a leader's heartbeat for a peer that the store does not have yet.
-func heartbeat() *ordealpb.StorePacket {
+// heartbeatPacket returns a leader's heartbeat for a peer that the store does not have yet.
+func heartbeatPacket() *ordealpb.StorePacket {
 	return &ordealpb.StorePacket{Raft: []*ordealpb.RaftMessage{{
 		RegionId: 7, FromPeer: &metapb.Peer{Id: 70, StoreId: 1}, ToPeer: &metapb.Peer{Id: 71, StoreId: 3},
 		RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1},
@@ -94,17 +94,17 @@ func TestEmptyDiskIsAdmittedOnce(t *testing.T) {
 	n := &emptyStore{t: t, disk: engine.NewSimDisk()}
 	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
 	n.boot()
-	now, durable := n.step(heartbeat())
+	now, durable := n.step(heartbeatPacket())
 	require.Empty(t, now, "must not register before the disk ID is durable")
 	require.Len(t, durable, 1)
-	first := diskOf(durable[0].GetPutStore().GetStore())
+	first := diskLabel(durable[0].GetPutStore().GetStore())
 	require.NotEmpty(t, first)
 	require.Empty(t, n.s.peers, "must not create peers before registration")
 
 	no := &pdpb.Error{Type: pdpb.ErrorType_DUPLICATED_ENTRY, Message: "another disk"}
-	answer := &ordealpb.PDResponse{Id: durable[0].GetId(), Body: &ordealpb.PDResponse_PutStore{
+	resp := &ordealpb.PDResponse{Id: durable[0].GetId(), Body: &ordealpb.PDResponse_PutStore{
 		PutStore: &pdpb.PutStoreResponse{Header: &pdpb.ResponseHeader{Error: no}}}}
-	n.step(&ordealpb.StorePacket{Pd: answer}, heartbeat())
+	n.step(&ordealpb.StorePacket{Pd: resp}, heartbeatPacket())
 	require.Equal(t, []string{"another disk"}, n.refused)
 	require.Empty(t, n.s.peers)
 
@@ -114,15 +114,15 @@ func TestEmptyDiskIsAdmittedOnce(t *testing.T) {
 	now, durable = n.step()
 	again := append(now, durable...)
 	require.Len(t, again, 1)
-	require.Equal(t, first, diskOf(again[0].GetPutStore().GetStore()))
+	require.Equal(t, first, diskLabel(again[0].GetPutStore().GetStore()))
 	n.step(&ordealpb.StorePacket{Pd: &ordealpb.PDResponse{Id: again[0].GetId(), Body: &ordealpb.PDResponse_PutStore{
-		PutStore: &pdpb.PutStoreResponse{}}}}, heartbeat())
+		PutStore: &pdpb.PutStoreResponse{}}}}, heartbeatPacket())
 	require.Len(t, n.s.peers, 1)
 
 	// Once registered, the store participates without waiting for PD.
 	require.Zero(t, n.disk.Crash(n.disk.Position(), false))
 	n.boot()
-	require.True(t, n.s.admitted())
+	require.True(t, n.s.isAdmitted())
 }
 
 // TestTombstoneRegistrationBackoff checks that a removed store that is restarted retries registration once
@@ -132,9 +132,9 @@ func TestTombstoneRegistrationBackoff(t *testing.T) {
 	n := &emptyStore{t: t, disk: engine.NewSimDisk()}
 	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
 	n.boot()
-	_, asked := n.step()
+	_, requests := n.step()
 	no := &pdpb.ResponseHeader{Error: &pdpb.Error{Type: pdpb.ErrorType_STORE_TOMBSTONE}}
-	n.step(&ordealpb.StorePacket{Pd: &ordealpb.PDResponse{Id: asked[0].GetId(), Body: &ordealpb.PDResponse_PutStore{
+	n.step(&ordealpb.StorePacket{Pd: &ordealpb.PDResponse{Id: requests[0].GetId(), Body: &ordealpb.PDResponse_PutStore{
 		PutStore: &pdpb.PutStoreResponse{Header: no}}}})
 	for tick := 1; tick <= n.s.cfg.StoreHeartbeatTicks; tick++ {
 		require.Empty(t, n.s.pd.calls, "tick %d", tick)
@@ -156,17 +156,17 @@ func TestRegistrationRetry(t *testing.T) {
 	}
 	s.out = &world.Effects{}
 	s.pd.register()
-	require.Empty(t, s.reports)
+	require.Empty(t, s.pendingPDReports)
 	s.pd.calls = nil
 	s.pd.heartbeatStore()
-	require.Len(t, s.reports, 1)
+	require.Len(t, s.pendingPDReports, 1)
 }
 
-// TestStoreLearnsItsCluster checks that a store adopts the cluster ID of the first PD that
+// TestStoreAdoptsClusterID checks that a store adopts the cluster ID of the first PD that
 // registers it, and sends that ID in later requests.
-func TestStoreLearnsItsCluster(t *testing.T) {
+func TestStoreAdoptsClusterID(t *testing.T) {
 	t.Parallel()
-	n := &emptyStore{t: t, disk: engine.NewSimDisk(), change: func(c *Config) { c.ClusterID = 0 }}
+	n := &emptyStore{t: t, disk: engine.NewSimDisk(), configure: func(c *Config) { c.ClusterID = 0 }}
 	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
 	n.boot()
 	_, durable := n.step()

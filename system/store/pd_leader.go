@@ -10,8 +10,8 @@ import (
 
 // findLeader switches to the next member if the last heartbeat got no response.
 func (s *pdClient) findLeader() {
-	s.moved = false
-	if len(s.finder.Members()) == 1 && s.finder.Changed() == nil {
+	s.heartbeatDue = false
+	if len(s.finder.Members()) == 1 && s.finder.LatestMembers() == nil {
 		return
 	}
 	if s.ticks-s.lastResponse > uint64(s.cfg.StoreHeartbeatTicks) {
@@ -22,9 +22,9 @@ func (s *pdClient) findLeader() {
 
 // onNotLeader handles a NotLeader response. If it names another member, the store uses that member
 // from the next tick.
-func (s *pdClient) onNotLeader(id uint64, no *ordealpb.NotPDLeader) {
+func (s *pdClient) onNotLeader(id uint64, notLeader *ordealpb.NotPDLeader) {
 	s.failCall(id)
-	if was := s.finder.Leader(); s.finder.Follow(no.GetLeader()) && s.finder.Leader() != was {
-		s.lastResponse, s.moved = s.ticks, true
+	if was := s.finder.Leader(); s.finder.Follow(notLeader.GetLeader()) && s.finder.Leader() != was {
+		s.lastResponse, s.heartbeatDue = s.ticks, true
 	}
 }

@@ -18,10 +18,10 @@ import (
 type manualStore struct {
 	t *testing.T
 	s *Store
-	// to lists the members contacted since the last check. ids lists the request IDs.
-	to  []world.NodeID
-	ids []uint64
-	now world.Time
+	// contacted lists the members contacted since the last check. ids lists the request IDs.
+	contacted []world.NodeID
+	ids       []uint64
+	now       world.Time
 }
 
 func newManualStore(t *testing.T) *manualStore {
@@ -38,39 +38,39 @@ func newManualStore(t *testing.T) *manualStore {
 	return l
 }
 
-func (l *manualStore) step(in ...world.Event) {
+func (m *manualStore) step(in ...world.Event) {
 	var out world.Effects
-	l.s.Step(l.now, in, &out)
+	m.s.Step(m.now, in, &out)
 	for _, b := range out.Barriers {
 		out.Sends = append(out.Sends, b.Then...)
 	}
 	for _, s := range out.Sends {
 		req := &ordealpb.PDRequest{}
-		require.NoError(l.t, proto.Unmarshal(s.Payload, req))
-		l.to = append(l.to, s.To.Node)
+		require.NoError(m.t, proto.Unmarshal(s.Payload, req))
+		m.contacted = append(m.contacted, s.To.Node)
 		if req.GetId() != 0 {
-			l.ids = append(l.ids, req.GetId())
+			m.ids = append(m.ids, req.GetId())
 		}
 	}
 	for _, b := range out.Barriers {
-		l.step(world.Event{Kind: world.EventSynced, Token: b.Token})
+		m.step(world.Event{Kind: world.EventSynced, Token: b.Token})
 	}
 }
 
-// ticks advances n ticks and returns the members that the store contacted.
-func (l *manualStore) ticks(n int) []world.NodeID {
-	l.to = nil
+// advanceTicks advances n ticks and returns the members that the store contacted.
+func (m *manualStore) advanceTicks(n int) []world.NodeID {
+	m.contacted = nil
 	for range n {
-		l.step(world.Event{Kind: world.EventTimer, Token: tokenTick})
+		m.step(world.Event{Kind: world.EventTimer, Token: tokenTick})
 	}
-	return l.to
+	return m.contacted
 }
 
 // deliver delivers a PD message to the store.
-func (l *manualStore) deliver(resp *ordealpb.PDResponse) {
+func (m *manualStore) deliver(resp *ordealpb.PDResponse) {
 	payload, err := proto.Marshal(&ordealpb.StorePacket{Pd: resp})
-	require.NoError(l.t, err)
-	l.step(world.Event{Kind: world.EventMessage, Payload: payload})
+	require.NoError(m.t, err)
+	m.step(world.Event{Kind: world.EventMessage, Payload: payload})
 }
 
 func notLeader(id uint64, leader string) *ordealpb.PDResponse {
@@ -85,15 +85,15 @@ func TestPDLeaderDiscovery(t *testing.T) {
 	t.Parallel()
 	l := newManualStore(t)
 	every := l.s.cfg.StoreHeartbeatTicks
-	require.Equal(t, []world.NodeID{100}, l.to, "the store must register")
+	require.Equal(t, []world.NodeID{100}, l.contacted, "the store must register")
 
 	// The member names another leader. The store retries there on the next tick.
 	l.deliver(notLeader(l.ids[0], "102/0"))
-	require.Equal(t, []world.NodeID{102}, l.ticks(1), "an unregistered store sends only its registration")
+	require.Equal(t, []world.NodeID{102}, l.advanceTicks(1), "an unregistered store sends only its registration")
 	require.Len(t, l.ids, 2)
 	l.deliver(&ordealpb.PDResponse{Id: l.ids[1], Body: &ordealpb.PDResponse_PutStore{PutStore: &pdpb.PutStoreResponse{}}})
 	require.True(t, l.s.pd.registered)
-	l.ticks(1)
+	l.advanceTicks(1)
 
 	// A response has no effect if it names no leader, an unknown member or the current member.
 	for _, leader := range []string{"", "77/0", "102/0"} {
@@ -104,17 +104,17 @@ func TestPDLeaderDiscovery(t *testing.T) {
 	// next.
 	for range 3 {
 		l.deliver(heartbeatResponse())
-		for _, to := range l.ticks(every) {
+		for _, to := range l.advanceTicks(every) {
 			require.Equal(t, world.NodeID(102), to)
 		}
 	}
 	// A command from another member does not count as a heartbeat response.
 	for range every + 1 {
 		l.deliver(&ordealpb.PDResponse{Body: &ordealpb.PDResponse_RegionHeartbeat{RegionHeartbeat: &pdpb.RegionHeartbeatResponse{RegionId: 1}}})
-		l.ticks(1)
+		l.advanceTicks(1)
 	}
 	require.Equal(t, world.NodeID(100), l.s.pd.finder.Leader().Node)
-	l.ticks(2 * every)
+	l.advanceTicks(2 * every)
 	require.Equal(t, world.NodeID(101), l.s.pd.finder.Leader().Node, "the store must keep trying members")
 }
 
@@ -128,8 +128,8 @@ func TestPDMemberUpdate(t *testing.T) {
 	no := notLeader(l.ids[0], "103/0")
 	no.PdMembers = list
 	l.deliver(no)
-	require.Equal(t, []world.NodeID{103}, l.ticks(1))
-	l.ticks(1)
+	require.Equal(t, []world.NodeID{103}, l.advanceTicks(1))
+	l.advanceTicks(1)
 
 	// An older member list is ignored, and a newer one does not change the current member.
 	older := &ordealpb.PDMembers{Version: 1, Members: []*ordealpb.PDMember{{Id: 100}}}
@@ -141,7 +141,7 @@ func TestPDMemberUpdate(t *testing.T) {
 	require.Equal(t, world.NodeID(103), l.s.pd.finder.Leader().Node)
 	tried := false
 	for range 3 * every {
-		l.ticks(1)
+		l.advanceTicks(1)
 		tried = tried || l.s.pd.finder.Leader().Node == 104
 	}
 	require.True(t, tried, "the next member must be tried after a timeout")
@@ -162,7 +162,7 @@ func TestPDMemberUpdateInCommand(t *testing.T) {
 	}})
 	require.NoError(t, err)
 	l.step(world.Event{Kind: world.EventMessage, Payload: payload})
-	l.ticks(1)
+	l.advanceTicks(1)
 	require.Equal(t, world.NodeID(110), l.s.pd.finder.Leader().Node)
 	require.Equal(t, uint64(5), learned)
 }

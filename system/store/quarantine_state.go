@@ -24,8 +24,8 @@ const (
 	purgeBlocked
 )
 
-// released reports whether the peer has been removed from its region.
-func (q quarantinePhase) released() bool { return q == purgeBlocked }
+// isReleased reports whether the peer has been removed from its region.
+func (q quarantinePhase) isReleased() bool { return q == purgeBlocked }
 
 // quarantinedPeer is a peer that is out of service.
 type quarantinedPeer struct {
@@ -35,10 +35,10 @@ type quarantinedPeer struct {
 	// members is the latest known membership, from region or from PD. The current leader may have
 	// joined after the end of the quarantined peer's log.
 	members []*metapb.Peer
-	// whole is region extended by any merged range that the peer failed to absorb.
-	whole *metapb.Region
-	// seeker is a placeholder peer that searches for a region that may have absorbed this one.
-	seeker *peer
-	// tried is the tick of the last attempt to remove the data.
-	tried uint64
+	// mergedRegion is region extended by any merged range that the peer failed to absorb.
+	mergedRegion *metapb.Region
+	// placeholder is a placeholder peer that searches for a region that may have absorbed this one.
+	placeholder *peer
+	// lastPurgeTick is the tick of the last attempt to remove the data.
+	lastPurgeTick uint64
 }

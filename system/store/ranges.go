@@ -26,48 +26,48 @@ func newRanges() *ranges {
 }
 
 // set atomically inserts or replaces the given regions. It panics if any regions would overlap.
-func (t *ranges) set(rs ...*metapb.Region) {
+func (idx *ranges) set(rs ...*metapb.Region) {
 	for _, r := range rs {
-		t.drop(r.GetId())
+		idx.drop(r.GetId())
 	}
 	for _, r := range rs {
-		if o := t.overlapping(r.GetId(), r.GetStartKey(), r.GetEndKey()); o != nil {
+		if o := idx.findOverlapping(r.GetId(), r.GetStartKey(), r.GetEndKey()); o != nil {
 			panic(fmt.Sprintf("store: %s overlaps %s", region.Format(r), region.Format(o)))
 		}
-		t.byStart.Set(r)
-		t.byRegion[r.GetId()] = r
+		idx.byStart.Set(r)
+		idx.byRegion[r.GetId()] = r
 	}
 }
 
-// overlap returns all regions other than id that overlap [start, end), in key order.
-func (t *ranges) overlap(id uint64, start, end []byte) []*metapb.Region {
+// allOverlapping returns all regions other than id that overlap [start, end), in key order.
+func (idx *ranges) allOverlapping(id uint64, start, end []byte) []*metapb.Region {
 	var out []*metapb.Region
-	see := func(r *metapb.Region) bool {
+	visit := func(r *metapb.Region) bool {
 		if r.GetId() != id && region.Overlaps(r.GetStartKey(), r.GetEndKey(), start, end) {
 			out = append(out, r)
 		}
 		return len(end) == 0 || string(r.GetStartKey()) < string(end)
 	}
 	pivot := &metapb.Region{StartKey: start}
-	t.byStart.Descend(pivot, func(r *metapb.Region) bool {
+	idx.byStart.Descend(pivot, func(r *metapb.Region) bool {
 		if string(r.GetStartKey()) < string(start) {
-			see(r)
+			visit(r)
 			return false
 		}
 		return true
 	})
-	t.byStart.Ascend(pivot, see)
+	idx.byStart.Ascend(pivot, visit)
 	return out
 }
 
 // len returns the number of regions.
-func (t *ranges) len() int {
-	return len(t.byRegion)
+func (idx *ranges) len() int {
+	return len(idx.byRegion)
 }
 
 // neighbors returns the local regions adjacent to r on each side. Either may be nil.
-func (t *ranges) neighbors(r *metapb.Region) (before, behind *metapb.Region) {
-	t.byStart.Descend(r, func(o *metapb.Region) bool {
+func (idx *ranges) neighbors(r *metapb.Region) (before, after *metapb.Region) {
+	idx.byStart.Descend(r, func(o *metapb.Region) bool {
 		if o.GetId() == r.GetId() {
 			return true
 		}
@@ -77,42 +77,42 @@ func (t *ranges) neighbors(r *metapb.Region) (before, behind *metapb.Region) {
 		return false
 	})
 	if len(r.GetEndKey()) > 0 {
-		if o, ok := t.byStart.Get(&metapb.Region{StartKey: r.GetEndKey()}); ok {
-			behind = o
+		if o, ok := idx.byStart.Get(&metapb.Region{StartKey: r.GetEndKey()}); ok {
+			after = o
 		}
 	}
-	return before, behind
+	return before, after
 }
 
-// around returns the nearest local regions before start and at or after end. Either may be nil.
+// surrounding returns the nearest local regions before start and at or after end. Either may be nil.
 // Every region that overlaps [start, end) must lie within it.
-func (t *ranges) around(start, end []byte) (before, behind *metapb.Region) {
-	t.byStart.Descend(&metapb.Region{StartKey: start}, func(r *metapb.Region) bool {
+func (idx *ranges) surrounding(start, end []byte) (before, after *metapb.Region) {
+	idx.byStart.Descend(&metapb.Region{StartKey: start}, func(r *metapb.Region) bool {
 		if string(r.GetStartKey()) < string(start) {
 			before = r
 		}
 		return before == nil
 	})
 	if len(end) > 0 {
-		t.byStart.Ascend(&metapb.Region{StartKey: end}, func(r *metapb.Region) bool {
-			behind = r
+		idx.byStart.Ascend(&metapb.Region{StartKey: end}, func(r *metapb.Region) bool {
+			after = r
 			return false
 		})
 	}
-	return before, behind
+	return before, after
 }
 
 // drop removes a region.
-func (t *ranges) drop(id uint64) {
-	if r, ok := t.byRegion[id]; ok {
-		t.byStart.Delete(r)
-		delete(t.byRegion, id)
+func (idx *ranges) drop(id uint64) {
+	if r, ok := idx.byRegion[id]; ok {
+		idx.byStart.Delete(r)
+		delete(idx.byRegion, id)
 	}
 }
 
-// overlapping returns a region other than id whose range overlaps [start, end), or nil.
-func (t *ranges) overlapping(id uint64, start, end []byte) (found *metapb.Region) {
-	see := func(r *metapb.Region) bool {
+// findOverlapping returns a region other than id whose range overlaps [start, end), or nil.
+func (idx *ranges) findOverlapping(id uint64, start, end []byte) (found *metapb.Region) {
+	visit := func(r *metapb.Region) bool {
 		if r.GetId() != id && region.Overlaps(r.GetStartKey(), r.GetEndKey(), start, end) {
 			found = r
 			return false
@@ -122,9 +122,9 @@ func (t *ranges) overlapping(id uint64, start, end []byte) (found *metapb.Region
 		return len(end) == 0 || string(r.GetStartKey()) < string(end)
 	}
 	pivot := &metapb.Region{StartKey: start}
-	t.byStart.Descend(pivot, func(r *metapb.Region) bool { see(r); return r.GetId() == id })
+	idx.byStart.Descend(pivot, func(r *metapb.Region) bool { visit(r); return r.GetId() == id })
 	if found == nil {
-		t.byStart.Ascend(pivot, see)
+		idx.byStart.Ascend(pivot, visit)
 	}
 	return found
 }

@@ -18,18 +18,18 @@ func TestRanges(t *testing.T) {
 	require.Panics(t, func() { table.set(r(2, "x", "y")) }, "region 1 covers all keys")
 
 	table.set(r(1, "", "c"), r(2, "c", "m"), r(3, "m", ""))
-	require.Nil(t, table.overlapping(2, []byte("c"), []byte("m")), "a region does not overlap itself")
-	require.Equal(t, uint64(2), table.overlapping(9, []byte("d"), []byte("e")).GetId())
-	require.Equal(t, uint64(1), table.overlapping(2, []byte("b"), []byte("m")).GetId())
-	require.Equal(t, uint64(3), table.overlapping(2, []byte("c"), nil).GetId())
+	require.Nil(t, table.findOverlapping(2, []byte("c"), []byte("m")), "a region does not overlap itself")
+	require.Equal(t, uint64(2), table.findOverlapping(9, []byte("d"), []byte("e")).GetId())
+	require.Equal(t, uint64(1), table.findOverlapping(2, []byte("b"), []byte("m")).GetId())
+	require.Equal(t, uint64(3), table.findOverlapping(2, []byte("c"), nil).GetId())
 
-	before, behind := table.neighbors(r(2, "c", "m"))
-	require.Equal(t, []uint64{1, 3}, []uint64{before.GetId(), behind.GetId()})
-	before, behind = table.neighbors(r(1, "", "c"))
+	before, after := table.neighbors(r(2, "c", "m"))
+	require.Equal(t, []uint64{1, 3}, []uint64{before.GetId(), after.GetId()})
+	before, after = table.neighbors(r(1, "", "c"))
 	require.Nil(t, before)
-	require.Equal(t, uint64(2), behind.GetId())
-	_, behind = table.neighbors(r(3, "m", ""))
-	require.Nil(t, behind)
+	require.Equal(t, uint64(2), after.GetId())
+	_, after = table.neighbors(r(3, "m", ""))
+	require.Nil(t, after)
 
 	table.drop(2)
 	table.set(r(3, "c", "")) // a region can extend into an unowned range

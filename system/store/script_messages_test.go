@@ -24,8 +24,8 @@ type inflightMessage struct {
 	pkt *ordealpb.StorePacket
 }
 
-// messagesOf splits a packet into its messages.
-func messagesOf(from, to world.NodeID, pkt *ordealpb.StorePacket) []inflightMessage {
+// splitPacket splits a packet into its messages.
+func splitPacket(from, to world.NodeID, pkt *ordealpb.StorePacket) []inflightMessage {
 	var ls []inflightMessage
 	for _, m := range pkt.GetRaft() {
 		ls = append(ls, inflightMessage{from: from, to: to, kind: kindName(m), region: m.GetRegionId(),
@@ -54,17 +54,17 @@ func messagesOf(from, to world.NodeID, pkt *ordealpb.StorePacket) []inflightMess
 }
 
 // String formats the message for a script's output.
-func (l inflightMessage) String() string {
-	what := l.kind
+func (m inflightMessage) String() string {
+	what := m.kind
 	if what == "Chunk" {
-		what += fmt.Sprintf(" %d", l.seq)
+		what += fmt.Sprintf(" %d", m.seq)
 	}
-	return fmt.Sprintf("%s of region %d, s%d to s%d", what, l.region, l.from, l.to)
+	return fmt.Sprintf("%s of region %d, s%d to s%d", what, m.region, m.from, m.to)
 }
 
-// trap intercepts messages of one type.
-type trap struct {
-	what     string // hold, copy or drop
+// messageFilter intercepts messages of one type.
+type messageFilter struct {
+	action   string // hold, copy or drop
 	kind     string
 	region   uint64
 	from, to world.NodeID
@@ -73,7 +73,7 @@ type trap struct {
 	once bool
 }
 
-func (t trap) matches(l inflightMessage) bool {
+func (t messageFilter) matches(l inflightMessage) bool {
 	return t.kind == l.kind && (t.region == 0 || t.region == l.region) && (t.from == 0 || t.from == l.from) &&
 		(t.to == 0 || t.to == l.to) && (t.seq < 0 || t.seq == int(l.seq))
 }
@@ -91,7 +91,7 @@ func (s *script) filterCommand(d *datadriven.TestData) {
 	case "deliver-late", "discard":
 		held, only := s.held, ""
 		d.MaybeScanArgs(s.t, "only", &only)
-		if s.traps = nil; !d.HasArg("keep") {
+		if s.filters = nil; !d.HasArg("keep") {
 			s.held = nil
 		}
 		for i := range held {
@@ -109,8 +109,8 @@ func (s *script) filterCommand(d *datadriven.TestData) {
 		}
 		return
 	}
-	t := trap{
-		what: strings.TrimSuffix(d.Cmd, "-next"), kind: d.CmdArgs[0].Key, seq: -1,
+	t := messageFilter{
+		action: strings.TrimSuffix(d.Cmd, "-next"), kind: d.CmdArgs[0].Key, seq: -1,
 		once: d.Cmd == "copy" || d.Cmd == "drop-next",
 	}
 	d.MaybeScanArgs(s.t, "region", &t.region)
@@ -123,32 +123,32 @@ func (s *script) filterCommand(d *datadriven.TestData) {
 			t.to = s.node(a.Vals[0])
 		}
 	}
-	s.traps = append(s.traps, t)
+	s.filters = append(s.filters, t)
 }
 
-// applyTraps applies the first matching filter and reports whether the message is delivered.
-func (s *script) applyTraps(l inflightMessage) bool {
-	for i, t := range s.traps {
+// applyFilters applies the first matching filter and reports whether the message is delivered.
+func (s *script) applyFilters(l inflightMessage) bool {
+	for i, t := range s.filters {
 		if !t.matches(l) {
 			continue
 		}
 		if t.once {
-			s.traps = append(s.traps[:i:i], s.traps[i+1:]...)
+			s.filters = append(s.filters[:i:i], s.filters[i+1:]...)
 		}
-		if t.what == "hold" && s.holds(l) {
+		if t.action == "hold" && s.isChunkHeld(l) {
 			return false // a retransmission of a held chunk
 		}
-		if t.what != "drop" {
+		if t.action != "drop" {
 			s.held = append(s.held, l)
 		}
-		s.printf("(%s %v)", t.what, l)
-		return t.what == "copy"
+		s.printf("(%s %v)", t.action, l)
+		return t.action == "copy"
 	}
 	return true
 }
 
-// holds reports whether a chunk equal to l is already held.
-func (s *script) holds(l inflightMessage) bool {
+// isChunkHeld reports whether a chunk equal to l is already held.
+func (s *script) isChunkHeld(l inflightMessage) bool {
 	for _, h := range s.held {
 		if l.kind == "Chunk" && h.from == l.from && h.to == l.to && proto.Equal(h.pkt, l.pkt) {
 			return true

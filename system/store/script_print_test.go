@@ -12,25 +12,25 @@ import (
 func (s *script) printState(m *machine, what string) {
 	switch what {
 	case "data":
-		s.data(m)
+		s.printData(m)
 	case "log":
-		s.log(m)
+		s.printLog(m)
 	case "sizes":
-		s.sizes(m)
+		s.printSizes(m)
 	case "spools":
 		pieces := 0
-		lo, hi := engine.AllSpools()
+		lo, hi := engine.AllSpoolsRange()
 		m.eng.Scan(lo, hi, func(_, _ []byte) bool { pieces++; return true })
 		s.printf("s%d: %d snapshot chunks", m.id, pieces)
 	case "streams":
 		s.printf("s%d is sending %d snapshots", m.id, len(m.node.snapshots.sending))
 	default:
-		s.regions(m)
+		s.printRegions(m)
 	}
 }
 
-// data prints all data on a store's disk, regardless of region.
-func (s *script) data(m *machine) {
+// printData prints all data on a store's disk, regardless of region.
+func (s *script) printData(m *machine) {
 	var pairs []string
 	lo, hi := engine.DataRange(nil, nil)
 	m.eng.Scan(lo, hi, func(k, v []byte) bool {
@@ -50,8 +50,8 @@ func (m *machine) region(id uint64) *metapb.Region {
 	return nil
 }
 
-// log prints the bounds of the logs of a store's peers.
-func (s *script) log(m *machine) {
+// printLog prints the bounds of the logs of a store's peers.
+func (s *script) printLog(m *machine) {
 	for _, p := range m.node.sortedPeers {
 		g := p.group
 		memory := "some in memory"
@@ -65,8 +65,8 @@ func (s *script) log(m *machine) {
 	}
 }
 
-// sizes prints a store's estimated region sizes.
-func (s *script) sizes(m *machine) {
+// printSizes prints a store's estimated region sizes.
+func (s *script) printSizes(m *machine) {
 	for _, p := range m.node.sortedPeers {
 		what := "about"
 		switch {

@@ -56,14 +56,14 @@ func (s *script) onReply(r world.Reply) {
 		if s.clients != nil {
 			s.clients.recordResponse(c.ops, resp)
 		}
-		s.printf("%s: %s", c.label, describe(resp))
+		s.printf("%s: %s", c.label, formatResponse(resp))
 		return
 	}
 	s.t.Errorf("duplicate or unexpected response to call %d", r.Call)
 }
 
-// waiting prints the current command's outstanding requests.
-func (s *script) waiting(since world.CallID) {
+// printPendingCalls prints the current command's outstanding requests.
+func (s *script) printPendingCalls(since world.CallID) {
 	for _, c := range s.calls {
 		if c.id >= since {
 			s.printf("%s: no response yet", c.label)
@@ -84,7 +84,7 @@ func (s *script) failCalls(m *machine) {
 	s.calls = kept
 }
 
-func describe(resp *ordealpb.Response) string {
+func formatResponse(resp *ordealpb.Response) string {
 	at := func(err *errorpb.Error, ok string) string {
 		if err == nil {
 			return ok
@@ -162,11 +162,11 @@ func requestError(resp *ordealpb.Response) string {
 	return why
 }
 
-// operate sends a data operation: put K V, mput K V K V..., get K, mget K..., delete K,
+// sendDataRequest sends a data operation: put K V, mput K V K V..., get K, mget K..., delete K,
 // delete-range FROM TO, cas K OLD NEW, cad K OLD, scan FROM TO or rscan FROM TO. OLD may be none,
 // and - is the empty key. The options region=ID and v=VERSION override the request's region and
 // version, and from=any requests a replica read.
-func (s *script) operate(m *machine, args []datadriven.CmdArg) {
+func (s *script) sendDataRequest(m *machine, args []datadriven.CmdArg) {
 	var w []string
 	var id, version uint64
 	replica := false
@@ -177,11 +177,11 @@ func (s *script) operate(m *machine, args []datadriven.CmdArg) {
 		case len(a.Vals) == 0:
 			w = append(w, a.Key)
 		case a.Key == "region":
-			id = s.number(a.Vals[0])
+			id = s.parseUint(a.Vals[0])
 		case a.Key == "from":
 			replica = a.Vals[0] == "any"
 		case a.Key == "v":
-			version = s.number(a.Vals[0])
+			version = s.parseUint(a.Vals[0])
 		}
 	}
 	ctx := s.context(m, id, []byte(w[1]))
@@ -295,7 +295,7 @@ func (s *script) admin(d *datadriven.TestData) {
 		a.Body = &ordealpb.AdminRequest_TransferLeader{TransferLeader: &ordealpb.TransferLeaderRequest{Peer: peer}}
 		label = "transfer to " + to
 	case "change":
-		c, what := s.change(d, view.Region)
+		c, what := s.parseConfChange(d, view.Region)
 		label = what
 		if d.HasArg("by-pd") {
 			s.sendConfChange(m.id, view.Region, c)
@@ -308,9 +308,9 @@ func (s *script) admin(d *datadriven.TestData) {
 	s.send(m, label, &ordealpb.Request{Body: &ordealpb.Request_Admin{Admin: a}})
 }
 
-// change parses any of add=sN, add-learner=sN (which also demotes) and remove=sN. peer=ID overrides
+// parseConfChange parses any of add=sN, add-learner=sN (which also demotes) and remove=sN. peer=ID overrides
 // the peer ID. explicit keeps the region in the joint configuration, and an empty change leaves it.
-func (s *script) change(d *datadriven.TestData, r *metapb.Region) (*ordealpb.ChangePeerV2Request, string) {
+func (s *script) parseConfChange(d *datadriven.TestData, r *metapb.Region) (*ordealpb.ChangePeerV2Request, string) {
 	kinds := map[string]pdpb.ConfChangeType{
 		"add": pdpb.ConfChangeType_AddNode, "add-learner": pdpb.ConfChangeType_AddLearnerNode,
 		"remove": pdpb.ConfChangeType_RemoveNode,
@@ -330,7 +330,7 @@ func (s *script) change(d *datadriven.TestData, r *metapb.Region) (*ordealpb.Cha
 		case on != nil:
 			peer.Id = on.GetId()
 		default:
-			peer.Id = s.pd.id()
+			peer.Id = s.pd.allocID()
 		}
 		c.Changes = append(c.Changes, &ordealpb.ChangePeerRequest{ChangeType: kind, Peer: peer})
 		what = append(what, a.Key+" "+a.Vals[0])
@@ -356,16 +356,16 @@ func (s *script) view(m *machine, id uint64) *event.Peer {
 func (s *script) leader(d *datadriven.TestData, id uint64) (*machine, *event.Peer) {
 	on := ""
 	d.MaybeScanArgs(s.t, "on", &on)
-	where, best := s.leads(id, on)
+	where, best := s.findLeader(id, on)
 	if best == nil {
 		d.Fatalf(s.t, "region %d has no leader", id)
 	}
 	return where, best
 }
 
-// leads returns the store and peer of a region's leader, or of the store named by on. Both are nil
+// findLeader returns the store and peer of a region's leader, or of the store named by on. Both are nil
 // if there is none.
-func (s *script) leads(id uint64, on string) (where *machine, best *event.Peer) {
+func (s *script) findLeader(id uint64, on string) (where *machine, best *event.Peer) {
 	for _, m := range s.machines {
 		if m.down || (on != "" && s.node(on) != m.id) {
 			continue

@@ -82,7 +82,7 @@ func (h *history) recordResponse(ops []*checker.Op, resp *ordealpb.Response) {
 	h.now += historyStep
 	outcome := checker.Ok
 	switch err := regionErrorOf(resp); {
-	case err != nil && !region.Definite(err):
+	case err != nil && !region.IsDefinite(err):
 		return // it may still take effect
 	case err != nil || requestError(resp) != "":
 		outcome = checker.Failed
@@ -110,15 +110,15 @@ func (h *history) recordResponse(ops []*checker.Op, resp *ordealpb.Response) {
 				op.Read = string(b.Cas.GetPreviousValue())
 			}
 		case *ordealpb.Response_Scan:
-			op.Pairs = pairs(b.Scan.GetKvs())
+			op.Pairs = toCheckerPairs(b.Scan.GetKvs())
 		}
 	}
 }
 
-// pairs returns the pairs of a scan in ascending order, omitting those injected by the script.
-func pairs(kvs []*kvrpcpb.KvPair) (ps []checker.KV) {
+// toCheckerPairs returns the pairs of a scan in ascending order, omitting those injected by the script.
+func toCheckerPairs(kvs []*kvrpcpb.KvPair) (ps []checker.KV) {
 	for _, kv := range kvs {
-		if string(kv.GetValue()) == spoiled {
+		if string(kv.GetValue()) == corruptMarker {
 			continue
 		}
 		ps = append(ps, checker.KV{Key: string(kv.GetKey()), Value: string(kv.GetValue())})

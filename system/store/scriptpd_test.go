@@ -25,17 +25,17 @@ type fakePD struct {
 	// verbose enables printing of those rejections.
 	refused map[world.NodeID]bool
 	verbose bool
-	// forced holds the IDs to allocate next.
-	forced []uint64
+	// forcedIDs holds the IDs to allocate next.
+	forcedIDs []uint64
 	// dropKind is the type of response to drop: once, or always if dropAll is set.
-	mute string
-	all  bool
+	dropKind string
+	dropAll  bool
 }
 
-func (f *fakePD) id() uint64 {
-	if len(f.forced) > 0 {
-		id := f.forced[0]
-		f.forced = f.forced[1:]
+func (f *fakePD) allocID() uint64 {
+	if len(f.forcedIDs) > 0 {
+		id := f.forcedIDs[0]
+		f.forcedIDs = f.forcedIDs[1:]
 		return id
 	}
 	f.next++
@@ -44,7 +44,7 @@ func (f *fakePD) id() uint64 {
 
 // update stores a region descriptor unless a newer one is already known.
 func (f *fakePD) update(r *metapb.Region) {
-	if old := f.regions[r.GetId()]; old != nil && !region.StaleEpoch(old.GetRegionEpoch(), r.GetRegionEpoch()) {
+	if old := f.regions[r.GetId()]; old != nil && !region.IsEpochStale(old.GetRegionEpoch(), r.GetRegionEpoch()) {
 		return
 	}
 	for id := range f.next {
@@ -113,9 +113,9 @@ func (s *script) handlePDRequest(from world.NodeID, payload []byte) {
 		kind = "split"
 		split := &pdpb.AskBatchSplitResponse{}
 		for range b.AskBatchSplit.GetSplitCount() {
-			ids := &pdpb.SplitID{NewRegionId: f.id()}
+			ids := &pdpb.SplitID{NewRegionId: f.allocID()}
 			for range b.AskBatchSplit.GetRegion().GetPeers() {
-				ids.NewPeerIds = append(ids.NewPeerIds, f.id())
+				ids.NewPeerIds = append(ids.NewPeerIds, f.allocID())
 			}
 			split.Ids = append(split.Ids, ids)
 		}
@@ -128,10 +128,10 @@ func (s *script) handlePDRequest(from world.NodeID, payload []byte) {
 	default:
 		return
 	}
-	if f.mute == kind {
+	if f.dropKind == kind {
 		s.printf("(PD's response to s%d is lost)", from)
-		if !f.all {
-			f.mute = ""
+		if !f.dropAll {
+			f.dropKind = ""
 		}
 		return
 	}
@@ -143,14 +143,14 @@ func (s *script) pdCommand(d *datadriven.TestData) {
 	for _, a := range d.CmdArgs {
 		switch a.Key {
 		case "lose", "lose-all":
-			s.pd.mute, s.pd.all = a.Vals[0], a.Key == "lose-all"
+			s.pd.dropKind, s.pd.dropAll = a.Vals[0], a.Key == "lose-all"
 		case "lose-none":
-			s.pd.mute = ""
+			s.pd.dropKind = ""
 		case "ids":
 			for _, v := range a.Vals {
 				id, err := strconv.ParseUint(v, 10, 64)
 				s.must(err)
-				s.pd.forced = append(s.pd.forced, id)
+				s.pd.forcedIDs = append(s.pd.forcedIDs, id)
 			}
 		case "sizes":
 			for id := range s.pd.next {

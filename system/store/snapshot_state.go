@@ -9,14 +9,14 @@ import (
 // peerSnapshots is the snapshot state of a peer.
 type peerSnapshots struct {
 	// source is the source of the snapshots built in this turn, or nil.
-	source *source
+	source *snapshotSource
 	// lastApplied is the ID of the last snapshot applied.
 	lastApplied uint64
 }
 
-// source is the state from which a snapshot is read. Streams to several followers can share a
+// snapshotSource is the state from which a snapshot is read. Streams to several followers can share a
 // source.
-type source struct {
+type snapshotSource struct {
 	at   raft.ID
 	data *ordealpb.SnapshotData
 	view *engine.View
@@ -37,8 +37,8 @@ const (
 	snapshotApplied
 )
 
-// incoming is a snapshot that is being received.
-type incoming struct {
+// incomingSnapshot is a snapshot that is being received.
+type incomingSnapshot struct {
 	phase  incomingPhase
 	region uint64
 	header *ordealpb.RaftMessage
@@ -55,7 +55,7 @@ type incoming struct {
 }
 
 // advance moves the snapshot to the next phase.
-func (in *incoming) advance(to incomingPhase) {
+func (in *incomingSnapshot) advance(to incomingPhase) {
 	if to != in.phase+1 {
 		panic("store: invalid snapshot phase transition")
 	}

@@ -32,95 +32,97 @@ type sizeState struct {
 	splitRequested bool
 	// idsRequestedAt is the tick of the last request for split IDs. Only one split runs at a time.
 	idsRequestedAt uint64
-	// small counts the consecutive checks at which the region was small, and smallBytes is its size
+	// smallChecks counts the consecutive checks at which the region was small, and smallBytes is its size
 	// at the first. The region is not merged before tick mergeAfter. See merge_check.go.
-	small      int
-	smallBytes uint64
-	mergeAfter uint64
+	smallChecks int
+	smallBytes  uint64
+	mergeAfter  uint64
 	// mergeChecked is set if a small region has searched for a merge target since its last write.
 	mergeChecked bool
 }
 
-// grow adds an operation to the estimate. A range deletion invalidates the estimate until the next
+// recordOp adds an operation to the estimate. A range deletion invalidates the estimate until the next
 // scan.
-func (z *sizeState) grow(op *ordealpb.Op) {
-	z.mergeChecked = false
+func (s *sizeState) recordOp(op *ordealpb.Op) {
+	s.mergeChecked = false
 	switch op.GetKind() {
 	case ordealpb.Op_DELETE_RANGE:
-		z.known, z.scan = false, nil
+		s.known, s.scan = false, nil
 		return
 	case ordealpb.Op_DELETE, ordealpb.Op_COMPARE_AND_DELETE:
-		z.deleted++
+		s.deleted++
 	case ordealpb.Op_BATCH_PUT:
-		z.keys += uint64(len(op.GetPairs()))
+		s.keys += uint64(len(op.GetPairs()))
 	default:
-		z.keys++
+		s.keys++
 	}
-	z.bytes += uint64(opSize(op) - len(op.GetExpect()))
+	s.bytes += uint64(opSize(op) - len(op.GetExpect()))
 }
 
-// share returns the estimated size of each part when the region is split evenly.
-func (z *sizeState) share(parts uint64) sizeState {
-	return sizeState{bytes: z.bytes / parts, keys: z.keys / parts, partial: z.partial}
+// divide returns the estimated size of each part when the region is split evenly.
+func (s *sizeState) divide(parts uint64) sizeState {
+	return sizeState{bytes: s.bytes / parts, keys: s.keys / parts, partial: s.partial}
 }
 
 // reportedBytes returns the size to report to PD: the estimate, at least 1 byte, or 0 if a scan is
 // needed first.
-func (z *sizeState) reportedBytes(c *Config) (bytes, keys uint64) {
-	if z.partial && c.measures() {
+func (s *sizeState) reportedBytes(c *Config) (bytes, keys uint64) {
+	if s.partial && c.sizeTrackingEnabled() {
 		return 0, 0
 	}
-	return max(z.bytes, 1), z.keys
+	return max(s.bytes, 1), s.keys
 }
 
 // rescanBytes is the minimum number of bytes written before a region's size is rescanned.
 const rescanBytes = 4096
 
-// rescanPart sets the rescan interval: a region over a limit is rescanned after another
+// rescanDivisor sets the rescan interval: a region over a limit is rescanned after another
 // 1/rescanDivisor of that limit has been written.
-const rescanPart = 8
+const rescanDivisor = 8
 
-// due reports whether a scan is needed to decide on a split or a merge.
-func (z *sizeState) due(c *Config) bool {
-	if z.splitRequested {
+// isScanDue reports whether a scan is needed to decide on a split or a merge.
+func (s *sizeState) isScanDue(c *Config) bool {
+	if s.splitRequested {
 		return true
 	}
-	if !c.measures() {
+	if !c.sizeTrackingEnabled() {
 		return false
 	}
-	if !z.known {
+	if !s.known {
 		return true
 	}
-	bytes, keys := z.bytes-z.scannedBytes, z.keys-z.scannedKeys
-	if c.MeasureSizes && (bytes > max(z.scannedBytes, rescanBytes) || z.deleted > 0 && z.deleted >= z.scannedKeys/4) {
+	bytes, keys := s.bytes-s.scannedBytes, s.keys-s.scannedKeys
+	if c.MeasureSizes && (bytes > max(s.scannedBytes, rescanBytes) || s.deleted > 0 && s.deleted >= s.scannedKeys/4) {
 		return true // the estimate may be off by half
 	}
-	if over(z.bytes, c.RegionSplitBytes) && bytes >= c.RegionSplitBytes/rescanPart && bytes > 0 {
+	if reachesLimit(s.bytes, c.RegionSplitBytes) && bytes >= c.RegionSplitBytes/rescanDivisor && bytes > 0 {
 		return true
 	}
-	if over(z.keys, c.RegionSplitKeys) && keys >= c.RegionSplitKeys/rescanPart && keys > 0 {
+	if reachesLimit(s.keys, c.RegionSplitKeys) && keys >= c.RegionSplitKeys/rescanDivisor && keys > 0 {
 		return true
 	}
-	if !c.merges() {
+	if !c.mergeEnabled() {
 		return false
 	}
 	// Deletions and overwrites may have left the region small enough to merge.
-	return z.deleted > 0 && z.deleted >= z.scannedKeys/4 ||
-		z.scannedBytes <= 2*c.RegionMergeBytes && c.RegionMergeBytes > 0 && bytes > c.RegionMergeBytes
+	return s.deleted > 0 && s.deleted >= s.scannedKeys/4 ||
+		s.scannedBytes <= 2*c.RegionMergeBytes && c.RegionMergeBytes > 0 && bytes > c.RegionMergeBytes
 }
 
-// unsettled reports whether size-related work is pending even without further writes.
-func (z *sizeState) unsettled(c *Config) bool {
-	return z.scan != nil || len(z.splitKeys) > 0 || z.due(c) || (c.merges() && z.isSmall(c) && !z.mergeChecked)
+// hasPendingWork reports whether size-related work is pending even without further writes.
+func (s *sizeState) hasPendingWork(c *Config) bool {
+	return s.scan != nil || len(s.splitKeys) > 0 || s.isScanDue(c) || (c.mergeEnabled() && s.isSmall(c) && !s.mergeChecked)
 }
 
-// over reports whether n has reached bound. A bound of 0 means no limit.
-func over(n, bound uint64) bool { return bound > 0 && n >= bound }
+// reachesLimit reports whether n has reached bound. A bound of 0 means no limit.
+func reachesLimit(n, bound uint64) bool { return bound > 0 && n >= bound }
 
-func (c *Config) splits() bool { return c.RegionSplitBytes > 0 || c.RegionSplitKeys > 0 }
+func (c *Config) splitEnabled() bool { return c.RegionSplitBytes > 0 || c.RegionSplitKeys > 0 }
 
-// measures reports whether leaders measure the sizes of their regions.
-func (c *Config) measures() bool { return c.splits() || c.merges() || c.MeasureSizes }
+// sizeTrackingEnabled reports whether leaders measure the sizes of their regions.
+func (c *Config) sizeTrackingEnabled() bool {
+	return c.splitEnabled() || c.mergeEnabled() || c.MeasureSizes
+}
 
 // sizeScan is a scan of a region's data, which may span several turns. Concurrent writes are added
 // to the result, even if the scan also counted them.
@@ -131,23 +133,23 @@ type sizeScan struct {
 	next        []byte
 	bytes, keys uint64
 	// splitCandidates holds possible split keys, each with the size of the data before it.
-	splitCandidates []mark
+	splitCandidates []splitCandidate
 	// spacingBytes and spacingKeys are the minimum distance between two split candidates.
-	grainBytes, grainKeys uint64
-	last                  mark
+	spacingBytes, spacingKeys uint64
+	last                      splitCandidate
 }
 
-type mark struct {
+type splitCandidate struct {
 	key         []byte
 	bytes, keys uint64
 }
 
 const (
-	// marksPerPart is the approximate number of split candidates in a region at the split limit.
-	marksPerPart = 32
-	// marksMax limits the split candidates of one scan. At the limit, every other candidate is
+	// candidatesPerRegion is the approximate number of split candidates in a region at the split limit.
+	candidatesPerRegion = 32
+	// splitCandidatesMax limits the split candidates of one scan. At the limit, every other candidate is
 	// dropped.
-	marksMax = 1024
+	splitCandidatesMax = 1024
 	// scanOverhead is the per-pair overhead, in bytes, charged to the scan budget.
 	scanOverhead = 64
 )
@@ -163,11 +165,11 @@ func (s *splits) scanSize(p *peer) bool {
 	if l == nil || l.version != version {
 		l = &sizeScan{
 			version: version, before: sizeState{bytes: p.size.bytes, keys: p.size.keys, deleted: p.size.deleted},
-			next:       p.region.GetStartKey(),
-			grainBytes: grain(s.cfg.RegionSplitBytes), grainKeys: grain(s.cfg.RegionSplitKeys),
+			next:         p.region.GetStartKey(),
+			spacingBytes: candidateSpacing(s.cfg.RegionSplitBytes), spacingKeys: candidateSpacing(s.cfg.RegionSplitKeys),
 		}
 		if p.size.splitRequested {
-			l.grainBytes = min(l.grainBytes, grain(p.size.bytes))
+			l.spacingBytes = min(l.spacingBytes, candidateSpacing(p.size.bytes))
 		}
 		p.size.scan = l
 	}
@@ -179,12 +181,12 @@ func (s *splits) scanSize(p *peer) bool {
 			return false
 		}
 		s.budget -= len(k) + len(v) + scanOverhead
-		l.add(s.cfg.sizeKey(engine.UserKey(k)), len(engine.UserKey(k))+len(v))
+		l.add(s.cfg.splitKeyFor(engine.UserKey(k)), len(engine.UserKey(k))+len(v))
 		return true
 	})
 	if err != nil {
 		p.size.scan = nil
-		s.quarantines.readFailed(p, err)
+		s.quarantines.handleReadError(p, err)
 		return false
 	}
 	if !done {
@@ -203,53 +205,53 @@ func (s *splits) scanSize(p *peer) bool {
 	return true
 }
 
-func grain(bound uint64) uint64 {
+func candidateSpacing(bound uint64) uint64 {
 	if bound == 0 {
 		return math.MaxUint64
 	}
-	return bound/marksPerPart + 1
+	return bound/candidatesPerRegion + 1
 }
 
 // add adds a pair to the scan. Records of the same key are never separated by a split candidate.
-func (l *sizeScan) add(key []byte, size int) {
-	if l.keys > 0 && bytes.Equal(key, l.last.key) {
-		l.bytes += uint64(size)
+func (s *sizeScan) add(key []byte, size int) {
+	if s.keys > 0 && bytes.Equal(key, s.last.key) {
+		s.bytes += uint64(size)
 		return
 	}
-	l.last = mark{key: append(l.last.key[:0], key...), bytes: l.bytes, keys: l.keys}
-	before := mark{}
-	if n := len(l.splitCandidates); n > 0 {
-		before = l.splitCandidates[n-1]
+	s.last = splitCandidate{key: append(s.last.key[:0], key...), bytes: s.bytes, keys: s.keys}
+	before := splitCandidate{}
+	if n := len(s.splitCandidates); n > 0 {
+		before = s.splitCandidates[n-1]
 	}
-	far := l.bytes-before.bytes >= l.grainBytes || l.keys-before.keys >= l.grainKeys
-	if l.keys > 0 && (far || uint64(size) >= l.grainBytes) {
-		l.splitCandidates = append(l.splitCandidates, mark{key: append([]byte(nil), key...), bytes: l.bytes, keys: l.keys})
+	far := s.bytes-before.bytes >= s.spacingBytes || s.keys-before.keys >= s.spacingKeys
+	if s.keys > 0 && (far || uint64(size) >= s.spacingBytes) {
+		s.splitCandidates = append(s.splitCandidates, splitCandidate{key: append([]byte(nil), key...), bytes: s.bytes, keys: s.keys})
 	}
-	if len(l.splitCandidates) > marksMax {
-		l.grainBytes, l.grainKeys = 2*l.grainBytes, 2*l.grainKeys
-		for i := range len(l.splitCandidates) / 2 {
-			l.splitCandidates[i] = l.splitCandidates[2*i+1]
+	if len(s.splitCandidates) > splitCandidatesMax {
+		s.spacingBytes, s.spacingKeys = 2*s.spacingBytes, 2*s.spacingKeys
+		for i := range len(s.splitCandidates) / 2 {
+			s.splitCandidates[i] = s.splitCandidates[2*i+1]
 		}
-		l.splitCandidates = l.splitCandidates[:len(l.splitCandidates)/2]
+		s.splitCandidates = s.splitCandidates[:len(s.splitCandidates)/2]
 	}
-	l.bytes += uint64(size)
-	l.keys++
+	s.bytes += uint64(size)
+	s.keys++
 }
 
 // splitKeys returns the split keys for a region, or nil if it is within both limits. Each part is about
 // half of the limit that is exceeded most.
-func (l *sizeScan) splitKeys(boundBytes, boundKeys uint64) [][]byte {
-	if l.keys < 2 {
+func (s *sizeScan) splitKeys(boundBytes, boundKeys uint64) [][]byte {
+	if s.keys < 2 {
 		return nil
 	}
-	by := func(m mark) uint64 { return m.bytes }
-	total, parts := l.bytes, partsOf(l.bytes, boundBytes)
-	if n := partsOf(l.keys, boundKeys); n > parts {
-		by = func(m mark) uint64 { return m.keys }
-		total, parts = l.keys, n
+	by := func(m splitCandidate) uint64 { return m.bytes }
+	total, parts := s.bytes, numSplitParts(s.bytes, boundBytes)
+	if n := numSplitParts(s.keys, boundKeys); n > parts {
+		by = func(m splitCandidate) uint64 { return m.keys }
+		total, parts = s.keys, n
 	}
 	// The last key is always a candidate, because its value may be larger than all others combined.
-	marks := append(l.splitCandidates[:len(l.splitCandidates):len(l.splitCandidates)], l.last)
+	marks := append(s.splitCandidates[:len(s.splitCandidates):len(s.splitCandidates)], s.last)
 	var keys [][]byte
 	at := 0
 	for i := uint64(1); i < parts; i++ {
@@ -264,10 +266,10 @@ func (l *sizeScan) splitKeys(boundBytes, boundKeys uint64) [][]byte {
 	return keys
 }
 
-// partsOf returns the number of parts into which to split size n, or 1 if n is below bound or bound
+// numSplitParts returns the number of parts into which to split size n, or 1 if n is below bound or bound
 // is 0.
-func partsOf(n, bound uint64) uint64 {
-	if !over(n, bound) {
+func numSplitParts(n, bound uint64) uint64 {
+	if !reachesLimit(n, bound) {
 		return 1
 	}
 	return min(max(2, (2*n+bound/2)/bound), region.SplitKeysMax+1)
@@ -279,7 +281,7 @@ func absDiff(a, b uint64) uint64 { return max(a, b) - min(a, b) }
 // progress continues on every tick.
 func (s *splits) checkSize(p *peer, due bool) {
 	z := &p.size
-	if z.scan != nil || (due && z.due(&s.cfg)) {
+	if z.scan != nil || (due && z.isScanDue(&s.cfg)) {
 		s.scanSize(p)
 	}
 	if !due || z.scan != nil {
@@ -289,7 +291,7 @@ func (s *splits) checkSize(p *peer, due bool) {
 		s.splitBySize(p)
 		return
 	}
-	s.merges.check(p)
+	s.merges.maybeMerge(p)
 }
 
 // splitByPDCommand handles PD's command to split a region at keys or, if there are none, in half after

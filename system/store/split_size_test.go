@@ -13,7 +13,7 @@ import (
 
 // scanSizes scans pairs of the given sizes, with sequential keys.
 func scanSizes(boundBytes, boundKeys uint64, sizes ...int) *sizeScan {
-	l := &sizeScan{grainBytes: grain(boundBytes), grainKeys: grain(boundKeys)}
+	l := &sizeScan{spacingBytes: candidateSpacing(boundBytes), spacingKeys: candidateSpacing(boundKeys)}
 	for i, n := range sizes {
 		l.add([]byte(fmt.Sprintf("k%05d", i)), n)
 	}
@@ -78,8 +78,8 @@ func TestSplitKeysLeaveNoPartEmpty(t *testing.T) {
 			last = string(k)
 		}
 		require.LessOrEqual(t, len(cuts), region.SplitKeysMax)
-		require.LessOrEqual(t, len(l.splitCandidates), marksMax)
-		if (over(l.bytes, bytes) || over(l.keys, keys)) && len(sizes) > 1 {
+		require.LessOrEqual(t, len(l.splitCandidates), splitCandidatesMax)
+		if (reachesLimit(l.bytes, bytes) || reachesLimit(l.keys, keys)) && len(sizes) > 1 {
 			require.NotEmpty(t, cuts)
 		} else {
 			require.Empty(t, cuts)
@@ -87,17 +87,17 @@ func TestSplitKeysLeaveNoPartEmpty(t *testing.T) {
 	})
 }
 
-func TestMarksAreBounded(t *testing.T) {
+func TestSplitCandidatesAreBounded(t *testing.T) {
 	t.Parallel()
 	l := scanSizes(32, 0, repeat(100_000, 10)...)
-	require.LessOrEqual(t, len(l.splitCandidates), marksMax)
+	require.LessOrEqual(t, len(l.splitCandidates), splitCandidatesMax)
 	cuts := l.splitKeys(32, 0)
 	require.Len(t, cuts, region.SplitKeysMax)
-	require.InDelta(t, 100_000/65, number5(t, string(cuts[0])), 500)
-	require.InDelta(t, 100_000*64/65, number5(t, string(cuts[63])), 500)
+	require.InDelta(t, 100_000/65, parseKeyIndex(t, string(cuts[0])), 500)
+	require.InDelta(t, 100_000*64/65, parseKeyIndex(t, string(cuts[63])), 500)
 }
 
-func number5(t *testing.T, key string) int {
+func parseKeyIndex(t *testing.T, key string) int {
 	var n int
 	_, err := fmt.Sscanf(key, "k%d", &n)
 	require.NoError(t, err)

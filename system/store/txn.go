@@ -34,9 +34,9 @@ func (c *Config) checkAPI(body *ordealpb.Request) error {
 	return nil
 }
 
-// txnOutside returns an encoded key of a transactional request that lies outside r, if any. Range
+// findTxnKeyOutside returns an encoded key of a transactional request that lies outside r, if any. Range
 // reads are clipped to r instead.
-func txnOutside(r *metapb.Region, call proto.Message) (key []byte, out bool) {
+func findTxnKeyOutside(r *metapb.Region, call proto.Message) (key []byte, out bool) {
 	for _, k := range mvcc.Keys(call) {
 		if key := mvcc.Encode(k); !region.Contains(r, key) {
 			return key, true
@@ -68,29 +68,29 @@ func txnLogOp(call *tikvpb.BatchCommandsRequest_Request) *ordealpb.Op {
 }
 
 // applyTxn evaluates a transactional command and applies its writes.
-func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (outcome, error) {
+func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	call := &tikvpb.BatchCommandsRequest_Request{}
 	if err := proto.Unmarshal(op.GetValue(), call); err != nil {
 		panic("store: decode transactional command: " + err.Error())
 	}
 	inner := wire.Inner(call)
 	if old := mvcc.CheckSafePoint(inner, p.garbage.safePoint); old != nil {
-		return outcome{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, old)}, nil
+		return opResult{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, old)}, nil
 	}
-	answer, writes, err := mvcc.Execute(committed{s}, inner)
+	resp, writes, err := mvcc.Execute(overlayReader{s}, inner)
 	if err != nil {
-		return outcome{}, err
+		return opResult{}, err
 	}
 	s.cfg.Events.TxnApplied.Publish(event.TxnApplied{
-		Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Call: inner, Answer: answer, SafePoint: p.garbage.safePoint,
+		Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Request: inner, Response: resp, SafePoint: p.garbage.safePoint,
 	})
-	if outcomeMayBeCollected(inner, answer, p.garbage.safePoint) {
-		answer = &kvrpcpb.CommitResponse{
+	if outcomeMayBeCollected(inner, resp, p.garbage.safePoint) {
+		resp = &kvrpcpb.CommitResponse{
 			RegionError: region.UndeterminedResult("transaction has finished, and its outcome may have been garbage collected"),
 		}
 	}
 	if len(writes) > 0 {
-		p.garbage.written = s.turns
+		p.garbage.lastWriteTurn = s.turns
 	}
 	for _, w := range writes {
 		if _, err := s.applyOp(p, w); err != nil {
@@ -98,41 +98,43 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (outcome, error) {
 		}
 		s.recordWrite(p, w)
 	}
-	return outcome{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, answer)}, nil
+	return opResult{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, resp)}, nil
 }
 
 // outcomeMayBeCollected reports whether a commit may have failed only because it is a duplicate whose
 // outcome record has been garbage collected.
-func outcomeMayBeCollected(call, answer proto.Message, safePoint uint64) bool {
+func outcomeMayBeCollected(call, resp proto.Message, safePoint uint64) bool {
 	c, ok := call.(*kvrpcpb.CommitRequest)
-	return ok && c.GetStartVersion() < safePoint && answer.(*kvrpcpb.CommitResponse).GetError().GetTxnLockNotFound() != nil
+	return ok && c.GetStartVersion() < safePoint && resp.(*kvrpcpb.CommitResponse).GetError().GetTxnLockNotFound() != nil
 }
 
-// committed is an mvcc.Reader that sees all earlier commands, including those of this turn.
-type committed struct{ *applier }
+// overlayReader is an mvcc.Reader that sees all earlier commands, including those of this turn.
+type overlayReader struct{ *applier }
 
-func (c committed) Read(key []byte) ([]byte, bool, error) {
+func (c overlayReader) Read(key []byte) ([]byte, bool, error) {
 	return c.read(key)
 }
 
 // readTxn serves a transactional read.
 func (s *operations) readTxn(p *peer, call *tikvpb.BatchCommandsRequest_Request) (*ordealpb.Response, error) {
-	answer, next, err := mvcc.Read(mvcc.Region{
-		Snapshot: snapshot{s.eng}, Start: p.region.GetStartKey(), End: p.region.GetEndKey(), BytesMax: s.cfg.ScanBytesMax,
+	resp, next, err := mvcc.Read(mvcc.Region{
+		Snapshot: engineSnapshot{s.eng}, Start: p.region.GetStartKey(), End: p.region.GetEndKey(), BytesMax: s.cfg.ScanBytesMax,
 		SafePoint: p.garbage.safePoint,
 	}, wire.Inner(call))
 	return &ordealpb.Response{
-		Body: &ordealpb.Response_Txn{Txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, answer)},
+		Body: &ordealpb.Response_Txn{Txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, resp)},
 		More: next.More, NextKey: next.Key,
 	}, err
 }
 
-// snapshot adapts the engine to mvcc.Snapshot, translating between user keys and engine keys.
-type snapshot struct{ *engine.Engine }
+// engineSnapshot adapts the engine to mvcc.Snapshot, translating between user keys and engine keys.
+type engineSnapshot struct{ *engine.Engine }
 
-func (e snapshot) Read(key []byte) ([]byte, bool, error) { return e.Engine.Read(engine.DataKey(key)) }
+func (e engineSnapshot) Read(key []byte) ([]byte, bool, error) {
+	return e.Engine.Read(engine.DataKey(key))
+}
 
-func (e snapshot) Scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error {
+func (e engineSnapshot) Scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error {
 	lo, hi := engine.DataRange(start, end)
 	walk := e.ReadRange
 	if reverse {
@@ -141,8 +143,8 @@ func (e snapshot) Scan(start, end []byte, reverse bool, fn func(key, value []byt
 	return walk(lo, hi, func(k, v []byte) bool { return fn(engine.UserKey(k), v) })
 }
 
-// sizeKey returns the split key for a record, so that the records of one key stay in one region.
-func (c *Config) sizeKey(record []byte) []byte {
+// splitKeyFor returns the split key for a record, so that the records of one key stay in one region.
+func (c *Config) splitKeyFor(record []byte) []byte {
 	if c.Txn {
 		return mvcc.EncodedPrefix(record)
 	}

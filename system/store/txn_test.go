@@ -26,12 +26,12 @@ func TestTxnRegionSplitBySize(t *testing.T) {
 	m := s.machine(1)
 	for i := range 20 {
 		key, start := fmt.Appendf(nil, "k%d", i%2), uint64(10*i+10)
-		about := s.context(m, 1, nil)
+		ctx := s.context(m, 1, nil)
 		s.send(m, "prewrite", txnRequest(&kvrpcpb.PrewriteRequest{
-			Context: about, StartVersion: start, PrimaryLock: key, Mutations: []*kvrpcpb.Mutation{{Key: key, Value: make([]byte, 100)}},
+			Context: ctx, StartVersion: start, PrimaryLock: key, Mutations: []*kvrpcpb.Mutation{{Key: key, Value: make([]byte, 100)}},
 		}))
 		s.send(m, "commit", txnRequest(&kvrpcpb.CommitRequest{
-			Context: about, StartVersion: start, CommitVersion: start + 5, Keys: [][]byte{key},
+			Context: ctx, StartVersion: start, CommitVersion: start + 5, Keys: [][]byte{key},
 		}))
 		s.settle()
 	}
@@ -45,8 +45,8 @@ func TestTxnRegionSplitBySize(t *testing.T) {
 	}
 }
 
-// collect sends a garbage collection request to the first store and returns the printed response.
-func (s *script) collect(safePoint uint64) string {
+// collectGarbage sends a garbage collection request to the first store and returns the printed response.
+func (s *script) collectGarbage(safePoint uint64) string {
 	m := s.machine(1)
 	s.out.Reset()
 	s.send(m, "collect", &ordealpb.Request{Body: &ordealpb.Request_Admin{Admin: &ordealpb.AdminRequest{
@@ -65,9 +65,9 @@ func TestCollectGarbageRequiresQuorum(t *testing.T) {
 	t.Parallel()
 	s := &script{t: t}
 	s.do("cluster stores=3 txn")
-	require.Contains(t, s.collect(10), "collect")
+	require.Contains(t, s.collectGarbage(10), "collect")
 	s.do("cut s1")
-	require.Empty(t, s.collect(10))
+	require.Empty(t, s.collectGarbage(10))
 }
 
 // TestDuplicateCommitAfterGC checks that a duplicate commit whose outcome record was
@@ -77,26 +77,26 @@ func TestDuplicateCommitAfterGC(t *testing.T) {
 	s := &script{t: t}
 	s.do("cluster stores=1 txn")
 	m, key := s.machine(1), []byte("k")
-	about := s.context(m, 1, nil)
+	ctx := s.context(m, 1, nil)
 	commit := func() string {
 		s.out.Reset()
-		s.send(m, "commit", txnRequest(&kvrpcpb.CommitRequest{Context: about, StartVersion: 10, CommitVersion: 15, Keys: [][]byte{key}}))
+		s.send(m, "commit", txnRequest(&kvrpcpb.CommitRequest{Context: ctx, StartVersion: 10, CommitVersion: 15, Keys: [][]byte{key}}))
 		s.settle()
 		return s.out.String()
 	}
 	s.send(m, "prewrite", txnRequest(&kvrpcpb.PrewriteRequest{
-		Context: about, StartVersion: 10, PrimaryLock: key, Mutations: []*kvrpcpb.Mutation{{Key: key}},
+		Context: ctx, StartVersion: 10, PrimaryLock: key, Mutations: []*kvrpcpb.Mutation{{Key: key}},
 	}))
 	s.settle()
 	require.Contains(t, commit(), "ok")
-	s.collect(20)
+	s.collectGarbage(20)
 	require.Contains(t, commit(), "undetermined_result")
 }
 
 func TestCostOfTransactionalReads(t *testing.T) {
 	t.Parallel()
 	for _, call := range []proto.Message{&kvrpcpb.ScanRequest{}, &kvrpcpb.BatchGetRequest{}, &kvrpcpb.ScanLockRequest{}} {
-		require.EqualValues(t, 7+scanCost+requestOverhead, costOf(txnRequest(call), 7), "%T", call)
+		require.EqualValues(t, 7+scanCost+requestOverhead, requestCost(txnRequest(call), 7), "%T", call)
 	}
-	require.EqualValues(t, 7+requestOverhead, costOf(txnRequest(&kvrpcpb.GetRequest{}), 7))
+	require.EqualValues(t, 7+requestOverhead, requestCost(txnRequest(&kvrpcpb.GetRequest{}), 7))
 }

@@ -13,8 +13,8 @@ import (
 
 // reportUnsyncedAcks records that responses of p's group are waiting for a sync. Append responses
 // are recorded once per tick.
-func (s *turn) reportUnsyncedAcks(p *peer, answers []*raft.Message) {
-	for _, m := range answers {
+func (s *turn) reportUnsyncedAcks(p *peer, responses []*raft.Message) {
+	for _, m := range responses {
 		switch {
 		case raft.IsVoteGranted(m):
 			s.recordPeerState(p, stateVoteWaits)
@@ -51,7 +51,7 @@ func (p *peer) hasUnsyncedMerge() bool {
 	if !p.group.IsLeader() {
 		return false
 	}
-	entries, _ := p.group.Entries(p.group.Durable(), p.group.CommitIndex())
+	entries, _ := p.group.Entries(p.group.DurableIndex(), p.group.CommitIndex())
 	for _, e := range entries {
 		cmd := &ordealpb.Command{}
 		if raft.IsConfChange(e) || proto.Unmarshal(e.GetData(), cmd) != nil {

@@ -16,9 +16,9 @@ const (
 	// size at which a message accepts no more.
 	batchResponsesMax = 256
 	batchBytesMax     = 4 << 20
-	// usualSizeMax limits the capacity that is preallocated for a message based on the previous
+	// sizeHintMax limits the capacity that is preallocated for a message based on the previous
 	// one.
-	usualSizeMax = 64 << 10
+	sizeHintMax = 64 << 10
 )
 
 // BatchResponse is the response to the stream call with the given ID.
@@ -43,22 +43,22 @@ type HeldResponse struct {
 // StartBatched is like Start for an element of a BatchCommands message. If denyReason is not nil
 // and returns a reason, the call is rejected with that reason.
 func (s *Store) StartBatched(ctx context.Context, one *tikvpb.BatchCommandsRequest_Request,
-	forbids func(wire.Call) string, then func(proto.Message)) {
+	denyReason func(wire.Call) string, done func(proto.Message)) {
 	switch call := wire.Inner(one).(type) {
 	case *tikvpb.BatchCommandsEmptyRequest:
-		then(&tikvpb.BatchCommandsEmptyResponse{TestId: call.GetTestId()})
+		done(&tikvpb.BatchCommandsEmptyResponse{TestId: call.GetTestId()})
 	case *kvrpcpb.GetHealthFeedbackRequest:
-		then(s.health())
+		done(s.health())
 	case wire.Call:
-		if forbids != nil {
-			if why := forbids(call); why != "" {
-				then(wire.Reject(call, nil, why))
+		if denyReason != nil {
+			if reason := denyReason(call); reason != "" {
+				done(wire.Reject(call, nil, reason))
 				return
 			}
 		}
-		s.Start(ctx, call, then)
+		s.Start(ctx, call, done)
 	default:
-		then(wire.Refuse(one, region.Invalid(0, "unsupported call")))
+		done(wire.RejectBatchCall(one, region.Invalid(0, "unsupported call")))
 	}
 }
 
@@ -77,17 +77,17 @@ type Encoded struct {
 }
 
 // Encoder builds the response messages of one stream. The zero value is ready to use.
-type Encoder struct{ usualSize int }
+type Encoder struct{ sizeHint int }
 
 // Encode encodes as many responses as fit into one BatchCommandsResponse. It clears those elements
 // and returns their number.
-func (e *Encoder) Encode(answers []BatchResponse) (m *Encoded, n int) {
-	m = &Encoded{Bytes: make([]byte, 0, e.usualSize)}
-	for ; n < min(len(answers), batchResponsesMax) && len(m.Bytes) < batchBytesMax; n++ {
-		m.add(answers[n])
+func (e *Encoder) Encode(responses []BatchResponse) (m *Encoded, n int) {
+	m = &Encoded{Bytes: make([]byte, 0, e.sizeHint)}
+	for ; n < min(len(responses), batchResponsesMax) && len(m.Bytes) < batchBytesMax; n++ {
+		m.add(responses[n])
 	}
-	clear(answers[:n])
-	e.usualSize = min(len(m.Bytes), usualSizeMax)
+	clear(responses[:n])
+	e.sizeHint = min(len(m.Bytes), sizeHintMax)
 	return m, n
 }
 

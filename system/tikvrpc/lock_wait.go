@@ -14,8 +14,8 @@ const (
 	// lockWaitMax is how long a call waits for another transaction's lock, as in TiKV. The client
 	// then checks whether that transaction is still alive, and retries.
 	lockWaitMax = time.Second
-	// lockPause is the interval at which the lock is polled.
-	lockPause = 10 * time.Millisecond
+	// lockPollInterval is the interval at which the lock is polled.
+	lockPollInterval = 10 * time.Millisecond
 	// lockGrace is how long a call waits for a lock before it registers the wait with PD's deadlock
 	// detector.
 	lockGrace = 50 * time.Millisecond
@@ -30,21 +30,21 @@ func (s *Store) pessimisticLock(ctx context.Context, req *kvrpcpb.PessimisticLoc
 		wait = min(wait, time.Duration(ms)*time.Millisecond)
 	}
 	for end := s.Host.Now().Add(wait); ; {
-		got := s.wait(ctx, req).GetTxn().GetPessimisticLock()
+		got := s.sendAndWait(ctx, req).GetTxn().GetPessimisticLock()
 		if len(got.GetErrors()) == 0 || got.GetErrors()[0].GetLocked() == nil {
 			return got
 		}
 		lock := got.GetErrors()[0].GetLocked()
 		grace := s.Host.Now().Add(lockGrace)
-		if grace.Before(end) && s.lockEnds(ctx, grace, req, lock) {
+		if grace.Before(end) && s.waitForUnlock(ctx, grace, req, lock) {
 			continue
 		}
-		why := s.awaitLock(ctx, end, req, lock, &kvrpcpb.WaitForEntry{
+		keyErr := s.awaitLock(ctx, end, req, lock, &kvrpcpb.WaitForEntry{
 			Txn: req.GetStartVersion(), WaitForTxn: lock.GetLockVersion(), Key: lock.GetKey(), KeyHash: keyHash(lock.GetKey()),
 			ResourceGroupTag: tag,
 		})
-		if why != nil {
-			got.Errors = []*kvrpcpb.KeyError{why}
+		if keyErr != nil {
+			got.Errors = []*kvrpcpb.KeyError{keyErr}
 			return got
 		} else if !s.Host.Now().Before(end) || ctx.Err() != nil {
 			return got
@@ -58,7 +58,7 @@ func (s *Store) pessimisticLock(ctx context.Context, req *kvrpcpb.PessimisticLoc
 // that has changed.
 func (s *Store) awaitLock(ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo,
 	w *kvrpcpb.WaitForEntry) *kvrpcpb.KeyError {
-	resp, err := s.Host.CallPD(ctx, waitFor(w, false), end.Sub(s.Host.Now()))
+	resp, err := s.Host.CallPD(ctx, newWaitForRequest(w, false), end.Sub(s.Host.Now()))
 	if cycle := resp.GetWaitFor().GetChain(); len(cycle) > 0 {
 		held := cycle[max(len(cycle)-2, 0)]
 		return &kvrpcpb.KeyError{Deadlock: &kvrpcpb.Deadlock{
@@ -66,9 +66,9 @@ func (s *Store) awaitLock(ctx context.Context, end time.Time, req *kvrpcpb.Pessi
 		}}
 	}
 	if err == nil {
-		defer s.Host.Go(func() { _, _ = s.Host.CallPD(context.WithoutCancel(ctx), waitFor(w, true), CallMax) })
+		defer s.Host.Go(func() { _, _ = s.Host.CallPD(context.WithoutCancel(ctx), newWaitForRequest(w, true), CallTimeout) })
 	}
-	if !s.lockEnds(ctx, end, req, lock) || forced(req) {
+	if !s.waitForUnlock(ctx, end, req, lock) || isForceLock(req) {
 		return nil
 	}
 	return &kvrpcpb.KeyError{Conflict: &kvrpcpb.WriteConflict{
@@ -77,20 +77,20 @@ func (s *Store) awaitLock(ctx context.Context, end time.Time, req *kvrpcpb.Pessi
 	}}
 }
 
-// forced reports whether the client accepts locks on keys that have changed since for_update_ts.
-func forced(req *kvrpcpb.PessimisticLockRequest) bool {
+// isForceLock reports whether the client accepts locks on keys that have changed since for_update_ts.
+func isForceLock(req *kvrpcpb.PessimisticLockRequest) bool {
 	return req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock
 }
 
-func waitFor(w *kvrpcpb.WaitForEntry, ended bool) *ordealpb.PDRequest {
+func newWaitForRequest(w *kvrpcpb.WaitForEntry, ended bool) *ordealpb.PDRequest {
 	return &ordealpb.PDRequest{Body: &ordealpb.PDRequest_WaitFor{WaitFor: &ordealpb.WaitForRequest{Entry: w, Ended: ended}}}
 }
 
-// lockEnds waits until a lock is released, and reports whether that happened before end.
-func (s *Store) lockEnds(ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo) bool {
+// waitForUnlock waits until a lock is released, and reports whether that happened before end.
+func (s *Store) waitForUnlock(ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo) bool {
 	for s.Host.Now().Before(end) && ctx.Err() == nil {
-		s.Host.Sleep(lockPause)
-		now := s.wait(ctx, &kvrpcpb.ScanLockRequest{
+		s.Host.Sleep(lockPollInterval)
+		now := s.sendAndWait(ctx, &kvrpcpb.ScanLockRequest{
 			Context: req.GetContext(), StartKey: lock.GetKey(), MaxVersion: lock.GetLockVersion(), Limit: 1,
 			EndKey: append(bytes.Clone(lock.GetKey()), 0),
 		}).GetTxn().GetScanLock()

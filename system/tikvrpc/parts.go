@@ -20,13 +20,13 @@ import (
 // off.
 func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.RawScanResponse {
 	all := &kvrpcpb.RawScanResponse{}
-	if start, end := bounds(req); len(end) > 0 && bytes.Compare(start, end) >= 0 {
+	if start, end := scanBounds(req); len(end) > 0 && bytes.Compare(start, end) >= 0 {
 		return all // the range is empty
 	}
 	next := proto.Clone(req).(*kvrpcpb.RawScanRequest)
 	size := 0
 	for next.Limit > 0 {
-		resp := s.wait(ctx, next)
+		resp := s.sendAndWait(ctx, next)
 		got := resp.GetScan()
 		if resp.GetError() != "" {
 			return &kvrpcpb.RawScanResponse{RegionError: region.Invalid(req.GetContext().GetRegionId(), resp.GetError())}
@@ -55,8 +55,8 @@ func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.
 // scanBytesMax is the approximate maximum size of a scan response, in bytes.
 const scanBytesMax = 32 << 20
 
-// bounds returns the range of a scan in ascending order.
-func bounds(req *kvrpcpb.RawScanRequest) (start, end []byte) {
+// scanBounds returns the range of a scan in ascending order.
+func scanBounds(req *kvrpcpb.RawScanRequest) (start, end []byte) {
 	if req.GetReverse() {
 		return req.GetEndKey(), req.GetStartKey()
 	}
@@ -69,7 +69,7 @@ func (s *Store) batchGet(ctx context.Context, req *kvrpcpb.RawBatchGetRequest) *
 	if len(req.GetKeys()) == 0 {
 		return &kvrpcpb.RawBatchGetResponse{}
 	}
-	resp := s.wait(ctx, req)
+	resp := s.sendAndWait(ctx, req)
 	if resp.GetError() == "" {
 		return resp.GetBatchGet()
 	}
@@ -100,7 +100,7 @@ func (s *Store) batchDelete(ctx context.Context, req *kvrpcpb.RawBatchDeleteRequ
 		each = append(each, &kvrpcpb.RawDeleteRequest{Context: req.GetContext(), Key: k, Cf: req.GetCf()})
 	}
 	all := &kvrpcpb.RawBatchDeleteResponse{}
-	for _, resp := range s.waitAll(ctx, each...) {
+	for _, resp := range s.sendAllAndWait(ctx, each...) {
 		one := resp.GetDelete()
 		// If the outcome for any key is unknown, so is the outcome of the batch.
 		if e := one.GetRegionError(); e != nil && (all.RegionError == nil || e.GetUndeterminedResult() != nil) {
@@ -126,7 +126,7 @@ func (s *Store) checksum(ctx context.Context, req *kvrpcpb.RawChecksumRequest) *
 			Context: req.GetContext(), StartKey: r.GetStartKey(), EndKey: r.GetEndKey(), Limit: checksumPairs,
 		}
 		for more := true; more && ctx.Err() == nil; {
-			resp := s.wait(ctx, next)
+			resp := s.sendAndWait(ctx, next)
 			got := resp.GetScan()
 			if resp.GetError() != "" || got.GetRegionError() != nil {
 				return &kvrpcpb.RawChecksumResponse{Error: resp.GetError(), RegionError: got.GetRegionError()}

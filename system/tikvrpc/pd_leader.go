@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	// LeaderMax is the timeout for a call to PD, including the search for its leader.
-	LeaderMax = 3 * time.Second
-	// MemberMax is the timeout for one member's response.
-	MemberMax = time.Second
+	// LeaderTimeout is the timeout for a call to PD, including the search for its leader.
+	LeaderTimeout = 3 * time.Second
+	// MemberTimeout is the timeout for one member's response.
+	MemberTimeout = time.Second
 	// RetryDelay is the delay after all members have been tried without success.
 	RetryDelay = 20 * time.Millisecond
 )
@@ -26,13 +26,13 @@ const (
 func CallLeader(ctx context.Context, p world.Proc, first world.NodeID, members func() []world.Addr, req *ordealpb.PDRequest) (
 	*ordealpb.PDResponse, world.NodeID, error,
 ) {
-	end := p.Now().Add(LeaderMax)
+	end := p.Now().Add(LeaderTimeout)
 	finder, tries := pdleader.New([]world.Addr{{Node: first}}), 0
 	for {
 		at := finder.Leader().Node
 		resp, err := CallMember(p, at, req)
-		no := resp.GetNotLeader()
-		if err == nil && no == nil {
+		notLeader := resp.GetNotLeader()
+		if err == nil && notLeader == nil {
 			return resp, at, nil
 		}
 		if err == nil {
@@ -41,8 +41,8 @@ func CallLeader(ctx context.Context, p world.Proc, first world.NodeID, members f
 		if p.Now() >= end || ctx.Err() != nil {
 			return nil, 0, fmt.Errorf("no placement driver leader responded; last error: %w", err)
 		}
-		finder.Use(members())
-		if !finder.Follow(no.GetLeader()) {
+		finder.SetMembers(members())
+		if !finder.Follow(notLeader.GetLeader()) {
 			finder.Next(world.Addr{Node: at})
 		}
 		if tries++; tries%len(finder.Members()) == 0 {
@@ -57,7 +57,7 @@ func CallMember(p world.Proc, id world.NodeID, req *ordealpb.PDRequest) (*ordeal
 	if err != nil {
 		return nil, err
 	}
-	reply, err := p.Call(world.Addr{Node: id}, payload, MemberMax)
+	reply, err := p.Call(world.Addr{Node: id}, payload, MemberTimeout)
 	if err != nil {
 		return nil, fmt.Errorf("placement driver member %d: %w", id, err)
 	}

@@ -19,8 +19,8 @@ import (
 	"ordeal/world"
 )
 
-// CallMax is the timeout for one request to a store, unless the client sets a shorter one.
-const CallMax = 10 * time.Second
+// CallTimeout is the timeout for one request to a store, unless the client sets a shorter one.
+const CallTimeout = 10 * time.Second
 
 // Host is the environment in which a Store runs. Sleep, Wait, CallPD and Scan block, and may be
 // called only from functions started with Go.
@@ -53,59 +53,59 @@ type Store struct {
 
 // Start begins executing a call. The callback is called once with the response, which may be a
 // *HeldResponse, and must not block.
-func (s *Store) Start(ctx context.Context, req wire.Call, then func(proto.Message)) {
+func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Message)) {
 	if s.OnResponse != nil {
-		began, answer := s.Host.Now(), then
-		then = func(resp proto.Message) {
+		began, respond := s.Host.Now(), callback
+		callback = func(resp proto.Message) {
 			call := strings.TrimSuffix(string(req.ProtoReflect().Descriptor().Name()), "Request")
 			s.OnResponse(call, s.Host.Now().Sub(began), errorReason(resp))
-			answer(resp)
+			respond(resp)
 		}
 	}
 	switch r := req.(type) {
 	case *kvrpcpb.RawScanRequest:
-		s.Host.Go(func() { then(s.Host.Scan(ctx, r, func() proto.Message { return s.scan(ctx, r) })) })
+		s.Host.Go(func() { callback(s.Host.Scan(ctx, r, func() proto.Message { return s.scan(ctx, r) })) })
 	case *kvrpcpb.RawBatchGetRequest:
-		s.Host.Go(func() { then(s.Host.Scan(ctx, r, func() proto.Message { return s.batchGet(ctx, r) })) })
+		s.Host.Go(func() { callback(s.Host.Scan(ctx, r, func() proto.Message { return s.batchGet(ctx, r) })) })
 	case *kvrpcpb.ScanRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.ScanLockRequest:
-		s.Host.Go(func() { then(s.Host.Scan(ctx, req, func() proto.Message { return s.inParts(ctx, req) })) })
+		s.Host.Go(func() { callback(s.Host.Scan(ctx, req, func() proto.Message { return s.executeInParts(ctx, req) })) })
 	case *kvrpcpb.RawBatchDeleteRequest:
-		s.Host.Go(func() { then(s.batchDelete(ctx, r)) })
+		s.Host.Go(func() { callback(s.batchDelete(ctx, r)) })
 	case *kvrpcpb.RawChecksumRequest:
-		s.Host.Go(func() { then(s.checksum(ctx, r)) })
+		s.Host.Go(func() { callback(s.checksum(ctx, r)) })
 	case *kvrpcpb.RawGetKeyTTLRequest:
 		get := &kvrpcpb.RawGetRequest{Context: r.GetContext(), Key: r.GetKey(), Cf: r.GetCf()}
 		s.send(ctx, get, func(resp *ordealpb.Response) {
 			got := resp.GetGet() // keys never expire
-			then(&kvrpcpb.RawGetKeyTTLResponse{RegionError: got.GetRegionError(), Error: got.GetError(), NotFound: got.GetNotFound()})
+			callback(&kvrpcpb.RawGetKeyTTLResponse{RegionError: got.GetRegionError(), Error: got.GetError(), NotFound: got.GetNotFound()})
 		})
 	case *kvrpcpb.RawBatchPutRequest:
 		if !slices.ContainsFunc(r.GetTtls(), func(ttl uint64) bool { return ttl != 0 }) {
 			r.Ttls = nil // TiKV's client sends a 0 for each pair that does not expire
 		}
-		s.send(ctx, r, func(resp *ordealpb.Response) { then(wire.Inner(resp)) })
+		s.send(ctx, r, func(resp *ordealpb.Response) { callback(wire.Inner(resp)) })
 	case *kvrpcpb.ResolveLockRequest, *kvrpcpb.SplitRegionRequest, *kvrpcpb.PessimisticLockRequest,
 		*kvrpcpb.PessimisticRollbackRequest:
-		s.Host.Go(func() { then(s.inParts(ctx, req)) })
+		s.Host.Go(func() { callback(s.executeInParts(ctx, req)) })
 	default:
-		s.send(ctx, req, func(resp *ordealpb.Response) { then(wire.Inner(resp)) })
+		s.send(ctx, req, func(resp *ordealpb.Response) { callback(wire.Inner(resp)) })
 	}
 }
 
 // send passes one call to the store's actor, by reference. The caller may modify call again only
 // after a response without a region error. The callback is called once, with a response of the
 // call's kind, and must not block. The response to a put is shared, and must not be modified.
-func (s *Store) send(ctx context.Context, call wire.Call, then func(*ordealpb.Response)) {
+func (s *Store) send(ctx context.Context, call wire.Call, callback func(*ordealpb.Response)) {
 	req, reqCtx := wire.Wrap(&ordealpb.Request{}, call), call.GetContext()
 	if id := reqCtx.GetClusterId(); s.Host.IsOtherCluster(id) {
 		// The caller has a stale address for its store. StoreNotMatch makes it query PD again.
 		wrong := region.StoreNotMatch(reqCtx.GetPeer().GetStoreId(), 0)
 		wrong.Message = fmt.Sprintf("cluster ID mismatch: the request is for cluster %d, this is a store of cluster %d", id, s.Host.ClusterID())
-		then(wire.Failure(req, wrong, ""))
+		callback(wire.RejectRequest(req, wrong, ""))
 		return
 	}
-	limit := CallMax
-	if ms := reqCtx.GetMaxExecutionDurationMs(); ms > 0 && ms < uint64(CallMax/time.Millisecond) {
+	limit := CallTimeout
+	if ms := reqCtx.GetMaxExecutionDurationMs(); ms > 0 && ms < uint64(CallTimeout/time.Millisecond) {
 		limit = time.Duration(ms) * time.Millisecond
 	}
 	if end, ok := ctx.Deadline(); ok {
@@ -114,9 +114,9 @@ func (s *Store) send(ctx context.Context, call wire.Call, then func(*ordealpb.Re
 	stripContext(reqCtx)
 	s.Host.Start(world.Addr{Node: s.Node}, req, limit, func(reply any, err error) {
 		if err != nil {
-			reply = wire.Failure(req, noResponseError(err), "")
+			reply = wire.RejectRequest(req, noResponseError(err), "")
 		}
-		then(reply.(*ordealpb.Response))
+		callback(reply.(*ordealpb.Response))
 	})
 }
 
@@ -131,26 +131,26 @@ func stripContext(c *kvrpcpb.Context) {
 	}
 }
 
-// wait sends a call to the store and blocks until the response arrives.
-func (s *Store) wait(ctx context.Context, call wire.Call) *ordealpb.Response {
+// sendAndWait sends a call to the store and blocks until the response arrives.
+func (s *Store) sendAndWait(ctx context.Context, call wire.Call) *ordealpb.Response {
 	if err := ctx.Err(); err != nil { // the client has disconnected, so skip the remaining parts
-		return wire.Failure(wire.Wrap(&ordealpb.Request{}, call), region.ServerIsBusy(err.Error()), "")
+		return wire.RejectRequest(wire.Wrap(&ordealpb.Request{}, call), region.ServerIsBusy(err.Error()), "")
 	}
-	return s.waitAll(ctx, call)[0]
+	return s.sendAllAndWait(ctx, call)[0]
 }
 
-// waitAll sends requests concurrently and returns their responses, which arrive within CallTimeout.
-func (s *Store) waitAll(ctx context.Context, reqs ...wire.Call) []*ordealpb.Response {
-	answers := make([]*ordealpb.Response, len(reqs))
+// sendAllAndWait sends requests concurrently and returns their responses, which arrive within CallTimeout.
+func (s *Store) sendAllAndWait(ctx context.Context, reqs ...wire.Call) []*ordealpb.Response {
+	responses := make([]*ordealpb.Response, len(reqs))
 	s.Host.Wait(len(reqs), func(done func()) {
 		for i, req := range reqs {
 			s.send(ctx, req, func(resp *ordealpb.Response) {
-				answers[i] = resp
+				responses[i] = resp
 				done()
 			})
 		}
 	})
-	return answers
+	return responses
 }
 
 // noResponseError returns the region error for a request to which the store did not respond.

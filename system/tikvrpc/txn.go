@@ -23,8 +23,8 @@ import (
 // requests run at different times, but reads at a fixed timestamp always see the same data. Reads
 // of the latest version (MaxUint64) do not: their parts may straddle a commit.
 
-// inParts executes a transactional call that needs several requests.
-func (s *Store) inParts(ctx context.Context, req wire.Call) proto.Message {
+// executeInParts executes a transactional call that needs several requests.
+func (s *Store) executeInParts(ctx context.Context, req wire.Call) proto.Message {
 	switch r := req.(type) {
 	case *kvrpcpb.ScanRequest:
 		all, next := &kvrpcpb.ScanResponse{}, proto.CloneOf(r)
@@ -65,9 +65,9 @@ func (s *Store) inParts(ctx context.Context, req wire.Call) proto.Message {
 // eachPart requests the parts of a call in sequence. It passes each part and the continuation key
 // to fn, which updates req for the next part, or returns false to stop.
 func (s *Store) eachPart(ctx context.Context, req wire.Call,
-	take func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool) *errorpb.Error {
+	fn func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool) *errorpb.Error {
 	for size := 0; ; {
-		resp := s.wait(ctx, req)
+		resp := s.sendAndWait(ctx, req)
 		if err := wire.Inner(resp).(interface{ GetRegionError() *errorpb.Error }).GetRegionError(); err != nil {
 			return err
 		}
@@ -75,10 +75,10 @@ func (s *Store) eachPart(ctx context.Context, req wire.Call,
 			return region.Invalid(req.GetContext().GetRegionId(), "response exceeds 32 MiB; request fewer keys")
 		}
 		if !resp.GetMore() {
-			take(resp.GetTxn(), nil)
+			fn(resp.GetTxn(), nil)
 			return nil
 		}
-		if !take(resp.GetTxn(), resp.GetNextKey()) {
+		if !fn(resp.GetTxn(), resp.GetNextKey()) {
 			return nil
 		}
 	}
@@ -86,12 +86,12 @@ func (s *Store) eachPart(ctx context.Context, req wire.Call,
 
 // eachLock calls fn with each batch of the locks that req finds.
 func (s *Store) eachLock(ctx context.Context, req *kvrpcpb.ScanLockRequest,
-	take func([]*kvrpcpb.LockInfo) *errorpb.Error) *errorpb.Error {
+	fn func([]*kvrpcpb.LockInfo) *errorpb.Error) *errorpb.Error {
 	left := cmp.Or(req.GetLimit(), math.MaxUint32)
 	var refused *errorpb.Error
 	err := s.eachPart(ctx, req, func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool {
 		locks := part.GetScanLock().GetLocks()
-		refused = take(locks)
+		refused = fn(locks)
 		left -= uint32(len(locks))
 		req.StartKey, req.Limit = from, left
 		return refused == nil && left > 0
@@ -106,14 +106,14 @@ func (s *Store) eachLock(ctx context.Context, req *kvrpcpb.ScanLockRequest,
 // whole region.
 func (s *Store) resolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveLockResponse {
 	if len(req.GetKeys()) > 0 {
-		return s.wait(ctx, req).GetTxn().GetResolveLock()
+		return s.sendAndWait(ctx, req).GetTxn().GetResolveLock()
 	}
 	ends := append(req.GetTxnInfos(), &kvrpcpb.TxnInfo{Txn: req.GetStartVersion(), Status: req.GetCommitVersion()})
 	all := &kvrpcpb.ScanLockRequest{Context: req.GetContext(), MaxVersion: math.MaxUint64}
 	return &kvrpcpb.ResolveLockResponse{RegionError: s.eachLock(ctx, all, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
 		for _, end := range ends {
-			err := s.forTxn(locks, end.GetTxn(), func(keys [][]byte) *errorpb.Error {
-				return s.wait(ctx, &kvrpcpb.ResolveLockRequest{
+			err := s.forEachKeyBatch(locks, end.GetTxn(), func(keys [][]byte) *errorpb.Error {
+				return s.sendAndWait(ctx, &kvrpcpb.ResolveLockRequest{
 					Context: req.GetContext(), StartVersion: end.GetTxn(), CommitVersion: end.GetStatus(), Keys: keys,
 				}).GetTxn().GetResolveLock().GetRegionError()
 			})
@@ -134,41 +134,41 @@ func (s *Store) splitRegion(ctx context.Context, req *kvrpcpb.SplitRegionRequest
 		}
 		split.SplitKeys = append(split.SplitKeys, key)
 	}
-	resp := s.wait(ctx, &ordealpb.AdminRequest{
+	resp := s.sendAndWait(ctx, &ordealpb.AdminRequest{
 		Context: req.GetContext(), Body: &ordealpb.AdminRequest_Split{Split: split},
 	}).GetAdmin()
-	answer := &kvrpcpb.SplitRegionResponse{RegionError: resp.GetRegionError(), Regions: resp.GetRegions()}
+	result := &kvrpcpb.SplitRegionResponse{RegionError: resp.GetRegionError(), Regions: resp.GetRegions()}
 	if resp.GetError() != "" {
-		answer.RegionError = region.Invalid(req.GetContext().GetRegionId(), resp.GetError())
+		result.RegionError = region.Invalid(req.GetContext().GetRegionId(), resp.GetError())
 	}
-	return answer
+	return result
 }
 
 func (s *Store) pessimisticRollback(ctx context.Context, req *kvrpcpb.PessimisticRollbackRequest) *kvrpcpb.PessimisticRollbackResponse {
 	if len(req.GetKeys()) > 0 {
-		return s.wait(ctx, req).GetTxn().GetPessimisticRollback()
+		return s.sendAndWait(ctx, req).GetTxn().GetPessimisticRollback()
 	}
 	all := &kvrpcpb.ScanLockRequest{Context: req.GetContext(), MaxVersion: req.GetStartVersion()}
 	return &kvrpcpb.PessimisticRollbackResponse{RegionError: s.eachLock(ctx, all, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
-		return s.forTxn(locks, req.GetStartVersion(), func(keys [][]byte) *errorpb.Error {
-			return s.wait(ctx, &kvrpcpb.PessimisticRollbackRequest{
+		return s.forEachKeyBatch(locks, req.GetStartVersion(), func(keys [][]byte) *errorpb.Error {
+			return s.sendAndWait(ctx, &kvrpcpb.PessimisticRollbackRequest{
 				Context: req.GetContext(), StartVersion: req.GetStartVersion(), ForUpdateTs: req.GetForUpdateTs(), Keys: keys,
 			}).GetTxn().GetPessimisticRollback().GetRegionError()
 		})
 	})}
 }
 
-// forTxn calls the callback with each batch of the keys locked by the transaction with the given
+// forEachKeyBatch calls the callback with each batch of the keys locked by the transaction with the given
 // start timestamp.
-func (s *Store) forTxn(locks []*kvrpcpb.LockInfo, start uint64, end func(keys [][]byte) *errorpb.Error) *errorpb.Error {
+func (s *Store) forEachKeyBatch(locks []*kvrpcpb.LockInfo, start uint64, end func(keys [][]byte) *errorpb.Error) *errorpb.Error {
 	var keys [][]byte
 	for _, l := range locks {
 		if l.GetLockVersion() == start {
 			keys = append(keys, l.GetKey())
 		}
 	}
-	for some := range slices.Chunk(keys, region.BatchKeysMax) {
-		if err := end(some); err != nil {
+	for chunk := range slices.Chunk(keys, region.BatchKeysMax) {
+		if err := end(chunk); err != nil {
 			return err
 		}
 	}

@@ -12,15 +12,15 @@ import (
 	"ordeal/internal/proto/tikvpb"
 )
 
-// caller is a connection to a store, shared by many clients.
-type caller interface {
+// storeConn is a connection to a store, shared by many clients.
+type storeConn interface {
 	put(context.Context, *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error)
 	get(context.Context, *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error)
 }
 
-func newCaller(c *grpc.ClientConn, batched bool) (caller, error) {
+func newStoreConn(c *grpc.ClientConn, batched bool) (storeConn, error) {
 	if !batched {
-		return single{c}, nil
+		return unaryConn{c}, nil
 	}
 	stream, err := c.NewStream(context.Background(), &grpc.StreamDesc{ServerStreams: true, ClientStreams: true},
 		"/tikvpb.Tikv/BatchCommands")
@@ -33,15 +33,15 @@ func newCaller(c *grpc.ClientConn, batched bool) (caller, error) {
 	return b, nil
 }
 
-// single sends each request as a separate unary gRPC call.
-type single struct{ c *grpc.ClientConn }
+// unaryConn sends each request as a separate unary gRPC call.
+type unaryConn struct{ c *grpc.ClientConn }
 
-func (s single) put(ctx context.Context, req *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error) {
+func (s unaryConn) put(ctx context.Context, req *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error) {
 	resp := &kvrpcpb.RawPutResponse{}
 	return resp, s.c.Invoke(ctx, "/tikvpb.Tikv/RawPut", req, resp)
 }
 
-func (s single) get(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
+func (s unaryConn) get(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
 	resp := &kvrpcpb.RawGetResponse{}
 	return resp, s.c.Invoke(ctx, "/tikvpb.Tikv/RawGet", req, resp)
 }
@@ -55,10 +55,10 @@ const (
 
 // batcher combines waiting requests into one message, as TiKV's client does.
 type batcher struct {
-	stream grpc.ClientStream
-	calls  chan call
-	last   atomic.Uint64
-	open   sync.Map // request id -> chan *tikvpb.BatchCommandsResponse_Response
+	stream  grpc.ClientStream
+	calls   chan call
+	lastID  atomic.Uint64
+	pending sync.Map // request id -> chan *tikvpb.BatchCommandsResponse_Response
 }
 
 type call struct {
@@ -93,7 +93,7 @@ func (b *batcher) receive() {
 			return
 		}
 		for i, id := range m.GetRequestIds() {
-			if to, ok := b.open.LoadAndDelete(id); ok {
+			if to, ok := b.pending.LoadAndDelete(id); ok {
 				to.(chan *tikvpb.BatchCommandsResponse_Response) <- m.GetResponses()[i]
 			}
 		}
@@ -101,15 +101,15 @@ func (b *batcher) receive() {
 }
 
 func (b *batcher) roundTrip(ctx context.Context, req *tikvpb.BatchCommandsRequest_Request) (*tikvpb.BatchCommandsResponse_Response, error) {
-	id, answer := b.last.Add(1), make(chan *tikvpb.BatchCommandsResponse_Response, 1)
-	b.open.Store(id, answer)
+	id, respCh := b.lastID.Add(1), make(chan *tikvpb.BatchCommandsResponse_Response, 1)
+	b.pending.Store(id, respCh)
 	select {
 	case b.calls <- call{id, req}:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 	select {
-	case resp := <-answer:
+	case resp := <-respCh:
 		return resp, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()

@@ -31,20 +31,20 @@ type side interface {
 var makeSide = map[string]func() side{
 	"ordeal":     func() side { return &ordeal{} },
 	"dragonboat": func() side { return &dragonboat{} },
-	"served":     func() side { return &served{} },
+	"served":     func() side { return &serverSide{} },
 	"etcd":       func() side { return &etcdSide{} },
 }
 
-// sidesOf returns the sides that a scenario compares by default.
-func sidesOf(sc scenario) []string {
+// defaultSides returns the sides that a scenario compares by default.
+func defaultSides(sc scenario) []string {
 	if sc.Kind == kindServed {
 		return []string{"served", "etcd"}
 	}
 	return []string{"ordeal", "dragonboat"}
 }
 
-// serversOf returns the PIDs of a side's server processes, or nil if it runs in this process.
-func serversOf(s side) []int {
+// serverPIDs returns the PIDs of a side's server processes, or nil if it runs in this process.
+func serverPIDs(s side) []int {
 	if has, ok := s.(interface{ servers() []int }); ok {
 		return has.servers()
 	}
@@ -56,7 +56,7 @@ type result struct {
 	Scenario, Side string
 	Pair           int
 	// Figures are in display order.
-	Figures []figure
+	Figures []metric
 	// Foreign is the number of cores that other programs used during the run.
 	Foreign float64
 	// StartS is the time to start the cluster, in seconds. It is not compared.
@@ -64,12 +64,12 @@ type result struct {
 	Note   string
 }
 
-type figure struct {
+type metric struct {
 	Name  string
 	Value float64
 }
 
-func (r *result) set(name string, v float64) { r.Figures = append(r.Figures, figure{name, v}) }
+func (r *result) set(name string, v float64) { r.Figures = append(r.Figures, metric{name, v}) }
 
 // runChild runs one scenario for one side in this process.
 func runChild(o options) (*result, error) {
@@ -90,16 +90,16 @@ func runChild(o options) (*result, error) {
 	r.StartS = time.Since(begin).Seconds()
 	switch sc.Kind {
 	case kindLoad, kindServed:
-		err = drive(o, sc, s, r)
+		err = runLoad(o, sc, s, r)
 	case kindIdle:
-		err = idle(o, sc, before, r)
+		err = measureIdle(o, sc, before, r)
 	case kindFailover:
-		if sc.Quiet {
+		if sc.Hibernate {
 			time.Sleep(idleSettle)
 		}
-		err = failover(s, r)
+		err = measureFailover(s, r)
 	case kindRestart:
-		err = restart(o, sc, s, r)
+		err = measureRestart(o, sc, s, r)
 	}
 	if err := errors.Join(err, s.Close()); err != nil {
 		return nil, fmt.Errorf("%s: %s: %w", o.side, sc.Name, err)
@@ -111,10 +111,10 @@ func runChild(o options) (*result, error) {
 // hibernate.
 const idleSettle = 20 * time.Second
 
-// idle measures the CPU and memory usage of a cluster without clients.
-func idle(o options, sc scenario, before float64, r *result) error {
+// measureIdle measures the CPU and memory usage of a cluster without clients.
+func measureIdle(o options, sc scenario, before float64, r *result) error {
 	time.Sleep(idleSettle)
-	mark, err := markCPU(nil)
+	mark, err := sampleCPU(nil)
 	if err != nil {
 		return err
 	}
@@ -140,9 +140,9 @@ func idle(o options, sc scenario, before float64, r *result) error {
 	return nil
 }
 
-// failover stops the store with the most leaders and times the first write to each region that it
+// measureFailover stops the store with the most leaders and times the first write to each region that it
 // led.
-func failover(s side, r *result) error {
+func measureFailover(s side, r *result) error {
 	victim, led := 0, []int(nil)
 	for store := 1; store <= stores; store++ {
 		regions, err := s.LedBy(store)
@@ -153,7 +153,7 @@ func failover(s side, r *result) error {
 			victim, led = store, regions
 		}
 	}
-	mark, err := markCPU(nil)
+	mark, err := sampleCPU(nil)
 	if err != nil {
 		return err
 	}
@@ -161,7 +161,7 @@ func failover(s side, r *result) error {
 	if err := s.Stop(victim); err != nil {
 		return err
 	}
-	took, err := firstWrites(s, led, begin)
+	latencies, err := timeFirstWrites(s, led, begin)
 	if err != nil {
 		return err
 	}
@@ -171,16 +171,16 @@ func failover(s side, r *result) error {
 	}
 	r.Foreign = foreign
 	r.set("regions led", float64(len(led)))
-	r.set("p50 ms", ms(percentile(took, 50)))
-	r.set("p99 ms", ms(percentile(took, 99)))
-	r.set("max ms", ms(took[len(took)-1]))
+	r.set("p50 ms", ms(percentile(latencies, 50)))
+	r.set("p99 ms", ms(percentile(latencies, 99)))
+	r.set("max ms", ms(latencies[len(latencies)-1]))
 	r.set("cores", own)
 	return nil
 }
 
-// restart applies load, restarts all stores, and times the first write to each region.
-func restart(o options, sc scenario, s side, r *result) error {
-	if err := drive(o, sc, s, &result{}); err != nil {
+// measureRestart applies load, restarts all stores, and times the first write to each region.
+func measureRestart(o options, sc scenario, s side, r *result) error {
+	if err := runLoad(o, sc, s, &result{}); err != nil {
 		return err
 	}
 	for store := 1; store <= stores; store++ {
@@ -188,7 +188,7 @@ func restart(o options, sc scenario, s side, r *result) error {
 			return err
 		}
 	}
-	mark, err := markCPU(nil)
+	mark, err := sampleCPU(nil)
 	if err != nil {
 		return err
 	}
@@ -201,7 +201,7 @@ func restart(o options, sc scenario, s side, r *result) error {
 	for i := range all {
 		all[i] = i
 	}
-	took, err := firstWrites(s, all, begin)
+	latencies, err := timeFirstWrites(s, all, begin)
 	if err != nil {
 		return err
 	}
@@ -210,31 +210,31 @@ func restart(o options, sc scenario, s side, r *result) error {
 		return err
 	}
 	r.Foreign = foreign
-	r.set("all ms", ms(took[len(took)-1]))
-	r.set("p50 ms", ms(percentile(took, 50)))
+	r.set("all ms", ms(latencies[len(latencies)-1]))
+	r.set("p50 ms", ms(percentile(latencies, 50)))
 	r.set("booted ms", ms(booted))
 	r.set("cores", own)
 	return nil
 }
 
-// firstWrites retries a write to each region until it succeeds, and returns the sorted times since
+// timeFirstWrites retries a write to each region until it succeeds, and returns the sorted times since
 // begin.
-func firstWrites(s side, regions []int, begin time.Time) ([]time.Duration, error) {
+func timeFirstWrites(s side, regions []int, begin time.Time) ([]time.Duration, error) {
 	var mu sync.Mutex
-	var took []time.Duration
+	var latencies []time.Duration
 	var failed error
 	s.Go(len(regions), func(i int, c conn) {
-		err := retry(func() error { return c.Put(regions[i], keyOf(regions[i], 0), make([]byte, valueBytes)) })
+		err := retry(func() error { return c.Put(regions[i], regionKey(regions[i], 0), make([]byte, valueBytes)) })
 		d := time.Since(begin)
 		mu.Lock()
 		defer mu.Unlock()
-		took = append(took, d)
+		latencies = append(latencies, d)
 		if err != nil {
 			failed = fmt.Errorf("write to region %d: %w", regions[i], err)
 		}
 	})()
-	slices.Sort(took)
-	return took, failed
+	slices.Sort(latencies)
+	return latencies, failed
 }
 
 // profile is a running CPU profile.

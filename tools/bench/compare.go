@@ -34,17 +34,17 @@ func compare(o options, chosen []scenario) (err error) {
 		out = func(r *result) error { return lines.Encode(r) }
 	}
 	for _, sc := range chosen {
-		sides := sidesOf(sc)
+		sides := defaultSides(sc)
 		switch {
 		case o.sides != "":
 			sides = strings.Split(o.sides, ",")
 		case o.before != "":
 			sides = []string{sides[0], sideBefore}
 		}
-		fmt.Printf("%s: %s\n", sc.Name, sc.about())
+		fmt.Printf("%s: %s\n", sc.Name, sc.description())
 		var runs []*result
 		for pair := 1; pair <= o.pairs; pair++ {
-			got, failed := quietPair(o, sc, sides, pair)
+			got, failed := runPairWithRetries(o, sc, sides, pair)
 			if failed != nil {
 				fmt.Printf("  pair %d has no result: %v\n", pair, failed)
 				err = errors.Join(err, failed)
@@ -57,16 +57,16 @@ func compare(o options, chosen []scenario) (err error) {
 			runs = append(runs, got...)
 		}
 		if len(runs) > 0 {
-			show(runs, sides)
+			printMedians(runs, sides)
 		}
 	}
 	return err
 }
 
-// quietPair runs a pair, and retries it if other programs used the machine or a side failed.
-func quietPair(o options, sc scenario, sides []string, pair int) ([]*result, error) {
+// runPairWithRetries runs a pair, and retries it if other programs used the machine or a side failed.
+func runPairWithRetries(o options, sc scenario, sides []string, pair int) ([]*result, error) {
 	for try := 0; ; try++ {
-		got, err := onePair(o, sc, sides, pair)
+		got, err := runPair(o, sc, sides, pair)
 		foreign := 0.0
 		for _, r := range got {
 			foreign = max(foreign, r.Foreign)
@@ -77,7 +77,7 @@ func quietPair(o options, sc scenario, sides []string, pair int) ([]*result, err
 		case err != nil:
 			fmt.Printf("  retrying pair %d: %v\n", pair, err)
 			continue
-		case foreign <= o.foreignMax:
+		case foreign <= o.otherCoresMax:
 			return got, nil
 		case try == o.retries:
 			fmt.Printf("  pair %d counts although other programs used up to %.2f cores\n", pair, foreign)
@@ -87,8 +87,8 @@ func quietPair(o options, sc scenario, sides []string, pair int) ([]*result, err
 	}
 }
 
-// onePair runs each side once, in order.
-func onePair(o options, sc scenario, sides []string, pair int) (got []*result, err error) {
+// runPair runs each side once, in order.
+func runPair(o options, sc scenario, sides []string, pair int) (got []*result, err error) {
 	for _, s := range sides {
 		r, err := runSide(o, sc, s)
 		if err != nil {
@@ -122,11 +122,11 @@ func runSide(o options, sc scenario, name string) (*result, error) {
 	}
 	side := name
 	if name == sideBefore {
-		program, side = o.before, sidesOf(sc)[0]
+		program, side = o.before, defaultSides(sc)[0]
 	}
 	syscall.Sync()
 	time.Sleep(diskSettle)
-	cmd := exec.Command(program, "-child="+sc.Name, "-side="+side, "-dir="+dir, "-warm="+o.warm.String(),
+	cmd := exec.Command(program, "-child="+sc.Name, "-side="+side, "-dir="+dir, "-warm="+o.warmUp.String(),
 		"-window="+o.window.String(), "-profile="+o.profile)
 	cmd.Env = append(os.Environ(), fmt.Sprintf("GOMAXPROCS=%d", o.procs), fmt.Sprintf("GOGC=%d", o.gogc), profileDirEnv+"="+o.profile)
 	var stdout, stderr bytes.Buffer
@@ -157,8 +157,8 @@ func (r *result) line() string {
 	return b.String()
 }
 
-// show prints the medians of both sides and their ratio.
-func show(runs []*result, sides []string) {
+// printMedians prints the medians of both sides and their ratio.
+func printMedians(runs []*result, sides []string) {
 	fmt.Printf("  %-18s", "median")
 	for _, s := range sides {
 		fmt.Printf(" %12s", s)

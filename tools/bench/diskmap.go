@@ -34,7 +34,7 @@ func openDiskMap(dir string) (*pebble.DB, error) {
 		L0CompactionThreshold:       4,
 		L0StopWritesThreshold:       100,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 },
-		Logger:                      quiet{},
+		Logger:                      quietLogger{},
 	}
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
@@ -46,12 +46,12 @@ func openDiskMap(dir string) (*pebble.DB, error) {
 	return db, nil
 }
 
-// quiet is a Pebble logger that discards everything but fatal errors.
-type quiet struct{}
+// quietLogger is a Pebble logger that discards everything but fatal errors.
+type quietLogger struct{}
 
-func (quiet) Infof(string, ...any)           {}
-func (quiet) Errorf(string, ...any)          {}
-func (quiet) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
+func (quietLogger) Infof(string, ...any)           {}
+func (quietLogger) Errorf(string, ...any)          {}
+func (quietLogger) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
 
 // indexKey returns the key of the shard's applied index. Those keys have the prefix 0, and data
 // keys the prefix 1.

@@ -109,13 +109,13 @@ func (d *dragonboat) boot(id uint64) error {
 	h := &dragonHost{host: host, data: data, sessions: make([]*client.Session, d.sc.Regions)}
 	d.hosts[id].Store(h)
 	for region := range d.sc.Regions {
-		shard := shardOf(region)
+		shard := shardID(region)
 		h.sessions[region] = host.GetNoOPSession(shard)
 		err := host.StartOnDiskReplica(d.addrs, false, func(shard, _ uint64) statemachine.IOnDiskStateMachine {
 			return &diskMap{db: data, shard: shard}
 		}, config.Config{
 			ReplicaID: id, ShardID: shard, ElectionRTT: electionTicks, HeartbeatRTT: 1,
-			CheckQuorum: true, PreVote: true, Quiesce: d.sc.Quiet,
+			CheckQuorum: true, PreVote: true, Quiesce: d.sc.Hibernate,
 		})
 		if err != nil {
 			return fmt.Errorf("host %d: start shard %d: %w", id, shard, err)
@@ -124,8 +124,8 @@ func (d *dragonboat) boot(id uint64) error {
 	return nil
 }
 
-// shardOf returns the ID of the shard that holds a region. IDs start at 1.
-func shardOf(region int) uint64 { return uint64(region) + 1 }
+// shardID returns the ID of the shard that holds a region. IDs start at 1.
+func shardID(region int) uint64 { return uint64(region) + 1 }
 
 // wantedLeader returns the store that should lead a region, so that leaders are spread evenly.
 func wantedLeader(region int) uint64 { return uint64(region%stores) + 1 }
@@ -142,7 +142,7 @@ func (d *dragonboat) balance() error {
 			missing++
 			if leader != 0 {
 				// The host may be busy. The next poll shows whether the transfer happened.
-				_ = d.hosts[leader].Load().host.RequestLeaderTransfer(shardOf(region), wantedLeader(region))
+				_ = d.hosts[leader].Load().host.RequestLeaderTransfer(shardID(region), wantedLeader(region))
 			}
 		}
 		if missing == 0 {
@@ -160,7 +160,7 @@ func (d *dragonboat) leader(region int) uint64 {
 	best, bestTerm := uint64(0), uint64(0)
 	for id := range d.hosts {
 		if h := d.hosts[id].Load(); h != nil {
-			leader, term, ok, err := h.host.GetLeaderID(shardOf(region))
+			leader, term, ok, err := h.host.GetLeaderID(shardID(region))
 			if err == nil && ok && term >= bestTerm && leader != 0 && d.hosts[leader].Load() != nil {
 				best, bestTerm = leader, term
 			}
@@ -208,8 +208,8 @@ func (d *dragonboat) Close() error {
 // intended use.
 type dragonConn struct{ d *dragonboat }
 
-// at calls f on the host of the region's leader. If f fails, it refreshes the cached leader.
-func (c *dragonConn) at(region int, f func(context.Context, *dragonHost) error) error {
+// withLeader calls f on the host of the region's leader. If f fails, it refreshes the cached leader.
+func (c *dragonConn) withLeader(region int, f func(context.Context, *dragonHost) error) error {
 	d := c.d
 	leader := d.leaders[region].Load()
 	if leader == 0 {
@@ -240,15 +240,15 @@ func (c *dragonConn) Put(region int, key, value []byte) error {
 	cmd := make([]byte, 0, 4+len(key)+len(value))
 	cmd = binary.BigEndian.AppendUint32(cmd, uint32(len(key)))
 	cmd = append(append(cmd, key...), value...)
-	return c.at(region, func(ctx context.Context, h *dragonHost) error {
+	return c.withLeader(region, func(ctx context.Context, h *dragonHost) error {
 		_, err := h.host.SyncPropose(ctx, h.sessions[region], cmd)
 		return err
 	})
 }
 
 func (c *dragonConn) Get(region int, key []byte) (value []byte, err error) {
-	err = c.at(region, func(ctx context.Context, h *dragonHost) error {
-		v, err := h.host.SyncRead(ctx, shardOf(region), key)
+	err = c.withLeader(region, func(ctx context.Context, h *dragonHost) error {
+		v, err := h.host.SyncRead(ctx, shardID(region), key)
 		if err == nil {
 			value, _ = v.([]byte)
 		}

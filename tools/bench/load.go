@@ -43,9 +43,9 @@ type load struct {
 	phase  atomic.Int32
 	failed atomic.Int64
 
-	mu    sync.Mutex
-	took  []time.Duration
-	first error
+	mu        sync.Mutex
+	latencies []time.Duration
+	firstErr  error
 }
 
 // client runs one client's loop. The seed determines its keys.
@@ -59,7 +59,7 @@ func (l *load) client(seed uint64, c conn) {
 			break
 		}
 		region := rnd.IntN(l.sc.Regions)
-		key := keyOf(region, rnd.IntN(keysTotal/l.sc.Regions))
+		key := regionKey(region, rnd.IntN(keysTotal/l.sc.Regions))
 		read := rnd.IntN(100) < l.sc.ReadPercent
 		begin := time.Now()
 		var err error
@@ -81,7 +81,7 @@ func (l *load) client(seed uint64, c conn) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.took = append(l.took, took...)
+	l.latencies = append(l.latencies, took...)
 }
 
 // txnKeys returns distinct random keys from any regions. Clients share no keys, because etcd's
@@ -90,7 +90,7 @@ func (l *load) txnKeys(rnd *rand.Rand, client int) (keys [][]byte) {
 	each := keysTotal / l.sc.Regions / l.sc.Clients
 	first := rnd.IntN(each)
 	for i := range l.sc.TxnKeys {
-		keys = append(keys, keyOf(rnd.IntN(l.sc.Regions), (first+i*each/l.sc.TxnKeys)%each*l.sc.Clients+client))
+		keys = append(keys, regionKey(rnd.IntN(l.sc.Regions), (first+i*each/l.sc.TxnKeys)%each*l.sc.Clients+client))
 	}
 	return keys
 }
@@ -107,27 +107,27 @@ func (l *load) fail(err error) {
 	l.failed.Add(1)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.first == nil {
-		l.first = err
+	if l.firstErr == nil {
+		l.firstErr = err
 	}
 }
 
-// drive runs a scenario's clients through the warm-up and the measurement, and stores the figures
+// runLoad runs a scenario's clients through the warm-up and the measurement, and stores the figures
 // in r.
-func drive(o options, sc scenario, s side, r *result) error {
+func runLoad(o options, sc scenario, s side, r *result) error {
 	l := &load{sc: sc}
 	if sc.ReadPercent > 0 {
-		if err := fill(s, sc); err != nil {
+		if err := preloadKeys(s, sc); err != nil {
 			return err
 		}
 	}
 	wait := s.Go(sc.Clients, func(i int, c conn) { l.client(uint64(i), c) })
-	time.Sleep(o.warm)
+	time.Sleep(o.warmUp)
 	prof, err := startProfile(o)
 	if err != nil {
 		return err
 	}
-	mark, err := markCPU(serversOf(s))
+	mark, err := sampleCPU(serverPIDs(s))
 	if err != nil {
 		return err
 	}
@@ -140,18 +140,18 @@ func drive(o options, sc scenario, s side, r *result) error {
 		return err
 	}
 	wait()
-	n := float64(len(l.took))
+	n := float64(len(l.latencies))
 	if n == 0 {
-		return fmt.Errorf("all %d operations failed; first error: %w", l.failed.Load(), l.first)
+		return fmt.Errorf("all %d operations failed; first error: %w", l.failed.Load(), l.firstErr)
 	}
-	slices.Sort(l.took)
+	slices.Sort(l.latencies)
 	r.Foreign = foreign
 	r.set("ops/s", n/seconds)
-	r.set("p50 ms", ms(percentile(l.took, 50)))
-	r.set("p99 ms", ms(percentile(l.took, 99)))
+	r.set("p50 ms", ms(percentile(l.latencies, 50)))
+	r.set("p99 ms", ms(percentile(l.latencies, 99)))
 	r.set("CPU us/op", own*seconds*1e6/n)
 	if mark.servers != nil {
-		r.set("of it servers", (served-mark.served).Seconds()*1e6/n)
+		r.set("of it servers", (served-mark.serverCPU).Seconds()*1e6/n)
 		for _, name := range []string{"Rss", "Pss"} {
 			mib, err := memoryMiB(name, mark.servers...)
 			if err != nil {
@@ -162,24 +162,24 @@ func drive(o options, sc scenario, s side, r *result) error {
 	}
 	r.set("cores", own)
 	if failed := l.failed.Load(); failed > 0 {
-		r.Note = fmt.Sprintf("%d operations failed; first error: %v", failed, l.first)
+		r.Note = fmt.Sprintf("%d operations failed; first error: %v", failed, l.firstErr)
 	}
 	return nil
 }
 
-// fillers is the number of clients that preload the keys, and preloadTxnsMax bounds their
+// preloadClients is the number of clients that preload the keys, and preloadTxnsMax bounds their
 // concurrent transactions.
-const fillers, fillTxnsMax = 1024, 8
+const preloadClients, preloadTxnsMax = 1024, 8
 
-// fill writes every key once.
-func fill(s side, sc scenario) error {
+// preloadKeys writes every key once.
+func preloadKeys(s side, sc scenario) error {
 	var failed atomic.Pointer[error]
-	transacting := make(chan struct{}, fillTxnsMax)
-	s.Go(fillers, func(n int, c conn) {
+	transacting := make(chan struct{}, preloadTxnsMax)
+	s.Go(preloadClients, func(n int, c conn) {
 		value := make([]byte, sc.valueSize())
 		var keys [][]byte
-		for i := n; i < keysTotal/sc.Regions*sc.Regions; i += fillers {
-			key := keyOf(i%sc.Regions, i/sc.Regions)
+		for i := n; i < keysTotal/sc.Regions*sc.Regions; i += preloadClients {
+			key := regionKey(i%sc.Regions, i/sc.Regions)
 			if _, ok := c.(etcdConn); ok {
 				keys = append(keys, key) // one transaction for all keys is much faster
 			} else if err := retry(func() error { return c.Put(i%sc.Regions, key, value) }); err != nil {
@@ -219,16 +219,16 @@ func retry(f func() error) error {
 	}
 }
 
-// keyOf returns the i-th key of a region.
-func keyOf(region, i int) []byte {
+// regionKey returns the i-th key of a region.
+func regionKey(region, i int) []byte {
 	k := make([]byte, keyBytes)
 	binary.BigEndian.PutUint32(k, uint32(region))
 	binary.BigEndian.PutUint64(k[8:], uint64(i))
 	return k
 }
 
-// startKeyOf returns the start key of a region.
-func startKeyOf(region int) []byte { return binary.BigEndian.AppendUint32(nil, uint32(region)) }
+// regionStartKey returns the start key of a region.
+func regionStartKey(region int) []byte { return binary.BigEndian.AppendUint32(nil, uint32(region)) }
 
 func percentile(sorted []time.Duration, p int) time.Duration {
 	return sorted[min(len(sorted)-1, len(sorted)*p/100)]

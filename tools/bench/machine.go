@@ -13,31 +13,31 @@ import (
 // userHz is the unit of /proc/stat: hundredths of a second on every Linux that Go runs on.
 const userHz = 100
 
-// cpuMark is a sample of the CPU time of this process and of the machine.
-type cpuMark struct {
+// cpuSample is a sample of the CPU time of this process and of the machine.
+type cpuSample struct {
 	at time.Time
 	// own is the CPU time of this process and its servers, serverCPU is that of the servers alone,
 	// and machineTotal is that of the whole machine.
-	own, served, all time.Duration
-	servers          []int
+	own, serverCPU, machineTotal time.Duration
+	servers                      []int
 }
 
-// markCPU samples the CPU time of the machine, this process and its servers.
-func markCPU(servers []int) (cpuMark, error) {
+// sampleCPU samples the CPU time of the machine, this process and its servers.
+func sampleCPU(servers []int) (cpuSample, error) {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return cpuMark{}, fmt.Errorf("getrusage: %w", err)
+		return cpuSample{}, fmt.Errorf("getrusage: %w", err)
 	}
 	all, err := machineCPU()
 	if err != nil {
-		return cpuMark{}, err
+		return cpuSample{}, err
 	}
 	served, err := processCPU(servers)
 	if err != nil {
-		return cpuMark{}, err
+		return cpuSample{}, err
 	}
 	own := time.Duration(u.Utime.Nano()+u.Stime.Nano()) + served
-	return cpuMark{at: time.Now(), own: own, served: served, all: all, servers: servers}, nil
+	return cpuSample{at: time.Now(), own: own, serverCPU: served, machineTotal: all, servers: servers}, nil
 }
 
 // machineCPU returns the total busy time of the machine's cores.
@@ -67,14 +67,14 @@ func machineCPU() (time.Duration, error) {
 
 // since returns the seconds since m, and the mean number of cores that this process and other
 // programs used in that time.
-func (m cpuMark) since() (seconds, ownCores, foreignCores float64, err error) {
-	now, err := markCPU(m.servers)
+func (m cpuSample) since() (seconds, ownCores, foreignCores float64, err error) {
+	now, err := sampleCPU(m.servers)
 	if err != nil {
 		return 0, 0, 0, err
 	}
 	seconds = now.at.Sub(m.at).Seconds()
 	ownCores = (now.own - m.own).Seconds() / seconds
-	foreignCores = max(0, (now.all-m.all).Seconds()/seconds-ownCores)
+	foreignCores = max(0, (now.machineTotal-m.machineTotal).Seconds()/seconds-ownCores)
 	return seconds, ownCores, foreignCores, nil
 }
 

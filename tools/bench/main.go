@@ -29,8 +29,8 @@ import (
 type options struct {
 	pairs, retries         int
 	procs, gogc            int
-	warm, window           time.Duration
-	foreignMax             float64
+	warmUp, window         time.Duration
+	otherCoresMax          float64
 	scenarios, sides       string
 	dir, jsonPath, profile string
 	before                 string
@@ -45,10 +45,10 @@ func parseOptions() options {
 	flag.IntVar(&o.pairs, "pairs", 5, "number of pairs per scenario")
 	flag.IntVar(&o.retries, "retries", 2,
 		"number of retries of a pair on a busy machine; the last attempt counts and is marked")
-	flag.Float64Var(&o.foreignMax, "foreign", 0.25, "number of cores that other programs may use during a pair")
+	flag.Float64Var(&o.otherCoresMax, "foreign", 0.25, "number of cores that other programs may use during a pair")
 	flag.IntVar(&o.procs, "procs", 8, "GOMAXPROCS of every side")
 	flag.IntVar(&o.gogc, "gogc", 100, "GOGC of every side")
-	flag.DurationVar(&o.warm, "warm", 2*time.Second, "duration of the warm-up")
+	flag.DurationVar(&o.warmUp, "warm", 2*time.Second, "duration of the warm-up")
 	flag.DurationVar(&o.window, "window", 4*time.Second, "duration of the measurement")
 	flag.StringVar(&o.scenarios, "scenarios", "",
 		"comma-separated scenarios to run; a trailing * matches any suffix "+
@@ -92,7 +92,7 @@ func run(o options) error {
 	}
 	if o.list {
 		for _, s := range scenarios {
-			fmt.Printf("%-20s %s\n", s.Name, s.about())
+			fmt.Printf("%-20s %s\n", s.Name, s.description())
 		}
 		return nil
 	}
@@ -103,7 +103,7 @@ func run(o options) error {
 		}
 		return json.NewEncoder(os.Stdout).Encode(r)
 	}
-	chosen, err := choose(o.scenarios)
+	chosen, err := selectScenarios(o.scenarios)
 	if err != nil {
 		return err
 	}

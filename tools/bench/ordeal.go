@@ -63,7 +63,7 @@ func (o *ordeal) Start(dir string, sc scenario) error {
 	cfg.Store.TickInterval, cfg.Store.ElectionTicks, cfg.Store.HeartbeatTicks = tick, electionTicks, 1
 	cfg.Store.RegionSplitBytes = 0
 	cfg.Store.LeaseReads = sc.Lease
-	if !sc.Quiet {
+	if !sc.Hibernate {
 		cfg.Store.HibernateTicks = 0
 	}
 	// The benchmark places the leaders itself, on both sides.
@@ -89,15 +89,15 @@ func (o *ordeal) split() error {
 	type span struct{ lo, hi int }
 	level := []span{{0, o.sc.Regions}}
 	for len(level) > 0 {
-		var borders []int
+		var boundaries []int
 		var next []span
 		for _, s := range level {
 			if mid := (s.lo + s.hi) / 2; mid > s.lo {
-				borders = append(borders, mid)
+				boundaries = append(boundaries, mid)
 				next = append(next, span{s.lo, mid}, span{mid, s.hi})
 			}
 		}
-		if err := o.splitAt(borders); err != nil {
+		if err := o.splitAt(boundaries); err != nil {
 			return err
 		}
 		level = next
@@ -105,7 +105,7 @@ func (o *ordeal) split() error {
 	return nil
 }
 
-func (o *ordeal) splitAt(borders []int) error {
+func (o *ordeal) splitAt(boundaries []int) error {
 	var at atomic.Int64
 	errs := make([]error, splitters)
 	var wg sync.WaitGroup
@@ -113,8 +113,8 @@ func (o *ordeal) splitAt(borders []int) error {
 		wg.Go(func() {
 			errs[i] = o.remote.Do(clientNode, fmt.Sprintf("split %d", i), func(p world.Proc) error {
 				cl := o.newClient(p)
-				for n := int(at.Add(1)) - 1; n < len(borders); n = int(at.Add(1)) - 1 {
-					key := startKeyOf(borders[n])
+				for n := int(at.Add(1)) - 1; n < len(boundaries); n = int(at.Add(1)) - 1 {
+					key := regionStartKey(boundaries[n])
 					if o.sc.TxnKeys > 0 {
 						key = mvcc.Encode(key)
 					}
@@ -273,17 +273,17 @@ func (c *ordealConn) call(n int, r *route, req *ordealpb.Request) (*ordealpb.Res
 }
 
 // check converts a rejection into an error, and updates the route from it.
-func (c *ordealConn) check(n int, r *route, fits bool, refused *errorpb.Error, reason string) error {
-	switch hint := refused.GetNotLeader().GetLeader(); {
-	case !fits:
+func (c *ordealConn) check(n int, r *route, matches bool, regionErr *errorpb.Error, reason string) error {
+	switch hint := regionErr.GetNotLeader().GetLeader(); {
+	case !matches:
 		return errors.New("response does not match the request")
 	case hint.GetStoreId() != 0:
 		c.o.routes[n].CompareAndSwap(r, newRoute(r.region, hint))
-	case refused != nil:
+	case regionErr != nil:
 		c.nextPeer(n, r)
 	}
-	if refused != nil || reason != "" {
-		return fmt.Errorf("refused: %s %s", refused.GetMessage(), reason)
+	if regionErr != nil || reason != "" {
+		return fmt.Errorf("refused: %s %s", regionErr.GetMessage(), reason)
 	}
 	return nil
 }

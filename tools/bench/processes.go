@@ -48,16 +48,16 @@ func (p *processes) Close() error {
 	return nil
 }
 
-var errServers = errors.New("server processes cannot be stopped or restarted")
+var errUnsupportedForServers = errors.New("server processes cannot be stopped or restarted")
 
 // LedBy is not supported for server processes.
-func (*processes) LedBy(int) ([]int, error) { return nil, errServers }
+func (*processes) LedBy(int) ([]int, error) { return nil, errUnsupportedForServers }
 
 // Stop is not supported for server processes.
-func (*processes) Stop(int) error { return errServers }
+func (*processes) Stop(int) error { return errUnsupportedForServers }
 
 // Restart is not supported for server processes.
-func (*processes) Restart() error { return errServers }
+func (*processes) Restart() error { return errUnsupportedForServers }
 
 // servers returns the PIDs whose CPU time is attributed to the side.
 func (p *processes) servers() []int { return p.pids }

@@ -40,20 +40,20 @@ type scenario struct {
 	// Lease enables lease reads in this store. The other side has no such option.
 	Lease bool
 	// Calls selects how clients call our servers. If it is empty, they use package client.
-	Calls calls
+	Calls callMode
 	// TxnKeys, if positive, makes each write a transaction of that many keys.
 	TxnKeys int
-	// Quiet lets idle regions hibernate (quiesce, in Dragonboat).
-	Quiet bool
+	// Hibernate lets idle regions hibernate (quiesce, in Dragonboat).
+	Hibernate bool
 }
 
-// calls is a way to call our servers without package client.
-type calls string
+// callMode is a way to call our servers without package client.
+type callMode string
 
 const (
 	// callsBatched combines waiting requests into one message, as TiKV's client does.
-	callsBatched calls = "batched where possible"
-	callsUnary   calls = "one gRPC call each"
+	callsBatched callMode = "batched where possible"
+	callsUnary   callMode = "one gRPC call each"
 )
 
 // valueSize returns the size of the scenario's values in bytes.
@@ -87,22 +87,22 @@ var scenarios = []scenario{
 	{Name: "served-many-put-256", Kind: kindServed, Regions: 48, Clients: 256},
 	{Name: "served-many-get-256", Kind: kindServed, Regions: 48, Clients: 256, ReadPercent: 100},
 	{Name: "idle-1000", Kind: kindIdle, Regions: 1000},
-	{Name: "idle-1000-quiet", Kind: kindIdle, Regions: 1000, Quiet: true},
+	{Name: "idle-1000-quiet", Kind: kindIdle, Regions: 1000, Hibernate: true},
 	{Name: "failover-1000", Kind: kindFailover, Regions: 1000},
-	{Name: "failover-1000-quiet", Kind: kindFailover, Regions: 1000, Quiet: true},
+	{Name: "failover-1000-quiet", Kind: kindFailover, Regions: 1000, Hibernate: true},
 	{Name: "restart-1000", Kind: kindRestart, Regions: 1000, Clients: 256},
 }
 
-// about returns a description of the scenario.
-func (s scenario) about() string {
+// description returns a description of the scenario.
+func (s scenario) description() string {
 	switch s.Kind {
 	case kindIdle:
-		if s.Quiet {
+		if s.Hibernate {
 			return fmt.Sprintf("%d idle regions x %d replicas, hibernating: CPU and memory", s.Regions, stores)
 		}
 		return fmt.Sprintf("%d idle regions x %d replicas: CPU and memory", s.Regions, stores)
 	case kindFailover:
-		if s.Quiet {
+		if s.Hibernate {
 			return fmt.Sprintf("%d hibernating regions, one store of %d stops: time to the first write of each region "+
 				"it led", s.Regions, stores)
 		}
@@ -112,34 +112,34 @@ func (s scenario) about() string {
 		return fmt.Sprintf("%d regions, all stores restart: time until each region accepts a write",
 			s.Regions)
 	}
-	what := "writes"
+	desc := "writes"
 	switch {
 	case s.TxnKeys > 0:
-		what = fmt.Sprintf("transactions that write %d keys", s.TxnKeys)
+		desc = fmt.Sprintf("transactions that write %d keys", s.TxnKeys)
 	case s.Lease:
-		what = "lease reads, where supported"
+		desc = "lease reads, where supported"
 	case s.ReadPercent == 100:
-		what = "linearizable reads"
+		desc = "linearizable reads"
 	case s.ReadPercent > 0:
-		what = fmt.Sprintf("%d reads to %d writes", s.ReadPercent, 100-s.ReadPercent)
+		desc = fmt.Sprintf("%d reads to %d writes", s.ReadPercent, 100-s.ReadPercent)
 	}
 	if s.Kind == kindServed {
-		what += " over gRPC, from servers"
+		desc += " over gRPC, from servers"
 	}
 	if s.Calls != "" {
-		what += ", " + string(s.Calls)
+		desc += ", " + string(s.Calls)
 	}
 	if s.Clients == 1 {
-		return fmt.Sprintf("%s, %d regions, 1 client", what, s.Regions)
+		return fmt.Sprintf("%s, %d regions, 1 client", desc, s.Regions)
 	}
 	if s.Regions == 1 {
-		return fmt.Sprintf("%s, 1 region, %d clients", what, s.Clients)
+		return fmt.Sprintf("%s, 1 region, %d clients", desc, s.Clients)
 	}
-	return fmt.Sprintf("%s, %d regions, %d clients", what, s.Regions, s.Clients)
+	return fmt.Sprintf("%s, %d regions, %d clients", desc, s.Regions, s.Clients)
 }
 
-// choose returns the scenarios that match a comma-separated list of names.
-func choose(names string) ([]scenario, error) {
+// selectScenarios returns the scenarios that match a comma-separated list of names.
+func selectScenarios(names string) ([]scenario, error) {
 	if names == "" {
 		return scenarios, nil
 	}

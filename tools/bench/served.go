@@ -22,19 +22,19 @@ import (
 // gcLifeTime matches the default GC lifetime of the "ordeal up" command.
 const gcLifeTime = 10 * time.Minute
 
-// served runs three stores and three PD members as separate processes, and sends requests over
+// serverSide runs three stores and three PD members as separate processes, and sends requests over
 // gRPC.
-type served struct {
+type serverSide struct {
 	ordeal
 	cluster *daemon.LocalCluster
 	// conns holds the connections to each store, which the clients share.
-	conns [stores + 1][]caller
+	conns [stores + 1][]storeConn
 	open  []*grpc.ClientConn
 	// client is used instead of conns unless the scenario sets Calls.
 	client *client.Client
 }
 
-func (s *served) Start(dir string, sc scenario) (err error) {
+func (s *serverSide) Start(dir string, sc scenario) (err error) {
 	s.sc = sc
 	self, err := os.Executable()
 	if err != nil {
@@ -68,7 +68,7 @@ func (s *served) Start(dir string, sc scenario) (err error) {
 		}
 		s.open = append(s.open, conns...)
 		for _, c := range conns {
-			one, err := newCaller(c, sc.Calls == callsBatched)
+			one, err := newStoreConn(c, sc.Calls == callsBatched)
 			if err != nil {
 				return err
 			}
@@ -78,9 +78,9 @@ func (s *served) Start(dir string, sc scenario) (err error) {
 	return nil
 }
 
-func (s *served) servers() []int { return s.cluster.PIDs() }
+func (s *serverSide) servers() []int { return s.cluster.PIDs() }
 
-func (s *served) Go(n int, f func(int, conn)) (wait func()) {
+func (s *serverSide) Go(n int, f func(int, conn)) (wait func()) {
 	var wg sync.WaitGroup
 	for i := range n {
 		var c conn = clientConn{s.client}
@@ -92,7 +92,7 @@ func (s *served) Go(n int, f func(int, conn)) (wait func()) {
 	return wg.Wait
 }
 
-func (s *served) Close() error {
+func (s *serverSide) Close() error {
 	closeConns(s.open)
 	if s.client != nil {
 		_ = s.client.Close() // the run is over
@@ -107,23 +107,23 @@ func (s *served) Close() error {
 }
 
 // LedBy is not supported for server processes.
-func (*served) LedBy(int) ([]int, error) { return nil, errServers }
+func (*serverSide) LedBy(int) ([]int, error) { return nil, errUnsupportedForServers }
 
 // Stop is not supported for server processes.
-func (*served) Stop(int) error { return errServers }
+func (*serverSide) Stop(int) error { return errUnsupportedForServers }
 
 // Restart is not supported for server processes.
-func (*served) Restart() error { return errServers }
+func (*serverSide) Restart() error { return errUnsupportedForServers }
 
 // servedConn is a gRPC client that tracks leaders as ordealConn does.
 type servedConn struct {
 	ordealConn
-	s *served
+	s *serverSide
 	i int
 }
 
-// to returns the connection to the leader in r.
-func (c *servedConn) to(r *route) caller {
+// leaderConn returns the connection to the leader in r.
+func (c *servedConn) leaderConn(r *route) storeConn {
 	conns := c.s.conns[r.leader.GetStoreId()]
 	return conns[c.i%len(conns)]
 }
@@ -132,7 +132,7 @@ func (c *servedConn) Put(n int, key, value []byte) error {
 	r := c.o.routes[n].Load()
 	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
 	defer cancel()
-	resp, err := c.to(r).put(ctx, &kvrpcpb.RawPutRequest{Context: r.ctx, Key: key, Value: value})
+	resp, err := c.leaderConn(r).put(ctx, &kvrpcpb.RawPutRequest{Context: r.ctx, Key: key, Value: value})
 	if err != nil {
 		return fmt.Errorf("put: %w", err)
 	}
@@ -143,7 +143,7 @@ func (c *servedConn) Get(n int, key []byte) ([]byte, error) {
 	r := c.o.routes[n].Load()
 	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
 	defer cancel()
-	resp, err := c.to(r).get(ctx, &kvrpcpb.RawGetRequest{Context: r.ctx, Key: key})
+	resp, err := c.leaderConn(r).get(ctx, &kvrpcpb.RawGetRequest{Context: r.ctx, Key: key})
 	if err != nil {
 		return nil, fmt.Errorf("get: %w", err)
 	}

@@ -12,15 +12,15 @@ import (
 	"ordeal/world"
 )
 
-// deadline is the timeout for expected events. Only a failing test waits that long.
-const deadline = 20 * time.Second
+// testTimeout is the timeout for expected events. Only a failing test waits that long.
+const testTimeout = 20 * time.Second
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// stepper adapts a function to world.Actor.
-type stepper func(now world.Time, in []world.Event, out *world.Effects)
+// stepFunc adapts a function to world.Actor.
+type stepFunc func(now world.Time, in []world.Event, out *world.Effects)
 
-func (f stepper) Step(now world.Time, in []world.Event, out *world.Effects) { f(now, in, out) }
+func (f stepFunc) Step(now world.Time, in []world.Event, out *world.Effects) { f(now, in, out) }
 
 // echo replies to each request with its payload.
 func echo(_ world.Time, in []world.Event, out *world.Effects) {
@@ -82,14 +82,14 @@ func (d *fakeDisk) Close() error {
 	return nil
 }
 
-// counter counts requests on its disk and replies with the count once it is durable.
-type counter struct {
+// counterActor counts requests on its disk and replies with the count once it is durable.
+type counterActor struct {
 	disk    *fakeDisk
 	waiting []world.Event
 	done    int
 }
 
-func (c *counter) Step(_ world.Time, in []world.Event, out *world.Effects) {
+func (c *counterActor) Step(_ world.Time, in []world.Event, out *world.Effects) {
 	for _, e := range in {
 		switch e.Kind {
 		case world.EventRequest:
@@ -129,12 +129,12 @@ func addNode(t *testing.T, w *World, id world.NodeID, disk world.Disk, boot ...f
 	}))
 }
 
-func always(a world.Actor) func(world.Env) world.Actor {
+func bootWith(a world.Actor) func(world.Env) world.Actor {
 	return func(world.Env) world.Actor { return a }
 }
 
-// inProc runs f as a proc on node 1001 and waits for it.
-func inProc(t *testing.T, w *World, f func(world.Proc)) {
+// runProc runs f as a proc on node 1001 and waits for it.
+func runProc(t *testing.T, w *World, f func(world.Proc)) {
 	t.Helper()
 	done := make(chan struct{})
 	w.Go(1001, "c1", func(p world.Proc) {
@@ -149,7 +149,7 @@ func await[T any](t *testing.T, c <-chan T) T {
 	select {
 	case v := <-c:
 		return v
-	case <-time.After(deadline):
+	case <-time.After(testTimeout):
 		require.FailNow(t, "timed out waiting for a channel")
 		panic("unreachable")
 	}

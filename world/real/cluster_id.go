@@ -33,21 +33,21 @@ func (w *World) IsOtherCluster(id uint64) bool {
 	return mine != id
 }
 
-// otherCluster is the error for a peer that belongs to the cluster with this ID.
-type otherCluster uint64
+// otherClusterError is the error for a peer that belongs to the cluster with this ID.
+type otherClusterError uint64
 
-func (o otherCluster) Error() string { return fmt.Sprintf("peer belongs to cluster %d", o) }
+func (o otherClusterError) Error() string { return fmt.Sprintf("peer belongs to cluster %d", o) }
 
-// hangUpsMax is the number of consecutive connections that a node may close during the handshake
+// handshakeClosesMax is the number of consecutive connections that a node may close during the handshake
 // before that counts as a refusal. A node that is shutting down closes one.
-const hangUpsMax = 3
+const handshakeClosesMax = 3
 
-// refusal adds advice to a permanent handshake error and reports it to Config.Refused. It returns
+// explainHandshakeError adds advice to a permanent handshake error and reports it to Config.Refused. It returns
 // other errors unchanged.
-func (l *link) refusal(addr string, err error) error {
+func (l *link) explainHandshakeError(addr string, err error) error {
 	var (
 		w           = l.set.w
-		other       otherCluster
+		other       otherClusterError
 		certificate *tls.CertificateVerificationError
 		alert       *net.OpError
 	)
@@ -61,7 +61,7 @@ func (l *link) refusal(addr string, err error) error {
 		err = fmt.Errorf("the node at %s rejected this process's certificate, which must be unexpired, valid for client "+
 			"authentication, and signed by that node's authority: %w", addr, err)
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		if l.hangUps++; l.hangUps < hangUpsMax {
+		if l.handshakeCloses++; l.handshakeCloses < handshakeClosesMax {
 			return err
 		}
 		err = fmt.Errorf("the node at %s closed the connection during the handshake: either the address is not the peer port of the "+

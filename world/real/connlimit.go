@@ -39,31 +39,31 @@ type LimitedConn struct {
 
 // Acquire assigns a slot to c, or returns nil if none is available. It may close a silent connection
 // to free a slot.
-func (r *ConnLimiter) Acquire(c net.Conn) *LimitedConn {
-	g := &LimitedConn{limiter: r, conn: c}
+func (cl *ConnLimiter) Acquire(c net.Conn) *LimitedConn {
+	g := &LimitedConn{limiter: cl, conn: c}
 	// addresses without a port all count as one host
 	g.host, _, _ = net.SplitHostPort(c.RemoteAddr().String())
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	hostFull := r.perHost[g.host] >= r.hostLimit
-	if hostFull || r.open >= r.limit {
-		victim := r.longestSilent(g.host, hostFull)
+	cl.mu.Lock()
+	defer cl.mu.Unlock()
+	hostFull := cl.perHost[g.host] >= cl.hostLimit
+	if hostFull || cl.open >= cl.limit {
+		victim := cl.oldestSilent(g.host, hostFull)
 		if victim == nil {
 			return nil
 		}
-		r.release(victim)
+		cl.release(victim)
 		victim.conn.Close()
 	}
-	r.open++
-	r.perHost[g.host]++
-	g.silent = r.silent.PushBack(g)
+	cl.open++
+	cl.perHost[g.host]++
+	g.silent = cl.silent.PushBack(g)
 	return g
 }
 
-// longestSilent returns the oldest silent connection, or nil. If only is set, it considers only
+// oldestSilent returns the oldest silent connection, or nil. If only is set, it considers only
 // connections from host.
-func (r *ConnLimiter) longestSilent(host string, only bool) *LimitedConn {
-	for e := r.silent.Front(); e != nil; e = e.Next() {
+func (cl *ConnLimiter) oldestSilent(host string, only bool) *LimitedConn {
+	for e := cl.silent.Front(); e != nil; e = e.Next() {
 		if g := e.Value.(*LimitedConn); !only || g.host == host {
 			return g
 		}
@@ -72,34 +72,34 @@ func (r *ConnLimiter) longestSilent(host string, only bool) *LimitedConn {
 }
 
 // MarkActive records that the connection has sent data, which protects it from eviction.
-func (g *LimitedConn) MarkActive() {
-	g.limiter.mu.Lock()
-	defer g.limiter.mu.Unlock()
-	g.limiter.markActive(g)
+func (lc *LimitedConn) MarkActive() {
+	lc.limiter.mu.Lock()
+	defer lc.limiter.mu.Unlock()
+	lc.limiter.markActive(lc)
 }
 
-func (r *ConnLimiter) markActive(g *LimitedConn) {
+func (cl *ConnLimiter) markActive(g *LimitedConn) {
 	if g.silent != nil {
-		r.silent.Remove(g.silent)
+		cl.silent.Remove(g.silent)
 		g.silent = nil
 	}
 }
 
 // Release releases the slot. It is idempotent.
-func (g *LimitedConn) Release() {
-	g.limiter.mu.Lock()
-	defer g.limiter.mu.Unlock()
-	g.limiter.release(g)
+func (lc *LimitedConn) Release() {
+	lc.limiter.mu.Lock()
+	defer lc.limiter.mu.Unlock()
+	lc.limiter.release(lc)
 }
 
-func (r *ConnLimiter) release(g *LimitedConn) {
+func (cl *ConnLimiter) release(g *LimitedConn) {
 	if g.released {
 		return
 	}
 	g.released = true
-	r.markActive(g)
-	r.open--
-	if r.perHost[g.host]--; r.perHost[g.host] == 0 {
-		delete(r.perHost, g.host)
+	cl.markActive(g)
+	cl.open--
+	if cl.perHost[g.host]--; cl.perHost[g.host] == 0 {
+		delete(cl.perHost, g.host)
 	}
 }

@@ -7,22 +7,22 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fake is a connection from a given host that records whether it was closed.
-type fake struct {
+// fakeConn is a connection from a given host that records whether it was closed.
+type fakeConn struct {
 	net.Conn
 	host   string
 	closed bool
 }
 
-func (f *fake) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(f.host), Port: 1} }
-func (f *fake) Close() error         { f.closed = true; return nil }
+func (f *fakeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(f.host), Port: 1} }
+func (f *fakeConn) Close() error         { f.closed = true; return nil }
 
 func TestSilentConnsAreEvicted(t *testing.T) {
 	t.Parallel()
 	r := NewConnLimiter(8)
-	var all []*fake
+	var all []*fakeConn
 	enter := func(host string) *LimitedConn {
-		c := &fake{host: host}
+		c := &fakeConn{host: host}
 		all = append(all, c)
 		return r.Acquire(c)
 	}
@@ -36,7 +36,7 @@ func TestSilentConnsAreEvicted(t *testing.T) {
 	require.Nil(t, enter("10.0.0.1"), "a host at its limit must not evict other hosts' connections")
 	third := enter("10.0.0.4")
 	require.NotNil(t, third)
-	require.Equal(t, []bool{true, false}, []bool{first.conn.(*fake).closed, second.conn.(*fake).closed})
+	require.Equal(t, []bool{true, false}, []bool{first.conn.(*fakeConn).closed, second.conn.(*fakeConn).closed})
 	first.Release()
 	second.MarkActive()
 	third.MarkActive()
@@ -48,7 +48,7 @@ func TestSilentConnsAreEvicted(t *testing.T) {
 	require.Equal(t, map[string]int{"10.0.0.1": 6, "10.0.0.4": 1, "10.0.0.5": 1}, r.perHost)
 }
 
-func TestListen(t *testing.T) {
+func TestLimitListener(t *testing.T) {
 	t.Parallel()
 	plain, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -38,8 +38,8 @@ func freeAddr(t *testing.T) string {
 	return ln.Addr().String()
 }
 
-// silent returns an actor that forwards its events to got and never replies.
-func silent(got chan<- world.Event) stepper {
+// recordingActor returns an actor that forwards its events to got and never replies.
+func recordingActor(got chan<- world.Event) stepFunc {
 	return func(_ world.Time, in []world.Event, _ *world.Effects) {
 		for _, e := range in {
 			got <- e
@@ -49,8 +49,8 @@ func silent(got chan<- world.Event) stepper {
 
 func TestUndeliveredCallsAreRefused(t *testing.T) {
 	localAndRemote(t, Config{FrameBytesMax: 1 << 10}, func(t *testing.T, server, client *World) {
-		addNode(t, server, 1, nil, always(stepper(echo)))
-		addNode(t, server, 2, nil, always(stepper(echo)))
+		addNode(t, server, 1, nil, bootWith(stepFunc(echo)))
+		addNode(t, server, 2, nil, bootWith(stepFunc(echo)))
 		require.NoError(t, server.Crash(2))
 		for name, c := range map[string]struct {
 			to   world.Addr
@@ -61,8 +61,8 @@ func TestUndeliveredCallsAreRefused(t *testing.T) {
 			"no such actor":   {to: world.Addr{Node: 1, Actor: 5}},
 			"frame too large": {to: addr(1), size: 2 << 10},
 		} {
-			inProc(t, client, func(p world.Proc) {
-				_, err := p.Call(c.to, make([]byte, c.size), deadline)
+			runProc(t, client, func(p world.Proc) {
+				_, err := p.Call(c.to, make([]byte, c.size), testTimeout)
 				if err == nil {
 					t.Errorf("%s: call succeeded unexpectedly", name)
 					return
@@ -76,10 +76,10 @@ func TestUndeliveredCallsAreRefused(t *testing.T) {
 func TestResetOnceTheRequestMayHaveArrived(t *testing.T) {
 	localAndRemote(t, Config{}, func(t *testing.T, server, client *World) {
 		got := make(chan world.Event, 1)
-		addNode(t, server, 1, nil, always(silent(got)))
+		addNode(t, server, 1, nil, bootWith(recordingActor(got)))
 		failed := make(chan error, 1)
 		client.Go(1001, "c1", func(p world.Proc) {
-			_, err := p.Call(addr(1), nil, deadline)
+			_, err := p.Call(addr(1), nil, testTimeout)
 			failed <- err
 		})
 		await(t, got)
@@ -91,8 +91,8 @@ func TestResetOnceTheRequestMayHaveArrived(t *testing.T) {
 func TestTimeout(t *testing.T) {
 	localAndRemote(t, Config{}, func(t *testing.T, server, client *World) {
 		got := make(chan world.Event, 1)
-		addNode(t, server, 1, nil, always(silent(got)))
-		inProc(t, client, func(p world.Proc) {
+		addNode(t, server, 1, nil, bootWith(recordingActor(got)))
+		runProc(t, client, func(p world.Proc) {
 			_, err := p.Call(addr(1), []byte("anyone?"), 50*time.Millisecond)
 			if err != world.ErrTimeout {
 				t.Errorf("got %v", err)
@@ -106,7 +106,7 @@ func TestLateReplyIsDropped(t *testing.T) {
 	localAndRemote(t, Config{}, func(t *testing.T, server, client *World) {
 		// Hold the first request and reply to it together with the second.
 		var first *world.Event
-		addNode(t, server, 1, nil, always(stepper(func(_ world.Time, in []world.Event, out *world.Effects) {
+		addNode(t, server, 1, nil, bootWith(stepFunc(func(_ world.Time, in []world.Event, out *world.Effects) {
 			for _, e := range in {
 				if first == nil {
 					first = &e
@@ -117,12 +117,12 @@ func TestLateReplyIsDropped(t *testing.T) {
 				out.Reply(e.From, e.Call, e.Payload)
 			}
 		})))
-		inProc(t, client, func(p world.Proc) {
+		runProc(t, client, func(p world.Proc) {
 			_, err := p.Call(addr(1), []byte("one"), time.Millisecond)
 			if err != world.ErrTimeout {
 				t.Errorf("got %v", err)
 			}
-			for end := p.Now().Add(deadline); p.Now() < end; {
+			for end := p.Now().Add(testTimeout); p.Now() < end; {
 				// If the first call timed out before its frame was written, the actor holds this
 				// request instead.
 				reply, err := p.Call(addr(1), []byte("two"), time.Second)
@@ -142,7 +142,7 @@ func TestFullInboxRefusesRequestsAndDropsMessages(t *testing.T) {
 	localAndRemote(t, Config{InboxMax: 2, TurnEventsMax: 1}, func(t *testing.T, server, client *World) {
 		busy, resume := make(chan struct{}), make(chan struct{})
 		first := true
-		addNode(t, server, 1, nil, always(stepper(func(_ world.Time, in []world.Event, out *world.Effects) {
+		addNode(t, server, 1, nil, bootWith(stepFunc(func(_ world.Time, in []world.Event, out *world.Effects) {
 			if len(in) > 1 {
 				t.Errorf("a turn of %d events", len(in))
 			}
@@ -155,7 +155,7 @@ func TestFullInboxRefusesRequestsAndDropsMessages(t *testing.T) {
 		})))
 		results := make(chan error, 10)
 		call := func(p world.Proc) {
-			_, err := p.Call(addr(1), nil, deadline)
+			_, err := p.Call(addr(1), nil, testTimeout)
 			results <- err
 		}
 		client.Go(1001, "first", call)
@@ -167,12 +167,12 @@ func TestFullInboxRefusesRequestsAndDropsMessages(t *testing.T) {
 			require.ErrorIs(t, await(t, results), world.ErrRefused)
 		}
 		require.EqualValues(t, 3, server.Stats().Refused)
-		addNode(t, server, 2, nil, always(stepper(func(_ world.Time, in []world.Event, out *world.Effects) {
+		addNode(t, server, 2, nil, bootWith(stepFunc(func(_ world.Time, in []world.Event, out *world.Effects) {
 			if len(in) == 0 {
 				out.Send(addr(1), nil)
 			}
 		})))
-		require.Eventually(t, func() bool { return server.Stats().Dropped == 1 }, deadline, time.Millisecond)
+		require.Eventually(t, func() bool { return server.Stats().Dropped == 1 }, testTimeout, time.Millisecond)
 		close(resume)
 		for range 3 {
 			require.NoError(t, await(t, results))
@@ -183,7 +183,7 @@ func TestFullInboxRefusesRequestsAndDropsMessages(t *testing.T) {
 func TestCutsAreDirected(t *testing.T) {
 	localAndRemote(t, Config{}, func(t *testing.T, server, client *World) {
 		served := make(chan string, 10)
-		addNode(t, server, 1, nil, always(stepper(func(_ world.Time, in []world.Event, out *world.Effects) {
+		addNode(t, server, 1, nil, bootWith(stepFunc(func(_ world.Time, in []world.Event, out *world.Effects) {
 			for _, e := range in {
 				served <- string(e.Payload)
 			}
@@ -193,8 +193,8 @@ func TestCutsAreDirected(t *testing.T) {
 			_, err := p.Call(addr(1), []byte(what), timeout)
 			return err
 		}
-		inProc(t, client, func(p world.Proc) {
-			require.NoError(t, call(p, "before", deadline))
+		runProc(t, client, func(p world.Proc) {
+			require.NoError(t, call(p, "before", testTimeout))
 			client.Cut(1001, 1)
 			require.Equal(t, world.ErrTimeout, call(p, "lost", 10*time.Millisecond))
 			client.HealNetwork()
@@ -202,7 +202,7 @@ func TestCutsAreDirected(t *testing.T) {
 			client.Cut(1, 1001)
 			require.Equal(t, world.ErrTimeout, call(p, "unanswered", 50*time.Millisecond))
 			client.HealNetwork()
-			require.NoError(t, call(p, "after", deadline))
+			require.NoError(t, call(p, "after", testTimeout))
 		})
 		for _, want := range []string{"before", "unanswered", "after"} {
 			require.Equal(t, want, await(t, served))
@@ -214,7 +214,7 @@ func TestCutsAreDirected(t *testing.T) {
 func TestListenerSurvivesInvalidInput(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
-	addNode(t, w, 1, nil, always(stepper(echo)))
+	addNode(t, w, 1, nil, bootWith(stepFunc(echo)))
 	hello := func(from, to world.NodeID) []byte {
 		f := hello{from: from, to: to}.frame()
 		b := binary.BigEndian.AppendUint32(nil, uint32(f.size()-4))
@@ -234,7 +234,7 @@ func TestListenerSurvivesInvalidInput(t *testing.T) {
 	} {
 		c, err := net.Dial("tcp", w.Addr(1))
 		require.NoError(t, err, name)
-		require.NoError(t, c.SetDeadline(time.Now().Add(deadline)), name)
+		require.NoError(t, c.SetDeadline(time.Now().Add(testTimeout)), name)
 		_, err = c.Write(sent)
 		require.NoError(t, err, name)
 		// The node must close the connection before the deadline.
@@ -249,8 +249,8 @@ func TestListenerSurvivesInvalidInput(t *testing.T) {
 		}
 		require.NoError(t, c.Close(), name)
 	}
-	inProc(t, w, func(p world.Proc) {
-		_, err := p.Call(addr(1), nil, deadline)
+	runProc(t, w, func(p world.Proc) {
+		_, err := p.Call(addr(1), nil, testTimeout)
 		require.NoError(t, err)
 	})
 }
@@ -259,15 +259,15 @@ func TestListenerSurvivesInvalidInput(t *testing.T) {
 func TestSilentConnsDoNotBlockPeers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{ConnsMax: 8})
-	addNode(t, w, 1, nil, always(stepper(echo)))
+	addNode(t, w, 1, nil, bootWith(stepFunc(echo)))
 	for range 20 {
 		c, err := net.Dial("tcp", w.Addr(1))
 		require.NoError(t, err)
 		defer c.Close()
 	}
 	client := newWorld(t, Config{Listen: map[world.NodeID]string{1: w.Addr(1)}})
-	inProc(t, client, func(p world.Proc) {
-		_, err := p.Call(addr(1), nil, deadline)
+	runProc(t, client, func(p world.Proc) {
+		_, err := p.Call(addr(1), nil, testTimeout)
 		require.NoError(t, err)
 	})
 }

@@ -29,13 +29,13 @@ type incarnation struct {
 	local   localCalls
 	limiter *ConnLimiter
 
-	mu     sync.Mutex
-	conns  map[uint32]*inbound
-	connNo uint32
+	mu         sync.Mutex
+	conns      map[uint32]*inbound
+	lastConnID uint32
 }
 
 // startIncarnation starts a new incarnation: it listens, boots the actors and starts their goroutines.
-func startIncarnation(w *World, node world.Node, lives uint64) (*incarnation, error) {
+func startIncarnation(w *World, node world.Node, boots uint64) (*incarnation, error) {
 	l := &incarnation{w: w, node: node, conns: make(map[uint32]*inbound), local: localCalls{w: w}, limiter: NewConnLimiter(w.cfg.ConnsMax)}
 	ln, err := w.listen(node.ID)
 	if err != nil {
@@ -48,13 +48,13 @@ func startIncarnation(w *World, node world.Node, lives uint64) (*incarnation, er
 	for i := range envs {
 		envs[i] = world.Env{
 			Addr:  world.Addr{Node: node.ID, Actor: uint16(i)},
-			Rand:  newRand(w.cfg.Seed, uint64(node.ID), uint64(i), lives),
+			Rand:  newRand(w.cfg.Seed, uint64(node.ID), uint64(i), boots),
 			Nonce: rand.Uint64(),
 		}
 	}
-	codes, err := node.Boot(envs)
-	if err == nil && len(codes) != node.Actors {
-		err = fmt.Errorf("booted %d actors instead of %d", len(codes), node.Actors)
+	impls, err := node.Boot(envs)
+	if err == nil && len(impls) != node.Actors {
+		err = fmt.Errorf("booted %d actors instead of %d", len(impls), node.Actors)
 	}
 	if err != nil {
 		l.cancel()
@@ -64,7 +64,7 @@ func startIncarnation(w *World, node world.Node, lives uint64) (*incarnation, er
 	}
 	l.disk = newDiskQueue(l, node.Disk)
 	l.links = newLinkSet(w, node.ID)
-	for i, code := range codes {
+	for i, code := range impls {
 		l.actors = append(l.actors, newActor(l, envs[i].Addr, code))
 	}
 	for _, a := range l.actors {
@@ -75,89 +75,89 @@ func startIncarnation(w *World, node world.Node, lives uint64) (*incarnation, er
 	return l, nil
 }
 
-// end stops the incarnation, waits for its goroutines and closes the disk.
-func (l *incarnation) end() error {
-	l.cancel()
-	l.ln.Close()
-	for _, a := range l.actors {
-		a.box.close()
+// shutdown stops the incarnation, waits for its goroutines and closes the disk.
+func (inc *incarnation) shutdown() error {
+	inc.cancel()
+	inc.ln.Close()
+	for _, a := range inc.actors {
+		a.inbox.close()
 	}
-	l.links.end()
-	l.local.end()
-	l.wg.Wait()
-	return l.closeDisk()
+	inc.links.close()
+	inc.local.close()
+	inc.wg.Wait()
+	return inc.closeDisk()
 }
 
 // closeDisk closes the disk that Boot opened, so that the node can boot again.
-func (l *incarnation) closeDisk() error {
-	if l.node.Disk == nil {
+func (inc *incarnation) closeDisk() error {
+	if inc.node.Disk == nil {
 		return nil
 	}
-	if err := l.node.Disk.Close(); err != nil {
-		return fmt.Errorf("close the disk of node %d (%s): %w", l.node.ID, l.node.Name, err)
+	if err := inc.node.Disk.Close(); err != nil {
+		return fmt.Errorf("close the disk of node %d (%s): %w", inc.node.ID, inc.node.Name, err)
 	}
 	return nil
 }
 
 // send sends a one-way message from one of this node's actors. Messages to the same node bypass the
 // network.
-func (l *incarnation) send(from world.Addr, s world.Send) {
-	if s.To.Node == l.node.ID {
+func (inc *incarnation) send(from world.Addr, s world.Send) {
+	if s.To.Node == inc.node.ID {
 		e := world.Event{Kind: world.EventMessage, From: from, Payload: s.Payload}
-		if !l.post(s.To.Actor, e) {
-			l.w.dropped.Add(1)
+		if !inc.post(s.To.Actor, e) {
+			inc.w.dropped.Add(1)
 		}
 		return
 	}
 	f := frame{kind: frameMessage, fromActor: from.Actor, toActor: s.To.Actor, payload: s.Payload}
-	l.mustFit(&f, from, s.To)
-	if l.w.isCut(from.Node, s.To.Node) {
+	inc.mustFit(&f, from, s.To)
+	if inc.w.isCut(from.Node, s.To.Node) {
 		return
 	}
-	if !l.links.to(s.To.Node).q.put(outgoing{frame: f}) {
-		l.w.dropped.Add(1)
+	if !inc.links.linkTo(s.To.Node).q.put(outgoing{frame: f}) {
+		inc.w.dropped.Add(1)
 	}
 }
 
 // reply sends a reply on the connection named by its call ID. If that connection is gone, the call
 // has already failed and the reply is dropped.
-func (l *incarnation) reply(from world.Addr, r world.Reply) {
+func (inc *incarnation) reply(from world.Addr, r world.Reply) {
 	f := frame{kind: frameReply, fromActor: from.Actor, toActor: r.To.Actor, call: uint64(uint32(r.Call)), payload: r.Payload}
-	l.mustFit(&f, from, r.To)
+	inc.mustFit(&f, from, r.To)
 	if r.Call>>32 == localConn {
-		if !l.w.isCut(from.Node, r.To.Node) {
-			l.replyLocal(r)
+		if !inc.w.isCut(from.Node, r.To.Node) {
+			inc.replyLocal(r)
 		}
 		return
 	}
-	c := l.inbound(uint32(r.Call >> 32))
+	c := inc.inbound(uint32(r.Call >> 32))
 	if c == nil {
-		l.w.dropped.Add(1)
+		inc.w.dropped.Add(1)
 		return
 	}
 	if c.peer != r.To.Node {
 		panic(fmt.Sprintf("actor %s replied to %s with call ID %#x, which belongs to node %d", from, r.To, r.Call, c.peer))
 	}
-	if l.w.isCut(from.Node, r.To.Node) {
+	if inc.w.isCut(from.Node, r.To.Node) {
 		return
 	}
 	if !c.q.put(outgoing{frame: f}) {
-		l.w.dropped.Add(1)
+		inc.w.dropped.Add(1)
 	}
 }
 
 // mustFit panics if a frame exceeds the size that peers accept. Dropping it would silently lose
 // every retransmission too.
-func (l *incarnation) mustFit(f *frame, from, to world.Addr) {
-	if f.size() > l.w.cfg.FrameBytesMax {
+func (inc *incarnation) mustFit(f *frame, from, to world.Addr) {
+	if f.size() > inc.w.cfg.FrameBytesMax {
 		panic(fmt.Sprintf("actor %s sends a frame of %d bytes to %s; FrameBytesMax is %d",
-			from, f.size(), to, l.w.cfg.FrameBytesMax))
+			from, f.size(), to, inc.w.cfg.FrameBytesMax))
 	}
 }
 
 // post delivers an event to one of the node's actors and reports whether it was accepted.
-func (l *incarnation) post(actor uint16, e world.Event) bool {
-	return int(actor) < len(l.actors) && l.actors[actor].box.put(e)
+func (inc *incarnation) post(actor uint16, e world.Event) bool {
+	return int(actor) < len(inc.actors) && inc.actors[actor].inbox.put(e)
 }
 
 // newRand returns an independent random source for each combination of arguments.

@@ -40,8 +40,8 @@ func newLinkSet(w *World, from world.NodeID) *linkSet {
 	return s
 }
 
-// to returns the link to a node. The link dials when it first has something to send.
-func (s *linkSet) to(id world.NodeID) *link {
+// linkTo returns the link to a node. The link dials when it first has something to send.
+func (s *linkSet) linkTo(id world.NodeID) *link {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l, ok := s.links[id]
@@ -58,8 +58,8 @@ func (s *linkSet) to(id world.NodeID) *link {
 	return l
 }
 
-// end closes all links and waits for their goroutines.
-func (s *linkSet) end() {
+// close closes all links and waits for their goroutines.
+func (s *linkSet) close() {
 	// Cancel under the lock, so that no link starts between the cancellation and the wait.
 	s.mu.Lock()
 	s.cancel()
@@ -80,17 +80,17 @@ type link struct {
 	// These fields are accessed only by the goroutine of run.
 	backoff time.Duration
 	retryAt time.Time
-	// hangUps counts consecutive handshakes that the peer has closed.
-	hangUps int
+	// handshakeCloses counts consecutive handshakes that the peer has closed.
+	handshakeCloses int
 
-	mu      sync.Mutex
-	wire    *wire
-	pending map[uint32]*call
-	callNo  uint32
+	mu         sync.Mutex
+	conn       *linkConn
+	pending    map[uint32]*call
+	lastCallID uint32
 }
 
-// wire is an established connection of a link.
-type wire struct {
+// linkConn is an established connection of a link.
+type linkConn struct {
 	c net.Conn
 	r *bufio.Reader
 	w *bufio.Writer
@@ -102,14 +102,14 @@ type wire struct {
 type call struct {
 	// done has capacity 1, so that completing a call never blocks.
 	done chan callResult
-	// then, if not nil, receives the result instead of done. Only local calls use it.
-	then func(reply any, err error)
+	// callback, if not nil, receives the result instead of done. Only local calls use it.
+	callback func(reply any, err error)
 	// id and abandoned are guarded by the mutex of the link or of localCalls. id is 0 while the
 	// call is queued.
 	id        uint32
 	abandoned bool
-	// due is the deadline of a local call.
-	due world.Time
+	// deadline is the deadline of a local call.
+	deadline world.Time
 }
 
 type callResult struct {
@@ -121,7 +121,7 @@ type callResult struct {
 
 // run writes queued frames until the link set is closed.
 func (l *link) run() {
-	defer l.lost(nil)
+	defer l.closeConn(nil)
 	var batch []outgoing
 	for {
 		select {
@@ -144,13 +144,13 @@ func (l *link) write(batch []outgoing) (sent int, err error) {
 		return 0, err
 	}
 	if err := c.c.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
-		l.lost(c)
+		l.closeConn(c)
 		return 0, err
 	}
 	for i := range batch {
 		o := &batch[i]
 		if o.call != nil {
-			skip, err := l.expect(c, o)
+			skip, err := l.markPending(c, o)
 			if err != nil {
 				return i, err
 			}
@@ -159,37 +159,37 @@ func (l *link) write(batch []outgoing) (sent int, err error) {
 			}
 		}
 		if err := writeFrame(c.w, &o.frame); err != nil {
-			l.lost(c)
+			l.closeConn(c)
 			return i + 1, err
 		}
 	}
 	if err := c.w.Flush(); err != nil {
-		l.lost(c)
+		l.closeConn(c)
 	}
 	return len(batch), nil
 }
 
-// expect moves a call to pending, because it may be delivered from now on. skip is true if the
+// markPending moves a call to pending, because it may be delivered from now on. skip is true if the
 // caller has abandoned it.
-func (l *link) expect(c *wire, o *outgoing) (skip bool, err error) {
+func (l *link) markPending(c *linkConn, o *outgoing) (skip bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.wire != c {
+	if l.conn != c {
 		return false, fmt.Errorf("the connection to node %d broke before the request was sent", l.to)
 	}
 	if o.call.abandoned {
 		return true, nil
 	}
-	for l.callNo++; l.callNo == 0 || l.pending[l.callNo] != nil; l.callNo++ {
+	for l.lastCallID++; l.lastCallID == 0 || l.pending[l.lastCallID] != nil; l.lastCallID++ {
 	}
-	o.call.id = l.callNo
-	o.frame.call = uint64(l.callNo)
-	l.pending[l.callNo] = o.call
+	o.call.id = l.lastCallID
+	o.frame.call = uint64(l.lastCallID)
+	l.pending[l.lastCallID] = o.call
 	return false, nil
 }
 
-// forget removes a call that its caller has abandoned.
-func (l *link) forget(c *call) {
+// abandon removes a call that its caller has abandoned.
+func (l *link) abandon(c *call) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c.abandoned = true
@@ -210,14 +210,14 @@ func (l *link) refuse(batch []outgoing, err error) {
 	}
 }
 
-// lost closes connection c, or the current connection if c is nil, and resets the calls sent on it.
-func (l *link) lost(c *wire) {
+// closeConn closes connection c, or the current connection if c is nil, and resets the calls sent on it.
+func (l *link) closeConn(c *linkConn) {
 	l.mu.Lock()
-	if l.wire == nil || (c != nil && l.wire != c) {
+	if l.conn == nil || (c != nil && l.conn != c) {
 		l.mu.Unlock()
 		return
 	}
-	c, l.wire = l.wire, nil
+	c, l.conn = l.conn, nil
 	calls := l.pending
 	l.pending = make(map[uint32]*call)
 	l.mu.Unlock()
@@ -228,14 +228,14 @@ func (l *link) lost(c *wire) {
 }
 
 // connect returns the current connection, or dials a new one unless the link is backing off.
-func (l *link) connect() (*wire, error) {
+func (l *link) connect() (*linkConn, error) {
 	l.mu.Lock()
-	c := l.wire
+	c := l.conn
 	l.mu.Unlock()
 	if c != nil && c.cluster == l.set.w.clusterID.Load() {
 		return c, nil
 	}
-	l.lost(c) // redial to announce this node's new cluster ID
+	l.closeConn(c) // redial to announce this node's new cluster ID
 	now := time.Now()
 	if now.Before(l.retryAt) {
 		return nil, fmt.Errorf("node %d is unreachable; backing off", l.to)
@@ -247,16 +247,16 @@ func (l *link) connect() (*wire, error) {
 		l.retryAt = time.Now().Add(l.backoff/2 + rand.N(l.backoff/2))
 		return nil, err
 	}
-	l.backoff, l.hangUps = 0, 0
+	l.backoff, l.handshakeCloses = 0, 0
 	l.mu.Lock()
-	l.wire = c
+	l.conn = c
 	l.mu.Unlock()
 	l.set.wg.Go(func() { l.read(c) })
 	return c, nil
 }
 
 // dial connects and performs the handshake. If it fails, no message or request has been sent.
-func (l *link) dial() (*wire, error) {
+func (l *link) dial() (*linkConn, error) {
 	addr := l.set.w.Addr(l.to)
 	if addr == "" {
 		return nil, fmt.Errorf("node %d has no address", l.to)
@@ -271,16 +271,16 @@ func (l *link) dial() (*wire, error) {
 		secure.ServerName, _, _ = net.SplitHostPort(addr) // cannot fail, since the dial succeeded
 		c = tls.Client(c, secure)
 	}
-	w := &wire{c: c, r: bufio.NewReaderSize(c, socketBuffer), w: bufio.NewWriterSize(c, socketBuffer)}
+	w := &linkConn{c: c, r: bufio.NewReaderSize(c, socketBuffer), w: bufio.NewWriterSize(c, socketBuffer)}
 	defer context.AfterFunc(l.set.ctx, func() { c.Close() })()
 	if err := l.handshake(w); err != nil {
 		c.Close()
-		return nil, fmt.Errorf("handshake with node %d at %s: %w", l.to, addr, l.refusal(addr, err))
+		return nil, fmt.Errorf("handshake with node %d at %s: %w", l.to, addr, l.explainHandshakeError(addr, err))
 	}
 	return w, nil
 }
 
-func (l *link) handshake(w *wire) error {
+func (l *link) handshake(w *linkConn) error {
 	if err := w.c.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return err
 	}
@@ -296,7 +296,7 @@ func (l *link) handshake(w *wire) error {
 		return err
 	}
 	if f.kind == frameOtherCluster {
-		return otherCluster(f.call)
+		return otherClusterError(f.call)
 	}
 	if f.kind != frameWelcome {
 		return fmt.Errorf("%w: kind %d instead of a welcome", errFrame, f.kind)
@@ -305,8 +305,8 @@ func (l *link) handshake(w *wire) error {
 }
 
 // read completes calls with their replies until the connection fails.
-func (l *link) read(c *wire) {
-	defer l.lost(c)
+func (l *link) read(c *linkConn) {
+	defer l.closeConn(c)
 	defer context.AfterFunc(l.set.ctx, func() { c.c.Close() })()
 	for {
 		f, err := readFrame(c.r, l.set.w.cfg.FrameBytesMax)

@@ -10,31 +10,31 @@ import (
 // completions are not. Blocking the disk on the inbox of an actor that waits for the disk would
 // deadlock, and the actor itself bounds its open barriers.
 type mailbox struct {
-	sharedMax int
+	boundedMax int
 	// notify holds one token while the mailbox may be non-empty.
 	notify chan struct{}
 
-	mu     sync.Mutex
-	events []world.Event
-	head   int
-	shared int
-	closed bool
+	mu      sync.Mutex
+	events  []world.Event
+	head    int
+	bounded int
+	closed  bool
 }
 
 func newMailbox(sharedMax int) *mailbox {
-	return &mailbox{sharedMax: sharedMax, notify: make(chan struct{}, 1)}
+	return &mailbox{boundedMax: sharedMax, notify: make(chan struct{}, 1)}
 }
 
 // put appends an event. It returns false if the mailbox is full or closed.
 func (m *mailbox) put(e world.Event) bool {
 	bounded := e.Kind == world.EventMessage || e.Kind == world.EventRequest
 	m.mu.Lock()
-	if m.closed || (bounded && m.shared >= m.sharedMax) {
+	if m.closed || (bounded && m.bounded >= m.boundedMax) {
 		m.mu.Unlock()
 		return false
 	}
 	if bounded {
-		m.shared++
+		m.bounded++
 	}
 	m.events = append(m.events, e)
 	m.mu.Unlock()
@@ -51,7 +51,7 @@ func (m *mailbox) take(buf []world.Event, n int) []world.Event {
 		m.events[m.head] = world.Event{}
 		m.head++
 		if e.Kind == world.EventMessage || e.Kind == world.EventRequest {
-			m.shared--
+			m.bounded--
 		}
 		buf = append(buf, e)
 	}
@@ -73,5 +73,5 @@ func (m *mailbox) close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.closed = true
-	m.events, m.head, m.shared = nil, 0, 0
+	m.events, m.head, m.bounded = nil, 0, 0
 }

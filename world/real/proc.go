@@ -30,18 +30,18 @@ func (s *procSet) init(w *World) {
 	s.links = make(map[world.NodeID]*linkSet)
 }
 
-// end stops the procs, waits for them and closes their links.
-func (s *procSet) end() {
+// shutdown stops the procs, waits for them and closes their links.
+func (s *procSet) shutdown() {
 	// Cancel under the lock, so that no proc starts between the cancellation and the wait.
 	s.mu.Lock()
 	s.cancel()
 	s.mu.Unlock()
-	s.w.endLocalCalls()
+	s.w.resetLocalCalls()
 	s.wg.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, l := range s.links {
-		l.end()
+		l.close()
 	}
 }
 
@@ -110,7 +110,7 @@ func (p *proc) Call(to world.Addr, request []byte, timeout time.Duration) ([]byt
 	t := time.NewTimer(timeout)
 	defer t.Stop()
 	c := &call{done: make(chan callResult, 1)}
-	link := p.links.to(to.Node)
+	link := p.links.linkTo(to.Node)
 	if !p.w.isCut(p.node, to.Node) && !link.q.put(outgoing{frame: f, call: c}) {
 		p.w.refused.Add(1)
 		return nil, fmt.Errorf("%w: the queue to node %d is full", world.ErrRefused, to.Node)
@@ -119,7 +119,7 @@ func (p *proc) Call(to world.Addr, request []byte, timeout time.Duration) ([]byt
 	case r := <-c.done:
 		return r.reply, r.err
 	case <-t.C:
-		link.forget(c)
+		link.abandon(c)
 		return nil, world.ErrTimeout
 	case <-p.w.procs.ctx.Done():
 		runtime.Goexit()
@@ -127,8 +127,8 @@ func (p *proc) Call(to world.Addr, request []byte, timeout time.Duration) ([]byt
 	}
 }
 
-// endIfShutDown exits the proc's goroutine if the world is shut down.
-func (p *proc) endIfShutDown() {
+// exitIfShutDown exits the proc's goroutine if the world is shut down.
+func (p *proc) exitIfShutDown() {
 	if p.w.procs.ctx.Err() != nil {
 		runtime.Goexit()
 	}

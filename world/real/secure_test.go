@@ -24,14 +24,14 @@ func TestUnauthorizedPeersAreRejected(t *testing.T) {
 	config := func(a *testutil.Authority, role string) (c Config) {
 		i, err := secure.Open(a.Issue(t, role))
 		require.NoError(t, err)
-		c.Accept, c.Dial = i.Nodes()
+		c.Accept, c.Dial = i.PeerConfigs()
 		return c
 	}
 	w := newWorld(t, config(ours, "node"))
-	addNode(t, w, 1, nil, always(stepper(echo)))
+	addNode(t, w, 1, nil, bootWith(stepFunc(echo)))
 	call := func(c Config) error {
 		other := newWorld(t, c)
-		other.Reach(1, w.Addr(1))
+		other.SetAddr(1, w.Addr(1))
 		got := make(chan error, 1)
 		other.Go(1001, "c", func(p world.Proc) {
 			_, err := p.Call(addr(1), []byte("a"), time.Second)
@@ -59,7 +59,7 @@ func TestUnauthorizedPeersAreRejected(t *testing.T) {
 		var why atomic.Value
 		row.c.Refused = func(_ world.NodeID, err error) { why.Store(err.Error()) }
 		other := newWorld(t, row.c)
-		other.Reach(1, w.Addr(1))
+		other.SetAddr(1, w.Addr(1))
 		got := make(chan error, 1)
 		other.Go(1001, "c", func(p world.Proc) {
 			for {
@@ -85,9 +85,9 @@ func TestAdministratorsSendNoMessages(t *testing.T) {
 	admin, err := secure.Open(ours.Issue(t, "administer"))
 	require.NoError(t, err)
 	var cfg Config
-	cfg.Accept, _ = node.Nodes()
+	cfg.Accept, _ = node.PeerConfigs()
 	w := newWorld(t, cfg)
-	addNode(t, w, 1, nil, always(stepper(echo)))
+	addNode(t, w, 1, nil, bootWith(stepFunc(echo)))
 	c, err := tls.Dial("tcp", w.Addr(1), admin.Client())
 	require.NoError(t, err)
 	defer c.Close()
@@ -116,12 +116,12 @@ func TestCertificateMustMatchAddress(t *testing.T) {
 		client, err := secure.Open(ours.Issue(t, "node"))
 		require.NoError(t, err)
 		var here, there Config
-		there.Accept, _ = server.Nodes()
-		_, here.Dial = client.Nodes()
+		there.Accept, _ = server.PeerConfigs()
+		_, here.Dial = client.PeerConfigs()
 		here.Refused = func(_ world.NodeID, err error) { refused = err }
 		w, other := newWorld(t, there), newWorld(t, here)
-		addNode(t, w, 1, nil, always(stepper(echo)))
-		other.Reach(1, w.Addr(1))
+		addNode(t, w, 1, nil, bootWith(stepFunc(echo)))
+		other.SetAddr(1, w.Addr(1))
 		got := make(chan error, 1)
 		other.Go(1001, "c", func(p world.Proc) {
 			_, err := p.Call(addr(1), []byte("a"), time.Second)

@@ -16,7 +16,7 @@ import (
 // are reset when the node or the world stops.
 func (w *World) Start(to world.Addr, request any, timeout time.Duration, then func(reply any, err error)) {
 	l, _ := w.localIncarnation(to.Node)
-	c := &call{then: then, due: w.Now().Add(timeout)}
+	c := &call{callback: then, deadline: w.Now().Add(timeout)}
 	if err := w.postLocal(l, to, c, world.Event{From: world.Addr{Node: to.Node}, Message: request}); err != nil {
 		then(nil, err)
 	}
@@ -25,7 +25,7 @@ func (w *World) Start(to world.Addr, request any, timeout time.Duration, then fu
 // postLocal registers c and delivers e as its request to an actor of l, which is nil if the node is
 // down. Unless postLocal returns an error, the call will be completed.
 func (w *World) postLocal(l *incarnation, to world.Addr, c *call, e world.Event) error {
-	if l == nil || !l.local.begin(c) {
+	if l == nil || !l.local.register(c) {
 		w.refused.Add(1)
 		return fmt.Errorf("%w: node %d is down", world.ErrRefused, to.Node)
 	}
@@ -37,10 +37,10 @@ func (w *World) postLocal(l *incarnation, to world.Addr, c *call, e world.Event)
 	return nil
 }
 
-// end delivers the result of a local call to its caller.
-func (c *call) end(r callResult) {
-	if c.then != nil {
-		c.then(r.message, r.err)
+// complete delivers the result of a local call to its caller.
+func (c *call) complete(r callResult) {
+	if c.callback != nil {
+		c.callback(r.message, r.err)
 		return
 	}
 	c.done <- r

@@ -17,13 +17,13 @@ import (
 func TestCall(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
-	addNode(t, w, 1, nil, always(stepper(echo)), always(stepper(echo)))
+	addNode(t, w, 1, nil, bootWith(stepFunc(echo)), bootWith(stepFunc(echo)))
 	var procs atomic.Int32
 	for i := range 8 {
 		w.Go(1001, fmt.Sprint("c", i), func(p world.Proc) {
 			for j := range 50 {
 				want := fmt.Sprint(i, "-", j)
-				got, err := p.Call(world.Addr{Node: 1, Actor: uint16(j % 2)}, []byte(want), deadline)
+				got, err := p.Call(world.Addr{Node: 1, Actor: uint16(j % 2)}, []byte(want), testTimeout)
 				if err != nil || string(got) != want {
 					t.Errorf("call %s: got %q, %v", want, got, err)
 				}
@@ -40,13 +40,13 @@ func TestMessagesPassBetweenNodesAndWithinOne(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
 	got := make(chan string, 2)
-	sink := stepper(func(_ world.Time, in []world.Event, _ *world.Effects) {
+	sink := stepFunc(func(_ world.Time, in []world.Event, _ *world.Effects) {
 		for _, e := range in {
 			got <- fmt.Sprintf("%s from %s", e.Payload, e.From)
 		}
 	})
-	addNode(t, w, 2, nil, always(sink))
-	addNode(t, w, 1, nil, always(sink), always(stepper(func(_ world.Time, in []world.Event, out *world.Effects) {
+	addNode(t, w, 2, nil, bootWith(sink))
+	addNode(t, w, 1, nil, bootWith(sink), bootWith(stepFunc(func(_ world.Time, in []world.Event, out *world.Effects) {
 		if len(in) == 0 {
 			out.Send(addr(2), []byte("over"))
 			out.Send(addr(1), []byte("here"))
@@ -59,7 +59,7 @@ func TestTimerOrder(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
 	tokens := make(chan uint64, 10)
-	addNode(t, w, 1, nil, always(stepper(func(now world.Time, in []world.Event, out *world.Effects) {
+	addNode(t, w, 1, nil, bootWith(stepFunc(func(now world.Time, in []world.Event, out *world.Effects) {
 		if len(in) == 0 {
 			for _, tm := range []world.Timer{{Delay: 30, Token: 3}, {Delay: 10, Token: 1}, {Delay: 30, Token: 4}, {Delay: 20, Token: 2}} {
 				out.After(tm.Delay*time.Millisecond, tm.Token)
@@ -81,7 +81,7 @@ func TestTurnTimeFollowsEvents(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{TurnGap: -1})
 	var early atomic.Int64
-	addNode(t, w, 1, nil, always(stepper(func(now world.Time, in []world.Event, out *world.Effects) {
+	addNode(t, w, 1, nil, bootWith(stepFunc(func(now world.Time, in []world.Event, out *world.Effects) {
 		for _, e := range in {
 			if world.Time(binary.BigEndian.Uint64(e.Payload)) > now {
 				early.Add(1)
@@ -93,7 +93,7 @@ func TestTurnTimeFollowsEvents(t *testing.T) {
 	for i := range procs {
 		w.Go(1001, fmt.Sprint("c", i), func(p world.Proc) {
 			for range calls {
-				if _, err := p.Call(addr(1), binary.BigEndian.AppendUint64(nil, uint64(p.Now())), deadline); err != nil {
+				if _, err := p.Call(addr(1), binary.BigEndian.AppendUint64(nil, uint64(p.Now())), testTimeout); err != nil {
 					panic(err)
 				}
 			}
@@ -108,7 +108,7 @@ func TestBarrierGroupCommit(t *testing.T) {
 	w := newWorld(t, Config{})
 	disk := &fakeDisk{started: make(chan struct{}), resume: make(chan struct{})}
 	received, stepped := make(chan uint64, 10), make(chan world.EventKind, 20)
-	addNode(t, w, 2, nil, always(stepper(func(_ world.Time, in []world.Event, _ *world.Effects) {
+	addNode(t, w, 2, nil, bootWith(stepFunc(func(_ world.Time, in []world.Event, _ *world.Effects) {
 		for _, e := range in {
 			_, durable, _ := disk.state()
 			if n := binary.BigEndian.Uint64(e.Payload); n > durable {
@@ -118,7 +118,7 @@ func TestBarrierGroupCommit(t *testing.T) {
 			}
 		}
 	})))
-	addNode(t, w, 1, disk, always(stepper(func(_ world.Time, in []world.Event, out *world.Effects) {
+	addNode(t, w, 1, disk, bootWith(stepFunc(func(_ world.Time, in []world.Event, out *world.Effects) {
 		for _, e := range in {
 			if e.Kind == world.EventRequest {
 				disk.commit()
@@ -129,9 +129,9 @@ func TestBarrierGroupCommit(t *testing.T) {
 			stepped <- e.Kind
 		}
 	})))
-	inProc(t, w, func(p world.Proc) {
+	runProc(t, w, func(p world.Proc) {
 		for range 5 {
-			_, err := p.Call(addr(1), nil, deadline)
+			_, err := p.Call(addr(1), nil, testTimeout)
 			if err != nil {
 				t.Error(err)
 			}
@@ -149,7 +149,7 @@ func TestBarrierGroupCommit(t *testing.T) {
 		case n := <-received:
 			require.Equal(t, want, n)
 			want++
-		case <-time.After(deadline):
+		case <-time.After(testTimeout):
 			require.FailNow(t, "a barrier was not released")
 		}
 	}
@@ -169,16 +169,16 @@ func TestCrashKeepsTheDiskAndRestartBootsAgain(t *testing.T) {
 	var nonces []uint64
 	addNode(t, w, 1, disk, func(e world.Env) world.Actor {
 		nonces = append(nonces, e.Nonce)
-		return &counter{disk: disk}
+		return &counterActor{disk: disk}
 	})
 	count := func(p world.Proc) (uint64, error) {
-		reply, err := p.Call(addr(1), nil, deadline)
+		reply, err := p.Call(addr(1), nil, testTimeout)
 		if err != nil {
 			return 0, err
 		}
 		return binary.BigEndian.Uint64(reply), nil
 	}
-	inProc(t, w, func(p world.Proc) {
+	runProc(t, w, func(p world.Proc) {
 		for want := uint64(1); want <= 3; want++ {
 			got, err := count(p)
 			if err != nil || got != want {
@@ -189,7 +189,7 @@ func TestCrashKeepsTheDiskAndRestartBootsAgain(t *testing.T) {
 	require.NoError(t, w.Crash(1))
 	require.ErrorContains(t, w.Crash(1), "already down")
 	require.Equal(t, 1, disk.closes)
-	inProc(t, w, func(p world.Proc) {
+	runProc(t, w, func(p world.Proc) {
 		if _, err := count(p); err == nil {
 			t.Error("a call to a crashed node succeeded")
 		}
@@ -199,9 +199,9 @@ func TestCrashKeepsTheDiskAndRestartBootsAgain(t *testing.T) {
 	})
 	require.NoError(t, w.Restart(1))
 	require.ErrorContains(t, w.Restart(1), "already up")
-	inProc(t, w, func(p world.Proc) {
+	runProc(t, w, func(p world.Proc) {
 		// The link may still be backing off after the failed dial.
-		for end := p.Now().Add(deadline); ; p.Sleep(time.Millisecond) {
+		for end := p.Now().Add(testTimeout); ; p.Sleep(time.Millisecond) {
 			got, err := count(p)
 			if err == nil && got == 4 {
 				return
@@ -225,7 +225,7 @@ func TestBusyActorsPauseBetweenTurns(t *testing.T) {
 		events int
 	}
 	var turns []turn
-	addNode(t, w, 1, nil, always(stepper(func(now world.Time, in []world.Event, out *world.Effects) {
+	addNode(t, w, 1, nil, bootWith(stepFunc(func(now world.Time, in []world.Event, out *world.Effects) {
 		turns = append(turns, turn{now, len(in)})
 		echo(now, in, out)
 	})))
@@ -234,7 +234,7 @@ func TestBusyActorsPauseBetweenTurns(t *testing.T) {
 		w.Go(1001, "caller", func(p world.Proc) {
 			var err error
 			for range calls {
-				_, failed := p.Call(addr(1), nil, deadline)
+				_, failed := p.Call(addr(1), nil, testTimeout)
 				err = errors.Join(err, failed)
 			}
 			done <- err
@@ -258,24 +258,24 @@ func TestCallBetweenWorlds(t *testing.T) {
 	listen := map[world.NodeID]string{1: ln.Addr().String()}
 	require.NoError(t, ln.Close())
 	server, client := newWorld(t, Config{Listen: listen}), newWorld(t, Config{Listen: listen})
-	addNode(t, server, 1, nil, always(stepper(echo)))
-	inProc(t, client, func(p world.Proc) {
-		got, err := p.Call(addr(1), []byte("hello"), deadline)
+	addNode(t, server, 1, nil, bootWith(stepFunc(echo)))
+	runProc(t, client, func(p world.Proc) {
+		got, err := p.Call(addr(1), []byte("hello"), testTimeout)
 		if err != nil || string(got) != "hello" {
 			t.Errorf("got %q, %v", got, err)
 		}
 	})
 }
 
-func TestSeedFixesTheRandomSources(t *testing.T) {
+func TestSeedDeterminesRandomSources(t *testing.T) {
 	t.Parallel()
 	draw := func(seed uint64) (actor, proc uint64) {
 		w := newWorld(t, Config{Seed: seed})
 		addNode(t, w, 1, nil, func(e world.Env) world.Actor {
 			actor = e.Rand.Uint64()
-			return stepper(echo)
+			return stepFunc(echo)
 		})
-		inProc(t, w, func(p world.Proc) { proc = p.Rand().Uint64() })
+		runProc(t, w, func(p world.Proc) { proc = p.Rand().Uint64() })
 		return actor, proc
 	}
 	a1, p1 := draw(7)
@@ -290,7 +290,7 @@ func TestSeedFixesTheRandomSources(t *testing.T) {
 func TestAddNodeErrors(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Listen: map[world.NodeID]string{9: "no address"}})
-	addNode(t, w, 1, nil, always(stepper(echo)))
+	addNode(t, w, 1, nil, bootWith(stepFunc(echo)))
 	boot := func(n int, err error) func([]world.Env) ([]world.Actor, error) {
 		return func([]world.Env) ([]world.Actor, error) { return make([]world.Actor, n), err }
 	}
@@ -301,7 +301,7 @@ func TestAddNodeErrors(t *testing.T) {
 	require.ErrorContains(t, w.Crash(2), "no such node")
 	require.ErrorContains(t, w.Restart(2), "no such node")
 	// A node that failed to boot can be added again.
-	addNode(t, w, 2, nil, always(stepper(echo)))
+	addNode(t, w, 2, nil, bootWith(stepFunc(echo)))
 }
 
 func TestFailedBootClosesTheDisk(t *testing.T) {
@@ -330,7 +330,7 @@ func TestFailedBootClosesTheDisk(t *testing.T) {
 func TestShutdownStopsBlockedProcs(t *testing.T) {
 	t.Parallel()
 	w := New(Config{})
-	addNode(t, w, 1, nil, always(stepper(func(world.Time, []world.Event, *world.Effects) {})))
+	addNode(t, w, 1, nil, bootWith(stepFunc(func(world.Time, []world.Event, *world.Effects) {})))
 	ended := make(chan string, 2)
 	var begun atomic.Int32
 	ready := make(chan struct{}, 2)

@@ -29,10 +29,10 @@ const (
 	Node
 )
 
-var names = map[string]Role{"read": Read, "write": Write, "administer": Administer, "node": Node}
+var rolesByName = map[string]Role{"read": Read, "write": Write, "administer": Administer, "node": Node}
 
 func (r Role) String() string {
-	for name, role := range names {
+	for name, role := range rolesByName {
 		if role == r {
 			return name
 		}
@@ -46,13 +46,13 @@ func RoleOf(state *tls.ConnectionState) Role {
 	if state == nil || len(state.VerifiedChains) == 0 {
 		return None
 	}
-	return roleIn(state.PeerCertificates[0])
+	return certRole(state.PeerCertificates[0])
 }
 
-func roleIn(cert *x509.Certificate) Role {
+func certRole(cert *x509.Certificate) Role {
 	best := None
 	for _, unit := range cert.Subject.OrganizationalUnit {
-		best = max(best, names[unit])
+		best = max(best, rolesByName[unit])
 	}
 	return best
 }
@@ -74,7 +74,7 @@ type Identity struct {
 
 	mu          sync.Mutex
 	lastChecked time.Time
-	stamp       [3]time.Time
+	modTimes    [3]time.Time
 	cert        *tls.Certificate
 	pool        *x509.CertPool
 }
@@ -95,7 +95,7 @@ func (i *Identity) load() error {
 		}
 		stamp[n] = info.ModTime()
 	}
-	if i.cert != nil && stamp == i.stamp {
+	if i.cert != nil && stamp == i.modTimes {
 		return nil
 	}
 	cert, err := tls.LoadX509KeyPair(i.files.Cert, i.files.Key)
@@ -110,13 +110,13 @@ func (i *Identity) load() error {
 	if !pool.AppendCertsFromPEM(authority) {
 		return fmt.Errorf("load certificates: %s contains no PEM certificate", i.files.Authority)
 	}
-	i.cert, i.pool, i.stamp = &cert, pool, stamp
+	i.cert, i.pool, i.modTimes = &cert, pool, stamp
 	return nil
 }
 
-// current returns the current certificate and CA pool. If the files are unusable, for example
+// reloadIfDue returns the current certificate and CA pool. If the files are unusable, for example
 // during a rotation, it keeps the previous ones.
-func (i *Identity) current() (*tls.Certificate, *x509.CertPool) {
+func (i *Identity) reloadIfDue() (*tls.Certificate, *x509.CertPool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if now := time.Now(); now.Sub(i.lastChecked) >= reloadInterval {
@@ -132,7 +132,7 @@ func (i *Identity) Server() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			cert, pool := i.current()
+			cert, pool := i.reloadIfDue()
 			return &tls.Config{
 				MinVersion: tls.VersionTLS13, NextProtos: []string{"http/1.1", "h2"},
 				Certificates: []tls.Certificate{*cert}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: pool,
@@ -144,11 +144,11 @@ func (i *Identity) Server() *tls.Config {
 // Client returns a TLS configuration for dialing. The server's certificate must cover the dialed
 // name or IP address. Call Client for each new connection, since the files may have changed.
 func (i *Identity) Client() *tls.Config {
-	_, pool := i.current()
+	_, pool := i.reloadIfDue()
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, RootCAs: pool,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			cert, _ := i.current()
+			cert, _ := i.reloadIfDue()
 			return cert, nil
 		},
 	}
@@ -156,36 +156,36 @@ func (i *Identity) Client() *tls.Config {
 
 // Role returns the role in this process's certificate.
 func (i *Identity) Role() Role {
-	cert, _ := i.current()
-	return roleIn(cert.Leaf)
+	cert, _ := i.reloadIfDue()
+	return certRole(cert.Leaf)
 }
 
 // ErrRole indicates that the peer's certificate has an insufficient role.
 var ErrRole = errors.New("wrong role")
 
-// Nodes returns the TLS configurations for the peer port of a cluster. The listening side must have
+// PeerConfigs returns the TLS configurations for the peer port of a cluster. The listening side must have
 // the Node role. The dialing side must have at least Administer, so that administrators can make
 // calls.
-func (i *Identity) Nodes() (accept *tls.Config, dial func() *tls.Config) {
+func (i *Identity) PeerConfigs() (accept *tls.Config, dial func() *tls.Config) {
 	accept = i.Server()
 	configFor := accept.GetConfigForClient
 	accept.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		config, err := configFor(hello)
 		if err == nil {
-			config.VerifyConnection = atLeast(Administer)
+			config.VerifyConnection = requireRole(Administer)
 		}
 		return config, err
 	}
 	return accept, func() *tls.Config {
 		config := i.Client()
-		config.VerifyConnection = atLeast(Node)
+		config.VerifyConnection = requireRole(Node)
 		return config
 	}
 }
 
-func atLeast(want Role) func(tls.ConnectionState) error {
+func requireRole(want Role) func(tls.ConnectionState) error {
 	return func(state tls.ConnectionState) error {
-		if role := roleIn(state.PeerCertificates[0]); role < want {
+		if role := certRole(state.PeerCertificates[0]); role < want {
 			return fmt.Errorf("%w: peer has role %s, want %s", ErrRole, role, want)
 		}
 		return nil

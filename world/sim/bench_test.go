@@ -94,7 +94,7 @@ func BenchmarkSleep(b *testing.B) {
 func BenchmarkCall(b *testing.B) {
 	w := New(Config{Seed: 1})
 	defer w.Close()
-	add(b, w, 1, nil, echo)
+	addNode(b, w, 1, nil, echo)
 	done := 0
 	for i := range 10 {
 		w.Go(world.NodeID(1001+i), "client", func(p world.Proc) {
@@ -121,13 +121,13 @@ func (c *counter) Position() uint64 { return c.n }
 func BenchmarkQueue(b *testing.B) {
 	var q queue
 	var ev event
-	rng := stream(1, "bench")
+	rng := newStream(1, "bench")
 	for range 1000 {
-		q.push(at(between(rng, 0, time.Second)), &ev)
+		q.push(at(uniformDuration(rng, 0, time.Second)), &ev)
 	}
 	b.ReportAllocs()
 	for b.Loop() {
 		now := q.pop(&ev)
-		q.push(now.Add(between(rng, 0, time.Second)), &ev)
+		q.push(now.Add(uniformDuration(rng, 0, time.Second)), &ev)
 	}
 }

@@ -11,7 +11,7 @@ import (
 // the node does not exist or by is negative.
 func (w *World) JumpClock(id world.NodeID, by time.Duration) error {
 	w.mustNotStep("JumpClock")
-	n := w.nodeOf[id]
+	n := w.nodesByID[id]
 	switch {
 	case n == nil || !n.added:
 		return fmt.Errorf("jump clock of node %d: no such node", id)
@@ -25,29 +25,29 @@ func (w *World) JumpClock(id world.NodeID, by time.Duration) error {
 
 // ClockAhead returns how far a node's clock is ahead of the world's.
 func (w *World) ClockAhead(id world.NodeID) time.Duration {
-	return w.nodeOf[id].clock.read(w.now).Sub(w.now)
+	return w.nodesByID[id].clock.read(w.now).Sub(w.now)
 }
 
 // SpeedClock makes a node's clock run faster than the world's from now on, by percent (0 to 100) of
 // Config.ClockDrift. Timers that are already set still fire at the same world time.
 func (w *World) SpeedClock(id world.NodeID, percent uint64) error {
 	w.mustNotStep("SpeedClock")
-	n := w.nodeOf[id]
+	n := w.nodesByID[id]
 	switch {
 	case n == nil || !n.added:
 		return fmt.Errorf("speed up clock of node %d: no such node", id)
 	case percent > 100:
 		return fmt.Errorf("speed up clock of node %d: invalid drift of %d percent, want 0 to 100", id, percent)
 	}
-	drift := w.cfg.ClockDrift * share(percent)
-	n.clock = n.clock.at(w.now, int64(drift*million))
-	w.tracer.add(TraceEvent{Time: w.now, Kind: KindClock, Node: id, Hash: uint64(n.clock.fast)})
+	drift := w.cfg.ClockDrift * percentToFraction(percent)
+	n.clock = n.clock.withDrift(w.now, int64(drift*million))
+	w.tracer.add(TraceEvent{Time: w.now, Kind: KindClock, Node: id, Hash: uint64(n.clock.driftPPM)})
 	return nil
 }
 
-// at returns a clock with a different drift that has the same reading at world time t.
-func (c nodeClock) at(t world.Time, fast int64) nodeClock {
-	next := nodeClock{offset: c.offset, fast: fast}
+// withDrift returns a clock with a different drift that has the same reading at world time t.
+func (c nodeClock) withDrift(t world.Time, fast int64) nodeClock {
+	next := nodeClock{offset: c.offset, driftPPM: fast}
 	next.offset += c.read(t).Sub(next.read(t))
 	return next
 }

@@ -17,7 +17,7 @@ func TestClocksDriftWithinTheirBound(t *testing.T) {
 	slow, fast := false, false
 	for id := range world.NodeID(100) {
 		c := newNodeClock(7, id, drift)
-		slow, fast = slow || c.fast == 0, fast || c.fast == drift*million
+		slow, fast = slow || c.driftPPM == 0, fast || c.driftPPM == drift*million
 		begin := c.read(0)
 		for _, at := range []world.Time{1, 999_999, 1_000_001, world.Time(time.Hour), world.Time(9*time.Hour) + 7} {
 			passed := c.read(at).Sub(begin)
@@ -25,10 +25,10 @@ func TestClocksDriftWithinTheirBound(t *testing.T) {
 			require.LessOrEqual(t, passed, time.Duration(float64(at)*(1+drift)))
 			require.GreaterOrEqual(t, c.read(at+1), c.read(at))
 			for _, d := range []time.Duration{0, 1, 3, time.Millisecond, time.Minute} {
-				require.GreaterOrEqual(t, c.read(at.Add(c.worldDuration(d))).Sub(c.read(at)), d-1, "%v of %d ppm", d, c.fast)
+				require.GreaterOrEqual(t, c.read(at.Add(c.worldDuration(d))).Sub(c.read(at)), d-1, "%v of %d ppm", d, c.driftPPM)
 			}
 		}
 	}
 	require.True(t, slow && fast, "both extremes must occur")
-	require.Zero(t, newNodeClock(7, 1, 0).fast)
+	require.Zero(t, newNodeClock(7, 1, 0).driftPPM)
 }

@@ -133,16 +133,16 @@ func mustBeRange(name string, low, high time.Duration) {
 // latency samples the latency of one message.
 func (c NetConfig) latency(rng *rand.Rand) time.Duration {
 	if withProbability(rng, c.Tail) {
-		return between(rng, c.LatencyMax, c.LatencyTail)
+		return uniformDuration(rng, c.LatencyMax, c.LatencyTail)
 	}
-	return between(rng, c.LatencyMin, c.LatencyMax)
+	return uniformDuration(rng, c.LatencyMin, c.LatencyMax)
 }
 
 // sync samples the duration of one fsync.
 func (c DiskConfig) sync(rng *rand.Rand) time.Duration {
-	d := between(rng, c.SyncMin, c.SyncMax)
+	d := uniformDuration(rng, c.SyncMin, c.SyncMax)
 	if withProbability(rng, c.Stall) {
-		d += between(rng, 0, c.StallMax)
+		d += uniformDuration(rng, 0, c.StallMax)
 	}
 	return d
 }

@@ -9,7 +9,7 @@ import (
 // OnCrash adds a handler that is called after each crash caused by a failpoint or a failed fsync
 // (FsyncFailed). It is not called for CrashNode or Crash.
 func (w *World) OnCrash(f func(node world.NodeID, c *world.Crash)) {
-	w.crashed = append(w.crashed, f)
+	w.crashHandlers = append(w.crashHandlers, f)
 }
 
 // Crash simulates a power failure of a node. See CrashNode.
@@ -22,7 +22,7 @@ func (w *World) Crash(id world.NodeID) error {
 // lost. It fails if the node does not exist or is already down.
 func (w *World) CrashNode(id world.NodeID) (lost uint64, err error) {
 	w.mustNotStep("CrashNode")
-	n := w.nodeOf[id]
+	n := w.nodesByID[id]
 	switch {
 	case n == nil || !n.added:
 		return 0, fmt.Errorf("crash node %d: no such node", id)
@@ -39,7 +39,7 @@ func (w *World) failpointCrash(n *node, c *world.Crash) {
 }
 
 func (w *World) notifyCrash(n *node, c *world.Crash) {
-	for _, f := range w.crashed {
+	for _, f := range w.crashHandlers {
 		f(n.id, c)
 	}
 }
@@ -61,14 +61,14 @@ func (w *World) crash(n *node) (lost uint64) {
 				n.id, made, kept, lost, left))
 		}
 	}
-	w.end(n, lost, torn)
+	w.endIncarnation(n, lost, torn)
 	return lost
 }
 
-// end ends the node's incarnation: its memory is discarded, and the calls that it had received are
+// endIncarnation ends the node's incarnation: its memory is discarded, and the calls that it had received are
 // reset. Messages already in flight are still delivered.
-func (w *World) end(n *node, lost uint64, torn bool) {
-	n.up, n.paused, n.actors, n.overdue = false, false, nil, nil
+func (w *World) endIncarnation(n *node, lost uint64, torn bool) {
+	n.up, n.paused, n.actors, n.deferred = false, false, nil, nil
 	n.syncs.held = false
 	n.syncs.running.reset()
 	n.syncs.waiting.reset()

@@ -19,7 +19,7 @@ func TestBarrierOrder(t *testing.T) {
 	w := newWorld(t, Config{Seed: 2, Net: fixedLatency()})
 	disk := &memDisk{}
 	var synced, sent []uint64
-	add(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {
+	addNode(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {
 		if len(in) == 0 {
 			for i := range 50 {
 				out.After(time.Duration(i)*100*time.Microsecond, uint64(i))
@@ -30,17 +30,17 @@ func TestBarrierOrder(t *testing.T) {
 			case world.EventTimer:
 				disk.commit(e.Token)
 				out.Sync(e.Token, []world.Send{
-					{To: world.Addr{Node: 2}, Payload: number(2 * e.Token)}, {To: world.Addr{Node: 2}, Payload: number(2*e.Token + 1)}})
+					{To: world.Addr{Node: 2}, Payload: encodeNumber(2 * e.Token)}, {To: world.Addr{Node: 2}, Payload: encodeNumber(2*e.Token + 1)}})
 			case world.EventSynced:
-				require.LessOrEqual(t, e.Token, w.nodeOf[1].syncs.durable)
+				require.LessOrEqual(t, e.Token, w.nodesByID[1].syncs.durable)
 				synced = append(synced, e.Token)
 			}
 		}
 	})
-	add(t, w, 2, nil, func(_ world.Time, in []world.Event, _ *world.Effects) {
+	addNode(t, w, 2, nil, func(_ world.Time, in []world.Event, _ *world.Effects) {
 		for _, e := range in {
-			require.Less(t, numberOf(e.Payload)/2, w.nodeOf[1].syncs.durable)
-			sent = append(sent, numberOf(e.Payload))
+			require.Less(t, decodeNumber(e.Payload)/2, w.nodesByID[1].syncs.durable)
+			sent = append(sent, decodeNumber(e.Payload))
 		}
 	})
 	w.Run(at(time.Minute))
@@ -63,7 +63,7 @@ func TestBarriersShareAnFsync(t *testing.T) {
 	}})
 	disk := &memDisk{}
 	done := 0
-	add(t, w, 1, disk, func(now world.Time, in []world.Event, out *world.Effects) {
+	addNode(t, w, 1, disk, func(now world.Time, in []world.Event, out *world.Effects) {
 		if len(in) == 0 {
 			out.After(0, 0)
 		}
@@ -89,7 +89,7 @@ func TestSyncWithoutDisk(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
 	synced := false
-	add(t, w, 1, nil, func(_ world.Time, in []world.Event, out *world.Effects) {
+	addNode(t, w, 1, nil, func(_ world.Time, in []world.Event, out *world.Effects) {
 		if len(in) == 0 {
 			out.Sync(1, nil)
 		}
@@ -115,13 +115,13 @@ func TestIncarnationsAreIsolated(t *testing.T) {
 			// due in the middle of the next incarnation
 			out.After(10080*time.Microsecond, env.Nonce)
 			out.Sync(env.Nonce, []world.Send{{To: world.Addr{Node: 2}}})
-			out.Send(world.Addr{Node: 2}, number(env.Nonce))
+			out.Send(world.Addr{Node: 2}, encodeNumber(env.Nonce))
 		}
 	})))
 	var got []uint64
-	add(t, w, 2, nil, func(_ world.Time, in []world.Event, _ *world.Effects) {
+	addNode(t, w, 2, nil, func(_ world.Time, in []world.Event, _ *world.Effects) {
 		for _, e := range in {
-			got = append(got, numberOf(e.Payload))
+			got = append(got, decodeNumber(e.Payload))
 		}
 	})
 	for range 5 {
@@ -146,7 +146,7 @@ func TestCrashDuringTurnOrSync(t *testing.T) {
 	w := newWorld(t, Config{Disk: DiskConfig{SyncMin: time.Millisecond, SyncMax: time.Millisecond}})
 	disk := &memDisk{}
 	var turns, synced []world.Time
-	add(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {
+	addNode(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {
 		turns = append(turns, w.Now())
 		if len(in) == 0 {
 			disk.commit(1)
@@ -181,7 +181,7 @@ func TestFailpointCrashInStep(t *testing.T) {
 		crashes = append(crashes, *c)
 		w.After(time.Second, func() { require.NoError(t, w.Restart(1)) })
 	})
-	add(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {
+	addNode(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {
 		disk.commit(1)
 		out.Send(world.Addr{Node: 2}, nil)
 		if armed {
@@ -190,7 +190,7 @@ func TestFailpointCrashInStep(t *testing.T) {
 		}
 	})
 	got := 0
-	add(t, w, 2, nil, func(_ world.Time, in []world.Event, _ *world.Effects) { got += len(in) })
+	addNode(t, w, 2, nil, func(_ world.Time, in []world.Event, _ *world.Effects) { got += len(in) })
 	w.Run(at(time.Minute))
 	require.Equal(t, []world.Crash{{Node: 1, Point: "here"}}, crashes)
 	require.True(t, w.Up(1))
@@ -209,7 +209,7 @@ func TestFailpointCrashInBoot(t *testing.T) {
 		case 4:
 			return nil, errors.New("disk full")
 		}
-		return []world.Actor{stepFunc(mute)}, nil
+		return []world.Actor{stepFunc(ignoreEvents)}, nil
 	}}
 	crashes := 0
 	w.OnCrash(func(world.NodeID, *world.Crash) { crashes++ })
@@ -235,7 +235,7 @@ func storeActor(disk *memDisk) stepFunc {
 		for _, e := range in {
 			switch e.Kind {
 			case world.EventRequest:
-				n := numberOf(e.Payload)
+				n := decodeNumber(e.Payload)
 				disk.commit(n)
 				open[n] = waiting{e}
 				out.Sync(n, []world.Send{{To: world.Addr{Node: 2}, Payload: e.Payload}})
@@ -247,19 +247,19 @@ func storeActor(disk *memDisk) stepFunc {
 	}
 }
 
-// survival runs clients that write numbers to a node that crashes after each of the given delays,
+// runCrashWorkload runs clients that write numbers to a node that crashes after each of the given delays,
 // and requires that all acknowledged writes survive. It returns the number of commits lost, the
 // number of non-durable commits kept, and the number of crashes that left a torn commit.
-func survival(t require.TestingT, cfg Config, clients int, crashes []time.Duration) (lost, spared, torn uint64) {
+func runCrashWorkload(t require.TestingT, cfg Config, clients int, crashes []time.Duration) (lost, spared, torn uint64) {
 	cfg.CheckPayloads = true
 	w := New(cfg)
 	defer w.Close()
 	disk := &memDisk{}
-	acked := survivalWorld(t, w, disk, clients)
+	acked := addCrashWorkload(t, w, disk, clients)
 	safe := uint64(0) // commits that survived one crash must survive the next
 	for _, after := range crashes {
 		w.Run(w.Now().Add(after))
-		before, durable := slices.Clone(disk.data), w.nodeOf[1].syncs.durable
+		before, durable := slices.Clone(disk.data), w.nodesByID[1].syncs.durable
 		n, err := w.CrashNode(1)
 		require.NoError(t, err)
 		require.Equal(t, before[:uint64(len(before))-n], disk.data)
@@ -285,15 +285,15 @@ func survival(t require.TestingT, cfg Config, clients int, crashes []time.Durati
 	return lost, spared, torn
 }
 
-// survivalWorld adds the store, a node that records its messages, and the clients to w. It returns
+// addCrashWorkload adds the store, a node that records its messages, and the clients to w. It returns
 // the acknowledged numbers.
-func survivalWorld(t require.TestingT, w *World, disk *memDisk, clients int) *[]uint64 {
+func addCrashWorkload(t require.TestingT, w *World, disk *memDisk, clients int) *[]uint64 {
 	acked := new([]uint64)
 	require.NoError(t, w.AddNode(oneActor(1, disk, func(world.Env) stepFunc { return storeActor(disk) })))
 	require.NoError(t, w.AddNode(oneActor(2, nil, func(world.Env) stepFunc {
 		return func(_ world.Time, in []world.Event, _ *world.Effects) {
 			for _, e := range in {
-				*acked = append(*acked, numberOf(e.Payload))
+				*acked = append(*acked, decodeNumber(e.Payload))
 			}
 		}
 	})))
@@ -301,7 +301,7 @@ func survivalWorld(t require.TestingT, w *World, disk *memDisk, clients int) *[]
 		w.Go(world.NodeID(1001+c), "client", func(p world.Proc) {
 			for n := uint64(1); n <= 50; n++ {
 				id := uint64(c)<<32 | n
-				if _, err := p.Call(world.Addr{Node: 1}, number(id), 30*time.Millisecond); err == nil {
+				if _, err := p.Call(world.Addr{Node: 1}, encodeNumber(id), 30*time.Millisecond); err == nil {
 					*acked = append(*acked, id)
 				} else {
 					p.Sleep(time.Millisecond)
@@ -320,7 +320,7 @@ func TestAcknowledgedWritesSurvive(t *testing.T) {
 		cfg.Disk.SyncMax = time.Duration(rapid.Int64Range(1, int64(20*time.Millisecond)).Draw(t, "sync"))
 		pause := rapid.Map(rapid.Int64Range(0, int64(30*time.Millisecond)), func(n int64) time.Duration { return time.Duration(n) })
 		crashes := rapid.SliceOfN(pause, 0, 10).Draw(t, "crashes")
-		survival(t, cfg, rapid.IntRange(1, 8).Draw(t, "clients"), crashes)
+		runCrashWorkload(t, cfg, rapid.IntRange(1, 8).Draw(t, "clients"), crashes)
 	})
 }
 
@@ -330,7 +330,7 @@ func TestCrashesReachAllOutcomes(t *testing.T) {
 	t.Parallel()
 	var lost, spared, torn uint64
 	for seed := range uint64(10) {
-		l, s, n := survival(t, Config{Seed: seed, Disk: DiskConfig{SyncMin: time.Millisecond, SyncMax: 10 * time.Millisecond}},
+		l, s, n := runCrashWorkload(t, Config{Seed: seed, Disk: DiskConfig{SyncMin: time.Millisecond, SyncMax: 10 * time.Millisecond}},
 			8, slices.Repeat([]time.Duration{5 * time.Millisecond}, 10))
 		lost, spared, torn = lost+l, spared+s, torn+n
 	}
@@ -343,7 +343,7 @@ func TestMisreportingDiskPanics(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
 	disk := &misreportingDisk{}
-	add(t, w, 1, disk, func(world.Time, []world.Event, *world.Effects) { disk.commit(1) })
+	addNode(t, w, 1, disk, func(world.Time, []world.Event, *world.Effects) { disk.commit(1) })
 	w.Run(at(time.Second))
 	require.Contains(t, panicOf(func() { _ = w.Crash(1) }), "should keep")
 }
@@ -361,16 +361,16 @@ func TestRemovedNode(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Net: fixedLatency()})
 	disk := &memDisk{}
-	add(t, w, 1, disk, func(_ world.Time, _ []world.Event, out *world.Effects) {
+	addNode(t, w, 1, disk, func(_ world.Time, _ []world.Event, out *world.Effects) {
 		disk.commit(1)
 		out.Sync(1, []world.Send{{To: world.Addr{Node: 2}}})
-		out.Send(world.Addr{Node: 2}, number(1))
+		out.Send(world.Addr{Node: 2}, encodeNumber(1))
 	})
 	got := 0
-	add(t, w, 2, nil, func(_ world.Time, in []world.Event, out *world.Effects) {
+	addNode(t, w, 2, nil, func(_ world.Time, in []world.Event, out *world.Effects) {
 		got += len(in)
 		for range in {
-			out.Send(world.Addr{Node: 1}, number(2))
+			out.Send(world.Addr{Node: 1}, encodeNumber(2))
 		}
 	})
 	errs := []error{nil, nil}
@@ -394,6 +394,6 @@ func TestRemovedNode(t *testing.T) {
 	require.ErrorIs(t, errs[1], world.ErrRefused)
 	require.EqualError(t, w.Restart(1), "restart node 1: node was removed")
 	require.EqualError(t, w.RemoveNode(1), "remove node 1: no such node")
-	require.ErrorContains(t, w.AddNode(oneActor(1, nil, func(world.Env) stepFunc { return mute })), "node already exists")
+	require.ErrorContains(t, w.AddNode(oneActor(1, nil, func(world.Env) stepFunc { return ignoreEvents })), "node already exists")
 	require.NoError(t, w.Close())
 }

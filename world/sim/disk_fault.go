@@ -19,24 +19,24 @@ const FsyncFailed = "fsync failed"
 func (w *World) InjectDiskFault(id world.NodeID, what world.DiskFault) error {
 	w.mustNotStep("InjectDiskFault")
 	mustBeRange("DiskFault.Slow", 0, what.Slow)
-	n := w.nodeOf[id]
+	n := w.nodesByID[id]
 	if n == nil || n.disk == nil {
 		return fmt.Errorf("node %d has no disk", id)
 	}
 	n.syncs.fault = what
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindDisk, Node: id})
-	w.endHeldSync(n)
+	w.releaseHeldSync(n)
 	return nil
 }
 
 // HealDisk ends the fault of a node's disk and returns how many fsyncs it has affected since the
 // last call.
 func (w *World) HealDisk(id world.NodeID) (touched uint64) {
-	n := w.nodeOf[id]
+	n := w.nodesByID[id]
 	if n == nil || n.disk == nil {
 		return 0
 	}
-	touched, n.syncs.touched = n.syncs.touched, 0
+	touched, n.syncs.affected = n.syncs.affected, 0
 	if f := n.syncs.fault; f.Slow > 0 || f.Stalls || f.Fails {
 		_ = w.InjectDiskFault(id, world.DiskFault{}) // cannot fail, since the node has a disk
 	}
@@ -51,32 +51,32 @@ func (w *World) HealDisks() (touched uint64) {
 	return touched
 }
 
-// holdsSync reports whether the node's due fsync is blocked, and records that.
-func (n *node) holdsSync() bool {
+// holdSyncIfBlocked reports whether the node's due fsync is blocked, and records that.
+func (n *node) holdSyncIfBlocked() bool {
 	q := &n.syncs
 	if q.fault.Stalls {
-		q.touched++
+		q.affected++
 	}
 	q.held = q.held || n.paused || q.fault.Stalls
 	return q.held
 }
 
-// endHeldSync lets a blocked fsync complete, unless something else still blocks it.
-func (w *World) endHeldSync(n *node) {
+// releaseHeldSync lets a blocked fsync complete, unless something else still blocks it.
+func (w *World) releaseHeldSync(n *node) {
 	if n.syncs.held && !n.paused && !n.syncs.fault.Stalls {
 		n.syncs.held = false
 		w.queue.push(w.now, &event{kind: KindSync, to: n, incarnation: n.incarnation})
 	}
 }
 
-// failsSync reports whether the due fsync fails, and if so takes the node down.
-func (w *World) failsSync(n *node) bool {
+// maybeFailSync reports whether the due fsync fails, and if so takes the node down.
+func (w *World) maybeFailSync(n *node) bool {
 	q := &n.syncs
 	if !q.fault.Fails {
 		return false
 	}
 	q.fault.Fails = false
-	q.touched++
+	q.affected++
 	c := &world.Crash{Node: n.id, Point: FsyncFailed}
 	f, ok := n.disk.(world.SyncFailer)
 	if !ok {
@@ -89,7 +89,7 @@ func (w *World) failsSync(n *node) bool {
 		panic(fmt.Sprintf("sim: the disk of node %d had %d durable commits of %d, but reports %d after a failed fsync",
 			n.id, q.durable, made, left))
 	}
-	w.end(n, made-left, false)
+	w.endIncarnation(n, made-left, false)
 	w.notifyCrash(n, c)
 	return true
 }

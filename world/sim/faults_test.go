@@ -14,9 +14,9 @@ import (
 func TestPause(t *testing.T) {
 	t.Parallel()
 	var first, resumed int
-	w, got := burst(t, fixedLatency(), 1000, time.Millisecond, func(w *World) {
+	w, got := sendNumbered(t, fixedLatency(), 1000, time.Millisecond, func(w *World) {
 		w.After(200*time.Millisecond, func() { require.NoError(t, w.Pause(2)); require.True(t, w.Paused(2)) })
-		w.After(600*time.Millisecond, func() { first = int(w.nodeOf[2].actors[0].inbox[0].Payload[7]) })
+		w.After(600*time.Millisecond, func() { first = int(w.nodesByID[2].actors[0].inbox[0].Payload[7]) })
 		w.After(700*time.Millisecond, func() { resumed = w.ResumeNode(2); require.Zero(t, w.ResumeNode(2)) })
 	})
 	require.InDelta(t, 500, resumed, 2)
@@ -28,7 +28,7 @@ func TestPause(t *testing.T) {
 
 func TestPausedInboxIsBounded(t *testing.T) {
 	t.Parallel()
-	_, got := burst(t, fixedLatency(), 2*pausedInboxMax, 100*time.Microsecond, func(w *World) {
+	_, got := sendNumbered(t, fixedLatency(), 2*pausedInboxMax, 100*time.Microsecond, func(w *World) {
 		require.NoError(t, w.Pause(2))
 		w.After(time.Minute, func() { require.Equal(t, pausedInboxMax, w.ResumeNode(2)) })
 	})
@@ -42,13 +42,13 @@ func TestPauseHoldsBarriers(t *testing.T) {
 	w := newWorld(t, Config{Net: fixedLatency()})
 	disk := &memDisk{}
 	var received []world.Time
-	add(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {
+	addNode(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {
 		if len(in) == 0 {
 			disk.commit(1)
-			out.Sync(1, []world.Send{{To: world.Addr{Node: 2}, Payload: number(1)}})
+			out.Sync(1, []world.Send{{To: world.Addr{Node: 2}, Payload: encodeNumber(1)}})
 		}
 	})
-	add(t, w, 2, nil, func(_ world.Time, in []world.Event, _ *world.Effects) {
+	addNode(t, w, 2, nil, func(_ world.Time, in []world.Event, _ *world.Effects) {
 		for range in {
 			received = append(received, w.Now())
 		}
@@ -68,17 +68,17 @@ func TestPauseHoldsBarriers(t *testing.T) {
 	require.Len(t, received, 2)
 }
 
-// committer is a disk of numbers.
-type committer interface {
+// numberDisk is a disk of numbers.
+type numberDisk interface {
 	world.Disk
 	commit(uint64)
 }
 
-// syncer adds a node that commits every millisecond, and returns the completion times of its
+// addSyncingNode adds a node that commits every millisecond, and returns the completion times of its
 // barriers.
-func syncer(t *testing.T, w *World, disk committer) (times *[]world.Time) {
+func addSyncingNode(t *testing.T, w *World, disk numberDisk) (times *[]world.Time) {
 	times = &[]world.Time{}
-	add(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {
+	addNode(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {
 		due := len(in) == 0
 		for _, e := range in {
 			if e.Kind == world.EventSynced {
@@ -99,7 +99,7 @@ func TestDiskFaults(t *testing.T) {
 	t.Parallel()
 	disk := &memDisk{}
 	w := newWorld(t, Config{Net: fixedLatency()})
-	times := syncer(t, w, disk)
+	times := addSyncingNode(t, w, disk)
 	require.ErrorContains(t, w.InjectDiskFault(7, world.DiskFault{}), "no disk")
 
 	require.NoError(t, w.InjectDiskFault(1, world.DiskFault{Slow: 100 * time.Millisecond}))
@@ -122,11 +122,11 @@ func TestFailedFsync(t *testing.T) {
 	t.Parallel()
 	disk := &memDisk{}
 	w := newWorld(t, Config{Net: fixedLatency()})
-	syncer(t, w, disk)
+	addSyncingNode(t, w, disk)
 	var points []string
 	w.OnCrash(func(_ world.NodeID, c *world.Crash) { points = append(points, c.Point) })
 	w.Run(at(time.Second))
-	safe := w.nodeOf[1].syncs.durable
+	safe := w.nodesByID[1].syncs.durable
 	require.NoError(t, w.InjectDiskFault(1, world.DiskFault{Fails: true}))
 	w.Run(at(2 * time.Second))
 	require.False(t, w.Up(1))
@@ -141,7 +141,7 @@ func TestFailedFsync(t *testing.T) {
 func TestDegradeLinks(t *testing.T) {
 	t.Parallel()
 	impaired := func(what world.LinkFault) (got []uint64, done world.LinkEffects) {
-		_, got = burst(t, fixedLatency(), 3000, time.Millisecond, func(w *World) {
+		_, got = sendNumbered(t, fixedLatency(), 3000, time.Millisecond, func(w *World) {
 			w.After(time.Second, func() { require.NoError(t, w.DegradeLinks("test", 2, what)) })
 			w.After(2*time.Second, func() { done = w.RestoreLinks("test") })
 			w.After(time.Minute, func() { require.Zero(t, w.RestoreLinks("test")) })
@@ -183,7 +183,7 @@ func TestDegradeLinksRejectsInvalidFaults(t *testing.T) {
 func TestDegradeLinksOfTwoOwners(t *testing.T) {
 	t.Parallel()
 	var older, newer world.LinkEffects
-	w, _ := burst(t, fixedLatency(), 4000, time.Millisecond, func(w *World) {
+	w, _ := sendNumbered(t, fixedLatency(), 4000, time.Millisecond, func(w *World) {
 		require.NoError(t, w.DegradeLinks("older", 2, world.LinkFault{Loss: 100}))
 		w.After(time.Second, func() { require.NoError(t, w.DegradeLinks("newer", 2, world.LinkFault{Duplicate: 100})) })
 		w.After(2*time.Second, func() { newer = w.RestoreLinks("newer") })
@@ -206,7 +206,7 @@ func isIncreasing(got []uint64) bool {
 
 func TestUncut(t *testing.T) {
 	t.Parallel()
-	w, got := burst(t, fixedLatency(), 3000, time.Millisecond, func(w *World) {
+	w, got := sendNumbered(t, fixedLatency(), 3000, time.Millisecond, func(w *World) {
 		w.Uncut(1, 2)
 		w.Cut(1, 2)
 		w.After(time.Second, func() { w.Uncut(1, 2) })
@@ -220,7 +220,7 @@ func TestClockFaults(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Net: fixedLatency(), ClockDrift: 0.5})
 	var shown []world.Time
-	add(t, w, 1, nil, func(now world.Time, _ []world.Event, out *world.Effects) {
+	addNode(t, w, 1, nil, func(now world.Time, _ []world.Event, out *world.Effects) {
 		shown = append(shown, now)
 		out.After(10*time.Millisecond, 0)
 	})
@@ -252,12 +252,12 @@ func TestDiskFailureTakesTheNodeDown(t *testing.T) {
 		require.Equal(t, world.NodeID(1), n)
 		points = append(points, c.Point)
 	})
-	add(t, w, 1, &memDisk{}, func(world.Time, []world.Event, *world.Effects) { panic(failedDisk{}) })
-	add(t, w, 2, &memDisk{}, func(world.Time, []world.Event, *world.Effects) {})
+	addNode(t, w, 1, &memDisk{}, func(world.Time, []world.Event, *world.Effects) { panic(failedDisk{}) })
+	addNode(t, w, 2, &memDisk{}, func(world.Time, []world.Event, *world.Effects) {})
 	w.Run(at(time.Second))
 	require.False(t, w.Up(1))
 	require.True(t, w.Up(2))
-	w.nodeOf[1].spec.Boot = func([]world.Env) ([]world.Actor, error) { panic(failedDisk{}) }
+	w.nodesByID[1].spec.Boot = func([]world.Env) ([]world.Actor, error) { panic(failedDisk{}) }
 	require.NoError(t, w.Restart(1), "a disk failure during boot is a crash, not an error")
 	require.False(t, w.Up(1))
 	require.Equal(t, []string{"disk on fire", "disk on fire"}, points)

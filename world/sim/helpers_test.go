@@ -24,8 +24,8 @@ func oneActor(id world.NodeID, disk world.Disk, make func(env world.Env) stepFun
 	}}
 }
 
-// add adds a node with the single actor f to w.
-func add(t testing.TB, w *World, id world.NodeID, disk world.Disk, f stepFunc) {
+// addNode adds a node with the single actor f to w.
+func addNode(t testing.TB, w *World, id world.NodeID, disk world.Disk, f stepFunc) {
 	t.Helper()
 	require.NoError(t, w.AddNode(oneActor(id, disk, func(world.Env) stepFunc { return f })))
 }
@@ -39,8 +39,8 @@ func echo(_ world.Time, in []world.Event, out *world.Effects) {
 	}
 }
 
-// mute ignores all events.
-func mute(world.Time, []world.Event, *world.Effects) {}
+// ignoreEvents ignores all events.
+func ignoreEvents(world.Time, []world.Event, *world.Effects) {}
 
 // memDisk is an in-memory disk whose commits are numbers.
 type memDisk struct {
@@ -60,9 +60,9 @@ func (d *memDisk) Crash(keep uint64, torn bool) uint64 {
 	return lost
 }
 
-func number(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+func encodeNumber(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
-func numberOf(b []byte) uint64 { return binary.BigEndian.Uint64(b) }
+func decodeNumber(b []byte) uint64 { return binary.BigEndian.Uint64(b) }
 
 // fixedLatency returns a network that delivers everything after exactly one millisecond.
 func fixedLatency() NetConfig {

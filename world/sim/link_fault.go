@@ -15,9 +15,9 @@ type linkFault struct {
 	world.LinkFault
 	node *node
 	// owner is the name given to DegradeLinks.
-	owner string
-	rng   *rand.Rand
-	done  world.LinkEffects
+	owner   string
+	rng     *rand.Rand
+	effects world.LinkEffects
 }
 
 // DegradeLinks injects a fault into the links of a node, in addition to Config.Net. The fault
@@ -30,7 +30,7 @@ func (w *World) DegradeLinks(owner string, id world.NodeID, f world.LinkFault) e
 		return fmt.Errorf("degrade links of node %d: invalid fault %+v", id, f)
 	}
 	n := w.node(id)
-	fault := &linkFault{LinkFault: f, node: n, owner: owner, done: w.endLinkFault(owner, n)}
+	fault := &linkFault{LinkFault: f, node: n, owner: owner, effects: w.endLinkFault(owner, n)}
 	w.linkFaults = append(w.linkFaults, fault)
 	w.activate(fault)
 	return nil
@@ -54,7 +54,7 @@ func (w *World) LinksDegraded() bool { return len(w.linkFaults) > 0 }
 func (w *World) activate(f *linkFault) {
 	n := f.node
 	if n.linkRand == nil {
-		n.linkRand = stream(w.cfg.Seed, "weather", uint64(n.id))
+		n.linkRand = newStream(w.cfg.Seed, "weather", uint64(n.id))
 	}
 	n.degraded, f.rng = f, n.linkRand
 	w.traceNet(n)
@@ -63,13 +63,13 @@ func (w *World) activate(f *linkFault) {
 // endLinkFault removes an owner's fault from a node, if there is one, and returns its effects. The
 // newest of the node's remaining faults becomes active.
 func (w *World) endLinkFault(owner string, n *node) (done world.LinkEffects) {
-	if n.degraded.active() {
+	if n.degraded.isActive() {
 		w.traceNet(n)
 	}
 	n.degraded = nil
 	owned := func(f *linkFault) bool { return f.node == n && f.owner == owner }
 	if i := slices.IndexFunc(w.linkFaults, owned); i >= 0 {
-		done = w.linkFaults[i].done
+		done = w.linkFaults[i].effects
 		w.linkFaults = slices.Delete(w.linkFaults, i, i+1)
 	}
 	for _, f := range slices.Backward(w.linkFaults) {
@@ -88,7 +88,7 @@ func (w *World) Tamper(id world.NodeID, f world.LinkFault) {
 	w.mustNotStep("Tamper")
 	n := w.node(id)
 	if n.tampered == nil {
-		n.tampered = &linkFault{node: n, rng: stream(w.cfg.Seed, "tamper", uint64(id))}
+		n.tampered = &linkFault{node: n, rng: newStream(w.cfg.Seed, "tamper", uint64(id))}
 	}
 	n.tampered.LinkFault = f
 	w.traceNet(n)
@@ -98,19 +98,19 @@ func (w *World) Tamper(id world.NodeID, f world.LinkFault) {
 func (w *World) EndTamper(id world.NodeID) (done world.LinkEffects) {
 	if f := w.node(id).tampered; f != nil {
 		w.Tamper(id, world.LinkFault{})
-		done, f.done = f.done, done
+		done, f.effects = f.effects, done
 	}
 	return done
 }
 
 func (w *World) traceNet(n *node) { w.tracer.add(TraceEvent{Time: w.now, Kind: KindNet, Node: n.id}) }
 
-// active reports whether f, which may be nil, affects any message.
-func (f *linkFault) active() bool { return f != nil && f.LinkFault != world.LinkFault{} }
+// isActive reports whether f, which may be nil, affects any message.
+func (f *linkFault) isActive() bool { return f != nil && f.LinkFault != world.LinkFault{} }
 
-// hits returns true in the given percentage of calls, and counts those calls.
-func (f *linkFault) hits(percent uint64, count *uint64) bool {
-	if !withProbability(f.rng, share(percent)) {
+// sampleAndCount returns true in the given percentage of calls, and counts those calls.
+func (f *linkFault) sampleAndCount(percent uint64, count *uint64) bool {
+	if !withProbability(f.rng, percentToFraction(percent)) {
 		return false
 	}
 	*count++
@@ -122,18 +122,18 @@ func (f *linkFault) delay() time.Duration {
 	if f.Delay == 0 {
 		return 0
 	}
-	f.done.Delayed++
-	return between(f.rng, 0, f.Delay)
+	f.effects.Delayed++
+	return uniformDuration(f.rng, 0, f.Delay)
 }
 
-// replayed picks an earlier message of the link to deliver again with ev, or returns nil.
-func (f *linkFault) replayed(l *link, ev *event) *event {
-	if ev.kind != KindMessage || !withProbability(f.rng, share(f.Replay)) {
+// pickReplay picks an earlier message of the link to deliver again with ev, or returns nil.
+func (f *linkFault) pickReplay(l *link, ev *event) *event {
+	if ev.kind != KindMessage || !withProbability(f.rng, percentToFraction(f.Replay)) {
 		return nil
 	}
 	old := l.replays.pick(f.rng)
 	if old != nil {
-		f.done.Replayed++
+		f.effects.Replayed++
 	}
 	return old
 }
@@ -145,17 +145,17 @@ func (w *World) tamperWith(l *link, ev *event) (late time.Duration) {
 	if f == nil || ev.kind != KindMessage {
 		return 0
 	}
-	if old := f.replayed(l, ev); old != nil {
-		w.queue.push(w.later(between(f.rng, 0, f.Delay)), old)
+	if old := f.pickReplay(l, ev); old != nil {
+		w.queue.push(w.timeAfter(uniformDuration(f.rng, 0, f.Delay)), old)
 	}
-	if f.hits(f.Duplicate, &f.done.Duplicated) {
-		w.queue.push(w.later(between(f.rng, 0, f.Delay)), ev)
+	if f.sampleAndCount(f.Duplicate, &f.effects.Duplicated) {
+		w.queue.push(w.timeAfter(uniformDuration(f.rng, 0, f.Delay)), ev)
 	}
-	if f.hits(f.Reorder, &f.done.Reordered) {
-		return between(f.rng, 1, f.Delay)
+	if f.sampleAndCount(f.Reorder, &f.effects.Reordered) {
+		return uniformDuration(f.rng, 1, f.Delay)
 	}
 	return 0
 }
 
-// share converts a percentage to a fraction.
-func share(percent uint64) float64 { return float64(percent) / 100 }
+// percentToFraction converts a percentage to a fraction.
+func percentToFraction(percent uint64) float64 { return float64(percent) / 100 }

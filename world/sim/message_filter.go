@@ -19,16 +19,16 @@ func (w *World) SetMessageFilter(s MessageFilter) {
 func (w *World) Forward(from, to world.Addr, payload []byte) {
 	w.mustNotStep("Forward")
 	w.transmit(&event{
-		kind: KindMessage, src: w.node(from.Node), to: w.node(to.Node), actor: to.Actor, from: from, payload: payload, sum: w.seal(payload),
+		kind: KindMessage, src: w.node(from.Node), to: w.node(to.Node), actor: to.Actor, from: from, payload: payload, sum: w.payloadHash(payload),
 	})
 }
 
-// filtered applies the filter to a message. ok is false if the filter dropped it.
-func (w *World) filtered(from world.Addr, s *world.Send, sum *uint64) (ok bool) {
+// applyFilter applies the filter to a message. ok is false if the filter dropped it.
+func (w *World) applyFilter(from world.Addr, s *world.Send, sum *uint64) (ok bool) {
 	if w.filter == nil || from.Node == s.To.Node {
 		return true
 	}
 	s.Payload = w.filter(from, s.To, s.Payload)
-	*sum = w.seal(s.Payload)
+	*sum = w.payloadHash(s.Payload)
 	return s.Payload != nil
 }

@@ -40,10 +40,10 @@ type node struct {
 	// node's next turn.
 	stall        time.Duration
 	stalledUntil world.Time
-	overdue      []overdue
+	deferred     []deferredEffects
 	// pendingCalls holds the requests that this incarnation has received and not replied to.
 	pendingCalls map[world.CallID]struct{}
-	procsOf      map[string]uint64 // number of procs started on this node, by name
+	procCounts   map[string]uint64 // number of procs started on this node, by name
 }
 
 // actor is an actor with its inbox.
@@ -62,14 +62,14 @@ func (n *node) accepts(ev *event) bool {
 
 // node returns the node with the given ID, and creates it on first use.
 func (w *World) node(id world.NodeID) *node {
-	cached := &w.recent[id%world.NodeID(len(w.recent))]
+	cached := &w.nodeCache[id%world.NodeID(len(w.nodeCache))]
 	if *cached != nil && (*cached).id == id {
 		return *cached
 	}
-	n := w.nodeOf[id]
+	n := w.nodesByID[id]
 	if n == nil {
-		n = &node{id: id, index: len(w.nodes), procsOf: map[string]uint64{}}
-		w.nodeOf[id] = n
+		n = &node{id: id, index: len(w.nodes), procCounts: map[string]uint64{}}
+		w.nodesByID[id] = n
 		w.nodes = append(w.nodes, n)
 	}
 	*cached = n
@@ -94,8 +94,8 @@ func (w *World) AddNode(spec world.Node) error {
 	}
 	n.added, n.spec, n.disk = true, spec, spec.Disk
 	n.clock = newNodeClock(w.cfg.Seed, n.id, w.cfg.ClockDrift)
-	n.crashRand = stream(w.cfg.Seed, "crash", uint64(n.id))
-	n.syncs.rng = stream(w.cfg.Seed, "disk", uint64(n.id))
+	n.crashRand = newStream(w.cfg.Seed, "crash", uint64(n.id))
+	n.syncs.rng = newStream(w.cfg.Seed, "disk", uint64(n.id))
 	n.syncs.durable = n.position() // data that predates the world is durable
 	return w.boot(n)
 }
@@ -103,11 +103,11 @@ func (w *World) AddNode(spec world.Node) error {
 // Restart boots a node that is down.
 func (w *World) Restart(id world.NodeID) error {
 	w.mustNotStep("Restart")
-	n := w.nodeOf[id]
+	n := w.nodesByID[id]
 	switch {
 	case n == nil || !n.added:
 		return fmt.Errorf("restart node %d: no such node", id)
-	case n.removed():
+	case n.isRemoved():
 		return fmt.Errorf("restart node %d: node was removed", id)
 	case n.up:
 		return fmt.Errorf("restart node %d: already up", id)
@@ -119,8 +119,8 @@ func (w *World) Restart(id world.NodeID) error {
 // are dropped from then on, and its ID cannot be reused.
 func (w *World) RemoveNode(id world.NodeID) error {
 	w.mustNotStep("RemoveNode")
-	n := w.nodeOf[id]
-	if n == nil || !n.added || n.removed() {
+	n := w.nodesByID[id]
+	if n == nil || !n.added || n.isRemoved() {
 		return fmt.Errorf("remove node %d: no such node", id)
 	}
 	if n.up {
@@ -136,15 +136,15 @@ func (w *World) RemoveNode(id world.NodeID) error {
 	return nil
 }
 
-// removed reports whether RemoveNode has removed the machine.
-func (n *node) removed() bool { return n.added && n.spec.Boot == nil }
+// isRemoved reports whether RemoveNode has removed the machine.
+func (n *node) isRemoved() bool { return n.added && n.spec.Boot == nil }
 
 // nodeIDs returns the IDs of all nodes in ascending order.
-func (w *World) nodeIDs() []world.NodeID { return slices.Sorted(maps.Keys(w.nodeOf)) }
+func (w *World) nodeIDs() []world.NodeID { return slices.Sorted(maps.Keys(w.nodesByID)) }
 
 // Up reports whether a node exists and is running.
 func (w *World) Up(id world.NodeID) bool {
-	n := w.nodeOf[id]
+	n := w.nodesByID[id]
 	return n != nil && n.up
 }
 
@@ -154,7 +154,7 @@ func (w *World) Incarnation(id world.NodeID) uint64 {
 	if !w.Up(id) {
 		return 0
 	}
-	return w.nodeOf[id].incarnation
+	return w.nodesByID[id].incarnation
 }
 
 func (w *World) boot(n *node) error {
@@ -165,8 +165,8 @@ func (w *World) boot(n *node) error {
 		ids := []uint64{uint64(n.id), uint64(i), n.incarnation}
 		envs[i] = world.Env{
 			Addr:  world.Addr{Node: n.id, Actor: uint16(i)},
-			Rand:  stream(w.cfg.Seed, "actor", ids...),
-			Nonce: max(1, derive(w.cfg.Seed, "nonce", ids...)),
+			Rand:  newStream(w.cfg.Seed, "actor", ids...),
+			Nonce: max(1, deriveSeed(w.cfg.Seed, "nonce", ids...)),
 		}
 	}
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindBoot, Node: n.id, Ref: n.incarnation})
@@ -200,22 +200,22 @@ func (w *World) boot(n *node) error {
 
 // bootGuarded runs Boot and returns the crash, if a failpoint crashed this node.
 func (n *node) bootGuarded(envs []world.Env) (impls []world.Actor, failpoint *world.Crash, err error) {
-	defer func() { failpoint = n.ownCrash(recover()) }()
+	defer func() { failpoint = n.crashFromPanic(recover()) }()
 	impls, err = n.spec.Boot(envs)
 	return impls, nil, err
 }
 
 // stepGuarded runs Step and returns the crash, if a failpoint crashed this node.
 func (n *node) stepGuarded(a *actor, now world.Time, out *world.Effects) (failpoint *world.Crash) {
-	defer func() { failpoint = n.ownCrash(recover()) }()
+	defer func() { failpoint = n.crashFromPanic(recover()) }()
 	a.impl.Step(now, a.inbox, out)
 	return nil
 }
 
-// ownCrash converts a recovered world.Crash of this node, or a failure of its disk, to a crash. It
+// crashFromPanic converts a recovered world.Crash of this node, or a failure of its disk, to a crash. It
 // re-panics with any other value while the original frames are still on the stack, so that the
 // stack trace includes them.
-func (n *node) ownCrash(recovered any) *world.Crash {
+func (n *node) crashFromPanic(recovered any) *world.Crash {
 	if recovered == nil {
 		return nil
 	}
@@ -244,7 +244,7 @@ func (w *World) post(n *node, to uint16, ev world.Event, sum uint64) {
 // scheduleTurn schedules a turn of an actor.
 func (w *World) scheduleTurn(n *node, to uint16) {
 	n.actors[to].queued = true
-	w.queue.pushLate(w.later(w.cfg.TurnDelay), &event{kind: KindTurn, to: n, actor: to, incarnation: n.incarnation})
+	w.queue.pushMonotonic(w.timeAfter(w.cfg.TurnDelay), &event{kind: KindTurn, to: n, actor: to, incarnation: n.incarnation})
 }
 
 // turns is incremented at the start and at the end of every turn in this process.
@@ -255,12 +255,12 @@ var turns atomic.Uint64
 // concurrent use.
 func Turns() uint64 { return turns.Load() }
 
-// turn steps an actor with its inbox and converts the effects to events.
-func (w *World) turn(n *node, of uint16) {
-	a := &n.actors[of]
+// runTurn steps an actor with its inbox and converts the effects to events.
+func (w *World) runTurn(n *node, actorID uint16) {
+	a := &n.actors[actorID]
 	a.queued = false
 	out := &w.effects
-	w.stepping, w.steppingActor = n, of
+	w.stepping, w.steppingActor = n, actorID
 	turns.Add(1)
 	failpoint := n.stepGuarded(a, n.clock.read(w.now), out)
 	turns.Add(1)
@@ -271,51 +271,51 @@ func (w *World) turn(n *node, of uint16) {
 		return
 	}
 	w.tracer.add(TraceEvent{
-		Time: w.now, Kind: KindTurn, Node: n.id, Actor: of, Ref: n.position(), Len: len(a.inbox),
+		Time: w.now, Kind: KindTurn, Node: n.id, Actor: actorID, Ref: n.position(), Len: len(a.inbox),
 		Hash: uint64(len(out.Sends))<<48 | uint64(len(out.Replies))<<32 | uint64(len(out.Timers))<<16 | uint64(len(out.Barriers)),
 	})
-	w.checkInbox(n, of)
+	w.checkInbox(n, actorID)
 	clear(a.inbox)
 	a.inbox, a.sums = a.inbox[:0], a.sums[:0]
 	if n.stall > 0 {
-		w.delayEffects(n, of, out)
+		w.delayEffects(n, actorID, out)
 	} else {
-		w.applyEffects(n, of, out)
+		w.applyEffects(n, actorID, out)
 	}
 	out.Reset()
 }
 
 // checkInbox panics if a step modified one of its input payloads.
-func (w *World) checkInbox(n *node, of uint16) {
-	a := &n.actors[of]
+func (w *World) checkInbox(n *node, actorID uint16) {
+	a := &n.actors[actorID]
 	for i, sum := range a.sums {
 		if in := &a.inbox[i]; xxhash.Sum64(in.Payload) != sum {
 			panic(fmt.Sprintf("sim: %s modified a payload (%d bytes) from %s; now %.64x",
-				world.Addr{Node: n.id, Actor: of}, len(in.Payload), in.From, in.Payload))
+				world.Addr{Node: n.id, Actor: actorID}, len(in.Payload), in.From, in.Payload))
 		}
 	}
 }
 
 // applyEffects converts effects to events, in order.
-func (w *World) applyEffects(n *node, of uint16, out *world.Effects) {
+func (w *World) applyEffects(n *node, actorID uint16, out *world.Effects) {
 	for _, s := range out.Sends {
-		w.send(n, of, s, w.seal(s.Payload))
+		w.send(n, actorID, s, w.payloadHash(s.Payload))
 	}
 	for _, r := range out.Replies {
-		w.reply(n, of, r)
+		w.reply(n, actorID, r)
 	}
 	for _, t := range out.Timers {
-		w.queue.push(w.later(n.clock.worldDuration(t.Delay)), &event{kind: KindTimer, to: n, actor: of, incarnation: n.incarnation, ref: t.Token})
+		w.queue.push(w.timeAfter(n.clock.worldDuration(t.Delay)), &event{kind: KindTimer, to: n, actor: actorID, incarnation: n.incarnation, ref: t.Token})
 	}
 	if len(out.Barriers) > 0 {
-		w.sync(n, of, out.Barriers)
+		w.sync(n, actorID, out.Barriers)
 	}
 }
 
 // send puts a one-way message on the network.
-func (w *World) send(n *node, of uint16, s world.Send, sum uint64) {
-	from := world.Addr{Node: n.id, Actor: of}
-	if !w.filtered(from, &s, &sum) {
+func (w *World) send(n *node, actorID uint16, s world.Send, sum uint64) {
+	from := world.Addr{Node: n.id, Actor: actorID}
+	if !w.applyFilter(from, &s, &sum) {
 		return
 	}
 	w.transmit(&event{
@@ -323,8 +323,8 @@ func (w *World) send(n *node, of uint16, s world.Send, sum uint64) {
 	})
 }
 
-// timer delivers a timer, unless the incarnation that set it has ended.
-func (w *World) timer(ev *event) {
+// deliverTimer delivers a timer, unless the incarnation that set it has ended.
+func (w *World) deliverTimer(ev *event) {
 	if !ev.to.accepts(ev) {
 		return
 	}

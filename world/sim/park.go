@@ -17,10 +17,10 @@ func (w *World) Current() world.Proc {
 // Park blocks the running proc until Wake is called or timeout elapses.
 func (w *World) Park(timeout time.Duration) {
 	p := w.Current().(*proc)
-	p.mustRun("Park")
+	p.mustBeRunning("Park")
 	p.calls++
-	p.call = call{id: world.CallID(p.id<<callBits | p.calls), deadline: w.later(timeout)} // a call without a callee
-	w.arm(p)
+	p.call = call{id: world.CallID(p.id<<callBits | p.calls), deadline: w.timeAfter(timeout)} // a call without a callee
+	w.scheduleTimeout(p)
 	p.park()
 }
 
@@ -30,6 +30,6 @@ func (w *World) Wake(parked world.Proc) {
 	w.mustNotStep("Wake")
 	if p := parked.(*proc); p.call.id != 0 && p.call.to == nil {
 		p.call = call{}
-		w.queue.push(w.now, &event{kind: KindWake, to: p.home, actor: procActor, ref: p.id})
+		w.queue.push(w.now, &event{kind: KindWake, to: p.node, actor: procActor, ref: p.id})
 	}
 }

@@ -15,7 +15,7 @@ const pausedInboxMax = 4096
 // the node is down, and is idempotent. A crash ends the pause.
 func (w *World) Pause(id world.NodeID) error {
 	w.mustNotStep("Pause")
-	n := w.nodeOf[id]
+	n := w.nodesByID[id]
 	if n == nil || !n.up {
 		return fmt.Errorf("pause node %d: not up", id)
 	}
@@ -28,7 +28,7 @@ func (w *World) Pause(id world.NodeID) error {
 
 // Paused reports whether a node is paused.
 func (w *World) Paused(id world.NodeID) bool {
-	n := w.nodeOf[id]
+	n := w.nodesByID[id]
 	return n != nil && n.paused
 }
 
@@ -43,12 +43,12 @@ func (w *World) Resume() (waiting uint64) {
 // ResumeNode resumes a paused node and returns the number of events queued for it.
 func (w *World) ResumeNode(id world.NodeID) (waiting int) {
 	w.mustNotStep("ResumeNode")
-	n := w.nodeOf[id]
+	n := w.nodesByID[id]
 	if n == nil || !n.paused {
 		return 0
 	}
 	n.paused = false
-	w.applyOverdue(n)
+	w.applyDeferredEffects(n)
 	for i := range n.actors {
 		a := &n.actors[i]
 		waiting += len(a.inbox)
@@ -58,9 +58,11 @@ func (w *World) ResumeNode(id world.NodeID) (waiting int) {
 		}
 	}
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindResume, Node: id, Len: waiting})
-	w.endHeldSync(n)
+	w.releaseHeldSync(n)
 	return waiting
 }
 
-// full reports whether the node is paused and the actor's inbox has reached pausedInboxMax.
-func (n *node) full(of uint16) bool { return n.paused && len(n.actors[of].inbox) >= pausedInboxMax }
+// isInboxFull reports whether the node is paused and the actor's inbox has reached pausedInboxMax.
+func (n *node) isInboxFull(actorID uint16) bool {
+	return n.paused && len(n.actors[actorID].inbox) >= pausedInboxMax
+}

@@ -15,7 +15,7 @@ import (
 type proc struct {
 	w    *World
 	id   uint64 // index in World.procs, plus 1
-	home *node
+	node *node
 	name string
 	rng  *rand.Rand
 	body func(world.Proc)
@@ -24,17 +24,17 @@ type proc struct {
 	stop  func()                  // terminates the parked proc
 	yield func(struct{}) bool     // parks the proc
 
-	call   call
-	calls  uint64
-	alarm  world.Time // time of the earliest valid timeout event, or never
-	result []byte     // reply to the last call
-	err    error
+	call      call
+	calls     uint64
+	timeoutAt world.Time // time of the earliest valid timeout event, or never
+	result    []byte     // reply to the last call
+	err       error
 }
 
 var _ world.Proc = (*proc)(nil)
 
-// stopped is the panic value that unwinds a proc when the world closes.
-type stopped struct{}
+// stopSignal is the panic value that unwinds a proc when the world closes.
+type stopSignal struct{}
 
 // ProcPanic is the value that Run panics with when a proc panics. It preserves the coroutine's
 // stack, which would otherwise be lost.
@@ -55,11 +55,11 @@ func (p ProcPanic) Error() string {
 func (w *World) Go(id world.NodeID, name string, f func(world.Proc)) {
 	w.mustNotStep("Go")
 	home := w.node(id)
-	ordinal := home.procsOf[name]
-	home.procsOf[name]++
+	ordinal := home.procCounts[name]
+	home.procCounts[name]++
 	p := &proc{
-		w: w, id: uint64(len(w.procs)) + 1, home: home, name: name, body: f, alarm: never,
-		rng: stream(w.cfg.Seed, "proc "+name, uint64(id), ordinal),
+		w: w, id: uint64(len(w.procs)) + 1, node: home, name: name, body: f, timeoutAt: never,
+		rng: newStream(w.cfg.Seed, "proc "+name, uint64(id), ordinal),
 	}
 	w.procs = append(w.procs, p)
 	w.queue.push(w.now, &event{kind: KindStart, to: home, actor: procActor, ref: p.id})
@@ -83,7 +83,7 @@ func (p *proc) run(yield func(struct{}) bool) {
 	p.yield = yield
 	defer func() {
 		switch r := recover(); r.(type) {
-		case nil, stopped:
+		case nil, stopSignal:
 		default:
 			panic(ProcPanic{Proc: p.String(), Value: r, Stack: string(debug.Stack())})
 		}
@@ -94,25 +94,25 @@ func (p *proc) run(yield func(struct{}) bool) {
 // park blocks until the next resume.
 func (p *proc) park() {
 	if !p.yield(struct{}{}) {
-		panic(stopped{})
+		panic(stopSignal{})
 	}
 }
 
-// mustRun unwinds a proc whose deferred calls use it after the world has closed. It panics if p is
+// mustBeRunning unwinds a proc whose deferred calls use it after the world has closed. It panics if p is
 // used outside the function that received it.
-func (p *proc) mustRun(what string) {
+func (p *proc) mustBeRunning(what string) {
 	if p.w.closed {
-		panic(stopped{})
+		panic(stopSignal{})
 	}
 	if p.w.current != p {
 		panic(fmt.Sprintf("sim: %s of proc %s called from outside that proc", what, p))
 	}
 }
 
-func (p *proc) addr() world.Addr { return world.Addr{Node: p.home.id, Actor: procActor} }
+func (p *proc) addr() world.Addr { return world.Addr{Node: p.node.id, Actor: procActor} }
 
 // String returns the proc's name and node.
-func (p *proc) String() string { return fmt.Sprintf("%s on node %d", p.name, p.home.id) }
+func (p *proc) String() string { return fmt.Sprintf("%s on node %d", p.name, p.node.id) }
 
 // Now implements world.Proc.
 func (p *proc) Now() world.Time { return p.w.now }
@@ -122,22 +122,22 @@ func (p *proc) Rand() *rand.Rand { return p.rng }
 
 // Sleep implements world.Proc.
 func (p *proc) Sleep(d time.Duration) {
-	p.mustRun("Sleep")
-	p.w.queue.push(p.w.later(d), &event{kind: KindWake, to: p.home, actor: procActor, ref: p.id})
+	p.mustBeRunning("Sleep")
+	p.w.queue.push(p.w.timeAfter(d), &event{kind: KindWake, to: p.node, actor: procActor, ref: p.id})
 	p.park()
 }
 
 // Call implements world.Proc.
 func (p *proc) Call(to world.Addr, request []byte, timeout time.Duration) ([]byte, error) {
-	p.mustRun("Call")
+	p.mustBeRunning("Call")
 	w := p.w
 	p.calls++
 	target := w.node(to.Node)
-	p.call = call{id: world.CallID(p.id<<callBits | p.calls), to: target, deadline: w.later(timeout)}
-	w.arm(p)
+	p.call = call{id: world.CallID(p.id<<callBits | p.calls), to: target, deadline: w.timeAfter(timeout)}
+	w.scheduleTimeout(p)
 	w.transmit(&event{
-		kind: KindRequest, src: p.home, to: target, actor: to.Actor, from: p.addr(),
-		ref: uint64(p.call.id), payload: request, sum: w.seal(request),
+		kind: KindRequest, src: p.node, to: target, actor: to.Actor, from: p.addr(),
+		ref: uint64(p.call.id), payload: request, sum: w.payloadHash(request),
 	})
 	p.park()
 	reply, err := p.result, p.err

@@ -50,37 +50,37 @@ const fanout = 4
 // pushed.
 type queue struct {
 	heap []entry
-	lane lane
+	fifo entryRing
 	slab []event
 	free []int32 // unused slots of slab
 	seq  uint64
 }
 
-func (q *queue) len() int { return len(q.heap) + q.lane.len() }
+func (q *queue) len() int { return len(q.heap) + q.fifo.len() }
 
 // next returns the time of the earliest event. The queue must not be empty.
 func (q *queue) next() world.Time {
-	if q.laneFirst() {
-		return q.lane.first().at
+	if q.isFIFOFirst() {
+		return q.fifo.first().at
 	}
 	return q.heap[0].at
 }
 
-// laneFirst reports whether the earliest event is in the FIFO ring rather than the heap.
-func (q *queue) laneFirst() bool {
-	return q.lane.len() > 0 && (len(q.heap) == 0 || q.lane.first().before(&q.heap[0]))
+// isFIFOFirst reports whether the earliest event is in the FIFO ring rather than the heap.
+func (q *queue) isFIFOFirst() bool {
+	return q.fifo.len() > 0 && (len(q.heap) == 0 || q.fifo.first().before(&q.heap[0]))
 }
 
 // push adds a copy of ev.
 func (q *queue) push(at world.Time, ev *event) {
 	q.heap = append(q.heap, entry{})
-	q.up(len(q.heap)-1, q.store(at, ev))
+	q.siftUp(len(q.heap)-1, q.store(at, ev))
 }
 
-// pushLate adds a copy of ev at a time that must not precede that of any earlier pushLate. It is
+// pushMonotonic adds a copy of ev at a time that must not precede that of any earlier pushMonotonic. It is
 // cheaper than push, and suits events that always have the same delay.
-func (q *queue) pushLate(at world.Time, ev *event) {
-	q.lane.push(q.store(at, ev))
+func (q *queue) pushMonotonic(at world.Time, ev *event) {
+	q.fifo.push(q.store(at, ev))
 }
 
 // store copies ev to the slab.
@@ -101,15 +101,15 @@ func (q *queue) store(at world.Time, ev *event) entry {
 // pop removes the earliest event and copies it to ev. The queue must not be empty.
 func (q *queue) pop(ev *event) world.Time {
 	var top entry
-	if q.laneFirst() {
-		top = q.lane.pop()
+	if q.isFIFOFirst() {
+		top = q.fifo.pop()
 	} else {
 		top = q.heap[0]
 		last := len(q.heap) - 1
 		p := q.heap[last]
 		q.heap = q.heap[:last]
 		if last > 0 {
-			q.down(0, p)
+			q.siftDown(0, p)
 		}
 	}
 	*ev = q.slab[top.slot]
@@ -118,8 +118,8 @@ func (q *queue) pop(ev *event) world.Time {
 	return top.at
 }
 
-// up moves the hole at i toward the root until p fits into it.
-func (q *queue) up(i int, p entry) {
+// siftUp moves the hole at i toward the root until p fits into it.
+func (q *queue) siftUp(i int, p entry) {
 	for i > 0 {
 		parent := (i - 1) / fanout
 		if !p.before(&q.heap[parent]) {
@@ -131,8 +131,8 @@ func (q *queue) up(i int, p entry) {
 	q.heap[i] = p
 }
 
-// down moves the hole at i toward the leaves until p fits into it.
-func (q *queue) down(i int, p entry) {
+// siftDown moves the hole at i toward the leaves until p fits into it.
+func (q *queue) siftDown(i int, p entry) {
 	for {
 		first := fanout*i + 1
 		if first >= len(q.heap) {
@@ -153,41 +153,41 @@ func (q *queue) down(i int, p entry) {
 	q.heap[i] = p
 }
 
-// lane is a ring buffer of entries that are pushed in time order.
-type lane struct {
-	ring        []entry // its length is a power of two
-	begin, past int     // the number of pops and pushes so far
+// entryRing is a ring buffer of entries that are pushed in time order.
+type entryRing struct {
+	ring       []entry // its length is a power of two
+	head, tail int     // the number of pops and pushes so far
 }
 
-// laneSize is the initial capacity of an entryRing.
-const laneSize = 64
+// ringSizeMin is the initial capacity of an entryRing.
+const ringSizeMin = 64
 
-func (l *lane) len() int { return l.past - l.begin }
+func (r *entryRing) len() int { return r.tail - r.head }
 
-func (l *lane) first() *entry { return &l.ring[l.begin&(len(l.ring)-1)] }
+func (r *entryRing) first() *entry { return &r.ring[r.head&(len(r.ring)-1)] }
 
-func (l *lane) push(p entry) {
-	if l.len() == len(l.ring) {
-		l.grow()
+func (r *entryRing) push(p entry) {
+	if r.len() == len(r.ring) {
+		r.grow()
 	}
-	mask := len(l.ring) - 1
-	if l.len() > 0 && p.at < l.ring[(l.past-1)&mask].at {
-		panic(fmt.Sprintf("sim: event for %s pushed after an event for %s", p.at, l.ring[(l.past-1)&mask].at))
+	mask := len(r.ring) - 1
+	if r.len() > 0 && p.at < r.ring[(r.tail-1)&mask].at {
+		panic(fmt.Sprintf("sim: event for %s pushed after an event for %s", p.at, r.ring[(r.tail-1)&mask].at))
 	}
-	l.ring[l.past&mask] = p
-	l.past++
+	r.ring[r.tail&mask] = p
+	r.tail++
 }
 
-func (l *lane) pop() entry {
-	p := *l.first()
-	l.begin++
+func (r *entryRing) pop() entry {
+	p := *r.first()
+	r.head++
 	return p
 }
 
-func (l *lane) grow() {
-	ring := make([]entry, max(laneSize, 2*len(l.ring)))
-	for i := l.begin; i < l.past; i++ {
-		ring[i&(len(ring)-1)] = l.ring[i&(len(l.ring)-1)]
+func (r *entryRing) grow() {
+	ring := make([]entry, max(ringSizeMin, 2*len(r.ring)))
+	for i := r.head; i < r.tail; i++ {
+		ring[i&(len(ring)-1)] = r.ring[i&(len(r.ring)-1)]
 	}
-	l.ring = ring
+	r.ring = ring
 }

@@ -38,7 +38,7 @@ func TestQueueIsAStableSort(t *testing.T) {
 			case time < 0:
 				late = late.Add(-2 - it.at.Sub(0))
 				it.at = late
-				q.pushLate(it.at, &event{ref: it.ref})
+				q.pushMonotonic(it.at, &event{ref: it.ref})
 			default:
 				q.push(it.at, &event{ref: it.ref})
 			}
@@ -53,9 +53,9 @@ func TestQueueIsAStableSort(t *testing.T) {
 	})
 }
 
-func TestLane(t *testing.T) {
+func TestEntryRing(t *testing.T) {
 	t.Parallel()
-	var l lane
+	var l entryRing
 	next := uint64(0)
 	for i := range uint64(1000) {
 		l.push(entry{at: world.Time(i / 3), seq: i})

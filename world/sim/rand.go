@@ -10,9 +10,9 @@ import (
 	"ordeal/world"
 )
 
-// derive hashes the seed, a purpose and IDs into an independent seed. Streams seeded this way do
+// deriveSeed hashes the seed, a purpose and IDs into an independent seed. Streams seeded this way do
 // not depend on the order in which nodes, links and procs are created.
-func derive(seed uint64, purpose string, ids ...uint64) uint64 {
+func deriveSeed(seed uint64, purpose string, ids ...uint64) uint64 {
 	b := binary.LittleEndian.AppendUint64(make([]byte, 0, 96), seed)
 	b = append(b, purpose...)
 	b = append(b, 0) // separates the purpose from the IDs
@@ -22,10 +22,10 @@ func derive(seed uint64, purpose string, ids ...uint64) uint64 {
 	return xxhash.Sum64(b)
 }
 
-// stream returns an independent random source for one purpose.
-func stream(seed uint64, purpose string, ids ...uint64) *rand.Rand {
-	s := derive(seed, purpose, ids...)
-	return rand.New(rand.NewPCG(s, derive(s, purpose)))
+// newStream returns an independent random source for one purpose.
+func newStream(seed uint64, purpose string, ids ...uint64) *rand.Rand {
+	s := deriveSeed(seed, purpose, ids...)
+	return rand.New(rand.NewPCG(s, deriveSeed(s, purpose)))
 }
 
 // withProbability returns true with probability p. It consumes no randomness if p is 0.
@@ -33,8 +33,8 @@ func withProbability(rng *rand.Rand, p float64) bool {
 	return p > 0 && rng.Float64() < p
 }
 
-// between returns a uniformly random duration in [low, high].
-func between(rng *rand.Rand, low, high time.Duration) time.Duration {
+// uniformDuration returns a uniformly random duration in [low, high].
+func uniformDuration(rng *rand.Rand, low, high time.Duration) time.Duration {
 	if low == high {
 		return low
 	}
@@ -48,23 +48,23 @@ const clockOffsetMax = 4 * time.Hour
 // nodeClock is a machine's local clock. It survives crashes.
 type nodeClock struct {
 	offset time.Duration
-	// fast is the clock's drift relative to the world's clock, in parts per million.
-	fast int64
+	// driftPPM is the clock's drift relative to the world's clock, in parts per million.
+	driftPPM int64
 }
 
 // newNodeClock returns a random clock that runs up to drift faster than the world's. Most clocks
 // are at one of the extremes, since a slow clock among fast ones is most likely to break code that
 // trusts clocks.
 func newNodeClock(seed uint64, id world.NodeID, drift float64) nodeClock {
-	rng := stream(seed, "clock", uint64(id))
-	c := nodeClock{offset: between(rng, 0, clockOffsetMax)}
+	rng := newStream(seed, "clock", uint64(id))
+	c := nodeClock{offset: uniformDuration(rng, 0, clockOffsetMax)}
 	if most := int64(drift * million); most > 0 {
 		switch rng.IntN(8) {
 		case 0, 1, 2:
 		case 3, 4, 5, 6:
-			c.fast = most
+			c.driftPPM = most
 		default:
-			c.fast = rng.Int64N(most + 1)
+			c.driftPPM = rng.Int64N(most + 1)
 		}
 	}
 	return c
@@ -75,17 +75,17 @@ const million = 1_000_000
 // read returns the clock's reading at world time t. Only read and worldDuration convert between the
 // two clocks. The gain is computed in two parts to avoid overflow.
 func (c nodeClock) read(t world.Time) world.Time {
-	gain := int64(t)/million*c.fast + int64(t)%million*c.fast/million
+	gain := int64(t)/million*c.driftPPM + int64(t)%million*c.driftPPM/million
 	return t.Add(c.offset) + world.Time(gain)
 }
 
 // worldDuration returns the world time that it takes the clock to advance by d. It rounds up, so no timer
 // fires more than a nanosecond early on its node's clock.
 func (c nodeClock) worldDuration(d time.Duration) time.Duration {
-	if c.fast == 0 || d <= 0 {
+	if c.driftPPM == 0 || d <= 0 {
 		return d
 	}
-	rate := int64(million) + c.fast
+	rate := int64(million) + c.driftPPM
 	whole, rest := int64(d)/rate, int64(d)%rate
 	return time.Duration(whole*million + (rest*million+rate-1)/rate)
 }

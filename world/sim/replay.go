@@ -24,8 +24,8 @@ type replayKind struct {
 	kept []event
 }
 
-// keep offers a message to the sample. All messages of a kind are equally likely to be retained.
-func (b *replayBuffer) keep(kind uint64, ev *event) {
+// sample offers a message to the sample. All messages of a kind are equally likely to be retained.
+func (b *replayBuffer) sample(kind uint64, ev *event) {
 	if len(ev.payload) > replayBytesMax {
 		return
 	}

@@ -9,10 +9,10 @@ import (
 	"ordeal/world"
 )
 
-// tampered sends messages from node 1 to node 2, tampers with the middle third, and returns the
+// runTampered sends messages from node 1 to node 2, tampers with the middle third, and returns the
 // numbers that arrived. Messages are sampled for replay from the start.
-func tampered(t *testing.T, what world.LinkFault) (got []uint64, done, after world.LinkEffects) {
-	_, got = burst(t, fixedLatency(), 3000, time.Millisecond, func(w *World) {
+func runTampered(t *testing.T, what world.LinkFault) (got []uint64, done, after world.LinkEffects) {
+	_, got = sendNumbered(t, fixedLatency(), 3000, time.Millisecond, func(w *World) {
 		w.cfg.KindOf = kindOf
 		w.After(time.Second, func() { w.Tamper(2, what) })
 		w.After(2*time.Second, func() { done = w.EndTamper(2) })
@@ -22,11 +22,11 @@ func tampered(t *testing.T, what world.LinkFault) (got []uint64, done, after wor
 }
 
 // kindOf puts one message in a thousand into a separate kind.
-func kindOf(payload []byte) uint64 { return min(numberOf(payload)%1000, 1) }
+func kindOf(payload []byte) uint64 { return min(decodeNumber(payload)%1000, 1) }
 
 func TestTamperReorder(t *testing.T) {
 	t.Parallel()
-	got, done, after := tampered(t, world.LinkFault{Reorder: 20, Delay: 100 * time.Millisecond})
+	got, done, after := runTampered(t, world.LinkFault{Reorder: 20, Delay: 100 * time.Millisecond})
 	require.Len(t, got, 3000, "nothing is lost")
 	require.InDelta(t, 200, done.Reordered, 50)
 	require.Zero(t, done.Duplicated+done.Replayed)
@@ -43,7 +43,7 @@ func TestTamperReorder(t *testing.T) {
 
 func TestTamperDuplicate(t *testing.T) {
 	t.Parallel()
-	got, done, _ := tampered(t, world.LinkFault{Duplicate: 20, Delay: 100 * time.Millisecond})
+	got, done, _ := runTampered(t, world.LinkFault{Duplicate: 20, Delay: 100 * time.Millisecond})
 	require.Len(t, got, 3000+int(done.Duplicated))
 	require.InDelta(t, 200, done.Duplicated, 50)
 	times := map[uint64]int{}
@@ -56,7 +56,7 @@ func TestTamperDuplicate(t *testing.T) {
 // TestTamperReplay checks that replayed messages can predate the start of the fault.
 func TestTamperReplay(t *testing.T) {
 	t.Parallel()
-	got, done, _ := tampered(t, world.LinkFault{Replay: 20, Delay: 100 * time.Millisecond})
+	got, done, _ := runTampered(t, world.LinkFault{Replay: 20, Delay: 100 * time.Millisecond})
 	require.Len(t, got, 3000+int(done.Replayed))
 	require.InDelta(t, 200, done.Replayed, 50)
 	oldest, high := uint64(0), uint64(0)
@@ -69,10 +69,10 @@ func TestTamperReplay(t *testing.T) {
 	require.Greater(t, oldest, uint64(900))
 }
 
-// TestTamperLeavesOthersAlone checks that Tamper affects neither requests nor other nodes.
-func TestTamperLeavesOthersAlone(t *testing.T) {
+// TestTamperExemptsRequestsAndOtherNodes checks that Tamper affects neither requests nor other nodes.
+func TestTamperExemptsRequestsAndOtherNodes(t *testing.T) {
 	t.Parallel()
-	w, got := burst(t, fixedLatency(), 1000, time.Millisecond, func(w *World) {
+	w, got := sendNumbered(t, fixedLatency(), 1000, time.Millisecond, func(w *World) {
 		w.cfg.KindOf = kindOf
 		w.Tamper(7, world.LinkFault{Reorder: 100, Duplicate: 100, Replay: 100, Delay: time.Second})
 		require.Equal(t, world.LinkEffects{}, w.EndTamper(7))

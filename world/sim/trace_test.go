@@ -52,7 +52,7 @@ func TestRecorder(t *testing.T) {
 		var b strings.Builder
 		rec := NewRecorder(&b)
 		w := newWorld(t, Config{OnEvent: rec.Record})
-		add(t, w, 1, nil, mute)
+		addNode(t, w, 1, nil, ignoreEvents)
 		w.After(time.Second, func() {})
 		if extra {
 			w.After(2*time.Second, func() {})

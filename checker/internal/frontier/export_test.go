@@ -2,5 +2,5 @@ package frontier
 
 // Pass runs only one of the two passes.
 func (s Search[S]) Pass(depthFirst bool) (Result, int32) {
-	return s.pass(newSchedule(s.Spans), DefaultLimits, depthFirst)
+	return s.runPass(newSchedule(s.Spans), DefaultLimits, depthFirst)
 }

@@ -87,8 +87,8 @@ type Search[S comparable] struct {
 
 // Check searches for a linearization of the history, starting in the given state.
 func Check[S comparable](spans []Span, model Model[S], start S, limits Limits) Result {
-	answer, _ := Search[S]{Spans: spans, Step: model, Start: start}.Run(limits)
-	return answer
+	result, _ := Search[S]{Spans: spans, Step: model, Start: start}.Run(limits)
+	return result
 }
 
 // Run searches for a linearization. If there is none, op is the first operation whose response
@@ -97,16 +97,16 @@ func Check[S comparable](spans []Span, model Model[S], start S, limits Limits) R
 // A depth-first pass runs first, because it quickly finds a linearization if there are many. If
 // that pass reaches a limit, a breadth-first pass follows, which needs memory for only one response
 // at a time.
-func (s Search[S]) Run(limits Limits) (answer Result, op int32) {
+func (s Search[S]) Run(limits Limits) (result Result, op int32) {
 	if i := slices.IndexFunc(s.Spans, func(p Span) bool { return p.Mode <= Reader && p.Ret < p.Call }); i >= 0 {
 		return NotLinearizable, int32(i)
 	}
-	plan := newSchedule(s.Spans)
-	answer, op = s.pass(plan, limits, true)
-	if answer == TooWide || answer == NotLinearizable && s.Hint != nil {
-		return s.pass(plan, limits, false)
+	sched := newSchedule(s.Spans)
+	result, op = s.runPass(sched, limits, true)
+	if result == TooWide || result == NotLinearizable && s.Hint != nil {
+		return s.runPass(sched, limits, false)
 	}
-	return answer, op
+	return result, op
 }
 
 // schedule lists the operations that can take effect before each response.

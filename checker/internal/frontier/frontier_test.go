@@ -31,7 +31,7 @@ func spansOf(steps []register.Step) []frontier.Span {
 
 func modelOf(steps []register.Step) frontier.Model[uint64] {
 	return func(state uint64, op int32) (uint64, bool) {
-		ok, next := steps[op].Act(register.Value(state))
+		ok, next := steps[op].Apply(register.Value(state))
 		return uint64(next), ok
 	}
 }
@@ -40,8 +40,8 @@ func check(steps []register.Step, limits frontier.Limits) frontier.Result {
 	return frontier.Check(spansOf(steps), modelOf(steps), 0, limits)
 }
 
-// random returns the n-th random history. Two out of three histories are mutated.
-func random(r *rand.Rand, n, opsMax int) registertest.Steps {
+// randomSteps returns the n-th random history. Two out of three histories are mutated.
+func randomSteps(r *rand.Rand, n, opsMax int) registertest.Steps {
 	h := registertest.Random(r, registertest.Small(r, opsMax))
 	for range n % 3 {
 		h.Mutate(r)
@@ -49,7 +49,7 @@ func random(r *rand.Rand, n, opsMax int) registertest.Steps {
 	return h
 }
 
-func answer(legal bool) frontier.Result {
+func expectedResult(legal bool) frontier.Result {
 	if legal {
 		return frontier.Linearizable
 	}
@@ -61,9 +61,9 @@ func TestAgreesWithPorcupine(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(19, 2))
 	for n := range 20_000 {
-		h := random(r, n, 16)
+		h := randomSteps(r, n, 16)
 		legal, _ := registertest.Porcupine(h.Steps, 0)
-		require.Equal(t, answer(legal), check(h.Steps, frontier.DefaultLimits), "%s", h)
+		require.Equal(t, expectedResult(legal), check(h.Steps, frontier.DefaultLimits), "%s", h)
 	}
 }
 
@@ -74,7 +74,7 @@ func TestFailsAtShortestPrefix(t *testing.T) {
 	r := rand.New(rand.NewPCG(19, 3))
 	failed := 0
 	for n := range 2000 {
-		h := random(r, n, 14)
+		h := randomSteps(r, n, 14)
 		var rets []int32
 		for i := range h.Steps {
 			if h.Steps[i].Certain {
@@ -85,7 +85,7 @@ func TestFailsAtShortestPrefix(t *testing.T) {
 		search := frontier.Search[uint64]{Spans: spansOf(h.Steps), Step: modelOf(h.Steps)}
 		want, wantAt := frontier.Linearizable, int32(0)
 		for k, ret := range rets {
-			if legal, _ := registertest.Porcupine(known(h.Steps, rets[:k+1], h.Steps[ret].Ret), 0); !legal {
+			if legal, _ := registertest.Porcupine(historyAt(h.Steps, rets[:k+1], h.Steps[ret].Ret), 0); !legal {
 				want, wantAt = frontier.NotLinearizable, ret
 				failed++
 				break
@@ -125,8 +125,8 @@ func TestPassesAgree(t *testing.T) {
 	}
 }
 
-// known returns the history as it is known at time now, when only the given steps have returned.
-func known(steps []register.Step, returned []int32, now world.Time) []register.Step {
+// historyAt returns the history as it is known at time now, when only the given steps have returned.
+func historyAt(steps []register.Step, returned []int32, now world.Time) []register.Step {
 	var cut []register.Step
 	for i := range steps {
 		s := steps[i]
@@ -140,9 +140,9 @@ func known(steps []register.Step, returned []int32, now world.Time) []register.S
 	return cut
 }
 
-// wide returns n overlapping writes, followed by reads of the first and of the last of them. Every
+// overlappingWrites returns n overlapping writes, followed by reads of the first and of the last of them. Every
 // order must be tried to show that the history is not linearizable.
-func wide(n int) []register.Step {
+func overlappingWrites(n int) []register.Step {
 	var steps []register.Step
 	for i := range n {
 		steps = append(steps, register.Step{Kind: register.Write, Value: register.Value(i + 1), Expect: register.Anything, Certain: true, Ret: 10})
@@ -156,11 +156,11 @@ func wide(n int) []register.Step {
 
 func TestLimits(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, frontier.NotLinearizable, check(wide(8), frontier.DefaultLimits))
-	require.Equal(t, frontier.TooWide, check(wide(8), frontier.Limits{Width: 100, Work: 1 << 40}), "width limit")
-	require.Equal(t, frontier.TooWide, check(wide(8), frontier.Limits{Width: 1 << 40, Work: 100}), "work limit")
-	require.Equal(t, frontier.TooWide, check(wide(129), frontier.DefaultLimits), "more open operations than slots")
-	require.Equal(t, frontier.TooWide, check(wide(30), frontier.DefaultLimits))
+	require.Equal(t, frontier.NotLinearizable, check(overlappingWrites(8), frontier.DefaultLimits))
+	require.Equal(t, frontier.TooWide, check(overlappingWrites(8), frontier.Limits{Width: 100, Work: 1 << 40}), "width limit")
+	require.Equal(t, frontier.TooWide, check(overlappingWrites(8), frontier.Limits{Width: 1 << 40, Work: 100}), "work limit")
+	require.Equal(t, frontier.TooWide, check(overlappingWrites(129), frontier.DefaultLimits), "more open operations than slots")
+	require.Equal(t, frontier.TooWide, check(overlappingWrites(30), frontier.DefaultLimits))
 }
 
 // TestReturnBeforeCall checks that an operation that returns before its call is not linearizable.

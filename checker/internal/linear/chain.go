@@ -12,11 +12,11 @@ type zone struct {
 	from, to world.Time
 	// head is the first step of the chain.
 	head int32
-	// way is the final value of the chain if that value has an exit, and Absent otherwise.
-	way register.Value
+	// exitValue is the final value of the chain if that value has an exit, and Absent otherwise.
+	exitValue register.Value
 	// needsAbsent reports that the chain starts with a swap from absent, and leavesAbsent that it
 	// ends with a conditional delete.
-	needsNil, leavesNil bool
+	needsAbsent, leavesAbsent bool
 }
 
 // class categorizes an item by the state that it requires and the state that it leaves.
@@ -26,13 +26,13 @@ const (
 	// absentRead requires and leaves an absent key: a read of absent, or a chain from absent to
 	// absent.
 	absentRead class = iota
-	// maker leaves the key absent in any state: a delete, or a chain that ends with a conditional
+	// deleter leaves the key absent in any state: a delete, or a chain that ends with a conditional
 	// delete.
-	maker
+	deleter
 	// creator requires an absent key and leaves a value.
 	creator
-	// definer leaves a value in any state.
-	definer
+	// overwriter leaves a value in any state.
+	overwriter
 	classes = iota
 )
 
@@ -41,14 +41,14 @@ type item struct {
 	from, to world.Time
 	// ref is the index of a step, or -1 minus the index of the first step of a chain.
 	ref int32
-	// way is the final value of a chain if that value has an exit, and Absent otherwise.
-	way   register.Value
-	class class
+	// exitValue is the final value of a chain if that value has an exit, and Absent otherwise.
+	exitValue register.Value
+	class     class
 }
 
-// stretch summarizes the steps of a chain so far: first is the earliest return, and last is the
+// chainSpan summarizes the steps of a chain so far: first is the earliest return, and last is the
 // latest call, which belongs to step at.
-type stretch struct {
+type chainSpan struct {
 	first, last world.Time
 	at          int32
 }
@@ -56,7 +56,7 @@ type stretch struct {
 // add extends the stretch by a group of steps, given their earliest return and their latest call,
 // which belongs to step at. It returns false if one of them returned before a preceding step was
 // invoked.
-func (s *stretch) add(ret, call world.Time, at int32) bool {
+func (s *chainSpan) add(ret, call world.Time, at int32) bool {
 	in := ret >= s.last
 	s.first = min(s.first, ret)
 	if call > s.last {
@@ -65,33 +65,33 @@ func (s *stretch) add(ret, call world.Time, at int32) bool {
 	return in
 }
 
-// chains converts all chains to zones and items. It returns false if a step of a chain returned
+// buildChains converts all chains to zones and items. It returns false if a step of a chain returned
 // before a preceding step was invoked, or if swaps expect each other's values in an unreachable
 // cycle.
-func (c *Checker) chains() bool {
+func (c *Checker) buildChains() bool {
 	walked := 0
 	for k := len(c.heads) - 1; k >= 0; k-- {
-		if !c.cells[c.steps[c.heads[k]].Value].happened {
+		if !c.values[c.steps[c.heads[k]].Value].applied {
 			continue
 		}
-		n, ok := c.chain(c.heads[k])
+		n, ok := c.buildChain(c.heads[k])
 		if !ok {
 			return false
 		}
 		walked += n
 	}
-	return walked == c.happened
+	return walked == c.appliedCount
 }
 
-// chain links and adds the chain that starts at step head, and returns the number of values in it.
-func (c *Checker) chain(head int32) (values int, ok bool) {
+// buildChain links and adds the chain that starts at step head, and returns the number of values in it.
+func (c *Checker) buildChain(head int32) (values int, ok bool) {
 	w := &c.steps[head]
-	all := stretch{w.Ret, w.Call, head}
+	all := chainSpan{w.Ret, w.Call, head}
 	leavesNil := false
 	v, end := w.Value, head
 	for {
 		values++
-		cl := &c.cells[v]
+		cl := &c.values[v]
 		if cl.reads != none {
 			if !all.add(cl.readRet, c.steps[cl.lastRead].Call, cl.lastRead) {
 				return values, false
@@ -124,28 +124,28 @@ func (c *Checker) chain(head int32) (values int, ok bool) {
 		c.slots[all.at] = -int32(len(c.zones))
 		return values, true
 	}
-	class := definer
+	class := overwriter
 	switch {
 	case needsNil && leavesNil:
 		class = absentRead
 	case leavesNil:
-		class = maker
+		class = deleter
 	case needsNil:
 		class = creator
 	}
-	c.add(all.at, item{all.last, all.first, -1 - head, way, class})
+	c.addItem(all.at, item{all.last, all.first, -1 - head, way, class})
 	return values, true
 }
 
-// add adds an item whose window starts with the call of step at. No other item may use that step.
-func (c *Checker) add(at int32, it item) {
+// addItem adds an item whose window starts with the call of step at. No other item may use that step.
+func (c *Checker) addItem(at int32, it item) {
 	c.items = append(c.items, it)
 	c.slots[at] = int32(len(c.items))
 }
 
-// arrange sorts zones and items, and clips the windows of the items to exclude the zones. It
+// sortAndClip sorts zones and items, and clips the windows of the items to exclude the zones. It
 // returns false if two zones overlap or a window becomes empty.
-func (c *Checker) arrange() bool {
+func (c *Checker) sortAndClip() bool {
 	c.sort()
 	for i := 1; i < len(c.zones); i++ {
 		if c.zones[i].from < c.zones[i-1].to {
@@ -164,7 +164,7 @@ func (c *Checker) arrange() bool {
 		if c.zones[z].from < it.from {
 			it.from = c.zones[z].to
 		}
-		it.to = c.outside(z, it.to, -1)
+		it.to = c.clampOutsideZones(z, it.to, -1)
 		if it.from > it.to {
 			return false
 		}
@@ -221,9 +221,9 @@ func (c *Checker) mergeLate() {
 	c.late = c.late[:0]
 }
 
-// outside returns t, unless t lies inside a zone at index z or later. In that case it returns the
+// clampOutsideZones returns t, unless t lies inside a zone at index z or later. In that case it returns the
 // end (direction +1) or the start (direction -1) of that zone.
-func (c *Checker) outside(z int, t world.Time, direction int) world.Time {
+func (c *Checker) clampOutsideZones(z int, t world.Time, direction int) world.Time {
 	k := c.zoneAfter(z, t)
 	switch {
 	case k == len(c.zones) || c.zones[k].from >= t:

@@ -10,8 +10,8 @@ import (
 // none is the invalid step index.
 const none = -1
 
-// cell holds the steps that concern one value.
-type cell struct {
+// valueInfo holds the steps that concern one value.
+type valueInfo struct {
 	// writer is the step that wrote the value, and consumer the step that replaced it. Either may
 	// be none.
 	writer, consumer int32
@@ -20,10 +20,10 @@ type cell struct {
 	reads, lastRead int32
 	// readRet is the earliest return of the reads.
 	readRet world.Time
-	// happened reports that the writer certainly took effect.
-	happened bool
-	// taken reports that the writer, whose outcome is unknown, has been added as a deleter.
-	taken bool
+	// applied reports that the writer certainly took effect.
+	applied bool
+	// addedAsDeleter reports that the writer, whose outcome is unknown, has been added as a deleter.
+	addedAsDeleter bool
 }
 
 // collect fills in c.values and adds the items that are not chains. sound reports that it found no
@@ -35,13 +35,13 @@ func (c *Checker) collect(values int) (sound, unique bool) {
 	for i := int32(len(c.steps)) - 1; i >= 0; i-- {
 		s := &c.steps[i]
 		if s.Kind != register.Read && s.Value != register.Absent {
-			cl := &c.cells[s.Value]
+			cl := &c.values[s.Value]
 			if cl.writer != none {
 				return false, false
 			}
-			cl.writer, cl.happened = i, s.Certain
+			cl.writer, cl.applied = i, s.Certain
 			if s.Certain {
-				c.happened++
+				c.appliedCount++
 			}
 			if s.Kind == register.Write || s.Expect == register.Absent {
 				c.heads = append(c.heads, i)
@@ -49,19 +49,19 @@ func (c *Checker) collect(values int) (sound, unique bool) {
 		}
 		switch {
 		case s.Kind == register.Read:
-			sound = c.read(i, s) && sound
+			sound = c.addRead(i, s) && sound
 		case s.Kind == register.Swap && s.Expect == register.Absent:
 			if s.Value == register.Absent && s.Certain {
-				c.add(i, item{s.Call, s.Ret, i, register.Absent, absentRead})
+				c.addItem(i, item{s.Call, s.Ret, i, register.Absent, absentRead})
 			}
 		case s.Kind == register.Swap && s.Certain:
-			cl := &c.cells[s.Expect]
+			cl := &c.values[s.Expect]
 			sound = sound && cl.consumer == none
 			cl.consumer = i
 		case s.Kind == register.Swap && s.Value == register.Absent:
-			c.loose = append(c.loose, i)
+			c.unknownDeletes = append(c.unknownDeletes, i)
 		case s.Value == register.Absent:
-			c.add(i, item{s.Call, s.Ret, i, register.Absent, maker})
+			c.addItem(i, item{s.Call, s.Ret, i, register.Absent, deleter})
 		}
 	}
 	return sound, true
@@ -70,10 +70,10 @@ func (c *Checker) collect(values int) (sound, unique bool) {
 // reset preallocates the buffers at their maximum size, since growing them incrementally would
 // double the allocations.
 func (c *Checker) reset(values int) {
-	c.happened = 0
-	c.cells = slices.Grow(c.cells[:0], values)[:values]
-	for v := range c.cells {
-		c.cells[v] = cell{writer: none, consumer: none, reads: none, readRet: register.Never}
+	c.appliedCount = 0
+	c.values = slices.Grow(c.values[:0], values)[:values]
+	for v := range c.values {
+		c.values[v] = valueInfo{writer: none, consumer: none, reads: none, readRet: register.Never}
 	}
 	c.next = slices.Grow(c.next[:0], len(c.steps))[:len(c.steps)]
 	c.slots = slices.Grow(c.slots[:0], len(c.steps))[:len(c.steps)]
@@ -90,17 +90,17 @@ func (c *Checker) reset(values int) {
 	}
 	c.heads = slices.Grow(c.heads[:0], chains)
 	c.items = slices.Grow(c.items[:0], chains+others)
-	c.late, c.zones, c.loose = c.late[:0], c.zones[:0], c.loose[:0]
+	c.late, c.zones, c.unknownDeletes = c.late[:0], c.zones[:0], c.unknownDeletes[:0]
 }
 
-// read adds a read. It returns false for a conditional step that observed its expected value but
+// addRead adds a read. It returns false for a conditional step that observed its expected value but
 // did not swap.
-func (c *Checker) read(i int32, s *register.Step) bool {
+func (c *Checker) addRead(i int32, s *register.Step) bool {
 	if s.Value == register.Absent {
-		c.add(i, item{s.Call, s.Ret, i, register.Absent, absentRead})
+		c.addItem(i, item{s.Call, s.Ret, i, register.Absent, absentRead})
 		return s.Expect != s.Value
 	}
-	cl := &c.cells[s.Value]
+	cl := &c.values[s.Value]
 	if cl.reads == none {
 		cl.lastRead = i
 	}
@@ -109,29 +109,29 @@ func (c *Checker) read(i int32, s *register.Step) bool {
 	return s.Expect != s.Value
 }
 
-// follow marks the writes of unknown outcome whose value was observed as having taken effect. A
+// markObservedWrites marks the writes of unknown outcome whose value was observed as having taken effect. A
 // swap among them observed its expected value, so the marking propagates backward. It returns false
 // if an observed value was never written, or if a value was replaced twice.
-func (c *Checker) follow() bool {
-	for v := range c.cells {
-		cl := &c.cells[v]
-		if cl.happened || v == int(register.Absent) || cl.reads == none && cl.consumer == none {
+func (c *Checker) markObservedWrites() bool {
+	for v := range c.values {
+		cl := &c.values[v]
+		if cl.applied || v == int(register.Absent) || cl.reads == none && cl.consumer == none {
 			continue
 		}
 		for {
 			if cl.writer == none {
 				return false
 			}
-			if cl.happened {
+			if cl.applied {
 				break
 			}
-			cl.happened = true
-			c.happened++
+			cl.applied = true
+			c.appliedCount++
 			w := &c.steps[cl.writer]
 			if w.Kind != register.Swap || w.Expect == register.Absent {
 				break
 			}
-			seen := &c.cells[w.Expect]
+			seen := &c.values[w.Expect]
 			if seen.consumer != none {
 				return false
 			}

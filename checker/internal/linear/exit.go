@@ -21,30 +21,30 @@ type exit struct {
 // has an exit become deleters.
 func (c *Checker) findExits() {
 	clear(c.exits)
-	if len(c.loose) > 0 && c.exits == nil {
+	if len(c.unknownDeletes) > 0 && c.exits == nil {
 		c.exits = map[register.Value]exit{}
 	}
-	for _, i := range c.loose {
+	for _, i := range c.unknownDeletes {
 		s := &c.steps[i]
 		way := exit{s.Call, i, register.Absent}
 		for v := s.Expect; c.addExit(v, way); {
-			w := c.cells[v].writer
+			w := c.values[v].writer
 			s := &c.steps[w]
-			if c.cells[v].happened || s.Kind != register.Swap || s.Expect == register.Absent {
+			if c.values[v].applied || s.Kind != register.Swap || s.Expect == register.Absent {
 				break
 			}
 			v, way = s.Expect, exit{max(way.from, s.Call), w, v}
 		}
 	}
-	for _, i := range c.loose {
-		c.addMakers(i)
+	for _, i := range c.unknownDeletes {
+		c.addDeleters(i)
 	}
 }
 
 // addExit records an exit from v and returns true, unless v has an earlier exit, was never written
 // or was certainly replaced.
 func (c *Checker) addExit(v register.Value, way exit) bool {
-	if cl := &c.cells[v]; cl.writer == none || cl.consumer != none {
+	if cl := &c.values[v]; cl.writer == none || cl.consumer != none {
 		return false
 	}
 	if old, ok := c.exits[v]; ok && old.from <= way.from {
@@ -54,21 +54,21 @@ func (c *Checker) addExit(v register.Value, way exit) bool {
 	return true
 }
 
-// addMakers traces a conditional delete of unknown outcome back to an unconditional write. If that
+// addDeleters traces a conditional delete of unknown outcome back to an unconditional write. If that
 // write may not have taken effect either, it is added as a deleter, at most once.
-func (c *Checker) addMakers(loose int32) {
+func (c *Checker) addDeleters(loose int32) {
 	v := c.steps[loose].Expect
 	for hops := 0; hops < len(c.exits); hops++ {
 		way, ok := c.exits[v]
-		if !ok || c.cells[v].happened {
+		if !ok || c.values[v].applied {
 			return
 		}
-		i := c.cells[v].writer
+		i := c.values[v].writer
 		w := &c.steps[i]
 		if w.Kind == register.Write {
-			if !c.cells[v].taken {
-				c.cells[v].taken = true
-				c.late = append(c.late, item{max(way.from, w.Call), register.Never, i, v, maker})
+			if !c.values[v].addedAsDeleter {
+				c.values[v].addedAsDeleter = true
+				c.late = append(c.late, item{max(way.from, w.Call), register.Never, i, v, deleter})
 			}
 			return
 		}
@@ -83,14 +83,14 @@ func (c *Checker) takeExits() {
 		return
 	}
 	c.items = slices.DeleteFunc(c.items, func(it item) bool {
-		if it.class != definer || it.way == register.Absent {
+		if it.class != overwriter || it.exitValue == register.Absent {
 			return false
 		}
-		from := c.outside(0, max(it.from, c.exits[it.way].from), +1)
+		from := c.clampOutsideZones(0, max(it.from, c.exits[it.exitValue].from), +1)
 		if from > it.to {
 			return false
 		}
-		it.class, it.from = maker, from
+		it.class, it.from = deleter, from
 		c.late = append(c.late, it)
 		return true
 	})
@@ -106,19 +106,19 @@ func (c *Checker) takeExit(v register.Value) {
 	}
 }
 
-// looseMatters reports whether an omitted conditional delete of unknown outcome could affect the
+// unknownDeleteMatters reports whether an omitted conditional delete of unknown outcome could affect the
 // result: its expected value was written and not replaced by another step, and it was invoked
 // before the last observation of absent returned.
-func (c *Checker) looseMatters() bool {
+func (c *Checker) unknownDeleteMatters() bool {
 	var until world.Time
 	for i := range c.steps {
 		if s := &c.steps[i]; s.ObservedAbsent() {
 			until = max(until, s.Ret)
 		}
 	}
-	for _, i := range c.loose {
+	for _, i := range c.unknownDeletes {
 		s := &c.steps[i]
-		if cl := &c.cells[s.Expect]; cl.writer != none && cl.consumer == none && s.Call <= until {
+		if cl := &c.values[s.Expect]; cl.writer != none && cl.consumer == none && s.Call <= until {
 			return true
 		}
 	}

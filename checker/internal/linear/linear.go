@@ -52,8 +52,8 @@ const (
 	Undecided
 )
 
-func (a Result) String() string {
-	switch a {
+func (r Result) String() string {
+	switch r {
 	case Linearizable:
 		return "linearizable"
 	case NotLinearizable:
@@ -76,13 +76,13 @@ var (
 // Checker checks one key at a time and reuses its buffers, which take 70 to 90 bytes per step. The
 // zero value is ready to use.
 type Checker struct {
-	steps []register.Step
-	cells []cell
+	steps  []register.Step
+	values []valueInfo
 	// heads holds the writes that depend on no value, including those of unknown outcome, in
 	// reverse step order.
 	heads []int32
-	// happened is the number of values that were certainly written.
-	happened int
+	// appliedCount is the number of values that were certainly written.
+	appliedCount int
 	// next links each read of a value to the next read, and later each step of a chain to the next
 	// step.
 	next  []int32
@@ -99,8 +99,8 @@ type Checker struct {
 	verifier   register.Verifier
 	// unknownDeletes holds the conditional deletes of unknown outcome, and exits holds the paths to
 	// absent that they enable.
-	loose []int32
-	exits map[register.Value]exit
+	unknownDeletes []int32
+	exits          map[register.Value]exit
 	sweep
 }
 
@@ -133,17 +133,17 @@ func (c *Checker) search(values int) (found bool, err error) {
 	if !unique {
 		return false, ErrDuplicateValue
 	}
-	if !sound || !c.follow() {
+	if !sound || !c.markObservedWrites() {
 		return false, nil
 	}
 	c.findExits()
-	if !c.chains() || !c.arrange() {
+	if !c.buildChains() || !c.sortAndClip() {
 		return false, nil
 	}
-	if c.place() {
+	if c.orderItems() {
 		return true, nil
 	}
-	if c.looseMatters() {
+	if c.unknownDeleteMatters() {
 		return false, ErrIndeterminateDelete
 	}
 	return false, nil

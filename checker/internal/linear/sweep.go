@@ -8,8 +8,8 @@ import (
 
 // entry is an item that has not been ordered yet.
 type entry struct {
-	ref int32
-	way register.Value
+	ref       int32
+	exitValue register.Value
 }
 
 // sweep is the state of the sweep over time.
@@ -18,18 +18,18 @@ type sweep struct {
 	pending [classes]heap.Heap[world.Time, entry]
 	// absent reports whether the key is currently absent.
 	absent bool
-	// way is the current value of the key if that value has an exit, and Absent otherwise.
-	way register.Value
+	// exitValue is the current value of the key if that value has an exit, and Absent otherwise.
+	exitValue register.Value
 }
 
-// place orders the items and zones. It returns false if it finds no valid order.
+// orderItems orders the items and zones. It returns false if it finds no valid order.
 //
 // Events at the same instant are processed in this order: window starts, window ends, zone start.
-func (c *Checker) place() bool {
+func (c *Checker) orderItems() bool {
 	for k := range c.pending {
 		c.pending[k] = c.pending[k][:0]
 	}
-	c.absent, c.way = true, register.Absent
+	c.absent, c.exitValue = true, register.Absent
 	items, zones := c.items, c.zones
 	for {
 		when, due := register.Never, classes
@@ -40,24 +40,24 @@ func (c *Checker) place() bool {
 		}
 		switch {
 		case len(items) > 0 && items[0].from <= when && (len(zones) == 0 || items[0].from <= zones[0].from):
-			c.begin(items[0])
+			c.startWindow(items[0])
 			items = items[1:]
 		case len(zones) > 0 && zones[0].from < when:
-			if !c.enter(zones[0]) {
+			if !c.emitZone(zones[0]) {
 				return false
 			}
 			zones = zones[1:]
 		case due == classes:
 			return true // only unneeded deletes of unknown outcome remain
-		case !c.deadline(class(due), when):
+		case !c.endWindow(class(due), when):
 			return false
 		}
 	}
 }
 
-// begin handles the start of an item's window.
-func (c *Checker) begin(it item) {
-	e := entry{it.ref, it.way}
+// startWindow handles the start of an item's window.
+func (c *Checker) startWindow(it item) {
+	e := entry{it.ref, it.exitValue}
 	if it.class == absentRead && c.absent {
 		c.emit(e)
 		return
@@ -65,102 +65,102 @@ func (c *Checker) begin(it item) {
 	c.pending[it.class].Push(it.to, 0, e)
 }
 
-// deadline handles the end of the window of the first pending item of class k, which must be
+// endWindow handles the end of the window of the first pending item of class k, which must be
 // ordered now.
-func (c *Checker) deadline(k class, now world.Time) bool {
+func (c *Checker) endWindow(k class, now world.Time) bool {
 	switch k {
 	case absentRead: // pending only while the key is not absent
-		return c.makeNil(now)
-	case maker:
-		c.useNil(now)
-		c.emitAll(definer)
-		c.make()
+		return c.makeAbsent(now)
+	case deleter:
+		c.flushCreators(now)
+		c.emitAll(overwriter)
+		c.emitDeleter()
 		return true
 	case creator:
-		if !c.absent && !c.makeNil(now) {
+		if !c.absent && !c.makeAbsent(now) {
 			return false
 		}
-		c.create(now)
-	case definer:
-		c.useNil(now)
-		c.leave(c.emit(c.pending[definer].Pop()))
+		c.emitCreator(now)
+	case overwriter:
+		c.flushCreators(now)
+		c.setPresent(c.emit(c.pending[overwriter].Pop()))
 	}
 	return true
 }
 
-// enter appends a zone to the order. It returns false if the zone requires an absent key and the
+// emitZone appends a zone to the order. It returns false if the zone requires an absent key and the
 // key cannot be made absent.
-func (c *Checker) enter(z zone) bool {
-	if z.needsNil {
-		if !c.absent && !c.makeNil(z.from) {
+func (c *Checker) emitZone(z zone) bool {
+	if z.needsAbsent {
+		if !c.absent && !c.makeAbsent(z.from) {
 			return false
 		}
 	} else {
-		c.useNil(z.from)
-		c.emitAll(definer)
+		c.flushCreators(z.from)
+		c.emitAll(overwriter)
 	}
 	c.emitChain(z.head)
-	if z.leavesNil {
-		c.becomeNil()
+	if z.leavesAbsent {
+		c.setAbsent()
 	} else {
-		c.leave(z.way)
+		c.setPresent(z.exitValue)
 	}
 	return true
 }
 
-// makeNil makes the key absent, or returns false. It prefers an exit from the current value, which
+// makeAbsent makes the key absent, or returns false. It prefers an exit from the current value, which
 // consumes no item. Otherwise it uses a deleter, preceded by all pending overwriters, whose values
 // are then never observed.
-func (c *Checker) makeNil(now world.Time) bool {
+func (c *Checker) makeAbsent(now world.Time) bool {
 	switch {
-	case c.exit(now):
-	case len(c.pending[maker]) == 0:
+	case c.tryExit(now):
+	case len(c.pending[deleter]) == 0:
 		return false
 	default:
-		c.emitAll(definer)
-		c.make()
+		c.emitAll(overwriter)
+		c.emitDeleter()
 	}
 	return true
 }
 
-func (c *Checker) make() {
-	c.takeExit(c.emit(c.pending[maker].Pop()))
-	c.becomeNil()
+func (c *Checker) emitDeleter() {
+	c.takeExit(c.emit(c.pending[deleter].Pop()))
+	c.setAbsent()
 }
 
-// becomeNil records that the key is absent and emits all pending reads of absent.
-func (c *Checker) becomeNil() {
-	c.absent, c.way = true, register.Absent
+// setAbsent records that the key is absent and emits all pending reads of absent.
+func (c *Checker) setAbsent() {
+	c.absent, c.exitValue = true, register.Absent
 	c.emitAll(absentRead)
 }
 
-// leave records that the key holds a value. way is that value if it has an exit, and Absent
+// setPresent records that the key holds a value. way is that value if it has an exit, and Absent
 // otherwise.
-func (c *Checker) leave(way register.Value) { c.absent, c.way = false, way }
+func (c *Checker) setPresent(way register.Value) { c.absent, c.exitValue = false, way }
 
-// useNil emits pending creators while the key is absent or can take an exit. It is called before
+// flushCreators emits pending creators while the key is absent or can take an exit. It is called before
 // the current state is overwritten.
-func (c *Checker) useNil(now world.Time) {
-	c.exit(now)
+func (c *Checker) flushCreators(now world.Time) {
+	c.tryExit(now)
 	for c.absent && len(c.pending[creator]) > 0 {
-		c.create(now)
+		c.emitCreator(now)
 	}
 }
 
-// create emits the first pending creator, and takes the exit from its value if one is available.
-func (c *Checker) create(now world.Time) {
-	c.leave(c.emit(c.pending[creator].Pop()))
-	c.exit(now)
+// emitCreator emits the first pending creator, and takes the exit from its value if one is available.
+func (c *Checker) emitCreator(now world.Time) {
+	c.setPresent(c.emit(c.pending[creator].Pop()))
+	c.tryExit(now)
 }
 
-// exit makes the key absent if an exit from its current value is available, and reports whether it
+// tryExit makes the key absent if an exit from its current value is available, and reports whether it
 // did.
-func (c *Checker) exit(now world.Time) bool {
-	if c.absent || c.way == register.Absent || c.exits[c.way].from > now {
+func (c *Checker) tryExit(now world.Time) bool {
+	if c.absent || c.exitValue == register.Absent || c.exits[c.exitValue].from > now {
 		return false
 	}
-	c.takeExit(c.way)
-	c.becomeNil()
+	c.takeExit(c.exitValue)
+	c.setAbsent()
 	return true
 }
 
@@ -180,7 +180,7 @@ func (c *Checker) emit(e entry) (way register.Value) {
 	} else {
 		c.emitChain(-1 - e.ref)
 	}
-	return e.way
+	return e.exitValue
 }
 
 func (c *Checker) emitChain(head int32) {

@@ -16,9 +16,9 @@ import (
 type arrangement struct {
 	// parent is a union-find forest that groups steps into blocks by their writers.
 	parent []int32
-	// acted marks the steps that participate: those that certainly took effect, and transitively
+	// applied marks the steps that participate: those that certainly took effect, and transitively
 	// their writers.
-	acted []bool
+	applied []bool
 	// For each write, next is the swap that replaced its value, head is its block, and depth is its
 	// position in the block.
 	next, head, depth []int32
@@ -38,30 +38,30 @@ type edge struct{ from, to int32 }
 // arrange searches for an order of the blocks. If there is none, why is a superset of the guesses
 // that caused the conflict.
 func (s *search) arrange() (why guesses, ok bool) {
-	s.join()
-	if bad := s.link(); bad != none {
-		return s.blame(s.root(bad)), false
+	s.groupBlocks()
+	if bad := s.linkSwaps(); bad != none {
+		return s.guessesInBlock(s.root(bad)), false
 	}
-	if bad := s.bound(); bad != none {
-		return s.blame(s.root(bad)), false
+	if bad := s.computeBounds(); bad != none {
+		return s.guessesInBlock(s.root(bad)), false
 	}
-	if bad := s.follow(); bad != none {
-		return s.blame(s.root(bad)), false
+	if bad := s.addSessionEdges(); bad != none {
+		return s.guessesInBlock(s.root(bad)), false
 	}
 	if cycle := s.sort(); cycle != nil {
 		why = guesses{}
 		for _, b := range cycle {
-			maps.Copy(why, s.blame(s.root(b)))
+			maps.Copy(why, s.guessesInBlock(s.root(b)))
 		}
 		return why, false
 	}
 	return nil, true
 }
 
-// join determines which steps took effect, and groups them into blocks.
-func (s *search) join() {
+// groupBlocks determines which steps took effect, and groups them into blocks.
+func (s *search) groupBlocks() {
 	n := len(s.steps)
-	s.parent, s.acted = make([]int32, n), make([]bool, n)
+	s.parent, s.applied = make([]int32, n), make([]bool, n)
 	for i := range s.steps {
 		s.parent[i] = int32(i)
 	}
@@ -69,12 +69,12 @@ func (s *search) join() {
 		if !s.steps[i].Certain {
 			continue
 		}
-		for r := int32(i); r != none && !s.acted[r]; r = s.from[r] {
-			s.acted[r] = true
+		for r := int32(i); r != none && !s.applied[r]; r = s.writerOf[r] {
+			s.applied[r] = true
 		}
 	}
 	for i := range s.steps {
-		if w := s.from[i]; w != none && s.acted[i] && !s.steps[i].WeakRead {
+		if w := s.writerOf[i]; w != none && s.applied[i] && !s.steps[i].WeakRead {
 			s.parent[s.root(int32(i))] = s.root(w)
 		}
 	}
@@ -88,28 +88,28 @@ func (s *search) root(i int32) int32 {
 	return i
 }
 
-// blame returns the guesses that involve a block.
-func (s *search) blame(root int32) guesses {
+// guessesInBlock returns the guesses that involve a block.
+func (s *search) guessesInBlock(root int32) guesses {
 	why := guesses{}
 	for i := range s.steps {
-		if w := s.from[i]; w != none && s.guessed[i] && s.acted[i] && s.root(w) == root {
+		if w := s.writerOf[i]; w != none && s.guessed[i] && s.applied[i] && s.root(w) == root {
 			why[int32(i)] = true
 		}
 	}
 	return why
 }
 
-// link follows the swaps from the first write of each block. If a value was replaced twice or swaps
+// linkSwaps follows the swaps from the first write of each block. If a value was replaced twice or swaps
 // form a cycle, it returns a step of that block; otherwise it returns none.
-func (s *search) link() (bad int32) {
+func (s *search) linkSwaps() (bad int32) {
 	n := len(s.steps)
 	s.next, s.head, s.depth = make([]int32, n), make([]int32, n), make([]int32, n)
 	for i := range s.steps {
 		s.next[i], s.head[i] = none, none
 	}
 	for i := range s.steps {
-		w := s.from[i]
-		if w == none || !s.acted[i] || s.steps[i].Kind != register.Swap {
+		w := s.writerOf[i]
+		if w == none || !s.applied[i] || s.steps[i].Kind != register.Swap {
 			continue
 		}
 		if s.next[w] != none {
@@ -118,7 +118,7 @@ func (s *search) link() (bad int32) {
 		s.next[w] = int32(i)
 	}
 	for i := range s.steps {
-		if !s.acted[i] || !s.steps[i].writes() || s.from[i] != none {
+		if !s.applied[i] || !s.steps[i].isWrite() || s.writerOf[i] != none {
 			continue
 		}
 		for w, depth := int32(i), int32(0); w != none; w, depth = s.next[w], depth+1 {
@@ -126,16 +126,16 @@ func (s *search) link() (bad int32) {
 		}
 	}
 	for i := range s.steps {
-		if s.acted[i] && s.steps[i].writes() && s.head[i] == none {
+		if s.applied[i] && s.steps[i].isWrite() && s.head[i] == none {
 			return int32(i)
 		}
 	}
 	return none
 }
 
-// bound computes the time bounds of the blocks. If the order within a block contradicts real time,
+// computeBounds computes the time bounds of the blocks. If the order within a block contradicts real time,
 // it returns a write of that block; otherwise it returns none.
-func (s *search) bound() (bad int32) {
+func (s *search) computeBounds() (bad int32) {
 	n := len(s.steps)
 	s.seen, s.called = make([]world.Time, n), make([]world.Time, n)
 	s.first, s.last = make([]world.Time, n), make([]world.Time, n)
@@ -145,9 +145,9 @@ func (s *search) bound() (bad int32) {
 		s.seen[i], s.called[i], strict[i] = s.steps[i].Ret, s.steps[i].Call, register.Never
 	}
 	for i := range s.steps {
-		st, w := &s.steps[i], s.from[i]
+		st, w := &s.steps[i], s.writerOf[i]
 		switch {
-		case w == none || !s.acted[i] || st.Kind == register.Swap:
+		case w == none || !s.applied[i] || st.Kind == register.Swap:
 		case st.WeakRead:
 			s.seen[w] = min(s.seen[w], st.Ret)
 		default:
@@ -170,16 +170,16 @@ func (s *search) bound() (bad int32) {
 	return none
 }
 
-// follow adds an edge for each pair of blocks that a client observed in succession. If a client
+// addSessionEdges adds an edge for each pair of blocks that a client observed in succession. If a client
 // observed the writes of one block out of order, it returns one of them; otherwise it returns none.
-func (s *search) follow() (bad int32) {
+func (s *search) addSessionEdges() (bad int32) {
 	s.edges = s.edges[:0]
 	for _, session := range s.sessions {
 		before := int32(none)
 		for _, i := range session {
 			w := i
 			if s.steps[i].WeakRead {
-				w = s.from[i]
+				w = s.writerOf[i]
 			}
 			switch {
 			case w == none:

@@ -25,62 +25,62 @@ type oracle struct {
 	by     []int
 }
 
-func (f *oracle) explains(state register.Value, now world.Time) bool {
+func (o *oracle) hasValidOrder(state register.Value, now world.Time) bool {
 	complete := true
-	for i := range f.steps {
-		st := &f.steps[i]
-		if st.WeakRead || f.used[i] {
+	for i := range o.steps {
+		st := &o.steps[i]
+		if st.WeakRead || o.used[i] {
 			continue
 		}
 		complete = complete && !st.Certain
 		at := max(now, st.Call)
-		ok, next := st.Act(state)
+		ok, next := st.Apply(state)
 		if !ok || st.Certain && st.Ret < at {
 			continue
 		}
-		f.used[i] = true
+		o.used[i] = true
 		changed := st.Kind == register.Write || st.Kind == register.Swap && st.Expect == state
 		if changed {
-			f.values, f.since, f.by = append(f.values, next), append(f.since, at), append(f.by, i)
+			o.values, o.since, o.by = append(o.values, next), append(o.since, at), append(o.by, i)
 		}
-		if f.explains(next, at) {
+		if o.hasValidOrder(next, at) {
 			return true
 		}
 		if changed {
-			n := len(f.values) - 1
-			f.values, f.since, f.by = f.values[:n], f.since[:n], f.by[:n]
+			n := len(o.values) - 1
+			o.values, o.since, o.by = o.values[:n], o.since[:n], o.by[:n]
 		}
-		f.used[i] = false
+		o.used[i] = false
 	}
-	return complete && f.reads(0, map[int]int{})
+	return complete && o.assignWeakReads(0, map[int]int{})
 }
 
-// reads assigns a version to each weak read from index i on. floors holds the latest version that
+// assignWeakReads assigns a version to each weak read from index i on. floors holds the latest version that
 // each client has observed.
-func (f *oracle) reads(i int, floors map[int]int) bool {
-	if i == len(f.steps) {
+func (o *oracle) assignWeakReads(i int, floors map[int]int) bool {
+	if i == len(o.steps) {
 		return true
 	}
-	st := &f.steps[i]
+	st := &o.steps[i]
 	floor := floors[st.Client]
 	if !st.WeakRead {
-		at := slices.Index(f.by, i)
-		if f.level < OwnWrites || !st.Certain || at < 0 {
-			return f.reads(i+1, floors)
+		at := slices.Index(o.by, i)
+		if o.level < OwnWrites || !st.Certain || at < 0 {
+			return o.assignWeakReads(i+1, floors)
 		}
 		if at < floor {
 			return false
 		}
 		floors[st.Client] = at
 		defer func() { floors[st.Client] = floor }()
-		return f.reads(i+1, floors)
+		return o.assignWeakReads(i+1, floors)
 	}
-	for v, value := range f.values {
-		if value != st.Value || f.since[v] > st.Ret || f.level >= Monotonic && v < floor {
+	for v, value := range o.values {
+		if value != st.Value || o.since[v] > st.Ret || o.level >= Monotonic && v < floor {
 			continue
 		}
 		floors[st.Client] = v
-		if f.reads(i+1, floors) {
+		if o.assignWeakReads(i+1, floors) {
 			return true
 		}
 	}
@@ -90,11 +90,11 @@ func (f *oracle) reads(i int, floors map[int]int) bool {
 
 func bruteForce(steps []Step, start register.Value, level Level) bool {
 	f := &oracle{steps: steps, level: level, used: make([]bool, len(steps)), values: []register.Value{start}, since: []world.Time{beginning}, by: []int{none}}
-	return f.explains(start, beginning)
+	return f.hasValidOrder(start, beginning)
 }
 
-// random returns a small random register history with weak reads, which may or may not be valid.
-func random(r *rand.Rand) []Step {
+// randomSteps returns a small random register history with weak reads, which may or may not be valid.
+func randomSteps(r *rand.Rand) []Step {
 	clients, values := 1+r.IntN(3), 1+r.IntN(7)
 	free := make([]world.Time, clients)
 	span := 1 + r.IntN(12)
@@ -140,7 +140,7 @@ func TestAgreesWithBruteForce(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var held, fell, between [OwnWrites + 1]int
 	for n := range 60_000 {
-		steps := random(r)
+		steps := randomSteps(r)
 		start := register.Value(r.IntN(2))
 		before := true
 		for level := Stale; level <= OwnWrites; level++ {

@@ -58,8 +58,8 @@ const (
 	Undecided
 )
 
-func (a Result) String() string {
-	return [...]string{"none", "consistent", "inconsistent", "undecided"}[a]
+func (r Result) String() string {
+	return [...]string{"none", "consistent", "inconsistent", "undecided"}[r]
 }
 
 // workMax bounds the total number of step visits in a search. It corresponds to a few seconds.
@@ -73,7 +73,7 @@ func Check(steps []Step, start register.Value, level Level) Result {
 	}
 	found, _ := s.solve()
 	switch {
-	case s.work < 0:
+	case s.workLeft < 0:
 		return Undecided
 	case found:
 		return Consistent
@@ -95,22 +95,22 @@ type search struct {
 	steps []Step
 	// writers holds the writes of each value, in step order.
 	writers map[register.Value][]int32
-	// from is the writer of the value that each step observed, or none if it is not yet known.
+	// writerOf is the writer of the value that each step observed, or none if it is not yet known.
 	// guessed marks the steps with several candidates.
-	from    []int32
-	guessed []bool
+	writerOf []int32
+	guessed  []bool
 	// sessions holds each client's completed weak reads and, at level OwnWrites, its completed
 	// writes.
 	sessions [][]int32
 	// replaced holds, for each step, the latest call of the completed writes that returned before
 	// the step was invoked.
 	replaced []world.Time
-	work     int
+	workLeft int
 	arrangement
 }
 
 func newSearch(steps []Step, start register.Value, level Level) *search {
-	s := &search{level: level, work: workMax, writers: map[register.Value][]int32{}}
+	s := &search{level: level, workLeft: workMax, writers: map[register.Value][]int32{}}
 	first := register.Step{Call: beginning, Ret: beginning, Kind: register.Write, Value: start, Expect: register.Anything, Certain: true}
 	s.steps = append(make([]Step, 0, len(steps)+1), Step{Step: first, Client: none})
 	for i := range steps {
@@ -125,15 +125,15 @@ func newSearch(steps []Step, start register.Value, level Level) *search {
 		}
 		return compare(a.Ret, b.Ret)
 	})
-	s.from, s.guessed = make([]int32, len(s.steps)), make([]bool, len(s.steps))
+	s.writerOf, s.guessed = make([]int32, len(s.steps)), make([]bool, len(s.steps))
 	clients := map[int]int{}
 	for i := range s.steps {
 		st := &s.steps[i]
-		s.from[i] = none
-		if st.writes() {
+		s.writerOf[i] = none
+		if st.isWrite() {
 			s.writers[st.Value] = append(s.writers[st.Value], int32(i))
 		}
-		if i == 0 || !st.Certain || level < Monotonic || !st.WeakRead && (level < OwnWrites || !st.writes()) {
+		if i == 0 || !st.Certain || level < Monotonic || !st.WeakRead && (level < OwnWrites || !st.isWrite()) {
 			continue
 		}
 		at, known := clients[st.Client]
@@ -180,14 +180,14 @@ func Overlap(steps []Step) (a, b int, found bool) {
 	return 0, 0, false
 }
 
-// writes reports whether the step modifies the key if it takes effect.
-func (s *Step) writes() bool { return s.Kind != register.Read }
+// isWrite reports whether the step modifies the key if it takes effect.
+func (s *Step) isWrite() bool { return s.Kind != register.Read }
 
-// reads reports whether the step observes a value, and so needs a writer.
-func (s *Step) reads() bool { return s.Kind != register.Write }
+// needsWriter reports whether the step observes a value, and so needs a writer.
+func (s *Step) needsWriter() bool { return s.Kind != register.Write }
 
-// sees reports whether the step is consistent with having observed v.
-func (s *Step) sees(v register.Value) bool {
+// canObserve reports whether the step is consistent with having observed v.
+func (s *Step) canObserve(v register.Value) bool {
 	if s.Kind == register.Swap {
 		return v == s.Expect
 	}

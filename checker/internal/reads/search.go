@@ -13,7 +13,7 @@ import (
 func (s *search) findReplaced() {
 	ended := make([]int32, 0, len(s.steps))
 	for i := range s.steps {
-		if s.steps[i].Certain && s.steps[i].writes() {
+		if s.steps[i].Certain && s.steps[i].isWrite() {
 			ended = append(ended, int32(i))
 		}
 	}
@@ -43,7 +43,7 @@ func (s *search) candidates(r int32) []int32 {
 	switch {
 	case st.ValueUnknown():
 		for w := range s.steps {
-			if s.steps[w].writes() && st.sees(s.steps[w].Value) {
+			if s.steps[w].isWrite() && st.canObserve(s.steps[w].Value) {
 				add(int32(w))
 			}
 		}
@@ -51,7 +51,7 @@ func (s *search) candidates(r int32) []int32 {
 		for _, w := range s.writers[st.Expect] {
 			add(w)
 		}
-	case st.sees(st.Value):
+	case st.canObserve(st.Value):
 		for _, w := range s.writers[st.Value] {
 			add(w)
 		}
@@ -65,7 +65,7 @@ func (s *search) candidates(r int32) []int32 {
 func (s *search) assignWriters() bool {
 	for i := range s.steps {
 		st := &s.steps[i]
-		if !st.reads() {
+		if !st.needsWriter() {
 			continue
 		}
 		if st.WeakRead && len(s.writers[st.Value]) > 1 {
@@ -77,7 +77,7 @@ func (s *search) assignWriters() bool {
 		case len(all) == 0 && st.Certain:
 			return false
 		case len(all) == 1:
-			s.from[i] = all[0]
+			s.writerOf[i] = all[0]
 		default:
 			s.guessed[i] = true
 		}
@@ -91,27 +91,27 @@ type guesses map[int32]bool
 // solve searches for writers of all steps that have none yet. If it fails, why is a superset of the
 // guesses that caused the conflict.
 func (s *search) solve() (found bool, why guesses) {
-	if s.work -= len(s.steps); s.work < 0 {
+	if s.workLeft -= len(s.steps); s.workLeft < 0 {
 		return false, nil
 	}
 	if why, ok := s.arrange(); !ok {
 		return false, why
 	}
-	r := s.unsatisfied()
+	r := s.findUnsatisfied()
 	if r == none {
 		return true, nil
 	}
 	why = guesses{}
 	if !s.steps[r].Certain {
-		why = s.blame(s.root(r)) // r need not have taken effect unless its value was observed
+		why = s.guessesInBlock(s.root(r)) // r need not have taken effect unless its value was observed
 	}
 	for _, w := range s.candidates(r) {
-		s.from[r] = w
+		s.writerOf[r] = w
 		found, blamed := s.solve()
-		if found || s.work < 0 {
+		if found || s.workLeft < 0 {
 			return found, nil
 		}
-		s.from[r] = none
+		s.writerOf[r] = none
 		if !blamed[r] {
 			return false, blamed
 		}
@@ -121,12 +121,12 @@ func (s *search) solve() (found bool, why guesses) {
 	return false, why
 }
 
-// unsatisfied returns a step that took effect, has no writer yet and is not satisfied by the
+// findUnsatisfied returns a step that took effect, has no writer yet and is not satisfied by the
 // current order, or none.
-func (s *search) unsatisfied() int32 {
+func (s *search) findUnsatisfied() int32 {
 	loose := false
 	for i := range s.steps {
-		if st := &s.steps[i]; st.reads() && s.acted[i] && s.from[i] == none {
+		if st := &s.steps[i]; st.needsWriter() && s.applied[i] && s.writerOf[i] == none {
 			if !st.WeakRead {
 				return int32(i)
 			}
@@ -164,7 +164,7 @@ func (s *search) replay() int32 {
 	}
 	if s.level < Monotonic {
 		for i := range s.steps {
-			if s.steps[i].WeakRead && s.from[i] == none && sees(int32(i), 0) == none {
+			if s.steps[i].WeakRead && s.writerOf[i] == none && sees(int32(i), 0) == none {
 				return int32(i)
 			}
 		}
@@ -178,10 +178,10 @@ func (s *search) replay() int32 {
 				return free
 			case !s.steps[i].WeakRead:
 				floor = place[i]
-			case s.from[i] != none && place[s.from[i]] < floor:
+			case s.writerOf[i] != none && place[s.writerOf[i]] < floor:
 				return free
-			case s.from[i] != none:
-				floor = place[s.from[i]]
+			case s.writerOf[i] != none:
+				floor = place[s.writerOf[i]]
 			default:
 				if free = i; sees(i, floor) == none {
 					return i

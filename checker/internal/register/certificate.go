@@ -31,7 +31,7 @@ func (v *Verifier) Verify(steps []Step, order []int32) error {
 		if s.Certain && s.Ret < now {
 			return fmt.Errorf("position %d: step %d returned at %s, before %s", n, i, s.Ret, now)
 		}
-		ok, next := s.Act(state)
+		ok, next := s.Apply(state)
 		if !ok {
 			return fmt.Errorf("position %d: step %d cannot act on value %d", n, i, state)
 		}

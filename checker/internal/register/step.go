@@ -54,9 +54,9 @@ type Step struct {
 	Open, Weak bool
 }
 
-// Act is the sequential specification. It returns the state after the step, or false if the step
+// Apply is the sequential specification. It returns the state after the step, or false if the step
 // cannot take effect in the given state.
-func (s *Step) Act(state Value) (ok bool, next Value) {
+func (s *Step) Apply(state Value) (ok bool, next Value) {
 	switch s.Kind {
 	case Read:
 		return (s.Value == state || s.Value == Anything) && s.Expect != state, state

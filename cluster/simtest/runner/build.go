@@ -17,8 +17,8 @@ import (
 	"ordeal/internal/failpoint"
 )
 
-// quietBuild is how long a build may take before it is announced.
-const quietBuild = 3 * time.Second
+// buildNoticeDelay is how long a build may take before it is announced.
+const buildNoticeDelay = 3 * time.Second
 
 // SourceTree returns the root of the source tree in which bugs are planted: the tree that contains
 // the current directory, or else the tree in which this program was built.
@@ -61,7 +61,7 @@ func buildWithBugs(ctx context.Context, console *harness.Console) (string, error
 	defer lock.Close()
 	for syscall.Flock(int(lock.Fd()), syscall.LOCK_EX) == syscall.EINTR {
 	}
-	defer time.AfterFunc(quietBuild, func() { console.Line("building a worker with the planted bugs") }).Stop()
+	defer time.AfterFunc(buildNoticeDelay, func() { console.Line("building a worker with the planted bugs") }).Stop()
 	worker := filepath.Join(cache, "ordeal-worker")
 	cmd := exec.CommandContext(ctx, goCommand, "build", "-buildvcs=false", "-ldflags=-w", "-overlay="+overlay, "-o", worker, "./cmd/ordeal")
 	cmd.Dir = root

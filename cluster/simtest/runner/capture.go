@@ -29,12 +29,12 @@ func (c *capture) Write(p []byte) (int, error) {
 	c.tail = append(c.tail, p[n:]...)
 	// Let the tail grow to twice its limit, to amortize the copying.
 	if len(c.tail) > 2*captureTailMax {
-		c.cut()
+		c.trimTail()
 	}
 	return len(p), nil
 }
 
-func (c *capture) cut() {
+func (c *capture) trimTail() {
 	if over := len(c.tail) - captureTailMax; over > 0 {
 		c.skipped += over
 		c.tail = append(c.tail[:0], c.tail[over:]...)
@@ -50,7 +50,7 @@ func (c *capture) reset() {
 func (c *capture) String() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.cut()
+	c.trimTail()
 	if c.skipped == 0 {
 		return string(c.head) + string(c.tail)
 	}

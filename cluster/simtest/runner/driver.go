@@ -64,7 +64,7 @@ func checkLists(d *harness.Driver, bug string) error {
 		return err
 	}
 	for _, b := range simtest.Bugs() {
-		fmt.Fprintf(d.Stdout, "%-20s -workload=%s -nemesis=%s  %s\n", b.Name, b.Workload, b.Nemesis, b.Wrong)
+		fmt.Fprintf(d.Stdout, "%-20s -workload=%s -nemesis=%s  %s\n", b.Name, b.Workload, b.Nemesis, b.Defect)
 	}
 	return harness.Exit(harness.ExitOK)
 }

@@ -26,8 +26,8 @@ func parse(t *testing.T, args ...string) (*harness.Driver, error) {
 	return d, d.Open(t.Context())
 }
 
-// decoded returns the runs that the arguments select.
-func decoded(t *testing.T, args ...string) (all []simtest.Config) {
+// decodeArgs returns the runs that the arguments select.
+func decodeArgs(t *testing.T, args ...string) (all []simtest.Config) {
 	d, err := parse(t, args...)
 	require.NoError(t, err)
 	for c := range d.Configs {
@@ -44,15 +44,15 @@ func TestFlagsDefault(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"register", "scan", "churn", "batch", "txn"}, d.Workloads())
 	require.Equal(t, "out", d.Out)
-	all := decoded(t)
+	all := decodeArgs(t)
 	require.Len(t, all, 25)
 	require.Len(t, all[0].Nemesis, len(nemesis.Families()))
 }
 
-func TestFlagsTakeOneDashOrTwo(t *testing.T) {
+func TestSingleAndDoubleDashFlags(t *testing.T) {
 	t.Parallel()
-	want := decoded(t, "-seed=7", "-seeds=2", "-workload=register,scan", "-nemesis=split,kill", "-duration=1m")
-	got := decoded(t, "--seed", "7", "--seeds=2", "-workload", "register, scan", "--nemesis=kill,split,kill", "-duration=60s")
+	want := decodeArgs(t, "-seed=7", "-seeds=2", "-workload=register,scan", "-nemesis=split,kill", "-duration=1m")
+	got := decodeArgs(t, "--seed", "7", "--seeds=2", "-workload", "register, scan", "--nemesis=kill,split,kill", "-duration=60s")
 	require.Equal(t, want, got)
 	var names []string
 	for _, c := range got {
@@ -108,12 +108,12 @@ func TestInvalidFlags(t *testing.T) {
 	}
 }
 
-func TestFlagsOfSearchesAndSchedules(t *testing.T) {
+func TestSearchAndScheduleFlags(t *testing.T) {
 	t.Parallel()
 	const schedule = "+1.000s for 0.500s kill all\n"
 	file := filepath.Join(t.TempDir(), harness.ScheduleFile)
 	require.NoError(t, os.WriteFile(file, []byte(schedule), 0o644))
-	require.Equal(t, schedule, decoded(t, "-schedule="+file)[0].Schedule)
+	require.Equal(t, schedule, decodeArgs(t, "-schedule="+file)[0].Schedule)
 	for args, seeds := range map[string]int{
 		"-until-fail": harness.SeedsMax, "-for=1m": harness.SeedsMax, "-until-fail -seeds=3": 3, "-until-fail -seed=18446744073709551614": 2,
 	} {
@@ -131,18 +131,18 @@ func TestConfigurationRoundTrips(t *testing.T) {
 		"", "-nemesis=none -seed=0", "-stores=6 -joining-stores=3", "-checker=frontier", "-no-heal -defaults=none",
 		"-nemesis=kill,split -duration=90s -seed=18446744073709551615 -seeds=1",
 	} {
-		want := decoded(t, strings.Fields(args)...)[0]
-		require.Equal(t, []simtest.Config{want}, decoded(t, want.Encode().Args()...), args)
+		want := decodeArgs(t, strings.Fields(args)...)[0]
+		require.Equal(t, []simtest.Config{want}, decodeArgs(t, want.Encode().Args()...), args)
 		dir := t.TempDir()
 		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{Program: Program, Verdict: checker.FAIL, Config: want.Encode()}))
-		require.Equal(t, want, decoded(t, "-replay="+dir)[0], args)
+		require.Equal(t, want, decodeArgs(t, "-replay="+dir)[0], args)
 	}
 }
 
 func TestReplayChecksRecordedOptions(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{"stores": "-stores=500: want", "nodes": "unknown option -nodes"} {
-		dir, c := t.TempDir(), decoded(t)[0].Encode()
+		dir, c := t.TempDir(), decodeArgs(t)[0].Encode()
 		c.Options[name] = "500"
 		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{Program: Program, Verdict: checker.OK, Config: c}))
 		_, err := parse(t, "-replay="+dir)
@@ -154,7 +154,7 @@ func TestReplayChecksRecordedOptions(t *testing.T) {
 func TestReplayOfAnotherSystemIsRefused(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s := &harness.Summary{Program: "ordeal test etcd@v3.5.4", Verdict: checker.FAIL, Config: decoded(t)[0].Encode()}
+	s := &harness.Summary{Program: "ordeal test etcd@v3.5.4", Verdict: checker.FAIL, Config: decodeArgs(t)[0].Encode()}
 	require.NoError(t, harness.WriteSummary(dir, s))
 	_, err := parse(t, "-replay="+dir)
 	require.ErrorContains(t, err, `is a run of "ordeal test etcd@v3.5.4"`)

@@ -20,8 +20,8 @@ type Pool struct {
 	path string
 	// How long a worker may go without reporting progress, and the number of runs after which it is
 	// replaced.
-	silence time.Duration
-	recycle int
+	stallTimeout  time.Duration
+	jobsPerWorker int
 	// idle holds the idle workers. A nil element is a worker that has not been started.
 	idle chan *process
 }
@@ -30,7 +30,7 @@ type Pool struct {
 // with the planted bugs, and returns a usage error if Go or the source tree is missing.
 func NewPool(ctx context.Context, console *harness.Console, bugs bool) (p *Pool, err error) {
 	// On Linux, this path refers to the running binary even after its file has been replaced.
-	p = &Pool{path: "/proc/self/exe", silence: silenceMax, recycle: recycleAfter, idle: make(chan *process, harness.Parallel())}
+	p = &Pool{path: "/proc/self/exe", stallTimeout: defaultStallTimeout, jobsPerWorker: recycleAfter, idle: make(chan *process, harness.Parallel())}
 	for range cap(p.idle) {
 		p.idle <- nil
 	}
@@ -68,8 +68,8 @@ func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, e
 		}
 	}
 	began := time.Now()
-	s, err = w.run(ctx, c, p.silence)
-	if err != nil || w.jobs >= p.recycle {
+	s, err = w.run(ctx, c, p.stallTimeout)
+	if err != nil || w.jobs >= p.jobsPerWorker {
 		w.stop()
 		w = nil
 	}

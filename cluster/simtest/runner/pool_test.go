@@ -112,7 +112,7 @@ func TestStuckRunDumpsStacks(t *testing.T) {
 	// start the worker before the timeout is reduced
 	_, err := d.Run(t.Context(), d.ConfigFor("register", seedOK))
 	require.NoError(t, err)
-	p.silence = 200 * time.Millisecond
+	p.stallTimeout = 200 * time.Millisecond
 	s, err := d.Run(t.Context(), d.ConfigFor("register", seedHang))
 	require.NoError(t, err)
 	require.Equal(t, checker.UNKNOWN, s.Verdict)
@@ -120,7 +120,7 @@ func TestStuckRunDumpsStacks(t *testing.T) {
 	crash, err := os.ReadFile(filepath.Join(s.RunDir, harness.CrashFile))
 	require.NoError(t, err)
 	require.Contains(t, string(crash), "runner.serve")
-	p.silence = silenceMax
+	p.stallTimeout = defaultStallTimeout
 	s, err = d.Run(t.Context(), d.ConfigFor("register", seedOK))
 	require.NoError(t, err)
 	require.Equal(t, checker.OK, s.Verdict)
@@ -147,7 +147,7 @@ func TestUsageErrorAndCancellationLeaveNoDirectory(t *testing.T) {
 func TestWorkersAreReplaced(t *testing.T) {
 	t.Parallel()
 	d, p := fakeDriver(t)
-	p.recycle = 2
+	p.jobsPerWorker = 2
 	pids := map[string]bool{}
 	for range 6 {
 		s, err := d.Run(t.Context(), d.ConfigFor("register", seedOK))

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// silenceMax is how long a worker may report no progress before it counts as stuck. Checking a
+	// defaultStallTimeout is how long a worker may report no progress before it counts as stuck. Checking a
 	// long history can take a while.
-	silenceMax = 2 * time.Minute
+	defaultStallTimeout = 2 * time.Minute
 	// stopTimeout is how long a worker may take to exit.
 	stopTimeout = 3 * time.Second
 )
@@ -74,7 +74,7 @@ func startProcess(path string) (*process, error) {
 
 func (p *process) read(stdout io.Reader) {
 	defer close(p.reports)
-	lines := newLines(stdout)
+	lines := newLineScanner(stdout)
 	for lines.Scan() {
 		var r report
 		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
@@ -85,28 +85,28 @@ func (p *process) read(stdout io.Reader) {
 }
 
 // run executes one job on the worker. After an error, the worker must be stopped.
-func (p *process) run(ctx context.Context, c harness.Config, silence time.Duration) (*harness.Summary, error) {
+func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.Duration) (*harness.Summary, error) {
 	p.jobs++
 	p.stderr.reset()
 	if err := json.NewEncoder(p.stdin).Encode(job{p.jobs, c, c.Out, c.Trace, c.Replay, c.FailedOnly}); err != nil {
-		return nil, p.crash("before accepting the job")
+		return nil, p.waitForCrash("before accepting the job")
 	}
-	stuck := time.NewTimer(silence)
+	stuck := time.NewTimer(stallTimeout)
 	defer stuck.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-stuck.C:
-			return nil, p.dump(silence)
+			return nil, p.killWithStacks(stallTimeout)
 		case r, ok := <-p.reports:
 			switch {
 			case !ok:
-				return nil, p.crash("during the run")
+				return nil, p.waitForCrash("during the run")
 			case r.ID != p.jobs:
 				return nil, &crashError{checker.UNKNOWN, r.Err, p.stderr.String()}
 			case r.Progress != nil:
-				stuck.Reset(silence)
+				stuck.Reset(stallTimeout)
 				if c.OnProgress != nil {
 					c.OnProgress(*r.Progress)
 				}
@@ -121,8 +121,8 @@ func (p *process) run(ctx context.Context, c harness.Config, silence time.Durati
 	}
 }
 
-// crash waits for a dead worker and returns an error that describes the cause.
-func (p *process) crash(when string) error {
+// waitForCrash waits for a dead worker and returns an error that describes the cause.
+func (p *process) waitForCrash(when string) error {
 	p.stdin.Close()
 	err := p.cmd.Wait()
 	stderr := p.stderr.String()
@@ -141,8 +141,8 @@ func (p *process) crash(when string) error {
 	return &crashError{verdict, fmt.Sprintf("the worker process died %s: %s", when, why), stderr}
 }
 
-// dump kills a hung worker in a way that makes it print its stacks.
-func (p *process) dump(silence time.Duration) error {
+// killWithStacks kills a hung worker in a way that makes it print its stacks.
+func (p *process) killWithStacks(stallTimeout time.Duration) error {
 	// If the signal fails, stop kills the worker without stack traces.
 	_ = p.cmd.Process.Signal(syscall.SIGQUIT)
 	// Wait for the stacks first, because stop closes the worker's input, which makes it exit
@@ -156,7 +156,7 @@ func (p *process) dump(silence time.Duration) error {
 		}
 	}
 	p.stop()
-	return &crashError{checker.UNKNOWN, fmt.Sprintf("the run made no progress for %v and was killed", silence), p.stderr.String()}
+	return &crashError{checker.UNKNOWN, fmt.Sprintf("the run made no progress for %v and was killed", stallTimeout), p.stderr.String()}
 }
 
 // stop terminates the worker and waits for it to exit. It does nothing if p is nil or already

@@ -69,11 +69,11 @@ func child(execute executeFunc) {
 // serve is the worker's main loop: it reads jobs from in, runs them sequentially and writes reports
 // to out. It returns on a read or write error. At the end of the input, which means that the driver
 // has exited, serve calls its last argument, which should exit the process.
-func serve(in io.Reader, out io.Writer, run executeFunc, gone func()) error {
+func serve(in io.Reader, out io.Writer, run executeFunc, onEOF func()) error {
 	jobs := make(chan job)
 	broken := make(chan error, 1)
 	go func() {
-		lines := newLines(in)
+		lines := newLineScanner(in)
 		for lines.Scan() {
 			var j job
 			if err := json.Unmarshal(lines.Bytes(), &j); err != nil {
@@ -86,7 +86,7 @@ func serve(in io.Reader, out io.Writer, run executeFunc, gone func()) error {
 			broken <- fmt.Errorf("read job: %w", err)
 			return
 		}
-		gone()
+		onEOF()
 	}()
 	prepareHeap()
 	go watchSteps()
@@ -96,15 +96,15 @@ func serve(in io.Reader, out io.Writer, run executeFunc, gone func()) error {
 		case err := <-broken:
 			return err
 		case j := <-jobs:
-			if err := enc.Encode(work(j, run, enc)); err != nil {
+			if err := enc.Encode(runJob(j, run, enc)); err != nil {
 				return fmt.Errorf("report job %d: %w", j.ID, err)
 			}
 		}
 	}
 }
 
-// work runs one job and returns its last report.
-func work(j job, run executeFunc, enc *json.Encoder) report {
+// runJob runs one job and returns its last report.
+func runJob(j job, run executeFunc, enc *json.Encoder) report {
 	var last time.Time
 	c := j.Config
 	c.Out, c.Trace, c.Replay, c.FailedOnly = j.Out, j.Trace, j.Replay, j.FailedOnly
@@ -125,7 +125,7 @@ func work(j job, run executeFunc, enc *json.Encoder) report {
 	return report{ID: j.ID, Summary: summary}
 }
 
-func newLines(r io.Reader) *bufio.Scanner {
+func newLineScanner(r io.Reader) *bufio.Scanner {
 	s := bufio.NewScanner(r)
 	s.Buffer(make([]byte, 0, 64<<10), lineMax)
 	return s

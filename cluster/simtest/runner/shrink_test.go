@@ -22,7 +22,7 @@ const schedule = `+0.500s for 1.000s partition isolate(store(1))
 +6.000s merge region(0) left
 `
 
-func failing() *harness.Summary {
+func failingSummary() *harness.Summary {
 	cfg := simtest.Config{
 		Workload: "register", Seed: 7, Duration: 10 * time.Second, Stores: 5, Replicas: 3, Regions: 4, Clients: 8,
 		Nemesis: []string{"partition", "kill", "split", "merge"}, Schedule: schedule,
@@ -34,28 +34,28 @@ func failing() *harness.Summary {
 // if the run passes.
 type fakeExecutor func(simtest.Config, nemesis.Schedule) string
 
-func (w fakeExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+func (f fakeExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
 	cfg, err := simtest.Decode(c)
 	if err != nil {
 		return nil, err
 	}
 	s, err := nemesis.ParseSchedule(cfg.Schedule)
-	if kind := w(cfg, s); kind != "" {
+	if kind := f(cfg, s); kind != "" {
 		return &harness.Summary{Verdict: checker.FAIL, Kind: kind}, err
 	}
 	return &harness.Summary{Verdict: checker.OK}, err
 }
 
 // shrink returns the configuration of the smallest run that fails like from.
-func (w fakeExecutor) shrink(ctx context.Context, from *harness.Summary) (simtest.Config, error) {
-	small, err := (&harness.Driver{Executor: w, Workers: 1, Passes: simtest.Passes}).Shrink(ctx, from, time.Hour)
+func (f fakeExecutor) shrink(ctx context.Context, from *harness.Summary) (simtest.Config, error) {
+	small, err := (&harness.Driver{Executor: f, Workers: 1, Passes: simtest.Passes}).Shrink(ctx, from, time.Hour)
 	if err != nil {
 		return simtest.Config{}, err
 	}
 	return simtest.Decode(small.Config)
 }
 
-func has(s nemesis.Schedule, text string) bool {
+func hasFault(s nemesis.Schedule, text string) bool {
 	for _, e := range s {
 		if nemesis.Text(e.Fault) == text {
 			return true
@@ -74,12 +74,12 @@ func TestShrinkToMinimalConfig(t *testing.T) {
 				return ""
 			}
 		}
-		if has(s, "kill all") && cfg.Clients >= 2 && cfg.Duration >= 3*time.Second {
+		if hasFault(s, "kill all") && cfg.Clients >= 2 && cfg.Duration >= 3*time.Second {
 			return "linearizability"
 		}
 		return ""
 	})
-	got, err := s.shrink(t.Context(), failing())
+	got, err := s.shrink(t.Context(), failingSummary())
 	require.NoError(t, err)
 	c := got
 	require.Equal(t, "+2.000s for 0.020s kill all\n", c.Schedule)
@@ -95,12 +95,12 @@ func TestShrinkToMinimalConfig(t *testing.T) {
 // run, and keeps a fault that is active at that point.
 func TestShrinkRemovesPrefix(t *testing.T) {
 	t.Parallel()
-	from := failing()
+	from := failingSummary()
 	from.Config.Duration = time.Minute
 	from.Schedule = "+0.500s for 1.000s kill all\n+20.000s for 30.000s kill store(2)\n+45.500s split region(0)\n"
 	tries := 0
 	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
-		if tries++; has(s, "kill store(2)") && has(s, "split region(0)") {
+		if tries++; hasFault(s, "kill store(2)") && hasFault(s, "split region(0)") {
 			return "linearizability"
 		}
 		return ""
@@ -116,7 +116,7 @@ func TestShrinkRemovesPrefix(t *testing.T) {
 // removes all ineffective faults in one step.
 func TestShrinkUsesFailureTime(t *testing.T) {
 	t.Parallel()
-	from := failing()
+	from := failingSummary()
 	from.FailedS = 2.0005
 	from.Faults = []harness.Fault{
 		{Fault: "partition isolate(store(1))"}, {Fault: "kill store(2)", TookEffect: true}, {Fault: "split region(0)", Skipped: "no leader"}, {Fault: "kill all", TookEffect: true},
@@ -124,7 +124,7 @@ func TestShrinkUsesFailureTime(t *testing.T) {
 	var steps []int // the sequence numbers of the failing runs
 	tried := 0
 	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
-		if tried++; cfg.Duration == 2001*time.Millisecond && has(s, "kill store(2)") && has(s, "kill all") {
+		if tried++; cfg.Duration == 2001*time.Millisecond && hasFault(s, "kill store(2)") && hasFault(s, "kill all") {
 			steps = append(steps, tried)
 			return "linearizability"
 		}
@@ -141,7 +141,7 @@ func TestShrinkUsesFailureTime(t *testing.T) {
 // the faults, and drops all faults if the failure occurs only after healing.
 func TestShrinkSkipsHealing(t *testing.T) {
 	t.Parallel()
-	early := failing()
+	early := failingSummary()
 	early.FailedS = 1.8
 	healed := 0
 	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
@@ -149,7 +149,7 @@ func TestShrinkSkipsHealing(t *testing.T) {
 			healed++
 			require.Empty(t, s, "healing is tried only without faults")
 		}
-		if has(s, "kill store(2)") {
+		if hasFault(s, "kill store(2)") {
 			return "linearizability"
 		}
 		return ""
@@ -166,7 +166,7 @@ func TestShrinkSkipsHealing(t *testing.T) {
 		}
 		return "linearizability"
 	})
-	got, err = s.shrink(t.Context(), failing())
+	got, err = s.shrink(t.Context(), failingSummary())
 	require.NoError(t, err)
 	require.False(t, got.Unhealed)
 	require.Empty(t, got.Schedule)
@@ -183,7 +183,7 @@ func TestShrinkKeepsTheKind(t *testing.T) {
 		}
 		return "linearizability"
 	})
-	got, err := s.shrink(t.Context(), failing())
+	got, err := s.shrink(t.Context(), failingSummary())
 	require.NoError(t, err)
 	require.Equal(t, 8, got.Clients)
 	require.Empty(t, got.Schedule, "the failure needs no fault")
@@ -194,11 +194,11 @@ func TestShrinkKeepsTheKind(t *testing.T) {
 // check detects them first.
 func TestShrinkRecoveryFailure(t *testing.T) {
 	t.Parallel()
-	from := failing()
+	from := failingSummary()
 	from.Kind = harness.KindNoRecovery
 	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
 		switch {
-		case !has(s, "kill all"):
+		case !hasFault(s, "kill all"):
 			return ""
 		case cfg.Clients == 1:
 			return harness.KindNoRecovery
@@ -224,13 +224,13 @@ func TestShrinkTriesSecondSeeds(t *testing.T) {
 		}
 		return ""
 	})
-	got, err := s.shrink(t.Context(), failing())
+	got, err := s.shrink(t.Context(), failingSummary())
 	require.NoError(t, err)
 	require.Equal(t, 1, got.Clients)
 	require.Positive(t, got.SecondSeed)
 }
 
-func TestShrinkEndsInTime(t *testing.T) {
+func TestShrinkCancellation(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	s := fakeExecutor(func(cfg simtest.Config, _ nemesis.Schedule) string {
@@ -239,14 +239,14 @@ func TestShrinkEndsInTime(t *testing.T) {
 		}
 		return ""
 	})
-	got, err := s.shrink(ctx, failing())
+	got, err := s.shrink(ctx, failingSummary())
 	require.NoError(t, err, "cancellation returns the best result so far")
 	require.Equal(t, schedule, got.Schedule)
 }
 
 func TestShrinkReportsErrors(t *testing.T) {
 	t.Parallel()
-	from := failing()
+	from := failingSummary()
 	from.Config.Options["stores"] = "500"
 	_, err := fakeExecutor(nil).shrink(t.Context(), from)
 	require.ErrorContains(t, err, "-stores=500")

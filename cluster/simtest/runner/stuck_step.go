@@ -17,7 +17,7 @@ const stepSeconds = 30
 // loop.
 func watchSteps() {
 	for stuck := (stuckStep{}); ; time.Sleep(time.Second) {
-		if stuck.see(sim.Turns()) {
+		if stuck.observe(sim.Turns()) {
 			debug.SetTraceback("all")
 			panic(fmt.Sprintf("infinite loop in a node: its step has not finished for %d s", stepSeconds))
 		}
@@ -26,16 +26,16 @@ func watchSteps() {
 
 // stuckStep detects a stuck step from the step counter, which is sampled once per second.
 type stuckStep struct {
-	last  uint64
-	times int
+	last    uint64
+	repeats int
 }
 
-// see records a sample and reports whether the same step has been running for too long.
-func (s *stuckStep) see(turns uint64) bool {
+// observe records a sample and reports whether the same step has been running for too long.
+func (s *stuckStep) observe(turns uint64) bool {
 	if turns%2 == 0 || turns != s.last {
-		s.last, s.times = turns, 0
+		s.last, s.repeats = turns, 0
 		return false
 	}
-	s.times++
-	return s.times >= stepSeconds
+	s.repeats++
+	return s.repeats >= stepSeconds
 }

@@ -73,7 +73,7 @@ func transferLeader(s *session, args []string) error {
 	if err := s.c.TransferLeader(r, to); err != nil {
 		return err
 	}
-	return s.done()
+	return s.printOK()
 }
 
 func addPeer(s *session, args []string) error {
@@ -104,7 +104,7 @@ func (s *session) changePeer(r *metapb.Region, how pdpb.ConfChangeType, m *metap
 	if _, err := s.c.ChangePeer(r, how, m); err != nil {
 		return err
 	}
-	return s.done()
+	return s.printOK()
 }
 
 // startOperator asks PD to start an operator and prints its description.
@@ -154,7 +154,7 @@ func (s *session) removeStore(store string, cancel bool) error {
 	if err := s.c.RemoveStore(id, cancel); err != nil {
 		return err
 	}
-	return s.done()
+	return s.printOK()
 }
 
 func schedulers(s *session, args []string) error {

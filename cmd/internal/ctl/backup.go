@@ -13,25 +13,25 @@ import (
 	"ordeal/system/kvclient"
 )
 
-// pageMax is the timeout for one page of a backup. The timeout of a whole operation is pageTries
+// pageTimeout is the timeout for one page of a backup. The timeout of a whole operation is pageTries
 // times as long.
 const (
-	pageMax   = 5 * time.Second
-	pageTries = 4
+	pageTimeout = 5 * time.Second
+	pageTries   = 4
 )
 
 const (
-	// barrierMax is the TTL of a backup's GC barrier, and barrierRenewInterval is the interval at
+	// barrierTTL is the TTL of a backup's GC barrier, and barrierRenewInterval is the interval at
 	// which the backup renews it.
-	barrierMax, barrierEvery = 10 * time.Minute, time.Minute
+	barrierTTL, barrierRenewInterval = 10 * time.Minute, time.Minute
 )
 
-// job returns a backup or restore job that reports its progress.
-func (s *session) job(dir string) (*backup.Job, error) {
+// newJob returns a backup or restore job that reports its progress.
+func (s *session) newJob(dir string) (*backup.Job, error) {
 	began := time.Now()
-	c := s.client(kvclient.Options{CallTimeout: pageMax, OpTimeout: pageTries * pageMax})
+	c := s.client(kvclient.Options{CallTimeout: pageTimeout, OpTimeout: pageTries * pageTimeout})
 	j := &backup.Job{Proc: s.p, Client: c, Dir: dir, Now: time.Now, Progress: func(t backup.Total, at []byte) {
-		fmt.Fprintf(s.Progress, "%s after %v, at %s\n", amount(t), time.Since(began).Round(time.Second), text(at))
+		fmt.Fprintf(s.Progress, "%s after %v, at %s\n", formatTotal(t), time.Since(began).Round(time.Second), formatBytes(at))
 	}}
 	txn, err := s.isTransactional()
 	j.Cluster, j.ClusterNamed = s.c.ClusterID(), s.Cluster != 0
@@ -41,9 +41,9 @@ func (s *session) job(dir string) (*backup.Job, error) {
 	return j, err
 }
 
-// freeze makes a backup of a transactional cluster read at the current timestamp. Calling release
+// pinSnapshot makes a backup of a transactional cluster read at the current timestamp. Calling release
 // removes the GC barrier that protects the old versions.
-func (s *session) freeze(j *backup.Job) (release func(), err error) {
+func (s *session) pinSnapshot(j *backup.Job) (release func(), err error) {
 	c, txn := j.Client.(*kvclient.TxnClient)
 	if !txn {
 		return func() {}, nil
@@ -53,15 +53,15 @@ func (s *session) freeze(j *backup.Job) (release func(), err error) {
 		return nil, err
 	}
 	barrier := &pdpb.GCBarrierInfo{
-		BarrierId: fmt.Sprintf("backup %d", now), BarrierTs: now, TtlSeconds: int64(barrierMax.Seconds()),
+		BarrierId: fmt.Sprintf("backup %d", now), BarrierTs: now, TtlSeconds: int64(barrierTTL.Seconds()),
 	}
 	if _, err := s.c.SafePoints(nil, barrier); err != nil {
 		return nil, err
 	}
-	tell, last := j.Progress, time.Now()
+	progress, last := j.Progress, time.Now()
 	j.Client, j.Progress = c.At(now), func(t backup.Total, at []byte) {
-		tell(t, at)
-		if time.Since(last) > barrierEvery {
+		progress(t, at)
+		if time.Since(last) > barrierRenewInterval {
 			last = time.Now()
 			// retried later; reads fail if versions were collected
 			_, _ = s.c.SafePoints(nil, barrier)
@@ -70,7 +70,7 @@ func (s *session) freeze(j *backup.Job) (release func(), err error) {
 	return func() { _, _ = s.c.SafePoints(nil, &pdpb.GCBarrierInfo{BarrierId: barrier.GetBarrierId()}) }, nil // on failure the barrier expires
 }
 
-func amount(t backup.Total) string {
+func formatTotal(t backup.Total) string {
 	return fmt.Sprintf("keys: %s, size: %s", humanize.Comma(t.Pairs), humanize.IBytes(uint64(t.Bytes)))
 }
 
@@ -87,11 +87,11 @@ func backUp(s *session, args []string) error {
 	for i, key := range args[1:] {
 		within[i] = []byte(key)
 	}
-	j, err := s.job(args[0])
+	j, err := s.newJob(args[0])
 	if err != nil {
 		return err
 	}
-	release, err := s.freeze(j)
+	release, err := s.pinSnapshot(j)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func backUp(s *session, args []string) error {
 	if err != nil {
 		return withResumeHint(err)
 	}
-	return s.print(m, func() { fmt.Fprintf(s.Out, "backed up: %s, in %s\n", amount(m.Total), args[0]) })
+	return s.print(m, func() { fmt.Fprintf(s.Out, "backed up: %s, in %s\n", formatTotal(m.Total), args[0]) })
 }
 
 func restore(s *session, args []string) error {
@@ -108,7 +108,7 @@ func restore(s *session, args []string) error {
 	if replace && args[1] != "replace" {
 		return &usageError{fmt.Sprintf("invalid argument %q (valid: replace)", args[1])}
 	}
-	j, err := s.job(args[0])
+	j, err := s.newJob(args[0])
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func restore(s *session, args []string) error {
 	if err != nil {
 		return withResumeHint(err)
 	}
-	return s.print(m, func() { fmt.Fprintf(s.Out, "restored: %s\n", amount(m.Total)) })
+	return s.print(m, func() { fmt.Fprintf(s.Out, "restored: %s\n", formatTotal(m.Total)) })
 }
 
 func verify(s *session, args []string) error {
@@ -125,6 +125,6 @@ func verify(s *session, args []string) error {
 		return err
 	}
 	return s.print(m, func() {
-		fmt.Fprintf(s.Out, "backup is intact: %s, from %s to %s\n", amount(m.Total), m.Began.Format(time.DateTime), m.Ended.Format(time.TimeOnly))
+		fmt.Fprintf(s.Out, "backup is intact: %s, from %s to %s\n", formatTotal(m.Total), m.Began.Format(time.DateTime), m.Ended.Format(time.TimeOnly))
 	})
 }

@@ -24,9 +24,9 @@ import (
 	"ordeal/world/secure"
 )
 
-// callMax is the timeout of one request, so that a stalled node cannot use up the timeout of the
+// callTimeout is the timeout of one request, so that a stalled node cannot use up the timeout of the
 // whole operation. Writes are not retried and may use all of it.
-const callMax = 500 * time.Millisecond
+const callTimeout = 500 * time.Millisecond
 
 // interruptGrace is the grace period for a command to exit after an interrupt.
 const interruptGrace = time.Second
@@ -61,24 +61,24 @@ func IsUsage(err error) bool {
 	return errors.As(err, &u)
 }
 
-// verb is a subcommand of ctl.
-type verb struct {
-	name, args, about string
-	// least and maxArgs bound the number of arguments.
-	least, most int
-	run         func(*session, []string) error
+// subcommand is a subcommand of ctl.
+type subcommand struct {
+	name, args, help string
+	// minArgs and maxArgs bound the number of arguments.
+	minArgs, maxArgs int
+	run              func(*session, []string) error
 }
 
-// verbs lists the subcommands in the order in which the help shows them.
-var verbs = []verb{
-	{"get", "KEY", "print a value", 1, 1, onKeys(get)},
-	{"put", "KEY VALUE", "write a value", 2, 2, onKeys(put)},
-	{"delete", "KEY", "delete a key", 1, 1, onKeys(remove)},
-	{"scan", "[FROM [TO]]", "print the pairs in [FROM, TO), at most " + fmt.Sprint(scanMax), 0, 2, onKeys(scan)},
-	{"cas", "KEY OLD NEW", "write NEW if the value is OLD; use - as OLD for an absent key", 3, 3, onKeys(cas)},
+// subcommands lists the subcommands in the order in which the help shows them.
+var subcommands = []subcommand{
+	{"get", "KEY", "print a value", 1, 1, withKVClient(get)},
+	{"put", "KEY VALUE", "write a value", 2, 2, withKVClient(put)},
+	{"delete", "KEY", "delete a key", 1, 1, withKVClient(remove)},
+	{"scan", "[FROM [TO]]", "print the pairs in [FROM, TO), at most " + fmt.Sprint(scanMax), 0, 2, withKVClient(scan)},
+	{"cas", "KEY OLD NEW", "write NEW if the value is OLD; use - as OLD for an absent key", 3, 3, withKVClient(cas)},
 	{"backup", "DIR [FROM [TO]]", "back up the pairs in [FROM, TO) to DIR", 1, 3, backUp},
 	{"restore", "DIR [replace]", "restore a backup; replace first deletes all keys in its range", 1, 2, restore},
-	{verifyVerb, "DIR", "verify the integrity of a backup (needs no cluster)", 1, 1, verify},
+	{verifyCommand, "DIR", "verify the integrity of a backup (needs no cluster)", 1, 1, verify},
 	{"regions", "", "show regions, their leaders and replicas", 0, 0, regions},
 	{"region", "KEY", "show the region that holds KEY", 1, 1, regionOf},
 	{"stores", "", "show stores", 0, 0, stores},
@@ -97,11 +97,11 @@ var verbs = []verb{
 	{"schedulers", "[add|remove NAME]", "list, add or remove the placement driver's schedulers", 0, 2, schedulers},
 }
 
-// Verbs returns the help text for the subcommands, one per line.
-func Verbs() string {
+// SubcommandHelp returns the help text for the subcommands, one per line.
+func SubcommandHelp() string {
 	var b strings.Builder
-	for _, v := range verbs {
-		fmt.Fprintf(&b, "  %-32s %s\n", strings.TrimSpace(v.name+" "+v.args), v.about)
+	for _, v := range subcommands {
+		fmt.Fprintf(&b, "  %-32s %s\n", strings.TrimSpace(v.name+" "+v.args), v.help)
 	}
 	return b.String()
 }
@@ -119,7 +119,7 @@ type session struct {
 // Run runs the subcommand in args. A negative result wraps ErrNegative, and IsUsage identifies invalid
 // arguments.
 func Run(ctx context.Context, o Options, args []string) error {
-	v, err := find(args)
+	v, err := findSubcommand(args)
 	if err != nil {
 		return err
 	}
@@ -133,12 +133,12 @@ func Run(ctx context.Context, o Options, args []string) error {
 	w.SetClusterID(cmp.Or(o.Cluster, o.Topology.Cluster))
 	ended := make(chan error, 1)
 	if !IsOffline(args) {
-		w.Go(cluster.ProbeNode, "reach", o.reach(w))
+		w.Go(cluster.ProbeNode, "reach", o.discoverStores(w))
 	}
 	w.Go(cluster.FirstClient, "ctl", func(p world.Proc) {
 		s := &session{Options: o, ctx: ctx, w: w, p: p, status: daemon.NewStatusClient(o.Identity)}
 		if !IsOffline(args) {
-			s.c = s.client(kvclient.Options{CallTimeout: min(callMax, o.Timeout), WriteTimeout: o.Timeout, OpTimeout: o.Timeout})
+			s.c = s.client(kvclient.Options{CallTimeout: min(callTimeout, o.Timeout), WriteTimeout: o.Timeout, OpTimeout: o.Timeout})
 		}
 		ended <- v.run(s, args[1:])
 	})
@@ -173,30 +173,30 @@ func reportAllRefused(members []world.Addr, report chan<- error) func(world.Node
 
 // client returns a client that also discovers PD members that joined later.
 func (s *session) client(o kvclient.Options) *kvclient.Client {
-	o.PDChanged = s.learnMembers
+	o.PDChanged = s.updateMembers
 	return kvclient.New(s.p, s.Topology.PDs(), o)
 }
 
-// verifyVerb is the only subcommand that needs no cluster.
-const verifyVerb = "verify"
+// verifyCommand is the only subcommand that needs no cluster.
+const verifyCommand = "verify"
 
 // IsOffline reports whether the subcommand in args runs without a cluster.
-func IsOffline(args []string) bool { return len(args) > 0 && args[0] == verifyVerb }
+func IsOffline(args []string) bool { return len(args) > 0 && args[0] == verifyCommand }
 
-func find(args []string) (verb, error) {
+func findSubcommand(args []string) (subcommand, error) {
 	if len(args) == 0 {
-		return verb{}, &usageError{"missing subcommand; valid subcommands:\n" + Verbs()}
+		return subcommand{}, &usageError{"missing subcommand; valid subcommands:\n" + SubcommandHelp()}
 	}
-	for _, v := range verbs {
+	for _, v := range subcommands {
 		if v.name != args[0] {
 			continue
 		}
-		if n := len(args) - 1; n < v.least || n > v.most {
+		if n := len(args) - 1; n < v.minArgs || n > v.maxArgs {
 			return v, &usageError{fmt.Sprintf("usage: ordeal ctl %s %s", v.name, v.args)}
 		}
 		return v, nil
 	}
-	return verb{}, &usageError{fmt.Sprintf("unknown subcommand %q; valid subcommands:\n%s", args[0], Verbs())}
+	return subcommand{}, &usageError{fmt.Sprintf("unknown subcommand %q; valid subcommands:\n%s", args[0], SubcommandHelp())}
 }
 
 // print writes v as JSON if JSON output was requested, and otherwise calls plain.
@@ -208,8 +208,8 @@ func (s *session) print(v any, plain func()) error {
 	return json.NewEncoder(s.Out).Encode(v)
 }
 
-// table prints rows in aligned columns. The first row is the header.
-func (s *session) table(rows ...[]any) {
+// printTable prints rows in aligned columns. The first row is the header.
+func (s *session) printTable(rows ...[]any) {
 	w := tabwriter.NewWriter(s.Out, 0, 0, 2, ' ', 0)
 	for _, row := range rows {
 		fmt.Fprintf(w, strings.Repeat("%v\t", len(row)-1)+"%v\n", row...)

@@ -21,8 +21,8 @@ type pair struct {
 	Value []byte `json:"value"`
 }
 
-// text returns b unchanged if it is printable, and quoted otherwise.
-func text(b []byte) string {
+// formatBytes returns b unchanged if it is printable, and quoted otherwise.
+func formatBytes(b []byte) string {
 	printable := utf8.Valid(b) && len(b) > 0
 	for _, r := range string(b) {
 		printable = printable && unicode.IsPrint(r)
@@ -33,8 +33,8 @@ func text(b []byte) string {
 	return fmt.Sprintf("%q", b)
 }
 
-// keys is the subset of methods shared by client.Client and client.TxnClient.
-type keys interface {
+// kvClient is the subset of methods shared by client.Client and client.TxnClient.
+type kvClient interface {
 	Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt, err error)
 	Put(key, value []byte) (*ordealpb.ServedAt, error)
 	Delete(key []byte) (*ordealpb.ServedAt, error)
@@ -59,8 +59,8 @@ func (s *session) regionKey(key string) ([]byte, error) {
 	return []byte(key), err
 }
 
-// onKeys adapts run to use the raw or the transactional client, whichever the cluster serves.
-func onKeys(run func(*session, keys, []string) error) func(*session, []string) error {
+// withKVClient adapts run to use the raw or the transactional client, whichever the cluster serves.
+func withKVClient(run func(*session, kvClient, []string) error) func(*session, []string) error {
 	return func(s *session, args []string) error {
 		txn, err := s.isTransactional()
 		if err != nil {
@@ -73,37 +73,37 @@ func onKeys(run func(*session, keys, []string) error) func(*session, []string) e
 	}
 }
 
-func get(s *session, c keys, args []string) error {
+func get(s *session, c kvClient, args []string) error {
 	value, found, _, err := c.Get([]byte(args[0]))
 	if err != nil {
 		return err
 	}
 	if !found {
-		return fmt.Errorf("%w: key %s not found", ErrNegative, text([]byte(args[0])))
+		return fmt.Errorf("%w: key %s not found", ErrNegative, formatBytes([]byte(args[0])))
 	}
 	return s.print(pair{[]byte(args[0]), value}, func() { fmt.Fprintln(s.Out, string(value)) })
 }
 
-func put(s *session, c keys, args []string) error {
+func put(s *session, c kvClient, args []string) error {
 	if _, err := c.Put([]byte(args[0]), []byte(args[1])); err != nil {
 		return err
 	}
-	return s.done()
+	return s.printOK()
 }
 
-func remove(s *session, c keys, args []string) error {
+func remove(s *session, c kvClient, args []string) error {
 	if _, err := c.Delete([]byte(args[0])); err != nil {
 		return err
 	}
-	return s.done()
+	return s.printOK()
 }
 
-// done prints that the command succeeded.
-func (s *session) done() error {
+// printOK prints that the command succeeded.
+func (s *session) printOK() error {
 	return s.print(map[string]bool{"ok": true}, func() { fmt.Fprintln(s.Out, "OK") })
 }
 
-func scan(s *session, c keys, args []string) error {
+func scan(s *session, c kvClient, args []string) error {
 	from, to := []byte(nil), []byte(nil)
 	if len(args) > 0 {
 		from = []byte(args[0])
@@ -121,25 +121,25 @@ func scan(s *session, c keys, args []string) error {
 	}
 	return s.print(pairs, func() {
 		for _, kv := range pairs {
-			fmt.Fprintf(s.Out, "%s\t%s\n", text(kv.Key), text(kv.Value))
+			fmt.Fprintf(s.Out, "%s\t%s\n", formatBytes(kv.Key), formatBytes(kv.Value))
 		}
 		if len(pairs) == scanMax {
-			fmt.Fprintf(s.Out, "(%d pairs; more may follow after %s)\n", scanMax, text(pairs[scanMax-1].Key))
+			fmt.Fprintf(s.Out, "(%d pairs; more may follow after %s)\n", scanMax, formatBytes(pairs[scanMax-1].Key))
 		}
 	})
 }
 
-func cas(s *session, c keys, args []string) error {
+func cas(s *session, c kvClient, args []string) error {
 	absent := args[1] == "-"
 	swapped, seen, found, _, err := c.CompareAndSwap([]byte(args[0]), []byte(args[1]), absent, []byte(args[2]))
 	if err != nil {
 		return err
 	}
 	if swapped {
-		return s.done()
+		return s.printOK()
 	}
 	if !found {
-		return fmt.Errorf("%w: key %s not found", ErrNegative, text([]byte(args[0])))
+		return fmt.Errorf("%w: key %s not found", ErrNegative, formatBytes([]byte(args[0])))
 	}
-	return fmt.Errorf("%w: current value is %s", ErrNegative, text(seen))
+	return fmt.Errorf("%w: current value is %s", ErrNegative, formatBytes(seen))
 }

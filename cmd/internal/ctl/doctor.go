@@ -63,7 +63,7 @@ func (s *session) probe(regions []daemon.RegionView) map[uint64]error {
 		probes.Add(1)
 		s.w.Go(cluster.FirstClient, "probe", func(p world.Proc) {
 			defer probes.Done()
-			c := kvclient.New(p, s.Topology.PDs(), kvclient.Options{CallTimeout: min(callMax, s.Timeout), OpTimeout: s.Timeout})
+			c := kvclient.New(p, s.Topology.PDs(), kvclient.Options{CallTimeout: min(callTimeout, s.Timeout), OpTimeout: s.Timeout})
 			for i := next.Add(1) - 1; i < int64(len(regions)); i = next.Add(1) - 1 {
 				if errs[i] = c.Probe(regions[i].Start, txn); errs[i] != nil {
 					return

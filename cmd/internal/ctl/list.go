@@ -45,28 +45,28 @@ func (s *session) showRegions(all []regionView) error {
 	return s.print(all, func() {
 		rows := [][]any{{"region", "from", "to", "leader", "replicas", "epoch"}}
 		for _, v := range all {
-			to, replicas := text(v.End), names(v.Voters)
+			to, replicas := formatBytes(v.End), formatStoreIDs(v.Voters)
 			if len(v.End) == 0 {
 				to = "the end"
 			}
 			if len(v.Learners) > 0 {
-				replicas += ", learner " + names(v.Learners)
+				replicas += ", learner " + formatStoreIDs(v.Learners)
 			}
 			if len(v.Down) > 0 {
-				replicas += ", down: " + names(v.Down)
+				replicas += ", down: " + formatStoreIDs(v.Down)
 			}
-			from := text(v.Start)
+			from := formatBytes(v.Start)
 			if len(v.Start) == 0 {
 				from = "the beginning"
 			}
 			rows = append(rows, []any{v.ID, from, to, fmt.Sprintf("store %d", v.Leader), replicas,
 				fmt.Sprintf("%d.%d", v.ConfVer, v.Version)})
 		}
-		s.table(rows...)
+		s.printTable(rows...)
 	})
 }
 
-func names(stores []uint64) string {
+func formatStoreIDs(stores []uint64) string {
 	words := xslices.Map(stores, func(id uint64) string { return fmt.Sprint(id) })
 	return strings.Join(words, " ")
 }
@@ -129,6 +129,6 @@ func stores(s *session, _ []string) error {
 		for _, v := range views {
 			rows = append(rows, []any{v.ID, v.State, v.Leaders, v.Replicas})
 		}
-		s.table(rows...)
+		s.printTable(rows...)
 	})
 }

@@ -52,7 +52,7 @@ func members(s *session, _ []string) error {
 		for _, v := range views {
 			rows = append(rows, []any{memberName(v.ID), v.role(), v.Clients, v.Peers})
 		}
-		s.table(rows...)
+		s.printTable(rows...)
 	})
 }
 
@@ -74,22 +74,22 @@ func removeMember(s *session, args []string) error {
 			if err := s.c.RemovePDMember(node); err != nil {
 				return err
 			}
-			return s.done()
+			return s.printOK()
 		}
 	}
 	return fmt.Errorf("%w: member %s not found", ErrNegative, memberName(id))
 }
 
-// learnMembers records the addresses of the current PD members.
-func (s *session) learnMembers(list *ordealpb.PDMembers) {
-	s.Topology = s.Options.reachMembers(s.w, list)
+// updateMembers records the addresses of the current PD members.
+func (s *session) updateMembers(list *ordealpb.PDMembers) {
+	s.Topology = s.Options.registerMembers(s.w, list)
 }
 
-// reachMembers registers the addresses of new members with w and returns the updated topology.
-func (o Options) reachMembers(w *real.World, list *ordealpb.PDMembers) daemon.Topology {
+// registerMembers registers the addresses of new members with w and returns the updated topology.
+func (o Options) registerMembers(w *real.World, list *ordealpb.PDMembers) daemon.Topology {
 	p := o.Topology.WithMembers(list, o.Topology.PD)
 	for _, at := range p.PD {
-		w.Reach(daemon.PDNode(at.ID), at.Peers)
+		w.SetAddr(daemon.PDNode(at.ID), at.Peers)
 	}
 	return p
 }

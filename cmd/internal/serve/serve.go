@@ -22,8 +22,8 @@ import (
 //go:embed update.js
 var files embed.FS
 
-// served maps the names of servable run artifacts to their content types.
-var served = map[string]string{
+// contentTypes maps the names of servable run artifacts to their content types.
+var contentTypes = map[string]string{
 	harness.ReportFile: "text/html; charset=utf-8", harness.SummaryFile: "application/json",
 	harness.ScheduleFile: "text/plain; charset=utf-8",
 	harness.HistoryFile:  "text/plain; charset=utf-8", harness.CrashFile: "text/plain; charset=utf-8",
@@ -37,8 +37,8 @@ type server struct{ root *os.Root }
 func Handler(root *os.Root) http.Handler {
 	s := &server{root}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /{$}", s.list)
-	mux.HandleFunc("GET /run/{path...}", s.file)
+	mux.HandleFunc("GET /{$}", s.serveList)
+	mux.HandleFunc("GET /run/{path...}", s.serveFile)
 	mux.HandleFunc("GET /update.js", func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, files, "update.js") })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -49,8 +49,8 @@ func Handler(root *os.Root) http.Handler {
 	})
 }
 
-// list renders the runs that match the query's filters.
-func (s *server) list(w http.ResponseWriter, r *http.Request) {
+// serveList renders the runs that match the query's filters.
+func (s *server) serveList(w http.ResponseWriter, r *http.Request) {
 	p := results.NewPage(s.root.FS(), s.root.Name(), func(dir string) string { return runner.ReplayCommand(path.Join(s.root.Name(), dir)) })
 	p.Served, p.Query = true, r.URL.Query()
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
@@ -60,17 +60,17 @@ func (s *server) list(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// file serves one artifact of a run.
-func (s *server) file(w http.ResponseWriter, r *http.Request) {
+// serveFile serves one artifact of a run.
+func (s *server) serveFile(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("path")
-	kind, allowed := served[path.Base(name)]
+	kind, allowed := contentTypes[path.Base(name)]
 	if !allowed || !fs.ValidPath(name) {
 		http.NotFound(w, r)
 		return
 	}
 	f, err := s.root.Open(name)
 	if err != nil {
-		http.Error(w, "run artifact not found", status(err))
+		http.Error(w, "run artifact not found", httpStatus(err))
 		return
 	}
 	defer f.Close()
@@ -94,9 +94,9 @@ func (s *server) file(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(report))
 }
 
-// status returns the HTTP status for an error from opening a path. Except for permission errors it
+// httpStatus returns the HTTP status for an error from opening a path. Except for permission errors it
 // is 404, whether the path is inside or outside the directory.
-func status(err error) int {
+func httpStatus(err error) int {
 	if errors.Is(err, fs.ErrPermission) {
 		return http.StatusForbidden
 	}

@@ -17,50 +17,50 @@ import (
 func checkAdminOperations(t *testing.T, c *testCluster) {
 	client := c.dial(c.nodes[0])
 	retry(t, func(ctx context.Context) error { return client.Put(ctx, "kept", "yes") })
-	kept := func() { holds(t, client, "kept", "yes") }
+	kept := func() { awaitValue(t, client, "kept", "yes") }
 	if a, ok := c.adapter.(process.Reads); ok {
-		reads(t, c, a)
+		checkReadModes(t, c, a)
 	}
 	if a, ok := c.adapter.(process.Maintenance); ok {
 		for _, command := range a.AdminCommands() {
 			for _, n := range c.nodes {
-				err := within(readyWithin, func(ctx context.Context) error { return a.Do(ctx, n, command) })
+				err := withTimeout(readyTimeout, func(ctx context.Context) error { return a.Do(ctx, n, command) })
 				require.NoError(t, err, "%s on %s", command, n.Name)
 			}
 			kept()
 		}
 	}
 	if a, ok := c.adapter.(process.Transfer); ok {
-		transfers(t, c, a)
+		checkTransfers(t, c, a)
 		kept()
 	}
 	if a, ok := c.adapter.(process.Members); ok {
-		members(t, c, a)
+		checkMembership(t, c, a)
 		kept()
 	}
 }
 
-func reads(t *testing.T, c *testCluster, a process.Reads) {
-	for _, way := range a.Reads() {
-		require.NotEmpty(t, way.About)
+func checkReadModes(t *testing.T, c *testCluster, a process.Reads) {
+	for _, mode := range a.Reads() {
+		require.NotEmpty(t, mode.About)
 		for _, n := range c.nodes {
 			as := *n
-			as.Settings.Read = way.Name
-			holds(t, c.dial(&as), "kept", "yes")
+			as.Settings.Read = mode.Name
+			awaitValue(t, c.dial(&as), "kept", "yes")
 		}
 	}
 }
 
-// transfers makes each node the leader once.
-func transfers(t *testing.T, c *testCluster, a process.Transfer) {
+// checkTransfers makes each node the leader once.
+func checkTransfers(t *testing.T, c *testCluster, a process.Transfer) {
 	for _, to := range c.nodes {
 		retry(t, func(ctx context.Context) error {
-			from := leaderOf(t, c)
+			from := awaitLeader(t, c)
 			if from == to {
 				return nil
 			}
 			err := a.Transfer(ctx, from, to)
-			if now := leaderOf(t, c); now != to {
+			if now := awaitLeader(t, c); now != to {
 				return fmt.Errorf("leader is %s, want %s: %v", now.Name, to.Name, err)
 			}
 			return nil
@@ -68,8 +68,8 @@ func transfers(t *testing.T, c *testCluster, a process.Transfer) {
 	}
 }
 
-// members adds a node to the cluster and removes it again.
-func members(t *testing.T, c *testCluster, a process.Members) {
+// checkMembership adds a node to the cluster and removes it again.
+func checkMembership(t *testing.T, c *testCluster, a process.Members) {
 	id, first := len(c.nodes)+1, c.nodes[0]
 	added := *first
 	added.ID, added.Name, added.Joins = id, fmt.Sprintf("n%d", id), true
@@ -78,7 +78,7 @@ func members(t *testing.T, c *testCluster, a process.Members) {
 	// A system may reject the change until it considers its current members healthy.
 	retry(t, func(ctx context.Context) error { return a.Add(ctx, first, &added) })
 	c.startNode(&added)
-	c.ready(&added)
-	holds(t, c.dial(&added), "kept", "yes")
+	c.awaitReady(&added)
+	awaitValue(t, c.dial(&added), "kept", "yes")
 	retry(t, func(ctx context.Context) error { return a.Remove(ctx, first, &added) })
 }

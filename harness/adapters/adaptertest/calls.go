@@ -17,11 +17,11 @@ import (
 // trickyValues lists values that break a protocol with incorrect framing.
 var trickyValues = []string{"", " ", "0", "null", "\x00", "\r\n$-1\r\n", "\"quoted\"", "\xff\xfe\x80", "später ☃", string(make([]byte, 5000))}
 
-// calls tests every method of a client. On a busy machine, leaders change and calls occasionally
+// checkCalls tests every method of a client. On a busy machine, leaders change and calls occasionally
 // fail. The key's value is unknown after an error, so each retry uses a new key.
-func calls(t *testing.T, c process.Client, name string) {
+func checkCalls(t *testing.T, c process.Client, name string) {
 	t.Helper()
-	retryWithNewName(t, name+"/r/%d/2", func(ctx context.Context, key string) error { return script(ctx, t, c, key) })
+	retryWithNewName(t, name+"/r/%d/2", func(ctx context.Context, key string) error { return runScript(ctx, t, c, key) })
 }
 
 // retryWithNewName retries f, which may be slow, until it succeeds. Each attempt gets a new name, built
@@ -31,7 +31,7 @@ func retryWithNewName(t *testing.T, format string, f func(ctx context.Context, n
 	attempt := 0
 	retry(t, func(context.Context) error {
 		attempt++
-		return within(readyWithin, func(ctx context.Context) error { return f(ctx, fmt.Sprintf(format, attempt)) })
+		return withTimeout(readyTimeout, func(ctx context.Context) error { return f(ctx, fmt.Sprintf(format, attempt)) })
 	})
 }
 
@@ -39,17 +39,17 @@ func retryWithNewName(t *testing.T, format string, f func(ctx context.Context, n
 func retry(t *testing.T, f func(context.Context) error, msgAndArgs ...any) {
 	t.Helper()
 	var err error
-	for until := time.Now().Add(readyWithin); time.Now().Before(until); time.Sleep(pollEvery) {
-		if err = within(callWithin, f); err == nil {
+	for until := time.Now().Add(readyTimeout); time.Now().Before(until); time.Sleep(pollInterval) {
+		if err = withTimeout(callTimeout, f); err == nil {
 			return
 		}
 	}
 	require.NoError(t, err, msgAndArgs...)
 }
 
-// script runs a fixed sequence of operations and returns the first error. A wrong result fails the
+// runScript runs a fixed sequence of operations and returns the first error. A wrong result fails the
 // test.
-func script(ctx context.Context, t *testing.T, c process.Client, key string) error {
+func runScript(ctx context.Context, t *testing.T, c process.Client, key string) error {
 	expect := func(key string, want workloads.Value) error {
 		got, err := c.Get(ctx, key)
 		if err == nil {
@@ -57,7 +57,7 @@ func script(ctx context.Context, t *testing.T, c process.Client, key string) err
 		}
 		return err
 	}
-	swap := func(s comparison) (workloads.Swap, error) { return c.CompareAndSwap(ctx, key, s.old, s.value) }
+	swap := func(s conditionalWrite) (workloads.Swap, error) { return c.CompareAndSwap(ctx, key, s.old, s.value) }
 	steps := []func() error{
 		func() error { return expect(key, absent) },
 		func() error { return c.Delete(ctx, key) }, // deleting an absent key is not an error
@@ -71,16 +71,16 @@ func script(ctx context.Context, t *testing.T, c process.Client, key string) err
 		func() error { return expect(key[:len(key)-2], absent) },
 		func() error { return c.Delete(ctx, key) },
 		func() error { return expect(key, absent) },
-		func() error { return compares(t, swaps, swap) },
+		func() error { return checkConditionalWrites(t, swaps, swap) },
 		func() error { return expect(key, three) })
 	if d, ok := c.(workloads.CompareAndDeleter); ok {
-		remove := func(s comparison) (workloads.Swap, error) { return d.CompareAndDelete(ctx, key, s.old.Value) }
+		remove := func(s conditionalWrite) (workloads.Swap, error) { return d.CompareAndDelete(ctx, key, s.old.Value) }
 		steps = append(steps,
-			func() error { return compares(t, deletes, remove) },
+			func() error { return checkConditionalWrites(t, deletes, remove) },
 			func() error { return expect(key, absent) })
 	}
 	if x, ok := c.(workloads.Transactions); ok {
-		steps = append(steps, func() error { return transacts(ctx, t, x, key) })
+		steps = append(steps, func() error { return checkTransactions(ctx, t, x, key) })
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -90,8 +90,8 @@ func script(ctx context.Context, t *testing.T, c process.Client, key string) err
 	return nil
 }
 
-// transacts checks read-modify-write transactions on two keys.
-func transacts(ctx context.Context, t *testing.T, c workloads.Transactions, key string) error {
+// checkTransactions checks read-modify-write transactions on two keys.
+func checkTransactions(ctx context.Context, t *testing.T, c workloads.Transactions, key string) error {
 	keys := []string{key + "/a", key + "/b"}
 	longer := func(old []workloads.Value) (writes []checker.KV) {
 		for i, k := range keys {
@@ -114,9 +114,9 @@ func transacts(ctx context.Context, t *testing.T, c workloads.Transactions, key 
 	return nil
 }
 
-// comparison describes a conditional write of value that expects old, issued while the key's actual
+// conditionalWrite describes a conditional write of value that expects old, issued while the key's actual
 // value is before.
-type comparison struct {
+type conditionalWrite struct {
 	before, old workloads.Value
 	value       string
 }
@@ -126,15 +126,15 @@ var (
 	one, two, three = workloads.Some("one"), workloads.Some("two"), workloads.Some("three")
 
 	// swaps starts with an absent key and ends with the value three. deletes continues from there.
-	swaps = []comparison{
+	swaps = []conditionalWrite{
 		{absent, one, "two"}, {absent, empty, "two"}, {absent, absent, "one"}, {one, absent, "two"},
 		{one, two, "three"}, {one, one, ""}, {empty, absent, "two"}, {empty, empty, "three"},
 	}
-	deletes = []comparison{{three, two, ""}, {three, three, ""}, {absent, three, ""}}
+	deletes = []conditionalWrite{{three, two, ""}, {three, three, ""}, {absent, three, ""}}
 )
 
-// compares performs conditional writes and checks their results. It returns the first error.
-func compares(t *testing.T, steps []comparison, write func(comparison) (workloads.Swap, error)) error {
+// checkConditionalWrites performs conditional writes and checks their results. It returns the first error.
+func checkConditionalWrites(t *testing.T, steps []conditionalWrite, write func(conditionalWrite) (workloads.Swap, error)) error {
 	for _, step := range steps {
 		got, err := write(step)
 		matches := step.before == step.old

@@ -19,9 +19,9 @@ import (
 
 // Timeouts. Startup takes a few seconds, or ten with a JVM; the rest is slack for busy machines.
 const (
-	readyWithin = 90 * time.Second
-	callWithin  = 5 * time.Second
-	pollEvery   = 50 * time.Millisecond
+	readyTimeout = 90 * time.Second
+	callTimeout  = 5 * time.Second
+	pollInterval = 50 * time.Millisecond
 )
 
 // testCluster is a cluster of real processes without fault injection.
@@ -30,18 +30,18 @@ type testCluster struct {
 	adapter process.Adapter
 	nodes   []*process.Node
 	net     network.Network
-	running map[int]*running
+	running map[int]*nodeProcess
 	isSetUp bool
 }
 
-// running is the process of a node, with its descendants.
-type running struct {
+// nodeProcess is the process of a node, with its descendants.
+type nodeProcess struct {
 	family sandbox.Family
-	ended  chan struct{}
+	exited chan struct{}
 }
 
 func newTestCluster(t *testing.T, a process.Adapter, s process.Settings, size int, proxies bool) *testCluster {
-	c := &testCluster{t: t, adapter: a, net: newNetwork(t, proxies), running: make(map[int]*running)}
+	c := &testCluster{t: t, adapter: a, net: newNetwork(t, proxies), running: make(map[int]*nodeProcess)}
 	dir := t.TempDir()
 	for id := 1; id <= size; id++ {
 		name := fmt.Sprintf("n%d", id)
@@ -55,7 +55,7 @@ func newTestCluster(t *testing.T, a process.Adapter, s process.Settings, size in
 		c.kill()
 		if t.Failed() {
 			for _, n := range c.nodes {
-				t.Logf("output of %s:\n%s", n.Name, tail(c.logOf(n)))
+				t.Logf("output of %s:\n%s", n.Name, tail(c.logPath(n)))
 			}
 		}
 	})
@@ -76,7 +76,7 @@ func newNetwork(t *testing.T, proxies bool) (net network.Network) {
 	return net
 }
 
-func (c *testCluster) logOf(n *process.Node) string { return n.Dir + ".log" }
+func (c *testCluster) logPath(n *process.Node) string { return n.Dir + ".log" }
 
 // tailSize is the number of bytes of a node's output that a failing test prints.
 const tailSize = 3000
@@ -100,7 +100,7 @@ func (c *testCluster) start() {
 		c.isSetUp = true
 	}
 	for _, n := range c.nodes {
-		c.ready(n)
+		c.awaitReady(n)
 	}
 }
 
@@ -108,7 +108,7 @@ func (c *testCluster) startNode(n *process.Node) {
 	c.t.Helper()
 	cmd, err := c.adapter.Command(n)
 	require.NoError(c.t, err)
-	log, err := os.OpenFile(c.logOf(n), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	log, err := os.OpenFile(c.logPath(n), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	require.NoError(c.t, err)
 	defer func() { _ = log.Close() }() // the child has its own descriptor
 	cmd.Stdout, cmd.Stderr = log, log
@@ -117,7 +117,7 @@ func (c *testCluster) startNode(n *process.Node) {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}
 	cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Pdeathsig = true, syscall.SIGKILL
-	r := &running{ended: make(chan struct{})}
+	r := &nodeProcess{exited: make(chan struct{})}
 	r.family, err = sandbox.StartFamily(func() (pid int, err error) {
 		// The network starts the process from a thread that outlives it, as Pdeathsig requires.
 		err = c.net.Start(n.ID, func() (_ int, err error) {
@@ -133,17 +133,17 @@ func (c *testCluster) startNode(n *process.Node) {
 	go func() {
 		_ = cmd.Wait() // the process is always killed eventually
 		r.family.End()
-		close(r.ended)
+		close(r.exited)
 	}()
 }
 
-// ready waits until the node serves requests.
-func (c *testCluster) ready(n *process.Node) {
+// awaitReady waits until the node serves requests.
+func (c *testCluster) awaitReady(n *process.Node) {
 	c.t.Helper()
 	client := c.dial(n)
 	retry(c.t, func(ctx context.Context) (err error) {
 		select {
-		case <-c.running[n.ID].ended:
+		case <-c.running[n.ID].exited:
 			require.Fail(c.t, n.Name+" exited unexpectedly")
 		default:
 		}
@@ -153,12 +153,12 @@ func (c *testCluster) ready(n *process.Node) {
 			_, err = client.Get(ctx, "ready")
 		}
 		return err
-	}, "%s is not ready after %v", n.Name, readyWithin)
+	}, "%s is not ready after %v", n.Name, readyTimeout)
 }
 
 func (c *testCluster) dial(n *process.Node) (client process.Client) {
 	c.t.Helper()
-	require.NoError(c.t, within(callWithin, func(ctx context.Context) (err error) {
+	require.NoError(c.t, withTimeout(callTimeout, func(ctx context.Context) (err error) {
 		client, err = c.adapter.Dial(ctx, n)
 		return err
 	}))
@@ -177,13 +177,13 @@ func (c *testCluster) kill() {
 	c.signal(syscall.SIGSTOP)
 	c.signal(syscall.SIGKILL)
 	for _, r := range c.running {
-		<-r.ended
+		<-r.exited
 	}
 	clear(c.running)
 }
 
-// program skips the test if the adapter cannot find the system's executable.
-func program(t *testing.T, a process.Adapter, s process.Settings) {
+// skipUnlessInstalled skips the test if the adapter cannot find the system's executable.
+func skipUnlessInstalled(t *testing.T, a process.Adapter, s process.Settings) {
 	t.Helper()
 	n := process.NodeFor(process.Node{ID: 1, Name: "n1", Dir: t.TempDir(), Settings: s}, newNetwork(t, false))
 	n.All = []*process.Node{n}

@@ -63,7 +63,7 @@ func checkScans(ctx context.Context, t *testing.T, c process.Client, r workloads
 func checkRedelivery(ctx context.Context, t *testing.T, q workloads.Queues, name string) error {
 	err := q.Enqueue(ctx, name, "job")
 	var m workloads.Message
-	for taken := 0; err == nil && taken < 2; time.Sleep(pollEvery) {
+	for taken := 0; err == nil && taken < 2; time.Sleep(pollInterval) {
 		if m, err = q.Take(ctx, name, time.Second); m.Found {
 			require.Equal(t, "job", m.Value)
 			taken++
@@ -72,7 +72,7 @@ func checkRedelivery(ctx context.Context, t *testing.T, q workloads.Queues, name
 	if err == nil {
 		err = q.Acknowledge(ctx, name, m)
 	}
-	for left := 1; err == nil && left > 0; time.Sleep(pollEvery) {
+	for left := 1; err == nil && left > 0; time.Sleep(pollInterval) {
 		left, err = q.Backlog(ctx, name)
 	}
 	return err

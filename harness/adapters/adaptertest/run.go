@@ -17,60 +17,60 @@ import (
 	"ordeal/workloads"
 )
 
-// nodes is the smallest cluster size that survives the loss of one node.
-const nodes = 3
+// clusterSize is the smallest cluster size that survives the loss of one node.
+const clusterSize = 3
 
 // Run tests an adapter against a three-node cluster of its system. It skips the test if the
 // system's executable is missing. It takes four cluster starts plus a few seconds.
 func Run(t *testing.T, a process.Adapter, s process.Settings) {
-	program(t, a, s)
+	skipUnlessInstalled(t, a, s)
 	t.Run("calls", func(t *testing.T) {
 		t.Parallel()
-		c := newTestCluster(t, a, s, nodes, false)
+		c := newTestCluster(t, a, s, clusterSize, false)
 		c.start()
 		for _, n := range c.nodes {
-			calls(t, c.dial(n), n.Name)
+			checkCalls(t, c.dial(n), n.Name)
 		}
 		checkOptionalInterfaces(t, c.dial(c.nodes[0]), c.dial(c.nodes[1]))
-		if _, ok := a.(process.Leads); ok {
-			leaderOf(t, c)
+		if _, ok := a.(process.LeaderReporter); ok {
+			awaitLeader(t, c)
 		}
 		checkAdminOperations(t, c)
-		paused(t, c)
-		refused(t, c)
+		checkPausedCluster(t, c)
+		checkRefusedConnection(t, c)
 	})
 	t.Run("killed", func(t *testing.T) {
 		t.Parallel()
 		// Use a single node, because the client is not responsible for writes lost in replication.
-		killed(t, newTestCluster(t, a, s, 1, false))
+		checkKillRecovery(t, newTestCluster(t, a, s, 1, false))
 	})
 	t.Run("addresses", func(t *testing.T) {
 		t.Parallel()
 		// Without namespaces, a node's listen address differs from its advertised address.
-		c := newTestCluster(t, a, s, nodes, true)
+		c := newTestCluster(t, a, s, clusterSize, true)
 		c.start()
 		for _, n := range c.nodes {
-			calls(t, c.dial(n), n.Name)
+			checkCalls(t, c.dial(n), n.Name)
 		}
 	})
 }
 
-func within(d time.Duration, f func(context.Context) error) error {
+func withTimeout(d time.Duration, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
 	return f(ctx)
 }
 
-// leaderOf waits until exactly one node reports that it is the leader, and returns that node.
-func leaderOf(t *testing.T, c *testCluster) (leader *process.Node) {
-	asks, ok := c.adapter.(process.Leads)
+// awaitLeader waits until exactly one node reports that it is the leader, and returns that node.
+func awaitLeader(t *testing.T, c *testCluster) (leader *process.Node) {
+	adapter, ok := c.adapter.(process.LeaderReporter)
 	require.True(t, ok, "adapter cannot identify the leader")
 	retry(t, func(context.Context) error {
 		leaders := 0
 		for _, n := range c.nodes {
-			_ = within(callWithin, func(ctx context.Context) error {
+			_ = withTimeout(callTimeout, func(ctx context.Context) error {
 				// a failing node is not the leader
-				leads, err := asks.Leads(ctx, n)
+				leads, err := adapter.Leads(ctx, n)
 				if err == nil && leads {
 					leader, leaders = n, leaders+1
 				}
@@ -91,24 +91,24 @@ const (
 	grace    = 2 * time.Second
 )
 
-// paused stops all nodes and checks that calls respect their deadlines and that the client recovers
+// checkPausedCluster stops all nodes and checks that calls respect their deadlines and that the client recovers
 // afterward. A write reported as having no effect must not be applied, even though the nodes find
 // the request queued when they continue.
-func paused(t *testing.T, c *testCluster) {
+func checkPausedCluster(t *testing.T, c *testCluster) {
 	clients := []process.Client{c.dial(c.nodes[0]), c.dial(c.nodes[0])}
 	retry(t, func(ctx context.Context) error { return clients[0].Put(ctx, "paused", "before") })
-	may := possibleValues{workloads.Some("before"): true}
+	possible := possibleValues{workloads.Some("before"): true}
 	c.signal(syscall.SIGSTOP)
 	for i, client := range clients {
 		for try := range 2 {
-			ends := func(call func(context.Context) error) {
+			requireTimeout := func(call func(context.Context) error) {
 				begin := time.Now()
-				require.Error(t, within(deadline, call), "all nodes are paused")
+				require.Error(t, withTimeout(deadline, call), "all nodes are paused")
 				require.Less(t, time.Since(begin), deadline+grace, "a call must respect the deadline of its context")
 			}
 			value := fmt.Sprintf("client %d, try %d", i, try)
-			ends(func(ctx context.Context) error { return may.wrote(value, client.Put(ctx, "paused", value)) })
-			ends(func(ctx context.Context) error {
+			requireTimeout(func(ctx context.Context) error { return possible.recordWrite(value, client.Put(ctx, "paused", value)) })
+			requireTimeout(func(ctx context.Context) error {
 				_, err := client.Get(ctx, "paused")
 				return err
 			})
@@ -116,35 +116,35 @@ func paused(t *testing.T, c *testCluster) {
 	}
 	c.signal(syscall.SIGCONT)
 	for _, client := range clients {
-		may.check(t, eventually(t, client, "paused"))
+		possible.check(t, getWithRetry(t, client, "paused"))
 	}
 }
 
 // possibleValues is the set of values that a key can have, given the results of the writes so far.
 type possibleValues map[workloads.Value]bool
 
-func (m possibleValues) wrote(value string, err error) error {
+func (p possibleValues) recordWrite(value string, err error) error {
 	switch {
 	case err == nil:
-		clear(m)
-		m[workloads.Some(value)] = true
+		clear(p)
+		p[workloads.Some(value)] = true
 	case !errors.Is(err, workloads.ErrNoEffect):
-		m[workloads.Some(value)] = true
+		p[workloads.Some(value)] = true
 	}
 	return err
 }
 
-func (m possibleValues) check(t *testing.T, got workloads.Value) {
+func (p possibleValues) check(t *testing.T, got workloads.Value) {
 	t.Helper()
-	require.True(t, m[got], "the write results allow only %+v, got %+v",
-		slices.Collect(maps.Keys(m)), got)
+	require.True(t, p[got], "the write results allow only %+v, got %+v",
+		slices.Collect(maps.Keys(p)), got)
 }
 
-// refused checks that a write whose connection is refused is reported as having no effect.
-func refused(t *testing.T, c *testCluster) {
+// checkRefusedConnection checks that a write whose connection is refused is reported as having no effect.
+func checkRefusedConnection(t *testing.T, c *testCluster) {
 	client := c.dial(c.nodes[0])
 	c.kill()
-	ctx, cancel := context.WithTimeout(t.Context(), callWithin)
+	ctx, cancel := context.WithTimeout(t.Context(), callTimeout)
 	defer cancel()
 	require.Error(t, client.Put(ctx, "refused", "x"), "all nodes are down")
 	require.ErrorIs(t, client.Put(ctx, "refused", "x"), workloads.ErrNoEffect, "put")
@@ -156,13 +156,13 @@ func refused(t *testing.T, c *testCluster) {
 const (
 	killRounds = 2
 	writers    = 8
-	// writing is how long the writers run before the node is killed.
-	writing = 500 * time.Millisecond
+	// writeDuration is how long the writers run before the node is killed.
+	writeDuration = 500 * time.Millisecond
 )
 
-// killed kills the node while each client increments its own key. The results that the clients
+// checkKillRecovery kills the node while each client increments its own key. The results that the clients
 // received must still hold after the restart.
-func killed(t *testing.T, c *testCluster) {
+func checkKillRecovery(t *testing.T, c *testCluster) {
 	keys := make([]possibleValues, writers)
 	for i := range keys {
 		keys[i] = possibleValues{}
@@ -170,7 +170,7 @@ func killed(t *testing.T, c *testCluster) {
 	for round := range killRounds + 1 {
 		c.start()
 		for i, m := range keys {
-			last := eventually(t, c.dial(c.nodes[0]), fmt.Sprint("count/", i))
+			last := getWithRetry(t, c.dial(c.nodes[0]), fmt.Sprint("count/", i))
 			if round > 0 {
 				m.check(t, last)
 			}
@@ -178,13 +178,13 @@ func killed(t *testing.T, c *testCluster) {
 			m[last] = true
 		}
 		if round < killRounds {
-			count(c, keys, round)
+			writeUntilKilled(c, keys, round)
 		}
 	}
 }
 
-// count runs the writers and kills the node while they are writing.
-func count(c *testCluster, keys []possibleValues, round int) {
+// writeUntilKilled runs the writers and kills the node while they are writing.
+func writeUntilKilled(c *testCluster, keys []possibleValues, round int) {
 	var all sync.WaitGroup
 	for i, m := range keys {
 		client := c.dial(c.nodes[0])
@@ -192,17 +192,17 @@ func count(c *testCluster, keys []possibleValues, round int) {
 			for n, failed := 0, false; !failed; n++ {
 				value := fmt.Sprintf("%d.%d", round, n)
 				put := func(ctx context.Context) error { return client.Put(ctx, fmt.Sprint("count/", i), value) }
-				failed = m.wrote(value, within(callWithin, put)) != nil
+				failed = m.recordWrite(value, withTimeout(callTimeout, put)) != nil
 			}
 		})
 	}
-	time.Sleep(writing)
+	time.Sleep(writeDuration)
 	c.kill()
 	all.Wait()
 }
 
-// eventually retries a read until it succeeds and returns the value.
-func eventually(t *testing.T, client process.Client, key string) (v workloads.Value) {
+// getWithRetry retries a read until it succeeds and returns the value.
+func getWithRetry(t *testing.T, client process.Client, key string) (v workloads.Value) {
 	t.Helper()
 	retry(t, func(ctx context.Context) (err error) {
 		v, err = client.Get(ctx, key)
@@ -211,8 +211,8 @@ func eventually(t *testing.T, client process.Client, key string) (v workloads.Va
 	return v
 }
 
-// holds waits until key has the given value. It retries because the system may serve stale reads.
-func holds(t *testing.T, client process.Client, key, value string) {
+// awaitValue waits until key has the given value. It retries because the system may serve stale reads.
+func awaitValue(t *testing.T, client process.Client, key, value string) {
 	t.Helper()
 	retry(t, func(ctx context.Context) error {
 		got, err := client.Get(ctx, key)

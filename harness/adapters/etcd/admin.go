@@ -40,7 +40,7 @@ func callOnce(ctx context.Context, n *process.Node, path string, in, out any) er
 	return c.call(ctx, path, in, out)
 }
 
-func statusOf(ctx context.Context, n *process.Node) (s status, err error) {
+func fetchStatus(ctx context.Context, n *process.Node) (s status, err error) {
 	return s, callOnce(ctx, n, "maintenance/status", struct{}{}, &s)
 }
 
@@ -57,13 +57,13 @@ func (*adapter) Digest(ctx context.Context, n *process.Node) (string, error) {
 
 // Leads reports whether the node considers itself the leader.
 func (*adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
-	s, err := statusOf(ctx, n)
+	s, err := fetchStatus(ctx, n)
 	return err == nil && s.Leader != "" && s.Leader == s.Header.Member, err
 }
 
 // Transfer moves leadership from one node, which must be the leader, to another.
 func (*adapter) Transfer(ctx context.Context, from, to *process.Node) error {
-	s, err := statusOf(ctx, to)
+	s, err := fetchStatus(ctx, to)
 	if err != nil {
 		return fmt.Errorf("get member ID of %s: %w", to.Name, err)
 	}
@@ -72,11 +72,11 @@ func (*adapter) Transfer(ctx context.Context, from, to *process.Node) error {
 
 // Remove removes the member with n's peer address.
 func (*adapter) Remove(ctx context.Context, via, n *process.Node) error {
-	var now members
-	if err := callOnce(ctx, via, "cluster/member/list", map[string]bool{"linearizable": true}, &now); err != nil {
+	var current members
+	if err := callOnce(ctx, via, "cluster/member/list", map[string]bool{"linearizable": true}, &current); err != nil {
 		return err
 	}
-	for _, m := range now.Members {
+	for _, m := range current.Members {
 		if slices.Contains(m.Peers, peerURL(n)) {
 			return callOnce(ctx, via, "cluster/member/remove", map[string]string{"ID": m.ID}, nil)
 		}
@@ -86,29 +86,29 @@ func (*adapter) Remove(ctx context.Context, via, n *process.Node) error {
 
 // Add adds n as a member and records the cluster configuration that n needs at startup.
 func (a *adapter) Add(ctx context.Context, via, n *process.Node) error {
-	var now members
-	if err := callOnce(ctx, via, "cluster/member/list", struct{}{}, &now); err != nil {
+	var current members
+	if err := callOnce(ctx, via, "cluster/member/list", struct{}{}, &current); err != nil {
 		return err
 	}
 	// An earlier attempt may have succeeded even though its response was lost.
-	known := slices.ContainsFunc(now.Members, func(m member) bool { return slices.Contains(m.Peers, peerURL(n)) })
+	known := slices.ContainsFunc(current.Members, func(m member) bool { return slices.Contains(m.Peers, peerURL(n)) })
 	if !known {
-		now = members{}
-		if err := callOnce(ctx, via, "cluster/member/add", map[string][]string{"peerURLs": {peerURL(n)}}, &now); err != nil {
+		current = members{}
+		if err := callOnce(ctx, via, "cluster/member/add", map[string][]string{"peerURLs": {peerURL(n)}}, &current); err != nil {
 			return err
 		}
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.joins[n.ID] = initialCluster(now.Members, n)
+	a.joins[n.ID] = initialCluster(current.Members, n)
 	return nil
 }
 
 // initialCluster formats the members for -initial-cluster. A member that never started has no name
 // yet, but etcd compares addresses and needs a name only for the local node.
-func initialCluster(now []member, n *process.Node) string {
+func initialCluster(current []member, n *process.Node) string {
 	var all []string
-	for i, m := range now {
+	for i, m := range current {
 		name := m.Name
 		if name == "" {
 			name = fmt.Sprintf("unnamed-%d", i)
@@ -130,7 +130,7 @@ func (*adapter) AdminCommands() []string { return []string{"compact", "defragmen
 func (*adapter) Do(ctx context.Context, n *process.Node, command string) error {
 	switch command {
 	case "compact":
-		s, err := statusOf(ctx, n)
+		s, err := fetchStatus(ctx, n)
 		if err != nil {
 			return err
 		}

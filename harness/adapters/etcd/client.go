@@ -25,8 +25,8 @@ type client struct {
 	watch        *watch
 	// revision is the revision of the last response.
 	revision int64
-	// read is the last pair that a read returned.
-	read stored
+	// lastRead is the last pair that a read returned.
+	lastRead keyValue
 }
 
 func (*adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) { return dial(n), nil }
@@ -47,17 +47,17 @@ type (
 		Key   []byte `json:"key"`
 		Value []byte `json:"value"`
 	}
-	keyOnly struct {
+	keyRequest struct {
 		Key          []byte `json:"key"`
 		Serializable bool   `json:"serializable,omitempty"`
 		Revision     int64  `json:"revision,omitempty"`
 	}
-	stored struct {
+	keyValue struct {
 		pair
 		ModRevision int64 `json:"mod_revision,string"`
 	}
-	found struct {
-		Kvs []stored `json:"kvs"`
+	rangeResponse struct {
+		Kvs []keyValue `json:"kvs"`
 	}
 	compare struct {
 		Key    []byte `json:"key"`
@@ -69,9 +69,9 @@ type (
 		ModRevision    *int64  `json:"mod_revision,omitempty,string"`
 	}
 	operation struct {
-		Put    *pair    `json:"request_put,omitempty"`
-		Delete *keyOnly `json:"request_delete_range,omitempty"`
-		Range  *keyOnly `json:"request_range,omitempty"`
+		Put    *pair       `json:"request_put,omitempty"`
+		Delete *keyRequest `json:"request_delete_range,omitempty"`
+		Range  *keyRequest `json:"request_range,omitempty"`
 	}
 	txn struct {
 		Compare []compare   `json:"compare"`
@@ -81,16 +81,16 @@ type (
 	txnResponse struct {
 		Succeeded bool `json:"succeeded"`
 		Responses []struct {
-			Range found `json:"response_range"`
+			Range rangeResponse `json:"response_range"`
 		} `json:"responses"`
 	}
 )
 
-func (f found) value() workloads.Value {
-	if len(f.Kvs) == 0 {
+func (r rangeResponse) value() workloads.Value {
+	if len(r.Kvs) == 0 {
 		return workloads.Value{}
 	}
-	return workloads.Some(string(f.Kvs[0].Value))
+	return workloads.Some(string(r.Kvs[0].Value))
 }
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
@@ -99,10 +99,10 @@ func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 
 // GetAt implements workloads.Revisions. Revision 0 is the current one.
 func (c *client) GetAt(ctx context.Context, key string, revision int64) (workloads.Value, error) {
-	var a found
-	err := c.call(ctx, "kv/range", keyOnly{[]byte(key), c.serializable, revision}, &a)
+	var a rangeResponse
+	err := c.call(ctx, "kv/range", keyRequest{[]byte(key), c.serializable, revision}, &a)
 	if len(a.Kvs) > 0 {
-		c.read = a.Kvs[0]
+		c.lastRead = a.Kvs[0]
 	}
 	return a.value(), err
 }
@@ -112,7 +112,7 @@ func (c *client) Put(ctx context.Context, key, value string) error {
 }
 
 func (c *client) Delete(ctx context.Context, key string) error {
-	return c.call(ctx, "kv/deleterange", keyOnly{Key: []byte(key)}, nil)
+	return c.call(ctx, "kv/deleterange", keyRequest{Key: []byte(key)}, nil)
 }
 
 func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
@@ -121,23 +121,23 @@ func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.V
 
 // CompareAndDelete deletes the key if it holds old.
 func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloads.Swap, error) {
-	return c.swap(ctx, key, workloads.Some(old), operation{Delete: &keyOnly{Key: []byte(key)}})
+	return c.swap(ctx, key, workloads.Some(old), operation{Delete: &keyRequest{Key: []byte(key)}})
 }
 
 // swap runs an operation if the key holds old. If the last read returned old, the condition is on
 // the revision of that value instead, as in Kubernetes. The two are equivalent for registers, whose
 // values are unique; the other workloads retry.
 func (c *client) swap(ctx context.Context, key string, old workloads.Value, do operation) (workloads.Swap, error) {
-	is := compare{Key: []byte(key), Target: "CREATE", CreateRevision: new(int64)}
-	if value := []byte(old.Value); old.Found && string(c.read.Key) == key && bytes.Equal(c.read.Value, value) {
-		is = compare{Key: []byte(key), Target: "MOD", ModRevision: new(c.read.ModRevision)}
+	cond := compare{Key: []byte(key), Target: "CREATE", CreateRevision: new(int64)}
+	if value := []byte(old.Value); old.Found && string(c.lastRead.Key) == key && bytes.Equal(c.lastRead.Value, value) {
+		cond = compare{Key: []byte(key), Target: "MOD", ModRevision: new(c.lastRead.ModRevision)}
 	} else if old.Found {
-		is = compare{Key: []byte(key), Target: "VALUE", Value: &value}
+		cond = compare{Key: []byte(key), Target: "VALUE", Value: &value}
 	}
-	c.read = stored{}
+	c.lastRead = keyValue{}
 	var a txnResponse
-	err := c.call(ctx, "kv/txn", txn{Compare: []compare{is}, Success: []operation{do},
-		Failure: []operation{{Range: &keyOnly{Key: []byte(key)}}}}, &a)
+	err := c.call(ctx, "kv/txn", txn{Compare: []compare{cond}, Success: []operation{do},
+		Failure: []operation{{Range: &keyRequest{Key: []byte(key)}}}}, &a)
 	if err != nil || a.Succeeded {
 		return workloads.Swap{Swapped: a.Succeeded}, err
 	}
@@ -152,7 +152,7 @@ func (c *client) swap(ctx context.Context, key string, old workloads.Value, do o
 func (c *client) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) ([]workloads.Value, error) {
 	var read, write txn
 	for _, key := range keys {
-		read.Success = append(read.Success, operation{Range: &keyOnly{Key: []byte(key), Serializable: c.serializable}})
+		read.Success = append(read.Success, operation{Range: &keyRequest{Key: []byte(key), Serializable: c.serializable}})
 	}
 	var a, done txnResponse
 	if err := c.call(ctx, "kv/txn", read, &a); err != nil {
@@ -163,11 +163,11 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 	}
 	seen := make([]workloads.Value, len(keys))
 	for i, key := range keys {
-		is := compare{Key: []byte(key), Target: "MOD", ModRevision: new(int64)}
+		cond := compare{Key: []byte(key), Target: "MOD", ModRevision: new(int64)}
 		if kvs := a.Responses[i].Range.Kvs; len(kvs) > 0 {
-			is.ModRevision = &kvs[0].ModRevision
+			cond.ModRevision = &kvs[0].ModRevision
 		}
-		seen[i], write.Compare = a.Responses[i].Range.value(), append(write.Compare, is)
+		seen[i], write.Compare = a.Responses[i].Range.value(), append(write.Compare, cond)
 	}
 	if change == nil {
 		return seen, nil
@@ -204,23 +204,23 @@ func (c *client) call(ctx context.Context, path string, in, out any) error {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }() // the body has been read
-	answer, err := io.ReadAll(resp.Body)
+	respBody, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return err
 	}
 	if resp.StatusCode != http.StatusOK {
-		return responseError(resp.Status, answer)
+		return responseError(resp.Status, respBody)
 	}
 	var a struct {
 		Header header `json:"header"`
 	}
-	if json.Unmarshal(answer, &a) == nil { // a snapshot is a stream of responses
+	if json.Unmarshal(respBody, &a) == nil { // a snapshot is a stream of responses
 		c.revision = a.Header.Revision
 	}
 	if out == nil {
 		return nil
 	}
-	return json.Unmarshal(answer, out)
+	return json.Unmarshal(respBody, out)
 }
 
 // Revision implements workloads.Revisions. Serializable reads may return any past revision, so
@@ -232,7 +232,7 @@ func (c *client) Revision() int64 {
 	return c.revision
 }
 
-// withoutEffect lists the errors after which a write definitely has no effect, according to etcd's
+// noEffectErrors lists the errors after which a write definitely has no effect, according to etcd's
 // server code (processInternalRaftRequestOnce and the appliers). Either they occur before the
 // request is proposed, or Raft dropped the proposal.
 //
@@ -242,7 +242,7 @@ func (c *client) Revision() int64 {
 //   - "database space exceeded": the member that exceeds the quota applies the write and then
 //     returns this error.
 //   - "leader changed" is specific to reads, so its meaning for a write is unknown.
-var withoutEffect = []string{
+var noEffectErrors = []string{
 	"etcdserver: request is too large",
 	"etcdserver: too many requests",
 	"raft proposal dropped",
@@ -251,15 +251,15 @@ var withoutEffect = []string{
 	"etcdserver: key is not provided",
 }
 
-func responseError(status string, answer []byte) error {
+func responseError(status string, respBody []byte) error {
 	var a struct {
 		Message string `json:"message"`
 	}
-	if json.Unmarshal(answer, &a) != nil || a.Message == "" {
-		return fmt.Errorf("etcd: unexpected response %s: %q", status, answer)
+	if json.Unmarshal(respBody, &a) != nil || a.Message == "" {
+		return fmt.Errorf("etcd: unexpected response %s: %q", status, respBody)
 	}
 	err := fmt.Errorf("etcd: %s", strings.TrimPrefix(a.Message, "etcdserver: "))
-	for _, m := range withoutEffect {
+	for _, m := range noEffectErrors {
 		if a.Message == m {
 			return workloads.NoEffect(err)
 		}

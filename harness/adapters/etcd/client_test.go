@@ -15,41 +15,41 @@ import (
 
 // fakeMember returns a client of a fake member that always sends the same response, and a pointer to
 // the last request.
-func fakeMember(t *testing.T, status int, answer string) (*client, *string) {
-	asked := new(string)
+func fakeMember(t *testing.T, status int, response string) (*client, *string) {
+	request := new(string)
 	member := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
 		if err != nil {
 			panic(err)
 		}
-		*asked = r.URL.Path + " " + string(body)
+		*request = r.URL.Path + " " + string(body)
 		w.WriteHeader(status)
-		_, _ = io.WriteString(w, answer) // the client reports a failed write
+		_, _ = io.WriteString(w, response) // the client reports a failed write
 	}))
 	t.Cleanup(member.Close)
-	return &client{addr: member.Listener.Addr().String(), http: http.Client{Transport: &http.Transport{}}}, asked
+	return &client{addr: member.Listener.Addr().String(), http: http.Client{Transport: &http.Transport{}}}, request
 }
 
 func TestResponses(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
 
-	c, asked := fakeMember(t, http.StatusOK, `{"header":{},"kvs":[{"key":"aw==","value":"/wA="}],"count":"1"}`)
+	c, request := fakeMember(t, http.StatusOK, `{"header":{},"kvs":[{"key":"aw==","value":"/wA="}],"count":"1"}`)
 	got, err := c.Get(ctx, "k")
 	require.NoError(t, err)
 	require.Equal(t, workloads.Some("\xff\x00"), got)
-	require.Equal(t, `/v3/kv/range {"key":"aw=="}`, *asked)
+	require.Equal(t, `/v3/kv/range {"key":"aw=="}`, *request)
 
 	c, _ = fakeMember(t, http.StatusOK, `{"header":{}}`)
 	got, err = c.Get(ctx, "k")
 	require.NoError(t, err)
 	require.Equal(t, workloads.Value{}, got)
 
-	c, asked = fakeMember(t, http.StatusOK, `{"responses":[{"response_range":{"kvs":[{"value":"YQ=="}]}}]}`)
+	c, request = fakeMember(t, http.StatusOK, `{"responses":[{"response_range":{"kvs":[{"value":"YQ=="}]}}]}`)
 	swap, err := c.CompareAndSwap(ctx, "k", workloads.Some(""), "b")
 	require.NoError(t, err)
 	require.Equal(t, workloads.Swap{Seen: &workloads.Value{Found: true, Value: "a"}}, swap)
-	require.Contains(t, *asked, `"compare":[{"key":"aw==","target":"VALUE","value":""}]`, "the empty string is a value")
+	require.Contains(t, *request, `"compare":[{"key":"aw==","target":"VALUE","value":""}]`, "the empty string is a value")
 
 	c, _ = fakeMember(t, http.StatusOK, `{"header":{"revision":"7"}}`)
 	require.NoError(t, c.Put(ctx, "k", "v"))
@@ -57,15 +57,15 @@ func TestResponses(t *testing.T) {
 	c.serializable = true
 	require.Zero(t, c.Revision(), "serializable reads may return any revision")
 
-	c, asked = fakeMember(t, http.StatusOK, `{"succeeded":true,"kvs":[{"key":"aw==","value":"YQ==","mod_revision":"4"}]}`)
+	c, request = fakeMember(t, http.StatusOK, `{"succeeded":true,"kvs":[{"key":"aw==","value":"YQ==","mod_revision":"4"}]}`)
 	var _ workloads.Revisions = c
 	got, err = c.GetAt(ctx, "k", 5)
 	require.NoError(t, err)
 	require.Equal(t, workloads.Some("a"), got)
-	require.Equal(t, `/v3/kv/range {"key":"aw==","revision":5}`, *asked)
+	require.Equal(t, `/v3/kv/range {"key":"aw==","revision":5}`, *request)
 	_, err = c.CompareAndSwap(ctx, "k", got, "b")
 	require.NoError(t, err)
-	require.Contains(t, *asked, `"compare":[{"key":"aw==","target":"MOD","mod_revision":"4"}]`)
+	require.Contains(t, *request, `"compare":[{"key":"aw==","target":"MOD","mod_revision":"4"}]`)
 
 	c, _ = fakeMember(t, http.StatusOK, `{}`)
 	_, err = c.CompareAndSwap(ctx, "k", workloads.Value{}, "b")
@@ -75,7 +75,7 @@ func TestResponses(t *testing.T) {
 // TestErrors checks the classification of errors. A wrong "no effect" would cause a wrong verdict.
 func TestErrors(t *testing.T) {
 	t.Parallel()
-	for answer, certain := range map[string]bool{
+	for response, certain := range map[string]bool{
 		`{"error":"etcdserver: too many requests","code":8,"message":"etcdserver: too many requests"}`: true,
 		`{"code":3, "message":"etcdserver: request is too large", "details":[]}`:                       true,
 		`{"code":14,"message":"etcdserver: request timed out"}`:                                        false,
@@ -84,13 +84,13 @@ func TestErrors(t *testing.T) {
 		`{}`:              false,
 		`upstream closed`: false,
 	} {
-		c, _ := fakeMember(t, http.StatusServiceUnavailable, answer)
+		c, _ := fakeMember(t, http.StatusServiceUnavailable, response)
 		err := c.Put(context.Background(), "k", "v")
 		require.Error(t, err)
 		if certain {
-			require.ErrorIs(t, err, workloads.ErrNoEffect, answer)
+			require.ErrorIs(t, err, workloads.ErrNoEffect, response)
 		} else {
-			require.NotErrorIs(t, err, workloads.ErrNoEffect, answer)
+			require.NotErrorIs(t, err, workloads.ErrNoEffect, response)
 		}
 	}
 }
@@ -115,5 +115,5 @@ func TestBrokenConnections(t *testing.T) {
 
 func FuzzResponseError(f *testing.F) {
 	f.Add([]byte(`{"code":14,"message":"etcdserver: request timed out"}`))
-	f.Fuzz(func(t *testing.T, answer []byte) { require.Error(t, responseError("503", answer)) })
+	f.Fuzz(func(t *testing.T, response []byte) { require.Error(t, responseError("503", response)) })
 }

@@ -29,7 +29,7 @@ type adapter struct {
 }
 
 func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
-	bin, err := n.Settings.Program("etcd", "specify a version, such as etcd@"+newest)
+	bin, err := n.Settings.Program("etcd", "specify a version, such as etcd@"+newestVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -67,17 +67,17 @@ func (*adapter) Reads() []process.Read {
 
 const serializable = "serializable"
 
-// newest is the newest release that is known to build.
-const newest = "v3.7.4"
+// newestVersion is the newest release that is known to build.
+const newestVersion = "v3.7.4"
 
 // Newest returns the default version.
-func (*adapter) Newest() string { return newest }
+func (*adapter) Newest() string { return newestVersion }
 
-var versions = regexp.MustCompile(`^v3\.([5-9]|[1-9]\d+)\.\d+(-[a-z]+\.\d+)?$`)
+var versionPattern = regexp.MustCompile(`^v3\.([5-9]|[1-9]\d+)\.\d+(-[a-z]+\.\d+)?$`)
 
 // Program describes how to build the given version from etcd's module.
 func (*adapter) Program(version string) (process.GoProgram, error) {
-	if !versions.MatchString(version) {
+	if !versionPattern.MatchString(version) {
 		return process.GoProgram{}, fmt.Errorf("unsupported etcd version %q (want v3.5.0 or later)", version)
 	}
 	return process.GoProgram{

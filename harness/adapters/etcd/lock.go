@@ -67,9 +67,9 @@ func (c *client) Renew(ctx context.Context, _ string, _ time.Duration) error {
 	}
 	var now struct {
 		Header header `json:"header"`
-		found
+		rangeResponse
 	}
-	switch err := c.call(ctx, "kv/range", keyOnly{Key: c.held.key}, &now); {
+	switch err := c.call(ctx, "kv/range", keyRequest{Key: c.held.key}, &now); {
 	case err != nil:
 		return err
 	case len(now.Kvs) == 0:
@@ -82,5 +82,5 @@ func (c *client) Renew(ctx context.Context, _ string, _ time.Duration) error {
 
 // Unlock implements workloads.Locks. The lease is left to expire.
 func (c *client) Unlock(ctx context.Context, _ string) error {
-	return c.call(ctx, "lock/unlock", keyOnly{Key: c.held.key}, nil)
+	return c.call(ctx, "lock/unlock", keyRequest{Key: c.held.key}, nil)
 }

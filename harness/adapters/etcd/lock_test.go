@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestRenewNeedsProof checks that a keep-alive counts only if the lock's key still exists in the
+// TestRenewVerifiesLockKey checks that a keep-alive counts only if the lock's key still exists in the
 // same term.
-func TestRenewNeedsProof(t *testing.T) {
+func TestRenewVerifiesLockKey(t *testing.T) {
 	t.Parallel()
 	for read, want := range map[string]string{
 		`{"header":{"raft_term":"2"},"kvs":[{"key":"aw=="}]}`: "",

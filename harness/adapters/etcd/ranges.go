@@ -10,7 +10,7 @@ import (
 
 // keyRange is a request for [Key, End).
 type keyRange struct {
-	keyOnly
+	keyRequest
 	End   []byte `json:"range_end"`
 	Limit int    `json:"limit,omitempty"`
 	Order string `json:"sort_order,omitempty"`
@@ -18,7 +18,7 @@ type keyRange struct {
 
 func rangeOf(start, end string) keyRange {
 	const unbounded = "\x00"
-	return keyRange{keyOnly: keyOnly{Key: []byte(cmp.Or(start, unbounded))}, End: []byte(cmp.Or(end, unbounded))}
+	return keyRange{keyRequest: keyRequest{Key: []byte(cmp.Or(start, unbounded))}, End: []byte(cmp.Or(end, unbounded))}
 }
 
 // Scan implements workloads.Ranges.
@@ -27,7 +27,7 @@ func (c *client) Scan(ctx context.Context, start, end string, limit int, reverse
 	if r.Limit, r.Serializable = limit, c.serializable; reverse {
 		r.Order = "DESCEND"
 	}
-	var a found
+	var a rangeResponse
 	err = c.call(ctx, "kv/range", r, &a)
 	for _, kv := range a.Kvs {
 		pairs = append(pairs, checker.KV{Key: string(kv.Key), Value: string(kv.Value)})

@@ -34,8 +34,8 @@ const watchPingAfter = 3 * time.Second
 type watch struct {
 	key string
 	// after is the revision of the last change returned. ready buffers the later changes.
-	after int64
-	ready []workloads.Record
+	after    int64
+	buffered []workloads.Record
 	// responses is closed when the watch ends, after err is set.
 	responses chan []workloads.Record
 	err       error
@@ -66,25 +66,25 @@ func (c *client) Watch(_ context.Context, key string, after int64, limit int) ([
 		c.watch = w
 	}
 	w := c.watch
-	for wait := process.ShortWait; wait > 0 && len(w.ready) < limit; {
-		if len(w.ready) > 0 {
+	for wait := process.ShortWait; wait > 0 && len(w.buffered) < limit; {
+		if len(w.buffered) > 0 {
 			wait = time.Millisecond // only drain buffered responses
 		}
 		select {
 		case changes, open := <-w.responses:
-			if !open && len(w.ready) == 0 {
+			if !open && len(w.buffered) == 0 {
 				c.closeWatch()
 				return nil, w.err
 			}
-			if w.ready = append(w.ready, changes...); !open {
+			if w.buffered = append(w.buffered, changes...); !open {
 				wait = 0
 			}
 		case <-time.After(wait):
 			wait = 0
 		}
 	}
-	changes := w.ready[:min(limit, len(w.ready))]
-	if w.ready = w.ready[len(changes):]; len(changes) > 0 {
+	changes := w.buffered[:min(limit, len(w.buffered))]
+	if w.buffered = w.buffered[len(changes):]; len(changes) > 0 {
 		w.after = changes[len(changes)-1].Offset
 	}
 	return changes, nil
@@ -166,22 +166,22 @@ func nextResponse(r io.Reader) (changes []workloads.Record, err error) {
 		return nil, err
 	}
 	switch {
-	case number(response, responseCompacted) != 0:
+	case varintField(response, responseCompacted) != 0:
 		return nil, workloads.ErrCompacted
-	case number(response, responseCanceled) != 0:
+	case varintField(response, responseCanceled) != 0:
 		return nil, errors.New("canceled by etcd")
 	}
-	for _, event := range fields(response, responseEvent) {
-		for _, kv := range fields(event, eventKV) {
-			changes = append(changes, workloads.Record{Offset: number(kv, kvModRevision), Value: string(bytes.Join(fields(kv, kvValue), nil))})
+	for _, event := range fieldValues(response, responseEvent) {
+		for _, kv := range fieldValues(event, eventKV) {
+			changes = append(changes, workloads.Record{Offset: varintField(kv, kvModRevision), Value: string(bytes.Join(fieldValues(kv, kvValue), nil))})
 		}
 	}
 	return changes, nil
 }
 
-// fields returns the values that a protobuf message has for a field, without their tags and
+// fieldValues returns the values that a protobuf message has for a field, without their tags and
 // lengths.
-func fields(message []byte, want protowire.Number) (values [][]byte) {
+func fieldValues(message []byte, want protowire.Number) (values [][]byte) {
 	for {
 		field, kind, size := protowire.ConsumeField(message)
 		if size < 0 {
@@ -199,8 +199,8 @@ func fields(message []byte, want protowire.Number) (values [][]byte) {
 	}
 }
 
-// number returns the value of a varint field, or 0 if it is absent.
-func number(message []byte, field protowire.Number) int64 {
-	n, _ := protowire.ConsumeVarint(bytes.Join(fields(message, field), nil))
+// varintField returns the value of a varint field, or 0 if it is absent.
+func varintField(message []byte, field protowire.Number) int64 {
+	n, _ := protowire.ConsumeVarint(bytes.Join(fieldValues(message, field), nil))
 	return int64(n)
 }

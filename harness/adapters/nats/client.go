@@ -26,8 +26,8 @@ type client struct {
 	direct   bool
 	replicas int
 	// created is the set of stream and durable consumer creation requests that have succeeded.
-	created map[string]bool
-	ordered ordered
+	created  map[string]bool
+	consumer orderedConsumer
 }
 
 func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) { return dial(n), nil }
@@ -39,18 +39,18 @@ func dial(n *process.Node) *client {
 
 // apiError is an error response from JetStream.
 type apiError struct {
-	Code  int    `json:"err_code"`
-	About string `json:"description"`
+	Code        int    `json:"err_code"`
+	Description string `json:"description"`
 }
 
-func (r *apiError) Error() string { return fmt.Sprintf("nats: %s (%d)", r.About, r.Code) }
+func (e *apiError) Error() string { return fmt.Sprintf("nats: %s (%d)", e.Description, e.Code) }
 
-// noMessage is JetStream's error code for a subject that has no message.
-const noMessage = 10037
+// codeNoMessage is JetStream's error code for a subject that has no message.
+const codeNoMessage = 10037
 
-// withoutEffect is the set of errors that a stream's leader returns before it proposes a write.
+// noEffectCodes is the set of errors that a stream's leader returns before it proposes a write.
 // After other errors, such as "store failed", the write may have been applied.
-var withoutEffect = map[int]bool{
+var noEffectCodes = map[int]bool{
 	10002: true, // account resources exceeded
 	10023: true, // server resources exceeded
 	10054: true, // message too large
@@ -73,7 +73,7 @@ func (c *client) call(ctx context.Context, to, head, data string, out any) error
 		return fmt.Errorf("nats: decode response %q: %w", m.data, err)
 	}
 	if a.Error != nil {
-		if withoutEffect[a.Error.Code] {
+		if noEffectCodes[a.Error.Code] {
 			return workloads.NoEffect(a.Error)
 		}
 		return a.Error
@@ -84,9 +84,9 @@ func (c *client) call(ctx context.Context, to, head, data string, out any) error
 	return json.Unmarshal([]byte(m.data), out)
 }
 
-// token encodes a key as a single subject token. Letters, digits, '/', '-' and '_' are kept. All
+// escapeKey encodes a key as a single subject token. Letters, digits, '/', '-' and '_' are kept. All
 // other bytes, including the token separator '.', are escaped in hexadecimal.
-func token(key string) string {
+func escapeKey(key string) string {
 	var b strings.Builder
 	for _, c := range []byte(key) {
 		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '/' || c == '-' || c == '_' {
@@ -98,8 +98,8 @@ func token(key string) string {
 	return b.String()
 }
 
-// deleted is the header that marks the last message of a deleted key.
-const deleted = "KV-Operation: DEL"
+// deletedHeader is the header that marks the last message of a deleted key.
+const deletedHeader = "KV-Operation: DEL"
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 	if c.direct {
@@ -119,25 +119,25 @@ func (c *client) read(ctx context.Context, key string) (v workloads.Value, seque
 			Data     []byte `json:"data"`
 		} `json:"message"`
 	}
-	err = c.callJSON(ctx, "STREAM.MSG.GET."+stream, map[string]string{"last_by_subj": subject + token(key)}, &a)
-	if r := (*apiError)(nil); errors.As(err, &r) && r.Code == noMessage {
+	err = c.callJSON(ctx, "STREAM.MSG.GET."+stream, map[string]string{"last_by_subj": subject + escapeKey(key)}, &a)
+	if r := (*apiError)(nil); errors.As(err, &r) && r.Code == codeNoMessage {
 		return v, 0, nil
 	}
 	if err != nil {
 		return v, 0, err
 	}
-	if !strings.Contains(string(a.Message.Head), deleted) {
+	if !strings.Contains(string(a.Message.Head), deletedHeader) {
 		v = workloads.Some(string(a.Message.Data))
 	}
 	return v, a.Message.Sequence, nil
 }
 
 func (c *client) getDirect(ctx context.Context, key string) (workloads.Value, error) {
-	m, err := c.request(ctx, api+"DIRECT.GET."+stream+"."+subject+token(key), "", "")
+	m, err := c.request(ctx, api+"DIRECT.GET."+stream+"."+subject+escapeKey(key), "", "")
 	switch {
 	case err != nil:
 		return workloads.Value{}, err
-	case strings.HasPrefix(m.head, "NATS/1.0 404"), strings.Contains(m.head, deleted):
+	case strings.HasPrefix(m.head, "NATS/1.0 404"), strings.Contains(m.head, deletedHeader):
 		return workloads.Value{}, nil
 	case !strings.HasPrefix(m.head, "NATS/1.0\r\n"):
 		return workloads.Value{}, fmt.Errorf("nats: unexpected response to read: %q", m.head)
@@ -146,11 +146,11 @@ func (c *client) getDirect(ctx context.Context, key string) (workloads.Value, er
 }
 
 func (c *client) Put(ctx context.Context, key, value string) error {
-	return c.call(ctx, subject+token(key), "", value, nil)
+	return c.call(ctx, subject+escapeKey(key), "", value, nil)
 }
 
 func (c *client) Delete(ctx context.Context, key string) error {
-	return c.call(ctx, subject+token(key), deleted, "", nil)
+	return c.call(ctx, subject+escapeKey(key), deletedHeader, "", nil)
 }
 
 // CompareAndSwap reads the key and then writes it, provided that no other write intervened.
@@ -160,7 +160,7 @@ func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.V
 
 // CompareAndDelete deletes the key if it holds old.
 func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloads.Swap, error) {
-	return c.swap(ctx, key, workloads.Some(old), "\r\n"+deleted, "")
+	return c.swap(ctx, key, workloads.Some(old), "\r\n"+deletedHeader, "")
 }
 
 // errMismatch is returned if the key did not have the expected value. Reporting "not swapped" would be
@@ -176,6 +176,6 @@ func (c *client) swap(ctx context.Context, key string, old workloads.Value, head
 		return workloads.Swap{}, errMismatch
 	}
 	expect := "Nats-Expected-Last-Subject-Sequence: " + strconv.FormatUint(sequence, 10)
-	err = c.call(ctx, subject+token(key), expect+head, data, nil)
+	err = c.call(ctx, subject+escapeKey(key), expect+head, data, nil)
 	return workloads.Swap{Swapped: err == nil}, err
 }

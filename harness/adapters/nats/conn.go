@@ -25,9 +25,9 @@ type conn struct {
 	requests int
 }
 
-// idle is how long an unused connection is reused. The server pings every 2 minutes and closes
+// idleTimeout is how long an unused connection is reused. The server pings every 2 minutes and closes
 // connections that do not respond.
-const idle = 30 * time.Second
+const idleTimeout = 30 * time.Second
 
 // message is a received message. Most messages have no header.
 type message struct{ subject, reply, head, data string }
@@ -35,9 +35,9 @@ type message struct{ subject, reply, head, data string }
 // ackPrefix is the prefix of the reply subject of a message that a consumer delivers.
 const ackPrefix = "$JS.ACK."
 
-// delivered reports whether a consumer delivered the message. Such a message has its original
+// isDelivery reports whether a consumer delivered the message. Such a message has its original
 // subject rather than the request's reply subject.
-func (m message) delivered() bool { return strings.HasPrefix(m.reply, ackPrefix) }
+func (m message) isDelivery() bool { return strings.HasPrefix(m.reply, ackPrefix) }
 
 // noResponders is the status header for a request that reached no subscriber.
 const noResponders = "NATS/1.0 503"
@@ -47,8 +47,8 @@ const noResponders = "NATS/1.0 503"
 func (c *conn) request(ctx context.Context, subject, head, data string) (m message, err error) {
 	err = c.Do(ctx, c.connect, func() (err error) {
 		c.requests++
-		if _, err = c.Write(publish(subject, c.replyTo(), head, data)); err == nil {
-			m, err = c.nextReply(strings.Contains(subject, nextMessages))
+		if _, err = c.Write(encodePublish(subject, c.replyTo(), head, data)); err == nil {
+			m, err = c.nextReply(strings.Contains(subject, pullSubject))
 		}
 		return err
 	})
@@ -62,29 +62,29 @@ func (c *conn) connect(ctx context.Context) error {
 	if err := c.Dial(ctx, c.addr); err != nil {
 		return err
 	}
-	c.inbox, c.IdleMax = "_INBOX."+strconv.FormatUint(rand.Uint64(), 36), idle
+	c.inbox, c.IdleMax = "_INBOX."+strconv.FormatUint(rand.Uint64(), 36), idleTimeout
 	hello := `CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_responders":true,"lang":"go","version":"1"}`
 	_, err := fmt.Fprintf(c, "%s\r\nSUB %s.* 1\r\n", hello, c.inbox)
 	return err
 }
 
-// nextMessages is in the subject of a request for a consumer's messages.
-const nextMessages = "CONSUMER.MSG.NEXT."
+// pullSubject is in the subject of a request for a consumer's messages.
+const pullSubject = "CONSUMER.MSG.NEXT."
 
 func (c *conn) replyTo() string { return c.inbox + "." + strconv.Itoa(c.requests) }
 
 // nextReply returns the next reply to the last request or, after a pull, the next delivery.
 func (c *conn) nextReply(pulled bool) (message, error) {
 	for {
-		m, err := next(c.Reader, c)
+		m, err := readMessage(c.Reader, c)
 		// Skip replies to earlier requests, which arrive if two servers acted as leader.
-		if err != nil || m.subject == c.replyTo() || pulled && m.delivered() {
+		if err != nil || m.subject == c.replyTo() || pulled && m.isDelivery() {
 			return m, err
 		}
 	}
 }
 
-func publish(subject, reply, head, data string) []byte {
+func encodePublish(subject, reply, head, data string) []byte {
 	if head == "" {
 		return fmt.Appendf(nil, "PUB %s %s %d\r\n%s\r\n", subject, reply, len(data), data)
 	}
@@ -98,8 +98,8 @@ const maxMessageSize = 8 << 20
 
 var errProtocol = errors.New("invalid NATS protocol response")
 
-// next reads the next message and responds to any pings that precede it.
-func next(r *bufio.Reader, w io.Writer) (message, error) {
+// readMessage reads the next message and responds to any pings that precede it.
+func readMessage(r *bufio.Reader, w io.Writer) (message, error) {
 	for {
 		line, err := r.ReadSlice('\n')
 		if err != nil {
@@ -118,16 +118,16 @@ func next(r *bufio.Reader, w io.Writer) (message, error) {
 		case "-ERR":
 			return message{}, fmt.Errorf("nats: %s", strings.Join(words[1:], " "))
 		case "MSG", "HMSG":
-			return body(r, words)
+			return readPayload(r, words)
 		default:
 			return message{}, errProtocol
 		}
 	}
 }
 
-// body reads the payload that follows "MSG subject id [reply] size" or "HMSG subject id [reply]
+// readPayload reads the payload that follows "MSG subject id [reply] size" or "HMSG subject id [reply]
 // head size".
-func body(r io.Reader, words []string) (message, error) {
+func readPayload(r io.Reader, words []string) (message, error) {
 	sizes := 1
 	if words[0] == "HMSG" {
 		sizes = 2

@@ -6,7 +6,7 @@ import (
 	"ordeal/harness/process"
 )
 
-// Documented implements process.Documents.
+// Documented implements process.Documenter.
 func (adapter) Documented(f process.Failure) string {
 	switch {
 	case f.IsStaleRead() && f.Settings.Read == direct:

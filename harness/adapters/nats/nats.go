@@ -31,7 +31,7 @@ type adapter struct{}
 // Command returns the command that starts a server. Arguments of the form name=value are JetStream
 // settings; all others are passed to the executable.
 func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
-	bin, err := n.Settings.Program("nats-server", "specify a version, such as nats@"+newest)
+	bin, err := n.Settings.Program("nats-server", "specify a version, such as nats@"+newestVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -76,17 +76,17 @@ func (adapter) Reads() []process.Read {
 
 const direct = "direct"
 
-// newest is the newest release that is known to build.
-const newest = "v2.15.3"
+// newestVersion is the newest release that is known to build.
+const newestVersion = "v2.15.3"
 
 // Newest returns the default version.
-func (adapter) Newest() string { return newest }
+func (adapter) Newest() string { return newestVersion }
 
-var versions = regexp.MustCompile(`^v2\.\d{2,}\.\d+(-[A-Za-z]+\.\d+)?$`)
+var versionPattern = regexp.MustCompile(`^v2\.\d{2,}\.\d+(-[A-Za-z]+\.\d+)?$`)
 
 // Program describes how to build the given version from the NATS module.
 func (adapter) Program(version string) (process.GoProgram, error) {
-	if !versions.MatchString(version) {
+	if !versionPattern.MatchString(version) {
 		return process.GoProgram{}, fmt.Errorf("unsupported NATS version %q (want v2.10.0 or later)", version)
 	}
 	return process.GoProgram{Name: "nats-server", Module: "github.com/nats-io/nats-server/v2", Version: version}, nil

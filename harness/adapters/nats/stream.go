@@ -58,7 +58,7 @@ func (c *client) add(ctx context.Context, s store, key, value string) (int64, er
 	var a struct {
 		Sequence int64 `json:"seq"`
 	}
-	err := c.call(ctx, s.prefix+token(key), "", value, &a)
+	err := c.call(ctx, s.prefix+escapeKey(key), "", value, &a)
 	return a.Sequence, err
 }
 
@@ -86,10 +86,10 @@ func (c *client) Watch(ctx context.Context, key string, after int64, limit int) 
 // messages.
 func (*client) Compact(context.Context, int64) error { return nil }
 
-// ordered is an ordered consumer, which the official clients use to read streams and watch keys. It
+// orderedConsumer is an ordered consumer, which the official clients use to read streams and watch keys. It
 // is held in the memory of one server, needs no acknowledgments, and is replaced after an error or
 // a gap in its delivery sequence.
-type ordered struct {
+type orderedConsumer struct {
 	name, subject    string
 	after, delivered int64
 }
@@ -98,10 +98,10 @@ type ordered struct {
 const orderedIdleMax = 5 * time.Second
 
 func (c *client) consume(ctx context.Context, s store, key string, after int64, limit int) (records []workloads.Record, err error) {
-	o := c.ordered
-	c.ordered = ordered{} // restored on success
-	if subject := s.prefix + token(key); o.subject != subject || o.after != after {
-		o = ordered{name: strconv.FormatUint(rand.Uint64(), 36), subject: subject, after: after}
+	o := c.consumer
+	c.consumer = orderedConsumer{} // restored on success
+	if subject := s.prefix + escapeKey(key); o.subject != subject || o.after != after {
+		o = orderedConsumer{name: strconv.FormatUint(rand.Uint64(), 36), subject: subject, after: after}
 		if err := c.ensureStore(ctx, s); err != nil {
 			return nil, err
 		}
@@ -117,8 +117,8 @@ func (c *client) consume(ctx context.Context, s store, key string, after int64, 
 	}
 	for _, m := range messages {
 		var times, delivered int64
-		place := strings.TrimPrefix(m.reply, ackPrefix+s.name+"."+o.name+".")
-		if _, err := fmt.Sscanf(place, "%d.%d.%d.", &times, &o.after, &delivered); err != nil {
+		ack := strings.TrimPrefix(m.reply, ackPrefix+s.name+"."+o.name+".")
+		if _, err := fmt.Sscanf(ack, "%d.%d.%d.", &times, &o.after, &delivered); err != nil {
 			return nil, fmt.Errorf("nats delivered a message with the reply subject %q: %w", m.reply, err)
 		}
 		if o.delivered++; delivered != o.delivered {
@@ -126,16 +126,16 @@ func (c *client) consume(ctx context.Context, s store, key string, after int64, 
 		}
 		records = append(records, workloads.Record{Offset: o.after, Value: m.data})
 	}
-	c.ordered = o
+	c.consumer = o
 	return records, nil
 }
 
 // pull requests up to limit messages from a consumer. The server ends a shorter batch with a
 // status.
 func (c *client) pull(ctx context.Context, s store, consumer string, limit int) (messages []message, err error) {
-	ask := fmt.Sprintf(`{"batch":%d,"no_wait":true,"expires":%d}`, limit, process.ShortWait)
-	m, err := c.request(ctx, api+nextMessages+s.name+"."+consumer, "", ask)
-	for err == nil && m.delivered() {
+	request := fmt.Sprintf(`{"batch":%d,"no_wait":true,"expires":%d}`, limit, process.ShortWait)
+	m, err := c.request(ctx, api+pullSubject+s.name+"."+consumer, "", request)
+	for err == nil && m.isDelivery() {
 		if messages = append(messages, m); len(messages) == limit {
 			return messages, nil
 		}
@@ -158,18 +158,18 @@ func (c *client) Enqueue(ctx context.Context, queue, value string) error {
 
 // Take implements workloads.Queues, with a durable consumer that all clients share.
 func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Duration) (workloads.Message, error) {
-	name := strings.ReplaceAll(token(queue), "/", "=2f")
+	name := strings.ReplaceAll(escapeKey(queue), "/", "=2f")
 	err := c.ensureStore(ctx, queues)
 	if err == nil {
 		err = c.ensure(ctx, "CONSUMER.CREATE."+queues.name+"."+name, map[string]any{"stream_name": queues.name, "config": map[string]any{
-			"durable_name": name, "filter_subject": queues.prefix + token(queue), "ack_policy": "explicit", "ack_wait": redeliverAfter}})
+			"durable_name": name, "filter_subject": queues.prefix + escapeKey(queue), "ack_policy": "explicit", "ack_wait": redeliverAfter}})
 	}
 	if err != nil {
 		return workloads.Message{}, err
 	}
 	messages, err := c.pull(ctx, queues, name, 1)
 	// A deposed leader may have responded to an earlier pull for another queue.
-	if err != nil || len(messages) == 0 || messages[0].subject != queues.prefix+token(queue) {
+	if err != nil || len(messages) == 0 || messages[0].subject != queues.prefix+escapeKey(queue) {
 		return workloads.Message{}, err
 	}
 	return workloads.Message{Found: true, Value: messages[0].data, Receipt: messages[0].reply}, nil
@@ -191,7 +191,7 @@ func (c *client) Backlog(ctx context.Context, queue string) (int, error) {
 			Leader string `json:"leader"`
 		} `json:"cluster"`
 	}
-	subject := queues.prefix + token(queue)
+	subject := queues.prefix + escapeKey(queue)
 	err := c.callJSON(ctx, "STREAM.INFO."+queues.name, map[string]string{"subjects_filter": subject}, &a)
 	if err == nil && c.replicas > 1 && a.Cluster.Leader == "" {
 		err = errors.New("nats: the stream has no leader")

@@ -21,20 +21,20 @@ type client struct {
 }
 
 func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
-	c := &client{master: link{resolve: func(ctx context.Context) (string, error) { return masterOf(ctx, n) }}}
+	c := &client{master: link{resolve: func(ctx context.Context) (string, error) { return resolveMaster(ctx, n) }}}
 	c.reads = &c.master
 	if n.Settings.Read == replica {
-		c.reads = &link{resolve: fixed(n.Addr(serverPort))}
+		c.reads = &link{resolve: fixedResolver(n.Addr(serverPort))}
 	}
 	return c, nil
 }
 
-func masterOf(ctx context.Context, n *process.Node) (string, error) {
-	at, err := callOnce(ctx, n.Addr(sentinelPort), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", group)
+func resolveMaster(ctx context.Context, n *process.Node) (string, error) {
+	at, err := callOnce(ctx, n.Addr(sentinelPort), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", masterName)
 	if err != nil {
 		return "", err
 	}
-	host, port := text(at, 0), text(at, 1)
+	host, port := stringElem(at, 0), stringElem(at, 1)
 	if host == "" || port == "" {
 		return "", fmt.Errorf("sentinel of %s has no master", n.Name)
 	}
@@ -51,11 +51,11 @@ func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 	if resp == nil {
 		return workloads.Value{}, err
 	}
-	s, err := as[string](resp, err)
+	s, err := replyAs[string](resp, err)
 	return workloads.Some(s), err
 }
 
-func value(resp any) workloads.Value {
+func decodeValue(resp any) workloads.Value {
 	s, found := resp.(string)
 	return workloads.Value{Found: found, Value: s}
 }
@@ -65,7 +65,7 @@ func (c *client) Put(ctx context.Context, key, value string) error {
 }
 
 func (c *client) Delete(ctx context.Context, key string) error {
-	_, err := as[int64](c.master.do(ctx, "DEL", key))
+	_, err := replyAs[int64](c.master.do(ctx, "DEL", key))
 	return err
 }
 
@@ -102,7 +102,7 @@ func (c *client) swap(ctx context.Context, script, key string, args ...string) (
 	case len(parts) == 1 && parts[0] == int64(1):
 		return workloads.Swap{Swapped: true}, nil
 	case len(parts) == 2 && parts[0] == int64(0):
-		seen := value(parts[1])
+		seen := decodeValue(parts[1])
 		return workloads.Swap{Seen: &seen}, nil
 	}
 	return workloads.Swap{}, fmt.Errorf("redis: unexpected script result %v", resp)

@@ -2,7 +2,7 @@ package redis
 
 import "ordeal/harness/process"
 
-// Documented implements process.Documents.
+// Documented implements process.Documenter.
 func (adapter) Documented(f process.Failure) string {
 	if f.Nodes == 1 || !f.IsLoss() {
 		return ""

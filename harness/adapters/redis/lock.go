@@ -22,24 +22,24 @@ redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2]) return fence`
 // Lock implements workloads.Locks.
 func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error) {
 	c.token = fmt.Sprint(rand.Uint64())
-	return c.onLock(ctx, lockScript, name, ttl)
+	return c.runLockScript(ctx, lockScript, name, ttl)
 }
 
 // Renew implements workloads.Locks.
 func (c *client) Renew(ctx context.Context, name string, ttl time.Duration) error {
-	_, err := c.onLock(ctx, renewScript, name, ttl)
+	_, err := c.runLockScript(ctx, renewScript, name, ttl)
 	return err
 }
 
 // Unlock implements workloads.Locks.
 func (c *client) Unlock(ctx context.Context, name string) error {
-	_, err := c.onLock(ctx, unlockScript, name, 0)
+	_, err := c.runLockScript(ctx, unlockScript, name, 0)
 	return err
 }
 
-// onLock runs a lock script, which returns 0 if the client does not own the lock.
-func (c *client) onLock(ctx context.Context, script, name string, ttl time.Duration) (int64, error) {
-	n, err := as[int64](c.master.do(ctx, "EVAL", script, "2", name, name+"-fence", c.token, fmt.Sprint(ttl.Milliseconds())))
+// runLockScript runs a lock script, which returns 0 if the client does not own the lock.
+func (c *client) runLockScript(ctx context.Context, script, name string, ttl time.Duration) (int64, error) {
+	n, err := replyAs[int64](c.master.do(ctx, "EVAL", script, "2", name, name+"-fence", c.token, fmt.Sprint(ttl.Milliseconds())))
 	if err == nil && n == 0 {
 		err = errors.New("lock is not held by this client")
 	}

@@ -20,8 +20,8 @@ const (
 	sentinelPort = 26379
 )
 
-// group is the name under which the sentinels monitor the master and its replicas.
-const group = "ordeal"
+// masterName is the name under which the sentinels monitor the master and its replicas.
+const masterName = "ordeal"
 
 // New returns the adapter.
 func New() process.Adapter { return adapter{} }
@@ -69,8 +69,8 @@ replica-announce-ip ` + joinHostPortWith(n.Addr(serverPort), "\nreplica-announce
 
 // Sentinel timeouts in milliseconds: for marking a server as down, and for retrying a failover.
 const (
-	downAfter      = 1000
-	failoverWithin = 3000
+	downAfter       = 1000
+	failoverTimeout = 3000
 )
 
 func sentinelConf(n *process.Node) string {
@@ -79,12 +79,12 @@ func sentinelConf(n *process.Node) string {
 	line("bind %s", joinHostPortWith(n.Listen(sentinelPort), "\nport "))
 	line("protected-mode no")
 	line("sentinel announce-ip %s", joinHostPortWith(n.Addr(sentinelPort), "\nsentinel announce-port "))
-	line("sentinel monitor %s %s %d", group, joinHostPortWith(n.All[0].Addr(serverPort), " "), len(n.All)/2+1)
-	line("sentinel down-after-milliseconds %s %d", group, downAfter)
-	line("sentinel failover-timeout %s %d", group, failoverWithin)
+	line("sentinel monitor %s %s %d", masterName, joinHostPortWith(n.All[0].Addr(serverPort), " "), len(n.All)/2+1)
+	line("sentinel down-after-milliseconds %s %d", masterName, downAfter)
+	line("sentinel failover-timeout %s %d", masterName, failoverTimeout)
 	for _, m := range n.All[1:] {
 		// A sentinel discovers replicas only every 10 s, and cannot promote one before that.
-		line("sentinel known-replica %s %s", group, joinHostPortWith(m.Addr(serverPort), " "))
+		line("sentinel known-replica %s %s", masterName, joinHostPortWith(m.Addr(serverPort), " "))
 	}
 	return c.String()
 }
@@ -97,7 +97,7 @@ func joinHostPortWith(addr, between string) string {
 
 // callOnce makes a single call on a new connection.
 func callOnce(ctx context.Context, addr string, args ...string) (any, error) {
-	l := link{resolve: fixed(addr)}
+	l := link{resolve: fixedResolver(addr)}
 	defer l.Close()
 	return l.do(ctx, args...)
 }
@@ -109,17 +109,17 @@ func (adapter) Ready(ctx context.Context, n *process.Node) error {
 	if err != nil {
 		return err
 	}
-	if text(role, 0) != "master" && text(role, 3) != "connected" {
+	if stringElem(role, 0) != "master" && stringElem(role, 3) != "connected" {
 		return fmt.Errorf("replica %s has not synced", n.Name)
 	}
-	_, err = callOnce(ctx, n.Addr(sentinelPort), "SENTINEL", "CKQUORUM", group)
+	_, err = callOnce(ctx, n.Addr(sentinelPort), "SENTINEL", "CKQUORUM", masterName)
 	return err
 }
 
 // Leads reports whether the node's server is a master. After a partition there may be two.
 func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	role, err := callOnce(ctx, n.Addr(serverPort), "ROLE")
-	return text(role, 0) == "master", err
+	return stringElem(role, 0) == "master", err
 }
 
 // Reads returns the supported read modes.

@@ -24,22 +24,22 @@ type link struct {
 // validates a command before executing it and this package's scripts write last.
 type serverError string
 
-func (r serverError) Error() string { return "redis: " + string(r) }
+func (e serverError) Error() string { return "redis: " + string(e) }
 
 // do sends one command without retrying. An error wraps workloads.ErrNoEffect if the server did not
 // receive the command or rejected it.
 func (l *link) do(ctx context.Context, args ...string) (any, error) {
 	var resp any
 	err := l.Do(ctx, l.connect, func() (err error) {
-		if _, err = l.Write(request(args)); err == nil {
-			resp, err = reply(l.Reader, maxDepth)
+		if _, err = l.Write(encodeCommand(args)); err == nil {
+			resp, err = readReply(l.Reader, maxDepth)
 		}
 		if r, ok := resp.(serverError); ok {
 			// Returning an error closes the connection. A demoted master rejects writes, and the
 			// sentinel may have the new master's address.
 			return workloads.NoEffect(r)
 		}
-		if err == nil && echoes(resp, args) {
+		if err == nil && isEcho(resp, args) {
 			return workloads.NoEffect(errors.New("client is connected to itself"))
 		}
 		return err
@@ -50,9 +50,9 @@ func (l *link) do(ctx context.Context, args ...string) (any, error) {
 	return resp, nil
 }
 
-// echoes reports whether a reply is the command itself. A client that dials a port without a
+// isEcho reports whether a reply is the command itself. A client that dials a port without a
 // listener may be assigned that port and connect to itself, and a command is also a valid reply.
-func echoes(resp any, args []string) bool {
+func isEcho(resp any, args []string) bool {
 	list, _ := resp.([]any)
 	return slices.EqualFunc(list, args, func(part any, arg string) bool { return part == any(arg) })
 }
@@ -67,8 +67,8 @@ func (l *link) expect(ctx context.Context, want string, args ...string) error {
 	return err
 }
 
-// as converts a reply to type T or returns an error.
-func as[T any](resp any, err error) (T, error) {
+// replyAs converts a reply to type T or returns an error.
+func replyAs[T any](resp any, err error) (T, error) {
 	v, ok := resp.(T)
 	if err == nil && !ok {
 		err = fmt.Errorf("redis: unexpected reply %v, want a %T", resp, v)
@@ -84,12 +84,12 @@ func (l *link) connect(ctx context.Context) error {
 	return l.Dial(ctx, addr)
 }
 
-// fixed returns a resolver that always returns addr.
-func fixed(addr string) func(context.Context) (string, error) {
+// fixedResolver returns a resolver that always returns addr.
+func fixedResolver(addr string) func(context.Context) (string, error) {
 	return func(context.Context) (string, error) { return addr, nil }
 }
 
-func request(args []string) []byte {
+func encodeCommand(args []string) []byte {
 	b := fmt.Appendf(nil, "*%d\r\n", len(args))
 	for _, a := range args {
 		b = fmt.Appendf(b, "$%d\r\n%s\r\n", len(a), a)
@@ -106,8 +106,8 @@ const (
 
 var errProtocol = errors.New("invalid RESP2 reply")
 
-// reply reads one reply: a string, an int64, nil, a server error, or a []any of these.
-func reply(r *bufio.Reader, depth int) (any, error) {
+// readReply reads one reply: a string, an int64, nil, a server error, or a []any of these.
+func readReply(r *bufio.Reader, depth int) (any, error) {
 	line, err := r.ReadSlice('\n')
 	if err != nil {
 		return nil, err
@@ -131,11 +131,11 @@ func reply(r *bufio.Reader, depth int) (any, error) {
 	case n == -1 && (kind == '$' || kind == '*'):
 		return nil, nil
 	case kind == '$' && n >= 0 && n <= maxStringSize:
-		return bulk(r, n)
+		return readBulk(r, n)
 	case kind == '*' && n >= 0 && n <= maxArrayLen && depth > 0:
 		all := []any{}
 		for range n {
-			part, err := reply(r, depth-1)
+			part, err := readReply(r, depth-1)
 			if err != nil {
 				return nil, err
 			}
@@ -146,8 +146,8 @@ func reply(r *bufio.Reader, depth int) (any, error) {
 	return nil, errProtocol
 }
 
-// bulk reads n bytes and the line terminator. It allocates only for bytes that are received.
-func bulk(r io.Reader, n int64) (any, error) {
+// readBulk reads n bytes and the line terminator. It allocates only for bytes that are received.
+func readBulk(r io.Reader, n int64) (any, error) {
 	b, err := io.ReadAll(io.LimitReader(r, n+2))
 	switch {
 	case err != nil:
@@ -160,16 +160,16 @@ func bulk(r io.Reader, n int64) (any, error) {
 	return string(b[:n]), nil
 }
 
-// part returns element i of an array reply, or nil.
-func part(resp any, i int) any {
+// arrayElem returns element i of an array reply, or nil.
+func arrayElem(resp any, i int) any {
 	if list, _ := resp.([]any); i < len(list) {
 		return list[i]
 	}
 	return nil
 }
 
-// text returns element i of an array of strings, or "".
-func text(resp any, i int) string {
-	s, _ := part(resp, i).(string)
+// stringElem returns element i of an array of strings, or "".
+func stringElem(resp any, i int) string {
+	s, _ := arrayElem(resp, i).(string)
 	return s
 }

@@ -26,13 +26,13 @@ func TestReplies(t *testing.T) {
 		"*3\r\n:0\r\n$-1\r\n*1\r\n+a\r\n":      []any{int64(0), nil, []any{"a"}},
 		"*2\r\n-ERR one of two\r\n$1\r\nb\r\n": []any{serverError("ERR one of two"), "b"},
 	} {
-		got, err := reply(bufio.NewReader(strings.NewReader(wire)), maxDepth)
+		got, err := readReply(bufio.NewReader(strings.NewReader(wire)), maxDepth)
 		require.NoError(t, err, "%q", wire)
 		require.Equal(t, want, got, "%q", wire)
 	}
 	for _, wire := range []string{"", "+OK", "+OK\n", "\r\n", "$2\r\nab", "$2\r\nabc\r\n", "$-2\r\n", "$x\r\n", "*2\r\n:1\r\n",
 		"$99999999999\r\n", "*99999999999\r\n", "!1\r\n", strings.Repeat("*1\r\n", 100)} {
-		_, err := reply(bufio.NewReader(strings.NewReader(wire)), maxDepth)
+		_, err := readReply(bufio.NewReader(strings.NewReader(wire)), maxDepth)
 		require.Error(t, err, "%q", wire)
 	}
 }
@@ -50,7 +50,7 @@ func TestSelfConnection(t *testing.T) {
 			_ = conn.Close()
 		}
 	}()
-	c := &client{master: link{resolve: fixed(echo.Addr().String())}}
+	c := &client{master: link{resolve: fixedResolver(echo.Addr().String())}}
 	c.reads = &c.master
 	defer c.Close()
 	require.ErrorIs(t, c.Put(t.Context(), "k", "v"), workloads.ErrNoEffect)
@@ -64,7 +64,7 @@ func FuzzReplies(f *testing.F) {
 	f.Add("*3\r\n:0\r\n$-1\r\n*1\r\n+a\r\n")
 	f.Add("$4\r\n\r\n\x00x\r\n")
 	f.Fuzz(func(t *testing.T, wire string) {
-		resp, err := reply(bufio.NewReader(strings.NewReader(wire)), maxDepth)
+		resp, err := readReply(bufio.NewReader(strings.NewReader(wire)), maxDepth)
 		if s, ok := resp.(string); ok && err == nil {
 			require.Contains(t, wire, s)
 		}

@@ -34,7 +34,7 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 	if err == nil && resp == nil {
 		return nil, workloads.NoEffect(errors.New("redis: transaction conflict"))
 	}
-	results, err := as[[]any](resp, err)
+	results, err := replyAs[[]any](resp, err)
 	for _, result := range results {
 		if result != "OK" {
 			return nil, fmt.Errorf("redis: unexpected result %v for a write in a transaction", result)
@@ -44,9 +44,9 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 }
 
 func getAll(ctx context.Context, l *link, keys []string) (seen []workloads.Value, err error) {
-	values, err := as[[]any](l.do(ctx, append([]string{"MGET"}, keys...)...))
+	values, err := replyAs[[]any](l.do(ctx, append([]string{"MGET"}, keys...)...))
 	for _, v := range values {
-		seen = append(seen, value(v))
+		seen = append(seen, decodeValue(v))
 	}
 	return seen, err
 }

@@ -93,7 +93,7 @@ func (a *anyDatabase) Dial(_ context.Context, n *process.Node) (process.Client, 
 	return &client{writes: s, reads: s}, nil
 }
 
-// Documented implements process.Documents.
+// Documented implements process.Documenter.
 func (a *anyDatabase) Documented(f process.Failure) string {
 	strict := slices.Contains(f.Settings.Args, "--innodb-snapshot-isolation")
 	if a.driver != "mysql" || a.isolation != "repeatable-read" || f.Name != "lost update" || strict {

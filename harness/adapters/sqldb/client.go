@@ -47,7 +47,7 @@ func (c *client) Delete(ctx context.Context, key string) error {
 func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
 	return transact(ctx, c.writes, func(tx *sql.Tx) (s workloads.Swap, err error) {
 		if old.Found {
-			s.Swapped, err = update(ctx, tx, key, value, holds(old.Value))
+			s.Swapped, err = update(ctx, tx, key, value, valueCondition(old.Value))
 			return s, err
 		}
 		seen, err := get(ctx, tx, key, "")
@@ -61,7 +61,7 @@ func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.V
 
 // CompareAndDelete implements workloads.CompareAndDeleter.
 func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloads.Swap, error) {
-	deleted, err := transact(ctx, c.writes, func(tx *sql.Tx) (bool, error) { return remove(ctx, tx, key, holds(old)) })
+	deleted, err := transact(ctx, c.writes, func(tx *sql.Tx) (bool, error) { return remove(ctx, tx, key, valueCondition(old)) })
 	return workloads.Swap{Swapped: deleted}, err
 }
 
@@ -118,8 +118,8 @@ func get(ctx context.Context, tx *sql.Tx, key, lock string) (workloads.Value, er
 	return workloads.Some(string(value)), nil
 }
 
-// holds returns an SQL condition that matches rows with the given value.
-func holds(value string) string { return fmt.Sprintf(" AND v = '%x'", value) }
+// valueCondition returns an SQL condition that matches rows with the given value.
+func valueCondition(value string) string { return fmt.Sprintf(" AND v = '%x'", value) }
 
 func insert(ctx context.Context, tx *sql.Tx, key, value string) (bool, error) {
 	return execute(ctx, tx, "INSERT INTO ordeal (k, v, n) VALUES ('%x', '%x', 0)", key, value)

@@ -46,7 +46,7 @@ func (p *postgres) Command(n *process.Node) (*exec.Cmd, error) {
 		return nil, err
 	}
 	primary := n.All[0]
-	if _, err := os.Stat(dataOf(n)); err != nil && n == primary {
+	if _, err := os.Stat(dataDir(n)); err != nil && n == primary {
 		if err := initCluster(filepath.Join(filepath.Dir(bin), "initdb"), n.All); err != nil {
 			return nil, err
 		}
@@ -58,14 +58,14 @@ func (p *postgres) Command(n *process.Node) (*exec.Cmd, error) {
 	} else if len(n.All) > 1 {
 		settings = append(settings, "synchronous_standby_names=ANY 1 (*)")
 	}
-	args := []string{"-D", dataOf(n)}
+	args := []string{"-D", dataDir(n)}
 	for _, s := range settings {
 		args = append(args, "-c", s)
 	}
 	return withoutRoot(exec.Command(bin, append(args, n.Settings.Args...)...)), nil
 }
 
-func dataOf(n *process.Node) string { return filepath.Join(n.Dir, "data") }
+func dataDir(n *process.Node) string { return filepath.Join(n.Dir, "data") }
 
 // findPostgres returns the path of the server executable, whose directory also contains initdb.
 // Debian installs both outside PATH.
@@ -85,7 +85,7 @@ func findPostgres(bin string) (string, error) {
 // initCluster creates the primary's data directory and copies it for the standbys. It must run
 // before any node starts.
 func initCluster(initdb string, nodes []*process.Node) error {
-	first := dataOf(nodes[0])
+	first := dataDir(nodes[0])
 	cmd := exec.Command(initdb, "-D", first, "--username=postgres", "--auth=trust", "--no-sync", "--no-locale", "--wal-segsize=1")
 	if out, err := withoutRoot(cmd).CombinedOutput(); err != nil {
 		return fmt.Errorf("initdb (as root it needs user namespaces): %w: %s", err, strings.TrimSpace(string(out)))
@@ -93,8 +93,8 @@ func initCluster(initdb string, nodes []*process.Node) error {
 	const everyone = "host all all all trust\nhost replication all all trust\n"
 	err := os.WriteFile(filepath.Join(first, "pg_hba.conf"), []byte(everyone), 0o600)
 	for _, n := range nodes[1:] {
-		err = errors.Join(err, os.CopyFS(dataOf(n), os.DirFS(first)), os.Chmod(dataOf(n), 0o700),
-			os.WriteFile(filepath.Join(dataOf(n), "standby.signal"), nil, 0o600))
+		err = errors.Join(err, os.CopyFS(dataDir(n), os.DirFS(first)), os.Chmod(dataDir(n), 0o700),
+			os.WriteFile(filepath.Join(dataDir(n), "standby.signal"), nil, 0o600))
 	}
 	return err
 }
@@ -113,13 +113,13 @@ func (*postgres) Reads() []process.Read {
 func (p *postgres) Dial(_ context.Context, n *process.Node) (process.Client, error) {
 	c := &client{writes: p.session(n.All[0])}
 	if c.reads = c.writes; n.Settings.Read == standby {
-		c.reads = p.reader(n)
+		c.reads = p.readSession(n)
 	}
 	return c, nil
 }
 
-// reader returns a session with the node's local server. Standbys reject serializable transactions.
-func (p *postgres) reader(n *process.Node) *session {
+// readSession returns a session with the node's local server. Standbys reject serializable transactions.
+func (p *postgres) readSession(n *process.Node) *session {
 	s := p.session(n)
 	if n != n.All[0] {
 		s.options = sql.TxOptions{Isolation: min(s.options.Isolation, sql.LevelRepeatableRead), ReadOnly: true}
@@ -128,7 +128,9 @@ func (p *postgres) reader(n *process.Node) *session {
 }
 
 // Ready queries the table on the node's local server.
-func (p *postgres) Ready(ctx context.Context, n *process.Node) error { return ready(ctx, p.reader(n)) }
+func (p *postgres) Ready(ctx context.Context, n *process.Node) error {
+	return checkReady(ctx, p.readSession(n))
+}
 
 // Leads reports whether n is the primary and is serving.
 func (p *postgres) Leads(ctx context.Context, n *process.Node) (bool, error) {
@@ -146,7 +148,7 @@ func (p *postgres) Do(ctx context.Context, n *process.Node, command string) erro
 	return p.execute(ctx, n, command)
 }
 
-// Documented implements process.Documents.
+// Documented implements process.Documenter.
 func (p *postgres) Documented(f process.Failure) string {
 	const manual = "https://www.postgresql.org/docs/current/"
 	skew, standbys := f.Name == "write skew" || f.Name == "read-only anomaly", f.Settings.Read == standby && f.Nodes > 1

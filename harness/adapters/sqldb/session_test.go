@@ -14,23 +14,23 @@ import (
 	"ordeal/workloads"
 )
 
-// fake is a connection whose Commit calls a function supplied by the test.
-type fake struct {
+// fakeConn is a connection whose Commit calls a function supplied by the test.
+type fakeConn struct {
 	driver.Conn
 	commit func() error
 	closed chan struct{}
 }
 
-func (f *fake) Connect(context.Context) (driver.Conn, error)                 { return f, nil }
-func (f *fake) Driver() driver.Driver                                        { return nil }
-func (f *fake) BeginTx(context.Context, driver.TxOptions) (driver.Tx, error) { return f, nil }
-func (f *fake) Commit() error                                                { return f.commit() }
-func (f *fake) Rollback() error                                              { return nil }
-func (f *fake) Close() error                                                 { f.closed <- struct{}{}; return nil }
+func (f *fakeConn) Connect(context.Context) (driver.Conn, error)                 { return f, nil }
+func (f *fakeConn) Driver() driver.Driver                                        { return nil }
+func (f *fakeConn) BeginTx(context.Context, driver.TxOptions) (driver.Tx, error) { return f, nil }
+func (f *fakeConn) Commit() error                                                { return f.commit() }
+func (f *fakeConn) Rollback() error                                              { return nil }
+func (f *fakeConn) Close() error                                                 { f.closed <- struct{}{}; return nil }
 
-func fakeSession(t *testing.T, commit func() error) (*session, *fake) {
+func fakeSession(t *testing.T, commit func() error) (*session, *fakeConn) {
 	// The fake is closed twice: as a connection and as a connector.
-	f := &fake{commit: commit, closed: make(chan struct{}, 2)}
+	f := &fakeConn{commit: commit, closed: make(chan struct{}, 2)}
 	db := sql.OpenDB(f)
 	conn, err := db.Conn(t.Context())
 	require.NoError(t, err)
@@ -61,8 +61,8 @@ func TestDeadline(t *testing.T) {
 	t.Parallel()
 	for _, inCommit := range []bool{false, true} {
 		ctx, cancel := context.WithCancel(t.Context())
-		answer, commits := make(chan struct{}), 0
-		hang := func() { cancel(); <-answer }
+		release, commits := make(chan struct{}), 0
+		hang := func() { cancel(); <-release }
 		s, f := fakeSession(t, func() error { commits++; hang(); return nil })
 		_, err := transact(ctx, s, func(*sql.Tx) (int, error) {
 			if !inCommit {
@@ -72,7 +72,7 @@ func TestDeadline(t *testing.T) {
 		})
 		require.Error(t, err)
 		require.Equal(t, !inCommit, errors.Is(err, workloads.ErrNoEffect))
-		close(answer)
+		close(release)
 		<-f.closed
 		require.Equal(t, inCommit, commits == 1)
 	}

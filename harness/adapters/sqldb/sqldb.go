@@ -92,9 +92,11 @@ func (d *database) execute(ctx context.Context, n *process.Node, statement strin
 }
 
 // Ready queries the table on the node's local server.
-func (d *database) Ready(ctx context.Context, n *process.Node) error { return ready(ctx, d.session(n)) }
+func (d *database) Ready(ctx context.Context, n *process.Node) error {
+	return checkReady(ctx, d.session(n))
+}
 
-func ready(ctx context.Context, s *session) error {
+func checkReady(ctx context.Context, s *session) error {
 	defer s.close()
 	_, err := (&client{reads: s}).Get(ctx, "ready")
 	return err

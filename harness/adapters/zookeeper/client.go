@@ -21,7 +21,7 @@ type client struct {
 	xid  int32
 	// timeout is the requested session timeout.
 	timeout time.Duration
-	watched watched
+	watch   activeWatch
 	// lock is the session of the lock that the client holds or last held.
 	lock *client
 }
@@ -45,8 +45,8 @@ const (
 	absent        = "-"
 )
 
-// value decodes the data of a znode.
-func value(data string) (workloads.Value, error) {
+// decodeValue decodes the data of a znode.
+func decodeValue(data string) (workloads.Value, error) {
 	switch {
 	case data == absent:
 		return workloads.Value{}, nil
@@ -56,8 +56,8 @@ func value(data string) (workloads.Value, error) {
 	return workloads.Value{}, fmt.Errorf("znode has unexpected data %q", data)
 }
 
-// path returns the znode path of a key. It escapes slashes, which would require parent znodes.
-func path(key string) string { return "/k" + url.PathEscape(key) }
+// znodePath returns the znode path of a key. It escapes slashes, which would require parent znodes.
+func znodePath(key string) string { return "/k" + url.PathEscape(key) }
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 	v, _, err := c.read(ctx, key)
@@ -69,19 +69,19 @@ const noVersion = -1
 
 func (c *client) read(ctx context.Context, key string) (v workloads.Value, version int32, err error) {
 	if c.sync {
-		if _, err := c.call(ctx, syncs, frame(nil).bytes(path(key))); err != nil {
+		if _, err := c.call(ctx, opSync, frame(nil).bytes(znodePath(key))); err != nil {
 			return v, 0, err
 		}
 	}
 	const watch = 0
-	p, err := c.call(ctx, getData, append(frame(nil).bytes(path(key)), watch))
+	p, err := c.call(ctx, opGetData, append(frame(nil).bytes(znodePath(key)), watch))
 	if err == noNode {
 		return v, noVersion, nil
 	}
 	if err != nil {
 		return v, 0, err
 	}
-	if v, err = value(p.bytes()); err != nil {
+	if v, err = decodeValue(p.bytes()); err != nil {
 		return v, 0, err
 	}
 	version = p.version()
@@ -89,9 +89,9 @@ func (c *client) read(ctx context.Context, key string) (v workloads.Value, versi
 }
 
 // version reads the version from a Stat, skipping the creation and modification zxids and times.
-func (p *decoder) version() int32 {
-	p.take(4 * 8)
-	return p.int32()
+func (d *decoder) version() int32 {
+	d.take(4 * 8)
+	return d.int32()
 }
 
 func (c *client) Put(ctx context.Context, key, value string) error {
@@ -152,7 +152,7 @@ const anyVersion = -1
 
 // set writes a znode and returns its new version.
 func (c *client) set(ctx context.Context, key, data string, version int32) (int32, error) {
-	p, err := c.call(ctx, setData, frame(nil).bytes(path(key)).bytes(data).int32(version))
+	p, err := c.call(ctx, opSetData, frame(nil).bytes(znodePath(key)).bytes(data).int32(version))
 	if err != nil {
 		return 0, err
 	}
@@ -167,5 +167,5 @@ const persistent, ephemeral = 0, 1
 func (c *client) create(ctx context.Context, key, data string, kind int32) (*decoder, error) {
 	const all = 31
 	everybody := frame(nil).int32(1).int32(all).bytes("world").bytes("anyone")
-	return c.call(ctx, create, append(frame(nil).bytes(path(key)).bytes(data), everybody...).int32(kind))
+	return c.call(ctx, opCreate, append(frame(nil).bytes(znodePath(key)).bytes(data), everybody...).int32(kind))
 }

@@ -6,7 +6,7 @@ import (
 	"ordeal/harness/process"
 )
 
-// Documented implements process.Documents.
+// Documented implements process.Documenter.
 func (adapter) Documented(f process.Failure) string {
 	if f.IsStaleRead() && f.Nodes > 1 && f.Settings.Read != syncFirst {
 		return "each server serves reads from its local state " +

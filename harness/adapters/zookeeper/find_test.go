@@ -13,18 +13,18 @@ func TestFind(t *testing.T) {
 	dir := t.TempDir()
 	lib, script := filepath.Join(dir, "lib"), filepath.Join(dir, "start")
 	require.NoError(t, os.Mkdir(lib, 0o755))
-	_, _, err := find(dir)
+	_, _, err := findInstallation(dir)
 	require.ErrorContains(t, err, "neither a directory with ZooKeeper's jar files nor a start script")
 
 	require.NoError(t, os.WriteFile(filepath.Join(lib, "zookeeper-3.9.3.jar"), nil, 0o644))
 	require.NoError(t, os.WriteFile(script, nil, 0o755))
-	for _, folder := range []string{dir, lib} {
-		classes, start, err := find(folder)
+	for _, bin := range []string{dir, lib} {
+		classes, start, err := findInstallation(bin)
 		require.NoError(t, err)
 		require.Equal(t, lib+"/*", classes)
 		require.Empty(t, start)
 	}
-	_, start, err := find(script)
+	_, start, err := findInstallation(script)
 	require.NoError(t, err)
 	require.Equal(t, script, start)
 }

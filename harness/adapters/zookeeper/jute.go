@@ -49,27 +49,27 @@ type decoder struct {
 	status errorCode
 }
 
-func (p *decoder) take(n int) []byte {
-	if n < 0 || n > len(p.rest) {
-		p.rest, p.err = nil, errProtocol
+func (d *decoder) take(n int) []byte {
+	if n < 0 || n > len(d.rest) {
+		d.rest, d.err = nil, errProtocol
 	}
-	if p.err != nil {
+	if d.err != nil {
 		return nil
 	}
-	b := p.rest[:n]
-	p.rest = p.rest[n:]
+	b := d.rest[:n]
+	d.rest = d.rest[n:]
 	return b
 }
 
-func (p *decoder) int32() int32 {
-	if b := p.take(4); b != nil {
+func (d *decoder) int32() int32 {
+	if b := d.take(4); b != nil {
 		return int32(binary.BigEndian.Uint32(b))
 	}
 	return 0
 }
 
-func (p *decoder) int64() int64 {
-	if b := p.take(8); b != nil {
+func (d *decoder) int64() int64 {
+	if b := d.take(8); b != nil {
 		return int64(binary.BigEndian.Uint64(b))
 	}
 	return 0
@@ -78,10 +78,10 @@ func (p *decoder) int64() int64 {
 const none = -1
 
 // bytes reads a length-prefixed byte string. A length of -1 means null.
-func (p *decoder) bytes() string {
-	n := int(p.int32())
+func (d *decoder) bytes() string {
+	n := int(d.int32())
 	if n == none {
 		return ""
 	}
-	return string(p.take(n))
+	return string(d.take(n))
 }

@@ -27,10 +27,10 @@ func TestFrames(t *testing.T) {
 		_, err := receive(bytes.NewBufferString(broken))
 		require.Error(t, err, "%q", broken)
 	}
-	for _, lies := range []string{"\x00\x00\x00\x03ab", "\xff\xff\xff\xfeab", "\x7f\xff\xff\xffab"} {
-		p := &decoder{rest: []byte(lies)}
+	for _, malformed := range []string{"\x00\x00\x00\x03ab", "\xff\xff\xff\xfeab", "\x7f\xff\xff\xffab"} {
+		p := &decoder{rest: []byte(malformed)}
 		require.Empty(t, p.bytes())
-		require.Error(t, p.err, "%q", lies)
+		require.Error(t, p.err, "%q", malformed)
 	}
 }
 

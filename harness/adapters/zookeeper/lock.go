@@ -50,6 +50,6 @@ func (c *client) Unlock(ctx context.Context, _ string) error {
 	if err := c.lock.conn.Begin(ctx); err != nil {
 		return err
 	}
-	_, err := c.lock.exchange(closeSession, nil)
+	_, err := c.lock.exchange(opCloseSession, nil)
 	return err
 }

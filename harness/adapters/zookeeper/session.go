@@ -10,14 +10,14 @@ import (
 
 // Opcodes of the requests that the client uses.
 const (
-	stat         = 3
-	getData      = 4
-	setData      = 5
-	syncs        = 9
-	checkVersion = 13
-	multi        = 14
-	create       = 15
-	closeSession = -11
+	opExists       = 3
+	opGetData      = 4
+	opSetData      = 5
+	opSync         = 9
+	opCheck        = 13
+	opMulti        = 14
+	opCreate       = 15
+	opCloseSession = -11
 )
 
 // errorCode is an error code returned by the server.
@@ -29,17 +29,17 @@ const (
 	nodeExists errorCode = -110
 )
 
-func (a errorCode) Error() string { return fmt.Sprintf("zookeeper: error code %d", int32(a)) }
+func (e errorCode) Error() string { return fmt.Sprintf("zookeeper: error code %d", int32(e)) }
 
-// withoutEffect is the set of error codes for requests that were not executed: no auth, session
+// noEffectCodes is the set of error codes for requests that were not executed: no auth, session
 // expired, session moved and throttled. The same is true of the three codes above, but callers
 // handle those themselves.
-var withoutEffect = map[errorCode]bool{-102: true, -112: true, -118: true, -127: true}
+var noEffectCodes = map[errorCode]bool{-102: true, -112: true, -118: true, -127: true}
 
 // call sends one request and returns the response body.
 func (c *client) call(ctx context.Context, request int32, body frame) (p *decoder, err error) {
 	err = c.conn.Do(ctx, c.connect, func() (err error) {
-		if p, err = c.exchange(request, body); err == nil && withoutEffect[p.status] {
+		if p, err = c.exchange(request, body); err == nil && noEffectCodes[p.status] {
 			return workloads.NoEffect(p.status)
 		}
 		return err
@@ -57,7 +57,7 @@ const sessionTimeout = 4 * time.Second
 // zxid it saw. Servers that lost acknowledged writes would reject that zxid, which would hide the
 // loss.
 func (c *client) connect(ctx context.Context) error {
-	c.watched = watched{} // watches end with their session
+	c.watch = activeWatch{} // watches end with their session
 	if err := c.conn.Dial(ctx, c.addr); err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (c *client) exchange(request int32, body frame) (*decoder, error) {
 		const notification = -1
 		switch xid := p.int32(); {
 		case xid == notification:
-			c.watched = watched{}
+			c.watch = activeWatch{}
 			continue
 		case p.err == nil && xid != c.xid:
 			return nil, errProtocol

@@ -22,15 +22,15 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 			return nil, workloads.NoEffect(err)
 		}
 		seen[i] = v
-		add(checkVersion, frame(nil).bytes(path(key)).int32(version))
+		add(opCheck, frame(nil).bytes(znodePath(key)).int32(version))
 	}
 	if change != nil {
 		for _, w := range change(seen) {
-			add(setData, frame(nil).bytes(path(w.Key)).bytes(presentPrefix+w.Value).int32(anyVersion))
+			add(opSetData, frame(nil).bytes(znodePath(w.Key)).bytes(presentPrefix+w.Value).int32(anyVersion))
 		}
 	}
 	const done = 1
-	p, err := c.call(ctx, multi, append(body.int32(none), frame{done}.int32(none)...))
+	p, err := c.call(ctx, opMulti, append(body.int32(none), frame{done}.int32(none)...))
 	// If any operation fails, every result has the error type.
 	if err == badVersion || err == nil && p.int32() == none {
 		return nil, workloads.NoEffect(errors.New("zookeeper: transaction conflict"))

@@ -28,8 +28,8 @@ func (c *client) Change(ctx context.Context, key, value string) (int64, error) {
 // Compact implements workloads.Watches. ZooKeeper keeps no old versions.
 func (*client) Compact(context.Context, int64) error { return nil }
 
-// watched is a watch that is set and has not fired.
-type watched struct {
+// activeWatch is a watch that is set and has not fired.
+type activeWatch struct {
 	key   string
 	after int64
 }
@@ -38,24 +38,24 @@ type watched struct {
 // lost notification is detected.
 func (c *client) Watch(ctx context.Context, key string, after int64, _ int) ([]workloads.Record, error) {
 	const watch = 1
-	want := watched{key, after}
-	if c.watched == want {
+	want := activeWatch{key, after}
+	if c.watch == want {
 		time.Sleep(process.ShortWait / 10)
 		// A notification precedes the response to any later request.
-		if _, err := c.call(ctx, stat, append(frame(nil).bytes("/"), 0)); err != nil || c.watched == want {
+		if _, err := c.call(ctx, opExists, append(frame(nil).bytes("/"), 0)); err != nil || c.watch == want {
 			return nil, err
 		}
 	}
-	c.watched = want // a notification or the end of the session clears it
-	if _, err := c.call(ctx, stat, append(frame(nil).bytes(path(key)), watch)); err != nil && err != noNode {
-		c.watched = watched{}
+	c.watch = want // a notification or the end of the session clears it
+	if _, err := c.call(ctx, opExists, append(frame(nil).bytes(znodePath(key)), watch)); err != nil && err != noNode {
+		c.watch = activeWatch{}
 		return nil, err
 	}
 	v, version, err := c.read(ctx, key)
 	if err == nil && int64(version) <= after {
 		return nil, nil
 	}
-	switch c.watched = (watched{}); {
+	switch c.watch = (activeWatch{}); {
 	case err != nil:
 		return nil, err
 	case int64(version) > after+1:

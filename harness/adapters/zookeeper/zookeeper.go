@@ -34,13 +34,13 @@ type adapter struct{}
 var javaFlags = []string{"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dzookeeper.preAllocSize=4096"}
 
 func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
-	home, script, err := find(n.Settings.Bin)
+	home, script, err := findInstallation(n.Settings.Bin)
 	if err != nil {
 		return nil, err
 	}
 	config := filepath.Join(n.Dir, "zoo.cfg")
 	for name, text := range map[string]string{
-		"zoo.cfg": configOf(n), "data/myid": fmt.Sprint(n.ID), "log4j.properties": log4j, "logback.xml": logback,
+		"zoo.cfg": serverConfig(n), "data/myid": fmt.Sprint(n.ID), "log4j.properties": log4j, "logback.xml": logback,
 	} {
 		path := filepath.Join(n.Dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -67,25 +67,25 @@ var defaultPaths = []string{"/usr/share/java/zookeeper.jar", "/usr/share/zookeep
 
 const debianLogs = ":/usr/share/java/slf4j-log4j12.jar:/usr/share/java/log4j-1.2.jar"
 
-// find returns either a class path or a script that starts a server.
-func find(bin string) (classes, script string, err error) {
-	places := defaultPaths
+// findInstallation returns either a class path or a script that starts a server.
+func findInstallation(bin string) (classes, script string, err error) {
+	candidates := defaultPaths
 	if bin != "" {
-		places = []string{bin}
+		candidates = []string{bin}
 	}
-	for _, place := range places {
-		info, err := os.Stat(place)
-		if err == nil && strings.HasSuffix(place, ".jar") {
+	for _, candidate := range candidates {
+		info, err := os.Stat(candidate)
+		if err == nil && strings.HasSuffix(candidate, ".jar") {
 			// Debian's jar lists all dependencies except for logging.
-			return place + debianLogs, "", nil
+			return candidate + debianLogs, "", nil
 		}
-		for _, dir := range []string{place, filepath.Join(place, "lib")} {
+		for _, dir := range []string{candidate, filepath.Join(candidate, "lib")} {
 			if jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")); len(jars) > 0 { // the pattern is valid
 				return dir + "/*", "", nil
 			}
 		}
 		if err == nil && !info.IsDir() {
-			return "", place, nil
+			return "", candidate, nil
 		}
 	}
 	if bin != "" {
@@ -95,10 +95,10 @@ func find(bin string) (classes, script string, err error) {
 		"of its jar files", strings.Join(defaultPaths, ", "))
 }
 
-// configOf returns a server's configuration, with its own listen address and the advertised
+// serverConfig returns a server's configuration, with its own listen address and the advertised
 // addresses of its peers. A server always announces its listen address for elections, so election
 // connections bypass any proxies.
-func configOf(n *process.Node) string {
+func serverConfig(n *process.Node) string {
 	var c strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&c, format+"\n", args...) }
 	line("dataDir=%s", filepath.Join(n.Dir, "data"))
@@ -147,8 +147,8 @@ func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	if _, err := conn.Write([]byte("srvr")); err != nil {
 		return false, err
 	}
-	answer, err := io.ReadAll(&conn)
-	return strings.Contains(string(answer), "Mode: leader"), err
+	response, err := io.ReadAll(&conn)
+	return strings.Contains(string(response), "Mode: leader"), err
 }
 
 // Reads returns the supported read modes.

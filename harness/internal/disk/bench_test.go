@@ -20,15 +20,15 @@ func init() {
 		r, w, err := os.Pipe()
 		must(err)
 		printLine("ready")
-		var what string
+		var call string
 		var n int
 		for {
-			if _, err := fmt.Scanln(&what, &n); err != nil {
+			if _, err := fmt.Scanln(&call, &n); err != nil {
 				return
 			}
 			begin := time.Now()
 			for range n {
-				switch what {
+				switch call {
 				case "write":
 					_, err = f.WriteAt(b, 0)
 				case "sync":
@@ -47,20 +47,20 @@ func init() {
 
 // BenchmarkCalls measures the latency of intercepted system calls and the supervisor's CPU time.
 func BenchmarkCalls(b *testing.B) {
-	for _, what := range []string{"write", "sync", "pipe"} {
-		b.Run(what, func(b *testing.B) {
+	for _, call := range []string{"write", "sync", "pipe"} {
+		b.Run(call, func(b *testing.B) {
 			dir := b.TempDir()
 			d, err := New(dir)
 			require.NoError(b, err)
-			p := begin(b, d, "measures")
-			p.until("ready")
-			before := spent(b)
-			p.order(what, fmt.Sprint(b.N))
+			p := startOnDisk(b, d, "measures")
+			p.awaitLine("ready")
+			before := cpuTime(b)
+			p.send(call, fmt.Sprint(b.N))
 			require.True(b, p.lines.Scan())
 			var took time.Duration
 			_, err = fmt.Sscan(p.lines.Text(), &took)
 			require.NoError(b, err)
-			after := spent(b)
+			after := cpuTime(b)
 			p.kill()
 			b.ReportMetric(float64(took)/float64(b.N), "ns/op")
 			b.ReportMetric(float64(after-before)/float64(b.N), "disk-cpu-ns/op")
@@ -68,7 +68,7 @@ func BenchmarkCalls(b *testing.B) {
 	}
 }
 
-func spent(b *testing.B) int64 {
+func cpuTime(b *testing.B) int64 {
 	var u syscall.Rusage
 	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
 	return u.Utime.Nano() + u.Stime.Nano()

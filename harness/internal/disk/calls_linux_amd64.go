@@ -7,7 +7,7 @@ const auditArch = unix.AUDIT_ARCH_X86_64
 // legacyRules returns the filter rules for legacy system calls that only this architecture has.
 func legacyRules(base uint32) []rule {
 	return []rule{
-		{unix.SYS_OPEN, notify, []condition{hasBit(1, opensToChange)}},
+		{unix.SYS_OPEN, notify, []condition{hasBit(1, modifyingOpenFlags)}},
 		{unix.SYS_CREAT, notify, nil},
 		{unix.SYS_RENAME, notify, nil},
 		{unix.SYS_UNLINK, notify, nil},

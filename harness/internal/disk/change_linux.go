@@ -15,24 +15,24 @@ type extent struct {
 	durable bool
 }
 
-// change handles any call that changes the content or size of an open file.
-func (w *watch) change(c *call, fd uint32) verdict {
-	d := w.d
-	st, ok := w.data(c.tid, fd)
+// handleWrite handles any call that changes the content or size of an open file.
+func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
+	d := s.d
+	st, ok := s.statDataFile(c.tid, fd)
 	if !ok {
 		return passThrough
 	}
-	if d.off {
-		return verdict{kind: hangs}
+	if d.poweredOff {
+		return verdict{kind: actionHang}
 	}
 	d.counts.Writes++
 	if d.fault.Unreadable { // reads are not intercepted, so writes fail instead
-		d.touched++
-		return done(unix.EIO)
+		d.affectedCalls++
+		return emulated(unix.EIO)
 	}
-	f, err := d.undo.file(&st, func() (*os.File, error) { return reopen(fdFile(c.tid, fd)) })
+	f, err := d.undo.track(&st, func() (*os.File, error) { return reopen(fdFile(c.tid, fd)) })
 	if err != nil {
-		d.note("cannot save previous file contents: " + err.Error())
+		d.addNote("cannot save previous file contents: " + err.Error())
 		return passThrough
 	}
 	switch c.nr {
@@ -40,27 +40,27 @@ func (w *watch) change(c *call, fd uint32) verdict {
 		if f == nil {
 			return passThrough
 		}
-		return done(d.undo.resize(f, int64(c.args[1])))
+		return emulated(d.undo.resize(f, int64(c.args[1])))
 	case unix.SYS_FALLOCATE:
 		return d.allocate(f, &st, uint32(c.args[1]), int64(c.args[2]), int64(c.args[3]))
 	}
-	e, ok := w.extent(c, fd, &st)
+	e, ok := s.writeExtent(c, fd, &st)
 	switch {
 	case !ok:
 		return passThrough // the kernel will reject it
 	case d.fault.OutOfSpace() && needsSpace(&st, f, e):
-		d.touched++
-		return done(unix.ENOSPC)
+		d.affectedCalls++
+		return emulated(unix.ENOSPC)
 	case e.durable:
-		return verdict{kind: syncsFirst, sync: inodeOf(&st)}
-	case f != nil && !f.fits(e.at, e.end):
-		d.undo.forget()
+		return verdict{kind: actionSyncThenContinue, sync: inodeOf(&st)}
+	case f != nil && !f.canSave(e.at, e.end):
+		d.undo.markAllDurable()
 	case f != nil:
-		if err := d.undo.keep(f, e.at, e.end); err != nil {
-			d.note("cannot save previous file contents: " + err.Error())
+		if err := d.undo.savePages(f, e.at, e.end); err != nil {
+			d.addNote("cannot save previous file contents: " + err.Error())
 		}
 		if e.at > st.Size {
-			f.fills(st.Size)
+			f.recordPartialPage(st.Size)
 		}
 	}
 	return passThrough
@@ -75,17 +75,17 @@ func reopen(name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// extent determines the byte range that a write call affects.
-func (w *watch) extent(c *call, fd uint32, st *unix.Stat_t) (e extent, ok bool) {
+// writeExtent determines the byte range that a write call affects.
+func (s *supervisor) writeExtent(c *call, fd uint32, st *unix.Stat_t) (e extent, ok bool) {
 	var flags int
 	var err error
-	if h := w.open.held[fd]; h.id == inodeOf(st) {
+	if h := s.fds.copies[fd]; h.id == inodeOf(st) {
 		e.at, err = unix.Seek(h.fd, 0, unix.SEEK_CUR)
 		if err == nil {
 			flags, err = unix.FcntlInt(uintptr(h.fd), unix.F_GETFL, 0)
 		}
 	} else {
-		e.at, flags, err = position(c.tid, fd)
+		e.at, flags, err = fdPosition(c.tid, fd)
 	}
 	if err != nil {
 		return e, false
@@ -129,8 +129,8 @@ func needsSpace(st *unix.Stat_t, f *file, e extent) bool {
 // the call.
 func (d *Disk) allocate(f *file, st *unix.Stat_t, mode uint32, at, length int64) verdict {
 	if d.fault.OutOfSpace() && mode&unix.FALLOC_FL_PUNCH_HOLE == 0 {
-		d.touched++
-		return done(unix.ENOSPC)
+		d.affectedCalls++
+		return emulated(unix.ENOSPC)
 	}
 	if f == nil || at < 0 || length <= 0 {
 		return passThrough
@@ -138,24 +138,24 @@ func (d *Disk) allocate(f *file, st *unix.Stat_t, mode uint32, at, length int64)
 	var err error
 	switch kind := mode &^ unix.FALLOC_FL_KEEP_SIZE; {
 	case kind == 0:
-	case !f.fits(0, st.Size):
-		d.undo.forget()
+	case !f.canSave(0, st.Size):
+		d.undo.markAllDurable()
 		return passThrough
 	case kind == unix.FALLOC_FL_PUNCH_HOLE || kind == unix.FALLOC_FL_ZERO_RANGE:
-		err = d.undo.keep(f, at, at+length)
+		err = d.undo.savePages(f, at, at+length)
 	default: // the rest of the file moves
-		err = d.undo.keep(f, 0, st.Size)
+		err = d.undo.savePages(f, 0, st.Size)
 	}
 	if err != nil {
-		return done(err)
+		return emulated(err)
 	}
 	if err := unix.Fallocate(int(f.f.Fd()), mode, at, length); err != nil {
-		return done(err)
+		return emulated(err)
 	}
-	if end := at + length; mode&unix.FALLOC_FL_KEEP_SIZE == 0 && end > f.next {
-		d.undo.resized(f, st.Size, end)
-	} else if pagesOf(st.Size) == pagesOf(f.next) {
-		d.undo.resized(f, st.Size, st.Size) // the preallocated size is journaled
+	if end := at + length; mode&unix.FALLOC_FL_KEEP_SIZE == 0 && end > f.nextSize {
+		d.undo.recordResize(f, st.Size, end)
+	} else if pageCount(st.Size) == pageCount(f.nextSize) {
+		d.undo.recordResize(f, st.Size, st.Size) // the preallocated size is journaled
 	}
-	return done(nil)
+	return emulated(nil)
 }

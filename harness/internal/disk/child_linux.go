@@ -27,8 +27,8 @@ const (
 	dataMax  = 4096
 )
 
-// span is a range of descriptors.
-type span struct{ from, to uint32 }
+// fdRange is a range of descriptors.
+type fdRange struct{ from, to uint32 }
 
 // Wrap modifies an unstarted command so that its process and all descendants use this disk. The
 // caller must call started after c.Start returns, even if Start failed. started returns an error if
@@ -53,38 +53,38 @@ func (d *Disk) Wrap(c *exec.Cmd) (started func() error, err error) {
 		if err != nil {
 			return err
 		}
-		d.watch(l, data)
+		d.startSupervisor(l, data)
 		return nil
 	}, nil
 }
 
 // receiveListener receives the seccomp listener and the data descriptor range from the child.
-func receiveListener(socket int) (l listener, data span, err error) {
+func receiveListener(socket int) (l listener, data fdRange, err error) {
 	text, rights := make([]byte, 1024), make([]byte, unix.CmsgSpace(4))
 	n, k, _, _, err := unix.Recvmsg(socket, text, rights, unix.MSG_CMSG_CLOEXEC)
 	if err != nil {
-		return 0, span{}, fmt.Errorf("receive seccomp listener: %w", err)
+		return 0, fdRange{}, fmt.Errorf("receive seccomp listener: %w", err)
 	}
 	if n == 0 {
-		return 0, span{}, errors.New(
+		return 0, fdRange{}, errors.New(
 			"process exited before its disk was set up: the parent program must call disk.Child first")
 	}
 	if k == 0 {
-		return 0, span{}, errors.New(string(text[:n]))
+		return 0, fdRange{}, errors.New(string(text[:n]))
 	}
-	data = span{binary.LittleEndian.Uint32(text), binary.LittleEndian.Uint32(text[4:])}
+	data = fdRange{binary.LittleEndian.Uint32(text), binary.LittleEndian.Uint32(text[4:])}
 	messages, err := unix.ParseSocketControlMessage(rights[:k])
 	if err != nil {
-		return 0, span{}, err
+		return 0, fdRange{}, err
 	}
 	fds, err := unix.ParseUnixRights(&messages[0])
 	if err != nil {
-		return 0, span{}, err
+		return 0, fdRange{}, err
 	}
 	// The socket is closed on a successful exec. Before that, the child may send an error.
 	if n, _, err = unix.Recvfrom(socket, text, 0); err != nil || n > 0 {
 		unix.Close(fds[0])
-		return 0, span{}, errors.Join(err, errors.New(string(text[:n])))
+		return 0, fdRange{}, errors.Join(err, errors.New(string(text[:n])))
 	}
 	return listener(fds[0]), data, nil
 }
@@ -148,16 +148,16 @@ func install(socket int) error {
 
 // reserveDescriptors returns the descriptor range reserved for data files. The process can use all lower
 // descriptors for other purposes.
-func reserveDescriptors() (data span, err error) {
+func reserveDescriptors() (data fdRange, err error) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return span{}, fmt.Errorf("get open file limit: %w", err)
+		return fdRange{}, fmt.Errorf("get open file limit: %w", err)
 	}
 	data.from = uint32(min(limit.Max/2, dataFrom))
 	data.to = uint32(min(limit.Max, uint64(data.from)+dataMax))
 	limit.Cur = uint64(data.to)
 	if err := syscall.Setrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return span{}, fmt.Errorf("set open file limit to %d: %w", data.to, err)
+		return fdRange{}, fmt.Errorf("set open file limit to %d: %w", data.to, err)
 	}
 	return data, nil
 }

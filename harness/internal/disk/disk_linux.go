@@ -15,30 +15,30 @@ import (
 // Disk is the disk of one node. It outlives the node's processes. It is safe for concurrent use.
 type Disk struct {
 	// dir is the data directory as given, and real is the same path with symbolic links resolved.
-	dir, real string
+	dir, realDir string
 
-	mu      sync.Mutex
-	undo    undo
-	fault   world.DiskFault
-	touched uint64
-	trap    *armed
-	// off is set while the power is cut. changed is closed and replaced when the power state or the
+	mu            sync.Mutex
+	undo          undoLog
+	fault         world.DiskFault
+	affectedCalls uint64
+	trap          *activeTrap
+	// poweredOff is set while the power is cut. changed is closed and replaced when the power state or the
 	// fault changes.
-	off     bool
-	changed chan struct{}
-	// held is the number of syncs that the fault is delaying. delayedSince is when that number last
+	poweredOff bool
+	changed    chan struct{}
+	// delayedSyncs is the number of syncs that the fault is delaying. delayedSince is when that number last
 	// became nonzero.
-	held      int
-	heldSince time.Time
-	watches   map[*watch]struct{}
-	counts    Counts
-	notes     []string
+	delayedSyncs int
+	delayedSince time.Time
+	supervisors  map[*supervisor]struct{}
+	counts       Counts
+	notes        []string
 }
 
 const (
-	// settleMax is how long Settle waits for killed processes to exit.
-	settleMax = 10 * time.Second
-	notesMax  = 20
+	// settleTimeout is how long Settle waits for killed processes to exit.
+	settleTimeout = 10 * time.Second
+	notesMax      = 20
 )
 
 // New returns a disk for the files under dir, which must exist. The current contents are considered
@@ -52,7 +52,7 @@ func New(dir string) (*Disk, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Disk{dir: dir, real: real, changed: make(chan struct{}), watches: map[*watch]struct{}{}}, nil
+	return &Disk{dir: dir, realDir: real, changed: make(chan struct{}), supervisors: map[*supervisor]struct{}{}}, nil
 }
 
 // Inject replaces the fault of the disk.
@@ -68,7 +68,7 @@ func (d *Disk) Inject(f world.DiskFault) {
 func (d *Disk) Heal() (touched uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	touched, d.touched = d.touched, 0
+	touched, d.affectedCalls = d.affectedCalls, 0
 	d.fault = world.DiskFault{}
 	d.wake()
 	return touched
@@ -84,10 +84,10 @@ func (d *Disk) wake() {
 func (d *Disk) Holds() time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.held == 0 {
+	if d.delayedSyncs == 0 {
 		return time.Time{}
 	}
-	return d.heldSince
+	return d.delayedSince
 }
 
 // CutPower makes all further changes and syncs block forever. The caller must then kill the
@@ -99,7 +99,7 @@ func (d *Disk) CutPower() {
 }
 
 func (d *Disk) cutPower() {
-	d.off = true
+	d.poweredOff = true
 	d.wake()
 }
 
@@ -109,14 +109,14 @@ func (d *Disk) cutPower() {
 func (d *Disk) Settle() (Loss, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !d.off {
+	if !d.poweredOff {
 		return Loss{}, nil
 	}
 	if err := d.awaitExit(); err != nil {
 		return Loss{}, err
 	}
-	l, err := d.undo.lose()
-	d.off = false
+	l, err := d.undo.revert()
+	d.poweredOff = false
 	if err != nil {
 		return l, fmt.Errorf("revert unsynced changes in %s: %w", d.dir, err)
 	}
@@ -125,14 +125,14 @@ func (d *Disk) Settle() (Loss, error) {
 
 // awaitExit waits for the processes to exit. d.mu must be held; it is released while waiting.
 func (d *Disk) awaitExit() error {
-	enough := time.After(settleMax)
-	for len(d.watches) > 0 {
-		for w := range d.watches {
+	timeout := time.After(settleTimeout)
+	for len(d.supervisors) > 0 {
+		for w := range d.supervisors {
 			d.mu.Unlock()
 			select {
-			case <-w.ended:
+			case <-w.done:
 				d.mu.Lock()
-			case <-enough:
+			case <-timeout:
 				d.mu.Lock()
 				return fmt.Errorf("disk %s is still in use: kill its processes first", d.dir)
 			}
@@ -149,13 +149,13 @@ func (d *Disk) Wipe() error {
 	if err := d.awaitExit(); err != nil {
 		return err
 	}
-	d.undo.forget()
-	entries, err := os.ReadDir(d.real)
+	d.undo.markAllDurable()
+	entries, err := os.ReadDir(d.realDir)
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		if err := os.RemoveAll(filepath.Join(d.real, e.Name())); err != nil {
+		if err := os.RemoveAll(filepath.Join(d.realDir, e.Name())); err != nil {
 			return err
 		}
 	}
@@ -170,7 +170,7 @@ func (d *Disk) Close() error {
 	if err := d.awaitExit(); err != nil {
 		return err
 	}
-	d.undo.forget()
+	d.undo.markAllDurable()
 	return nil
 }
 

@@ -33,12 +33,12 @@ func TestMain(m *testing.M) {
 
 // process is a child process that runs on a Disk.
 type process struct {
-	t     testing.TB
-	disk  *Disk
-	cmd   *exec.Cmd
-	in    io.Writer
-	lines *bufio.Scanner
-	ended bool
+	t      testing.TB
+	disk   *Disk
+	cmd    *exec.Cmd
+	in     io.Writer
+	lines  *bufio.Scanner
+	killed bool
 }
 
 func newDisk(t *testing.T) (d *Disk, dir string) {
@@ -50,8 +50,8 @@ func newDisk(t *testing.T) (d *Disk, dir string) {
 	return d, dir
 }
 
-// begin starts a process on d; see newProcess.
-func begin(t testing.TB, d *Disk, command ...string) *process {
+// startOnDisk starts a process on d; see newProcess.
+func startOnDisk(t testing.TB, d *Disk, command ...string) *process {
 	t.Helper()
 	p := newProcess(t, d.dir, command...)
 	p.disk = d
@@ -89,8 +89,8 @@ func (p *process) start() {
 	p.t.Cleanup(p.kill)
 }
 
-// until reads the process's output up to the given line.
-func (p *process) until(line string) {
+// awaitLine reads the process's output up to the given line.
+func (p *process) awaitLine(line string) {
 	p.t.Helper()
 	for p.lines.Scan() {
 		if p.lines.Text() == line {
@@ -102,8 +102,8 @@ func (p *process) until(line string) {
 }
 
 func (p *process) kill() {
-	if !p.ended {
-		p.ended = true
+	if !p.killed {
+		p.killed = true
 		syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
 		p.cmd.Wait()
 	}

@@ -19,9 +19,9 @@ import (
 	"ordeal/harness/internal/disk/disktest"
 )
 
-// ownMounts is the environment variable that is set when the test binary runs in a private mount
+// mountsVariable is the environment variable that is set when the test binary runs in a private mount
 // namespace.
-const ownMounts = "ORDEAL_TEST_MOUNTS"
+const mountsVariable = "ORDEAL_TEST_MOUNTS"
 
 // hasOwnMounts reports whether this process has a private mount namespace. If not, it reruns the
 // test in one.
@@ -33,11 +33,11 @@ func hasOwnMounts(t *testing.T) bool {
 	if _, err := exec.LookPath("mkfs.ext4"); err != nil {
 		t.Skip(err)
 	}
-	if os.Getenv(ownMounts) != "" {
+	if os.Getenv(mountsVariable) != "" {
 		return true
 	}
 	c := exec.Command("/proc/self/exe", "-test.run=^"+t.Name()+"$", "-test.v")
-	c.Env = append(os.Environ(), ownMounts+"=1")
+	c.Env = append(os.Environ(), mountsVariable+"=1")
 	c.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
 	out, err := c.CombinedOutput()
 	if err != nil && len(out) == 0 {
@@ -80,7 +80,7 @@ func (e *ext4) mount() error {
 // unmount retries while the kernel is still closing the files of a killed process.
 func (e *ext4) unmount() {
 	unmounted := func() bool { return unix.Unmount(e.dir, 0) == nil }
-	require.Eventually(e.t, unmounted, settleMax, 5*time.Millisecond)
+	require.Eventually(e.t, unmounted, settleTimeout, 5*time.Millisecond)
 }
 
 // wipe durably empties the file system.
@@ -93,8 +93,8 @@ func (e *ext4) wipe() {
 	e.onRoot(unix.Syncfs)
 }
 
-// begin starts a test program on the file system.
-func (e *ext4) begin(command ...string) *process {
+// start starts a test program on the file system.
+func (e *ext4) start(command ...string) *process {
 	p := newProcess(e.t, e.dir, command...)
 	p.start()
 	return p
@@ -130,16 +130,16 @@ func TestCasesMatchExt4(t *testing.T) {
 			continue
 		}
 		e.wipe()
-		e.losePower(runScripts(c.Scripts, func(script string) *process { return e.begin("script", script) }))
+		e.losePower(runScripts(c.Scripts, func(script string) *process { return e.start("script", script) }))
 		if left := describe(t, e.dir); !slices.Contains(c.Ext4, left) {
 			assert.Equal(t, c.Outcomes[0], left, c.Name)
 		}
 	}
-	for _, l := range losses {
+	for _, l := range lossCases {
 		e.wipe()
-		p := e.begin(l.name)
-		p.until("done")
+		p := e.start(l.name)
+		p.awaitLine("done")
 		e.losePower(p)
-		assert.Equal(t, l.left, list(t, e.dir), l.name)
+		assert.Equal(t, l.left, readFiles(t, e.dir), l.name)
 	}
 }

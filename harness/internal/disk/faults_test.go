@@ -27,14 +27,14 @@ func init() {
 		must(unix.Fallocate(int(f.Fd()), 0, 0, pageSize))
 		must(f.Sync())
 		printLine("ready")
-		var order, text string
+		var command, text string
 		for {
-			if _, err := fmt.Scanln(&order, &text); err != nil {
+			if _, err := fmt.Scanln(&command, &text); err != nil {
 				return
 			}
 			begin := time.Now()
 			var err error
-			switch order {
+			switch command {
 			case "write":
 				_, err = f.WriteAt([]byte(text), 0)
 			case "append":
@@ -46,7 +46,7 @@ func init() {
 			}
 			var e unix.Errno
 			errors.As(err, &e)
-			printLine(fmt.Sprintf("%s %d %d", order, int(e), time.Since(begin)))
+			printLine(fmt.Sprintf("%s %d %d", command, int(e), time.Since(begin)))
 		}
 	}
 	testPrograms["many threads"] = func() {
@@ -67,65 +67,65 @@ func init() {
 
 const syncDelay = 50 * time.Millisecond
 
-// order sends a command to the "obeys" program.
-func (p *process) order(order, text string) { fmt.Fprintln(p.in, order, text) }
+// send sends a command to the "obeys" program.
+func (p *process) send(command, text string) { fmt.Fprintln(p.in, command, text) }
 
 // expect checks the result of a command and returns its duration.
-func (p *process) expect(order string, e unix.Errno) (took time.Duration) {
+func (p *process) expect(command string, e unix.Errno) (took time.Duration) {
 	p.t.Helper()
 	require.True(p.t, p.lines.Scan(), "process exited")
 	var done string
 	var got int
 	_, err := fmt.Sscan(p.lines.Text(), &done, &got, &took)
 	require.NoError(p.t, err)
-	require.Equal(p.t, order, done)
-	require.Equal(p.t, e, unix.Errno(got), order)
+	require.Equal(p.t, command, done)
+	require.Equal(p.t, e, unix.Errno(got), command)
 	return took
 }
 
 func TestSlowSyncs(t *testing.T) {
 	t.Parallel()
 	d, dir := newDisk(t)
-	p := begin(t, d, "obeys")
-	p.until("ready")
+	p := startOnDisk(t, d, "obeys")
+	p.awaitLine("ready")
 	d.Inject(world.DiskFault{Slow: syncDelay})
-	p.order("write", "D")
+	p.send("write", "D")
 	p.expect("write", 0)
-	p.order("sync", "-")
+	p.send("sync", "-")
 	require.GreaterOrEqual(t, p.expect("sync", 0), syncDelay)
 	require.EqualValues(t, 1, d.Heal())
 	require.Zero(t, d.Heal())
 	p.losePower()
-	require.True(t, strings.HasPrefix(list(t, dir)["f"], "Durable"))
+	require.True(t, strings.HasPrefix(readFiles(t, dir)["f"], "Durable"))
 }
 
 func TestStalledSyncEndsOnHeal(t *testing.T) {
 	t.Parallel()
 	d, dir := newDisk(t)
-	p := begin(t, d, "obeys")
-	p.until("ready")
+	p := startOnDisk(t, d, "obeys")
+	p.awaitLine("ready")
 	d.Inject(world.DiskFault{Stalls: true})
-	p.order("sync", "-")
+	p.send("sync", "-")
 	require.Eventually(t, func() bool {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		return d.touched == 1
+		return d.affectedCalls == 1
 	}, 10*time.Second, time.Millisecond)
 	time.Sleep(syncDelay)
 	require.EqualValues(t, 1, d.Heal())
 	require.GreaterOrEqual(t, p.expect("sync", 0), syncDelay)
 	// A sync that is in progress when the power is cut has no effect.
 	d.Inject(world.DiskFault{Stalls: true})
-	p.order("write", "D")
+	p.send("write", "D")
 	p.expect("write", 0)
-	p.order("sync", "-")
+	p.send("sync", "-")
 	require.Eventually(t, func() bool {
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		return d.touched == 1
+		return d.affectedCalls == 1
 	}, 10*time.Second, time.Millisecond)
 	p.losePower()
-	require.True(t, strings.HasPrefix(list(t, dir)["f"], "durable"))
+	require.True(t, strings.HasPrefix(readFiles(t, dir)["f"], "durable"))
 }
 
 // TestFailedSyncLosesDirtyPages checks that the sync after a failed one succeeds without
@@ -134,29 +134,29 @@ func TestFailedSyncLosesDirtyPages(t *testing.T) {
 	t.Parallel()
 	for _, again := range []bool{false, true} {
 		d, dir := newDisk(t)
-		p := begin(t, d, "obeys")
-		p.until("ready")
+		p := startOnDisk(t, d, "obeys")
+		p.awaitLine("ready")
 		for _, text := range []string{"DUR", "dUR"} {
-			p.order("write", text)
+			p.send("write", text)
 			p.expect("write", 0)
 			if text == "DUR" || again {
-				p.order("append", "x")
+				p.send("append", "x")
 				p.expect("append", 0)
 			}
 			if text == "DUR" {
 				d.Inject(world.DiskFault{Fails: true})
-				p.order("sync", "-")
+				p.send("sync", "-")
 				p.expect("sync", unix.EIO)
 			}
 			if !again {
 				break
 			}
 		}
-		p.order("sync", "-")
+		p.send("sync", "-")
 		p.expect("sync", 0)
 		require.EqualValues(t, 1, d.Heal())
 		p.losePower()
-		got := list(t, dir)["f"]
+		got := readFiles(t, dir)["f"]
 		want := map[bool]string{false: "durable", true: "dURable"}[again]
 		require.Equal(t, want, got[:7])
 		require.Equal(t, map[bool]string{false: "\x00", true: "x"}[again], got[pageSize:])
@@ -166,8 +166,8 @@ func TestFailedSyncLosesDirtyPages(t *testing.T) {
 func TestFullAndBrokenDisks(t *testing.T) {
 	t.Parallel()
 	d, _ := newDisk(t)
-	p := begin(t, d, "obeys")
-	p.until("ready")
+	p := startOnDisk(t, d, "obeys")
+	p.awaitLine("ready")
 	for _, step := range []struct {
 		fault    world.DiskFault
 		order    string
@@ -181,7 +181,7 @@ func TestFullAndBrokenDisks(t *testing.T) {
 		{world.DiskFault{}, "append", 0},
 	} {
 		d.Inject(step.fault)
-		p.order(step.order, "text")
+		p.send(step.order, "text")
 		p.expect(step.order, step.expected)
 	}
 	require.EqualValues(t, 3, d.Heal())
@@ -193,17 +193,17 @@ func TestPowerLossWhileManyThreadsWrite(t *testing.T) {
 	t.Parallel()
 	d, dir := newDisk(t)
 	for round := range 3 {
-		p := begin(t, d, "many threads")
+		p := startOnDisk(t, d, "many threads")
 		synced := map[int]int{}
-		said := 100 * (round + 1)
-		for said > 0 && p.lines.Scan() {
+		remaining := 100 * (round + 1)
+		for remaining > 0 && p.lines.Scan() {
 			var thread, n int
 			_, err := fmt.Sscan(p.lines.Text(), &thread, &n)
 			require.NoError(t, err)
 			synced[thread] = n
-			said--
+			remaining--
 		}
-		require.Zero(t, said, "process exited")
+		require.Zero(t, remaining, "process exited")
 		p.losePower()
 		for thread, n := range synced {
 			b, err := os.ReadFile(filepath.Join(dir, fmt.Sprint("log", thread)))
@@ -226,7 +226,7 @@ func TestShellsAndTheirChildren(t *testing.T) {
 		}
 	}
 	d, dir := newDisk(t)
-	p := begin(t, d, "sh", "-c", `
+	p := startOnDisk(t, d, "sh", "-c", `
 		umask 027
 		mkdir a
 		echo durable > a/f
@@ -238,10 +238,10 @@ func TestShellsAndTheirChildren(t *testing.T) {
 		mv a b
 		echo done
 		cat`)
-	p.until("done")
-	require.Equal(t, "durable\nnot\n", list(t, dir)["b/f"])
+	p.awaitLine("done")
+	require.Equal(t, "durable\nnot\n", readFiles(t, dir)["b/f"])
 	p.losePower()
-	require.Equal(t, files{"a/": "", "a/f": "durable\n", "g": strings.Repeat("\x00", 8192)}, list(t, dir))
+	require.Equal(t, files{"a/": "", "a/f": "durable\n", "g": strings.Repeat("\x00", 8192)}, readFiles(t, dir))
 	require.Empty(t, d.Notes())
 	for name, mode := range map[string]os.FileMode{"a": 0o750, "a/f": 0o640} {
 		info, err := os.Stat(filepath.Join(dir, name))
@@ -301,13 +301,13 @@ func TestProcessOfAnotherUser(t *testing.T) {
 func TestWipe(t *testing.T) {
 	t.Parallel()
 	d, dir := newDisk(t)
-	p := begin(t, d, "script", "mkdir a; symlink f link; create f old; write f new; remove a; remove link; remove f")
-	p.until("done")
+	p := startOnDisk(t, d, "script", "mkdir a; symlink f link; create f old; write f new; remove a; remove link; remove f")
+	p.awaitLine("done")
 	p.kill()
 	require.NoError(t, d.Wipe())
-	require.Empty(t, list(t, dir))
-	p = begin(t, d, "script", "create f durable; write f lost")
-	p.until("done")
+	require.Empty(t, readFiles(t, dir))
+	p = startOnDisk(t, d, "script", "create f durable; write f lost")
+	p.awaitLine("done")
 	p.losePower()
-	require.Equal(t, files{"f": "durable"}, list(t, dir), "wiped files are not restored")
+	require.Equal(t, files{"f": "durable"}, readFiles(t, dir), "wiped files are not restored")
 }

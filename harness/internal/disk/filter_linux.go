@@ -24,16 +24,16 @@ type rule struct {
 type condition []unix.SockFilter
 
 const (
-	allow  = 0x7fff0000
-	notify = 0x7fc00000
-	refuse = 0x00050000 // OR-ed with an errno
+	allow       = 0x7fff0000
+	notify      = 0x7fc00000
+	returnErrno = 0x00050000 // OR-ed with an errno
 )
 
-// opensToChange holds the open flags that can modify a file.
-const opensToChange = unix.O_WRONLY | unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC
+// modifyingOpenFlags holds the open flags that can modify a file.
+const modifyingOpenFlags = unix.O_WRONLY | unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC
 
-// standard is the first descriptor after stdin, stdout and stderr, which shells redirect.
-const standard = 3
+// firstNonStdFD is the first descriptor after stdin, stdout and stderr, which shells redirect.
+const firstNonStdFD = 3
 
 func rules(base uint32) []rule {
 	data := []condition{isData(0, base)}
@@ -44,7 +44,7 @@ func rules(base uint32) []rule {
 		{unix.SYS_MMAP, notify, []condition{hasBit(2, unix.PROT_WRITE), hasBit(3, unix.MAP_SHARED), isData(4, base)}},
 		{unix.SYS_FCNTL, notify, []condition{isData(0, base),
 			isOneOf(1, unix.F_DUPFD, unix.F_DUPFD_CLOEXEC, unix.F_OFD_SETLK, unix.F_OFD_SETLKW)}},
-		{unix.SYS_OPENAT, notify, []condition{hasBit(2, opensToChange)}},
+		{unix.SYS_OPENAT, notify, []condition{hasBit(2, modifyingOpenFlags)}},
 		{unix.SYS_PWRITE64, notify, dataOrStandard},
 		{unix.SYS_WRITEV, notify, dataOrStandard},
 		{unix.SYS_PWRITEV, notify, dataOrStandard},
@@ -68,13 +68,13 @@ func rules(base uint32) []rule {
 		{unix.SYS_FLOCK, notify, data},
 		// These calls would bypass interception. Programs have fallbacks for systems that lack
 		// them.
-		{unix.SYS_IO_URING_SETUP, refuse | uint32(unix.ENOSYS), nil},
-		{unix.SYS_IO_SETUP, refuse | uint32(unix.ENOSYS), nil},
-		{unix.SYS_OPENAT2, refuse | uint32(unix.ENOSYS), nil},
-		{unix.SYS_COPY_FILE_RANGE, refuse | uint32(unix.ENOSYS), []condition{isData(2, base)}},
-		{unix.SYS_SENDFILE, refuse | uint32(unix.EINVAL), data},
-		{unix.SYS_SPLICE, refuse | uint32(unix.EINVAL), []condition{isData(2, base)}},
-		{unix.SYS_IOCTL, refuse | uint32(unix.EOPNOTSUPP), []condition{isOneOf(1, unix.FICLONE, unix.FICLONERANGE)}},
+		{unix.SYS_IO_URING_SETUP, returnErrno | uint32(unix.ENOSYS), nil},
+		{unix.SYS_IO_SETUP, returnErrno | uint32(unix.ENOSYS), nil},
+		{unix.SYS_OPENAT2, returnErrno | uint32(unix.ENOSYS), nil},
+		{unix.SYS_COPY_FILE_RANGE, returnErrno | uint32(unix.ENOSYS), []condition{isData(2, base)}},
+		{unix.SYS_SENDFILE, returnErrno | uint32(unix.EINVAL), data},
+		{unix.SYS_SPLICE, returnErrno | uint32(unix.EINVAL), []condition{isData(2, base)}},
+		{unix.SYS_IOCTL, returnErrno | uint32(unix.EOPNOTSUPP), []condition{isOneOf(1, unix.FICLONE, unix.FICLONERANGE)}},
 	}, legacyRules(base)...)
 }
 
@@ -107,7 +107,7 @@ func isData(arg, base uint32) condition {
 }
 
 func isDataOrStandard(arg, base uint32) condition {
-	return condition{loadArg(arg), jump(unix.BPF_JGE, base, 2, 0), jump(unix.BPF_JGE, standard, 0, 1), ret(allow)}
+	return condition{loadArg(arg), jump(unix.BPF_JGE, base, 2, 0), jump(unix.BPF_JGE, firstNonStdFD, 0, 1), ret(allow)}
 }
 
 func ret(what uint32) unix.SockFilter {

@@ -16,9 +16,9 @@ import (
 	"ordeal/world"
 )
 
-// losses supplement the shared cases of package disktest with those that only this package runs.
+// lossCases supplement the shared cases of package disktest with those that only this package runs.
 // left holds the files that remain after the power loss.
-var losses = []struct {
+var lossCases = []struct {
 	name string
 	do   func()
 	left files
@@ -86,7 +86,7 @@ func init() {
 		disktest.Run(os.Args[1])
 		printLine("done")
 	}
-	for _, l := range losses {
+	for _, l := range lossCases {
 		testPrograms[l.name] = func() {
 			l.do()
 			printLine("done")
@@ -94,8 +94,8 @@ func init() {
 	}
 }
 
-// list returns the files under dir.
-func list(t *testing.T, dir string) files {
+// readFiles returns the files under dir.
+func readFiles(t *testing.T, dir string) files {
 	t.Helper()
 	found := files{}
 	require.NoError(t, filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
@@ -132,7 +132,7 @@ func runScripts(scripts []string, start func(script string) *process) (last *pro
 			last.kill()
 		}
 		last = start(script)
-		last.until("done")
+		last.awaitLine("done")
 	}
 	return last
 }
@@ -144,7 +144,7 @@ func TestSharedCases(t *testing.T) {
 			t.Parallel()
 			d, dir := newDisk(t)
 			d.Inject(world.DiskFault{Fails: c.SyncFails})
-			runScripts(c.Scripts, func(script string) *process { return begin(t, d, "script", script) }).losePower()
+			runScripts(c.Scripts, func(script string) *process { return startOnDisk(t, d, "script", script) }).losePower()
 			require.Equal(t, c.Outcomes[0], describe(t, dir))
 			if strings.Contains(c.Scripts[0], "mmap") {
 				require.Len(t, d.Notes(), 1)
@@ -158,14 +158,14 @@ func TestSharedCases(t *testing.T) {
 
 func TestPowerLossDropsUnsyncedData(t *testing.T) {
 	t.Parallel()
-	for _, l := range losses {
+	for _, l := range lossCases {
 		t.Run(l.name, func(t *testing.T) {
 			t.Parallel()
 			d, dir := newDisk(t)
-			p := begin(t, d, l.name)
-			p.until("done")
+			p := startOnDisk(t, d, l.name)
+			p.awaitLine("done")
 			p.losePower()
-			require.Equal(t, l.left, list(t, dir))
+			require.Equal(t, l.left, readFiles(t, dir))
 			require.Empty(t, d.Notes())
 		})
 	}
@@ -174,16 +174,16 @@ func TestPowerLossDropsUnsyncedData(t *testing.T) {
 func TestKillLosesNothing(t *testing.T) {
 	t.Parallel()
 	d, dir := newDisk(t)
-	p := begin(t, d, "script", "create f old; write f new")
-	p.until("done")
+	p := startOnDisk(t, d, "script", "create f old; write f new")
+	p.awaitLine("done")
 	p.kill()
 	l, err := d.Settle()
 	require.NoError(t, err)
 	require.Zero(t, l)
-	require.Equal(t, files{"f": "oldnew"}, list(t, dir))
+	require.Equal(t, files{"f": "oldnew"}, readFiles(t, dir))
 	// The unsynced data can still be lost during the next process.
-	p = begin(t, d, "script", "")
-	p.until("done")
+	p = startOnDisk(t, d, "script", "")
+	p.awaitLine("done")
 	require.Equal(t, Loss{Files: 1, Pages: 1}, p.losePower())
-	require.Equal(t, files{"f": "old"}, list(t, dir))
+	require.Equal(t, files{"f": "old"}, readFiles(t, dir))
 }

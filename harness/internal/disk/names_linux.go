@@ -9,14 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// names handles calls that change directory entries. It executes them itself so that they can be
+// handleDirChange handles calls that change directory entries. It executes them itself so that they can be
 // undone.
-func (w *watch) names(c *call) verdict {
-	d, a := w.d, c.args
+func (s *supervisor) handleDirChange(c *call) verdict {
+	d, a := s.d, c.args
 	var paths []string
 	inside, outside := 0, 0
 	add := func(dir, name uint64) {
-		p, ok := d.path(c.tid, dir, name)
+		p, ok := d.resolvePath(c.tid, dir, name)
 		if ok {
 			inside++
 		} else {
@@ -38,14 +38,14 @@ func (w *watch) names(c *call) verdict {
 	if inside == 0 {
 		return passThrough
 	}
-	if d.off {
-		return verdict{kind: hangs}
+	if d.poweredOff {
+		return verdict{kind: actionHang}
 	}
 	d.counts.Names++
 	if outside > 0 {
 		// The file moves into or out of the data directory, so earlier steps can no longer be
 		// undone.
-		d.undo.journal()
+		d.undo.commitJournal()
 		return passThrough
 	}
 	switch c.nr {
@@ -54,28 +54,28 @@ func (w *watch) names(c *call) verdict {
 	case unix.SYS_RENAMEAT2:
 		return d.rename(paths[0], paths[1], uint(a[4]))
 	case unix.SYS_UNLINKAT:
-		return done(d.undo.remove(paths[0], int(a[2])))
+		return emulated(d.undo.remove(paths[0], int(a[2])))
 	case unix.SYS_MKDIRAT:
-		return done(d.mkdir(paths[0], uint32(a[2]), c.tid))
+		return emulated(d.mkdir(paths[0], uint32(a[2]), c.tid))
 	case unix.SYS_LINKAT:
-		return done(d.undo.create(paths[1], unix.Linkat(unix.AT_FDCWD, paths[0], unix.AT_FDCWD, paths[1], int(a[4]))))
+		return emulated(d.undo.create(paths[1], unix.Linkat(unix.AT_FDCWD, paths[0], unix.AT_FDCWD, paths[1], int(a[4]))))
 	case unix.SYS_SYMLINKAT:
 		target, ok := readPath(c.tid, a[0])
 		if !ok {
 			return passThrough
 		}
-		return done(d.undo.create(paths[0], unix.Symlink(target, paths[0])))
+		return emulated(d.undo.create(paths[0], unix.Symlink(target, paths[0])))
 	default:
-		return done(d.truncate(paths[0], int64(a[1])))
+		return emulated(d.truncate(paths[0], int64(a[1])))
 	}
 }
 
 func (d *Disk) rename(from, to string, flags uint) verdict {
 	err := d.undo.rename(from, to, flags)
-	if err == nil && d.triggers(true, to) {
-		return verdict{kind: hangs}
+	if err == nil && d.fireTrap(true, to) {
+		return verdict{kind: actionHang}
 	}
-	return done(err)
+	return emulated(err)
 }
 
 // open is open(2), with the owner and mode of a new file derived from thread tid.
@@ -97,7 +97,7 @@ func (d *Disk) open(path string, flags int, mode, tid uint32) (fd int, err error
 		}
 		fd, err = unix.Open(path, flags&^unix.O_TRUNC|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
 		if err == nil {
-			if err = adopt(path, mode, tid); err != nil {
+			if err = setOwnerAndMode(path, mode, tid); err != nil {
 				unix.Close(fd)
 			}
 			return fd, d.undo.create(path, err)
@@ -113,12 +113,12 @@ func (d *Disk) mkdir(path string, mode, tid uint32) error {
 	if err := unix.Mkdir(path, 0o700); err != nil {
 		return err
 	}
-	return d.undo.create(path, adopt(path, mode, tid))
+	return d.undo.create(path, setOwnerAndMode(path, mode, tid))
 }
 
-// adopt gives a new file the owner and mode that it would have if thread tid had created it.
-func adopt(path string, mode, tid uint32) error {
-	uid, gid, umask, err := owner(tid)
+// setOwnerAndMode gives a new file the owner and mode that it would have if thread tid had created it.
+func setOwnerAndMode(path string, mode, tid uint32) error {
+	uid, gid, umask, err := threadOwner(tid)
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func (d *Disk) truncate(path string, size int64) error {
 	if st.Size == size {
 		return nil
 	}
-	f, err := d.undo.file(&st, func() (*os.File, error) { return reopen(path) })
+	f, err := d.undo.track(&st, func() (*os.File, error) { return reopen(path) })
 	if err != nil {
 		return err
 	}
@@ -149,23 +149,23 @@ func (d *Disk) truncate(path string, size int64) error {
 }
 
 // record records how to undo a directory change.
-func (u *undo) record(s step) {
+func (u *undoLog) record(s undoStep) {
 	if len(u.steps) >= stepsMax {
-		u.journal()
+		u.commitJournal()
 	}
 	u.steps = append(u.steps, s)
 }
 
 // create records the creation of path, unless err is not nil.
-func (u *undo) create(path string, err error) error {
+func (u *undoLog) create(path string, err error) error {
 	if err == nil {
-		u.record(step{back: func() error { return os.RemoveAll(path) }})
+		u.record(undoStep{revert: func() error { return os.RemoveAll(path) }})
 	}
 	return err
 }
 
-func (u *undo) remove(path string, flags int) error {
-	s, err := u.remember(path)
+func (u *undoLog) remove(path string, flags int) error {
+	s, err := u.restoreStep(path)
 	if err != nil {
 		return err
 	}
@@ -173,30 +173,30 @@ func (u *undo) remove(path string, flags int) error {
 		s.close()
 		return err
 	}
-	if s.back == nil {
-		u.journal()
+	if s.revert == nil {
+		u.commitJournal()
 		return nil
 	}
 	u.record(s)
 	return nil
 }
 
-func (u *undo) rename(from, to string, flags uint) error {
+func (u *undoLog) rename(from, to string, flags uint) error {
 	var moved unix.Stat_t
 	if err := unix.Lstat(from, &moved); err != nil {
 		return err
 	}
-	var replaced step
+	var replaced undoStep
 	replaces := flags&unix.RENAME_EXCHANGE == 0
 	if replaces {
 		var err error
-		if replaced, err = u.remember(to); err != nil && err != unix.ENOENT {
+		if replaced, err = u.restoreStep(to); err != nil && err != unix.ENOENT {
 			return err
 		}
 		replaces = err == nil
 	}
 	err := unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, flags)
-	if err != nil || replaced.gone == inodeOf(&moved) {
+	if err != nil || replaced.removedInode == inodeOf(&moved) {
 		// renaming between links to one file is a no-op
 		replaced.close()
 		return err
@@ -204,38 +204,38 @@ func (u *undo) rename(from, to string, flags uint) error {
 	if f := u.files[inodeOf(&moved)]; f != nil && replaces {
 		f.ordered = true
 	}
-	if replaces && replaced.back == nil {
-		u.journal()
+	if replaces && replaced.revert == nil {
+		u.commitJournal()
 		return nil
 	}
 	if replaces {
 		u.record(replaced)
 	}
-	u.record(step{back: func() error { return unix.Renameat2(unix.AT_FDCWD, to, unix.AT_FDCWD, from, flags) }})
+	u.record(undoStep{revert: func() error { return unix.Renameat2(unix.AT_FDCWD, to, unix.AT_FDCWD, from, flags) }})
 	return nil
 }
 
-// remember returns the step that restores path after its removal. If that is impossible, the step
+// restoreStep returns the step that restores path after its removal. If that is impossible, the step
 // is empty, and the caller must make the removal durable immediately.
-func (u *undo) remember(path string) (step, error) {
+func (u *undoLog) restoreStep(path string) (undoStep, error) {
 	var st unix.Stat_t
 	if err := unix.Lstat(path, &st); err != nil {
-		return step{}, err
+		return undoStep{}, err
 	}
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFREG:
 		f, err := os.Open(path)
 		if err != nil {
-			return step{}, nil // unreadable
+			return undoStep{}, nil // unreadable
 		}
-		return step{held: f, back: func() error { return restoreFile(path, f, &st) }, gone: inodeOf(&st)}, nil
+		return undoStep{removedFile: f, revert: func() error { return restoreFile(path, f, &st) }, removedInode: inodeOf(&st)}, nil
 	case unix.S_IFDIR:
-		return step{back: func() error { return unix.Mkdir(path, st.Mode&0o7777) }}, nil
+		return undoStep{revert: func() error { return unix.Mkdir(path, st.Mode&0o7777) }}, nil
 	case unix.S_IFLNK:
 		target, err := os.Readlink(path)
-		return step{back: func() error { return os.Symlink(target, path) }}, err
+		return undoStep{revert: func() error { return os.Symlink(target, path) }}, err
 	default: // sockets and pipes need not be restored
-		return step{back: func() error { return nil }}, nil
+		return undoStep{revert: func() error { return nil }}, nil
 	}
 }
 

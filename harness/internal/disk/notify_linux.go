@@ -27,8 +27,8 @@ type response struct {
 	flags uint32
 }
 
-// addition is struct seccomp_notif_addfd.
-type addition struct {
+// addFDRequest is struct seccomp_notif_addfd.
+type addFDRequest struct {
 	id                    uint64
 	flags, from, to, bits uint32
 }
@@ -70,12 +70,12 @@ func (l listener) proceed(c *call) {
 	l.send(&response{id: c.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE})
 }
 
-// done completes the call with the given errno, without executing it.
-func (l listener) done(c *call, e unix.Errno) { l.send(&response{id: c.id, errno: -int32(e)}) }
+// complete completes the call with the given errno, without executing it.
+func (l listener) complete(c *call, e unix.Errno) { l.send(&response{id: c.id, errno: -int32(e)}) }
 
-// wakeFast enables synchronous wakeups between the process and the supervisor on one core (Linux
+// enableSyncWakeup enables synchronous wakeups between the process and the supervisor on one core (Linux
 // 6.6 and later).
-func (l listener) wakeFast() {
+func (l listener) enableSyncWakeup() {
 	unix.Syscall(unix.SYS_IOCTL, uintptr(l), setFlags, unix.SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP)
 }
 
@@ -85,13 +85,13 @@ func (l listener) send(a *response) {
 	}
 }
 
-// give installs a copy of descriptor from in the process as descriptor to, and responds with that
+// addFD installs a copy of descriptor from in the process as descriptor to, and responds with that
 // number.
 //
 // It avoids SECCOMP_ADDFD_FLAG_SEND, which does both in one step: if this thread receives a signal
 // meanwhile, as is common in Go, the process may get descriptor 0 as the result.
-func (l listener) give(c *call, from int, to uint32, closeOnExec bool) unix.Errno {
-	a := addition{id: c.id, flags: unix.SECCOMP_ADDFD_FLAG_SETFD, from: uint32(from), to: to}
+func (l listener) addFD(c *call, from int, to uint32, closeOnExec bool) unix.Errno {
+	a := addFDRequest{id: c.id, flags: unix.SECCOMP_ADDFD_FLAG_SETFD, from: uint32(from), to: to}
 	if closeOnExec {
 		a.bits = unix.O_CLOEXEC
 	}

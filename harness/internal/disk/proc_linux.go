@@ -25,8 +25,8 @@ func isOpen(tid, fd uint32) bool {
 	return unix.Lstat(fdFile(tid, fd), &st) == nil
 }
 
-// position returns a descriptor's file offset and flags.
-func position(tid, fd uint32) (at int64, flags int, err error) {
+// fdPosition returns a descriptor's file offset and flags.
+func fdPosition(tid, fd uint32) (at int64, flags int, err error) {
 	text, err := os.ReadFile(sandbox.ProcPath(int(tid), "fdinfo/"+strconv.FormatUint(uint64(fd), 10)))
 	if err != nil {
 		return 0, 0, err
@@ -38,8 +38,8 @@ func position(tid, fd uint32) (at int64, flags int, err error) {
 	return at, int(f), err
 }
 
-// owner returns the owner and umask that apply to the files that a thread creates.
-func owner(tid uint32) (uid, gid int, umask uint32, err error) {
+// threadOwner returns the owner and umask that apply to the files that a thread creates.
+func threadOwner(tid uint32) (uid, gid int, umask uint32, err error) {
 	text, err := os.ReadFile(sandbox.ProcPath(int(tid), "status"))
 	if err != nil {
 		return 0, 0, 0, err
@@ -67,18 +67,18 @@ func field(text []byte, name string) string {
 	return ""
 }
 
-// read copies from a thread's memory into b and returns the number of bytes read.
-func read(tid uint32, at uint64, b []byte) int {
+// readMemory copies from a thread's memory into b and returns the number of bytes read.
+func readMemory(tid uint32, at uint64, b []byte) int {
 	local := []unix.Iovec{{Base: &b[0], Len: uint64(len(b))}}
 	remote := []unix.RemoteIovec{{Base: uintptr(at), Len: len(b)}}
 	n, err := unix.ProcessVMReadv(int(tid), local, remote, 0)
 	if err == unix.EPERM || err == unix.ENOSYS {
-		return readFile(tid, at, b) // container engines block the syscall but not the file
+		return readProcMem(tid, at, b) // container engines block the syscall but not the file
 	}
 	return max(n, 0)
 }
 
-func readFile(tid uint32, at uint64, b []byte) int {
+func readProcMem(tid uint32, at uint64, b []byte) int {
 	memory, err := os.Open(sandbox.ProcPath(int(tid), "mem"))
 	if err != nil {
 		return 0
@@ -94,7 +94,7 @@ func readPath(tid uint32, at uint64) (string, bool) {
 	for n := 0; n < len(b); {
 		// Read one page at a time, because the next page may be unmapped.
 		end := min(len(b), n+pageSize-int((at+uint64(n))%pageSize))
-		got := read(tid, at+uint64(n), b[n:end])
+		got := readMemory(tid, at+uint64(n), b[n:end])
 		if got == 0 {
 			return "", false
 		}
@@ -113,7 +113,7 @@ func readLength(tid uint32, at, pieces uint64) (total int64, ok bool) {
 	}
 	v := make([]unix.Iovec, pieces)
 	b := unsafe.Slice((*byte)(unsafe.Pointer(&v[0])), len(v)*int(unsafe.Sizeof(v[0])))
-	if read(tid, at, b) != len(b) {
+	if readMemory(tid, at, b) != len(b) {
 		return 0, false
 	}
 	for _, p := range v {
@@ -122,8 +122,8 @@ func readLength(tid uint32, at, pieces uint64) (total int64, ok bool) {
 	return total, true
 }
 
-// path resolves a path argument of a thread and reports whether it is in the data directory.
-func (d *Disk) path(tid uint32, dir, name uint64) (string, bool) {
+// resolvePath resolves a path argument of a thread and reports whether it is in the data directory.
+func (d *Disk) resolvePath(tid uint32, dir, name uint64) (string, bool) {
 	p, ok := readPath(tid, name)
 	if !ok || p == "" {
 		return "", false
@@ -140,12 +140,12 @@ func (d *Disk) path(tid uint32, dir, name uint64) (string, bool) {
 		p = base + "/" + p
 	}
 	p = filepath.Clean(p)
-	for _, top := range []string{d.real, d.dir} {
+	for _, top := range []string{d.realDir, d.dir} {
 		if rest, ok := strings.CutPrefix(p, top+"/"); ok {
-			return d.real + "/" + rest, true
+			return d.realDir + "/" + rest, true
 		}
 	}
 	return "", false
 }
 
-func (d *Disk) holds(path string) bool { return strings.HasPrefix(path, d.real+"/") }
+func (d *Disk) containsPath(path string) bool { return strings.HasPrefix(path, d.realDir+"/") }

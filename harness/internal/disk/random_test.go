@@ -91,16 +91,16 @@ func TestRandomChangesMatchExt4(t *testing.T) {
 		// Retry, because ext4 may occasionally write earlier than required.
 		for try := 1; ; try++ {
 			e.wipe()
-			p := e.begin("random")
-			did := p.changeRandomly(seed)
+			p := e.start("random")
+			log := p.changeRandomly(seed)
 			e.losePower(p)
 			require.NoError(t, d.Wipe())
-			p = begin(t, d, "random")
+			p = startOnDisk(t, d, "random")
 			p.changeRandomly(seed)
 			p.losePower()
-			want, got := list(t, e.dir), list(t, dir)
+			want, got := readFiles(t, e.dir), readFiles(t, dir)
 			if try == 5 {
-				require.Equal(t, want, got, "seed %d\n%s", seed, did)
+				require.Equal(t, want, got, "seed %d\n%s", seed, log)
 			}
 			if fmt.Sprint(want) == fmt.Sprint(got) {
 				break
@@ -110,11 +110,11 @@ func TestRandomChangesMatchExt4(t *testing.T) {
 }
 
 // changeRandomly makes the "random" program apply the changes of a seed, and returns its log.
-func (p *process) changeRandomly(seed int) (did string) {
-	p.until("ready")
+func (p *process) changeRandomly(seed int) (log string) {
+	p.awaitLine("ready")
 	fmt.Fprintln(p.in, seed)
 	for p.lines.Scan() && p.lines.Text() != "done" {
-		did += p.lines.Text() + "\n"
+		log += p.lines.Text() + "\n"
 	}
-	return did
+	return log
 }

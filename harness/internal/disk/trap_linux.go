@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// armed is an active Trap. call receives a description of the call that triggers it.
-type armed struct {
+// activeTrap is an active Trap. call receives a description of the call that triggers it.
+type activeTrap struct {
 	Trap
 	call chan string
 }
@@ -18,7 +18,7 @@ type armed struct {
 // as "sync of data/wal". That call never returns, so the caller must kill the processes and call
 // Settle. If ctx ends first, Await returns "".
 func (d *Disk) Await(ctx context.Context, t Trap) (call string) {
-	a := &armed{Trap: t, call: make(chan string, 1)}
+	a := &activeTrap{Trap: t, call: make(chan string, 1)}
 	d.mu.Lock()
 	d.trap = a
 	d.mu.Unlock()
@@ -36,9 +36,9 @@ func (d *Disk) Await(ctx context.Context, t Trap) (call string) {
 	return <-a.call // the trap may have triggered meanwhile
 }
 
-// triggers fires the trap if it matches a sync of path or a rename to path, and reports whether it
+// fireTrap fires the trap if it matches a sync of path or a rename to path, and reports whether it
 // fired. d.mu must be held.
-func (d *Disk) triggers(rename bool, path string) bool {
+func (d *Disk) fireTrap(rename bool, path string) bool {
 	t := d.trap
 	if t == nil || rename && !t.Renames || !rename && !t.Syncs || t.Name != nil && !t.Name.MatchString(filepath.Base(path)) {
 		return false
@@ -48,12 +48,12 @@ func (d *Disk) triggers(rename bool, path string) bool {
 		// ext4 may commit its journal at any time. Without a commit here, the crash would be
 		// equivalent to one before the rename.
 		call = "rename to "
-		d.undo.journal()
+		d.undo.commitJournal()
 	}
 	if t.CutsPower {
 		d.cutPower()
 	}
 	d.trap = nil
-	t.call <- call + strings.TrimPrefix(path, d.real+"/")
+	t.call <- call + strings.TrimPrefix(path, d.realDir+"/")
 	return true
 }

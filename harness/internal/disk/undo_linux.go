@@ -20,7 +20,7 @@ const (
 	stepsMax = 1 << 10
 )
 
-// undo tracks the state that files would have after a power loss. It models ext4 with default mount
+// undoLog tracks the state that files would have after a power loss. It models ext4 with default mount
 // options:
 //
 //   - A sync makes the file's content durable, along with all earlier changes to names and sizes of
@@ -32,9 +32,9 @@ const (
 //
 // The kernel may write anything earlier than required, so treating too much as durable is always
 // valid, and treating too little as durable never is.
-type undo struct {
+type undoLog struct {
 	files map[inode]*file
-	steps []step
+	steps []undoStep
 	pages int
 	// mapped is the set of memory-mapped files, which are not tracked.
 	mapped map[inode]bool
@@ -44,8 +44,8 @@ type inode struct{ dev, ino uint64 }
 
 // Sentinels for calls that sync all files, or all memory-mapped files, instead of one.
 var (
-	everything = inode{}
-	mappings   = inode{dev: 1<<64 - 1}
+	allFiles    = inode{}
+	allMappings = inode{dev: 1<<64 - 1}
 )
 
 // file is a file with changes that are not durable.
@@ -59,28 +59,28 @@ type file struct {
 	lost map[int64][]byte
 	// Size changes reach the journal before the content does: the file shrinks to minSize and then
 	// grows to nextSize.
-	cut, next int64
+	minSize, nextSize int64
 	// ordered is set if the content is written before the journal. orderedPages lists individual
 	// pages for which that is true.
-	ordered bool
-	edges   []int64
+	ordered      bool
+	orderedPages []int64
 }
 
-// step undoes one directory change.
-type step struct {
-	back func() error
-	// held is the file that the change removed, and removedInode is its inode.
-	held *os.File
-	gone inode
+// undoStep undoes one directory change.
+type undoStep struct {
+	revert func() error
+	// removedFile is the file that the change removed, and removedInode is its inode.
+	removedFile  *os.File
+	removedInode inode
 }
 
 func inodeOf(st *unix.Stat_t) inode { return inode{uint64(st.Dev), st.Ino} }
 
-// file returns the undo state of a file that is about to change, or nil if the file cannot be
+// track returns the undo state of a file that is about to change, or nil if the file cannot be
 // tracked. It calls open if the file has no state yet.
-func (u *undo) file(st *unix.Stat_t, open func() (*os.File, error)) (*file, error) {
+func (u *undoLog) track(st *unix.Stat_t, open func() (*os.File, error)) (*file, error) {
 	if len(u.files) >= filesMax || u.pages >= pagesMax {
-		u.forget()
+		u.markAllDurable()
 	}
 	if f := u.files[inodeOf(st)]; f != nil {
 		return f, nil
@@ -92,7 +92,7 @@ func (u *undo) file(st *unix.Stat_t, open func() (*os.File, error)) (*file, erro
 	if err != nil {
 		return nil, err
 	}
-	f := &file{f: h, size: st.Size, cut: st.Size, next: st.Size, old: map[int64][]byte{}, lost: map[int64][]byte{}}
+	f := &file{f: h, size: st.Size, minSize: st.Size, nextSize: st.Size, old: map[int64][]byte{}, lost: map[int64][]byte{}}
 	if u.files == nil {
 		u.files = map[inode]*file{}
 	}
@@ -100,14 +100,14 @@ func (u *undo) file(st *unix.Stat_t, open func() (*os.File, error)) (*file, erro
 	return f, nil
 }
 
-// fits reports whether the range is small enough to be saved.
-func (f *file) fits(off, end int64) bool {
-	return pagesOf(min(end, max(f.size, f.next))-off) <= pagesMax
+// canSave reports whether the range is small enough to be saved.
+func (f *file) canSave(off, end int64) bool {
+	return pageCount(min(end, max(f.size, f.nextSize))-off) <= pagesMax
 }
 
-// keep saves the pages of [off, end) before they are modified.
-func (u *undo) keep(f *file, off, end int64) error {
-	end = min(end, max(f.size, f.next))
+// savePages saves the pages of [off, end) before they are modified.
+func (u *undoLog) savePages(f *file, off, end int64) error {
+	end = min(end, max(f.size, f.nextSize))
 	for p := off / pageSize; p*pageSize < end; p++ {
 		if _, ok := f.old[p]; ok {
 			continue
@@ -139,53 +139,53 @@ func (f *file) read(p int64) ([]byte, error) {
 }
 
 // resize changes the size of a file without writing content.
-func (u *undo) resize(f *file, size int64) error {
+func (u *undoLog) resize(f *file, size int64) error {
 	var st unix.Stat_t
 	if err := unix.Fstat(int(f.f.Fd()), &st); err != nil {
 		return err
 	}
-	if !f.fits(size, st.Size) {
+	if !f.canSave(size, st.Size) {
 		err := unix.Ftruncate(int(f.f.Fd()), size)
-		u.forget()
+		u.markAllDurable()
 		return err
 	}
 	if size < st.Size {
-		if err := u.keep(f, size, st.Size); err != nil {
+		if err := u.savePages(f, size, st.Size); err != nil {
 			return err
 		}
 	}
 	if err := unix.Ftruncate(int(f.f.Fd()), size); err != nil {
 		return err
 	}
-	u.resized(f, st.Size, size)
+	u.recordResize(f, st.Size, size)
 	f.ordered = f.ordered || size == 0 && st.Size > 0
 	return nil
 }
 
-// resized records a size change that wrote no content.
-func (u *undo) resized(f *file, before, size int64) {
+// recordResize records a size change that wrote no content.
+func (u *undoLog) recordResize(f *file, before, size int64) {
 	// Data already written there has no blocks yet, so after the journal commit it reads as zeros.
-	for p := pagesOf(f.next); p < pagesOf(min(before, size)) && u.pages < pagesMax; p++ {
+	for p := pageCount(f.nextSize); p < pageCount(min(before, size)) && u.pages < pagesMax; p++ {
 		if _, ok := f.old[p]; !ok {
 			f.old[p] = nil
 			u.pages++
 		}
 	}
-	f.fills(min(before, size))
-	f.cut, f.next = min(f.cut, size), size
+	f.recordPartialPage(min(before, size))
+	f.minSize, f.nextSize = min(f.minSize, size), size
 }
 
-// fills records that a file ends at end, or was extended from there without content. ext4 pads that
+// recordPartialPage records that a file ends at end, or was extended from there without content. ext4 pads that
 // page with zeros and, if the page has a block, writes it before the journal.
-func (f *file) fills(end int64) {
+func (f *file) recordPartialPage(end int64) {
 	p := end / pageSize
-	if end%pageSize != 0 && p < pagesOf(f.size) && !slices.Contains(f.edges, p) {
-		f.edges = append(f.edges, p)
+	if end%pageSize != 0 && p < pageCount(f.size) && !slices.Contains(f.orderedPages, p) {
+		f.orderedPages = append(f.orderedPages, p)
 	}
 }
 
-// exempt stops tracking a file.
-func (u *undo) exempt(id inode) {
+// untrack stops tracking a file.
+func (u *undoLog) untrack(id inode) {
 	if f := u.files[id]; f != nil {
 		u.drop(id, f)
 	}
@@ -195,15 +195,15 @@ func (u *undo) exempt(id inode) {
 	u.mapped[id] = true
 }
 
-func (u *undo) drop(id inode, f *file) {
+func (u *undoLog) drop(id inode, f *file) {
 	u.pages -= len(f.old) + len(f.lost)
 	delete(u.files, id)
 	f.f.Close()
 }
 
 // filesOf returns the files that a sync of id covers.
-func (u *undo) filesOf(id inode) map[inode]*file {
-	if id == everything {
+func (u *undoLog) filesOf(id inode) map[inode]*file {
+	if id == allFiles {
 		return u.files
 	}
 	if f := u.files[id]; f != nil {
@@ -212,16 +212,16 @@ func (u *undo) filesOf(id inode) map[inode]*file {
 	return nil
 }
 
-// synced records a successful sync.
-func (u *undo) synced(id inode) {
+// recordSync records a successful sync.
+func (u *undoLog) recordSync(id inode) {
 	for other, f := range u.filesOf(id) {
-		u.written(other, f)
+		u.markDurable(other, f)
 	}
-	u.journal()
+	u.commitJournal()
 }
 
-// written marks a file as durable, except for pages lost by a failed sync.
-func (u *undo) written(id inode, f *file) {
+// markDurable marks a file as durable, except for pages lost by a failed sync.
+func (u *undoLog) markDurable(id inode, f *file) {
 	u.pages -= len(f.old)
 	clear(f.old)
 	if len(f.lost) == 0 {
@@ -229,41 +229,41 @@ func (u *undo) written(id inode, f *file) {
 		return
 	}
 	if st, err := f.f.Stat(); err == nil {
-		f.size, f.cut, f.next = st.Size(), st.Size(), st.Size()
+		f.size, f.minSize, f.nextSize = st.Size(), st.Size(), st.Size()
 	}
-	f.ordered, f.edges = false, nil
+	f.ordered, f.orderedPages = false, nil
 }
 
-// journal makes names and sizes durable.
-func (u *undo) journal() {
+// commitJournal makes names and sizes durable.
+func (u *undoLog) commitJournal() {
 	for _, s := range u.steps {
 		s.close()
-		u.forgetRemoved(s.gone)
+		u.dropIfUnlinked(s.removedInode)
 	}
 	clear(u.steps)
 	u.steps = u.steps[:0]
 	for id, f := range u.files {
 		switch {
 		case f.ordered:
-			u.written(id, f)
-		case f.cut < f.size || f.next != f.size || len(f.edges) > 0:
+			u.markDurable(id, f)
+		case f.minSize < f.size || f.nextSize != f.size || len(f.orderedPages) > 0:
 			u.pages -= len(f.old) + len(f.lost)
-			cut(f.old, f.cut, f.next)
-			cut(f.lost, f.cut, f.next)
+			truncatePages(f.old, f.minSize, f.nextSize)
+			truncatePages(f.lost, f.minSize, f.nextSize)
 			u.pages += len(f.old) + len(f.lost)
-			for _, p := range f.edges {
+			for _, p := range f.orderedPages {
 				if _, ok := f.old[p]; ok {
 					delete(f.old, p)
 					u.pages--
 				}
 			}
-			f.size, f.cut, f.edges = f.next, f.next, nil
+			f.size, f.minSize, f.orderedPages = f.nextSize, f.nextSize, nil
 		}
 	}
 }
 
-// forgetRemoved drops the state of a file that has no links left.
-func (u *undo) forgetRemoved(id inode) {
+// dropIfUnlinked drops the state of a file that has no links left.
+func (u *undoLog) dropIfUnlinked(id inode) {
 	delete(u.mapped, id)
 	f := u.files[id]
 	if f == nil {
@@ -275,8 +275,8 @@ func (u *undo) forgetRemoved(id inode) {
 	}
 }
 
-// cut zeroes the saved pages from size up to next, and drops those beyond next.
-func cut(pages map[int64][]byte, size, next int64) {
+// truncatePages zeroes the saved pages from size up to next, and drops those beyond next.
+func truncatePages(pages map[int64][]byte, size, next int64) {
 	for p, b := range pages {
 		switch at := p * pageSize; {
 		case at >= next:
@@ -289,14 +289,14 @@ func cut(pages map[int64][]byte, size, next int64) {
 	}
 }
 
-// failed records a failed sync. The dirty pages are lost unless they are rewritten.
-func (u *undo) failed(id inode) {
+// recordFailedSync records a failed sync. The dirty pages are lost unless they are rewritten.
+func (u *undoLog) recordFailedSync(id inode) {
 	for _, f := range u.filesOf(id) {
-		u.failedOne(f)
+		u.loseDirtyPages(f)
 	}
 }
 
-func (u *undo) failedOne(f *file) {
+func (u *undoLog) loseDirtyPages(f *file) {
 	for p, b := range f.old {
 		f.lost[p] = b
 	}
@@ -306,29 +306,29 @@ func (u *undo) failedOne(f *file) {
 		return
 	}
 	// The file keeps its new size, and appended data reads as zeros.
-	for p := pagesOf(f.size); p*pageSize < st.Size() && u.pages < pagesMax; p++ {
+	for p := pageCount(f.size); p*pageSize < st.Size() && u.pages < pagesMax; p++ {
 		if _, ok := f.lost[p]; !ok {
 			f.lost[p] = nil
 			u.pages++
 		}
 	}
-	f.size, f.cut, f.next = st.Size(), st.Size(), st.Size()
+	f.size, f.minSize, f.nextSize = st.Size(), st.Size(), st.Size()
 }
 
-// forget marks everything as durable.
-func (u *undo) forget() {
+// markAllDurable marks everything as durable.
+func (u *undoLog) markAllDurable() {
 	for id, f := range u.files {
 		u.drop(id, f)
 	}
-	u.journal()
+	u.commitJournal()
 }
 
-// lose reverts all changes that are not durable. The files must not be modified concurrently.
-func (u *undo) lose() (Loss, error) {
+// revert reverts all changes that are not durable. The files must not be modified concurrently.
+func (u *undoLog) revert() (Loss, error) {
 	var l Loss
 	var errs []error
 	for _, f := range u.files {
-		n, err := f.lose()
+		n, err := f.revert()
 		errs = append(errs, err)
 		if n > 0 {
 			l.Files++
@@ -336,19 +336,19 @@ func (u *undo) lose() (Loss, error) {
 		}
 	}
 	for _, s := range slices.Backward(u.steps) {
-		errs = append(errs, s.back())
+		errs = append(errs, s.revert())
 		l.Names++
 	}
-	u.forget()
+	u.markAllDurable()
 	return l, errors.Join(errs...)
 }
 
-func (f *file) lose() (pages int, err error) {
+func (f *file) revert() (pages int, err error) {
 	st, err := f.f.Stat()
 	if err != nil {
 		return 0, err
 	}
-	pages = int(max(0, pagesOf(st.Size())-pagesOf(f.size)))
+	pages = int(max(0, pageCount(st.Size())-pageCount(f.size)))
 	errs := []error{f.f.Truncate(f.size)}
 	for _, old := range []map[int64][]byte{f.old, f.lost} {
 		for p, b := range old {
@@ -366,10 +366,10 @@ func (f *file) lose() (pages int, err error) {
 	return pages, errors.Join(errs...)
 }
 
-func pagesOf(size int64) int64 { return (size + pageSize - 1) / pageSize }
+func pageCount(size int64) int64 { return (size + pageSize - 1) / pageSize }
 
-func (s step) close() {
-	if s.held != nil {
-		s.held.Close()
+func (s undoStep) close() {
+	if s.removedFile != nil {
+		s.removedFile.Close()
 	}
 }

@@ -9,24 +9,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// watch handles the calls of one process and its descendants. Its fields are guarded by the disk's
+// supervisor handles the calls of one process and its descendants. Its fields are guarded by the disk's
 // mutex.
-type watch struct {
-	d    *Disk
-	l    listener
-	open table
-	// over is closed when all of the processes have exited, and done is closed when all their
+type supervisor struct {
+	d   *Disk
+	l   listener
+	fds fdTable
+	// exited is closed when all of the processes have exited, and done is closed when all their
 	// handlers have finished.
-	over, ended chan struct{}
-	busy        sync.WaitGroup
+	exited, done chan struct{}
+	handlers     sync.WaitGroup
 }
 
-func (d *Disk) watch(l listener, data span) {
-	w := &watch{d: d, l: l, over: make(chan struct{}), ended: make(chan struct{})}
-	w.open = table{data: data, next: data.from, held: map[uint32]held{}}
-	l.wakeFast()
+func (d *Disk) startSupervisor(l listener, data fdRange) {
+	w := &supervisor{d: d, l: l, exited: make(chan struct{}), done: make(chan struct{})}
+	w.fds = fdTable{data: data, next: data.from, copies: map[uint32]fdCopy{}}
+	l.enableSyncWakeup()
 	d.mu.Lock()
-	d.watches[w] = struct{}{}
+	d.supervisors[w] = struct{}{}
 	d.mu.Unlock()
 	go func() {
 		var c call
@@ -34,96 +34,96 @@ func (d *Disk) watch(l listener, data span) {
 			c.modernize()
 			w.handle(c)
 		}
-		close(w.over)
-		w.busy.Wait()
+		close(w.exited)
+		w.handlers.Wait()
 		unix.Close(int(l))
 		d.mu.Lock()
-		w.open.clear()
-		delete(d.watches, w)
+		w.fds.clear()
+		delete(d.supervisors, w)
 		d.mu.Unlock()
-		close(w.ended)
+		close(w.done)
 	}()
 }
 
 // verdict specifies how a call is handled.
 type verdict struct {
-	kind  kind
+	kind  action
 	errno unix.Errno
 	// sync identifies the files that must be made durable first.
 	sync inode
 }
 
-type kind int
+type action int
 
 const (
-	// proceeds lets the kernel execute the call.
-	proceeds kind = iota
-	// isDone means that the call was executed on behalf of the kernel, or failed.
-	isDone
-	// responded means that the response is sent elsewhere.
-	responded
-	// hangs means that the call never returns because the power is cut.
-	hangs
-	// syncs completes the call after a simulated sync. actionSyncThenContinue lets the kernel
+	// actionContinue lets the kernel execute the call.
+	actionContinue action = iota
+	// actionReturn means that the call was executed on behalf of the kernel, or failed.
+	actionReturn
+	// actionResponded means that the response is sent elsewhere.
+	actionResponded
+	// actionHang means that the call never returns because the power is cut.
+	actionHang
+	// actionSync completes the call after a simulated sync. actionSyncThenContinue lets the kernel
 	// execute the call after the sync.
-	syncs
-	syncsFirst
+	actionSync
+	actionSyncThenContinue
 )
 
-func (w *watch) handle(c call) {
+func (s *supervisor) handle(c call) {
 	begin := time.Now()
-	d := w.d
+	d := s.d
 	d.mu.Lock()
 	d.counts.Calls++
-	v := w.decide(&c)
-	if v.kind == syncs || v.kind == syncsFirst {
+	v := s.decide(&c)
+	if v.kind == actionSync || v.kind == actionSyncThenContinue {
 		if d.fault.Slow > 0 || d.fault.Stalls {
-			d.touched++
-			w.busy.Go(func() { w.syncLate(c, v) })
-			v.kind = responded
+			d.affectedCalls++
+			s.handlers.Go(func() { s.delaySync(c, v) })
+			v.kind = actionResponded
 		} else {
-			v = w.sync(v)
+			v = s.sync(v)
 		}
 	}
 	d.counts.Busy += time.Since(begin)
 	d.mu.Unlock()
-	w.send(&c, v)
+	s.send(&c, v)
 }
 
-func (w *watch) send(c *call, v verdict) {
+func (s *supervisor) send(c *call, v verdict) {
 	switch v.kind {
-	case proceeds:
-		w.l.proceed(c)
-	case isDone:
-		w.l.done(c, v.errno)
+	case actionContinue:
+		s.l.proceed(c)
+	case actionReturn:
+		s.l.complete(c, v.errno)
 	}
 }
 
-// syncLate delays a sync as the fault specifies. d.mu must not be held.
-func (w *watch) syncLate(c call, v verdict) {
-	d, begin := w.d, time.Now()
+// delaySync delays a sync as the fault specifies. d.mu must not be held.
+func (s *supervisor) delaySync(c call, v verdict) {
+	d, begin := s.d, time.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.held++; d.held == 1 {
-		d.heldSince = begin
+	if d.delayedSyncs++; d.delayedSyncs == 1 {
+		d.delayedSince = begin
 	}
-	defer func() { d.held-- }()
-	for !d.off {
+	defer func() { d.delayedSyncs-- }()
+	for !d.poweredOff {
 		rest := d.fault.Slow - time.Since(begin)
 		if !d.fault.Stalls && rest <= 0 {
-			w.send(&c, w.sync(v))
+			s.send(&c, s.sync(v))
 			return
 		}
-		var enough <-chan time.Time
+		var timeout <-chan time.Time
 		if !d.fault.Stalls {
-			enough = time.After(rest)
+			timeout = time.After(rest)
 		}
 		changed := d.changed
 		d.mu.Unlock()
 		select {
-		case <-enough:
+		case <-timeout:
 		case <-changed:
-		case <-w.over:
+		case <-s.exited:
 			d.mu.Lock()
 			return
 		}
@@ -132,17 +132,17 @@ func (w *watch) syncLate(c call, v verdict) {
 }
 
 // sync performs a simulated sync, or fails it if the fault requires that.
-func (w *watch) sync(v verdict) verdict {
-	d := w.d
+func (s *supervisor) sync(v verdict) verdict {
+	d := s.d
 	if d.fault.Fails {
 		d.fault.Fails = false
-		d.touched++
-		d.undo.failed(v.sync)
-		return verdict{kind: isDone, errno: unix.EIO}
+		d.affectedCalls++
+		d.undo.recordFailedSync(v.sync)
+		return verdict{kind: actionReturn, errno: unix.EIO}
 	}
-	d.undo.synced(v.sync)
-	if v.kind == syncsFirst {
+	d.undo.recordSync(v.sync)
+	if v.kind == actionSyncThenContinue {
 		return verdict{}
 	}
-	return verdict{kind: isDone}
+	return verdict{kind: actionReturn}
 }

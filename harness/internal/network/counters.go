@@ -7,9 +7,9 @@ import (
 )
 
 // counters records the effects of faults.
-type counters struct{ cut, lost, again, overtaken, slowed, late atomic.Uint64 }
+type counters struct{ cut, lost, duplicated, reordered, delayed, late atomic.Uint64 }
 
-func (c *counters) done() world.LinkEffects {
-	return world.LinkEffects{Cut: c.cut.Load(), Lost: c.lost.Load(), Duplicated: c.again.Load(),
-		Reordered: c.overtaken.Load(), Delayed: c.slowed.Load(), Late: c.late.Load()}
+func (c *counters) snapshot() world.LinkEffects {
+	return world.LinkEffects{Cut: c.cut.Load(), Lost: c.lost.Load(), Duplicated: c.duplicated.Load(),
+		Reordered: c.reordered.Load(), Delayed: c.delayed.Load(), Late: c.late.Load()}
 }

@@ -35,62 +35,62 @@ func newDelayQueue(send func([]byte)) *delayQueue {
 
 // add sends a packet after the delay, in order with earlier packets. If reorder is set, some later
 // packets overtake it. add returns false if the queue is full.
-func (w *delayQueue) add(p path, data []byte, delay time.Duration, overtaken bool) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	now := time.Since(w.start)
-	due := max(now+delay, w.last[p])
-	if overtaken {
-		due += overtakeBy
+func (q *delayQueue) add(p path, data []byte, delay time.Duration, reorder bool) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	now := time.Since(q.start)
+	due := max(now+delay, q.last[p])
+	if reorder {
+		due += reorderDelay
 	} else {
-		w.last[p] = due
+		q.last[p] = due
 	}
 	if due <= now {
-		w.send(data)
+		q.send(data)
 		return true
 	}
-	if len(w.queue) >= inFlightMax || w.closed {
+	if len(q.queue) >= inFlightMax || q.closed {
 		return false
 	}
-	w.seq++
-	w.queue.Push(due, w.seq, packet{p, bytes.Clone(data)})
-	w.timer.Reset(w.queue[0].Key - now)
+	q.seq++
+	q.queue.Push(due, q.seq, packet{p, bytes.Clone(data)})
+	q.timer.Reset(q.queue[0].Key - now)
 	return true
 }
 
 // flush sends a link's queued packets. It is called when the link changes, because later packets
 // may take another route.
-func (w *delayQueue) flush(p path) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	all := w.queue
-	w.queue = nil
+func (q *delayQueue) flush(p path) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	all := q.queue
+	q.queue = nil
 	for len(all) > 0 {
 		next := all[0]
 		if all.Pop().path == p {
-			w.send(next.Value.data)
+			q.send(next.Value.data)
 		} else {
-			w.queue = append(w.queue, next) // a sorted slice is a valid heap
+			q.queue = append(q.queue, next) // a sorted slice is a valid heap
 		}
 	}
-	delete(w.last, p)
+	delete(q.last, p)
 }
 
-func (w *delayQueue) wake() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	now := time.Since(w.start)
-	for len(w.queue) > 0 && w.queue[0].Key <= now {
-		w.send(w.queue.Pop().data)
+func (q *delayQueue) wake() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	now := time.Since(q.start)
+	for len(q.queue) > 0 && q.queue[0].Key <= now {
+		q.send(q.queue.Pop().data)
 	}
-	if len(w.queue) > 0 && !w.closed {
-		w.timer.Reset(w.queue[0].Key - now)
+	if len(q.queue) > 0 && !q.closed {
+		q.timer.Reset(q.queue[0].Key - now)
 	}
 }
 
-func (w *delayQueue) close() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.closed = true
-	w.timer.Stop()
+func (q *delayQueue) close() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.closed = true
+	q.timer.Stop()
 }

@@ -11,7 +11,7 @@ import (
 // path is a directed link.
 type path struct{ from, to int }
 
-func (p path) back() path { return path{p.to, p.from} }
+func (p path) reverse() path { return path{p.to, p.from} }
 
 // affectsPackets reports whether the link has a packet-level fault.
 func affectsPackets(l world.Link) bool {
@@ -61,9 +61,9 @@ func (s *links) all() []path {
 	return slices.Collect(maps.Keys(s.faulty))
 }
 
-// late reports whether the link has added latency in either direction.
-func (s *links) late(p path) bool {
+// hasLatency reports whether the link has added latency in either direction.
+func (s *links) hasLatency(p path) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.faulty[p].Latency > 0 || s.faulty[p.back()].Latency > 0
+	return s.faulty[p].Latency > 0 || s.faulty[p.reverse()].Latency > 0
 }

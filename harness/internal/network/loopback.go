@@ -17,7 +17,7 @@ type loopback struct {
 	guard net.Listener
 }
 
-func takeLoopback() (loopback, error) {
+func reserveLoopback() (loopback, error) {
 	var failed error
 	for _, group := range rand.Perm(254) {
 		l := loopback{group: byte(group + 1)} // 127.0.*.* is shared

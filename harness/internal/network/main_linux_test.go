@@ -15,7 +15,7 @@ import (
 	"ordeal/harness/internal/sandbox"
 )
 
-var here *sandbox.Sandbox
+var testSandbox *sandbox.Sandbox
 
 // TestMain runs all tests in a sandbox so that they can create networks.
 func TestMain(m *testing.M) {
@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	sandbox.Child()
 	var code int
 	var err error
-	if here, code, err = sandbox.Enter(); here == nil {
+	if testSandbox, code, err = sandbox.Enter(); testSandbox == nil {
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
 		}
@@ -35,19 +35,19 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// spaces is shared by all tests, because a sandbox supports only one network. Each test uses
+// sharedNamespaces is shared by all tests, because a sandbox supports only one network. Each test uses
 // distinct nodes.
-var spaces = sync.OnceValues(func() (*namespaces, error) { return newNamespaces(0, os.Getenv(bridgeVariable) == "") })
+var sharedNamespaces = sync.OnceValues(func() (*namespaces, error) { return newNamespaces(0, os.Getenv(bridgeVariable) == "") })
 
 // bridgeVariable is set to run the tests without a bridge.
 const bridgeVariable = "NETWORK_TEST_NO_BRIDGE"
 
 func useNamespaces(t *testing.T) *namespaces {
 	t.Helper()
-	if here.Allows.Namespaces != "" {
-		t.Skip("no namespaces: " + here.Allows.Namespaces)
+	if testSandbox.Features.Namespaces != "" {
+		t.Skip("no namespaces: " + testSandbox.Features.Namespaces)
 	}
-	n, err := spaces()
+	n, err := sharedNamespaces()
 	require.NoError(t, err)
 	return n
 }
@@ -57,7 +57,7 @@ func (n *namespaces) serve(t *testing.T, node int) string {
 	t.Helper()
 	at := n.Listen(node, 7)
 	var l net.Listener
-	require.NoError(t, n.visit(node, func() (err error) {
+	require.NoError(t, n.runInNode(node, func() (err error) {
 		l, err = net.Listen("tcp", at)
 		return err
 	}))
@@ -91,13 +91,13 @@ func (n *namespaces) dial(t *testing.T, from int, to string) net.Conn {
 	if from == Clients {
 		require.NoError(t, dial())
 	} else {
-		require.NoError(t, n.visit(from, dial))
+		require.NoError(t, n.runInNode(from, dial))
 	}
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
-func (n *namespaces) visit(node int, f func() error) error {
+func (n *namespaces) runInNode(node int, f func() error) error {
 	n.mu.Lock()
 	r, err := n.netnsOf(node)
 	n.mu.Unlock()
@@ -115,10 +115,10 @@ func roundTrip(c net.Conn, within time.Duration) (time.Duration, error) {
 	if _, err := c.Write(word); err != nil {
 		return 0, err
 	}
-	answer := make([]byte, len(word))
-	_, err := io.ReadFull(c, answer)
-	if err == nil && string(answer) != string(word) {
-		err = fmt.Errorf("sent %s, received %s", word, answer)
+	response := make([]byte, len(word))
+	_, err := io.ReadFull(c, response)
+	if err == nil && string(response) != string(word) {
+		err = fmt.Errorf("sent %s, received %s", word, response)
 	}
 	return time.Since(began), err
 }

@@ -12,11 +12,11 @@ import (
 // ports. The mirror acknowledges data immediately, so TCP sees no delay. The bytes are then
 // forwarded to the other node's mirror, which delivers them from the sender's address.
 type mirrors struct {
-	net    *namespaces
-	pipes  *pipes
-	byNode map[int]*netns            // by the node that connects to the mirror
-	seen   map[path]struct{}         // addresses assigned to each mirror
-	ports  map[endpoint]net.Listener // open listeners
+	net      *namespaces
+	pipes    *pipes
+	byNode   map[int]*netns            // by the node that connects to the mirror
+	assigned map[path]struct{}         // addresses assigned to each mirror
+	ports    map[endpoint]net.Listener // open listeners
 }
 
 // endpoint is a port of the path's destination node, as seen from its source node.
@@ -28,19 +28,19 @@ type endpoint struct {
 func newMirrors(n *namespaces) *mirrors {
 	return &mirrors{
 		net: n, pipes: newPipes(n.links, &n.effects, false),
-		byNode: make(map[int]*netns), seen: make(map[path]struct{}), ports: make(map[endpoint]net.Listener),
+		byNode: make(map[int]*netns), assigned: make(map[path]struct{}), ports: make(map[endpoint]net.Listener),
 	}
 }
 
-// begin sets up the mirrors for a link with latency. Everything except the listeners is kept for
+// enable sets up the mirrors for a link with latency. Everything except the listeners is kept for
 // reuse.
-func (m *mirrors) begin(p path) error {
-	for _, p := range []path{p, p.back()} {
-		if err := m.show(p); err != nil {
+func (m *mirrors) enable(p path) error {
+	for _, p := range []path{p, p.reverse()} {
+		if err := m.addAddress(p); err != nil {
 			return fmt.Errorf("mirror node %d for node %d: %w", p.to, p.from, err)
 		}
 	}
-	for _, p := range []path{p, p.back()} {
+	for _, p := range []path{p, p.reverse()} {
 		for port := range m.net.ports[p.to] {
 			if err := m.listen(endpoint{p, port}); err != nil {
 				return fmt.Errorf("mirror port %d of node %d for node %d: %w", port, p.to, p.from, err)
@@ -50,10 +50,10 @@ func (m *mirrors) begin(p path) error {
 	return nil
 }
 
-// end resets the connections that pass through the link's mirrors.
-func (m *mirrors) end(p path) {
+// disable resets the connections that pass through the link's mirrors.
+func (m *mirrors) disable(p path) {
 	for at, l := range m.ports {
-		if at.path == p || at.path == p.back() {
+		if at.path == p || at.path == p.reverse() {
 			l.Close()
 			delete(m.ports, at)
 		}
@@ -61,9 +61,9 @@ func (m *mirrors) end(p path) {
 	m.pipes.reset(p)
 }
 
-// show adds the address of the path's destination to the mirror of its source.
-func (m *mirrors) show(p path) error {
-	if _, ok := m.seen[p]; ok {
+// addAddress adds the address of the path's destination to the mirror of its source.
+func (m *mirrors) addAddress(p path) error {
+	if _, ok := m.assigned[p]; ok {
 		return nil
 	}
 	r := m.byNode[p.from]
@@ -73,14 +73,14 @@ func (m *mirrors) show(p path) error {
 			return err
 		}
 		name := "m" + strconv.Itoa(p.from)
-		err = errors.Join(m.net.plug(name, r, mirrorMAC(p.from)), r.bringUp(), m.net.awaitUp(name),
+		err = errors.Join(m.net.attach(name, r, mirrorMAC(p.from)), r.bringUp(), m.net.awaitUp(name),
 			setNeighbor(r.link, r.eth, p.from, nodeMAC(p.from)))
 		if err != nil {
 			return err
 		}
 		m.byNode[p.from] = r
 	}
-	m.seen[p] = struct{}{}
+	m.assigned[p] = struct{}{}
 	return r.assignAddress(p.to)
 }
 
@@ -97,23 +97,23 @@ func (m *mirrors) listen(at endpoint) error {
 		return err
 	}
 	m.ports[at] = l
-	beyond := m.byNode[at.to]
+	peerMirror := m.byNode[at.to]
 	go func() {
 		for {
 			c, err := l.Accept()
 			if err != nil {
 				return // closed
 			}
-			go m.connect(at, c.(*net.TCPConn), beyond)
+			go m.connect(at, c.(*net.TCPConn), peerMirror)
 		}
 	}()
 	return nil
 }
 
 // connect forwards a connection to the real node.
-func (m *mirrors) connect(at endpoint, near *net.TCPConn, beyond *netns) {
+func (m *mirrors) connect(at endpoint, near *net.TCPConn, peerMirror *netns) {
 	var far *net.TCPConn
-	err := beyond.runInside(func() (err error) {
+	err := peerMirror.runInside(func() (err error) {
 		me, to := &net.TCPAddr{IP: address(at.from)}, &net.TCPAddr{IP: address(at.to), Port: at.port}
 		far, err = net.DialTCP("tcp4", me, to)
 		return err
@@ -122,7 +122,7 @@ func (m *mirrors) connect(at endpoint, near *net.TCPConn, beyond *netns) {
 		abort(near)
 		return
 	}
-	m.pipes.carry(at.path, near, far)
+	m.pipes.forward(at.path, near, far)
 }
 
 func (m *mirrors) close() {

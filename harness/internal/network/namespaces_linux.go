@@ -19,9 +19,9 @@ const (
 	clientsInterface = "nodes"
 	nodeInterface    = "eth0"
 	mtu              = 1500
-	// upMax is the timeout for an interface to come up, and upPollInterval is the polling interval.
-	upMax   = 10 * time.Second
-	upPause = 200 * time.Microsecond
+	// upTimeout is the timeout for an interface to come up, and upPollInterval is the polling interval.
+	upTimeout      = 10 * time.Second
+	upPollInterval = 200 * time.Microsecond
 )
 
 // namespaces gives each node a network namespace and connects them with a kernel bridge. Neighbor
@@ -32,15 +32,15 @@ type namespaces struct {
 	effects counters
 	sw      *faultySwitch
 
-	mu     sync.Mutex
-	link   *netlink.Handle // for the sandbox's namespace, where clients run
-	bridge int             // bridge index, or 0 if unsupported
-	eth    int             // the index of the clients' interface
-	plugs  []netlink.Link  // interfaces to delete on Close
-	byNode map[int]*netns
-	late   *mirrors
-	ports  map[int]map[int]bool // requested ports of each node
-	failed error                // deferred error of Listen and Addr
+	mu         sync.Mutex
+	link       *netlink.Handle // for the sandbox's namespace, where clients run
+	bridge     int             // bridge index, or 0 if unsupported
+	eth        int             // the index of the clients' interface
+	interfaces []netlink.Link  // interfaces to delete on Close
+	byNode     map[int]*netns
+	mirrors    *mirrors
+	ports      map[int]map[int]bool // requested ports of each node
+	err        error                // deferred error of Listen and Addr
 }
 
 func newNamespaces(nodes int, bridge bool) (*namespaces, error) {
@@ -48,7 +48,7 @@ func newNamespaces(nodes int, bridge bool) (*namespaces, error) {
 		return nil, err
 	}
 	n := &namespaces{links: newLinks(), byNode: make(map[int]*netns), ports: make(map[int]map[int]bool)}
-	n.late = newMirrors(n)
+	n.mirrors = newMirrors(n)
 	if err := n.build(nodes, bridge); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
@@ -79,7 +79,7 @@ func (n *namespaces) build(nodes int, bridge bool) error {
 		err = n.makeBridge()
 	}
 	if !bridge || errors.Is(err, unix.EOPNOTSUPP) {
-		err = n.makeClientsEnd()
+		err = n.connectClientsToSwitch()
 	}
 	if err != nil {
 		return err
@@ -106,20 +106,20 @@ func (n *namespaces) makeBridge() error {
 	if err := n.link.LinkAdd(bridge); err != nil {
 		return fmt.Errorf("create bridge: %w", err)
 	}
-	n.plugs = append(n.plugs, bridge)
+	n.interfaces = append(n.interfaces, bridge)
 	n.bridge = bridge.Index
 	return errors.Join(n.setUpClients(), n.sw.joinBridge(n))
 }
 
-// makeClientsEnd connects the clients directly to the switch, for use without a bridge.
-func (n *namespaces) makeClientsEnd() error {
+// connectClientsToSwitch connects the clients directly to the switch, for use without a bridge.
+func (n *namespaces) connectClientsToSwitch() error {
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name, attrs.MTU = "n"+strconv.Itoa(Clients), mtu
 	port := &netlink.Veth{LinkAttrs: attrs, PeerName: clientsInterface, PeerHardwareAddr: nodeMAC(Clients)}
 	if err := n.link.LinkAdd(port); err != nil {
 		return fmt.Errorf("connect clients: %w", err)
 	}
-	n.plugs = append(n.plugs, port)
+	n.interfaces = append(n.interfaces, port)
 	return errors.Join(n.link.LinkSetUp(port), n.setUpClients(), n.awaitUp(attrs.Name),
 		n.sw.attach(port.Index, nodeMAC(Clients)))
 }
@@ -151,57 +151,57 @@ func (n *namespaces) netnsOf(node int) (*netns, error) {
 
 // join connects a new namespace to all others.
 func (n *namespaces) join(node int, r *netns) error {
-	if err := n.plug("n"+strconv.Itoa(node), r, nodeMAC(node)); err != nil {
+	if err := n.attach("n"+strconv.Itoa(node), r, nodeMAC(node)); err != nil {
 		return fmt.Errorf("connect node %d: %w", node, err)
 	}
 	if err := errors.Join(r.bringUp(), r.assignAddress(node)); err != nil {
 		return fmt.Errorf("set up the network of node %d: %w", node, err)
 	}
 	n.byNode[node] = r
-	errs := []error{n.awaitUp("n" + strconv.Itoa(node)), n.direct(path{Clients, node}), n.direct(path{node, Clients})}
+	errs := []error{n.awaitUp("n" + strconv.Itoa(node)), n.updateRoute(path{Clients, node}), n.updateRoute(path{node, Clients})}
 	for other := range n.byNode {
 		if other != node {
-			errs = append(errs, n.direct(path{other, node}), n.direct(path{node, other}))
+			errs = append(errs, n.updateRoute(path{other, node}), n.updateRoute(path{node, other}))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// plug connects a namespace to the bridge with a static forwarding entry.
-func (n *namespaces) plug(name string, r *netns, mac net.HardwareAddr) error {
+// attach connects a namespace to the bridge with a static forwarding entry.
+func (n *namespaces) attach(name string, r *netns, mac net.HardwareAddr) error {
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name, attrs.MTU, attrs.MasterIndex = name, mtu, n.bridge
 	port := &netlink.Veth{
-		LinkAttrs: attrs, PeerName: nodeInterface, PeerHardwareAddr: mac, PeerNamespace: netlink.NsFd(r.space),
+		LinkAttrs: attrs, PeerName: nodeInterface, PeerHardwareAddr: mac, PeerNamespace: netlink.NsFd(r.fd),
 	}
 	if err := n.link.LinkAdd(port); err != nil {
 		return err
 	}
-	n.plugs = append(n.plugs, port)
+	n.interfaces = append(n.interfaces, port)
 	if err := n.link.LinkSetUp(port); err != nil {
 		return err
 	}
 	if n.bridge == 0 {
 		return n.sw.attach(port.Index, mac)
 	}
-	return n.quiet(port, mac)
+	return n.setStaticForwarding(port, mac)
 }
 
 // awaitUp waits until an interface forwards packets. The kernel activates the first end of a veth
 // pair asynchronously and drops packets until then, which would delay a connection by a second.
 func (n *namespaces) awaitUp(name string) error {
-	for end := time.Now().Add(upMax); ; time.Sleep(upPause) {
+	for end := time.Now().Add(upTimeout); ; time.Sleep(upPollInterval) {
 		port, err := n.link.LinkByName(name)
 		if err != nil || port.Attrs().OperState == netlink.OperUp {
 			return err
 		}
 		if time.Now().After(end) {
-			return fmt.Errorf("interface %s is not up after %v", name, upMax)
+			return fmt.Errorf("interface %s is not up after %v", name, upTimeout)
 		}
 	}
 }
 
-func (n *namespaces) quiet(port netlink.Link, mac net.HardwareAddr) error {
+func (n *namespaces) setStaticForwarding(port netlink.Link, mac net.HardwareAddr) error {
 	return errors.Join(
 		n.link.LinkSetLearning(port, false),
 		n.link.LinkSetFlood(port, false),
@@ -210,10 +210,10 @@ func (n *namespaces) quiet(port netlink.Link, mac net.HardwareAddr) error {
 	)
 }
 
-// direct routes a link's packets according to its state. n.mu must be held.
-func (n *namespaces) direct(p path) error {
+// updateRoute routes a link's packets according to its state. n.mu must be held.
+func (n *namespaces) updateRoute(p path) error {
 	l, _ := n.links.get(p)
-	mac := n.end(p)
+	mac := n.destinationMAC(p)
 	if affectsPackets(l) {
 		mac = faultyMAC(p)
 	}
@@ -223,9 +223,9 @@ func (n *namespaces) direct(p path) error {
 	return setNeighbor(n.byNode[p.from].link, n.byNode[p.from].eth, p.to, mac)
 }
 
-// end returns the final destination MAC address of a link's packets.
-func (n *namespaces) end(p path) net.HardwareAddr {
-	if n.links.late(p) {
+// destinationMAC returns the final destination MAC address of a link's packets.
+func (n *namespaces) destinationMAC(p path) net.HardwareAddr {
+	if n.links.hasLatency(p) {
 		return mirrorMAC(p.from)
 	}
 	return nodeMAC(p.to)
@@ -235,7 +235,7 @@ func (n *namespaces) Listen(node, port int) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if _, err := n.netnsOf(node); err != nil {
-		n.failed = errors.Join(n.failed, err)
+		n.err = errors.Join(n.err, err)
 	}
 	if n.ports[node] == nil {
 		n.ports[node] = make(map[int]bool)
@@ -243,8 +243,8 @@ func (n *namespaces) Listen(node, port int) string {
 	if !n.ports[node][port] {
 		n.ports[node][port] = true
 		for _, p := range n.links.all() {
-			if (p.from == node || p.to == node) && n.links.late(p) {
-				n.failed = errors.Join(n.failed, n.late.begin(p))
+			if (p.from == node || p.to == node) && n.links.hasLatency(p) {
+				n.err = errors.Join(n.err, n.mirrors.enable(p))
 			}
 		}
 	}
@@ -256,12 +256,12 @@ func (n *namespaces) Addr(node, port int) string { return n.Listen(node, port) }
 func (n *namespaces) Start(node int, start func() (pid int, err error)) error {
 	n.mu.Lock()
 	r, err := n.netnsOf(node)
-	err = errors.Join(n.failed, err)
+	err = errors.Join(n.err, err)
 	n.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	return r.inside.do(func() error {
+	return r.thread.do(func() error {
 		_, err := start()
 		return err
 	})
@@ -278,22 +278,22 @@ func (n *namespaces) Set(from, to int, l world.Link) error {
 			}
 		}
 	}
-	before := n.links.late(p)
+	before := n.links.hasLatency(p)
 	if !before && l.Latency > 0 {
-		if err := n.late.begin(p); err != nil {
+		if err := n.mirrors.enable(p); err != nil {
 			return err
 		}
 	}
 	n.links.set(p, l)
-	n.sw.wait.flush(p)
-	err := errors.Join(n.direct(p), n.direct(p.back()))
-	if before && !n.links.late(p) {
-		n.late.end(p)
+	n.sw.queue.flush(p)
+	err := errors.Join(n.updateRoute(p), n.updateRoute(p.reverse()))
+	if before && !n.links.hasLatency(p) {
+		n.mirrors.disable(p)
 	}
 	return err
 }
 
-func (n *namespaces) Done() world.LinkEffects { return n.effects.done() }
+func (n *namespaces) Effects() world.LinkEffects { return n.effects.snapshot() }
 
 func (n *namespaces) Close() error {
 	n.mu.Lock()
@@ -304,10 +304,10 @@ func (n *namespaces) Close() error {
 	}
 	// Delete the veth pairs first, because closing a mirror destroys its pair and LinkDel would
 	// fail.
-	for _, plug := range n.plugs {
+	for _, plug := range n.interfaces {
 		errs = append(errs, n.link.LinkDel(plug))
 	}
-	n.late.close()
+	n.mirrors.close()
 	for _, r := range n.byNode {
 		r.close()
 	}

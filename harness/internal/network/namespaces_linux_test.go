@@ -33,11 +33,11 @@ func TestCutHoldsOpenConnections(t *testing.T) {
 	c := n.dial(t, 4, n.serve(t, 3))
 	_, err := roundTrip(c, 2*time.Second)
 	require.NoError(t, err)
-	before := n.Done().Cut
+	before := n.Effects().Cut
 	require.NoError(t, n.Set(4, 3, world.Link{Cut: true}))
 	_, err = roundTrip(c, 100*time.Millisecond)
 	require.Error(t, err)
-	require.Greater(t, n.Done().Cut, before)
+	require.Greater(t, n.Effects().Cut, before)
 	require.NoError(t, n.Set(4, 3, world.Link{}))
 	c.SetDeadline(time.Now().Add(2 * time.Second))
 	_, err = c.Read(make([]byte, 100))
@@ -54,7 +54,7 @@ func TestSlowAndLossyLinks(t *testing.T) {
 		_, err := roundTrip(c, 5*time.Second)
 		require.NoError(t, err)
 	}
-	did := n.Done()
+	did := n.Effects()
 	require.Positive(t, did.Delayed)
 	require.Positive(t, did.Duplicated)
 	require.Positive(t, did.Reordered)
@@ -94,7 +94,7 @@ func TestLateMessages(t *testing.T) {
 		_, err = roundTrip(n.dial(t, from, at), 2*time.Second)
 		require.NoError(t, err)
 	}
-	require.Positive(t, n.Done().Late)
+	require.Positive(t, n.Effects().Late)
 }
 
 // TestWithoutBridge reruns the namespace tests in a new sandbox in which the switch forwards all

@@ -10,15 +10,15 @@ import (
 
 // netns is a network namespace.
 type netns struct {
-	space  int    // descriptor of the namespace
-	inside thread // runs in the namespace
+	fd     int    // descriptor of the namespace
+	thread thread // runs in the namespace
 	link   *netlink.Handle
 	eth    int // the index of its interface
 }
 
 func newNetns() (*netns, error) {
-	r := &netns{inside: newThread(), space: -1}
-	err := r.inside.do(func() error {
+	r := &netns{thread: newThread(), fd: -1}
+	err := r.thread.do(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return fmt.Errorf("create network namespace: %w", err)
 		}
@@ -31,27 +31,27 @@ func newNetns() (*netns, error) {
 	return r, nil
 }
 
-func (r *netns) open() (err error) {
-	if r.space, err = unix.Open("/proc/thread-self/ns/net", unix.O_RDONLY|unix.O_CLOEXEC, 0); err != nil {
+func (ns *netns) open() (err error) {
+	if ns.fd, err = unix.Open("/proc/thread-self/ns/net", unix.O_RDONLY|unix.O_CLOEXEC, 0); err != nil {
 		return err
 	}
-	if r.link, err = netlink.NewHandle(unix.NETLINK_ROUTE); err != nil {
+	if ns.link, err = netlink.NewHandle(unix.NETLINK_ROUTE); err != nil {
 		return err
 	}
-	loopback, err := r.link.LinkByName("lo")
+	loopback, err := ns.link.LinkByName("lo")
 	if err != nil {
 		return err
 	}
-	return r.link.LinkSetUp(loopback)
+	return ns.link.LinkSetUp(loopback)
 }
 
 // runInside runs f on a new thread in the namespace, so that f does not block other callers. Sockets
 // that f opens belong to the namespace.
-func (r *netns) runInside(f func() error) error {
+func (ns *netns) runInside(f func() error) error {
 	guest := newThread()
-	defer guest.end()
+	defer guest.stop()
 	return guest.do(func() error {
-		if err := unix.Setns(r.space, unix.CLONE_NEWNET); err != nil {
+		if err := unix.Setns(ns.fd, unix.CLONE_NEWNET); err != nil {
 			return err
 		}
 		return f()
@@ -59,30 +59,30 @@ func (r *netns) runInside(f func() error) error {
 }
 
 // bringUp brings up the namespace's existing interface.
-func (r *netns) bringUp() error {
-	eth, err := r.link.LinkByName(nodeInterface)
+func (ns *netns) bringUp() error {
+	eth, err := ns.link.LinkByName(nodeInterface)
 	if err != nil {
 		return err
 	}
-	r.eth = eth.Attrs().Index
-	return r.link.LinkSetUp(eth)
+	ns.eth = eth.Attrs().Index
+	return ns.link.LinkSetUp(eth)
 }
 
 // assignAddress assigns a node's address to the namespace.
-func (r *netns) assignAddress(node int) error {
-	eth, err := r.link.LinkByIndex(r.eth)
+func (ns *netns) assignAddress(node int) error {
+	eth, err := ns.link.LinkByIndex(ns.eth)
 	if err != nil {
 		return err
 	}
-	return r.link.AddrAdd(eth, &netlink.Addr{IPNet: &net.IPNet{IP: address(node), Mask: net.CIDRMask(24, 32)}})
+	return ns.link.AddrAdd(eth, &netlink.Addr{IPNet: &net.IPNet{IP: address(node), Mask: net.CIDRMask(24, 32)}})
 }
 
-func (r *netns) close() {
-	r.inside.end()
-	if r.link != nil {
-		r.link.Close()
+func (ns *netns) close() {
+	ns.thread.stop()
+	if ns.link != nil {
+		ns.link.Close()
 	}
-	unix.Close(r.space) // fails harmlessly if never opened
+	unix.Close(ns.fd) // fails harmlessly if never opened
 }
 
 // setNeighbor routes a node's packets to a MAC address. It takes effect immediately, including for open

@@ -17,8 +17,8 @@ type Network interface {
 	Start(node int, start func() (pid int, err error)) error
 	// Set sets the behavior of a directed link. The zero Link is healthy.
 	Set(from, to int, l world.Link) error
-	// Done returns the cumulative effects of link faults.
-	Done() world.LinkEffects
+	// Effects returns the cumulative effects of link faults.
+	Effects() world.LinkEffects
 	Close() error
 }
 

@@ -16,7 +16,7 @@ type NoFaults struct {
 
 // NewPlain returns a NoFaults network on an unused range of loopback addresses.
 func NewPlain() (*NoFaults, error) {
-	l, err := takeLoopback()
+	l, err := reserveLoopback()
 	if err != nil {
 		return nil, err
 	}
@@ -42,11 +42,11 @@ func (p *NoFaults) Start(_ int, start func() (int, error)) error {
 // Set implements Network.
 func (p *NoFaults) Set(int, int, world.Link) error { return nil }
 
-// Done implements Network.
-func (p *NoFaults) Done() world.LinkEffects { return world.LinkEffects{} }
+// Effects implements Network.
+func (p *NoFaults) Effects() world.LinkEffects { return world.LinkEffects{} }
 
 // Close implements Network.
 func (p *NoFaults) Close() error {
-	p.start.end()
+	p.start.stop()
 	return p.guard.Close()
 }

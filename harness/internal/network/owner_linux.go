@@ -13,20 +13,20 @@ import (
 )
 
 // owner returns the node whose process dialed a connection, or Clients if there is none.
-func (x *proxies) owner(near *net.TCPConn) int {
-	x.starting.RLock()
-	defer x.starting.RUnlock()
+func (px *proxies) owner(near *net.TCPConn) int {
+	px.starting.RLock()
+	defer px.starting.RUnlock()
 	inode, err := inodeOf(near.RemoteAddr().(*net.TCPAddr), near.LocalAddr().(*net.TCPAddr))
 	if err != nil {
 		return Clients // already closed, so the owner is irrelevant
 	}
 	name := fmt.Sprintf("socket:[%d]", inode)
-	for pid, node := range x.processes {
+	for pid, node := range px.processes {
 		if hasFile(pid, name) {
 			return node
 		}
 	}
-	for pid, node := range x.helpers() {
+	for pid, node := range px.descendantNodes() {
 		if hasFile(pid, name) {
 			return node
 		}
@@ -34,10 +34,10 @@ func (x *proxies) owner(near *net.TCPConn) int {
 	return Clients
 }
 
-// helpers maps the descendants of node processes to their nodes.
-func (x *proxies) helpers() map[int]int {
+// descendantNodes maps the descendants of node processes to their nodes.
+func (px *proxies) descendantNodes() map[int]int {
 	parents := make(map[int]int)
-	for _, pid := range numbers("/proc") {
+	for _, pid := range numericEntries("/proc") {
 		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)) // empty if the process exited
 		if fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:]); len(fields) > 1 {
 			parents[pid], _ = strconv.Atoi(string(fields[1]))
@@ -46,7 +46,7 @@ func (x *proxies) helpers() map[int]int {
 	found := make(map[int]int)
 	for pid := range parents {
 		for up := parents[pid]; up > 0; up = parents[up] {
-			if node, ok := x.processes[up]; ok {
+			if node, ok := px.processes[up]; ok {
 				found[pid] = node
 				break
 			}
@@ -57,7 +57,7 @@ func (x *proxies) helpers() map[int]int {
 
 func hasFile(pid int, name string) bool {
 	dir := fmt.Sprintf("/proc/%d/fd", pid)
-	for _, fd := range numbers(dir) {
+	for _, fd := range numericEntries(dir) {
 		if target, _ := os.Readlink(dir + "/" + strconv.Itoa(fd)); target == name {
 			return true
 		}
@@ -65,14 +65,14 @@ func hasFile(pid int, name string) bool {
 	return false
 }
 
-// numbers returns the numeric entries of a directory.
-func numbers(dir string) []int {
-	folder, err := os.Open(dir)
+// numericEntries returns the numeric entries of a directory.
+func numericEntries(dir string) []int {
+	f, err := os.Open(dir)
 	if err != nil {
 		return nil // the process exited
 	}
-	defer folder.Close()
-	names, _ := folder.Readdirnames(-1)
+	defer f.Close()
+	names, _ := f.Readdirnames(-1)
 	var found []int
 	for _, name := range names {
 		if n, err := strconv.Atoi(name); err == nil {
@@ -102,8 +102,8 @@ func (q *socketQuery) Serialize() []byte {
 	return b
 }
 
-// inodeAt is the offset of the inode in the kernel's inet_diag_msg response.
-const inodeAt = 68
+// inodeOffset is the offset of the inode in the kernel's inet_diag_msg response.
+const inodeOffset = 68
 
 // inodeOf returns the inode of a socket, which identifies it in /proc/PID/fd.
 func inodeOf(from, to *net.TCPAddr) (uint32, error) {
@@ -115,12 +115,12 @@ func inodeOf(from, to *net.TCPAddr) (uint32, error) {
 	copy(q.Target[:], to.IP.To4())
 	request := nl.NewNetlinkRequest(nl.SOCK_DIAG_BY_FAMILY, 0)
 	request.AddData(q)
-	answers, err := request.Execute(unix.NETLINK_INET_DIAG, nl.SOCK_DIAG_BY_FAMILY)
+	responses, err := request.Execute(unix.NETLINK_INET_DIAG, nl.SOCK_DIAG_BY_FAMILY)
 	if err != nil {
 		return 0, err
 	}
-	if len(answers) != 1 || len(answers[0]) < inodeAt+4 {
-		return 0, fmt.Errorf("unexpected socket diagnostics response: %v", answers)
+	if len(responses) != 1 || len(responses[0]) < inodeOffset+4 {
+		return 0, fmt.Errorf("unexpected socket diagnostics response: %v", responses)
 	}
-	return binary.NativeEndian.Uint32(answers[0][inodeAt:]), nil
+	return binary.NativeEndian.Uint32(responses[0][inodeOffset:]), nil
 }

@@ -12,13 +12,13 @@ import (
 	"ordeal/world"
 )
 
-// datagrams sends numbered UDP packets between two nodes and returns the numbers received and the
+// sendDatagrams sends numbered UDP packets between two nodes and returns the numbers received and the
 // elapsed time. UDP exposes the fate of each packet.
-func (n *namespaces) datagrams(t *testing.T, from, to int, l world.Link) (got []int, took time.Duration) {
+func (n *namespaces) sendDatagrams(t *testing.T, from, to int, l world.Link) (got []int, took time.Duration) {
 	t.Helper()
 	require.NoError(t, n.Set(from, to, l))
 	listen := func(node int) (c *net.UDPConn) {
-		require.NoError(t, n.visit(node, func() (err error) {
+		require.NoError(t, n.runInNode(node, func() (err error) {
 			c, err = net.ListenUDP("udp4", &net.UDPAddr{IP: address(node)})
 			return err
 		}))
@@ -64,31 +64,31 @@ func TestPacketFaults(t *testing.T) {
 	}
 	distinct := func(got []int) []int { return slices.Compact(slices.Sorted(slices.Values(got))) }
 
-	got, _ := n.datagrams(t, 11, 12, world.Link{})
+	got, _ := n.sendDatagrams(t, 11, 12, world.Link{})
 	require.Equal(t, all, got)
 
-	got, _ = n.datagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Loss: 50}})
+	got, _ = n.sendDatagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Loss: 50}})
 	require.Less(t, len(got), 90)
 	require.Greater(t, len(got), 10)
 	require.True(t, slices.IsSorted(got), "loss keeps the order")
 
-	got, _ = n.datagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Duplicate: 50}})
+	got, _ = n.sendDatagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Duplicate: 50}})
 	require.Equal(t, all, distinct(got))
 	require.Greater(t, len(got), packetsSent+10)
 
-	got, _ = n.datagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Reorder: 30}})
+	got, _ = n.sendDatagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Reorder: 30}})
 	require.Equal(t, all, distinct(got))
 	require.False(t, slices.IsSorted(got))
 
-	got, took := n.datagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Delay: 50 * time.Millisecond}})
+	got, took := n.sendDatagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Delay: 50 * time.Millisecond}})
 	require.Equal(t, all, got, "delayed packets stay in order")
 	require.Greater(t, took, 25*time.Millisecond, "the maximum of many random delays")
 
-	got, _ = n.datagrams(t, 11, 12, world.Link{Cut: true})
+	got, _ = n.sendDatagrams(t, 11, 12, world.Link{Cut: true})
 	require.Empty(t, got)
-	got, _ = n.datagrams(t, 12, 11, world.Link{})
+	got, _ = n.sendDatagrams(t, 12, 11, world.Link{})
 	require.Equal(t, all, got, "the other direction is not cut")
 	require.NoError(t, n.Set(11, 12, world.Link{}))
-	got, _ = n.datagrams(t, 11, 12, world.Link{})
+	got, _ = n.sendDatagrams(t, 11, 12, world.Link{})
 	require.Equal(t, all, got)
 }

@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	pieceMax = 32 << 10
-	// lateMax bounds the bytes buffered in one direction of a connection. Beyond it, the sender
+	chunkSize = 32 << 10
+	// bufferedMax bounds the bytes buffered in one direction of a connection. Beyond it, the sender
 	// blocks.
-	lateMax = 64 << 20
-	// stallFor is the delay that a lost packet adds to a stream: TCP's minimum retransmission
+	bufferedMax = 64 << 20
+	// retransmitDelay is the delay that a lost packet adds to a stream: TCP's minimum retransmission
 	// timeout.
-	stallFor = 200 * time.Millisecond
-	// breaksAfter is how long a cut link holds data before the sender's side of the connection is
+	retransmitDelay = 200 * time.Millisecond
+	// cutTimeout is how long a cut link holds data before the sender's side of the connection is
 	// reset. It is similar to typical connection timeouts.
-	breaksAfter = 15 * time.Second
+	cutTimeout = 15 * time.Second
 )
 
 // pipes forwards connections as byte streams where packet-level faults are impossible or unwanted.
@@ -30,31 +30,31 @@ const (
 type pipes struct {
 	links   *links
 	effects *counters
-	// alone is set if there are no packet-level faults, so pipes must emulate every link fault.
-	alone bool
-	// breaks is how long a cut link holds data before a reset. Only tests change it.
-	breaks time.Duration
+	// emulateAll is set if there are no packet-level faults, so pipes must emulate every link fault.
+	emulateAll bool
+	// cutTimeout is how long a cut link holds data before a reset. Only tests change it.
+	cutTimeout time.Duration
 
 	mu     sync.Mutex
 	open   map[*pipe]struct{}
 	closed bool
 }
 
-func newPipes(links *links, did *counters, alone bool) *pipes {
-	return &pipes{links: links, effects: did, alone: alone, breaks: breaksAfter, open: make(map[*pipe]struct{})}
+func newPipes(links *links, effects *counters, alone bool) *pipes {
+	return &pipes{links: links, effects: effects, emulateAll: alone, cutTimeout: cutTimeout, open: make(map[*pipe]struct{})}
 }
 
 // pipe joins two connections. The forward stream runs from the dialer to the server, and the
 // reverse stream runs the other way.
 type pipe struct {
-	there, back *stream
+	forward, reverse *stream
 }
 
-// carry forwards data between two connections until both have closed. near belongs to the path's
+// forward forwards data between two connections until both have closed. near belongs to the path's
 // source node.
-func (s *pipes) carry(p path, near, far *net.TCPConn) {
-	j := &pipe{there: newStream(s, p, near, far), back: newStream(s, p.back(), far, near)}
-	j.there.other, j.back.other = j.back, j.there
+func (s *pipes) forward(p path, near, far *net.TCPConn) {
+	j := &pipe{forward: newStream(s, p, near, far), reverse: newStream(s, p.reverse(), far, near)}
+	j.forward.other, j.reverse.other = j.reverse, j.forward
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
@@ -64,11 +64,11 @@ func (s *pipes) carry(p path, near, far *net.TCPConn) {
 	s.open[j] = struct{}{}
 	s.mu.Unlock()
 	var both sync.WaitGroup
-	both.Go(j.there.run)
-	both.Go(j.back.run)
+	both.Go(j.forward.run)
+	both.Go(j.reverse.run)
 	both.Wait()
-	<-j.there.ended
-	<-j.back.ended
+	<-j.forward.ended
+	<-j.reverse.ended
 	near.Close()
 	far.Close()
 	s.mu.Lock()
@@ -77,8 +77,8 @@ func (s *pipes) carry(p path, near, far *net.TCPConn) {
 }
 
 func (j *pipe) abort() {
-	abort(j.there.from)
-	abort(j.there.to)
+	abort(j.forward.from)
+	abort(j.forward.to)
 }
 
 // abort resets a connection.
@@ -92,7 +92,7 @@ func (s *pipes) reset(p path) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for j := range s.open {
-		if j.there.path == p || j.back.path == p {
+		if j.forward.path == p || j.reverse.path == p {
 			j.abort()
 		}
 	}
@@ -110,8 +110,8 @@ func (s *pipes) close() {
 	s.links.wake()
 }
 
-// piece is a chunk of data or the end of a stream.
-type piece struct {
+// chunk is a chunk of data or the end of a stream.
+type chunk struct {
 	data []byte
 	end  error // io.EOF or the connection's error
 	due  time.Time
@@ -126,37 +126,37 @@ type stream struct {
 	ended    chan struct{} // closed once the end has been forwarded
 
 	mu       sync.Mutex
-	space    sync.Cond
-	queue    []piece
-	held     int
+	notFull  sync.Cond
+	queue    []chunk
+	buffered int
 	draining bool // a goroutine is draining the queue
-	over     bool // the end has been queued
+	closed   bool // the end has been queued
 }
 
 func newStream(s *pipes, p path, from, to *net.TCPConn) *stream {
 	d := &stream{pipes: s, path: p, from: from, to: to, ended: make(chan struct{})}
-	d.space.L = &d.mu
+	d.notFull.L = &d.mu
 	return d
 }
 
 func (d *stream) run() {
-	buffer := make([]byte, pieceMax)
+	buffer := make([]byte, chunkSize)
 	for {
 		n, err := d.from.Read(buffer)
-		if n > 0 && !d.passNow(buffer[:n]) {
-			d.add(piece{data: bytes.Clone(buffer[:n])})
+		if n > 0 && !d.tryForward(buffer[:n]) {
+			d.add(chunk{data: bytes.Clone(buffer[:n])})
 		}
 		if err != nil {
-			d.add(piece{end: err})
+			d.add(chunk{end: err})
 			return
 		}
 	}
 }
 
-// passNow forwards data immediately if the link is healthy and the queue is empty.
-func (d *stream) passNow(data []byte) bool {
+// tryForward forwards data immediately if the link is healthy and the queue is empty.
+func (d *stream) tryForward(data []byte) bool {
 	d.mu.Lock()
-	waits := d.draining || d.over
+	waits := d.draining || d.closed
 	d.mu.Unlock()
 	if l, _ := d.pipes.links.get(d.path); waits || l != (world.Link{}) {
 		return false
@@ -168,25 +168,25 @@ func (d *stream) passNow(data []byte) bool {
 func (d *stream) write(data []byte) {
 	if _, err := d.to.Write(data); err == nil {
 		return
-	} else if !d.other.add(piece{end: err}) { // report the error with the link's delay
+	} else if !d.other.add(chunk{end: err}) { // report the error with the link's delay
 		abort(d.from) // or immediately, if that direction has already ended
 	}
 }
 
 // add appends a piece to the queue. It returns false if the stream has ended.
-func (d *stream) add(p piece) bool {
+func (d *stream) add(p chunk) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for d.held > lateMax && !d.over {
-		d.space.Wait()
+	for d.buffered > bufferedMax && !d.closed {
+		d.notFull.Wait()
 	}
-	if d.over {
+	if d.closed {
 		return false
 	}
 	p.due = time.Now().Add(d.delay())
-	d.over = p.end != nil
+	d.closed = p.end != nil
 	d.queue = append(d.queue, p)
-	d.held += len(p.data)
+	d.buffered += len(p.data)
 	if !d.draining {
 		d.draining = true
 		go d.drain()
@@ -203,16 +203,16 @@ func (d *stream) delay() time.Duration {
 	if l.Cut {
 		d.pipes.effects.cut.Add(1)
 	}
-	if !d.pipes.alone {
+	if !d.pipes.emulateAll {
 		return wait
 	}
 	if l.Delay > 0 {
-		d.pipes.effects.slowed.Add(1)
+		d.pipes.effects.delayed.Add(1)
 		wait += rand.N(l.Delay)
 	}
-	if percent(l.Loss) {
+	if withProbability(l.Loss) {
 		d.pipes.effects.lost.Add(1)
-		wait += stallFor
+		wait += retransmitDelay
 	}
 	return wait
 }
@@ -231,15 +231,15 @@ func (d *stream) drain() {
 		d.deliver(p)
 		d.mu.Lock()
 		d.queue = d.queue[1:]
-		d.held -= len(p.data)
-		d.space.Broadcast()
+		d.buffered -= len(p.data)
+		d.notFull.Broadcast()
 		d.mu.Unlock()
 	}
 }
 
 // await blocks until a piece may be delivered. Healing the link releases all pieces immediately.
-func (d *stream) await(p piece) {
-	breaks := time.Now().Add(d.pipes.breaks)
+func (d *stream) await(p chunk) {
+	breaks := time.Now().Add(d.pipes.cutTimeout)
 	for {
 		l, changed := d.pipes.links.get(d.path)
 		until := p.due
@@ -252,7 +252,7 @@ func (d *stream) await(p piece) {
 		}
 		if l.Cut && wait <= 0 {
 			abort(d.from)
-			wait = breaksAfter // the peer is not notified until the link heals
+			wait = cutTimeout // the peer is not notified until the link heals
 		}
 		timer := time.NewTimer(wait)
 		select {
@@ -269,7 +269,7 @@ func (d *stream) isClosed() bool {
 	return d.pipes.closed
 }
 
-func (d *stream) deliver(p piece) {
+func (d *stream) deliver(p chunk) {
 	switch {
 	case p.end == nil:
 		d.write(p.data)
@@ -282,4 +282,4 @@ func (d *stream) deliver(p piece) {
 	close(d.ended)
 }
 
-func percent(p uint64) bool { return p > 0 && rand.Uint64N(100) < p }
+func withProbability(p uint64) bool { return p > 0 && rand.Uint64N(100) < p }

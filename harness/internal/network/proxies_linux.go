@@ -30,10 +30,10 @@ type proxies struct {
 	start   thread
 	loopback
 
-	mu     sync.Mutex
-	ports  map[endpoint]int // actual port for each default port; usually equal
-	open   []net.Listener
-	failed error // deferred error of Listen and Addr
+	mu    sync.Mutex
+	ports map[endpoint]int // actual port for each default port; usually equal
+	open  []net.Listener
+	err   error // deferred error of Listen and Addr
 
 	// starting is held while a process starts, so that its connections wait until its node is
 	// registered.
@@ -42,7 +42,7 @@ type proxies struct {
 }
 
 func newProxies() (*proxies, error) {
-	l, err := takeLoopback()
+	l, err := reserveLoopback()
 	if err != nil {
 		return nil, err
 	}
@@ -59,37 +59,37 @@ const (
 	proxyIP = 2
 )
 
-func (x *proxies) Listen(node, port int) string {
-	return net.JoinHostPort(x.ip(node, nodeIP).String(), strconv.Itoa(x.port(node, port)))
+func (px *proxies) Listen(node, port int) string {
+	return net.JoinHostPort(px.ip(node, nodeIP).String(), strconv.Itoa(px.port(node, port)))
 }
 
-func (x *proxies) Addr(node, port int) string {
-	return net.JoinHostPort(x.ip(node, proxyIP).String(), strconv.Itoa(x.port(node, port)))
+func (px *proxies) Addr(node, port int) string {
+	return net.JoinHostPort(px.ip(node, proxyIP).String(), strconv.Itoa(px.port(node, port)))
 }
 
 // port returns the actual number of a node's port, and starts a proxy for it on the first call.
-func (x *proxies) port(node, port int) int {
-	x.mu.Lock()
-	defer x.mu.Unlock()
+func (px *proxies) port(node, port int) int {
+	px.mu.Lock()
+	defer px.mu.Unlock()
 	at := endpoint{path{to: node}, port}
-	if x.ports[at] == 0 {
-		l, err := x.listen(node, port)
+	if px.ports[at] == 0 {
+		l, err := px.listen(node, port)
 		if err != nil {
-			x.failed = errors.Join(x.failed, err)
+			px.err = errors.Join(px.err, err)
 			return port
 		}
-		x.ports[at] = l.Addr().(*net.TCPAddr).Port
-		x.open = append(x.open, l)
-		go x.serve(l, node)
+		px.ports[at] = l.Addr().(*net.TCPAddr).Port
+		px.open = append(px.open, l)
+		go px.serve(l, node)
 	}
-	return x.ports[at]
+	return px.ports[at]
 }
 
-func (x *proxies) listen(node, port int) (net.Listener, error) {
+func (px *proxies) listen(node, port int) (net.Listener, error) {
 	var errs []error
 	for i := range portTries {
 		// The port is also free on the node's own address, which nothing else uses.
-		l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: x.ip(node, proxyIP), Port: port + i*portStep})
+		l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: px.ip(node, proxyIP), Port: port + i*portStep})
 		if err == nil {
 			return l, nil
 		}
@@ -98,44 +98,44 @@ func (x *proxies) listen(node, port int) (net.Listener, error) {
 	return nil, fmt.Errorf("no free port to proxy port %d of node %d: %w", port, node, errors.Join(errs...))
 }
 
-func (x *proxies) serve(l net.Listener, node int) {
+func (px *proxies) serve(l net.Listener, node int) {
 	for {
 		c, err := l.Accept()
 		if err != nil {
 			return // closed
 		}
-		go x.connect(c.(*net.TCPConn), node)
+		go px.connect(c.(*net.TCPConn), node)
 	}
 }
 
-func (x *proxies) connect(near *net.TCPConn, node int) {
-	p := path{x.owner(near), node}
-	if !x.awaitConnectivity(p, near) {
+func (px *proxies) connect(near *net.TCPConn, node int) {
+	p := path{px.owner(near), node}
+	if !px.awaitConnectivity(p, near) {
 		abort(near)
 		return
 	}
 	// The source address identifies the dialer to the node.
-	from := &net.TCPAddr{IP: x.ip(p.from, nodeIP)}
-	to := &net.TCPAddr{IP: x.ip(node, nodeIP), Port: near.LocalAddr().(*net.TCPAddr).Port}
+	from := &net.TCPAddr{IP: px.ip(p.from, nodeIP)}
+	to := &net.TCPAddr{IP: px.ip(node, nodeIP), Port: near.LocalAddr().(*net.TCPAddr).Port}
 	far, err := net.DialTCP("tcp4", from, to)
 	if err != nil {
 		abort(near)
 		return
 	}
-	x.pipes.carry(p, near, far)
+	px.pipes.forward(p, near, far)
 }
 
 // awaitConnectivity blocks until neither direction is cut, as a TCP handshake would. It returns false if the
 // dialer has closed the connection or would have timed out.
-func (x *proxies) awaitConnectivity(p path, near *net.TCPConn) bool {
-	gaveUp := time.After(x.pipes.breaks)
+func (px *proxies) awaitConnectivity(p path, near *net.TCPConn) bool {
+	gaveUp := time.After(px.pipes.cutTimeout)
 	for waited := false; ; waited = true {
-		there, changed := x.links.get(p)
-		back, _ := x.links.get(p.back())
+		there, changed := px.links.get(p)
+		back, _ := px.links.get(p.reverse())
 		if !there.Cut && !back.Cut {
 			return !waited || isOpen(near)
 		}
-		x.effects.cut.Add(1)
+		px.effects.cut.Add(1)
 		select {
 		case <-changed:
 		case <-gaveUp:
@@ -158,44 +158,44 @@ func isOpen(c *net.TCPConn) bool {
 	return err == nil && open
 }
 
-func (x *proxies) Start(node int, start func() (pid int, err error)) error {
-	x.mu.Lock()
-	err := x.failed
-	x.mu.Unlock()
+func (px *proxies) Start(node int, start func() (pid int, err error)) error {
+	px.mu.Lock()
+	err := px.err
+	px.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	return x.start.do(func() error {
-		x.starting.Lock()
-		defer x.starting.Unlock()
-		for pid := range x.processes {
+	return px.start.do(func() error {
+		px.starting.Lock()
+		defer px.starting.Unlock()
+		for pid := range px.processes {
 			if unix.Kill(pid, 0) == unix.ESRCH {
-				delete(x.processes, pid)
+				delete(px.processes, pid)
 			}
 		}
 		pid, err := start()
 		if err == nil {
-			x.processes[pid] = node
+			px.processes[pid] = node
 		}
 		return err
 	})
 }
 
-func (x *proxies) Set(from, to int, l world.Link) error {
-	x.links.set(path{from, to}, l)
+func (px *proxies) Set(from, to int, l world.Link) error {
+	px.links.set(path{from, to}, l)
 	return nil
 }
 
-func (x *proxies) Done() world.LinkEffects { return x.effects.done() }
+func (px *proxies) Effects() world.LinkEffects { return px.effects.snapshot() }
 
-func (x *proxies) Close() error {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	err := x.guard.Close()
-	for _, l := range x.open {
+func (px *proxies) Close() error {
+	px.mu.Lock()
+	defer px.mu.Unlock()
+	err := px.guard.Close()
+	for _, l := range px.open {
 		err = errors.Join(err, l.Close())
 	}
-	x.pipes.close()
-	x.start.end()
+	px.pipes.close()
+	px.start.stop()
 	return err
 }

@@ -51,16 +51,16 @@ func useProxies(t *testing.T) *proxies {
 	return x
 }
 
-func (x *proxies) serve7(t *testing.T, node int) string {
+func (px *proxies) serveEcho(t *testing.T, node int) string {
 	t.Helper()
-	l, err := net.Listen("tcp", x.Listen(node, 7007))
+	l, err := net.Listen("tcp", px.Listen(node, 7007))
 	require.NoError(t, err)
 	echo(t, l)
-	return x.Addr(node, 7007)
+	return px.Addr(node, 7007)
 }
 
 // dial connects from a process of a node, or from a child of that process.
-func (x *proxies) dial(t *testing.T, from int, to string, helper string) net.Conn {
+func (px *proxies) dial(t *testing.T, from int, to string, helper string) net.Conn {
 	t.Helper()
 	if from == Clients {
 		c, err := net.Dial("tcp", to)
@@ -77,7 +77,7 @@ func (x *proxies) dial(t *testing.T, from int, to string, helper string) net.Con
 	process.Env = append(os.Environ(), dialVariable+"="+to, helperVariable+"="+helper)
 	process.ExtraFiles = []*os.File{theirs}
 	process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	require.NoError(t, x.Start(from, func() (int, error) {
+	require.NoError(t, px.Start(from, func() (int, error) {
 		err := process.Start()
 		if err != nil {
 			return 0, err
@@ -97,7 +97,7 @@ func (x *proxies) dial(t *testing.T, from int, to string, helper string) net.Con
 func TestProxiesIdentifyDialer(t *testing.T) {
 	t.Parallel()
 	x := useProxies(t)
-	at := x.serve7(t, 1)
+	at := x.serveEcho(t, 1)
 	all := map[int]net.Conn{2: x.dial(t, 2, at, ""), 3: x.dial(t, 3, at, "yes"), Clients: x.dial(t, Clients, at, "")}
 	for from, c := range all {
 		took, err := roundTrip(c, 5*time.Second)
@@ -119,13 +119,13 @@ func TestProxiesIdentifyDialer(t *testing.T) {
 		_, err = all[cut].Read(make([]byte, 100))
 		require.NoError(t, err, "data is delayed, not lost")
 	}
-	require.Positive(t, x.Done().Cut)
+	require.Positive(t, x.Effects().Cut)
 }
 
 func TestProxyLatency(t *testing.T) {
 	t.Parallel()
 	x := useProxies(t)
-	c := x.dial(t, Clients, x.serve7(t, 1), "")
+	c := x.dial(t, Clients, x.serveEcho(t, 1), "")
 	for _, p := range []path{{Clients, 1}, {1, Clients}} { // either direction delays the round trip
 		require.NoError(t, x.Set(p.from, p.to, world.Link{Latency: 100 * time.Millisecond}))
 		took, err := roundTrip(c, 5*time.Second)
@@ -136,15 +136,15 @@ func TestProxyLatency(t *testing.T) {
 	require.NoError(t, x.Set(Clients, 1, world.Link{LinkFault: world.LinkFault{Delay: time.Millisecond, Loss: 100}}))
 	took, err := roundTrip(c, 5*time.Second)
 	require.NoError(t, err)
-	require.Greater(t, took, stallFor)
-	did := x.Done()
+	require.Greater(t, took, retransmitDelay)
+	did := x.Effects()
 	require.Equal(t, world.LinkEffects{Lost: 1, Delayed: 1, Late: 2}, did)
 }
 
 func TestCutProxyBlocksConnections(t *testing.T) {
 	t.Parallel()
 	x := useProxies(t)
-	at := x.serve7(t, 1)
+	at := x.serveEcho(t, 1)
 	require.NoError(t, x.Set(1, Clients, world.Link{Cut: true}))
 	gone, stays := x.dial(t, Clients, at, ""), x.dial(t, Clients, at, "")
 	_, err := roundTrip(stays, 50*time.Millisecond)
@@ -174,8 +174,8 @@ func TestPlainUsesDistinctAddresses(t *testing.T) {
 func TestLongCutBreaksConnections(t *testing.T) {
 	t.Parallel()
 	x := useProxies(t)
-	x.pipes.breaks = 50 * time.Millisecond
-	at := x.serve7(t, 1)
+	x.pipes.cutTimeout = 50 * time.Millisecond
+	at := x.serveEcho(t, 1)
 	open := x.dial(t, Clients, at, "")
 	_, err := roundTrip(open, 5*time.Second)
 	require.NoError(t, err)

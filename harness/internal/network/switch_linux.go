@@ -19,8 +19,8 @@ const (
 	// where necessary.
 	virtioHeader = 10
 	packetMax    = virtioHeader + 14 + 1<<16
-	// overtakeBy is the extra delay of a reordered packet.
-	overtakeBy = 3 * time.Millisecond
+	// reorderDelay is the extra delay of a reordered packet.
+	reorderDelay = 3 * time.Millisecond
 	// inFlightMax bounds the number of queued packets. Further packets are dropped, as in a router.
 	inFlightMax   = 1 << 14
 	receiveBuffer = 8 << 20
@@ -29,18 +29,18 @@ const (
 // faultySwitch forwards or drops the packets of faulty links. If the kernel has no bridge support,
 // it forwards all packets.
 type faultySwitch struct {
-	net   *namespaces
-	wait  *delayQueue
-	serve sync.WaitGroup
+	net     *namespaces
+	queue   *delayQueue
+	readers sync.WaitGroup
 
 	mu    sync.RWMutex
 	files []*os.File
-	ways  map[[6]byte]*os.File // by MAC address; used without a bridge
+	ports map[[6]byte]*os.File // by MAC address; used without a bridge
 }
 
 func newFaultySwitch(n *namespaces) *faultySwitch {
-	s := &faultySwitch{net: n, ways: make(map[[6]byte]*os.File)}
-	s.wait = newDelayQueue(s.send)
+	s := &faultySwitch{net: n, ports: make(map[[6]byte]*os.File)}
+	s.queue = newDelayQueue(s.send)
 	return s
 }
 
@@ -53,7 +53,7 @@ func (s *faultySwitch) joinBridge(n *namespaces) error {
 	if err := n.link.LinkAdd(port); err != nil {
 		return fmt.Errorf("connect the switch: %w", err)
 	}
-	n.plugs = append(n.plugs, port)
+	n.interfaces = append(n.interfaces, port)
 	if err := n.link.LinkSetLearning(port, false); err != nil {
 		return err
 	}
@@ -78,9 +78,9 @@ func (s *faultySwitch) attach(index int, mac net.HardwareAddr) error {
 	defer s.mu.Unlock()
 	s.files = append(s.files, file)
 	if mac != nil {
-		s.ways[[6]byte(mac)] = file
+		s.ports[[6]byte(mac)] = file
 	}
-	s.serve.Go(func() { s.read(file) })
+	s.readers.Go(func() { s.read(file) })
 	return nil
 }
 
@@ -119,50 +119,50 @@ func (s *faultySwitch) read(file *os.File) {
 			continue
 		}
 		if mac := buffer[virtioHeader:][:6]; mac[0] == 2 && mac[1] == macFaulty {
-			s.carry(path{int(mac[4]), int(mac[5])}, buffer[:size])
+			s.applyFaults(path{int(mac[4]), int(mac[5])}, buffer[:size])
 		} else if s.net.bridge == 0 {
 			s.send(buffer[:size])
 		}
 	}
 }
 
-// carry applies a link's faults to a packet.
-func (s *faultySwitch) carry(p path, packet []byte) {
+// applyFaults applies a link's faults to a packet.
+func (s *faultySwitch) applyFaults(p path, packet []byte) {
 	l, _ := s.net.links.get(p)
-	did := &s.net.effects
+	effects := &s.net.effects
 	switch {
 	case l.Cut:
-		did.cut.Add(1)
+		effects.cut.Add(1)
 		return
-	case percent(l.Loss):
-		did.lost.Add(1)
+	case withProbability(l.Loss):
+		effects.lost.Add(1)
 		return
 	}
-	copy(packet[virtioHeader:], s.net.end(p))
+	copy(packet[virtioHeader:], s.net.destinationMAC(p))
 	copies := 1
-	if percent(l.Duplicate) {
-		did.again.Add(1)
+	if withProbability(l.Duplicate) {
+		effects.duplicated.Add(1)
 		copies++
 	}
 	var delay time.Duration
 	if l.Delay > 0 {
-		did.slowed.Add(1)
+		effects.delayed.Add(1)
 		delay = rand.N(l.Delay)
 	}
-	overtaken := percent(l.Reorder)
+	overtaken := withProbability(l.Reorder)
 	if overtaken {
-		did.overtaken.Add(1)
+		effects.reordered.Add(1)
 	}
 	for range copies {
-		if !s.wait.add(p, packet, delay, overtaken) {
-			did.lost.Add(1)
+		if !s.queue.add(p, packet, delay, overtaken) {
+			effects.lost.Add(1)
 		}
 	}
 }
 
 func (s *faultySwitch) send(packet []byte) {
 	s.mu.RLock()
-	file := s.ways[[6]byte(packet[virtioHeader:])]
+	file := s.ports[[6]byte(packet[virtioHeader:])]
 	if s.net.bridge != 0 {
 		file = s.files[0]
 	}
@@ -179,7 +179,7 @@ func (s *faultySwitch) close() error {
 		errs = append(errs, file.Close())
 	}
 	s.mu.Unlock()
-	s.serve.Wait()
-	s.wait.close()
+	s.readers.Wait()
+	s.queue.close()
 	return errors.Join(errs...)
 }

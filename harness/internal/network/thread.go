@@ -23,4 +23,4 @@ func (t thread) do(f func() error) error {
 	return <-result
 }
 
-func (t thread) end() { close(t) }
+func (t thread) stop() { close(t) }

@@ -11,39 +11,39 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func allows(refused string) Allows {
-	return Allows{Namespaces: refused, Seccomp: whyNot(trySeccomp), Ptrace: whyNot(tryPtrace)}
+func probeFeatures(refused string) Features {
+	return Features{Namespaces: refused, Seccomp: runProbe(trySeccomp), Ptrace: runProbe(tryPtrace)}
 }
 
-// whyNoNamespaces returns the reason why namespaces could not be created.
-func whyNoNamespaces(err error) string {
+// namespaceErrorReason returns the reason why namespaces could not be created.
+func namespaceErrorReason(err error) string {
 	switch {
-	case setting("user/max_user_namespaces") == "0":
+	case readSysctl("user/max_user_namespaces") == "0":
 		return "disabled by user.max_user_namespaces=0"
-	case setting("kernel/unprivileged_userns_clone") == "0":
+	case readSysctl("kernel/unprivileged_userns_clone") == "0":
 		return "disabled by kernel.unprivileged_userns_clone=0; change it with sysctl"
-	case filtered():
+	case hasSeccompFilter():
 		return "blocked by the container's seccomp profile"
-	case setting("kernel/apparmor_restrict_unprivileged_userns") == "1":
+	case readSysctl("kernel/apparmor_restrict_unprivileged_userns") == "1":
 		return "blocked by AppArmor (Ubuntu 24.04); run sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0"
 	}
 	return strings.ReplaceAll(err.Error(), "\n", ": ")
 }
 
-func setting(name string) string {
+func readSysctl(name string) string {
 	text, _ := os.ReadFile("/proc/sys/" + name) // "" if the kernel has no such setting
 	return strings.TrimSpace(string(text))
 }
 
-// filtered reports whether this process has a seccomp filter.
-func filtered() bool {
+// hasSeccompFilter reports whether this process has a seccomp filter.
+func hasSeccompFilter() bool {
 	text, _ := os.ReadFile("/proc/self/status")
 	return strings.Contains(string(text), "\nSeccomp:\t2")
 }
 
-// whyNot runs a probe and returns its error text, or "". It uses a disposable thread because some
+// runProbe runs a probe and returns its error text, or "". It uses a disposable thread because some
 // probes are irreversible.
-func whyNot(try func() error) string {
+func runProbe(try func() error) string {
 	result := make(chan error)
 	go func() {
 		runtime.LockOSThread()

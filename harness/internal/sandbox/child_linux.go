@@ -23,8 +23,8 @@ const (
 	frontFile = 4
 )
 
-// here is the sandbox in which this process is the worker, or nil.
-var here *Sandbox
+// current is the sandbox in which this process is the worker, or nil.
+var current *Sandbox
 
 // Child must be the first call in main and TestMain of a program that uses Enter. It returns unless
 // this process was started as a sandbox's supervisor.
@@ -36,15 +36,15 @@ func Child() {
 	if err := os.Unsetenv(roleVariable); err != nil {
 		panic(err)
 	}
-	l := &list{file: inherited(listFile)}
+	l := &list{file: inheritFile(listFile)}
 	if role == supervisorRole {
-		os.Exit(supervise(l, inherited(frontFile), refused))
+		os.Exit(supervise(l, inheritFile(frontFile), refused))
 	}
-	here = &Sandbox{Allows: allows(refused), list: l}
+	current = &Sandbox{Features: probeFeatures(refused), list: l}
 }
 
-// inherited returns an inherited descriptor and marks it close-on-exec.
-func inherited(fd int) *os.File {
+// inheritFile returns an inherited descriptor and marks it close-on-exec.
+func inheritFile(fd int) *os.File {
 	unix.CloseOnExec(fd)
 	path, err := os.Readlink("/proc/self/fd/" + strconv.Itoa(fd))
 	if err != nil {
@@ -54,4 +54,4 @@ func inherited(fd int) *os.File {
 }
 
 // Inside reports whether this process is the worker of a sandbox.
-func Inside() bool { return here != nil }
+func Inside() bool { return current != nil }

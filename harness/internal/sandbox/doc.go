@@ -6,7 +6,7 @@
 // user starts and interrupts. The supervisor is detached from the terminal and is the ancestor of
 // all other processes. The worker performs the run. When any of the three exits, the front process
 // and the supervisor kill all remaining processes and remove the directories created by
-// [Sandbox.Temporary]. If the kernel permits it, the supervisor and its descendants run in private
+// [Sandbox.MkdirTemp]. If the kernel permits it, the supervisor and its descendants run in private
 // namespaces.
 //
 //	func main() {

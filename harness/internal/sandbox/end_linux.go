@@ -24,7 +24,7 @@ func killAll(spare []int) {
 		for _, pid := range left {
 			unix.Wait4(pid, nil, unix.WNOHANG, nil) // fails if not yet reparented
 		}
-		time.Sleep(endPause)
+		time.Sleep(exitPollInterval)
 	}
 }
 

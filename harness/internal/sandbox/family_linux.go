@@ -23,17 +23,17 @@ type Family struct {
 	mark []byte
 }
 
-// marking is held while this process temporarily carries a family's mark.
-var marking sync.Mutex
+// markMu is held while this process temporarily carries a family's mark.
+var markMu sync.Mutex
 
 // StartFamily calls start, which must start one process as the leader of a new process group, and
 // returns that process's family.
 func StartFamily(start func() (pid int, err error)) (f Family, err error) {
-	marking.Lock()
-	defer marking.Unlock()
+	markMu.Lock()
+	defer markMu.Unlock()
 	var own unix.Rlimit
 	mark := 1<<62 | rand.Uint64()>>2
-	if !foreign() && unix.Getrlimit(unix.RLIMIT_LOCKS, &own) == nil &&
+	if !isForeignProcfs() && unix.Getrlimit(unix.RLIMIT_LOCKS, &own) == nil &&
 		unix.Setrlimit(unix.RLIMIT_LOCKS, &unix.Rlimit{Cur: mark, Max: own.Max}) == nil {
 		f.mark = strconv.AppendUint(nil, mark, 10)
 		defer unix.Setrlimit(unix.RLIMIT_LOCKS, &own)
@@ -60,7 +60,7 @@ func (f Family) Signal(s syscall.Signal) {
 // End kills the family and returns once its ports and files are released.
 func (f Family) End() {
 	for f.Signal(unix.SIGKILL); len(f.Members()) > 0; f.Signal(unix.SIGKILL) {
-		time.Sleep(endPause)
+		time.Sleep(exitPollInterval)
 	}
 }
 
@@ -75,15 +75,15 @@ func (f Family) Members() (pids []int) {
 		if err != nil || pid == os.Getpid() {
 			continue
 		}
-		if limits, _ := os.ReadFile(ProcPath(pid, "limits")); bytes.Contains(limits, f.mark) && alive(pid) {
+		if limits, _ := os.ReadFile(ProcPath(pid, "limits")); bytes.Contains(limits, f.mark) && isAlive(pid) {
 			pids = append(pids, pid)
 		}
 	}
 	return pids
 }
 
-// alive reports whether a process has a thread that has not exited.
-func alive(pid int) bool {
+// isAlive reports whether a process has a thread that has not exited.
+func isAlive(pid int) bool {
 	status, err := os.ReadFile(ProcPath(pid, "status"))
 	return err == nil && !(bytes.Contains(status, []byte("State:\tZ")) && bytes.Contains(status, []byte("Threads:\t1\n")))
 }

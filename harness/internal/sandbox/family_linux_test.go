@@ -16,7 +16,7 @@ import (
 // The test is not parallel: StartFamily briefly marks the whole process, so the children of other
 // tests would join the family and be killed with it.
 func TestFamilyEndsOrphans(t *testing.T) {
-	if _, err := exec.LookPath("setsid"); err != nil || foreign() {
+	if _, err := exec.LookPath("setsid"); err != nil || isForeignProcfs() {
 		t.Skip("requires setsid and a /proc for this PID namespace")
 	}
 	start := func() (Family, io.Reader) {

@@ -54,11 +54,11 @@ func newList() (*list, error) {
 
 // listDirs returns the per-user directories for lists, in order of preference.
 func listDirs() []string {
-	folders := []string{filepath.Join(os.TempDir(), fmt.Sprintf("ordeal-%d", os.Getuid()), "cells")}
+	dirs := []string{filepath.Join(os.TempDir(), fmt.Sprintf("ordeal-%d", os.Getuid()), "cells")}
 	if cache, err := os.UserCacheDir(); err == nil {
-		folders = append([]string{filepath.Join(cache, "ordeal", "cells")}, folders...)
+		dirs = append([]string{filepath.Join(cache, "ordeal", "cells")}, dirs...)
 	}
-	return folders
+	return dirs
 }
 
 func sweep(dir string) {
@@ -122,8 +122,8 @@ func (l *list) add(path string) error {
 	return nil
 }
 
-// forgotten overwrites the first byte of a canceled entry. No absolute path starts with it.
-const forgotten = "-"
+// canceledMarker overwrites the first byte of a canceled entry. No absolute path starts with it.
+const canceledMarker = "-"
 
 // forget removes a path from the list.
 func (l *list) forget(path string) error {
@@ -134,7 +134,7 @@ func (l *list) forget(path string) error {
 		return err
 	}
 	if at := bytes.Index(append([]byte("\n"), text...), []byte("\n"+path+"\n")); at >= 0 {
-		_, err = l.file.WriteAt([]byte(forgotten), int64(at))
+		_, err = l.file.WriteAt([]byte(canceledMarker), int64(at))
 	}
 	return err
 }
@@ -151,7 +151,7 @@ func (l *list) remove() error {
 	var errs []error
 	for line := range strings.Lines(string(text)) {
 		// An unterminated line is a partial write, so its directory was never created.
-		if dir, whole := strings.CutSuffix(line, "\n"); whole && !strings.HasPrefix(dir, forgotten) {
+		if dir, whole := strings.CutSuffix(line, "\n"); whole && !strings.HasPrefix(dir, canceledMarker) {
 			errs = append(errs, removeDir(dir))
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestListKeepsForgottenPaths checks that a path whose removal was canceled is kept, since another
+// TestListKeepsCanceledPaths checks that a path whose removal was canceled is kept, since another
 // sandbox may have reused it.
-func TestListKeepsForgottenPaths(t *testing.T) {
+func TestListKeepsCanceledPaths(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file, err := os.CreateTemp(dir, "")

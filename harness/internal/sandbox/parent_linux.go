@@ -22,8 +22,8 @@ import (
 // The first Ctrl-C is forwarded, and the worker has Grace to shut down. A second one kills it
 // immediately.
 func Enter() (box *Sandbox, code int, err error) {
-	if here != nil {
-		return here, 0, nil
+	if current != nil {
+		return current, 0, nil
 	}
 	l, err := newList()
 	if err != nil {
@@ -49,7 +49,7 @@ func Enter() (box *Sandbox, code int, err error) {
 	if err := l.remove(); err != nil {
 		return nil, 1, fmt.Errorf("clean up sandbox: %w", err)
 	}
-	return nil, exitCode(supervisor.ProcessState.Sys().(syscall.WaitStatus)), plainExit(err)
+	return nil, exitCode(supervisor.ProcessState.Sys().(syscall.WaitStatus)), ignoreExitCode(err)
 }
 
 // forwardSignals forwards the first two signals to the supervisor. A third terminates the front process, in
@@ -75,18 +75,18 @@ func startSupervisor(l *list) (*exec.Cmd, *os.File, error) {
 	if os.Geteuid() == 0 { // root needs no user namespace
 		tries = append([]uintptr{spaces | unix.CLONE_NEWPID}, tries...)
 	}
-	var refused refusal
+	var refused namespaceError
 	for _, flags := range tries {
 		supervisor, conn, err := startSupervisorIn(l, flags, "")
 		if !errors.As(err, &refused) {
 			return supervisor, conn, err
 		}
 	}
-	return startSupervisorIn(l, 0, whyNoNamespaces(refused))
+	return startSupervisorIn(l, 0, namespaceErrorReason(refused))
 }
 
-// refusal is the error for a supervisor that could not get the requested namespaces.
-type refusal struct{ error }
+// namespaceError is the error for a supervisor that could not get the requested namespaces.
+type namespaceError struct{ error }
 
 func startSupervisorIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.File, error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
@@ -112,17 +112,17 @@ func startSupervisorIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.F
 	}
 	if err := supervisor.Start(); err != nil {
 		mine.Close()
-		return nil, nil, refusal{err}
+		return nil, nil, namespaceError{err}
 	}
 	theirs.Close()
-	answer, _ := bufio.NewReader(mine).ReadString('\n') // "" if the supervisor was killed
-	if answer = strings.TrimSpace(answer); answer == ready {
+	response, _ := bufio.NewReader(mine).ReadString('\n') // "" if the supervisor was killed
+	if response = strings.TrimSpace(response); response == readyMessage {
 		return supervisor, mine, nil
 	}
 	mine.Close()
 	err = supervisor.Wait()
-	if answer != "" {
-		return nil, nil, refusal{errors.New(answer)}
+	if response != "" {
+		return nil, nil, namespaceError{errors.New(response)}
 	}
 	return nil, nil, fmt.Errorf("sandbox supervisor exited before starting the worker: %w", err)
 }
@@ -134,8 +134,8 @@ func exitCode(s syscall.WaitStatus) int {
 	return s.ExitStatus()
 }
 
-// plainExit returns nil if err only reports a normal exit with a status code, and err otherwise.
-func plainExit(err error) error {
+// ignoreExitCode returns nil if err only reports a normal exit with a status code, and err otherwise.
+func ignoreExitCode(err error) error {
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && exit.Exited() {
 		return nil
 	}

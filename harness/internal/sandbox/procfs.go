@@ -15,24 +15,24 @@ import (
 // ProcPath returns the path of a file in the /proc directory of a process or thread. It translates
 // id if /proc belongs to a different PID namespace than this process.
 func ProcPath(id int, name string) string {
-	if foreign() {
-		id = translate(id)
+	if isForeignProcfs() {
+		id = translatePID(id)
 	}
 	return "/proc/" + strconv.Itoa(id) + "/" + name
 }
 
-// foreign reports whether /proc belongs to another PID namespace.
-var foreign = sync.OnceValue(func() bool {
+// isForeignProcfs reports whether /proc belongs to another PID namespace.
+var isForeignProcfs = sync.OnceValue(func() bool {
 	self, err := os.Readlink("/proc/self")
 	return err == nil && self != strconv.Itoa(os.Getpid())
 })
 
-// threads is PIDFD_THREAD, which allows a pidfd for a non-leader thread (Linux 6.9 and later).
-const threads = unix.O_EXCL
+// pidfdThread is PIDFD_THREAD, which allows a pidfd for a non-leader thread (Linux 6.9 and later).
+const pidfdThread = unix.O_EXCL
 
-// translate returns the PID that /proc uses for id, or 0 on failure.
-func translate(id int) int {
-	fd, err := unix.PidfdOpen(id, threads)
+// translatePID returns the PID that /proc uses for id, or 0 on failure.
+func translatePID(id int) int {
+	fd, err := unix.PidfdOpen(id, pidfdThread)
 	if err == unix.EINVAL {
 		fd, err = unix.PidfdOpen(id, 0)
 	}
@@ -44,11 +44,11 @@ func translate(id int) int {
 	if err != nil {
 		return 0
 	}
-	return max(0, pid(text))
+	return max(0, parsePID(text))
 }
 
-// pid parses the PID from a pidfd's fdinfo. It is -1 if the process has exited.
-func pid(text []byte) int {
+// parsePID parses the PID from a pidfd's fdinfo. It is -1 if the process has exited.
+func parsePID(text []byte) int {
 	for line := range bytes.Lines(text) {
 		if value, ok := bytes.CutPrefix(line, []byte("Pid:")); ok {
 			if n, err := strconv.Atoi(string(bytes.TrimSpace(value))); err == nil {

@@ -19,9 +19,9 @@ func TestProcPath(t *testing.T) {
 
 func TestTranslate(t *testing.T) {
 	t.Parallel()
-	require.Zero(t, translate(1<<30), "no such process")
-	if n := translate(os.Getpid()); !foreign() && n != 0 { // 0 if pidfds are not permitted
+	require.Zero(t, translatePID(1<<30), "no such process")
+	if n := translatePID(os.Getpid()); !isForeignProcfs() && n != 0 { // 0 if pidfds are not permitted
 		require.Equal(t, os.Getpid(), n)
 	}
-	require.Equal(t, 12, pid([]byte("pos:\t0\nPid:\t12\nNSpid:\t12\t1\n")))
+	require.Equal(t, 12, parsePID([]byte("pos:\t0\nPid:\t12\nNSpid:\t12\t1\n")))
 }

@@ -9,21 +9,21 @@ const (
 	// Grace is the time that the worker has to shut down and write its report after the first
 	// Ctrl-C. A second Ctrl-C kills it immediately.
 	Grace = 5 * time.Second
-	// endPause is the interval for polling for remaining processes.
-	endPause = time.Millisecond
+	// exitPollInterval is the interval for polling for remaining processes.
+	exitPollInterval = time.Millisecond
 )
 
 // Sandbox is the worker's handle to the sandbox in which it runs.
 type Sandbox struct {
-	// Allows lists the kernel features that are available.
-	Allows Allows
+	// Features lists the kernel features that are available.
+	Features Features
 
 	list *list
 }
 
-// Allows has a field for each kernel feature. A field is "" if the feature is available, and
+// Features has a field for each kernel feature. A field is "" if the feature is available, and
 // otherwise holds a short reason.
-type Allows struct {
+type Features struct {
 	// Namespaces covers private network, mount and usually PID namespaces, with full capabilities.
 	Namespaces string
 	// Seccomp covers interception of a child's system calls by seccomp notification.
@@ -33,10 +33,10 @@ type Allows struct {
 }
 
 // String returns a one-line, human-readable summary.
-func (a Allows) String() string {
+func (f Features) String() string {
 	var words []string
 	for _, row := range []struct{ name, refused string }{
-		{"namespaces", a.Namespaces}, {"seccomp notification", a.Seccomp}, {"ptrace", a.Ptrace},
+		{"namespaces", f.Namespaces}, {"seccomp notification", f.Seccomp}, {"ptrace", f.Ptrace},
 	} {
 		if row.refused == "" {
 			words = append(words, row.name)
@@ -47,14 +47,14 @@ func (a Allows) String() string {
 	return strings.Join(words, "; ")
 }
 
-// Temporary creates a directory for scratch data in parent, or in the system's temporary directory
+// MkdirTemp creates a directory for scratch data in parent, or in the system's temporary directory
 // if parent is "". The directory and its contents are removed when the sandbox exits.
-func (c *Sandbox) Temporary(parent string) (string, error) { return c.list.temporary(parent) }
+func (s *Sandbox) MkdirTemp(parent string) (string, error) { return s.list.temporary(parent) }
 
-// RemoveAtEnd registers an absolute path for removal when the sandbox exits. Call it before
+// RemoveOnExit registers an absolute path for removal when the sandbox exits. Call it before
 // creating the path.
-func (c *Sandbox) RemoveAtEnd(path string) error { return c.list.add(path) }
+func (s *Sandbox) RemoveOnExit(path string) error { return s.list.add(path) }
 
-// Removed records that path was deleted, so that it is not removed again after others have reused
+// CancelRemoval records that path was deleted, so that it is not removed again after others have reused
 // it.
-func (c *Sandbox) Removed(path string) error { return c.list.forget(path) }
+func (s *Sandbox) CancelRemoval(path string) error { return s.list.forget(path) }

@@ -20,13 +20,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// mark is an environment variable that all processes of one sandbox inherit, so that the test can
+// markVariable is an environment variable that all processes of one sandbox inherit, so that the test can
 // find them.
-const mark = "CELL_TEST_MARK"
+const markVariable = "CELL_TEST_MARK"
 
 func TestMain(m *testing.M) {
 	Child()
-	if os.Getenv(mark) != "" {
+	if os.Getenv(markVariable) != "" {
 		os.Exit(workerMain())
 	}
 	os.Exit(m.Run())
@@ -35,8 +35,8 @@ func TestMain(m *testing.M) {
 // workerMain imitates a command. In the sandbox it creates a data directory, a child process and a
 // detached orphan.
 func workerMain() int {
-	here, code, err := Enter()
-	if here == nil {
+	box, code, err := Enter()
+	if box == nil {
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
 		}
@@ -44,7 +44,7 @@ func workerMain() int {
 	}
 	interrupted := make(chan os.Signal, 1)
 	signal.Notify(interrupted, os.Interrupt)
-	dir, err := here.Temporary(os.Getenv("CELL_TEST_PARENT"))
+	dir, err := box.MkdirTemp(os.Getenv("CELL_TEST_PARENT"))
 	if err != nil {
 		panic(err)
 	}
@@ -55,7 +55,7 @@ func workerMain() int {
 	if err := node.Start(); err != nil {
 		panic(err)
 	}
-	fmt.Printf("runs; allows %s\n", here.Allows)
+	fmt.Printf("runs; allows %s\n", box.Features)
 	switch os.Getenv("CELL_TEST_END") {
 	case "code":
 		return 7
@@ -69,10 +69,10 @@ func workerMain() int {
 	return 3
 }
 
-// leftMax is a generous cleanup timeout for busy machines.
-const leftMax = 20 * time.Second
+// cleanupTimeout is a generous cleanup timeout for busy machines.
+const cleanupTimeout = 20 * time.Second
 
-type running struct {
+type testSandbox struct {
 	t      *testing.T
 	front  *exec.Cmd
 	mark   string
@@ -80,16 +80,16 @@ type running struct {
 	out    *bytes.Buffer
 }
 
-func prepare(t *testing.T, end string, more ...string) *running {
-	r := &running{t: t, mark: rand.Text(), parent: t.TempDir(), out: new(bytes.Buffer)}
+func prepare(t *testing.T, end string, more ...string) *testSandbox {
+	r := &testSandbox{t: t, mark: rand.Text(), parent: t.TempDir(), out: new(bytes.Buffer)}
 	r.front = exec.Command("/proc/self/exe")
-	r.front.Env = append(os.Environ(), mark+"="+r.mark, "CELL_TEST_PARENT="+r.parent, "CELL_TEST_END="+end)
+	r.front.Env = append(os.Environ(), markVariable+"="+r.mark, "CELL_TEST_PARENT="+r.parent, "CELL_TEST_END="+end)
 	r.front.Env = append(append(r.front.Env, "XDG_CACHE_HOME="+t.TempDir()), more...)
 	return r
 }
 
 // start starts a sandbox and waits until its worker is running.
-func start(t *testing.T, end string, more ...string) *running {
+func start(t *testing.T, end string, more ...string) *testSandbox {
 	t.Helper()
 	r := prepare(t, end, more...)
 	read, write, err := os.Pipe()
@@ -108,24 +108,24 @@ func start(t *testing.T, end string, more ...string) *running {
 }
 
 // processes returns the PIDs of all processes of the sandbox.
-func (r *running) processes() []int {
+func (s *testSandbox) processes() []int {
 	paths, err := filepath.Glob("/proc/[0-9]*/environ")
-	require.NoError(r.t, err)
+	require.NoError(s.t, err)
 	var pids []int
 	for _, path := range paths {
-		if text, err := os.ReadFile(path); err == nil && bytes.Contains(text, []byte(r.mark)) {
+		if text, err := os.ReadFile(path); err == nil && bytes.Contains(text, []byte(s.mark)) {
 			pid, err := strconv.Atoi(filepath.Base(filepath.Dir(path)))
-			require.NoError(r.t, err)
+			require.NoError(s.t, err)
 			pids = append(pids, pid)
 		}
 	}
 	return pids
 }
 
-// parts returns the PIDs of the front process, the supervisor and the worker, if they have started.
-func (r *running) parts() []int {
-	parts := []int{r.front.Process.Pid}
-	all := r.processes()
+// mainPIDs returns the PIDs of the front process, the supervisor and the worker, if they have started.
+func (s *testSandbox) mainPIDs() []int {
+	parts := []int{s.front.Process.Pid}
+	all := s.processes()
 	for range 2 {
 		child := slices.IndexFunc(all, func(pid int) bool {
 			parent, ok := parentOf(pid)
@@ -138,12 +138,12 @@ func (r *running) parts() []int {
 	return parts
 }
 
-func (r *running) requireNothingLeft() {
-	r.t.Helper()
-	require.Eventually(r.t, func() bool {
-		entries, err := os.ReadDir(r.parent)
-		return err == nil && len(entries) == 0 && len(r.processes()) == 0
-	}, leftMax, 5*time.Millisecond, "cleanup is incomplete: processes %v, directory %s", r.processes(), r.parent)
+func (s *testSandbox) requireNothingLeft() {
+	s.t.Helper()
+	require.Eventually(s.t, func() bool {
+		entries, err := os.ReadDir(s.parent)
+		return err == nil && len(entries) == 0 && len(s.processes()) == 0
+	}, cleanupTimeout, 5*time.Millisecond, "cleanup is incomplete: processes %v, directory %s", s.processes(), s.parent)
 }
 
 func TestExitCodeIsPropagated(t *testing.T) {
@@ -189,7 +189,7 @@ func TestKillOfAnyProcessLeavesNothing(t *testing.T) {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
 			t.Parallel()
 			r := start(t, "deaf")
-			require.NoError(t, syscall.Kill(r.parts()[i], syscall.SIGKILL))
+			require.NoError(t, syscall.Kill(r.mainPIDs()[i], syscall.SIGKILL))
 			go r.front.Wait()
 			r.requireNothingLeft()
 		})
@@ -209,8 +209,8 @@ func TestKillAtAnyMomentLeavesNothing(t *testing.T) {
 			require.Eventually(t, func() bool {
 				all = r.processes()
 				return len(all) > i/2
-			}, leftMax, time.Millisecond)
-			parts := r.parts()
+			}, cleanupTimeout, time.Millisecond)
+			parts := r.mainPIDs()
 			victim := mathrand.IntN(len(all))
 			t.Logf("killing process %d of %d", victim+1, len(all))
 			err := syscall.Kill(all[victim], syscall.SIGKILL)
@@ -233,7 +233,7 @@ func TestKillAtAnyMomentLeavesNothing(t *testing.T) {
 func TestStaleSandboxIsCleanedUp(t *testing.T) {
 	t.Parallel()
 	cache := "XDG_CACHE_HOME=" + t.TempDir()
-	dead, lives := start(t, "deaf", cache), start(t, "", cache)
+	dead, live := start(t, "deaf", cache), start(t, "", cache)
 	for _, signal := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGKILL} {
 		for _, pid := range dead.processes() {
 			syscall.Kill(pid, signal)
@@ -248,10 +248,10 @@ func TestStaleSandboxIsCleanedUp(t *testing.T) {
 	next.front.Wait()
 	dead.requireNothingLeft()
 	next.requireNothingLeft()
-	entries, err = os.ReadDir(lives.parent)
+	entries, err = os.ReadDir(live.parent)
 	require.NoError(t, err)
 	require.Len(t, entries, 1, "a running sandbox keeps its directory")
-	require.NoError(t, lives.front.Process.Signal(os.Interrupt))
-	lives.front.Wait()
-	lives.requireNothingLeft()
+	require.NoError(t, live.front.Process.Signal(os.Interrupt))
+	live.front.Wait()
+	live.requireNothingLeft()
 }

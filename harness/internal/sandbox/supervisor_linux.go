@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ready is the supervisor's message to the front process once the worker has started. Any other
+// readyMessage is the supervisor's message to the front process once the worker has started. Any other
 // message is an error.
-const ready = "ready"
+const readyMessage = "ready"
 
 // supervise is the supervisor's main function. It returns the worker's exit code.
 func supervise(l *list, front *os.File, refused string) int {
@@ -22,7 +22,7 @@ func supervise(l *list, front *os.File, refused string) int {
 		fmt.Fprintln(front, err)
 		return 1
 	}
-	fmt.Fprintln(front, ready)
+	fmt.Fprintln(front, readyMessage)
 	go followParent(front, worker)
 	code := reapUntil(worker)
 	killAll(nil)

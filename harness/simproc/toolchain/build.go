@@ -111,7 +111,7 @@ func (b *builder) overlay() (string, error) {
 	if err := installation.check(); err != nil {
 		return "", err
 	}
-	if err := installation.outsideModuleCache(); err != nil {
+	if err := installation.linkOutsideModuleCache(); err != nil {
 		return "", err
 	}
 	b.goroot = installation.GOROOT
@@ -123,7 +123,7 @@ func (b *builder) build() error {
 	if err != nil {
 		return err
 	}
-	if _, err := b.compiled(nil, append(b.flags(), b.Package)...); err != nil {
+	if _, err := b.compile(nil, append(b.flags(), b.Package)...); err != nil {
 		return err
 	}
 	plan, err := b.linkPlan()
@@ -139,15 +139,15 @@ func (b *builder) build() error {
 	}
 	// Disable cgo to get the pure Go resolver, which is simulated.
 	args := append([]string{"-pgo=off", "-overlay=" + overlay}, changedPackages()...)
-	patched, err := b.compiled([]string{"CGO_ENABLED=0"}, args...)
+	patched, err := b.compile([]string{"CGO_ENABLED=0"}, args...)
 	if err != nil {
 		return err
 	}
 	return b.link(plan, patched, id)
 }
 
-// compiled compiles packages and their dependencies, and returns their archives by import path.
-func (b builder) compiled(environment []string, args ...string) (map[string]string, error) {
+// compile compiles packages and their dependencies, and returns their archives by import path.
+func (b builder) compile(environment []string, args ...string) (map[string]string, error) {
 	args = append([]string{"list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}, args...)
 	text, _, err := b.goCommand(environment, args...)
 	if err != nil {

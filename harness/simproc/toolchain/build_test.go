@@ -71,9 +71,9 @@ func TestOtherVersionsOfGoAreRefused(t *testing.T) {
 	t.Parallel()
 	err := goInstallation{GOVERSION: "go1.4 X:none", GOOS: "linux", GOARCH: "amd64"}.check()
 	require.ErrorContains(t, err, "unsupported Go version go1.4")
-	require.Error(t, goInstallation{GOVERSION: supported[0] + "1", GOOS: "linux", GOARCH: "amd64"}.check())
-	require.Error(t, goInstallation{GOVERSION: supported[0], GOOS: "darwin", GOARCH: "arm64"}.check())
-	require.NoError(t, goInstallation{GOVERSION: supported[0] + ".3", GOOS: "linux", GOARCH: "amd64"}.check())
+	require.Error(t, goInstallation{GOVERSION: supportedVersions[0] + "1", GOOS: "linux", GOARCH: "amd64"}.check())
+	require.Error(t, goInstallation{GOVERSION: supportedVersions[0], GOOS: "darwin", GOARCH: "arm64"}.check())
+	require.NoError(t, goInstallation{GOVERSION: supportedVersions[0] + ".3", GOOS: "linux", GOARCH: "amd64"}.check())
 }
 
 func TestMachineIsTheSameEverywhere(t *testing.T) {
@@ -182,12 +182,12 @@ func start(t *testing.T, program string, seed int, args ...string) *process {
 	require.NoError(t, turnsOut.Close())
 	require.NoError(t, reportsIn.Close())
 	require.NoError(t, p.notes.Close())
-	p.report()
+	p.readReport()
 	return p
 }
 
-// report reads the process's report after a turn. It returns false if the process has exited.
-func (p *process) report() bool {
+// readReport reads the process's report after a turn. It returns false if the process has exited.
+func (p *process) readReport() bool {
 	var header [24]byte
 	if _, err := io.ReadFull(p.reports, header[:]); err != nil {
 		return false
@@ -198,18 +198,18 @@ func (p *process) report() bool {
 	return true
 }
 
-// give runs a turn that ends at p.now.
-func (p *process) give(packet []byte) bool {
+// runTurn runs a turn that ends at p.now.
+func (p *process) runTurn(packet []byte) bool {
 	turn := binary.LittleEndian.AppendUint64(nil, uint64(p.now))
 	turn = binary.LittleEndian.AppendUint64(turn, uint64(len(packet)))
 	_, err := p.turns.Write(append(turn, packet...))
-	return err == nil && p.report()
+	return err == nil && p.readReport()
 }
 
 func (p *process) run(d time.Duration) {
 	for end := p.now + int64(d); p.now < end; {
 		p.now = min(max(p.timer, p.now+1), end)
-		if !p.give(nil) {
+		if !p.runTurn(nil) {
 			return
 		}
 	}
@@ -220,6 +220,6 @@ func (p *process) cutPower(status string) {
 	packet := make([]byte, size)
 	packet[0], packet[4] = size, 'P'
 	binary.LittleEndian.PutUint64(packet[6:], uint64(p.now))
-	p.give(packet)
+	p.runTurn(packet)
 	require.ErrorContains(p.t, p.command.Wait(), status, &p.out)
 }

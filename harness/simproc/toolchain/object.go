@@ -88,7 +88,7 @@ func readObject(file string) (*object, error) {
 func (o *object) indexSymbols() {
 	seen := make(map[symbolKey]int)
 	for at := o.offsets[blockSymbols]; at < o.offsets[blockHashed64Symbols]; at += symbolSize {
-		key := symbolKey{name: o.text(at), abi: binary.LittleEndian.Uint16(o.data[at+8:])}
+		key := symbolKey{name: o.stringAt(at), abi: binary.LittleEndian.Uint16(o.data[at+8:])}
 		seen[key]++
 		key.n = seen[key]
 		o.index[key] = len(o.keys)
@@ -96,8 +96,8 @@ func (o *object) indexSymbols() {
 	}
 }
 
-// text reads a string that is given by its length and offset.
-func (o *object) text(at uint32) string {
+// stringAt reads a string that is given by its length and offset.
+func (o *object) stringAt(at uint32) string {
 	size, offset := binary.LittleEndian.Uint32(o.data[at:]), binary.LittleEndian.Uint32(o.data[at+4:])
 	return string(o.data[offset : offset+size])
 }
@@ -106,11 +106,11 @@ func (o *object) block(i int) []byte { return o.data[o.offsets[i]:o.offsets[i+1]
 
 func (o *object) fingerprint() []byte { return o.data[fingerprintAt : fingerprintAt+fingerprintSize] }
 
-// hashes calls f with the name and hash of each content-addressed symbol.
-func (o *object) hashes(f func(name string, hash []byte)) {
+// eachHash calls f with the name and hash of each content-addressed symbol.
+func (o *object) eachHash(f func(name string, hash []byte)) {
 	hashes := o.block(blockHash)
 	for i, at := 0, o.offsets[blockHashedSymbols]; at < o.offsets[blockOtherSymbols]; i, at = i+hashSize, at+symbolSize {
-		f(o.text(at), hashes[i:i+hashSize])
+		f(o.stringAt(at), hashes[i:i+hashSize])
 	}
 }
 

@@ -15,15 +15,15 @@ import (
 	"strings"
 )
 
-// supported lists the tested Go versions. Test a new version with pairs of runs, since it can break
+// supportedVersions lists the tested Go versions. Test a new version with pairs of runs, since it can break
 // determinism even if all edits apply.
-var supported = []string{"go1.25", "go1.26", "go1.27"}
+var supportedVersions = []string{"go1.25", "go1.26", "go1.27"}
 
-// added holds the files that are added to standard library packages, in directories named after the
+// overlayFiles holds the files that are added to standard library packages, in directories named after the
 // packages.
 //
 //go:embed _overlay
-var added embed.FS
+var overlayFiles embed.FS
 
 const addedRoot = "_overlay"
 
@@ -48,9 +48,9 @@ func (g goInstallation) version() string { return strings.Fields(g.GOVERSION)[0]
 func (g goInstallation) check() error {
 	version := g.version()
 	known := func(s string) bool { return version == s || strings.HasPrefix(version, s+".") }
-	if !slices.ContainsFunc(supported, known) {
+	if !slices.ContainsFunc(supportedVersions, known) {
 		return fmt.Errorf("unsupported Go version %s for simulation (supported: %s); select one with GOTOOLCHAIN",
-			version, strings.Join(supported, ", "))
+			version, strings.Join(supportedVersions, ", "))
 	}
 	if g.GOOS != "linux" || g.GOARCH != "amd64" {
 		return fmt.Errorf("simulation requires linux/amd64, got %s/%s", g.GOOS, g.GOARCH)
@@ -71,9 +71,9 @@ func CacheDir(names ...string) (string, error) {
 	return dir, nil
 }
 
-// outsideModuleCache accesses a downloaded toolchain through a symbolic link, because overlays
+// linkOutsideModuleCache accesses a downloaded toolchain through a symbolic link, because overlays
 // cannot replace files in the module cache.
-func (g *goInstallation) outsideModuleCache() error {
+func (g *goInstallation) linkOutsideModuleCache() error {
 	if !strings.HasPrefix(g.GOROOT, g.GOMODCACHE+string(filepath.Separator)) {
 		return nil
 	}
@@ -109,11 +109,11 @@ func (g goInstallation) patchedSources() (map[string][]byte, error) {
 		}
 		sources[file] = text
 	}
-	return sources, fs.WalkDir(added, addedRoot, func(name string, entry fs.DirEntry, err error) error {
+	return sources, fs.WalkDir(overlayFiles, addedRoot, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
-		text, err := added.ReadFile(name)
+		text, err := overlayFiles.ReadFile(name)
 		sources[strings.TrimPrefix(name, addedRoot+"/")] = text
 		return err
 	})
@@ -137,8 +137,8 @@ func (g goInstallation) writeOverlay() (string, error) {
 	}
 	// Include GOROOT in the hash, because the overlay refers to files in it.
 	fmt.Fprint(hash, g.GOROOT)
-	folder := filepath.Join(cache, fmt.Sprintf("%s-%x", g.version(), hash.Sum(nil)[:8]))
-	overlay := filepath.Join(folder, "overlay.json")
+	dir := filepath.Join(cache, fmt.Sprintf("%s-%x", g.version(), hash.Sum(nil)[:8]))
+	overlay := filepath.Join(dir, "overlay.json")
 	if _, err := os.Stat(overlay); err == nil {
 		return overlay, nil
 	}
@@ -150,7 +150,7 @@ func (g goInstallation) writeOverlay() (string, error) {
 	replace := make(map[string]string)
 	for _, name := range names {
 		file := strings.ReplaceAll(name, "/", "_")
-		replace[filepath.Join(g.GOROOT, "src", name)] = filepath.Join(folder, file)
+		replace[filepath.Join(g.GOROOT, "src", name)] = filepath.Join(dir, file)
 		if err := os.WriteFile(filepath.Join(temporary, file), sources[name], 0o644); err != nil {
 			return "", err
 		}
@@ -162,7 +162,7 @@ func (g goInstallation) writeOverlay() (string, error) {
 	if err := os.WriteFile(filepath.Join(temporary, "overlay.json"), text, 0o644); err != nil {
 		return "", err
 	}
-	if err := os.Rename(temporary, folder); err != nil && !errors.Is(err, fs.ErrExist) {
+	if err := os.Rename(temporary, dir); err != nil && !errors.Is(err, fs.ErrExist) {
 		// ErrExist means that another process won the race
 		return "", err
 	}

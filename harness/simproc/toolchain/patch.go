@@ -31,19 +31,19 @@ const (
 type edit struct {
 	// file is relative to GOROOT/src.
 	file string
-	// in is the function ("rand", "netFD.Read") or the type.
-	in string
-	at position
-	// near lists identifiers. The edit matches the innermost statement that contains all of them.
-	near string
-	code string
+	// decl is the function ("rand", "netFD.Read") or the type.
+	decl string
+	at   position
+	// anchor lists identifiers. The edit matches the innermost statement that contains all of them.
+	anchor string
+	code   string
 }
 
 func (e edit) String() string {
-	if e.near == "" {
-		return fmt.Sprintf("%s in %s", e.in, e.file)
+	if e.anchor == "" {
+		return fmt.Sprintf("%s in %s", e.decl, e.file)
 	}
-	return fmt.Sprintf("the statement with %q of %s in %s", e.near, e.in, e.file)
+	return fmt.Sprintf("the statement with %q of %s in %s", e.anchor, e.decl, e.file)
 }
 
 // insertion is text to insert at a source offset.
@@ -98,7 +98,7 @@ func locate(fset *token.FileSet, file *ast.File, e edit) ([]insertion, error) {
 	if e.at == entry {
 		return []insertion{{offset(function.Body.Lbrace) + 1, " " + e.code + "; "}}, nil
 	}
-	found := innermost(function.Body, strings.Fields(e.near))
+	found := innermostStatements(function.Body, strings.Fields(e.anchor))
 	if len(found) != 1 {
 		return nil, fmt.Errorf("%v matches %d times, want 1", e, len(found))
 	}
@@ -116,12 +116,12 @@ func locate(fset *token.FileSet, file *ast.File, e edit) ([]insertion, error) {
 func functionNamed(file *ast.File, e edit) (*ast.FuncDecl, error) {
 	var found []*ast.FuncDecl
 	for _, declaration := range file.Decls {
-		if f, ok := declaration.(*ast.FuncDecl); ok && f.Body != nil && functionName(f) == e.in {
+		if f, ok := declaration.(*ast.FuncDecl); ok && f.Body != nil && functionName(f) == e.decl {
 			found = append(found, f)
 		}
 	}
 	if len(found) != 1 {
-		return nil, fmt.Errorf("function %s is declared in %s %d times, want 1", e.in, e.file, len(found))
+		return nil, fmt.Errorf("function %s is declared in %s %d times, want 1", e.decl, e.file, len(found))
 	}
 	return found[0], nil
 }
@@ -148,18 +148,18 @@ func structType(file *ast.File, e edit) (*ast.FieldList, error) {
 			continue
 		}
 		for _, spec := range general.Specs {
-			if t, ok := spec.(*ast.TypeSpec); ok && t.Name.Name == e.in {
+			if t, ok := spec.(*ast.TypeSpec); ok && t.Name.Name == e.decl {
 				if s, ok := t.Type.(*ast.StructType); ok {
 					return s.Fields, nil
 				}
 			}
 		}
 	}
-	return nil, fmt.Errorf("struct %s not found in %s", e.in, e.file)
+	return nil, fmt.Errorf("struct %s not found in %s", e.decl, e.file)
 }
 
-// innermost returns the innermost statements that contain all the names.
-func innermost(body *ast.BlockStmt, names []string) []ast.Stmt {
+// innermostStatements returns the innermost statements that contain all the names.
+func innermostStatements(body *ast.BlockStmt, names []string) []ast.Stmt {
 	var found []ast.Stmt
 	var search func(n ast.Node) bool // whether a statement was found in n
 	search = func(n ast.Node) bool {
@@ -170,7 +170,7 @@ func innermost(body *ast.BlockStmt, names []string) []ast.Stmt {
 				return true
 			}
 			for _, s := range list {
-				if !mentions(s, names) {
+				if !containsIdents(s, names) {
 					continue
 				}
 				any = true
@@ -199,7 +199,7 @@ func statements(n ast.Node) []ast.Stmt {
 	return nil
 }
 
-func mentions(s ast.Stmt, names []string) bool {
+func containsIdents(s ast.Stmt, names []string) bool {
 	missing := slices.Clone(names)
 	ast.Inspect(s, func(n ast.Node) bool {
 		if name, ok := n.(*ast.Ident); ok {
@@ -219,9 +219,9 @@ func applyAssembly(source []byte, edits []edit) ([]byte, error) {
 		in := false
 		for i, line := range lines {
 			if strings.HasPrefix(line, "TEXT") {
-				in = strings.HasPrefix(line, "TEXT ·"+e.in+"(SB)")
+				in = strings.HasPrefix(line, "TEXT ·"+e.decl+"(SB)")
 			}
-			if in && strings.TrimSpace(line) == e.near {
+			if in && strings.TrimSpace(line) == e.anchor {
 				found = append(found, i)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 // therefore reorders a patched package's symbols to match the original, and resolves the package's
 // own references again by name.
 type relinker struct {
-	ordinary map[string]*object // by package; compiled from the original sources
+	original map[string]*object // by package; compiled from the original sources
 	patched  map[string]*object // the patched packages and their dependencies
 	// final holds the final symbol indexes: the original symbols first, then those added by
 	// patches.
@@ -24,14 +24,14 @@ type relinker struct {
 }
 
 func newRelinker(ordinary, patched map[string]string, changed []string) (*relinker, error) {
-	r := &relinker{ordinary: make(map[string]*object), patched: make(map[string]*object),
+	r := &relinker{original: make(map[string]*object), patched: make(map[string]*object),
 		final: make(map[string]map[symbolKey]int), methodTables: make(map[string][]byte)}
 	for name, file := range ordinary {
 		o, err := readObject(file)
 		if err != nil {
 			return nil, err
 		}
-		o.hashes(func(symbol string, hash []byte) {
+		o.eachHash(func(symbol string, hash []byte) {
 			if strings.HasPrefix(symbol, "go:itab.") {
 				r.methodTables[symbol] = slices.Clone(hash)
 			}
@@ -40,7 +40,7 @@ func newRelinker(ordinary, patched map[string]string, changed []string) (*relink
 			continue
 		}
 		o.indexSymbols()
-		r.ordinary[name], r.final[name] = o, o.index
+		r.original[name], r.final[name] = o, o.index
 	}
 	for name, file := range patched {
 		o, err := readObject(file)
@@ -52,7 +52,7 @@ func newRelinker(ordinary, patched map[string]string, changed []string) (*relink
 	}
 	for _, name := range changed {
 		final := make(map[symbolKey]int)
-		maps.Copy(final, r.ordinary[name].index)
+		maps.Copy(final, r.original[name].index)
 		for _, key := range r.patched[name].keys {
 			if _, ok := final[key]; !ok {
 				final[key] = len(final)
@@ -72,8 +72,8 @@ type layout struct {
 	indexes  map[int][]uint32 // blockRelocationIndex, blockAuxIndex, blockDataIndex
 }
 
-// indexed lists the blocks with per-symbol content, each with its index block.
-var indexed = []struct{ index, content, size int }{
+// indexedBlocks lists the blocks with per-symbol content, each with its index block.
+var indexedBlocks = []struct{ index, content, size int }{
 	{blockRelocationIndex, blockRelocations, relocationSize},
 	{blockAuxIndex, blockAux, auxSize},
 	{blockDataIndex, blockData, 1},
@@ -84,12 +84,12 @@ func (r *relinker) rewrite(name string) ([]byte, error) {
 	o := r.patched[name]
 	l := &layout{name: name, o: o, indexes: make(map[int][]uint32)}
 	for at := o.offsets[blockPackages]; at < o.offsets[blockFiles]; at += 8 {
-		l.packages = append(l.packages, o.text(at))
+		l.packages = append(l.packages, o.stringAt(at))
 	}
 	for i := range blockEnd {
 		l.blocks[i] = slices.Clone(o.block(i))
 	}
-	for _, b := range indexed {
+	for _, b := range indexedBlocks {
 		for at := 0; at < len(l.blocks[b.index]); at += 4 {
 			l.indexes[b.index] = append(l.indexes[b.index], binary.LittleEndian.Uint32(l.blocks[b.index][at:]))
 		}
@@ -99,26 +99,26 @@ func (r *relinker) rewrite(name string) ([]byte, error) {
 	}
 	hashes := l.blocks[blockHash]
 	i := 0
-	o.hashes(func(symbol string, _ []byte) {
+	o.eachHash(func(symbol string, _ []byte) {
 		copy(hashes[i:i+hashSize], r.methodTables[symbol])
 		i += hashSize
 	})
 	r.reorder(l)
 	for at := 0; at < len(l.blocks[blockAutolib]); at += 16 {
-		imported := r.ordinary[o.text(o.offsets[blockAutolib]+uint32(at))]
+		imported := r.original[o.stringAt(o.offsets[blockAutolib]+uint32(at))]
 		if imported == nil {
 			return nil, fmt.Errorf("patched package %s imports %s, which is not in the program",
-				name, o.text(o.offsets[blockAutolib]+uint32(at)))
+				name, o.stringAt(o.offsets[blockAutolib]+uint32(at)))
 		}
 		copy(l.blocks[blockAutolib][at+8:], imported.fingerprint())
 	}
-	return o.repack(l.join(r.ordinary[name].fingerprint()))
+	return o.repack(l.join(r.original[name].fingerprint()))
 }
 
 // fixReferences resolves all of a package's symbol references again.
 func (r *relinker) fixReferences(l *layout) error {
 	var failed error
-	mend := func(b []byte) {
+	fix := func(b []byte) {
 		if err := r.fixReference(l, b); err != nil && failed == nil {
 			failed = err
 		}
@@ -130,7 +130,7 @@ func (r *relinker) fixReferences(l *layout) error {
 		{blockReferenceNames, 16, 0},
 	} {
 		for at := 0; at < len(l.blocks[b.block]); at += b.size {
-			mend(l.blocks[b.block][at+b.at:])
+			fix(l.blocks[b.block][at+b.at:])
 		}
 	}
 	// A function's inlining tree is stored in the data of a separate symbol.
@@ -149,7 +149,7 @@ func (r *relinker) fixReferences(l *layout) error {
 		info := l.blocks[blockData][l.indexes[blockDataIndex][firsts[symbol[0]]+symbol[1]]:]
 		inlined := info[20+4*binary.LittleEndian.Uint32(info[16:]):]
 		for i := range binary.LittleEndian.Uint32(inlined) {
-			mend(inlined[4+24*i+12:])
+			fix(inlined[4+24*i+12:])
 		}
 	}
 	return failed
@@ -158,7 +158,7 @@ func (r *relinker) fixReferences(l *layout) error {
 // fixReference updates the symbol index of a reference. b holds the package index followed by the
 // symbol index.
 func (r *relinker) fixReference(l *layout, b []byte) error {
-	number, place := binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
+	number, index := binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
 	name := l.name
 	if number != selfPackage {
 		if number == 0 || int(number) >= len(l.packages) {
@@ -166,7 +166,7 @@ func (r *relinker) fixReference(l *layout, b []byte) error {
 		}
 		name = l.packages[number]
 	}
-	key := r.patched[name].keys[place]
+	key := r.patched[name].keys[index]
 	final, ok := r.final[name][key]
 	if !ok {
 		return fmt.Errorf("patched package %s refers to %s of %s, which is not in the program", l.name, key.name, name)
@@ -179,7 +179,7 @@ func (r *relinker) fixReference(l *layout, b []byte) error {
 // placeholder.
 func (r *relinker) reorder(l *layout) {
 	const gone = -1
-	ordinary := r.ordinary[l.name]
+	ordinary := r.original[l.name]
 	var order []int
 	for _, key := range ordinary.keys {
 		if i, ok := l.o.index[key]; ok {
@@ -205,7 +205,7 @@ func (r *relinker) reorder(l *layout) {
 	for i := len(l.o.keys); i < len(l.indexes[blockDataIndex])-1; i++ {
 		order = append(order, i)
 	}
-	for _, b := range indexed {
+	for _, b := range indexedBlocks {
 		content, index := make([]byte, 0, len(l.blocks[b.content])), make([]byte, 4, 4*len(order)+4)
 		for _, i := range order {
 			if i != gone {

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// written returns a closed log of several segments, written with one sync per ten records.
-func written(t testing.TB, records int) *memDir {
+// newClosedLog returns a closed log of several segments, written with one sync per ten records.
+func newClosedLog(t testing.TB, records int) *memDir {
 	dir := newMemDir()
 	l, _ := open(t, dir)
 	for range records / 10 {
@@ -21,7 +21,7 @@ func written(t testing.TB, records int) *memDir {
 	return dir
 }
 
-func refused(dir Dir) bool {
+func isDamaged(dir Dir) bool {
 	err := Scan(dir, func(Record) error { return nil })
 	var bad *DamagedError
 	return errors.As(err, &bad)
@@ -30,7 +30,7 @@ func refused(dir Dir) bool {
 // TestCorruptionIsDetected checks that recovery detects bit flips anywhere in records and headers.
 func TestCorruptionIsDetected(t *testing.T) {
 	t.Parallel()
-	dir := written(t, 60)
+	dir := newClosedLog(t, 60)
 	var records []Record
 	require.NoError(t, Scan(dir, func(r Record) error {
 		records = append(records, r)
@@ -42,7 +42,7 @@ func TestCorruptionIsDetected(t *testing.T) {
 		for at := r.From; at < r.To; at += 1 + (r.To-r.From)/50 {
 			f := dir.files[r.File]
 			f.data[at] ^= 1 << (at % 8)
-			require.True(t, refused(dir), "record %d, byte %d of [%d, %d)", i+1, at, r.From, r.To)
+			require.True(t, isDamaged(dir), "record %d, byte %d of [%d, %d)", i+1, at, r.From, r.To)
 			f.data[at] ^= 1 << (at % 8)
 		}
 	}
@@ -52,19 +52,19 @@ func TestCorruptionIsDetected(t *testing.T) {
 				continue
 			}
 			f.data[at] ^= 1 << (at % 8)
-			require.True(t, refused(dir), "header of %s, byte %d", name, at)
+			require.True(t, isDamaged(dir), "header of %s, byte %d", name, at)
 			f.data[at] ^= 1 << (at % 8)
 		}
 	}
-	require.False(t, refused(dir))
-	require.Zero(t, dir.left())
+	require.False(t, isDamaged(dir))
+	require.Zero(t, dir.openHandles())
 }
 
 // TestCorruptionWithoutMark checks that, if a power failure loses the mark, corruption before the last
 // sync or the last segment is still detected.
 func TestCorruptionWithoutMark(t *testing.T) {
 	t.Parallel()
-	dir := written(t, 60)
+	dir := newClosedLog(t, 60)
 	delete(dir.files, markName)
 	var records []Record
 	require.NoError(t, Scan(dir, func(r Record) error {
@@ -74,26 +74,26 @@ func TestCorruptionWithoutMark(t *testing.T) {
 	for i, r := range records {
 		f := dir.files[r.File]
 		f.data[r.From+recordHeader/2] ^= 4
-		require.Equal(t, i < 50 || r.File != records[59].File, refused(dir), "record %d", i+1)
+		require.Equal(t, i < 50 || r.File != records[59].File, isDamaged(dir), "record %d", i+1)
 		f.data[r.From+recordHeader/2] ^= 4
 	}
 }
 
 func TestMissingFile(t *testing.T) {
 	t.Parallel()
-	dir := written(t, 100)
+	dir := newClosedLog(t, 100)
 	require.Greater(t, len(dir.files), 4)
 	for name := range dir.files {
-		less := dir.clone()
-		delete(less.files, name)
-		require.Equal(t, name != markName, refused(less), "without %s", name)
+		partial := dir.clone()
+		delete(partial.files, name)
+		require.Equal(t, name != markName, isDamaged(partial), "without %s", name)
 	}
 	for name := range dir.files {
 		if name != markName {
 			delete(dir.files, name)
 		}
 	}
-	require.True(t, refused(dir), "without any segment")
+	require.True(t, isDamaged(dir), "without any segment")
 }
 
 func TestMark(t *testing.T) {
@@ -129,7 +129,7 @@ func FuzzRecovery(f *testing.F) {
 			_, _ = l.tail[0].seg.slot.WriteAt(l.tail[0].data, l.tail[0].off)
 		}
 		l.mu.Unlock()
-		dir.lose(r)
+		dir.simulatePowerLoss(r)
 		l, _ = open(t, dir)
 		require.GreaterOrEqual(t, l.Next()-1, synced)
 		require.NoError(t, l.Close())

@@ -29,21 +29,21 @@ type slot struct {
 	name string
 	// header is the header of the file's current segment, or the zero value if it has none.
 	header header
-	// full is the size of the file: the highest offset ever written.
-	full int64
+	// fileSize is the size of the file: the highest offset ever written.
+	fileSize int64
 }
 
 // zeros is used to preallocate files.
 var zeros [64 << 10]byte
 
-// fill extends the file with zeros up to offset upTo.
-func (s *slot) fill(upTo int64) error {
-	for s.full < upTo {
-		n := min(upTo-s.full, int64(len(zeros)))
-		if _, err := s.WriteAt(zeros[:n], s.full); err != nil {
+// preallocate extends the file with zeros up to offset upTo.
+func (s *slot) preallocate(upTo int64) error {
+	for s.fileSize < upTo {
+		n := min(upTo-s.fileSize, int64(len(zeros)))
+		if _, err := s.WriteAt(zeros[:n], s.fileSize); err != nil {
 			return err
 		}
-		s.full += n
+		s.fileSize += n
 	}
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 	"sync"
 )
 
-// sector is the unit of atomic disk writes, in bytes.
-const sector = 512
+// sectorBytes is the unit of atomic disk writes, in bytes.
+const sectorBytes = 512
 
 // memDir is an in-memory directory that simulates power loss: any subset of the unsynced sectors
 // may survive.
@@ -18,20 +18,20 @@ type memDir struct {
 	mu    sync.Mutex
 	files map[string]*memFile
 	syncs int
-	// fail is returned by writes and syncs, and failSync by syncs only. As on Linux, data that a
+	// failErr is returned by writes and syncs, and failSync by syncs only. As on Linux, data that a
 	// sync failed to write remains readable but is not retried by the next sync.
-	fail, failSync error
-	// atSync, if set, is called before each file sync.
-	atSync func()
+	failErr, failSync error
+	// onSync, if set, is called before each file sync.
+	onSync func()
 }
 
 type memFile struct {
-	in *memDir
+	dir *memDir
 	// data is the content visible to reads, and synced is the content that survives a power loss.
-	data, safe []byte
+	data, synced []byte
 	// dirty is the set of sectors that the next sync writes.
-	dirty map[int]bool
-	open  int
+	dirty   map[int]bool
+	handles int
 }
 
 func newMemDir() *memDir { return &memDir{files: map[string]*memFile{}} }
@@ -47,10 +47,10 @@ func (d *memDir) Open(name string) (File, error) {
 	defer d.mu.Unlock()
 	f := d.files[name]
 	if f == nil {
-		f = &memFile{in: d, dirty: map[int]bool{}}
+		f = &memFile{dir: d, dirty: map[int]bool{}}
 		d.files[name] = f
 	}
-	f.open++
+	f.handles++
 	return f, nil
 }
 
@@ -63,25 +63,25 @@ func (d *memDir) Remove(name string) error {
 
 func (d *memDir) Sync() error { return nil }
 
-// lose simulates power loss: each sector written since the last sync survives with probability 1/2.
-func (d *memDir) lose(r *rand.Rand) {
+// simulatePowerLoss simulates power loss: each sector written since the last sync survives with probability 1/2.
+func (d *memDir) simulatePowerLoss(r *rand.Rand) {
 	for _, name := range slices.Sorted(maps.Keys(d.files)) {
 		f := d.files[name]
-		f.safe = append(f.safe, make([]byte, max(0, len(f.data)-len(f.safe)))...)
-		for at := 0; at < len(f.data); at += sector {
-			if r.IntN(2) == 0 && f.dirty[at/sector] {
-				copy(f.safe[at:], f.data[at:min(at+sector, len(f.data))])
+		f.synced = append(f.synced, make([]byte, max(0, len(f.data)-len(f.synced)))...)
+		for at := 0; at < len(f.data); at += sectorBytes {
+			if r.IntN(2) == 0 && f.dirty[at/sectorBytes] {
+				copy(f.synced[at:], f.data[at:min(at+sectorBytes, len(f.data))])
 			}
 		}
 		clear(f.dirty)
-		f.data, f.open = slices.Clone(f.safe), 0
+		f.data, f.handles = slices.Clone(f.synced), 0
 	}
 }
 
-// left returns the number of open file handles.
-func (d *memDir) left() (n int) {
+// openHandles returns the number of open file handles.
+func (d *memDir) openHandles() (n int) {
 	for _, f := range d.files {
-		n += f.open
+		n += f.handles
 	}
 	return n
 }
@@ -89,14 +89,14 @@ func (d *memDir) left() (n int) {
 func (d *memDir) clone() *memDir {
 	c := newMemDir()
 	for name, f := range d.files {
-		c.files[name] = &memFile{in: c, data: slices.Clone(f.data), safe: slices.Clone(f.safe), dirty: maps.Clone(f.dirty)}
+		c.files[name] = &memFile{dir: c, data: slices.Clone(f.data), synced: slices.Clone(f.synced), dirty: maps.Clone(f.dirty)}
 	}
 	return c
 }
 
 func (f *memFile) ReadAt(b []byte, off int64) (int, error) {
-	f.in.mu.Lock()
-	defer f.in.mu.Unlock()
+	f.dir.mu.Lock()
+	defer f.dir.mu.Unlock()
 	if off >= int64(len(f.data)) {
 		return 0, io.EOF
 	}
@@ -108,30 +108,30 @@ func (f *memFile) ReadAt(b []byte, off int64) (int, error) {
 }
 
 func (f *memFile) WriteAt(b []byte, off int64) (int, error) {
-	f.in.mu.Lock()
-	defer f.in.mu.Unlock()
-	if f.in.fail != nil {
-		return 0, f.in.fail
+	f.dir.mu.Lock()
+	defer f.dir.mu.Unlock()
+	if f.dir.failErr != nil {
+		return 0, f.dir.failErr
 	}
 	f.data = append(f.data, make([]byte, max(0, int(off)+len(b)-len(f.data)))...)
-	for at := int(off) / sector; at*sector < int(off)+len(b); at++ {
+	for at := int(off) / sectorBytes; at*sectorBytes < int(off)+len(b); at++ {
 		f.dirty[at] = true
 	}
 	return copy(f.data[off:], b), nil
 }
 
 func (f *memFile) Sync() error {
-	f.in.mu.Lock()
-	defer f.in.mu.Unlock()
-	f.in.syncs++
-	if f.in.atSync != nil {
-		f.in.atSync()
+	f.dir.mu.Lock()
+	defer f.dir.mu.Unlock()
+	f.dir.syncs++
+	if f.dir.onSync != nil {
+		f.dir.onSync()
 	}
-	err := errors.Join(f.in.fail, f.in.failSync)
+	err := errors.Join(f.dir.failErr, f.dir.failSync)
 	if err == nil {
-		f.safe = append(f.safe, make([]byte, max(0, len(f.data)-len(f.safe)))...)
+		f.synced = append(f.synced, make([]byte, max(0, len(f.data)-len(f.synced)))...)
 		for at := range f.dirty {
-			copy(f.safe[at*sector:], f.data[at*sector:min(at*sector+sector, len(f.data))])
+			copy(f.synced[at*sectorBytes:], f.data[at*sectorBytes:min(at*sectorBytes+sectorBytes, len(f.data))])
 		}
 	}
 	clear(f.dirty)
@@ -139,12 +139,12 @@ func (f *memFile) Sync() error {
 }
 
 func (f *memFile) Size() (int64, error) {
-	f.in.mu.Lock()
-	defer f.in.mu.Unlock()
+	f.dir.mu.Lock()
+	defer f.dir.mu.Unlock()
 	return int64(len(f.data)), nil
 }
 
 func (f *memFile) Close() error {
-	f.open--
+	f.handles--
 	return nil
 }

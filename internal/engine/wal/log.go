@@ -10,9 +10,9 @@ import (
 type Options struct {
 	// SegmentBytes is the size of a segment. A larger record gets a segment of its own size.
 	SegmentBytes int
-	// FillBytes is the increment by which a new file is preallocated ahead of the records. Zero
+	// PreallocBytes is the increment by which a new file is preallocated ahead of the records. Zero
 	// disables preallocation.
-	FillBytes int
+	PreallocBytes int
 	// FreeMax is the maximum number of files kept for recycling.
 	FreeMax int
 }
@@ -46,8 +46,8 @@ type Log struct {
 	opts Options
 
 	mu sync.Mutex
-	// ended is signaled when a write finishes.
-	ended sync.Cond
+	// writeDone is signaled when a write finishes.
+	writeDone sync.Cond
 	// segs holds the live segments, oldest first. Records are appended to the last one unless roll
 	// is set.
 	segs []*segment
@@ -59,21 +59,21 @@ type Log struct {
 	// next is the sequence number of the next record. Records up to synced are durable.
 	next, synced uint64
 	// tail holds the chunks waiting to be written, and writing holds those being written.
-	tail, writing []chunk
-	waiting       int
-	busy          bool
-	failed        error
-	// spares holds the buffers of written chunks for reuse.
-	spares [][]byte
+	tail, writing   []chunk
+	bufferedBytes   int
+	writeInProgress bool
+	err             error
+	// spareBuffers holds the buffers of written chunks for reuse.
+	spareBuffers [][]byte
 
 	// The remaining fields are owned by the goroutine that is writing.
 
 	free []*slot
-	// slots is the highest file number used so far.
-	slots int
-	// safe is the oldest segment that the newest header on disk needs.
-	safe uint64
-	mark marker
+	// lastSlotNumber is the highest file number used so far.
+	lastSlotNumber int
+	// oldestNeeded is the oldest segment that the newest header on disk needs.
+	oldestNeeded uint64
+	mark         markWriter
 }
 
 // Next returns the sequence number of the next record.
@@ -93,7 +93,7 @@ func (l *Log) Append(parts ...[]byte) (seq uint64, body Addr) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.roll || l.segs[len(l.segs)-1].end+n > l.segs[len(l.segs)-1].size {
-		l.begin(n)
+		l.startSegment(n)
 	}
 	s := l.segs[len(l.segs)-1]
 	if len(l.tail) == 0 || l.tail[len(l.tail)-1].seg != s {
@@ -106,17 +106,17 @@ func (l *Log) Append(parts ...[]byte) (seq uint64, body Addr) {
 	}
 	c.data = appendRecord(c.data, s.salt, seq, l.synced, parts)
 	s.end += n
-	l.waiting += int(n)
+	l.bufferedBytes += int(n)
 	l.next++
 	return seq, body
 }
 
-// begin starts a new segment with space for at least n bytes.
-func (l *Log) begin(n int64) {
+// startSegment starts a new segment with space for at least n bytes.
+func (l *Log) startSegment(n int64) {
 	l.newest++
 	l.roll = false
 	l.segs = append(l.segs, &segment{
-		number: l.newest, first: l.next, salt: saltOf(l.newest),
+		number: l.newest, first: l.next, salt: segmentSalt(l.newest),
 		end: headerBytes, size: max(int64(l.opts.SegmentBytes), headerBytes+n),
 	})
 }
@@ -125,8 +125,8 @@ func (l *Log) begin(n int64) {
 // header.
 func (l *Log) newChunk(s *segment) chunk {
 	c := chunk{seg: s, off: s.end}
-	if n := len(l.spares); n > 0 {
-		c.data, l.spares = l.spares[n-1][:0], l.spares[:n-1]
+	if n := len(l.spareBuffers); n > 0 {
+		c.data, l.spareBuffers = l.spareBuffers[n-1][:0], l.spareBuffers[:n-1]
 	}
 	if s.end == headerBytes {
 		c.off, c.data = 0, append(c.data, zeros[:headerBytes]...)
@@ -134,11 +134,11 @@ func (l *Log) newChunk(s *segment) chunk {
 	return c
 }
 
-// Waiting returns the number of buffered bytes that have not been written.
-func (l *Log) Waiting() int {
+// BufferedBytes returns the number of buffered bytes that have not been written.
+func (l *Log) BufferedBytes() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.waiting
+	return l.bufferedBytes
 }
 
 // Read reads len(b) bytes of a record at the given address. It panics if the segment was released.

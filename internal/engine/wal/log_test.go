@@ -10,11 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// small uses tiny segments, so that the log rolls over often.
-var small = Options{SegmentBytes: 4 << 10, FillBytes: 1 << 10, FreeMax: 3}
+// smallOptions uses tiny segments, so that the log rolls over often.
+var smallOptions = Options{SegmentBytes: 4 << 10, PreallocBytes: 1 << 10, FreeMax: 3}
 
-// body returns the deterministic test content of record seq.
-func body(seq uint64) []byte {
+// testBody returns the deterministic test content of record seq.
+func testBody(seq uint64) []byte {
 	r := rand.New(rand.NewPCG(seq, 7))
 	b := make([]byte, r.IntN(300))
 	if r.IntN(30) == 0 {
@@ -31,12 +31,12 @@ func body(seq uint64) []byte {
 func open(t testing.TB, dir Dir) (l *Log, first uint64) {
 	t.Helper()
 	next := uint64(0)
-	l, err := Open(dir, small, func(r Record) error {
+	l, err := Open(dir, smallOptions, func(r Record) error {
 		if next == 0 {
 			first, next = r.Seq, r.Seq
 		}
 		require.Equal(t, next, r.Seq)
-		require.Equal(t, body(r.Seq), append([]byte{}, r.Body...))
+		require.Equal(t, testBody(r.Seq), append([]byte{}, r.Body...))
 		next++
 		return nil
 	})
@@ -49,7 +49,7 @@ func open(t testing.TB, dir Dir) (l *Log, first uint64) {
 
 func write(l *Log, n int) {
 	for range n {
-		b := body(l.Next())
+		b := testBody(l.Next())
 		l.Append(b[:len(b)/3], b[len(b)/3:])
 	}
 }
@@ -57,13 +57,13 @@ func write(l *Log, n int) {
 func TestReopen(t *testing.T) {
 	t.Parallel()
 	dir := newMemDir()
-	for life := range uint64(5) {
+	for round := range uint64(5) {
 		l, first := open(t, dir)
-		require.Equal(t, life*100+1, l.Next())
+		require.Equal(t, round*100+1, l.Next())
 		require.LessOrEqual(t, first, uint64(1))
 		write(l, 100)
 		require.NoError(t, l.Close())
-		require.Zero(t, dir.left(), "all files are closed")
+		require.Zero(t, dir.openHandles(), "all files are closed")
 	}
 }
 
@@ -71,17 +71,17 @@ func TestRead(t *testing.T) {
 	t.Parallel()
 	dir := newMemDir()
 	l, _ := open(t, dir)
-	places := map[uint64]Addr{}
+	addrs := map[uint64]Addr{}
 	check := func() {
-		for seq, at := range places {
-			b := make([]byte, len(body(seq)))
+		for seq, at := range addrs {
+			b := make([]byte, len(testBody(seq)))
 			require.NoError(t, l.Read(at, b))
-			require.Equal(t, body(seq), b)
+			require.Equal(t, testBody(seq), b)
 		}
 	}
 	for i := range 200 {
-		seq, at := l.Append(body(l.Next()))
-		places[seq] = at
+		seq, at := l.Append(testBody(l.Next()))
+		addrs[seq] = at
 		if i%37 == 0 {
 			check()
 			require.NoError(t, l.Sync())
@@ -89,8 +89,8 @@ func TestRead(t *testing.T) {
 	}
 	check()
 	require.NoError(t, l.Close())
-	l, err := Open(dir, small, func(r Record) error {
-		require.Equal(t, places[r.Seq], r.At)
+	l, err := Open(dir, smallOptions, func(r Record) error {
+		require.Equal(t, addrs[r.Seq], r.At)
 		return nil
 	})
 	require.NoError(t, err)
@@ -136,7 +136,7 @@ func TestPowerFailures(t *testing.T) {
 				}
 				l.mu.Unlock()
 			}
-			dir.lose(r)
+			dir.simulatePowerLoss(r)
 		}
 		require.Less(t, len(dir.files), 60)
 	}
@@ -156,7 +156,7 @@ func TestFilesAreRecycled(t *testing.T) {
 	require.Greater(t, l.newest, uint64(100))
 	// In addition to the free files: the active one, two that the newest header still needs, and
 	// the mark.
-	require.LessOrEqual(t, len(dir.files), small.FreeMax+4)
+	require.LessOrEqual(t, len(dir.files), smallOptions.FreeMax+4)
 	require.NoError(t, l.Close())
 	_, first := open(t, dir)
 	require.Greater(t, first, uint64(4000))
@@ -167,17 +167,17 @@ func TestSyncsAreShared(t *testing.T) {
 	dir := newMemDir()
 	l, _ := open(t, dir)
 	var wg sync.WaitGroup
-	var one sync.Mutex
+	var mu sync.Mutex
 	for range 8 {
 		wg.Go(func() {
 			for range 50 {
-				one.Lock()
+				mu.Lock()
 				write(l, 1)
-				mine := l.Next() - 1
-				one.Unlock()
+				lastSeq := l.Next() - 1
+				mu.Unlock()
 				err := l.Sync()
 				l.mu.Lock()
-				if err != nil || l.synced < mine {
+				if err != nil || l.synced < lastSeq {
 					panic("Sync returned before the record was durable")
 				}
 				l.mu.Unlock()
@@ -198,14 +198,14 @@ func TestFailedWrite(t *testing.T) {
 	l, _ := open(t, dir)
 	write(l, 5)
 	require.NoError(t, l.Sync())
-	_, at := l.Append(body(6))
-	dir.fail = errors.New("no space")
+	_, at := l.Append(testBody(6))
+	dir.failErr = errors.New("no space")
 	require.ErrorContains(t, l.Sync(), "records from 6 on may be lost: write turns-0001: no space")
-	dir.fail = nil
+	dir.failErr = nil
 	require.Error(t, l.Sync(), "the write may have been partial")
-	b := make([]byte, len(body(6)))
+	b := make([]byte, len(testBody(6)))
 	require.NoError(t, l.Read(at, b), "reads after a failed write must not report corruption")
-	require.Equal(t, body(6), b)
+	require.Equal(t, testBody(6), b)
 	require.Error(t, l.Close())
 	l, _ = open(t, dir)
 	require.Equal(t, uint64(6), l.Next())
@@ -230,14 +230,14 @@ func TestFailedSync(t *testing.T) {
 	next := l.Next()
 	write(l, 5)
 	require.NoError(t, l.Sync())
-	dir.lose(rand.New(rand.NewPCG(1, 1)))
+	dir.simulatePowerLoss(rand.New(rand.NewPCG(1, 1)))
 	l, _ = open(t, dir)
 	require.Equal(t, next+5, l.Next())
 	require.NoError(t, l.Close())
 }
 
-// TestCut checks that SimulateCrash keeps exactly the requested records.
-func TestCut(t *testing.T) {
+// TestSimulateCrash checks that SimulateCrash keeps exactly the requested records.
+func TestSimulateCrash(t *testing.T) {
 	t.Parallel()
 	for _, torn := range []bool{false, true} {
 		for keep := uint64(10); keep <= 60; keep++ {
@@ -246,10 +246,10 @@ func TestCut(t *testing.T) {
 			write(l, 10)
 			require.NoError(t, l.Sync())
 			write(l, 50)
-			require.Panics(t, func() { _ = l.Cut(9, torn) })
-			require.Panics(t, func() { _ = l.Cut(61, torn) })
-			require.NoError(t, l.Cut(keep, torn))
-			require.Zero(t, dir.left())
+			require.Panics(t, func() { _ = l.SimulateCrash(9, torn) })
+			require.Panics(t, func() { _ = l.SimulateCrash(61, torn) })
+			require.NoError(t, l.SimulateCrash(keep, torn))
+			require.Zero(t, dir.openHandles())
 			l, _ = open(t, dir)
 			require.Equal(t, keep+1, l.Next(), fmt.Sprint(torn))
 			write(l, 30)

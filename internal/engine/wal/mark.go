@@ -43,14 +43,14 @@ func decodeMark(content []byte) (latest mark) {
 	return latest
 }
 
-// marker writes marks.
-type marker struct {
+// markWriter writes marks.
+type markWriter struct {
 	file File
 	last mark
 }
 
 // openMark opens the mark file in dir and reads the latest mark. The file stays open.
-func openMark(dir Dir) (m marker, err error) {
+func openMark(dir Dir) (m markWriter, err error) {
 	if m.file, err = dir.Open(markName); err != nil {
 		return m, err
 	}
@@ -63,7 +63,7 @@ func openMark(dir Dir) (m marker, err error) {
 	return m, nil
 }
 
-func (m *marker) write(synced uint64) error {
+func (m *markWriter) write(synced uint64) error {
 	m.last = mark{synced: synced, count: m.last.count + 1}
 	if _, err := m.file.WriteAt(m.last.encode(), int64(m.last.count%markCopies*markBytes)); err != nil {
 		return fmt.Errorf("wal: sync mark: %w", err)

@@ -12,8 +12,8 @@ const recordHeader = 24
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// saltOf returns the initial checksum value for the records of a segment.
-func saltOf(segment uint64) uint32 {
+// segmentSalt returns the initial checksum value for the records of a segment.
+func segmentSalt(segment uint64) uint32 {
 	return crc32.Checksum(binary.LittleEndian.AppendUint64(nil, segment), castagnoli)
 }
 
@@ -49,16 +49,16 @@ func decodeRecord(b []byte, salt uint32, seq uint64) (body []byte, synced uint64
 	return r[recordHeader:], binary.LittleEndian.Uint64(r[16:]), true
 }
 
-// aheadMax bounds how far a record's sequence number may be ahead of a missing one. It only speeds
+// seqGapMax bounds how far a record's sequence number may be ahead of a missing one. It only speeds
 // up the search.
-const aheadMax = 1 << 20
+const seqGapMax = 1 << 20
 
 // provesSynced reports whether b, which does not start with record seq, contains a later record
 // that shows seq to have been synced.
 func provesSynced(b []byte, salt uint32, seq uint64) bool {
 	for ; len(b) >= recordHeader; b = b[1:] {
 		later := binary.LittleEndian.Uint64(b[8:])
-		if later <= seq || later > seq+aheadMax || binary.LittleEndian.Uint64(b[16:]) < seq {
+		if later <= seq || later > seq+seqGapMax || binary.LittleEndian.Uint64(b[16:]) < seq {
 			continue
 		}
 		if _, _, ok := decodeRecord(b, salt, later); ok {

@@ -41,7 +41,7 @@ func Open(dir Dir, opts Options, fn func(Record) error) (*Log, error) {
 // to fn.
 func openWith(dir Dir, opts Options, persist func(*Log, *slot) error, fn func(Record) error) (*Log, error) {
 	l := &Log{dir: dir, opts: opts, roll: true, next: 1}
-	l.ended.L = &l.mu
+	l.writeDone.L = &l.mu
 	var err error
 	if l.mark, err = openMark(dir); err != nil {
 		return nil, err
@@ -77,8 +77,8 @@ func (l *Log) recover(persist func(*Log, *slot) error, fn func(Record) error) er
 		}
 		return nil
 	}
-	l.newest, l.safe = newest.header.number, newest.header.oldest
-	if err := l.needed(newest); err != nil {
+	l.newest, l.oldestNeeded = newest.header.number, newest.header.oldest
+	if err := l.loadSegments(newest); err != nil {
 		return err
 	}
 	if err := persist(l, newest); err != nil {
@@ -86,7 +86,7 @@ func (l *Log) recover(persist func(*Log, *slot) error, fn func(Record) error) er
 	}
 	var content []byte
 	for i, s := range l.segs {
-		content = slices.Grow(content[:0], int(s.slot.full))[:s.slot.full]
+		content = slices.Grow(content[:0], int(s.slot.fileSize))[:s.slot.fileSize]
 		if _, err := s.slot.ReadAt(content, 0); err != nil && !errors.Is(err, io.EOF) {
 			return fmt.Errorf("wal: read %s: %w", s.slot.name, err)
 		}
@@ -94,7 +94,7 @@ func (l *Log) recover(persist func(*Log, *slot) error, fn func(Record) error) er
 		if i+1 < len(l.segs) {
 			until = l.segs[i+1].first
 		}
-		if err := l.read(s, content, until, fn); err != nil {
+		if err := l.readSegment(s, content, until, fn); err != nil {
 			return err
 		}
 	}
@@ -106,7 +106,7 @@ func (l *Log) recover(persist func(*Log, *slot) error, fn func(Record) error) er
 // only in the page cache. An fsync is not enough, because after a failed fsync Linux marks the
 // unwritten pages as clean.
 func (l *Log) rewrite(s *slot) error {
-	content := make([]byte, s.full)
+	content := make([]byte, s.fileSize)
 	if _, err := s.ReadAt(content, 0); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
@@ -116,30 +116,30 @@ func (l *Log) rewrite(s *slot) error {
 	return errors.Join(s.Sync(), l.dir.Sync())
 }
 
-// needed loads the segments that the newest header refers to. It returns a *DamagedError if one is
+// loadSegments loads the segments that the newest header refers to. It returns a *DamagedError if one is
 // missing.
-func (l *Log) needed(newest *slot) error {
+func (l *Log) loadSegments(newest *slot) error {
 	in := map[uint64]*slot{}
 	for _, s := range l.free {
 		in[s.header.number] = s
 	}
-	for number := l.safe; number <= l.newest; number++ {
+	for number := l.oldestNeeded; number <= l.newest; number++ {
 		s := in[number]
 		if s == nil {
 			return &DamagedError{File: fmt.Sprintf("segment %d", number), Reason: fmt.Sprintf("%s refers to it", newest.name)}
 		}
-		l.segs = append(l.segs, &segment{number: number, first: s.header.first, salt: saltOf(number), end: headerBytes, slot: s})
+		l.segs = append(l.segs, &segment{number: number, first: s.header.first, salt: segmentSalt(number), end: headerBytes, slot: s})
 		l.free = slices.DeleteFunc(l.free, func(o *slot) bool { return o == s })
 	}
 	l.next = l.segs[0].first
 	return nil
 }
 
-// read reads the records of a segment. until is the first sequence number of the next segment, or 0
+// readSegment reads the records of a segment. until is the first sequence number of the next segment, or 0
 // for the last segment.
-func (l *Log) read(s *segment, content []byte, until uint64, fn func(Record) error) error {
-	damaged := func(why string, args ...any) error {
-		return &DamagedError{File: s.slot.name, At: s.end, Reason: fmt.Sprintf(why, args...)}
+func (l *Log) readSegment(s *segment, content []byte, until uint64, fn func(Record) error) error {
+	damaged := func(format string, args ...any) error {
+		return &DamagedError{File: s.slot.name, At: s.end, Reason: fmt.Sprintf(format, args...)}
 	}
 	if s.first != l.next {
 		return damaged("it starts with record %d instead of %d", s.first, l.next)
@@ -187,14 +187,14 @@ func (l *Log) openSlots() error {
 		if _, err := fmt.Sscanf(name, slotPrefix+"%04d", &n); err != nil || slotName(n) != name {
 			continue
 		}
-		l.slots = max(l.slots, n)
+		l.lastSlotNumber = max(l.lastSlotNumber, n)
 		f, err := l.dir.Open(name)
 		if err != nil {
 			return fmt.Errorf("wal: open %s: %w", name, err)
 		}
 		s := &slot{File: f, name: name}
 		l.free = append(l.free, s)
-		if s.full, err = f.Size(); err != nil {
+		if s.fileSize, err = f.Size(); err != nil {
 			return fmt.Errorf("wal: stat %s: %w", name, err)
 		}
 		b := make([]byte, headerBytes)

@@ -12,7 +12,7 @@ import (
 // segment, and only part of that write may survive.
 func TestReleaseWaitsForDurability(t *testing.T) {
 	t.Parallel()
-	let := 0
+	released := 0
 	for seed := range uint64(100) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		dir := newMemDir()
@@ -20,24 +20,24 @@ func TestReleaseWaitsForDurability(t *testing.T) {
 		write(l, 60)
 		require.NoError(t, l.Sync())
 		write(l, 1+r.IntN(40))
-		reason := l.Next() - 1
+		supersededBy := l.Next() - 1
 		segs := l.Segments()
 		l.Release(segs[len(segs)-1].Number)
 		write(l, r.IntN(40))
 		var failures []*memDir
-		dir.atSync = func() { failures = append(failures, dir.clone()) }
+		dir.onSync = func() { failures = append(failures, dir.clone()) }
 		require.NoError(t, l.Sync())
 		write(l, 40)
 		require.NoError(t, l.Sync())
-		for _, left := range failures {
-			left.lose(r)
-			l, first := open(t, left)
+		for _, crashed := range failures {
+			crashed.simulatePowerLoss(r)
+			l, first := open(t, crashed)
 			if first > 1 {
-				require.Greater(t, l.Next(), reason, "seed %d", seed)
-				let++
+				require.Greater(t, l.Next(), supersededBy, "seed %d", seed)
+				released++
 			}
 			require.NoError(t, l.Close())
 		}
 	}
-	require.NotZero(t, let, "no segment was ever released")
+	require.NotZero(t, released, "no segment was ever released")
 }

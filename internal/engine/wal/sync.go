@@ -5,11 +5,11 @@ import (
 	"fmt"
 )
 
-// sparesMax is the number of chunk buffers kept for reuse, and spareBufferBytesMax is the maximum
+// spareBuffersMax is the number of chunk buffers kept for reuse, and spareBufferBytesMax is the maximum
 // size of each.
 const (
-	sparesMax = 4
-	spareMax  = 8 << 20
+	spareBuffersMax     = 4
+	spareBufferBytesMax = 8 << 20
 )
 
 // Sync makes all previously appended records durable. Calls that arrive during a write share the
@@ -17,38 +17,38 @@ const (
 func (l *Log) Sync() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for last := l.next - 1; l.synced < last && l.failed == nil; {
-		if l.busy {
-			l.ended.Wait()
+	for last := l.next - 1; l.synced < last && l.err == nil; {
+		if l.writeInProgress {
+			l.writeDone.Wait()
 			continue
 		}
 		l.writeTail()
 	}
-	return l.failed
+	return l.err
 }
 
 // writeTail writes the buffered records. The caller must hold the lock, which is released during
 // the write.
 func (l *Log) writeTail() {
 	upTo := l.next - 1
-	l.busy, l.writing, l.tail, l.waiting = true, l.tail, nil, 0
+	l.writeInProgress, l.writing, l.tail, l.bufferedBytes = true, l.tail, nil, 0
 	l.mu.Unlock()
 	err := l.write(l.writing, upTo)
 	l.mu.Lock()
-	l.busy = false
+	l.writeInProgress = false
 	if err != nil {
-		l.failed = fmt.Errorf("wal: records from %d on may be lost: %w", l.synced+1, err)
+		l.err = fmt.Errorf("wal: records from %d on may be lost: %w", l.synced+1, err)
 	} else {
 		l.synced = upTo
 		for _, c := range l.writing {
-			if len(l.spares) < sparesMax && cap(c.data) <= spareMax {
-				l.spares = append(l.spares, c.data)
+			if len(l.spareBuffers) < spareBuffersMax && cap(c.data) <= spareBufferBytesMax {
+				l.spareBuffers = append(l.spareBuffers, c.data)
 			}
 		}
 		l.writing = nil
 		l.freeReleased()
 	}
-	l.ended.Broadcast()
+	l.writeDone.Broadcast()
 }
 
 // write writes and syncs each chunk in order, then writes the mark.
@@ -57,13 +57,13 @@ func (l *Log) write(chunks []chunk, upTo uint64) error {
 		s, created := c.seg.slot, false
 		if s == nil {
 			var err error
-			if s, created, err = l.take(); err != nil {
+			if s, created, err = l.acquireSlot(); err != nil {
 				return err
 			}
-			s.header = header{number: c.seg.number, first: c.seg.first, oldest: l.oldest()}
+			s.header = header{number: c.seg.number, first: c.seg.first, oldest: l.oldestSegment()}
 			s.header.encode(c.data)
 		}
-		if err := l.put(s, c); err != nil {
+		if err := l.writeChunk(s, c); err != nil {
 			return fmt.Errorf("write %s: %w", s.name, err)
 		}
 		if created {
@@ -72,22 +72,22 @@ func (l *Log) write(chunks []chunk, upTo uint64) error {
 			}
 		}
 		l.mu.Lock()
-		c.seg.slot, l.safe = s, s.header.oldest
+		c.seg.slot, l.oldestNeeded = s, s.header.oldest
 		l.mu.Unlock()
 	}
 	return l.mark.write(upTo)
 }
 
-// put writes and syncs a chunk, preallocating more of the file if the chunk extends it.
-func (l *Log) put(s *slot, c chunk) error {
+// writeChunk writes and syncs a chunk, preallocating more of the file if the chunk extends it.
+func (l *Log) writeChunk(s *slot, c chunk) error {
 	end := c.off + int64(len(c.data))
 	if _, err := s.WriteAt(c.data, c.off); err != nil {
 		return err
 	}
-	if end > s.full {
-		s.full = end
-		if fill := int64(l.opts.FillBytes); fill > 0 {
-			if err := s.fill(min((end+fill-1)/fill*fill, c.seg.size)); err != nil {
+	if end > s.fileSize {
+		s.fileSize = end
+		if fill := int64(l.opts.PreallocBytes); fill > 0 {
+			if err := s.preallocate(min((end+fill-1)/fill*fill, c.seg.size)); err != nil {
 				return err
 			}
 		}
@@ -95,33 +95,33 @@ func (l *Log) put(s *slot, c chunk) error {
 	return s.Sync()
 }
 
-func (l *Log) oldest() uint64 {
+func (l *Log) oldestSegment() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.segs[0].number
 }
 
-// take returns a file for a new segment: one that the newest header on disk no longer needs, or
+// acquireSlot returns a file for a new segment: one that the newest header on disk no longer needs, or
 // else a new one. It removes free files in excess of FreeMax.
-func (l *Log) take() (found *slot, created bool, err error) {
+func (l *Log) acquireSlot() (found *slot, created bool, err error) {
 	l.mu.Lock()
-	var gone []*slot
+	var excess []*slot
 	keep := l.free[:0]
 	for _, s := range l.free {
 		switch {
-		case s.header.number >= l.safe:
+		case s.header.number >= l.oldestNeeded:
 			keep = append(keep, s)
 		case found == nil:
 			found = s
 		case len(keep) >= l.opts.FreeMax:
-			gone = append(gone, s)
+			excess = append(excess, s)
 		default:
 			keep = append(keep, s)
 		}
 	}
 	l.free = keep
 	l.mu.Unlock()
-	for _, s := range gone {
+	for _, s := range excess {
 		if err := errors.Join(s.Close(), l.dir.Remove(s.name)); err != nil {
 			return nil, false, fmt.Errorf("remove %s: %w", s.name, err)
 		}
@@ -129,8 +129,8 @@ func (l *Log) take() (found *slot, created bool, err error) {
 	if found != nil {
 		return found, false, nil
 	}
-	l.slots++
-	name := slotName(l.slots)
+	l.lastSlotNumber++
+	name := slotName(l.lastSlotNumber)
 	f, err := l.dir.Open(name)
 	if err != nil {
 		return nil, false, fmt.Errorf("create %s: %w", name, err)

@@ -19,10 +19,10 @@ func CheckEpoch(req, cur *metapb.RegionEpoch, checkConfVer, checkVersion bool) b
 	return !checkVersion || req.GetVersion() == cur.GetVersion()
 }
 
-// StaleEpoch reports whether a is older than b in version or in conf_ver. Two epochs of the same
+// IsEpochStale reports whether a is older than b in version or in conf_ver. Two epochs of the same
 // region are never each older than the other. The conf_ver values of different regions are not
 // comparable.
-func StaleEpoch(a, b *metapb.RegionEpoch) bool {
+func IsEpochStale(a, b *metapb.RegionEpoch) bool {
 	return a.GetVersion() < b.GetVersion() || a.GetConfVer() < b.GetConfVer()
 }
 

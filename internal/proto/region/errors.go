@@ -12,10 +12,10 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// Definite reports whether e guarantees that the request had no effect and never will, so that it
+// IsDefinite reports whether e guarantees that the request had no effect and never will, so that it
 // is safe to retry. This holds for every reason except UndeterminedResult. It returns false for a
 // nil error and for an error with no known reason.
-func Definite(e *errorpb.Error) bool {
+func IsDefinite(e *errorpb.Error) bool {
 	if e == nil || e.GetUndeterminedResult() != nil {
 		return false
 	}
@@ -86,8 +86,8 @@ func ProposalInMergingMode(regionID uint64) *errorpb.Error {
 	}
 }
 
-// BusyFor is like ServerIsBusy, but suggests how long to back off before retrying.
-func BusyFor(reason string, backoff time.Duration) *errorpb.Error {
+// BusyWithBackoff is like ServerIsBusy, but suggests how long to back off before retrying.
+func BusyWithBackoff(reason string, backoff time.Duration) *errorpb.Error {
 	e := ServerIsBusy(reason)
 	e.ServerIsBusy.BackoffMs = uint64(backoff.Milliseconds())
 	return e
@@ -141,8 +141,8 @@ func RaftEntryTooLarge(regionID, size uint64) *errorpb.Error {
 // Invalid returns the error for an invalid request whose response has no other error field. It uses
 // the RaftEntryTooLarge reason, which TiKV's clients return to their callers, whereas they retry on
 // most others.
-func Invalid(regionID uint64, wrong string) *errorpb.Error {
-	return &errorpb.Error{Message: wrong, RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{RegionId: regionID}}
+func Invalid(regionID uint64, reason string) *errorpb.Error {
+	return &errorpb.Error{Message: reason, RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{RegionId: regionID}}
 }
 
 // UndeterminedResult returns the error for a request that may have taken effect or may still do so.

@@ -13,8 +13,8 @@ import (
 // infinite represents the end of the key space in the model, which compares plain strings.
 const infinite = "\xff\xff\xff\xff\xff\xff\xff\xff end"
 
-// position converts an end key to a string that sorts correctly.
-func position(end []byte) string {
+// sortableEnd converts an end key to a string that sorts correctly.
+func sortableEnd(end []byte) string {
 	if len(end) == 0 {
 		return infinite
 	}
@@ -39,30 +39,30 @@ func FuzzKeys(f *testing.F) {
 		if CheckRange(start, end) != nil {
 			return
 		}
-		in := string(key) >= string(start) && string(key) < position(end)
+		in := string(key) >= string(start) && string(key) < sortableEnd(end)
 		require.Equal(t, in, InRange(key, start, end))
 
-		borders := [][]byte{start, cut, other}
-		borders = slices.DeleteFunc(borders, func(k []byte) bool { return !InRange(k, start, end) })
-		slices.SortFunc(borders, bytes.Compare)
-		borders = append(slices.CompactFunc(borders, bytes.Equal), end)
+		boundaries := [][]byte{start, cut, other}
+		boundaries = slices.DeleteFunc(boundaries, func(k []byte) bool { return !InRange(k, start, end) })
+		slices.SortFunc(boundaries, bytes.Compare)
+		boundaries = append(slices.CompactFunc(boundaries, bytes.Equal), end)
 		holders := 0
-		for i := range len(borders) - 1 {
-			part := &metapb.Region{StartKey: borders[i], EndKey: borders[i+1]}
-			require.NoError(t, CheckRange(borders[i], borders[i+1]))
+		for i := range len(boundaries) - 1 {
+			part := &metapb.Region{StartKey: boundaries[i], EndKey: boundaries[i+1]}
+			require.NoError(t, CheckRange(boundaries[i], boundaries[i+1]))
 			if Contains(part, key) {
 				holders++
 			}
-			require.True(t, Overlaps(borders[i], borders[i+1], start, end))
+			require.True(t, Overlaps(boundaries[i], boundaries[i+1], start, end))
 			for j := range i {
-				require.False(t, Overlaps(borders[j], borders[j+1], borders[i], borders[i+1]), "parts %d and %d of %q", j, i, borders)
+				require.False(t, Overlaps(boundaries[j], boundaries[j+1], boundaries[i], boundaries[i+1]), "parts %d and %d of %q", j, i, boundaries)
 			}
-			require.Equal(t, i == len(borders)-2, EndsIn(part, end), "the last keys are in the last part")
+			require.Equal(t, i == len(boundaries)-2, EndsIn(part, end), "the last keys are in the last part")
 		}
 		require.Equal(t, in, holders == 1, "%d parts hold the key", holders)
 		require.LessOrEqual(t, holders, 1)
 		if CheckRange(cut, other) == nil {
-			both := max(string(start), string(cut)) < min(position(end), position(other))
+			both := max(string(start), string(cut)) < min(sortableEnd(end), sortableEnd(other))
 			require.Equal(t, both, Overlaps(start, end, cut, other))
 			require.Equal(t, both, Overlaps(cut, other, start, end))
 		}
@@ -71,6 +71,6 @@ func FuzzKeys(f *testing.F) {
 
 // checkRangeAgrees compares CheckRange with the model.
 func checkRangeAgrees(t *testing.T, start, end []byte) {
-	sound := string(start) < position(end) && len(start) <= MaxKeySize && len(end) <= MaxKeySize
-	require.Equal(t, sound, CheckRange(start, end) == nil)
+	valid := string(start) < sortableEnd(end) && len(start) <= MaxKeySize && len(end) <= MaxKeySize
+	require.Equal(t, valid, CheckRange(start, end) == nil)
 }

@@ -38,9 +38,9 @@ func RemovePeer(r *metapb.Region, storeID uint64) *metapb.Peer {
 	return p
 }
 
-// Joint reports whether r is in a joint configuration, in which decisions need a majority of both
+// IsJoint reports whether r is in a joint configuration, in which decisions need a majority of both
 // the old and the new voters. Such a region always has an incoming or demoting voter.
-func Joint(r *metapb.Region) bool {
+func IsJoint(r *metapb.Region) bool {
 	return findPeer(r, func(p *metapb.Peer) bool {
 		return p.GetRole() == metapb.PeerRole_IncomingVoter || p.GetRole() == metapb.PeerRole_DemotingVoter
 	}) != nil
@@ -52,8 +52,8 @@ func IsVoter(p *metapb.Peer) bool {
 	return p.GetRole() == metapb.PeerRole_Voter || p.GetRole() == metapb.PeerRole_IncomingVoter
 }
 
-// Voters returns the number of voters in r, including incoming but not demoting voters.
-func Voters(r *metapb.Region) int {
+// CountVoters returns the number of voters in r, including incoming but not demoting voters.
+func CountVoters(r *metapb.Region) int {
 	n := 0
 	for _, p := range r.GetPeers() {
 		if IsVoter(p) {
@@ -112,13 +112,13 @@ func FormatKey(key []byte) string {
 	if len(key) > formatKeyMax {
 		shown, cut = key[:formatKeyMax], fmt.Sprintf("..(%d B)", len(key))
 	}
-	if slices.ContainsFunc(shown, notPlain) {
+	if slices.ContainsFunc(shown, needsQuoting) {
 		return strconv.QuoteToASCII(string(shown)) + cut
 	}
 	return string(shown) + cut
 }
 
-func notPlain(c byte) bool {
+func needsQuoting(c byte) bool {
 	switch {
 	case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9':
 		return false

@@ -76,18 +76,18 @@ func TestEpochs(t *testing.T) {
 	} {
 		require.Equalf(t, c.want, CheckEpoch(c.req, c.cur, c.confVer, c.version), "%v", c)
 	}
-	require.True(t, StaleEpoch(e(1, 1), e(2, 1)))
-	require.True(t, StaleEpoch(e(1, 1), e(1, 2)))
-	require.True(t, StaleEpoch(e(2, 1), e(1, 2)))
-	require.True(t, StaleEpoch(nil, e(1, 1)))
-	require.False(t, StaleEpoch(e(1, 1), e(1, 1)))
-	require.False(t, StaleEpoch(e(2, 2), e(1, 1)))
+	require.True(t, IsEpochStale(e(1, 1), e(2, 1)))
+	require.True(t, IsEpochStale(e(1, 1), e(1, 2)))
+	require.True(t, IsEpochStale(e(2, 1), e(1, 2)))
+	require.True(t, IsEpochStale(nil, e(1, 1)))
+	require.False(t, IsEpochStale(e(1, 1), e(1, 1)))
+	require.False(t, IsEpochStale(e(2, 2), e(1, 1)))
 	require.True(t, SameEpoch(e(2, 2), e(2, 2)))
 	require.False(t, SameEpoch(e(2, 2), e(2, 1)))
 	require.False(t, SameEpoch(e(2, 2), e(1, 2)))
 }
 
-func sample() *metapb.Region {
+func sampleRegion() *metapb.Region {
 	return &metapb.Region{
 		Id: 1001, StartKey: []byte("a"), EndKey: []byte("m"),
 		RegionEpoch: &metapb.RegionEpoch{ConfVer: 3, Version: 2},
@@ -99,7 +99,7 @@ func sample() *metapb.Region {
 
 func TestPeers(t *testing.T) {
 	t.Parallel()
-	r := sample()
+	r := sampleRegion()
 	require.Equal(t, uint64(1003), FindPeer(r, 2).GetId())
 	require.Nil(t, FindPeer(r, 9))
 	require.Equal(t, uint64(3), FindPeerByID(r, 1004).GetStoreId())
@@ -130,7 +130,7 @@ func TestFormat(t *testing.T) {
 
 func TestErrors(t *testing.T) {
 	t.Parallel()
-	r := sample()
+	r := sampleRegion()
 	for _, c := range []struct {
 		err      *errorpb.Error
 		want     string
@@ -154,12 +154,12 @@ func TestErrors(t *testing.T) {
 		{&errorpb.Error{Message: "an unknown reason"}, "an unknown reason", false},
 	} {
 		require.Equal(t, c.want, c.err.GetMessage())
-		require.Equal(t, c.definite, Definite(c.err), c.want)
+		require.Equal(t, c.definite, IsDefinite(c.err), c.want)
 	}
-	require.False(t, Definite(nil))
+	require.False(t, IsDefinite(nil))
 	both := NotLeader(7, nil)
 	both.UndeterminedResult = &errorpb.UndeterminedResult{}
-	require.False(t, Definite(both), "UndeterminedResult takes precedence")
+	require.False(t, IsDefinite(both), "UndeterminedResult takes precedence")
 
 	k := KeyNotInRegion([]byte("z"), r).GetKeyNotInRegion()
 	require.Equal(t, uint64(1001), k.GetRegionId())

@@ -14,14 +14,14 @@ import (
 // call, with matching numbers. The region error is field 1 of every response except the
 // coprocessor's, where it is field 2.
 const (
-	coprocessor            = 22
-	regionError            = 1
-	coprocessorRegionError = 2
+	coprocessorField            = 22
+	regionErrorField            = 1
+	coprocessorRegionErrorField = 2
 )
 
-// Refuse returns a response to call that carries a region error, even if the kind of call is
+// RejectBatchCall returns a response to call that carries a region error, even if the kind of call is
 // unknown.
-func Refuse(call *tikvpb.BatchCommandsRequest_Request, why *errorpb.Error) *tikvpb.BatchCommandsResponse_Response {
+func RejectBatchCall(call *tikvpb.BatchCommandsRequest_Request, regionErr *errorpb.Error) *tikvpb.BatchCommandsResponse_Response {
 	m := call.ProtoReflect()
 	number, _, _ := protowire.ConsumeTag(m.GetUnknown())
 	if f := m.WhichOneof(m.Descriptor().Oneofs().Get(0)); f != nil {
@@ -31,11 +31,11 @@ func Refuse(call *tikvpb.BatchCommandsRequest_Request, why *errorpb.Error) *tikv
 	if number < protowire.MinValidNumber {
 		return resp // the request is empty
 	}
-	field := protowire.Number(regionError)
-	if number == coprocessor {
-		field = coprocessorRegionError
+	field := protowire.Number(regionErrorField)
+	if number == coprocessorField {
+		field = coprocessorRegionErrorField
 	}
-	refusal := protowire.AppendBytes(protowire.AppendTag(nil, field, protowire.BytesType), Marshal(why))
+	refusal := protowire.AppendBytes(protowire.AppendTag(nil, field, protowire.BytesType), Marshal(regionErr))
 	b := protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), refusal)
 	if err := proto.Unmarshal(b, resp); err != nil {
 		panic(fmt.Sprintf("wire: build error response for call %d: %v", number, err))

@@ -89,9 +89,9 @@ func Reject(call Call, err *errorpb.Error, invalid string) proto.Message {
 	return resp.Interface()
 }
 
-// Failure is like Reject, but for a call in its envelope. It accepts any request, even an empty
+// RejectRequest is like Reject, but for a call in its envelope. It accepts any request, even an empty
 // one.
-func Failure(req *ordealpb.Request, err *errorpb.Error, invalid string) *ordealpb.Response {
+func RejectRequest(req *ordealpb.Request, err *errorpb.Error, invalid string) *ordealpb.Response {
 	switch b := req.GetBody().(type) {
 	case nil:
 		return &ordealpb.Response{Error: invalid}
@@ -101,7 +101,7 @@ func Failure(req *ordealpb.Request, err *errorpb.Error, invalid string) *ordealp
 		if invalid != "" {
 			err = region.Invalid(Context(req).GetRegionId(), invalid)
 		}
-		return Wrap(&ordealpb.Response{}, Refuse(b.Txn, err))
+		return Wrap(&ordealpb.Response{}, RejectBatchCall(b.Txn, err))
 	}
 	return Wrap(&ordealpb.Response{}, Reject(Inner(req).(Call), err, invalid))
 }

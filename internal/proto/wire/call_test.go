@@ -28,12 +28,12 @@ func TestKinds(t *testing.T) {
 		req := wire.Wrap(&ordealpb.Request{}, call)
 		require.Same(t, call, wire.Inner(req))
 
-		err, invalid, ok := wire.Errors(call, wire.Failure(req, region.ServerIsBusy("busy"), ""))
+		err, invalid, ok := wire.Errors(call, wire.RejectRequest(req, region.ServerIsBusy("busy"), ""))
 		require.True(t, ok, "%T", call)
 		require.NotNil(t, err.GetServerIsBusy(), "%T", call)
 		require.Empty(t, invalid, "%T", call)
 
-		err, invalid, ok = wire.Errors(call, wire.Failure(req, nil, "bad"))
+		err, invalid, ok = wire.Errors(call, wire.RejectRequest(req, nil, "bad"))
 		require.True(t, ok, "%T", call)
 		require.Equal(t, "bad", invalid+err.GetMessage(), "%T", call)
 		require.Equal(t, req.GetTxn() != nil, err != nil, "%T", call)
@@ -44,7 +44,7 @@ func TestErrorsRejectsOtherResponses(t *testing.T) {
 	t.Parallel()
 	for _, resp := range []*ordealpb.Response{
 		nil,
-		wire.Failure(&ordealpb.Request{}, nil, "empty"),
+		wire.RejectRequest(&ordealpb.Request{}, nil, "empty"),
 		wire.Wrap(&ordealpb.Response{}, &kvrpcpb.RawDeleteResponse{}),
 		wire.Wrap(&ordealpb.Response{}, &kvrpcpb.CommitResponse{}),
 	} {

@@ -10,9 +10,9 @@ import (
 // An envelope is a message whose only oneof has a field for each kind of request or response:
 // ordealpb.Request and PDRequest, an element of a BatchCommands message, and their responses.
 
-// nested is the field of ordealpb.Request and Response that holds transactional calls. Its value is
+// nestedEnvelopeField is the field of ordealpb.Request and Response that holds transactional calls. Its value is
 // another envelope, an element of BatchCommands.
-const nested = "txn"
+const nestedEnvelopeField = "txn"
 
 // Inner returns the message in an envelope, or nil if the envelope is empty or the kind is unknown.
 func Inner(envelope proto.Message) proto.Message {
@@ -22,7 +22,7 @@ func Inner(envelope proto.Message) proto.Message {
 		return nil
 	}
 	inner := m.Get(f).Message().Interface()
-	if f.Name() == nested {
+	if f.Name() == nestedEnvelopeField {
 		return Inner(inner)
 	}
 	return inner
@@ -39,7 +39,7 @@ func Wrap[M proto.Message](envelope M, inner proto.Message) M {
 			return envelope
 		}
 	}
-	f := fields.ByName(nested)
+	f := fields.ByName(nestedEnvelopeField)
 	if f == nil {
 		panic(fmt.Sprintf("wire: %T has no field for %T", envelope, inner))
 	}

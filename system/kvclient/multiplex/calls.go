@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// messageBytesFull is the size at which a batch message accepts no more calls.
-	messageBytesFull = 256 << 10
+	// messageBytesTarget is the size at which a batch message accepts no more calls.
+	messageBytesTarget = 256 << 10
 	// unsentMax is the maximum number of full messages waiting to be sent. Further calls are
 	// rejected.
 	unsentMax = 256
@@ -28,8 +28,8 @@ type Calls struct {
 	// unsent are the encoded messages. Calls are encoded when added, so that a caller that gives up
 	// may reuse its buffers.
 	unsent [][]byte
-	// usualSize is the size of the last message, capped at messageBytesFull.
-	usualSize int
+	// sizeHint is the size of the last message, capped at messageBytesTarget.
+	sizeHint int
 	// rounds counts the calls to Take.
 	rounds  uint64
 	waiting map[uint64]waiter
@@ -54,11 +54,11 @@ func (c *Calls) Add(call wire.Call, from Caller) (id uint64, err error) {
 	if c.err != nil {
 		return 0, fmt.Errorf("%w: %w", world.ErrRefused, c.err)
 	}
-	if n := len(c.unsent); n == 0 || len(c.unsent[n-1]) >= messageBytesFull {
+	if n := len(c.unsent); n == 0 || len(c.unsent[n-1]) >= messageBytesTarget {
 		if n == unsentMax {
 			return 0, fmt.Errorf("%w: send queue is full (%d messages)", world.ErrRefused, n)
 		}
-		c.unsent = append(c.unsent, make([]byte, 0, c.usualSize))
+		c.unsent = append(c.unsent, make([]byte, 0, c.sizeHint))
 	}
 	if c.waiting == nil {
 		c.waiting = map[uint64]waiter{}
@@ -79,21 +79,21 @@ func (c *Calls) Take() [][]byte {
 	c.unsent = nil
 	c.rounds++
 	if len(messages) > 0 {
-		c.usualSize = min(len(messages[0]), messageBytesFull)
+		c.sizeHint = min(len(messages[0]), messageBytesTarget)
 	}
 	return messages
 }
 
 // Receive delivers the responses in batch to their callers.
 func (c *Calls) Receive(batch *tikvpb.BatchCommandsResponse) {
-	ids, answers := batch.GetRequestIds(), batch.GetResponses()
-	for i := range min(len(ids), len(answers)) {
-		c.complete(ids[i], wire.Inner(answers[i]), nil)
+	ids, responses := batch.GetRequestIds(), batch.GetResponses()
+	for i := range min(len(ids), len(responses)) {
+		c.complete(ids[i], wire.Inner(responses[i]), nil)
 	}
 }
 
-// GiveUp fails a call with world.ErrTimeout, unless it has already completed.
-func (c *Calls) GiveUp(id uint64) { c.complete(id, nil, world.ErrTimeout) }
+// Abandon fails a call with world.ErrTimeout, unless it has already completed.
+func (c *Calls) Abandon(id uint64) { c.complete(id, nil, world.ErrTimeout) }
 
 // End fails all pending calls. Unsent calls had no effect and fail with world.ErrRefused, as do all
 // calls if notStarted is set. The others fail with world.ErrReset.

@@ -14,9 +14,9 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// Unary reports whether a call needs its own gRPC call instead of the shared stream. BatchCommands
+// IsUnary reports whether a call needs its own gRPC call instead of the shared stream. BatchCommands
 // has no compare-and-swap, and large messages would delay subsequent calls.
-func Unary(call wire.Call) bool {
+func IsUnary(call wire.Call) bool {
 	switch call.(type) {
 	case *kvrpcpb.RawCASRequest, *kvrpcpb.RawScanRequest, *kvrpcpb.RawDeleteRangeRequest,
 		*kvrpcpb.RawBatchGetRequest, *kvrpcpb.RawBatchPutRequest:

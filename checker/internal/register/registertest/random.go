@@ -54,8 +54,8 @@ func Small(r *rand.Rand, opsMax int) Shape {
 	return s
 }
 
-// act is the time at which step i takes effect.
-type act struct {
+// effect is the time at which step i takes effect.
+type effect struct {
 	at world.Time
 	i  int32
 }
@@ -74,7 +74,7 @@ func Random(r *rand.Rand, s Shape) Steps {
 	kinds := make([]int, s.Ops)
 	steps := make([]register.Step, s.Ops)
 	free := make([]world.Time, s.Clients)
-	var acts []act
+	var acts []effect
 	for i := range steps {
 		st := &steps[i]
 		c := r.IntN(s.Clients)
@@ -98,12 +98,12 @@ func Random(r *rand.Rand, s Shape) Steps {
 				at = register.Never
 			}
 		}
-		acts = append(acts, act{at, int32(i)})
+		acts = append(acts, effect{at, int32(i)})
 	}
-	slices.SortStableFunc(acts, func(a, b act) int { return int(min(1, max(-1, a.at-b.at))) })
+	slices.SortStableFunc(acts, func(a, b effect) int { return int(min(1, max(-1, a.at-b.at))) })
 	state, last := register.Absent, register.Absent
 	for _, a := range acts {
-		play(r, &steps[a.i], kinds[a.i], a, &state, &last)
+		applyStep(r, &steps[a.i], kinds[a.i], a, &state, &last)
 	}
 	// Drop conditional deletes of absent with an unknown outcome, which constrain nothing.
 	steps = slices.DeleteFunc(steps, func(s register.Step) bool { return s.Kind == 0 })
@@ -111,8 +111,8 @@ func Random(r *rand.Rand, s Shape) Steps {
 	return Steps{steps, s.Ops + 1}
 }
 
-// play applies a step to the register and fills in its arguments and result.
-func play(r *rand.Rand, st *register.Step, kind int, a act, state, last *register.Value) {
+// applyStep applies a step to the register and fills in its arguments and result.
+func applyStep(r *rand.Rand, st *register.Step, kind int, a effect, state, last *register.Value) {
 	acts := a.at != register.Never
 	expect := *state
 	if r.IntN(3) == 0 {

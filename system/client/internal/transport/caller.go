@@ -46,51 +46,51 @@ func (n *Network) NewCaller() *Caller {
 }
 
 // Begin starts an operation that is limited by ctx, which must have a deadline.
-func (p *Caller) Begin(ctx context.Context) { p.ctx, p.expired = ctx, false }
+func (c *Caller) Begin(ctx context.Context) { c.ctx, c.expired = ctx, false }
 
 const (
 	// Forever is longer than any call's timeout.
 	Forever = 1000 * time.Hour
-	// expiredBy is the minimum time by which Now exceeds the deadline of an expired call.
-	expiredBy = 10 * time.Millisecond
+	// expiryMargin is the minimum time by which Now exceeds the deadline of an expired call.
+	expiryMargin = 10 * time.Millisecond
 )
 
 // Now implements kvclient.Caller.
-func (p *Caller) Now() world.Time {
-	now := world.Time(time.Since(p.net.begin))
-	switch end, _ := p.ctx.Deadline(); {
-	case p.expired && errors.Is(p.ctx.Err(), context.DeadlineExceeded):
-		return max(now, world.Time(end.Sub(p.net.begin)).Add(expiredBy))
-	case p.expired:
+func (c *Caller) Now() world.Time {
+	now := world.Time(time.Since(c.net.startTime))
+	switch end, _ := c.ctx.Deadline(); {
+	case c.expired && errors.Is(c.ctx.Err(), context.DeadlineExceeded):
+		return max(now, world.Time(end.Sub(c.net.startTime)).Add(expiryMargin))
+	case c.expired:
 		return now.Add(Forever)
 	}
 	return now
 }
 
 // Rand implements kvclient.Caller.
-func (p *Caller) Rand() *rand.Rand { return p.rand }
+func (c *Caller) Rand() *rand.Rand { return c.rand }
 
 // Sleep implements kvclient.Caller. It returns early if the operation's context ends.
-func (p *Caller) Sleep(d time.Duration) {
+func (c *Caller) Sleep(d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-t.C:
-	case <-p.ctx.Done():
-		p.expired = true
+	case <-c.ctx.Done():
+		c.expired = true
 	}
 }
 
 // call runs invoke on the connection to a node, and maps its error to an error of package world.
-func (p *Caller) call(to world.Addr, timeout time.Duration, ask func(context.Context, *grpc.ClientConn) error) error {
-	ctx, cancel := context.WithTimeout(p.ctx, timeout)
+func (c *Caller) call(to world.Addr, timeout time.Duration, invoke func(context.Context, *grpc.ClientConn) error) error {
+	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
 	var sent atomic.Bool
-	conn, err := p.net.conn(to.Node)
+	conn, err := c.net.conn(to.Node)
 	if err == nil {
-		err = ask(context.WithValue(ctx, sentKey{}, &sent), conn)
+		err = invoke(context.WithValue(ctx, sentKey{}, &sent), conn)
 	}
-	p.expired = p.ctx.Err() != nil
+	c.expired = c.ctx.Err() != nil
 	switch {
 	case err == nil:
 		return nil
@@ -112,21 +112,21 @@ func isRejection(err error) bool {
 }
 
 // CallStore implements kvclient.Caller.
-func (p *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
-	call.GetContext().ClusterId = p.net.clusterID.Load()
-	if !multiplex.Unary(call) {
-		body, err := p.callBatched(to, call, timeout)
+func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
+	call.GetContext().ClusterId = c.net.clusterID.Load()
+	if !multiplex.IsUnary(call) {
+		body, err := c.callBatched(to, call, timeout)
 		return multiplex.Result(call, body), err
 	}
 	if _, scan := call.(*kvrpcpb.RawScanRequest); scan {
 		// Scans queue at a store. If all of them timed out early and were retried, none would
 		// finish.
-		end, _ := p.ctx.Deadline()
+		end, _ := c.ctx.Deadline()
 		timeout = max(timeout, time.Until(end)/2)
 	}
 	kind := wire.KindOf(call)
 	body := kind.Response.New().Interface()
-	err := p.call(to, timeout, func(ctx context.Context, conn *grpc.ClientConn) error {
+	err := c.call(to, timeout, func(ctx context.Context, conn *grpc.ClientConn) error {
 		err := conn.Invoke(ctx, "/tikvpb.Tikv/"+kind.Method, call, body)
 		if isRejection(err) { // no store would accept the call, so it must not be retried
 			body = wire.Reject(call, nil, cmp.Or(status.Convert(err).Message(), err.Error()))
@@ -138,37 +138,37 @@ func (p *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 }
 
 // CallPD implements kvclient.Caller for regions, stores and timestamps.
-func (p *Caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
-	resp, header := &ordealpb.PDResponse{}, &pdpb.RequestHeader{ClusterId: p.net.clusterID.Load()}
-	err := p.call(to, timeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-		var answered **pdpb.ResponseHeader
+func (c *Caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
+	resp, header := &ordealpb.PDResponse{}, &pdpb.RequestHeader{ClusterId: c.net.clusterID.Load()}
+	err := c.call(to, timeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		var respHeader **pdpb.ResponseHeader
 		switch b := req.GetBody().(type) {
 		case *ordealpb.PDRequest_GetRegion:
 			got := &pdpb.GetRegionResponse{}
-			resp.Body, b.GetRegion.Header, answered = &ordealpb.PDResponse_GetRegion{GetRegion: got}, header, &got.Header
+			resp.Body, b.GetRegion.Header, respHeader = &ordealpb.PDResponse_GetRegion{GetRegion: got}, header, &got.Header
 			err = conn.Invoke(ctx, "/pdpb.PD/GetRegion", b.GetRegion, got)
 		case *ordealpb.PDRequest_GetStore:
 			got := &pdpb.GetStoreResponse{}
-			resp.Body, b.GetStore.Header, answered = &ordealpb.PDResponse_GetStore{GetStore: got}, header, &got.Header
+			resp.Body, b.GetStore.Header, respHeader = &ordealpb.PDResponse_GetStore{GetStore: got}, header, &got.Header
 			err = conn.Invoke(ctx, "/pdpb.PD/GetStore", b.GetStore, got)
 		case *ordealpb.PDRequest_Tso:
 			got := &pdpb.TsoResponse{}
-			resp.Body, answered = &ordealpb.PDResponse_Tso{Tso: got}, &got.Header
-			err = p.net.timestampsOf(to.Node).take(ctx, conn, header, got)
+			resp.Body, respHeader = &ordealpb.PDResponse_Tso{Tso: got}, &got.Header
+			err = c.net.timestampBatcherFor(to.Node).take(ctx, conn, header, got)
 		default:
 			panic(fmt.Sprintf("client: unsupported placement driver request %T", b))
 		}
 		if isRejection(err) || isCertificateError(err) {
-			*answered = &pdpb.ResponseHeader{Error: &pdpb.Error{Type: pdpb.ErrorType_INVALID_VALUE, Message: status.Convert(err).Message()}}
+			*respHeader = &pdpb.ResponseHeader{Error: &pdpb.Error{Type: pdpb.ErrorType_INVALID_VALUE, Message: status.Convert(err).Message()}}
 			return nil
 		}
-		p.net.clusterID.CompareAndSwap(0, (*answered).GetClusterId())
+		c.net.clusterID.CompareAndSwap(0, (*respHeader).GetClusterId())
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	p.net.registerStore(resp.GetGetStore().GetStore())
+	c.net.registerStore(resp.GetGetStore().GetStore())
 	return resp, nil
 }
 

@@ -18,8 +18,8 @@ import (
 const (
 	// membersRefreshInterval is the interval between member list refreshes, and pdRequestTimeout is
 	// the timeout for one member's response.
-	membersEvery = 10 * time.Second
-	membersMax   = 2 * time.Second
+	membersRefreshInterval = 10 * time.Second
+	pdRequestTimeout       = 2 * time.Second
 )
 
 // members is a Network's view of the PD members.
@@ -35,8 +35,8 @@ type members struct {
 
 // RefreshMembers queries the list of PD members in the background, unless it did so recently.
 func (n *Network) RefreshMembers() {
-	now, last := int64(time.Since(n.begin)), n.members.lastRefresh.Load()
-	if last != 0 && time.Duration(now-last) < membersEvery || !n.members.lastRefresh.CompareAndSwap(last, now) {
+	now, last := int64(time.Since(n.startTime)), n.members.lastRefresh.Load()
+	if last != 0 && time.Duration(now-last) < membersRefreshInterval || !n.members.lastRefresh.CompareAndSwap(last, now) {
 		return
 	}
 	n.mu.Lock()
@@ -57,25 +57,25 @@ func (n *Network) queryMembers() {
 		if err != nil {
 			return // the client is closed
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), membersMax)
+		ctx, cancel := context.WithTimeout(context.Background(), pdRequestTimeout)
 		got := &pdpb.GetMembersResponse{}
 		err = conn.Invoke(ctx, "/pdpb.PD/GetMembers", &pdpb.GetMembersRequest{Header: &pdpb.RequestHeader{ClusterId: n.clusterID.Load()}}, got)
 		cancel()
 		if err == nil && got.GetHeader().GetError() == nil {
-			n.learn(at, got)
+			n.updateMembers(at, got)
 			return
 		}
 		finder.Next(at)
 	}
 }
 
-// learn updates the member list. The member that responded comes first, then the other reported
+// updateMembers updates the member list. The member that responded comes first, then the other reported
 // members, and last the configured ones, since the client may reach members at addresses other than
 // those they advertise.
-func (n *Network) learn(answered world.Addr, got *pdpb.GetMembersResponse) {
+func (n *Network) updateMembers(responder world.Addr, got *pdpb.GetMembersResponse) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	next := []world.Addr{answered}
+	next := []world.Addr{responder}
 	for _, m := range got.GetMembers() {
 		for _, url := range m.GetClientUrls() {
 			_, at, _ := strings.Cut(url, "://")
@@ -97,9 +97,9 @@ func (n *Network) learn(answered world.Addr, got *pdpb.GetMembersResponse) {
 // pdMember returns the node that represents a PD address. n.mu must be held.
 func (n *Network) pdMember(at string) world.Addr {
 	id := firstPDNode
-	for ; n.at[id] != "" && n.at[id] != at; id++ {
+	for ; n.addrs[id] != "" && n.addrs[id] != at; id++ {
 	}
-	n.at[id] = at
+	n.addrs[id] = at
 	return world.Addr{Node: id}
 }
 

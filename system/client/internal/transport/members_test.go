@@ -15,18 +15,18 @@ func TestMembersAreLearned(t *testing.T) {
 	names := func() (all []string) {
 		known, _ := n.PDMembers()
 		for _, at := range known {
-			all = append(all, n.at[at.Node])
+			all = append(all, n.addrs[at.Node])
 		}
 		return all
 	}
 	given, _ := n.PDMembers()
-	answer := &pdpb.GetMembersResponse{Members: []*pdpb.Member{
+	resp := &pdpb.GetMembersResponse{Members: []*pdpb.Member{
 		{ClientUrls: []string{"http://b:1"}}, {ClientUrls: []string{"https://c:1"}},
 	}}
-	n.learn(given[1], answer)
+	n.updateMembers(given[1], resp)
 	require.Equal(t, []string{"b:1", "c:1", "a:1"}, names(), "the responding member must come first")
 	_, version := n.PDMembers()
-	n.learn(given[1], answer)
+	n.updateMembers(given[1], resp)
 	_, again := n.PDMembers()
 	require.Equal(t, version, again)
 }

@@ -22,7 +22,7 @@ import (
 
 const (
 	// keepaliveInterval and keepaliveTimeout configure gRPC keepalive pings.
-	aliveEvery, aliveMax = 10 * time.Second, 3 * time.Second
+	keepaliveInterval, keepaliveTimeout = 10 * time.Second, 3 * time.Second
 	// messageBytesMax is the maximum size of a response.
 	messageBytesMax = 64 << 20
 	// firstPDNode is the first node ID assigned to PD addresses. Store IDs start at 1.
@@ -31,8 +31,8 @@ const (
 
 // Network holds the connections of a client, one for each node. It is safe for concurrent use.
 type Network struct {
-	begin   time.Time
-	options []grpc.DialOption
+	startTime time.Time
+	options   []grpc.DialOption
 	// refreshes tracks the member list refreshes in progress.
 	refreshes sync.WaitGroup
 	// clusterID is sent with each request. Unless configured, it is 0 until PD first responds.
@@ -40,10 +40,10 @@ type Network struct {
 
 	mu         sync.Mutex
 	closed     bool
-	at         map[world.NodeID]string
+	addrs      map[world.NodeID]string
 	conns      map[string]*grpc.ClientConn
 	streams    map[*grpc.ClientConn]*stream
-	timestamps map[world.NodeID]*timestamps
+	timestamps map[world.NodeID]*timestampBatcher
 	// members is guarded by mu.
 	members members
 }
@@ -56,12 +56,12 @@ func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 		creds = credentials.NewTLS(secure)
 	}
 	n := &Network{
-		begin: time.Now(), at: map[world.NodeID]string{}, conns: map[string]*grpc.ClientConn{},
-		streams: map[*grpc.ClientConn]*stream{}, timestamps: map[world.NodeID]*timestamps{},
+		startTime: time.Now(), addrs: map[world.NodeID]string{}, conns: map[string]*grpc.ClientConn{},
+		streams: map[*grpc.ClientConn]*stream{}, timestamps: map[world.NodeID]*timestampBatcher{},
 		options: []grpc.DialOption{
 			grpc.WithTransportCredentials(creds), grpc.WithDisableRetry(), grpc.WithStatsHandler(sentHandler{}),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)),
-			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: aliveEvery, Timeout: aliveMax}),
+			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveInterval, Timeout: keepaliveTimeout}),
 		},
 	}
 	n.clusterID.Store(clusterID)
@@ -78,7 +78,7 @@ var errClosed = errors.New("the client is closed")
 func (n *Network) conn(id world.NodeID) (*grpc.ClientConn, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	at := n.at[id]
+	at := n.addrs[id]
 	if c := n.conns[at]; c != nil {
 		return c, nil
 	}
@@ -105,7 +105,7 @@ func (n *Network) stream(id world.NodeID) (*stream, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	s := n.streams[conn]
-	if s == nil || s.ended() {
+	if s == nil || s.isEnded() {
 		s = newStream()
 		n.streams[conn] = s
 		go s.run(conn)
@@ -113,11 +113,11 @@ func (n *Network) stream(id world.NodeID) (*stream, error) {
 	return s, nil
 }
 
-func (n *Network) timestampsOf(id world.NodeID) *timestamps {
+func (n *Network) timestampBatcherFor(id world.NodeID) *timestampBatcher {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.timestamps[id] == nil {
-		n.timestamps[id] = &timestamps{}
+		n.timestamps[id] = &timestampBatcher{}
 	}
 	return n.timestamps[id]
 }
@@ -130,7 +130,7 @@ func (n *Network) registerStore(s *metapb.Store) {
 	}
 	id := world.NodeID(s.GetId())
 	n.mu.Lock()
-	n.at[id] = s.GetAddress()
+	n.addrs[id] = s.GetAddress()
 	n.mu.Unlock()
 	s.Address = world.Addr{Node: id}.String()
 }

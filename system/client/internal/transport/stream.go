@@ -32,8 +32,8 @@ type stream struct {
 type responseChan chan batchResponse
 
 // Complete implements multiplex.Caller.
-func (a responseChan) Complete(resp proto.Message, err error) {
-	a <- batchResponse{resp, err}
+func (ch responseChan) Complete(resp proto.Message, err error) {
+	ch <- batchResponse{resp, err}
 }
 
 type batchResponse struct {
@@ -46,48 +46,48 @@ func newStream() *stream {
 }
 
 // callBatched sends a call on the stream to a store and waits for the response.
-func (p *Caller) callBatched(to world.Addr, call wire.Call, timeout time.Duration) (proto.Message, error) {
-	s, err := p.net.stream(to.Node)
+func (c *Caller) callBatched(to world.Addr, call wire.Call, timeout time.Duration) (proto.Message, error) {
+	s, err := c.net.stream(to.Node)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", world.ErrRefused, err)
 	}
-	p.timer.Reset(timeout)
-	defer p.timer.Stop()
+	c.timer.Reset(timeout)
+	defer c.timer.Stop()
 	select {
 	case <-s.opened:
 	default:
 		select {
 		case <-s.opened:
-		case <-p.timer.C:
+		case <-c.timer.C:
 			return nil, fmt.Errorf("%w: no connection after %v", world.ErrRefused, timeout)
-		case <-p.ctx.Done():
-			p.expired = true
+		case <-c.ctx.Done():
+			c.expired = true
 			return nil, fmt.Errorf("%w: no connection", world.ErrRefused)
 		}
 	}
-	id, err := s.add(call, p.response)
+	id, err := s.add(call, c.response)
 	if err != nil {
 		return nil, err
 	}
 	select {
-	case got := <-p.response:
+	case got := <-c.response:
 		return got.resp, got.err
-	case <-p.timer.C:
-	case <-p.ctx.Done():
+	case <-c.timer.C:
+	case <-c.ctx.Done():
 	}
-	p.expired = p.ctx.Err() != nil
+	c.expired = c.ctx.Err() != nil
 	s.mu.Lock()
-	s.calls.GiveUp(id)
+	s.calls.Abandon(id)
 	s.mu.Unlock()
-	got := <-p.response
+	got := <-c.response
 	return got.resp, got.err
 }
 
 // add queues a call.
-func (s *stream) add(call wire.Call, answer responseChan) (id uint64, err error) {
+func (s *stream) add(call wire.Call, respCh responseChan) (id uint64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	id, err = s.calls.Add(call, answer)
+	id, err = s.calls.Add(call, respCh)
 	select {
 	case s.notify <- struct{}{}:
 	default:
@@ -95,7 +95,7 @@ func (s *stream) add(call wire.Call, answer responseChan) (id uint64, err error)
 	return id, err
 }
 
-func (s *stream) ended() bool {
+func (s *stream) isEnded() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.calls.Ended()

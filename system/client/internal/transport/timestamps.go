@@ -10,8 +10,8 @@ import (
 	"ordeal/system/kvclient/multiplex"
 )
 
-// timestamps requests timestamps from one PD member, one batch at a time.
-type timestamps struct {
+// timestampBatcher requests timestamps from one PD member, one batch at a time.
+type timestampBatcher struct {
 	// requestMu is held during a request.
 	requestMu sync.Mutex
 
@@ -20,7 +20,7 @@ type timestamps struct {
 }
 
 // take obtains one timestamp and stores it in the given response.
-func (t *timestamps) take(ctx context.Context, conn *grpc.ClientConn, header *pdpb.RequestHeader, into *pdpb.TsoResponse) error {
+func (t *timestampBatcher) take(ctx context.Context, conn *grpc.ClientConn, header *pdpb.RequestHeader, into *pdpb.TsoResponse) error {
 	t.mu.Lock()
 	r, before := t.rounds.Join()
 	if before == 0 {
@@ -36,13 +36,13 @@ func (t *timestamps) take(ctx context.Context, conn *grpc.ClientConn, header *pd
 	}
 }
 
-func (t *timestamps) request(conn *grpc.ClientConn, header *pdpb.RequestHeader) {
+func (t *timestampBatcher) request(conn *grpc.ClientConn, header *pdpb.RequestHeader) {
 	t.requestMu.Lock()
 	defer t.requestMu.Unlock()
 	t.mu.Lock()
 	r, req := t.rounds.Begin(header)
 	t.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.Background(), membersMax)
+	ctx, cancel := context.WithTimeout(context.Background(), pdRequestTimeout)
 	defer cancel()
 	r.Err = conn.Invoke(ctx, "/pdpb.PD/Tso", req, &r.Resp)
 	close(r.Waiting)

@@ -9,23 +9,23 @@ import (
 
 // capability is an optional interface of a client that a workload needs.
 type capability struct {
-	// about completes the sentence "the workload needs a client ...".
-	about string
-	has   func(KV) bool
+	// description completes the sentence "the workload needs a client ...".
+	description string
+	has         func(KV) bool
 }
 
 var (
-	canRanges       = capability{"that scans and deletes ranges (Ranges)", has[Ranges]}
-	canBatches      = capability{"that reads and writes several keys at once (Batches)", has[Batches]}
-	canTransactions = capability{"with transactions (Transactions)", has[Transactions]}
-	canQueues       = capability{"with queues (Queues)", has[Queues]}
-	canStreams      = capability{"with streams (Streams)", has[Streams]}
-	canWatches      = capability{"with watches (Watches)", has[Watches]}
-	canLocks        = capability{"with locks (Locks)", has[Locks]}
+	rangesCapability  = capability{"that scans and deletes ranges (Ranges)", implements[Ranges]}
+	batchesCapability = capability{"that reads and writes several keys at once (Batches)", implements[Batches]}
+	txnCapability     = capability{"with transactions (Transactions)", implements[Transactions]}
+	queuesCapability  = capability{"with queues (Queues)", implements[Queues]}
+	streamsCapability = capability{"with streams (Streams)", implements[Streams]}
+	watchesCapability = capability{"with watches (Watches)", implements[Watches]}
+	locksCapability   = capability{"with locks (Locks)", implements[Locks]}
 )
 
-// has reports whether a client implements the interface A.
-func has[A any](kv KV) bool {
+// implements reports whether a client implements the interface A.
+func implements[A any](kv KV) bool {
 	_, ok := unwrap(kv).(A)
 	return ok
 }
@@ -34,7 +34,7 @@ func has[A any](kv KV) bool {
 func (w Workload) MissingFeature(kv KV) string {
 	for _, a := range w.needs {
 		if !a.has(kv) {
-			return fmt.Sprintf("workload %s needs a client %s", w.Name, a.about)
+			return fmt.Sprintf("workload %s needs a client %s", w.Name, a.description)
 		}
 	}
 	return ""

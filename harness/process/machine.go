@@ -16,47 +16,47 @@ import (
 type machine struct {
 	*Node
 	adapter Adapter
-	log     *journal
+	log     *nodeLog
 
-	mu       sync.Mutex
-	computer computer
-	run      *processRun
-	// ahead is the clock's offset from the true time. It persists across restarts.
-	ahead time.Duration
-	// out is set while the node is removed from the cluster.
-	out bool
-	// gone is set when the run is over, and prevents restarts.
-	gone bool
+	mu      sync.Mutex
+	backend backend
+	run     *incarnation
+	// clockOffset is the clock's offset from the true time. It persists across restarts.
+	clockOffset time.Duration
+	// removed is set while the node is removed from the cluster.
+	removed bool
+	// retired is set when the run is over, and prevents restarts.
+	retired bool
 
-	// ended is nil if the node has served since its last unexpected exit. It is atomic because it
+	// lastExits is nil if the node has served since its last unexpected exit. It is atomic because it
 	// is written while another goroutine may hold mu.
-	ended atomic.Pointer[exits]
+	lastExits atomic.Pointer[exitHistory]
 	// paused is set while a fault has stopped the node's processes.
 	paused atomic.Bool
 }
 
-// processRun is one incarnation of a node's process.
-type processRun struct {
+// incarnation is one incarnation of a node's process.
+type incarnation struct {
 	program
-	// ended is closed when the process has exited, after status is set.
-	ended  chan struct{}
-	how    string
+	// exited is closed when the process has exited, after status is set.
+	exited chan struct{}
+	status string
 	killed atomic.Bool
 }
 
-// killMax is how long a killed process may take to exit. A process that is blocked on disk I/O
+// killTimeout is how long a killed process may take to exit. A process that is blocked on disk I/O
 // cannot be killed until the I/O completes.
-const killMax = 10 * time.Second
+const killTimeout = 10 * time.Second
 
 // start starts the node's process unless it is running.
 func (m *machine) start() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.launch()
+	return m.startLocked()
 }
 
-func (m *machine) launch() error {
-	if m.gone || m.runs() {
+func (m *machine) startLocked() error {
+	if m.retired || m.isRunningLocked() {
 		return nil
 	}
 	m.log.newIncarnation()
@@ -65,74 +65,74 @@ func (m *machine) launch() error {
 		return fmt.Errorf("%s: %w", m.Name, err)
 	}
 	c.Dir = cmp.Or(c.Dir, m.Dir)
-	p, err := m.computer.start(c)
+	p, err := m.backend.start(c)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", m.Name, err)
 	}
-	l := &processRun{program: p, ended: make(chan struct{})}
+	l := &incarnation{program: p, exited: make(chan struct{})}
 	go func() {
-		l.how = p.wait()
-		m.log.note("process exited: " + l.how)
+		l.status = p.wait()
+		m.log.note("process exited: " + l.status)
 		if !l.killed.Load() {
-			m.ended.Store(&exits{inRow: m.exits().inRow + 1, at: time.Now(), how: l.how, line: m.likelyCause()})
+			m.lastExits.Store(&exitHistory{consecutive: m.exits().consecutive + 1, at: time.Now(), status: l.status, line: m.likelyCause()})
 		}
-		close(l.ended)
+		close(l.exited)
 	}()
 	m.run = l
 	return nil
 }
 
 // exits returns the unexpected exits since the node last served.
-func (m *machine) exits() exits {
-	if e := m.ended.Load(); e != nil {
+func (m *machine) exits() exitHistory {
+	if e := m.lastExits.Load(); e != nil {
 		return *e
 	}
-	return exits{}
+	return exitHistory{}
 }
 
-// runs reports whether the process is running. m.mu must be held.
-func (m *machine) runs() bool {
+// isRunningLocked reports whether the process is running. m.mu must be held.
+func (m *machine) isRunningLocked() bool {
 	if m.run == nil {
 		return false
 	}
 	select {
-	case <-m.run.ended:
+	case <-m.run.exited:
 		return false
 	default:
 		return true
 	}
 }
 
-// running returns the running process, or nil. m.mu must be held.
-func (m *machine) running() program {
-	if m.runs() {
+// runningProgram returns the running process, or nil. m.mu must be held.
+func (m *machine) runningProgram() program {
+	if m.isRunningLocked() {
 		return m.run.program
 	}
 	return nil
 }
 
-// up reports whether the process is running.
-func (m *machine) up() bool {
+// isUp reports whether the process is running.
+func (m *machine) isUp() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.runs()
+	return m.isRunningLocked()
 }
 
-// died returns the exit status if the process exited without being killed, and "" otherwise.
-func (m *machine) died() string {
+// unexpectedExit returns the exit status if the process exited without being killed, and "" otherwise.
+func (m *machine) unexpectedExit() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.run == nil || m.runs() {
+	if m.run == nil || m.isRunningLocked() {
 		return ""
 	}
-	return m.run.how
+	return m.run.status
 }
 
 // signal sends a signal to all processes of the node.
 func (m *machine) signal(s syscall.Signal) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.runs() {
+	if m.isRunningLocked() {
 		m.run.signal(s)
 	}
 }
@@ -141,24 +141,24 @@ func (m *machine) signal(s syscall.Signal) {
 func (m *machine) kill() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.end()
+	return m.killLocked()
 }
 
-func (m *machine) end() error {
+func (m *machine) killLocked() error {
 	l := m.run
 	if l == nil {
 		return nil
 	}
-	if m.runs() {
+	if m.isRunningLocked() {
 		l.killed.Store(true)
 		l.signal(syscall.SIGKILL)
 	}
 	select {
-	case <-l.ended:
+	case <-l.exited:
 		m.run = nil
 		return nil
-	case <-time.After(killMax):
-		return fmt.Errorf("%s did not exit within %v of being killed", m.Name, killMax)
+	case <-time.After(killTimeout):
+		return fmt.Errorf("%s did not exit within %v of being killed", m.Name, killTimeout)
 	}
 }
 
@@ -166,33 +166,33 @@ func (m *machine) end() error {
 // time at which a client last received an acknowledgment of a write.
 func (m *machine) cutPower(acked func() time.Time) {
 	m.mu.Lock()
-	p := m.running()
+	p := m.runningProgram()
 	m.mu.Unlock()
-	m.computer.cutPower(p, acked)
+	m.backend.cutPower(p, acked)
 }
 
 // settle kills a node whose power was cut, and reverts its unsynced writes.
 func (m *machine) settle() (nemesis.LostWrites, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := m.end(); err != nil {
+	if err := m.killLocked(); err != nil {
 		return nemesis.LostWrites{}, err
 	}
-	return m.computer.settle()
+	return m.backend.settle()
 }
 
 // injectDiskFault sets the fault of the node's disk, which outlives the node's process.
 func (m *machine) injectDiskFault(f world.DiskFault) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.computer.injectDiskFault(f)
+	m.backend.injectDiskFault(f)
 }
 
 // healDisk clears the disk fault and returns the number of calls that it affected.
 func (m *machine) healDisk() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.computer.heal()
+	return m.backend.heal()
 }
 
 // setRemoved records that the node was removed from the cluster, or that it rejoins as a new
@@ -200,30 +200,30 @@ func (m *machine) healDisk() uint64 {
 func (m *machine) setRemoved(out bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.out, m.Joins = out, true
+	m.removed, m.Joins = out, true
 }
 
 func (m *machine) isRemoved() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.out
+	return m.removed
 }
 
 // wipe deletes all of the node's data. The node must not be running.
-func (m *machine) wipe() error { return m.computer.wipe() }
+func (m *machine) wipe() error { return m.backend.wipe() }
 
-// jump moves the node's clock.
-func (m *machine) jump(by time.Duration) error {
+// jumpClock moves the node's clock.
+func (m *machine) jumpClock(by time.Duration) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.ahead += by
-	return m.computer.setClock(m.running(), m.ahead)
+	m.clockOffset += by
+	return m.backend.setClock(m.runningProgram(), m.clockOffset)
 }
 
 // retire stops the node permanently.
 func (m *machine) retire() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.gone = true
-	return m.end()
+	m.retired = true
+	return m.killLocked()
 }

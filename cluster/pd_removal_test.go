@@ -11,9 +11,9 @@ import (
 	"ordeal/world/sim"
 )
 
-// TestPDMembersAreDropped checks that PD accepts safe member removals, refuses unsafe ones, and
+// TestRemovePDMembers checks that PD accepts safe member removals, refuses unsafe ones, and
 // returns to full size.
-func TestPDMembersAreDropped(t *testing.T) {
+func TestRemovePDMembers(t *testing.T) {
 	t.Parallel()
 	cfg := DefaultConfig()
 	cfg.Stores, cfg.PDs = 3, 3
@@ -36,15 +36,15 @@ func TestPDMembersAreDropped(t *testing.T) {
 	})
 	require.Len(t, c.PDs(), 1)
 	do(t, c, func(p world.Proc) {
-		came, why, err := c.ReplacePDMember(p, c.PDs()[0])
+		added, why, err := c.ReplacePDMember(p, c.PDs()[0])
 		require.NoError(t, err)
 		require.Empty(t, why)
-		require.NotZero(t, came)
+		require.NotZero(t, added)
 	})
 	require.Len(t, c.PDs(), 2, "one member joins and none leaves")
-	require.True(t, c.Incomplete())
-	do(t, c, func(p world.Proc) { require.Empty(t, c.CompletePD(p, 20*time.Second)) })
-	require.False(t, c.Incomplete())
+	require.True(t, c.NeedsPDRepair())
+	do(t, c, func(p world.Proc) { require.Empty(t, c.RestorePDMembership(p, 20*time.Second)) })
+	require.False(t, c.NeedsPDRepair())
 	require.Len(t, c.PDs(), 3)
 	w.Run(w.Now().Add(5 * time.Second))
 	require.Len(t, c.Retired(), 1, "the member without a disk is not retired")

@@ -21,30 +21,30 @@ var netKinds = []string{netAuto, netNamespaces, netProxies, netPlain}
 // nodesMax is the maximum number of data nodes.
 const nodesMax = 15
 
-// choose enables the fault injection features that this machine supports, and prints a one-line
+// selectFeatures enables the fault injection features that this machine supports, and prints a one-line
 // summary.
-func (t *test) choose(a sandbox.Allows) {
+func (c *command) selectFeatures(a sandbox.Features) {
 	var has, lacks []string
 	missing := func(what, why string) { lacks = append(lacks, what+" ("+why+")") }
-	kind := t.net
+	kind := c.net
 	if kind == netAuto {
 		if kind = netNamespaces; a.Namespaces != "" {
 			kind = netProxies
 			missing("packet loss and reordering", a.Namespaces)
 		}
 	}
-	t.Network = networkOf(kind, t.Nodes)
+	c.Network = networkFactory(kind, c.Nodes)
 	has = append(has, "network faults using "+kind)
 	switch {
-	case t.noDisk:
+	case c.noDisk:
 		missing("disks", "-no-disk")
 	case a.Seccomp != "":
 		missing("disks", a.Seccomp)
 	default:
-		t.Disks = true
+		c.Disks = true
 		has = append(has, "disk faults")
 	}
-	if t.Clocks = a.Ptrace == ""; t.Clocks {
+	if c.Clocks = a.Ptrace == ""; c.Clocks {
 		has = append(has, "clock jumps")
 	} else {
 		missing("clocks", a.Ptrace)
@@ -53,10 +53,10 @@ func (t *test) choose(a sandbox.Allows) {
 	if len(lacks) > 0 {
 		text += "; unavailable: " + strings.Join(lacks, ", ")
 	}
-	fmt.Fprintln(t.status, text)
+	fmt.Fprintln(c.status, text)
 }
 
-func networkOf(kind string, nodes int) func() (network.Network, error) {
+func networkFactory(kind string, nodes int) func() (network.Network, error) {
 	if kind == netPlain {
 		return func() (network.Network, error) { return network.NewPlain() }
 	}

@@ -10,9 +10,9 @@ import (
 	"ordeal/checker"
 )
 
-// TestOwnFormatAgreesWithEncodingJSON verifies that every field is read as checker.ReadJSONL reads
+// TestNativeFormatAgreesWithEncodingJSON verifies that every field is read as checker.ReadJSONL reads
 // it.
-func TestOwnFormatAgreesWithEncodingJSON(t *testing.T) {
+func TestNativeFormatAgreesWithEncodingJSON(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		h := genHistory(t, rapid.SampledFrom([][]checker.OpKind{registerKinds, {checker.Append, checker.Get}}).Draw(t, "kinds"))
@@ -36,8 +36,8 @@ func TestOwnFormatAgreesWithEncodingJSON(t *testing.T) {
 	})
 }
 
-// TestOwnFormatRejectsWrongTypes verifies that parsing stops at a value of the wrong type.
-func TestOwnFormatRejectsWrongTypes(t *testing.T) {
+// TestNativeFormatRejectsWrongTypes verifies that parsing stops at a value of the wrong type.
+func TestNativeFormatRejectsWrongTypes(t *testing.T) {
 	t.Parallel()
 	for _, field := range []string{`"id":1.5`, `"id":"x"`, `"found":1`, `"key":[]`, `"items":"a"`, `"pairs":[1]`, `"return_ns":1e3`} {
 		f := read(t, `{"kind":"get","invoke_ns":1,"outcome":"unknown",`+field+"}\n")

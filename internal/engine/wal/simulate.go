@@ -6,23 +6,23 @@ import (
 	"fmt"
 )
 
-// Cut simulates a power failure: it writes the records up to sequence number keep, plus half of the
+// SimulateCrash simulates a power failure: it writes the records up to sequence number keep, plus half of the
 // next one if torn is set, and closes the files. It panics if a record after keep has already been
 // written.
-func (l *Log) Cut(keep uint64, torn bool) error {
-	if left := l.cutTail(keep, torn); len(left) > 0 {
-		if err := l.write(left, keep); err != nil {
+func (l *Log) SimulateCrash(keep uint64, torn bool) error {
+	if remaining := l.truncateTail(keep, torn); len(remaining) > 0 {
+		if err := l.write(remaining, keep); err != nil {
 			return err
 		}
 	}
 	return errors.Join(l.mark.file.Sync(), l.closeFiles())
 }
 
-// Keep makes the records up to upTo durable and leaves the rest in memory. It is for simulated
+// SyncUpTo makes the records up to upTo durable and leaves the rest in memory. It is for simulated
 // disks, which write lazily.
-func (l *Log) Keep(upTo uint64) error {
+func (l *Log) SyncUpTo(upTo uint64) error {
 	tail, next := l.tail, l.next
-	done := l.cutTail(max(upTo, l.synced), false)
+	done := l.truncateTail(max(upTo, l.synced), false)
 	l.tail, l.next, l.synced = nil, next, max(upTo, l.synced)
 	for i, c := range tail {
 		if i < len(done) {
@@ -39,23 +39,23 @@ func (l *Log) Keep(upTo uint64) error {
 	return l.write(done, l.synced)
 }
 
-// Fail simulates a process that exits because syncing the records up to upTo failed. It writes
+// SimulateFailedSync simulates a process that exits because syncing the records up to upTo failed. It writes
 // records until the first fsync, which must fail, and closes the files. It returns the sequence
 // number of the last readable record.
-func (l *Log) Fail(upTo uint64) (last uint64, err error) {
-	left := l.cutTail(upTo, false)
-	if len(left) > 1 {
-		upTo = left[1].seg.first - 1
+func (l *Log) SimulateFailedSync(upTo uint64) (last uint64, err error) {
+	remaining := l.truncateTail(upTo, false)
+	if len(remaining) > 1 {
+		upTo = remaining[1].seg.first - 1
 	}
-	if len(left) > 0 && l.write(left[:1], upTo) == nil {
+	if len(remaining) > 0 && l.write(remaining[:1], upTo) == nil {
 		panic(fmt.Sprintf("wal: sync of records up to %d unexpectedly succeeded", upTo))
 	}
 	return upTo, l.closeFiles()
 }
 
-// cutTail discards the buffered records after keep and returns the chunks that remain to be
+// truncateTail discards the buffered records after keep and returns the chunks that remain to be
 // written, including half of the next record if torn is set.
-func (l *Log) cutTail(keep uint64, torn bool) (left []chunk) {
+func (l *Log) truncateTail(keep uint64, torn bool) (remaining []chunk) {
 	seq := l.synced
 	if keep < seq || keep >= l.next {
 		panic(fmt.Sprintf("wal: crash cannot keep %d records: %d are synced and the next is %d", keep, seq, l.next))
@@ -75,14 +75,14 @@ func (l *Log) cutTail(keep uint64, torn bool) (left []chunk) {
 		}
 		if at > begin {
 			c.data = c.data[:at]
-			left = append(left, c)
+			remaining = append(remaining, c)
 		}
 		if !whole {
 			break
 		}
 	}
 	l.tail, l.next = nil, keep+1
-	return left
+	return remaining
 }
 
 // recordBytes returns the length of the record at the start of b.

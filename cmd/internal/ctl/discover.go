@@ -10,18 +10,18 @@ import (
 	"ordeal/world/real"
 )
 
-// reachEvery is the interval at which ctl refreshes store addresses.
-const reachEvery = 200 * time.Millisecond
+// discoverInterval is the interval at which ctl refreshes store addresses.
+const discoverInterval = 200 * time.Millisecond
 
-// reach returns a proc that keeps discovering store addresses. The initial topology can be
+// discoverStores returns a proc that keeps discovering store addresses. The initial topology can be
 // incomplete: a node that has just started does not know all stores, and stores may have joined
 // after `ordeal up` wrote its file.
-func (o Options) reach(w *real.World) func(world.Proc) {
+func (o Options) discoverStores(w *real.World) func(world.Proc) {
 	return func(p world.Proc) {
 		c := kvclient.New(p, o.Topology.PDs(), kvclient.Options{
-			CallTimeout: callMax, PDChanged: func(list *ordealpb.PDMembers) { o.reachMembers(w, list) },
+			CallTimeout: callTimeout, PDChanged: func(list *ordealpb.PDMembers) { o.registerMembers(w, list) },
 		})
-		for ; ; p.Sleep(reachEvery) {
+		for ; ; p.Sleep(discoverInterval) {
 			all, err := c.Stores()
 			if err != nil {
 				continue // the command itself reports the error
@@ -29,7 +29,7 @@ func (o Options) reach(w *real.World) func(world.Proc) {
 			for _, s := range all {
 				at := daemon.StoreAddrs(s)
 				if node := daemon.StoreNode(at.ID); at.Peers != "" && w.Addr(node) != at.Peers {
-					w.Reach(node, at.Peers)
+					w.SetAddr(node, at.Peers)
 				}
 			}
 		}

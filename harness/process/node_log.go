@@ -13,8 +13,8 @@ import (
 	"ordeal/world/nodelog"
 )
 
-// journal logs a node's output across all its incarnations.
-type journal struct {
+// nodeLog logs a node's output across all its incarnations.
+type nodeLog struct {
 	*nodelog.Writer
 	node string
 	now  func() world.Time
@@ -23,15 +23,15 @@ type journal struct {
 }
 
 const (
-	// journalLinesMax is how many of a node's newest lines are kept for the report.
-	journalLinesMax = 200_000
+	// logLinesMax is how many of a node's newest lines are kept for the report.
+	logLinesMax = 200_000
 	// lastLinesMax is how many lines are searched for the cause of a process's exit.
 	lastLinesMax = 200
 )
 
 // attach redirects a command's output to the journal. The first result must be called after
 // starting the command, even if that failed. drained is closed at the end of the output.
-func (j *journal) attach(c *exec.Cmd) (started func(), drained <-chan struct{}, err error) {
+func (j *nodeLog) attach(c *exec.Cmd) (started func(), drained <-chan struct{}, err error) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		return nil, nil, err
@@ -48,7 +48,7 @@ func (j *journal) attach(c *exec.Cmd) (started func(), drained <-chan struct{}, 
 }
 
 // read logs lines until all writers have closed the pipe.
-func (j *journal) read(r io.ReadCloser) {
+func (j *nodeLog) read(r io.ReadCloser) {
 	defer r.Close()
 	in := bufio.NewReaderSize(r, 1<<16)
 	for {
@@ -65,15 +65,15 @@ func (j *journal) read(r io.ReadCloser) {
 const notePrefix = "ordeal: "
 
 // note logs a message from Ordeal itself.
-func (j *journal) note(text string) { j.print(notePrefix + text) }
+func (j *nodeLog) note(text string) { j.print(notePrefix + text) }
 
-func (j *journal) print(text string) { j.Add(nodelog.Line{At: j.now(), Node: j.node, Text: text}) }
+func (j *nodeLog) print(text string) { j.Add(nodelog.Line{At: j.now(), Node: j.node, Text: text}) }
 
 // newIncarnation records that the following lines come from a new process.
-func (j *journal) newIncarnation() { j.started.Store(int64(j.Count())) }
+func (j *nodeLog) newIncarnation() { j.started.Store(int64(j.Count())) }
 
 // lastLines returns the newest lines of the current or last process, without Ordeal's notes.
-func (j *journal) lastLines() (texts []string) {
+func (j *nodeLog) lastLines() (texts []string) {
 	for _, l := range j.Since(max(int(j.started.Load()), j.Count()-lastLinesMax)) {
 		if !strings.HasPrefix(l.Text, notePrefix) {
 			texts = append(texts, l.Text)

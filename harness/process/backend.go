@@ -17,8 +17,8 @@ import (
 	"ordeal/world"
 )
 
-// computer is the environment of a node's process, either local or simulated.
-type computer interface {
+// backend is the environment of a node's process, either local or simulated.
+type backend interface {
 	// start starts a command.
 	start(c *exec.Cmd) (program, error)
 	// cutPower freezes a program, which may be nil, so that none of its further writes reach the
@@ -45,19 +45,19 @@ type program interface {
 	wait() (how string)
 }
 
-// localComputer runs a node's process on this machine.
-type localComputer struct {
+// localBackend runs a node's process on this machine.
+type localBackend struct {
 	id  int
 	dir string
 	net network.Network
-	log *journal
+	log *nodeLog
 	// disk is nil if disk faults are unavailable. A killed process then loses no writes.
 	disk *disk.Disk
 	// diskFault is the current fault of the disk.
 	diskFault world.DiskFault
 	// clocks is set if the clocks of the node's processes can be adjusted.
-	clocks bool
-	ahead  time.Duration
+	clocks      bool
+	clockOffset time.Duration
 }
 
 // localProgram is a process and its descendants.
@@ -69,9 +69,9 @@ type localProgram struct {
 	drained <-chan struct{}
 }
 
-// drainMax bounds the wait for the output, because a process outside the family may hold the pipe
+// drainTimeout bounds the wait for the output, because a process outside the family may hold the pipe
 // open.
-const drainMax = time.Second
+const drainTimeout = time.Second
 
 func (p *localProgram) signal(s syscall.Signal) { p.family.Signal(s) }
 
@@ -83,7 +83,7 @@ func (p *localProgram) wait() string {
 	p.family.End() // children would hold ports and write after a power loss
 	select {
 	case <-p.drained:
-	case <-time.After(drainMax):
+	case <-time.After(drainTimeout):
 	}
 	if p.clock != nil {
 		_ = p.clock.close()
@@ -98,22 +98,22 @@ func exitStatus(err error) string {
 	return err.Error()
 }
 
-func (l *localComputer) start(c *exec.Cmd) (program, error) {
+func (b *localBackend) start(c *exec.Cmd) (program, error) {
 	if c.SysProcAttr == nil {
 		c.SysProcAttr = &syscall.SysProcAttr{}
 	}
 	c.SysProcAttr.Setpgid = true
-	if err := OwnTempDir(c, l.dir); err != nil {
+	if err := OwnTempDir(c, b.dir); err != nil {
 		return nil, err
 	}
-	started, drained, err := l.log.attach(c)
+	started, drained, err := b.log.attach(c)
 	if err != nil {
 		return nil, err
 	}
 	defer started()
 	p := &localProgram{Cmd: c, drained: drained}
 	p.family, err = sandbox.StartFamily(func() (int, error) {
-		if err := l.launch(p); err != nil {
+		if err := b.launch(p); err != nil {
 			return 0, err
 		}
 		return p.Process.Pid, nil
@@ -134,18 +134,18 @@ func OwnTempDir(c *exec.Cmd, dir string) error {
 }
 
 // launch starts the process on the node's disk, in its network and with its clock.
-func (l *localComputer) launch(p *localProgram) error {
+func (b *localBackend) launch(p *localProgram) error {
 	wrappers := 0
 	started := func() error { return nil }
-	if l.disk != nil {
-		after, err := l.disk.Wrap(p.Cmd)
+	if b.disk != nil {
+		after, err := b.disk.Wrap(p.Cmd)
 		if err != nil {
 			return err
 		}
 		wrappers, started = 1, after
 	}
-	return l.net.Start(l.id, func() (int, error) {
-		if !l.clocks {
+	return b.net.Start(b.id, func() (int, error) {
+		if !b.clocks {
 			if err := p.Start(); err != nil {
 				return 0, err
 			}
@@ -156,11 +156,11 @@ func (l *localComputer) launch(p *localProgram) error {
 			return 0, errors.Join(err, started()) // started reports why the exec failed
 		}
 		if err == nil {
-			if p.clock, err = k, k.set(l.ahead); errors.Is(err, nemesis.ErrClockUnreachable) {
+			if p.clock, err = k, k.set(b.clockOffset); errors.Is(err, nemesis.ErrClockUnreachable) {
 				err = nil // a shell's server gets the offset when it starts
 			}
 		} else {
-			l.log.note(err.Error())
+			b.log.note(err.Error())
 			err = nil
 		}
 		return p.Process.Pid, errors.Join(err, started())
@@ -173,16 +173,16 @@ func (l *localComputer) launch(p *localProgram) error {
 // would almost always hide. The disk is not stalled completely, because the node would soon stop
 // acknowledging writes.
 const (
-	lastSync     = 20 * time.Millisecond
-	lastSyncs    = 200 * time.Millisecond
-	lastSyncPoll = 100 * time.Microsecond
+	powerCutSyncDelay    = 20 * time.Millisecond
+	powerCutTimeout      = 200 * time.Millisecond
+	powerCutPollInterval = 100 * time.Microsecond
 )
 
-func (l *localComputer) cutPower(p program, acked func() time.Time) {
-	if l.disk != nil && p != nil {
-		l.disk.Inject(world.DiskFault{Slow: lastSync})
-		for end := time.Now().Add(lastSyncs); time.Now().Before(end); time.Sleep(lastSyncPoll) {
-			if waits := l.disk.Holds(); !waits.IsZero() && acked().After(waits) {
+func (b *localBackend) cutPower(p program, acked func() time.Time) {
+	if b.disk != nil && p != nil {
+		b.disk.Inject(world.DiskFault{Slow: powerCutSyncDelay})
+		for end := time.Now().Add(powerCutTimeout); time.Now().Before(end); time.Sleep(powerCutPollInterval) {
+			if waits := b.disk.Holds(); !waits.IsZero() && acked().After(waits) {
 				break
 			}
 		}
@@ -190,38 +190,38 @@ func (l *localComputer) cutPower(p program, acked func() time.Time) {
 	if p != nil {
 		p.signal(syscall.SIGSTOP)
 	}
-	if l.disk != nil {
-		l.disk.CutPower()
+	if b.disk != nil {
+		b.disk.CutPower()
 	}
 }
 
-func (l *localComputer) settle() (nemesis.LostWrites, error) {
-	if l.disk == nil {
+func (b *localBackend) settle() (nemesis.LostWrites, error) {
+	if b.disk == nil {
 		return nemesis.LostWrites{}, nil
 	}
-	lost, err := l.disk.Settle()
-	for _, note := range l.disk.Notes() {
-		l.log.note("this power loss may lose less than a real one: " + note)
+	lost, err := b.disk.Settle()
+	for _, note := range b.disk.Notes() {
+		b.log.note("this power loss may lose less than a real one: " + note)
 	}
-	l.disk.Inject(l.diskFault)
-	return nemesis.LostWrites{Count: uint64(lost.Pages), Of: "page"}, err
+	b.disk.Inject(b.diskFault)
+	return nemesis.LostWrites{Count: uint64(lost.Pages), Unit: "page"}, err
 }
 
-func (l *localComputer) injectDiskFault(f world.DiskFault) {
-	l.diskFault = f
-	l.disk.Inject(f)
+func (b *localBackend) injectDiskFault(f world.DiskFault) {
+	b.diskFault = f
+	b.disk.Inject(f)
 }
 
-func (l *localComputer) heal() uint64 {
-	l.injectDiskFault(world.DiskFault{})
-	return l.disk.Heal()
+func (b *localBackend) heal() uint64 {
+	b.injectDiskFault(world.DiskFault{})
+	return b.disk.Heal()
 }
 
-func (l *localComputer) wipe() error {
-	if l.disk != nil {
-		return l.disk.Wipe()
+func (b *localBackend) wipe() error {
+	if b.disk != nil {
+		return b.disk.Wipe()
 	}
-	return emptyDir(l.dir)
+	return emptyDir(b.dir)
 }
 
 func emptyDir(dir string) error {
@@ -231,8 +231,8 @@ func emptyDir(dir string) error {
 	return os.MkdirAll(dir, 0o755)
 }
 
-func (l *localComputer) setClock(p program, ahead time.Duration) error {
-	l.ahead = ahead
+func (b *localBackend) setClock(p program, ahead time.Duration) error {
+	b.clockOffset = ahead
 	if p, ok := p.(*localProgram); ok && p.clock != nil {
 		return p.clock.set(ahead, p.family.Members()...)
 	}
@@ -240,15 +240,15 @@ func (l *localComputer) setClock(p program, ahead time.Duration) error {
 	return nemesis.ErrClockUnreachable
 }
 
-func (l *localComputer) close() {
-	if l.disk != nil {
-		_ = l.disk.Close() // remaining processes are killed with the sandbox
+func (b *localBackend) close() {
+	if b.disk != nil {
+		_ = b.disk.Close() // remaining processes are killed with the sandbox
 	}
 }
 
-// localComputer returns the backend that runs a node's process on this machine.
-func (s *System) localComputer(n *Node, log *journal) (computer, error) {
-	l := &localComputer{id: n.ID, dir: n.Dir, net: s.net, log: log, clocks: s.cfg.Clocks}
+// newLocalBackend returns the backend that runs a node's process on this machine.
+func (s *System) newLocalBackend(n *Node, log *nodeLog) (backend, error) {
+	l := &localBackend{id: n.ID, dir: n.Dir, net: s.net, log: log, clocks: s.cfg.Clocks}
 	if !s.cfg.Disks {
 		return l, nil
 	}

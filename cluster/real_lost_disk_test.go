@@ -24,7 +24,7 @@ func TestRealStoreWithEmptyDataDir(t *testing.T) {
 			panic("a store with intact data was rejected")
 		}
 		select {
-		case refused <- e.Why:
+		case refused <- e.Reason:
 		default:
 		}
 	})

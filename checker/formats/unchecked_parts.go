@@ -8,55 +8,55 @@ import (
 	"ordeal/checker"
 )
 
-// leftovers counts the parts of an operation that its model does not check. in and out are its
+// skipUncheckedParts counts the parts of an operation that its model does not check. in and out are its
 // argument and result, without key and version.
-func (r *converter) leftovers(c *call, kind checker.OpKind, in, out *value) {
-	if c.incomplete() {
-		u := missing
-		u.Hides = c.needsArgument() && kind != checker.CAS // a cas may omit an expected nil
-		r.f.skipPart(c, c.f+".value", u)
+func (cv *converter) skipUncheckedParts(c *call, kind checker.OpKind, in, out *value) {
+	if c.lacksValue() {
+		u := skipMissing
+		u.CouldHide = c.needsArgument() && kind != checker.CAS // a cas may omit an expected nil
+		cv.f.skipPart(c, c.f+".value", u)
 	}
 	n, isNumber := in.number()
 	switch {
-	case in.empty() || slices.Contains(withArgument, kind):
+	case in.isEmpty() || slices.Contains(argumentKinds, kind):
 	case in.kind == kindMap && !(kind == checker.Get && in.equal(out)),
-		kind == checker.Acquire && isNumber && n != int64(c.client) && !r.lockNames && r.f.Values != Plain:
-		r.f.skipPart(c, c.f+".argument", unused)
+		kind == checker.Acquire && isNumber && n != int64(c.client) && !cv.lockNames && cv.f.Values != Plain:
+		cv.f.skipPart(c, c.f+".argument", skipUnused)
 	}
-	echo := out.empty() || out.equal(in) || c.out.equal(c.in) || out.text == "true"
+	echo := out.isEmpty() || out.equal(in) || c.out.equal(c.in) || out.text == "true"
 	switch {
 	case c.outcome != checker.Ok || echo || outcomeWords[plainWord(out)] == typeOK:
 	case kind == checker.Acquire && out.kind == kindMap, kind == checker.Delete && out.kind == kindMap, c.needsArgument():
-		r.f.skipPart(c, c.f+".result", unused)
+		cv.f.skipPart(c, c.f+".result", skipUnused)
 	case kind == checker.Acquire || kind == checker.Release:
 		if _, isNumber := out.number(); !isNumber { // such as :busy
-			r.f.skipPart(c, c.f+".result", Unchecked{Reason: unused.Reason, Explains: true})
+			cv.f.skipPart(c, c.f+".result", Unchecked{Reason: skipUnused.Reason, CouldExplain: true})
 		}
 	}
 }
 
 // Common reasons for skipPart.
 var (
-	missing = Unchecked{Reason: "missing, and treated as nil", Explains: true}
-	unused  = Unchecked{Reason: "no model checks it", Hides: true, Explains: true}
+	skipMissing = Unchecked{Reason: "missing, and treated as nil", CouldExplain: true}
+	skipUnused  = Unchecked{Reason: "no model checks it", CouldHide: true, CouldExplain: true}
 )
 
 // skipPart counts an unchecked part of an operation. The user can declare it irrelevant by its
 // name, as in -fields=ignore=write.result.
 func (f *File) skipPart(c *call, name string, u Unchecked) {
-	u.What, u.Flag, u.local = name, "-fields=ignore="+name, true
+	u.What, u.Flag, u.keyLocal = name, "-fields=ignore="+name, true
 	if f.Fields[name] == fieldIgnored {
 		u = Unchecked{What: name, Reason: "irrelevant"}
 	}
-	c.doubtful = c.doubtful || u.Explains
+	c.hasUnchecked = c.hasUnchecked || u.CouldExplain
 	f.skip(int(c.line()), u)
 }
 
 // fenceOf returns the number that a successful acquire returned, or nil. named is set if the number
 // is declared to be a fence.
 func fenceOf(c *call, in, out *value) (fence *value, named bool) {
-	if c.saw != nil {
-		out, named = c.saw, true
+	if c.observed != nil {
+		out, named = c.observed, true
 	}
 	if _, isNumber := out.number(); !isNumber || c.outcome != checker.Ok || !named && out.equal(in) {
 		return nil, false
@@ -67,7 +67,7 @@ func fenceOf(c *call, in, out *value) (fence *value, named bool) {
 // fencedLock is an acquire whose result is declared to be a fence.
 const fencedLock = "fencedlock"
 
-// locks applies the rules for the bare values of locks.
+// inferLockValues applies the rules for the bare values of locks.
 //
 // An argument of acquire is the name of a lock with -values=keyed, and irrelevant with
 // -values=plain. Without either, all arguments must be equal.
@@ -75,18 +75,18 @@ const fencedLock = "fencedlock"
 // A number that acquire returns is a fencing token, unless it always equals the client's number. A
 // constant result is indistinguishable from a status code, so it is unchecked until a flag declares
 // its meaning.
-func (r *converter) locks() error {
+func (cv *converter) inferLockValues() error {
 	var named, first *call
 	count, own, numbers := 0, true, map[string]bool{}
-	for i := range r.f.calls {
-		c := &r.f.calls[i]
+	for i := range cv.f.calls {
+		c := &cv.f.calls[i]
 		if c.kind() == checker.Acquire && c.key == nil && c.in.isName() {
-			if named = cmp.Or(named, c); !named.in.equal(c.in) && cmp.Or(r.f.Values, AnyValues) == AnyValues {
-				return r.f.refuseShape(c, Keyed, fmt.Sprintf("value %.60s may name a different lock than %.60s in line %d", c.in, named.in, named.line()))
+			if named = cmp.Or(named, c); !named.in.equal(c.in) && cmp.Or(cv.f.Values, AnyValues) == AnyValues {
+				return cv.f.shapeError(c, Keyed, fmt.Sprintf("value %.60s may name a different lock than %.60s in line %d", c.in, named.in, named.line()))
 			}
 		}
-		r.lockNames = named != nil && r.values.keyed()
-		if _, in, out, err := r.key(c); err == nil && c.kind() == checker.Acquire {
+		cv.lockNames = named != nil && cv.values.isKeyed()
+		if _, in, out, err := cv.splitKey(c); err == nil && c.kind() == checker.Acquire {
 			if fence, declared := fenceOf(c, in, out); fence != nil && !declared {
 				first, numbers[fence.text], own = cmp.Or(first, c), true, own && fence.text == fmt.Sprint(c.client)
 				count++
@@ -94,13 +94,13 @@ func (r *converter) locks() error {
 		}
 	}
 	switch {
-	case count > 1 && (own || r.f.Fields[first.f+".result"] == fieldIgnored):
-		r.f.skip(int(first.line()), Unchecked{What: first.f + ".result", Reason: "not a fence"}).Count = count
+	case count > 1 && (own || cv.f.Fields[first.f+".result"] == fieldIgnored):
+		cv.f.skip(int(first.line()), Unchecked{What: first.f + ".result", Reason: "not a fence"}).Count = count
 	case count > 1 && len(numbers) == 1:
-		reason := "it never changes, so it may be a status code; if it is a fence: " + r.f.command("-ops="+first.f+"="+fencedLock)
-		r.f.skipPart(first, first.f+".result", Unchecked{Reason: reason, Hides: true})
+		reason := "it never changes, so it may be a status code; if it is a fence: " + cv.f.command("-ops="+first.f+"="+fencedLock)
+		cv.f.skipPart(first, first.f+".result", Unchecked{Reason: reason, CouldHide: true})
 	default:
-		r.fenced = true
+		cv.fenced = true
 	}
 	return nil
 }

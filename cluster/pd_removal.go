@@ -13,8 +13,8 @@ import (
 // removal that would cost it its quorum. New members are added only after all faults are healed.
 
 const (
-	// dropPDMax is how long a refused removal is retried.
-	dropPDMax = time.Second
+	// pdRemovalTimeout is how long a refused removal is retried.
+	pdRemovalTimeout = time.Second
 	// noWaitTimeout is the timeout of requests whose response is ignored.
 	noWaitTimeout = time.Millisecond
 )
@@ -24,10 +24,10 @@ func (c *Sim) RemovePDMembers(p world.Proc, members []world.NodeID) (left int, w
 	before := len(c.PDs())
 	noWait := c.admin
 	noWait.timeout = noWaitTimeout
-	for end := p.Now().Add(dropPDMax); p.Now() < end && left < len(members); p.Sleep(renewPDStep) {
+	for end := p.Now().Add(pdRemovalTimeout); p.Now() < end && left < len(members); p.Sleep(pdRetryInterval) {
 		for i, n := range members {
-			if !slices.Contains(c.dropping, n) && slices.Contains(c.PDs(), n) {
-				c.dropping = append(c.dropping, n)
+			if !slices.Contains(c.pendingPDRemovals, n) && slices.Contains(c.PDs(), n) {
+				c.pendingPDRemovals = append(c.pendingPDRemovals, n)
 			}
 			if i > 0 {
 				_ = noWait.client(p).RemovePDMember(uint64(n)) // the outcome is checked below
@@ -39,16 +39,16 @@ func (c *Sim) RemovePDMembers(p world.Proc, members []world.NodeID) (left int, w
 	return left, why
 }
 
-// retire records the pending member removals that have completed.
-func (c *Sim) retire() {
-	if len(c.dropping) == 0 {
+// recordCompletedRemovals records the pending member removals that have completed.
+func (c *Sim) recordCompletedRemovals() {
+	if len(c.pendingPDRemovals) == 0 {
 		return
 	}
 	list := c.pdMembers()
-	for _, n := range c.dropping {
-		there := func(m *ordealpb.PDMember) bool { return m.GetId() == uint64(n) }
-		if uint64(n) <= list.GetLastId() && !slices.ContainsFunc(list.GetMembers(), there) {
-			c.leave(n)
+	for _, n := range c.pendingPDRemovals {
+		isMember := func(m *ordealpb.PDMember) bool { return m.GetId() == uint64(n) }
+		if uint64(n) <= list.GetLastId() && !slices.ContainsFunc(list.GetMembers(), isMember) {
+			c.markPDMemberRemoved(n)
 		}
 	}
 }
@@ -69,7 +69,7 @@ func (c *Sim) pdMembers() *ordealpb.PDMembers {
 				continue
 			}
 			voters++
-			if n := world.NodeID(one.GetId()); !c.fencedPDs[n] && c.pds[n-PDNode].DurableMembers() >= list.GetVersion() {
+			if n := world.NodeID(one.GetId()); !c.fencedPDs[n] && c.pds[n-PDNode].DurableMembersVersion() >= list.GetVersion() {
 				have++
 			}
 		}
@@ -80,42 +80,42 @@ func (c *Sim) pdMembers() *ordealpb.PDMembers {
 	return newest
 }
 
-// leave records that member n was removed; 0 means no member. A member that has lost its disk is
+// markPDMemberRemoved records that member n was removed; 0 means no member. A member that has lost its disk is
 // not added to the retired members, because it never learns of its removal.
-func (c *Sim) leave(n world.NodeID) {
+func (c *Sim) markPDMemberRemoved(n world.NodeID) {
 	c.cfg.PDNodes = slices.DeleteFunc(slices.Clone(c.cfg.pdNodes()), func(o world.NodeID) bool { return o == n })
-	c.dropping = slices.DeleteFunc(slices.Clone(c.dropping), func(o world.NodeID) bool { return o == n })
+	c.pendingPDRemovals = slices.DeleteFunc(slices.Clone(c.pendingPDRemovals), func(o world.NodeID) bool { return o == n })
 	if n != 0 && !c.fencedPDs[n] && !slices.Contains(c.retired, n) {
 		c.retired = append(c.retired, n)
 	}
 	delete(c.fencedPDs, n)
 }
 
-// Incomplete reports whether PD's member count differs from the configured one, or a membership
+// NeedsPDRepair reports whether PD's member count differs from the configured one, or a membership
 // change is pending.
-func (c *Sim) Incomplete() bool {
-	return c.renewing != nil || len(c.dropping) > 0 || len(c.PDs()) != max(c.cfg.PDs, 1)
+func (c *Sim) NeedsPDRepair() bool {
+	return c.pdReplacement != nil || len(c.pendingPDRemovals) > 0 || len(c.PDs()) != max(c.cfg.PDs, 1)
 }
 
-// CompletePD finishes pending PD membership changes and adds members until the configured count is
+// RestorePDMembership finishes pending PD membership changes and adds members until the configured count is
 // reached. It returns "" on success, or the reason why it did not finish within limit.
-func (c *Sim) CompletePD(p world.Proc, limit time.Duration) (why string) {
+func (c *Sim) RestorePDMembership(p world.Proc, limit time.Duration) (why string) {
 	end := p.Now().Add(limit)
 	// A leader that responds has applied the entries left by earlier leaders.
 	for _, err := c.client(p).AllocID(); err != nil; _, err = c.client(p).AllocID() {
 		if p.Now() >= end {
 			return err.Error()
 		}
-		p.Sleep(renewPDStep)
+		p.Sleep(pdRetryInterval)
 	}
-	for why == "" && (c.renewing != nil || len(c.PDs()) < c.cfg.PDs) {
-		if c.renewing == nil {
+	for why == "" && (c.pdReplacement != nil || len(c.PDs()) < c.cfg.PDs) {
+		if c.pdReplacement == nil {
 			if err := c.joinPD(0); err != nil {
 				return err.Error()
 			}
 		}
-		why = c.FinishRenewal(p, end.Sub(p.Now()))
+		why = c.FinishPDReplacement(p, end.Sub(p.Now()))
 	}
-	c.dropping = nil
+	c.pendingPDRemovals = nil
 	return why
 }

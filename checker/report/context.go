@@ -12,30 +12,30 @@ import (
 )
 
 const (
-	// aroundBefore is how long before a violation an event still counts as context.
-	aroundBefore = 500 * time.Millisecond
-	// aroundMax is the maximum number of context events of each kind.
-	aroundMax = 4
+	// contextWindow is how long before a violation an event still counts as context.
+	contextWindow = 500 * time.Millisecond
+	// contextEventsMax is the maximum number of context events of each kind.
+	contextEventsMax = 4
 )
 
 // Span returns the time range of a violation, including 500 ms of preceding context. to is 0 if the
 // time is unknown.
 func Span(v *checker.Violation) (from, to world.Time) {
 	from, to = span(v)
-	return max(0, from.Add(-aroundBefore)), to
+	return max(0, from.Add(-contextWindow)), to
 }
 
-// around describes the context of a violation: faults, and the leader and range changes of the
+// violationContext describes the context of a violation: faults, and the leader and range changes of the
 // regions that served its operations.
-func around(d *Data, v *checker.Violation) []string {
+func violationContext(d *Data, v *checker.Violation) []string {
 	from, to := Span(v)
 	if to == 0 {
 		return nil
 	}
 	var all []string
 	add := func(what []string, more string) {
-		all = append(all, what[:min(len(what), aroundMax)]...)
-		if n := len(what) - aroundMax; n > 0 {
+		all = append(all, what[:min(len(what), contextEventsMax)]...)
+		if n := len(what) - contextEventsMax; n > 0 {
 			all = append(all, fmt.Sprintf(more, n))
 		}
 	}
@@ -49,8 +49,8 @@ func around(d *Data, v *checker.Violation) []string {
 	return all
 }
 
-// regionNamed and storeNamed match region and store IDs in messages.
-var regionNamed, storeNamed = regexp.MustCompile(`\bregion (\d+)`), regexp.MustCompile(`\bstore (\d+)`)
+// regionPattern and storeNamed match region and store IDs in messages.
+var regionPattern, storePattern = regexp.MustCompile(`\bregion (\d+)`), regexp.MustCompile(`\bstore (\d+)`)
 
 // regionsOf returns the regions that served a violation's operations or that its message names.
 func regionsOf(v *checker.Violation) (all []uint64) {
@@ -59,7 +59,7 @@ func regionsOf(v *checker.Violation) (all []uint64) {
 			all = append(all, id)
 		}
 	}
-	for _, id := range regionsNamed(v.Message) {
+	for _, id := range regionsInText(v.Message) {
 		if !slices.Contains(all, id) {
 			all = append(all, id)
 		}
@@ -67,9 +67,9 @@ func regionsOf(v *checker.Violation) (all []uint64) {
 	return all
 }
 
-// regionsNamed returns the IDs of the regions that text names.
-func regionsNamed(text string) (all []uint64) {
-	for _, m := range regionNamed.FindAllStringSubmatch(text, -1) {
+// regionsInText returns the IDs of the regions that text names.
+func regionsInText(text string) (all []uint64) {
+	for _, m := range regionPattern.FindAllStringSubmatch(text, -1) {
 		if id, err := strconv.ParseUint(m[1], 10, 64); err == nil {
 			all = append(all, id)
 		}

@@ -12,9 +12,9 @@ import (
 	"ordeal/checker/txn"
 )
 
-// TestSessionsInRounds checks that 4,000 sequentially executed transactions are found serializable
+// TestSerializableWithSessionOrderOnly checks that 4,000 sequentially executed transactions are found serializable
 // when the file preserves only the order within each session.
-func TestSessionsInRounds(t *testing.T) {
+func TestSerializableWithSessionOrderOnly(t *testing.T) {
 	t.Parallel()
 	const sessions, each, size, keys = 20, 200, 15, 10_000
 	r := rand.New(rand.NewPCG(11, 0))

@@ -29,11 +29,11 @@ func TestEveryPDMemberIsReplaced(t *testing.T) {
 		do(t, c, func(p world.Proc) {
 			_, err := c.Crash(down)
 			require.NoError(t, err)
-			came, _, err := c.ReplacePDMember(p, old)
+			added, _, err := c.ReplacePDMember(p, old)
 			require.NoError(t, err)
-			require.Equal(t, PDNode+3+world.NodeID(i), came)
+			require.Equal(t, PDNode+3+world.NodeID(i), added)
 			require.NoError(t, c.Restart(down))
-			require.Empty(t, c.FinishRenewal(p, 20*time.Second))
+			require.Empty(t, c.FinishPDReplacement(p, 20*time.Second))
 		})
 		require.NotContains(t, c.PDs(), old)
 	}
@@ -72,19 +72,19 @@ func TestStrandedPDMember(t *testing.T) {
 		do(t, c, func(p world.Proc) {
 			_, _, err := c.ReplacePDMember(p, old)
 			require.NoError(t, err)
-			require.Empty(t, c.FinishRenewal(p, 20*time.Second))
+			require.Empty(t, c.FinishPDReplacement(p, 20*time.Second))
 		})
 		w.Run(w.Now().Add(5 * time.Second))
-		require.False(t, c.Stranded(late))
+		require.False(t, c.IsStranded(late))
 	}
 	for _, n := range first[1:] {
-		require.False(t, c.Stranded(late))
+		require.False(t, c.IsStranded(late))
 		_, err := c.Crash(n)
 		require.NoError(t, err)
 	}
 	c.HealNetwork()
 	w.Run(w.Now().Add(20 * time.Second))
 	require.False(t, late.Removed())
-	require.True(t, c.Stranded(late))
+	require.True(t, c.IsStranded(late))
 	require.NoError(t, w.Close())
 }

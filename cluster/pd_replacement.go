@@ -11,24 +11,24 @@ import (
 )
 
 const (
-	// renewPDMax is how long a nemesis waits for a PD membership change, and pdRetryInterval is the
+	// pdReplaceTimeout is how long a nemesis waits for a PD membership change, and pdRetryInterval is the
 	// retry interval.
-	renewPDMax, renewPDStep = 2 * time.Second, 50 * time.Millisecond
-	// pdsEverMax bounds the total number of PD members created during a run.
-	pdsEverMax = int(FirstClient-PDNode) / 2
+	pdReplaceTimeout, pdRetryInterval = 2 * time.Second, 50 * time.Millisecond
+	// pdsCreatedMax bounds the total number of PD members created during a run.
+	pdsCreatedMax = int(FirstClient-PDNode) / 2
 )
 
-// renewal is the replacement of PD member old by next. If old is 0, next is only added.
-type renewal struct{ old, next world.NodeID }
+// memberReplacement is the replacement of PD member old by next. If old is 0, next is only added.
+type memberReplacement struct{ old, next world.NodeID }
 
-// ReplacePDMember implements nemesis.PDRenewals. The new member counts as a member immediately, and
+// ReplacePDMember implements nemesis.PDReplacements. The new member counts as a member immediately, and
 // the old one until its removal is confirmed. If PD has too few members, the old one is not
 // removed.
-func (c *Sim) ReplacePDMember(p world.Proc, old world.NodeID) (came world.NodeID, why string, err error) {
+func (c *Sim) ReplacePDMember(p world.Proc, old world.NodeID) (added world.NodeID, why string, err error) {
 	switch all := c.PDs(); {
-	case c.renewing != nil:
+	case c.pdReplacement != nil:
 		return 0, "another member is being replaced", nil
-	case len(all) >= PDsMax || len(c.pds) >= pdsEverMax:
+	case len(all) >= PDsMax || len(c.pds) >= pdsCreatedMax:
 		return 0, fmt.Sprintf("member limit reached: %d current, %d in total", len(all), len(c.pds)), nil
 	case len(c.fencedPDs) > 0:
 		return 0, "a member has lost its disk, so no other can be removed", nil
@@ -39,30 +39,30 @@ func (c *Sim) ReplacePDMember(p world.Proc, old world.NodeID) (came world.NodeID
 	if err := c.joinPD(old); err != nil {
 		return 0, "", err
 	}
-	next := c.renewing.next
-	return next, c.FinishRenewal(p, renewPDMax), nil
+	next := c.pdReplacement.next
+	return next, c.FinishPDReplacement(p, pdReplaceTimeout), nil
 }
 
 // joinPD starts a new member to replace old, which may be 0.
 func (c *Sim) joinPD(old world.NodeID) error {
 	next := PDNode + world.NodeID(len(c.pds))
 	c.cfg.PDNodes = append(slices.Clone(c.PDs()), next)
-	c.renewing = &renewal{old: old, next: next}
+	c.pdReplacement = &memberReplacement{old: old, next: next}
 	return c.addPD(next, true)
 }
 
-// FinishRenewal continues the PD member replacement in progress, if any. It returns "" on success,
+// FinishPDReplacement continues the PD member replacement in progress, if any. It returns "" on success,
 // or the reason why it did not finish within limit.
-func (c *Sim) FinishRenewal(p world.Proc, limit time.Duration) (why string) {
-	for end := p.Now().Add(limit); c.renewing != nil; p.Sleep(renewPDStep) {
-		if !slices.Contains(c.PDs(), c.renewing.next) {
-			c.renewing = nil // the new member was removed in the meantime
+func (c *Sim) FinishPDReplacement(p world.Proc, limit time.Duration) (why string) {
+	for end := p.Now().Add(limit); c.pdReplacement != nil; p.Sleep(pdRetryInterval) {
+		if !slices.Contains(c.PDs(), c.pdReplacement.next) {
+			c.pdReplacement = nil // the new member was removed in the meantime
 			return ""
 		}
-		err := c.renewStep(p)
+		err := c.advancePDReplacement(p)
 		if err == nil {
-			c.leave(c.renewing.old)
-			c.renewing = nil
+			c.markPDMemberRemoved(c.pdReplacement.old)
+			c.pdReplacement = nil
 			return ""
 		}
 		if p.Now() >= end {
@@ -72,17 +72,17 @@ func (c *Sim) FinishRenewal(p world.Proc, limit time.Duration) (why string) {
 	return ""
 }
 
-func (c *Sim) renewStep(p world.Proc) error {
+func (c *Sim) advancePDReplacement(p world.Proc) error {
 	cl := c.client(p)
-	if err := cl.AddPDMember(uint64(c.renewing.next), "", ""); err != nil {
+	if err := cl.AddPDMember(uint64(c.pdReplacement.next), "", ""); err != nil {
 		return err
 	}
 	for _, m := range c.pdMembers().GetMembers() {
-		if m.GetId() == uint64(c.renewing.next) && !m.GetLearner() {
-			if c.renewing.old == 0 {
+		if m.GetId() == uint64(c.pdReplacement.next) && !m.GetLearner() {
+			if c.pdReplacement.old == 0 {
 				return nil
 			}
-			return cl.RemovePDMember(uint64(c.renewing.old))
+			return cl.RemovePDMember(uint64(c.pdReplacement.old))
 		}
 	}
 	return errors.New("the new member has not caught up")
@@ -98,14 +98,14 @@ func (c *Sim) Retired() (all []*pd.Member) {
 	return all
 }
 
-// Stranded reports whether the retired member m has no way to find PD: it knows neither a current
+// IsStranded reports whether the retired member m has no way to find PD: it knows neither a current
 // member that has kept its disk nor a running removed member with a newer list. This can happen
 // because a removed member does not start again after a crash.
-func (c *Sim) Stranded(m *pd.Member) bool {
+func (c *Sim) IsStranded(m *pd.Member) bool {
 	known := m.Contacts()
 	for _, one := range known.GetMembers() {
 		n := world.NodeID(one.GetId())
-		if slices.Contains(c.PDs(), n) && !c.Fenced(n) {
+		if slices.Contains(c.PDs(), n) && !c.IsFenced(n) {
 			return false
 		}
 		other := c.PDMember(n)

@@ -9,8 +9,8 @@ import (
 	"ordeal/checker"
 )
 
-// ownFields maps the names in Ordeal's own format to the fields of o.
-func ownFields(o *checker.Op) map[string]any {
+// nativeFields maps the names in Ordeal's own format to the fields of o.
+func nativeFields(o *checker.Op) map[string]any {
 	return map[string]any{"id": &o.ID, "client": &o.Client, "kind": (*string)(&o.Kind), "txn": &o.Txn, "key": &o.Key, "value": &o.Value,
 		"expect": &o.Expect, "start": &o.Start, "end": &o.End, "limit": &o.Limit, "invoke_ns": (*int64)(&o.Invoke),
 		"return_ns": (*int64)(&o.Return), "outcome": (*string)(&o.Outcome), "found": &o.Found, "read": &o.Read, "items": &o.Items,
@@ -18,8 +18,8 @@ func ownFields(o *checker.Op) map[string]any {
 		"term": &o.Term, "apply_index": &o.ApplyIndex, "store": &o.Store, "store_revision": &o.Revision, "err": &o.Err}
 }
 
-// own reads a line of Ordeal's own format, whose fields are those of checker.Op.
-func (r *reader) own(v *value, line int) error {
+// readNativeOp reads a line of Ordeal's own format, whose fields are those of checker.Op.
+func (r *reader) readNativeOp(v *value, line int) error {
 	if v.kind != kindMap {
 		return fmt.Errorf("invalid operation: want a map, got %.60s", v.JSON())
 	}
@@ -30,7 +30,7 @@ func (r *reader) own(v *value, line int) error {
 		switch to := r.opFields[name.text]; {
 		case val.kind == kindNil:
 		case to == nil || r.Fields[name.text] == fieldIgnored:
-			as := *r.field(name)
+			as := *r.lookupField(name)
 			if as.field > fieldExpiry { // an alias of a field that the line may have as well
 				as.field = fieldUnknown
 			}
@@ -39,7 +39,7 @@ func (r *reader) own(v *value, line int) error {
 			return fmt.Errorf("invalid field %q: got %.60s, want type %s", name.text, val.JSON(), strings.TrimLeft(fmt.Sprintf("%T", to), "*"))
 		}
 	}
-	o.ReadUnknown = slices.Contains(swaps, o.Kind) && o.Outcome == checker.Ok && !o.Swapped && v.at("found").kind == kindNil
+	o.ReadUnknown = slices.Contains(swapKinds, o.Kind) && o.Outcome == checker.Ok && !o.Swapped && v.at("found").kind == kindNil
 	if err := o.Validate(); err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (r *reader) own(v *value, line int) error {
 	return nil
 }
 
-// decode stores v in a field from ownFields, and reports whether v has the type of the field.
+// decode stores v in a field from nativeFields, and reports whether v has the type of the field.
 func decode(v *value, to any) (ok bool) {
 	switch to := to.(type) {
 	case *string:
