@@ -21,14 +21,14 @@ const (
 // keyHistory holds the operations on one key.
 type keyHistory struct {
 	key string
-	// ops and scans hold the history indexes, in ascending order, of the operations on the key and
-	// of the scans that cover it.
+	// ops holds the history indexes of the operations on the key, and scans holds those of the
+	// scans that cover the key. Both are in ascending order.
 	ops, scans []int32
 	// writes is an upper bound on the number of values written to the key.
 	writes int
-	// values maps interned values to strings; values[absent] is unused. steps is in history order.
-	// Both are set only for keys that are inspected in detail. During the main pass a loader builds
-	// them for one key at a time, to limit memory use.
+	// values maps interned values to strings; values[absent] is unused. steps holds the key's steps
+	// in history order. Both fields are set only for keys that are inspected in detail. During the
+	// main pass, a loader builds this data for one key at a time, to limit memory use.
 	values []string
 	steps  []step
 }
@@ -83,18 +83,20 @@ func (k *keyHistory) loadSteps(h Operations) {
 type splitter struct {
 	// keys is sorted by key.
 	keys []*keyHistory
-	// scanViolations holds the violations of ScanForm.
+	// scanViolations holds the violations of the ScanForm property, one for each malformed scan.
 	scanViolations []Violation
 	// anySucceeded reports whether any operation has the outcome Ok.
 	anySucceeded bool
 	// opsChecked is the number of operations that may have had an effect or have a response.
 	opsChecked int
-	// malformed is the error of the first invalid operation. If it is set, the rest is incomplete.
+	// malformed is the error of the first invalid operation. If it is set, the other fields are
+	// incomplete.
 	malformed error
 }
 
-// split groups the operations by key. If validate is nil, the keys are registers, and operations
-// without an effect or a response are omitted. Otherwise they are objects, and keep all operations.
+// split groups the operations by key. If validate is nil, each key is treated as a register, and
+// operations that have neither an effect nor a response are omitted. Otherwise each key is treated
+// as a general object, and no operation is omitted.
 func split(h Operations, validate func(*Op) error) *splitter {
 	s, registers := &splitter{}, validate == nil
 	if registers {

@@ -203,7 +203,8 @@ func (dg *diagnoser) matchMissedWrite(o *Op) diagnosis {
 	return diagnosis{}
 }
 
-// diagnoseStaleRead returns the diagnosis of o being served from a state before earlier.
+// diagnoseStaleRead returns the diagnosis for the read o, which did not observe the effect of the
+// preceding operation, earlier.
 func diagnoseStaleRead(earlier, o *Op) diagnosis {
 	guarantee := appliedReads
 	switch {

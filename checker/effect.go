@@ -8,7 +8,8 @@ func (o *Op) isConditional() bool { return o.Kind == CAS || o.Kind == CAD }
 // observes reports whether the response of o depends on the state of a key.
 func (o *Op) observes() bool { return o.Outcome == Ok && (isRead(o) || o.isConditional()) }
 
-// wrote reports whether o certainly changed its key, and mayWrite whether it may have.
+// wrote reports whether o certainly changed its key. mayWrite reports whether o may have changed
+// it.
 func (o *Op) wrote() bool    { return o.Outcome == Ok && o.Kind.Writes() && !o.refused() }
 func (o *Op) mayWrite() bool { return o.wrote() || o.Outcome == Unknown && o.Kind.Writes() }
 

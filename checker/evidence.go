@@ -16,10 +16,12 @@ type Property struct {
 	Title string `json:"title"`
 	// Text states the property: "A region has at most one leader in a term."
 	Text string `json:"promise"`
-	// Anomaly names the anomaly that clients observe in a violation, if the check itself sees one.
+	// Anomaly is the name of the client-visible anomaly that a violation represents. It is empty if
+	// the check does not observe such an anomaly directly.
 	Anomaly string `json:"-"`
-	// Follows reports that a violation may be a consequence of any failure that prevents recovery.
-	// For example, calls to a store that does not start never return.
+	// Follows is set if a violation of the property may be a mere consequence of another failure
+	// that prevents recovery. For example, if a store fails to start, calls to that store never
+	// return.
 	Follows bool `json:"-"`
 }
 

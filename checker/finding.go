@@ -43,7 +43,7 @@ type Finding struct {
 type keyCheck func(k *keyHistory, limits frontier.Limits) Finding
 
 // checkKeys returns the finding of each key, or nil for a key that passed without a note. Each
-// goroutine calls worker once.
+// goroutine calls worker once to obtain its own keyCheck.
 func (o *Options) checkKeys(keys []*keyHistory, worker func() keyCheck) []*Finding {
 	found := make([]*Finding, len(keys))
 	skipped := o.SearchKeys(len(keys), func() func(int, frontier.Limits) frontier.Result {
@@ -71,10 +71,12 @@ func (o *Options) checkKeys(keys []*keyHistory, worker func() keyCheck) []*Findi
 // shownMax is the maximum number of operations in the violation of an object.
 const shownMax = 24
 
-// CheckObjects checks a history in which each key is an independent object. It passes check the
-// operations of one key, sorted by invocation. It returns the first error of validate.
+// CheckObjects checks a history in which each key is an independent object. For each key, it calls
+// the check function with the key's operations, sorted by invocation time. If validate rejects an
+// operation, CheckObjects returns the first such error.
 //
-// CheckObjects is the front end of packages objects and lincheck, which most callers should use.
+// CheckObjects is the front end of packages objects and lincheck. Most callers should use one of
+// those packages instead.
 func CheckObjects(h Operations, opts Options, validate func(*Op) error,
 	check func(ops []*Op, limits frontier.Limits) Finding) (Result, error) {
 	s := split(h, validate)
@@ -97,7 +99,8 @@ func CheckObjects(h Operations, opts Options, validate func(*Op) error,
 
 func byInvoke(a, b *Op) int { return cmp.Compare(a.Invoke, b.Invoke) }
 
-// trim sorts the counterexample, and keeps Wrong and the latest of the other operations.
+// trim sorts the counterexample and limits it to shownMax operations. It keeps f.Wrong and the most
+// recently invoked of the other operations.
 func (f *Finding) trim() {
 	slices.SortStableFunc(f.Ops, byInvoke)
 	f.Ops = slices.Compact(f.Ops)
@@ -109,7 +112,7 @@ func (f *Finding) trim() {
 	}
 }
 
-// violation converts a finding that has a message.
+// violation converts f, which must have a message, to a Violation on key.
 func (f *Finding) violation(key string) Violation {
 	v := Violation{Check: cmp.Or(f.Check, checkLinear), Key: key, Message: f.Message, Anomaly: f.Anomaly,
 		Notes: f.Notes, Count: f.Count, Picture: f.Picture}
@@ -128,11 +131,12 @@ func (f *Finding) violation(key string) Violation {
 	return v
 }
 
-// disagreementPrefix begins the reason for a key on which two engines contradict each other.
+// disagreementPrefix is the prefix of the reason that is reported when two engines reach different
+// verdicts on a key.
 const disagreementPrefix = "checkers disagree (this is a bug in one of them): "
 
-// result combines the findings of all keys. The first violation is the first reason, and keys with
-// the same UndecidedReason or Note share one reason.
+// result combines the findings of all keys into a Result. The first reason of the Result describes
+// the first violation. Keys with the same UndecidedReason or Note share one reason.
 func (s *splitter) result(found []*Finding) Result {
 	r := Result{Verdict: OK, KeysChecked: len(s.keys), OpsChecked: s.opsChecked, Violations: s.scanViolations}
 	if !s.anySucceeded {

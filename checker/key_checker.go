@@ -68,7 +68,7 @@ type keyChecker struct {
 	ops          []porcupine.Operation
 	// searches counts the keys that required a search.
 	searches int
-	// internalErr is set if an engine contradicts its own certificate.
+	// internalErr is set if the linearization that an engine found fails verification.
 	internalErr error
 }
 
@@ -140,9 +140,10 @@ func (kc *keyChecker) searchReduced(steps []step, values int) keyResult {
 	return search(kc.tightener.reduce(kc.scratchSteps), true)
 }
 
-// searchRepeats checks steps with repeated values. Writes of unknown outcome cannot be resolved in that
-// case, and they widen the frontier. Porcupine's depth-first search is often fast if a
-// linearization exists, so it is tried as soon as a narrow frontier search fails.
+// searchRepeats checks steps in which a value is written more than once. It is then impossible to
+// infer whether a write of unknown outcome took effect, and such writes make the frontier search
+// much wider. Porcupine's depth-first search is often fast if a linearization exists, so porcupine
+// is tried as soon as a frontier search exceeds narrowLimits.
 func (kc *keyChecker) searchRepeats() keyResult {
 	result := kc.searchWithLimits(kc.scratchSteps, false, narrowLimits)
 	if result != tooWide || kc.useNarrowLimits {

@@ -12,7 +12,7 @@ import (
 // This file formats the messages for violations on single keys. Its input is a diagnosis
 // (diagnose.go).
 
-// The store guarantees that a history with log positions can show to be violated.
+// The store's guarantees that a violation can be attributed to if the history has log positions.
 const (
 	leaderReads    = "A leader serves reads only after a majority has confirmed its leadership, or while its lease is valid."
 	followerReads  = "A follower serves a read only after it has applied all entries that its leader had committed when the read arrived."
@@ -24,11 +24,13 @@ const (
 	atMostOnce     = "A write that is reported as failed has no effect, and no write is applied twice."
 )
 
-// linearizable is the guarantee that a history without log positions can show to be violated.
+// linearizable is the guarantee that a violation is attributed to if the history has no log
+// positions.
 const linearizable = "Every operation takes effect at one instant between its invocation and its response (linearizability)."
 
 // Explain sets the anomaly, headline, events and guarantee of a violation in the history h, and
-// keeps its message. It does nothing if v has a headline, as those of [Check] do, or no operations.
+// leaves its message unchanged. It does nothing if v has no operations or already has a headline,
+// as the violations from [Check] do.
 func Explain(v *Violation, h Operations) {
 	if len(v.Ops) > 0 && v.Headline == "" {
 		c := newDiagnoser(v, h)
@@ -87,7 +89,8 @@ func (v *Violation) containsOp(o *Op) bool {
 	return slices.ContainsFunc(v.Ops, func(shown Op) bool { return shown.ID == o.ID })
 }
 
-// addOp adds o to the operations of the violation, unless it is there or arrows refer to indexes.
+// addOp adds o to the operations of the violation. It does nothing if o is already present, or if
+// the violation has arrows, whose indexes an insertion would invalidate.
 func (v *Violation) addOp(o *Op) {
 	if len(v.Arrows) > 0 || v.containsOp(o) {
 		return
@@ -138,8 +141,9 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 	return describe(d.wrong) + ", " + why
 }
 
-// formatHeadline is like sentence, but without detail. If a response misses an earlier operation, it
-// names the servers and their log positions, if those are known.
+// formatHeadline is like formatMessage, but omits the details. If a response does not reflect an
+// earlier operation, the headline names the servers of both operations and their log positions, if
+// those are known.
 func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	earlier, o := d.other, d.wrong
 	if !slices.Contains([]string{anomaly.StaleRead, anomaly.LostWrite, anomaly.Resurrected, anomaly.IncompleteScan}, d.anomaly) {
@@ -210,7 +214,8 @@ func serverName(o *Op) string {
 	return ""
 }
 
-// servedBy returns the server and log position of o as a suffix for event, or "".
+// servedBy returns the server and log position of o, formatted as a suffix for the result of
+// formatEvent. It returns "" if they are unknown.
 func servedBy(o *Op) (s string) {
 	if o.Store != 0 && o.observes() && !o.wrote() {
 		s = " at " + serverName(o)
@@ -223,7 +228,8 @@ func servedBy(o *Op) (s string) {
 	return s
 }
 
-// logPositions describes the positions of two responses by the first part in which they differ.
+// logPositions formats the log positions of two responses. It shows only the first component in
+// which they differ: region, term or index.
 func logPositions(earlier, later *Op) (in, from string) {
 	switch {
 	case earlier.Region == 0 || later.Region == 0:
@@ -236,7 +242,8 @@ func logPositions(earlier, later *Op) (in, from string) {
 	return fmt.Sprintf(" at index %d", earlier.ApplyIndex), fmt.Sprintf(" as of index %d", later.ApplyIndex)
 }
 
-// note returns which part of o matters in a counterexample, or "" if all of it does.
+// note returns a remark about which part of o matters in a counterexample, or "" if the whole
+// operation matters.
 func (k *keyHistory) note(st *step, o *Op) string {
 	switch {
 	case o.Kind == Scan:

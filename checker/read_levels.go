@@ -32,7 +32,7 @@ const (
 	EventualReads Reads = "eventual"
 )
 
-// readsLevel is a level of Reads with the name of the property that its violations carry.
+// readsLevel pairs a read level with the property name under which its violations are reported.
 type readsLevel struct {
 	name     Reads
 	level    reads.Level
@@ -154,8 +154,9 @@ func (c *checkRun) violatedLevel(core []step) string {
 	return checkLinear
 }
 
-// removeStepsAndReaders removes steps[from:to], and all reads of the values that these steps wrote, regardless of
-// the actual writer. If steps were valid, so is the result.
+// removeStepsAndReaders removes steps[from:to]. It also removes every read of a value that those
+// steps wrote, even if the read observed another write of the same value. If the input satisfied a
+// read level, so does the result.
 func removeStepsAndReaders(steps []step, from, to int) []step {
 	gone := map[value]bool{}
 	for i := from; i < to; i++ {

@@ -9,14 +9,16 @@ import (
 	"ordeal/world"
 )
 
-// Some systems do not return the current value when a compare-and-swap fails. Such a refusal only
-// shows that the key did not hold the expected value at some instant. Package linear does not
-// support these steps, so it runs without them. If it finds no linearization, there is none. If it
-// finds one, each refusal must fit in at an instant at which the key held a different value.
+// Some systems do not return the current value when a compare-and-swap fails. This file calls such
+// a failure a blind refusal. A blind refusal shows only that, at some instant, the key did not hold
+// the expected value. Package linear does not support these steps, so it runs without them. If the
+// other steps have no linearization, neither does the whole history. If they do have one, each
+// blind refusal must fit into it at an instant at which the key held a value other than the
+// expected one.
 
 func isBlindRefusal(s step) bool { return s.ValueUnknown() }
 
-// anyBlindRefusal reports whether any step is a refusal without a value.
+// anyBlindRefusal reports whether any step is a failed CAS that did not return the current value.
 func anyBlindRefusal(steps []step) bool {
 	for i := range steps {
 		if steps[i].Value == anything {
@@ -26,7 +28,8 @@ func anyBlindRefusal(steps []step) bool {
 	return false
 }
 
-// refusalPlacer inserts refusals without a value into a linearization of the other steps.
+// refusalPlacer inserts blind refusals (failed CAS operations that did not return the current
+// value) into a linearization of the other steps.
 type refusalPlacer struct {
 	// others holds the other steps, and indexes holds their positions among all steps.
 	others  []step
@@ -113,8 +116,8 @@ func (p *refusalPlacer) insertRefusals(steps []step, order []int32) bool {
 	return p.verifier.Verify(steps, p.order) == nil
 }
 
-// dropBlindRefusals removes the refusals without a value if the other steps are not linearizable by
-// themselves.
+// dropBlindRefusals removes the failed CAS operations that did not return the current value,
+// provided that the other steps are not linearizable by themselves.
 func (s *shrinker) dropBlindRefusals(steps []step) []step {
 	if !anyBlindRefusal(steps) {
 		return steps
@@ -123,8 +126,10 @@ func (s *shrinker) dropBlindRefusals(steps []step) []step {
 	if s.fails(remaining) {
 		return remaining
 	}
-	// Any write may be the reason for a refusal and must be kept, unless the tightener refutes the
-	// steps. It then refutes a subset only for a reason that also holds for all steps.
+	// Any write may be the reason for a blind refusal, so normally all writes must be kept. The
+	// exception is a history that the tightener refutes. The tightener can then check the
+	// candidates, because it refutes a subset of the steps only for a reason that also holds for
+	// the full history.
 	var t tightener
 	check := func(steps []step) keyResult {
 		if t.indexWriters(steps, s.values) && t.refutes(slices.Clone(steps)) {

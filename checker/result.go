@@ -68,12 +68,12 @@ type Violation struct {
 	At world.Time `json:"-"`
 	// Ops is a minimized set of operations that has no linearization. It is empty for an invariant.
 	Ops []Op `json:"ops,omitempty"`
-	// Notes has an entry for each of Ops, which describes the relevant part of the operation if
-	// only a part matters.
+	// Notes has one entry for each operation in Ops. If only part of an operation matters, its
+	// entry describes that part.
 	Notes []string `json:"notes,omitempty"`
-	// Wrong is the ID of the operation with the first wrong response, and Count is the number of
-	// wrong responses on this key; each is 0 if unknown. For an invariant, Count of the first
-	// violation is the total number of violations.
+	// Wrong is the ID of the operation with the first wrong response. Count is the number of wrong
+	// responses on this key. Each is 0 if unknown. For an invariant, the Count field of the first
+	// violation holds the total number of violations.
 	Wrong int `json:"wrong,omitempty"`
 	Count int `json:"count,omitempty"`
 	// Arrows holds the ordering constraints among Ops if they form a cycle.

@@ -13,10 +13,12 @@ import (
 // it during one contiguous period that starts with that step. Its slices are scratch space, reused
 // across keys.
 type tightener struct {
-	// For each value, writer is the step that wrote it, consumer is a certain step that replaced
-	// it, and lastSeen is the last invoked certain step that observed it. Each may be none.
+	// For each value, writer is the step that wrote the value. consumer is a step that certainly
+	// took effect and replaced the value. lastSeen is the last step, in call order, that certainly
+	// took effect and observed the value. Each entry is none if there is no such step.
 	writer, consumer, lastSeen []int32
-	// seenRet is, for each value, the earliest return of a certain step that observed it, or Never.
+	// seenRet holds, for each value, the earliest return time of a step that certainly observed the
+	// value, or Never if there is no such step.
 	seenRet     []world.Time
 	queue       []value
 	needed      []bool
@@ -84,8 +86,9 @@ func (t *tightener) refutes(steps []step) bool {
 	})
 }
 
-// markObservedWrites marks as certain each write whose value a certain step observed, and lowers its return to
-// that of the first such step. It must be called after indexWriters.
+// markObservedWrites finds each write whose value was observed by a step that certainly took
+// effect. It sets the write's Certain flag, and lowers the write's return time to the earliest
+// return time of those observers. It must be called after indexWriters.
 func (t *tightener) markObservedWrites(steps []step) {
 	t.seenRet, t.queue = filled(t.seenRet, len(t.writer), Never), t.queue[:0]
 	see := func(st *step) {
@@ -131,13 +134,14 @@ func (t *tightener) reduce(steps []step) []step {
 	return steps
 }
 
-// dropReads keeps only the last invoked read of each value, and drops that too if the value was
-// replaced by a step invoked no earlier.
+// dropReads keeps only the last invoked read of each value. It drops that read too if the value was
+// replaced by a step that was invoked no earlier than the read.
 //
-// This is sound because the key holds the value continuously from its write, at w, to its last
-// observation, at z. A dropped read was invoked no later than the last observation, hence before z,
-// and returned no earlier than the settled return of the write, hence after w. So its interval
-// contains z, or its return lies between w and z.
+// This is sound because the key holds the value continuously from the instant w of its write to the
+// instant z of its last observation. A dropped read was invoked no later than the last observation,
+// and hence before z. It returned no earlier than the write's return time, as lowered by
+// markObservedWrites, and hence after w. So the interval of the read contains z, or the read
+// returns between w and z.
 func (t *tightener) dropReads(steps []step) {
 	t.last = append(t.last[:0], t.consumer...)
 	for i := range steps {
@@ -157,8 +161,9 @@ func (t *tightener) dropReads(steps []step) {
 	}
 }
 
-// dropAbsentReads drops redundant reads of absent: those invoked before the first write, which can
-// observe the initial state, and those whose interval contains another such read.
+// dropAbsentReads drops redundant reads that found the key absent. Such a read is redundant if it
+// was invoked before the first write, because it can then observe the initial state, or if its
+// interval contains another such read.
 func (t *tightener) dropAbsentReads(steps []step) {
 	first := Never
 	t.absentSteps = t.absentSteps[:0]
@@ -209,9 +214,9 @@ func (t *tightener) dropIdleCondDeletes(steps []step) {
 }
 
 // dropUnknownWrites drops the writes of unknown outcome whose value was never observed, since they
-// can be ordered last. It keeps those whose value a conditional delete of unknown outcome expects,
-// directly or through retained swaps: together they may have made the key absent, which is
-// observable.
+// can be ordered last. It keeps such a write if a conditional delete of unknown outcome expects its
+// value, either directly or through a sequence of retained swaps. Together, the write and the
+// delete may have made the key absent, which is observable.
 func (t *tightener) dropUnknownWrites(steps []step) {
 	needed := append(t.needed[:0], make([]bool, len(t.writer))...)
 	t.needed = needed
@@ -239,9 +244,10 @@ func (t *tightener) dropUnknownWrites(steps []step) {
 	}
 }
 
-// dropUnknownDeletes drops the deletes of unknown outcome that cannot have been observed: those
-// invoked after the last observation of absent returned. Of the unconditional ones, it keeps only
-// the earliest, one for each observation of absent, since no observation needs two.
+// dropUnknownDeletes drops the deletes of unknown outcome that cannot have been observed, because
+// they were invoked after the return of the last step that found the key absent. No such step needs
+// more than one delete. If n steps found the key absent, dropUnknownDeletes therefore keeps only
+// the n earliest unconditional deletes of unknown outcome.
 func (t *tightener) dropUnknownDeletes(steps []step) {
 	finds, until := 0, world.Time(0)
 	for i := range steps {

@@ -19,8 +19,9 @@ type client struct {
 	name string
 }
 
-// resolveClient returns the index of the client of an operation named f. It returns false, and counts the
-// line as unchecked, if the line is not a client's or -ops declares the operation irrelevant.
+// resolveClient returns the index of the client that performed an operation named f. If the line
+// does not belong to a client, or if -ops declares the operation irrelevant, resolveClient counts
+// the line as unchecked and returns false.
 func (r *reader) resolveClient(process *value, typ, f string, line int) (index int32, checked bool) {
 	c := client{r.file, process.text}
 	index, known := r.clients.indexes[c]
@@ -42,9 +43,10 @@ func (r *reader) resolveClient(process *value, typ, f string, line int) (index i
 	return 0, false
 }
 
-// assignNumbers returns the number of each client in the history. Clients that are already numbered keep
-// their numbers. A client that has a name, or whose number is taken by an earlier file, gets an
-// unused number, and renamed describes those assignments.
+// assignNumbers returns the number of each client in the history. Clients that are already numbered
+// keep their numbers. A client gets an unused number if it has a name instead of a number, or if a
+// client in an earlier file has the same number. The result renamed describes these new
+// assignments.
 func (cs *clients) assignNumbers(files []string) (numbers []int, renamed string) {
 	const most = 20 // maximum number of assignments listed
 	var names []string

@@ -139,7 +139,8 @@ func (r *etcdRecord) newCall(f string, key, in *value) call {
 	return c
 }
 
-// newRevisionCall returns an operation that only package revision checks. It takes the form of a read.
+// newRevisionCall returns an operation that only package revision checks. The other checks see the
+// operation as a read.
 func (r *etcdRecord) newRevisionCall(kind checker.OpKind, key *value) call {
 	c := r.newCall("read", key, nil)
 	c.revision.Kind = kind
@@ -168,8 +169,8 @@ func (r *etcdRecord) calls(leases etcdLeases) (all []call, err error) {
 	case typ != "defragment": // a lease is granted or revoked at a revision
 		all = append(all, r.newRevisionCall(revision.Compare, noKey))
 		for _, put := range leases[r.in.at("LeaseRevoke", "LeaseID").text] {
-			// For the value check, the revocation may delete the key while it holds the put's
-			// value.
+			// The check of register values models the revocation as a cas that deletes the key if
+			// the key still holds the value of the put.
 			c := r.newCall("cas", put.at("Key"), pairOf(etcdValue(put.at("Value")), nilValue))
 			c.revision.Kind, c.revision.Lease = checker.Delete, put.at("LeaseID").integer()
 			all = append(all, c)
@@ -226,7 +227,8 @@ func (r *etcdRecord) txnCalls() (all []call, err error) {
 			all[n].revision.If = o.If
 		}
 	}
-	// A read that precedes a write of its key sees the revision before that of the response.
+	// If the transaction reads a key and later writes it, the read observes the revision that
+	// precedes the revision in the response.
 	all = append(compares, all...)
 	for i, c := range all {
 		changes := func(w call) bool {

@@ -15,7 +15,8 @@ type field uint8
 
 const (
 	fieldUnknown field = iota
-	// fieldIgnored cannot change the verdict. fieldExpiry can, but no model supports it.
+	// fieldIgnored is a field that cannot change the verdict. fieldExpiry is an expiry time, which
+	// can change the verdict but is not supported by any model.
 	fieldIgnored
 	fieldExpiry
 	fieldClient
@@ -40,7 +41,8 @@ const (
 	fieldFinal
 	// fieldRevision is the store's revision, fieldModified is the revision of the key's last
 	// change, and fieldVersion counts the key's changes. fieldAsOf and fieldIfVersion are request
-	// arguments: the past state to read, the condition of a write, or the bound of a compaction.
+	// arguments. Depending on the operation, they specify the past state to read, the condition of
+	// a write, or the revision up to which to compact.
 	fieldRevision
 	fieldModified
 	fieldVersion

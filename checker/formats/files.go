@@ -17,8 +17,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// historyNames are the patterns for the history in the directory of a run or a test, in order of
-// preference. The last is for etcd's robustness tests. Each name may end in .gz or .zst.
+// historyNames lists the file name patterns under which a history is searched for in the directory
+// of a run or a test, in order of preference. The last pattern is for etcd's robustness tests. Each
+// name may also end in .gz or .zst.
 var historyNames = []string{"history.jsonl", "history.edn", "history.json", "history.txt", "jepsen.log", "client-*/operations.json"}
 
 // stdinName is the name of standard input in messages.
@@ -37,7 +38,8 @@ func (f *Files) Close() (err error) {
 	return err
 }
 
-// OpenFiles opens files, the histories in directories of runs and tests, or "-" for standard input.
+// OpenFiles opens the inputs of a history. Each name is a file, a run or test directory that
+// contains history files, or "-" for standard input.
 func OpenFiles(names []string, stdin io.Reader) (*Files, error) {
 	f := &Files{}
 	for _, name := range names {
@@ -89,8 +91,8 @@ const (
 	quotedBytesMax = 40
 )
 
-// openAndDetect decompresses the input if it is compressed, skips a byte order mark, and resolves the format
-// Auto by the signatures.
+// openAndDetect decompresses the input if it is compressed, and skips a byte order mark. If format
+// is Auto, it detects the format by matching the start of the input against the known signatures.
 func openAndDetect(r io.Reader, format Format) (*bufio.Reader, Format, error) {
 	buf := bufio.NewReaderSize(r, peekBytes)
 	head, err := buf.Peek(4)

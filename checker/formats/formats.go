@@ -60,8 +60,8 @@ func (b *Broken) Error() string { return fmt.Sprintf("line %d: %v", b.Line, b.Er
 // Unwrap returns the underlying parse error.
 func (b *Broken) Unwrap() error { return b.Err }
 
-// Options specify properties of a history that its files leave open. With the zero value, all of
-// them are inferred.
+// Options specifies properties of a history that its files do not state. With the zero value, all
+// of these properties are inferred.
 type Options struct {
 	Format Format
 	Order  Order
@@ -81,17 +81,17 @@ type File struct {
 	Options
 	// Broken is nil if the input was read completely.
 	Broken *Broken
-	// Skipped counts the lines of a log that hold no operation of a client.
+	// Skipped is the number of log lines that are not client operations.
 	Skipped int
 	// warnings holds warnings about how the input was interpreted.
 	warnings []string
 	// files holds the names of all input files.
 	files     []string
 	unchecked []Unchecked
-	// initialInferred is set if reads determined the initial value, which makes the keys depend on each
-	// other.
+	// initialInferred is set if initial values were inferred from reads. In that case the keys can
+	// no longer be checked independently of each other.
 	initialInferred bool
-	// versioned is set if the fields have versions of keys, but no revisions of the store.
+	// versioned is set if the operations carry per-key versions but no store-wide revisions.
 	versioned bool
 	// untimed is set if only the order of each client's transactions is known.
 	untimed bool
@@ -104,8 +104,9 @@ type File struct {
 	model       string
 	cachedShape Values
 	converted   map[*Model]checker.Operations
-	// ops holds the operations of a JSONL file, and calls those of all other formats. unsorted is
-	// set if the unread part of a broken file may precede the part that was read.
+	// ops holds the operations of a JSONL file. For all other formats, the operations are in the
+	// calls field. unsorted is set if the unread part of a broken file may contain operations that
+	// precede the ones that were read.
 	ops *checker.Packed
 	// lines has the line of each operation in ops.
 	lines []int32
@@ -165,8 +166,8 @@ type reader struct {
 	scalarCache
 	// etcd holds the requests of all files, since one client may depend on another's writes.
 	etcd []etcdRecord
-	// packed holds the operations of a JSONL file, op is the current one, and opFields has its
-	// fields.
+	// packed holds the operations of a JSONL file. op is the operation being parsed, and opFields
+	// maps field names to the fields of op.
 	packed   checker.Packer
 	op       checker.Op
 	opFields map[string]any
@@ -223,7 +224,8 @@ func (r *reader) read(s Source) error {
 	}
 }
 
-// recordParseError records where parsing stopped. It returns only errors of the input stream.
+// recordParseError stores a parse error in r.Broken, to record where parsing stopped. It returns an
+// error only if reading from the input stream failed.
 func (r *reader) recordParseError(err error) error {
 	if err == nil || errors.As(err, &r.Broken) || errors.Is(err, io.EOF) {
 		return nil
@@ -231,9 +233,9 @@ func (r *reader) recordParseError(err error) error {
 	return fmt.Errorf("read history: %w", err)
 }
 
-// readMaps reads events or whole operations. If the size of the file is known, it estimates the
-// number of calls from the first ones, since a slice that grows to a million calls wastes time and
-// memory.
+// readMaps reads events or whole operations. If the size of the file is known, readMaps
+// extrapolates the total number of calls from the part read so far and preallocates the slice,
+// because growing a slice to a million calls wastes time and memory.
 func (r *reader) readMaps(s Source, edn *ednReader) error {
 	var size int64
 	if file, ok := s.Reader.(fs.File); ok {

@@ -40,8 +40,9 @@ func joinNonEmpty(separator string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), separator)
 }
 
-// positions describes the position of both events of an operation, and that of its completion alone.
-// Both are "" if the position is unknown.
+// positions formats where an operation appears in the file. The first result covers the invocation
+// and the completion, and the second covers only the completion. The results are "" if the position
+// is unknown.
 func (f *File) positions(o *checker.Op) (both, end string) {
 	if f.ops != nil {
 		return f.lineOf(o), f.lineOf(o)

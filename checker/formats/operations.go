@@ -17,10 +17,10 @@ type converter struct {
 	values Values
 	// lockNames is set if a bare value is the name of a lock.
 	lockNames bool
-	// fenced is set if the numbers that acquire returns are fences.
+	// fenced is set if the numbers that acquire returns are fencing tokens.
 	fenced bool
-	// offsets is set if the sends to a stream return offsets, and unnumbered if a poll returned a
-	// record without one.
+	// offsets is set if the sends to a stream return offsets. unnumbered is set if a poll returned
+	// a record without an offset.
 	offsets, unnumbered bool
 	// storedKinds records the kinds of values written to registers. firstRead holds the first read of
 	// each kind.
@@ -214,8 +214,8 @@ func (cv *converter) splitKey(c *call) (key string, in, out *value, err error) {
 	return cv.f.names.key(from), in, out, nil
 }
 
-// falseMeansFailKinds are the operations for which the result false means :fail, unless false is also the
-// argument.
+// falseMeansFailKinds lists the operations for which a result of false is equivalent to :fail,
+// unless the argument was false as well.
 var falseMeansFailKinds = []checker.OpKind{checker.CAS, checker.Acquire, checker.Release, checker.Enqueue, checker.Push, checker.Transfer}
 
 // parseCAS parses [expected new]. A failed cas had no effect, but the value that it observed is checked

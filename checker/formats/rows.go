@@ -87,8 +87,9 @@ func (r *reader) readRow(v *value, line int) *row {
 	return w
 }
 
-// hasNestedFields reports whether a map in the value field holds more fields rather than data: it belongs to
-// a lock, which stores no data, or it has a key, an expiry or a revision.
+// hasNestedFields reports whether a map in the value field holds further fields of the operation
+// rather than user data. That is the case if the operation is on a lock, which stores no data, or
+// if the map has a key, an expiry or a revision.
 func (r *reader) hasNestedFields(w *row, val *value) bool {
 	for i := 0; i < len(val.items); i += 2 {
 		if f := r.lookupField(&val.items[i]).field; f == fieldExpiry || f == fieldKey && w.values[fieldKey] == nil ||
@@ -150,7 +151,8 @@ func (r *reader) addFields(w *row, fields *value) {
 	}
 }
 
-// set stores a field. Of two different values with the same meaning, the second is unknown.
+// set stores a field in the row. If the row already has a different value with the same meaning,
+// set records the new value as an unknown field.
 func (w *row) set(f field, as *fieldName, v *value) {
 	switch {
 	case f <= fieldExpiry:
@@ -162,7 +164,8 @@ func (w *row) set(f field, as *fieldName, v *value) {
 	}
 }
 
-// countRow counts a row and its unchecked fields, and reports whether any of them can matter.
+// countRow counts a row and its unchecked fields, and reports whether any of those fields could
+// affect the verdict.
 func (r *reader) countRow(w *row) (doubtful bool) {
 	r.rows++
 	for _, x := range w.extra {
@@ -182,8 +185,9 @@ func (r *reader) formatValue(v *value) string {
 	return v.String()
 }
 
-// missingFieldError returns the error for a row without a required field. If the row has an unknown field whose
-// value fits, the message ends in the command that maps it.
+// missingFieldError returns the error for a row that lacks the required field f. If the row has an
+// unknown field with a suitable value, the message suggests a command that maps the unknown field
+// to f.
 func (r *reader) missingFieldError(w *row, f field, fits func(*value) bool, problem string) error {
 	err, means := errors.New(problem), fieldTable[f].name
 	for _, x := range w.extra {

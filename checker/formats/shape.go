@@ -58,8 +58,9 @@ func shapeOf(c *call) Values {
 	return Keyed
 }
 
-// shape returns the shape of -values, or else the shape that all invocations have. Results are not
-// considered. The elements of an object may have any shape if its reads are plain.
+// shape returns the shape that -values specifies, or else the shape that all invocations have in
+// common. Results are not considered. If the reads of an object have the shape Plain, the elements
+// written to the object may have any shape.
 func (f *File) shape() (Values, error) {
 	if known := cmp.Or(f.cachedShape, f.Values, AnyValues); known != AnyValues {
 		return known, nil

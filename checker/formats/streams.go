@@ -137,11 +137,11 @@ func (cv *converter) convertRecords(kind checker.OpKind, key, in, out *value, op
 
 // record is a record of a stream that has no offsets.
 type record struct {
-	// invoked and returned are the times of its send; returned is checker.Never unless that
-	// succeeded.
+	// invoked and returned are the times of the send that wrote the record. returned is
+	// checker.Never unless the send succeeded.
 	invoked, returned world.Time
-	// next is the record that consumers received after this one. hasPredecessor is set if this
-	// record is the next of another.
+	// next is the record that consumers received after this one. hasPredecessor is set if the next
+	// field of another record points to this record.
 	next           *record
 	hasPredecessor bool
 	offset         int

@@ -23,8 +23,8 @@ type Unchecked struct {
 	// Flag is the flag of `ordeal check` that resolves the items, if there is one.
 	Flag string `json:"flag,omitempty"`
 
-	// keyLocal is set if the items could only explain violations on the keys of calls with unchecked
-	// fields.
+	// keyLocal is set if the items can explain a violation only on a key that is accessed by a call
+	// with unchecked fields.
 	keyLocal bool
 	// unknown is the name of a field that is not in fieldTable. sample is its first value, and text
 	// is the first line that contains it.
@@ -39,7 +39,8 @@ func (u Unchecked) String() string {
 	return fmt.Sprintf("unchecked: %s (%d): %s", u.What, u.Count, u.Reason)
 }
 
-// uncheckedMax bounds the kinds that are listed by name, in case a file uses data as field names.
+// uncheckedMax is the maximum number of kinds of unchecked input that are listed by name. The limit
+// matters if a file uses data as field names.
 const uncheckedMax = 50
 
 // skip counts one occurrence of u at the given line, and returns the running total for its kind.
@@ -65,7 +66,8 @@ func (f *File) Unchecked() []Unchecked { return f.unchecked }
 var fieldReasons = [...]string{fieldUnknown: "its meaning is unknown", fieldIgnored: "irrelevant",
 	fieldExpiry: "it makes values expire, which no model supports"}
 
-// skipField counts a field that no model checks, and reports whether the field can matter.
+// skipField counts a field that no model checks, and reports whether the field could affect the
+// verdict.
 func (f *File) skipField(name string, means field, v *value, line int, text func() string) bool {
 	u := Unchecked{What: `field "` + name + `"`, Reason: fieldReasons[means]}
 	if means != fieldIgnored {
@@ -81,10 +83,10 @@ func (f *File) skipField(name string, means field, v *value, line int, text func
 	return u.CouldExplain
 }
 
-// adjustVerdict applies the rule for unchecked input: OK is kept only if none of it could hide a
-// violation, and FAIL only if none of it could explain one. Otherwise the verdict becomes UNKNOWN,
-// or, if an unknown field is the cause, the file is refused. h is the history that was checked, or
-// nil if its keys are not independent.
+// adjustVerdict adjusts the verdict for unchecked input. OK is kept only if no unchecked input
+// could hide a violation, and FAIL is kept only if no unchecked input could explain the violation.
+// Otherwise the verdict becomes UNKNOWN; if an unknown field is the cause, adjustVerdict returns an
+// error instead. h is the history that was checked, or nil if its keys are not independent.
 func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 	var flags, causes []string
 	var unknown *Unchecked
@@ -141,8 +143,8 @@ type NotUnderstoodError struct{ message string }
 
 func (e *NotUnderstoodError) Error() string { return e.message }
 
-// unknownFieldError returns the error for an unknown field. flags would declare all relevant unknown
-// fields irrelevant.
+// unknownFieldError returns the error for an unknown field. The flags argument lists the
+// command-line flags that would ignore every unknown field that affects the verdict.
 func (f *File) unknownFieldError(u *Unchecked, flags []string) error {
 	means := fieldKey
 	switch {
@@ -159,7 +161,7 @@ func (f *File) unknownFieldError(u *Unchecked, flags []string) error {
 		u.unknown, u.Line, u.text, name, f.command(mapped...), f.command(flags...), fieldNames())}
 }
 
-// command returns the command line that checks the files again with more flags.
+// command returns a command line that checks the same files with the given flags added.
 func (f *File) command(flags ...string) string {
 	return Command(slices.Concat(f.Flags, flags), f.files)
 }

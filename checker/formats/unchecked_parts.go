@@ -52,8 +52,8 @@ func (f *File) skipPart(c *call, name string, u Unchecked) {
 	f.skip(int(c.line()), u)
 }
 
-// fenceOf returns the number that a successful acquire returned, or nil. named is set if the number
-// is declared to be a fence.
+// fenceOf returns the number that a successful acquire returned, or nil. named is set if the input
+// explicitly declares the number to be a fencing token.
 func fenceOf(c *call, in, out *value) (fence *value, named bool) {
 	if c.observed != nil {
 		out, named = c.observed, true
@@ -64,17 +64,17 @@ func fenceOf(c *call, in, out *value) (fence *value, named bool) {
 	return out, named || c.f == fencedLock
 }
 
-// fencedLock is an acquire whose result is declared to be a fence.
+// fencedLock is the name of an acquire operation whose result is declared to be a fencing token.
 const fencedLock = "fencedlock"
 
-// inferLockValues applies the rules for the bare values of locks.
+// inferLockValues infers the meaning of the arguments and results of lock operations.
 //
-// An argument of acquire is the name of a lock with -values=keyed, and irrelevant with
-// -values=plain. Without either, all arguments must be equal.
+// With -values=keyed, the argument of an acquire is the name of a lock. With -values=plain, the
+// argument is ignored. If neither flag is given, all arguments must be equal.
 //
-// A number that acquire returns is a fencing token, unless it always equals the client's number. A
-// constant result is indistinguishable from a status code, so it is unchecked until a flag declares
-// its meaning.
+// A number that an acquire returns is a fencing token, unless it always equals the client's number.
+// A constant result is indistinguishable from a status code, so it counts as unchecked until a flag
+// declares its meaning.
 func (cv *converter) inferLockValues() error {
 	var named, first *call
 	count, own, numbers := 0, true, map[string]bool{}

@@ -119,7 +119,8 @@ func (v *value) String() string { return v.format("nil", " ", " ") }
 // JSON formats v as JSON.
 func (v *value) JSON() string { return v.format("null", ",", ":") }
 
-// format formats v with the given text for nil, between items, and between keys and values.
+// format formats v. The arguments are the text for nil, the separator between items, and the
+// separator between a key and its value.
 func (v *value) format(null, between, colon string) string {
 	var items []string
 	for i := range v.items {
@@ -168,8 +169,8 @@ type internedText struct {
 	kind  kind
 }
 
-// namesMax bounds the strings and numbers in names.known: a file may have as many as it has
-// operations.
+// namesMax is the maximum number of strings and numbers in interner.known. Without a limit, the map
+// could grow by one entry per operation.
 const namesMax = 1 << 14
 
 // bytes returns the text of a scalar, decoded if it is in base64.

@@ -75,7 +75,7 @@ var observerKinds = []checker.OpKind{checker.Get, checker.Dequeue, checker.Pop, 
 var argumentKinds = []checker.OpKind{checker.Put, checker.CAS, checker.Append, checker.Add, checker.Remove,
 	checker.Increment, checker.Enqueue, checker.Push, checker.Transfer, checker.Send}
 
-// jepsenNames has the names in Jepsen's files that differ from the kinds of operations.
+// jepsenNames maps an operation kind to its name in Jepsen's files, if the two differ.
 var jepsenNames = map[checker.OpKind]string{checker.Get: "read", checker.Put: "write", checker.Increment: "add"}
 
 // formatOpKinds lists operations by their names in Jepsen's files.
@@ -109,9 +109,10 @@ func modelNameOf(kind checker.OpKind) string {
 	return ""
 }
 
-// inferModelName returns the name of the model for the names of the operations, or "" for registers.
-// Two names belong to two models each, and the type of read results selects one: append is for
-// lists or else strings, and add is for numbers or else sets.
+// inferModelName infers the name of the model from the operation names. It returns "" for
+// registers. Two operation names are ambiguous, and the type of the read results resolves them:
+// "append" selects the list model if reads return lists and the string model otherwise, and "add"
+// selects the counter model if reads return numbers and the set model otherwise.
 func (f *File) inferModelName() string {
 	if f.ops != nil {
 		return cmp.Or(objects.For(f.ops), &objects.Object{}).Name
@@ -151,8 +152,8 @@ func (f *File) inferModelName() string {
 // ignored is the meaning of an operation that the user declares irrelevant.
 const ignored = "ignore"
 
-// Ops maps the names of operations in a file to names in the table, or to "ignore". It also maps
-// words for the type of an event to invoke, ok, fail or info.
+// Ops maps the operation names in a file to names in opKindsByName, or to "ignore". It also maps
+// nonstandard event types to invoke, ok, fail or info.
 type Ops map[string]string
 
 // ParseOps parses a list such as publish=append,0=get.

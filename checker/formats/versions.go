@@ -65,8 +65,9 @@ func (c *call) setRevision(store bool) {
 	n, o, kind := map[field]int64{}, &revision.Op{}, c.kind()
 	maps.Copy(n, c.responseRevisions)
 	for f := fieldRevision; f <= fieldIfVersion; f++ {
-		// If the response only echoes the request, a put has chosen its version. For other
-		// operations the field names a state.
+		// If the response to a put only echoes the number in the request, the client chose the
+		// version to write. In all other cases, a number in the request refers to an existing
+		// state.
 		if v, ok := c.requestRevisions[f]; ok && (v != n[f] || v == 0 || kind != checker.Put) {
 			maps.DeleteFunc(n, func(g field, w int64) bool { return g == f && w == v })
 			n[cmp.Or(requestFields[f], f)] = v

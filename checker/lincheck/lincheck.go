@@ -56,9 +56,9 @@ type Result struct {
 	history checker.History
 }
 
-// Check verifies that history is linearizable. An operation that never returned should have the
-// Return math.MaxInt64. Of opts, Check uses KeyTimeout, which limits each search in a partition,
-// and Parallel.
+// Check verifies that history is linearizable. An operation that never returned should have its
+// Return field set to math.MaxInt64. Check uses only two fields of opts: KeyTimeout, which limits
+// each search in a partition, and Parallel.
 func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Options) *Result {
 	r := &Result{describe: model.DescribeOperation}
 	if r.describe == nil {

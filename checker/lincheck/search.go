@@ -56,12 +56,13 @@ func byReturn(a, b *checker.Op) int {
 	return cmp.Or(cmp.Compare(a.Return, b.Return), cmp.Compare(a.ID, b.ID))
 }
 
-// shrink removes operations until none can be removed or the budget is exhausted.
+// shrink removes operations until no more can be removed or the budget is exhausted.
 //
-// The remaining operations must fail for the original reason, because a correct read also fails
-// once its write is removed. They must be linearizable up to the response of the wrong operation,
-// and reach every state that rejected that operation before. If an earlier state would have
-// accepted the operation, as for a stale read, they must also reach such a state.
+// The remaining operations must still fail for the original reason. Merely failing is not enough,
+// because even a correct read fails once its write is removed. The remaining operations must
+// therefore be linearizable up to the response of the wrong operation, and must reach every state
+// that rejected the wrong operation in the original history. If an earlier state would have
+// accepted the wrong operation, as with a stale read, they must also reach such a state.
 func (s *search) shrink(ops []*checker.Op, wrong *checker.Op) []*checker.Op {
 	op := &s.ops[wrong.ID-1]
 	var want trace
@@ -99,7 +100,8 @@ type trace struct {
 // An observer is called for each step of a search, with the state before it and the model's result.
 type observer func(ctx context.Context, from state, op *porcupine.Operation, ok bool)
 
-// record returns the observer that fills in t. If among is not nil, only its states are recorded.
+// record returns an observer that fills in t. If the among argument is not nil, only the rejecting
+// states that also occur in that trace are recorded.
 func (t *trace) record(s *search, wrong *porcupine.Operation, among *trace) observer {
 	return func(ctx context.Context, from state, op *porcupine.Operation, ok bool) {
 		if !t.acceptable {
@@ -122,8 +124,8 @@ type state struct {
 	remaining int
 }
 
-// check checks ops as they were known when last returned. An operation that was still pending then
-// may have taken effect, but need not.
+// check checks ops as of the time at which the operation last returned. An operation that was still
+// pending at that time may or may not have taken effect.
 func (s *search) check(ops []*checker.Op, last *checker.Op, observe observer) porcupine.CheckResult {
 	var history []porcupine.Operation
 	var steps atomic.Int64 // a search that timed out may still be running

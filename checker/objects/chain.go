@@ -141,7 +141,8 @@ func elementSet(r *checker.Op) map[string]bool {
 // unseen is the rank of writes that no read observed.
 const unseen = math.MaxInt
 
-// opsByRank returns the operations that took effect, ordered by rank. c.reads must be sorted by size.
+// opsByRank returns the operations that took effect, ordered by rank. c.reads must be sorted by
+// number of elements.
 func (c *chain) opsByRank() []*checker.Op {
 	for _, r := range c.reads {
 		for i, e := range r.Items {
@@ -188,8 +189,8 @@ func (c *chain) checkRealTime(ops []*checker.Op) *finding {
 	return nil
 }
 
-// orderViolation returns the violation in which first must precede second, although it was invoked
-// after second returned.
+// orderViolation returns the violation for a pair of operations whose order contradicts real time:
+// the operation first must precede the operation second, but was invoked after second had returned.
 func (c *chain) orderViolation(first, second *checker.Op) *finding {
 	reads := func(o *checker.Op) bool { return o.Kind == checker.Get }
 	switch {
@@ -205,8 +206,9 @@ func (c *chain) orderViolation(first, second *checker.Op) *finding {
 		return c.projectedViolation([]*checker.Op{c.writer[gone], second, first}, []string{gone},
 			fmt.Sprintf("%s lacks %q, although %s's get had found it by %s", describe(first), gone, second.ClientName(), checker.Clock(second.Return)))
 	}
-	// Find the read that proves the order: the longest read of a list, or the first read of a set
-	// that contains first's element and therefore lacks second's.
+	// Find the read that proves the order of the two writes. For a list, it is the longest read.
+	// For a set, it is the earliest read that contains the element of the first write, and that
+	// therefore lacks the element of the second write.
 	i := slices.IndexFunc(c.reads, func(r *checker.Op) bool { return slices.Contains(r.Items, first.Value) })
 	if c.collection.chain == inList {
 		i = len(c.reads) - 1

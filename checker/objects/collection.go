@@ -43,9 +43,10 @@ func (k *keyed) searchCollection() finding {
 	return f
 }
 
-// relevantOps returns the operations without the irrelevant writes of unknown outcome. An element that
-// no read observed need never have been written: a later read would have observed it unless it had
-// been removed, in which case the write makes no difference.
+// relevantOps returns the operations, omitting each insertion of unknown outcome whose element no
+// read observed. Such an insertion can be assumed not to have happened. Had it happened, a later
+// read would have observed the element unless the element was removed first, in which case the
+// insertion makes no difference.
 func (k *keyed) relevantOps() []*checker.Op {
 	if k.collection.chain == noOrder {
 		return k.ops

@@ -128,8 +128,9 @@ func (c codes) takeFirst(now string, o *checker.Op) (string, bool) {
 // wildcard is a code that no value has. It sorts after all others.
 const wildcard = "\xff\xff\xff\xff"
 
-// bagModel returns the model of an unordered queue: dequeue removes any value. A dequeue with an
-// unknown outcome only leaves a wildcard, which removes one value when the bag is next found empty.
+// bagModel returns the model of an unordered queue, in which a dequeue removes any value. A dequeue
+// of unknown outcome removes nothing at first, but adds a wildcard to the state. When a later
+// operation finds the bag empty, each wildcard accounts for the removal of one value.
 func bagModel() Model[string] {
 	c := codes{}
 	return Model[string]{clientIndependent: true, Step: func(now string, o *checker.Op) (string, bool) {
@@ -148,8 +149,8 @@ func bagModel() Model[string] {
 	}}
 }
 
-// searchContainer checks a queue, a bag or a stack. A drain counts as a dequeue for each of its items, and
-// one that finds the object empty.
+// searchContainer checks a queue, a bag or a stack. A drain is modeled as one dequeue for each of
+// its items, plus one dequeue that finds the container empty.
 func (k *keyed) searchContainer(m Model[string], ops []*checker.Op) finding {
 	var single []*checker.Op
 	for _, o := range ops {

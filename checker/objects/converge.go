@@ -35,9 +35,10 @@ func Converged(h checker.Operations, marked bool, opts checker.Options) (checker
 // sumsMax bounds the number of distinct sums of the increments of unknown outcome.
 const sumsMax = 1 << 20
 
-// checkFinalCounter checks a counter. It returns two findings: late is the first wrong read that could be due to
-// increments that have not propagated yet, and never is the first wrong read that propagation
-// cannot explain, which ends the check.
+// checkFinalCounter checks the final reads of a counter, and returns two findings. The result late
+// is the first wrong read that could be due to increments that have not propagated yet. The result
+// never is the first wrong read that delayed propagation cannot explain; the check stops at that
+// read.
 func (k *keyed) checkFinalCounter() (never, late finding) {
 	sure, sums := int64(0), map[int64]bool{0: true}
 	low, high := int64(0), int64(0)

@@ -55,8 +55,9 @@ func (k *keyed) checkFencingTokens() finding {
 		Note:    "if these numbers are not fencing tokens, use -model=semaphore -initial=1 to check only the lock"}
 }
 
-// firstNotIncreasing returns the first operation o whose number is not greater than that of an
-// operation, highest, that returned before o was invoked. Both are nil if the numbers increase.
+// firstNotIncreasing returns the first operation o whose fencing token is not greater than the
+// token of an operation that returned before o was invoked. That earlier operation is returned as
+// highest. Both results are nil if the tokens increase.
 func firstNotIncreasing(ops []*checker.Op) (highest, o *checker.Op) {
 	byReturn := completed(ops)
 	for _, o := range ops {
@@ -110,9 +111,9 @@ func (k *keyed) minPermits() int {
 
 func isAcquire(o *checker.Op) bool { return o.Kind == checker.Acquire }
 
-// semaphoreModel returns a model that counts the held permits. An operation with an unknown outcome
-// can always be delayed until another one needs it, so it takes effect only if no permit is held,
-// or none is free.
+// semaphoreModel returns a model that counts the held permits. An operation of unknown outcome can
+// always be delayed until another operation needs its effect. The model therefore applies such an
+// acquire only if no permit is held, and such a release only if no permit is free.
 func semaphoreModel(permits int) Model[int] {
 	return Model[int]{clientIndependent: true, Step: func(held int, o *checker.Op) (int, bool) {
 		certain := o.Outcome == checker.Ok
@@ -123,7 +124,8 @@ func semaphoreModel(permits int) Model[int] {
 	}}
 }
 
-// checkPermits checks a semaphore with n permits. If the holders are evident, the violation names them.
+// checkPermits checks a semaphore with n permits. If the history shows which clients held the
+// permits, the violation names those clients.
 func (k *keyed) checkPermits(n int) finding {
 	f := semaphoreModel(n).search(k.ops, k.limits)
 	o := f.Wrong

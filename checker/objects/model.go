@@ -17,9 +17,9 @@ import (
 // change the state.
 type Model[S comparable] struct {
 	Start S
-	// Step returns the state after o, or false if o cannot have had its response in the state now.
-	// An operation of unknown outcome has no response, so Step must accept any. Step must not
-	// modify o.
+	// Step returns the state that results from applying o to the given state. It returns false if o
+	// cannot have produced its response in that state. An operation of unknown outcome has no
+	// response, so Step must not reject it because of its outputs. Step must not modify o.
 	Step func(now S, o *checker.Op) (next S, ok bool)
 	// clientIndependent reports that Step depends only on an operation's kind, arguments and response, and
 	// not on its client or its times. The search can then exchange equal operations.

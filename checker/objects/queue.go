@@ -58,7 +58,8 @@ func (k *keyed) checkStackRules() finding {
 	})
 }
 
-// checkContainer checks the content with rule if all values are unique, and searches m otherwise.
+// checkContainer checks a queue, a bag or a stack. If all values are unique, it applies the rule
+// function to the container's content. Otherwise it searches for a linearization under the model m.
 func (k *keyed) checkContainer(m Model[string], rule func(*content) *finding) finding {
 	c, wrong, twice := k.matchElements()
 	if twice {
@@ -107,7 +108,8 @@ func overtakeViolation(front, e *element) *finding {
 func (c *content) checkNeverDequeued(byCall, byIn []*element) *finding {
 	type must struct {
 		leave *element
-		// before is the first value to be dequeued among those enqueued after leave.
+		// before is the value that was dequeued first among the values that were enqueued after the
+		// element in the leave field.
 		before *element
 	}
 	var all []must
@@ -156,8 +158,9 @@ func (c *content) checkEmptyReads() *finding {
 	if len(c.emptyReads) == 0 {
 		return nil
 	}
-	// came and left are the insertion and removal times of the removed values. stayed holds the
-	// insertion times of the values that are not known to have been removed.
+	// For the values that were removed, came holds the insertion times and left holds the removal
+	// times. stayed holds the insertion times of the values that are not known to have been
+	// removed.
 	var came, left, stayed []world.Time
 	for i := range c.elements {
 		switch e := &c.elements[i]; {

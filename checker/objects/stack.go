@@ -54,8 +54,8 @@ func findLIFOViolation(elements []*element) []*element {
 func (c *content) stackHint(codes codes) func(now string, o *checker.Op) bool {
 	popped := slices.DeleteFunc(c.pointers(), func(e *element) bool { return e.take == nil || !e.wasCertainlyPresent() })
 	slices.SortStableFunc(popped, func(a, b *element) int { return cmp.Compare(a.in.to, b.in.to) })
-	// gone returns the first time from t on at which no value pushed after since is certainly
-	// present.
+	// gone returns the earliest time, at or after t, at which none of the values pushed after the
+	// time since is certainly on the stack.
 	gone := func(values []*element, since, t world.Time) world.Time {
 		for i := 0; i < len(values) && values[i].in.to < t; i++ {
 			if values[i].in.from > since {

@@ -39,8 +39,8 @@ type record struct {
 }
 
 type stream struct {
-	// sent maps each value to its last send, which may have an unknown outcome. times counts its
-	// sends.
+	// sent maps each value to its last send, which may have an unknown outcome. sendCounts holds
+	// the number of sends of each value.
 	sent       map[string]*checker.Op
 	sendCounts map[string]int
 	// known holds the observed records, sorted by offset.
@@ -121,7 +121,8 @@ func (s *stream) collectOffsets(ops []*checker.Op) finding {
 	return finding{}
 }
 
-// checkSuccessor returns a violation unless r is the next known record after before.
+// checkSuccessor returns a violation unless r is the known record that directly follows the
+// previous record, before.
 func (s *stream) checkSuccessor(before, r record) finding {
 	if r.offset <= before.offset {
 		return finding{Anomaly: "record out of order", Wrong: r.observer, Ops: []*checker.Op{before.observer, r.observer}, Message: fmt.Sprintf("%s: offset %d came after offset %d", describe(r.observer), r.offset, before.offset)}

@@ -49,7 +49,7 @@ func violationContext(d *Data, v *checker.Violation) []string {
 	return all
 }
 
-// regionPattern and storeNamed match region and store IDs in messages.
+// regionPattern and storePattern match region and store IDs in messages.
 var regionPattern, storePattern = regexp.MustCompile(`\bregion (\d+)`), regexp.MustCompile(`\bstore (\d+)`)
 
 // regionsOf returns the regions that served a violation's operations or that its message names.

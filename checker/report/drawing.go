@@ -152,8 +152,9 @@ func newArrow(from, to *drawingBox, i int, why string) drawingArrow {
 	return a
 }
 
-// layoutInstants assigns each instant the smallest x at which the text of all operations that end
-// there fits. It also returns the right edge.
+// layoutInstants assigns an x coordinate to each instant: the smallest coordinate that leaves
+// enough space for the text of every operation that ends at that instant. It also returns the right
+// edge of the drawing.
 func layoutInstants(v *checker.Violation) (x map[world.Time]int, right int) {
 	var instants []world.Time
 	for i := range v.Ops {

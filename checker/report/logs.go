@@ -20,8 +20,8 @@ const (
 	logBytesMax = 3 << 20
 	// logLineMax bounds the text of one line, in bytes.
 	logLineMax = 300
-	// logAroundMax is the maximum number of lines listed with a violation, and logAround their
-	// maximum distance from it.
+	// logAroundMax is the maximum number of log lines listed with a violation. logAround is the
+	// maximum time between such a line and the violation.
 	logAroundMax = 25
 	logAround    = 5 * time.Second
 )
@@ -37,7 +37,7 @@ type logColumns struct {
 	Nodes []string `json:"nodes"`
 	At    []int64  `json:"at"`
 	Node  []int    `json:"node"`
-	// Region is an index into packed.Regions, or -1 for none.
+	// Region is an index into timelineData.Regions, or -1 if the line has no region.
 	Region []int `json:"region"`
 	// Text holds the messages, one per line.
 	Text string `json:"text"`

@@ -13,7 +13,8 @@ import (
 type state struct {
 	found bool
 	value string
-	// modified is the revision of the last change or, unless exact is set, a lower bound for it.
+	// modified is the revision of the key's last change if exact is set, and a lower bound for that
+	// revision otherwise.
 	modified int64
 	exact    bool
 	// version is the number of puts since the creation of the key; it is negative if unknown.
@@ -28,7 +29,8 @@ type state struct {
 	unobserved bool
 }
 
-// constrainModified reports whether the last change can have been at a revision, and if so records it.
+// constrainModified reports whether the key's last change can have happened at the given revision,
+// and records that revision as exact.
 func (s *state) constrainModified(revision int64) bool {
 	ok := revision == s.modified || !s.exact && revision > s.modified
 	s.modified, s.exact, s.minRevision = revision, true, max(s.minRevision, revision)
@@ -48,8 +50,8 @@ func (s *state) satisfies(o *Op, result bool) bool {
 	return !s.exact || s.modified != o.base+o.If.Modified
 }
 
-// A key holds the operations on one key. Those with a revision come first, in the order in which
-// they must take effect.
+// A key holds the operations on one key. The operations that have a revision come first, in the
+// order in which they must take effect.
 type key struct {
 	*clock
 	name string
@@ -123,8 +125,8 @@ func (k *key) matchesResponse(s *state, o *Op) bool {
 	return ok && s.constrainModified(seen.Modified)
 }
 
-// stateAt returns the state at the revision of o, as determined by the writes with a known
-// revision. The state is certain unless another write can have followed them.
+// stateAt returns the state of the key at the revision of o, as determined by the writes with a
+// known revision. certain is false if a write without a known revision may have changed that state.
 func (k *key) stateAt(o *Op) (s state, certain bool) {
 	var since int64
 	for _, w := range k.writes {
@@ -140,8 +142,9 @@ func (k *key) stateAt(o *Op) (s state, certain bool) {
 	return s, o.known
 }
 
-// newKey sorts the operations that have a revision by it. Within one revision the change comes
-// first, then reads of the past, then the others by invocation.
+// newKey returns a key for ops, in which the operations that have a revision are sorted by
+// revision. Within one revision, the write comes first, followed by the reads that requested a past
+// revision, and then the other operations in order of invocation.
 func newKey(c *clock, name string, ops []*Op) *key {
 	rank := func(o *Op) int {
 		// A delete whose revision had already been seen changed nothing.
@@ -245,8 +248,9 @@ func (k *key) search(limits frontier.Limits) (result frontier.Result, wrong int)
 		passed[i] = true
 		return ids[next], true
 	}, 0, limits)
-	// Blame the first operation with a revision that never passed, or one without a revision that
-	// returned earlier.
+	// Blame the first operation that has a revision and that the model never accepted. If an
+	// operation without a revision was never accepted either and returned earlier, blame that
+	// operation instead.
 	wrong = len(k.ops) - 1
 	for i, o := range slices.Backward(k.ops) {
 		if w := k.ops[wrong]; o.Outcome == checker.Ok && (w.Outcome != checker.Ok ||

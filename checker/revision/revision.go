@@ -39,21 +39,23 @@ type Op struct {
 	AsOf int64
 	// KeysOnly is set if a read did not request values.
 	Compacted, KeysOnly bool
-	// Seen has the revision and version of each key that a read returned; 0 is unknown.
+	// Seen holds the revision and version of each key that a read returned. A value of 0 means
+	// unknown.
 	Seen []Condition
-	// Count is the number of keys in the range of a read regardless of its limit, or nil. For a
-	// delete that removed its key, Found is set.
+	// Count is the number of keys in the range of a read, ignoring the read's limit. It is nil if
+	// the response has no count.
 	Count *int64
-	// If is the condition of a write or of a Compare, or nil. If Several is set instead, the
-	// Compare reports that at least one of the listed conditions was false.
+	// If is the condition of a write or of a Compare operation, or nil. A Compare operation may set
+	// Several instead, to state that at least one of the listed conditions was false.
 	If      *Condition
 	Several []Op
 	// Lease is the lease of a put. A delete with a lease only removes a key that has that lease.
 	Lease int64
 
-	// at is the revision of the state that the operation read or created; known reports whether
-	// at is set. floor is the highest revision that any client had seen at the invocation.
-	// base is the offset of at from the versions in the operation; see separateIncarnations.
+	// at is the revision of the state that the operation read or created, and known reports whether
+	// that revision is known. floor is the highest revision that any client had seen when the
+	// operation was invoked. base is the offset that separateIncarnations added to the operation's
+	// version numbers.
 	at, floor, base int64
 	known           bool
 }
@@ -62,8 +64,8 @@ type Op struct {
 // its last change was at revision Modified. An absent key has 0 for both.
 type Condition struct{ Modified, Version int64 }
 
-// Current reports whether the operation reads or writes the current value of a register. The others
-// must be hidden from a check of linearizability.
+// Current reports whether the operation reads or writes the current value of a register. All other
+// operations must be excluded from a linearizability check.
 func (o *Op) Current() bool {
 	return o.AsOf == 0 && !o.KeysOnly && o.Kind != checker.Compact && o.Kind != Compare && (o.Kind != checker.Delete || o.Lease == 0)
 }
@@ -86,7 +88,7 @@ func (o *Op) createsRevision() bool {
 // Scope selects the changes that a revision counts.
 type Scope string
 
-// The scopes. Their values are the terms that messages use.
+// Revision scopes. The values appear in violation messages.
 const (
 	// Store counts the changes of all keys.
 	Store Scope = "revision"
@@ -171,7 +173,8 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 // A clock is one sequence of revisions: that of the store, or that of one key.
 type clock struct {
 	scope Scope
-	// unused maps each revision that a known write created to the next one that none created.
+	// unused maps each revision that a known write created to the next revision that no known write
+	// created.
 	unused map[int64]int64
 	// violation is the first violation. Its Count is the total number of violations.
 	violation *checker.Violation
@@ -197,7 +200,8 @@ func (c *clock) newViolation(wrong *Op, others []*Op, text string) *checker.Viol
 	return v
 }
 
-// explain returns the violation by operation i, with the last change before it.
+// explain returns the violation for operation i, together with the last change of the key that
+// precedes the operation.
 func (k *key) explain(i int) *checker.Violation {
 	wrong := k.ops[i]
 	text := " contradicts the changes of " + checker.KeyName(k.name)
@@ -229,10 +233,10 @@ func (c *clock) describe(o *Op) string {
 	return strings.TrimSpace(fmt.Sprintf("%s's %s %s", o.ClientName(), o.Call(), c.formatRevision(o)))
 }
 
-// separateIncarnations makes the versions of one key comparable across deletes, by placing the
-// number of earlier deletes in their high bits. Versions that overlap a delete become unknown, as
-// do past versions that are requested after one. The version that a read returns is also that of
-// the last change.
+// separateIncarnations makes the versions of one key comparable across deletes, by storing the
+// number of earlier deletes in the high bits of each version. The version of an operation that
+// overlaps a delete becomes unknown, and so does a past version that is requested after a delete.
+// The version that a read returns also identifies the key's last change.
 func separateIncarnations(ops []*Op) {
 	for _, d := range ops {
 		if !d.writes() || d.Kind != checker.Delete && d.Kind != checker.CAD {
@@ -314,8 +318,9 @@ func (c *clock) checkUnique(ops []*Op) {
 	}
 }
 
-// checkMultiKeyResults checks the results that depend on several keys at one revision: counts, and conditions
-// of which one was false. A key that a write of unknown outcome may have changed counts either way.
+// checkMultiKeyResults checks the results that depend on several keys at one revision: the key
+// count of a range read, and a failed comparison of several conditions. If a write of unknown
+// outcome may have changed a key, the check accepts either state of that key.
 func (c *clock) checkMultiKeyResults(ops []*Op, keys []*key) {
 	for _, o := range ops {
 		if o.Count == nil && o.Several == nil {

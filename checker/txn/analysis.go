@@ -9,9 +9,10 @@ import (
 // use is the externally visible access of one transaction to one key.
 type use struct {
 	txn, key int32
-	// decodeVersion is the version that the transaction read. For a list, it is the number of versions before
-	// the read. For a register, it is 1 plus the writer, or 0 for absent. It is none if the
-	// transaction did not read the key, or read only its own write.
+	// readVersion is the version that the transaction read. For a list, it is the number of
+	// versions that precede the read. For a register, it is the index of the writing transaction
+	// plus 1, or 0 if the key was absent. It is none if the transaction did not read the key, or
+	// read only its own write.
 	readVersion int32
 	// wrote reports that the transaction wrote a version whose position is unknown: any write of a
 	// register, or an append that was never read.
@@ -101,8 +102,9 @@ func analyze(p *packed, writesOnly bool) *analysis {
 	return j
 }
 
-// markCommitted determines the committed transactions. It calls visitRead for each known read of a committed
-// transaction, which must call see for each writer that the read observed.
+// markCommitted determines which transactions committed. It calls visitRead for each read with a
+// known result in a committed transaction. visitRead must call its callback argument for each
+// transaction whose write the read observed.
 func (an *analysis) markCommitted(visitRead func(t int32, i int, see func(int32))) {
 	queue := make([]int32, 0, len(an.committed))
 	an.seenBy = make([]int32, len(an.committed))
@@ -145,8 +147,9 @@ func (an *analysis) collectUses(of func(t int32)) {
 // keyAccess tracks the accesses of the current transaction to one key.
 type keyAccess struct {
 	txn int32
-	// use is the 1-based index of the transaction's first use, writeCount is the number of its
-	// writes, and last is the latest of them.
+	// use is the 1-based index in analysis.uses of the transaction's first use of the key.
+	// writeCount is the number of the transaction's writes to the key, and last is the most recent
+	// of those writes.
 	use, writeCount, last int32
 }
 
@@ -160,8 +163,9 @@ func (an *analysis) trackAccess(t, key int32) *keyAccess {
 	return c
 }
 
-// recordRead records the version of a key that t read, excluding its own writes. missing reports that the
-// read lacked t's own write, which has already been reported.
+// recordRead records which version of a key transaction t read, not counting t's own writes.
+// missing is set if the read failed to observe a write of t itself; the caller has already reported
+// that anomaly.
 func (an *analysis) recordRead(t int32, i int, c *keyAccess, version int32, missing bool) {
 	u := &an.uses[c.use-1]
 	switch {

@@ -83,9 +83,9 @@ type visibility struct {
 	newer []inferredEdge
 }
 
-// inferredEdge is an edge between two writers of a key. The field by is a transaction that read the
-// second write while the first was visible to it. For lists it is none, since reads show their
-// order.
+// inferredEdge is an edge between two transactions that wrote the same key. Its by field is a
+// transaction that read the second write while the first write was visible to it. For lists, the
+// field is none, because reads show the order of the writes directly.
 type inferredEdge struct {
 	arc
 	by int32
@@ -252,8 +252,9 @@ func (s *visibility) fracturedRegisters() arc {
 // have appended so far.
 func (s *visibility) fracturedLists() arc {
 	type pair struct{ seen, other int32 }
-	// both describes a transaction that appended to two lists. Entries are sorted by the version of
-	// the first list; latest and txn then hold the running maximum of the versions of the second.
+	// both describes a transaction that appended to both lists of a pair. The entries are sorted by
+	// their version in the first list. After sorting, latest holds the running maximum of the
+	// versions in the second list, and txn holds the transaction that created that version.
 	type both struct{ version, latest, txn int32 }
 	all := map[pair][]both{}
 	for t, counts := range s.committed {

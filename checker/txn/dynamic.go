@@ -20,9 +20,9 @@ type dynamic struct {
 	// edge from each node.
 	added []addedEdge
 	last  []int32
-	// seen holds, for each node, the number of the last search that reached it. via is its
-	// predecessor in that search, and by is the 1-based index of the added edge that was used, or
-	// 0.
+	// For each node, seen is the number of the last search that reached the node, and via is the
+	// node's predecessor in that search. by is the 1-based index of the added edge that led to the
+	// node, or 0 for an edge of the base graph.
 	seen, via, by []int32
 	searches      int32
 	queue         []int32
@@ -34,8 +34,9 @@ type addedEdge struct {
 	arc
 	// prev is the previous added edge from the same node.
 	prev int32
-	// guess reports that the edge was chosen over the alternative in the field other. Otherwise it
-	// is implied by the edges in causes, which are indexes into added.
+	// guess is set if the search chose this edge over the alternative edge, which is stored in the
+	// other field. If guess is not set, the edge is implied by the edges in causes, which are
+	// indexes into dynamic.added.
 	guess  bool
 	other  arc
 	causes []int32
@@ -52,8 +53,9 @@ func newDynamic(g *graph, order []int32) *dynamic {
 	return d
 }
 
-// reaches reports whether there is a path between two nodes, and records a shortest one. If there
-// is none, seen marks the nodes that are reachable from the first and precede the second.
+// reaches reports whether there is a path from the first node to the second, and records a shortest
+// such path. If there is no path, d.seen marks the nodes that are reachable from the first node and
+// precede the second node in the topological order.
 func (d *dynamic) reaches(from, to int32) bool {
 	d.searches++
 	end := d.nodeIndex[to]

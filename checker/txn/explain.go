@@ -146,8 +146,8 @@ func (an *analysis) edges(g *graph, arcs []arc) []edge {
 	return all
 }
 
-// edge determines the kind and key of the dependency between two nodes. moment reports that the
-// path between them passes through a time node.
+// edge determines the kind and key of the dependency between two nodes. The last argument is set if
+// the path between the nodes passes through a time node.
 func (an *analysis) edge(g *graph, from, to int32, moment bool) edge {
 	a, b := g.txnOf(from), g.txnOf(to)
 	// With snapshots, only anti-dependencies start at the begin of a transaction.
@@ -211,15 +211,16 @@ func (an *analysis) shortenCycle(cycle []edge) []edge {
 	return cycle
 }
 
-// witness returns the transaction and the key whose read proves that t, of unknown outcome,
-// committed.
+// witness returns the transaction and the key of a read that observed a write of t. Such a read
+// proves that t committed, although the outcome of t is unknown.
 func (an *analysis) witness(t int) (by int, key int32) {
 	op := an.seenBy[t]
 	after, _ := slices.BinarySearch(an.first, op+1)
 	return after - 1, an.ops[op].key
 }
 
-// addWitnesses adds to a the readers that prove that its transactions of unknown outcome committed.
+// addWitnesses adds a witness to the anomaly for each of its transactions of unknown outcome. The
+// witness is a reader that proves that the transaction committed.
 func (an *analysis) addWitnesses(a *anomaly) {
 	for _, e := range a.Cycle {
 		a.Txns = append(a.Txns, e.From)

@@ -35,9 +35,9 @@ func (an *analysis) describe(d defect) anomaly {
 		Message: fmt.Sprintf("%s read %s, %s", an.txnLabel(int(d.txn)), an.formatRead(o.Key, o.Saw), why)}
 }
 
-// tornWriteAnomaly returns the anomaly of a transaction whose appends to one key are not contiguous or complete
-// in the observed order. The argument own is the expected write, and found is the write at its
-// position.
+// tornWriteAnomaly returns the anomaly for a transaction whose appends to one key are not
+// contiguous or not complete in the observed order. The argument own is the write that was expected
+// at a position, and found is the write that was observed there.
 func (an *analysis) tornWriteAnomaly(key, writer, found, own int32) anomaly {
 	l := &an.lists[key]
 	a := anomaly{Breaks: ReadCommitted, Txns: []int{int(writer), int(l.reader)}, Keys: []string{an.keys[key]}}
@@ -238,8 +238,8 @@ func (an *analysis) writeLabel(value string) string {
 	return "write of " + value
 }
 
-// addOlder extends the message with the reason why the version that was read is older than the
-// missed write.
+// addOlder appends to the anomaly's message an explanation of why the version that was read is
+// older than the write that was missed.
 func (d *describer) addOlder(a *anomaly, p *proof) {
 	for i := d.usesOf[p.missed.from]; i < d.usesOf[p.missed.from+1]; i++ {
 		if u := &d.uses[i]; u.key == p.missed.key && u.readVersion > 0 {

@@ -13,7 +13,8 @@ import (
 // operations on a single sequential object. This decides serializability if few transactions
 // overlap.
 
-// checkRepeatedValues decides the levels that keys with repeated values left open.
+// checkRepeatedValues decides the isolation levels that are still undecided because some keys have
+// repeated values.
 func (an *analysis) checkRepeatedValues(decisions *[levels]decision) {
 	for l, a := range decisions {
 		if a == yes {

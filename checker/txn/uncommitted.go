@@ -49,10 +49,10 @@ func (an *analysis) checkReadUncommitted() decision {
 	return yes
 }
 
-// keepWriteOrder reduces operation i of transaction t, if it is a read, to its evidence of the
-// order of committed writes, and reports whether it removed elements from a list. A transaction of
-// unknown outcome may have aborted, so it counts as uncommitted. A read of a register orders two
-// writes only if the reader then overwrites the value.
+// keepWriteOrder strips operation i of transaction t, if it is a read, of everything that does not
+// reveal the order of committed writes. It reports whether it removed elements from a list. A
+// transaction of unknown outcome may have aborted, so it counts as uncommitted. A read of a
+// register orders two writes only if the reader then overwrites the value.
 func (p *packed) keepWriteOrder(t int32, i int) bool {
 	o, key := &p.h.Txns[t].Ops[i], p.txnOps(t)[i].key
 	if o.Known = o.Known && p.h.Txns[t].Outcome == checker.Ok; !o.Known {

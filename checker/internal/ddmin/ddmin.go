@@ -2,10 +2,12 @@
 // tries to remove halves, then quarters, and so on down to single items.
 package ddmin
 
-// Minimize removes successively smaller chunks from items while fails reports true, and returns the
-// remaining items. without returns a copy of its argument without the chunk [from, to). It may keep
-// items of the chunk that others depend on, or remove their dependents too; it returns nil to skip
-// the chunk.
+// Minimize removes successively smaller chunks from items for as long as the fails function returns
+// true, and returns the remaining items.
+//
+// The without function returns a copy of its argument with the chunk [from, to) removed. It may
+// keep items of the chunk that other items depend on, or remove the dependent items too. It returns
+// nil to skip the chunk.
 func Minimize[T any](items []T, without func(items []T, from, to int) []T, fails func([]T) bool) []T {
 	for size := (len(items) + 1) / 2; size >= 1; size /= 2 {
 		for again := true; again; {

@@ -1,16 +1,17 @@
 // Package frontier decides whether a history is linearizable with respect to any sequential model.
 //
-// The algorithm is Lowe's just-in-time linearization (Testing for linearizability, 2017). An
-// operation takes effect as late as possible: when one returns, open operations take effect until
-// it has. A configuration is a state of the model and the set of open operations that have taken
-// effect. Time is linear in the length of the history, and exponential only in the number of
-// operations that overlap.
+// The algorithm is Lowe's just-in-time linearization (Testing for linearizability, 2017).
+// Operations take effect as late as possible: when an operation returns, the search applies open
+// operations until the returning operation has been applied. A configuration is a state of the
+// model together with the set of open operations that have taken effect. The running time is linear
+// in the length of the history, and exponential only in the number of operations that overlap.
 //
 // These rules reduce the number of configurations without changing the result:
 //   - A read takes effect as soon as it can.
-//   - Of interchangeable operations, the one that returns first takes effect first. If their
-//     outcomes are unknown, they are only counted.
-//   - A configuration is dropped if an equal one has used a subset of its unknown operations.
+//   - Among interchangeable operations, the operation that returns first takes effect first. If
+//     their outcomes are unknown, the search tracks only how many of them have taken effect.
+//   - A configuration is dropped if another configuration is equal except that it has used only a
+//     subset of the operations with unknown outcome.
 package frontier
 
 import (
@@ -24,15 +25,17 @@ import (
 type Mode uint8
 
 const (
-	// Certain operations took effect between their call and their return.
+	// Certain marks an operation that took effect between its call and its return.
 	Certain Mode = iota
-	// Reader operations are Certain, and never change a state.
+	// Reader marks an operation that is like Certain, but never changes the state.
 	Reader
-	// Optional operations may take effect at any time after their call, or never.
+	// Optional marks an operation that may take effect at any time after its call, or never.
 	Optional
-	// Interchangeable operations are Optional, and all of them have the same effect.
+	// Interchangeable marks an operation that is like Optional and has the same effect as every
+	// other operation of this mode.
 	Interchangeable
-	// Once operations are Optional, and the model lets each change the state at most once.
+	// Once marks an operation that is like Optional, and that the model allows to change the state
+	// at most once.
 	Once
 )
 
@@ -52,9 +55,9 @@ type Model[S comparable] func(state S, op int32) (next S, ok bool)
 // Limits bounds a search. The limits count steps, not time, so that a search gives up at the same
 // point on every machine.
 type Limits struct {
-	// Width bounds the configurations for one response.
+	// Width is the maximum number of configurations that are explored for one response.
 	Width int
-	// Work bounds the whole search. A step of the model counts as stepCost.
+	// Work is the budget for the whole search. Each step of the model costs stepCost units.
 	Work int
 }
 
@@ -111,14 +114,14 @@ func (s Search[S]) Run(limits Limits) (result Result, op int32) {
 
 // schedule lists the operations that can take effect before each response.
 type schedule struct {
-	// open holds, for each response, the open operations sorted by return time, so that the
-	// returning operation is first. The list ends early at a response with more than OverlapMax
-	// open operations.
+	// open holds, for each response, the operations that are open at that time. They are sorted by
+	// return time, so the returning operation is first. The list of responses ends early at the
+	// first response with more than OverlapMax open operations.
 	open [][]int32
 	// slots holds each operation's bit index in point.applied.
 	slots []uint8
-	// unknown holds the operations without a response, grouped by class, and once holds those of
-	// mode Once. Each list is sorted by call.
+	// unknown holds the operations without a response, grouped by class. once holds the operations
+	// of mode Once. Each list is sorted by call time.
 	unknown [][]int32
 	once    []int32
 }

@@ -8,14 +8,16 @@ import (
 )
 
 const (
-	// memoryMax limits the memory of a pass, in bytes. A configuration counts as configSize, plus
-	// its counts of unknown operations, plus the length of its state if that is a string.
+	// memoryMax limits the memory of a pass, in bytes. The size of a configuration is estimated as
+	// configSize, plus the size of its counters of unknown operations, plus the length of its state
+	// if the state is a string.
 	memoryMax, configSize = 256 << 20, 256
-	// backtrackDepth is the number of responses that a depth-first pass backtracks over before it uses
-	// another unknown operation. If a hint selects those operations, the number is 1.
+	// backtrackDepth is the number of responses that a depth-first pass backtracks over before it
+	// applies another operation of unknown outcome. If a hint selects those operations, the pass
+	// backtracks over only one response.
 	backtrackDepth = 16
-	// stepCost is the work of one step, in units of Limits.Work. A depth-first pass gives up when
-	// it has spent 1/stallShare of that limit without linearizing another response.
+	// stepCost is the cost of one step, in units of Limits.Work. A depth-first pass gives up once
+	// it has spent Limits.Work/stallShare units without linearizing another response.
 	stepCost, stallShare = 5, 20
 )
 
@@ -31,10 +33,12 @@ func (p *point[S]) flip(slot uint8)     { p.applied[slot/8] ^= 1 << (slot % 8) }
 // config is a linearization of a prefix of the responses.
 type config[S comparable] struct {
 	point[S]
-	// used counts the unknown operations of each class that have taken effect, and cost is its sum.
+	// used holds, for each class, the number of operations of unknown outcome that have taken
+	// effect. cost is the sum of these numbers.
 	used            []int32
 	responses, cost int
-	// needsUnknownOp reports that an unknown operation is to take effect next. It is included in cost.
+	// needsUnknownOp is set if the next operation to take effect must be one of unknown outcome.
+	// That operation is already counted in cost.
 	needsUnknownOp bool
 }
 
@@ -43,7 +47,8 @@ type passState[S comparable] struct {
 	Search[S]
 	*schedule
 	depthFirst bool
-	// queue yields the configuration with the lowest rank first, and among those the newest.
+	// queue yields the configuration with the lowest rank first. Ties go to the newest
+	// configuration.
 	queue heap.Heap[int, config[S]]
 	// seen holds, for each response, the values of config.used with which each point was reached.
 	// sizes holds the bytes used for each response, and memoryBytes is their sum.
@@ -81,14 +86,16 @@ func (s Search[S]) runPass(sched *schedule, limits Limits, depthFirst bool) (res
 	return Linearizable, 0
 }
 
-// step returns c after op has taken effect, or false if op cannot or the hint rejects it.
+// step returns the configuration that results from applying op to c. ok is false if the model or
+// the hint rejects op.
 func (w *passState[S]) step(c *config[S], op int32) (next config[S], ok bool) {
 	next = config[S]{point: c.point, used: c.used, responses: c.responses, cost: c.cost}
 	next.state, ok = w.Step(c.state, op)
 	return next, ok && (w.Hint == nil || w.Hint(c.state, op))
 }
 
-// applyUnknownOps adds the configurations in which one more unknown operation has taken effect than in c.
+// applyUnknownOps adds each configuration that results from applying one more operation of unknown
+// outcome to c.
 func (w *passState[S]) applyUnknownOps(c *config[S]) {
 	ret := w.Spans[w.open[c.responses][0]].Ret
 	for i, class := range w.unknown {
@@ -108,7 +115,7 @@ func (w *passState[S]) applyUnknownOps(c *config[S]) {
 	w.work += len(w.unknown) + len(w.once)
 }
 
-// extend adds the configurations in which one more operation has taken effect than in c.
+// extend adds each configuration that results from applying one more operation to c.
 func (w *passState[S]) extend(c *config[S]) {
 	if c.needsUnknownOp {
 		w.applyUnknownOps(c)
@@ -131,7 +138,8 @@ func (w *passState[S]) extend(c *config[S]) {
 	}
 }
 
-// add advances c past the responses that it satisfies, and enqueues it unless it is dominated.
+// add advances c past every response that c already satisfies. It then enqueues c, unless an equal
+// configuration was reached with a subset of the operations of unknown outcome.
 func (w *passState[S]) add(c config[S]) {
 	for w.work += stepCost; c.responses < len(w.open) && len(w.open[c.responses]) <= OverlapMax; c.responses++ {
 		for _, op := range w.open[c.responses] {
@@ -172,7 +180,7 @@ func (w *passState[S]) enqueue(c config[S]) {
 	w.queue.Push(rank, math.MaxUint64-uint64(w.work), c)
 }
 
-// isSubset reports whether no count of a exceeds that of b.
+// isSubset reports whether a[i] <= b[i] for every i.
 func isSubset(a, b []int32) bool {
 	for i := range a {
 		if a[i] > b[i] {

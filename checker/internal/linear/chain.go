@@ -12,10 +12,11 @@ type zone struct {
 	from, to world.Time
 	// head is the first step of the chain.
 	head int32
-	// exitValue is the final value of the chain if that value has an exit, and Absent otherwise.
+	// exitValue is the final value of the chain if that value has an exit (see the exit type), and
+	// Absent otherwise.
 	exitValue register.Value
-	// needsAbsent reports that the chain starts with a swap from absent, and leavesAbsent that it
-	// ends with a conditional delete.
+	// needsAbsent is set if the chain starts with a swap that expects the key to be absent.
+	// leavesAbsent is set if the chain ends with a conditional delete.
 	needsAbsent, leavesAbsent bool
 }
 
@@ -23,15 +24,15 @@ type zone struct {
 type class uint8
 
 const (
-	// absentRead requires and leaves an absent key: a read of absent, or a chain from absent to
-	// absent.
+	// absentRead requires the key to be absent and leaves it absent. It is either a read that found
+	// the key absent, or a chain that starts and ends with an absent key.
 	absentRead class = iota
-	// deleter leaves the key absent in any state: a delete, or a chain that ends with a conditional
-	// delete.
+	// deleter applies in any state and leaves the key absent. It is either a delete, or a chain
+	// that ends with a conditional delete.
 	deleter
 	// creator requires an absent key and leaves a value.
 	creator
-	// overwriter leaves a value in any state.
+	// overwriter applies in any state and leaves a value.
 	overwriter
 	classes = iota
 )
@@ -46,16 +47,16 @@ type item struct {
 	class     class
 }
 
-// chainSpan summarizes the steps of a chain so far: first is the earliest return, and last is the
-// latest call, which belongs to step at.
+// chainSpan summarizes the steps of a chain so far. first is the earliest return time, last is the
+// latest call time, and at is the index of the step with that latest call.
 type chainSpan struct {
 	first, last world.Time
 	at          int32
 }
 
-// add extends the stretch by a group of steps, given their earliest return and their latest call,
-// which belongs to step at. It returns false if one of them returned before a preceding step was
-// invoked.
+// add extends the span by a group of steps. ret is the group's earliest return time, call is its
+// latest call time, and at is the index of the step with that call. add returns false if a step of
+// the group returned before a preceding step of the chain was invoked.
 func (s *chainSpan) add(ret, call world.Time, at int32) bool {
 	in := ret >= s.last
 	s.first = min(s.first, ret)
@@ -137,7 +138,8 @@ func (c *Checker) buildChain(head int32) (values int, ok bool) {
 	return values, true
 }
 
-// addItem adds an item whose window starts with the call of step at. No other item may use that step.
+// addItem adds an item whose window starts at the call time of the step with the given index. No
+// other item may use that step.
 func (c *Checker) addItem(at int32, it item) {
 	c.items = append(c.items, it)
 	c.slots[at] = int32(len(c.items))
@@ -191,8 +193,8 @@ func (c *Checker) sort() {
 	c.mergeLate()
 }
 
-// mergeLate merges the late items, whose windows need not start with a call of their own, into the
-// sorted items.
+// mergeLate merges c.late into the sorted items. The windows of late items need not start at the
+// call of a distinct step, so these items are sorted by comparison.
 func (c *Checker) mergeLate() {
 	if len(c.late) == 0 {
 		return

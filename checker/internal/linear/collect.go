@@ -15,8 +15,8 @@ type valueInfo struct {
 	// writer is the step that wrote the value, and consumer the step that replaced it. Either may
 	// be none.
 	writer, consumer int32
-	// reads and lastRead are the first and last reads of the value by call. Checker.next links each
-	// read to the next.
+	// reads and lastRead are the first and the last read of the value, in call order. Checker.next
+	// links each read to the following read.
 	reads, lastRead int32
 	// readRet is the earliest return of the reads.
 	readRet world.Time
@@ -26,9 +26,9 @@ type valueInfo struct {
 	addedAsDeleter bool
 }
 
-// collect fills in c.values and adds the items that are not chains. sound reports that it found no
-// contradiction. unique reports that no value is written twice; if it is false, sound is
-// meaningless.
+// collect fills in c.values and adds the items that are not chains. The result sound is true if no
+// contradiction was found. The result unique is true if no value is written twice; if unique is
+// false, sound is meaningless.
 func (c *Checker) collect(values int) (sound, unique bool) {
 	c.reset(values)
 	sound = true
@@ -109,9 +109,10 @@ func (c *Checker) addRead(i int32, s *register.Step) bool {
 	return s.Expect != s.Value
 }
 
-// markObservedWrites marks the writes of unknown outcome whose value was observed as having taken effect. A
-// swap among them observed its expected value, so the marking propagates backward. It returns false
-// if an observed value was never written, or if a value was replaced twice.
+// markObservedWrites marks a write of unknown outcome as having taken effect if its value was
+// observed. If such a write is a swap, it observed its expected value in turn, so the marking
+// propagates backward. markObservedWrites returns false if an observed value was never written, or
+// if a value was replaced twice.
 func (c *Checker) markObservedWrites() bool {
 	for v := range c.values {
 		cl := &c.values[v]

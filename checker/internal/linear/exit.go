@@ -7,8 +7,9 @@ import (
 	"ordeal/world"
 )
 
-// exit is a possible path from a value to absent: a conditional delete of unknown outcome, or a
-// swap of unknown outcome to an unobserved value that itself has an exit.
+// An exit is a sequence of steps of unknown outcome that may have taken the key from a given value
+// to absent. It is either a conditional delete, or a swap to an unobserved value that itself has an
+// exit.
 type exit struct {
 	// from is the latest call on the path.
 	from world.Time
@@ -54,8 +55,9 @@ func (c *Checker) addExit(v register.Value, way exit) bool {
 	return true
 }
 
-// addDeleters traces a conditional delete of unknown outcome back to an unconditional write. If that
-// write may not have taken effect either, it is added as a deleter, at most once.
+// addDeleters follows the expected value of a conditional delete of unknown outcome back to an
+// unconditional write. If it is also unknown whether that write took effect, the write is added as
+// a deleter, at most once.
 func (c *Checker) addDeleters(loose int32) {
 	v := c.steps[loose].Expect
 	for hops := 0; hops < len(c.exits); hops++ {
@@ -76,8 +78,8 @@ func (c *Checker) addDeleters(loose int32) {
 	}
 }
 
-// takeExits turns overwriters into deleters if an exit from their value is available within their
-// window. Taking the exit leaves the key absent, which is never worse.
+// takeExits turns an overwriter into a deleter if an exit from its value is available within its
+// window. Taking the exit leaves the key absent, which never rules out a linearization.
 func (c *Checker) takeExits() {
 	if len(c.exits) == 0 {
 		return
@@ -106,9 +108,10 @@ func (c *Checker) takeExit(v register.Value) {
 	}
 }
 
-// unknownDeleteMatters reports whether an omitted conditional delete of unknown outcome could affect the
-// result: its expected value was written and not replaced by another step, and it was invoked
-// before the last observation of absent returned.
+// unknownDeleteMatters reports whether an omitted conditional delete of unknown outcome could
+// affect the result. That is the case if the delete's expected value was written and not replaced
+// by another step, and the delete was invoked before the return of the last step that found the key
+// absent.
 func (c *Checker) unknownDeleteMatters() bool {
 	var until world.Time
 	for i := range c.steps {

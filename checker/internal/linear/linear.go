@@ -83,13 +83,14 @@ type Checker struct {
 	heads []int32
 	// appliedCount is the number of values that were certainly written.
 	appliedCount int
-	// next links each read of a value to the next read, and later each step of a chain to the next
-	// step.
+	// next initially links each read of a value to the following read. After buildChains, it links
+	// each step of a chain to the following step.
 	next  []int32
 	zones []zone
 	items []item
-	// slots maps each step to the item whose window starts, or the zone that ends, with its call: 1
-	// plus the index in items, -1 minus the index in zones, or 0 for neither.
+	// slots maps each step to the item whose window starts at the step's call, or to the zone that
+	// ends at that call. An entry is i+1 for items[i], -(i+1) for zones[i], and 0 if there is
+	// neither.
 	slots []int32
 	// late holds the items that have no entry in slots.
 	late       []item
@@ -105,8 +106,8 @@ type Checker struct {
 }
 
 // Check decides whether steps are linearizable. The steps must be sorted by call (see
-// register.Sort) and use only values less than values. Check does not modify them. The error is
-// non-nil if and only if the result is Undecided.
+// register.Sort), and every interned value in them must be less than the values argument. Check
+// does not modify the steps. The error is non-nil if and only if the result is Undecided.
 func (c *Checker) Check(steps []register.Step, values int) (Result, error) {
 	c.steps = steps
 	defer func() { c.steps = nil }()

@@ -134,8 +134,8 @@ func (c *Checker) setAbsent() {
 	c.emitAll(absentRead)
 }
 
-// setPresent records that the key holds a value. way is that value if it has an exit, and Absent
-// otherwise.
+// setPresent records that the key holds a value. The argument is that value if the value has an
+// exit, and Absent otherwise.
 func (c *Checker) setPresent(way register.Value) { c.absent, c.exitValue = false, way }
 
 // flushCreators emits pending creators while the key is absent or can take an exit. It is called before

@@ -16,17 +16,18 @@ import (
 type arrangement struct {
 	// parent is a union-find forest that groups steps into blocks by their writers.
 	parent []int32
-	// applied marks the steps that participate: those that certainly took effect, and transitively
-	// their writers.
+	// applied marks the steps that take part in the order: the steps that certainly took effect
+	// and, transitively, the writes that those steps observed.
 	applied []bool
 	// For each write, next is the swap that replaced its value, head is its block, and depth is its
 	// position in the block.
 	next, head, depth []int32
-	// For each write, seen is the earliest return of the write or of a weak read of it, and called
-	// is the latest call of the write or of a linearizable read of it.
+	// For each write, seen is the earliest return time among the write and the weak reads of its
+	// value. called is the latest call time among the write and the linearizable reads of its
+	// value.
 	seen, called []world.Time
-	// For each block, first is the time by which its first step must have taken effect, and last is
-	// the time before which its last step cannot have.
+	// For each block, first is the latest time at which the block's first step can have taken
+	// effect, and last is the earliest time at which its last step can have taken effect.
 	first, last []world.Time
 	order       []int32
 	edges       []edge
@@ -35,8 +36,8 @@ type arrangement struct {
 // edge requires one block to precede another.
 type edge struct{ from, to int32 }
 
-// arrange searches for an order of the blocks. If there is none, why is a superset of the guesses
-// that caused the conflict.
+// arrange searches for an order of the blocks. If there is none, it returns a set of guesses that
+// includes all guesses that caused the conflict.
 func (s *search) arrange() (why guesses, ok bool) {
 	s.groupBlocks()
 	if bad := s.linkSwaps(); bad != none {
@@ -197,8 +198,9 @@ func (s *search) addSessionEdges() (bad int32) {
 }
 
 // sort orders the blocks topologically, or returns blocks that form a cycle. In addition to the
-// edges, block a precedes block b if first[a] < last[b]. Hence only the two remaining blocks with
-// the smallest first can prevent a block from being next.
+// explicit edges, block a must precede block b if s.first[a] < s.last[b]. To decide whether this
+// rule allows a block to come next, it is therefore enough to examine the two remaining blocks with
+// the smallest s.first.
 func (s *search) sort() (cycle []int32) {
 	var byFirst []int32
 	for i := range s.steps {
@@ -259,7 +261,8 @@ func (s *search) sort() (cycle []int32) {
 	}
 }
 
-// findCycle follows predecessors from the block least until a block repeats, and returns the cycle.
+// findCycle starts at the block given by least, follows predecessors until a block repeats, and
+// returns the resulting cycle.
 func (s *search) findCycle(least, second int32, done []bool) []int32 {
 	var way []int32
 	for b := least; ; {

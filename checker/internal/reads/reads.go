@@ -102,8 +102,9 @@ type search struct {
 	// sessions holds each client's completed weak reads and, at level OwnWrites, its completed
 	// writes.
 	sessions [][]int32
-	// replaced holds, for each step, the latest call of the completed writes that returned before
-	// the step was invoked.
+	// replaced holds a time for each step: the latest call time among the completed writes that
+	// returned before the step was invoked. A write that returned before that time had been
+	// overwritten when the step began.
 	replaced []world.Time
 	workLeft int
 	arrangement

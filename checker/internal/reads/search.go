@@ -88,8 +88,8 @@ func (s *search) assignWriters() bool {
 // guesses is a set of steps whose writer was guessed.
 type guesses map[int32]bool
 
-// solve searches for writers of all steps that have none yet. If it fails, why is a superset of the
-// guesses that caused the conflict.
+// solve searches for a writer for every step that does not have one yet. If it fails, it returns a
+// set of guesses that includes all guesses that caused the conflict.
 func (s *search) solve() (found bool, why guesses) {
 	if s.workLeft -= len(s.steps); s.workLeft < 0 {
 		return false, nil
@@ -121,8 +121,8 @@ func (s *search) solve() (found bool, why guesses) {
 	return false, why
 }
 
-// findUnsatisfied returns a step that took effect, has no writer yet and is not satisfied by the
-// current order, or none.
+// findUnsatisfied returns a step that took effect, has no writer yet, and is not satisfied by the
+// current order. It returns none if there is no such step.
 func (s *search) findUnsatisfied() int32 {
 	loose := false
 	for i := range s.steps {
@@ -139,8 +139,9 @@ func (s *search) findUnsatisfied() int32 {
 	return s.replay()
 }
 
-// replay assigns each weak read without a writer the earliest suitable version in the order that
-// arrange found. It returns a read for which this fails, or none.
+// replay walks the order that arrange found, and matches each weak read that has no writer with the
+// earliest suitable version. It returns a read that has no suitable version, or none if every read
+// was matched.
 func (s *search) replay() int32 {
 	place, since := make([]int32, len(s.steps)), make([]world.Time, 0, len(s.steps))
 	versions := map[register.Value][]int32{}

@@ -16,8 +16,9 @@ type Value = uint32
 const (
 	// Absent is the state of a key without a value, and the initial state of every key.
 	Absent Value = 0
-	// Anything is a wildcard. As the Expect of a read, it excludes no value. As the Value of a
-	// read, it means that the observed value is only known to differ from Expect.
+	// Anything is a wildcard. In the Expect field of a read, it means that no value is excluded. In
+	// the Value field of a read, it means that the observed value is unknown, except that it
+	// differs from Expect.
 	Anything Value = ^Value(0)
 )
 
@@ -49,8 +50,8 @@ type Step struct {
 	// Certain reports that the step certainly took effect. Otherwise Ret is Never, so an order can
 	// place the step last to express that it had no observable effect.
 	Certain bool
-	// Open and Weak record that shrinking removed the step's response or its condition. They select
-	// notes in the report.
+	// Open is set if shrinking removed the step's response, and Weak is set if shrinking removed
+	// its condition. These flags determine the note that the report shows for the step.
 	Open, Weak bool
 }
 
