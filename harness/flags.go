@@ -23,7 +23,7 @@ import (
 const (
 	SeedsMax    = 1_000_000
 	DurationMax = 24 * time.Hour
-	// searchMax bounds -for and -shrink, and againMax bounds -again.
+	// searchMax bounds -for and -shrink, and repetitionsMax bounds -again.
 	searchMax, repetitionsMax = 1000 * time.Hour, 1000
 	// defaultKeep limits the directories of passing runs, which take about 2 MB each.
 	defaultKeep = 100

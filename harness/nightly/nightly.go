@@ -35,7 +35,8 @@ const (
 	seedsPerDay = 1_000_000_000
 	// staleAfter is the age at which -merge treats a shard's results as stale.
 	staleAfter = 24 * time.Hour
-	// lockTries and lockPause bound the wait for a shard's lock, which readers hold briefly.
+	// lockTries and lockRetryInterval bound the wait for a shard's lock, which readers hold
+	// briefly.
 	lockTries, lockRetryInterval = 20, 50 * time.Millisecond
 )
 

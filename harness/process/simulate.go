@@ -95,7 +95,8 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	return r, errors.Join(os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(report, harness.EventsFile)), s.moveResults(report, t, r))
 }
 
-// simulate runs the simulation to completion. If the run has no summary, play returns the reason.
+// simulate runs the simulation to completion. If the run has no summary, simulate returns the
+// reason.
 func (s *simulator) simulate(ctx context.Context, world *simproc.World, p runPlan, dir string) (console string, err error) {
 	host := newSimulationHost(world, s)
 	host.seed = p.worldSeed()
@@ -117,10 +118,10 @@ func (s *simulator) simulate(ctx context.Context, world *simproc.World, p runPla
 	return "", err
 }
 
-// createRunDir creates the run's directory and writes the plan to it. The directory is in the user's cache
-// and never under the output directory, because a process can query its real path. If an identical
-// run is in progress, enter waits for it. Directories of killed runs were removed when the sandbox
-// started.
+// createRunDir creates the run's directory and writes the plan to it. The directory is in the
+// user's cache and never under the output directory, because a process can query its real path. If
+// an identical run is in progress, createRunDir waits for it. Directories of killed runs were
+// removed when the sandbox started.
 func (s *simulator) createRunDir(ctx context.Context, plan []byte) (dir string, end func(), err error) {
 	runs, err := toolchain.CacheDir("runs")
 	if err != nil {

@@ -192,7 +192,7 @@ func (p *simulatedProgram) signal(s syscall.Signal) {
 	_, _ = p.call(request{Do: doSignal, Node: p.node, Signal: int(s)})
 }
 
-// cutPower first slows down syncs, as localComputer does, so that a write that is acknowledged
+// cutPower first slows down syncs, as localBackend does, so that a write that is acknowledged
 // without a sync is lost.
 func (b *simulatedBackend) cutPower(p program, acked func() time.Time) {
 	b.lost = 0
