@@ -15,8 +15,8 @@ var batchSplits = Family{
 
 // BatchSplit splits a region at several keys at once.
 type BatchSplit struct {
-	// Region is an ordinal among the regions. If that region has too few keys, the next few are
-	// tried.
+	// Region is an index into the list of regions, modulo its length. If that region has too few
+	// keys, the next few regions are tried.
 	Region uint64
 	// Keys is the number of split keys.
 	Keys uint64

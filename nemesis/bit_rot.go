@@ -32,14 +32,15 @@ var bitRot = Family{
 // enough healthy replicas.
 type BitRot struct {
 	Nodes Selector
-	// Block is an ordinal among the eligible blocks. Last selects the last block instead.
+	// Block is an index into the eligible blocks, modulo their number. If Last is set, the last
+	// block is selected instead.
 	Block uint64
 	Last  bool
-	// Sent makes the store the leader of a region with data in the block and adds a learner on
-	// another store, which needs a snapshot of that data.
+	// If Sent is set, the fault makes the store send the corrupted data in a snapshot. It makes the
+	// store the leader of a region with data in the block, and adds a learner on another store.
 	Sent bool
-	// Merged merges a region with data in the block into its neighbor while the store detects the
-	// corruption.
+	// If Merged is set, a region with data in the block is merged into its neighbor while the store
+	// detects the corruption.
 	Merged bool
 }
 
@@ -93,8 +94,8 @@ func (f BitRot) Apply(p world.Proc, t Target) (Evidence, error) {
 	return r, err
 }
 
-// snapshotSendTimeout is the time allowed for a corrupted store to become leader of the region that it
-// should send.
+// snapshotSendTimeout is the time allowed for a corrupted store to become the leader of the region
+// whose snapshot it should send.
 const snapshotSendTimeout = time.Second
 
 // forceSnapshotSend adds a learner that needs the corrupted data. The store may detect the corruption first, or
@@ -141,9 +142,10 @@ func unrepairedDamages(t Target) []Damage {
 	return slices.DeleteFunc(damagesOf(t), func(d Damage) bool { return d.Repaired })
 }
 
-// repair makes stores detect their corruption and describes the state of the latest one. The store
-// and PD do the actual repair. A block may hold data of a hundred regions, all of which may be
-// unresponsive during faults, so no command is started after the timeout.
+// repair makes stores detect their corruption, and returns the status of the most recent
+// corruption. The store and PD do the actual repair. A block may hold the data of a hundred
+// regions, all of which may be unresponsive during faults, so no new check is started after the
+// timeout.
 func repair(p world.Proc, t Target, within time.Duration) Evidence {
 	for end := p.Now().Add(within); ; p.Sleep(repairPause) {
 		// Hidden corruption cannot be read, and lost stores need no check.
@@ -192,9 +194,10 @@ func (d Damage) status() string {
 	}
 }
 
-// Repair makes stores detect corruption that has become readable since HealAll, because the data
-// that hid a block was removed or new keys were written next to it. Corruption is only detected by
-// reading the block. Repair returns an error if some remains undetected.
+// Repair makes stores detect corruption that has become reachable by reads since HealAll. That
+// happens if the data that hid a corrupted block was removed, or if new keys were written next to
+// the block. A store detects corruption only by reading the block. Repair returns an error if any
+// corruption remains undetected.
 func Repair(p world.Proc, t Target) error {
 	repair(p, t, repairAllTimeout)
 	return undetectedCorruption(t)
@@ -212,8 +215,8 @@ func undetectedCorruption(t Target) (err error) {
 	return err
 }
 
-// logRecordOrdinalLimit bounds generated record ordinals. The quotient by the number of records selects the
-// bit to flip.
+// logRecordOrdinalLimit is the upper bound for generated values of CorruptLog.Record. That value
+// modulo the number of records selects the record, and the quotient selects the bit to flip.
 const logRecordOrdinalLimit = 1 << 20
 
 // ordinalOrLast encodes an ordinal for the methods of Corruption.
@@ -224,9 +227,9 @@ func ordinalOrLast(n uint64, last bool) uint64 {
 	return n
 }
 
-// randomBitRot targets logs a quarter of the time. Half of the remainder targets leaders, whose data
-// is read most. Half of all corruptions hit the first or last record or block, where code has edge
-// cases.
+// randomBitRot corrupts a log a quarter of the time, and a data block otherwise. Half of the block
+// corruptions target a leader, whose data is read most often. Half of all corruptions hit the first
+// or last record or block, where code has edge cases.
 func randomBitRot(d *generator) Fault {
 	end := d.randomExtremity()
 	if d.rng.IntN(4) == 0 {
@@ -251,8 +254,8 @@ func randomBitRot(d *generator) Fault {
 // with Wipe.
 type CorruptLog struct {
 	Nodes Selector
-	// Record is an ordinal among the log's records, and also selects the bit to flip. Last selects
-	// the last record instead.
+	// Record is an index into the log's records, modulo their number, and also selects the bit to
+	// flip. If Last is set, the last record is selected instead.
 	Record uint64
 	Last   bool
 }

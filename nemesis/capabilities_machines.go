@@ -124,7 +124,8 @@ type FailpointControl interface {
 type StateWatch interface {
 	// States returns the state names that Await accepts.
 	States() []string
-	// Await calls then once, in its own proc, at the moment the condition becomes true. If the
-	// condition is restricted to one region, region is its ID. Calling forget cancels the wait.
+	// Await registers a callback that runs once, in its own proc, at the moment the condition
+	// becomes true. If the condition is restricted to one region, region is the ID of that region.
+	// Calling the returned function cancels the wait.
 	Await(c Condition, region uint64, then func(world.Proc, Match)) (forget func(), err error)
 }

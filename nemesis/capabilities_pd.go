@@ -19,9 +19,9 @@ type PDWipes interface {
 
 // PDReplacements is implemented by targets that can replace PD members.
 type PDReplacements interface {
-	// ReplacePDMember adds a new member and then permanently removes the old one, unless PD had too
-	// few members. It returns the new member, or 0 if the replacement could not start, and the
-	// reason if it did not start or finish.
+	// ReplacePDMember adds a new member and then permanently removes the old member. It does
+	// neither if PD has too few members. It returns the new member, or 0 if the replacement could
+	// not start. If the replacement did not start or did not finish, it also returns the reason.
 	ReplacePDMember(p world.Proc, old world.NodeID) (came world.NodeID, why string, err error)
 }
 

@@ -41,12 +41,13 @@ const replicasMin = 2
 // ConfChange changes the replicas of a region.
 type ConfChange struct {
 	Kind ConfChangeKind
-	// Region is an ordinal among the regions.
+	// Region is an index into the list of regions, modulo its length.
 	Region uint64
-	// From is an ordinal among the stores that hold the region, for a removal or a replacement.
+	// From selects the replica to remove or replace. It is an index into the stores that hold the
+	// region, modulo their number.
 	From uint64
-	// To is an ordinal among the stores that are up and do not hold it, for an addition or a
-	// replacement.
+	// To selects the store for a new replica. It is an index into the running stores that do not
+	// hold the region, modulo their number.
 	To uint64
 }
 
@@ -96,9 +97,10 @@ func (f ConfChange) issueCommands(p world.Proc, t Target, region uint64, holders
 	return nil
 }
 
-// shrink removes all replicas except the leader's, one at a time. When two voters become one, the
-// second is needed until the first has durably applied the change. No disk may be corrupted,
-// because the corrupted replica could be the one that remains.
+// shrink removes all replicas except the leader's, one at a time. In the change from two voters to
+// one, the removed voter is still needed until the remaining voter has durably applied the change.
+// shrink skips the fault if a disk is corrupted, because the corrupted replica could be the one
+// that remains.
 func shrink(p world.Proc, t Target, before Region) (Evidence, error) {
 	if before.Leader == 0 {
 		return skipped("region %d has no known leader", before.ID)

@@ -26,8 +26,9 @@ var delayedMessages = Family{
 // obsolete state of the region.
 type DelayMessages struct {
 	What HeldKind
-	// Region is an ordinal among the regions, and On is an ordinal among its followers' stores. For
-	// HeldSnapshot, that follower's replica is moved.
+	// Region is an index into the list of regions, and On is an index into the stores of that
+	// region's followers. Both wrap around. For HeldSnapshot, the selected follower's replica is
+	// moved.
 	Region, On uint64
 	// Renew replaces the store's replicas of all regions created during the fault.
 	Renew bool
@@ -84,8 +85,8 @@ func (f DelayMessages) moveReplica(p world.Proc, t Target, r Region, from world.
 	return to, nil
 }
 
-// recreateNewReplicas removes the store's replicas of the regions that are not in before, so that PD recreates
-// them.
+// recreateNewReplicas removes the store's replicas of all regions that are missing from the earlier
+// list of regions, so that PD recreates those replicas.
 func recreateNewReplicas(p world.Proc, t Target, before []Region, on world.NodeID) (err error) {
 	for _, r := range regionsOf(t) {
 		old := slices.ContainsFunc(before, func(o Region) bool { return o.ID == r.ID })
@@ -98,7 +99,8 @@ func recreateNewReplicas(p world.Proc, t Target, before []Region, on world.NodeI
 	return err
 }
 
-// removalApplied is the state that releases a removed replica's vote requests.
+// removalApplied is the name of the state in which a replica has applied a removal. Reaching it
+// releases the held vote requests of the removed replica.
 const removalApplied = "removal-applied"
 
 // removeReplica removes an isolated replica that is campaigning. Its vote requests are delivered right
@@ -123,7 +125,7 @@ func (f DelayMessages) removeReplica(p world.Proc, t Target, r Region, on world.
 		Text: fmt.Sprintf("region %d leaves s%d, whose %s late", r.ID, on, Plural(caught, "vote request")+" came")}, err
 }
 
-// awaitHeld waits up to heldMax for a message to be held.
+// awaitHeld waits up to holdTimeout for a message to be held.
 func awaitHeld(p world.Proc, t Target) {
 	waitUntil(p, holdTimeout, heldPoll, func() bool {
 		n, _ := capability[HeldMessages](t).HeldCount()

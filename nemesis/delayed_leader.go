@@ -16,23 +16,23 @@ var delayedLeaders = Family{
 		about: "repeatedly delays one follower's messages to the leader, the other followers' by more, and the leader's own by enough that they elect a new one. The old leader receives stale responses and may believe that it still leads. Its clients wait until others have written, and then read those keys"}},
 }
 
-// DelayedLeader deposes a leader while it keeps receiving responses to old requests. Its messages
-// are delayed so much that its followers elect a new leader. Their earlier responses arrive late
-// too, one at a time, and a leader that mistakes them for confirmations of a later read returns
-// stale data.
+// DelayedLeader deposes a leader while that leader keeps receiving responses to old requests. The
+// leader's messages are delayed for so long that the followers elect a new leader. The followers'
+// earlier responses also arrive late, one at a time. An old leader that mistakes these responses
+// for confirmations of a later read returns stale data.
 //
-// To expose this, the old leader's clients must stay idle until the new leader has accepted a
-// write, and then read that key. A harness that can control its clients in this way implements
-// [ClientControl].
+// To expose this bug, the old leader's clients must stay idle until the new leader has accepted a
+// write, and must then read the written key. A harness that can control its clients in this way
+// implements [ClientControl].
 type DelayedLeader struct {
 	// First is the delay from one follower to the leader, and Others is the delay from the
 	// remaining followers.
 	First, Others time.Duration
 	// Heard is the delay from the leader to its followers.
 	Heard time.Duration
-	// Times is the number of rounds. Each round waits for the system to be healthy and picks a
-	// different follower for First. The last round lasts until the fault ends, and the others last
-	// delayRoundDuration.
+	// Times is the number of rounds. Each round waits for the system to be healthy, and applies the
+	// delay in First to a different follower. The last round lasts until the fault ends, and each
+	// other round lasts delayRoundDuration.
 	Times uint64
 }
 
@@ -94,8 +94,9 @@ func flushDelayed(p world.Proc, t Target, r Region) {
 	}
 }
 
-// awaitHealthy returns the region once it has a leader and all stores are serving, or after
-// recoveryTimeout if all are at least up. Otherwise it returns the reason.
+// awaitHealthy waits until the region has a leader and all stores are serving, and returns the
+// region. After recoveryTimeout, it also accepts stores that are up but not serving. If the system
+// is still not healthy by then, it returns the reason.
 func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
 	for end := p.Now().Add(recoveryTimeout); ; p.Sleep(servingPoll) {
 		r, led := regionWithLeader(t, 0)
@@ -172,9 +173,10 @@ func (f DelayedLeader) fit(_ *generator, room time.Duration) (Fault, bool) {
 	return f, true
 }
 
-// The generated delays suit election timeouts of one to two seconds. The first follower's stale
-// responses must arrive before the leader times out, after one second. Those of the others must
-// arrive after the leader's retry, half a second later.
+// The generated delays suit election timeouts of one to two seconds. The stale responses of the
+// first follower must arrive before the leader times out, which happens after one second. The stale
+// responses of the other followers must arrive after the leader's retry, which follows half a
+// second later.
 const (
 	firstDelayMin, firstDelayMax       = 850 * time.Millisecond, 980 * time.Millisecond
 	extraDelayMin, extraDelayMax       = 540 * time.Millisecond, 700 * time.Millisecond

@@ -44,31 +44,38 @@ var deposedLeaders = Family{
 // stores.
 var mergeByTransfer = slices.Concat([]Capability{needTransfers}, merges.needs)
 
-// DeposedLeader makes a region elect a new leader without the old one noticing. A leader that
-// serves lease reads relies on the others not having voted; each variant is a way in which they
-// might have.
+// DeposedLeader makes a region elect a new leader without the old leader noticing. A leader that
+// serves lease reads assumes that the other replicas have not voted for another candidate. Each
+// variant of this fault is a way in which that assumption can fail.
 type DeposedLeader struct {
-	// Region is an ordinal among the regions.
+	// Region is an index into the list of regions, modulo its length.
 	Region uint64
-	// Transfer requests a leadership transfer and cuts the leader off as soon as it has accepted.
+	// If Transfer is set, the fault requests a leadership transfer and cuts the leader off as soon
+	// as the leader has accepted the request.
 	Transfer bool
-	// Merge merges the region into a neighbor led by another store: the right neighbor if Right is
-	// set. Once the region is frozen, its leader can send but not receive, so it does not learn of
-	// the merge. With After, a follower of both regions misses the merge instead: it is isolated
-	// for that long beforehand, and lacks the end of both logs.
+	// If Merge is set, the region is merged into a neighbor that another store leads. Right selects
+	// the right neighbor instead of the left one. Once the region is frozen, its leader can send
+	// but not receive messages, so it does not learn of the merge.
+	//
+	// If After is also set, a follower of both regions misses the merge instead of the leader. That
+	// follower is isolated for the duration After before the merge, so it lacks the last entries of
+	// both logs.
 	Merge, Right bool
-	// Long grows the target's log after such a merge, so that the isolated store needs a snapshot.
+	// If Long is set, the fault grows the target region's log after a merge that a follower missed,
+	// so that the isolated follower needs a snapshot.
 	Long bool
-	// Late, if positive, is a delay on all of the leader's messages, ramped up over the time After.
-	// The leader's outgoing messages are then dropped, while stale responses still arrive.
+	// Late, if positive, is a delay that is applied to all of the leader's messages. The delay is
+	// ramped up over the duration After. From then on the leader's outgoing messages are dropped,
+	// while stale responses still arrive.
 	Late time.Duration
-	// After, if Transfer, Merge and Late are unset, is how long one replica is cut off from the
-	// leader, so that it campaigns but gets no votes. The leader is then cut off from the other
-	// replicas too, and they restart, which makes them forget their recent contact with it.
+	// After has the following meaning if Transfer, Merge and Late are unset. One replica is cut off
+	// from the leader for this duration, so that it campaigns but gets no votes. The leader is then
+	// cut off from the other replicas too. Those replicas restart, which makes them forget their
+	// recent contact with the leader.
 	After time.Duration
-	// Clients is a bit mask of the clients that can still reach the leader. If they only read, the
-	// isolated replica misses no writes, so the others withhold their votes only because of the
-	// leader's lease.
+	// Clients is a bit mask of the clients that can still reach the leader. If those clients only
+	// read, the isolated replica misses no writes, so the leader's lease is the only reason for the
+	// other replicas to withhold their votes.
 	Clients uint64
 }
 
@@ -77,7 +84,8 @@ const replicationWait = 50 * time.Millisecond
 
 func (f DeposedLeader) maxDelays() (stall, network time.Duration) { return 0, f.Late }
 
-// Apply deposes the leader and returns with it still cut off. PD stays connected to all stores.
+// Apply deposes the leader, which is still cut off when Apply returns. PD stays connected to all
+// stores.
 func (f DeposedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 	if f.Merge {
 		return f.merge(p, t)
@@ -215,11 +223,11 @@ func cutClients(t Target, mask uint64, from world.NodeID) {
 const (
 	deposedAfterMin, deposedAfterMax = 200 * time.Millisecond, 2500 * time.Millisecond
 	deposedLateMin, deposedLateMax   = 500 * time.Millisecond, 2500 * time.Millisecond
-	// Bounds on how long a follower is isolated before a merge. Any longer, and it lags too far for
-	// the merge to proceed.
+	// Bounds on how long a follower is isolated before a merge. After a longer isolation, the
+	// follower would lag too far behind for the merge to proceed.
 	followerIsolationMin, followerIsolationMax = 10 * time.Millisecond, 800 * time.Millisecond
-	// Bounds on the time between a deposed leader reconnecting and losing power: a few messages and
-	// fsyncs.
+	// Bounds on the time between a deposed leader reconnecting and losing power. The range covers a
+	// few messages and fsyncs.
 	deposedTailMin, deposedTailMax = 500 * time.Microsecond, 20 * time.Millisecond
 )
 
@@ -252,16 +260,18 @@ func randomDeposedLeader(d *generator) Fault {
 	return f
 }
 
-// IsolatedNewVoter makes a region depend on a voter that half of the others do not know: they are
-// cut off while it joins, and then partitioned together with it. Only the new voter has all
-// entries, so only it can be elected, and the others must vote for a peer that is not in their
+// IsolatedNewVoter makes a region depend on a voter that half of the other replicas do not know
+// about. Those replicas are cut off while the new voter joins, and are then placed on the same side
+// of a partition as the new voter. On that side only the new voter has all entries, so no other
+// replica can be elected. The others must therefore vote for a peer that is not in their
 // configuration.
 type IsolatedNewVoter struct {
-	// Region is an ordinal among the regions.
+	// Region is an index into the list of regions, modulo its length.
 	Region uint64
 }
 
-// Apply returns with the former leader's side still cut off.
+// Apply injects the fault. The former leader's side of the partition is still cut off when Apply
+// returns.
 func (f IsolatedNewVoter) Apply(p world.Proc, t Target) (Evidence, error) {
 	r, ok := regionWithLeader(t, f.Region)
 	if !ok {

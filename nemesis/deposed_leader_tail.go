@@ -8,20 +8,21 @@ import (
 	"ordeal/world"
 )
 
-// DivergentLog isolates a leader together with some clients, whose writes it appends to its log until a new
-// leader is elected. It is then reconnected, must truncate more entries than it receives in their
-// place, and loses power immediately afterward.
+// DivergentLog isolates a leader together with some clients. The leader keeps appending those
+// clients' writes to its log until a new leader is elected. The old leader is then reconnected, and
+// must truncate more entries than it receives as replacements. It loses power immediately
+// afterward.
 type DivergentLog struct {
-	// Region is an ordinal among the regions.
+	// Region is an index into the list of regions, modulo its length.
 	Region uint64
 	// Clients is a bit mask of the clients that can reach only the old leader. The others reach no
 	// store, so the new leader has little to write.
 	Clients uint64
 	// After is the time between the truncation and the power loss.
 	After time.Duration
-	// Campaigns instead reconnects the old leader to all stores but the new leader. The old leader then
-	// campaigns with the longest log but the oldest last term, after which the new leader is cut
-	// off and the others must hold an election.
+	// Campaigns selects a variant in which the old leader is reconnected to all stores except the
+	// new leader. The old leader then campaigns with the longest log, but with the oldest last
+	// term. After that, the new leader is cut off, so the remaining replicas must hold an election.
 	Campaigns bool
 }
 
@@ -95,7 +96,8 @@ func (f DivergentLog) appendUnreplicated(p world.Proc, t Target, region uint64) 
 	capability[HeldMessages](t).ReleaseMessages() // the links are cut before anything is delivered
 }
 
-// campaign leaves the region to the old leader and the remaining followers.
+// campaign lets the old leader campaign and then cuts off the new leader, so that the old leader
+// and the remaining followers must hold an election.
 func (f DivergentLog) campaign(p world.Proc, t Target, region uint64, old, next world.NodeID) (Evidence, error) {
 	p.Sleep(f.After)
 	others := without(storesOf(t), []world.NodeID{old, next})
@@ -108,7 +110,8 @@ func (f DivergentLog) campaign(p world.Proc, t Target, region uint64, old, next 
 	return withoutEffect("region %d passed to s%d, which is cut off, and s%d is campaigning", region, next, old), nil
 }
 
-// awaitState calls do and then waits up to within for a region to reach a state.
+// awaitState runs the given function, and then waits until the region reaches the state or the
+// timeout expires.
 func awaitState(p world.Proc, t Target, state string, region uint64, within time.Duration, do func()) {
 	states, ok := As[StateWatch](t)
 	if !ok {

@@ -17,7 +17,7 @@ var evictions = Family{
 }
 
 // EvictLeader instructs PD to move all leaders off a store, as operators do before an upgrade.
-// Until the fault ends, leader balancing must not assign it any.
+// Until the fault ends, leader balancing must not move any leader to that store.
 type EvictLeader struct {
 	// Nodes selects the store: the first selected one that is not being decommissioned.
 	Nodes Selector

@@ -38,16 +38,18 @@ const (
 	quietShare = 5 // 1/n of the phase
 	quietMax   = 2 * time.Second
 
-	// exclusive bound on generated ordinals; they wrap around, so any value works
+	// ordinalLimit is the exclusive upper bound on generated indexes. Indexes wrap around, so any
+	// value is valid.
 	ordinalLimit   = 64
 	clientsDefault = 8
 
-	// lastOrdinal selects the last of up to 22 items: ordinals wrap around, and it is one less than
-	// the least common multiple of 1 to 22.
+	// lastOrdinal is an index that selects the last item of any list with up to 22 items. This
+	// works because indexes wrap around, and lastOrdinal is one less than the least common multiple
+	// of the numbers 1 to 22.
 	lastOrdinal = 232792560 - 1
-	// In half of the runs of Ordeal's own store, all but one in unfocusedOdds faults target the
-	// first or the last region. These stay first and last across splits and merges, so faults also
-	// interact more often.
+	// In half of the runs of Ordeal's own store, the faults focus on the first or the last region,
+	// and only one fault in unfocusedOdds targets a random region. The first and last regions keep
+	// their positions across splits and merges, so focused faults also interact more often.
 	unfocusedOdds = 4
 )
 
@@ -176,8 +178,8 @@ func (g *generator) schedule(families, all []Family, rates []float64, gap time.D
 	return s
 }
 
-// matchingEntry generates a fault that satisfies want for the middle of the phase, from the first family
-// that yields one.
+// matchingEntry generates a fault for the middle of the phase that satisfies the given predicate.
+// It uses the first family that yields such a fault.
 func (g *generator) matchingEntry(want func(Fault) bool, families []Family) (Entry, bool) {
 	for range matchingEntryTries {
 		for _, f := range families {
@@ -194,7 +196,8 @@ func (g *generator) matchingEntry(want func(Fault) bool, families []Family) (Ent
 // matchingEntryTries is the number of attempts per family.
 const matchingEntryTries = 8
 
-// fewFaults is the schedule length below which one fault must be guaranteed to take effect.
+// fewFaults is the length below which a schedule must include a fault that is guaranteed to take
+// effect.
 const fewFaults = 8
 
 // swarm chooses the participating families (swarm testing, Groce et al. 2012): all of them in a
@@ -216,8 +219,9 @@ func (g *generator) swarm(families []Family) []Family {
 	return in
 }
 
-// entry generates a fault of a family at the given time. ok is false if it does not fit there.
-// length chooses the duration, given the fault's usual range and the time available.
+// entry generates a fault of family f that starts at the given time. ok is false if the fault does
+// not fit at that time. The length function chooses the duration, given the fault's usual range and
+// the time available.
 func (g *generator) entry(
 	f Family, at time.Duration, length func(low, high, remaining time.Duration) time.Duration,
 ) (e Entry, ok bool) {
@@ -273,7 +277,8 @@ func (g *generator) durationRange(f Fault) (low, high time.Duration) {
 	case takes&outlastsTimeouts != 0:
 		return g.scaleRange(longFaultMin, longFaultMax)
 	case takes&takesStores != 0:
-		// not scaled: a short outage exercises as much recovery, and clients are blocked meanwhile
+		// This range is not scaled. A short outage exercises recovery as well as a long one does,
+		// and clients are blocked during the outage.
 		return faultDurationMin, faultDurationMax
 	}
 	return g.scaleRange(faultDurationMin, faultDurationMax)
@@ -370,9 +375,10 @@ func (g *generator) mask(n int) uint64 {
 	return all
 }
 
-// causingEntries generates a second fault right after e that causes the state or failpoint e waits for,
-// or makes stale messages dangerous. Otherwise the condition would rarely occur in time, especially
-// in schedules with few faults.
+// causingEntries generates a second fault right after e. The second fault either brings about the
+// state or failpoint that e waits for, or creates a situation in which the stale messages from e
+// can do harm. Without it, the condition would rarely occur in time, especially in schedules with
+// few faults.
 func (g *generator) causingEntries(e Entry) []Entry {
 	cause := formOf(e.Fault).family.cause
 	if cause == nil {

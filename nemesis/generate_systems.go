@@ -52,9 +52,10 @@ const (
 	earlyBlackoutsPhaseMin = 15 * time.Second
 )
 
-// withLeaseFaults devotes the first half of a schedule to leader faults that outlast a lease and an
-// election. The kinds alternate, and each starts on a healthy system, so that leases are held at
-// that time. Random faults are rarely long enough or timed so well.
+// withLeaseFaults devotes the first half of a schedule to leader faults that last longer than a
+// lease plus an election. The kinds of fault alternate. Each fault starts while the system is
+// healthy, so that clients hold leases at that time. Random faults are rarely long enough or timed
+// so well.
 func (g *generator) withLeaseFaults(families []Family, generated Schedule) (s Schedule) {
 	if g.opts.Lease == 0 {
 		return generated
@@ -80,11 +81,11 @@ func (g *generator) withLeaseFaults(families []Family, generated Schedule) (s Sc
 // leaseFaultsMax bounds the number of lease faults in a long run.
 const leaseFaultsMax = 30
 
-// killLoop returns the whole schedule for one in killLoopOdds cheap runs, and nil otherwise. It
-// kills one store's process repeatedly, because a write-ordering bug may take dozens of kills under
-// load to show. The other stores keep a leader, so clients keep writing. When the kills rotated
-// over all stores, clusters mostly had no leader, and the bug in etcd v3.5.0 was found only a
-// quarter as often.
+// killLoop returns a complete schedule that kills one store's process repeatedly. It does so for
+// one in killLoopOdds runs of a target that implements ManyRuns, and returns nil for all other
+// runs. A write-ordering bug may take dozens of kills under load to show. The other stores keep a
+// leader, so clients keep writing. When the kills rotated over all stores, clusters mostly had no
+// leader, and the bug in etcd v3.5.0 was found only a quarter as often.
 func (g *generator) killLoop(families []Family) (s Schedule) {
 	kills := slices.ContainsFunc(families, func(f Family) bool { return f.Name == kills.Name })
 	if !kills || g.stores < 3 || !g.opts.supports(needManyRuns) || !g.opts.supports(needKills) || g.rng.IntN(killLoopOdds) > 0 {

@@ -21,7 +21,7 @@ type OtherClusters interface {
 // OtherCluster sends messages from another cluster to a region's stores and to PD, which must
 // ignore them.
 type OtherCluster struct {
-	// Region is an ordinal among the regions.
+	// Region is an index into the list of regions, modulo its length.
 	Region uint64
 }
 

@@ -28,7 +28,8 @@ func (f KillPD) Apply(_ world.Proc, t Target) (Evidence, error) {
 // restartPDs starts every member that is down.
 func restartPDs(t Target) (Evidence, error) { return restartAll(t, pdsOf(t), pdNames) }
 
-// randomKillPD also wipes the disk one time in wipePDOdds, if the other members can form a quorum.
+// randomKillPD returns a fault that kills PD members. With probability 1/wipePDOdds it wipes a
+// member's disk as well, provided that the other members can form a quorum.
 func randomKillPD(d *generator) Fault {
 	if d.opts.PDs > 2 && d.rng.IntN(wipePDOdds) == 0 {
 		return WipePD{d.randomPDSelector(3, 2, 0)}

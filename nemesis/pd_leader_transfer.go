@@ -27,14 +27,15 @@ var pdTransfers = Family{
 
 // TransferPD transfers PD's leadership to another member.
 type TransferPD struct {
-	// To is an ordinal among the running followers.
+	// To is an index into the running followers, modulo their number.
 	To uint64
 	// DropRequest temporarily drops the leader's messages to the transferee. The transferee never
 	// campaigns, and the leader cannot write until it aborts the transfer.
 	DropRequest bool
 }
 
-// transferCutDuration is the duration of that cut, about one election timeout.
+// transferCutDuration is how long TransferPD.DropRequest drops the leader's messages. It is about
+// one election timeout.
 const transferCutDuration = 400 * time.Millisecond
 
 // Apply requests the transfer and waits briefly for the new leader.
@@ -84,8 +85,9 @@ func transferWithDroppedRequest(p world.Proc, t Target, from, to world.NodeID) (
 
 const replacePDOdds = 3
 
-// randomTransferPD replaces a member instead, one time in replacePDOdds, if the target supports it and
-// the other members can form a quorum.
+// randomTransferPD returns a transfer of PD's leadership. With probability 1/replacePDOdds it
+// returns a member replacement instead, provided that the target supports replacements and the
+// other members can form a quorum.
 func randomTransferPD(d *generator) Fault {
 	if d.opts.PDs > 2 && d.opts.unsupportedReason(ReplacePDMember{}) == "" && d.rng.IntN(replacePDOdds) == 0 {
 		return ReplacePDMember{d.randomPDSelector(1, 2, 0)}
@@ -150,10 +152,11 @@ func (f RemovePDMembers) Apply(p world.Proc, t Target) (Evidence, error) {
 }
 
 const (
-	// pdRemovalGap is the mean time between removal requests. One run in pdRemovalOdds has them.
+	// pdRemovalGap is the mean time between removal requests. One run in pdRemovalOdds includes
+	// such requests.
 	pdRemovalGap  = 3 * time.Second
 	pdRemovalOdds = 2
-	// pdRemovalStream separates their random stream from that of other faults.
+	// pdRemovalStream separates the random stream for removals from the stream for other faults.
 	pdRemovalStream = 0xca4e1e55
 	// Bounds on how long another member is unavailable. The request may come at any point in that
 	// time, even before the leader has noticed.

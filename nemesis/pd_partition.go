@@ -23,7 +23,7 @@ type PDPartition struct {
 	// Members separates the selected members from the others or, if all are selected, from each
 	// other.
 	Members bool
-	// Stores is a bit mask of the stores that they are separated from.
+	// Stores is a bit mask of the stores from which the selected members are separated.
 	Stores uint64
 	// OneWay drops only the messages that the selected members send.
 	OneWay bool

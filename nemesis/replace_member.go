@@ -20,8 +20,8 @@ type ReplaceMember struct {
 	Nodes Selector
 }
 
-// replaceMemberMin is the minimum cluster size. With fewer stores, the remaining ones have no
-// majority without the new member.
+// replaceMemberMin is the minimum cluster size for a member replacement. In a smaller cluster, the
+// remaining stores have no majority without the new member.
 const replaceMemberMin = 3
 
 // Apply replaces the member and waits until it is serving.

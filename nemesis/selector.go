@@ -272,7 +272,8 @@ func (sel NodeSelector) names(t Target, nodes []world.NodeID) string {
 	return formatNodes(t, nodes)
 }
 
-// randomNodeSelector returns a selector for a region's leader, a store or, with probability 1/pd, a PD member.
+// randomNodeSelector returns a selector for a region's leader, a store or a PD member. The argument
+// sets the odds: a PD member is selected with probability 1/pd.
 func (g *generator) randomNodeSelector(pd int) NodeSelector {
 	switch {
 	case g.rng.IntN(pd) == 0:

@@ -15,7 +15,8 @@ var leaderTransfers = Family{
 
 // TransferLeader transfers a region's leadership to another of its replicas.
 type TransferLeader struct {
-	// Region is an ordinal among the regions, and To is an ordinal among its running followers.
+	// Region is an index into the list of regions, and To is an index into that region's running
+	// followers. Both wrap around.
 	Region, To uint64
 }
 

@@ -25,8 +25,8 @@ type Condition struct {
 	// FailpointControl.Failpoints.
 	State       string
 	AtFailpoint bool
-	// SingleRegion restricts the condition to a single region: the one with ordinal Region, by start key,
-	// when the wait begins.
+	// If SingleRegion is set, the condition applies to only one region. Region is the index of that
+	// region, in order of start key, at the time when the wait begins.
 	SingleRegion bool
 	Region       uint64
 }
@@ -183,8 +183,8 @@ const (
 	withinMax = 5 * time.Second
 )
 
-// randomWhen does not restrict the region, because a particular one would rarely reach the state in
-// time.
+// randomWhen returns a random conditional fault. It does not restrict the condition to one region,
+// because a particular region would rarely reach the state in time.
 func randomWhen(d *generator) Fault {
 	f := When{Fault: d.triggeredFault()}
 	points := len(d.opts.CrashPoints)
