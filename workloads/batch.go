@@ -9,18 +9,21 @@ import (
 )
 
 // batch operates on groups of keys that are always written together, by one BatchPut or
-// DeleteRange. An atomic read of a group must observe one batch or nothing, and a mixture is
-// reported immediately. Each group has a companion key that is included in its batches and
-// deletions. The companion is also written alone, mostly by conditional writes, so that those
-// observe the effects of batches and range deletions. The history of every key is checked as usual
-// too.
+// DeleteRange. An atomic read of a group must observe either a single batch or no keys at all; a
+// mixture is reported immediately.
+//
+// Each group has an extra key, its companion, that is included in the group's batches and
+// deletions. The companion is also written on its own, mostly by conditional writes, so that
+// conditional writes observe the effects of batches and range deletions. The history of every key
+// is also checked as usual.
 func batch(c *Ctx) {
 	b := &batchClient{hotSet: c.newHotSet("/b")}
 	b.members = func(key string) []string { return groupOf(key).all() }
 	c.loop(b.step)
 }
 
-// batchClient has a group in each slot. The last state of a slot is that of the group's companion.
+// batchClient is a client of the batch workload. Each of its hot slots holds a group of keys, and
+// the slot's last observed state refers to the group's companion key.
 type batchClient struct {
 	hotSet
 	// torn is set once this client has reported a torn batch, to suppress further reports.
@@ -105,7 +108,7 @@ var companionWrites = writeMix{cas: 55, compareAndDelete: 15, mismatchPct: 25}
 
 const companionRecreatePct = 10
 
-// writeCompanion writes a group's companion, and updates *last, the client's knowledge of it.
+// writeCompanion writes a group's companion key, and stores the key's resulting state in *last.
 func (b *batchClient) writeCompanion(g group, last *keyState) {
 	switch d := b.roll(); {
 	case b.tryWrite(d, companionWrites, g.companion(), last):

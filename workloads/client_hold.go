@@ -12,7 +12,7 @@ import (
 // another node has accepted a write, and then the held clients read that key. The other clients use
 // a short timeout, so that the write happens as early as possible.
 type Hold struct {
-	// stepIfHeld reports whether a client is held. It is nil if none is.
+	// isHeld reports whether a client is held. It is nil if no client is held.
 	isHeld func(client int) bool
 	// since is the time from which writes are tracked, or 0 before Follow.
 	since world.Time

@@ -36,8 +36,8 @@ func (g grid) hotKey(dir string, slot, slots, generation int) string {
 	return g.key(g.slotBucket(slot, slots, generation), fmt.Sprintf("%s/%d/%d", dir, slot, generation))
 }
 
-// use counts an operation on slot i. It returns the slot's key and the last state that this client
-// saw of it, which the caller updates.
+// use counts an operation on slot i. It returns the slot's key and a pointer to the state in which
+// this client last saw the key. The caller updates that state.
 func (h *hotSet) use(i int) (key string, last *keyState) {
 	generation, rotated := h.Keys.advance(i, len(h.slots), h.rotateAfter)
 	if rotated {
@@ -64,8 +64,9 @@ type writeMix struct {
 	mismatchPct int
 }
 
-// tryWrite performs the write that the roll d selects from the mix, and updates *last. It returns
-// false if the roll selects none, or if that write is not possible.
+// tryWrite performs the write that the random roll d selects from the mix m, and stores the key's
+// resulting state in *last. It returns false if the roll selects no write, or if the selected write
+// is not possible.
 func (c *Ctx) tryWrite(d *opMix, m writeMix, key string, last *keyState) bool {
 	switch {
 	case d.selects(m.put):

@@ -11,7 +11,8 @@ const (
 	coarseGrid grid = 1 << 8
 	fineGrid   grid = 1 << 16
 	// RegionsMax is the maximum number of regions that the keys can be split into. It is a quarter
-	// of the fine buckets, so that the bucket before a boundary belongs to the region before it.
+	// of the buckets in the fine grid, so that the bucket just below a boundary always belongs to
+	// the region just below that boundary.
 	RegionsMax = 1 << 14
 )
 
@@ -94,7 +95,8 @@ type KeySet struct {
 	slots   []slot
 	retired []string
 	used    []string
-	// seen and groups are never iterated.
+	// seen and groups are used only for lookups. Iterating over them would expose Go's random map
+	// order and make runs nondeterministic.
 	seen   map[string]struct{}
 	groups map[string]*atomicityTracker
 	// acked has the highest acknowledged offset of each stream, or revision of each watched key.

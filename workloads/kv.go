@@ -53,8 +53,9 @@ type Swap struct {
 // A client may implement the following interfaces in addition to KV. capabilities.go defines
 // further interfaces and how workloads detect them.
 
-// CompareAndDeleter deletes a key if it holds old. Without it workloads delete less often, because
-// an indeterminate unconditional delete can explain any later absence.
+// CompareAndDeleter is implemented by clients that can delete a key on the condition that it holds
+// a given value. Without this interface, workloads delete less often, because an indeterminate
+// unconditional delete can explain any later absence.
 type CompareAndDeleter interface {
 	CompareAndDelete(ctx context.Context, key, old string) (Swap, error)
 }
@@ -82,10 +83,11 @@ type Batches interface {
 // Transactions is required by the txn workload. A system that guarantees less than strict
 // serializability reports its level through harness.Isolated.
 type Transactions interface {
-	// Transact reads keys and writes the pairs that change computes from their values, in one
-	// transaction. It returns the values read. If change is nil, the transaction is read-only.
-	// change may be called several times, and only the last call counts. Errors have the same
-	// meaning as for writes, and a conflict wraps ErrNoEffect.
+	// Transact runs one transaction that reads the keys, passes their values to the change
+	// function, and writes the pairs that the function returns. Transact returns the values read.
+	// If the function is nil, the transaction is read-only. The function may be called several
+	// times, and only its last call counts. Errors have the same meaning as for writes, and a
+	// conflict wraps ErrNoEffect.
 	Transact(ctx context.Context, keys []string, change func([]Value) []checker.KV) ([]Value, error)
 }
 

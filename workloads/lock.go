@@ -8,19 +8,19 @@ import (
 	"ordeal/checker"
 )
 
-// The history of a lock records when each client may rely on it: from a successful Lock until
-// Unlock, or until the last successful renewal expires. A lease that the system revokes early
-// appears as a second holder.
+// The history of a lock records the period during which each client may rely on holding the lock:
+// from a successful Lock until Unlock, or until the last successful renewal expires. If the system
+// revokes a lease early, the history shows two clients holding the lock at once.
 
 const (
 	// lockTTL is the shortest lease that etcd grants.
 	lockTTL = 2 * time.Second
-	// lockValidity is how long a client relies on a lease. The rest allows for clocks that run at
-	// different speeds.
+	// lockValidity is how long a client relies on a lease. It is shorter than lockTTL to allow for
+	// clocks that run at different speeds.
 	lockValidity   = lockTTL * 9 / 10
 	lockRenewEvery = lockTTL / 5
-	// The first lock is held for up to lockShortMax, so that it changes holders often. The others
-	// are held for up to lockLongMax, across faults.
+	// The first lock is held for up to lockShortMax, so that it changes holders often. The other
+	// locks are held for up to lockLongMax, so that faults occur while they are held.
 	lockShortMax, lockLongMax = 50 * time.Millisecond, 12 * lockTTL
 	// lockAbandonPct is the percentage of holders that let their lease expire, like a crashed
 	// client.

@@ -11,8 +11,8 @@ import (
 
 // The store has no lists, sets or counters. These workloads build them as an application would: an
 // object is the value of a key, updated by a read and a compare-and-swap. The history records each
-// update as one operation. It is ok if a swap succeeded, indeterminate if a swap was, and failed
-// otherwise.
+// update as one operation. The operation is ok if a swap succeeded, indeterminate if the outcome of
+// a swap is unknown, and failed otherwise.
 
 // The models of package checker/objects.
 const (
@@ -29,7 +29,8 @@ const (
 	objectWritePct = 45
 	// objectRetiredPct is the percentage of operations that read a retired key.
 	objectRetiredPct = 3
-	// objectSwapsMax bounds the swap attempts for one update, which can lose every race.
+	// objectSwapsMax is the maximum number of compare-and-swap attempts for one update. A limit is
+	// needed because an update may lose every race.
 	objectSwapsMax = 8
 	// objectRotateMax is the maximum number of operations before a key is retired. It is low
 	// because every read returns the whole object.

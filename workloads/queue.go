@@ -52,9 +52,9 @@ func (c *Ctx) consumeMessage(queue string, acknowledge bool) (found bool) {
 	return err == nil && m.Found
 }
 
-// finalQueue consumes messages until the backlog is empty, and records that as a drain. A remaining
-// backlog is a failed drain but not a violation, because a wall clock that jumped back can delay a
-// redelivery for hours.
+// finalQueue consumes messages until the backlog is empty, and records the result as a drain. If a
+// backlog remains, the drain is recorded as failed. That is not a violation, because a wall clock
+// that jumped back can delay a redelivery for hours.
 func finalQueue(c *Ctx, queue string) bool {
 	for polls := 1; ; polls++ {
 		if c.consumeMessage(queue, true) {

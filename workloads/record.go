@@ -78,7 +78,7 @@ func (c *Ctx) endAs(op *checker.Op, err error) bool {
 	return outcome == checker.Ok
 }
 
-// beginAll and endAll record one call as an operation on each of some keys.
+// beginAll and endAll record one multi-key call as a separate operation on each key.
 func (c *Ctx) beginAll(keys []string, op func(i int) checker.Op) []*checker.Op {
 	var ops []*checker.Op
 	for i, k := range keys {
@@ -95,7 +95,8 @@ func (c *Ctx) endAll(ops []*checker.Op, err error) {
 	}
 }
 
-// The following operations return the client's knowledge of the key afterwards.
+// Each of the following operations returns the state of the key, as known to the client after the
+// operation.
 
 func (c *Ctx) get(key string) keyState {
 	op := c.begin(checker.Op{Kind: checker.Get, Key: key})

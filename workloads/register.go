@@ -64,7 +64,7 @@ func (r *registerClient) chooseSlot(slots int) int {
 	return r.currentSlot
 }
 
-// doOperation performs one operation and updates *last, the client's knowledge of the key.
+// doOperation performs one operation on key, and stores the key's resulting state in *last.
 func (r *registerClient) doOperation(key string, last *keyState) {
 	d := r.roll()
 	if d.selects(registerRetiredPct) && !r.isReadOnly() && len(r.Keys.retired) > 0 {

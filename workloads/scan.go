@@ -45,7 +45,8 @@ type window struct {
 	// bucket is the first bucket after the boundary.
 	bucket     int
 	generation int
-	// seen is never iterated.
+	// seen holds the last observed state of each key. It is used only for lookups, because
+	// iterating over it would make runs nondeterministic.
 	seen map[string]keyState
 }
 

@@ -15,8 +15,8 @@ func accounts(c *Ctx) {
 }
 
 const (
-	// accountsMax is the maximum number of accounts that a transaction reads. It appends to the
-	// first ones.
+	// accountsMax is the maximum number of accounts that a transaction reads. The transaction
+	// appends to the first few accounts that it reads.
 	accountsMax = 4
 	// accountAuditPct is the percentage of transactions that are read-only.
 	accountAuditPct = 40
@@ -46,7 +46,8 @@ func (a *accountClient) step() {
 	a.transact(keys, appends)
 }
 
-// transact reads lists and appends an element to the first ones, in one transaction.
+// transact runs one transaction that reads the lists in keys and appends an element to each list in
+// keys[:appends].
 func (c *Ctx) transact(keys []string, appends int) {
 	element, number := c.newValue(0, 0), c.Rec.Len()+1
 	ops := c.beginAll(keys, func(int) checker.Op { return checker.Op{Kind: checker.Get, Txn: number} })

@@ -19,7 +19,7 @@ func (c *Ctx) newValue(sizeMin, sizeMax int) string {
 // value calls newValue with the sizes from the knobs.
 func (c *Ctx) value() string { return c.newValue(c.Knobs.ValueMin, c.Knobs.ValueMax) }
 
-// pad fills tag up to size bytes with a + and repetitions of itself.
+// pad extends tag to size bytes by appending a "+" and then repetitions of tag.
 func pad(tag string, size int) string {
 	fill := size - len(tag) - 1
 	if fill <= 0 {
@@ -28,8 +28,8 @@ func pad(tag string, size int) string {
 	return tag + "+" + strings.Repeat(tag, fill/len(tag)+1)[:fill]
 }
 
-// short returns the form of a value that the history records, with intact padding replaced by its
-// length. Corrupted values and values that no client wrote are unchanged.
+// short returns the abbreviated form of a value that is recorded in the history: intact padding is
+// replaced by its length. Corrupted values and values that no client wrote are returned unchanged.
 func short(value string) string {
 	tag, filling, padded := strings.Cut(value, "+")
 	if !padded || tag == "" || pad(tag, len(value)) != value {

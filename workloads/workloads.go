@@ -197,8 +197,9 @@ type Knobs struct {
 	// ThinkMax is the longest pause between two operations of a client. Pauses are uniformly
 	// distributed from 0 to ThinkMax.
 	ThinkMax time.Duration
-	// PauseEvery and PauseFor make all clients pause for the last PauseFor of every PauseEvery. A
-	// zero PauseEvery disables the pauses.
+	// PauseEvery and PauseFor make all clients pause periodically. Each period has the length
+	// PauseEvery, and ends with a pause of the length PauseFor. A zero PauseEvery disables the
+	// pauses.
 	PauseEvery, PauseFor time.Duration
 	// Regions is the initial number of regions, split at SplitKeys(Regions). The scan workload
 	// targets their boundaries. The default is 1.
@@ -213,15 +214,16 @@ type Knobs struct {
 	// The defaults are 100 and 1000 for churn, and 0 otherwise.
 	ValueMin, ValueMax int
 	// Readers is the number of read-only clients, which have the lowest IDs. A writer soon blocks
-	// on a partitioned leader, whereas a reader keeps querying it. Where 0 selects a default, a
-	// negative value means no readers.
+	// on a partitioned leader, whereas a reader keeps querying that leader. In callers that replace
+	// 0 with a default, a negative value means no readers.
 	Readers int
 	// KeysMax is the maximum number of keys that one churn client creates. The default is 4000.
 	KeysMax int
 	// FinalWithin is the time limit of FinalReads. The default is 60 s.
 	FinalWithin time.Duration
-	// PageBytes is the minimum size, in bytes of keys and values, of a scan response that a region
-	// has truncated. 0 means unknown, in which case scans may observe several states of one region.
+	// PageBytes is the size, in bytes of keys and values, at which a region may truncate a scan
+	// response. 0 means unknown, in which case scans are allowed to observe several states of one
+	// region.
 	PageBytes int
 }
 
@@ -245,8 +247,8 @@ func (k Knobs) withDefaults() Knobs {
 type Ctx struct {
 	Proc   world.Proc
 	Client KV
-	// Rec records this client's operations. Each ID must have one recorder, since the two together
-	// make values unique.
+	// Rec records this client's operations. Each client ID must have exactly one recorder, because
+	// unique values are built from the ID and the recorder's operation count.
 	Rec *checker.Recorder
 	// ID is the client's zero-based index, and Clients is the number of clients.
 	ID, Clients int
@@ -329,8 +331,9 @@ func (c *Ctx) roll() *opMix {
 	return &d
 }
 
-// selects reports whether the roll falls into the next pct percent. It returns true for at most one
-// call. If the selected operation is not possible, the caller performs its default.
+// selects reports whether the roll falls into the next pct percent of the range. For one roll, at
+// most one call returns true. If the selected operation is not possible, the caller performs its
+// default operation instead.
 func (d *opMix) selects(pct int) bool {
 	hit := *d >= 0 && *d < opMix(pct)
 	*d -= opMix(pct)
