@@ -31,9 +31,10 @@ func (f DiskFault) OutOfSpace() bool { return f.Full || f.Low }
 // LinkFault describes the faults of a link for messages or packets, in addition to the normal
 // behavior of the network. The zero value is a healthy link.
 type LinkFault struct {
-	// Loss, Duplicate, Reorder and Replay are the percentages of messages that are lost, are
-	// delivered twice, leave the link's order, or are accompanied by an arbitrarily old message of
-	// the same link. Networks of processes do not support Replay.
+	// Loss, Duplicate, Reorder and Replay are percentages of messages. They specify, respectively,
+	// how many messages are lost, are delivered twice, are delivered out of order, and are
+	// accompanied by a copy of an arbitrarily old message from the same link. Networks of processes
+	// do not support Replay.
 	Loss, Duplicate, Reorder, Replay uint64
 	// Delay is the maximum additional latency, sampled uniformly for each message. Beyond 0.2 s,
 	// TCP retransmits and slows down.
@@ -56,7 +57,7 @@ type Link struct {
 type LinkEffects struct {
 	// These count the effects of the fields of a [LinkFault].
 	Lost, Duplicated, Reordered, Replayed, Delayed uint64
-	// Cut and Late count the effects of Cut and Latency of a [Link].
+	// Cut counts the effects of Link.Cut, and Late counts the effects of Link.Latency.
 	Cut, Late uint64
 }
 

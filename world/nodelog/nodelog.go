@@ -68,7 +68,8 @@ type Writer struct {
 	mu   sync.Mutex
 	file *os.File
 	out  *bufio.Writer
-	// ring holds line i of the count lines written so far at index i % keep.
+	// ring is a ring buffer of the newest lines. Line number i is stored at index i % keep, and
+	// count is the number of lines written so far.
 	ring        []Line
 	keep, count int
 }

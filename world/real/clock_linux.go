@@ -19,8 +19,9 @@ const (
 
 // detectSuspension advances the world's time by the duration for which the machine was suspended.
 // Go's monotonic clock stops during a suspension, so a resumed leader would otherwise trust an
-// expired lease. The check runs on every turn. A system call would be too expensive for that, so
-// the wall clock decides when to make one.
+// expired lease. The check runs on every turn, and reading the boot clock takes a system call that
+// is too expensive to make that often. The boot clock is therefore read only if the wall clock has
+// jumped, or if recheckInterval has passed.
 func (w *World) detectSuspension() {
 	now := time.Now()
 	since := int64(now.Sub(w.start))

@@ -60,8 +60,8 @@ func (cl *ConnLimiter) Acquire(c net.Conn) *LimitedConn {
 	return g
 }
 
-// oldestSilent returns the oldest silent connection, or nil. If only is set, it considers only
-// connections from host.
+// oldestSilent returns the oldest connection that has not sent anything, or nil. If the last
+// argument is true, it considers only connections from host.
 func (cl *ConnLimiter) oldestSilent(host string, only bool) *LimitedConn {
 	for e := cl.silent.Front(); e != nil; e = e.Next() {
 		if g := e.Value.(*LimitedConn); !only || g.host == host {

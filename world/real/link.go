@@ -69,9 +69,10 @@ func (s *linkSet) close() {
 
 // link connects one node to another, over one connection at a time.
 //
-// The state of a call determines its error when the connection fails. A call in the queue has not
-// left this process and is refused. A call in pending may have been written and is reset. A call in
-// neither has completed or was abandoned by its caller.
+// When the connection fails, the error of each call depends on the call's state. A call that is
+// still in the send queue has not left this process, and fails with ErrRefused. A call in the
+// pending map may have been written, and fails with ErrReset. Any other call has completed or was
+// abandoned by its caller.
 type link struct {
 	set *linkSet
 	to  world.NodeID
@@ -169,8 +170,8 @@ func (l *link) write(batch []outgoing) (sent int, err error) {
 	return len(batch), nil
 }
 
-// markPending moves a call to pending, because it may be delivered from now on. skip is true if the
-// caller has abandoned it.
+// markPending adds a call to l.pending, because the call may be delivered from now on. skip is true
+// if the caller has abandoned the call.
 func (l *link) markPending(c *linkConn, o *outgoing) (skip bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

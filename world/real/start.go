@@ -8,12 +8,12 @@ import (
 )
 
 // Start calls an actor of a node in this process without blocking, so that one goroutine can have
-// many calls in flight. request and reply are passed by reference, as Event.Message and
-// Reply.Message. The actor may still read request after a call has failed.
+// many calls in flight. The request and the reply are passed by reference, as Event.Message and
+// Reply.Message. The actor may still read the request after a call has failed.
 //
-// then is called exactly once, with the same errors as Proc.Call. It runs on one of the world's
-// goroutines or before Start returns, and must neither block nor call the world. Calls in flight
-// are reset when the node or the world stops.
+// The callback is called exactly once, with the same errors as Proc.Call. It runs on one of the
+// world's goroutines or before Start returns, and must neither block nor call the world. Calls in
+// flight are reset when the node or the world stops.
 func (w *World) Start(to world.Addr, request any, timeout time.Duration, then func(reply any, err error)) {
 	l, _ := w.localIncarnation(to.Node)
 	c := &call{callback: then, deadline: w.Now().Add(timeout)}
@@ -22,8 +22,8 @@ func (w *World) Start(to world.Addr, request any, timeout time.Duration, then fu
 	}
 }
 
-// postLocal registers c and delivers e as its request to an actor of l, which is nil if the node is
-// down. Unless postLocal returns an error, the call will be completed.
+// postLocal registers the call c and delivers its request e to an actor of the incarnation l. l is
+// nil if the node is down. Unless postLocal returns an error, the call will be completed.
 func (w *World) postLocal(l *incarnation, to world.Addr, c *call, e world.Event) error {
 	if l == nil || !l.local.register(c) {
 		w.refused.Add(1)

@@ -8,7 +8,7 @@ import (
 )
 
 // JumpClock moves a node's clock forward, as NTP does after a machine was suspended. It fails if
-// the node does not exist or by is negative.
+// the node does not exist or the duration is negative.
 func (w *World) JumpClock(id world.NodeID, by time.Duration) error {
 	w.mustNotStep("JumpClock")
 	n := w.nodesByID[id]
@@ -28,8 +28,9 @@ func (w *World) ClockAhead(id world.NodeID) time.Duration {
 	return w.nodesByID[id].clock.read(w.now).Sub(w.now)
 }
 
-// SpeedClock makes a node's clock run faster than the world's from now on, by percent (0 to 100) of
-// Config.ClockDrift. Timers that are already set still fire at the same world time.
+// SpeedClock makes a node's clock run faster than the world's clock from now on. The drift is the
+// given percentage (0 to 100) of Config.ClockDrift. Timers that are already set still fire at the
+// same world time.
 func (w *World) SpeedClock(id world.NodeID, percent uint64) error {
 	w.mustNotStep("SpeedClock")
 	n := w.nodesByID[id]

@@ -51,7 +51,8 @@ func (w *World) HealDisks() (touched uint64) {
 	return touched
 }
 
-// holdSyncIfBlocked reports whether the node's due fsync is blocked, and records that.
+// holdSyncIfBlocked reports whether a pause or a disk stall blocks the node's due fsync, and if so
+// marks the fsync as held.
 func (n *node) holdSyncIfBlocked() bool {
 	q := &n.syncs
 	if q.fault.Stalls {

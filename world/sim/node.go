@@ -19,8 +19,9 @@ import (
 type node struct {
 	id    world.NodeID
 	index int // index in World.nodes
-	// degraded and tampered are the active faults of DegradeLinks and Tamper, or nil. The node's
-	// successive faults of DegradeLinks all use linkRand.
+	// degraded is the active fault from DegradeLinks, and tampered is the active fault from Tamper.
+	// Each may be nil. linkRand is the random source that all of the node's DegradeLinks faults
+	// share.
 	degraded, tampered *linkFault
 	linkRand           *rand.Rand
 	links              []*link // by index of the destination; nil if never used

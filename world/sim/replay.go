@@ -24,7 +24,8 @@ type replayKind struct {
 	kept []event
 }
 
-// sample offers a message to the sample. All messages of a kind are equally likely to be retained.
+// sample adds a message to the retained sample with some probability. All messages of a kind are
+// equally likely to be retained.
 func (b *replayBuffer) sample(kind uint64, ev *event) {
 	if len(ev.payload) > replayBytesMax {
 		return
