@@ -16,9 +16,9 @@ import (
 // is all that Pebble needs.
 //
 // A crash preserves only the state that POSIX guarantees: the synced bytes of each file, under the
-// names that the directory had when it was last synced. Only the engine's log writes anywhere but
-// at the end of a file, and only when all of those writes become durable. The durable part of a
-// file is therefore a prefix, and a sync only records its length.
+// names that the directory had when it was last synced. Pebble only appends to files. The engine's
+// log also overwrites existing bytes, but only with writes that all become durable. The durable
+// part of a file is therefore always a prefix, and a sync only has to record its length.
 type crashFS struct {
 	mu sync.Mutex
 	// names holds the current directory entries; durable holds those that survive a crash.

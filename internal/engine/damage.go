@@ -15,7 +15,7 @@ import (
 // Damage identifies a table with a corrupt block. The block's keys are unknown, but
 // [Engine.Affects] reports whether it prevents reading a given range.
 type Damage struct {
-	// table is the file name. The table's keys are in [start, last].
+	// table is the table's file name. The table's keys range from start to last, both inclusive.
 	table       string
 	start, last []byte
 }
@@ -83,8 +83,8 @@ func (ds *damageTracker) clearRecent() {
 	ds.recent = nil
 }
 
-// RecordDamage records corruption found by a read for CheckDamage, without queuing it for
-// TakeDamages.
+// RecordDamage records corruption that a read found, so that CheckDamage considers it. It does not
+// queue the corruption for TakeDamages.
 func (e *Engine) RecordDamage(d Damage) { e.damages.addRecent(d) }
 
 // CheckDamage reports whether a corrupt block found since the last excision prevents reading [start,

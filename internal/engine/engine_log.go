@@ -21,8 +21,9 @@ import (
 type engineLog struct {
 	log   *wal.Log
 	sizes logSizes
-	// checkReadable is set on simulated disks. It may fail reads from segments up to
-	// lastRecoveredSegment, which were written by earlier incarnations.
+	// checkReadable injects read faults, and is set only on simulated disks. It is consulted for
+	// reads from the segments up to lastRecoveredSegment, which were written by earlier
+	// incarnations.
 	checkReadable        func() error
 	lastRecoveredSegment uint32
 
@@ -33,8 +34,8 @@ type engineLog struct {
 	applying []uint64
 
 	// flushed is set after a Pebble flush, when parts of the log may have become obsolete.
-	// unflushedBytes is the size of the unflushed part of the log, and flushRequested is set once a
-	// flush of that part has been requested.
+	// unflushedBytes is the size of the part of the log that Pebble has not flushed. flushRequested
+	// is set once a flush of that part has been requested.
 	flushed, flushRequested atomic.Bool
 	unflushedBytes          atomic.Int64
 }
@@ -53,9 +54,10 @@ type logSizes struct {
 	BufferBytes int
 }
 
-// markerKey lies outside all key spaces. Each Pebble batch sets it to a sequence number such that,
-// if Pebble has this batch, it also has all batches up to that number. Pebble flushes whole batches
-// in order, so the marker in its tables determines where replay must start.
+// markerKey is the key of the replay marker, and lies outside all key spaces. Each Pebble batch
+// stores a log sequence number under this key, chosen so that if Pebble has this batch, it also has
+// all batches up to that number. Pebble flushes whole batches in order, so the marker in its tables
+// determines where replay must start.
 var markerKey = []byte{0}
 
 // firstKey is the first key after markerKey.
@@ -163,7 +165,8 @@ func readMarker(db database) (marker uint64, err error) {
 	return marker, err
 }
 
-// read returns the value of an entry. The caller must hold the lock or be counted in readers.
+// read returns the value of an entry. The caller must either hold the lock or have incremented
+// l.entries.readers.
 func (l *engineLog) read(region uint64, e entry, into []byte) ([]byte, error) {
 	into = slices.Grow(into[:0], int(e.size))[:e.size]
 	var err error
@@ -196,8 +199,9 @@ func (l *engineLog) get(at position) (value []byte, ok bool, err error) {
 	return value, err == nil, err
 }
 
-// iterate returns an iterator over a snapshot of the entries in [from, to). next returns a nil key
-// after the last entry. The caller must call done.
+// iterate returns an iterator over a snapshot of the entries in [from, to). The returned next
+// function yields a nil key after the last entry. The caller must call the returned done function
+// when it has finished.
 func (l *engineLog) iterate(from, to position, reverse bool) (next func() (key, value []byte, err error), done func()) {
 	l.mu.Lock()
 	runs := l.entries.runsInRange(from, to)

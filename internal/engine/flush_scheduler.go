@@ -41,8 +41,8 @@ type flushScheduler struct {
 	fs        *crashFS
 	log       *engineLog
 	committed *atomic.Uint64
-	// flushed is the number of commits that are durable in tables. next is the log sequence number
-	// of the following commit.
+	// flushed is the number of commits that are durable in tables. nextSeq is the log sequence
+	// number of the following commit.
 	flushed, nextSeq uint64
 	// flushesStarted counts all flushes that Pebble has started, and flushesRequested counts those that the
 	// scheduler requested.
@@ -52,11 +52,13 @@ type flushScheduler struct {
 	// memTableBytes is the memtable's share: everything except Raft entries, plus one marker per
 	// commit.
 	pendingBytes, memTableBytes int
-	// flushes counts flushes since the last compaction. The disk owns it, because recovery also
-	// flushes and a disk that crashes often must not accumulate small tables.
+	// flushes counts flushes since the last compaction. The counter belongs to the disk so that it
+	// survives crashes: recovery also flushes, and a disk that crashes often must not accumulate
+	// small tables.
 	flushes *int
-	// tableBytes is the approximate size of all tables in bytes, excluding data overwritten before the
-	// last compaction. It depends only on the commits, and the disk owns it.
+	// tableBytes is the approximate size of all tables in bytes, excluding data overwritten before
+	// the last compaction. The value depends only on the commits. Like the flush counter, it
+	// belongs to the disk.
 	tableBytes *int
 	// written is the total payload committed by this incarnation, in bytes.
 	written uint64

@@ -185,7 +185,7 @@ func (m *modelRun) reopen() {
 	m.open()
 }
 
-// check compares all pairs, in both directions, and single reads.
+// check compares the engine's forward scans, reverse scans and point reads with the model.
 func (m *modelRun) check() {
 	want := m.model.content()
 	keys := slices.Sorted(maps.Keys(want))

@@ -8,11 +8,11 @@ import (
 
 // A log segment is released once Pebble has flushed its data and it holds no live entries. The
 // entries of an idle region would pin a segment forever, so they are copied to the end of the log
-// when old segments are mostly garbage. Each copied byte frees at least one other byte. The log
-// files therefore hold at most
+// when old segments are mostly garbage. Each copied byte frees at least one other byte. The size of
+// the log files in bytes is therefore at most
 //
-//	2 × live entries + logSizes.GarbageBytes  bytes that are flushed,
-//	unflushedFactorMax × logSizes.FlushBytes  bytes that are not,
+//	2 × live entries + logSizes.GarbageBytes for the flushed part, and
+//	unflushedFactorMax × logSizes.FlushBytes for the unflushed part,
 //
 // plus a few segments that are free or being written (wal.Options.FreeMax).
 

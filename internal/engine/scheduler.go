@@ -15,8 +15,8 @@ type compactionScheduler struct {
 }
 
 func newScheduler() *compactionScheduler {
-	// Pebble intends this constructor for tests, because nothing would start waiting compactions.
-	// Here afterSync starts them.
+	// Pebble intends this constructor for tests, because the scheduler that it returns never starts
+	// waiting compactions by itself. Here, afterSync starts them.
 	return &compactionScheduler{ConcurrencyLimitScheduler: pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()}
 }
 
@@ -24,8 +24,8 @@ func newScheduler() *compactionScheduler {
 // database's lock.
 func (s *compactionScheduler) UpdateGetAllowedWithoutPermission() { s.flushed.Store(true) }
 
-// afterSync starts the waiting compactions that are now allowed to run. The end of a compaction
-// does the same.
+// afterSync starts the waiting compactions that are now allowed to run. Pebble also starts waiting
+// compactions whenever a compaction ends.
 func (s *compactionScheduler) afterSync() {
 	if !s.flushed.Load() || !s.flushed.Swap(false) {
 		return

@@ -112,9 +112,9 @@ func (d *SimDisk) Sync() error {
 	return nil
 }
 
-// Crash implements world.Disk. It raises keep to Durable if it is lower, and panics if keep exceeds
-// Position. Afterward the disk is closed and can be reopened; the engine, views and batches from
-// before the crash must not be used. A closed disk loses nothing.
+// Crash implements world.Disk. If keep is less than Durable(), all durable commits are kept anyway.
+// Crash panics if keep exceeds Position(). Afterward the disk is closed and can be reopened; the
+// engine, views and batches from before the crash must not be used. A closed disk loses nothing.
 func (d *SimDisk) Crash(keep uint64, torn bool) (lost uint64) {
 	position := d.committed.Load()
 	if keep > position {

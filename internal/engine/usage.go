@@ -1,8 +1,8 @@
 package engine
 
-// Usage returns the size in bytes of an open disk's WAL plus all its pairs (used), and of the user
-// data alone (live). It excludes garbage that awaits compaction, because a simulated disk compacts
-// rarely. It stops counting at a corrupt block.
+// Usage returns two sizes of an open disk, in bytes: used is the size of the WAL plus all key-value
+// pairs, and live is the size of the user data alone. Both exclude garbage that awaits compaction,
+// because a simulated disk compacts rarely. Counting stops at a corrupt block.
 func (d *SimDisk) Usage() (used, live uint64) {
 	for _, s := range d.flusher.log.log.Segments() {
 		used += uint64(s.Bytes)

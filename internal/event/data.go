@@ -31,8 +31,8 @@ type DataTopics struct {
 // Pairs calls visit for each key-value pair in a set. It returns an error if a block is corrupt.
 type Pairs func(visit func(key, value []byte)) error
 
-// EntryEpoch reports the region epoch with which the entry being applied was proposed. It is not
-// published for entries without an epoch.
+// EntryEpoch reports that a peer is applying an entry, and gives the region epoch with which that
+// entry was proposed. It is not published for entries without an epoch.
 type EntryEpoch struct {
 	Store         world.NodeID
 	Region, Index uint64

@@ -30,8 +30,8 @@ type RegionChanged struct {
 
 // RegionState describes a peer's replicated metadata at Index: its region, whether it leaves a
 // joint configuration automatically, any merge in progress, and the regions merged into it. Changed
-// is true if the entry at Index changed the state, and false if it was loaded from disk or from a
-// snapshot.
+// is true if the entry at Index changed the state, and false if the state was loaded from disk or
+// from a snapshot.
 type RegionState struct {
 	Store         world.NodeID
 	Region, Index uint64
@@ -77,7 +77,8 @@ type MergeRolledBack struct {
 	Commit uint64
 }
 
-// MergeCommitted reports that Source, frozen by its entry at Commit, was merged into Region.
+// MergeCommitted reports that the region Source was merged into Region. Commit is the index of the
+// entry in Source's log that froze Source.
 type MergeCommitted struct {
 	Store          world.NodeID
 	Region, Source *metapb.Region

@@ -9,7 +9,8 @@ import (
 
 // View gives observers the current state of a cluster.
 type View interface {
-	// Peers appends the peers of all running stores to all, ordered by store and region.
+	// Peers appends the peers of all running stores to the given slice, ordered by store and
+	// region.
 	Peers(all []Peer) []Peer
 	// Machine returns the state of a running store's machine. Down returns the stores that are down
 	// and how long each has been down.

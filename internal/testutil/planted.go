@@ -12,11 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// PlantedBug is a mutation that checks whether tests detect a plausible bug. In File, the original
-// text is replaced by Planted, which has planted(N, right, wrong) in place of the correct
-// expression. All mutations in a list are compiled into one test binary and selected by an
-// environment variable, so production code is unaffected. The type is an alias so that literals can
-// omit field names.
+// PlantedBug is a mutation that checks whether tests detect a plausible bug. In the source file
+// File, the text Original is replaced by the text Planted, which contains planted(N, right, wrong)
+// in place of the correct expression. All mutations in a list are compiled into one test binary and
+// selected by an environment variable, so production code is unaffected. The type is an alias so
+// that literals can omit field names.
 type PlantedBug = struct{ File, Original, Planted string }
 
 // plantedBugEnv is the environment variable that selects the active mutation.

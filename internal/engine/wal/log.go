@@ -48,8 +48,8 @@ type Log struct {
 	mu sync.Mutex
 	// writeDone is signaled when a write finishes.
 	writeDone sync.Cond
-	// segs holds the live segments, oldest first. Records are appended to the last one unless roll
-	// is set.
+	// segs holds the live segments, oldest first. Records are appended to the last segment, unless
+	// roll is set, in which case the next record starts a new segment.
 	segs []*segment
 	roll bool
 	// releases holds the pending releases, each for a different segment.

@@ -53,8 +53,8 @@ func decodeRecord(b []byte, salt uint32, seq uint64) (body []byte, synced uint64
 // up the search.
 const seqGapMax = 1 << 20
 
-// provesSynced reports whether b, which does not start with record seq, contains a later record
-// that shows seq to have been synced.
+// provesSynced reports whether b contains a later record whose header shows that record number seq
+// had been synced. It is called when record seq was not found at the start of b.
 func provesSynced(b []byte, salt uint32, seq uint64) bool {
 	for ; len(b) >= recordHeader; b = b[1:] {
 		later := binary.LittleEndian.Uint64(b[8:])

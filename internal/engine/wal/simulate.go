@@ -6,9 +6,9 @@ import (
 	"fmt"
 )
 
-// SimulateCrash simulates a power failure: it writes the records up to sequence number keep, plus half of the
-// next one if torn is set, and closes the files. It panics if a record after keep has already been
-// written.
+// SimulateCrash simulates a power failure. It writes the records whose sequence numbers are at most
+// keep, plus half of the next record if torn is set, and closes the files. It panics if a later
+// record has already been written.
 func (l *Log) SimulateCrash(keep uint64, torn bool) error {
 	if remaining := l.truncateTail(keep, torn); len(remaining) > 0 {
 		if err := l.write(remaining, keep); err != nil {
@@ -18,8 +18,8 @@ func (l *Log) SimulateCrash(keep uint64, torn bool) error {
 	return errors.Join(l.mark.file.Sync(), l.closeFiles())
 }
 
-// SyncUpTo makes the records up to upTo durable and leaves the rest in memory. It is for simulated
-// disks, which write lazily.
+// SyncUpTo makes the records with sequence numbers of at most upTo durable, and leaves the rest in
+// memory. It is for simulated disks, which write lazily.
 func (l *Log) SyncUpTo(upTo uint64) error {
 	tail, next := l.tail, l.next
 	done := l.truncateTail(max(upTo, l.synced), false)

@@ -27,7 +27,8 @@ func Contains(r *metapb.Region, key []byte) bool {
 	return InRange(key, r.GetStartKey(), r.GetEndKey())
 }
 
-// EndsIn reports whether r contains the last keys of a range with the given exclusive end.
+// EndsIn reports whether a key range with the given exclusive end key ends inside r, so that r
+// contains the last keys of that range.
 func EndsIn(r *metapb.Region, end []byte) bool {
 	if len(end) == 0 {
 		return len(r.GetEndKey()) == 0

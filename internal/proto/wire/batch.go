@@ -19,8 +19,8 @@ const (
 	coprocessorRegionErrorField = 2
 )
 
-// RejectBatchCall returns a response to call that carries a region error, even if the kind of call is
-// unknown.
+// RejectBatchCall returns an error response for the given call that carries regionErr. It works
+// even if the kind of call is unknown.
 func RejectBatchCall(call *tikvpb.BatchCommandsRequest_Request, regionErr *errorpb.Error) *tikvpb.BatchCommandsResponse_Response {
 	m := call.ProtoReflect()
 	number, _, _ := protowire.ConsumeTag(m.GetUnknown())

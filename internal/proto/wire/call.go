@@ -73,8 +73,9 @@ func Context(req *ordealpb.Request) *kvrpcpb.Context {
 	return nil
 }
 
-// Reject returns a response to call that carries an error: the region error err, or the reason why
-// the call is invalid. A response without a field for that reason reports it as a region error.
+// Reject returns an error response for the given call. The response carries either the region error
+// err, or the reason why the call is invalid. If the response type has no field for that reason,
+// the reason is reported as a region error.
 func Reject(call Call, err *errorpb.Error, invalid string) proto.Message {
 	resp := KindOf(call).Response.New()
 	fields := resp.Descriptor().Fields()
