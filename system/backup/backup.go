@@ -30,8 +30,8 @@ const (
 	progressInterval = 2 * time.Second
 )
 
-// Client is the subset of the methods of client.Client and client.TxnClient that backup and restore
-// use.
+// Client is the subset of the methods of kvclient.Client and kvclient.TxnClient that backup and
+// restore use.
 type Client interface {
 	ScanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error)
 	BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error)
@@ -81,7 +81,7 @@ func (j *Job) retry(ctx context.Context, f func() error) error {
 	}
 }
 
-// readCheckedHistory returns one page of a scan; see client.Client.ScanPart.
+// readPage returns one page of a scan; see kvclient.Client.ScanPart.
 func (j *Job) readPage(ctx context.Context, from, to []byte) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
 	err = j.retry(ctx, func() (err error) {
 		pairs, next, last, err = j.Client.ScanPart(from, to, region.ScanLimitMax)

@@ -65,10 +65,10 @@ func (m Manifest) checkUnlistedFiles(dir string) error {
 // restoreRoundsMax is the number of times that a restore checks the cluster and writes the missing pairs.
 const restoreRoundsMax = 5
 
-// Restore verifies the backup in j.Dir and writes it to the cluster. The range must contain no
-// other data, unless replace is true, in which case it is deleted first. Pairs written by an
-// interrupted restore are skipped. Finally, Restore reads the range back, since a deletion whose
-// response was lost may take effect late.
+// Restore verifies the backup in j.Dir and writes it to the cluster. The key range must contain no
+// other data, unless replace is true, in which case the existing data is deleted first. Pairs
+// written by an interrupted restore are skipped. Finally, Restore reads the range back, since a
+// deletion whose response was lost may take effect late.
 //
 // No other client should write to the range during the restore.
 func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
@@ -131,8 +131,8 @@ func (j *Job) clearRange(ctx context.Context, m Manifest) error {
 	return nil
 }
 
-// restoredPrefix returns the length of the prefix of the backup that the cluster already contains, in pairs.
-// It returns an error if the range contains data that is not in the backup.
+// restoredPrefix returns how many of the backup's leading pairs the cluster already contains. It
+// returns an error if the range contains data that is not in the backup.
 func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (int64, error) {
 	c := &cursor{job: j, ctx: ctx, next: m.From, to: m.To}
 	var count, prefix int64

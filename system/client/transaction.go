@@ -15,9 +15,9 @@ type Write struct {
 }
 
 // Transact runs a transaction with snapshot isolation on a cluster started with -api=txn. It reads
-// keys, which may be empty, passes their values to change, and atomically applies the writes that
-// change returns. It returns ErrConflict if a concurrent transaction wrote one of the same keys;
-// the caller may then retry.
+// the given keys, if any, passes their values to the change function, and atomically applies the
+// writes that the function returns. It returns ErrConflict if a concurrent transaction wrote one of
+// the same keys; the caller may then retry.
 func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Value) []Write) error {
 	return c.do(ctx, func(kv *kvclient.Client) error {
 		t, err := kv.Begin(kvclient.TxnOptions{})

@@ -92,10 +92,10 @@ func (c *Client) Merge(source, target *metapb.Region) error {
 }
 
 // ChangePeers makes several changes to r's peers at once through a joint configuration, in which
-// every decision needs a majority of both the old and the new voters. With explicitLeave, the
-// region stays in that configuration until LeaveJoint; otherwise, the leader leaves it as soon as
-// possible after responding. A voter cannot be removed directly: demote it by adding it as a
-// learner, and remove it afterward. See ChangePeer for the result.
+// every decision needs a majority of both the old and the new voters. If explicitLeave is set, the
+// region stays in the joint configuration until LeaveJoint is called. Otherwise the leader ends the
+// joint configuration as soon as possible after responding. A voter cannot be removed directly:
+// demote it by adding it as a learner, and remove it afterward. See ChangePeer for the result.
 func (c *Client) ChangePeers(r *metapb.Region, changes []*pdpb.ChangePeer, explicitLeave bool) (*metapb.Region, error) {
 	body := &ordealpb.ChangePeerV2Request{ExplicitLeave: explicitLeave}
 	var label []string

@@ -116,11 +116,13 @@ func (c *Client) BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error) {
 }
 
 // DeleteRange deletes the keys in [start, end); an empty start or end means no bound. The deletion
-// is not atomic: each region deletes its part atomically, in key order. All keys in [start, done)
-// were deleted, which covers the whole range if err is nil.
+// as a whole is not atomic: each region deletes its part atomically, in key order. The result done
+// reports the progress: all keys in [start, done) were deleted. If err is nil, that is the whole
+// range.
 //
-// ErrOutcomeUnknown means that keys at or after done may have been deleted, or that only the keys
-// before done were. ErrNotExecuted means that no key was deleted.
+// ErrOutcomeUnknown means that the deletion is incomplete or indeterminate: the keys before done
+// were deleted, and later keys may or may not have been. ErrNotExecuted means that no key was
+// deleted.
 func (c *Client) DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error) {
 	if err := wrapInvalid(region.CheckRange(start, end)); err != nil {
 		return nil, nil, fmt.Errorf("delete range: %w", err)

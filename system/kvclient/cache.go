@@ -66,8 +66,8 @@ func (c *cache) find(key []byte) *entry {
 	return c.entries[i-1]
 }
 
-// insert replaces all overlapping entries with e, unless one of them is as new as e or newer. It
-// reports whether e was inserted.
+// insert replaces all entries that overlap e with e, unless one of those entries is at least as new
+// as e. It reports whether e was inserted.
 func (c *cache) insert(e *entry) bool {
 	start, end := e.region.GetStartKey(), e.region.GetEndKey()
 	from := sort.Search(len(c.entries), func(i int) bool {
@@ -85,9 +85,10 @@ func (c *cache) insert(e *entry) bool {
 	return true
 }
 
-// isNewerRegion reports whether r is newer than old, which it overlaps. Overlapping regions descend from
-// one another, and every range change increases the version, so versions are comparable even across
-// regions; conf_ver is not.
+// isNewerRegion reports whether r is newer than the overlapping region old. Overlapping regions
+// descend from one another, and every range change increases the version, so versions are
+// comparable even across different regions. The conf_ver values of different regions are not
+// comparable.
 func isNewerRegion(r, old *metapb.Region) bool {
 	if r.GetId() == old.GetId() {
 		e, o := r.GetRegionEpoch(), old.GetRegionEpoch()

@@ -188,9 +188,9 @@ func (c *Client) Delete(key []byte) (*ordealpb.ServedAt, error) {
 	return resp.GetServedAt(), err
 }
 
-// CompareAndSwap sets key to value if its current value equals expect or, with expectAbsent, if it
-// does not exist. swapped reports whether it did. seen is the previous value, and seenFound reports
-// whether the key existed.
+// CompareAndSwap sets key to value if the key's current value equals expect. If expectAbsent is
+// set, the condition is instead that the key does not exist. swapped reports whether the value was
+// written. seen is the previous value, and seenFound reports whether the key existed.
 func (c *Client) CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (
 	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
 ) {

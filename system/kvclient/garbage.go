@@ -23,9 +23,9 @@ func (c *Client) SafePoints(raise *pdpb.GCState, barrier *pdpb.GCBarrierInfo) (*
 // CollectGarbage removes, one region at a time, the versions that no transaction at or after PD's
 // GC safe point can read.
 //
-// If the retention period is positive, it also advances the safe points to the current time minus
-// that period, which takes effect in the next run. This ends all transactions that started earlier,
-// whose remaining locks are resolved first.
+// If the retention period is positive, CollectGarbage also advances the safe points to the current
+// time minus that period. The new safe points take effect in the next run. Advancing them ends all
+// transactions that started earlier; the remaining locks of those transactions are resolved first.
 func (c *Client) CollectGarbage(keep time.Duration) error {
 	var raise *pdpb.GCState
 	if keep > 0 {

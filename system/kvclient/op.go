@@ -54,8 +54,8 @@ type op struct {
 }
 
 // busyTriesMax is the number of consecutive busy errors after which another peer is tried. A store
-// with a stalled disk stays busy and never learns of a new leader. The count spans operations,
-// since a single one may time out first.
+// with a stalled disk stays busy and never learns of a new leader. The errors are counted across
+// operations, because a single operation may time out before reaching the limit.
 const busyTriesMax = 8
 
 // notFoundMax is the number of times that an operation queries PD again after RegionNotFound. It

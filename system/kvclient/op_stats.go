@@ -22,10 +22,11 @@ func (c *Client) LastOpStats() OpStats {
 	return OpStats{Attempts: o.attempts, Parts: o.parts, Timeouts: o.timeouts, Took: c.p.Now().Sub(o.start)}
 }
 
-// TriesMax returns an upper bound on the attempts of an operation with the given number of parts
-// and duration, regardless of the errors it gets. A client that is redirected back and forth must
-// not overload the stores. Each part may retry ImmediateRetriesMax times without backoff; the delay then
-// doubles up to BackoffMax, less up to half in jitter.
+// TriesMax returns an upper bound on the number of attempts that an operation with the given number
+// of parts and duration makes, regardless of the errors it gets. A client that is redirected back
+// and forth must not overload the stores. Each part may retry ImmediateRetriesMax times without
+// backoff. After that, the delay doubles up to BackoffMax, and jitter reduces each delay by up to
+// half.
 func (o Options) TriesMax(parts int, took time.Duration) int {
 	o = o.withDefaults()
 	each := 1 + o.ImmediateRetriesMax

@@ -16,7 +16,7 @@ const (
 	read opClass = iota
 	// write must take effect at most once.
 	write
-	// split is routed by key like a write, but an error that is not about routing is final.
+	// split is routed by key like a write, but is retried only after routing errors.
 	split
 	// admin is a change to one region at one epoch. It is not retried if the region has changed.
 	admin
@@ -86,8 +86,8 @@ const (
 
 // retryPolicy is the retry policy for all failures. The columns are read, write, split and admin.
 //
-// The last three columns must be unknown for every cause that does not guarantee that the request
-// had no effect.
+// If a cause does not guarantee that the request had no effect, the last three columns of its row
+// must hold the action unknown.
 var retryPolicy = [causeCount][4]retryAction{
 	notLeaderHinted:      {retryNow, retryNow, retryNow, retryNow},
 	notLeader:            {nextPeer, nextPeer, nextPeer, nextPeer},

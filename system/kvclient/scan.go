@@ -30,8 +30,9 @@ func (c *Client) Scan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []*ordea
 	})
 }
 
-// collectPages reads consecutive pages, starting at cursor, until it has limit pairs or the last page.
-// Errors use direction to describe where the failed page lies relative to its cursor.
+// collectPages reads consecutive pages, starting at cursor, until it has limit pairs or has read
+// the last page. The direction argument is used in error messages, to describe where the failed
+// page lies relative to its cursor.
 func collectPages(direction string, cursor []byte, limit int, read func(cursor []byte, limit int) (scanPage, error)) (
 	pairs []*kvrpcpb.KvPair, positions []*ordealpb.ServedAt, err error,
 ) {
@@ -89,7 +90,7 @@ type scanPage struct {
 	last bool
 }
 
-// readCheckedHistory reads from start to end or to the region boundary, whichever comes first.
+// readPage reads from start up to end or up to the region boundary, whichever comes first.
 func (o *op) readPage(start, end []byte, limit int) (scanPage, error) {
 	var p scanPage
 	resp, err := o.sendToKey(start, func(e *entry) wire.Call {
@@ -113,8 +114,8 @@ func (o *op) readPage(start, end []byte, limit int) (scanPage, error) {
 	return p, nil
 }
 
-// clampEnd returns the smaller of two end keys, where an empty key means no bound, and whether it is
-// the end of the whole range.
+// clampEnd returns the smaller of end and regionEnd, where an empty key means no bound. last
+// reports whether the result is the end of the whole range.
 func clampEnd(end, regionEnd []byte) (to []byte, last bool) {
 	if len(regionEnd) == 0 || (len(end) > 0 && bytes.Compare(end, regionEnd) <= 0) {
 		return end, true

@@ -91,11 +91,12 @@ type regionCall struct {
 	*ordealpb.Response
 }
 
-// callBuilder creates the call for a part.
+// callBuilder creates the call for the keys of one region.
 type callBuilder func(regionCall) wire.Call
 
-// send sends the call that build creates for the keys in the region of keys[0], and returns the
-// remaining keys. Commands are idempotent and may be retried, but must go to the leader.
+// send sends one call for all keys that lie in the same region as keys[0], and returns the
+// remaining keys. The build function creates the call. If command is set, the call is a write
+// command: it is idempotent and may be retried, but must go to the leader.
 func (t *Txn) send(keys [][]byte, command bool, build callBuilder) (p regionCall, rest [][]byte, err error) {
 	if t.shouldCrash() {
 		return p, nil, ErrClientCrashed
@@ -256,8 +257,9 @@ func (t *Txn) handleReadLock(e *kvrpcpb.KeyError) error {
 }
 
 // resolve determines the status of the lock's transaction from its primary key, and resolves the
-// lock if the transaction has ended. Otherwise, later reports whether the transaction will commit
-// after reader, which is a read timestamp or 0.
+// lock if that transaction has ended. If the transaction is still running, the result later reports
+// whether it will commit after the read timestamp given by reader. Writers pass 0 for that
+// timestamp.
 func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (resolved, later bool, err error) {
 	now, err := t.timestamp()
 	if err != nil {
@@ -277,10 +279,11 @@ func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (resolved, later bool,
 	}, nil)
 }
 
-// checkTxnStatus checks the transaction's status at the lock's primary key, and rolls the transaction back
-// if it has expired at the timestamp now. An error in the response means that the primary is not
-// locked yet. If now is latestTS, the transaction is rolled back permanently even if it holds only
-// pessimistic locks; otherwise it may acquire those again.
+// checkTxnStatus checks the transaction's status at the lock's primary key, and rolls the
+// transaction back if it has expired as of the timestamp in the now argument. An error in the
+// response means that the primary is not locked yet. If that timestamp is latestTS, the transaction
+// is rolled back permanently even if it holds only pessimistic locks. Otherwise the transaction may
+// acquire its pessimistic locks again.
 func (t *Txn) checkTxnStatus(l *kvrpcpb.LockInfo, reader, now uint64) (status *kvrpcpb.CheckTxnStatusResponse, err error) {
 	err = t.sendCommand([][]byte{l.GetPrimaryLock()}, func(p regionCall) wire.Call {
 		return &kvrpcpb.CheckTxnStatusRequest{
@@ -298,8 +301,8 @@ func (t *Txn) checkTxnStatus(l *kvrpcpb.LockInfo, reader, now uint64) (status *k
 	return status, err
 }
 
-// resolveLocks commits a transaction's locks on keys at the timestamp commit, or rolls them back if
-// commit is 0.
+// resolveLocks commits a transaction's locks on keys at the given commit timestamp, or rolls them
+// back if that timestamp is 0.
 func (t *Txn) resolveLocks(start, commit uint64, keys [][]byte) error {
 	return t.sendCommand(keys, func(p regionCall) wire.Call {
 		return &kvrpcpb.ResolveLockRequest{Context: p.ctx, StartVersion: start, CommitVersion: commit, Keys: p.keys}

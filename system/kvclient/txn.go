@@ -108,8 +108,9 @@ func (t *TxnClient) retryOnConflict(do func(*Txn) error) error {
 	}
 }
 
-// CompareAndSwap sets key to value if its current value equals expect or, with expectAbsent, if it
-// does not exist. The results are as for Client.CompareAndSwap.
+// CompareAndSwap sets key to value if the key's current value equals expect. If expectAbsent is
+// set, the condition is instead that the key does not exist. The results are as for
+// Client.CompareAndSwap.
 func (t *TxnClient) CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (
 	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
 ) {

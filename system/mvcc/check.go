@@ -10,7 +10,7 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// IsRead reports whether call is read-only.
+// IsRead reports whether req is read-only.
 func IsRead(req proto.Message) bool {
 	switch req.(type) {
 	case *kvrpcpb.GetRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.ScanRequest, *kvrpcpb.ScanLockRequest:

@@ -17,8 +17,8 @@ type Reader interface {
 	Read(key []byte) (value []byte, ok bool, err error)
 }
 
-// Execute evaluates a write command and returns its response and the writes to apply. It returns
-// only an error if a read fails, and panics if call is not a write command.
+// Execute evaluates a write command and returns its response and the writes to apply. If a read
+// fails, it returns only the error. It panics if req is not a write command.
 func Execute(data Reader, req proto.Message) (proto.Message, []*ordealpb.Op, error) {
 	c := &command{data: data}
 	var resp proto.Message
@@ -157,9 +157,10 @@ func (c *command) commitValue(r record, commit uint64) {
 	c.put(timestampedKey(r.encoded, recordVersion, commit), v.marshal())
 }
 
-// commit atomically commits the given keys. If all of them are already committed, the response has
-// the timestamp of that commit. It can differ from the request's, because a client retries with a
-// later timestamp after CommitTsExpired and a duplicate of its first request may still arrive.
+// commit atomically commits the given keys. If all of them are already committed, the response
+// carries the timestamp of that earlier commit. That timestamp can differ from the one in the
+// request, because a client retries with a later timestamp after CommitTsExpired, and a duplicate
+// of its first request may still arrive.
 func (c *command) commit(req *kvrpcpb.CommitRequest) *kvrpcpb.CommitResponse {
 	start, at := req.GetStartVersion(), req.GetCommitVersion()
 	var earlier uint64

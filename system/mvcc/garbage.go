@@ -59,8 +59,9 @@ const recordCost = 64
 type sweep struct {
 	Garbage
 	safePoint, locksUntil uint64
-	// encoded is the current key. foundVisible is set once its newest version at or before the safe
-	// point has been seen. deletion is that version's record key if it is a deletion.
+	// encoded is the current key. foundVisible is set once the sweep has seen the key's newest
+	// version at or before the safe point. If that version is a deletion marker, the deletion field
+	// holds its record key.
 	encoded, deletion []byte
 	foundVisible      bool
 }
@@ -151,8 +152,8 @@ func safePointError(start, safePoint uint64) *kvrpcpb.KeyError {
 		"retry with a new transaction", start, safePoint)}
 }
 
-// CheckSafePoint returns an error response if call would lock keys for a transaction that started before
-// the safe point, and nil otherwise.
+// CheckSafePoint returns an error response if req would lock keys for a transaction that started
+// before the safe point, and nil otherwise.
 func CheckSafePoint(req proto.Message, safePoint uint64) proto.Message {
 	switch r := req.(type) {
 	case *kvrpcpb.PrewriteRequest:

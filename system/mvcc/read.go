@@ -45,7 +45,8 @@ type Next struct {
 }
 
 // Read serves a read-only request. If it reaches a limit, it returns a partial response and the
-// resume position. It returns an error if the snapshot fails, and panics if IsRead(call) is false.
+// resume position. It returns an error if reading the snapshot fails, and panics if IsRead(req) is
+// false.
 func Read(r Region, req proto.Message) (resp proto.Message, next Next, err error) {
 	switch q := req.(type) {
 	case *kvrpcpb.GetRequest:
@@ -153,8 +154,8 @@ func (s *snapshotRead) decodePair(r record, commit uint64, stored []byte) (*kvrp
 	return pair, nil
 }
 
-// checkLock returns done if the key's lock determines the result: either it blocks the read, or the
-// client has listed its transaction as committed.
+// checkLock sets done to true if the key's lock determines the result of the read. That is the case
+// if the lock blocks the read, or if the client has listed the lock's transaction as committed.
 func (s *snapshotRead) checkLock(r record) (pair *kvrpcpb.KvPair, done bool, err error) {
 	l := r.Lock
 	writes := l.GetLockType() == kvrpcpb.Op_Put || l.GetLockType() == kvrpcpb.Op_Del

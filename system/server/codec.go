@@ -8,8 +8,9 @@ import (
 	"ordeal/system/tikvrpc"
 )
 
-// codec extends gRPC's protobuf codec. It sends messages that are already encoded, and releases the
-// hold of a response once gRPC has sent it, which happens after the call has returned.
+// codec extends gRPC's protobuf codec in two ways. It can send messages that are already encoded.
+// It also releases a response's tikvrpc.Hold once gRPC has sent the response, which happens after
+// the call has returned.
 type codec struct{ encoding.CodecV2 }
 
 // Marshal implements encoding.CodecV2.

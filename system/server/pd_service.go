@@ -148,8 +148,8 @@ func (svc *pdService) getPrevRegion(ctx context.Context, req *pdpb.GetRegionRequ
 	return svc.getRegion(ctx, &pdpb.GetRegionRequest{Header: req.GetHeader(), RegionKey: prevKey(start)})
 }
 
-// prevKey returns a key less than start such that no region boundary lies between the two. It exists
-// because boundaries are limited to the maximum key size.
+// prevKey returns a key less than start such that no region boundary lies between the two keys.
+// Such a key exists because boundaries are limited to the maximum key size.
 func prevKey(start []byte) []byte {
 	last := len(start) - 1
 	key := slices.Clone(start[:last])

@@ -102,8 +102,8 @@ type conn struct {
 	// ctx is canceled when the connection is closed.
 	ctx    context.Context
 	cancel context.CancelFunc
-	// unread is the total size of the unsent scan responses, in bytes. nextScan is held by the scan
-	// that is waiting for admission.
+	// unread is the total size of the unsent scan responses, in bytes. nextScan is a semaphore with
+	// one slot, held by the connection's scan that is waiting for admission.
 	unread   atomic.Int64
 	nextScan chan struct{}
 }

@@ -20,8 +20,8 @@ import (
 const (
 	// scansMax is the maximum number of concurrent scans. Each may add 32 MiB of unread responses.
 	scansMax = 4
-	// unreadMax limits the total bytes of unread responses, and connUnreadMax those of one
-	// connection.
+	// unreadMax limits the total size of unread responses, in bytes. connUnreadMax is the same
+	// limit for a single connection.
 	unreadMax, connUnreadMax = 96 << 20, 8 << 20
 	// heldBytesMin is the minimum size of a response that counts toward the limits.
 	heldBytesMin = 16 << 10

@@ -26,7 +26,7 @@ import (
 // increases by the number of changes when they are applied, and by the number of peers whose role
 // becomes final when a joint configuration is left.
 
-// confState returns the Raft configuration of region r as seen by its peer self. A peer that is
+// confState returns the Raft configuration of region r as seen by the given peer. A peer that is
 // leaving the region remains a voter.
 func confState(r *metapb.Region, self *metapb.Peer, autoLeave bool) *raft.ConfState {
 	cs := &raft.ConfState{}

@@ -35,8 +35,9 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	}
 	r := regionAfterChange(p.region, c)
 	if !p.isMember() {
-		// The leader that proposed this change had applied the earlier removal, and any log with
-		// this change also has the earlier one. This peer's vote is therefore no longer needed.
+		// The leader that proposed this change had already applied the earlier change that removed
+		// this peer, and any log that contains this change also contains that removal. This peer's
+		// vote is therefore no longer needed.
 		s.destroyWithData(p, r, "membership changed again after the peer was removed")
 		return
 	}
@@ -89,9 +90,10 @@ func (s *membership) recordChange(p *peer, c *ordealpb.ChangePeerV2Request, cc r
 	}
 }
 
-// decodeChange decodes a membership change and reports whether it matches the region's epoch. The
-// auto-leave change written by the library has no epoch and matches any joint configuration: its
-// leader had applied that configuration, and no other can be entered until it is left.
+// decodeChange decodes a membership change and reports whether the change matches the region's
+// epoch. The auto-leave change that the Raft library writes has no epoch, and matches any joint
+// configuration. This is safe because the leader that wrote the change had applied that joint
+// configuration, and no other can be entered until that one has been left.
 func (s *membership) decodeChange(p *peer, e *raft.Entry) (cc raft.ConfChange, c *ordealpb.ChangePeerV2Request, fits bool) {
 	cc, err := raft.DecodeConfChange(e)
 	if err == nil && cc.LeavesJoint() && len(cc.Context) == 0 {
@@ -109,13 +111,14 @@ func (s *membership) decodeChange(p *peer, e *raft.Entry) (cc raft.ConfChange, c
 	return cc, c, region.CheckEpoch(cmd.GetEpoch(), p.region.GetRegionEpoch(), true, false)
 }
 
-// lingerAfterRemoval handles this peer's removal from a region with two voters. The remaining voter may not yet
-// know that the removal is committed, or may lose that knowledge in a crash, and would then need
-// this peer's vote. This peer therefore stays in the Raft group although the region no longer
-// includes it. That is safe because every quorum also includes the other voter. The peer transfers
-// leadership if it is the leader, and serves no requests. It is destroyed once the other voter or
-// PD confirms the removal or the log has a later membership change, each of which proves that the
-// removal is durable elsewhere.
+// lingerAfterRemoval handles this peer's removal from a region with two voters. The remaining voter
+// may not yet know that the removal is committed, or may lose that knowledge in a crash, and would
+// then need this peer's vote. This peer therefore stays in the Raft group although the region no
+// longer includes it. That is safe because every quorum also includes the other voter.
+//
+// The lingering peer transfers leadership if it is the leader, and serves no requests. It is
+// destroyed once the other voter or PD confirms the removal, or once its log contains a later
+// membership change. Each of these events proves that the removal is durable elsewhere.
 //
 // In a larger region, the remaining peers are a majority of the former voters and do not need the
 // removed peer.

@@ -118,9 +118,11 @@ func validateChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool)
 	return ""
 }
 
-// confChangeDelayReason returns the reason that a valid change must wait, or "". A change waits if it
-// removes or demotes the leader, which must first transfer leadership; if it promotes a lagging
-// learner; or if either configuration would lack a healthy majority.
+// confChangeDelayReason returns the reason that a valid change must wait, or "" if it need not. A
+// change waits in three cases:
+//   - It removes or demotes the leader, which must first transfer leadership.
+//   - It promotes a lagging learner.
+//   - The old or the new configuration would lack a healthy majority.
 func (s *membership) confChangeDelayReason(p *peer, c *ordealpb.ChangePeerV2Request) string {
 	after := regionAfterChange(p.region, c)
 	self := region.FindPeerByID(after, p.meta.GetId())
@@ -202,9 +204,10 @@ func (s *membership) transferBeforeRemoval(p *peer, after *metapb.Region) string
 	return "cannot remove or demote the leader: transferring leadership to " + region.FormatPeer(to)
 }
 
-// transferBackoffElections is the number of election timeouts before leadership is transferred again to a
-// peer whose last transfer failed. In a partial partition, that peer may reach this leader but not
-// a majority, and PD would immediately request the same transfer again.
+// transferBackoffElections is the number of election timeouts that a leader waits before it again
+// transfers leadership to a peer whose last transfer failed. In a partial partition, that peer may
+// be able to reach this leader but not a majority, and PD would immediately request the same
+// transfer again.
 const transferBackoffElections = 10
 
 // transferee records the target and tick of the last leader transfer. It is cleared once the target

@@ -23,8 +23,9 @@ type garbageState struct {
 	// safePoint is the timestamp before which versions may be missing.
 	safePoint uint64
 	// lastWriteTurn is the last turn that wrote to the region. scanStartTurn is the turn in which
-	// the current full scan started. foundGarbage is set if that scan has seen current or future
-	// garbage, and scannedClean if it completed without seeing any.
+	// the current full scan started. foundGarbage is set if that scan has seen records that are
+	// garbage now or will be at a later safe point. scannedClean is set if the scan completed
+	// without seeing any such records.
 	lastWriteTurn, scanStartTurn uint64
 	foundGarbage, scannedClean   bool
 	// next is the resume key of the scan.
@@ -34,12 +35,12 @@ type garbageState struct {
 // isClean reports whether a scan would find no garbage at any safe point.
 func (g *garbageState) isClean() bool { return g.scannedClean && g.lastWriteTurn < g.scanStartTurn }
 
-// collectGarbage scans for garbage and locks, and proposes to delete the garbage.
+// collectGarbage scans for garbage and locks, and proposes a command that deletes the garbage.
 //
-// The command is proposed even if it deletes nothing, because only a current leader can commit it.
-// This ensures that no lock acknowledged before the request is missed. Later locks belong to
-// uncommitted transactions, whose outcome records are kept until another scan has found those
-// locks.
+// The command is proposed even if it deletes nothing. Only a current leader can commit it, so
+// committing it proves that the scan missed no lock that was acknowledged before the request. Locks
+// that were acquired later belong to uncommitted transactions. The outcome records of those
+// transactions are kept until another scan has found their locks.
 func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGarbageRequest) error {
 	if !s.cfg.Txn {
 		return errors.New("collect garbage: cluster is not transactional")

@@ -39,10 +39,10 @@ func (s *merges) maybeMerge(p *peer) {
 	}
 }
 
-// mergeIntoNeighbor finds a neighbor that can absorb p's region and starts the merge. Of two adjacent regions,
-// only the one with the higher ID initiates a merge; otherwise each would change the epoch that the
-// other expects. This store may not lead the neighbor, but it has the neighbor's data and measures
-// it, over several attempts if necessary.
+// mergeIntoNeighbor finds a neighbor that can absorb p's region and starts the merge. Of two
+// adjacent regions, only the one with the higher ID initiates a merge; otherwise each would change
+// the epoch that the other expects. This store may not be the neighbor's leader, but it has a copy
+// of the neighbor's data. It measures the size of that copy, over several attempts if necessary.
 func (s *merges) mergeIntoNeighbor(p *peer) {
 	before, after := s.ranges.neighbors(p.region)
 	var best *peer

@@ -50,13 +50,13 @@ func appendMergeHistory(ours, theirs *ordealpb.Merged, last *ordealpb.MergedRegi
 // mergedVersion returns the target's version after a merge, which is higher than both inputs.
 func mergedVersion(source, target uint64) uint64 { return max(source, target) + 1 }
 
-// provenOutcome returns the outcome that region r with history m proves for the merge of source
-// into target. version is the source's version after the PrepareMerge, and target is the descriptor
-// at that time.
+// provenOutcome returns what region r and its merge history m prove about the merge of the region
+// source into target. version is the source's version after the PrepareMerge, and target is the
+// target's descriptor at that time.
 //
-// A CommitMerge applies only at exactly target's epoch. A region that contains a key at a later
-// version descends from the region that contained it earlier, and has inherited its history. See
-// docs/decisions/0013-merge.md for the full argument.
+// A CommitMerge applies only at exactly the epoch in that descriptor. If a region contains a key at
+// a later version, it descends from the region that contained the key earlier, and has inherited
+// that region's history. See docs/decisions/0013-merge.md for the full argument.
 func provenOutcome(
 	r *metapb.Region, m *ordealpb.Merged, source, version uint64, target *metapb.Region,
 ) ordealpb.MergeAnswer_Outcome {
@@ -78,10 +78,10 @@ func provenOutcome(
 	return ordealpb.MergeAnswer_UNKNOWN
 }
 
-// changedByOtherMerge reports whether m proves that target's next version resulted from a different
-// merge: target absorbed another region, or was itself frozen. In that case evicted records do not
-// matter. There may be many, because frequently merged regions have high versions and displace the
-// others.
+// changedByOtherMerge reports whether the history m proves that target's next version resulted from
+// a different merge: target absorbed another region, or was itself frozen. In that case it does not
+// matter whether records have been evicted from m. Many records may have been evicted, because
+// frequently merged regions have high versions, and their records displace the others.
 func changedByOtherMerge(m *ordealpb.Merged, target *metapb.Region) bool {
 	then := target.GetRegionEpoch().GetVersion()
 	return slices.ContainsFunc(m.GetRegions(), func(e *ordealpb.MergedRegion) bool {

@@ -7,10 +7,11 @@ import (
 	"ordeal/internal/proto/pdpb"
 )
 
-// A hibernating leader reports to PD once every HibernateReportTicks, one minute by default. If its
-// reports after a split or merge were lost, PD has no region for its keys and cannot request a
-// report, so clients cannot locate those keys for that long. A leader that hibernates with a new
-// version therefore looks its region up in PD and repeats the report until PD has it.
+// A hibernating leader reports to PD once every HibernateReportTicks, one minute by default. If the
+// leader's reports after a split or merge were lost, PD has no region for those keys and cannot
+// request a report. Clients then cannot locate the keys until the next periodic report. A leader
+// that hibernates with a new version therefore looks its region up in PD, and repeats the report
+// until PD has that version.
 
 // confirmationsMax limits concurrent confirmation requests, leaving capacity in MaxPDCalls for
 // splits.

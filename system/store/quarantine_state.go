@@ -24,7 +24,8 @@ const (
 	purgeBlocked
 )
 
-// isReleased reports whether the peer has been removed from its region.
+// isReleased reports whether the peer has been removed from its region, so that only its data
+// remains to be purged.
 func (q quarantinePhase) isReleased() bool { return q == purgeBlocked }
 
 // quarantinedPeer is a peer that is out of service.
@@ -35,7 +36,8 @@ type quarantinedPeer struct {
 	// members is the latest known membership, from region or from PD. The current leader may have
 	// joined after the end of the quarantined peer's log.
 	members []*metapb.Peer
-	// mergedRegion is region extended by any merged range that the peer failed to absorb.
+	// mergedRegion is the peer's region, extended by any merged range that the peer failed to
+	// absorb.
 	mergedRegion *metapb.Region
 	// placeholder is a placeholder peer that searches for a region that may have absorbed this one.
 	placeholder *peer

@@ -13,10 +13,11 @@ import (
 // overwrite, and a scan makes it exact again. Scans are expensive, so one runs only if the writes
 // since the last scan could change a decision; see isScanDue.
 type sizeState struct {
-	// bytes (of keys and values) and keys are the results of the last scan plus all later writes.
+	// bytes is the size of the keys and values, and keys is the number of keys. Each is the result
+	// of the last scan plus all later writes.
 	bytes, keys uint64
 	// known is set if the region has been scanned since its range last changed. scannedBytes and
-	// scannedKeys are the results, and deleted counts the deletions since then.
+	// scannedKeys are the results of that scan. deleted counts the deletions since that scan.
 	known        bool
 	scannedBytes uint64
 	// partial is set if the store has restarted since the last scan, so that bytes and keys cover
@@ -32,8 +33,9 @@ type sizeState struct {
 	splitRequested bool
 	// idsRequestedAt is the tick of the last request for split IDs. Only one split runs at a time.
 	idsRequestedAt uint64
-	// smallChecks counts the consecutive checks at which the region was small, and smallBytes is its size
-	// at the first. The region is not merged before tick mergeAfter. See merge_check.go.
+	// smallChecks counts the consecutive checks at which the region was small, and smallBytes is
+	// the region's size at the first of those checks. mergeAfter is the earliest tick at which the
+	// region may be merged. See merge_check.go.
 	smallChecks int
 	smallBytes  uint64
 	mergeAfter  uint64
@@ -64,8 +66,8 @@ func (s *sizeState) divide(parts uint64) sizeState {
 	return sizeState{bytes: s.bytes / parts, keys: s.keys / parts, partial: s.partial}
 }
 
-// reportedBytes returns the size to report to PD: the estimate, at least 1 byte, or 0 if a scan is
-// needed first.
+// reportedBytes returns the size to report to PD. It is the estimate, but at least 1 byte, because
+// 0 means that the size is unknown. It is 0 if the region must be scanned first.
 func (s *sizeState) reportedBytes(c *Config) (bytes, keys uint64) {
 	if s.partial && c.sizeTrackingEnabled() {
 		return 0, 0

@@ -27,8 +27,9 @@ type BatchResponse struct {
 	Response proto.Message
 }
 
-// Hold counts a response as unread until Release is called. Release is idempotent, and runs
-// automatically at the end of the call unless Keep was called first.
+// A Hold keeps a response counted as unread, for the purpose of memory limits, until Release is
+// called. Release is idempotent, and runs automatically at the end of the call unless Keep was
+// called first.
 type Hold struct {
 	Release func()
 	Keep    func() bool

@@ -52,10 +52,10 @@ func (s *Store) pessimisticLock(ctx context.Context, req *kvrpcpb.PessimisticLoc
 	}
 }
 
-// awaitLock waits until a lock is released or end is reached. It returns a key error if the caller
-// should not retry: either there is a deadlock, or the client must first observe the other
-// transaction's write. As in TiKV, the latter does not apply if the client accepts a lock on a key
-// that has changed.
+// awaitLock waits until a lock is released or the deadline passes. It returns a key error if the
+// caller should not retry, for one of two reasons: there is a deadlock, or the client must first
+// observe the other transaction's write. As in TiKV, the second reason does not apply if the client
+// accepts a lock on a key that has changed.
 func (s *Store) awaitLock(ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo,
 	w *kvrpcpb.WaitForEntry) *kvrpcpb.KeyError {
 	resp, err := s.Host.CallPD(ctx, newWaitForRequest(w, false), end.Sub(s.Host.Now()))
@@ -86,7 +86,8 @@ func newWaitForRequest(w *kvrpcpb.WaitForEntry, ended bool) *ordealpb.PDRequest 
 	return &ordealpb.PDRequest{Body: &ordealpb.PDRequest_WaitFor{WaitFor: &ordealpb.WaitForRequest{Entry: w, Ended: ended}}}
 }
 
-// waitForUnlock waits until a lock is released, and reports whether that happened before end.
+// waitForUnlock waits until a lock is released, and reports whether that happened before the
+// deadline.
 func (s *Store) waitForUnlock(ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo) bool {
 	for s.Host.Now().Before(end) && ctx.Err() == nil {
 		s.Host.Sleep(lockPollInterval)

@@ -33,7 +33,8 @@ type Host interface {
 	Start(to world.Addr, request any, timeout time.Duration, then func(reply any, err error))
 	Go(func())
 	Sleep(time.Duration)
-	// Wait calls start, and returns once done has been called n times.
+	// Wait calls the start function, and returns once the callback that it passed to that function
+	// has been called n times.
 	Wait(n int, start func(done func()))
 	// CallPD sends a request to the PD leader.
 	CallPD(ctx context.Context, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error)
@@ -92,9 +93,10 @@ func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Me
 	}
 }
 
-// send passes one call to the store's actor, by reference. The caller may modify call again only
-// after a response without a region error. The callback is called once, with a response of the
-// call's kind, and must not block. The response to a put is shared, and must not be modified.
+// send passes one call to the store's actor, by reference. The caller may modify the call again
+// only after it has received a response without a region error. The callback is called once, with a
+// response of the call's kind, and must not block. The response to a put is shared, and must not be
+// modified.
 func (s *Store) send(ctx context.Context, call wire.Call, callback func(*ordealpb.Response)) {
 	req, reqCtx := wire.Wrap(&ordealpb.Request{}, call), call.GetContext()
 	if id := reqCtx.GetClusterId(); s.Host.IsOtherCluster(id) {

@@ -16,7 +16,8 @@ type Finder struct {
 	latest *ordealpb.PDMembers
 	// leaderIndex is the index of the presumed leader in members.
 	leaderIndex int
-	// tried are the members that failed or were not the leader since the leader last responded.
+	// tried lists the members that have failed, or have turned out not to be the leader, since the
+	// last response from the leader.
 	tried []world.Addr
 }
 

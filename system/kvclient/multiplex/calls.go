@@ -42,7 +42,8 @@ type Caller interface {
 	Complete(resp proto.Message, err error)
 }
 
-// waiter is a pending call. The call has been sent once Calls.rounds exceeds round.
+// waiter is a pending call. The call has been sent if Calls.rounds is greater than the waiter's
+// round field.
 type waiter struct {
 	Caller
 	round uint64
@@ -95,8 +96,9 @@ func (c *Calls) Receive(batch *tikvpb.BatchCommandsResponse) {
 // Abandon fails a call with world.ErrTimeout, unless it has already completed.
 func (c *Calls) Abandon(id uint64) { c.complete(id, nil, world.ErrTimeout) }
 
-// End fails all pending calls. Unsent calls had no effect and fail with world.ErrRefused, as do all
-// calls if notStarted is set. The others fail with world.ErrReset.
+// End fails all pending calls. Calls that were not sent had no effect, and fail with
+// world.ErrRefused. If notStarted is set, the server started none of the pending calls, so all of
+// them fail with that error. Any other call fails with world.ErrReset.
 func (c *Calls) End(err error, notStarted bool) {
 	c.err, c.unsent = err, nil
 	for _, id := range slices.Sorted(maps.Keys(c.waiting)) {

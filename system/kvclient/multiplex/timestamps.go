@@ -3,9 +3,9 @@ package multiplex
 import "ordeal/internal/proto/pdpb"
 
 // Timestamps batches timestamp requests to one PD member. Callers that arrive while a request is in
-// flight share the next one. They cannot share the current one, whose timestamps may predate a
-// commit that they have observed. The zero value is ready to use. It is not safe for concurrent
-// use.
+// flight share the next request. They cannot share the request in flight, because its timestamps
+// may predate a commit that they have already observed. The zero value is ready to use. It is not
+// safe for concurrent use.
 type Timestamps[W any] struct{ next *TsoRound[W] }
 
 // TsoRound is one request for several timestamps.

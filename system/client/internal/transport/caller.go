@@ -29,8 +29,8 @@ type Caller struct {
 	net  *Network
 	rand *rand.Rand
 	ctx  context.Context
-	// expired is set once the operation's context has been observed to be done. Now then returns a
-	// time past the deadline.
+	// expired is set once the operation's context has been observed to be done. From then on, the
+	// Now method returns a time past the deadline.
 	expired bool
 	// timer and response are reused by successive stream calls.
 	timer    *time.Timer
@@ -81,7 +81,8 @@ func (c *Caller) Sleep(d time.Duration) {
 	}
 }
 
-// call runs invoke on the connection to a node, and maps its error to an error of package world.
+// call runs the invoke function on the connection to a node, and converts the resulting error to
+// one of the errors defined in package world.
 func (c *Caller) call(to world.Addr, timeout time.Duration, invoke func(context.Context, *grpc.ClientConn) error) error {
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()

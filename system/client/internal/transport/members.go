@@ -26,7 +26,7 @@ const (
 type members struct {
 	// configured are the members that the client was created with.
 	configured []world.Addr
-	// finder holds the members to call. version increases when they change.
+	// finder holds the members to call. version increases whenever that list changes.
 	finder  pdleader.Finder
 	version int
 	// lastRefresh is the time of the last refresh, in nanoseconds since Network.startTime.
@@ -69,9 +69,9 @@ func (n *Network) queryMembers() {
 	}
 }
 
-// updateMembers updates the member list. The member that responded comes first, then the other reported
-// members, and last the configured ones, since the client may reach members at addresses other than
-// those they advertise.
+// updateMembers updates the member list. The member that responded comes first, followed by the
+// other reported members. The configured members stay at the end of the list, because the client
+// may reach members at addresses other than those they advertise.
 func (n *Network) updateMembers(responder world.Addr, got *pdpb.GetMembersResponse) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
