@@ -86,7 +86,8 @@ func (w *waitForGraph) filterEdges(txn uint64, stays func(waitEdge) bool) {
 func (w *waitForGraph) findPath(from, to uint64, now world.Time) []*kvrpcpb.WaitForEntry {
 	type step struct {
 		txn uint64
-		// by is the edge that led to txn, and before is the index of the previous step.
+		// The field by is the edge that led to this transaction. The field before is the index of
+		// the previous step.
 		by     *kvrpcpb.WaitForEntry
 		before int
 	}

@@ -3,10 +3,10 @@ package pd
 // firstID is the default for Config.FirstID. Lower IDs are reserved for manual use and tests.
 const firstID = 1001
 
-// idAllocator allocates IDs. IDs up to bound are reserved for this leader in the log, and the next
-// leader starts above bound. No ID is allocated twice, provided that none is sent before its bound
-// is committed. The outbox ensures this by holding each response until the preceding log entries
-// are committed.
+// idAllocator allocates IDs. The log reserves all IDs up to the bound field for this leader, and
+// the next leader starts above that bound. No ID is allocated twice, provided that no ID is sent
+// before the bound that covers it is committed. The outbox ensures this by holding each response
+// until the preceding log entries are committed.
 type idAllocator struct {
 	next, bound, batch uint64
 }

@@ -32,8 +32,9 @@ const (
 	// electionTicks is the minimum election timeout in ticks; the maximum is twice that. A leader
 	// that has no contact with a quorum for that long steps down.
 	electionTicks, heartbeatTicks = 10, 2
-	// singleMemberTicks is the number of ticks per timer event for a single member. It is well below
-	// electionTicks, the gap at which a member detects that its process was paused.
+	// singleMemberTicks is the number of ticks per timer event if PD has a single member. It must
+	// stay well below electionTicks, because a member treats a gap of electionTicks between two
+	// steps as a sign that its process was paused.
 	singleMemberTicks = 5
 	// diskStallElections is the number of election timeouts that a write may wait for the disk
 	// before the member counts as stalled.

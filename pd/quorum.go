@@ -28,15 +28,15 @@ const queryAfterElections = 2
 
 // quorum tracks the member list versions of the other members.
 type quorum struct {
-	// queryBase is the number that precedes this incarnation's first query, and lastQuery is the
+	// queryBase is one less than the number of this incarnation's first query. lastQuery is the
 	// number of the latest query.
 	queryBase, lastQuery uint64
 	// responses holds each other member's latest response since the list last changed.
 	responses map[uint64]queryResponse
 	// durableVersion is the version of the list on this member's disk.
 	durableVersion uint64
-	// received is a newer list received in this step. adopted is a list that the Raft group already
-	// uses although this member has not applied it. Both are normally nil.
+	// received is a newer member list that arrived in this step. adopted is a member list that the
+	// Raft group already uses although this member has not applied it. Both are normally nil.
 	received, adopted *ordealpb.PDMembers
 	// lastLeaderTick is the last tick at which this member had a leader or queried the others.
 	lastLeaderTick uint64
@@ -97,9 +97,9 @@ func (r *replica) respondToQuery(from uint64, p *ordealpb.PDPacket) {
 	}
 }
 
-// redirect makes a removed member send its last list to a member that queries it with an older one,
-// since the sender may know no current member. The response has no query number, so it does not
-// count toward a quorum.
+// redirect runs on a removed member. If another member queries it with an older member list,
+// redirect replies with the last list that this member knows, because the sender may know no
+// current member. The response has no query number, so it does not count toward a quorum.
 func (r *replica) redirect(from uint64, p *ordealpb.PDPacket) {
 	if list := r.newestMembers(); p.GetQuestion() != 0 && list.GetVersion() > p.GetMembersVersion() {
 		r.sendNow.getOrCreate(from).Members = list
@@ -117,7 +117,7 @@ func (r *replica) recordResponse(from uint64, p *ordealpb.PDPacket) {
 }
 
 // hasQuorum reports whether a majority of the voters in list has confirmed that it has the newest
-// list on disk. Only responses to queries numbered since or higher count.
+// member list on disk. A response counts only if its query number is at least the given number.
 func (r *replica) hasQuorum(list *ordealpb.PDMembers, since uint64) bool {
 	confirmed, voters := r.countConfirmations(list, since)
 	return confirmed > voters/2

@@ -26,9 +26,9 @@ type HeartbeatResult struct {
 //
 // Epochs order all states of one region. Versions also order overlapping regions, since splits and
 // merges increase them; an evicted region that still exists has a higher version by now. Within one
-// epoch, the leader's term decides. A region's term never decreases, so a lower term is rejected
-// even with a higher epoch: it comes from a deposed leader, whose successor will soon report the
-// same epoch.
+// epoch, the heartbeat with the higher term wins. A region's term never decreases, so a heartbeat
+// with a lower term is rejected even if its epoch is higher. Such a heartbeat comes from a deposed
+// leader, whose successor will soon report the same epoch.
 //
 // Most heartbeats change nothing and cost one lookup and one comparison. A heartbeat that changes
 // only the leader or the statistics needs no overlap check.

@@ -43,8 +43,9 @@ func (sr SplitRegion) Done(r *core.RegionInfo) bool {
 	return r.Region.GetRegionEpoch().GetVersion() > sr.Version
 }
 
-// CheckInProgress implements Step. It rejects a region in a joint configuration, which no operator
-// would leave for the new regions, and a region that turns out to be below the split thresholds.
+// CheckInProgress implements Step. It rejects a region in a joint configuration, because the new
+// regions would inherit that configuration and no operator would take them out of it. It also
+// rejects a region that turns out to be below the split thresholds.
 func (sr SplitRegion) CheckInProgress(_ *core.Snapshot, r *core.RegionInfo) string {
 	if region.IsJoint(r.Region) {
 		return "the region is in a joint configuration"
