@@ -169,9 +169,10 @@ func FormatConf(c *ConfState) string {
 func (g *Group) Joint() bool { return len(g.log.conf.GetVotersOutgoing()) > 0 }
 
 // AutoLeave reports whether the group is in a joint configuration that the leader leaves
-// automatically. The library does so as soon as the leader has applied the change or, if the leader
-// was elected later, the first entry of its term. The library skips this during a leader transfer,
-// but transfers and pending changes are mutually exclusive.
+// automatically. The library proposes to leave as soon as the leader has applied the change that
+// entered the configuration. A leader that was elected later does so after applying the first entry
+// of its term. The library skips the proposal during a leader transfer, but that case cannot arise,
+// because transfers and pending changes are mutually exclusive.
 func (g *Group) AutoLeave() bool { return g.log.conf.GetAutoLeave() }
 
 // Transferring reports whether this leader is transferring leadership.
