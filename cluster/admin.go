@@ -26,8 +26,8 @@ type admin struct {
 	timeout time.Duration
 	// replies receives the region descriptors found in responses. It may be nil.
 	replies *event.Topic[event.AdminReplied]
-	// evictedStores lists every store that PD was ever asked to evict leaders from. Stores stay listed
-	// because a delayed request may arrive after the one that cancels it.
+	// evictedStores lists every store for which a leader eviction was ever requested. Stores stay
+	// listed because a delayed eviction request may arrive after the request that cancels it.
 	evictedStores *[]world.NodeID
 	// explicitJoint holds the regions that were asked to stay in a joint configuration and are not known to
 	// have left it.

@@ -6,8 +6,8 @@ import (
 )
 
 // KindOf returns a hash that classifies a message between nodes, for sim.Config.KindOf. The hash
-// covers which top-level fields are set, and which fields are set within the nested Raft and PD
-// messages.
+// depends on which top-level fields are set, and on which fields are set within the nested Raft and
+// PD messages.
 func KindOf(payload []byte) uint64 {
 	// covers StorePacket.raft and StorePacket.pd; other fields with these numbers only add kinds
 	const nestedMax = 2

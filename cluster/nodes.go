@@ -9,7 +9,8 @@ import (
 	"ordeal/world"
 )
 
-// bootHooks customize each incarnation of an actor A whose configuration is a C. Both may be nil.
+// bootHooks customize each incarnation of an actor. A is the actor's type, and C is the type of its
+// configuration. Both hooks may be nil.
 type bootHooks[C, A any] struct {
 	// configure adjusts the configuration before the actor is created.
 	configure func(*C, world.Env)

@@ -18,8 +18,8 @@ const otherClusterOffset = 1 << 20
 
 var _ nemesis.OtherClusters = (*Sim)(nil)
 
-// SendAsOtherCluster implements nemesis.OtherClusters. Each message would destroy a replica, or
-// replace the region in PD, if it came from this cluster.
+// SendAsOtherCluster implements nemesis.OtherClusters. If the messages came from this cluster, each
+// of them would destroy a replica or replace the region in PD.
 func (c *Sim) SendAsOtherCluster(r nemesis.Region) (sent int) {
 	id, ours := c.cfg.Store.ClusterID+1, c.region(r.ID)
 	theirs := proto.CloneOf(ours)

@@ -53,9 +53,9 @@ func (c *Sim) recordCompletedRemovals() {
 	}
 }
 
-// pdMembers returns the newest PD member list that is durable on a majority of its voters. Until
-// then, the change may need the votes of the members that it removes, so none of them may be shut
-// down.
+// pdMembers returns the newest PD member list that is durable on a majority of its voters. Until a
+// list is durable on a majority, the change may need the votes of the members that it removes, so
+// none of those members may be shut down.
 func (c *Sim) pdMembers() *ordealpb.PDMembers {
 	newest := &ordealpb.PDMembers{}
 	for _, m := range c.pds {
@@ -101,7 +101,8 @@ func (c *Sim) NeedsPDRepair() bool {
 // reached. It returns "" on success, or the reason why it did not finish within limit.
 func (c *Sim) RestorePDMembership(p world.Proc, limit time.Duration) (why string) {
 	end := p.Now().Add(limit)
-	// A leader that responds has applied the entries left by earlier leaders.
+	// Wait for a response from the leader, which shows that it has applied the entries left by
+	// earlier leaders.
 	for _, err := c.client(p).AllocID(); err != nil; _, err = c.client(p).AllocID() {
 		if p.Now() >= end {
 			return err.Error()

@@ -18,12 +18,13 @@ const (
 	pdsCreatedMax = int(FirstClient-PDNode) / 2
 )
 
-// memberReplacement is the replacement of PD member old by next. If old is 0, next is only added.
+// memberReplacement describes the replacement of an old PD member by a new one. If the old field is
+// 0, the new member is added and no member is removed.
 type memberReplacement struct{ old, next world.NodeID }
 
-// ReplacePDMember implements nemesis.PDReplacements. The new member counts as a member immediately, and
-// the old one until its removal is confirmed. If PD has too few members, the old one is not
-// removed.
+// ReplacePDMember implements nemesis.PDReplacements. The new member counts as a member immediately.
+// The old member keeps counting as one until its removal is confirmed. If PD has too few members,
+// the old member is not removed.
 func (c *Sim) ReplacePDMember(p world.Proc, old world.NodeID) (added world.NodeID, why string, err error) {
 	switch all := c.PDs(); {
 	case c.pdReplacement != nil:
@@ -43,7 +44,8 @@ func (c *Sim) ReplacePDMember(p world.Proc, old world.NodeID) (added world.NodeI
 	return next, c.FinishPDReplacement(p, pdReplaceTimeout), nil
 }
 
-// joinPD starts a new member to replace old, which may be 0.
+// joinPD starts a new member to replace the given member. If the argument is 0, no member is
+// replaced.
 func (c *Sim) joinPD(old world.NodeID) error {
 	next := PDNode + world.NodeID(len(c.pds))
 	c.cfg.PDNodes = append(slices.Clone(c.PDs()), next)
@@ -98,9 +100,10 @@ func (c *Sim) Retired() (all []*pd.Member) {
 	return all
 }
 
-// IsStranded reports whether the retired member m has no way to find PD: it knows neither a current
-// member that has kept its disk nor a running removed member with a newer list. This can happen
-// because a removed member does not start again after a crash.
+// IsStranded reports whether the retired member m has no way to find PD. To find PD, m must know
+// either a current member that has kept its disk, or a removed member that is still running and has
+// a newer member list. A member can become stranded because removed members do not start again
+// after a crash.
 func (c *Sim) IsStranded(m *pd.Member) bool {
 	known := m.Contacts()
 	for _, one := range known.GetMembers() {

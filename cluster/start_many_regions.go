@@ -49,8 +49,9 @@ func (c *Sim) startManyRegions() error {
 	return nil
 }
 
-// splitKeyGenerations divides the split keys into those that split the first region into parts, an equal
-// number per store, and those that split each part further.
+// splitKeyGenerations divides the split keys into two generations. The first result holds the keys
+// that split the first region into parts, with an equal number of parts per store. The second
+// result holds, for each part, the keys that split it further.
 func splitKeyGenerations(keys [][]byte, stores int) (first [][]byte, rest [][][]byte) {
 	parts := max(firstParts/stores*stores, 1)
 	regions := len(keys) + 1

@@ -12,8 +12,9 @@ import (
 )
 
 // KV adapts a kvclient.Client to the interfaces of package workloads, including all optional ones.
-// The adapter keeps workloads independent of this store, and the client independent of its tests.
-// KV ignores contexts: the client's options bound each call, using its proc's clock.
+// The adapter keeps the workloads independent of this store, and keeps the client independent of
+// its tests. KV ignores contexts. Instead, the client's options bound each call, using the clock of
+// the client's proc.
 type KV struct {
 	c *kvclient.Client
 	// positions holds the log positions of the last response.

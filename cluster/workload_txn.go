@@ -38,11 +38,11 @@ func NewTxnKV(c *kvclient.Client, rand *rand.Rand, mayCrash bool, onStats func(k
 }
 
 const (
-	// A client crashes before one in crashEvery calls.
+	// A client crashes before a call with probability 1/crashEvery.
 	crashEvery = 200
-	// One in pessimisticEvery write transactions locks its keys before reading them.
+	// A write transaction locks its keys before reading them with probability 1/pessimisticEvery.
 	pessimisticEvery = 3
-	// One in scansEvery reads uses a scan.
+	// A read uses a scan with probability 1/scansEvery.
 	scansEvery = 4
 	// scanLimit is the limit of such a scan. If the range holds more keys, the requested keys are
 	// read individually.

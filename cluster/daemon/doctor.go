@@ -34,7 +34,8 @@ func (c *StatusClient) Diagnose(ctx context.Context, nodes Topology, probe func(
 
 // findings holds the results of Diagnose's own checks.
 type findings struct {
-	// down describes each unreachable node. The next field holds the IDs of the unreachable stores.
+	// down has one description for each unreachable node. downStores holds the IDs of the
+	// unreachable stores.
 	down       []string
 	downStores []uint64
 	// readErrors holds the read errors by region ID. It is nil if no region was probed.

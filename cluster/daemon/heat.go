@@ -69,8 +69,8 @@ func (n *node) sampleTraffic(ctx context.Context) {
 	}
 }
 
-// heatMap returns the PD leader's heat map, which is empty before the first sample. If others is
-// true, it may fetch the map from other members.
+// heatMap returns the PD leader's heat map, which is empty before the first sample. If this member
+// has no map and the last argument is true, it fetches the map from the other members.
 func (n *node) heatMap(ctx context.Context, others bool) (*heatMap, error) {
 	if h := n.heat.Load(); h != nil {
 		return h, nil

@@ -42,7 +42,8 @@ func Load(fs *flag.FlagSet, path string, env func(string) (string, bool)) error 
 	return errors.Join(errs...)
 }
 
-// loadFile reads the TOML file at path and applies the settings that are not in set.
+// loadFile reads the TOML file at path and applies its settings, except those whose names are keys
+// of the set map.
 func loadFile(fs *flag.FlagSet, path string, set map[string]bool) error {
 	text, err := os.ReadFile(path)
 	if err != nil {

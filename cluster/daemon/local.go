@@ -114,8 +114,9 @@ func StartLocal(o LocalOptions) (*LocalCluster, error) {
 	return c, nil
 }
 
-// choosePorts assigns each node a client port above first and a peer port 50 higher. If any of
-// these ports is in use, all nodes get free ports instead.
+// choosePorts assigns each node a client port above the given first port, and a peer port that is
+// 50 higher than the client port. If any of these ports is in use, all nodes get free ports
+// instead.
 func choosePorts(first int) (Topology, error) {
 	var all []net.Listener
 	defer func() {

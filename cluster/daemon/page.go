@@ -21,7 +21,8 @@ var (
 var page = strings.NewReplacer("/* base */", webstyle.CSS, "/* script */", pageScript).Replace(pageText)
 
 func servePage(w http.ResponseWriter, _ *http.Request) {
-	// Another site must not frame the page, where it could trick a user into a click on a button.
+	// Other sites must not embed the page in a frame, where they could trick a user into clicking a
+	// button.
 	w.Header().Set("Content-Security-Policy",
 		"default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'; frame-ancestors 'none'")
 	_, _ = io.WriteString(w, page) // the client may have disconnected

@@ -155,8 +155,8 @@ func (n *node) checkHealth(ctx context.Context) error {
 	return nil
 }
 
-// checkReady returns an error unless the node can serve clients, so that it is safe to stop another
-// node.
+// checkReady returns an error unless the node can serve clients. Once the node is ready, it is safe
+// to stop another node.
 func (n *node) checkReady(ctx context.Context) error {
 	if n.stopping.Load() {
 		return errors.New("shutting down")
@@ -203,8 +203,8 @@ func (n *node) checkPDLeader(ctx context.Context) error {
 
 var errNotLeader = errors.New("node is not the PD leader")
 
-// view returns the PD leader's view of the cluster. If another node is the leader and others is
-// true, it fetches the view from that node.
+// view returns the PD leader's view of the cluster. If another node is the leader and the last
+// argument is true, it fetches the view from that node.
 func (n *node) view(ctx context.Context, others bool) (*View, error) {
 	var v *View
 	inspectCtx, cancel := context.WithTimeout(ctx, inspectTimeout)

@@ -89,7 +89,8 @@ type Traffic struct {
 // endedOperatorsMax is the maximum number of ended operators in a View.
 const endedOperatorsMax = 20
 
-// viewOf returns m's view of the cluster. It must be called between two steps of m.
+// viewOf returns the PD member's view of the cluster. It must be called between two steps of that
+// member.
 func (n *node) viewOf(m *pd.Member) *View {
 	zero := time.Now().Add(-n.instance.World.Now().Sub(0))
 	wall := func(t world.Time) time.Time { return zero.Add(t.Sub(0)).Round(time.Millisecond) }

@@ -6,8 +6,8 @@ var checkAppendOnly = newCheck("leader rewrites its log",
 	"A leader only appends to its log: it never overwrites or skips an index.")
 
 func watchAppendOnly(v *Observer) {
-	// An entry with the term in which a peer is leader is that peer's own. A follower may have to
-	// overwrite entries.
+	// If a peer is the leader in some term, every entry of that term is the peer's own. Only
+	// leaders are checked, because a follower may have to overwrite entries.
 	type leading struct{ term, last uint64 }
 	leaders := map[peerKey]leading{}
 	v.Elected.On(func(e event.Elected) { leaders[peerKey{e.Store, e.Region}] = leading{term: e.Term} })

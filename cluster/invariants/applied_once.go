@@ -8,9 +8,9 @@ import (
 )
 
 // A client must not retry a write whose outcome is unknown, and a store must not report a write as
-// not executed if it may have been. Either bug applies a write twice. A history reveals that only
-// if another client writes in between and a later read observes it. The region logs reveal it
-// immediately, because workloads never write the same value twice.
+// not executed if it may have been executed. Either bug applies a write twice. A history reveals
+// the duplicate only if another client writes in between and a later read observes the result. The
+// region logs reveal the duplicate immediately, because workloads never write the same value twice.
 
 var checkAppliedOnce = newCheck("write applied twice",
 	"An operation takes effect at most once, even if its outcome was unknown to the client.")
@@ -26,12 +26,14 @@ type writeLocation struct {
 // recentWrites holds the most recent writes, indexed by the hash of key and value.
 type recentWrites struct {
 	byHash map[uint64]writeLocation
-	// ring holds the hashes. Once it is full, next is the index of the oldest.
+	// ring is a ring buffer of the hashes. Once the buffer is full, the next field is the index of
+	// the oldest hash.
 	ring []uint64
 	next int
 }
 
-// put returns the recorded effect of a write. If there is none, it records and returns at.
+// put returns the recorded location of the write with the given hash. If none is recorded, put
+// records the given location and returns it.
 func (w *recentWrites) put(hash uint64, at writeLocation) writeLocation {
 	if known, ok := w.byHash[hash]; ok {
 		return known

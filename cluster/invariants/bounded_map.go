@@ -17,8 +17,8 @@ type boundedMap[T any] struct {
 // find returns the position of key n, or its insertion point, and whether it is present.
 func (m *boundedMap[T]) find(n uint64) (int, bool) { return slices.BinarySearch(m.keys, n) }
 
-// put returns the value of key n and its insertion time, inserting v if n is absent. At most keep
-// keys are retained.
+// put returns the value of key n and its insertion time, inserting v if n is absent. The keep
+// argument is the maximum number of keys that the map retains.
 func (m *boundedMap[T]) put(n uint64, v T, keep int, now world.Time) (T, world.Time) {
 	i, found := m.find(n)
 	if found {

@@ -7,8 +7,9 @@ import (
 var checkChangePersisted = newCheck("membership change persisted with a stale commit index",
 	"A peer that persists a membership change also persists that the previous one is committed, so it uses the right voters after a crash.")
 
-// After a crash, a peer uses the membership implied by its persisted commit index. If two changes
-// appear uncommitted, the old and new quorums need not overlap.
+// After a crash, a peer uses the membership implied by its persisted commit index. If two
+// membership changes lie beyond that index, the quorums of the old and the newest membership need
+// not overlap.
 
 func watchPersistedConfChanges(v *Observer) {
 	v.ConfChangePersisted.On(func(e event.ConfChangePersisted) {

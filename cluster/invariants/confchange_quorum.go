@@ -11,10 +11,12 @@ var checkQuorum = newCheck("membership change without a quorum",
 	"A membership change leaves a majority of responsive voters.")
 
 // silenceMax is the number of election timeouts without a message after which a peer counts as
-// unreachable. It is two because the leader may have checked just before the first one elapsed.
+// unreachable. It is two because the leader may have checked the peer just before the first timeout
+// elapsed.
 const silenceMax = 2
 
-// Without a responsive majority nothing can be committed, not even the reverse change.
+// If a change leaves a region without a responsive majority, the region can commit nothing, not
+// even a change that reverses the first one.
 
 func watchConfChangeQuorum(v *Observer) {
 	v.ConfChangeProposed.On(func(e event.ConfChangeProposed) {

@@ -13,8 +13,8 @@ import (
 var checkMajorityDurable = newCheck("committed entry not durable on a majority",
 	"An entry is committed only after it is durable on a majority.")
 
-// logRun is a sequence of a peer's log entries, identified by its last index, and the engine commit
-// that writes it to disk.
+// logRun is a sequence of a peer's log entries. It holds the last index of the sequence and the
+// engine commit that writes the entries to disk.
 type logRun struct {
 	last, commit uint64
 }
@@ -31,8 +31,8 @@ type storedLog struct {
 // the peer may have had any entry.
 var lostDiskLog = storedLog{durableIndex: math.MaxUint64}
 
-// put records that an engine commit writes the entry at index, replacing all entries from that
-// index on.
+// put records that the given engine commit writes the entry at index. The entry replaces all
+// entries from that index on.
 func (l *storedLog) put(index, commit uint64) {
 	l.durableIndex = min(l.durableIndex, index-1)
 	n := len(l.unsynced)
@@ -90,8 +90,9 @@ func watchDurableLogs(v *Observer) {
 	v.committed.On(v.checkDurableOnMajority)
 }
 
-// recordLogWrite notes that a peer's log extends to index as of an engine commit. That is the store's
-// latest commit if ahead is 0, and its next commit if ahead is 1.
+// recordLogWrite notes that an engine commit extends a peer's log to the given index. If the ahead
+// argument is 0, the commit is the store's latest one. If it is 1, the commit is the store's next
+// one.
 func (ob *Observer) recordLogWrite(ahead uint64, store world.NodeID, p *peerState, index uint64) {
 	if ob.commits == nil {
 		return

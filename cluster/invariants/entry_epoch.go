@@ -14,8 +14,8 @@ import (
 var checkEntryEpoch = newCheck("entry applied at the wrong epoch",
 	"An entry takes effect only on the region and at the epoch that it was proposed for.")
 
-// proposedEpoch describes a peer's latest entry that carries an epoch: the entry's epoch, and the
-// region's epoch when it was applied.
+// proposedEpoch describes a peer's latest entry that carries an epoch. It holds the entry's index,
+// the epoch in the entry, and the epoch that the region had when the entry was applied.
 type proposedEpoch struct {
 	index            uint64
 	epoch, appliedAt checker.Epoch
@@ -34,9 +34,10 @@ func watchEntryEpochs(v *Observer) {
 	})
 }
 
-// checkProposedEpoch checks an effect of the entry at index, either on data or on the region, whose epoch
-// may have changed as a result. A write requires a matching version, a membership change a matching
-// conf version, and a range change both.
+// checkProposedEpoch checks that the entry at index was allowed to have an effect. The effect is
+// either a write or a change to the region, which may have changed the region's epoch. For a write,
+// the entry's version must match the region's. For a membership change, the conf version must
+// match. For a range change, both must match.
 func (ob *Observer) checkProposedEpoch(store world.NodeID, region, index uint64, wrote bool) {
 	p := ob.peer(store, region)
 	m := p.lastProposed

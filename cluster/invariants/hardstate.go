@@ -39,7 +39,7 @@ func watchHardStates(v *Observer) {
 	})
 }
 
-// checkHardStateOrder checks that to is a valid successor of the hard state from.
+// checkHardStateOrder checks that the second hard state is a valid successor of the first.
 func (ob *Observer) checkHardStateOrder(store world.NodeID, region uint64, had string, from, to hardState) {
 	if from != (hardState{}) {
 		ob.countCheck(checkHardState)

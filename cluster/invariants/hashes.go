@@ -48,8 +48,8 @@ func watchHashes(v *Observer) {
 	v.HashAgreed.On(v.checkHashMajority)
 }
 
-// checkHashMajority checks that a majority of voters computed the hash that a leader accepts. While all
-// replicas agree, nothing else would reveal a miscounted majority.
+// checkHashMajority checks that a majority of voters computed the hash that a leader accepts. As
+// long as all replicas agree, no other check would reveal that the leader miscounted the majority.
 func (ob *Observer) checkHashMajority(e event.HashAgreed) {
 	hashed := &ob.region(e.Region.GetId()).hashedBy
 	i, found := hashed.find(e.Index)

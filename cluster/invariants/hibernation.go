@@ -8,10 +8,10 @@ import (
 var checkHibernation = newCheck("region hibernates with a lagging peer",
 	"A region hibernates only when all of its peers have the whole log.")
 
-// A lagging follower would never catch up while the region hibernates. Entries that a follower has
-// since lost in a crash are ignored, because it restarts awake. Destroyed followers are ignored
-// too: in that case the leader was stalled while another was elected, and acts on stale
-// information.
+// A lagging follower would never catch up while the region hibernates. The check ignores entries
+// that a follower has since lost in a crash, because a restarted follower is awake. It also ignores
+// destroyed followers. A leader that still counts on a destroyed follower was stalled while another
+// leader was elected, and is acting on stale information.
 
 func watchHibernation(v *Observer) {
 	v.Hibernated.On(func(e event.Hibernated) {

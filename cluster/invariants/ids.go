@@ -13,8 +13,8 @@ var checkIDs = newCheck("ID allocated twice",
 // idsMax is the number of IDs that are remembered. The highest are kept.
 const idsMax = 1 << 17
 
-// idOwner identifies the user of an ID: a region, a region's peer on a store, or nothing if the ID
-// was allocated but is unused.
+// idOwner identifies what an ID is used for: a region, or a region's peer on a store. The zero
+// value means that the ID was allocated but is unused.
 type idOwner struct {
 	region uint64
 	store  world.NodeID

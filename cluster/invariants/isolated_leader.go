@@ -6,9 +6,9 @@ var checkIsolatedLeader = newCheck("leader without a quorum does not step down",
 	"A leader that loses contact with a majority steps down.")
 
 // An isolated leader can neither commit entries nor confirm reads, yet clients keep contacting it
-// and another leader may already exist. etcd and TiKV call the remedy CheckQuorum. A region
-// receives no messages while it hibernates, so the silence is measured from when it is first
-// observed.
+// and another leader may already exist. The leader must therefore step down, which etcd and TiKV
+// call CheckQuorum. A region receives no messages while it hibernates, so this check measures a
+// leader's silence from the poll that first observes the silence.
 
 func watchIsolatedLeaders(v *Observer) {
 	// The key includes confVer because a membership change can form a new majority of previously

@@ -56,8 +56,8 @@ func watchKeySpace(v *Observer) {
 			v.compareKeys(regions)
 		}
 	})
-	// The first store to apply a split or merge may crash before publishing the event. The state
-	// that it loads at restart fills the gap.
+	// The first store to apply a split or merge may crash before publishing the event. In that
+	// case, the observer learns of the change from the state that the store loads at restart.
 	v.Started.On(func(e event.Started) { starting = e.Region })
 	v.MergeHistory.On(func(e event.MergeHistory) {
 		if e.Region == starting {

@@ -7,9 +7,9 @@ import (
 	"ordeal/world"
 )
 
-// A leader may have been deposed without knowing it. Its response is safe only if a majority has
-// acknowledged it since the request arrived, which rules out another leader in the meantime. Every
-// response is checked, whether or not its value is stale.
+// A leader may have been deposed without knowing it. A response is safe only if a majority has
+// acknowledged the leader since the request arrived, which proves that no other leader was elected
+// in the meantime. Every response is checked, whether or not its value is stale.
 
 var checkConfirmed = newCheck("response from an unconfirmed leader",
 	"A leader responds only after a majority has confirmed its leadership since the request arrived.")
@@ -17,8 +17,8 @@ var checkConfirmed = newCheck("response from an unconfirmed leader",
 // leaderContactsMax is the number of leader contacts that are kept per region.
 const leaderContactsMax = 64
 
-// leaderContact records when a store last accepted a message from the leader of a term. It stays valid
-// even if the store later loses its disk.
+// leaderContact records when a store last accepted a message from the leader of a term. The record
+// stays valid even if the store later loses its disk.
 type leaderContact struct {
 	store world.NodeID
 	term  uint64

@@ -31,8 +31,8 @@ func watchLeases(v *Observer) {
 			v.fail(checkPromise, untimedEvent("%d of %d voters were free to elect another leader", free, voters),
 				readEvent())
 		}
-		// Voters may elect the transferee regardless of their promise, and the transfer message may
-		// arrive late.
+		// Voters may elect the target of a leader transfer despite their promise to the old leader,
+		// and the transfer message may arrive late.
 		if transferred[id] == e.Term {
 			v.fail(checkPromise, untimedEvent("store %d began to transfer leadership in term %d", e.Store, e.Term), readEvent())
 		}

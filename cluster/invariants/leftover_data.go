@@ -5,7 +5,7 @@ import "ordeal/world"
 var checkLeftoverData = newCheck("leftover data on a store",
 	"A store keeps no data that belongs to none of its peers.").markSecondary()
 
-// LeftoverData records that a store of a quiescent cluster holds data that belongs to none of its
+// LeftoverData records that a store in a quiescent cluster holds data that belongs to none of its
 // peers. The next peer to own that key or region would see the stale data.
 func (ob *Observer) LeftoverData(store world.NodeID, what string) {
 	ob.fail(checkLeftoverData,

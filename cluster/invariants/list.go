@@ -79,7 +79,8 @@ func newCheck(title, text string) *check {
 	return &check{checker.Property{Title: title, Text: text}, numChecks - 1}
 }
 
-// markSecondary marks the invariant as secondary: any bug that prevents recovery can also violate it.
+// markSecondary marks the invariant as secondary. A secondary invariant can also be violated as a
+// side effect of any bug that prevents recovery.
 func (c *check) markSecondary() *check {
 	c.Follows = true
 	return c

@@ -41,11 +41,12 @@ type logSlot struct {
 	committedBy world.NodeID
 	at          world.Time
 	// These fields hold the entries appended at this index, one per term. There is rarely more than
-	// one.
+	// one such entry.
 	seen   entry
 	others []entry
 	known  bool
-	// The checksum of the region's data as of this index, and whether it is known.
+	// sum is the checksum of the region's data as of this index. It is valid only if hasSum is
+	// true.
 	hasSum bool
 	sum    uint64
 }
@@ -105,8 +106,8 @@ func watchLogs(v *Observer) {
 	v.SnapshotApplied.On(v.onSnapshotApplied)
 }
 
-// onAppended checks an entry that a store appended: its index and term must identify a unique entry,
-// and it must not replace an entry that the store has committed.
+// onAppended checks an entry that a store appended. The entry's index and term must identify a
+// unique entry, and the entry must not replace one that the store has committed.
 func (ob *Observer) onAppended(e event.Appended) {
 	r, p := ob.region(e.Region), ob.peer(e.Store, e.Region)
 	s := r.log.slot(e.Index)
@@ -127,8 +128,8 @@ func (ob *Observer) onAppended(e event.Appended) {
 	r.prune()
 }
 
-// observe records e and returns the entry first seen with the same term, and whether it differs from
-// e.
+// observe records e. It returns the first entry that was seen with the same term, and reports
+// whether that entry differs from e.
 func (s *logSlot) observe(e entry) (other entry, differs bool) {
 	if s.seen == (entry{}) {
 		s.seen = e

@@ -11,17 +11,17 @@ import (
 var checkLogOrder = newCheck("stale read (by log order)",
 	"A response reflects at least the log index that its region had reached before the request was sent.")
 
-// logOrder detects stale responses by their log positions. Each response carries the index of its
-// region's log at which it was served. That index must be at least the index of every response that
-// returned before the operation was invoked. For a write, which has its own entry, it must be
-// strictly higher. This detects a stale read even if the value is correct because the key was not
-// written in the meantime.
+// logOrder detects stale responses by their log positions. Each response carries the index that its
+// region's log had reached when the response was served. That index must be at least the index of
+// every response that returned before the operation was invoked. A write has its own entry, so its
+// index must be strictly higher. This rule detects a stale read even if the value is correct
+// because the key was not written in the meantime.
 //
 // A merged region ends at the index at which it was frozen, and no response may come from that
 // index or a later one.
 //
 // Responses without a position, such as those assembled from several regions, are not checked. An
-// incorrect position is also a violation, because it is part of the response.
+// incorrect position is also a violation, because the position is part of the response.
 type logOrder struct {
 	// open holds the operations that returned after the latest invocation, ordered by return time.
 	open heap.Heap[world.Time, *checker.Op]
@@ -87,12 +87,14 @@ func (lo *logOrder) check(o *checker.Op) {
 	}
 }
 
-// isStale reports whether o was served before the entry at index or, if o is a write, at that entry.
+// isStale reports whether o was served at a log position below the given index. A write is also
+// stale if it was served at exactly that index.
 func isStale(o *checker.Op, index uint64) bool {
 	return o.ApplyIndex < index || o.ApplyIndex == index && o.Kind.Writes()
 }
 
-// fail records that o was served from a state older than index, which had already been reached.
+// fail records that o was served from a state older than the given index, although the region had
+// already reached that index.
 func (lo *logOrder) fail(o *checker.Op, index uint64, earlier string, first checker.Event, shown ...checker.Op) {
 	lo.add(o, first, fmt.Sprintf("index %d had been reached", index),
 		fmt.Sprintf("%s's %s was served at index %d of region %d, although index %d had been reached "+
@@ -100,8 +102,8 @@ func (lo *logOrder) fail(o *checker.Op, index uint64, earlier string, first chec
 			o.ClientName(), o.Kind, o.ApplyIndex, o.Region, index, earlier, checker.Clock(o.Invoke)), shown...)
 }
 
-// add records that o was served from a superseded state. The first argument is the event that
-// superseded the state, and the ended argument summarizes that event for the headline.
+// add records that o was served from a superseded state. The argument named first is the event that
+// superseded the state. The argument named ended summarizes that event for the headline.
 func (lo *logOrder) add(o *checker.Op, first checker.Event, ended, message string, shown ...checker.Op) {
 	if lo.total++; len(lo.found) < repeatsMax {
 		found := checker.Violation{Key: o.Key, Message: message, Ops: shown, Wrong: o.ID}

@@ -2,12 +2,13 @@ package invariants
 
 import "ordeal/world"
 
-// LongLogFactor is the factor by which a log may exceed its configured length. A follower that needs a
-// snapshot can hold back four times the configured length.
+// LongLogFactor is the factor by which a log may exceed its configured length. A follower that
+// needs a snapshot can delay compaction until the log has four times the configured length.
 const LongLogFactor = 8
 
-// CompactMax is the number of election timeouts that a leader may take to compact a longer log. For
-// example, it cannot compact during a leader transfer.
+// CompactMax is the number of election timeouts that a leader may take to compact a log that
+// exceeds this limit. The leader needs some slack because, for example, it cannot compact during a
+// leader transfer.
 const CompactMax = 6
 
 // A log that keeps growing beyond these limits without being compacted is considered unbounded.
@@ -18,7 +19,8 @@ func watchLongLogs(v *Observer) {
 		region, term, truncated uint64
 	}
 	type growth struct {
-		// since is when the log first exceeded the limit, and entries is its length at that time.
+		// The since field records when the log first exceeded the limit, and the entries field
+		// holds the log's length at that time.
 		since   world.Time
 		entries uint64
 	}

@@ -17,8 +17,8 @@ var checkFrozen = newCheck("merge source not fully applied",
 type mergeModel struct {
 	// rolledBack maps each of the latest rollbacksMax rolled-back merges to the store that reported it.
 	rolledBack boundedMap[world.NodeID]
-	// into is the region that this one was merged into, or 0. The other fields identify that merge
-	// and its first report.
+	// The into field is the region that this region was merged into, or 0. The other fields
+	// identify that merge, and the store and time of its first report.
 	into, commit uint64
 	by           world.NodeID
 	at           world.Time

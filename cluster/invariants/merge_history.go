@@ -13,16 +13,17 @@ var checkMergeHistory = newCheck("merge missing from the merge history",
 // mergesMax is the number of recent merges that are checked against the regions' merge histories.
 const mergesMax = 64
 
-// mergeRecord is a merge that regions must remember: source was merged into region into, which then
-// had the given version and keys.
+// mergeRecord is a merge that regions must remember. It holds the IDs of the source and the target,
+// and the version and key range that the target had after the merge.
 type mergeRecord struct {
 	source, into, version uint64
 	keys                  keyRange
 }
 
-// The version increases whenever a key changes regions, so any region that holds a key at a later
-// version than a merge descends from that merge. All of its replicas may have lost the record in
-// the same way. A store that was offline would then be told that the merge never happened.
+// The version increases whenever a key moves to another region. A region that holds one of a
+// merge's keys at a later version therefore descends from that merge, and must have a record of it.
+// Comparing replicas is not enough, because all of them may have lost the record in the same way. A
+// store that was offline would then conclude that the merge never happened.
 
 func watchMergeHistory(v *Observer) {
 	var merges []mergeRecord

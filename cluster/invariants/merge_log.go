@@ -12,9 +12,9 @@ var checkMergeLog = newCheck("merge relies on entries that are not durable",
 // firstIndex is the initial log index of a new region. No entries exist up to that index.
 const firstIndex = 5
 
-// If a store loses entries in a crash and a merge relies on them, it can never recover them,
-// because the source region ceases to exist. PrepareMerge records the index up to which all source
-// peers have the log, and CommitMerge carries the entries after that index.
+// If a store loses entries in a crash and a merge relies on those entries, the store can never
+// recover them, because the source region ceases to exist. PrepareMerge records the index up to
+// which all source peers have the log, and CommitMerge carries the entries after that index.
 
 func watchMergeLogs(v *Observer) {
 	v.Proposed.On(func(e event.Proposed) {

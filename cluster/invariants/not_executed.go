@@ -5,9 +5,9 @@ import (
 	"ordeal/internal/event"
 )
 
-// A client may retry a write that is reported as not executed, so the write must never take effect.
-// It rarely does even with a bug, so this invariant instead checks whether the store could have
-// been certain.
+// A client may retry a write that is reported as not executed, so the original write must never
+// take effect. Even with a bug, such a write rarely does take effect. This invariant therefore
+// checks whether the store could have been certain of its response.
 
 var checkNotExecuted = newCheck("write reported as not executed may still commit",
 	"A store reports a write as not executed only if the write can no longer take effect.")

@@ -40,8 +40,8 @@ type Observer struct {
 	checkCounts []uint64
 	violations  []checker.Violation
 	count       int
-	// parent, if not nil, receives this observer's violations after rename has rewritten their
-	// messages.
+	// If parent is not nil, it receives this observer's violations. The rename function rewrites
+	// their messages first.
 	parent *Observer
 	rename func(text string) string
 
@@ -61,8 +61,8 @@ type Observer struct {
 	mergeTargets map[uint64]uint64
 	// ids maps each allocated ID to its user.
 	ids boundedMap[idOwner]
-	// polled publishes each full poll, and anyPolled every poll, even in runs with many regions.
-	// lastPoll is the latest poll.
+	// polled publishes each full poll. anyPolled publishes every poll, including the partial polls
+	// of runs with many regions. lastPoll is the latest poll.
 	polled, anyPolled event.Topic[*pollState]
 	lastPoll          pollState
 	// pairs holds the hash of every existing key-value pair, by key.
@@ -81,9 +81,9 @@ func New(now func() world.Time, stores *event.Bus) *Observer {
 	return v
 }
 
-// NewChild returns an Observer for a separate set of Raft groups, such as PD's. It reports its violations
-// and check counts to v but keeps its own state. The rename function replaces the store and region
-// names in a message with the names used by those groups.
+// NewChild returns an Observer for a separate set of Raft groups, such as PD's. The child keeps its
+// own state, but reports its violations and check counts to this Observer. The rename function
+// replaces the store and region names in a message with the names used by those groups.
 func (ob *Observer) NewChild(rename func(text string) string, members *event.Bus) *Observer {
 	of := New(ob.now, members)
 	of.commits, of.checkCounts, of.parent, of.rename = ob.commits, ob.checkCounts, ob, rename
@@ -163,7 +163,7 @@ func (ob *Observer) clock() world.Time {
 	return ob.now()
 }
 
-// timeAgo returns the current time minus ago, or 0 if the observer has no clock.
+// timeAgo returns the current time minus the given duration, or 0 if the observer has no clock.
 func (ob *Observer) timeAgo(ago time.Duration) world.Time { return max(0, ob.clock().Add(-ago)) }
 
 // eventAt returns an event at the given time. A time of 0 means unknown.

@@ -7,9 +7,9 @@ import (
 	"ordeal/world"
 )
 
-// A delayed response may reach a store that has since restarted. It must not be mistaken for the
-// response to a new request, so request IDs must be unique across restarts. The IDs are checked
-// directly because such a delayed response is rare.
+// A delayed response may reach a store that has since restarted. The store must not mistake it for
+// the response to a new request, so request IDs must be unique across restarts. Such a delayed
+// response is rare, so this invariant checks the IDs directly.
 
 var checkRequestID = newCheck("request ID reused after a restart",
 	"A store never mistakes the response to a request from before its restart for the response to a new one.")

@@ -54,22 +54,23 @@ type peerState struct {
 	appliedKnown bool
 	// maxApplied is the highest index ever applied, across restarts.
 	maxApplied uint64
-	// epoch is the region's newest epoch. initialEpoch is its epoch when the peer was created, to
-	// which a crash can revert.
+	// epoch is the region's newest epoch. initialEpoch is the epoch that the region had when the
+	// peer was created. A crash can revert the peer to that epoch.
 	epoch, initialEpoch checker.Epoch
-	// tombstone is the highest peer ID destroyed on the store, and durableTombstone the highest
-	// whose destruction is durable.
+	// tombstone is the highest ID among the region's peers that were destroyed on the store.
+	// durableTombstone is the highest ID among those whose destruction is durable.
 	tombstone, durableTombstone uint64
 	destroyed                   bool
 	// removed is true if the peer was removed from the region but still follows its log.
 	removed bool
-	// The number of consecutive elections that the peer has lost, and the term of the latest one.
+	// lostElections is the number of consecutive elections that the peer has lost. campaignTerm is
+	// the term of the latest one.
 	lostElections int
 	campaignTerm  uint64
 	// epochWrites holds the latest region changes, oldest first. They may not be durable yet.
 	epochWrites []epochWrite
-	// log tracks the region's log on the store's disk, and votes holds the latest votes of the
-	// store's peers of the region.
+	// The log field tracks the region's log on the store's disk. The votes field holds the latest
+	// votes that this store cast in the region.
 	log   storedLog
 	votes []voteRecord
 	// lastProposed is the latest entry that carries an epoch.
@@ -78,7 +79,8 @@ type peerState struct {
 	quarantined quarantineRecord
 	// confChangeIndex is the log index of the last membership change, or 0 if it was overwritten.
 	confChangeIndex uint64
-	// reads holds the minimum read indexes of the recent reads since the store started.
+	// reads holds the minimum valid read index for each recent read. It is cleared when the store
+	// restarts.
 	reads []readBound
 }
 
@@ -185,8 +187,8 @@ func (r *regionModel) allPeersGone() bool {
 }
 
 // onPeerGone records that a region lost a peer. A region without peers has ended. The full state of
-// recently ended regions is kept, because a lagging store may still create a peer. Older ones keep
-// only their tombstones and merge state.
+// recently ended regions is kept, because a lagging store may still create a peer. For regions that
+// ended earlier, only the tombstones and the merge state are kept.
 func (ob *Observer) onPeerGone(region uint64) {
 	if !ob.region(region).allPeersGone() {
 		return
@@ -200,8 +202,8 @@ func (ob *Observer) onPeerGone(region uint64) {
 	ob.endedRegions = slices.Delete(ob.endedRegions, 0, 1)
 }
 
-// recentMemberships is the number of recent memberships that a leader may be using, because it may not
-// have applied the newest yet.
+// recentMemberships is the number of recent memberships that a leader may be using. A leader may
+// use an older membership because it has not applied the newest one yet.
 const recentMemberships = 3
 
 // majority returns the smallest majority among the region's recent memberships.

@@ -12,8 +12,8 @@ import (
 	"ordeal/world"
 )
 
-// Liveness failures produce no event: a region stays frozen, or has no leader. To detect them, the
-// whole cluster is polled every 100 ms of simulated time.
+// A liveness failure, such as a region that stays frozen or has no leader, produces no event. To
+// detect these failures, the whole cluster is polled every 100 ms of simulated time.
 
 // Limits holds the liveness bounds that follow from a cluster's configuration.
 type Limits struct {
@@ -24,8 +24,8 @@ type Limits struct {
 	Isolated uint64
 	// WakeUp is how long a peer may keep hibernating while a store that it relies on is down.
 	WakeUp time.Duration
-	// PDView is how long PD may list a region that no longer exists, and StalePeer is how long a
-	// store may keep a peer of such a region.
+	// PDView is how long PD may list a region that no longer exists. StalePeer is how long a store
+	// may keep a peer for such a region.
 	PDView, StalePeer time.Duration
 	// LogEntries is the configured maximum number of entries in a log.
 	LogEntries uint64
@@ -46,8 +46,8 @@ type group struct {
 	peers  []event.Peer
 }
 
-// Poll polls the current state of the cluster. If many is true, the cluster has so many regions
-// that a full poll would dominate the run time, and only the cheap invariants are checked.
+// Poll polls the current state of the cluster. The argument is true if the cluster has so many
+// regions that a full poll would dominate the run time. Poll then checks only the cheap invariants.
 func (ob *Observer) Poll(many bool) {
 	c := &ob.lastPoll
 	c.View, c.previousAt, c.at = ob.View, c.at, ob.clock()
@@ -60,7 +60,7 @@ func (ob *Observer) Poll(many bool) {
 }
 
 // groupsOf groups peers by region, sorted by ID, and omits regions that are known to be merged. It
-// reuses the memory of earlier.
+// reuses the memory of its second argument, the result of an earlier call.
 func groupsOf(peers []event.Peer, earlier []group) []group {
 	all, merged := earlier[:0], map[uint64]bool{}
 	for i := range peers {
@@ -111,8 +111,8 @@ func (g *group) leader() (top event.Peer, ok bool) {
 	return top, top.Leader
 }
 
-// canRoundTrip reports whether a message about a region can get from one node to another, and the
-// response back.
+// canRoundTrip reports whether a message about a region can get from one node to another, and
+// whether the response can get back.
 func (ps *pollState) canRoundTrip(from, to world.NodeID, region uint64, kind event.MessageKind) bool {
 	return ps.CanDeliver(from, to, event.Message{Region: region, Kind: kind}) &&
 		ps.CanDeliver(to, from, event.Message{Region: region})
@@ -138,8 +138,9 @@ func (ps *pollState) availableLeader(g group) (leader event.Peer, ok bool) {
 	return leader, reachable > region.CountVoters(leader.Region)/2
 }
 
-// wouldWin reports whether p would win an election: a majority of the voters that it knows may
-// vote, are reachable, and have logs that are no more up to date than its own.
+// wouldWin reports whether p would win an election. That requires a majority of the voters in p's
+// configuration to be reachable and free to vote, with logs that are no more up to date than p's
+// log.
 func (ps *pollState) wouldWin(p event.Peer, all []event.Peer, canVote func(event.Peer, *metapb.Peer) bool) bool {
 	self := region.FindPeerByID(p.Region, p.Peer)
 	if self == nil || !region.IsVoter(self) || region.IsJoint(p.Region) || !canVote(p, self) {

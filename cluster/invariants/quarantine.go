@@ -51,9 +51,9 @@ func watchQuarantines(v *Observer) {
 	})
 }
 
-// CheckRepaired checks that a store of a quiescent cluster has detected the corruption described by
-// what and replaced the lost data. The unreadable argument lists the regions whose active peers on
-// the store cannot read their data.
+// CheckRepaired checks that a store in a quiescent cluster has detected a corruption and replaced
+// the lost data. The second argument describes the corruption. The last argument lists the regions
+// whose active peers on the store cannot read their data.
 func (ob *Observer) CheckRepaired(store world.NodeID, what string, unreadable []uint64) {
 	ob.countCheck(checkRepaired)
 	if len(unreadable) > 0 {

@@ -18,7 +18,8 @@ func watchQueues(v *Observer) {
 	})
 }
 
-// CheckQueue checks that the length n of a store's queue, named by what, does not exceed bound.
+// CheckQueue checks that the length n of a store's queue does not exceed the given bound. The
+// second argument names the queue.
 func (ob *Observer) CheckQueue(store world.NodeID, what string, n, bound uint64) {
 	ob.countCheck(checkQueues)
 	if n > bound {

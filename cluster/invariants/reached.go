@@ -16,7 +16,7 @@ const (
 	progressRecordsMax = 1 << 16
 )
 
-// applyRecord records the first store to apply a region's log up to index, and when it did so.
+// applyRecord records which store first applied a region's log up to an index, and when it did so.
 type applyRecord struct {
 	at    world.Time
 	index uint64

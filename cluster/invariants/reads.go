@@ -21,7 +21,8 @@ var checkOwnTerm = newCheck("read served before the leader committed in its term
 // minimum index rises. Older reads cannot be checked.
 const readBoundsMax = 64
 
-// readBound records the index that had been applied when a peer received the reads starting at token.
+// readBound records the index that had been applied when a peer received a read. It covers the read
+// with the given token and the reads that follow.
 type readBound struct {
 	token uint64
 	applyRecord

@@ -12,7 +12,7 @@ import (
 // A store that recovers from a crash replays entries, which may repair its data before any
 // comparison sees the damage. This file therefore tracks each region's data entry by entry, as
 // reported by the first store to apply each entry. The data that a store finds at startup must
-// match its applied index.
+// match the tracked data at the store's applied index.
 
 var checkRecovered = newCheck("recovered data differs from the applied index",
 	"The data on a store's disk matches its applied index before the store replays any entry.")
@@ -24,8 +24,8 @@ var checkSnapshot = newCheck("snapshot differs from its applied index",
 type regionData struct {
 	keys    keyRange
 	version uint64
-	// applied is the index of that entry, or 0 if there is none yet. sum is the checksum of all
-	// pairs.
+	// applied is the index of the latest applied entry, or 0 if there is none yet. sum is the
+	// checksum of all key-value pairs.
 	applied, sum uint64
 	// initial is the region's initial data, at the index before its first entry.
 	initial checksumAtIndex
@@ -43,8 +43,8 @@ type Sum uint64
 // Add adds a key-value pair to the checksum.
 func (s *Sum) Add(key, value []byte) { *s += Sum(hashPair(key, value)) }
 
-// hashPair hashes a key-value pair such that sums of hashes distinguish sets of pairs, even if the
-// sets only swap values between keys.
+// hashPair hashes a key-value pair. Two different sets of pairs have different sums of hashes, even
+// if the sets differ only by values swapped between keys.
 func hashPair(key, value []byte) uint64 { return xxhash.Sum64(key) * (xxhash.Sum64(value) | 1) }
 
 func watchRegionData(v *Observer) {
@@ -115,8 +115,8 @@ func (ob *Observer) sumOf(keys keyRange) (sum uint64) {
 	return sum
 }
 
-// advanceData records that a peer is applying the entry at index, which completes the region's data for
-// the previous index.
+// advanceData records that a peer is applying the entry at index. At that point, the region's data
+// for the previous index is complete.
 func (r *regionModel) advanceData(p *peerState, index uint64) {
 	h := &r.data
 	switch {
@@ -134,8 +134,9 @@ func (r *regionModel) advanceData(p *peerState, index uint64) {
 	h.applied = index
 }
 
-// shouldRecordEffects reports whether a peer's effects for the entry at index must be recorded. That holds for
-// the latest entry on every store, because the first store to apply it may have crashed halfway.
+// shouldRecordEffects reports whether the effects of a peer's entry at index must be recorded. The
+// effects of the latest entry are recorded from every store, because the first store to apply the
+// entry may have crashed halfway.
 func (ob *Observer) shouldRecordEffects(store world.NodeID, region, index uint64) bool {
 	return index == ob.region(region).data.applied && !ob.peer(store, region).removed
 }

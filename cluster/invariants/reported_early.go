@@ -9,8 +9,8 @@ import (
 )
 
 // PD and other stores act on a store's region reports, for example by destroying peers. A store
-// must therefore not report a state before it is durable. The simulated disks let this be checked
-// without a crash.
+// must therefore not report a state before that state is durable. The simulated disks expose which
+// commits are durable, so the check needs no crash.
 
 var checkReportedEarly = newCheck("region reported before it was durable",
 	"A store persists a region's state before reporting it to other nodes.")
@@ -47,17 +47,18 @@ func watchReportedEarly(v *Observer) {
 	v.PeerDestroyed.On(func(e event.PeerDestroyed) { v.checkSecondVoterRemoval(e.Store, e.Region, e.Peer) })
 }
 
-// isDurable reports whether the first epoch of the peer that satisfies the predicate would survive
-// a crash of the store now. A destroyed machine has no disk and cannot crash again, but its earlier
-// messages may still arrive.
+// isDurable finds the peer's first epoch that satisfies the predicate, and reports whether that
+// epoch would survive if the store crashed now. A destroyed machine has no disk and cannot crash
+// again, but its earlier messages may still arrive.
 func (ob *Observer) isDurable(store world.NodeID, p *peerState, had func(checker.Epoch) bool) bool {
 	made, durable := ob.commits(store)
 	i := slices.IndexFunc(p.epochWrites, func(w epochWrite) bool { return had(w.epoch) })
 	return i < 0 || p.epochWrites[i].commit <= durable || made == 0
 }
 
-// checkSecondVoterRemoval checks that when one of two voters is destroyed, the other has durably applied the
-// removal. Otherwise, after a crash, it would wait forever for the destroyed peer's vote.
+// checkSecondVoterRemoval checks that when one of two voters is destroyed, the remaining voter has
+// durably applied the removal. Otherwise, after a crash, the remaining voter would wait forever for
+// the destroyed peer's vote.
 func (ob *Observer) checkSecondVoterRemoval(store world.NodeID, region, peerID uint64) {
 	r := ob.region(region)
 	n := len(r.members.keys)

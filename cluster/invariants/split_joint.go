@@ -9,8 +9,8 @@ var checkSplitJoint = newCheck("split in a joint configuration",
 	"A region does not split during a membership change.")
 
 func watchSplits(v *Observer) {
-	// Nothing would ever make a new region leave a joint configuration that it did not enter
-	// itself.
+	// A new region would inherit the joint configuration, and nothing would ever make the region
+	// leave it.
 	v.Split.On(func(e event.Split) {
 		for _, r := range e.Parts {
 			v.countCheck(checkSplitJoint)

@@ -12,12 +12,12 @@ import (
 var checkStaleView = newCheck("store missed a merge or removal",
 	"Stores and PD promptly learn of merges and peer removals that they missed.")
 
-// A store with a stale view takes part in elections that no peer can win, and PD with a stale view
-// sends clients to a region that no longer exists.
+// A store with a stale view takes part in elections that no peer can win. If PD has a stale view,
+// it sends clients to a region that no longer exists.
 
 func watchStaleViews(v *Observer) {
 	// staleView identifies a node that still has a merged region or a removed peer. For a removed
-	// peer, into equals region.
+	// peer, the into and region fields are equal.
 	type staleView struct {
 		node         world.NodeID
 		region, into uint64

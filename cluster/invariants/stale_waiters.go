@@ -7,9 +7,9 @@ import (
 var checkStaleWaiters = newCheck("write still pending after a snapshot",
 	"When a snapshot replaces a log, writes that wait for its entries complete with an unknown outcome.")
 
-// The snapshot may include the entries that clients wait for, but the store cannot know, and later
-// log entries reveal nothing about them. PD members are exempt: they fail all waiters at the end of
-// the step in which they lose leadership.
+// The snapshot may include the entries that clients are waiting for. The store cannot know whether
+// it does, and later log entries reveal nothing about those entries. PD members are exempt, because
+// they fail all waiters at the end of the step in which they lose leadership.
 
 func watchStaleWaiters(v *Observer) {
 	v.SnapshotApplied.On(func(e event.SnapshotApplied) {

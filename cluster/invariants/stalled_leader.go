@@ -35,7 +35,7 @@ func watchStalledLeaders(v *Observer) {
 			up = min(up, c.Machine(p.Store).Uptime)
 		}
 		for _, g := range c.groups {
-			// Only consider leaders that have entries that they cannot apply.
+			// Only consider leaders that are unable to apply some of their entries.
 			top, led := g.leader()
 			if !led || top.Hibernating || top.Applied == top.Last || !c.Machine(top.Store).DiskStalls {
 				continue

@@ -28,8 +28,8 @@ const (
 // them pending.
 
 func watchStalledWrites(v *Observer) {
-	// wanted records since when a region has had unserved writes, and the time and reason of the
-	// last rejection.
+	// The wanted type records when a region began to have unserved writes, and the time and reason
+	// of the last rejection.
 	type wanted struct {
 		since, refused world.Time
 		why            string
@@ -78,9 +78,10 @@ func stallReason(leader event.Peer, refusal string) string {
 }
 
 // isWritable reports whether a region should be able to commit writes, and returns its leader, if
-// any. That requires a healthy majority of voters that follows the leader or could elect one. It
-// returns false while links lose messages, while the region is frozen for a merge, and while the
-// leader's disk is nearly full, because such a leader rejects writes but does not step down.
+// any. A region is writable if a healthy majority of its voters follows the leader or could elect
+// one. It is not writable while links lose messages or while it is frozen for a merge. Nor is it
+// writable while the leader's disk is nearly full, because such a leader rejects writes but does
+// not step down.
 func (ps *pollState) isWritable(g group) (leader event.Peer, able bool) {
 	if !ps.LinksHealthy() || slices.ContainsFunc(g.peers, func(p event.Peer) bool { return p.Merging }) {
 		return leader, false

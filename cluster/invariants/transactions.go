@@ -28,8 +28,8 @@ const txnOutcomesMax = 1 << 12
 func txnOutcome(call, response proto.Message) (start, commit uint64, ended bool) {
 	switch r := call.(type) {
 	case *kvrpcpb.CommitRequest:
-		// A delayed request changes nothing, and its response has the timestamp of the actual
-		// commit.
+		// A delayed request changes nothing. Its response carries the timestamp at which the
+		// transaction actually committed.
 		done := response.(*kvrpcpb.CommitResponse)
 		return r.GetStartVersion(), cmp.Or(done.GetCommitVersion(), r.GetCommitVersion()), done.GetError() == nil
 	case *kvrpcpb.BatchRollbackRequest:
@@ -45,8 +45,8 @@ func txnOutcome(call, response proto.Message) (start, commit uint64, ended bool)
 	return 0, 0, false
 }
 
-// bypassingReadTS returns the timestamp of a read that was allowed to bypass the lock of a live transaction,
-// or 0.
+// bypassingReadTS returns the timestamp of the read that a command allowed to bypass a live
+// transaction's lock. It returns 0 if the command allowed no such read.
 func bypassingReadTS(call, response proto.Message) uint64 {
 	req, _ := call.(*kvrpcpb.CheckTxnStatusRequest)
 	status, _ := response.(*kvrpcpb.CheckTxnStatusResponse)
@@ -56,8 +56,8 @@ func bypassingReadTS(call, response proto.Message) uint64 {
 	return req.GetCallerStartTs()
 }
 
-// primaryPrewritten returns the start timestamp of the transaction whose primary key the command
-// prewrote, or 0 for other commands.
+// primaryPrewritten returns a transaction's start timestamp if the command prewrote that
+// transaction's primary key, and 0 otherwise.
 func primaryPrewritten(call, response proto.Message) uint64 {
 	r, _ := call.(*kvrpcpb.PrewriteRequest)
 	done, _ := response.(*kvrpcpb.PrewriteResponse)

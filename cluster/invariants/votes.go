@@ -40,7 +40,8 @@ func watchVotes(v *Observer) {
 
 // checkVotes checks that the votes for a new leader are durable on a majority. A voter that loses
 // its vote in a crash could elect a second leader in the same term. A voter that has persisted a
-// later term cannot, so it counts as durable, as does a store that has lost its disk.
+// later term cannot do so, and its vote therefore counts as durable. The vote of a store that has
+// lost its disk also counts as durable.
 func (ob *Observer) checkVotes(e event.Elected) {
 	r, own := ob.region(e.Region), uint64(0)
 	for _, b := range ob.peer(e.Store, e.Region).votes {

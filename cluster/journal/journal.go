@@ -20,9 +20,9 @@ type Journal struct {
 
 	// lastLogged records when each state was last logged, to rate-limit repeated states.
 	lastLogged map[stateKey]world.Time
-	// campaigns holds the last term in which each peer campaigned, because stores publish a
-	// campaign more than once. reports holds the newest epoch of each region that was reported to
-	// PD.
+	// campaigns holds the last term in which each peer campaigned. It filters out duplicates,
+	// because stores publish a campaign more than once. reports holds each region's newest epoch
+	// that was reported to PD.
 	campaigns map[peer]uint64
 	reports   map[uint64]epoch
 }
@@ -56,8 +56,8 @@ func (j *Journal) write(node string, region uint64, event, format string, args .
 // of regions.
 const mapSizeMax = 1 << 16
 
-// putBounded stores a value in known, clearing the map first if it is full. A line may then be logged
-// twice.
+// putBounded stores a value in the map, clearing the map first if it is full. After the map is
+// cleared, a line may be logged twice.
 func putBounded[K comparable, V any](known map[K]V, key K, value V) {
 	if _, old := known[key]; !old && len(known) == mapSizeMax {
 		clear(known)

@@ -1,10 +1,10 @@
 // Package simrpc runs packages system/kvclient/multiplex and system/tikvrpc in a simulated world,
 // replacing gRPC and goroutines.
 //
-// An [App] is an application whose clients share one connection to each node, as the goroutines of
-// a program share a client.Client. A connection delivers its messages in order and without loss
-// until it breaks. It stalls while its link is cut or its node is paused. The server side runs in
-// procs on that node and ends when the node goes down.
+// An [App] is an application whose clients share one connection to each node, just as the
+// goroutines of a program share a client.Client. A connection delivers its messages in order and
+// without loss until it breaks. It stalls while its link is cut or its node is paused. The server
+// side of a connection runs in procs on that node and ends when the node goes down.
 package simrpc
 
 import (
@@ -61,7 +61,8 @@ func New(w *sim.World, node world.NodeID, seed uint64, cfg Config) *App {
 		conns: map[world.NodeID]*conn{}, idle: map[world.NodeID][]*worker{}, timestamps: map[world.NodeID]*timestampBatcher{}}
 }
 
-// shouldInject reports whether to inject a fault that occurs with probability 1/every.
+// shouldInject reports whether to inject a fault now. The probability is one divided by the
+// argument.
 func (a *App) shouldInject(every int) bool {
 	return every > 0 && !a.cfg.Healed() && a.rand.IntN(every) == 0
 }
@@ -79,7 +80,8 @@ type caller struct {
 	app *App
 }
 
-// connect returns the connection to a node, and the remainder of timeout.
+// connect returns the connection to a node, and the part of the timeout that is left after
+// connecting.
 func (a *App) connect(to world.NodeID, timeout time.Duration) (*conn, time.Duration, error) {
 	if a.conns[to] == nil {
 		took := min(a.latency()+a.latency(), timeout)

@@ -87,7 +87,8 @@ func (c *conn) sendResponses() {
 	}
 }
 
-// invoke makes a unary call, which serve executes on the server side.
+// invoke makes a unary call. The last argument is the function that executes the call on the server
+// side.
 func (c *conn) invoke(call, response proto.Message, timeout time.Duration, serve func(proto.Message, func(proto.Message, error))) error {
 	p, sent, got := c.app.newPending(), wire.Marshal(call), call.ProtoReflect().New().Interface()
 	var reply []byte

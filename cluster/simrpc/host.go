@@ -55,7 +55,8 @@ func (h host) Wait(n int, start func(done func())) {
 	}
 }
 
-// Start encodes the request, unlike a real server: the trace hash covers the bytes of all messages.
+// Start encodes the request, unlike a real server, because the trace hash covers the bytes of all
+// messages.
 func (h host) Start(to world.Addr, request any, timeout time.Duration, then func(any, error)) {
 	payload := wire.Marshal(request.(proto.Message))
 	h.Go(func() {

@@ -31,8 +31,8 @@ func (a *App) canReach(n world.NodeID) bool {
 type pipe struct {
 	conn   *conn
 	unread []message
-	// fill sends the stream's pending data. The flags record whether there is such data, and
-	// whether a call of fill is scheduled.
+	// The fill function sends the stream's pending data. hasData records whether there is such
+	// data, and fillScheduled whether a call to that function is scheduled.
 	fill                   func()
 	hasData, fillScheduled bool
 }
@@ -54,7 +54,8 @@ func (p *pipe) notify() {
 	})
 }
 
-// send schedules read to run at the other end, after all earlier messages.
+// send schedules the given function to run at the other end of the pipe, after all earlier
+// messages.
 func (p *pipe) send(read func()) {
 	a := p.conn.app
 	takes := a.latency()
@@ -66,7 +67,8 @@ func (p *pipe) send(read func()) {
 	}
 }
 
-// deliver delivers the first unread message. A call is scheduled whenever the pipe is not empty.
+// deliver delivers the first unread message. Whenever the pipe is not empty, a call to deliver is
+// scheduled.
 func (p *pipe) deliver() {
 	c, w, first := p.conn, p.conn.app.w, p.unread[0]
 	if !c.app.canReach(c.node) {

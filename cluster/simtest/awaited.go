@@ -8,12 +8,12 @@ import (
 )
 
 // awaitedStates lists the coverage states that random conditional faults wait for, with the fault
-// families that can cause them. In each state, an operation is in progress that a fault may break.
-// Handwritten schedules may name any declared state. A state that is listed twice is chosen twice
-// as often.
+// families that can cause those states. In each state, an operation is in progress that a fault may
+// break. Handwritten schedules may name any declared state. A state that is listed twice is chosen
+// twice as often.
 //
-// PD reserves IDs and timestamps constantly, so a fault that waits for pd-promised always triggers,
-// and at a critical moment.
+// PD reserves IDs and timestamps constantly. A fault that waits for pd-promised therefore always
+// triggers, and it does so at a critical moment.
 var awaitedStates = append(slices.Repeat([]nemesis.TriggerState{{State: "pd-promised"}}, 8), []nemesis.TriggerState{
 	{State: "merging", By: "merge"},
 	{State: "merging", By: "merge"},

@@ -17,8 +17,8 @@ import (
 
 // The regions of a run hold only kilobytes, but some limits cannot be scaled down by knobs: the
 // bytes hashed per tick, the scan page size, the WAL segment size, and the MiB unit in which PD
-// weighs regions. Some runs therefore end by filling regions beyond these limits, and make the
-// cluster hash, move, split and recover them.
+// weighs regions. Some runs therefore end by filling regions beyond these limits. They then make
+// the cluster hash, move, split and recover the large regions.
 
 var checkBulk = phaseCheck("large region loses data or is unavailable",
 	"A region of several MiB returns the written data, even after a consistency check, a move, a split and a recovery.")
@@ -58,7 +58,8 @@ func (r *run) fillRegions(rng *rand.Rand) {
 	)
 }
 
-// eachPair calls do for each pair, retrying until it succeeds or gets an incorrect result.
+// eachPair calls the given function for each pair. It retries each call until the call succeeds or
+// returns an incorrect result.
 func (r *run) eachPair(what string, pairs []checker.KV, do func(workloads.KV, *checker.KV) error) {
 	r.do("bulk", settleTimeout+drainTimeout, func(p world.Proc) {
 		kv, end := r.cluster.KV(p, kvclient.Leader), p.Now().Add(settleTimeout)

@@ -12,8 +12,8 @@ import (
 // invariants. Each check is declared in the file of its phase.
 type check struct {
 	checker.Property
-	// counter is the check whose count this one reports: itself, or another that is evaluated at
-	// the same time.
+	// counter points to the check whose evaluation count is reported for this check. That is either
+	// this check itself, or another check that is evaluated at the same time.
 	counter *check
 }
 
@@ -34,7 +34,7 @@ func init() {
 	}
 }
 
-// countedAs declares that c is evaluated whenever other is, and returns c.
+// countedAs declares that c is evaluated whenever the given check is evaluated. It returns c.
 func (c *check) countedAs(other *check) *check {
 	c.counter = other
 	return c
@@ -57,8 +57,8 @@ func (r *run) violate(c *check, format string, args ...any) { r.Violate(c.Proper
 // countChecks counts n evaluations of c.
 func (r *run) countChecks(c *check, n int) { r.checkCounts[c] += uint64(n) }
 
-// listChecks returns all checks other than that of the history, with the number of times that each
-// was evaluated.
+// listChecks returns all checks except the history check, with the number of times that each was
+// evaluated.
 func (r *run) listChecks() []checker.CheckCount {
 	all := append(r.observer.inv.CheckCounts(), r.logOrderCount)
 	r.checkCounts[checkSafeOperators] = uint64(r.observer.placement.operators)

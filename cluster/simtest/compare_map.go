@@ -23,8 +23,8 @@ var (
 )
 
 // Workloads behave like applications: they rarely read an absent key in a batch, expect an empty
-// value, or delete an absent key. After healing, a single client therefore does all of these on its
-// own keys, and each result must match that of a map.
+// value, or delete an absent key. After healing, a single client therefore runs all of these
+// operations on its own keys. Each result must match the result of the same operation on a map.
 
 const (
 	// comparedRegions is the number of regions per prober, and comparedSteps the number of
@@ -34,8 +34,8 @@ const (
 	emptyValueOdds = 4
 )
 
-// comparedKeys are the key suffixes. Some are prefixes of others, to check that a scan that resumes
-// after one key does not skip the next.
+// comparedKeys are the key suffixes. Some are prefixes of others, which tests that a scan does not
+// skip the next key when it resumes after a key.
 var comparedKeys = []string{"a", "a\x00", "a\x00b", "b", "b\xff"}
 
 // mapComparison is a client with the expected content of its keys in one region.
@@ -46,7 +46,8 @@ type mapComparison struct {
 	base, tag string
 	n         int
 	model     map[string]string
-	// violated is the check that has failed, if it is more specific than checkResults.
+	// violated is the check that has failed. It is set only if that check is more specific than
+	// checkResults.
 	violated *check
 }
 
@@ -78,9 +79,9 @@ func compareWithMap(p world.Proc, cl *kvclient.Client, regions []nemesis.Region)
 	return finding{}
 }
 
-// retry retries an operation until it gets a response. After an error the keys' contents are
-// unknown, so it deletes them before retrying. Operations need not keep the model accurate when
-// they fail.
+// retry retries an operation until it gets a response. After an error, the contents of the keys are
+// unknown, so retry deletes the keys before the next attempt. An operation that fails therefore
+// need not keep the model accurate.
 func (m *mapComparison) retry(p world.Proc, do func() error, deadline world.Time) error {
 	err := do()
 	for err != nil && !errors.As(err, new(*wrongResult)) && p.Now() < deadline {

@@ -135,7 +135,8 @@ func (c Config) Encode() harness.Config {
 	return h
 }
 
-// numberOrRandom parses a number from 1 to hi, or randomValue as 0.
+// numberOrRandom returns a flag parser that accepts a number from 1 to hi. The parser also accepts
+// randomValue, which it stores as 0.
 func numberOrRandom(to *int, hi uint64) func(string) error {
 	return func(text string) error {
 		if *to = 0; text == randomValue {

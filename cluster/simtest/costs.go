@@ -16,8 +16,8 @@ import (
 type Cost struct {
 	// Name is the cost's key in a summary, and Unit describes the measurement.
 	Name, Unit string
-	// Margin is the factor between the bound and the highest value seen in correct runs. Values
-	// below 1 count as 1.
+	// Margin is the factor by which the bound exceeds the highest value seen in correct runs.
+	// Measured values below 1 count as 1.
 	Margin float64
 	check  *check
 }
@@ -85,8 +85,8 @@ var costBounds = func() map[string]float64 {
 	return bounds
 }()
 
-// The bounds apply to runs no larger than those that they were derived from. Larger runs only
-// record their costs.
+// The bounds apply only to runs that are no larger than the runs from which the bounds were
+// derived. Larger runs only record their costs.
 const (
 	boundedRegions, boundedClients = 4, 8
 	boundedDuration                = 10 * time.Second

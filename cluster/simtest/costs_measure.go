@@ -14,8 +14,8 @@ import (
 
 // recovery measures a cluster's activity from the end of the faults until it is quiescent.
 type recovery struct {
-	// wait is the time that clients took to finish their operations, plus the slowest step of the
-	// probe. served is when the probe ended.
+	// The wait field is the time that clients took to finish their operations, plus the duration of
+	// the probe's slowest step. The served field is the time at which the probe ended.
 	wait   time.Duration
 	served world.Time
 	// hasData marks the initialized peers, and snapshots counts the snapshots that such peers
@@ -91,8 +91,8 @@ func (r *run) measureRecovery(c *recovery) {
 }
 
 const (
-	// The measuredWrites writes of measuredBytes each are large enough to outweigh heartbeats and
-	// headers.
+	// The measurement makes measuredWrites writes of measuredBytes bytes each, which is enough to
+	// outweigh heartbeats and headers.
 	measuredWrites, measuredBytes = 7, 32 << 10
 	// diskSlack is the space that a disk may use without any data, for Raft logs and unflushed WAL
 	// segments.

@@ -14,8 +14,8 @@ import (
 	"ordeal/world"
 )
 
-// A retry without backoff, or a response to a response, changes no result. It is visible only in
-// the traffic of a cluster that is idle or waiting for a shortage to end.
+// Some bugs change no result, such as retrying without backoff or responding to a response. They
+// are visible only in the traffic of a cluster that is idle or waiting for a shortage to end.
 
 // trafficKind is a kind of traffic, with its costs while idle and during a shortage.
 type trafficKind struct {
@@ -36,8 +36,8 @@ func trafficCosts(name, unit, title string, t trafficKind) trafficKind {
 	return t
 }
 
-// trafficMeter finds the busiest link of each kind in the quietest of several time windows. Traffic
-// caused by a bug persists in all windows.
+// trafficMeter measures traffic in several time windows. For each kind of traffic, it finds the
+// busiest link in the quietest window. Traffic caused by a bug persists in all windows.
 type trafficMeter struct {
 	r     *run
 	began world.Time
@@ -90,7 +90,8 @@ func (m *trafficMeter) endWindow() {
 	}
 }
 
-// record records the selected cost of each kind of traffic, if at least one window was measured.
+// record records a cost for each kind of traffic, if at least one window was measured. The argument
+// selects which of the kind's costs is recorded.
 func (m *trafficMeter) record(of func(trafficKind) *Cost) {
 	for i, t := range trafficKinds {
 		if !math.IsInf(m.minRates[i], 1) {
@@ -103,8 +104,8 @@ func (m *trafficMeter) record(of func(trafficKind) *Cost) {
 const smallOps = 21
 
 // measureSmallOps records the cost of a put and a get in a healthy cluster, for a client with a
-// warm region cache. Only this measurement reveals work that waits for the next tick, or an
-// ineffective cache.
+// warm region cache. No other measurement reveals work that waits for the next tick, or a cache
+// that is ineffective.
 func (r *run) measureSmallOps() {
 	regions := r.cluster.Regions()
 	var calls, puts, gets []float64
@@ -177,8 +178,8 @@ func (r *run) trafficFrom(nodes ...world.NodeID) (packets, bytes uint64) {
 
 func ratio(a, b time.Duration) float64 { return float64(a) / float64(b) }
 
-// median returns the median of values, which ignores operations delayed by a snapshot or an
-// election.
+// median returns the median of the values. Unlike the mean, the median is unaffected by a few
+// operations that a snapshot or an election has delayed.
 func median(values []float64) float64 {
 	slices.Sort(values)
 	return values[len(values)/2]

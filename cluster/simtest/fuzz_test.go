@@ -75,8 +75,8 @@ func saveFuzzFailure(t *testing.T, cfg Config) string {
 	return "replay: go run ./cmd/ordeal replay " + filepath.ToSlash(filepath.Join(harness.DefaultOut, t.Name()))
 }
 
-// FuzzSummary checks that reading an arbitrary summary yields either a UsageError, or a valid
-// configuration whose summary survives a round trip.
+// FuzzSummary checks that reading an arbitrary summary yields either a usage error (see
+// harness.IsUsage), or a valid configuration whose summary survives a round trip.
 func FuzzSummary(f *testing.F) {
 	good := harness.Summary{Workload: "register", Seed: 7, Verdict: checker.OK, Config: fuzzConfig(0, 7, nil).Encode()}
 	b, err := json.Marshal(&good)

@@ -20,8 +20,9 @@ var checkIdleReports = phaseCheck("idle region sends no heartbeats to PD",
 const (
 	// idleTicksMax is the number of ticks that a run waits for all peers to hibernate.
 	idleTicksMax = 1000
-	// Commits are counted in up to idleWindows windows of idleWindowTicks each. Only the quietest
-	// window counts, because the others may contain a final compaction or consistency check.
+	// Commits are counted in several time windows. idleWindows is the maximum number of windows,
+	// and idleWindowTicks is the length of each. Only the quietest window counts, because the
+	// others may contain a final compaction or consistency check.
 	idleWindows, idleWindowTicks = 50, 10
 	// idleTrafficWindows is the number of operator-free windows that are measured.
 	idleTrafficWindows = 2
@@ -60,8 +61,8 @@ func (r *run) sampleHibernation(when string) {
 	r.hibernationSamples = append(r.hibernationSamples, HibernationSample{When: when, Hibernating: hibernating, Peers: peers})
 }
 
-// awaitMostHibernate waits until most regions hibernate, if there are too many to keep awake. In
-// such a cluster, hibernation is as essential as correctness.
+// awaitMostHibernate waits until most regions hibernate, if the cluster has too many regions to
+// keep them all awake. In such a cluster, hibernation is as essential as correctness.
 func (r *run) awaitMostHibernate(when string) {
 	if r.cfg.Regions > manyRegions {
 		var hibernating, peers int
@@ -98,7 +99,7 @@ func (r *run) measureIdle() {
 
 // measureIdleTraffic measures idle traffic. It keeps measuring while PD has operators, because PD
 // may move a region long after the load has ended, and a snapshot is not idle traffic. If PD never
-// stops, the windows count anyway.
+// stops scheduling, the windows with operators count anyway.
 func (r *run) measureIdleTraffic() {
 	meter := r.meterTraffic()
 	for i, quiet := 0, 0; i < idleWindows && quiet < idleTrafficWindows; i++ {

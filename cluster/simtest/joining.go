@@ -29,17 +29,19 @@ const (
 	// At the end, a store's peer and leader counts may differ from the mean by balancePercent
 	// percent, or by balanceSlackMin if that is more.
 	balancePercent, balanceSlackMin = 10, 1
-	// movesPercent bounds the balancing moves as a percentage of the necessary ones. Peers move one
-	// at a time to the emptiest store, so few move twice.
+	// movesPercent bounds the number of balancing moves, as a percentage of the necessary moves.
+	// Peers move one at a time to the emptiest store, so few peers move twice.
 	movesPercent = 110
 )
 
 // Balance summarizes the peer moves of a run in which stores joined.
 type Balance struct {
-	// Moves counts the peers moved for balance since the first store joined. Allowed is its bound:
-	// 110% of Necessary (the number of peers that the new stores end up with), plus one per
-	// operator that did not finish (Unfinished), plus one per membership or range change not made
-	// by the balancer (Others), which may have unbalanced the stores again.
+	// Moves counts the peers moved for balance since the first store joined. Allowed is the bound
+	// on Moves. It is the sum of:
+	//   - 110% of Necessary, the number of peers that the new stores end up with.
+	//   - Unfinished, the number of operators that did not finish.
+	//   - Others, the number of membership or range changes that the balancer did not make. Each of
+	//     these may have unbalanced the stores again.
 	Moves      int `json:"moves"`
 	Allowed    int `json:"allowed"`
 	Necessary  int `json:"necessary"`
@@ -112,8 +114,9 @@ func countPeers(regions []nemesis.Region, stores int) (peers, leaders []int) {
 	return peers, leaders
 }
 
-// describeImbalance describes a store whose count is too far from the mean of the remaining stores, or
-// returns "". It scales by the number of stores instead of dividing, to avoid rounding.
+// describeImbalance describes a store whose count is too far from the mean, or returns "". Stores
+// that have left the cluster are ignored. To avoid rounding, it multiplies each count by the number
+// of stores instead of dividing the sum.
 func describeImbalance(n []int, left []world.NodeID) string {
 	sum, stores := 0, len(n)-len(left)
 	for _, x := range n {

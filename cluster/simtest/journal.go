@@ -12,8 +12,8 @@ import (
 // bytes.
 const journalMax = 50_000
 
-// openLog opens the log of the run, with a file if the run has a directory, and returns the
-// journal that writes to it.
+// openLog opens the run's log and returns the journal that writes to it. If the run has a
+// directory, the log is also written to a file there.
 func (r *run) openLog() (_ *journal.Journal, err error) {
 	path := ""
 	if r.Out != "" {

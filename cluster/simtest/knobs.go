@@ -28,15 +28,17 @@ type knobs struct {
 	burst bool
 	// readFrom is the kind of replica that each client reads from.
 	readFrom []kvclient.ReadFrom
-	// The number of clients, counted from the last, that use TiKV's protocol, and the faults of
-	// their streams.
+	// rpcClients is the number of clients that use TiKV's protocol; they are the clients with the
+	// highest numbers. rpcFaults configures the faults of their streams.
 	rpcClients int
 	rpcFaults  simrpc.Faults
-	// startLoss is the message loss rate while the cluster bootstraps, or 0 for the rate of net.
+	// startLoss is the message loss rate while the cluster bootstraps. If it is 0, the rate in the
+	// net field applies.
 	startLoss float64
 	// lateSnapshots makes stores generate snapshots in the middle of a step; see delaySnapshots.
 	lateSnapshots bool
-	// zones and racks are the numbers of values of the location labels, or 0 for no such label.
+	// zones and racks are the numbers of distinct values that the two location labels take. Zero
+	// means that stores do not have the label.
 	zones, racks int
 
 	// The remaining fields only affect other knobs; see their rows.
@@ -100,7 +102,7 @@ func (k *knobs) resolve(cfg Config, production []string) {
 		s.SnapshotBytesPerTick = max(1, regionBytes[cfg.Workload]/k.snapshotTicks)
 		s.SnapshotChunkBytes = s.SnapshotBytesPerTick
 	}
-	// For a snapshot to be late, other snapshots and entries must have to wait.
+	// A snapshot can be late only if other snapshots and entries are forced to wait.
 	if k.lateSnapshots {
 		s.EntriesInFlightMax = 1
 	}
@@ -118,8 +120,9 @@ func (k *knobs) limitForSize(cfg Config) {
 		s.BarriersMax, k.PD.RegionsPerTick = def.Store.BarriersMax, def.PD.RegionsPerTick
 	}
 	if cfg.Regions > manyRegions {
-		// Each tick costs time for each awake region, all probers must be able to wait in one
-		// store, and the regions, which start empty, must not be merged.
+		// There are three constraints. Each tick costs time for each awake region. One store must
+		// be able to hold the waiting requests of all probers. And the regions, which start empty,
+		// must not be merged.
 		s.TickInterval, s.HibernateTicks = k.tickFor(cfg), max(s.HibernateTicks, 1)
 		s.WaitingMax, s.RegionMergeBytes = max(s.WaitingMax, probersMax), 0
 	}

@@ -60,9 +60,10 @@ type peerKey struct {
 
 // delaySnapshots makes stores generate snapshots in the middle of a step, if the knob is set.
 //
-// A leader generates a snapshot at the start of a step when a follower needs one. If that fails, it
-// retries with the next entry, possibly in the middle of a step in which it has applied entries
-// whose writes have not reached the disk. This function forces the retry.
+// A leader generates a snapshot at the start of a step when a follower needs one. If that attempt
+// fails, the leader retries with the next entry. The retry may happen in the middle of a step,
+// after the leader has applied entries whose writes have not reached the disk. This function forces
+// such a retry.
 func (r *run) delaySnapshots() error {
 	if !r.knobs.lateSnapshots {
 		return nil

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// KnobGroups returns the groups that Config.Defaults can set to their simplest values, in order.
-// A failure is easier to understand without, for example, a bad network that it does not need.
+// KnobGroups returns, in order, the knob groups that Config.Defaults can set to their simplest
+// values. A failure is easier to understand once irrelevant conditions, such as an unreliable
+// network, are removed.
 func KnobGroups() []string {
 	return []string{"net", "disk", "clocks", "hibernate", "reads", "front", "buffers", "sizes", "pd"}
 }
@@ -19,9 +20,9 @@ var productionSets = []string{
 	"snapshots", "sizes", "hibernate", "scheduling",
 }
 
-// Generated knob values are small, so that runs often reach limits. To test the production values
-// as well, each set uses them in one run in productionOdds, and all sets do in one seed in
-// productionEvery.
+// Generated knob values are small, so that runs often reach limits. The production values must be
+// tested as well. Each set of knobs therefore takes its production values with probability
+// 1/productionOdds. In addition, all sets take them for one seed in every productionEvery seeds.
 const productionOdds, productionEvery = 4, 10
 
 // pickProductionSets returns the sets that have their production values in a run.
@@ -45,7 +46,8 @@ type knobStream struct {
 
 // A row describes one knob.
 type row struct {
-	// group is one of KnobGroups, and set one of productionSets. Either can be empty.
+	// The group field is one of KnobGroups, and the set field is one of productionSets. Either can
+	// be empty.
 	name, group, set string
 	// apply generates the knob's value. It uses the simplest or the production value instead if
 	// requested.
@@ -53,8 +55,9 @@ type row struct {
 	value func() any
 }
 
-// knob returns a row for the knob in *field, whose current value is its production value. The
-// simplest value defaults to the production value, and is also the generator's fallback.
+// knob returns a row for the knob that is stored in *field. The current value of *field is taken as
+// the knob's production value. The simplest value defaults to the production value, and is also the
+// generator's fallback.
 func knob[T any](name, group, set string, field *T, d generator[T], simplest ...T) row {
 	production, fallback := *field, append(simplest, *field)[0]
 	apply := func(rng *rand.Rand, useSimplest, useProduction bool) {
@@ -69,22 +72,22 @@ func knob[T any](name, group, set string, field *T, d generator[T], simplest ...
 	return row{name, group, set, apply, func() any { return *field }}
 }
 
-// A generator is a generator that returns a random value for a knob, or the fallback.
+// A generator returns either a random value for a knob or the fallback value.
 type generator[T any] func(rng *rand.Rand, fallback T) T
 
 type integer interface{ int | uint64 | time.Duration }
 
-// doubled returns a generator of least << i, for a random i in [0, n).
+// doubled returns a generator that doubles the given value i times, for a random i in [0, n).
 func doubled[T integer](least T, n int) generator[T] {
 	return func(rng *rand.Rand, _ T) T { return least << rng.IntN(n) }
 }
 
-// between returns a generator of numbers from least to most, inclusive.
+// between returns a generator of numbers between the two arguments, inclusive.
 func between(least, most int) generator[int] {
 	return func(rng *rand.Rand, _ int) int { return least + rng.IntN(most-least+1) }
 }
 
-// multiple returns a generator of 1 to n times unit.
+// multiple returns a generator that multiplies the unit by a random number from 1 to n.
 func multiple[T integer](unit T, n int) generator[T] {
 	return func(rng *rand.Rand, _ T) T { return unit * T(1+rng.IntN(n)) }
 }

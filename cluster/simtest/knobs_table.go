@@ -16,8 +16,8 @@ const (
 	ms = time.Millisecond
 	// tickMin and tickMax bound the tick interval of stores. An election takes 10 to 20 ticks.
 	tickMin, tickMax = 15 * ms, 100 * ms
-	// One run in contentionOdds has at most contendedKeysMax hot keys, unless it has more than
-	// contendedClientsMax clients.
+	// With probability 1/contentionOdds, a run has at most contendedKeysMax hot keys. Runs with
+	// more than contendedClientsMax clients are exempt.
 	contentionOdds, contendedKeysMax, contendedClientsMax = 5, 4, 16
 )
 
@@ -49,15 +49,16 @@ func (k *knobs) generalRows(cfg Config) []knobStream {
 			knob("turn", "", "", &k.turnDelay, doubled(50*time.Microsecond, 4)),
 			knob("split-bytes", "", "sizes", &s.RegionSplitBytes,
 				when(cfg.Workload == "churn", doubled[uint64](16<<10, 3)), 0),
-			// Faults do not scale with the tick, so one fault can span ten elections or none.
+			// Fault durations do not scale with the tick, so one fault can span ten elections or
+			// none.
 			knob("tick", "", "tick", &s.TickInterval, randomTick),
-			// The checker's time is exponential in the clients per key, so more clients get more
-			// keys.
+			// The checker's running time is exponential in the number of clients per key, so runs
+			// with more clients get more keys.
 			knob("traffic.hot-keys", "", "", &t.HotKeys,
 				func(rng *rand.Rand, _ int) int { return max(8+rng.IntN(25), cfg.Clients) }),
 			knob("traffic.think-max", "", "", &t.ThinkMax, oneIn(2, multiple(ms, 10))),
 			knob("reads.leases", "reads", "leases", &s.LeaseReads, coin, false),
-			// Real clocks are much better, but a large drift exposes a wrong lease sooner.
+			// Real clocks drift much less, but a large drift exposes an incorrect lease sooner.
 			knob("drift", "clocks", "drift", &s.ClockDrift, oneOf(0, 0.05, 0.3, 1, 1, 1), 0),
 			knob("reads.from", "reads", "", &k.readFrom, randomReadFrom),
 			// Read-only clients notice a deposed leader that still responds.
@@ -65,7 +66,7 @@ func (k *knobs) generalRows(cfg Config) []knobStream {
 		}},
 		// With a short timeout, clients often have to report that an operation was not executed.
 		{0x9a71e, []row{knob("reads.op-timeout", "reads", "op-timeout", &k.Client.OpTimeout, randomOpTimeout)}},
-		// Only with very few keys do several operations in one step use the same key.
+		// Several operations in one step use the same key only if there are very few keys.
 		{0xc20fd, []row{knob("traffic.crowd-keys", "", "", &k.contendedKeys,
 			when(small && cfg.Clients <= contendedClientsMax, oneIn(contentionOdds, between(1, contendedKeysMax))))}},
 		{0x2054, []row{knob("traffic.burst", "", "", &k.burst,
@@ -77,7 +78,8 @@ func (k *knobs) generalRows(cfg Config) []knobStream {
 				oneIn(3, oneOf(cfg.Clients-cfg.Clients/2, cfg.Clients-cfg.Clients/4)))),
 			knob("front.faults", "front", "", &k.rpcFaults, when(faults, ifSet(&k.rpcClients, randomStreamFaults))),
 		}},
-		// Faults start after the bootstrap, which would otherwise always have a good network.
+		// Faults start after the bootstrap, so without this knob the bootstrap would always have a
+		// reliable network.
 		{0x20c6, []row{knob("start-loss", "", "", &k.startLoss,
 			when(faults && small, oneIn(4, func(rng *rand.Rand, _ float64) float64 { return rng.Float64() / 2 })))}},
 	}
@@ -97,8 +99,9 @@ func (k *knobs) storeRows(cfg Config) []knobStream {
 			knob("check-ticks", "", "snapshots", &s.ConsistencyCheckTicks, oneIn(2, doubled(8, 5)), 0),
 			knob("traffic-interval", "", "traffic", &s.TrafficInterval, fixed(time.Second)),
 		}},
-		// This knob is the duration of a snapshot of a typical region, and overrides the rate. It
-		// can be twice as long as a leader waits for a lost snapshot.
+		// This knob sets how long the snapshot of a typical region takes, and overrides the
+		// snapshot rate. A snapshot can take twice as long as a leader waits before it considers a
+		// snapshot lost.
 		{0x510b5, []row{knob("snapshots.ticks", "", "snapshots", &k.snapshotTicks,
 			when(plain && regionBytes[cfg.Workload] > 0, oneIn(3, between(30, 79))))}},
 		{0x1a7e5, []row{knob("snapshots.late", "", "", &k.lateSnapshots, when(plain, oneIn(3, fixed(true))))}},
@@ -162,7 +165,8 @@ func (k *knobs) pdRows(cfg Config) []knobStream {
 			knob("pd.tick", "pd", "pd", &p.Tick, doubled(10*ms, 4), 10*ms),
 			knob("pd.log-entries", "pd", "pd", &p.LogEntriesMax, doubled[uint64](4, 7)),
 		}},
-		// With long timeouts PD outlasts a fault; with short ones it replaces replicas during it.
+		// With long timeouts, PD waits until a fault is over. With short timeouts, PD replaces
+		// replicas during the fault.
 		{0xd21fe2, []row{
 			knob("scheduling.short-timeouts", "", "scheduling", &k.shortPDTimeouts, coin),
 			knob("scheduling.disconnect", "", "scheduling", &p.StoreDisconnectAfter, ifSet(&k.shortPDTimeouts, disconnect)),
@@ -173,7 +177,8 @@ func (k *knobs) pdRows(cfg Config) []knobStream {
 			knob("scheduling.zones", "", "scheduling", &k.zones, oneIn(2, between(2, 4))),
 			knob("scheduling.racks", "", "scheduling", &k.racks, ifSet(&k.zones, oneIn(2, between(1, 2)))),
 		}},
-		// PD splits and merges regions instead of the stores, which then only measure them.
+		// With this knob, PD decides when to split and merge regions, and the stores only measure
+		// the regions.
 		{0x517e5, []row{knob("scheduling.splits", "", "scheduling", &k.pdSplits,
 			ifSet(&s.RegionSplitBytes, oneOf(false, true)))}},
 	}

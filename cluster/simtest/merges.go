@@ -20,8 +20,8 @@ var checkRollback = phaseCheck("region stays frozen on a store that missed the r
 // These phases therefore obstruct merges in an otherwise quiet cluster. The invariants check that
 // each merge finishes.
 
-// mergeDuringSplit merges a region into a neighbor that is being split, three times under one
-// leader, which must roll back each merge that the split overtakes.
+// mergeDuringSplit merges a region into a neighbor that is being split. It does so three times
+// under one leader, which must roll back each merge that the split overtakes.
 func (r *run) mergeDuringSplit() {
 	if _, _, _, ok := r.neighbors(false); !ok {
 		// The halves of a split are on the same stores.
@@ -59,10 +59,10 @@ func (r *run) mergeWithSlowDisk() {
 	wait() // the write may fail, because the region is frozen or gone
 }
 
-// mergeWithStoreDown merges two regions while a store that hosts both and leads neither is down,
-// and power-cycles the source's leader as soon as the source is frozen. The next leader has had no
-// contact with that store but must still finish the merge, or the region stays unavailable until
-// the store restarts.
+// mergeWithStoreDown merges two regions while one of their stores is down. That store hosts both
+// regions and leads neither. As soon as the source is frozen, the source's leader is power-cycled.
+// The next leader has had no contact with the store that is down, but must still finish the merge.
+// Otherwise the region stays unavailable until that store restarts.
 func (r *run) mergeWithStoreDown() {
 	if source, target, down, ok := r.neighbors(true); ok {
 		restart := r.crash(down)
@@ -73,9 +73,10 @@ func (r *run) mergeWithStoreDown() {
 	}
 }
 
-// missMergeRollback merges a region into a neighbor that is being split. A store that has both and
-// leads neither sees the region frozen, and then loses all messages until the log is compacted
-// beyond the rollback. It must learn from a snapshot that the region is no longer frozen.
+// missMergeRollback merges a region into a neighbor that is being split. One store hosts both
+// regions and leads neither. That store sees the region become frozen, and then loses all messages
+// until the log is compacted beyond the rollback. The store must learn from a snapshot that the
+// region is no longer frozen.
 func (r *run) missMergeRollback() {
 	source, target, other, _ := r.neighbors(false)
 	if other == 0 || len(source.Peers) < 3 {
@@ -117,9 +118,9 @@ func (r *run) merge(source, target nemesis.Region) {
 	r.poll(limit, progressStep, func() bool { return !r.cluster.Merging(source.ID) })
 }
 
-// neighbors returns two adjacent regions on the same stores, and one of those stores that leads
-// neither region, or 0. If apart is true, such a store must exist and the regions must have
-// different leaders.
+// neighbors returns two adjacent regions that are on the same stores. It also returns one of those
+// stores that leads neither region, or 0 if there is none. If the argument is true, such a store
+// must exist and the regions must have different leaders.
 func (r *run) neighbors(apart bool) (a, b nemesis.Region, other world.NodeID, ok bool) {
 	stores := func(g nemesis.Region) (all []world.NodeID) {
 		for _, p := range g.Peers {

@@ -17,8 +17,8 @@ import (
 )
 
 // Clients never send a region a key outside its range, and they stop using an old epoch as soon as
-// a store rejects it. A store that validates neither would appear healthy. Probers therefore also
-// send each region's leader requests that it must reject.
+// a store rejects it. A store that validates neither keys nor epochs would appear healthy. Probers
+// therefore also send each region's leader requests that the leader must reject.
 
 const (
 	// misdirectedTimeout is the timeout of such a request.
@@ -67,7 +67,8 @@ func misdirectedRequests(r nemesis.Region) (all []misdirected) {
 // successor returns the smallest key after key.
 func successor(key []byte) []byte { return append(slices.Clip(key), 0) }
 
-// pointRequests returns a request of each point kind for key. Batch requests also include inside.
+// pointRequests returns one request of each kind that accesses individual keys, all for the given
+// key. Batch requests also include a second key, which is inside the region.
 func pointRequests(ctx *kvrpcpb.Context, inside, key []byte) []wire.Call {
 	return []wire.Call{
 		&kvrpcpb.RawGetRequest{Context: ctx, Key: key},
@@ -79,8 +80,9 @@ func pointRequests(ctx *kvrpcpb.Context, inside, key []byte) []wire.Call {
 	}
 }
 
-// rangeRequests returns a request of each range kind for [start, end). A scan only has to begin in the
-// region, so back selects a reverse scan, which begins at end.
+// rangeRequests returns one request of each kind that accesses the range [start, end). A scan only
+// has to begin inside the region, so the last argument can select a reverse scan, which begins at
+// the end of the range.
 func rangeRequests(ctx *kvrpcpb.Context, start, end []byte, back bool) []wire.Call {
 	from, to := start, end
 	if back {

@@ -99,8 +99,8 @@ func (r *run) busiestStore() (most world.NodeID) {
 	return most
 }
 
-// busiestLeaderRegions returns up to three regions that the busiest store leads, and that have a
-// quorum without it.
+// busiestLeaderRegions returns up to three regions that the busiest store leads, and that would
+// still have a quorum without that store.
 func (r *run) busiestLeaderRegions() []nemesis.Region {
 	on := r.busiestStore()
 	led := slices.DeleteFunc(r.cluster.Regions(), func(g nemesis.Region) bool {

@@ -11,10 +11,10 @@ import (
 // plannedLoad is the weight and the number of leaders that running operators will add to a store.
 type plannedLoad struct{ weight, leaders int64 }
 
-// overshootReason returns the reason why a balancing operator would have to be undone, or "". Once all
-// running operators finish, including this one, the source store must not have less than the
-// target. A scheduler that ignores running operators repeats the same moves until their effect
-// becomes visible.
+// overshootReason returns the reason why a balancing operator would have to be undone, or "". Once
+// all running operators finish, including this one, the source store must not have a lower load
+// than the target store. A scheduler that ignores running operators repeats the same moves until
+// their effect becomes visible.
 func overshootReason(o *schedule.Operator, s *core.Snapshot, all []*schedule.Operator) string {
 	var from, to uint64
 	for _, step := range o.Steps {

@@ -30,8 +30,8 @@ const (
 	ownKeys, ownPauseMax = 8, 50 * time.Millisecond
 	// ownReadsMax is the maximum number of keys per read.
 	ownReadsMax = 3
-	// One operation in ownScanEvery is a scan of at most ownScanMax pairs. One scan in ownRenewOdds
-	// takes a new snapshot.
+	// ownScanEvery is the mean number of operations per scan, and ownScanMax is the maximum number
+	// of pairs in a scan. A scan takes a new snapshot with probability 1/ownRenewOdds.
 	ownScanEvery, ownScanMax, ownRenewOdds = 3, 16, 4
 )
 
@@ -47,8 +47,8 @@ func (r *run) useOwnKeys() {
 		return
 	}
 	r.GoTracked(cluster.ProbeNode, "own keys", func(p world.Proc) {
-		// known omits the keys whose last write failed. A later successful write has waited for
-		// that write's lock.
+		// The known map omits the keys whose last write failed. A later successful write makes such
+		// a key known again, because it has waited for the failed write's lock.
 		kv, rng, known := r.cluster.KV(p, kvclient.Leader), p.Rand(), map[string]workloads.Value{}
 		var old oldSnapshot
 		for n := 0; !r.Stopped(); n++ {
@@ -75,7 +75,8 @@ func (r *run) useOwnKeys() {
 	})
 }
 
-// verifyOwnReads reads keys in one transaction and reports whether the results match known.
+// verifyOwnReads reads keys in one transaction and reports whether the results match the known
+// values.
 func (r *run) verifyOwnReads(kv workloads.Transactions, keys []string, known map[string]workloads.Value) bool {
 	seen, err := kv.Transact(context.Background(), keys, nil)
 	for i := 0; err == nil && i < len(keys); i++ {
@@ -95,8 +96,9 @@ type oldSnapshot struct {
 	known map[string]workloads.Value
 }
 
-// verifyOldScan scans between two own keys in an old snapshot and reports whether the result is correct.
-// Garbage collection may abort the transaction but must not change its results.
+// verifyOldScan scans the range between two of the client's keys in an old snapshot, and reports
+// whether the result is correct. Garbage collection may abort the transaction but must not change
+// its results.
 func (r *run) verifyOldScan(p world.Proc, old *oldSnapshot, known map[string]workloads.Value) bool {
 	var err error
 	if old.txn == nil || p.Rand().IntN(ownRenewOdds) == 0 {

@@ -46,7 +46,7 @@ const (
 	// tick.
 	overdueMax = time.Second
 	// idleFor is how long a healed cluster must go without an operator to count as quiescent.
-	// idleMax bounds the wait for that, excluding the time for snapshots.
+	// idleMax bounds the wait for such a period, excluding the time for snapshots.
 	idleFor, idleMax = 3 * time.Second, 180 * time.Second
 	// aheadMax exceeds the total clock offset that the faults of a run can cause.
 	aheadMax = 365 * 24 * time.Hour
@@ -66,7 +66,7 @@ type pdObserver struct {
 	onID              func(id uint64)
 	id                uint64
 	physical, logical int64
-	// leader and term identify the PD leader whose view is recorded in known.
+	// The leader and term fields identify the PD leader whose view is recorded in the known map.
 	leader *pd.Member
 	term   uint64
 	known  map[uint64]pdRegion
@@ -159,9 +159,9 @@ func (po *pdObserver) checkTimestampOrder(p world.Proc, member world.NodeID, inc
 	return finding{}
 }
 
-// reserved returns the highest ID and timestamp reserved in the log of a member that has just
-// responded. The next leader may allocate anything above them. They are unknown if the member has
-// restarted since the request.
+// reserved returns the highest ID and the highest timestamp that are reserved in a member's log.
+// The member must have just responded to a request. The next leader may allocate anything above
+// these values. The values are unknown if the member has restarted since the request.
 func (po *pdObserver) reserved(member world.NodeID, incarnation *pd.Member) (id uint64, ms int64, known bool) {
 	if incarnation == nil || po.member(member) != incarnation {
 		return 0, 0, false

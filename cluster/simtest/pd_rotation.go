@@ -81,8 +81,9 @@ func (r *run) makePDLeader(n world.NodeID) string {
 	return ""
 }
 
-// checkRetired checks that removed PD members learn of their removal; otherwise they would query
-// the others forever. A member is exempt only while no running member that it knows can inform it.
+// checkRetired checks that removed PD members learn of their removal. Otherwise they would query
+// the other members forever. A removed member is exempt only while it knows no running member that
+// could inform it.
 func (r *run) checkRetired() {
 	unaware := func(m *pd.Member) bool { return !m.Removed() && !r.cluster.IsStranded(m) }
 	if !r.Await(func() bool { return slices.ContainsFunc(r.cluster.Retired(), unaware) }, pdLeaderTimeout) {
@@ -98,10 +99,10 @@ func (r *run) completePD() {
 	r.verify(checkPDMembers, why, "PD does not return to its full size"+harness.AfterHealing)
 }
 
-// restorePDMember crashes a PD follower and keeps it down until the log is compacted beyond the
-// entries that it missed: a merge, if one is possible, and policy changes. The follower then needs
-// a snapshot, and loses half of its messages. It is compared with the other members before it
-// becomes leader, because a leader repairs its own state.
+// restorePDMember crashes a PD follower and makes it miss some entries: policy changes and, if
+// possible, a merge. The follower stays down until the log is compacted beyond those entries. It
+// then needs a snapshot, and loses half of its messages. The follower is compared with the other
+// members before it becomes leader, because a leader repairs its own state.
 func (r *run) restorePDMember() {
 	followers := slices.DeleteFunc(slices.Clone(r.cluster.PDs()), func(n world.NodeID) bool { return n == r.cluster.PDLeader() })
 	if len(followers) == 0 || slices.ContainsFunc(r.cluster.PDs(), r.cluster.IsFenced) {
@@ -123,8 +124,9 @@ func (r *run) restorePDMember() {
 	r.observer.comparePDMembers(r.cluster)
 }
 
-// isolatePDMember partitions the member that clients try first from the other members, until it
-// neither is the leader nor knows the leader. A new client must then try the next member.
+// isolatePDMember partitions one member from the others: the member that clients try first. The
+// partition lasts until that member is not the leader and does not know the leader. A new client
+// must then try the next member.
 func (r *run) isolatePDMember() {
 	if all := r.cluster.PDs(); len(all) > 1 && !slices.ContainsFunc(all, r.cluster.IsFenced) {
 		heal := r.partition(all[0], all...)
@@ -168,7 +170,7 @@ func raiseHotBytes(cl *kvclient.Client, policy *ordealpb.PlacementPolicy, by uin
 	return cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: policy.GetRules()}})
 }
 
-// checkPolicy checks that the new leader on node n has the policy want.
+// checkPolicy checks that the new leader on node n has the expected policy.
 func (r *run) checkPolicy(n world.NodeID, want *ordealpb.PlacementPolicy) {
 	r.withPolicy(func(_ *kvclient.Client, got *ordealpb.PlacementPolicy) error {
 		if !proto.Equal(got, want) {

@@ -25,8 +25,8 @@ var (
 )
 
 // placement tracks peer moves by matching PD's operators with the membership changes that stores
-// apply. It distinguishes balancing moves, which must be few and never reversed, from all other
-// changes.
+// apply. It distinguishes balancing moves from all other changes. Balancing moves must be few and
+// must never be reversed.
 type placement struct {
 	now func() world.Time
 	// regions holds the newest membership of each region that any store has applied.
@@ -50,7 +50,7 @@ type placement struct {
 	firstViolationAt world.Time
 	// leaders counts the PD leader changes.
 	leaders int
-	// The number of operators that PD has started, in total and by kind.
+	// These fields count the operators that PD has started, in total and by kind.
 	operators       int
 	operatorsByKind map[schedule.Kind]int
 }
@@ -61,8 +61,8 @@ type membership struct {
 	peers            []*metapb.Peer
 }
 
-// startedOperator is an operator, or nil, with its start in simulated time. The operator's own times come from
-// its member's clock.
+// startedOperator holds an operator, which may be nil, and its start time in simulated time. The
+// times in the operator itself come from the clock of its PD member.
 type startedOperator struct {
 	*schedule.Operator
 	at world.Time
@@ -98,8 +98,8 @@ func (p *placement) fail(f finding) {
 	p.violations = append(p.violations, f)
 }
 
-// onNewLeader records a new PD leader, which starts without operators. It has no heartbeats yet either,
-// so it must not consider any store down.
+// onNewLeader records a new PD leader, which starts without operators. The new leader has not
+// received any heartbeats yet, so it must not consider any store down.
 func (p *placement) onNewLeader(s *core.Snapshot) {
 	p.leaders++
 	p.unfinished += len(p.open)
@@ -221,8 +221,8 @@ func (p *placement) peerRemoved(region uint64, m *metapb.Peer) {
 	p.movedOffAt[[2]uint64{region, m.GetStoreId()}] = left.at
 }
 
-// peerChange returns the peer that a step adds (delta is 1) or removes (-1), and its store. All
-// results are 0 for other steps.
+// peerChange returns the peer that a step adds or removes, and that peer's store. The delta is 1 if
+// the peer is added and -1 if it is removed. All results are 0 for other steps.
 func peerChange(step schedule.Step) (peer, store uint64, delta int) {
 	switch step := step.(type) {
 	case schedule.AddPeer:
@@ -306,9 +306,9 @@ func leadsEvictedStore(o *schedule.Operator, evicted []uint64) string {
 	return ""
 }
 
-// underReplicates describes the first step that leaves a region with fewer peers than both its
-// current and its configured count, or returns "". A new peer must be added before the one that it
-// replaces is removed.
+// underReplicates describes the first step after which a region has too few peers, or returns "".
+// Too few means fewer than the region has now and also fewer than the configured number. A new peer
+// must be added before the peer that it replaces is removed.
 func underReplicates(o *schedule.Operator, peers, wanted int) string {
 	least := min(peers, wanted)
 	for i, step := range o.Steps {

@@ -164,7 +164,8 @@ type wrongResult struct{ text string }
 
 func (w *wrongResult) Error() string { return w.text }
 
-// expectResult returns err if it is not nil, and otherwise a wrongResult unless right is true.
+// expectResult returns err if it is not nil. Otherwise it returns nil if the given condition is
+// true, and a wrongResult if the condition is false.
 func expectResult(err error, right bool, format string, args ...any) error {
 	if err != nil || right {
 		return err

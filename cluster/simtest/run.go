@@ -58,7 +58,8 @@ type run struct {
 	forcedFault *sustainedFault
 	bulk        bool
 
-	// The time at which healing ended, and the measurements of the subsequent recovery.
+	// healedAt is the time at which healing ended. The fields after it hold measurements of the
+	// subsequent recovery.
 	healedAt           world.Time
 	recovery           *recovery
 	hibernationSamples []HibernationSample
@@ -88,8 +89,8 @@ func (r *run) checkQuiescent() {
 	r.untilViolated(r.settleAndCompare, func() { r.measureRecovery(r.recovery) }, r.runPhases)
 }
 
-// canEndEarly reports whether the faults can end early because of an earlier violation. An
-// unhealed run continues, because shrinking looks for the effect on clients.
+// canEndEarly reports whether the faults can end early because of an earlier violation. An unhealed
+// run continues, because shrinking looks for the violation's effect on clients.
 func (r *run) canEndEarly() bool {
 	return r.firstViolationAt != 0 && !r.cfg.Unhealed && r.w.Now().Sub(r.firstViolationAt) >= postViolationPeriod
 }

@@ -25,8 +25,8 @@ func (r *run) must(err error, format string, args ...any) bool {
 	return err == nil
 }
 
-// verify reports a violation of c unless problem is empty. format describes the situation. If c is
-// nil, the violation is a general failure to recover.
+// verify reports a violation of c unless the problem string is empty. The format and its arguments
+// describe the situation. If c is nil, the violation is a general failure to recover.
 func (r *run) verify(c *check, problem, format string, args ...any) {
 	if problem != "" && c == nil {
 		r.Fail("%s: %s", fmt.Sprintf(format, args...), problem)
@@ -35,8 +35,9 @@ func (r *run) verify(c *check, problem, format string, args ...any) {
 	}
 }
 
-// settle waits until the cluster is quiescent, and otherwise reports a violation of c. format
-// describes when it should have been. A run that has already failed does not wait.
+// settle waits until the cluster is quiescent, and reports a violation of c if that takes too long.
+// The format and its arguments describe when the cluster should have become quiescent. A run that
+// has already failed does not wait.
 func (r *run) settle(c *check, format string, args ...any) {
 	if limit := settleTimeout + r.snapshotTime(); !r.hasViolation() {
 		r.verify(c, r.cluster.WaitQuiescent(limit), "the cluster is not quiescent %v %s", limit, fmt.Sprintf(format, args...))
@@ -84,8 +85,8 @@ func (r *run) onState(state string, region uint64, f func(world.Proc, nemesis.Ma
 // advance runs the simulation for the duration d.
 func (r *run) advance(d time.Duration) { r.Await(func() bool { return true }, d) }
 
-// poll evaluates done once per step until it is true or limit has passed, and returns its last
-// value.
+// poll evaluates a condition at the given interval until the condition is true or the limit has
+// passed. It returns the condition's last value.
 func (r *run) poll(limit, step time.Duration, done func() bool) bool {
 	for end := r.w.Now().Add(limit); !done(); r.advance(step) {
 		if r.w.Now() >= end {
@@ -95,7 +96,8 @@ func (r *run) poll(limit, step time.Duration, done func() bool) bool {
 	return true
 }
 
-// spawn runs f in n procs on a node. wait reports whether all of them have returned within limit.
+// spawn runs f in n procs on a node. The returned function waits for the procs, and reports whether
+// all of them have returned within its limit.
 func (r *run) spawn(on world.NodeID, name string, n int, f func(world.Proc, int)) (wait func(limit time.Duration) bool) {
 	running := n
 	for i := range n {
@@ -132,8 +134,8 @@ func retryUntil(p world.Proc, end world.Time, do func() error) error {
 	}
 }
 
-// startWrites starts n writes to each of the regions. wait returns a description of a write that
-// did not succeed within limit, or "".
+// startWrites starts n writes to each of the regions. The returned function waits for the writes.
+// It returns a description of a write that did not succeed within the limit, or "".
 func (r *run) startWrites(n int, limit time.Duration, regions ...nemesis.Region) (wait func() string) {
 	end, problem := r.w.Now().Add(limit), ""
 	await := r.spawn(cluster.ProbeNode, "writer", len(regions), func(p world.Proc, i int) {

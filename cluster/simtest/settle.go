@@ -35,9 +35,9 @@ func (r *run) snapshotTime() time.Duration {
 	return time.Duration(bytes*uint64(r.cfg.Replicas)/uint64(r.knobs.Store.SnapshotBytesPerTick)) * r.knobs.Store.TickInterval
 }
 
-// awaitResolved evaluates problem once per idlePollInterval until it returns "" or limit has
-// passed, and then reports a violation of c. It returns whether the problem was resolved. Unlike
-// poll, it does not run the watchdog while it waits.
+// awaitResolved calls the problem function once per idlePollInterval until that function returns
+// "". If the limit passes first, awaitResolved reports a violation of c. It returns whether the
+// problem was resolved. Unlike poll, it does not run the watchdog while it waits.
 func (r *run) awaitResolved(c *check, limit func() time.Duration, problem func() string) bool {
 	for began := r.w.Now(); ; r.w.Run(r.w.Now().Add(idlePollInterval)) {
 		if why := problem(); why == "" || r.w.Now().Sub(began) >= limit() {
@@ -58,8 +58,8 @@ func (r *run) awaitRemovedStores() bool {
 	return r.awaitResolved(checkStoreRemoval, limit, r.cluster.UnfinishedRemovals)
 }
 
-// awaitSizes waits until no region remains to be measured, split or merged. With many regions, the
-// check of hibernation covers this.
+// awaitSizes waits until no region remains to be measured, split or merged. In a run with many
+// regions, the hibernation check covers this instead.
 func (r *run) awaitSizes() bool {
 	pending := func() string {
 		if id, ok := r.cluster.SizeCheckPending(); ok {
@@ -71,9 +71,10 @@ func (r *run) awaitSizes() bool {
 }
 
 // awaitPDIdle waits until PD's view is correct and PD has stopped scheduling, and reports whether
-// that happened in time. Schedulers that undo each other's moves never stop. The stores must then
-// be balanced to within one move. PD may pause while it waits for heartbeats, so only the total
-// time is limited. The check is skipped with thousands of regions, where it would take too long.
+// that happened in time. Schedulers that undo each other's moves would never stop. Once PD is idle,
+// the stores must be balanced to within one move. PD may pause while it waits for heartbeats, so
+// only the total time is limited. The check is skipped with thousands of regions, where it would
+// take too long.
 func (r *run) awaitPDIdle() bool {
 	if r.cfg.Regions > manyRegions {
 		return true

@@ -10,8 +10,8 @@ import (
 // These constants define the cluster shape when the flags leave it to the seed.
 const (
 	randomStoresMin, randomStoresMax = 3, 9
-	// One in fiveReplicasOdds runs with enough stores has five replicas per region. The others have
-	// three.
+	// A run with enough stores has five replicas per region with probability 1/fiveReplicasOdds.
+	// The other runs have three.
 	fiveReplicasOdds = 3
 	// defaultStores and defaultReplicas are the fixed shape of runs that do not benefit from a random
 	// one.
@@ -28,8 +28,8 @@ func (c Config) randSeed() uint64 {
 	return c.Seed + uint64(max(0, slices.Index(workloads.Names(), c.Workload)))*workloadStride
 }
 
-// generateShape generates the numbers of stores and replicas if they are 0. If one is given, it bounds
-// the other.
+// generateShape generates the numbers of stores and replicas if they are 0. If only one of the
+// numbers is given, it bounds the generated number.
 func (c *Config) generateShape() {
 	if c.Stores != 0 && c.Replicas != 0 {
 		return

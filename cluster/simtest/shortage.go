@@ -18,9 +18,9 @@ import (
 )
 
 // Injected faults end within seconds, but in production a store stays missing, full or slow until
-// an operator intervenes. Some runs therefore end with a sustained fault (a "shortage" in phase and
-// cost names), which outlasts all timeouts of stores and PD, and check that the cluster keeps
-// working during the fault.
+// an operator intervenes. Some runs therefore end with a sustained fault that outlasts all timeouts
+// of stores and PD. They check that the cluster keeps working during the fault. Phase and cost
+// names call such a fault a "shortage".
 
 var (
 	checkShortage = phaseCheck("region unavailable during a long shortage",
@@ -39,8 +39,8 @@ var (
 // cluster in shortageRounds rounds after it starts.
 const shortageTicks, shortageRounds = 1200, 6
 
-// sustainedFault is a long-lasting fault. Its begin function receives a region of the store that leads
-// the most regions.
+// sustainedFault is a long-lasting fault. It targets the store that leads the most regions, and its
+// begin function receives one of those regions.
 type sustainedFault struct {
 	description string
 	begin       func(r *run, g nemesis.Region)
@@ -88,7 +88,7 @@ func (r *run) isolate(on world.NodeID) {
 }
 
 // runSustainedFault injects a random shortage into the store that leads the most regions. If there
-// are as many replicas as stores, PD has no store to replace it with.
+// are as many replicas as stores, PD has no spare store to replace that store.
 func (r *run) runSustainedFault(rng *rand.Rand) {
 	r.advance(r.knobs.elections(1)) // a merge of an earlier phase may be in progress
 	r.settle(nil, "before a shortage")

@@ -73,9 +73,11 @@ func (r *run) findRegion(id uint64) (nemesis.Region, int) {
 }
 
 // crashRemovingLeader arranges, in half of the runs, that the leader loses power while it removes
-// the second of two voters. If it has not synced the removal, the other voter has the longer log:
-// it must be elected, remove itself and transfer leadership. If the other voter has already left,
-// the leader forgets that the removal was committed, and either of them can be elected.
+// the second of two voters. There are two cases:
+//   - The leader has not synced the removal. The other voter then has the longer log, so it must be
+//     elected, remove itself and transfer leadership.
+//   - The other voter has already left. The leader then forgets that the removal was committed, and
+//     either peer can be elected.
 func (r *run) crashRemovingLeader(id uint64) (stop func()) {
 	const begun, done = "second-voter-to-go", "second-voter-leaves"
 	state := []string{"", begun, "", done}[r.cfg.randSeed()/2%4]

@@ -36,8 +36,8 @@ func newRun(cfg Config) *run {
 	return r
 }
 
-// system is a run as a harness.System and harness.Verifier. It is a separate type so that the
-// methods of the session are not mistaken for capabilities of the system.
+// system adapts a run to harness.System and harness.Verifier. It is a separate type so that the
+// session's methods are not mistaken for capabilities of the system.
 type system struct{ r *run }
 
 // Isolation implements harness.Isolated.

@@ -22,8 +22,8 @@ const (
 type timeline struct {
 	now func() world.Time
 
-	// ranges is sorted by start time. last holds the index of each region's newest range, and ended
-	// the merged regions.
+	// ranges is sorted by start time. The last map holds the index of each region's newest range.
+	// The ended map holds the regions that were merged.
 	ranges    []report.Range
 	rangesMax int
 	last      map[uint64]int

@@ -25,9 +25,9 @@ const (
 	timestampStallMax = 120 * time.Second
 )
 
-// awaitLocks waits for the locks of crashed clients to expire. Locks expire by PD's timestamps.
-// Each new PD leader starts above all timestamps that its predecessor may have allocated, and stays
-// there until the clock catches up.
+// awaitLocks waits for the locks of crashed clients to expire. Lock expiry is based on PD's
+// timestamps. Each new PD leader starts above all timestamps that its predecessor may have
+// allocated, so its timestamps stay ahead of the clock until the clock catches up.
 func (r *run) awaitLocks() {
 	passed := time.Duration(0)
 	r.do("locks", timestampStallMax, func(p world.Proc) {
@@ -67,8 +67,8 @@ func (r *run) collectGarbage() {
 	})
 }
 
-// keyOverhead approximates the size of a key's records excluding its value, and garbageSlack the
-// size of the probes' records.
+// keyOverhead approximates the size of a key's records, excluding the value. garbageSlack
+// approximates the size of the records that the probes write.
 const keyOverhead, garbageSlack = 100, 2000
 
 // measureGarbage collects all old versions and records how much data remains. The first pass only

@@ -18,8 +18,8 @@ import (
 	"ordeal/world/sim"
 )
 
-// A report holds at most leadersMax leader changes, plus leadersPerRegion for each initial region,
-// which has one leader at first and another after leaders are balanced.
+// A report holds at most leadersMax leader changes, plus leadersPerRegion for each initial region.
+// Each initial region has one leader at first, and another after leaders are balanced.
 const (
 	leadersMax       = 5000
 	leadersPerRegion = 2
@@ -36,7 +36,7 @@ type observer struct {
 	members *invariants.Observer
 
 	leaders []leadership
-	// leadersMax bounds leaders.
+	// leadersMax bounds the length of the leaders slice.
 	leadersMax int
 	// waiting counts the pending client requests in each store.
 	waiting map[world.NodeID]uint64
@@ -59,7 +59,8 @@ type leadership struct {
 
 var storeNamePattern = regexp.MustCompile(`\bstore (\d+)`)
 
-// renameForPD rewrites an invariant's message for PD's own Raft group, in which members are stores.
+// renameForPD rewrites an invariant's message for PD's own Raft group. The invariants refer to that
+// group as a region and to its members as stores.
 func renameForPD(text string) string {
 	text = strings.ReplaceAll(text, fmt.Sprintf("region %d", pd.GroupID), "PD's group")
 	return storeNamePattern.ReplaceAllStringFunc(text, func(store string) string {

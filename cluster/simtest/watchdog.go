@@ -21,17 +21,18 @@ func (k *knobs) ticks(n int) time.Duration { return time.Duration(n) * k.Store.T
 // elections returns the duration of n election timeouts.
 func (k *knobs) elections(n int) time.Duration { return k.ticks(n * k.Store.ElectionTicks) }
 
-// wakeUpMax returns the time within which a follower must notice that its leader's store is down:
-// one election timeout after the last message, and another for delays. A late duplicate can extend
-// it, such as a heartbeat that wakes the follower, followed by a hibernate message.
+// wakeUpMax returns the time within which a follower must notice that its leader's store is down.
+// It allows one election timeout after the last message, and another for delays. Late duplicates
+// can extend this time: for example, a duplicate heartbeat wakes the follower, and a duplicate
+// hibernate message then puts it back to sleep.
 func (k *knobs) wakeUpMax() time.Duration {
 	return k.elections(1) + max(k.elections(1), k.net.Late) + wakeUpSlack
 }
 
 const (
-	// isolatedMax is the number of election timeouts, on its own clock, that an isolated leader may
-	// take to step down. A leader checks once per timeout for messages received since its last
-	// check.
+	// isolatedMax is the number of election timeouts that an isolated leader may take to step down,
+	// measured on the leader's own clock. A leader checks once per timeout for messages received
+	// since its last check.
 	isolatedMax = 3
 	// reportsMax is the number of consecutive reports that may be lost or come from a deposed
 	// leader.

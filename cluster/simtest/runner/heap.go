@@ -4,17 +4,18 @@ import "runtime"
 
 const (
 	// ballastBytes is the size of the heap ballast, which makes a worker allocate at least this
-	// much between collections. A high GOGC would also do that, but would multiply the heap of the
-	// few large runs, whose page faults would then cost more than all collections.
+	// much between collections. A high GOGC would have the same effect, but it would multiply the
+	// heap size of the few large runs. Their page faults would then cost more than all collections.
 	ballastBytes = 128 << 20
 	// hugeHeapBytes is the amount of heap that uses huge pages. It exceeds the needs of a typical
 	// run.
 	hugeHeapBytes = 512 << 20
 )
 
-// workerSettings are the default environment variables of a worker. A run uses one core. The other
-// settings keep the memory that one run has freed mapped for the next, both in Go's heap and in
-// glibc's, from which Pebble allocates. That saves about 10% of the CPU time.
+// workerSettings are the default environment variables of a worker. The first limits a run to one
+// core. The other settings keep memory mapped after a run has freed it, so that the next run can
+// reuse it. They cover both Go's heap and glibc's heap, from which Pebble allocates. Reusing the
+// memory saves about 10% of the CPU time.
 var workerSettings = []string{
 	"GOMAXPROCS=1", "GODEBUG=madvdontneed=0",
 	"GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1:" +

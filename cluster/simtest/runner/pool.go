@@ -18,8 +18,8 @@ const recycleAfter = 500
 type Pool struct {
 	// path is the path of the worker binary.
 	path string
-	// How long a worker may go without reporting progress, and the number of runs after which it is
-	// replaced.
+	// stallTimeout is how long a worker may go without reporting progress. jobsPerWorker is the
+	// number of runs after which a worker is replaced.
 	stallTimeout  time.Duration
 	jobsPerWorker int
 	// idle holds the idle workers. A nil element is a worker that has not been started.

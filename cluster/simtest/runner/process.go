@@ -53,7 +53,8 @@ func startProcess(path string) (*process, error) {
 		reports: make(chan report),
 	}
 	p.cmd.Args[0] = os.Args[0] // for ps
-	// The user's settings come later and take precedence, to test that runs do not depend on them.
+	// The user's environment comes later and takes precedence. This makes it possible to test that
+	// runs do not depend on the settings.
 	p.cmd.Env = slices.Concat(workerSettings, os.Environ(), []string{workerVariable + "=1"})
 	p.cmd.Stderr = p.stderr
 	p.cmd.WaitDelay = stopTimeout
@@ -145,8 +146,8 @@ func (p *process) waitForCrash(when string) error {
 func (p *process) killWithStacks(stallTimeout time.Duration) error {
 	// If the signal fails, stop kills the worker without stack traces.
 	_ = p.cmd.Process.Signal(syscall.SIGQUIT)
-	// Wait for the stacks first, because stop closes the worker's input, which makes it exit
-	// immediately.
+	// Wait for the stacks first, because the stop method closes the worker's input, which makes the
+	// worker exit immediately.
 	printed := time.After(stopTimeout)
 	for open := true; open; {
 		select {

@@ -66,9 +66,9 @@ func child(execute executeFunc) {
 	os.Exit(harness.ExitUnknown)
 }
 
-// serve is the worker's main loop: it reads jobs from in, runs them sequentially and writes reports
-// to out. It returns on a read or write error. At the end of the input, which means that the driver
-// has exited, serve calls its last argument, which should exit the process.
+// serve is the worker's main loop. It reads jobs from its input, runs them sequentially and writes
+// reports to its output. It returns on a read or write error. The end of the input means that the
+// driver has exited. serve then calls onEOF, which should exit the process.
 func serve(in io.Reader, out io.Writer, run executeFunc, onEOF func()) error {
 	jobs := make(chan job)
 	broken := make(chan error, 1)
