@@ -35,8 +35,8 @@ func (s state) apply(h *History, t *Txn) (state, bool) {
 	return s, true
 }
 
-// renameKeysToLetters returns a copy of h with its keys renamed to the letters that the oracle expects.
-func renameKeysToLetters(h *History) *History {
+// withOracleKeys returns a copy of h with its keys renamed to the letters that the oracle expects.
+func withOracleKeys(h *History) *History {
 	letters := map[string]string{}
 	l := &History{Lists: h.Lists, Txns: slices.Clone(h.Txns)}
 	for i := range l.Txns {

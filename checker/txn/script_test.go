@@ -157,7 +157,7 @@ func TestScripts(t *testing.T) {
 					want = checker.OK
 				}
 				require.Equal(t, want, r.Verdict, "as %s: %q", l, r.Reasons)
-				require.Equal(t, s.has(l), oracle(renameKeysToLetters(s.h), l), "oracle at %s", l)
+				require.Equal(t, s.has(l), oracle(withOracleKeys(s.h), l), "oracle at %s", l)
 				require.Equal(t, want == checker.FAIL, len(r.Violations) > 0)
 			}
 			r := Check(s.h, Options{})
