@@ -69,7 +69,7 @@ func TestDiagnosis(t *testing.T) {
 			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 2, getOp("5"), 3, 7, 5, 14)}},
 		{"two swaps replace one value", `Lost update: c9's cas x from "1" to "3" was acknowledged, and c2's cas x from "1" to "2" was acknowledged: both replaced x = "1", which was written once`, atomicCompare,
 			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(2, 2, casOp("1", "2"), 2, 7, 5, 12), opAt(9, 4, casOp("1", "3"), 2, 7, 5, 14)}},
-		{"refusal despite a match", `Wrong refusal: c9's cas found x = "1", which is the expected value, but did not swap`, atomicCompare,
+		{"refusal despite a match", `Wrong refusal: c9's cas found x = "1", but that is the expected value, so the swap should have succeeded`, atomicCompare,
 			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 4, refused, 2, 7, 5, 14)}},
 
 		{"scan omits a key", `Incomplete scan: c9's scan left out x, after store 2 had acknowledged a put`, completeScans,

@@ -120,7 +120,7 @@ func (f *Finding) violation(key string) Violation {
 		v.Headline = Capitalize(f.Anomaly) + ": " + f.Message
 	}
 	if f.Confirmed == porcupine.Unknown {
-		v.Message += "; porcupine timed out confirming it"
+		v.Message += "; porcupine timed out while confirming this violation"
 	}
 	if f.Wrong != nil {
 		v.Wrong = f.Wrong.ID
@@ -162,7 +162,7 @@ func (s *splitter) result(found []*Finding) Result {
 			doubtful = INCONCLUSIVE
 		}
 		if f.Confirmed == porcupine.Ok {
-			remark(key, UNKNOWN, disagreementPrefix+"porcupine linearized this counterexample: "+f.Message)
+			remark(key, UNKNOWN, disagreementPrefix+"porcupine found a linearization of this counterexample: "+f.Message)
 		} else if f.Message != "" {
 			r.Violations = append(r.Violations, f.violation(key))
 		}

@@ -18,9 +18,9 @@ const (
 	followerReads  = "A follower serves a read only after it has applied all entries that its leader had committed when the read arrived."
 	appliedReads   = "A store serves a read only after it has applied all entries that were committed when the read arrived."
 	regionHandover = "When a key moves to another region, the former region stops serving it, and no write is lost."
-	durability     = "An acknowledged write is on a majority of the replicas, and remains until it is overwritten."
+	durability     = "An acknowledged write is stored on a majority of the replicas, and remains visible until it is overwritten."
 	completeScans  = "A scan returns every key that was in its range when it took effect."
-	atomicCompare  = "A conditional write compares with the result of all earlier log entries, and is applied once."
+	atomicCompare  = "A conditional write is evaluated against the state after all earlier log entries, and is applied once."
 	atMostOnce     = "A write that is reported as failed has no effect, and no write is applied twice."
 )
 
@@ -120,7 +120,7 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 	case anomaly.FromFuture:
 		why = fmt.Sprintf("before %s was invoked at %s", d.other.label(), Clock(d.other.Invoke))
 	case anomaly.WrongRefusal:
-		why = "which is the expected value, but did not swap"
+		why = "but that is the expected value, so the swap should have succeeded"
 	case anomaly.LostUpdate:
 		why = fmt.Sprintf("and %s: both replaced %s, which was written once", describe(d.other), dg.formatContent(dg.observedContent(d.wrong)))
 	case anomaly.AbortedRead:
@@ -168,7 +168,7 @@ func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	case d.anomaly == anomaly.StaleRead:
 		return fmt.Sprintf("%s found %s %s", who, dg.formatContent(dg.observedContent(o)), after)
 	case d.anomaly == anomaly.IncompleteScan:
-		return fmt.Sprintf("%s left out %s, %s", cmp.Or(serverName(o), who+"'s scan"), objectName(dg.Key), after)
+		return fmt.Sprintf("%s omitted %s, %s", cmp.Or(serverName(o), who+"'s scan"), objectName(dg.Key), after)
 	case len(o.Items) > 0 || o.Kind.OfObject():
 		return fmt.Sprintf("%s returned a result without %s, %s", who, earlier.label(), after)
 	}
@@ -249,7 +249,7 @@ func (k *keyHistory) note(st *step, o *Op) string {
 	case o.Kind == Scan:
 		return "found " + content{st.Value != absent, k.values[st.Value]}.format(k.key)
 	case st.Weak:
-		return "its condition does not matter"
+		return "its condition is irrelevant to the violation"
 	case st.Open && o.Outcome == Ok:
 		return "still in progress when the violation occurred"
 	}

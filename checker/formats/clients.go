@@ -28,12 +28,12 @@ func (r *reader) resolveClient(process *value, typ, f string, line int) (index i
 	_, isNumber := process.number()
 	switch {
 	case f == ignored:
-		r.skip(line, Unchecked{What: "lines of ignored operations", Reason: "declared irrelevant by -ops"})
+		r.skip(line, Unchecked{What: "lines of ignored operations", Reason: "ignored as specified by -ops"})
 	case known:
 		return index, true
 	case c.name == "nemesis" || !isNumber && typ == typeInfo || c.name == "-1" || c.name == "": // -1 is jepsen.history's nemesis
 		matters := opKindsByName[f] != "" && c.name != "nemesis"
-		reason := map[bool]string{false: "not operations of clients", true: "they resemble operations but have no client"}[matters]
+		reason := map[bool]string{false: "not client operations", true: "they look like operations but have no client ID"}[matters]
 		r.skip(line, Unchecked{What: "lines of process " + process.String(), Reason: reason, CouldHide: matters, CouldExplain: matters})
 	default:
 		c.name = strings.Clone(c.name)

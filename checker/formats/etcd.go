@@ -68,7 +68,7 @@ func (r *reader) addEtcd() *Broken {
 			r.skip(line, Unchecked{What: what, Reason: "they had no effect on keys", CouldHide: refusal != ""})
 		}
 		if slices.ContainsFunc(calls, func(c call) bool { return c.key.at().text != calls[0].key.at().text }) {
-			r.File.warn("the operations of a multi-key request are related only by their revision")
+			r.File.warn("the operations of a multi-key request are checked separately, except for their common revision")
 		}
 		for n := range calls {
 			r.pairs.record(&calls[n])

@@ -194,7 +194,7 @@ func checkWithSuggestedFlags(t *testing.T, text, fields string, correctFlags []s
 	}
 	verdict, output := c.check(t)
 	if strings.Contains(output, "is not understood") {
-		require.Contains(t, output, "if it does not matter: ordeal check -fields=")
+		require.Contains(t, output, "to ignore it: ordeal check -fields=")
 	}
 	for _, m := range printedFields.FindAllStringSubmatch(output, -1) {
 		entries := strings.Split(m[1], ",")

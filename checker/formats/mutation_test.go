@@ -128,7 +128,7 @@ func (w workload) generate(t *rapid.T, valid bool) (m mutant) {
 	whole := rapid.Bool().Draw(t, "whole")
 	for i, s := range steps {
 		client := i / 2 % 2
-		if i >= m.violationStart { // one session, except for two holders of a lock
+		if i >= m.violationStart { // one session, except for a lock held by two clients
 			client = map[bool]int{true: i, false: 20}[s.f == "acquire"]
 		}
 		var start jsonLine

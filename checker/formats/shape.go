@@ -75,7 +75,7 @@ func (f *File) shape() (Values, error) {
 		if c := &f.calls[i]; c.hasShape() {
 			want, got := shapeOf(first), shapeOf(c)
 			if (c.key == nil) != (first.key == nil) {
-				return "", f.wrapCallError(c, fmt.Errorf("only one of this operation and the :%s of line %d has a key: want a key for all operations or for none", first.f, first.line()))
+				return "", f.wrapCallError(c, fmt.Errorf("this operation and the :%s in line %d differ in whether they have a key: want a key for all operations or for none", first.f, first.line()))
 			}
 			if got != want && (want != Plain || !c.needsArgument() || f.model == "") {
 				return "", f.shapeError(c, cmp.Or(map[Values]Values{Plain: want}[got], got),

@@ -45,9 +45,9 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 		}
 		if slices.Contains(streamControlOps, c.f) {
 			subscribed, polled[base.Client] = subscribed || c.f == "subscribe", nil
-			cv.f.skip(int(c.line()), Unchecked{What: ":" + c.f, Reason: "its client may poll from any offset afterwards"})
+			cv.f.skip(int(c.line()), Unchecked{What: ":" + c.f, Reason: "the client may poll from any offset afterward"})
 		} else if len(ops) == 0 {
-			cv.f.skip(int(c.line()), Unchecked{What: "polls without records", Reason: "a consumer may lag"})
+			cv.f.skip(int(c.line()), Unchecked{What: "polls without records", Reason: "an empty poll is valid because a consumer may lag"})
 		}
 		for n := range ops {
 			if o := &ops[n]; o.Kind == checker.Poll {

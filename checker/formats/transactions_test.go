@@ -135,7 +135,7 @@ func TestTransactionInitialValues(t *testing.T) {
 	h, err := f.Transactions()
 	require.NoError(t, err)
 	require.Equal(t, []txn.Op{{Kind: txn.Write, Key: ":x", Value: "0"}, {Kind: txn.Write, Key: ":y", Value: "0"}}, h.Txns[0].Ops)
-	require.Contains(t, f.Unchecked()[0].Reason, `registers held "0" at the start`)
+	require.Contains(t, f.Unchecked()[0].Reason, `no operation wrote "0", so it is assumed to be the initial value`)
 	require.Equal(t, "-initial=0", f.Unchecked()[0].Flag)
 	f = read(t, text)
 	f.Initial = ParseInitial("nil")

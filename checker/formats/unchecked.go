@@ -157,7 +157,7 @@ func (f *File) unknownFieldError(u *Unchecked, flags []string) error {
 	mapped := slices.Clone(flags)
 	mapped[slices.Index(flags, u.Flag)] = "-fields=" + name + "=" + u.unknown
 	return &NotUnderstoodError{fmt.Sprintf("field %q is not understood and could change the verdict; first in line %d: %.300s\n"+
-		"if it is the %s: %s\nif it does not matter: %s\nvalid meanings for -fields: %s",
+		"if it is the %s: %s\nto ignore it: %s\nvalid meanings for -fields: %s",
 		u.unknown, u.Line, u.text, name, f.command(mapped...), f.command(flags...), fieldNames())}
 }
 

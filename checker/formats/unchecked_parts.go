@@ -95,9 +95,9 @@ func (cv *converter) inferLockValues() error {
 	}
 	switch {
 	case count > 1 && (own || cv.f.Fields[first.f+".result"] == fieldIgnored):
-		cv.f.skip(int(first.line()), Unchecked{What: first.f + ".result", Reason: "not a fence"}).Count = count
+		cv.f.skip(int(first.line()), Unchecked{What: first.f + ".result", Reason: "not a fencing token"}).Count = count
 	case count > 1 && len(numbers) == 1:
-		reason := "it never changes, so it may be a status code; if it is a fence: " + cv.f.command("-ops="+first.f+"="+fencedLock)
+		reason := "it never changes, so it may be a status code; if it is a fencing token: " + cv.f.command("-ops="+first.f+"="+fencedLock)
 		cv.f.skipPart(first, first.f+".result", Unchecked{Reason: reason, CouldHide: true})
 	default:
 		cv.fenced = true

@@ -94,7 +94,7 @@ func (cv *converter) unsupportedError(c *call, kind checker.OpKind) error {
 	if other := modelNameOf(kind); other != "" {
 		also = "; model " + other + " supports it"
 	}
-	return &NotUnderstoodError{fmt.Sprintf("unsupported by model %s: want one of %s%s; valid for -model: %s\nif it does not matter: %s",
+	return &NotUnderstoodError{fmt.Sprintf("unsupported by model %s: want one of %s%s; valid for -model: %s\nto ignore it: %s",
 		cv.model.Name, formatOpKinds(cv.model.kinds), also, ModelNames(), cv.f.command("-ops="+c.f+"=ignore"))}
 }
 
@@ -210,7 +210,7 @@ func (f *File) rejectUnknownOps() error {
 	}
 	slices.Sort(mapped)
 	return f.wrapCallError(first, &NotUnderstoodError{fmt.Sprintf("unknown operation, with the argument %.60s and the result %.60s\n"+
-		"if the suggested mapping is correct: %s\nif the operations do not matter: %s\nvalid meanings for -ops: %s",
+		"if the suggested mapping is correct: %s\nto ignore these operations: %s\nvalid meanings for -ops: %s",
 		first.in, first.out, f.command(mapped...), f.command(dropped...), opNames())})
 }
 

@@ -88,7 +88,7 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 			cores[wrong.ID] = append(cores[wrong.ID], r.ops[o.ID-1])
 		}
 		return checker.Finding{Anomaly: "not linearizable", Ops: core, Wrong: wrong,
-			Message: fmt.Sprintf("%d operations have no linearization that allows %s", len(core), wrong)}
+			Message: fmt.Sprintf("no linearization of these %d operations allows %s", len(core), wrong)}
 	})
 	if err != nil {
 		r.Lower(checker.UNKNOWN, "malformed history: %v", err)

@@ -60,7 +60,7 @@ func checkBank(k *keyed) finding {
 	}
 	f := bankModel(k.ops).search(k.ops, k.limits)
 	if f.UndecidedReason != "" {
-		f.UndecidedReason = fmt.Sprintf("every read has the total %d, but there are %s", total, f.UndecidedReason)
+		f.UndecidedReason = fmt.Sprintf("every read observed the correct total %d, but there are %s", total, f.UndecidedReason)
 	} else if f.Message == "" {
 		f.Note = note
 	}

@@ -75,7 +75,7 @@ func (k *keyed) boundsViolation(increments []*checker.Op, read *checker.Op, why 
 	const shown = 23
 	ops, hidden := append(slices.Clone(increments), read), max(0, len(increments)-shown)
 	if hidden > 0 {
-		why += fmt.Sprintf("; %d more of them are not shown", hidden)
+		why += fmt.Sprintf("; %d more increments are not shown", hidden)
 	}
 	return &finding{Message: describe(read) + ", " + why, Ops: slices.Clone(ops[hidden:]), Confirmed: counterModel().confirm(ops, k.timeout)}
 }

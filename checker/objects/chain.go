@@ -122,12 +122,12 @@ func (c *chain) checkExtends(a, b *checker.Op) *finding {
 		had := elementSet(a)
 		only, instead = a.Items[i], b.Items[slices.IndexFunc(b.Items, func(e string) bool { return !had[e] })]
 	}
-	what := "contains %q and lacks %q"
+	what := "contains %q but is missing %q"
 	if c.collection.chain == inList {
 		what = "contains %q where another read has %q"
 	}
 	return c.projectedViolation([]*checker.Op{c.writer[only], c.writer[instead], a, b}, []string{only, instead},
-		fmt.Sprintf("%s "+what+", and %s contradicts it", describe(b), instead, only, describe(a)))
+		fmt.Sprintf("%s "+what+", which is inconsistent with %s", describe(b), instead, only, describe(a)))
 }
 
 func elementSet(r *checker.Op) map[string]bool {
@@ -199,12 +199,12 @@ func (c *chain) orderViolation(first, second *checker.Op) *finding {
 			fmt.Sprintf("%s contains %q, although %s was not invoked until %s", describe(second), first.Value, describeWrite(first), checker.Clock(first.Invoke)))
 	case reads(first) && !reads(second):
 		return c.projectedViolation([]*checker.Op{second, first}, []string{second.Value},
-			fmt.Sprintf("%s lacks %q, although %s had been acknowledged at %s", describe(first), second.Value, describeWrite(second), checker.Clock(second.Return)))
+			fmt.Sprintf("%s is missing %q, although %s had been acknowledged at %s", describe(first), second.Value, describeWrite(second), checker.Clock(second.Return)))
 	case reads(first):
 		had := elementSet(first)
 		gone := second.Items[slices.IndexFunc(second.Items, func(e string) bool { return !had[e] })]
 		return c.projectedViolation([]*checker.Op{c.writer[gone], second, first}, []string{gone},
-			fmt.Sprintf("%s lacks %q, although %s's get had found it by %s", describe(first), gone, second.ClientName(), checker.Clock(second.Return)))
+			fmt.Sprintf("%s is missing %q, which a get by %s had returned by %s", describe(first), gone, second.ClientName(), checker.Clock(second.Return)))
 	}
 	// Find the read that proves the order of the two writes. For a list, it is the longest read.
 	// For a set, it is the earliest read that contains the element of the first write, and that
@@ -233,7 +233,7 @@ func (c *chain) projectedViolation(ops []*checker.Op, elements []string, message
 		p := *o
 		p.Items = slices.DeleteFunc(slices.Clone(o.Items), func(e string) bool { return !slices.Contains(elements, e) })
 		if projected = append(projected, &p); o.Kind == checker.Get {
-			f.Notes[i] = fmt.Sprintf("of the elements %q, it contains %q", elements, p.Items)
+			f.Notes[i] = fmt.Sprintf("among the relevant elements %q, the result contains %q", elements, p.Items)
 		}
 	}
 	f.Confirmed = c.collection.model().confirm(projected, c.timeout)

@@ -159,7 +159,7 @@ func (k *keyed) searchContainer(m Model[string], ops []*checker.Op) finding {
 			continue
 		}
 		if o.Outcome == checker.Unknown {
-			return finding{UndecidedReason: "values were inserted more than once, and drains of unknown outcome may have removed any of them"}
+			return finding{UndecidedReason: "values were inserted more than once, and drains with an unknown outcome may have removed any of them"}
 		}
 		empty := *o
 		empty.Kind, empty.Found, empty.Items = checker.Dequeue, false, nil

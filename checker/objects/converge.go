@@ -60,7 +60,7 @@ func (k *keyed) checkFinalCounter() (never, late finding) {
 				more[sum], more[sum+n] = true, true
 			}
 			if sums = more; len(sums) > sumsMax {
-				return finding{UndecidedReason: "too many increments of unknown outcome"}, late
+				return finding{UndecidedReason: "too many increments with an unknown outcome"}, late
 			}
 		}
 	}
@@ -106,7 +106,7 @@ func (k *keyed) checkFinalSet() (never, late finding) {
 		}
 		for _, a := range k.ops {
 			if late.Message == "" && a.Kind == checker.Add && a.Outcome == checker.Ok && !removed[a.Value] && !has[a.Value] {
-				late = finding{Wrong: o, Ops: []*checker.Op{a, o}, Message: fmt.Sprintf("%s: the final read lacks %q, which %s had added", describe(o), a.Value, a.ClientName())}
+				late = finding{Wrong: o, Ops: []*checker.Op{a, o}, Message: fmt.Sprintf("%s: the final read is missing %q, which %s had added", describe(o), a.Value, a.ClientName())}
 			}
 		}
 	}

@@ -19,5 +19,5 @@ func Example() {
 		log.Fatal(err)
 	}
 	fmt.Println(r.Verdict, r.Violations[0].Anomaly)
-	// Output: FAIL two holders of a lock
+	// Output: FAIL lock held by two clients
 }

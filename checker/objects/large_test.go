@@ -100,7 +100,7 @@ func TestSearchLimitsExceeded(t *testing.T) {
 		h := longHistory(3, "bank", 50_000, 2*frontier.OverlapMax, 20)
 		r := checkAndLog(t, "bank", h)
 		require.Equal(t, checker.UNKNOWN, r.Verdict)
-		require.Contains(t, r.Reasons[0], "every read has the total 30")
+		require.Contains(t, r.Reasons[0], "every read observed the correct total 30")
 		h.Ops = append(h.Ops, balances(0, "10", "21", 1000, 1001))
 		r = checkAndLog(t, "bank", h)
 		require.Equal(t, checker.FAIL, r.Verdict)

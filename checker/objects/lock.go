@@ -16,7 +16,7 @@ func checkMutex(k *keyed) finding {
 	f := k.checkPermits(1)
 	if f.Message != "" {
 		if isAcquire(f.Wrong) {
-			f.Anomaly = "two holders of a lock"
+			f.Anomaly = "lock held by two clients"
 		}
 		if n := k.minPermits(); n > 1 && !f.Wrong.Found { // a semaphore has no fencing tokens
 			f.Note = fmt.Sprintf("the history is valid for a semaphore with %d permits: -model=semaphore -initial=%d", n, n)

@@ -47,7 +47,7 @@ func TestViolationMessages(t *testing.T) {
 		{"queue", `"a" was inserted once but removed twice`, 3, 3, []checker.Op{op(0, enq, "a", 1, 0), op(1, deq, "a", 3, 4), op(2, deq, "a", 5, 6)}},
 		{"queue", `"a" was removed before c0's enqueue of "a" was invoked at 0.005 s`, 1, 2, []checker.Op{op(1, deq, "a", 3, 4), op(0, enq, "a", 5, 6)}},
 		{"bag", `"a" was removed but never inserted`, 1, 1, []checker.Op{op(1, deq, "a", 3, 4), op(0, enq, "b", 5, 6)}},
-		{"bag", "one of 2 values was present at every instant", 5, 4,
+		{"bag", "at least one of 2 values was present throughout the operation", 5, 4,
 			[]checker.Op{op(0, enq, "a", 1, 2), op(0, enq, "b", 3, 4), op(1, deq, "a", 6, 7), op(2, deq, "b", 11, 12), op(3, deq, "", 3, 10)}},
 		{"stack", `"a" was removed, although "b" was on top of it`, 3, 3,
 			[]checker.Op{op(0, push, "a", 1, 2), op(0, push, "b", 3, 4), op(1, pop, "a", 5, 6), op(1, pop, "b", 7, 8)}},

@@ -216,6 +216,6 @@ func (c *content) emptyReadViolation(o *checker.Op) *finding {
 			return f
 		}
 	}
-	f.Message = fmt.Sprintf("%s: found empty, although one of %d values was present at every instant", describe(o), len(there))
+	f.Message = fmt.Sprintf("%s: found empty, although at least one of %d values was present throughout the operation", describe(o), len(there))
 	return f
 }

@@ -16,7 +16,7 @@ func checkIDs(k *keyed) finding {
 			continue
 		}
 		if had := first[o.Read]; had != nil {
-			return finding{Wrong: o, Ops: []*checker.Op{had, o}, Message: fmt.Sprintf("%s: %s had received the same ID by %s", describe(o), had.ClientName(), checker.Clock(had.Return))}
+			return finding{Wrong: o, Ops: []*checker.Op{had, o}, Message: fmt.Sprintf("%s: %s had already received the same ID by %s", describe(o), had.ClientName(), checker.Clock(had.Return))}
 		}
 		first[o.Read] = o
 	}

@@ -51,7 +51,7 @@ func checkWorkQueue(k *keyed) finding {
 			if ack := tried[o.Value]; o.Kind == checker.Enqueue && o.Outcome == checker.Ok && o.Return < drain.Invoke &&
 				(ack == nil || ack.Invoke > drain.Return) {
 				return finding{Anomaly: "lost message", Wrong: drain, Ops: []*checker.Op{o, drain},
-					Message: fmt.Sprintf("%s: the message of %s was lost: no client had acknowledged it", describe(drain), describe(o))}
+					Message: fmt.Sprintf("%s: the message from %s was lost before any client acknowledged it", describe(drain), describe(o))}
 			}
 		}
 	}

@@ -28,7 +28,7 @@ func headline(d *Data) string {
 		}
 		return genericFailure
 	case checker.INCONCLUSIVE:
-		return "No violation was found, but the run did not exercise everything that it should have."
+		return "No violation was found, but the run did not achieve its required coverage."
 	default:
 		return "The run could not be checked and does not count as a pass."
 	}

@@ -164,5 +164,5 @@ func omittedLogsNote(all, kept int) string {
 	if all == kept {
 		return ""
 	}
-	return fmt.Sprintf("Showing %s of %s lines: those nearest to the violations, or else the latest.", formatCount(kept), formatCount(all))
+	return fmt.Sprintf("Showing %s of %s lines (those nearest to the violations, or the most recent if there are none).", formatCount(kept), formatCount(all))
 }

@@ -68,7 +68,7 @@ func TestPackSamplesSuccessfulOps(t *testing.T) {
 	require.Len(t, p.Marks[0].Ops, len(d.Violations[0].Ops))
 	v, err := newView(&d, pageLimits{operations: 300})
 	require.NoError(t, err)
-	require.Contains(t, v.Drawn, "operations are drawn: all that were not ok")
+	require.Contains(t, v.Drawn, "operations are shown: all unsuccessful ones")
 }
 
 // TestLeaderMap checks the leader map of a split and a merge. Region 1 splits at m; region 2 starts

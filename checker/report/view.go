@@ -224,7 +224,7 @@ func (v *view) addTimeline(d *Data, size pageLimits) error {
 	v.Timeline, v.HasOps = text, all > 0
 	v.HasLogs, v.LogsKept = logged > 0, omittedLogsNote(len(d.Logs), logged)
 	if drawn < all {
-		v.Drawn = fmt.Sprintf("%s of %s operations are drawn: all that were not ok, those in counterexamples, "+
+		v.Drawn = fmt.Sprintf("%s of %s operations are shown: all unsuccessful ones, those in counterexamples, "+
 			"those near the first violation, and a sample of the others.",
 			formatCount(drawn), formatCount(all))
 	}

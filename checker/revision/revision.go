@@ -204,7 +204,7 @@ func (c *clock) newViolation(wrong *Op, others []*Op, text string) *checker.Viol
 // precedes the operation.
 func (k *key) explain(i int) *checker.Violation {
 	wrong := k.ops[i]
-	text := " contradicts the changes of " + checker.KeyName(k.name)
+	text := " is inconsistent with the write history of " + checker.KeyName(k.name)
 	if wrong.If != nil {
 		text = fmt.Sprintf(", with the condition %+v,%s", *wrong.If, text)
 	} else if wrong.Kind != checker.Delete && wrong.Found {
@@ -295,9 +295,9 @@ func (c *clock) checkCompactions(ops []*Op) {
 		})
 		certain := slices.IndexFunc(all, func(k *Op) bool { return k.AsOf > o.AsOf && k.known && k.Return < o.Invoke })
 		if o.Compacted && !possible {
-			c.fail(o, nil, " was refused as compacted, although no client had compacted that revision")
+			c.fail(o, nil, " was rejected as compacted, although no client had compacted that revision")
 		} else if !o.Compacted && certain >= 0 {
-			c.fail(o, []*Op{all[certain]}, " succeeded after %s had discarded that revision", c.describe(all[certain]))
+			c.fail(o, []*Op{all[certain]}, " succeeded after %s had compacted that revision", c.describe(all[certain]))
 		}
 	}
 }

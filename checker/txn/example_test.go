@@ -22,5 +22,5 @@ func ExampleCheck() {
 	fmt.Println(r.Strongest())
 	// Output:
 	// FAIL write skew (G2-item)
-	// the strongest level that holds is strong-snapshot-isolation
+	// the strongest level satisfied is strong-snapshot-isolation
 }

@@ -21,7 +21,7 @@ var defectTemplates = [...]struct{ name, elle, template string }{
 	intermediateRead: {"intermediate read", "G1b", "but OTHER wrote to it again later in the same transaction"},
 	futureRead:       {"future read", "future-read", "which it wrote only later in the same transaction"},
 	missedOwnWrite:   {"own write missing", "internal", "without its earlier write in the same transaction"},
-	unrepeatableRead: {"non-repeatable read", "internal", "but another version earlier in the same transaction"},
+	unrepeatableRead: {"non-repeatable read", "internal", "but had read a different version earlier in the same transaction"},
 }
 
 const incompatibleOrder = "incompatible-order"
@@ -51,7 +51,7 @@ func (an *analysis) tornWriteAnomaly(key, writer, found, own int32) anomaly {
 	if other := an.writes[found].txn; other != writer && an.writes[own].at != 0 {
 		a.Name, a.Elle = "dirty write", "G0"
 		a.Txns = append(a.Txns, int(other))
-		a.Message = fmt.Sprintf("%s, and %s of %s came between", text, an.source(found).Value, an.txnLabel(int(other)))
+		a.Message = fmt.Sprintf("%s, and %s from %s was interleaved with them", text, an.source(found).Value, an.txnLabel(int(other)))
 		return a
 	}
 	a.Name, a.Elle = "partial transaction", "G1b"
@@ -89,19 +89,19 @@ func (d *describer) describeEdge(e edge) string {
 		return fmt.Sprintf("%s had ended at %s, before %s began at %s", first, checker.Clock(d.h.Txns[e.From].Return),
 			second, checker.Clock(d.h.Txns[e.To].Invoke))
 	case e.Kind == writeRead:
-		return fmt.Sprintf("%s read %s, with the %s by %s, so %s came before %s",
+		return fmt.Sprintf("%s read %s, which includes the %s by %s, so %s came before %s",
 			to, d.formatFirstRead(e.To, e.Key), d.writeLabel(d.lastWrittenValue(e.From, e.Key)), from, first, second)
 	case e.Kind == writeWrite:
 		text := fmt.Sprintf("the %s to %s by %s came before the %s by %s",
 			d.writeLabel(d.lastWrittenValue(e.From, e.Key)), key, from, d.writeLabel(d.lastWrittenValue(e.To, e.Key)), to)
 		if !d.h.Lists {
-			text += ", which was read later" // the read is the evidence for the order
+			text += ", whose value was read later" // the read is the evidence for the order
 		}
 		return text
 	}
 	lacks := "without"
 	if !d.h.Lists {
-		lacks = "not yet"
+		lacks = "which predates"
 	}
 	return fmt.Sprintf("%s read %s, %s the %s by %s, so %s came before %s",
 		from, d.formatFirstRead(e.From, e.Key), lacks, d.writeLabel(d.lastWrittenValue(e.To, e.Key)), to, first, second)
@@ -145,7 +145,7 @@ func (d *describer) describeAnomaly(a *anomaly) string {
 // describeLostUpdate describes a lost update.
 func (d *describer) describeLostUpdate(cycle []edge) string {
 	a, b, key := cycle[0].From, cycle[0].To, cycle[0].Key
-	return fmt.Sprintf("%s read %s and then wrote %s, %s read %s and then wrote %s: neither saw the other's",
+	return fmt.Sprintf("%s read %s and then wrote %s, %s read %s and then wrote %s: neither observed the other's write",
 		d.name(a), d.formatFirstRead(a, key), d.lastWrittenValue(a, key), d.name(b), d.formatFirstRead(b, key), d.lastWrittenValue(b, key))
 }
 
@@ -166,7 +166,7 @@ func (d *describer) describeConflict(p *proof) string {
 	both := fmt.Sprintf("%s and %s both wrote %s, so one must have ended before the other took its snapshot",
 		d.name(a), d.name(b), checker.KeyName(d.keys[c.or.key]))
 	notA, notB := d.describePath(d.edges(p.graph, c.orPath), "; and "), d.describePath(d.edges(p.graph, c.eitherPath), "; and ")
-	return fmt.Sprintf("%s. It was not %s, since %s; and not %s, since %s", both, d.clientName(a), notA, d.clientName(b), notB)
+	return fmt.Sprintf("%s. The first cannot be %s, since %s; nor can it be %s, since %s", both, d.clientName(a), notA, d.clientName(b), notB)
 }
 
 // formatFirstRead formats a transaction's first read of a key.
@@ -208,7 +208,7 @@ func (an *analysis) txnLabel(t int) string {
 	text := an.clientName(t) + " at [" + checker.Clock(x.Invoke) + end
 	if x.Outcome == checker.Unknown && an.committed[t] {
 		by, _ := an.witness(t)
-		text += " (unknown, but " + an.clientName(by) + " saw it)"
+		text += " (outcome unknown, but " + an.clientName(by) + " observed its write)"
 	}
 	return text
 }

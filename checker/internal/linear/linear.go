@@ -70,7 +70,7 @@ var (
 	ErrDuplicateValue = errors.New("a value is written twice")
 	// ErrIndeterminateDelete means that the result depends on whether a conditional delete of unknown
 	// outcome took effect.
-	ErrIndeterminateDelete = errors.New("result depends on a conditional delete of unknown outcome")
+	ErrIndeterminateDelete = errors.New("result depends on a conditional delete with an unknown outcome")
 )
 
 // Checker checks one key at a time and reuses its buffers, which take 70 to 90 bytes per step. The

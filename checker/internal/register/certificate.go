@@ -33,7 +33,7 @@ func (v *Verifier) Verify(steps []Step, order []int32) error {
 		}
 		ok, next := s.Apply(state)
 		if !ok {
-			return fmt.Errorf("position %d: step %d cannot act on value %d", n, i, state)
+			return fmt.Errorf("position %d: step %d cannot be applied to value %d", n, i, state)
 		}
 		state = next
 	}

@@ -37,9 +37,9 @@ func TestVerify(t *testing.T) {
 		{"a step is repeated", []int32{0, 1, 1, 2, 3, 5, 6}, "out of range or repeated"},
 		{"invalid index", []int32{0, 1, 2, 3, 5, 6, 7}, "out of range"},
 		{"invalid index", []int32{-1}, "out of range"},
-		{"too late", []int32{0, 1, 2, 6, 3}, "cannot act"},
-		{"a read of another value", []int32{0, 1, 4, 2, 3, 5, 6}, "cannot act on value 3"},
-		{"violates real-time order", []int32{0, 4, 2, 1, 3, 5, 6}, "cannot act on value 3"},
+		{"too late", []int32{0, 1, 2, 6, 3}, "cannot be applied"},
+		{"a read of another value", []int32{0, 1, 4, 2, 3, 5, 6}, "cannot be applied to value 3"},
+		{"violates real-time order", []int32{0, 4, 2, 1, 3, 5, 6}, "cannot be applied to value 3"},
 		{"violates real-time order", []int32{5, 0, 1, 2, 3, 6}, "step 0 returned at"},
 		{"absent too early", []int32{6, 0, 1, 2, 3}, "step 0 returned at"},
 	} {
@@ -51,5 +51,5 @@ func TestVerify(t *testing.T) {
 		require.ErrorContains(t, err, c.want, c.why)
 	}
 	refused := []Step{0: step(Write, 1, Anything, 0, 1), 1: step(Read, 1, 1, 2, 3)}
-	require.ErrorContains(t, new(Verifier).Verify(refused, []int32{0, 1}), "cannot act", "refusal despite the expected value")
+	require.ErrorContains(t, new(Verifier).Verify(refused, []int32{0, 1}), "cannot be applied", "refusal despite the expected value")
 }
