@@ -10,7 +10,7 @@ var batchSplits = Family{
 	Name: "batch-split", About: "regions are split at several keys at once", Weight: 2,
 	storesMin: 1, needs: []Capability{needRegions, needBatchSplits}, generate: randomBatchSplit,
 	forms: []form{{text: "batch-split region({Region}) keys({Keys}) {Right:left|right}", prototype: BatchSplit{},
-		about: "splits the region at KEYS keys at once; the part on the given side keeps its ID"}},
+		about: "splits the region at KEYS keys at once; the resulting region on the given side keeps the original ID"}},
 }
 
 // BatchSplit splits a region at several keys at once.
@@ -39,7 +39,7 @@ func (f BatchSplit) Apply(p world.Proc, t Target) (Evidence, error) {
 		err := capability[BatchSplits](t).BatchSplit(p, keys, f.Right)
 		return splitOutcome(p, t, before, fmt.Sprintf("%d keys", len(keys)), len(regions), err)
 	}
-	return skipped("no region from ordinal %d on has enough keys for a batch split", f.Region)
+	return skipped("no region at index %d or later has enough keys for a batch split", f.Region)
 }
 
 // batchKeysMax is the maximum number of keys in a generated batch split.

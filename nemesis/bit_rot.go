@@ -9,16 +9,16 @@ import (
 )
 
 var bitRot = Family{
-	Name: "bit-rot", About: "a block of a store's data, or its log, is corrupted", Weight: 2,
+	Name: "bit-rot", About: "a data block or the write-ahead log of a store is corrupted", Weight: 2,
 	storesMin: 3, traits: takesDisk | needsSpareStore, heal: healBitRot, needs: []Capability{needCorruption, needHealth}, generate: randomBitRot,
 	forms: []form{
 		{text: "bit-rot {Nodes} block({Block})", prototype: BitRot{},
 			about: "cuts a store's power, corrupts a data block, and restarts the store. Healing runs a consistency check, so that the corruption is detected"},
 		{text: "bit-rot {Nodes} block({Block}) sent", prototype: BitRot{Sent: true}, needs: []Capability{needTransfers, needJointMembers},
-			about: "the store then becomes leader of a region in that block and must send it to a new learner"},
+			about: "the store then becomes leader of a region with data in that block, and must send a snapshot of the region to a new learner"},
 		{text: "bit-rot {Nodes} block({Block}) merged", prototype: BitRot{Merged: true},
 			needs: []Capability{needRegions, needSplits, needMerges, needStates, needDisks},
-			about: "a region in that block is merged while the store detects the corruption"},
+			about: "a region with data in that block is merged while the store detects the corruption"},
 		{text: "bit-rot {Nodes} last-block", prototype: BitRot{Last: true}, about: "corrupts the last eligible block"},
 		{text: "bit-rot {Nodes} last-record({Record})", prototype: CorruptLog{Last: true}, needs: []Capability{needDecommissions, needReplacements},
 			traits: takesStore, about: "corrupts the last record of the write-ahead log, which must not be mistaken for a torn write"},
@@ -115,10 +115,10 @@ func forceSnapshotSend(p world.Proc, t Target, on world.NodeID) Evidence {
 			continue
 		}
 		if err := capability[JointMembers](t).ChangePeers(p, r.ID, []PeerChange{{MakeLearner, free[0]}}, false); err == nil {
-			return withoutEffect("s%d needs a snapshot of region %d from it", free[0], r.ID)
+			return withoutEffect("s%d must receive a snapshot of region %d from the corrupted store", free[0], r.ID)
 		}
 	}
-	return Evidence{Text: "no other store needs that data"}
+	return Evidence{Text: "no other store needs a snapshot of the corrupted data"}
 }
 
 // Timeouts for the consistency checks that make stores detect and repair corruption, and the pause
@@ -175,9 +175,9 @@ func repair(p world.Proc, t Target, within time.Duration) Evidence {
 func (d Damage) status() string {
 	switch {
 	case d.Lost && d.Repaired:
-		return fmt.Sprintf("s%d is lost, and all its replicas are replaced", d.Store)
+		return fmt.Sprintf("s%d was lost, and all of its replicas have been replaced", d.Store)
 	case d.Lost && len(d.Undetected) == 0:
-		return fmt.Sprintf("s%d is lost, and not all its replicas are replaced yet", d.Store)
+		return fmt.Sprintf("s%d was lost, and some of its replicas have not been replaced yet", d.Store)
 	}
 	text := fmt.Sprintf("s%d quarantined %s", d.Store, Plural(uint64(d.Quarantined), "replica"))
 	switch {
@@ -188,9 +188,9 @@ func (d Damage) status() string {
 	case d.Repaired && d.Quarantined == 0:
 		return text + ": the corrupted data was removed before it was read"
 	case d.Repaired:
-		return text + ", and is repaired"
+		return text + ", and has been repaired"
 	default:
-		return text + ", and is not repaired yet"
+		return text + ", and has not been repaired yet"
 	}
 }
 
@@ -277,10 +277,10 @@ func (f CorruptLog) Apply(p world.Proc, t Target) (Evidence, error) {
 	case what == "":
 		return withoutEffect("s%d has an empty log", on), nil
 	case refused == "":
-		return withEffect("s%d: %s, and did not detect it at startup", on, what), nil
+		return withEffect("s%d: %s; the store did not detect the corruption at startup", on, what), nil
 	}
 	joined, err := addReplacementStores(p, t)
-	r := withEffect("s%d: %s, and refused to start with its %s", on, what, Plural(held, "replica"))
+	r := withEffect("s%d: %s; the store, which held %s, refused to start", on, what, Plural(held, "replica"))
 	return r.merge(joined), err
 }
 
@@ -306,7 +306,7 @@ func mergeCorruptedRegion(p world.Proc, t Target) Evidence {
 	damages := damagesOf(t)
 	hit := damages[len(damages)-1].Undetected
 	if len(hit) == 0 {
-		return Evidence{Text: "no replica has that data any more"}
+		return Evidence{Text: "no replica uses the corrupted data anymore"}
 	}
 	cancel, err := capability[StateWatch](t).Await(Condition{State: "merging"}, hit[0], func(world.Proc, Match) {
 		for _, n := range upOnly(t, storesOf(t)) {

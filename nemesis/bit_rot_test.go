@@ -15,8 +15,8 @@ func TestBitRot(t *testing.T) {
 	f := newFake(5)
 	records := run(t, f, "+1s for 1s bit-rot store(3) block(7)\n+3s for 1s bit-rot leader(1) block(1)\n")
 	require.Equal(t, []string{"rot 3 in [1001 1002 1003]", "check 1001", "rot 2 in [1001 1002]", "check 1001"}, f.calls)
-	require.Equal(t, "s3: block 7; s3 quarantined 1 replica, and is repaired", records[0].Text)
-	require.Equal(t, "s2: block 1; s2 quarantined 1 replica, and is repaired", records[1].Text)
+	require.Equal(t, "s3: block 7; s3 quarantined 1 replica, and has been repaired", records[0].Text)
+	require.Equal(t, "s2: block 1; s2 quarantined 1 replica, and has been repaired", records[1].Text)
 	require.True(t, records[0].TookEffect && records[1].TookEffect)
 
 	f = newFake(3)
@@ -42,7 +42,7 @@ func TestUndetectedCorruption(t *testing.T) {
 	f.damages[0].Undetected = nil
 	r, err := HealAll(f.p, f)
 	require.NoError(t, err, "the replica is quarantined and will be replaced")
-	require.Equal(t, "s3 quarantined 0 replicas, and is not repaired yet", r.Text)
+	require.Equal(t, "s3 quarantined 0 replicas, and has not been repaired yet", r.Text)
 	f.damages[0].Hidden, before = true, f.p.now
 	r, err = HealAll(f.p, f)
 	require.NoError(t, err)

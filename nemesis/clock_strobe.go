@@ -8,7 +8,7 @@ import (
 )
 
 var clockStrobes = Family{
-	Name: "clock-strobe", About: "wall clocks alternate between two times", Weight: 1,
+	Name: "clock-strobe", About: "wall clocks repeatedly jump forward and back", Weight: 1,
 	storesMin: 1, needs: []Capability{needWallClock}, generate: randomClockStrobe,
 	forms: []form{{text: fmt.Sprintf("clock-strobe {Nodes} by {By:1ns..} times({Times:1..%d})", strobesMax), prototype: ClockStrobe{},
 		about: "moves the nodes' wall clocks forward by TIME and back again, several times in quick succession"}},

@@ -62,14 +62,14 @@ func TestMalformedConditions(t *testing.T) {
 		"+1s for 1s when merging within 2s: kill here":            `want all, matched-store, its-leader, other-leader, store(ID)`,
 		"+1s when merging within 2s: kill matched-store":          `line 1, column 5: when needs a duration`,
 		"+1s for 1s when merging within 2s: split region(0)":      `when is instantaneous and takes no duration`,
-		"+1s when within 2s: split region(0)":                     `line 1, column 10: want the name of a state, or at and the name of a failpoint, found "within`,
-		"+1s when at within 2s: split region(0)":                  `line 1, column 13: want the name of a state, or at and the name of a failpoint, found "within`,
-		"+1s when at a-b within 2s: split region(0)":              `line 1, column 13: want the name of a state, or at and`,
+		"+1s when within 2s: split region(0)":                     `line 1, column 10: want a state name, or "at" followed by a failpoint name, found "within`,
+		"+1s when at within 2s: split region(0)":                  `line 1, column 13: want a state name, or "at" followed by a failpoint name, found "within`,
+		"+1s when at a-b within 2s: split region(0)":              `line 1, column 13: want a state name, or`,
 		"+1s when merging: split region(0)":                       `want region or within, found ": split`,
 		"+1s when merging within : split region(0)":               `want a time in 1ns..1h0m0s, found ": split`,
 		"+1s when merging within 0s: split region(0)":             `want a time in 1ns..1h0m0s`,
 		"+1s when merging within 2s split region(0)":              `want ":", found " split`,
-		"+1s when a within 2s: when b within 2s: split region(0)": `when cannot be nested`,
+		"+1s when a within 2s: when b within 2s: split region(0)": `"when" faults cannot be nested`,
 	} {
 		s, err := ParseSchedule(text)
 		require.ErrorContains(t, err, want, text)

@@ -12,9 +12,9 @@ var confChanges = Family{
 	storesMin: 2, needs: []Capability{needRegions, needMembers}, generate: randomConfChange,
 	forms: []form{
 		{text: "conf-change add region({Region}) on({To})", prototype: ConfChange{Kind: AddReplica},
-			traits: needsSpareStore, about: "adds a replica on the TO-th store that has none"},
+			traits: needsSpareStore, about: "adds a replica on store number TO, counting only stores without a replica of the region"},
 		{text: "conf-change remove region({Region}) from({From})", prototype: ConfChange{Kind: RemoveReplica},
-			about: "removes the FROM-th replica"},
+			about: "removes the region's replica at index FROM"},
 		{text: "conf-change replace region({Region}) {From}->{To}", prototype: ConfChange{Kind: ReplaceReplica},
 			traits: needsSpareStore, about: "adds a replica, then removes another"},
 		{text: "conf-change shrink region({Region})", prototype: ConfChange{Kind: ShrinkRegion},
@@ -55,7 +55,7 @@ type ConfChange struct {
 func (f ConfChange) Apply(p world.Proc, t Target) (Evidence, error) {
 	before, ok := regionAt(t, f.Region)
 	if !ok || len(before.Peers) == 0 {
-		return skipped("no known region")
+		return skipped("no region is known")
 	}
 	if f.Kind == ShrinkRegion {
 		return shrink(p, t, before)

@@ -85,7 +85,7 @@ func (f CrashAt) Apply(_ world.Proc, t Target) (Evidence, error) {
 	if err := capability[FailpointControl](t).Arm(f.Point, n, f.Act); err != nil {
 		return Evidence{}, fmt.Errorf("arm %s on node %d: %w", f.Point, n, err)
 	}
-	return Evidence{Text: "armed on " + where}, nil
+	return Evidence{Text: "failpoint armed on " + where}, nil
 }
 
 // unarmableReason returns the reason why a failpoint cannot be armed, or "".
@@ -121,9 +121,9 @@ func disarm(f Fault, _ world.Proc, t Target) (Evidence, error) {
 
 // ownEvidence derives this fault's evidence from the result of disarming all failpoints.
 func (f CrashAt) ownEvidence(healed Evidence) Evidence {
-	verdict := Evidence{TookEffect: slices.Contains(healed.Hits, f.Point), Text: "not reached"}
+	verdict := Evidence{TookEffect: slices.Contains(healed.Hits, f.Point), Text: "failpoint not reached"}
 	if verdict.TookEffect {
-		verdict.Text = "hit"
+		verdict.Text = "failpoint reached"
 	}
 	healed.TookEffect = false
 	return verdict.merge(healed)

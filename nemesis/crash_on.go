@@ -73,7 +73,7 @@ func endCrashOn(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	if crashes == 0 {
 		return withoutEffect("the event did not occur"), nil
 	}
-	return withEffect("crashed %s, last %s", Plural(crashes, "time"), last), nil
+	return withEffect("crashed %s, most recently %s", Plural(crashes, "time"), last), nil
 }
 
 // randomCrashOn favors syncs, which every server performs constantly.

@@ -13,11 +13,11 @@ var delayedMessages = Family{
 	storesMin: 3, heal: releaseMessages, needs: []Capability{needRegions, needHeldMessages, needJointMembers}, generate: randomDelayMessages,
 	forms: []form{
 		{text: "delay-messages log region({Region}) on({On}): {Fault:instant}", prototype: DelayMessages{What: HeldLog},
-			about: "holds the log entries for one of the region's followers during FAULT, an instantaneous fault such as split region(0) whose ordinals count from this region"},
+			about: "delays log replication to one of the region's followers while FAULT is injected. FAULT must be instantaneous, such as split region(0); region indexes in FAULT are relative to this region"},
 		{text: "delay-messages snapshot region({Region}) on({On}) [renew]: {Fault:instant}", prototype: DelayMessages{What: HeldSnapshot},
-			about: "holds the snapshot for a new replica instead, and drops other snapshots to that store. With renew, the store's replicas of the regions that FAULT creates are replaced"},
+			about: "delays the snapshot for a new replica instead, and drops other snapshots to that store. With renew, that store's replicas of any regions created by FAULT are also replaced"},
 		{text: "delay-messages removal region({Region}) on({On})", prototype: DelayMessages{What: HeldVotes}, needs: []Capability{needStates, needMembers},
-			about: "isolates and removes a replica. Its vote requests are delivered when the first other replica has applied the removal"},
+			about: "isolates and removes a replica, and delays its vote requests until another replica has applied the removal"},
 	},
 }
 
@@ -60,7 +60,7 @@ func (f DelayMessages) Apply(p world.Proc, t Target) (Evidence, error) {
 	case HeldSnapshot:
 		var err error
 		if on, err = f.moveReplica(p, t, r, on); err != nil || on == 0 {
-			return withoutEffect("region %d got no new replica", r.ID), err
+			return withoutEffect("no replica was added to region %d", r.ID), err
 		}
 	default:
 		capability[HeldMessages](t).HoldMessages(MessageSelector{f.What, r.ID, on})
@@ -122,7 +122,7 @@ func (f DelayMessages) removeReplica(p world.Proc, t Target, r Region, on world.
 		err = capability[Members](t).RemovePeer(p, r.ID, on)
 	}
 	return Evidence{TookEffect: err == nil,
-		Text: fmt.Sprintf("region %d leaves s%d, whose %s late", r.ID, on, Plural(caught, "vote request")+" came")}, err
+		Text: fmt.Sprintf("removed the replica of region %d from s%d; %s delayed", r.ID, on, Plural(caught, "vote request"))}, err
 }
 
 // awaitHeld waits up to holdTimeout for a message to be held.
@@ -138,7 +138,7 @@ func releaseMessages(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	held := capability[HeldMessages](t)
 	caught, _ := held.HeldCount()
 	held.ReleaseMessages()
-	return Evidence{TookEffect: caught > 0, Text: Plural(caught, "packet") + " held back"}, nil
+	return Evidence{TookEffect: caught > 0, Text: Plural(caught, "packet") + " delayed"}, nil
 }
 
 // randomDelayMessages omits the variants that are only useful in combination with other faults.

@@ -8,12 +8,12 @@ import (
 )
 
 var delayedLeaders = Family{
-	Name: "delayed-leader", About: "a leader is deposed while stale responses are still reaching it", Weight: 2,
+	Name: "delayed-leader", About: "a leader is deposed while it still receives delayed responses from its followers", Weight: 2,
 	storesMin: 3, traits: takesAll, needs: []Capability{needLatencies, needLeader}, generate: randomDelayedLeader,
 	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return endDelays(t), nil },
 	forms: []form{{
 		text: fmt.Sprintf("delayed-leader first({First}) others({Others}) heard({Heard}) times({Times:1..%d})", delayRoundsMax), prototype: DelayedLeader{},
-		about: "repeatedly delays one follower's messages to the leader, the other followers' by more, and the leader's own by enough that they elect a new one. The old leader receives stale responses and may believe that it still leads. Its clients wait until others have written, and then read those keys"}},
+		about: "repeatedly adds three message delays: a short one from one follower to the leader, a longer one from the other followers, and one from the leader that is long enough to trigger an election. The old leader keeps receiving stale responses and may still act as leader. Its clients wait for other clients to write, and then read the written keys"}},
 }
 
 // DelayedLeader deposes a leader while that leader keeps receiving responses to old requests. The
@@ -71,7 +71,7 @@ func (f DelayedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 		if why != "" {
 			return all.merge(withoutEffect("%s", why)), nil
 		}
-		all = all.merge(withoutEffect("%s late", nameOf(t, r.Leader)))
+		all = all.merge(withoutEffect("%s delayed", nameOf(t, r.Leader)))
 		f.delay(p, t, r, i)
 		if i+1 < f.Times {
 			p.Sleep(delayRoundDuration)
@@ -147,7 +147,7 @@ func (f DelayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 func endDelays(t Target) Evidence {
 	var r Evidence
 	if late := callOptional(t, Latencies.EndDelays); late > 0 {
-		r = withEffect("%s late", Plural(late, "message"))
+		r = withEffect("%s delayed", Plural(late, "message"))
 	}
 	return r.merge(resumeClients(t))
 }
@@ -155,7 +155,7 @@ func endDelays(t Target) Evidence {
 // resumeClients resumes all clients.
 func resumeClients(t Target) Evidence {
 	if reads := callOptional(t, ClientControl.Release); reads > 0 {
-		return withoutEffect("%s of other clients' writes", Plural(reads, "read"))
+		return withoutEffect("%s of keys written by other clients", Plural(reads, "read"))
 	}
 	return Evidence{}
 }

@@ -9,34 +9,34 @@ import (
 )
 
 var deposedLeaders = Family{
-	Name: "deposed-leader", About: "a region elects a new leader without the old one noticing", Weight: 4,
+	Name: "deposed-leader", About: "a region elects a new leader while the old leader still acts as leader", Weight: 4,
 	storesMin: 3, traits: takesLinks, heal: healCuts, needs: []Capability{needLinks, needLeader}, generate: randomDeposedLeader,
 	forms: []form{
 		{text: "deposed-leader restart region({Region}) clients={Clients:0x0..} after {After}", prototype: DeposedLeader{},
-			traits: alwaysEffective, about: "cuts one replica off from the leader for TIME, then all stores, and restarts the other replicas. Only the clients in MASK can reach the leader"},
+			traits: alwaysEffective, about: "disconnects one follower from the leader for TIME, then isolates the leader from all stores and restarts the other followers. Only the clients in MASK can reach the leader"},
 		{text: "deposed-leader transfer region({Region})", prototype: DeposedLeader{Transfer: true},
 			needs: []Capability{needTransfers},
-			about: "the leader accepts a transfer and then receives no more messages"},
+			about: "starts a leadership transfer, and then drops all messages to the old leader"},
 		{text: "deposed-leader merge region({Region}) {Right:left|right}", prototype: DeposedLeader{Merge: true},
 			needs: mergeByTransfer,
-			about: "merges the region; once it is frozen, its leader receives no more messages"},
+			about: "merges the region, and drops all messages to its leader once the region is frozen"},
 		{text: "deposed-leader merge region({Region}) {Right:left|right} after {After:1ns..}", prototype: DeposedLeader{Merge: true},
 			needs: mergeByTransfer,
 			about: "merges the region after a follower has been isolated for TIME"},
 		{text: "deposed-leader merge region({Region}) {Right:left|right} after {After} long",
 			prototype: DeposedLeader{Merge: true, Long: true}, needs: append(mergeByTransfer, needHealth),
-			about: "then grows the log until that follower needs a snapshot"},
+			about: "also grows the Raft log until the isolated follower needs a snapshot"},
 		{text: "deposed-leader late({Late:1ns..}) region({Region}) clients={Clients:0x0..} after {After}", prototype: DeposedLeader{},
 			needs:  []Capability{needLinkQuality},
 			traits: alwaysEffective, about: "delays all of the leader's messages by up to the first TIME. After the second TIME its outgoing messages are dropped, while stale responses still arrive"},
 		{text: "deposed-leader newcomer region({Region})", prototype: IsolatedNewVoter{},
 			needs:  []Capability{needRegions, needJointMembers},
-			traits: needsSpareStore | outlastsTimeouts, about: "isolates half of the followers while a new voter joins, then partitions them together with it"},
+			traits: needsSpareStore | outlastsTimeouts, about: "isolates half of the followers while a new voter joins, then partitions those followers and the new voter from the rest of the region"},
 		{text: "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After}", prototype: DivergentLog{},
-			about: "isolates the leader with the clients in MASK until a new one is elected, reconnects it for TIME, and restarts it"},
+			about: "isolates the leader together with the clients in MASK until a new leader is elected, then reconnects the old leader for TIME and restarts it"},
 		{text: "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After} asks", prototype: DivergentLog{Campaigns: true},
 			needs: []Capability{needHeldMessages, needHealth},
-			about: "reconnects it to all but the new leader instead, so that it campaigns with the longest log but the oldest last term"},
+			about: "instead reconnects the old leader to every store except the new leader, so that it campaigns with the longest log but the oldest last term"},
 	},
 }
 
@@ -108,7 +108,7 @@ func (f DeposedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 				r.ID, r.Leader, next, err)
 		}
 		forEachPair(storesOf(t), []world.NodeID{r.Leader}, capability[Links](t).Cut)
-		return withoutEffect("region %d to s%d, and s%d receives nothing", r.ID, next, r.Leader), nil
+		return withoutEffect("started a leadership transfer of region %d to s%d; dropping all messages to s%d", r.ID, next, r.Leader), nil
 	}
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(timeScaleOf(t).scale(replicationWait))
@@ -120,7 +120,7 @@ func (f DeposedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 		return err
 	})
 	_, e := restart(t, others[1:])
-	return withoutEffect("s%d campaigns against s%d, the leader of region %d; %s restarted", next, r.Leader, r.ID, formatNodes(t, others[1:])),
+	return withoutEffect("s%d is campaigning against s%d, the leader of region %d; %s restarted", next, r.Leader, r.ID, formatNodes(t, others[1:])),
 		joinErrors(err, e)
 }
 
@@ -133,7 +133,7 @@ func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 	}
 	source, target, ok := m.colocatedPair(regionsOf(t))
 	if !ok || source.Leader == 0 || !t.Up(source.Leader) {
-		return skipped("no region with a known leader has its replicas on the same stores as that neighbor")
+		return skipped("no region with a known leader has its replicas on the same stores as its neighbor on that side")
 	}
 	others := upOnly(t, without(source.stores(), []world.NodeID{source.Leader}))
 	if len(others) < 2 {
@@ -144,7 +144,7 @@ func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 	}
 	if target.Leader == source.Leader {
 		if err := capability[Transfers](t).TransferLeader(p, target.ID, others[0]); err != nil {
-			return Evidence{Text: "the target's leader rejected the transfer"}, fmt.Errorf("transfer region %d to s%d: %w",
+			return Evidence{Text: "the leadership transfer in the target region was rejected"}, fmt.Errorf("transfer region %d to s%d: %w",
 				target.ID, others[0], err)
 		}
 		p.Sleep(replicationWait)
@@ -154,7 +154,7 @@ func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 			source.ID, target.ID, err)
 	}
 	forEachPair(storesOf(t), []world.NodeID{source.Leader}, capability[Links](t).Cut)
-	return withoutEffect("region %d merges into region %d, and s%d receives nothing", source.ID, target.ID, source.Leader), nil
+	return withoutEffect("merging region %d into region %d; dropping all messages to s%d", source.ID, target.ID, source.Leader), nil
 }
 
 // mergeWithIsolatedFollower merges a region while a store that leads neither the source nor the target has been
@@ -166,7 +166,7 @@ func (f DeposedLeader) mergeWithIsolatedFollower(p world.Proc, t Target, source,
 	}
 	cutAll(t, storesOf(t), away[:1])
 	p.Sleep(f.After)
-	text := fmt.Sprintf("region %d merges into region %d, and s%d has been isolated for %s", source.ID, target.ID,
+	text := fmt.Sprintf("merging region %d into region %d after isolating s%d for %s", source.ID, target.ID,
 		away[0], formatSeconds(f.After))
 	if err := retryChange(p, func() error { return capability[Merges](t).Merge(p, source.ID, target.ID) }); err != nil {
 		return Evidence{Text: text}, fmt.Errorf("merge region %d into region %d: %w", source.ID, target.ID, err)
@@ -208,7 +208,7 @@ func (f DeposedLeader) delayLeaderMessages(p world.Proc, t Target, r Region) (Ev
 	forEachPair([]world.NodeID{r.Leader}, storesOf(t), capability[Links](t).Cut)
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(f.Late) // responses can keep arriving for this long
-	return withoutEffect("s%d, the leader of region %d, was delayed and now cannot send; %d messages delayed", r.Leader,
+	return withoutEffect("messages of s%d, the leader of region %d, were delayed, and its outgoing messages are now dropped (%d messages delayed)", r.Leader,
 		r.ID, done.Delayed), nil
 }
 
@@ -281,7 +281,7 @@ func (f IsolatedNewVoter) Apply(p world.Proc, t Target) (Evidence, error) {
 	others := upOnly(t, without(r.voters(), []world.NodeID{r.Leader}))
 	quorum := len(r.voters())/2 + 1
 	if len(free) == 0 || r.Joint || len(others) < quorum {
-		return skipped("region %d (joint: %v) has %s running besides its leader, and %s available for a new one", r.ID, r.Joint,
+		return skipped("cannot add a voter to region %d (joint: %v): %s running besides the leader, %s available", r.ID, r.Joint,
 			Plural(uint64(len(others)), "voter"), Plural(uint64(len(free)), "store"))
 	}
 	behind, leaving, joining := others[:quorum-1], others[quorum-1], free[0]
@@ -290,16 +290,16 @@ func (f IsolatedNewVoter) Apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	cutAll(t, behind, storesOf(t))
 	if err := (Joint{}).enterJoint(p, t, r.ID, []PeerChange{{MakeVoter, joining}, {MakeLearner, leaving}}); err != nil {
-		return Evidence{Text: formatNodes(t, behind) + " cut off"}, err
+		return Evidence{Text: formatNodes(t, behind) + " isolated"}, err
 	}
 	now, changed := awaitRegion(p, t, r.ID, true, func(r Region) bool { return !r.Joint && r.Leader != 0 })
 	if !changed {
-		return Evidence{Text: formatNodes(t, behind) + fmt.Sprintf(" cut off, and region %d has not left its joint configuration", r.ID)}, nil
+		return Evidence{Text: formatNodes(t, behind) + fmt.Sprintf(" isolated; region %d has not left its joint configuration", r.ID)}, nil
 	}
 	p.Sleep(replicationWait) // until the new peer learns that it is a voter
 	left := append(behind, joining)
 	uncutAll(t, left, storesOf(t))
 	cutAll(t, left, without(now.stores(), left))
-	return withoutEffect("region %d is left with %s, and %s did not know of s%d", r.ID, formatNodes(t, left), formatNodes(t, behind),
+	return withoutEffect("region %d: partitioned %s from the other replicas; %s missed the addition of s%d", r.ID, formatNodes(t, left), formatNodes(t, behind),
 		joining), nil
 }

@@ -68,7 +68,7 @@ func (f DivergentLog) Apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	if next == 0 {
 		healNetwork(t)
-		return withoutEffect("no other store became the leader of region %d, which s%d led", r.ID, old), nil
+		return withoutEffect("no new leader was elected for region %d after isolating s%d", r.ID, old), nil
 	}
 	if f.Campaigns {
 		return f.campaign(p, t, r.ID, old, next)
@@ -80,7 +80,7 @@ func (f DivergentLog) Apply(p world.Proc, t Target) (Evidence, error) {
 		return Evidence{}, fmt.Errorf("crash s%d: %w", old, err)
 	}
 	_, err = restart(t, []world.NodeID{old})
-	return withoutEffect("region %d passed to s%d; s%d restarted%s", r.ID, next, old, lost.evidence()), err
+	return withoutEffect("leadership of region %d moved to s%d; s%d restarted%s", r.ID, next, old, lost.evidence()), err
 }
 
 // unreplicatedEntries is the number of unreplicated entries added to the leader's log. Client writes would
@@ -107,7 +107,7 @@ func (f DivergentLog) campaign(p world.Proc, t Target, region uint64, old, next 
 	})
 	healNetwork(t)
 	cutAll(t, []world.NodeID{next}, append(others, old))
-	return withoutEffect("region %d passed to s%d, which is cut off, and s%d is campaigning", region, next, old), nil
+	return withoutEffect("leadership of region %d moved to s%d, which is now isolated; s%d is campaigning", region, next, old), nil
 }
 
 // awaitState runs the given function, and then waits until the region reaches the state or the

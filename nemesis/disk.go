@@ -11,15 +11,15 @@ var diskFaults = Family{
 	storesMin: 1, traits: takesDisk, heal: healDisks, needs: []Capability{needDisks}, generate: randomDisk,
 	forms: []form{
 		{text: "disk {Nodes} slow({Slow})", prototype: Disk{}, about: "adds TIME to each fsync"},
-		{text: "disk {Nodes} stalls", prototype: Disk{DiskFault: DiskFault{Stalls: true}}, traits: outlastsTimeouts, about: "no fsync completes"},
+		{text: "disk {Nodes} stalls", prototype: Disk{DiskFault: DiskFault{Stalls: true}}, traits: outlastsTimeouts, about: "blocks every fsync until the fault ends"},
 		{text: "disk {Nodes} fails", prototype: Disk{DiskFault: DiskFault{Fails: true}},
 			traits: takesStore, about: "the next fsync fails and the node's process exits. As on Linux, the unwritten data stays readable until a power loss, and no later fsync writes it"},
 		{text: "disk {Nodes} low", prototype: Disk{DiskFault: DiskFault{Low: true}}, needs: []Capability{needStorage},
-			about: "only reserved space is left: stores must reject further writes"},
+			about: "fills the disk up to its reserved space; stores must reject further writes"},
 		{text: "disk {Nodes} full", prototype: Disk{DiskFault: DiskFault{Full: true}}, needs: []Capability{needStorage},
 			traits: takesStore, about: "all writes fail: the node exits, and cannot start until there is space"},
 		{text: "disk {Nodes} unreadable", prototype: Disk{DiskFault: DiskFault{Unreadable: true}}, needs: []Capability{needStorage},
-			traits: takesStore, about: "restarts the nodes and makes all tables unreadable: a node exits when it needs one"},
+			traits: takesStore, about: "restarts the nodes and makes all tables unreadable: a node exits when it first reads a table"},
 	},
 }
 
@@ -48,14 +48,14 @@ func (f Disk) Apply(_ world.Proc, t Target) (Evidence, error) {
 			return Evidence{}, err
 		}
 	}
-	return Evidence{Text: "disk of " + f.Nodes.names(t, nodes)}, nil
+	return Evidence{Text: "disk fault on " + f.Nodes.names(t, nodes)}, nil
 }
 
 // healDisks clears all disk faults and restarts every node that is down. The evidence is the number
 // of affected disk operations.
 func healDisks(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	touched := capability[Disks](t).HealDisks()
-	r := Evidence{TookEffect: touched > 0, Text: Plural(touched, "disk operation") + " slow, held or refused"}
+	r := Evidence{TookEffect: touched > 0, Text: Plural(touched, "disk operation") + " delayed, stalled or failed"}
 	up, err := restartStores(t)
 	pds, e := restartPDs(t)
 	return r.merge(up).merge(pds), joinErrors(err, e)

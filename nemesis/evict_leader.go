@@ -8,7 +8,7 @@ import (
 )
 
 var evictions = Family{
-	Name: "evict-leader", About: "all leaders are evicted from a store for a while", Weight: 1,
+	Name: "evict-leader", About: "all leaders are temporarily evicted from a store", Weight: 1,
 	storesMin: 2, needs: []Capability{needEvictions}, generate: randomEvictLeader,
 	heal: func(_ Fault, p world.Proc, t Target) (Evidence, error) {
 		return allowLeaders(p, t, allowLeadersTimeout)
@@ -56,12 +56,12 @@ func allowLeaders(p world.Proc, t Target, within time.Duration) (Evidence, error
 			continue
 		}
 		if err != nil {
-			return Evidence{}, fmt.Errorf("allow stores to lead again: %w", err)
+			return Evidence{}, fmt.Errorf("stop evicting leaders: %w", err)
 		}
 		if len(stores) == 0 {
 			return Evidence{}, nil
 		}
-		return Evidence{Text: formatNodes(t, stores) + " may lead again"}, nil
+		return Evidence{Text: formatNodes(t, stores) + " can host leaders again"}, nil
 	}
 }
 

@@ -275,7 +275,7 @@ func (s *scanner) nestedFault(to *Fault, valid string) (ok bool) {
 		return false
 	}
 	if _, waits := (*to).(When); waits {
-		s.nestedErr = s.errorAt(start, "when cannot be nested")
+		s.nestedErr = s.errorAt(start, "\"when\" faults cannot be nested")
 	} else if valid != "" && hasDuration(*to) {
 		s.nestedErr = s.errorAt(start, "%s has a duration: want an instantaneous fault", FamilyOf(*to))
 	}

@@ -24,10 +24,10 @@ func TestNodeFaults(t *testing.T) {
 		{"+1s restart rolling stores(0x6)", []string{"crash 2", "restart 2", "crash 3", "restart 3"}, "s2 s3 restarted, 5 commits lost"},
 		{"+1s restart loop leader(1) times(2)", []string{"crash 2", "restart 2", "crash 2", "restart 2"}, "s2 s2 restarted, 4 commits lost"},
 		{"+1s restart loop store(2) times(1) late(0.100s)", []string{"worsen 2", "crash 2", "restart 2"}, "s2 restarted, 2 commits lost"},
-		{"+1s for 1s net store(2) loss(5) duplicate(6) reorder(7) delay(0.008s)", []string{"worsen 2"}, "links of s2; 5 messages lost, 6 duplicated, 7 reordered, 0 replayed, 8 delayed"},
-		{"+1s for 1s disk store(2) stalls", []string{"disk fault 2"}, "disk of s2; 1 disk operation slow, held or refused"},
-		{"+1s for 1s disk store(2) fails", []string{"disk fault 2", "restart 2"}, "disk of s2; 1 disk operation slow, held or refused; s2 up again"},
-		{"+1s for 1s disk pd all fails", []string{"disk fault 100", "restart 100"}, "disk of pd; 1 disk operation slow, held or refused; pd up again"},
+		{"+1s for 1s net store(2) loss(5) duplicate(6) reorder(7) delay(0.008s)", []string{"worsen 2"}, "degraded the links of s2; 5 messages lost, 6 duplicated, 7 reordered, 0 replayed, 8 delayed"},
+		{"+1s for 1s disk store(2) stalls", []string{"disk fault 2"}, "disk fault on s2; 1 disk operation delayed, stalled or failed"},
+		{"+1s for 1s disk store(2) fails", []string{"disk fault 2", "restart 2"}, "disk fault on s2; 1 disk operation delayed, stalled or failed; s2 restarted"},
+		{"+1s for 1s disk pd all fails", []string{"disk fault 100", "restart 100"}, "disk fault on pd; 1 disk operation delayed, stalled or failed; pd restarted"},
 		{"+1s clock store(2) jump(1.500s)", []string{"clock 2 jumps 1.5s"}, "clock of s2 jumped by 1.500s"},
 		{"+1s clock store(2) speed(30)", []string{"clock 2 at 30"}, "clock of s2 at 30 % of the maximum drift"},
 	} {
@@ -114,11 +114,11 @@ func TestPartitionTopologies(t *testing.T) {
 	}{
 		"partition bridge(0x3) over(4)": {"s1 s2 | s3 s4, bridged by s5",
 			map[world.NodeID][]world.NodeID{1: ids(3, 4), 2: ids(3, 4), 3: ids(1, 2), 4: ids(1, 2)}},
-		"partition ring": {"each store reaches only its two neighbors",
+		"partition ring": {"each store is connected only to its two neighbors",
 			map[world.NodeID][]world.NodeID{1: ids(3, 4), 2: ids(4, 5), 3: ids(1, 5), 4: ids(1, 2), 5: ids(2, 3)}},
-		"partition flap(store(2)) times(3)": {"s2 cut off 3 times",
+		"partition flap(store(2)) times(3)": {"s2 isolated 3 times",
 			map[world.NodeID][]world.NodeID{1: ids(2), 2: ids(1, 3, 4, 5), 3: ids(2), 4: ids(2), 5: ids(2)}},
-		"partition swizzle(0x7)": {"s1 s2 s3 cut off one by one",
+		"partition swizzle(0x7)": {"s1 s2 s3 isolated one at a time",
 			map[world.NodeID][]world.NodeID{1: ids(3), 2: ids(3), 3: ids(1, 2, 4, 5), 4: ids(3), 5: ids(3)}},
 	} {
 		f := newFake(5)

@@ -7,7 +7,7 @@ var otherClusters = Family{
 	storesMin: 1, needs: []Capability{needLeader, needOtherClusters},
 	generate: func(d *generator) Fault { return OtherCluster{Region: d.region()} },
 	forms: []form{{text: "other-cluster region({Region})", prototype: OtherCluster{},
-		about: "sends the region's stores messages about newer peers and their own removal, and sends PD a newer epoch, all from another cluster"}},
+		about: "impersonates another cluster: sends the region's stores messages from newer peers and removal notices, and sends PD a heartbeat with a newer epoch"}},
 }
 
 // OtherClusters is implemented by targets that can send the messages of a foreign node which was

@@ -3,13 +3,13 @@ package nemesis
 import "ordeal/world"
 
 var pdKills = Family{
-	Name: "pd-kill", About: "power loss of PD's leader, one member, or all members", Weight: 1,
+	Name: "pd-kill", About: "the PD leader, one PD member or all PD members lose power", Weight: 1,
 	storesMin: 1, needs: []Capability{needPD}, generate: randomKillPD,
 	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return restartPDs(t) },
 	forms: []form{
 		{text: "kill pd [{Nodes}]", prototype: KillPD{}, about: "PD members lose power, and restart when the fault ends"},
 		{text: "wipe pd {Nodes}", prototype: WipePD{}, needs: []Capability{needPDWipes},
-			about: "wipes the disk of the first of MEMBERS, which must no longer participate"},
+			about: "wipes the disk of the first of MEMBERS, which must not rejoin the group afterward"},
 	},
 }
 

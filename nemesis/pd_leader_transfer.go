@@ -15,11 +15,11 @@ var pdTransfers = Family{
 	forms: []form{
 		{text: "pd-leader-transfer to({To})", prototype: TransferPD{}, needs: []Capability{needPDMembers}, about: "transfers PD's leadership to another member"},
 		{text: "pd-leader-transfer to({To}) unheard", prototype: TransferPD{DropRequest: true}, needs: []Capability{needPDMembers, needLinks},
-			about: "the transferee does not receive the request, so the leader waits until it times out"},
+			about: "drops the transfer request to the new leader, so that the transfer times out"},
 		{text: "replace-member pd {Nodes}", prototype: ReplacePDMember{}, needs: []Capability{needPDReplacements},
 			about: "adds a new member, then permanently removes the first of MEMBERS"},
 		{text: "decommission pd {Nodes} [twice]", prototype: RemovePDMembers{}, needs: []Capability{needPDRemovals},
-			about: "requests the removal of the first of MEMBERS even if others are down, and adds no replacement until all faults are healed. With twice, also requests that of the next member"},
+			about: "requests the removal of the first of MEMBERS even if others are down, and adds no replacement until all faults are healed. With twice, also requests the removal of the next member"},
 	},
 	precondition:     func(o Options) bool { return o.PDs > 1 },
 	preconditionText: "2 members of the placement driver, but there is only 1",
@@ -63,9 +63,9 @@ func (f TransferPD) Apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	from := pdNames(t, []world.NodeID{before})
 	if now == before || now == 0 {
-		return Evidence{Text: "no member other than " + from + " is the leader yet"}, err
+		return Evidence{Text: "PD leadership has not moved from " + from + " yet"}, err
 	}
-	return withEffect("%s to %s", from, pdNames(t, []world.NodeID{now})), err
+	return withEffect("PD leadership moved from %s to %s", from, pdNames(t, []world.NodeID{now})), err
 }
 
 func transferWithDroppedRequest(p world.Proc, t Target, from, to world.NodeID) (Evidence, error) {
@@ -79,7 +79,7 @@ func transferWithDroppedRequest(p world.Proc, t Target, from, to world.NodeID) (
 	capability[Links](t).Uncut(from, to)
 	lost := messagesCut(t) - cut
 	return Evidence{TookEffect: err == nil && lost > 0,
-		Text: fmt.Sprintf("%s did not receive the transfer request; %s cut",
+		Text: fmt.Sprintf("%s did not receive the transfer request; %s dropped",
 			pdNames(t, []world.NodeID{to}), Plural(lost, "message"))}, err
 }
 
@@ -118,7 +118,7 @@ func (f ReplacePDMember) Apply(p world.Proc, t Target) (Evidence, error) {
 	case why != "":
 		return withEffect("the replacement of %s has started but not finished: %s", left, why), nil
 	case slices.Contains(pdsOf(t), nodes[0]):
-		return withEffect("a new member joined the placement driver, which was missing one"), nil
+		return withEffect("a new member joined the placement driver to replace a previously removed member"), nil
 	}
 	return withEffect("%s was replaced by a new member of the placement driver", left), nil
 }

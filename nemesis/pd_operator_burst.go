@@ -10,7 +10,7 @@ var pdOperatorBursts = Family{
 	Name: "pd-operator-burst", About: "many operators are requested from PD at once", Weight: 1,
 	storesMin: 2, needs: []Capability{needPDOperators}, generate: randomPDOperatorBurst,
 	forms: []form{{text: fmt.Sprintf("pd-operator-burst orders({Orders:0..%d}) pick({Pick})", burstMax), prototype: PDOperatorBurst{},
-		about: "requests the given number of operators from PD at once; PICK seeds their choice"}},
+		about: "requests the given number of operators from PD at once; PICK is the seed that selects the operators"}},
 }
 
 // OperatorKind is a kind of PD operator.
@@ -52,7 +52,7 @@ const burstMax, burstTimeoutsMax = 64, 2
 // takes effect if PD starts any operator.
 func (f PDOperatorBurst) Apply(p world.Proc, t Target) (Evidence, error) {
 	if d := unrepairedDamages(t); len(d) > 0 {
-		return skipped("the corruption on s%d is not repaired yet", d[0].Store)
+		return skipped("the corruption on s%d has not been repaired yet", d[0].Store)
 	}
 	begun, timeouts := uint64(0), 0
 	first := ""
@@ -82,7 +82,7 @@ func (f PDOperatorBurst) Apply(p world.Proc, t Target) (Evidence, error) {
 	if begun == 0 {
 		return Evidence{Text: "no operator was started"}, last
 	}
-	return withEffect("%d of %s started, the first: %s", begun, Plural(f.Orders, "order"), first), nil
+	return withEffect("%d of %s started (first: %s)", begun, Plural(f.Orders, "operator"), first), nil
 }
 
 // requestAt returns the i-th request of the burst.

@@ -11,7 +11,7 @@ var pdPartitions = Family{
 	storesMin: 1, traits: takesLinks, heal: healCuts, needs: []Capability{needPD, needLinks}, generate: randomPDPartition,
 	forms: []form{
 		{text: "pd-partition {Nodes} members [stores={Stores:0x0..}] [oneway]", prototype: PDPartition{Members: true},
-			about: "separates MEMBERS from the other members (for all: each from each) and from the stores in MASK. With oneway, only messages from MEMBERS are dropped"},
+			about: "partitions MEMBERS from the other members and from the stores in MASK; \"all\" isolates every member from every other. With oneway, only messages from MEMBERS are dropped"},
 		{text: "pd-partition {Nodes} stores={Stores:0x1..} [oneway]", prototype: PDPartition{}, about: "separates MEMBERS from the stores in MASK"},
 	},
 }

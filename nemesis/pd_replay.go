@@ -30,7 +30,7 @@ func endTamper(t Target) Evidence {
 	if done == (LinkEffects{}) {
 		return Evidence{}
 	}
-	return withEffect("%d old messages reached PD again; %d were delayed, %d duplicated",
+	return withEffect("%d messages to PD were replayed, %d delayed and %d duplicated",
 		done.Replayed, done.Reordered, done.Duplicated)
 }
 

@@ -7,7 +7,7 @@ import (
 )
 
 var memberReplacements = Family{
-	Name: "replace-member", About: "a member is removed, wiped, and added back as a new one", Weight: 1,
+	Name: "replace-member", About: "a member is removed, wiped, and added back as a new member", Weight: 1,
 	storesMin: replaceMemberMin, needs: []Capability{needMemberReplacements}, generate: randomReplaceMember,
 	forms: []form{{text: "replace-member {Nodes}", prototype: ReplaceMember{}, about: "replaces the first of STORES that is up"}},
 }
@@ -31,7 +31,7 @@ func (f ReplaceMember) Apply(p world.Proc, t Target) (Evidence, error) {
 		return skipped("%s", why)
 	}
 	if all := len(storesOf(t)); all < replaceMemberMin {
-		return skipped("cannot replace %s: the cluster size is only %d", nameOf(t, nodes[0]), all)
+		return skipped("cannot replace %s: the cluster has too few members (%d)", nameOf(t, nodes[0]), all)
 	}
 	if n := firstNotServing(p, t); n != 0 {
 		return skipped("cannot replace %s: %s is not serving", nameOf(t, nodes[0]), nameOf(t, n))
@@ -39,9 +39,9 @@ func (f ReplaceMember) Apply(p world.Proc, t Target) (Evidence, error) {
 	if err := capability[MemberReplacements](t).ReplaceMember(p, nodes[0]); err != nil {
 		return Evidence{}, fmt.Errorf("replace %s with an empty member: %w", nameOf(t, nodes[0]), err)
 	}
-	r := withEffect("%s lost its disk and is a new member", nameOf(t, nodes[0]))
+	r := withEffect("%s was wiped and added back as a new member", nameOf(t, nodes[0]))
 	if !awaitServing(p, t, nodes[0]) {
-		r.Text += fmt.Sprintf(", which is not serving after %v", servingTimeout)
+		r.Text += fmt.Sprintf(", but is not serving after %v", servingTimeout)
 	}
 	return r, nil
 }

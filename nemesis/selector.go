@@ -150,7 +150,7 @@ func (sel Selector) resolve(t Target) (nodes []world.NodeID, why string) {
 	case SelectMajority:
 		r, ok := regionAt(t, sel.N)
 		if !ok || len(r.Peers) == 0 {
-			return nil, "no known region"
+			return nil, "no region is known"
 		}
 		others := without(r.stores(), []world.NodeID{r.Leader})
 		if quorum := len(r.Peers)/2 + 1; len(others) > quorum {
@@ -173,7 +173,7 @@ func (sel Selector) resolve(t Target) (nodes []world.NodeID, why string) {
 	case SelectMatchedStore, SelectItsLeader, SelectOtherLeader:
 		return sel.resolveMatch(t)
 	default:
-		return nil, fmt.Sprintf("%v selects no store here", sel)
+		return nil, fmt.Sprintf("%v matches no store in this cluster", sel)
 	}
 }
 

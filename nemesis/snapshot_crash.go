@@ -45,7 +45,7 @@ func (f SnapshotCrash) Apply(_ world.Proc, t Target) (Evidence, error) {
 		return skipped("%s", why)
 	}
 	cutAll(t, nodes[:1], storesOf(t))
-	return withoutEffect("s%d left behind", nodes[0]), nil
+	return withoutEffect("s%d isolated so that it falls behind", nodes[0]), nil
 }
 
 // healSnapshotCrash removes all cuts, waits until a store reaches the failpoint, and restarts every

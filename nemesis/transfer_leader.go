@@ -10,7 +10,7 @@ var leaderTransfers = Family{
 	Name: "transfer-leader", About: "leadership is transferred to another replica", Weight: 4,
 	storesMin: 2, needs: []Capability{needLeader, needTransfers}, generate: randomTransferLeader,
 	forms: []form{{text: "transfer-leader region({Region}) to({To})", prototype: TransferLeader{},
-		about: "transfers leadership to the TO-th running follower"}},
+		about: "transfers leadership to the running follower at index TO"}},
 }
 
 // TransferLeader transfers a region's leadership to another of its replicas.
@@ -39,9 +39,9 @@ func (f TransferLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 		return r.Leader != 0 && r.Leader != before.Leader && r.Term >= before.Term
 	})
 	if !moved {
-		return withoutEffect("leader of region %d stayed on %s", before.ID, nameOf(t, before.Leader)), err
+		return withoutEffect("leadership of region %d did not move from %s", before.ID, nameOf(t, before.Leader)), err
 	}
-	return withEffect("leader of region %d %s to %s (term %d to %d)",
+	return withEffect("leadership of region %d moved from %s to %s (term %d to %d)",
 		before.ID, nameOf(t, before.Leader), nameOf(t, now.Leader), before.Term, now.Term), err
 }
 

@@ -13,7 +13,7 @@ var conditionalFaults = Family{
 	Name: "when", About: "faults triggered by a region's state or by a failpoint", Weight: 4,
 	storesMin: 3, traits: needsSpareStore, needs: []Capability{needStates}, generate: randomWhen, cause: causeOfState,
 	forms: []form{{text: fmt.Sprintf("when {Cond} within {Within:1ns..%v}: {Fault}", whenMax), prototype: When{},
-		about: "injects FAULT when a store reaches a state in some region, such as merging, or with at, a failpoint. Appending region(N) to the state restricts it to that region"}},
+		about: "injects FAULT when a store reaches the given state (such as merging) in any region, or, with \"at\", the given failpoint. Append region(N) to the state to restrict it to one region"}},
 	precondition:     func(o Options) bool { return len(o.States) > 0 },
 	preconditionText: "observable states, but there are none",
 }
@@ -52,7 +52,7 @@ func (c *Condition) read(s *scanner) bool {
 	}
 	if c.State == "" || c.State == "within" || c.AtFailpoint && strings.Contains(c.State, "-") {
 		s.pos = start
-		return s.recordExpected(start, "the name of a state, or at and the name of a failpoint")
+		return s.recordExpected(start, "a state name, or \"at\" followed by a failpoint name")
 	}
 	s.skipSpace()
 	if s.literal("region") {
@@ -154,11 +154,11 @@ func (t matchTarget) Regions() []Region {
 func (sel Selector) resolveMatch(t Target) (nodes []world.NodeID, why string) {
 	s, ok := As[matchTarget](t)
 	if !ok {
-		return nil, fmt.Sprintf("%v selects no store: the fault has no condition", sel)
+		return nil, fmt.Sprintf("%v is only valid in a fault with a \"when\" condition", sel)
 	}
 	if sel.Kind == SelectMatchedStore {
 		if s.match.Store == 0 {
-			return nil, "the match has no store"
+			return nil, "the triggering event has no store"
 		}
 		return []world.NodeID{s.match.Store}, ""
 	}
@@ -167,7 +167,7 @@ func (sel Selector) resolveMatch(t Target) (nodes []world.NodeID, why string) {
 		id = s.match.Other
 	}
 	if id == 0 {
-		return nil, fmt.Sprintf("the match has no %v", sel)
+		return nil, fmt.Sprintf("the triggering event has no %v", sel)
 	}
 	for _, r := range regionsOf(t) {
 		if r.ID == id && r.Leader != 0 && t.Up(r.Leader) {

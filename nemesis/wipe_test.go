@@ -23,7 +23,7 @@ func TestWipe(t *testing.T) {
 
 	r, err := HealAll(f.p, f)
 	require.NoError(t, err)
-	require.Equal(t, "s3 is lost, and not all its replicas are replaced yet", r.Text)
+	require.Equal(t, "s3 was lost, and some of its replicas have not been replaced yet", r.Text)
 	require.Equal(t, []string{"lose 3", "join 4", "leave 3"}, f.calls[:3], "HealAll has nothing left to do")
 }
 
@@ -34,7 +34,7 @@ func TestWipeBlank(t *testing.T) {
 	records := run(t, f, "+1s for 1s wipe store(2) blank\n")
 	require.Equal(t, []string{"blank 2", "crash 2", "restart 2", "lose 2", "join 5", "leave 2"}, f.calls)
 	require.True(t, records[0].TookEffect)
-	require.Equal(t, "s2 lost its disk with 2 replicas; it was rejected and restarted; s2 started empty and was rejected: another disk; s5 joined; "+
+	require.Equal(t, "s2 lost its disk with 2 replicas; the wiped store was rejected by the cluster and then restarted; s2 started with an empty disk and was rejected: another disk; s5 joined; "+
 		"decommissioning lost store s2 with 2 replicas", records[0].Text)
 }
 
@@ -46,7 +46,7 @@ func TestWipeDead(t *testing.T) {
 	records := run(t, f, "+1s for 1s wipe store(2) dead\n")
 	require.Equal(t, []string{"fail disk 2", "restart failed 2", "join 5", "leave 2"}, f.calls)
 	require.True(t, records[0].TookEffect)
-	require.Equal(t, "the disk of s2 failed permanently (2 replicas), the store exited within 0s; s5 joined; decommissioning lost store s2 with 2 replicas", records[0].Text)
+	require.Equal(t, "the disk of s2 failed permanently (2 replicas), and the store exited within 0s; s5 joined; decommissioning lost store s2 with 2 replicas", records[0].Text)
 
 	f = newFake(4)
 	f.inert = true
@@ -72,14 +72,14 @@ func TestCorruptLog(t *testing.T) {
 	f := newFake(3)
 	records := run(t, f, "+1s for 1s bit-rot store(3) log(7)\n")
 	require.Equal(t, []string{"rot log 3", "join 4", "leave 3"}, f.calls)
-	require.Equal(t, "s3: record 7, and refused to start with its 3 replicas; s4 joined; s3 is lost, and not all its replicas are "+
+	require.Equal(t, "s3: record 7; the store, which held 3 replicas, refused to start; s4 joined; s3 was lost, and some of its replicas have not been "+
 		"replaced yet; decommissioning lost store s3 with 3 replicas", records[0].Text)
 	require.True(t, records[0].TookEffect)
 
 	f = newFake(3)
 	f.inert = true
 	records = run(t, f, "+1s for 1s bit-rot store(3) log(7)\n")
-	require.Equal(t, "s3: record 7, and did not detect it at startup", records[0].Text)
+	require.Equal(t, "s3: record 7; the store did not detect the corruption at startup", records[0].Text)
 
 	f = newFake(3)
 	f.inert, f.adminErr = true, errors.New("no power")
