@@ -78,7 +78,7 @@ func TestConditionalFaultHealedOnce(t *testing.T) {
 	_, records := runSchedule(t, "+0.5s for 5s when leader-deposed within 5s: kill matched-store\n+1s transfer-leader region(0) to(0)\n+2s for 1s kill any(1)\n")
 	waited, other := records[0], records[2]
 	require.True(t, waited.TookEffect, waited.String())
-	require.Contains(t, waited.Text, "ended by the heal of kill any(1)")
+	require.Contains(t, waited.Text, "ended early when kill any(1) was healed")
 	require.Equal(t, other.HealedAt, waited.HealedAt)
 	require.Empty(t, other.Skipped)
 }

@@ -32,7 +32,7 @@ func (c *Sim) ReplacePDMember(p world.Proc, old world.NodeID) (added world.NodeI
 	case len(all) >= PDsMax || len(c.pds) >= pdsCreatedMax:
 		return 0, fmt.Sprintf("member limit reached: %d current, %d in total", len(all), len(c.pds)), nil
 	case len(c.fencedPDs) > 0:
-		return 0, "a member has lost its disk, so no other can be removed", nil
+		return 0, "a member has lost its disk, so no other member can be removed", nil
 	}
 	if len(c.PDs()) < c.cfg.PDs {
 		old = 0 // other members were removed without replacement

@@ -30,7 +30,7 @@ func checkCapabilities(s System) error {
 				return fmt.Errorf("%v: method %s has type %v, but nemesis.%s requires %v; rename it or change its signature",
 					typ, want.Name, have.Type(), capability.Name(), want.Type)
 			case capability.NumMethod() > 1:
-				return fmt.Errorf("%v has %s but does not fully implement nemesis.%s; see go doc %s %s",
+				return fmt.Errorf("%v has method %s but does not fully implement nemesis.%s; see go doc %s %s",
 					typ, want.Name, capability.Name(), capability.PkgPath(), capability.Name())
 			}
 		}

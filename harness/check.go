@@ -28,7 +28,7 @@ func (s *Session) RecordPanic(recovered any) (evidence string) {
 	} else {
 		s.kind = KindInternal
 		s.Add(checker.Result{Verdict: checker.UNKNOWN, Reasons: []string{
-			fmt.Sprintf("%v: panic: %s (%s has the stack)", ErrInternal, message, CrashFile)}})
+			fmt.Sprintf("%v: panic: %s (see %s for the stack trace)", ErrInternal, message, CrashFile)}})
 	}
 	return fmt.Sprintf("panic: %s\n%s", message, stack)
 }
@@ -87,7 +87,7 @@ func (s *Session) Add(results ...checker.Result) {
 func (s *Session) Conclude(cut bool) {
 	if cut {
 		s.reasons = append(s.reasons,
-			fmt.Sprintf("the run was stopped at %s, at the first violation", checker.Clock(s.Runtime.Now())))
+			fmt.Sprintf("the run was stopped at %s, after the first violation", checker.Clock(s.Runtime.Now())))
 	}
 	if s.panicked || cut {
 		return // the run was incomplete

@@ -43,7 +43,7 @@ func RemoveRun(dir string) error {
 		return Usagef("directory %s cannot be used: %v; choose another -out", dir, err)
 	}
 	if len(entries) > 0 && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), SummaryFile) }) {
-		return Usagef("refusing to replace directory %s, which has no %s: move it or choose another -out", dir, SummaryFile)
+		return Usagef("refusing to replace directory %s, which does not contain %s: move it or choose another -out", dir, SummaryFile)
 	}
 	for _, e := range entries {
 		if ext := filepath.Ext(e.Name()); slices.Contains(runFiles, e.Name()) || ext == ".log" || ext == partSuffix {
@@ -90,7 +90,7 @@ func ReadSummary(dir string) (*Summary, error) {
 	file := filepath.Join(dir, SummaryFile)
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return nil, Usagef("%s is not the directory of a run, such as out/register-1: %v", dir, err)
+		return nil, Usagef("%s is not a run directory (such as out/register-1): %v", dir, err)
 	}
 	s := &Summary{}
 	if err := json.Unmarshal(text, s); err != nil {

@@ -103,6 +103,6 @@ func TestCorruptRunDirectories(t *testing.T) {
 	}
 	for _, dir := range []string{t.TempDir(), "gone", "directory_test.go"} {
 		_, err := harness.ReadSummary(dir)
-		require.ErrorContains(t, err, "is not the directory of a run")
+		require.ErrorContains(t, err, "is not a run directory")
 	}
 }

@@ -81,10 +81,10 @@ func TestOutputOfPassingRuns(t *testing.T) {
 	code, text, _ := passingExecutor.main(t, "-seeds=200", "-keep=2")
 	require.Equal(t, harness.ExitOK, code)
 	require.Equal(t, `200 runs in 0s: 200 OK
-operations: 1400 ok, 400 failed, 200 unknown, in 4000 s on the runs' clocks
+operations: 1400 ok, 400 failed, 200 unknown, in 4000 s of test time
 faults: 200 of 600 took effect; never: split
 states: 1 of 2 reached; never: merging
-reports of 2 runs: out/*/report.html
+reports for 2 runs: out/*/report.html
 verdict: OK
 `, text)
 	_, text, _ = passingExecutor.main(t, "-seeds=2", "-v")
@@ -147,7 +147,7 @@ func TestSearchStopsAtTheFirstFailure(t *testing.T) {
 	code, text, dir := failingExecutor.main(t, "-until-fail", "-shrink=0", "-keep=0")
 	require.Equal(t, harness.ExitFail, code)
 	require.Contains(t, text, "2 runs in 0s: 1 OK, 1 FAIL\n")
-	require.NotContains(t, text, "not finished")
+	require.NotContains(t, text, "did not finish")
 	left, err := filepath.Glob(filepath.Join(dir, "*"))
 	require.NoError(t, err)
 	require.Equal(t, []string{filepath.Join(dir, "register-2")}, left)
@@ -166,7 +166,7 @@ func TestErrorKeepsFinishedRuns(t *testing.T) {
 		return nil
 	}).main(t, "-seeds=3")
 	require.Equal(t, harness.ExitUnknown, code)
-	require.Contains(t, text, "2 of 3 runs were not finished")
+	require.Contains(t, text, "2 of 3 runs did not finish")
 	require.Contains(t, text, "verdict: INCONCLUSIVE")
 	require.DirExists(t, filepath.Join(dir, "register-1"))
 }

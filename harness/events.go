@@ -107,7 +107,7 @@ func printDifference(w io.Writer, recorded, repeated fs.FS) error {
 		same++
 	}
 	if same == len(a) && same == len(b) {
-		fmt.Fprintln(w, "logs, operations and faults are the same: only messages differ")
+		fmt.Fprintln(w, "the logs, operations and faults are identical; the runs differ only in their network messages")
 		return nil
 	}
 	show := func(label string, events []nodelog.Line, limit int) {

@@ -29,7 +29,7 @@ func TestFirstDifference(t *testing.T) {
 	})
 	var out strings.Builder
 	require.NoError(t, printDifference(&out, one, one))
-	require.Contains(t, out.String(), "are the same")
+	require.Contains(t, out.String(), "are identical")
 
 	other := runDirOf(map[string]string{
 		EventsFile: "   0.500000 s1   region 1     elected term=2\n", "n1.log": "     1.000 started\n",

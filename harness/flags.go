@@ -64,7 +64,7 @@ var commonFlags = []flagGroup{
 	{"Runs", []string{"workload", "nemesis", "seed", "seeds", "duration", "clients"}},
 	{"Search, shrinking and replay", []string{"until-fail", "for", "shrink", "replay", "again"}},
 	{"Output", []string{"out", "keep", "v", "json", "junit"}},
-	{"Details of a run", []string{"schedule", "second-seed", "no-heal", "rate", "readers", "reads", "consistency"}},
+	{"Advanced run options", []string{"schedule", "second-seed", "no-heal", "rate", "readers", "reads", "consistency"}},
 }
 
 // NewDriver returns a Driver for the command with the given name, and adds the common flags to fs,
@@ -77,34 +77,34 @@ func NewDriver(name string, fs *flag.FlagSet, c Config) *Driver {
 		ReplayCommand: func(dir string) string { return name + " -replay=" + ShellQuote(dir) },
 	}
 	fs.VisitAll(func(f *flag.Flag) { d.defaults = append(d.defaults, f.DefValue) })
-	fs.StringVar(&d.Workload, "workload", d.Workload, "comma-separated `names` of "+strings.Join(workloads.Names(), ", ")+"; or all that the system supports")
-	DefineFlag(fs, "nemesis", d.Nemesis, "comma-separated `names` of fault families, all or none; list prints them", d.setNemesis)
-	DefineFlag(fs, "seed", d.Seed, "first `seed`", Number(&d.Seed, 0, math.MaxUint64))
-	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds", Number(&d.Seeds, 1, SeedsMax))
+	fs.StringVar(&d.Workload, "workload", d.Workload, "comma-separated workload `names` ("+strings.Join(workloads.Names(), ", ")+"), or \"all\" for every workload that the system supports")
+	DefineFlag(fs, "nemesis", d.Nemesis, "comma-separated `names` of fault families, or \"all\" or \"none\"; \"list\" prints the available families", d.setNemesis)
+	DefineFlag(fs, "seed", d.Seed, "first random `seed` to run", Number(&d.Seed, 0, math.MaxUint64))
+	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds to run", Number(&d.Seeds, 1, SeedsMax))
 	DefineFlag(fs, "duration", d.Duration, "`duration` of fault injection in each run", timeFlag(&d.Duration, shrink.DurationMin, DurationMax))
 	DefineFlag(fs, "clients", d.Clients, "`number` of concurrent clients", Number(&d.Clients, 1, clientsMax))
 
-	fs.BoolVar(&d.UntilFail, "until-fail", false, "try seeds until a run fails; -seeds is then an upper bound")
-	DefineFlag(fs, "for", time.Duration(0), "try seeds for this `duration`; -seeds is then an upper bound", timeFlag(&d.For, 0, searchMax))
-	DefineFlag(fs, "shrink", defaultShrink, "`time` to spend on shrinking a failure; 0 disables it", timeFlag(&d.ShrinkBudget, 0, searchMax))
-	fs.StringVar(&d.ReplayPath, "replay", "", "`directory` of a run to repeat")
-	DefineFlag(fs, "again", 1, "`number` of runs of each seed, with the same faults; real time only", Number(&d.Repetitions, 1, repetitionsMax))
+	fs.BoolVar(&d.UntilFail, "until-fail", false, "run seeds until one fails (at most -seeds, if set)")
+	DefineFlag(fs, "for", time.Duration(0), "keep running seeds for this `duration` (at most -seeds, if set)", timeFlag(&d.For, 0, searchMax))
+	DefineFlag(fs, "shrink", defaultShrink, "maximum `time` to spend shrinking a failed run (0 disables shrinking)", timeFlag(&d.ShrinkBudget, 0, searchMax))
+	fs.StringVar(&d.ReplayPath, "replay", "", "replay the run recorded in this `directory`")
+	DefineFlag(fs, "again", 1, "`number` of times to run each seed with the same faults (real-time runs only)", Number(&d.Repetitions, 1, repetitionsMax))
 
-	fs.StringVar(&d.Out, "out", cmp.Or(d.Out, DefaultOut), "`directory` for the results")
-	DefineFlag(fs, "keep", defaultKeep, "`number` of seeds whose passing runs keep their directories", Number(&d.Keep, 0, SeedsMax))
-	fs.BoolVar(&d.Verbose, "v", false, "print each run, and tables of faults and states")
-	fs.BoolVar(&d.JSON, "json", false, "print each run's summary as a line of JSON, and nothing else")
-	fs.StringVar(&d.JUnit, "junit", "", "`file` for a JUnit report")
+	fs.StringVar(&d.Out, "out", cmp.Or(d.Out, DefaultOut), "output `directory`")
+	DefineFlag(fs, "keep", defaultKeep, "`number` of seeds for which the output of passing runs is kept", Number(&d.Keep, 0, SeedsMax))
+	fs.BoolVar(&d.Verbose, "v", false, "print a line for each run, and tables of fault and state coverage")
+	fs.BoolVar(&d.JSON, "json", false, "print only each run's summary, as one JSON object per line")
+	fs.StringVar(&d.JUnit, "junit", "", "write a JUnit report to this `file`")
 
-	fs.Var(&checkedFlag{set: d.readSchedule}, "schedule", "`file` with the faults to inject, such as schedule.txt of an earlier run")
-	DefineFlag(fs, "second-seed", d.SecondSeed, "`seed` that changes all random choices except settings and faults",
+	fs.Var(&checkedFlag{set: d.readSchedule}, "schedule", "read the fault schedule from this `file`, such as the schedule.txt of an earlier run")
+	DefineFlag(fs, "second-seed", d.SecondSeed, "secondary `seed`, which varies all random choices except the configuration and the fault schedule",
 		Number(&d.SecondSeed, 0, math.MaxUint64))
 	fs.BoolVar(&d.Unhealed, "no-heal", d.Unhealed, "end each run after the fault phase, without checking that the system recovers")
-	fs.IntVar(&d.Knobs.Rate, "rate", d.Knobs.Rate, fmt.Sprintf("`operations` per second of all clients, %d to %d; 0 for the system's default",
+	fs.IntVar(&d.Knobs.Rate, "rate", d.Knobs.Rate, fmt.Sprintf("total `operations` per second across all clients, %d to %d (0 uses the system's default)",
 		workloads.RateMin, workloads.RateMax))
-	fs.IntVar(&d.Knobs.Readers, "readers", d.Knobs.Readers, "`number` of clients that only read; 0 for the system's default, -1 for none")
-	fs.StringVar((*string)(&d.Reads), "reads", string(d.Reads), "`guarantee` of register reads: linearizable, own-writes, monotonic or stale")
-	fs.StringVar(&d.Consistency, "consistency", d.Consistency, "isolation `level` to check instead of the system's own: "+txn.LevelNames())
+	fs.IntVar(&d.Knobs.Readers, "readers", d.Knobs.Readers, "`number` of read-only clients (0 uses the system's default, -1 means none)")
+	fs.StringVar((*string)(&d.Reads), "reads", string(d.Reads), "consistency `guarantee` to check for register reads: linearizable, own-writes, monotonic or stale")
+	fs.StringVar(&d.Consistency, "consistency", d.Consistency, "isolation `level` to check instead of the level that the system declares: "+txn.LevelNames())
 	if d.Wall {
 		d.SetDefault("shrink", 2*defaultShrink)
 	}
@@ -147,7 +147,7 @@ func (d *Driver) Open(ctx context.Context) error {
 		}
 	}
 	if d.Repetitions > 1 && !d.Wall {
-		return errors.Join(Usagef("-again does not apply to simulated runs, which repeat exactly; use -seeds=%d", d.Repetitions), d.Close())
+		return errors.Join(Usagef("-again does not apply to simulated runs, which are deterministic; use -seeds=%d", d.Repetitions), d.Close())
 	}
 	return nil
 }
@@ -173,7 +173,7 @@ func (d *Driver) checkFlags() error {
 		d.SetDefault("shrink", time.Duration(0))
 	}
 	if r := d.Knobs.Readers; r < -1 || r > d.Clients && IsSet(fs, "readers") {
-		return fmt.Errorf("-readers=%d: want -1 to %d, the number of clients", r, d.Clients)
+		return fmt.Errorf("-readers=%d: want -1 to %d (the number of clients)", r, d.Clients)
 	}
 	// "all" includes txn if the system supports it
 	transactions, keyValue := d.Workload == "all", false
@@ -190,7 +190,7 @@ func (d *Driver) checkFlags() error {
 	return cmp.Or(
 		RejectFlags(fs, d.ReplayPath != "", "to a replay, which uses the recorded settings", commonExcept("replay", "shrink", "again", "json", "v")...),
 		RejectFlags(fs, d.Nemesis == ListValue, "with -nemesis=list", commonExcept("nemesis")...),
-		RejectFlags(fs, d.Schedule != "", "with -schedule, which lists the faults", "nemesis"),
+		RejectFlags(fs, d.Schedule != "", "with -schedule, which already specifies the faults", "nemesis"),
 		RejectFlags(fs, d.JSON, "with -json", "v"),
 		RejectFlags(fs, d.JSON && d.ShrinkBudget > 0, "with -json", "shrink"),
 		RejectFlags(fs, d.Out == "", "with an empty -out", "keep"),
@@ -233,7 +233,7 @@ func timeFlag(to *time.Duration, lo, hi time.Duration) func(string) error {
 func (d *Driver) printHelp() {
 	fmt.Fprint(d.Stdout, d.Usage)
 	own := FlagsExcept(d.FlagSet, slices.Concat(commonExcept(), d.options)...)
-	for _, g := range append(slices.Clone(commonFlags), flagGroup{"This command", own}, flagGroup{"This system", d.options}) {
+	for _, g := range append(slices.Clone(commonFlags), flagGroup{"Command options", own}, flagGroup{"System options", d.options}) {
 		for i, name := range g.names {
 			if i == 0 {
 				fmt.Fprintf(d.Stdout, "\n%s:\n", g.title)

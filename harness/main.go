@@ -81,7 +81,7 @@ func (d *Driver) main(args []string) (err error) {
 	case err != nil:
 		return Usagef("%w", err)
 	case len(rest) > 0:
-		return Usagef("unexpected argument %q: this command takes flags only; see -h", rest[0])
+		return Usagef("unexpected argument %q (only flags are accepted; see -h)", rest[0])
 	}
 	ctx := context.Background()
 	if err := d.Open(ctx); err != nil {

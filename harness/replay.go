@@ -23,12 +23,12 @@ func (d *Driver) loadRecorded() (err error) {
 		return err
 	}
 	if builtinSystem(d.recorded.Program) != builtinSystem(d.Name) {
-		return Usagef("%s is a run of %q; repeat it with: %s", d.ReplayPath, d.recorded.Program, d.recorded.Replay)
+		return Usagef("%s was recorded by %q; replay it with: %s", d.ReplayPath, d.recorded.Program, d.recorded.Replay)
 	}
 	c := d.recorded.Config
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
 		if !slices.Contains(d.options, name) {
-			return Usagef("%s has the unknown option -%s: it is a run of %q", d.ReplayPath, name, d.recorded.Program)
+			return Usagef("%s uses the unknown option -%s; it was recorded by %q", d.ReplayPath, name, d.recorded.Program)
 		}
 		if !IsSet(d.FlagSet, name) {
 			if err := d.FlagSet.Set(name, c.Options[name]); err != nil {
@@ -66,7 +66,7 @@ type Comparison struct {
 func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	recorded, c, tries := d.recorded, d.Config, d.Repetitions
 	if d.ShrinkBudget > 0 && recorded.Verdict != checker.FAIL {
-		return "", Usagef("-shrink: the run ended %s, and only a failed run can be shrunk", recorded.Verdict)
+		return "", Usagef("-shrink: only failed runs can be shrunk, but the verdict was %s", recorded.Verdict)
 	}
 	if c.Out = filepath.Join(d.ReplayPath, ReplayDir); c.Wall && recorded.Verdict == checker.FAIL && !IsSet(d.FlagSet, "again") {
 		tries = replayTries
@@ -120,11 +120,11 @@ func (d *Driver) printComparison(c Comparison) error {
 	failures.Print(w)
 	switch {
 	case recorded.TraceHash == "":
-		fmt.Fprintf(w, "the recorded run ended %s; it has no trace to compare, because it ran in real time or did not finish\n", recorded.Verdict)
+		fmt.Fprintf(w, "the recorded verdict was %s; there is no trace to compare, because the run used real time or did not finish\n", recorded.Verdict)
 	case c.Agree:
-		fmt.Fprintln(w, "the traces agree: this is the same run, event by event")
+		fmt.Fprintln(w, "the traces agree: the replay is identical to the recorded run")
 	default:
-		fmt.Fprintf(w, "replay diverged: the recorded run ended %s with trace %s\n"+
+		fmt.Fprintf(w, "replay diverged: the recorded run had verdict %s and trace %s\n"+
 			"The code, Go version or schedule has changed, or the simulation is not deterministic.\n", recorded.Verdict, recorded.TraceHash)
 		PrintDifference(w, d.ReplayPath, s.RunDir)
 	}

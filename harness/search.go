@@ -51,13 +51,13 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 	verdict, notes := tally.Verdict(), d.describeUnavailable(unavailable)
 	if left := planned - tally.Count(); left > 0 && (err != nil || ctx.Err() != nil && !d.UntilFail && d.For == 0) {
 		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
-		notes = append(notes, fmt.Sprintf("%d of %d runs were not finished", left, planned))
+		notes = append(notes, fmt.Sprintf("%d of %d runs did not finish", left, planned))
 		junit.AddError("runs", "unfinished", notes[len(notes)-1])
 	} else if ctx.Err() != nil {
 		notes = append(notes, "the search was interrupted")
 	}
 	if len(failures) == 0 && kept > 0 {
-		notes = append(notes, fmt.Sprintf("reports of %s: %s", plural(kept, "run"), filepath.Join(d.Out, "*", ReportFile)))
+		notes = append(notes, fmt.Sprintf("reports for %s: %s", plural(kept, "run"), filepath.Join(d.Out, "*", ReportFile)))
 	}
 	if !d.JSON {
 		d.PrintTally(&tally, time.Since(began), verdict, notes...)

@@ -25,7 +25,7 @@ const wallTries = 3
 // smaller run.
 func (d *Driver) Shrink(ctx context.Context, s *Summary, budget time.Duration) (*Summary, error) {
 	if s.Verdict != checker.FAIL {
-		return nil, Usagef("the run ended %s, and only a failed run can be shrunk", s.Verdict)
+		return nil, Usagef("only failed runs can be shrunk, but the verdict was %s", s.Verdict)
 	}
 	schedule, err := nemesis.ParseSchedule(s.Schedule)
 	if err != nil {
@@ -97,7 +97,7 @@ func (d *Driver) confirm(ctx, budget context.Context, c Config, best *Summary) (
 			return s, err
 		}
 		if !c.Wall {
-			return nil, fmt.Errorf("a smaller run failed, but ended %s when it was repeated: the system depends on something "+
+			return nil, fmt.Errorf("a smaller run failed, but its verdict was %s when repeated: the system depends on something "+
 				"other than the seed, such as a clock, a goroutine, map order, or state from an earlier run", s.Verdict)
 		}
 	}
@@ -120,7 +120,7 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *Summary) {
 	case err != nil:
 		fmt.Fprintf(d.Stdout, "\nshrinking failed: %v\n", err)
 	case small == s:
-		fmt.Fprintln(d.Stdout, "\nfound no smaller run that fails in the same way")
+		fmt.Fprintln(d.Stdout, "\nfound no smaller run with the same failure")
 	default:
 		fmt.Fprintf(d.Stdout, "\nshrunk to %s, from %s\n", small.size(), s.size())
 		for _, f := range small.Faults {

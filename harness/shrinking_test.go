@@ -51,7 +51,7 @@ func TestShrinkRequiresFailure(t *testing.T) {
 	t.Parallel()
 	fine := &harness.Summary{Verdict: checker.OK}
 	_, err := new(harness.Driver).Shrink(t.Context(), fine, time.Second)
-	require.EqualError(t, err, "the run ended OK, and only a failed run can be shrunk")
+	require.EqualError(t, err, "only failed runs can be shrunk, but the verdict was OK")
 }
 
 // statefulSystem keeps state across runs: it fails in its first two runs and never again.
@@ -73,7 +73,7 @@ func TestShrinkReportsNondeterminism(t *testing.T) {
 	r, err := harness.Run(cfg)
 	require.NoError(t, err)
 	_, err = new(harness.Driver).Shrink(t.Context(), r, time.Second)
-	require.ErrorContains(t, err, "a smaller run failed, but ended OK when it was repeated")
+	require.ErrorContains(t, err, "a smaller run failed, but its verdict was OK when repeated")
 }
 
 var (

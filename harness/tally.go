@@ -161,7 +161,7 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 	}
 	fmt.Fprintln(tables)
 	_ = tables.Flush() // terminal write errors are ignored
-	fmt.Fprintf(w, "%s\noperations: %d ok, %d failed, %d unknown, in %.0f s on the runs' clocks\n",
+	fmt.Fprintf(w, "%s\noperations: %d ok, %d failed, %d unknown, in %.0f s of test time\n",
 		t.Headline(elapsed), t.Ops.OK, t.Ops.Failed, t.Ops.Unknown, t.VirtualS)
 	withNames := func(line, label string, names []string) {
 		if len(names) > 0 {

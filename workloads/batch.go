@@ -183,7 +183,7 @@ func (b *batchClient) checkAtomic(g group, what string, pairs []checker.KV, limi
 	}
 	if b.torn = !whole; b.torn {
 		b.report(b.Keys.atomicityOf(g).recordTornRead(fmt.Sprintf(
-			"%s of client %d saw a torn batch at %s: of the %d keys of %s, which are only written together, %v",
+			"%s by client %d observed a torn batch at %s: the %d keys of %s are always written together, but it read %v",
 			what, b.ID, b.Proc.Now(), groupKeys, g.prefix, pairs)))
 	}
 }

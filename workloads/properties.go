@@ -18,5 +18,5 @@ var (
 	completeResponses = checker.Property{Title: "incomplete response to a transaction",
 		Text: "A transaction returns one value for each key that it reads."}
 	consumerProgress = checker.Property{Title: "a consumer does not catch up", Follows: true,
-		Text: "After all faults a consumer receives every acknowledged record."}
+		Text: "After all faults have healed, a consumer receives every acknowledged record."}
 )

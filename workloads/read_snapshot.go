@@ -46,7 +46,7 @@ func (c *Ctx) checkSnapshot(what string, err error) {
 	if p, q, found := differentSnapshots(at); found && !c.Keys.reportedReadSkew {
 		c.Keys.reportedReadSkew = true
 		c.Fail(AtomicRegionReads,
-			"%s of client %d at %s observed two states of one region: region %d, version %d, was read at index %d and "+
+			"%s by client %d at %s observed two states of one region: region %d, version %d, was read at index %d and "+
 				"at %d", what, c.ID, c.Proc.Now(), p.Region, p.Epoch.Version, p.Index, q.Index)
 	}
 }

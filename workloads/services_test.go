@@ -220,9 +220,9 @@ func TestServices(t *testing.T) {
 		{"stream", "repeats", checker.FAIL, "Record out of order"},
 		{"watch", "", checker.OK, ""},
 		{"watch", "hides compaction", checker.FAIL, "Skipped record"},
-		{"watch", "falls silent", checker.FAIL, "received nothing"},
+		{"watch", "falls silent", checker.FAIL, "received no records"},
 		{"lock", "", checker.OK, ""},
-		{"lock", "ignores renewals", checker.FAIL, "Two holders of a lock"},
+		{"lock", "ignores renewals", checker.FAIL, "Lock held by two clients"},
 		{"lock", "repeats fences", checker.FAIL, "Non-increasing fencing token"},
 	} {
 		t.Run(c.workload+" "+c.bug, func(t *testing.T) {

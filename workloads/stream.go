@@ -160,7 +160,7 @@ func (s *streamClient[A]) catchUp(key string) bool {
 		case s.Proc.Now().Sub(since) > catchUpTimeout:
 			if !s.Keys.reportedStall {
 				s.Fail(consumerProgress,
-					"c%d received nothing from %s after offset %d for %v once all faults had healed, although offset %d is acknowledged",
+					"c%d received no records from %s after offset %d for %v after all faults were healed, although offset %d was acknowledged",
 					s.ID, key, s.after, catchUpTimeout, last)
 			}
 			s.Keys.reportedStall = true

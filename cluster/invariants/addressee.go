@@ -16,7 +16,7 @@ func watchAddressees(v *Observer) {
 			v.fail(checkAddressee,
 				untimedEvent("a message for peer %d of region %d arrived at store %d, which now has peer %d", e.To, e.Region, e.Store,
 					e.Peer),
-				v.eventNow("the store delivered it to that peer"))
+				v.eventNow("the store delivered the message to the newer peer"))
 		}
 	})
 }

@@ -20,6 +20,6 @@ func watchAdminReplies(v *Observer) {
 			}
 		}
 		v.fail(checkAdminReply, v.eventNow("an admin request for region %d was acknowledged with epoch (%s)", id, at),
-			untimedEvent("no store had applied it yet"))
+			untimedEvent("no store had applied the change yet"))
 	})
 }

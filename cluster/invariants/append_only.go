@@ -25,7 +25,7 @@ func watchAppendOnly(v *Observer) {
 		if l.last != 0 && e.Index != l.last+1 {
 			v.fail(checkAppendOnly,
 				untimedEvent("store %d was leader of region %d in term %d, and its log ended at index %d", e.Store, e.Region, e.Term, l.last),
-				v.eventNow("it appended the next entry of that term at index %d", e.Index))
+				v.eventNow("the leader appended the next entry of that term at index %d", e.Index))
 		}
 		leaders[key] = leading{e.Term, e.Index}
 	})

@@ -24,7 +24,7 @@ func watchCampaigns(v *Observer) {
 		if p.lostElections++; p.lostElections == campaignsMax {
 			v.fail(checkCampaigns,
 				untimedEvent("store %d could not win an election in region %d", e.Store, e.Region),
-				v.eventNow("it kept campaigning, up to term %d; each campaign deposes the leader", e.Term))
+				v.eventNow("the store kept campaigning, reaching term %d; each campaign deposes the leader", e.Term))
 		}
 	})
 	v.HardState.On(func(e event.HardState) {

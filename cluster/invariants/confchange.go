@@ -26,7 +26,7 @@ func watchConfChanges(v *Observer) {
 		if index, ok := pending(id, e.Term, e.Applied); ok {
 			v.fail(checkOneChange,
 				untimedEvent("the leader of region %d on store %d proposed a membership change at index %d", id, e.Store, index),
-				v.eventNow("it proposed another at index %d, with the log applied only up to %d", e.Index, e.Applied))
+				v.eventNow("the leader proposed another change at index %d, but had applied the log only up to index %d", e.Index, e.Applied))
 		}
 		changes[id] = logPosition{e.Index, e.Term}
 	})
@@ -36,7 +36,7 @@ func watchConfChanges(v *Observer) {
 		if index, ok := pending(e.Region, e.Term, e.Applied); ok {
 			v.fail(checkTransferDuringChange,
 				untimedEvent("the leader of region %d on store %d proposed a membership change at index %d", e.Region, e.Store, index),
-				v.eventNow("it started a leader transfer to peer %d, with the log applied only up to %d", e.Peer, e.Applied))
+				v.eventNow("the leader started a transfer to peer %d, but had applied the log only up to index %d", e.Peer, e.Applied))
 		}
 	})
 }

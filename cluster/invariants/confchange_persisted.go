@@ -5,7 +5,7 @@ import (
 )
 
 var checkChangePersisted = newCheck("membership change persisted with a stale commit index",
-	"A peer that persists a membership change also persists that the previous one is committed, so it uses the right voters after a crash.")
+	"A peer that persists a membership change also persists that the previous one is committed, so that it uses the correct voters after a crash.")
 
 // After a crash, a peer uses the membership implied by its persisted commit index. If two
 // membership changes lie beyond that index, the quorums of the old and the newest membership need
@@ -18,7 +18,7 @@ func watchPersistedConfChanges(v *Observer) {
 		if p.confChangeIndex > e.Commit {
 			v.fail(checkChangePersisted,
 				untimedEvent("store %d had a membership change of region %d at log index %d", e.Store, e.Region, p.confChangeIndex),
-				v.eventNow("it persisted the next change, at index %d, with commit index %d", e.Index, e.Commit))
+				v.eventNow("the store persisted the next change, at index %d, with commit index %d", e.Index, e.Commit))
 		}
 		p.confChangeIndex = e.Index
 	})

@@ -37,8 +37,8 @@ func watchConfChangeQuorum(v *Observer) {
 			}
 			v.countCheck(checkQuorum)
 			if voters-silent <= voters/2 {
-				v.fail(checkQuorum, untimedEvent("%d voters of region %d had long been unresponsive", silent, r.GetId()),
-					v.eventNow("its leader on store %d proposed a change that leaves %d voters, including those", e.Store, voters))
+				v.fail(checkQuorum, untimedEvent("%d voters of region %d had been unresponsive for a long time", silent, r.GetId()),
+					v.eventNow("the leader on store %d proposed a change that leaves %d voters, including the unresponsive ones", e.Store, voters))
 			}
 		}
 	})

@@ -127,5 +127,5 @@ func (ob *Observer) checkDurableOnMajority(e entryCommitted) {
 	ob.fail(checkMajorityDurable,
 		untimedEvent("entry %d of region %d was acknowledged before it was synced (synced: %s)", e.index,
 			e.region, strings.Join(kept, ", ")),
-		ob.eventNow("it was applied while durable on %d stores; a majority is %d", have, need))
+		ob.eventNow("the entry was applied when it was durable on only %d stores; a majority requires %d", have, need))
 }

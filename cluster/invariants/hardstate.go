@@ -57,5 +57,5 @@ func (ob *Observer) checkHardStateOrder(store world.NodeID, region uint64, had s
 	}
 	ob.fail(checkHardState,
 		untimedEvent("store %d %s %s, for its peer of region %d", store, had, from, region),
-		ob.eventNow("it now has %s: %s", to, what))
+		ob.eventNow("the peer now has %s: %s", to, what))
 }

@@ -13,7 +13,7 @@ var checkHashes = newCheck("replicas differ at one applied index",
 	"Replicas with the same applied index hold the same data.")
 
 var checkMajority = newCheck("consistency check without a majority",
-	"A consistency check decides which data is correct by a majority of voters.")
+	"A consistency check uses a majority of the voters to determine which data is correct.")
 
 // statesMax is the number of recent data hashes that are remembered per region.
 const statesMax = 256

@@ -24,7 +24,7 @@ func watchHibernation(v *Observer) {
 			on := world.NodeID(m.GetStoreId())
 			if p := v.peer(on, id); p.tombstone < m.GetId() && p.maxApplied < e.Applied {
 				v.fail(checkHibernation, untimedEvent("store %d had applied region %d only up to index %d", on, id, p.maxApplied),
-					v.eventNow("its leader on store %d, at index %d, let the region hibernate", e.Store, e.Applied))
+					v.eventNow("the leader on store %d hibernated the region at index %d", e.Store, e.Applied))
 				return
 			}
 		}

@@ -46,7 +46,7 @@ func (ob *Observer) RecordID(id, region uint64, store world.NodeID) {
 	ob.countCheck(checkIDs)
 	if first, since := ob.ids.put(id, is, idsMax, ob.clock()); first != is {
 		ob.fail(checkIDs,
-			eventAt(since, "PD allocated ID %d: it is %s", id, first),
-			ob.eventNow("PD allocated the same ID again: it is %s", is))
+			eventAt(since, "PD allocated ID %d, which is %s", id, first),
+			ob.eventNow("PD allocated the same ID again; the duplicate is %s", is))
 	}
 }

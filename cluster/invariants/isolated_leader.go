@@ -36,7 +36,7 @@ func watchIsolatedLeaders(v *Observer) {
 				v.fail(checkIsolatedLeader,
 					untimedEvent("store %d, leader of region %d in term %d, last had contact with a majority %d ticks ago",
 						p.Store, key.region, p.Term, ticks),
-					v.eventNow("it is still leader; the limit is %d ticks", v.Limits.Isolated))
+					v.eventNow("the store is still leader; the limit is %d ticks", v.Limits.Isolated))
 			}
 		}
 		all = next

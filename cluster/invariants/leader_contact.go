@@ -53,8 +53,8 @@ func watchLeaderContact(v *Observer) {
 			v.fail(checkConfirmed,
 				eventAt(e.ReceivedAt, "store %d received a request as leader of region %d in term %d", e.Store,
 					e.Region, e.Term),
-				v.eventNow("it responded when only %d voters had confirmed its leadership since then; %d "+
-					"are needed", follow, need))
+				v.eventNow("the store responded when only %d voters had confirmed its leadership since the request arrived; %d "+
+					"are required", follow, need))
 		}
 	})
 }

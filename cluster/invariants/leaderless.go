@@ -9,7 +9,7 @@ import (
 )
 
 var checkLeaderless = newCheck("region without a leader",
-	"A region elects a leader promptly whenever a majority of its voters is able to.")
+	"A region elects a leader promptly whenever a majority of its voters is available.")
 
 // LeaderlessMax is the number of election timeouts that a region may remain without a leader. A
 // peer waits up to two timeouts before it campaigns, and may need several campaigns.
@@ -39,7 +39,7 @@ func watchLeaderless(v *Observer) {
 			if elapsed := min(since.observe(c, g.region), up); elapsed > LeaderlessMax*v.Limits.Election {
 				v.fail(checkLeaderless,
 					eventAt(v.timeAgo(elapsed), "region %d lost its leader, although a majority could elect another", g.region),
-					v.eventNow("it still has no leader after %v; store %d could be elected", elapsed, candidate))
+					v.eventNow("the region still has no leader after %v; store %d could be elected", elapsed, candidate))
 			}
 		}
 	})

@@ -28,7 +28,7 @@ func watchLeases(v *Observer) {
 		// The lease is unsafe if a majority would vote for another peer now, even if none has
 		// campaigned.
 		if free, voters := v.freeVoters(e), region.CountVoters(e.Region); free > voters/2 {
-			v.fail(checkPromise, untimedEvent("%d of %d voters were free to elect another leader", free, voters),
+			v.fail(checkPromise, untimedEvent("%d of %d voters were not bound by the lease and could elect another leader", free, voters),
 				readEvent())
 		}
 		// Voters may elect the target of a leader transfer despite their promise to the old leader,

@@ -118,7 +118,7 @@ func (ob *Observer) onAppended(e event.Appended) {
 	ob.countCheck(checkLogMatch)
 	if other, differs := s.observe(put); differs {
 		ob.fail(checkLogMatch, untimedEvent("the log of region %d had %s at index %d", e.Region, other, e.Index),
-			ob.eventNow("store %d appended %s there, a different entry of the same term", e.Store, put))
+			ob.eventNow("store %d appended %s at that index, a different entry with the same term", e.Store, put))
 	}
 	if e.Index <= p.commit && s.known && s.committed != put {
 		ob.fail(checkCommitted,
@@ -153,13 +153,13 @@ func (ob *Observer) onApplied(e event.Applied) {
 	if p.destroyed {
 		ob.fail(checkOrder,
 			untimedEvent("store %d destroyed its peer of region %d", e.Store, e.Region),
-			ob.eventNow("that peer applied entry %d", e.Index))
+			ob.eventNow("the destroyed peer applied entry %d", e.Index))
 	}
 	ob.countCheck(checkOrder)
 	if p.appliedKnown && e.Index != p.applied+1 {
 		ob.fail(checkOrder,
 			untimedEvent("store %d had applied region %d up to index %d", e.Store, e.Region, p.applied),
-			ob.eventNow("it applied entry %d next", e.Index))
+			ob.eventNow("the store applied entry %d next", e.Index))
 	}
 	ob.checkSameCommitted(e)
 }
@@ -180,7 +180,7 @@ func (ob *Observer) checkSameCommitted(e event.Applied) {
 	if s.committed != one {
 		ob.fail(checkCommitted,
 			eventAt(s.at, "store %d had committed %s at index %d of region %d", s.committedBy, s.committed, e.Index, e.Region),
-			ob.eventNow("store %d applied %s there", e.Store, one))
+			ob.eventNow("store %d applied %s at that index", e.Store, one))
 	}
 }
 
@@ -192,7 +192,7 @@ func (ob *Observer) onSnapshotApplied(e event.SnapshotApplied) {
 	if p.appliedKnown && e.Index < p.applied {
 		ob.fail(checkOrder,
 			untimedEvent("store %d had applied region %d up to index %d", e.Store, region, p.applied),
-			ob.eventNow("it replaced its data with an older snapshot at index %d", e.Index))
+			ob.eventNow("the store replaced its data with an older snapshot at index %d", e.Index))
 	}
 	if e.Index < r.log.first || e.Index-r.log.first >= uint64(len(r.log.slots)) {
 		return
@@ -200,7 +200,7 @@ func (ob *Observer) onSnapshotApplied(e event.SnapshotApplied) {
 	if s := &r.log.slots[e.Index-r.log.first]; s.known && s.committed.term != e.Term {
 		ob.fail(checkCommitted,
 			eventAt(s.at, "store %d had committed %s at index %d of region %d", s.committedBy, s.committed, e.Index, region),
-			ob.eventNow("store %d applied a snapshot that ends there in term %d", e.Store, e.Term))
+			ob.eventNow("store %d applied a snapshot that ends at that index with term %d", e.Store, e.Term))
 	}
 }
 

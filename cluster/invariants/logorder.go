@@ -76,7 +76,7 @@ func (lo *logOrder) check(o *checker.Op) {
 		return
 	}
 	if r := lo.observer.appliedBefore(o.Region, o.Invoke); isStale(o, r.index) {
-		lo.fail(o, r.index, "by some store before",
+		lo.fail(o, r.index, "on some store before",
 			eventAt(r.at, "store %d had applied region %d up to index %d", r.store, o.Region, r.index), *o)
 	}
 	if m := lo.observer.mergeStateOf(o.Region); m.into != 0 && o.ApplyIndex >= m.commit {
@@ -98,7 +98,7 @@ func isStale(o *checker.Op, index uint64) bool {
 func (lo *logOrder) fail(o *checker.Op, index uint64, earlier string, first checker.Event, shown ...checker.Op) {
 	lo.add(o, first, fmt.Sprintf("index %d had been reached", index),
 		fmt.Sprintf("%s's %s was served at index %d of region %d, although index %d had been reached "+
-			"there %s it was invoked at %s",
+			"in that region %s the operation was invoked at %s",
 			o.ClientName(), o.Kind, o.ApplyIndex, o.Region, index, earlier, checker.Clock(o.Invoke)), shown...)
 }
 

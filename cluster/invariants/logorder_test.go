@@ -73,7 +73,7 @@ func TestLogOrderWithObserver(t *testing.T) {
 		r, _ := CheckLogOrder(&checker.History{Ops: []checker.Op{o}}, observer)
 		require.Equal(t, c.bad, r.Verdict == checker.FAIL, "%+v", c)
 		if c.bad {
-			require.Contains(t, r.Violations[0].Message, "had been reached there by some store before it was invoked at")
+			require.Contains(t, r.Violations[0].Message, "had been reached in that region on some store before the operation was invoked at")
 		}
 	}
 }

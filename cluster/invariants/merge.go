@@ -38,7 +38,7 @@ func watchMerges(v *Observer) {
 		v.countCheck(checkMerge)
 		if m := &v.region(e.Region.GetId()).merge; m.into != 0 && e.Commit > m.commit {
 			v.fail(checkMerge, m.mergedEvent(e.Region.GetId()),
-				v.eventNow("store %d froze it again at index %d for another merge", e.Store, e.Commit))
+				v.eventNow("store %d froze the region again at index %d for another merge", e.Store, e.Commit))
 		}
 	})
 	v.MergeRolledBack.On(func(e event.MergeRolledBack) {

@@ -35,7 +35,7 @@ func watchMergeEnds(v *Observer) {
 			if elapsed > MergeMax*v.Limits.Election {
 				v.fail(checkMergeEnds,
 					eventAt(v.timeAgo(elapsed), "region %d was frozen for a merge into region %d", g.region, source.MergeTarget),
-					v.eventNow("it is still frozen, although both regions have a leader and a quorum; its leader is on store %d", source.Store))
+					v.eventNow("the region is still frozen, although both regions have a leader and a quorum; its leader is on store %d", source.Store))
 			}
 		}
 	})

@@ -12,5 +12,5 @@ var checkMisdirected = newCheck("misdirected request executed",
 func (ob *Observer) ReportMisdirected(store world.NodeID, region uint64, what string) {
 	ob.fail(checkMisdirected,
 		untimedEvent("store %d received a request for region %d %s", store, region, what),
-		ob.eventNow("it executed the request instead of rejecting it"))
+		ob.eventNow("the store executed the request instead of rejecting it"))
 }

@@ -32,7 +32,7 @@ func watchPDRequests(v *Observer) {
 		if slices.ContainsFunc(ranges, func(q requestIDRange) bool { return q.first <= e.ID && e.ID <= q.last }) {
 			v.fail(checkRequestID,
 				untimedEvent("store %d sent PD a request with ID %d and restarted", e.Store, e.ID),
-				v.eventNow("it used the same ID for a new request, so it would accept a late response to the old one"))
+				v.eventNow("the store reused the ID for a new request, so it would accept a late response to the old request"))
 		}
 		all[e.Store] = append(ranges[max(0, len(ranges)+1-incarnationsMax):], requestIDRange{e.ID, e.ID})
 	})

@@ -8,7 +8,7 @@ import (
 )
 
 var checkPromoted = newCheck("lagging learner promoted",
-	"A learner is promoted to voter only when it has nearly the whole log.")
+	"A learner is promoted to voter only when its log has nearly caught up with the leader's.")
 
 // Promoting a lagging learner could make the region's quorum depend on a voter that has no data
 // yet.
@@ -25,7 +25,7 @@ func watchPromotions(v *Observer) {
 			if end := v.peer(on, id).log.lastIndex(); end < e.Applied && e.Applied-end > e.PromoteLagMax {
 				v.fail(checkPromoted,
 					untimedEvent("the learner of region %d on store %d had the log up to index %d", id, on, end),
-					v.eventNow("store %d, at applied index %d, proposed to promote it", e.Store, e.Applied))
+					v.eventNow("store %d, at applied index %d, proposed to promote the learner", e.Store, e.Applied))
 			}
 		}
 	})

@@ -27,7 +27,7 @@ func watchQuarantines(v *Observer) {
 		v.countCheck(checkIntact)
 		if v.View != nil && !v.View.MayReadCorruption(e.Store, e.Region) {
 			v.fail(checkIntact, untimedEvent("no fault had corrupted the data of store %d in region %d", e.Store, id),
-				v.eventNow("it quarantined its peer %d: %s", e.Peer, e.Reason))
+				v.eventNow("the store quarantined its peer %d: %s", e.Peer, e.Reason))
 		}
 		if v.commits != nil {
 			made, _ := v.commits(e.Store)
@@ -45,7 +45,7 @@ func watchQuarantines(v *Observer) {
 		if made, _ := v.commits(e.Store); p.quarantined.commit <= made {
 			v.fail(checkQuarantine,
 				untimedEvent("store %d quarantined peer %d of region %d", e.Store, self, id),
-				v.eventNow("it restarted and put that peer back in service"))
+				v.eventNow("the store restarted and put the peer back in service"))
 		}
 		p.quarantined = quarantineRecord{}
 	})
@@ -59,6 +59,6 @@ func (ob *Observer) CheckRepaired(store world.NodeID, what string, unreadable []
 	if len(unreadable) > 0 {
 		ob.fail(checkRepaired,
 			untimedEvent("the disk of store %d was corrupted: %s", store, what),
-			ob.eventNow("it still serves regions %d, whose data it cannot read", unreadable))
+			ob.eventNow("the store still serves regions %d, whose data it cannot read", unreadable))
 	}
 }

@@ -25,6 +25,6 @@ func (ob *Observer) CheckQueue(store world.NodeID, what string, n, bound uint64)
 	if n > bound {
 		ob.fail(checkQueues,
 			untimedEvent("a queue of store %d grew: %s", store, what),
-			ob.eventNow("its length is %d, and its bound is %d", n, bound))
+			ob.eventNow("the queue has length %d, which exceeds its bound of %d", n, bound))
 	}
 }

@@ -50,7 +50,7 @@ func watchReads(v *Observer) {
 		if was := p.reads[i-1]; e.Index < was.index {
 			v.fail(checkReadIndex,
 				eventAt(was.at, "store %d had applied region %d up to index %d", was.store, e.Region, was.index),
-				v.eventNow("store %d serves a later read as soon as it has applied index %d", e.Store, e.Index))
+				v.eventNow("store %d served a later read with the lower read index %d", e.Store, e.Index))
 		}
 	})
 	// A leader's commit index is current only after it has committed an entry of its own term.
@@ -64,7 +64,7 @@ func watchReads(v *Observer) {
 			v.fail(checkOwnTerm,
 				untimedEvent("store %d became leader of region %d in term %d, and its first entry was not yet committed", e.Store,
 					e.Region, e.Term),
-				v.eventNow("it allowed reads at index %d, which belongs to an earlier term", e.Index))
+				v.eventNow("the leader allowed reads at index %d, which belongs to an earlier term", e.Index))
 		}
 	})
 }

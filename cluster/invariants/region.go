@@ -77,7 +77,7 @@ func (ob *Observer) compareRegion(store world.NodeID, now *metapb.Region) {
 	ob.countCheck(checkEpoch)
 	if next.Before(p.epoch) {
 		ob.fail(checkEpoch, untimedEvent("store %d had region %d at epoch (%s)", store, id, p.epoch),
-			ob.eventNow("it now has the region at epoch (%s)", next))
+			ob.eventNow("the store now has the region at epoch (%s)", next))
 	}
 	ob.countCheck(checkRange)
 	if has, since := r.ranges.put(next.Version, keys, versionsMax, ob.clock()); has != keys {

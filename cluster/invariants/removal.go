@@ -4,8 +4,8 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkRemoved = newCheck("peer destroyed based on a stale epoch",
-	"A peer is destroyed only based on a region epoch that is at least as new as its own.")
+var checkRemoved = newCheck("peer destroyed because of a stale epoch",
+	"A peer is destroyed only if the epoch that removes it is at least as new as its own.")
 
 func watchRemovals(v *Observer) {
 	v.PeerRemoved.On(func(e event.PeerRemoved) {
@@ -13,8 +13,8 @@ func watchRemovals(v *Observer) {
 		if p := v.peer(e.Store, e.Region); e.ConfVer < p.epoch.ConfVer {
 			v.fail(checkRemoved,
 				untimedEvent("store %d had its peer of region %d at epoch (%s)", e.Store, e.Region, p.epoch),
-				untimedEvent("it learned that the peer was not a member at the older conf_ver %d", e.ConfVer),
-				v.eventNow("it destroyed the peer"))
+				untimedEvent("the store learned that the peer was not a member at the older conf_ver %d", e.ConfVer),
+				v.eventNow("the store destroyed the peer"))
 		}
 	})
 }

@@ -13,7 +13,7 @@ func watchReporters(v *Observer) {
 		v.countCheck(checkReporter)
 		if region.FindPeer(e.Region, uint64(e.Store)) == nil {
 			v.fail(checkReporter, untimedEvent("store %d was leader of region %d and was removed from it", e.Store, e.Region.GetId()),
-				v.eventNow("it sent PD a heartbeat for that region"))
+				v.eventNow("the store sent PD a heartbeat for that region"))
 		}
 	})
 }

@@ -16,7 +16,7 @@ func watchSplits(v *Observer) {
 			v.countCheck(checkSplitJoint)
 			if region.IsJoint(r) {
 				v.fail(checkSplitJoint, untimedEvent("a region on store %d entered a joint configuration", e.Store),
-					v.eventNow("it split before leaving it, so region %d started in a joint configuration", r.GetId()))
+					v.eventNow("the region split before leaving the joint configuration, so new region %d started in a joint configuration", r.GetId()))
 			}
 		}
 	})

@@ -29,7 +29,7 @@ func watchStaleHibernation(v *Observer) {
 				if lasts := min(since, c.Machine(p.Store).ResponsiveFor); lasts > v.Limits.WakeUp {
 					v.fail(checkStaleHibernation,
 						eventAt(v.timeAgo(lasts), "store %d, which hosts the leader or a follower of region %d, went down", gone, p.Region.GetId()),
-						v.eventNow("the peer on store %d still hibernates and starts no election", p.Store))
+						v.eventNow("the peer on store %d is still hibernating and has not started an election", p.Store))
 				}
 			}
 		}

@@ -20,7 +20,7 @@ func watchStaleWaiters(v *Observer) {
 		id := e.Region.GetId()
 		if writes := v.View.PendingWrites(e.Store, id); writes > 0 {
 			v.fail(checkStaleWaiters, untimedEvent("store %d accepted writes as leader of region %d", e.Store, id),
-				v.eventNow("a snapshot replaced its log, and %d writes still wait for their entries", writes))
+				v.eventNow("a snapshot replaced the region's log, but %d writes are still waiting for their entries", writes))
 		}
 	})
 }

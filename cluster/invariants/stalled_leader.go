@@ -51,7 +51,7 @@ func watchStalledLeaders(v *Observer) {
 			if elapsed > StalledLeaderMax*v.Limits.Election {
 				v.fail(checkStalledLeader,
 					eventAt(v.timeAgo(elapsed), "the disk of store %d, which leads region %d, stalled", top.Store, g.region),
-					v.eventNow("it is still leader and cannot write; store %d could be elected", g.peers[i].Store))
+					v.eventNow("the store is still leader but cannot write; store %d could be elected", g.peers[i].Store))
 			}
 		}
 	})

@@ -62,7 +62,7 @@ func watchStalledWrites(v *Observer) {
 			v.countCheck(checkStalledWrites)
 			if elapsed := c.at.Sub(w.since); elapsed > stalledWritesMax*v.Limits.Election {
 				v.fail(checkStalledWrites, eventAt(v.timeAgo(elapsed), "region %d had pending writes and a connected majority", g.region),
-					v.eventNow("it has committed none since: %s", stallReason(leader, w.why)))
+					v.eventNow("no write has been committed since then: %s", stallReason(leader, w.why)))
 			}
 		}
 		all = next
@@ -70,11 +70,11 @@ func watchStalledWrites(v *Observer) {
 }
 
 func stallReason(leader event.Peer, refusal string) string {
-	now := "it has no leader"
+	now := "the region has no leader"
 	if leader.Leader {
-		now = fmt.Sprintf("its leader is on store %d", leader.Store)
+		now = fmt.Sprintf("the leader is on store %d", leader.Store)
 	}
-	return now + "; " + cmp.Or(refusal, "writes are pending there")
+	return now + "; " + cmp.Or(refusal, "writes are still pending")
 }
 
 // isWritable reports whether a region should be able to commit writes, and returns its leader, if

@@ -18,7 +18,7 @@ func watchTombstones(v *Observer) {
 		v.countCheck(checkTombstone)
 		if e.Peer <= dead {
 			v.fail(checkTombstone, untimedEvent("store %d destroyed peer %d of region %d", e.Store, dead, e.Region),
-				v.eventNow("it created peer %d of that region, whose ID is not higher", e.Peer))
+				v.eventNow("the store created peer %d of the same region, although that peer ID is not higher", e.Peer))
 		}
 	})
 }

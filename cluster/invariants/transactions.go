@@ -17,7 +17,7 @@ import (
 var checkOneOutcome = newCheck("transaction with two outcomes",
 	"A transaction has the same outcome on all of its keys: committed at one timestamp, or rolled back.")
 
-var checkBypassedLock = newCheck("commit below a read that bypassed its lock",
+var checkBypassedLock = newCheck("commit timestamp below a read that bypassed the lock",
 	"A transaction commits above the timestamp of every read that bypassed its lock.")
 
 // txnOutcomesMax is the number of recent transactions that are remembered.
@@ -108,7 +108,7 @@ func watchTransactions(v *Observer) {
 			v.countCheck(checkBypassedLock)
 			if reader := passed.values[i]; commit <= reader {
 				v.fail(checkBypassedLock,
-					eventAt(passed.insertedAt[i], "a read at timestamp %d bypassed a lock of transaction %d, which promised to commit later", reader, start),
+					eventAt(passed.insertedAt[i], "a read at timestamp %d bypassed a lock of transaction %d, which must therefore commit at a later timestamp", reader, start),
 					v.eventNow("entry %d of region %d committed it at timestamp %d", e.Index, e.Region, commit))
 			}
 		}

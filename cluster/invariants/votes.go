@@ -66,7 +66,7 @@ func (ob *Observer) checkVotes(e event.Elected) {
 	if have < need {
 		ob.fail(checkElected,
 			untimedEvent("voters of region %d granted their votes to store %d in term %d", e.Region, e.Store, e.Term),
-			ob.eventNow("it became leader with only %d of these votes synced: a crash could allow "+
+			ob.eventNow("the store became leader with only %d of these votes synced, so a crash could allow "+
 				"a second leader", have))
 	}
 }

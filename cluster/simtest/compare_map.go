@@ -17,7 +17,7 @@ import (
 
 var (
 	checkResults = phaseCheck("incorrect result for a single client",
-		"A single client observes the behavior of a map.")
+		"With a single client, the store behaves like a sorted map.")
 	checkScans = phaseCheck("scan returns the wrong keys",
 		"A scan returns every key of its range, in order, however many pages it takes.").countedAs(checkResults)
 )
@@ -170,7 +170,7 @@ func (m *mapComparison) getMany() error {
 	got, _, err := m.cl.BatchGet(keys)
 	for i := 0; i < len(keys) && err == nil; i++ {
 		want, exists := m.model[string(keys[i])]
-		err = expectResult(nil, got[i].Found == exists && string(got[i].Value) == want, "get of %q: %q (found: %v) for %q",
+		err = expectResult(nil, got[i].Found == exists && string(got[i].Value) == want, "batch get of %q returned %q (found: %v) for key %q",
 			keys, got[i].Value, got[i].Found, keys[i])
 	}
 	return err

@@ -73,11 +73,11 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 	harness.DefineFlag(fs, "replicas", randomValue, fmt.Sprintf("`number` of replicas per region, 1 to %d; %s picks %d or %d based on the seed",
 		ReplicasMax, randomValue, defaultReplicas, defaultStores), numberOrRandom(&c.Replicas, ReplicasMax))
 	harness.DefineFlag(fs, "regions", 4, "initial `number` of regions", harness.Number(&c.Regions, 1, workloads.RegionsMax))
-	harness.DefineFlag(fs, "joining-stores", 0, "`number` of empty stores that join during the run; enables strict checks of PD's balancing",
+	harness.DefineFlag(fs, "joining-stores", 0, "`number` of empty stores that join during the run; also enables strict checks of PD's load balancing",
 		harness.Number(&c.Join, 0, StoresMax))
 	harness.DefineFlag(fs, "bug", "", "`name` of a planted bug to enable, or list to print the names; requires Go and the source tree", c.setBug)
-	harness.DefineFlag(fs, "defaults", randomValue, fmt.Sprintf("comma-separated `groups` of knobs that get their simplest values: %s; or all, "+
-		"or none; with %s, each other knob has its production value in one run in %d, and all do in every %dth seed",
+	harness.DefineFlag(fs, "defaults", randomValue, fmt.Sprintf("comma-separated `groups` of configuration knobs to set to their simplest values: %s; or all, "+
+		"or none; with %s, each remaining knob keeps its production value in 1 of %d runs, and all knobs do so for every %dth seed",
 		strings.Join(KnobGroups(), ", "), randomValue, productionOdds, productionEvery), c.setDefaults)
 	harness.DefineFlag(fs, "checker", checker.Auto, CheckerUsage, func(name string) (err error) {
 		c.Checker, err = checker.ParseEngine(name)

@@ -26,10 +26,10 @@ var (
 	costServe = cost("time-to-serve", "seconds that clients wait for the slowest region after the faults", 4,
 		"regions recover slowly")
 	costQuiesce = cost("time-to-rest", "seconds from serving to quiescence, excluding the time for snapshots", 4,
-		"cluster becomes quiescent slowly")
+		"cluster is slow to become quiescent")
 	costSnapshots = cost("snapshots", "snapshots applied by one initialized replica after the faults", 4,
 		"replica receives repeated snapshots")
-	costReversals = cost("reversals", "splits and merges at one key after the faults", 5,
+	costReversals = cost("reversals", "splits and merges at the same key after the faults", 5,
 		"splits and merges undo each other")
 	costDisk = cost("disk", "bytes on a store's disk, including the WAL, per byte of its data plus 512 KiB", 2,
 		"store uses too much disk space")
@@ -47,17 +47,17 @@ var (
 		"stores write too many bytes")
 	costCalls = cost("calls", "client requests per put or get", 1.3,
 		"client sends unnecessary requests")
-	costPut = cost("put-latency", "times two round trips and a sync, per put", 3,
+	costPut = cost("put-latency", "put latency as a multiple of two round trips plus one sync", 3,
 		"writes are slow")
-	costGet = cost("get-latency", "times two round trips, per get", 2,
+	costGet = cost("get-latency", "get latency as a multiple of two round trips", 2,
 		"reads are slow")
 	costTSO = cost("tso-commits", "disk commits by a PD member per 20 timestamps", 2,
-		"PD writes too often for timestamps")
+		"PD persists its timestamp limit too often")
 	costGarbage = cost("garbage", "replica bytes per visible byte (plus 100 per key) after garbage collection", 1.5,
 		"garbage collection leaves old versions")
 	costTimeouts = cost("silent-store", "client requests that time out after the client has found the new leaders", 4,
 		"client keeps calling an unresponsive store")
-	costOperators = cost("operators", "PD operators per region during a shortage", 4,
+	costOperators = cost("operators", "PD operators per region during a prolonged fault", 4,
 		"PD keeps scheduling infeasible operators")
 )
 
@@ -65,7 +65,7 @@ var (
 var Costs []*Cost
 
 func cost(name, unit string, margin float64, title string) *Cost {
-	c := &Cost{name, unit, margin, phaseCheck(title, "This cost stays within its bound in cluster/simtest/costs.txt: "+unit+".")}
+	c := &Cost{name, unit, margin, phaseCheck(title, "The following cost stays within its bound in cluster/simtest/costs.txt: "+unit+".")}
 	Costs = append(Costs, c)
 	return c
 }

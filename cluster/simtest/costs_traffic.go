@@ -32,7 +32,7 @@ var trafficKinds = []trafficKind{
 func trafficCosts(name, unit, title string, t trafficKind) trafficKind {
 	const margin = 2.5
 	t.idle = cost("idle-"+name, unit, margin, title+" while idle")
-	t.shortage = cost("shortage-"+name, unit, margin, title+" during a shortage")
+	t.shortage = cost("shortage-"+name, unit, margin, title+" during a prolonged fault")
 	return t
 }
 

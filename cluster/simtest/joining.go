@@ -12,7 +12,7 @@ import (
 )
 
 var checkBalance = phaseCheck("PD does not balance new stores",
-	"Stores become balanced with few more moves than necessary.").countedAs(checkPDIdle)
+	"PD balances the stores with close to the minimum number of moves.").countedAs(checkPDIdle)
 
 // In some runs, empty stores join a loaded cluster while clients are running. This tests PD's
 // balancing: the stores must become balanced with few moves, and no peer may move back and forth.
@@ -94,7 +94,7 @@ func (r *run) checkPlacement() {
 	if b.Moves > b.Allowed {
 		r.violate(checkBalance, "PD moved %d peers for balance, more than the %d allowed: %d were necessary, %d "+
 			"operators did not "+
-			"finish, %d changes were made by others", b.Moves, b.Allowed, b.Necessary, b.Unfinished, b.Others)
+			"finish, and %d changes had other causes", b.Moves, b.Allowed, b.Necessary, b.Unfinished, b.Others)
 	}
 	r.verify(checkBalance, describeImbalance(b.Peers, r.cluster.Decommissioning()), "peer counts are unbalanced")
 	r.verify(checkBalance, describeImbalance(b.Leaders, r.cluster.Decommissioning()), "leader counts are unbalanced")

@@ -15,8 +15,8 @@ import (
 
 var (
 	checkStallEnds = phaseCheck("store does not recover from a disk stall",
-		"A store resumes when its disk does.").countedAs(checkStalledDisk)
-	checkStalledDisk = phaseCheck("no takeover from a leader with a stalled disk",
+		"A store resumes serving when its disk recovers.").countedAs(checkStalledDisk)
+	checkStalledDisk = phaseCheck("leader with a stalled disk is not replaced",
 		"Another peer takes over from a leader whose disk is stalled.")
 	checkCompaction = phaseCheck("log grows without bound",
 		"A log is compacted even while a store is down.")
@@ -53,7 +53,7 @@ func (r *run) stallDisk() {
 	r.countChecks(checkStalledDisk, len(led))
 	heal := r.breakDisks(nemesis.DiskFault{Stalls: true}, on)
 	r.verify(checkStalledDisk, r.write(1, limit, led...),
-		"the disk of store %d has been stalled for %v, and no other store has taken over", on, limit)
+		"the disk of store %d has been stalled for %v, and no other store has become leader", on, limit)
 	heal()
 	r.settle(checkStallEnds, "after the disk of store %d was stalled", on)
 }

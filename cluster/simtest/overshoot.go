@@ -47,7 +47,7 @@ func overshootReason(o *schedule.Operator, s *core.Snapshot, all []*schedule.Ope
 	if kept >= targetLoad {
 		return ""
 	}
-	return fmt.Sprintf("when all running operators are done, store %d would have %d %s and store %d %d", from, kept,
+	return fmt.Sprintf("after all running operators finish, store %d would have %d %s and store %d would have %d", from, kept,
 		what, to, targetLoad)
 }
 

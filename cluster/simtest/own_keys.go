@@ -22,8 +22,8 @@ import (
 var checkOldScans = phaseCheck("transactional scan returns the wrong keys",
 	"A scan returns the keys of its range as they were when the transaction began, or an error.").countedAs(checkOwnKeys)
 
-var checkOwnKeys = phaseCheck("transaction misses the last commit of its key",
-	"The only client of a key reads the value or deletion that it last committed.")
+var checkOwnKeys = phaseCheck("transaction does not observe the last commit of a key",
+	"A client that is the only writer of a key reads the value or deletion that it last committed.")
 
 const (
 	// ownKeys is the number of keys, and ownPauseMax the longest pause between operations.

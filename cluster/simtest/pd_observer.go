@@ -29,8 +29,8 @@ var (
 		"An older heartbeat does not replace a newer one.")
 	checkPDOverlap = phaseCheck("two regions overlap in PD's view",
 		"A key belongs to one region in PD's view.").countedAs(checkPDView)
-	checkOperatorEnds = phaseCheck("PD operator does not end",
-		"Every operator ends, at the latest when it times out.").countedAs(checkSafeOperators)
+	checkOperatorEnds = phaseCheck("PD operator never finishes",
+		"Every operator finishes, is canceled or times out.").countedAs(checkSafeOperators)
 	checkOperatorCounts = phaseCheck("PD counts operators that are not running",
 		"Only running operators count against the limits.").countedAs(checkPDView)
 )
@@ -97,7 +97,7 @@ func (r *run) observePD() {
 				bad = w.checkView(r.cluster.PD())
 			}
 			if miscounted := r.cluster.PD().CheckOperatorCounts(); bad.check == nil && miscounted != "" {
-				bad = checkOperatorCounts.newFinding("PD counts %s", miscounted)
+				bad = checkOperatorCounts.newFinding("PD's operator counts are wrong: %s", miscounted)
 			}
 			// A member that is down, was stalled or had a clock jump may not have checked its
 			// timeouts yet.

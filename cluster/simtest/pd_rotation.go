@@ -18,10 +18,10 @@ import (
 )
 
 var (
-	checkPolicyKept = phaseCheck("PD loses its rules",
-		"Each PD leader has the policy that was set under earlier leaders.")
+	checkPolicyKept = phaseCheck("PD loses its scheduling policy",
+		"A new PD leader retains the policy that was set under earlier leaders.")
 	checkStoreKept = phaseCheck("PD loses the cancellation of a store removal",
-		"Each PD leader has the store states that were set under earlier leaders.").countedAs(checkPolicyKept)
+		"A new PD leader retains the store states that were set under earlier leaders.").countedAs(checkPolicyKept)
 	checkPDServes = phaseCheck("PD is unreachable",
 		"A client finds the PD leader.").countedAs(checkPolicyKept)
 	checkPDMembers = phaseCheck("PD member does not recover",
@@ -148,7 +148,7 @@ func (r *run) changePolicyWithLostResponses() {
 			now, err := cl.Policy(&ordealpb.PolicyRequest{})
 			applied := err == nil && now.GetRules().GetHotBytes() == policy.GetRules().GetHotBytes()
 			if applied && errors.Is(outcome, kvclient.ErrNotExecuted) {
-				r.violate(checkPolicyOutcome, "a change of PD's rules took effect, but the client got: %v", outcome)
+				r.violate(checkPolicyOutcome, "a change to PD's rules took effect, but the client received the error: %v", outcome)
 			}
 			return err
 		})

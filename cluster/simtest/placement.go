@@ -17,11 +17,11 @@ var (
 	checkSafeOperators = phaseCheck("unsafe PD operator",
 		"An operator relies only on stores that are up, and leaves every region a healthy quorum.")
 	checkMovesBack = phaseCheck("PD moves a region back and forth",
-		"A balancing move is not undone.").countedAs(checkSafeOperators)
+		"PD does not reverse its own balancing moves.").countedAs(checkSafeOperators)
 	checkTombstones = phaseCheck("store with peers becomes a tombstone",
 		"No region has a peer on a tombstone store, so it can be wiped safely.").countedAs(checkSafeOperators)
 	checkNewPDLeader = phaseCheck("new PD leader considers a store down too early",
-		"PD measures a store's missed heartbeats only from when the member became leader.")
+		"PD counts a store's missed heartbeats only from the time when the current member became leader.")
 )
 
 // placement tracks peer moves by matching PD's operators with the membership changes that stores

@@ -150,11 +150,11 @@ func TestPlacementCountsRunningOperators(t *testing.T) {
 		schedule.AddPeer{Store: 4, PeerID: 21}, schedule.RemovePeer{Store: 3, PeerID: 13},
 	}}
 	require.Empty(t, overshootReason(move, s, nil))
-	require.Equal(t, "when all running operators are done, store 3 would have 0 MiB and store 4 1", overshootReason(move, s, []*schedule.Operator{move}))
+	require.Equal(t, "after all running operators finish, store 3 would have 0 MiB and store 4 would have 1", overshootReason(move, s, []*schedule.Operator{move}))
 	back := &schedule.Operator{Region: 7, Kind: schedule.KindReplica, Steps: []schedule.Step{schedule.AddPeer{Store: 3, PeerID: 22}}}
 	require.Empty(t, overshootReason(move, s, []*schedule.Operator{move, back}))
 	lead := &schedule.Operator{Region: 7, Kind: schedule.KindBalanceLeader, Steps: []schedule.Step{schedule.TransferLeader{From: 1, To: 2}}}
-	require.Equal(t, "when all running operators are done, store 1 would have 0 leaders and store 2 1", overshootReason(lead, s, []*schedule.Operator{lead}))
+	require.Equal(t, "after all running operators finish, store 1 would have 0 leaders and store 2 would have 1", overshootReason(lead, s, []*schedule.Operator{lead}))
 	require.Empty(t, overshootReason(lead, s, nil))
 }
 

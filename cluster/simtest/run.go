@@ -143,6 +143,6 @@ func (r *run) settleAndCompare() {
 	r.Await(func() bool { return r.observer.hasPendingRequests() || pdHasPending() }, responseTimeout)
 	r.observer.checkNoPendingRequests()
 	for _, n := range r.cluster.PDs() {
-		r.observer.inv.CheckQueue(n, "requests that PD never responds to", uint64(r.w.PendingRequests(n)), 0)
+		r.observer.inv.CheckQueue(n, "unanswered requests to PD", uint64(r.w.PendingRequests(n)), 0)
 	}
 }

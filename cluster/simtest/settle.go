@@ -87,7 +87,7 @@ func (r *run) awaitPDIdle() bool {
 		m := r.cluster.PD()
 		if why = r.cluster.PDViewDiff(); why == "" && m.Counters().OperatorsStarted != started {
 			started = m.Counters().OperatorsStarted
-			why = "it keeps scheduling"
+			why = "PD keeps scheduling operators"
 			ends := m.History()
 			for _, e := range ends[max(0, len(ends)-operatorsShownMax):] {
 				why += fmt.Sprintf("; %v, started at %.3f s and %s at %.3f s", e.Operator, e.Operator.Start.Seconds(),
@@ -109,7 +109,7 @@ func (r *run) awaitPDIdle() bool {
 		idle += idlePollInterval
 		ticks := m.Counters().ScheduleTicks
 		if why == "" && idle >= idleFor && ticks == lastTicks {
-			why = "its schedulers have stopped running"
+			why = "PD's schedulers have stopped running"
 		}
 		if why != "" {
 			idle, lastTicks = 0, ticks

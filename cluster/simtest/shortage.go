@@ -23,7 +23,7 @@ import (
 // names call such a fault a "shortage".
 
 var (
-	checkShortage = phaseCheck("region unavailable during a long shortage",
+	checkShortage = phaseCheck("region unavailable during a prolonged fault",
 		"Regions stay available while one store is partitioned or slow, or PD is unreachable. While a disk is full, they serve reads and deletes.")
 	checkReserve = phaseCheck("store with a full disk accepts writes",
 		"A leader whose disk has reached its reserve rejects all writes that add data.").countedAs(checkShortage)
@@ -31,8 +31,8 @@ var (
 		"A store that reports a full disk receives no new replicas.").countedAs(checkShortage)
 	checkNoMerges = phaseCheck("regions merged although merging is disabled",
 		"Without a merge threshold, regions are never merged.").countedAs(checkShortage)
-	checkAfterShortage = phaseCheck("region rejects writes after a long shortage",
-		"Requests that were queued or rejected during a shortage do not block later ones.").countedAs(checkShortage)
+	checkAfterShortage = phaseCheck("region rejects writes after a prolonged fault",
+		"Requests that were queued or rejected during a prolonged fault do not block later requests.").countedAs(checkShortage)
 )
 
 // A shortage lasts shortageTicks, which is two minutes with the default tick. Clients use the
@@ -65,14 +65,14 @@ var sustainedFaults = []sustainedFault{
 			r.breakDisks(nemesis.DiskFault{Low: true}, n)
 		}
 	}},
-	{description: "has lost its followers", losesQuorum: true, begin: func(r *run, g nemesis.Region) {
+	{description: "cannot reach its followers", losesQuorum: true, begin: func(r *run, g nemesis.Region) {
 		for _, m := range g.Peers {
 			if m.Store != g.Leader {
 				r.isolate(m.Store)
 			}
 		}
 	}},
-	{description: "and all others have lost PD", begin: func(r *run, _ nemesis.Region) {
+	{description: "and all other stores cannot reach PD", begin: func(r *run, _ nemesis.Region) {
 		for _, n := range r.cluster.PDs() {
 			r.partition(n, r.cluster.Stores()...)
 		}
@@ -91,7 +91,7 @@ func (r *run) isolate(on world.NodeID) {
 // are as many replicas as stores, PD has no spare store to replace that store.
 func (r *run) runSustainedFault(rng *rand.Rand) {
 	r.advance(r.knobs.elections(1)) // a merge of an earlier phase may be in progress
-	r.settle(nil, "before a shortage")
+	r.settle(nil, "before a prolonged fault")
 	// The first shortage is twice as likely as each of the others.
 	s, led := cmp.Or(r.forcedFault, &sustainedFaults[rng.IntN(len(sustainedFaults)+1)%len(sustainedFaults)]), r.busiestLeaderRegions()
 	if len(led) == 0 || r.cfg.Regions > manyRegions || r.hasViolation() {
@@ -161,7 +161,7 @@ func (r *run) runClientsDuringFault(s *sustainedFault, regions []nemesis.Region,
 				if err := r.exerciseRegion(p, writer, reader, s, key, end); err != nil {
 					wrong = checkShortage.newFinding("in round %d, region %d is unavailable: %v (%s)", round, g.ID, err, r.cluster.Describe(g.ID))
 					if r.exerciseRegion(p, connect(), connect(), s, key, p.Now().Add(r.knobs.elections(1))) == nil {
-						wrong = costTimeouts.check.newFinding("region %d serves new clients, but not one that had cached it: %v", g.ID, err)
+						wrong = costTimeouts.check.newFinding("region %d serves new clients, but not a client that had cached the region: %v", g.ID, err)
 					}
 				} else if s.diskFull && round > 0 {
 					wrong = checkWritesRejected(p, writer, key, regions[0].Leader)
@@ -207,7 +207,7 @@ func checkWritesRejected(p world.Proc, kv workloads.KV, key string, full world.N
 		}},
 	} {
 		if write.do() == nil && slices.ContainsFunc(raw.Positions(), func(at workloads.LogPosition) bool { return at.Store == uint64(full) }) {
-			return checkReserve.newFinding("it accepted a %s", write.what)
+			return checkReserve.newFinding("the store accepted a %s", write.what)
 		}
 	}
 	return finding{}

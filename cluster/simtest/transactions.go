@@ -98,6 +98,6 @@ func (r *run) measureGarbage() {
 		kept += live
 	}
 	if visible > 0 {
-		r.recordCost(costGarbage, float64(kept)/float64(r.cfg.Replicas*(visible+garbageSlack)), fmt.Sprintf("%d bytes stored for %d visible", kept, visible))
+		r.recordCost(costGarbage, float64(kept)/float64(r.cfg.Replicas*(visible+garbageSlack)), fmt.Sprintf("%d bytes stored for %d bytes of visible data", kept, visible))
 	}
 }

@@ -33,7 +33,7 @@ type benchOptions struct {
 
 func (o *benchOptions) register(fs *flag.FlagSet) {
 	fs.DurationVar(&o.duration, "for", 10*time.Second, "bench: duration of the benchmark")
-	fs.IntVar(&o.clients, "clients", 32, "bench: `number` of clients, each with one request in flight; use 1 with -reads=0 to measure write latency")
+	fs.IntVar(&o.clients, "clients", 32, "bench: `number` of concurrent clients; to measure write latency, use -clients=1 -reads=0")
 	fs.Float64Var(&o.reads, "reads", 0.5, "bench: `fraction` of operations that are reads, 0 to 1")
 	fs.IntVar(&o.keys, "keys", 100_000, "bench: `number` of keys; they have the prefix "+benchPrefix+" and are deleted afterwards")
 	fs.IntVar(&o.bytes, "bytes", 100, "bench: value `size` in bytes")
@@ -143,7 +143,7 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	work.Wait()
 	lasted := time.Since(began)
 	rate := func(n int) float64 { return float64(n) / lasted.Seconds() }
-	fmt.Fprintf(out, "%.0f calls/s by %d clients in %v\n", rate(all.get.count()+all.put.count()), o.clients, lasted.Round(time.Millisecond))
+	fmt.Fprintf(out, "%.0f requests/s with %d clients in %v\n", rate(all.get.count()+all.put.count()), o.clients, lasted.Round(time.Millisecond))
 	for _, kind := range []struct {
 		name string
 		took histogram

@@ -32,7 +32,7 @@ func TestCheckWeakerReads(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "h.edn"), []byte(staleRead), 0o644))
 	code, stdout, stderr := ordeal(t, dir, "check", "-report=pages/bad/report.html", "h.edn")
 	require.Equal(t, 1, code, stderr)
-	require.Contains(t, stdout, "a weaker level holds, -reads=own-writes")
+	require.Contains(t, stdout, "the history satisfies the weaker level -reads=own-writes")
 	code, stdout, stderr = ordeal(t, dir, "check", "-reads=own-writes", "-report=pages/good/report.html", "h.edn")
 	require.Equal(t, 0, code, "%s%s", stdout, stderr)
 	for page, words := range map[string][]string{
@@ -103,5 +103,5 @@ func TestCheckNotesFailedRun(t *testing.T) {
 	}
 	code, _, stderr := ordeal(t, dir, "check", ".")
 	require.Zero(t, code, stderr)
-	require.Regexp(t, "Checking the history only.*Two leaders in one term", stderr)
+	require.Regexp(t, "Checking only the history.*Two leaders in one term", stderr)
 }

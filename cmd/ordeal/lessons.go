@@ -82,7 +82,7 @@ func showLesson(name string, w io.Writer) error {
 	}
 	shown := l.excerpt(lines)
 	if len(shown) == 0 {
-		return fmt.Errorf("explain %s: the run logged no %q event; the lesson is out of date", l.Name, l.from)
+		return fmt.Errorf("explain %s: the run logged no %q event; the walkthrough is out of date", l.Name, l.from)
 	}
 	fmt.Fprintf(w, "%s: %s.\n"+
 		"The cluster has four simulated stores, s1 to s4, and the placement driver, pd. Times are virtual.\n", l.Name, l.About)

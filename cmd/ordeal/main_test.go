@@ -87,7 +87,7 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 	}{
 		{"fly", []string{`unknown command "fly"`, "(valid: check, ctl, explain, nightly, replay, run, serve, test, up)"}},
 		{"-fly", []string{"fly", "(valid: check, ctl, explain, nightly, replay, run"}},
-		{"run fly", []string{`"fly"`, "flags only"}},
+		{"run fly", []string{`"fly"`, "only flags are accepted"}},
 		{"run -fly", []string{"unknown flag -fly", "-workload"}},
 		{"run -nemesis=fly", []string{`unknown nemesis "fly"`, "partition"}},
 		{"run --seeds=many", []string{"-seeds=many", "1 to 1000000"}},
@@ -104,9 +104,9 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 		{"hashes -stores=0", []string{"-stores=0", "1 to"}},
 		{"replay", []string{"replay takes one argument"}},
 		{"replay a b", []string{"replay takes one argument"}},
-		{"replay gone", []string{"gone is not the directory of a run", "out/register-1"}},
+		{"replay gone", []string{"gone is not a run directory", "out/register-1"}},
 		{"replay cut", []string{"cut/summary.json is corrupt: unexpected end"}},
-		{"replay empty", []string{"empty is not the directory of a run", "summary.json"}},
+		{"replay empty", []string{"empty is not a run directory", "summary.json"}},
 		{"replay bad", []string{"bad/schedule.txt", "line 2, column 9"}},
 		{"serve gone", []string{"directory gone", "out"}},
 		{"serve a b", []string{"serve takes one argument"}},
@@ -224,7 +224,7 @@ func TestCheckObjects(t *testing.T) {
 		require.Equal(t, harness.ExitFail, code, stderr)
 		require.Contains(t, stdout, "verdict: FAIL (2 operations recorded, 2 checked, on 1 keys; ")
 		require.Contains(t, stdout, "checked as set)")
-		require.Contains(t, stdout, `lacks "7", although c0's add of "7" had been acknowledged`)
+		require.Contains(t, stdout, `is missing "7", although c0's add of "7" had been acknowledged`)
 		from = to
 	}
 	code, _, stderr := ordeal(t, dir, "check", "-model=counter", "ours.jsonl")
@@ -247,7 +247,7 @@ func TestCheckTransactions(t *testing.T) {
 	code, stdout, stderr := ordeal(t, dir, "check", "history.edn")
 	require.Equal(t, harness.ExitFail, code, stderr)
 	require.Contains(t, stdout, "verdict: FAIL (2 transactions recorded, 4 operations checked, on 2 keys; edn, checked as strict-serializable)")
-	require.Contains(t, stdout, "the strongest level that holds is strong-snapshot-isolation")
+	require.Contains(t, stdout, "the strongest level satisfied is strong-snapshot-isolation")
 	require.Contains(t, stdout, "\nwrite skew (G2-item): c1 at ")
 	code, _, stderr = ordeal(t, dir, "check", "-consistency=snapshot-isolation", "history.edn")
 	require.Equal(t, harness.ExitOK, code, stderr)

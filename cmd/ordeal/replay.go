@@ -17,16 +17,17 @@ func replayCommand() command {
 		examples: `  ordeal replay out/register-7
   ordeal replay -shrink=5m out/register-7
 
-DIR/schedule.txt may be edited; the traces then differ. A failure in real time is attempted up to 5 times.`,
+You can edit DIR/schedule.txt before a replay, in which case the traces will differ. A real-time run
+that failed is retried up to 5 times to reproduce the failure.`,
 		flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
 			fs.Duration("shrink", 0, "maximum `duration` of the search for a smaller run with the same failure, which is written to DIR/small")
 			fs.Bool("v", false, "print the logs of the nodes")
 			fs.Bool("json", false, "print only the two summaries, as one JSON object")
-			fs.Int("again", 0, "`number` of attempts; real time only")
-			fs.String("bin", "", "`path` of a server to use instead of the recorded one; runs of ordeal test only")
-			fs.String("trace", "", "write one line per simulation event to this `file`; runs of ordeal run only")
+			fs.Int("again", 0, "maximum `number` of attempts to reproduce a failure (real-time runs only)")
+			fs.String("bin", "", "`path` of a server binary to use instead of the recorded one (only for runs recorded by ordeal test)")
+			fs.String("trace", "", "write one line per simulation event to this `file` (only for runs recorded by ordeal run)")
 			return func(_ context.Context, args []string) error {
-				dir, err := oneArgument("replay", "the directory of a run", args)
+				dir, err := oneArgument("replay", "a run directory", args)
 				if err != nil {
 					return err
 				}
@@ -37,8 +38,8 @@ DIR/schedule.txt may be edited; the traces then differ. A failure in real time i
 				args = []string{"-replay=" + dir}
 				fs.Visit(func(f *flag.Flag) { args = append(args, "-"+f.Name+"="+f.Value.String()) })
 				system, isTest := strings.CutPrefix(s.Program, testPrefix)
-				if err := cmp.Or(harness.RejectFlags(fs, isTest, "to a run of ordeal test", "trace"),
-					harness.RejectFlags(fs, !isTest, "to a run of the simulated store", "bin")); err != nil {
+				if err := cmp.Or(harness.RejectFlags(fs, isTest, "to runs recorded by ordeal test", "trace"),
+					harness.RejectFlags(fs, !isTest, "to runs recorded by ordeal run", "bin")); err != nil {
 					return err
 				} else if isTest {
 					return harness.Exit(testMain(append([]string{system}, args...)))

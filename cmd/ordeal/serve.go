@@ -34,7 +34,7 @@ func serveCommand() command {
 				dir := "out"
 				if len(args) > 0 {
 					var err error
-					if dir, err = oneArgument("serve", "a directory of runs", args); err != nil {
+					if dir, err = oneArgument("serve", "a directory containing runs", args); err != nil {
 						return err
 					}
 				}

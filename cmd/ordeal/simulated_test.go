@@ -23,7 +23,7 @@ func TestSimulatedProcessesReplay(t *testing.T) {
 	first := run("test", "ordeal", "-simulated", "-duration=1s", "-out="+dir)
 	require.Contains(t, first, "verdict: OK")
 	again := run("replay", "-v", filepath.Join(dir, "register-1"))
-	require.Contains(t, again, "this is the same run, event by event")
+	require.Contains(t, again, "the replay is identical to the recorded run")
 	require.Contains(t, again, "pd1 ", "node logs must be shown")
 	left, err := filepath.Glob(filepath.Join(dir, "*"))
 	require.NoError(t, err)

@@ -35,7 +35,8 @@ Usage:
   ordeal test SYSTEM [flags]
 
 SYSTEM is one of %s,
-with @VERSION where versions can be fetched; or the directory of your own adapter, such as ./mine.
+optionally followed by @VERSION if the adapter can download releases. It can also be the directory
+of your own adapter, such as ./mine.
 
 Examples:
   ordeal test etcd@v3.5.4 -nodes=1

@@ -112,7 +112,7 @@ func TestUp(t *testing.T) {
 	// Exercise the administrative commands.
 	code, out, errs = ordeal(t, dir, "ctl", "bench", "-for=100ms", "-clients=2", "-keys=10")
 	require.Equal(t, harness.ExitOK, code, errs)
-	require.Regexp(t, `(?s)^\d+ calls/s by 2 clients.*get .*p99 .*put `, out)
+	require.Regexp(t, `(?s)^\d+ requests/s with 2 clients.*get .*p99 .*put `, out)
 	require.Contains(t, ctl("backup", "saved"), "keys: 1, size: 2 B")
 	require.Equal(t, "OK", ctl("put", "a", "3"))
 	code, _, errs = ordeal(t, dir, "ctl", "restore", "saved")

@@ -62,7 +62,7 @@ func Main(d *harness.Driver, args []string, inner bool) int {
 	c.defineFlags(time.Now())
 	prepare := d.Prepare
 	d.Job, d.Prepare = c.run, func(ctx context.Context) error {
-		err := harness.RejectFlags(d.FlagSet, true, "to a replay or a list", "shard", "runs", "merge", "notify")
+		err := harness.RejectFlags(d.FlagSet, true, "to -replay or -nemesis=list", "shard", "runs", "merge", "notify")
 		if d.ReplayPath == "" && d.Nemesis != harness.ListValue {
 			err = c.open(inner)
 		}
@@ -76,9 +76,9 @@ func Main(d *harness.Driver, args []string, inner bool) int {
 
 func (c *command) defineFlags(now time.Time) {
 	fs := c.FlagSet
-	harness.DefineFlag(fs, "shard", "0/1", "`i/n` selects shard i of n, counted from 0; no two shards share a seed", c.setShard)
-	harness.DefineFlag(fs, "runs", 0, "maximum `number` of runs of this shard per session", harness.Number(&c.runs, 0, math.MaxInt32))
-	fs.BoolVar(&c.merge, "merge", false, "perform no runs; merge the shards below -out into one page, JUnit file and exit code")
+	harness.DefineFlag(fs, "shard", "0/1", "run shard `i/n` (i counts from 0); shards use disjoint seeds", c.setShard)
+	harness.DefineFlag(fs, "runs", 0, "maximum `number` of runs that this shard performs per session", harness.Number(&c.runs, 0, math.MaxInt32))
+	fs.BoolVar(&c.merge, "merge", false, "merge the results of the shards under -out into one report, JUnit file and exit code, without running tests")
 	fs.StringVar(&c.notify, "notify", "", "shell `command` to run for each new kind of failure, with JSON on stdin "+
 		"and ORDEAL_KIND and ORDEAL_REPLAY in its environment")
 	year, month, day := now.UTC().Date()
@@ -107,8 +107,8 @@ func (c *command) setShard(text string) error {
 func (c *command) open(inner bool) error {
 	c.root, c.name = c.Out, fmt.Sprint("shard-", c.index)
 	switch err := cmp.Or(
-		harness.RejectFlags(c.FlagSet, c.merge, "with -merge, which performs no runs", harness.FlagsExcept(c.FlagSet, "merge", "out", "junit", "v")...),
-		harness.RejectFlags(c.FlagSet, true, "to a nightly run, which tries each seed once", "again")); {
+		harness.RejectFlags(c.FlagSet, c.merge, "with -merge", harness.FlagsExcept(c.FlagSet, "merge", "out", "junit", "v")...),
+		harness.RejectFlags(c.FlagSet, true, "to a nightly run, which runs each seed once", "again")); {
 	case err != nil:
 		return err
 	case c.root == "" || c.For == 0:
@@ -149,7 +149,7 @@ func (c *command) checkRoot() error {
 	shards, problems := results.FindShards(os.DirFS(c.root))
 	for _, e := range entries {
 		if e.Name() == results.StateFile {
-			return harness.Usagef("%s is the directory of a single shard, or of an older version: choose another -out", c.root)
+			return harness.Usagef("%s is a shard directory, or was written by an older version: choose another -out", c.root)
 		} else if len(shards)+len(problems) == 0 && !strings.HasPrefix(e.Name(), "shard-") && e.Name() != "lost+found" {
 			return harness.Usagef("refusing to use directory %s, which contains no %s: move it or choose another -out", c.root, results.StateFile)
 		}
@@ -201,7 +201,7 @@ func (c *command) publish(p *results.Page) error {
 func (c *command) mergeShards() error {
 	p := c.page()
 	if len(p.Problems) > 0 {
-		return harness.Usagef("nothing was merged in %s: %v; move that shard's directory away to merge the others", c.root, p.Problems[0])
+		return harness.Usagef("cannot merge the shards in %s: %v; move that shard's directory elsewhere to merge the others", c.root, p.Problems[0])
 	} else if p.Nightly == nil {
 		return harness.Usagef("no %s found under %s: -out must be the directory that holds the shards", results.StateFile, c.root)
 	}

@@ -139,7 +139,7 @@ func TestShardsWithDifferentFirstSeedsDoNotOverlap(t *testing.T) {
 	s.main(harness.ExitOK, "-shard=0/2 -runs=2")
 	s.main(harness.ExitOK, "-shard=1/2 -runs=2 -seed=101")
 	require.Equal(t, []string{"register-100", "register-102", "register-101", "register-103"}, s.performed)
-	require.Contains(t, s.main(harness.ExitOK, "-shard=1/2 -runs=1"), "-seed is not used")
+	require.Contains(t, s.main(harness.ExitOK, "-shard=1/2 -runs=1"), "-seed is ignored")
 }
 
 // TestMergeMatchesSessionsByTime checks that sessions are matched by time, since machines with
@@ -259,7 +259,7 @@ func TestFailuresExpireInRealTime(t *testing.T) {
 	s.main(harness.ExitFail, "-runs=40")
 	s.main(harness.ExitFail, "-runs=119")
 	s.main(harness.ExitOK, "-runs=1")
-	require.Equal(t, "not seen in 120 runs, after it took 40 to find", s.report().Failures[0].Fixed)
+	require.Equal(t, "not seen in the last 120 runs (it took 40 runs to find)", s.report().Failures[0].Fixed)
 }
 
 func TestStateIsBounded(t *testing.T) {
@@ -363,8 +363,8 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 		require.Equal(t, 1, strings.Count(text, "\n"), text)
 		require.Equal(t, before, s.files())
 	}
-	refused("-shard=0/3", "belongs to a nightly run with other flags")
-	refused("-shard=1/2 -nemesis=kill", "belongs to a nightly run with other flags")
+	refused("-shard=0/3", "belongs to a nightly run with different flags")
+	refused("-shard=1/2 -nemesis=kill", "belongs to a nightly run with different flags")
 	require.NoDirExists(t, filepath.Join(s.dir, "shard-1"))
 	good := s.read("shard-0/nightly.json")
 	for _, damaged := range []string{

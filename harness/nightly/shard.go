@@ -68,13 +68,13 @@ func (c *command) load(now time.Time) (*shard, error) {
 		}
 	}
 	if err != nil {
-		return nil, harness.Usagef("in %s: %v; nothing was changed: move it away, or choose another -out", c.root, err)
+		return nil, harness.Usagef("in %s: %v; nothing was changed; move it elsewhere, or choose another -out", c.root, err)
 	}
 	for _, err := range damaged { // errors in other shards must not stop this one
-		c.Console.Line("ordeal: in %s: %v; %s and %s are not updated until it is moved away", c.root, err, results.IndexFile, results.JUnitFile)
+		c.Console.Line("ordeal: in %s: %v; %s and %s will not be updated until it is moved elsewhere", c.root, err, results.IndexFile, results.JUnitFile)
 	}
 	if harness.IsSet(c.FlagSet, "seed") && c.Seed != state.Base {
-		c.Console.Line("-seed is not used: this shard continues the sequence that it started at %d", state.Base)
+		c.Console.Line("-seed is ignored: this shard continues its existing sequence, which started at seed %d", state.Base)
 	}
 	s := &shard{Shard: state, c: c}
 	switch behind := len(s.Sessions) == 0 || s.Latest().Number < latest.Number; {
@@ -200,7 +200,7 @@ func (s *shard) countRun(number uint64, sum *harness.Summary) {
 	n.Runs, n.States, n.Revision = n.Runs+1, len(s.Seen), sum.Revision
 	for _, f := range s.Failures {
 		if since := s.Tally.Count() - f.Last; f.Fixed == "" && f.Confirmed < n.Number && since >= fixedAfter*f.Gap {
-			f.Fixed = fmt.Sprintf("not seen in %d runs, after it took %d to find", since, f.Gap)
+			f.Fixed = fmt.Sprintf("not seen in the last %d runs (it took %d runs to find)", since, f.Gap)
 		}
 	}
 }
@@ -250,7 +250,7 @@ func (s *shard) keepRun(ctx context.Context, sum *harness.Summary) results.KeptR
 		if again, err := s.c.Run(ctx, cfg); err != nil && ctx.Err() == nil {
 			k.Differs = err.Error()
 		} else if err == nil && (again.TraceHash != sum.TraceHash || again.Verdict != sum.Verdict) {
-			k.Differs = fmt.Sprintf("trace %q (%s) has become %q (%s)", sum.TraceHash, sum.Verdict, again.TraceHash, again.Verdict)
+			k.Differs = fmt.Sprintf("recorded trace %q (%s), replayed trace %q (%s)", sum.TraceHash, sum.Verdict, again.TraceHash, again.Verdict)
 		}
 	}
 	s.c.ShrinkAndPrint(ctx, sum)

@@ -294,7 +294,7 @@ func TestClockJumpThroughShell(t *testing.T) {
 	t.Parallel()
 	const jump = "clock store(1) jump(60.000s)"
 	require.Contains(t, runFaultEvidence(t, "exec", jump, "1s", harness.ExitOK), "jumped by")
-	require.Contains(t, runFaultEvidence(t, "fork", jump, "1s", harness.ExitUnknown), "no server observed the jump")
+	require.Contains(t, runFaultEvidence(t, "fork", jump, "1s", harness.ExitUnknown), "no server process observed the clock jump")
 }
 
 // TestUsageErrors checks the messages for invalid flags.

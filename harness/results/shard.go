@@ -145,7 +145,7 @@ func (s *Shard) Flags() string {
 // Compatible returns an error unless the shard belongs to the same nightly run as o.
 func (s *Shard) Compatible(o *Shard) error {
 	if s.Flags() != o.Flags() || s.Config.Schedule != o.Config.Schedule {
-		return fmt.Errorf("%s belongs to a nightly run with other flags (%s, not %s)", path.Join(s.Dir, StateFile), s.Flags(), o.Flags())
+		return fmt.Errorf("%s belongs to a nightly run with different flags (%s, not %s)", path.Join(s.Dir, StateFile), s.Flags(), o.Flags())
 	}
 	return nil
 }
@@ -161,7 +161,7 @@ func ReadShard(fsys fs.FS, dir string) (*Shard, error) {
 	s, dec := &Shard{Dir: dir}, json.NewDecoder(bytes.NewReader(text))
 	dec.DisallowUnknownFields()
 	if err = dec.Decode(s); err == nil && dec.More() {
-		err = errors.New("unexpected text after the state")
+		err = errors.New("unexpected data after the shard state")
 	} else if err == nil {
 		err = s.check()
 	}
@@ -182,7 +182,7 @@ func (s *Shard) check() error {
 	}
 	switch {
 	case s.Format != Format:
-		return fmt.Errorf("format %d, want %d", s.Format, Format)
+		return fmt.Errorf("unsupported format version %d, want %d", s.Format, Format)
 	case s.Index < 0 || s.Index >= s.Count || s.Count > ShardsMax:
 		return fmt.Errorf("invalid shard %d/%d", s.Index, s.Count)
 	case !slices.Contains([]string{Running, Interrupted, Finished}, s.Status):
@@ -190,7 +190,7 @@ func (s *Shard) check() error {
 	case len(s.Sessions) == 0 || s.Seen == nil || s.Tally.Runs == nil || s.Tally.Faults == nil || s.Tally.Reached == nil:
 		return errors.New("missing fields")
 	case slices.ContainsFunc(s.Failures, invalid):
-		return errors.New("invalid failure")
+		return errors.New("invalid failure record")
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func runPairWithRetries(o options, sc scenario, sides []string, pair int) ([]*re
 		case foreign <= o.otherCoresMax:
 			return got, nil
 		case try == o.retries:
-			fmt.Printf("  pair %d counts although other programs used up to %.2f cores\n", pair, foreign)
+			fmt.Printf("  keeping pair %d, although other programs used up to %.2f cores\n", pair, foreign)
 			return got, nil
 		}
 		fmt.Printf("  discarding pair %d: other programs used up to %.2f cores\n", pair, foreign)

@@ -42,18 +42,18 @@ type options struct {
 
 func parseOptions() options {
 	var o options
-	flag.IntVar(&o.pairs, "pairs", 5, "number of pairs per scenario")
+	flag.IntVar(&o.pairs, "pairs", 5, "number of paired runs per scenario")
 	flag.IntVar(&o.retries, "retries", 2,
-		"number of retries of a pair on a busy machine; the last attempt counts and is marked")
+		"maximum number of retries of a pair when the machine is busy; the last attempt is kept and flagged")
 	flag.Float64Var(&o.otherCoresMax, "foreign", 0.25, "number of cores that other programs may use during a pair")
-	flag.IntVar(&o.procs, "procs", 8, "GOMAXPROCS of every side")
-	flag.IntVar(&o.gogc, "gogc", 100, "GOGC of every side")
+	flag.IntVar(&o.procs, "procs", 8, "GOMAXPROCS for each system under test")
+	flag.IntVar(&o.gogc, "gogc", 100, "GOGC for each system under test")
 	flag.DurationVar(&o.warmUp, "warm", 2*time.Second, "duration of the warm-up")
 	flag.DurationVar(&o.window, "window", 4*time.Second, "duration of the measurement")
 	flag.StringVar(&o.scenarios, "scenarios", "",
 		"comma-separated scenarios to run; a trailing * matches any suffix "+
 			"(default all)")
-	flag.StringVar(&o.sides, "sides", "", "comma-separated sides to run; the first is the numerator of the ratio (default depends on the scenario)")
+	flag.StringVar(&o.sides, "sides", "", "comma-separated systems (sides) to compare; the first is the numerator of the ratio (default depends on the scenario)")
 	flag.StringVar(&o.dir, "dir", "",
 		"data directory (default a new temporary directory)")
 	flag.StringVar(&o.jsonPath, "json", "", "file to write each run to, as JSON lines")
@@ -65,7 +65,7 @@ func parseOptions() options {
 	flag.StringVar(&o.side, "side", "", "side to run with -child (internal)")
 	flag.Usage = func() {
 		fmt.Fprintf(os.Stderr,
-			"bench compares this store with Dragonboat, pair by pair.\n\n  go run . -scenarios='write-48-*' "+
+			"bench compares this store with Dragonboat in paired runs.\n\n  go run . -scenarios='write-48-*' "+
 				"-pairs=5\n\n")
 		flag.PrintDefaults()
 	}

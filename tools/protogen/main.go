@@ -44,10 +44,10 @@ const namespace = "ordeal/"
 
 func main() {
 	root := flag.String("proto", "../internal/proto", "directory of the .proto files, which import each other as "+namespace+"…")
-	check := flag.Bool("check", false, "write nothing; exit 1 and list the files that differ")
+	check := flag.Bool("check", false, "check only: list the generated files that are out of date, and exit with status 1 if there are any")
 	flag.Parse()
 	if flag.NArg() > 0 {
-		fmt.Fprintf(os.Stderr, "protogen: unexpected argument %q: it takes flags only, see -help\n", flag.Arg(0))
+		fmt.Fprintf(os.Stderr, "protogen: unexpected argument %q (only flags are accepted; see -help)\n", flag.Arg(0))
 		os.Exit(2)
 	}
 	if err := run(*root, *check); err != nil {

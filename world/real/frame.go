@@ -130,7 +130,7 @@ func (h hello) frame() *frame {
 
 func parseHello(f *frame) (h hello, err error) {
 	if f.kind != frameHello || len(f.payload) != helloPayloadBytes {
-		return h, fmt.Errorf("%w: a connection must begin with a hello", errFrame)
+		return h, fmt.Errorf("%w: a connection must begin with a hello frame", errFrame)
 	}
 	if m := binary.BigEndian.Uint64(f.payload); m != helloMagic {
 		return h, fmt.Errorf("%w: protocol %#x, want %#x", errFrame, m, helloMagic)

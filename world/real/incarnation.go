@@ -150,7 +150,7 @@ func (inc *incarnation) reply(from world.Addr, r world.Reply) {
 // every retransmission too.
 func (inc *incarnation) mustFit(f *frame, from, to world.Addr) {
 	if f.size() > inc.w.cfg.FrameBytesMax {
-		panic(fmt.Sprintf("actor %s sends a frame of %d bytes to %s; FrameBytesMax is %d",
+		panic(fmt.Sprintf("actor %s sent a frame of %d bytes to %s; FrameBytesMax is %d",
 			from, f.size(), to, inc.w.cfg.FrameBytesMax))
 	}
 }

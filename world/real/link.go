@@ -300,7 +300,7 @@ func (l *link) handshake(w *linkConn) error {
 		return otherClusterError(f.call)
 	}
 	if f.kind != frameWelcome {
-		return fmt.Errorf("%w: kind %d instead of a welcome", errFrame, f.kind)
+		return fmt.Errorf("%w: got frame kind %d, want a welcome frame", errFrame, f.kind)
 	}
 	return w.c.SetDeadline(time.Time{})
 }

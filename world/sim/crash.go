@@ -57,7 +57,7 @@ func (w *World) crash(n *node) (lost uint64) {
 		torn = n.crashRand.IntN(2) == 0 && kept < made
 		lost = n.disk.Crash(kept, torn)
 		if left := n.position(); left < kept || left > made || lost != made-left {
-			panic(fmt.Sprintf("sim: the disk of node %d had %d commits and should keep %d, but it lost %d and is at position %d",
+			panic(fmt.Sprintf("sim: the disk of node %d had %d commits and should have kept %d, but it lost %d and is at position %d",
 				n.id, made, kept, lost, left))
 		}
 	}

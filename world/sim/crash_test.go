@@ -345,7 +345,7 @@ func TestMisreportingDiskPanics(t *testing.T) {
 	disk := &misreportingDisk{}
 	addNode(t, w, 1, disk, func(world.Time, []world.Event, *world.Effects) { disk.commit(1) })
 	w.Run(at(time.Second))
-	require.Contains(t, panicOf(func() { _ = w.Crash(1) }), "should keep")
+	require.Contains(t, panicOf(func() { _ = w.Crash(1) }), "should have kept")
 }
 
 // misreportingDisk misreports the number of commits that a crash lost.

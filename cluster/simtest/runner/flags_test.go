@@ -157,5 +157,5 @@ func TestReplayOfAnotherSystemIsRefused(t *testing.T) {
 	s := &harness.Summary{Program: "ordeal test etcd@v3.5.4", Verdict: checker.FAIL, Config: decodeArgs(t)[0].Encode()}
 	require.NoError(t, harness.WriteSummary(dir, s))
 	_, err := parse(t, "-replay="+dir)
-	require.ErrorContains(t, err, `is a run of "ordeal test etcd@v3.5.4"`)
+	require.ErrorContains(t, err, `was recorded by "ordeal test etcd@v3.5.4"`)
 }

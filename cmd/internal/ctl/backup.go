@@ -125,6 +125,6 @@ func verify(s *session, args []string) error {
 		return err
 	}
 	return s.print(m, func() {
-		fmt.Fprintf(s.Out, "backup is intact: %s, from %s to %s\n", formatTotal(m.Total), m.Began.Format(time.DateTime), m.Ended.Format(time.TimeOnly))
+		fmt.Fprintf(s.Out, "backup is intact: %s, taken between %s and %s\n", formatTotal(m.Total), m.Began.Format(time.DateTime), m.Ended.Format(time.TimeOnly))
 	})
 }

@@ -77,7 +77,7 @@ var subcommands = []subcommand{
 	{"scan", "[FROM [TO]]", "print the pairs in [FROM, TO), at most " + fmt.Sprint(scanMax), 0, 2, withKVClient(scan)},
 	{"cas", "KEY OLD NEW", "write NEW if the value is OLD; use - as OLD for an absent key", 3, 3, withKVClient(cas)},
 	{"backup", "DIR [FROM [TO]]", "back up the pairs in [FROM, TO) to DIR", 1, 3, backUp},
-	{"restore", "DIR [replace]", "restore a backup; replace first deletes all keys in its range", 1, 2, restore},
+	{"restore", "DIR [replace]", "restore a backup; with replace, first delete all keys in its range", 1, 2, restore},
 	{verifyCommand, "DIR", "verify the integrity of a backup (needs no cluster)", 1, 1, verify},
 	{"regions", "", "show regions, their leaders and replicas", 0, 0, regions},
 	{"region", "KEY", "show the region that holds KEY", 1, 1, regionOf},
@@ -89,8 +89,8 @@ var subcommands = []subcommand{
 	{"split", "KEY", "split a region at KEY", 1, 1, split},
 	{"merge", "REGION INTO", "merge a region into its neighbor INTO", 2, 2, merge},
 	{"transfer-leader", "REGION STORE", "transfer a region's leadership to STORE", 2, 2, transferLeader},
-	{"add-peer", "REGION STORE", "add a replica on STORE; PD soon removes surplus replicas", 2, 2, addPeer},
-	{"remove-peer", "REGION STORE", "remove the replica on STORE; PD soon replaces missing replicas", 2, 2, removePeer},
+	{"add-peer", "REGION STORE", "add a replica on STORE; PD later removes any excess replicas", 2, 2, addPeer},
+	{"remove-peer", "REGION STORE", "remove the replica on STORE; PD later replaces missing replicas", 2, 2, removePeer},
 	{"move-peer", "REGION FROM TO", "move a replica from one store to another", 3, 3, movePeer},
 	{"decommission", "STORE", "drain a store and remove it permanently", 1, 1, decommission},
 	{"recommission", "STORE", "cancel decommissioning, unless the store is already drained", 1, 1, recommission},
@@ -124,7 +124,7 @@ func Run(ctx context.Context, o Options, args []string) error {
 		return err
 	}
 	if o.Identity != nil && o.Identity.Role() < secure.Administer {
-		return fmt.Errorf("certificate has role %s, but ctl requires the organizational unit (OU) administer", o.Identity.Role())
+		return fmt.Errorf("certificate has role %s, but ctl requires the organizational unit (OU) to be \"administer\"", o.Identity.Role())
 	}
 	net := daemon.World(o.Identity)
 	refused := make(chan error, 1)

@@ -169,7 +169,7 @@ func (s *supervisor) handleMmap(tid, fd uint32) {
 	}
 	s.d.undo.untrack(inodeOf(&st))
 	path, _ := os.Readlink(fdFile(tid, fd))
-	s.d.addNote(path + " is written through memory (mmap), which is not intercepted; these writes survive a power loss")
+	s.d.addNote(path + " is written through a memory mapping (mmap), which is not intercepted; these writes survive a power loss")
 }
 
 func (d *Disk) addNote(text string) {

@@ -25,7 +25,7 @@ type Loss struct {
 }
 
 func (l Loss) String() string {
-	return fmt.Sprintf("%d pages of %d files, %d names", l.Pages, l.Files, l.Names)
+	return fmt.Sprintf("%d pages of %d files, %d directory entries", l.Pages, l.Files, l.Names)
 }
 
 // Counts holds a disk's cumulative statistics, which show that interception worked and how much it

@@ -148,7 +148,7 @@ func TestSharedCases(t *testing.T) {
 			require.Equal(t, c.Outcomes[0], describe(t, dir))
 			if strings.Contains(c.Scripts[0], "mmap") {
 				require.Len(t, d.Notes(), 1)
-				require.Contains(t, d.Notes()[0], "/f is written through memory")
+				require.Contains(t, d.Notes()[0], "/f is written through a memory mapping")
 			} else {
 				require.Empty(t, d.Notes())
 			}
