@@ -72,7 +72,7 @@ func TestDiagnosis(t *testing.T) {
 		{"refusal despite a match", `Wrong refusal: c9's cas found x = "1", but that is the expected value, so the swap should have succeeded`, atomicCompare,
 			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 4, refused, 2, 7, 5, 14)}},
 
-		{"scan omits a key", `Incomplete scan: c9's scan left out x, after store 2 had acknowledged a put`, completeScans,
+		{"scan omits a key", `Incomplete scan: c9's scan omitted x, after store 2 had acknowledged a put`, completeScans,
 			[]Op{opAt(1, 0, put("1"), 2, 7, 5, 10), opAt(9, 4, Op{Kind: Scan, Start: "a"}), opAt(2, 6, getOp("1"), 2, 7, 5, 10)}},
 
 		{"no log positions, newer value still observed", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,

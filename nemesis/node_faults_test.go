@@ -29,7 +29,7 @@ func TestNodeFaults(t *testing.T) {
 		{"+1s for 1s disk store(2) fails", []string{"disk fault 2", "restart 2"}, "disk fault on s2; 1 disk operation delayed, stalled or failed; s2 restarted"},
 		{"+1s for 1s disk pd all fails", []string{"disk fault 100", "restart 100"}, "disk fault on pd; 1 disk operation delayed, stalled or failed; pd restarted"},
 		{"+1s clock store(2) jump(1.500s)", []string{"clock 2 jumps 1.5s"}, "clock of s2 jumped by 1.500s"},
-		{"+1s clock store(2) speed(30)", []string{"clock 2 at 30"}, "clock of s2 at 30 % of the maximum drift"},
+		{"+1s clock store(2) speed(30)", []string{"clock 2 at 30"}, "clock of s2 sped up by 30% of the maximum drift"},
 	} {
 		f := newFake(5)
 		records := run(t, f, c.text)

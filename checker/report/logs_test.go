@@ -59,7 +59,7 @@ func TestLogsAreBounded(t *testing.T) {
 	}
 	html := render(t, d)
 	require.Less(t, len(html), 8<<20)
-	require.Contains(t, html, fmt.Sprint(lines/1000, "\u202f000 lines: those nearest"))
+	require.Contains(t, html, fmt.Sprint(lines/1000, "\u202f000 lines (those nearest"))
 	p := packAndDecode(t, d, opsDrawnMax)
 	require.NotEmpty(t, p.Logs.At)
 	require.LessOrEqual(t, len(p.Logs.Text), logBytesMax+2*logBytesMax/logLineMax*len("…"))

@@ -32,7 +32,7 @@ func Example_porcupine() {
 	fmt.Println(r)
 	// Output:
 	// FAIL
-	// 2 operations have no linearization that allows c1 add(2) → 2 at [30 ns, 40 ns]
+	// no linearization of these 2 operations allows c1 add(2) → 2 at [30 ns, 40 ns]
 	//   c0 add(1) → 1 at [10 ns, 20 ns]
 	//   c1 add(2) → 2 at [30 ns, 40 ns]
 }
