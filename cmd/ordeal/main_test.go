@@ -376,7 +376,7 @@ func TestCommandsShareFlags(t *testing.T) {
 	common := func(args ...string) []string {
 		code, help, stderr := ordeal(t, t.TempDir(), append(args, "-h")...)
 		require.Equal(t, harness.ExitOK, code, stderr)
-		help, _, _ = strings.Cut(help, "\nThis ")
+		help = regexp.MustCompile(`\n(Command|System) options`).Split(help, 2)[0]
 		return regexp.MustCompile(`(?m)^  -\S+`).FindAllString(help, -1)
 	}
 	want := common("run")

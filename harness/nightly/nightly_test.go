@@ -194,7 +194,7 @@ func TestRunWhoseReplayDiffers(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})
 	s.hook = func(c harness.Config, sum *harness.Summary) error { sum.TraceHash = c.Out; return nil }
-	require.Contains(t, s.main(harness.ExitFail, "-runs=1"), "differs: trace")
+	require.Contains(t, s.main(harness.ExitFail, "-runs=1"), "differs: recorded trace")
 	require.Contains(t, s.read(results.IndexFile), "its replay differs")
 }
 
