@@ -96,6 +96,29 @@ func TestImportLayering(t *testing.T) {
 	}
 }
 
+// TestOrdealDoesNotImportAdapters checks that building cmd/ordeal does not compile the client
+// libraries of other systems, which only cmd/ordeal-test needs.
+func TestOrdealDoesNotImportAdapters(t *testing.T) {
+	t.Parallel()
+	sources := load(t).sources
+	reached := []string{"cmd/ordeal"}
+	for i := 0; i < len(reached); i++ {
+		for _, file := range sources {
+			if file.test || file.pkg() != reached[i] {
+				continue
+			}
+			for _, imported := range importPaths(file) {
+				name, inModule := strings.CutPrefix(imported, module+"/")
+				if inModule && matches("harness/adapters/...", name) {
+					t.Errorf("%s imports %s and is part of cmd/ordeal: move the code to cmd/ordeal-test", file.path, name)
+				} else if inModule && !slices.Contains(reached, name) {
+					reached = append(reached, name)
+				}
+			}
+		}
+	}
+}
+
 func TestThirdPartyImportsAreRestricted(t *testing.T) {
 	t.Parallel()
 	for _, file := range load(t).sources {

@@ -70,10 +70,12 @@ func checkLists(d *harness.Driver, bug string) error {
 }
 
 // ReplayCommand returns the `ordeal replay` command for a directory, as the user would type it.
-func ReplayCommand(dir string) string {
-	command := harness.ShellQuote(os.Args[0])
+func ReplayCommand(dir string) string { return Command() + " replay " + harness.ShellQuote(dir) }
+
+// Command returns the shell command that starts this program.
+func Command() string {
 	if strings.Contains(os.Args[0], "go-build") { // go run or go test
-		command = "go run ./cmd/ordeal"
+		return "go run ./cmd/ordeal"
 	}
-	return command + " replay " + harness.ShellQuote(dir)
+	return harness.ShellQuote(os.Args[0])
 }

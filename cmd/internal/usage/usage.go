@@ -1,0 +1,59 @@
+// Package usage holds what the programs ordeal and ordeal-test have in common: the help for the
+// commands that both implement, and the conventions between them.
+package usage
+
+import (
+	"ordeal/harness"
+	"ordeal/harness/process"
+)
+
+// TestPrefix, followed by the system, is the name under which runs of `ordeal test` are recorded.
+const TestPrefix = "ordeal test "
+
+// CommandVariable is the environment variable that tells ordeal-test how the user started ordeal.
+const CommandVariable = "ORDEAL_COMMAND"
+
+// Test is the help for `ordeal test`.
+const Test = `Test a real system: run its nodes as processes on this machine under faults, and check the history
+
+Usage:
+  ordeal test SYSTEM [flags]
+
+SYSTEM is one of etcd, nats, ordeal, postgres, redis, sql, zookeeper,
+with @VERSION where versions can be fetched; or the directory of your own adapter, such as ./mine.
+
+Examples:
+  ordeal test etcd@v3.5.4 -nodes=1
+  ordeal test redis -nemesis=partition
+  ordeal test postgres -workload=txn
+  ordeal test etcd -h
+`
+
+// Nightly is the help for `ordeal nightly`.
+const Nightly = `Run new seeds on all cores for a given duration, and keep the fastest run of each kind of failure
+
+Usage:
+  ordeal nightly [flags]
+  ordeal nightly -system=SYSTEM [flags]     any system of ordeal test, in simulated time by default
+
+Examples:
+  ordeal nightly -for=8h
+  ordeal nightly -for=8h -shard=3/10        the fourth of ten machines, each with its own seeds
+  ordeal nightly -merge                     one page, JUnit file and exit code for all shards
+  ordeal nightly -system=etcd@v3.5.4 -nemesis=partition,kill
+
+Shards write to directories of their own below -out, which they may share; or copy those directories
+into one before -merge. After an interruption, the same command resumes the run. Once its time is
+up, the same command starts the next nightly run with the following seeds.
+`
+
+// Main runs `ordeal test` with the driver of a system, or `ordeal nightly` if the first argument is
+// "nightly". It returns the exit code.
+func Main(d *harness.Driver, args []string) int {
+	if len(args) > 0 && args[0] == "nightly" {
+		d.Usage = Nightly
+		return process.Nightly(d, args[1:])
+	}
+	d.Usage = Test
+	return d.Main(args)
+}
