@@ -28,7 +28,7 @@ var standardTerms = map[string]string{
 var allowedIdentifiers = regexp.MustCompile(`^(letters|IsLetter)$`)
 
 // runPackages lists the packages that use harness.Driver.
-var runPackages = []string{"harness/...", "cluster/simtest/...", "cmd/ordeal", "workloads"}
+var runPackages = []string{"harness/...", "cluster/simtest/...", "cmd/...", "workloads"}
 
 // identifierWords splits camelCase and snake_case.
 var identifierWords = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+`)

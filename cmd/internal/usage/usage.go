@@ -1,5 +1,5 @@
-// Package usage holds what the programs ordeal and ordeal-test have in common: the help for the
-// commands that both implement, and the conventions between them.
+// Package usage holds what the programs ordeal and ordeal-test have in common. That is the help
+// for the commands that both implement, and the conventions between them.
 package usage
 
 import (
