@@ -187,7 +187,7 @@ func (s *Session) Play() {
 	}
 	s.StartClients()
 	s.enterPhase(ClientsStarted)
-	s.stoppedEarly = s.InjectFaults(func() bool { return s.unsupported != "" || s.Hooks.ShouldStop != nil && s.Hooks.ShouldStop() })
+	s.stoppedEarly = s.InjectFaults(func() bool { return s.setupError() != nil || s.Hooks.ShouldStop != nil && s.Hooks.ShouldStop() })
 	if s.stoppedEarly || s.Unhealed || !s.enterPhase(FaultsEnded) {
 		s.stop = true
 		return
@@ -205,8 +205,8 @@ func (s *Session) Play() {
 
 // Finish stops the system, checks the history, and writes the history and the report.
 func (s *Session) Finish() (*Summary, error) {
-	if s.unsupported != "" {
-		return nil, Usagef("%s", s.unsupported)
+	if err := s.setupError(); err != nil {
+		return nil, Usagef("%w", err)
 	}
 	if err := errors.Join(s.err, s.stopSystem()); err != nil {
 		return nil, fmt.Errorf("finish run: %w", err)
@@ -231,6 +231,17 @@ func (s *Session) Finish() (*Summary, error) {
 		return nil, fmt.Errorf("write run directory %s: %w", s.Out, err)
 	}
 	return sum, nil
+}
+
+// setupError returns the reason why the run cannot have a verdict on the system, or nil.
+func (s *Session) setupError() error {
+	if s.unsupported != "" {
+		return errors.New(s.unsupported)
+	}
+	if system, ok := s.System.(Aborter); ok {
+		return system.Aborted()
+	}
+	return nil
 }
 
 // stopSystem stops a Stopper, once.

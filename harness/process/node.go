@@ -28,6 +28,8 @@ type Node struct {
 
 	net network.Network
 	up  func() bool
+	// clients is shared by the nodes of a run.
+	clients *clientProcesses
 }
 
 // Up reports whether the node's process is running.
@@ -35,7 +37,7 @@ func (n *Node) Up() bool { return n.up == nil || n.up() }
 
 // NodeFor returns a copy of n that is attached to net. It is intended for adapter tests.
 func NodeFor(n Node, net network.Network) *Node {
-	n.net = net
+	n.net, n.clients = net, new(clientProcesses)
 	return &n
 }
 

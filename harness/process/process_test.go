@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/harness/adapters/program"
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
@@ -161,6 +162,9 @@ func (adapter) Do(ctx context.Context, n *process.Node, command string) error {
 }
 
 func (a adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
+	if script, ok := strings.CutPrefix(a.mode, "program:"); ok {
+		return new(program.Pool).Client(n, func() *exec.Cmd { return exec.Command("sh", "-c", script) }), nil
+	}
 	return &client{at: n.Addr(port)}, nil
 }
 
@@ -320,4 +324,26 @@ func TestNodeExitsAtStartup(t *testing.T) {
 	require.Equal(t, harness.ExitUnknown, code, "%s", text)
 	require.Contains(t, text, "the system did not start: n1 exited with exit status 7")
 	require.Contains(t, text, "unlicensed")
+}
+
+// TestBrokenClientProgramHasNoVerdict checks that a client program that fails ends the run early
+// with a usage error, both before the system is ready and after the program has reported a read
+// that would be a violation.
+func TestBrokenClientProgramHasNoVerdict(t *testing.T) {
+	t.Parallel()
+	const (
+		first = `read op; echo '{"id":1,"outcome":"ok","found":true,"read":"never written","swapped":false}'; `
+		fail  = `read op; printf 'out of %s' luck >&2; `
+	)
+	for script, want := range map[string]string{
+		fail + "exit 3":                      "exited or closed its stdout (exit status 3)",
+		first + fail + "exit 3":              "exited or closed its stdout (exit status 3)",
+		first + fail + "echo hello; read op": "the line: hello",
+	} {
+		code, text, _ := runCommand(t, "program:"+script, "-nemesis=none", "-clients=2", "-duration=1h")
+		require.Equal(t, harness.ExitUsage, code, "%s", text)
+		require.Contains(t, text, want)
+		require.Contains(t, text, "its stderr: out of luck")
+		require.NotContains(t, text, "verdict")
+	}
 }

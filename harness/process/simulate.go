@@ -240,10 +240,16 @@ func (h *simulationHost) send(r response) {
 	h.harnessNode.Send(h.port, b)
 }
 
-// node returns the node with the given ID. Clients run on the harness's node.
+// node returns the node with the given ID. Clients run on the harness's node. The IDs after those
+// of the system's nodes belong to client processes, whose nodes are added on demand.
 func (h *simulationHost) node(id int) *simproc.Node {
 	if id == int(clientsNode) {
 		return h.harnessNode
+	}
+	for len(h.nodes) < id {
+		n := h.world.AddNode(fmt.Sprint("client-", len(h.nodes)+1))
+		n.ShareLinks(h.harnessNode)
+		h.nodes = append(h.nodes, n)
 	}
 	return h.nodes[id-1]
 }
@@ -264,7 +270,7 @@ func (h *simulationHost) do(r request, a *response) error {
 			a.Unsupported = true
 			return fmt.Errorf("%w: test it in real time, without -simulated", err)
 		}
-		return n.Start(simproc.Command{Path: r.Path, Args: r.Args, Env: r.Env, Dir: r.Dir, GoroutinePauses: h.pauses,
+		return n.Start(simproc.Command{Path: r.Path, Args: r.Args, Env: r.Env, Dir: r.Dir, Stdio: r.Stdio, GoroutinePauses: h.pauses,
 			Output: outputForwarder{h, r.Node}, OnExit: func(how string) { h.send(response{Node: r.Node, Ended: how}) }})
 	case doCutPower:
 		a.Lost = n.CutPower()

@@ -29,7 +29,9 @@ type request struct {
 	Path      string
 	Args, Env []string
 	Dir       string
-	Signal    int
+	// Stdio is simproc.Command.Stdio. It is set for the process of a client.
+	Stdio  string `json:",omitempty"`
+	Signal int
 	// To is the destination of the link from Node.
 	To   int
 	Link world.Link
@@ -170,26 +172,35 @@ func (s *simulation) newBackend(n *Node, log *nodeLog) (backend, error) {
 type simulatedProgram struct {
 	*simulation
 	node   int
-	output *io.PipeWriter
+	output io.WriteCloser
 	ended  chan string
 }
 
 func (b *simulatedBackend) start(cmd *exec.Cmd) (program, error) {
 	r, w := io.Pipe()
-	p := &simulatedProgram{simulation: b.simulation, node: b.node.ID, output: w, ended: make(chan string, 1)}
 	go b.log.read(r)
-	b.mu.Lock()
-	b.running[p.node] = p
-	b.mu.Unlock()
-	_, err := b.call(request{Do: doStart, Node: p.node, Path: cmd.Path, Args: cmd.Args[1:], Env: cmd.Env, Dir: cmd.Dir})
+	return b.startOn(b.node.ID, cmd, "", w)
+}
+
+// startOn starts a command on a node. stdio is simproc.Command.Stdio.
+func (s *simulation) startOn(node int, cmd *exec.Cmd, stdio string, output io.WriteCloser) (program, error) {
+	p := &simulatedProgram{simulation: s, node: node, output: output, ended: make(chan string, 1)}
+	s.mu.Lock()
+	s.running[node] = p
+	s.mu.Unlock()
+	_, err := s.call(request{Do: doStart, Node: node, Path: cmd.Path, Args: cmd.Args[1:], Env: cmd.Env, Dir: cmd.Dir, Stdio: stdio})
 	return p, err
 }
 
 func (p *simulatedProgram) wait() string { return <-p.ended }
 
 func (p *simulatedProgram) signal(s syscall.Signal) {
-	// no effect if the process has exited
-	_, _ = p.call(request{Do: doSignal, Node: p.node, Signal: int(s)})
+	p.mu.Lock()
+	running := p.running[p.node] == p // otherwise the node may run another process by now
+	p.mu.Unlock()
+	if running {
+		_, _ = p.call(request{Do: doSignal, Node: p.node, Signal: int(s)}) // no effect after an exit
+	}
 }
 
 // cutPower first slows down syncs, as localBackend does, so that a write that is acknowledged

@@ -56,6 +56,7 @@ type System struct {
 	// powerLost is set once any node has lost power in this run.
 	powerLost atomic.Bool
 	aimed     *aimedCrashes
+	clients   *clientProcesses
 	// outDir is the run's directory, or "".
 	outDir string
 	// isSetUp is set once the adapter's Setup has succeeded.
@@ -69,6 +70,7 @@ var _ interface {
 	harness.System
 	harness.Ready
 	harness.Stopper
+	harness.Aborter
 	harness.Supervised
 	harness.Documenter
 	nemesis.Target
@@ -79,6 +81,7 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	if testbed.Dir == "" {
 		return fmt.Errorf("a system of processes requires Config.Wall: %w", errors.ErrUnsupported)
 	}
+	s.clients = &clientProcesses{simulation: s.cfg.simulation}
 	s.net, s.nodes, s.leaders = nil, nil, nil // the previous run's nodes have exited
 	net, err := s.cfg.Network()
 	if err != nil {
@@ -115,7 +118,7 @@ func (s *System) planNodes(dir string) []*Node {
 	var all []*Node
 	add := func(name string, role nemesis.Role) {
 		all = append(all, &Node{ID: len(all) + 1, Name: name, Role: role, Dir: filepath.Join(dir, name),
-			Settings: s.cfg.Settings, net: s.net})
+			Settings: s.cfg.Settings, net: s.net, clients: s.clients})
 	}
 	for i := range s.cfg.Nodes {
 		add(fmt.Sprintf("n%d", i+1), nemesis.RoleStore)
@@ -152,6 +155,9 @@ func (s *System) newMachine(n *Node, logs string, now func() world.Time) (*machi
 
 // Ready implements harness.Ready. It returns nil once every node responds.
 func (s *System) Ready(world.Proc) error {
+	if err := s.Aborted(); err != nil {
+		return harness.Permanent(err)
+	}
 	for _, m := range s.nodes {
 		if m.unexpectedExit() != "" && !s.ready.Load() {
 			return harness.Permanent(fmt.Errorf("%s %v", m.Name, m.exits()))
@@ -249,6 +255,9 @@ func (s *System) Stop() error {
 	var errs []error
 	if s.leaders != nil {
 		s.leaders.stop()
+	}
+	if s.clients != nil {
+		s.clients.stop()
 	}
 	if s.aimed != nil {
 		s.aimed.EndTargetedCrashes()

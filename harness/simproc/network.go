@@ -22,6 +22,7 @@ type link struct {
 }
 
 func (w *World) link(from, to *Node) *link {
+	from, to = from.site, to.site
 	l := w.links[path{from, to}]
 	if l == nil {
 		l = &link{}

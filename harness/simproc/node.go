@@ -24,6 +24,8 @@ type Node struct {
 	name string
 	ip   [4]byte
 	dir  string
+	// site is the node whose links this node uses, usually the node itself.
+	site *Node
 	// run is nil while no process runs.
 	run          *process
 	incarnations int
@@ -55,6 +57,10 @@ type Command struct {
 	Dir string
 	// Output, if not nil, receives the process's output after each turn.
 	Output io.Writer
+	// Stdio, if not "", is the TCP address, as ip:port, of a listener on another node. The process
+	// connects to it before main runs, and uses the connection as its standard input and output.
+	// Output then receives only the standard error.
+	Stdio string
 	// OnExit, if not nil, is called with the exit status when the process exits.
 	OnExit func(how string)
 	// TurnMax, if not 0, overrides Config.TurnMax.
@@ -85,10 +91,13 @@ func (w *World) AddNode(name string) *Node {
 		panic(fmt.Sprintf("simproc: too many nodes (limit %d)", nodesMax))
 	}
 	n := &Node{w: w, name: name, ip: [4]byte{10, 0, 0, byte(len(w.nodes) + 1)}, timer: never}
-	n.dir = filepath.Join(w.cfg.Dir, name)
+	n.dir, n.site = filepath.Join(w.cfg.Dir, name), n
 	w.nodes, w.byIP[n.ip] = append(w.nodes, n), n
 	return n
 }
+
+// ShareLinks makes n use the links of other, so that the same link faults affect both nodes.
+func (n *Node) ShareLinks(other *Node) { n.site = other.site }
 
 // Name returns the name passed to AddNode.
 func (n *Node) Name() string { return n.name }
@@ -136,7 +145,7 @@ func (n *Node) Start(c Command) error {
 		"GOMAXPROCS=1", "GOGC=off", fmt.Sprintf("GOMEMLIMIT=%dMiB", memoryMax), "PWD="+c.Dir,
 		fmt.Sprint("SIM=", w.rng.Uint32(), " ", w.now, " ", c.GoroutinePauses), "SIM_IP="+n.IP(), fmt.Sprint("SIM_LIFE=", n.incarnations),
 		fmt.Sprint("SIM_AHEAD=", int64(n.clockOffset)), fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", n.diskFlags()), "SIM_KEPT="+n.dir+".kept",
-		"SIM_HOSTS="+w.hostsPath())
+		"SIM_HOSTS="+w.hostsPath(), "SIM_STDIO="+c.Stdio)
 	run, err := startProcess(c, n.out, &w.core)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)

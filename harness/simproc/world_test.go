@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/simproc/toolchain"
+	"ordeal/world"
 )
 
 // runGreet runs a server that temporarily loses power, and a client. It returns the client's output
@@ -48,6 +49,27 @@ func TestSeedDeterminesRun(t *testing.T) {
 	require.Equal(t, trace, traceAgain)
 	other, _ := runGreet(t, program, 2)
 	require.NotEqual(t, out, other)
+	t.Run("stdio", func(t *testing.T) { checkStdio(t, program) })
+}
+
+// checkStdio checks that a process's standard input and output are the connection, and that a cut
+// of the links that its node shares affects that connection.
+func checkStdio(t *testing.T, program string) {
+	w, err := New(Config{Dir: t.TempDir()})
+	require.NoError(t, err)
+	defer w.Close()
+	var stderr bytes.Buffer
+	server, site, client := w.AddNode("server"), w.AddNode("site"), w.AddNode("client")
+	client.ShareLinks(site)
+	w.SetLink(site, server, world.Link{Cut: true})
+	require.NoError(t, server.Start(Command{Path: program}))
+	require.NoError(t, client.Start(Command{Path: program, Args: []string{"-"}, Stdio: server.Addr(80), Output: &stderr}))
+	require.NoError(t, w.Run(time.Second))
+	require.Empty(t, stderr.String())
+	w.SetLink(site, server, world.Link{})
+	require.NoError(t, w.Run(time.Second))
+	require.Regexp(t, `(?s)^HTTP/1.0 200 OK.*hello 10.0.0.3:`, stderr.String())
+	require.Equal(t, "exit status 0", client.ExitStatus())
 }
 
 // TestOrdinaryProgramsAreRejected checks that Start rejects an ordinary executable, which would run

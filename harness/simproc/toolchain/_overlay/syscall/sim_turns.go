@@ -93,14 +93,7 @@ func init() {
 		simKernel(SYS_CLOSE, uintptr(fd), 0, 0, 0, 0, 0)
 	}
 	ip, _ := Getenv("SIM_IP")
-	part := 0
-	for _, c := range []byte(ip) {
-		if c == '.' {
-			part++
-		} else {
-			SimIP[part] = SimIP[part]*10 + c - '0'
-		}
-	}
+	SimIP = simParseAddress(ip).Addr
 	life, _ := Getenv("SIM_LIFE")
 	simConnections = uint64(simAtoi(life)) << 32 // unique across incarnations
 	simHosts, _ = Getenv("SIM_HOSTS")
@@ -117,6 +110,38 @@ func init() {
 	}
 	simAtEnd(simEnd)
 	go simDrive()
+	if stdio, _ := Getenv("SIM_STDIO"); stdio != "" {
+		simConnectStdio(simParseAddress(stdio))
+	}
+}
+
+// simParseAddress parses a valid IPv4 address with an optional port.
+func simParseAddress(s string) (a SockaddrInet4) {
+	part := 0
+	for i, c := range []byte(s) {
+		switch c {
+		case ':':
+			a.Port = int(simAtoi(s[i+1:]))
+			return a
+		case '.':
+			part++
+		default:
+			a.Addr[part] = a.Addr[part]*10 + c - '0'
+		}
+	}
+	return a
+}
+
+// simConnectStdio replaces standard input and output with a TCP connection. The socket is
+// nonblocking, so package os, which is initialized later, waits for it in the poller.
+func simConnectStdio(to SockaddrInet4) {
+	fd, err := Socket(AF_INET, SOCK_STREAM|SOCK_NONBLOCK, 0)
+	if err != nil || Connect(fd, &to) != EINPROGRESS || Dup2(fd, Stdin) != nil || Dup2(fd, Stdout) != nil {
+		simFatal("standard input without a connection")
+	}
+	for s := simSocketOf(fd); !s.up && !s.broken; {
+		simSleep(1e6)
+	}
 }
 
 func simAtoi(s string) (n int64) {

@@ -1,0 +1,262 @@
+// Package program implements a client as a separate program in any language. The program reads
+// operations from its standard input and writes their outcomes to its standard output, as JSON
+// lines with the fields of a history file. docs/client-programs.md specifies the protocol.
+//
+// A program that exits or violates the protocol aborts the run, which then has no verdict.
+package program
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os/exec"
+	"strings"
+	"sync"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+const (
+	// lateMax is how long after an operation's deadline a process may still respond. After that, it
+	// is replaced. The first operation also has to cover the start of the process.
+	lateMax = 10 * time.Second
+	// lineMax is the maximum length of a response, in bytes.
+	lineMax = 16 << 20
+)
+
+// request is an operation, as the program reads it.
+type request struct {
+	ID        int           `json:"id"`
+	Kind      string        `json:"kind"`
+	Key       checker.Text  `json:"key"`
+	Value     *checker.Text `json:"value,omitempty"`
+	Expect    *checker.Text `json:"expect,omitempty"`
+	TimeoutMS int64         `json:"timeout_ms"`
+}
+
+// response is the outcome of an operation. It may repeat the fields of the request. A missing field
+// is nil, so that it is never mistaken for a result.
+type response struct {
+	request
+	Outcome string        `json:"outcome"`
+	Found   *bool         `json:"found"`
+	Read    *checker.Text `json:"read"`
+	Swapped *bool         `json:"swapped"`
+	Err     string        `json:"err"`
+}
+
+// parse decodes and validates the response to a request.
+func parse(line []byte, to request) (r response, err error) {
+	dec := json.NewDecoder(bytes.NewReader(line))
+	dec.DisallowUnknownFields()
+	switch err := dec.Decode(&r); {
+	case err != nil || !json.Valid(line):
+		return r, fmt.Errorf("want one JSON object per line, and logs on stderr: %w", cmp.Or(err, errors.New("trailing data")))
+	case r.ID != to.ID:
+		return r, fmt.Errorf(`want "id":%d`, to.ID)
+	case r.Outcome == "failed" || r.Outcome == "unknown":
+	case r.Outcome != "ok":
+		return r, errors.New(`"outcome" must be "ok", "failed" or "unknown"`)
+	case r.Err != "":
+		return r, errors.New(`"err" contradicts the outcome "ok"`)
+	case to.Kind == "get" && r.Found == nil:
+		return r, errors.New(`missing "found"`)
+	case to.Kind == "cas" && r.Swapped == nil:
+		return r, errors.New(`missing "swapped"`)
+	case r.Found != nil && *r.Found && r.Read == nil:
+		return r, errors.New(`missing "read"`)
+	case r.Read != nil && *r.Read != "" && (r.Found == nil || !*r.Found):
+		return r, errors.New(`"read" requires "found":true`)
+	}
+	return r, nil
+}
+
+// seen returns the value that the operation observed, or nil if the response has none.
+func (r response) seen() *workloads.Value {
+	if r.Found == nil {
+		return nil
+	}
+	return &workloads.Value{Found: *r.Found, Value: string(*cmp.Or(r.Read, new(checker.Text)))}
+}
+
+// worker is one process of the program. It has at most one operation in progress.
+type worker struct {
+	*process.ClientProcess
+	// pending holds the request that awaits a response. responses is closed when the worker has
+	// ended, and err is then the reason.
+	pending   chan request
+	responses chan response
+	err       error
+	// replaced is closed before the process is stopped for being late.
+	replaced chan struct{}
+	lastID   int
+	// due is the deadline of the operation whose response has not been received, or zero.
+	due time.Time
+}
+
+// read delivers the responses until the process exits or violates the protocol, and then aborts
+// the run.
+func (w *worker) read(n *process.Node, name string) {
+	defer close(w.responses)
+	err := w.deliver()
+	status, stderr := w.Stop()
+	select {
+	case <-w.replaced:
+	default:
+		w.err = fmt.Errorf("client program %s %w\nits stderr: %s", name,
+			cmp.Or(err, fmt.Errorf("exited or closed its stdout (%s)", status)), cmp.Or(strings.TrimSpace(stderr), "(empty)"))
+		n.Abort(w.err)
+	}
+}
+
+// deliver returns nil at the end of the output, and an error for the first invalid line.
+func (w *worker) deliver() error {
+	lines := bufio.NewScanner(w.Stdout)
+	lines.Buffer(nil, lineMax)
+	for lines.Scan() {
+		r, err := response{}, errors.New("no operation is in progress; write logs to stderr")
+		if len(w.pending) > 0 {
+			r, err = parse(lines.Bytes(), <-w.pending)
+		}
+		if err != nil {
+			return fmt.Errorf("wrote an invalid line: %w\nthe line: %.1000s", err, lines.Bytes())
+		}
+		w.responses <- r
+	}
+	if errors.Is(lines.Err(), bufio.ErrTooLong) {
+		return fmt.Errorf("wrote a line of more than %d bytes", lineMax)
+	}
+	return nil
+}
+
+// await returns the response to the operation in progress.
+func (w *worker) await(ctx context.Context) (response, error) {
+	select {
+	case r, ok := <-w.responses:
+		if !ok {
+			return r, w.err
+		}
+		w.due = time.Time{}
+		return r, nil
+	case <-ctx.Done():
+		return response{}, fmt.Errorf("no response from the client program (does it flush stdout?): %w", ctx.Err())
+	}
+}
+
+// Pool creates clients. The process of a closed client is reused by the next client of the same
+// node, because a program may take longer to start than a readiness probe waits. The zero value is
+// ready to use, and its methods are safe for concurrent use.
+type Pool struct {
+	mu   sync.Mutex
+	idle map[*process.Node][]*worker
+}
+
+// Client returns a client of n that runs the given command, and starts it on first use. All calls
+// for the same node must pass equivalent commands.
+func (p *Pool) Client(n *process.Node, command func() *exec.Cmd) process.Client {
+	c := &client{pool: p, node: n, command: command}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if idle := p.idle[n]; len(idle) > 0 {
+		c.worker, p.idle[n] = idle[0], idle[1:]
+	}
+	return c
+}
+
+type client struct {
+	pool    *Pool
+	node    *process.Node
+	command func() *exec.Cmd
+	// worker is nil until the first call.
+	worker *worker
+}
+
+func (c *client) Close() {
+	c.pool.mu.Lock()
+	defer c.pool.mu.Unlock()
+	if c.pool.idle == nil {
+		c.pool.idle = map[*process.Node][]*worker{}
+	}
+	if c.worker != nil {
+		c.pool.idle[c.node], c.worker = append(c.pool.idle[c.node], c.worker), nil
+	}
+}
+
+// prepare makes c.worker a process with no operation in progress. It discards the late response to
+// an earlier operation.
+func (c *client) prepare(ctx context.Context) error {
+	if w := c.worker; w != nil {
+		if w.due.IsZero() {
+			return nil
+		}
+		if _, err := w.await(ctx); ctx.Err() == nil || w.due.IsZero() || time.Since(w.due) < lateMax {
+			return err
+		}
+		close(w.replaced)
+		w.Stop()
+		c.worker = nil
+	}
+	cmd := c.command()
+	p, err := c.node.StartClient(cmd)
+	if err != nil {
+		err = fmt.Errorf("start client program: %w", err)
+		c.node.Abort(err)
+		return err
+	}
+	c.worker = &worker{ClientProcess: p, pending: make(chan request, 1), responses: make(chan response, 1), replaced: make(chan struct{})}
+	go c.worker.read(c.node, fmt.Sprintf("%q", strings.Join(cmd.Args, " ")))
+	return nil
+}
+
+// do performs one operation. The context must have a deadline.
+func (c *client) do(ctx context.Context, op request) (response, error) {
+	if err := cmp.Or(c.prepare(ctx), ctx.Err()); err != nil {
+		return response{}, workloads.NoEffect(err) // the operation was not sent
+	}
+	w := c.worker
+	w.lastID++
+	w.due, _ = ctx.Deadline()
+	op.ID, op.TimeoutMS = w.lastID, max(1, time.Until(w.due).Milliseconds())
+	w.pending <- op
+	// The write blocks if the program does not read. If it fails, read reports the exit.
+	go func() { _ = json.NewEncoder(w.Stdin).Encode(op) }()
+	r, err := w.await(ctx)
+	if err != nil || r.Outcome == "ok" {
+		return r, err
+	}
+	if err = errors.New(cmp.Or(r.Err, r.Outcome)); r.Outcome == "failed" {
+		err = workloads.NoEffect(err)
+	}
+	return response{}, err
+}
+
+func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
+	r, err := c.do(ctx, request{Kind: "get", Key: checker.Text(key)})
+	return *cmp.Or(r.seen(), new(workloads.Value)), err
+}
+
+func (c *client) Put(ctx context.Context, key, value string) error {
+	_, err := c.do(ctx, request{Kind: "put", Key: checker.Text(key), Value: new(checker.Text(value))})
+	return err
+}
+
+func (c *client) Delete(ctx context.Context, key string) error {
+	_, err := c.do(ctx, request{Kind: "delete", Key: checker.Text(key)})
+	return err
+}
+
+func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+	op := request{Kind: "cas", Key: checker.Text(key), Value: new(checker.Text(value))}
+	if old.Found {
+		op.Expect = new(checker.Text(old.Value))
+	}
+	r, err := c.do(ctx, op)
+	return workloads.Swap{Swapped: err == nil && *r.Swapped, Seen: r.seen()}, err
+}

@@ -1,0 +1,161 @@
+package process
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os/exec"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"ordeal/harness/internal/sandbox"
+	"ordeal/harness/simproc"
+)
+
+// ClientProcess is a process that runs on behalf of a client. Network faults affect it as they
+// affect other clients, and no other fault does.
+type ClientProcess struct {
+	// Stdin and Stdout are connected to the process. Stdout ends when the process exits.
+	Stdin  io.WriteCloser
+	Stdout io.Reader
+
+	program program
+	stderr  tailBuffer
+	once    sync.Once
+	status  string
+}
+
+// Stop kills the process unless it has exited, and returns its exit status and the end of its
+// standard error. It may be called repeatedly and concurrently.
+func (p *ClientProcess) Stop() (status, stderr string) {
+	p.once.Do(func() {
+		p.program.signal(syscall.SIGKILL)
+		p.status = p.program.wait()
+		_ = p.Stdin.Close() // the process has exited
+	})
+	return p.status, string(p.stderr)
+}
+
+// stderrMax is the number of bytes that are kept of a client process's standard error.
+const stderrMax = 8 << 10
+
+// tailBuffer keeps the last stderrMax bytes written to it.
+type tailBuffer []byte
+
+func (t *tailBuffer) Write(b []byte) (int, error) {
+	*t = append(*t, b...)
+	*t = (*t)[max(0, len(*t)-stderrMax):]
+	return len(b), nil
+}
+
+func (*tailBuffer) Close() error { return nil }
+
+// clientProcesses holds the client processes of a run.
+type clientProcesses struct {
+	// simulation is nil in real time.
+	simulation *simulation
+	// aborted is the first error passed to Node.Abort.
+	aborted atomic.Pointer[error]
+
+	mu      sync.Mutex
+	all     []*ClientProcess
+	stopped bool
+}
+
+// StartClient starts a process for a client of n, and stops it at the end of the run. In simulated
+// time, cmd must name an executable that was built by package toolchain.
+func (n *Node) StartClient(cmd *exec.Cmd) (*ClientProcess, error) {
+	c, p := n.clients, new(ClientProcess)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var err error
+	switch {
+	case c.stopped:
+		err = errors.New("the run has ended")
+	case c.simulation != nil:
+		err = p.startSimulated(cmd, c.simulation, len(n.All))
+	default:
+		err = p.startLocal(cmd)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.all = append(c.all, p)
+	return p, nil
+}
+
+// Abort ends the run with err instead of a verdict. An adapter calls it when the test setup is at
+// fault rather than the system. Only the first call has an effect.
+func (n *Node) Abort(err error) { n.clients.aborted.CompareAndSwap(nil, &err) }
+
+// Aborted implements harness.Aborter.
+func (s *System) Aborted() error {
+	if s.clients == nil {
+		return nil
+	}
+	return *cmp.Or(s.clients.aborted.Load(), new(error))
+}
+
+// stop stops all processes. The exits that it causes do not abort the run.
+func (c *clientProcesses) stop() {
+	c.aborted.CompareAndSwap(nil, new(error))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stopped = true
+	for _, p := range c.all {
+		p.Stop()
+	}
+}
+
+func (p *ClientProcess) startLocal(cmd *exec.Cmd) (err error) {
+	if p.Stdin, err = cmd.StdinPipe(); err != nil {
+		return err
+	}
+	if p.Stdout, err = cmd.StdoutPipe(); err != nil {
+		return err
+	}
+	cmd.Stderr, cmd.WaitDelay, cmd.SysProcAttr = &p.stderr, drainTimeout, &syscall.SysProcAttr{Setpgid: true}
+	drained := make(chan struct{})
+	close(drained) // cmd.Wait drains the standard error
+	family, err := sandbox.StartFamily(func() (int, error) {
+		if err := cmd.Start(); err != nil {
+			return 0, err
+		}
+		return cmd.Process.Pid, nil
+	})
+	p.program = &localProgram{Cmd: cmd, family: family, drained: drained}
+	return err
+}
+
+// simulatedClientsMax bounds the client processes that run at once in simulated time, where each
+// occupies one of the world's addresses.
+const simulatedClientsMax = 200
+
+// startSimulated starts the process on an idle node after the system's nodes. Processes cannot
+// share pipes in a simulation, so its standard input and output are a connection to this process.
+func (p *ClientProcess) startSimulated(cmd *exec.Cmd, s *simulation, nodes int) error {
+	harnessIP := simproc.IP(nodes + 1)
+	listener, err := net.Listen("tcp", harnessIP+":0")
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+	id := nodes + 1
+	s.mu.Lock()
+	for s.running[id] != nil {
+		id++
+	}
+	s.mu.Unlock()
+	if id > nodes+simulatedClientsMax {
+		return fmt.Errorf("too many client processes for simulated time (limit %d): lower -clients", simulatedClientsMax)
+	}
+	if p.program, err = s.startOn(id, cmd, listener.Addr().String(), &p.stderr); err != nil {
+		return err
+	}
+	conn, err := listener.Accept()
+	p.Stdin, p.Stdout = conn, conn
+	return err
+}
