@@ -2,83 +2,80 @@ package etcd
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"ordeal/harness/process"
 )
 
-// The gateway encodes 64-bit integers as strings so that JavaScript does not round them.
-type (
-	header struct {
-		Member   string `json:"member_id"`
-		Revision int64  `json:"revision,string"`
-		Term     string `json:"raft_term"`
-	}
-	status struct {
-		Header header `json:"header"`
-		Leader string `json:"leader"`
-	}
-	member struct {
-		ID    string   `json:"ID"`
-		Name  string   `json:"name"`
-		Peers []string `json:"peerURLs"`
-	}
-	members struct {
-		Members []member `json:"members"`
-	}
-)
+// dial returns a client for administrative calls to n.
+func dial(n *process.Node) *client { return &client{addr: n.Addr(clientPort)} }
 
-// callOnce makes a single call on a new connection.
-func callOnce(ctx context.Context, n *process.Node, path string, in, out any) error {
+func (c *client) maintenance() pb.MaintenanceClient { return pb.NewMaintenanceClient(c.connection()) }
+
+func (c *client) cluster() pb.ClusterClient { return pb.NewClusterClient(c.connection()) }
+
+// Digest implements process.Digests.
+func (*adapter) Digest(ctx context.Context, n *process.Node) (string, error) {
 	c := dial(n)
 	defer c.Close()
-	return c.call(ctx, path, in, out)
-}
-
-func fetchStatus(ctx context.Context, n *process.Node) (s status, err error) {
-	return s, callOnce(ctx, n, "maintenance/status", struct{}{}, &s)
+	return c.Digest(ctx)
 }
 
 // Digest returns the member's revision and a hash of its local key-value pairs.
-func (*adapter) Digest(ctx context.Context, n *process.Node) (string, error) {
-	var all struct {
-		Header header          `json:"header"`
-		Kvs    json.RawMessage `json:"kvs"`
+func (c *client) Digest(ctx context.Context) (string, error) {
+	all, err := c.kv().Range(ctx, &pb.RangeRequest{Key: bound(""), RangeEnd: bound(""), Serializable: true})
+	hash := xxhash.New()
+	for _, kv := range all.GetKvs() {
+		fmt.Fprintf(hash, "%q %q %d %d %d %d\n", kv.Key, kv.Value, kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease)
 	}
-	every := []byte{0}
-	err := callOnce(ctx, n, "kv/range", map[string]any{"key": every, "range_end": every, "serializable": true}, &all)
-	return fmt.Sprintf("revision %d with hash %016x", all.Header.Revision, xxhash.Sum64(all.Kvs)), err
+	return fmt.Sprintf("revision %d with hash %016x", c.revision, hash.Sum64()), err
 }
 
-// Leads reports whether the node considers itself the leader.
+// Leads implements process.LeaderReporter.
 func (*adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
-	s, err := fetchStatus(ctx, n)
-	return err == nil && s.Leader != "" && s.Leader == s.Header.Member, err
+	c := dial(n)
+	defer c.Close()
+	return c.Leads(ctx)
+}
+
+// Leads reports whether the member considers itself the leader.
+func (c *client) Leads(ctx context.Context) (bool, error) {
+	s, err := c.maintenance().Status(ctx, &pb.StatusRequest{})
+	return err == nil && s.Leader != 0 && s.Leader == s.GetHeader().GetMemberId(), err
 }
 
 // Transfer moves leadership from one node, which must be the leader, to another.
 func (*adapter) Transfer(ctx context.Context, from, to *process.Node) error {
-	s, err := fetchStatus(ctx, to)
+	leader, target := dial(from), dial(to)
+	defer leader.Close()
+	defer target.Close()
+	s, err := target.maintenance().Status(ctx, &pb.StatusRequest{})
 	if err != nil {
 		return fmt.Errorf("get member ID of %s: %w", to.Name, err)
 	}
-	return callOnce(ctx, from, "maintenance/transfer-leadership", map[string]string{"targetID": s.Header.Member}, nil)
+	_, err = leader.maintenance().MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: s.GetHeader().GetMemberId()})
+	return err
 }
 
 // Remove removes the member with n's peer address.
 func (*adapter) Remove(ctx context.Context, via, n *process.Node) error {
-	var current members
-	if err := callOnce(ctx, via, "cluster/member/list", map[string]bool{"linearizable": true}, &current); err != nil {
+	c := dial(via)
+	defer c.Close()
+	current, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
+	if err != nil {
 		return err
 	}
 	for _, m := range current.Members {
-		if slices.Contains(m.Peers, peerURL(n)) {
-			return callOnce(ctx, via, "cluster/member/remove", map[string]string{"ID": m.ID}, nil)
+		if slices.Contains(m.PeerURLs, peerURL(n)) {
+			_, err := c.cluster().MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.ID})
+			return err
 		}
 	}
 	return fmt.Errorf("remove %s: no member has peer URL %s", n.Name, peerURL(n))
@@ -86,17 +83,19 @@ func (*adapter) Remove(ctx context.Context, via, n *process.Node) error {
 
 // Add adds n as a member and records the cluster configuration that n needs at startup.
 func (a *adapter) Add(ctx context.Context, via, n *process.Node) error {
-	var current members
-	if err := callOnce(ctx, via, "cluster/member/list", struct{}{}, &current); err != nil {
+	c := dial(via)
+	defer c.Close()
+	current, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{})
+	if err != nil {
 		return err
 	}
 	// An earlier attempt may have succeeded even though its response was lost.
-	known := slices.ContainsFunc(current.Members, func(m member) bool { return slices.Contains(m.Peers, peerURL(n)) })
-	if !known {
-		current = members{}
-		if err := callOnce(ctx, via, "cluster/member/add", map[string][]string{"peerURLs": {peerURL(n)}}, &current); err != nil {
+	if !slices.ContainsFunc(current.Members, func(m *pb.Member) bool { return slices.Contains(m.PeerURLs, peerURL(n)) }) {
+		added, err := c.cluster().MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{peerURL(n)}})
+		if err != nil {
 			return err
 		}
+		current.Members = added.Members
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -106,14 +105,14 @@ func (a *adapter) Add(ctx context.Context, via, n *process.Node) error {
 
 // initialCluster formats the members for -initial-cluster. A member that never started has no name
 // yet, but etcd compares addresses and needs a name only for the local node.
-func initialCluster(current []member, n *process.Node) string {
+func initialCluster(current []*pb.Member, n *process.Node) string {
 	var all []string
 	for i, m := range current {
 		name := m.Name
 		if name == "" {
 			name = fmt.Sprintf("unnamed-%d", i)
 		}
-		for _, url := range m.Peers {
+		for _, url := range m.PeerURLs {
 			if url == peerURL(n) {
 				name = n.Name
 			}
@@ -123,26 +122,43 @@ func initialCluster(current []member, n *process.Node) string {
 	return strings.Join(all, ",")
 }
 
-// AdminCommands returns the supported maintenance commands.
-func (*adapter) AdminCommands() []string { return []string{"compact", "defragment", "snapshot"} }
+// AdminCommands implements process.Maintenance.
+func (*adapter) AdminCommands() []string { return new(client).AdminCommands() }
 
-// Do runs a maintenance command on a member.
+// AdminCommands returns the supported maintenance commands.
+func (*client) AdminCommands() []string { return []string{"compact", "defragment", "snapshot"} }
+
+// Do implements process.Maintenance.
 func (*adapter) Do(ctx context.Context, n *process.Node, command string) error {
+	c := dial(n)
+	defer c.Close()
+	return c.Do(ctx, command)
+}
+
+// Do runs a maintenance command on the member.
+func (c *client) Do(ctx context.Context, command string) error {
 	switch command {
 	case "compact":
-		s, err := fetchStatus(ctx, n)
-		if err != nil {
+		if _, err := c.maintenance().Status(ctx, &pb.StatusRequest{}); err != nil {
 			return err
 		}
-		err = callOnce(ctx, n, "kv/compaction", map[string]any{"revision": s.Header.Revision, "physical": true}, nil)
+		_, err := c.kv().Compact(ctx, &pb.CompactionRequest{Revision: c.revision, Physical: true})
 		if err != nil && strings.Contains(err.Error(), "has been compacted") {
 			return nil // no writes since the last compaction
 		}
 		return err
 	case "defragment":
-		return callOnce(ctx, n, "maintenance/defragment", struct{}{}, nil)
+		_, err := c.maintenance().Defragment(ctx, &pb.DefragmentRequest{})
+		return err
 	case "snapshot":
-		return callOnce(ctx, n, "maintenance/snapshot", struct{}{}, nil)
+		stream, err := c.maintenance().Snapshot(ctx, &pb.SnapshotRequest{})
+		for err == nil {
+			_, err = stream.Recv()
+		}
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		return c.fail(ctx, err)
 	}
 	return fmt.Errorf("etcd: unknown admin command %q", command)
 }

@@ -1,96 +1,96 @@
 package etcd
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"net/http/httptrace"
-	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc"
 
 	"ordeal/checker"
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
-// client sends requests to one member. It keeps one connection and reconnects after any failure.
+// ClientOptions configures [NewClient]. The zero value selects the full API and linearizable reads.
+type ClientOptions struct {
+	// Dialect is "" for the full API, or "kubernetes" for only the requests that Kubernetes uses to
+	// get, create, update and delete a key. Servers such as kine accept no other transactions.
+	Dialect string `yaml:"dialect"`
+	// Read is "linearizable" (the default) or "serializable".
+	Read string `yaml:"read"`
+}
+
+// NewClient returns a client of the server that offers etcd's gRPC API, without TLS, at addr
+// (host:port). The client connects on its first call and after any failure, and never sends a
+// request twice. It is not safe for concurrent use.
+//
+// A client of the full API also has the methods Leads, Digest, AdminCommands and Do. They are those
+// of [process.LeaderReporter], [process.Digests] and [process.Maintenance], without the node.
+func NewClient(addr string, o ClientOptions) (process.Client, error) {
+	c := &client{addr: addr, serializable: o.Read == serializable}
+	switch {
+	case o.Read != "" && o.Read != linearizable && o.Read != serializable:
+		return nil, fmt.Errorf("etcd: unknown read mode %q (valid: %s, %s)", o.Read, linearizable, serializable)
+	case o.Dialect == "":
+		return c, nil
+	case o.Dialect != "kubernetes":
+		return nil, fmt.Errorf("etcd: unknown dialect %q (valid: kubernetes, or none for the full API)", o.Dialect)
+	case c.serializable:
+		return nil, errors.New("etcd: the kubernetes dialect supports only linearizable reads")
+	}
+	return kubernetesClient{c}, nil
+}
+
+// client sends requests to one member.
 type client struct {
-	addr         string
-	http         http.Client
+	addr string
+	// conn is nil before the first call and after a failure.
+	conn         *grpc.ClientConn
 	serializable bool
 	held         heldLock
 	watch        *watch
 	// revision is the revision of the last response.
 	revision int64
-	// lastRead is the last pair that a read returned.
-	lastRead keyValue
+	// lastRead is the last pair that a read returned, or nil.
+	lastRead *mvccpb.KeyValue
 }
 
-func (*adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) { return dial(n), nil }
-
-func dial(n *process.Node) *client {
-	return &client{addr: n.Addr(clientPort), serializable: n.Settings.Read == serializable,
-		http: http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 1, DisableCompression: true}}}
+func (*adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
+	return NewClient(n.Addr(clientPort), ClientOptions{Read: n.Settings.Read})
 }
 
 func (c *client) Close() {
 	c.closeWatch()
-	c.http.CloseIdleConnections()
+	c.disconnect()
 }
 
-// Byte slices are base64-encoded, which is the default of encoding/json.
-type (
-	pair struct {
-		Key   []byte `json:"key"`
-		Value []byte `json:"value"`
-	}
-	keyRequest struct {
-		Key          []byte `json:"key"`
-		Serializable bool   `json:"serializable,omitempty"`
-		Revision     int64  `json:"revision,omitempty"`
-	}
-	keyValue struct {
-		pair
-		ModRevision int64 `json:"mod_revision,string"`
-	}
-	rangeResponse struct {
-		Kvs []keyValue `json:"kvs"`
-	}
-	compare struct {
-		Key    []byte `json:"key"`
-		Target string `json:"target"`
-		// Target selects one of these fields. An absent or deleted key has create and mod revision
-		// 0.
-		Value          *[]byte `json:"value,omitempty"`
-		CreateRevision *int64  `json:"create_revision,omitempty,string"`
-		ModRevision    *int64  `json:"mod_revision,omitempty,string"`
-	}
-	operation struct {
-		Put    *pair       `json:"request_put,omitempty"`
-		Delete *keyRequest `json:"request_delete_range,omitempty"`
-		Range  *keyRequest `json:"request_range,omitempty"`
-	}
-	txn struct {
-		Compare []compare   `json:"compare"`
-		Success []operation `json:"success"`
-		Failure []operation `json:"failure"`
-	}
-	txnResponse struct {
-		Succeeded bool `json:"succeeded"`
-		Responses []struct {
-			Range rangeResponse `json:"response_range"`
-		} `json:"responses"`
-	}
-)
+func putOp(key, value string) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key), Value: []byte(value)}}}
+}
 
-func (r rangeResponse) value() workloads.Value {
-	if len(r.Kvs) == 0 {
-		return workloads.Value{}
+func deleteOp(key string) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte(key)}}}
+}
+
+func getOp(key string, serializable bool) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(key), Serializable: serializable}}}
+}
+
+// modifiedAt returns the condition that key was last modified at revision. An absent or deleted key
+// has revision 0.
+func modifiedAt(key string, revision int64) *pb.Compare {
+	return &pb.Compare{Key: []byte(key), Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}
+}
+
+// valueOf returns the value and the mod revision in the response to a read of one key.
+func valueOf(r *pb.RangeResponse) (v workloads.Value, revision int64) {
+	if len(r.GetKvs()) == 0 {
+		return workloads.Value{}, 0
 	}
-	return workloads.Some(string(r.Kvs[0].Value))
+	return workloads.Some(string(r.Kvs[0].Value)), r.Kvs[0].ModRevision
 }
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
@@ -99,128 +99,92 @@ func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 
 // GetAt implements workloads.Revisions. Revision 0 is the current one.
 func (c *client) GetAt(ctx context.Context, key string, revision int64) (workloads.Value, error) {
-	var a rangeResponse
-	err := c.call(ctx, "kv/range", keyRequest{[]byte(key), c.serializable, revision}, &a)
-	if len(a.Kvs) > 0 {
-		c.lastRead = a.Kvs[0]
+	r, err := c.kv().Range(ctx, &pb.RangeRequest{Key: []byte(key), Serializable: c.serializable, Revision: revision})
+	v, _ := valueOf(r)
+	if v.Found {
+		c.lastRead = r.Kvs[0]
 	}
-	return a.value(), err
+	return v, err
 }
 
 func (c *client) Put(ctx context.Context, key, value string) error {
-	return c.call(ctx, "kv/put", pair{[]byte(key), []byte(value)}, nil)
+	_, err := c.kv().Put(ctx, &pb.PutRequest{Key: []byte(key), Value: []byte(value)})
+	return err
 }
 
 func (c *client) Delete(ctx context.Context, key string) error {
-	return c.call(ctx, "kv/deleterange", keyRequest{Key: []byte(key)}, nil)
+	_, err := c.kv().DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(key)})
+	return err
 }
 
 func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
-	return c.swap(ctx, key, old, operation{Put: &pair{[]byte(key), []byte(value)}})
+	return c.swap(ctx, key, old, putOp(key, value))
 }
 
 // CompareAndDelete deletes the key if it holds old.
 func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloads.Swap, error) {
-	return c.swap(ctx, key, workloads.Some(old), operation{Delete: &keyRequest{Key: []byte(key)}})
+	return c.swap(ctx, key, workloads.Some(old), deleteOp(key))
 }
 
 // swap runs an operation if the key holds old. If the last read returned old, the condition is on
 // the revision of that value instead, as in Kubernetes. The two are equivalent for registers, whose
 // values are unique; the other workloads retry.
-func (c *client) swap(ctx context.Context, key string, old workloads.Value, do operation) (workloads.Swap, error) {
-	cond := compare{Key: []byte(key), Target: "CREATE", CreateRevision: new(int64)}
-	if value := []byte(old.Value); old.Found && string(c.lastRead.Key) == key && bytes.Equal(c.lastRead.Value, value) {
-		cond = compare{Key: []byte(key), Target: "MOD", ModRevision: new(c.lastRead.ModRevision)}
+func (c *client) swap(ctx context.Context, key string, old workloads.Value, do *pb.RequestOp) (workloads.Swap, error) {
+	cond := &pb.Compare{Key: []byte(key), Target: pb.Compare_CREATE, TargetUnion: &pb.Compare_CreateRevision{}}
+	if last := c.lastRead; old.Found && last != nil && string(last.Key) == key && string(last.Value) == old.Value {
+		cond = modifiedAt(key, last.ModRevision)
 	} else if old.Found {
-		cond = compare{Key: []byte(key), Target: "VALUE", Value: &value}
+		cond.Target, cond.TargetUnion = pb.Compare_VALUE, &pb.Compare_Value{Value: []byte(old.Value)}
 	}
-	c.lastRead = keyValue{}
-	var a txnResponse
-	err := c.call(ctx, "kv/txn", txn{Compare: []compare{cond}, Success: []operation{do},
-		Failure: []operation{{Range: &keyRequest{Key: []byte(key)}}}}, &a)
-	if err != nil || a.Succeeded {
-		return workloads.Swap{Swapped: a.Succeeded}, err
+	c.lastRead = nil
+	r, err := c.kv().Txn(ctx, &pb.TxnRequest{
+		Compare: []*pb.Compare{cond}, Success: []*pb.RequestOp{do}, Failure: []*pb.RequestOp{getOp(key, false)},
+	})
+	if err != nil || r.Succeeded {
+		return workloads.Swap{Swapped: err == nil}, err
 	}
-	if len(a.Responses) != 1 {
-		return workloads.Swap{}, fmt.Errorf("etcd: transaction with one read returned %d results", len(a.Responses))
+	if len(r.Responses) != 1 {
+		return workloads.Swap{}, fmt.Errorf("etcd: transaction with one read returned %d results", len(r.Responses))
 	}
-	seen := a.Responses[0].Range.value()
+	seen, _ := valueOf(r.Responses[0].GetResponseRange())
 	return workloads.Swap{Seen: &seen}, nil
 }
 
 // Transact reads all keys at one revision, and writes if none of them has changed since.
 func (c *client) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) ([]workloads.Value, error) {
-	var read, write txn
+	var read, write pb.TxnRequest
 	for _, key := range keys {
-		read.Success = append(read.Success, operation{Range: &keyRequest{Key: []byte(key), Serializable: c.serializable}})
+		read.Success = append(read.Success, getOp(key, c.serializable))
 	}
-	var a, done txnResponse
-	if err := c.call(ctx, "kv/txn", read, &a); err != nil {
+	r, err := c.kv().Txn(ctx, &read)
+	if err != nil {
 		return nil, workloads.NoEffect(err)
 	}
-	if len(a.Responses) != len(keys) {
-		return nil, workloads.NoEffect(fmt.Errorf("etcd: transaction with %d reads returned %d results", len(keys), len(a.Responses)))
+	if len(r.Responses) != len(keys) {
+		return nil, workloads.NoEffect(fmt.Errorf("etcd: transaction with %d reads returned %d results", len(keys), len(r.Responses)))
 	}
-	seen := make([]workloads.Value, len(keys))
+	var seen []workloads.Value
 	for i, key := range keys {
-		cond := compare{Key: []byte(key), Target: "MOD", ModRevision: new(int64)}
-		if kvs := a.Responses[i].Range.Kvs; len(kvs) > 0 {
-			cond.ModRevision = &kvs[0].ModRevision
-		}
-		seen[i], write.Compare = a.Responses[i].Range.value(), append(write.Compare, cond)
+		v, revision := valueOf(r.Responses[i].GetResponseRange())
+		seen, write.Compare = append(seen, v), append(write.Compare, modifiedAt(key, revision))
 	}
 	if change == nil {
 		return seen, nil
 	}
 	for _, w := range change(seen) {
-		write.Success = append(write.Success, operation{Put: &pair{[]byte(w.Key), []byte(w.Value)}})
+		write.Success = append(write.Success, putOp(w.Key, w.Value))
 	}
-	err := c.call(ctx, "kv/txn", write, &done)
-	if err == nil && !done.Succeeded {
-		err = workloads.NoEffect(errors.New("etcd: transaction conflict"))
-	}
-	return seen, err
+	return seen, c.commit(ctx, &write)
 }
 
-// call sends one request without retrying. net/http resends a POST only if no byte of it was
-// written.
-func (c *client) call(ctx context.Context, path string, in, out any) error {
-	c.revision = 0
-	body, err := json.Marshal(in)
-	if err != nil {
-		return workloads.NoEffect(err)
+// commit runs a transaction that writes nothing if its conditions fail, and reports that case as a
+// conflict.
+func (c *client) commit(ctx context.Context, txn *pb.TxnRequest) error {
+	r, err := c.kv().Txn(ctx, txn)
+	if err == nil && !r.Succeeded {
+		return workloads.NoEffect(errors.New("etcd: transaction conflict"))
 	}
-	sent := false
-	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent = true }})
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+c.addr+"/v3/"+path, bytes.NewReader(body))
-	if err != nil {
-		return workloads.NoEffect(err)
-	}
-	resp, err := c.http.Do(req)
-	if err != nil {
-		if !sent {
-			return workloads.NoEffect(err) // never connected: refused or timed out
-		}
-		return err
-	}
-	defer func() { _ = resp.Body.Close() }() // the body has been read
-	respBody, err := io.ReadAll(resp.Body)
-	if err != nil {
-		return err
-	}
-	if resp.StatusCode != http.StatusOK {
-		return responseError(resp.Status, respBody)
-	}
-	var a struct {
-		Header header `json:"header"`
-	}
-	if json.Unmarshal(respBody, &a) == nil { // a snapshot is a stream of responses
-		c.revision = a.Header.Revision
-	}
-	if out == nil {
-		return nil
-	}
-	return json.Unmarshal(respBody, out)
+	return err
 }
 
 // Revision implements workloads.Revisions. Serializable reads may return any past revision, so
@@ -230,39 +194,4 @@ func (c *client) Revision() int64 {
 		return 0
 	}
 	return c.revision
-}
-
-// noEffectErrors lists the errors after which a write definitely has no effect, according to etcd's
-// server code (processInternalRaftRequestOnce and the appliers). Either they occur before the
-// request is proposed, or Raft dropped the proposal.
-//
-// All other errors are indeterminate, including some that look like rejections:
-//   - "request timed out" (with or without a reason), "server stopped", "request canceled" and
-//     "context deadline exceeded": the entry may be in the log and commit later.
-//   - "database space exceeded": the member that exceeds the quota applies the write and then
-//     returns this error.
-//   - "leader changed" is specific to reads, so its meaning for a write is unknown.
-var noEffectErrors = []string{
-	"etcdserver: request is too large",
-	"etcdserver: too many requests",
-	"raft proposal dropped",
-	"etcdserver: rpc not supported for learner",
-	"etcdserver: not capable",
-	"etcdserver: key is not provided",
-}
-
-func responseError(status string, respBody []byte) error {
-	var a struct {
-		Message string `json:"message"`
-	}
-	if json.Unmarshal(respBody, &a) != nil || a.Message == "" {
-		return fmt.Errorf("etcd: unexpected response %s: %q", status, respBody)
-	}
-	err := fmt.Errorf("etcd: %s", strings.TrimPrefix(a.Message, "etcdserver: "))
-	for _, m := range noEffectErrors {
-		if a.Message == m {
-			return workloads.NoEffect(err)
-		}
-	}
-	return err
 }

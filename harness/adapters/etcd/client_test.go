@@ -1,119 +1,282 @@
 package etcd
 
 import (
-	"context"
 	"io"
-	"net/http"
-	"net/http/httptest"
+	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
+	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
-// fakeMember returns a client of a fake member that always sends the same response, and a pointer to
-// the last request.
-func fakeMember(t *testing.T, status int, response string) (*client, *string) {
-	request := new(string)
-	member := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		body, err := io.ReadAll(r.Body)
-		if err != nil {
-			panic(err)
+// fakeMember is a gRPC server that sends fixed responses and records the requests.
+type fakeMember struct {
+	// responses maps a method to its response, which is a message, an error or hangUp.
+	responses map[string]any
+	listener  net.Listener
+
+	mu       sync.Mutex
+	conns    []net.Conn
+	requests []any
+}
+
+// hangUp is the response that closes the connection.
+type hangUp struct{}
+
+const (
+	rangeMethod     = "/etcdserverpb.KV/Range"
+	putMethod       = "/etcdserverpb.KV/Put"
+	txnMethod       = "/etcdserverpb.KV/Txn"
+	keepAliveMethod = "/etcdserverpb.Lease/LeaseKeepAlive"
+	watchMethod     = "/etcdserverpb.Watch/Watch"
+)
+
+// startMember starts a fake member and returns it with a client.
+func startMember(t *testing.T, o ClientOptions, responses map[string]any) (*fakeMember, process.Client) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	m := &fakeMember{responses: responses, listener: listener}
+	server := grpc.NewServer(grpc.UnknownServiceHandler(m.handle))
+	go func() { _ = server.Serve(m) }() // ends when the listener is closed
+	t.Cleanup(server.Stop)
+	c, err := NewClient(m.Addr().String(), o)
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	return m, c
+}
+
+func (m *fakeMember) Addr() net.Addr { return m.listener.Addr() }
+func (m *fakeMember) Close() error   { return m.listener.Close() }
+
+func (m *fakeMember) Accept() (net.Conn, error) {
+	conn, err := m.listener.Accept()
+	if err == nil {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.conns = append(m.conns, conn)
+	}
+	return conn, err
+}
+
+func (m *fakeMember) handle(_ any, stream grpc.ServerStream) error {
+	method, _ := grpc.MethodFromServerStream(stream)
+	request := map[string]any{
+		rangeMethod: &pb.RangeRequest{}, putMethod: &pb.PutRequest{}, txnMethod: &pb.TxnRequest{},
+		keepAliveMethod: &pb.LeaseKeepAliveRequest{}, watchMethod: &pb.WatchRequest{},
+	}[method]
+	if err := stream.RecvMsg(request); err != nil {
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.requests = append(m.requests, request)
+	switch response := m.responses[method].(type) {
+	case hangUp:
+		return m.conns[len(m.conns)-1].Close()
+	case error:
+		return response
+	default:
+		return stream.SendMsg(response)
+	}
+}
+
+// received returns the requests of type T that m has received.
+func received[T any](m *fakeMember) (requests []T) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, r := range m.requests {
+		if r, ok := r.(T); ok {
+			requests = append(requests, r)
 		}
-		*request = r.URL.Path + " " + string(body)
-		w.WriteHeader(status)
-		_, _ = io.WriteString(w, response) // the client reports a failed write
-	}))
-	t.Cleanup(member.Close)
-	return &client{addr: member.Listener.Addr().String(), http: http.Client{Transport: &http.Transport{}}}, request
+	}
+	return requests
+}
+
+// found returns a response in which key k has the value at mod revision 4.
+func found(value string) *pb.RangeResponse {
+	return &pb.RangeResponse{Kvs: []*mvccpb.KeyValue{{Key: []byte("k"), Value: []byte(value), ModRevision: 4}}}
 }
 
 func TestResponses(t *testing.T) {
 	t.Parallel()
-	ctx := context.Background()
+	ctx := t.Context()
 
-	c, request := fakeMember(t, http.StatusOK, `{"header":{},"kvs":[{"key":"aw==","value":"/wA="}],"count":"1"}`)
+	m, c := startMember(t, ClientOptions{Read: serializable}, map[string]any{rangeMethod: found("\xff\x00")})
 	got, err := c.Get(ctx, "k")
 	require.NoError(t, err)
 	require.Equal(t, workloads.Some("\xff\x00"), got)
-	require.Equal(t, `/v3/kv/range {"key":"aw=="}`, *request)
+	require.Equal(t, []*pb.RangeRequest{{Key: []byte("k"), Serializable: true}}, received[*pb.RangeRequest](m))
 
-	c, _ = fakeMember(t, http.StatusOK, `{"header":{}}`)
+	_, c = startMember(t, ClientOptions{}, map[string]any{rangeMethod: &pb.RangeResponse{}})
 	got, err = c.Get(ctx, "k")
 	require.NoError(t, err)
 	require.Equal(t, workloads.Value{}, got)
 
-	c, request = fakeMember(t, http.StatusOK, `{"responses":[{"response_range":{"kvs":[{"value":"YQ=="}]}}]}`)
+	m, c = startMember(t, ClientOptions{}, map[string]any{txnMethod: &pb.TxnResponse{
+		Responses: []*pb.ResponseOp{{Response: &pb.ResponseOp_ResponseRange{ResponseRange: found("a")}}},
+	}})
 	swap, err := c.CompareAndSwap(ctx, "k", workloads.Some(""), "b")
 	require.NoError(t, err)
-	require.Equal(t, workloads.Swap{Seen: &workloads.Value{Found: true, Value: "a"}}, swap)
-	require.Contains(t, *request, `"compare":[{"key":"aw==","target":"VALUE","value":""}]`, "the empty string is a value")
+	require.Equal(t, workloads.Swap{Seen: new(workloads.Some("a"))}, swap)
+	cond := received[*pb.TxnRequest](m)[0].Compare[0]
+	require.Equal(t, pb.Compare_VALUE, cond.Target)
+	require.IsType(t, &pb.Compare_Value{}, cond.TargetUnion, "the empty string is a value")
 
-	c, _ = fakeMember(t, http.StatusOK, `{"header":{"revision":"7"}}`)
-	require.NoError(t, c.Put(ctx, "k", "v"))
-	require.EqualValues(t, 7, c.Revision())
-	c.serializable = true
-	require.Zero(t, c.Revision(), "serializable reads may return any revision")
+	for read, want := range map[string]int64{linearizable: 7, serializable: 0} {
+		_, c = startMember(t, ClientOptions{Read: read}, map[string]any{putMethod: &pb.PutResponse{Header: &pb.ResponseHeader{Revision: 7}}})
+		require.NoError(t, c.Put(ctx, "k", "v"))
+		require.Equal(t, want, c.(workloads.Revisions).Revision(), read)
+	}
 
-	c, request = fakeMember(t, http.StatusOK, `{"succeeded":true,"kvs":[{"key":"aw==","value":"YQ==","mod_revision":"4"}]}`)
-	var _ workloads.Revisions = c
-	got, err = c.GetAt(ctx, "k", 5)
+	m, c = startMember(t, ClientOptions{}, map[string]any{rangeMethod: found("a"), txnMethod: &pb.TxnResponse{Succeeded: true}})
+	got, err = c.(workloads.Revisions).GetAt(ctx, "k", 5)
 	require.NoError(t, err)
 	require.Equal(t, workloads.Some("a"), got)
-	require.Equal(t, `/v3/kv/range {"key":"aw==","revision":5}`, *request)
+	require.Equal(t, []*pb.RangeRequest{{Key: []byte("k"), Revision: 5}}, received[*pb.RangeRequest](m))
 	_, err = c.CompareAndSwap(ctx, "k", got, "b")
 	require.NoError(t, err)
-	require.Contains(t, *request, `"compare":[{"key":"aw==","target":"MOD","mod_revision":"4"}]`)
+	require.Equal(t, []*pb.Compare{modifiedAt("k", 4)}, received[*pb.TxnRequest](m)[0].Compare)
 
-	c, _ = fakeMember(t, http.StatusOK, `{}`)
+	_, c = startMember(t, ClientOptions{}, map[string]any{txnMethod: &pb.TxnResponse{}})
 	_, err = c.CompareAndSwap(ctx, "k", workloads.Value{}, "b")
 	require.Error(t, err, "response has neither success nor a failure result")
+
+	_, c = startMember(t, ClientOptions{}, map[string]any{watchMethod: &pb.WatchResponse{CompactRevision: 3, Canceled: true}})
+	for err = nil; err == nil; {
+		_, err = c.(workloads.Watches).Watch(ctx, "k", 1, 1)
+	}
+	require.ErrorIs(t, err, workloads.ErrCompacted)
+}
+
+func TestInvalidOptions(t *testing.T) {
+	t.Parallel()
+	for o, want := range map[ClientOptions]string{
+		{Dialect: "k8s"}: "unknown dialect",
+		{Read: "stale"}:  "unknown read mode",
+		{Dialect: "kubernetes", Read: serializable}: "only linearizable",
+	} {
+		_, err := NewClient("localhost:2379", o)
+		require.ErrorContains(t, err, want)
+	}
 }
 
 // TestErrors checks the classification of errors. A wrong "no effect" would cause a wrong verdict.
 func TestErrors(t *testing.T) {
 	t.Parallel()
-	for response, certain := range map[string]bool{
-		`{"error":"etcdserver: too many requests","code":8,"message":"etcdserver: too many requests"}`: true,
-		`{"code":3, "message":"etcdserver: request is too large", "details":[]}`:                       true,
-		`{"code":14,"message":"etcdserver: request timed out"}`:                                        false,
-		`{"code":8,"message":"etcdserver: mvcc: database space exceeded"}`:                             false,
-		`{"code":14,"message":"etcdserver: leader changed"}`:                                           false,
-		`{}`:              false,
-		`upstream closed`: false,
+	for response, certain := range map[error]bool{
+		status.Error(codes.ResourceExhausted, "etcdserver: too many requests"):             true,
+		status.Error(codes.InvalidArgument, "etcdserver: request is too large"):            true,
+		status.Error(codes.Unavailable, "etcdserver: request timed out"):                   false,
+		status.Error(codes.ResourceExhausted, "etcdserver: mvcc: database space exceeded"): false,
+		status.Error(codes.Unavailable, "etcdserver: leader changed"):                      false,
+		status.Error(codes.Unavailable, "connection refused"):                              false,
+		status.Error(codes.Unknown, ""):                                                    false,
 	} {
-		c, _ := fakeMember(t, http.StatusServiceUnavailable, response)
-		err := c.Put(context.Background(), "k", "v")
+		m, c := startMember(t, ClientOptions{}, map[string]any{putMethod: response})
+		err := c.Put(t.Context(), "k", "v")
 		require.Error(t, err)
 		if certain {
 			require.ErrorIs(t, err, workloads.ErrNoEffect, response)
 		} else {
 			require.NotErrorIs(t, err, workloads.ErrNoEffect, response)
 		}
+		require.Len(t, received[*pb.PutRequest](m), 1)
 	}
 }
 
-// TestBrokenConnections checks that the client distinguishes an unreachable member from one that
-// failed after receiving the request.
-func TestBrokenConnections(t *testing.T) {
+// TestWriteIsSentOnce closes the connection in place of the response to a write. It also checks that
+// the client distinguishes this from an unreachable member.
+func TestWriteIsSentOnce(t *testing.T) {
 	t.Parallel()
-	var requests atomic.Int32
-	member := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
-		requests.Add(1)
-		panic(http.ErrAbortHandler)
-	}))
-	c := &client{addr: member.Listener.Addr().String(), http: http.Client{Transport: &http.Transport{}}}
-	err := c.Put(context.Background(), "k", "v")
-	require.Error(t, err)
+	for _, dialect := range []string{"", "kubernetes"} {
+		m, c := startMember(t, ClientOptions{Dialect: dialect}, map[string]any{rangeMethod: found("a"), putMethod: hangUp{}, txnMethod: hangUp{}})
+		for writes := 1; writes <= 2; writes++ {
+			err := c.Put(t.Context(), "k", "v")
+			require.Error(t, err)
+			require.NotErrorIs(t, err, workloads.ErrNoEffect)
+			require.Equal(t, writes, len(received[*pb.PutRequest](m))+len(received[*pb.TxnRequest](m)))
+			_, err = c.Get(t.Context(), "k")
+			require.NoError(t, err, "the client reconnects at once")
+		}
+		require.NoError(t, m.Close())
+		c.Close()
+		require.ErrorIs(t, c.Put(t.Context(), "k", "v"), workloads.ErrNoEffect)
+	}
+}
+
+// TestNoTransparentRetry checks that a write is not sent again after the server has received it and
+// then claimed, with REFUSED_STREAM, not to have processed it.
+func TestNoTransparentRetry(t *testing.T) {
+	t.Parallel()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer listener.Close()
+	var writes atomic.Int32
+	go func() {
+		conn, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		const data, resetStream, settings, refusedStream = 0, 3, 4, 7
+		_, _ = conn.Write([]byte{0, 0, 0, settings, 0, 0, 0, 0, 0})
+		_, err = io.CopyN(io.Discard, conn, int64(len("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")))
+		for header := make([]byte, 9); err == nil; {
+			if _, err = io.ReadFull(conn, header); err == nil {
+				_, err = io.CopyN(io.Discard, conn, int64(header[1])<<8|int64(header[2]))
+			}
+			if err == nil && header[3] == data {
+				writes.Add(1)
+				_, err = conn.Write([]byte{0, 0, 4, resetStream, 0, 0, 0, 0, header[8], 0, 0, 0, refusedStream})
+			}
+		}
+	}()
+	c := &client{addr: listener.Addr().String()}
+	defer c.Close()
+	err = c.Put(t.Context(), "k", "v")
+	require.ErrorContains(t, err, "REFUSED_STREAM")
 	require.NotErrorIs(t, err, workloads.ErrNoEffect)
-	require.EqualValues(t, 1, requests.Load(), "a write is sent once")
-	member.Close()
-	require.ErrorIs(t, c.Put(context.Background(), "k", "v"), workloads.ErrNoEffect)
+	require.EqualValues(t, 1, writes.Load())
+}
+
+// TestKubernetesDialect checks that each write has one of the three forms that kine accepts.
+func TestKubernetesDialect(t *testing.T) {
+	t.Parallel()
+	const key = "/registry/k"
+	ctx, o := t.Context(), ClientOptions{Dialect: "kubernetes"}
+	get := []*pb.RequestOp{getOp(key, false)}
+	txn := func(revision int64, do *pb.RequestOp, failure []*pb.RequestOp) *pb.TxnRequest {
+		return &pb.TxnRequest{Compare: []*pb.Compare{modifiedAt(key, revision)}, Success: []*pb.RequestOp{do}, Failure: failure}
+	}
+
+	m, c := startMember(t, o, map[string]any{rangeMethod: &pb.RangeResponse{}, txnMethod: &pb.TxnResponse{Succeeded: true}})
+	require.NoError(t, c.Put(ctx, "k", "v"))
+	require.NoError(t, c.Delete(ctx, "k"))
+	require.Equal(t, []*pb.TxnRequest{txn(0, putOp(key, "v"), nil), txn(0, deleteOp(key), get)}, received[*pb.TxnRequest](m))
+	require.NotContains(t, workloads.Supported(c), "watch")
+
+	m, c = startMember(t, o, map[string]any{rangeMethod: found("a"), txnMethod: &pb.TxnResponse{}})
+	swap, err := c.CompareAndSwap(ctx, "k", workloads.Some("b"), "v")
+	require.NoError(t, err)
+	require.Equal(t, workloads.Swap{Seen: new(workloads.Some("a"))}, swap)
+	_, err = c.CompareAndSwap(ctx, "k", workloads.Some("a"), "v")
+	require.ErrorIs(t, err, workloads.ErrNoEffect, "a conflict is not a failed comparison")
+	require.ErrorIs(t, c.Delete(ctx, "k"), workloads.ErrNoEffect)
+	require.Equal(t, []*pb.TxnRequest{txn(4, putOp(key, "v"), get), txn(4, deleteOp(key), get)}, received[*pb.TxnRequest](m))
 }
 
 func FuzzResponseError(f *testing.F) {
-	f.Add([]byte(`{"code":14,"message":"etcdserver: request timed out"}`))
-	f.Fuzz(func(t *testing.T, response []byte) { require.Error(t, responseError("503", response)) })
+	f.Add("etcdserver: request timed out")
+	f.Fuzz(func(t *testing.T, message string) {
+		require.Error(t, responseError(status.Error(codes.Unknown, message)))
+	})
 }

@@ -1,5 +1,5 @@
-// Package etcd is the adapter for etcd 3.5 and later. It uses etcd's JSON gateway, so Ordeal does
-// not depend on any etcd module and can fetch and build any version.
+// Package etcd is the adapter for etcd 3.5 and later, and a client for any server that offers etcd's
+// gRPC API. It uses the generated stubs and not clientv3, which retries requests.
 package etcd
 
 import (
@@ -60,12 +60,12 @@ func peerURL(n *process.Node) string { return "http://" + n.Addr(peerPort) }
 // Reads returns the supported read modes.
 func (*adapter) Reads() []process.Read {
 	return []process.Read{
-		{Name: "linearizable", About: "default; observes every previously acknowledged write"},
+		{Name: linearizable, About: "default; observes every previously acknowledged write"},
 		{Name: serializable, About: "reads the node's local state; may be stale and is not monotonic across nodes"},
 	}
 }
 
-const serializable = "serializable"
+const linearizable, serializable = "linearizable", "serializable"
 
 // newestVersion is the newest release that is known to build.
 const newestVersion = "v3.7.4"

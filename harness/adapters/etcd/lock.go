@@ -6,20 +6,26 @@ import (
 	"fmt"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
 	"ordeal/harness/process"
 )
 
 // Locks use the server's v3lock service, which runs etcd's concurrency.Mutex on a client's lease.
-
-type lease struct {
-	ID  int64 `json:"ID,string,omitempty"`
-	TTL int64 `json:"TTL,string,omitempty"`
-}
+// The stubs of that service are in etcd's server module, which is too large a dependency. These
+// messages of the API module have the same field numbers and wire types.
+type (
+	lockRequest    = mvccpb.KeyValue         // Key is the name, and CreateRevision is the lease
+	lockResponse   = pb.AuthenticateResponse // Token is the key
+	unlockRequest  = pb.DeleteRangeRequest
+	unlockResponse = pb.DeleteRangeResponse
+)
 
 // heldLock is the lock that a client holds: its lease, and the key that exists as long as the lock
 // is held.
 type heldLock struct {
-	lease lease
+	lease int64
 	key   []byte
 }
 
@@ -29,23 +35,34 @@ const lockWait = 5 * process.ShortWait
 // Lock implements workloads.Locks. The fence is the revision at which the client was first in the
 // queue.
 func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error) {
-	var granted lease
-	if err := c.call(ctx, "lease/grant", lease{TTL: int64((ttl + time.Second - 1) / time.Second)}, &granted); err != nil {
+	granted, err := c.leases().LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: int64((ttl + time.Second - 1) / time.Second)})
+	if err != nil {
 		return 0, err
 	}
-	c.held = heldLock{lease: lease{ID: granted.ID}}
+	c.held = heldLock{lease: granted.ID}
 	wait, cancel := context.WithTimeout(ctx, lockWait)
 	defer cancel()
-	var a struct {
-		Header header `json:"header"`
-		Key    []byte `json:"key"`
-	}
-	if err := c.call(wait, "lock/lock", map[string]any{"name": []byte(name), "lease": fmt.Sprint(granted.ID)}, &a); err != nil {
-		_ = c.call(ctx, "lease/revoke", c.held.lease, nil) // otherwise the lease expires eventually
+	var r lockResponse
+	if err := c.connection().Invoke(wait, "/v3lockpb.Lock/Lock", &lockRequest{Key: []byte(name), CreateRevision: granted.ID}, &r); err != nil {
+		_, _ = c.leases().LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: granted.ID}) // otherwise the lease expires eventually
 		return 0, fmt.Errorf("acquire lock: %w", err)
 	}
-	c.held.key = a.Key
-	return a.Header.Revision, nil
+	c.held.key = []byte(r.Token)
+	return r.GetHeader().GetRevision(), nil
+}
+
+func (c *client) leases() pb.LeaseClient { return pb.NewLeaseClient(c.connection()) }
+
+// keepAlive renews the lease once.
+func (c *client) keepAlive(ctx context.Context) (*pb.LeaseKeepAliveResponse, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := c.leases().LeaseKeepAlive(ctx)
+	if err != nil {
+		return nil, err
+	}
+	_ = stream.Send(&pb.LeaseKeepAliveRequest{ID: c.held.lease}) // Recv returns the cause of a failure
+	return stream.Recv()
 }
 
 // Renew implements workloads.Locks. A successful keep-alive proves nothing: it does not go through
@@ -53,28 +70,19 @@ func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fenc
 // whose revocation is committed. A linearizable read must then find the lock's key, in the same
 // term.
 func (c *client) Renew(ctx context.Context, _ string, _ time.Duration) error {
-	var renewed struct {
-		Result struct {
-			Header header `json:"header"`
-			lease
-		} `json:"result"`
+	renewed, err := c.keepAlive(ctx)
+	if err != nil {
+		return c.fail(ctx, err)
 	}
-	if err := c.call(ctx, "lease/keepalive", c.held.lease, &renewed); err != nil {
-		return err
-	}
-	if renewed.Result.TTL <= 0 {
+	if renewed.TTL <= 0 {
 		return errors.New("etcd did not renew the lease")
 	}
-	var now struct {
-		Header header `json:"header"`
-		rangeResponse
-	}
-	switch err := c.call(ctx, "kv/range", keyRequest{Key: c.held.key}, &now); {
+	switch now, err := c.kv().Range(ctx, &pb.RangeRequest{Key: c.held.key}); {
 	case err != nil:
 		return err
 	case len(now.Kvs) == 0:
 		return errors.New("the lease was renewed, but the lock is gone")
-	case now.Header.Term != renewed.Result.Header.Term:
+	case now.GetHeader().GetRaftTerm() != renewed.GetHeader().GetRaftTerm():
 		return errors.New("the lease was renewed in an earlier term")
 	}
 	return nil
@@ -82,5 +90,5 @@ func (c *client) Renew(ctx context.Context, _ string, _ time.Duration) error {
 
 // Unlock implements workloads.Locks. The lease is left to expire.
 func (c *client) Unlock(ctx context.Context, _ string) error {
-	return c.call(ctx, "lock/unlock", keyRequest{Key: c.held.key}, nil)
+	return c.connection().Invoke(ctx, "/v3lockpb.Lock/Unlock", &unlockRequest{Key: c.held.key}, &unlockResponse{})
 }

@@ -1,33 +1,26 @@
 package etcd
 
 import (
-	"fmt"
-	"net/http"
-	"net/http/httptest"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"ordeal/workloads"
 )
 
 // TestRenewVerifiesLockKey checks that a keep-alive counts only if the lock's key still exists in the
 // same term.
 func TestRenewVerifiesLockKey(t *testing.T) {
 	t.Parallel()
-	for read, want := range map[string]string{
-		`{"header":{"raft_term":"2"},"kvs":[{"key":"aw=="}]}`: "",
-		`{"header":{"raft_term":"2"}}`:                        "the lock is gone",
-		`{"header":{"raft_term":"3"},"kvs":[{"key":"aw=="}]}`: "earlier term",
+	for want, read := range map[string]*pb.RangeResponse{
+		"":                 {Header: &pb.ResponseHeader{RaftTerm: 2}, Kvs: found("").Kvs},
+		"the lock is gone": {Header: &pb.ResponseHeader{RaftTerm: 2}},
+		"earlier term":     {Header: &pb.ResponseHeader{RaftTerm: 3}, Kvs: found("").Kvs},
 	} {
-		member := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if strings.HasSuffix(r.URL.Path, "keepalive") {
-				fmt.Fprint(w, `{"result":{"header":{"raft_term":"2"},"ID":"7","TTL":"2"}}`)
-				return
-			}
-			fmt.Fprint(w, read)
-		}))
-		err := (&client{addr: member.Listener.Addr().String()}).Renew(t.Context(), "lock", 0)
-		member.Close()
+		renewed := &pb.LeaseKeepAliveResponse{Header: &pb.ResponseHeader{RaftTerm: 2}, ID: 7, TTL: 2}
+		_, c := startMember(t, ClientOptions{}, map[string]any{keepAliveMethod: renewed, rangeMethod: read})
+		err := c.(workloads.Locks).Renew(t.Context(), "lock", 0)
 		if want == "" {
 			require.NoError(t, err)
 		} else {

@@ -4,32 +4,23 @@ import (
 	"cmp"
 	"context"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"ordeal/checker"
 	"ordeal/workloads"
 )
 
-// keyRange is a request for [Key, End).
-type keyRange struct {
-	keyRequest
-	End   []byte `json:"range_end"`
-	Limit int    `json:"limit,omitempty"`
-	Order string `json:"sort_order,omitempty"`
-}
-
-func rangeOf(start, end string) keyRange {
-	const unbounded = "\x00"
-	return keyRange{keyRequest: keyRequest{Key: []byte(cmp.Or(start, unbounded))}, End: []byte(cmp.Or(end, unbounded))}
-}
+// bound encodes the start or the end of a range, where "" means unbounded.
+func bound(key string) []byte { return []byte(cmp.Or(key, "\x00")) }
 
 // Scan implements workloads.Ranges.
 func (c *client) Scan(ctx context.Context, start, end string, limit int, reverse bool) (pairs []checker.KV, err error) {
-	r := rangeOf(start, end)
-	if r.Limit, r.Serializable = limit, c.serializable; reverse {
-		r.Order = "DESCEND"
+	request := &pb.RangeRequest{Key: bound(start), RangeEnd: bound(end), Limit: int64(limit), Serializable: c.serializable}
+	if reverse {
+		request.SortOrder = pb.RangeRequest_DESCEND
 	}
-	var a rangeResponse
-	err = c.call(ctx, "kv/range", r, &a)
-	for _, kv := range a.Kvs {
+	r, err := c.kv().Range(ctx, request)
+	for _, kv := range r.GetKvs() {
 		pairs = append(pairs, checker.KV{Key: string(kv.Key), Value: string(kv.Value)})
 	}
 	return pairs, err
@@ -37,7 +28,8 @@ func (c *client) Scan(ctx context.Context, start, end string, limit int, reverse
 
 // DeleteRange implements workloads.Ranges.
 func (c *client) DeleteRange(ctx context.Context, start, end string) (done string, err error) {
-	return "", c.call(ctx, "kv/deleterange", rangeOf(start, end), nil)
+	_, err = c.kv().DeleteRange(ctx, &pb.DeleteRangeRequest{Key: bound(start), RangeEnd: bound(end)})
+	return "", err
 }
 
 // BatchGet implements workloads.Batches.
@@ -47,9 +39,9 @@ func (c *client) BatchGet(ctx context.Context, keys []string) ([]workloads.Value
 
 // BatchPut implements workloads.Batches.
 func (c *client) BatchPut(ctx context.Context, pairs []checker.KV) error {
-	var write txn
+	var write pb.TxnRequest
 	for _, p := range pairs {
-		write.Success = append(write.Success, operation{Put: &pair{[]byte(p.Key), []byte(p.Value)}})
+		write.Success = append(write.Success, putOp(p.Key, p.Value))
 	}
-	return c.call(ctx, "kv/txn", write, nil)
+	return c.commit(ctx, &write)
 }

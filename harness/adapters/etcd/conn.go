@@ -1,0 +1,110 @@
+package etcd
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"net/url"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"ordeal/workloads"
+)
+
+// newConn returns a connection to addr that is established by its first call.
+//
+// WithDisableRetry leaves gRPC's transparent retries enabled, which resend a request that the server
+// claims not to have processed. That claim comes from the system under test, so the retry buffer is
+// disabled too: gRPC then keeps no copy of a request that it could send again.
+func newConn(addr string, options ...grpc.DialOption) *grpc.ClientConn {
+	target := url.URL{Scheme: "passthrough", Path: "/" + addr}
+	conn, err := grpc.NewClient(target.String(), append(options,
+		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy(), grpc.WithDisableRetry(),
+		grpc.WithDefaultCallOptions(grpc.MaxRetryRPCBufferSize(0), grpc.MaxCallRecvMsgSize(math.MaxInt32)))...)
+	if err != nil {
+		panic(err) // the target is escaped, and the options are constant
+	}
+	return conn
+}
+
+// connection returns the client's connection, and creates one if there is none.
+func (c *client) connection() *grpc.ClientConn {
+	if c.conn == nil {
+		c.conn = newConn(c.addr, grpc.WithUnaryInterceptor(c.intercept))
+	}
+	return c.conn
+}
+
+func (c *client) kv() pb.KVClient { return pb.NewKVClient(c.connection()) }
+
+func (c *client) disconnect() {
+	if c.conn != nil {
+		_ = c.conn.Close() // fails only if already closed
+		c.conn = nil
+	}
+}
+
+// intercept wraps every unary call. It records the response's revision and classifies the error.
+func (c *client) intercept(ctx context.Context, method string, in, out any, conn *grpc.ClientConn,
+	invoke grpc.UnaryInvoker, options ...grpc.CallOption,
+) error {
+	c.revision = 0
+	var server peer.Peer // set only if the call opened a stream
+	err := invoke(ctx, method, in, out, conn, append(options, grpc.Peer(&server))...)
+	if err != nil && server.Addr == nil {
+		return workloads.NoEffect(c.fail(ctx, err)) // never connected: refused or timed out
+	}
+	if err != nil {
+		return c.fail(ctx, err)
+	}
+	if r, ok := out.(interface{ GetHeader() *pb.ResponseHeader }); ok {
+		c.revision = r.GetHeader().GetRevision()
+	}
+	return nil
+}
+
+// fail converts the error of a call and discards the connection. The next call then waits neither
+// for gRPC's reconnection backoff nor for TCP retransmissions after a partition.
+func (c *client) fail(ctx context.Context, err error) error {
+	c.disconnect()
+	if ctx.Err() != nil {
+		return fmt.Errorf("etcd: %w", ctx.Err())
+	}
+	return responseError(err)
+}
+
+// noEffectErrors lists the errors after which a write definitely has no effect, according to etcd's
+// server code (processInternalRaftRequestOnce and the appliers). Either they occur before the
+// request is proposed, or Raft dropped the proposal.
+//
+// All other errors are indeterminate, including some that look like rejections:
+//   - "request timed out" (with or without a reason), "server stopped", "request canceled" and
+//     "context deadline exceeded": the entry may be in the log and commit later.
+//   - "database space exceeded": the member that exceeds the quota applies the write and then
+//     returns this error.
+//   - "leader changed" is specific to reads, so its meaning for a write is unknown.
+var noEffectErrors = []string{
+	"etcdserver: request is too large",
+	"etcdserver: too many requests",
+	"raft proposal dropped",
+	"etcdserver: rpc not supported for learner",
+	"etcdserver: not capable",
+	"etcdserver: key is not provided",
+}
+
+// responseError converts a gRPC error. Its code is ignored, because etcd uses the same codes for
+// definite and indeterminate failures.
+func responseError(err error) error {
+	message := status.Convert(err).Message()
+	err = fmt.Errorf("etcd: %s", strings.TrimPrefix(message, "etcdserver: "))
+	if slices.Contains(noEffectErrors, message) {
+		return workloads.NoEffect(err)
+	}
+	return err
+}
