@@ -51,7 +51,8 @@ type Command struct {
 	// Path is an executable built by package toolchain.
 	Path string
 	Args []string
-	// Env is added to the minimal default environment.
+	// Env is added to the minimal default environment, in which HOME and TMPDIR name a directory
+	// that belongs to the node.
 	Env []string
 	// Dir is the working directory. The default is Node.Dir.
 	Dir string
@@ -105,6 +106,11 @@ func (n *Node) Name() string { return n.name }
 // Dir returns the node's directory, which is created when its first process starts.
 func (n *Node) Dir() string { return n.dir }
 
+// tempDir returns the node's temporary and home directory. It outlives a process, but not the world.
+// A killed process leaves files behind, and in a directory of the real machine they would change the
+// next run of the same seed, which generates the same "random" names.
+func (n *Node) tempDir() string { return n.dir + ".tmp" }
+
 // IP returns the node's address.
 func (n *Node) IP() string { return IP(int(n.ip[3])) }
 
@@ -141,7 +147,7 @@ func (n *Node) Start(c Command) error {
 	}
 	w := n.w
 	n.incarnations++
-	c.Env = append(append([]string{"TZ=UTC", "HOME=/", "PATH=/usr/bin:/bin"}, c.Env...),
+	c.Env = append(append([]string{"TZ=UTC", "HOME=" + n.tempDir(), "TMPDIR=" + n.tempDir(), "PATH=/usr/bin:/bin"}, c.Env...),
 		"GOMAXPROCS=1", "GOGC=off", fmt.Sprintf("GOMEMLIMIT=%dMiB", memoryMax), "PWD="+c.Dir,
 		fmt.Sprint("SIM=", w.rng.Uint32(), " ", w.now, " ", c.GoroutinePauses), "SIM_IP="+n.IP(), fmt.Sprint("SIM_LIFE=", n.incarnations),
 		fmt.Sprint("SIM_AHEAD=", int64(n.clockOffset)), fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", n.diskFlags()), "SIM_KEPT="+n.dir+".kept",
@@ -169,7 +175,7 @@ func (n *Node) prepareFiles() error {
 	for _, o := range n.w.nodes {
 		hosts = fmt.Appendln(hosts, o.IP(), o.name)
 	}
-	err := errors.Join(os.MkdirAll(n.dir, 0o755), os.WriteFile(n.w.hostsPath(), hosts, 0o600))
+	err := errors.Join(os.MkdirAll(n.dir, 0o755), os.MkdirAll(n.tempDir(), 0o755), os.WriteFile(n.w.hostsPath(), hosts, 0o600))
 	if err != nil || n.out != nil {
 		return err
 	}
@@ -182,7 +188,7 @@ func (n *Node) close() error {
 	if n.out == nil {
 		return nil
 	}
-	return errors.Join(n.out.Close(), os.Remove(n.out.Name()), os.RemoveAll(n.dir+".kept"), os.RemoveAll(n.dir))
+	return errors.Join(n.out.Close(), os.Remove(n.out.Name()), os.RemoveAll(n.dir+".kept"), os.RemoveAll(n.tempDir()), os.RemoveAll(n.dir))
 }
 
 // stop kills the process if it is still running. Its peers' connections are reset unless the

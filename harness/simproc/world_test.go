@@ -2,6 +2,7 @@ package simproc
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/simproc/toolchain"
+	"ordeal/internal/testutil"
 	"ordeal/world"
 )
 
@@ -50,6 +52,48 @@ func TestSeedDeterminesRun(t *testing.T) {
 	other, _ := runGreet(t, program, 2)
 	require.NotEqual(t, out, other)
 	t.Run("stdio", func(t *testing.T) { checkStdio(t, program) })
+	t.Run("kills during requests", func(t *testing.T) {
+		dir, all := t.TempDir(), "" // a process can observe the name of its directory
+		for seed := range testutil.Size[uint64](4, 200) {
+			out, trace := runKills(t, program, dir, seed)
+			again, traceAgain := runKills(t, program, dir, seed)
+			require.Equal(t, out, again, "seed %d", seed)
+			require.Equal(t, trace, traceAgain, "seed %d", seed)
+			all += out
+		}
+		require.Contains(t, all, "connection reset", "no request was interrupted")
+		require.Contains(t, all, "allocations: ", "no request was served")
+	})
+}
+
+// runKills runs a server and three clients. It kills the server twice and cuts its power once, each
+// time shortly after a request has arrived. It returns the clients' output and the trace hash.
+func runKills(t *testing.T, program, dir string, seed uint64) (string, uint64) {
+	w, err := New(Config{Seed: seed, Dir: dir})
+	require.NoError(t, err)
+	var out, log bytes.Buffer
+	server, serve := w.AddNode("server"), Command{Path: program, Output: &log, GoroutinePauses: 60}
+	require.NoError(t, server.Start(serve))
+	require.NoError(t, w.Run(time.Second))
+	for _, name := range []string{"a", "b", "c"} {
+		require.NoError(t, w.AddNode(name).Start(Command{Path: program, Args: []string{"http://server/save"}, Output: &out}))
+	}
+	delays := rand.New(rand.NewPCG(seed, 0))
+	for _, crash := range []func(){server.Kill, server.Kill, func() { server.CutPower() }} {
+		log.Reset()
+		arrived, err := w.RunWhile(func() bool { return log.Len() == 0 }, time.Minute)
+		require.NoError(t, err)
+		require.True(t, arrived)
+		require.NoError(t, w.Run(time.Duration(delays.Int64N(int64(5*time.Millisecond)))))
+		crash()
+		require.NoError(t, server.Start(serve))
+	}
+	require.NoError(t, w.Run(time.Minute))
+	require.NoError(t, w.Close())
+	left, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	require.Empty(t, left)
+	return out.String(), w.TraceHash()
 }
 
 // checkStdio checks that a process's standard input and output are the connection, and that a cut

@@ -3,17 +3,20 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"math/rand"
 	"net/http"
 	"os"
+	"runtime"
 	"time"
 )
 
 func main() {
 	if len(os.Args) == 1 {
 		http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "hello ", r.RemoteAddr, " ", rand.Int()) })
+		http.HandleFunc("/save", save)
 		fmt.Println(http.ListenAndServe(":80", nil))
 		return
 	}
@@ -32,4 +35,22 @@ func main() {
 		}
 		time.Sleep(time.Second)
 	}
+}
+
+// save writes temporary files, which remain if the process is killed. It responds with the number
+// of allocations, which reveals almost any difference between two runs.
+func save(w http.ResponseWriter, _ *http.Request) {
+	fmt.Println("saving")
+	for _, dir := range []string{os.TempDir(), os.Getenv("HOME")} {
+		f, err := os.CreateTemp(dir, "greet")
+		if err != nil {
+			panic(err)
+		}
+		defer os.Remove(f.Name())
+		_, err = f.WriteString("hello")
+		fmt.Fprintln(w, errors.Join(err, f.Sync(), f.Close()))
+	}
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	fmt.Fprint(w, "allocations: ", stats.Mallocs)
 }
