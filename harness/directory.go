@@ -156,8 +156,8 @@ func (s *Session) Page() report.Data {
 	return d
 }
 
-// linkShrunkRun adds a link to the shrunk run, whose size is given, to the report in dir.
-func linkShrunkRun(dir, size string) error {
+// editReport replaces the report in dir, if there is one, with the result of edit.
+func editReport(dir string, edit func(page []byte) []byte) error {
 	name := filepath.Join(dir, ReportFile)
 	page, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -165,5 +165,5 @@ func linkShrunkRun(dir, size string) error {
 	} else if err != nil {
 		return err
 	}
-	return os.WriteFile(name, report.LinkShrunk(page, ShrunkDir+"/"+ReportFile, size), 0o644)
+	return os.WriteFile(name, edit(page), 0o644)
 }

@@ -233,6 +233,45 @@ func TestReplay(t *testing.T) {
 	require.Contains(t, text, "replay diverged")
 }
 
+// TestFailureIsReplayedOnce checks that the first failure of a kind is replayed, and that an exact
+// replay leaves no trace.
+func TestFailureIsReplayedOnce(t *testing.T) {
+	t.Parallel()
+	var seeds []uint64
+	_, text, dir := fakeExecutor(func(ctx context.Context, c harness.Config, s *harness.Summary) error {
+		seeds = append(seeds, c.Seed)
+		return failingExecutor(ctx, c, s)
+	}).main(t, "-seeds=5", "-shrink=0")
+	require.Equal(t, []uint64{1, 2, 2, 3, 4, 4, 5}, seeds)
+	require.NotContains(t, text, "diverged")
+	require.NoDirExists(t, filepath.Join(dir, "register-2", harness.ReplayDir))
+}
+
+func TestDivergenceOfFailureIsReported(t *testing.T) {
+	t.Parallel()
+	runs := 0
+	code, text, dir := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
+		if runs++; runs == 1 {
+			s.Verdict, s.TraceHash = checker.FAIL, "bad"
+		}
+		c.System, c.Duration, c.Nemesis = toy{}, time.Second, "none"
+		_, err := harness.Execute(c) // writes a report
+		return err
+	}).main(t, "-shrink=0")
+	require.Equal(t, harness.ExitFail, code, text)
+	const divergence = `trace "bad" (FAIL) has become "c0ffee" (OK)`
+	require.Contains(t, text, "replay diverged: "+divergence)
+	dir = filepath.Join(dir, "register-1")
+	s, err := harness.ReadSummary(dir)
+	require.NoError(t, err)
+	require.Equal(t, divergence, s.Divergence)
+	require.ErrorContains(t, s.Err(), divergence)
+	page, err := os.ReadFile(filepath.Join(dir, harness.ReportFile))
+	require.NoError(t, err)
+	require.Contains(t, string(page), "replay diverged: trace &#34;bad&#34;")
+	require.FileExists(t, filepath.Join(dir, harness.ReplayDir, harness.HistoryFile))
+}
+
 // TestReplayInRealTime checks that a real-time replay makes several attempts to reproduce a
 // failure.
 func TestReplayInRealTime(t *testing.T) {

@@ -2,6 +2,7 @@ package harness
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 )
 
 // replayTries is the default number of attempts to reproduce a failure in real time, where the
@@ -50,6 +52,34 @@ func builtinSystem(program string) string {
 		return ""
 	}
 	return name
+}
+
+// CheckReplay repeats the simulated run s, which Run must have returned. If the trace or the verdict
+// differs, it sets s.Divergence, adds that to the run's summary and report, and keeps the files of
+// the replay in the subdirectory ReplayDir. It does nothing for a run in real time or if ctx ends
+// first. It returns an error only if it cannot update the files.
+func (d *Driver) CheckReplay(ctx context.Context, s *Summary) error {
+	c := s.Config
+	if c.Wall {
+		return nil
+	}
+	if c.Trace, c.OnProgress = "", nil; c.Out != "" {
+		c.Out = filepath.Join(c.Out, ReplayDir)
+	}
+	d.Console.Status("replaying " + s.Title())
+	switch again, err := d.Run(ctx, c); {
+	case err != nil && ctx.Err() == nil:
+		s.Divergence = err.Error()
+	case err == nil && (again.TraceHash != s.TraceHash || again.Verdict != s.Verdict):
+		s.Divergence = fmt.Sprintf("trace %q (%s) has become %q (%s)", s.TraceHash, s.Verdict, again.TraceHash, again.Verdict)
+	}
+	if c.Out == "" {
+		return nil
+	} else if s.Divergence == "" {
+		return RemoveRun(c.Out)
+	}
+	return errors.Join(WriteSummary(s.RunDir, s),
+		editReport(s.RunDir, func(page []byte) []byte { return report.WarnOfDivergence(page, s.divergenceWarning()) }))
 }
 
 // Comparison is the output of -replay with -json.

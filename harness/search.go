@@ -15,8 +15,8 @@ import (
 // barWidth is the width of the progress bar, in characters.
 const barWidth = 16
 
-// search performs the runs that the flags select, prints the results, and shrinks the most
-// frequent of the worst failures.
+// search performs the runs that the flags select, replays the first failure of each kind, prints
+// the results, and shrinks the most frequent of the worst failures.
 func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 	var tally Tally
 	var failures Failures
@@ -28,24 +28,27 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 			d.Console.Status(fmt.Sprintf("run %d, %.0f s: %d operations, %d faults  %s", tally.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
 		}
 	}
-	var printErr error
+	var reportErr error
 	err := d.Each(ctx, d.Configs, func(_ int, s *Summary) bool {
 		if tally.Add(s); tally.Count() == 1 {
 			unavailable = slices.Clone(s.Unavailable)
 		}
 		unavailable = slices.DeleteFunc(unavailable, func(why string) bool { return !slices.Contains(s.Unavailable, why) })
-		if failures.Add(s); s.RunDir != "" {
+		if failures.Add(s) && s.Verdict == checker.FAIL {
+			reportErr = d.CheckReplay(ctx, s)
+		}
+		if s.RunDir != "" {
 			kept++
 		}
 		if d.JUnit != "" {
 			junit.Add(s.Workload, s.Title(), s.WallS, s.Verdict, s.Reason(), s.Replay)
 		}
-		printErr = d.PrintRun(s)
+		reportErr = cmp.Or(reportErr, d.PrintRun(s))
 		d.Console.Status(d.progress(&tally, planned, time.Since(began)))
-		return printErr == nil && !(d.UntilFail && s.Verdict == checker.FAIL)
+		return reportErr == nil && !(d.UntilFail && s.Verdict == checker.FAIL)
 	})
 	d.Console.Done()
-	if err = cmp.Or(err, printErr); err != nil && tally.Count() == 0 {
+	if err = cmp.Or(err, reportErr); err != nil && tally.Count() == 0 {
 		return "", err
 	}
 	verdict, notes := tally.Verdict(), d.describeUnavailable(unavailable)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness/shrink"
 	"ordeal/nemesis"
 )
@@ -56,7 +57,7 @@ func (d *Driver) Shrink(ctx context.Context, s *Summary, budget time.Duration) (
 	}
 	small, err := d.confirm(ctx, budgetCtx, c, best.Summary)
 	if err == nil && s.RunDir != "" {
-		err = linkShrunkRun(s.RunDir, small.size())
+		err = editReport(s.RunDir, func(page []byte) []byte { return report.LinkShrunk(page, ShrunkDir+"/"+ReportFile, small.size()) })
 	}
 	return small, err
 }

@@ -189,17 +189,19 @@ type Failure struct {
 // Failures lists the kinds of failure: the worst verdict first, then the most frequent kind.
 type Failures []Failure
 
-// Add counts a run unless it is OK. The first run of a kind represents the kind.
-func (all *Failures) Add(s *Summary) {
+// Add counts a run unless it is OK. The first run of a kind represents the kind, and Add reports
+// whether s is that run.
+func (all *Failures) Add(s *Summary) (first bool) {
 	if s.Verdict == checker.OK {
-		return
+		return false
 	}
 	i := slices.IndexFunc(*all, func(f Failure) bool { return f.Verdict == s.Verdict && f.Kind == s.Kind })
-	if i < 0 {
+	if first = i < 0; first {
 		i, *all = len(*all), append(*all, Failure{Summary: s})
 	}
 	(*all)[i].Count++
 	slices.SortStableFunc(*all, func(a, b Failure) int { return cmp.Or(checker.CompareWorst(a.Verdict, b.Verdict), b.Count-a.Count) })
+	return first
 }
 
 // Print prints each kind of failure, and then the replay command and the report of the first.
@@ -215,6 +217,9 @@ func (all Failures) Print(w io.Writer) {
 			if strings.HasPrefix(reason, documentedPrefix) {
 				fmt.Fprintln(w, Wrap(reason, lineWidth, 2))
 			}
+		}
+		if f.Divergence != "" {
+			fmt.Fprintln(w, Wrap(f.divergenceWarning(), lineWidth, 2))
 		}
 		annotate(w, f.Summary)
 	}

@@ -61,6 +61,9 @@ func Test(t *testing.T, c Config, seeds int) {
 // test performs one run of Test.
 func (d *Driver) test(t *testing.T, c Config) {
 	s, err := d.Run(t.Context(), c)
+	if err == nil && s.Verdict == checker.FAIL {
+		err = d.CheckReplay(t.Context(), s)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -245,14 +245,10 @@ func (s *shard) keepRun(ctx context.Context, sum *harness.Summary) results.KeptR
 		Workload: sum.Workload, Seed: sum.Seed, WallS: sum.WallS, Reason: cmp.Or(sum.Headline, sum.Reason()),
 		DetectedBy: sum.DetectedBy, Dir: path.Join(results.RunsDir, filepath.Base(sum.RunDir)),
 	}
-	if cfg := sum.Config; !cfg.Wall {
-		cfg.Out = ""
-		if again, err := s.c.Run(ctx, cfg); err != nil && ctx.Err() == nil {
-			k.Differs = err.Error()
-		} else if err == nil && (again.TraceHash != sum.TraceHash || again.Verdict != sum.Verdict) {
-			k.Differs = fmt.Sprintf("recorded trace %q (%s), replayed trace %q (%s)", sum.TraceHash, sum.Verdict, again.TraceHash, again.Verdict)
-		}
+	if err := s.c.CheckReplay(ctx, sum); err != nil {
+		s.c.Console.Line("%v", err) // the search continues, and the shard still records the divergence
 	}
+	k.Differs = sum.Divergence
 	s.c.ShrinkAndPrint(ctx, sum)
 	return k
 }
