@@ -89,8 +89,6 @@ jobs:
           - {package: ./system/store, target: FuzzPacket}
           - {package: ./system/store, target: FuzzRequest}
           - {package: ./harness/adapters/etcd, target: FuzzResponseError}
-          - {package: ./harness/adapters/nats, target: FuzzMessages}
-          - {package: ./harness/adapters/redis, target: FuzzReplies}
           - {package: ./harness/adapters/zookeeper, target: FuzzFrames}
           - {package: ./system/mvcc, target: FuzzEncode}
           - {package: ./system/tikvrpc, target: FuzzBatch}

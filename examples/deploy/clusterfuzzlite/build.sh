@@ -15,8 +15,6 @@ compile_native_go_fuzzer_v2 "$module/internal/proto/region" FuzzKeys region_keys
 compile_native_go_fuzzer_v2 "$module/system/store" FuzzPacket store_packet
 compile_native_go_fuzzer_v2 "$module/system/store" FuzzRequest store_request
 compile_native_go_fuzzer_v2 "$module/harness/adapters/etcd" FuzzResponseError etcd_refusals
-compile_native_go_fuzzer_v2 "$module/harness/adapters/nats" FuzzMessages nats_messages
-compile_native_go_fuzzer_v2 "$module/harness/adapters/redis" FuzzReplies redis_replies
 compile_native_go_fuzzer_v2 "$module/harness/adapters/zookeeper" FuzzFrames zookeeper_frames
 compile_native_go_fuzzer_v2 "$module/system/mvcc" FuzzEncode store_mvcc_encode
 compile_native_go_fuzzer_v2 "$module/system/tikvrpc" FuzzBatch server_batch

@@ -3,45 +3,36 @@ package nats
 import (
 	"context"
 
-	"ordeal/harness/process"
+	"github.com/nats-io/nats.go"
 )
 
-// callOnce makes a single request on a new connection.
-func callOnce(ctx context.Context, n *process.Node, to string, in, out any) error {
-	c := dial(n)
-	defer c.Close()
-	return c.callJSON(ctx, to+"."+stream, in, out)
+// Setup creates the bucket if necessary.
+func (c *client) Setup(ctx context.Context) error {
+	// The official clients use this configuration for a bucket.
+	return c.callJSON(ctx, "STREAM.CREATE."+stream, map[string]any{
+		"name": stream, "subjects": []string{subject + ">"}, "storage": "file", "num_replicas": c.replicas,
+		"max_msgs_per_subject": 1, "discard": "new", "allow_rollup_hdrs": true, "deny_delete": true, "allow_direct": true,
+	}, nil)
 }
 
 // Ready creates the bucket if necessary and reads from it.
-func (adapter) Ready(ctx context.Context, n *process.Node) error {
-	// The official clients use this configuration for a bucket.
-	err := callOnce(ctx, n, "STREAM.CREATE", map[string]any{
-		"name": stream, "subjects": []string{subject + ">"}, "storage": "file", "num_replicas": min(replicas, len(n.All)),
-		"max_msgs_per_subject": 1, "discard": "new", "allow_rollup_hdrs": true, "deny_delete": true, "allow_direct": true,
-	}, nil)
-	if err != nil {
-		return err
+func (c *client) Ready(ctx context.Context) error {
+	err := c.Setup(ctx)
+	if err == nil {
+		_, err = c.Get(ctx, "ready")
 	}
-	c := dial(n)
-	defer c.Close()
-	_, err = c.Get(ctx, "ready")
 	return err
 }
 
-// Leads reports whether the node leads the bucket's stream, according to the node itself.
-func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
-	var a struct {
-		Cluster struct {
-			Leader string `json:"leader"`
-		} `json:"cluster"`
-	}
-	err := callOnce(ctx, n, "STREAM.INFO", struct{}{}, &a)
-	return a.Cluster.Leader == n.Name, err
+// Leads reports whether the client's server leads the bucket's stream.
+func (c *client) Leads(ctx context.Context) (bool, error) {
+	var a struct{ Cluster nats.ClusterInfo }
+	err := c.callJSON(ctx, "STREAM.INFO."+stream, struct{}{}, &a)
+	return a.Cluster.Leader != "" && a.Cluster.Leader == c.nc.ConnectedServerName(), err
 }
 
-// Transfer moves the stream's leadership to the given node. Versions before 2.11 choose the
-// successor themselves.
-func (adapter) Transfer(ctx context.Context, from, to *process.Node) error {
-	return callOnce(ctx, from, "STREAM.LEADER.STEPDOWN", map[string]any{"placement": map[string]string{"preferred": to.Name}}, nil)
+// Transfer moves the stream's leadership to the server with the given name. Versions before 2.11
+// choose the successor themselves.
+func (c *client) Transfer(ctx context.Context, to string) error {
+	return c.callJSON(ctx, "STREAM.LEADER.STEPDOWN."+stream, map[string]any{"placement": map[string]string{"preferred": to}}, nil)
 }

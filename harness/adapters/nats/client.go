@@ -1,12 +1,15 @@
 package nats
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
+
+	"github.com/nats-io/nats.go"
 
 	"ordeal/harness/process"
 	"ordeal/workloads"
@@ -30,27 +33,35 @@ type client struct {
 	consumer orderedConsumer
 }
 
-func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) { return dial(n), nil }
-
-func dial(n *process.Node) *client {
-	return &client{conn: conn{addr: n.Addr(clientPort)}, direct: n.Settings.Read == direct,
-		replicas: min(replicas, len(n.All)), created: map[string]bool{}}
+// ClientOptions configures a client.
+type ClientOptions struct {
+	// Nodes is the number of servers, 3 by default. Streams have that many replicas, but at most 3.
+	Nodes int `yaml:"nodes"`
+	// Read is "leader", the default, or "direct" to let any replica serve reads.
+	Read string `yaml:"read"`
 }
 
-// apiError is an error response from JetStream.
-type apiError struct {
-	Code        int    `json:"err_code"`
-	Description string `json:"description"`
+// NewClient returns a client of the server at addr, which connects on demand and never uses another
+// server. Besides the methods of its workloads, it has the methods Setup, Ready, Leads and
+// Transfer, which are those of an adapter without the node. Transfer takes a server's name.
+func NewClient(addr string, o ClientOptions) (process.Client, error) {
+	if o.Read != "" && o.Read != "leader" && o.Read != direct {
+		return nil, fmt.Errorf("nats: unknown read mode %q (want leader or direct)", o.Read)
+	}
+	if o.Nodes < 0 {
+		return nil, fmt.Errorf("nats: nodes is %d (want the number of servers)", o.Nodes)
+	}
+	return newClient(addr, o), nil
 }
 
-func (e *apiError) Error() string { return fmt.Sprintf("nats: %s (%d)", e.Description, e.Code) }
-
-// codeNoMessage is JetStream's error code for a subject that has no message.
-const codeNoMessage = 10037
+func newClient(addr string, o ClientOptions) *client {
+	return &client{conn: conn{addr: addr}, direct: o.Read == direct,
+		replicas: min(replicas, cmp.Or(o.Nodes, replicas)), created: map[string]bool{}}
+}
 
 // noEffectCodes is the set of errors that a stream's leader returns before it proposes a write.
 // After other errors, such as "store failed", the write may have been applied.
-var noEffectCodes = map[int]bool{
+var noEffectCodes = map[nats.ErrorCode]bool{
 	10002: true, // account resources exceeded
 	10023: true, // server resources exceeded
 	10054: true, // message too large
@@ -61,19 +72,17 @@ var noEffectCodes = map[int]bool{
 }
 
 // call sends a JetStream request and decodes the response into out, unless out is nil.
-func (c *client) call(ctx context.Context, to, head, data string, out any) error {
-	m, err := c.request(ctx, to, head, data)
+func (c *client) call(ctx context.Context, to string, header nats.Header, data string, out any) error {
+	m, err := c.request(ctx, to, header, data)
 	if err != nil {
 		return err
 	}
-	var a struct {
-		Error *apiError `json:"error"`
-	}
-	if err := json.Unmarshal([]byte(m.data), &a); err != nil {
-		return fmt.Errorf("nats: decode response %q: %w", m.data, err)
+	var a struct{ Error *nats.APIError }
+	if err := json.Unmarshal(m.Data, &a); err != nil {
+		return fmt.Errorf("nats: decode response %q: %w", m.Data, err)
 	}
 	if a.Error != nil {
-		if noEffectCodes[a.Error.Code] {
+		if noEffectCodes[a.Error.ErrorCode] {
 			return workloads.NoEffect(a.Error)
 		}
 		return a.Error
@@ -81,7 +90,7 @@ func (c *client) call(ctx context.Context, to, head, data string, out any) error
 	if out == nil {
 		return nil
 	}
-	return json.Unmarshal([]byte(m.data), out)
+	return json.Unmarshal(m.Data, out)
 }
 
 // escapeKey encodes a key as a single subject token. Letters, digits, '/', '-' and '_' are kept. All
@@ -98,8 +107,8 @@ func escapeKey(key string) string {
 	return b.String()
 }
 
-// deletedHeader is the header that marks the last message of a deleted key.
-const deletedHeader = "KV-Operation: DEL"
+// The last message of a deleted key has the header operationHeader with the value deleted.
+const operationHeader, deleted = "KV-Operation", "DEL"
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 	if c.direct {
@@ -114,60 +123,59 @@ func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 func (c *client) read(ctx context.Context, key string) (v workloads.Value, sequence uint64, err error) {
 	var a struct {
 		Message struct {
-			Sequence uint64 `json:"seq"`
-			Head     []byte `json:"hdrs"`
-			Data     []byte `json:"data"`
-		} `json:"message"`
+			Seq        uint64
+			Hdrs, Data []byte
+		}
 	}
 	err = c.callJSON(ctx, "STREAM.MSG.GET."+stream, map[string]string{"last_by_subj": subject + escapeKey(key)}, &a)
-	if r := (*apiError)(nil); errors.As(err, &r) && r.Code == codeNoMessage {
+	if r, ok := errors.AsType[*nats.APIError](err); ok && r.ErrorCode == nats.JSErrCodeMessageNotFound {
 		return v, 0, nil
 	}
 	if err != nil {
 		return v, 0, err
 	}
-	if !strings.Contains(string(a.Message.Head), deletedHeader) {
+	if !strings.Contains(string(a.Message.Hdrs), operationHeader+": "+deleted) {
 		v = workloads.Some(string(a.Message.Data))
 	}
-	return v, a.Message.Sequence, nil
+	return v, a.Message.Seq, nil
 }
 
 func (c *client) getDirect(ctx context.Context, key string) (workloads.Value, error) {
-	m, err := c.request(ctx, api+"DIRECT.GET."+stream+"."+subject+escapeKey(key), "", "")
+	m, err := c.request(ctx, api+"DIRECT.GET."+stream+"."+subject+escapeKey(key), nil, "")
 	switch {
 	case err != nil:
 		return workloads.Value{}, err
-	case strings.HasPrefix(m.head, "NATS/1.0 404"), strings.Contains(m.head, deletedHeader):
+	case m.Header.Get(statusHeader) == "404", m.Header.Get(operationHeader) == deleted:
 		return workloads.Value{}, nil
-	case !strings.HasPrefix(m.head, "NATS/1.0\r\n"):
-		return workloads.Value{}, fmt.Errorf("nats: unexpected response to read: %q", m.head)
+	case m.Header.Get(nats.JSSequence) == "":
+		return workloads.Value{}, fmt.Errorf("nats: unexpected response to read: %q", m.Header)
 	}
-	return workloads.Some(m.data), nil
+	return workloads.Some(string(m.Data)), nil
 }
 
 func (c *client) Put(ctx context.Context, key, value string) error {
-	return c.call(ctx, subject+escapeKey(key), "", value, nil)
+	return c.call(ctx, subject+escapeKey(key), nil, value, nil)
 }
 
 func (c *client) Delete(ctx context.Context, key string) error {
-	return c.call(ctx, subject+escapeKey(key), deletedHeader, "", nil)
+	return c.call(ctx, subject+escapeKey(key), nats.Header{operationHeader: {deleted}}, "", nil)
 }
 
 // CompareAndSwap reads the key and then writes it, provided that no other write intervened.
 func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
-	return c.swap(ctx, key, old, "", value)
+	return c.swap(ctx, key, old, nats.Header{}, value)
 }
 
 // CompareAndDelete deletes the key if it holds old.
 func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloads.Swap, error) {
-	return c.swap(ctx, key, workloads.Some(old), "\r\n"+deletedHeader, "")
+	return c.swap(ctx, key, workloads.Some(old), nats.Header{operationHeader: {deleted}}, "")
 }
 
 // errMismatch is returned if the key did not have the expected value. Reporting "not swapped" would be
 // a claim about the current state, but a deposed leader may have served a stale read.
 var errMismatch = workloads.NoEffect(errors.New("nats: comparison failed on a possibly stale value"))
 
-func (c *client) swap(ctx context.Context, key string, old workloads.Value, head, data string) (workloads.Swap, error) {
+func (c *client) swap(ctx context.Context, key string, old workloads.Value, header nats.Header, data string) (workloads.Swap, error) {
 	now, sequence, err := c.read(ctx, key)
 	if err != nil {
 		return workloads.Swap{}, workloads.NoEffect(err)
@@ -175,7 +183,7 @@ func (c *client) swap(ctx context.Context, key string, old workloads.Value, head
 	if now != old {
 		return workloads.Swap{}, errMismatch
 	}
-	expect := "Nats-Expected-Last-Subject-Sequence: " + strconv.FormatUint(sequence, 10)
-	err = c.call(ctx, subject+escapeKey(key), expect+head, data, nil)
+	header.Set(nats.ExpectedLastSubjSeqHdr, strconv.FormatUint(sequence, 10))
+	err = c.call(ctx, subject+escapeKey(key), header, data, nil)
 	return workloads.Swap{Swapped: err == nil}, err
 }

@@ -7,6 +7,7 @@
 package nats
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -64,6 +65,34 @@ func config(n *process.Node, settings []string) string {
 		}
 	}
 	return c + "  ]\n}\n"
+}
+
+func dial(n *process.Node) *client {
+	return newClient(n.Addr(clientPort), ClientOptions{Nodes: len(n.All), Read: n.Settings.Read})
+}
+
+// Dial returns a client of the node.
+func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) { return dial(n), nil }
+
+// Ready implements process.Ready.
+func (adapter) Ready(ctx context.Context, n *process.Node) error {
+	c := dial(n)
+	defer c.Close()
+	return c.Ready(ctx)
+}
+
+// Leads implements process.LeaderReporter.
+func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
+	c := dial(n)
+	defer c.Close()
+	return c.Leads(ctx)
+}
+
+// Transfer implements process.Transfer.
+func (adapter) Transfer(ctx context.Context, from, to *process.Node) error {
+	c := dial(from)
+	defer c.Close()
+	return c.Transfer(ctx, to.Name)
 }
 
 // Reads returns the supported read modes.

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
@@ -31,7 +33,7 @@ func (c *client) callJSON(ctx context.Context, to string, in, out any) error {
 	if err != nil {
 		return workloads.NoEffect(err)
 	}
-	return c.call(ctx, api+to, "", string(data), out)
+	return c.call(ctx, api+to, nil, string(data), out)
 }
 
 // ensure creates a stream or a durable consumer, once per client. An existing one is left
@@ -55,11 +57,9 @@ func (c *client) add(ctx context.Context, s store, key, value string) (int64, er
 	if err := c.ensureStore(ctx, s); err != nil {
 		return 0, err
 	}
-	var a struct {
-		Sequence int64 `json:"seq"`
-	}
-	err := c.call(ctx, s.prefix+escapeKey(key), "", value, &a)
-	return a.Sequence, err
+	var a nats.PubAck
+	err := c.call(ctx, s.prefix+escapeKey(key), nil, value, &a)
+	return int64(a.Sequence), err
 }
 
 // Append implements workloads.Streams.
@@ -116,37 +116,45 @@ func (c *client) consume(ctx context.Context, s store, key string, after int64, 
 		return nil, err
 	}
 	for _, m := range messages {
-		var times, delivered int64
-		ack := strings.TrimPrefix(m.reply, ackPrefix+s.name+"."+o.name+".")
-		if _, err := fmt.Sscanf(ack, "%d.%d.%d.", &times, &o.after, &delivered); err != nil {
-			return nil, fmt.Errorf("nats delivered a message with the reply subject %q: %w", m.reply, err)
+		meta, err := m.Metadata()
+		if err != nil {
+			return nil, fmt.Errorf("nats delivered a message with the reply subject %q: %w", m.Reply, err)
 		}
-		if o.delivered++; delivered != o.delivered {
+		o.after = int64(meta.Sequence.Stream)
+		if o.delivered++; int64(meta.Sequence.Consumer) != o.delivered {
 			return nil, errors.New("nats: gap in delivery sequence")
 		}
-		records = append(records, workloads.Record{Offset: o.after, Value: m.data})
+		records = append(records, workloads.Record{Offset: o.after, Value: string(m.Data)})
 	}
 	c.consumer = o
 	return records, nil
 }
 
 // pull requests up to limit messages from a consumer. The server ends a shorter batch with a
-// status.
-func (c *client) pull(ctx context.Context, s store, consumer string, limit int) (messages []message, err error) {
-	request := fmt.Sprintf(`{"batch":%d,"no_wait":true,"expires":%d}`, limit, process.ShortWait)
-	m, err := c.request(ctx, api+pullSubject+s.name+"."+consumer, "", request)
-	for err == nil && m.isDelivery() {
-		if messages = append(messages, m); len(messages) == limit {
-			return messages, nil
+// status. Each pull has its own reply subject, so it cannot receive a late response to another.
+func (c *client) pull(ctx context.Context, s store, consumer string, limit int) (messages []*nats.Msg, err error) {
+	err = c.do(ctx, func() error {
+		inbox, err := c.nc.SubscribeSync(c.nc.NewInbox())
+		if err != nil {
+			return workloads.NoEffect(err)
 		}
-		m, err = c.nextReply(true)
-	}
-	if err == nil && !strings.HasPrefix(m.head, "NATS/1.0 404") && !strings.HasPrefix(m.head, "NATS/1.0 408") {
-		err = fmt.Errorf("nats: unexpected response to pull: %q", strings.TrimSpace(m.head))
-	}
-	if err != nil {
-		c.Close() // the rest of the batch may still arrive
-	}
+		defer func() { _ = inbox.Unsubscribe() }() // fails only if the connection is closed
+		request := fmt.Appendf(nil, `{"batch":%d,"no_wait":true,"expires":%d}`, limit, process.ShortWait)
+		if err := c.nc.PublishRequest(api+"CONSUMER.MSG.NEXT."+s.name+"."+consumer, inbox.Subject, request); err != nil {
+			return err
+		}
+		for len(messages) < limit {
+			m, err := inbox.NextMsgWithContext(ctx)
+			if err != nil || m.Header.Get(statusHeader) == "404" || m.Header.Get(statusHeader) == "408" {
+				return err
+			}
+			if m.Reply == "" {
+				return fmt.Errorf("nats: unexpected response to pull: %q", m.Header)
+			}
+			messages = append(messages, m)
+		}
+		return nil
+	})
 	return messages, err
 }
 
@@ -168,33 +176,28 @@ func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Dur
 		return workloads.Message{}, err
 	}
 	messages, err := c.pull(ctx, queues, name, 1)
-	// A deposed leader may have responded to an earlier pull for another queue.
-	if err != nil || len(messages) == 0 || messages[0].subject != queues.prefix+escapeKey(queue) {
+	if err != nil || len(messages) == 0 {
 		return workloads.Message{}, err
 	}
-	return workloads.Message{Found: true, Value: messages[0].data, Receipt: messages[0].reply}, nil
+	return workloads.Message{Found: true, Value: string(messages[0].Data), Receipt: messages[0].Reply}, nil
 }
 
 // Acknowledge implements workloads.Queues. It waits for the server's confirmation.
 func (c *client) Acknowledge(ctx context.Context, _ string, m workloads.Message) error {
-	_, err := c.request(ctx, m.Receipt, "", "+ACK")
+	_, err := c.request(ctx, m.Receipt, nil, "+ACK")
 	return err
 }
 
 // Backlog implements workloads.Queues. A work queue removes a message when it is acknowledged.
 func (c *client) Backlog(ctx context.Context, queue string) (int, error) {
 	var a struct {
-		State struct {
-			Subjects map[string]int `json:"subjects"`
-		} `json:"state"`
-		Cluster struct {
-			Leader string `json:"leader"`
-		} `json:"cluster"`
+		State   nats.StreamState
+		Cluster nats.ClusterInfo
 	}
 	subject := queues.prefix + escapeKey(queue)
 	err := c.callJSON(ctx, "STREAM.INFO."+queues.name, map[string]string{"subjects_filter": subject}, &a)
 	if err == nil && c.replicas > 1 && a.Cluster.Leader == "" {
 		err = errors.New("nats: the stream has no leader")
 	}
-	return a.State.Subjects[subject], err
+	return int(a.State.Subjects[subject]), err
 }

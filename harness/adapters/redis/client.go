@@ -1,58 +1,69 @@
 package redis
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
-// client follows the Sentinel client protocol: it gets the master's address from its node's
-// sentinel and then connects to that server, which usually runs on another node. Results therefore
-// reflect this sentinel's view of the cluster. The client resolves the master again after any
-// failure.
+// ClientOptions configures a client. The zero value is for a server without Sentinel.
+type ClientOptions struct {
+	// Sentinel is the address of the sentinel that the client asks for the master's address.
+	Sentinel string `yaml:"sentinel"`
+	// Master is the name under which the sentinel monitors the master.
+	Master string `yaml:"master"`
+	// Read is "master", the default, or "replica" to read from the client's own server.
+	Read string `yaml:"read"`
+}
+
+// NewClient returns a client of the server at addr, which connects on demand. Besides the methods
+// of its workloads, it has the methods Ready, Leads, AdminCommands and Do, which are those of an
+// adapter without the node.
+//
+// With a sentinel, the client follows the Sentinel client protocol: it gets the master's address
+// from the sentinel and then connects to that server, which usually runs on another node. Results
+// therefore reflect this sentinel's view of the cluster. The client resolves the master again after
+// any failure.
+func NewClient(addr string, o ClientOptions) (process.Client, error) {
+	if (o.Sentinel == "") != (o.Master == "") {
+		return nil, errors.New("redis: set both sentinel (its address) and master (the name that it monitors), or neither")
+	}
+	if o.Read != "" && o.Read != "master" && o.Read != replica {
+		return nil, fmt.Errorf("redis: unknown read mode %q (want master or replica)", o.Read)
+	}
+	return newClient(addr, o), nil
+}
+
 type client struct {
-	master link
-	// reads is the link for reads: master, or the node's local server.
+	addr   string
+	master *link
+	// reads is the link for reads: master, or a link to addr.
 	reads *link
 	// token identifies the lock that the client holds.
 	token string
 }
 
-func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
-	c := &client{master: link{resolve: func(ctx context.Context) (string, error) { return resolveMaster(ctx, n) }}}
-	c.reads = &c.master
-	if n.Settings.Read == replica {
-		c.reads = &link{resolve: fixedResolver(n.Addr(serverPort))}
+func newClient(addr string, o ClientOptions) *client {
+	c := &client{addr: addr, master: &link{addr: cmp.Or(o.Sentinel, addr), master: o.Master}}
+	if c.reads = c.master; o.Read == replica {
+		c.reads = &link{addr: addr}
 	}
-	return c, nil
-}
-
-func resolveMaster(ctx context.Context, n *process.Node) (string, error) {
-	at, err := callOnce(ctx, n.Addr(sentinelPort), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", masterName)
-	if err != nil {
-		return "", err
-	}
-	host, port := stringElem(at, 0), stringElem(at, 1)
-	if host == "" || port == "" {
-		return "", fmt.Errorf("sentinel of %s has no master", n.Name)
-	}
-	return host + ":" + port, nil
+	return c
 }
 
 func (c *client) Close() {
-	c.master.Close()
-	c.reads.Close()
+	c.master.close()
+	c.reads.close()
 }
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
-	resp, err := c.reads.do(ctx, "GET", key)
-	if resp == nil {
-		return workloads.Value{}, err
-	}
-	s, err := replyAs[string](resp, err)
-	return workloads.Some(s), err
+	cmd := c.reads.open(ctx).Get(ctx, key)
+	value, err := result(c.reads, cmd)
+	return workloads.Value{Found: cmd.Err() == nil, Value: value}, err
 }
 
 func decodeValue(resp any) workloads.Value {
@@ -65,7 +76,7 @@ func (c *client) Put(ctx context.Context, key, value string) error {
 }
 
 func (c *client) Delete(ctx context.Context, key string) error {
-	_, err := replyAs[int64](c.master.do(ctx, "DEL", key))
+	_, err := result(c.master, c.master.open(ctx).Del(ctx, key))
 	return err
 }
 
@@ -92,8 +103,8 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 	return c.swap(ctx, compareAndDelete, key, "1", old)
 }
 
-func (c *client) swap(ctx context.Context, script, key string, args ...string) (workloads.Swap, error) {
-	resp, err := c.master.do(ctx, append([]string{"EVAL", script, "1", key}, args...)...)
+func (c *client) swap(ctx context.Context, script, key string, args ...any) (workloads.Swap, error) {
+	resp, err := result(c.master, c.master.open(ctx).Eval(ctx, script, []string{key}, args...))
 	if err != nil {
 		return workloads.Swap{}, err
 	}

@@ -39,9 +39,18 @@ func (c *client) Unlock(ctx context.Context, name string) error {
 
 // runLockScript runs a lock script, which returns 0 if the client does not own the lock.
 func (c *client) runLockScript(ctx context.Context, script, name string, ttl time.Duration) (int64, error) {
-	n, err := replyAs[int64](c.master.do(ctx, "EVAL", script, "2", name, name+"-fence", c.token, fmt.Sprint(ttl.Milliseconds())))
+	n, err := c.evalInt(ctx, script, []string{name, name + "-fence"}, c.token, ttl.Milliseconds())
 	if err == nil && n == 0 {
 		err = errors.New("lock is not held by this client")
 	}
 	return n, err
+}
+
+// evalInt runs a script that returns an integer.
+func (c *client) evalInt(ctx context.Context, script string, keys []string, args ...any) (int64, error) {
+	cmd := c.master.open(ctx).Eval(ctx, script, keys, args...)
+	if _, err := result(c.master, cmd); err != nil {
+		return 0, err
+	}
+	return cmd.Int64()
 }

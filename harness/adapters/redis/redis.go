@@ -95,32 +95,19 @@ func joinHostPortWith(addr, between string) string {
 	return host + between + port
 }
 
-// callOnce makes a single call on a new connection.
-func callOnce(ctx context.Context, addr string, args ...string) (any, error) {
-	l := link{resolve: fixedResolver(addr)}
-	defer l.Close()
-	return l.do(ctx, args...)
+// dial returns a client of the node. It holds no connection until it runs a workload's call.
+func dial(n *process.Node) *client {
+	return newClient(n.Addr(serverPort), ClientOptions{Sentinel: n.Addr(sentinelPort), Master: masterName, Read: n.Settings.Read})
 }
 
-// Ready returns nil if the node has synced and its sentinel has a quorum for failover. An unsynced
-// replica serves reads from an empty data set and could be promoted in that state.
-func (adapter) Ready(ctx context.Context, n *process.Node) error {
-	role, err := callOnce(ctx, n.Addr(serverPort), "ROLE")
-	if err != nil {
-		return err
-	}
-	if stringElem(role, 0) != "master" && stringElem(role, 3) != "connected" {
-		return fmt.Errorf("replica %s has not synced", n.Name)
-	}
-	_, err = callOnce(ctx, n.Addr(sentinelPort), "SENTINEL", "CKQUORUM", masterName)
-	return err
-}
+// Dial returns a client that uses the node's sentinel.
+func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) { return dial(n), nil }
 
-// Leads reports whether the node's server is a master. After a partition there may be two.
-func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
-	role, err := callOnce(ctx, n.Addr(serverPort), "ROLE")
-	return stringElem(role, 0) == "master", err
-}
+// Ready implements process.Ready.
+func (adapter) Ready(ctx context.Context, n *process.Node) error { return dial(n).Ready(ctx) }
+
+// Leads implements process.LeaderReporter.
+func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) { return dial(n).Leads(ctx) }
 
 // Reads returns the supported read modes.
 func (adapter) Reads() []process.Read {
@@ -132,16 +119,10 @@ func (adapter) Reads() []process.Read {
 
 const replica = "replica"
 
-// AdminCommands returns the supported maintenance commands. Both fork the server and rewrite all
-// data.
-func (adapter) AdminCommands() []string { return []string{"bgsave", "bgrewriteaof"} }
+// AdminCommands implements process.Maintenance.
+func (adapter) AdminCommands() []string { return new(client).AdminCommands() }
 
-// Do runs a maintenance command on the node's server.
+// Do implements process.Maintenance.
 func (adapter) Do(ctx context.Context, n *process.Node, command string) error {
-	args := []string{command}
-	if command == "bgsave" {
-		args = append(args, "schedule") // queue behind a running rewrite instead of failing
-	}
-	_, err := callOnce(ctx, n.Addr(serverPort), args...)
-	return err
+	return dial(n).Do(ctx, command)
 }

@@ -3,8 +3,9 @@ package redis
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"ordeal/workloads"
 )
@@ -23,7 +24,7 @@ func parseOffset(id string) (int64, error) {
 
 // Append implements workloads.Streams.
 func (c *client) Append(ctx context.Context, stream, value string) (int64, error) {
-	id, err := replyAs[string](c.master.do(ctx, "XADD", stream, "*", "value", value))
+	id, err := result(c.master, c.master.open(ctx).XAdd(ctx, &redis.XAddArgs{Stream: stream, Values: []string{"value", value}}))
 	if err != nil {
 		return 0, err
 	}
@@ -33,21 +34,23 @@ func (c *client) Append(ctx context.Context, stream, value string) (int64, error
 // Read implements workloads.Streams.
 func (c *client) Read(ctx context.Context, stream string, after int64, limit int) (records []workloads.Record, err error) {
 	from := fmt.Sprintf("(%d-%d", after/sequenceMax, after%sequenceMax)
-	entries, err := replyAs[[]any](c.reads.do(ctx, "XRANGE", stream, from, "+", "COUNT", fmt.Sprint(limit)))
+	entries, err := result(c.reads, c.reads.open(ctx).XRangeN(ctx, stream, from, "+", int64(limit)))
 	for _, entry := range entries {
-		m := decodeEntry(entry)
-		offset, err := parseOffset(m.Receipt)
+		offset, err := parseOffset(entry.ID)
 		if err != nil {
 			return nil, err
 		}
-		records = append(records, workloads.Record{Offset: offset, Value: m.Value})
+		records = append(records, workloads.Record{Offset: offset, Value: decodeValue(entry.Values["value"]).Value})
 	}
 	return records, err
 }
 
-// decodeEntry decodes a stream entry, which consists of an ID and a list of one field and its value.
-func decodeEntry(entry any) workloads.Message {
-	return workloads.Message{Found: entry != nil, Receipt: stringElem(entry, 0), Value: stringElem(arrayElem(entry, 1), 1)}
+// firstMessage returns the first of the entries as a message, if there is one.
+func firstMessage(entries []redis.XMessage) workloads.Message {
+	if len(entries) == 0 {
+		return workloads.Message{}
+	}
+	return workloads.Message{Found: true, Receipt: entries[0].ID, Value: decodeValue(entries[0].Values["value"]).Value}
 }
 
 // A queue is a stream with one consumer group. An acknowledged entry is deleted, so the stream's
@@ -67,29 +70,37 @@ func (c *client) Enqueue(ctx context.Context, queue, value string) error {
 // reads a new one.
 func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Duration) (workloads.Message, error) {
 	const consumer = "worker"
-	pending, err := c.master.do(ctx, "XPENDING", queue, consumerGroup, "IDLE", fmt.Sprint(redeliverAfter.Milliseconds()), "-", "+", "1")
-	if err != nil && strings.Contains(err.Error(), "NOGROUP") {
+	conn := c.master.open(ctx)
+	pending, err := result(c.master, conn.XPendingExt(ctx,
+		&redis.XPendingExtArgs{Stream: queue, Group: consumerGroup, Idle: redeliverAfter, Start: "-", End: "+", Count: 1}))
+	if redis.HasErrorPrefix(err, "NOGROUP") {
 		return workloads.Message{}, c.master.expect(ctx, "OK", "XGROUP", "CREATE", queue, consumerGroup, "0", "MKSTREAM")
 	}
 	if err != nil {
 		return workloads.Message{}, err
 	}
-	if id := stringElem(arrayElem(pending, 0), 0); id != "" {
-		claimed, err := c.master.do(ctx, "XCLAIM", queue, consumerGroup, consumer, fmt.Sprint(redeliverAfter.Milliseconds()), id)
-		return decodeEntry(arrayElem(claimed, 0)), err
+	if len(pending) > 0 {
+		claimed, err := result(c.master, conn.XClaim(ctx, &redis.XClaimArgs{
+			Stream: queue, Group: consumerGroup, Consumer: consumer, MinIdle: redeliverAfter, Messages: []string{pending[0].ID}}))
+		return firstMessage(claimed), err
 	}
-	streams, err := c.master.do(ctx, "XREADGROUP", "GROUP", consumerGroup, consumer, "COUNT", "1", "STREAMS", queue, ">")
-	return decodeEntry(arrayElem(arrayElem(arrayElem(streams, 0), 1), 0)), err
+	// A Block of 0 would wait forever.
+	streams, err := result(c.master, conn.XReadGroup(ctx,
+		&redis.XReadGroupArgs{Group: consumerGroup, Consumer: consumer, Streams: []string{queue, ">"}, Count: 1, Block: -1}))
+	if err != nil || len(streams) == 0 {
+		return workloads.Message{}, err
+	}
+	return firstMessage(streams[0].Messages), nil
 }
 
 // Acknowledge implements workloads.Queues.
 func (c *client) Acknowledge(ctx context.Context, queue string, m workloads.Message) error {
-	_, err := replyAs[int64](c.master.do(ctx, "EVAL", acknowledgeScript, "1", queue, consumerGroup, m.Receipt))
+	_, err := c.evalInt(ctx, acknowledgeScript, []string{queue}, consumerGroup, m.Receipt)
 	return err
 }
 
 // Backlog implements workloads.Queues.
 func (c *client) Backlog(ctx context.Context, queue string) (int, error) {
-	n, err := replyAs[int64](c.master.do(ctx, "XLEN", queue))
+	n, err := result(c.master, c.master.open(ctx).XLen(ctx, queue))
 	return int(n), err
 }

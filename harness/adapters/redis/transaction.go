@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/redis/go-redis/v9"
+
 	"ordeal/checker"
 	"ordeal/workloads"
 )
@@ -15,10 +17,14 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 	if change == nil {
 		return getAll(ctx, c.reads, keys)
 	}
-	if err := c.master.expect(ctx, "OK", append([]string{"WATCH"}, keys...)...); err != nil {
+	watch := []any{"WATCH"}
+	for _, key := range keys {
+		watch = append(watch, key)
+	}
+	if err := c.master.expect(ctx, "OK", watch...); err != nil {
 		return nil, workloads.NoEffect(err)
 	}
-	seen, err := getAll(ctx, &c.master, keys)
+	seen, err := getAll(ctx, c.master, keys)
 	if err == nil {
 		err = c.master.expect(ctx, "OK", "MULTI")
 	}
@@ -30,21 +36,21 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 			return nil, workloads.NoEffect(err)
 		}
 	}
-	resp, err := c.master.do(ctx, "EXEC")
-	if err == nil && resp == nil {
+	exec := redis.NewSliceCmd(ctx, "EXEC")
+	if errors.Is(c.master.open(ctx).Process(ctx, exec), redis.Nil) {
 		return nil, workloads.NoEffect(errors.New("redis: transaction conflict"))
 	}
-	results, err := replyAs[[]any](resp, err)
-	for _, result := range results {
-		if result != "OK" {
-			return nil, fmt.Errorf("redis: unexpected result %v for a write in a transaction", result)
+	replies, err := result(c.master, exec)
+	for _, reply := range replies {
+		if reply != "OK" {
+			return nil, fmt.Errorf("redis: unexpected result %v for a write in a transaction", reply)
 		}
 	}
 	return seen, err
 }
 
 func getAll(ctx context.Context, l *link, keys []string) (seen []workloads.Value, err error) {
-	values, err := replyAs[[]any](l.do(ctx, append([]string{"MGET"}, keys...)...))
+	values, err := result(l, l.open(ctx).MGet(ctx, keys...))
 	for _, v := range values {
 		seen = append(seen, decodeValue(v))
 	}

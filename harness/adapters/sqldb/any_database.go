@@ -2,7 +2,6 @@ package sqldb
 
 import (
 	"cmp"
-	"context"
 	"database/sql"
 	"errors"
 	"flag"
@@ -22,7 +21,7 @@ var defaultPorts = map[string]int{"postgres": 5432, "mysql": 3306}
 // New returns an adapter for any SQL database. Its flags specify how to start a node and connect to
 // it.
 func New() process.Adapter {
-	a := &anyDatabase{database: database{create: createTable, isolation: "serializable"}}
+	a := &anyDatabase{database: database{options: ClientOptions{Isolation: serializable}}}
 	a.dsn = func(n *process.Node) string {
 		host, port := process.HostPort(n.Addr(a.clientPort()))
 		return strings.NewReplacer("$HOST", host, "$PORT", port, "$ID", strconv.Itoa(n.ID)).Replace(a.template)
@@ -40,10 +39,10 @@ func (a *anyDatabase) Flags(fs *flag.FlagSet) {
 	a.database.Flags(fs)
 	fs.StringVar(&a.start, "start", "", "shell `command` that runs a node in the foreground, initially and after each crash. It receives "+
 		"$DIR (data directory), $HOST and $PORT (listen address), $ID (from 1) and $HOSTS (all nodes, comma-separated)")
-	fs.StringVar(&a.driver, "driver", "", "database/sql driver: "+strings.Join(sql.Drivers(), " or "))
+	fs.StringVar(&a.options.Driver, "driver", "", "database/sql driver: "+strings.Join(sql.Drivers(), " or "))
 	fs.StringVar(&a.template, "dsn", "", "connection `string` for the driver; $HOST and $PORT are replaced with a node's address")
 	fs.IntVar(&a.port, "port", 0, "client port; 0 for the driver's default")
-	fs.StringVar(&a.create, "create", a.create, "SQL `statement` that creates the table")
+	fs.StringVar(&a.options.Create, "create", createTable, "SQL `statement` that creates the table")
 }
 
 // CheckFlags implements process.FlagChecker.
@@ -52,15 +51,15 @@ func (a *anyDatabase) CheckFlags() error {
 	case a.start == "" || !strings.Contains(a.template, "$HOST"):
 		return errors.New(`want -start and a -dsn with $HOST, in single quotes: -driver=mysql -start=./node.sh ` +
 			`-dsn='root@tcp($HOST:$PORT)/test'`)
-	case !slices.Contains(sql.Drivers(), a.driver):
-		return fmt.Errorf("-driver=%s: want %s", a.driver, strings.Join(sql.Drivers(), " or "))
+	case !slices.Contains(sql.Drivers(), a.options.Driver):
+		return fmt.Errorf("-driver=%s: want %s", a.options.Driver, strings.Join(sql.Drivers(), " or "))
 	case a.clientPort() == 0:
-		return fmt.Errorf("-driver=%s needs -port", a.driver)
+		return fmt.Errorf("-driver=%s needs -port", a.options.Driver)
 	}
 	return nil
 }
 
-func (a *anyDatabase) clientPort() int { return cmp.Or(a.port, defaultPorts[a.driver]) }
+func (a *anyDatabase) clientPort() int { return cmp.Or(a.port, defaultPorts[a.options.Driver]) }
 
 // Command runs the start command in the current directory, so that relative paths work.
 func (a *anyDatabase) Command(n *process.Node) (cmd *exec.Cmd, err error) {
@@ -87,16 +86,10 @@ func execIfSimple(command string) string {
 	return "exec " + command
 }
 
-// Dial returns a client that sends reads and writes to the node.
-func (a *anyDatabase) Dial(_ context.Context, n *process.Node) (process.Client, error) {
-	s := a.session(n)
-	return &client{writes: s, reads: s}, nil
-}
-
 // Documented implements process.Documenter.
 func (a *anyDatabase) Documented(f process.Failure) string {
 	strict := slices.Contains(f.Settings.Args, "--innodb-snapshot-isolation")
-	if a.driver != "mysql" || a.isolation != "repeatable-read" || f.Name != "lost update" || strict {
+	if a.options.Driver != "mysql" || a.options.Isolation != "repeatable-read" || f.Name != "lost update" || strict {
 		return ""
 	}
 	return "repeatable read in MySQL and MariaDB allows lost updates (https://jepsen.io/analyses/mysql-8.0.34); " +

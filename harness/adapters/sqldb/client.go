@@ -1,26 +1,79 @@
 package sqldb
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"ordeal/checker"
+	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
+// ClientOptions configures a client.
+type ClientOptions struct {
+	// Driver is the name of a database/sql driver. The drivers postgres and mysql are built in.
+	Driver string `yaml:"driver"`
+	// Isolation is the isolation level of transactions: "serializable", the default,
+	// "repeatable-read" or "read-committed".
+	Isolation string `yaml:"isolation"`
+	// Create replaces the statement that creates the table.
+	Create string `yaml:"create"`
+	// Primary is the connection string of the server that runs all transactions. By default, the
+	// client's own server runs them.
+	Primary string `yaml:"primary"`
+	// Read is "primary", the default, or "standby" to run read-only transactions on the client's
+	// own server.
+	Read string `yaml:"read"`
+}
+
+// NewClient returns a client of the server with the given connection string, which connects on
+// demand. Besides the methods of its workloads, it has the methods Setup, Ready, Digest and
+// Isolation, which are those of an adapter without the node.
+func NewClient(dsn string, o ClientOptions) (process.Client, error) {
+	if !slices.Contains(sql.Drivers(), o.Driver) {
+		return nil, fmt.Errorf("sql: unknown driver %q (want %s)", o.Driver, strings.Join(sql.Drivers(), " or "))
+	}
+	if err := new(isolation).Set(cmp.Or(o.Isolation, serializable)); err != nil {
+		return nil, fmt.Errorf("sql: unknown isolation level %q (%w)", o.Isolation, err)
+	}
+	if o.Read != "" && o.Read != "primary" && o.Read != standby {
+		return nil, fmt.Errorf("sql: unknown read mode %q (want primary or standby)", o.Read)
+	}
+	return newClient(dsn, o), nil
+}
+
 // client runs each call in a separate transaction at the configured isolation level.
 type client struct {
-	// reads runs the read-only transactions. It may be the same session as writes.
-	writes, reads *session
+	// local is the session with the client's own server, and reads runs the read-only transactions.
+	// All three may be the same session.
+	local, writes, reads *session
+	options              ClientOptions
+}
+
+func newClient(dsn string, o ClientOptions) *client {
+	o.Isolation = cmp.Or(o.Isolation, serializable)
+	level := isolations[o.Isolation].asked
+	s := &session{driver: o.Driver, dsn: cmp.Or(o.Primary, dsn), options: sql.TxOptions{Isolation: level}}
+	c := &client{local: s, writes: s, reads: s, options: o}
+	if s.dsn != dsn {
+		// Standbys reject serializable transactions.
+		c.local = &session{driver: o.Driver, dsn: dsn, options: sql.TxOptions{Isolation: min(level, sql.LevelRepeatableRead), ReadOnly: true}}
+	}
+	if o.Read == standby {
+		c.reads = c.local
+	}
+	return c
 }
 
 func (c *client) Close() {
 	c.writes.close()
-	c.reads.close()
+	c.local.close()
 }
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {

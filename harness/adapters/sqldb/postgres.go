@@ -2,7 +2,6 @@ package sqldb
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"os"
@@ -20,7 +19,7 @@ const postgresPort = 5432
 // the others are standbys. A commit waits until one standby has flushed it. Standbys are never
 // promoted, because PostgreSQL leaves failover to other tools.
 func NewPostgres() process.Adapter {
-	return &postgres{database{driver: "postgres", create: createTable, isolation: "serializable", dsn: postgresDSN}}
+	return &postgres{database{options: ClientOptions{Driver: "postgres", Isolation: serializable}, dsn: postgresDSN, firstIsPrimary: true}}
 }
 
 type postgres struct{ database }
@@ -109,29 +108,6 @@ func (*postgres) Reads() []process.Read {
 	}
 }
 
-// Dial returns a client that sends writes to the primary.
-func (p *postgres) Dial(_ context.Context, n *process.Node) (process.Client, error) {
-	c := &client{writes: p.session(n.All[0])}
-	if c.reads = c.writes; n.Settings.Read == standby {
-		c.reads = p.readSession(n)
-	}
-	return c, nil
-}
-
-// readSession returns a session with the node's local server. Standbys reject serializable transactions.
-func (p *postgres) readSession(n *process.Node) *session {
-	s := p.session(n)
-	if n != n.All[0] {
-		s.options = sql.TxOptions{Isolation: min(s.options.Isolation, sql.LevelRepeatableRead), ReadOnly: true}
-	}
-	return s
-}
-
-// Ready queries the table on the node's local server.
-func (p *postgres) Ready(ctx context.Context, n *process.Node) error {
-	return checkReady(ctx, p.readSession(n))
-}
-
 // Leads reports whether n is the primary and is serving.
 func (p *postgres) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	return n == n.All[0] && p.Ready(ctx, n) == nil, nil
@@ -145,7 +121,7 @@ func (p *postgres) Do(ctx context.Context, n *process.Node, command string) erro
 	if command == "vacuum" {
 		n, command = n.All[0], "vacuum ordeal"
 	}
-	return p.execute(ctx, n, command)
+	return p.client(n).local.execute(ctx, command)
 }
 
 // Documented implements process.Documenter.
@@ -153,7 +129,7 @@ func (p *postgres) Documented(f process.Failure) string {
 	const manual = "https://www.postgresql.org/docs/current/"
 	skew, standbys := f.Name == "write skew" || f.Name == "read-only anomaly", f.Settings.Read == standby && f.Nodes > 1
 	switch {
-	case skew && p.isolation != "serializable":
+	case skew && p.options.Isolation != serializable:
 		return "PostgreSQL's repeatable read is snapshot isolation (" + manual + "transaction-iso.html); " +
 			"-isolation=serializable prevents it"
 	case standbys && f.Name == "long fork":

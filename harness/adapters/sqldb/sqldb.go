@@ -8,6 +8,7 @@
 package sqldb
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -39,10 +40,13 @@ var isolations = map[string]struct {
 	asked  sql.IsolationLevel
 	judged txn.Level
 }{
-	"serializable":    {sql.LevelSerializable, txn.Serializable},
+	serializable:      {sql.LevelSerializable, txn.Serializable},
 	"repeatable-read": {sql.LevelRepeatableRead, txn.SnapshotIsolation},
 	"read-committed":  {sql.LevelReadCommitted, txn.ReadCommitted},
 }
+
+// serializable is the default isolation level.
+const serializable = "serializable"
 
 // isolation is a key of isolations. It implements flag.Value.
 type isolation string
@@ -59,54 +63,72 @@ func (i *isolation) Set(name string) error {
 
 // database holds the state common to all SQL adapters.
 type database struct {
-	driver    string
-	create    string
-	isolation isolation
+	options ClientOptions
 	// dsn returns the connection string of a node.
 	dsn func(n *process.Node) string
+	// firstIsPrimary is set if only the first node accepts writes.
+	firstIsPrimary bool
 }
 
 func (d *database) Flags(fs *flag.FlagSet) {
-	fs.Var(&d.isolation, "isolation", "isolation `level` of transactions: serializable, repeatable-read (checked "+
+	fs.Var((*isolation)(&d.options.Isolation), "isolation", "isolation `level` of transactions: serializable, repeatable-read (checked "+
 		"as snapshot-isolation) or read-committed; -consistency checks another level")
 }
 
 // Isolation implements harness.Isolated.
-func (d *database) Isolation() txn.Level { return isolations[string(d.isolation)].judged }
+func (d *database) Isolation() txn.Level { return isolations[d.options.Isolation].judged }
 
-func (d *database) session(n *process.Node) *session {
-	return &session{driver: d.driver, dsn: d.dsn(n), options: sql.TxOptions{Isolation: isolations[string(d.isolation)].asked}}
+// client returns a client of the node. It holds no connection until it runs a workload's call.
+func (d *database) client(n *process.Node) *client {
+	o := d.options
+	if o.Read = n.Settings.Read; d.firstIsPrimary {
+		o.Primary = d.dsn(n.All[0])
+	}
+	return newClient(d.dsn(n), o)
 }
+
+// Dial returns a client of the node.
+func (d *database) Dial(_ context.Context, n *process.Node) (process.Client, error) {
+	return d.client(n), nil
+}
+
+// Setup implements process.Setup.
+func (d *database) Setup(ctx context.Context, n *process.Node) error { return d.client(n).Setup(ctx) }
+
+// Ready implements process.Ready.
+func (d *database) Ready(ctx context.Context, n *process.Node) error { return d.client(n).Ready(ctx) }
+
+// Digest implements process.Digests.
+func (d *database) Digest(ctx context.Context, n *process.Node) (string, error) {
+	return d.client(n).Digest(ctx)
+}
+
+// Isolation returns the level at which the client's transactions are checked.
+func (c *client) Isolation() txn.Level { return isolations[c.options.Isolation].judged }
 
 // Setup creates the table.
-func (d *database) Setup(ctx context.Context, n *process.Node) error {
-	return d.execute(ctx, n, d.create)
+func (c *client) Setup(ctx context.Context) error {
+	return c.writes.execute(ctx, cmp.Or(c.options.Create, createTable))
 }
 
-// execute runs a statement outside of a transaction.
-func (d *database) execute(ctx context.Context, n *process.Node, statement string) error {
-	s := d.session(n)
+// execute runs a statement outside of a transaction and closes the connection.
+func (s *session) execute(ctx context.Context, statement string) error {
 	defer s.close()
 	_, err := call(ctx, s, func(c *sql.Conn) (sql.Result, error) { return c.ExecContext(ctx, statement) })
 	return err
 }
 
-// Ready queries the table on the node's local server.
-func (d *database) Ready(ctx context.Context, n *process.Node) error {
-	return checkReady(ctx, d.session(n))
-}
-
-func checkReady(ctx context.Context, s *session) error {
-	defer s.close()
-	_, err := (&client{reads: s}).Get(ctx, "ready")
+// Ready queries the table on the client's own server.
+func (c *client) Ready(ctx context.Context) error {
+	defer c.local.close()
+	_, err := (&client{reads: c.local}).Get(ctx, "ready")
 	return err
 }
 
-// Digest returns the row count and a hash of the rows on the node's local server.
-func (d *database) Digest(ctx context.Context, n *process.Node) (string, error) {
-	s := d.session(n)
-	defer s.close()
-	return call(ctx, s, func(c *sql.Conn) (string, error) {
+// Digest returns the row count and a hash of the rows on the client's own server.
+func (c *client) Digest(ctx context.Context) (string, error) {
+	defer c.local.close()
+	return call(ctx, c.local, func(c *sql.Conn) (string, error) {
 		rows, err := c.QueryContext(ctx, "SELECT k, v FROM ordeal")
 		if err != nil {
 			return "", err

@@ -1,0 +1,103 @@
+package redis
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness/adapters/internal/fakeserver"
+	"ordeal/workloads"
+)
+
+// startServer starts a server that sends the given replies, by command. It records any other
+// command and closes the connection in place of the reply. Arguments must not contain newlines.
+func startServer(t *testing.T, replies map[string]string) fakeserver.Server {
+	replies["HELLO"], replies["PING"] = "-ERR unknown command", "+PONG"
+	return fakeserver.Start(t, func(conn net.Conn, record func(string)) {
+		for lines := bufio.NewScanner(conn); lines.Scan(); {
+			var n int
+			_, _ = fmt.Sscanf(lines.Text(), "*%d", &n)
+			var args []string
+			for len(args) < n && lines.Scan() && lines.Scan() { // a length precedes each argument
+				args = append(args, lines.Text())
+			}
+			command := strings.ToUpper(args[0])
+			if replies[command] == "" {
+				record(command)
+				return
+			}
+			_, _ = io.WriteString(conn, replies[command]+"\r\n")
+		}
+	})
+}
+
+func setKey([]workloads.Value) []checker.KV { return []checker.KV{{Key: "k", Value: "v"}} }
+
+// TestWriteIsSentOnce closes the connection in place of the response to each write.
+func TestWriteIsSentOnce(t *testing.T) {
+	t.Parallel()
+	server := startServer(t, map[string]string{})
+	host, port, _ := net.SplitHostPort(server.Addr)
+	sentinel := startServer(t, map[string]string{"SENTINEL": "*2\r\n+" + host + "\r\n+" + port})
+	for _, o := range []ClientOptions{{}, {Sentinel: sentinel.Addr, Master: "m"}} {
+		c, err := NewClient(server.Addr, o)
+		require.NoError(t, err)
+		_, appendErr := c.(workloads.Streams).Append(t.Context(), "s", "v")
+		for _, err := range []error{appendErr, c.Put(t.Context(), "k", "v"), c.Delete(t.Context(), "k")} {
+			require.Error(t, err)
+			require.NotErrorIs(t, err, workloads.ErrNoEffect)
+		}
+		c.Close()
+	}
+	require.Equal(t, []string{"XADD", "SET", "DEL", "XADD", "SET", "DEL"}, server.Stop())
+	require.ErrorIs(t, newClient(server.Addr, ClientOptions{}).Put(t.Context(), "k", "v"), workloads.ErrNoEffect,
+		"the connection is refused")
+}
+
+func TestOutcomeOfExec(t *testing.T) {
+	t.Parallel()
+	for reply, noEffect := range map[string]bool{"": false, "*1\r\n-ERR failed": false, "*-1": true, "-EXECABORT discarded": true} {
+		server := startServer(t, map[string]string{"WATCH": "+OK", "MGET": "*1\r\n$-1", "MULTI": "+OK", "SET": "+QUEUED", "EXEC": reply})
+		c := newClient(server.Addr, ClientOptions{})
+		_, err := c.Transact(t.Context(), []string{"k"}, setKey)
+		c.Close()
+		require.Error(t, err, "%q", reply)
+		require.Equal(t, noEffect, errors.Is(err, workloads.ErrNoEffect), "%q: %v", reply, err)
+	}
+}
+
+// TestUnknownMaster checks that a sentinel's nil reply is not mistaken for a missing key.
+func TestUnknownMaster(t *testing.T) {
+	t.Parallel()
+	sentinel := startServer(t, map[string]string{"SENTINEL": "*-1"})
+	_, err := newClient("localhost:1", ClientOptions{Sentinel: sentinel.Addr, Master: "m"}).Get(t.Context(), "k")
+	require.ErrorContains(t, err, "no master named m")
+}
+
+// TestSelfConnection checks that a client connected to itself does not treat its own command as a
+// successful reply.
+func TestSelfConnection(t *testing.T) {
+	t.Parallel()
+	echo := fakeserver.Start(t, func(conn net.Conn, _ func(string)) { _, _ = io.Copy(conn, conn) })
+	c := newClient(echo.Addr, ClientOptions{})
+	defer c.Close()
+	require.ErrorIs(t, c.Put(t.Context(), "k", "v"), workloads.ErrNoEffect)
+	require.ErrorIs(t, c.Delete(t.Context(), "k"), workloads.ErrNoEffect)
+	_, err := c.Transact(t.Context(), []string{"k"}, nil)
+	require.Error(t, err)
+}
+
+func TestInvalidOptions(t *testing.T) {
+	t.Parallel()
+	for _, o := range []ClientOptions{{Read: "any"}, {Sentinel: "localhost:2"}, {Master: "m"}} {
+		_, err := NewClient("localhost:1", o)
+		require.Error(t, err, "%+v", o)
+	}
+}
