@@ -1,0 +1,152 @@
+package httpkv
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+const (
+	// redirectsMax is the number of redirects that one operation follows.
+	redirectsMax = 5
+	// responseMax is the maximum size of a response's body in bytes.
+	responseMax = 16 << 20
+)
+
+// client sends requests to one node, and to the nodes to which it is redirected.
+type client struct {
+	addr                           string
+	headers                        map[string]string
+	get, put, delete, swap, create operation
+	// conns holds a connection for each host. Unlike http.Transport, which repeats some requests if
+	// a reused connection breaks, http.ClientConn never sends a request twice.
+	conns map[string]*http.ClientConn
+}
+
+// NewClient returns a client of the server at addr (host:port), which must not require TLS. The
+// client connects on its first call and after any failure. It is not safe for concurrent use.
+//
+// A write is sent again only to follow a redirect that has status 307 or 308 or matches
+// t.NoEffect; any other redirect may be the response to an executed write. A read follows all
+// redirects. The method and the body never change.
+func NewClient(addr string, t Templates) (process.Client, error) {
+	c := &client{addr: addr, headers: t.Headers, conns: map[string]*http.ClientConn{}}
+	absent, notSwapped := cmp.Or(t.Absent, "404"), cmp.Or(t.NotSwapped, "412")
+	var errs [5]error
+	c.get, errs[0] = t.compile("get", t.Get, http.MethodGet, absent, "KEY")
+	c.put, errs[1] = t.compile("put", t.Put, http.MethodPut, never, "KEY", "VALUE")
+	c.delete, errs[2] = t.compile("delete", t.Delete, http.MethodDelete, absent, "KEY")
+	c.swap, errs[3] = t.compile("swap", t.Swap, http.MethodPut, notSwapped, "KEY", "VALUE", "OLD")
+	c.create, errs[4] = t.compile("create", t.Create, http.MethodPut, notSwapped, "KEY", "VALUE")
+	if err := cmp.Or(errs[:]...); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *client) Close() {
+	for _, conn := range c.conns {
+		_ = conn.Close() // no request is in flight
+	}
+	clear(c.conns)
+}
+
+func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
+	match, err := c.do(ctx, c.get, key, "", "")
+	if match == nil {
+		return workloads.Value{}, err
+	}
+	return workloads.Some(decode(match[1])), nil
+}
+
+func (c *client) Put(ctx context.Context, key, value string) error {
+	_, err := c.do(ctx, c.put, key, value, "")
+	return err
+}
+
+func (c *client) Delete(ctx context.Context, key string) error {
+	_, err := c.do(ctx, c.delete, key, "", "")
+	return err
+}
+
+func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+	op := c.create
+	if old.Found {
+		op = c.swap
+	}
+	match, err := c.do(ctx, op, key, value, old.Value)
+	return workloads.Swap{Swapped: match != nil}, err
+}
+
+// do performs an operation and returns the submatches of its OK pattern. It returns neither
+// submatches nor an error if the key is absent or the condition failed.
+func (c *client) do(ctx context.Context, op operation, key, value, old string) ([]string, error) {
+	if op.Path == "" {
+		return nil, workloads.NoEffect(fmt.Errorf("%s: %w", op.name, errors.ErrUnsupported))
+	}
+	values := map[string]string{"KEY": encode(key), "VALUE": encode(value), "OLD": encode(old), "$": "$"}
+	lookup := func(name string) string { return values[name] }
+	target := "http://" + c.addr + os.Expand(op.Path, lookup)
+	for range redirectsMax + 1 {
+		r, text, err := c.send(ctx, op.Method, target, os.Expand(op.Body, lookup))
+		if err != nil {
+			c.Close() // a late response must not be taken for that of the next request
+			return nil, err
+		}
+		rejected := op.name == "get" || r.StatusCode == http.StatusTemporaryRedirect ||
+			r.StatusCode == http.StatusPermanentRedirect || op.noEffect.MatchString(text)
+		if next, err := r.Location(); err == nil && r.StatusCode/100 == 3 && rejected {
+			target = next.String()
+			continue
+		}
+		switch unexpected := fmt.Errorf("%s: response %.200q", op.name, text); {
+		case op.noEffect.MatchString(text):
+			return nil, workloads.NoEffect(unexpected)
+		case op.negative.MatchString(text):
+			return nil, nil
+		case !op.ok.MatchString(text):
+			return nil, unexpected
+		}
+		return op.ok.FindStringSubmatch(text), nil
+	}
+	return nil, workloads.NoEffect(fmt.Errorf("%s: more than %d redirects", op.name, redirectsMax))
+}
+
+// send sends one request. It returns the response and the text against which patterns are matched.
+func (c *client) send(ctx context.Context, method, target, body string) (*http.Response, string, error) {
+	request, err := http.NewRequestWithContext(ctx, method, target, strings.NewReader(body))
+	if err != nil {
+		return nil, "", workloads.NoEffect(err)
+	}
+	for name, value := range c.headers {
+		request.Header.Set(name, value)
+	}
+	request.Host = cmp.Or(request.Header.Get("Host"), request.Host)
+	host := net.JoinHostPort(request.URL.Hostname(), cmp.Or(request.URL.Port(), "80"))
+	conn := c.conns[host]
+	if conn == nil || conn.Err() != nil {
+		if conn, err = new(http.Transport).NewClientConn(ctx, request.URL.Scheme, host); err != nil {
+			return nil, "", workloads.NoEffect(err)
+		}
+		c.conns[host] = conn
+	}
+	r, err := conn.RoundTrip(request)
+	if err != nil {
+		return nil, "", err
+	}
+	defer func() { _ = r.Body.Close() }() // the body has been read
+	text, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, responseMax))
+	if r.Close {
+		c.Close() // conn.Err may not report this in time for the next request
+	}
+	return r, fmt.Sprintf("%d %s", r.StatusCode, text), err
+}

@@ -1,0 +1,117 @@
+// Package httpkv is a client for a key-value store with an HTTP API, described by [Templates].
+//
+// Keys and values are sent in an alphabet that needs no quoting in a URL, a form, JSON or SQL:
+// letters, digits and "-" stand for themselves, any other byte becomes "_" and two hexadecimal
+// digits, and the empty string becomes "_".
+package httpkv
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Templates describes the requests of an API and the meaning of its responses.
+//
+// A pattern is a regular expression that is matched against the start of a response's status code,
+// a space and its body. Examples are `404`, `409|412` and `200 false`. NoEffect is tried first, then
+// Absent or NotSwapped, then the request's OK. After any other response, the outcome of a write is
+// unknown.
+type Templates struct {
+	// Get and Put are required. The other operations fail without effect if they are omitted.
+	Get    Request `yaml:"get"`
+	Put    Request `yaml:"put"`
+	Delete Request `yaml:"delete"`
+	// Swap writes $VALUE if the key holds $OLD, and Create writes $VALUE if the key is absent.
+	Swap   Request `yaml:"swap"`
+	Create Request `yaml:"create"`
+	// Headers are sent with every request.
+	Headers map[string]string `yaml:"headers"`
+	// Absent is the pattern of a response to Get or Delete for an absent key. The default is 404.
+	Absent string `yaml:"absent"`
+	// NotSwapped is the pattern of a response to Swap or Create whose condition did not hold. The
+	// default is 412.
+	NotSwapped string `yaml:"not_swapped"`
+	// NoEffect is the pattern of a response to a write that has not taken effect and never will. By
+	// default there is none. A pattern that matches too much causes false violations.
+	NoEffect string `yaml:"no_effect"`
+}
+
+// Request describes the request of one operation. Path and Body may contain $KEY, and $VALUE and
+// $OLD if the operation has them. $$ is a dollar sign.
+type Request struct {
+	// Method defaults to GET for Get, DELETE for Delete, and PUT otherwise.
+	Method string `yaml:"method"`
+	// Path starts with a slash and may include a query.
+	Path string `yaml:"path"`
+	Body string `yaml:"body"`
+	// OK is the pattern of a successful response. For Get, its only group is the value. The default
+	// accepts any 2xx status and takes the body, without trailing white space, as the value.
+	OK string `yaml:"ok"`
+}
+
+// operation is a validated Request with its compiled patterns.
+type operation struct {
+	Request
+	name string
+	// negative matches the response for an absent key or a failed condition.
+	ok, negative, noEffect *regexp.Regexp
+}
+
+// never is a pattern that matches no response.
+const never = `$`
+
+// compile validates a request, which must use exactly the given variables.
+func (t Templates) compile(name string, r Request, method, negative string, variables ...string) (op operation, err error) {
+	if r == (Request{}) && name != "get" && name != "put" {
+		return operation{name: name}, nil
+	}
+	check := func(ok bool, format string, args ...any) {
+		if !ok && err == nil {
+			err = fmt.Errorf(name+": "+format, args...)
+		}
+	}
+	pattern := func(text string) *regexp.Regexp {
+		re, invalid := regexp.Compile(`(?s)^(?:` + text + `)`)
+		check(invalid == nil, "invalid pattern %q: %v", text, invalid)
+		return re
+	}
+	r.Method = cmp.Or(r.Method, method)
+	op = operation{r, name, pattern(cmp.Or(r.OK, `2.. (.*?)\s*$`)), pattern(negative), pattern(cmp.Or(t.NoEffect, never))}
+	check(name != "get" || op.ok == nil || op.ok.NumSubexp() == 1, "ok needs exactly one group, which matches the value")
+	check(strings.HasPrefix(r.Path, "/"), "want a path that starts with a slash, such as /keys/$KEY")
+	_, invalid := http.NewRequest(r.Method, r.Path, nil)
+	check(invalid == nil, "%v", invalid)
+	used := map[string]bool{}
+	os.Expand(r.Path+" "+r.Body, func(v string) string {
+		used[v] = true
+		check(v == "$" || slices.Contains(variables, v), "unknown variable $%s (valid: %s)", v, strings.Join(variables, ", "))
+		return ""
+	})
+	for _, v := range variables {
+		check(used[v], "neither path nor body uses $%s", v)
+	}
+	return op, err
+}
+
+var escaped = regexp.MustCompile(`[^A-Za-z0-9-]`)
+
+// encode converts a key or value to the alphabet that the package comment describes.
+func encode(s string) string {
+	return cmp.Or(escaped.ReplaceAllStringFunc(s, func(r string) string {
+		return strings.ReplaceAll(fmt.Sprintf(" % x", r), " ", "_")
+	}), "_")
+}
+
+// decode reverses encode. It returns other text unchanged, so that the checker sees a corrupt value.
+func decode(s string) string {
+	if plain, _ := url.PathUnescape(strings.ReplaceAll(s, "_", "%")); encode(plain) == s {
+		return plain
+	}
+	return s
+}
