@@ -63,6 +63,7 @@ func (f DelayedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 	if _, why := awaitHealthy(p, t); why != "" {
 		return skipped("%s", why)
 	}
+	markBegin(p)
 	forEachPair(storesOf(t), storesOf(t), func(a, b world.NodeID) { capability[Latencies](t).Delay(a, b, idleLinkDelay) })
 	p.Sleep(reconnectTime)
 	all := Evidence{}

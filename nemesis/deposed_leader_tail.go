@@ -26,10 +26,12 @@ type DivergentLog struct {
 	Campaigns bool
 }
 
-// newLeaderTimeout is the time to wait for a new leader, and newLeaderPoll is the polling interval.
 const (
-	newLeaderTimeout = 4 * time.Second
-	newLeaderPoll    = 5 * time.Millisecond
+	// The wait for a new leader lasts newLeaderTimeout or newLeaderElections of the target's election
+	// times, whichever is longer. newLeaderPoll is the polling interval.
+	newLeaderTimeout   = 4 * time.Second
+	newLeaderElections = 4
+	newLeaderPoll      = 5 * time.Millisecond
 	// conflictTimeout is the time to wait for the old leader's log conflict, and conflictPoll is the
 	// polling interval.
 	conflictTimeout = time.Second
@@ -61,7 +63,8 @@ func (f DivergentLog) Apply(p world.Proc, t Target) (Evidence, error) {
 		}
 	}
 	next := world.NodeID(0)
-	for end := p.Now().Add(timeScaleOf(t).scale(newLeaderTimeout)); next == 0 && p.Now() < end; p.Sleep(newLeaderPoll) {
+	timeout := max(newLeaderTimeout, newLeaderElections*timeScaleOf(t).scale(SimElectionTime))
+	for end := p.Now().Add(timeout); next == 0 && p.Now() < end; p.Sleep(newLeaderPoll) {
 		if now, ok := regionByID(t, r.ID); ok && now.Leader != old {
 			next = now.Leader
 		}

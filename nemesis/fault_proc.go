@@ -1,0 +1,53 @@
+package nemesis
+
+import (
+	"time"
+
+	"ordeal/world"
+)
+
+// overrunMax is how long after the end of the run a fault may still wait or remain active. A fault's
+// own timeouts do not suffice, because they add up and grow with the target's election time.
+const overrunMax = 20 * time.Second
+
+// faultProc is the proc on which the runner calls a fault's Apply. It bounds all of the fault's
+// waits together, and records when the fault began.
+type faultProc struct {
+	world.Proc
+	began, deadline world.Time
+	// applying is set during Apply, and interrupted once Apply has reached the deadline.
+	applying, interrupted bool
+}
+
+// Sleep implements world.Proc. If d extends past the deadline, it sleeps until then and unwinds
+// the stack to apply.
+func (p *faultProc) Sleep(d time.Duration) {
+	if left := p.deadline.Sub(p.Now()); p.applying && d > left {
+		p.Proc.Sleep(max(left, 0))
+		p.interrupted = true
+		panic("nemesis: fault interrupted")
+	}
+	p.Proc.Sleep(d)
+}
+
+// apply injects f. If f is interrupted, apply restarts the stores that are down, because not every
+// fault that stops a store has a heal. The runner heals all other effects as usual.
+func (p *faultProc) apply(f Fault, t Target) (e Evidence, err error) {
+	p.applying = true
+	defer func() {
+		if p.applying = false; p.interrupted {
+			_ = recover()
+			e, err = restartStores(t)
+			e = withoutEffect("interrupted %v after the end of the run", overrunMax).merge(e)
+		}
+	}()
+	return f.Apply(p, t)
+}
+
+// markBegin dates the fault that runs on p to the current time. A fault calls it after waiting for
+// a precondition, before it affects the target.
+func markBegin(p world.Proc) {
+	if f, ok := p.(*faultProc); ok {
+		f.began = p.Now()
+	}
+}
