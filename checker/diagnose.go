@@ -284,8 +284,8 @@ func anyWriteBetween(writes []*Op, a, b *Op) bool {
 }
 
 // matchOutdatedRead matches a response that is older than an operation that had returned before it was
-// requested. The read is stale if other operations still observe the newer state; otherwise that
-// state is lost.
+// requested. The read is stale if other operations still observe the newer state or a successor of
+// it; otherwise that state is lost.
 func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
 	writers := filter(dg.writers(dg.observedContent(o)), func(w *Op) bool { return w.Invoke <= o.Return })
 	last := dg.lastNewerOp(o, filter(dg.keyOps, (*Op).wrote), writers)
@@ -300,13 +300,33 @@ func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
 	d := dg.diagnoseLostWrite(last, o)
 	persists := slices.ContainsFunc(dg.readers(dg.observedContent(o)), func(r *Op) bool { return r.Invoke > o.Return })
 	visible := func(r *Op) bool { return r.Invoke > o.Return || r.Return > o.Invoke && (r.wrote() || !persists) }
-	if d.anomaly != anomaly.IncompleteScan && slices.ContainsFunc(dg.readers(dg.contentAfter(last)), visible) {
+	survives := slices.ContainsFunc(dg.readers(dg.contentAfter(last)), visible) || dg.successorObserved(last, o)
+	if d.anomaly != anomaly.IncompleteScan && survives {
 		d = diagnoseStaleRead(last, o)
 	}
 	if shown != nil && d.other == last && (d.anomaly != anomaly.Resurrected || !dg.contentAfter(shown).found) {
 		d.other = shown // keeps the counterexample minimal
 	}
 	return d
+}
+
+// successorObserved reports whether a response after o observed a write that may have followed last,
+// the operation that o missed. It reports false if a conditional write replaced o's outdated content,
+// because later values then descend from that content instead.
+func (dg *diagnoser) successorObserved(last, o *Op) bool {
+	old := dg.observedContent(o)
+	replacedOld := func(r *Op) bool {
+		return r.wrote() && r.Invoke > last.Return && !anyWriteBetween(dg.writers(old), last, r)
+	}
+	successors := map[content]bool{}
+	for _, w := range dg.keyOps {
+		if w.mayWrite() && w.latestEffectTime() >= last.Invoke && w.writtenContent() != old {
+			successors[w.writtenContent()] = true
+		}
+	}
+	return !o.wrote() && !slices.ContainsFunc(dg.readers(old), replacedOld) && slices.ContainsFunc(dg.keyOps, func(r *Op) bool {
+		return r.observes() && !r.ReadUnknown && r.Invoke > o.Return && successors[dg.observedContent(r)]
+	})
 }
 
 // lastNewerOp returns the last of ops that proves that the content which o observed had been replaced
@@ -332,12 +352,16 @@ func (dg *diagnoser) lastNewerOp(o *Op, ops, writers []*Op) (last *Op) {
 }
 
 // matchLostElement matches the wrong read of a list or set if it lacks an acknowledged element.
+// The read is stale if a later read has the element; otherwise the element is lost.
 func (dg *diagnoser) matchLostElement(o, wrong *Op) diagnosis {
 	w := firstOp(dg.shown, func(w *Op) bool {
 		return (w.Kind == Append || w.Kind == Add) && w.wrote() && w.Return < o.Invoke && !slices.Contains(o.Items, w.Value)
 	})
 	if o != wrong || w == nil {
 		return diagnosis{}
+	}
+	if slices.ContainsFunc(dg.keyOps, func(r *Op) bool { return r.Return > o.Return && slices.Contains(r.Items, w.Value) }) {
+		return diagnoseStaleRead(w, o)
 	}
 	return diagnosis{anomaly.LostWrite, durability, w, o}
 }

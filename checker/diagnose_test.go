@@ -79,6 +79,12 @@ func TestDiagnosis(t *testing.T) {
 			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("2"))}},
 		{"newer value observed concurrently, then overwritten", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
 			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 4, getOp("2")), opAt(2, 6, put("3"))}},
+		{"newer value overwritten before it is read", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
+			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(2, 6, put("3")), opAt(4, 8, getOp("3"))}},
+		{"one of two concurrent writes still observed", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
+			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(3, 2, put("3")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("3"))}},
+		{"a swap replaces the old value", `Lost write: c9 found x = "1", after a put had been acknowledged`, linearizable,
+			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, casOp("1", "3")), opAt(4, 6, getOp("3"))}},
 		{"an indeterminate delete cannot explain the absence", `Lost write: c9 found x absent, after a put had been acknowledged`, linearizable,
 			[]Op{opAt(2, 0, Op{Kind: CAD, Expect: new("0"), Outcome: Unknown}), opAt(1, 2, put("1")), opAt(9, 4, getOp(""))}},
 		{"no log positions, value never observed again", `Lost write: c9 found x absent, after a put had been acknowledged`, linearizable,
@@ -101,5 +107,22 @@ func TestDiagnosis(t *testing.T) {
 				require.True(t, slices.ContainsFunc(v.Ops, func(o Op) bool { return o.Return == e.At }), "%s is not shown", e)
 			}
 		})
+	}
+}
+
+// TestMissingElement checks that an element that a read lacks is lost only if no later read has it.
+func TestMissingElement(t *testing.T) {
+	t.Parallel()
+	for want, later := range map[string][]string{"Stale read": {"1", "2"}, "Lost write": {"1"}} {
+		h := &History{Ops: []Op{
+			opAt(1, 0, Op{Kind: Append, Value: "1"}), opAt(2, 2, Op{Kind: Append, Value: "2"}),
+			opAt(9, 4, Op{Kind: Get, Items: []string{"1"}}), opAt(4, 6, Op{Kind: Get, Items: later}),
+		}}
+		for i := range h.Ops {
+			h.Ops[i].ID = i + 1
+		}
+		v := Violation{Key: "x", Ops: slices.Clone(h.Ops[1:3])}
+		Explain(&v, h)
+		require.Regexp(t, "^"+want+": c9 returned a result without c2's append", v.Headline)
 	}
 }

@@ -165,12 +165,12 @@ func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	switch {
 	case d.anomaly == anomaly.StaleRead && serverName(o) != "":
 		return fmt.Sprintf("%s served a read%s %s", who, from, after)
+	case dg.isObject:
+		return fmt.Sprintf("%s returned a result without %s, %s", who, earlier.label(), after)
 	case d.anomaly == anomaly.StaleRead:
 		return fmt.Sprintf("%s found %s %s", who, dg.formatContent(dg.observedContent(o)), after)
 	case d.anomaly == anomaly.IncompleteScan:
-		return fmt.Sprintf("%s omitted %s, %s", cmp.Or(serverName(o), who+"'s scan"), objectName(dg.Key), after)
-	case len(o.Items) > 0 || o.Kind.OfObject():
-		return fmt.Sprintf("%s returned a result without %s, %s", who, earlier.label(), after)
+		return fmt.Sprintf("%s left out %s, %s", cmp.Or(serverName(o), who+"'s scan"), objectName(dg.Key), after)
 	}
 	return fmt.Sprintf("%s found %s%s, %s", who, dg.formatContent(dg.observedContent(o)), from, after)
 }
