@@ -1,8 +1,10 @@
 package harness
 
 import (
+	"fmt"
 	"time"
 
+	"ordeal/checker"
 	"ordeal/world"
 )
 
@@ -12,8 +14,9 @@ type Supervised interface {
 	// loop.
 	Supervise() (crashLoop bool)
 	// Diagnose lists the nodes that are not serving, each with its cause. It returns "" if all
-	// nodes are serving.
-	Diagnose() string
+	// nodes are serving. If nodes keep exiting, events holds the start and then the failure of the
+	// earliest process that failed to start.
+	Diagnose() (cause string, events []checker.Event)
 }
 
 const (
@@ -42,12 +45,20 @@ func (s *Session) supervise(system System) {
 	})
 }
 
-// diagnosis returns ": " and the cause of a failure to recover, or "" if the cause is unknown.
-func (s *Session) diagnosis() string {
+// failRecovery is like Fail, but appends the system's diagnosis. The failure is dated to the first
+// failed start, if there is one, so that reports show the faults and log lines of that time.
+func (s *Session) failRecovery(format string, args ...any) {
+	message := fmt.Sprintf(format, args...)
+	var cause string
+	var events []checker.Event
 	if s.supervised != nil {
-		if cause := s.supervised.Diagnose(); cause != "" {
-			return ": " + cause
-		}
+		cause, events = s.supervised.Diagnose()
 	}
-	return ""
+	if cause != "" {
+		message += ": " + cause
+	}
+	s.Fail("%s", message)
+	if v := &s.failures[len(s.failures)-1]; len(events) > 0 {
+		v.Events, v.At = events, events[len(events)-1].At
+	}
 }

@@ -4,18 +4,26 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/world"
 )
 
 // crashLoopSystem is a toy that serves its clients while one of its nodes is in a crash loop.
-type crashLoopSystem struct{ toy }
+type crashLoopSystem struct {
+	toy
+	events []checker.Event
+}
 
-func (crashLoopSystem) Supervise() bool  { return true }
-func (crashLoopSystem) Diagnose() string { return "n2 exited 10 times in a row" }
+func (crashLoopSystem) Supervise() bool { return true }
+
+func (s crashLoopSystem) Diagnose() (string, []checker.Event) {
+	return "n2 exited 10 times in a row", s.events
+}
 
 func (crashLoopSystem) Documented(_, message string) string {
 	if strings.Contains(message, "n2") {
@@ -31,6 +39,17 @@ func TestCrashLoopFailsWithItsCause(t *testing.T) {
 	require.Equal(t, checker.FAIL, r.Verdict)
 	require.Contains(t, r.Reasons[0], "n2 exited 10 times in a row")
 	require.Equal(t, "documented (the system does not recover): see its manual", r.Reasons[1])
+}
+
+func TestCrashLoopShowsTheFaultsBeforeIt(t *testing.T) {
+	t.Parallel()
+	const second = world.Time(time.Second)
+	system := crashLoopSystem{events: []checker.Event{{At: 2 * second, Text: "n2 started"}, {At: 3 * second, Text: "n2 exited"}}}
+	c := harness.Config{System: system, Duration: 6 * time.Second, Clients: 1}
+	r, err := harness.Run(c.WithSchedule("+1s for 1s kill store(2)\n+5s for 1s kill store(3)"))
+	require.NoError(t, err)
+	require.Equal(t, harness.KindNoRecovery, r.Kind)
+	require.Contains(t, r.Reasons, "active at the time: kill store(2)")
 }
 
 func TestSystemThatDoesNotStartIsNotBlamed(t *testing.T) {

@@ -7,36 +7,64 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"ordeal/checker"
+	"ordeal/world"
 )
 
 // A node is in a crash loop if it has exited unexpectedly crashLoopExits times without serving in
 // between, most recently within crashLoopWindow. A node that has run for longer may be recovering.
 const crashLoopExits, crashLoopWindow = 10, 15 * time.Second
 
+// watchInterval is the interval at which a new process is probed until it serves. It is also the
+// delay before a node that exits during the system's startup is restarted.
+const watchInterval = 250 * time.Millisecond
+
+// watch follows a process until it serves or exits, so that a later exit is not mistaken for a
+// failed start. Until the system is ready, Ready does the probing, and watch restarts the node if
+// the process exits. After that, the nemesis and Supervise decide when to restart it.
+func (s *System) watch(m *machine, l *incarnation) {
+	for !s.ready.Load() || !m.served.Load() {
+		select {
+		case <-time.After(watchInterval):
+			if s.ready.Load() {
+				_ = s.checkServing(m) // success sets m.served
+			}
+		case <-l.exited:
+			if !l.killed.Load() && !s.ready.Load() {
+				time.Sleep(watchInterval)
+				_ = m.start() // Ready reports a node that stays down
+			}
+			return
+		}
+	}
+}
+
 // Supervise implements harness.Supervised.
 func (s *System) Supervise() (crashLoop bool) {
 	for _, m := range s.nodes {
 		if m.unexpectedExit() != "" {
 			_ = m.start() // Diagnose reports a node that stays down
-		} else if m.exits().consecutive > 0 {
-			_ = s.checkServing(m) // success resets the count
 		}
-		e := m.exits()
-		crashLoop = crashLoop || e.consecutive >= crashLoopExits && time.Since(e.at) < crashLoopWindow
+		crashLoop = crashLoop || m.exits().inCrashLoop()
 	}
 	return crashLoop
 }
 
 // Diagnose implements harness.Supervised. If any nodes keep exiting, it lists only those, because
 // the others may merely lack a quorum.
-func (s *System) Diagnose() string {
+func (s *System) Diagnose() (cause string, events []checker.Event) {
 	var exiting, others []string
 	for _, m := range s.nodes {
 		err := s.checkServing(m)
 		switch e := m.exits(); {
 		case err == nil:
-		case e.consecutive > 0:
-			exiting = append(exiting, m.Name+" "+e.String())
+		case e.consecutive > 0 && (time.Since(e.last) < crashLoopWindow || !m.isUp()):
+			text := m.Name + " " + e.String()
+			exiting = append(exiting, text)
+			if !e.crashed && (events == nil || e.failed < events[1].At) {
+				events = []checker.Event{{At: e.started, Text: m.Name + " started"}, {At: e.failed, Text: text}}
+			}
 		default:
 			others = append(others, fmt.Sprintf("%s is not serving (%v)%s", m.Name, err, logSuffix(m.likelyCause())))
 		}
@@ -44,22 +72,47 @@ func (s *System) Diagnose() string {
 	if len(exiting) == 0 {
 		exiting = others
 	}
-	return strings.Join(exiting, "; ")
+	return strings.Join(exiting, "; "), events
 }
 
-// exitHistory describes the unexpected exits of a node's process.
+// exitHistory describes the unexpected exits of a node's process. It has the details of the first
+// failed start, because later starts often fail only as a consequence.
 type exitHistory struct {
-	// consecutive counts the exits since the node last served.
+	// consecutive counts the exits since the node last served, and last is the time of the latest.
 	consecutive int
-	// at, status and line are the time, exit status and most relevant log line of the last exit.
-	at           time.Time
-	status, line string
+	last        time.Time
+	// crashed is set if no start has failed yet. The details are then those of the process that
+	// exited after serving.
+	crashed bool
+	// status and line are the process's exit status and most relevant log line. started and failed
+	// are the times of its start and of that line.
+	status, line    string
+	started, failed world.Time
+}
+
+// recordExit records an unexpected exit of the process that was started at the given time.
+func (m *machine) recordExit(started world.Time, status string) {
+	e := m.exits()
+	if e.consecutive == 0 || e.crashed {
+		e = exitHistory{crashed: m.served.Load(), status: status, line: m.likelyCause(), started: started, failed: m.log.now()}
+		for _, l := range m.log.lastLines() {
+			if l.Text == e.line {
+				e.failed = l.At
+			}
+		}
+	}
+	e.consecutive, e.last = e.consecutive+1, time.Now()
+	m.lastExits.Store(&e)
+}
+
+func (e exitHistory) inCrashLoop() bool {
+	return e.consecutive >= crashLoopExits && time.Since(e.last) < crashLoopWindow
 }
 
 func (e exitHistory) String() string {
 	times := ""
 	if e.consecutive > 1 {
-		times = fmt.Sprintf(" %d times in a row, last", e.consecutive)
+		times = fmt.Sprintf(" %d times in a row, first", e.consecutive)
 	}
 	return fmt.Sprintf("exited%s with %s%s", times, e.status, logSuffix(e.line))
 }
@@ -79,10 +132,27 @@ func (m *machine) likelyCause() string {
 		logs := serverLogs(m.Dir, serverLogTailBytes)
 		for _, name := range slices.Sorted(maps.Keys(logs)) {
 			// the first line may be truncated
-			lines = append(lines, strings.Split(string(logs[name]), "\n")[1:]...)
+			lines = append(lines, strings.Split(stripEscapes(logs[name]), "\n")[1:]...)
 		}
 	}
-	return likelyCause(append(lines, m.log.lastLines()...))
+	var output []string
+	for _, l := range m.log.lastLines() {
+		output = append(output, l.Text)
+	}
+	output = withoutUsage(output)
+	return likelyCause(append(lines, output[max(0, len(output)-lastLinesMax):]...))
+}
+
+// usagePattern matches the first line of a program's usage text.
+var usagePattern = regexp.MustCompile(`(?i)^usage( of \S+)?:`)
+
+// withoutUsage removes the usage text that many programs print after an error. If the output begins
+// with that text, the error follows it, and nothing is removed.
+func withoutUsage(output []string) []string {
+	if i := slices.IndexFunc(output, usagePattern.MatchString); i > 0 {
+		return output[:i]
+	}
+	return output
 }
 
 // serverLogTailBytes is the number of bytes searched at the end of each log file.
@@ -93,8 +163,8 @@ var lineScores = []struct {
 	pattern *regexp.Regexp
 	points  int
 }{
-	{regexp.MustCompile(`(?i)\b(panic|fatal|ftl|assertion)\b`), 3},
-	{regexp.MustCompile(`(?i)\b(error|err|severe)\b|(Exception|Error): `), 2},
+	{regexp.MustCompile(`(?i)\b(panic|fatal?|ftl|assertion)\b`), 3},
+	{regexp.MustCompile(`(?i)\b(error|erro?|severe)\b|(Exception|Error): `), 2},
 	{regexp.MustCompile(`(?i)corrupt|\bbad\b|invalid|mismatch|missing|no space|in use|denied|no such|not found|\bno \w+ found`), 2},
 	{regexp.MustCompile(`(?i)fail|unable|cannot|can't|could not|refus`), 1},
 	{regexp.MustCompile(`^Caused by: `), 2},

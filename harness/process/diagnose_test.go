@@ -1,12 +1,21 @@
 package process
 
 import (
+	"context"
+	"errors"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/internal/network"
+	"ordeal/world"
 )
 
 // TestLikelyCause checks that the line marked with > is selected.
@@ -33,11 +42,15 @@ main.fatal(0x1)
 		"no level": `# Server initialized
 ># Bad file format reading the append only file
 * another process says something`,
-		"nothing special": "starting\n>bye",
+		"usage text": `>unknown flag: --peers
+Usage:
+--strict  fail with an error if the configuration is invalid`,
+		"usage text first": "usage: server [-h]\n>server: error: unrecognized arguments",
+		"nothing special":  "starting\n>bye",
 	} {
 		_, want, _ := strings.Cut(log, ">")
 		want, _, _ = strings.Cut(want, "\n")
-		require.Equal(t, want, likelyCause(strings.Split(strings.ReplaceAll(log, ">", ""), "\n")), name)
+		require.Equal(t, want, likelyCause(withoutUsage(strings.Split(strings.ReplaceAll(log, ">", ""), "\n"))), name)
 	}
 }
 
@@ -49,4 +62,78 @@ func TestServerLogsAreText(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
 	require.Equal(t, map[string][]byte{"data/n1.err": []byte("new\n")}, serverLogs(dir, 4))
+}
+
+// scriptAdapter runs a shell script as each node, and never reports a node as serving.
+type scriptAdapter struct {
+	Adapter
+	script string
+}
+
+func (a *scriptAdapter) Command(*Node) (*exec.Cmd, error) {
+	return exec.Command("/bin/sh", "-c", a.script), nil
+}
+
+func (*scriptAdapter) Ready(context.Context, *Node) error { return errors.New("no quorum") }
+
+// newScriptSystem returns a system with one node that is past its startup. Each reading of its clock
+// is later than the previous one.
+func newScriptSystem(t *testing.T, a *scriptAdapter) (*System, *machine) {
+	net, err := network.NewPlain()
+	require.NoError(t, err)
+	s := &System{cfg: Config{Adapter: a, Nodes: 1}, net: net}
+	s.ready.Store(true)
+	var clock atomic.Int64
+	dir := t.TempDir()
+	m, err := s.newMachine(s.planNodes(dir)[0], dir, func() world.Time { return world.Time(clock.Add(1)) })
+	require.NoError(t, err)
+	s.nodes = []*machine{m}
+	t.Cleanup(func() { require.NoError(t, s.Stop()) })
+	return s, m
+}
+
+func TestDiagnoseShowsFirstFailedStart(t *testing.T) {
+	t.Parallel()
+	a := &scriptAdapter{}
+	s, m := newScriptSystem(t, a)
+	for i, script := range []string{
+		"echo fatal: disk is full; while [ ! -e served ]; do sleep 0.01; done; exit 2",
+		"echo Error: log is corrupt; echo Usage:; seq 300; exit 1",
+		"echo fatal: lock file exists; exit 3",
+	} {
+		a.script = script
+		require.NoError(t, m.start())
+		if i == 0 {
+			m.served.Store(true)
+			require.NoError(t, os.WriteFile(filepath.Join(m.Dir, "served"), nil, 0o644))
+		}
+		<-m.run.exited
+	}
+	cause, events := s.Diagnose()
+	require.Equal(t, `n1 exited 2 times in a row, first with exit status 1, log: "Error: log is corrupt"`, cause)
+	line := m.log.Since(2)[0]
+	require.Equal(t, "Error: log is corrupt", line.Text)
+	require.Equal(t, []world.Time{line.At - 1, line.At}, []world.Time{events[0].At, events[1].At})
+}
+
+// powerCutBackend ends a process as soon as its power is cut, as the simulation does.
+type powerCutBackend struct{ backend }
+
+func (powerCutBackend) cutPower(p program, _ func() time.Time) { p.signal(syscall.SIGKILL) }
+
+func TestKilledNodeHasNotExited(t *testing.T) {
+	t.Parallel()
+	s, m := newScriptSystem(t, &scriptAdapter{script: "exec sleep 600"})
+	m.backend = powerCutBackend{m.backend}
+	require.NoError(t, m.start())
+	m.cutPower(nil)
+	<-m.run.exited
+	_, err := m.settle()
+	require.NoError(t, errors.Join(err, m.start()))
+	cause, _ := s.Diagnose()
+	require.Equal(t, "n1 is not serving (no quorum)", cause)
+	require.NoError(t, m.retire())
+	lines := m.log.Since(0)
+	require.Len(t, lines, 1, "the end of the run is not logged as an exit")
+	require.Equal(t, notePrefix+"process killed by a fault", lines[0].Text)
 }

@@ -33,6 +33,10 @@ type machine struct {
 	lastExits atomic.Pointer[exitHistory]
 	// paused is set while a fault has stopped the node's processes.
 	paused atomic.Bool
+	// served is set once the current or last process has been seen serving.
+	served atomic.Bool
+	// onStart is called with each new process, while mu is held.
+	onStart func(*incarnation)
 }
 
 // incarnation is one incarnation of a node's process.
@@ -60,6 +64,8 @@ func (m *machine) startLocked() error {
 		return nil
 	}
 	m.log.newIncarnation()
+	m.served.Store(false)
+	started := m.log.now()
 	c, err := m.adapter.Command(m.Node)
 	if err != nil {
 		return fmt.Errorf("%s: %w", m.Name, err)
@@ -72,13 +78,14 @@ func (m *machine) startLocked() error {
 	l := &incarnation{program: p, exited: make(chan struct{})}
 	go func() {
 		l.status = p.wait()
-		m.log.note("process exited: " + l.status)
 		if !l.killed.Load() {
-			m.lastExits.Store(&exitHistory{consecutive: m.exits().consecutive + 1, at: time.Now(), status: l.status, line: m.likelyCause()})
+			m.log.note("process exited: " + l.status)
+			m.recordExit(started, l.status)
 		}
 		close(l.exited)
 	}()
 	m.run = l
+	m.onStart(l)
 	return nil
 }
 
@@ -153,6 +160,9 @@ func (m *machine) killLocked() error {
 		l.killed.Store(true)
 		l.signal(syscall.SIGKILL)
 	}
+	if l.killed.Load() && !m.retired {
+		m.log.note("process killed by a fault")
+	}
 	select {
 	case <-l.exited:
 		m.run = nil
@@ -167,6 +177,9 @@ func (m *machine) killLocked() error {
 func (m *machine) cutPower(acked func() time.Time) {
 	m.mu.Lock()
 	p := m.runningProgram()
+	if p != nil {
+		m.run.killed.Store(true) // a simulated process ends as soon as its power is cut
+	}
 	m.mu.Unlock()
 	m.backend.cutPower(p, acked)
 }

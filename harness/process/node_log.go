@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -25,8 +27,9 @@ type nodeLog struct {
 const (
 	// logLinesMax is how many of a node's newest lines are kept for the report.
 	logLinesMax = 200_000
-	// lastLinesMax is how many lines are searched for the cause of a process's exit.
-	lastLinesMax = 200
+	// lastLinesMax is how many lines are searched for the cause of a process's exit, not counting up
+	// to usageLinesMax lines of usage text after them.
+	lastLinesMax, usageLinesMax = 200, 1000
 )
 
 // attach redirects a command's output to the journal. The first result must be called after
@@ -54,13 +57,18 @@ func (j *nodeLog) read(r io.ReadCloser) {
 	for {
 		line, err := in.ReadSlice('\n') // longer lines are split
 		if len(line) > 0 {
-			j.print(string(bytes.TrimRight(line, "\r\n")))
+			j.print(stripEscapes(bytes.TrimRight(line, "\r\n")))
 		}
 		if err != nil && err != bufio.ErrBufferFull {
 			return
 		}
 	}
 }
+
+// escapePattern matches the control sequences of terminals, such as those that set colors.
+var escapePattern = regexp.MustCompile(`\x1b\[[0-?]*[ -/]*[@-~]`)
+
+func stripEscapes(text []byte) string { return string(escapePattern.ReplaceAll(text, nil)) }
 
 const notePrefix = "ordeal: "
 
@@ -73,11 +81,7 @@ func (j *nodeLog) print(text string) { j.Add(nodelog.Line{At: j.now(), Node: j.n
 func (j *nodeLog) newIncarnation() { j.started.Store(int64(j.Count())) }
 
 // lastLines returns the newest lines of the current or last process, without Ordeal's notes.
-func (j *nodeLog) lastLines() (texts []string) {
-	for _, l := range j.Since(max(int(j.started.Load()), j.Count()-lastLinesMax)) {
-		if !strings.HasPrefix(l.Text, notePrefix) {
-			texts = append(texts, l.Text)
-		}
-	}
-	return texts
+func (j *nodeLog) lastLines() []nodelog.Line {
+	lines := j.Since(max(int(j.started.Load()), j.Count()-lastLinesMax-usageLinesMax))
+	return slices.DeleteFunc(lines, func(l nodelog.Line) bool { return strings.HasPrefix(l.Text, notePrefix) })
 }

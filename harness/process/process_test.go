@@ -60,8 +60,12 @@ type testResponse struct {
 // and, unless the mode is "hasty", syncing it.
 func serve(mode, listen, path string) {
 	if mode == "broken" {
-		fmt.Println("unlicensed")
+		fmt.Println("\x1b[31mFATA\x1b[0m unlicensed\nbye")
 		os.Exit(7)
+	}
+	if _, err := os.Stat(path); mode == "flaky" && err != nil {
+		_ = os.WriteFile(path, nil, 0o644) // the next start succeeds
+		os.Exit(1)
 	}
 	log, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
@@ -316,14 +320,20 @@ func TestUsageErrors(t *testing.T) {
 	}
 }
 
-// TestNodeExitsAtStartup checks that a node that exits at startup ends the run early and that its
-// last output is shown.
+// TestNodeExitsAtStartup checks that a node that exits at every start ends the run early and that
+// its fatal line is shown.
 func TestNodeExitsAtStartup(t *testing.T) {
 	t.Parallel()
 	code, text, _ := runCommand(t, "broken", "-nemesis=none", "-duration=1s")
 	require.Equal(t, harness.ExitUnknown, code, "%s", text)
-	require.Contains(t, text, "the system did not start: n1 exited with exit status 7")
-	require.Contains(t, text, "unlicensed")
+	require.Regexp(t, `the system did not start: n1 exited 1\d times in a row, first with\sexit status 7`, text)
+	require.Contains(t, text, `log: "FATA unlicensed"`)
+}
+
+func TestNodeIsRestartedAfterItsFirstStart(t *testing.T) {
+	t.Parallel()
+	code, text, _ := runCommand(t, "flaky", "-nemesis=none", "-duration=200ms", "-rate=200")
+	require.Equal(t, harness.ExitOK, code, "%s", text)
 }
 
 // TestBrokenClientProgramHasNoVerdict checks that a client program that fails ends the run early

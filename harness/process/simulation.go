@@ -178,8 +178,22 @@ type simulatedProgram struct {
 
 func (b *simulatedBackend) start(cmd *exec.Cmd) (program, error) {
 	r, w := io.Pipe()
-	go b.log.read(r)
-	return b.startOn(b.node.ID, cmd, "", w)
+	p := &loggedProgram{}
+	p.logged.Go(func() { b.log.read(r) })
+	var err error
+	p.program, err = b.startOn(b.node.ID, cmd, "", w)
+	return p, err
+}
+
+// loggedProgram is a program whose wait returns only once all its output is in the node's log.
+type loggedProgram struct {
+	program
+	logged sync.WaitGroup
+}
+
+func (p *loggedProgram) wait() string {
+	defer p.logged.Wait()
+	return p.program.wait()
 }
 
 // startOn starts a command on a node. stdio is simproc.Command.Stdio.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -61,6 +62,8 @@ type System struct {
 	outDir string
 	// isSetUp is set once the adapter's Setup has succeeded.
 	isSetUp bool
+	// watchers counts the goroutines that run watch.
+	watchers sync.WaitGroup
 }
 
 // New returns a system that has not started.
@@ -145,6 +148,7 @@ func (s *System) newMachine(n *Node, logs string, now func() world.Time) (*machi
 	log := &nodeLog{Writer: w, node: n.Name, now: now}
 	m := &machine{Node: n, adapter: s.cfg.Adapter, log: log}
 	n.up = m.isUp
+	m.onStart = func(l *incarnation) { s.watchers.Go(func() { s.watch(m, l) }) }
 	newBackend := s.newLocalBackend
 	if s.cfg.simulation != nil {
 		newBackend = s.cfg.simulation.newBackend
@@ -153,14 +157,20 @@ func (s *System) newMachine(n *Node, logs string, now func() world.Time) (*machi
 	return m, err
 }
 
-// Ready implements harness.Ready. It returns nil once every node responds.
+// Ready implements harness.Ready. It returns nil once every node responds, and a permanent error
+// if a node is in a crash loop.
 func (s *System) Ready(world.Proc) error {
 	if err := s.Aborted(); err != nil {
 		return harness.Permanent(err)
 	}
 	for _, m := range s.nodes {
-		if m.unexpectedExit() != "" && !s.ready.Load() {
-			return harness.Permanent(fmt.Errorf("%s %v", m.Name, m.exits()))
+		if e := m.exits(); e.inCrashLoop() {
+			return harness.Permanent(fmt.Errorf("%s %v", m.Name, e))
+		}
+	}
+	for _, m := range s.nodes {
+		if m.unexpectedExit() != "" {
+			return fmt.Errorf("%s %v", m.Name, m.exits())
 		}
 	}
 	if a, ok := s.cfg.Adapter.(Setup); ok && !s.isSetUp {
@@ -188,8 +198,9 @@ const readyKey = "ordeal-ready"
 func (s *System) checkServing(m *machine) error {
 	before := m.lastExits.Load()
 	err := s.probeReady(m)
-	if err == nil && m.isUp() { // the client may have used another node
-		m.lastExits.CompareAndSwap(before, nil)
+	// The node must be up, because the client may have used another node.
+	if err == nil && m.isUp() && m.lastExits.CompareAndSwap(before, nil) {
+		m.served.Store(true)
 	}
 	return err
 }
@@ -265,6 +276,7 @@ func (s *System) Stop() error {
 	for _, m := range s.nodes {
 		errs = append(errs, m.retire())
 	}
+	s.watchers.Wait()
 	for _, m := range s.nodes {
 		if s.outDir != "" && s.cfg.simulation == nil {
 			errs = append(errs, copyServerLogs(m.Dir, filepath.Join(s.outDir, m.Name+"-logs")))
