@@ -51,17 +51,26 @@ func (c *client) Leads(ctx context.Context) (bool, error) {
 	return err == nil && s.Leader != 0 && s.Leader == s.GetHeader().GetMemberId(), err
 }
 
-// Transfer moves leadership from one node, which must be the leader, to another.
+// Transfer implements process.Transfer.
 func (*adapter) Transfer(ctx context.Context, from, to *process.Node) error {
-	leader, target := dial(from), dial(to)
-	defer leader.Close()
-	defer target.Close()
-	s, err := target.maintenance().Status(ctx, &pb.StatusRequest{})
+	c := dial(from)
+	defer c.Close()
+	return c.Transfer(ctx, to.Name)
+}
+
+// Transfer moves leadership from the member, which must be the leader, to the named one.
+func (c *client) Transfer(ctx context.Context, to string) error {
+	current, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
-		return fmt.Errorf("get member ID of %s: %w", to.Name, err)
+		return err
 	}
-	_, err = leader.maintenance().MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: s.GetHeader().GetMemberId()})
-	return err
+	for _, m := range current.Members {
+		if m.Name == to {
+			_, err := c.maintenance().MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: m.ID})
+			return err
+		}
+	}
+	return fmt.Errorf("etcd: no member is named %s", to)
 }
 
 // Remove removes the member with n's peer address.

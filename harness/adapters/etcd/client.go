@@ -27,8 +27,8 @@ type ClientOptions struct {
 // (host:port). The client connects on its first call and after any failure, and never sends a
 // request twice. It is not safe for concurrent use.
 //
-// A client of the full API also has the methods Leads, Digest, AdminCommands and Do. They are those
-// of [process.LeaderReporter], [process.Digests] and [process.Maintenance], without the node.
+// A client of the full API also has the methods of [process.LeaderReporter], [process.Transfer],
+// [process.Digests] and [process.Maintenance], without the node. Transfer takes a member's name.
 func NewClient(addr string, o ClientOptions) (process.Client, error) {
 	c := &client{addr: addr, serializable: o.Read == serializable}
 	switch {
