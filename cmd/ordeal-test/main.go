@@ -1,4 +1,4 @@
-// Command ordeal-test implements `ordeal test`, and `ordeal nightly -system`, for systems other
+// Command ordeal-test implements `ordeal test` and `ordeal nightly -system` for systems other
 // than Ordeal's own store. It is a separate program so that building ordeal does not compile the
 // client libraries of those systems. ordeal runs the copy in its own directory, or else builds one
 // from its source tree.
@@ -8,16 +8,20 @@ package main
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"ordeal/cmd/internal/usage"
 	"ordeal/harness"
 	"ordeal/harness/adapters/etcd"
+	"ordeal/harness/adapters/httpkv"
 	"ordeal/harness/adapters/nats"
 	"ordeal/harness/adapters/redis"
+	"ordeal/harness/adapters/spec"
 	"ordeal/harness/adapters/sqldb"
 	"ordeal/harness/adapters/zookeeper"
 	"ordeal/harness/process"
@@ -27,6 +31,12 @@ import (
 var systems = map[string]func() process.Adapter{
 	"etcd": etcd.New, "nats": nats.New, "redis": redis.New, "zookeeper": zookeeper.New,
 	"postgres": sqldb.NewPostgres, "sql": sqldb.New,
+}
+
+// protocols holds the clients that an ordeal.yaml can select.
+var protocols = map[string]spec.Protocol{
+	"etcd": spec.NewProtocol(etcd.NewClient), "http": spec.NewProtocol(httpkv.NewClient).Verbatim(),
+	"nats": spec.NewProtocol(nats.NewClient), "redis": spec.NewProtocol(redis.NewClient), "sql": spec.NewProtocol(sqldb.NewClient),
 }
 
 func main() {
@@ -39,14 +49,30 @@ func run(args []string) error {
 		return harness.Usagef("ordeal-test is started by `ordeal test`; see `ordeal test -h`")
 	}
 	system := args[0]
-	name, version, _ := strings.Cut(system, "@")
-	if systems[name] == nil {
-		return harness.Usagef("unknown system %q: want %s, ordeal, or a directory, such as ./mine",
-			name, strings.Join(slices.Sorted(maps.Keys(systems)), ", "))
+	d, err := newDriver(system)
+	if err != nil {
+		return harness.Usagef("%w", err)
 	}
-	d := process.NewDriver(systems[name](), version, usage.TestPrefix+system, []string{system})
 	d.ReplayCommand = func(dir string) string {
 		return cmp.Or(os.Getenv(usage.CommandVariable), "ordeal") + " replay " + harness.ShellQuote(dir)
 	}
 	return harness.Exit(usage.Main(d, args[1:]))
+}
+
+// newDriver returns the driver of a built-in system or of a file.
+func newDriver(system string) (*harness.Driver, error) {
+	if file := usage.SystemFile(system); file != "" {
+		a, err := spec.Load(file, protocols)
+		if err != nil {
+			return nil, err
+		}
+		path, err := filepath.Abs(file) // a simulated run has another working directory
+		return process.NewDriver(a, "", usage.TestPrefix+system, []string{path}), err
+	}
+	name, version, _ := strings.Cut(system, "@")
+	if systems[name] == nil {
+		return nil, fmt.Errorf("unknown system %q: want %s, ordeal, a YAML file, or a directory, such as ./mine",
+			name, strings.Join(slices.Sorted(maps.Keys(systems)), ", "))
+	}
+	return process.NewDriver(systems[name](), version, usage.TestPrefix+system, []string{system}), nil
 }

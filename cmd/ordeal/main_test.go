@@ -85,9 +85,9 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 		args string
 		want []string
 	}{
-		{"fly", []string{`unknown command "fly"`, "(valid: check, ctl, explain, nightly, replay, run, serve, test, up)"}},
-		{"-fly", []string{"fly", "(valid: check, ctl, explain, nightly, replay, run"}},
-		{"run fly", []string{`"fly"`, "only flags are accepted"}},
+		{"fly", []string{`unknown command "fly"`, "(valid: check, ctl, explain, init, nightly, replay, run, serve, test, up)"}},
+		{"-fly", []string{"fly", "(valid: check, ctl, explain, init, nightly, replay, run"}},
+		{"run fly", []string{`"fly"`, "flags only"}},
 		{"run -fly", []string{"unknown flag -fly", "-workload"}},
 		{"run -nemesis=fly", []string{`unknown nemesis "fly"`, "partition"}},
 		{"run --seeds=many", []string{"-seeds=many", "1 to 1000000"}},

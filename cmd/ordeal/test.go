@@ -19,14 +19,16 @@ import (
 )
 
 func testMain(args []string) int {
-	if len(args) == 1 && slices.Contains([]string{"-h", "-help", "--help"}, args[0]) {
+	switch {
+	case len(args) > 0 && !strings.HasPrefix(args[0], "-"):
+		return testSystem(args[0], args[1:])
+	case usage.SystemFile(".") != "":
+		return testSystem(".", args)
+	case len(args) == 1 && slices.Contains([]string{"-h", "-help", "--help"}, args[0]):
 		fmt.Print(usage.Test)
 		return harness.ExitOK
-	} else if len(args) == 0 || strings.HasPrefix(args[0], "-") {
-		fmt.Fprint(os.Stderr, usage.Test)
-		return harness.ExitUsage
 	}
-	return testSystem(args[0], args[1:])
+	return exitCode(fmt.Errorf("no %s in this directory: run `ordeal init`, or name a system; see `ordeal test -h`", usage.FileName))
 }
 
 // testSystem tests a system and returns the exit code. This program tests only Ordeal's own store.
@@ -37,7 +39,7 @@ func testSystem(system string, args []string) int {
 		d.ReplayCommand = runner.ReplayCommand
 		return usage.Main(d, args)
 	}
-	if !strings.ContainsRune(system, os.PathSeparator) && system != "." {
+	if !usage.IsDirectory(system) || usage.SystemFile(system) != "" {
 		return exitCode(execTester(append([]string{system}, args...)))
 	}
 	bin, err := buildProgram(system)

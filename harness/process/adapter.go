@@ -131,11 +131,44 @@ type Maintenance interface {
 	Do(ctx context.Context, n *Node, command string) error
 }
 
-// Versions is implemented by the adapter of a Go system that can be fetched and built, as in
-// `ordeal test etcd@v3.5.4`. Such a system can also run deterministically in simulated time.
-type Versions interface {
-	// Newest returns the default version.
-	Newest() string
-	// Program describes how to build the given version.
-	Program(version string) (GoProgram, error)
+// Builder is implemented by the adapter of a system that Ordeal builds from Go source. Such a
+// system can also run deterministically in simulated time.
+type Builder interface {
+	// Programs returns the programs to build, by name. version is the server's version, as in
+	// `ordeal test etcd@v3.5.4`, or "" for the default. Settings holds the paths of the results.
+	Programs(version string) (map[string]GoProgram, error)
+}
+
+// Server is the name of the program whose path is Settings.Bin.
+const Server = ""
+
+// Defaulter is implemented by an adapter that changes the defaults of flags.
+type Defaulter interface {
+	Defaults() Defaults
+}
+
+// Defaults holds an adapter's defaults.
+type Defaults struct {
+	// Nodes is the default of -nodes, unless it is 0.
+	Nodes int
+	// Check precedes the runs with a short one that checks the start of the nodes and the client.
+	// Simulated time is then the default, provided that this run passes in it.
+	Check bool
+	// RealTime, if not "", is the reason why simulated time need not be tried.
+	RealTime string
+}
+
+// As returns the adapter's implementation of the optional interface I. An adapter whose features
+// depend on its configuration can provide Setup, LeaderReporter, Transfer, Maintenance, Digests,
+// Pace and harness.Isolated through a method Unwrap() []any. Its own methods take precedence.
+func As[I any](a Adapter) (I, bool) {
+	impl, ok := a.(I)
+	if w, wraps := a.(interface{ Unwrap() []any }); wraps {
+		for _, part := range w.Unwrap() {
+			if !ok {
+				impl, ok = part.(I)
+			}
+		}
+	}
+	return impl, ok
 }

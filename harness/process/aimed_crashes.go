@@ -57,7 +57,7 @@ func (a *aimedCrashes) StartTargetedCrashes(id world.NodeID, on nemesis.CrashEve
 }
 
 func (a *aimedCrashes) crashLoop(ctx context.Context, m *machine, on nemesis.CrashEvent, powerLoss bool) {
-	if admin, ok := a.sys.cfg.Adapter.(Maintenance); ok && (on == nemesis.OnRename || on == nemesis.OnSnapshot) {
+	if admin, ok := As[Maintenance](a.sys.cfg.Adapter); ok && (on == nemesis.OnRename || on == nemesis.OnSnapshot) {
 		defer startBackground(ctx, func(ctx context.Context) { runAdminCommands(ctx, admin, m.Node) })()
 	}
 	for {

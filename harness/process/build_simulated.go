@@ -11,12 +11,11 @@ import (
 	"runtime"
 
 	"ordeal/harness"
-	"ordeal/harness/internal/sandbox"
 	"ordeal/harness/simproc/toolchain"
 )
 
 // buildSelf builds this program from source for simulated time and returns its path. That takes
-// seconds if the source has changed. Inside the sandbox, it returns the existing build.
+// seconds if the source has changed.
 func buildSelf(status io.Writer) (string, error) {
 	dir, err := mainDir()
 	if err != nil {
@@ -29,9 +28,6 @@ func buildSelf(status io.Writer) (string, error) {
 	hash := fnv.New64a()
 	hash.Write([]byte(dir))
 	path := filepath.Join(programs, fmt.Sprintf("%s-%x", filepath.Base(dir), hash.Sum64()))
-	if sandbox.Inside() {
-		return path, nil
-	}
 	fmt.Fprintln(status, "building this program for simulated time")
 	return path, toolchain.Build(context.Background(), toolchain.Options{Dir: dir, Package: ".", Out: path})
 }

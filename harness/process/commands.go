@@ -14,12 +14,12 @@ func (s *System) adapterCapabilities() (parts []any) {
 	a := s.cfg.Adapter
 	if s.leaders != nil {
 		parts = append(parts, leaderFinder{s})
-		if _, ok := a.(Transfer); ok {
-			parts = append(parts, leaderTransferer{s})
+		if t, ok := As[Transfer](a); ok {
+			parts = append(parts, leaderTransferer{s, t})
 		}
 	}
-	if _, ok := a.(Maintenance); ok {
-		parts = append(parts, adminCommander{s})
+	if m, ok := As[Maintenance](a); ok {
+		parts = append(parts, adminCommander{s, m})
 	}
 	if _, ok := a.(Members); ok && len(s.stores()) >= replaceMinNodes {
 		parts = append(parts, memberReplacer{s})
@@ -35,7 +35,10 @@ type leaderFinder struct{ sys *System }
 // Leader implements nemesis.Leaders.
 func (s leaderFinder) Leader() world.NodeID { return world.NodeID(s.sys.leaders.await()) }
 
-type leaderTransferer struct{ sys *System }
+type leaderTransferer struct {
+	sys     *System
+	adapter Transfer
+}
 
 // TransferLeader implements nemesis.Transfers.
 func (s leaderTransferer) TransferLeader(_ world.Proc, _ uint64, to world.NodeID) error {
@@ -44,7 +47,7 @@ func (s leaderTransferer) TransferLeader(_ world.Proc, _ uint64, to world.NodeID
 		return errors.New("no known leader")
 	}
 	return withTimeout(commandTimeout, func(ctx context.Context) error {
-		return s.sys.cfg.Adapter.(Transfer).Transfer(ctx, s.sys.node(world.NodeID(from)).Node, s.sys.node(to).Node)
+		return s.adapter.Transfer(ctx, s.sys.node(world.NodeID(from)).Node, s.sys.node(to).Node)
 	})
 }
 
@@ -58,11 +61,14 @@ func withTimeout(limit time.Duration, f func(context.Context) error) error {
 	return f(ctx)
 }
 
-type adminCommander struct{ sys *System }
+type adminCommander struct {
+	sys     *System
+	adapter Maintenance
+}
 
 // AdminCommands implements nemesis.AdminCommands.
 func (s adminCommander) AdminCommands() []string {
-	return s.sys.cfg.Adapter.(Maintenance).AdminCommands()
+	return s.adapter.AdminCommands()
 }
 
 // adminCommandTimeout is the timeout for an admin command. It is short because no other fault can start
@@ -72,7 +78,7 @@ const adminCommandTimeout = 3 * time.Second
 // RunAdminCommand implements nemesis.AdminCommands.
 func (s adminCommander) RunAdminCommand(_ world.Proc, n world.NodeID, name string) error {
 	return withTimeout(adminCommandTimeout, func(ctx context.Context) error {
-		return s.sys.cfg.Adapter.(Maintenance).Do(ctx, s.sys.node(n).Node, name)
+		return s.adapter.Do(ctx, s.sys.node(n).Node, name)
 	})
 }
 

@@ -18,8 +18,8 @@ const (
 
 var netKinds = []string{netAuto, netNamespaces, netProxies, netPlain}
 
-// nodesMax is the maximum number of data nodes.
-const nodesMax = 15
+// NodesMax is the maximum number of data nodes.
+const NodesMax = 15
 
 // selectFeatures enables the fault injection features that this machine supports, and prints a one-line
 // summary.

@@ -5,6 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
+	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,55 +20,68 @@ import (
 // pathFile is the file in a version's cache directory that holds the path of its executable.
 const pathFile = "path"
 
-// fetch locates the system's executable, and fetches and builds it if necessary.
-func (c *command) fetch() error {
-	if c.Settings.Bin != "" {
-		if c.version != "" {
-			return errors.New("want a version or -bin, not both")
-		}
-		path, err := filepath.Abs(c.Settings.Bin)
-		if err == nil {
-			_, err = os.Stat(path)
-		}
-		c.Settings.Bin = path
-		return err
-	}
-	v, ok := c.Adapter.(Versions)
-	if !ok {
-		if c.version != "" {
-			return errors.New("this system cannot be fetched by version: install it and set -bin")
-		}
-		return nil // the adapter searches the default locations
-	}
+// fetch locates the system's executables, and fetches and builds them if necessary. With
+// forSimulation, the results can run in both simulated and real time.
+func (c *command) fetch(forSimulation bool) (err error) {
 	version := c.version
-	if version == "" || version == "latest" {
-		version = v.Newest()
-	} else if '0' <= version[0] && version[0] <= '9' && strings.Contains(version, ".") {
+	if version == "latest" {
+		version = ""
+	} else if version != "" && '0' <= version[0] && version[0] <= '9' && strings.Contains(version, ".") {
 		version = "v" + version // Go module versions start with v
 	}
-	program, err := v.Program(version)
+	var programs map[string]GoProgram
+	if b, ok := c.Adapter.(Builder); ok {
+		programs, err = b.Programs(version)
+	} else if c.version != "" {
+		err = errors.New("this system cannot be fetched by version: install it and set -bin")
+	}
 	if err != nil {
 		return err
 	}
-	dir, err := c.cacheDir(version)
-	if err != nil {
-		return err
-	}
-	if path, err := os.ReadFile(filepath.Join(dir, pathFile)); err == nil {
-		if _, err := os.Stat(string(path)); err == nil {
-			c.Settings.Bin = string(path)
-			now := time.Now()
-			_ = os.Chtimes(dir, now, now) // best effort, for removeOldBuilds
-			return nil
+	paths := map[string]string{}
+	if c.bin != "" {
+		if c.version != "" {
+			return errors.New("want a version or -bin, not both")
+		} else if paths[Server], err = filepath.Abs(c.bin); err != nil {
+			return err
+		} else if _, err := os.Stat(c.bin); err != nil {
+			return err
 		}
 	}
-	if c.Settings.Bin, err = program.Build(dir, c.simulated, c.status); err != nil {
-		return err
+	for _, name := range slices.Sorted(maps.Keys(programs)) {
+		if paths[name] == "" {
+			if paths[name], err = programs[name].cached(forSimulation, c.status); err != nil {
+				return err
+			}
+		}
 	}
-	if c.simulated {
+	c.Settings.Bin, c.Settings.Programs = paths[Server], paths
+	delete(paths, Server)
+	return nil
+}
+
+// cached returns the path of the program in the user's cache. A version of a module is built once,
+// and a directory every time.
+func (p GoProgram) cached(simulated bool, status io.Writer) (string, error) {
+	dir, err := p.cacheDir(simulated)
+	if err != nil {
+		return "", err
+	}
+	now := time.Now()
+	_ = os.Chtimes(dir, now, now) // best effort, for removeOldBuilds
+	if path, err := os.ReadFile(filepath.Join(dir, pathFile)); err == nil && p.Dir == "" {
+		if _, err := os.Stat(string(path)); err == nil {
+			return string(path), nil
+		}
+	}
+	path, err := p.Build(dir, simulated, status)
+	if err != nil {
+		return "", err
+	}
+	if simulated {
 		removeOldBuilds(filepath.Dir(dir))
 	}
-	return os.WriteFile(filepath.Join(dir, pathFile), []byte(c.Settings.Bin), 0o644)
+	return path, os.WriteFile(filepath.Join(dir, pathFile), []byte(path), 0o644)
 }
 
 // Each change to Go or to the simulation produces new simulated builds. For each system, the most
@@ -96,17 +112,15 @@ func removeOldBuilds(system string) {
 // build.
 const simulatedInfix = "-simulated-"
 
-// cacheDir returns the directory of a version in the user's cache directory.
-func (c *command) cacheDir(version string) (string, error) {
-	// An adapter is identified by its package name.
-	name, _, _ := strings.Cut(strings.TrimLeft(fmt.Sprintf("%T", c.Adapter), "*"), ".")
-	version = filepath.Base(version)
-	if c.simulated {
+// cacheDir returns the program's directory in the user's cache directory.
+func (p GoProgram) cacheDir(simulated bool) (string, error) {
+	name := fmt.Sprintf("%s-%08x", filepath.Base(cmp.Or(p.Version, "dir")), crc32.ChecksumIEEE(fmt.Appendf(nil, "%#v", p)))
+	if simulated {
 		id, err := toolchain.ID(context.Background())
 		if err != nil {
 			return "", err
 		}
-		version += simulatedInfix + id
+		name += simulatedInfix + id
 	}
-	return toolchain.CacheDir(name, version)
+	return toolchain.CacheDir("programs", p.Name, name)
 }

@@ -7,75 +7,80 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"ordeal/harness/simproc/toolchain"
 )
 
-// GoProgram describes a program that is built from a public Go module. The go command fetches the
-// dependencies. The executable is static, so it runs in any container.
+// GoProgram describes a program that is built from a public Go module or from a directory. The go
+// command fetches the dependencies. Without cgo, the executable is static and runs in any container.
 type GoProgram struct {
-	// Name is the system's name, such as etcd. The executable is named Name-Version.
+	// Name is the system's name, such as etcd.
 	Name string
 	// Module and Version identify the source, such as go.etcd.io/etcd/server/v3 and v3.5.4. Package
 	// is the package within the module; "" is its root.
 	Module, Version, Package string
-	// Main is the source of a main package that starts the program, or "" if Package is a main
-	// package.
-	Main string
+	// Dir, if not "", is a directory to build Package in, as `go build` would, instead of fetching
+	// Module. Its go.work file and replace directives apply.
+	Dir string
+	// Tags holds build tags, and Cgo enables cgo.
+	Tags []string
+	Cgo  bool
 }
 
 // Build builds the program in dir and returns the path of the executable. It requires the go
 // command and either a module proxy or a complete module cache. The executable is installed
 // atomically, so concurrent builds are safe.
 func (p GoProgram) Build(dir string, simulated bool, status io.Writer) (string, error) {
+	title := strings.TrimSpace(p.Name + " " + p.Version)
 	if _, err := exec.LookPath("go"); err != nil {
-		return "", fmt.Errorf("build %s %s: go command not found in PATH; install Go from "+
-			"go.dev, or set -bin to an existing executable", p.Name, p.Version)
+		return "", fmt.Errorf("build %s: go command not found in PATH; install Go from "+
+			"go.dev, or set -bin to an existing executable", title)
 	}
-	work, err := os.MkdirTemp(dir, "build-")
-	if err != nil {
-		return "", err
+	o := toolchain.Options{Dir: p.Dir, Package: p.Package, Out: filepath.Join(dir, p.Name), Env: []string{"CGO_ENABLED=0", "GOOS=", "GOARCH="}}
+	if p.Cgo {
+		o.Env[0] = "CGO_ENABLED=1"
 	}
-	defer func() { _ = os.RemoveAll(work) }() // leftovers in the cache are harmless
-
-	pkg, target := strings.TrimSuffix(p.Module+"/"+p.Package, "/"), "."
-	if p.Main == "" {
-		target = pkg
-	} else if err := os.WriteFile(filepath.Join(work, "main.go"), []byte(p.Main), 0o644); err != nil {
-		return "", err
+	if len(p.Tags) > 0 {
+		o.Flags = []string{"-tags=" + strings.Join(p.Tags, ",")}
 	}
-	if err := goCommand(work, "mod", "init", "built"); err != nil {
-		return "", err
+	installed, note := o.Out, ""
+	if p.Dir == "" {
+		work, err := os.MkdirTemp(dir, "build-")
+		if err != nil {
+			return "", err
+		}
+		defer func() { _ = os.RemoveAll(work) }() // leftovers in the cache are harmless
+		o.Dir, o.Package, o.Out = work, path.Join(p.Module, p.Package), filepath.Join(work, "program")
+		o.Env, note = append(o.Env, "GOWORK=off", "GOFLAGS=-mod=mod"), " (takes a minute or two; the result is cached)"
+		if err := goCommand(o, "mod", "init", "built"); err != nil {
+			return "", err
+		}
+		fmt.Fprintf(status, "%s: fetching source\n", title)
+		if err := goCommand(o, "get", o.Package+"@"+p.Version); err != nil {
+			return "", fmt.Errorf("fetch %s (check that the version exists): %w", title, err)
+		}
 	}
-	fmt.Fprintf(status, "%s %s: fetching source\n", p.Name, p.Version)
-	if err := goCommand(work, "get", pkg+"@"+p.Version); err != nil {
-		return "", fmt.Errorf("fetch %s %s (check that the version exists): %w", p.Name, p.Version, err)
-	}
-	fmt.Fprintf(status, "%s %s: compiling (takes a minute or two; the result is cached)\n", p.Name, p.Version)
-	built := filepath.Join(work, "program")
+	fmt.Fprintf(status, "%s: compiling%s\n", title, note)
+	var err error
 	if simulated {
-		err = toolchain.Build(context.Background(),
-			toolchain.Options{Dir: work, Package: target, Out: built, Env: goEnvironment})
+		err = toolchain.Build(context.Background(), o)
 	} else {
-		err = goCommand(work, "build", "-ldflags=-s -w", "-o", built, target)
+		err = goCommand(o, slices.Concat([]string{"build", "-buildvcs=false", "-ldflags=-s -w", "-o", o.Out}, o.Flags, []string{o.Package})...)
 	}
 	if err != nil {
-		return "", fmt.Errorf("build %s %s: %w", p.Name, p.Version, err)
+		return "", fmt.Errorf("build %s: %w", title, err)
 	}
-	path := filepath.Join(dir, p.Name+"-"+p.Version)
-	return path, os.Rename(built, path)
+	return installed, os.Rename(o.Out, installed)
 }
 
-// goEnvironment isolates the go command from the caller's workspace and settings. Disabling cgo
-// makes the executable static.
-var goEnvironment = []string{"GOWORK=off", "GOFLAGS=-mod=mod", "CGO_ENABLED=0", "GOOS=", "GOARCH="}
-
-// goCommand runs the go command.
-func goCommand(dir string, args ...string) error {
+// goCommand runs the go command in the directory and environment of a build.
+func goCommand(o toolchain.Options, args ...string) error {
 	cmd := exec.Command("go", args...)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), goEnvironment...)
+	cmd.Dir, cmd.Env = o.Dir, append(os.Environ(), o.Env...)
 	out, err := cmd.CombinedOutput()
 	if err == nil {
 		return nil

@@ -37,7 +37,7 @@ const leaderTimeout = time.Second
 
 // watchLeaders starts polling. It returns nil if the adapter does not implement Leads.
 func watchLeaders(a Adapter, nodes []*machine, now func() world.Time) *leaderTracker {
-	reporter, ok := a.(LeaderReporter)
+	reporter, ok := As[LeaderReporter](a)
 	if !ok {
 		return nil
 	}

@@ -3,6 +3,8 @@ package process
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -58,6 +60,7 @@ const (
 type command struct {
 	Config
 	version string
+	bin     string
 	args    string
 	net     string
 	noDisk  bool
@@ -68,6 +71,9 @@ type command struct {
 	// delayed.
 	simulated bool
 	pauses    int
+	// defaults holds the adapter's defaults, and checkSetup is set if the runs are preceded by a check.
+	defaults   Defaults
+	checkSetup bool
 	// selfArgs are the arguments that make this program call NewDriver for the same system.
 	selfArgs []string
 	// self is the path of this program's simulated build.
@@ -96,16 +102,23 @@ func NewDriver(a Adapter, version, name string, typed []string) *harness.Driver 
 	if own, ok := a.(Flags); ok {
 		own.Flags(t.flags)
 	}
+	if own, ok := a.(Defaulter); ok {
+		t.defaults = own.Defaults()
+		t.Nodes = cmp.Or(t.defaults.Nodes, t.Nodes)
+	}
 	t.adapterFlags = harness.FlagsExcept(t.flags)
 	t.defineFlags(t.flags)
 	d := harness.NewDriver(name, t.flags, harness.Config{Wall: true, Duration: durationDefault, Clients: clientsDefault})
-	d.Prepare = func(context.Context) error { return t.prepare(d) }
+	if t.defaults.Check { // defined after the driver's flags, so that it is not recorded
+		t.flags.BoolVar(&t.checkSetup, "check", true, "check the start of the nodes and the client before the first run")
+	}
+	d.Prepare = func(ctx context.Context) error { return t.prepare(ctx, d) }
 	return d
 }
 
 func (c *command) defineFlags(fs *flag.FlagSet) {
 	fs.IntVar(&c.Nodes, "nodes", c.Nodes, "`number` of data nodes")
-	fs.StringVar(&c.Settings.Bin, "bin", "", "`path` of the system's executable")
+	fs.StringVar(&c.bin, "bin", "", "`path` of the system's executable")
 	fs.StringVar(&c.args, "args", "", "additional `arguments` for each node, separated by spaces")
 	fs.StringVar(&c.Settings.Read, "read", "", "read `mode` of the clients; list prints the valid modes")
 	fs.DurationVar(&c.Timeout, "timeout", c.Timeout, "timeout for each request")
@@ -118,37 +131,107 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 		"allocations to expose races; 0 disables it")
 }
 
-// prepare fetches the system's executable and enters the sandbox. It runs twice: in the process
+// prepare builds the system's executables and enters the sandbox. It runs twice: in the process
 // that the user started, and again inside the sandbox.
-func (c *command) prepare(d *harness.Driver) (err error) {
+func (c *command) prepare(ctx context.Context, d *harness.Driver) (err error) {
+	// A replay runs in the kind of time that was recorded, and nightly runs have their own default.
+	automatic := c.defaults.Check && !c.simulated && !harness.IsSet(c.flags, "simulated") && d.ReplayPath == ""
+	if automatic {
+		c.simulated = true
+		if reason := c.needsRealTime(); reason != "" {
+			c.useRealTime(reason, !sandbox.Inside())
+		}
+	}
 	if err := cmp.Or(c.check(), c.chooseWorkloads(&d.Config)); err != nil {
 		return harness.Usagef("%w", err)
 	}
-	if c.dryRun = d.Nemesis == harness.ListValue && !c.simulated; !c.dryRun {
-		if err := c.fetch(); err != nil {
-			return harness.Usagef("%w", err)
-		}
-	}
-	if c.simulated {
-		if c.self, err = buildSelf(c.status); err != nil {
-			return harness.Usagef("%w", err)
-		}
+	c.dryRun = d.Nemesis == harness.ListValue && !c.simulated
+	if err := c.build(automatic); err != nil {
+		return harness.Usagef("%w", err)
 	}
 	box, code, err := sandbox.Enter()
 	if box == nil {
 		return cmp.Or(err, error(harness.Exit(code)))
 	}
-	if c.simulated {
-		d.Wall, d.Executor = false, &simulator{Config: c.Config, sandbox: box, program: c.self, args: c.selfArgs, pauses: c.pauses}
+	if err := c.createDirs(box, &d.Config); err != nil {
+		return err
+	}
+	if !c.simulated {
+		c.selectFeatures(box.Features)
+	}
+	if c.checkSetup && d.ReplayPath == "" && d.Nemesis != harness.ListValue {
+		err := c.runCheck(ctx, d, box)
+		if err != nil && automatic && c.simulated {
+			c.useRealTime("in simulated time, "+err.Error(), true)
+			c.selectFeatures(box.Features)
+			err = c.runCheck(ctx, d, box)
+		}
+		if err != nil {
+			return harness.Usagef("%w", err)
+		}
+	}
+	if c.install(d, box, c.Config); c.simulated {
+		d.Options["simulated"] = "true"
 		if d.ReplayPath == "" {
 			d.SetDefault("duration", simulatedDuration)
 		}
-	} else {
-		c.selectFeatures(box.Features)
-		c.Stopped = d.Console.Done
-		d.System = New(c.Config)
 	}
-	return c.createDirs(box, &d.Config)
+	return nil
+}
+
+// install makes the driver perform its runs with cfg.
+func (c *command) install(d *harness.Driver, box *sandbox.Sandbox, cfg Config) {
+	if cfg.Settings.Simulated, d.Wall = c.simulated, !c.simulated; c.simulated {
+		d.System, d.Executor = nil, &simulator{Config: cfg, sandbox: box, program: c.self, args: c.selfArgs, pauses: c.pauses}
+	} else {
+		cfg.Stopped = d.Console.Done
+		d.System, d.Executor = New(cfg), nil
+	}
+}
+
+// needsRealTime returns the reason why simulated time cannot be the default, or "".
+func (c *command) needsRealTime() string {
+	for _, name := range append([]string{"bin", "net", "no-disk", "again"}, c.adapterFlags...) {
+		if harness.IsSet(c.flags, name) {
+			return "-" + name + " requires it"
+		}
+	}
+	return c.defaults.RealTime
+}
+
+// useRealTime gives up on simulated time, and prints the reason if announce is set.
+func (c *command) useRealTime(reason string, announce bool) {
+	if c.simulated = false; announce {
+		fmt.Fprintf(c.status, "running in real time, so failures cannot be replayed exactly: %s\n", reason)
+	}
+}
+
+// builtVariable passes the results of build into the sandbox.
+const builtVariable = "ORDEAL_BUILT"
+
+// build builds the system and, for simulated time, this program. With fallBack, it selects real time
+// if they can be built only for that.
+func (c *command) build(fallBack bool) error {
+	results := []any{&c.Settings, &c.simulated, &c.self}
+	if c.dryRun {
+		return nil
+	} else if sandbox.Inside() {
+		return json.Unmarshal([]byte(os.Getenv(builtVariable)), &results)
+	}
+	err := c.fetch(c.simulated)
+	if err == nil && c.simulated {
+		c.self, err = buildSelf(c.status)
+	}
+	if reason := err; err != nil && c.simulated && fallBack {
+		if err = c.fetch(false); err == nil {
+			c.useRealTime(reason.Error(), true)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	text, err := json.Marshal(results)
+	return errors.Join(err, os.Setenv(builtVariable, string(text)))
 }
 
 // createDirs creates the run's directories. The nodes' data is on the same disk as the report and is
@@ -180,8 +263,8 @@ func (c *command) check() error {
 		return err
 	}
 	switch {
-	case c.Nodes < 1 || c.Nodes > nodesMax:
-		return fmt.Errorf("-nodes=%d: want 1 to %d", c.Nodes, nodesMax)
+	case c.Nodes < 1 || c.Nodes > NodesMax:
+		return fmt.Errorf("-nodes=%d: want 1 to %d", c.Nodes, NodesMax)
 	case c.Timeout <= 0:
 		return fmt.Errorf("-timeout=%v: want a positive duration", c.Timeout)
 	case !slices.Contains(netKinds, c.net):

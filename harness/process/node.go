@@ -46,6 +46,10 @@ type Settings struct {
 	// Bin is the path of the system's executable, or "" if none was given and the adapter cannot
 	// fetch one.
 	Bin string
+	// Programs holds the paths of the other programs of a Builder, by name.
+	Programs map[string]string
+	// Simulated is set if the nodes run in simulated time.
+	Simulated bool
 	// Args holds additional arguments for each node.
 	Args []string
 	// Read is one of the adapter's read modes, or "" for the default.

@@ -21,7 +21,7 @@ const convergenceTimeout = 5 * time.Second
 
 // CompareReplicas implements harness.Replicated.
 func (s *System) CompareReplicas(world.Proc) (differ string) {
-	d, ok := s.cfg.Adapter.(Digests)
+	d, ok := As[Digests](s.cfg.Adapter)
 	if !ok {
 		return ""
 	}

@@ -34,24 +34,20 @@ func TestOldBuildsAreRemoved(t *testing.T) {
 	require.NoDirExists(t, newest)
 }
 
-type versionedAdapter struct{ Adapter }
-
-func (versionedAdapter) Newest() string                    { return "v1" }
-func (versionedAdapter) Program(string) (GoProgram, error) { return GoProgram{}, nil }
-
 // TestBuildIsMarkedAsUsed checks that using a cached build updates its modification time.
 func TestBuildIsMarkedAsUsed(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	c := command{Config: Config{Adapter: versionedAdapter{}}}
-	dir, err := c.cacheDir("v1")
+	p := GoProgram{Name: "db", Version: "v1"}
+	dir, err := p.cacheDir(false)
 	require.NoError(t, err)
 	program := filepath.Join(dir, "program")
 	require.NoError(t, os.WriteFile(program, nil, 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, pathFile), []byte(program), 0o644))
 	made := time.Now().Add(-time.Hour)
 	require.NoError(t, os.Chtimes(dir, made, made))
-	require.NoError(t, c.fetch())
-	require.Equal(t, program, c.Settings.Bin)
+	path, err := p.cached(false, nil)
+	require.NoError(t, err)
+	require.Equal(t, program, path)
 	used, err := os.Stat(dir)
 	require.NoError(t, err)
 	require.Greater(t, used.ModTime(), made.Add(time.Minute))

@@ -16,10 +16,11 @@ const simulatedVariable = "ORDEAL_SIMULATED"
 // runPlan is the configuration passed to a simulated run. Equal plans produce identical runs.
 type runPlan struct {
 	harness.Config
-	Settings Settings
-	Nodes    int
-	Timeout  time.Duration
-	Pauses   int
+	Settings     Settings
+	Nodes        int
+	Timeout      time.Duration
+	Pauses       int
+	CheckClients bool
 }
 
 // worldSeed returns the seed for all randomness except the fault schedule.
@@ -27,7 +28,8 @@ func (p runPlan) worldSeed() uint64 { return harness.WorldSeed(p.Seed, p.SecondS
 
 func (s *simulator) plan(t harness.Config) runPlan {
 	t.Options = nil // the other fields hold the parsed values
-	return runPlan{Config: t, Settings: s.Settings, Nodes: s.Nodes, Timeout: s.Timeout, Pauses: s.pauses}
+	return runPlan{Config: t, Settings: s.Settings, Nodes: s.Nodes, Timeout: s.Timeout, Pauses: s.pauses,
+		CheckClients: s.checkClients}
 }
 
 // runSimulated performs the run that this process was started for, in simulated time.
@@ -46,7 +48,7 @@ func runSimulated(a Adapter) error {
 	}
 	host.reseed()
 	cfg := Config{Adapter: a, Settings: p.Settings, Nodes: p.Nodes, Timeout: p.Timeout, simulation: host, Disks: true, Clocks: true,
-		Network: func() (network.Network, error) { return simulatedNetwork{host}, nil }}
+		checkClients: p.CheckClients, Network: func() (network.Network, error) { return simulatedNetwork{host}, nil }}
 	t := p.Config
 	t.System, t.Wall, t.Out, t.Replay = New(cfg), true, reportDir, replayPlaceholder
 	_, err = new(harness.Driver).Run(context.Background(), t)

@@ -35,6 +35,8 @@ type Config struct {
 	simulation *simulation
 	// Timeout bounds each client request.
 	Timeout time.Duration
+	// checkClients makes readiness include CheckClient on every store.
+	checkClients bool
 	// dryRun starts no processes. It is used to list the supported faults.
 	dryRun bool
 	// Stopped, if not nil, is called after all nodes have exited.
@@ -173,7 +175,7 @@ func (s *System) Ready(world.Proc) error {
 			return fmt.Errorf("%s %v", m.Name, m.exits())
 		}
 	}
-	if a, ok := s.cfg.Adapter.(Setup); ok && !s.isSetUp {
+	if a, ok := As[Setup](s.cfg.Adapter); ok && !s.isSetUp {
 		first := s.nodes[0]
 		if err := withTimeout(commandTimeout, func(ctx context.Context) error { return a.Setup(ctx, first.Node) }); err != nil {
 			return fmt.Errorf("set up %s: %w%s", first.Name, err, logSuffix(first.likelyCause()))
@@ -185,14 +187,19 @@ func (s *System) Ready(world.Proc) error {
 			return fmt.Errorf("%s: %w%s", m.Name, err, logSuffix(m.likelyCause()))
 		}
 	}
+	if s.cfg.checkClients && !s.ready.Load() {
+		if err := s.checkClients(); err != nil {
+			return err
+		}
+	}
 	if !s.ready.Swap(true) {
 		s.cfg.simulation.reseed()
 	}
 	return nil
 }
 
-// readyKey is read to check that a node responds. No workload writes it.
-const readyKey = "ordeal-ready"
+// ReadyKey is read to check that a node responds. No workload writes it.
+const ReadyKey = "ordeal-ready"
 
 // checkServing returns nil if the node is ready.
 func (s *System) checkServing(m *machine) error {
@@ -218,7 +225,7 @@ func (s *System) probeReady(m *machine) error {
 			return err
 		}
 		defer c.Close()
-		_, err = c.Get(ctx, readyKey)
+		_, err = c.Get(ctx, ReadyKey)
 		return err
 	})
 }
@@ -243,7 +250,7 @@ func (s *System) Client(p world.Proc, i int) workloads.KV {
 
 // Isolation implements harness.Isolated.
 func (s *System) Isolation() txn.Level {
-	if a, ok := s.cfg.Adapter.(harness.Isolated); ok {
+	if a, ok := As[harness.Isolated](s.cfg.Adapter); ok {
 		return a.Isolation()
 	}
 	return txn.StrictSerializable

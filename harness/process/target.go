@@ -113,7 +113,7 @@ func (s processes) Serves(_ world.Proc, id world.NodeID) bool {
 
 // ElectionMax implements nemesis.Pace.
 func (s processes) ElectionMax() time.Duration {
-	if p, ok := s.sys.cfg.Adapter.(Pace); ok {
+	if p, ok := As[Pace](s.sys.cfg.Adapter); ok {
 		return p.ElectionMax()
 	}
 	return defaultElectionMax

@@ -66,11 +66,11 @@ func (e *etcdSide) build() (string, error) {
 	if found, _ := filepath.Glob(filepath.Join(cache, "etcd-"+etcdVersion)); len(found) == 1 {
 		return found[0], nil
 	}
-	program, err := etcd.New().(process.Versions).Program(etcdVersion)
+	programs, err := etcd.New().(process.Builder).Programs(etcdVersion)
 	if err := errors.Join(err, os.MkdirAll(cache, 0o755)); err != nil {
 		return "", err
 	}
-	return program.Build(cache, false, os.Stderr)
+	return programs[process.Server].Build(cache, false, os.Stderr)
 }
 
 // connect connects to the leader.

@@ -3,6 +3,10 @@
 package usage
 
 import (
+	"os"
+	"path/filepath"
+	"strings"
+
 	"ordeal/harness"
 	"ordeal/harness/process"
 )
@@ -13,16 +17,36 @@ const TestPrefix = "ordeal test "
 // CommandVariable is the environment variable that tells ordeal-test how the user started ordeal.
 const CommandVariable = "ORDEAL_COMMAND"
 
+// FileName is the name of the file that describes the system in a directory.
+const FileName = "ordeal.yaml"
+
+// IsDirectory reports whether the argument of `ordeal test` has the form of a path.
+func IsDirectory(system string) bool {
+	return strings.ContainsRune(system, os.PathSeparator) || system == "." || system == ".."
+}
+
+// SystemFile returns the YAML file that the argument of `ordeal test` selects, or "".
+func SystemFile(system string) string {
+	if ext := filepath.Ext(system); ext == ".yaml" || ext == ".yml" {
+		return system
+	} else if _, err := os.Stat(filepath.Join(system, FileName)); err != nil || !IsDirectory(system) {
+		return ""
+	}
+	return filepath.Join(system, FileName)
+}
+
 // Test is the help for `ordeal test`.
 const Test = `Test a real system: run its nodes as processes on this machine under faults, and check the history
 
 Usage:
+  ordeal test [flags]            the server that ./ordeal.yaml describes; see ordeal init
   ordeal test SYSTEM [flags]
 
-SYSTEM is one of etcd, nats, ordeal, postgres, redis, sql, zookeeper,
-with @VERSION where versions can be fetched; or the directory of your own adapter, such as ./mine.
+SYSTEM is one of etcd, nats, ordeal, postgres, redis, sql, zookeeper, with @VERSION where versions can
+be fetched; a YAML file; or a directory, such as ./mine, with an ordeal.yaml or with an adapter in Go.
 
 Examples:
+  ordeal test -until-fail
   ordeal test etcd@v3.5.4 -nodes=1
   ordeal test redis -nemesis=partition
   ordeal test postgres -workload=txn

@@ -21,7 +21,7 @@ func checkAdminOperations(t *testing.T, c *testCluster) {
 	if a, ok := c.adapter.(process.Reads); ok {
 		checkReadModes(t, c, a)
 	}
-	if a, ok := c.adapter.(process.Maintenance); ok {
+	if a, ok := process.As[process.Maintenance](c.adapter); ok {
 		for _, command := range a.AdminCommands() {
 			for _, n := range c.nodes {
 				err := withTimeout(readyTimeout, func(ctx context.Context) error { return a.Do(ctx, n, command) })
@@ -30,7 +30,7 @@ func checkAdminOperations(t *testing.T, c *testCluster) {
 			kept()
 		}
 	}
-	if a, ok := c.adapter.(process.Transfer); ok {
+	if a, ok := process.As[process.Transfer](c.adapter); ok {
 		checkTransfers(t, c, a)
 		kept()
 	}

@@ -95,7 +95,7 @@ func (c *testCluster) start() {
 	for _, n := range c.nodes {
 		c.startNode(n)
 	}
-	if a, ok := c.adapter.(process.Setup); ok && !c.isSetUp {
+	if a, ok := process.As[process.Setup](c.adapter); ok && !c.isSetUp {
 		retry(c.t, func(ctx context.Context) error { return a.Setup(ctx, c.nodes[0]) })
 		c.isSetUp = true
 	}

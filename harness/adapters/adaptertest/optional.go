@@ -82,7 +82,7 @@ func checkRedelivery(ctx context.Context, t *testing.T, q workloads.Queues, name
 func checkDelivery(ctx context.Context, t *testing.T, send func(context.Context, string, string) (int64, error),
 	poll func(context.Context, string, int64, int) ([]workloads.Record, error), name string) error {
 	after := int64(0)
-	for _, value := range trickyValues {
+	for _, value := range process.TrickyValues() {
 		offset, err := send(ctx, name, value)
 		var got []workloads.Record
 		for err == nil && len(got) == 0 && ctx.Err() == nil {

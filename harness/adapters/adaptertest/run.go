@@ -32,7 +32,7 @@ func Run(t *testing.T, a process.Adapter, s process.Settings) {
 			checkCalls(t, c.dial(n), n.Name)
 		}
 		checkOptionalInterfaces(t, c.dial(c.nodes[0]), c.dial(c.nodes[1]))
-		if _, ok := a.(process.LeaderReporter); ok {
+		if _, ok := process.As[process.LeaderReporter](a); ok {
 			awaitLeader(t, c)
 		}
 		checkAdminOperations(t, c)
@@ -63,7 +63,7 @@ func withTimeout(d time.Duration, f func(context.Context) error) error {
 
 // awaitLeader waits until exactly one node reports that it is the leader, and returns that node.
 func awaitLeader(t *testing.T, c *testCluster) (leader *process.Node) {
-	adapter, ok := c.adapter.(process.LeaderReporter)
+	adapter, ok := process.As[process.LeaderReporter](c.adapter)
 	require.True(t, ok, "adapter cannot identify the leader")
 	retry(t, func(context.Context) error {
 		leaders := 0

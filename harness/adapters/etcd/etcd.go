@@ -3,6 +3,7 @@
 package etcd
 
 import (
+	"cmp"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -70,28 +71,13 @@ const linearizable, serializable = "linearizable", "serializable"
 // newestVersion is the newest release that is known to build.
 const newestVersion = "v3.7.4"
 
-// Newest returns the default version.
-func (*adapter) Newest() string { return newestVersion }
-
 var versionPattern = regexp.MustCompile(`^v3\.([5-9]|[1-9]\d+)\.\d+(-[a-z]+\.\d+)?$`)
 
-// Program describes how to build the given version from etcd's module.
-func (*adapter) Program(version string) (process.GoProgram, error) {
+// Programs describes how to build the given version from etcd's module.
+func (*adapter) Programs(version string) (map[string]process.GoProgram, error) {
+	version = cmp.Or(version, newestVersion)
 	if !versionPattern.MatchString(version) {
-		return process.GoProgram{}, fmt.Errorf("unsupported etcd version %q (want v3.5.0 or later)", version)
+		return nil, fmt.Errorf("unsupported etcd version %q (want v3.5.0 or later)", version)
 	}
-	return process.GoProgram{
-		Name: "etcd", Module: "go.etcd.io/etcd/server/v3", Version: version, Package: "etcdmain", Main: mainSource,
-	}, nil
+	return map[string]process.GoProgram{process.Server: {Name: "etcd", Module: "go.etcd.io/etcd/server/v3", Version: version}}, nil
 }
-
-const mainSource = `package main
-
-import (
-	"os"
-
-	"go.etcd.io/etcd/server/v3/etcdmain"
-)
-
-func main() { etcdmain.Main(os.Args) }
-`

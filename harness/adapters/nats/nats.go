@@ -7,6 +7,7 @@
 package nats
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -108,15 +109,13 @@ const direct = "direct"
 // newestVersion is the newest release that is known to build.
 const newestVersion = "v2.15.3"
 
-// Newest returns the default version.
-func (adapter) Newest() string { return newestVersion }
-
 var versionPattern = regexp.MustCompile(`^v2\.\d{2,}\.\d+(-[A-Za-z]+\.\d+)?$`)
 
-// Program describes how to build the given version from the NATS module.
-func (adapter) Program(version string) (process.GoProgram, error) {
+// Programs describes how to build the given version from the NATS module.
+func (adapter) Programs(version string) (map[string]process.GoProgram, error) {
+	version = cmp.Or(version, newestVersion)
 	if !versionPattern.MatchString(version) {
-		return process.GoProgram{}, fmt.Errorf("unsupported NATS version %q (want v2.10.0 or later)", version)
+		return nil, fmt.Errorf("unsupported NATS version %q (want v2.10.0 or later)", version)
 	}
-	return process.GoProgram{Name: "nats-server", Module: "github.com/nats-io/nats-server/v2", Version: version}, nil
+	return map[string]process.GoProgram{process.Server: {Name: "nats-server", Module: "github.com/nats-io/nats-server/v2", Version: version}}, nil
 }

@@ -1,0 +1,15 @@
+# t4 speaks etcd's protocol, and keeps its log and its leader lock in S3. Run `ordeal test` here.
+build: {module: github.com/t4db/t4@v1.1.16, package: ./cmd/t4}
+start: >
+  $BIN run --node-id $NAME --data-dir $DIR --listen $HOST:3379
+  --peer-listen $HOST:3380 --advertise-peer $ADDR:3380 --metrics-addr $HOST:9090
+  --s3-endpoint http://$S3:9000 --s3-bucket test --s3-region us-east-1
+  --s3-access-key-id test --s3-secret-access-key test
+services:
+  s3:
+    build: {module: github.com/johannesboyne/gofakes3@v1.2.0, package: ./cmd/gofakes3}
+    start: $BIN -backend memory -initialbucket test -host $HOST:9000 -quiet
+    faults: network # its data is in memory
+client: {protocol: etcd, port: 3379}
+leader: {get: "http://$HOST:9090/metrics", contains: 't4_role{role="leader"} 1'}
+election: 8s

@@ -1,0 +1,255 @@
+package spec
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/harness/adapters/program"
+	"ordeal/harness/internal/network"
+	"ordeal/harness/process"
+	"ordeal/nemesis"
+)
+
+// Adapter is the process.Adapter that a file describes. Use [process.As] to find the optional
+// interfaces that depend on the file.
+type Adapter struct {
+	file file
+	// dir is the absolute path of the file's directory, and lines is the file's text.
+	dir   string
+	lines []string
+	// programs holds the programs to build, by the name of their service.
+	programs map[string]process.GoProgram
+	client   client
+	// clientProgram is nil for a stock client.
+	clientProgram *clientProgram
+	pool          program.Pool
+	// parts holds the implementations of optional interfaces.
+	parts []any
+}
+
+// Unwrap returns the values that [process.As] searches.
+func (a *Adapter) Unwrap() []any { return a.parts }
+
+// Defaults implements process.Defaulter.
+func (a *Adapter) Defaults() process.Defaults {
+	d := process.Defaults{Nodes: a.file.Nodes, Check: true}
+	for _, n := range a.exampleNodes() {
+		s := a.serviceOf(n)
+		if _, built := a.programs[a.programOf(n)]; !built || !strings.HasPrefix(strings.TrimSpace(s.Start.text), "$BIN") {
+			d.RealTime = cmp.Or(d.RealTime, n.Name+" is not started by $BIN from a Go build")
+		}
+	}
+	if a.clientProgram != nil && a.clientProgram.Build == nil {
+		d.RealTime = cmp.Or(d.RealTime, "the client program has no Go build")
+	}
+	return d
+}
+
+// Programs implements process.Builder.
+func (a *Adapter) Programs(version string) (map[string]process.GoProgram, error) {
+	programs := maps.Clone(a.programs)
+	if server := programs[process.Server]; version != "" && server.Module == "" {
+		return nil, errors.New("this system cannot be fetched by version: install it and set -bin")
+	} else if version != "" {
+		server.Version = version
+		programs[process.Server] = server
+	}
+	return programs, nil
+}
+
+// roles maps the values of a service's faults key to the role that receives those faults.
+var roles = map[string]nemesis.Role{"all": nemesis.RolePD, "network": nemesis.RoleClient}
+
+// Helpers implements process.Helpers. Each service has one node.
+func (a *Adapter) Helpers(int) (all []process.Helper) {
+	for _, name := range slices.Sorted(maps.Keys(a.file.Services)) {
+		all = append(all, process.Helper{Name: name, Role: roles[a.file.Services[name].Faults]})
+	}
+	return all
+}
+
+func (a *Adapter) serviceOf(n *process.Node) service {
+	if n.Role == nemesis.RoleStore {
+		return a.file.Server
+	}
+	return a.file.Services[n.Name]
+}
+
+// programOf returns the name of the service whose executable a node uses.
+func (a *Adapter) programOf(n *process.Node) string {
+	if s := a.serviceOf(n); n.Role != nemesis.RoleStore && (s.Build != nil || s.Bin != "") {
+		return n.Name
+	}
+	return process.Server
+}
+
+// bin returns the value of $BIN.
+func (in scope) bin() (string, error) {
+	a, n := in.Adapter, in.node
+	if in.client {
+		return cmp.Or(n.Settings.Programs[clientName], clientName), nil
+	}
+	s, built := a.file.Server, n.Settings.Bin
+	if name := a.programOf(n); name != process.Server {
+		s, built = a.file.Services[name], n.Settings.Programs[name]
+	}
+	if s.Build == nil && s.Bin == "" {
+		return "", errors.New("the file needs build or bin")
+	}
+	return cmp.Or(built, a.executable(s.Bin), a.programs[a.programOf(n)].Name), nil
+}
+
+// Command implements process.Adapter. It writes only the files that are missing, because some
+// servers store state in their configuration.
+func (a *Adapter) Command(n *process.Node) (*exec.Cmd, error) {
+	cmd, files, err := a.render(n)
+	if err != nil {
+		return nil, err
+	}
+	if bin, err := (scope{Adapter: a, node: n}).bin(); err != nil && n.Settings.Bin != "" {
+		return nil, fmt.Errorf("-bin replaces $BIN: %w", err)
+	} else if err == nil && !n.Settings.Simulated { // a shell may start it, so cmd.Err is not enough
+		if _, err := exec.LookPath(bin); err != nil {
+			return nil, fmt.Errorf("%w; install it, or set -bin", err)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		path := filepath.Join(n.Dir, name)
+		if _, err := os.Stat(path); err == nil {
+			continue
+		}
+		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(files[name]), 0o644)); err != nil {
+			return nil, err
+		}
+	}
+	return cmd, nil
+}
+
+// render returns a node's command and the content of its files.
+func (a *Adapter) render(n *process.Node) (*exec.Cmd, map[string]string, error) {
+	s, in := a.serviceOf(n), scope{Adapter: a, node: n, listen: true}
+	cmd, err := in.newCommand(s.Start)
+	if err != nil {
+		return nil, nil, err
+	}
+	if cmd.Dir = n.Dir; n.Role == nemesis.RoleStore {
+		cmd.Args = append(cmd.Args, n.Settings.Args...)
+	}
+	if len(s.Env) > 0 && !n.Settings.Simulated { // a simulated process inherits nothing
+		cmd.Env = os.Environ()
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
+		value, expandErr := in.expand(s.Env[name])
+		cmd.Env, err = append(cmd.Env, name+"="+value), errors.Join(err, expandErr)
+	}
+	files := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(s.Files)) {
+		text, expandErr := in.expand(s.Files[name])
+		files[name], err = text, errors.Join(err, expandErr)
+	}
+	return cmd, files, err
+}
+
+// newCommand returns the command for a template. A relative path of the program is relative to the
+// file.
+func (s scope) newCommand(t template) (*exec.Cmd, error) {
+	words, err := s.words(t)
+	if err != nil {
+		return nil, err
+	}
+	return exec.Command(s.executable(words[0]), words[1:]...), nil
+}
+
+// exampleNetwork provides the addresses of exampleNodes.
+type exampleNetwork struct{ network.Network }
+
+func (exampleNetwork) Listen(node, port int) string { return fmt.Sprintf("127.0.0.%d:%d", node, port) }
+func (e exampleNetwork) Addr(node, port int) string { return e.Listen(node, port) }
+
+// exampleNodes returns a cluster of two stores and the services, which is never started.
+func (a *Adapter) exampleNodes() (all []*process.Node) {
+	for i, h := range append([]process.Helper{{Name: "n1"}, {Name: "n2"}}, a.Helpers(2)...) {
+		all = append(all, process.NodeFor(process.Node{ID: i + 1, Name: h.Name, Role: h.Role, Dir: "/" + h.Name}, exampleNetwork{}))
+	}
+	for _, n := range all {
+		n.All = all
+	}
+	return all
+}
+
+// checkTemplates expands the templates of all nodes, to find their mistakes.
+func (a *Adapter) checkTemplates() (errs error) {
+	for _, n := range a.exampleNodes()[1:] {
+		_, _, err := a.render(n)
+		probes := []*probe{a.serviceOf(n).Ready}
+		if errs = errors.Join(errs, err); n.Role == nemesis.RoleStore {
+			probes = append(probes, a.file.Leader)
+		}
+		for _, p := range probes {
+			if p != nil {
+				_, _, err := p.expand(scope{Adapter: a, node: n})
+				errs = errors.Join(errs, err)
+			}
+		}
+	}
+	return errs
+}
+
+func (p *probe) expand(s scope) (url, contains string, err error) {
+	url, urlErr := s.expand(p.Get)
+	contains, err = s.expand(p.Contains)
+	return url, contains, errors.Join(urlErr, err)
+}
+
+// probeClient uses a new connection for each probe, and no proxy.
+var probeClient = http.Client{Transport: &http.Transport{DisableKeepAlives: true, DisableCompression: true}}
+
+// responseMax is the number of bytes that a probe reads.
+const responseMax = 16 << 20
+
+// run returns nil if the probe succeeds.
+func (p *probe) run(ctx context.Context, s scope) error {
+	url, contains, err := p.expand(s)
+	if err != nil {
+		return err
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return err
+	}
+	response, err := probeClient.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(response.Body, responseMax))
+	if err == nil && response.StatusCode/100 != 2 {
+		return fmt.Errorf("get %s: %s", url, response.Status)
+	} else if err == nil && !strings.Contains(string(body), contains) {
+		return fmt.Errorf("get %s: the response does not contain %q", url, contains)
+	}
+	return err
+}
+
+// leaderProbe implements process.LeaderReporter for the leader key.
+type leaderProbe struct{ a *Adapter }
+
+func (l leaderProbe) Leads(ctx context.Context, n *process.Node) (bool, error) {
+	return n.Role == nemesis.RoleStore && l.a.file.Leader.run(ctx, scope{Adapter: l.a, node: n}) == nil, nil
+}
+
+// election implements process.Pace for the election key.
+type election time.Duration
+
+func (e election) ElectionMax() time.Duration { return time.Duration(e) }

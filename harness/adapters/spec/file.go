@@ -1,0 +1,256 @@
+// Package spec turns an ordeal.yaml file into a process.Adapter. The file describes how to build
+// and start the nodes of a system, and selects a client; docs/your-system.md lists its keys.
+//
+// Load reports mistakes with their line, before anything is built or started. A Go adapter can
+// embed the result and add or override methods for what a file cannot express.
+package spec
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"ordeal/harness/process"
+)
+
+// file is the content of an ordeal.yaml.
+type file struct {
+	Server   service            `yaml:",inline"`
+	Nodes    int                `yaml:"nodes"`
+	Services map[string]service `yaml:"services"`
+	Leader   *probe             `yaml:"leader"`
+	Election time.Duration      `yaml:"election"`
+	Client   yaml.Node          `yaml:"client"`
+}
+
+// service describes a program that nodes run: the server itself, or one of its services.
+type service struct {
+	Build  *build              `yaml:"build"`
+	Bin    string              `yaml:"bin"`
+	Start  template            `yaml:"start"`
+	Files  map[string]template `yaml:"files"`
+	Env    map[string]template `yaml:"env"`
+	Ready  *probe              `yaml:"ready"`
+	Faults string              `yaml:"faults"`
+}
+
+// build describes how to build a Go program.
+type build struct {
+	Dir     string   `yaml:"dir"`
+	Module  string   `yaml:"module"`
+	Package string   `yaml:"package"`
+	Tags    []string `yaml:"tags"`
+	Cgo     bool     `yaml:"cgo"`
+}
+
+// probe is an HTTP request that succeeds if the response has a 2xx status and contains the text.
+type probe struct {
+	Get      template `yaml:"get"`
+	Contains template `yaml:"contains"`
+}
+
+// Load reads the file at path. protocols holds the clients that the file can select, by name.
+func Load(path string, protocols map[string]Protocol) (*Adapter, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := filepath.Abs(filepath.Dir(path))
+	if err != nil {
+		return nil, err
+	}
+	a := &Adapter{dir: dir}
+	if err := a.parse(string(text), protocols); err != nil {
+		text := strings.NewReplacer("yaml: unmarshal errors:\n", "", "yaml: ", "").Replace(err.Error())
+		return nil, errors.New(linePrefix.ReplaceAllString(text, strings.ReplaceAll(path, "$", "$$")+":$1:"))
+	}
+	return a, nil
+}
+
+// linePrefix matches the start of an error, as written by errorAt and by package yaml.
+var linePrefix = regexp.MustCompile(`(?m)^ *(?:line (\d+):)`)
+
+func errorAt(line int, format string, args ...any) error {
+	return fmt.Errorf("line %d: %s", max(line, 1), fmt.Sprintf(format, args...))
+}
+
+// parse decodes and validates a file.
+func (a *Adapter) parse(text string, protocols map[string]Protocol) error {
+	var document yaml.Node
+	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
+		return err
+	} else if len(document.Content) == 0 {
+		return errorAt(1, "the file is empty; `ordeal init` writes a template")
+	}
+	a.lines = strings.Split(text, "\n")
+	root := document.Content[0]
+	if err := decode(root, &a.file); err != nil {
+		return err
+	}
+	var errs []error
+	require := func(ok bool, node *yaml.Node, format string, args ...any) {
+		if !ok {
+			errs = append(errs, errorAt(node.Line, format, args...))
+		}
+	}
+	f := &a.file
+	require(f.Nodes >= 1 && f.Nodes <= process.NodesMax || child(root, "nodes") == root, child(root, "nodes"), "nodes: want 1 to %d", process.NodesMax)
+	require(f.Election > 0 || child(root, "election") == root, child(root, "election"), "election: want a positive duration, such as 5s")
+	require(f.Server.Faults == "", child(root, "faults"), "faults applies only to services; use -nemesis for the server")
+	require(f.Leader == nil || f.Leader.Get.isURL(), child(root, "leader"), wantURL)
+	require(!f.Client.IsZero(), root, "missing key client")
+	a.programs = map[string]process.GoProgram{}
+	for _, name := range append([]string{process.Server}, slices.Sorted(maps.Keys(f.Services))...) {
+		s, node := f.Server, root
+		if name != process.Server {
+			s, node = f.Services[name], child(child(root, "services"), name)
+			require(serviceName.MatchString(name) && !reservedName.MatchString(name) && variables[strings.ToUpper(name)] == nil, node,
+				"invalid service name %q: want lower-case letters and digits, other than the name of a node or variable", name)
+			_, known := roles[s.Faults]
+			require(known, child(node, "faults"), "service %s needs faults: all, or faults: network", name)
+		}
+		require(strings.TrimSpace(s.Start.text) != "", child(node, "start"), "missing start command")
+		require(s.Build == nil && s.Bin == "" || strings.Contains(s.Start.text, "BIN"), child(node, "start"), "start does not use $BIN")
+		require(s.Ready == nil || s.Ready.Get.isURL(), child(node, "ready"), wantURL)
+		for _, file := range slices.Sorted(maps.Keys(s.Files)) {
+			require(filepath.IsLocal(file), child(child(node, "files"), file), "file name %q must be relative to the data directory", file)
+		}
+		if s.Build != nil {
+			errs = append(errs, a.addProgram(name, s.Bin, *s.Build, child(node, "build").Line))
+		}
+	}
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	if f.Election != 0 {
+		a.parts = append(a.parts, election(f.Election))
+	}
+	if f.Leader != nil {
+		a.parts = append(a.parts, leaderProbe{a})
+	}
+	return errors.Join(a.checkTemplates(), a.parseClient(protocols))
+}
+
+const wantURL = "want get: with a URL, such as http://$HOST:8080/health"
+
+var (
+	serviceName  = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
+	reservedName = regexp.MustCompile(`^(n\d+|clients?|host|addr|first)$`)
+	// pinnedModule excludes queries such as "latest", because builds are cached by version.
+	pinnedModule = regexp.MustCompile(`^([^@\s]+)@(v\d+\.\d+\.\d\S*|[0-9a-f]{7,})$`)
+)
+
+// addProgram validates the build at the given line and records it under a name. bin, if not "",
+// names the executable.
+func (a *Adapter) addProgram(name, bin string, b build, line int) error {
+	p := process.GoProgram{Package: cmp.Or(b.Package, "."), Tags: b.Tags, Cgo: b.Cgo}
+	switch m := pinnedModule.FindStringSubmatch(b.Module); {
+	case b.Module == "":
+		p.Dir = a.path(b.Dir)
+		p.Name = filepath.Base(filepath.Join(p.Dir, p.Package))
+		if _, err := os.Stat(p.Dir); err != nil {
+			return errorAt(line, "build: %v", err)
+		} else if _, err := os.Stat(filepath.Join(p.Dir, p.Package)); err != nil && strings.HasPrefix(p.Package, ".") {
+			return errorAt(line, "build: %v", err)
+		}
+	case b.Dir != "":
+		return errorAt(line, "build: want dir or module, not both")
+	case m == nil:
+		return errorAt(line, "build: want a module with a version or commit, such as example.com/db@v1.2.3")
+	default:
+		p.Module, p.Version = m[1], m[2]
+		p.Name = path.Base(majorVersion.ReplaceAllString(path.Join(p.Module, p.Package), ""))
+	}
+	p.Name = filepath.Base(cmp.Or(bin, p.Name))
+	a.programs[name] = p
+	return nil
+}
+
+var majorVersion = regexp.MustCompile(`/v\d+$`)
+
+// executable resolves the name of a program. Without a slash, it is left to be found in PATH.
+func (a *Adapter) executable(name string) string {
+	if strings.Contains(name, "/") {
+		return a.path(name)
+	}
+	return name
+}
+
+// path resolves a path that is relative to the file.
+func (a *Adapter) path(name string) string {
+	if filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(a.dir, name)
+}
+
+// child returns the value of a key in a mapping. If the key is missing, it returns the mapping,
+// which is where an error about the key belongs.
+func child(mapping *yaml.Node, key string) *yaml.Node {
+	for i := 0; i+1 < len(mapping.Content); i += 2 {
+		if mapping.Content[i].Value == key {
+			return mapping.Content[i+1]
+		}
+	}
+	return mapping
+}
+
+// decode is like node.Decode, but rejects unknown keys.
+func decode(node *yaml.Node, to any) error {
+	if err := checkKeys(node, reflect.TypeOf(to)); err != nil {
+		return err
+	}
+	return node.Decode(to)
+}
+
+// checkKeys returns an error for each key under node that has no field in the type t.
+func checkKeys(node *yaml.Node, t reflect.Type) (err error) {
+	for t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	node = cmp.Or(node.Alias, node)
+	_, custom := reflect.New(t).Interface().(yaml.Unmarshaler)
+	if custom || t == reflect.TypeFor[yaml.Node]() || t.Kind() != reflect.Struct && t.Kind() != reflect.Map {
+		return nil
+	} else if node.Kind != yaml.MappingNode {
+		return errorAt(node.Line, "want keys and values, such as {key: value}")
+	}
+	for i := 0; i < len(node.Content); i += 2 {
+		key, value := node.Content[i], node.Content[i+1]
+		if t.Kind() == reflect.Map {
+			err = errors.Join(err, checkKeys(value, t.Elem()))
+		} else if fields := fieldsOf(t); fields[key.Value] != nil {
+			err = errors.Join(err, checkKeys(value, fields[key.Value]))
+		} else {
+			err = errors.Join(err, errorAt(key.Line, "unknown key %q (valid: %s)", key.Value, names(fields)))
+		}
+	}
+	return err
+}
+
+// fieldsOf returns the types of a struct's fields by their keys.
+func fieldsOf(t reflect.Type) map[string]reflect.Type {
+	fields := map[string]reflect.Type{}
+	for f := range t.Fields() {
+		if key, option, _ := strings.Cut(f.Tag.Get("yaml"), ","); option == "inline" {
+			maps.Copy(fields, fieldsOf(f.Type))
+		} else if key != "" && key != "-" {
+			fields[key] = f.Type
+		}
+	}
+	return fields
+}
+
+// names lists the keys of a map for an error message.
+func names[V any](m map[string]V) string { return strings.Join(slices.Sorted(maps.Keys(m)), ", ") }

@@ -1,0 +1,204 @@
+package spec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/process"
+	"ordeal/nemesis"
+)
+
+type fakeOptions struct {
+	Read  string `yaml:"read"`
+	Peer  string `yaml:"peer"`
+	Nodes int    `yaml:"nodes"`
+}
+
+type fakeClient struct {
+	process.Client
+	address string
+	options fakeOptions
+}
+
+func (fakeClient) Close()                              {}
+func (fakeClient) Leads(context.Context) (bool, error) { return true, nil }
+
+var fakeProtocols = map[string]Protocol{"fake": NewProtocol(func(address string, o fakeOptions) (process.Client, error) {
+	if o.Read == "bad" {
+		return nil, errors.New("unknown read mode")
+	}
+	return fakeClient{address: address, options: o}, nil
+})}
+
+const validClient = "client: {protocol: fake, port: 1}\n"
+
+func load(t *testing.T, text string) (*Adapter, error) {
+	path := filepath.Join(t.TempDir(), "ordeal.yaml")
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
+	return Load(path, fakeProtocols)
+}
+
+func TestMistakesHaveLines(t *testing.T) {
+	t.Parallel()
+	const start = "start: db\n"
+	for text, want := range map[string]string{
+		"":                    ":1: the file is empty",
+		"start: a\n b: c\n":   ":2: mapping values",
+		"- a\n":               ":1: want keys and values",
+		start:                 ":1: missing key client",
+		validClient:           ":1: missing start",
+		start + "node: 3\n":   `:2: unknown key "node" (valid: bin, build, client,`,
+		start + start:         `:2: mapping key "start" already defined`,
+		start + "nodes: x\n":  ":2: cannot unmarshal",
+		start + "nodes: 0\n":  ":2: nodes: want 1 to 15",
+		"\nstart: [a, b]\n":   ":2: want a string",
+		start + "election: 5": ":2: cannot unmarshal",
+
+		start + "build:\n  tag: [a]\n":                     `:3: unknown key "tag"`,
+		start + "build: {}\n":                              ":1: start does not use $BIN",
+		start + "build: {module: a.b/c@latest}\n":          ":2: build: want a module with a version",
+		start + "build: {package: ./gone}\n":               ":2: build: stat ",
+		start + "leader: {contains: x}\n":                  ":2: want get:",
+		start + "files:\n  ../x: y\n":                      `:3: file name "../x"`,
+		start + "services:\n  s3: {start: x}\n":            ":3: service s3 needs faults",
+		start + "services:\n  dir: {faults: all}\n":        `:3: invalid service name "dir"`,
+		validClient + "start: $BIN\n":                      ":2: $BIN: the file needs build or bin",
+		validClient + "start: >\n  a $DIR\n  $HOTS:1\n":    ":4: $HOTS:1: unknown variable (valid: ADDR, FIRST, HOST, BIN,",
+		validClient + "start: a $HOST:70000\n":             ":2: $HOST:70000: want a port",
+		validClient + "start: a ${every $ID}\n":            ":2: ${every: unknown function",
+		validClient + "start: a ${each $ID\n":              ":2: ${each: missing }",
+		validClient + "start: a ${if $ID b}\n":             ":2: ${if: want $IS_FIRST",
+		validClient + "start: a ${if $IS_SINGLE $X}\n":     ":2: $X: unknown variable",
+		validClient + "start: a && b\n":                    ":2: && needs a shell",
+		validClient + "start: a 'b\n":                      ":2: unclosed quote",
+		validClient + start + "env: {A: $B}\n":             ":3: $B: unknown variable",
+		validClient + start + "files:\n a: |\n  b\n  $C\n": ":6: $C: unknown variable",
+		validClient + start + "ready: {get: 'http://$X'}":  ":3: $X: unknown variable",
+
+		start + "client: {port: 1}\n":                              ":2: the client needs either protocol",
+		start + "client: {protocol: x}\n":                          `:2: unknown protocol "x" (valid: fake)`,
+		start + "client: {protocol: fake}\n":                       ":2: the client needs either port or address",
+		start + "client:\n protocol: fake\n port: 1\n x: 1\n":      `:5: unknown key "x" (valid: address, admin, nodes, peer, port,`,
+		start + "client: {protocol: fake, port: 1, read: bad}\n":   ":2: client: unknown read mode",
+		start + "client: {protocol: fake, port: 1, peer: $X}\n":    ":2: $X: unknown variable",
+		start + "client: {protocol: fake, port: 1, nodes: $DIR}\n": ":2: cannot unmarshal",
+		start + "client: {run: a $X}\n":                            ":2: $X: unknown variable",
+	} {
+		_, err := load(t, text)
+		require.ErrorContains(t, err, "ordeal.yaml"+want, text)
+	}
+}
+
+// proxiedNetwork changes both the host and the port, as a network of proxies does.
+type proxiedNetwork struct{ exampleNetwork }
+
+func (proxiedNetwork) Listen(node, port int) string { return fmt.Sprintf("in%d:%d", node, port+node) }
+func (proxiedNetwork) Addr(node, port int) string   { return fmt.Sprintf("out%d:%d", node, port+node) }
+
+func proxiedNodes(t *testing.T, a *Adapter, s process.Settings) (all []*process.Node) {
+	for _, n := range a.exampleNodes() {
+		n.Dir, n.Settings = filepath.Join(t.TempDir(), `it's "here"`), s
+		all = append(all, process.NodeFor(*n, proxiedNetwork{}))
+	}
+	for _, n := range all {
+		n.All = all
+	}
+	return all
+}
+
+func TestCommand(t *testing.T) {
+	t.Parallel()
+	a, err := load(t, `
+build: {module: example.com/db/v2@v2.0.0, tags: [x]}
+start: >
+  $BIN --dir=$DIR "$DIR/a b" $HOST:10 $ADDR:10 $HOST ${port 10} $FIRST:10 $S3:10 $$5 ${NAME}x ''
+  ${each $NAME=$HOST:10} ${others --peer $ID }${if $IS_FIRST --new} ${unless $IS_FIRST --join ${first $NAME}}
+env: {A: $ID of $NODES}
+files:
+  conf/a: "a { b: $HOST:10 }"
+services:
+  s3: {start: $BIN s3 $HOST:10, faults: network}
+client: {protocol: fake, port: 10, peer: "$FIRST:20", nodes: $NODES, read: a}
+`)
+	require.NoError(t, err)
+	nodes := proxiedNodes(t, a, process.Settings{Bin: "/bin/db", Args: []string{"-v"}, Read: "b", Simulated: true})
+	n := nodes[1]
+	cmd, err := a.Command(n)
+	require.NoError(t, err)
+	require.Equal(t, []string{"/bin/db", "--dir=" + n.Dir, n.Dir + "/a b", "in2:12", "out2:12", "in2", "12", "out1:11", "out3:13", "$5", "n2x", "",
+		"n1=out1:11,n2=out2:12", "--peer", "1", "--join", "n1", "-v"}, cmd.Args)
+	require.Equal(t, []string{"A=2 of 2"}, cmd.Env)
+
+	conf := filepath.Join(n.Dir, "conf/a")
+	text, err := os.ReadFile(conf)
+	require.NoError(t, err)
+	require.Equal(t, "a { b: in2:12 }", string(text))
+	require.NoError(t, os.WriteFile(conf, []byte("changed"), 0o644))
+	_, err = a.Command(n)
+	require.NoError(t, err)
+	text, _ = os.ReadFile(conf)
+	require.Equal(t, "changed", string(text), "a restart must keep the server's changes")
+
+	cmd, err = a.Command(nodes[2])
+	require.NoError(t, err)
+	require.Equal(t, []string{"/bin/db", "s3", "in3:13"}, cmd.Args)
+	require.Equal(t, []process.Helper{{Name: "s3", Role: nemesis.RoleClient}}, a.Helpers(2))
+
+	c, err := a.Dial(t.Context(), n)
+	require.NoError(t, err)
+	require.Equal(t, fakeClient{address: "out2:12", options: fakeOptions{Read: "b", Peer: "out1:21", Nodes: 2}}, c)
+
+	programs, err := a.Programs("v2.1.0")
+	require.NoError(t, err)
+	require.Equal(t, map[string]process.GoProgram{
+		process.Server: {Name: "db", Module: "example.com/db/v2", Version: "v2.1.0", Package: ".", Tags: []string{"x"}}}, programs)
+	require.Equal(t, process.Defaults{Check: true}, a.Defaults())
+}
+
+func TestOptionalInterfaces(t *testing.T) {
+	t.Parallel()
+	a, err := load(t, "start: db\n"+validClient)
+	require.NoError(t, err)
+	require.Empty(t, a.Unwrap())
+	require.Equal(t, "n1 is not started by $BIN from a Go build", a.Defaults().RealTime)
+
+	a, err = load(t, "start: db\nelection: 7s\nclient: {protocol: fake, port: 1, admin: true}\n")
+	require.NoError(t, err)
+	pace, _ := process.As[process.Pace](a)
+	require.Equal(t, 7*time.Second, pace.ElectionMax())
+	reporter, _ := process.As[process.LeaderReporter](a)
+	leads, err := reporter.Leads(t.Context(), a.exampleNodes()[0])
+	require.True(t, leads, err)
+	_, ok := process.As[process.Digests](a)
+	require.False(t, ok)
+}
+
+func TestProbes(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/n2" {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+		fmt.Fprint(w, "leader n2")
+	}))
+	defer server.Close()
+	a, err := load(t, strings.ReplaceAll("start: db\nready: {get: URL/$NAME}\nleader: {get: URL, contains: leader $NAME}\n", "URL", server.URL)+validClient)
+	require.NoError(t, err)
+	reporter, _ := process.As[process.LeaderReporter](a)
+	for i, n := range a.exampleNodes() {
+		leads, err := reporter.Leads(t.Context(), n)
+		require.NoError(t, err)
+		require.Equal(t, i == 1, leads)
+		require.Equal(t, i == 0, a.Ready(t.Context(), n) == nil)
+	}
+}

@@ -1,0 +1,245 @@
+package spec
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"go.yaml.in/yaml/v3"
+
+	"ordeal/harness/process"
+)
+
+// template is a text with variables, and the line at which it starts.
+type template struct {
+	text string
+	line int
+}
+
+// UnmarshalYAML implements yaml.Unmarshaler.
+func (t *template) UnmarshalYAML(node *yaml.Node) error {
+	if node.Kind != yaml.ScalarNode {
+		return errorAt(node.Line, "want a string")
+	}
+	*t = template{node.Value, node.Line}
+	return nil
+}
+
+func (t template) isURL() bool { return strings.HasPrefix(t.text, "http://") }
+
+// scope holds what is needed to expand a template for one node.
+type scope struct {
+	*Adapter
+	node *process.Node
+	// listen makes $HOST the address that the node binds, instead of the one that others dial.
+	listen bool
+	// command protects the values of variables from being split into words.
+	command bool
+	// client makes $BIN the client program.
+	client bool
+}
+
+// variables holds the variables that are not addresses.
+var variables = map[string]func(scope) (string, error){
+	"BIN":       scope.bin,
+	"DIR":       func(s scope) (string, error) { return s.node.Dir, nil },
+	"TMPDIR":    func(s scope) (string, error) { return s.node.Dir + ".tmp", nil },
+	"SRC":       func(s scope) (string, error) { return s.dir, nil },
+	"NAME":      func(s scope) (string, error) { return s.node.Name, nil },
+	"ID":        func(s scope) (string, error) { return strconv.Itoa(s.node.ID), nil },
+	"NODES":     func(s scope) (string, error) { return strconv.Itoa(len(s.node.Stores())), nil },
+	"MAJORITY":  func(s scope) (string, error) { return strconv.Itoa(len(s.node.Stores())/2 + 1), nil },
+	"IS_FIRST":  func(s scope) (string, error) { return strconv.FormatBool(s.node.ID == 1), nil },
+	"IS_SINGLE": func(s scope) (string, error) { return strconv.FormatBool(len(s.node.Stores()) == 1), nil },
+}
+
+// addresses returns the variables that are addresses. Each maps a port to a host and port.
+func (s scope) addresses() map[string]func(port int) string {
+	all := map[string]func(int) string{"HOST": s.node.Addr, "ADDR": s.node.Addr, "FIRST": s.node.All[0].Addr}
+	if s.listen {
+		all["HOST"] = s.node.Listen
+	}
+	for _, n := range s.node.All[len(s.node.Stores()):] {
+		all[strings.ToUpper(n.Name)] = n.Addr
+	}
+	return all
+}
+
+// reference matches what follows a dollar sign: a variable with an optional port, or the start of a
+// function call.
+var reference = regexp.MustCompile(`^(?:(\w+)|\{(\w+)\})(?::(\d+))?|^\{(\w+)\s`)
+
+// expand returns the text of a template. An error has the line of the offending reference.
+func (s scope) expand(t template) (string, error) {
+	var out strings.Builder
+	for rest := t.text; ; {
+		before, after, found := strings.Cut(rest, "$")
+		if out.WriteString(before); !found {
+			return out.String(), nil
+		}
+		m := reference.FindStringSubmatch(after)
+		var value string
+		var err error
+		switch {
+		case strings.HasPrefix(after, "$"):
+			value, rest = "$", after[1:]
+		case m == nil:
+			return "", s.errorIn(t, "$", errors.New("want a variable after $; write $$ for a dollar sign"))
+		case m[4] == "":
+			if value, err = s.variable(m[1]+m[2], m[3]); err != nil {
+				return "", s.errorIn(t, "$"+m[0], err)
+			}
+			rest = after[len(m[0]):]
+		default:
+			end := closingBrace(after)
+			if end < 0 {
+				return "", s.errorIn(t, "${"+m[4], errors.New("missing }"))
+			}
+			if value, err = s.call(m[4], template{after[len(m[0]):end], t.line}); err != nil {
+				return "", err
+			}
+			rest = after[end+1:]
+		}
+		out.WriteString(value)
+	}
+}
+
+// errorIn returns an error at the line of t that contains the reference.
+func (s scope) errorIn(t template, reference string, err error) error {
+	offset := slices.IndexFunc(s.lines[t.line-1:], func(line string) bool { return strings.Contains(line, reference) })
+	return errorAt(t.line+max(offset, 0), "%s: %v", reference, err)
+}
+
+// closingBrace returns the index of the brace that closes the one at the start of text, or -1.
+func closingBrace(text string) int {
+	depth := 0
+	for i, c := range text {
+		if c == '{' {
+			depth++
+		} else if c == '}' {
+			if depth--; depth == 0 {
+				return i
+			}
+		}
+	}
+	return -1
+}
+
+// anyPort stands in for the port where only the host of an address is needed.
+const anyPort = 19999
+
+// variable returns the value of a variable, followed by the port unless that is "". An address and
+// its port are replaced together, because a network of proxies changes both.
+func (s scope) variable(name, port string) (string, error) {
+	if address := s.addresses()[name]; address != nil && port == "" {
+		host, _ := process.HostPort(address(anyPort))
+		return host, nil
+	} else if address != nil {
+		number, err := parsePort(port)
+		return address(number), err
+	} else if variables[name] == nil {
+		return "", fmt.Errorf("unknown variable (valid: %s, %s); write $$ for a dollar sign", names(s.addresses()), names(variables))
+	}
+	value, err := variables[name](s)
+	if s.command {
+		value = special.ReplaceAllString(value, string(escape)+"$0")
+	}
+	return value + strings.TrimSuffix(":"+port, ":"), err
+}
+
+func parsePort(text string) (int, error) {
+	port, err := strconv.ParseUint(text, 10, 16)
+	if err != nil || port == 0 {
+		return anyPort, errors.New("want a port from 1 to 65535")
+	}
+	return int(port), nil
+}
+
+// call evaluates ${function argument}.
+func (s scope) call(function string, argument template) (string, error) {
+	fail := func(err error) (string, error) { return "", s.errorIn(argument, "${"+function, err) }
+	stores := s.node.Stores()
+	switch function {
+	case "port":
+		port, err := parsePort(argument.text)
+		if err != nil {
+			return fail(err)
+		}
+		_, actual := process.HostPort(s.node.Listen(port))
+		return actual, nil
+	case "if", "unless":
+		end := strings.IndexFunc(argument.text, unicode.IsSpace)
+		condition, err := s.expand(template{argument.text[:max(end, 0)], argument.line})
+		if err != nil {
+			return "", err
+		} else if condition != "true" && condition != "false" {
+			return fail(errors.New("want $IS_FIRST or $IS_SINGLE, and then the text"))
+		}
+		text, err := s.expand(template{argument.text[end+1:], argument.line}) // also if unused, to find mistakes
+		if (condition == "true") != (function == "if") {
+			text = ""
+		}
+		return text, err
+	case "first":
+		stores = stores[:1]
+	case "others":
+		stores = slices.DeleteFunc(stores, func(n *process.Node) bool { return n.ID == s.node.ID })
+	case "each":
+	default:
+		return fail(errors.New("unknown function (valid: each, first, if, others, port, unless)"))
+	}
+	var texts []string
+	for _, n := range stores {
+		text, err := scope{Adapter: s.Adapter, node: n, command: s.command}.expand(argument)
+		if err != nil {
+			return "", err
+		}
+		texts = append(texts, text)
+	}
+	if strings.TrimRightFunc(argument.text, unicode.IsSpace) != argument.text {
+		return strings.Join(texts, ""), nil
+	}
+	return strings.Join(texts, ","), nil
+}
+
+// escape precedes each special character in the value of a variable in a command.
+const escape = '\x00'
+
+var (
+	special = regexp.MustCompile(`[\s'"]`)
+	// word matches a word of a command, and part matches its quoted or escaped parts.
+	word = regexp.MustCompile(`(?s)(?:\x00.|"(?:\x00.|[^"])*"|'(?:\x00.|[^'])*'|[^\s'"])+|['"]`)
+	part = regexp.MustCompile(`(?s)\x00.|"(?:\x00.|[^"])*"|'(?:\x00.|[^'])*'`)
+	// shellSyntax matches words that only a shell understands.
+	shellSyntax = regexp.MustCompile(`^(&&?|\|\|?|;|\d?>.*|<)$`)
+)
+
+// words expands a command and splits it at white space outside of quotes. No shell is involved,
+// because a shell cannot run in simulated time.
+func (s scope) words(t template) ([]string, error) {
+	s.command = true
+	text, err := s.expand(t)
+	words := word.FindAllString(text, -1)
+	for i, w := range words {
+		if w == `"` || w == "'" {
+			return nil, errorAt(t.line, "unclosed quote in command")
+		} else if shellSyntax.MatchString(w) {
+			return nil, errorAt(t.line, "%s needs a shell: use a script, or sh -c '...'", w)
+		}
+		words[i] = part.ReplaceAllStringFunc(w, func(p string) string {
+			if p[0] != escape {
+				p = p[1 : len(p)-1]
+			}
+			return strings.ReplaceAll(p, string(escape), "")
+		})
+	}
+	if len(words) == 0 {
+		return nil, cmp.Or(err, errorAt(t.line, "the command is empty"))
+	}
+	return words, nil
+}
