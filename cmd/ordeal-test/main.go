@@ -30,7 +30,7 @@ import (
 // systems maps the names of the built-in systems to their adapters.
 var systems = map[string]func() process.Adapter{
 	"etcd": etcd.New, "nats": nats.New, "redis": redis.New, "zookeeper": zookeeper.New,
-	"postgres": sqldb.NewPostgres, "sql": sqldb.New,
+	"postgres": sqldb.NewPostgres,
 }
 
 // protocols holds the clients that an ordeal.yaml can select.
@@ -71,7 +71,7 @@ func newDriver(system string) (*harness.Driver, error) {
 	}
 	name, version, _ := strings.Cut(system, "@")
 	if systems[name] == nil {
-		return nil, fmt.Errorf("unknown system %q: want %s, ordeal, a YAML file, or a directory, such as ./mine",
+		return nil, fmt.Errorf("unknown system %q: want %s, ordeal, a YAML file (see `ordeal init`), or a directory, such as ./mine",
 			name, strings.Join(slices.Sorted(maps.Keys(systems)), ", "))
 	}
 	return process.NewDriver(systems[name](), version, usage.TestPrefix+system, []string{system}), nil

@@ -42,7 +42,7 @@ Usage:
   ordeal test [flags]            the server that ./ordeal.yaml describes; see ordeal init
   ordeal test SYSTEM [flags]
 
-SYSTEM is one of etcd, nats, ordeal, postgres, redis, sql, zookeeper, with @VERSION where versions can
+SYSTEM is one of etcd, nats, ordeal, postgres, redis, zookeeper, with @VERSION where versions can
 be fetched; a YAML file; or a directory, such as ./mine, with an ordeal.yaml or with an adapter in Go.
 
 Examples:

@@ -21,13 +21,6 @@ func (c *client) maintenance() pb.MaintenanceClient { return pb.NewMaintenanceCl
 
 func (c *client) cluster() pb.ClusterClient { return pb.NewClusterClient(c.connection()) }
 
-// Digest implements process.Digests.
-func (*adapter) Digest(ctx context.Context, n *process.Node) (string, error) {
-	c := dial(n)
-	defer c.Close()
-	return c.Digest(ctx)
-}
-
 // Digest returns the member's revision and a hash of its local key-value pairs.
 func (c *client) Digest(ctx context.Context) (string, error) {
 	all, err := c.kv().Range(ctx, &pb.RangeRequest{Key: bound(""), RangeEnd: bound(""), Serializable: true})
@@ -38,24 +31,10 @@ func (c *client) Digest(ctx context.Context) (string, error) {
 	return fmt.Sprintf("revision %d with hash %016x", c.revision, hash.Sum64()), err
 }
 
-// Leads implements process.LeaderReporter.
-func (*adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
-	c := dial(n)
-	defer c.Close()
-	return c.Leads(ctx)
-}
-
 // Leads reports whether the member considers itself the leader.
 func (c *client) Leads(ctx context.Context) (bool, error) {
 	s, err := c.maintenance().Status(ctx, &pb.StatusRequest{})
 	return err == nil && s.Leader != 0 && s.Leader == s.GetHeader().GetMemberId(), err
-}
-
-// Transfer implements process.Transfer.
-func (*adapter) Transfer(ctx context.Context, from, to *process.Node) error {
-	c := dial(from)
-	defer c.Close()
-	return c.Transfer(ctx, to.Name)
 }
 
 // Transfer moves leadership from the member, which must be the leader, to the named one.
@@ -131,18 +110,8 @@ func initialCluster(current []*pb.Member, n *process.Node) string {
 	return strings.Join(all, ",")
 }
 
-// AdminCommands implements process.Maintenance.
-func (*adapter) AdminCommands() []string { return new(client).AdminCommands() }
-
 // AdminCommands returns the supported maintenance commands.
 func (*client) AdminCommands() []string { return []string{"compact", "defragment", "snapshot"} }
-
-// Do implements process.Maintenance.
-func (*adapter) Do(ctx context.Context, n *process.Node, command string) error {
-	c := dial(n)
-	defer c.Close()
-	return c.Do(ctx, command)
-}
 
 // Do runs a maintenance command on the member.
 func (c *client) Do(ctx context.Context, command string) error {

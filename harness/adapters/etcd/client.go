@@ -58,10 +58,6 @@ type client struct {
 	lastRead *mvccpb.KeyValue
 }
 
-func (*adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
-	return NewClient(n.Addr(clientPort), ClientOptions{Read: n.Settings.Read})
-}
-
 func (c *client) Close() {
 	c.closeWatch()
 	c.disconnect()

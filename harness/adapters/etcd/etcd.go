@@ -3,57 +3,46 @@
 package etcd
 
 import (
-	"cmp"
+	_ "embed"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"regexp"
-	"strings"
 	"sync"
 
+	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
 )
 
-// Default ports of a member.
+// The ports of a member, as in ordeal.yaml.
 const (
 	clientPort = 2379
 	peerPort   = 2380
 )
 
+//go:embed ordeal.yaml
+var file string
+
 // New returns the adapter.
-func New() process.Adapter { return &adapter{joins: make(map[int]string)} }
+func New() process.Adapter {
+	return &adapter{Adapter: spec.Embedded(file, "etcd", spec.NewProtocol(NewClient)), joins: make(map[int]string)}
+}
 
 type adapter struct {
+	*spec.Adapter
 	mu sync.Mutex
 	// joins maps the node ID of each member added at run time to its -initial-cluster value.
 	joins map[int]string
 }
 
+// Command overrides the file's cluster flags for a member that joins at run time.
 func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
-	bin, err := n.Settings.Program("etcd", "specify a version, such as etcd@"+newestVersion)
-	if err != nil {
-		return nil, err
-	}
-	state, cluster := "new", ""
-	if n.Joins {
+	cmd, err := a.Adapter.Command(n)
+	if err == nil && n.Joins {
 		a.mu.Lock()
-		state, cluster = "existing", a.joins[n.ID]
-		a.mu.Unlock()
-	} else {
-		var all []string
-		for _, m := range n.All {
-			all = append(all, m.Name+"="+peerURL(m))
-		}
-		cluster = strings.Join(all, ",")
+		defer a.mu.Unlock()
+		cmd.Args = append(cmd.Args, "--initial-cluster", a.joins[n.ID], "--initial-cluster-state", "existing")
 	}
-	return exec.Command(bin, append([]string{
-		"--name", n.Name, "--data-dir", filepath.Join(n.Dir, "data"),
-		"--listen-client-urls", "http://" + n.Listen(clientPort),
-		"--advertise-client-urls", "http://" + n.Addr(clientPort),
-		"--listen-peer-urls", "http://" + n.Listen(peerPort),
-		"--initial-advertise-peer-urls", peerURL(n),
-		"--initial-cluster", cluster, "--initial-cluster-state", state,
-	}, n.Settings.Args...)...), nil
+	return cmd, err
 }
 
 func peerURL(n *process.Node) string { return "http://" + n.Addr(peerPort) }
@@ -68,16 +57,12 @@ func (*adapter) Reads() []process.Read {
 
 const linearizable, serializable = "linearizable", "serializable"
 
-// newestVersion is the newest release that is known to build.
-const newestVersion = "v3.7.4"
-
 var versionPattern = regexp.MustCompile(`^v3\.([5-9]|[1-9]\d+)\.\d+(-[a-z]+\.\d+)?$`)
 
-// Programs describes how to build the given version from etcd's module.
-func (*adapter) Programs(version string) (map[string]process.GoProgram, error) {
-	version = cmp.Or(version, newestVersion)
-	if !versionPattern.MatchString(version) {
+// Programs rejects unsupported versions.
+func (a *adapter) Programs(version string) (map[string]process.GoProgram, error) {
+	if version != "" && !versionPattern.MatchString(version) {
 		return nil, fmt.Errorf("unsupported etcd version %q (want v3.5.0 or later)", version)
 	}
-	return map[string]process.GoProgram{process.Server: {Name: "etcd", Module: "go.etcd.io/etcd/server/v3", Version: version}}, nil
+	return a.Adapter.Programs(version)
 }

@@ -2,12 +2,18 @@ package nats
 
 import (
 	"context"
+	"time"
 
 	"github.com/nats-io/nats.go"
 )
 
+// setupTimeout bounds one attempt at Setup, because a cluster without a leader does not respond.
+const setupTimeout = time.Second
+
 // Setup creates the bucket if necessary.
 func (c *client) Setup(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
+	defer cancel()
 	// The official clients use this configuration for a bucket.
 	return c.callJSON(ctx, "STREAM.CREATE."+stream, map[string]any{
 		"name": stream, "subjects": []string{subject + ">"}, "storage": "file", "num_replicas": c.replicas,

@@ -24,7 +24,8 @@ import (
 // Adapter is the process.Adapter that a file describes. Use [process.As] to find the optional
 // interfaces that depend on the file.
 type Adapter struct {
-	file file
+	file     file
+	embedded bool
 	// dir is the absolute path of the file's directory, and lines is the file's text.
 	dir   string
 	lines []string
@@ -43,7 +44,7 @@ func (a *Adapter) Unwrap() []any { return a.parts }
 
 // Defaults implements process.Defaulter.
 func (a *Adapter) Defaults() process.Defaults {
-	d := process.Defaults{Nodes: a.file.Nodes, Check: true}
+	d := process.Defaults{Nodes: a.file.Nodes, Check: !a.embedded}
 	for _, n := range a.exampleNodes() {
 		s := a.serviceOf(n)
 		if _, built := a.programs[a.programOf(n)]; !built || !strings.HasPrefix(strings.TrimSpace(s.Start.text), "$BIN") {

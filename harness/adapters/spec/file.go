@@ -78,6 +78,17 @@ func Load(path string, protocols map[string]Protocol) (*Adapter, error) {
 	return a, nil
 }
 
+// Embedded returns the adapter for a file that is part of a Go package and uses one protocol. Such
+// a system is known to work, so it is not checked before a run, and real time is its default.
+// Embedded panics if the file is invalid.
+func Embedded(text, name string, protocol Protocol) *Adapter {
+	a := &Adapter{embedded: true}
+	if err := a.parse(text, map[string]Protocol{name: protocol}); err != nil {
+		panic(fmt.Sprintf("embedded file of %s: %v", name, err))
+	}
+	return a
+}
+
 // linePrefix matches the start of an error, as written by errorAt and by package yaml.
 var linePrefix = regexp.MustCompile(`(?m)^ *(?:line (\d+):)`)
 

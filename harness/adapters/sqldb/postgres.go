@@ -19,10 +19,10 @@ const postgresPort = 5432
 // the others are standbys. A commit waits until one standby has flushed it. Standbys are never
 // promoted, because PostgreSQL leaves failover to other tools.
 func NewPostgres() process.Adapter {
-	return &postgres{database{options: ClientOptions{Driver: "postgres", Isolation: serializable}, dsn: postgresDSN, firstIsPrimary: true}}
+	return &postgres{ClientOptions{Driver: "postgres", Isolation: serializable}}
 }
 
-type postgres struct{ database }
+type postgres struct{ options ClientOptions }
 
 // postgresDSN returns a connection string for use by both clients and standbys.
 func postgresDSN(n *process.Node) string {

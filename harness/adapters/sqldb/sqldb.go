@@ -1,7 +1,6 @@
-// Package sqldb provides adapters for SQL databases through database/sql. It sets up PostgreSQL
-// itself, and runs any other database from a start command and a connection string. The postgres
-// and mysql drivers are built in. To use another driver, import it in your own program and call
-// process.Main(sqldb.New()).
+// Package sqldb provides a client for SQL databases through database/sql, and an adapter for
+// PostgreSQL. The postgres and mysql drivers are built in. To use another driver, import it in a
+// program of your own that passes NewClient to package spec.
 //
 // Clients use one table. Keys and values are embedded in statements as hexadecimal text, which
 // avoids differences in placeholders and collations between databases.
@@ -61,46 +60,35 @@ func (i *isolation) Set(name string) error {
 	return nil
 }
 
-// database holds the state common to all SQL adapters.
-type database struct {
-	options ClientOptions
-	// dsn returns the connection string of a node.
-	dsn func(n *process.Node) string
-	// firstIsPrimary is set if only the first node accepts writes.
-	firstIsPrimary bool
-}
-
-func (d *database) Flags(fs *flag.FlagSet) {
-	fs.Var((*isolation)(&d.options.Isolation), "isolation", "isolation `level` of transactions: serializable, repeatable-read (checked "+
+func (p *postgres) Flags(fs *flag.FlagSet) {
+	fs.Var((*isolation)(&p.options.Isolation), "isolation", "isolation `level` of transactions: serializable, repeatable-read (checked "+
 		"as snapshot-isolation) or read-committed; -consistency checks another level")
 }
 
 // Isolation implements harness.Isolated.
-func (d *database) Isolation() txn.Level { return isolations[d.options.Isolation].judged }
+func (p *postgres) Isolation() txn.Level { return isolations[p.options.Isolation].judged }
 
 // client returns a client of the node. It holds no connection until it runs a workload's call.
-func (d *database) client(n *process.Node) *client {
-	o := d.options
-	if o.Read = n.Settings.Read; d.firstIsPrimary {
-		o.Primary = d.dsn(n.All[0])
-	}
-	return newClient(d.dsn(n), o)
+func (p *postgres) client(n *process.Node) *client {
+	o := p.options
+	o.Read, o.Primary = n.Settings.Read, postgresDSN(n.All[0])
+	return newClient(postgresDSN(n), o)
 }
 
 // Dial returns a client of the node.
-func (d *database) Dial(_ context.Context, n *process.Node) (process.Client, error) {
-	return d.client(n), nil
+func (p *postgres) Dial(_ context.Context, n *process.Node) (process.Client, error) {
+	return p.client(n), nil
 }
 
 // Setup implements process.Setup.
-func (d *database) Setup(ctx context.Context, n *process.Node) error { return d.client(n).Setup(ctx) }
+func (p *postgres) Setup(ctx context.Context, n *process.Node) error { return p.client(n).Setup(ctx) }
 
 // Ready implements process.Ready.
-func (d *database) Ready(ctx context.Context, n *process.Node) error { return d.client(n).Ready(ctx) }
+func (p *postgres) Ready(ctx context.Context, n *process.Node) error { return p.client(n).Ready(ctx) }
 
 // Digest implements process.Digests.
-func (d *database) Digest(ctx context.Context, n *process.Node) (string, error) {
-	return d.client(n).Digest(ctx)
+func (p *postgres) Digest(ctx context.Context, n *process.Node) (string, error) {
+	return p.client(n).Digest(ctx)
 }
 
 // Isolation returns the level at which the client's transactions are checked.
