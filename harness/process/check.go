@@ -35,10 +35,12 @@ func (c *command) runCheck(ctx context.Context, d *harness.Driver, box *sandbox.
 	switch {
 	case err != nil:
 		return err
-	case s.Kind == harness.KindNotStarted && run.Out != "":
-		return fmt.Errorf("%s\nthe logs of the nodes are in %s", strings.Join(s.Reasons, "; "), run.Out)
 	case s.Kind == harness.KindNotStarted:
-		return errors.New(strings.Join(s.Reasons, "; "))
+		reason := strings.TrimPrefix(strings.Join(s.Reasons, "; "), harness.KindNotStarted+": ")
+		if run.Out != "" {
+			reason += "\nthe logs of the nodes are in " + run.Out
+		}
+		return errors.New("the check failed: " + reason)
 	case run.Out != "":
 		return harness.RemoveRun(run.Out)
 	}
@@ -79,7 +81,8 @@ const staleMax = 2 * time.Second
 
 // CheckClient tests the methods of a client with a fixed sequence of calls, and returns the first
 // error. It uses keys that start with key, which must be new, and reads key without its last two
-// bytes. Unless strict is set, it tolerates stale reads and a client without compare-and-swap.
+// bytes. Unless strict is set, it tolerates stale reads, a client without compare-and-swap, and a
+// comparison that confuses an absent key with an empty value, which no workload writes.
 func CheckClient(ctx context.Context, c Client, key string, strict bool) error {
 	expect := func(key string, want workloads.Value) error {
 		for end := time.Now().Add(staleMax); ; time.Sleep(errorPause) {
@@ -105,7 +108,8 @@ func CheckClient(ctx context.Context, c Client, key string, strict bool) error {
 		}
 	}
 	write := func(w conditionalWrite) (workloads.Swap, error) { return c.CompareAndSwap(ctx, key, w.old, w.value) }
-	err := checkConditionalWrites(key, swaps, write, three, expect)
+	writes := slices.DeleteFunc(slices.Clone(swaps), func(w conditionalWrite) bool { return !strict && w.before != w.old && w.before.Value == w.old.Value })
+	err := checkConditionalWrites(key, writes, write, three, expect)
 	if d, ok := c.(workloads.CompareAndDeleter); ok && err == nil {
 		write = func(w conditionalWrite) (workloads.Swap, error) { return d.CompareAndDelete(ctx, key, w.old.Value) }
 		err = checkConditionalWrites(key, deletes, write, absent, expect)

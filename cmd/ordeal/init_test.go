@@ -1,0 +1,49 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness"
+)
+
+// TestInit checks that init finds the main package and writes a file that test accepts.
+func TestInit(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "mydb")
+	for name, text := range map[string]string{"go.mod": "module mydb", "cmd/a/a.go": "package main", "cmd/mydb/a.go": "package main"} {
+		require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	}
+	expect := func(want int, text string, args ...string) {
+		code, stdout, stderr := ordeal(t, dir, args...)
+		require.Equal(t, want, code, stderr)
+		require.Contains(t, stdout+stderr, text)
+	}
+	expect(harness.ExitUsage, "run `ordeal init`", "test")
+	expect(harness.ExitOK, "wrote ordeal.yaml", "init")
+	expect(harness.ExitUsage, "already exists", "init")
+	expect(harness.ExitOK, "-check", "test", "-h")
+
+	file := filepath.Join(dir, "ordeal.yaml")
+	text, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.Contains(t, string(text), "\nbuild: {package: ./cmd/mydb}")
+	require.NoError(t, os.WriteFile(file, append([]byte("\nnode: 1\n"), text...), 0o644))
+	expect(harness.ExitUsage, `ordeal.yaml:2: unknown key "node"`, "test")
+}
+
+// TestExampleFilesAreValid loads each ordeal.yaml in examples.
+func TestExampleFilesAreValid(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob(root + "/examples/*/ordeal.yaml")
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	for _, file := range files {
+		code, _, stderr := ordeal(t, ".", "test", file, "-h")
+		require.Equal(t, harness.ExitOK, code, stderr)
+	}
+}
