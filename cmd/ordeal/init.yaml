@@ -13,7 +13,7 @@ start: >
 client: {protocol: etcd, port: 7000}
 # Or a program in any language that reads operations from stdin; see docs/client-programs.md.
 # client: {run: python3 client.py $HOST:7000}
-# client: {build: {package: ./testclient}, run: $BIN $HOST:7000}
+# client: {build: ./testclient, args: ["$HOST:7000"]}
 
 # Files in $DIR, and environment variables:
 # files:

@@ -98,9 +98,6 @@ func (a *Adapter) programOf(n *process.Node) string {
 // bin returns the value of $BIN.
 func (in scope) bin() (string, error) {
 	a, n := in.Adapter, in.node
-	if in.client {
-		return cmp.Or(n.Settings.Programs[clientName], clientName), nil
-	}
 	s, built := a.file.Server, n.Settings.Bin
 	if name := a.programOf(n); name != process.Server {
 		s, built = a.file.Services[name], n.Settings.Programs[name]

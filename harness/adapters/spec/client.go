@@ -105,8 +105,9 @@ func (a *Adapter) parseClient(protocols map[string]Protocol) error {
 
 // clientProgram describes a client that is a separate program; see package program.
 type clientProgram struct {
-	Build *build   `yaml:"build"`
-	Run   template `yaml:"run"`
+	Build *build     `yaml:"build"`
+	Run   template   `yaml:"run"`
+	Args  []template `yaml:"args"`
 }
 
 // clientName is the name of the client program among the programs to build.
@@ -114,8 +115,8 @@ const clientName = "client"
 
 func (a *Adapter) parseClientProgram(node *yaml.Node) error {
 	p := new(clientProgram)
-	if child(node, "run") == node {
-		return errorAt(node.Line, "the client needs either protocol, or run with the command of a client program")
+	if (child(node, "run") == node) == (child(node, "build") == node) {
+		return errorAt(node.Line, "the client needs either protocol, or one of run and build for a client program")
 	} else if err := decode(node, p); err != nil {
 		return err
 	} else if a.clientProgram = p; p.Build != nil {
@@ -128,11 +129,18 @@ func (a *Adapter) parseClientProgram(node *yaml.Node) error {
 }
 
 // clientCommand returns the command of the client program, which runs in the file's directory.
-func (a *Adapter) clientCommand(n *process.Node) (*exec.Cmd, error) {
-	cmd, err := scope{Adapter: a, node: n, client: a.clientProgram.Build != nil}.newCommand(a.clientProgram.Run)
-	if err == nil {
-		cmd.Dir = a.dir
+func (a *Adapter) clientCommand(n *process.Node) (cmd *exec.Cmd, err error) {
+	in, p := scope{Adapter: a, node: n}, a.clientProgram
+	if p.Build != nil {
+		cmd = exec.Command(n.Settings.Programs[clientName])
+	} else if cmd, err = in.newCommand(p.Run); err != nil {
+		return nil, err
 	}
+	for _, arg := range p.Args {
+		text, expandErr := in.expand(arg)
+		cmd.Args, err = append(cmd.Args, text), errors.Join(err, expandErr)
+	}
+	cmd.Dir = a.dir
 	return cmd, err
 }
 

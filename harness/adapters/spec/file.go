@@ -54,6 +54,15 @@ type build struct {
 	Cgo     bool     `yaml:"cgo"`
 }
 
+// UnmarshalYAML implements yaml.Unmarshaler. A string is short for a build with only a package.
+func (b *build) UnmarshalYAML(node *yaml.Node) error {
+	type keys build
+	if node.Kind == yaml.ScalarNode {
+		return node.Decode(&b.Package)
+	}
+	return decode(node, (*keys)(b))
+}
+
 // probe is an HTTP request that succeeds if the response has a 2xx status and contains the text.
 type probe struct {
 	Get      template `yaml:"get"`

@@ -92,6 +92,9 @@ func TestMistakesHaveLines(t *testing.T) {
 		start + "client: {protocol: fake, port: 1, read: bad}\n":   ":2: client: unknown read mode",
 		start + "client: {protocol: fake, port: 1, peer: $X}\n":    ":2: $X: unknown variable",
 		start + "client: {protocol: fake, port: 1, nodes: $DIR}\n": ":2: cannot unmarshal",
+		start + "client: {run: a, build: .}\n":                     ":2: the client needs either protocol, or one of",
+		start + "client: {build: ./gone}\n":                        ":2: build: stat ",
+		start + "client: {build: ., args: [$X]}\n":                 ":2: $X: unknown variable",
 		start + "client: {run: a $X}\n":                            ":2: $X: unknown variable",
 	} {
 		_, err := load(t, text)
@@ -200,5 +203,22 @@ func TestProbes(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, i == 1, leads)
 		require.Equal(t, i == 0, a.Ready(t.Context(), n) == nil)
+	}
+}
+
+// TestClientProgramExamples loads the examples of docs/client-programs.md.
+func TestClientProgramExamples(t *testing.T) {
+	t.Parallel()
+	for dir, want := range map[string][]string{
+		"raftd":        {"/built/testclient", "out1:8081"},
+		"raftd/python": {"python3", "client.py", "out1:8081"},
+	} {
+		a, err := Load(filepath.Join("../../../examples", dir, "ordeal.yaml"), nil)
+		require.NoError(t, err)
+		nodes := proxiedNodes(t, a, process.Settings{Programs: map[string]string{clientName: "/built/testclient"}})
+		cmd, err := a.clientCommand(nodes[0])
+		require.NoError(t, err)
+		require.Equal(t, want, cmd.Args)
+		require.Equal(t, dir == "raftd", a.Defaults().RealTime == "", "only a Go build runs in simulated time")
 	}
 }

@@ -40,8 +40,6 @@ type scope struct {
 	listen bool
 	// command protects the values of variables from being split into words.
 	command bool
-	// client makes $BIN the client program.
-	client bool
 }
 
 // variables holds the variables that are not addresses.
