@@ -25,8 +25,9 @@ import (
 
 const (
 	// lateMax is how long after an operation's deadline a process may still respond. After that, it
-	// is replaced. The first operation also has to cover the start of the process.
-	lateMax = 10 * time.Second
+	// is replaced, or aborts the run if it has never responded. It is below harness.RecoveryTimeout,
+	// so that a program that is too slow to start is not taken for a system that does not recover.
+	lateMax = 20 * time.Second
 	// lineMax is the maximum length of a response, in bytes.
 	lineMax = 16 << 20
 )
@@ -146,7 +147,7 @@ func (w *worker) await(ctx context.Context) (response, error) {
 		w.due = time.Time{}
 		return r, nil
 	case <-ctx.Done():
-		return response{}, fmt.Errorf("no response from the client program (does it flush stdout?): %w", ctx.Err())
+		return response{}, fmt.Errorf("no response from the client program: %w", ctx.Err())
 	}
 }
 
@@ -200,8 +201,13 @@ func (c *client) prepare(ctx context.Context) error {
 			return err
 		}
 		close(w.replaced)
-		w.Stop()
-		c.worker = nil
+		_, stderr := w.Stop()
+		if c.worker = nil; w.lastID == 1 {
+			err := fmt.Errorf("client program did not respond to its first operation within %v after the timeout: "+
+				"it must start in that time, respect timeout_ms and flush stdout\nits stderr: %s", lateMax, cmp.Or(stderr, "(empty)"))
+			c.node.Abort(err)
+			return err
+		}
 	}
 	cmd := c.command()
 	p, err := c.node.StartClient(cmd)

@@ -153,13 +153,21 @@ func TestLateResponseIsDiscarded(t *testing.T) {
 
 func TestHungProcessIsReplaced(t *testing.T) {
 	t.Parallel()
-	scripts := []string{"", `read op; echo '{"id":1,"outcome":"ok"}'`}
+	scripts := []string{`read op; echo '{"id":1,"outcome":"ok"}'`, `read op; echo '{"id":1,"outcome":"ok"}'`}
 	c := new(program.Pool).Client(newNode(), func() *exec.Cmd {
 		defer func() { scripts = scripts[1:] }()
 		return shell(scripts[0])()
 	})
+	require.NoError(t, c.Put(within(t, time.Minute), "x", "first"))
 	past := time.Now().Add(-time.Hour)
 	require.NotErrorIs(t, c.Put(expiringAt(t, past), "x", "a"), workloads.ErrNoEffect)
 	require.ErrorIs(t, c.Put(expiringAt(t, past), "x", "b"), workloads.ErrNoEffect)
 	require.NoError(t, c.Put(within(t, time.Minute), "x", "c"))
+}
+
+func TestProcessThatNeverRespondsIsAnError(t *testing.T) {
+	t.Parallel()
+	c, past := new(program.Pool).Client(newNode(), shell("")), time.Now().Add(-time.Hour)
+	require.ErrorContains(t, c.Put(expiringAt(t, past), "x", "a"), "no response")
+	require.ErrorContains(t, c.Put(expiringAt(t, past), "x", "b"), "did not respond to its first operation")
 }
