@@ -60,9 +60,6 @@ type Flags interface {
 	Flags(fs *flag.FlagSet)
 }
 
-// FlagChecker is implemented by an adapter that validates its flags before any node starts.
-type FlagChecker interface{ CheckFlags() error }
-
 // Reads is implemented by the adapter of a system with several read modes. Settings.Read holds the
 // selected mode, or "" for the default.
 type Reads interface {

@@ -270,11 +270,6 @@ func (c *command) check() error {
 	case !slices.Contains(netKinds, c.net):
 		return fmt.Errorf("-net=%s: want %s", c.net, strings.Join(netKinds, ", "))
 	}
-	if own, ok := c.Adapter.(FlagChecker); ok {
-		if err := own.CheckFlags(); err != nil {
-			return err
-		}
-	}
 	return c.checkRead()
 }
 
