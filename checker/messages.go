@@ -170,7 +170,7 @@ func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	case d.anomaly == anomaly.StaleRead:
 		return fmt.Sprintf("%s found %s %s", who, dg.formatContent(dg.observedContent(o)), after)
 	case d.anomaly == anomaly.IncompleteScan:
-		return fmt.Sprintf("%s left out %s, %s", cmp.Or(serverName(o), who+"'s scan"), objectName(dg.Key), after)
+		return fmt.Sprintf("%s omitted %s, %s", cmp.Or(serverName(o), who+"'s scan"), objectName(dg.Key), after)
 	}
 	return fmt.Sprintf("%s found %s%s, %s", who, dg.formatContent(dg.observedContent(o)), from, after)
 }

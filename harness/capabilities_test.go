@@ -28,6 +28,6 @@ func TestMismatchedCapabilities(t *testing.T) {
 		"func() world.NodeID; rename it or change its signature")
 	_, err = harness.Run(harness.Config{System: partialMembers{}})
 	require.EqualError(t, err,
-		"harness_test.partialMembers has AddPeer but does not fully implement nemesis.Members; see go doc "+
+		"harness_test.partialMembers has method AddPeer but does not fully implement nemesis.Members; see go doc "+
 			reflect.TypeFor[nemesis.Members]().PkgPath()+" Members")
 }

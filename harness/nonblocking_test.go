@@ -38,6 +38,6 @@ func TestNonblockingClientsStop(t *testing.T) {
 		r, err := harness.Run(cfg)
 		require.NoError(t, err)
 		require.Equal(t, checker.FAIL, r.Verdict)
-		require.Contains(t, r.Err().Error(), "could not be read")
+		require.Contains(t, r.Err().Error(), "cannot be read")
 	}
 }

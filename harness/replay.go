@@ -71,7 +71,7 @@ func (d *Driver) CheckReplay(ctx context.Context, s *Summary) error {
 	case err != nil && ctx.Err() == nil:
 		s.Divergence = err.Error()
 	case err == nil && (again.TraceHash != s.TraceHash || again.Verdict != s.Verdict):
-		s.Divergence = fmt.Sprintf("trace %q (%s) has become %q (%s)", s.TraceHash, s.Verdict, again.TraceHash, again.Verdict)
+		s.Divergence = fmt.Sprintf("recorded trace %q (%s), replayed trace %q (%s)", s.TraceHash, s.Verdict, again.TraceHash, again.Verdict)
 	}
 	if c.Out == "" {
 		return nil

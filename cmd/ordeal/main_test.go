@@ -87,7 +87,7 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 	}{
 		{"fly", []string{`unknown command "fly"`, "(valid: check, ctl, explain, init, nightly, replay, run, serve, test, up)"}},
 		{"-fly", []string{"fly", "(valid: check, ctl, explain, init, nightly, replay, run"}},
-		{"run fly", []string{`"fly"`, "flags only"}},
+		{"run fly", []string{`"fly"`, "only flags are accepted"}},
 		{"run -fly", []string{"unknown flag -fly", "-workload"}},
 		{"run -nemesis=fly", []string{`unknown nemesis "fly"`, "partition"}},
 		{"run --seeds=many", []string{"-seeds=many", "1 to 1000000"}},

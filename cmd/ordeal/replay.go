@@ -39,8 +39,8 @@ that failed is retried up to 5 times to reproduce the failure.`,
 				args = []string{"-replay=" + dir}
 				fs.Visit(func(f *flag.Flag) { args = append(args, "-"+f.Name+"="+f.Value.String()) })
 				system, isTest := strings.CutPrefix(s.Program, usage.TestPrefix)
-				if err := cmp.Or(harness.RejectFlags(fs, isTest, "to a run of ordeal test", "trace"),
-					harness.RejectFlags(fs, !isTest, "to a run of the simulated store", "bin")); err != nil {
+				if err := cmp.Or(harness.RejectFlags(fs, isTest, "to runs recorded by ordeal test", "trace"),
+					harness.RejectFlags(fs, !isTest, "to runs recorded by ordeal run", "bin")); err != nil {
 					return err
 				} else if isTest {
 					return harness.Exit(testMain(append([]string{system}, args...)))

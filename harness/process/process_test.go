@@ -292,7 +292,7 @@ func TestAimedCrashes(t *testing.T) {
 		t.Run(event, func(t *testing.T) {
 			t.Parallel()
 			got := runFaultEvidence(t, "careful", "for 2.000s crash-on "+event+" store(1)", "3s", harness.ExitOK)
-			require.Regexp(t, `^crashed \d+ times?, last n1 at the `+want+`$`, got)
+			require.Regexp(t, `^crashed \d+ times?, most recently n1 at the `+want+`$`, got)
 		})
 	}
 }

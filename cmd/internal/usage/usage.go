@@ -54,7 +54,7 @@ Examples:
 `
 
 // Nightly is the help for `ordeal nightly`.
-const Nightly = `Run new seeds on all cores for a given duration, and keep the fastest run of each kind of failure
+const Nightly = `Run new seeds on all cores for a given duration, and keep the fastest reproduction of each kind of failure
 
 Usage:
   ordeal nightly [flags]
@@ -62,13 +62,13 @@ Usage:
 
 Examples:
   ordeal nightly -for=8h
-  ordeal nightly -for=8h -shard=3/10        the fourth of ten machines, each with its own seeds
-  ordeal nightly -merge                     one page, JUnit file and exit code for all shards
+  ordeal nightly -for=8h -shard=3/10        run the fourth of ten shards, which have disjoint seeds
+  ordeal nightly -merge                     merge all shards into one report, JUnit file and exit code
   ordeal nightly -system=etcd@v3.5.4 -nemesis=partition,kill
 
-Shards write to directories of their own below -out, which they may share; or copy those directories
-into one before -merge. After an interruption, the same command resumes the run. Once its time is
-up, the same command starts the next nightly run with the following seeds.
+Each shard writes to its own subdirectory of -out. If the shards do not share -out, copy their
+subdirectories into one directory before using -merge. Repeating the command resumes an interrupted
+run or, if the run has finished, starts a new one with the next seeds.
 `
 
 // Main runs `ordeal test` with the driver of a system, or `ordeal nightly` if the first argument is

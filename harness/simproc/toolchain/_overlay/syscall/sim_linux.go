@@ -159,7 +159,7 @@ const (
 // simRandomDevice is the descriptor kind of /dev/urandom.
 const simRandomDevice = -1
 
-func simDrawBytes(p unsafe.Pointer, n int) uintptr {
+func simRandomBytes(p unsafe.Pointer, n int) uintptr {
 	for i := range n {
 		*(*byte)(unsafe.Add(p, i)) = byte(simDraw() >> 8)
 	}
@@ -197,7 +197,7 @@ func simOther(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) 
 		}
 		return 0, 0, 0
 	case simGetrandom:
-		return simDrawBytes(unsafe.Pointer(a1), int(a2)), 0, 0
+		return simRandomBytes(unsafe.Pointer(a1), int(a2)), 0, 0
 	case SYS_GETPID, SYS_GETTID:
 		return 1, 0, 0
 	case SYS_NANOSLEEP:

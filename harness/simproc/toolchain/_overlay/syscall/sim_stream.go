@@ -117,7 +117,7 @@ func simRead(fd int, p unsafe.Pointer, n int) (uintptr, Errno) {
 	case SOCK_DGRAM:
 		return s.readGram(p, n, nil, nil)
 	case simRandomDevice:
-		return simDrawBytes(p, n), 0
+		return simRandomBytes(p, n), 0
 	}
 	return s.readStream(p, n, false)
 }
