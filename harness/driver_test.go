@@ -259,7 +259,7 @@ func TestDivergenceOfFailureIsReported(t *testing.T) {
 		return err
 	}).main(t, "-shrink=0")
 	require.Equal(t, harness.ExitFail, code, text)
-	const divergence = `trace "bad" (FAIL) has become "c0ffee" (OK)`
+	const divergence = `recorded trace "bad" (FAIL), replayed trace "c0ffee" (OK)`
 	require.Contains(t, text, "replay diverged: "+divergence)
 	dir = filepath.Join(dir, "register-1")
 	s, err := harness.ReadSummary(dir)
@@ -268,7 +268,7 @@ func TestDivergenceOfFailureIsReported(t *testing.T) {
 	require.ErrorContains(t, s.Err(), divergence)
 	page, err := os.ReadFile(filepath.Join(dir, harness.ReportFile))
 	require.NoError(t, err)
-	require.Contains(t, string(page), "replay diverged: trace &#34;bad&#34;")
+	require.Contains(t, string(page), "replay diverged: recorded trace &#34;bad&#34;")
 	require.FileExists(t, filepath.Join(dir, harness.ReplayDir, harness.HistoryFile))
 }
 
