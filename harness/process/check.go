@@ -81,8 +81,9 @@ const staleMax = 2 * time.Second
 
 // CheckClient tests the methods of a client with a fixed sequence of calls, and returns the first
 // error. It uses keys that start with key, which must be new, and reads key without its last two
-// bytes. Unless strict is set, it tolerates stale reads, a client without compare-and-swap, and a
-// comparison that confuses an absent key with an empty value, which no workload writes.
+// bytes. Unless strict is set, it tolerates stale reads, a client without delete or
+// compare-and-swap, and a comparison that confuses an absent key with an empty value, which no
+// workload writes.
 func CheckClient(ctx context.Context, c Client, key string, strict bool) error {
 	expect := func(key string, want workloads.Value) error {
 		for end := time.Now().Add(staleMax); ; time.Sleep(errorPause) {
@@ -94,7 +95,14 @@ func CheckClient(ctx context.Context, c Client, key string, strict bool) error {
 			}
 		}
 	}
-	remove := func() error { return c.Delete(ctx, key) }
+	remove := func() error {
+		err := c.Delete(ctx, key)
+		if !strict && errors.Is(err, errors.ErrUnsupported) {
+			key += "0" // continue with a new key, which is absent
+			return nil
+		}
+		return err
+	}
 	steps := []func() error{func() error { return expect(key, absent) }, remove} // deleting an absent key is not an error
 	for _, value := range TrickyValues() {
 		steps = append(steps,

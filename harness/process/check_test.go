@@ -36,6 +36,9 @@ func (c *mapClient) Put(_ context.Context, key, value string) error {
 }
 
 func (c *mapClient) Delete(_ context.Context, key string) error {
+	if c.flaw == "no delete" {
+		return workloads.NoEffect(errors.ErrUnsupported)
+	}
 	delete(c.data, key)
 	return nil
 }
@@ -63,6 +66,8 @@ func TestCheckClient(t *testing.T) {
 		{"stale", false, nil},
 		{"no swap", true, workloads.ErrNoEffect},
 		{"no swap", false, nil},
+		{"no delete", true, errors.ErrUnsupported},
+		{"no delete", false, nil},
 	} {
 		client := &mapClient{data: map[string]workloads.Value{}, flaw: c.flaw}
 		require.ErrorIs(t, CheckClient(t.Context(), client, "key/1", c.strict), c.want, "%+v", c)
