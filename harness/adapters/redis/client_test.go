@@ -61,6 +61,17 @@ func TestWriteIsSentOnce(t *testing.T) {
 		"the connection is refused")
 }
 
+func TestOutcomeOfErrorReply(t *testing.T) {
+	t.Parallel()
+	for reply, noEffect := range map[string]bool{"-READONLY replica": true, "-ERR unknown command": true, "-ERR leadership lost": false} {
+		c := newClient(startServer(t, map[string]string{"SET": reply}).Addr, ClientOptions{})
+		err := c.Put(t.Context(), "k", "v")
+		c.Close()
+		require.Error(t, err, "%q", reply)
+		require.Equal(t, noEffect, errors.Is(err, workloads.ErrNoEffect), "%q: %v", reply, err)
+	}
+}
+
 func TestOutcomeOfExec(t *testing.T) {
 	t.Parallel()
 	for reply, noEffect := range map[string]bool{"": false, "*1\r\n-ERR failed": false, "*-1": true, "-EXECABORT discarded": true} {

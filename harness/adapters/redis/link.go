@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
@@ -66,7 +67,8 @@ func (l *link) dial(ctx context.Context) (net.Conn, error) {
 // assigned that port and connect to itself, and a command is also a valid reply to many commands.
 func (l *link) handshake(ctx context.Context, conn *redis.Conn) error {
 	err := conn.Ping(ctx).Err()
-	if l.connected = err == nil || isRejection(err); l.connected {
+	_, replied := errors.AsType[redis.Error](err)
+	if l.connected = err == nil || replied; l.connected {
 		return nil
 	}
 	return err
@@ -79,11 +81,17 @@ func (l *link) close() {
 	}
 }
 
-// isRejection reports whether err is an error reply. It implies that nothing was written, because
-// Redis validates a command before executing it and this package's scripts write last.
+// rejections holds the prefixes of the error replies that a server sends instead of executing a
+// command. Any other reply is indeterminate: a replicated server with Redis's protocol may report a
+// timeout or a lost leadership for a write that commits later.
+var rejections = []string{
+	"READONLY ", "LOADING ", "MASTERDOWN ", "NOREPLICAS ", "MISCONF ", "OOM ", "BUSY ", "NOAUTH ",
+	"MOVED ", "EXECABORT ", "WRONGTYPE ", "NOGROUP ", "unknown command",
+}
+
+// isRejection reports whether err is an error reply that implies that nothing was written.
 func isRejection(err error) bool {
-	_, ok := errors.AsType[redis.Error](err)
-	return ok
+	return slices.ContainsFunc(rejections, func(prefix string) bool { return redis.HasErrorPrefix(err, prefix) })
 }
 
 // result returns the reply to a command that was sent on l, or the zero value for a nil reply. An
