@@ -99,6 +99,9 @@ func (a *Adapter) parseClient(protocols map[string]Protocol) error {
 		return err
 	}
 	defer example.Close()
+	if c.Admin && !has[leaderClient](example) && !has[digestClient](example) && !has[adminClient](example) {
+		return errorAt(child(node, "admin").Line, "this client has no administrative calls: remove admin, and use the key leader")
+	}
 	a.addParts(example)
 	return nil
 }
