@@ -14,9 +14,9 @@ import (
 
 // Adapter describes how to start the nodes of a system and connect to them.
 //
-// An adapter enables further features by implementing optional interfaces such as Leads, Ready,
-// Reads, Transfer, Members and Maintenance. Every call has a context with a deadline and must
-// respect it.
+// An adapter enables further features by implementing optional interfaces such as LeaderReporter,
+// Ready, Reads, Transfer, Members and Maintenance. Every call has a context with a deadline and
+// must respect it.
 type Adapter interface {
 	// Command returns the command that starts a node, initially and after every crash. The node
 	// must keep its files in n.Dir, which starts empty and persists across crashes. It must listen

@@ -126,7 +126,7 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 		"faults); auto selects the first that this machine supports")
 	fs.BoolVar(&c.noDisk, "no-disk", false, "disable disk faults and the loss of unsynced writes")
 	fs.BoolVar(&c.simulated, "simulated", false, "run nodes and clients in simulated time, so that a seed reproduces a run "+
-		"exactly; Go systems only")
+		"exactly; Go systems only, and the default for an ordeal.yaml where possible")
 	fs.IntVar(&c.pauses, "pauses", pausesDefault, "with -simulated, delay a node's goroutine at one in `n` "+
 		"allocations to expose races; 0 disables it")
 }

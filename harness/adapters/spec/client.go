@@ -24,8 +24,8 @@ type Protocol struct {
 }
 
 // NewProtocol returns the protocol with the given constructor, which must not perform I/O. The
-// fields of O, by their yaml tags, are further keys of the client in the file. The flag -read sets
-// the key read.
+// fields of O, by their yaml tags, are further keys of the client in the file. If the adapter
+// is extended with process.Reads, the flag -read overrides the key read.
 //
 // The adapter uses the client's methods Setup, Ready and Isolation, if it has them. With admin:
 // true, it also uses Leads, Transfer, AdminCommands, Do and Digest. These are the methods of the
