@@ -11,7 +11,7 @@ import (
 	"ordeal/harness/process"
 )
 
-// TestPrefix, followed by the system, is the name under which runs of `ordeal test` are recorded.
+// TestPrefix precedes the system in the name under which runs of `ordeal test` are recorded.
 const TestPrefix = "ordeal test "
 
 // CommandVariable is the environment variable that tells ordeal-test how the user started ordeal.
