@@ -34,10 +34,7 @@ var systems = map[string]func() process.Adapter{
 }
 
 // protocols holds the clients that an ordeal.yaml can select.
-var protocols = map[string]spec.Protocol{
-	"etcd": spec.NewProtocol(etcd.NewClient), "http": spec.NewProtocol(httpkv.NewClient).Verbatim(),
-	"nats": spec.NewProtocol(nats.NewClient), "redis": spec.NewProtocol(redis.NewClient), "sql": spec.NewProtocol(sqldb.NewClient),
-}
+var protocols = []spec.Protocol{etcd.Protocol, httpkv.Protocol, nats.Protocol, redis.Protocol, sqldb.Protocol, zookeeper.Protocol}
 
 func main() {
 	process.Child()
@@ -62,7 +59,7 @@ func run(args []string) error {
 // newDriver returns the driver of a built-in system or of a file.
 func newDriver(system string) (*harness.Driver, error) {
 	if file := usage.SystemFile(system); file != "" {
-		a, err := spec.Load(file, protocols)
+		a, err := spec.Load(file, protocols...)
 		if err != nil {
 			return nil, err
 		}

@@ -9,7 +9,7 @@ nodes: 3
 start: >
   $BIN --name $NAME --data $DIR --listen $HOST:7000 --peers ${each $NAME=$HOST:7000}
 
-# A stock client: etcd, http, nats, redis or sql.
+# A stock client: etcd, http, nats, redis, sql or zookeeper.
 client: {protocol: etcd, port: 7000}
 # Or a program in any language that reads operations from stdin; see docs/client-programs.md.
 # client: {run: python3 client.py $HOST:7000}

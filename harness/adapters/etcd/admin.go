@@ -22,7 +22,7 @@ func (c *client) maintenance() pb.MaintenanceClient { return pb.NewMaintenanceCl
 func (c *client) cluster() pb.ClusterClient { return pb.NewClusterClient(c.connection()) }
 
 // Digest returns the member's revision and a hash of its local key-value pairs.
-func (c *client) Digest(ctx context.Context) (string, error) {
+func (c *client) Digest(ctx context.Context, _ *process.Node) (string, error) {
 	all, err := c.kv().Range(ctx, &pb.RangeRequest{Key: bound(""), RangeEnd: bound(""), Serializable: true})
 	hash := xxhash.New()
 	for _, kv := range all.GetKvs() {
@@ -32,24 +32,24 @@ func (c *client) Digest(ctx context.Context) (string, error) {
 }
 
 // Leads reports whether the member considers itself the leader.
-func (c *client) Leads(ctx context.Context) (bool, error) {
+func (c *client) Leads(ctx context.Context, _ *process.Node) (bool, error) {
 	s, err := c.maintenance().Status(ctx, &pb.StatusRequest{})
 	return err == nil && s.Leader != 0 && s.Leader == s.GetHeader().GetMemberId(), err
 }
 
-// Transfer moves leadership from the member, which must be the leader, to the named one.
-func (c *client) Transfer(ctx context.Context, to string) error {
+// Transfer moves leadership from the member, which must be the leader, to another one.
+func (c *client) Transfer(ctx context.Context, _, to *process.Node) error {
 	current, err := c.cluster().MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
 		return err
 	}
 	for _, m := range current.Members {
-		if m.Name == to {
+		if m.Name == to.Name {
 			_, err := c.maintenance().MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: m.ID})
 			return err
 		}
 	}
-	return fmt.Errorf("etcd: no member is named %s", to)
+	return fmt.Errorf("etcd: no member is named %s", to.Name)
 }
 
 // Remove removes the member with n's peer address.
@@ -114,7 +114,7 @@ func initialCluster(current []*pb.Member, n *process.Node) string {
 func (*client) AdminCommands() []string { return []string{"compact", "defragment", "snapshot"} }
 
 // Do runs a maintenance command on the member.
-func (c *client) Do(ctx context.Context, command string) error {
+func (c *client) Do(ctx context.Context, _ *process.Node, command string) error {
 	switch command {
 	case "compact":
 		if _, err := c.maintenance().Status(ctx, &pb.StatusRequest{}); err != nil {

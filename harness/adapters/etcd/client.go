@@ -10,11 +10,12 @@ import (
 	"google.golang.org/grpc"
 
 	"ordeal/checker"
+	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
-// ClientOptions configures [NewClient]. The zero value selects the full API and linearizable reads.
+// ClientOptions configures [Protocol]. The zero value selects the full API and linearizable reads.
 type ClientOptions struct {
 	// Dialect is "" for the full API, or "kubernetes" for only the requests that Kubernetes uses to
 	// get, create, update and delete a key. Servers such as kine accept no other transactions.
@@ -23,17 +24,18 @@ type ClientOptions struct {
 	Read string `yaml:"read"`
 }
 
-// NewClient returns a client of the server that offers etcd's gRPC API, without TLS, at addr
-// (host:port). The client connects on its first call and after any failure, and never sends a
-// request twice. It is not safe for concurrent use.
-//
-// A client of the full API also has the methods of [process.LeaderReporter], [process.Transfer],
-// [process.Digests] and [process.Maintenance], without the node. Transfer takes a member's name.
-func NewClient(addr string, o ClientOptions) (process.Client, error) {
+// Protocol is the client of a server that offers etcd's gRPC API without TLS. It connects on its
+// first call and after any failure, and never sends a request twice. Only a client of the full API
+// has administrative calls.
+var Protocol = spec.NewProtocol("etcd", newClient,
+	process.Read{Name: "linearizable", About: "default; observes every previously acknowledged write"},
+	process.Read{Name: serializable, About: "reads the node's local state; may be stale and is not monotonic across nodes"})
+
+const serializable = "serializable"
+
+func newClient(addr string, o ClientOptions) (process.Client, error) {
 	c := &client{addr: addr, serializable: o.Read == serializable}
 	switch {
-	case o.Read != "" && o.Read != linearizable && o.Read != serializable:
-		return nil, fmt.Errorf("etcd: unknown read mode %q (valid: %s, %s)", o.Read, linearizable, serializable)
 	case o.Dialect == "":
 		return c, nil
 	case o.Dialect != "kubernetes":

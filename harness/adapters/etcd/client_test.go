@@ -48,7 +48,7 @@ func startMember(t *testing.T, o ClientOptions, responses map[string]any) (*fake
 	server := grpc.NewServer(grpc.UnknownServiceHandler(m.handle))
 	go func() { _ = server.Serve(m) }() // ends when the listener is closed
 	t.Cleanup(server.Stop)
-	c, err := NewClient(m.Addr().String(), o)
+	c, err := newClient(m.Addr().String(), o)
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return m, c
@@ -131,7 +131,7 @@ func TestResponses(t *testing.T) {
 	require.Equal(t, pb.Compare_VALUE, cond.Target)
 	require.IsType(t, &pb.Compare_Value{}, cond.TargetUnion, "the empty string is a value")
 
-	for read, want := range map[string]int64{linearizable: 7, serializable: 0} {
+	for read, want := range map[string]int64{"linearizable": 7, serializable: 0} {
 		_, c = startMember(t, ClientOptions{Read: read}, map[string]any{putMethod: &pb.PutResponse{Header: &pb.ResponseHeader{Revision: 7}}})
 		require.NoError(t, c.Put(ctx, "k", "v"))
 		require.Equal(t, want, c.(workloads.Revisions).Revision(), read)
@@ -161,10 +161,9 @@ func TestInvalidOptions(t *testing.T) {
 	t.Parallel()
 	for o, want := range map[ClientOptions]string{
 		{Dialect: "k8s"}: "unknown dialect",
-		{Read: "stale"}:  "unknown read mode",
 		{Dialect: "kubernetes", Read: serializable}: "only linearizable",
 	} {
-		_, err := NewClient("localhost:2379", o)
+		_, err := newClient("localhost:2379", o)
 		require.ErrorContains(t, err, want)
 	}
 }

@@ -24,7 +24,7 @@ var file string
 
 // New returns the adapter.
 func New() process.Adapter {
-	return &adapter{Adapter: spec.Embedded(file, "etcd", spec.NewProtocol(NewClient)), joins: make(map[int]string)}
+	return &adapter{Adapter: spec.Embedded(file, Protocol), joins: make(map[int]string)}
 }
 
 type adapter struct {
@@ -46,16 +46,6 @@ func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 }
 
 func peerURL(n *process.Node) string { return "http://" + n.Addr(peerPort) }
-
-// Reads returns the supported read modes.
-func (*adapter) Reads() []process.Read {
-	return []process.Read{
-		{Name: linearizable, About: "default; observes every previously acknowledged write"},
-		{Name: serializable, About: "reads the node's local state; may be stale and is not monotonic across nodes"},
-	}
-}
-
-const linearizable, serializable = "linearizable", "serializable"
 
 var versionPattern = regexp.MustCompile(`^v3\.([5-9]|[1-9]\d+)\.\d+(-[a-z]+\.\d+)?$`)
 

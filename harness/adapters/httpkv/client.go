@@ -11,6 +11,7 @@ import (
 	"os"
 	"strings"
 
+	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
@@ -31,6 +32,9 @@ type client struct {
 	// a reused connection breaks, http.ClientConn never sends a request twice.
 	conns map[string]*http.ClientConn
 }
+
+// Protocol is the client of [NewClient] for an ordeal.yaml, whose keys are those of [Templates].
+var Protocol = spec.NewProtocol("http", NewClient).Verbatim()
 
 // NewClient returns a client of the server at addr (host:port), which must not require TLS. The
 // client connects on its first call and after any failure. It is not safe for concurrent use.

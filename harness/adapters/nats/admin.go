@@ -5,13 +5,15 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"ordeal/harness/process"
 )
 
 // setupTimeout bounds one attempt at Setup, because a cluster without a leader does not respond.
 const setupTimeout = time.Second
 
 // Setup creates the bucket if necessary.
-func (c *client) Setup(ctx context.Context) error {
+func (c *client) Setup(ctx context.Context, _ *process.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
 	// The official clients use this configuration for a bucket.
@@ -22,8 +24,8 @@ func (c *client) Setup(ctx context.Context) error {
 }
 
 // Ready creates the bucket if necessary and reads from it.
-func (c *client) Ready(ctx context.Context) error {
-	err := c.Setup(ctx)
+func (c *client) Ready(ctx context.Context, n *process.Node) error {
+	err := c.Setup(ctx, n)
 	if err == nil {
 		_, err = c.Get(ctx, "ready")
 	}
@@ -31,14 +33,14 @@ func (c *client) Ready(ctx context.Context) error {
 }
 
 // Leads reports whether the client's server leads the bucket's stream.
-func (c *client) Leads(ctx context.Context) (bool, error) {
+func (c *client) Leads(ctx context.Context, _ *process.Node) (bool, error) {
 	var a struct{ Cluster nats.ClusterInfo }
 	err := c.callJSON(ctx, "STREAM.INFO."+stream, struct{}{}, &a)
 	return a.Cluster.Leader != "" && a.Cluster.Leader == c.nc.ConnectedServerName(), err
 }
 
-// Transfer moves the stream's leadership to the server with the given name. Versions before 2.11
-// choose the successor themselves.
-func (c *client) Transfer(ctx context.Context, to string) error {
-	return c.callJSON(ctx, "STREAM.LEADER.STEPDOWN."+stream, map[string]any{"placement": map[string]string{"preferred": to}}, nil)
+// Transfer moves the stream's leadership to another server. Versions before 2.11 choose the
+// successor themselves.
+func (c *client) Transfer(ctx context.Context, _, to *process.Node) error {
+	return c.callJSON(ctx, "STREAM.LEADER.STEPDOWN."+stream, map[string]any{"placement": map[string]string{"preferred": to.Name}}, nil)
 }

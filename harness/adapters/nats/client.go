@@ -11,6 +11,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
@@ -41,22 +42,19 @@ type ClientOptions struct {
 	Read string `yaml:"read"`
 }
 
-// NewClient returns a client of the server at addr, which connects on demand and never uses another
-// server. Besides the methods of its workloads, it has the methods Setup, Ready, Leads and
-// Transfer, which are those of an adapter without the node. Transfer takes a server's name.
-func NewClient(addr string, o ClientOptions) (process.Client, error) {
-	if o.Read != "" && o.Read != "leader" && o.Read != direct {
-		return nil, fmt.Errorf("nats: unknown read mode %q (want leader or direct)", o.Read)
-	}
+// Protocol is the client of one NATS server. It connects on demand and never uses another server.
+var Protocol = spec.NewProtocol("nats", newClient,
+	process.Read{Name: "leader", About: "default; reads from the stream's leader, which may have been deposed without noticing"},
+	process.Read{Name: direct, About: "reads from any replica, as the official clients do by default; may be stale"})
+
+const direct = "direct"
+
+func newClient(addr string, o ClientOptions) (*client, error) {
 	if o.Nodes < 0 {
 		return nil, fmt.Errorf("nats: nodes is %d (want the number of servers)", o.Nodes)
 	}
-	return newClient(addr, o), nil
-}
-
-func newClient(addr string, o ClientOptions) *client {
 	return &client{conn: conn{addr: addr}, direct: o.Read == direct,
-		replicas: min(replicas, cmp.Or(o.Nodes, replicas)), created: map[string]bool{}}
+		replicas: min(replicas, cmp.Or(o.Nodes, replicas)), created: map[string]bool{}}, nil
 }
 
 // noEffectCodes is the set of errors that a stream's leader returns before it proposes a write.

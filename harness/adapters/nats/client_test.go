@@ -30,7 +30,7 @@ func TestWriteIsSentOnce(t *testing.T) {
 			}
 		}
 	})
-	c, err := NewClient(server.Addr, ClientOptions{})
+	c, err := newClient(server.Addr, ClientOptions{})
 	require.NoError(t, err)
 	defer c.Close()
 	for _, err := range []error{c.Put(t.Context(), "a", "v"), c.Delete(t.Context(), "b"), c.Put(t.Context(), "c", "v")} {
@@ -49,7 +49,9 @@ func TestHandshakeEndsWithContext(t *testing.T) {
 	server := fakeserver.Start(t, func(conn net.Conn, _ func(string)) { _, _ = io.Copy(io.Discard, conn) })
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
-	err := newClient(server.Addr, ClientOptions{}).Put(ctx, "k", "v")
+	c, err := newClient(server.Addr, ClientOptions{})
+	require.NoError(t, err)
+	err = c.Put(ctx, "k", "v")
 	require.ErrorIs(t, err, workloads.ErrNoEffect)
 	require.NotContains(t, err.Error(), "nats: timeout")
 	require.NotRegexp(t, "read .* i/o timeout", err.Error())
@@ -57,10 +59,8 @@ func TestHandshakeEndsWithContext(t *testing.T) {
 
 func TestInvalidOptions(t *testing.T) {
 	t.Parallel()
-	for _, o := range []ClientOptions{{Read: "any"}, {Nodes: -1}} {
-		_, err := NewClient("localhost:1", o)
-		require.Error(t, err, "%+v", o)
-	}
+	_, err := newClient("localhost:1", ClientOptions{Nodes: -1})
+	require.Error(t, err)
 }
 
 func TestKeyEscaping(t *testing.T) {

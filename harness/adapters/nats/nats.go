@@ -23,7 +23,7 @@ import (
 var file string
 
 // New returns the adapter.
-func New() process.Adapter { return adapter{spec.Embedded(file, "nats", spec.NewProtocol(NewClient))} }
+func New() process.Adapter { return adapter{spec.Embedded(file, Protocol)} }
 
 type adapter struct{ *spec.Adapter }
 
@@ -51,16 +51,6 @@ func (a adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	}
 	return cmd, os.WriteFile(path, []byte(strings.Replace(string(text), section, settings, 1)), 0o644)
 }
-
-// Reads returns the supported read modes.
-func (adapter) Reads() []process.Read {
-	return []process.Read{
-		{Name: "leader", About: "default; reads from the stream's leader, which may have been deposed without noticing"},
-		{Name: direct, About: "reads from any replica, as the official clients do by default; may be stale"},
-	}
-}
-
-const direct = "direct"
 
 var versionPattern = regexp.MustCompile(`^v2\.\d{2,}\.\d+(-[A-Za-z]+\.\d+)?$`)
 

@@ -3,11 +3,13 @@ package redis
 import (
 	"context"
 	"fmt"
+
+	"ordeal/harness/process"
 )
 
 // Ready returns nil if the server has synced and its sentinel, if any, has a quorum for failover.
 // An unsynced replica serves reads from an empty data set and could be promoted in that state.
-func (c *client) Ready(ctx context.Context) error {
+func (c *client) Ready(ctx context.Context, _ *process.Node) error {
 	role, err := callOnce(ctx, c.addr, "ROLE")
 	if err == nil && stringElem(role, 0) != "master" && stringElem(role, 3) != "connected" {
 		return fmt.Errorf("replica %s has not synced", c.addr)
@@ -19,7 +21,7 @@ func (c *client) Ready(ctx context.Context) error {
 }
 
 // Leads reports whether the server is a master. After a partition there may be two.
-func (c *client) Leads(ctx context.Context) (bool, error) {
+func (c *client) Leads(ctx context.Context, _ *process.Node) (bool, error) {
 	role, err := callOnce(ctx, c.addr, "ROLE")
 	return stringElem(role, 0) == "master", err
 }
@@ -29,7 +31,7 @@ func (c *client) Leads(ctx context.Context) (bool, error) {
 func (*client) AdminCommands() []string { return []string{"bgsave", "bgrewriteaof"} }
 
 // Do runs a maintenance command on the server.
-func (c *client) Do(ctx context.Context, command string) error {
+func (c *client) Do(ctx context.Context, _ *process.Node, command string) error {
 	args := []any{command}
 	if command == "bgsave" {
 		args = append(args, "schedule") // queue behind a running rewrite instead of failing

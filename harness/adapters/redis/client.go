@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
@@ -20,23 +21,17 @@ type ClientOptions struct {
 	Read string `yaml:"read"`
 }
 
-// NewClient returns a client of the server at addr, which connects on demand. Besides the methods
-// of its workloads, it has the methods Ready, Leads, AdminCommands and Do, which are those of an
-// adapter without the node.
+// Protocol is the client of a server with the protocol of Redis. It connects on demand.
 //
 // With a sentinel, the client follows the Sentinel client protocol: it gets the master's address
 // from the sentinel and then connects to that server, which usually runs on another node. Results
 // therefore reflect this sentinel's view of the cluster. The client resolves the master again after
 // any failure.
-func NewClient(addr string, o ClientOptions) (process.Client, error) {
-	if (o.Sentinel == "") != (o.Master == "") {
-		return nil, errors.New("redis: set both sentinel (its address) and master (the name that it monitors), or neither")
-	}
-	if o.Read != "" && o.Read != "master" && o.Read != replica {
-		return nil, fmt.Errorf("redis: unknown read mode %q (want master or replica)", o.Read)
-	}
-	return newClient(addr, o), nil
-}
+var Protocol = spec.NewProtocol("redis", newClient,
+	process.Read{Name: "master", About: "default; reads from the master"},
+	process.Read{Name: replica, About: "reads from the node's local server, which may lag"})
+
+const replica = "replica"
 
 type client struct {
 	addr   string
@@ -47,12 +42,15 @@ type client struct {
 	token string
 }
 
-func newClient(addr string, o ClientOptions) *client {
+func newClient(addr string, o ClientOptions) (*client, error) {
+	if (o.Sentinel == "") != (o.Master == "") {
+		return nil, errors.New("redis: set both sentinel (its address) and master (the name that it monitors), or neither")
+	}
 	c := &client{addr: addr, master: &link{addr: cmp.Or(o.Sentinel, addr), master: o.Master}}
 	if c.reads = c.master; o.Read == replica {
 		c.reads = &link{addr: addr}
 	}
-	return c
+	return c, nil
 }
 
 func (c *client) Close() {

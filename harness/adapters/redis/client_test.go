@@ -47,9 +47,8 @@ func TestWriteIsSentOnce(t *testing.T) {
 	host, port, _ := net.SplitHostPort(server.Addr)
 	sentinel := startServer(t, map[string]string{"SENTINEL": "*2\r\n+" + host + "\r\n+" + port})
 	for _, o := range []ClientOptions{{}, {Sentinel: sentinel.Addr, Master: "m"}} {
-		c, err := NewClient(server.Addr, o)
-		require.NoError(t, err)
-		_, appendErr := c.(workloads.Streams).Append(t.Context(), "s", "v")
+		c := mustClient(t, server.Addr, o)
+		_, appendErr := c.Append(t.Context(), "s", "v")
 		for _, err := range []error{appendErr, c.Put(t.Context(), "k", "v"), c.Delete(t.Context(), "k")} {
 			require.Error(t, err)
 			require.NotErrorIs(t, err, workloads.ErrNoEffect)
@@ -57,14 +56,20 @@ func TestWriteIsSentOnce(t *testing.T) {
 		c.Close()
 	}
 	require.Equal(t, []string{"XADD", "SET", "DEL", "XADD", "SET", "DEL"}, server.Stop())
-	require.ErrorIs(t, newClient(server.Addr, ClientOptions{}).Put(t.Context(), "k", "v"), workloads.ErrNoEffect,
+	require.ErrorIs(t, mustClient(t, server.Addr, ClientOptions{}).Put(t.Context(), "k", "v"), workloads.ErrNoEffect,
 		"the connection is refused")
+}
+
+func mustClient(t *testing.T, addr string, o ClientOptions) *client {
+	c, err := newClient(addr, o)
+	require.NoError(t, err)
+	return c
 }
 
 func TestOutcomeOfErrorReply(t *testing.T) {
 	t.Parallel()
 	for reply, noEffect := range map[string]bool{"-READONLY replica": true, "-ERR unknown command": true, "-ERR leadership lost": false} {
-		c := newClient(startServer(t, map[string]string{"SET": reply}).Addr, ClientOptions{})
+		c := mustClient(t, startServer(t, map[string]string{"SET": reply}).Addr, ClientOptions{})
 		err := c.Put(t.Context(), "k", "v")
 		c.Close()
 		require.Error(t, err, "%q", reply)
@@ -76,7 +81,7 @@ func TestOutcomeOfExec(t *testing.T) {
 	t.Parallel()
 	for reply, noEffect := range map[string]bool{"": false, "*1\r\n-ERR failed": false, "*-1": true, "-EXECABORT discarded": true} {
 		server := startServer(t, map[string]string{"WATCH": "+OK", "MGET": "*1\r\n$-1", "MULTI": "+OK", "SET": "+QUEUED", "EXEC": reply})
-		c := newClient(server.Addr, ClientOptions{})
+		c := mustClient(t, server.Addr, ClientOptions{})
 		_, err := c.Transact(t.Context(), []string{"k"}, setKey)
 		c.Close()
 		require.Error(t, err, "%q", reply)
@@ -88,7 +93,7 @@ func TestOutcomeOfExec(t *testing.T) {
 func TestUnknownMaster(t *testing.T) {
 	t.Parallel()
 	sentinel := startServer(t, map[string]string{"SENTINEL": "*-1"})
-	_, err := newClient("localhost:1", ClientOptions{Sentinel: sentinel.Addr, Master: "m"}).Get(t.Context(), "k")
+	_, err := mustClient(t, "localhost:1", ClientOptions{Sentinel: sentinel.Addr, Master: "m"}).Get(t.Context(), "k")
 	require.ErrorContains(t, err, "no master named m")
 }
 
@@ -97,7 +102,7 @@ func TestUnknownMaster(t *testing.T) {
 func TestSelfConnection(t *testing.T) {
 	t.Parallel()
 	echo := fakeserver.Start(t, func(conn net.Conn, _ func(string)) { _, _ = io.Copy(conn, conn) })
-	c := newClient(echo.Addr, ClientOptions{})
+	c := mustClient(t, echo.Addr, ClientOptions{})
 	defer c.Close()
 	require.ErrorIs(t, c.Put(t.Context(), "k", "v"), workloads.ErrNoEffect)
 	require.ErrorIs(t, c.Delete(t.Context(), "k"), workloads.ErrNoEffect)
@@ -107,8 +112,8 @@ func TestSelfConnection(t *testing.T) {
 
 func TestInvalidOptions(t *testing.T) {
 	t.Parallel()
-	for _, o := range []ClientOptions{{Read: "any"}, {Sentinel: "localhost:2"}, {Master: "m"}} {
-		_, err := NewClient("localhost:1", o)
+	for _, o := range []ClientOptions{{Sentinel: "localhost:2"}, {Master: "m"}} {
+		_, err := newClient("localhost:1", o)
 		require.Error(t, err, "%+v", o)
 	}
 }

@@ -14,16 +14,16 @@ import (
 var file string
 
 // New returns the adapter.
-func New() process.Adapter { return adapter{spec.Embedded(file, "redis", spec.NewProtocol(NewClient))} }
+func New() process.Adapter { return adapter{spec.Embedded(file, Protocol)} }
 
 type adapter struct{ *spec.Adapter }
 
-// Reads returns the supported read modes.
-func (adapter) Reads() []process.Read {
-	return []process.Read{
-		{Name: "master", About: "default; reads from the master"},
-		{Name: replica, About: "reads from the node's local server, which may lag"},
+// Documented implements process.Documenter.
+func (adapter) Documented(f process.Failure) string {
+	if f.Nodes == 1 || !f.IsLoss() {
+		return ""
 	}
+	return "Redis replicates asynchronously, so a failover loses acknowledged writes, and a former master or a replica returns " +
+		"stale values (https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/); no setting prevents " +
+		"it, but -nodes=1 has no failover"
 }
-
-const replica = "replica"

@@ -32,6 +32,7 @@ type Adapter struct {
 	// programs holds the programs to build, by the name of their service.
 	programs map[string]process.GoProgram
 	client   client
+	protocol Protocol
 	// clientProgram is nil for a stock client.
 	clientProgram *clientProgram
 	pool          program.Pool
@@ -240,11 +241,16 @@ func (p *probe) run(ctx context.Context, s scope) error {
 	return err
 }
 
-// leaderProbe implements process.LeaderReporter for the leader key.
+// leaderProbe implements process.LeaderReporter for the leader key. On other nodes, its error
+// describes the response, which reveals a probe that can never match.
 type leaderProbe struct{ a *Adapter }
 
 func (l leaderProbe) Leads(ctx context.Context, n *process.Node) (bool, error) {
-	return n.Role == nemesis.RoleStore && l.a.file.Leader.run(ctx, scope{Adapter: l.a, node: n}) == nil, nil
+	if n.Role != nemesis.RoleStore {
+		return false, nil
+	}
+	err := l.a.file.Leader.run(ctx, scope{Adapter: l.a, node: n})
+	return err == nil, err
 }
 
 // election implements process.Pace for the election key.

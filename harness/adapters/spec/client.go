@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os/exec"
 	"reflect"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -18,25 +18,32 @@ import (
 
 // Protocol is a client that a file can select.
 type Protocol struct {
+	name     string
+	reads    []process.Read
 	verbatim bool
-	options  reflect.Type
-	dial     func(address string, options *yaml.Node) (process.Client, error)
+	// keys is a struct with all keys of the client in the file.
+	keys reflect.Type
+	dial func(address string, keys *yaml.Node) (process.Client, error)
 }
 
-// NewProtocol returns the protocol with the given constructor, which must not perform I/O. The
-// fields of O, by their yaml tags, are further keys of the client in the file. If the adapter
-// is extended with process.Reads, the flag -read overrides the key read.
+// NewProtocol returns the protocol with the given name and constructor, which must not perform I/O.
+// The fields of O, by their yaml tags, are further keys of the client in the file. reads lists the
+// valid values of its key read, which the flag -read overrides.
 //
-// The adapter uses the client's methods Setup, Ready and Isolation, if it has them. With admin:
-// true, it also uses Leads, Transfer, AdminCommands, Do and Digest. These are the methods of the
-// optional interfaces of package process, without the node; Transfer takes the name of its target.
-func NewProtocol[O any](newClient func(address string, options O) (process.Client, error)) Protocol {
-	return Protocol{options: reflect.TypeFor[O](), dial: func(address string, node *yaml.Node) (process.Client, error) {
-		var options O
-		if err := decode(node, &options); err != nil {
+// A client can implement process.Setup, process.Ready and harness.Isolated. With admin: true, the
+// adapter also uses process.LeaderReporter, process.Transfer, process.Maintenance and
+// process.Digests. It calls each method on a new client of the method's first node.
+func NewProtocol[O any, C process.Client](name string, newClient func(address string, options O) (C, error), reads ...process.Read) Protocol {
+	type keys struct {
+		Common  client `yaml:",inline"`
+		Options O      `yaml:",inline"`
+	}
+	return Protocol{name: name, reads: reads, keys: reflect.TypeFor[keys](), dial: func(address string, node *yaml.Node) (process.Client, error) {
+		var k keys
+		if err := node.Decode(&k); err != nil {
 			return nil, err
 		}
-		c, err := newClient(address, options)
+		c, err := newClient(address, k.Options)
 		if err != nil {
 			return nil, errorAt(node.Line, "client: %v", err)
 		}
@@ -57,14 +64,10 @@ type client struct {
 	Port     string   `yaml:"port"`
 	Address  template `yaml:"address"`
 	Admin    bool     `yaml:"admin"`
-
-	protocol Protocol
-	// options holds the remaining keys.
-	options yaml.Node
 }
 
 // parseClient validates the client, and adds the optional interfaces that the file enables.
-func (a *Adapter) parseClient(protocols map[string]Protocol) error {
+func (a *Adapter) parseClient(protocols []Protocol) (err error) {
 	c, node := &a.client, &a.file.Client
 	if node.Kind != yaml.MappingNode {
 		return errorAt(node.Line, "want keys and values, such as {protocol: etcd, port: 2379}")
@@ -73,17 +76,13 @@ func (a *Adapter) parseClient(protocols map[string]Protocol) error {
 	} else if err := node.Decode(c); err != nil {
 		return err
 	}
-	if c.protocol = protocols[c.Protocol]; c.protocol.dial == nil {
-		return errorAt(child(node, "protocol").Line, "unknown protocol %q (valid: %s)", c.Protocol, names(protocols))
-	}
-	common, valid := fieldsOf(reflect.TypeOf(*c)), fieldsOf(c.protocol.options)
-	maps.Copy(valid, common)
-	c.options = yaml.Node{Kind: yaml.MappingNode, Line: node.Line}
-	for pair := range slices.Chunk(node.Content, 2) {
-		if key := pair[0]; valid[key.Value] == nil {
-			return errorAt(key.Line, "unknown key %q (valid: %s)", key.Value, names(valid))
-		} else if common[key.Value] == nil {
-			c.options.Content = append(c.options.Content, pair...)
+	if a.protocol, err = choose(child(node, "protocol"), "protocol", protocols, func(p Protocol) string { return p.name }); err != nil {
+		return err
+	} else if err := checkKeys(node, a.protocol.keys); err != nil {
+		return err
+	} else if read := child(node, "read"); read != node {
+		if _, err := choose(read, "read mode", a.protocol.reads, func(r process.Read) string { return r.Name }); err != nil {
+			return err
 		}
 	}
 	if (c.Port == "") == (c.Address.text == "") {
@@ -99,11 +98,49 @@ func (a *Adapter) parseClient(protocols map[string]Protocol) error {
 		return err
 	}
 	defer example.Close()
-	if c.Admin && !has[leaderClient](example) && !has[digestClient](example) && !has[adminClient](example) {
-		return errorAt(child(node, "admin").Line, "this client has no administrative calls: remove admin, and use the key leader")
+	if isolated, ok := example.(harness.Isolated); ok {
+		a.parts = append(a.parts, struct{ harness.Isolated }{isolated})
 	}
-	a.addParts(example)
+	forward[process.Setup](a, example, setup{a})
+	if c.Admin {
+		before := len(a.parts)
+		forward[process.LeaderReporter](a, example, leader{a})
+		forward[process.Transfer](a, example, transfer{a})
+		forward[process.Digests](a, example, digests{a})
+		forward[process.Maintenance](a, example, maintenance{a, example})
+		if len(a.parts) == before {
+			return errorAt(child(node, "admin").Line, "this client has no administrative calls: remove admin, and use the key leader")
+		}
+	}
 	return nil
+}
+
+// choose returns the choice whose name is the value of node.
+func choose[T any](node *yaml.Node, kind string, choices []T, name func(T) string) (none T, err error) {
+	var valid []string
+	for _, choice := range choices {
+		if name(choice) == node.Value {
+			return choice, nil
+		}
+		valid = append(valid, name(choice))
+	}
+	return none, errorAt(node.Line, "unknown %s %q (valid: %s)", kind, node.Value, strings.Join(valid, ", "))
+}
+
+// forward adds an implementation of the optional interface I, provided that the client has one.
+func forward[I any](a *Adapter, c process.Client, part I) {
+	if _, ok := c.(I); ok {
+		a.parts = append(a.parts, part)
+	}
+}
+
+// Reads implements process.Reads. It omits the modes that the client's other keys rule out.
+func (a *Adapter) Reads() []process.Read {
+	n := a.exampleNodes()[0]
+	return slices.DeleteFunc(slices.Clone(a.protocol.reads), func(r process.Read) bool {
+		n.Settings.Read = r.Name
+		return withClient(context.Background(), a, n, func(process.Client) error { return nil }) != nil
+	})
 }
 
 // clientProgram describes a client that is a separate program; see package program.
@@ -147,32 +184,6 @@ func (a *Adapter) clientCommand(n *process.Node) (cmd *exec.Cmd, err error) {
 	return cmd, err
 }
 
-// addParts adds the optional interfaces that a stock client supports.
-func (a *Adapter) addParts(example process.Client) {
-	add := func(supported bool, part any) {
-		if supported {
-			a.parts = append(a.parts, part)
-		}
-	}
-	if isolated, ok := example.(harness.Isolated); ok {
-		add(true, struct{ harness.Isolated }{isolated})
-	}
-	add(has[setupClient](example), setup{a})
-	if a.client.Admin {
-		add(has[leaderClient](example), leader{a})
-		add(has[transferClient](example), transfer{a})
-		add(has[digestClient](example), digests{a})
-		if c, ok := example.(adminClient); ok {
-			add(true, maintenance{a, c.AdminCommands()})
-		}
-	}
-}
-
-func has[C any](c process.Client) bool {
-	_, ok := c.(C)
-	return ok
-}
-
 // Dial implements process.Adapter.
 func (a *Adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
 	if a.clientProgram != nil {
@@ -181,30 +192,29 @@ func (a *Adapter) Dial(_ context.Context, n *process.Node) (process.Client, erro
 			return cmd
 		}), nil
 	}
-	in, c := scope{Adapter: a, node: n}, a.client
-	address, err := in.expand(c.Address)
-	options := c.options
-	options.Content = nil
-	for pair := range slices.Chunk(c.options.Content, 2) {
-		key, value := pair[0], *pair[1]
-		if value.Kind == yaml.ScalarNode && !c.protocol.verbatim {
-			text, expandErr := in.expand(template{value.Value, value.Line})
-			if err = errors.Join(err, expandErr); text != value.Value {
-				value = yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: value.Line}
-			}
-		}
-		if key.Value != "read" || n.Settings.Read == "" {
-			options.Content = append(options.Content, key, &value)
-		}
-	}
-	if n.Settings.Read != "" {
-		options.Content = append(options.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: "read"},
-			&yaml.Node{Kind: yaml.ScalarNode, Value: n.Settings.Read})
-	}
+	in, keys := scope{Adapter: a, node: n}, yaml.Node{Kind: yaml.MappingNode, Line: a.file.Client.Line}
+	address, err := in.expand(a.client.Address)
 	if err != nil {
 		return nil, err
 	}
-	return c.protocol.dial(address, &options)
+	for pair := range slices.Chunk(a.file.Client.Content, 2) {
+		key, value := pair[0], pair[1]
+		if value.Kind == yaml.ScalarNode && !a.protocol.verbatim {
+			if text, err := in.expand(template{value.Value, value.Line}); err != nil {
+				return nil, err
+			} else if text != value.Value {
+				value = &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: value.Line}
+			}
+		}
+		if key.Value != "read" || n.Settings.Read == "" {
+			keys.Content = append(keys.Content, key, value)
+		}
+	}
+	if n.Settings.Read != "" {
+		keys.Content = append(keys.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: "read"},
+			&yaml.Node{Kind: yaml.ScalarNode, Value: n.Settings.Read})
+	}
+	return a.protocol.dial(address, &keys)
 }
 
 // withClient calls f with a new client of n, which must implement C.
@@ -229,32 +239,13 @@ func (a *Adapter) Ready(ctx context.Context, n *process.Node) error {
 		return nil
 	}
 	return withClient(ctx, a, n, func(c process.Client) error {
-		if r, ok := c.(readyClient); ok {
-			return r.Ready(ctx)
+		if r, ok := c.(process.Ready); ok {
+			return r.Ready(ctx, n)
 		}
 		_, err := c.Get(ctx, process.ReadyKey)
 		return err
 	})
 }
-
-// The optional methods of a client.
-type (
-	readyClient    interface{ Ready(context.Context) error }
-	setupClient    interface{ Setup(context.Context) error }
-	transferClient interface {
-		Transfer(context.Context, string) error
-	}
-	leaderClient interface {
-		Leads(context.Context) (bool, error)
-	}
-	digestClient interface {
-		Digest(context.Context) (string, error)
-	}
-	adminClient interface {
-		AdminCommands() []string
-		Do(context.Context, string) error
-	}
-)
 
 // Each of these types implements an optional interface of package process by calling the client.
 type (
@@ -263,37 +254,37 @@ type (
 	leader      struct{ a *Adapter }
 	digests     struct{ a *Adapter }
 	maintenance struct {
-		a        *Adapter
-		commands []string
+		a       *Adapter
+		example process.Client
 	}
 )
 
 func (p setup) Setup(ctx context.Context, n *process.Node) error {
-	return withClient(ctx, p.a, n, func(c setupClient) error { return c.Setup(ctx) })
+	return withClient(ctx, p.a, n, func(c process.Setup) error { return c.Setup(ctx, n) })
 }
 
 func (p transfer) Transfer(ctx context.Context, from, to *process.Node) error {
-	return withClient(ctx, p.a, from, func(c transferClient) error { return c.Transfer(ctx, to.Name) })
+	return withClient(ctx, p.a, from, func(c process.Transfer) error { return c.Transfer(ctx, from, to) })
 }
 
 func (p leader) Leads(ctx context.Context, n *process.Node) (leads bool, err error) {
-	err = withClient(ctx, p.a, n, func(c leaderClient) (err error) {
-		leads, err = c.Leads(ctx)
+	err = withClient(ctx, p.a, n, func(c process.LeaderReporter) (err error) {
+		leads, err = c.Leads(ctx, n)
 		return err
 	})
 	return leads, err
 }
 
 func (p digests) Digest(ctx context.Context, n *process.Node) (digest string, err error) {
-	err = withClient(ctx, p.a, n, func(c digestClient) (err error) {
-		digest, err = c.Digest(ctx)
+	err = withClient(ctx, p.a, n, func(c process.Digests) (err error) {
+		digest, err = c.Digest(ctx, n)
 		return err
 	})
 	return digest, err
 }
 
-func (p maintenance) AdminCommands() []string { return p.commands }
+func (p maintenance) AdminCommands() []string { return p.example.(process.Maintenance).AdminCommands() }
 
 func (p maintenance) Do(ctx context.Context, n *process.Node, command string) error {
-	return withClient(ctx, p.a, n, func(c adminClient) error { return c.Do(ctx, command) })
+	return withClient(ctx, p.a, n, func(c process.Maintenance) error { return c.Do(ctx, n, command) })
 }

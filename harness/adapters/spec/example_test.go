@@ -8,9 +8,9 @@ import (
 	"ordeal/harness/process"
 )
 
-// A program of your own can combine a file with any client that is written in Go.
+// A program of your own can combine a file with any client that is written in Go; see NewProtocol.
 func ExampleLoad() {
-	adapter, err := spec.Load("/src/mydb/ordeal.yaml", map[string]spec.Protocol{"mydb": spec.NewProtocol(etcd.NewClient)})
+	adapter, err := spec.Load("/src/mydb/ordeal.yaml", etcd.Protocol)
 	if err != nil {
 		log.Fatal(err)
 	}

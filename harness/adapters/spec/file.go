@@ -69,8 +69,8 @@ type probe struct {
 	Contains template `yaml:"contains"`
 }
 
-// Load reads the file at path. protocols holds the clients that the file can select, by name.
-func Load(path string, protocols map[string]Protocol) (*Adapter, error) {
+// Load reads the file at path. protocols holds the clients that the file can select.
+func Load(path string, protocols ...Protocol) (*Adapter, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
@@ -90,10 +90,10 @@ func Load(path string, protocols map[string]Protocol) (*Adapter, error) {
 // Embedded returns the adapter for a file that is part of a Go package and uses one protocol. Such
 // a system is known to work, so it is not checked before a run, and real time is its default.
 // Embedded panics if the file is invalid.
-func Embedded(text, name string, protocol Protocol) *Adapter {
+func Embedded(text string, protocol Protocol) *Adapter {
 	a := &Adapter{embedded: true}
-	if err := a.parse(text, map[string]Protocol{name: protocol}); err != nil {
-		panic(fmt.Sprintf("embedded file of %s: %v", name, err))
+	if err := a.parse(text, []Protocol{protocol}); err != nil {
+		panic(fmt.Sprintf("embedded file of %s: %v", protocol.name, err))
 	}
 	return a
 }
@@ -106,7 +106,7 @@ func errorAt(line int, format string, args ...any) error {
 }
 
 // parse decodes and validates a file.
-func (a *Adapter) parse(text string, protocols map[string]Protocol) error {
+func (a *Adapter) parse(text string, protocols []Protocol) error {
 	var document yaml.Node
 	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
 		return err

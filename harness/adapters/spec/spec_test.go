@@ -30,22 +30,22 @@ type fakeClient struct {
 	options fakeOptions
 }
 
-func (fakeClient) Close()                              {}
-func (fakeClient) Leads(context.Context) (bool, error) { return true, nil }
+func (fakeClient) Close()                                             {}
+func (fakeClient) Leads(context.Context, *process.Node) (bool, error) { return true, nil }
 
-var fakeProtocols = map[string]Protocol{"fake": NewProtocol(func(address string, o fakeOptions) (process.Client, error) {
-	if o.Read == "bad" {
-		return nil, errors.New("unknown read mode")
+var fakeProtocol = NewProtocol("fake", func(address string, o fakeOptions) (fakeClient, error) {
+	if o.Read == "b" && o.Nodes == 1 {
+		return fakeClient{}, errors.New("one node has no mode b")
 	}
 	return fakeClient{address: address, options: o}, nil
-})}
+}, process.Read{Name: "a"}, process.Read{Name: "b"})
 
 const validClient = "client: {protocol: fake, port: 1}\n"
 
 func load(t *testing.T, text string) (*Adapter, error) {
 	path := filepath.Join(t.TempDir(), "ordeal.yaml")
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
-	return Load(path, fakeProtocols)
+	return Load(path, fakeProtocol)
 }
 
 func TestMistakesHaveLines(t *testing.T) {
@@ -85,17 +85,18 @@ func TestMistakesHaveLines(t *testing.T) {
 		validClient + start + "files:\n a: |\n  b\n  $C\n": ":6: $C: unknown variable",
 		validClient + start + "ready: {get: 'http://$X'}":  ":3: $X: unknown variable",
 
-		start + "client: {port: 1}\n":                              ":2: the client needs either protocol",
-		start + "client: {protocol: x}\n":                          `:2: unknown protocol "x" (valid: fake)`,
-		start + "client: {protocol: fake}\n":                       ":2: the client needs either port or address",
-		start + "client:\n protocol: fake\n port: 1\n x: 1\n":      `:5: unknown key "x" (valid: address, admin, nodes, peer, port,`,
-		start + "client: {protocol: fake, port: 1, read: bad}\n":   ":2: client: unknown read mode",
-		start + "client: {protocol: fake, port: 1, peer: $X}\n":    ":2: $X: unknown variable",
-		start + "client: {protocol: fake, port: 1, nodes: $DIR}\n": ":2: cannot unmarshal",
-		start + "client: {run: a, build: .}\n":                     ":2: the client needs either protocol, or one of",
-		start + "client: {build: ./gone}\n":                        ":2: build: stat ",
-		start + "client: {build: ., args: [$X]}\n":                 ":2: $X: unknown variable",
-		start + "client: {run: a $X}\n":                            ":2: $X: unknown variable",
+		start + "client: {port: 1}\n":                                  ":2: the client needs either protocol",
+		start + "client: {protocol: x}\n":                              `:2: unknown protocol "x" (valid: fake)`,
+		start + "client: {protocol: fake}\n":                           ":2: the client needs either port or address",
+		start + "client:\n protocol: fake\n port: 1\n x: 1\n":          `:5: unknown key "x" (valid: address, admin, nodes, peer, port,`,
+		start + "client: {protocol: fake, port: 1, read: bad}\n":       `:2: unknown read mode "bad" (valid: a, b)`,
+		start + "client: {protocol: fake, port: 1, nodes: 1, read: b}": ":2: client: one node has no mode b",
+		start + "client: {protocol: fake, port: 1, peer: $X}\n":        ":2: $X: unknown variable",
+		start + "client: {protocol: fake, port: 1, nodes: $DIR}\n":     ":2: cannot unmarshal",
+		start + "client: {run: a, build: .}\n":                         ":2: the client needs either protocol, or one of",
+		start + "client: {build: ./gone}\n":                            ":2: build: stat ",
+		start + "client: {build: ., args: [$X]}\n":                     ":2: $X: unknown variable",
+		start + "client: {run: a $X}\n":                                ":2: $X: unknown variable",
 	} {
 		_, err := load(t, text)
 		require.ErrorContains(t, err, "ordeal.yaml"+want, text)
@@ -186,6 +187,15 @@ func TestOptionalInterfaces(t *testing.T) {
 	require.False(t, ok)
 }
 
+func TestReads(t *testing.T) {
+	t.Parallel()
+	for client, want := range map[string]int{validClient: 2, "client: {protocol: fake, port: 1, nodes: 1}": 1, "client: {run: a}": 0} {
+		a, err := load(t, "start: db\n"+client)
+		require.NoError(t, err)
+		require.Len(t, a.Reads(), want, client)
+	}
+}
+
 func TestProbes(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -200,8 +210,9 @@ func TestProbes(t *testing.T) {
 	reporter, _ := process.As[process.LeaderReporter](a)
 	for i, n := range a.exampleNodes() {
 		leads, err := reporter.Leads(t.Context(), n)
-		require.NoError(t, err)
-		require.Equal(t, i == 1, leads)
+		if require.Equal(t, i == 1, leads); !leads {
+			require.ErrorContains(t, err, `does not contain "leader n1"`)
+		}
 		require.Equal(t, i == 0, a.Ready(t.Context(), n) == nil)
 	}
 }
@@ -213,7 +224,7 @@ func TestClientProgramExamples(t *testing.T) {
 		"raftd":        {"/built/testclient", "out1:8081"},
 		"raftd/python": {"python3", "client.py", "out1:8081"},
 	} {
-		a, err := Load(filepath.Join("../../../examples", dir, "ordeal.yaml"), nil)
+		a, err := Load(filepath.Join("../../../examples", dir, "ordeal.yaml"))
 		require.NoError(t, err)
 		nodes := proxiedNodes(t, a, process.Settings{Programs: map[string]string{clientName: "/built/testclient"}})
 		cmd, err := a.clientCommand(nodes[0])

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
@@ -32,20 +33,14 @@ type ClientOptions struct {
 	Read string `yaml:"read"`
 }
 
-// NewClient returns a client of the server with the given connection string, which connects on
-// demand. Besides the methods of its workloads, it has the methods Setup, Ready, Digest and
-// Isolation, which are those of an adapter without the node.
-func NewClient(dsn string, o ClientOptions) (process.Client, error) {
-	if !slices.Contains(sql.Drivers(), o.Driver) {
-		return nil, fmt.Errorf("sql: unknown driver %q (want %s)", o.Driver, strings.Join(sql.Drivers(), " or "))
-	}
-	if err := new(isolation).Set(cmp.Or(o.Isolation, serializable)); err != nil {
-		return nil, fmt.Errorf("sql: unknown isolation level %q (%w)", o.Isolation, err)
-	}
-	if o.Read != "" && o.Read != "primary" && o.Read != standby {
-		return nil, fmt.Errorf("sql: unknown read mode %q (want primary or standby)", o.Read)
-	}
-	return newClient(dsn, o), nil
+// Protocol is the client of a database whose address is a connection string. It connects on demand.
+var Protocol = spec.NewProtocol("sql", newClient, reads...)
+
+const standby = "standby"
+
+var reads = []process.Read{
+	{Name: "primary", About: "default; all transactions go to the primary"},
+	{Name: standby, About: "read-only transactions go to the client's node, which may be a standby"},
 }
 
 // client runs each call in a separate transaction at the configured isolation level.
@@ -56,8 +51,14 @@ type client struct {
 	options              ClientOptions
 }
 
-func newClient(dsn string, o ClientOptions) *client {
+func newClient(dsn string, o ClientOptions) (*client, error) {
+	if !slices.Contains(sql.Drivers(), o.Driver) {
+		return nil, fmt.Errorf("sql: unknown driver %q (want %s)", o.Driver, strings.Join(sql.Drivers(), " or "))
+	}
 	o.Isolation = cmp.Or(o.Isolation, serializable)
+	if err := new(isolation).Set(o.Isolation); err != nil {
+		return nil, fmt.Errorf("sql: unknown isolation level %q (%w)", o.Isolation, err)
+	}
 	level := isolations[o.Isolation].asked
 	s := &session{driver: o.Driver, dsn: cmp.Or(o.Primary, dsn), options: sql.TxOptions{Isolation: level}}
 	c := &client{local: s, writes: s, reads: s, options: o}
@@ -68,7 +69,7 @@ func newClient(dsn string, o ClientOptions) *client {
 	if o.Read == standby {
 		c.reads = c.local
 	}
-	return c
+	return c, nil
 }
 
 func (c *client) Close() {

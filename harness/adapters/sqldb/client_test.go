@@ -51,7 +51,7 @@ func servePostgres(conn net.Conn, record func(string)) {
 func TestWriteIsSentOnce(t *testing.T) {
 	t.Parallel()
 	server := fakeserver.Start(t, servePostgres)
-	c, err := NewClient("postgres://test@"+server.Addr+"/test?sslmode=disable", ClientOptions{Driver: "postgres"})
+	c, err := newClient("postgres://test@"+server.Addr+"/test?sslmode=disable", ClientOptions{Driver: "postgres"})
 	require.NoError(t, err)
 	defer c.Close()
 	for _, err := range []error{c.Put(t.Context(), "k", "v"), c.Delete(t.Context(), "k")} {
@@ -64,8 +64,8 @@ func TestWriteIsSentOnce(t *testing.T) {
 
 func TestInvalidOptions(t *testing.T) {
 	t.Parallel()
-	for _, o := range []ClientOptions{{}, {Driver: "mysql", Isolation: "none"}, {Driver: "mysql", Read: "any"}} {
-		_, err := NewClient("", o)
+	for _, o := range []ClientOptions{{}, {Driver: "mysql", Isolation: "none"}} {
+		_, err := newClient("", o)
 		require.Error(t, err, "%+v", o)
 	}
 }

@@ -1,6 +1,6 @@
 // Package sqldb provides a client for SQL databases through database/sql, and an adapter for
 // PostgreSQL. The postgres and mysql drivers are built in. To use another driver, import it in a
-// program of your own that passes NewClient to package spec.
+// program of your own that passes Protocol to spec.Load.
 //
 // Clients use one table. Keys and values are embedded in statements as hexadecimal text, which
 // avoids differences in placeholders and collations between databases.
@@ -11,7 +11,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
 	"slices"
@@ -60,62 +59,28 @@ func (i *isolation) Set(name string) error {
 	return nil
 }
 
-func (p *postgres) Flags(fs *flag.FlagSet) {
-	fs.Var((*isolation)(&p.options.Isolation), "isolation", "isolation `level` of transactions: serializable, repeatable-read (checked "+
-		"as snapshot-isolation) or read-committed; -consistency checks another level")
-}
-
-// Isolation implements harness.Isolated.
-func (p *postgres) Isolation() txn.Level { return isolations[p.options.Isolation].judged }
-
-// client returns a client of the node. It holds no connection until it runs a workload's call.
-func (p *postgres) client(n *process.Node) *client {
-	o := p.options
-	o.Read, o.Primary = n.Settings.Read, postgresDSN(n.All[0])
-	return newClient(postgresDSN(n), o)
-}
-
-// Dial returns a client of the node.
-func (p *postgres) Dial(_ context.Context, n *process.Node) (process.Client, error) {
-	return p.client(n), nil
-}
-
-// Setup implements process.Setup.
-func (p *postgres) Setup(ctx context.Context, n *process.Node) error { return p.client(n).Setup(ctx) }
-
-// Ready implements process.Ready.
-func (p *postgres) Ready(ctx context.Context, n *process.Node) error { return p.client(n).Ready(ctx) }
-
-// Digest implements process.Digests.
-func (p *postgres) Digest(ctx context.Context, n *process.Node) (string, error) {
-	return p.client(n).Digest(ctx)
-}
-
 // Isolation returns the level at which the client's transactions are checked.
 func (c *client) Isolation() txn.Level { return isolations[c.options.Isolation].judged }
 
 // Setup creates the table.
-func (c *client) Setup(ctx context.Context) error {
+func (c *client) Setup(ctx context.Context, _ *process.Node) error {
 	return c.writes.execute(ctx, cmp.Or(c.options.Create, createTable))
 }
 
-// execute runs a statement outside of a transaction and closes the connection.
+// execute runs a statement outside of a transaction.
 func (s *session) execute(ctx context.Context, statement string) error {
-	defer s.close()
 	_, err := call(ctx, s, func(c *sql.Conn) (sql.Result, error) { return c.ExecContext(ctx, statement) })
 	return err
 }
 
 // Ready queries the table on the client's own server.
-func (c *client) Ready(ctx context.Context) error {
-	defer c.local.close()
+func (c *client) Ready(ctx context.Context, _ *process.Node) error {
 	_, err := (&client{reads: c.local}).Get(ctx, "ready")
 	return err
 }
 
 // Digest returns the row count and a hash of the rows on the client's own server.
-func (c *client) Digest(ctx context.Context) (string, error) {
-	defer c.local.close()
+func (c *client) Digest(ctx context.Context, _ *process.Node) (string, error) {
 	return call(ctx, c.local, func(c *sql.Conn) (string, error) {
 		rows, err := c.QueryContext(ctx, "SELECT k, v FROM ordeal")
 		if err != nil {

@@ -4,38 +4,60 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
-	"time"
+	"regexp"
+	"strings"
 
-	"ordeal/harness/adapters/internal/tcp"
+	"ordeal/harness/adapters/spec"
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
+// ClientOptions configures a client.
+type ClientOptions struct {
+	// Read is "local", the default, or "sync" to catch up with the leader before each read.
+	Read string `yaml:"read"`
+}
+
+// Protocol is the client of one server with the protocol of ZooKeeper. It connects on demand.
+var Protocol = spec.NewProtocol("zookeeper", newClient,
+	process.Read{Name: "local", About: "default; reads the node's local state, which may be stale"},
+	process.Read{Name: syncFirst, About: "syncs with the leader before each read"})
+
+const syncFirst = "sync"
+
 // client sends requests to one server. Its session holds no state, so a new session replaces it
 // after a connection failure.
 type client struct {
-	addr string
+	session
 	sync bool
-	conn tcp.Conn
-	xid  int32
-	// timeout is the requested session timeout.
-	timeout time.Duration
-	watch   activeWatch
 	// lock is the session of the lock that the client holds or last held.
-	lock *client
+	lock session
 }
 
-func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
-	return &client{addr: n.Addr(clientPort), sync: n.Settings.Read == syncFirst, timeout: sessionTimeout}, nil
+func newClient(addr string, o ClientOptions) (*client, error) {
+	return &client{session: session{addr: addr, timeout: sessionTimeout}, sync: o.Read == syncFirst}, nil
 }
 
 func (c *client) Close() {
-	if c.lock != nil {
-		c.lock.Close()
-	}
-	c.conn.Close()
+	c.lock.close()
+	c.close()
 }
+
+// Leads reports whether the server considers itself the leader, or is the only server.
+func (c *client) Leads(ctx context.Context, _ *process.Node) (bool, error) {
+	defer c.close()
+	if err := c.dial(ctx); err != nil {
+		return false, err
+	} else if _, err := io.WriteString(c.conn, "srvr"); err != nil {
+		return false, err
+	}
+	response, err := io.ReadAll(c.conn)
+	return leaderMode.Match(response), err
+}
+
+var leaderMode = regexp.MustCompile(`Mode: (leader|standalone)`)
 
 // A znode is created once and never deleted, and its data starts with one of these prefixes. A
 // recreated znode would restart its version at 0, so a version check could confuse it with the old
@@ -47,11 +69,10 @@ const (
 
 // decodeValue decodes the data of a znode.
 func decodeValue(data string) (workloads.Value, error) {
-	switch {
-	case data == absent:
+	if value, found := strings.CutPrefix(data, presentPrefix); found {
+		return workloads.Some(value), nil
+	} else if data == absent {
 		return workloads.Value{}, nil
-	case len(data) > 0 && data[:1] == presentPrefix:
-		return workloads.Some(data[1:]), nil
 	}
 	return workloads.Value{}, fmt.Errorf("znode has unexpected data %q", data)
 }
@@ -151,8 +172,8 @@ func (c *client) swap(ctx context.Context, key string, old workloads.Value, data
 const anyVersion = -1
 
 // set writes a znode and returns its new version.
-func (c *client) set(ctx context.Context, key, data string, version int32) (int32, error) {
-	p, err := c.call(ctx, opSetData, frame(nil).bytes(znodePath(key)).bytes(data).int32(version))
+func (s *session) set(ctx context.Context, key, data string, version int32) (int32, error) {
+	p, err := s.call(ctx, opSetData, frame(nil).bytes(znodePath(key)).bytes(data).int32(version))
 	if err != nil {
 		return 0, err
 	}
@@ -164,8 +185,8 @@ func (c *client) set(ctx context.Context, key, data string, version int32) (int3
 const persistent, ephemeral = 0, 1
 
 // create creates a znode and returns the response, which holds its path and Stat.
-func (c *client) create(ctx context.Context, key, data string, kind int32) (*decoder, error) {
+func (s *session) create(ctx context.Context, key, data string, kind int32) (*decoder, error) {
 	const all = 31
 	everybody := frame(nil).int32(1).int32(all).bytes("world").bytes("anyone")
-	return c.call(ctx, opCreate, append(frame(nil).bytes(znodePath(key)).bytes(data), everybody...).int32(kind))
+	return s.call(ctx, opCreate, append(frame(nil).bytes(znodePath(key)).bytes(data), everybody...).int32(kind))
 }

@@ -14,10 +14,8 @@ const sessionPerTTL = 3
 
 // Lock implements workloads.Locks. The fence is the zxid that created the znode.
 func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error) {
-	if c.lock != nil {
-		c.lock.Close()
-	}
-	c.lock = &client{addr: c.addr, timeout: sessionPerTTL * ttl}
+	c.lock.close()
+	c.lock = session{addr: c.addr, timeout: sessionPerTTL * ttl}
 	p, err := c.lock.create(ctx, name, absent, ephemeral)
 	if err != nil {
 		_ = c.Unlock(ctx, name) // otherwise the session expires eventually
@@ -33,8 +31,8 @@ var errSessionLost = errors.New("lock session was lost")
 // Renew implements workloads.Locks with a write, which the leader rejects if the session has
 // expired.
 func (c *client) Renew(ctx context.Context, name string, ttl time.Duration) error {
-	if !c.lock.conn.IsOpen() || time.Since(c.lock.conn.Last) > ttl {
-		c.lock.Close()
+	if c.lock.conn == nil || time.Since(c.lock.last) > ttl {
+		c.lock.close()
 		return errSessionLost
 	}
 	_, err := c.lock.set(ctx, name, absent, anyVersion)
@@ -43,13 +41,10 @@ func (c *client) Renew(ctx context.Context, name string, ttl time.Duration) erro
 
 // Unlock implements workloads.Locks. Closing the session deletes the znode.
 func (c *client) Unlock(ctx context.Context, _ string) error {
-	if !c.lock.conn.IsOpen() {
+	if c.lock.conn == nil {
 		return errSessionLost
 	}
-	defer c.lock.Close()
-	if err := c.lock.conn.Begin(ctx); err != nil {
-		return err
-	}
-	_, err := c.lock.exchange(opCloseSession, nil)
+	defer c.lock.close()
+	_, err := c.lock.exchange(ctx, opCloseSession, nil)
 	return err
 }

@@ -3,6 +3,7 @@ package zookeeper
 import (
 	"context"
 	"fmt"
+	"net"
 	"time"
 
 	"ordeal/workloads"
@@ -36,15 +37,57 @@ func (e errorCode) Error() string { return fmt.Sprintf("zookeeper: error code %d
 // handle those themselves.
 var noEffectCodes = map[errorCode]bool{-102: true, -112: true, -118: true, -127: true}
 
-// call sends one request and returns the response body.
-func (c *client) call(ctx context.Context, request int32, body frame) (p *decoder, err error) {
-	err = c.conn.Do(ctx, c.connect, func() (err error) {
-		if p, err = c.exchange(request, body); err == nil && noEffectCodes[p.status] {
-			return workloads.NoEffect(p.status)
-		}
+// session is a connection with its ZooKeeper session. It is opened on demand and closed after any
+// failure, because a late response would be mistaken for that of the next request.
+type session struct {
+	addr string
+	// timeout is the requested session timeout.
+	timeout time.Duration
+	// conn is nil while the session is closed.
+	conn net.Conn
+	// last is when the last request began. After idleMax without one, the session is replaced.
+	last    time.Time
+	idleMax time.Duration
+	xid     int32
+	watch   activeWatch
+}
+
+func (s *session) close() {
+	if s.conn != nil {
+		_ = s.conn.Close() // nothing more is sent or read
+		s.conn = nil
+	}
+}
+
+// dial opens the connection, with the deadline of ctx.
+func (s *session) dial(ctx context.Context) (err error) {
+	if s.conn, err = new(net.Dialer).DialContext(ctx, "tcp", s.addr); err != nil {
 		return err
-	})
-	if err == nil && p.status != 0 {
+	}
+	return s.begin(ctx)
+}
+
+// begin starts a request on the open connection: it sets the deadline to that of ctx.
+func (s *session) begin(ctx context.Context) error {
+	s.last = time.Now()
+	deadline, _ := ctx.Deadline() // the zero time means no deadline
+	return s.conn.SetDeadline(deadline)
+}
+
+// call sends one request and returns the response body.
+func (s *session) call(ctx context.Context, request int32, body frame) (p *decoder, err error) {
+	if s.conn == nil || time.Since(s.last) > s.idleMax {
+		err = workloads.NoEffect(s.connect(ctx))
+	}
+	if err == nil {
+		p, err = s.exchange(ctx, request, body)
+	}
+	if err == nil && noEffectCodes[p.status] {
+		err = workloads.NoEffect(p.status)
+	}
+	if err != nil {
+		s.close()
+	} else if p.status != 0 {
 		err = p.status
 	}
 	return p, err
@@ -56,42 +99,46 @@ const sessionTimeout = 4 * time.Second
 // connect opens a connection and a session. Unlike a long-lived client, it does not send the last
 // zxid it saw. Servers that lost acknowledged writes would reject that zxid, which would hide the
 // loss.
-func (c *client) connect(ctx context.Context) error {
-	c.watch = activeWatch{} // watches end with their session
-	if err := c.conn.Dial(ctx, c.addr); err != nil {
+func (s *session) connect(ctx context.Context) error {
+	s.close()
+	s.watch = activeWatch{} // watches end with their session
+	if err := s.dial(ctx); err != nil {
 		return err
 	}
-	const version, seen, session, password = 0, 0, 0, ""
-	hello := frame(nil).int32(version).int64(seen).int32(int32(c.timeout.Milliseconds())).int64(session).bytes(password)
-	if err := hello.send(&c.conn); err != nil {
+	const version, seen, id, password = 0, 0, 0, ""
+	hello := frame(nil).int32(version).int64(seen).int32(int32(s.timeout.Milliseconds())).int64(id).bytes(password)
+	if err := hello.send(s.conn); err != nil {
 		return err
 	}
-	p, err := receive(&c.conn)
+	p, err := receive(s.conn)
 	if err != nil {
-		return fmt.Errorf("%s refused a session (it may have no leader): %w", c.addr, err)
+		return fmt.Errorf("%s refused a session (it may have no leader): %w", s.addr, err)
 	}
 	p.int32()
 	// After a longer idle time the server may have expired the session and would not respond.
-	c.conn.IdleMax = time.Duration(p.int32()) * time.Millisecond / 2
+	s.idleMax = time.Duration(p.int32()) * time.Millisecond / 2
 	return p.err
 }
 
-func (c *client) exchange(request int32, body frame) (*decoder, error) {
-	c.xid++
-	if err := append(frame(nil).int32(c.xid).int32(request), body...).send(&c.conn); err != nil {
+func (s *session) exchange(ctx context.Context, request int32, body frame) (*decoder, error) {
+	if err := s.begin(ctx); err != nil {
+		return nil, err
+	}
+	s.xid++
+	if err := append(frame(nil).int32(s.xid).int32(request), body...).send(s.conn); err != nil {
 		return nil, err
 	}
 	for {
-		p, err := receive(&c.conn)
+		p, err := receive(s.conn)
 		if err != nil {
 			return nil, err
 		}
 		const notification = -1
 		switch xid := p.int32(); {
 		case xid == notification:
-			c.watch = activeWatch{}
+			s.watch = activeWatch{}
 			continue
-		case p.err == nil && xid != c.xid:
+		case p.err == nil && xid != s.xid:
 			return nil, errProtocol
 		}
 		p.int64() // the server's last zxid
