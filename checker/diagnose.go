@@ -283,11 +283,12 @@ func anyWriteBetween(writes []*Op, a, b *Op) bool {
 	return slices.ContainsFunc(writes, func(w *Op) bool { return w.Invoke <= b.Return && w.latestEffectTime() >= a.Invoke })
 }
 
-// matchOutdatedRead matches a response that is older than an operation that had returned before it was
-// requested. The read is stale if other operations still observe the newer state or a successor of
-// it; otherwise that state is lost.
+// matchOutdatedRead matches a response that is older than an operation that had returned before it
+// was requested. The read is stale if a later response still observes the newer state. That state
+// is lost if a conditional write replaced the older one. Otherwise the history allows both causes.
 func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
-	writers := filter(dg.writers(dg.observedContent(o)), func(w *Op) bool { return w.Invoke <= o.Return })
+	old := dg.observedContent(o)
+	writers := filter(dg.writers(old), func(w *Op) bool { return w.Invoke <= o.Return })
 	last := dg.lastNewerOp(o, filter(dg.keyOps, (*Op).wrote), writers)
 	if dg.shrunk {
 		writers = filter(writers, dg.containsOp)
@@ -297,12 +298,15 @@ func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
 	if last == nil {
 		return diagnosis{}
 	}
+	sources := dg.writers(old)
+	replacedOld := func(r *Op) bool { return r.wrote() && r.Invoke > last.Return && !anyWriteBetween(sources, last, r) }
 	d := dg.diagnoseLostWrite(last, o)
-	persists := slices.ContainsFunc(dg.readers(dg.observedContent(o)), func(r *Op) bool { return r.Invoke > o.Return })
-	visible := func(r *Op) bool { return r.Invoke > o.Return || r.Return > o.Invoke && (r.wrote() || !persists) }
-	survives := slices.ContainsFunc(dg.readers(dg.contentAfter(last)), visible) || dg.successorObserved(last, o)
-	if d.anomaly != anomaly.IncompleteScan && survives {
+	switch {
+	case d.anomaly == anomaly.IncompleteScan:
+	case dg.newerStateSurvives(last, o):
 		d = diagnoseStaleRead(last, o)
+	case !o.wrote() && !slices.ContainsFunc(dg.readers(old), replacedOld):
+		d = diagnosis{anomaly.LostOrStale, linearizable, last, o}
 	}
 	if shown != nil && d.other == last && (d.anomaly != anomaly.Resurrected || !dg.contentAfter(shown).found) {
 		d.other = shown // keeps the counterexample minimal
@@ -310,22 +314,22 @@ func (dg *diagnoser) matchOutdatedRead(o *Op) diagnosis {
 	return d
 }
 
-// successorObserved reports whether a response after o observed a write that may have followed last,
-// the operation that o missed. It reports false if a conditional write replaced o's outdated content,
-// because later values then descend from that content instead.
-func (dg *diagnoser) successorObserved(last, o *Op) bool {
+// newerStateSurvives reports whether a response no earlier than o observed a state that o missed:
+// the one after last, or after a write that may have followed last. A write that came after o is no
+// evidence, since it overwrites a lost value and a surviving one alike.
+func (dg *diagnoser) newerStateSurvives(last, o *Op) bool {
 	old := dg.observedContent(o)
-	replacedOld := func(r *Op) bool {
-		return r.wrote() && r.Invoke > last.Return && !anyWriteBetween(dg.writers(old), last, r)
-	}
-	successors := map[content]bool{}
-	for _, w := range dg.keyOps {
-		if w.mayWrite() && w.latestEffectTime() >= last.Invoke && w.writtenContent() != old {
-			successors[w.writtenContent()] = true
-		}
-	}
-	return !o.wrote() && !slices.ContainsFunc(dg.readers(old), replacedOld) && slices.ContainsFunc(dg.keyOps, func(r *Op) bool {
-		return r.observes() && !r.ReadUnknown && r.Invoke > o.Return && successors[dg.observedContent(r)]
+	persists := slices.ContainsFunc(dg.readers(old), func(r *Op) bool { return r.Invoke > o.Return })
+	missed := filter(dg.keyOps, func(w *Op) bool {
+		return w.ID == last.ID || w.wrote() && w.Return >= last.Invoke && w.Return < o.Invoke && w.writtenContent() != old
+	})
+	return slices.ContainsFunc(missed, func(w *Op) bool {
+		v := dg.contentAfter(w)
+		rewrites := filter(dg.writers(v), func(again *Op) bool { return again.Invoke > w.Return })
+		return slices.ContainsFunc(dg.readers(v), func(r *Op) bool {
+			later := r.Invoke > o.Return || r.Return >= o.Return && (r.wrote() || !persists)
+			return later && !anyWriteBetween(rewrites, o, r)
+		})
 	})
 }
 
@@ -352,7 +356,8 @@ func (dg *diagnoser) lastNewerOp(o *Op, ops, writers []*Op) (last *Op) {
 }
 
 // matchLostElement matches the wrong read of a list or set if it lacks an acknowledged element.
-// The read is stale if a later read has the element; otherwise the element is lost.
+// The read is stale if a later read has the element. The element is lost if a read without it has
+// one that was added later. Otherwise the history allows both causes.
 func (dg *diagnoser) matchLostElement(o, wrong *Op) diagnosis {
 	w := firstOp(dg.shown, func(w *Op) bool {
 		return (w.Kind == Append || w.Kind == Add) && w.wrote() && w.Return < o.Invoke && !slices.Contains(o.Items, w.Value)
@@ -363,7 +368,16 @@ func (dg *diagnoser) matchLostElement(o, wrong *Op) diagnosis {
 	if slices.ContainsFunc(dg.keyOps, func(r *Op) bool { return r.Return > o.Return && slices.Contains(r.Items, w.Value) }) {
 		return diagnoseStaleRead(w, o)
 	}
-	return diagnosis{anomaly.LostWrite, durability, w, o}
+	addedLater := map[string]bool{}
+	for _, a := range dg.keyOps {
+		addedLater[a.Value] = addedLater[a.Value] || a.Kind == w.Kind && a.Invoke > w.Return
+	}
+	if slices.ContainsFunc(dg.keyOps, func(r *Op) bool {
+		return !slices.Contains(r.Items, w.Value) && slices.ContainsFunc(r.Items, func(e string) bool { return addedLater[e] })
+	}) {
+		return diagnosis{anomaly.LostWrite, durability, w, o}
+	}
+	return diagnosis{anomaly.LostOrStale, linearizable, w, o}
 }
 
 // Violations of session guarantees. They only select a message.

@@ -79,15 +79,21 @@ func TestDiagnosis(t *testing.T) {
 			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("2"))}},
 		{"newer value observed concurrently, then overwritten", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
 			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 4, getOp("2")), opAt(2, 6, put("3"))}},
-		{"newer value overwritten before it is read", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
+		{"newer value overwritten before it is read", `Lost write or stale read: c9 found x = "1", after a put had been acknowledged; no later read shows that it survived`, linearizable,
 			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(2, 6, put("3")), opAt(4, 8, getOp("3"))}},
+		{"older value persists until it is overwritten", `Lost write or stale read: c9 found x = "1", after a put had been acknowledged; no later read shows that it survived`, linearizable,
+			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("1")), opAt(2, 8, put("3")), opAt(4, 10, getOp("3"))}},
+		{"older value persists, then the newer one appears", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
+			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("1")), opAt(4, 8, getOp("2"))}},
+		{"a second delete explains the later absence", `Lost write or stale read: c9 found x = "1", after a delete had been acknowledged; no later read shows that it survived`, linearizable,
+			[]Op{opAt(1, 0, put("1")), opAt(2, 2, deleteOp), opAt(9, 4, getOp("1")), opAt(2, 6, deleteOp), opAt(4, 8, getOp(""))}},
 		{"one of two concurrent writes still observed", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
 			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(3, 2, put("3")), opAt(9, 4, getOp("1")), opAt(4, 6, getOp("3"))}},
 		{"a swap replaces the old value", `Lost write: c9 found x = "1", after a put had been acknowledged`, linearizable,
 			[]Op{opAt(1, 0, put("1")), opAt(2, 2, put("2")), opAt(9, 4, casOp("1", "3")), opAt(4, 6, getOp("3"))}},
-		{"an indeterminate delete cannot explain the absence", `Lost write: c9 found x absent, after a put had been acknowledged`, linearizable,
+		{"an indeterminate delete cannot explain the absence", `Lost write or stale read: c9 found x absent, after a put had been acknowledged; no later read shows that it survived`, linearizable,
 			[]Op{opAt(2, 0, Op{Kind: CAD, Expect: new("0"), Outcome: Unknown}), opAt(1, 2, put("1")), opAt(9, 4, getOp(""))}},
-		{"no log positions, value never observed again", `Lost write: c9 found x absent, after a put had been acknowledged`, linearizable,
+		{"no log positions, value never observed again", `Lost write or stale read: c9 found x absent, after a put had been acknowledged; no later read shows that it survived`, linearizable,
 			[]Op{opAt(1, 0, put("1")), opAt(9, 4, getOp("")), opAt(4, 6, getOp(""))}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -110,13 +116,14 @@ func TestDiagnosis(t *testing.T) {
 	}
 }
 
-// TestMissingElement checks that an element that a read lacks is lost only if no later read has it.
+// TestMissingElement checks that an element that a read lacks is lost only if no later read has it,
+// and a read has a later element.
 func TestMissingElement(t *testing.T) {
 	t.Parallel()
-	for want, later := range map[string][]string{"Stale read": {"1", "2"}, "Lost write": {"1"}} {
+	for want, later := range map[string][]string{"Stale read": {"1", "2"}, "Lost write": {"1", "3"}, "Lost write or stale read": {"1"}} {
 		h := &History{Ops: []Op{
 			opAt(1, 0, Op{Kind: Append, Value: "1"}), opAt(2, 2, Op{Kind: Append, Value: "2"}),
-			opAt(9, 4, Op{Kind: Get, Items: []string{"1"}}), opAt(4, 6, Op{Kind: Get, Items: later}),
+			opAt(9, 4, Op{Kind: Get, Items: []string{"1"}}), opAt(3, 6, Op{Kind: Append, Value: "3"}), opAt(4, 7, Op{Kind: Get, Items: later}),
 		}}
 		for i := range h.Ops {
 			h.Ops[i].ID = i + 1

@@ -146,7 +146,7 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 // those are known.
 func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	earlier, o := d.other, d.wrong
-	if !slices.Contains([]string{anomaly.StaleRead, anomaly.LostWrite, anomaly.Resurrected, anomaly.IncompleteScan}, d.anomaly) {
+	if !slices.Contains([]string{anomaly.StaleRead, anomaly.LostWrite, anomaly.LostOrStale, anomaly.Resurrected, anomaly.IncompleteScan}, d.anomaly) {
 		return dg.formatMessage(d, false)
 	}
 	kind, verb := "a "+earlier.Kind.String(), "served"
@@ -160,6 +160,9 @@ func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	after := fmt.Sprintf("after %s had been %s", kind, verb)
 	if by := serverName(earlier); by != "" {
 		after = fmt.Sprintf("after %s had %s %s%s", by, verb, kind, in)
+	}
+	if d.anomaly == anomaly.LostOrStale {
+		after += "; no later read shows that it survived"
 	}
 	who := cmp.Or(serverName(o), o.ClientName())
 	switch {

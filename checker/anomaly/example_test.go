@@ -14,6 +14,6 @@ func Example() {
 		{ID: 2, Client: 2, Kind: checker.Get, Key: "x", Invoke: 30, Return: 40, Outcome: checker.Ok},
 	}}
 	v := checker.Check(h, checker.Options{}).Violations[0]
-	fmt.Println(v.Anomaly == anomaly.LostWrite)
+	fmt.Println(v.Anomaly == anomaly.LostOrStale)
 	// Output: true
 }

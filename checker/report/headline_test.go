@@ -26,8 +26,8 @@ func TestHeadlines(t *testing.T) {
 		ops  []checker.Op
 		want string
 	}{
-		{[]checker.Op{one, two, found("1")}, `Lost write: c2 found x = "1", after a put had been acknowledged`},
-		{[]checker.Op{one, get}, "Lost write: c2 found x absent, after a put had been acknowledged"},
+		{[]checker.Op{one, two, found("1")}, `Lost write or stale read: c2 found x = "1", after a put had been acknowledged; no later read shows that it survived`},
+		{[]checker.Op{one, get}, "Lost write or stale read: c2 found x absent, after a put had been acknowledged; no later read shows that it survived"},
 		{[]checker.Op{one, found("3")}, `Read from nowhere: c2's get found x = "3", but that value was never written to the key`},
 	} {
 		h := &checker.History{Ops: c.ops}

@@ -36,7 +36,7 @@ func TestCheckWeakerReads(t *testing.T) {
 	code, stdout, stderr = ordeal(t, dir, "check", "-reads=own-writes", "-report=pages/good/report.html", "h.edn")
 	require.Equal(t, 0, code, "%s%s", stdout, stderr)
 	for page, words := range map[string][]string{
-		"bad":  {"<title>FAIL · register · h.edn · Ordeal</title>", "Lost write: ", "ordeal check h.edn", `id="timeline"`},
+		"bad":  {"<title>FAIL · register · h.edn · Ordeal</title>", "Lost write or stale read: ", "ordeal check h.edn", `id="timeline"`},
 		"good": {"<title>OK · register · h.edn · Ordeal</title>", "ordeal check -reads=own-writes h.edn"},
 	} {
 		html, err := os.ReadFile(filepath.Join(dir, "pages", page, "report.html"))

@@ -26,11 +26,13 @@ type Failure struct {
 }
 
 // IsStaleRead reports whether stale reads can explain the failure.
-func (f Failure) IsStaleRead() bool { return f.Name == anomaly.StaleRead }
+func (f Failure) IsStaleRead() bool {
+	return f.Name == anomaly.StaleRead || f.Name == anomaly.LostOrStale
+}
 
 // IsLoss reports whether the loss of acknowledged writes can explain the failure. A lost write
-// appears as a stale read if the key is soon overwritten, and as other anomalies in lists and
-// transactions. It cannot explain a value that was never written.
+// appears as various anomalies in lists and transactions. It cannot explain a value that was never
+// written.
 func (f Failure) IsLoss() bool {
 	return f.Name != harness.KindNoRecovery && f.Name != harness.NoPanic.Title && f.Name != anomaly.FromNowhere &&
 		f.Name != anomaly.FromFuture && f.Name != anomaly.AbortedRead
