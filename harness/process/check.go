@@ -65,6 +65,9 @@ func (s *System) checkClients() error {
 			return fmt.Errorf("client of %s: %w; -check=false skips this check", m.Name, err)
 		}
 	}
+	if err := checkLeader(s.cfg.Adapter, s.nodes[0].Stores(), leaderCheckTimeout); err != nil {
+		return harness.Permanent(err)
+	}
 	return nil
 }
 

@@ -1,0 +1,33 @@
+package process
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// leaderCheckTimeout is how long after the first successful writes a node must claim to lead.
+const leaderCheckTimeout = 10 * time.Second
+
+// checkLeader returns an error unless a store claims to be the leader within the timeout. Without
+// it, a LeaderReporter that never finds one would silently disable the faults that target the
+// leader. A single store is exempt, because many servers then hold no election.
+func checkLeader(a Adapter, stores []*Node, timeout time.Duration) error {
+	reporter, ok := As[LeaderReporter](a)
+	if !ok || len(stores) == 1 {
+		return nil
+	}
+	for end := time.Now().Add(timeout); ; time.Sleep(leaderPollInterval) {
+		var reasons strings.Builder
+		for _, n := range stores {
+			if leads, err := queryNode(reporter.Leads, n); leads {
+				return nil
+			} else if err != nil {
+				fmt.Fprintf(&reasons, "\n%s: %v", n.Name, err)
+			}
+		}
+		if !time.Now().Before(end) {
+			return fmt.Errorf("no node was the leader within %v: correct or remove the key leader or admin%s", timeout, &reasons)
+		}
+	}
+}
