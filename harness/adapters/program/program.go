@@ -14,8 +14,10 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ordeal/checker"
@@ -90,6 +92,7 @@ func (r response) seen() *workloads.Value {
 // worker is one process of the program. It has at most one operation in progress.
 type worker struct {
 	*process.ClientProcess
+	node *process.Node
 	// pending holds the request that awaits a response. responses is closed when the worker has
 	// ended, and err is then the reason.
 	pending   chan request
@@ -97,15 +100,18 @@ type worker struct {
 	err       error
 	// replaced is closed before the process is stopped for being late.
 	replaced chan struct{}
-	lastID   int
+	// ended is set once the process has exited.
+	ended  atomic.Bool
+	lastID int
 	// due is the deadline of the operation whose response has not been received, or zero.
 	due time.Time
 }
 
 // read delivers the responses until the process exits or violates the protocol, and then aborts
 // the run.
-func (w *worker) read(n *process.Node, name string) {
+func (w *worker) read(name string) {
 	defer close(w.responses)
+	defer w.ended.Store(true)
 	err := w.deliver()
 	status, stderr := w.Stop()
 	select {
@@ -113,7 +119,7 @@ func (w *worker) read(n *process.Node, name string) {
 	default:
 		w.err = fmt.Errorf("client program %s %w\nits stderr: %s", name,
 			cmp.Or(err, fmt.Errorf("exited or closed its stdout (%s)", status)), cmp.Or(strings.TrimSpace(stderr), "(empty)"))
-		n.Abort(w.err)
+		w.node.Abort(w.err)
 	}
 }
 
@@ -156,7 +162,7 @@ func (w *worker) await(ctx context.Context) (response, error) {
 // ready to use, and its methods are safe for concurrent use.
 type Pool struct {
 	mu   sync.Mutex
-	idle map[*process.Node][]*worker
+	idle []*worker
 }
 
 // Client returns a client of n that runs the given command, and starts it on first use. All calls
@@ -165,8 +171,11 @@ func (p *Pool) Client(n *process.Node, command func() *exec.Cmd) process.Client 
 	c := &client{pool: p, node: n, command: command}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if idle := p.idle[n]; len(idle) > 0 {
-		c.worker, p.idle[n] = idle[0], idle[1:]
+	// The end of a run stops its processes, which would otherwise keep the run in memory.
+	p.idle = slices.DeleteFunc(p.idle, func(w *worker) bool { return w.ended.Load() })
+	if i := slices.IndexFunc(p.idle, func(w *worker) bool { return w.node == n }); i >= 0 {
+		c.worker = p.idle[i]
+		p.idle = slices.Delete(p.idle, i, i+1)
 	}
 	return c
 }
@@ -182,11 +191,8 @@ type client struct {
 func (c *client) Close() {
 	c.pool.mu.Lock()
 	defer c.pool.mu.Unlock()
-	if c.pool.idle == nil {
-		c.pool.idle = map[*process.Node][]*worker{}
-	}
 	if c.worker != nil {
-		c.pool.idle[c.node], c.worker = append(c.pool.idle[c.node], c.worker), nil
+		c.pool.idle, c.worker = append(c.pool.idle, c.worker), nil
 	}
 }
 
@@ -216,8 +222,9 @@ func (c *client) prepare(ctx context.Context) error {
 		c.node.Abort(err)
 		return err
 	}
-	c.worker = &worker{ClientProcess: p, pending: make(chan request, 1), responses: make(chan response, 1), replaced: make(chan struct{})}
-	go c.worker.read(c.node, fmt.Sprintf("%q", strings.Join(cmd.Args, " ")))
+	c.worker = &worker{ClientProcess: p, node: c.node,
+		pending: make(chan request, 1), responses: make(chan response, 1), replaced: make(chan struct{})}
+	go c.worker.read(fmt.Sprintf("%q", strings.Join(cmd.Args, " ")))
 	return nil
 }
 

@@ -1,0 +1,24 @@
+package program
+
+import (
+	"os/exec"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/process"
+)
+
+func TestPoolForgetsEndedRuns(t *testing.T) {
+	t.Parallel()
+	var pool Pool
+	for range 3 {
+		c := pool.Client(process.NodeFor(process.Node{}, nil), func() *exec.Cmd { return exec.Command("cat") }).(*client)
+		require.Empty(t, pool.idle)
+		require.NoError(t, c.prepare(t.Context()))
+		w := c.worker
+		c.Close()
+		w.Stop() // as the end of a run does
+		<-w.responses
+	}
+}
