@@ -1,6 +1,7 @@
 package main
 
 import (
+	"debug/buildinfo"
 	"fmt"
 	"os"
 	"os/exec"
@@ -68,11 +69,24 @@ func execTester(args []string) error {
 		if bin, err = buildProgram(filepath.Join(tree, "cmd", tester)); err != nil {
 			return err
 		}
+	} else if err := checkRevision(bin, harness.Revision()); err != nil {
+		return err
 	}
 	if err := os.Setenv(usage.CommandVariable, runner.Command()); err != nil {
 		return err
 	}
 	return syscall.Exec(bin, append([]string{bin}, args...), os.Environ())
+}
+
+// checkRevision returns an error unless the executable was built from the given revision. It cannot
+// distinguish builds without version control information, or with different uncommitted changes.
+func checkRevision(bin, revision string) error {
+	info, err := buildinfo.ReadFile(bin)
+	if err == nil && info.Main.Version != revision {
+		return fmt.Errorf("%s has revision %s, but ordeal has %s: remove it, or run `go install ./cmd/...` in Ordeal's source tree",
+			bin, info.Main.Version, revision)
+	}
+	return err
 }
 
 // buildProgram builds the main package in dir and returns the path of the executable, which is in

@@ -268,7 +268,7 @@ func (h *simulationHost) do(r request, a *response) error {
 	case doStart:
 		if err := toolchain.Check(r.Path); err != nil {
 			a.Unsupported = true
-			return fmt.Errorf("%w: test it in real time, without -simulated", err)
+			return fmt.Errorf("%w: test it in real time, with -simulated=false", err)
 		}
 		return n.Start(simproc.Command{Path: r.Path, Args: r.Args, Env: r.Env, Dir: r.Dir, Stdio: r.Stdio, GoroutinePauses: h.pauses,
 			Output: outputForwarder{h, r.Node}, OnExit: func(how string) { h.send(response{Node: r.Node, Ended: how}) }})

@@ -110,7 +110,8 @@ func (in scope) bin() (string, error) {
 }
 
 // Command implements process.Adapter. It writes only the files that are missing, because some
-// servers store state in their configuration.
+// servers store state in their configuration. They need no sync: a power loss reverts only the
+// writes of the node's own processes.
 func (a *Adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	cmd, files, err := a.render(n)
 	if err != nil {
