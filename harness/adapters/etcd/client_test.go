@@ -279,3 +279,11 @@ func FuzzResponseError(f *testing.F) {
 		require.Error(t, responseError(status.Error(codes.Unknown, message)))
 	})
 }
+
+// Package spec finds these methods at run time, so a wrong signature would go unnoticed.
+var _ interface {
+	process.LeaderReporter
+	process.Transfer
+	process.Digests
+	process.Maintenance
+} = (*client)(nil)

@@ -56,3 +56,12 @@ func (a *adapter) Programs(version string) (map[string]process.GoProgram, error)
 	}
 	return a.Adapter.Programs(version)
 }
+
+// Documented implements process.Documenter.
+func (*adapter) Documented(f process.Failure) string {
+	if f.IsStaleRead() && f.Settings.Read == serializable {
+		return "a member serves serializable reads from its local state (https://etcd.io/docs/v3.5/learning/api_guarantees/); " +
+			"-read=linearizable prevents it"
+	}
+	return ""
+}

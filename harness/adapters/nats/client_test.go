@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/adapters/internal/fakeserver"
+	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
@@ -68,3 +69,11 @@ func TestKeyEscaping(t *testing.T) {
 	require.Equal(t, "k0/r/1_-", escapeKey("k0/r/1_-"))
 	require.Equal(t, "a=2eb=3d=20=2a=3e=ff", escapeKey("a.b= *>\xff"))
 }
+
+// Package spec finds these methods at run time, so a wrong signature would go unnoticed.
+var _ interface {
+	process.Setup
+	process.Ready
+	process.LeaderReporter
+	process.Transfer
+} = (*client)(nil)

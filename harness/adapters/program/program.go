@@ -98,11 +98,9 @@ type worker struct {
 	pending   chan request
 	responses chan response
 	err       error
-	// replaced is closed before the process is stopped for being late.
-	replaced chan struct{}
-	// ended is set once the process has exited.
-	ended  atomic.Bool
-	lastID int
+	// replaced is set before the process is stopped for being late, and ended once it has exited.
+	replaced, ended atomic.Bool
+	lastID          int
 	// due is the deadline of the operation whose response has not been received, or zero.
 	due time.Time
 }
@@ -114,9 +112,7 @@ func (w *worker) read(name string) {
 	defer w.ended.Store(true)
 	err := w.deliver()
 	status, stderr := w.Stop()
-	select {
-	case <-w.replaced:
-	default:
+	if !w.replaced.Load() {
 		w.err = fmt.Errorf("client program %s %w\nits stderr: %s", name,
 			cmp.Or(err, fmt.Errorf("exited or closed its stdout (%s)", status)), cmp.Or(strings.TrimSpace(stderr), "(empty)"))
 		w.node.Abort(w.err)
@@ -206,7 +202,7 @@ func (c *client) prepare(ctx context.Context) error {
 		if _, err := w.await(ctx); ctx.Err() == nil || w.due.IsZero() || time.Since(w.due) < lateMax {
 			return err
 		}
-		close(w.replaced)
+		w.replaced.Store(true)
 		_, stderr := w.Stop()
 		if c.worker = nil; w.lastID == 1 {
 			err := fmt.Errorf("client program did not respond to its first operation within %v after the timeout: "+
@@ -222,8 +218,7 @@ func (c *client) prepare(ctx context.Context) error {
 		c.node.Abort(err)
 		return err
 	}
-	c.worker = &worker{ClientProcess: p, node: c.node,
-		pending: make(chan request, 1), responses: make(chan response, 1), replaced: make(chan struct{})}
+	c.worker = &worker{ClientProcess: p, node: c.node, pending: make(chan request, 1), responses: make(chan response, 1)}
 	go c.worker.read(fmt.Sprintf("%q", strings.Join(cmd.Args, " ")))
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/adapters/internal/fakeserver"
+	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
@@ -117,3 +118,10 @@ func TestInvalidOptions(t *testing.T) {
 		require.Error(t, err, "%+v", o)
 	}
 }
+
+// Package spec finds these methods at run time, so a wrong signature would go unnoticed.
+var _ interface {
+	process.Ready
+	process.LeaderReporter
+	process.Maintenance
+} = (*client)(nil)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/adapters/internal/fakeserver"
+	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
@@ -69,3 +70,12 @@ func TestInvalidOptions(t *testing.T) {
 		require.Error(t, err, "%+v", o)
 	}
 }
+
+// Package spec finds these methods at run time, so a wrong signature would go unnoticed.
+var _ interface {
+	process.Setup
+	process.Ready
+	process.LeaderReporter
+	process.Digests
+	process.Maintenance
+} = postgresClient{}

@@ -116,16 +116,8 @@ func (d *decoder) version() int32 {
 }
 
 func (c *client) Put(ctx context.Context, key, value string) error {
-	for {
-		if _, err := c.set(ctx, key, presentPrefix+value, anyVersion); err != noNode {
-			return err
-		}
-		if _, err := c.create(ctx, key, presentPrefix+value, persistent); err != nodeExists {
-			return err
-		}
-		// Another client created the znode. Both requests were rejected, so retrying is safe, and
-		// it terminates because znodes are never deleted.
-	}
+	_, err := c.Change(ctx, key, value)
+	return err
 }
 
 func (c *client) Delete(ctx context.Context, key string) error {

@@ -12,7 +12,8 @@ import (
 // the latest change. The revision of a change is the znode's version. Missed versions are reported
 // as compacted.
 
-// Change implements workloads.Watches.
+// Change implements workloads.Watches. A write that finds no znode was rejected, so repeating it is
+// safe. The loop ends because znodes are never deleted.
 func (c *client) Change(ctx context.Context, key, value string) (int64, error) {
 	for {
 		version, err := c.set(ctx, key, presentPrefix+value, anyVersion)
