@@ -44,5 +44,6 @@ func Outside(p world.Proc, f func()) {
 	f()
 }
 
-// pollInterval is the interval at which RunWhile polls in real time.
-const pollInterval = 2 * time.Millisecond
+// pollInterval is the interval at which RunWhile polls in real time. Among simulated processes,
+// each poll costs a turn.
+const pollInterval = 10 * time.Millisecond

@@ -42,6 +42,10 @@ const (
 	dataDir   = "data"
 )
 
+// latencies are the network latencies of consecutive seeds. Slow networks are cheaper to simulate and
+// keep races open for longer, but fast ones must be covered too.
+var latencies = []time.Duration{4 * time.Millisecond, 2 * time.Millisecond, 4 * time.Millisecond, time.Millisecond, 4 * time.Millisecond}
+
 // overheadMax is the simulated time that a run may take in addition to its fault phase.
 const overheadMax = 10 * time.Minute
 
@@ -70,7 +74,8 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	}
 	defer events.Close()
 	logEvent := func(at time.Duration, text string) { events.Add(nodelog.Line{At: world.Time(at), Text: text}) }
-	world, err := simproc.New(simproc.Config{Seed: p.worldSeed(), Dir: filepath.Join(dir, "nodes"), Events: logEvent})
+	world, err := simproc.New(simproc.Config{Seed: p.worldSeed(), Dir: filepath.Join(dir, "nodes"), Events: logEvent,
+		Latency: latencies[p.Seed%uint64(len(latencies))]})
 	if err != nil {
 		return nil, err
 	}

@@ -121,7 +121,7 @@ func (s *simulation) receive() {
 	}
 }
 
-// call sends a request and waits for the response, which takes about a simulated millisecond.
+// call sends a request and waits for the response, which takes at most one turn.
 func (s *simulation) call(r request) (response, error) {
 	done := make(chan response, 1)
 	s.mu.Lock()

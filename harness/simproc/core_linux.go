@@ -56,6 +56,11 @@ func (c *core) release() {
 // enter pins the current thread to the core. A failure only costs performance and is ignored.
 func (c *core) enter() (leave func()) {
 	runtime.LockOSThread()
+	// With this policy, which processes inherit, waking a process does not preempt the waker.
+	if attr, err := unix.SchedGetAttr(0, 0); err == nil && attr.Policy == unix.SCHED_NORMAL {
+		attr.Policy = unix.SCHED_BATCH
+		_ = unix.SchedSetAttr(0, attr, 0)
+	}
 	var before unix.CPUSet
 	if c.Count() == 0 || unix.SchedGetaffinity(0, &before) != nil || unix.SchedSetaffinity(0, &c.CPUSet) != nil {
 		return runtime.UnlockOSThread

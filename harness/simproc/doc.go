@@ -3,6 +3,6 @@
 //
 // Package toolchain builds the programs with a modified Go runtime that executes in turns. A
 // [World] schedules the turns, delivers packets between nodes, and injects link and node faults. A
-// turn covers one millisecond of simulated time, which is the minimum packet latency. Processes
+// turn covers the minimum packet latency, one millisecond of simulated time by default. Processes
 // cannot affect each other within a turn, so all runnable processes can execute it in parallel.
 package simproc

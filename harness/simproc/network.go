@@ -31,8 +31,8 @@ func (w *World) link(from, to *Node) *link {
 	return l
 }
 
-// SetLink sets the behavior of a directed link. A healthy link has a latency of 1 to 2 ms. A stream
-// that loses a packet waits for its retransmission.
+// SetLink sets the behavior of a directed link. A healthy link adds up to 1 ms to Config.Latency. A
+// stream that loses a packet waits for its retransmission.
 func (w *World) SetLink(from, to *Node, how world.Link) {
 	l := w.link(from, to)
 	if l.Link == how {
@@ -63,7 +63,7 @@ func (w *World) send(from *Node, b []byte) {
 	w.sent++
 	p := packet{seq: w.sent, from: from, to: from, b: b}
 	if ip == hostIP {
-		p.at, p.to = at+latencyMin, nil
+		p.at, p.to = at, nil // served before the next turn
 		w.queue.Push(p.at, p.seq, p)
 		return
 	}
@@ -104,7 +104,7 @@ func (w *World) scheduleArrival(l *link, p packet, at int64) {
 		w.counts.Delayed++
 		at += w.rng.Int64N(int64(l.Delay))
 	}
-	p.at = at + latencyMin + w.rng.Int64N(jitterMax)
+	p.at = at + int64(w.cfg.Latency) + w.rng.Int64N(jitterMax)
 	if stream {
 		p.at = max(p.at, l.last+1)
 		l.last = p.at

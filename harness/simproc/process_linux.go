@@ -10,6 +10,9 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // process is one incarnation of a program.
@@ -28,15 +31,23 @@ type pipe int
 
 func (p pipe) Read(b []byte) (int, error) {
 	for {
-		n, err := syscall.Read(int(p), b)
+		// Raw calls keep Go's scheduler from handing the processor to another thread in every turn.
+		// The wait is in ppoll because signals interrupt it, unlike read, so the garbage collector
+		// can still stop this goroutine while a process hangs.
+		ready := unix.PollFd{Fd: int32(p), Events: unix.POLLIN}
+		n, _, err := syscall.RawSyscall6(syscall.SYS_PPOLL, uintptr(unsafe.Pointer(&ready)), 1, 0, 0, 0, 0)
+		if err == 0 {
+			n, _, err = syscall.RawSyscall(syscall.SYS_READ, uintptr(p), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
+		}
 		switch {
 		case err == syscall.EINTR:
-		case err != nil:
+			runtime.Gosched()
+		case err != 0:
 			return 0, err
 		case n == 0:
 			return 0, io.EOF
 		default:
-			return n, nil
+			return int(n), nil
 		}
 	}
 }

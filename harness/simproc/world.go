@@ -18,8 +18,6 @@ import (
 const (
 	// epoch is the Unix time at which each simulation begins, in nanoseconds.
 	epoch = int64(1_800_000_000e9)
-	// latencyMin is the minimum packet latency, and thus how long processes can run independently.
-	latencyMin = int64(time.Millisecond)
 	// jitterMax is the maximum additional latency on a healthy link.
 	jitterMax = int64(time.Millisecond)
 	// never is a time that is never reached.
@@ -37,6 +35,9 @@ type Config struct {
 	Events func(at time.Duration, text string)
 	// TurnMax is the real time after which a process's turn counts as hung. The default is 30 s.
 	TurnMax time.Duration
+	// Latency is the minimum packet latency, 1 ms by default. It is also the simulated time that a
+	// turn covers, so a longer latency needs fewer turns.
+	Latency time.Duration
 }
 
 // turnMaxDefault is a generous limit for one turn on a busy machine.
@@ -70,6 +71,8 @@ type World struct {
 func New(cfg Config) (*World, error) {
 	if cfg.Dir == "" {
 		return nil, errors.New("invalid config: missing Dir")
+	} else if cfg.Latency < 0 {
+		return nil, fmt.Errorf("invalid config: negative Latency %v", cfg.Latency)
 	}
 	if err := supported(); err != nil {
 		return nil, err
@@ -82,7 +85,7 @@ func New(cfg Config) (*World, error) {
 		return nil, fmt.Errorf("create node directory: %w", err)
 	}
 	cfg.Dir = dir
-	cfg.TurnMax = cmp.Or(cfg.TurnMax, turnMaxDefault)
+	cfg.TurnMax, cfg.Latency = cmp.Or(cfg.TurnMax, turnMaxDefault), cmp.Or(cfg.Latency, time.Millisecond)
 	w := &World{
 		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0)), now: epoch, trace: xxhash.New(),
 		byIP: map[[4]byte]*Node{}, links: map[path]*link{}, watchdog: newWatchdog(), core: newCore(),
@@ -153,7 +156,7 @@ func (w *World) step(limit int64) {
 		next = min(next, w.queue[0].Key)
 	}
 	w.now = max(w.now, next)
-	until := w.now + latencyMin - 1
+	until := w.now + int64(w.cfg.Latency) - 1
 	for len(w.queue) > 0 && w.queue[0].Key <= until {
 		w.deliver(w.queue.Pop())
 	}

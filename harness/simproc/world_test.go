@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -52,6 +53,7 @@ func TestSeedDeterminesRun(t *testing.T) {
 	other, _ := runGreet(t, program, 2)
 	require.NotEqual(t, out, other)
 	t.Run("stdio", func(t *testing.T) { checkStdio(t, program) })
+	t.Run("hung process", func(t *testing.T) { checkHang(t, program) })
 	t.Run("kills during requests", func(t *testing.T) {
 		dir, all := t.TempDir(), "" // a process can observe the name of its directory
 		for seed := range testutil.Size[uint64](4, 200) {
@@ -69,7 +71,7 @@ func TestSeedDeterminesRun(t *testing.T) {
 // runKills runs a server and three clients. It kills the server twice and cuts its power once, each
 // time shortly after a request has arrived. It returns the clients' output and the trace hash.
 func runKills(t *testing.T, program, dir string, seed uint64) (string, uint64) {
-	w, err := New(Config{Seed: seed, Dir: dir})
+	w, err := New(Config{Seed: seed, Dir: dir, Latency: time.Duration(1+seed%4) * time.Millisecond})
 	require.NoError(t, err)
 	var out, log bytes.Buffer
 	server, serve := w.AddNode("server"), Command{Path: program, Output: &log, GoroutinePauses: 60}
@@ -94,6 +96,19 @@ func runKills(t *testing.T, program, dir string, seed uint64) (string, uint64) {
 	require.NoError(t, err)
 	require.Empty(t, left)
 	return out.String(), w.TraceHash()
+}
+
+// checkHang checks that the watchdog ends a process that never ends its turn, even if the garbage
+// collector has to stop the goroutine that waits for the process.
+func checkHang(t *testing.T, program string) {
+	w, err := New(Config{Dir: t.TempDir(), TurnMax: time.Millisecond})
+	require.NoError(t, err)
+	defer w.Close()
+	n := w.AddNode("server")
+	require.NoError(t, n.Start(Command{Path: program, Args: []string{"spin"}}))
+	defer time.AfterFunc(watchdogInterval/2, runtime.GC).Stop()
+	_, _ = w.RunWhile(n.Up, time.Minute)
+	require.Contains(t, n.ExitStatus(), "hung")
 }
 
 // checkStdio checks that a process's standard input and output are the connection, and that a cut

@@ -1,5 +1,6 @@
 // Greet runs an HTTP server or, given a URL, sends five requests. Given "-", it sends one request
-// to its standard output, and copies its standard input to its standard error.
+// to its standard output, and copies its standard input to its standard error. Given "spin", it
+// never ends its turn.
 package main
 
 import (
@@ -19,6 +20,9 @@ func main() {
 		http.HandleFunc("/save", save)
 		fmt.Println(http.ListenAndServe(":80", nil))
 		return
+	}
+	for os.Args[1] == "spin" { // simulated time passes only while all goroutines are blocked
+		runtime.Gosched()
 	}
 	if os.Args[1] == "-" {
 		fmt.Print("GET / HTTP/1.0\r\n\r\n")
