@@ -63,9 +63,7 @@ func (n *node) collectGarbage(p world.Proc) {
 
 // isTxnPDLeader reports whether this member is the PD leader of a transactional cluster.
 func (n *node) isTxnPDLeader() (leads bool) {
-	ctx, cancel := context.WithTimeout(context.Background(), inspectTimeout)
-	defer cancel()
-	_ = n.instance.Inspect(ctx, func(_ *store.Store, m *pd.Member) {
+	_ = n.inspect(context.Background(), func(_ *store.Store, m *pd.Member) {
 		leads = m != nil && m.Term() > 0 &&
 			slices.ContainsFunc(m.Stores(), func(s core.StoreInfo) bool { return ServesTxn(s.Meta) })
 	})

@@ -51,8 +51,7 @@ func loadFile(fs *flag.FlagSet, path string, set map[string]bool) error {
 	}
 	var values map[string]any
 	if err := toml.Unmarshal(text, &values); err != nil {
-		var decodeErr *toml.DecodeError
-		if errors.As(err, &decodeErr) {
+		if decodeErr, ok := errors.AsType[*toml.DecodeError](err); ok {
 			line, _ := decodeErr.Position()
 			return fmt.Errorf("%s, line %d: %w", path, line, err)
 		}

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -92,7 +93,9 @@ func clientsMax() int {
 
 // registerMonitoring registers the endpoints that reveal no user data.
 func (n *node) registerMonitoring(mux *http.ServeMux) {
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) { writeStatus(w, n.checkHealth(r.Context())) })
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) {
+		writeStatus(w, n.inspect(r.Context(), func(*store.Store, *pd.Member) {}))
+	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { writeStatus(w, n.checkReady(r.Context())) })
 	mux.Handle("GET /metrics", n.metrics())
 }
@@ -144,12 +147,12 @@ func writeStatus(w http.ResponseWriter, err error) {
 	fmt.Fprintln(w, "ok")
 }
 
-// checkHealth returns an error if the node's event loop is unresponsive. Such a node should be
-// restarted.
-func (n *node) checkHealth(ctx context.Context) error {
+// inspect calls f between two steps of the node. It returns an error if the node's event loop is
+// unresponsive for inspectTimeout. Such a node should be restarted.
+func (n *node) inspect(ctx context.Context, f func(*store.Store, *pd.Member)) error {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	if n.instance.Inspect(ctx, func(*store.Store, *pd.Member) {}) != nil {
+	if n.instance.Inspect(ctx, f) != nil {
 		return fmt.Errorf("no progress for %v: the disk may be stalled, or the machine overloaded", inspectTimeout)
 	}
 	return nil
@@ -164,7 +167,7 @@ func (n *node) checkReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	var why error
-	err := n.instance.Inspect(ctx, func(s *store.Store, m *pd.Member) {
+	err := n.inspect(ctx, func(s *store.Store, m *pd.Member) {
 		if s == nil {
 			why = checkVoter(m, n.id())
 			return
@@ -176,11 +179,8 @@ func (n *node) checkReady(ctx context.Context) error {
 			}
 		}
 	})
-	if err != nil {
-		return n.checkHealth(ctx)
-	}
-	if why != nil {
-		return why
+	if err := cmp.Or(err, why); err != nil {
+		return err
 	}
 	return n.checkPDLeader(ctx)
 }
@@ -207,9 +207,7 @@ var errNotLeader = errors.New("node is not the PD leader")
 // argument is true, it fetches the view from that node.
 func (n *node) view(ctx context.Context, others bool) (*View, error) {
 	var v *View
-	inspectCtx, cancel := context.WithTimeout(ctx, inspectTimeout)
-	defer cancel()
-	_ = n.instance.Inspect(inspectCtx, func(_ *store.Store, m *pd.Member) {
+	_ = n.inspect(ctx, func(_ *store.Store, m *pd.Member) {
 		if m != nil && m.Term() > 0 {
 			v = n.viewOf(m)
 		}

@@ -7,8 +7,12 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -77,20 +81,21 @@ func TestRollingRestarts(t *testing.T) {
 	for i := range seen {
 		writers.Go(func() { seen[i].run(kv, []byte(strconv.Itoa(i)), stop) })
 	}
-	restarted := 0
+	restarted, pids := 0, c.PIDs()
 	for range *rollingRounds {
-		for _, name := range c.Nodes() {
-			began := time.Now()
-			ctx, cancel := context.WithTimeout(t.Context(), rollingRestartTimeout)
-			err = errors.Join(err, c.Restart(ctx, o, name))
-			cancel()
+		for i, at := range slices.Concat(c.Topology.PD, c.Topology.Stores) {
+			role := daemon.Store
+			if i < len(c.Topology.PD) {
+				role = daemon.RolePD
+			}
+			name, began := fmt.Sprint(role, at.ID), time.Now()
+			pids[i] = restartNode(t, pids[i], at, string(role), "-config="+filepath.Join(o.Dir, name+".toml"))
 			t.Logf("%s %s restarted %s after %v", began.Format("15:04:05.000"), time.Now().Format("15:04:05.000"), name, time.Since(began))
 			restarted++
 		}
 	}
 	close(stop)
 	writers.Wait()
-	require.NoError(t, err)
 	total := rollingStats{}
 	for _, s := range seen {
 		total.calls += s.calls
@@ -104,6 +109,24 @@ func TestRollingRestarts(t *testing.T) {
 		total.unknown, len(total.violations), total.worst, total.worstAt.Format("15:04:05.000"))
 	require.Empty(t, total.violations)
 	require.LessOrEqual(t, float64(total.unknown), rollingUnknownFraction*float64(total.calls))
+}
+
+// restartNode stops a node gracefully, so that it transfers its leaderships, starts it with the
+// given arguments, and waits until it is ready. It returns the new process ID.
+func restartNode(t *testing.T, pid int, at daemon.NodeAddrs, args ...string) int {
+	t.Helper()
+	const interval = 50 * time.Millisecond
+	require.NoError(t, syscall.Kill(pid, syscall.SIGTERM))
+	require.Eventually(t, func() bool { return syscall.Kill(pid, 0) != nil }, rollingRestartTimeout, interval, "%s does not stop", args)
+	node := &cluster{cmd: exec.CommandContext(t.Context(), binary, args...)}
+	node.cmd.Stdout, node.cmd.Stderr = node, node
+	require.NoError(t, node.cmd.Start())
+	var exited sync.WaitGroup
+	exited.Go(func() { _ = node.cmd.Wait() }) // the end of the test kills the node
+	t.Cleanup(exited.Wait)
+	ready := func() bool { return daemon.NewStatusClient(nil).Ready(t.Context(), at.Clients) == nil }
+	require.Eventually(t, ready, rollingRestartTimeout, interval, "%s is not ready: %s", args, node)
+	return node.cmd.Process.Pid
 }
 
 // run writes increasing numbers to a key that only this client writes, and reads them back.
