@@ -56,11 +56,7 @@ func (a admin) boundary(key []byte) []byte {
 }
 
 func (a admin) client(p world.Proc) *kvclient.Client {
-	return newClient(p, a.pdMembers(), kvclient.Options{CallTimeout: a.timeout, OpTimeout: a.timeout})
-}
-
-func newClient(p world.Proc, pdMembers []world.Addr, o kvclient.Options) *kvclient.Client {
-	return kvclient.New(p, pdMembers, o)
+	return kvclient.New(p, a.pdMembers(), kvclient.Options{CallTimeout: a.timeout, OpTimeout: a.timeout})
 }
 
 // publishRegion publishes the region of a successful response, if any, and returns err.
@@ -198,15 +194,14 @@ const (
 
 // SplitKey implements nemesis.Splits.
 func (a admin) SplitKey(p world.Proc, id uint64) []byte {
-	if keys := a.dataKeys(p, a.findRegion(p, id), 1); len(keys) > 0 {
-		return keys[0]
+	keys := a.dataKeys(p, a.findRegion(p, id), 1)
+	if len(keys) == 0 && a.splitEmpty {
+		keys = a.SplitKeys(p, id, 1)
 	}
-	if a.splitEmpty {
-		if keys := a.SplitKeys(p, id, 1); len(keys) > 0 {
-			return keys[0]
-		}
+	if len(keys) == 0 {
+		return nil
 	}
-	return nil
+	return keys[0]
 }
 
 // SplitKeys implements nemesis.BatchSplits. If the region has too little data, it adds unused keys,

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"ordeal/internal/engine"
+	"ordeal/pd"
+	"ordeal/system/store"
 	"ordeal/world"
 	"ordeal/world/real"
 )
@@ -54,10 +56,10 @@ func NewReal(cfg Config, dir string) (*Real, error) {
 	c := &Real{Remote: newRemote(cfg, w, w.Up)}
 	var nodes []world.Node
 	for _, id := range cfg.pdNodes() {
-		nodes = append(nodes, cfg.pdNode(id, engine.NewDirDisk(filepath.Join(dir, PDName(id))), pdHooks{}))
+		nodes = append(nodes, pdNode(cfg, id, engine.NewDirDisk(filepath.Join(dir, PDName(id))), pd.New))
 	}
 	for _, id := range cfg.storeNodes() {
-		nodes = append(nodes, cfg.storeNode(id, engine.NewDirDisk(filepath.Join(dir, storeName(id))), storeHooks{}))
+		nodes = append(nodes, storeNode(cfg, id, engine.NewDirDisk(filepath.Join(dir, storeName(id))), store.New))
 	}
 	for _, n := range nodes {
 		if err := c.World.AddNode(n); err != nil {

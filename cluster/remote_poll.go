@@ -8,7 +8,6 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
-	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
 	"ordeal/nemesis"
@@ -22,10 +21,9 @@ const statusTimeout = 300 * time.Millisecond
 // poll fetches the regions from PD and then queries each peer for its state. If PD is unreachable,
 // it returns the result of the last poll and an error.
 func (c *Remote) poll(p world.Proc) ([]storeView, error) {
-	cl := newClient(p, c.cfg.pdMembers(), kvclient.Options{CallTimeout: realAdminTimeout, OpTimeout: realAdminTimeout})
 	regions, err := []*pdpb.Region(nil), errors.New("PD is down")
 	if slices.ContainsFunc(c.cfg.pdNodes(), c.isUp) {
-		regions, err = cl.Regions()
+		regions, err = c.client(p).Regions()
 	}
 	if err != nil {
 		c.mu.Lock()
@@ -36,7 +34,7 @@ func (c *Remote) poll(p world.Proc) ([]storeView, error) {
 	for i, id := range c.cfg.storeNodes() {
 		all[i] = storeView{store: id, up: c.isUp(id)}
 	}
-	cl = newClient(p, c.cfg.pdMembers(), kvclient.Options{CallTimeout: statusTimeout, OpTimeout: statusTimeout})
+	cl := kvclient.New(p, c.cfg.pdMembers(), kvclient.Options{CallTimeout: statusTimeout, OpTimeout: statusTimeout})
 	// Locate the PD leader first, because Status tries each node only once.
 	if _, err := cl.Stores(); err != nil {
 		return nil, err
@@ -58,7 +56,10 @@ func (c *Remote) poll(p world.Proc) ([]storeView, error) {
 			began := p.Now()
 			status, desc, err := cl.Status(r, m)
 			if err == nil && desc != nil {
-				k.peers = append(k.peers, peerFromStatus(m, desc, status))
+				k.peers = append(k.peers, event.Peer{
+					Region: desc, Peer: m.GetId(), Initialized: true, Leader: status.GetLeader().GetId() == m.GetId(),
+					Term: status.GetTerm(), Truncated: status.GetTruncatedIndex(), Applied: status.GetAppliedIndex(),
+				})
 			}
 			timedOut[m.GetStoreId()] = err != nil && p.Now().Sub(began) >= statusTimeout
 		}
@@ -69,34 +70,31 @@ func (c *Remote) poll(p world.Proc) ([]storeView, error) {
 	return all, nil
 }
 
-// peerFromStatus converts a peer's status response to an event.Peer.
-func peerFromStatus(m *metapb.Peer, r *metapb.Region, st *ordealpb.RegionStatus) event.Peer {
-	v := event.Peer{
-		Region: r, Peer: m.GetId(), Initialized: true,
-		Leader: st.GetLeader().GetId() == m.GetId(), Term: st.GetTerm(), Truncated: st.GetTruncatedIndex(),
+// checkQuiescent polls the cluster, and returns an error with the reason if it is not quiescent.
+func (c *Remote) checkQuiescent(p world.Proc) error {
+	all, err := c.poll(p)
+	if err != nil {
+		return err
 	}
-	v.Applied = st.GetAppliedIndex()
-	return v
-}
-
-// quiescenceBlocker returns the reason why the polled cluster is not quiescent, or "" if it is.
-func (c *Remote) quiescenceBlocker(all []storeView) string {
 	// PD may not know yet of a region that was just split off.
 	regions := currentRegions(all)
 	next := []byte{}
 	for i, r := range regions {
 		if string(r.region.GetStartKey()) != string(next) {
-			return "no known region starts at key " + region.FormatKey(next)
+			return errors.New("no known region starts at key " + region.FormatKey(next))
 		}
 		next = r.region.GetEndKey()
 		if len(next) == 0 && i < len(regions)-1 {
-			return region.Format(r.region) + " is unbounded but is not the last region"
+			return errors.New(region.Format(r.region) + " is unbounded but is not the last region")
 		}
 	}
 	if len(regions) == 0 || len(next) > 0 {
-		return "no known region starts at key " + region.FormatKey(next)
+		return errors.New("no known region starts at key " + region.FormatKey(next))
 	}
-	return quiescenceBlocker(all, c.cfg.Replicas)
+	if why := quiescenceBlocker(all, c.cfg.Replicas); why != "" {
+		return errors.New(why)
+	}
+	return nil
 }
 
 // region returns the current descriptor of a region, or nil.
@@ -128,7 +126,7 @@ func (c *Remote) PDLeader() world.NodeID {
 			if leader != 0 || !c.isUp(c.cfg.pdNodes()[i]) {
 				continue
 			}
-			cl := newClient(p, []world.Addr{at},
+			cl := kvclient.New(p, []world.Addr{at},
 				kvclient.Options{CallTimeout: realAdminTimeout, OpTimeout: realAdminTimeout})
 			if _, id, err := cl.PDMembers(); err == nil {
 				leader = world.NodeID(id)

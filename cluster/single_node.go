@@ -48,23 +48,21 @@ func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (
 	}
 	p := &SingleNode{World: real.New(net), inspections: make(chan func())}
 	disk := engine.NewDirDisk(filepath.Join(dir, "data"))
-	node := cfg.storeNode(id, disk, storeHooks{onBoot: func(n *store.Store) { p.store = n }})
 	if id >= PDNode && id < FirstClient {
-		node = cfg.pdNode(id, disk, pdHooks{onBoot: func(m *pd.Member) { p.pd = m }})
+		return p, p.World.AddNode(pdNode(cfg, id, disk, inspectable(p, &p.pd, pd.New)))
 	}
-	boot := node.Boot
-	node.Boot = func(envs []world.Env) ([]world.Actor, error) {
-		actors, err := boot(envs)
-		if err != nil {
+	return p, p.World.AddNode(storeNode(cfg, id, disk, inspectable(p, &p.store, store.New)))
+}
+
+// inspectable wraps create so that it saves the new actor in a field of sn and makes it inspectable.
+func inspectable[C any, A world.Actor](sn *SingleNode, field *A, create createFunc[C, A]) createFunc[C, world.Actor] {
+	return func(cfg C, env world.Env, eng *engine.Engine) (_ world.Actor, err error) {
+		if *field, err = create(cfg, env, eng); err != nil {
 			return nil, err
 		}
-		p.World.SetClusterID(p.clusterID())
-		for i, a := range actors {
-			actors[i] = inspectableActor{Actor: a, node: p}
-		}
-		return actors, nil
+		sn.World.SetClusterID(sn.clusterID())
+		return inspectableActor{Actor: *field, node: sn}, nil
 	}
-	return p, p.World.AddNode(node)
 }
 
 // clusterID returns the ID of the node's cluster, or 0 if it has not joined one. It must be called

@@ -1,12 +1,10 @@
 package cluster
 
 import (
-	"fmt"
+	"slices"
 	"time"
 
 	"ordeal/internal/proto/region"
-	"ordeal/system/kvclient"
-	"ordeal/world"
 )
 
 // A cluster that starts with many regions is split in two generations. A split is cheap, because
@@ -31,22 +29,20 @@ const (
 
 // startManyRegions implements Start for a cluster with many regions.
 func (c *Sim) startManyRegions() error {
-	keys := c.cfg.SplitKeys
-	if why := c.WaitQuiescent(startTimeout); why != "" {
-		return fmt.Errorf("cluster: the first region is not ready after %v: %s", startTimeout, why)
-	}
-	first, rest := splitKeyGenerations(keys, len(c.stores))
-	if err := c.splitAll([][][]byte{first}); err != nil {
+	if err := checkReady(c.WaitQuiescent(startTimeout)); err != nil {
 		return err
 	}
-	c.awaitBalanced(balanceTimeout)
-	if err := c.splitAll(rest); err != nil {
+	first, rest := splitKeyGenerations(c.cfg.SplitKeys, len(c.stores))
+	if err := c.splitAll("cut", true, first); err != nil {
 		return err
 	}
-	if why := c.WaitQuiescent(startTimeout); why != "" {
-		return fmt.Errorf("cluster: not ready after %v: %s", startTimeout, why)
+	c.runUntil(balanceTimeout, func() bool {
+		return c.QuiescenceBlocker() == "" && isBalanced(currentRegions(c.storeViews()), len(c.stores))
+	})
+	if err := c.splitAll("cut", true, rest...); err != nil {
+		return err
 	}
-	return nil
+	return checkReady(c.WaitQuiescent(startTimeout))
 }
 
 // splitKeyGenerations divides the split keys into two generations. The first result holds the keys
@@ -67,60 +63,6 @@ func splitKeyGenerations(keys [][]byte, stores int) (first [][]byte, rest [][][]
 	return first, rest
 }
 
-// splitAll splits regions concurrently, with one proc per list of keys.
-func (c *Sim) splitAll(lists [][][]byte) error {
-	var failed error
-	remaining := len(lists)
-	for _, keys := range lists {
-		c.World.Go(SetupNode, "cut", func(p world.Proc) {
-			if err := splitRegion(p, c.cfg.pdMembers(), keys); err != nil {
-				failed = err
-			}
-			remaining--
-		})
-	}
-	if !c.World.RunWhile(func() bool { return remaining > 0 }, c.World.Now().Add(startTimeout)) {
-		return fmt.Errorf("cluster: not split into %d regions after %v", len(c.cfg.SplitKeys)+1, startTimeout)
-	}
-	return failed
-}
-
-// splitRegion splits one region at keys, in batches of the maximum size, within startTimeout.
-func splitRegion(p world.Proc, pdMembers []world.Addr, keys [][]byte) error {
-	end := p.Now().Add(startTimeout)
-	cl := newClient(p, pdMembers, kvclient.Options{OpTimeout: startTimeout})
-	for len(keys) > 0 {
-		r, _, err := cl.LocateRegion(keys[0])
-		if err != nil {
-			return fmt.Errorf("cluster: split at %q: %w", keys[0], err)
-		}
-		some := keys[:min(len(keys), region.SplitKeysMax)]
-		if string(r.GetStartKey()) == string(keys[0]) {
-			keys = keys[len(some):] // a batch split is atomic
-			continue
-		}
-		// The original region becomes the last part, which contains the remaining keys. The next
-		// iteration checks the outcome.
-		_, err = cl.BatchSplit(some, true)
-		if p.Now() >= end {
-			return fmt.Errorf("cluster: split at %q timed out after %v (last error: %v)", keys[0], startTimeout, err)
-		}
-		if err != nil {
-			p.Sleep(splitPause)
-		}
-	}
-	return nil
-}
-
-// awaitBalanced runs the simulation for up to limit, until replicas and leaders are balanced across the
-// stores.
-func (c *Sim) awaitBalanced(limit time.Duration) {
-	end := c.World.Now().Add(limit)
-	for c.World.Now() < end && !(c.QuiescenceBlocker() == "" && isBalanced(currentRegions(c.storeViews()), len(c.stores))) {
-		c.World.Run(min(end, c.World.Now().Add(settlePollInterval)))
-	}
-}
-
 // isBalanced reports whether leaders and replicas are balanced across the stores.
 func isBalanced(all []regionView, stores int) bool {
 	leaders, replicas := make([]int, stores), make([]int, stores)
@@ -133,12 +75,6 @@ func isBalanced(all []regionView, stores int) bool {
 			replicas[m.GetStoreId()-1]++
 		}
 	}
-	differ := func(n []int) int {
-		least, most := n[0], n[0]
-		for _, x := range n {
-			least, most = min(least, x), max(most, x)
-		}
-		return most - least
-	}
+	differ := func(n []int) int { return slices.Max(n) - slices.Min(n) }
 	return differ(leaders) <= balanceTolerance && differ(replicas) <= balanceTolerance
 }

@@ -12,10 +12,8 @@ import (
 
 // Peers implements event.View.
 func (c *Sim) Peers(all []event.Peer) []event.Peer {
-	for _, s := range c.stores {
-		if c.World.Up(s.id) {
-			all = s.store.AppendPeers(all)
-		}
+	for _, s := range c.runningStores() {
+		all = s.store.AppendPeers(all)
 	}
 	return all
 }
@@ -35,12 +33,9 @@ func (c *Sim) Machine(on world.NodeID) event.Machine {
 
 // Down implements event.View.
 func (c *Sim) Down() map[world.NodeID]time.Duration {
-	var down map[world.NodeID]time.Duration
+	down := map[world.NodeID]time.Duration{}
 	for _, s := range c.stores {
 		if !c.World.Up(s.id) {
-			if down == nil {
-				down = map[world.NodeID]time.Duration{}
-			}
 			down[s.id] = c.World.Now().Sub(s.downSince)
 		}
 	}
@@ -60,12 +55,12 @@ func (c *Sim) PDRegions() (leader world.NodeID, regions []uint64) {
 
 // LinksHealthy implements event.View.
 func (c *Sim) LinksHealthy() bool {
-	return c.activeFaults&faultLinks == 0 && c.World.Now() >= c.linksHealthyFrom
+	return c.faults[wholeCluster].active&faultLinks == 0 && c.World.Now() >= c.linksHealthyFrom
 }
 
 // OnlyDisksFail implements event.View.
 func (c *Sim) OnlyDisksFail() bool {
-	return c.activeFaults == faultDisk && c.World.Now() >= c.healthyFrom
+	return c.faults[wholeCluster].active == faultDisk && c.World.Now() >= c.faults[wholeCluster].healthyFrom
 }
 
 // Merging reports whether any running peer of a region is frozen for a merge.

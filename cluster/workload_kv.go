@@ -7,6 +7,7 @@ import (
 	"ordeal/checker"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 )
@@ -61,10 +62,19 @@ func (k *KV) recordResponse(err error, positions ...*ordealpb.ServedAt) error {
 	if len(k.positions) == 1 {
 		k.positions[0].Store = k.c.ServedBy()
 	}
+	return classify(err)
+}
+
+// classify marks an error as having had no effect, unless the outcome of the operation is unknown.
+func classify(err error) error {
 	if errors.Is(err, kvclient.ErrOutcomeUnknown) {
 		return err
 	}
 	return workloads.NoEffect(err)
+}
+
+func toBytes(keys []string) [][]byte {
+	return xslices.Map(keys, func(key string) []byte { return []byte(key) })
 }
 
 // Get implements workloads.KV.
@@ -129,11 +139,7 @@ func (k *KV) DeleteRange(_ context.Context, start, end string) (string, error) {
 
 // BatchGet implements workloads.Batches.
 func (k *KV) BatchGet(_ context.Context, keys []string) ([]workloads.Value, error) {
-	raw := make([][]byte, len(keys))
-	for i, key := range keys {
-		raw[i] = []byte(key)
-	}
-	values, positions, err := k.c.BatchGet(raw)
+	values, positions, err := k.c.BatchGet(toBytes(keys))
 	seen := make([]workloads.Value, len(values))
 	for i, v := range values {
 		seen[i] = workloads.Value{Found: v.Found, Value: string(v.Value)}
@@ -143,10 +149,7 @@ func (k *KV) BatchGet(_ context.Context, keys []string) ([]workloads.Value, erro
 
 // BatchPut implements workloads.Batches.
 func (k *KV) BatchPut(_ context.Context, pairs []checker.KV) error {
-	raw := make([]*kvrpcpb.KvPair, len(pairs))
-	for i, p := range pairs {
-		raw[i] = &kvrpcpb.KvPair{Key: []byte(p.Key), Value: []byte(p.Value)}
-	}
+	raw := xslices.Map(pairs, func(p checker.KV) *kvrpcpb.KvPair { return &kvrpcpb.KvPair{Key: []byte(p.Key), Value: []byte(p.Value)} })
 	w, err := k.c.BatchPut(raw)
 	return k.recordResponse(err, w)
 }

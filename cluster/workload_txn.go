@@ -60,10 +60,7 @@ func (k *TxnKV) Transact(
 		defer func() { k.onStats(k.c.LastOpStats()) }()
 	}
 	t, err := k.begin()
-	raw := make([][]byte, len(keys))
-	for i, key := range keys {
-		raw[i] = []byte(key)
-	}
+	raw := toBytes(keys)
 	if err == nil && change != nil && k.rand.IntN(pessimisticEvery) == 0 {
 		err = t.Lock(raw...)
 	}
@@ -77,7 +74,7 @@ func (k *TxnKV) Transact(
 	for _, w := range change(seen) {
 		writes = append(writes, &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: []byte(w.Key), Value: []byte(w.Value)})
 	}
-	return seen, commit(t, writes)
+	return seen, classify(t.Commit(writes))
 }
 
 func (k *TxnKV) begin() (*kvclient.Txn, error) {
@@ -85,14 +82,6 @@ func (k *TxnKV) begin() (*kvclient.Txn, error) {
 		LockTTL: lockTTLs[k.rand.IntN(len(lockTTLs))],
 		Crash:   func() bool { return k.mayCrash && k.rand.IntN(crashEvery) == 0 },
 	})
-}
-
-func commit(t *kvclient.Txn, writes []*kvrpcpb.Mutation) error {
-	err := t.Commit(writes)
-	if errors.Is(err, kvclient.ErrOutcomeUnknown) {
-		return err
-	}
-	return workloads.NoEffect(err)
 }
 
 // read reads keys, sometimes by using a scan.
@@ -151,7 +140,7 @@ func (k *TxnKV) Delete(_ context.Context, key string) error {
 	if err != nil {
 		return workloads.NoEffect(err)
 	}
-	return commit(t, []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Del, Key: []byte(key)}})
+	return classify(t.Commit([]*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Del, Key: []byte(key)}}))
 }
 
 // CompareAndSwap implements workloads.KV.

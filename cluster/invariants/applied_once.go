@@ -23,38 +23,10 @@ type writeLocation struct {
 	region, index uint64
 }
 
-// recentWrites holds the most recent writes, indexed by the hash of key and value.
-type recentWrites struct {
-	byHash map[uint64]writeLocation
-	// ring is a ring buffer of the hashes. Once the buffer is full, the next field is the index of
-	// the oldest hash.
-	ring []uint64
-	next int
-}
-
-// put returns the recorded location of the write with the given hash. If none is recorded, put
-// records the given location and returns it.
-func (w *recentWrites) put(hash uint64, at writeLocation) writeLocation {
-	if known, ok := w.byHash[hash]; ok {
-		return known
-	}
-	if w.byHash == nil {
-		w.byHash = map[uint64]writeLocation{}
-	}
-	if len(w.ring) < writesMax {
-		w.ring = append(w.ring, hash)
-	} else {
-		delete(w.byHash, w.ring[w.next])
-		w.ring[w.next] = hash
-		w.next = (w.next + 1) % writesMax
-	}
-	w.byHash[hash] = at
-	return at
-}
-
 func watchAppliedOnce(v *Observer) {
-	var known recentWrites
-	transactional := false // transactional commands may be retried
+	known := map[uint64]writeLocation{} // the most recent writes, by the hash of key and value
+	var order []uint64                  // the keys of known, oldest first
+	transactional := false              // transactional commands may be retried
 	v.TxnApplied.On(func(event.TxnApplied) { transactional = true })
 	v.Wrote.On(func(e event.Wrote) {
 		if len(e.Value) == 0 || transactional {
@@ -62,7 +34,14 @@ func watchAppliedOnce(v *Observer) {
 		}
 		at := writeLocation{e.Region, e.Index}
 		v.countCheck(checkAppliedOnce)
-		if first := known.put(31*xxhash.Sum64(e.Key)+xxhash.Sum64(e.Value), at); first != at {
+		hash := 31*xxhash.Sum64(e.Key) + xxhash.Sum64(e.Value)
+		if first, ok := known[hash]; !ok {
+			known[hash], order = at, append(order, hash)
+			if len(order) > writesMax {
+				delete(known, order[0])
+				order = order[1:]
+			}
+		} else if first != at {
 			v.fail(checkAppliedOnce,
 				untimedEvent("entry %d of region %d wrote %s", first.index, first.region, checker.KeyName(string(e.Key))),
 				v.eventNow("entry %d of region %d wrote the same value again: a client or store %d repeated a "+

@@ -33,3 +33,8 @@ func (m *boundedMap[T]) put(n uint64, v T, keep int, now world.Time) (T, world.T
 	}
 	return v, now
 }
+
+// appendBounded appends v to s, and drops the oldest element if s would exceed keep elements.
+func appendBounded[T any](s []T, v T, keep int) []T {
+	return append(slices.Delete(s, 0, max(0, len(s)+1-keep)), v)
+}

@@ -33,10 +33,7 @@ func watchLeaderContact(v *Observer) {
 			r.contacts[i].at = v.clock()
 			return
 		}
-		if len(r.contacts) == leaderContactsMax {
-			r.contacts = slices.Delete(r.contacts, 0, 1)
-		}
-		r.contacts = append(r.contacts, leaderContact{e.Store, e.Term, v.clock()})
+		r.contacts = appendBounded(r.contacts, leaderContact{e.Store, e.Term, v.clock()}, leaderContactsMax)
 	})
 	v.LeaderReplied.On(func(e event.LeaderReplied) {
 		v.countCheck(checkConfirmed)

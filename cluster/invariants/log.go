@@ -194,21 +194,25 @@ func (ob *Observer) onSnapshotApplied(e event.SnapshotApplied) {
 			untimedEvent("store %d had applied region %d up to index %d", e.Store, region, p.applied),
 			ob.eventNow("the store replaced its data with an older snapshot at index %d", e.Index))
 	}
-	if e.Index < r.log.first || e.Index-r.log.first >= uint64(len(r.log.slots)) {
-		return
-	}
-	if s := &r.log.slots[e.Index-r.log.first]; s.known && s.committed.term != e.Term {
+	if s := r.log.peek(e.Index); s != nil && s.known && s.committed.term != e.Term {
 		ob.fail(checkCommitted,
 			eventAt(s.at, "store %d had committed %s at index %d of region %d", s.committedBy, s.committed, e.Index, region),
 			ob.eventNow("store %d applied a snapshot that ends at that index with term %d", e.Store, e.Term))
 	}
 }
 
+// peek returns the slot of an index, or nil if the index is outside the window.
+func (l *regionLog) peek(index uint64) *logSlot {
+	if index < l.first || index-l.first >= uint64(len(l.slots)) {
+		return nil
+	}
+	return &l.slots[index-l.first]
+}
+
 // committed returns the committed entry at index, if it is known.
 func (l *regionLog) committed(index uint64) (e entry, known bool) {
-	if index < l.first || index-l.first >= uint64(len(l.slots)) {
-		return e, false
+	if s := l.peek(index); s != nil {
+		return s.committed, s.known
 	}
-	s := &l.slots[index-l.first]
-	return s.committed, s.known
+	return e, false
 }

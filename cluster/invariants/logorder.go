@@ -45,7 +45,7 @@ func CheckLogOrder(h *checker.History, observer *Observer) (checker.Result, chec
 	for i := range h.Ops {
 		w.check(&h.Ops[i])
 	}
-	return w.result(), checker.CheckCount{Property: checkLogOrder.Property, Times: w.checked}
+	return newResult(w.found, w.total, "stale responses"), checker.CheckCount{Property: checkLogOrder.Property, Times: w.checked}
 }
 
 // check checks one operation. Operations must be passed in invocation order.
@@ -124,16 +124,4 @@ func serverName(o *checker.Op) string {
 		return "a store"
 	}
 	return fmt.Sprintf("store %d", o.Store)
-}
-
-// result returns the violations in the order in which they were found.
-func (lo *logOrder) result() checker.Result {
-	r := checker.Result{Verdict: checker.OK, Violations: lo.found}
-	if lo.total > 0 {
-		r.Lower(checker.FAIL, "%s", lo.found[0].Title())
-	}
-	if lo.total > 1 {
-		r.Reasons = append(r.Reasons, fmt.Sprintf("%d stale responses in total", lo.total))
-	}
-	return r
 }

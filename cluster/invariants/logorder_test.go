@@ -120,7 +120,7 @@ func TestServedAtOrderBounds(t *testing.T) {
 	for at := world.Time(3); at < 3_000; at += 2 {
 		w.check(&checker.Op{Kind: checker.Get, Invoke: at, Return: at + 1, Outcome: checker.Ok, Region: 1, ApplyIndex: 9})
 	}
-	require.Len(t, w.result().Violations, repeatsMax)
+	require.Len(t, w.found, repeatsMax)
 	require.Len(t, w.open, 1)
-	require.Equal(t, checker.FAIL, w.result().Verdict)
+	require.Equal(t, checker.FAIL, newResult(w.found, w.total, "stale responses").Verdict)
 }

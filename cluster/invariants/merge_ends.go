@@ -17,12 +17,7 @@ func watchMergeEnds(v *Observer) {
 		if !c.Healthy() {
 			return
 		}
-		leaders := map[uint64]event.Peer{}
-		for _, g := range c.groups {
-			if p, ok := c.availableLeader(g); ok {
-				leaders[g.region] = p
-			}
-		}
+		leaders := c.availableLeaders()
 		for _, g := range c.groups {
 			source, ok := leaders[g.region]
 			target, there := leaders[source.MergeTarget]

@@ -29,11 +29,8 @@ func watchMergeHistory(v *Observer) {
 	var merges []mergeRecord
 	v.MergeCommitted.On(func(e event.MergeCommitted) {
 		one := mergeRecord{e.Source.GetId(), e.Region.GetId(), e.Region.GetRegionEpoch().GetVersion(), keysOf(e.Region)}
-		if slices.ContainsFunc(merges, func(s mergeRecord) bool { return s.source == one.source }) {
-			return
-		}
-		if merges = append(merges, one); len(merges) > mergesMax {
-			merges = slices.Delete(merges, 0, 1)
+		if !slices.ContainsFunc(merges, func(s mergeRecord) bool { return s.source == one.source }) {
+			merges = appendBounded(merges, one, mergesMax)
 		}
 	})
 	v.MergeHistory.On(func(e event.MergeHistory) {

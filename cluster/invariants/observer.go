@@ -105,12 +105,17 @@ func (ob *Observer) Count() int { return ob.count }
 
 // Result returns the verdict so far: FAIL if there was a violation, and OK otherwise.
 func (ob *Observer) Result() checker.Result {
-	r := checker.Result{Verdict: checker.OK, Violations: ob.violations}
-	if ob.count > 0 {
-		r.Lower(checker.FAIL, "%s", ob.violations[0].Title())
+	return newResult(ob.violations, ob.count, "invariant violations")
+}
+
+// newResult returns the result of a check that found total violations, of which some were kept.
+func newResult(kept []checker.Violation, total int, plural string) checker.Result {
+	r := checker.Result{Verdict: checker.OK, Violations: kept}
+	if total > 0 {
+		r.Lower(checker.FAIL, "%s", kept[0].Title())
 	}
-	if ob.count > 1 {
-		r.Reasons = append(r.Reasons, fmt.Sprintf("%d invariant violations in total", ob.count))
+	if total > 1 {
+		r.Reasons = append(r.Reasons, fmt.Sprintf("%d %s in total", total, plural))
 	}
 	return r
 }

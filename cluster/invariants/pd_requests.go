@@ -34,6 +34,6 @@ func watchPDRequests(v *Observer) {
 				untimedEvent("store %d sent PD a request with ID %d and restarted", e.Store, e.ID),
 				v.eventNow("the store reused the ID for a new request, so it would accept a late response to the old request"))
 		}
-		all[e.Store] = append(ranges[max(0, len(ranges)+1-incarnationsMax):], requestIDRange{e.ID, e.ID})
+		all[e.Store] = appendBounded(ranges, requestIDRange{e.ID, e.ID}, incarnationsMax)
 	})
 }

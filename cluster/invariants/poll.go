@@ -161,3 +161,14 @@ func (ps *pollState) wouldWin(p event.Peer, all []event.Peer, canVote func(event
 func (ps *pollState) mayVote(p event.Peer, m *metapb.Peer) bool {
 	return p.Initialized && !p.Hibernating && !ps.Machine(p.Store).Blocked && ps.CanVote(p.Region.GetId(), m)
 }
+
+// availableLeaders returns the available leader of each region that has one, by region ID.
+func (ps *pollState) availableLeaders() map[uint64]event.Peer {
+	leaders := map[uint64]event.Peer{}
+	for _, g := range ps.groups {
+		if p, ok := ps.availableLeader(g); ok {
+			leaders[g.region] = p
+		}
+	}
+	return leaders
+}

@@ -55,12 +55,12 @@ func watchReads(v *Observer) {
 	})
 	// A leader's commit index is current only after it has committed an entry of its own term.
 	v.ReadIndexServed.On(func(e event.ReadIndexServed) {
-		l := &v.region(e.Region).log
-		if e.Index < l.first || e.Index-l.first >= uint64(len(l.slots)) {
+		s := v.region(e.Region).log.peek(e.Index)
+		if s == nil {
 			return
 		}
 		v.countCheck(checkOwnTerm)
-		if s := &l.slots[e.Index-l.first]; !s.mayHaveTerm(e.Term) {
+		if !s.mayHaveTerm(e.Term) {
 			v.fail(checkOwnTerm,
 				untimedEvent("store %d became leader of region %d in term %d, and its first entry was not yet committed", e.Store,
 					e.Region, e.Term),

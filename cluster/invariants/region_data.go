@@ -36,13 +36,6 @@ type regionData struct {
 // checksumAtIndex is the checksum of a region's data at an index.
 type checksumAtIndex struct{ index, sum uint64 }
 
-// Sum is an order-independent checksum of key-value pairs. The zero value is the checksum of no
-// pairs.
-type Sum uint64
-
-// Add adds a key-value pair to the checksum.
-func (s *Sum) Add(key, value []byte) { *s += Sum(hashPair(key, value)) }
-
 // hashPair hashes a key-value pair. Two different sets of pairs have different sums of hashes, even
 // if the sets differ only by values swapped between keys.
 func hashPair(key, value []byte) uint64 { return xxhash.Sum64(key) * (xxhash.Sum64(value) | 1) }
@@ -77,15 +70,15 @@ func watchRegionData(v *Observer) {
 // ignored, because the store itself must detect corrupt blocks.
 func (ob *Observer) compareData(c *check, store world.NodeID, region, index uint64, pairs event.Pairs, did string) {
 	want, known := ob.region(region).checksumAt(index)
-	var sum Sum
-	if !known || pairs(sum.Add) != nil {
+	var sum uint64 // independent of the order of the pairs
+	if !known || pairs(func(key, value []byte) { sum += hashPair(key, value) }) != nil {
 		return
 	}
 	ob.countCheck(c)
-	if uint64(sum) != want {
+	if sum != want {
 		ob.fail(c, untimedEvent(did, store, region, index),
 			ob.eventNow("the data differs from the result of the log up to that index: its hash is %016x, want %016x",
-				uint64(sum), want))
+				sum, want))
 	}
 }
 
@@ -98,21 +91,22 @@ func (ob *Observer) recordKeyRange(store world.NodeID, now *metapb.Region) {
 		return
 	}
 	if keys := keysOf(now); r.data.version == 0 || r.data.keys != keys {
-		r.data.keys, r.data.sum = keys, ob.sumOf(keys)
+		r.data.keys = keys
+		_, r.data.sum = ob.pairsIn(keys)
 	}
 	r.data.version = version
 }
 
-// sumOf returns the checksum of the current pairs in a range.
-func (ob *Observer) sumOf(keys keyRange) (sum uint64) {
+// pairsIn returns the keys in a range, and the checksum of their current pairs.
+func (ob *Observer) pairsIn(keys keyRange) (found []string, sum uint64) {
 	ob.pairs.Ascend(keys.start, func(key string, hash uint64) bool {
 		if keys.end != "" && key >= keys.end {
 			return false
 		}
-		sum += hash
+		found, sum = append(found, key), sum+hash
 		return true
 	})
-	return sum
+	return found, sum
 }
 
 // advanceData records that a peer is applying the entry at index. At that point, the region's data
@@ -147,18 +141,11 @@ func (ob *Observer) onDeleted(e event.Deleted) {
 	if !ob.shouldRecordEffects(e.Store, e.Region, e.Index) {
 		return
 	}
-	var gone []string
-	ob.pairs.Ascend(string(e.Start), func(key string, _ uint64) bool {
-		if len(e.End) > 0 && key >= string(e.End) {
-			return false
-		}
-		gone = append(gone, key)
-		return true
-	})
+	gone, sum := ob.pairsIn(keyRange{string(e.Start), string(e.End)})
 	for _, key := range gone {
-		old, _ := ob.pairs.Delete(key)
-		ob.region(e.Region).data.sum -= old
+		ob.pairs.Delete(key)
 	}
+	ob.region(e.Region).data.sum -= sum
 }
 
 // checksumAt returns the checksum of the region's data after the entry at index was applied.
@@ -171,9 +158,9 @@ func (r *regionModel) checksumAt(index uint64) (sum uint64, known bool) {
 		return h.sum, true
 	case index == h.initial.index:
 		return h.initial.sum, true
-	case index < r.log.first || index-r.log.first >= uint64(len(r.log.slots)):
-		return 0, false
 	}
-	s := &r.log.slots[index-r.log.first]
-	return s.sum, s.hasSum
+	if s := r.log.peek(index); s != nil {
+		return s.sum, s.hasSum
+	}
+	return 0, false
 }

@@ -1,6 +1,8 @@
 package invariants
 
 import (
+	"fmt"
+
 	"ordeal/internal/event"
 	"ordeal/world"
 )
@@ -21,28 +23,25 @@ func watchRegionStates(v *Observer) { v.RegionState.On(v.compareState) }
 // result of the last change up to that index.
 func (ob *Observer) compareState(e event.RegionState) {
 	known := &ob.region(e.Region).regions
-	has := regionState{store: e.Store, state: e.State}
+	if e.Changed {
+		known.put(e.Index, regionState{store: e.Store, state: e.State}, statesMax, ob.clock())
+	}
 	i, found := known.find(e.Index)
-	switch {
-	case e.Changed:
-		ob.countCheck(checkState)
-		if first, since := known.put(e.Index, has, statesMax, ob.clock()); first.state != e.State {
-			ob.fail(checkState,
-				eventAt(since, "store %d applied entry %d of region %d and has %s", first.store, e.Index,
-					e.Region, first.state),
-				ob.eventNow("store %d applied the same entry and has %s", e.Store, e.State))
-		}
-		return
-	case !found && i == 0:
-		return // older than the recorded history
-	case !found:
+	if !found {
 		i--
+	}
+	if i < 0 {
+		return // older than the recorded history
 	}
 	ob.countCheck(checkState)
 	if last := known.values[i]; last.state != e.State {
+		did := fmt.Sprintf("loaded the region from disk or a snapshot at index %d", e.Index)
+		if e.Changed {
+			did = "applied the same entry"
+		}
 		ob.fail(checkState,
 			eventAt(known.insertedAt[i], "store %d applied entry %d of region %d and had %s", last.store,
 				known.keys[i], e.Region, last.state),
-			ob.eventNow("store %d loaded the region from disk or a snapshot at index %d and has %s", e.Store, e.Index, e.State))
+			ob.eventNow("store %d %s and has %s", e.Store, did, e.State))
 	}
 }

@@ -31,9 +31,7 @@ func watchReportedEarly(v *Observer) {
 			return
 		}
 		made, _ := v.commits(e.Store)
-		if p.epochWrites = append(p.epochWrites, epochWrite{epoch: epoch, commit: made + 1}); len(p.epochWrites) > writtenMax {
-			p.epochWrites = slices.Delete(p.epochWrites, 0, 1)
-		}
+		p.epochWrites = appendBounded(p.epochWrites, epochWrite{epoch: epoch, commit: made + 1}, writtenMax)
 	})
 	v.RegionReported.On(func(e event.RegionReported) {
 		p, epoch := v.peers[peerKey{e.Store, e.Region.GetId()}], epochOf(e.Region)

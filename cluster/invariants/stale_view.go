@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"fmt"
+	"maps"
 	"time"
 
 	"ordeal/internal/event"
@@ -28,12 +29,8 @@ func watchStaleViews(v *Observer) {
 		if pd == 0 || !c.LinksHealthy() {
 			return
 		}
-		leaders := map[uint64]event.Peer{} // leaders that can reach PD
-		for _, g := range c.groups {
-			if leader, ok := c.availableLeader(g); ok && c.canRoundTrip(leader.Store, pd, g.region, event.MessageOther) {
-				leaders[g.region] = leader
-			}
-		}
+		leaders := c.availableLeaders()
+		maps.DeleteFunc(leaders, func(id uint64, p event.Peer) bool { return !c.canRoundTrip(p.Store, pd, id, event.MessageOther) })
 		check := func(s staleView, limit time.Duration) {
 			v.countCheck(checkStaleView)
 			elapsed := since.observe(c, s)

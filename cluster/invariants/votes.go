@@ -24,9 +24,7 @@ func watchVotes(v *Observer) {
 			return
 		}
 		made, _ := v.commits(e.Store)
-		if p.votes = append(p.votes, voteRecord{e.Term, e.Vote, made + 1}); len(p.votes) > votesMax {
-			p.votes = slices.Delete(p.votes, 0, 1)
-		}
+		p.votes = appendBounded(p.votes, voteRecord{e.Term, e.Vote, made + 1}, votesMax)
 	})
 	v.Started.On(func(e event.Started) {
 		if v.commits != nil { // votes that were not durable are lost

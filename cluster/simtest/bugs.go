@@ -3,6 +3,7 @@ package simtest
 import (
 	"embed"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -33,16 +34,13 @@ var bugFiles embed.FS
 
 // Bugs returns the planted bugs, sorted by name.
 func Bugs() (all []Bug) {
-	entries, err := bugFiles.ReadDir("bugs")
-	if err != nil {
-		panic(err) // the directory is embedded
-	}
-	for _, e := range entries {
-		text, err := bugFiles.ReadFile(path.Join("bugs", e.Name()))
+	files, _ := fs.Glob(bugFiles, "bugs/*.txt") // the pattern is valid
+	for _, file := range files {
+		text, err := bugFiles.ReadFile(file)
 		if err != nil {
-			panic(err)
+			panic(err) // the file is embedded
 		}
-		all = append(all, parseBug(strings.TrimSuffix(e.Name(), ".txt"), string(text)))
+		all = append(all, parseBug(strings.TrimSuffix(path.Base(file), ".txt"), string(text)))
 	}
 	return all
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/internal/event"
 	"ordeal/internal/testutil"
 	"ordeal/workloads"
 )
@@ -50,6 +51,8 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 	r := newRun(cfg)
 	require.NoError(t, r.Prepare())
 	defer r.Close()
+	hibernations := 0
+	r.observer.stores.Hibernated.On(func(event.Hibernated) { hibernations++ })
 	r.Play()
 	s, err := r.Finish()
 	require.NoError(t, err)
@@ -65,7 +68,7 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 		}
 	}
 	// The probe wrote to every region, so each leader must have woken up and then hibernated again.
-	require.Greater(t, r.observer.hibernations, r.hibernationSamples[0].Hibernating+regions)
+	require.Greater(t, hibernations, r.hibernationSamples[0].Hibernating+regions)
 }
 
 // peakMemory returns the peak resident size of this process, if the system reports it.

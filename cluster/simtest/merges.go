@@ -122,13 +122,7 @@ func (r *run) merge(source, target nemesis.Region) {
 // stores that leads neither region, or 0 if there is none. If the argument is true, such a store
 // must exist and the regions must have different leaders.
 func (r *run) neighbors(apart bool) (a, b nemesis.Region, other world.NodeID, ok bool) {
-	stores := func(g nemesis.Region) (all []world.NodeID) {
-		for _, p := range g.Peers {
-			all = append(all, p.Store)
-		}
-		slices.Sort(all)
-		return all
-	}
+	stores := func(g nemesis.Region) []world.NodeID { return slices.Sorted(slices.Values(storesOf(g))) }
 	regions := r.cluster.Regions()
 	for i := 1; i < len(regions); i++ {
 		a, b = regions[i-1], regions[i]

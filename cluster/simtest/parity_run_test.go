@@ -157,7 +157,7 @@ func (r *parityRun) verify() {
 	}
 	require.True(r.t, r.w.RunWhile(func() bool { return !r.isQuiescent() }, r.w.Now().Add(parityTimeout)),
 		"replicas have different applied indexes %v after the last round: %+v", parityTimeout, r.c.Replicas())
-	r.watch.compareReplicas(r.c.Replicas())
+	r.watch.inv.CheckHashes(r.c.Replicas())
 	require.Zero(r.t, r.watch.inv.Count(), "%v", r.watch.inv.Violations())
 	var recs []*checker.Recorder
 	for _, c := range r.clients {

@@ -49,7 +49,7 @@ func (r *run) phases() []phase {
 		{"compact-while-down", small && shortLog && !txns, r.compactWhileDown},
 		{"single-voter", small && seed%2 == 1, r.reduceToOneVoter},
 		{"shortage", shortageRand.IntN(5) == 0 || r.forcedFault != nil, func() { r.runSustainedFault(shortageRand) }},
-		{"compare", true, func() { r.observer.compareReplicas(r.cluster.Replicas()) }},
+		{"compare", true, func() { r.observer.inv.CheckHashes(r.cluster.Replicas()) }},
 
 		// These come last, because their values are too large for the slow snapshots of some runs.
 		{"write-costs", bounded, r.measureWrites},

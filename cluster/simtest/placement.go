@@ -29,8 +29,8 @@ var (
 // must never be reversed.
 type placement struct {
 	now func() world.Time
-	// regions holds the newest membership of each region that any store has applied.
-	regions map[uint64]*membership
+	// regions holds the newest descriptor of each region that any store has applied.
+	regions map[uint64]*metapb.Region
 	// adds and removes map a peer ID to the operator that adds or removes that peer.
 	adds, removes map[uint64]startedOperator
 	// open holds the running balancing operators of the current PD leader.
@@ -55,12 +55,6 @@ type placement struct {
 	operatorsByKind map[schedule.Kind]int
 }
 
-// membership holds a region's epoch and peers.
-type membership struct {
-	confVer, version uint64
-	peers            []*metapb.Peer
-}
-
 // startedOperator holds an operator, which may be nil, and its start time in simulated time. The
 // times in the operator itself come from the clock of its PD member.
 type startedOperator struct {
@@ -70,7 +64,7 @@ type startedOperator struct {
 
 func newPlacement(now func() world.Time) *placement {
 	return &placement{
-		now: now, regions: map[uint64]*membership{}, adds: map[uint64]startedOperator{}, removes: map[uint64]startedOperator{},
+		now: now, regions: map[uint64]*metapb.Region{}, adds: map[uint64]startedOperator{}, removes: map[uint64]startedOperator{},
 		movedOffAt: map[[2]uint64]world.Time{}, since: -1, operatorsByKind: map[schedule.Kind]int{},
 		open: map[*schedule.Operator]bool{},
 	}
@@ -156,21 +150,16 @@ func (p *placement) onOperatorEnded(e schedule.OperatorRecord) {
 
 // onRegionChanged records the membership of a region that a store has applied.
 func (p *placement) onRegionChanged(r *metapb.Region) {
-	e := r.GetRegionEpoch()
-	known := p.regions[r.GetId()]
-	if known == nil {
-		p.regions[r.GetId()] = &membership{confVer: e.GetConfVer(), version: e.GetVersion(), peers: r.GetPeers()}
+	before, known := p.regions[r.GetId()]
+	if known && !region.IsEpochStale(before.GetRegionEpoch(), r.GetRegionEpoch()) {
 		return
 	}
-	if e.GetVersion() > known.version {
-		known.version = e.GetVersion()
+	if p.regions[r.GetId()] = region.Clone(r); !known {
+		return
+	}
+	if r.GetRegionEpoch().GetVersion() > before.GetRegionEpoch().GetVersion() {
 		p.recordOtherChange() // it was split or merged
 	}
-	if e.GetConfVer() <= known.confVer {
-		return
-	}
-	before := &metapb.Region{Peers: known.peers}
-	known.confVer, known.peers = e.GetConfVer(), r.GetPeers()
 	for _, m := range r.GetPeers() {
 		if region.FindPeerByID(before, m.GetId()) == nil {
 			p.peerAdded(r.GetId(), m)

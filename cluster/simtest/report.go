@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"ordeal/checker/report"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -20,25 +22,19 @@ func (sys system) AddToReport(d *report.Data) {
 	}
 	d.Leaders = r.leaders()
 	for _, g := range r.cluster.Regions() {
-		v := report.Region{
+		d.Regions = append(d.Regions, report.Region{
 			ID: g.ID, Start: g.Start, End: g.End, ConfVer: g.ConfVer, Version: g.Version, Leader: g.Leader,
-			Term: g.Term,
-		}
-		for _, p := range g.Peers {
-			v.Peers = append(v.Peers, world.NodeID(p.Store))
-		}
-		d.Regions = append(d.Regions, v)
+			Term: g.Term, Peers: storesOf(g),
+		})
 	}
 }
 
 // leaders returns the leader history of all regions, sorted by region and time.
 func (r *run) leaders() []report.Leader {
-	all := make([]report.Leader, 0, len(r.observer.leaders))
-	for _, l := range r.observer.leaders {
-		all = append(all, report.Leader{Region: l.region, Store: l.store, From: l.at, Term: l.term})
-	}
-	slices.SortStableFunc(all, func(a, b report.Leader) int {
-		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.From, b.From))
-	})
-	return all
+	return slices.SortedStableFunc(slices.Values(r.observer.leaders), func(a, b report.Leader) int { return cmp.Compare(a.Region, b.Region) })
+}
+
+// storesOf returns the stores of a region's peers.
+func storesOf(g nemesis.Region) []world.NodeID {
+	return xslices.Map(g.Peers, func(p nemesis.Peer) world.NodeID { return p.Store })
 }

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -125,23 +126,26 @@ func (r *run) settleAndCompare() {
 	if why := r.cluster.WaitQuiescent(left); why != "" {
 		r.violate(checkSettles, "the cluster is not quiescent %v"+harness.AfterHealing+": %s", limit, why)
 	}
-	r.observer.compareReplicas(r.cluster.Replicas())
+	r.observer.inv.CheckHashes(r.cluster.Replicas())
 	r.observer.comparePDMembers(r.cluster)
-	for _, s := range r.cluster.Leftovers() {
-		r.observer.inv.LeftoverData(s.Store, s.What)
-	}
+	r.cluster.FindLeftovers(r.observer.inv.LeftoverData)
 	for _, d := range r.cluster.Damages() {
 		r.observer.inv.CheckRepaired(d.Store, d.Description, d.Undetected)
 		if d.Lost {
-			r.observer.dropPendingRequests(d.Store) // its machine may have been removed from the cluster too
+			delete(r.observer.waiting, d.Store) // its machine may have been removed from the cluster too
 		}
 	}
 	// All clients have finished, so their last requests must complete or be dropped.
+	storeHasPending := func() bool {
+		return slices.ContainsFunc(slices.Sorted(maps.Values(r.observer.waiting)), func(n uint64) bool { return n > 0 })
+	}
 	pdHasPending := func() bool {
 		return slices.ContainsFunc(r.cluster.PDs(), func(n world.NodeID) bool { return r.w.PendingRequests(n) > 0 })
 	}
-	r.Await(func() bool { return r.observer.hasPendingRequests() || pdHasPending() }, responseTimeout)
-	r.observer.checkNoPendingRequests()
+	r.Await(func() bool { return storeHasPending() || pdHasPending() }, responseTimeout)
+	for _, n := range slices.Sorted(maps.Keys(r.observer.waiting)) {
+		r.observer.inv.CheckQueue(n, "client requests that never complete", r.observer.waiting[n], 0)
+	}
 	for _, n := range r.cluster.PDs() {
 		r.observer.inv.CheckQueue(n, "unanswered requests to PD", uint64(r.w.PendingRequests(n)), 0)
 	}

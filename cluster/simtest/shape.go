@@ -50,10 +50,7 @@ func (c *Config) generateShape() {
 		stores, replicas = defaultStores, defaultReplicas
 	}
 	if c.Replicas == 0 {
-		most := stores
-		if c.Stores != 0 {
-			most = c.Stores
-		}
+		most := cmp.Or(c.Stores, stores)
 		if c.Replicas = replicas; c.Replicas > most {
 			c.Replicas = min(defaultReplicas, most)
 		}

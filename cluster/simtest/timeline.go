@@ -6,6 +6,7 @@ import (
 
 	"ordeal/checker/report"
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/xslices"
 	"ordeal/pd/schedule"
 	"ordeal/world"
 )
@@ -84,10 +85,7 @@ func (tl *timeline) onOperatorStarted(o *schedule.Operator) {
 		tl.dropped++
 		return
 	}
-	steps := make([]string, len(o.Steps))
-	for i, s := range o.Steps {
-		steps[i] = s.String()
-	}
+	steps := xslices.Map(o.Steps, schedule.Step.String)
 	tl.open[o] = len(tl.operators)
 	tl.operators = append(tl.operators, report.Operator{
 		Kind: string(o.Kind), Region: o.Region, Why: o.Reason, Steps: strings.Join(steps, ", then "), From: tl.now(),

@@ -2,12 +2,11 @@ package simtest
 
 import (
 	"fmt"
-	"maps"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
+	"ordeal/checker/report"
 	"ordeal/cluster"
 	"ordeal/cluster/invariants"
 	"ordeal/internal/coverage"
@@ -35,7 +34,7 @@ type observer struct {
 	// members checks the invariants of PD's own Raft group.
 	members *invariants.Observer
 
-	leaders []leadership
+	leaders []report.Leader
 	// leadersMax bounds the length of the leaders slice.
 	leadersMax int
 	// waiting counts the pending client requests in each store.
@@ -45,16 +44,6 @@ type observer struct {
 	timeline  *timeline
 	// reached counts how often the run reached each coverage state.
 	reached coverage.Counts
-	// hibernations counts how often a peer began to hibernate.
-	hibernations int
-}
-
-// leadership records the election of a leader.
-type leadership struct {
-	at     world.Time
-	region uint64
-	store  world.NodeID
-	term   uint64
 }
 
 var storeNamePattern = regexp.MustCompile(`\bstore (\d+)`)
@@ -93,10 +82,9 @@ func (ob *observer) subscribe() {
 	ob.pds.RegionHeartbeat.On(ob.stores.RegionReported.Publish)
 	ob.stores.Elected.On(func(e event.Elected) {
 		if len(ob.leaders) < ob.leadersMax {
-			ob.leaders = append(ob.leaders, leadership{ob.w.Now(), e.Region, e.Store, e.Term})
+			ob.leaders = append(ob.leaders, report.Leader{Region: e.Region, Store: e.Store, From: ob.w.Now(), Term: e.Term})
 		}
 	})
-	ob.stores.Hibernated.On(func(event.Hibernated) { ob.hibernations++ })
 	ob.stores.Load.On(func(e event.Load) { ob.waiting[e.Store] = e.Requests })
 	reached := func(e event.Reached) { ob.reached.Reached(e.State) }
 	ob.stores.Reached.On(reached)
@@ -141,37 +129,6 @@ func (ob *observer) subscribe() {
 func (ob *observer) onMerged(region uint64) {
 	ob.timeline.onMerged(region)
 	ob.placement.onMerged(region)
-}
-
-// dropPendingRequests drops the pending requests of a lost store.
-func (ob *observer) dropPendingRequests(s world.NodeID) { delete(ob.waiting, s) }
-
-// hasPendingRequests reports whether any store has a pending client request.
-func (ob *observer) hasPendingRequests() bool {
-	//tidy:maporder any one will do
-	for _, n := range ob.waiting {
-		if n > 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// checkNoPendingRequests checks that no client request is still pending. It is called when all clients have
-// finished.
-func (ob *observer) checkNoPendingRequests() {
-	for _, s := range slices.Sorted(maps.Keys(ob.waiting)) {
-		ob.inv.CheckQueue(s, "client requests that never complete", ob.waiting[s], 0)
-	}
-}
-
-// compareReplicas checks that the replicas of a quiescent cluster hold the same data.
-func (ob *observer) compareReplicas(replicas []cluster.Replica) {
-	hashes := make([]invariants.ReplicaHash, 0, len(replicas))
-	for _, r := range replicas {
-		hashes = append(hashes, invariants.ReplicaHash(r))
-	}
-	ob.inv.CheckHashes(hashes)
 }
 
 // comparePDMembers checks that PD members with the same applied index hold the same data.

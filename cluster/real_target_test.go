@@ -5,6 +5,8 @@ import (
 	"ordeal/world"
 )
 
+// This file makes a real cluster a nemesis target, for the tests of this package.
+//
 // All nodes of a real cluster share a process, a disk and a clock. The cluster therefore supports
 // no per-machine faults: no pauses, disk faults, clock faults or failpoints. Its set of stores is
 // fixed, so no store can be replaced. Faults cannot wait for coverage states, because a node leaves
@@ -59,3 +61,6 @@ func (c *Real) Crash(n world.NodeID) (nemesis.LostWrites, error) {
 
 // Restart implements nemesis.Target.
 func (c *Real) Restart(n world.NodeID) error { return c.World.Restart(n) }
+
+// Procs returns the client nodes in ascending order.
+func (c *Sim) Procs() []world.NodeID { return c.cfg.clientNodes() }
