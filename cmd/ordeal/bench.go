@@ -105,21 +105,10 @@ func (h histogram) quantile(share float64) (ms float64) {
 
 // benchResult holds the latencies and errors that clients observed.
 type benchResult struct {
+	mu       sync.Mutex
 	get, put histogram
 	failures int
 	lastErr  error
-}
-
-func (r *benchResult) add(o benchResult) {
-	for us, n := range o.get {
-		r.get[us] += n
-	}
-	for us, n := range o.put {
-		r.put[us] += n
-	}
-	if r.failures += o.failures; o.lastErr != nil {
-		r.lastErr = o.lastErr
-	}
 }
 
 // bench generates load until the duration elapses or ctx is canceled, prints the results, and
@@ -128,17 +117,11 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	if _, _, err := c.Get(ctx, []byte(benchPrefix)); err != nil { // establish the connection
 		return err
 	}
-	all := benchResult{get: histogram{}, put: histogram{}}
-	var mu sync.Mutex
+	all := &benchResult{get: histogram{}, put: histogram{}}
 	var work sync.WaitGroup
 	began := time.Now()
 	for range o.clients {
-		work.Go(func() {
-			m := runBenchClient(ctx, c, o, began.Add(o.duration))
-			mu.Lock()
-			defer mu.Unlock()
-			all.add(m)
-		})
+		work.Go(func() { runBenchClient(ctx, c, o, began.Add(o.duration), all) })
 	}
 	work.Wait()
 	lasted := time.Since(began)
@@ -159,15 +142,10 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	return c.DeleteRange(context.WithoutCancel(ctx), []byte(benchPrefix), []byte(benchEnd))
 }
 
-// runBenchClient runs one client until end and returns its measurements.
-func runBenchClient(ctx context.Context, c *client.Client, o benchOptions, end time.Time) benchResult {
-	m := benchResult{get: histogram{}, put: histogram{}}
+// runBenchClient runs one client until end and adds its measurements to m.
+func runBenchClient(ctx context.Context, c *client.Client, o benchOptions, end time.Time, m *benchResult) {
 	value := make([]byte, o.bytes)
-	for ctx.Err() == nil {
-		began := time.Now()
-		if began.After(end) {
-			break
-		}
+	for began := time.Now(); ctx.Err() == nil && began.Before(end); began = time.Now() {
 		key := fmt.Appendf(nil, "%s%08d", benchPrefix, rand.IntN(o.keys))
 		var err error
 		to := m.get
@@ -177,13 +155,15 @@ func runBenchClient(ctx context.Context, c *client.Client, o benchOptions, end t
 			to = m.put
 			err = c.Put(ctx, key, value)
 		}
+		took := time.Since(began)
+		m.mu.Lock()
 		switch {
 		case err == nil:
-			to.add(time.Since(began))
+			to.add(took)
 		case ctx.Err() == nil:
 			m.failures++
 			m.lastErr = err
 		}
+		m.mu.Unlock()
 	}
-	return m
 }

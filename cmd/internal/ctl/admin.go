@@ -1,9 +1,11 @@
 package ctl
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 
+	"ordeal/harness"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -14,31 +16,31 @@ import (
 func parseID(what, text string) (uint64, error) {
 	id, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || id == 0 {
-		return 0, &usageError{fmt.Sprintf("invalid ID %q: want a %s ID as listed by `ordeal ctl %ss`", text, what, what)}
+		return 0, harness.Usagef("invalid ID %q: want a %s ID as listed by `ordeal ctl %ss`", text, what, what)
 	}
 	return id, nil
 }
 
-// regionAndStore looks up the region in args[0] and parses the store ID in args[1].
-func (s *session) regionAndStore(args []string) (*metapb.Region, uint64, error) {
-	id, err := parseID("region", args[0])
-	if err != nil {
-		return nil, 0, err
-	}
-	store, err := parseID("store", args[1])
-	if err != nil {
-		return nil, 0, err
-	}
-	all, err := s.c.Regions()
-	if err != nil {
-		return nil, 0, err
-	}
-	for _, r := range all {
-		if r.GetRegion().GetId() == id {
-			return r.GetRegion(), store, nil
+// withRegionAndStore adapts run to a subcommand whose first two arguments are a region, which it
+// looks up, and the ID of a store.
+func withRegionAndStore(run func(s *session, r *metapb.Region, store uint64, rest []string) error) func(*session, []string) error {
+	return func(s *session, args []string) error {
+		id, idErr := parseID("region", args[0])
+		store, storeErr := parseID("store", args[1])
+		if err := cmp.Or(idErr, storeErr); err != nil {
+			return err
 		}
+		all, err := s.c.Regions()
+		if err != nil {
+			return err
+		}
+		for _, r := range all {
+			if r.GetRegion().GetId() == id {
+				return run(s, r.GetRegion(), store, args[2:])
+			}
+		}
+		return fmt.Errorf("%w: region %d not found", ErrNegative, id)
 	}
-	return nil, 0, fmt.Errorf("%w: region %d not found", ErrNegative, id)
 }
 
 func split(s *session, args []string) error {
@@ -61,26 +63,15 @@ func split(s *session, args []string) error {
 	return s.showRegions(views)
 }
 
-func transferLeader(s *session, args []string) error {
-	r, store, err := s.regionAndStore(args)
-	if err != nil {
-		return err
-	}
+func transferLeader(s *session, r *metapb.Region, store uint64, _ []string) error {
 	to := region.FindPeer(r, store)
 	if to == nil {
 		return fmt.Errorf("%w: region %d has no replica on store %d", ErrNegative, r.GetId(), store)
 	}
-	if err := s.c.TransferLeader(r, to); err != nil {
-		return err
-	}
-	return s.printOK()
+	return s.confirm(s.c.TransferLeader(r, to))
 }
 
-func addPeer(s *session, args []string) error {
-	r, store, err := s.regionAndStore(args)
-	if err != nil {
-		return err
-	}
+func addPeer(s *session, r *metapb.Region, store uint64, _ []string) error {
 	id, err := s.c.AllocID()
 	if err != nil {
 		return err
@@ -88,11 +79,7 @@ func addPeer(s *session, args []string) error {
 	return s.changePeer(r, pdpb.ConfChangeType_AddNode, &metapb.Peer{Id: id, StoreId: store})
 }
 
-func removePeer(s *session, args []string) error {
-	r, store, err := s.regionAndStore(args)
-	if err != nil {
-		return err
-	}
+func removePeer(s *session, r *metapb.Region, store uint64, _ []string) error {
 	m := region.FindPeer(r, store)
 	if m == nil {
 		return fmt.Errorf("%w: region %d has no replica on store %d", ErrNegative, r.GetId(), store)
@@ -101,10 +88,8 @@ func removePeer(s *session, args []string) error {
 }
 
 func (s *session) changePeer(r *metapb.Region, how pdpb.ConfChangeType, m *metapb.Peer) error {
-	if _, err := s.c.ChangePeer(r, how, m); err != nil {
-		return err
-	}
-	return s.printOK()
+	_, err := s.c.ChangePeer(r, how, m)
+	return s.confirm(err)
 }
 
 // startOperator asks PD to start an operator and prints its description.
@@ -117,23 +102,16 @@ func (s *session) startOperator(req *ordealpb.OperatorRequest) error {
 }
 
 func merge(s *session, args []string) error {
-	from, err := parseID("region", args[0])
-	if err != nil {
-		return err
-	}
-	into, err := parseID("region", args[1])
-	if err != nil {
+	from, fromErr := parseID("region", args[0])
+	into, intoErr := parseID("region", args[1])
+	if err := cmp.Or(fromErr, intoErr); err != nil {
 		return err
 	}
 	return s.startOperator(&ordealpb.OperatorRequest{RegionId: from, What: &ordealpb.OperatorRequest_MergeInto{MergeInto: into}})
 }
 
-func movePeer(s *session, args []string) error {
-	r, from, err := s.regionAndStore(args)
-	if err != nil {
-		return err
-	}
-	to, err := parseID("store", args[2])
+func movePeer(s *session, r *metapb.Region, from uint64, rest []string) error {
+	to, err := parseID("store", rest[0])
 	if err != nil {
 		return err
 	}
@@ -151,10 +129,7 @@ func (s *session) removeStore(store string, cancel bool) error {
 	if err != nil {
 		return err
 	}
-	if err := s.c.RemoveStore(id, cancel); err != nil {
-		return err
-	}
-	return s.printOK()
+	return s.confirm(s.c.RemoveStore(id, cancel))
 }
 
 func schedulers(s *session, args []string) error {
@@ -166,7 +141,7 @@ func schedulers(s *session, args []string) error {
 	case len(args) == 2 && args[0] == "remove":
 		req.Change = &ordealpb.PolicyRequest_Remove{Remove: args[1]}
 	default:
-		return &usageError{"usage: ordeal ctl schedulers [add|remove NAME]"}
+		return harness.Usagef("usage: ordeal ctl schedulers [add|remove NAME]")
 	}
 	policy, err := s.c.Policy(req)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"ordeal/harness"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/system/backup"
 	"ordeal/system/kvclient"
@@ -83,10 +84,6 @@ func withResumeHint(err error) error {
 }
 
 func backUp(s *session, args []string) error {
-	var within [2][]byte
-	for i, key := range args[1:] {
-		within[i] = []byte(key)
-	}
 	j, err := s.newJob(args[0])
 	if err != nil {
 		return err
@@ -96,7 +93,8 @@ func backUp(s *session, args []string) error {
 		return err
 	}
 	defer release()
-	m, err := j.Backup(s.ctx, within[0], within[1])
+	from, to := keyRange(args[1:])
+	m, err := j.Backup(s.ctx, from, to)
 	if err != nil {
 		return withResumeHint(err)
 	}
@@ -106,7 +104,7 @@ func backUp(s *session, args []string) error {
 func restore(s *session, args []string) error {
 	replace := len(args) > 1
 	if replace && args[1] != "replace" {
-		return &usageError{fmt.Sprintf("invalid argument %q (valid: replace)", args[1])}
+		return harness.Usagef("invalid argument %q (valid: replace)", args[1])
 	}
 	j, err := s.newJob(args[0])
 	if err != nil {

@@ -18,6 +18,8 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
+	"ordeal/harness"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/real"
@@ -50,17 +52,6 @@ type Options struct {
 // ErrNegative indicates a negative result, such as a missing key or a failed compare-and-swap.
 var ErrNegative = errors.New("no")
 
-// usageError reports invalid arguments.
-type usageError struct{ text string }
-
-func (e *usageError) Error() string { return e.text }
-
-// IsUsage reports whether err was caused by invalid arguments.
-func IsUsage(err error) bool {
-	var u *usageError
-	return errors.As(err, &u)
-}
-
 // subcommand is a subcommand of ctl.
 type subcommand struct {
 	name, args, help string
@@ -88,10 +79,10 @@ var subcommands = []subcommand{
 	{"remove-member", "MEMBER", "permanently remove a member of the placement driver", 1, 1, removeMember},
 	{"split", "KEY", "split a region at KEY", 1, 1, split},
 	{"merge", "REGION INTO", "merge a region into its neighbor INTO", 2, 2, merge},
-	{"transfer-leader", "REGION STORE", "transfer a region's leadership to STORE", 2, 2, transferLeader},
-	{"add-peer", "REGION STORE", "add a replica on STORE; PD later removes any excess replicas", 2, 2, addPeer},
-	{"remove-peer", "REGION STORE", "remove the replica on STORE; PD later replaces missing replicas", 2, 2, removePeer},
-	{"move-peer", "REGION FROM TO", "move a replica from one store to another", 3, 3, movePeer},
+	{"transfer-leader", "REGION STORE", "transfer a region's leadership to STORE", 2, 2, withRegionAndStore(transferLeader)},
+	{"add-peer", "REGION STORE", "add a replica on STORE; PD later removes any excess replicas", 2, 2, withRegionAndStore(addPeer)},
+	{"remove-peer", "REGION STORE", "remove the replica on STORE; PD later replaces missing replicas", 2, 2, withRegionAndStore(removePeer)},
+	{"move-peer", "REGION FROM TO", "move a replica from one store to another", 3, 3, withRegionAndStore(movePeer)},
 	{"decommission", "STORE", "drain a store and remove it permanently", 1, 1, decommission},
 	{"recommission", "STORE", "cancel decommissioning, unless the store is already drained", 1, 1, recommission},
 	{"schedulers", "[add|remove NAME]", "list, add or remove the placement driver's schedulers", 0, 2, schedulers},
@@ -116,7 +107,7 @@ type session struct {
 	status *daemon.StatusClient
 }
 
-// Run runs the subcommand in args. A negative result wraps ErrNegative, and IsUsage identifies invalid
+// Run runs the subcommand in args. A negative result wraps ErrNegative, and harness.IsUsage identifies invalid
 // arguments.
 func Run(ctx context.Context, o Options, args []string) error {
 	v, err := findSubcommand(args)
@@ -173,7 +164,7 @@ func reportAllRefused(members []world.Addr, report chan<- error) func(world.Node
 
 // client returns a client that also discovers PD members that joined later.
 func (s *session) client(o kvclient.Options) *kvclient.Client {
-	o.PDChanged = s.updateMembers
+	o.PDChanged = func(list *ordealpb.PDMembers) { s.Topology = s.registerMembers(s.w, list) }
 	return kvclient.New(s.p, s.Topology.PDs(), o)
 }
 
@@ -185,18 +176,18 @@ func IsOffline(args []string) bool { return len(args) > 0 && args[0] == verifyCo
 
 func findSubcommand(args []string) (subcommand, error) {
 	if len(args) == 0 {
-		return subcommand{}, &usageError{"missing subcommand; valid subcommands:\n" + SubcommandHelp()}
+		return subcommand{}, harness.Usagef("missing subcommand; valid subcommands:\n%s", SubcommandHelp())
 	}
 	for _, v := range subcommands {
 		if v.name != args[0] {
 			continue
 		}
 		if n := len(args) - 1; n < v.minArgs || n > v.maxArgs {
-			return v, &usageError{fmt.Sprintf("usage: ordeal ctl %s %s", v.name, v.args)}
+			return v, harness.Usagef("usage: ordeal ctl %s %s", v.name, v.args)
 		}
 		return v, nil
 	}
-	return subcommand{}, &usageError{fmt.Sprintf("unknown subcommand %q; valid subcommands:\n%s", args[0], SubcommandHelp())}
+	return subcommand{}, harness.Usagef("unknown subcommand %q; valid subcommands:\n%s", args[0], SubcommandHelp())
 }
 
 // print writes v as JSON if JSON output was requested, and otherwise calls plain.

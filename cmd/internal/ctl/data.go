@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"unicode"
@@ -23,11 +24,7 @@ type pair struct {
 
 // formatBytes returns b unchanged if it is printable, and quoted otherwise.
 func formatBytes(b []byte) string {
-	printable := utf8.Valid(b) && len(b) > 0
-	for _, r := range string(b) {
-		printable = printable && unicode.IsPrint(r)
-	}
-	if printable {
+	if len(b) > 0 && utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return string(b)
 	}
 	return fmt.Sprintf("%q", b)
@@ -85,32 +82,34 @@ func get(s *session, c kvClient, args []string) error {
 }
 
 func put(s *session, c kvClient, args []string) error {
-	if _, err := c.Put([]byte(args[0]), []byte(args[1])); err != nil {
-		return err
-	}
-	return s.printOK()
+	_, err := c.Put([]byte(args[0]), []byte(args[1]))
+	return s.confirm(err)
 }
 
 func remove(s *session, c kvClient, args []string) error {
-	if _, err := c.Delete([]byte(args[0])); err != nil {
-		return err
-	}
-	return s.printOK()
+	_, err := c.Delete([]byte(args[0]))
+	return s.confirm(err)
 }
 
-// printOK prints that the command succeeded.
-func (s *session) printOK() error {
+// confirm prints that the command succeeded if err is nil, and otherwise returns err.
+func (s *session) confirm(err error) error {
+	if err != nil {
+		return err
+	}
 	return s.print(map[string]bool{"ok": true}, func() { fmt.Fprintln(s.Out, "OK") })
 }
 
+// keyRange returns the range that the optional arguments FROM and TO select.
+func keyRange(args []string) (from, to []byte) {
+	var bounds [2][]byte
+	for i, key := range args {
+		bounds[i] = []byte(key)
+	}
+	return bounds[0], bounds[1]
+}
+
 func scan(s *session, c kvClient, args []string) error {
-	from, to := []byte(nil), []byte(nil)
-	if len(args) > 0 {
-		from = []byte(args[0])
-	}
-	if len(args) > 1 {
-		to = []byte(args[1])
-	}
+	from, to := keyRange(args)
 	found, _, err := c.Scan(from, to, scanMax)
 	if err != nil {
 		return err
@@ -132,11 +131,8 @@ func scan(s *session, c kvClient, args []string) error {
 func cas(s *session, c kvClient, args []string) error {
 	absent := args[1] == "-"
 	swapped, seen, found, _, err := c.CompareAndSwap([]byte(args[0]), []byte(args[1]), absent, []byte(args[2]))
-	if err != nil {
-		return err
-	}
-	if swapped {
-		return s.printOK()
+	if err != nil || swapped {
+		return s.confirm(err)
 	}
 	if !found {
 		return fmt.Errorf("%w: key %s not found", ErrNegative, formatBytes([]byte(args[0])))

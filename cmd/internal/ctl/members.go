@@ -2,6 +2,7 @@ package ctl
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"ordeal/cluster/daemon"
@@ -69,20 +70,10 @@ func removeMember(s *session, args []string) error {
 		return err
 	}
 	node := uint64(daemon.PDNode(id))
-	for _, one := range all {
-		if one == node {
-			if err := s.c.RemovePDMember(node); err != nil {
-				return err
-			}
-			return s.printOK()
-		}
+	if !slices.Contains(all, node) {
+		return fmt.Errorf("%w: member %s not found", ErrNegative, memberName(id))
 	}
-	return fmt.Errorf("%w: member %s not found", ErrNegative, memberName(id))
-}
-
-// updateMembers records the addresses of the current PD members.
-func (s *session) updateMembers(list *ordealpb.PDMembers) {
-	s.Topology = s.Options.registerMembers(s.w, list)
+	return s.confirm(s.c.RemovePDMember(node))
 }
 
 // registerMembers registers the addresses of new members with w and returns the updated topology.
