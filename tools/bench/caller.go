@@ -12,10 +12,10 @@ import (
 	"ordeal/internal/proto/tikvpb"
 )
 
-// storeConn is a connection to a store, shared by many clients.
+// storeConn is a connection to a store.
 type storeConn interface {
-	put(context.Context, *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error)
-	get(context.Context, *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error)
+	put(*kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error)
+	get(*kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error)
 }
 
 func newStoreConn(c *grpc.ClientConn, batched bool) (storeConn, error) {
@@ -36,14 +36,20 @@ func newStoreConn(c *grpc.ClientConn, batched bool) (storeConn, error) {
 // unaryConn sends each request as a separate unary gRPC call.
 type unaryConn struct{ c *grpc.ClientConn }
 
-func (s unaryConn) put(ctx context.Context, req *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error) {
+func (s unaryConn) put(req *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error) {
 	resp := &kvrpcpb.RawPutResponse{}
-	return resp, s.c.Invoke(ctx, "/tikvpb.Tikv/RawPut", req, resp)
+	return resp, s.invoke("RawPut", req, resp)
 }
 
-func (s unaryConn) get(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
+func (s unaryConn) get(req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
 	resp := &kvrpcpb.RawGetResponse{}
-	return resp, s.c.Invoke(ctx, "/tikvpb.Tikv/RawGet", req, resp)
+	return resp, s.invoke("RawGet", req, resp)
+}
+
+func (s unaryConn) invoke(method string, req, resp any) error {
+	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
+	defer cancel()
+	return s.c.Invoke(ctx, "/tikvpb.Tikv/"+method, req, resp)
 }
 
 const (
@@ -68,17 +74,10 @@ type call struct {
 
 func (b *batcher) send() {
 	for first := range b.calls {
-		m := &tikvpb.BatchCommandsRequest{}
-		for one, more := first, true; more; {
+		m := &tikvpb.BatchCommandsRequest{Requests: []*tikvpb.BatchCommandsRequest_Request{first.req}, RequestIds: []uint64{first.id}}
+		for len(b.calls) > 0 && len(m.Requests) < batchMax {
+			one := <-b.calls
 			m.Requests, m.RequestIds = append(m.Requests, one.req), append(m.RequestIds, one.id)
-			if len(m.Requests) == batchMax {
-				break
-			}
-			select {
-			case one = <-b.calls:
-			default:
-				more = false
-			}
 		}
 		if b.stream.SendMsg(m) != nil {
 			return // waiting callers time out
@@ -100,7 +99,9 @@ func (b *batcher) receive() {
 	}
 }
 
-func (b *batcher) roundTrip(ctx context.Context, req *tikvpb.BatchCommandsRequest_Request) (*tikvpb.BatchCommandsResponse_Response, error) {
+func (b *batcher) roundTrip(req *tikvpb.BatchCommandsRequest_Request) (*tikvpb.BatchCommandsResponse_Response, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
+	defer cancel()
 	id, respCh := b.lastID.Add(1), make(chan *tikvpb.BatchCommandsResponse_Response, 1)
 	b.pending.Store(id, respCh)
 	select {
@@ -116,12 +117,12 @@ func (b *batcher) roundTrip(ctx context.Context, req *tikvpb.BatchCommandsReques
 	}
 }
 
-func (b *batcher) put(ctx context.Context, req *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error) {
-	resp, err := b.roundTrip(ctx, &tikvpb.BatchCommandsRequest_Request{Cmd: &tikvpb.BatchCommandsRequest_Request_RawPut{RawPut: req}})
+func (b *batcher) put(req *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error) {
+	resp, err := b.roundTrip(&tikvpb.BatchCommandsRequest_Request{Cmd: &tikvpb.BatchCommandsRequest_Request_RawPut{RawPut: req}})
 	return resp.GetRawPut(), err
 }
 
-func (b *batcher) get(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
-	resp, err := b.roundTrip(ctx, &tikvpb.BatchCommandsRequest_Request{Cmd: &tikvpb.BatchCommandsRequest_Request_RawGet{RawGet: req}})
+func (b *batcher) get(req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
+	resp, err := b.roundTrip(&tikvpb.BatchCommandsRequest_Request{Cmd: &tikvpb.BatchCommandsRequest_Request_RawGet{RawGet: req}})
 	return resp.GetRawGet(), err
 }

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -17,15 +19,36 @@ type side interface {
 	// Start starts three stores with their data in dir, and creates sc.Regions regions whose
 	// leaders are spread evenly.
 	Start(dir string, sc scenario) error
-	// Go runs f on n goroutines, each with its own connection. The returned function waits for
-	// them.
-	Go(n int, f func(i int, c conn)) (wait func())
-	// LedBy returns the regions that a store leads.
-	LedBy(store int) ([]int, error)
-	// Stop stops a store, numbered 1 to 3. Restart starts all stopped stores.
-	Stop(store int) error
-	Restart() error
+	// RunClient calls f with the connection of client i, and returns its error.
+	RunClient(i int, f func(conn) error) error
+	// Servers returns the PIDs of the side's server processes, or nil if it runs in this process.
+	Servers() []int
 	Close() error
+}
+
+// library is a side whose stores, numbered 1 to 3, run in this process.
+type library interface {
+	side
+	// Leader returns the store that leads a region, or 0 if it is unknown.
+	Leader(region int) uint64
+	Stop(store uint64) error
+	Restart(store uint64) error
+}
+
+// parallel calls f with 0 to n-1 concurrently, waits for the calls, and returns one of their errors.
+func parallel(n int, f func(i int) error) error {
+	var wg sync.WaitGroup
+	errs := make([]error, n)
+	for i := range n {
+		wg.Go(func() { errs[i] = f(i) })
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
+}
+
+// runClients runs f for n concurrent clients, each with its own connection.
+func runClients(s side, n int, f func(i int, c conn) error) error {
+	return parallel(n, func(i int) error { return s.RunClient(i, func(c conn) error { return f(i, c) }) })
 }
 
 var makeSide = map[string]func() side{
@@ -41,14 +64,6 @@ func defaultSides(sc scenario) []string {
 		return []string{"served", "etcd"}
 	}
 	return []string{"ordeal", "dragonboat"}
-}
-
-// serverPIDs returns the PIDs of a side's server processes, or nil if it runs in this process.
-func serverPIDs(s side) []int {
-	if has, ok := s.(interface{ servers() []int }); ok {
-		return has.servers()
-	}
-	return nil
 }
 
 // result holds the measurements of one run of one side.
@@ -84,6 +99,10 @@ func runChild(o options) (*result, error) {
 		return nil, err
 	}
 	s, begin := makeSide[o.side](), time.Now()
+	lib, isLibrary := s.(library)
+	if sc.stopsStores() && !isLibrary {
+		return nil, fmt.Errorf("%s: server processes cannot be stopped or restarted", o.side)
+	}
 	if err := s.Start(o.dir, sc); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: start: %w", o.side, err), s.Close())
 	}
@@ -97,9 +116,9 @@ func runChild(o options) (*result, error) {
 		if sc.Hibernate {
 			time.Sleep(idleSettle)
 		}
-		err = measureFailover(s, r)
+		err = measureFailover(sc, lib, r)
 	case kindRestart:
-		err = measureRestart(o, sc, s, r)
+		err = measureRestart(o, sc, lib, r)
 	}
 	if err := errors.Join(err, s.Close()); err != nil {
 		return nil, fmt.Errorf("%s: %s: %w", o.side, sc.Name, err)
@@ -114,17 +133,8 @@ const idleSettle = 20 * time.Second
 // measureIdle measures the CPU and memory usage of a cluster without clients.
 func measureIdle(o options, sc scenario, before float64, r *result) error {
 	time.Sleep(idleSettle)
-	mark, err := sampleCPU(nil)
+	used, err := r.measureWindow(o, nil, func() { time.Sleep(o.window) })
 	if err != nil {
-		return err
-	}
-	prof, err := startProfile(o)
-	if err != nil {
-		return err
-	}
-	time.Sleep(o.window)
-	_, own, foreign, err := mark.since()
-	if err := errors.Join(err, prof.stop()); err != nil {
 		return err
 	}
 	after, err := residentMiB()
@@ -132,9 +142,8 @@ func measureIdle(o options, sc scenario, before float64, r *result) error {
 		return err
 	}
 	replicas := float64(sc.Regions * stores)
-	r.Foreign = foreign
-	r.set("cores", own)
-	r.set("CPU us/s/replica", own*1e6/replicas)
+	r.set("cores", used.cores())
+	r.set("CPU us/s/replica", used.cores()*1e6/replicas)
 	r.set("KiB/replica", (after-before)*1024/replicas)
 	r.set("RSS MiB", after)
 	return nil
@@ -142,137 +151,109 @@ func measureIdle(o options, sc scenario, before float64, r *result) error {
 
 // measureFailover stops the store with the most leaders and times the first write to each region that it
 // led.
-func measureFailover(s side, r *result) error {
-	victim, led := 0, []int(nil)
-	for store := 1; store <= stores; store++ {
-		regions, err := s.LedBy(store)
-		if err != nil {
-			return err
+func measureFailover(sc scenario, s library, r *result) error {
+	var ledBy [stores + 1][]int
+	for region := range sc.Regions {
+		leader := s.Leader(region)
+		ledBy[leader] = append(ledBy[leader], region)
+	}
+	victim, led := uint64(0), []int(nil)
+	for store := uint64(1); store <= stores; store++ {
+		if len(ledBy[store]) > len(led) {
+			victim, led = store, ledBy[store]
 		}
-		if len(regions) > len(led) {
-			victim, led = store, regions
-		}
 	}
-	mark, err := sampleCPU(nil)
+	latencies, used, err := timeFirstWrites(s, r, led, func() error { return s.Stop(victim) })
 	if err != nil {
 		return err
 	}
-	begin := time.Now()
-	if err := s.Stop(victim); err != nil {
-		return err
-	}
-	latencies, err := timeFirstWrites(s, led, begin)
-	if err != nil {
-		return err
-	}
-	_, own, foreign, err := mark.since()
-	if err != nil {
-		return err
-	}
-	r.Foreign = foreign
 	r.set("regions led", float64(len(led)))
 	r.set("p50 ms", ms(percentile(latencies, 50)))
 	r.set("p99 ms", ms(percentile(latencies, 99)))
 	r.set("max ms", ms(latencies[len(latencies)-1]))
-	r.set("cores", own)
+	r.set("cores", used.cores())
 	return nil
 }
 
 // measureRestart applies load, restarts all stores, and times the first write to each region.
-func measureRestart(o options, sc scenario, s side, r *result) error {
+func measureRestart(o options, sc scenario, s library, r *result) error {
 	if err := runLoad(o, sc, s, &result{}); err != nil {
 		return err
 	}
-	for store := 1; store <= stores; store++ {
+	for store := uint64(1); store <= stores; store++ {
 		if err := s.Stop(store); err != nil {
 			return err
 		}
 	}
-	mark, err := sampleCPU(nil)
-	if err != nil {
-		return err
-	}
-	begin := time.Now()
-	if err := s.Restart(); err != nil {
-		return err
-	}
-	booted := time.Since(begin)
 	all := make([]int, sc.Regions)
 	for i := range all {
 		all[i] = i
 	}
-	latencies, err := timeFirstWrites(s, all, begin)
+	var booted time.Duration
+	latencies, used, err := timeFirstWrites(s, r, all, func() error {
+		begin := time.Now()
+		err := startStores(s)
+		booted = time.Since(begin)
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	_, own, foreign, err := mark.since()
-	if err != nil {
-		return err
-	}
-	r.Foreign = foreign
 	r.set("all ms", ms(latencies[len(latencies)-1]))
 	r.set("p50 ms", ms(percentile(latencies, 50)))
 	r.set("booted ms", ms(booted))
-	r.set("cores", own)
+	r.set("cores", used.cores())
 	return nil
 }
 
-// timeFirstWrites retries a write to each region until it succeeds, and returns the sorted times since
-// begin.
-func timeFirstWrites(s side, regions []int, begin time.Time) ([]time.Duration, error) {
-	var mu sync.Mutex
-	var latencies []time.Duration
-	var failed error
-	s.Go(len(regions), func(i int, c conn) {
-		err := retry(func() error { return c.Put(regions[i], regionKey(regions[i], 0), make([]byte, valueBytes)) })
-		d := time.Since(begin)
-		mu.Lock()
-		defer mu.Unlock()
-		latencies = append(latencies, d)
-		if err != nil {
-			failed = fmt.Errorf("write to region %d: %w", regions[i], err)
-		}
-	})()
-	slices.Sort(latencies)
-	return latencies, failed
+// startStores starts all stores concurrently.
+func startStores(s library) error {
+	return parallel(stores, func(i int) error { return s.Restart(uint64(i + 1)) })
 }
 
-// profile is a running CPU profile.
-type profile struct {
-	dir, name string
-	cpu       *os.File
-}
-
-// startProfile starts a profile if -profile is set.
-func startProfile(o options) (profile, error) {
-	p := profile{dir: o.profile, name: o.child + "-" + o.side}
-	if p.dir == "" {
-		return p, nil
-	}
-	if err := os.MkdirAll(p.dir, 0o755); err != nil {
-		return p, err
-	}
-	runtime.SetBlockProfileRate(10_000)
-	var err error
-	if p.cpu, err = os.Create(filepath.Join(p.dir, p.name+".cpu")); err != nil {
-		return p, err
-	}
-	return p, pprof.StartCPUProfile(p.cpu)
-}
-
-// stop writes the profile.
-func (p profile) stop() error {
-	if p.cpu == nil {
-		return nil
-	}
-	pprof.StopCPUProfile()
-	errs := []error{p.cpu.Close()}
-	for _, kind := range []string{"allocs", "block"} {
-		f, err := os.Create(filepath.Join(p.dir, p.name+"."+kind))
-		if err != nil {
+// timeFirstWrites calls disrupt, and then retries a write to each region until it succeeds. It
+// returns the sorted times since the call of disrupt.
+func timeFirstWrites(s side, r *result, regions []int, disrupt func() error) ([]time.Duration, usage, error) {
+	latencies := make([]time.Duration, len(regions))
+	used, err := r.measure(nil, func() error {
+		begin := time.Now()
+		if err := disrupt(); err != nil {
 			return err
 		}
-		errs = append(errs, pprof.Lookup(kind).WriteTo(f, 0), f.Close())
+		return runClients(s, len(regions), func(i int, c conn) error {
+			if err := retry(func() error { return c.Put(regions[i], regionKey(regions[i], 0), make([]byte, valueBytes)) }); err != nil {
+				return fmt.Errorf("write to region %d: %w", regions[i], err)
+			}
+			latencies[i] = time.Since(begin)
+			return nil
+		})
+	})
+	slices.Sort(latencies)
+	return latencies, used, err
+}
+
+// withProfile calls f, and profiles the call if -profile is set.
+func withProfile(o options, f func()) error {
+	if o.profile == "" {
+		f()
+		return nil
 	}
-	return errors.Join(errs...)
+	if err := os.MkdirAll(o.profile, 0o755); err != nil {
+		return err
+	}
+	runtime.SetBlockProfileRate(10_000)
+	var cpu bytes.Buffer
+	if err := pprof.StartCPUProfile(&cpu); err != nil {
+		return err
+	}
+	f()
+	pprof.StopCPUProfile()
+	prefix := filepath.Join(o.profile, o.child+"-"+o.side)
+	err := os.WriteFile(prefix+".cpu", cpu.Bytes(), 0o644)
+	for _, kind := range []string{"allocs", "block"} {
+		var b bytes.Buffer
+		err = errors.Join(err, pprof.Lookup(kind).WriteTo(&b, 0))
+		err = errors.Join(err, os.WriteFile(prefix+"."+kind, b.Bytes(), 0o644))
+	}
+	return err
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,15 +24,14 @@ func compare(o options, chosen []scenario) (err error) {
 		}
 		defer func() { err = errors.Join(err, os.RemoveAll(o.dir)) }()
 	}
-	out := func(*result) error { return nil }
+	lines := json.NewEncoder(io.Discard)
 	if o.jsonPath != "" {
 		f, err := os.Create(o.jsonPath)
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		lines := json.NewEncoder(f)
-		out = func(r *result) error { return lines.Encode(r) }
+		lines = json.NewEncoder(f)
 	}
 	for _, sc := range chosen {
 		sides := defaultSides(sc)
@@ -50,7 +50,7 @@ func compare(o options, chosen []scenario) (err error) {
 				err = errors.Join(err, failed)
 			}
 			for _, r := range got {
-				if err := out(r); err != nil {
+				if err := lines.Encode(r); err != nil {
 					return err
 				}
 			}

@@ -5,9 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -56,41 +54,20 @@ func (d *dragonboat) Start(dir string, sc scenario) error {
 	}
 	d.dir, d.sc, d.addrs = dir, sc, map[uint64]string{}
 	d.leaders = make([]atomic.Uint64, sc.Regions)
-	for id := uint64(1); id <= stores; id++ {
-		addr, err := freeAddr()
-		if err != nil {
-			return err
-		}
-		d.addrs[id] = addr
+	addrs, err := freeAddrs(stores)
+	for i, addr := range addrs {
+		d.addrs[uint64(i+1)] = addr
 	}
-	if err := d.Restart(); err != nil {
+	if err != nil {
 		return err
 	}
-	return d.balance()
-}
-
-// freeAddr returns a local address that is currently unused.
-func freeAddr() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
+	if err := startStores(d); err != nil {
+		return err
 	}
-	return l.Addr().String(), l.Close()
+	return balance(d.transferLeaders)
 }
 
-func (d *dragonboat) Restart() error {
-	var wg sync.WaitGroup
-	errs := make([]error, stores+1)
-	for id := uint64(1); id <= stores; id++ {
-		if d.hosts[id].Load() == nil {
-			wg.Go(func() { errs[id] = d.boot(id) })
-		}
-	}
-	wg.Wait()
-	return errors.Join(errs...)
-}
-
-func (d *dragonboat) boot(id uint64) error {
+func (d *dragonboat) Restart(id uint64) error {
 	dir := filepath.Join(d.dir, fmt.Sprint(id))
 	data, err := openDiskMap(filepath.Join(dir, "data"))
 	if err != nil {
@@ -130,33 +107,38 @@ func shardID(region int) uint64 { return uint64(region) + 1 }
 // wantedLeader returns the store that should lead a region, so that leaders are spread evenly.
 func wantedLeader(region int) uint64 { return uint64(region%stores) + 1 }
 
-// balance transfers leaders until every region is led by its wantedLeader.
-func (d *dragonboat) balance() error {
+// balance calls transfer until every region is led by its wantedLeader. That function starts a
+// transfer for each misplaced leader, and returns their number.
+func balance(transfer func() (missing int, err error)) error {
 	for begin := time.Now(); ; time.Sleep(balanceStep) {
-		missing := 0
-		for region := range d.sc.Regions {
-			leader := d.leader(region)
-			if leader == wantedLeader(region) {
-				continue
-			}
-			missing++
-			if leader != 0 {
-				// The host may be busy. The next poll shows whether the transfer happened.
-				_ = d.hosts[leader].Load().host.RequestLeaderTransfer(shardID(region), wantedLeader(region))
-			}
-		}
-		if missing == 0 {
+		missing, err := transfer()
+		if err == nil && missing == 0 {
 			return nil
 		}
 		if time.Since(begin) > balanceMax {
-			return fmt.Errorf("%d regions have the wrong leader after %v", missing, balanceMax)
+			return errors.Join(fmt.Errorf("%d regions have the wrong leader after %v", missing, balanceMax), err)
 		}
 	}
 }
 
-// leader queries the hosts for the leader of a region and caches it. It returns 0 if no host
+func (d *dragonboat) transferLeaders() (missing int, _ error) {
+	for region := range d.sc.Regions {
+		leader := d.Leader(region)
+		if leader == wantedLeader(region) {
+			continue
+		}
+		missing++
+		if leader != 0 {
+			// The host may be busy. The next poll shows whether the transfer happened.
+			_ = d.hosts[leader].Load().host.RequestLeaderTransfer(shardID(region), wantedLeader(region))
+		}
+	}
+	return missing, nil
+}
+
+// Leader queries the hosts for the leader of a region and caches it. It returns 0 if no host
 // reports a leader.
-func (d *dragonboat) leader(region int) uint64 {
+func (d *dragonboat) Leader(region int) uint64 {
 	best, bestTerm := uint64(0), uint64(0)
 	for id := range d.hosts {
 		if h := d.hosts[id].Load(); h != nil {
@@ -170,25 +152,11 @@ func (d *dragonboat) leader(region int) uint64 {
 	return best
 }
 
-func (d *dragonboat) LedBy(store int) ([]int, error) {
-	var led []int
-	for region := range d.sc.Regions {
-		if d.leader(region) == uint64(store) {
-			led = append(led, region)
-		}
-	}
-	return led, nil
-}
+func (d *dragonboat) RunClient(_ int, f func(conn) error) error { return f(d) }
 
-func (d *dragonboat) Go(n int, f func(int, conn)) (wait func()) {
-	var wg sync.WaitGroup
-	for i := range n {
-		wg.Go(func() { f(i, &dragonConn{d: d}) })
-	}
-	return wg.Wait
-}
+func (*dragonboat) Servers() []int { return nil }
 
-func (d *dragonboat) Stop(store int) error {
+func (d *dragonboat) Stop(store uint64) error {
 	h := d.hosts[store].Swap(nil)
 	h.host.Close()
 	return h.data.Close()
@@ -198,37 +166,29 @@ func (d *dragonboat) Close() error {
 	var errs []error
 	for id := range d.hosts {
 		if d.hosts[id].Load() != nil {
-			errs = append(errs, d.Stop(id))
+			errs = append(errs, d.Stop(uint64(id)))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// dragonConn calls the NodeHost of a region's leader in this process, which is Dragonboat's
-// intended use.
-type dragonConn struct{ d *dragonboat }
-
-// withLeader calls f on the host of the region's leader. If f fails, it refreshes the cached leader.
-func (c *dragonConn) withLeader(region int, f func(context.Context, *dragonHost) error) error {
-	d := c.d
+// withLeader calls f on the host of the region's leader in this process, which is Dragonboat's
+// intended use. If f fails, it refreshes the cached leader.
+func (d *dragonboat) withLeader(region int, f func(context.Context, *dragonHost) error) error {
 	leader := d.leaders[region].Load()
 	if leader == 0 {
-		leader = d.leader(region)
+		leader = d.Leader(region)
 	}
 	h := d.hosts[leader].Load()
 	if h == nil {
-		d.leader(region)
+		d.Leader(region)
 		return errors.New("no leader is known")
 	}
-	timeout := opTimeout
-	if d.sc.Kind == kindFailover || d.sc.Kind == kindRestart {
-		timeout = retryTimeout
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), d.sc.timeout())
 	defer cancel()
 	err := f(ctx, h)
 	if err != nil {
-		d.leader(region)
+		d.Leader(region)
 	}
 	return err
 }
@@ -236,18 +196,18 @@ func (c *dragonConn) withLeader(region int, f func(context.Context, *dragonHost)
 // retryTimeout bounds one attempt in scenarios that stop stores.
 const retryTimeout = 500 * time.Millisecond
 
-func (c *dragonConn) Put(region int, key, value []byte) error {
+func (d *dragonboat) Put(region int, key, value []byte) error {
 	cmd := make([]byte, 0, 4+len(key)+len(value))
 	cmd = binary.BigEndian.AppendUint32(cmd, uint32(len(key)))
 	cmd = append(append(cmd, key...), value...)
-	return c.withLeader(region, func(ctx context.Context, h *dragonHost) error {
+	return d.withLeader(region, func(ctx context.Context, h *dragonHost) error {
 		_, err := h.host.SyncPropose(ctx, h.sessions[region], cmd)
 		return err
 	})
 }
 
-func (c *dragonConn) Get(region int, key []byte) (value []byte, err error) {
-	err = c.withLeader(region, func(ctx context.Context, h *dragonHost) error {
+func (d *dragonboat) Get(region int, key []byte) (value []byte, err error) {
+	err = d.withLeader(region, func(ctx context.Context, h *dragonHost) error {
 		v, err := h.host.SyncRead(ctx, shardID(region), key)
 		if err == nil {
 			value, _ = v.([]byte)

@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
+	"syscall"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
@@ -26,12 +27,11 @@ const connsMax = 9
 
 // etcdSide is a cluster of three etcd processes. All calls go to the leader, which saves a hop.
 type etcdSide struct {
-	processes
-	conns []*grpc.ClientConn
+	processes []*exec.Cmd
+	conns     []*grpc.ClientConn
 }
 
 func (e *etcdSide) Start(dir string, sc scenario) error {
-	e.dir = dir
 	bin, err := e.build()
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func (e *etcdSide) Start(dir string, sc scenario) error {
 	}
 	for i := range stores {
 		name, client, peer := fmt.Sprintf("m%d", i), "http://"+addrs[i], "http://"+addrs[stores+i]
-		err := e.start(name, exec.Command(bin, "--name", name, "--data-dir", filepath.Join(dir, name),
+		err := e.start(filepath.Join(dir, name+".log"), exec.Command(bin, "--name", name, "--data-dir", filepath.Join(dir, name),
 			"--listen-client-urls", client, "--advertise-client-urls", client,
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
 			"--initial-cluster", strings.Join(all, ","), "--log-level", "error"))
@@ -92,17 +92,42 @@ func (e *etcdSide) connect(addrs []string) error {
 	return errors.New("etcd has no leader")
 }
 
-func (e *etcdSide) Go(n int, f func(int, conn)) (wait func()) {
-	var wg sync.WaitGroup
-	for i := range n {
-		wg.Go(func() { f(i, etcdConn{pb.NewKVClient(e.conns[i%len(e.conns)])}) })
+// start starts a server and writes its output to the file at logPath.
+func (e *etcdSide) start(logPath string, cmd *exec.Cmd) error {
+	out, err := os.Create(logPath)
+	if err != nil {
+		return err
 	}
-	return wg.Wait
+	defer out.Close()
+	cmd.Stdout, cmd.Stderr = out, out
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	e.processes = append(e.processes, cmd)
+	return nil
 }
 
+func (e *etcdSide) Servers() (pids []int) {
+	for _, cmd := range e.processes {
+		pids = append(pids, cmd.Process.Pid)
+	}
+	return pids
+}
+
+func (e *etcdSide) RunClient(i int, f func(conn) error) error {
+	return f(etcdConn{pb.NewKVClient(e.conns[i%len(e.conns)])})
+}
+
+// Close kills all servers. In a graceful shutdown, the last servers to stop would wait for a
+// leader.
 func (e *etcdSide) Close() error {
 	closeConns(e.conns)
-	return e.processes.Close()
+	for _, cmd := range e.processes {
+		_ = cmd.Process.Kill() // the process may have exited already
+		_ = cmd.Wait()
+	}
+	return nil
 }
 
 type etcdConn struct{ kv pb.KVClient }
@@ -152,4 +177,18 @@ func closeConns(conns []*grpc.ClientConn) {
 	for _, c := range conns {
 		_ = c.Close() // fails only if already closed
 	}
+}
+
+// freeAddrs returns n unused local addresses.
+func freeAddrs(n int) ([]string, error) {
+	var addrs []string
+	for range n {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return nil, err
+		}
+		defer ln.Close()
+		addrs = append(addrs, ln.Addr().String())
+	}
+	return addrs, nil
 }

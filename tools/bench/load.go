@@ -2,11 +2,9 @@ package main
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -42,15 +40,16 @@ type load struct {
 	sc     scenario
 	phase  atomic.Int32
 	failed atomic.Int64
+	// firstErr is set by the client that counts the first failure.
+	firstErr error
 
 	mu        sync.Mutex
 	latencies []time.Duration
-	firstErr  error
 }
 
-// client runs one client's loop. The seed determines its keys.
-func (l *load) client(seed uint64, c conn) {
-	rnd := rand.New(rand.NewPCG(seed, 1))
+// client runs one client's loop. Its number determines its keys. Failed operations are only counted.
+func (l *load) client(number int, c conn) error {
+	rnd := rand.New(rand.NewPCG(uint64(number), 1))
 	value := make([]byte, l.sc.valueSize())
 	took := make([]time.Duration, 0, 1<<12)
 	for {
@@ -68,13 +67,15 @@ func (l *load) client(seed uint64, c conn) {
 		case read:
 			err = l.get(c, region, key)
 		case l.sc.TxnKeys > 0:
-			err = c.(transactor).Transact(l.txnKeys(rnd, int(seed)), value)
+			err = c.(transactor).Transact(l.txnKeys(rnd, number), value)
 		default:
 			err = c.Put(region, key, value)
 		}
 		switch {
 		case err != nil:
-			l.fail(err)
+			if l.failed.Add(1) == 1 {
+				l.firstErr = err
+			}
 		case phase == phaseMeasure && l.phase.Load() == phaseMeasure:
 			took = append(took, time.Since(begin))
 		}
@@ -82,6 +83,7 @@ func (l *load) client(seed uint64, c conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.latencies = append(l.latencies, took...)
+	return nil
 }
 
 // txnKeys returns distinct random keys from any regions. Clients share no keys, because etcd's
@@ -103,64 +105,48 @@ func (l *load) get(c conn, region int, key []byte) error {
 	return err
 }
 
-func (l *load) fail(err error) {
-	l.failed.Add(1)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.firstErr == nil {
-		l.firstErr = err
-	}
-}
-
 // runLoad runs a scenario's clients through the warm-up and the measurement, and stores the figures
 // in r.
 func runLoad(o options, sc scenario, s side, r *result) error {
 	l := &load{sc: sc}
 	if sc.ReadPercent > 0 {
 		if err := preloadKeys(s, sc); err != nil {
-			return err
+			return fmt.Errorf("preload keys: %w", err)
 		}
 	}
-	wait := s.Go(sc.Clients, func(i int, c conn) { l.client(uint64(i), c) })
+	ended := make(chan error, 1)
+	go func() { ended <- runClients(s, sc.Clients, l.client) }()
 	time.Sleep(o.warmUp)
-	prof, err := startProfile(o)
+	used, err := r.measureWindow(o, s.Servers(), func() {
+		l.phase.Store(phaseMeasure)
+		time.Sleep(o.window)
+		l.phase.Store(phaseEnd)
+	})
 	if err != nil {
 		return err
 	}
-	mark, err := sampleCPU(serverPIDs(s))
-	if err != nil {
+	if err := <-ended; err != nil {
 		return err
 	}
-	l.phase.Store(phaseMeasure)
-	time.Sleep(o.window)
-	l.phase.Store(phaseEnd)
-	seconds, own, foreign, err := mark.since()
-	served, err2 := processCPU(mark.servers)
-	if err := errors.Join(err, err2, prof.stop()); err != nil {
-		return err
-	}
-	wait()
 	n := float64(len(l.latencies))
 	if n == 0 {
 		return fmt.Errorf("all %d operations failed; first error: %w", l.failed.Load(), l.firstErr)
 	}
 	slices.Sort(l.latencies)
-	r.Foreign = foreign
-	r.set("ops/s", n/seconds)
+	r.set("ops/s", n/used.elapsed)
 	r.set("p50 ms", ms(percentile(l.latencies, 50)))
 	r.set("p99 ms", ms(percentile(l.latencies, 99)))
-	r.set("CPU us/op", own*seconds*1e6/n)
-	if mark.servers != nil {
-		r.set("of it servers", (served-mark.serverCPU).Seconds()*1e6/n)
-		for _, name := range []string{"Rss", "Pss"} {
-			mib, err := memoryMiB(name, mark.servers...)
-			if err != nil {
-				return err
-			}
-			r.set(strings.ToUpper(name)+" MiB", mib)
+	r.set("CPU us/op", used.own*1e6/n)
+	if servers := s.Servers(); servers != nil {
+		rss, pss, err := memoryMiB(servers...)
+		if err != nil {
+			return err
 		}
+		r.set("of it servers", used.servers*1e6/n)
+		r.set("RSS MiB", rss)
+		r.set("PSS MiB", pss)
 	}
-	r.set("cores", own)
+	r.set("cores", used.cores())
 	if failed := l.failed.Load(); failed > 0 {
 		r.Note = fmt.Sprintf("%d operations failed; first error: %v", failed, l.firstErr)
 	}
@@ -173,9 +159,8 @@ const preloadClients, preloadTxnsMax = 1024, 8
 
 // preloadKeys writes every key once.
 func preloadKeys(s side, sc scenario) error {
-	var failed atomic.Pointer[error]
 	transacting := make(chan struct{}, preloadTxnsMax)
-	s.Go(preloadClients, func(n int, c conn) {
+	return runClients(s, preloadClients, func(n int, c conn) error {
 		value := make([]byte, sc.valueSize())
 		var keys [][]byte
 		for i := n; i < keysTotal/sc.Regions*sc.Regions; i += preloadClients {
@@ -183,23 +168,16 @@ func preloadKeys(s side, sc scenario) error {
 			if _, ok := c.(etcdConn); ok {
 				keys = append(keys, key) // one transaction for all keys is much faster
 			} else if err := retry(func() error { return c.Put(i%sc.Regions, key, value) }); err != nil {
-				failed.CompareAndSwap(nil, &err)
-				return
+				return err
 			}
 		}
 		if keys == nil {
-			return
+			return nil
 		}
 		transacting <- struct{}{}
 		defer func() { <-transacting }()
-		if err := retry(func() error { return c.(transactor).Transact(keys, value) }); err != nil {
-			failed.CompareAndSwap(nil, &err)
-		}
-	})()
-	if err := failed.Load(); err != nil {
-		return fmt.Errorf("preload keys: %w", *err)
-	}
-	return nil
+		return retry(func() error { return c.(transactor).Transact(keys, value) })
+	})
 }
 
 // retryMax bounds the retries of an operation that must eventually succeed, and retryStep is

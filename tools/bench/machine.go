@@ -1,103 +1,92 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"runtime/debug"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
-// userHz is the unit of /proc/stat: hundredths of a second on every Linux that Go runs on.
-const userHz = 100
-
-// cpuSample is a sample of the CPU time of this process and of the machine.
-type cpuSample struct {
-	at time.Time
-	// own is the CPU time of this process and its servers, serverCPU is that of the servers alone,
-	// and machineTotal is that of the whole machine.
-	own, serverCPU, machineTotal time.Duration
-	servers                      []int
+// usage holds elapsed time and CPU times, in seconds.
+type usage struct {
+	// own is the CPU time of this process and its servers, servers is that of the servers alone,
+	// and machine is the busy time of the whole machine.
+	elapsed, own, servers, machine float64
 }
 
-// sampleCPU samples the CPU time of the machine, this process and its servers.
-func sampleCPU(servers []int) (cpuSample, error) {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return cpuSample{}, fmt.Errorf("getrusage: %w", err)
-	}
-	all, err := machineCPU()
-	if err != nil {
-		return cpuSample{}, err
-	}
-	served, err := processCPU(servers)
-	if err != nil {
-		return cpuSample{}, err
-	}
-	own := time.Duration(u.Utime.Nano()+u.Stime.Nano()) + served
-	return cpuSample{at: time.Now(), own: own, serverCPU: served, machineTotal: all, servers: servers}, nil
+// cores returns the mean number of cores that this process and its servers used.
+func (u usage) cores() float64 { return u.own / u.elapsed }
+
+// measure calls f and returns the usage during the call. It records the load of other programs in r.
+func (r *result) measure(servers []int, f func() error) (usage, error) {
+	begin := time.Now()
+	before, beforeErr := sampleCPU(servers)
+	err := f()
+	after, afterErr := sampleCPU(servers)
+	u := usage{time.Since(begin).Seconds(), after.own - before.own, after.servers - before.servers, after.machine - before.machine}
+	r.Foreign = max(0, (u.machine-u.own)/u.elapsed)
+	return u, cmp.Or(err, beforeErr, afterErr)
 }
 
-// machineCPU returns the total busy time of the machine's cores.
-func machineCPU() (time.Duration, error) {
-	content, err := os.ReadFile("/proc/stat")
-	if err != nil {
-		return 0, fmt.Errorf("read machine load: %w", err)
+// sampleCPU returns the total CPU times of the machine, this process and its servers.
+func sampleCPU(servers []int) (u usage, err error) {
+	var self syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &self); err != nil {
+		return u, fmt.Errorf("getrusage: %w", err)
 	}
-	line, _, _ := strings.Cut(string(content), "\n")
-	fields := strings.Fields(line)
-	// user nice system idle iowait irq softirq steal
-	if len(fields) < 9 || fields[0] != "cpu" {
-		return 0, fmt.Errorf("read machine load: unexpected line %q in /proc/stat", line)
-	}
-	var ticks int64
-	for i, f := range fields[1:9] {
-		n, err := strconv.ParseInt(f, 10, 64)
+	for _, pid := range servers {
+		stat, err := readProcess(pid, procfs.Proc.Stat)
 		if err != nil {
-			return 0, fmt.Errorf("read machine load: %w", err)
+			return u, fmt.Errorf("server has exited: %w", err)
 		}
-		if i != 3 && i != 4 {
-			ticks += n
-		}
+		u.servers += stat.CPUTime()
 	}
-	return time.Duration(ticks) * time.Second / userHz, nil
+	u.own = time.Duration(self.Utime.Nano()+self.Stime.Nano()).Seconds() + u.servers
+	fs, err := procfs.NewDefaultFS()
+	if err != nil {
+		return u, err
+	}
+	stat, err := fs.Stat()
+	c := stat.CPUTotal
+	u.machine = c.User + c.Nice + c.System + c.IRQ + c.SoftIRQ + c.Steal
+	return u, err
 }
 
-// since returns the seconds since m, and the mean number of cores that this process and other
-// programs used in that time.
-func (m cpuSample) since() (seconds, ownCores, foreignCores float64, err error) {
-	now, err := sampleCPU(m.servers)
+// readProcess reads one file of a process in /proc.
+func readProcess[T any](pid int, read func(procfs.Proc) (T, error)) (none T, err error) {
+	p, err := procfs.NewProc(pid)
 	if err != nil {
-		return 0, 0, 0, err
+		return none, err
 	}
-	seconds = now.at.Sub(m.at).Seconds()
-	ownCores = (now.own - m.own).Seconds() / seconds
-	foreignCores = max(0, (now.machineTotal-m.machineTotal).Seconds()/seconds-ownCores)
-	return seconds, ownCores, foreignCores, nil
+	return read(p)
 }
 
 // residentMiB releases free memory to the operating system and returns the RSS of this process.
 func residentMiB() (float64, error) {
 	debug.FreeOSMemory()
-	return memoryMiB("Rss", os.Getpid())
+	rss, _, err := memoryMiB(os.Getpid())
+	return rss, err
 }
 
-// memoryMiB sums a field of /proc/PID/smaps_rollup over pids. Rss counts shared pages for each
-// process, and Pss only once.
-func memoryMiB(name string, pids ...int) (mib float64, err error) {
+// memoryMiB returns the total memory of processes. RSS counts shared pages for each process, and
+// PSS only once.
+func memoryMiB(pids ...int) (rss, pss float64, err error) {
 	for _, pid := range pids {
-		content, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
+		m, err := readProcess(pid, procfs.Proc.ProcSMapsRollup)
 		if err != nil {
-			return 0, fmt.Errorf("memory: %w", err)
+			return 0, 0, fmt.Errorf("memory of process %d: %w", pid, err)
 		}
-		var kib float64
-		_, rest, _ := strings.Cut(string(content), "\n"+name+":")
-		if _, err := fmt.Sscan(rest, &kib); err != nil {
-			return 0, fmt.Errorf("memory: %s of process %d: %w", name, pid, err)
-		}
-		mib += kib / 1024
+		rss, pss = rss+float64(m.Rss)/(1<<20), pss+float64(m.Pss)/(1<<20)
 	}
-	return mib, nil
+	return rss, pss, nil
+}
+
+// measureWindow is like measure, but also profiles the call if -profile is set.
+func (r *result) measureWindow(o options, servers []int, f func()) (used usage, err error) {
+	profileErr := withProfile(o, func() { used, err = r.measure(servers, func() error { f(); return nil }) })
+	return used, cmp.Or(profileErr, err)
 }

@@ -138,12 +138,8 @@ func serve(role daemon.Role, args []string) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	if dir := os.Getenv(profileDirEnv); dir != "" {
-		p, err := startProfile(options{profile: dir, child: string(role), side: fmt.Sprint(s.ID)})
-		if err != nil {
-			return err
-		}
-		defer func() { _ = p.stop() }() // the run is valid without a profile
-	}
-	return daemon.Run(ctx, s)
+	var runErr error
+	err := withProfile(options{profile: os.Getenv(profileDirEnv), child: string(role), side: fmt.Sprint(s.ID)},
+		func() { runErr = daemon.Run(ctx, s) })
+	return errors.Join(runErr, err)
 }

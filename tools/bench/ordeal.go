@@ -3,8 +3,8 @@ package main
 import (
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -22,15 +22,14 @@ import (
 )
 
 // ordeal runs an Ordeal cluster of three stores and PD in this process.
-type ordeal struct {
-	sc scenario
-	c  *cluster.Real
-	// remote is the client side of the stores, in this process or another.
+type ordeal struct{ routes }
+
+// routes holds the client side of a cluster, whose stores run in this process or in others.
+type routes struct {
+	sc     scenario
 	remote *cluster.Remote
-	// pdMembers are the members of the placement driver.
-	pdMembers []world.Addr
-	// routes is indexed by region.
-	routes []atomic.Pointer[route]
+	// byRegion is indexed by region.
+	byRegion []atomic.Pointer[route]
 }
 
 // route holds a region, the peer that receives its requests, and the request context. It is
@@ -39,25 +38,18 @@ type route struct {
 	region *metapb.Region
 	leader *metapb.Peer
 	ctx    *kvrpcpb.Context
-	addr   world.Addr
 }
 
 func newRoute(r *metapb.Region, leader *metapb.Peer) *route {
 	return &route{
-		region: r, leader: leader, addr: world.Addr{Node: world.NodeID(leader.GetStoreId())},
-		ctx: &kvrpcpb.Context{RegionId: r.GetId(), RegionEpoch: r.GetRegionEpoch(), Peer: leader},
+		region: r, leader: leader, ctx: &kvrpcpb.Context{RegionId: r.GetId(), RegionEpoch: r.GetRegionEpoch(), Peer: leader},
 	}
 }
 
-// Settings of the benchmark's own procs.
-const (
-	clientNode world.NodeID = cluster.FirstClient
-	// splitters is the number of procs that split regions concurrently.
-	splitters = 16
-)
+// clientNode is the node of the benchmark's own procs.
+const clientNode = cluster.FirstClient
 
 func (o *ordeal) Start(dir string, sc scenario) error {
-	o.sc = sc
 	cfg := cluster.DefaultRealConfig()
 	cfg.Stores, cfg.Replicas = stores, stores
 	cfg.Store.TickInterval, cfg.Store.ElectionTicks, cfg.Store.HeartbeatTicks = tick, electionTicks, 1
@@ -74,108 +66,47 @@ func (o *ordeal) Start(dir string, sc scenario) error {
 	if err != nil {
 		return err
 	}
-	o.c, o.remote, o.pdMembers = c, c.Remote, []world.Addr{{Node: cluster.PDNode}}
+	o.sc, o.remote = sc, c.Remote
 	if err := c.Start(); err != nil {
 		return err
 	}
-	if err := o.split(); err != nil {
+	return o.createRegions()
+}
+
+// createRegions splits the only region, spreads the leaders, and records the routes.
+func (o *routes) createRegions() error {
+	var keys [][]byte
+	for i := 1; i < o.sc.Regions; i++ {
+		key := regionStartKey(i)
+		if o.sc.TxnKeys > 0 {
+			key = mvcc.Encode(key)
+		}
+		keys = append(keys, key)
+	}
+	if err := o.remote.SplitRegion(keys); err != nil {
 		return err
 	}
-	return o.balance()
-}
-
-// split creates the regions by recursive halving, so that many splits can run concurrently.
-func (o *ordeal) split() error {
-	type span struct{ lo, hi int }
-	level := []span{{0, o.sc.Regions}}
-	for len(level) > 0 {
-		var boundaries []int
-		var next []span
-		for _, s := range level {
-			if mid := (s.lo + s.hi) / 2; mid > s.lo {
-				boundaries = append(boundaries, mid)
-				next = append(next, span{s.lo, mid}, span{mid, s.hi})
-			}
-		}
-		if err := o.splitAt(boundaries); err != nil {
-			return err
-		}
-		level = next
-	}
-	return nil
-}
-
-func (o *ordeal) splitAt(boundaries []int) error {
-	var at atomic.Int64
-	errs := make([]error, splitters)
-	var wg sync.WaitGroup
-	for i := range splitters {
-		wg.Go(func() {
-			errs[i] = o.remote.Do(clientNode, fmt.Sprintf("split %d", i), func(p world.Proc) error {
-				cl := o.newClient(p)
-				for n := int(at.Add(1)) - 1; n < len(boundaries); n = int(at.Add(1)) - 1 {
-					key := regionStartKey(boundaries[n])
-					if o.sc.TxnKeys > 0 {
-						key = mvcc.Encode(key)
-					}
-					if err := splitOnce(cl, key); err != nil {
-						return err
-					}
-				}
-				return nil
-			})
-		})
-	}
-	wg.Wait()
-	return errors.Join(errs...)
-}
-
-func splitOnce(cl *kvclient.Client, key []byte) error {
-	return retry(func() error {
-		r, _, err := cl.LocateRegion(key)
-		if err != nil || string(r.GetStartKey()) == string(key) {
-			return err
-		}
-		_, err = cl.Split(key)
-		return err
-	})
-}
-
-func (o *ordeal) newClient(p world.Proc) *kvclient.Client {
-	return kvclient.New(p, o.pdMembers, kvclient.Options{})
-}
-
-// balance transfers leaders until every region is led by its wantedLeader, and records the routes.
-func (o *ordeal) balance() error {
 	return o.remote.Do(clientNode, "balance", func(p world.Proc) error {
-		cl := o.newClient(p)
-		for end := p.Now().Add(balanceMax); ; p.Sleep(balanceStep) {
-			missing, err := o.transferLeaders(cl)
-			if err == nil && missing == 0 {
-				return nil
-			}
-			if p.Now() > end {
-				return fmt.Errorf("%d regions have the wrong leader after %v (%w)", missing, balanceMax, err)
-			}
-		}
+		cl := o.remote.Client(p)
+		return balance(func() (int, error) { return o.transferLeaders(cl) })
 	})
 }
 
 // transferLeaders updates the routes from PD and starts a transfer for each misplaced leader. It
 // returns the number of misplaced leaders.
-func (o *ordeal) transferLeaders(cl *kvclient.Client) (missing int, err error) {
+func (o *routes) transferLeaders(cl *kvclient.Client) (missing int, err error) {
 	regions, err := cl.Regions()
 	if err != nil || len(regions) != o.sc.Regions {
 		return o.sc.Regions, err
 	}
-	o.routes = make([]atomic.Pointer[route], len(regions))
+	o.byRegion = make([]atomic.Pointer[route], len(regions))
 	for i, r := range regions {
 		leader := r.GetLeader()
 		want := region.FindPeer(r.GetRegion(), wantedLeader(i))
 		if want == nil || leader.GetStoreId() == 0 {
 			return o.sc.Regions, nil
 		}
-		o.routes[i].Store(newRoute(r.GetRegion(), leader))
+		o.byRegion[i].Store(newRoute(r.GetRegion(), leader))
 		if leader.GetId() != want.GetId() {
 			missing++
 			// The next poll shows whether the transfer happened.
@@ -185,100 +116,57 @@ func (o *ordeal) transferLeaders(cl *kvclient.Client) (missing int, err error) {
 	return missing, nil
 }
 
-func (o *ordeal) LedBy(store int) ([]int, error) {
-	var led []int
-	for i := range o.routes {
-		if o.routes[i].Load().leader.GetStoreId() == uint64(store) {
-			led = append(led, i)
-		}
-	}
-	return led, nil
+func (o *ordeal) Leader(region int) uint64 { return o.byRegion[region].Load().leader.GetStoreId() }
+
+func (o *ordeal) RunClient(i int, f func(conn) error) error {
+	return o.remote.Do(clientNode, fmt.Sprintf("client %d", i), func(p world.Proc) error {
+		c := procConn{p, o.sc.timeout()}
+		return f(routedConn{&o.routes, func(*route) storeConn { return &c }})
+	})
 }
 
-func (o *ordeal) Go(n int, f func(int, conn)) (wait func()) {
-	var wg sync.WaitGroup
-	wg.Add(n)
-	for i := range n {
-		o.c.World.Go(clientNode, fmt.Sprintf("client %d", i), func(p world.Proc) {
-			defer wg.Done()
-			f(i, &ordealConn{o: o, p: p})
-		})
-	}
-	return wg.Wait
-}
+func (*ordeal) Servers() []int { return nil }
 
-func (o *ordeal) Stop(store int) error { return o.c.World.Crash(world.NodeID(store)) }
+func (o *ordeal) Stop(store uint64) error { return o.remote.World.Crash(world.NodeID(store)) }
 
-func (o *ordeal) Restart() error {
-	var wg sync.WaitGroup
-	errs := make([]error, stores+1)
-	for id := world.NodeID(1); id <= stores; id++ {
-		if !o.c.Up(id) {
-			wg.Go(func() { errs[id] = o.c.World.Restart(id) })
-		}
-	}
-	wg.Wait()
-	return errors.Join(errs...)
-}
+func (o *ordeal) Restart(store uint64) error { return o.remote.World.Restart(world.NodeID(store)) }
 
-func (o *ordeal) Close() error {
-	if o.c == nil {
+func (o *routes) Close() error {
+	if o.remote == nil {
 		return nil
 	}
-	return o.c.Close()
+	return o.remote.Close()
 }
 
-// ordealConn sends the store's own messages to the cached leader of a region. Region errors update
-// the cache.
-type ordealConn struct {
-	o *ordeal
-	p world.Proc
+// routedConn sends requests to the cached leader of a region. Errors update the cache.
+type routedConn struct {
+	*routes
+	// connTo returns the connection to the leader in a route.
+	connTo func(*route) storeConn
 }
 
-func (c *ordealConn) Put(n int, key, value []byte) error {
-	r := c.o.routes[n].Load()
-	resp, err := c.call(n, r, &ordealpb.Request{Body: &ordealpb.Request_Put{
-		Put: &kvrpcpb.RawPutRequest{Context: r.ctx, Key: key, Value: value},
-	}})
-	if err != nil {
-		return err
-	}
-	return c.check(n, r, resp.GetPut() != nil, resp.GetPut().GetRegionError(), resp.GetPut().GetError())
+func (c routedConn) Put(n int, key, value []byte) error {
+	r := c.byRegion[n].Load()
+	resp, err := c.connTo(r).put(&kvrpcpb.RawPutRequest{Context: r.ctx, Key: key, Value: value})
+	return c.check(n, r, err, resp != nil, resp.GetRegionError(), resp.GetError())
 }
 
-func (c *ordealConn) Get(n int, key []byte) ([]byte, error) {
-	r := c.o.routes[n].Load()
-	resp, err := c.call(n, r, &ordealpb.Request{Body: &ordealpb.Request_Get{
-		Get: &kvrpcpb.RawGetRequest{Context: r.ctx, Key: key},
-	}})
-	if err != nil {
-		return nil, err
-	}
-	got := resp.GetGet()
-	return got.GetValue(), c.check(n, r, got != nil, got.GetRegionError(), got.GetError())
-}
-
-func (c *ordealConn) call(n int, r *route, req *ordealpb.Request) (*ordealpb.Response, error) {
-	timeout := opTimeout
-	if c.o.sc.Kind == kindFailover || c.o.sc.Kind == kindRestart {
-		timeout = retryTimeout
-	}
-	reply, err := c.p.Call(r.addr, wire.Marshal(req), timeout)
-	if err != nil {
-		c.nextPeer(n, r)
-		return nil, err
-	}
-	resp := &ordealpb.Response{}
-	return resp, proto.Unmarshal(reply, resp)
+func (c routedConn) Get(n int, key []byte) ([]byte, error) {
+	r := c.byRegion[n].Load()
+	resp, err := c.connTo(r).get(&kvrpcpb.RawGetRequest{Context: r.ctx, Key: key})
+	return resp.GetValue(), c.check(n, r, err, resp != nil, resp.GetRegionError(), resp.GetError())
 }
 
 // check converts a rejection into an error, and updates the route from it.
-func (c *ordealConn) check(n int, r *route, matches bool, regionErr *errorpb.Error, reason string) error {
+func (c routedConn) check(n int, r *route, err error, matches bool, regionErr *errorpb.Error, reason string) error {
 	switch hint := regionErr.GetNotLeader().GetLeader(); {
+	case err != nil:
+		c.nextPeer(n, r)
+		return err
 	case !matches:
 		return errors.New("response does not match the request")
 	case hint.GetStoreId() != 0:
-		c.o.routes[n].CompareAndSwap(r, newRoute(r.region, hint))
+		c.byRegion[n].CompareAndSwap(r, newRoute(r.region, hint))
 	case regionErr != nil:
 		c.nextPeer(n, r)
 	}
@@ -289,12 +177,37 @@ func (c *ordealConn) check(n int, r *route, matches bool, regionErr *errorpb.Err
 }
 
 // nextPeer routes further requests to the next peer.
-func (c *ordealConn) nextPeer(n int, r *route) {
+func (c routedConn) nextPeer(n int, r *route) {
 	peers := r.region.GetPeers()
 	for i, p := range peers {
 		if p.GetId() == r.leader.GetId() {
-			c.o.routes[n].CompareAndSwap(r, newRoute(r.region, peers[(i+1)%len(peers)]))
+			c.byRegion[n].CompareAndSwap(r, newRoute(r.region, peers[(i+1)%len(peers)]))
 			return
 		}
 	}
+}
+
+// procConn sends the store's own messages to the store in each request's context.
+type procConn struct {
+	p       world.Proc
+	timeout time.Duration
+}
+
+func (c *procConn) put(req *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error) {
+	resp, err := c.call(req.GetContext(), &ordealpb.Request{Body: &ordealpb.Request_Put{Put: req}})
+	return resp.GetPut(), err
+}
+
+func (c *procConn) get(req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
+	resp, err := c.call(req.GetContext(), &ordealpb.Request{Body: &ordealpb.Request_Get{Get: req}})
+	return resp.GetGet(), err
+}
+
+func (c *procConn) call(to *kvrpcpb.Context, req *ordealpb.Request) (*ordealpb.Response, error) {
+	reply, err := c.p.Call(world.Addr{Node: world.NodeID(to.GetPeer().GetStoreId())}, wire.Marshal(req), c.timeout)
+	if err != nil {
+		return nil, err
+	}
+	resp := &ordealpb.Response{}
+	return resp, proto.Unmarshal(reply, resp)
 }

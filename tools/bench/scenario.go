@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"strings"
+	"time"
 )
 
 // kind is the type of a scenario's measurement.
@@ -56,6 +57,17 @@ const (
 	callsUnary   callMode = "one gRPC call each"
 )
 
+// stopsStores reports whether the scenario stops stores.
+func (s scenario) stopsStores() bool { return s.Kind == kindFailover || s.Kind == kindRestart }
+
+// timeout returns the time limit of one attempt of an operation in a library.
+func (s scenario) timeout() time.Duration {
+	if s.stopsStores() {
+		return retryTimeout
+	}
+	return opTimeout
+}
+
 // valueSize returns the size of the scenario's values in bytes.
 func (s scenario) valueSize() int {
 	if s.Kind == kindServed {
@@ -95,22 +107,20 @@ var scenarios = []scenario{
 
 // description returns a description of the scenario.
 func (s scenario) description() string {
+	regions := fmt.Sprintf("%d regions", s.Regions)
+	switch {
+	case s.Regions == 1:
+		regions = "1 region"
+	case s.Hibernate:
+		regions = fmt.Sprintf("%d hibernating regions", s.Regions)
+	}
 	switch s.Kind {
 	case kindIdle:
-		if s.Hibernate {
-			return fmt.Sprintf("%d idle regions x %d replicas, hibernating: CPU and memory", s.Regions, stores)
-		}
-		return fmt.Sprintf("%d idle regions x %d replicas: CPU and memory", s.Regions, stores)
+		return fmt.Sprintf("%s x %d replicas, idle: CPU and memory", regions, stores)
 	case kindFailover:
-		if s.Hibernate {
-			return fmt.Sprintf("%d hibernating regions, one store of %d stops: time to the first write of each region "+
-				"it led", s.Regions, stores)
-		}
-		return fmt.Sprintf("%d regions, one store of %d stops: time to the first write of each region it led",
-			s.Regions, stores)
+		return fmt.Sprintf("%s, one store of %d stops: time to the first write of each region it led", regions, stores)
 	case kindRestart:
-		return fmt.Sprintf("%d regions, all stores restart: time until each region accepts a write",
-			s.Regions)
+		return regions + ", all stores restart: time until each region accepts a write"
 	}
 	desc := "writes"
 	switch {
@@ -130,12 +140,9 @@ func (s scenario) description() string {
 		desc += ", " + string(s.Calls)
 	}
 	if s.Clients == 1 {
-		return fmt.Sprintf("%s, %d regions, 1 client", desc, s.Regions)
+		return fmt.Sprintf("%s, %s, 1 client", desc, regions)
 	}
-	if s.Regions == 1 {
-		return fmt.Sprintf("%s, 1 region, %d clients", desc, s.Clients)
-	}
-	return fmt.Sprintf("%s, %d regions, %d clients", desc, s.Regions, s.Clients)
+	return fmt.Sprintf("%s, %s, %d clients", desc, regions, s.Clients)
 }
 
 // selectScenarios returns the scenarios that match a comma-separated list of names.

@@ -2,18 +2,14 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"os"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
-	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
 	"ordeal/system/client"
 	"ordeal/world"
@@ -25,7 +21,7 @@ const gcLifeTime = 10 * time.Minute
 // serverSide runs three stores and three PD members as separate processes, and sends requests over
 // gRPC.
 type serverSide struct {
-	ordeal
+	routes
 	cluster *daemon.LocalCluster
 	// conns holds the connections to each store, which the clients share.
 	conns [stores + 1][]storeConn
@@ -53,8 +49,7 @@ func (s *serverSide) Start(dir string, sc scenario) (err error) {
 	cfg := cluster.DefaultConfig()
 	cfg.Stores, cfg.PDs, cfg.Replicas = stores, stores, stores
 	s.remote = cluster.NewRemote(cfg, s.cluster.Topology.Listen(), func(world.NodeID) bool { return true })
-	s.pdMembers = s.cluster.Topology.PDs()
-	if err := errors.Join(s.split(), s.balance()); err != nil {
+	if err := s.createRegions(); err != nil {
 		return err
 	}
 	if sc.Calls == "" {
@@ -78,18 +73,16 @@ func (s *serverSide) Start(dir string, sc scenario) (err error) {
 	return nil
 }
 
-func (s *serverSide) servers() []int { return s.cluster.PIDs() }
+func (s *serverSide) Servers() []int { return s.cluster.PIDs() }
 
-func (s *serverSide) Go(n int, f func(int, conn)) (wait func()) {
-	var wg sync.WaitGroup
-	for i := range n {
-		var c conn = clientConn{s.client}
-		if s.client == nil {
-			c = &servedConn{ordealConn{o: &s.ordeal}, s, i}
-		}
-		wg.Go(func() { f(i, c) })
+func (s *serverSide) RunClient(i int, f func(conn) error) error {
+	if s.client != nil {
+		return f(clientConn{s.client})
 	}
-	return wg.Wait
+	return f(routedConn{&s.routes, func(r *route) storeConn {
+		conns := s.conns[r.leader.GetStoreId()]
+		return conns[i%len(conns)]
+	}})
 }
 
 func (s *serverSide) Close() error {
@@ -97,57 +90,11 @@ func (s *serverSide) Close() error {
 	if s.client != nil {
 		_ = s.client.Close() // the run is over
 	}
-	if s.remote != nil {
-		s.remote.Close()
-	}
+	_ = s.routes.Close()
 	if s.cluster == nil {
 		return nil
 	}
 	return s.cluster.Stop()
-}
-
-// LedBy is not supported for server processes.
-func (*serverSide) LedBy(int) ([]int, error) { return nil, errUnsupportedForServers }
-
-// Stop is not supported for server processes.
-func (*serverSide) Stop(int) error { return errUnsupportedForServers }
-
-// Restart is not supported for server processes.
-func (*serverSide) Restart() error { return errUnsupportedForServers }
-
-// servedConn is a gRPC client that tracks leaders as ordealConn does.
-type servedConn struct {
-	ordealConn
-	s *serverSide
-	i int
-}
-
-// leaderConn returns the connection to the leader in r.
-func (c *servedConn) leaderConn(r *route) storeConn {
-	conns := c.s.conns[r.leader.GetStoreId()]
-	return conns[c.i%len(conns)]
-}
-
-func (c *servedConn) Put(n int, key, value []byte) error {
-	r := c.o.routes[n].Load()
-	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
-	defer cancel()
-	resp, err := c.leaderConn(r).put(ctx, &kvrpcpb.RawPutRequest{Context: r.ctx, Key: key, Value: value})
-	if err != nil {
-		return fmt.Errorf("put: %w", err)
-	}
-	return c.check(n, r, true, resp.GetRegionError(), resp.GetError())
-}
-
-func (c *servedConn) Get(n int, key []byte) ([]byte, error) {
-	r := c.o.routes[n].Load()
-	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
-	defer cancel()
-	resp, err := c.leaderConn(r).get(ctx, &kvrpcpb.RawGetRequest{Context: r.ctx, Key: key})
-	if err != nil {
-		return nil, fmt.Errorf("get: %w", err)
-	}
-	return resp.GetValue(), c.check(n, r, true, resp.GetRegionError(), resp.GetError())
 }
 
 // clientConn is a conn that uses package client.
