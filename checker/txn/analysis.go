@@ -144,6 +144,9 @@ func (an *analysis) collectUses(of func(t int32)) {
 	an.usesOf = append(an.usesOf, int32(len(an.uses)))
 }
 
+// usesBy returns the uses of transaction t.
+func (an *analysis) usesBy(t int32) []use { return an.uses[an.usesOf[t]:an.usesOf[t+1]] }
+
 // keyAccess tracks the accesses of the current transaction to one key.
 type keyAccess struct {
 	txn int32

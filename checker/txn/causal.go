@@ -49,9 +49,9 @@ func (an *analysis) checkVisibility(l Level) (decision, *proof) {
 			s.newer = append(s.newer, inferredEdge{arc{from: v[i-1].txn, to: v[i].txn, key: int32(k)}, none})
 		}
 	}
-	for i := range an.uses {
-		u := &an.uses[i]
-		if v := an.versionsOf(u.key); u.wrote && len(v) > 0 { // the append was never read
+	for _, u := range an.uses {
+		if an.h.Lists && u.wrote && len(an.lists[u.key].versions) > 0 { // the append was never read
+			v := an.lists[u.key].versions
 			s.newer = append(s.newer, inferredEdge{arc{from: v[len(v)-1].txn, to: u.txn, key: u.key}, none})
 		}
 	}
@@ -102,11 +102,9 @@ func (s *visibility) findMissedWrite() (missed arc, known bool) {
 	}
 	s.computeClocks()
 	writers := make([][]int32, len(s.keys)) // sorted by chain and position
-	for t, counts := range s.committed {
-		for _, key := range s.writtenKeys(int32(t)) {
-			if counts {
-				writers[key] = append(writers[key], int32(t))
-			}
+	for _, t := range s.begins {
+		for _, key := range s.writtenKeys(t) {
+			writers[key] = append(writers[key], t)
 		}
 	}
 	for _, all := range writers {
@@ -203,14 +201,6 @@ func (an *analysis) writtenKeys(t int32) []int32 {
 	return keys
 }
 
-// versionsOf returns the versions of a list, or nil for a register.
-func (an *analysis) versionsOf(key int32) []version {
-	if !an.h.Lists {
-		return nil
-	}
-	return an.lists[key].versions
-}
-
 // versionOf returns the index of the version that transaction t created in a list, or none if that
 // version was never read.
 func (an *analysis) versionOf(key, t int32) int32 {
@@ -227,7 +217,7 @@ func (an *analysis) versionOf(key, t int32) int32 {
 func (s *visibility) fracturedRegisters() arc {
 	reads := make([]*use, len(s.keys))
 	for t := range s.committed {
-		mine := s.uses[s.usesOf[t]:s.usesOf[t+1]]
+		mine := s.usesBy(int32(t))
 		for i := range mine {
 			reads[mine[i].key] = &mine[i]
 		}
@@ -281,10 +271,9 @@ func (s *visibility) fracturedLists() arc {
 		}
 	}
 	for t := range s.committed {
-		mine := s.uses[s.usesOf[t]:s.usesOf[t+1]]
-		for i := range mine {
-			for k := range mine {
-				a, b := &mine[i], &mine[k]
+		mine := s.usesBy(int32(t))
+		for _, a := range mine {
+			for _, b := range mine {
 				of := all[pair{a.key, b.key}]
 				if a.readVersion <= 0 || b.readVersion == none || len(of) == 0 {
 					continue

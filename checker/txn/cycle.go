@@ -11,14 +11,11 @@ const cycleSteps = 20_000_000
 
 // findCycle returns the nodes of a short cycle in a graph whose topological order is incomplete.
 func (an *analysis) findCycle(g *graph, order []int32, l Level) []int32 {
-	left := make([]bool, g.nodes)
-	for v := range left {
-		left[v] = true
-	}
+	left := slices.Repeat([]bool{true}, int(g.nodes))
 	for _, v := range order {
 		left[v] = false
 	}
-	if l.requiresRealTime() {
+	if l.RealTime() {
 		if c := an.realTimeCycle(g, left); c != nil {
 			return c
 		}

@@ -75,7 +75,7 @@ func (an *analysis) explainConflict(l Level, p *proof) anomaly {
 		return a
 	}
 	if a.Message = t.describeAnomaly(&a); c.either.from != none && a.Name != lostUpdate {
-		a.Message += "; " + t.describeVersions(p)
+		a.Message += t.describeVersions(c.either.key, p.txnOf(c.either.to), p.txnOf(c.either.from), an.edges(p.graph, c.eitherPath))
 	}
 	return a
 }
@@ -156,9 +156,8 @@ func (an *analysis) edge(g *graph, from, to int32, moment bool) edge {
 		if e.isPureAntiDependency() && moment || !e.isPureAntiDependency() && readsOnly {
 			continue
 		}
-		for i := an.usesOf[a]; i < an.usesOf[a+1]; i++ {
-			for k := an.usesOf[b]; k < an.usesOf[b+1]; k++ {
-				u, w := &an.uses[i], &an.uses[k]
+		for _, u := range an.usesBy(a) {
+			for _, w := range an.usesBy(b) {
 				if u.key == w.key && an.hasDependency(e.Kind, u, w) && (!e.bothWrote || u.wrote && w.wrote) {
 					e.From, e.To, e.Key = int(a), int(b), an.keys[u.key]
 					return e
@@ -170,7 +169,7 @@ func (an *analysis) edge(g *graph, from, to int32, moment bool) edge {
 }
 
 // hasDependency reports whether there is a dependency of the given kind from a to b, two uses of one key.
-func (an *analysis) hasDependency(kind edgeKind, a, b *use) bool {
+func (an *analysis) hasDependency(kind edgeKind, a, b use) bool {
 	if !an.h.Lists {
 		return kind == writeRead && b.readVersion == a.txn+1
 	}

@@ -43,10 +43,8 @@ func LevelNames() string {
 
 // ParseLevel returns the level with the given name, or an error that lists the valid names.
 func ParseLevel(name string) (Level, error) {
-	for l, n := range levelNames {
-		if n == name {
-			return Level(l), nil
-		}
+	if l := slices.Index(levelNames[:], name); l >= 0 {
+		return Level(l), nil
 	}
 	return 0, fmt.Errorf("unknown isolation level; want %s", LevelNames())
 }
@@ -69,15 +67,9 @@ func (l Level) Implies(o Level) bool {
 	return l == o || slices.ContainsFunc(weaker[l], func(w Level) bool { return w.Implies(o) })
 }
 
-// requiresRealTime reports whether the level requires a transaction to observe those that ended before it
-// began.
-func (l Level) requiresRealTime() bool {
-	return l == StrictSerializable || l == StrongSnapshotIsolation
-}
-
-// RealTime reports whether the level depends on real time, so that checking it requires the start and
-// end times of transactions.
-func (l Level) RealTime() bool { return l.requiresRealTime() }
+// RealTime reports whether the level requires a transaction to observe those that ended before it
+// began, so that checking it requires the start and end times of transactions.
+func (l Level) RealTime() bool { return l == StrictSerializable || l == StrongSnapshotIsolation }
 
 // requiresSessionOrder reports whether the level requires a transaction to observe its client's earlier
 // transactions.
@@ -88,4 +80,14 @@ func (l Level) requiresSessionOrder() bool {
 // usesSnapshots reports whether a transaction may read at one time and commit at a later one.
 func (l Level) usesSnapshots() bool {
 	return l == StrongSnapshotIsolation || l == StrongSessionSnapshotIsolation || l == SnapshotIsolation
+}
+
+// strongest returns the strongest of the levels that match.
+func strongest(match func(Level) bool) (all []Level) {
+	for l := range levels {
+		if match(l) && !slices.ContainsFunc(all, func(s Level) bool { return s.Implies(l) }) {
+			all = append(all, l)
+		}
+	}
+	return all
 }

@@ -109,54 +109,36 @@ func (d *describer) describeEdge(e edge) string {
 
 // describePath describes a path. last is the separator before the final edge.
 func (d *describer) describePath(path []edge, last string) string {
-	var b strings.Builder
-	for i, e := range path {
-		switch {
-		case i == 0:
-		case i == len(path)-1:
-			b.WriteString(last)
-		default:
-			b.WriteString("; ")
-		}
-		b.WriteString(d.describeEdge(e))
+	var parts []string
+	for _, e := range path {
+		parts = append(parts, d.describeEdge(e))
 	}
-	return b.String()
+	if n := len(parts) - 1; n > 0 {
+		return strings.Join(parts[:n], "; ") + last + parts[n]
+	}
+	return strings.Join(parts, "")
 }
 
-// describeCycle describes a cycle, ending with the edge that best shows the contradiction: a real-time
-// edge, or else an anti-dependency.
-func (d *describer) describeCycle(cycle []edge) string {
-	end := func(kind edgeKind) int { return slices.IndexFunc(cycle, func(e edge) bool { return e.Kind == kind }) }
-	i := end(realTime)
-	if i < 0 {
-		i = end(readWrite)
-	}
-	return d.describePath(slices.Concat(cycle[i+1:], cycle[:i+1]), "; but ")
-}
-
-// describeAnomaly describes a classified cycle.
+// describeAnomaly describes a classified cycle, ending with the edge that best shows the
+// contradiction: a real-time edge, or else an anti-dependency.
 func (d *describer) describeAnomaly(a *anomaly) string {
-	if a.Name == lostUpdate {
-		return d.describeLostUpdate(a.Cycle)
+	if e := a.Cycle[0]; a.Name == lostUpdate {
+		return fmt.Sprintf("%s read %s and then wrote %s, %s read %s and then wrote %s: neither observed the other's write",
+			d.name(e.From), d.formatFirstRead(e.From, e.Key), d.lastWrittenValue(e.From, e.Key),
+			d.name(e.To), d.formatFirstRead(e.To, e.Key), d.lastWrittenValue(e.To, e.Key))
 	}
-	return d.describeCycle(a.Cycle)
+	i := slices.IndexFunc(a.Cycle, func(e edge) bool { return e.Kind == realTime })
+	if i < 0 {
+		i = slices.IndexFunc(a.Cycle, func(e edge) bool { return e.Kind == readWrite })
+	}
+	return d.describePath(slices.Concat(a.Cycle[i+1:], a.Cycle[:i+1]), "; but ")
 }
 
-// describeLostUpdate describes a lost update.
-func (d *describer) describeLostUpdate(cycle []edge) string {
-	a, b, key := cycle[0].From, cycle[0].To, cycle[0].Key
-	return fmt.Sprintf("%s read %s and then wrote %s, %s read %s and then wrote %s: neither observed the other's write",
-		d.name(a), d.formatFirstRead(a, key), d.lastWrittenValue(a, key), d.name(b), d.formatFirstRead(b, key), d.lastWrittenValue(b, key))
-}
-
-// describeVersions explains why the register version that a transaction read is older than the one that
-// it missed.
-func (d *describer) describeVersions(p *proof) string {
-	c := p.conflict
-	older, newer := int(p.txnOf(c.either.to)), int(p.txnOf(c.either.from))
-	key := d.keys[c.either.key]
-	return fmt.Sprintf("and %s is newer than %s, since %s",
-		d.lastWrittenValue(newer, key), d.lastWrittenValue(older, key), d.describePath(d.edges(p.graph, c.eitherPath), "; and "))
+// describeVersions explains why the version of a register that transaction older wrote precedes the
+// one that transaction newer wrote, given the path between them.
+func (d *describer) describeVersions(key, older, newer int32, path []edge) string {
+	return fmt.Sprintf("; and %s is newer than %s, since %s",
+		d.lastWrittenValue(int(newer), d.keys[key]), d.lastWrittenValue(int(older), d.keys[key]), d.describePath(path, "; and "))
 }
 
 // describeConflict describes two writers of one key, neither of which can have committed first.
@@ -241,14 +223,13 @@ func (an *analysis) writeLabel(value string) string {
 // addOlder appends to the anomaly's message an explanation of why the version that was read is
 // older than the write that was missed.
 func (d *describer) addOlder(a *anomaly, p *proof) {
-	for i := d.usesOf[p.missed.from]; i < d.usesOf[p.missed.from+1]; i++ {
-		if u := &d.uses[i]; u.key == p.missed.key && u.readVersion > 0 {
+	for _, u := range d.usesBy(p.missed.from) {
+		if u.key == p.missed.key && u.readVersion > 0 {
 			older := d.edges(p.graph, p.path(u.readVersion-1, p.missed.to))
 			for _, e := range older {
 				a.Txns, a.Keys = append(a.Txns, e.From), append(a.Keys, e.Key)
 			}
-			key := d.keys[u.key]
-			a.Message += fmt.Sprintf("; and %s is newer than %s, since %s", d.lastWrittenValue(int(p.missed.to), key), d.lastWrittenValue(int(u.readVersion-1), key), d.describePath(older, "; and "))
+			a.Message += d.describeVersions(u.key, u.readVersion-1, p.missed.to, older)
 		}
 	}
 }

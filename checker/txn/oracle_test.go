@@ -142,7 +142,7 @@ func (po *partialOrder) next(left int) bool {
 
 // follows reports whether the level requires b to follow a.
 func (po *partialOrder) follows(a, b *Txn) bool {
-	return returnTime(a) < b.Invoke && (po.level.requiresRealTime() || po.level.requiresSessionOrder() && a.Client == b.Client)
+	return returnTime(a) < b.Invoke && (po.level.RealTime() || po.level.requiresSessionOrder() && a.Client == b.Client)
 }
 
 // tooEarly reports whether t must follow a transaction that has not been ordered yet.
