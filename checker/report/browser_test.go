@@ -263,7 +263,7 @@ func TestBrowserShowsAViolationOnTheTimeline(t *testing.T) {
 	b := openReport(t, render(t, d))
 	b.waitDrawn()
 	b.do(chromedp.Click(chromedp.CSS(".first .show")))
-	from, to := span(&d.Violations[0])
+	from, to := span(&d.Violations[0]).from, span(&d.Violations[0]).to
 	b.await(`!document.querySelector('#stretch').textContent.startsWith('0')`)
 	shownFrom, shownTo := b.visibleRange()
 	require.LessOrEqual(t, shownFrom, from.Seconds())

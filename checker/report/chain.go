@@ -43,15 +43,24 @@ func causalChain(d *Data) []link {
 		return nil
 	}
 	v := &d.Violations[0]
-	all := eventLinks(v)
-	if len(all) == 0 {
-		_, to := span(v)
-		all = []link{{at: to, Kind: linkFailure, What: v.Detail()}}
+	var all []link
+	for _, e := range v.Events {
+		all = append(all, link{at: e.At, Kind: linkEvent, What: e.Text})
 	}
+	if len(all) == 0 {
+		all = []link{{at: span(v).to, What: v.Detail()}}
+	}
+	all[len(all)-1].Kind = linkFailure
 	if d.Cause != nil {
 		all = insertByTime(all, link{at: d.Cause.At, Kind: linkInvariant, What: d.Cause.Title()})
 	}
-	if last := lastSuccess(d.History); len(v.Ops) == 0 && last > 0 && v.At.Sub(last) > outageMin && hasOpsAfter(d.History, last) {
+	ops, last := d.ops(), world.Time(0)
+	for i := range ops {
+		if ops[i].Outcome == checker.Ok {
+			last = max(last, ops[i].Return)
+		}
+	}
+	if len(v.Ops) == 0 && last > 0 && v.At.Sub(last) > outageMin && ops[len(ops)-1].Invoke > last {
 		all = insertByTime(all, link{at: last, Kind: linkEvent, What: "last successful operation"})
 	}
 	for _, f := range slices.Backward(faultLinks(d, regionsOf(v), all)) {
@@ -73,31 +82,6 @@ func insertByTime(all []link, l link) []link {
 		at++
 	}
 	return slices.Insert(all, at, l)
-}
-
-// lastSuccess returns the latest return time of a successful operation, or 0 if there is none.
-func lastSuccess(h *checker.History) (last world.Time) {
-	for i := 0; h != nil && i < len(h.Ops); i++ {
-		if o := &h.Ops[i]; o.Outcome == checker.Ok {
-			last = max(last, o.Return)
-		}
-	}
-	return last
-}
-
-// hasOpsAfter reports whether clients invoked operations after the last success.
-func hasOpsAfter(h *checker.History, last world.Time) bool { return h.Ops[len(h.Ops)-1].Invoke > last }
-
-// eventLinks returns a link for each event of a violation. The last one is the failure.
-func eventLinks(v *checker.Violation) (all []link) {
-	for i, e := range v.Events {
-		kind := linkEvent
-		if i == len(v.Events)-1 {
-			kind = linkFailure
-		}
-		all = append(all, link{at: e.At, Kind: kind, What: e.Text})
-	}
-	return all
 }
 
 // faultLinks returns the latest faults that were active during the rest of the chain, excluding

@@ -21,8 +21,40 @@ const (
 // Span returns the time range of a violation, including 500 ms of preceding context. to is 0 if the
 // time is unknown.
 func Span(v *checker.Violation) (from, to world.Time) {
-	from, to = span(v)
-	return max(0, from.Add(-contextWindow)), to
+	s := span(v)
+	return max(0, s.from.Add(-contextWindow)), s.to
+}
+
+// timeRange is a closed interval of time.
+type timeRange struct{ from, to world.Time }
+
+// distance returns the distance of t from the range, or 0 if t is inside it.
+func (s timeRange) distance(t world.Time) time.Duration { return max(s.from.Sub(t), t.Sub(s.to), 0) }
+
+// span returns the time range of a violation. isTimed reports whether that range is known.
+func span(v *checker.Violation) timeRange {
+	if len(v.Ops) == 0 {
+		return timeRange{v.At, v.At}
+	}
+	return spanOfOps(v.Ops)
+}
+
+func isTimed(v *checker.Violation) bool { return len(v.Ops) > 0 || v.At > 0 }
+
+// spanOfOps returns the time range of operations, or the zero range if there are none. An open
+// operation contributes only its invocation.
+func spanOfOps(ops []checker.Op) (s timeRange) {
+	for i := range ops {
+		o := &ops[i]
+		if i == 0 {
+			s = timeRange{o.Invoke, o.Invoke}
+		}
+		s.from, s.to = min(s.from, o.Invoke), max(s.to, o.Invoke)
+		if o.Return != checker.Never {
+			s.to = max(s.to, o.Return)
+		}
+	}
+	return s
 }
 
 // violationContext describes the context of a violation: faults, and the leader and range changes of the
@@ -52,15 +84,12 @@ func violationContext(d *Data, v *checker.Violation) []string {
 // regionPattern and storePattern match region and store IDs in messages.
 var regionPattern, storePattern = regexp.MustCompile(`\bregion (\d+)`), regexp.MustCompile(`\bstore (\d+)`)
 
-// regionsOf returns the regions that served a violation's operations or that its message names.
-func regionsOf(v *checker.Violation) (all []uint64) {
+// regionsOf returns the regions that a violation's message names or that served its operations. It
+// may repeat a region.
+func regionsOf(v *checker.Violation) []uint64 {
+	all := regionsInText(v.Message)
 	for i := range v.Ops {
-		if id := v.Ops[i].Region; id != 0 && !slices.Contains(all, id) {
-			all = append(all, id)
-		}
-	}
-	for _, id := range regionsInText(v.Message) {
-		if !slices.Contains(all, id) {
+		if id := v.Ops[i].Region; id != 0 {
 			all = append(all, id)
 		}
 	}

@@ -103,19 +103,24 @@ func widthClass(width int) string {
 	}
 }
 
+// clientsOf returns the clients of ops, in order of their first operation.
+func clientsOf(ops []checker.Op) (clients []int) {
+	seen := map[int]bool{}
+	for i := range ops {
+		if c := ops[i].Client; !seen[c] {
+			clients, seen[c] = append(clients, c), true
+		}
+	}
+	return clients
+}
+
 // lanesOf assigns each operation a row. A client's operations share a row unless they overlap, as
 // those of one transaction do. Clients are ordered by their first operation, so that time runs down
 // as well as to the right.
 func lanesOf(v *checker.Violation) (rows []int, lanes []drawingLane) {
-	var clients []int
-	for i := range v.Ops {
-		if c := v.Ops[i].Client; !slices.Contains(clients, c) {
-			clients = append(clients, c)
-		}
-	}
 	rows = make([]int, len(v.Ops))
 	var last []*checker.Op // the last operation in each row
-	for _, c := range clients {
+	for _, c := range clientsOf(v.Ops) {
 		first := len(last)
 		for i := range v.Ops {
 			o := &v.Ops[i]

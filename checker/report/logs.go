@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/world"
 	"ordeal/world/nodelog"
 )
 
@@ -34,39 +33,23 @@ type logColumns struct {
 	// All is the number of lines before any were omitted.
 	All int `json:"all"`
 	// Nodes holds the names that Node indexes.
-	Nodes []string `json:"nodes"`
-	At    []int64  `json:"at"`
-	Node  []int    `json:"node"`
+	Nodes dictionary[string] `json:"nodes"`
+	At    []int64            `json:"at"`
+	Node  []int              `json:"node"`
 	// Region is an index into timelineData.Regions, or -1 if the line has no region.
 	Region []int `json:"region"`
 	// Text holds the messages, one per line.
 	Text string `json:"text"`
 }
 
-// timeRange is a closed interval of time.
-type timeRange struct{ from, to world.Time }
-
-// distance returns the distance of t from the range, or 0 if t is inside it.
-func (s timeRange) distance(t world.Time) time.Duration { return max(s.from.Sub(t), t.Sub(s.to), 0) }
-
-// timeRangeOf returns the time range of a violation. known is false if the violation has no time.
-func timeRangeOf(v *checker.Violation) (s timeRange, known bool) {
-	if len(v.Ops) > 0 {
-		s.from, s.to = span(v)
-		return s, true
-	}
-	return timeRange{v.At, v.At}, v.At > 0
-}
-
 // logsAround returns the log lines nearest to a violation, sorted by time. It selects the lines of
 // the violation's regions (or of its stores, if it has no region) and lines without a region. If
 // there are none, it uses all nearby lines.
 func logsAround(d *Data, v *checker.Violation) []logRow {
-	when, known := timeRangeOf(v)
-	if !known {
+	if !isTimed(v) {
 		return nil
 	}
-	regions, nodes := regionsOf(v), []string(nil)
+	when, regions, nodes := span(v), regionsOf(v), []string(nil)
 	if len(regions) == 0 {
 		for _, m := range storePattern.FindAllStringSubmatch(v.Message, -1) {
 			nodes = append(nodes, "s"+m[1])
@@ -122,13 +105,13 @@ func logText(l *nodelog.Line) string {
 
 // packLogs fills the columns with at most limit lines. If there is no violation, the last lines are
 // kept.
-func (p *timelineData) packLogs(d *Data, regions *dictionary[uint64], limit int) {
+func (p *timelineData) packLogs(d *Data, limit int) {
 	c := &p.Logs
-	*c = logColumns{All: len(d.Logs), Nodes: []string{}, At: []int64{}, Node: []int{}, Region: []int{}}
+	*c = logColumns{All: len(d.Logs), At: []int64{}, Node: []int{}, Region: []int{}}
 	var ranges []timeRange
 	for i := range d.Violations {
-		if s, known := timeRangeOf(&d.Violations[i]); known && len(ranges) < violationsMax {
-			ranges = append(ranges, s)
+		if v := &d.Violations[i]; isTimed(v) && len(ranges) < violationsMax {
+			ranges = append(ranges, span(v))
 		}
 	}
 	if len(ranges) == 0 {
@@ -147,22 +130,13 @@ func (p *timelineData) packLogs(d *Data, regions *dictionary[uint64], limit int)
 	for _, i := range kept {
 		nodes = append(nodes, clip(d.Logs[i].Node))
 	}
-	nodeNames := newDictionary(nodes)
-	c.Nodes = nodeNames.all
+	c.Nodes = newDictionary(nodes)
 	var text strings.Builder
 	for _, i := range kept {
 		l := &d.Logs[i]
-		c.At, c.Node = append(c.At, micros(l.At-timelineStart(d))), append(c.Node, nodeNames.index(clip(l.Node)))
-		c.Region = append(c.Region, regions.index(l.Region))
+		c.At, c.Node = append(c.At, micros(l.At-p.start)), append(c.Node, c.Nodes.index(clip(l.Node)))
+		c.Region = append(c.Region, p.regions.index(l.Region))
 		text.WriteString(logText(l) + "\n")
 	}
 	c.Text = text.String()
-}
-
-// omittedLogsNote returns a note on the omitted lines, or "" if none were omitted.
-func omittedLogsNote(all, kept int) string {
-	if all == kept {
-		return ""
-	}
-	return fmt.Sprintf("Showing %s of %s lines (those nearest to the violations, or the most recent if there are none).", formatCount(kept), formatCount(all))
 }

@@ -16,7 +16,7 @@ import (
 // packAndDecode packs the timeline and decodes it as the page's script does.
 func packAndDecode(t *testing.T, d Data, operations int) timelineData {
 	t.Helper()
-	text, _, _, err := pack(&d, pageLimits{operations: operations, logs: logLinesMax})
+	text, err := newTimeline(&d, pageLimits{operations: operations, logs: logLinesMax}).pack()
 	require.NoError(t, err)
 	zip, err := gzip.NewReader(base64.NewDecoder(base64.RawURLEncoding, strings.NewReader(text)))
 	require.NoError(t, err)
@@ -39,7 +39,7 @@ func TestPackKeepsEveryOperation(t *testing.T) {
 		require.Equal(t, micros(o.Return)-at, p.Ops.Took[i])
 		require.Equal(t, o.Client, p.Ops.Clients[p.Ops.Client[i]])
 		require.Equal(t, o.Key, p.Ops.Keys[p.Ops.Key[i]])
-		require.Equal(t, string(o.Outcome), p.Ops.Outcomes[p.Ops.Outcome[i]])
+		require.Equal(t, o.Outcome, p.Ops.Outcomes[p.Ops.Outcome[i]])
 		require.Equal(t, o.Call()+" → "+o.Response(), lines[i])
 	}
 	require.Len(t, p.Marks, 1)

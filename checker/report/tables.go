@@ -10,26 +10,12 @@ import (
 	"ordeal/checker"
 )
 
-// bucket aggregates operations.
-type bucket struct {
-	checker.Counts
-	// latencies holds the latencies of the successful operations, in seconds.
-	latencies []float64
-}
-
-// percentile returns the p-quantile (0 to 1) of sorted values, or 0 if there are none.
-func percentile(sorted []float64, p float64) float64 {
+// formatQuantile formats the p-quantile (0 to 1) of sorted durations in seconds, in a suitable unit.
+func formatQuantile(sorted []float64, p float64) string {
 	if len(sorted) == 0 {
-		return 0
-	}
-	return sorted[min(int(p*float64(len(sorted))), len(sorted)-1)]
-}
-
-// formatSeconds formats a duration given in seconds, choosing a suitable unit.
-func formatSeconds(s float64) string {
-	switch {
-	case s == 0:
 		return "–"
+	}
+	switch s := sorted[min(int(p*float64(len(sorted))), len(sorted)-1)]; {
 	case s < 1e-3:
 		return fmt.Sprintf("%.0f µs", s*1e6)
 	case s < 1:
@@ -45,56 +31,40 @@ type kindRow struct {
 }
 
 // kindRows counts operations by kind and outcome.
-func kindRows(h *checker.History) []kindRow {
-	if h == nil {
-		return nil
+func kindRows(ops []checker.Op) (rows []kindRow) {
+	byKind, all := map[checker.OpKind][]*checker.Op{}, make([]*checker.Op, len(ops))
+	for i := range ops {
+		all[i], byKind[ops[i].Kind] = &ops[i], append(byKind[ops[i].Kind], &ops[i])
 	}
-	byKind := map[checker.OpKind]*bucket{}
-	all := &bucket{}
 	for _, k := range checker.Kinds {
-		byKind[k] = &bucket{}
-	}
-	for i := range h.Ops {
-		o := &h.Ops[i]
-		for _, b := range []*bucket{byKind[o.Kind], all} {
-			if b == nil {
-				continue
-			}
-			b.Add(o.Outcome)
-			if o.Outcome == checker.Ok {
-				b.latencies = append(b.latencies, o.Return.Sub(o.Invoke).Seconds())
-			}
+		if byKind[k] != nil {
+			rows = append(rows, newKindRow(string(k), byKind[k]))
 		}
 	}
-	var rows []kindRow
-	for _, k := range checker.Kinds {
-		if byKind[k].Total() > 0 {
-			rows = append(rows, byKind[k].row(string(k)))
-		}
-	}
-	return append(rows, all.row("all"))
+	return append(rows, newKindRow("all", all))
 }
 
-func (b *bucket) row(kind string) kindRow {
-	slices.Sort(b.latencies)
-	return kindRow{Kind: kind, Total: formatCount(b.Total()), Ok: formatCount(b.Ok), Failed: formatCount(b.Failed), Unknown: formatCount(b.Unknown),
-		P50: formatSeconds(percentile(b.latencies, 0.5)), P99: formatSeconds(percentile(b.latencies, 0.99)), Max: formatSeconds(percentile(b.latencies, 1))}
+func newKindRow(kind string, ops []*checker.Op) kindRow {
+	var c checker.Counts
+	var took []float64 // the latencies of the successful operations, in seconds
+	for _, o := range ops {
+		if c.Add(o.Outcome); o.Outcome == checker.Ok {
+			took = append(took, o.Return.Sub(o.Invoke).Seconds())
+		}
+	}
+	slices.Sort(took)
+	return kindRow{Kind: kind, Total: formatCount(c.Total()), Ok: formatCount(c.Ok), Failed: formatCount(c.Failed), Unknown: formatCount(c.Unknown),
+		P50: formatQuantile(took, 0.5), P99: formatQuantile(took, 0.99), Max: formatQuantile(took, 1)}
 }
 
 // operatorRows counts operators by kind, most frequent first.
 func operatorRows(all []Operator) []operatorRow {
 	byKind := map[string][]*Operator{}
-	var kinds []string
 	for i := range all {
-		o := &all[i]
-		if byKind[o.Kind] == nil {
-			kinds = append(kinds, o.Kind)
-		}
-		byKind[o.Kind] = append(byKind[o.Kind], o)
+		byKind[all[i].Kind] = append(byKind[all[i].Kind], &all[i])
 	}
-	slices.SortFunc(kinds, func(a, b string) int {
-		return cmp.Or(cmp.Compare(len(byKind[b]), len(byKind[a])), cmp.Compare(a, b))
-	})
+	kinds := slices.Sorted(maps.Keys(byKind))
+	slices.SortStableFunc(kinds, func(a, b string) int { return len(byKind[b]) - len(byKind[a]) })
 	var rows []operatorRow
 	for _, k := range kinds[:min(len(kinds), operatorRowsMax)] {
 		rows = append(rows, newOperatorRow(k, byKind[k]))
@@ -103,17 +73,13 @@ func operatorRows(all []Operator) []operatorRow {
 }
 
 func newOperatorRow(kind string, all []*Operator) operatorRow {
-	finished, others := 0, map[string]int{}
+	others := map[string]int{}
 	var took []float64
 	for _, o := range all {
-		switch {
-		case o.Outcome == Finished:
-			finished++
+		if o.Outcome == Finished {
 			took = append(took, o.To.Sub(o.From).Seconds())
-		case o.Outcome == "":
-			others["in progress"]++
-		default:
-			others[o.Outcome]++
+		} else {
+			others[cmp.Or(o.Outcome, "in progress")]++
 		}
 	}
 	slices.Sort(took)
@@ -121,6 +87,6 @@ func newOperatorRow(kind string, all []*Operator) operatorRow {
 	for _, how := range slices.Sorted(maps.Keys(others)) {
 		rest = append(rest, fmt.Sprintf("%s %s", formatCount(others[how]), how))
 	}
-	return operatorRow{Kind: clip(kind), Total: formatCount(len(all)), Finished: formatCount(finished), Other: strings.Join(rest, ", "),
-		Median: formatSeconds(percentile(took, 0.5)), Example: clip(all[0].describe())}
+	return operatorRow{Kind: clip(kind), Total: formatCount(len(all)), Finished: formatCount(len(took)), Other: strings.Join(rest, ", "),
+		Median: formatQuantile(took, 0.5), Example: clip(all[0].describe())}
 }

@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
 
 	"ordeal/checker"
 	"ordeal/world"
@@ -147,7 +150,7 @@ func newView(d *Data, size pageLimits) (*view, error) {
 	}
 	v.addChecks(d)
 	v.addViolations(d, size)
-	v.Kinds = kindRows(d.History)
+	v.Kinds = kindRows(d.ops())
 	v.Moves = operatorRows(d.Operators)
 	v.MovesLost = d.OperatorsLost
 	v.addFaults(d)
@@ -176,8 +179,7 @@ func (v *view) addViolations(d *Data, size pageLimits) {
 	mark, times := -1, map[string]int{}
 	for i := range d.Violations {
 		from := &d.Violations[i]
-		_, timed := timeRangeOf(from)
-		if timed {
+		if isTimed(from) {
 			mark++
 		}
 		name := cmp.Or(from.Anomaly, from.Check)
@@ -191,7 +193,7 @@ func (v *view) addViolations(d *Data, size pageLimits) {
 			continue
 		}
 		shown := newViolation(d, from, i < size.pictures)
-		if shown.Mark = -1; timed {
+		if shown.Mark = -1; isTimed(from) {
 			shown.Mark = mark
 		}
 		v.Violations = append(v.Violations, shown)
@@ -205,39 +207,54 @@ func (v *view) addViolations(d *Data, size pageLimits) {
 	v.Further = v.Violations[min(1, len(v.Violations)):]
 }
 
+// spanMin is the minimum duration of an imported history for which a timeline is drawn. The time
+// axis has microsecond resolution.
+const spanMin = 100 * time.Microsecond
+
 // addTimeline packs the timeline data, if there is any.
-func (v *view) addTimeline(d *Data, size pageLimits) error {
-	all := 0
-	if d.History != nil {
-		all = len(d.History.Ops)
-	}
-	if d.Source != "" && !hasTimestamps(d.History) {
+func (v *view) addTimeline(d *Data, size pageLimits) (err error) {
+	all, s := len(d.ops()), spanOfOps(d.ops())
+	if _, timeless := checker.FilePosition(s.to); d.Source != "" && (timeless || s.to.Sub(s.from) < spanMin) {
 		return nil
 	}
 	if all+len(d.Faults)+len(d.Leaders)+len(d.Ranges)+len(d.Operators)+len(d.Logs) == 0 {
 		return nil
 	}
-	text, drawn, logged, err := pack(d, size)
-	if err != nil {
-		return err
+	p := newTimeline(d, size)
+	v.HasOps, v.Clients, v.Regions = all > 0, p.Ops.Clients, p.regions[:min(len(p.regions), regionChoicesMax)]
+	if logged := len(p.Logs.At); logged < len(d.Logs) {
+		v.LogsKept = fmt.Sprintf("Showing %s of %s lines (those nearest to the violations, or the most recent if there are none).",
+			formatCount(logged), formatCount(len(d.Logs)))
 	}
-	v.Timeline, v.HasOps = text, all > 0
-	v.HasLogs, v.LogsKept = logged > 0, omittedLogsNote(len(d.Logs), logged)
-	if drawn < all {
+	if drawn := len(p.Ops.At); drawn < all {
 		v.Drawn = fmt.Sprintf("%s of %s operations are shown: all unsuccessful ones, those in counterexamples, "+
-			"those near the first violation, and a sample of the others.",
-			formatCount(drawn), formatCount(all))
+			"those near the first violation, and a sample of the others.", formatCount(drawn), formatCount(all))
 	}
-	if all > 0 {
-		var clients []int
-		for i := range d.History.Ops {
-			clients = append(clients, d.History.Ops[i].Client)
+	v.HasLogs = len(d.Logs) > 0
+	v.Timeline, err = p.pack()
+	return err
+}
+
+// addChecks lists the checked properties: first the violated ones, then those that were never
+// exercised, and finally those that held.
+func (v *view) addChecks(d *Data) {
+	var broken, idle, held []checkRow
+	for _, l := range d.Checked {
+		row := checkRow{Promise: l.Text, Name: l.Title,
+			Broken: slices.ContainsFunc(d.Violations, func(v checker.Violation) bool { return v.Check == l.Title })}
+		if l.Times > 0 {
+			row.Times = formatCount(int(l.Times))
 		}
-		v.Clients = newDictionary(clients).all
+		switch {
+		case row.Broken:
+			broken = append(broken, row)
+		case l.Times == 0:
+			idle = append(idle, row)
+		default:
+			held = append(held, row)
+		}
 	}
-	v.Regions = newDictionary(regionIDs(d)).all
-	v.Regions = v.Regions[:min(len(v.Regions), regionChoicesMax)]
-	return nil
+	v.Checks, v.Idle = slices.Concat(broken, idle, held), len(idle)
 }
 
 func newViolation(d *Data, from *checker.Violation, picture bool) violation {
@@ -255,11 +272,7 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 		v.Lost = fmt.Sprintf("Porcupine's visualization is omitted because of its size (%d KiB).", len(from.Picture)>>10)
 	default:
 		v.Picture = string(from.Picture)
-		clients := map[int]bool{}
-		for i := range from.Ops {
-			clients[from.Ops[i].Client] = true
-		}
-		v.PictureHeight = 100 + 50*min(len(clients), 10)
+		v.PictureHeight = 100 + 50*min(len(clientsOf(from.Ops)), 10)
 	}
 	return v
 }
@@ -321,8 +334,14 @@ func (v *view) addRegions(d *Data) {
 }
 
 func (v *view) addRunSummary(d *Data) {
+	var counts []pair
+	if d.History != nil {
+		c := d.History.Count()
+		counts = []pair{{"operations", formatCount(c.Total())}, {"unknown", formatCount(c.Unknown)}}
+	}
 	if d.Source != "" {
-		v.addImportSummary(d)
+		v.Run = []pair{{"history", clip(d.Source)}, {"checked as", d.Workload}}
+		v.Chips = slices.Concat(v.Run, counts)
 		return
 	}
 	tookEffect := 0
@@ -335,15 +354,10 @@ func (v *view) addRunSummary(d *Data) {
 	if d.Events == 0 {
 		clock = "time" // the run was not simulated
 	}
-	v.Chips = []pair{{"workload", d.Workload}, {"seed", strconv.FormatUint(d.Seed, 10)},
-		{clock, fmt.Sprintf("%.1f s", d.Virtual.Seconds())}}
-	if d.History != nil {
-		c := d.History.Count()
-		v.Chips = append(v.Chips, pair{"operations", formatCount(c.Total())}, pair{"unknown", formatCount(c.Unknown)})
-	}
-	v.Chips = append(v.Chips, pair{"faults that took effect", fmt.Sprintf("%d of %d", tookEffect, len(d.Faults))})
-	v.Run = []pair{{"workload", d.Workload}, {"seed", strconv.FormatUint(d.Seed, 10)}, {"flags", clip(d.Flags)},
-		{clock, fmt.Sprintf("%.3f s", d.Virtual.Seconds())}}
+	v.Run = []pair{{"workload", d.Workload}, {"seed", strconv.FormatUint(d.Seed, 10)}}
+	v.Chips = slices.Concat(v.Run, []pair{{clock, fmt.Sprintf("%.1f s", d.Virtual.Seconds())}}, counts,
+		[]pair{{"faults that took effect", fmt.Sprintf("%d of %d", tookEffect, len(d.Faults))}})
+	v.Run = append(v.Run, pair{"flags", clip(d.Flags)}, pair{clock, fmt.Sprintf("%.3f s", d.Virtual.Seconds())})
 	if d.Events > 0 {
 		v.Run = append(v.Run, pair{"trace hash", d.TraceHash}, pair{"events", formatCount(int(d.Events))})
 	}
@@ -377,13 +391,7 @@ func clipTo(s string, limit int) string {
 }
 
 // formatCount formats n with thousands separators.
-func formatCount(n int) string {
-	s := strconv.Itoa(n)
-	for i := len(s) - 3; i > 0; i -= 3 {
-		s = s[:i] + "\u202f" + s[i:]
-	}
-	return s
-}
+func formatCount(n int) string { return strings.ReplaceAll(humanize.Comma(int64(n)), ",", "\u202f") }
 
 // keyRange formats the key range of a region.
 func keyRange(start, end []byte) string {
