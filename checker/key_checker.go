@@ -25,29 +25,30 @@ const (
 // firstTryTimeout is the timeout of porcupine's first attempt, before other engines are tried.
 const firstTryTimeout = 2 * time.Second
 
-// keyResult is the result for one key.
-type keyResult uint8
+// keyResult is an engine's result for one key. If the key is undecided, it is the reason.
+type keyResult string
 
 const (
-	keyLinearizable keyResult = iota + 1
-	keyNotLinearizable
-	// timedOut means that the search timed out.
-	timedOut
-	// tooLarge means that a segment has too many steps for porcupine.
-	tooLarge
-	// tooWide means that the frontier search exceeded its limits.
-	tooWide
-	// undecided means that package linear could not decide, and no fallback was allowed.
-	undecided
-	// duplicateValue means that a value was written twice, and that a search that does not assume unique
-	// values found no violation.
-	duplicateValue
-	// writersUnknown means that, at a weaker read level, the writers of the observed values could not be
-	// determined.
-	writersUnknown
-	// clientOverlap means that a client has no program order, because its operations overlap.
-	clientOverlap
+	keyLinearizable    keyResult = "linearizable"
+	keyNotLinearizable keyResult = "not linearizable"
+	timedOut           keyResult = "linearizability search timed out"
+	tooLarge           keyResult = "too many operations without a quiescent point; -checker=porcupine handles the most, but needs gigabytes of memory"
+	tooWide            keyResult = "too many ways to order overlapping operations; try -checker=porcupine -timeout=10m"
+	undecided          keyResult = "the fast checker cannot decide this key; use -checker=auto"
+	// duplicateValue is returned only if a search that allows repeated values found no violation.
+	duplicateValue keyResult = "the workload wrote a value twice, but values must be unique"
+	// writersUnknown and clientOverlap occur only at weaker read levels.
+	writersUnknown keyResult = "too many candidate writes match the reads, because values are repeated or deleted"
+	clientOverlap  keyResult = "a client's operations overlap, so its reads are not totally ordered; use -reads=stale, which does not require an order"
 )
+
+// resultOf returns the result of a key that was decided.
+func resultOf(linearizable bool) keyResult {
+	if linearizable {
+		return keyLinearizable
+	}
+	return keyNotLinearizable
+}
 
 // keyChecker checks one key at a time. It reuses its scratch memory, so that allocations do not
 // grow with the number of keys.
@@ -60,12 +61,9 @@ type keyChecker struct {
 	// useNarrowLimits limits searches to a fraction of a second, unless porcupine was selected explicitly.
 	useNarrowLimits bool
 
-	linear       linear.Checker
-	refusals     refusalPlacer
-	tightener    tightener
-	scratchSteps []step
-	spans        []frontier.Span
-	ops          []porcupine.Operation
+	linear linear.Checker
+	// sorted holds a copy of steps that were not sorted by call.
+	sorted []step
 	// searches counts the keys that required a search.
 	searches int
 	// internalErr is set if the linearization that an engine found fails verification.
@@ -92,19 +90,16 @@ func (kc *keyChecker) checkKey(steps []step, values int) keyResult {
 	if kc.engine == Porcupine || kc.engine == Frontier {
 		return kc.searchReduced(steps, values)
 	}
-	sorted := steps
 	if !register.Sorted(steps) {
-		kc.scratchSteps = append(kc.scratchSteps[:0], steps...)
-		register.Sort(kc.scratchSteps)
-		sorted = kc.scratchSteps
+		kc.sorted = append(kc.sorted[:0], steps...)
+		steps = kc.sorted
+		register.Sort(steps)
 	}
-	result, err := kc.checkChains(sorted, values)
+	linearizable, err := kc.checkChains(steps, values)
 	switch {
-	case result == linear.Linearizable:
-		return keyLinearizable
-	case result == linear.NotLinearizable:
-		return keyNotLinearizable
-	case !errors.Is(err, linear.ErrDuplicateValue) && !errors.Is(err, linear.ErrIndeterminateDelete):
+	case err == nil:
+		return resultOf(linearizable)
+	case !errors.Is(err, linear.ErrUndecided):
 		kc.internalErr = err
 	}
 	if kc.engine == Fast {
@@ -113,66 +108,58 @@ func (kc *keyChecker) checkKey(steps []step, values int) keyResult {
 	return kc.searchReduced(steps, values)
 }
 
-// searchReduced removes redundant steps from a copy of steps and searches for a linearization.
+// searchReduced removes redundant steps from a copy of steps and searches for a linearization. A
+// search that timed out may keep reading that copy.
 func (kc *keyChecker) searchReduced(steps []step, values int) keyResult {
 	kc.searches++
-	kc.scratchSteps = append(kc.scratchSteps[:0], steps...)
-	register.Sort(kc.scratchSteps)
-	search := kc.searchFrontier
-	if kc.engine == Porcupine {
-		search = kc.checkSegments
-	}
-	if !kc.tightener.indexWriters(kc.scratchSteps, values) {
-		if kc.repeats && kc.engine == Auto {
-			return kc.searchRepeats()
+	steps = slices.Clone(steps)
+	register.Sort(steps)
+	search := func(steps []step, unique bool) keyResult {
+		switch {
+		case kc.engine == Porcupine:
+			return kc.checkSegments(steps, kc.timeout)
+		case kc.useNarrowLimits:
+			return searchFrontier(steps, unique, narrowLimits)
 		}
-		if result := search(kc.scratchSteps, false); result == keyNotLinearizable || kc.repeats || kc.useNarrowLimits && result == tooWide {
+		return searchFrontier(steps, unique, frontier.DefaultLimits)
+	}
+	t := newTightener(steps, values)
+	switch {
+	case t == nil && kc.repeats && kc.engine == Auto:
+		return kc.searchRepeats(steps)
+	case t == nil:
+		if result := search(steps, false); result == keyNotLinearizable || kc.repeats || kc.useNarrowLimits && result == tooWide {
 			return result
 		}
 		return duplicateValue
-	}
-	if kc.tightener.refutes(kc.scratchSteps) {
+	case t.refutes():
 		return keyNotLinearizable
+	case anyBlindRefusal(steps):
+		return search(steps, false) // an unobserved write may be the reason for a refusal
 	}
-	if anyBlindRefusal(kc.scratchSteps) {
-		return search(kc.scratchSteps, false) // an unobserved write may be the reason for a refusal
-	}
-	return search(kc.tightener.reduce(kc.scratchSteps), true)
+	return search(t.reduce(), true)
 }
 
 // searchRepeats checks steps in which a value is written more than once. It is then impossible to
 // infer whether a write of unknown outcome took effect, and such writes make the frontier search
 // much wider. Porcupine's depth-first search is often fast if a linearization exists, so porcupine
 // is tried as soon as a frontier search exceeds narrowLimits.
-func (kc *keyChecker) searchRepeats() keyResult {
-	result := kc.searchWithLimits(kc.scratchSteps, false, narrowLimits)
-	if result != tooWide || kc.useNarrowLimits {
+func (kc *keyChecker) searchRepeats(steps []step) keyResult {
+	if result := searchFrontier(steps, false, narrowLimits); result != tooWide || kc.useNarrowLimits {
 		return result
 	}
-	work := slices.Clone(kc.scratchSteps) // a search that timed out may still be reading the original
-	all := kc.timeout
-	kc.timeout = min(all, firstTryTimeout)
-	result = kc.checkSegments(kc.scratchSteps, false)
-	kc.timeout = all
-	if result == keyLinearizable || result == keyNotLinearizable {
+	if result := kc.checkSegments(steps, min(kc.timeout, firstTryTimeout)); result == keyLinearizable || result == keyNotLinearizable {
 		return result
 	}
-	if wide := kc.searchWithLimits(work, false, frontier.DefaultLimits); wide != tooWide {
-		return wide
+	if result := searchFrontier(steps, false, frontier.DefaultLimits); result != tooWide {
+		return result
 	}
-	return kc.checkSegments(work, false)
+	return kc.checkSegments(steps, kc.timeout)
 }
 
 // searchFrontier checks steps with package frontier. unique reports that no value is written twice.
-func (kc *keyChecker) searchFrontier(steps []step, unique bool) keyResult {
-	if kc.useNarrowLimits {
-		return kc.searchWithLimits(steps, unique, narrowLimits)
-	}
-	return kc.searchWithLimits(steps, unique, frontier.DefaultLimits)
-}
-
-func (kc *keyChecker) searchWithLimits(steps []step, unique bool, limits frontier.Limits) keyResult {
-	kc.spans = kc.spans[:0]
+func searchFrontier(steps []step, unique bool, limits frontier.Limits) keyResult {
+	spans := make([]frontier.Span, len(steps))
 	for i := range steps {
 		st := &steps[i]
 		span := frontier.Span{Call: st.Call, Ret: st.Ret}
@@ -187,27 +174,24 @@ func (kc *keyChecker) searchWithLimits(steps []step, unique bool, limits frontie
 		default:
 			span.Mode = frontier.Optional
 		}
-		kc.spans = append(kc.spans, span)
+		spans[i] = span
 	}
 	model := func(state uint64, op int32) (uint64, bool) {
 		ok, next := steps[op].Apply(value(state))
 		return uint64(next), ok
 	}
-	switch frontier.Check(kc.spans, model, uint64(absent), limits) {
-	case frontier.Linearizable:
-		return keyLinearizable
-	case frontier.NotLinearizable:
-		return keyNotLinearizable
-	default:
+	result := frontier.Check(spans, model, uint64(absent), limits)
+	if result == frontier.TooWide {
 		return tooWide
 	}
+	return resultOf(result == frontier.Linearizable)
 }
 
 // checkSegments checks steps, which are sorted by call, with porcupine. A step that overlaps no other
 // step determines the state of the key at that time, so the history is split after it and each
 // segment is checked separately. A segment of one step needs no search, so a key whose operations
 // never overlap is checked in linear time.
-func (kc *keyChecker) checkSegments(steps []step, _ bool) keyResult {
+func (kc *keyChecker) checkSegments(steps []step, timeout time.Duration) keyResult {
 	state, from, busyUntil := absent, 0, world.Time(math.MinInt64)
 	for i := range steps {
 		st := &steps[i]
@@ -216,7 +200,7 @@ func (kc *keyChecker) checkSegments(steps []step, _ bool) keyResult {
 		if !alone && i+1 < len(steps) {
 			continue
 		}
-		if result := kc.checkSegment(state, steps[from:i+1]); result != keyLinearizable {
+		if result := kc.checkSegment(state, steps[from:i+1], timeout); result != keyLinearizable {
 			return result
 		}
 		state, from = st.Value, i+1
@@ -225,27 +209,26 @@ func (kc *keyChecker) checkSegments(steps []step, _ bool) keyResult {
 }
 
 // checkSegment checks steps that start in a known state.
-func (kc *keyChecker) checkSegment(state value, steps []step) keyResult {
+func (kc *keyChecker) checkSegment(state value, steps []step, timeout time.Duration) keyResult {
 	if len(steps) == 1 {
-		if ok, _ := steps[0].Apply(state); ok {
-			return keyLinearizable
-		}
-		return keyNotLinearizable
+		ok, _ := steps[0].Apply(state)
+		return resultOf(ok)
 	}
 	if len(steps) > explicitStepsMax || len(steps) > segmentStepsMax && kc.engine != Porcupine {
 		return tooLarge
 	}
-	kc.ops = kc.ops[:0]
-	for i := range steps {
-		kc.ops = append(kc.ops, porcupine.Operation{Input: &steps[i], Call: int64(steps[i].Call), Return: int64(steps[i].Ret)})
-	}
-	switch porcupine.CheckOperationsTimeout(registerModel(state), kc.ops, kc.timeout) {
-	case porcupine.Ok:
-		return keyLinearizable
-	case porcupine.Illegal:
-		return keyNotLinearizable
-	default:
-		kc.scratchSteps, kc.ops = nil, nil // the search that timed out may still be reading them
+	result := porcupine.CheckOperationsTimeout(registerModel(state), porcupineOps(steps), timeout)
+	if result == porcupine.Unknown {
 		return timedOut
 	}
+	return resultOf(result == porcupine.Ok)
+}
+
+// porcupineOps returns steps as the operations of registerModel.
+func porcupineOps(steps []step) []porcupine.Operation {
+	ops := make([]porcupine.Operation, len(steps))
+	for i := range steps {
+		ops[i] = porcupine.Operation{Input: &steps[i], Call: int64(steps[i].Call), Return: int64(steps[i].Ret)}
+	}
+	return ops
 }

@@ -7,10 +7,64 @@ import (
 	"strings"
 
 	"ordeal/checker/anomaly"
+	"ordeal/world"
 )
 
-// This file formats the messages for violations on single keys. Its input is a diagnosis
-// (diagnose.go).
+// This file words violations. For a register, the input is a diagnosis (diagnose.go). Other models
+// pass the wrong operation and the facts that contradict it to NewViolation.
+
+// shownMax is the maximum number of operations in a violation from NewViolation.
+const shownMax = 24
+
+// NewViolation returns the violation that the response of wrong contradicts the evidence. The
+// message describes wrong, followed by format with the facts as its arguments. Among the facts, an
+// *Op appears as its client and request and is added to the evidence, and a world.Time appears as
+// in [Clock]. The counterexample holds wrong and the last invoked operations of the evidence, at
+// most shownMax in total.
+func NewViolation(wrong *Op, evidence []*Op, format string, facts ...any) *Violation {
+	ops, words := append(slices.Clone(evidence), wrong), slices.Clone(facts)
+	for i, fact := range facts {
+		switch fact := fact.(type) {
+		case *Op:
+			ops, words[i] = append(ops, fact), fact.label()
+		case world.Time:
+			words[i] = Clock(fact)
+		}
+	}
+	v := &Violation{Check: checkLinear, Key: wrong.Key, Wrong: wrong.ID,
+		Message: fmt.Sprintf("%s → %s %s%s", wrong.label(), wrong.Response(), wrong.formatInterval(), fmt.Sprintf(format, words...))}
+	slices.SortStableFunc(ops, func(a, b *Op) int {
+		return cmp.Or(cmp.Compare(a.Invoke, b.Invoke), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Client, b.Client))
+	})
+	if ops = slices.Compact(ops); len(ops) > shownMax {
+		v.Message += fmt.Sprintf("; the latest %d operations are shown", shownMax)
+		if ops = ops[len(ops)-shownMax:]; !slices.Contains(ops, wrong) {
+			ops[0] = wrong
+		}
+	}
+	for _, o := range ops {
+		v.Ops = append(v.Ops, *o)
+	}
+	return v
+}
+
+// NewUnwrittenValue returns the violation that wrong returned a value that had not been written.
+// write is the failed or later write of the value, or nil if there is none.
+func NewUnwrittenValue(wrong *Op, value string, write *Op) *Violation {
+	switch {
+	case write == nil:
+		return NewViolation(wrong, nil, ": %q was never written", value).Named(anomaly.FromNowhere)
+	case write.Outcome == Failed:
+		return NewViolation(wrong, nil, ": %q was returned, although %s failed", value, write).Named(anomaly.AbortedRead)
+	}
+	return NewViolation(wrong, nil, ": %q was returned, although %s was not invoked until %s", value, write, write.Invoke).Named(anomaly.FromFuture)
+}
+
+// Named sets the anomaly of v, derives the headline from it and from the message, and returns v.
+func (v *Violation) Named(name string) *Violation {
+	v.Anomaly, v.Headline = name, Capitalize(name)+": "+v.Message
+	return v
+}
 
 // The store's guarantees that a violation can be attributed to if the history has log positions.
 const (

@@ -21,17 +21,14 @@ func confirmAndVisualize(h Operations, k *keyHistory, steps []step, timeout time
 	if len(steps) > pictureStepsMax {
 		return porcupine.Unknown, nil
 	}
-	var clients []int
+	// Porcupine requires consecutive client IDs starting at 0.
+	ops, lanes := porcupineOps(steps), map[int]int{}
 	for i := range steps {
-		clients = append(clients, h.At(int(steps[i].Op), nil).Client)
-	}
-	slices.Sort(clients)
-	clients = slices.Compact(clients) // porcupine requires consecutive client IDs starting at 0
-	ops := make([]porcupine.Operation, len(steps))
-	for i := range steps {
-		st := &steps[i]
-		lane := slices.Index(clients, h.At(int(st.Op), nil).Client)
-		ops[i] = porcupine.Operation{ClientId: lane, Input: st, Call: int64(st.Call), Return: int64(st.Ret)}
+		client := h.At(int(steps[i].Op), nil).Client
+		if _, known := lanes[client]; !known {
+			lanes[client] = len(lanes)
+		}
+		ops[i].ClientId = lanes[client]
 	}
 	model := registerModel(absent)
 	model.DescribeOperation = func(input, _ any) string { return k.describe(h, input.(*step)) }

@@ -47,8 +47,8 @@ var plantedBugs = []testutil.PlantedBug{
 	{"internal/frontier/pass.go", "next.used[i]++", "next.used[i] += planted(N, int32(1), 2)"},
 	{"internal/frontier/frontier.go", "spans[calls[0]].Call <= ret;", "planted(N, spans[calls[0]].Call <= ret, spans[calls[0]].Call < ret || len(now) == 0);"},
 	{"internal/frontier/pass.go", "others := w.seen[c.responses][c.point]", "others := w.seen[c.responses][planted(N, c.point, point[S]{applied: c.applied})]"},
-	{"tighten.go", "keep[other] = false\n\t\t}\n\t\tt.last", "keep[other] = planted(N, false, true)\n\t\t}\n\t\tif planted(N, false, true) { t.keep[i] = false }\n\t\tt.last"},
-	{"tighten.go", "if st.Call <= first ||", "if planted(N, st.Call <= first, true) ||"},
+	{"tighten.go", "t.lastSeen[st.Value] != int32(i)", "planted(N, t.lastSeen[st.Value] != int32(i), true)"},
+	{"tighten.go", "st.Call <= first ||", "planted(N, st.Call <= first, true) ||"},
 }
 
 // TestPlantedBugs checks that TestEnginesAgree finds every bug of the list. The short form tries a

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/anishathalye/porcupine"
-
 	"ordeal/checker/internal/ddmin"
 	"ordeal/checker/internal/reads"
 	"ordeal/checker/internal/register"
@@ -41,6 +39,7 @@ type readsLevel struct {
 
 // readsLevels holds the levels, the strongest first.
 var readsLevels = []readsLevel{
+	{"", 0, checkLinear},
 	{OwnWrites, reads.OwnWrites, "read your writes"},
 	{MonotonicReads, reads.Monotonic, "monotonic reads"},
 	{StaleReads, reads.Stale, "reads of written values"},
@@ -77,24 +76,22 @@ func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 	if s.malformed != nil || len(s.scanViolations) > 0 {
 		return "", false
 	}
-	var failed []*keyHistory
-	for i, f := range c.checkAll(s.keys) {
-		if f != nil && f.Message == "" {
-			return "", false
-		} else if f != nil {
-			failed = append(failed, s.keys[i])
-		}
-	}
-	if len(failed) == 0 {
-		return "", false
-	}
+	keys := s.keys
 	for _, l := range readsLevels {
 		c.opts.Reads = l.name
-		found := slices.DeleteFunc(c.checkAll(failed), func(f *Finding) bool { return f == nil })
-		if len(found) == 0 {
-			return l.name, true
+		found := c.checkAll(keys)
+		var left []*keyHistory // the keys that are not known to satisfy the level
+		for i, r := range found {
+			if r != nil && !r.failed() && l.name == "" {
+				return "", false
+			} else if r != nil {
+				left = append(left, keys[i])
+			}
 		}
-		known = slices.ContainsFunc(found, func(f *Finding) bool { return f.Message != "" })
+		if len(left) == 0 {
+			return l.name, l.name != ""
+		}
+		keys, known = left, slices.ContainsFunc(found, (*Result).failed)
 	}
 	return "", known
 }
@@ -104,54 +101,38 @@ func isRead(o *Op) bool { return o.Kind == Get || o.Kind == Scan }
 
 // checkLevel checks the steps of a key at the given read level.
 func (c *checkRun) checkLevel(steps []step, level Reads) keyResult {
-	all, start := c.sessionSteps(steps)
-	if _, _, overlap := reads.Overlap(all); overlap && level != StaleReads {
-		return clientOverlap
-	}
-	switch reads.Check(all, start, level.level().level) {
-	case reads.Consistent:
-		return keyLinearizable
-	case reads.Inconsistent:
-		return keyNotLinearizable
-	default:
-		return writersUnknown
-	}
-}
-
-// sessionSteps annotates steps with their clients. It returns the initial value separately instead of
-// as a step.
-func (c *checkRun) sessionSteps(steps []step) (all []reads.Step, start value) {
-	all = make([]reads.Step, 0, len(steps))
+	all, start := make([]reads.Step, 0, len(steps)), absent
 	var buf OpBuffer
 	for _, st := range steps {
-		o := c.h.At(int(st.Op), &buf)
-		if o.Client == Start {
+		if o := c.h.At(int(st.Op), &buf); o.Client == Start {
 			start = st.Value
-			continue
+		} else {
+			all = append(all, reads.Step{Step: st, Client: o.Client, WeakRead: isRead(o)})
 		}
-		all = append(all, reads.Step{Step: st, Client: o.Client, WeakRead: isRead(o)})
 	}
-	return all, start
+	if level != StaleReads && reads.Overlap(all) {
+		return clientOverlap
+	}
+	consistent, decided := reads.Check(all, start, level.level().level)
+	if !decided {
+		return writersUnknown
+	}
+	return resultOf(consistent)
 }
 
-// explainLevel returns the counterexample of a key whose reads violate the requested level.
-func (c *checkRun) explainLevel(k *keyHistory) Finding {
+// explainLevel returns the counterexample of a key whose reads violate the requested level. It is
+// reported under the weakest level that it violates.
+func (c *checkRun) explainLevel(k *keyHistory) *Violation {
 	s := shrinker{check: func(steps []step) keyResult { return c.checkLevel(steps, c.opts.Reads) }}
 	core := ddmin.Minimize(s.shortestFailingPrefix(k.steps), removeStepsAndReaders, func(steps []step) bool { return s.check(steps) == keyNotLinearizable })
 	register.Sort(core)
-	f := c.counterexample(k, core, isRead)
-	f.Check, f.Confirmed = c.violatedLevel(core), porcupine.Illegal
-	return f
-}
-
-// violatedLevel returns the name of the weakest level that core violates.
-func (c *checkRun) violatedLevel(core []step) string {
-	for _, l := range slices.Backward(readsLevels) {
+	v := c.counterexample(k, core, isRead)
+	for _, l := range readsLevels[1:] {
 		if c.checkLevel(core, l.name) == keyNotLinearizable {
-			return l.property
+			v.Check = l.property
 		}
 	}
-	return checkLinear
+	return v
 }
 
 // removeStepsAndReaders removes steps[from:to]. It also removes every read of a value that those

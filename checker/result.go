@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/anishathalye/porcupine"
+
 	"ordeal/world"
 )
 
@@ -138,10 +140,45 @@ type Result struct {
 	// OpsChecked is the number of operations that constrain the result: successful operations and
 	// writes of unknown outcome.
 	OpsChecked int
+	// gaveUp reports that a search reached its limits, and might finish within larger ones.
+	gaveUp bool
 }
 
 // Lower sets the verdict to v if v is worse, and appends a formatted reason.
 func (r *Result) Lower(v Verdict, format string, args ...any) {
 	r.Verdict = Worst(r.Verdict, v)
 	r.Reasons = append(r.Reasons, fmt.Sprintf(format, args...))
+}
+
+// GiveUp lowers the verdict to UNKNOWN because a search reached its limits.
+func (r *Result) GiveUp(format string, args ...any) {
+	r.gaveUp = true
+	r.Lower(UNKNOWN, format, args...)
+}
+
+// failed reports whether r, which may be nil, has a violation.
+func (r *Result) failed() bool { return r != nil && len(r.Violations) > 0 }
+
+// disagreementPrefix is the prefix of the reason that is reported when two engines reach different
+// verdicts on a key.
+const disagreementPrefix = "checkers disagree (this is a bug in one of them): "
+
+// Confirm takes porcupine's result for the counterexample of v. It returns v, unless porcupine found
+// a linearization. In that case it lowers the verdict to UNKNOWN and returns nil.
+func (r *Result) Confirm(v *Violation, result porcupine.CheckResult) *Violation {
+	switch result {
+	case porcupine.Ok:
+		r.Lower(UNKNOWN, disagreementPrefix+"porcupine found a linearization of this counterexample: %s", v.Message)
+		return nil
+	case porcupine.Unknown:
+		v.Message += "; porcupine timed out while confirming this violation"
+	}
+	return v
+}
+
+// Add lists v in the result of a [KeyCheck]. It does nothing if v is nil.
+func (r *Result) Add(v *Violation) {
+	if v != nil {
+		r.Violations = append(r.Violations, *v)
+	}
 }

@@ -49,7 +49,7 @@ func Example() {
 	}
 	// Output:
 	// FAIL
-	// no linearization of these 3 operations allows c2 get() → 2 at [70 ns, 80 ns]
+	// c2's get() → 2 at [70 ns, 80 ns]: no linearization of these 3 operations allows this response
 	//   c0 put(2) → ok at [30 ns, 40 ns]
 	//   c0 put(3) → ok at [50 ns, 60 ns]
 	//   c2 get() → 2 at [70 ns, 80 ns]

@@ -71,24 +71,24 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 	r.convert(partitions)
 	var err error
 	cores := make([][]porcupine.Operation, len(r.ops)+1) // by the ID of the wrong operation
-	r.Result, err = checker.CheckObjects(&r.history, opts, validate, func(ops []*checker.Op, limits frontier.Limits) checker.Finding {
+	r.Result, err = checker.CheckObjects(&r.history, opts, validate, func(ops []*checker.Op, limits frontier.Limits) checker.Result {
 		s := search{model: model, ops: r.ops, timeout: cmp.Or(opts.KeyTimeout, checker.DefaultKeyTimeout)}
 		if limits != frontier.DefaultLimits {
 			// the first of two rounds: one hard partition must not delay the others
 			s.stepsMax = limits.Work / stepCost
 		}
-		core, wrong, result := s.run(ops)
-		if result == porcupine.Unknown {
-			return checker.Finding{LimitReached: true, UndecidedReason: fmt.Sprintf("the search timed out after %s (see Options.KeyTimeout)", s.timeout)}
-		} else if result == porcupine.Ok {
-			return checker.Finding{}
+		found := checker.Result{Verdict: checker.OK}
+		switch core, wrong, result := s.run(ops); result {
+		case porcupine.Unknown:
+			found.GiveUp("the search timed out after %s (see Options.KeyTimeout)", s.timeout)
+		case porcupine.Illegal:
+			for _, o := range core {
+				r.setDescription(o)
+				cores[wrong.ID] = append(cores[wrong.ID], r.ops[o.ID-1])
+			}
+			found.Add(checker.NewViolation(wrong, core, ": no linearization of these %d operations allows this response", len(core)).Named("not linearizable"))
 		}
-		for _, o := range core {
-			r.setDescription(o)
-			cores[wrong.ID] = append(cores[wrong.ID], r.ops[o.ID-1])
-		}
-		return checker.Finding{Anomaly: "not linearizable", Ops: core, Wrong: wrong,
-			Message: fmt.Sprintf("no linearization of these %d operations allows %s", len(core), wrong)}
+		return found
 	})
 	if err != nil {
 		r.Lower(checker.UNKNOWN, "malformed history: %v", err)

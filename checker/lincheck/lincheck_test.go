@@ -120,7 +120,7 @@ func TestHardPartitionDoesNotDelayViolation(t *testing.T) {
 	}
 	r := Check(registers, history, checker.Options{KeyTimeout: time.Hour})
 	require.Equal(t, []porcupine.Operation{wrong}, r.Counterexample)
-	require.Contains(t, r.String(), checker.SkippedKey)
+	require.Contains(t, r.String(), "search skipped")
 }
 
 func TestNondeterministicModel(t *testing.T) {

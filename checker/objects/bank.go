@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"strconv"
@@ -11,12 +12,8 @@ import (
 // balanceMax bounds amounts, so that sums do not overflow.
 const balanceMax = 1 << 50
 
-// validateBank returns an error if o is a malformed transfer. The results of reads are left to the
-// check.
-func validateBank(o *checker.Op) error {
-	if o.Kind != checker.Transfer {
-		return nil
-	}
+// validateTransfer returns an error if o is a malformed transfer.
+func validateTransfer(o *checker.Op) error {
 	sum := int64(0)
 	for _, kv := range o.Pairs {
 		n, ok := parseAmount(kv.Value)
@@ -33,38 +30,32 @@ func validateBank(o *checker.Op) error {
 
 // checkBank checks that every read has the same total, which takes linear time, and then searches
 // for a linearization.
-func checkBank(k *keyed) finding {
-	var first *checker.Op
-	total, note := int64(0), ""
-	for _, o := range k.ops {
-		if o.Kind != checker.Get {
-			continue
-		}
+func checkBank(k *keyed) *violation {
+	var overdrawn *checker.Op
+	reads, total := filter(k.ops, isGet), int64(0)
+	for i, o := range reads {
 		sum := int64(0)
 		for _, kv := range o.Pairs {
 			n, ok := parseAmount(kv.Value)
 			if !ok {
-				return finding{Ops: []*checker.Op{o}, Wrong: o,
-					Message: fmt.Sprintf("%s: account %s held %q, which is not a valid amount", describe(o), checker.KeyName(kv.Key), kv.Value)}
+				return checker.NewViolation(o, nil, ": account %s held %q, which is not a valid amount", checker.KeyName(kv.Key), kv.Value)
 			}
-			if sum += n; n < 0 && note == "" {
-				note = describe(o) + ": an account had a negative balance, which the model allows"
+			if sum += n; n < 0 {
+				overdrawn = cmp.Or(overdrawn, o)
 			}
 		}
-		if first == nil {
-			first, total = o, sum
-		} else if sum != total {
-			return finding{Ops: []*checker.Op{first, o}, Wrong: o,
-				Message: fmt.Sprintf("%s: the total was %d, but %s had observed %d; transfers must preserve the total", describe(o), sum, first.ClientName(), total)}
+		if i > 0 && sum != total {
+			return checker.NewViolation(o, reads[:1], ": the total was %d, but %s had observed %d; transfers must preserve the total", sum, reads[0].ClientName(), total)
 		}
+		total = sum
 	}
-	f := bankModel(k.ops).search(k.ops, k.limits)
-	if f.UndecidedReason != "" {
-		f.UndecidedReason = fmt.Sprintf("every read observed the correct total %d, but there are %s", total, f.UndecidedReason)
-	} else if f.Message == "" {
-		f.Note = note
+	v := bankModel(k.ops).search(k, k.ops)
+	if k.Verdict != checker.OK {
+		k.Reasons[0] = fmt.Sprintf("every read observed the correct total %d, but there are %s", total, k.Reasons[0])
+	} else if v == nil && overdrawn != nil {
+		k.Lower(checker.OK, "%s: an account had a negative balance, which the model allows", overdrawn)
 	}
-	return f
+	return v
 }
 
 // parseAmount parses a balance or an amount, and reports whether it is valid.

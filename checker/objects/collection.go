@@ -2,62 +2,94 @@ package objects
 
 import (
 	"slices"
+	"sort"
+	"strconv"
 
 	"ordeal/checker"
 )
 
-// collection is an object whose reads return its entire state: a list, a set or a counter.
-type collection struct {
-	model func() Model[string]
-	// chain describes how reads reveal the order of the elements.
-	chain order
+// A collection is an object whose reads return its entire state: a list, a set or a counter.
+// Porcupine confirms its violations.
+
+func checkList(k *keyed) *violation { return k.checkElements(listModel(), true) }
+func checkSet(k *keyed) *violation  { return k.checkElements(setModel(), false) }
+
+// checkElements checks a list, whose reads return the elements in order, or a set.
+func (k *keyed) checkElements(m Model[string], isList bool) *violation {
+	if c := newChain(k, m, isList); c != nil {
+		return c.check()
+	}
+	return k.searchCollection(m)
 }
 
-// IsCollection reports whether o is a list, a set or a counter.
-func (o *Object) IsCollection() bool { return o.collection != nil }
-
-// check checks one collection. Porcupine confirms any violation.
-func (c *collection) check(k *keyed) finding {
-	k.collection = c
-	if chain := newChain(k); chain != nil {
-		if f := chain.check(); f != nil {
-			return *f
-		}
-		return finding{}
+// searchCollection searches for a linearization. It omits each insertion of unknown outcome whose
+// element no read observed. Had such an insertion happened, a later read would have observed the
+// element unless the element was removed first, in which case the insertion makes no difference.
+func (k *keyed) searchCollection(m Model[string]) *violation {
+	seen := elementSet(k.ops...)
+	wrong, invoked := m.firstWrong(k, filter(k.ops, func(o *checker.Op) bool { return o.Outcome == checker.Ok || !isPut(o) || seen[o.Value] }))
+	if wrong == nil {
+		return nil
 	}
-	if c.chain == noOrder {
-		if f := k.checkCounterBounds(); f != nil {
-			return *f
-		}
-	}
-	return k.searchCollection()
+	return m.confirm(k, noLinearization(wrong, invoked), invoked)
 }
 
-// searchCollection searches for a linearization.
-func (k *keyed) searchCollection() finding {
-	m := k.collection.model()
-	f := m.search(k.relevantOps(), k.limits)
-	if f.Message != "" {
-		f.Confirmed = m.confirm(f.Ops, k.timeout)
-	}
-	return f
-}
-
-// relevantOps returns the operations, omitting each insertion of unknown outcome whose element no
-// read observed. Such an insertion can be assumed not to have happened. Had it happened, a later
-// read would have observed the element unless the element was removed first, in which case the
-// insertion makes no difference.
-func (k *keyed) relevantOps() []*checker.Op {
-	if k.collection.chain == noOrder {
-		return k.ops
-	}
-	seen := map[string]bool{}
-	for _, o := range k.ops {
-		for _, item := range o.Items {
-			seen[item] = true
+// elementSet returns the elements that the reads returned.
+func elementSet(reads ...*checker.Op) map[string]bool {
+	has := map[string]bool{}
+	for _, r := range reads {
+		for _, e := range r.Items {
+			has[e] = true
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(k.ops), func(o *checker.Op) bool {
-		return o.Outcome == checker.Unknown && o.Kind != checker.Remove && !seen[o.Value]
-	})
+	return has
+}
+
+// amountMax bounds the increments whose sums are compared, so that the sums do not overflow.
+const amountMax = 1 << 40
+
+// checkCounter checks a counter. If it only grows, a read must be at least the sum of the increments
+// acknowledged before its invocation, and at most the sum of those invoked before its return. These
+// bounds need no search and yield a simple message, but do not imply linearizability.
+func checkCounter(k *keyed) *violation {
+	m, begun := counterModel(), filter(k.ops, isIncrement)
+	if slices.ContainsFunc(begun, func(o *checker.Op) bool { return uint64(parseValidatedInt(o.Value)) > amountMax }) {
+		return k.searchCollection(m)
+	}
+	outOfBounds := func(o *checker.Op, increments []*checker.Op, format string, facts ...any) *violation {
+		return m.confirm(k, checker.NewViolation(o, increments, format, facts...), append(slices.Clone(increments), o))
+	}
+	acknowledged := completed(begun)
+	most, least := prefixSums(begun), prefixSums(acknowledged)
+	for _, o := range filter(k.ops, isGet) {
+		n, valid := counterValue(o)
+		done := sort.Search(len(acknowledged), func(i int) bool { return acknowledged[i].Return >= o.Invoke })
+		tried := sort.Search(len(begun), func(i int) bool { return begun[i].Invoke > o.Return })
+		switch {
+		case !valid: // the search reports the value
+		case n < least[done]:
+			return outOfBounds(o, acknowledged[:done], ", although increments totaling %d had been acknowledged before %s", least[done], o.Invoke)
+		case n > most[tried]:
+			return outOfBounds(o, begun[:tried], ", although the increments invoked by %s total only %d", o.Return, most[tried])
+		}
+	}
+	return k.searchCollection(m)
+}
+
+// counterValue returns the number that a read of a counter returned. An absent counter reads as 0.
+func counterValue(get *checker.Op) (n int64, valid bool) {
+	if !get.Found {
+		return 0, true
+	}
+	n, err := strconv.ParseInt(get.Read, 10, 64)
+	return n, err == nil
+}
+
+// prefixSums returns the prefix sums of the increments.
+func prefixSums(ops []*checker.Op) []int64 {
+	all := make([]int64, len(ops)+1)
+	for i, o := range ops {
+		all[i+1] = all[i] + parseValidatedInt(o.Value)
+	}
+	return all
 }

@@ -76,15 +76,14 @@ func setModel() Model[string] {
 	}}
 }
 
-// counterModel returns the model of a counter that starts at 0 and wraps around. An absent counter
-// reads as 0.
+// counterModel returns the model of a counter that starts at 0 and wraps around.
 func counterModel() Model[string] {
 	return Model[string]{Start: "0", clientIndependent: true, Step: func(now string, o *checker.Op) (string, bool) {
 		if o.Kind == checker.Increment {
 			return strconv.FormatInt(parseValidatedInt(now)+parseValidatedInt(o.Value), 10), true
 		}
-		n, err := strconv.ParseInt(o.Read, 10, 64)
-		return now, o.Found && err == nil && n == parseValidatedInt(now) || !o.Found && now == "0"
+		n, valid := counterValue(o)
+		return now, valid && n == parseValidatedInt(now)
 	}}
 }
 
@@ -151,15 +150,16 @@ func bagModel() Model[string] {
 
 // searchContainer checks a queue, a bag or a stack. A drain is modeled as one dequeue for each of
 // its items, plus one dequeue that finds the container empty.
-func (k *keyed) searchContainer(m Model[string], ops []*checker.Op) finding {
+func (k *keyed) searchContainer(m Model[string]) *violation {
 	var single []*checker.Op
-	for _, o := range ops {
+	for _, o := range k.ops {
 		if o.Kind != checker.Drain {
 			single = append(single, o)
 			continue
 		}
 		if o.Outcome == checker.Unknown {
-			return finding{UndecidedReason: "values were inserted more than once, and drains with an unknown outcome may have removed any of them"}
+			k.Lower(checker.UNKNOWN, "values were inserted more than once, and drains with an unknown outcome may have removed any of them")
+			return nil
 		}
 		empty := *o
 		empty.Kind, empty.Found, empty.Items = checker.Dequeue, false, nil
@@ -170,5 +170,5 @@ func (k *keyed) searchContainer(m Model[string], ops []*checker.Op) finding {
 		}
 		single = append(single, &empty)
 	}
-	return m.search(single, k.limits)
+	return m.search(k, single)
 }

@@ -25,9 +25,21 @@ type span struct{ from, to world.Time }
 // may have been removed immediately after its insertion.
 func (e *element) wasCertainlyPresent() bool { return e.in.to < e.out.from }
 
+func (e *element) insertedBy() world.Time { return e.in.to }
+func (e *element) wasRemoved() bool       { return e.take != nil }
+
+// presence describes until when the element was certainly present.
+func (e *element) presence() string {
+	if e.take == nil {
+		return "it had not been removed by then"
+	}
+	return fmt.Sprintf("%s's %s did not remove it until %s", e.take.ClientName(), e.take.Call(), checker.Clock(e.out.from))
+}
+
 // content holds all elements that passed through a queue or a stack.
 type content struct {
-	elements []element
+	// elements is sorted by the invocation of the insertions.
+	elements []*element
 	// emptyReads holds the operations that found the container empty.
 	emptyReads []*checker.Op
 	// unknownRemovals holds the sorted invocation times of the operations that may have removed an unknown
@@ -38,26 +50,20 @@ type content struct {
 	firstUnknownDrain world.Time
 }
 
-func isPut(o *checker.Op) bool { return o.Kind == checker.Enqueue || o.Kind == checker.Push }
-
 // matchElements matches insertions with removals. twice reports that a value was inserted more than
 // once, which makes the matching ambiguous.
-func (k *keyed) matchElements() (c *content, wrong *finding, twice bool) {
+func (k *keyed) matchElements() (c *content, wrong *violation, twice bool) {
 	c = &content{firstUnknownDrain: checker.Never}
-	at := map[string]int{}
-	for _, o := range k.ops {
-		if !isPut(o) {
-			continue
-		}
-		if _, known := at[o.Value]; known {
+	at := map[string]*element{}
+	for _, o := range filter(k.ops, isPut) {
+		if at[o.Value] != nil {
 			return nil, nil, true
 		}
-		at[o.Value] = len(c.elements)
-		e := element{value: o.Value, put: o, in: span{o.Invoke, o.Return}, out: span{checker.Never, checker.Never}}
+		e := &element{value: o.Value, put: o, in: span{o.Invoke, o.Return}, out: span{checker.Never, checker.Never}}
 		if o.Outcome == checker.Unknown {
 			e.in.to = checker.Never
 		}
-		c.elements = append(c.elements, e)
+		c.elements, at[o.Value] = append(c.elements, e), e
 	}
 	for _, o := range k.ops {
 		switch {
@@ -68,13 +74,13 @@ func (k *keyed) matchElements() (c *content, wrong *finding, twice bool) {
 			c.unknownRemovals = append(c.unknownRemovals, o.Invoke)
 		default:
 			for _, value := range removedValues(o) {
-				i, known := at[value]
-				if !known {
-					return nil, k.unknownValueViolation(o, value), false
+				e := at[value]
+				if e == nil || o.Return < e.put.Invoke {
+					return nil, k.unwritten(o, value), false
+				} else if e.take != nil {
+					return nil, checker.NewViolation(o, evidence(e), ": %q was inserted once but removed twice, also by %s", value, e.take), false
 				}
-				if wrong := c.elements[i].recordRemoval(o); wrong != nil {
-					return nil, wrong, false
-				}
+				e.take, e.out = o, span{o.Invoke, o.Return}
 			}
 			if o.Kind == checker.Drain || !o.Found {
 				c.emptyReads = append(c.emptyReads, o)
@@ -82,7 +88,7 @@ func (k *keyed) matchElements() (c *content, wrong *finding, twice bool) {
 		}
 	}
 	// An element that was never removed and may never have been inserted is irrelevant.
-	c.elements = slices.DeleteFunc(c.elements, func(e element) bool { return e.take == nil && e.put.Outcome == checker.Unknown })
+	c.elements = slices.DeleteFunc(c.elements, func(e *element) bool { return e.take == nil && e.put.Outcome == checker.Unknown })
 	return c, nil, false
 }
 
@@ -94,32 +100,6 @@ func removedValues(o *checker.Op) []string {
 	case o.Found:
 		return []string{o.Read}
 	}
-	return nil
-}
-
-func (k *keyed) unknownValueViolation(o *checker.Op, value string) *finding {
-	for _, f := range k.failed {
-		if isPut(f) && f.Value == value {
-			return &finding{Message: fmt.Sprintf("%s: %q was removed, although %s's %s had failed", describe(o), value, f.ClientName(), f.Call()), Ops: []*checker.Op{f, o}}
-		}
-	}
-	for _, l := range k.later {
-		if isPut(l) && l.Value == value {
-			return &finding{Message: fmt.Sprintf("%s: %q was removed before %s's %s was invoked at %s", describe(o), value, l.ClientName(), l.Call(), checker.Clock(l.Invoke)), Ops: []*checker.Op{o, l}}
-		}
-	}
-	return &finding{Message: fmt.Sprintf("%s: %q was removed but never inserted", describe(o), value), Ops: []*checker.Op{o}}
-}
-
-func (e *element) recordRemoval(o *checker.Op) *finding {
-	switch {
-	case e.take != nil:
-		return &finding{Message: fmt.Sprintf("%s: %q was inserted once but removed twice, also by %s's %s", describe(o), e.value, e.take.ClientName(), e.take.Call()),
-			Ops: []*checker.Op{e.put, e.take, o}}
-	case o.Return < e.put.Invoke:
-		return &finding{Message: fmt.Sprintf("%s: %q was removed before %s's %s was invoked", describe(o), e.value, e.put.ClientName(), e.put.Call()), Ops: []*checker.Op{o, e.put}}
-	}
-	e.take, e.out = o, span{o.Invoke, o.Return}
 	return nil
 }
 

@@ -1,7 +1,8 @@
 package objects
 
 import (
-	"fmt"
+	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -13,102 +14,85 @@ import (
 // reads. Unless marked is set, the replicas may not have had time to converge, so a missing update
 // yields INCONCLUSIVE instead of FAIL. Converged returns an error if an operation is malformed.
 func Converged(h checker.Operations, marked bool, opts checker.Options) (checker.Result, error) {
-	return check(h, opts, (*checker.Op).Validate, func(k *keyed) finding {
-		if !slices.ContainsFunc(k.ops, func(o *checker.Op) bool { return o.Kind == checker.Get }) {
-			return finding{Inconclusive: true, UndecidedReason: "no read after the last write: nothing to check"}
+	return check(h, "", opts, (*checker.Op).Validate, func(k *keyed) *violation {
+		if !slices.ContainsFunc(k.ops, isGet) {
+			k.Lower(checker.INCONCLUSIVE, "no read after the last write: nothing to check")
+			return nil
 		}
-		checkKey := k.checkFinalSet
-		if slices.ContainsFunc(k.ops, func(o *checker.Op) bool { return o.Kind == checker.Increment }) {
-			checkKey = k.checkFinalCounter
+		checkReads := k.checkFinalSet
+		if slices.ContainsFunc(k.ops, isIncrement) {
+			checkReads = k.checkFinalCounter
 		}
-		never, late := checkKey()
-		switch {
-		case late.Message == "" || !marked && never.Message != "":
-			return never
-		case marked:
-			return late // the missing update occurs first in the history
+		never, late := checkReads()
+		if marked {
+			return cmp.Or(late, never) // the missing update occurs first in the history
+		} else if never == nil && late != nil {
+			k.Lower(checker.INCONCLUSIVE, "%s; replicas may not have converged yet: mark the final reads with :final? true", late.Message)
 		}
-		return finding{Inconclusive: true, UndecidedReason: late.Message + "; replicas may not have converged yet: mark the final reads with :final? true"}
+		return never
 	})
 }
 
 // sumsMax bounds the number of distinct sums of the increments of unknown outcome.
 const sumsMax = 1 << 20
 
-// checkFinalCounter checks the final reads of a counter, and returns two findings. The result late
-// is the first wrong read that could be due to increments that have not propagated yet. The result
-// never is the first wrong read that delayed propagation cannot explain; the check stops at that
-// read.
-func (k *keyed) checkFinalCounter() (never, late finding) {
-	sure, sums := int64(0), map[int64]bool{0: true}
-	low, high := int64(0), int64(0)
-	for _, o := range k.ops {
+// checkFinalCounter checks the final reads of a counter. The result late is the first wrong read
+// that could be due to increments that have not propagated yet. The result never is the first wrong
+// read that delayed propagation cannot explain; the check stops at that read. Either may be nil.
+func (k *keyed) checkFinalCounter() (never, late *violation) {
+	var sure, low, high int64
+	sums := map[int64]bool{0: true}
+	for _, o := range filter(k.ops, isIncrement) {
 		n, err := strconv.ParseInt(o.Value, 10, 64)
-		if o.Kind == checker.Increment {
-			low, high = low+min(n, 0), high+max(n, 0)
+		if err != nil {
+			k.Lower(checker.UNKNOWN, "%s: increment is not an integer", o)
+			return nil, nil
 		}
-		switch {
-		case o.Kind != checker.Increment:
-		case err != nil:
-			return finding{UndecidedReason: fmt.Sprintf("%s: increment is not an integer", describe(o))}, late
-		case o.Outcome == checker.Ok:
+		if low, high = low+min(n, 0), high+max(n, 0); o.Outcome == checker.Ok {
 			sure += n
-		default:
-			more := map[int64]bool{}
-			//tidy:maporder the result is a set
-			for sum := range sums {
-				more[sum], more[sum+n] = true, true
-			}
-			if sums = more; len(sums) > sumsMax {
-				return finding{UndecidedReason: "too many increments with an unknown outcome"}, late
-			}
-		}
-	}
-	for _, o := range k.ops {
-		read, err := strconv.ParseInt(o.Read, 10, 64)
-		if o.Kind != checker.Get || err != nil && !o.Found && sums[-sure] {
 			continue
 		}
-		if err != nil || !sums[read-sure] {
-			f := finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: the acknowledged increments sum to %d", describe(o), sure)}
-			if err != nil && o.Found || read < low || read > high {
-				return f, late
-			}
-			if late.Message == "" {
-				late = f
-			}
+		for _, sum := range slices.Sorted(maps.Keys(sums)) {
+			sums[sum+n] = true
+		}
+		if len(sums) > sumsMax {
+			k.Lower(checker.UNKNOWN, "too many increments with an unknown outcome")
+			return nil, nil
 		}
 	}
-	return never, late
+	for _, o := range filter(k.ops, isGet) {
+		read, err := strconv.ParseInt(o.Read, 10, 64)
+		valid := err == nil || !o.Found // an absent counter reads as 0
+		if valid && sums[read-sure] {
+			continue
+		}
+		v := checker.NewViolation(o, nil, ": the acknowledged increments sum to %d", sure)
+		if !valid || read < low || read > high {
+			return v, late
+		}
+		late = cmp.Or(late, v)
+	}
+	return nil, late
 }
 
 // checkFinalSet checks a set, with the same results as checkFinalCounter. Removed elements are not required
 // to be present, since the order of an add and a remove is unknown.
-func (k *keyed) checkFinalSet() (never, late finding) {
-	added, removed := map[string]*checker.Op{}, map[string]bool{}
+func (k *keyed) checkFinalSet() (never, late *violation) {
+	added, removed := map[string]bool{}, map[string]bool{}
 	for _, o := range k.ops {
-		switch {
-		case o.Kind == checker.Remove:
-			removed[o.Value] = true
-		case o.Kind == checker.Add && (added[o.Value] == nil || o.Outcome == checker.Ok):
-			added[o.Value] = o
-		}
+		added[o.Value] = added[o.Value] || o.Kind == checker.Add
+		removed[o.Value] = removed[o.Value] || o.Kind == checker.Remove
 	}
-	for _, o := range k.ops {
-		if o.Kind != checker.Get {
-			continue
+	for _, o := range filter(k.ops, isGet) {
+		if i := slices.IndexFunc(o.Items, func(e string) bool { return !added[e] }); i >= 0 {
+			return k.unwritten(o, o.Items[i]), late
 		}
-		has := map[string]bool{}
-		for _, item := range o.Items {
-			if has[item] = true; added[item] == nil {
-				return finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: %q was never added", describe(o), item)}, late
-			}
-		}
+		has := elementSet(o)
 		for _, a := range k.ops {
-			if late.Message == "" && a.Kind == checker.Add && a.Outcome == checker.Ok && !removed[a.Value] && !has[a.Value] {
-				late = finding{Wrong: o, Ops: []*checker.Op{a, o}, Message: fmt.Sprintf("%s: the final read is missing %q, which %s had added", describe(o), a.Value, a.ClientName())}
+			if late == nil && a.Kind == checker.Add && a.Outcome == checker.Ok && !removed[a.Value] && !has[a.Value] {
+				late = checker.NewViolation(o, nil, ": the final read is missing %q, although %s had been acknowledged", a.Value, a)
 			}
 		}
 	}
-	return never, late
+	return nil, late
 }

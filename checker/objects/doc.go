@@ -2,7 +2,7 @@
 // banks and user-defined objects (see [Model]) for linearizability: there must be an order of the
 // operations, each taking effect between its call and its return, that yields all responses.
 //
-// Each object has a sequential model for a common search (search.go), which is exact but reports
+// Each object has a sequential model for a common search (model.go), which is exact but reports
 // UNKNOWN if too many orders remain possible. Some rules need no search and apply to histories of
 // any size:
 //
@@ -10,7 +10,7 @@
 //     time, because the reads leave only one order to try (chain.go).
 //   - Queues and bags with unique values are decided from the intervals in which each value was
 //     certainly present (queue.go). So are stacks without pops of unknown outcome (stack.go).
-//   - A read of a counter must lie between the acknowledged and the attempted sum (bounds.go).
+//   - A read of a counter must lie between the acknowledged and the attempted sum (collection.go).
 //   - All reads of a bank must have the same total (bank.go).
 //
 // Streams (stream.go) and work queues (work_queue.go) have weaker guarantees and their own rules.

@@ -1,7 +1,6 @@
 package objects
 
 import (
-	"fmt"
 	"slices"
 	"sort"
 	"strconv"
@@ -12,47 +11,37 @@ import (
 // A lock is checked as a semaphore with one permit. The releasing client need not be the one that
 // acquired it.
 
-func checkMutex(k *keyed) finding {
-	f := k.checkPermits(1)
-	if f.Message != "" {
-		if isAcquire(f.Wrong) {
-			f.Anomaly = "lock held by two clients"
+func checkMutex(k *keyed) *violation {
+	if wrong, invoked := semaphoreModel(1).firstWrong(k, k.ops); wrong != nil {
+		if n := k.minPermits(); n > 1 && !wrong.Found { // a semaphore has no fencing tokens
+			k.Lower(checker.OK, "the history is valid for a semaphore with %d permits: -model=semaphore -initial=%d", n, n)
 		}
-		if n := k.minPermits(); n > 1 && !f.Wrong.Found { // a semaphore has no fencing tokens
-			f.Note = fmt.Sprintf("the history is valid for a semaphore with %d permits: -model=semaphore -initial=%d", n, n)
+		v := permitViolation(1, wrong, invoked)
+		if isAcquire(wrong) {
+			v.Named("lock held by two clients")
 		}
-		return f
+		return v
 	}
-	if f := k.checkFencingTokens(); f.Message != "" {
-		return f
+	if v := k.checkFencingTokens(); v != nil {
+		k.Lower(checker.OK, "if these numbers are not fencing tokens, use -model=semaphore -initial=1 to check only the lock")
+		return v
 	}
 	if o := k.foreignRelease(); o != nil {
-		f.Note = fmt.Sprintf("at %s, %s released a lock that it had not acquired; lock ownership is not checked",
-			checker.Clock(o.Return), o.ClientName())
+		k.Lower(checker.OK, "at %s, %s released a lock that it had not acquired; lock ownership is not checked", checker.Clock(o.Return), o.ClientName())
 	}
-	return f
+	return nil
 }
 
 // checkFencingTokens checks the fencing tokens of a lock, if it returns any. They must increase with each
 // holder, so that a resource can reject a previous holder.
-func (k *keyed) checkFencingTokens() finding {
-	var fenced []*checker.Op
-	for _, o := range k.ops {
-		if !isAcquire(o) || o.Outcome != checker.Ok || !o.Found {
-			continue
-		}
-		if _, err := strconv.ParseInt(o.Read, 10, 64); err != nil {
-			return finding{}
-		}
-		fenced = append(fenced, o)
-	}
+func (k *keyed) checkFencingTokens() *violation {
+	fenced := filter(k.ops, func(o *checker.Op) bool { return isAcquire(o) && o.Outcome == checker.Ok && o.Found })
 	highest, o := firstNotIncreasing(fenced)
-	if o == nil {
-		return finding{}
+	if o == nil || slices.ContainsFunc(fenced, func(o *checker.Op) bool { _, valid := counterValue(o); return !valid }) {
+		return nil
 	}
-	return finding{Anomaly: "non-increasing fencing token", Wrong: o, Ops: []*checker.Op{highest, o},
-		Message: fmt.Sprintf("%s: the fencing token did not increase: %s had received %s by %s", describe(o), highest.ClientName(), highest.Read, checker.Clock(highest.Return)),
-		Note:    "if these numbers are not fencing tokens, use -model=semaphore -initial=1 to check only the lock"}
+	return checker.NewViolation(o, nil, ": the fencing token did not increase: %s had received %s by %s",
+		highest, highest.Read, highest.Return).Named("non-increasing fencing token")
 }
 
 // firstNotIncreasing returns the first operation o whose fencing token is not greater than the
@@ -89,24 +78,30 @@ func (k *keyed) foreignRelease() *checker.Op {
 	return nil
 }
 
-func checkSemaphore(k *keyed) finding {
-	if n, err := strconv.Atoi(k.initial); err == nil && n > 0 {
-		return k.checkPermits(n)
+func checkSemaphore(k *keyed) *violation {
+	n, err := strconv.Atoi(k.initial)
+	known := err == nil && n > 0
+	if !known {
+		n = len(k.ops) + 1 // fails only if there are more releases than acquisitions
 	}
-	if f := k.checkPermits(len(k.ops) + 1); f.Message != "" || f.UndecidedReason != "" {
-		return f // more releases than acquisitions, for any number of permits
+	if wrong, invoked := semaphoreModel(n).firstWrong(k, k.ops); wrong != nil {
+		return permitViolation(n, wrong, invoked)
 	}
-	n := k.minPermits()
-	return finding{Inconclusive: true, UndecidedReason: fmt.Sprintf("the number of permits is unknown: the history requires at least %d; specify it with -initial=%d", n, n)}
+	if !known && k.Verdict == checker.OK {
+		k.Lower(checker.INCONCLUSIVE, "the number of permits is unknown: the history requires at least %d; specify it with -initial=%[1]d", k.minPermits())
+	}
+	return nil
 }
 
 // minPermits returns the smallest number of permits for which the history is valid, or 0 if there is
 // none or the search is undecided.
 func (k *keyed) minPermits() int {
-	if f := k.checkPermits(len(k.ops) + 1); f.Message != "" || f.UndecidedReason != "" {
+	all := k.truncateAt(checker.Never)
+	allows := func(more int) bool { return semaphoreModel(1+more).search(all, all.ops) == nil }
+	if !allows(len(k.ops)) || all.Verdict != checker.OK {
 		return 0
 	}
-	return 1 + sort.Search(len(k.ops), func(n int) bool { return k.checkPermits(n+1).Message == "" })
+	return 1 + sort.Search(len(k.ops), allows)
 }
 
 func isAcquire(o *checker.Op) bool { return o.Kind == checker.Acquire }
@@ -124,31 +119,23 @@ func semaphoreModel(permits int) Model[int] {
 	}}
 }
 
-// checkPermits checks a semaphore with n permits. If the history shows which clients held the
-// permits, the violation names those clients.
-func (k *keyed) checkPermits(n int) finding {
-	f := semaphoreModel(n).search(k.ops, k.limits)
-	o := f.Wrong
-	if o == nil {
-		return f
-	}
+// permitViolation returns the violation of a semaphore with n permits, given the results of
+// firstWrong. If the history shows which clients held the permits, it names those clients.
+func permitViolation(n int, o *checker.Op, invoked []*checker.Op) *violation {
 	released := checker.Beginning
-	for _, b := range f.Ops {
+	for _, b := range invoked {
 		if !isAcquire(b) {
 			released = max(released, b.Return)
 		}
 	}
-	holders := slices.DeleteFunc(completed(f.Ops), func(b *checker.Op) bool {
-		return b == o || !isAcquire(b) || b.Invoke <= released || b.Return > o.Return
-	})
+	holders := filter(completed(invoked), func(b *checker.Op) bool { return b != o && isAcquire(b) && b.Invoke > released && b.Return <= o.Return })
 	switch {
 	case !isAcquire(o):
-		f.Message = describe(o) + ": released a permit that was not held"
+		return checker.NewViolation(o, invoked, ": released a permit that was not held")
 	case len(holders) == n && n == 1:
-		f.Ops, f.Message = append(holders, o), fmt.Sprintf("%s: %s had held the lock since %s at the latest, and no release had been invoked",
-			describe(o), holders[0].ClientName(), checker.Clock(holders[0].Return))
+		return checker.NewViolation(o, holders, ": %s had held the lock since %s at the latest, and no release had been invoked", holders[0].ClientName(), holders[0].Return)
 	case len(holders) == n:
-		f.Ops, f.Message = append(holders, o), fmt.Sprintf("%s: all %d permits were held, and no release had been invoked", describe(o), n)
+		return checker.NewViolation(o, holders, ": all %d permits were held, and no release had been invoked", n)
 	}
-	return f
+	return noLinearization(o, invoked)
 }

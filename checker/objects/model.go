@@ -1,11 +1,13 @@
 package objects
 
 import (
-	"time"
+	"cmp"
+	"fmt"
 
 	"github.com/anishathalye/porcupine"
 
 	"ordeal/checker"
+	"ordeal/checker/internal/frontier"
 )
 
 // Model is the sequential specification of a user-defined object: an initial state and a transition
@@ -37,7 +39,7 @@ type Model[S comparable] struct {
 // grows with the number of overlapping operations. If too many overlap, or an operation is
 // malformed, the verdict is UNKNOWN.
 func (m Model[S]) Check(h checker.Operations, opts checker.Options) checker.Result {
-	r, err := check(h, opts, validateTimes, func(k *keyed) finding { return m.search(k.ops, k.limits) })
+	r, err := check(h, "", opts, validateTimes, func(k *keyed) *violation { return m.search(k, k.ops) })
 	if err != nil {
 		r.Lower(checker.UNKNOWN, "malformed history: %v", err)
 	}
@@ -51,8 +53,54 @@ func validateTimes(o *checker.Op) error {
 	return as.Validate()
 }
 
-// confirm returns porcupine's result for ops.
-func (m Model[S]) confirm(ops []*checker.Op, timeout time.Duration) porcupine.CheckResult {
+// firstWrong searches for a linearization of ops, which belong to k. If there is none, it returns
+// the first response that cannot be linearized and the operations invoked until then. If the search
+// reaches its limits, it lowers the verdict of k.
+func (m Model[S]) firstWrong(k *keyed, ops []*checker.Op) (wrong *checker.Op, invoked []*checker.Op) {
+	s := frontier.Search[S]{Start: m.Start, Step: func(state S, i int32) (S, bool) { return m.Step(state, ops[i]) }}
+	if m.hint != nil {
+		s.Hint = func(state S, i int32) bool { return m.hint(state, ops[i]) }
+	}
+	classes := map[string]int32{}
+	for i, o := range ops {
+		span := frontier.Span{Call: o.Invoke, Ret: o.Return}
+		if o.Outcome != checker.Ok {
+			span.Mode = frontier.Optional
+		} else if isGet(o) && (m.revealsState == nil || !m.revealsState(o)) {
+			span.Mode = frontier.Reader
+		}
+		if m.clientIndependent && span.Mode != frontier.Reader {
+			signature := fmt.Sprintf("%q %q %q %t %q", o.Kind, o.Value, o.Read, o.Found, o.Pairs)
+			span.Class = cmp.Or(classes[signature], int32(i+1))
+			classes[signature] = span.Class
+		}
+		s.Spans = append(s.Spans, span)
+	}
+	switch result, at := s.Run(k.limits); result {
+	case frontier.NotLinearizable:
+		return ops[at], filter(ops, func(o *checker.Op) bool { return o.Invoke <= ops[at].Return })
+	case frontier.TooWide:
+		k.GiveUp("too many ways to order the concurrent or indeterminate operations at %s; "+
+			"use fewer clients per object, or a shorter history", checker.Clock(ops[at].Return))
+	}
+	return nil, nil
+}
+
+// search is like firstWrong, but returns a violation or nil.
+func (m Model[S]) search(k *keyed, ops []*checker.Op) *violation {
+	return noLinearization(m.firstWrong(k, ops))
+}
+
+// noLinearization returns the violation for the results of firstWrong, or nil.
+func noLinearization(wrong *checker.Op, invoked []*checker.Op) *violation {
+	if wrong == nil {
+		return nil
+	}
+	return checker.NewViolation(wrong, invoked, ": the %d operations up to this response are not linearizable", len(invoked))
+}
+
+// confirm returns v, a violation of k, unless porcupine finds a linearization of ops.
+func (m Model[S]) confirm(k *keyed, v *violation, ops []*checker.Op) *violation {
 	var all []porcupine.Operation
 	for _, o := range ops {
 		ret := o.Return
@@ -61,11 +109,11 @@ func (m Model[S]) confirm(ops []*checker.Op, timeout time.Duration) porcupine.Ch
 		}
 		all = append(all, porcupine.Operation{Input: o, Call: int64(o.Invoke), Return: int64(ret)})
 	}
-	return porcupine.CheckOperationsTimeout(porcupine.Model{
+	return k.Confirm(v, porcupine.CheckOperationsTimeout(porcupine.Model{
 		Init: func() any { return m.Start },
 		Step: func(state, input, _ any) (bool, any) {
 			next, ok := m.Step(state.(S), input.(*checker.Op))
 			return ok, next
 		},
-	}, all, timeout)
+	}, all, k.timeout))
 }

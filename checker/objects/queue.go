@@ -2,7 +2,6 @@ package objects
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"ordeal/checker"
@@ -19,119 +18,65 @@ import (
 // A dequeue of unknown outcome can account for one value that must have left the queue but was
 // never returned, provided that the dequeue was invoked before the value had to leave.
 
-func checkQueue(k *keyed) finding {
-	f := k.firstViolation((*keyed).checkQueueRules)
-	if f.Message != "" && k.checkBagRules().Message == "" {
-		f.Note = "no value was lost or dequeued twice; if the queue does not guarantee FIFO order, use -model=bag"
+func checkQueue(k *keyed) *violation {
+	v := k.firstViolation((*keyed).checkQueueRules)
+	if v != nil && k.truncateAt(checker.Never).checkBagRules() == nil {
+		k.Lower(checker.OK, "no value was lost or dequeued twice; if the queue does not guarantee FIFO order, use -model=bag")
 	}
-	return f
+	return v
 }
 
-func checkBag(k *keyed) finding   { return k.firstViolation((*keyed).checkBagRules) }
-func checkStack(k *keyed) finding { return k.firstViolation((*keyed).checkStackRules) }
+func checkBag(k *keyed) *violation { return k.firstViolation((*keyed).checkBagRules) }
 
-func (k *keyed) checkQueueRules() finding {
-	return k.checkContainer(queueModel(), func(c *content) *finding { return cmp.Or(c.checkFIFO(), c.checkEmptyReads()) })
+func (k *keyed) checkQueueRules() *violation {
+	return k.checkContainer(queueModel(), func(c *content) *violation { return cmp.Or(c.checkFIFO(), c.checkEmptyReads()) })
 }
 
-func (k *keyed) checkBagRules() finding {
+func (k *keyed) checkBagRules() *violation {
 	return k.checkContainer(bagModel(), (*content).checkEmptyReads)
-}
-
-// checkStackRules applies the rules of a bag, which scale to any size, and then checks the order. That
-// requires a search if pops have unknown outcomes.
-func (k *keyed) checkStackRules() finding {
-	return k.checkContainer(stackModel(k.ops, codes{}), func(c *content) *finding {
-		if f := cmp.Or(c.checkEmptyReads(), c.checkLIFO()); f != nil || len(c.unknownRemovals) == 0 {
-			return f
-		}
-		// An overlapping push and pop of one value can take effect back to back in any state.
-		keep := map[*checker.Op]bool{}
-		for _, e := range c.elements {
-			keep[e.put], keep[e.take] = e.wasCertainlyPresent(), e.wasCertainlyPresent()
-		}
-		ops := slices.DeleteFunc(slices.Clone(k.ops), func(o *checker.Op) bool { return (isPut(o) || o.Found) && !keep[o] })
-		codes := codes{}
-		m := stackModel(ops, codes)
-		m.hint = c.stackHint(codes)
-		return new(m.search(ops, k.limits))
-	})
 }
 
 // checkContainer checks a queue, a bag or a stack. If all values are unique, it applies the rule
 // function to the container's content. Otherwise it searches for a linearization under the model m.
-func (k *keyed) checkContainer(m Model[string], rule func(*content) *finding) finding {
+func (k *keyed) checkContainer(m Model[string], rule func(*content) *violation) *violation {
 	c, wrong, twice := k.matchElements()
 	if twice {
-		return k.searchContainer(m, k.ops)
+		return k.searchContainer(m)
 	} else if wrong != nil {
-		return *wrong
+		return wrong
 	}
-	return *cmp.Or(rule(c), &finding{})
+	return rule(c)
 }
 
 // checkFIFO returns a violation if a value was dequeued ahead of an earlier one.
-func (c *content) checkFIFO() *finding {
-	byCall := c.pointers()
-	slices.SortStableFunc(byCall, func(a, b *element) int { return cmp.Compare(a.in.from, b.in.from) })
-	byIn := c.pointers()
-	slices.SortStableFunc(byIn, func(a, b *element) int { return cmp.Compare(a.in.to, b.in.to) })
+func (c *content) checkFIFO() *violation {
+	removed := filter(c.elements, (*element).wasRemoved)
+	earlier := sortedBy(removed, (*element).insertedBy)
 	var front *element // of the values enqueued earlier, the last to be dequeued
-	n := 0
-	for _, e := range byCall {
-		for ; n < len(byIn) && byIn[n].in.to < e.in.from; n++ {
-			if byIn[n].take != nil && (front == nil || byIn[n].out.from > front.out.from) {
-				front = byIn[n]
+	for _, e := range removed {
+		for ; len(earlier) > 0 && earlier[0].in.to < e.in.from; earlier = earlier[1:] {
+			if front == nil || earlier[0].out.from > front.out.from {
+				front = earlier[0]
 			}
 		}
-		if e.take != nil && front != nil && e.out.to < front.out.from {
+		if front != nil && e.out.to < front.out.from {
 			return overtakeViolation(front, e)
 		}
 	}
-	return c.checkNeverDequeued(byCall, byIn)
-}
-
-func overtakeViolation(front, e *element) *finding {
-	f := &finding{Ops: evidence(front, e)}
-	f.Message = fmt.Sprintf("%s: %q was removed, although %q was ahead of it: %s's %s had returned at %s, before %s's %s was invoked at %s",
-		describe(e.take), e.value, front.value, front.put.ClientName(), front.put.Call(), checker.Clock(front.in.to), e.put.ClientName(), e.put.Call(), checker.Clock(e.in.from))
-	if front.take != nil {
-		f.Message += fmt.Sprintf("; %s's %s did not remove it until %s", front.take.ClientName(), front.take.Call(), checker.Clock(front.out.from))
-	} else {
-		f.Message += ", and it had not been removed by then"
-	}
-	return f
-}
-
-// checkNeverDequeued returns a violation if values were never dequeued although later ones were, and there are
-// too few operations of unknown outcome to account for them.
-func (c *content) checkNeverDequeued(byCall, byIn []*element) *finding {
-	type must struct {
-		leave *element
-		// before is the value that was dequeued first among the values that were enqueued after the
-		// element in the leave field.
-		before *element
-	}
-	var all []must
-	var first *element
-	n := len(byCall) - 1
-	for _, e := range slices.Backward(byIn) {
-		for ; n >= 0 && byCall[n].in.from > e.in.to; n-- {
-			if b := byCall[n]; b.take != nil && (first == nil || b.out.to < first.out.to) {
-				first = b
-			}
-		}
-		if e.take == nil && first != nil {
-			all = append(all, must{e, first})
-		}
-	}
-	slices.SortStableFunc(all, func(a, b must) int { return cmp.Compare(a.before.out.to, b.before.out.to) })
-	for i, m := range all {
-		if by := m.before.out.to; c.maxUnknownRemovals(by) <= i {
-			return overtakeViolation(m.leave, m.before)
+	// A value that was never returned must have left before any later value was dequeued, and each
+	// such value needs its own operation of unknown outcome.
+	left := sortedBy(filter(c.elements, func(e *element) bool { return !e.wasRemoved() }), (*element).insertedBy)
+	for _, e := range sortedBy(removed, func(e *element) world.Time { return e.out.to }) {
+		if n := c.maxUnknownRemovals(e.out.to); n < len(left) && left[n].in.to < e.in.from {
+			return overtakeViolation(left[n], e)
 		}
 	}
 	return nil
+}
+
+func overtakeViolation(front, e *element) *violation {
+	return checker.NewViolation(e.take, evidence(front), ": %q was removed, although %q was ahead of it: %s had returned at %s, before %s was invoked at %s, and %s",
+		e.value, front.value, front.put, front.in.to, e.put, e.in.from, front.presence())
 }
 
 // maxUnknownRemovals returns the maximum number of values removed by the operations of unknown outcome
@@ -144,17 +89,9 @@ func (c *content) maxUnknownRemovals(by world.Time) int {
 	return n
 }
 
-func (c *content) pointers() []*element {
-	all := make([]*element, len(c.elements))
-	for i := range c.elements {
-		all[i] = &c.elements[i]
-	}
-	return all
-}
-
 // checkEmptyReads returns a violation if an operation found the container empty although a value was present
 // at every instant.
-func (c *content) checkEmptyReads() *finding {
+func (c *content) checkEmptyReads() *violation {
 	if len(c.emptyReads) == 0 {
 		return nil
 	}
@@ -162,8 +99,8 @@ func (c *content) checkEmptyReads() *finding {
 	// times. stayed holds the insertion times of the values that are not known to have been
 	// removed.
 	var came, left, stayed []world.Time
-	for i := range c.elements {
-		switch e := &c.elements[i]; {
+	for _, e := range c.elements {
+		switch {
 		case e.out.from == checker.Never:
 			stayed = append(stayed, e.in.to)
 		case e.wasCertainlyPresent():
@@ -196,26 +133,12 @@ func (c *content) checkEmptyReads() *finding {
 
 // emptyReadViolation returns the violation for o, listing the values that were present while o found the
 // container empty.
-func (c *content) emptyReadViolation(o *checker.Op) *finding {
-	var there []*element
-	for _, e := range c.pointers() {
-		if e.wasCertainlyPresent() && e.in.to <= o.Return && e.out.from >= o.Invoke {
-			there = append(there, e)
-		}
-	}
-	f := &finding{Ops: append(evidence(there...), o)}
+func (c *content) emptyReadViolation(o *checker.Op) *violation {
+	there := filter(c.elements, func(e *element) bool { return e.wasCertainlyPresent() && e.in.to <= o.Return && e.out.from >= o.Invoke })
 	for _, e := range there {
 		if e.in.to < o.Invoke && e.out.from > o.Return {
-			f.Ops = append(evidence(e), o)
-			f.Message = fmt.Sprintf("%s: found empty, although %q was present: %s's %s had returned at %s, ", describe(o), e.value, e.put.ClientName(), e.put.Call(), checker.Clock(e.in.to))
-			if e.take == nil {
-				f.Message += "and the value had not been removed by then"
-			} else {
-				f.Message += fmt.Sprintf("and %s's %s did not remove it until %s", e.take.ClientName(), e.take.Call(), checker.Clock(e.out.from))
-			}
-			return f
+			return checker.NewViolation(o, evidence(e), ": found empty, although %q was present: %s had returned at %s, and %s", e.value, e.put, e.in.to, e.presence())
 		}
 	}
-	f.Message = fmt.Sprintf("%s: found empty, although at least one of %d values was present throughout the operation", describe(o), len(there))
-	return f
+	return checker.NewViolation(o, evidence(there...), ": found empty, although at least one of %d values was present throughout the operation", len(there))
 }

@@ -121,9 +121,9 @@ func referenceAcceptsCollection(model string, ops []checker.Op) bool {
 // loadOnlyKey returns the only key of a history.
 func loadOnlyKey(t *testing.T, m *Object, h *checker.History) *keyed {
 	var k *keyed
-	_, err := check(h, checker.Options{}, m.validate, func(only *keyed) finding { k = only; return finding{} })
+	_, err := check(h, "", checker.Options{}, m.validate, func(only *keyed) *violation { k = only; return nil })
 	require.NoError(t, err)
-	k.collection, k.limits = m.collection, frontier.DefaultLimits
+	k.limits = frontier.DefaultLimits
 	return k
 }
 
@@ -140,10 +140,11 @@ func TestScripts(t *testing.T) {
 		r, err := m.Check(&s.h, "", checker.Options{})
 		require.NoError(t, err, name)
 		key := loadOnlyKey(t, m, &s.h)
-		bySearch := key.searchCollection()
-		require.Empty(t, bySearch.UndecidedReason, name)
-		require.Equal(t, s.reject, bySearch.Message != "", name)
-		if newChain(key) != nil {
+		model := map[string]Model[string]{"append": listModel(), "set": setModel(), "counter": counterModel()}[s.model]
+		bySearch := key.searchCollection(model)
+		require.Empty(t, key.Reasons, name)
+		require.Equal(t, s.reject, bySearch != nil, name)
+		if s.model != "counter" && newChain(key, model, s.model == "append") != nil {
 			byChain[fmt.Sprint(s.model, " ", s.reject)]++
 		}
 		if !s.reject {

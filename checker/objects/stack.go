@@ -2,13 +2,34 @@ package objects
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/checker/internal/ddmin"
 	"ordeal/world"
 )
+
+func checkStack(k *keyed) *violation { return k.firstViolation((*keyed).checkStackRules) }
+
+// checkStackRules applies the rules of a bag, which scale to any size, and then checks the order. That
+// requires a search if pops have unknown outcomes.
+func (k *keyed) checkStackRules() *violation {
+	return k.checkContainer(stackModel(k.ops, codes{}), func(c *content) *violation {
+		if v := cmp.Or(c.checkEmptyReads(), c.checkLIFO()); v != nil || len(c.unknownRemovals) == 0 {
+			return v
+		}
+		// An overlapping push and pop of one value can take effect back to back in any state.
+		keep := map[*checker.Op]bool{}
+		for _, e := range c.elements {
+			keep[e.put], keep[e.take] = e.wasCertainlyPresent(), e.wasCertainlyPresent()
+		}
+		ops, codes := filter(k.ops, func(o *checker.Op) bool { return !isPut(o) && !o.Found || keep[o] }), codes{}
+		m := stackModel(ops, codes)
+		m.hint = c.stackHint(codes)
+		return m.search(k, ops)
+	})
+}
 
 // findLIFOViolation decides whether unique values with known pushes and pops can form a stack. It returns nil
 // if they can, and otherwise a subset that cannot. It needs no search, but applies three
@@ -19,8 +40,7 @@ import (
 //
 // If none applies, the stack was never empty, yet no value can have been at its bottom.
 func findLIFOViolation(elements []*element) []*element {
-	elements = slices.DeleteFunc(slices.Clone(elements), func(e *element) bool { return !e.wasCertainlyPresent() })
-	slices.SortStableFunc(elements, func(a, b *element) int { return cmp.Compare(a.in.to, b.in.to) })
+	elements = sortedBy(filter(elements, (*element).wasCertainlyPresent), (*element).insertedBy)
 	for parts := [][]*element{elements}; len(parts) > 0; {
 		part := parts[len(parts)-1]
 		if parts = parts[:len(parts)-1]; len(part) < 2 {
@@ -52,8 +72,7 @@ func findLIFOViolation(elements []*element) []*element {
 //     outcome.
 //   - A pop of unknown outcome does not remove a value that another pop returned.
 func (c *content) stackHint(codes codes) func(now string, o *checker.Op) bool {
-	popped := slices.DeleteFunc(c.pointers(), func(e *element) bool { return e.take == nil || !e.wasCertainlyPresent() })
-	slices.SortStableFunc(popped, func(a, b *element) int { return cmp.Compare(a.in.to, b.in.to) })
+	popped := sortedBy(filter(c.elements, func(e *element) bool { return e.wasRemoved() && e.wasCertainlyPresent() }), (*element).insertedBy)
 	// gone returns the earliest time, at or after t, at which none of the values pushed after the
 	// time since is certainly on the stack.
 	gone := func(values []*element, since, t world.Time) world.Time {
@@ -88,21 +107,17 @@ func (c *content) stackHint(codes codes) func(now string, o *checker.Op) bool {
 
 // checkLIFO returns a violation of the order of a stack, or nil. It ignores the values that a pop
 // of unknown outcome may have taken.
-func (c *content) checkLIFO() *finding {
-	bad := findLIFOViolation(slices.DeleteFunc(c.pointers(), func(e *element) bool { return e.take == nil && len(c.unknownRemovals) > 0 }))
+func (c *content) checkLIFO() *violation {
+	bad := findLIFOViolation(filter(c.elements, func(e *element) bool { return e.wasRemoved() || len(c.unknownRemovals) == 0 }))
 	if bad == nil {
 		return nil
 	}
-	for size := len(bad) / 2; size > 0; size /= 2 {
-		// drop the values that the violation does not need
-		for at := 0; at < len(bad); at += size {
-			if still := findLIFOViolation(slices.Concat(bad[:at], bad[min(len(bad), at+size):])); still != nil {
-				bad, at = still, -size
-			}
-		}
+	failingRest := func(all []*element, from, to int) []*element {
+		return findLIFOViolation(slices.Concat(all[:from], all[to:]))
 	}
-	if low, high := bad[0], bad[1]; len(bad) == 2 {
-		return &finding{Ops: evidence(bad...), Message: fmt.Sprintf("%s: %q was removed, although %q was on top of it", describe(low.take), low.value, high.value)}
+	if bad = ddmin.Minimize(bad, failingRest, func([]*element) bool { return true }); len(bad) == 2 {
+		return checker.NewViolation(bad[0].take, evidence(bad...), ": %q was removed, although %q was on top of it", bad[0].value, bad[1].value)
 	}
-	return &finding{Ops: evidence(bad...), Message: fmt.Sprintf("these %d values cannot have been popped in the reverse order of their pushes", len(bad))}
+	ops := completed(evidence(bad...))
+	return checker.NewViolation(ops[len(ops)-1], evidence(bad...), ": these %d values cannot have been popped in the reverse order of their pushes", len(bad))
 }

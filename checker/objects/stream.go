@@ -1,26 +1,21 @@
 package objects
 
 import (
-	"cmp"
-	"fmt"
-	"slices"
+	"sort"
 
 	"ordeal/checker"
 )
 
 // checkIDs checks that no ID is generated twice.
-func checkIDs(k *keyed) finding {
+func checkIDs(k *keyed) *violation {
 	first := map[string]*checker.Op{}
-	for _, o := range completed(k.ops) {
-		if !o.Found {
-			continue
-		}
+	for _, o := range filter(completed(k.ops), func(o *checker.Op) bool { return o.Found }) {
 		if had := first[o.Read]; had != nil {
-			return finding{Wrong: o, Ops: []*checker.Op{had, o}, Message: fmt.Sprintf("%s: %s had already received the same ID by %s", describe(o), had.ClientName(), checker.Clock(had.Return))}
+			return checker.NewViolation(o, nil, ": %s had already received the same ID by %s", had, had.Return)
 		}
 		first[o.Read] = o
 	}
-	return finding{}
+	return nil
 }
 
 // A stream is an append-only log. Its history is valid if:
@@ -38,99 +33,79 @@ type record struct {
 	observer *checker.Op
 }
 
-type stream struct {
-	// sent maps each value to its last send, which may have an unknown outcome. sendCounts holds
-	// the number of sends of each value.
-	sent       map[string]*checker.Op
-	sendCounts map[string]int
-	// known holds the observed records, sorted by offset.
-	known []record
-}
-
-func checkStream(k *keyed) finding {
-	s := stream{sent: map[string]*checker.Op{}, sendCounts: map[string]int{}}
-	for _, o := range k.ops {
-		if o.Kind == checker.Send {
-			s.sent[o.Value] = o
-			s.sendCounts[o.Value]++
-		}
+func checkStream(k *keyed) *violation {
+	known, v := k.collectRecords()
+	if v != nil {
+		return v
 	}
-	if f := s.collectOffsets(completed(k.ops)); f.Message != "" {
-		return f
-	}
-	placed := slices.DeleteFunc(slices.Clone(k.ops), func(o *checker.Op) bool { return o.Kind != checker.Send || !o.Found })
-	if highest, o := firstNotIncreasing(placed); o != nil {
-		return finding{Anomaly: "non-increasing offset", Wrong: o, Ops: []*checker.Op{highest, o},
-			Message: fmt.Sprintf("%s: the offset does not exceed that of %s's record at offset %s, which had been acknowledged by %s",
-				describe(o), highest.ClientName(), highest.Read, checker.Clock(highest.Return))}
+	if highest, o := firstNotIncreasing(filter(k.ops, func(o *checker.Op) bool { return isPut(o) && o.Found })); o != nil {
+		return checker.NewViolation(o, nil, ": the offset does not exceed that of %s at offset %s, which had been acknowledged by %s",
+			highest, highest.Read, highest.Return).Named("non-increasing offset")
 	}
 	last := map[int]record{} // the last record of each client
 	for _, o := range k.ops {
 		if o.Kind != checker.Poll || o.Outcome != checker.Ok || len(o.Pairs) == 0 {
 			continue
 		}
-		before, continues := last[o.Client]
-		if !o.Found {
-			continues = false
-		}
 		if o.Value != "" {
-			before, continues = record{offset: parseValidatedInt(o.Value), observer: o}, true
+			last[o.Client] = record{offset: parseValidatedInt(o.Value), observer: o}
+		} else if !o.Found {
+			delete(last, o.Client)
 		}
 		for _, pair := range o.Pairs {
 			r := record{parseValidatedInt(pair.Key), pair.Value, o}
-			if continues {
-				if f := s.checkSuccessor(before, r); f.Message != "" {
-					return f
+			if before, continues := last[o.Client]; continues {
+				if v := checkSuccessor(known, before, r); v != nil {
+					return v
 				}
 			}
-			before, continues = r, true
+			last[o.Client] = r
 		}
-		last[o.Client] = before
 	}
-	return finding{}
+	return nil
 }
 
-// collectOffsets collects the offsets of all records, and returns a violation if they conflict.
-func (s *stream) collectOffsets(ops []*checker.Op) finding {
-	at, of := map[int64]record{}, map[string]record{}
-	for _, o := range ops {
+// collectRecords returns the observed records, sorted by offset, or a violation if they conflict.
+func (k *keyed) collectRecords() (known []record, v *violation) {
+	sends, at, of := map[string][]*checker.Op{}, map[int64]record{}, map[string]record{}
+	for _, o := range filter(k.ops, isPut) {
+		sends[o.Value] = append(sends[o.Value], o)
+	}
+	for _, o := range completed(k.ops) {
 		pairs := o.Pairs
-		if o.Kind == checker.Send && o.Found {
+		if isPut(o) && o.Found {
 			pairs = []checker.KV{{Key: o.Read, Value: o.Value}}
 		}
 		for _, pair := range pairs {
 			r := record{parseValidatedInt(pair.Key), pair.Value, o}
-			sent := s.sent[r.value]
-			if sent == nil {
-				return finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: %q was never sent", describe(o), r.value)}
-			}
-			other, known := at[r.offset]
-			if known && other.value != r.value {
-				return finding{Anomaly: "two records at one offset", Wrong: o, Ops: []*checker.Op{other.observer, o}, Message: fmt.Sprintf("%s: offset %d holds %q, but %s had found %q there", describe(o), r.offset, r.value, other.observer.ClientName(), other.value)}
-			}
-			if twin, doubled := of[r.value]; doubled && twin.offset != r.offset && s.sendCounts[r.value] == 1 && sent.Outcome == checker.Ok {
-				return finding{Anomaly: "duplicate record", Wrong: o, Ops: []*checker.Op{sent, twin.observer, o}, Message: fmt.Sprintf("%s: %q is at offsets %d and %d, but was sent once", describe(o), r.value, twin.offset, r.offset)}
-			}
-			if !known {
-				at[r.offset], of[r.value] = r, r
-				s.known = append(s.known, r)
+			sent, other, twin := sends[r.value], at[r.offset], of[r.value]
+			switch {
+			case len(sent) == 0:
+				return nil, k.unwritten(o, r.value)
+			case other.observer != nil && other.value != r.value:
+				return nil, checker.NewViolation(o, nil, ": offset %d holds %q, but %s had found %q there",
+					r.offset, r.value, other.observer, other.value).Named("two records at one offset")
+			case twin.observer != nil && twin.offset != r.offset && len(sent) == 1 && sent[0].Outcome == checker.Ok:
+				return nil, checker.NewViolation(o, append(sent, twin.observer), ": %q is at offsets %d and %d, but was sent once",
+					r.value, twin.offset, r.offset).Named("duplicate record")
+			case other.observer == nil:
+				at[r.offset], of[r.value], known = r, r, append(known, r)
 			}
 		}
 	}
-	slices.SortFunc(s.known, func(a, b record) int { return cmp.Compare(a.offset, b.offset) })
-	return finding{}
+	return sortedBy(known, func(r record) int64 { return r.offset }), nil
 }
 
 // checkSuccessor returns a violation unless r is the known record that directly follows the
 // previous record, before.
-func (s *stream) checkSuccessor(before, r record) finding {
+func checkSuccessor(known []record, before, r record) *violation {
 	if r.offset <= before.offset {
-		return finding{Anomaly: "record out of order", Wrong: r.observer, Ops: []*checker.Op{before.observer, r.observer}, Message: fmt.Sprintf("%s: offset %d came after offset %d", describe(r.observer), r.offset, before.offset)}
+		return checker.NewViolation(r.observer, []*checker.Op{before.observer}, ": offset %d came after offset %d",
+			r.offset, before.offset).Named("record out of order")
 	}
-	i, _ := slices.BinarySearchFunc(s.known, before.offset+1, func(k record, at int64) int { return cmp.Compare(k.offset, at) })
-	if skipped := s.known[i]; skipped.offset < r.offset {
-		return finding{Anomaly: "skipped record", Wrong: r.observer, Ops: []*checker.Op{skipped.observer, before.observer, r.observer}, Message: fmt.Sprintf("%s: %q at offset %d was skipped, between offsets %d and %d",
-			describe(r.observer), skipped.value, skipped.offset, before.offset, r.offset)}
+	if next := known[sort.Search(len(known), func(i int) bool { return known[i].offset > before.offset })]; next.offset < r.offset {
+		return checker.NewViolation(r.observer, []*checker.Op{next.observer, before.observer}, ": %q at offset %d was skipped, between offsets %d and %d",
+			next.value, next.offset, before.offset, r.offset).Named("skipped record")
 	}
-	return finding{}
+	return nil
 }

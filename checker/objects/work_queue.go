@@ -1,7 +1,7 @@
 package objects
 
 import (
-	"fmt"
+	"cmp"
 
 	"ordeal/checker"
 )
@@ -13,21 +13,20 @@ import (
 //   - a message is not delivered to a dequeue that was invoked after its ack had succeeded;
 //   - a message that was enqueued before a drain was invoked has an ack that was invoked before the
 //     drain returned.
-func checkWorkQueue(k *keyed) finding {
+func checkWorkQueue(k *keyed) *violation {
 	enqueued, acked, tried := map[string]*checker.Op{}, map[string]*checker.Op{}, map[string]*checker.Op{}
 	var drains []*checker.Op
 	for _, o := range k.ops {
 		switch {
 		case o.Kind == checker.Enqueue && enqueued[o.Value] != nil:
-			return finding{UndecidedReason: fmt.Sprintf("%q was enqueued twice, but values must be unique", o.Value)}
+			k.Lower(checker.UNKNOWN, "%q was enqueued twice, but values must be unique", o.Value)
+			return nil
 		case o.Kind == checker.Enqueue:
 			enqueued[o.Value] = o
 		case o.Kind == checker.Drain && o.Outcome == checker.Ok:
 			drains = append(drains, o)
 		case o.Kind == checker.Ack:
-			if tried[o.Value] == nil {
-				tried[o.Value] = o
-			}
+			tried[o.Value] = cmp.Or(tried[o.Value], o)
 			if first := acked[o.Value]; o.Outcome == checker.Ok && (first == nil || o.Return < first.Return) {
 				acked[o.Value] = o
 			}
@@ -39,24 +38,22 @@ func checkWorkQueue(k *keyed) finding {
 		}
 		put := enqueued[o.Read]
 		if put == nil || put.Invoke > o.Return {
-			return *k.unknownValueViolation(o, o.Read)
+			return k.unwritten(o, o.Read)
 		}
 		if ack := acked[o.Read]; ack != nil && ack.Return < o.Invoke {
-			return finding{Anomaly: "redelivery after ack", Wrong: o, Ops: []*checker.Op{put, ack, o},
-				Message: fmt.Sprintf("%s: the message was redelivered after %s", describe(o), describe(ack))}
+			return checker.NewViolation(o, []*checker.Op{put}, ": the message was redelivered after %s had returned at %s", ack, ack.Return).Named("redelivery after ack")
 		}
 	}
 	for _, drain := range drains {
 		for _, o := range k.ops {
 			if ack := tried[o.Value]; o.Kind == checker.Enqueue && o.Outcome == checker.Ok && o.Return < drain.Invoke &&
 				(ack == nil || ack.Invoke > drain.Return) {
-				return finding{Anomaly: "lost message", Wrong: drain, Ops: []*checker.Op{o, drain},
-					Message: fmt.Sprintf("%s: the message from %s was lost before any client acknowledged it", describe(drain), describe(o))}
+				return checker.NewViolation(drain, nil, ": the message from %s was lost before any client acknowledged it", o).Named("lost message")
 			}
 		}
 	}
 	if len(drains) == 0 {
-		return finding{Inconclusive: true, UndecidedReason: "the queue was never drained, so a lost message would go undetected"}
+		k.Lower(checker.INCONCLUSIVE, "the queue was never drained, so a lost message would go undetected")
 	}
-	return finding{}
+	return nil
 }

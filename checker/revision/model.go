@@ -215,11 +215,11 @@ func (k *key) tryGreedyOrder() bool {
 	return true
 }
 
-// search searches for a linearization. If there is none, wrong is the index of the operation that
-// could not take effect.
-func (k *key) search(limits frontier.Limits) (result frontier.Result, wrong int) {
+// check searches for a linearization.
+func (k *key) check(limits frontier.Limits) checker.Result {
+	r := checker.Result{Verdict: checker.OK}
 	if k.tryGreedyOrder() {
-		return frontier.Linearizable, 0
+		return r
 	}
 	spans, call := make([]frontier.Span, len(k.ops)), checker.Beginning
 	for i, o := range k.ops {
@@ -235,28 +235,28 @@ func (k *key) search(limits frontier.Limits) (result frontier.Result, wrong int)
 			spans[i].Mode = frontier.Optional
 		}
 	}
-	states, ids := []state{{minRevision: -1}}, map[state]uint64{{minRevision: -1}: 0}
 	passed := make([]bool, len(k.ops))
-	result = frontier.Check(spans, func(id uint64, i int32) (uint64, bool) {
-		next, ok := k.step(states[id], int(i))
-		if !ok {
-			return id, false
-		}
-		if _, seen := ids[next]; !seen {
-			ids[next], states = uint64(len(states)), append(states, next)
-		}
-		passed[i] = true
-		return ids[next], true
-	}, 0, limits)
+	result := frontier.Check(spans, func(s state, i int32) (state, bool) {
+		next, ok := k.step(s, int(i))
+		passed[i] = passed[i] || ok
+		return next, ok
+	}, state{minRevision: -1}, limits)
+	if result == frontier.TooWide {
+		r.GiveUp("too many possible orders of the operations without a %s", k.scope)
+	}
+	if result != frontier.NotLinearizable {
+		return r
+	}
 	// Blame the first operation that has a revision and that the model never accepted. If an
 	// operation without a revision was never accepted either and returned earlier, blame that
 	// operation instead.
-	wrong = len(k.ops) - 1
+	wrong := len(k.ops) - 1
 	for i, o := range slices.Backward(k.ops) {
 		if w := k.ops[wrong]; o.Outcome == checker.Ok && (w.Outcome != checker.Ok ||
 			!passed[i] && (passed[wrong] || w.known || o.Return <= w.Return)) {
 			wrong = i
 		}
 	}
-	return result, wrong
+	r.Add(k.explain(wrong))
+	return r
 }

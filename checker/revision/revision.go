@@ -136,6 +136,7 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 		}
 	}
 	var keys []*key
+	var names []string
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
 		c, group := &clock{scope: scope}, groups[name]
 		if scope == Key {
@@ -146,27 +147,14 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 		c.checkCompactions(group)
 		split := c.split(group)
 		c.checkMultiKeyResults(group, split)
-		if r.KeysChecked += len(split); c.violation != nil {
-			r.Violations = append(r.Violations, *c.violation)
-		} else {
-			keys = append(keys, split...)
+		r.KeysChecked += len(split)
+		if r.Add(c.violation); c.violation == nil {
+			for _, k := range split {
+				keys, names = append(keys, k), append(names, k.name)
+			}
 		}
 	}
-	results, wrong := make([]frontier.Result, len(keys)), make([]int, len(keys))
-	skipped := opts.SearchKeys(len(keys), func() func(int, frontier.Limits) frontier.Result {
-		return func(i int, limits frontier.Limits) frontier.Result {
-			results[i], wrong[i] = keys[i].search(limits)
-			return results[i]
-		}
-	})
-	for i, k := range keys {
-		if results[i] == frontier.TooWide || slices.Contains(skipped, i) {
-			r.Lower(checker.UNKNOWN, "key %s: too many possible orders of the operations without a %s", checker.KeyName(k.name), scope)
-		} else if results[i] == frontier.NotLinearizable {
-			r.Violations = append(r.Violations, *k.explain(wrong[i]))
-		}
-	}
-	r.Rank()
+	r.CheckKeys(names, opts, func(i int, limits frontier.Limits) checker.Result { return keys[i].check(limits) })
 	return r
 }
 
@@ -183,21 +171,31 @@ type clock struct {
 // nextUnusedRevision returns the first revision, at or after the given one, that no known write created.
 func (c *clock) nextUnusedRevision(revision int64) int64 { return cmp.Or(c.unused[revision], revision) }
 
-// fail records a violation. The message starts with a description of the wrong operation.
-func (c *clock) fail(wrong *Op, others []*Op, format string, args ...any) {
+// fail records a violation. The arguments are those of newViolation.
+func (c *clock) fail(wrong, other *Op, format string, facts ...any) {
 	if c.violation == nil {
-		c.violation = c.newViolation(wrong, others, fmt.Sprintf(format, args...))
+		c.violation = c.newViolation(wrong, other, format, facts...)
 	}
 	c.violation.Count++
 }
 
-func (c *clock) newViolation(wrong *Op, others []*Op, text string) *checker.Violation {
-	v := &checker.Violation{Check: string(c.scope) + "s", Key: wrong.Key, Wrong: wrong.ID, Message: c.describe(wrong) + text}
-	v.Anomaly, v.Headline = "inconsistent "+v.Check, "Inconsistent "+v.Check+": "+v.Message
-	for _, o := range append(others, wrong) {
-		v.Ops, v.Notes = append(v.Ops, o.Op), append(v.Notes, c.formatRevision(o))
+// newViolation returns the violation that wrong contradicts other, which may be nil. It is like
+// checker.NewViolation, but also shows the revisions of both operations.
+func (c *clock) newViolation(wrong, other *Op, format string, facts ...any) *checker.Violation {
+	var evidence []*checker.Op
+	if other != nil {
+		evidence = append(evidence, &other.Op)
 	}
-	return v
+	v := checker.NewViolation(&wrong.Op, evidence, strings.TrimSuffix(" "+c.formatRevision(wrong), " ")+format, facts...)
+	for _, o := range v.Ops {
+		if other != nil && o.ID == other.ID && o.Invoke == other.Invoke {
+			v.Notes = append(v.Notes, c.formatRevision(other))
+		} else {
+			v.Notes = append(v.Notes, c.formatRevision(wrong))
+		}
+	}
+	v.Check = string(c.scope) + "s"
+	return v.Named("inconsistent " + v.Check)
 }
 
 // explain returns the violation for operation i, together with the last change of the key that
@@ -207,15 +205,15 @@ func (k *key) explain(i int) *checker.Violation {
 	text := " is inconsistent with the write history of " + checker.KeyName(k.name)
 	if wrong.If != nil {
 		text = fmt.Sprintf(", with the condition %+v,%s", *wrong.If, text)
-	} else if wrong.Kind != checker.Delete && wrong.Found {
+	} else if wrong.Kind == checker.Scan && wrong.Found {
 		text = fmt.Sprintf(" returned %q, which%s", wrong.Read, text)
 	}
 	for _, o := range slices.Backward(k.ops[:i]) {
 		if o.known && o.writes() && (wrong.known || o.Return < wrong.Invoke) {
-			return k.newViolation(wrong, []*Op{o}, text+"; the last known change is "+k.describe(o))
+			return k.newViolation(wrong, o, "%s; the last known change is %s", text, k.describe(o))
 		}
 	}
-	return k.newViolation(wrong, nil, text)
+	return k.newViolation(wrong, nil, "%s", text)
 }
 
 // formatRevision formats the revision of an operation, or returns "" if it has none.
@@ -277,7 +275,7 @@ func (c *clock) checkMonotonic(ops []*Op) {
 				c.fail(o, nil, " succeeded, although the store was only at revision %d", o.Revision)
 			}
 		case o.at < o.floor || o.createsRevision() && o.at == o.floor:
-			c.fail(o, []*Op{highest}, " began after %s had returned, by %s", c.describe(highest), checker.Clock(highest.Return))
+			c.fail(o, highest, " began after %s had returned, by %s", c.describe(highest), highest.Return)
 		}
 	}
 }
@@ -297,7 +295,7 @@ func (c *clock) checkCompactions(ops []*Op) {
 		if o.Compacted && !possible {
 			c.fail(o, nil, " was rejected as compacted, although no client had compacted that revision")
 		} else if !o.Compacted && certain >= 0 {
-			c.fail(o, []*Op{all[certain]}, " succeeded after %s had compacted that revision", c.describe(all[certain]))
+			c.fail(o, all[certain], " succeeded after %s had compacted that revision", c.describe(all[certain]))
 		}
 	}
 }
@@ -307,7 +305,7 @@ func (c *clock) checkUnique(ops []*Op) {
 	creators := map[int64]*Op{}
 	for _, o := range ops {
 		if other := creators[o.at]; o.createsRevision() && other != nil && other.Client != o.Client {
-			c.fail(o, []*Op{other}, " created the same %s as %s", c.scope, c.describe(other))
+			c.fail(o, other, " created the same %s as %s", c.scope, c.describe(other))
 		} else if o.createsRevision() {
 			creators[o.at] = o
 		}

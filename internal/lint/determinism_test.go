@@ -51,7 +51,7 @@ var exemptPackages = []struct{ pkg, why string }{
 var exemptFiles = []struct{ files, why string }{
 	{"cluster/remote.go", "queries a real cluster"},
 	{"cluster/single_node.go", "exposes the state of a real node"},
-	{"checker/internal/linear/parallel.go", "checks the histories of finished runs in parallel"},
+	{"checker/parallel.go", "checks the histories of finished runs in parallel"},
 	{"harness/wall.go", "executes runs in real time and measures the duration of simulated ones"},
 	{"harness/driver.go", "distributes runs across CPUs but is not part of one"},
 	{"harness/main.go", "handles signals between runs"},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,7 +19,7 @@ func hotKey(ops, clients int, unknown float64, seed uint64) registertest.Steps {
 }
 
 func mustLinearize(b *testing.B, c *Checker, h registertest.Steps) {
-	if answer, err := c.Check(h.Steps, h.Values); answer != Linearizable {
+	if answer, err := c.Check(h.Steps, h.Values); !answer {
 		b.Fatal(answer, err)
 	}
 }
@@ -62,17 +63,21 @@ func BenchmarkThousandKeys(b *testing.B) {
 	runtime.GC()
 	meter := registertest.StartMeter(b)
 	for b.Loop() {
-		Parallel(keys, func() func(int) {
-			var c Checker
-			return func(i int) {
-				switch answer, err := c.Check(histories[i].Steps, histories[i].Values); {
-				case errors.Is(err, ErrIndeterminateDelete):
-					undecided.Add(1)
-				case answer != Linearizable:
-					b.Error(answer, err)
+		var workers sync.WaitGroup
+		for first := range runtime.GOMAXPROCS(0) {
+			workers.Go(func() {
+				var c Checker
+				for i := first; i < keys; i += runtime.GOMAXPROCS(0) {
+					switch answer, err := c.Check(histories[i].Steps, histories[i].Values); {
+					case errors.Is(err, ErrIndeterminateDelete):
+						undecided.Add(1)
+					case !answer:
+						b.Error(answer, err)
+					}
 				}
-			}
-		})
+			})
+		}
+		workers.Wait()
 	}
 	meter.Report(b, keys*ops)
 	b.ReportMetric(float64(runtime.GOMAXPROCS(0)), "cores")

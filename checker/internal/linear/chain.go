@@ -1,7 +1,9 @@
 package linear
 
 import (
+	"cmp"
 	"slices"
+	"sort"
 
 	"ordeal/checker/internal/register"
 	"ordeal/world"
@@ -199,16 +201,7 @@ func (c *Checker) mergeLate() {
 	if len(c.late) == 0 {
 		return
 	}
-	slices.SortStableFunc(c.late, func(a, b item) int {
-		switch {
-		case a.from < b.from:
-			return -1
-		case a.from > b.from:
-			return 1
-		default:
-			return 0
-		}
-	})
+	slices.SortStableFunc(c.late, func(a, b item) int { return cmp.Compare(a.from, b.from) })
 	i, l := len(c.items)-1, len(c.late)-1
 	c.items = append(c.items, c.late...)
 	for to := len(c.items) - 1; l >= 0; to-- {
@@ -240,24 +233,9 @@ func (c *Checker) clampOutsideZones(z int, t world.Time, direction int) world.Ti
 // zoneAfter returns the index of the first zone at z or later that ends after t. It checks the
 // zones near z first, since most windows are short.
 func (c *Checker) zoneAfter(z int, t world.Time) int {
-	for near := min(z+4, len(c.zones)); z < near; z++ {
-		if c.zones[z].to > t {
-			return z
-		}
-	}
-	if z == len(c.zones) {
-		return z
-	}
 	step := 1
-	for z+step < len(c.zones) && c.zones[z+step].to <= t {
-		step *= 2
+	for z+step <= len(c.zones) && c.zones[z+step-1].to <= t {
+		z, step = z+step, 2*step
 	}
-	near := c.zones[z:min(z+step+1, len(c.zones))]
-	n, _ := slices.BinarySearchFunc(near, t, func(zn zone, t world.Time) int {
-		if zn.to <= t {
-			return -1
-		}
-		return 1
-	})
-	return z + n
+	return z + sort.Search(min(step-1, len(c.zones)-z), func(i int) bool { return c.zones[z+i].to > t })
 }

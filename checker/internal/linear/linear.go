@@ -26,10 +26,10 @@
 // Zones are due to Gibbons and Korach. Chains of swaps are used by Rystsov's and Redpanda's
 // checkers. The treatment of deletes and unknown outcomes is specific to this package.
 //
-// No result depends on this reasoning alone. Linearizable is returned only for an order that the
+// No result depends on this reasoning alone. A history passes only with an order that the
 // independent register.Verifier has accepted, and package checker has porcupine confirm the
-// counterexample of every NotLinearizable history. A history that this package cannot decide is
-// Undecided, never Linearizable.
+// counterexample of every history that fails. A history that this package cannot decide never
+// passes.
 package linear
 
 import (
@@ -39,38 +39,15 @@ import (
 	"ordeal/checker/internal/register"
 )
 
-// Result is the result of Check.
-type Result uint8
-
-// The possible results.
-const (
-	// Linearizable means that the steps are linearizable. Checker.Order returns the linearization.
-	Linearizable Result = iota + 1
-	// NotLinearizable means that the steps have no linearization.
-	NotLinearizable
-	// Undecided means that this algorithm cannot decide the history.
-	Undecided
-)
-
-func (r Result) String() string {
-	switch r {
-	case Linearizable:
-		return "linearizable"
-	case NotLinearizable:
-		return "not linearizable"
-	default:
-		return "undecided"
-	}
-}
-
-// Errors that accompany the result Undecided.
+// ErrUndecided means that this algorithm cannot decide the history. The other errors wrap it.
 var (
+	ErrUndecided = errors.New("undecided")
 	// ErrDuplicateValue means that two steps write the same value, so a read does not identify its
 	// writer.
-	ErrDuplicateValue = errors.New("a value is written twice")
+	ErrDuplicateValue = fmt.Errorf("%w: a value is written twice", ErrUndecided)
 	// ErrIndeterminateDelete means that the result depends on whether a conditional delete of unknown
 	// outcome took effect.
-	ErrIndeterminateDelete = errors.New("result depends on a conditional delete with an unknown outcome")
+	ErrIndeterminateDelete = fmt.Errorf("%w: result depends on a conditional delete with an unknown outcome", ErrUndecided)
 )
 
 // Checker checks one key at a time and reuses its buffers, which take 70 to 90 bytes per step. The
@@ -107,29 +84,10 @@ type Checker struct {
 
 // Check decides whether steps are linearizable. The steps must be sorted by call (see
 // register.Sort), and every interned value in them must be less than the values argument. Check
-// does not modify the steps. The error is non-nil if and only if the result is Undecided.
-func (c *Checker) Check(steps []register.Step, values int) (Result, error) {
+// does not modify the steps. It returns an error if it cannot decide.
+func (c *Checker) Check(steps []register.Step, values int) (linearizable bool, err error) {
 	c.steps = steps
 	defer func() { c.steps = nil }()
-	found, err := c.search(values)
-	switch {
-	case err != nil:
-		return Undecided, err
-	case !found:
-		return NotLinearizable, nil
-	}
-	if err := c.verifier.Verify(steps, c.order); err != nil {
-		return Undecided, fmt.Errorf("internal error in package linear: invalid linearization: %w", err)
-	}
-	return Linearizable, nil
-}
-
-// Order returns the linearization found by the last successful Check, as indexes into its steps.
-// Steps that did not take effect are omitted. The slice is valid until the next Check.
-func (c *Checker) Order() []int32 { return c.order }
-
-// search stores a candidate linearization in c.order, or reports that none exists.
-func (c *Checker) search(values int) (found bool, err error) {
 	sound, unique := c.collect(values)
 	if !unique {
 		return false, ErrDuplicateValue
@@ -141,11 +99,18 @@ func (c *Checker) search(values int) (found bool, err error) {
 	if !c.buildChains() || !c.sortAndClip() {
 		return false, nil
 	}
-	if c.orderItems() {
-		return true, nil
+	if !c.orderItems() {
+		if c.unknownDeleteMatters() {
+			err = ErrIndeterminateDelete
+		}
+		return false, err
 	}
-	if c.unknownDeleteMatters() {
-		return false, ErrIndeterminateDelete
+	if err := c.verifier.Verify(steps, c.order); err != nil {
+		return false, fmt.Errorf("internal error in package linear: invalid linearization: %w", err)
 	}
-	return false, nil
+	return true, nil
 }
+
+// Order returns the linearization found by the last successful Check, as indexes into its steps.
+// Steps that did not take effect are omitted. The slice is valid until the next Check.
+func (c *Checker) Order() []int32 { return c.order }

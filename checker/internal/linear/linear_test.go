@@ -27,12 +27,11 @@ func TestAgreesWithPorcupine(t *testing.T) {
 			require.True(t, legal, "linearizable by construction\n%s", h)
 		}
 		answer, err := c.Check(h.Steps, h.Values)
-		switch answer {
-		case Undecided:
+		if err != nil {
 			require.ErrorIs(t, err, ErrIndeterminateDelete, "%s", h)
 			undecided++
-		default:
-			require.Equal(t, legal, answer == Linearizable, "porcupine returned %v\n%s", legal, h)
+		} else {
+			require.Equal(t, legal, answer, "porcupine returned %v\n%s", legal, h)
 		}
 		if !legal {
 			illegal++

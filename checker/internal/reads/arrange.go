@@ -1,6 +1,7 @@
 package reads
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -40,14 +41,10 @@ type edge struct{ from, to int32 }
 // includes all guesses that caused the conflict.
 func (s *search) arrange() (why guesses, ok bool) {
 	s.groupBlocks()
-	if bad := s.linkSwaps(); bad != none {
-		return s.guessesInBlock(s.root(bad)), false
-	}
-	if bad := s.computeBounds(); bad != none {
-		return s.guessesInBlock(s.root(bad)), false
-	}
-	if bad := s.addSessionEdges(); bad != none {
-		return s.guessesInBlock(s.root(bad)), false
+	for _, stage := range []func() (bad int32){s.linkSwaps, s.computeBounds, s.addSessionEdges} {
+		if bad := stage(); bad != none {
+			return s.guessesInBlock(s.root(bad)), false
+		}
 	}
 	if cycle := s.sort(); cycle != nil {
 		why = guesses{}
@@ -104,10 +101,7 @@ func (s *search) guessesInBlock(root int32) guesses {
 // form a cycle, it returns a step of that block; otherwise it returns none.
 func (s *search) linkSwaps() (bad int32) {
 	n := len(s.steps)
-	s.next, s.head, s.depth = make([]int32, n), make([]int32, n), make([]int32, n)
-	for i := range s.steps {
-		s.next[i], s.head[i] = none, none
-	}
+	s.next, s.head, s.depth = slices.Repeat([]int32{none}, n), slices.Repeat([]int32{none}, n), make([]int32, n)
 	for i := range s.steps {
 		w := s.writerOf[i]
 		if w == none || !s.applied[i] || s.steps[i].Kind != register.Swap {
@@ -208,7 +202,7 @@ func (s *search) sort() (cycle []int32) {
 			byFirst = append(byFirst, int32(i))
 		}
 	}
-	slices.SortStableFunc(byFirst, func(a, b int32) int { return compare(s.first[a], s.first[b]) })
+	slices.SortStableFunc(byFirst, func(a, b int32) int { return cmp.Compare(s.first[a], s.first[b]) })
 	waits, followers := make([]int32, len(s.steps)), map[int32][]int32{}
 	for _, e := range s.edges {
 		waits[e.to]++
@@ -234,13 +228,9 @@ func (s *search) sort() (cycle []int32) {
 		if len(left) == 0 {
 			return nil
 		}
-		least := left[0]
-		second := int32(none)
-		for _, b := range left[1:] {
-			if !done[b] {
-				second = b
-				break
-			}
+		least, second := left[0], int32(none)
+		if i := slices.IndexFunc(left[1:], func(b int32) bool { return !done[b] }); i >= 0 {
+			second = left[1+i]
 		}
 		var b int32
 		switch {

@@ -1,6 +1,7 @@
 package reads
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -127,9 +128,9 @@ func randomSteps(r *rand.Rand) []Step {
 	}
 	slices.SortStableFunc(steps, func(a, b Step) int {
 		if a.Call != b.Call {
-			return compare(a.Call, b.Call)
+			return cmp.Compare(a.Call, b.Call)
 		}
-		return compare(a.Ret, b.Ret)
+		return cmp.Compare(a.Ret, b.Ret)
 	})
 	return steps
 }
@@ -145,8 +146,9 @@ func TestAgreesWithBruteForce(t *testing.T) {
 		before := true
 		for level := Stale; level <= OwnWrites; level++ {
 			want := bruteForce(steps, start, level)
-			got := Check(steps, start, level)
-			require.Equal(t, map[bool]Result{true: Consistent, false: Inconsistent}[want], got, "history %d, level %d, start %d:\n%s", n, level, start, formatSteps(steps))
+			got, decided := Check(steps, start, level)
+			require.True(t, decided)
+			require.Equal(t, want, got, "history %d, level %d, start %d:\n%s", n, level, start, formatSteps(steps))
 			require.True(t, before || !want, "a level holds although a weaker level does not")
 			if want {
 				held[level]++
@@ -172,4 +174,9 @@ func formatSteps(steps []Step) string {
 		s += fmt.Sprintln(st)
 	}
 	return s
+}
+
+// String formats the step for test failures.
+func (s Step) String() string {
+	return fmt.Sprintf("c%d kind %d value %d expect %d [%d, %d] certain %v weak %v", s.Client, s.Kind, s.Value, s.Expect, s.Call, s.Ret, s.Certain, s.WeakRead)
 }

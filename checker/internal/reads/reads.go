@@ -11,11 +11,11 @@
 //
 // A value that was written more than once, or the absence of a value, may have several possible
 // writers. The search then guesses one, and backtracks if the guess is part of a cycle (search.go).
-// The number of step visits is bounded; beyond the bound the result is Undecided.
+// The number of step visits is bounded; beyond the bound the history is undecided.
 package reads
 
 import (
-	"fmt"
+	"cmp"
 	"slices"
 
 	"ordeal/checker/internal/register"
@@ -45,41 +45,17 @@ type Step struct {
 	WeakRead bool
 }
 
-// Result is the result of Check.
-type Result uint8
-
-// The possible results.
-const (
-	// Consistent means that some order of the writes is consistent with all steps.
-	Consistent Result = iota + 1
-	// Inconsistent means that no such order exists.
-	Inconsistent
-	// Undecided means that the search reached its work limit.
-	Undecided
-)
-
-func (r Result) String() string {
-	return [...]string{"none", "consistent", "inconsistent", "undecided"}[r]
-}
-
 // workMax bounds the total number of step visits in a search. It corresponds to a few seconds.
 const workMax = 20_000_000
 
-// Check decides whether the steps of one key, whose initial value is start, satisfy level.
-func Check(steps []Step, start register.Value, level Level) Result {
+// Check reports whether the steps of one key, whose initial value is start, satisfy level. decided
+// is false if the search reached its work limit.
+func Check(steps []Step, start register.Value, level Level) (consistent, decided bool) {
 	s := newSearch(steps, start, level)
-	if !s.assignWriters() {
-		return Inconsistent
+	if s.assignWriters() {
+		consistent, _ = s.solve()
 	}
-	found, _ := s.solve()
-	switch {
-	case s.workLeft < 0:
-		return Undecided
-	case found:
-		return Consistent
-	default:
-		return Inconsistent
-	}
+	return consistent, s.workLeft >= 0
 }
 
 // none is the invalid index.
@@ -102,9 +78,7 @@ type search struct {
 	// sessions holds each client's completed weak reads and, at level OwnWrites, its completed
 	// writes.
 	sessions [][]int32
-	// replaced holds a time for each step: the latest call time among the completed writes that
-	// returned before the step was invoked. A write that returned before that time had been
-	// overwritten when the step began.
+	// replaced is the result of register.ReplacedBefore.
 	replaced []world.Time
 	workLeft int
 	arrangement
@@ -120,12 +94,7 @@ func newSearch(steps []Step, start register.Value, level Level) *search {
 			s.steps = append(s.steps, steps[i])
 		}
 	}
-	slices.SortStableFunc(s.steps, func(a, b Step) int {
-		if a.Call != b.Call {
-			return compare(a.Call, b.Call)
-		}
-		return compare(a.Ret, b.Ret)
-	})
+	slices.SortStableFunc(s.steps, func(a, b Step) int { return cmp.Or(cmp.Compare(a.Call, b.Call), cmp.Compare(a.Ret, b.Ret)) })
 	s.writerOf, s.guessed = make([]int32, len(s.steps)), make([]bool, len(s.steps))
 	clients := map[int]int{}
 	for i := range s.steps {
@@ -145,40 +114,20 @@ func newSearch(steps []Step, start register.Value, level Level) *search {
 		}
 		s.sessions[at] = append(s.sessions[at], int32(i))
 	}
-	s.findReplaced()
+	s.replaced = register.ReplacedBefore(len(s.steps), func(i int) *register.Step { return &s.steps[i].Step })
 	return s
 }
 
-func compare(a, b world.Time) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	default:
-		return 0
-	}
-}
-
-// Overlap returns two concurrent steps of the same client, if there are any. Such a client has no
-// program order.
-func Overlap(steps []Step) (a, b int, found bool) {
-	last := map[int]int{}
-	order := make([]int, len(steps))
-	for i := range order {
-		order[i] = i
-	}
-	slices.SortStableFunc(order, func(a, b int) int { return compare(steps[a].Call, steps[b].Call) })
-	for _, i := range order {
-		if !steps[i].Certain {
-			continue
+// Overlap reports whether a client has two concurrent steps. Such a client has no program order.
+func Overlap(steps []Step) bool {
+	steps = slices.DeleteFunc(slices.Clone(steps), func(st Step) bool { return !st.Certain })
+	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.Call, b.Call)) })
+	for i := 1; i < len(steps); i++ {
+		if steps[i-1].Client == steps[i].Client && steps[i-1].Ret > steps[i].Call {
+			return true
 		}
-		if l, known := last[steps[i].Client]; known && steps[l].Ret > steps[i].Call {
-			return l, i, true
-		}
-		last[steps[i].Client] = i
 	}
-	return 0, 0, false
+	return false
 }
 
 // isWrite reports whether the step modifies the key if it takes effect.
@@ -193,9 +142,4 @@ func (s *Step) canObserve(v register.Value) bool {
 		return v == s.Expect
 	}
 	return (s.Value == v || s.Value == register.Anything) && v != s.Expect
-}
-
-// String formats the step for test failures.
-func (s Step) String() string {
-	return fmt.Sprintf("c%d kind %d value %d expect %d [%d, %d] certain %v weak %v", s.Client, s.Kind, s.Value, s.Expect, s.Call, s.Ret, s.Certain, s.WeakRead)
 }

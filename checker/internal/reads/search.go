@@ -2,31 +2,11 @@ package reads
 
 import (
 	"maps"
-	"math"
 	"slices"
 
 	"ordeal/checker/internal/register"
 	"ordeal/world"
 )
-
-// findReplaced fills in s.replaced.
-func (s *search) findReplaced() {
-	ended := make([]int32, 0, len(s.steps))
-	for i := range s.steps {
-		if s.steps[i].Certain && s.steps[i].isWrite() {
-			ended = append(ended, int32(i))
-		}
-	}
-	slices.SortFunc(ended, func(a, b int32) int { return compare(s.steps[a].Ret, s.steps[b].Ret) })
-	s.replaced = make([]world.Time, len(s.steps))
-	last := world.Time(math.MinInt64)
-	for i := range s.steps {
-		for ; len(ended) > 0 && s.steps[ended[0]].Ret < s.steps[i].Call; ended = ended[1:] {
-			last = max(last, s.steps[ended[0]].Call)
-		}
-		s.replaced[i] = last
-	}
-}
 
 // candidates returns the writes that step r may have observed, latest first.
 func (s *search) candidates(r int32) []int32 {
@@ -47,12 +27,8 @@ func (s *search) candidates(r int32) []int32 {
 				add(int32(w))
 			}
 		}
-	case st.Kind == register.Swap:
-		for _, w := range s.writers[st.Expect] {
-			add(w)
-		}
-	case st.canObserve(st.Value):
-		for _, w := range s.writers[st.Value] {
+	case st.canObserve(st.Observed()):
+		for _, w := range s.writers[st.Observed()] {
 			add(w)
 		}
 	}
@@ -174,20 +150,19 @@ func (s *search) replay() int32 {
 	for _, session := range s.sessions {
 		floor, free := int32(0), int32(none)
 		for _, i := range session {
+			w := i
+			if s.steps[i].WeakRead {
+				w = s.writerOf[i]
+			}
 			switch {
-			case !s.steps[i].WeakRead && place[i] < floor:
-				return free
-			case !s.steps[i].WeakRead:
-				floor = place[i]
-			case s.writerOf[i] != none && place[s.writerOf[i]] < floor:
-				return free
-			case s.writerOf[i] != none:
-				floor = place[s.writerOf[i]]
-			default:
-				if free = i; sees(i, floor) == none {
+			case w == none:
+				if free, floor = i, sees(i, floor); floor == none {
 					return i
 				}
-				floor = sees(i, floor)
+			case place[w] < floor:
+				return free
+			default:
+				floor = place[w]
 			}
 		}
 	}

@@ -5,6 +5,7 @@ package register
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"ordeal/world"
@@ -77,13 +78,10 @@ func (s *Step) ValueUnknown() bool { return s.Kind == Read && s.Value == Anythin
 // Observed returns the value that the step observed if it took effect. It returns Absent if the step
 // observed an absent key, or no particular value.
 func (s *Step) Observed() Value {
-	switch s.Kind {
-	case Read:
-		if s.Value == Anything {
-			return Absent
-		}
+	switch {
+	case s.Kind == Read && s.Value != Anything:
 		return s.Value
-	case Swap:
+	case s.Kind == Swap:
 		return s.Expect
 	default:
 		return Absent
@@ -118,4 +116,25 @@ func Sort(steps []Step) {
 	if !slices.IsSortedFunc(steps, byCall) {
 		slices.SortFunc(steps, byCall)
 	}
+}
+
+// ReplacedBefore returns a time for each of n steps, which must be sorted by call: the latest call
+// time among the certain writes that returned before the step was invoked. A write that returned
+// before that time had been overwritten when the step began.
+func ReplacedBefore(n int, step func(i int) *Step) []world.Time {
+	var ended []*Step
+	for i := range n {
+		if s := step(i); s.Certain && s.Kind != Read {
+			ended = append(ended, s)
+		}
+	}
+	slices.SortFunc(ended, func(a, b *Step) int { return cmp.Compare(a.Ret, b.Ret) })
+	replaced, last := make([]world.Time, n), world.Time(math.MinInt64)
+	for i := range n {
+		for ; len(ended) > 0 && ended[0].Ret < step(i).Call; ended = ended[1:] {
+			last = max(last, ended[0].Call)
+		}
+		replaced[i] = last
+	}
+	return replaced
 }

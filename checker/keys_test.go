@@ -33,21 +33,28 @@ func TestSearchStopsAtFirstViolation(t *testing.T) {
 		for _, parallel := range []func(int, func() func(int)){nil, backwards} {
 			thorough = nil
 			opts := Options{Parallel: parallel}
-			skipped := opts.SearchKeys(len(c.keys), func() func(int, frontier.Limits) frontier.Result {
-				return func(i int, limits frontier.Limits) frontier.Result {
-					key := c.keys[i]
+			found := opts.checkKeys(len(c.keys), func() KeyCheck {
+				return func(i int, limits frontier.Limits) Result {
+					key, r := c.keys[i], Result{Verdict: OK}
 					if limits == frontier.DefaultLimits {
 						thorough = append(thorough, i)
 					} else if key == 'w' || key == 'W' {
-						return frontier.TooWide
+						r.GiveUp("too wide")
+						return r
 					}
 					if key == 'x' || key == 'W' {
-						return frontier.NotLinearizable
+						r.Violations = []Violation{{}}
 					}
-					return frontier.Linearizable
+					return r
 				}
 			})
-			require.Equal(t, c.skipped, slices.Clip(append([]int(nil), skipped...)), c.keys)
+			var skipped []int
+			for i, r := range found {
+				if r != nil && slices.Contains(r.Reasons, skippedKey) {
+					skipped = append(skipped, i)
+				}
+			}
+			require.Equal(t, c.skipped, skipped, c.keys)
 			if parallel == nil {
 				require.Equal(t, c.thorough, thorough, c.keys)
 			}

@@ -1,0 +1,154 @@
+package checker
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"sync/atomic" //tidy:sync Options.Parallel checks several keys at a time
+
+	"ordeal/checker/internal/frontier"
+)
+
+// This file is the front end of every model that checks keys separately: registers, objects,
+// revisions and porcupine's models. The model returns a Result for each key, and the front end
+// merges them.
+
+// A KeyCheck checks the key with index i within the limits of a search. It lists a violation in the
+// result without lowering the verdict, and calls [Result.GiveUp] if the search reaches the limits.
+type KeyCheck func(i int, limits frontier.Limits) Result
+
+// narrowLimits holds limits that a search reaches in a fraction of a second.
+var narrowLimits = frontier.Limits{Width: 10_000, Work: 5_000_000}
+
+// skippedKey is the reason reported for a key that checkKeys skipped.
+const skippedKey = "search skipped: the key is expensive to check, and a violation was already found"
+
+// checkKeys returns the results of n keys, with nil for a key that passed without a remark. Each
+// goroutine calls worker once to obtain its own KeyCheck.
+//
+// It checks in two rounds, so that one violation among many keys is found quickly. The first round
+// checks all keys within narrow limits. If it finds no violation, the second round repeats the
+// undecided keys with the default limits, up to the first key that fails.
+func (o *Options) checkKeys(n int, worker func() KeyCheck) []*Result {
+	found := make([]*Result, n)
+	run := func(check KeyCheck, i int, limits frontier.Limits) {
+		found[i] = nil
+		if r := check(i, limits); len(r.Reasons)+len(r.Violations) > 0 {
+			found[i] = new(r)
+		}
+	}
+	o.runTasks(n, func() func(int) {
+		check := worker()
+		return func(i int) { run(check, i, narrowLimits) }
+	})
+	var wide []int
+	for i, r := range found {
+		if r != nil && r.gaveUp && !r.failed() {
+			wide = append(wide, i)
+		}
+	}
+	skip := slices.ContainsFunc(found, (*Result).failed)
+	if !skip {
+		var end atomic.Int64 // the index in wide of a key that fails
+		end.Store(int64(len(wide)))
+		o.runTasks(len(wide), func() func(int) {
+			check := worker()
+			return func(i int) {
+				if int64(i) > end.Load() {
+					return
+				}
+				if run(check, wide[i], frontier.DefaultLimits); found[wide[i]].failed() {
+					end.Store(int64(i))
+				}
+			}
+		})
+	}
+	// Results after the first failure are discarded, so that they do not depend on scheduling.
+	for _, i := range wide {
+		if skip {
+			found[i] = undecidedKey(skippedKey)
+		}
+		skip = skip || found[i].failed()
+	}
+	return found
+}
+
+// undecidedKey returns the result of a key that could not be checked.
+func undecidedKey(reason string) *Result { return &Result{Verdict: UNKNOWN, Reasons: []string{reason}} }
+
+// CheckKeys checks the named keys and merges their results into r. It serves package revision.
+func (r *Result) CheckKeys(names []string, opts Options, check KeyCheck) {
+	r.merge(opts.checkKeys(len(names), func() KeyCheck { return check }), func(i int) string { return names[i] })
+}
+
+// CheckObjects checks a history in which each key is an independent object. For each key, it calls
+// check with the key's operations, sorted by invocation time; check is otherwise like a [KeyCheck].
+// If validate rejects an operation, CheckObjects returns the first such error.
+//
+// CheckObjects serves packages objects and lincheck. Most callers should use one of those instead.
+func CheckObjects(h Operations, opts Options, validate func(*Op) error,
+	check func(ops []*Op, limits frontier.Limits) Result) (Result, error) {
+	s := split(h, validate)
+	if s.malformed != nil {
+		return Result{Verdict: OK}, s.malformed
+	}
+	return s.result(opts.checkKeys(len(s.keys), func() KeyCheck {
+		return func(key int, limits frontier.Limits) Result {
+			ops := make([]*Op, len(s.keys[key].ops))
+			for i, index := range s.keys[key].ops {
+				ops[i] = h.At(int(index), nil)
+			}
+			slices.SortStableFunc(ops, func(a, b *Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
+			return check(ops, limits)
+		}
+	})), nil
+}
+
+// result merges the results of the keys of s.
+func (s *splitter) result(found []*Result) Result {
+	r := Result{Verdict: OK, KeysChecked: len(s.keys), OpsChecked: s.opsChecked, Violations: s.scanViolations}
+	if !s.anySucceeded {
+		r.Lower(INCONCLUSIVE, "no operation succeeded: nothing to check")
+	}
+	r.merge(found, func(i int) string { return s.keys[i].key })
+	return r
+}
+
+// merge adds the results of single keys to r. It keeps the violationsMax smallest counterexamples,
+// the first of which becomes a reason. Keys with the same reason share one entry in r.Reasons.
+func (r *Result) merge(found []*Result, name func(i int) string) {
+	var reasons []string
+	keys := map[string][]string{}
+	for i, f := range found {
+		if f == nil {
+			continue
+		}
+		r.Verdict, r.Violations = Worst(r.Verdict, f.Verdict), append(r.Violations, f.Violations...)
+		for _, text := range f.Reasons {
+			if keys[text] == nil {
+				reasons = append(reasons, text)
+			}
+			keys[text] = append(keys[text], name(i))
+		}
+	}
+	if n := len(r.Violations); n > 0 {
+		size := func(v Violation) int { return cmp.Or(len(v.Ops), math.MaxInt32) }
+		slices.SortStableFunc(r.Violations, func(a, b Violation) int { return size(a) - size(b) })
+		r.Violations = r.Violations[:min(n, violationsMax)]
+		if r.Lower(FAIL, "%s", r.Violations[0].Message); n > 1 {
+			r.Lower(FAIL, "%d violations in total", n)
+		}
+	}
+	for _, text := range reasons {
+		r.Reasons = append(r.Reasons, keyPrefix(keys[text])+text)
+	}
+}
+
+// keyPrefix lists at most namesMax keys. It returns "" for the unnamed object of a history without
+// keys.
+func keyPrefix(keys []string) string {
+	if len(keys) == 1 && keys[0] == "" {
+		return ""
+	}
+	return "key " + formatFirst(keys, namesMax, " and ", KeyName) + ": "
+}
