@@ -32,7 +32,7 @@ func Example_porcupine() {
 	fmt.Println(r)
 	// Output:
 	// FAIL
-	// no linearization of these 2 operations allows c1 add(2) → 2 at [30 ns, 40 ns]
+	// c1's add(2) → 2 at [30 ns, 40 ns]: no linearization of these 2 operations allows this response
 	//   c0 add(1) → 1 at [10 ns, 20 ns]
 	//   c1 add(2) → 2 at [30 ns, 40 ns]
 }

@@ -1,0 +1,41 @@
+package checker
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker/anomaly"
+)
+
+// TestNewViolation checks that facts are formatted and become evidence, and that a long
+// counterexample keeps the wrong operation.
+func TestNewViolation(t *testing.T) {
+	t.Parallel()
+	wrong, write := opAt(9, 4, getOp("1")), opAt(1, 0, put("2"))
+	v := NewViolation(&wrong, []*Op{&write}, ", although %s returned at %s", &write, write.Return)
+	require.Equal(t, `c9's get x → "1" at [0.004 s, 0.005 s], although c1's put x = "2" returned at 0.001 s`, v.Message)
+	require.Equal(t, []Op{write, wrong}, v.Ops)
+
+	var later []*Op
+	for i := range 2 * shownMax {
+		later = append(later, new(opAt(1, 10+i, put("2"))))
+	}
+	v = NewViolation(&wrong, later, "")
+	require.Len(t, v.Ops, shownMax)
+	require.Equal(t, wrong, v.Ops[0])
+	require.Contains(t, v.Message, "the latest 24 operations are shown")
+}
+
+// TestNewUnwrittenValue checks that the write of the value determines the anomaly.
+func TestNewUnwrittenValue(t *testing.T) {
+	t.Parallel()
+	wrong := opAt(9, 4, getOp("1"))
+	for want, write := range map[string]*Op{
+		anomaly.FromNowhere: nil,
+		anomaly.FromFuture:  new(opAt(1, 6, put("1"))),
+		anomaly.AbortedRead: new(opAt(1, 0, Op{Kind: Put, Value: "1", Outcome: Failed})),
+	} {
+		require.Equal(t, want, NewUnwrittenValue(&wrong, "1", write).Anomaly)
+	}
+}
