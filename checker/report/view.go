@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dustin/go-humanize"
-
 	"ordeal/checker"
 	"ordeal/world"
 )
@@ -391,7 +389,13 @@ func clipTo(s string, limit int) string {
 }
 
 // formatCount formats n with thousands separators.
-func formatCount(n int) string { return strings.ReplaceAll(humanize.Comma(int64(n)), ",", "\u202f") }
+func formatCount(n int) string {
+	s := strconv.Itoa(n)
+	for i := len(s) - 3; i > 0; i -= 3 {
+		s = s[:i] + "\u202f" + s[i:]
+	}
+	return s
+}
 
 // keyRange formats the key range of a region.
 func keyRange(start, end []byte) string {
