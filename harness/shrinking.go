@@ -38,8 +38,8 @@ func (d *Driver) Shrink(ctx context.Context, s *Summary, budget time.Duration) (
 	c.Out, c.Trace, c.Replay, c.OnProgress = "", "", "", nil
 	search := shrink.Shrinker[Config, Summary]{
 		Run: d.runUntil, With: Config.with, Outcome: (*Summary).outcome, Passes: d.Passes,
-		OnProgress: func(p shrink.Progress[Config, Summary]) {
-			d.Console.Status(fmt.Sprintf("shrinking, %d runs: %s", p.Runs, p.Best.Summary.size()))
+		OnProgress: func(runs int, best shrink.Found[Config, Summary]) {
+			d.Console.Status(fmt.Sprintf("shrinking, %d runs: %s", runs, best.Summary.size()))
 		},
 	}
 	if c.Wall {

@@ -30,26 +30,22 @@ const packGap = 60 * time.Millisecond
 // first. These runs are not prefixes of the original. However, a long run mostly waits for the
 // right few faults to coincide, and a 300 ms run costs little more than its startup. All runs of
 // one size together therefore cost about as much as the original, and a hit is nearly minimal.
-func (s *Shrinker[C, S]) searchShortRuns(ctx context.Context) error {
-	if s.Tries > 0 {
-		return nil
-	}
+func (s *Shrinker[C, S]) searchShortRuns(ctx context.Context) {
 	whole := s.common.Duration
-	for d := sizeMin; 2*d <= whole && ctx.Err() == nil; d *= sizeStep {
+	for d := sizeMin; s.Tries == 0 && 2*d <= whole && ctx.Err() == nil; d *= sizeStep {
 		var all []candidate[C]
 		for round := range searchRounds {
-			parts := slices.Concat(s.singleFaultRuns(d, round), s.familyRuns(d, round), s.windowRuns(d, round))
+			parts := slices.Concat(s.singleFaultRuns(d, round), s.familyRuns(d), s.windowRuns(d, round))
 			for i, c := range parts {
 				c.common.SecondSeed += uint64(round)
 				c.allowMoreOps = true
 				all = append(all, s.inSystem(c, i+round))
 			}
 		}
-		if found, err := s.tryCandidates(ctx, all, 1); found != nil || err != nil {
-			return err
+		if s.tryCandidates(ctx, all, 1) != nil {
+			return
 		}
 	}
-	return nil
 }
 
 // inSystem returns c in one of three systems, chosen round-robin: the smallest, the smallest
@@ -76,7 +72,7 @@ func (s *Shrinker[C, S]) singleFaultRuns(d time.Duration, round int) (all []cand
 
 // familyRuns returns a run for each family with as many of its last faults as fit into d, if that is
 // more than one.
-func (s *Shrinker[C, S]) familyRuns(d time.Duration, _ int) (all []candidate[C]) {
+func (s *Shrinker[C, S]) familyRuns(d time.Duration) (all []candidate[C]) {
 	for _, family := range s.byFamily() {
 		from, takes := len(family), packGap
 		for from > 0 && takes+family[from-1].For+packGap <= d {
@@ -92,18 +88,12 @@ func (s *Shrinker[C, S]) familyRuns(d time.Duration, _ int) (all []candidate[C])
 
 // byFamily groups the effective faults by family, starting with the family that was injected last.
 func (s *Shrinker[C, S]) byFamily() (all []nemesis.Schedule) {
-	at := map[string]int{}
 	for _, e := range slices.Backward(s.effectiveFaults(s.common.Schedule)) {
-		name := nemesis.FamilyOf(e.Fault)
-		i, known := at[name]
-		if !known {
-			i = len(all)
-			at[name], all = i, append(all, nil)
+		i := slices.IndexFunc(all, func(f nemesis.Schedule) bool { return nemesis.FamilyOf(f[0].Fault) == nemesis.FamilyOf(e.Fault) })
+		if i < 0 {
+			i, all = len(all), append(all, nil)
 		}
-		all[i] = append(all[i], e)
-	}
-	for _, family := range all {
-		slices.Reverse(family)
+		all[i] = slices.Insert(all[i], 0, e)
 	}
 	return all
 }

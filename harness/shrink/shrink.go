@@ -17,7 +17,6 @@ package shrink
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"ordeal/nemesis"
@@ -74,8 +73,9 @@ type Shrinker[C, S any] struct {
 	// Tries, if positive, is the number of attempts per candidate, for nondeterministic runs. It
 	// disables the search among parts of the original run, which would take too long.
 	Tries int
-	// OnProgress, if not nil, is called after each run and whenever a smaller failing run is found.
-	OnProgress func(Progress[C, S])
+	// OnProgress, if not nil, is called after each run and whenever a smaller failing run is found,
+	// with the number of runs so far.
+	OnProgress func(runs int, best Found[C, S])
 
 	best Found[C, S]
 	// common and outcome describe the best run.
@@ -84,19 +84,14 @@ type Shrinker[C, S any] struct {
 	runs    int
 	// round counts the reduction rounds. Each uses different second seeds.
 	round int
+	// err is the first error of Run. No runs follow it.
+	err error
 }
 
 // Found is a failing run.
 type Found[C, S any] struct {
 	Config  C
 	Summary *S
-}
-
-// Progress describes the progress of a search.
-type Progress[C, S any] struct {
-	// Runs is the number of runs performed.
-	Runs int
-	Best Found[C, S]
 }
 
 // candidate is a smaller run to try.
@@ -112,100 +107,68 @@ type candidate[C any] struct {
 // further reduction is possible or ctx ends. from must have failed, and common must hold its
 // settings. An error means that a run could not be performed.
 func (s *Shrinker[C, S]) Shrink(ctx context.Context, from Found[C, S], common Common) (Found[C, S], error) {
-	s.best, s.common, s.outcome = from, common, s.Outcome(from.Summary)
-	if err := s.tryLargestReductions(ctx); err != nil {
-		return s.best, err
+	s.best, s.common, s.outcome, s.err = from, common, s.Outcome(from.Summary), nil
+	// The largest reductions come first: a minimal run without faults, or truncation at the failure.
+	if s.tryCandidates(ctx, s.withoutFaults(), manySeeds) == nil {
+		s.tryCandidates(ctx, s.truncatedAtFailure(0), 1)
+		s.halve(ctx)
 	}
-	if err := s.reduce(ctx); err != nil {
-		return s.best, err
-	}
+	s.reduce(ctx)
 	s.round = 0 // simplification keeps the second seed
-	for _, pass := range s.simplifyingPasses(common.SecondSeed) {
-		if err := s.exhaust(ctx, pass); err != nil {
-			return s.best, err
-		}
-	}
-	return s.best, s.removeUnusedFaults(ctx)
+	s.exhaustAll(ctx, s.simplifyingPasses(common.SecondSeed))
+	s.removeUnusedFaults(ctx)
+	return s.best, s.err
 }
 
 // removeUnusedFaults removes the faults that had no effect or never started. It runs even after the deadline,
 // because it takes only two runs and makes the schedule easier to read. In real time, where a run
 // may take minutes, it respects the deadline.
-func (s *Shrinker[C, S]) removeUnusedFaults(ctx context.Context) error {
+func (s *Shrinker[C, S]) removeUnusedFaults(ctx context.Context) {
 	if errors.Is(ctx.Err(), context.Canceled) {
-		return nil
+		return
 	}
 	if s.Tries == 0 {
 		ctx = context.WithoutCancel(ctx)
 	}
-	if _, err := s.tryCandidates(ctx, s.withoutUnstarted(), 1); err != nil {
-		return err
-	}
-	_, err := s.tryCandidates(ctx, s.withoutIneffective(0), 1)
-	return err
+	s.tryCandidates(ctx, s.withoutUnstarted(), 1)
+	s.tryCandidates(ctx, s.withoutIneffective(0), 1)
 }
 
 // reduce applies all passes in rounds, each with different second seeds, until a round gains
 // little.
-func (s *Shrinker[C, S]) reduce(ctx context.Context) error {
+func (s *Shrinker[C, S]) reduce(ctx context.Context) {
 	for gained := true; gained && ctx.Err() == nil; s.round++ {
 		before, ops := s.common, s.outcome.Ops
-		steps := []func(context.Context) error{s.applyMainPasses, s.searchShortRuns}
-		if !s.common.Unhealed {
+		if !before.Unhealed {
 			// Healing dominates the run time, so first search for a part that fails without it.
-			slices.Reverse(steps)
+			s.searchShortRuns(ctx)
 		}
-		for _, step := range append(steps, s.removeFaults) {
-			if err := step(ctx); err != nil {
-				return err
-			}
+		if s.exhaustAll(ctx, s.passes()); before.Unhealed {
+			s.searchShortRuns(ctx)
 		}
+		// Faults are removed last because there may be many.
+		s.exhaust(ctx, pass[C]{func() int { return len(s.common.Schedule) }, s.fewerFaults, defaultSeeds})
 		gained = len(s.common.Schedule) < len(before.Schedule) || s.common.Clients < before.Clients ||
 			4*s.common.Duration < 3*before.Duration || 4*s.outcome.Ops < 3*ops
 	}
-	return nil
 }
 
-// applyMainPasses applies the passes that shrink the run as a whole.
-func (s *Shrinker[C, S]) applyMainPasses(ctx context.Context) error {
-	for _, pass := range s.passes() {
-		if err := s.exhaust(ctx, pass); err != nil {
-			return err
-		}
+func (s *Shrinker[C, S]) exhaustAll(ctx context.Context, passes []pass[C]) {
+	for _, p := range passes {
+		s.exhaust(ctx, p)
 	}
-	return nil
-}
-
-// removeFaults removes faults. It runs last because there may be many.
-func (s *Shrinker[C, S]) removeFaults(ctx context.Context) error {
-	faults := func() int { return len(s.common.Schedule) }
-	return s.exhaust(ctx, pass[C]{faults, s.fewerFaults, defaultSeeds})
-}
-
-// tryLargestReductions tries the largest reductions: a minimal run without faults, and truncating the run at its
-// failure.
-func (s *Shrinker[C, S]) tryLargestReductions(ctx context.Context) error {
-	if found, err := s.tryCandidates(ctx, s.withoutFaults(), manySeeds); err != nil || found != nil {
-		return err
-	}
-	if _, err := s.tryCandidates(ctx, s.truncatedAtFailure(0), 1); err != nil {
-		return err
-	}
-	return s.halve(ctx)
 }
 
 // halve repeatedly halves the fault phase if the failure appears only afterward. Such a failure may
 // depend on timing, so short runs need many attempts, and even a short run of processes takes a
 // second. A few halvings achieve most of the reduction before that search starts.
-func (s *Shrinker[C, S]) halve(ctx context.Context) error {
+func (s *Shrinker[C, S]) halve(ctx context.Context) {
 	for s.Tries == 0 && s.outcome.FailedAfter == 0 && s.common.Duration >= 2*sizeMin {
 		half, whole := (s.common.Duration / 2).Truncate(time.Millisecond), s.common.Duration
-		found, err := s.tryCandidates(ctx, []candidate[C]{s.window(0, half), s.window(half, whole)}, defaultSeeds)
-		if err != nil || found == nil {
-			return err
+		if s.tryCandidates(ctx, []candidate[C]{s.window(0, half), s.window(half, whole)}, defaultSeeds) == nil {
+			return
 		}
 	}
-	return nil
 }
 
 // position is a candidate's position within a pass: index at among the candidates with that number of
@@ -214,8 +177,8 @@ type position struct{ parts, at int }
 
 // exhaust applies a pass until it can remove nothing more, starting with large parts and halving
 // their size. It does not retry failed removals after a successful one.
-func (s *Shrinker[C, S]) exhaust(ctx context.Context, p pass[C]) error {
-	for from := (position{parts: p.parts()}); ctx.Err() == nil; {
+func (s *Shrinker[C, S]) exhaust(ctx context.Context, p pass[C]) {
+	for from := (position{parts: p.parts()}); ctx.Err() == nil && s.err == nil; {
 		var all []candidate[C]
 		for parts := min(from.parts, p.parts()); parts >= 1; parts /= 2 {
 			for at, c := range p.smaller(parts) {
@@ -224,20 +187,19 @@ func (s *Shrinker[C, S]) exhaust(ctx context.Context, p pass[C]) error {
 				}
 			}
 		}
-		found, err := s.tryCandidates(ctx, all, min(max(int(seedsTime/s.common.Duration), 1), p.seeds))
-		if err != nil || found == nil {
-			return err
+		found := s.tryCandidates(ctx, all, min(max(int(seedsTime/s.common.Duration), 1), p.seeds))
+		if found == nil {
+			return
 		}
 		from = found.position
 	}
-	return nil
 }
 
 // tryCandidates tries each candidate with the given number of second seeds. It adopts and returns the first
 // that fails in the same way, or returns nil.
-func (s *Shrinker[C, S]) tryCandidates(ctx context.Context, all []candidate[C], seeds int) (*candidate[C], error) {
-	if len(all) == 0 {
-		return nil, nil
+func (s *Shrinker[C, S]) tryCandidates(ctx context.Context, all []candidate[C], seeds int) *candidate[C] {
+	if len(all) == 0 || s.err != nil {
+		return nil
 	}
 	if s.Tries > 0 {
 		seeds = s.Tries
@@ -257,13 +219,13 @@ func (s *Shrinker[C, S]) tryCandidates(ctx context.Context, all []candidate[C], 
 		o := s.Outcome(sum)
 		return o.Failed && o.Kind == s.outcome.Kind && (all[0].allowMoreOps || s.isSmaller(o))
 	})
-	if err != nil || summary == nil {
-		return nil, err
+	if s.err = err; err != nil || summary == nil {
+		return nil
 	}
 	c := tried[i]
 	s.best, s.common, s.outcome = Found[C, S]{Config: configs[i], Summary: summary}, c.common, s.Outcome(summary)
 	s.reportProgress()
-	return &c, nil
+	return &c
 }
 
 // isSmaller reports whether a run has fewer faults than the best one, or at most 10% more operations.
@@ -273,6 +235,6 @@ func (s *Shrinker[C, S]) isSmaller(o Outcome) bool {
 
 func (s *Shrinker[C, S]) reportProgress() {
 	if s.OnProgress != nil {
-		s.OnProgress(Progress[C, S]{Runs: s.runs, Best: s.best})
+		s.OnProgress(s.runs, s.best)
 	}
 }

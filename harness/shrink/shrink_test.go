@@ -73,8 +73,8 @@ func TestShrinkKeepsRequiredParts(t *testing.T) {
 	t.Parallel()
 	var shards []int
 	s := newFakeShrinker(func(c config) bool { return c.has("partition isolate(store(1))") && c.Clients >= 2 && c.shards >= 3 })
-	s.OnProgress = func(p shrink.Progress[config, shrink.Outcome]) {
-		shards = append(shards, p.Best.Config.shards)
+	s.OnProgress = func(_ int, best shrink.Found[config, shrink.Outcome]) {
+		shards = append(shards, best.Config.shards)
 	}
 	got := mustShrink(t, s, `
 		+0.500s for 1.000s kill all
@@ -173,4 +173,17 @@ func TestShrinkRemovesIneffectiveFaults(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, best.Config.Schedule, 1)
 	require.True(t, best.Config.has(struck))
+}
+
+func TestShrinkStopsAtFirstError(t *testing.T) {
+	t.Parallel()
+	s, calls, broken := newFakeShrinker(nil), 0, errors.New("disk is full")
+	s.Run = func(context.Context, []config, func(*shrink.Outcome) bool) (int, *shrink.Outcome, error) {
+		calls++
+		return 0, nil, broken
+	}
+	all := shrink.Common{Duration: time.Second, Clients: 5}
+	_, err := s.Shrink(t.Context(), shrink.Found[config, shrink.Outcome]{Config: config{all, 16}, Summary: &shrink.Outcome{Failed: true}}, all)
+	require.ErrorIs(t, err, broken)
+	require.Equal(t, 1, calls)
 }
