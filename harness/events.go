@@ -48,9 +48,9 @@ func ReadLogs(dir fs.FS) (all []nodelog.Line, err error) {
 }
 
 // readEvents returns the log lines, faults and operations in a run's directory, ordered by time.
-func readEvents(dir fs.FS) ([]nodelog.Line, error) {
-	all, err := ReadLogs(dir)
-	if err != nil {
+func readEvents(dir fs.FS) (all []nodelog.Line, err error) {
+	defer func() { sortEvents(all) }()
+	if all, err = ReadLogs(dir); err != nil {
 		return nil, err
 	}
 	text, err := fs.ReadFile(dir, SummaryFile)
@@ -66,10 +66,8 @@ func readEvents(dir fs.FS) ([]nodelog.Line, error) {
 	}
 	history, err := dir.Open(HistoryFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		sortEvents(all)
 		return all, nil
-	}
-	if err != nil {
+	} else if err != nil {
 		return nil, err
 	}
 	defer history.Close()
@@ -84,7 +82,6 @@ func readEvents(dir fs.FS) ([]nodelog.Line, error) {
 		}
 		all = append(all, nodelog.Line{At: at, Text: fmt.Sprintf("%s %s → %s, invoked at %s", o.ClientName(), o.Call(), o.Response(), checker.Clock(o.Invoke))})
 	})
-	sortEvents(all)
 	return all, err
 }
 

@@ -38,7 +38,7 @@ func (s *Session) openJournal() error {
 	if err != nil {
 		return err
 	}
-	s.journal = &journal{file: f, out: checker.NewWriter(f)}
+	s.journal = &journal{file: f, out: checker.NewWriter(f), written: make([]int, s.Clients)}
 	return nil
 }
 
@@ -51,18 +51,10 @@ func (j *journal) flush(s *Session, now world.Time) {
 	j.lastFlush = now
 	var ops []checker.Op
 	for i, r := range s.recs {
-		if i == len(j.written) {
-			j.written = append(j.written, 0)
-		}
 		r.From(j.written[i], func(o *checker.Op) { ops = append(ops, *o) })
 		j.written[i] = r.Len()
 	}
-	write := func() { j.write(ops) }
-	if a, ok := s.Runtime.(interface{ away(func()) }); ok {
-		a.away(write)
-		return
-	}
-	write()
+	s.Runtime.(wallRuntime).outside(func() { j.write(ops) })
 }
 
 // write writes operations in an order in which no read precedes the write that it observed.

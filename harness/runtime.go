@@ -37,7 +37,7 @@ func (s simRuntime) GoBlocking(node world.NodeID, name string, f func(world.Proc
 // real time, other procs run meanwhile. Package process wraps client requests in it. In a simulated
 // world, Outside simply calls f, which must not block.
 func Outside(p world.Proc, f func()) {
-	if o, ok := p.(interface{ outside(func()) }); ok {
+	if o, ok := p.(lockedProc); ok {
 		o.outside(f)
 		return
 	}

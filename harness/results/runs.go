@@ -42,23 +42,20 @@ func findRuns(dir fs.FS) (runs []Run, broken []string, err error) {
 		switch {
 		case err != nil && name == ".":
 			return err
-		case err != nil:
-			return nil // removed concurrently or unreadable
+		case err != nil: // removed concurrently or unreadable
 		case e.IsDir() && strings.Count(name, "/") >= depthMax:
 			return fs.SkipDir
-		case !e.IsDir() && e.Name() == harness.ReportFile:
+		case e.IsDir():
+		case e.Name() == harness.ReportFile:
 			if run, ok := readCheckedHistory(dir, path.Dir(name)); ok {
 				runs = append(runs, run)
 			}
-			return nil
-		case e.IsDir() || e.Name() != harness.SummaryFile:
-			return nil
-		}
-		run, err := readRun(dir, path.Dir(name))
-		if err == nil {
-			runs = append(runs, run)
-		} else if !errors.Is(err, fs.ErrNotExist) { // a passing run removes its directory
-			broken = append(broken, name)
+		case e.Name() == harness.SummaryFile:
+			if run, err := readRun(dir, path.Dir(name)); err == nil {
+				runs = append(runs, run)
+			} else if !errors.Is(err, fs.ErrNotExist) { // a passing run removes its directory
+				broken = append(broken, name)
+			}
 		}
 		return nil
 	})
@@ -92,15 +89,12 @@ func readRun(dir fs.FS, name string) (Run, error) {
 // matches reports whether a run matches all filters and the search text of a query.
 func (r Run) matches(q url.Values) bool {
 	text := strings.ToLower(strings.Join(append([]string{r.Path, r.Kind, r.DetectedBy}, r.Reasons...), "\n"))
-	if !strings.Contains(text, strings.ToLower(strings.TrimSpace(q.Get("q")))) {
-		return false
-	}
 	for _, filter := range filterNames {
 		if want := q.Get(filter); want != "" && !slices.Contains(r.values(filter), want) {
 			return false
 		}
 	}
-	return true
+	return strings.Contains(text, strings.ToLower(strings.TrimSpace(q.Get("q"))))
 }
 
 // failureGroup is a group of runs with the same verdict and kind.
@@ -119,8 +113,7 @@ func groupFailures(all []Run) (groups []failureGroup) {
 		}
 		i := slices.IndexFunc(groups, func(g failureGroup) bool { return g.Verdict == r.Verdict && g.Kind == r.Kind })
 		if i < 0 {
-			groups = append(groups, failureGroup{Run: r, Times: 1})
-			continue
+			i, groups = len(groups), append(groups, failureGroup{Run: r})
 		}
 		if groups[i].Times++; r.HasReport && (!groups[i].HasReport || r.WallS < groups[i].WallS) {
 			groups[i].Run = r
