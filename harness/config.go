@@ -46,6 +46,9 @@ type Config struct {
 	Schedule string `json:"schedule,omitempty"`
 	// Unhealed ends the run after the fault phase, without healing or final reads.
 	Unhealed bool `json:"unhealed,omitempty"`
+	// SetupOnly ends the run once the system is ready and, if it is a SetupChecker, has checked its
+	// setup.
+	SetupOnly bool `json:"setup_only,omitempty"`
 
 	// Wall selects real time, which is not deterministic. System must then provide its own nodes,
 	// such as processes, and implement nemesis.Target.

@@ -25,6 +25,8 @@ const (
 	ShrunkDir = "small"
 	// ReplayDir holds the latest replay.
 	ReplayDir = "replay"
+	// LogsSuffix follows the name of a node in the directory that holds the node's own log files.
+	LogsSuffix = "-logs"
 )
 
 // partSuffix is the suffix of a file that is still being written.
@@ -46,7 +48,8 @@ func RemoveRun(dir string) error {
 		return Usagef("refusing to replace directory %s, which does not contain %s: move it or choose another -out", dir, SummaryFile)
 	}
 	for _, e := range entries {
-		if ext := filepath.Ext(e.Name()); slices.Contains(runFiles, e.Name()) || ext == ".log" || ext == partSuffix {
+		if ext := filepath.Ext(e.Name()); slices.Contains(runFiles, e.Name()) || ext == ".log" || ext == partSuffix ||
+			e.IsDir() && strings.HasSuffix(e.Name(), LogsSuffix) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
 		}
 	}

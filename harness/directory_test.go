@@ -65,9 +65,12 @@ func TestOnlyRunDirectoriesAreReplaced(t *testing.T) {
 	require.NoError(t, run(), "an empty directory")
 	oldLog, oldSmall := filepath.Join(c.Out, "n7.log"), filepath.Join(c.Out, harness.ShrunkDir)
 	require.NoError(t, errors.Join(os.WriteFile(oldLog, nil, 0o644), os.Mkdir(oldSmall, 0o755)))
+	oldLogs := filepath.Join(c.Out, "n7"+harness.LogsSuffix)
+	require.NoError(t, os.Mkdir(oldLogs, 0o755))
 	require.NoError(t, run(), "the directory of an earlier run")
 	require.NoFileExists(t, oldLog)
 	require.NoDirExists(t, oldSmall)
+	require.NoDirExists(t, oldLogs)
 
 	c.Out = t.TempDir()
 	mine := filepath.Join(c.Out, harness.ReportFile)

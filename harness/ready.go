@@ -3,6 +3,7 @@ package harness
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"ordeal/world"
 )
@@ -12,18 +13,51 @@ func (s *Session) awaitReady() error {
 	if !ok {
 		return nil
 	}
-	err, permanent := errors.New("no response yet"), permanentError{}
+	err := errors.New("no response yet")
 	s.Runtime.GoBlocking(s.NodeIDs.Helper, "ready", func(p world.Proc, locked func(func())) {
 		for retry := true; retry; {
 			now := system.Ready(p)
-			locked(func() { err, retry = now, now != nil && !s.stop && !errors.As(now, &permanent) })
+			locked(func() { err, retry = now, now != nil && !s.stop && !IsPermanent(now) })
 			if retry {
 				p.Sleep(progressInterval)
 			}
 		}
 	})
-	if s.Await(func() bool { return err != nil && permanent.error == nil }, StartTimeout) {
-		return permanent.error
+	if s.Await(func() bool { return err != nil && !IsPermanent(err) }, StartTimeout) {
+		return err
 	}
 	return fmt.Errorf("not ready after %v: %w", StartTimeout, err)
+}
+
+// setupCheckTimeout bounds SetupChecker.CheckSetup.
+const setupCheckTimeout = 5 * time.Minute
+
+// checkSetup makes the run INCONCLUSIVE if the system is a SetupChecker and fails its check.
+func (s *Session) checkSetup() {
+	system, ok := s.System.(SetupChecker)
+	if !ok {
+		return
+	}
+	err := fmt.Errorf("no result after %v", setupCheckTimeout)
+	s.awaitProc("check", setupCheckTimeout, func(world.Proc) func() {
+		warnings, result := system.CheckSetup(!s.Unhealed)
+		return func() { s.warnings, err = warnings, result }
+	})
+	if err != nil {
+		s.markInconclusive(KindInvalidSetup, err)
+	}
+}
+
+// awaitProc runs f in a proc that may block, and waits for at most limit. Only the function that f
+// returns may access the session.
+func (s *Session) awaitProc(name string, limit time.Duration, f func(world.Proc) (record func())) {
+	done := false
+	s.Runtime.GoBlocking(s.NodeIDs.Helper, name, func(p world.Proc, locked func(func())) {
+		record := f(p)
+		locked(func() {
+			done = true
+			record()
+		})
+	})
+	s.Await(func() bool { return !done }, limit)
 }

@@ -176,6 +176,10 @@ func (s *Session) Play() {
 		s.markInconclusive(KindNotStarted, err)
 		return
 	}
+	if s.SetupOnly {
+		s.checkSetup()
+		return
+	}
 	if _, real := s.System.(nemesis.Target); real {
 		s.ReadFrom = s.Stores
 	}

@@ -45,11 +45,15 @@ type Tally struct {
 	Faults map[string]FaultCount `json:"faults"`
 	// Reached is the number of runs that reached each declared state.
 	Reached map[string]int `json:"reached"`
+	// Warned is the number of runs with warnings, and Warning is the first of those.
+	Warned  int    `json:"warned,omitempty"`
+	Warning string `json:"warning,omitempty"`
 }
 
 // Add counts a run.
 func (t *Tally) Add(s *Summary) {
-	t.Merge(Tally{Runs: map[string]map[checker.Verdict]int{s.Workload: {s.Verdict: 1}}, Ops: s.Ops, VirtualS: s.VirtualS})
+	t.Merge(Tally{Runs: map[string]map[checker.Verdict]int{s.Workload: {s.Verdict: 1}}, Ops: s.Ops, VirtualS: s.VirtualS,
+		Warned: min(len(s.Warnings), 1), Warning: cmp.Or(s.Warnings...)})
 	for _, f := range s.Faults {
 		switch {
 		case f.Skipped != "":
@@ -80,6 +84,7 @@ func (t *Tally) Merge(o Tally) {
 	}
 	t.Ops = Ops{t.Ops.OK + o.Ops.OK, t.Ops.Failed + o.Ops.Failed, t.Ops.Unknown + o.Ops.Unknown}
 	t.VirtualS += o.VirtualS
+	t.Warned, t.Warning = t.Warned+o.Warned, cmp.Or(t.Warning, o.Warning)
 	for family, n := range o.Faults {
 		t.addFaults(family, n)
 	}
@@ -172,6 +177,9 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 	withNames(fmt.Sprintf("faults: %d of %d took effect", effective, all), "never", idle)
 	if len(t.Reached) > 0 {
 		withNames(fmt.Sprintf("states: %d of %d reached", len(t.Reached)-len(unreached), len(t.Reached)), "never", unreached)
+	}
+	if t.Warned > 0 {
+		fmt.Fprintf(w, "warning in %s: %s\n", plural(t.Warned, "run"), t.Warning)
 	}
 	for _, note := range notes {
 		fmt.Fprintln(w, note)

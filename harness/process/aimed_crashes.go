@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -20,10 +21,11 @@ import (
 type aimedCrashes struct {
 	sys *System
 
-	mu      sync.Mutex
-	stops   []func()
-	crashes uint64
-	last    string
+	mu    sync.Mutex
+	stops []func()
+	// crashes counts the crashes, and last describes the latest.
+	crashes atomic.Uint64
+	last    atomic.Value
 }
 
 const (
@@ -72,9 +74,8 @@ func (a *aimedCrashes) crashLoop(ctx context.Context, m *machine, on nemesis.Cra
 		if err := m.crashAndRestart(powerLoss); err != nil {
 			m.log.note(err.Error()) // healing restarts the node and reports any error
 		}
-		a.mu.Lock()
-		a.crashes, a.last = a.crashes+1, m.Name+" "+where
-		a.mu.Unlock()
+		a.last.Store(m.Name + " " + where)
+		a.crashes.Add(1)
 	}
 }
 
@@ -139,14 +140,6 @@ func (m *machine) signalUnlessPaused(s syscall.Signal) {
 	}
 }
 
-// startBackground runs f in a goroutine. stop cancels f's context and waits for f to return.
-func startBackground(ctx context.Context, f func(context.Context)) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var done sync.WaitGroup
-	done.Go(func() { f(ctx) })
-	return func() { cancel(); done.Wait() }
-}
-
 func logUniform(low, high time.Duration) time.Duration {
 	return time.Duration(float64(low) * math.Pow(float64(high)/float64(low), rand.Float64()))
 }
@@ -164,16 +157,13 @@ func (a *aimedCrashes) awaitLeader(ctx context.Context, m *machine) (where strin
 // EndTargetedCrashes implements nemesis.TargetedCrashes.
 func (a *aimedCrashes) EndTargetedCrashes() (crashes uint64, last string) {
 	a.mu.Lock()
-	aims := a.stops
-	a.stops = nil
-	a.mu.Unlock()
-	for _, end := range aims {
-		end()
-	}
-	a.mu.Lock()
 	defer a.mu.Unlock()
-	crashes, a.crashes = a.crashes, 0
-	return crashes, a.last
+	for _, stop := range a.stops {
+		stop()
+	}
+	a.stops = nil
+	last, _ = a.last.Load().(string) // "" if there was no crash
+	return a.crashes.Swap(0), last
 }
 
 // crashAndRestart crashes and restarts the node, atomically with respect to other faults.
@@ -194,14 +184,4 @@ func (m *machine) crashAndRestart(powerLoss bool) error {
 		return nil
 	}
 	return m.startLocked()
-}
-
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

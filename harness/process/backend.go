@@ -1,12 +1,14 @@
 package process
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -65,8 +67,9 @@ type localProgram struct {
 	*exec.Cmd
 	clock  *wallClock
 	family sandbox.Family
-	// drained is closed when all output of the processes is in the journal.
-	drained <-chan struct{}
+	// output, if not nil, is the pipe from which logged copies the output to the node's log.
+	output *os.File
+	logged sync.WaitGroup
 }
 
 // drainTimeout bounds the wait for the output, because a process outside the family may hold the pipe
@@ -79,51 +82,37 @@ func (p *localProgram) wait() string {
 	if p.clock != nil {
 		p.clock.awaitUntraced()
 	}
-	how := exitStatus(p.Wait())
-	p.family.End() // children would hold ports and write after a power loss
-	select {
-	case <-p.drained:
-	case <-time.After(drainTimeout):
-	}
+	how := cmp.Or(p.Wait(), errExitedNormally).Error()
+	p.family.End()                                             // children would hold ports and write after a power loss
+	_ = p.output.SetReadDeadline(time.Now().Add(drainTimeout)) // fails if the output has ended
+	p.logged.Wait()
 	if p.clock != nil {
 		_ = p.clock.close()
 	}
 	return how
 }
 
-func exitStatus(err error) string {
-	if err == nil {
-		return "exit code 0"
-	}
-	return err.Error()
-}
+var errExitedNormally = errors.New("exit code 0")
 
 func (b *localBackend) start(c *exec.Cmd) (program, error) {
-	if c.SysProcAttr == nil {
-		c.SysProcAttr = &syscall.SysProcAttr{}
-	}
-	c.SysProcAttr.Setpgid = true
-	if err := OwnTempDir(c, b.dir); err != nil {
+	if err := ownTempDir(c, b.dir); err != nil {
 		return nil, err
 	}
-	started, drained, err := b.log.attach(c)
+	r, w, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	defer started()
-	p := &localProgram{Cmd: c, drained: drained}
-	p.family, err = sandbox.StartFamily(func() (int, error) {
-		if err := b.launch(p); err != nil {
-			return 0, err
-		}
-		return p.Process.Pid, nil
-	})
+	defer w.Close() // the process has its own descriptor
+	c.Stdout, c.Stderr = w, w
+	p := &localProgram{Cmd: c, output: r}
+	p.logged.Go(func() { b.log.read(r) })
+	p.family, err = sandbox.StartFamily(c, func() error { return b.launch(p) })
 	return p, err
 }
 
-// OwnTempDir sets the TMPDIR of a node's command to dir+".tmp", unless the command sets its own.
+// ownTempDir sets the TMPDIR of a node's command to dir+".tmp", unless the command sets its own.
 // Some servers delete temporary files that could belong to other instances.
-func OwnTempDir(c *exec.Cmd, dir string) error {
+func ownTempDir(c *exec.Cmd, dir string) error {
 	if c.Env = c.Environ(); slices.ContainsFunc(c.Env, func(v string) bool {
 		return strings.HasPrefix(v, "TMPDIR=") && v != "TMPDIR="+os.Getenv("TMPDIR")
 	}) {
@@ -134,37 +123,39 @@ func OwnTempDir(c *exec.Cmd, dir string) error {
 }
 
 // launch starts the process on the node's disk, in its network and with its clock.
-func (b *localBackend) launch(p *localProgram) error {
-	wrappers := 0
-	started := func() error { return nil }
+func (b *localBackend) launch(p *localProgram) (err error) {
+	sandbox.KillWithParent(p.SysProcAttr) // tests of adapters have no sandbox
+	wrappers, started := 0, func() error { return nil }
 	if b.disk != nil {
-		after, err := b.disk.Wrap(p.Cmd)
-		if err != nil {
+		if started, err = b.disk.Wrap(p.Cmd); err != nil {
 			return err
 		}
-		wrappers, started = 1, after
+		wrappers++
 	}
 	return b.net.Start(b.id, func() (int, error) {
-		if !b.clocks {
-			if err := p.Start(); err != nil {
-				return 0, err
-			}
-			return p.Process.Pid, started()
+		// started reports why the exec failed
+		if err := errors.Join(b.startWithClock(p, wrappers), started()); err != nil {
+			return 0, err
 		}
-		k, err := startClocked(p.Cmd, wrappers)
-		if err != nil && !errors.Is(err, errors.ErrUnsupported) {
-			return 0, errors.Join(err, started()) // started reports why the exec failed
-		}
-		if err == nil {
-			if p.clock, err = k, k.set(b.clockOffset); errors.Is(err, nemesis.ErrClockUnreachable) {
-				err = nil // a shell's server gets the offset when it starts
-			}
-		} else {
-			b.log.note(err.Error())
-			err = nil
-		}
-		return p.Process.Pid, errors.Join(err, started())
+		return p.Process.Pid, nil
 	})
+}
+
+// startWithClock starts the process, with an adjustable clock if possible.
+func (b *localBackend) startWithClock(p *localProgram, wrappers int) (err error) {
+	if !b.clocks {
+		return p.Start()
+	}
+	if p.clock, err = startClocked(p.Cmd, wrappers); errors.Is(err, errors.ErrUnsupported) {
+		b.log.note(err.Error())
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if err := p.clock.set(b.clockOffset); !errors.Is(err, nemesis.ErrClockUnreachable) {
+		return err
+	}
+	return nil // a shell's server gets the offset when it starts
 }
 
 // Before a power cut, each sync of the node's disk is delayed by powerCutSyncDelay. The power is

@@ -1,210 +1,307 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
-	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/internal/sandbox"
 	"ordeal/workloads"
+	"ordeal/world"
 )
 
 // checkDir is the directory, below -out, that a failed check leaves behind.
 const checkDir = "check"
 
-// runCheck performs a run without faults, in which the nodes are ready only once their clients have
-// passed CheckClient. It returns an error if they never are. Any other failure is left to the runs
-// that follow.
-func (c *command) runCheck(ctx context.Context, d *harness.Driver, box *sandbox.Sandbox) error {
+// runCheck starts the system, calls CheckSetup and prints its warnings. It returns an error if the
+// system does not start or fails the check.
+func (c *command) runCheck(ctx context.Context, d *harness.Driver) error {
 	fmt.Fprintln(c.status, "checking the start of the nodes and the client")
-	cfg := c.Config
-	cfg.checkClients = true
-	c.install(d, box, cfg)
 	run := harness.Config{System: d.System, Wall: d.Wall, Workload: harness.DefaultWorkload, Nemesis: "none", Seed: d.Seed,
-		Duration: time.Millisecond, Clients: 1, Unhealed: true}
+		Duration: time.Millisecond, Clients: 1, Unhealed: d.Unhealed, SetupOnly: true, FailedOnly: true}
+	logs := ""
 	if d.Out != "" {
 		run.Out = filepath.Join(d.Out, checkDir)
+		logs = "\nthe logs of the nodes are in " + run.Out
 	}
 	s, err := d.Run(ctx, run)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case s.Kind == harness.KindNotStarted:
-		reason := strings.TrimPrefix(strings.Join(s.Reasons, "; "), harness.KindNotStarted+": ")
-		if run.Out != "" {
-			reason += "\nthe logs of the nodes are in " + run.Out
-		}
-		return errors.New("the check failed: " + reason)
-	case run.Out != "":
-		return harness.RemoveRun(run.Out)
+	} else if s.Err() != nil {
+		return fmt.Errorf("the check failed: %s; -check=false skips it%s", strings.Join(s.Reasons, "; "), logs)
+	}
+	for _, warning := range s.Warnings {
+		fmt.Fprintln(c.status, "warning:", warning)
 	}
 	return nil
 }
 
-// checkClients runs CheckClient on every store. A key's value is unknown after an error, so each
-// call uses new keys.
-func (s *System) checkClients() error {
-	for _, m := range s.stores() {
-		err := withTimeout(commandTimeout, func(ctx context.Context) error {
-			c, err := s.cfg.Adapter.Dial(ctx, m.Node)
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			return CheckClient(ctx, c, fmt.Sprintf("check/%s/%d/2", m.Name, time.Now().UnixNano()), false)
+const (
+	// A call must return within deadlineGrace after its deadline. shortDeadline is the timeout of
+	// the calls that are expected to fail.
+	shortDeadline, deadlineGrace = 300 * time.Millisecond, 2 * time.Second
+	// anyPort is a port whose addresses show whether the network has proxies.
+	anyPort = 20101
+	// callsTimeout bounds one attempt of checkCalls, and refusalTimeout the writes to a killed store.
+	callsTimeout, refusalTimeout = 30 * time.Second, 5 * time.Second
+	// checkRetryInterval is the pause before a failed step of the check is repeated.
+	checkRetryInterval = 100 * time.Millisecond
+	// Before a fault, checkWriters clients write for writeDuration, at most writesMax times each.
+	checkWriters, writeDuration, writesMax = 8, 100 * time.Millisecond, 1000
+)
+
+// setupCheck holds the state of CheckSetup. Its methods are safe for concurrent use.
+type setupCheck struct {
+	sys  *System
+	keys atomic.Int64
+
+	mu sync.Mutex
+	// warnings holds the first warning of each format.
+	warnings map[string]string
+}
+
+// CheckSetup implements harness.SetupChecker. It tests each call of every store's client with
+// unusual values, and then pauses and kills the nodes during writes. The system must be ready.
+//
+// An error describes a client that would falsify verdicts. A warning describes a result that a
+// correct client may have: a missing operation, an imprecise error, or an anomaly of the server.
+func (s *System) CheckSetup(kill bool) (warnings []string, err error) {
+	c := &setupCheck{sys: s, warnings: map[string]string{}}
+	// Concurrent transactions could conflict even on different keys.
+	for _, n := range s.Stores() {
+		err := c.retry(callsTimeout, n, func(ctx context.Context) error {
+			// A key's value is unknown after an error, so each attempt has its own.
+			return s.withClient(ctx, n, func(client Client) error { return checkCalls(ctx, client, c.newKey()+"/2", c.warn) })
 		})
-		if errors.Is(err, ErrWrongResult) {
-			return harness.Permanent(fmt.Errorf("client of %s: %w; -check=false skips this check", m.Name, err))
-		} else if err != nil {
-			return fmt.Errorf("client of %s: %w; -check=false skips this check", m.Name, err)
+		if err != nil {
+			return nil, err
 		}
 	}
-	if err := checkLeader(s.cfg.Adapter, s.nodes[0].Stores(), leaderCheckTimeout); err != nil {
-		return harness.Permanent(err)
+	if err := checkLeader(s.cfg.Adapter, s.Stores(), leaderCheckTimeout); err != nil {
+		return nil, err
+	}
+	err = c.checkFault("paused", c.pauseAll)
+	if err == nil && kill {
+		err = c.checkFault("killed", c.killStores)
+	}
+	if errors.Is(err, errNoRecovery) {
+		c.warn("the check is incomplete: %v", err)
+		err = nil // the runs will report the server
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Sorted(maps.Values(c.warnings)), err
+}
+
+func (c *setupCheck) warn(format string, args ...any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.warnings[format] = cmp.Or(c.warnings[format], fmt.Sprintf(format, args...))
+}
+
+func (c *setupCheck) newKey() string { return fmt.Sprint("check/", c.keys.Add(1)) }
+
+// retry repeats f, which uses a client of n, until it succeeds or fails permanently, for at most
+// harness.StartTimeout. timeout applies to each attempt.
+func (c *setupCheck) retry(timeout time.Duration, n *Node, f func(context.Context) error) error {
+	err := retry(harness.StartTimeout, checkRetryInterval, func() error {
+		return cmp.Or(harness.Permanent(c.sys.Aborted()), callWithin(timeout, f))
+	})
+	if err != nil {
+		return fmt.Errorf("client of %s: %w", n.Name, err)
 	}
 	return nil
 }
 
-// ErrWrongResult is wrapped by the error of CheckClient if a call succeeded with the wrong result.
-var ErrWrongResult = errors.New("wrong result")
+var (
+	errIgnoresDeadline = harness.Permanent(fmt.Errorf("a call did not return within %v after the deadline of its context", deadlineGrace))
+	errNoRecovery      = errors.New(harness.KindNoRecovery)
+)
 
-// TrickyValues returns values that break a protocol with incorrect framing.
-func TrickyValues() []string {
-	return []string{"", " ", "0", "null", "\x00", "\r\n$-1\r\n", "\"quoted\"", "\xff\xfe\x80", "später ☃", string(make([]byte, 5000))}
+// callWithin is like withTimeout, but abandons f and returns errIgnoresDeadline if f is late.
+func callWithin(limit time.Duration, f func(context.Context) error) error {
+	done := make(chan error, 1)
+	go func() { done <- withTimeout(limit, f) }()
+	// With two timers, a stall of this whole process cannot use up the grace period.
+	for _, wait := range []time.Duration{limit, deadlineGrace} {
+		select {
+		case err := <-done:
+			return err
+		case <-time.After(wait):
+		}
+	}
+	return errIgnoresDeadline
 }
 
-// staleMax is how long CheckClient waits for a stale read to catch up, unless it is strict.
-const staleMax = 2 * time.Second
+func (c *setupCheck) pauseAll() error {
+	return eachConcurrently(c.sys.nodes, func(m *machine) error { return processes{c.sys}.Pause(world.NodeID(m.ID)) })
+}
 
-// CheckClient tests the methods of a client with a fixed sequence of calls, and returns the first
-// error. It uses keys that start with key, which must be new, and reads key without its last two
-// bytes. Unless strict is set, it tolerates stale reads, a client without delete or
-// compare-and-swap, and a comparison that confuses an absent key with an empty value, which no
-// workload writes.
-func CheckClient(ctx context.Context, c Client, key string, strict bool) error {
-	expect := func(key string, want workloads.Value) error {
-		for end := time.Now().Add(staleMax); ; time.Sleep(errorPause) {
-			got, err := c.Get(ctx, key)
-			if err != nil || got == want {
-				return err
-			} else if strict || time.Now().After(end) {
-				return fmt.Errorf("%w: get %s returned %s, want %s", ErrWrongResult, key, describe(got), describe(want))
-			}
-		}
+// killStores kills the stores, and checks that writes are then reported to have no effect.
+func (c *setupCheck) killStores() error {
+	n, key := c.sys.nodes[0].Node, c.newKey()
+	if err := eachConcurrently(c.sys.stores(), (*machine).kill); err != nil || n.Listen(anyPort) != n.Addr(anyPort) {
+		return err // a proxy accepts connections even if its node is down
 	}
-	remove := func() error {
-		err := c.Delete(ctx, key)
-		if !strict && errors.Is(err, errors.ErrUnsupported) {
-			key += "0" // continue with a new key, which is absent
+	return permanentOnly(callWithin(refusalTimeout, func(ctx context.Context) error {
+		return c.sys.withClient(ctx, n, func(client Client) error {
+			_ = client.Put(ctx, key, "x") // it may use a connection that was open before the kill
+			_, swapErr := client.CompareAndSwap(ctx, key, absent, "x")
+			for _, err := range []error{swapErr, client.Put(ctx, key, "x"), client.Delete(ctx, key)} {
+				if !errors.Is(err, workloads.ErrNoEffect) {
+					c.warn("a write whose connection was refused is not reported to have no effect, which weakens the verdicts: %v", err)
+				}
+			}
 			return nil
-		}
+		})
+	}))
+}
+
+// permanentOnly returns err if it is permanent, and nil otherwise.
+func permanentOnly(err error) error {
+	if harness.IsPermanent(err) {
 		return err
 	}
-	steps := []func() error{func() error { return expect(key, absent) }, remove} // deleting an absent key is not an error
-	for _, value := range TrickyValues() {
-		steps = append(steps,
-			func() error { return c.Put(ctx, key, value) },
-			func() error { return expect(key, workloads.Some(value)) })
-	}
-	steps = append(steps, func() error { return expect(key[:len(key)-2], absent) }, remove, func() error { return expect(key, absent) })
-	for _, step := range steps {
-		if err := step(); err != nil {
-			return err
-		}
-	}
-	write := func(w conditionalWrite) (workloads.Swap, error) { return c.CompareAndSwap(ctx, key, w.old, w.value) }
-	writes := slices.DeleteFunc(slices.Clone(swaps), func(w conditionalWrite) bool { return !strict && w.before != w.old && w.before.Value == w.old.Value })
-	err := checkConditionalWrites(key, writes, write, three, expect)
-	if d, ok := c.(workloads.CompareAndDeleter); ok && err == nil {
-		write = func(w conditionalWrite) (workloads.Swap, error) { return d.CompareAndDelete(ctx, key, w.old.Value) }
-		err = checkConditionalWrites(key, deletes, write, absent, expect)
-	}
-	if x, ok := c.(workloads.Transactions); ok && err == nil {
-		return checkTransactions(ctx, x, key, strict)
-	} else if !strict && errors.Is(err, workloads.ErrNoEffect) {
-		return nil
+	return nil
+}
+
+// checkWriter is a client that writes new keys and remembers the results.
+type checkWriter struct {
+	Client
+	*setupCheck
+	node *Node
+	// acked is the last key whose write succeeded. rejected has the errors of the writes that were
+	// reported to have no effect.
+	acked    string
+	rejected map[string]error
+}
+
+func (w *checkWriter) put(ctx context.Context) error {
+	key := w.newKey()
+	err := w.Put(ctx, key, "x")
+	if err == nil {
+		w.acked = key
+	} else if errors.Is(err, workloads.ErrNoEffect) {
+		w.rejected[key] = err
 	}
 	return err
 }
 
-// describe formats a value for an error, and shortens a long one.
-func describe(v workloads.Value) string {
-	if !v.Found {
-		return "no value"
+// checkFault injects a fault that stops all stores while clients write, and heals it. state
+// describes the nodes during the fault. After an error, the clients stay open, because a call may
+// still be in progress.
+func (c *setupCheck) checkFault(state string, inject func() error) error {
+	stores := c.sys.Stores()
+	var writers []*checkWriter
+	for i := range checkWriters {
+		writers = append(writers, &checkWriter{setupCheck: c, node: stores[i%len(stores)], rejected: map[string]error{}})
 	}
-	return fmt.Sprintf("%.20q (%d bytes)", v.Value, len(v.Value))
-}
-
-// checkTransactions checks read-modify-write transactions on two keys. The last one only reads, and
-// may be stale unless strict is set.
-func checkTransactions(ctx context.Context, c workloads.Transactions, key string, strict bool) error {
-	keys := []string{key + "/a", key + "/b"}
-	longer := func(old []workloads.Value) (writes []checker.KV) {
-		for i, k := range keys {
-			writes = append(writes, checker.KV{Key: k, Value: old[i].Value + "\x00"})
-		}
-		return writes
+	if err := eachConcurrently(writers, (*checkWriter).connect); err != nil {
+		return err
 	}
-	for _, step := range []struct {
-		change func([]workloads.Value) []checker.KV
-		seen   workloads.Value
-	}{
-		{longer, workloads.Value{}}, {longer, workloads.Some("\x00")}, {nil, workloads.Some("\x00\x00")},
-	} {
-		seen, err := c.Transact(ctx, keys, step.change)
-		if err != nil {
-			return err
-		} else if !slices.Equal(seen, []workloads.Value{step.seen, step.seen}) && (strict || step.change != nil) {
-			return fmt.Errorf("%w: a transaction read %+v, want %s twice", ErrWrongResult, seen, describe(step.seen))
-		}
+	injected, done := context.WithCancelCause(context.Background())
+	time.AfterFunc(writeDuration, func() { done(inject()) })
+	err := eachConcurrently(writers, func(w *checkWriter) error { return w.writeThrough(injected, state) })
+	if <-injected.Done(); context.Cause(injected) != context.Canceled {
+		err = context.Cause(injected)
+	}
+	processes{c.sys}.Resume()
+	if err != nil {
+		return fmt.Errorf("while the nodes were %s: %w", state, err)
+	}
+	if err = c.awaitRecovery(); err == nil {
+		err = eachConcurrently(writers, (*checkWriter).verify)
+	}
+	if err != nil {
+		return fmt.Errorf("after the nodes were %s: %w", state, err)
+	}
+	for _, w := range writers {
+		w.Close()
 	}
 	return nil
 }
 
-// conditionalWrite describes a conditional write of value that expects old, issued while the key's actual
-// value is before.
-type conditionalWrite struct {
-	before, old workloads.Value
-	value       string
+// connect dials, and writes until that succeeds.
+func (w *checkWriter) connect() error {
+	return w.retry(commandTimeout, w.node, func(ctx context.Context) error {
+		if w.Client == nil {
+			client, err := w.sys.cfg.Adapter.Dial(ctx, w.node)
+			if err != nil {
+				return err
+			}
+			w.Client = client
+		}
+		return w.put(ctx)
+	})
 }
 
-var (
-	absent, empty   = workloads.Value{}, workloads.Some("")
-	one, two, three = workloads.Some("one"), workloads.Some("two"), workloads.Some("three")
-
-	// swaps starts with an absent key and ends with the value three. deletes continues from there.
-	swaps = []conditionalWrite{
-		{absent, one, "two"}, {absent, empty, "two"}, {absent, absent, "one"}, {one, absent, "two"},
-		{one, two, "three"}, {one, one, ""}, {empty, absent, "two"}, {empty, empty, "three"},
+// writeThrough writes until the fault has been injected, and then makes calls that must time out
+// or fail.
+func (w *checkWriter) writeThrough(injected context.Context, state string) (err error) {
+	for i := 0; i < writesMax && err == nil && injected.Err() == nil; i++ {
+		err = callWithin(shortDeadline, w.put)
 	}
-	deletes = []conditionalWrite{{three, two, ""}, {three, three, ""}, {absent, three, ""}}
-)
-
-// checkConditionalWrites performs conditional writes and checks their results, and that the key then
-// has the value last. It returns the first error.
-func checkConditionalWrites(key string, steps []conditionalWrite, write func(conditionalWrite) (workloads.Swap, error),
-	last workloads.Value, expect func(string, workloads.Value) error) error {
-	for _, step := range steps {
-		if err := expect(key, step.before); err != nil {
-			return err
-		}
-		got, err := write(step)
-		matches := step.before == step.old
-		call := fmt.Sprintf("a conditional write that expects %s, on a key with %s,", describe(step.old), describe(step.before))
-		switch {
-		case err != nil && (matches || !errors.Is(err, workloads.ErrNoEffect)):
-			return err // a client may fail without effect if it cannot confirm that the key has another value
-		case got.Swapped != matches:
-			return fmt.Errorf("%w: %s returned swapped=%t", ErrWrongResult, call, got.Swapped)
-		case !matches && got.Seen != nil && *got.Seen != step.before:
-			return fmt.Errorf("%w: %s observed %s", ErrWrongResult, call, describe(*got.Seen))
+	<-injected.Done()
+	get := func(ctx context.Context) error { return readKey(ctx, w, ReadyKey) }
+	for _, call := range []func(context.Context) error{w.put, get, w.put} {
+		if harness.IsPermanent(err) {
+			break
+		} else if err = callWithin(shortDeadline, call); err == nil {
+			w.warn("a call succeeded while the nodes were %s", state)
 		}
 	}
-	return expect(key, last)
+	return permanentOnly(err)
+}
+
+// awaitRecovery restarts the nodes that are down, and waits until a new client can write to each
+// store. The error wraps errNoRecovery.
+func (c *setupCheck) awaitRecovery() error {
+	err := retry(harness.StartTimeout, watchInterval, func() error {
+		return cmp.Or(eachConcurrently(c.sys.nodes, (*machine).start), c.sys.Ready(nil))
+	})
+	if err == nil {
+		err = eachConcurrently(c.sys.Stores(), func(n *Node) error {
+			return c.retry(commandTimeout, n, func(ctx context.Context) error {
+				return c.sys.withClient(ctx, n, func(client Client) error { return client.Put(ctx, c.newKey(), "x") })
+			})
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", errNoRecovery, err)
+	}
+	return nil
+}
+
+// verify checks that the client works again, and that the results of its writes hold.
+func (w *checkWriter) verify() error {
+	acked := w.acked
+	if err := w.connect(); err != nil {
+		return fmt.Errorf("new clients can write, but an old one does not reconnect: %w", err)
+	}
+	return w.retry(commandTimeout, w.node, func(ctx context.Context) error {
+		for key, cause := range w.rejected {
+			if got, err := w.Get(ctx, key); err != nil {
+				return err
+			} else if got.Found {
+				return wrongResult("a put took effect, but its error (%v) was reported to have no effect", cause)
+			}
+		}
+		if len(w.sys.Stores()) > 1 {
+			return nil // replication may lose acknowledged writes
+		}
+		_, err := awaitValue(ctx, w, acked, workloads.Some("x"))
+		if harness.IsPermanent(err) {
+			w.warn("an acknowledged write was lost: %v", err)
+			return nil
+		}
+		return err
+	})
 }

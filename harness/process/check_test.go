@@ -3,11 +3,13 @@ package process
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/harness"
 	"ordeal/workloads"
 )
 
@@ -21,7 +23,7 @@ type mapClient struct {
 func (c *mapClient) Close() {}
 
 func (c *mapClient) Get(_ context.Context, key string) (workloads.Value, error) {
-	if c.gets++; c.flaw == "stale" && c.gets == 2 {
+	if c.gets++; c.flaw == "stale" && c.gets == 3 {
 		return absent, nil
 	}
 	return c.data[key], nil
@@ -52,24 +54,29 @@ func (c *mapClient) CompareAndSwap(ctx context.Context, key string, old workload
 	return workloads.Swap{Swapped: true}, c.Put(ctx, key, value)
 }
 
-func TestCheckClient(t *testing.T) {
+func TestCheckCalls(t *testing.T) {
 	t.Parallel()
-	for _, c := range []struct {
-		flaw   string
-		strict bool
-		want   error
-	}{
-		{"", true, nil},
-		{"trims", true, ErrWrongResult},
-		{"always swaps", false, ErrWrongResult},
-		{"stale", true, ErrWrongResult},
-		{"stale", false, nil},
-		{"no swap", true, workloads.ErrNoEffect},
-		{"no swap", false, nil},
-		{"no delete", true, errors.ErrUnsupported},
-		{"no delete", false, nil},
+	for _, c := range []struct{ flaw, err, warning string }{
+		{flaw: ""},
+		{flaw: "trims", err: "wrong result: get"},
+		{flaw: "always swaps", err: "returned swapped=true"},
+		{flaw: "stale", warning: "a read returned a stale value"},
+		{flaw: "no swap", warning: "always fails, so the runs cannot test it"},
+		{flaw: "no delete", warning: "deletes are not tested"},
 	} {
-		client := &mapClient{data: map[string]workloads.Value{}, flaw: c.flaw}
-		require.ErrorIs(t, CheckClient(t.Context(), client, "key/1", c.strict), c.want, "%+v", c)
+		t.Run(c.flaw, func(t *testing.T) {
+			t.Parallel()
+			warnings := ""
+			err := checkCalls(t.Context(), &mapClient{data: map[string]workloads.Value{}, flaw: c.flaw}, "key/1",
+				func(format string, args ...any) { warnings += fmt.Sprintf(format, args...) })
+			if c.err != "" {
+				require.ErrorContains(t, err, c.err)
+				require.True(t, harness.IsPermanent(err))
+				return
+			}
+			require.NoError(t, err)
+			require.Contains(t, warnings, c.warning)
+			require.Equal(t, c.warning == "", warnings == "", warnings)
+		})
 	}
 }

@@ -92,12 +92,7 @@ func (n *Node) StartClient(cmd *exec.Cmd) (*ClientProcess, error) {
 func (n *Node) Abort(err error) { n.clients.aborted.CompareAndSwap(nil, &err) }
 
 // Aborted implements harness.Aborter.
-func (s *System) Aborted() error {
-	if s.clients == nil {
-		return nil
-	}
-	return *cmp.Or(s.clients.aborted.Load(), new(error))
-}
+func (s *System) Aborted() error { return *cmp.Or(s.clients.aborted.Load(), new(error)) }
 
 // stop stops all processes. The exits that it causes do not abort the run.
 func (c *clientProcesses) stop() {
@@ -117,16 +112,9 @@ func (p *ClientProcess) startLocal(cmd *exec.Cmd) (err error) {
 	if p.Stdout, err = cmd.StdoutPipe(); err != nil {
 		return err
 	}
-	cmd.Stderr, cmd.WaitDelay, cmd.SysProcAttr = &p.stderr, drainTimeout, &syscall.SysProcAttr{Setpgid: true}
-	drained := make(chan struct{})
-	close(drained) // cmd.Wait drains the standard error
-	family, err := sandbox.StartFamily(func() (int, error) {
-		if err := cmd.Start(); err != nil {
-			return 0, err
-		}
-		return cmd.Process.Pid, nil
-	})
-	p.program = &localProgram{Cmd: cmd, family: family, drained: drained}
+	cmd.Stderr, cmd.WaitDelay = &p.stderr, drainTimeout
+	family, err := sandbox.StartFamily(cmd, cmd.Start)
+	p.program = &localProgram{Cmd: cmd, family: family}
 	return err
 }
 

@@ -2,6 +2,7 @@ package process
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -36,18 +37,12 @@ type wallClock struct {
 // programs, such as the disk's, that exec before the real program. A shell is followed until it
 // execs its server.
 //
-// If this machine does not support such a clock, the command is still started, and the error wraps
-// errors.ErrUnsupported. After any other error, the command is not running.
+// The machine must permit tracing. If its kernel does not support such a clock, the command is
+// still started, and the error wraps errors.ErrUnsupported. After any other error, the command is
+// not running.
 //
 // The calling thread becomes the parent of the process, which matters for Pdeathsig.
 func startClocked(c *exec.Cmd, execs int) (*wallClock, error) {
-	why := probeClockSupport()
-	if why != nil {
-		if err := c.Start(); err != nil {
-			return nil, err
-		}
-		return nil, clockUnsupportedError(why)
-	}
 	// Only the tracing thread can detach.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -59,7 +54,7 @@ func startClocked(c *exec.Cmd, execs int) (*wallClock, error) {
 		return k, k.followShell(pid)
 	}
 	close(k.untraced)
-	why = k.install(pid)
+	why := k.install(pid)
 	if err := syscall.PtraceDetach(pid); err != nil {
 		return nil, fmt.Errorf("detach from process: %w", err)
 	}
@@ -84,55 +79,24 @@ func clockUnsupportedError(why error) error {
 	return fmt.Errorf("cannot adjust the process's clock: %w: %w", why, errors.ErrUnsupported)
 }
 
-// probeClockSupport probes once, with a process that never runs, whether clocks can be installed.
-var probeClockSupport = sync.OnceValue(func() error {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	c := exec.Command("/proc/self/exe")
-	if err := startTraced(c, 0); err != nil {
-		return err
-	}
-	memory, _, err := installClockCode(c.Process.Pid)
-	if err == nil {
-		memory.Close()
-	}
-	c.Process.Kill()
-	c.Wait()
-	return err
-})
-
 // startTraced starts a command and stops it before the first instruction of its final program.
 func startTraced(c *exec.Cmd, execs int) error {
-	if c.SysProcAttr == nil {
-		c.SysProcAttr = &syscall.SysProcAttr{}
-	}
+	c.SysProcAttr = cmp.Or(c.SysProcAttr, &syscall.SysProcAttr{})
 	c.SysProcAttr.Ptrace = true
 	if err := c.Start(); err != nil {
 		return err
 	}
 	pid := c.Process.Pid
-	if _, err := awaitStop(pid); err != nil {
+	if _, err := awaitStop(pid); err != nil || execs == 0 {
 		return err
 	}
-	for signal := 0; execs > 0; {
-		if err := syscall.PtraceSetOptions(pid, syscall.PTRACE_O_TRACEEXEC); err != nil {
-			return fmt.Errorf("trace process: %w", err)
-		}
-		if err := syscall.PtraceCont(pid, signal); err != nil {
-			return fmt.Errorf("continue process: %w", err)
-		}
-		status, err := awaitStop(pid)
-		if err != nil {
-			return err
-		}
-		signal = 0
-		if status.TrapCause() == syscall.PTRACE_EVENT_EXEC {
-			execs--
-		} else {
-			signal = int(status.StopSignal())
-		}
+	if err := errors.Join(syscall.PtraceSetOptions(pid, syscall.PTRACE_O_TRACEEXEC), syscall.PtraceCont(pid, 0)); err != nil {
+		return fmt.Errorf("trace process: %w", err)
 	}
-	return nil
+	return awaitExec(pid, func() bool {
+		execs--
+		return execs == 0
+	})
 }
 
 // awaitStop waits until the process stops. If the process exits, it is left for c.Wait to reap.

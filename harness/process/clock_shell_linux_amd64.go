@@ -35,7 +35,7 @@ func (c *wallClock) followShell(pid int) error {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := ptrace(unix.PTRACE_SEIZE, pid, unix.PTRACE_O_TRACEEXEC)
-		if seized <- err; err == nil && awaitServer(pid) {
+		if seized <- err; err == nil && awaitExec(pid, func() bool { return !isShell(pid) }) == nil {
 			_ = c.install(pid)            // on failure, jumps report no effect
 			_ = syscall.PtraceDetach(pid) // fails if the process was killed
 		}
@@ -47,24 +47,24 @@ func (c *wallClock) followShell(pid int) error {
 	return clockUnsupportedError(why)
 }
 
-// awaitServer lets a seized shell run until it execs a program that is not a shell. It returns
-// false if the shell exits.
-func awaitServer(pid int) bool {
+// awaitExec lets a traced process run until an exec after which final returns true. It returns an
+// error if the process exits.
+func awaitExec(pid int, final func() bool) error {
 	for {
 		status, err := awaitStop(pid)
 		if err != nil {
-			return false
+			return err
 		}
 		request, signal := unix.PTRACE_CONT, 0
 		switch event := int(status >> 16); {
-		case event == unix.PTRACE_EVENT_EXEC && !isShell(pid):
-			return true
+		case event == unix.PTRACE_EVENT_EXEC && final():
+			return nil
 		case event == unix.PTRACE_EVENT_STOP && status.StopSignal() != syscall.SIGTRAP:
 			request = unix.PTRACE_LISTEN // stay paused until SIGCONT
 		case event == 0:
 			signal = int(status.StopSignal())
 		}
-		_ = ptrace(request, pid, signal) // if the shell was killed, the next wait reports it
+		_ = ptrace(request, pid, signal) // if the process was killed, the next wait reports it
 	}
 }
 

@@ -45,7 +45,9 @@ func startClockProcess(t *testing.T, c *exec.Cmd, execs int) (*clockProcess, *wa
 	require.NoError(t, err)
 	c.Stderr = os.Stderr
 	k, err := startClocked(c, execs)
-	if errors.Is(err, errors.ErrUnsupported) {
+	if errors.Is(err, syscall.EPERM) && c.Process == nil {
+		t.Skip("tracing is not permitted")
+	} else if errors.Is(err, errors.ErrUnsupported) {
 		c.Process.Kill()
 		c.Wait()
 		t.Skip(err)
@@ -174,7 +176,9 @@ func TestClockOfMissingProgram(t *testing.T) {
 	require.Error(t, err)
 	require.NotErrorIs(t, err, errors.ErrUnsupported)
 	c := exec.Command("true")
-	_, err = startClocked(c, 1)
+	if _, err = startClocked(c, 1); errors.Is(err, syscall.EPERM) {
+		t.Skip("tracing is not permitted")
+	}
 	require.Error(t, err, "the program never calls exec")
 	require.NoError(t, c.Wait())
 }

@@ -13,7 +13,7 @@ import (
 func (s *System) adapterCapabilities() (parts []any) {
 	a := s.cfg.Adapter
 	if s.leaders != nil {
-		parts = append(parts, leaderFinder{s})
+		parts = append(parts, s.leaders)
 		if t, ok := As[Transfer](a); ok {
 			parts = append(parts, leaderTransferer{s, t})
 		}
@@ -30,11 +30,6 @@ func (s *System) adapterCapabilities() (parts []any) {
 	return parts
 }
 
-type leaderFinder struct{ sys *System }
-
-// Leader implements nemesis.Leaders.
-func (s leaderFinder) Leader() world.NodeID { return world.NodeID(s.sys.leaders.await()) }
-
 type leaderTransferer struct {
 	sys     *System
 	adapter Transfer
@@ -42,7 +37,7 @@ type leaderTransferer struct {
 
 // TransferLeader implements nemesis.Transfers.
 func (s leaderTransferer) TransferLeader(_ world.Proc, _ uint64, to world.NodeID) error {
-	from := s.sys.leaders.current()
+	from := s.sys.leaders.current.Load()
 	if from == 0 {
 		return errors.New("no known leader")
 	}
@@ -54,21 +49,9 @@ func (s leaderTransferer) TransferLeader(_ world.Proc, _ uint64, to world.NodeID
 // commandTimeout is the timeout for a command to a node.
 const commandTimeout = 10 * time.Second
 
-// withTimeout calls f with a deadline.
-func withTimeout(limit time.Duration, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
-	return f(ctx)
-}
-
 type adminCommander struct {
-	sys     *System
-	adapter Maintenance
-}
-
-// AdminCommands implements nemesis.AdminCommands.
-func (s adminCommander) AdminCommands() []string {
-	return s.adapter.AdminCommands()
+	sys *System
+	Maintenance
 }
 
 // adminCommandTimeout is the timeout for an admin command. It is short because no other fault can start
@@ -78,7 +61,7 @@ const adminCommandTimeout = 3 * time.Second
 // RunAdminCommand implements nemesis.AdminCommands.
 func (s adminCommander) RunAdminCommand(_ world.Proc, n world.NodeID, name string) error {
 	return withTimeout(adminCommandTimeout, func(ctx context.Context) error {
-		return s.adapter.Do(ctx, s.sys.node(n).Node, name)
+		return s.Do(ctx, s.sys.node(n).Node, name)
 	})
 }
 
@@ -89,19 +72,15 @@ type memberReplacer struct{ sys *System }
 
 // ReplaceMember implements nemesis.MemberReplacements.
 func (s memberReplacer) ReplaceMember(_ world.Proc, id world.NodeID) error {
-	m, members := s.sys.node(id), s.sys.cfg.Adapter.(Members)
-	via := s.sys.otherServingStore(m)
-	if via == nil {
-		return errors.New("no other node is serving")
-	}
-	if err := withTimeout(commandTimeout, func(ctx context.Context) error { return members.Remove(ctx, via.Node, m.Node) }); err != nil {
+	m := s.sys.node(id)
+	if err := s.sys.changeMembers(Members.Remove, m, commandTimeout); err != nil {
 		return fmt.Errorf("remove %s: %w", m.Name, err)
 	}
 	if err := m.kill(); err != nil {
 		return err
 	}
-	m.setRemoved(true)
-	if err := m.wipe(); err != nil {
+	m.removed.Store(true)
+	if err := m.backend.wipe(); err != nil {
 		return err
 	}
 	return s.sys.rejoin(m)
@@ -117,25 +96,20 @@ const (
 // rejoin adds a removed node as a new member and starts it. Each restart retries this until it
 // succeeds.
 func (s *System) rejoin(m *machine) error {
-	err := errors.New("no other node is serving")
-	for end := time.Now().Add(rejoinTimeout); err != nil && time.Now().Before(end); time.Sleep(leaderPollInterval) {
-		if via := s.otherServingStore(m); via != nil {
-			err = withTimeout(rejoinAttemptTimeout, func(ctx context.Context) error { return s.cfg.Adapter.(Members).Add(ctx, via.Node, m.Node) })
-		}
-	}
+	err := retry(rejoinTimeout, leaderPollInterval, func() error { return s.changeMembers(Members.Add, m, rejoinAttemptTimeout) })
 	if err != nil {
 		return fmt.Errorf("add %s again: %w", m.Name, err)
 	}
-	m.setRemoved(false)
+	m.rejoined()
 	return m.start()
 }
 
-// otherServingStore returns a serving store other than m, or nil.
-func (s *System) otherServingStore(m *machine) *machine {
-	for _, o := range s.stores() {
-		if o != m && o.isUp() && s.checkServing(o) == nil {
-			return o
+// changeMembers adds or removes m through another store that is serving.
+func (s *System) changeMembers(change func(Members, context.Context, *Node, *Node) error, m *machine, limit time.Duration) error {
+	for _, via := range s.stores() {
+		if via != m && via.isUp() && s.checkServing(via) == nil {
+			return withTimeout(limit, func(ctx context.Context) error { return change(s.cfg.Adapter.(Members), ctx, via.Node, m.Node) })
 		}
 	}
-	return nil
+	return errors.New("no other node is serving")
 }

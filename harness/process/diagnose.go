@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -60,19 +61,43 @@ func (s *System) Diagnose() (cause string, events []checker.Event) {
 		switch e := m.exits(); {
 		case err == nil:
 		case e.consecutive > 0 && (time.Since(e.last) < crashLoopWindow || !m.isUp()):
-			text := m.Name + " " + e.String()
+			text := m.title() + " " + e.String()
 			exiting = append(exiting, text)
 			if !e.crashed && (events == nil || e.failed < events[1].At) {
 				events = []checker.Event{{At: e.started, Text: m.Name + " started"}, {At: e.failed, Text: text}}
 			}
 		default:
-			others = append(others, fmt.Sprintf("%s is not serving (%v)%s", m.Name, err, logSuffix(m.likelyCause())))
+			others = append(others, fmt.Sprintf("%s is not serving (%v)%s", m.title(), err, logSuffix(m.likelyCause())))
 		}
 	}
 	if len(exiting) == 0 {
 		exiting = others
 	}
+	if services := s.failingServices(); services != "" && len(exiting) > 0 {
+		exiting = slices.Insert(exiting, 0, services)
+	}
 	return strings.Join(exiting, "; "), events
+}
+
+// failingServices names the services that have exited repeatedly and recently, or returns "". It
+// precedes any other cause, because stores fail without their services. Unlike a crash loop, it
+// includes a service that seemed to serve in between, as one without a readiness probe always does.
+func (s *System) failingServices() string {
+	var all []string
+	for _, m := range s.services() {
+		if e := m.recentExits.Load(); e != nil && e.consecutive > 1 && time.Since(e.last) < crashLoopWindow {
+			all = append(all, fmt.Sprintf("%s keeps exiting, with %s%s", m.title(), e.status, logSuffix(e.line)))
+		}
+	}
+	return strings.Join(all, "; ")
+}
+
+// title returns the node's name, and marks a node that stores no data as a service.
+func (m *machine) title() string {
+	if m.Role != nemesis.RoleStore {
+		return "service " + m.Name
+	}
+	return m.Name
 }
 
 // exitHistory describes the unexpected exits of a node's process. It has the details of the first
@@ -103,6 +128,11 @@ func (m *machine) recordExit(started world.Time, status string) {
 	}
 	e.consecutive, e.last = e.consecutive+1, time.Now()
 	m.lastExits.Store(&e)
+	recent := e
+	if before := m.recentExits.Load(); before != nil && time.Since(before.last) < crashLoopWindow {
+		recent.consecutive = before.consecutive + 1
+	}
+	m.recentExits.Store(&recent)
 }
 
 func (e exitHistory) inCrashLoop() bool {

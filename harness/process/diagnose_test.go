@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/internal/network"
+	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -81,7 +82,8 @@ func (*scriptAdapter) Ready(context.Context, *Node) error { return errors.New("n
 func newScriptSystem(t *testing.T, a *scriptAdapter) (*System, *machine) {
 	net, err := network.NewPlain()
 	require.NoError(t, err)
-	s := &System{cfg: Config{Adapter: a, Nodes: 1}, net: net}
+	s := New(Config{Adapter: a, Nodes: 1})
+	s.net = net
 	s.ready.Store(true)
 	var clock atomic.Int64
 	dir := t.TempDir()
@@ -114,6 +116,23 @@ func TestDiagnoseShowsFirstFailedStart(t *testing.T) {
 	line := m.log.Since(2)[0]
 	require.Equal(t, "Error: log is corrupt", line.Text)
 	require.Equal(t, []world.Time{line.At - 1, line.At}, []world.Time{events[0].At, events[1].At})
+}
+
+// TestDiagnoseNamesService checks that a service that keeps exiting is named first, although it
+// counts as serving whenever it runs.
+func TestDiagnoseNamesService(t *testing.T) {
+	t.Parallel()
+	s, store := newScriptSystem(t, &scriptAdapter{script: "echo fatal: no bucket; exit 1"})
+	service, err := s.newMachine(&Node{ID: 2, Name: "s3", Role: nemesis.RolePD, Dir: t.TempDir()}, t.TempDir(), store.log.now)
+	require.NoError(t, err)
+	s.nodes = append(s.nodes, service)
+	for range 2 {
+		require.NoError(t, service.start())
+		<-service.run.exited
+		service.lastExits.Store(nil) // as after a successful probe
+	}
+	cause, _ := s.Diagnose()
+	require.Regexp(t, `^service s3 keeps exiting, with exit status 1, log: "fatal: no bucket"; n1 is not serving`, cause)
 }
 
 // powerCutBackend ends a process as soon as its power is cut, as the simulation does.

@@ -18,6 +18,10 @@ const (
 
 var netKinds = []string{netAuto, netNamespaces, netProxies, netPlain}
 
+var networks = map[string]func() (network.Network, error){
+	netNamespaces: network.NewNamespaces, netProxies: network.NewProxies, netPlain: network.NewPlain,
+}
+
 // NodesMax is the maximum number of data nodes.
 const NodesMax = 15
 
@@ -33,7 +37,7 @@ func (c *command) selectFeatures(a sandbox.Features) {
 			missing("packet loss and reordering", a.Namespaces)
 		}
 	}
-	c.Network = networkFactory(kind, c.Nodes)
+	c.Network = networks[kind]
 	has = append(has, "network faults using "+kind)
 	switch {
 	case c.noDisk:
@@ -54,13 +58,4 @@ func (c *command) selectFeatures(a sandbox.Features) {
 		text += "; unavailable: " + strings.Join(lacks, ", ")
 	}
 	fmt.Fprintln(c.status, text)
-}
-
-func networkFactory(kind string, nodes int) func() (network.Network, error) {
-	if kind == netPlain {
-		return func() (network.Network, error) { return network.NewPlain() }
-	}
-	return func() (network.Network, error) {
-		return network.New(network.Options{Nodes: nodes, Proxies: kind == netProxies})
-	}
 }

@@ -2,10 +2,10 @@ package process
 
 import (
 	"context"
-	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
+	"ordeal/checker/report"
 	"ordeal/world"
 )
 
@@ -18,15 +18,10 @@ type leaderTracker struct {
 	// stop ends the polling.
 	stop func()
 
-	mu    sync.Mutex
-	spans []Leadership
-}
-
-// Leadership records that a node has been the leader since a given time. Node 0 means that no
-// leader was known.
-type Leadership struct {
-	Node  int
-	Since world.Time
+	// current is the ID of the leader, or 0 if none is known.
+	current atomic.Int64
+	// history lists the leaders in time order. It may be read once the polling has ended.
+	history []report.Leader
 }
 
 // leaderPollInterval is the interval for polling the nodes for leadership.
@@ -53,53 +48,41 @@ func watchLeaders(a Adapter, nodes []*machine, now func() world.Time) *leaderTra
 // poll polls all nodes concurrently. If several claim to be the leader, it prefers the new one.
 func (l *leaderTracker) poll() {
 	isLeader := make([]bool, len(l.nodes))
-	var all sync.WaitGroup
-	for i, m := range l.nodes {
+	_ = eachConcurrently(l.nodes, func(m *machine) (err error) { // a failing node is not the leader
 		if m.isUp() {
-			// a failing node is not the leader
-			all.Go(func() { isLeader[i], _ = queryNode(l.adapter.Leads, m.Node) })
+			isLeader[m.ID-1], err = queryNode(l.adapter.Leads, m.Node)
 		}
-	}
-	all.Wait()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	last, leader := l.leader(), 0
+		return err
+	})
+	last, leader := int(l.current.Load()), 0
 	for i, m := range l.nodes {
 		if isLeader[i] && (leader == 0 || m.ID != last) {
 			leader = m.ID
 		}
 	}
-	if len(l.spans) == 0 || leader != last {
-		l.spans = append(l.spans, Leadership{Node: leader, Since: l.now()})
+	if l.current.Store(int64(leader)); len(l.history) == 0 || leader != last {
+		l.history = append(l.history, report.Leader{Region: singleRegion, Store: world.NodeID(leader), From: l.now(), Term: uint64(len(l.history) + 1)})
 	}
 }
 
-// leader returns the ID of the leader, or 0 if none is known. l.mu must be held.
-func (l *leaderTracker) leader() int {
-	if len(l.spans) == 0 {
-		return 0
-	}
-	return l.spans[len(l.spans)-1].Node
-}
-
-func (l *leaderTracker) current() int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.leader()
-}
-
-// await is like current but waits up to leaderTimeout for an election to finish.
-func (l *leaderTracker) await() int {
+// Leader implements nemesis.Leaders. It waits up to leaderTimeout for an election to finish.
+func (l *leaderTracker) Leader() world.NodeID {
 	for end := time.Now().Add(leaderTimeout); ; time.Sleep(leaderPollInterval / 4) {
-		if leader := l.current(); leader != 0 || time.Now().After(end) {
-			return leader
+		if leader := l.current.Load(); leader != 0 || time.Now().After(end) {
+			return world.NodeID(leader)
 		}
 	}
 }
 
-// all returns the history of leaders in time order.
-func (l *leaderTracker) all() []Leadership {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.Clone(l.spans)
+// singleRegion is the region ID that reports use for the whole system, which is treated as one group.
+const singleRegion = 1
+
+// AddToReport implements harness.Reporter. It adds the history of leaders and the nodes' logs.
+func (s *System) AddToReport(page *report.Data) {
+	if s.leaders != nil {
+		page.Ranges, page.Leaders = []report.Range{{Region: singleRegion, To: report.Open}}, s.leaders.history
+	}
+	for _, m := range s.nodes {
+		page.Logs = append(page.Logs, m.log.Since(0)...)
+	}
 }

@@ -28,6 +28,8 @@ type links struct {
 	lateSince uint64
 	// degraded is ordered oldest first. The newest fault on either end of a link applies.
 	degraded []degradation
+	// applied is the state that the network has.
+	applied map[directedLink]world.Link
 }
 
 type directedLink struct{ from, to world.NodeID }
@@ -42,11 +44,31 @@ type degradation struct {
 }
 
 func newLinks(net network.Network, nodes []nemesis.Node) *links {
-	return &links{net: net, nodes: nodes, cut: map[directedLink]bool{}, latency: map[directedLink]time.Duration{}}
+	return &links{net: net, nodes: nodes, cut: map[directedLink]bool{}, latency: map[directedLink]time.Duration{},
+		applied: map[directedLink]world.Link{}}
 }
 
-// update passes the current state of a link to the network. The caller holds s.mu.
-func (s *links) update(l directedLink) error {
+// change calls edit with s.mu held, and passes each link that has changed to the network.
+func (s *links) change(edit func()) (errs error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	edit()
+	for _, from := range s.nodes {
+		for _, to := range s.nodes {
+			l := directedLink{from.ID, to.ID}
+			if link := s.combined(l); l.from != l.to && link != s.applied[l] {
+				s.applied[l] = link
+				if err := s.net.Set(int(l.from), int(l.to), link); err != nil {
+					errs = errors.Join(errs, fmt.Errorf("set link from node %d to %d: %w", l.from, l.to, err))
+				}
+			}
+		}
+	}
+	return errs
+}
+
+// combined returns the effect of all faults on a link. s.mu must be held.
+func (s *links) combined(l directedLink) world.Link {
 	link := world.Link{Cut: s.cut[l], Latency: s.latency[l]}
 	for _, d := range s.degraded {
 		if d.node == l.from || d.node == l.to {
@@ -54,75 +76,44 @@ func (s *links) update(l directedLink) error {
 		}
 	}
 	link.Replay = 0 // unsupported: it must not make a link count as faulty
-	if err := s.net.Set(int(l.from), int(l.to), link); err != nil {
-		return fmt.Errorf("set link from node %d to %d: %w", l.from, l.to, err)
-	}
-	return nil
-}
-
-// updateNode updates all links from and to a node.
-func (s *links) updateNode(n world.NodeID) (err error) {
-	for _, m := range s.nodes {
-		if m.ID != n {
-			err = errors.Join(err, s.update(directedLink{n, m.ID}), s.update(directedLink{m.ID, n}))
-		}
-	}
-	return err
-}
-
-func (s *links) setCut(l directedLink, cut bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.cut[l] != cut {
-		s.cut[l] = cut
-		_ = s.update(l)
-	}
+	return link
 }
 
 // Cut implements nemesis.Links.
-func (s *links) Cut(from, to world.NodeID) { s.setCut(directedLink{from, to}, true) }
+func (s *links) Cut(from, to world.NodeID) {
+	_ = s.change(func() { s.cut[directedLink{from, to}] = true })
+}
 
 // Uncut implements nemesis.Links.
-func (s *links) Uncut(from, to world.NodeID) { s.setCut(directedLink{from, to}, false) }
+func (s *links) Uncut(from, to world.NodeID) {
+	_ = s.change(func() { delete(s.cut, directedLink{from, to}) })
+}
 
 // HealNetwork implements nemesis.Links.
-func (s *links) HealNetwork() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for l, cut := range s.cut {
-		if cut {
-			s.cut[l] = false
-			_ = s.update(l)
-		}
-	}
-}
+func (s *links) HealNetwork() { _ = s.change(func() { clear(s.cut) }) }
 
 // MessagesCut implements nemesis.Links. It counts packets, or segments of a stream.
 func (s *links) MessagesCut() uint64 { return s.net.Effects().Cut }
 
 // DegradeLinks implements nemesis.LinkQuality.
 func (s *links) DegradeLinks(family string, n world.NodeID, f world.LinkFault) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.degraded = slices.DeleteFunc(s.degraded, func(d degradation) bool { return d.family == family && d.node == n })
-	s.degraded = append(s.degraded, degradation{family: family, node: n, fault: f, since: s.net.Effects()})
-	return s.updateNode(n)
+	return s.change(func() {
+		s.degraded = slices.DeleteFunc(s.degraded, func(d degradation) bool { return d.family == family && d.node == n })
+		s.degraded = append(s.degraded, degradation{family: family, node: n, fault: f, since: s.net.Effects()})
+	})
 }
 
 // RestoreLinks implements nemesis.LinkQuality. It returns the effects since the family's oldest
 // fault began. They include those of other families, because the network counts all together.
 func (s *links) RestoreLinks(family string) world.LinkEffects {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	ended := slices.DeleteFunc(slices.Clone(s.degraded), func(d degradation) bool { return d.family != family })
-	if len(ended) == 0 {
-		return world.LinkEffects{}
-	}
-	since, now := ended[0].since, s.net.Effects()
-	s.degraded = slices.DeleteFunc(s.degraded, func(d degradation) bool { return d.family == family })
-	for _, d := range ended {
-		_ = s.updateNode(d.node)
-	}
+	var since, now world.LinkEffects
+	ends := func(d degradation) bool { return d.family == family }
+	_ = s.change(func() {
+		if i := slices.IndexFunc(s.degraded, ends); i >= 0 {
+			since, now = s.degraded[i].since, s.net.Effects()
+		}
+		s.degraded = slices.DeleteFunc(s.degraded, ends)
+	})
 	return world.LinkEffects{
 		Lost: now.Lost - since.Lost, Duplicated: now.Duplicated - since.Duplicated,
 		Reordered: now.Reordered - since.Reordered, Delayed: now.Delayed - since.Delayed,
@@ -131,25 +122,21 @@ func (s *links) RestoreLinks(family string) world.LinkEffects {
 
 // Delay implements nemesis.Latencies.
 func (s *links) Delay(from, to world.NodeID, late time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.latency) == 0 {
-		s.lateSince = s.net.Effects().Late
-	}
-	s.latency[directedLink{from, to}] = late
-	_ = s.update(directedLink{from, to})
+	_ = s.change(func() {
+		if len(s.latency) == 0 {
+			s.lateSince = s.net.Effects().Late
+		}
+		s.latency[directedLink{from, to}] = late
+	})
 }
 
 // EndDelays implements nemesis.Latencies.
 func (s *links) EndDelays() (late uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.latency) == 0 {
-		return 0
-	}
-	for l := range s.latency {
-		delete(s.latency, l)
-		_ = s.update(l)
-	}
-	return s.net.Effects().Late - s.lateSince
+	_ = s.change(func() {
+		if len(s.latency) > 0 {
+			late = s.net.Effects().Late - s.lateSince
+		}
+		clear(s.latency)
+	})
+	return late
 }

@@ -23,14 +23,16 @@ type machine struct {
 	run     *incarnation
 	// clockOffset is the clock's offset from the true time. It persists across restarts.
 	clockOffset time.Duration
-	// removed is set while the node is removed from the cluster.
-	removed bool
 	// retired is set when the run is over, and prevents restarts.
 	retired bool
 
 	// lastExits is nil if the node has served since its last unexpected exit. It is atomic because it
 	// is written while another goroutine may hold mu.
 	lastExits atomic.Pointer[exitHistory]
+	// recentExits is like lastExits, but its count restarts only after crashLoopWindow without an exit.
+	recentExits atomic.Pointer[exitHistory]
+	// removed is set while the node is removed from the cluster.
+	removed atomic.Bool
 	// paused is set while a fault has stopped the node's processes.
 	paused atomic.Bool
 	// served is set once the current or last process has been seen serving.
@@ -90,12 +92,7 @@ func (m *machine) startLocked() error {
 }
 
 // exits returns the unexpected exits since the node last served.
-func (m *machine) exits() exitHistory {
-	if e := m.lastExits.Load(); e != nil {
-		return *e
-	}
-	return exitHistory{}
-}
+func (m *machine) exits() exitHistory { return *cmp.Or(m.lastExits.Load(), &exitHistory{}) }
 
 // isRunningLocked reports whether the process is running. m.mu must be held.
 func (m *machine) isRunningLocked() bool {
@@ -208,22 +205,13 @@ func (m *machine) healDisk() uint64 {
 	return m.backend.heal()
 }
 
-// setRemoved records that the node was removed from the cluster, or that it rejoins as a new
-// member.
-func (m *machine) setRemoved(out bool) {
+// rejoined records that the removed node has been added as a new member.
+func (m *machine) rejoined() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.removed, m.Joins = out, true
+	m.Joins = true
+	m.removed.Store(false)
 }
-
-func (m *machine) isRemoved() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.removed
-}
-
-// wipe deletes all of the node's data. The node must not be running.
-func (m *machine) wipe() error { return m.backend.wipe() }
 
 // jumpClock moves the node's clock.
 func (m *machine) jumpClock(by time.Duration) error {

@@ -139,7 +139,9 @@ func (c *command) prepare(ctx context.Context, d *harness.Driver) (err error) {
 	if automatic {
 		c.simulated = true
 		if reason := c.needsRealTime(); reason != "" {
-			c.useRealTime(reason, !sandbox.Inside())
+			if err := c.useRealTime(reason, !sandbox.Inside()); err != nil {
+				return err
+			}
 		}
 	}
 	if err := cmp.Or(c.check(), c.chooseWorkloads(&d.Config)); err != nil {
@@ -156,21 +158,19 @@ func (c *command) prepare(ctx context.Context, d *harness.Driver) (err error) {
 	if err := c.createDirs(box, &d.Config); err != nil {
 		return err
 	}
-	if !c.simulated {
-		c.selectFeatures(box.Features)
-	}
-	if c.checkSetup && d.ReplayPath == "" && d.Nemesis != harness.ListValue {
-		err := c.runCheck(ctx, d, box)
+	if c.install(d, box); c.checkSetup && d.ReplayPath == "" && d.Nemesis != harness.ListValue {
+		err := c.runCheck(ctx, d)
 		if err != nil && automatic && c.simulated {
-			c.useRealTime("in simulated time, "+err.Error(), true)
-			c.selectFeatures(box.Features)
-			err = c.runCheck(ctx, d, box)
+			if err = c.useRealTime("in simulated time, "+err.Error(), true); err == nil {
+				c.install(d, box)
+				err = c.runCheck(ctx, d)
+			}
 		}
 		if err != nil {
 			return harness.Usagef("%w", err)
 		}
 	}
-	if c.install(d, box, c.Config); c.simulated {
+	if c.simulated {
 		d.Options["simulated"] = "true"
 		if d.ReplayPath == "" {
 			d.SetDefault("duration", simulatedDuration)
@@ -179,13 +179,13 @@ func (c *command) prepare(ctx context.Context, d *harness.Driver) (err error) {
 	return nil
 }
 
-// install makes the driver perform its runs with cfg.
-func (c *command) install(d *harness.Driver, box *sandbox.Sandbox, cfg Config) {
-	if cfg.Settings.Simulated, d.Wall = c.simulated, !c.simulated; c.simulated {
-		d.System, d.Executor = nil, &simulator{Config: cfg, sandbox: box, program: c.self, args: c.selfArgs, pauses: c.pauses}
+// install makes the driver perform its runs in the selected kind of time.
+func (c *command) install(d *harness.Driver, box *sandbox.Sandbox) {
+	if c.Settings.Simulated, d.Wall = c.simulated, !c.simulated; c.simulated {
+		d.System, d.Executor = nil, &simulator{Config: c.Config, sandbox: box, program: c.self, args: c.selfArgs, pauses: c.pauses}
 	} else {
-		cfg.Stopped = d.Console.Done
-		d.System, d.Executor = New(cfg), nil
+		c.selectFeatures(box.Features)
+		d.System, d.Executor = New(c.Config), nil
 	}
 }
 
@@ -199,11 +199,16 @@ func (c *command) needsRealTime() string {
 	return c.defaults.RealTime
 }
 
-// useRealTime gives up on simulated time, and prints the reason if announce is set.
-func (c *command) useRealTime(reason string, announce bool) {
+// useRealTime gives up on simulated time, and prints the reason if announce is set. It returns a
+// usage error if a flag requires simulated time.
+func (c *command) useRealTime(reason string, announce bool) error {
+	if harness.IsSet(c.flags, "pauses") {
+		return harness.Usagef("-pauses does not apply in real time; remove it. Simulated time is unavailable: %s", reason)
+	}
 	if c.simulated = false; announce {
 		fmt.Fprintf(c.status, "running in real time, so failures cannot be replayed exactly: %s\n", reason)
 	}
+	return nil
 }
 
 // builtVariable passes the results of build into the sandbox.
@@ -224,7 +229,7 @@ func (c *command) build(fallBack bool) error {
 	}
 	if reason := err; err != nil && c.simulated && fallBack {
 		if err = c.fetch(false); err == nil {
-			c.useRealTime(reason.Error(), true)
+			err = c.useRealTime(reason.Error(), true)
 		}
 	}
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os/exec"
+	"slices"
 	"time"
 
 	"ordeal/harness/internal/network"
@@ -83,20 +84,12 @@ func (n *Node) Listen(port int) string { return n.net.Listen(n.ID, port) }
 func (n *Node) Addr(port int) string { return n.net.Addr(n.ID, port) }
 
 // Stores returns the nodes that store data.
-func (n *Node) Stores() (all []*Node) {
-	for _, m := range n.All {
-		if m.Role == nemesis.RoleStore {
-			all = append(all, m)
-		}
-	}
-	return all
+func (n *Node) Stores() []*Node {
+	return slices.DeleteFunc(slices.Clone(n.All), func(m *Node) bool { return m.Role != nemesis.RoleStore })
 }
 
 // queryTimeout is the timeout for a status query, such as whether a node is the leader.
 const queryTimeout = 500 * time.Millisecond
-
-// query calls f with the timeout of a status query.
-func query(f func(context.Context) error) error { return withTimeout(queryTimeout, f) }
 
 // queryNode calls an adapter's method for a node, with the timeout of a status query.
 func queryNode[T any](method func(context.Context, *Node) (T, error), n *Node) (T, error) {

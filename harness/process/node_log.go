@@ -4,8 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"io"
-	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -31,24 +29,6 @@ const (
 	// to usageLinesMax lines of usage text after them.
 	lastLinesMax, usageLinesMax = 200, 1000
 )
-
-// attach redirects a command's output to the journal. The first result must be called after
-// starting the command, even if that failed. drained is closed at the end of the output.
-func (j *nodeLog) attach(c *exec.Cmd) (started func(), drained <-chan struct{}, err error) {
-	r, w, err := os.Pipe()
-	if err != nil {
-		return nil, nil, err
-	}
-	c.Stdout, c.Stderr = w, w
-	done := make(chan struct{})
-	return func() {
-		w.Close()
-		go func() {
-			j.read(r)
-			close(done)
-		}()
-	}, done, nil
-}
 
 // read logs lines until all writers have closed the pipe.
 func (j *nodeLog) read(r io.ReadCloser) {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -40,7 +41,11 @@ func TestMain(m *testing.M) {
 		return
 	}
 	if mode := os.Getenv(commandVariable); mode != "" {
-		os.Exit(process.NewDriver(adapter{mode}, "", "trial", nil).Main(os.Args[1:]))
+		var a process.Adapter = adapter{mode}
+		if flaw, ok := strings.CutPrefix(mode, "check:"); ok {
+			a = checkedAdapter{adapter{"careful"}, flaw}
+		}
+		os.Exit(process.NewDriver(a, "", "trial", nil).Main(os.Args[1:]))
 	}
 	os.Exit(m.Run())
 }
@@ -195,8 +200,15 @@ func (c *client) call(ctx context.Context, r request) (a testResponse, err error
 	}
 	due, _ := ctx.Deadline()
 	_ = c.conn.SetDeadline(due) // the request fails in that case
+	// JSON strings cannot hold arbitrary bytes, so values are stored in quoted form.
+	if r.Value = strconv.Quote(r.Value); r.Old.Found {
+		r.Old.Value = strconv.Quote(r.Old.Value)
+	}
 	if err = json.NewEncoder(c.conn).Encode(r); err == nil {
 		err = c.in.Decode(&a)
+	}
+	if err == nil && a.Value.Found {
+		a.Value.Value, err = strconv.Unquote(a.Value.Value)
 	}
 	if err != nil {
 		c.Close()

@@ -1,8 +1,9 @@
 package process
 
 import (
-	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -20,27 +21,29 @@ type Digests interface {
 const convergenceTimeout = 5 * time.Second
 
 // CompareReplicas implements harness.Replicated.
-func (s *System) CompareReplicas(world.Proc) (differ string) {
+func (s *System) CompareReplicas(world.Proc) (differ string, err error) {
 	d, ok := As[Digests](s.cfg.Adapter)
 	if !ok {
-		return ""
+		return "", nil
 	}
-	for end := time.Now().Add(convergenceTimeout); ; time.Sleep(leaderPollInterval) {
+	err = retry(convergenceTimeout, leaderPollInterval, func() error {
 		var digests, named []string
-		var failed error
-		for _, m := range s.stores() {
-			digest, err := queryNode(d.Digest, m.Node)
-			digests, named = append(digests, digest), append(named, m.Name+" has "+digest)
-			failed = cmp.Or(failed, err)
+		differ = ""
+		for _, n := range s.Stores() {
+			digest, err := queryNode(d.Digest, n)
+			if err != nil {
+				return fmt.Errorf("digest of %s: %w", n.Name, err)
+			}
+			digests, named = append(digests, digest), append(named, n.Name+" has "+digest)
 		}
-		late := time.Now().After(end)
-		switch {
-		case failed == nil && len(slices.Compact(digests)) == 1:
-			return ""
-		case failed != nil && late:
-			return "" // unreadable nodes are reported elsewhere
-		case late:
-			return strings.Join(named, ", ")
+		if len(slices.Compact(digests)) > 1 {
+			differ = strings.Join(named, ", ")
+			return errors.New(differ)
 		}
+		return nil
+	})
+	if differ != "" {
+		return differ, nil
 	}
+	return "", err
 }

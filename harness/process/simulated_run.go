@@ -16,11 +16,10 @@ const simulatedVariable = "ORDEAL_SIMULATED"
 // runPlan is the configuration passed to a simulated run. Equal plans produce identical runs.
 type runPlan struct {
 	harness.Config
-	Settings     Settings
-	Nodes        int
-	Timeout      time.Duration
-	Pauses       int
-	CheckClients bool
+	Settings Settings
+	Nodes    int
+	Timeout  time.Duration
+	Pauses   int
 }
 
 // worldSeed returns the seed for all randomness except the fault schedule.
@@ -28,8 +27,7 @@ func (p runPlan) worldSeed() uint64 { return harness.WorldSeed(p.Seed, p.SecondS
 
 func (s *simulator) plan(t harness.Config) runPlan {
 	t.Options = nil // the other fields hold the parsed values
-	return runPlan{Config: t, Settings: s.Settings, Nodes: s.Nodes, Timeout: s.Timeout, Pauses: s.pauses,
-		CheckClients: s.checkClients}
+	return runPlan{Config: t, Settings: s.Settings, Nodes: s.Nodes, Timeout: s.Timeout, Pauses: s.pauses}
 }
 
 // runSimulated performs the run that this process was started for, in simulated time.
@@ -48,7 +46,7 @@ func runSimulated(a Adapter) error {
 	}
 	host.reseed()
 	cfg := Config{Adapter: a, Settings: p.Settings, Nodes: p.Nodes, Timeout: p.Timeout, simulation: host, Disks: true, Clocks: true,
-		checkClients: p.CheckClients, Network: func() (network.Network, error) { return simulatedNetwork{host}, nil }}
+		Network: func() (network.Network, error) { return simulatedNetwork{host}, nil }}
 	t := p.Config
 	t.System, t.Wall, t.Out, t.Replay = New(cfg), true, reportDir, replayPlaceholder
 	_, err = new(harness.Driver).Run(context.Background(), t)

@@ -35,12 +35,8 @@ type Config struct {
 	simulation *simulation
 	// Timeout bounds each client request.
 	Timeout time.Duration
-	// checkClients makes readiness include CheckClient on every store.
-	checkClients bool
 	// dryRun starts no processes. It is used to list the supported faults.
 	dryRun bool
-	// Stopped, if not nil, is called after all nodes have exited.
-	Stopped func()
 }
 
 // System is a harness.System whose nodes are processes. It implements nemesis.Target, with the
@@ -69,7 +65,9 @@ type System struct {
 }
 
 // New returns a system that has not started.
-func New(cfg Config) *System { return &System{cfg: cfg} }
+func New(cfg Config) *System {
+	return &System{cfg: cfg, clients: new(clientProcesses), aimed: new(aimedCrashes)}
+}
 
 var _ interface {
 	harness.System
@@ -77,6 +75,8 @@ var _ interface {
 	harness.Stopper
 	harness.Aborter
 	harness.Supervised
+	harness.SetupChecker
+	harness.Replicated
 	harness.Documenter
 	nemesis.Target
 } = (*System)(nil)
@@ -165,14 +165,26 @@ func (s *System) Ready(world.Proc) error {
 	if err := s.Aborted(); err != nil {
 		return harness.Permanent(err)
 	}
+	err := s.checkAllServing()
+	if err == nil && !s.ready.Swap(true) {
+		s.cfg.simulation.reseed()
+	}
+	if services := s.failingServices(); err != nil && services != "" {
+		return fmt.Errorf("%s; %w", services, err)
+	}
+	return err
+}
+
+// checkAllServing performs the adapter's setup, and returns the first reason why a node is not ready.
+func (s *System) checkAllServing() error {
 	for _, m := range s.nodes {
 		if e := m.exits(); e.inCrashLoop() {
-			return harness.Permanent(fmt.Errorf("%s %v", m.Name, e))
+			return harness.Permanent(fmt.Errorf("%s %v", m.title(), e))
 		}
 	}
 	for _, m := range s.nodes {
 		if m.unexpectedExit() != "" {
-			return fmt.Errorf("%s %v", m.Name, m.exits())
+			return fmt.Errorf("%s %v", m.title(), m.exits())
 		}
 	}
 	if a, ok := As[Setup](s.cfg.Adapter); ok && !s.isSetUp {
@@ -184,16 +196,8 @@ func (s *System) Ready(world.Proc) error {
 	}
 	for _, m := range s.nodes {
 		if err := s.checkServing(m); err != nil {
-			return fmt.Errorf("%s: %w%s", m.Name, err, logSuffix(m.likelyCause()))
+			return fmt.Errorf("%s: %w%s", m.title(), err, logSuffix(m.likelyCause()))
 		}
-	}
-	if s.cfg.checkClients && !s.ready.Load() {
-		if err := s.checkClients(); err != nil {
-			return err
-		}
-	}
-	if !s.ready.Swap(true) {
-		s.cfg.simulation.reseed()
 	}
 	return nil
 }
@@ -204,7 +208,7 @@ const ReadyKey = "ordeal-ready"
 // checkServing returns nil if the node is ready.
 func (s *System) checkServing(m *machine) error {
 	before := m.lastExits.Load()
-	err := s.probeReady(m)
+	err := withTimeout(queryTimeout, func(ctx context.Context) error { return s.probeReady(ctx, m.Node) })
 	// The node must be up, because the client may have used another node.
 	if err == nil && m.isUp() && m.lastExits.CompareAndSwap(before, nil) {
 		m.served.Store(true)
@@ -212,22 +216,28 @@ func (s *System) checkServing(m *machine) error {
 	return err
 }
 
-func (s *System) probeReady(m *machine) error {
+func (s *System) probeReady(ctx context.Context, n *Node) error {
 	if r, ok := s.cfg.Adapter.(Ready); ok {
-		return query(func(ctx context.Context) error { return r.Ready(ctx, m.Node) })
-	}
-	if m.Role != nemesis.RoleStore {
+		return r.Ready(ctx, n)
+	} else if n.Role != nemesis.RoleStore {
 		return nil
 	}
-	return query(func(ctx context.Context) error {
-		c, err := s.cfg.Adapter.Dial(ctx, m.Node)
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		_, err = c.Get(ctx, ReadyKey)
+	return s.withClient(ctx, n, func(c Client) error { return readKey(ctx, c, ReadyKey) })
+}
+
+func readKey(ctx context.Context, c Client, key string) error {
+	_, err := c.Get(ctx, key)
+	return err
+}
+
+// withClient calls f with a new client of n.
+func (s *System) withClient(ctx context.Context, n *Node, f func(Client) error) error {
+	c, err := s.cfg.Adapter.Dial(ctx, n)
+	if err != nil {
 		return err
-	})
+	}
+	defer c.Close()
+	return f(c)
 }
 
 // Client implements harness.System. Clients are assigned to stores round-robin. For a Native
@@ -259,14 +269,13 @@ func (s *System) Isolation() txn.Level {
 // lastAckTime returns the time at which a client last received an acknowledgment of a write.
 func (s *System) lastAckTime() time.Time { return time.Unix(0, s.lastAck.Load()) }
 
-func (s *System) stores() (all []*machine) {
-	for _, m := range s.nodes {
-		if m.Role == nemesis.RoleStore {
-			all = append(all, m)
-		}
-	}
-	return all
-}
+// Stores returns the nodes that store data. The system must have started.
+func (s *System) Stores() []*Node { return s.nodes[0].All[:s.cfg.Nodes] }
+
+func (s *System) stores() []*machine { return s.nodes[:s.cfg.Nodes] }
+
+// services returns the machines of the adapter's helpers.
+func (s *System) services() []*machine { return s.nodes[s.cfg.Nodes:] }
 
 // Stop implements harness.Stopper. It kills all nodes.
 func (s *System) Stop() error {
@@ -274,28 +283,21 @@ func (s *System) Stop() error {
 	if s.leaders != nil {
 		s.leaders.stop()
 	}
-	if s.clients != nil {
-		s.clients.stop()
-	}
-	if s.aimed != nil {
-		s.aimed.EndTargetedCrashes()
-	}
+	s.clients.stop()
+	s.aimed.EndTargetedCrashes()
 	for _, m := range s.nodes {
 		errs = append(errs, m.retire())
 	}
 	s.watchers.Wait()
 	for _, m := range s.nodes {
 		if s.outDir != "" && s.cfg.simulation == nil {
-			errs = append(errs, copyServerLogs(m.Dir, filepath.Join(s.outDir, m.Name+"-logs")))
+			errs = append(errs, copyServerLogs(m.Dir, filepath.Join(s.outDir, m.Name+harness.LogsSuffix)))
 		}
 		errs = append(errs, m.log.Close())
 		m.backend.close()
 	}
 	if s.net != nil {
 		errs = append(errs, s.net.Close())
-	}
-	if s.cfg.Stopped != nil {
-		s.cfg.Stopped()
 	}
 	return errors.Join(errs...)
 }

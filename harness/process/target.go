@@ -43,7 +43,7 @@ func (s *System) Crash(id world.NodeID) (nemesis.LostWrites, error) {
 // Restart implements nemesis.Target.
 func (s *System) Restart(id world.NodeID) error {
 	m := s.node(id)
-	if m.isRemoved() {
+	if m.removed.Load() {
 		return s.rejoin(m)
 	}
 	return m.start()

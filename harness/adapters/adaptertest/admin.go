@@ -3,82 +3,108 @@ package adaptertest
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness/process"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world"
 )
 
-// checkAdminOperations tests the adapter's optional administrative operations. Data written beforehand must
-// survive each of them.
-func checkAdminOperations(t *testing.T, c *testCluster) {
-	client := c.dial(c.nodes[0])
+// checkAdminOperations tests the adapter's optional administrative operations. Data written
+// beforehand must survive each of them.
+func checkAdminOperations(t *testing.T, c cluster) {
+	nodes := c.Stores()
+	client := c.dial(nodes[0])
 	retry(t, func(ctx context.Context) error { return client.Put(ctx, "kept", "yes") })
-	kept := func() { awaitValue(t, client, "kept", "yes") }
 	if a, ok := c.adapter.(process.Reads); ok {
-		checkReadModes(t, c, a)
+		for _, mode := range a.Reads() {
+			require.NotEmpty(t, mode.About)
+			for _, n := range nodes {
+				as := *n
+				as.Settings.Read = mode.Name
+				c.awaitKept(&as)
+			}
+		}
 	}
 	if a, ok := process.As[process.Maintenance](c.adapter); ok {
 		for _, command := range a.AdminCommands() {
-			for _, n := range c.nodes {
-				err := withTimeout(readyTimeout, func(ctx context.Context) error { return a.Do(ctx, n, command) })
-				require.NoError(t, err, "%s on %s", command, n.Name)
+			for _, n := range nodes {
+				ctx, cancel := context.WithTimeout(t.Context(), retryTimeout)
+				defer cancel()
+				require.NoError(t, a.Do(ctx, n, command), "%s on %s", command, n.Name)
 			}
-			kept()
+			c.awaitKept(nodes[0])
 		}
+	}
+	if _, ok := process.As[process.LeaderReporter](c.adapter); ok {
+		c.awaitLeader()
 	}
 	if a, ok := process.As[process.Transfer](c.adapter); ok {
-		checkTransfers(t, c, a)
-		kept()
+		c.checkTransfers(a)
+		c.awaitKept(nodes[0])
 	}
-	if a, ok := c.adapter.(process.Members); ok {
-		checkMembership(t, c, a)
-		kept()
+	if r, ok := nemesis.As[nemesis.MemberReplacements](c.System); ok {
+		last := nodes[len(nodes)-1]
+		// A system may reject the change until it considers its current members healthy.
+		retry(t, func(context.Context) error {
+			if !last.Up() {
+				return c.Restart(world.NodeID(last.ID)) // the node has been removed, but not yet added
+			}
+			return r.ReplaceMember(nil, world.NodeID(last.ID))
+		})
+		c.awaitReady()
+		c.awaitKept(last)
 	}
+	_, err := c.CompareReplicas(nil)
+	require.NoError(t, err)
 }
 
-func checkReadModes(t *testing.T, c *testCluster, a process.Reads) {
-	for _, mode := range a.Reads() {
-		require.NotEmpty(t, mode.About)
-		for _, n := range c.nodes {
-			as := *n
-			as.Settings.Read = mode.Name
-			awaitValue(t, c.dial(&as), "kept", "yes")
+// awaitKept waits until a node returns the value that checkAdminOperations has written. It retries
+// because the system may serve stale reads.
+func (c cluster) awaitKept(n *process.Node) {
+	client := c.dial(n)
+	retry(c.t, func(ctx context.Context) error {
+		got, err := client.Get(ctx, "kept")
+		if err == nil && got != workloads.Some("yes") {
+			err = fmt.Errorf("%s has %+v, want the value that was written", n.Name, got)
 		}
-	}
+		return err
+	})
+}
+
+// awaitLeader waits until exactly one node reports that it is the leader, and returns that node.
+func (c cluster) awaitLeader() (leader *process.Node) {
+	adapter, ok := process.As[process.LeaderReporter](c.adapter)
+	require.True(c.t, ok, "adapter cannot identify the leader")
+	retry(c.t, func(ctx context.Context) error {
+		leaders := 0
+		for _, n := range c.Stores() {
+			if leads, err := adapter.Leads(ctx, n); err == nil && leads { // a failing node is not the leader
+				leader, leaders = n, leaders+1
+			}
+		}
+		if leaders != 1 {
+			return fmt.Errorf("found %d leaders", leaders)
+		}
+		return nil
+	})
+	return leader
 }
 
 // checkTransfers makes each node the leader once.
-func checkTransfers(t *testing.T, c *testCluster, a process.Transfer) {
-	for _, to := range c.nodes {
-		retry(t, func(ctx context.Context) error {
-			from := awaitLeader(t, c)
-			if from == to {
-				return nil
+func (c cluster) checkTransfers(a process.Transfer) {
+	for _, to := range c.Stores() {
+		retry(c.t, func(ctx context.Context) (err error) {
+			if from := c.awaitLeader(); from != to {
+				err = a.Transfer(ctx, from, to)
 			}
-			err := a.Transfer(ctx, from, to)
-			if now := awaitLeader(t, c); now != to {
+			if now := c.awaitLeader(); now != to {
 				return fmt.Errorf("leader is %s, want %s: %v", now.Name, to.Name, err)
 			}
 			return nil
 		})
 	}
-}
-
-// checkMembership adds a node to the cluster and removes it again.
-func checkMembership(t *testing.T, c *testCluster, a process.Members) {
-	id, first := len(c.nodes)+1, c.nodes[0]
-	added := *first
-	added.ID, added.Name, added.Joins = id, fmt.Sprintf("n%d", id), true
-	added.Dir = filepath.Join(filepath.Dir(first.Dir), added.Name)
-	require.NoError(t, os.Mkdir(added.Dir, 0o755))
-	// A system may reject the change until it considers its current members healthy.
-	retry(t, func(ctx context.Context) error { return a.Add(ctx, first, &added) })
-	c.startNode(&added)
-	c.awaitReady(&added)
-	awaitValue(t, c.dial(&added), "kept", "yes")
-	retry(t, func(ctx context.Context) error { return a.Remove(ctx, first, &added) })
 }

@@ -2,223 +2,132 @@ package adaptertest
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"sync"
-	"syscall"
+	"os"
+	"os/exec"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/harness"
+	"ordeal/harness/internal/network"
 	"ordeal/harness/process"
-	"ordeal/workloads"
 )
 
-// clusterSize is the smallest cluster size that survives the loss of one node.
-const clusterSize = 3
+const (
+	// clusterSize is the smallest cluster size that survives the loss of one node.
+	clusterSize = 3
+	// Startup takes a few seconds, or ten with a JVM; the rest of retryTimeout is slack for busy
+	// machines.
+	retryTimeout, attemptTimeout, pollInterval = 90 * time.Second, 30 * time.Second, 50 * time.Millisecond
+	// logLinesShown is the number of the nodes' last log lines that a failing test prints.
+	logLinesShown = 60
+)
 
-// Run tests an adapter against a three-node cluster of its system. It skips the test if the
-// system's executable is missing. It takes four cluster starts plus a few seconds.
+// Run tests an adapter against clusters of its system. It skips the test if the system's executable
+// is missing. It takes six cluster starts plus a few seconds.
 func Run(t *testing.T, a process.Adapter, s process.Settings) {
 	skipUnlessInstalled(t, a, s)
-	t.Run("calls", func(t *testing.T) {
-		t.Parallel()
-		c := newTestCluster(t, a, s, clusterSize, false)
-		c.start()
-		for _, n := range c.nodes {
-			checkCalls(t, c.dial(n), n.Name)
-		}
-		checkOptionalInterfaces(t, c.dial(c.nodes[0]), c.dial(c.nodes[1]))
-		if _, ok := process.As[process.LeaderReporter](a); ok {
-			awaitLeader(t, c)
-		}
-		checkAdminOperations(t, c)
-		checkPausedCluster(t, c)
-		checkRefusedConnection(t, c)
-	})
-	t.Run("killed", func(t *testing.T) {
-		t.Parallel()
-		// Use a single node, because the client is not responsible for writes lost in replication.
-		checkKillRecovery(t, newTestCluster(t, a, s, 1, false))
-	})
-	t.Run("addresses", func(t *testing.T) {
-		t.Parallel()
-		// Without namespaces, a node's listen address differs from its advertised address.
-		c := newTestCluster(t, a, s, clusterSize, true)
-		c.start()
-		for _, n := range c.nodes {
-			checkCalls(t, c.dial(n), n.Name)
-		}
-	})
-}
-
-func withTimeout(d time.Duration, f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), d)
-	defer cancel()
-	return f(ctx)
-}
-
-// awaitLeader waits until exactly one node reports that it is the leader, and returns that node.
-func awaitLeader(t *testing.T, c *testCluster) (leader *process.Node) {
-	adapter, ok := process.As[process.LeaderReporter](c.adapter)
-	require.True(t, ok, "adapter cannot identify the leader")
-	retry(t, func(context.Context) error {
-		leaders := 0
-		for _, n := range c.nodes {
-			_ = withTimeout(callTimeout, func(ctx context.Context) error {
-				// a failing node is not the leader
-				leads, err := adapter.Leads(ctx, n)
-				if err == nil && leads {
-					leader, leaders = n, leaders+1
-				}
-				return err
-			})
-		}
-		if leaders != 1 {
-			return fmt.Errorf("found %d leaders", leaders)
-		}
-		return nil
-	})
-	return leader
-}
-
-// Calls must return within grace after their deadline.
-const (
-	deadline = 300 * time.Millisecond
-	grace    = 2 * time.Second
-)
-
-// checkPausedCluster stops all nodes and checks that calls respect their deadlines and that the client recovers
-// afterward. A write reported as having no effect must not be applied, even though the nodes find
-// the request queued when they continue.
-func checkPausedCluster(t *testing.T, c *testCluster) {
-	clients := []process.Client{c.dial(c.nodes[0]), c.dial(c.nodes[0])}
-	retry(t, func(ctx context.Context) error { return clients[0].Put(ctx, "paused", "before") })
-	possible := possibleValues{workloads.Some("before"): true}
-	c.signal(syscall.SIGSTOP)
-	for i, client := range clients {
-		for try := range 2 {
-			requireTimeout := func(call func(context.Context) error) {
-				begin := time.Now()
-				require.Error(t, withTimeout(deadline, call), "all nodes are paused")
-				require.Less(t, time.Since(begin), deadline+grace, "a call must respect the deadline of its context")
+	for name, cfg := range map[string]process.Config{
+		"calls": {Nodes: clusterSize, Network: network.NewPlain},
+		// Only a single node must keep all writes, because replication may lose some.
+		"killed": {Nodes: 1, Network: network.NewPlain},
+		// With proxies, a node's listen address differs from its advertised address.
+		"addresses": {Nodes: clusterSize, Network: network.NewProxies},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cfg.Adapter, cfg.Settings = a, s
+			c := start(t, cfg)
+			if name == "calls" {
+				checkOptionalInterfaces(t, c.dial(c.Stores()[0]), c.dial(c.Stores()[1]))
+				checkAdminOperations(t, c)
 			}
-			value := fmt.Sprintf("client %d, try %d", i, try)
-			requireTimeout(func(ctx context.Context) error { return possible.recordWrite(value, client.Put(ctx, "paused", value)) })
-			requireTimeout(func(ctx context.Context) error {
-				_, err := client.Get(ctx, "paused")
-				return err
-			})
-		}
-	}
-	c.signal(syscall.SIGCONT)
-	for _, client := range clients {
-		possible.check(t, getWithRetry(t, client, "paused"))
-	}
-}
-
-// possibleValues is the set of values that a key can have, given the results of the writes so far.
-type possibleValues map[workloads.Value]bool
-
-func (p possibleValues) recordWrite(value string, err error) error {
-	switch {
-	case err == nil:
-		clear(p)
-		p[workloads.Some(value)] = true
-	case !errors.Is(err, workloads.ErrNoEffect):
-		p[workloads.Some(value)] = true
-	}
-	return err
-}
-
-func (p possibleValues) check(t *testing.T, got workloads.Value) {
-	t.Helper()
-	require.True(t, p[got], "the write results allow only %+v, got %+v",
-		slices.Collect(maps.Keys(p)), got)
-}
-
-// checkRefusedConnection checks that a write whose connection is refused is reported as having no effect.
-func checkRefusedConnection(t *testing.T, c *testCluster) {
-	client := c.dial(c.nodes[0])
-	c.kill()
-	ctx, cancel := context.WithTimeout(t.Context(), callTimeout)
-	defer cancel()
-	require.Error(t, client.Put(ctx, "refused", "x"), "all nodes are down")
-	require.ErrorIs(t, client.Put(ctx, "refused", "x"), workloads.ErrNoEffect, "put")
-	require.ErrorIs(t, client.Delete(ctx, "refused"), workloads.ErrNoEffect, "delete")
-	_, err := client.CompareAndSwap(ctx, "refused", workloads.Value{}, "x")
-	require.ErrorIs(t, err, workloads.ErrNoEffect, "compare and swap")
-}
-
-const (
-	killRounds = 2
-	writers    = 8
-	// writeDuration is how long the writers run before the node is killed.
-	writeDuration = 500 * time.Millisecond
-)
-
-// checkKillRecovery kills the node while each client increments its own key. The results that the clients
-// received must still hold after the restart.
-func checkKillRecovery(t *testing.T, c *testCluster) {
-	keys := make([]possibleValues, writers)
-	for i := range keys {
-		keys[i] = possibleValues{}
-	}
-	for round := range killRounds + 1 {
-		c.start()
-		for i, m := range keys {
-			last := getWithRetry(t, c.dial(c.nodes[0]), fmt.Sprint("count/", i))
-			if round > 0 {
-				m.check(t, last)
-			}
-			clear(m)
-			m[last] = true
-		}
-		if round < killRounds {
-			writeUntilKilled(c, keys, round)
-		}
-	}
-}
-
-// writeUntilKilled runs the writers and kills the node while they are writing.
-func writeUntilKilled(c *testCluster, keys []possibleValues, round int) {
-	var all sync.WaitGroup
-	for i, m := range keys {
-		client := c.dial(c.nodes[0])
-		all.Go(func() {
-			for n, failed := 0, false; !failed; n++ {
-				value := fmt.Sprintf("%d.%d", round, n)
-				put := func(ctx context.Context) error { return client.Put(ctx, fmt.Sprint("count/", i), value) }
-				failed = m.recordWrite(value, withTimeout(callTimeout, put)) != nil
-			}
+			warnings, err := c.CheckSetup(true)
+			require.NoError(t, err)
+			require.Empty(t, warnings)
 		})
 	}
-	time.Sleep(writeDuration)
-	c.kill()
-	all.Wait()
 }
 
-// getWithRetry retries a read until it succeeds and returns the value.
-func getWithRetry(t *testing.T, client process.Client, key string) (v workloads.Value) {
-	t.Helper()
-	retry(t, func(ctx context.Context) (err error) {
-		v, err = client.Get(ctx, key)
+// skipUnlessInstalled skips the test if the adapter cannot find the system's executable.
+func skipUnlessInstalled(t *testing.T, a process.Adapter, s process.Settings) {
+	net, err := network.NewPlain()
+	require.NoError(t, err)
+	defer net.Close()
+	n := process.NodeFor(process.Node{ID: 1, Name: "n1", Dir: t.TempDir(), Settings: s}, net)
+	n.All = []*process.Node{n}
+	cmd, err := a.Command(n)
+	if err == nil {
+		_, err = exec.LookPath(cmd.Path)
+	}
+	if err != nil {
+		t.Skipf("system is not available: %v", err)
+	}
+}
+
+// cluster is a running system that is stopped at the end of the test.
+type cluster struct {
+	*process.System
+	t       *testing.T
+	adapter process.Adapter
+}
+
+// start starts a cluster and waits until it is ready.
+func start(t *testing.T, cfg process.Config) cluster {
+	c, out := cluster{process.New(cfg), t, cfg.Adapter}, t.TempDir()
+	session := harness.NewSession(harness.Config{System: c.System, Wall: true, Workload: harness.DefaultWorkload, Nemesis: "none", Out: out})
+	t.Cleanup(func() {
+		require.NoError(t, session.Close())
+		lines, _ := harness.ReadLogs(os.DirFS(out)) // the logs only help to explain a failure
+		for i := max(0, len(lines)-logLinesShown); t.Failed() && i < len(lines); i++ {
+			t.Log(lines[i])
+		}
+	})
+	require.NoError(t, session.Prepare())
+	require.Empty(t, session.Reasons())
+	c.awaitReady()
+	return c
+}
+
+func (c cluster) awaitReady() {
+	retry(c.t, func(context.Context) error {
+		c.Supervise()
+		return c.Ready(nil)
+	})
+}
+
+func (c cluster) dial(n *process.Node) (client process.Client) {
+	retry(c.t, func(ctx context.Context) (err error) {
+		client, err = c.adapter.Dial(ctx, n)
 		return err
 	})
-	return v
+	c.t.Cleanup(client.Close)
+	return client
 }
 
-// awaitValue waits until key has the given value. It retries because the system may serve stale reads.
-func awaitValue(t *testing.T, client process.Client, key, value string) {
+// retry calls f until it returns no error. On a busy machine, leaders change and calls
+// occasionally fail.
+func retry(t *testing.T, f func(context.Context) error) {
 	t.Helper()
-	retry(t, func(ctx context.Context) error {
-		got, err := client.Get(ctx, key)
-		if err == nil && got != workloads.Some(value) {
-			err = fmt.Errorf("%s is %+v, want %q", key, got, value)
+	for end := time.Now().Add(retryTimeout); ; time.Sleep(pollInterval) {
+		ctx, cancel := context.WithTimeout(t.Context(), attemptTimeout)
+		err := f(ctx)
+		if cancel(); err == nil || harness.IsPermanent(err) || time.Now().After(end) {
+			require.NoError(t, err)
+			return
 		}
-		return err
+	}
+}
+
+// retryWithNewName is like retry, but passes each attempt a new name, built from format and the
+// attempt number.
+func retryWithNewName(t *testing.T, format string, f func(ctx context.Context, name string) error) {
+	t.Helper()
+	attempt := 0
+	retry(t, func(ctx context.Context) error {
+		attempt++
+		return f(ctx, fmt.Sprintf(format, attempt))
 	})
 }

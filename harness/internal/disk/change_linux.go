@@ -25,7 +25,6 @@ func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
 	if d.poweredOff {
 		return verdict{kind: actionHang}
 	}
-	d.counts.Writes++
 	if d.fault.Unreadable { // reads are not intercepted, so writes fail instead
 		d.affectedCalls++
 		return emulated(unix.EIO)

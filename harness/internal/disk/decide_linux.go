@@ -14,11 +14,8 @@ var passThrough = verdict{kind: actionContinue}
 
 // emulated returns the verdict for a call that was executed on behalf of the kernel.
 func emulated(err error) verdict {
-	if err == nil {
-		return verdict{kind: actionReturn}
-	}
 	e, ok := err.(unix.Errno)
-	if !ok {
+	if !ok && err != nil {
 		e = unix.EIO
 	}
 	return verdict{kind: actionReturn, errno: e}
@@ -91,7 +88,6 @@ func (s *supervisor) handleSync(tid, fd uint32) verdict {
 	if !ok {
 		return passThrough
 	}
-	s.d.counts.Syncs++
 	if s.d.trap != nil && !s.d.poweredOff {
 		if path, err := os.Readlink(fdFile(tid, fd)); err == nil && s.d.fireTrap(false, path) {
 			return verdict{kind: actionHang}
@@ -119,7 +115,6 @@ func (s *supervisor) handleOpen(c *call) verdict {
 	if d.poweredOff {
 		return verdict{kind: actionHang}
 	}
-	d.counts.Opens++
 	fd, err := d.open(path, flags, uint32(c.args[3]), c.tid)
 	if err != nil {
 		return emulated(err)
@@ -173,10 +168,7 @@ func (s *supervisor) handleMmap(tid, fd uint32) {
 }
 
 func (d *Disk) addNote(text string) {
-	if len(d.notes) < notesMax {
-		if slices.Contains(d.notes, text) {
-			return
-		}
+	if len(d.notes) < notesMax && !slices.Contains(d.notes, text) {
 		d.notes = append(d.notes, text)
 	}
 }

@@ -22,17 +22,16 @@ type Disk struct {
 	fault         world.DiskFault
 	affectedCalls uint64
 	trap          *activeTrap
-	// poweredOff is set while the power is cut. changed is closed and replaced when the power state or the
-	// fault changes.
-	poweredOff bool
-	changed    chan struct{}
+	poweredOff    bool
+	// changed is broadcast when the power state or the fault changes, or processes exit.
+	changed sync.Cond
 	// delayedSyncs is the number of syncs that the fault is delaying. delayedSince is when that number last
 	// became nonzero.
 	delayedSyncs int
 	delayedSince time.Time
-	supervisors  map[*supervisor]struct{}
-	counts       Counts
-	notes        []string
+	// supervisors is the number of running supervisors.
+	supervisors int
+	notes       []string
 }
 
 const (
@@ -52,7 +51,9 @@ func New(dir string) (*Disk, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Disk{dir: dir, realDir: real, changed: make(chan struct{}), supervisors: map[*supervisor]struct{}{}}, nil
+	d := &Disk{dir: dir, realDir: real, undo: undoLog{files: map[inode]*file{}, mapped: map[inode]bool{}}}
+	d.changed.L = &d.mu
+	return d, nil
 }
 
 // Inject replaces the fault of the disk.
@@ -60,7 +61,7 @@ func (d *Disk) Inject(f world.DiskFault) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.fault = f
-	d.wake()
+	d.changed.Broadcast()
 }
 
 // Heal clears the fault and returns the number of system calls that faults affected since the last
@@ -70,13 +71,19 @@ func (d *Disk) Heal() (touched uint64) {
 	defer d.mu.Unlock()
 	touched, d.affectedCalls = d.affectedCalls, 0
 	d.fault = world.DiskFault{}
-	d.wake()
+	d.changed.Broadcast()
 	return touched
 }
 
-func (d *Disk) wake() {
-	close(d.changed)
-	d.changed = make(chan struct{})
+// wait waits for a change, for at most limit. d.mu must be held; it is released while waiting.
+func (d *Disk) wait(limit time.Duration) {
+	timer := time.AfterFunc(limit, func() {
+		d.mu.Lock() // so that the broadcast follows the start of Wait
+		defer d.mu.Unlock()
+		d.changed.Broadcast()
+	})
+	defer timer.Stop()
+	d.changed.Wait()
 }
 
 // Holds returns the time since which at least one sync has continuously been delayed by a fault, or
@@ -100,7 +107,7 @@ func (d *Disk) CutPower() {
 
 func (d *Disk) cutPower() {
 	d.poweredOff = true
-	d.wake()
+	d.changed.Broadcast()
 }
 
 // Settle reverts the changes that were unsynced when the power was cut. All processes must have
@@ -125,18 +132,9 @@ func (d *Disk) Settle() (Loss, error) {
 
 // awaitExit waits for the processes to exit. d.mu must be held; it is released while waiting.
 func (d *Disk) awaitExit() error {
-	timeout := time.After(settleTimeout)
-	for len(d.supervisors) > 0 {
-		for w := range d.supervisors {
-			d.mu.Unlock()
-			select {
-			case <-w.done:
-				d.mu.Lock()
-			case <-timeout:
-				d.mu.Lock()
-				return fmt.Errorf("disk %s is still in use: kill its processes first", d.dir)
-			}
-			break
+	for end := time.Now().Add(settleTimeout); d.supervisors > 0; d.wait(time.Until(end)) {
+		if time.Now().After(end) {
+			return fmt.Errorf("disk %s is still in use: kill its processes first", d.dir)
 		}
 	}
 	return nil
@@ -144,12 +142,9 @@ func (d *Disk) awaitExit() error {
 
 // Wipe removes all files from the disk. All processes must have been killed.
 func (d *Disk) Wipe() error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if err := d.awaitExit(); err != nil {
+	if err := d.Close(); err != nil {
 		return err
 	}
-	d.undo.markAllDurable()
 	entries, err := os.ReadDir(d.realDir)
 	if err != nil {
 		return err
@@ -162,8 +157,8 @@ func (d *Disk) Wipe() error {
 	return nil
 }
 
-// Close releases the disk's descriptors and leaves the files unchanged. All processes must have
-// been killed.
+// Close makes the files durable and releases their descriptors. All processes must have been
+// killed. The disk remains usable.
 func (d *Disk) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -172,13 +167,6 @@ func (d *Disk) Close() error {
 	}
 	d.undo.markAllDurable()
 	return nil
-}
-
-// Counts returns the disk's statistics.
-func (d *Disk) Counts() Counts {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.counts
 }
 
 // Notes returns warnings about behavior that the disk could not model, such as writes through mmap.

@@ -41,9 +41,6 @@ func (*Disk) CutPower() {}
 // Settle is unsupported on this platform.
 func (*Disk) Settle() (Loss, error) { return Loss{}, errOther }
 
-// Counts returns zero counts on this platform.
-func (*Disk) Counts() Counts { return Counts{} }
-
 // Wipe is unsupported on this platform.
 func (*Disk) Wipe() error { return errOther }
 

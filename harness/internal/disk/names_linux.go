@@ -14,15 +14,12 @@ import (
 func (s *supervisor) handleDirChange(c *call) verdict {
 	d, a := s.d, c.args
 	var paths []string
-	inside, outside := 0, 0
+	inside := 0
 	add := func(dir, name uint64) {
 		p, ok := d.resolvePath(c.tid, dir, name)
-		if ok {
+		if paths = append(paths, p); ok {
 			inside++
-		} else {
-			outside++
 		}
-		paths = append(paths, p)
 	}
 	switch c.nr {
 	case unix.SYS_RENAMEAT, unix.SYS_RENAMEAT2, unix.SYS_LINKAT:
@@ -41,8 +38,7 @@ func (s *supervisor) handleDirChange(c *call) verdict {
 	if d.poweredOff {
 		return verdict{kind: actionHang}
 	}
-	d.counts.Names++
-	if outside > 0 {
+	if inside < len(paths) {
 		// The file moves into or out of the data directory, so earlier steps can no longer be
 		// undone.
 		d.undo.commitJournal()

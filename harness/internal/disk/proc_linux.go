@@ -4,6 +4,7 @@ package disk
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -31,10 +32,10 @@ func fdPosition(tid, fd uint32) (at int64, flags int, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	if at, err = strconv.ParseInt(field(text, "pos:"), 10, 64); err != nil {
+	if at, err = strconv.ParseInt(sandbox.ProcField(text, "pos:"), 10, 64); err != nil {
 		return 0, 0, err
 	}
-	f, err := strconv.ParseInt(field(text, "flags:"), 8, 64)
+	f, err := strconv.ParseInt(sandbox.ProcField(text, "flags:"), 8, 64)
 	return at, int(f), err
 }
 
@@ -44,27 +45,15 @@ func threadOwner(tid uint32) (uid, gid int, umask uint32, err error) {
 	if err != nil {
 		return 0, 0, 0, err
 	}
-	m, err := strconv.ParseUint(field(text, "Umask:"), 8, 32)
+	m, err := strconv.ParseUint(sandbox.ProcField(text, "Umask:"), 8, 32)
 	if err != nil {
 		return 0, 0, 0, err
 	}
 	// The four IDs are real, effective, saved and file system.
-	uids, gids := strings.Fields(field(text, "Uid:")), strings.Fields(field(text, "Gid:"))
-	if uid, err = strconv.Atoi(uids[len(uids)-1]); err != nil {
-		return 0, 0, 0, err
-	}
-	gid, err = strconv.Atoi(gids[len(gids)-1])
+	var skip int
+	ids := sandbox.ProcField(text, "Uid:") + " " + sandbox.ProcField(text, "Gid:")
+	_, err = fmt.Sscan(ids, &skip, &skip, &skip, &uid, &skip, &skip, &skip, &gid)
 	return uid, gid, uint32(m), err
-}
-
-// field returns the value of the line that starts with name.
-func field(text []byte, name string) string {
-	for line := range bytes.Lines(text) {
-		if value, ok := bytes.CutPrefix(line, []byte(name)); ok {
-			return string(bytes.TrimSpace(value))
-		}
-	}
-	return ""
 }
 
 // readMemory copies from a thread's memory into b and returns the number of bytes read.

@@ -5,6 +5,7 @@ package disk
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"os"
 	"slices"
 
@@ -93,9 +94,6 @@ func (u *undoLog) track(st *unix.Stat_t, open func() (*os.File, error)) (*file, 
 		return nil, err
 	}
 	f := &file{f: h, size: st.Size, minSize: st.Size, nextSize: st.Size, old: map[int64][]byte{}, lost: map[int64][]byte{}}
-	if u.files == nil {
-		u.files = map[inode]*file{}
-	}
 	u.files[inodeOf(st)] = f
 	return f, nil
 }
@@ -188,9 +186,6 @@ func (f *file) recordPartialPage(end int64) {
 func (u *undoLog) untrack(id inode) {
 	if f := u.files[id]; f != nil {
 		u.drop(id, f)
-	}
-	if u.mapped == nil {
-		u.mapped = map[inode]bool{}
 	}
 	u.mapped[id] = true
 }
@@ -297,9 +292,7 @@ func (u *undoLog) recordFailedSync(id inode) {
 }
 
 func (u *undoLog) loseDirtyPages(f *file) {
-	for p, b := range f.old {
-		f.lost[p] = b
-	}
+	maps.Copy(f.lost, f.old)
 	clear(f.old)
 	st, err := f.f.Stat()
 	if err != nil {

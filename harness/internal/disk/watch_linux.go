@@ -3,7 +3,6 @@
 package disk
 
 import (
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -15,33 +14,28 @@ type supervisor struct {
 	d   *Disk
 	l   listener
 	fds fdTable
-	// exited is closed when all of the processes have exited, and done is closed when all their
-	// handlers have finished.
-	exited, done chan struct{}
-	handlers     sync.WaitGroup
+	// exited is set when all of the processes have exited.
+	exited bool
 }
 
 func (d *Disk) startSupervisor(l listener, data fdRange) {
-	w := &supervisor{d: d, l: l, exited: make(chan struct{}), done: make(chan struct{})}
-	w.fds = fdTable{data: data, next: data.from, copies: map[uint32]fdCopy{}}
+	s := &supervisor{d: d, l: l, fds: fdTable{data: data, next: data.from, copies: map[uint32]fdCopy{}}}
 	l.enableSyncWakeup()
 	d.mu.Lock()
-	d.supervisors[w] = struct{}{}
-	d.mu.Unlock()
+	defer d.mu.Unlock()
+	d.supervisors++
 	go func() {
-		var c call
-		for l.next(&c) {
+		for c := (call{}); l.next(&c); {
 			c.modernize()
-			w.handle(c)
+			s.handle(c)
 		}
-		close(w.exited)
-		w.handlers.Wait()
-		unix.Close(int(l))
 		d.mu.Lock()
-		w.fds.clear()
-		delete(d.supervisors, w)
-		d.mu.Unlock()
-		close(w.done)
+		defer d.mu.Unlock()
+		unix.Close(int(l))
+		s.fds.clear()
+		s.exited = true
+		d.supervisors--
+		d.changed.Broadcast()
 	}()
 }
 
@@ -71,21 +65,18 @@ const (
 )
 
 func (s *supervisor) handle(c call) {
-	begin := time.Now()
 	d := s.d
 	d.mu.Lock()
-	d.counts.Calls++
 	v := s.decide(&c)
 	if v.kind == actionSync || v.kind == actionSyncThenContinue {
 		if d.fault.Slow > 0 || d.fault.Stalls {
 			d.affectedCalls++
-			s.handlers.Go(func() { s.delaySync(c, v) })
+			go s.delaySync(c, v)
 			v.kind = actionResponded
 		} else {
 			v = s.sync(v)
 		}
 	}
-	d.counts.Busy += time.Since(begin)
 	d.mu.Unlock()
 	s.send(&c, v)
 }
@@ -108,26 +99,15 @@ func (s *supervisor) delaySync(c call, v verdict) {
 		d.delayedSince = begin
 	}
 	defer func() { d.delayedSyncs-- }()
-	for !d.poweredOff {
-		rest := d.fault.Slow - time.Since(begin)
-		if !d.fault.Stalls && rest <= 0 {
+	for !d.poweredOff && !s.exited {
+		if d.fault.Stalls {
+			d.changed.Wait()
+		} else if rest := d.fault.Slow - time.Since(begin); rest > 0 {
+			d.wait(rest)
+		} else {
 			s.send(&c, s.sync(v))
 			return
 		}
-		var timeout <-chan time.Time
-		if !d.fault.Stalls {
-			timeout = time.After(rest)
-		}
-		changed := d.changed
-		d.mu.Unlock()
-		select {
-		case <-timeout:
-		case <-changed:
-		case <-s.exited:
-			d.mu.Lock()
-			return
-		}
-		d.mu.Lock()
 	}
 }
 

@@ -37,7 +37,7 @@ func TestMain(m *testing.M) {
 
 // sharedNamespaces is shared by all tests, because a sandbox supports only one network. Each test uses
 // distinct nodes.
-var sharedNamespaces = sync.OnceValues(func() (*namespaces, error) { return newNamespaces(0, os.Getenv(bridgeVariable) == "") })
+var sharedNamespaces = sync.OnceValues(func() (*namespaces, error) { return newNamespaces(os.Getenv(bridgeVariable) == "") })
 
 // bridgeVariable is set to run the tests without a bridge.
 const bridgeVariable = "NETWORK_TEST_NO_BRIDGE"

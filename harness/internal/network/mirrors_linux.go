@@ -1,10 +1,11 @@
 package network
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"strconv"
+
+	"golang.org/x/sys/unix"
 )
 
 // mirrors add latency at the byte stream level. While a link has latency, each of its nodes
@@ -12,11 +13,10 @@ import (
 // ports. The mirror acknowledges data immediately, so TCP sees no delay. The bytes are then
 // forwarded to the other node's mirror, which delivers them from the sender's address.
 type mirrors struct {
-	net      *namespaces
-	pipes    *pipes
-	byNode   map[int]*netns            // by the node that connects to the mirror
-	assigned map[path]struct{}         // addresses assigned to each mirror
-	ports    map[endpoint]net.Listener // open listeners
+	net    *namespaces
+	pipes  *pipes
+	byNode map[int]*netns            // by the node that connects to the mirror
+	ports  map[endpoint]net.Listener // open listeners
 }
 
 // endpoint is a port of the path's destination node, as seen from its source node.
@@ -28,7 +28,7 @@ type endpoint struct {
 func newMirrors(n *namespaces) *mirrors {
 	return &mirrors{
 		net: n, pipes: newPipes(n.links, &n.effects, false),
-		byNode: make(map[int]*netns), assigned: make(map[path]struct{}), ports: make(map[endpoint]net.Listener),
+		byNode: make(map[int]*netns), ports: make(map[endpoint]net.Listener),
 	}
 }
 
@@ -63,24 +63,20 @@ func (m *mirrors) disable(p path) {
 
 // addAddress adds the address of the path's destination to the mirror of its source.
 func (m *mirrors) addAddress(p path) error {
-	if _, ok := m.assigned[p]; ok {
-		return nil
-	}
 	r := m.byNode[p.from]
 	if r == nil {
 		var err error
-		if r, err = newNetns(); err != nil {
+		if r, err = newNetns(unix.CLONE_NEWNET); err != nil {
 			return err
 		}
-		name := "m" + strconv.Itoa(p.from)
-		err = errors.Join(m.net.attach(name, r, mirrorMAC(p.from)), r.bringUp(), m.net.awaitUp(name),
-			setNeighbor(r.link, r.eth, p.from, nodeMAC(p.from)))
-		if err != nil {
+		if err := m.net.attach("m"+strconv.Itoa(p.from), r, mirrorMAC(p.from)); err != nil {
+			return err
+		}
+		if err := r.setNeighbor(p.from, nodeMAC(p.from)); err != nil {
 			return err
 		}
 		m.byNode[p.from] = r
 	}
-	m.assigned[p] = struct{}{}
 	return r.assignAddress(p.to)
 }
 
@@ -98,15 +94,7 @@ func (m *mirrors) listen(at endpoint) error {
 	}
 	m.ports[at] = l
 	peerMirror := m.byNode[at.to]
-	go func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return // closed
-			}
-			go m.connect(at, c.(*net.TCPConn), peerMirror)
-		}
-	}()
+	go serve(l, func(near *net.TCPConn) { m.connect(at, near, peerMirror) })
 	return nil
 }
 

@@ -15,10 +15,9 @@ import (
 )
 
 const (
-	// clientsInterface is the name of the bridge, or of its substitute.
-	clientsInterface = "nodes"
-	nodeInterface    = "eth0"
-	mtu              = 1500
+	// nodeInterface is the name of each namespace's interface. For the clients, that is the bridge.
+	nodeInterface = "eth0"
+	mtu           = 1500
 	// upTimeout is the timeout for an interface to come up, and upPollInterval is the polling interval.
 	upTimeout      = 10 * time.Second
 	upPollInterval = 200 * time.Microsecond
@@ -35,21 +34,20 @@ type namespaces struct {
 	mu         sync.Mutex
 	link       *netlink.Handle // for the sandbox's namespace, where clients run
 	bridge     int             // bridge index, or 0 if unsupported
-	eth        int             // the index of the clients' interface
 	interfaces []netlink.Link  // interfaces to delete on Close
-	byNode     map[int]*netns
+	byNode     map[int]*netns  // includes the sandbox's namespace, as that of Clients
 	mirrors    *mirrors
 	ports      map[int]map[int]bool // requested ports of each node
 	err        error                // deferred error of Listen and Addr
 }
 
-func newNamespaces(nodes int, bridge bool) (*namespaces, error) {
+func newNamespaces(bridge bool) (*namespaces, error) {
 	if err := requireEmptyNetwork(); err != nil {
 		return nil, err
 	}
 	n := &namespaces{links: newLinks(), byNode: make(map[int]*netns), ports: make(map[int]map[int]bool)}
-	n.mirrors = newMirrors(n)
-	if err := n.build(nodes, bridge); err != nil {
+	n.mirrors, n.sw = newMirrors(n), newFaultySwitch(n)
+	if err := n.build(bridge); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
 	return n, nil
@@ -69,69 +67,35 @@ func requireEmptyNetwork() error {
 	return nil
 }
 
-func (n *namespaces) build(nodes int, bridge bool) error {
-	var err error
-	if n.link, err = netlink.NewHandle(unix.NETLINK_ROUTE); err != nil {
+// build connects the clients. The namespaces of nodes are created on first use.
+func (n *namespaces) build(bridge bool) error {
+	clients, err := newNetns(0)
+	if err != nil {
 		return err
 	}
-	n.sw = newFaultySwitch(n)
+	n.link, n.byNode[Clients] = clients.link, clients
 	if bridge {
 		err = n.makeBridge()
 	}
 	if !bridge || errors.Is(err, unix.EOPNOTSUPP) {
-		err = n.connectClientsToSwitch()
+		err = n.attach("n"+strconv.Itoa(Clients), clients, nodeMAC(Clients))
 	}
 	if err != nil {
 		return err
 	}
-	// Create the namespaces concurrently, since the kernel's work dominates.
-	made, errs := make([]*netns, nodes+1), make([]error, nodes+1)
-	var wait sync.WaitGroup
-	for id := 1; id <= nodes; id++ {
-		wait.Go(func() { made[id], errs[id] = newNetns() })
-	}
-	wait.Wait()
-	for id := 1; id <= nodes; id++ {
-		if errs[id] == nil {
-			errs[id] = n.join(id, made[id])
-		}
-	}
-	return errors.Join(errs...)
+	return clients.assignAddress(Clients)
 }
 
 func (n *namespaces) makeBridge() error {
 	no := false
 	bridge := &netlink.Bridge{LinkAttrs: netlink.NewLinkAttrs(), MulticastSnooping: &no}
-	bridge.Name, bridge.HardwareAddr, bridge.MTU = clientsInterface, nodeMAC(Clients), mtu
+	bridge.Name, bridge.HardwareAddr, bridge.MTU = nodeInterface, nodeMAC(Clients), mtu
 	if err := n.link.LinkAdd(bridge); err != nil {
 		return fmt.Errorf("create bridge: %w", err)
 	}
 	n.interfaces = append(n.interfaces, bridge)
 	n.bridge = bridge.Index
-	return errors.Join(n.setUpClients(), n.sw.joinBridge(n))
-}
-
-// connectClientsToSwitch connects the clients directly to the switch, for use without a bridge.
-func (n *namespaces) connectClientsToSwitch() error {
-	attrs := netlink.NewLinkAttrs()
-	attrs.Name, attrs.MTU = "n"+strconv.Itoa(Clients), mtu
-	port := &netlink.Veth{LinkAttrs: attrs, PeerName: clientsInterface, PeerHardwareAddr: nodeMAC(Clients)}
-	if err := n.link.LinkAdd(port); err != nil {
-		return fmt.Errorf("connect clients: %w", err)
-	}
-	n.interfaces = append(n.interfaces, port)
-	return errors.Join(n.link.LinkSetUp(port), n.setUpClients(), n.awaitUp(attrs.Name),
-		n.sw.attach(port.Index, nodeMAC(Clients)))
-}
-
-func (n *namespaces) setUpClients() error {
-	eth, err := n.link.LinkByName(clientsInterface)
-	if err != nil {
-		return err
-	}
-	n.eth = eth.Attrs().Index
-	here := &net.IPNet{IP: address(Clients), Mask: net.CIDRMask(24, 32)}
-	return errors.Join(n.link.AddrAdd(eth, &netlink.Addr{IPNet: here}), n.link.LinkSetUp(eth))
+	return errors.Join(n.byNode[Clients].bringUp(), n.sw.joinBridge(n))
 }
 
 // netnsOf returns the node's namespace, creating it if necessary. n.mu must be held.
@@ -142,7 +106,7 @@ func (n *namespaces) netnsOf(node int) (*netns, error) {
 	if node < 1 || node >= Clients {
 		panic("invalid node ID " + strconv.Itoa(node))
 	}
-	r, err := newNetns()
+	r, err := newNetns(unix.CLONE_NEWNET)
 	if err != nil {
 		return nil, err
 	}
@@ -154,11 +118,8 @@ func (n *namespaces) join(node int, r *netns) error {
 	if err := n.attach("n"+strconv.Itoa(node), r, nodeMAC(node)); err != nil {
 		return fmt.Errorf("connect node %d: %w", node, err)
 	}
-	if err := errors.Join(r.bringUp(), r.assignAddress(node)); err != nil {
-		return fmt.Errorf("set up the network of node %d: %w", node, err)
-	}
 	n.byNode[node] = r
-	errs := []error{n.awaitUp("n" + strconv.Itoa(node)), n.updateRoute(path{Clients, node}), n.updateRoute(path{node, Clients})}
+	errs := []error{r.assignAddress(node)}
 	for other := range n.byNode {
 		if other != node {
 			errs = append(errs, n.updateRoute(path{other, node}), n.updateRoute(path{node, other}))
@@ -167,24 +128,30 @@ func (n *namespaces) join(node int, r *netns) error {
 	return errors.Join(errs...)
 }
 
-// attach connects a namespace to the bridge with a static forwarding entry.
+// attach connects a namespace to the bridge with a static forwarding entry, or else to the switch.
 func (n *namespaces) attach(name string, r *netns, mac net.HardwareAddr) error {
-	attrs := netlink.NewLinkAttrs()
-	attrs.Name, attrs.MTU, attrs.MasterIndex = name, mtu, n.bridge
-	port := &netlink.Veth{
-		LinkAttrs: attrs, PeerName: nodeInterface, PeerHardwareAddr: mac, PeerNamespace: netlink.NsFd(r.fd),
-	}
-	if err := n.link.LinkAdd(port); err != nil {
+	port := &netlink.Veth{PeerName: nodeInterface, PeerHardwareAddr: mac, PeerNamespace: netlink.NsFd(r.fd)}
+	if err := n.addPort(name, port); err != nil {
 		return err
 	}
-	n.interfaces = append(n.interfaces, port)
-	if err := n.link.LinkSetUp(port); err != nil {
+	if err := errors.Join(r.bringUp(), n.awaitUp(name)); err != nil {
 		return err
 	}
 	if n.bridge == 0 {
 		return n.sw.attach(port.Index, mac)
 	}
 	return n.setStaticForwarding(port, mac)
+}
+
+// addPort creates a veth pair, adds its first end to the bridge, if any, and brings that end up.
+func (n *namespaces) addPort(name string, port *netlink.Veth) error {
+	port.LinkAttrs = netlink.NewLinkAttrs()
+	port.Name, port.MTU, port.MasterIndex = name, mtu, n.bridge
+	if err := n.link.LinkAdd(port); err != nil {
+		return fmt.Errorf("create interface %s: %w", name, err)
+	}
+	n.interfaces = append(n.interfaces, port)
+	return n.link.LinkSetUp(port)
 }
 
 // awaitUp waits until an interface forwards packets. The kernel activates the first end of a veth
@@ -217,10 +184,7 @@ func (n *namespaces) updateRoute(p path) error {
 	if affectsPackets(l) {
 		mac = faultyMAC(p)
 	}
-	if p.from == Clients {
-		return setNeighbor(n.link, n.eth, p.to, mac)
-	}
-	return setNeighbor(n.byNode[p.from].link, n.byNode[p.from].eth, p.to, mac)
+	return n.byNode[p.from].setNeighbor(p.to, mac)
 }
 
 // destinationMAC returns the final destination MAC address of a link's packets.
@@ -261,10 +225,7 @@ func (n *namespaces) Start(node int, start func() (pid int, err error)) error {
 	if err != nil {
 		return err
 	}
-	return r.thread.do(func() error {
-		_, err := start()
-		return err
-	})
+	return r.thread.launch(start)
 }
 
 func (n *namespaces) Set(from, to int, l world.Link) error {
@@ -272,10 +233,8 @@ func (n *namespaces) Set(from, to int, l world.Link) error {
 	defer n.mu.Unlock()
 	p := path{from, to}
 	for _, id := range []int{from, to} {
-		if id != Clients {
-			if _, err := n.netnsOf(id); err != nil {
-				return err
-			}
+		if _, err := n.netnsOf(id); err != nil {
+			return err
 		}
 	}
 	before := n.links.hasLatency(p)
@@ -298,10 +257,7 @@ func (n *namespaces) Effects() world.LinkEffects { return n.effects.snapshot() }
 func (n *namespaces) Close() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	var errs []error
-	if n.sw != nil {
-		errs = append(errs, n.sw.close())
-	}
+	errs := []error{n.sw.close()}
 	// Delete the veth pairs first, because closing a mirror destroys its pair and LinkDel would
 	// fail.
 	for _, plug := range n.interfaces {
@@ -312,8 +268,5 @@ func (n *namespaces) Close() error {
 		r.close()
 	}
 	clear(n.byNode)
-	if n.link != nil {
-		n.link.Close()
-	}
 	return errors.Join(errs...)
 }

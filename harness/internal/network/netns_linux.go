@@ -6,6 +6,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"ordeal/harness/internal/sandbox"
 )
 
 // netns is a network namespace.
@@ -13,17 +15,13 @@ type netns struct {
 	fd     int    // descriptor of the namespace
 	thread thread // runs in the namespace
 	link   *netlink.Handle
-	eth    int // the index of its interface
+	eth    netlink.Link // its interface
 }
 
-func newNetns() (*netns, error) {
+// newNetns creates a namespace if flags is CLONE_NEWNET, and opens the current one if it is 0.
+func newNetns(flags int) (*netns, error) {
 	r := &netns{thread: newThread(), fd: -1}
-	err := r.thread.do(func() error {
-		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-			return fmt.Errorf("create network namespace: %w", err)
-		}
-		return r.open()
-	})
+	err := r.thread.do(func() error { return r.open(flags) })
 	if err != nil {
 		r.close()
 		return nil, err
@@ -31,18 +29,17 @@ func newNetns() (*netns, error) {
 	return r, nil
 }
 
-func (ns *netns) open() (err error) {
+func (ns *netns) open(flags int) (err error) {
+	if err := unix.Unshare(flags); err != nil {
+		return fmt.Errorf("create network namespace: %w", err)
+	}
 	if ns.fd, err = unix.Open("/proc/thread-self/ns/net", unix.O_RDONLY|unix.O_CLOEXEC, 0); err != nil {
 		return err
 	}
 	if ns.link, err = netlink.NewHandle(unix.NETLINK_ROUTE); err != nil {
 		return err
 	}
-	loopback, err := ns.link.LinkByName("lo")
-	if err != nil {
-		return err
-	}
-	return ns.link.LinkSetUp(loopback)
+	return sandbox.LoopbackUp()
 }
 
 // runInside runs f on a new thread in the namespace, so that f does not block other callers. Sockets
@@ -59,22 +56,16 @@ func (ns *netns) runInside(f func() error) error {
 }
 
 // bringUp brings up the namespace's existing interface.
-func (ns *netns) bringUp() error {
-	eth, err := ns.link.LinkByName(nodeInterface)
-	if err != nil {
+func (ns *netns) bringUp() (err error) {
+	if ns.eth, err = ns.link.LinkByName(nodeInterface); err != nil {
 		return err
 	}
-	ns.eth = eth.Attrs().Index
-	return ns.link.LinkSetUp(eth)
+	return ns.link.LinkSetUp(ns.eth)
 }
 
-// assignAddress assigns a node's address to the namespace.
+// assignAddress assigns a node's address to the namespace. It is idempotent.
 func (ns *netns) assignAddress(node int) error {
-	eth, err := ns.link.LinkByIndex(ns.eth)
-	if err != nil {
-		return err
-	}
-	return ns.link.AddrAdd(eth, &netlink.Addr{IPNet: &net.IPNet{IP: address(node), Mask: net.CIDRMask(24, 32)}})
+	return ns.link.AddrReplace(ns.eth, &netlink.Addr{IPNet: &net.IPNet{IP: address(node), Mask: net.CIDRMask(24, 32)}})
 }
 
 func (ns *netns) close() {
@@ -87,8 +78,8 @@ func (ns *netns) close() {
 
 // setNeighbor routes a node's packets to a MAC address. It takes effect immediately, including for open
 // connections.
-func setNeighbor(link *netlink.Handle, eth, to int, mac net.HardwareAddr) error {
-	return link.NeighSet(&netlink.Neigh{
-		LinkIndex: eth, Family: unix.AF_INET, State: unix.NUD_PERMANENT, IP: address(to), HardwareAddr: mac,
+func (ns *netns) setNeighbor(to int, mac net.HardwareAddr) error {
+	return ns.link.NeighSet(&netlink.Neigh{
+		LinkIndex: ns.eth.Attrs().Index, Family: unix.AF_INET, State: unix.NUD_PERMANENT, IP: address(to), HardwareAddr: mac,
 	})
 }

@@ -21,11 +21,3 @@ type Network interface {
 	Effects() world.LinkEffects
 	Close() error
 }
-
-// Options configures a Network.
-type Options struct {
-	// Nodes is the initial number of nodes. More can be added later.
-	Nodes int
-	// Proxies selects the proxy implementation, which needs no namespaces or privileges.
-	Proxies bool
-}

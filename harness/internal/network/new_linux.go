@@ -1,10 +1,8 @@
 package network
 
-// New creates a network. Unless o.Proxies is set, it must be called in a sandbox that has
-// namespaces.
-func New(o Options) (Network, error) {
-	if o.Proxies {
-		return newProxies()
-	}
-	return newNamespaces(o.Nodes, true)
-}
+// NewNamespaces returns a network with a namespace for each node. It must be called in a sandbox
+// that has namespaces.
+func NewNamespaces() (Network, error) { return newNamespaces(true) }
+
+// NewProxies returns a network of proxies, which needs no namespaces or privileges.
+func NewProxies() (Network, error) { return newProxies() }

@@ -1,43 +1,56 @@
 package network
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"net"
 	"strconv"
 
 	"ordeal/world"
 )
 
-// NoFaults is a Network on plain loopback that cannot inject faults. It is the baseline for
-// measuring the overhead of the other networks.
+// guardPort is an unprivileged port that a run binds, on an address that no node uses, to reserve
+// the range 127.A.*.*.
+const guardPort = 20100
+
+// NoFaults is a Network on plain loopback that cannot inject faults. It reserves a range of
+// addresses, so that concurrent runs do not collide.
 type NoFaults struct {
-	loopback
+	group byte // the A in 127.A.*.*
+	guard net.Listener
 	start thread
 }
 
-// NewPlain returns a NoFaults network on an unused range of loopback addresses.
-func NewPlain() (*NoFaults, error) {
-	l, err := reserveLoopback()
-	if err != nil {
-		return nil, err
+// NewPlain returns a NoFaults network.
+func NewPlain() (Network, error) { return newNoFaults() }
+
+func newNoFaults() (_ *NoFaults, err error) {
+	for _, group := range rand.Perm(254) {
+		p := &NoFaults{group: byte(group + 1)} // 127.0.*.* is shared
+		if p.guard, err = net.ListenTCP("tcp4", &net.TCPAddr{IP: p.ip(0, nodeIP), Port: guardPort}); err == nil {
+			p.start = newThread()
+			return p, nil
+		}
 	}
-	return &NoFaults{loopback: l, start: newThread()}, nil
+	return nil, fmt.Errorf("no free loopback address range: %w", err)
 }
+
+// A node listens on its first address, and its proxy, if it has one, on the second.
+const nodeIP, proxyIP = 1, 2
+
+// ip returns one of the addresses of a node.
+func (p *NoFaults) ip(node int, which byte) net.IP { return net.IPv4(127, p.group, byte(node), which) }
 
 // Listen implements Network.
 func (p *NoFaults) Listen(node, port int) string {
-	return net.JoinHostPort(p.ip(node, 1).String(), strconv.Itoa(port))
+	return net.JoinHostPort(p.ip(node, nodeIP).String(), strconv.Itoa(port))
 }
 
 // Addr implements Network.
 func (p *NoFaults) Addr(node, port int) string { return p.Listen(node, port) }
 
 // Start implements Network.
-func (p *NoFaults) Start(_ int, start func() (int, error)) error {
-	return p.start.do(func() error {
-		_, err := start()
-		return err
-	})
-}
+func (p *NoFaults) Start(_ int, start func() (int, error)) error { return p.start.launch(start) }
 
 // Set implements Network.
 func (p *NoFaults) Set(int, int, world.Link) error { return nil }

@@ -4,7 +4,8 @@ package network
 
 import "errors"
 
-// New returns an error on this platform.
-func New(Options) (Network, error) {
-	return nil, errors.New("testing real processes requires Linux: use a container or a virtual machine")
-}
+// NewNamespaces returns an error on this platform.
+func NewNamespaces() (Network, error) { return nil, errors.ErrUnsupported }
+
+// NewProxies returns an error on this platform.
+func NewProxies() (Network, error) { return nil, errors.ErrUnsupported }

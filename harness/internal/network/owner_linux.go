@@ -1,15 +1,17 @@
 package network
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"net"
 	"os"
-	"strconv"
+	"path/filepath"
+	"slices"
 
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"ordeal/harness/internal/sandbox"
 )
 
 // owner returns the node whose process dialed a connection, or Clients if there is none.
@@ -20,66 +22,28 @@ func (px *proxies) owner(near *net.TCPConn) int {
 	if err != nil {
 		return Clients // already closed, so the owner is irrelevant
 	}
-	name := fmt.Sprintf("socket:[%d]", inode)
+	owns := func(pid int) bool { return hasFile(pid, fmt.Sprintf("socket:[%d]", inode)) }
 	for pid, node := range px.processes {
-		if hasFile(pid, name) {
+		if owns(pid) {
 			return node
 		}
 	}
-	for pid, node := range px.descendantNodes() {
-		if hasFile(pid, name) {
+	tree := sandbox.ReadProcessTree()
+	for pid, node := range px.processes {
+		if slices.ContainsFunc(tree.Descendants(pid), owns) {
 			return node
 		}
 	}
 	return Clients
 }
 
-// descendantNodes maps the descendants of node processes to their nodes.
-func (px *proxies) descendantNodes() map[int]int {
-	parents := make(map[int]int)
-	for _, pid := range numericEntries("/proc") {
-		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)) // empty if the process exited
-		if fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:]); len(fields) > 1 {
-			parents[pid], _ = strconv.Atoi(string(fields[1]))
-		}
-	}
-	found := make(map[int]int)
-	for pid := range parents {
-		for up := parents[pid]; up > 0; up = parents[up] {
-			if node, ok := px.processes[up]; ok {
-				found[pid] = node
-				break
-			}
-		}
-	}
-	return found
-}
-
+// hasFile reports whether a process has a descriptor of the file with the given name.
 func hasFile(pid int, name string) bool {
-	dir := fmt.Sprintf("/proc/%d/fd", pid)
-	for _, fd := range numericEntries(dir) {
-		if target, _ := os.Readlink(dir + "/" + strconv.Itoa(fd)); target == name {
-			return true
-		}
-	}
-	return false
-}
-
-// numericEntries returns the numeric entries of a directory.
-func numericEntries(dir string) []int {
-	f, err := os.Open(dir)
-	if err != nil {
-		return nil // the process exited
-	}
-	defer f.Close()
-	names, _ := f.Readdirnames(-1)
-	var found []int
-	for _, name := range names {
-		if n, err := strconv.Atoi(name); err == nil {
-			found = append(found, n)
-		}
-	}
-	return found
+	fds, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid)) // the pattern is valid
+	return slices.ContainsFunc(fds, func(fd string) bool {
+		target, _ := os.Readlink(fd) // the descriptor may have been closed
+		return target == name
+	})
 }
 
 // socketQuery is the kernel's inet_diag_req_v2, a query for one socket.

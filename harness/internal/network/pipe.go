@@ -36,25 +36,19 @@ type pipes struct {
 	cutTimeout time.Duration
 
 	mu     sync.Mutex
-	open   map[*pipe]struct{}
+	open   map[*stream]struct{} // the stream from the dialer of each connection
 	closed bool
 }
 
 func newPipes(links *links, effects *counters, alone bool) *pipes {
-	return &pipes{links: links, effects: effects, emulateAll: alone, cutTimeout: cutTimeout, open: make(map[*pipe]struct{})}
-}
-
-// pipe joins two connections. The forward stream runs from the dialer to the server, and the
-// reverse stream runs the other way.
-type pipe struct {
-	forward, reverse *stream
+	return &pipes{links: links, effects: effects, emulateAll: alone, cutTimeout: cutTimeout, open: make(map[*stream]struct{})}
 }
 
 // forward forwards data between two connections until both have closed. near belongs to the path's
 // source node.
 func (s *pipes) forward(p path, near, far *net.TCPConn) {
-	j := &pipe{forward: newStream(s, p, near, far), reverse: newStream(s, p.reverse(), far, near)}
-	j.forward.other, j.reverse.other = j.reverse, j.forward
+	j, back := newStream(s, p, near, far), newStream(s, p.reverse(), far, near)
+	j.other, back.other = back, j
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
@@ -63,12 +57,10 @@ func (s *pipes) forward(p path, near, far *net.TCPConn) {
 	}
 	s.open[j] = struct{}{}
 	s.mu.Unlock()
-	var both sync.WaitGroup
-	both.Go(j.forward.run)
-	both.Go(j.reverse.run)
-	both.Wait()
-	<-j.forward.ended
-	<-j.reverse.ended
+	var reverse sync.WaitGroup
+	reverse.Go(back.run)
+	j.run()
+	reverse.Wait()
 	near.Close()
 	far.Close()
 	s.mu.Lock()
@@ -76,9 +68,10 @@ func (s *pipes) forward(p path, near, far *net.TCPConn) {
 	s.mu.Unlock()
 }
 
-func (j *pipe) abort() {
-	abort(j.forward.from)
-	abort(j.forward.to)
+// abort resets both connections of a stream.
+func (d *stream) abort() {
+	abort(d.from)
+	abort(d.to)
 }
 
 // abort resets a connection.
@@ -92,7 +85,7 @@ func (s *pipes) reset(p path) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for j := range s.open {
-		if j.forward.path == p || j.reverse.path == p {
+		if j.path == p || j.other.path == p {
 			j.abort()
 		}
 	}
@@ -148,6 +141,7 @@ func (d *stream) run() {
 		}
 		if err != nil {
 			d.add(chunk{end: err})
+			<-d.ended
 			return
 		}
 	}
@@ -254,12 +248,10 @@ func (d *stream) await(p chunk) {
 			abort(d.from)
 			wait = cutTimeout // the peer is not notified until the link heals
 		}
-		timer := time.NewTimer(wait)
 		select {
 		case <-changed:
-		case <-timer.C:
+		case <-time.After(wait):
 		}
-		timer.Stop()
 	}
 }
 

@@ -27,8 +27,7 @@ type proxies struct {
 	links   *links
 	effects counters
 	pipes   *pipes
-	start   thread
-	loopback
+	*NoFaults
 
 	mu    sync.Mutex
 	ports map[endpoint]int // actual port for each default port; usually equal
@@ -42,25 +41,19 @@ type proxies struct {
 }
 
 func newProxies() (*proxies, error) {
-	l, err := reserveLoopback()
+	plain, err := newNoFaults()
 	if err != nil {
 		return nil, err
 	}
 	x := &proxies{
-		links: newLinks(), start: newThread(), loopback: l, ports: make(map[endpoint]int), processes: make(map[int]int),
+		links: newLinks(), NoFaults: plain, ports: make(map[endpoint]int), processes: make(map[int]int),
 	}
 	x.pipes = newPipes(x.links, &x.effects, true)
 	return x, nil
 }
 
-// A node listens on its first address, and its proxy on the second.
-const (
-	nodeIP  = 1
-	proxyIP = 2
-)
-
 func (px *proxies) Listen(node, port int) string {
-	return net.JoinHostPort(px.ip(node, nodeIP).String(), strconv.Itoa(px.port(node, port)))
+	return px.NoFaults.Listen(node, px.port(node, port))
 }
 
 func (px *proxies) Addr(node, port int) string {
@@ -80,7 +73,7 @@ func (px *proxies) port(node, port int) int {
 		}
 		px.ports[at] = l.Addr().(*net.TCPAddr).Port
 		px.open = append(px.open, l)
-		go px.serve(l, node)
+		go serve(l, func(near *net.TCPConn) { px.connect(near, node) })
 	}
 	return px.ports[at]
 }
@@ -98,13 +91,10 @@ func (px *proxies) listen(node, port int) (net.Listener, error) {
 	return nil, fmt.Errorf("no free port to proxy port %d of node %d: %w", port, node, errors.Join(errs...))
 }
 
-func (px *proxies) serve(l net.Listener, node int) {
-	for {
-		c, err := l.Accept()
-		if err != nil {
-			return // closed
-		}
-		go px.connect(c.(*net.TCPConn), node)
+// serve calls handle in a new goroutine for each connection, until the listener is closed.
+func serve(l net.Listener, handle func(*net.TCPConn)) {
+	for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+		go handle(c.(*net.TCPConn))
 	}
 }
 
@@ -191,11 +181,10 @@ func (px *proxies) Effects() world.LinkEffects { return px.effects.snapshot() }
 func (px *proxies) Close() error {
 	px.mu.Lock()
 	defer px.mu.Unlock()
-	err := px.guard.Close()
+	err := px.NoFaults.Close()
 	for _, l := range px.open {
 		err = errors.Join(err, l.Close())
 	}
 	px.pipes.close()
-	px.start.stop()
 	return err
 }

@@ -167,7 +167,7 @@ func TestPlainUsesDistinctAddresses(t *testing.T) {
 	x := useProxies(t)
 	p, err := NewPlain()
 	require.NoError(t, err)
-	require.NotEqual(t, x.group, p.group)
+	require.NotEqual(t, x.group, p.(*NoFaults).group)
 	require.NoError(t, p.Close())
 }
 

@@ -47,21 +47,15 @@ func newFaultySwitch(n *namespaces) *faultySwitch {
 // joinBridge connects the switch to the bridge, which sends it all packets that are not addressed
 // to a node.
 func (s *faultySwitch) joinBridge(n *namespaces) error {
-	attrs := netlink.NewLinkAttrs()
-	attrs.Name, attrs.MTU, attrs.MasterIndex = "hurt", mtu, n.bridge
-	port := &netlink.Veth{LinkAttrs: attrs, PeerName: "switch"}
-	if err := n.link.LinkAdd(port); err != nil {
-		return fmt.Errorf("connect the switch: %w", err)
-	}
-	n.interfaces = append(n.interfaces, port)
-	if err := n.link.LinkSetLearning(port, false); err != nil {
+	port := &netlink.Veth{PeerName: "switch"}
+	if err := n.addPort("faulty", port); err != nil {
 		return err
 	}
 	inner, err := n.link.LinkByName(port.PeerName)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(n.link.LinkSetUp(port), n.link.LinkSetUp(inner)); err != nil {
+	if err := errors.Join(n.link.LinkSetLearning(port, false), n.link.LinkSetUp(inner)); err != nil {
 		return err
 	}
 	return s.attach(inner.Attrs().Index, nil)

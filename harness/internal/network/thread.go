@@ -24,3 +24,11 @@ func (t thread) do(f func() error) error {
 }
 
 func (t thread) stop() { close(t) }
+
+// launch calls the function that was passed to Network.Start.
+func (t thread) launch(start func() (pid int, err error)) error {
+	return t.do(func() error {
+		_, err := start()
+		return err
+	})
+}

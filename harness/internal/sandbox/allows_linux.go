@@ -17,12 +17,13 @@ func probeFeatures(refused string) Features {
 
 // namespaceErrorReason returns the reason why namespaces could not be created.
 func namespaceErrorReason(err error) string {
+	status, _ := os.ReadFile("/proc/self/status") // without it, the reason is less specific
 	switch {
 	case readSysctl("user/max_user_namespaces") == "0":
 		return "disabled by user.max_user_namespaces=0"
 	case readSysctl("kernel/unprivileged_userns_clone") == "0":
 		return "disabled by kernel.unprivileged_userns_clone=0; change it with sysctl"
-	case hasSeccompFilter():
+	case ProcField(status, "Seccomp:") == "2": // this process has a filter
 		return "blocked by the container's seccomp profile"
 	case readSysctl("kernel/apparmor_restrict_unprivileged_userns") == "1":
 		return "blocked by AppArmor (Ubuntu 24.04); run sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0"
@@ -33,12 +34,6 @@ func namespaceErrorReason(err error) string {
 func readSysctl(name string) string {
 	text, _ := os.ReadFile("/proc/sys/" + name) // "" if the kernel has no such setting
 	return strings.TrimSpace(string(text))
-}
-
-// hasSeccompFilter reports whether this process has a seccomp filter.
-func hasSeccompFilter() bool {
-	text, _ := os.ReadFile("/proc/self/status")
-	return strings.Contains(string(text), "\nSeccomp:\t2")
 }
 
 // runProbe runs a probe and returns its error text, or "". It uses a disposable thread because some

@@ -2,8 +2,10 @@ package sandbox
 
 import (
 	"bytes"
+	"cmp"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"strconv"
 	"sync"
 	"syscall"
@@ -26,9 +28,11 @@ type Family struct {
 // markMu is held while this process temporarily carries a family's mark.
 var markMu sync.Mutex
 
-// StartFamily calls start, which must start one process as the leader of a new process group, and
-// returns that process's family.
-func StartFamily(start func() (pid int, err error)) (f Family, err error) {
+// StartFamily calls start, which must start c, and returns the family of that process. The process
+// leads a new process group.
+func StartFamily(c *exec.Cmd, start func() error) (f Family, err error) {
+	c.SysProcAttr = cmp.Or(c.SysProcAttr, &syscall.SysProcAttr{})
+	c.SysProcAttr.Setpgid = true
 	markMu.Lock()
 	defer markMu.Unlock()
 	var own unix.Rlimit
@@ -38,7 +42,9 @@ func StartFamily(start func() (pid int, err error)) (f Family, err error) {
 		f.mark = strconv.AppendUint(nil, mark, 10)
 		defer unix.Setrlimit(unix.RLIMIT_LOCKS, &own)
 	}
-	f.leader, err = start()
+	if err = start(); err == nil {
+		f.leader = c.Process.Pid
+	}
 	return f, err
 }
 
@@ -69,13 +75,8 @@ func (f Family) Members() (pids []int) {
 	if f.mark == nil {
 		return nil
 	}
-	entries, _ := os.ReadDir("/proc") // on error, only the process group is reachable
-	for _, entry := range entries {
-		pid, err := strconv.Atoi(entry.Name())
-		if err != nil || pid == os.Getpid() {
-			continue
-		}
-		if limits, _ := os.ReadFile(ProcPath(pid, "limits")); bytes.Contains(limits, f.mark) && isAlive(pid) {
+	for _, pid := range allPIDs() {
+		if limits, _ := os.ReadFile(ProcPath(pid, "limits")); pid != os.Getpid() && bytes.Contains(limits, f.mark) && isAlive(pid) {
 			pids = append(pids, pid)
 		}
 	}
@@ -87,3 +88,6 @@ func isAlive(pid int) bool {
 	status, err := os.ReadFile(ProcPath(pid, "status"))
 	return err == nil && !(bytes.Contains(status, []byte("State:\tZ")) && bytes.Contains(status, []byte("Threads:\t1\n")))
 }
+
+// KillWithParent makes the kernel kill a new process when the thread that started it exits.
+func KillWithParent(attr *syscall.SysProcAttr) { attr.Pdeathsig = syscall.SIGKILL }

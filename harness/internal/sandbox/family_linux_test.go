@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"io"
 	"os/exec"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,15 +20,9 @@ func TestFamilyEndsOrphans(t *testing.T) {
 	}
 	start := func() (Family, io.Reader) {
 		cmd := exec.Command("/bin/sh", "-c", `setsid sh -c 'echo detached; exec sleep 600' &`)
-		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		out, err := cmd.StdoutPipe()
 		require.NoError(t, err)
-		f, err := StartFamily(func() (int, error) {
-			if err := cmd.Start(); err != nil {
-				return 0, err
-			}
-			return cmd.Process.Pid, nil
-		})
+		f, err := StartFamily(cmd, cmd.Start)
 		require.NoError(t, err)
 		t.Cleanup(f.End)
 		_, err = bufio.NewReader(out).ReadString('\n')

@@ -62,10 +62,7 @@ func listDirs() []string {
 }
 
 func sweep(dir string) {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return
-	}
+	entries, _ := os.ReadDir(dir) // newList reports an unusable directory
 	for _, entry := range entries {
 		file, err := os.OpenFile(filepath.Join(dir, entry.Name()), os.O_RDWR, 0)
 		if err != nil {
@@ -125,11 +122,15 @@ func (l *list) add(path string) error {
 // canceledMarker overwrites the first byte of a canceled entry. No absolute path starts with it.
 const canceledMarker = "-"
 
+func (l *list) read() ([]byte, error) {
+	return io.ReadAll(io.NewSectionReader(l.file, 0, math.MaxInt64))
+}
+
 // forget removes a path from the list.
 func (l *list) forget(path string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	text, err := io.ReadAll(io.NewSectionReader(l.file, 0, math.MaxInt64))
+	text, err := l.read()
 	if err != nil {
 		return err
 	}
@@ -141,10 +142,7 @@ func (l *list) forget(path string) error {
 
 // remove deletes the listed paths and then the list itself. All writers must have exited.
 func (l *list) remove() error {
-	if _, err := l.file.Seek(0, io.SeekStart); err != nil {
-		return err
-	}
-	text, err := io.ReadAll(l.file)
+	text, err := l.read()
 	if err != nil {
 		return err
 	}

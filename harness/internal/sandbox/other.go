@@ -4,6 +4,7 @@ package sandbox
 
 import (
 	"errors"
+	"os/exec"
 	"syscall"
 )
 
@@ -33,10 +34,13 @@ type Family struct{}
 func (Family) Members() []int { return nil }
 
 // StartFamily returns an error on this platform.
-func StartFamily(func() (int, error)) (Family, error) { return Family{}, errLinux }
+func StartFamily(*exec.Cmd, func() error) (Family, error) { return Family{}, errLinux }
 
 // Signal does nothing on this platform.
 func (Family) Signal(syscall.Signal) {}
 
 // End does nothing on this platform.
 func (Family) End() {}
+
+// KillWithParent does nothing on this platform.
+func KillWithParent(*syscall.SysProcAttr) {}

@@ -34,7 +34,7 @@ func Enter() (box *Sandbox, code int, err error) {
 	if err := adoptOrphans(); err != nil {
 		return nil, 1, fmt.Errorf("become subreaper: %w", err)
 	}
-	others := descendants(nil)
+	others := ReadProcessTree()[os.Getpid()]
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
@@ -44,21 +44,21 @@ func Enter() (box *Sandbox, code int, err error) {
 	}
 	defer toSupervisor.Close()
 	go forwardSignals(signals, toSupervisor)
-	err = supervisor.Wait()
+	if err = supervisor.Wait(); supervisor.ProcessState != nil && supervisor.ProcessState.Exited() {
+		err = nil // the exit code is the result
+	}
 	killAll(others)
 	if err := l.remove(); err != nil {
 		return nil, 1, fmt.Errorf("clean up sandbox: %w", err)
 	}
-	return nil, exitCode(supervisor.ProcessState.Sys().(syscall.WaitStatus)), ignoreExitCode(err)
+	return nil, exitCode(supervisor.ProcessState.Sys().(syscall.WaitStatus)), err
 }
 
 // forwardSignals forwards the first two signals to the supervisor. A third terminates the front process, in
 // case the supervisor hangs.
 func forwardSignals(signals chan os.Signal, supervisor io.Writer) {
 	for range 2 {
-		if _, ok := <-signals; !ok {
-			return
-		}
+		<-signals
 		supervisor.Write([]byte{0}) // fails only if the supervisor has exited
 	}
 	signal.Reset(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
@@ -132,12 +132,4 @@ func exitCode(s syscall.WaitStatus) int {
 		return 128 + int(s.Signal())
 	}
 	return s.ExitStatus()
-}
-
-// ignoreExitCode returns nil if err only reports a normal exit with a status code, and err otherwise.
-func ignoreExitCode(err error) error {
-	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && exit.Exited() {
-		return nil
-	}
-	return err
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -40,21 +41,61 @@ func translatePID(id int) int {
 		return 0
 	}
 	defer unix.Close(fd)
-	text, err := os.ReadFile(fmt.Sprintf("/proc/self/fdinfo/%d", fd))
-	if err != nil {
-		return 0
-	}
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/self/fdinfo/%d", fd)) // an empty text has no PID
 	return max(0, parsePID(text))
 }
 
 // parsePID parses the PID from a pidfd's fdinfo. It is -1 if the process has exited.
 func parsePID(text []byte) int {
+	pid, _ := strconv.Atoi(ProcField(text, "Pid:")) // 0 if the field is missing
+	return pid
+}
+
+// ProcField returns the rest of the line that starts with name in a file of /proc, or "".
+func ProcField(text []byte, name string) string {
 	for line := range bytes.Lines(text) {
-		if value, ok := bytes.CutPrefix(line, []byte("Pid:")); ok {
-			if n, err := strconv.Atoi(string(bytes.TrimSpace(value))); err == nil {
-				return n
-			}
+		if value, ok := bytes.CutPrefix(line, []byte(name)); ok {
+			return string(bytes.TrimSpace(value))
 		}
 	}
-	return 0
+	return ""
+}
+
+// allPIDs returns the IDs of the processes in /proc.
+func allPIDs() (pids []int) {
+	entries, err := os.ReadDir("/proc")
+	if err != nil {
+		panic("no /proc: " + err.Error())
+	}
+	for _, entry := range entries {
+		if pid, err := strconv.Atoi(entry.Name()); err == nil {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+// ProcessTree maps the ID of each process to those of its children.
+type ProcessTree map[int][]int
+
+// ReadProcessTree returns the current processes.
+func ReadProcessTree() ProcessTree {
+	tree := ProcessTree{}
+	for _, pid := range allPIDs() {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // empty if the process has exited
+		if parent, err := strconv.Atoi(ProcField(status, "PPid:")); err == nil {
+			tree[parent] = append(tree[parent], pid)
+		}
+	}
+	return tree
+}
+
+// Descendants returns the descendants of a process, except for the subtrees of those in spare.
+func (t ProcessTree) Descendants(pid int, spare ...int) (found []int) {
+	for _, child := range t[pid] {
+		if !slices.Contains(spare, child) {
+			found = append(append(found, child), t.Descendants(child)...)
+		}
+	}
+	return found
 }

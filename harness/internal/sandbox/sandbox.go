@@ -1,9 +1,6 @@
 package sandbox
 
-import (
-	"strings"
-	"time"
-)
+import "time"
 
 const (
 	// Grace is the time that the worker has to shut down and write its report after the first
@@ -30,21 +27,6 @@ type Features struct {
 	Seccomp string
 	// Ptrace covers tracing a child.
 	Ptrace string
-}
-
-// String returns a one-line, human-readable summary.
-func (f Features) String() string {
-	var words []string
-	for _, row := range []struct{ name, refused string }{
-		{"namespaces", f.Namespaces}, {"seccomp notification", f.Seccomp}, {"ptrace", f.Ptrace},
-	} {
-		if row.refused == "" {
-			words = append(words, row.name)
-		} else {
-			words = append(words, "no "+row.name+": "+row.refused)
-		}
-	}
-	return strings.Join(words, "; ")
 }
 
 // MkdirTemp creates a directory for scratch data in parent, or in the system's temporary directory

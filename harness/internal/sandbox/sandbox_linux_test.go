@@ -125,12 +125,9 @@ func (s *testSandbox) processes() []int {
 // mainPIDs returns the PIDs of the front process, the supervisor and the worker, if they have started.
 func (s *testSandbox) mainPIDs() []int {
 	parts := []int{s.front.Process.Pid}
-	all := s.processes()
+	all, tree := s.processes(), ReadProcessTree()
 	for range 2 {
-		child := slices.IndexFunc(all, func(pid int) bool {
-			parent, ok := parentOf(pid)
-			return ok && parent == parts[len(parts)-1]
-		})
+		child := slices.IndexFunc(all, func(pid int) bool { return slices.Contains(tree[parts[len(parts)-1]], pid) })
 		if child >= 0 {
 			parts = append(parts, all[child])
 		}

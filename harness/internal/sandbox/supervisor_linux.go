@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 )
 
@@ -56,21 +57,12 @@ func setUpNamespaces() error {
 			return fmt.Errorf("mount /proc: %w", err)
 		}
 	}
-	return loopbackUp()
+	return LoopbackUp()
 }
 
-func loopbackUp() error {
-	s, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		return err
-	}
-	defer unix.Close(s)
-	request, err := unix.NewIfreq("lo")
-	if err != nil {
-		return err
-	}
-	request.SetUint16(unix.IFF_UP)
-	if err := unix.IoctlIfreq(s, unix.SIOCSIFFLAGS, request); err != nil {
+// LoopbackUp brings up the loopback interface of the calling thread's network namespace.
+func LoopbackUp() error {
+	if err := netlink.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Name: "lo"}}); err != nil {
 		return fmt.Errorf("bring up loopback: %w", err)
 	}
 	return nil

@@ -1,0 +1,183 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/workloads"
+)
+
+// TrickyValues returns values that break a protocol with incorrect framing.
+func TrickyValues() []string {
+	return []string{"", " ", "0", "null", "\x00", "\r\n$-1\r\n", "\"quoted\"", "\xff\xfe\x80", "später ☃", string(make([]byte, 5000))}
+}
+
+const (
+	// staleMax is how long the check waits for a stale read to catch up.
+	staleMax = 2 * time.Second
+	// conditionalTries is how often a conditional write is attempted if it has no effect.
+	conditionalTries = 3
+)
+
+// wrongResult returns the permanent error for a call that succeeded with the wrong result.
+func wrongResult(format string, args ...any) error {
+	return harness.Permanent(fmt.Errorf("wrong result: "+format, args...))
+}
+
+// awaitValue reads a key until it has the given value, for at most staleMax. stale is set if the
+// first read had another value.
+func awaitValue(ctx context.Context, c Client, key string, want workloads.Value) (stale bool, err error) {
+	for end := time.Now().Add(staleMax); ; time.Sleep(errorPause) {
+		got, err := c.Get(ctx, key)
+		if err != nil || got == want {
+			return stale, err
+		} else if stale = true; time.Now().After(end) {
+			return stale, wrongResult("get %s returned %s, want %s", key, describe(got), describe(want))
+		}
+	}
+}
+
+// callCheck tests the calls of a client on one key. After the first error, its methods do nothing.
+type callCheck struct {
+	Client
+	ctx  context.Context
+	key  string
+	warn func(format string, args ...any)
+	err  error
+}
+
+// checkCalls tests the methods of a client with a fixed sequence of calls, and returns the first
+// error. It uses keys that start with key, which must be new, and reads key without its last two
+// bytes. It only warns of stale reads and of operations that the client does not support.
+func checkCalls(ctx context.Context, client Client, key string, warn func(string, ...any)) error {
+	c := &callCheck{Client: client, ctx: ctx, key: key, warn: warn}
+	c.expect(key, absent)
+	c.set(absent) // deleting an absent key is not an error
+	for _, value := range TrickyValues() {
+		c.set(workloads.Some(value))
+	}
+	c.expect(key[:len(key)-2], absent)
+	for _, pair := range swaps {
+		c.conditionally("compare-and-swap", pair[0], pair[1], three, func() (workloads.Swap, error) {
+			return c.CompareAndSwap(ctx, c.key, pair[1], three.Value)
+		})
+	}
+	swapEmpty := func() (workloads.Swap, error) { return c.CompareAndSwap(ctx, c.key, one, "") }
+	c.conditionally("compare-and-swap", one, one, empty, swapEmpty)
+	if d, ok := client.(workloads.CompareAndDeleter); ok {
+		for _, before := range []workloads.Value{two, one, absent} {
+			c.conditionally("compare-and-delete", before, one, absent, func() (workloads.Swap, error) {
+				return d.CompareAndDelete(ctx, c.key, one.Value)
+			})
+		}
+	}
+	if x, ok := client.(workloads.Transactions); ok && c.err == nil {
+		return c.checkTransactions(x)
+	}
+	return c.err
+}
+
+var (
+	absent, empty   = workloads.Value{}, workloads.Some("")
+	one, two, three = workloads.Some("one"), workloads.Some("two"), workloads.Some("three")
+
+	// swaps holds the actual and the expected value of each compare-and-swap.
+	swaps = [][2]workloads.Value{
+		{absent, one}, {absent, empty}, {absent, absent}, {one, absent}, {one, two}, {empty, absent}, {empty, empty},
+	}
+)
+
+const staleWarning = "a read returned a stale value, even without faults"
+
+// expect checks that a key has the given value.
+func (c *callCheck) expect(key string, want workloads.Value) {
+	stale := false
+	if c.err == nil {
+		stale, c.err = awaitValue(c.ctx, c, key, want)
+	}
+	if stale && c.err == nil {
+		c.warn(staleWarning)
+	}
+}
+
+// set gives the key a value by a put or a delete, and reads it back.
+func (c *callCheck) set(v workloads.Value) {
+	if c.err != nil {
+		return
+	} else if v.Found {
+		c.err = c.Put(c.ctx, c.key, v.Value)
+	} else if c.err = c.Delete(c.ctx, c.key); errors.Is(c.err, errors.ErrUnsupported) {
+		c.warn("deletes are not tested: %v", c.err)
+		c.key, c.err = c.key+"0", nil // a new key is absent
+	}
+	c.expect(c.key, v)
+}
+
+// conditionally sets the key to before, and checks a write that changes it from old to after.
+func (c *callCheck) conditionally(name string, before, old, after workloads.Value, write func() (workloads.Swap, error)) {
+	matches, got, err := before == old, workloads.Swap{}, workloads.ErrNoEffect
+	// A client may fail without effect if it cannot confirm that the key has another value. Each
+	// attempt follows a successful write, so that an outage is not taken for a missing operation.
+	for i := 0; errors.Is(err, workloads.ErrNoEffect) && (i == 0 || matches && i < conditionalTries); i++ {
+		if c.set(before); c.err != nil {
+			return
+		}
+		got, err = write()
+	}
+	call := fmt.Sprintf("a %s that expects %s, on a key with %s,", name, describe(old), describe(before))
+	switch {
+	case errors.Is(err, workloads.ErrNoEffect) && matches:
+		c.warn("%s always fails, so the runs cannot test it: %v", call, err)
+	case err != nil && !errors.Is(err, workloads.ErrNoEffect):
+		c.err = fmt.Errorf("%s failed: %w", call, err)
+	case got.Swapped && !matches && before.Value == old.Value:
+		c.warn("%s succeeded; no workload writes empty values", call)
+	case got.Swapped != matches:
+		c.err = wrongResult("%s returned swapped=%t", call, got.Swapped)
+	case matches:
+		c.expect(c.key, after)
+	case got.Seen == nil || *got.Seen == before:
+		c.expect(c.key, before)
+	case got.Seen.Value == before.Value:
+		c.warn("%s observed %s; no workload writes empty values", call, describe(*got.Seen))
+	default:
+		c.err = wrongResult("%s observed %s", call, describe(*got.Seen))
+	}
+}
+
+// describe formats a value for an error, and shortens a long one.
+func describe(v workloads.Value) string {
+	if !v.Found {
+		return "no value"
+	}
+	return fmt.Sprintf("%.20q (%d bytes)", v.Value, len(v.Value))
+}
+
+// checkTransactions checks read-modify-write transactions on two keys. The last one only reads, and
+// may be stale.
+func (c *callCheck) checkTransactions(x workloads.Transactions) error {
+	keys := []string{c.key + "/a", c.key + "/b"}
+	change := func(old []workloads.Value) []checker.KV {
+		return []checker.KV{{Key: keys[0], Value: old[0].Value + "\x00"}, {Key: keys[1], Value: old[1].Value + "\x00"}}
+	}
+	for i, want := range []workloads.Value{absent, workloads.Some("\x00"), workloads.Some("\x00\x00")} {
+		if i == 2 {
+			change = nil
+		}
+		switch seen, err := x.Transact(c.ctx, keys, change); {
+		case err != nil:
+			return err
+		case slices.Equal(seen, []workloads.Value{want, want}):
+		case change == nil:
+			c.warn(staleWarning)
+		default:
+			return wrongResult("a transaction read %+v, want %s twice", seen, describe(want))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+package process_test
+
+import (
+	"context"
+	"errors"
+	"os/exec"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness"
+	"ordeal/harness/process"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+)
+
+// checkedAdapter requests the check of the setup, and has the given flaw.
+type checkedAdapter struct {
+	adapter
+	flaw string
+}
+
+func (a checkedAdapter) Defaults() process.Defaults {
+	if a.flaw == "no simulated build" {
+		return process.Defaults{Check: true} // building fails, because there is no go command
+	}
+	return process.Defaults{Check: true, RealTime: "this is a test"}
+}
+
+func (a checkedAdapter) Helpers(int) []process.Helper {
+	if a.flaw == "service exits" {
+		return []process.Helper{{Name: "s3", Role: nemesis.RoleClient}}
+	}
+	return nil
+}
+
+func (a checkedAdapter) Command(n *process.Node) (*exec.Cmd, error) {
+	if a.flaw == "service exits" {
+		return exec.Command("/bin/sh", "-c", "echo fatal: $0 is unhappy; exit 1", n.Name), nil
+	}
+	return a.adapter.Command(n)
+}
+
+func (a checkedAdapter) Digest(context.Context, *process.Node) (string, error) {
+	if a.flaw == "no digest" {
+		return "", errors.New("not implemented")
+	}
+	return "equal", nil
+}
+
+func (a checkedAdapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
+	return &flawedClient{client: client{at: n.Addr(port)}, flaw: a.flaw}, nil
+}
+
+type flawedClient struct {
+	client
+	flaw string
+}
+
+func (c *flawedClient) Put(ctx context.Context, key, value string) error {
+	if c.flaw == "no deadline" {
+		ctx = context.WithoutCancel(ctx)
+	}
+	err := c.client.Put(ctx, key, value)
+	switch {
+	case err != nil && c.flaw == "timeouts have no effect":
+		return workloads.NoEffect(err)
+	case err != nil && c.flaw == "always unknown":
+		return errors.New(err.Error())
+	}
+	return err
+}
+
+func (c *flawedClient) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+	if c.flaw == "no swap" {
+		return workloads.Swap{}, workloads.NoEffect(errors.New("bad request"))
+	}
+	return c.client.CompareAndSwap(ctx, key, old, value)
+}
+
+// TestSetupCheck checks that each flaw of a setup is an error or a warning, and that a correct
+// setup has neither.
+func TestSetupCheck(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		flaw string
+		code int
+		want string
+	}{
+		{"none", harness.ExitOK, "verdict: OK"},
+		{"no deadline", harness.ExitUsage, "while the nodes were paused: a call did not return within 2s after the deadline"},
+		{"timeouts have no effect", harness.ExitUsage, "after the nodes were paused: client of n1: wrong result: a put took effect"},
+		{"always unknown", harness.ExitOK, "warning: a write whose connection was refused"},
+		{"no swap", harness.ExitOK, "always fails, so the runs cannot test it: bad request"},
+		{"no digest", harness.ExitOK, "warning in 1 run: the replicas were not compared: digest of n1: not implemented"},
+		{"service exits", harness.ExitUsage, `did not start: service s3 keeps exiting, with exit status 1, log: "fatal: s3 is unhappy"`},
+	} {
+		t.Run(c.flaw, func(t *testing.T) {
+			t.Parallel()
+			code, text, _ := runCommand(t, "check:"+c.flaw, "-net=plain", "-nemesis=none", "-duration=100ms", "-rate=200")
+			require.Equal(t, c.code, code, "%s", text)
+			require.Contains(t, text, c.want)
+			if c.flaw == "none" {
+				require.NotContains(t, text, "warning")
+			}
+		})
+	}
+}
+
+func TestPausesAreRejectedAfterFallback(t *testing.T) {
+	t.Setenv("PATH", "")
+	code, text, _ := runCommand(t, "check:no simulated build", "-pauses=5")
+	require.Equal(t, harness.ExitUsage, code, "%s", text)
+	require.Contains(t, text, "-pauses does not apply in real time")
+}

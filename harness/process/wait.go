@@ -1,0 +1,56 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"ordeal/harness"
+)
+
+// withTimeout calls f with a deadline.
+func withTimeout(limit time.Duration, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	return f(ctx)
+}
+
+// retry calls f at the given interval until it succeeds, fails permanently, or limit has elapsed.
+// It returns the last result.
+func retry(limit, interval time.Duration, f func() error) error {
+	for end := time.Now().Add(limit); ; time.Sleep(interval) {
+		if err := f(); err == nil || harness.IsPermanent(err) || time.Now().After(end) {
+			return err
+		}
+	}
+}
+
+// eachConcurrently calls f for all items at once, and returns the error of the first item that has one.
+func eachConcurrently[T any](items []T, f func(T) error) error {
+	errs := make([]error, len(items))
+	var all sync.WaitGroup
+	for i, item := range items {
+		all.Go(func() { errs[i] = f(item) })
+	}
+	all.Wait()
+	return cmp.Or(errs...)
+}
+
+// startBackground runs f in a goroutine. stop cancels f's context and waits for f to return.
+func startBackground(ctx context.Context, f func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var done sync.WaitGroup
+	done.Go(func() { f(ctx) })
+	return func() { cancel(); done.Wait() }
+}
+
+// sleep waits for d. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
