@@ -4,7 +4,6 @@ package servertest
 
 import (
 	"net"
-	"sync"
 	"testing"
 	"time"
 
@@ -21,42 +20,8 @@ import (
 type Cluster struct {
 	*cluster.Real
 	// PDs and Stores hold the client addresses of the nodes.
-	PDs       []string
-	Stores    map[world.NodeID]string
-	listeners []*trackingListener
-}
-
-// Break closes all client connections, including those with requests in flight.
-func (c *Cluster) Break() {
-	for _, l := range c.listeners {
-		l.closeAll()
-	}
-}
-
-// trackingListener is a listener that tracks the connections that it has accepted.
-type trackingListener struct {
-	net.Listener
-	mu    sync.Mutex
-	conns []net.Conn
-}
-
-func (l *trackingListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err == nil {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.conns = append(l.conns, c)
-	}
-	return c, err
-}
-
-func (l *trackingListener) closeAll() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, c := range l.conns {
-		_ = c.Close() // it may be closed already
-	}
-	l.conns = nil
+	PDs    []string
+	Stores map[world.NodeID]string
 }
 
 // readyTimeout bounds the wait for a cluster to become quiescent on a busy machine.
@@ -66,7 +31,7 @@ const readyTimeout = 30 * time.Second
 // each server's configuration.
 func Start(t testing.TB, change func(*server.Config)) *Cluster {
 	t.Helper()
-	return start(t, cluster.DefaultRealConfig(), change)
+	return start(t, cluster.DefaultRealConfig(), change, net.Listen)
 }
 
 // StartTxn is like Start, for a cluster that serves the transactional API.
@@ -74,18 +39,23 @@ func StartTxn(t testing.TB) *Cluster {
 	t.Helper()
 	cfg := cluster.DefaultRealConfig()
 	cfg.Store.Txn = true
-	return start(t, cfg, nil)
+	return start(t, cfg, nil, net.Listen)
 }
 
-func start(t testing.TB, cfg cluster.Config, change func(*server.Config)) *Cluster {
+// StartListening is like Start, but opens the servers' ports with listen instead of net.Listen.
+func StartListening(t testing.TB, listen func(network, addr string) (net.Listener, error)) *Cluster {
+	t.Helper()
+	return start(t, cluster.DefaultRealConfig(), nil, listen)
+}
+
+func start(t testing.TB, cfg cluster.Config, change func(*server.Config), listen func(network, addr string) (net.Listener, error)) *Cluster {
 	t.Helper()
 	c := &Cluster{Stores: map[world.NodeID]string{}}
 	listeners := map[world.NodeID]net.Listener{}
 	for _, id := range []world.NodeID{1, 2, 3, cluster.PDNode} {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		ln, err := listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
-		line := &trackingListener{Listener: ln}
-		listeners[id], c.listeners = line, append(c.listeners, line)
+		listeners[id] = ln
 		if id < cluster.PDNode {
 			c.Stores[id] = ln.Addr().String()
 		} else {

@@ -77,7 +77,8 @@ func TestUnreachableCluster(t *testing.T) {
 func TestSwapsAreCountedOnce(t *testing.T) {
 	t.Parallel()
 	const clients, crashes = 8, 3
-	cluster := servertest.Start(t, nil)
+	var conns breaker
+	cluster := servertest.StartListening(t, conns.listen)
 	key := []byte("counter")
 	c := connect(t, cluster.PDs, client.Options{})
 	require.NoError(t, c.Put(t.Context(), key, []byte("0")))
@@ -119,7 +120,7 @@ func TestSwapsAreCountedOnce(t *testing.T) {
 		for range 3 {
 			require.Eventually(t, func() bool { return swaps.Load() > before+10 }, time.Minute, time.Millisecond)
 			before = swaps.Load()
-			cluster.Break() // interrupt calls in flight
+			conns.closeAll() // interrupt calls in flight
 		}
 		store := world.NodeID(1 + i%3)
 		require.NoError(t, cluster.World.Crash(store))
