@@ -35,7 +35,7 @@ type library interface {
 	Restart(store uint64) error
 }
 
-// parallel calls f with 0 to n-1 concurrently, waits for the calls, and returns one of their errors.
+// parallel calls f with 0 to n-1 concurrently, waits, and returns the first of the errors.
 func parallel(n int, f func(i int) error) error {
 	var wg sync.WaitGroup
 	errs := make([]error, n)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -47,7 +48,7 @@ type load struct {
 	latencies []time.Duration
 }
 
-// client runs one client's loop. Its number determines its keys. Failed operations are only counted.
+// client runs one client's loop. Its number determines its keys. Failures are only counted.
 func (l *load) client(number int, c conn) error {
 	rnd := rand.New(rand.NewPCG(uint64(number), 1))
 	value := make([]byte, l.sc.valueSize())
@@ -129,6 +130,9 @@ func runLoad(o options, sc scenario, s side, r *result) error {
 		return err
 	}
 	n := float64(len(l.latencies))
+	if n == 0 && l.firstErr == nil {
+		return errors.New("no operation completed within the measurement; increase -window")
+	}
 	if n == 0 {
 		return fmt.Errorf("all %d operations failed; first error: %w", l.failed.Load(), l.firstErr)
 	}

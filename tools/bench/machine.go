@@ -21,7 +21,7 @@ type usage struct {
 // cores returns the mean number of cores that this process and its servers used.
 func (u usage) cores() float64 { return u.own / u.elapsed }
 
-// measure calls f and returns the usage during the call. It records the load of other programs in r.
+// measure calls f and returns the usage during the call. It records other programs' load in r.
 func (r *result) measure(servers []int, f func() error) (usage, error) {
 	begin := time.Now()
 	before, beforeErr := sampleCPU(servers)
