@@ -54,7 +54,7 @@ func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (
 	return p, p.World.AddNode(storeNode(cfg, id, disk, inspectable(p, &p.store, store.New)))
 }
 
-// inspectable wraps create so that it saves the new actor in a field of sn and makes it inspectable.
+// inspectable wraps create so that it saves the actor in a field of sn and makes it inspectable.
 func inspectable[C any, A world.Actor](sn *SingleNode, field *A, create createFunc[C, A]) createFunc[C, world.Actor] {
 	return func(cfg C, env world.Env, eng *engine.Engine) (_ world.Actor, err error) {
 		if *field, err = create(cfg, env, eng); err != nil {

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -24,13 +25,11 @@ type timeline struct {
 	now func() world.Time
 
 	// ranges is sorted by start time. The last map holds the index of each region's newest range.
-	// The ended map holds the regions that were merged.
+	// The version map holds each region's newest version, or the maximum if the region was merged.
 	ranges    []report.Range
 	rangesMax int
 	last      map[uint64]int
 	version   map[uint64]uint64
-	ended     map[uint64]bool
-
 	// operators is sorted by start time. open holds the index of each running operator.
 	operators []report.Operator
 	open      map[*schedule.Operator]int
@@ -41,8 +40,7 @@ type timeline struct {
 func newTimeline(now func() world.Time, regions int) *timeline {
 	return &timeline{
 		now: now, rangesMax: timelineMax + timelinePerRegion*regions, last: map[uint64]int{},
-		version: map[uint64]uint64{},
-		ended:   map[uint64]bool{}, open: map[*schedule.Operator]int{},
+		version: map[uint64]uint64{}, open: map[*schedule.Operator]int{},
 	}
 }
 
@@ -50,7 +48,7 @@ func newTimeline(now func() world.Time, regions int) *timeline {
 // old ranges from lagging stores.
 func (tl *timeline) recordRange(r *metapb.Region) {
 	id, version := r.GetId(), r.GetRegionEpoch().GetVersion()
-	if version == 0 || tl.ended[id] || version <= tl.version[id] || len(tl.ranges) >= tl.rangesMax {
+	if version <= tl.version[id] || len(tl.ranges) >= tl.rangesMax {
 		return
 	}
 	tl.version[id] = version
@@ -71,13 +69,11 @@ func (tl *timeline) recordRange(r *metapb.Region) {
 
 // onMerged ends the range of a source region.
 func (tl *timeline) onMerged(source uint64) {
-	if tl.ended[source] {
-		return
-	}
-	tl.ended[source] = true
 	if i, known := tl.last[source]; known {
 		tl.ranges[i].To = tl.now()
 	}
+	delete(tl.last, source)
+	tl.version[source] = math.MaxUint64
 }
 
 func (tl *timeline) onOperatorStarted(o *schedule.Operator) {

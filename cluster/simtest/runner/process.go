@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -125,15 +126,9 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 // waitForCrash waits for a dead worker and returns an error that describes the cause.
 func (p *process) waitForCrash(when string) error {
 	p.stdin.Close()
-	err := p.cmd.Wait()
+	_ = p.cmd.Wait() // ProcessState has the exit status
 	stderr := p.stderr.String()
-	why := panicLine(stderr)
-	if why == "" {
-		why = "exit status 0"
-		if err != nil {
-			why = err.Error()
-		}
-	}
+	why := cmp.Or(panicLine(stderr), p.cmd.ProcessState.String())
 	verdict := checker.FAIL
 	if status, _ := p.cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signaled() && status.Signal() == syscall.SIGKILL {
 		// killed by the user or the OOM killer, which says nothing about the store

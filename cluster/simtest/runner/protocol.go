@@ -2,6 +2,7 @@ package runner
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -71,36 +72,30 @@ func child(execute executeFunc) {
 // driver has exited. serve then calls onEOF, which should exit the process.
 func serve(in io.Reader, out io.Writer, run executeFunc, onEOF func()) error {
 	jobs := make(chan job)
-	broken := make(chan error, 1)
+	var readErr error
 	go func() {
+		defer close(jobs)
 		lines := newLineScanner(in)
 		for lines.Scan() {
 			var j job
-			if err := json.Unmarshal(lines.Bytes(), &j); err != nil {
-				broken <- fmt.Errorf("read job: %w", err)
+			if readErr = json.Unmarshal(lines.Bytes(), &j); readErr != nil {
 				return
 			}
 			jobs <- j
 		}
-		if err := lines.Err(); err != nil {
-			broken <- fmt.Errorf("read job: %w", err)
-			return
+		if readErr = lines.Err(); readErr == nil {
+			onEOF()
 		}
-		onEOF()
 	}()
 	prepareHeap()
 	go watchSteps()
 	enc := json.NewEncoder(out)
-	for {
-		select {
-		case err := <-broken:
-			return err
-		case j := <-jobs:
-			if err := enc.Encode(runJob(j, run, enc)); err != nil {
-				return fmt.Errorf("report job %d: %w", j.ID, err)
-			}
+	for j := range jobs {
+		if err := enc.Encode(runJob(j, run, enc)); err != nil {
+			return fmt.Errorf("report job %d: %w", j.ID, err)
 		}
 	}
+	return fmt.Errorf("read job: %w", cmp.Or(readErr, io.EOF))
 }
 
 // runJob runs one job and returns its last report.

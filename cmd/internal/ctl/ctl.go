@@ -107,8 +107,8 @@ type session struct {
 	status *daemon.StatusClient
 }
 
-// Run runs the subcommand in args. A negative result wraps ErrNegative, and harness.IsUsage identifies invalid
-// arguments.
+// Run runs the subcommand in args. A negative result wraps ErrNegative, and harness.IsUsage
+// identifies invalid arguments.
 func Run(ctx context.Context, o Options, args []string) error {
 	v, err := findSubcommand(args)
 	if err != nil {
