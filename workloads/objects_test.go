@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,8 +68,10 @@ func findStaleRead(t *testing.T, d *harness.Driver, cfg harness.Config) {
 		require.NoError(t, err)
 		require.Equal(t, checker.FAIL, r.Verdict)
 		require.NotEmpty(t, r.Violations[0].Ops)
-		require.True(t, slices.ContainsFunc(r.Violations, func(v checker.Violation) bool { return slices.Contains(s.Reasons, v.Message) }),
-			"%q and %q", s.Reasons, r.Reasons)
+		require.True(t, slices.ContainsFunc(r.Violations, func(v checker.Violation) bool {
+			message, _, _ := strings.Cut(v.Message, ". The first invalid result is in line") // only a file has lines
+			return slices.Contains(s.Reasons, message)
+		}), "%q and %q", s.Reasons, r.Reasons)
 		return
 	}
 	t.Fatalf("no stale read found in %d runs", staleSeedsMax)

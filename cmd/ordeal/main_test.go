@@ -224,7 +224,7 @@ func TestCheckObjects(t *testing.T) {
 		require.Equal(t, harness.ExitFail, code, stderr)
 		require.Contains(t, stdout, "verdict: FAIL (2 operations recorded, 2 checked, on 1 keys; ")
 		require.Contains(t, stdout, "checked as set)")
-		require.Contains(t, stdout, `is missing "7", although c0's add of "7" had been acknowledged`)
+		require.Contains(t, stdout, `is missing "7", although c0's add "7" to it had been acknowledged`)
 		from = to
 	}
 	code, _, stderr := ordeal(t, dir, "check", "-model=counter", "ours.jsonl")
