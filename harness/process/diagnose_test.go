@@ -79,6 +79,9 @@ func (*scriptAdapter) Ready(context.Context, *Node) error { return errors.New("n
 
 // newScriptSystem returns a system with one node that is past its startup. Each reading of its clock
 // is later than the previous one.
+//
+// The test must not be parallel: starting a node briefly marks this whole process, so the children
+// of other tests would join the node's family and be killed with it.
 func newScriptSystem(t *testing.T, a *scriptAdapter) (*System, *machine) {
 	net, err := network.NewPlain()
 	require.NoError(t, err)
@@ -95,7 +98,6 @@ func newScriptSystem(t *testing.T, a *scriptAdapter) (*System, *machine) {
 }
 
 func TestDiagnoseShowsFirstFailedStart(t *testing.T) {
-	t.Parallel()
 	a := &scriptAdapter{}
 	s, m := newScriptSystem(t, a)
 	for i, script := range []string{
@@ -121,7 +123,6 @@ func TestDiagnoseShowsFirstFailedStart(t *testing.T) {
 // TestDiagnoseNamesService checks that a service that keeps exiting is named first, although it
 // counts as serving whenever it runs.
 func TestDiagnoseNamesService(t *testing.T) {
-	t.Parallel()
 	s, store := newScriptSystem(t, &scriptAdapter{script: "echo fatal: no bucket; exit 1"})
 	service, err := s.newMachine(&Node{ID: 2, Name: "s3", Role: nemesis.RolePD, Dir: t.TempDir()}, t.TempDir(), store.log.now)
 	require.NoError(t, err)
@@ -141,7 +142,6 @@ type powerCutBackend struct{ backend }
 func (powerCutBackend) cutPower(p program, _ func() time.Time) { p.signal(syscall.SIGKILL) }
 
 func TestKilledNodeHasNotExited(t *testing.T) {
-	t.Parallel()
 	s, m := newScriptSystem(t, &scriptAdapter{script: "exec sleep 600"})
 	m.backend = powerCutBackend{m.backend}
 	require.NoError(t, m.start())
