@@ -72,7 +72,7 @@ func (c *userCase) check(t *testing.T) (verdict, output string) {
 	reads, level := fs.String("reads", "", ""), fs.String("consistency", "", "")
 	ops := fs.String("ops", "", "")
 	require.NoError(t, fs.Parse(strings.Fields(c.args)))
-	opts := Options{Initial: ParseInitial(*initial), Flags: strings.Fields(c.args)}
+	opts := Options{Initial: *initial, Flags: strings.Fields(c.args)}
 	var err error
 	opts.Ops, err = ParseOps(*ops)
 	require.NoError(t, err)
@@ -172,20 +172,15 @@ func TestCompressedFilesAndDirectories(t *testing.T) {
 		require.NoError(t, os.MkdirAll(filepath.Dir(at), 0o755))
 		require.NoError(t, os.WriteFile(at, c.content, 0o644))
 		for _, name := range []string{dir, at} {
-			files, err := OpenFiles([]string{name}, nil)
-			require.NoError(t, err)
-			f, err := ReadAll(files.Sources, Options{})
+			f, err := ReadFiles([]string{name}, nil, Options{})
 			require.NoError(t, err, name)
 			require.Nil(t, f.Broken, name)
 			require.Equal(t, 2, f.Len(), name)
-			require.NoError(t, files.Close())
 		}
 	}
-	files, err := OpenFiles([]string{"-"}, bytes.NewReader(text))
-	require.NoError(t, err)
-	f, err := ReadAll(files.Sources, Options{})
+	f, err := ReadFiles([]string{"-"}, bytes.NewReader(text), Options{})
 	require.NoError(t, err)
 	require.Equal(t, 2, f.Len())
-	_, err = OpenFiles([]string{t.TempDir()}, nil)
+	_, err = ReadFiles([]string{t.TempDir()}, nil, Options{})
 	require.ErrorContains(t, err, "no history in directory")
 }

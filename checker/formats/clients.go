@@ -2,77 +2,80 @@ package formats
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
 
-// clients holds the clients of all files, in order of first appearance.
-type clients struct {
-	indexes map[client]int32
-	all     []client
-}
-
-// client identifies a sequential process. Clients in different files are distinct even if they have
-// the same name.
-type client struct {
+// clientName identifies a client. Clients in different files are distinct even if they have the
+// same name.
+type clientName struct {
 	file int32
 	name string
 }
 
-// resolveClient returns the index of the client that performed an operation named f. If the line
-// does not belong to a client, or if -ops declares the operation irrelevant, resolveClient counts
-// the line as unchecked and returns false.
-func (r *reader) resolveClient(process *value, typ, f string, line int) (index int32, checked bool) {
-	c := client{r.file, process.text}
-	index, known := r.clients.indexes[c]
-	_, isNumber := process.number()
-	switch {
-	case f == ignored:
-		r.skip(line, Unchecked{What: "lines of ignored operations", Reason: "ignored as specified by -ops"})
-	case known:
-		return index, true
-	case c.name == "nemesis" || !isNumber && typ == typeInfo || c.name == "-1" || c.name == "": // -1 is jepsen.history's nemesis
-		matters := opKindsByName[f] != "" && c.name != "nemesis"
-		reason := map[bool]string{false: "not client operations", true: "they look like operations but have no client ID"}[matters]
-		r.skip(line, Unchecked{What: "lines of process " + process.String(), Reason: reason, CouldHide: matters, CouldExplain: matters})
-	default:
-		c.name = strings.Clone(c.name)
-		r.clients.indexes[c], r.clients.all = int32(len(r.clients.all)), append(r.clients.all, c)
-		return r.clients.indexes[c], true
-	}
-	return 0, false
+// client is a sequential process.
+type client struct {
+	clientName
+	// number is the client's number in the history; see numberClients.
+	number int
+	// open holds the operations that have not completed. There are several if the client abandoned
+	// an operation without recording a completion. latest is the operation that was invoked last.
+	open   []*call
+	latest *call
+	// last is the position of the most recent event.
+	last eventPos
 }
 
-// assignNumbers returns the number of each client in the history. Clients that are already numbered
-// keep their numbers. A client gets an unused number if it has a name instead of a number, or if a
-// client in an earlier file has the same number. The result renamed describes these new
-// assignments.
-func (cs *clients) assignNumbers(files []string) (numbers []int, renamed string) {
-	const most = 20 // maximum number of assignments listed
-	var names []string
-	taken, free := map[int]bool{none: true}, 0
-	for _, c := range cs.all {
+// clientOf returns the client that performed an operation. If the line does not belong to a client,
+// or if -ops declares the operation irrelevant, clientOf counts the line as unchecked and returns
+// nil.
+func (r *reader) clientOf(process *value, typ string, op *word, line int) *client {
+	name := process.text
+	c := r.clientsByName[clientName{r.file, name}]
+	switch {
+	case op.f == ignored:
+		r.skip(line, Unchecked{What: "lines of ignored operations", Reason: "ignored as specified by -ops"})
+		return nil
+	case c != nil:
+	case name == "nemesis" || name == "-1" || name == "" || typ == typeInfo && !process.isNumber(): // -1 is jepsen.history's nemesis
+		u := Unchecked{What: "lines of process " + process.String(), Reason: "not client operations"}
+		if op.kind != "" && name != "nemesis" {
+			u.Reason, u.CouldHide, u.CouldExplain = "they look like operations but have no client ID", true, true
+		}
+		r.skip(line, u)
+	default:
+		c = &client{clientName: clientName{r.file, strings.Clone(name)}}
+		r.clientsByName[c.clientName], r.clients = c, append(r.clients, c)
+	}
+	return c
+}
+
+// renamedMax is the maximum number of renamed clients that a warning lists.
+const renamedMax = 20
+
+// numberClients gives each client its number in the history. A client gets an unused number if it
+// has a name instead of a number, or if a client in an earlier file has the same number.
+func (r *reader) numberClients() {
+	var unnumbered []*client
+	taken, free := map[int]bool{}, 0
+	for _, c := range r.clients {
 		n, err := strconv.Atoi(strings.TrimPrefix(c.name, "c"))
-		if err != nil || taken[n] || n < 0 || n > processMax-len(cs.all) {
-			// for example, an operating system's thread ID
-			n = none
+		if err != nil || taken[n] || n < 0 || n > processMax-len(r.clients) { // such as a thread ID
+			unnumbered = append(unnumbered, c)
+			continue
 		}
-		numbers, taken[n], free = append(numbers, n), true, max(free, n+1)
+		c.number, taken[n], free = n, true, max(free, n+1)
 	}
-	for i, c := range cs.all {
-		if numbers[i] == none {
-			if len(files) > 1 {
-				c.name += " of " + files[c.file]
-			}
-			numbers[i], names = free, append(names, fmt.Sprintf("c%d is %s", free, c.name))
-			free++
-		}
+	var names []string
+	for i, c := range unnumbered {
+		c.number = free + i
+		names = append(names, fmt.Sprintf("c%d is %s%s", c.number, c.name, r.ofFile(c.file)))
 	}
-	if more := len(names) - most; more > 0 {
-		names = append(names[:most], fmt.Sprintf("and %d more", more))
+	if more := len(names) - renamedMax; more > 0 {
+		names = slices.Replace(names, renamedMax, len(names), fmt.Sprintf("and %d more", more))
 	}
 	if names != nil {
-		renamed = "clients: " + strings.Join(names, ", ")
+		r.warn("clients: " + strings.Join(names, ", "))
 	}
-	return numbers, renamed
 }

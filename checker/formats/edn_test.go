@@ -115,7 +115,7 @@ func TestEDNRoundTrip(t *testing.T) {
 		f, err := Read(bytes.NewReader(b.Bytes()), EDN)
 		require.NoError(t, err)
 		require.Nil(t, f.Broken, b.String())
-		again, err := f.history(&Models[0])
+		again, err := f.history(Registers)
 		require.NoError(t, err, b.String())
 		opts := checker.Options{Repeats: true, KeyTimeout: time.Minute}
 		want, got := checker.Check(h, opts), checker.Check(again, opts)
@@ -163,7 +163,7 @@ func TestEDNRoundTripOfObjects(t *testing.T) {
 				require.Equal(t, want.Verdict, got.Verdict, "%s%v\n%v", b.String(), want.Reasons, got.Reasons)
 				require.Equal(t, want.OpsChecked, got.OpsChecked, b.String())
 			}
-			again, err := model.History(f)
+			again, err := f.History(model)
 			require.NoError(t, err)
 			require.Equal(t, h.Count(), countOutcomes(again), b.String())
 			verdicts[want.Verdict]++
@@ -193,7 +193,7 @@ func TestKVAgreesWithPorcupine(t *testing.T) {
 	}
 	results := map[bool]int{}
 	rapid.Check(t, func(t *rapid.T) {
-		var calls []call
+		var calls []*call
 		var ops []porcupine.Operation
 		samples := rapid.SampledFrom([]string{"a", "b", "ab", ""})
 		for i := range rapid.IntRange(1, 7).Draw(t, "ops") {
@@ -203,7 +203,7 @@ func TestKVAgreesWithPorcupine(t *testing.T) {
 			from := int64(rapid.IntRange(0, 9).Draw(t, "from"))*100 + int64(2*i)
 			to := from + int64(rapid.IntRange(0, 6).Draw(t, "takes"))*100 + 1
 			sure := f == "get" || rapid.IntRange(0, 3).Draw(t, "sure") > 0
-			c := call{f: f, key: &value{kind: kindString, text: "k"}, outcome: checker.Ok, invokePos: eventPos{time: from}, returnPos: eventPos{time: to}}
+			c := &call{word: newWord(f), client: &client{}, key: &value{kind: kindString, text: "k"}, outcome: checker.Ok, invokePos: eventPos{time: from}, returnPos: eventPos{time: to}}
 			c.in = &value{kind: kindString, text: text}
 			c.out = c.in
 			if !sure {
@@ -240,7 +240,7 @@ func FuzzEDN(f *testing.F) {
 			for i := range Models {
 				_, _ = Check(file, &Models[i], checker.Options{KeyTimeout: time.Second})
 			}
-			h, err := file.history(&Models[0])
+			h, err := file.history(Registers)
 			if err != nil {
 				continue
 			}
@@ -250,7 +250,7 @@ func FuzzEDN(f *testing.F) {
 			again, err := Read(bytes.NewReader(b.Bytes()), EDN)
 			require.NoError(t, err)
 			require.Nil(t, again.Broken, b.String())
-			h2, err := again.history(&Models[0])
+			h2, err := again.history(Registers)
 			require.NoError(t, err, b.String())
 			require.Equal(t, checker.Check(h, opts).Verdict, checker.Check(h2, opts).Verdict, b.String())
 		}

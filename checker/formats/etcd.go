@@ -20,72 +20,48 @@ type etcdRecord struct {
 // etcdRequestTypes lists the request types.
 var etcdRequestTypes = []string{"range", "txn", "leaseRevoke", "leaseGrant", "defragment", "compact"}
 
-func isEtcd(input *value) bool {
-	typ, _ := input.at("Type").name()
-	return slices.Contains(etcdRequestTypes, typ) && input.kind == kindMap
-}
+func isEtcd(input *value) bool { return slices.Contains(etcdRequestTypes, input.at("Type").text) }
 
-// at returns the value at a path of keys in nested maps, or a nil value if the path does not exist.
-func (v *value) at(path ...string) *value {
-	for _, name := range path {
-		if v == nil {
-			return nilValue
-		}
-		next := nilValue
-		for i := 0; v.kind == kindMap && i+1 < len(v.items); i += 2 {
-			if v.items[i].text == name {
-				next = &v.items[i+1]
-			}
-		}
-		v = next
-	}
-	return orNilValue(v)
-}
+// etcdVersion is the name of the field that holds the version of a key.
+const etcdVersion = "Version"
 
 // etcdLeases maps a lease ID to the puts attached to that lease.
 type etcdLeases map[string][]*value
 
 // addEtcd converts the requests to operations on single keys, with their revisions.
 func (r *reader) addEtcd() *Broken {
-	leases, versions := etcdLeases{}, []*int64{}
-	for i := range r.etcd {
-		branch, _ := r.etcd[i].branch()
+	leases, highest := etcdLeases{}, int64(0)
+	for _, request := range r.etcd {
+		branch, _ := request.branch()
 		for n := range branch {
 			if put := branch[n].at("Put"); put.at("LeaseID").integer() != 0 {
 				leases[put.at("LeaseID").text] = append(leases[put.at("LeaseID").text], put)
 			}
 		}
 	}
-	for i := range r.etcd {
-		line := int(r.etcd[i].call.line())
-		calls, err := r.etcd[i].calls(leases)
+	for _, request := range r.etcd {
+		calls, err := request.calls(leases)
 		if err != nil {
-			return &Broken{Line: line, Err: err}
+			return &Broken{Line: request.call.line(), Err: err}
 		}
-		if refusal := r.etcd[i].response.at("ClientError").text; len(calls) == 0 {
+		if refusal := request.response.at("ClientError").text; len(calls) == 0 {
 			// the rejection itself may have been incorrect
-			what := cmp.Or(refusal, "requests that touch no key")
-			r.skip(line, Unchecked{What: what, Reason: "they had no effect on keys", CouldHide: refusal != ""})
+			r.skip(request.call.line(), Unchecked{What: cmp.Or(refusal, "requests that touch no key"), Reason: "they had no effect on keys", CouldHide: refusal != ""})
 		}
-		if slices.ContainsFunc(calls, func(c call) bool { return c.key.at().text != calls[0].key.at().text }) {
-			r.File.warn("the operations of a multi-key request are checked separately, except for their common revision")
-		}
-		for n := range calls {
-			r.pairs.record(&calls[n])
-			for k := range calls[n].revision.Seen {
-				if v := &calls[n].revision.Seen[k].Version; *v > 0 {
-					versions = append(versions, v)
-				}
+		for _, c := range calls {
+			if r.record(c); orNilValue(c.key).text != orNilValue(calls[0].key).text {
+				r.warn("the operations of a multi-key request are checked separately, except for their common revision")
+			}
+			if r.Fields[etcdVersion] == fieldIgnored && c.revision.Seen != nil {
+				c.revision.Seen = withoutVersions(c.revision.Seen)
+				r.skipField(etcdVersion, fieldIgnored, nil, c.line(), nil)
+			}
+			for _, seen := range c.revision.Seen {
+				highest = max(highest, seen.Version)
 			}
 		}
 	}
-	// Histories that are built with etcd's test helpers have 1 as a placeholder for every version.
-	if !slices.ContainsFunc(versions, func(v *int64) bool { return *v > 1 }) {
-		for _, v := range versions {
-			*v = 0
-			r.skip(0, Unchecked{What: `field "Version"`, Reason: "it is always 1 and is treated as a placeholder"})
-		}
-	}
+	r.placeholders = highest == 1 && r.Fields[etcdVersion] == fieldUnknown
 	return nil
 }
 
@@ -108,7 +84,7 @@ func etcdValue(v *value) *value {
 
 // isIndeterminate reports whether the outcome of the request is indeterminate.
 func (r *etcdRecord) isIndeterminate() bool {
-	return r.call.outcome != checker.Ok || r.response.at("Error").text != "" || r.response.at("Persisted").text == "true"
+	return r.call.returnPos.line == 0 || r.response.at("Error").text != "" || r.response.at("Persisted").text == "true"
 }
 
 // branch returns the operations that a transaction executed or may have executed. failed reports
@@ -125,12 +101,9 @@ func (r *etcdRecord) branch() (ops []value, failed bool) {
 }
 
 // newCall returns an operation of the request, with the outcome and revision of the response.
-func (r *etcdRecord) newCall(f string, key, in *value) call {
-	c := *r.call
-	c.f, c.key, c.revision = f, key, &revision.Op{}
-	if in != nil {
-		c.in = in
-	}
+func (r *etcdRecord) newCall(op *word, key, in *value) *call {
+	c := new(*r.call)
+	c.word, c.key, c.in, c.outcome, c.revision = op, key, orNilValue(in), checker.Ok, &revision.Op{}
 	if r.isIndeterminate() {
 		c.outcome, c.errValue = checker.Unknown, r.response.at("Error")
 	} else if n := r.response.at("Revision").integer(); n > 0 {
@@ -141,15 +114,15 @@ func (r *etcdRecord) newCall(f string, key, in *value) call {
 
 // newRevisionCall returns an operation that only package revision checks. The other checks see the
 // operation as a read.
-func (r *etcdRecord) newRevisionCall(kind checker.OpKind, key *value) call {
-	c := r.newCall("read", key, nil)
+func (r *etcdRecord) newRevisionCall(kind checker.OpKind, key *value) *call {
+	c := r.newCall(readWord, key, nil)
 	c.revision.Kind = kind
 	return c
 }
 
 // calls returns the operations that make up the request.
-func (r *etcdRecord) calls(leases etcdLeases) (all []call, err error) {
-	typ, _ := r.in.at("Type").name()
+func (r *etcdRecord) calls(leases etcdLeases) (all []*call, err error) {
+	typ := r.in.at("Type").text
 	refusal := r.response.at("ClientError").text
 	asOf := max(0, r.in.at("Range", "Revision").integer(), r.in.at("Compact", "Revision").integer())
 	switch {
@@ -163,7 +136,7 @@ func (r *etcdRecord) calls(leases etcdLeases) (all []call, err error) {
 		if asOf == 0 && r.response.at("Revision").text == "-1" {
 			c.outcome = checker.Unknown // the read may be stale
 		}
-		return []call{c}, nil
+		return []*call{c}, nil
 	case typ == "txn":
 		return r.txnCalls()
 	case typ != "defragment": // a lease is granted or revoked at a revision
@@ -171,7 +144,7 @@ func (r *etcdRecord) calls(leases etcdLeases) (all []call, err error) {
 		for _, put := range leases[r.in.at("LeaseRevoke", "LeaseID").text] {
 			// The check of register values models the revocation as a cas that deletes the key if
 			// the key still holds the value of the put.
-			c := r.newCall("cas", put.at("Key"), pairOf(etcdValue(put.at("Value")), nilValue))
+			c := r.newCall(casWord, put.at("Key"), pairOf(etcdValue(put.at("Value")), nilValue))
 			c.revision.Kind, c.revision.Lease = checker.Delete, put.at("LeaseID").integer()
 			all = append(all, c)
 		}
@@ -183,20 +156,20 @@ func (r *etcdRecord) calls(leases etcdLeases) (all []call, err error) {
 var noKey = &value{kind: kindString}
 
 // txnCalls returns the conditions, and the operations of the branch that was taken.
-func (r *etcdRecord) txnCalls() (all []call, err error) {
+func (r *etcdRecord) txnCalls() (all []*call, err error) {
 	ops, failed := r.branch()
 	results := append(r.response.at("Txn", "Results").items, make([]value, len(ops))...)
 	for i := range ops {
-		var c call
+		var c *call
 		switch op, deleted := &ops[i], results[i].at("Deleted").text; op.at("Type").text {
 		case "range-operation":
 			c = r.newReadCall(op.at("Range"), &results[i])
 		case "put-operation":
-			c = r.newCall("write", op.at("Put", "Key"), etcdValue(op.at("Put", "Value")))
+			c = r.newCall(writeWord, op.at("Put", "Key"), etcdValue(op.at("Put", "Value")))
 			c.revision.Lease = op.at("Put", "LeaseID").integer()
 		case "delete-operation":
-			if c = r.newCall("delete", op.at("Delete", "Key"), nil); deleted == "0" && !r.isIndeterminate() {
-				c.f = "read" // it found the key absent
+			if c = r.newCall(newWord("delete"), op.at("Delete", "Key"), nil); deleted == "0" && !r.isIndeterminate() {
+				c.word = readWord // it found the key absent
 			} else if deleted != "" {
 				c.revision.Found, c.revision.Count = true, new(results[i].at("Deleted").integer())
 			}
@@ -205,13 +178,13 @@ func (r *etcdRecord) txnCalls() (all []call, err error) {
 		}
 		all = append(all, c)
 	}
-	var compares []call
+	var compares []*call
 	for _, condition := range r.in.at("Txn", "Conditions").items {
 		c := r.newRevisionCall(revision.Compare, condition.at("Key"))
 		o := c.revision
 		o.Key, o.Swapped = c.key.bytes(), !failed
 		o.If = &revision.Condition{Modified: condition.at("ExpectedRevision").integer(), Version: condition.at("ExpectedVersion").integer()}
-		n := slices.IndexFunc(all, func(w call) bool { return w.kind().Writes() && w.key.text == o.Key && w.revision.If == nil })
+		n := slices.IndexFunc(all, func(w *call) bool { return w.kind.Writes() && w.key.text == o.Key && w.revision.If == nil })
 		switch {
 		case failed && len(compares) > 0: // the response does not report which condition was false
 			first := compares[0].revision
@@ -221,7 +194,7 @@ func (r *etcdRecord) txnCalls() (all []call, err error) {
 		case failed || n < 0 || n >= len(r.in.at("Txn", "OperationsOnSuccess").items):
 			compares = append(compares, c)
 		case *o.If == revision.Condition{} && all[n].f == "write": // the key must be absent
-			all[n].f, all[n].in = "cas", pairOf(nilValue, all[n].in)
+			all[n].word, all[n].in = casWord, pairOf(nilValue, all[n].in)
 			fallthrough
 		default:
 			all[n].revision.If = o.If
@@ -231,8 +204,8 @@ func (r *etcdRecord) txnCalls() (all []call, err error) {
 	// precedes the revision in the response.
 	all = append(compares, all...)
 	for i, c := range all {
-		changes := func(w call) bool {
-			return w.kind().Writes() && (c.f == scanCall || c.revision.Several != nil || w.key.text == c.key.text)
+		changes := func(w *call) bool {
+			return w.kind.Writes() && (c.f == scanCall || c.revision.Several != nil || w.key.text == c.key.text)
 		}
 		if n := slices.IndexFunc(all[i:], changes); n > 0 {
 			creates := all[i+n].f != "delete" || all[i+n].revision.Found
@@ -244,8 +217,8 @@ func (r *etcdRecord) txnCalls() (all []call, err error) {
 }
 
 // newReadCall returns a read of one key or of a range, given the request and its result.
-func (r *etcdRecord) newReadCall(request, result *value) call {
-	c := r.newCall("read", r.call.key, nil)
+func (r *etcdRecord) newReadCall(request, result *value) *call {
+	c := r.newCall(readWord, r.call.key, nil)
 	var pairs []value
 	for _, kv := range result.at("KVs").items {
 		c.revision.Seen = append(c.revision.Seen, revision.Condition{Modified: kv.at("ModRevision").integer(), Version: kv.at("Version").integer()})
@@ -261,12 +234,11 @@ func (r *etcdRecord) newReadCall(request, result *value) call {
 		}
 		return c
 	}
-	text := func(s string) value { return value{kind: kindString, text: s} }
 	limit := value{kind: kindAtom, text: cmp.Or(request.at("Limit").text, "0")}
-	if c.f = scanCall; end.text == "\x00" {
+	if c.word = scanWord; end.text == "\x00" {
 		end = noKey
 	}
-	c.in = &value{kind: kindMap, items: []value{text("start"), *start, text("end"), *end, text("limit"), limit}}
-	c.out = &value{kind: kindMap, items: []value{text("pairs"), {kind: kindList, items: pairs}}}
+	c.in = mapOf(stringOf("start"), *start, stringOf("end"), *end, stringOf("limit"), limit)
+	c.out = mapOf(stringOf("pairs"), value{kind: kindList, items: pairs})
 	return c
 }

@@ -77,7 +77,7 @@ var revisionKinds = []checker.OpKind{checker.Get, checker.Put, checker.Delete, c
 
 // fieldTable maps the names of fields to their meanings.
 var fieldTable = [fieldCount]fieldRow{
-	fieldIgnored: {name: "ignore", aliases: "id opid requestid uuid host node server store region zone dc addr address ip port pid " +
+	fieldIgnored: {name: "ignore", aliases: "id opid opindex requestid uuid host node server store region zone dc addr address ip port pid " +
 		"run test trace traceid span spanid latency duration elapsed took attempt attempts retry retries message msg " +
 		"logger source debug comment metadata confver applyindex"},
 	fieldExpiry:   {name: "expiry", aliases: "ttl expire expires expiration expiresat expiresin lease leaseid leasetime"},
@@ -164,6 +164,9 @@ func ParseFields(text string) (Fields, error) {
 	return fields, nil
 }
 
+// unscopedNames lists the aliases that do not show whether they count per key or across keys.
+var unscopedNames = []string{"revision", "rev", "version", "ver"}
+
 // lookupField returns the meaning of a field, taking -fields into account.
 func (r *reader) lookupField(key *value) *fieldName {
 	as := r.fieldCache[key.text]
@@ -172,6 +175,9 @@ func (r *reader) lookupField(key *value) *fieldName {
 		found := fieldOf(name)
 		found.name, found.field, as = name, cmp.Or(r.Fields[name], found.field), &found
 		r.fieldCache[strings.Clone(key.text)] = as
+		if r.Fields[name] == fieldUnknown && slices.Contains(unscopedNames, plainWord(key)) {
+			r.revisionField = name
+		}
 	}
 	return as
 }

@@ -25,40 +25,29 @@ var historyNames = []string{"history.jsonl", "history.edn", "history.json", "his
 // stdinName is the name of standard input in messages.
 const stdinName = "standard input"
 
-// Files holds the open files of one history.
-type Files struct{ Sources []Source }
-
-// Close closes all files except standard input.
-func (f *Files) Close() (err error) {
-	for _, s := range f.Sources {
-		if s.Name != stdinName {
-			err = errors.Join(err, s.Reader.(io.Closer).Close())
-		}
-	}
-	return err
-}
-
-// OpenFiles opens the inputs of a history. Each name is a file, a run or test directory that
-// contains history files, or "-" for standard input.
-func OpenFiles(names []string, stdin io.Reader) (*Files, error) {
-	f := &Files{}
+// ReadFiles reads one history like ReadAll. Each name is a file, a run or test directory that
+// contains history files, or "-" for stdin.
+func ReadFiles(names []string, stdin io.Reader, opts Options) (*File, error) {
+	var sources []Source
 	for _, name := range names {
 		if name == "-" {
-			f.Sources = append(f.Sources, Source{stdinName, stdin})
+			sources = append(sources, Source{stdinName, stdin})
 			continue
 		}
 		found, err := findHistoryFiles(name)
-		for i := 0; err == nil && i < len(found); i++ {
-			var file *os.File
-			if file, err = os.Open(found[i]); err == nil {
-				f.Sources = append(f.Sources, Source{found[i], file})
-			}
-		}
 		if err != nil {
-			return nil, errors.Join(err, f.Close())
+			return nil, fmt.Errorf("%w; want the files of one history, the directory of a run or test, or - for standard input", err)
+		}
+		for _, path := range found {
+			file, err := os.Open(path)
+			if err != nil {
+				return nil, err
+			}
+			defer file.Close() //nolint:revive // the files stay open until all have been read
+			sources = append(sources, Source{path, file})
 		}
 	}
-	return f, nil
+	return ReadAll(sources, opts)
 }
 
 // findHistoryFiles returns name if it is a file, or the history files in it if it is a directory.
@@ -77,8 +66,7 @@ func findHistoryFiles(name string) ([]string, error) {
 			}
 		}
 	}
-	return nil, fmt.Errorf("no history in directory %s: want one of %s (optionally .gz or .zst), or pass the file itself",
-		name, strings.Join(historyNames, ", "))
+	return nil, fmt.Errorf("no history in directory %s: want one of %s (optionally .gz or .zst)", name, strings.Join(historyNames, ", "))
 }
 
 // byteOrderMark is the prefix that some editors add to UTF-8 files.
@@ -135,9 +123,4 @@ var signatures = []signature{
 	{regexp.MustCompile(`^[\[(]?[\s,]*\{[\s,]*"`), JSON},
 	{regexp.MustCompile(`^(;|[\[(]?[\s,]*($|[\]){]|#\S))`), EDN},
 	{regexp.MustCompile(``), Log},
-}
-
-func unrecognizedFormatError(head []byte) error {
-	return fmt.Errorf("unrecognized history format: file begins with %q; want Ordeal's JSON lines, EDN or JSON events, operations with Call and Return, or a Jepsen log with :invoke and :ok; specify it with -format=",
-		head[:min(len(head), quotedBytesMax)])
 }

@@ -1,12 +1,12 @@
 package formats
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
 	"slices"
+	"strings"
 
 	"ordeal/checker"
 	"ordeal/checker/txn"
@@ -66,8 +66,9 @@ type Options struct {
 	Format Format
 	Order  Order
 	Values Values
-	// Initial is the initial value of registers.
-	Initial Initial
+	// Initial is the initial value of registers, "nil" for absent, "any" for whichever value each
+	// key is first seen to hold, or "" if it is unspecified.
+	Initial string
 	// Fields maps nonstandard field names to their meanings.
 	Fields Fields
 	// Ops maps nonstandard operation names to their meanings.
@@ -81,14 +82,12 @@ type File struct {
 	Options
 	// Broken is nil if the input was read completely.
 	Broken *Broken
-	// Skipped is the number of log lines that are not client operations.
-	Skipped int
 	// warnings holds warnings about how the input was interpreted.
 	warnings []string
 	// files holds the names of all input files.
 	files     []string
 	unchecked []Unchecked
-	// initialInferred is set if initial values were inferred from reads. In that case the keys can
+	// initialInferred is set if reads showed undeclared initial values. In that case the keys can
 	// no longer be checked independently of each other.
 	initialInferred bool
 	// versioned is set if the operations carry per-key versions but no store-wide revisions.
@@ -99,9 +98,13 @@ type File struct {
 	// rather than an event.
 	rows     int
 	wholeOps bool
-	// model is the result of inferModelName. cachedShape and converted cache the results of shape
-	// and history.
-	model       string
+	// exported is set if WriteEDN wrote the file.
+	exported bool
+	// revisionField is the name of a field that may count the changes of one key or of all keys,
+	// unless -fields declares which. placeholders is set if every version in etcd's requests is 1.
+	revisionField string
+	placeholders  bool
+	// cachedShape and converted cache the results of shape and history.
 	cachedShape Values
 	converted   map[*Model]checker.Operations
 	// ops holds the operations of a JSONL file. For all other formats, the operations are in the
@@ -110,7 +113,7 @@ type File struct {
 	ops *checker.Packed
 	// lines has the line of each operation in ops.
 	lines []int32
-	calls []call
+	calls []*call
 	// convertedCalls counts the calls that were converted to transactions and removed from calls.
 	convertedCalls int
 	txnHistory     *txn.History
@@ -147,25 +150,23 @@ func Read(r io.Reader, format Format) (*File, error) {
 // reader reads the files of one history.
 type reader struct {
 	*File
-	// requested is the requested format.
-	requested Format
-	// multiFile is set if there are several files.
-	multiFile bool
 	// file is the index of the current file.
-	file    int32
-	clients clients
-	pairs   pairing
+	file int32
+	// clients holds the clients of all files, in order of first appearance.
+	clients       []*client
+	clientsByName map[clientName]*client
+	pairing
 	// fieldCache caches the fields seen so far. outcomeInOutput is set if the output field holds the
 	// outcome.
 	fieldCache      map[string]*fieldName
 	outcomeInOutput bool
-	// wordCache caches the results of canonicalName.
-	wordCache map[string]string
+	// wordCache caches the results of wordOf.
+	wordCache map[string]*word
 	// row is the current map.
 	row row
 	scalarCache
 	// etcd holds the requests of all files, since one client may depend on another's writes.
-	etcd []etcdRecord
+	etcd []*etcdRecord
 	// packed holds the operations of a JSONL file. op is the operation being parsed, and opFields
 	// maps field names to the fields of op.
 	packed   checker.Packer
@@ -177,78 +178,59 @@ type reader struct {
 // reader fails or if a format is not recognized. Errors in the content are reported in File.Broken.
 func ReadAll(sources []Source, opts Options) (*File, error) {
 	f := &File{Options: opts, names: interner{known: map[string]internedText{}}, prefixes: prefixes{}}
-	r := &reader{File: f, requested: opts.Format, multiFile: len(sources) > 1, fieldCache: map[string]*fieldName{}, wordCache: map[string]string{},
-		clients: clients{indexes: map[client]int32{}}, pairs: pairing{open: map[int32][]int{}, last: map[int32]eventPos{}}}
+	r := &reader{File: f, fieldCache: map[string]*fieldName{}, wordCache: map[string]*word{}, clientsByName: map[clientName]*client{}}
 	for _, s := range sources {
 		f.files = append(f.files, s.Name)
 	}
 	for ; int(r.file) < len(sources) && f.Broken == nil; r.file++ {
-		if err := r.read(sources[r.file]); err != nil && r.multiFile {
-			return nil, fmt.Errorf("%s: %w", f.files[r.file], err)
-		} else if err != nil {
-			return nil, err
+		if err := r.read(sources[r.file], opts.Format); err != nil {
+			return nil, fmt.Errorf("read history%s: %w", f.ofFile(r.file), err)
 		}
 	}
-	err := r.finish()
-	f.model = f.inferModelName()
-	return f, err
+	return f, r.finish()
 }
 
-// read reads one file.
-func (r *reader) read(s Source) error {
-	buf, format, err := openAndDetect(s.Reader, r.requested)
+// ofFile returns " of " and the name of a file if the history has several, and "" otherwise.
+func (f *File) ofFile(index int32) string {
+	if len(f.files) < 2 {
+		return ""
+	}
+	return " of " + f.files[index]
+}
+
+// read reads one file. It stores a parse error in r.Broken, and returns other errors.
+func (r *reader) read(s Source, requested Format) error {
+	buf, format, err := openAndDetect(s.Reader, requested)
 	if err != nil {
-		return fmt.Errorf("read history: %w", err)
+		return err
 	}
 	renames := slices.ContainsFunc(slices.Sorted(maps.Values(r.Fields)), func(means field) bool { return means != fieldIgnored })
-	if format == Records || format == JSONL && (renames || len(r.Ops) > 0 || r.multiFile) {
+	if format == Records || format == JSONL && (renames || len(r.Ops) > 0 || len(r.files) > 1) {
 		format = JSON // each line shows whether it is an event or a whole operation
 	}
-	if r.file > 0 && format != r.Format && r.Len()+r.pairs.events+len(r.etcd) > 0 {
+	if format != r.Format && r.events+len(r.etcd) > 0 {
 		return fmt.Errorf("format is %s, but %s has format %s: all files must have the same format", format, r.files[0], r.Format)
 	}
 	r.Format = format
-	switch format {
-	case JSONL:
+	head, _ := buf.Peek(quotedBytesMax)
+	begin, before := string(head), r.events
+	switch {
+	case format == JSONL:
 		r.opFields = nativeFields(&r.op)
-		return r.recordParseError(newEDN(buf, true).each(r.readNativeOp))
-	case EDN, JSON:
-		return r.readMaps(s, newEDN(buf, format != EDN))
-	case Sessions:
-		if head, _ := buf.Peek(1); string(head) == "{" {
-			return r.recordParseError(newEDN(buf, true).each(r.readSessions))
-		}
-		return r.readCalls(buf)
+		r.Broken = newEDN(buf, true).each(r.readNativeOp)
+	case format == Sessions && strings.HasPrefix(begin, "{"):
+		r.Broken = newEDN(buf, true).each(r.readSessions)
+	case format == Sessions:
+		r.Broken = r.readCalls(buf)
+	case format != Log:
+		r.Broken = newEDN(buf, format == JSON).each(r.parseRow)
 	default:
-		return r.readLog(buf)
-	}
-}
-
-// recordParseError stores a parse error in r.Broken, to record where parsing stopped. It returns an
-// error only if reading from the input stream failed.
-func (r *reader) recordParseError(err error) error {
-	if err == nil || errors.As(err, &r.Broken) || errors.Is(err, io.EOF) {
-		return nil
-	}
-	return fmt.Errorf("read history: %w", err)
-}
-
-// readMaps reads events or whole operations. If the size of the file is known, readMaps
-// extrapolates the total number of calls from the part read so far and preallocates the slice,
-// because growing a slice to a million calls wastes time and memory.
-func (r *reader) readMaps(s Source, edn *ednReader) error {
-	var size int64
-	if file, ok := s.Reader.(fs.File); ok {
-		if info, err := file.Stat(); err == nil {
-			size = info.Size()
+		if r.Broken = eachLine(buf, r.parseLogEvent); requested != Log && r.events == before && (r.Broken == nil || r.Broken.Truncated) {
+			return fmt.Errorf("unrecognized history format: file begins with %q; want Ordeal's JSON lines, EDN or JSON events, "+
+				"operations with Call and Return, or a Jepsen log with :invoke and :ok; specify it with -format=", begin)
 		}
 	}
-	return r.recordParseError(edn.each(func(v *value, line int) error {
-		if calls := &r.pairs.calls; len(*calls) == cap(*calls) && len(*calls) > 10_000 && !r.multiFile {
-			*calls = slices.Grow(*calls, max(len(*calls), int(1.05*float64(len(*calls))*float64(size)/float64(edn.consumed))))
-		}
-		return r.parseRow(v, line)
-	}))
+	return nil
 }
 
 // finish pairs and orders the operations after all input has been read.
@@ -258,42 +240,26 @@ func (r *reader) finish() error {
 		r.rows = r.ops.Len()
 		return nil
 	}
-	if err := r.addEtcd(); err != nil && r.Broken == nil {
-		r.Broken = err
-	}
-	p := &r.pairs
-	order, err := r.chooseOrder()
-	if err == nil {
-		err = r.recordParseError(p.finalize(order))
-	}
-	if err != nil {
+	r.Broken = cmp.Or(r.Broken, r.addEtcd())
+	if err := r.orderCalls(); err != nil {
 		return err
 	}
-	if p.pipelined && p.ambiguous.line != 0 {
-		r.skip(int(p.ambiguous.line), Unchecked{What: "the pairing of completions", CouldHide: true, CouldExplain: true,
-			Reason: "a client has several indistinguishable operations in flight; give each its own :process"})
-	}
-	r.untimed, r.wholeOps = r.untimed || p.onlyCompletions, p.records
-	r.unsorted = p.records || r.multiFile || p.indexes.isUnsorted() || p.times.isUnsorted() || p.ambiguous.line != 0
 	if r.wholeOps && r.Format == JSON {
 		r.Format = Records
 	}
-	r.calls, r.pairs.calls = r.pairs.calls, nil
-	numbers, renamed := r.clients.assignNumbers(r.files)
-	for i := range r.calls {
-		c := &r.calls[i]
-		if c.client = int32(numbers[c.client]); c.outcome == checker.Ok && slices.ContainsFunc(c.ops, lacksResult) {
-			r.skipPart(c, c.f+".result", Unchecked{Reason: "the completion lacks the results of the reads", CouldHide: true})
+	for _, c := range r.calls {
+		if c.outcome == checker.Ok && slices.ContainsFunc(c.ops, lacksResult) {
+			r.skipPart(c, "result", Unchecked{Reason: "the completion lacks the results of the reads", CouldHide: true})
 		}
 	}
-	r.warn(renamed)
+	r.numberClients()
 	r.readRevisions()
 	return r.rejectUnknownOps()
 }
 
-// warn adds a warning, unless it is empty or a duplicate.
+// warn adds a warning, unless it is a duplicate.
 func (f *File) warn(what string) {
-	if what != "" && !slices.Contains(f.warnings, what) {
+	if !slices.Contains(f.warnings, what) {
 		f.warnings = append(f.warnings, what)
 	}
 }

@@ -107,8 +107,8 @@ func TestForeignHistories(t *testing.T) {
 		require.Equal(t, c.want, r.Verdict, "%s: %v", c.name, r.Reasons)
 	}
 	f := read(t, logOf("3"))
-	require.Equal(t, 2, f.Skipped)
-	h, err := Models[0].History(read(t, ednOf("1")))
+	require.Equal(t, 2, f.Unchecked()[0].Count, "the first line and the nemesis")
+	h, err := read(t, ednOf("1")).History(Registers)
 	require.NoError(t, err)
 	require.EqualValues(t, 4000, h.At(0, nil).Return, "times must come from the file")
 	require.Equal(t, checker.Unknown, h.At(1, nil).Outcome, "the operation never completed")

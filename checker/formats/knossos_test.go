@@ -125,7 +125,7 @@ func TestElleReadsLists(t *testing.T) {
 func TestInitialValuesAreExported(t *testing.T) {
 	t.Parallel()
 	f := read(t, lines("0 :invoke :read nil", "0 :ok :read 7", "0 :invoke :cas [7 8]", "0 :ok :cas [7 8]"))
-	h, err := ModelFor(f).History(f)
+	h, err := f.History(ModelFor(f))
 	require.NoError(t, err)
 	var edn, jsonl bytes.Buffer
 	require.NoError(t, WriteEDN(&edn, h))

@@ -47,7 +47,7 @@ func (f *File) positions(o *checker.Op) (both, end string) {
 	if f.ops != nil {
 		return f.lineOf(o), f.lineOf(o)
 	}
-	c := &f.calls[o.ID-1]
+	c := f.calls[o.ID-1]
 	span := func(name string, began, ended int32) string {
 		if c.returnPos.line == 0 {
 			return fmt.Sprintf("%s %d, never completed", name, began)
@@ -56,8 +56,8 @@ func (f *File) positions(o *checker.Op) (both, end string) {
 	}
 	end = fmt.Sprintf("line %d", c.returnPos.line)
 	// The operation's timestamps may already be line numbers or indexes; do not repeat them.
-	_, timeless := checker.FilePosition(c.invokeTime())
-	byLine := c.invokeTime() == checker.AtLine(int(c.invokePos.line))
+	_, timeless := checker.FilePosition(o.Invoke)
+	byLine := o.Invoke == checker.AtLine(int(c.invokePos.line))
 	if !byLine {
 		both = map[bool]string{true: end, false: span("lines", c.invokePos.line, c.returnPos.line)}[c.returnPos.line == c.invokePos.line]
 	}

@@ -46,7 +46,7 @@ func TestLocksQueuesAndBanks(t *testing.T) {
 		m := ModelFor(f)
 		require.Equal(t, c.model, m.Name, c.lines)
 		require.Equal(t, c.want, r.Verdict, "%s\n%v", c.lines, r.Reasons)
-		h, err := m.History(f)
+		h, err := f.History(m)
 		require.NoError(t, err)
 		for _, write := range []func(*bytes.Buffer) error{
 			func(b *bytes.Buffer) error { return WriteEDN(b, h) },

@@ -19,6 +19,9 @@ type converter struct {
 	lockNames bool
 	// fenced is set if the numbers that acquire returns are fencing tokens.
 	fenced bool
+	// emptyIsAbsent is set if an empty string stands for an absent value, as Go's zero value does.
+	// That requires that no operation writes one.
+	emptyIsAbsent bool
 	// offsets is set if the sends to a stream return offsets. unnumbered is set if a poll returned
 	// a record without an offset.
 	offsets, unnumbered bool
@@ -30,10 +33,7 @@ type converter struct {
 
 // wrapCallError prefixes err with the name and location of c.
 func (f *File) wrapCallError(c *call, err error) error {
-	if len(f.files) > 1 {
-		return fmt.Errorf("the :%s of line %d of %s: %w", c.f, c.line(), f.files[c.invokePos.file], err)
-	}
-	return fmt.Errorf("the :%s of line %d: %w", c.f, c.line(), err)
+	return fmt.Errorf("the :%s of line %d%s: %w", c.f, c.line(), f.ofFile(c.invokePos.file), err)
 }
 
 // history converts the file to operations of model m. The error identifies the first unsupported
@@ -63,34 +63,49 @@ func (cv *converter) convertOps() (h checker.Operations, err error) {
 	if cv.model.Name != "bank" {
 		cv.values, err = f.shape()
 	}
-	if err == nil && slices.Contains(cv.model.kinds, checker.Acquire) {
+	if err == nil && slices.Contains(cv.model.Kinds, checker.Acquire) {
 		err = cv.inferLockValues()
 	}
 	if err = cmp.Or(err, f.txns.checkKeyTypes()); err != nil {
 		return nil, err
 	}
+	cv.emptyIsAbsent = cv.model == Registers && !f.exported && !slices.ContainsFunc(f.calls, (*call).writesEmptyString)
 	var packer checker.Packer
 	var op checker.Op
-	for i := range f.calls {
-		c := &f.calls[i]
-		op = checker.Op{ID: i + 1, Client: int(c.client), Invoke: c.invokeTime(), Return: c.returnTime(), Outcome: c.outcome, Err: c.errorText()}
+	for i, c := range f.calls {
+		op = c.op(i + 1)
 		if err := cv.convertOp(c, &op); err != nil {
 			return nil, f.wrapCallError(c, err)
 		}
-		if c.revision != nil && cv.model.Name != "register" {
+		if c.revision != nil && cv.model != Registers {
 			f.skipPart(c, "revisions", skipUnused)
 		} else if c.revision != nil && !c.revision.Current() {
 			op.Outcome = checker.Unknown // it does not report the current value of a register
 		}
 		packer.Add(&op)
 	}
-	for _, k := range []kind{kindList, kindMap} {
-		if c := cv.firstRead[k]; c != nil && !cv.storedKinds[k] && cv.model.Name == "register" {
-			return nil, f.shapeError(c, map[bool]Values{false: Versioned, true: KeyedVersioned}[cv.values.isKeyed()], fmt.Sprintf(
-				"result %.60s matches no written value: a register holds a single value, not a list, a set or the balances of accounts (see -model=bank)", c.out))
-		}
+	if c := cv.firstRead[kindMap]; c != nil && !cv.storedKinds[kindMap] && cv.model == Registers {
+		return nil, f.wrapCallError(c, notUnderstood("result %.60s matches no written value\nif it holds the balances of accounts: %s", c.out, f.command("-model=bank")))
+	}
+	if c := cv.firstRead[kindList]; c != nil && !cv.storedKinds[kindList] && cv.model == Registers {
+		return nil, f.shapeError(c, map[bool]Values{false: Versioned, true: KeyedVersioned}[cv.values.isKeyed()],
+			fmt.Sprintf("result %.60s matches no written value: a register holds a single value, not a list or a set", c.out))
 	}
 	return packer.Packed(), nil
+}
+
+// writesEmptyString reports whether the innermost last item of the argument is an empty string.
+func (c *call) writesEmptyString() bool {
+	v := c.in
+	for len(v.items) > 0 {
+		v = &v.items[len(v.items)-1]
+	}
+	return v.kind == kindString && v.text == "" && c.needsArgument()
+}
+
+// isAbsent reports whether a value that an operation read or expected denotes an absent key.
+func (cv *converter) isAbsent(v *value) bool {
+	return v.isAbsent() || cv.emptyIsAbsent && v.kind == kindString && v.text == ""
 }
 
 // convertOp fills in the kind, arguments and result of op from c.
@@ -101,10 +116,10 @@ func (cv *converter) convertOp(c *call, op *checker.Op) error {
 	if c.ops != nil || c.f == txnCall {
 		return errors.New("multi-operation transaction: unsupported by single-object models")
 	}
-	if op.Kind = c.kind(); op.Kind == checker.Add && cv.model.Name == "counter" {
+	if op.Kind = c.kind; op.Kind == checker.Add && cv.model.Name == "counter" {
 		op.Kind = checker.Increment
 	}
-	if !slices.Contains(cv.model.kinds, op.Kind) {
+	if !slices.Contains(cv.model.Kinds, op.Kind) {
 		return cv.unsupportedError(c, op.Kind)
 	}
 	if op.Kind == checker.Scan {
@@ -121,7 +136,9 @@ func (cv *converter) convertOp(c *call, op *checker.Op) error {
 		out = out.item(1)
 	}
 	if c.outcome == checker.Ok && out.isBool() && out.text == "false" && !c.in.equal(out) && slices.Contains(falseMeansFailKinds, op.Kind) {
-		op.Outcome, out = checker.Failed, nilValue
+		if op.Outcome, out = checker.Failed, nilValue; op.Kind == checker.CAS {
+			c.observed = cmp.Or(c.observed, somethingElse)
+		}
 	}
 	cv.skipUncheckedParts(c, op.Kind, in, out)
 	text, hasResult := cv.f.names.text, op.Outcome == checker.Ok && out.kind != kindNil
@@ -169,7 +186,7 @@ func (cv *converter) parseRead(out *value, op *checker.Op) (err error) {
 		op.Pairs, err = cv.parseBalances(out)
 		return err
 	}
-	if out.isAbsent() {
+	if cv.isAbsent(out) {
 		return nil
 	}
 	op.Found = true
@@ -197,7 +214,7 @@ func (cv *converter) splitKey(c *call) (key string, in, out *value, err error) {
 			tuple = out
 		}
 		switch {
-		case c.kind() == checker.CAS && tuple.isTriple():
+		case c.kind == checker.CAS && tuple.isTriple():
 			from, in = &tuple.items[0], &value{kind: kindList, items: tuple.items[1:]}
 		case tuple.isPair():
 			from, in = &tuple.items[0], &tuple.items[1]
@@ -205,7 +222,7 @@ func (cv *converter) splitKey(c *call) (key string, in, out *value, err error) {
 			return "", nil, nil, fmt.Errorf("missing key in value %.60s, but other operations have one: want [key value]", tuple)
 		}
 		if c.outcome == checker.Ok && out.kind != kindNil && !out.isBool() {
-			if !out.isPair() && (!out.isTriple() || c.kind() != checker.CAS) || out.items[0].String() != from.String() {
+			if !out.isPair() && (!out.isTriple() || c.kind != checker.CAS) || out.items[0].String() != from.String() {
 				return "", nil, nil, fmt.Errorf("invalid result %.60s: want [key value] with key %.60s, as in the invocation", out, from)
 			}
 			out = &out.items[1]
@@ -224,7 +241,7 @@ func (cv *converter) parseCAS(c *call, in *value, op *checker.Op) error {
 	if !in.isPair() {
 		return fmt.Errorf("invalid value %.60s: want [expected new] or [key [expected new]]", in)
 	}
-	if !in.items[0].isAbsent() {
+	if !cv.isAbsent(&in.items[0]) {
 		expect := cv.f.names.text(&in.items[0])
 		op.Expect = &expect
 	}
@@ -234,7 +251,7 @@ func (cv *converter) parseCAS(c *call, in *value, op *checker.Op) error {
 	op.Swapped, cv.storedKinds[in.items[1].kind] = op.Outcome == checker.Ok, true
 	if c.observed != nil && op.Outcome == checker.Failed {
 		op.Outcome = checker.Ok
-		if op.ReadUnknown = c.observed.kind == kindKeyword && c.observed.text == unknownWord; !op.ReadUnknown && !c.observed.isAbsent() {
+		if op.ReadUnknown = c.observed.equal(somethingElse); !op.ReadUnknown && !cv.isAbsent(c.observed) {
 			op.Found, op.Read = true, cv.f.names.text(c.observed)
 		}
 	}
@@ -262,7 +279,7 @@ func (cv *converter) parseScan(c *call, op *checker.Op) error {
 // convertSingleOpTxn converts a transaction with a single micro-operation.
 func (cv *converter) convertSingleOpTxn(c *call, op *checker.Op) error {
 	step := &c.ops[0]
-	if op.Kind, op.Key, op.Value = microOpKinds[step.Kind], step.Key, step.Value; !slices.Contains(cv.model.kinds, op.Kind) {
+	if op.Kind, op.Key, op.Value = microOpKinds[step.Kind], step.Key, step.Value; !slices.Contains(cv.model.Kinds, op.Kind) {
 		return cv.unsupportedError(c, op.Kind)
 	}
 	if lacksResult(*step) && c.outcome == checker.Ok {

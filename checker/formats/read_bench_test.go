@@ -83,7 +83,7 @@ func TestStringsDoNotAliasBuffer(t *testing.T) {
 	}
 	for _, text := range []string{events.String(), own.String()} {
 		f := read(t, text)
-		h, err := f.history(&Models[0])
+		h, err := f.history(Registers)
 		require.NoError(t, err)
 		for i := range h.Len() {
 			o := h.At(i, nil)

@@ -19,9 +19,8 @@ type row struct {
 	fieldNames [fieldCount]*fieldName
 	// extra are the fields that no model checks.
 	extra []extraField
-	// f is the name of the operation after applying -ops, and kind is its meaning.
-	f    string
-	kind checker.OpKind
+	// word is the name of the operation.
+	*word
 	// inRequest is set while the fields of the input are read.
 	inRequest bool
 	// source is the map that the row was parsed from.
@@ -53,7 +52,7 @@ func orNilValue(v *value) *value { return cmp.Or(v, nilValue) }
 // readRow reads a map through the table of fields.
 func (r *reader) readRow(v *value, line int) *row {
 	w := &r.row
-	*w = row{source: v, extra: w.extra[:0], eventPos: eventPos{time: none, line: int32(line), index: none, file: r.file}}
+	*w = row{word: noWord, source: v, extra: w.extra[:0], eventPos: eventPos{time: none, line: int32(line), index: none, file: r.file}}
 	r.addFields(w, v)
 	w.values[fieldClient] = cmp.Or(w.values[fieldClient], w.values[fieldThread])
 	if in := w.values[fieldInput]; in != nil && isEtcd(in) {
@@ -67,20 +66,21 @@ func (r *reader) readRow(v *value, line int) *row {
 	} else {
 		w.markUnknown(fieldInput)
 	}
-	w.f = r.canonicalName(w.values[fieldKind])
-	w.kind = opKindsByName[w.f]
+	if w.word = r.wordOf(w.values[fieldKind]); w.word == noWord && orNilValue(w.values[fieldValue]).isMicroOps() {
+		w.word = txnWord // Elle does not require :f
+	}
 	if val := w.values[fieldValue]; val != nil && val.kind == kindMap && r.hasNestedFields(w, val) {
 		w.values[fieldValue] = nil
 		r.addFields(w, val)
 	}
 	r.readOutput(w)
-	_, isNumber := orNilValue(w.values[fieldValue]).number() // the value of an acquire may be its fence
-	if w.values[fieldRead] != nil && (slices.Contains(observerKinds, w.kind) || w.kind == checker.Acquire && isNumber) ||
+	// The value of an acquire may be its fence.
+	if w.values[fieldRead] != nil && (slices.Contains(observerKinds, w.kind) || w.kind == checker.Acquire && orNilValue(w.values[fieldValue]).isNumber()) ||
 		w.kind == checker.CAS && w.values[fieldNew] != nil {
 		w.markUnknown(fieldValue)
 	}
-	for f := range fieldTable {
-		if only := fieldTable[f].opKinds; w.values[f] != nil && only != nil && !slices.Contains(only, w.kind) {
+	for f, v := range &w.values {
+		if v != nil && fieldTable[f].opKinds != nil && !slices.Contains(fieldTable[f].opKinds, w.kind) {
 			w.markUnknown(field(f))
 		}
 	}
@@ -121,7 +121,7 @@ func (r *reader) readOutput(w *row) {
 		return
 	case out.isBool() && w.kind != checker.Get:
 		as = fieldOk
-	case w.values[fieldOutcome] == nil && outcomeWords[plainWord(out)] != "" && (r.outcomeInOutput || w.values[fieldValue] != nil || w.kind != checker.Get):
+	case w.values[fieldOutcome] == nil && (r.outcomeInOutput || w.values[fieldValue] != nil || w.kind != checker.Get) && outcomeWords[plainWord(out)] != "":
 		r.outcomeInOutput, as = true, fieldOutcome
 	}
 	w.set(as, w.fieldNames[fieldOutput], out)
@@ -136,9 +136,9 @@ func (r *reader) addFields(w *row, fields *value) {
 		switch {
 		case f == fieldOutcome && v.isBool():
 			f = fieldOk
-		case f == fieldOutcome && opKindsByName[r.canonicalName(v)] != "":
+		case f == fieldOutcome && r.wordOf(v).kind != "":
 			f = fieldKind
-		case f == fieldKind && w.values[fieldOutcome] == nil && slices.Contains(eventWords, r.canonicalName(v)):
+		case f == fieldKind && w.values[fieldOutcome] == nil && slices.Contains(eventWords, r.wordOf(v).f):
 			f = fieldOutcome
 		case f == fieldCall && v.isBool():
 			f = fieldStart
@@ -159,6 +159,11 @@ func (w *row) set(f field, as *fieldName, v *value) {
 		w.extra = append(w.extra, extraField{as.name, f, v})
 	case w.values[f] == nil:
 		w.values[f], w.fieldNames[f] = v, as
+	case f == fieldError: // Jepsen records both :error and :exception
+		w.extra = append(w.extra, extraField{as.name, fieldIgnored, v})
+		if !w.hasError() {
+			w.values[f], w.fieldNames[f] = v, as
+		}
 	case !w.values[f].equal(v):
 		w.extra = append(w.extra, extraField{as.name, fieldUnknown, v})
 	}
@@ -192,7 +197,7 @@ func (r *reader) missingFieldError(w *row, f field, fits func(*value) bool, prob
 	err, means := errors.New(problem), fieldTable[f].name
 	for _, x := range w.extra {
 		if x.meaning == fieldUnknown && fits(x.value) {
-			err = &NotUnderstoodError{fmt.Sprintf("%v\nif field %q is the %s: %s", err, x.name, means, r.command("-fields="+means+"="+x.name))}
+			err = notUnderstood("%v\nif field %q is the %s: %s", err, x.name, means, r.command("-fields="+means+"="+x.name))
 		}
 	}
 	return err
@@ -206,13 +211,14 @@ func (r *reader) parseRow(v *value, line int) error {
 		return fmt.Errorf("invalid event: want a map, got %.60s", v)
 	}
 	w := r.readRow(v, line)
-	typ := outcomeWords[r.canonicalName(w.values[fieldOutcome])]
+	typ := r.wordOf(w.values[fieldOutcome]).eventType
 	switch {
 	case w.values[fieldCall] != nil && typ != typeInvoke:
 		return r.parseOperation(w)
 	case w.values[fieldReturn] != nil && w.values[fieldOutcome] == nil:
 		return r.missingFieldError(w, fieldCall, isTime, "missing call time in operation "+r.formatValue(v))
 	case w.values[fieldStart] != nil && (orNilValue(w.values[fieldValue]).isAbsent() || w.values[fieldValue].item(1).kind == kindKeyword):
+		r.exported = true
 		return nil // WriteEDN emits this for other checkers, to mark a register as initially empty
 	}
 	return r.parseEvent(w, typ)
@@ -223,14 +229,14 @@ func (r *reader) parseEvent(w *row, typ string) error {
 	if w.values[fieldClient] == nil {
 		return r.missingFieldError(w, fieldClient, (*value).isName, fmt.Sprintf("missing :process in event %.200s", r.formatValue(w.source)))
 	}
-	client, isClient := r.resolveClient(w.values[fieldClient], typ, w.f, int(w.line))
+	client := r.clientOf(w.values[fieldClient], typ, w.word, int(w.line))
 	switch outcome := w.values[fieldOutcome]; {
-	case !isClient:
+	case client == nil:
 		return nil
 	case outcome == nil:
 		return r.missingFieldError(w, fieldOutcome, (*value).isName, "missing :type: want :invoke, :ok, :fail or :info")
 	case typ == "":
-		return r.unknownOutcomeError(outcome, map[bool]string{false: typeInvoke, true: typeOK}[r.pairs.events > 0])
+		return r.unknownOutcomeError(outcome, map[bool]string{false: typeInvoke, true: typeOK}[r.events > 0])
 	}
 	w.markUnknown(fieldCall)
 	w.markUnknown(fieldReturn)
@@ -256,6 +262,9 @@ func (r *reader) parseEvent(w *row, typ string) error {
 	if err := r.parseBody(w, &e); err != nil {
 		return err
 	}
+	for i := 0; i < len(w.extra) && (typ == typeInfo || typ == typeFail); i++ {
+		w.extra[i].meaning = fieldIgnored // the invocation has the arguments, and there is no result
+	}
 	e.hasUnchecked = r.countRow(w)
 	return r.add(&e)
 }
@@ -263,8 +272,8 @@ func (r *reader) parseEvent(w *row, typ string) error {
 // unknownOutcomeError returns the error for an event type or outcome that is not in the table, and
 // suggests a meaning.
 func (r *reader) unknownOutcomeError(v *value, likely string) error {
-	return &NotUnderstoodError{fmt.Sprintf("unknown :type %.60s: want :invoke, :ok, :fail or :info\nif it means %s: %s",
-		v, likely, r.command("-ops="+r.canonicalName(v)+"="+likely))}
+	return notUnderstood("unknown :type %.60s: want :invoke, :ok, :fail or :info\nif it means %s: %s",
+		v, likely, r.command("-ops="+r.wordOf(v).f+"="+likely))
 }
 
 // hasError reports whether the row has an error.
@@ -275,7 +284,7 @@ func (w *row) hasError() bool {
 // parseBody reads the name of the operation, and its argument or result, into an event whose type is
 // set.
 func (r *reader) parseBody(w *row, e *event) error {
-	if e.f = w.f; e.f == "" {
+	if e.word = w.word; e.f == "" {
 		return r.missingFieldError(w, fieldKind, (*value).isName, fmt.Sprintf("missing operation name, such as :f :read, in %.200s", r.formatValue(w.source)))
 	}
 	e.value = orNilValue(w.values[fieldValue])
@@ -297,7 +306,20 @@ func (r *reader) parseBody(w *row, e *event) error {
 	err := r.parseMicroOps(e)
 	e.key, e.value, e.errValue = r.intern(w.values[fieldKey]), r.intern(e.value), r.intern(w.values[fieldError])
 	e.observed = r.intern(cmp.Or(w.values[fieldObserved], w.values[fieldFence]))
+	if e.typ == typeFail && e.observed == nil && w.reportsMismatch() {
+		e.observed = somethingElse
+	}
 	return err
+}
+
+// somethingElse is the observed value of a cas that only reports that it did not swap.
+var somethingElse = &value{kind: kindKeyword, text: unknownWord}
+
+// reportsMismatch reports whether a cas has the result false. Without a separate outcome or
+// output, a field such as "success" may instead mean that the request failed.
+func (w *row) reportsMismatch() bool {
+	return w.kind == checker.CAS && w.hasText(fieldOk, "false") && !w.hasError() &&
+		(w.values[fieldOutput] != nil || outcomeWords[plainWord(orNilValue(w.values[fieldOutcome]))] == typeOK)
 }
 
 func pairOf(a, b *value) *value { return &value{kind: kindList, items: []value{*a, *b}} }
@@ -307,61 +329,57 @@ var anonymousClient = &value{kind: kindAtom, text: "0"}
 
 // parseOperation parses a whole operation, as in porcupine's format.
 func (r *reader) parseOperation(w *row) error {
-	c := call{in: nilValue, out: nilValue, outcome: checker.Unknown, invokePos: w.eventPos}
-	var isClient bool
-	if c.client, isClient = r.resolveClient(cmp.Or(w.values[fieldClient], anonymousClient), typeOK, w.f, int(w.line)); !isClient {
+	client := r.clientOf(cmp.Or(w.values[fieldClient], anonymousClient), typeOK, w.word, int(w.line))
+	if client == nil {
 		return nil
 	}
-	if err := c.parseTimes(w); err != nil {
+	began, end := event{eventPos: w.eventPos, word: w.word, client: client, typ: typeInvoke, value: nilValue}, event{}
+	if err := w.parseTimes(&began.eventPos, &end.eventPos); err != nil {
 		return err
 	}
 	if at := w.values[fieldTime]; at != nil && (!isTime(at) || w.values[fieldReturn] == nil) {
-		// the field may be the return time under another name
-		w.markUnknown(fieldTime)
+		w.markUnknown(fieldTime) // the field may be the return time under another name
 	}
-	revisions := w.revisions()
-	c.hasUnchecked = r.countRow(w)
+	end.revisions = w.revisions()
+	end.hasUnchecked = r.countRow(w)
 	if in := w.values[fieldInput]; in != nil && isEtcd(in) {
-		request := c
-		r.etcd = append(r.etcd, etcdRecord{&request, r.intern(in), r.intern(w.values[fieldOutput])})
+		c := newCall(&began)
+		c.returnPos, c.hasUnchecked = end.eventPos, end.hasUnchecked
+		r.etcd = append(r.etcd, &etcdRecord{c, r.intern(in), r.intern(orNilValue(w.values[fieldOutput]))})
 		return nil
 	}
-	typ, err := r.completionType(w, c.returnPos.line != 0)
-	began, end := event{eventPos: c.invokePos, typ: typeInvoke}, event{eventPos: c.returnPos, typ: typ, revisions: revisions}
-	if began.value = nilValue; err == nil && w.kind != checker.Get {
+	var err error
+	if end.typ, err = r.completionType(w, end.line != 0); err == nil && w.kind != checker.Get {
 		err = r.parseBody(w, &began)
 	}
 	if err = cmp.Or(err, r.parseBody(w, &end)); err != nil {
 		return err
 	}
-	began.f, began.observed = end.f, nil
-	c.setInvocation(&began)
-	c.setCompletion(&end)
-	r.pairs.record(&c)
+	began.observed = nil
+	c := newCall(&began)
+	c.complete(&end)
+	r.record(c)
 	return nil
 }
 
-// parseTimes reads the times of the call and the return.
-func (c *call) parseTimes(w *row) error {
-	if err := c.invokePos.parseTime(w.values[fieldCall], w.fieldNames[fieldCall].unit); err != nil {
+// parseTimes reads the times of the call and the return. It leaves returned unchanged if the
+// operation never returned.
+func (w *row) parseTimes(called, returned *eventPos) error {
+	if err := called.parseTime(w.values[fieldCall], w.fieldNames[fieldCall].unit); err != nil {
 		return fmt.Errorf("invalid call time %.60s: %w", w.values[fieldCall], err)
 	}
-	ret := w.values[fieldReturn]
+	ret, ended := w.values[fieldReturn], w.eventPos
 	if ret == nil {
 		return nil
 	}
-	ended := w.eventPos
 	switch err := ended.parseTime(ret, w.fieldNames[fieldReturn].unit); {
 	case errors.Is(err, errNoTime):
 		return fmt.Errorf("invalid return time %.60s: %w", ret, err)
-	case err != nil || ended.time <= 0 && ended.compare(&c.invokePos) < 0:
-		// tools write the maximum time, zero or a negative time for an operation that never
-		// returned
-		return nil
-	case ended.compare(&c.invokePos) < 0:
+	case err == nil && ended.compare(called) >= 0:
+		*returned = ended
+	case err == nil && ended.time > 0: // the maximum, zero or a negative time means never
 		return fmt.Errorf("return time %s precedes call time %s", ret, w.values[fieldCall])
 	}
-	c.returnPos, c.outcome = ended, checker.Ok
 	return nil
 }
 
@@ -370,7 +388,7 @@ func (c *call) parseTimes(w *row) error {
 func (r *reader) completionType(w *row, returned bool) (string, error) {
 	typ, status := typeOK, w.values[fieldOutcome]
 	if status != nil {
-		typ = completionTypeOf(r.canonicalName(status))
+		typ = r.wordOf(status).completionType()
 	}
 	switch {
 	case w.hasError():

@@ -1,9 +1,9 @@
 package formats
 
 import (
-	"bufio"
 	"cmp"
 	"fmt"
+	"io"
 	"regexp"
 	"strings"
 
@@ -19,35 +19,32 @@ import (
 var callLine = regexp.MustCompile(`^([rw])\((-?\d+),(-?\d+),(-?\d+),(-?\d+)\)$`)
 
 // readCalls reads lines of calls.
-func (r *reader) readCalls(buf *bufio.Reader) error {
-	indexes := map[[2]string]int{} // by session and transaction
-	return r.recordParseError(eachLine(buf, func(line string, n int) error {
+func (r *reader) readCalls(buf io.Reader) *Broken {
+	txns := map[[2]string]*call{} // by session and transaction
+	return eachLine(buf, func(line string, n int) error {
 		m := callLine.FindStringSubmatch(strings.TrimSpace(line))
 		if m == nil {
 			return fmt.Errorf("invalid line %.60q: want r(key,value,session,transaction) or w(…)", strings.TrimSpace(line))
 		}
 		at := [2]string{m[4], m[5]}
-		if _, known := indexes[at]; !known || m[5] == "-1" {
-			indexes[at] = r.addSessionTxn(m[4], n, m[5] != "-1")
+		if txns[at] == nil || m[5] == "-1" {
+			txns[at] = r.addSessionTxn(m[4], n, m[5] != "-1")
 		}
-		r.pairs.calls[indexes[at]].addMicroOp(m[1] == "w", r.names.text(&value{kind: kindAtom, text: m[2]}), r.names.text(&value{kind: kindAtom, text: m[3]}))
+		txns[at].addMicroOp(m[1] == "w", r.names.text(&value{kind: kindAtom, text: m[2]}), r.names.text(&value{kind: kindAtom, text: m[3]}))
 		return nil
-	}))
+	})
 }
 
-// addSessionTxn appends a transaction to the named session and returns the index of its call.
-func (r *reader) addSessionTxn(name string, line int, committed bool) (index int) {
-	client, _ := r.resolveClient(&value{kind: kindString, text: "c" + name}, typeInvoke, txnCall, line)
-	index = len(r.pairs.calls)
-	c := call{client: client, f: txnCall, in: nilValue, out: nilValue, ops: []txn.Op{}, outcome: checker.Ok,
-		invokePos: eventPos{time: none, index: int32(2 * index), line: int32(line), file: r.file}}
-	c.returnPos = c.invokePos
+// addSessionTxn appends a transaction to the named session.
+func (r *reader) addSessionTxn(name string, line int, committed bool) *call {
+	c := newCall(&event{word: txnWord, client: r.clientOf(new(stringOf("c"+name)), typeInvoke, txnWord, line), value: nilValue, ops: []txn.Op{},
+		eventPos: eventPos{time: none, index: int32(r.events), line: int32(line), file: r.file}})
+	c.returnPos, c.outcome, r.untimed = c.invokePos, checker.Ok, true
 	if c.returnPos.index++; !committed {
 		c.outcome = checker.Failed
 	}
-	r.untimed = true
-	r.pairs.record(&c)
-	return index
+	r.record(c)
+	return c
 }
 
 // addMicroOp appends a read or a write to a transaction. A read of "" means that the key was absent.
@@ -70,7 +67,7 @@ func (r *reader) readSessions(v *value, line int) error {
 			if !committed.isBool() || t.at("events").kind != kindList {
 				return fmt.Errorf("invalid transaction %.80s: want its events and whether it committed", t.JSON())
 			}
-			index := r.addSessionTxn(fmt.Sprint(s), line, committed.text == "true")
+			c := r.addSessionTxn(fmt.Sprint(s), line, committed.text == "true")
 			for _, e := range t.at("events").items {
 				// older versions have a field "write" instead
 				did := cmp.Or(e.get("Read"), e.get("Write"), &e)
@@ -79,7 +76,7 @@ func (r *reader) readSessions(v *value, line int) error {
 					return fmt.Errorf(`invalid event %.80s: want {"Read":{"variable":0,"version":1}} or the same with "Write"`, e.JSON())
 				}
 				if did.at("success").text != "false" {
-					r.pairs.calls[index].addMicroOp(e.get("Write") != nil || e.at("write").text == "true", r.names.text(key), r.names.key(val))
+					c.addMicroOp(e.get("Write") != nil || e.at("write").text == "true", r.names.text(key), r.names.key(val))
 				}
 			}
 		}

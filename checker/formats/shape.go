@@ -45,12 +45,12 @@ func (v *value) isTriple() bool { return v.kind == kindList && len(v.items) == 3
 //	[nil x]          versioned        (the completion fills in the version)
 //	[key [nil x]]    keyed-versioned
 func shapeOf(c *call) Values {
-	wraps := func(v *value) bool { return v.isPair() && (c.kind() != checker.CAS || v.items[1].isPair()) }
+	wraps := func(v *value) bool { return v.isPair() && (c.kind != checker.CAS || v.items[1].isPair()) }
 	versioned := func(v *value) bool { return wraps(v) && v.items[0].kind == kindNil }
 	switch {
 	case versioned(c.in):
 		return Versioned
-	case c.key != nil || !wraps(c.in) && (!c.in.isTriple() || c.kind() != checker.CAS):
+	case c.key != nil || !wraps(c.in) && (!c.in.isTriple() || c.kind != checker.CAS):
 		return Plain
 	case versioned(&c.in.items[1]):
 		return KeyedVersioned
@@ -65,26 +65,25 @@ func (f *File) shape() (Values, error) {
 	if known := cmp.Or(f.cachedShape, f.Values, AnyValues); known != AnyValues {
 		return known, nil
 	}
-	var first *call
-	for i := 0; i < len(f.calls) && (first == nil || first.needsArgument()); i++ { // the first read, if any
-		if c := &f.calls[i]; c.hasShape() && (first == nil || !c.needsArgument()) {
+	first := &call{word: noWord, in: nilValue}
+	for _, c := range f.calls { // the first read, if any
+		if c.hasShape() && (first.word == noWord || first.needsArgument() && !c.needsArgument()) {
 			first = c
 		}
 	}
-	for i := range f.calls {
-		if c := &f.calls[i]; c.hasShape() {
-			want, got := shapeOf(first), shapeOf(c)
-			if (c.key == nil) != (first.key == nil) {
-				return "", f.wrapCallError(c, fmt.Errorf("this operation and the :%s in line %d differ in whether they have a key: want a key for all operations or for none", first.f, first.line()))
-			}
-			if got != want && (want != Plain || !c.needsArgument() || f.model == "") {
-				return "", f.shapeError(c, cmp.Or(map[Values]Values{Plain: want}[got], got),
-					fmt.Sprintf("value %.60s is %s, but that of the :%s of line %d is %s", c.in, got, first.f, first.line(), want))
-			}
+	want, registers := shapeOf(first), ModelFor(f) == Registers
+	for _, c := range f.calls {
+		switch got := shapeOf(c); {
+		case !c.hasShape():
+		case (c.key == nil) != (first.key == nil):
+			return "", f.wrapCallError(c, fmt.Errorf("this operation and the :%s in line %d differ in whether they have a key: want a key for all operations or for none", first.f, first.line()))
+		case got != want && (want != Plain || !c.needsArgument() || registers):
+			return "", f.shapeError(c, cmp.Or(map[Values]Values{Plain: want}[got], got),
+				fmt.Sprintf("value %.60s is %s, but that of the :%s of line %d is %s", c.in, got, first.f, first.line(), want))
 		}
 	}
-	f.cachedShape = shapeOf(cmp.Or(first, &call{in: nilValue}))
-	return f.cachedShape, nil
+	f.cachedShape = want
+	return want, nil
 }
 
 func (c *call) hasShape() bool { return c.ops == nil && c.f != scanCall }
@@ -92,8 +91,8 @@ func (c *call) hasShape() bool { return c.ops == nil && c.f != scanCall }
 // shapeError returns the error for a call whose value does not have the file's shape, and suggests
 // another shape.
 func (f *File) shapeError(c *call, other Values, problem string) error {
-	return f.wrapCallError(c, &NotUnderstoodError{fmt.Sprintf("%s\nif values are %s: %s\nif values are opaque: %s",
-		problem, other, f.command("-values="+string(other)), f.command("-values=plain"))})
+	return f.wrapCallError(c, notUnderstood("%s\nif values are %s: %s\nif values are opaque: %s",
+		problem, other, f.command("-values="+string(other)), f.command("-values=plain")))
 }
 
 // item returns item i of a list, or a nil value if there is none.

@@ -16,7 +16,9 @@ import (
 // key value] [:poll]], which completes as [[:send key [offset value]] [:poll {key [[offset value]
 // ...]}]].
 func (v *value) isStreamOps() bool {
-	other := func(step value) bool { return modelNameOf(opKindsByName[plainWord(step.item(0))]) != "stream" }
+	other := func(step value) bool {
+		return !slices.Contains([]checker.OpKind{checker.Send, checker.Poll}, opKindsByName[plainWord(step.item(0))])
+	}
 	return v.kind == kindList && len(v.items) > 0 && !slices.ContainsFunc(v.items, other)
 }
 
@@ -26,28 +28,26 @@ func (v *value) isStreamOps() bool {
 func (cv *converter) convertStreams() (checker.Operations, error) {
 	polled, subscribed := map[int][]string{}, false // polled holds the streams of each client
 	h := &checker.History{}
-	cv.offsets = slices.ContainsFunc(cv.f.calls, func(c call) bool {
-		_, isNumber := c.out.number()
-		return c.in.isStreamOps() || c.kind() == checker.Send && !c.out.equal(c.in) && (c.out.isPair() || isNumber)
+	cv.offsets = slices.ContainsFunc(cv.f.calls, func(c *call) bool {
+		return c.in.isStreamOps() || c.kind == checker.Send && !c.out.equal(c.in) && (c.out.isPair() || c.out.isNumber())
 	})
-	for i := range cv.f.calls {
-		c := &cv.f.calls[i]
-		base := checker.Op{ID: i + 1, Client: int(c.client), Invoke: c.invokeTime(), Return: c.returnTime(), Outcome: c.outcome}
+	for i, c := range cv.f.calls {
+		base := c.op(i + 1)
 		ops, err := cv.convertStreamCall(c, base)
-		if kind := c.kind(); kind != "" && !slices.Contains(cv.model.kinds, kind) {
-			err = cv.unsupportedError(c, kind)
+		if c.kind != "" && !slices.Contains(cv.model.Kinds, c.kind) {
+			err = cv.unsupportedError(c, c.kind)
 		}
 		if err != nil {
 			return nil, cv.f.wrapCallError(c, err)
 		}
 		if c.lacksValue() {
-			cv.f.skipPart(c, c.f+".value", skipMissing)
+			cv.f.skipPart(c, "value", skipMissing)
 		}
 		if slices.Contains(streamControlOps, c.f) {
 			subscribed, polled[base.Client] = subscribed || c.f == "subscribe", nil
-			cv.f.skip(int(c.line()), Unchecked{What: ":" + c.f, Reason: "the client may poll from any offset afterward"})
+			cv.f.skip(c.line(), Unchecked{What: ":" + c.f, Reason: "the client may poll from any offset afterward"})
 		} else if len(ops) == 0 {
-			cv.f.skip(int(c.line()), Unchecked{What: "polls without records", Reason: "an empty poll is valid because a consumer may lag"})
+			cv.f.skip(c.line(), Unchecked{What: "polls without records", Reason: "an empty poll is valid because a consumer may lag"})
 		}
 		for n := range ops {
 			if o := &ops[n]; o.Kind == checker.Poll {
@@ -68,10 +68,10 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 func (cv *converter) convertStreamCall(c *call, base checker.Op) (ops []checker.Op, err error) {
 	if !c.in.isStreamOps() {
 		key, in := orNilValue(c.key), c.in
-		if c.key == nil && in.isPair() && c.kind() == checker.Send {
+		if c.key == nil && in.isPair() && c.kind == checker.Send {
 			key, in = &in.items[0], &in.items[1]
 		}
-		return cv.convertRecords(c.kind(), key, in, c.out, base)
+		return cv.convertRecords(c.kind, key, in, c.out, base)
 	}
 	for i := range c.in.items {
 		in, out := &c.in.items[i], nilValue
@@ -154,7 +154,7 @@ func (cv *converter) assignOffsets(h *checker.History) error {
 	for i := range h.Ops {
 		if o := &h.Ops[i]; o.Kind == checker.Send && o.Outcome != checker.Failed {
 			if records[checker.KV{Key: o.Key, Value: o.Value}] != nil {
-				return cv.f.wrapCallError(&cv.f.calls[o.ID-1], errors.New("duplicate value sent: want offsets or unique values"))
+				return cv.f.wrapCallError(cv.f.calls[o.ID-1], errors.New("duplicate value sent: want offsets or unique values"))
 			}
 			rec := &record{invoked: o.Invoke, returned: checker.Never}
 			if o.Outcome == checker.Ok {
@@ -163,9 +163,9 @@ func (cv *converter) assignOffsets(h *checker.History) error {
 			records[checker.KV{Key: o.Key, Value: o.Value}], sent[o.Key] = rec, append(sent[o.Key], rec)
 		}
 	}
-	last := map[client]*record{}
+	last := map[clientName]*record{}
 	for i := range h.Ops {
-		o, consumer := &h.Ops[i], client{int32(h.Ops[i].Client), h.Ops[i].Key}
+		o, consumer := &h.Ops[i], clientName{int32(h.Ops[i].Client), h.Ops[i].Key}
 		for n, p := range o.Pairs {
 			before, rec := last[consumer], records[checker.KV{Key: o.Key, Value: p.Value}]
 			if (n > 0 || o.Found) && before != nil && rec != nil && before.next == nil && !rec.hasPredecessor && canBeAdjacent(sent[o.Key], before, rec) {

@@ -135,10 +135,9 @@ func TestTransactionInitialValues(t *testing.T) {
 	h, err := f.Transactions()
 	require.NoError(t, err)
 	require.Equal(t, []txn.Op{{Kind: txn.Write, Key: ":x", Value: "0"}, {Kind: txn.Write, Key: ":y", Value: "0"}}, h.Txns[0].Ops)
-	require.Contains(t, f.Unchecked()[0].Reason, `no operation wrote "0", so it is assumed to be the initial value`)
-	require.Equal(t, "-initial=0", f.Unchecked()[0].Flag)
+	require.ErrorContains(t, f.Unchecked()[0].refusal, "line 1: no operation wrote \"0\" before it was read\nif it is the initial value: ordeal check -initial=0")
 	f = read(t, text)
-	f.Initial = ParseInitial("nil")
+	f.Initial = "nil"
 	h, err = f.Transactions()
 	require.NoError(t, err)
 	require.Len(t, h.Txns, 2)

@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,6 +27,8 @@ type Unchecked struct {
 	// keyLocal is set if the items can explain a violation only on a key that is accessed by a call
 	// with unchecked fields.
 	keyLocal bool
+	// refusal, if set, is returned instead of a verdict that the items could change.
+	refusal error
 	// unknown is the name of a field that is not in fieldTable. sample is its first value, and text
 	// is the first line that contains it.
 	unknown, sample, text string
@@ -90,6 +93,7 @@ func (f *File) skipField(name string, means field, v *value, line int, text func
 func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 	var flags, causes []string
 	var unknown *Unchecked
+	var refusal error
 	failed, independent := r.Verdict == checker.FAIL, f.hasIndependentViolation(r, h)
 	for i := range f.unchecked {
 		u := &f.unchecked[i]
@@ -100,7 +104,7 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 			if causes = append(causes, u.What); u.Flag != "" {
 				flags = append(flags, u.Flag)
 			}
-			if unknown == nil && u.unknown != "" {
+			if refusal = cmp.Or(refusal, u.refusal); unknown == nil && u.unknown != "" {
 				unknown = u
 			}
 		}
@@ -108,8 +112,8 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 	switch {
 	case unknown != nil:
 		return f.unknownFieldError(unknown, flags)
-	case causes == nil:
-		return nil
+	case causes == nil || refusal != nil:
+		return refusal
 	case failed:
 		r.Verdict, r.Violations, r.Reasons = checker.UNKNOWN, nil, nil
 		r.Lower(checker.UNKNOWN, "the history seems to have a violation, but unchecked input could explain it: %s", strings.Join(causes, ", "))
@@ -117,7 +121,7 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 		r.Lower(checker.UNKNOWN, "no violation was found, but unchecked input could hide one: %s", strings.Join(causes, ", "))
 	}
 	if flags != nil {
-		r.Reasons = append(r.Reasons, "to accept this interpretation: "+f.command(flags...))
+		r.Reasons = append(r.Reasons, "to settle it: "+f.command(flags...))
 	}
 	return nil
 }
@@ -139,26 +143,28 @@ func (f *File) hasIndependentViolation(r *checker.Result, h checker.Operations) 
 
 // NotUnderstoodError reports an unknown field or operation. The message gives the first line on
 // which it occurs, and a command that maps it.
-type NotUnderstoodError struct{ message string }
+type NotUnderstoodError struct{ error }
 
-func (e *NotUnderstoodError) Error() string { return e.message }
+func notUnderstood(format string, args ...any) error {
+	return &NotUnderstoodError{fmt.Errorf(format, args...)}
+}
 
 // unknownFieldError returns the error for an unknown field. The flags argument lists the
 // command-line flags that would ignore every unknown field that affects the verdict.
 func (f *File) unknownFieldError(u *Unchecked, flags []string) error {
 	means := fieldKey
 	switch {
-	case slices.ContainsFunc(f.calls, func(c call) bool { return c.kind() == checker.Acquire }) && u.Count < f.rows:
+	case slices.ContainsFunc(f.calls, func(c *call) bool { return c.kind == checker.Acquire }) && u.Count < f.rows:
 		means = fieldFence
-	case slices.ContainsFunc(f.calls, func(c call) bool { return c.key != nil || c.lacksValue() && u.Count < f.rows }):
+	case slices.ContainsFunc(f.calls, func(c *call) bool { return c.key != nil || c.lacksValue() && u.Count < f.rows }):
 		means = fieldValue
 	}
 	name := fieldTable[means].name
 	mapped := slices.Clone(flags)
 	mapped[slices.Index(flags, u.Flag)] = "-fields=" + name + "=" + u.unknown
-	return &NotUnderstoodError{fmt.Sprintf("field %q is not understood and could change the verdict; first in line %d: %.300s\n"+
+	return notUnderstood("field %q is not understood and could change the verdict; first in line %d: %.300s\n"+
 		"if it is the %s: %s\nto ignore it: %s\nvalid meanings for -fields: %s",
-		u.unknown, u.Line, u.text, name, f.command(mapped...), f.command(flags...), fieldNames())}
+		u.unknown, u.Line, u.text, name, f.command(mapped...), f.command(flags...), fieldNames())
 }
 
 // command returns a command line that checks the same files with the given flags added.

@@ -14,24 +14,22 @@ func (cv *converter) skipUncheckedParts(c *call, kind checker.OpKind, in, out *v
 	if c.lacksValue() {
 		u := skipMissing
 		u.CouldHide = c.needsArgument() && kind != checker.CAS // a cas may omit an expected nil
-		cv.f.skipPart(c, c.f+".value", u)
+		cv.f.skipPart(c, "value", u)
 	}
 	n, isNumber := in.number()
 	switch {
 	case in.isEmpty() || slices.Contains(argumentKinds, kind):
 	case in.kind == kindMap && !(kind == checker.Get && in.equal(out)),
-		kind == checker.Acquire && isNumber && n != int64(c.client) && !cv.lockNames && cv.f.Values != Plain:
-		cv.f.skipPart(c, c.f+".argument", skipUnused)
+		kind == checker.Acquire && isNumber && n != int64(c.client.number) && !cv.lockNames && cv.f.Values != Plain:
+		cv.f.skipPart(c, "argument", skipUnused)
 	}
 	echo := out.isEmpty() || out.equal(in) || c.out.equal(c.in) || out.text == "true"
 	switch {
-	case c.outcome != checker.Ok || echo || outcomeWords[plainWord(out)] == typeOK:
+	case c.outcome != checker.Ok || kind == checker.Get || echo || outcomeWords[plainWord(out)] == typeOK:
 	case kind == checker.Acquire && out.kind == kindMap, kind == checker.Delete && out.kind == kindMap, c.needsArgument():
-		cv.f.skipPart(c, c.f+".result", skipUnused)
-	case kind == checker.Acquire || kind == checker.Release:
-		if _, isNumber := out.number(); !isNumber { // such as :busy
-			cv.f.skipPart(c, c.f+".result", Unchecked{Reason: skipUnused.Reason, CouldExplain: true})
-		}
+		cv.f.skipPart(c, "result", skipUnused)
+	case (kind == checker.Acquire || kind == checker.Release) && !out.isNumber(): // such as :busy
+		cv.f.skipPart(c, "result", Unchecked{Reason: skipUnused.Reason, CouldExplain: true})
 	}
 }
 
@@ -43,13 +41,14 @@ var (
 
 // skipPart counts an unchecked part of an operation. The user can declare it irrelevant by its
 // name, as in -fields=ignore=write.result.
-func (f *File) skipPart(c *call, name string, u Unchecked) {
+func (f *File) skipPart(c *call, part string, u Unchecked) {
+	name := c.f + "." + part
 	u.What, u.Flag, u.keyLocal = name, "-fields=ignore="+name, true
 	if f.Fields[name] == fieldIgnored {
 		u = Unchecked{What: name, Reason: "irrelevant"}
 	}
 	c.hasUnchecked = c.hasUnchecked || u.CouldExplain
-	f.skip(int(c.line()), u)
+	f.skip(c.line(), u)
 }
 
 // fenceOf returns the number that a successful acquire returned, or nil. named is set if the input
@@ -58,7 +57,7 @@ func fenceOf(c *call, in, out *value) (fence *value, named bool) {
 	if c.observed != nil {
 		out, named = c.observed, true
 	}
-	if _, isNumber := out.number(); !isNumber || c.outcome != checker.Ok || !named && out.equal(in) {
+	if !out.isNumber() || c.outcome != checker.Ok || !named && out.equal(in) {
 		return nil, false
 	}
 	return out, named || c.f == fencedLock
@@ -78,27 +77,26 @@ const fencedLock = "fencedlock"
 func (cv *converter) inferLockValues() error {
 	var named, first *call
 	count, own, numbers := 0, true, map[string]bool{}
-	for i := range cv.f.calls {
-		c := &cv.f.calls[i]
-		if c.kind() == checker.Acquire && c.key == nil && c.in.isName() {
+	for _, c := range cv.f.calls {
+		if c.kind == checker.Acquire && c.key == nil && c.in.isName() {
 			if named = cmp.Or(named, c); !named.in.equal(c.in) && cmp.Or(cv.f.Values, AnyValues) == AnyValues {
 				return cv.f.shapeError(c, Keyed, fmt.Sprintf("value %.60s may name a different lock than %.60s in line %d", c.in, named.in, named.line()))
 			}
 		}
 		cv.lockNames = named != nil && cv.values.isKeyed()
-		if _, in, out, err := cv.splitKey(c); err == nil && c.kind() == checker.Acquire {
+		if _, in, out, err := cv.splitKey(c); err == nil && c.kind == checker.Acquire {
 			if fence, declared := fenceOf(c, in, out); fence != nil && !declared {
-				first, numbers[fence.text], own = cmp.Or(first, c), true, own && fence.text == fmt.Sprint(c.client)
+				first, numbers[fence.text], own = cmp.Or(first, c), true, own && fence.text == fmt.Sprint(c.client.number)
 				count++
 			}
 		}
 	}
 	switch {
 	case count > 1 && (own || cv.f.Fields[first.f+".result"] == fieldIgnored):
-		cv.f.skip(int(first.line()), Unchecked{What: first.f + ".result", Reason: "not a fencing token"}).Count = count
+		cv.f.skip(first.line(), Unchecked{What: first.f + ".result", Reason: "not a fencing token"}).Count = count
 	case count > 1 && len(numbers) == 1:
 		reason := "it never changes, so it may be a status code; if it is a fencing token: " + cv.f.command("-ops="+first.f+"="+fencedLock)
-		cv.f.skipPart(first, first.f+".result", Unchecked{Reason: reason, CouldHide: true})
+		cv.f.skipPart(first, "result", Unchecked{Reason: reason, CouldHide: true})
 	default:
 		cv.fenced = true
 	}

@@ -89,11 +89,6 @@ func (v *value) isName() bool {
 	return v.kind == kindAtom || v.kind == kindKeyword || v.kind == kindString
 }
 
-// name returns the name of a keyword, or of a string that represents one in JSON.
-func (v *value) name() (string, bool) {
-	return strings.TrimPrefix(v.text, ":"), v.kind == kindKeyword || v.kind == kindString
-}
-
 // get returns the value of a field of a map, or nil.
 func (v *value) get(key string) *value {
 	for i := 0; v.kind == kindMap && i+1 < len(v.items); i += 2 {
@@ -102,6 +97,24 @@ func (v *value) get(key string) *value {
 		}
 	}
 	return nil
+}
+
+// at returns the value at a path of keys in nested maps, or a nil value if the path does not exist.
+func (v *value) at(path ...string) *value {
+	for _, key := range path {
+		v = orNilValue(v.get(key))
+	}
+	return v
+}
+
+// mapOf returns a map of alternating keys and values.
+func mapOf(items ...value) *value { return &value{kind: kindMap, items: items} }
+
+func stringOf(text string) value { return value{kind: kindString, text: text} }
+
+func (v *value) isNumber() bool {
+	_, is := v.number()
+	return is
 }
 
 // number parses an integer, or a string that contains one.

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"ordeal/checker"
-	"ordeal/checker/objects"
 )
 
 // opKindsByName maps operation names, in lower case and without _ and -, to their kinds. Add is used by
@@ -46,13 +45,13 @@ var outcomeWords = map[string]string{
 // field.
 var eventWords = []string{typeInvoke, "invocation", "call", typeOK, "response", "return", typeFail, typeInfo}
 
-// completionTypeOf returns the event type for the outcome of a whole operation, which may be an HTTP status.
-// It returns "" for an unknown outcome.
-func completionTypeOf(word string) string {
+// completionType returns the event type for the outcome of a whole operation, which may be an HTTP
+// status. It returns "" for an unknown outcome.
+func (w *word) completionType() string {
 	switch {
-	case len(word) != 3 || word < "100" || word > "599":
-		return outcomeWords[word]
-	case word < "400":
+	case len(w.f) != 3 || w.f < "100" || w.f > "599":
+		return w.eventType
+	case w.f < "400":
 		return typeOK
 	}
 	return typeInfo
@@ -64,10 +63,24 @@ var punctuationRemover = strings.NewReplacer("_", "", "-", "", "?", "", " ", "",
 // plainWord returns the text of a scalar in lower case and without punctuation.
 func plainWord(v *value) string { return punctuationRemover.Replace(strings.ToLower(v.text)) }
 
-func (c *call) kind() checker.OpKind { return opKindsByName[c.f] }
+// word is a name in a file, after applying -ops. kind and eventType are its meanings in
+// opKindsByName and outcomeWords, or "".
+type word struct {
+	f         string
+	kind      checker.OpKind
+	eventType string
+}
+
+func newWord(name string) *word { return &word{name, opKindsByName[name], outcomeWords[name]} }
+
+// Words that readers assign.
+var (
+	noWord, txnWord, scanWord    = newWord(""), newWord(txnCall), newWord(scanCall)
+	readWord, writeWord, casWord = newWord("read"), newWord("write"), newWord("cas")
+)
 
 // needsArgument reports whether the operation is meaningless without an argument.
-func (c *call) needsArgument() bool { return slices.Contains(argumentKinds, c.kind()) }
+func (c *call) needsArgument() bool { return slices.Contains(argumentKinds, c.kind) }
 
 // observerKinds are the operations that have a result and no argument.
 var observerKinds = []checker.OpKind{checker.Get, checker.Dequeue, checker.Pop, checker.Drain}
@@ -78,11 +91,6 @@ var argumentKinds = []checker.OpKind{checker.Put, checker.CAS, checker.Append, c
 // jepsenNames maps an operation kind to its name in Jepsen's files, if the two differ.
 var jepsenNames = map[checker.OpKind]string{checker.Get: "read", checker.Put: "write", checker.Increment: "add"}
 
-// formatOpKinds lists operations by their names in Jepsen's files.
-func formatOpKinds(kinds []checker.OpKind) string {
-	return strings.Replace(joinNames(kinds, func(k checker.OpKind) string { return ":" + cmp.Or(jepsenNames[k], string(k)) }), ", :cad", "", 1)
-}
-
 // joinNames joins the names of items with commas.
 func joinNames[T any](items []T, name func(T) string) string {
 	return strings.Join(strings.Fields(formatList("", items, "", name)), ", ")
@@ -91,62 +99,12 @@ func joinNames[T any](items []T, name func(T) string) string {
 // unsupportedError returns the error for an operation that the model does not support.
 func (cv *converter) unsupportedError(c *call, kind checker.OpKind) error {
 	also := ""
-	if other := modelNameOf(kind); other != "" {
-		also = "; model " + other + " supports it"
+	if other := modelOf(kind); other != nil {
+		also = "; model " + other.Name + " supports it"
 	}
-	return &NotUnderstoodError{fmt.Sprintf("unsupported by model %s: want one of %s%s; valid for -model: %s\nto ignore it: %s",
-		cv.model.Name, formatOpKinds(cv.model.kinds), also, ModelNames(), cv.f.command("-ops="+c.f+"=ignore"))}
-}
-
-// modelNameOf returns the name of the model that an operation kind identifies, or "". The operations
-// of lists, sets and counters identify no model, because other models use the same names.
-func modelNameOf(kind checker.OpKind) string {
-	for i := range objects.All {
-		if kind != checker.Get && !objects.All[i].IsCollection() && slices.Contains(objects.All[i].Kinds, kind) {
-			return objects.All[i].Name
-		}
-	}
-	return ""
-}
-
-// inferModelName infers the name of the model from the operation names. It returns "" for
-// registers. Two operation names are ambiguous, and the type of the read results resolves them:
-// "append" selects the list model if reads return lists and the string model otherwise, and "add"
-// selects the counter model if reads return numbers and the set model otherwise.
-func (f *File) inferModelName() string {
-	if f.ops != nil {
-		return cmp.Or(objects.For(f.ops), &objects.Object{}).Name
-	}
-	did := map[checker.OpKind]bool{}
-	lists, numbers := false, false
-	for i := range f.calls {
-		c := &f.calls[i]
-		if c.in.isStreamOps() {
-			return "stream"
-		}
-		kind, saw := c.kind(), c.out
-		if !did[kind] && modelNameOf(kind) != "" {
-			return modelNameOf(kind)
-		}
-		if did[kind] = true; c.key == nil && c.in.isPair() && saw.isPair() {
-			saw = saw.item(1)
-		}
-		if kind == checker.Get && c.outcome == checker.Ok {
-			lists, numbers = lists || saw.kind == kindList, numbers || saw.isName()
-		}
-		lists = lists || kind == checker.Append && c.in.kind == kindAtom // only a list can hold a number
-	}
-	switch {
-	case f.txns.usesLists(), did[checker.Append] && lists:
-		return "append"
-	case did[checker.Append]:
-		return kv
-	case did[checker.Increment], did[checker.Add] && numbers:
-		return "counter"
-	case did[checker.Add], did[checker.Remove]:
-		return "set"
-	}
-	return ""
+	supported := joinNames(cv.model.Kinds, func(k checker.OpKind) string { return ":" + cmp.Or(jepsenNames[k], string(k)) })
+	return notUnderstood("unsupported by model %s: want one of %s%s; valid for -model: %s\nto ignore it: %s",
+		cv.model.Name, strings.Replace(supported, ", :cad", "", 1), also, modelNames(), cv.f.command("-ops="+c.f+"=ignore"))
 }
 
 // ignored is the meaning of an operation that the user declares irrelevant.
@@ -175,78 +133,70 @@ func opNames() string {
 	return ignored + ", " + strings.Join(slices.Sorted(maps.Keys(opKindsByName)), ", ")
 }
 
-// canonicalName returns the canonical name of an operation or event type, taking -ops into account. An
-// unknown name is returned as the file spells it. The result is "" if v is not a name.
-func (r *reader) canonicalName(v *value) string {
+// wordOf returns the meaning of the name of an operation or event type, taking -ops into account.
+// An unknown name stays as the file spells it. The result is noWord if v is not a name.
+func (r *reader) wordOf(v *value) *word {
 	if v == nil || !v.isName() {
-		return ""
+		return noWord
 	}
-	word, known := r.wordCache[v.text]
-	if !known {
-		word = strings.Clone(strings.TrimPrefix(v.text, ":"))
-		if means := cmp.Or(r.Ops[word], r.Ops[plainWord(v)]); means != "" {
-			word = means
-		} else if plain := plainWord(v); opKindsByName[plain] != "" || outcomeWords[plain] != "" || plain == txnCall {
-			word = strings.Clone(plain)
+	w := r.wordCache[v.text]
+	if w == nil {
+		name, plain := strings.TrimPrefix(v.text, ":"), plainWord(v)
+		if means := cmp.Or(r.Ops[name], r.Ops[plain]); means != "" {
+			name = means
+		} else if opKindsByName[plain] != "" || outcomeWords[plain] != "" || plain == txnCall {
+			name = plain
 		}
-		r.wordCache[strings.Clone(v.text)] = word
+		w = newWord(strings.Clone(name))
+		r.wordCache[strings.Clone(v.text)] = w
 	}
-	return word
+	return w
 }
 
 // rejectUnknownOps returns an error if the file has operations that are not in the table.
 func (f *File) rejectUnknownOps() error {
 	var first *call
 	var mapped, dropped []string
-	for i := range f.calls {
-		c := &f.calls[i]
-		known := c.kind() != "" || c.f == txnCall || c.ops != nil || c.in.isStreamOps() || slices.Contains(streamControlOps, c.f)
-		if !known && len(dropped) < uncheckedMax && !slices.Contains(dropped, "-ops="+c.f+"=ignore") {
-			first, mapped, dropped = cmp.Or(first, c), append(mapped, "-ops="+c.f+"="+string(f.guessOpKind(c.f))), append(dropped, "-ops="+c.f+"=ignore")
+	for _, c := range f.calls {
+		known := c.kind != "" || c.f == txnCall || c.ops != nil || c.in.isStreamOps() || slices.Contains(streamControlOps, c.f)
+		if drop := "-ops=" + c.f + "=ignore"; !known && len(dropped) < uncheckedMax && !slices.Contains(dropped, drop) {
+			first, mapped, dropped = cmp.Or(first, c), append(mapped, "-ops="+c.f+"="+string(f.proposeKind(c.f))), append(dropped, drop)
 		}
 	}
 	if first == nil {
 		return nil
 	}
 	slices.Sort(mapped)
-	return f.wrapCallError(first, &NotUnderstoodError{fmt.Sprintf("unknown operation, with the argument %.60s and the result %.60s\n"+
+	return f.wrapCallError(first, notUnderstood("unknown operation, with the argument %.60s and the result %.60s\n"+
 		"if the suggested mapping is correct: %s\nto ignore these operations: %s\nvalid meanings for -ops: %s",
-		first.in, first.out, f.command(mapped...), f.command(dropped...), opNames())})
+		first.in, first.out, f.command(mapped...), f.command(dropped...), opNames()))
 }
 
-// guessOpKind returns a likely meaning of an operation, from its arguments and results. The proposal
-// only appears in a message: the user has to confirm it.
-func (f *File) guessOpKind(name string) checker.OpKind {
-	const sample = 100 // arguments that are compared with each result
-	written, heads := map[string]bool{}, map[int32]string{}
-	var args []*value
-	var returns, others, appends, advances, fresh bool
-	for i := range f.calls {
-		c := &f.calls[i]
-		switch {
-		case !c.in.isEmpty():
-			if c.f == name && len(args) < sample {
-				args, fresh = append(args, c.in), fresh || !written[c.in.text] || !c.in.isName()
-			}
-			written[c.in.text] = true
-		case len(c.out.items) > 0: // reads of a list start alike, while polls of a stream advance
-			head := c.out.items[0].String()
-			advances = advances || cmp.Or(heads[c.client], head) != head
-			heads[c.client], appends, returns = head, true, returns || c.f == name
-		case !c.out.isEmpty():
-			extends := func(arg *value) bool { return arg.kind == kindString && strings.HasSuffix(c.out.text, arg.text) }
-			others, returns, appends = true, returns || c.f == name, appends || !written[c.out.text] && slices.ContainsFunc(args, extends)
+// proposeKind returns a likely meaning of an operation, from the arguments and results in the file.
+// The proposal only appears in a message: the user has to confirm it.
+func (f *File) proposeKind(name string) checker.OpKind {
+	var arg *value
+	var appends, advances bool
+	written, heads := map[string]bool{}, map[*client]*value{}
+	for _, c := range f.calls {
+		if c.f == name && !c.in.isEmpty() && (c.key == nil || !f.wholeOps || !written[c.in.text]) { // else it is the value of a read
+			arg = cmp.Or(arg, c.in)
+		}
+		if written[c.in.text] = true; !c.in.isEmpty() || c.out.isEmpty() {
+			continue
+		}
+		if head := c.out.item(0); head != nilValue { // reads of a list start alike, while polls of a stream advance
+			appends, advances, heads[c.client] = true, advances || !cmp.Or(heads[c.client], head).equal(head), head
+		} else if arg != nil && arg.kind == kindString && !written[c.out.text] && strings.Index(c.out.text, arg.text) > 0 {
+			appends = true
 		}
 	}
 	switch {
 	case advances:
-		return map[bool]checker.OpKind{true: checker.Poll, false: checker.Send}[args == nil]
-	// the value field may hold the result
-	case args == nil && (returns || !others), args != nil && f.wholeOps && !fresh:
+		return map[bool]checker.OpKind{true: checker.Poll, false: checker.Send}[arg == nil]
+	case arg == nil:
 		return checker.Get
-	case args == nil:
-		return checker.Delete
-	case args[0].isPair():
+	case arg.isPair():
 		return checker.CAS
 	case appends:
 		return checker.Append

@@ -2,6 +2,7 @@ package formats
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -34,25 +35,30 @@ func (w *row) revisions() (all map[field]int64) {
 
 // readRevisions sets the revisions of calls from their fields. If a file has only versions, they
 // are per key.
-func (f *File) readRevisions() {
-	var store, compacts, varies bool
-	for i := range f.calls {
-		c := &f.calls[i]
-		store = store || c.responseRevisions[fieldRevision]+c.responseRevisions[fieldModified] > 0
-		compacts = compacts || c.f == string(checker.Compact)
-		varies = varies || len(c.responseRevisions) != 1 || c.responseRevisions[fieldVersion] != f.calls[0].responseRevisions[fieldVersion] || !f.wholeOps && !maps.Equal(c.requestRevisions, c.responseRevisions)
+func (r *reader) readRevisions() {
+	var compacts, varies bool
+	reported := map[field]bool{}
+	for _, c := range r.calls {
+		for f := fieldRevision; f <= fieldVersion && c.responseRevisions != nil; f++ {
+			if c.responseRevisions[f] > 0 {
+				reported[f] = true
+			}
+		}
+		compacts = compacts || c.kind == checker.Compact
+		varies = varies || len(c.responseRevisions) != 1 || c.responseRevisions[fieldVersion] != r.calls[0].responseRevisions[fieldVersion] || !r.wholeOps && !maps.Equal(c.requestRevisions, c.responseRevisions)
 	}
-	for i := range f.calls {
-		c := &f.calls[i]
-		if c.requestRevisions == nil && c.responseRevisions == nil && c.f != string(checker.Compact) {
+	if len(reported) != 1 || compacts { // these fix the scope of the numbers
+		r.revisionField = ""
+	}
+	store := reported[fieldRevision] || reported[fieldModified]
+	for _, c := range r.calls {
+		if c.requestRevisions == nil && c.responseRevisions == nil && c.kind != checker.Compact {
 			continue
-		} else if !varies && !store && c.responseRevisions[fieldVersion] > 0 {
-			f.skip(int(c.line()), Unchecked{What: "versions", Reason: "the value is identical on all lines, so it is not a per-key version"})
+		} else if !varies && reported[fieldVersion] {
+			r.skip(c.line(), Unchecked{What: "versions", Reason: "the value is identical on all lines, so it is not a per-key version"})
 			continue
 		}
-		if f.versioned = !store; c.responseRevisions[fieldRevision] > 0 {
-			f.warn("revisions count the changes of all keys; if each key has its own, use -fields=version=NAME")
-		}
+		r.versioned = !store
 		if c.setRevision(store); compacts && c.revision.AsOf > 0 && strings.Contains(orNilValue(c.errValue).String(), "compacted") {
 			// In a file without compactions, the store may have compacted automatically.
 			c.outcome, c.noValue, c.revision.Compacted = checker.Ok, false, true
@@ -60,9 +66,42 @@ func (f *File) readRevisions() {
 	}
 }
 
+// checkRevisions checks ops in the given scope. The numbers in a file may have a second meaning: a
+// revision may count per key, a version may count across keys, and etcd's test helpers write 1 for
+// every version. A violation that disappears under that meaning counts as unchecked input.
+func (f *File) checkRevisions(ops []revision.Op, scope revision.Scope, opts checker.Options) checker.Result {
+	r := revision.Check(ops, scope, opts)
+	name, other, meaning, reason := f.revisionField, revision.Key, "version", "it may count per key; if it counts the changes of all keys: "
+	switch {
+	case r.Verdict != checker.FAIL || name == "" && !f.placeholders:
+		return r
+	case f.placeholders:
+		name, other, meaning, reason = etcdVersion, scope, ignored, "it is always 1 and may be a placeholder; if it is not: "
+	case scope == revision.Key:
+		other, meaning, reason = revision.Store, "revision", "it may count the changes of all keys; if it counts per key: "
+	}
+	for i := range ops {
+		ops[i].Seen = withoutVersions(ops[i].Seen)
+	}
+	if revision.Check(ops, other, opts).Verdict != checker.FAIL {
+		assumed := map[bool]string{false: string(scope), true: "version"}[f.placeholders]
+		f.skip(0, Unchecked{What: fmt.Sprintf("the meaning of field %q", name), CouldExplain: true, Flag: "-fields=" + meaning + "=" + name,
+			Reason: reason + f.command("-fields="+assumed+"="+name)})
+	}
+	return r
+}
+
+// withoutVersions returns a copy of seen in which the versions are unknown.
+func withoutVersions(seen []revision.Condition) (stripped []revision.Condition) {
+	for _, s := range seen {
+		stripped = append(stripped, revision.Condition{Modified: s.Modified})
+	}
+	return stripped
+}
+
 // setRevision sets c.revision from the fields of the call.
 func (c *call) setRevision(store bool) {
-	n, o, kind := map[field]int64{}, &revision.Op{}, c.kind()
+	n, o, kind := map[field]int64{}, &revision.Op{}, c.kind
 	maps.Copy(n, c.responseRevisions)
 	for f := fieldRevision; f <= fieldIfVersion; f++ {
 		// If the response to a put only echoes the number in the request, the client chose the
@@ -87,7 +126,7 @@ func (c *call) setRevision(store bool) {
 	switch {
 	case kind == checker.Compact: // it takes the form of a scan, which needs no key
 		o.Kind, o.AsOf = kind, cmp.Or(asOf, c.in.integer(), o.Revision)
-		c.f, c.key, c.in = scanCall, nil, &value{kind: kindMap}
+		c.word, c.key, c.in = scanWord, nil, mapOf()
 	case !kind.Writes():
 		o.AsOf = asOf
 	case onVersion && store:
@@ -96,7 +135,7 @@ func (c *call) setRevision(store bool) {
 		o.If = &revision.Condition{Modified: asOf}
 	}
 	if o.If != nil && kind == checker.CAS && !c.in.isPair() {
-		c.f = "write" // it has no expected value
+		c.word = writeWord // it has no expected value
 	}
 }
 
@@ -111,7 +150,7 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 	r := converter{f: f}
 	if r.values, _ = f.shape(); r.values.isVersioned() || f.versioned {
 		scope = revision.Key
-	} else if !slices.ContainsFunc(f.calls, func(c call) bool { return c.revision != nil }) {
+	} else if !slices.ContainsFunc(f.calls, func(c *call) bool { return c.revision != nil }) {
 		return nil, scope
 	}
 	ops := make([]revision.Op, h.Len())
@@ -120,7 +159,7 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 		if o.Op = plain; plain.Client == checker.Start {
 			continue
 		}
-		c := &f.calls[plain.ID-1]
+		c := f.calls[plain.ID-1]
 		if c.revision == nil {
 			if r.values.isVersioned() {
 				o.Revision, o.HasRevision = r.versionOf(c)

@@ -27,6 +27,7 @@ func TestRevisionFields(t *testing.T) {
 			`"op":"put","key":"k","value":"b","revision":3`, `"op":"put","key":"j","value":"c","revision":4`,
 			`"op":"get","key":"j","value":"c","revision":4`}, then...)...)
 	}
+	storeWide := strings.NewReplacer(`"revision"`, `"store_revision"`).Replace
 	keys := func(then ...string) string {
 		return sequentialOps(append([]string{`"op":"put","key":"k","value":"a","version":0`,
 			`"op":"put","key":"k","value":"b","version":1`, `"op":"put","key":"j","value":"c","version":0`,
@@ -69,8 +70,8 @@ func TestRevisionFields(t *testing.T) {
 			"own past":       own(getAt+`"a"`, `"kind":"compact","value":"2"`, getAt+`"a"`),
 		},
 		checker.FAIL: {
-			"decreases":           store(`"op":"get","key":"k","value":"b","revision":3`),
-			"repeats":             store(`"op":"put","key":"k","value":"d","revision":4`),
+			"decreases":           storeWide(store(`"op":"get","key":"k","value":"b","revision":3`)),
+			"repeats":             storeWide(store(`"op":"put","key":"k","value":"d","revision":4`)),
 			"wrong mod revision":  store(`"op":"get","key":"k","value":"b","mod_revision":2`),
 			"wrong version":       store(`"op":"put","key":"k","value":"d","revision":5,"version":2`),
 			"wrong past":          store(`"op":"get","key":"k","as_of":2,"value":"b"`),
@@ -136,13 +137,12 @@ func TestEtcdResults(t *testing.T) {
 				strings.Replace(revoke, ":4", ":5", 1), read(first, a, 3, 5)},
 			"version after loss": {txn("", put("a", "3", 0), "", lost), txn("", put("a", "4", 0), "", at(5)),
 				read(`"Start":"a"`, `{"Value":{"Value":"4"},"Version":3}`, 1, 5)},
-			"placeholder version": {txn("", put("a", "1", 0), "", at(4)), read(`"Start":"a"`, `{"Value":{"Value":"1"},"Version":1}`, 1, 4)},
-			"first false":         {failed(1, 1)},
-			"second false":        {failed(2, 2)},
-			"lost else":           {txn(`{"Key":"a"}`, "", put("b", "3", 0), lost), read(`"Start":"b"`, `{"Value":{"Value":"3"}}`, 1, 4)},
-			"revoked":             {revoke, read(`"Start":"b"`, "", 0, 4)},
-			"lease replaced":      {txn("", put("b", "3", 0), "", at(4)), revoke, read(`"Start":"b"`, `{"Value":{"Value":"3"}}`, 1, 4)},
-			"compacted twice":     {compact(`{"Revision":-1}`), compact(compacted)},
+			"first false":     {failed(1, 1)},
+			"second false":    {failed(2, 2)},
+			"lost else":       {txn(`{"Key":"a"}`, "", put("b", "3", 0), lost), read(`"Start":"b"`, `{"Value":{"Value":"3"}}`, 1, 4)},
+			"revoked":         {revoke, read(`"Start":"b"`, "", 0, 4)},
+			"lease replaced":  {txn("", put("b", "3", 0), "", at(4)), revoke, read(`"Start":"b"`, `{"Value":{"Value":"3"}}`, 1, 4)},
+			"compacted twice": {compact(`{"Revision":-1}`), compact(compacted)},
 		},
 		checker.FAIL: {
 			"count too low":    {read(first, a, 1, 3)},
@@ -157,7 +157,10 @@ func TestEtcdResults(t *testing.T) {
 			"survived a lease": {revoke, read(`"Start":"b"`, b, 1, 4)},
 			"never compacted":  {compact(compacted)},
 		},
-		checker.UNKNOWN: {"other refusal": {compact(`{"ClientError":"future revision"}`)}},
+		checker.UNKNOWN: {
+			"other refusal":       {compact(`{"ClientError":"future revision"}`)},
+			"placeholder version": {txn("", put("a", "1", 0), "", at(4)), read(`"Start":"a"`, `{"Value":{"Value":"1"},"Version":1}`, 1, 4)},
+		},
 	} {
 		for name, then := range cases {
 			start := []string{txn("", put("a", "1", 0), "", at(2)), txn("", put("b", "2", 7), "", at(3)), read(`"Start":"a"`, a, 1, 3)}

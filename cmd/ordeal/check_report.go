@@ -1,8 +1,11 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"flag"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,36 +19,64 @@ import (
 // linearizationOpsMax is the maximum number of operations of a linearization that a report shows.
 const linearizationOpsMax = 60
 
-// reportHistory returns the history for the report's timeline, or nil if the operations cannot be
-// converted to a checker.History.
-func (c *checkArgs) reportHistory(f *formats.File, model *formats.Model) *checker.History {
-	if c.report == "" {
+// export writes the history to the new file that -out names, if any.
+func (c *checkArgs) export(f *formats.File) error {
+	var text bytes.Buffer
+	if c.out == "" {
 		return nil
+	} else if err := c.encode(&text, f); err != nil {
+		return harness.Usagef("-out=%s: %v", c.out, err)
 	}
-	ops, err := model.History(f)
+	file, err := os.OpenFile(c.out, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
-		return nil
+		return harness.Usagef("-out=%s: %v; want a new file", c.out, err)
 	}
-	h := &checker.History{Ops: make([]checker.Op, 0, ops.Len())}
+	_, err = text.WriteTo(file)
+	return asFailure(errors.Join(err, file.Close()))
+}
+
+// encode writes the history in the format that the extension of -out selects.
+func (c *checkArgs) encode(w io.Writer, f *formats.File) error {
+	if c.model == nil {
+		h, err := f.Transactions()
+		if err != nil || h.Untimed || filepath.Ext(c.out) != ".edn" {
+			return cmp.Or(err, errors.New("writing transactions requires a file name ending in .edn and a history with timestamps"))
+		}
+		return formats.WriteTransactions(w, h)
+	}
+	write := map[string]func(io.Writer, checker.Operations) error{".edn": formats.WriteEDN, ".jsonl": checker.WriteJSONL}[filepath.Ext(c.out)]
+	h, err := f.History(c.model)
+	if err != nil || write == nil {
+		return cmp.Or(err, errors.New("want a file name ending in .edn or .jsonl"))
+	}
+	return write(w, h)
+}
+
+// timeline returns the operations of a history that has been checked.
+func (c *checkArgs) timeline(f *formats.File) *checker.History {
+	if c.model == nil {
+		h, _ := f.Transactions() // the check converted them
+		return h.Operations()
+	}
+	ops, _ := f.History(c.model) // the check converted them
+	h := &checker.History{}
 	for i := range ops.Len() {
 		h.Ops = append(h.Ops, *ops.At(i, nil))
 	}
 	return h
 }
 
-// writeReport writes the HTML report if one was requested. as names the model or isolation level
-// that was checked.
-func (c *checkArgs) writeReport(as string, f *formats.File, h *checker.History, r *checker.Result) error {
+// writeReport writes the HTML report if one was requested.
+func (c *checkArgs) writeReport(f *formats.File, r *checkJSON) error {
 	if c.report == "" {
 		return nil
 	}
 	if filepath.Ext(c.report) != ".html" {
 		return harness.Usagef("-report=%s: want a file name ending in .html", c.report)
 	}
-	d := report.Data{Workload: as, Source: strings.Join(c.files, ", "), Verdict: r.Verdict, Reasons: append(inputWarnings(f), r.Reasons...),
-		Violations: r.Violations, History: h, Replay: formats.Command(c.read.Flags, c.files)}
-	d.Linearizable = as == "register" && c.opts.Reads == ""
-	if r.Verdict == checker.OK && h != nil && d.Linearizable {
+	d := report.Data{Workload: cmp.Or(r.Consistency, r.Model), Source: strings.Join(c.files, ", "), Verdict: r.Verdict, Reasons: r.remarks(),
+		Violations: r.Violations, History: c.timeline(f), Replay: formats.Command(c.read.Flags, c.files)}
+	if d.Linearizable = c.model == formats.Registers && c.opts.Reads == ""; r.Verdict == checker.OK && d.Linearizable {
 		d.Order = f.Linearization()
 		d.OrderLost = max(0, len(d.Order)-linearizationOpsMax)
 		d.Order = d.Order[:len(d.Order)-d.OrderLost]
