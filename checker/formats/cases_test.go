@@ -72,16 +72,7 @@ func (c *userCase) check(t *testing.T) (verdict, output string) {
 	reads, level := fs.String("reads", "", ""), fs.String("consistency", "", "")
 	ops := fs.String("ops", "", "")
 	require.NoError(t, fs.Parse(strings.Fields(c.args)))
-	opts := Options{Initial: *initial, Flags: strings.Fields(c.args)}
-	var err error
-	opts.Ops, err = ParseOps(*ops)
-	require.NoError(t, err)
-	opts.Values, err = ParseValues(*values)
-	require.NoError(t, err)
-	opts.Order, err = ParseOrder(*order)
-	require.NoError(t, err)
-	opts.Fields, err = ParseFields(*fields)
-	require.NoError(t, err)
+	opts := Options{Initial: *initial, Flags: strings.Fields(c.args), Ops: *ops, Values: Values(*values), Order: Order(*order), Fields: *fields}
 	as, err := checker.ParseReads(*reads)
 	require.NoError(t, err)
 	var sources []Source

@@ -52,16 +52,16 @@ func (r *reader) addEtcd() *Broken {
 			if r.record(c); orNilValue(c.key).text != orNilValue(calls[0].key).text {
 				r.warn("the operations of a multi-key request are checked separately, except for their common revision")
 			}
-			if r.Fields[etcdVersion] == fieldIgnored && c.revision.Seen != nil {
+			if r.declared[etcdVersion] == fieldIgnored && c.revision.Seen != nil {
 				c.revision.Seen = withoutVersions(c.revision.Seen)
-				r.skipField(etcdVersion, fieldIgnored, nil, c.line(), nil)
+				r.skipField(etcdVersion, fieldIgnored, nil, c.line(), "")
 			}
 			for _, seen := range c.revision.Seen {
 				highest = max(highest, seen.Version)
 			}
 		}
 	}
-	r.placeholders = highest == 1 && r.Fields[etcdVersion] == fieldUnknown
+	r.placeholders = highest == 1 && r.declared[etcdVersion] == fieldUnknown
 	return nil
 }
 

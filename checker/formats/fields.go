@@ -146,18 +146,14 @@ func fieldOf(name string) fieldName {
 	return fieldName{}
 }
 
-// Fields maps nonstandard field names in a file to their meanings.
-type Fields map[string]field
-
-// ParseFields parses the value of -fields, a list of MEANING=NAME pairs such as
-// key=account,value=result.
-func ParseFields(text string) (Fields, error) {
-	fields := Fields{}
+// parseFields parses the value of -fields, a list of MEANING=NAME pairs.
+func parseFields(text string) (map[string]field, error) {
+	fields := map[string]field{}
 	for _, pair := range strings.FieldsFunc(text, isComma) {
 		means, name, ok := strings.Cut(pair, "=")
 		at := slices.IndexFunc(fieldTable[:], func(row fieldRow) bool { return row.name == means && means != "" })
 		if !ok || name == "" || at < 0 {
-			return nil, fmt.Errorf("invalid pair %q: want MEANING=NAME, such as key=account (valid meanings: %s)", pair, fieldNames())
+			return nil, fmt.Errorf("-fields: invalid pair %q: want MEANING=NAME, such as key=account (valid meanings: %s)", pair, fieldNames())
 		}
 		fields[name] = field(at)
 	}
@@ -173,9 +169,9 @@ func (r *reader) lookupField(key *value) *fieldName {
 	if as == nil {
 		name := strings.Clone(strings.TrimPrefix(key.text, ":"))
 		found := fieldOf(name)
-		found.name, found.field, as = name, cmp.Or(r.Fields[name], found.field), &found
+		found.name, found.field, as = name, cmp.Or(r.declared[name], found.field), &found
 		r.fieldCache[strings.Clone(key.text)] = as
-		if r.Fields[name] == fieldUnknown && slices.Contains(unscopedNames, plainWord(key)) {
+		if r.declared[name] == fieldUnknown && slices.Contains(unscopedNames, plainWord(key)) {
 			r.revisionField = name
 		}
 	}

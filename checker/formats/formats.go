@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/txn"
+	"ordeal/world"
 )
 
 // Format is the name of a history file format.
@@ -32,19 +33,6 @@ const (
 	// Sessions holds transactions in session order, as isolation checkers such as PolySI read them.
 	Sessions Format = "sessions"
 )
-
-// ParseFormat parses the name of a format.
-func ParseFormat(name string) (Format, error) {
-	return oneOf("format", name, Auto, JSONL, EDN, JSON, Records, Log, Sessions)
-}
-
-// oneOf returns name if it is one of the valid values of an option.
-func oneOf[S ~string](option, name string, valid ...S) (S, error) {
-	if slices.Contains(valid, S(name)) {
-		return S(name), nil
-	}
-	return "", fmt.Errorf("unknown %s %q: want one of %s", option, name, joinNames(valid, func(s S) string { return string(s) }))
-}
 
 // Broken is an error that marks where parsing of a file stopped.
 type Broken struct {
@@ -69,17 +57,38 @@ type Options struct {
 	// Initial is the initial value of registers, "nil" for absent, "any" for whichever value each
 	// key is first seen to hold, or "" if it is unspecified.
 	Initial string
-	// Fields maps nonstandard field names to their meanings.
-	Fields Fields
-	// Ops maps nonstandard operation names to their meanings.
-	Ops Ops
+	// Fields maps meanings to nonstandard field names, as in key=account,value=result.
+	Fields string
+	// Ops maps nonstandard operation names to their meanings, as in publish=append,0=get.
+	Ops string
 	// Flags are the flags of `ordeal check` to include in suggested commands.
 	Flags []string
+}
+
+// newFile returns an empty history. An error names the flag of the invalid option.
+func newFile(o Options) (*File, error) {
+	fields, invalidFields := parseFields(o.Fields)
+	words, invalidOps := parseOps(o.Ops)
+	f := &File{Options: o, declared: fields, renamed: words, names: interner{known: map[string]internedText{}}, prefixes: prefixes{}}
+	return f, cmp.Or(oneOf("format", o.Format, Auto, JSONL, EDN, JSON, Records, Log, Sessions),
+		oneOf("order", o.Order, ByAny, ByIndex, ByTime, ByLine),
+		oneOf("values", o.Values, AnyValues, Plain, Keyed, Versioned, KeyedVersioned), invalidFields, invalidOps)
+}
+
+// oneOf returns an error unless the value of a flag is empty or valid.
+func oneOf[S ~string](flag string, value S, valid ...S) error {
+	if value == "" || slices.Contains(valid, value) {
+		return nil
+	}
+	return fmt.Errorf("-%s=%s: want one of %s", flag, value, joinNames(valid, func(s S) string { return string(s) }))
 }
 
 // File is a parsed history from one or more files.
 type File struct {
 	Options
+	// declared and renamed hold the pairs of Options.Fields and Options.Ops, by the names in the file.
+	declared map[string]field
+	renamed  map[string]string
 	// Broken is nil if the input was read completely.
 	Broken *Broken
 	// warnings holds warnings about how the input was interpreted.
@@ -94,6 +103,7 @@ type File struct {
 	versioned bool
 	// untimed is set if only the order of each client's transactions is known.
 	untimed bool
+	count   int
 	// rows counts the maps that were read. wholeOps is set if each map is a complete operation
 	// rather than an event.
 	rows     int
@@ -111,13 +121,13 @@ type File struct {
 	// calls field. unsorted is set if the unread part of a broken file may contain operations that
 	// precede the ones that were read.
 	ops *checker.Packed
-	// lines has the line of each operation in ops.
-	lines []int32
-	calls []*call
-	// convertedCalls counts the calls that were converted to transactions and removed from calls.
-	convertedCalls int
-	txnHistory     *txn.History
-	unsorted       bool
+	// lines has the line of each operation in ops, and invoked is the latest invocation time.
+	lines   []int32
+	invoked world.Time
+	calls   []*call
+	// txnHistory replaces the calls once they have been converted to transactions.
+	txnHistory *txn.History
+	unsorted   bool
 
 	names    interner
 	prefixes prefixes
@@ -126,15 +136,7 @@ type File struct {
 
 // Len returns the number of operations read, or the number of transactions once they have been
 // built.
-func (f *File) Len() int {
-	switch {
-	case f.ops != nil && f.txnHistory != nil:
-		return len(f.txnHistory.Txns)
-	case f.ops != nil:
-		return f.ops.Len()
-	}
-	return f.convertedCalls + len(f.calls)
-}
+func (f *File) Len() int { return f.count }
 
 // Source is one input of a history. Name identifies it in messages.
 type Source struct {
@@ -177,7 +179,10 @@ type reader struct {
 // ReadAll reads one history from sources, up to the first malformed line. It returns an error if a
 // reader fails or if a format is not recognized. Errors in the content are reported in File.Broken.
 func ReadAll(sources []Source, opts Options) (*File, error) {
-	f := &File{Options: opts, names: interner{known: map[string]internedText{}}, prefixes: prefixes{}}
+	f, err := newFile(opts)
+	if err != nil {
+		return nil, err
+	}
 	r := &reader{File: f, fieldCache: map[string]*fieldName{}, wordCache: map[string]*word{}, clientsByName: map[clientName]*client{}}
 	for _, s := range sources {
 		f.files = append(f.files, s.Name)
@@ -204,8 +209,8 @@ func (r *reader) read(s Source, requested Format) error {
 	if err != nil {
 		return err
 	}
-	renames := slices.ContainsFunc(slices.Sorted(maps.Values(r.Fields)), func(means field) bool { return means != fieldIgnored })
-	if format == Records || format == JSONL && (renames || len(r.Ops) > 0 || len(r.files) > 1) {
+	renames := slices.ContainsFunc(slices.Sorted(maps.Values(r.declared)), func(means field) bool { return means != fieldIgnored })
+	if format == Records || format == JSONL && (renames || r.Ops != "" || len(r.files) > 1) {
 		format = JSON // each line shows whether it is an event or a whole operation
 	}
 	if format != r.Format && r.events+len(r.etcd) > 0 {
@@ -237,20 +242,15 @@ func (r *reader) read(s Source, requested Format) error {
 func (r *reader) finish() error {
 	if r.Format == JSONL {
 		r.ops = r.packed.Packed()
-		r.rows = r.ops.Len()
+		r.rows, r.count = r.ops.Len(), r.ops.Len()
 		return nil
 	}
 	r.Broken = cmp.Or(r.Broken, r.addEtcd())
 	if err := r.orderCalls(); err != nil {
 		return err
 	}
-	if r.wholeOps && r.Format == JSON {
+	if r.count = len(r.calls); r.wholeOps && r.Format == JSON {
 		r.Format = Records
-	}
-	for _, c := range r.calls {
-		if c.outcome == checker.Ok && slices.ContainsFunc(c.ops, lacksResult) {
-			r.skipPart(c, "result", Unchecked{Reason: "the completion lacks the results of the reads", CouldHide: true})
-		}
 	}
 	r.numberClients()
 	r.readRevisions()

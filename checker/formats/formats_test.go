@@ -250,7 +250,7 @@ func TestUnsupportedOperations(t *testing.T) {
 	}
 	_, err := ParseModel("fly")
 	require.ErrorContains(t, err, "register, kv")
-	_, err = ParseFormat("fly")
+	_, err = Read(strings.NewReader(""), "fly")
 	require.ErrorContains(t, err, "auto, jsonl, edn, json, records, log, sessions")
 }
 

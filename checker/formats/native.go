@@ -19,9 +19,9 @@ func nativeFields(o *checker.Op) map[string]any {
 }
 
 // readNativeOp reads a line of Ordeal's own format, whose fields are those of checker.Op.
-func (r *reader) readNativeOp(v *value, line int) error {
+func (r *reader) readNativeOp(v *value, source string, line int) error {
 	if v.kind != kindMap {
-		return fmt.Errorf("invalid operation: want a map, got %.60s", v.JSON())
+		return fmt.Errorf("invalid operation: want a map, got %.60s", v)
 	}
 	o := &r.op
 	*o = checker.Op{Return: checker.Never}
@@ -29,14 +29,14 @@ func (r *reader) readNativeOp(v *value, line int) error {
 		name, val := &v.items[i], &v.items[i+1]
 		switch to := r.opFields[name.text]; {
 		case val.kind == kindNil:
-		case to == nil || r.Fields[name.text] == fieldIgnored:
+		case to == nil || r.declared[name.text] == fieldIgnored:
 			as := *r.lookupField(name)
 			if as.field > fieldExpiry { // an alias of a field that the line may have as well
 				as.field = fieldUnknown
 			}
-			r.skipField(as.name, as.field, val, line, v.JSON)
+			r.skipField(as.name, as.field, val, line, source)
 		case !decode(val, to):
-			return fmt.Errorf("invalid field %q: got %.60s, want type %s", name.text, val.JSON(), strings.TrimLeft(fmt.Sprintf("%T", to), "*"))
+			return fmt.Errorf("invalid field %q: got %.60s, want type %s", name.text, val, strings.TrimLeft(fmt.Sprintf("%T", to), "*"))
 		}
 	}
 	o.ReadUnknown = slices.Contains(swapKinds, o.Kind) && o.Outcome == checker.Ok && !o.Swapped && v.at("found").kind == kindNil
@@ -44,10 +44,10 @@ func (r *reader) readNativeOp(v *value, line int) error {
 		return err
 	}
 	if o.Invoke == 0 && v.at("invoke_ns").kind == kindNil {
-		return fmt.Errorf("missing invoke_ns in operation %.200s", v.JSON())
+		return fmt.Errorf("missing invoke_ns in operation %s", quote(source))
 	}
 	r.packed.Add(o)
-	r.lines = append(r.lines, int32(line))
+	r.lines, r.unsorted, r.invoked = append(r.lines, int32(line)), r.unsorted || o.Invoke < r.invoked, max(r.invoked, o.Invoke)
 	return nil
 }
 

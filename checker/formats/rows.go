@@ -23,8 +23,8 @@ type row struct {
 	*word
 	// inRequest is set while the fields of the input are read.
 	inRequest bool
-	// source is the map that the row was parsed from.
-	source *value
+	// source is the text that the row was parsed from.
+	source string
 	eventPos
 }
 
@@ -50,9 +50,9 @@ func (w *row) hasText(f field, text string) bool {
 func orNilValue(v *value) *value { return cmp.Or(v, nilValue) }
 
 // readRow reads a map through the table of fields.
-func (r *reader) readRow(v *value, line int) *row {
+func (r *reader) readRow(v *value, source string, line int) *row {
 	w := &r.row
-	*w = row{word: noWord, source: v, extra: w.extra[:0], eventPos: eventPos{time: none, line: int32(line), index: none, file: r.file}}
+	*w = row{word: noWord, source: source, extra: w.extra[:0], eventPos: eventPos{time: none, line: int32(line), index: none, file: r.file}}
 	r.addFields(w, v)
 	w.values[fieldClient] = cmp.Or(w.values[fieldClient], w.values[fieldThread])
 	if in := w.values[fieldInput]; in != nil && isEtcd(in) {
@@ -174,27 +174,24 @@ func (w *row) set(f field, as *fieldName, v *value) {
 func (r *reader) countRow(w *row) (doubtful bool) {
 	r.rows++
 	for _, x := range w.extra {
-		if w.values[fieldKey] == nil && w.kind != "" && strings.EqualFold(x.name, "id") && r.Fields[x.name] == fieldUnknown {
+		if w.values[fieldKey] == nil && w.kind != "" && strings.EqualFold(x.name, "id") && r.declared[x.name] == fieldUnknown {
 			x.meaning = fieldUnknown // it may name the object rather than the request
 		}
-		doubtful = r.skipField(x.name, x.meaning, x.value, int(w.line), func() string { return r.formatValue(w.source) }) || doubtful
+		doubtful = r.skipField(x.name, x.meaning, x.value, int(w.line), w.source) || doubtful
 	}
 	return doubtful
 }
 
-// formatValue prints a value in the syntax of the file.
-func (r *reader) formatValue(v *value) string {
-	if r.Format == JSON {
-		return v.JSON()
-	}
-	return v.String()
+// quote returns the start of the text of a map, on one line.
+func quote(source string) string {
+	return fmt.Sprintf("%.300s", strings.TrimLeft(strings.Join(strings.Fields(source), " "), ", "))
 }
 
 // missingFieldError returns the error for a row that lacks the required field f. If the row has an
 // unknown field with a suitable value, the message suggests a command that maps the unknown field
 // to f.
 func (r *reader) missingFieldError(w *row, f field, fits func(*value) bool, problem string) error {
-	err, means := errors.New(problem), fieldTable[f].name
+	err, means := fmt.Errorf("%s in %s", problem, quote(w.source)), fieldTable[f].name
 	for _, x := range w.extra {
 		if x.meaning == fieldUnknown && fits(x.value) {
 			err = notUnderstood("%v\nif field %q is the %s: %s", err, x.name, means, r.command("-fields="+means+"="+x.name))
@@ -206,17 +203,17 @@ func (r *reader) missingFieldError(w *row, f field, fits func(*value) bool, prob
 func isTime(v *value) bool { return new(eventPos).parseTime(v, 1) == nil }
 
 // parseRow parses one map: an event, or a whole operation with call and return times.
-func (r *reader) parseRow(v *value, line int) error {
+func (r *reader) parseRow(v *value, source string, line int) error {
 	if v.kind != kindMap {
 		return fmt.Errorf("invalid event: want a map, got %.60s", v)
 	}
-	w := r.readRow(v, line)
+	w := r.readRow(v, source, line)
 	typ := r.wordOf(w.values[fieldOutcome]).eventType
 	switch {
 	case w.values[fieldCall] != nil && typ != typeInvoke:
 		return r.parseOperation(w)
 	case w.values[fieldReturn] != nil && w.values[fieldOutcome] == nil:
-		return r.missingFieldError(w, fieldCall, isTime, "missing call time in operation "+r.formatValue(v))
+		return r.missingFieldError(w, fieldCall, isTime, "missing call time")
 	case w.values[fieldStart] != nil && (orNilValue(w.values[fieldValue]).isAbsent() || w.values[fieldValue].item(1).kind == kindKeyword):
 		r.exported = true
 		return nil // WriteEDN emits this for other checkers, to mark a register as initially empty
@@ -227,14 +224,14 @@ func (r *reader) parseRow(v *value, line int) error {
 // parseEvent reads the invocation or the completion of an operation.
 func (r *reader) parseEvent(w *row, typ string) error {
 	if w.values[fieldClient] == nil {
-		return r.missingFieldError(w, fieldClient, (*value).isName, fmt.Sprintf("missing :process in event %.200s", r.formatValue(w.source)))
+		return r.missingFieldError(w, fieldClient, (*value).isName, "missing :process")
 	}
 	client := r.clientOf(w.values[fieldClient], typ, w.word, int(w.line))
 	switch outcome := w.values[fieldOutcome]; {
 	case client == nil:
 		return nil
 	case outcome == nil:
-		return r.missingFieldError(w, fieldOutcome, (*value).isName, "missing :type: want :invoke, :ok, :fail or :info")
+		return r.missingFieldError(w, fieldOutcome, (*value).isName, "missing :type, such as :invoke or :ok,")
 	case typ == "":
 		return r.unknownOutcomeError(outcome, map[bool]string{false: typeInvoke, true: typeOK}[r.events > 0])
 	}
@@ -285,7 +282,7 @@ func (w *row) hasError() bool {
 // set.
 func (r *reader) parseBody(w *row, e *event) error {
 	if e.word = w.word; e.f == "" {
-		return r.missingFieldError(w, fieldKind, (*value).isName, fmt.Sprintf("missing operation name, such as :f :read, in %.200s", r.formatValue(w.source)))
+		return r.missingFieldError(w, fieldKind, (*value).isName, "missing operation name, such as :f :read,")
 	}
 	e.value = orNilValue(w.values[fieldValue])
 	e.noValue = w.values[fieldValue] == nil && w.values[fieldFound] == nil

@@ -60,12 +60,12 @@ func (c *call) addMicroOp(wrote bool, key, val string) {
 
 // readSessions reads dbcop's list of sessions, each of which is a list of transactions with their
 // events.
-func (r *reader) readSessions(v *value, line int) error {
+func (r *reader) readSessions(v *value, _ string, line int) error {
 	for s, session := range v.at("data").items {
 		for _, t := range session.items {
 			committed := cmp.Or(t.get("committed"), t.at("success"))
 			if !committed.isBool() || t.at("events").kind != kindList {
-				return fmt.Errorf("invalid transaction %.80s: want its events and whether it committed", t.JSON())
+				return fmt.Errorf("invalid transaction %.80s: want its events and whether it committed", &t)
 			}
 			c := r.addSessionTxn(fmt.Sprint(s), line, committed.text == "true")
 			for _, e := range t.at("events").items {
@@ -73,7 +73,7 @@ func (r *reader) readSessions(v *value, line int) error {
 				did := cmp.Or(e.get("Read"), e.get("Write"), &e)
 				key, val := did.get("variable"), cmp.Or(did.get("version"), did.get("value"))
 				if key == nil || val == nil {
-					return fmt.Errorf(`invalid event %.80s: want {"Read":{"variable":0,"version":1}} or the same with "Write"`, e.JSON())
+					return fmt.Errorf(`invalid event %.80s: want {"Read":{"variable":0,"version":1}} or the same with "Write"`, &e)
 				}
 				if did.at("success").text != "false" {
 					c.addMicroOp(e.get("Write") != nil || e.at("write").text == "true", r.names.text(key), r.names.key(val))

@@ -24,11 +24,6 @@ const (
 	KeyedVersioned Values = "keyed-versioned"
 )
 
-// ParseValues parses the name of a shape.
-func ParseValues(name string) (Values, error) {
-	return oneOf("shape of values", name, AnyValues, Plain, Keyed, Versioned, KeyedVersioned)
-}
-
 func (v Values) isKeyed() bool     { return v == Keyed || v == KeyedVersioned }
 func (v Values) isVersioned() bool { return v == Versioned || v == KeyedVersioned }
 

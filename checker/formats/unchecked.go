@@ -71,7 +71,7 @@ var fieldReasons = [...]string{fieldUnknown: "its meaning is unknown", fieldIgno
 
 // skipField counts a field that no model checks, and reports whether the field could affect the
 // verdict.
-func (f *File) skipField(name string, means field, v *value, line int, text func() string) bool {
+func (f *File) skipField(name string, means field, v *value, line int, source string) bool {
 	u := Unchecked{What: `field "` + name + `"`, Reason: fieldReasons[means]}
 	if means != fieldIgnored {
 		u.CouldHide, u.CouldExplain, u.keyLocal, u.Flag = true, true, true, "-fields=ignore="+name
@@ -79,7 +79,7 @@ func (f *File) skipField(name string, means field, v *value, line int, text func
 	total := f.skip(line, u)
 	if means == fieldUnknown {
 		if total.Count == 1 {
-			total.unknown, total.sample, total.text = strings.Clone(name), strings.Clone(v.String()), text()
+			total.unknown, total.sample, total.text = strings.Clone(name), strings.Clone(v.String()), quote(source)
 		}
 		total.varies = total.varies || v.String() != total.sample
 	}
@@ -162,7 +162,7 @@ func (f *File) unknownFieldError(u *Unchecked, flags []string) error {
 	name := fieldTable[means].name
 	mapped := slices.Clone(flags)
 	mapped[slices.Index(flags, u.Flag)] = "-fields=" + name + "=" + u.unknown
-	return notUnderstood("field %q is not understood and could change the verdict; first in line %d: %.300s\n"+
+	return notUnderstood("field %q is not understood and could change the verdict; first in line %d: %s\n"+
 		"if it is the %s: %s\nto ignore it: %s\nvalid meanings for -fields: %s",
 		u.unknown, u.Line, u.text, name, f.command(mapped...), f.command(flags...), fieldNames())
 }

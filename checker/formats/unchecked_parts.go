@@ -44,7 +44,7 @@ var (
 func (f *File) skipPart(c *call, part string, u Unchecked) {
 	name := c.f + "." + part
 	u.What, u.Flag, u.keyLocal = name, "-fields=ignore="+name, true
-	if f.Fields[name] == fieldIgnored {
+	if f.declared[name] == fieldIgnored {
 		u = Unchecked{What: name, Reason: "irrelevant"}
 	}
 	c.hasUnchecked = c.hasUnchecked || u.CouldExplain
@@ -92,7 +92,7 @@ func (cv *converter) inferLockValues() error {
 		}
 	}
 	switch {
-	case count > 1 && (own || cv.f.Fields[first.f+".result"] == fieldIgnored):
+	case count > 1 && (own || cv.f.declared[first.f+".result"] == fieldIgnored):
 		cv.f.skip(first.line(), Unchecked{What: first.f + ".result", Reason: "not a fencing token"}).Count = count
 	case count > 1 && len(numbers) == 1:
 		reason := "it never changes, so it may be a status code; if it is a fencing token: " + cv.f.command("-ops="+first.f+"="+fencedLock)

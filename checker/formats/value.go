@@ -1,12 +1,13 @@
 package formats
 
 import (
-	"encoding/base64"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
+
+	"ordeal/checker"
 )
 
 // kind is the type of an EDN value.
@@ -127,42 +128,24 @@ func (v *value) number() (int64, bool) {
 }
 
 // String formats v as EDN on one line. Equal values have equal strings.
-func (v *value) String() string { return v.format("nil", " ", " ") }
-
-// JSON formats v as JSON.
-func (v *value) JSON() string { return v.format("null", ",", ":") }
-
-// format formats v. The arguments are the text for nil, the separator between items, and the
-// separator between a key and its value.
-func (v *value) format(null, between, colon string) string {
-	var items []string
-	for i := range v.items {
-		if item := v.items[i].format(null, between, colon); v.kind == kindMap && i%2 == 1 {
-			items[i/2] += colon + item
-		} else {
-			items = append(items, item)
-		}
-	}
+func (v *value) String() string {
+	show := func(item value) string { return item.String() }
 	switch v.kind {
 	case kindNil:
-		return null
+		return "nil"
 	case kindKeyword:
 		return ":" + v.text
 	case kindString:
 		return `"` + escaper.Replace(v.text) + `"`
 	case kindList:
-		return "[" + strings.Join(items, between) + "]"
+		return formatList("[", v.items, "]", show)
 	case kindMap:
-		return "{" + strings.Join(items, between) + "}"
+		return formatList("{", v.items, "}", show)
 	}
 	return v.text
 }
 
 var escaper = strings.NewReplacer(`"`, `\"`, `\`, `\\`, "\n", `\n`, "\r", `\r`, "\t", `\t`)
-
-// base64Prefix marks strings that encode bytes which EDN cannot represent. As in Ordeal's own
-// format, a string that itself starts with the prefix is encoded too.
-const base64Prefix = "b64:"
 
 // interner converts values to the strings of a history, and interns them.
 //
@@ -186,12 +169,11 @@ type internedText struct {
 // could grow by one entry per operation.
 const namesMax = 1 << 14
 
-// bytes returns the text of a scalar, decoded if it is in base64.
+// bytes returns the text of a scalar. As in Ordeal's own format, a string may be encoded in base64.
 func (v *value) bytes() string {
-	if coded, ok := strings.CutPrefix(v.text, base64Prefix); ok && v.kind == kindString {
-		if raw, err := base64.StdEncoding.DecodeString(coded); err == nil {
-			return string(raw)
-		}
+	var decoded checker.Text
+	if strings.HasPrefix(v.text, "b64:") && decoded.UnmarshalText([]byte(v.text)) == nil {
+		return string(decoded)
 	}
 	return v.text
 }

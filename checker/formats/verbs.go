@@ -110,17 +110,14 @@ func (cv *converter) unsupportedError(c *call, kind checker.OpKind) error {
 // ignored is the meaning of an operation that the user declares irrelevant.
 const ignored = "ignore"
 
-// Ops maps the operation names in a file to names in opKindsByName, or to "ignore". It also maps
-// nonstandard event types to invoke, ok, fail or info.
-type Ops map[string]string
-
-// ParseOps parses a list such as publish=append,0=get.
-func ParseOps(text string) (Ops, error) {
-	ops := Ops{}
+// parseOps parses the value of -ops, which maps the operation names in a file to names in
+// opKindsByName or to "ignore", and nonstandard event types to invoke, ok, fail or info.
+func parseOps(text string) (map[string]string, error) {
+	ops := map[string]string{}
 	for pair := range strings.FieldsFuncSeq(text, isComma) {
 		name, means, _ := strings.Cut(pair, "=")
 		if name == "" || opKindsByName[means] == "" && outcomeWords[means] == "" && !slices.Contains(streamControlOps, means) && means != ignored && means != txnCall {
-			return nil, fmt.Errorf("invalid pair %q: want NAME=MEANING, such as publish=append (valid meanings: %s)", pair, opNames())
+			return nil, fmt.Errorf("-ops: invalid pair %q: want NAME=MEANING, such as publish=append (valid meanings: %s)", pair, opNames())
 		}
 		ops[strings.TrimPrefix(name, ":")] = means
 	}
@@ -142,7 +139,7 @@ func (r *reader) wordOf(v *value) *word {
 	w := r.wordCache[v.text]
 	if w == nil {
 		name, plain := strings.TrimPrefix(v.text, ":"), plainWord(v)
-		if means := cmp.Or(r.Ops[name], r.Ops[plain]); means != "" {
+		if means := cmp.Or(r.renamed[name], r.renamed[plain]); means != "" {
 			name = means
 		} else if opKindsByName[plain] != "" || outcomeWords[plain] != "" || plain == txnCall {
 			name = plain

@@ -77,7 +77,7 @@ func (c *checkArgs) writeReport(f *formats.File, r *checkJSON) error {
 	d := report.Data{Workload: cmp.Or(r.Consistency, r.Model), Source: strings.Join(c.files, ", "), Verdict: r.Verdict, Reasons: r.remarks(),
 		Violations: r.Violations, History: c.timeline(f), Replay: formats.Command(c.read.Flags, c.files)}
 	if d.Linearizable = c.model == formats.Registers && c.opts.Reads == ""; r.Verdict == checker.OK && d.Linearizable {
-		d.Order = f.Linearization()
+		d.Order = f.Linearization(d.History)
 		d.OrderLost = max(0, len(d.Order)-linearizationOpsMax)
 		d.Order = d.Order[:len(d.Order)-d.OrderLost]
 	}
