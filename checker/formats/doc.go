@@ -7,8 +7,8 @@
 //     parses EDN and JSON.
 //  2. Two tables map names to meanings: fields.go for fields, and verbs.go for operations and
 //     outcomes. The flags -fields and -ops add rows. rows.go applies the tables to a map, which is
-//     an event or a whole operation. native.go, log.go, etcd.go and sessions.go read the formats with
-//     a fixed layout.
+//     an event or a whole operation. log.go turns each line of a log into such a map.
+//     native.go, etcd.go and sessions.go read the formats with a fixed layout.
 //  3. order.go pairs the events and orders them by index, else by time, else by line.
 //  4. shape.go splits values into keys and versions, based on the form of the invocations.
 //  5. operations.go, streams.go and transactions.go build the history for a Model or for package
@@ -20,8 +20,8 @@
 // Nothing is skipped silently. Each stage reports the input that it drops to File.skip, and whether
 // that input could hide or explain a violation. File.adjustVerdict (unchecked.go) then keeps an OK only
 // if nothing could hide a violation, and a FAIL only if nothing could explain it. An operation that
-// is not in the tables is refused with a NotUnderstoodError, as is an unknown field that could
-// change the verdict.
+// is not in the tables is refused with a NotUnderstoodError, as is an unknown field or an
+// undeclared initial value that could change the verdict.
 //
 // A malformed file is read up to the error (see Broken), and the rest is reported as unchecked. A
 // truncated last line, as left by a crashed writer, does not prevent OK.

@@ -215,7 +215,7 @@ func TestKVAgreesWithPorcupine(t *testing.T) {
 		want := porcupine.CheckOperations(model, ops)
 		strings, err := ParseModel(kv)
 		require.NoError(t, err)
-		r, err := Check(&File{Options: Options{Format: EDN}, calls: calls, names: interner{known: map[string]internedText{}}}, strings, checker.Options{})
+		r, err := Check(&File{Options: Options{Format: EDN}, model: strings, calls: calls, names: interner{known: map[string]internedText{}}}, strings, checker.Options{})
 		require.NoError(t, err)
 		require.Equal(t, want, r.Verdict != checker.FAIL, "%v", r.Reasons)
 		results[want]++

@@ -114,9 +114,9 @@ type File struct {
 	// unless -fields declares which. placeholders is set if every version in etcd's requests is 1.
 	revisionField string
 	placeholders  bool
-	// cachedShape and converted cache the results of shape and history.
-	cachedShape Values
-	converted   map[*Model]checker.Operations
+	// model is the result of ModelFor. converted caches the result of history.
+	model     *Model
+	converted map[*Model]checker.Operations
 	// ops holds the operations of a JSONL file. For all other formats, the operations are in the
 	// calls field. unsorted is set if the unread part of a broken file may contain operations that
 	// precede the ones that were read.
@@ -192,7 +192,9 @@ func ReadAll(sources []Source, opts Options) (*File, error) {
 			return nil, fmt.Errorf("read history%s: %w", f.ofFile(r.file), err)
 		}
 	}
-	return f, r.finish()
+	err = r.finish()
+	f.model = f.findModel()
+	return f, err
 }
 
 // ofFile returns " of " and the name of a file if the history has several, and "" otherwise.

@@ -129,11 +129,8 @@ func (cv *converter) convertOp(c *call, op *checker.Op) error {
 	if err != nil {
 		return err
 	}
-	if op.Key = key; cv.values.isVersioned() && in.isPair() {
-		in = in.item(1)
-	}
-	if cv.values.isVersioned() && out.isPair() {
-		out = out.item(1)
+	if op.Key = key; cv.values.isVersioned() {
+		in, out = cv.splitVersion(c, in, out)
 	}
 	if c.outcome == checker.Ok && out.isBool() && out.text == "false" && !c.in.equal(out) && slices.Contains(falseMeansFailKinds, op.Kind) {
 		if op.Outcome, out = checker.Failed, nilValue; op.Kind == checker.CAS {

@@ -57,27 +57,28 @@ func shapeOf(c *call) Values {
 // common. Results are not considered. If the reads of an object have the shape Plain, the elements
 // written to the object may have any shape.
 func (f *File) shape() (Values, error) {
-	if known := cmp.Or(f.cachedShape, f.Values, AnyValues); known != AnyValues {
-		return known, nil
+	if cmp.Or(f.Values, AnyValues) != AnyValues {
+		return f.Values, nil
 	}
 	first := &call{word: noWord, in: nilValue}
 	for _, c := range f.calls { // the first read, if any
-		if c.hasShape() && (first.word == noWord || first.needsArgument() && !c.needsArgument()) {
-			first = c
+		if c.hasShape() && (first.word == noWord || !c.needsArgument()) {
+			if first = c; !c.needsArgument() {
+				break
+			}
 		}
 	}
-	want, registers := shapeOf(first), ModelFor(f) == Registers
+	want := shapeOf(first)
 	for _, c := range f.calls {
 		switch got := shapeOf(c); {
 		case !c.hasShape():
 		case (c.key == nil) != (first.key == nil):
 			return "", f.wrapCallError(c, fmt.Errorf("this operation and the :%s in line %d differ in whether they have a key: want a key for all operations or for none", first.f, first.line()))
-		case got != want && (want != Plain || !c.needsArgument() || registers):
+		case got != want && (want != Plain || !c.needsArgument() || f.model == Registers):
 			return "", f.shapeError(c, cmp.Or(map[Values]Values{Plain: want}[got], got),
 				fmt.Sprintf("value %.60s is %s, but that of the :%s of line %d is %s", c.in, got, first.f, first.line(), want))
 		}
 	}
-	f.cachedShape = want
 	return want, nil
 }
 

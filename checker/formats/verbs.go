@@ -155,8 +155,10 @@ func (f *File) rejectUnknownOps() error {
 	var first *call
 	var mapped, dropped []string
 	for _, c := range f.calls {
-		known := c.kind != "" || c.f == txnCall || c.ops != nil || c.in.isStreamOps() || slices.Contains(streamControlOps, c.f)
-		if drop := "-ops=" + c.f + "=ignore"; !known && len(dropped) < uncheckedMax && !slices.Contains(dropped, drop) {
+		if c.kind != "" || c.f == txnCall || c.ops != nil || c.in.isStreamOps() || slices.Contains(streamControlOps, c.f) {
+			continue
+		}
+		if drop := "-ops=" + c.f + "=ignore"; len(dropped) < uncheckedMax && !slices.Contains(dropped, drop) {
 			first, mapped, dropped = cmp.Or(first, c), append(mapped, "-ops="+c.f+"="+string(f.proposeKind(c.f))), append(dropped, drop)
 		}
 	}

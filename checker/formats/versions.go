@@ -147,8 +147,7 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 		return revision.FromHistory(h), revision.Store
 	}
 	scope := revision.Store
-	r := converter{f: f}
-	if r.values, _ = f.shape(); r.values.isVersioned() || f.versioned {
+	if f.versioned {
 		scope = revision.Key
 	} else if !slices.ContainsFunc(f.calls, func(c *call) bool { return c.revision != nil }) {
 		return nil, scope
@@ -156,16 +155,10 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 	ops := make([]revision.Op, h.Len())
 	for i := range ops {
 		o, plain := &ops[i], *h.At(i, nil)
-		if o.Op = plain; plain.Client == checker.Start {
+		if o.Op = plain; plain.Client == checker.Start || f.calls[plain.ID-1].revision == nil {
 			continue
 		}
 		c := f.calls[plain.ID-1]
-		if c.revision == nil {
-			if r.values.isVersioned() {
-				o.Revision, o.HasRevision = r.versionOf(c)
-			}
-			continue
-		}
 		*o = *c.revision
 		o.Op, o.Revision, o.Found = plain, c.revision.Revision, plain.Found || c.revision.Found
 		if !c.revision.Current() && plain.Return != checker.Never {
@@ -179,15 +172,18 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 	return ops, scope
 }
 
-// versionOf returns the version in the value of an operation, and reports whether there is one.
-func (cv *converter) versionOf(c *call) (int64, bool) {
-	_, in, out, err := cv.splitKey(c)
+// splitVersion removes the version from an argument and a result of the form [version value], and
+// stores it in c.revision.
+func (cv *converter) splitVersion(c *call, in, out *value) (_, _ *value) {
+	version := nilValue
+	if in.isPair() {
+		version, in = in.item(0), in.item(1)
+	}
 	if out.isPair() {
-		in = out
+		version, out = out.item(0), out.item(1)
 	}
-	if err != nil || c.outcome != checker.Ok || !in.isPair() || in.items[0].kind == kindNil {
-		return 0, false
+	if n, ok := version.number(); ok && n >= 0 && c.outcome == checker.Ok && c.revision == nil {
+		c.revision, cv.f.versioned = &revision.Op{Op: checker.Op{Revision: n}, HasRevision: true}, true
 	}
-	n, ok := in.items[0].number()
-	return n, ok && n >= 0
+	return in, out
 }
