@@ -22,15 +22,15 @@ var etcdRequestTypes = []string{"range", "txn", "leaseRevoke", "leaseGrant", "de
 
 func isEtcd(input *value) bool { return slices.Contains(etcdRequestTypes, input.at("Type").text) }
 
-// etcdVersion is the name of the field that holds the version of a key.
-const etcdVersion = "Version"
-
 // etcdLeases maps a lease ID to the puts attached to that lease.
 type etcdLeases map[string][]*value
 
 // addEtcd converts the requests to operations on single keys, with their revisions.
 func (r *reader) addEtcd() *Broken {
-	leases, highest := etcdLeases{}, int64(0)
+	if r.etcd == nil {
+		return nil
+	}
+	leases, counted := etcdLeases{}, false
 	for _, request := range r.etcd {
 		branch, _ := request.branch()
 		for n := range branch {
@@ -52,16 +52,16 @@ func (r *reader) addEtcd() *Broken {
 			if r.record(c); orNilValue(c.key).text != orNilValue(calls[0].key).text {
 				r.warn("the operations of a multi-key request are checked separately, except for their common revision")
 			}
-			if r.declared[etcdVersion] == fieldIgnored && c.revision.Seen != nil {
-				c.revision.Seen = withoutVersions(c.revision.Seen)
-				r.skipField(etcdVersion, fieldIgnored, nil, c.line(), "")
-			}
-			for _, seen := range c.revision.Seen {
-				highest = max(highest, seen.Version)
-			}
+			counted = counted || slices.ContainsFunc(c.revision.Seen, func(seen revision.Condition) bool { return seen.Version > 1 })
 		}
 	}
-	r.placeholders = highest == 1 && r.declared[etcdVersion] == fieldUnknown
+	// Histories that are built with etcd's test helpers have 1 as a placeholder for every version.
+	reason := "it is always 1 and is treated as a placeholder; to check it: " + r.command("-fields=version=Version")
+	for _, c := range r.calls {
+		if !counted && r.declared["Version"] != fieldVersion && c.revision != nil && dropVersions(c.revision.Seen) {
+			r.skip(c.line(), Unchecked{What: `field "Version"`, Reason: reason})
+		}
+	}
 	return nil
 }
 
@@ -168,7 +168,7 @@ func (r *etcdRecord) txnCalls() (all []*call, err error) {
 			c = r.newCall(writeWord, op.at("Put", "Key"), etcdValue(op.at("Put", "Value")))
 			c.revision.Lease = op.at("Put", "LeaseID").integer()
 		case "delete-operation":
-			if c = r.newCall(newWord("delete"), op.at("Delete", "Key"), nil); deleted == "0" && !r.isIndeterminate() {
+			if c = r.newCall(deleteWord, op.at("Delete", "Key"), nil); deleted == "0" && !r.isIndeterminate() {
 				c.word = readWord // it found the key absent
 			} else if deleted != "" {
 				c.revision.Found, c.revision.Count = true, new(results[i].at("Deleted").integer())

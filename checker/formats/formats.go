@@ -111,9 +111,8 @@ type File struct {
 	// exported is set if WriteEDN wrote the file.
 	exported bool
 	// revisionField is the name of a field that may count the changes of one key or of all keys,
-	// unless -fields declares which. placeholders is set if every version in etcd's requests is 1.
+	// unless -fields declares which.
 	revisionField string
-	placeholders  bool
 	// model is the result of ModelFor. converted caches the result of history.
 	model     *Model
 	converted map[*Model]checker.Operations

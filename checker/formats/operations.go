@@ -19,9 +19,9 @@ type converter struct {
 	lockNames bool
 	// fenced is set if the numbers that acquire returns are fencing tokens.
 	fenced bool
-	// emptyIsAbsent is set if an empty string stands for an absent value, as Go's zero value does.
-	// That requires that no operation writes one.
-	emptyIsAbsent bool
+	// markersAreAbsent is set if values such as "" and :not-found stand for an absent key. That
+	// requires that no operation writes one.
+	markersAreAbsent bool
 	// offsets is set if the sends to a stream return offsets. unnumbered is set if a poll returned
 	// a record without an offset.
 	offsets, unnumbered bool
@@ -69,7 +69,7 @@ func (cv *converter) convertOps() (h checker.Operations, err error) {
 	if err = cmp.Or(err, f.txns.checkKeyTypes()); err != nil {
 		return nil, err
 	}
-	cv.emptyIsAbsent = cv.model == Registers && !f.exported && !slices.ContainsFunc(f.calls, (*call).writesEmptyString)
+	cv.markersAreAbsent = cv.model == Registers && !f.exported && !slices.ContainsFunc(f.calls, (*call).writesMarker)
 	var packer checker.Packer
 	var op checker.Op
 	for i, c := range f.calls {
@@ -94,18 +94,18 @@ func (cv *converter) convertOps() (h checker.Operations, err error) {
 	return packer.Packed(), nil
 }
 
-// writesEmptyString reports whether the innermost last item of the argument is an empty string.
-func (c *call) writesEmptyString() bool {
+// writesMarker reports whether the innermost last item of the argument is an absent marker.
+func (c *call) writesMarker() bool {
 	v := c.in
 	for len(v.items) > 0 {
 		v = &v.items[len(v.items)-1]
 	}
-	return v.kind == kindString && v.text == "" && c.needsArgument()
+	return c.needsArgument() && v.isAbsentMarker()
 }
 
 // isAbsent reports whether a value that an operation read or expected denotes an absent key.
 func (cv *converter) isAbsent(v *value) bool {
-	return v.isAbsent() || cv.emptyIsAbsent && v.kind == kindString && v.text == ""
+	return v.isAbsent() || cv.markersAreAbsent && v.isAbsentMarker()
 }
 
 // convertOp fills in the kind, arguments and result of op from c.

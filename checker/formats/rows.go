@@ -74,6 +74,9 @@ func (r *reader) readRow(v *value, source string, line int) *row {
 		r.addFields(w, val)
 	}
 	r.readOutput(w)
+	if w.kind == checker.Remove && w.values[fieldCall] != nil && orNilValue(w.values[fieldValue]).isEmpty() && w.values[fieldKey] != nil {
+		w.word = deleteWord // it removes a key, not an element
+	}
 	// The value of an acquire may be its fence.
 	if w.values[fieldRead] != nil && (slices.Contains(observerKinds, w.kind) || w.kind == checker.Acquire && orNilValue(w.values[fieldValue]).isNumber()) ||
 		w.kind == checker.CAS && w.values[fieldNew] != nil {
@@ -209,6 +212,10 @@ func (r *reader) parseRow(v *value, source string, line int) error {
 	}
 	w := r.readRow(v, source, line)
 	typ := r.wordOf(w.values[fieldOutcome]).eventType
+	if w.kind == checker.Get && (typ == typeOK || typ != typeInvoke && w.values[fieldCall] != nil) && (w.isNotFound(fieldOutcome) || w.isNotFound(fieldError)) {
+		w.values[fieldFound], w.values[fieldError], w.values[fieldOk] = falseValue, nil, nil
+		w.values[fieldOutcome] = new(stringOf(typeOK))
+	}
 	switch {
 	case w.values[fieldCall] != nil && typ != typeInvoke:
 		return r.parseOperation(w)
@@ -273,9 +280,17 @@ func (r *reader) unknownOutcomeError(v *value, likely string) error {
 		v, likely, r.command("-ops="+r.wordOf(v).f+"="+likely))
 }
 
-// hasError reports whether the row has an error.
+// hasError reports whether the row has an error, rather than a value such as "" or "OK".
 func (w *row) hasError() bool {
-	return !orNilValue(w.values[fieldError]).isEmpty() && !w.hasText(fieldError, "false")
+	v := w.values[fieldError]
+	return v != nil && (len(v.items) > 0 || !slices.Contains(nilWords, plainWord(v)) && !slices.Contains([]string{"false", "0", typeOK}, plainWord(v)))
+}
+
+var falseValue = &value{kind: kindAtom, text: "false"}
+
+// isNotFound reports whether a field reports that the key was absent.
+func (w *row) isNotFound(f field) bool {
+	return w.values[f] != nil && slices.Contains(notFoundWords, plainWord(w.values[f]))
 }
 
 // parseBody reads the name of the operation, and its argument or result, into an event whose type is

@@ -43,6 +43,10 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 		if c.lacksValue() {
 			cv.f.skipPart(c, "value", skipMissing)
 		}
+		if cv.unnumbered && c.kind == checker.Poll && c.f != "poll" && c.out.isName() {
+			cv.f.skip(c.line(), Unchecked{What: "the meaning of :" + c.f, CouldExplain: true, Flag: "-ops=" + c.f + "=poll",
+				Reason: "it returns single records without offsets; if consumers share the records, map the operations to enqueue and dequeue"})
+		}
 		if slices.Contains(streamControlOps, c.f) {
 			subscribed, polled[base.Client] = subscribed || c.f == "subscribe", nil
 			cv.f.skip(c.line(), Unchecked{What: ":" + c.f, Reason: "the client may poll from any offset afterward"})

@@ -19,14 +19,14 @@ func (cv *converter) skipUncheckedParts(c *call, kind checker.OpKind, in, out *v
 	n, isNumber := in.number()
 	switch {
 	case in.isEmpty() || slices.Contains(argumentKinds, kind):
-	case in.kind == kindMap && !(kind == checker.Get && in.equal(out)),
+	case in.kind == kindMap && !(kind == checker.Get && in.equal(out)), kind == checker.Delete && !in.isAbsent(),
 		kind == checker.Acquire && isNumber && n != int64(c.client.number) && !cv.lockNames && cv.f.Values != Plain:
 		cv.f.skipPart(c, "argument", skipUnused)
 	}
 	echo := out.isEmpty() || out.equal(in) || c.out.equal(c.in) || out.text == "true"
 	switch {
 	case c.outcome != checker.Ok || kind == checker.Get || echo || outcomeWords[plainWord(out)] == typeOK:
-	case kind == checker.Acquire && out.kind == kindMap, kind == checker.Delete && out.kind == kindMap, c.needsArgument():
+	case kind == checker.Acquire && out.kind == kindMap, kind == checker.Delete && out.text != "1", c.needsArgument():
 		cv.f.skipPart(c, "result", skipUnused)
 	case (kind == checker.Acquire || kind == checker.Release) && !out.isNumber(): // such as :busy
 		cv.f.skipPart(c, "result", Unchecked{Reason: skipUnused.Reason, CouldExplain: true})

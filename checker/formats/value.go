@@ -140,7 +140,11 @@ func (v *value) String() string {
 	case kindList:
 		return formatList("[", v.items, "]", show)
 	case kindMap:
-		return formatList("{", v.items, "}", show)
+		var pairs []string
+		for pair := range slices.Chunk(v.items, 2) {
+			pairs = append(pairs, formatList("", pair, "", show))
+		}
+		return "{" + strings.Join(slices.Sorted(slices.Values(pairs)), " ") + "}"
 	}
 	return v.text
 }

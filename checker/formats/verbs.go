@@ -32,13 +32,29 @@ var streamControlOps = []string{"assign", "subscribe", "crash", "seek", "debug-t
 
 // outcomeWords maps words for the type of an event or the outcome of an operation to the four types.
 var outcomeWords = map[string]string{
-	typeInvoke: typeInvoke, "invocation": typeInvoke, "invoked": typeInvoke, "call": typeInvoke,
+	typeInvoke: typeInvoke, "invocation": typeInvoke, "invoked": typeInvoke, "call": typeInvoke, "start": typeInvoke, "begin": typeInvoke,
 	typeOK: typeOK, "response": typeOK, "success": typeOK, "succeeded": typeOK, "successful": typeOK, "done": typeOK,
-	"complete": typeOK, "completed": typeOK, "committed": typeOK, "found": typeOK, "notfound": typeOK, "return": typeOK,
+	"complete": typeOK, "completed": typeOK, "committed": typeOK, "found": typeOK, "notfound": typeOK, "return": typeOK, "end": typeOK,
 	typeFail: typeFail, "failed": typeFail, "failure": typeFail,
 	typeInfo: typeInfo, "unknown": typeInfo, "error": typeInfo, "timeout": typeInfo, "indeterminate": typeInfo,
 	"timedout": typeInfo, "aborted": typeInfo, "canceled": typeInfo, "cancelled": typeInfo, "unavailable": typeInfo,
 	"refused": typeInfo, "rejected": typeInfo, "lost": typeInfo, "err": typeInfo,
+}
+
+// nilWords lists the ways in which programs print nil. notFoundWords lists the statuses, errors and
+// results with which stores report an absent key.
+var (
+	nilWords      = []string{"", "nil", "<nil>", "(nil)", "null", "none"}
+	notFoundWords = []string{"notfound", "keynotfound", "nokey", "errnokey", "nosuchkey", "keydoesnotexist", "404"}
+)
+
+// isAbsentMarker reports whether v is a string or a keyword that may stand for an absent key.
+func (v *value) isAbsentMarker() bool {
+	if v.kind != kindString && v.kind != kindKeyword || v.isNumber() {
+		return false
+	}
+	plain := plainWord(v)
+	return (plain != "" || v.text == "") && slices.Contains(nilWords, plain) || slices.Contains(notFoundWords, plain)
 }
 
 // eventWords lists the words that denote an event type even if they appear in the operation name
@@ -75,8 +91,8 @@ func newWord(name string) *word { return &word{name, opKindsByName[name], outcom
 
 // Words that readers assign.
 var (
-	noWord, txnWord, scanWord    = newWord(""), newWord(txnCall), newWord(scanCall)
-	readWord, writeWord, casWord = newWord("read"), newWord("write"), newWord("cas")
+	noWord, txnWord, scanWord                = newWord(""), newWord(txnCall), newWord(scanCall)
+	readWord, writeWord, casWord, deleteWord = newWord("read"), newWord("write"), newWord("cas"), newWord("delete")
 )
 
 // needsArgument reports whether the operation is meaningless without an argument.

@@ -66,37 +66,32 @@ func (r *reader) readRevisions() {
 	}
 }
 
-// checkRevisions checks ops in the given scope. The numbers in a file may have a second meaning: a
-// revision may count per key, a version may count across keys, and etcd's test helpers write 1 for
-// every version. A violation that disappears under that meaning counts as unchecked input.
+// checkRevisions checks ops in the given scope. Unless -fields declares its meaning, a revision may
+// count per key, and a version may count across keys. A violation that disappears in the other
+// scope counts as unchecked input.
 func (f *File) checkRevisions(ops []revision.Op, scope revision.Scope, opts checker.Options) checker.Result {
 	r := revision.Check(ops, scope, opts)
-	name, other, meaning, reason := f.revisionField, revision.Key, "version", "it may count per key; if it counts the changes of all keys: "
-	switch {
-	case r.Verdict != checker.FAIL || name == "" && !f.placeholders:
+	if r.Verdict != checker.FAIL || f.revisionField == "" {
 		return r
-	case f.placeholders:
-		name, other, meaning, reason = etcdVersion, scope, ignored, "it is always 1 and may be a placeholder; if it is not: "
-	case scope == revision.Key:
-		other, meaning, reason = revision.Store, "revision", "it may count the changes of all keys; if it counts per key: "
 	}
 	for i := range ops {
-		ops[i].Seen = withoutVersions(ops[i].Seen)
+		dropVersions(ops[i].Seen)
 	}
+	other := map[revision.Scope]revision.Scope{revision.Store: revision.Key, revision.Key: revision.Store}[scope]
 	if revision.Check(ops, other, opts).Verdict != checker.FAIL {
-		assumed := map[bool]string{false: string(scope), true: "version"}[f.placeholders]
-		f.skip(0, Unchecked{What: fmt.Sprintf("the meaning of field %q", name), CouldExplain: true, Flag: "-fields=" + meaning + "=" + name,
-			Reason: reason + f.command("-fields="+assumed+"="+name)})
+		flag := func(s revision.Scope) string { return fmt.Sprintf("-fields=%s=%s", s, f.revisionField) }
+		f.skip(0, Unchecked{What: fmt.Sprintf("the scope of field %q", f.revisionField), CouldExplain: true, Flag: flag(other),
+			Reason: fmt.Sprintf("a revision counts across keys and a version per key; if it is a %s: %s", scope, f.command(flag(scope)))})
 	}
 	return r
 }
 
-// withoutVersions returns a copy of seen in which the versions are unknown.
-func withoutVersions(seen []revision.Condition) (stripped []revision.Condition) {
-	for _, s := range seen {
-		stripped = append(stripped, revision.Condition{Modified: s.Modified})
+// dropVersions makes the versions in seen unknown, and reports whether there were any.
+func dropVersions(seen []revision.Condition) (dropped bool) {
+	for i := range seen {
+		dropped, seen[i].Version = dropped || seen[i].Version > 0, 0
 	}
-	return stripped
+	return dropped
 }
 
 // setRevision sets c.revision from the fields of the call.

@@ -137,12 +137,13 @@ func TestEtcdResults(t *testing.T) {
 				strings.Replace(revoke, ":4", ":5", 1), read(first, a, 3, 5)},
 			"version after loss": {txn("", put("a", "3", 0), "", lost), txn("", put("a", "4", 0), "", at(5)),
 				read(`"Start":"a"`, `{"Value":{"Value":"4"},"Version":3}`, 1, 5)},
-			"first false":     {failed(1, 1)},
-			"second false":    {failed(2, 2)},
-			"lost else":       {txn(`{"Key":"a"}`, "", put("b", "3", 0), lost), read(`"Start":"b"`, `{"Value":{"Value":"3"}}`, 1, 4)},
-			"revoked":         {revoke, read(`"Start":"b"`, "", 0, 4)},
-			"lease replaced":  {txn("", put("b", "3", 0), "", at(4)), revoke, read(`"Start":"b"`, `{"Value":{"Value":"3"}}`, 1, 4)},
-			"compacted twice": {compact(`{"Revision":-1}`), compact(compacted)},
+			"placeholder version": {txn("", put("a", "1", 0), "", at(4)), read(`"Start":"a"`, `{"Value":{"Value":"1"},"Version":1}`, 1, 4)},
+			"first false":         {failed(1, 1)},
+			"second false":        {failed(2, 2)},
+			"lost else":           {txn(`{"Key":"a"}`, "", put("b", "3", 0), lost), read(`"Start":"b"`, `{"Value":{"Value":"3"}}`, 1, 4)},
+			"revoked":             {revoke, read(`"Start":"b"`, "", 0, 4)},
+			"lease replaced":      {txn("", put("b", "3", 0), "", at(4)), revoke, read(`"Start":"b"`, `{"Value":{"Value":"3"}}`, 1, 4)},
+			"compacted twice":     {compact(`{"Revision":-1}`), compact(compacted)},
 		},
 		checker.FAIL: {
 			"count too low":    {read(first, a, 1, 3)},
@@ -157,10 +158,7 @@ func TestEtcdResults(t *testing.T) {
 			"survived a lease": {revoke, read(`"Start":"b"`, b, 1, 4)},
 			"never compacted":  {compact(compacted)},
 		},
-		checker.UNKNOWN: {
-			"other refusal":       {compact(`{"ClientError":"future revision"}`)},
-			"placeholder version": {txn("", put("a", "1", 0), "", at(4)), read(`"Start":"a"`, `{"Value":{"Value":"1"},"Version":1}`, 1, 4)},
-		},
+		checker.UNKNOWN: {"other refusal": {compact(`{"ClientError":"future revision"}`)}},
 	} {
 		for name, then := range cases {
 			start := []string{txn("", put("a", "1", 0), "", at(2)), txn("", put("b", "2", 7), "", at(3)), read(`"Start":"a"`, a, 1, 3)}
