@@ -153,6 +153,7 @@ func TestEDNRoundTripOfObjects(t *testing.T) {
 			model, err := ParseModel(name)
 			require.NoError(t, err)
 			require.Equal(t, name, ModelFor(ours).Name)
+			f.Initial = "nil" // the export does not state that counters start at 0
 			for _, file := range []*File{f, ours} {
 				got, err := Check(file, model, checker.Options{})
 				require.NoError(t, err, b.String())
