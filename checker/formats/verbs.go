@@ -194,7 +194,7 @@ func (f *File) proposeKind(name string) checker.OpKind {
 	var appends, advances bool
 	written, heads := map[string]bool{}, map[*client]*value{}
 	for _, c := range f.calls {
-		if c.f == name && !c.in.isEmpty() && (c.key == nil || !f.wholeOps || !written[c.in.text]) { // else it is the value of a read
+		if c.f == name && !c.in.isEmpty() && (!f.wholeOps || !c.in.isName() || !written[c.in.text]) { // else it is the value of a read
 			arg = cmp.Or(arg, c.in)
 		}
 		if written[c.in.text] = true; !c.in.isEmpty() || c.out.isEmpty() {
