@@ -233,6 +233,11 @@ func (c *Checker) clampOutsideZones(z int, t world.Time, direction int) world.Ti
 // zoneAfter returns the index of the first zone at z or later that ends after t. It checks the
 // zones near z first, since most windows are short.
 func (c *Checker) zoneAfter(z int, t world.Time) int {
+	for near := min(z+4, len(c.zones)); z < near; z++ {
+		if c.zones[z].to > t {
+			return z
+		}
+	}
 	step := 1
 	for z+step <= len(c.zones) && c.zones[z+step-1].to <= t {
 		z, step = z+step, 2*step
