@@ -13,10 +13,14 @@ import (
 	"ordeal/world/sim"
 )
 
-// RecordPanic records the panic that ended the run, given the result of recover, and returns its
-// message and stack. A panic of the system under test makes the run FAIL. A panic of the harness
-// proves nothing about the system: it makes the run UNKNOWN, unless a violation was found before.
-func (s *Session) RecordPanic(recovered any) (evidence string) {
+// recoverPanic records the panic that ends the run, if any, and must be deferred directly. A panic
+// of the system under test makes the run FAIL. A panic of the harness proves nothing about the
+// system: it makes the run UNKNOWN, unless a violation was found before.
+func (s *Session) recoverPanic() {
+	recovered := recover()
+	if recovered == nil {
+		return
+	}
 	message, stack := fmt.Sprint(recovered), string(debug.Stack())
 	var in sim.ProcPanic
 	if err, ok := recovered.(error); ok && errors.As(err, &in) {
@@ -30,7 +34,7 @@ func (s *Session) RecordPanic(recovered any) (evidence string) {
 		s.Add(checker.Result{Verdict: checker.UNKNOWN, Reasons: []string{
 			fmt.Sprintf("%v: panic: %s (see %s for the stack trace)", ErrInternal, message, CrashFile)}})
 	}
-	return fmt.Sprintf("panic: %s\n%s", message, stack)
+	s.Notes += fmt.Sprintf("panic: %s\n%s\n", message, stack)
 }
 
 // CheckHistory checks the history of the clients, which must have stopped. The result is cached,

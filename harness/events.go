@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 
@@ -85,14 +84,8 @@ func readEvents(dir fs.FS) (all []nodelog.Line, err error) {
 	return all, err
 }
 
-// PrintDifference prints where a repeated run diverges from the recorded one. The arguments are
+// printDifference prints where a repeated run diverges from the recorded one. The arguments are
 // the directories of two runs in simulated time.
-func PrintDifference(w io.Writer, recorded, repeated string) {
-	if err := printDifference(w, os.DirFS(recorded), os.DirFS(repeated)); err != nil {
-		fmt.Fprintf(w, "cannot find the first difference: %v\n", err)
-	}
-}
-
 func printDifference(w io.Writer, recorded, repeated fs.FS) error {
 	a, errA := readEvents(recorded)
 	b, errB := readEvents(repeated)

@@ -32,7 +32,7 @@ var modulePrefix = path.Dir(reflect.TypeFor[Session]().PkgPath()) + "/"
 func systemPanicked(stack string) bool {
 	inTurn := strings.Contains(stack, ").stepGuarded(") || strings.Contains(stack, ").bootGuarded(")
 	external := false // whether the panic came through code outside Ordeal and the standard library
-	for _, f := range framePattern.FindAllStringSubmatch(stack[max(0, strings.LastIndex(stack, "\npanic(")):], -1) {
+	for _, f := range panicFrames(stack) {
 		dir, ours := strings.CutPrefix(f[1], modulePrefix)
 		under := func(dirs ...string) bool {
 			return slices.ContainsFunc(dirs, func(d string) bool { return strings.HasPrefix(dir+"/", d+"/") })

@@ -156,7 +156,9 @@ func (d *Driver) printComparison(c Comparison) error {
 	default:
 		fmt.Fprintf(w, "replay diverged: the recorded run had verdict %s and trace %s\n"+
 			"The code, Go version or schedule has changed, or the simulation is not deterministic.\n", recorded.Verdict, recorded.TraceHash)
-		PrintDifference(w, d.ReplayPath, s.RunDir)
+		if err := printDifference(w, os.DirFS(d.ReplayPath), os.DirFS(s.RunDir)); err != nil {
+			fmt.Fprintf(w, "cannot find the first difference: %v\n", err)
+		}
 	}
 	return nil
 }

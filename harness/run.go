@@ -69,8 +69,10 @@ func (s *Session) Prepare() (err error) {
 		s.markInconclusive(KindNotStarted, err)
 		return nil
 	}
-	if s.Target == nil {
-		s.Target = targetOf(s.System, s.testbed)
+	if own, ok := s.System.(nemesis.Target); ok && s.Target == nil {
+		s.Target = own
+	} else if s.Target == nil {
+		s.Target = nemesis.With(s.testbed.sim, s.System) // the system's capabilities take precedence
 	}
 	if err := s.generateSchedule(); err != nil {
 		return Usagef("%w", err)
@@ -151,13 +153,6 @@ func NewSession(c Config) *Session {
 
 // numStores returns the number of nodes that hold data.
 func (s *Session) numStores() int { return len(nemesis.NodesOf(s.Target, nemesis.RoleStore)) }
-
-// recoverPanic records a panic. It must be deferred directly.
-func (s *Session) recoverPanic() {
-	if p := recover(); p != nil {
-		s.Notes += s.RecordPanic(p) + "\n"
-	}
-}
 
 // enterPhase notifies a Verifier of a phase, and reports whether the run continues.
 func (s *Session) enterPhase(p Phase) bool {

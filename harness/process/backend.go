@@ -3,7 +3,6 @@ package process
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"os"
 	"os/exec"
 	"slices"
@@ -80,15 +79,13 @@ func (p *localProgram) signal(s syscall.Signal) { p.family.Signal(s) }
 
 func (p *localProgram) wait() string {
 	if p.clock != nil {
+		defer p.clock.close()
 		p.clock.awaitUntraced()
 	}
 	how := cmp.Or(p.Wait(), errExitedNormally).Error()
 	p.family.End()                                             // children would hold ports and write after a power loss
 	_ = p.output.SetReadDeadline(time.Now().Add(drainTimeout)) // fails if the output has ended
 	p.logged.Wait()
-	if p.clock != nil {
-		_ = p.clock.close()
-	}
 	return how
 }
 
@@ -238,14 +235,10 @@ func (b *localBackend) close() {
 }
 
 // newLocalBackend returns the backend that runs a node's process on this machine.
-func (s *System) newLocalBackend(n *Node, log *nodeLog) (backend, error) {
+func (s *System) newLocalBackend(n *Node, log *nodeLog) (_ backend, err error) {
 	l := &localBackend{id: n.ID, dir: n.Dir, net: s.net, log: log, clocks: s.cfg.Clocks}
-	if !s.cfg.Disks {
-		return l, nil
+	if s.cfg.Disks {
+		l.disk, err = disk.New(n.Dir) // the error names the directory
 	}
-	var err error
-	if l.disk, err = disk.New(n.Dir); err != nil {
-		return nil, fmt.Errorf("create disk of %s: %w", n.Name, err)
-	}
-	return l, nil
+	return l, err
 }

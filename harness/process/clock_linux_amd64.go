@@ -69,9 +69,14 @@ func startClocked(c *exec.Cmd, execs int) (*wallClock, error) {
 func (c *wallClock) install(pid int) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.memFile, c.at, err = installClockCode(pid); err != nil {
+	memory, err := os.OpenFile(sandbox.ProcPath(pid, "mem"), os.O_RDWR, 0)
+	if err != nil {
 		return err
 	}
+	if c.at, err = installClockCode(pid, memory); err != nil {
+		return errors.Join(err, memory.Close())
+	}
+	c.memFile = memory
 	return c.write(c.memFile)
 }
 

@@ -34,39 +34,30 @@ const (
 )
 
 // installClockCode installs clockCode in the vDSO of a process that has not executed any instruction yet.
-// It returns the process's memory and the address of clockCode.
-func installClockCode(pid int) (memory *os.File, at int64, err error) {
+// It returns the address of clockCode.
+func installClockCode(pid int, memory *os.File) (at int64, err error) {
 	from, to, err := findVDSO(pid)
 	if err != nil {
-		return nil, 0, err
+		return 0, err
 	}
-	memory, err = os.OpenFile(sandbox.ProcPath(pid, "mem"), os.O_RDWR, 0)
-	if err != nil {
-		return nil, 0, err
-	}
-	defer func() {
-		if err != nil {
-			memory.Close()
-		}
-	}()
 	image := make([]byte, to-from)
 	if _, err := memory.ReadAt(image, from); err != nil {
-		return nil, 0, err
+		return 0, err
 	}
 	codeOffset := int64(len(image)-len(clockCode)) &^ 15
 	if codeOffset < 0 || len(bytes.Trim(image[codeOffset:], "\x00")) > 0 {
-		return nil, 0, errors.New("no free space in this kernel's vDSO")
+		return 0, errors.New("no free space in this kernel's vDSO")
 	}
 	patches, err := patchVDSO(image, from, codeOffset)
 	if err != nil {
-		return nil, 0, err
+		return 0, err
 	}
 	for offset, b := range patches {
 		if _, err := memory.WriteAt(b, from+offset); err != nil {
-			return nil, 0, err
+			return 0, err
 		}
 	}
-	return memory, from + codeOffset, nil
+	return from + codeOffset, nil
 }
 
 // findVDSO returns the address range of the vDSO.

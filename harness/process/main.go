@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -155,7 +154,10 @@ func (c *command) prepare(ctx context.Context, d *harness.Driver) (err error) {
 	if box == nil {
 		return cmp.Or(err, error(harness.Exit(code)))
 	}
-	if err := c.createDirs(box, &d.Config); err != nil {
+	// The nodes' data is on the same disk as the report, and is removed with the sandbox.
+	if dir, err := box.MkdirTemp(d.Out); err != nil {
+		return fmt.Errorf("create data directory: %w", err)
+	} else if err := os.Setenv("TMPDIR", dir); err != nil {
 		return err
 	}
 	if c.install(d, box); c.checkSetup && d.ReplayPath == "" && d.Nemesis != harness.ListValue {
@@ -237,24 +239,6 @@ func (c *command) build(fallBack bool) error {
 	}
 	text, err := json.Marshal(results)
 	return errors.Join(err, os.Setenv(builtVariable, string(text)))
-}
-
-// createDirs creates the run's directories. The nodes' data is on the same disk as the report and is
-// removed with the sandbox.
-func (c *command) createDirs(box *sandbox.Sandbox, cfg *harness.Config) error {
-	if cfg.Out != "" {
-		if err := os.MkdirAll(cfg.Out, 0o755); err != nil {
-			return err
-		}
-	}
-	dir, err := box.MkdirTemp(cfg.Out)
-	if err != nil {
-		return fmt.Errorf("create data directory: %w", err)
-	}
-	if dir, err = filepath.Abs(dir); err != nil {
-		return err
-	}
-	return os.Setenv("TMPDIR", dir)
 }
 
 // check checks the flags. It returns a harness.Exit if they only request a list.

@@ -48,11 +48,8 @@ func readTail(path string, n int64) []byte {
 	return text
 }
 
-// copyServerLogs copies a server's log files to a directory, replacing those of an earlier run.
+// copyServerLogs copies a server's log files to a directory.
 func copyServerLogs(dir, to string) error {
-	if err := os.RemoveAll(to); err != nil {
-		return err
-	}
 	for name, text := range serverLogs(dir, serverLogBytesMax) {
 		path := filepath.Join(to, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {

@@ -135,7 +135,7 @@ func (s *supervisor) installFD(c *call, fd int, closeOnExec bool) verdict {
 		return emulated(unix.EMFILE)
 	}
 	// Register it before responding, because the process may close it immediately.
-	s.fds.put(n, fdCopy{fd, inodeOf(&st), c.tid})
+	s.fds.copies[n] = fdCopy{fd, inodeOf(&st), c.tid}
 	if e := s.l.addFD(c, fd, n, closeOnExec); e != 0 {
 		s.fds.drop(n)
 		return emulated(e)

@@ -65,14 +65,6 @@ func (l listener) next(c *call) bool {
 	}
 }
 
-// proceed lets the kernel execute the call.
-func (l listener) proceed(c *call) {
-	l.send(&response{id: c.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE})
-}
-
-// complete completes the call with the given errno, without executing it.
-func (l listener) complete(c *call, e unix.Errno) { l.send(&response{id: c.id, errno: -int32(e)}) }
-
 // enableSyncWakeup enables synchronous wakeups between the process and the supervisor on one core (Linux
 // 6.6 and later).
 func (l listener) enableSyncWakeup() {

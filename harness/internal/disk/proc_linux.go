@@ -56,18 +56,9 @@ func threadOwner(tid uint32) (uid, gid int, umask uint32, err error) {
 	return uid, gid, uint32(m), err
 }
 
-// readMemory copies from a thread's memory into b and returns the number of bytes read.
+// readMemory copies from a thread's memory into b, up to the first unmapped page, and returns the
+// number of bytes read. Container engines block process_vm_readv, but not the file.
 func readMemory(tid uint32, at uint64, b []byte) int {
-	local := []unix.Iovec{{Base: &b[0], Len: uint64(len(b))}}
-	remote := []unix.RemoteIovec{{Base: uintptr(at), Len: len(b)}}
-	n, err := unix.ProcessVMReadv(int(tid), local, remote, 0)
-	if err == unix.EPERM || err == unix.ENOSYS {
-		return readProcMem(tid, at, b) // container engines block the syscall but not the file
-	}
-	return max(n, 0)
-}
-
-func readProcMem(tid uint32, at uint64, b []byte) int {
 	memory, err := os.Open(sandbox.ProcPath(int(tid), "mem"))
 	if err != nil {
 		return 0
@@ -80,19 +71,8 @@ func readProcMem(tid uint32, at uint64, b []byte) int {
 // readPath reads a NUL-terminated path from a thread's memory.
 func readPath(tid uint32, at uint64) (string, bool) {
 	var b [unix.PathMax]byte
-	for n := 0; n < len(b); {
-		// Read one page at a time, because the next page may be unmapped.
-		end := min(len(b), n+pageSize-int((at+uint64(n))%pageSize))
-		got := readMemory(tid, at+uint64(n), b[n:end])
-		if got == 0 {
-			return "", false
-		}
-		if i := bytes.IndexByte(b[n:n+got], 0); i >= 0 {
-			return string(b[:n+i]), true
-		}
-		n += got
-	}
-	return "", false
+	path, _, terminated := bytes.Cut(b[:readMemory(tid, at, b[:])], []byte{0})
+	return string(path), terminated
 }
 
 // readLength returns the total length of an iovec array.

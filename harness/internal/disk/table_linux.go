@@ -49,11 +49,6 @@ func (t *fdTable) sweep() {
 	}
 }
 
-func (t *fdTable) put(n uint32, h fdCopy) {
-	t.drop(n)
-	t.copies[n] = h
-}
-
 func (t *fdTable) drop(n uint32) {
 	if h, ok := t.copies[n]; ok {
 		unix.Close(h.fd)

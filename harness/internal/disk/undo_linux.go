@@ -196,21 +196,12 @@ func (u *undoLog) drop(id inode, f *file) {
 	f.f.Close()
 }
 
-// filesOf returns the files that a sync of id covers.
-func (u *undoLog) filesOf(id inode) map[inode]*file {
-	if id == allFiles {
-		return u.files
-	}
-	if f := u.files[id]; f != nil {
-		return map[inode]*file{id: f}
-	}
-	return nil
-}
-
 // recordSync records a successful sync.
 func (u *undoLog) recordSync(id inode) {
-	for other, f := range u.filesOf(id) {
-		u.markDurable(other, f)
+	for other, f := range u.files {
+		if id == allFiles || id == other {
+			u.markDurable(other, f)
+		}
 	}
 	u.commitJournal()
 }
@@ -286,8 +277,10 @@ func truncatePages(pages map[int64][]byte, size, next int64) {
 
 // recordFailedSync records a failed sync. The dirty pages are lost unless they are rewritten.
 func (u *undoLog) recordFailedSync(id inode) {
-	for _, f := range u.filesOf(id) {
-		u.loseDirtyPages(f)
+	for other, f := range u.files {
+		if id == allFiles || id == other {
+			u.loseDirtyPages(f)
+		}
 	}
 }
 

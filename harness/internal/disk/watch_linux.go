@@ -84,9 +84,9 @@ func (s *supervisor) handle(c call) {
 func (s *supervisor) send(c *call, v verdict) {
 	switch v.kind {
 	case actionContinue:
-		s.l.proceed(c)
+		s.l.send(&response{id: c.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE})
 	case actionReturn:
-		s.l.complete(c, v.errno)
+		s.l.send(&response{id: c.id, errno: -int32(v.errno)})
 	}
 }
 

@@ -1,8 +1,6 @@
 package network
 
 import (
-	"maps"
-	"slices"
 	"sync"
 
 	"ordeal/world"
@@ -40,11 +38,7 @@ func (s *links) get(p path) (world.Link, <-chan struct{}) {
 func (s *links) set(p path, l world.Link) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l == (world.Link{}) {
-		delete(s.faulty, p)
-	} else {
-		s.faulty[p] = l
-	}
+	s.faulty[p] = l
 	s.wake()
 }
 
@@ -52,13 +46,6 @@ func (s *links) set(p path, l world.Link) {
 func (s *links) wake() {
 	close(s.changed)
 	s.changed = make(chan struct{})
-}
-
-// all returns the faulty paths.
-func (s *links) all() []path {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return slices.Collect(maps.Keys(s.faulty))
 }
 
 // hasLatency reports whether the link has added latency in either direction.

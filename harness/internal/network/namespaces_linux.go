@@ -206,8 +206,8 @@ func (n *namespaces) Listen(node, port int) string {
 	}
 	if !n.ports[node][port] {
 		n.ports[node][port] = true
-		for _, p := range n.links.all() {
-			if (p.from == node || p.to == node) && n.links.hasLatency(p) {
+		for other := range n.byNode {
+			if p := (path{node, other}); n.links.hasLatency(p) {
 				n.err = errors.Join(n.err, n.mirrors.enable(p))
 			}
 		}

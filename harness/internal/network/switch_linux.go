@@ -133,11 +133,6 @@ func (s *faultySwitch) applyFaults(p path, packet []byte) {
 		return
 	}
 	copy(packet[virtioHeader:], s.net.destinationMAC(p))
-	copies := 1
-	if withProbability(l.Duplicate) {
-		effects.duplicated.Add(1)
-		copies++
-	}
 	var delay time.Duration
 	if l.Delay > 0 {
 		effects.delayed.Add(1)
@@ -147,10 +142,10 @@ func (s *faultySwitch) applyFaults(p path, packet []byte) {
 	if overtaken {
 		effects.reordered.Add(1)
 	}
-	for range copies {
-		if !s.queue.add(p, packet, delay, overtaken) {
-			effects.lost.Add(1)
-		}
+	if !s.queue.add(p, packet, delay, overtaken) {
+		effects.lost.Add(1)
+	} else if withProbability(l.Duplicate) && s.queue.add(p, packet, delay, overtaken) {
+		effects.duplicated.Add(1)
 	}
 }
 
