@@ -30,6 +30,7 @@ func (r *reader) addEtcd() *Broken {
 	if r.etcd == nil {
 		return nil
 	}
+	r.hasRevisions = true
 	leases, counted := etcdLeases{}, false
 	for _, request := range r.etcd {
 		branch, _ := request.branch()

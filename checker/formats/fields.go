@@ -171,6 +171,7 @@ func (r *reader) lookupField(key *value) *fieldName {
 		found := fieldOf(name)
 		found.name, found.field, as = name, cmp.Or(r.declared[name], found.field), &found
 		r.fieldCache[strings.Clone(key.text)] = as
+		r.hasRevisions = r.hasRevisions || fieldRevision <= as.field && as.field <= fieldIfVersion
 		if r.declared[name] == fieldUnknown && slices.Contains(unscopedNames, plainWord(key)) {
 			r.revisionField = name
 		}

@@ -99,6 +99,8 @@ type File struct {
 	// initialInferred is set if reads showed undeclared initial values. In that case the keys can
 	// no longer be checked independently of each other.
 	initialInferred bool
+	// hasRevisions is set if a call may have revisions.
+	hasRevisions bool
 	// versioned is set if the operations carry per-key versions but no store-wide revisions.
 	versioned bool
 	// untimed is set if only the order of each client's transactions is known.
@@ -163,6 +165,8 @@ type reader struct {
 	outcomeInOutput bool
 	// wordCache caches the results of wordOf.
 	wordCache map[string]*word
+	// hasUnknownOps is set if the name of an operation may be missing from the table.
+	hasUnknownOps bool
 	// row is the current map.
 	row row
 	scalarCache
@@ -254,8 +258,13 @@ func (r *reader) finish() error {
 		r.Format = Records
 	}
 	r.numberClients()
-	r.readRevisions()
-	return r.rejectUnknownOps()
+	if r.names.detached = true; r.hasRevisions {
+		r.readRevisions()
+	}
+	if r.hasUnknownOps {
+		return r.rejectUnknownOps()
+	}
+	return nil
 }
 
 // warn adds a warning, unless it is a duplicate.

@@ -19,9 +19,8 @@ type converter struct {
 	lockNames bool
 	// fenced is set if the numbers that acquire returns are fencing tokens.
 	fenced bool
-	// markersAreAbsent is set if values such as "" and :not-found stand for an absent key. That
-	// requires that no operation writes one.
-	markersAreAbsent bool
+	// markersWritten caches whether any operation writes a value such as "" or :not-found.
+	markersWritten *bool
 	// offsets is set if the sends to a stream return offsets. unnumbered is set if a poll returned
 	// a record without an offset.
 	offsets, unnumbered bool
@@ -69,7 +68,6 @@ func (cv *converter) convertOps() (h checker.Operations, err error) {
 	if err = cmp.Or(err, f.txns.checkKeyTypes()); err != nil {
 		return nil, err
 	}
-	cv.markersAreAbsent = cv.model == Registers && !f.exported && !slices.ContainsFunc(f.calls, (*call).writesMarker)
 	var packer checker.Packer
 	var op checker.Op
 	for i, c := range f.calls {
@@ -103,9 +101,16 @@ func (c *call) writesMarker() bool {
 	return c.needsArgument() && v.isAbsentMarker()
 }
 
-// isAbsent reports whether a value that an operation read or expected denotes an absent key.
+// isAbsent reports whether a value that an operation read or expected denotes an absent key. A
+// marker such as "" does, unless an operation writes one.
 func (cv *converter) isAbsent(v *value) bool {
-	return v.isAbsent() || cv.markersAreAbsent && v.isAbsentMarker()
+	if cv.model != Registers || cv.f.exported || !v.isAbsentMarker() {
+		return v.isAbsent()
+	}
+	if cv.markersWritten == nil {
+		cv.markersWritten = new(slices.ContainsFunc(cv.f.calls, (*call).writesMarker))
+	}
+	return !*cv.markersWritten
 }
 
 // convertOp fills in the kind, arguments and result of op from c.

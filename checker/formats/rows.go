@@ -175,7 +175,7 @@ func (w *row) set(f field, as *fieldName, v *value) {
 // countRow counts a row and its unchecked fields, and reports whether any of those fields could
 // affect the verdict.
 func (r *reader) countRow(w *row) (doubtful bool) {
-	r.rows++
+	r.rows, r.hasUnknownOps = r.rows+1, r.hasUnknownOps || w.kind == ""
 	for _, x := range w.extra {
 		if w.values[fieldKey] == nil && w.kind != "" && strings.EqualFold(x.name, "id") && r.declared[x.name] == fieldUnknown {
 			x.meaning = fieldUnknown // it may name the object rather than the request

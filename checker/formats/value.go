@@ -67,7 +67,11 @@ func (v *value) clone() value {
 }
 
 // scalarCache is a cache of cloned scalars: most keys and results repeat a recent one.
-type scalarCache [1 << 12]*value
+type scalarCache [1 << 12]struct {
+	// hash is compared first, so that a miss does not load the value.
+	hash uint64
+	kept *value
+}
 
 // intern returns a clone of v, which may be nil. Callers must not modify the clone.
 func (c *scalarCache) intern(v *value) *value {
@@ -77,12 +81,12 @@ func (c *scalarCache) intern(v *value) *value {
 	if v.kind == kindNil {
 		return nilValue
 	}
-	slot := &c[xxhash.Sum64String(v.text)%uint64(len(c))]
-	if *slot == nil || !(*slot).equal(v) {
-		kept := v.clone()
-		*slot = &kept
+	hash := xxhash.Sum64String(v.text)
+	slot := &c[hash%uint64(len(c))]
+	if slot.hash != hash || slot.kept == nil || !slot.kept.equal(v) {
+		slot.hash, slot.kept = hash, new(v.clone())
 	}
-	return *slot
+	return slot.kept
 }
 
 // isName reports whether v is a scalar that can serve as a name.
@@ -162,6 +166,8 @@ type interner struct {
 	// hasKeywords is set once a keyword was seen. A keyword is displayed differently from the string that
 	// it equals.
 	hasKeywords bool
+	// detached is set once reading has ended, after which no value points into the input buffer.
+	detached bool
 }
 
 type internedText struct {
@@ -189,7 +195,9 @@ func (n *interner) text(v *value) string {
 	}
 	t, known := n.known[s]
 	if !known {
-		s = strings.Clone(s)
+		if !n.detached {
+			s = strings.Clone(s)
+		}
 		if t = (internedText{s, v.kind}); v.kind == kindKeyword {
 			t.shown, n.hasKeywords = ":"+s, true
 		}

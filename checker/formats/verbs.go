@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode"
 
 	"ordeal/checker"
 )
@@ -50,7 +51,7 @@ var (
 
 // isAbsentMarker reports whether v is a string or a keyword that may stand for an absent key.
 func (v *value) isAbsentMarker() bool {
-	if v.kind != kindString && v.kind != kindKeyword || v.isNumber() {
+	if v.kind != kindString && v.kind != kindKeyword || strings.ContainsFunc(v.text, unicode.IsDigit) {
 		return false
 	}
 	plain := plainWord(v)
@@ -161,7 +162,7 @@ func (r *reader) wordOf(v *value) *word {
 			name = plain
 		}
 		w = newWord(strings.Clone(name))
-		r.wordCache[strings.Clone(v.text)] = w
+		r.wordCache[strings.Clone(v.text)], r.hasRevisions = w, r.hasRevisions || w.kind == checker.Compact
 	}
 	return w
 }

@@ -144,7 +144,7 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 	scope := revision.Store
 	if f.versioned {
 		scope = revision.Key
-	} else if !slices.ContainsFunc(f.calls, func(c *call) bool { return c.revision != nil }) {
+	} else if !f.hasRevisions || !slices.ContainsFunc(f.calls, func(c *call) bool { return c.revision != nil }) {
 		return nil, scope
 	}
 	ops := make([]revision.Op, h.Len())
