@@ -95,7 +95,7 @@ func TestFences(t *testing.T) {
 		_, r := checkText(t, eventsOf("3 invoke acquire nil\n3 ok acquire 7\n3 invoke release nil\n3 ok release nil\n1 invoke acquire nil\n1 ok acquire "+second))
 		require.Equal(t, want, r.Verdict, second)
 		if want == checker.UNKNOWN {
-			require.Contains(t, strings.Join(r.Reasons, "\n"), "ordeal check -fields=ignore=acquire.result")
+			require.Contains(t, strings.Join(r.Reasons, "\n"), "ordeal check -ops=acquire=fencedlock")
 		}
 	}
 	_, r := checkText(t, eventsOf("3 invoke acquire nil\n3 ok acquire 7\n3 invoke release nil\n3 ok release nil\n1 invoke acquire nil\n1 ok acquire 8\n1 invoke release nil\n1 ok release nil\n3 invoke acquire nil\n3 ok acquire 8"))

@@ -95,8 +95,9 @@ func (cv *converter) inferLockValues() error {
 	case count > 1 && (own || cv.f.declared[first.f+".result"] == fieldIgnored):
 		cv.f.skip(first.line(), Unchecked{What: first.f + ".result", Reason: "not a fencing token"}).Count = count
 	case count > 1 && len(numbers) == 1:
-		reason := "it never changes, so it may be a status code; if it is a fencing token: " + cv.f.command("-ops="+first.f+"="+fencedLock)
-		cv.f.skipPart(first, "result", Unchecked{Reason: reason, CouldHide: true})
+		name := first.f + ".result"
+		cv.f.skip(first.line(), Unchecked{What: name, CouldHide: true, Flag: "-ops=" + first.f + "=" + fencedLock,
+			Reason: "it may be a fencing token, but never changes; if it is a status code: " + cv.f.command("-fields=ignore="+name)})
 	default:
 		cv.fenced = true
 	}
