@@ -27,8 +27,8 @@ type BatchSplit struct {
 // batchSplitMin is the minimum number of keys in a batch split.
 const batchSplitMin = 2
 
-// Apply requests the split and waits briefly for the region's version to increase.
-func (f BatchSplit) Apply(p world.Proc, t Target) (Evidence, error) {
+// apply requests the split and waits briefly for the region's version to increase.
+func (f BatchSplit) apply(p world.Proc, t Target) (Evidence, error) {
 	regions := regionsOf(t)
 	for i := range min(splitTries, len(regions)) {
 		before := regions[(f.Region+uint64(i))%uint64(len(regions))]
@@ -39,7 +39,7 @@ func (f BatchSplit) Apply(p world.Proc, t Target) (Evidence, error) {
 		err := capability[BatchSplits](t).BatchSplit(p, keys, f.Right)
 		return splitOutcome(p, t, before, fmt.Sprintf("%d keys", len(keys)), len(regions), err)
 	}
-	return skipped("no region at index %d or later has enough keys for a batch split", f.Region)
+	return Evidence{Skipped: fmt.Sprintf("no region at index %d or later has enough keys for a batch split", f.Region)}, nil
 }
 
 // batchKeysMax is the maximum number of keys in a generated batch split.

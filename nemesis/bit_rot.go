@@ -48,16 +48,10 @@ type BitRot struct {
 // corrupted.
 const corruptionVotersMin = 3
 
-// Apply cuts the power of the first selected store, corrupts its disk, and restarts it.
-func (f BitRot) Apply(p world.Proc, t Target) (Evidence, error) {
-	nodes, why := f.Nodes.resolve(t)
-	if why != "" {
-		return skipped("%s", why)
-	}
-	on := nodes[0]
-	if why := missingReplicaReason(t); why != "" {
-		return skipped("%s", why)
-	}
+// apply cuts the power of the first selected store, corrupts its disk, and restarts it.
+func (f BitRot) apply(p world.Proc, t Target) (Evidence, error) {
+	on := f.Nodes.resolve(t)[0]
+	requireAllReplicas(t)
 	if f.Merged {
 		if r, err := (Merge{Region: f.Block}).prepare(p, t); !r.TookEffect {
 			return r, err
@@ -75,12 +69,10 @@ func (f BitRot) Apply(p world.Proc, t Target) (Evidence, error) {
 		}
 	}
 	if len(regions) == 0 {
-		return skipped("s%d has no region with %d healthy voters", on, corruptionVotersMin)
+		skipf("s%d has no region with %d healthy voters", on, corruptionVotersMin)
 	}
 	what, err := capability[Corruption](t).CorruptBlock(on, regions, ordinalOrLast(f.Block, f.Last))
-	if err != nil {
-		err = fmt.Errorf("corrupt s%d: %w", on, err)
-	}
+	err = wrapf(err, "corrupt s%d", on)
 	if what == "" {
 		return withoutEffect("s%d has no block that holds only data of healthy regions", on), err
 	}
@@ -260,15 +252,9 @@ type CorruptLog struct {
 	Last   bool
 }
 
-// Apply cuts the power of the first selected store, corrupts its log, and tries to restart it.
-func (f CorruptLog) Apply(p world.Proc, t Target) (Evidence, error) {
-	on, why := f.Nodes.resolveInService(t)
-	if why != "" {
-		return skipped("%s", why)
-	}
-	if why := unsafeWipeReason(t, on); why != "" {
-		return skipped("%s", why)
-	}
+// apply cuts the power of the first selected store, corrupts its log, and tries to restart it.
+func (f CorruptLog) apply(p world.Proc, t Target) (Evidence, error) {
+	on := selectStoreToLose(t, f.Nodes)
 	held := replicasOn(t, on)
 	what, refused, err := capability[Corruption](t).CorruptLog(on, ordinalOrLast(f.Record, f.Last))
 	switch {

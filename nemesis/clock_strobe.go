@@ -30,12 +30,9 @@ const (
 	strobesMax     = 50
 )
 
-// Apply strobes the clocks of the selected nodes that are up.
-func (f ClockStrobe) Apply(p world.Proc, t Target) (Evidence, error) {
-	nodes, why := f.Nodes.resolve(t)
-	if why != "" {
-		return skipped("%s", why)
-	}
+// apply strobes the clocks of the selected nodes that are up.
+func (f ClockStrobe) apply(p world.Proc, t Target) (Evidence, error) {
+	nodes := f.Nodes.resolve(t)
 	var reached []world.NodeID
 	for range f.Times {
 		for _, by := range []time.Duration{f.By, -f.By} {

@@ -3,6 +3,7 @@ package nemesis
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"ordeal/world"
 )
@@ -51,50 +52,41 @@ type ConfChange struct {
 	To uint64
 }
 
-// Apply requests the change and waits briefly for the epoch to increase.
-func (f ConfChange) Apply(p world.Proc, t Target) (Evidence, error) {
-	before, ok := regionAt(t, f.Region)
-	if !ok || len(before.Peers) == 0 {
-		return skipped("no region is known")
-	}
+// apply requests the change and waits briefly for the epoch to increase.
+func (f ConfChange) apply(p world.Proc, t Target) (Evidence, error) {
+	before := selectRegion(t, f.Region)
 	if f.Kind == ShrinkRegion {
 		return shrink(p, t, before)
 	}
-	holders := before.stores()
-	free := spareStores(t, before)
-	if f.Kind != RemoveReplica && len(free) == 0 {
-		return skipped("every running store already has a replica of region %d", before.ID)
+	from, left := pick(before.stores(), f.From), before.voters()
+	var to world.NodeID
+	if f.Kind != RemoveReplica {
+		to = selectSpareStore(t, before, f.To)
+		left = append(left, to)
 	}
-	if why := f.unsafeReason(t, before, holders, free); why != "" {
-		return skipped("%s", why)
+	// Adding a replica and removing a learner are always safe.
+	if f.Kind == ReplaceReplica || f.Kind == RemoveReplica && slices.Contains(left, from) {
+		skipFor(unsafeVotersReason(t, before, without(left, []world.NodeID{from})))
 	}
-	steps := uint64(1)
-	if f.Kind == ReplaceReplica {
-		steps = 2
+	var steps uint64
+	var err error
+	if f.Kind != RemoveReplica {
+		steps++
+		err = wrapf(capability[Members](t).AddPeer(p, before.ID, to), "add a peer of region %d on s%d", before.ID, to)
 	}
-	err := f.issueCommands(p, t, before.ID, holders, free)
+	if f.Kind != AddReplica && err == nil {
+		steps++
+		err = wrapf(removePeer(p, t, before.ID, from), "remove the peer of region %d from s%d", before.ID, from)
+	}
 	return membershipEvidence(p, t, before, steps, err == nil), err
 }
 
-// issueCommands issues the admin commands.
-func (f ConfChange) issueCommands(p world.Proc, t Target, region uint64, holders, free []world.NodeID) error {
-	if f.Kind != RemoveReplica {
-		on := pick(free, f.To)
-		if err := capability[Members](t).AddPeer(p, region, on); err != nil {
-			return fmt.Errorf("add a peer of region %d on s%d: %w", region, on, err)
-		}
+// removePeer removes a replica, unless the region needs it as a voter.
+func removePeer(p world.Proc, t Target, region uint64, from world.NodeID) error {
+	if err := checkDemotion(t, region, from); err != nil {
+		return err
 	}
-	if f.Kind != AddReplica {
-		from := pick(holders, f.From)
-		err := checkDemotion(t, region, from)
-		if err == nil {
-			err = capability[Members](t).RemovePeer(p, region, from)
-		}
-		if err != nil {
-			return fmt.Errorf("remove the peer of region %d from s%d: %w", region, from, err)
-		}
-	}
-	return nil
+	return capability[Members](t).RemovePeer(p, region, from)
 }
 
 // shrink removes all replicas except the leader's, one at a time. In the change from two voters to
@@ -103,12 +95,10 @@ func (f ConfChange) issueCommands(p world.Proc, t Target, region uint64, holders
 // that remains.
 func shrink(p world.Proc, t Target, before Region) (Evidence, error) {
 	if before.Leader == 0 {
-		return skipped("region %d has no known leader", before.ID)
+		skipf("region %d has no known leader", before.ID)
 	}
-	if why := corruptedStoreReason(t, before.ID, before.stores()); why != "" {
-		return skipped("%s", why)
-	}
-	away := without(before.stores(), []world.NodeID{before.Leader})
+	skipFor(corruptedStoreReason(t, before.ID, before.stores()))
+	away := before.followers()
 	var err error
 	for _, n := range away {
 		err = retryChange(p, func() error {
@@ -123,21 +113,6 @@ func shrink(p world.Proc, t Target, before Region) (Evidence, error) {
 		}
 	}
 	return membershipEvidence(p, t, before, uint64(len(away)), err == nil), err
-}
-
-// unsafeReason returns the reason why the replica must not be removed, or "".
-func (f ConfChange) unsafeReason(t Target, before Region, holders, free []world.NodeID) string {
-	if f.Kind == AddReplica {
-		return ""
-	}
-	left := without(before.voters(), []world.NodeID{pick(holders, f.From)})
-	if f.Kind == ReplaceReplica {
-		left = append(left, pick(free, f.To))
-	}
-	if len(left) == len(before.voters()) && f.Kind == RemoveReplica {
-		return "" // removing a learner is safe
-	}
-	return unsafeVotersReason(t, before, left)
 }
 
 func randomConfChange(d *generator) Fault {

@@ -64,20 +64,14 @@ type CrashAt struct {
 
 func (f CrashAt) maxDelays() (stall, network time.Duration) { return f.Act.By, 0 }
 
-// Apply arms the failpoint. Whether it was hit is only known when it is disarmed.
-func (f CrashAt) Apply(_ world.Proc, t Target) (Evidence, error) {
-	why := unarmableReason(t, f.Point)
-	if why == "" && f.Act.Kind == ActError && !strings.HasPrefix(f.Point, errorPrefix) {
-		why = fmt.Sprintf("failpoint %s cannot inject errors (valid: %s)", f.Point,
+// apply arms the failpoint. Whether it was hit is only known when it is disarmed.
+func (f CrashAt) apply(_ world.Proc, t Target) (Evidence, error) {
+	skipFor(unarmableReason(t, f.Point))
+	if f.Act.Kind == ActError && !strings.HasPrefix(f.Point, errorPrefix) {
+		skipf("failpoint %s cannot inject errors (valid: %s)", f.Point,
 			strings.Join(withPrefix(failpointsOf(t), errorPrefix), ", "))
 	}
-	if why != "" {
-		return skipped("%s", why)
-	}
-	up, why := f.Nodes.resolveUp(t)
-	if why != "" {
-		return skipped("%s", why)
-	}
+	up := f.Nodes.resolveUp(t)
 	n, where := up[0], formatNodes(t, up[:1])
 	if f.Nodes.Kind == SelectAll {
 		n, where = AnyNode, "all"

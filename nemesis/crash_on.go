@@ -56,12 +56,9 @@ type CrashOn struct {
 	Process bool
 }
 
-// Apply starts the crash loop. The evidence is collected when the fault is healed.
-func (f CrashOn) Apply(_ world.Proc, t Target) (Evidence, error) {
-	up, why := f.Nodes.resolveUp(t)
-	if why != "" {
-		return skipped("%s", why)
-	}
+// apply starts the crash loop. The evidence is collected when the fault is healed.
+func (f CrashOn) apply(_ world.Proc, t Target) (Evidence, error) {
+	up := f.Nodes.resolveUp(t)
 	for _, n := range up {
 		capability[TargetedCrashes](t).StartTargetedCrashes(n, f.Event, !f.Process)
 	}

@@ -13,10 +13,10 @@ func TestDecommission(t *testing.T) {
 	t.Parallel()
 	f := newFake(5)
 	fault := Decommission{Store(2)}
-	r, err := fault.Apply(f.p, f)
+	r, err := Apply(f.p, f, fault)
 	require.NoError(t, err)
 	require.Equal(t, Evidence{TookEffect: true, Text: "decommissioning s2 with 2 replicas"}, r)
-	r, err = fault.Apply(f.p, f)
+	r, err = Apply(f.p, f, fault)
 	require.NoError(t, err)
 	require.Equal(t, "s2 is already being decommissioned", r.Skipped)
 	r, err = heal(fault, f.p, f)
@@ -39,7 +39,7 @@ func TestDecommissionAddsReplacementFirst(t *testing.T) {
 	f := newFake(4)
 	f.down[4] = true
 	fault := Decommission{Selector{Kind: SelectAll}}
-	r, err := fault.Apply(f.p, f)
+	r, err := Apply(f.p, f, fault)
 	require.NoError(t, err)
 	require.Equal(t, Evidence{TookEffect: true, Text: "s5 joined; decommissioning s1 with 2 replicas"}, r)
 	r, err = heal(fault, f.p, f)
@@ -52,11 +52,11 @@ func TestDecommissionIsRefused(t *testing.T) {
 	t.Parallel()
 	f := newFake(5)
 	f.adminErr = errors.New("add a store first")
-	r, err := Decommission{Store(1)}.Apply(f.p, f)
+	r, err := Apply(f.p, f, Decommission{Store(1)})
 	require.EqualError(t, err, "decommission s1: add a store first")
 	require.False(t, r.TookEffect)
 	require.Len(t, f.calls, changeTries)
-	r, err = Decommission{Store(9)}.Apply(f.p, f)
+	r, err = Apply(f.p, f, Decommission{Store(9)})
 	require.NoError(t, err)
 	require.Equal(t, "store 9 does not exist", r.Skipped)
 }
@@ -75,13 +75,13 @@ func TestHealAllAddsReplacements(t *testing.T) {
 func TestDecommissionWithoutReplacement(t *testing.T) {
 	t.Parallel()
 	f := newFake(fakeStoresMax)
-	r, err := Decommission{Store(1)}.Apply(f.p, f)
+	r, err := Apply(f.p, f, Decommission{Store(1)})
 	require.NoError(t, err)
 	require.Equal(t, "the cluster has 9 stores and cannot add a replacement for s1", r.Skipped)
 
 	f = newFake(fakeStoresMax - 1)
 	f.leaving = []world.NodeID{2} // s2 has no replacement yet
-	r, err = Decommission{Store(1)}.Apply(f.p, f)
+	r, err = Apply(f.p, f, Decommission{Store(1)})
 	require.NoError(t, err)
 	require.NotEmpty(t, r.Skipped, "the last slot is reserved for the replacement of s2")
 	require.Empty(t, f.calls)
@@ -93,9 +93,7 @@ func TestSelectorFollowsReplacements(t *testing.T) {
 	f := newFake(5)
 	f.stores, f.replacements = []world.NodeID{2, 4, 5, 7}, map[world.NodeID]world.NodeID{1: 6, 6: 7, 2: 4}
 	for of, want := range map[uint64]world.NodeID{1: 7, 2: 2, 6: 7} {
-		nodes, why := Selector{Kind: SelectStore, N: of}.resolve(f)
-		require.Equal(t, []world.NodeID{want}, nodes, why)
+		require.Equal(t, []world.NodeID{want}, Selector{Kind: SelectStore, N: of}.resolve(f))
 	}
-	_, why := Store(3).resolve(f)
-	require.Equal(t, "store 3 does not exist", why)
+	require.PanicsWithValue(t, skipReason("store 3 does not exist"), func() { Store(3).resolve(f) })
 }

@@ -43,16 +43,11 @@ const (
 	heldPoll    = 5 * time.Millisecond
 )
 
-// Apply changes the region and returns with the messages still held.
-func (f DelayMessages) Apply(p world.Proc, t Target) (Evidence, error) {
-	r, ok := regionWithLeader(t, f.Region)
-	if !ok {
-		return skipped("no region has a known leader")
-	}
-	stores := upOnly(t, without(r.stores(), []world.NodeID{r.Leader}))
-	if len(stores) == 0 {
-		return skipped("region %d has no running follower", r.ID)
-	}
+// apply changes the region and returns with the messages still held.
+func (f DelayMessages) apply(p world.Proc, t Target) (Evidence, error) {
+	r := selectRegionWithLeader(t, f.Region)
+	stores := nonEmpty(upOnly(t, r.followers()),
+		"region %d has no running follower", r.ID)
 	on := pick(stores, f.On)
 	switch f.What {
 	case HeldVotes:
@@ -66,7 +61,7 @@ func (f DelayMessages) Apply(p world.Proc, t Target) (Evidence, error) {
 		capability[HeldMessages](t).HoldMessages(MessageSelector{f.What, r.ID, on})
 	}
 	before := regionsOf(t)
-	done, err := f.Fault.Apply(p, matchTarget{t, Match{Store: on, Region: r.ID}})
+	done, err := Apply(p, matchTarget{t, Match{Store: on, Region: r.ID}}, f.Fault)
 	if f.Renew {
 		err = joinErrors(err, recreateNewReplicas(p, t, before, on))
 	}
@@ -77,7 +72,7 @@ func (f DelayMessages) Apply(p world.Proc, t Target) (Evidence, error) {
 // store or another.
 func (f DelayMessages) moveReplica(p world.Proc, t Target, r Region, from world.NodeID) (to world.NodeID, err error) {
 	capability[HeldMessages](t).HoldMessages(MessageSelector{Kind: f.What, Region: r.ID})
-	if err := changePeer(p, t, r.ID, Drop, from); err != nil {
+	if err := changePeer(p, t, r.ID, from, Drop); err != nil {
 		return 0, err
 	}
 	awaitHeld(p, t)
@@ -93,7 +88,7 @@ func recreateNewReplicas(p world.Proc, t Target, before []Region, on world.NodeI
 		if old || !slices.Contains(r.stores(), on) {
 			continue
 		}
-		err = joinErrors(err, changePeer(p, t, r.ID, Drop, on))
+		err = joinErrors(err, changePeer(p, t, r.ID, on, Drop))
 		awaitRegion(p, t, r.ID, err == nil, func(now Region) bool { return now.ConfVer >= r.ConfVer+2 })
 	}
 	return err
@@ -116,10 +111,7 @@ func (f DelayMessages) removeReplica(p world.Proc, t Target, r Region, on world.
 	}
 	_, err := capability[StateWatch](t).Await(Condition{State: removalApplied}, r.ID, func(world.Proc, Match) { held.ReleaseMessages() })
 	if err == nil {
-		err = checkDemotion(t, r.ID, on)
-	}
-	if err == nil {
-		err = capability[Members](t).RemovePeer(p, r.ID, on)
+		err = removePeer(p, t, r.ID, on)
 	}
 	return Evidence{TookEffect: err == nil,
 		Text: fmt.Sprintf("removed the replica of region %d from s%d; %s delayed", r.ID, on, Plural(caught, "vote request"))}, err

@@ -58,11 +58,10 @@ const (
 	recoveryTimeout = 5 * time.Second
 )
 
-// Apply runs all rounds and returns with the last leader still delayed.
-func (f DelayedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
-	if _, why := awaitHealthy(p, t); why != "" {
-		return skipped("%s", why)
-	}
+// apply runs all rounds and returns with the last leader still delayed.
+func (f DelayedLeader) apply(p world.Proc, t Target) (Evidence, error) {
+	_, why := awaitHealthy(p, t)
+	skipFor(why)
 	markBegin(p)
 	forEachPair(storesOf(t), storesOf(t), func(a, b world.NodeID) { capability[Latencies](t).Delay(a, b, idleLinkDelay) })
 	p.Sleep(reconnectTime)
@@ -87,7 +86,7 @@ func (f DelayedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 // connections.
 func flushDelayed(p world.Proc, t Target, r Region) {
 	links := capability[Latencies](t)
-	leader, followers := []world.NodeID{r.Leader}, without(r.stores(), []world.NodeID{r.Leader})
+	leader, followers := []world.NodeID{r.Leader}, r.followers()
 	for _, way := range [][2][]world.NodeID{{leader, followers}, {followers, leader}} {
 		forEachPair(way[0], way[1], func(a, b world.NodeID) { links.Delay(a, b, 0) })
 		p.Sleep(delayOnsetGap)
@@ -120,7 +119,7 @@ func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
 
 // delay delays the leader's messages, applying First to the k-th follower.
 func (f DelayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
-	followers := without(r.stores(), []world.NodeID{r.Leader})
+	followers := r.followers()
 	holds, held := As[ClientControl](t)
 	if held {
 		holds.Hold(r.Leader)

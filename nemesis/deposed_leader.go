@@ -84,20 +84,14 @@ const replicationWait = 50 * time.Millisecond
 
 func (f DeposedLeader) maxDelays() (stall, network time.Duration) { return 0, f.Late }
 
-// Apply deposes the leader, which is still cut off when Apply returns. PD stays connected to all
+// apply deposes the leader, which is still cut off when apply returns. PD stays connected to all
 // stores.
-func (f DeposedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
+func (f DeposedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	if f.Merge {
 		return f.merge(p, t)
 	}
-	r, ok := regionWithLeader(t, f.Region)
-	if !ok {
-		return skipped("no region has a known leader")
-	}
-	others := upOnly(t, without(r.stores(), []world.NodeID{r.Leader}))
-	if len(others) < 2 {
-		return skipped("region %d has fewer than two running followers", r.ID)
-	}
+	r := selectRegionWithLeader(t, f.Region)
+	others := selectTwoFollowers(t, r)
 	if f.Late > 0 {
 		return f.delayLeaderMessages(p, t, r)
 	}
@@ -124,6 +118,16 @@ func (f DeposedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 		joinErrors(err, e)
 }
 
+// selectTwoFollowers returns the region's running followers. It skips the fault if there are fewer
+// than two.
+func selectTwoFollowers(t Target, r Region) []world.NodeID {
+	followers := upOnly(t, r.followers())
+	if len(followers) < 2 {
+		skipf("region %d has fewer than two running followers", r.ID)
+	}
+	return followers
+}
+
 // merge merges a region, and drops messages to its leader once the leader has confirmed that the
 // region is frozen.
 func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
@@ -133,12 +137,9 @@ func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 	}
 	source, target, ok := m.colocatedPair(regionsOf(t))
 	if !ok || source.Leader == 0 || !t.Up(source.Leader) {
-		return skipped("no region with a known leader has its replicas on the same stores as its neighbor on that side")
+		skipf("no region with a known leader has its replicas on the same stores as its neighbor on that side")
 	}
-	others := upOnly(t, without(source.stores(), []world.NodeID{source.Leader}))
-	if len(others) < 2 {
-		return skipped("region %d has fewer than two running followers", source.ID)
-	}
+	others := selectTwoFollowers(t, source)
 	if f.After > 0 {
 		return f.mergeWithIsolatedFollower(p, t, source, target)
 	}
@@ -149,9 +150,8 @@ func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 		}
 		p.Sleep(replicationWait)
 	}
-	if err := capability[Merges](t).Merge(p, source.ID, target.ID); err != nil {
-		return Evidence{Text: "the leader rejected the request"}, fmt.Errorf("merge region %d into region %d: %w",
-			source.ID, target.ID, err)
+	if err := requestMerge(p, t, source, target); err != nil {
+		return Evidence{Text: "the leader rejected the request"}, err
 	}
 	forEachPair(storesOf(t), []world.NodeID{source.Leader}, capability[Links](t).Cut)
 	return withoutEffect("merging region %d into region %d; dropping all messages to s%d", source.ID, target.ID, source.Leader), nil
@@ -160,16 +160,14 @@ func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 // mergeWithIsolatedFollower merges a region while a store that leads neither the source nor the target has been
 // isolated for a while.
 func (f DeposedLeader) mergeWithIsolatedFollower(p world.Proc, t Target, source, target Region) (Evidence, error) {
-	away := without(upOnly(t, source.stores()), []world.NodeID{source.Leader, target.Leader})
-	if len(away) == 0 {
-		return skipped("no store is a follower of both region %d and region %d", source.ID, target.ID)
-	}
+	away := nonEmpty(without(upOnly(t, source.stores()), []world.NodeID{source.Leader, target.Leader}),
+		"no store is a follower of both region %d and region %d", source.ID, target.ID)
 	cutAll(t, storesOf(t), away[:1])
 	p.Sleep(f.After)
 	text := fmt.Sprintf("merging region %d into region %d after isolating s%d for %s", source.ID, target.ID,
 		away[0], formatSeconds(f.After))
-	if err := retryChange(p, func() error { return capability[Merges](t).Merge(p, source.ID, target.ID) }); err != nil {
-		return Evidence{Text: text}, fmt.Errorf("merge region %d into region %d: %w", source.ID, target.ID, err)
+	if err := retryChange(p, func() error { return requestMerge(p, t, source, target) }); err != nil {
+		return Evidence{Text: text}, err
 	}
 	if r, _ := (Merge{}).awaitOutcome(p, t, source, target, len(regionsOf(t)), nil); r.TookEffect && f.Long {
 		growLog(p, t, target.ID)
@@ -270,24 +268,19 @@ type IsolatedNewVoter struct {
 	Region uint64
 }
 
-// Apply injects the fault. The former leader's side of the partition is still cut off when Apply
+// apply injects the fault. The former leader's side of the partition is still cut off when apply
 // returns.
-func (f IsolatedNewVoter) Apply(p world.Proc, t Target) (Evidence, error) {
-	r, ok := regionWithLeader(t, f.Region)
-	if !ok {
-		return skipped("no region has a known leader")
-	}
+func (f IsolatedNewVoter) apply(p world.Proc, t Target) (Evidence, error) {
+	r := selectRegionWithLeader(t, f.Region)
 	free := spareStores(t, r)
 	others := upOnly(t, without(r.voters(), []world.NodeID{r.Leader}))
 	quorum := len(r.voters())/2 + 1
 	if len(free) == 0 || r.Joint || len(others) < quorum {
-		return skipped("cannot add a voter to region %d (joint: %v): %s running besides the leader, %s available", r.ID, r.Joint,
+		skipf("cannot add a voter to region %d (joint: %v): %s running besides the leader, %s available", r.ID, r.Joint,
 			Plural(uint64(len(others)), "voter"), Plural(uint64(len(free)), "store"))
 	}
 	behind, leaving, joining := others[:quorum-1], others[quorum-1], free[0]
-	if why := unsafeVotersReason(t, r, append(without(r.voters(), []world.NodeID{leaving}), joining)); why != "" {
-		return skipped("%s", why)
-	}
+	skipFor(unsafeVotersReason(t, r, append(without(r.voters(), []world.NodeID{leaving}), joining)))
 	cutAll(t, behind, storesOf(t))
 	if err := (Joint{}).enterJoint(p, t, r.ID, []PeerChange{{MakeVoter, joining}, {MakeLearner, leaving}}); err != nil {
 		return Evidence{Text: formatNodes(t, behind) + " isolated"}, err

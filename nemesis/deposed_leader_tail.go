@@ -40,16 +40,13 @@ const (
 	campaignTimeout = 2 * time.Second
 )
 
-// Apply isolates, reconnects and restarts the leader.
-func (f DivergentLog) Apply(p world.Proc, t Target) (Evidence, error) {
-	r, ok := regionWithLeader(t, f.Region)
-	if !ok {
-		return skipped("no region has a known leader")
-	}
+// apply isolates, reconnects and restarts the leader.
+func (f DivergentLog) apply(p world.Proc, t Target) (Evidence, error) {
+	r := selectRegionWithLeader(t, f.Region)
 	old := r.Leader
 	others := without(storesOf(t), []world.NodeID{old})
-	if up := len(upOnly(t, storesOf(t))); up-1 <= len(storesOf(t))/2 {
-		return skipped("cannot isolate s%d, the leader of region %d, without losing a quorum", old, r.ID)
+	if !canLoseStore(t) {
+		skipf("cannot isolate s%d, the leader of region %d, without losing a quorum", old, r.ID)
 	}
 	if f.Campaigns {
 		f.appendUnreplicated(p, t, r.ID)

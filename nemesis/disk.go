@@ -29,12 +29,9 @@ type Disk struct {
 	DiskFault
 }
 
-// Apply injects the fault, which lasts until it is healed.
-func (f Disk) Apply(_ world.Proc, t Target) (Evidence, error) {
-	nodes, why := f.Nodes.resolve(t)
-	if why != "" {
-		return skipped("%s", why)
-	}
+// apply injects the fault, which lasts until it is healed.
+func (f Disk) apply(_ world.Proc, t Target) (Evidence, error) {
+	nodes := f.Nodes.resolve(t)
 	for _, n := range nodes {
 		if f.Unreadable { // restart the node, so that it has nothing cached
 			if _, err := t.Crash(n); err != nil {
@@ -70,19 +67,9 @@ func randomDisk(d *generator) Fault {
 	if d.downMax() == 0 {
 		kinds = kinds[:3] // exclude the kinds that take the node down
 	}
-	switch d.weightedIndex(kinds) {
-	case 0:
+	f.DiskFault = []DiskFault{{}, {Stalls: true}, {Low: true}, {Fails: true}, {Full: true}, {Unreadable: true}}[d.weightedIndex(kinds)]
+	if f.DiskFault == (DiskFault{}) {
 		f.Slow = d.logUniform(fsyncMin, d.pace.scale(fsyncMax))
-	case 1:
-		f.Stalls = true
-	case 2:
-		f.Low = true
-	case 3:
-		f.Fails = true
-	case 4:
-		f.Full = true
-	default:
-		f.Unreadable = true
 	}
 	return f
 }

@@ -8,7 +8,7 @@
 // faults. A fault that needs a capability which the target lacks is skipped, and the reason is
 // recorded.
 //
-//	schedule := nemesis.GenerateFor(rng, nemesis.Families(), 30*time.Second, target)
+//	schedule := nemesis.Generate(rng, nemesis.Families(), 30*time.Second, stores, nemesis.OptionsFor(target))
 //	records := nemesis.Run(p, target, schedule, 30*time.Second, nil)
 //	_, err := nemesis.HealAll(p, target)
 //

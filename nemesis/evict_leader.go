@@ -23,12 +23,9 @@ type EvictLeader struct {
 	Nodes Selector
 }
 
-// Apply sends the request to PD. PD's acceptance counts as the effect.
-func (f EvictLeader) Apply(p world.Proc, t Target) (Evidence, error) {
-	store, why := f.Nodes.resolveInService(t)
-	if why != "" {
-		return skipped("%s", why)
-	}
+// apply sends the request to PD. PD's acceptance counts as the effect.
+func (f EvictLeader) apply(p world.Proc, t Target) (Evidence, error) {
+	store := f.Nodes.resolveInService(t)
 	led := countRegions(t, func(r Region) bool { return r.Leader == store })
 	if err := retryChange(p, func() error { return capability[Evictions](t).EvictLeaders(p, store) }); err != nil {
 		return Evidence{}, fmt.Errorf("evict leaders from s%d: %w", store, err)
@@ -50,19 +47,16 @@ func allowLeaders(p world.Proc, t Target, within time.Duration) (Evidence, error
 	if !ok {
 		return Evidence{}, nil
 	}
-	for end := p.Now().Add(within); ; p.Sleep(allowLeadersPause) {
-		stores, err := evictions.AllowLeaders(p)
-		if err != nil && p.Now() < end {
-			continue
-		}
-		if err != nil {
-			return Evidence{}, fmt.Errorf("stop evicting leaders: %w", err)
-		}
-		if len(stores) == 0 {
-			return Evidence{}, nil
-		}
-		return Evidence{Text: formatNodes(t, stores) + " can host leaders again"}, nil
+	var stores []world.NodeID
+	var err error
+	waitUntil(p, within, allowLeadersPause, func() bool {
+		stores, err = evictions.AllowLeaders(p)
+		return err == nil
+	})
+	if err != nil || len(stores) == 0 {
+		return Evidence{}, wrapf(err, "stop evicting leaders")
 	}
+	return Evidence{Text: formatNodes(t, stores) + " can host leaders again"}, nil
 }
 
 // randomEvictLeader usually selects a store that leads a region.

@@ -10,12 +10,12 @@ import (
 // own timeouts do not suffice, because they add up and grow with the target's election time.
 const overrunMax = 20 * time.Second
 
-// faultProc is the proc on which the runner calls a fault's Apply. It bounds all of the fault's
+// faultProc is the proc on which the runner calls a fault's apply. It bounds all of the fault's
 // waits together, and records when the fault began.
 type faultProc struct {
 	world.Proc
 	began, deadline world.Time
-	// applying is set during Apply, and interrupted once Apply has reached the deadline.
+	// applying is set during apply, and interrupted once apply has reached the deadline.
 	applying, interrupted bool
 }
 
@@ -41,7 +41,7 @@ func (p *faultProc) apply(f Fault, t Target) (e Evidence, err error) {
 			e = withoutEffect("interrupted %v after the end of the run", overrunMax).merge(e)
 		}
 	}()
-	return f.Apply(p, t)
+	return Apply(p, t, f)
 }
 
 // markBegin dates the fault that runs on p to the current time. A fault calls it after waiting for

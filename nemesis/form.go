@@ -127,7 +127,7 @@ func setFields(to, from reflect.Value, parts []formToken) bool {
 	return complete
 }
 
-// Text returns the text form of a fault. It is the inverse of [ParseFault].
+// Text returns the text form of a fault, as it appears in a schedule.
 func Text(f Fault) string {
 	m := formOf(f)
 	return formatTokens(reflect.ValueOf(f), reflect.ValueOf(m.prototype), m.parts)
@@ -175,16 +175,6 @@ func fieldText(v reflect.Value, valid string) string {
 		return fmt.Sprintf("%#x", v.Uint())
 	}
 	return fmt.Sprint(v.Interface())
-}
-
-// ParseFault parses the output of [Text]. An error gives the column and the expected input.
-func ParseFault(text string) (Fault, error) {
-	s := &scanner{text: replaceLegacyArgs(text)}
-	f, ok := s.fault()
-	if !ok {
-		return nil, fmt.Errorf("fault %q: %w", text, s.parseError())
-	}
-	return f, nil
 }
 
 // fault parses a fault that extends to the end of the text.

@@ -91,8 +91,6 @@ func Generate(rng *rand.Rand, families []Family, duration time.Duration, stores 
 
 // GeneratePlan is like Generate, but also returns the parameters of the schedule.
 func GeneratePlan(rng *rand.Rand, families []Family, duration time.Duration, stores int, opts Options) (plan Plan) {
-	opts.CrashPoints = slices.Sorted(slices.Values(opts.CrashPoints))
-	opts.Clients = cmp.Or(opts.Clients, clientsDefault)
 	families = slices.DeleteFunc(slices.Clone(families), func(f Family) bool {
 		return f.Unavailable(stores, opts) != ""
 	})
@@ -142,6 +140,8 @@ func GeneratePlan(rng *rand.Rand, families []Family, duration time.Duration, sto
 }
 
 func newGenerator(rng *rand.Rand, duration time.Duration, stores int, opts Options) *generator {
+	opts.CrashPoints = slices.Sorted(slices.Values(opts.CrashPoints))
+	opts.Clients = cmp.Or(opts.Clients, clientsDefault)
 	pace := timeScaleOf(opts.Target)
 	quiet := min(duration/quietShare, pace.scale(quietMax))
 	return &generator{rng: rng, stores: stores, opts: opts, pace: pace, end: duration - quiet, quiet: quiet}

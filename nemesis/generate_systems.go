@@ -27,8 +27,7 @@ func (g *generator) gapRange() (low, high time.Duration) {
 // has recovered from all other faults. The final reads then detect any write that was acknowledged
 // but not synced. A single blackout could miss it by luck.
 func (g *generator) blackout(families []Family) Schedule {
-	kills := slices.ContainsFunc(families, func(f Family) bool { return f.Name == kills.Name })
-	if g.pace == simTimeScale || !kills {
+	if g.pace == simTimeScale || !includes(families, kills.Name) {
 		return nil
 	}
 	all := Kill{Nodes: Selector{Kind: SelectAll}}
@@ -66,7 +65,7 @@ func (g *generator) withLeaseFaults(families []Family, generated Schedule) (s Sc
 		Partition{First: leader, Second: Selector{Kind: SelectRest}, Clients: SideBoth},
 		Pause{Nodes: NodeSelector{Stores: leader}},
 	}, func(f Fault) bool {
-		return g.opts.unsupportedReason(f) != "" || !slices.ContainsFunc(families, func(in Family) bool { return in.Name == FamilyOf(f) })
+		return g.opts.unsupportedReason(f) != "" || !includes(families, FamilyOf(f))
 	})
 	lasts, at := 2*g.opts.Lease+g.pace.scale(SimElectionTime), g.opts.Lease
 	for ; len(faults) > 0 && at < g.end/2 && at+lasts <= g.end && len(s) < leaseFaultsMax; at += lasts + 2*g.opts.Lease {
@@ -87,12 +86,10 @@ const leaseFaultsMax = 30
 // leader, so clients keep writing. When the kills rotated over all stores, clusters mostly had no
 // leader, and the bug in etcd v3.5.0 was found only a quarter as often.
 func (g *generator) killLoop(families []Family) (s Schedule) {
-	kills := slices.ContainsFunc(families, func(f Family) bool { return f.Name == kills.Name })
-	if !kills || g.stores < 3 || !g.opts.supports(needManyRuns) || !g.opts.supports(needKills) || g.rng.IntN(killLoopOdds) > 0 {
+	if !includes(families, kills.Name) || g.stores < 3 || !g.opts.supports(needManyRuns) || !g.opts.supports(needKills) || g.rng.IntN(killLoopOdds) > 0 {
 		return nil
 	}
-	stores := storesOf(g.opts.Target)
-	store := Store(stores[g.rng.IntN(len(stores))])
+	store := g.store()
 	for at := killLoopGap; at < g.end && len(s) < generatedMax; at += killLoopGap {
 		s = append(s, Entry{At: at, For: killLoopDown, Fault: KillProcess{store}})
 	}

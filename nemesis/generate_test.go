@@ -258,3 +258,8 @@ func TestGenerateForLongRuns(t *testing.T) {
 		}
 	}
 }
+
+// GenerateFor is like [Generate], but derives the store count and options from t.
+func GenerateFor(rng *rand.Rand, families []Family, duration time.Duration, t Target) Schedule {
+	return Generate(rng, families, duration, len(storesOf(t)), OptionsFor(t))
+}

@@ -124,7 +124,7 @@ func TestPartitionTopologies(t *testing.T) {
 		f := newFake(5)
 		fault, err := ParseFault(text)
 		require.NoError(t, err)
-		r, err := fault.Apply(f.p, f)
+		r, err := Apply(f.p, f, fault)
 		require.NoError(t, err)
 		require.Equal(t, want.evidence, r.Text, text)
 		require.Equal(t, want.cuts, cutsOf(t, f), text)
@@ -133,7 +133,7 @@ func TestPartitionTopologies(t *testing.T) {
 		require.Empty(t, f.cuts)
 	}
 	f := newFake(3)
-	r, err := Shape{Kind: ShapeRing}.Apply(f.p, f)
+	r, err := Apply(f.p, f, Shape{Kind: ShapeRing})
 	require.NoError(t, err)
 	require.Equal(t, "a ring needs 4 stores, but the cluster has 3", r.Skipped)
 }

@@ -25,12 +25,9 @@ type OtherCluster struct {
 	Region uint64
 }
 
-// Apply sends the messages.
-func (f OtherCluster) Apply(_ world.Proc, t Target) (Evidence, error) {
-	r, ok := regionWithLeader(t, f.Region)
-	if !ok {
-		return skipped("no region has a known leader")
-	}
+// apply sends the messages.
+func (f OtherCluster) apply(_ world.Proc, t Target) (Evidence, error) {
+	r := selectRegionWithLeader(t, f.Region)
 	sent := capability[OtherClusters](t).SendAsOtherCluster(r)
 	return withEffect("%s from another cluster about region %d", Plural(uint64(sent), "message"), r.ID), nil
 }

@@ -16,12 +16,9 @@ var pdKills = Family{
 // KillPD cuts the power of PD members.
 type KillPD struct{ Nodes PDSelector }
 
-// Apply crashes the selected members that are up.
-func (f KillPD) Apply(_ world.Proc, t Target) (Evidence, error) {
-	up, why := (NodeSelector{PD: true, Members: f.Nodes}).resolve(t)
-	if why != "" {
-		return skipped("%s", why)
-	}
+// apply crashes the selected members that are up.
+func (f KillPD) apply(_ world.Proc, t Target) (Evidence, error) {
+	up := (NodeSelector{PD: true, Members: f.Nodes}).resolve(t)
 	return crash(t, up, pdNames(t, up))
 }
 
@@ -46,15 +43,10 @@ type WipePD struct {
 	Nodes PDSelector
 }
 
-// Apply wipes the disk, which counts as the effect.
-func (f WipePD) Apply(_ world.Proc, t Target) (Evidence, error) {
-	nodes, why := f.Nodes.resolve(t)
-	if why != "" {
-		return skipped("%s", why)
-	}
+// apply wipes the disk, which counts as the effect.
+func (f WipePD) apply(_ world.Proc, t Target) (Evidence, error) {
+	nodes := f.Nodes.resolve(t)
 	why, err := capability[PDWipes](t).WipePD(nodes[0])
-	if why != "" {
-		return skipped("%s", why)
-	}
+	skipFor(why)
 	return Evidence{TookEffect: err == nil, Text: pdNames(t, nodes[:1]) + " lost its disk"}, err
 }

@@ -38,24 +38,16 @@ type TransferPD struct {
 // one election timeout.
 const transferCutDuration = 400 * time.Millisecond
 
-// Apply requests the transfer and waits briefly for the new leader.
-func (f TransferPD) Apply(p world.Proc, t Target) (Evidence, error) {
-	before := pdLeader(t)
-	if before == 0 {
-		return skipped("the placement driver has no known leader")
-	}
-	others := upOnly(t, without(pdsOf(t), []world.NodeID{before}))
-	if len(others) == 0 {
-		return skipped("the placement driver has no other running member")
-	}
+// apply requests the transfer and waits briefly for the new leader.
+func (f TransferPD) apply(p world.Proc, t Target) (Evidence, error) {
+	before := selectPDLeader(t)
+	others := nonEmpty(upOnly(t, without(pdsOf(t), []world.NodeID{before})),
+		"the placement driver has no other running member")
 	to := pick(others, f.To)
 	if f.DropRequest {
 		return transferWithDroppedRequest(p, t, before, to)
 	}
-	err := capability[PDMembers](t).TransferPD(p, to)
-	if err != nil {
-		err = fmt.Errorf("transfer pd from node %d to node %d: %w", before, to, err)
-	}
+	err := transferPD(p, t, before, to)
 	now := pdLeader(t)
 	for poll := 0; err == nil && poll < settlePolls && (now == before || now == 0); poll++ {
 		p.Sleep(settleInterval)
@@ -68,13 +60,14 @@ func (f TransferPD) Apply(p world.Proc, t Target) (Evidence, error) {
 	return withEffect("PD leadership moved from %s to %s", from, pdNames(t, []world.NodeID{now})), err
 }
 
+func transferPD(p world.Proc, t Target, from, to world.NodeID) error {
+	return wrapf(capability[PDMembers](t).TransferPD(p, to), "transfer pd from node %d to node %d", from, to)
+}
+
 func transferWithDroppedRequest(p world.Proc, t Target, from, to world.NodeID) (Evidence, error) {
 	cut := messagesCut(t)
 	capability[Links](t).Cut(from, to)
-	err := capability[PDMembers](t).TransferPD(p, to)
-	if err != nil {
-		err = fmt.Errorf("transfer pd from node %d to node %d: %w", from, to, err)
-	}
+	err := transferPD(p, t, from, to)
 	p.Sleep(transferCutDuration)
 	capability[Links](t).Uncut(from, to)
 	lost := messagesCut(t) - cut
@@ -101,20 +94,17 @@ type ReplacePDMember struct {
 	Nodes PDSelector
 }
 
-// Apply starts the replacement and waits briefly for it to finish. If other faults prevent
+// apply starts the replacement and waits briefly for it to finish. If other faults prevent
 // consensus, it finishes after all faults are healed.
-func (f ReplacePDMember) Apply(p world.Proc, t Target) (Evidence, error) {
-	nodes, why := f.Nodes.resolve(t)
-	if why != "" {
-		return skipped("%s", why)
-	}
+func (f ReplacePDMember) apply(p world.Proc, t Target) (Evidence, error) {
+	nodes := f.Nodes.resolve(t)
 	left := pdNames(t, nodes[:1])
 	added, why, err := capability[PDReplacements](t).ReplacePDMember(p, nodes[0])
 	switch {
 	case err != nil:
 		return Evidence{}, fmt.Errorf("replace %s: %w", left, err)
 	case added == 0:
-		return skipped("%s", why)
+		skipf("%s", why)
 	case why != "":
 		return withEffect("the replacement of %s has started but not finished: %s", left, why), nil
 	case slices.Contains(pdsOf(t), nodes[0]):
@@ -132,12 +122,9 @@ type RemovePDMembers struct {
 	Twice bool
 }
 
-// Apply requests the removal. The fault takes effect if a member is removed.
-func (f RemovePDMembers) Apply(p world.Proc, t Target) (Evidence, error) {
-	nodes, why := f.Nodes.resolve(t)
-	if why != "" {
-		return skipped("%s", why)
-	}
+// apply requests the removal. The fault takes effect if a member is removed.
+func (f RemovePDMembers) apply(p world.Proc, t Target) (Evidence, error) {
+	nodes := f.Nodes.resolve(t)
 	all := pdsOf(t)
 	nodes = nodes[:1]
 	if f.Twice && len(all) > 1 {
@@ -166,10 +153,8 @@ const (
 // pdRemovals generates removals of PD members, mostly while another member is unavailable. others
 // is the number of faults already in the schedule.
 func (g *generator) pdRemovals(enabled []Family, others int) (s Schedule) {
-	for _, name := range []string{pdKills.Name, pdTransfers.Name} {
-		if !slices.ContainsFunc(enabled, func(f Family) bool { return f.Name == name }) {
-			return nil
-		}
+	if !includes(enabled, pdKills.Name, pdTransfers.Name) {
+		return nil
 	}
 	if g.opts.PDs < 3 || g.opts.Light || g.pace != simTimeScale || g.opts.unsupportedReason(RemovePDMembers{}) != "" {
 		return nil
@@ -189,17 +174,13 @@ func (g *generator) pdRemovals(enabled []Family, others int) (s Schedule) {
 // member unavailable.
 func (g *generator) pdRemovalEntries(at time.Duration) (s Schedule) {
 	n := g.ordinal()
-	missing, order := Entry{}, RemovePDMembers{PDSelector{PDAny, n + 1 + g.rng.Uint64N(2)}, g.rng.IntN(4) == 0}
-	switch one := (PDSelector{PDAny, n}); g.weightedIndex([]float64{1, 3, 1, 3}) {
-	case 0:
+	order := RemovePDMembers{PDSelector{PDAny, n + 1 + g.rng.Uint64N(2)}, g.rng.IntN(4) == 0}
+	one := PDSelector{PDAny, n}
+	outage := []Fault{nil, KillPD{one}, PDPartition{Nodes: one, Members: true}, WipePD{one}}[g.weightedIndex([]float64{1, 3, 1, 3})]
+	if outage == nil {
 		return Schedule{{At: at, Fault: order}}
-	case 1:
-		missing = g.timedEntry(at, pdOutageMin, pdOutageMax, KillPD{one})
-	case 2:
-		missing = g.timedEntry(at, pdOutageMin, pdOutageMax, PDPartition{Nodes: one, Members: true})
-	case 3:
-		missing = g.timedEntry(at, pdOutageMin, pdOutageMax, WipePD{one})
 	}
+	missing := g.timedEntry(at, pdOutageMin, pdOutageMax, outage)
 	g.timedEntries = append(g.timedEntries, missing)
 	late := time.Duration(g.rng.Float64() * float64(missing.For)).Truncate(time.Millisecond)
 	return Schedule{missing, {At: at + late, Fault: order}}

@@ -48,11 +48,11 @@ type PDOperatorBurst struct {
 // timeouts.
 const burstMax, burstTimeoutsMax = 64, 2
 
-// Apply sends the requests. PD rejects those that are unsafe or conflict with others. The fault
+// apply sends the requests. PD rejects those that are unsafe or conflict with others. The fault
 // takes effect if PD starts any operator.
-func (f PDOperatorBurst) Apply(p world.Proc, t Target) (Evidence, error) {
+func (f PDOperatorBurst) apply(p world.Proc, t Target) (Evidence, error) {
 	if d := unrepairedDamages(t); len(d) > 0 {
-		return skipped("the corruption on s%d has not been repaired yet", d[0].Store)
+		skipf("the corruption on s%d has not been repaired yet", d[0].Store)
 	}
 	begun, timeouts := uint64(0), 0
 	first := ""
@@ -60,7 +60,7 @@ func (f PDOperatorBurst) Apply(p world.Proc, t Target) (Evidence, error) {
 	for i := range f.Orders {
 		o, ok := f.requestAt(t, i)
 		if !ok {
-			return skipped("the cluster has no regions or no stores")
+			skipf("the cluster has no regions or no stores")
 		}
 		sentAt := p.Now()
 		what, err := capability[PDOperators](t).Order(p, o)

@@ -29,13 +29,10 @@ type PDPartition struct {
 	OneWay bool
 }
 
-// Apply cuts the links. The fault takes effect only if messages are dropped, which the runner
+// apply cuts the links. The fault takes effect only if messages are dropped, which the runner
 // counts.
-func (f PDPartition) Apply(_ world.Proc, t Target) (Evidence, error) {
-	nodes, why := f.Nodes.resolve(t)
-	if why != "" {
-		return skipped("%s", why)
-	}
+func (f PDPartition) apply(_ world.Proc, t Target) (Evidence, error) {
+	nodes := f.Nodes.resolve(t)
 	var others []world.NodeID
 	if f.Members {
 		if others = pdsOf(t); f.Nodes.Kind != PDAll {
@@ -44,7 +41,7 @@ func (f PDPartition) Apply(_ world.Proc, t Target) (Evidence, error) {
 	}
 	stores, _ := splitByMask(f.Stores, storesOf(t))
 	if len(stores) == 0 && len(without(others, nodes[:1])) == 0 {
-		return skipped("the placement driver has one member, and no store is selected")
+		skipf("the placement driver has one member, and no store is selected")
 	}
 	cutLinks(t, nodes, slices.Concat(others, stores), f.OneWay)
 	text := pdNames(t, nodes)

@@ -18,8 +18,8 @@ var pdReplays = Family{
 // order, or from before the last split, and PD's commands arrive late or twice.
 type PDReplay struct{ LinkFault }
 
-// Apply starts tampering until the fault is healed.
-func (f PDReplay) Apply(_ world.Proc, t Target) (Evidence, error) {
+// apply starts tampering until the fault is healed.
+func (f PDReplay) apply(_ world.Proc, t Target) (Evidence, error) {
 	capability[PDMessages](t).Tamper(f.LinkFault)
 	return Evidence{}, nil
 }

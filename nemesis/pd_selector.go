@@ -41,33 +41,33 @@ func (sel PDSelector) String() string {
 
 func (sel *PDSelector) read(s *scanner) bool {
 	start := s.pos
-	switch s.word() {
-	case "all":
-		*sel = PDSelector{}
-		return true
-	case "leader":
-		*sel = PDSelector{Kind: PDLeader}
-		return true
-	case "any":
-		sel.Kind = PDAny
-		return s.literal("(") && s.number(&sel.N, ordinalRange) && s.literal(")")
+	kind := slices.Index([]string{PDAll: "all", PDLeader: "leader", PDAny: "any"}, s.word())
+	if kind < 0 {
+		s.pos = start
+		return s.recordExpected(start, "all", "leader", "any(K)")
 	}
-	s.pos = start
-	return s.recordExpected(start, "all", "leader", "any(K)")
+	*sel = PDSelector{Kind: PDKind(kind)}
+	return sel.Kind != PDAny || s.argument(&sel.N, ordinalRange)
 }
 
-// resolve returns the selected members in ascending order, or the reason why there are none.
-func (sel PDSelector) resolve(t Target) (nodes []world.NodeID, why string) {
+// resolve returns the selected members in ascending order. It skips the fault if there are none.
+func (sel PDSelector) resolve(t Target) []world.NodeID {
 	switch sel.Kind {
 	case PDLeader:
-		if leader := pdLeader(t); leader != 0 {
-			return []world.NodeID{leader}, ""
-		}
-		return nil, "the placement driver has no known leader"
+		return []world.NodeID{selectPDLeader(t)}
 	case PDAny:
-		return []world.NodeID{pick(pdsOf(t), sel.N)}, ""
+		return []world.NodeID{pick(pdsOf(t), sel.N)}
 	}
-	return pdsOf(t), ""
+	return pdsOf(t)
+}
+
+// selectPDLeader returns PD's leader. It skips the fault if the leader is unknown.
+func selectPDLeader(t Target) world.NodeID {
+	leader := pdLeader(t)
+	if leader == 0 {
+		skipf("the placement driver has no known leader")
+	}
+	return leader
 }
 
 // pdNames formats members by position, as in "pd1 pd2", or returns "pd" for all of them.

@@ -24,17 +24,14 @@ type ReplaceMember struct {
 // remaining stores have no majority without the new member.
 const replaceMemberMin = 3
 
-// Apply replaces the member and waits until it is serving.
-func (f ReplaceMember) Apply(p world.Proc, t Target) (Evidence, error) {
-	nodes, why := f.Nodes.resolveUp(t)
-	if why != "" {
-		return skipped("%s", why)
-	}
+// apply replaces the member and waits until it is serving.
+func (f ReplaceMember) apply(p world.Proc, t Target) (Evidence, error) {
+	nodes := f.Nodes.resolveUp(t)
 	if all := len(storesOf(t)); all < replaceMemberMin {
-		return skipped("cannot replace %s: the cluster has too few members (%d)", nameOf(t, nodes[0]), all)
+		skipf("cannot replace %s: the cluster has too few members (%d)", nameOf(t, nodes[0]), all)
 	}
 	if n := firstNotServing(p, t); n != 0 {
-		return skipped("cannot replace %s: %s is not serving", nameOf(t, nodes[0]), nameOf(t, n))
+		skipf("cannot replace %s: %s is not serving", nameOf(t, nodes[0]), nameOf(t, n))
 	}
 	if err := capability[MemberReplacements](t).ReplaceMember(p, nodes[0]); err != nil {
 		return Evidence{}, fmt.Errorf("replace %s with an empty member: %w", nameOf(t, nodes[0]), err)

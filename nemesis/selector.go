@@ -101,7 +101,7 @@ func (sel *Selector) read(s *scanner) bool {
 	for _, k := range selectorWords {
 		if k.word == word && k.kind != SelectRest && (s.nested || k.kind < SelectRest) {
 			*sel = Selector{Kind: k.kind}
-			return k.valid == "" || s.literal("(") && s.number(&sel.N, k.valid) && s.literal(")")
+			return k.valid == "" || s.argument(&sel.N, k.valid)
 		}
 	}
 	s.pos = start
@@ -111,70 +111,70 @@ func (sel *Selector) read(s *scanner) bool {
 	return s.recordExpected(start, selectorAllowed...)
 }
 
-// resolveInService returns the first selected store that is not being decommissioned, or the reason why
-// there is none.
-func (sel Selector) resolveInService(t Target) (on world.NodeID, why string) {
-	nodes, why := sel.resolve(t)
-	if why != "" {
-		return 0, why
-	}
-	staying := without(nodes, decommissionedStores(t))
-	if len(staying) == 0 {
-		return 0, formatNodes(t, nodes) + " is already being decommissioned"
-	}
-	return staying[0], ""
+// resolveInService returns the first selected store that is not being decommissioned. It skips the
+// fault if there is none.
+func (sel Selector) resolveInService(t Target) world.NodeID {
+	nodes := sel.resolve(t)
+	staying := nonEmpty(without(nodes, decommissionedStores(t)),
+		"%s is already being decommissioned", formatNodes(t, nodes))
+	return staying[0]
 }
 
-// resolve returns the selected stores in ascending order, or the reason why there are none.
-func (sel Selector) resolve(t Target) (nodes []world.NodeID, why string) {
+// resolve returns the selected stores in ascending order. It skips the fault if there are none.
+func (sel Selector) resolve(t Target) (nodes []world.NodeID) {
+	stores := storesOf(t)
 	switch sel.Kind {
 	case SelectStore:
-		stores := storesOf(t)
 		for n := world.NodeID(sel.N); n != 0; n = replacementOf(t, n) {
 			if slices.Contains(stores, n) {
-				return []world.NodeID{n}, ""
+				return []world.NodeID{n}
 			}
 		}
-		return nil, fmt.Sprintf("store %d does not exist", sel.N)
+		skipf("store %d does not exist", sel.N)
 	case SelectAny:
-		up := upOnly(t, storesOf(t))
-		if len(up) == 0 {
-			return nil, "no store is up"
-		}
-		return []world.NodeID{pick(up, sel.N)}, ""
+		up := nonEmpty(upOnly(t, stores), "no store is up")
+		return []world.NodeID{pick(up, sel.N)}
 	case SelectLeader:
-		if r, ok := regionWithLeader(t, sel.N); ok {
-			return []world.NodeID{r.Leader}, ""
-		}
-		return nil, "no region has a known leader"
+		return []world.NodeID{selectRegionWithLeader(t, sel.N).Leader}
 	case SelectMajority:
-		r, ok := regionAt(t, sel.N)
-		if !ok || len(r.Peers) == 0 {
-			return nil, "no region is known"
-		}
-		others := without(r.stores(), []world.NodeID{r.Leader})
-		if quorum := len(r.Peers)/2 + 1; len(others) > quorum {
-			others = others[:quorum]
-		}
-		if len(others) == 0 {
-			return nil, fmt.Sprintf("region %d has no replica besides its leader", r.ID)
-		}
-		return others, ""
+		r := selectRegion(t, sel.N)
+		nodes = nonEmpty(r.followers(), "region %d has no replica besides its leader", r.ID)
+		return nodes[:min(len(nodes), len(r.Peers)/2+1)]
 	case SelectStores:
-		if nodes, _ = splitByMask(sel.N, storesOf(t)); len(nodes) == 0 {
-			return nil, fmt.Sprintf("mask %#x selects no store", sel.N)
-		}
-		return nodes, ""
+		nodes, _ = splitByMask(sel.N, stores)
+		return nonEmpty(nodes, "mask %#x selects no store", sel.N)
 	case SelectAll:
-		if nodes = storesOf(t); len(nodes) == 0 {
-			return nil, "there are no stores"
-		}
-		return nodes, ""
+		return nonEmpty(stores, "there are no stores")
 	case SelectMatchedStore, SelectItsLeader, SelectOtherLeader:
-		return sel.resolveMatch(t)
-	default:
-		return nil, fmt.Sprintf("%v matches no store in this cluster", sel)
+		nodes = []world.NodeID{sel.resolveMatch(t)}
 	}
+	return nonEmpty(nodes, "%v matches no store in this cluster", sel)
+}
+
+// nonEmpty returns nodes, or skips the fault with the given reason if there are none.
+func nonEmpty(nodes []world.NodeID, format string, args ...any) []world.NodeID {
+	if len(nodes) == 0 {
+		skipf(format, args...)
+	}
+	return nodes
+}
+
+// selectRegion is like regionAt, but skips the fault if the region or its replicas are unknown.
+func selectRegion(t Target, k uint64) Region {
+	r, _ := regionAt(t, k)
+	if len(r.Peers) == 0 {
+		skipf("no region is known")
+	}
+	return r
+}
+
+// selectRegionWithLeader is like regionWithLeader, but skips the fault if there is no such region.
+func selectRegionWithLeader(t Target, k uint64) Region {
+	r, ok := regionWithLeader(t, k)
+	if !ok {
+		skipf("no region has a known leader")
+	}
+	return r
 }
 
 // regionWithLeader returns the first region, starting at the k-th, whose leader is known and up.
@@ -237,31 +237,20 @@ func (sel *NodeSelector) read(s *scanner) bool {
 	return sel.Stores.read(s)
 }
 
-// resolve returns the selected nodes that are up, in ascending order, or the reason why there are
-// none.
-func (sel NodeSelector) resolve(t Target) (nodes []world.NodeID, why string) {
+// resolve returns the selected nodes that are up, in ascending order. It skips the fault if there
+// are none.
+func (sel NodeSelector) resolve(t Target) []world.NodeID {
 	if !sel.PD {
 		return sel.Stores.resolveUp(t)
 	}
-	if nodes, why = sel.Members.resolve(t); why != "" {
-		return nil, why
-	}
-	return requireUp(t, nodes, pdNames)
+	nodes := sel.Members.resolve(t)
+	return nonEmpty(upOnly(t, nodes), "%s already down", pdNames(t, nodes))
 }
 
 // resolveUp is like resolve, but returns only the stores that are up.
-func (sel Selector) resolveUp(t Target) (nodes []world.NodeID, why string) {
-	if nodes, why = sel.resolve(t); why != "" {
-		return nil, why
-	}
-	return requireUp(t, nodes, formatNodes)
-}
-
-func requireUp(t Target, nodes []world.NodeID, names func(Target, []world.NodeID) string) (up []world.NodeID, why string) {
-	if up = upOnly(t, nodes); len(up) == 0 {
-		return nil, names(t, nodes) + " already down"
-	}
-	return up, ""
+func (sel Selector) resolveUp(t Target) []world.NodeID {
+	nodes := sel.resolve(t)
+	return nonEmpty(upOnly(t, nodes), "%s already down", formatNodes(t, nodes))
 }
 
 // names formats resolved nodes.

@@ -140,6 +140,11 @@ func (s *scanner) number(to *uint64, limits string) bool {
 	return s.recordExpected(start, want)
 }
 
+// argument parses a number in parentheses.
+func (s *scanner) argument(to *uint64, limits string) bool {
+	return s.literal("(") && s.number(to, limits) && s.literal(")")
+}
+
 // time parses a duration within limits, which may be empty.
 func (s *scanner) time(to *time.Duration, limits string) bool {
 	start, want := s.pos, "a time such as 1.250s"

@@ -1,10 +1,6 @@
 package nemesis
 
-import (
-	"fmt"
-
-	"ordeal/world"
-)
+import "ordeal/world"
 
 var leaderTransfers = Family{
 	Name: "transfer-leader", About: "leadership is transferred to another replica", Weight: 4,
@@ -20,21 +16,14 @@ type TransferLeader struct {
 	Region, To uint64
 }
 
-// Apply requests the transfer and waits briefly for the new leader.
-func (f TransferLeader) Apply(p world.Proc, t Target) (Evidence, error) {
-	before, ok := regionWithLeader(t, f.Region)
-	if !ok {
-		return skipped("no region has a known leader")
-	}
-	others := upOnly(t, without(before.stores(), []world.NodeID{before.Leader}))
-	if len(others) == 0 {
-		return skipped("region %d has no other replica that is up", before.ID)
-	}
+// apply requests the transfer and waits briefly for the new leader.
+func (f TransferLeader) apply(p world.Proc, t Target) (Evidence, error) {
+	before := selectRegionWithLeader(t, f.Region)
+	others := nonEmpty(upOnly(t, before.followers()),
+		"region %d has no other replica that is up", before.ID)
 	to := pick(others, f.To)
 	err := capability[Transfers](t).TransferLeader(p, before.ID, to)
-	if err != nil {
-		err = fmt.Errorf("transfer region %d from s%d to s%d: %w", before.ID, before.Leader, to, err)
-	}
+	err = wrapf(err, "transfer region %d from s%d to s%d", before.ID, before.Leader, to)
 	now, moved := awaitRegion(p, t, before.ID, err == nil, func(r Region) bool {
 		return r.Leader != 0 && r.Leader != before.Leader && r.Term >= before.Term
 	})

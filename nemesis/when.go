@@ -57,7 +57,7 @@ func (c *Condition) read(s *scanner) bool {
 	s.skipSpace()
 	if s.literal("region") {
 		c.SingleRegion = true
-		return s.literal("(") && s.number(&c.Region, ordinalRange) && s.literal(")")
+		return s.argument(&c.Region, ordinalRange)
 	}
 	return true
 }
@@ -109,9 +109,9 @@ type When struct {
 // whenMax is the upper bound on Within.
 const whenMax = time.Hour
 
-// Apply injects the inner fault immediately, without a match. It is [Run] that waits for the
+// apply injects the inner fault immediately, without a match. It is [Run] that waits for the
 // condition.
-func (f When) Apply(p world.Proc, t Target) (Evidence, error) { return f.Fault.Apply(p, t) }
+func (f When) apply(p world.Proc, t Target) (Evidence, error) { return f.Fault.apply(p, t) }
 
 // UnsupportedReason returns the reason why t cannot wait for the condition, or "" if it can.
 func (c Condition) UnsupportedReason(t Target) string {
@@ -151,30 +151,29 @@ func (t matchTarget) Regions() []Region {
 }
 
 // resolveMatch resolves a selector that refers to the match.
-func (sel Selector) resolveMatch(t Target) (nodes []world.NodeID, why string) {
+func (sel Selector) resolveMatch(t Target) world.NodeID {
 	s, ok := As[matchTarget](t)
 	if !ok {
-		return nil, fmt.Sprintf("%v is only valid in a fault with a \"when\" condition", sel)
+		skipf("%v is only valid in a fault with a \"when\" condition", sel)
 	}
 	if sel.Kind == SelectMatchedStore {
 		if s.match.Store == 0 {
-			return nil, "the triggering event has no store"
+			skipf("the triggering event has no store")
 		}
-		return []world.NodeID{s.match.Store}, ""
+		return s.match.Store
 	}
 	id := s.match.Region
 	if sel.Kind == SelectOtherLeader {
 		id = s.match.Other
 	}
 	if id == 0 {
-		return nil, fmt.Sprintf("the triggering event has no %v", sel)
+		skipf("the triggering event has no %v", sel)
 	}
-	for _, r := range regionsOf(t) {
-		if r.ID == id && r.Leader != 0 && t.Up(r.Leader) {
-			return []world.NodeID{r.Leader}, ""
-		}
+	r, _ := regionByID(t, id)
+	if r.Leader == 0 || !t.Up(r.Leader) {
+		skipf("region %d has no known leader", id)
 	}
-	return nil, fmt.Sprintf("region %d has no known leader", id)
+	return r.Leader
 }
 
 // Bounds on how long a generated fault waits for its condition.

@@ -25,7 +25,7 @@ var checkRollback = phaseCheck("region stays frozen on a store that missed the r
 func (r *run) mergeDuringSplit() {
 	if _, _, _, ok := r.neighbors(false); !ok {
 		// The halves of a split are on the same stores.
-		r.do("merges", pdLeaderTimeout, func(p world.Proc) { _, _ = nemesis.Split{}.Apply(p, r.cluster) })
+		r.do("merges", pdLeaderTimeout, func(p world.Proc) { _, _ = nemesis.Apply(p, r.cluster, nemesis.Split{}) })
 	}
 	source, target, _, ok := r.neighbors(false)
 	for i := 0; i < 3 && ok; i++ {

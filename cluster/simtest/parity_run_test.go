@@ -92,7 +92,7 @@ func (r *parityRun) partition(p world.Proc) {
 			First: nemesis.Stores(mask), Second: nemesis.Selector{Kind: nemesis.SelectRest},
 			PD: nemesis.SideBoth, Clients: nemesis.SideBoth,
 		}
-		_, err := cut.Apply(p, r.c)
+		_, err := nemesis.Apply(p, r.c, cut)
 		require.NoError(r.t, err)
 		r.pause(p, lastMin+time.Duration(p.Rand().Int64N(int64(lastSpread))))
 		r.c.HealNetwork()

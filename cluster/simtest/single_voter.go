@@ -107,7 +107,7 @@ func (r *run) removeVoters(id uint64) world.NodeID {
 			return 0
 		}
 		r.do("members", pdLeaderTimeout, func(p world.Proc) {
-			_, _ = nemesis.ConfChange{Kind: nemesis.ShrinkRegion, Region: uint64(at)}.Apply(p, r.cluster) // checked below
+			_, _ = nemesis.Apply(p, r.cluster, nemesis.ConfChange{Kind: nemesis.ShrinkRegion, Region: uint64(at)}) // checked below
 		})
 		now, _ := r.findRegion(id)
 		voters := slices.DeleteFunc(now.Peers, func(m nemesis.Peer) bool { return m.Learner })

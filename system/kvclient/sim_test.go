@@ -101,7 +101,7 @@ func (c *testCluster) changeTopology(p world.Proc) {
 	case 0, 1, 2:
 		_ = c.Split(p, randomKey(rnd))
 	case 3, 4:
-		_, _ = nemesis.Merge{Region: uint64(i), Right: rnd.IntN(2) == 0}.Apply(p, c.Sim)
+		_, _ = nemesis.Apply(p, c.Sim, nemesis.Merge{Region: uint64(i), Right: rnd.IntN(2) == 0})
 	case 5, 6:
 		_ = c.TransferLeader(p, r.ID, r.Peers[rnd.IntN(len(r.Peers))].Store)
 	case 7, 8:
