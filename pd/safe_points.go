@@ -23,10 +23,9 @@ const (
 
 func (m *Member) loadSafePoints() error {
 	m.safePoints = &pdpb.GCState{}
-	if raw, ok := m.rep.eng.Get(engine.PDKey(keySafePoints)); ok {
-		if err := proto.Unmarshal(raw, m.safePoints); err != nil {
-			return fmt.Errorf("decode safe points: %w", err)
-		}
+	raw, _ := m.rep.eng.Get(engine.PDKey(keySafePoints)) // a missing key decodes as the zero state
+	if err := proto.Unmarshal(raw, m.safePoints); err != nil {
+		return fmt.Errorf("decode safe points: %w", err)
 	}
 	return nil
 }

@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -93,32 +93,10 @@ func (r *RegionInfo) String() string {
 	if r.Leader != nil {
 		s += fmt.Sprintf(" leader=%d term=%d", r.LeaderStore(), r.Term)
 	}
-	stores := make([]string, 0, len(r.Pending)+len(r.Down))
-	for _, p := range r.Pending {
-		stores = append(stores, strconv.FormatUint(p.GetStoreId(), 10))
-	}
-	if len(stores) > 0 {
-		s += " pending=" + strings.Join(stores, ",")
-	}
-	stores = stores[:0]
-	for _, d := range r.Down {
-		stores = append(stores, strconv.FormatUint(d.GetPeer().GetStoreId(), 10))
-	}
-	if len(stores) > 0 {
-		s += " down=" + strings.Join(stores, ",")
-	}
-	if r.ApproximateSize > 0 {
-		s += fmt.Sprintf(" size=%d", r.ApproximateSize)
-	}
-	if r.ApproximateKeys > 0 {
-		s += fmt.Sprintf(" keys=%d", r.ApproximateKeys)
-	}
-	if r.Load.ReadBytes > 0 {
-		s += fmt.Sprintf(" read=%d", r.Load.ReadBytes)
-	}
-	if r.Load.WriteBytes > 0 {
-		s += fmt.Sprintf(" write=%d", r.Load.WriteBytes)
-	}
+	down := xslices.Map(r.Down, (*pdpb.PeerStats).GetPeer)
+	s += formatStores("pending", r.Pending) + formatStores("down", down)
+	s += formatCount("size", r.ApproximateSize) + formatCount("keys", r.ApproximateKeys)
+	s += formatCount("read", r.Load.ReadBytes) + formatCount("write", r.Load.WriteBytes)
 	return s
 }
 
@@ -161,4 +139,21 @@ func (r *RegionInfo) validate() error {
 func isPeer(m *metapb.Region, p *metapb.Peer) bool {
 	q := region.FindPeerByID(m, p.GetId())
 	return q != nil && q.GetStoreId() == p.GetStoreId()
+}
+
+// formatStores formats the stores of peers as " name=1,2", or returns "" if there are none.
+func formatStores(name string, peers []*metapb.Peer) string {
+	if len(peers) == 0 {
+		return ""
+	}
+	stores := xslices.Map(peers, func(p *metapb.Peer) string { return fmt.Sprint(p.GetStoreId()) })
+	return " " + name + "=" + strings.Join(stores, ",")
+}
+
+// formatCount formats n as " name=n", or returns "" if n is 0.
+func formatCount(name string, n uint64) string {
+	if n == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" %s=%d", name, n)
 }

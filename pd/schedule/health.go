@@ -18,12 +18,7 @@ func isHealthy(s *core.Snapshot, r *core.RegionInfo, p *metapb.Peer) bool {
 // allHealthy reports whether every peer of r is healthy. Schedulers leave other regions to the
 // checkers.
 func allHealthy(s *core.Snapshot, r *core.RegionInfo) bool {
-	for _, p := range r.Region.GetPeers() {
-		if !isHealthy(s, r, p) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(r.Region.GetPeers(), func(p *metapb.Peer) bool { return !isHealthy(s, r, p) })
 }
 
 func quorum(voters int) int { return voters/2 + 1 }

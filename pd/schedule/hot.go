@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -39,9 +40,7 @@ func (in Input) hotRegions(store uint64, roles []core.Role, load func(*core.Regi
 			return load(r) >= in.Rules.HotBytes && len(r.Region.GetPeers()) == in.Replicas && allHealthy(in.Snapshot, r)
 		})...)
 	}
-	slices.SortStableFunc(out, func(a, b *core.RegionInfo) int {
-		return -int(boolToInt(load(a) > load(b))) + int(boolToInt(load(a) < load(b)))
-	})
+	slices.SortStableFunc(out, func(a, b *core.RegionInfo) int { return cmp.Compare(load(b), load(a)) })
 	return out
 }
 
@@ -64,7 +63,7 @@ func (in Input) balanceReads() *Operator {
 				continue
 			}
 			reason := fmt.Sprintf("read load %d B/s, s%d serves %d B/s more than s%d", read(r), from.ID(), diff, to.ID())
-			if op := in.planTransfer([]*core.RegionInfo{r}, KindHotRegion, from.ID(), to.ID(), reason); op != nil {
+			if op := in.planTransfer(r, KindHotRegion, from.ID(), to.ID(), reason); op != nil {
 				return op
 			}
 		}

@@ -2,12 +2,10 @@ package schedule
 
 import (
 	"fmt"
-	"strings"
 
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
-	"ordeal/internal/xslices"
 	"ordeal/pd/core"
 )
 
@@ -15,12 +13,11 @@ import (
 // that the operator is stale.
 type rangeChanger interface{ reshapes() }
 
-// SplitRegion is a step that splits a region at Keys or, if Keys is empty, at a key chosen by its
-// leader. It is done when the version has increased.
+// SplitRegion is a step that splits a region at a key chosen by its leader. It is done when the
+// version has increased.
 type SplitRegion struct {
 	// Version is the region's version when the operator was created.
 	Version uint64
-	Keys    [][]byte
 	// BytesMin and KeysMin are the split thresholds. They are 0 if disabled or if the region is
 	// split for another reason. The reported size may be an overestimate; the step is canceled if
 	// the region turns out to be below the thresholds.
@@ -30,13 +27,7 @@ type SplitRegion struct {
 func (SplitRegion) reshapes() {}
 
 // String returns a description of the step.
-func (sr SplitRegion) String() string {
-	if len(sr.Keys) == 0 {
-		return "split in the middle"
-	}
-	keys := xslices.Map(sr.Keys, region.FormatKey)
-	return "split at " + strings.Join(keys, ", ")
-}
+func (SplitRegion) String() string { return "split in the middle" }
 
 // Done reports whether the region's version has increased.
 func (sr SplitRegion) Done(r *core.RegionInfo) bool {
@@ -59,11 +50,8 @@ func (sr SplitRegion) CheckInProgress(_ *core.Snapshot, r *core.RegionInfo) stri
 
 func (SplitRegion) confChanges(*core.RegionInfo) uint64 { return 0 }
 
-func (sr SplitRegion) writeCommand(_ *core.RegionInfo, cmd *pdpb.RegionHeartbeatResponse) bool {
+func (SplitRegion) writeCommand(_ *core.RegionInfo, cmd *pdpb.RegionHeartbeatResponse) bool {
 	cmd.SplitRegion = &pdpb.SplitRegion{Policy: pdpb.CheckPolicy_APPROXIMATE}
-	if len(sr.Keys) > 0 {
-		cmd.SplitRegion = &pdpb.SplitRegion{Policy: pdpb.CheckPolicy_USEKEY, Keys: sr.Keys}
-	}
 	return true
 }
 

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"fmt"
 	"time"
 
 	"ordeal/world"
@@ -14,79 +15,66 @@ type Rate struct {
 	Burst int
 }
 
-// bucket holds a store's tokens for one kind of change.
-type bucket struct {
-	// fullAt is the time at which the bucket will be full again. Taking a token postpones it.
-	fullAt world.Time
+// buckets holds the tokens of all stores for one kind of change.
+type buckets struct {
+	Rate
+	// change names the kind of change in messages.
+	change string
+	// fullAt maps each store to the time at which its bucket will be full again. Taking a token
+	// postpones that time.
+	fullAt map[uint64]world.Time
 }
 
-// hasTokens reports whether n tokens are available at now. A full bucket always allows the request;
-// otherwise a request larger than the burst could never proceed.
-func (b bucket) hasTokens(r Rate, n int, now world.Time) bool {
-	if r.Every == 0 || n == 0 {
-		return true
+// exhaustedReason returns the reason why a store has no token at now, or "" if it has one.
+func (b *buckets) exhaustedReason(store uint64, now world.Time) string {
+	if b.Every == 0 || b.fullAt[store].Sub(now) <= time.Duration(max(b.Burst, 1)-1)*b.Every {
+		return ""
 	}
-	missing := max(b.fullAt.Sub(now), 0)
-	return missing == 0 || missing+time.Duration(n)*r.Every <= time.Duration(max(r.Burst, 1))*r.Every
-}
-
-func (b bucket) take(r Rate, n int, now world.Time) bucket {
-	b.fullAt = max(b.fullAt, now).Add(time.Duration(n) * r.Every)
-	return b
+	return "reached its rate limit for " + b.change
 }
 
 // storeLimiter limits the rate at which peers are added to and removed from each store, since the
 // resulting disk and network load may outlast the operator.
-type storeLimiter struct {
-	add, remove Rate
-	adds        map[uint64]bucket
-	removes     map[uint64]bucket
-}
+type storeLimiter struct{ adds, removes buckets }
 
 func newStoreLimiter(add, remove Rate) storeLimiter {
-	return storeLimiter{add: add, remove: remove, adds: map[uint64]bucket{}, removes: map[uint64]bucket{}}
+	return storeLimiter{
+		adds:    buckets{add, "adding peers", map[uint64]world.Time{}},
+		removes: buckets{remove, "removing peers", map[uint64]world.Time{}},
+	}
 }
 
-// forEachCost calls fn with the tokens that each of o's steps needs, in step order.
-func (o *Operator) forEachCost(fn func(store uint64, adds, removes int)) {
+// costOf returns the buckets and the store from which a step takes a token, or nil if it needs none.
+func (l *storeLimiter) costOf(step Step) (*buckets, uint64) {
+	switch s := step.(type) {
+	case AddPeer:
+		return &l.adds, s.Store
+	case AddLearner:
+		return &l.adds, s.Store
+	case RemovePeer:
+		return &l.removes, s.Store
+	}
+	return nil, 0
+}
+
+// exhaustedReason names the first store that has no token for o, or returns "" if all have one.
+// Repairs need no tokens.
+func (l *storeLimiter) exhaustedReason(o *Operator) string {
 	for _, step := range o.Steps {
-		switch s := step.(type) {
-		case AddPeer:
-			fn(s.Store, 1, 0)
-		case AddLearner:
-			fn(s.Store, 1, 0)
-		case RemovePeer:
-			fn(s.Store, 0, 1)
+		if b, store := l.costOf(step); b != nil && o.Kind.Priority() != PriorityRepair {
+			if reason := b.exhaustedReason(store, o.Start); reason != "" {
+				return fmt.Sprintf("s%d %s", store, reason)
+			}
 		}
 	}
-}
-
-// findExhaustedStore returns the first store that has too few tokens for o and the kind of token, or 0 if all
-// have enough. Repairs need no tokens.
-func (l *storeLimiter) findExhaustedStore(o *Operator) (store uint64, what string) {
-	if o.Kind.Priority() == PriorityRepair {
-		return 0, ""
-	}
-	o.forEachCost(func(id uint64, adds, removes int) {
-		switch {
-		case store != 0:
-		case !l.adds[id].hasTokens(l.add, adds, o.Start):
-			store, what = id, "adding peers"
-		case !l.removes[id].hasTokens(l.remove, removes, o.Start):
-			store, what = id, "removing peers"
-		}
-	})
-	return store, what
+	return ""
 }
 
 // takeTokens takes the tokens for o. Repairs also consume tokens, and may overdraw a bucket.
 func (l *storeLimiter) takeTokens(o *Operator) {
-	o.forEachCost(func(id uint64, adds, removes int) {
-		if adds > 0 && l.add.Every > 0 {
-			l.adds[id] = l.adds[id].take(l.add, adds, o.Start)
+	for _, step := range o.Steps {
+		if b, store := l.costOf(step); b != nil {
+			b.fullAt[store] = max(b.fullAt[store], o.Start).Add(b.Every)
 		}
-		if removes > 0 && l.remove.Every > 0 {
-			l.removes[id] = l.removes[id].take(l.remove, removes, o.Start)
-		}
-	})
+	}
 }
