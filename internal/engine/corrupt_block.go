@@ -2,7 +2,6 @@ package engine
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -42,7 +41,7 @@ func (d *SimDisk) CorruptBlock(n uint64, match func(*Block) bool) (*Block, error
 		return nil, err
 	}
 	b := found[world.Pick(n, len(found))]
-	d.fs.flipLowBit(b.Table, (b.From+b.To)/2)
+	d.fs.flipBit(b.Table, (b.From+b.To)/2, 0)
 	return b, nil
 }
 
@@ -73,7 +72,7 @@ func (d *SimDisk) CorruptKey(key []byte) error {
 		return fmt.Errorf("corrupt disk: no table contains key %x", key)
 	}
 	for _, b := range found {
-		d.fs.flipLowBit(b.Table, (b.From+b.To)/2)
+		d.fs.flipBit(b.Table, (b.From+b.To)/2, 0)
 	}
 	return nil
 }
@@ -107,7 +106,11 @@ func (d *SimDisk) findBlocks(match func(*Engine, *Block) bool) (found []*Block, 
 			if t.Virtual {
 				continue
 			}
-			blocks, err := d.dataBlocks(t)
+			var blocks []*Block
+			err := withTable(d.fs, simDir+"/"+tableName(t), sstable.IterOptions{}, func(r *sstable.Reader, it sstable.Iterator) (err error) {
+				blocks, err = dataBlocks(tableName(t), r, it)
+				return err
+			})
 			if err != nil && !pebble.IsCorruptionError(err) {
 				return nil, fmt.Errorf("corrupt disk: table %s: %w", tableName(t), err)
 			}
@@ -122,13 +125,8 @@ func (d *SimDisk) findBlocks(match func(*Engine, *Block) bool) (found []*Block, 
 const blockTrailer = 5
 
 // dataBlocks returns the data blocks of a table. If a block is corrupt, it returns the preceding
-// blocks and an error.
-func (d *SimDisk) dataBlocks(t pebble.SSTableInfo) (found []*Block, err error) {
-	r, err := openTable(d.fs, simDir+"/"+tableName(t))
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
+// blocks, and the iterator has an error.
+func dataBlocks(table string, r *sstable.Reader, it sstable.Iterator) (found []*Block, err error) {
 	layout, err := r.Layout()
 	if err != nil {
 		return nil, err
@@ -139,11 +137,6 @@ func (d *SimDisk) dataBlocks(t pebble.SSTableInfo) (found []*Block, err error) {
 	for i, h := range layout.Data {
 		at[h.Offset+h.Length+blockTrailer] = i
 	}
-	it, err := r.NewPointIter(context.Background(), sstable.IterOptions{})
-	if err != nil {
-		return nil, err
-	}
-	defer it.Close()
 	var b *Block
 	for kv := it.First(); kv != nil; kv = it.Next() {
 		key := bytes.Clone(kv.K.UserKey)
@@ -153,7 +146,7 @@ func (d *SimDisk) dataBlocks(t pebble.SSTableInfo) (found []*Block, err error) {
 		}
 		h := layout.Data[at[upTo]]
 		if b == nil || b.From != int(h.Offset) {
-			next := &Block{Table: tableName(t), From: int(h.Offset), To: int(h.Offset + h.Length), First: key}
+			next := &Block{Table: table, From: int(h.Offset), To: int(h.Offset + h.Length), First: key}
 			if b != nil {
 				b.Before, next.After = key, b.Last
 			}
@@ -162,11 +155,8 @@ func (d *SimDisk) dataBlocks(t pebble.SSTableInfo) (found []*Block, err error) {
 		}
 		b.Last, b.keys = key, append(b.keys, key)
 	}
-	return found, it.Error()
+	return found, nil
 }
-
-// flipLowBit inverts one bit of a file, on disk and for all open handles.
-func (fs *crashFS) flipLowBit(name string, at int) { fs.flipBit(name, at, 0) }
 
 // flipBit inverts the given bit (0 to 7) of the byte at offset at.
 func (fs *crashFS) flipBit(name string, at int, bit uint) {

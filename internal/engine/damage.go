@@ -2,7 +2,6 @@ package engine
 
 import (
 	"bytes"
-	"context"
 	"path/filepath"
 	"slices"
 	"sync" //tidy:sync Pebble reports compactions from its own goroutines
@@ -140,17 +139,9 @@ func (e *Engine) Affects(d Damage, start, end []byte) bool {
 
 // readTable reads the keys of a table in [start, end), bypassing Pebble's cache.
 func readTable(fs vfs.FS, path string, start, end []byte) error {
-	r, err := openTable(fs, path)
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	it, err := r.NewPointIter(context.Background(), sstable.IterOptions{Lower: start, Upper: end})
-	if err != nil {
-		return err
-	}
-	defer it.Close()
-	for kv := it.First(); kv != nil; kv = it.Next() {
-	}
-	return it.Error()
+	return withTable(fs, path, sstable.IterOptions{Lower: start, Upper: end}, func(_ *sstable.Reader, it sstable.Iterator) error {
+		for kv := it.First(); kv != nil; kv = it.Next() {
+		}
+		return nil
+	})
 }

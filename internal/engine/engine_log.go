@@ -221,15 +221,12 @@ func (l *engineLog) iterate(from, to position, reverse bool) (next func() (key, 
 		if reverse {
 			i = len(runs) - 1
 		}
-		r, at := &runs[i], 0
-		if reverse {
-			at = len(r.entries) - 1
-		}
-		e, region := r.entries[at], r.region
-		if reverse {
-			r.entries = r.entries[:at]
+		r, region := &runs[i], runs[i].region
+		var e entry
+		if last := len(r.entries) - 1; reverse {
+			e, r.entries = r.entries[last], r.entries[:last]
 		} else {
-			r.entries = r.entries[1:]
+			e, r.entries = r.entries[0], r.entries[1:]
 		}
 		if len(r.entries) == 0 {
 			runs = slices.Delete(runs, i, i+1)

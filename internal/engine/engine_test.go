@@ -280,3 +280,14 @@ func (e *Engine) ReverseScan(start, end []byte, fn func(key, value []byte) bool)
 		panic(err)
 	}
 }
+
+// Hash returns the hash (see [Hasher]) and the number of the pairs in [start, end). The bounds are
+// as for Scan.
+func (e *Engine) Hash(start, end []byte) (hash uint64, pairs int) {
+	h := NewHasher()
+	e.Scan(start, end, func(k, v []byte) bool {
+		h.Add(k, v)
+		return true
+	})
+	return h.Sum(), h.Pairs()
+}

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -94,32 +95,35 @@ func tableName(t pebble.SSTableInfo) string { return fmt.Sprintf("%v.sst", t.Bac
 
 // checkSeek runs seek on a table and returns the iterator's error.
 func (e *Engine) checkSeek(t pebble.SSTableInfo, seek func(sstable.Iterator)) error {
-	r, err := openTable(e.fs, e.fs.PathJoin(e.dir, tableName(t)))
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	it, err := r.NewPointIter(context.Background(), sstable.IterOptions{})
-	if err != nil {
-		return err
-	}
-	defer it.Close()
-	seek(it)
-	return it.Error()
+	return withTable(e.fs, e.fs.PathJoin(e.dir, tableName(t)), sstable.IterOptions{}, func(_ *sstable.Reader, it sstable.Iterator) error {
+		seek(it)
+		return nil
+	})
 }
 
-// openTable opens a table, bypassing Pebble's cache.
-func openTable(fs vfs.FS, path string) (*sstable.Reader, error) {
+// withTable opens a table, bypassing Pebble's cache, and calls read with an iterator over it. It
+// returns the error of read, or else that of the iterator.
+func withTable(fs vfs.FS, path string, bounds sstable.IterOptions, read func(*sstable.Reader, sstable.Iterator) error) error {
 	f, err := fs.Open(path)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	readable, err := sstable.NewSimpleReadable(f)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	opts := &pebble.Options{}
 	setCommonOptions(opts, &damageTracker{})
 	opts.EnsureDefaults()
-	return sstable.NewReader(context.Background(), readable, opts.MakeReaderOptions())
+	r, err := sstable.NewReader(context.Background(), readable, opts.MakeReaderOptions())
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	it, err := r.NewPointIter(context.Background(), bounds)
+	if err != nil {
+		return err
+	}
+	defer it.Close()
+	return cmp.Or(read(r, it), it.Error())
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // Hasher computes the xxHash64 of a sequence of pairs. Given pairs in key order, it produces the
-// same hash as [Engine.Hash]. Lengths are hashed too, so that "ab"="c" and "a"="bc" differ.
+// same hash as [View.Hash]. Lengths are hashed too, so that "ab"="c" and "a"="bc" differ.
 type Hasher struct {
 	digest xxhash.Digest
 	pairs  int
@@ -39,14 +39,3 @@ func (h *Hasher) Sum() uint64 { return h.digest.Sum64() }
 
 // Pairs returns the number of pairs added.
 func (h *Hasher) Pairs() int { return h.pairs }
-
-// Hash returns the hash (see [Hasher]) and the number of the pairs in [start, end). The bounds are
-// as for Scan.
-func (e *Engine) Hash(start, end []byte) (hash uint64, pairs int) {
-	h := NewHasher()
-	e.Scan(start, end, func(k, v []byte) bool {
-		h.Add(k, v)
-		return true
-	})
-	return h.Sum(), h.Pairs()
-}

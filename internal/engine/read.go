@@ -221,18 +221,11 @@ func corruptionOrPanic(err error, format string, args ...any) *CorruptError {
 	panic(&FailedError{Op: fmt.Sprintf(format, args...), Cause: err})
 }
 
-// effectiveEnd returns end if it is not empty, and otherwise spaceEnd(start).
+// effectiveEnd returns end if it is not empty, and otherwise the first key after start's key space,
+// or nil if there is none.
 func effectiveEnd(start, end []byte) []byte {
-	if len(end) == 0 {
-		return spaceEnd(start)
+	if len(end) > 0 {
+		return end
 	}
-	return end
-}
-
-// spaceEnd returns the first key after start's key space, or nil if there is none.
-func spaceEnd(start []byte) []byte {
-	if len(start) == 0 {
-		return nil
-	}
-	return successor(slices.Clone(start[:1]))
+	return successor(slices.Clone(start[:min(1, len(start))]))
 }

@@ -107,7 +107,8 @@ func (v *View) Scan(start, end []byte, fn func(key, value []byte) bool) error {
 	return nil
 }
 
-// Hash is like [Engine.Hash], but reads the view.
+// Hash returns the hash (see [Hasher]) and the number of the pairs in [start, end). The bounds are
+// as for Scan.
 func (v *View) Hash(start, end []byte) (hash uint64, pairs int, err error) {
 	h := NewHasher()
 	err = v.Scan(start, end, func(key, value []byte) bool {

@@ -8,7 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
-	"runtime"
+	"slices"
 	"strings"
 )
 
@@ -57,20 +57,13 @@ func readModulePath(dir string) (string, error) {
 // Toolchain returns the path of the go command, searching PATH, then GOROOT, then /usr/local/go.
 // Programs started by go run or go test get the go command that started them.
 func Toolchain() (goBin string, err error) {
-	if found, err := exec.LookPath("go"); err == nil {
-		return filepath.Abs(found)
+	candidates := []string{"go", "/usr/local/go/bin/go"}
+	if root := os.Getenv("GOROOT"); root != "" {
+		candidates = slices.Insert(candidates, 1, filepath.Join(root, "bin", "go"))
 	}
-	name := "go"
-	if runtime.GOOS == "windows" {
-		name = "go.exe"
-	}
-	for _, root := range []string{os.Getenv("GOROOT"), "/usr/local/go"} {
-		if root == "" {
-			continue
-		}
-		candidate := filepath.Join(root, "bin", name)
-		if info, err := os.Stat(candidate); err == nil && info.Mode().IsRegular() {
-			return candidate, nil
+	for _, candidate := range candidates {
+		if found, err := exec.LookPath(candidate); err == nil {
+			return filepath.Abs(found)
 		}
 	}
 	return "", errors.New("no go command on PATH or in GOROOT: compiling planted bugs requires Go (https://go.dev/dl)")

@@ -7,16 +7,9 @@ import "ordeal/internal/proto/metapb"
 // A request without an epoch is rejected unless neither is set. The checked fields must be equal: a
 // request with a newer epoch is also rejected, because this replica is behind its sender.
 func CheckEpoch(req, cur *metapb.RegionEpoch, checkConfVer, checkVersion bool) bool {
-	if !checkConfVer && !checkVersion {
-		return true
-	}
-	if req == nil {
-		return false
-	}
-	if checkConfVer && req.GetConfVer() != cur.GetConfVer() {
-		return false
-	}
-	return !checkVersion || req.GetVersion() == cur.GetVersion()
+	confVerOK := !checkConfVer || req != nil && req.GetConfVer() == cur.GetConfVer()
+	versionOK := !checkVersion || req != nil && req.GetVersion() == cur.GetVersion()
+	return confVerOK && versionOK
 }
 
 // IsEpochStale reports whether a is older than b in version or in conf_ver. Two epochs of the same

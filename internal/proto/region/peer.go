@@ -9,23 +9,17 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/xslices"
 )
 
 // FindPeer returns r's peer on a store, or nil. A region has at most one peer on each store.
 func FindPeer(r *metapb.Region, storeID uint64) *metapb.Peer {
-	return findPeer(r, func(p *metapb.Peer) bool { return p.GetStoreId() == storeID })
+	return xslices.Find(r.GetPeers(), func(p *metapb.Peer) bool { return p.GetStoreId() == storeID })
 }
 
 // FindPeerByID returns r's peer with the given ID, or nil.
 func FindPeerByID(r *metapb.Region, peerID uint64) *metapb.Peer {
-	return findPeer(r, func(p *metapb.Peer) bool { return p.GetId() == peerID })
-}
-
-func findPeer(r *metapb.Region, match func(*metapb.Peer) bool) *metapb.Peer {
-	if i := slices.IndexFunc(r.GetPeers(), match); i >= 0 {
-		return r.GetPeers()[i]
-	}
-	return nil
+	return xslices.Find(r.GetPeers(), func(p *metapb.Peer) bool { return p.GetId() == peerID })
 }
 
 // RemovePeer removes the peer on a store from r and returns it, or nil if there is none. It
@@ -41,7 +35,7 @@ func RemovePeer(r *metapb.Region, storeID uint64) *metapb.Peer {
 // IsJoint reports whether r is in a joint configuration, in which decisions need a majority of both
 // the old and the new voters. Such a region always has an incoming or demoting voter.
 func IsJoint(r *metapb.Region) bool {
-	return findPeer(r, func(p *metapb.Peer) bool {
+	return xslices.Find(r.GetPeers(), func(p *metapb.Peer) bool {
 		return p.GetRole() == metapb.PeerRole_IncomingVoter || p.GetRole() == metapb.PeerRole_DemotingVoter
 	}) != nil
 }
@@ -64,12 +58,7 @@ func CountVoters(r *metapb.Region) int {
 }
 
 // Clone returns a deep copy of r, or nil if r is nil.
-func Clone(r *metapb.Region) *metapb.Region {
-	if r == nil {
-		return nil
-	}
-	return proto.CloneOf(r)
-}
+func Clone(r *metapb.Region) *metapb.Region { return proto.CloneOf(r) }
 
 // Format returns a compact description of a region for logs, errors and golden files, such as
 //
@@ -80,10 +69,7 @@ func Format(r *metapb.Region) string {
 	if r == nil {
 		return "no region"
 	}
-	peers := make([]string, len(r.GetPeers()))
-	for i, p := range r.GetPeers() {
-		peers[i] = FormatPeer(p)
-	}
+	peers := xslices.Map(r.GetPeers(), FormatPeer)
 	e := r.GetRegionEpoch()
 	return fmt.Sprintf("r%d [%s,%s) v%d c%d {%s}", r.GetId(), FormatKey(r.GetStartKey()), FormatKey(r.GetEndKey()),
 		e.GetVersion(), e.GetConfVer(), strings.Join(peers, ","))
