@@ -15,12 +15,10 @@ import (
 // incarnation is a node from one boot to the next crash: its actors, disk queue, listener and
 // connections.
 type incarnation struct {
-	w      *World
-	node   world.Node
-	cancel context.CancelFunc
-	ctx    context.Context
-	// stop is closed when the incarnation ends.
-	stop    <-chan struct{}
+	w       *World
+	node    world.Node
+	cancel  context.CancelFunc
+	ctx     context.Context // done when the incarnation ends
 	wg      sync.WaitGroup
 	actors  []*actor
 	disk    *diskQueue
@@ -43,7 +41,6 @@ func startIncarnation(w *World, node world.Node, boots uint64) (*incarnation, er
 	}
 	l.ln = ln
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	l.stop = l.ctx.Done()
 	envs := make([]world.Env, node.Actors)
 	for i := range envs {
 		envs[i] = world.Env{

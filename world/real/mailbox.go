@@ -1,6 +1,7 @@
 package real
 
 import (
+	"slices"
 	"sync"
 
 	"ordeal/world"
@@ -16,7 +17,6 @@ type mailbox struct {
 
 	mu      sync.Mutex
 	events  []world.Event
-	head    int
 	bounded int
 	closed  bool
 }
@@ -27,13 +27,12 @@ func newMailbox(sharedMax int) *mailbox {
 
 // put appends an event. It returns false if the mailbox is full or closed.
 func (m *mailbox) put(e world.Event) bool {
-	bounded := e.Kind == world.EventMessage || e.Kind == world.EventRequest
 	m.mu.Lock()
-	if m.closed || (bounded && m.bounded >= m.boundedMax) {
+	if m.closed || isBounded(e) && m.bounded >= m.boundedMax {
 		m.mu.Unlock()
 		return false
 	}
-	if bounded {
+	if isBounded(e) {
 		m.bounded++
 	}
 	m.events = append(m.events, e)
@@ -42,29 +41,24 @@ func (m *mailbox) put(e world.Event) bool {
 	return true
 }
 
+func isBounded(e world.Event) bool {
+	return e.Kind == world.EventMessage || e.Kind == world.EventRequest
+}
+
 // take moves up to n events to the end of buf. If more are waiting it leaves a token in notify.
 func (m *mailbox) take(buf []world.Event, n int) []world.Event {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for ; n > 0 && m.head < len(m.events); n-- {
-		e := m.events[m.head]
-		m.events[m.head] = world.Event{}
-		m.head++
-		if e.Kind == world.EventMessage || e.Kind == world.EventRequest {
+	taken := m.events[:min(n, len(m.events))]
+	for _, e := range taken {
+		if isBounded(e) {
 			m.bounded--
 		}
-		buf = append(buf, e)
 	}
-	if m.head == len(m.events) {
-		m.events, m.head = m.events[:0], 0
-		return buf
+	buf = append(buf, taken...)
+	if m.events = slices.Delete(m.events, 0, len(taken)); len(m.events) > 0 {
+		wake(m.notify)
 	}
-	if m.head > len(m.events)/2 {
-		kept := copy(m.events, m.events[m.head:])
-		clear(m.events[kept:])
-		m.events, m.head = m.events[:kept], 0
-	}
-	wake(m.notify)
 	return buf
 }
 
@@ -73,5 +67,5 @@ func (m *mailbox) close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.closed = true
-	m.events, m.head, m.bounded = nil, 0, 0
+	m.events, m.bounded = nil, 0
 }

@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"time"
 )
@@ -29,16 +30,9 @@ const (
 	Node
 )
 
-var rolesByName = map[string]Role{"read": Read, "write": Write, "administer": Administer, "node": Node}
+var roleNames = []string{None: "none", Read: "read", Write: "write", Administer: "administer", Node: "node"}
 
-func (r Role) String() string {
-	for name, role := range rolesByName {
-		if role == r {
-			return name
-		}
-	}
-	return "none"
-}
+func (r Role) String() string { return roleNames[r] }
 
 // RoleOf returns the highest role in the peer's certificate, or None if there is no verified
 // certificate.
@@ -52,7 +46,7 @@ func RoleOf(state *tls.ConnectionState) Role {
 func certRole(cert *x509.Certificate) Role {
 	best := None
 	for _, unit := range cert.Subject.OrganizationalUnit {
-		best = max(best, rolesByName[unit])
+		best = max(best, Role(slices.Index(roleNames, unit)))
 	}
 	return best
 }

@@ -22,13 +22,3 @@ func (w *World) Forward(from, to world.Addr, payload []byte) {
 		kind: KindMessage, src: w.node(from.Node), to: w.node(to.Node), actor: to.Actor, from: from, payload: payload, sum: w.payloadHash(payload),
 	})
 }
-
-// applyFilter applies the filter to a message. ok is false if the filter dropped it.
-func (w *World) applyFilter(from world.Addr, s *world.Send, sum *uint64) (ok bool) {
-	if w.filter == nil || from.Node == s.To.Node {
-		return true
-	}
-	s.Payload = w.filter(from, s.To, s.Payload)
-	*sum = w.payloadHash(s.Payload)
-	return s.Payload != nil
-}

@@ -316,8 +316,11 @@ func (w *World) applyEffects(n *node, actorID uint16, out *world.Effects) {
 // send puts a one-way message on the network.
 func (w *World) send(n *node, actorID uint16, s world.Send, sum uint64) {
 	from := world.Addr{Node: n.id, Actor: actorID}
-	if !w.applyFilter(from, &s, &sum) {
-		return
+	if w.filter != nil && n.id != s.To.Node {
+		if s.Payload = w.filter(from, s.To, s.Payload); s.Payload == nil {
+			return
+		}
+		sum = w.payloadHash(s.Payload)
 	}
 	w.transmit(&event{
 		kind: KindMessage, src: n, to: w.node(s.To.Node), actor: s.To.Actor, from: from, payload: s.Payload, sum: sum,

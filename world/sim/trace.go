@@ -82,38 +82,13 @@ type TraceEvent struct {
 }
 
 // String formats the event as one line without a trailing newline.
-func (e TraceEvent) String() string { return string(e.append(nil)) }
-
-func (e TraceEvent) append(b []byte) []byte {
-	b = strconv.AppendUint(b, e.N, 10)
-	b = append(b, ' ')
-	b = strconv.AppendInt(b, int64(e.Time), 10)
-	b = append(b, ' ')
-	b = append(b, e.Kind.String()...)
-	b = append(b, ' ')
-	b = appendAddr(b, world.Addr{Node: e.Node, Actor: e.Actor})
-	b = append(b, " from="...)
-	b = appendAddr(b, e.From)
-	b = append(b, " ref="...)
-	b = strconv.AppendUint(b, e.Ref, 10)
-	b = append(b, " len="...)
-	b = strconv.AppendInt(b, int64(e.Len), 10)
-	b = append(b, " hash="...)
-	return strconv.AppendUint(b, e.Hash, 16)
-}
-
-func appendAddr(b []byte, a world.Addr) []byte {
-	b = strconv.AppendUint(b, uint64(a.Node), 10)
-	b = append(b, '/')
-	return strconv.AppendUint(b, uint64(a.Actor), 10)
+func (e TraceEvent) String() string {
+	return fmt.Sprintf("%d %d %s %s from=%s ref=%d len=%d hash=%x",
+		e.N, e.Time, e.Kind, world.Addr{Node: e.Node, Actor: e.Actor}, e.From, e.Ref, e.Len, e.Hash)
 }
 
 // Recorder writes a trace with one line per event, so that two runs can be compared.
-type Recorder struct {
-	w    *bufio.Writer
-	line []byte
-	err  error
-}
+type Recorder struct{ w *bufio.Writer }
 
 // NewRecorder returns a Recorder that writes to w. Use its Record method as Config.OnEvent, and
 // call Flush at the end.
@@ -122,21 +97,12 @@ func NewRecorder(w io.Writer) *Recorder {
 }
 
 // Record writes one event. After a write error it does nothing, and Flush returns the error.
-func (r *Recorder) Record(e TraceEvent) {
-	if r.err != nil {
-		return
-	}
-	r.line = append(e.append(r.line[:0]), '\n')
-	_, r.err = r.w.Write(r.line)
-}
+func (r *Recorder) Record(e TraceEvent) { fmt.Fprintln(r.w, e) }
 
 // Flush writes buffered events and returns the first write error.
 func (r *Recorder) Flush() error {
-	if r.err == nil {
-		r.err = r.w.Flush()
-	}
-	if r.err != nil {
-		return fmt.Errorf("write trace: %w", r.err)
+	if err := r.w.Flush(); err != nil {
+		return fmt.Errorf("write trace: %w", err)
 	}
 	return nil
 }
