@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 )
 
@@ -80,10 +81,9 @@ func (t *TxnClient) Delete(key []byte) (*ordealpb.ServedAt, error) {
 
 // BatchPutPart writes all pairs in one transaction.
 func (t *TxnClient) BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error) {
-	all := make([]*kvrpcpb.Mutation, len(pairs))
-	for i, p := range pairs {
-		all[i] = &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: p.GetKey(), Value: p.GetValue()}
-	}
+	all := xslices.Map(pairs, func(p *kvrpcpb.KvPair) *kvrpcpb.Mutation {
+		return &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: p.GetKey(), Value: p.GetValue()}
+	})
 	if err := t.write(all...); err != nil {
 		return 0, err
 	}

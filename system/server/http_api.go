@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -32,13 +33,13 @@ func (svc *pdService) registerHTTP(mux *http.ServeMux) {
 		"GET /pd/api/v1/leader":                  svc.showLeader,
 		"GET /pd/api/v1/health":                  svc.showHealth,
 		"GET /pd/api/v1/stores":                  svc.showStores,
-		"GET /pd/api/v1/store/{id}":              svc.showStore,
-		"DELETE /pd/api/v1/store/{id}":           svc.removeStore,
+		"GET /pd/api/v1/store/{id}":              withPathID(svc.store),
+		"DELETE /pd/api/v1/store/{id}":           withPathID(svc.removeStore),
 		"GET /pd/api/v1/regions":                 svc.showRegions,
-		"GET /pd/api/v1/region/id/{id}":          svc.showRegion,
+		"GET /pd/api/v1/region/id/{id}":          withPathID(svc.showRegion),
 		"GET /pd/api/v1/region/key/{key}":        svc.showRegionByKey,
 		addOperatorRoute:                         svc.addOperator,
-		"DELETE /pd/api/v1/operators/{id}":       svc.cancelOperator,
+		"DELETE /pd/api/v1/operators/{id}":       withPathID(svc.cancelOperator),
 		"GET /pd/api/v1/min-resolved-ts":         svc.showMinResolvedTS,
 		"GET /pd/api/v1/schedulers":              svc.showSchedulers,
 		"POST /pd/api/v1/schedulers":             svc.addScheduler,
@@ -60,9 +61,8 @@ func (svc *pdService) jsonHandler(show func(*http.Request) (any, error)) http.Ha
 		ctx, cancel := context.WithTimeout(r.Context(), tikvrpc.LeaderTimeout)
 		defer cancel()
 		result, err := show(r.WithContext(ctx))
-		var httpErr *httpError
-		switch {
-		case errors.As(err, &httpErr):
+		switch httpErr, ok := errors.AsType[*httpError](err); {
+		case ok:
 			writeJSON(w, httpErr.status, httpErr.text)
 		case err != nil:
 			writeJSON(w, http.StatusServiceUnavailable, err.Error())
@@ -98,12 +98,15 @@ func headerError(header *pdpb.ResponseHeader) error {
 	return &httpError{http.StatusBadRequest, e.GetMessage()}
 }
 
-func parsePathID(r *http.Request, name string) (uint64, error) {
-	n, err := strconv.ParseUint(r.PathValue(name), 10, 64)
-	if err != nil {
-		return 0, &httpError{http.StatusBadRequest, strconv.Quote(r.PathValue(name)) + " is not a valid " + name + ": want a number"}
+// withPathID returns a handler that passes the number in the path's {id} to show.
+func withPathID[R any](show func(context.Context, uint64) (R, error)) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
+		if err != nil {
+			return nil, &httpError{http.StatusBadRequest, strconv.Quote(r.PathValue("id")) + " is not a valid id: want a number"}
+		}
+		return show(r.Context(), id)
 	}
-	return n, nil
 }
 
 func (svc *pdService) showCluster(r *http.Request) (any, error) {
@@ -170,20 +173,9 @@ func (svc *pdService) showStores(r *http.Request) (any, error) {
 	return map[string]any{"count": len(all), "stores": all}, nil
 }
 
-func (svc *pdService) showStore(r *http.Request) (any, error) {
-	id, err := parsePathID(r, "id")
-	if err != nil {
-		return nil, err
-	}
-	return svc.store(r.Context(), id)
-}
-
 func (svc *pdService) store(ctx context.Context, id uint64) (*storeJSON, error) {
 	got, err := svc.getStore(ctx, &pdpb.GetStoreRequest{StoreId: id})
-	if err == nil {
-		err = headerError(got.GetHeader())
-	}
-	if err != nil {
+	if err := cmp.Or(err, headerError(got.GetHeader())); err != nil {
 		return nil, err
 	}
 	s := got.GetStats()
@@ -216,10 +208,7 @@ func (svc *pdService) showRegions(r *http.Request) (any, error) {
 	all := []*regionJSON{}
 	for next := []byte(nil); ; {
 		got, err := svc.scanRegions(r.Context(), &pdpb.ScanRegionsRequest{StartKey: next})
-		if err == nil {
-			err = headerError(got.GetHeader())
-		}
-		if err != nil {
+		if err := cmp.Or(err, headerError(got.GetHeader())); err != nil {
 			return nil, err
 		}
 		for _, one := range got.GetRegions() {
@@ -232,13 +221,8 @@ func (svc *pdService) showRegions(r *http.Request) (any, error) {
 	}
 }
 
-func (svc *pdService) showRegion(r *http.Request) (any, error) {
-	id, err := parsePathID(r, "id")
-	if err != nil {
-		return nil, err
-	}
-	got, err := svc.getRegionByID(r.Context(), &pdpb.GetRegionByIDRequest{RegionId: id})
-	return regionResult(got, err)
+func (svc *pdService) showRegion(ctx context.Context, id uint64) (any, error) {
+	return regionResult(svc.getRegionByID(ctx, &pdpb.GetRegionByIDRequest{RegionId: id}))
 }
 
 func (svc *pdService) showRegionByKey(r *http.Request) (any, error) {
@@ -249,19 +233,15 @@ func (svc *pdService) showRegionByKey(r *http.Request) (any, error) {
 			return nil, &httpError{http.StatusBadRequest, "invalid hexadecimal key: " + err.Error()}
 		}
 	}
-	got, err := svc.getRegion(r.Context(), &pdpb.GetRegionRequest{RegionKey: key})
-	return regionResult(got, err)
+	return regionResult(svc.getRegion(r.Context(), &pdpb.GetRegionRequest{RegionKey: key}))
 }
 
 func regionResult(got *pdpb.GetRegionResponse, err error) (any, error) {
-	if err == nil {
-		err = headerError(got.GetHeader())
-	}
-	if err == nil && got.GetRegion() == nil {
-		err = &httpError{http.StatusNotFound, "region not found"}
-	}
-	if err != nil {
+	if err := cmp.Or(err, headerError(got.GetHeader())); err != nil {
 		return nil, err
+	}
+	if got.GetRegion() == nil {
+		return nil, &httpError{http.StatusNotFound, "region not found"}
 	}
 	return newRegionJSON(got.GetRegion(), got.GetLeader(), got.GetDownPeers(), got.GetPendingPeers()), nil
 }

@@ -58,13 +58,9 @@ func (svc *pdService) addOperator(r *http.Request) (any, error) {
 	return svc.operator(r.Context(), req)
 }
 
-func (svc *pdService) cancelOperator(r *http.Request) (any, error) {
-	id, err := parsePathID(r, "id")
-	if err != nil {
-		return nil, err
-	}
+func (svc *pdService) cancelOperator(ctx context.Context, id uint64) (any, error) {
 	req := &ordealpb.OperatorRequest{RegionId: id, What: &ordealpb.OperatorRequest_Cancel{Cancel: true}}
-	return svc.operator(r.Context(), req)
+	return svc.operator(ctx, req)
 }
 
 // command sends a request to the PD leader. If PD rejects it, the error is an *httpError.
@@ -97,12 +93,8 @@ func (svc *pdService) splitAt(ctx context.Context, texts []string) (any, error) 
 	return "split", err
 }
 
-func (svc *pdService) removeStore(r *http.Request) (any, error) {
-	id, err := parsePathID(r, "id")
-	if err != nil {
-		return nil, err
-	}
-	_, err = svc.command(r.Context(), &ordealpb.RemoveStoreRequest{StoreId: id})
+func (svc *pdService) removeStore(ctx context.Context, id uint64) (any, error) {
+	_, err := svc.command(ctx, &ordealpb.RemoveStoreRequest{StoreId: id})
 	return "the store is offline and its peers are being moved", err
 }
 
@@ -119,10 +111,8 @@ func (svc *pdService) addScheduler(r *http.Request) (any, error) {
 	if err := decode(r, &s); err != nil {
 		return nil, err
 	}
-	if name := strings.TrimSuffix(s.Name, "-scheduler"); s.Store > 0 {
-		s.Name = fmt.Sprintf("%s-%d", name, s.Store)
-	} else {
-		s.Name = name
+	if s.Name = strings.TrimSuffix(s.Name, "-scheduler"); s.Store > 0 {
+		s.Name = fmt.Sprintf("%s-%d", s.Name, s.Store)
 	}
 	_, err := svc.policy(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: s.Name}})
 	return "added", err
