@@ -32,9 +32,7 @@ const (
 	windowsMax, windowsMin = 16, 8
 	// windowShared is the number of shared keys on each side of a window.
 	windowShared = 4
-	// boundaryKeysPerSide is the number of keys directly next to a boundary on each side.
-	boundaryKeysPerSide = 1
-	sides               = 2
+	sides        = 2
 	// generationsMax bounds the generations of a window. Higher numbers would not sort correctly.
 	generationsMax = 1_000_000
 )
@@ -87,14 +85,9 @@ func (w *window) sharedKey(side, n int) string { return w.key(side, fmt.Sprint(n
 // privateKey returns the key that only one client writes.
 func (w *window) privateKey(id int) string { return w.key(id%sides, fmt.Sprintf("c%d", id)) }
 
-// boundaryKeys returns the keys closest to the boundary on both sides. They have no generations.
-func (w *window) boundaryKeys() (keys []string) {
-	for side, first := range [sides]string{"/t/", "/r/"} {
-		for n := range boundaryKeysPerSide {
-			keys = append(keys, w.grid.key(w.bucket-1+side, fmt.Sprint(first, n)))
-		}
-	}
-	return keys
+// boundaryKeys returns the key closest to the boundary on each side. They have no generations.
+func (w *window) boundaryKeys() []string {
+	return []string{w.grid.key(w.bucket-1, "/t/0"), w.grid.key(w.bucket, "/r/0")}
 }
 
 // rotate advances the window to a generation and returns the keys of the previous one.
@@ -200,7 +193,10 @@ func (s *scanClient) scanWindow(w *window) {
 	if from < to {
 		limit := 1 + s.Rand.IntN(scanLimitMax)
 		pairs, _ := s.scan(from, to, limit, s.Rand.IntN(100) < scanReversePct)
-		s.cachePairs(w, pairs)
+		// Other keys are left unchanged, since they may lie beyond the limit.
+		for _, p := range pairs {
+			w.seen[p.Key] = present(p.Value)
+		}
 	}
 }
 
@@ -220,13 +216,5 @@ func (s *scanClient) mutateBoundaryKeys(w *window) {
 			continue
 		}
 		s.end(op, err)
-	}
-}
-
-// cachePairs records the pairs that a scan returned. Other keys are left unchanged, since they may
-// lie beyond its limit.
-func (s *scanClient) cachePairs(w *window, pairs []checker.KV) {
-	for _, p := range pairs {
-		w.seen[p.Key] = present(p.Value)
 	}
 }

@@ -280,7 +280,7 @@ func TestScansCrossBoundaries(t *testing.T) {
 			}
 		}
 		if op.Limit < scanWideLimit {
-			require.LessOrEqual(t, len(op.Pairs), sides*(windowShared+boundaryKeysPerSide)+clients)
+			require.LessOrEqual(t, len(op.Pairs), sides*(windowShared+1)+clients)
 		}
 	}
 	require.Greater(t, crossed*10, scans*7)
