@@ -144,8 +144,7 @@ func (s *Store) destroyWithData(p *peer, r *metapb.Region, reason string) {
 	})
 	s.ops.failAll(p, reason)
 	if p.initialized() {
-		lo, hi := engine.DataRange(p.region.GetStartKey(), p.region.GetEndKey())
-		s.batch.DeleteRange(lo, hi)
+		s.batch.DeleteRange(engine.DataRange(p.region.GetStartKey(), p.region.GetEndKey()))
 	}
 	s.destroyPeer(p, r.GetRegionEpoch(), nil)
 	// The overlay does not track this deletion, so commit now to hide the data from later reads in

@@ -33,10 +33,7 @@ func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request,
 		return regionError{region.ServerIsBusy("conf change failed at failpoint")}
 	}
 
-	cmd := &ordealpb.Command{
-		Epoch: p.region.GetRegionEpoch(),
-		Admin: &ordealpb.AdminCommand{Body: &ordealpb.AdminCommand_ChangePeerV2{ChangePeerV2: c}},
-	}
+	cmd := adminCommand(p.region.GetRegionEpoch(), c)
 	cc := toRaftConfChange(c)
 	cc.Context = wire.Marshal(cmd)
 	s.nextToken++

@@ -56,11 +56,8 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 		s.quarantines.handleReadError(p, err)
 		return regionError{region.ServerIsBusy("failed to read region data")}
 	}
-	cmd := &ordealpb.Command{Epoch: p.region.GetRegionEpoch(), Admin: &ordealpb.AdminCommand{
-		Body: &ordealpb.AdminCommand_CollectGarbage{
-			CollectGarbage: &ordealpb.CollectGarbageCommand{SafePoint: c.GetSafePoint(), Ops: found.Ops},
-		},
-	}}
+	collect := &ordealpb.CollectGarbageCommand{SafePoint: c.GetSafePoint(), Ops: found.Ops}
+	cmd := adminCommand(p.region.GetRegionEpoch(), collect)
 	resp := &ordealpb.AdminResponse{Regions: []*metapb.Region{p.region}, Locks: found.Locks, NextKey: next}
 	if err := s.propose(p, wire.Marshal(cmd), proposal{admin: req, response: resp}); err != nil {
 		return regionError{err}

@@ -60,6 +60,5 @@ func (s *applier) delRange(start, end []byte) {
 		}
 	}
 	s.overlay.deleted = append(s.overlay.deleted, keyRange{start, end})
-	lo, hi := engine.DataRange(start, end)
-	s.batch.DeleteRange(lo, hi)
+	s.batch.DeleteRange(engine.DataRange(start, end))
 }

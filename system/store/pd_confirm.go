@@ -33,9 +33,8 @@ func (s *pdClient) confirmRegions() {
 		return !p.confirming
 	})
 	for _, p := range s.unconfirmed[:min(len(s.unconfirmed), confirmationsMax)] {
-		s.call(p.region.GetId(), &ordealpb.PDRequest{
-			Body: &ordealpb.PDRequest_GetRegionById{GetRegionById: &pdpb.GetRegionByIDRequest{RegionId: p.region.GetId()}},
-		}, func(resp *ordealpb.PDResponse) {
+		req := &pdpb.GetRegionByIDRequest{RegionId: p.region.GetId()}
+		s.call(p.region.GetId(), req, func(resp *ordealpb.PDResponse) {
 			p.versionAtPD = resp.GetGetRegionById().GetRegion().GetRegionEpoch().GetVersion()
 			if !p.destroyed && p.group.IsLeader() && p.versionAtPD < p.region.GetRegionEpoch().GetVersion() {
 				s.heartbeatRegion(p)

@@ -67,19 +67,12 @@ func (idx *ranges) len() int {
 
 // neighbors returns the local regions adjacent to r on each side. Either may be nil.
 func (idx *ranges) neighbors(r *metapb.Region) (before, after *metapb.Region) {
-	idx.byStart.Descend(r, func(o *metapb.Region) bool {
-		if o.GetId() == r.GetId() {
-			return true
-		}
-		if string(o.GetEndKey()) == string(r.GetStartKey()) && len(r.GetStartKey()) > 0 {
-			before = o
-		}
-		return false
-	})
-	if len(r.GetEndKey()) > 0 {
-		if o, ok := idx.byStart.Get(&metapb.Region{StartKey: r.GetEndKey()}); ok {
-			after = o
-		}
+	before, after = idx.surrounding(r.GetStartKey(), r.GetEndKey())
+	if string(before.GetEndKey()) != string(r.GetStartKey()) {
+		before = nil
+	}
+	if string(after.GetStartKey()) != string(r.GetEndKey()) {
+		after = nil
 	}
 	return before, after
 }
@@ -111,20 +104,9 @@ func (idx *ranges) drop(id uint64) {
 }
 
 // findOverlapping returns a region other than id whose range overlaps [start, end), or nil.
-func (idx *ranges) findOverlapping(id uint64, start, end []byte) (found *metapb.Region) {
-	visit := func(r *metapb.Region) bool {
-		if r.GetId() != id && region.Overlaps(r.GetStartKey(), r.GetEndKey(), start, end) {
-			found = r
-			return false
-		}
-		// Ranges in the table are disjoint, so the iteration can stop at the first one past the
-		// end.
-		return len(end) == 0 || string(r.GetStartKey()) < string(end)
+func (idx *ranges) findOverlapping(id uint64, start, end []byte) *metapb.Region {
+	if all := idx.allOverlapping(id, start, end); len(all) > 0 {
+		return all[0]
 	}
-	pivot := &metapb.Region{StartKey: start}
-	idx.byStart.Descend(pivot, func(r *metapb.Region) bool { visit(r); return r.GetId() == id })
-	if found == nil {
-		idx.byStart.Ascend(pivot, visit)
-	}
-	return found
+	return nil
 }
