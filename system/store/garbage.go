@@ -59,10 +59,7 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 	collect := &ordealpb.CollectGarbageCommand{SafePoint: c.GetSafePoint(), Ops: found.Ops}
 	cmd := adminCommand(p.region.GetRegionEpoch(), collect)
 	resp := &ordealpb.AdminResponse{Regions: []*metapb.Region{p.region}, Locks: found.Locks, NextKey: next}
-	if err := s.propose(p, wire.Marshal(cmd), proposal{admin: req, response: resp}); err != nil {
-		return regionError{err}
-	}
-	return nil
+	return asError(s.propose(p, wire.Marshal(cmd), proposal{admin: req, response: resp}))
 }
 
 // findGarbage scans part of the region, unless an earlier scan showed that the region is clean.
