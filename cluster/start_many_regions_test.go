@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -53,4 +54,15 @@ func TestIsBalanced(t *testing.T) {
 	require.False(t, isBalanced(append(all, led(1, 1, 2, 3)), 3), "store 1 has all three leaders")
 	require.False(t, isBalanced(append(all, led(0, 1, 2, 3)), 3), "one region has no leader")
 	require.False(t, isBalanced([]regionView{led(1, 1), led(2, 1), led(3, 1)}, 3), "store 1 has all replicas")
+}
+
+// TestSplitLimit checks that splits made one at a time, as in a real cluster, get time for every
+// key, even if there are enough keys for a simulated cluster to use batches.
+func TestSplitLimit(t *testing.T) {
+	t.Parallel()
+	for _, n := range []int{1, manyRegions} {
+		cfg := Config{SplitKeys: make([][]byte, n)}
+		require.Equal(t, startTimeout+time.Duration(n)*timeoutPerSplit, cfg.splitLimit(false))
+		require.Equal(t, startTimeout, cfg.splitLimit(true))
+	}
 }
