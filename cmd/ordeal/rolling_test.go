@@ -118,8 +118,10 @@ func restartNode(t *testing.T, pid int, at daemon.NodeAddrs, args ...string) int
 	const interval = 50 * time.Millisecond
 	require.NoError(t, syscall.Kill(pid, syscall.SIGTERM))
 	require.Eventually(t, func() bool { return syscall.Kill(pid, 0) != nil }, rollingRestartTimeout, interval, "%s does not stop", args)
-	node := &cluster{cmd: exec.CommandContext(t.Context(), binary, args...)}
+	node := &cluster{cmd: exec.CommandContext(t.Context(), binary, append(args, "-parent")...)}
 	node.cmd.Stdout, node.cmd.Stderr = node, node
+	_, err := node.cmd.StdinPipe() // with -parent, the node stops even if this process is killed
+	require.NoError(t, err)
 	require.NoError(t, node.cmd.Start())
 	var exited sync.WaitGroup
 	exited.Go(func() { _ = node.cmd.Wait() }) // the end of the test kills the node
