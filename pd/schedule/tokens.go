@@ -44,7 +44,7 @@ func newStoreLimiter(add, remove Rate) storeLimiter {
 	}
 }
 
-// costOf returns the buckets and the store from which a step takes a token, or nil if it needs none.
+// costOf returns the buckets and the store from which a step takes a token, or nil if it is free.
 func (l *storeLimiter) costOf(step Step) (*buckets, uint64) {
 	switch s := step.(type) {
 	case AddPeer:

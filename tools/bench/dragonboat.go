@@ -55,11 +55,11 @@ func (d *dragonboat) Start(dir string, sc scenario) error {
 	d.dir, d.sc, d.addrs = dir, sc, map[uint64]string{}
 	d.leaders = make([]atomic.Uint64, sc.Regions)
 	addrs, err := freeAddrs(stores)
-	for i, addr := range addrs {
-		d.addrs[uint64(i+1)] = addr
-	}
 	if err != nil {
 		return err
+	}
+	for i, addr := range addrs {
+		d.addrs[uint64(i+1)] = addr
 	}
 	if err := startStores(d); err != nil {
 		return err
