@@ -1,13 +1,14 @@
 package network
 
 import (
+	"encoding/binary"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
 
-	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
 
 	"ordeal/harness/internal/sandbox"
@@ -17,17 +18,11 @@ import (
 func (px *proxies) owner(near *net.TCPConn) int {
 	px.starting.RLock()
 	defer px.starting.RUnlock()
-	// netlink.SocketGet compares only the ports, which connections to different nodes can share.
-	sockets, _ := netlink.SocketDiagTCP(unix.AF_INET) // the result of an interrupted dump is usable
-	from, to := near.RemoteAddr().(*net.TCPAddr), near.LocalAddr().(*net.TCPAddr)
-	i := slices.IndexFunc(sockets, func(s *netlink.Socket) bool {
-		return int(s.ID.SourcePort) == from.Port && int(s.ID.DestinationPort) == to.Port &&
-			s.ID.Source.Equal(from.IP) && s.ID.Destination.Equal(to.IP)
-	})
-	if i < 0 {
+	inode, err := inodeOf(near.RemoteAddr().(*net.TCPAddr), near.LocalAddr().(*net.TCPAddr))
+	if err != nil {
 		return Clients // already closed, so the owner is irrelevant
 	}
-	owns := func(pid int) bool { return hasFile(pid, fmt.Sprintf("socket:[%d]", sockets[i].INode)) }
+	owns := func(pid int) bool { return hasFile(pid, fmt.Sprintf("socket:[%d]", inode)) }
 	for pid, node := range px.processes {
 		if owns(pid) {
 			return node
@@ -49,4 +44,49 @@ func hasFile(pid int, name string) bool {
 		target, _ := os.Readlink(fd) // the descriptor may have been closed
 		return target == name
 	})
+}
+
+// socketQuery is the kernel's inet_diag_req_v2, a query for one socket.
+type socketQuery struct {
+	Family, Protocol, More, _ uint8
+	States                    uint32
+	SourcePort, TargetPort    [2]byte
+	Source, Target            [16]byte
+	Interface                 uint32
+	Cookie                    [2]uint32
+}
+
+func (q *socketQuery) Len() int { return binary.Size(q) }
+
+func (q *socketQuery) Serialize() []byte {
+	b, err := binary.Append(nil, binary.NativeEndian, q)
+	if err != nil {
+		panic(err)
+	}
+	return b
+}
+
+// inodeOffset is the offset of the inode in the kernel's inet_diag_msg response.
+const inodeOffset = 68
+
+// inodeOf returns the inode of a socket, which identifies it in /proc/PID/fd. Unlike the dumps of
+// package netlink, the query takes constant time, and also finds an IPv6 socket that is connected
+// to an IPv4 address, as those of Java are.
+func inodeOf(from, to *net.TCPAddr) (uint32, error) {
+	q := &socketQuery{Family: unix.AF_INET, Protocol: unix.IPPROTO_TCP, States: ^uint32(0)}
+	q.Cookie = [2]uint32{nl.TCPDIAG_NOCOOKIE, nl.TCPDIAG_NOCOOKIE}
+	binary.BigEndian.PutUint16(q.SourcePort[:], uint16(from.Port))
+	binary.BigEndian.PutUint16(q.TargetPort[:], uint16(to.Port))
+	copy(q.Source[:], from.IP.To4())
+	copy(q.Target[:], to.IP.To4())
+	request := nl.NewNetlinkRequest(nl.SOCK_DIAG_BY_FAMILY, 0)
+	request.AddData(q)
+	responses, err := request.Execute(unix.NETLINK_INET_DIAG, nl.SOCK_DIAG_BY_FAMILY)
+	if err != nil {
+		return 0, err
+	}
+	if len(responses) != 1 || len(responses[0]) < inodeOffset+4 {
+		return 0, fmt.Errorf("unexpected socket diagnostics response: %v", responses)
+	}
+	return binary.NativeEndian.Uint32(responses[0][inodeOffset:]), nil
 }

@@ -122,6 +122,26 @@ func TestProxiesIdentifyDialer(t *testing.T) {
 	require.Positive(t, x.Effects().Cut)
 }
 
+// TestProxiesIdentifyDualStackDialer dials as Java does, from an IPv6 socket.
+func TestProxiesIdentifyDualStackDialer(t *testing.T) {
+	t.Parallel()
+	l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	require.NoError(t, err)
+	defer l.Close()
+	fd, err := unix.Socket(unix.AF_INET6, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		t.Skipf("no IPv6: %v", err)
+	}
+	defer unix.Close(fd)
+	at := l.Addr().(*net.TCPAddr)
+	require.NoError(t, unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 0))
+	require.NoError(t, unix.Connect(fd, &unix.SockaddrInet6{Addr: [16]byte(at.IP.To16()), Port: at.Port}))
+	near, err := l.AcceptTCP()
+	require.NoError(t, err)
+	defer near.Close()
+	require.Equal(t, 2, (&proxies{processes: map[int]int{os.Getpid(): 2}}).owner(near))
+}
+
 func TestProxyLatency(t *testing.T) {
 	t.Parallel()
 	x := useProxies(t)
