@@ -35,11 +35,12 @@ func (c *command) runCheck(ctx context.Context, d *harness.Driver) error {
 	s, err := d.Run(ctx, run)
 	if err != nil {
 		return err
-	} else if s.Err() != nil {
-		return fmt.Errorf("the check failed: %s; -check=false skips it%s", strings.Join(s.Reasons, "; "), logs)
 	}
 	for _, warning := range s.Warnings {
 		fmt.Fprintln(c.status, "warning:", warning)
+	}
+	if s.Err() != nil {
+		return fmt.Errorf("the check failed: %s; -check=false skips it%s", strings.Join(s.Reasons, "; "), logs)
 	}
 	return nil
 }
@@ -75,23 +76,7 @@ type setupCheck struct {
 // correct client may have: a missing operation, an imprecise error, or an anomaly of the server.
 func (s *System) CheckSetup(kill bool) (warnings []string, err error) {
 	c := &setupCheck{sys: s, warnings: map[string]string{}}
-	// Concurrent transactions could conflict even on different keys.
-	for _, n := range s.Stores() {
-		err := c.retry(callsTimeout, n, func(ctx context.Context) error {
-			// A key's value is unknown after an error, so each attempt has its own.
-			return s.withClient(ctx, n, func(client Client) error { return checkCalls(ctx, client, c.newKey()+"/2", c.warn) })
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	if err := checkLeader(s.cfg.Adapter, s.Stores(), leaderCheckTimeout); err != nil {
-		return nil, err
-	}
-	err = c.checkFault("paused", c.pauseAll)
-	if err == nil && kill {
-		err = c.checkFault("killed", c.killStores)
-	}
+	err = c.run(kill)
 	if errors.Is(err, errNoRecovery) {
 		c.warn("the check is incomplete: %v", err)
 		err = nil // the runs will report the server
@@ -99,6 +84,28 @@ func (s *System) CheckSetup(kill bool) (warnings []string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Sorted(maps.Values(c.warnings)), err
+}
+
+// run performs the steps of the check, up to the first error.
+func (c *setupCheck) run(kill bool) error {
+	s := c.sys
+	// Concurrent transactions could conflict even on different keys.
+	for _, n := range s.Stores() {
+		err := c.retry(callsTimeout, n, func(ctx context.Context) error {
+			// A key's value is unknown after an error, so each attempt has its own.
+			return s.withClient(ctx, n, func(client Client) error { return checkCalls(ctx, client, c.newKey()+"/2", c.warn) })
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if err := checkLeader(s.cfg.Adapter, s.Stores(), leaderCheckTimeout); err != nil {
+		return err
+	}
+	if err := c.checkFault("paused", c.pauseAll); err != nil || !kill {
+		return err
+	}
+	return c.checkFault("killed", c.killStores)
 }
 
 func (c *setupCheck) warn(format string, args ...any) {
@@ -110,9 +117,16 @@ func (c *setupCheck) warn(format string, args ...any) {
 func (c *setupCheck) newKey() string { return fmt.Sprint("check/", c.keys.Add(1)) }
 
 // retry repeats f, which uses a client of n, until it succeeds or fails permanently, for at most
-// harness.StartTimeout. timeout applies to each attempt.
+// harness.StartTimeout. timeout applies to each attempt. Nodes that have exited are restarted,
+// because a crash of the server is no flaw of the client.
 func (c *setupCheck) retry(timeout time.Duration, n *Node, f func(context.Context) error) error {
 	err := retry(harness.StartTimeout, checkRetryInterval, func() error {
+		for _, m := range c.sys.nodes {
+			if m.unexpectedExit() != "" {
+				c.warn("during the check, %s %v", m.title(), m.exits())
+			}
+		}
+		c.sys.Supervise()
 		return cmp.Or(harness.Permanent(c.sys.Aborted()), callWithin(timeout, f))
 	})
 	if err != nil {
@@ -173,24 +187,43 @@ func permanentOnly(err error) error {
 	return nil
 }
 
+// blameServer wraps errNoRecovery around an error that is not permanent. It is for calls that have
+// already worked with this client.
+func blameServer(err error) error {
+	if err == nil || harness.IsPermanent(err) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", errNoRecovery, err)
+}
+
 // checkWriter is a client that writes new keys and remembers the results.
 type checkWriter struct {
 	Client
 	*setupCheck
 	node *Node
-	// acked is the last key whose write succeeded. rejected has the errors of the writes that were
-	// reported to have no effect.
+	// acked is the last key whose write succeeded. rejected has the writes that were reported to
+	// have no effect.
 	acked    string
-	rejected map[string]error
+	rejected map[string]rejection
+	// stopped is set while no store can respond.
+	stopped atomic.Bool
+}
+
+// rejection is the error of a write that was reported to have no effect.
+type rejection struct {
+	err error
+	// byClient is set if the error cannot have come from a server.
+	byClient bool
 }
 
 func (w *checkWriter) put(ctx context.Context) error {
-	key := w.newKey()
+	key, stopped := w.newKey(), w.stopped.Load()
 	err := w.Put(ctx, key, "x")
 	if err == nil {
 		w.acked = key
 	} else if errors.Is(err, workloads.ErrNoEffect) {
-		w.rejected[key] = err
+		deadline, _ := ctx.Deadline() // every call of the check has one
+		w.rejected[key] = rejection{err, stopped || !time.Now().Before(deadline)}
 	}
 	return err
 }
@@ -202,10 +235,10 @@ func (c *setupCheck) checkFault(state string, inject func() error) error {
 	stores := c.sys.Stores()
 	var writers []*checkWriter
 	for i := range checkWriters {
-		writers = append(writers, &checkWriter{setupCheck: c, node: stores[i%len(stores)], rejected: map[string]error{}})
+		writers = append(writers, &checkWriter{setupCheck: c, node: stores[i%len(stores)], rejected: map[string]rejection{}})
 	}
 	if err := eachConcurrently(writers, (*checkWriter).connect); err != nil {
-		return err
+		return blameServer(err)
 	}
 	injected, done := context.WithCancelCause(context.Background())
 	time.AfterFunc(writeDuration, func() { done(inject()) })
@@ -250,6 +283,8 @@ func (w *checkWriter) writeThrough(injected context.Context, state string) (err 
 		err = callWithin(shortDeadline, w.put)
 	}
 	<-injected.Done()
+	w.stopped.Store(true)
+	defer w.stopped.Store(false)
 	get := func(ctx context.Context) error { return readKey(ctx, w, ReadyKey) }
 	for _, call := range []func(context.Context) error{w.put, get, w.put} {
 		if harness.IsPermanent(err) {
@@ -284,14 +319,18 @@ func (c *setupCheck) awaitRecovery() error {
 func (w *checkWriter) verify() error {
 	acked := w.acked
 	if err := w.connect(); err != nil {
-		return fmt.Errorf("new clients can write, but an old one does not reconnect: %w", err)
+		// The server may have failed again in the meantime.
+		return cmp.Or(w.awaitRecovery(), fmt.Errorf("new clients can write, but an old one does not reconnect: %w", err))
 	}
-	return w.retry(commandTimeout, w.node, func(ctx context.Context) error {
-		for key, cause := range w.rejected {
+	return blameServer(w.retry(commandTimeout, w.node, func(ctx context.Context) error {
+		for key, r := range w.rejected {
+			const applied = "a put took effect, but its error (%v) was reported to have no effect"
 			if got, err := w.Get(ctx, key); err != nil {
 				return err
+			} else if got.Found && r.byClient {
+				return wrongResult(applied, r.err)
 			} else if got.Found {
-				return wrongResult("a put took effect, but its error (%v) was reported to have no effect", cause)
+				w.warn(applied+"; unless the server promises that, fix the client, or the runs report false violations", r.err)
 			}
 		}
 		if len(w.sys.Stores()) > 1 {
@@ -303,5 +342,5 @@ func (w *checkWriter) verify() error {
 			return nil
 		}
 		return err
-	})
+	}))
 }

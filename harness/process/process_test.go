@@ -101,6 +101,9 @@ func serve(mode, listen, path string) {
 				if in.Decode(&r) != nil {
 					return
 				}
+				if mode == "fragile" && r.Do == "cas" && os.Mkdir(path+".crashed", 0o755) == nil {
+					os.Exit(3) // only once
+				}
 				mu.Lock()
 				a := apply(data, r)
 				if r.Do == "snapshot" {

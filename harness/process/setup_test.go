@@ -37,6 +37,8 @@ func (a checkedAdapter) Helpers(int) []process.Helper {
 func (a checkedAdapter) Command(n *process.Node) (*exec.Cmd, error) {
 	if a.flaw == "service exits" {
 		return exec.Command("/bin/sh", "-c", "echo fatal: $0 is unhappy; exit 1", n.Name), nil
+	} else if a.flaw == "server crashes" {
+		return adapter{"fragile"}.Command(n)
 	}
 	return a.adapter.Command(n)
 }
@@ -65,6 +67,8 @@ func (c *flawedClient) Put(ctx context.Context, key, value string) error {
 	switch {
 	case err != nil && c.flaw == "timeouts have no effect":
 		return workloads.NoEffect(err)
+	case err == nil && c.flaw == "server rejects a write" && key == "check/7":
+		return workloads.NoEffect(errors.New("not the leader"))
 	case err != nil && c.flaw == "always unknown":
 		return errors.New(err.Error())
 	}
@@ -90,6 +94,8 @@ func TestSetupCheck(t *testing.T) {
 		{"none", harness.ExitOK, "verdict: OK"},
 		{"no deadline", harness.ExitUsage, "while the nodes were paused: a call did not return within 2s after the deadline"},
 		{"timeouts have no effect", harness.ExitUsage, "after the nodes were paused: client of n1: wrong result: a put took effect"},
+		{"server rejects a write", harness.ExitOK, "warning: a put took effect, but its error (not the leader"},
+		{"server crashes", harness.ExitOK, "warning: during the check, n1 "},
 		{"always unknown", harness.ExitOK, "warning: a write whose connection was refused"},
 		{"no swap", harness.ExitOK, "always fails, so the runs cannot test it: bad request"},
 		{"no digest", harness.ExitOK, "warning in 1 run: the replicas were not compared: digest of n1: not implemented"},
