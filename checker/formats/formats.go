@@ -122,10 +122,10 @@ type File struct {
 	// calls field. unsorted is set if the unread part of a broken file may contain operations that
 	// precede the ones that were read.
 	ops *checker.Packed
-	// lines has the line of each operation in ops, and invoked is the latest invocation time.
-	lines   []int32
-	invoked world.Time
-	calls   []*call
+	// lineRuns has the lines of the operations in ops, and invoked is the latest invocation time.
+	lineRuns []lineRun
+	invoked  world.Time
+	calls    []*call
 	// txnHistory replaces the calls once they have been converted to transactions.
 	txnHistory *txn.History
 	unsorted   bool
@@ -246,8 +246,7 @@ func (r *reader) read(s Source, requested Format) error {
 // finish pairs and orders the operations after all input has been read.
 func (r *reader) finish() error {
 	if r.Format == JSONL {
-		r.ops = r.packed.Packed()
-		r.rows, r.count = r.ops.Len(), r.ops.Len()
+		r.ops, r.rows = r.packed.Packed(), r.count
 		return nil
 	}
 	r.Broken = cmp.Or(r.Broken, r.addEtcd())

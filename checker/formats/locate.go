@@ -3,6 +3,7 @@ package formats
 import (
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 
 	"ordeal/checker"
@@ -38,10 +39,11 @@ func (f *File) locate(r *checker.Result) {
 // position formats the line and the index of the last event of an operation.
 func (f *File) position(o *checker.Op) string {
 	var buf checker.OpBuffer
-	for i := range f.lines {
-		at := (max(o.ID-1, 0) + i) % len(f.lines) // IDs usually number the lines of Ordeal's format
+	for i := 0; f.ops != nil && i < f.ops.Len(); i++ {
+		at := (max(o.ID-1, 0) + i) % f.ops.Len() // IDs usually number the lines of Ordeal's format
 		if got := f.ops.At(at, &buf); got.ID == o.ID && got.Client == o.Client && got.Invoke == o.Invoke && got.Key == o.Key {
-			return fmt.Sprintf("line %d", f.lines[at])
+			next := sort.Search(len(f.lineRuns), func(n int) bool { return f.lineRuns[n].first > at })
+			return fmt.Sprintf("line %d", at+f.lineRuns[next-1].offset)
 		}
 	}
 	if f.ops != nil {

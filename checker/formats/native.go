@@ -46,10 +46,17 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 	if o.Invoke == 0 && v.at("invoke_ns").kind == kindNil {
 		return fmt.Errorf("missing invoke_ns in operation %s", quote(source))
 	}
+	if n := len(r.lineRuns); n == 0 || r.lineRuns[n-1].offset != line-r.count {
+		r.lineRuns = append(r.lineRuns, lineRun{r.count, line - r.count})
+	}
 	r.packed.Add(o)
-	r.lines, r.unsorted, r.invoked = append(r.lines, int32(line)), r.unsorted || o.Invoke < r.invoked, max(r.invoked, o.Invoke)
+	r.count, r.unsorted, r.invoked = r.count+1, r.unsorted || o.Invoke < r.invoked, max(r.invoked, o.Invoke)
 	return nil
 }
+
+// lineRun describes operations on consecutive lines. From the index first onward, the line of an
+// operation is its index plus offset.
+type lineRun struct{ first, offset int }
 
 // decode stores v in a field from nativeFields, and reports whether v has the type of the field.
 func decode(v *value, to any) (ok bool) {
