@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"ordeal/checker"
 )
@@ -33,7 +34,7 @@ func (r *reader) parseOperation(w *row) error {
 		return nil
 	}
 	var err error
-	if end.typ, err = r.completionType(w, end.line != 0); err == nil && w.kind != checker.Get {
+	if end.typ, err = r.completionType(w, began.eventPos, &end); err == nil && w.kind != checker.Get {
 		err = r.parseBody(w, &began)
 	}
 	if err = cmp.Or(err, r.parseBody(w, &end)); err != nil {
@@ -67,14 +68,27 @@ func (w *row) parseTimes(called, returned *eventPos) error {
 	return nil
 }
 
-// completionType returns the type of the completion of a whole operation. An operation that did not succeed
-// may have taken effect, except for a compare-and-set that reports that it did not swap.
-func (r *reader) completionType(w *row, returned bool) (string, error) {
-	typ, status := typeOK, w.values[fieldOutcome]
+// completionType returns the type of the completion of a whole operation. An operation with an
+// error may have taken effect.
+func (r *reader) completionType(w *row, called eventPos, end *event) (string, error) {
+	typ, status, returned := typeOK, w.values[fieldOutcome], end.line != 0
 	if status != nil {
 		typ = r.wordOf(status).completionType()
 	}
+	negative := typ == typeOK && w.hasText(fieldOk, "false") && !w.hasError()
 	switch {
+	case w.kind == checker.CAS && returned && typ != "" && !w.hasError() && (w.hasText(fieldOk, "false") || w.values[fieldOk] == nil && w.values[fieldFound] != nil):
+		return typeFail, nil // it did not swap
+	case negative && returned && slices.Contains(observerKinds, w.kind):
+		if !orNilValue(w.values[fieldValue]).isPair() { // a pair also has the key
+			w.values[fieldFound] = falseValue
+		}
+		return r.failureType(w, end, "notfound"), nil
+	case w.kind != checker.Get && (negative || typ == typeFail && outcomeWords[plainWord(orNilValue(w.values[fieldError]))] != typeInfo):
+		if !returned { // a failure may be recorded without a return time
+			end.eventPos = called
+		}
+		return r.failureType(w, end, typeFail), nil
 	case w.hasError():
 		return typeInfo, nil
 	case typ == "":
@@ -82,12 +96,21 @@ func (r *reader) completionType(w *row, returned bool) (string, error) {
 	case !returned && typ == typeOK && (status != nil || w.kind == checker.Get && !orNilValue(cmp.Or(w.values[fieldRead], w.values[fieldValue])).isEmpty()):
 		r.skip(int(w.line), Unchecked{What: "successful operations without a return time", Reason: "checked as if they had not returned", CouldHide: true})
 		return typeInfo, nil
-	case !returned:
-		return typeInfo, nil
-	case w.kind == checker.CAS && (w.hasText(fieldOk, "false") || w.values[fieldOk] == nil && w.values[fieldFound] != nil):
-		return typeFail, nil
-	case typ == typeFail || w.hasText(fieldOk, "false"):
+	case !returned || typ == typeFail:
 		return typeInfo, nil
 	}
 	return typ, nil
+}
+
+// failureType returns the type of a completion that reports either a definite result or an unknown
+// outcome. Unless -ops decides, as in put.failed=info, it is checked as the definite result. That
+// hides no violation, since an unknown outcome allows the same result, but it may cause one.
+func (r *reader) failureType(w *row, end *event, definite string) string {
+	name := w.f + ".failed"
+	if r.renamed[name] == "" {
+		end.hasUnchecked = true
+		r.skip(int(w.line), Unchecked{What: name, CouldExplain: true, keyLocal: true, Flag: "-ops=" + name + "=" + typeInfo,
+			Reason: "the outcome may be unknown; if it is definite: " + r.command("-ops="+name+"="+definite)})
+	}
+	return cmp.Or(outcomeWords[cmp.Or(r.renamed[name], definite)], typeInfo)
 }
