@@ -70,9 +70,9 @@ func (c *userCase) check(t *testing.T) (verdict, output string) {
 	fs := flag.NewFlagSet("check", flag.ContinueOnError)
 	initial, values, order, fields := fs.String("initial", "", ""), fs.String("values", "auto", ""), fs.String("order", "auto", ""), fs.String("fields", "", "")
 	reads, level := fs.String("reads", "", ""), fs.String("consistency", "", "")
-	ops := fs.String("ops", "", "")
+	ops, separator := fs.String("ops", "", ""), fs.String("separator", "", "")
 	require.NoError(t, fs.Parse(strings.Fields(c.args)))
-	opts := Options{Initial: *initial, Flags: strings.Fields(c.args), Ops: *ops, Values: Values(*values), Order: Order(*order), Fields: *fields}
+	opts := Options{Initial: *initial, Flags: strings.Fields(c.args), Ops: *ops, Separator: *separator, Values: Values(*values), Order: Order(*order), Fields: *fields}
 	as, err := checker.ParseReads(*reads)
 	require.NoError(t, err)
 	var sources []Source

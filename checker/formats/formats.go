@@ -55,8 +55,11 @@ type Options struct {
 	Order  Order
 	Values Values
 	// Initial is the initial value of registers, "nil" for absent, "any" for whichever value each
-	// key is first seen to hold, or "" if it is unspecified.
+	// key is first seen to hold, or "" if it is unspecified. Sets and lists take "nil" and "any".
 	Initial string
+	// Separator is the text between values that are appended to a string, "none" for no text, or ""
+	// if it is unspecified.
+	Separator string
 	// Fields maps meanings to nonstandard field names, as in key=account,value=result.
 	Fields string
 	// Ops maps nonstandard operation names to their meanings, as in publish=append,0=get.
@@ -99,6 +102,8 @@ type File struct {
 	// initialInferred is set if reads showed undeclared initial values. In that case the keys can
 	// no longer be checked independently of each other.
 	initialInferred bool
+	// initialOps is the number of operations that the last check added to set initial values.
+	initialOps int
 	// hasRevisions is set if a call may have revisions.
 	hasRevisions bool
 	// versioned is set if the operations carry per-key versions but no store-wide revisions.
