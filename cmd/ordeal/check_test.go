@@ -2,6 +2,8 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -75,4 +77,31 @@ func TestCheckPrintsACommandThatWorks(t *testing.T) {
 	code, stdout, stderr := ordeal(t, dir, args...)
 	require.Equal(t, harness.ExitFail, code, "%v: %s", args, stderr)
 	require.Regexp(t, `"unchecked":\s*\[\s*{\s*"what":\s*"field \\"rack`, stdout)
+}
+
+// TestCheckJSONAccountsForEveryOperation verifies that the checked and the unchecked operations add
+// up to the recorded ones.
+func TestCheckJSONAccountsForEveryOperation(t *testing.T) {
+	t.Parallel()
+	for flag, ops := range map[string][]string{
+		"-initial=0":      {`"get","value":0`, `"get","status":"timeout"`, `"cas","old":1,"new":2,"success":false`},
+		"-order=time":     {`"put","value":1`, `"get","value":1`, `"get","value":1`, `"get`}, // truncated
+		"-reads=eventual": {`"add","value":1`, `"read","value":[]`, `"add","value":2`, `"read","value":[1,2]`},
+	} {
+		dir, text := t.TempDir(), ""
+		for i, op := range ops {
+			text += fmt.Sprintf("\n"+`{"client":%d,"call":%d,"return":%d,"op":%s}`, i, 10*i+1, 10*i+5, op)
+		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "h.json"), []byte(text), 0o644))
+		code, stdout, stderr := ordeal(t, dir, "check", "-json", flag, "h.json")
+		require.Equal(t, harness.ExitOK, code, stdout+stderr)
+		var r checkJSON
+		require.NoError(t, json.Unmarshal([]byte(stdout), &r))
+		for _, u := range r.Unchecked {
+			if require.NotEmpty(t, u.Reason); u.What != "the rest of the file" {
+				r.Checked += u.Count
+			}
+		}
+		require.Equal(t, r.Ops, r.Checked, stdout)
+	}
 }
