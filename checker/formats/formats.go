@@ -68,16 +68,6 @@ type Options struct {
 	Flags []string
 }
 
-// newFile returns an empty history. An error names the flag of the invalid option.
-func newFile(o Options) (*File, error) {
-	fields, invalidFields := parseFields(o.Fields)
-	words, invalidOps := parseOps(o.Ops)
-	f := &File{Options: o, declared: fields, renamed: words, names: interner{known: map[string]internedText{}}, prefixes: prefixes{}}
-	return f, cmp.Or(oneOf("format", o.Format, Auto, JSONL, EDN, JSON, Records, Log, Sessions),
-		oneOf("order", o.Order, ByAny, ByIndex, ByTime, ByLine),
-		oneOf("values", o.Values, AnyValues, Plain, Keyed, Versioned, KeyedVersioned), invalidFields, invalidOps)
-}
-
 // oneOf returns an error unless the value of a flag is empty or valid.
 func oneOf[S ~string](flag string, value S, valid ...S) error {
 	if value == "" || slices.Contains(valid, value) {
@@ -184,13 +174,19 @@ type reader struct {
 	opFields map[string]any
 }
 
-// ReadAll reads one history from sources, up to the first malformed line. It returns an error if a
-// reader fails or if a format is not recognized. Errors in the content are reported in File.Broken.
+// ReadAll reads one history from sources, up to the first malformed line. It returns an error if an
+// option is invalid, a reader fails or a format is not recognized. Errors in the content are
+// reported in File.Broken.
 func ReadAll(sources []Source, opts Options) (*File, error) {
-	f, err := newFile(opts)
+	fields, invalidFields := parseFields(opts.Fields)
+	words, invalidOps := parseOps(opts.Ops)
+	err := cmp.Or(oneOf("format", opts.Format, Auto, JSONL, EDN, JSON, Records, Log, Sessions),
+		oneOf("order", opts.Order, ByAny, ByIndex, ByTime, ByLine),
+		oneOf("values", opts.Values, AnyValues, Plain, Keyed, Versioned, KeyedVersioned), invalidFields, invalidOps)
 	if err != nil {
 		return nil, err
 	}
+	f := &File{Options: opts, declared: fields, renamed: words, names: interner{known: map[string]internedText{}}, prefixes: prefixes{}}
 	r := &reader{File: f, fieldCache: map[string]*fieldName{}, wordCache: map[string]*word{}, clientsByName: map[clientName]*client{}}
 	for _, s := range sources {
 		f.files = append(f.files, s.Name)

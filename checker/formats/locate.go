@@ -3,7 +3,6 @@ package formats
 import (
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 
 	"ordeal/checker"
@@ -42,7 +41,7 @@ func (f *File) position(o *checker.Op) string {
 	for i := 0; f.ops != nil && i < f.ops.Len(); i++ {
 		at := (max(o.ID-1, 0) + i) % f.ops.Len() // IDs usually number the lines of Ordeal's format
 		if got := f.ops.At(at, &buf); got.ID == o.ID && got.Client == o.Client && got.Invoke == o.Invoke && got.Key == o.Key {
-			next := sort.Search(len(f.lineRuns), func(n int) bool { return f.lineRuns[n].first > at })
+			next, _ := slices.BinarySearchFunc(f.lineRuns, at+1, func(run lineRun, index int) int { return run.first - index })
 			return fmt.Sprintf("line %d", at+f.lineRuns[next-1].offset)
 		}
 	}
