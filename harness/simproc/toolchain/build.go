@@ -9,7 +9,7 @@
 // the whole process when it waits, and it sees the real clock and network. A power loss while C
 // code has a file open for writing also exits with code 97. Assembly that makes system calls
 // directly sees the real machine too: os.Getpid returns 1, but unix.Getpid of golang.org/x/sys
-// returns the real PID.
+// returns the real PID. Timers behave as in Go 1.23 and later, whichever version go.mod names.
 package toolchain
 
 import (
@@ -202,7 +202,7 @@ func (b builder) linkPlan() (linkPlan, error) {
 				if words[i] == "-importcfg" {
 					i++
 				} else if !strings.HasPrefix(words[i], "-buildid=") {
-					plan.args = append(plan.args, words[i])
+					plan.args = append(plan.args, withSynchronousTimers(words[i]))
 				}
 			}
 		}
@@ -211,6 +211,12 @@ func (b builder) linkPlan() (linkPlan, error) {
 		return plan, errors.New("no link command in the output of `go build -n`: the package must be a main package")
 	}
 	return plan, nil
+}
+
+// withSynchronousTimers changes the linker argument that gives a module for Go 1.22 or older the
+// asynchronous timer channels of that version, with which a synctest bubble cannot start.
+func withSynchronousTimers(arg string) string {
+	return strings.Replace(arg, "asynctimerchan=1", "asynctimerchan=0", 1)
 }
 
 // splitWords splits a line of `go build -n` into words, which may be Go-quoted.

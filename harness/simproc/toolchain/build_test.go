@@ -55,6 +55,19 @@ func TestAllocationsAndRandomnessAreDeterministic(t *testing.T) {
 	}
 }
 
+func TestModuleForOldGoRuns(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, os.DirFS("testdata/echo")))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module old\ngo 1.22\n"), 0o644))
+	program := filepath.Join(dir, "old")
+	require.NoError(t, Build(t.Context(), Options{Dir: dir, Package: ".", Out: program}))
+	p := start(t, program, 1)
+	p.run(2 * time.Hour)
+	require.NoError(t, p.command.Wait(), p.out.String())
+	require.Contains(t, p.out.String(), "hello")
+}
+
 func TestUpToDateProgramIsKept(t *testing.T) {
 	t.Parallel()
 	options := Options{Package: "./testdata/echo", Out: filepath.Join(t.TempDir(), "echo")}
