@@ -25,7 +25,8 @@ const (
 
 // client sends requests to one node, and to the nodes to which it is redirected.
 type client struct {
-	addr                           string
+	// addrs holds the address of the node, and then those to try if it rejects an operation.
+	addrs                          []string
 	headers                        map[string]string
 	get, put, delete, swap, create operation
 	// conns holds a connection for each host. Unlike http.Transport, which repeats some requests if
@@ -39,11 +40,21 @@ var Protocol = spec.NewProtocol("http", NewClient).Verbatim()
 // NewClient returns a client of the server at addr (host:port), which must not require TLS. The
 // client connects on its first call and after any failure. It is not safe for concurrent use.
 //
-// A write is sent again only to follow a redirect that has status 307 or 308 or matches
+// For a server whose followers neither forward nor redirect, addr may be a comma-separated list. If
+// the response of the first address matches t.NoEffect, the operation goes to the others in turn,
+// for as long as it has no effect.
+//
+// Otherwise, a write is sent again only to follow a redirect that has status 307 or 308 or matches
 // t.NoEffect; any other redirect may be the response to an executed write. A read follows all
 // redirects. The method and the body never change.
 func NewClient(addr string, t Templates) (process.Client, error) {
-	c := &client{addr: addr, headers: t.Headers, conns: map[string]*http.ClientConn{}}
+	addrs := strings.FieldsFunc(addr, func(r rune) bool { return r == ',' })
+	if len(addrs) == 0 {
+		return nil, errors.New("want an address, such as $HOST:8080")
+	} else if strings.Contains(addr, ",") && t.NoEffect == "" {
+		return nil, errors.New("a list of addresses needs no_effect, the pattern of a follower's response")
+	}
+	c := &client{addrs: addrs, headers: t.Headers, conns: map[string]*http.ClientConn{}}
 	absent, notSwapped := cmp.Or(t.Absent, "404"), cmp.Or(t.NotSwapped, "412")
 	var errs [5]error
 	c.get, errs[0] = t.compile("get", t.Get, http.MethodGet, absent, "KEY")
@@ -99,9 +110,26 @@ func (c *client) do(ctx context.Context, op operation, key, value, old string) (
 	}
 	values := map[string]string{"KEY": encode(key), "VALUE": encode(value), "OLD": encode(old), "$": "$"}
 	lookup := func(name string) string { return values[name] }
-	target := "http://" + c.addr + os.Expand(op.Path, lookup)
+	path, body := os.Expand(op.Path, lookup), os.Expand(op.Body, lookup)
+	match, err := c.follow(ctx, op, "http://"+c.addrs[0]+path, body)
+	if !errors.Is(err, errRejected) {
+		return match, err // other nodes must not hide that this one is down
+	}
+	for _, addr := range c.addrs[1:] {
+		if match, err := c.follow(ctx, op, "http://"+addr+path, body); !errors.Is(err, workloads.ErrNoEffect) {
+			return match, err
+		}
+	}
+	return nil, err
+}
+
+// errRejected marks a response that matches Templates.NoEffect.
+var errRejected = errors.New("rejected")
+
+// follow sends an operation to the URL target and follows redirects. Its results are those of do.
+func (c *client) follow(ctx context.Context, op operation, target, body string) ([]string, error) {
 	for range redirectsMax + 1 {
-		r, text, err := c.send(ctx, op.Method, target, os.Expand(op.Body, lookup))
+		r, text, err := c.send(ctx, op.Method, target, body)
 		if err != nil {
 			c.Close() // a late response must not be taken for that of the next request
 			return nil, err
@@ -114,7 +142,7 @@ func (c *client) do(ctx context.Context, op operation, key, value, old string) (
 		}
 		switch unexpected := fmt.Errorf("%s: response %.200q", op.name, text); {
 		case op.noEffect.MatchString(text):
-			return nil, workloads.NoEffect(unexpected)
+			return nil, workloads.NoEffect(fmt.Errorf("%w: %w", errRejected, unexpected))
 		case op.negative.MatchString(text):
 			return nil, nil
 		case !op.ok.MatchString(text):

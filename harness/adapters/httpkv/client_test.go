@@ -202,3 +202,45 @@ func TestInvalidTemplates(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+// TestOtherAddresses checks that a write goes to the next node only if it has had no effect, and
+// only if the client's own node has responded.
+func TestOtherAddresses(t *testing.T) {
+	t.Parallel()
+	const down, follower, broken, leader = 0, 503, 500, 200
+	api := templates()
+	_, err := NewClient("a:1,b:1", api)
+	require.ErrorContains(t, err, "needs no_effect")
+	api.NoEffect = "503"
+	for _, test := range []struct {
+		nodes    []int
+		want     string
+		requests int32
+	}{
+		{[]int{leader, leader}, "ok", 1},
+		{[]int{follower, down, follower, leader, leader}, "ok", 3},
+		{[]int{follower, broken, leader}, "unknown", 2},
+		{[]int{broken, leader}, "unknown", 1},
+		{[]int{follower, follower}, "no effect", 2},
+		{[]int{down, leader}, "no effect", 0},
+	} {
+		var requests atomic.Int32
+		addrs := ""
+		for _, status := range test.nodes {
+			if status == down {
+				addrs += "127.0.0.1:1,"
+				continue
+			}
+			server, _ := serve(t, api, func(w http.ResponseWriter, _ *http.Request) {
+				requests.Add(1)
+				w.WriteHeader(status)
+			})
+			addrs += server.Listener.Addr().String() + ","
+		}
+		c, err := NewClient(addrs, api)
+		require.NoError(t, err)
+		require.Equal(t, test.want, outcome(c.Put(t.Context(), "k", "v")), test.nodes)
+		require.Equal(t, test.requests, requests.Load(), test.nodes)
+		c.Close()
+	}
+}
