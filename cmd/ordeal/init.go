@@ -41,12 +41,21 @@ func initCommand() command {
 }
 
 // programKey returns the lines that select the server. Among the main packages below the current
-// directory, it prefers the one that is named after the directory, and then the shortest path.
+// directory, it prefers the one that is named after the directory, and then the shortest path. It
+// searches nested modules only if it finds no other program.
 func programKey(ctx context.Context) string {
 	here, _ := os.Getwd() // on failure, no package is found
-	out, _ := exec.CommandContext(ctx, "go", "list", "-e", "-find", "-f", `{{if eq .Name "main"}}{{.Dir}}{{end}}`, "./...").Output()
+	dirs := mainDirs(ctx, here)
+	for _, pattern := range []string{"*/go.mod", "*/*/go.mod"} {
+		if dirs == "" {
+			modules, _ := filepath.Glob(pattern) // the pattern is valid
+			for _, module := range modules {
+				dirs += mainDirs(ctx, filepath.Join(here, filepath.Dir(module)))
+			}
+		}
+	}
 	var packages []string
-	for dir := range strings.Lines(string(out)) {
+	for dir := range strings.Lines(dirs) {
 		if below, ok := strings.CutPrefix(strings.TrimSpace(dir), here); ok {
 			packages = append(packages, "."+filepath.ToSlash(below))
 		}
@@ -61,4 +70,13 @@ func programKey(ctx context.Context) string {
 		key += "# build: {package: " + other + "}\n"
 	}
 	return key
+}
+
+// mainDirs returns one line for the directory of each main package below dir, except for those in
+// nested modules. It returns "" if dir is not in a module.
+func mainDirs(ctx context.Context, dir string) string {
+	cmd := exec.CommandContext(ctx, "go", "list", "-e", "-find", "-f", `{{if eq .Name "main"}}{{.Dir}}{{end}}`, "./...")
+	cmd.Dir = dir
+	out, _ := cmd.Output() // on failure, no package is found
+	return string(out)
 }

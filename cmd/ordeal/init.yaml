@@ -6,6 +6,7 @@ nodes: 3
 #   $BIN        the executable          $DIR        the data directory, which survives crashes
 #   $NAME, $ID  n1 and 1, and so on     $HOST:7000  this node's address, with any port
 #   $FIRST:7000 the address of n1       ${each X}   X for each node, separated by commas
+#   $INDEX      0, 1, and so on         ${each X;}  the same, separated by semicolons
 start: >
   $BIN --name $NAME --data $DIR --listen $HOST:7000 --peers ${each $NAME=$HOST:7000}
 

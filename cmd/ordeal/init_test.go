@@ -36,6 +36,20 @@ func TestInit(t *testing.T) {
 	expect(harness.ExitUsage, `ordeal.yaml:2: unknown key "node"`, "test")
 }
 
+func TestInitFindsNestedModule(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, "cmd/db"), 0o755))
+	for name, text := range map[string]string{"go.mod": "module lib", "a.go": "package lib", "cmd/db/go.mod": "module db", "cmd/db/a.go": "package main"} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	}
+	code, _, stderr := ordeal(t, dir, "init")
+	require.Equal(t, harness.ExitOK, code, stderr)
+	text, err := os.ReadFile(filepath.Join(dir, "ordeal.yaml"))
+	require.NoError(t, err)
+	require.Contains(t, string(text), "\nbuild: {package: ./cmd/db}")
+}
+
 // TestExampleFilesAreValid loads each ordeal.yaml in examples.
 func TestExampleFilesAreValid(t *testing.T) {
 	t.Parallel()

@@ -181,8 +181,13 @@ func (a *Adapter) addProgram(name, bin string, b build, line int) error {
 		p.Name = filepath.Base(filepath.Join(p.Dir, p.Package))
 		if _, err := os.Stat(p.Dir); err != nil {
 			return errorAt(line, "build: %v", err)
-		} else if _, err := os.Stat(filepath.Join(p.Dir, p.Package)); err != nil && strings.HasPrefix(p.Package, ".") {
+		} else if !strings.HasPrefix(p.Package, ".") {
+			break // an import path
+		}
+		if info, err := os.Stat(filepath.Join(p.Dir, p.Package)); err != nil {
 			return errorAt(line, "build: %v", err)
+		} else if info.IsDir() { // it may belong to a nested module
+			p.Dir, p.Package = filepath.Join(p.Dir, p.Package), "."
 		}
 	case b.Dir != "":
 		return errorAt(line, "build: want dir or module, not both")

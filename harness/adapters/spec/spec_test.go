@@ -169,6 +169,26 @@ client: {protocol: fake, port: 10, peer: "$FIRST:20", nodes: $NODES, read: a}
 	require.Equal(t, process.Defaults{Check: true}, a.Defaults())
 }
 
+func TestLists(t *testing.T) {
+	t.Parallel()
+	a, err := load(t, "start: db ${each $INDEX,$NAME;} ${each $ID|} ${each $ID,} ${others $ID;} ${each $ID/}\n"+validClient)
+	require.NoError(t, err)
+	cmd, _, err := a.render(a.exampleNodes()[0])
+	require.NoError(t, err)
+	require.Equal(t, []string{"db", "0,n1;1,n2", "1|2", "1,2", "2", "1/,2/"}, cmd.Args)
+}
+
+// TestPackageIsBuiltInItsDirectory checks the choice that lets a package have its own go.mod.
+func TestPackageIsBuiltInItsDirectory(t *testing.T) {
+	t.Parallel()
+	root := t.TempDir()
+	dir := filepath.Join(root, "cmd", "db")
+	require.NoError(t, os.MkdirAll(dir, 0o755))
+	a, err := load(t, fmt.Sprintf("build: {dir: %q, package: ./cmd/db}\nstart: $BIN\n%s", root, validClient))
+	require.NoError(t, err)
+	require.Equal(t, process.GoProgram{Name: "db", Dir: dir, Package: "."}, a.programs[process.Server])
+}
+
 func TestOptionalInterfaces(t *testing.T) {
 	t.Parallel()
 	a, err := load(t, "start: db\n"+validClient)

@@ -50,6 +50,7 @@ var variables = map[string]func(scope) (string, error){
 	"SRC":       func(s scope) (string, error) { return s.dir, nil },
 	"NAME":      func(s scope) (string, error) { return s.node.Name, nil },
 	"ID":        func(s scope) (string, error) { return strconv.Itoa(s.node.ID), nil },
+	"INDEX":     func(s scope) (string, error) { return strconv.Itoa(s.node.ID - 1), nil },
 	"NODES":     func(s scope) (string, error) { return strconv.Itoa(len(s.node.Stores())), nil },
 	"MAJORITY":  func(s scope) (string, error) { return strconv.Itoa(len(s.node.Stores())/2 + 1), nil },
 	"IS_FIRST":  func(s scope) (string, error) { return strconv.FormatBool(s.node.ID == 1), nil },
@@ -201,9 +202,14 @@ func (s scope) call(function string, argument template) (string, error) {
 	}
 	if strings.TrimRightFunc(argument.text, unicode.IsSpace) != argument.text {
 		return strings.Join(texts, ""), nil
+	} else if separator := trailingSeparator.FindString(argument.text); separator != "" {
+		return strings.TrimSuffix(strings.Join(texts, ""), separator), nil
 	}
 	return strings.Join(texts, ","), nil
 }
+
+// trailingSeparator matches the end of a list's item if it replaces the comma between the items.
+var trailingSeparator = regexp.MustCompile(`[,;|]$`)
 
 // escape precedes each special character in the value of a variable in a command.
 const escape = '\x00'
