@@ -32,14 +32,22 @@ func (c *command) runCheck(ctx context.Context, d *harness.Driver) error {
 		run.Out = filepath.Join(d.Out, checkDir)
 		logs = "\nthe logs of the nodes are in " + run.Out
 	}
+	system, _ := d.System.(*System) // nil in simulated time, where waiting takes no time
+	stop := startBackground(ctx, func(ctx context.Context) {
+		if system != nil && sleep(ctx, slowStart) {
+			system.explainWait(c.status)
+		}
+	})
 	s, err := d.Run(ctx, run)
-	if err != nil {
+	if stop(); err != nil {
 		return err
 	}
 	for _, warning := range s.Warnings {
 		fmt.Fprintln(c.status, "warning:", warning)
 	}
-	if s.Err() != nil {
+	if s.Kind == harness.KindNotStarted {
+		return fmt.Errorf("the check failed: %s%s%s", strings.Join(s.Reasons, "; "), system.startAdvice(), logs)
+	} else if s.Err() != nil {
 		return fmt.Errorf("the check failed: %s; -check=false skips it%s", strings.Join(s.Reasons, "; "), logs)
 	}
 	return nil
@@ -96,7 +104,7 @@ func (c *setupCheck) run(kill bool) error {
 			return s.withClient(ctx, n, func(client Client) error { return checkCalls(ctx, client, c.newKey()+"/2", c.warn) })
 		})
 		if err != nil {
-			return err
+			return fmt.Errorf("%w%s", err, logSuffix(s.nodes[n.ID-1].likelyCause()))
 		}
 	}
 	if err := checkLeader(s.cfg.Adapter, s.Stores(), leaderCheckTimeout); err != nil {
@@ -120,6 +128,7 @@ func (c *setupCheck) newKey() string { return fmt.Sprint("check/", c.keys.Add(1)
 // harness.StartTimeout. timeout applies to each attempt. Nodes that have exited are restarted,
 // because a crash of the server is no flaw of the client.
 func (c *setupCheck) retry(timeout time.Duration, n *Node, f func(context.Context) error) error {
+	var first error
 	err := retry(harness.StartTimeout, checkRetryInterval, func() error {
 		for _, m := range c.sys.nodes {
 			if m.unexpectedExit() != "" {
@@ -127,8 +136,13 @@ func (c *setupCheck) retry(timeout time.Duration, n *Node, f func(context.Contex
 			}
 		}
 		c.sys.Supervise()
-		return cmp.Or(harness.Permanent(c.sys.Aborted()), callWithin(timeout, f))
+		err := cmp.Or(harness.Permanent(c.sys.Aborted()), callWithin(timeout, f))
+		first = cmp.Or(first, err)
+		return err
 	})
+	if err != nil && err.Error() != first.Error() {
+		err = fmt.Errorf("%w (the first attempt failed with: %v)", err, first)
+	}
 	if err != nil {
 		return fmt.Errorf("client of %s: %w", n.Name, err)
 	}

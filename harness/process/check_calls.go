@@ -110,7 +110,9 @@ func (c *callCheck) set(v workloads.Value) {
 	if c.err != nil {
 		return
 	} else if v.Found {
-		c.err = c.Put(c.ctx, c.key, v.Value)
+		if err := c.Put(c.ctx, c.key, v.Value); err != nil {
+			c.err = fmt.Errorf("put %s: %w", describe(v), err)
+		}
 	} else if c.err = c.Delete(c.ctx, c.key); errors.Is(c.err, errors.ErrUnsupported) {
 		c.warn("deletes are not tested: %v", c.err)
 		c.key, c.err = c.key+"0", nil // a new key is absent

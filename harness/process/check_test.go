@@ -32,6 +32,8 @@ func (c *mapClient) Get(_ context.Context, key string) (workloads.Value, error) 
 func (c *mapClient) Put(_ context.Context, key, value string) error {
 	if c.flaw == "trims" {
 		value = strings.TrimSpace(value)
+	} else if c.flaw == "short values" && len(value) > 100 {
+		return harness.Permanent(errors.New("too long"))
 	}
 	c.data[key] = workloads.Some(value)
 	return nil
@@ -59,6 +61,7 @@ func TestCheckCalls(t *testing.T) {
 	for _, c := range []struct{ flaw, err, warning string }{
 		{flaw: ""},
 		{flaw: "trims", err: "wrong result: get"},
+		{flaw: "short values", err: "(5000 bytes): too long"},
 		{flaw: "always swaps", err: "returned swapped=true"},
 		{flaw: "stale", warning: "a read returned a stale value"},
 		{flaw: "no swap", warning: "always fails, so the runs cannot test it"},

@@ -23,6 +23,8 @@ type machine struct {
 	run     *incarnation
 	// clockOffset is the clock's offset from the true time. It persists across restarts.
 	clockOffset time.Duration
+	// args is the command line of the latest start.
+	args []string
 	// retired is set when the run is over, and prevents restarts.
 	retired bool
 
@@ -72,7 +74,7 @@ func (m *machine) startLocked() error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", m.Name, err)
 	}
-	c.Dir = cmp.Or(c.Dir, m.Dir)
+	c.Dir, m.args = cmp.Or(c.Dir, m.Dir), c.Args
 	p, err := m.backend.start(c)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", m.Name, err)

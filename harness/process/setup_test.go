@@ -100,6 +100,7 @@ func TestSetupCheck(t *testing.T) {
 		{"no swap", harness.ExitOK, "always fails, so the runs cannot test it: bad request"},
 		{"no digest", harness.ExitOK, "warning in 1 run: the replicas were not compared: digest of n1: not implemented"},
 		{"service exits", harness.ExitUsage, `did not start: service s3 keeps exiting, with exit status 1, log: "fatal: s3 is unhappy"`},
+		{"service exits", harness.ExitUsage, `the command of n1 was ["/bin/sh" "-c" "echo fatal: $0 is unhappy; exit 1" "n1"]`},
 	} {
 		t.Run(c.flaw, func(t *testing.T) {
 			t.Parallel()

@@ -110,9 +110,9 @@ func (s *simulator) simulate(ctx context.Context, world *simproc.World, p runPla
 		Env: []string{simulatedVariable + "=1", "TMPDIR=" + filepath.Join(dir, dataDir)}}); err != nil {
 		return "", err
 	}
-	ended, err := world.RunWhile(func() bool { return host.harnessNode.Up() && ctx.Err() == nil }, p.Duration+overheadMax)
-	if ctx.Err() != nil {
-		return "", ctx.Err()
+	ended, err := world.RunWhile(func() bool { return host.harnessNode.Up() && cmp.Or(ctx.Err(), host.hung) == nil }, p.Duration+overheadMax)
+	if err := cmp.Or(ctx.Err(), host.hung); err != nil {
+		return "", err
 	}
 	if err == nil && !ended {
 		err = fmt.Errorf("simulated run did not finish within %v: %s", world.Now(), &out)
@@ -211,6 +211,19 @@ type simulationHost struct {
 	port int
 	// seed seeds the harness process's random numbers.
 	seed uint64
+	// started is set once a process has been started, and ready once the system has become ready.
+	started, ready bool
+	// hung describes a process that hung before the system was ready.
+	hung error
+}
+
+// noteExit ends the run if a process hangs before the system is ready. Such a program cannot be
+// simulated, and each restart would waste the watchdog's time again.
+func (h *simulationHost) noteExit(path, status string) {
+	if status == simproc.HungStatus && !h.ready {
+		h.hung = fmt.Errorf("%s hung at its start, so simulated time cannot pass: add a sleep to any loop that "+
+			"polls without blocking, or use -simulated=false", filepath.Base(path))
+	}
 }
 
 func newSimulationHost(w *simproc.World, s *simulator) *simulationHost {
@@ -265,6 +278,7 @@ func (h *simulationHost) do(r request, a *response) error {
 		a.Counts = h.world.PacketCounts()
 		return nil
 	case doReseed:
+		h.ready = h.started // the harness reseeds before the first start, and once the system is ready
 		h.harnessNode.Reseed(h.seed)
 		return nil
 	}
@@ -275,8 +289,12 @@ func (h *simulationHost) do(r request, a *response) error {
 			a.Unsupported = true
 			return fmt.Errorf("%w: test it in real time, with -simulated=false", err)
 		}
+		h.started = true
 		return n.Start(simproc.Command{Path: r.Path, Args: r.Args, Env: r.Env, Dir: r.Dir, Stdio: r.Stdio, GoroutinePauses: h.pauses,
-			Output: outputForwarder{h, r.Node}, OnExit: func(how string) { h.send(response{Node: r.Node, Ended: how}) }})
+			Output: outputForwarder{h, r.Node}, OnExit: func(how string) {
+				h.noteExit(r.Path, how)
+				h.send(response{Node: r.Node, Ended: how})
+			}})
 	case doCutPower:
 		a.Lost = n.CutPower()
 	case doDisk:

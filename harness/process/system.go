@@ -58,6 +58,8 @@ type System struct {
 	clients   *clientProcesses
 	// outDir is the run's directory, or "".
 	outDir string
+	// notReady is the latest result of Ready.
+	notReady atomic.Pointer[error]
 	// isSetUp is set once the adapter's Setup has succeeded.
 	isSetUp bool
 	// watchers counts the goroutines that run watch.
@@ -166,6 +168,7 @@ func (s *System) Ready(world.Proc) error {
 		return harness.Permanent(err)
 	}
 	err := s.checkAllServing()
+	s.notReady.Store(&err)
 	if err == nil && !s.ready.Swap(true) {
 		s.cfg.simulation.reseed()
 	}

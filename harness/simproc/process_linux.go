@@ -109,7 +109,7 @@ func (p *process) end() string {
 	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
 	_ = p.cmd.Wait() // ProcessState has the details
 	if p.hung.Load() {
-		return "hung without ending its turn; see the goroutine dump in its output"
+		return HungStatus
 	}
 	return p.cmd.ProcessState.String()
 }

@@ -16,6 +16,9 @@ type watchdog struct {
 	done    bool
 }
 
+// HungStatus is the exit status of a process that did not end its turn within Config.TurnMax.
+const HungStatus = "hung without ending its turn; see the goroutine dump in its output"
+
 // watchdogInterval is the watchdog's polling interval.
 const watchdogInterval = time.Second
 

@@ -1,0 +1,59 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness"
+	"ordeal/harness/simproc"
+)
+
+func TestExplainWait(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	s := New(Config{})
+	s.explainWait(&out)
+	s.notReady.Store(new(errors.New("n1: connection refused")))
+	s.explainWait(&out)
+	s.ready.Store(true)
+	s.explainWait(&out)
+	require.Equal(t, "waiting at most 1m0s for the nodes: n1: connection refused\n", out.String())
+}
+
+func TestStartAdvice(t *testing.T) {
+	t.Parallel()
+	m := new(machine)
+	s := &System{nodes: []*machine{m}}
+	require.Empty(t, s.startAdvice())
+	m.args = []string{"db", "a b"}
+	require.Contains(t, s.startAdvice(), "the client's port")
+	m.lastExits.Store(&exitHistory{consecutive: 1})
+	require.Equal(t, "\n"+`the command of n1 was ["db" "a b"]`, s.startAdvice(), "the client is not why a node exits")
+}
+
+func TestOnlyHangAtStartEndsSimulation(t *testing.T) {
+	t.Parallel()
+	starting, ready := new(simulationHost), &simulationHost{ready: true}
+	starting.noteExit("/bin/db", "exit status 1")
+	require.NoError(t, starting.hung)
+	starting.noteExit("/bin/db", simproc.HungStatus)
+	require.ErrorContains(t, starting.hung, "db hung at its start")
+	ready.noteExit("/bin/db", simproc.HungStatus)
+	require.NoError(t, ready.hung, "a later hang may be a bug of the server")
+}
+
+func TestCheckReportsFirstError(t *testing.T) {
+	t.Parallel()
+	c := &setupCheck{sys: New(Config{})}
+	errs := []error{errors.New("cause"), harness.Permanent(errors.New("consequence"))}
+	err := c.retry(commandTimeout, &Node{Name: "n1"}, func(context.Context) (err error) {
+		err, errs = errs[0], errs[1:]
+		return err
+	})
+	require.EqualError(t, err, "client of n1: consequence (the first attempt failed with: cause)")
+	require.True(t, harness.IsPermanent(err))
+}
