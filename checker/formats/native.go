@@ -24,7 +24,7 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 		return fmt.Errorf("invalid operation: want a map, got %.60s", v)
 	}
 	o := &r.op
-	*o = checker.Op{Return: checker.Never}
+	*o = checker.Op{ID: r.count + 1, Return: checker.Never} // a diagnosis tells operations apart by ID
 	for i := 0; i < len(v.items); i += 2 {
 		name, val := &v.items[i], &v.items[i+1]
 		switch to := r.opFields[name.text]; {
