@@ -51,3 +51,11 @@ func markBegin(p world.Proc) {
 		f.began = p.Now()
 	}
 }
+
+// markCrash dates the fault that runs on p to its power loss, if the target delayed that. called is
+// the time of the call that returned lost.
+func markCrash(p world.Proc, called world.Time, lost LostWrites) {
+	if f, ok := p.(*faultProc); ok && lost.Delay > 0 {
+		f.began = called.Add(lost.Delay)
+	}
+}

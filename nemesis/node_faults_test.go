@@ -146,3 +146,26 @@ func TestFlapsTakeTime(t *testing.T) {
 	require.Equal(t, at(time.Second+4*flapInterval+time.Second), records[0].HealedAt)
 	require.True(t, slices.Contains(f.calls, "heal"))
 }
+
+// delayedCrashTarget loses power 200 ms after the call, and returns 100 ms later.
+type delayedCrashTarget struct{ *fakeTarget }
+
+func (t delayedCrashTarget) Crash(n world.NodeID) (LostWrites, error) {
+	t.p.Sleep(300 * time.Millisecond)
+	lost, err := t.fakeTarget.Crash(n)
+	lost.Delay = 200 * time.Millisecond
+	return lost, err
+}
+
+func (t delayedCrashTarget) Blackout(nodes []world.NodeID) (LostWrites, error) {
+	return t.Crash(nodes[0])
+}
+
+func TestCrashIsDatedByThePowerLoss(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{"+1s for 1s kill store(2)", "+1s restart rolling all"} {
+		f := newFake(3)
+		r := runOn(t, f, text, delayedCrashTarget{f})[0]
+		require.Equal(t, at(1200*time.Millisecond), r.AppliedAt, text)
+	}
+}

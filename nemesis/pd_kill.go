@@ -17,9 +17,9 @@ var pdKills = Family{
 type KillPD struct{ Nodes PDSelector }
 
 // apply crashes the selected members that are up.
-func (f KillPD) apply(_ world.Proc, t Target) (Evidence, error) {
+func (f KillPD) apply(p world.Proc, t Target) (Evidence, error) {
 	up := (NodeSelector{PD: true, Members: f.Nodes}).resolve(t)
-	return crash(t, up, pdNames(t, up))
+	return crash(p, t, up, pdNames(t, up))
 }
 
 // restartPDs starts every member that is down.

@@ -80,11 +80,13 @@ type processes struct{ sys *System }
 // Blackout implements nemesis.Blackouts. All nodes are frozen before the first is killed.
 func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs error) {
 	s.sys.powerLost.Store(true)
+	called := time.Now()
 	var all sync.WaitGroup
 	for _, id := range ids {
 		all.Go(func() { s.sys.node(id).cutPower(s.sys.lastAckTime) })
 	}
 	all.Wait()
+	sum.Delay = time.Since(called)
 	for _, id := range ids {
 		lost, err := s.sys.node(id).settle()
 		sum.Count, sum.Unit = sum.Count+lost.Count, cmp.Or(sum.Unit, lost.Unit)
