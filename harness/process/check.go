@@ -185,7 +185,8 @@ func (c *setupCheck) killStores() error {
 			_, swapErr := client.CompareAndSwap(ctx, key, absent, "x")
 			for _, err := range []error{swapErr, client.Put(ctx, key, "x"), client.Delete(ctx, key)} {
 				if !errors.Is(err, workloads.ErrNoEffect) {
-					c.warn("a write whose connection was refused is not reported to have no effect, which weakens the verdicts: %v", err)
+					c.warn("a write whose connection was refused is not reported to have no effect, which weakens the verdicts: %v; "+
+						`a client program should respond with "outcome":"failed", and an adapter should return workloads.NoEffect`, err)
 				}
 			}
 			return nil

@@ -147,6 +147,15 @@ func (e exitHistory) String() string {
 	return fmt.Sprintf("exited%s with %s%s", times, e.status, logSuffix(e.line))
 }
 
+// explainNotServing describes a failed readiness probe. It quotes the log only if the node is down,
+// because a running node may have logged errors from which it has long recovered.
+func (m *machine) explainNotServing(err error) error {
+	if !m.isUp() {
+		return fmt.Errorf("%s: %w%s", m.title(), err, logSuffix(m.likelyCause()))
+	}
+	return fmt.Errorf("%s is running, but is not ready: %w", m.title(), err)
+}
+
 func logSuffix(line string) string {
 	if line == "" {
 		return ""

@@ -16,6 +16,7 @@ import (
 
 	"ordeal/harness/internal/network"
 	"ordeal/nemesis"
+	"ordeal/workloads"
 	"ordeal/world"
 )
 
@@ -155,4 +156,22 @@ func TestKilledNodeHasNotExited(t *testing.T) {
 	lines := m.log.Since(0)
 	require.Len(t, lines, 1, "the end of the run is not logged as an exit")
 	require.Equal(t, notePrefix+"process killed by a fault", lines[0].Text)
+}
+
+// noQuorumClient fails every read.
+type noQuorumClient struct{ Client }
+
+func (noQuorumClient) Get(context.Context, string) (workloads.Value, error) {
+	return workloads.Value{}, errors.New("no quorum")
+}
+
+func TestLogOfRunningNodeIsNotBlamed(t *testing.T) {
+	_, m := newScriptSystem(t, &scriptAdapter{script: "exec sleep 600"})
+	require.NoError(t, m.start())
+	m.log.print("error: first attempt to join failed")
+	err := ProbeRead(t.Context(), noQuorumClient{})
+	require.EqualError(t, m.explainNotServing(err),
+		"n1 is running, but is not ready: a read of an absent key returns the error: no quorum")
+	require.NoError(t, m.kill())
+	require.ErrorContains(t, m.explainNotServing(err), `log: "error: first attempt to join failed"`)
 }

@@ -97,6 +97,7 @@ func TestSetupCheck(t *testing.T) {
 		{"server rejects a write", harness.ExitOK, "warning: a put took effect, but its error (not the leader"},
 		{"server crashes", harness.ExitOK, "warning: during the check, n1 "},
 		{"always unknown", harness.ExitOK, "warning: a write whose connection was refused"},
+		{"always unknown", harness.ExitOK, `a client program should respond with "outcome":"failed"`},
 		{"no swap", harness.ExitOK, "always fails, so the runs cannot test it: bad request"},
 		{"no digest", harness.ExitOK, "warning in 1 run: the replicas were not compared: digest of n1: not implemented"},
 		{"service exits", harness.ExitUsage, `did not start: service s3 keeps exiting, with exit status 1, log: "fatal: s3 is unhappy"`},

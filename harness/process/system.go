@@ -199,7 +199,7 @@ func (s *System) checkAllServing() error {
 	}
 	for _, m := range s.nodes {
 		if err := s.checkServing(m); err != nil {
-			return fmt.Errorf("%s: %w%s", m.title(), err, logSuffix(m.likelyCause()))
+			return m.explainNotServing(err)
 		}
 	}
 	return nil
@@ -225,7 +225,15 @@ func (s *System) probeReady(ctx context.Context, n *Node) error {
 	} else if n.Role != nemesis.RoleStore {
 		return nil
 	}
-	return s.withClient(ctx, n, func(c Client) error { return readKey(ctx, c, ReadyKey) })
+	return s.withClient(ctx, n, func(c Client) error { return ProbeRead(ctx, c) })
+}
+
+// ProbeRead performs the default readiness check, a read of ReadyKey.
+func ProbeRead(ctx context.Context, c Client) error {
+	if err := readKey(ctx, c, ReadyKey); err != nil {
+		return fmt.Errorf("a read of an absent key returns the error: %w", err)
+	}
+	return nil
 }
 
 func readKey(ctx context.Context, c Client, key string) error {

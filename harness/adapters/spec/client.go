@@ -242,8 +242,7 @@ func (a *Adapter) Ready(ctx context.Context, n *process.Node) error {
 		if r, ok := c.(process.Ready); ok {
 			return r.Ready(ctx, n)
 		}
-		_, err := c.Get(ctx, process.ReadyKey)
-		return err
+		return process.ProbeRead(ctx, c)
 	})
 }
 
