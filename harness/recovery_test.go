@@ -50,6 +50,9 @@ func TestCrashLoopShowsTheFaultsBeforeIt(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, harness.KindNoRecovery, r.Kind)
 	require.Contains(t, r.Reasons, "active at the time: kill store(2)")
+	var printed strings.Builder
+	harness.Failures{{Summary: r}}.Print(&printed)
+	require.Contains(t, printed.String(), "active at the time: kill store(2)\n")
 }
 
 func TestSystemThatDoesNotStartIsNotBlamed(t *testing.T) {

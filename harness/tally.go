@@ -222,7 +222,7 @@ func (all Failures) Print(w io.Writer) {
 		text := Wrap(Clip(fmt.Sprintf("%s %d× %s: %s", f.Verdict, f.Count, f.Title(), cmp.Or(f.Headline, f.Reason())), headlineMax), lineWidth, 0)
 		fmt.Fprintln(w, strings.Replace(text, string(f.Verdict), Colored(w, f.Verdict), 1))
 		for _, reason := range f.Reasons {
-			if strings.HasPrefix(reason, documentedPrefix) {
+			if strings.HasPrefix(reason, documentedPrefix) || strings.HasPrefix(reason, activePrefix) {
 				fmt.Fprintln(w, Wrap(reason, lineWidth, 2))
 			}
 		}
