@@ -1,6 +1,7 @@
 package harness_test
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -108,4 +109,43 @@ func TestCorruptRunDirectories(t *testing.T) {
 		_, err := harness.ReadSummary(dir)
 		require.ErrorContains(t, err, "is not a run directory")
 	}
+}
+
+func TestRealTimeFailuresAreNotOverwritten(t *testing.T) {
+	t.Parallel()
+	out := t.TempDir()
+	run := func(v checker.Verdict, traceHash string) string {
+		d, text := newDriver(harness.Config{Out: out})
+		d.ReplayCommand = func(dir string) string { return "replay " + dir }
+		d.Executor = fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
+			s.Verdict, s.TraceHash = v, traceHash
+			return os.WriteFile(filepath.Join(c.Out, harness.ReportFile), []byte(c.Replay), 0o644)
+		})
+		d.Main([]string{"-shrink=0"})
+		return text.String()
+	}
+	require.NotContains(t, run(checker.FAIL, "c0ffee"), "moved")
+	require.NotContains(t, run(checker.OK, ""), "moved", "a simulated failure can be reproduced")
+	require.NotContains(t, run(checker.FAIL, ""), "moved", "the earlier run passed")
+	for _, name := range []string{"register-1-failed-1", "register-1-failed-2"} {
+		dir := filepath.Join(out, name)
+		require.Contains(t, run(checker.FAIL, ""), "failed in real time, to "+dir)
+		s, err := harness.ReadSummary(dir)
+		require.NoError(t, err)
+		require.Equal(t, "replay "+dir, s.Replay)
+		page, err := os.ReadFile(filepath.Join(dir, harness.ReportFile))
+		require.NoError(t, err)
+		require.Equal(t, s.Replay, string(page))
+	}
+}
+
+func TestReportCountsSkippedFaults(t *testing.T) {
+	t.Parallel()
+	c := harness.Config{System: toy{}, Duration: time.Second, Clients: 1, Out: t.TempDir()}
+	s, err := harness.Run(c.WithSchedule("+0.1s for 0.5s kill store(2)\n+0.2s for 0.1s kill store(2)"))
+	require.NoError(t, err)
+	require.Contains(t, s.String(), "1 of 2 faults took effect")
+	page, err := os.ReadFile(filepath.Join(c.Out, harness.ReportFile))
+	require.NoError(t, err)
+	require.Contains(t, string(page), "1 of 2 (1 skipped)")
 }

@@ -28,8 +28,14 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 			d.Console.Status(fmt.Sprintf("run %d, %.0f s: %d operations, %d faults  %s", tally.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
 		}
 	}
-	var reportErr error
-	err := d.Each(ctx, d.Configs, func(_ int, s *Summary) bool {
+	var reportErr, preserveErr error
+	configs := func(yield func(Config) bool) {
+		d.Configs(func(c Config) bool {
+			preserveErr = d.preserveFailure(c.Out)
+			return preserveErr == nil && yield(c)
+		})
+	}
+	err := d.Each(ctx, configs, func(_ int, s *Summary) bool {
 		if tally.Add(s); tally.Count() == 1 {
 			unavailable = slices.Clone(s.Unavailable)
 		}
@@ -48,7 +54,7 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 		return reportErr == nil && !(d.UntilFail && s.Verdict == checker.FAIL)
 	})
 	d.Console.Done()
-	if err = cmp.Or(err, reportErr); err != nil && tally.Count() == 0 {
+	if err = cmp.Or(err, reportErr, preserveErr); err != nil && tally.Count() == 0 {
 		return "", err
 	}
 	verdict, notes := tally.Verdict(), d.describeUnavailable(unavailable)

@@ -352,9 +352,13 @@ func (v *view) addRunSummary(d *Data) {
 	if d.Events == 0 {
 		clock = "time" // the run was not simulated
 	}
+	effective := fmt.Sprintf("%d of %d", tookEffect, len(d.Faults)+d.SkippedFaults)
+	if d.SkippedFaults > 0 {
+		effective += fmt.Sprintf(" (%d skipped)", d.SkippedFaults)
+	}
 	v.Run = []pair{{"workload", d.Workload}, {"seed", strconv.FormatUint(d.Seed, 10)}}
 	v.Chips = slices.Concat(v.Run, []pair{{clock, fmt.Sprintf("%.1f s", d.Virtual.Seconds())}}, counts,
-		[]pair{{"faults that took effect", fmt.Sprintf("%d of %d", tookEffect, len(d.Faults))}})
+		[]pair{{"faults that took effect", effective}})
 	v.Run = append(v.Run, pair{"flags", clip(d.Flags)}, pair{clock, fmt.Sprintf("%.3f s", d.Virtual.Seconds())})
 	if d.Events > 0 {
 		v.Run = append(v.Run, pair{"trace hash", d.TraceHash}, pair{"events", formatCount(int(d.Events))})
