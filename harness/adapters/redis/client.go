@@ -19,6 +19,9 @@ type ClientOptions struct {
 	Master string `yaml:"master"`
 	// Read is "master", the default, or "replica" to read from the client's own server.
 	Read string `yaml:"read"`
+	// Commands, unless it is zero, replaces the commands of Redis. The client then supports only the
+	// key-value workloads, and a node is ready once a get succeeds.
+	Commands `yaml:",inline"`
 }
 
 // Protocol is the client of a server with the protocol of Redis. It connects on demand.
@@ -27,17 +30,16 @@ type ClientOptions struct {
 // from the sentinel and then connects to that server, which usually runs on another node. Results
 // therefore reflect this sentinel's view of the cluster. The client resolves the master again after
 // any failure.
-var Protocol = spec.NewProtocol("redis", newClient,
+var Protocol = spec.NewProtocol("redis", newProtocolClient,
 	process.Read{Name: "master", About: "default; reads from the master"},
-	process.Read{Name: replica, About: "reads from the node's local server, which may lag"})
+	process.Read{Name: replica, About: "reads from the node's local server, which may lag"},
+).Verbatim("get", "put", "delete", "swap", "create")
 
 const replica = "replica"
 
 type client struct {
-	addr   string
-	master *link
-	// reads is the link for reads: master, or a link to addr.
-	reads *link
+	commandClient
+	addr string
 	// token identifies the lock that the client holds.
 	token string
 }
@@ -46,36 +48,18 @@ func newClient(addr string, o ClientOptions) (*client, error) {
 	if (o.Sentinel == "") != (o.Master == "") {
 		return nil, errors.New("redis: set both sentinel (its address) and master (the name that it monitors), or neither")
 	}
-	c := &client{addr: addr, master: &link{addr: cmp.Or(o.Sentinel, addr), master: o.Master}}
+	c := &client{addr: addr}
+	c.commands = cmp.Or(o.Commands, Commands{Get: "GET $KEY", Put: "SET $KEY $VALUE", Delete: "DEL $KEY"})
+	c.master = &link{addr: cmp.Or(o.Sentinel, addr), master: o.Master, commands: o.Commands}
 	if c.reads = c.master; o.Read == replica {
-		c.reads = &link{addr: addr}
+		c.reads = &link{addr: addr, commands: o.Commands}
 	}
 	return c, nil
-}
-
-func (c *client) Close() {
-	c.master.close()
-	c.reads.close()
-}
-
-func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
-	cmd := c.reads.open(ctx).Get(ctx, key)
-	value, err := result(c.reads, cmd)
-	return workloads.Value{Found: cmd.Err() == nil, Value: value}, err
 }
 
 func decodeValue(resp any) workloads.Value {
 	s, found := resp.(string)
 	return workloads.Value{Found: found, Value: s}
-}
-
-func (c *client) Put(ctx context.Context, key, value string) error {
-	return c.master.expect(ctx, "OK", "SET", key, value)
-}
-
-func (c *client) Delete(ctx context.Context, key string) error {
-	_, err := result(c.master, c.master.open(ctx).Del(ctx, key))
-	return err
 }
 
 // Scripts run atomically. Their arguments are 1 if a value is expected, the expected value, and the

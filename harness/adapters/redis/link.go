@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/logging"
@@ -23,6 +24,8 @@ type link struct {
 	// addr is the address to dial. If master is set, it is the address of a sentinel, which is
 	// asked for the address of that master.
 	addr, master string
+	// commands is zero for Redis. The error replies of other servers are never rejections.
+	commands Commands
 
 	pool *redis.Client
 	conn *redis.Conn
@@ -98,10 +101,11 @@ func isRejection(err error) bool {
 // error wraps workloads.ErrNoEffect if the command was not sent or was rejected.
 func result[T any](l *link, cmd interface{ Result() (T, error) }) (T, error) {
 	reply, err := cmd.Result()
-	if err == nil || errors.Is(err, redis.Nil) {
+	absent := strings.TrimPrefix(l.commands.Absent, "ERR ") // HasErrorPrefix trims the reply likewise
+	if err == nil || errors.Is(err, redis.Nil) || absent != "" && redis.HasErrorPrefix(err, absent) {
 		return reply, nil
 	}
-	if !l.connected || isRejection(err) {
+	if !l.connected || l.commands == (Commands{}) && isRejection(err) {
 		err = workloads.NoEffect(err)
 	}
 	// Close after a rejection too: a demoted master rejects writes, and the sentinel may have the

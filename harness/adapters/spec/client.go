@@ -18,9 +18,10 @@ import (
 
 // Protocol is a client that a file can select.
 type Protocol struct {
-	name     string
-	reads    []process.Read
-	verbatim bool
+	name  string
+	reads []process.Read
+	// verbatim, unless it is nil, reports whether the value of a key is left unexpanded.
+	verbatim func(key string) bool
 	// keys is a struct with all keys of the client in the file.
 	keys reflect.Type
 	dial func(address string, keys *yaml.Node) (process.Client, error)
@@ -51,10 +52,10 @@ func NewProtocol[O any, C process.Client](name string, newClient func(address st
 	}}
 }
 
-// Verbatim returns a protocol whose options are not expanded, because the client has its own
-// templates.
-func (p Protocol) Verbatim() Protocol {
-	p.verbatim = true
+// Verbatim returns a protocol that does not expand the given options, because the client has its
+// own templates. Without arguments, it expands no option.
+func (p Protocol) Verbatim(keys ...string) Protocol {
+	p.verbatim = func(key string) bool { return len(keys) == 0 || slices.Contains(keys, key) }
 	return p
 }
 
@@ -199,7 +200,7 @@ func (a *Adapter) Dial(_ context.Context, n *process.Node) (process.Client, erro
 	}
 	for pair := range slices.Chunk(a.file.Client.Content, 2) {
 		key, value := pair[0], pair[1]
-		if value.Kind == yaml.ScalarNode && !a.protocol.verbatim {
+		if value.Kind == yaml.ScalarNode && (a.protocol.verbatim == nil || !a.protocol.verbatim(key.Value)) {
 			if text, err := in.expand(template{value.Value, value.Line}); err != nil {
 				return nil, err
 			} else if text != value.Value {

@@ -1,0 +1,112 @@
+package redis
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+// Commands holds the command templates for a server that has Redis's wire protocol but other
+// commands. A template is split at white space, and then $KEY, $VALUE and $OLD are replaced. After
+// an unexpected reply or any other error, the outcome of a sent write is unknown.
+type Commands struct {
+	// Get and Put are required. The other operations fail without effect if they are omitted. The
+	// reply to Put must be OK or an integer.
+	Get    string `yaml:"get"`
+	Put    string `yaml:"put"`
+	Delete string `yaml:"delete"`
+	// Swap writes $VALUE if the key holds $OLD, and Create writes $VALUE if the key is absent. Their
+	// reply must be OK or 1 after a write, and nil or 0 otherwise.
+	Swap   string `yaml:"swap"`
+	Create string `yaml:"create"`
+	// Absent is the prefix of the error reply for an absent key. It is equivalent to a nil reply.
+	Absent string `yaml:"absent"`
+}
+
+var variable = regexp.MustCompile(`\$\w+`)
+
+// commandClient implements the key-value operations with Commands.
+type commandClient struct {
+	// master is the link for writes. reads is master, or a link to the client's own server.
+	master, reads *link
+	commands      Commands
+}
+
+// newProtocolClient returns a commandClient if o has templates, and otherwise a client of Redis.
+func newProtocolClient(addr string, o ClientOptions) (process.Client, error) {
+	c, err := newClient(addr, o)
+	if err != nil || o.Commands == (Commands{}) {
+		return c, err
+	}
+	check := func(name, template string, want ...string) {
+		used := slices.Sorted(slices.Values(variable.FindAllString(template, -1)))
+		if omitted := template == "" && name != "get" && name != "put"; !omitted && !slices.Equal(slices.Compact(used), want) {
+			err = errors.Join(err, fmt.Errorf("%s: want a command with %s and no other variable", name, strings.Join(want, ", ")))
+		}
+	}
+	check("get", o.Get, "$KEY")
+	check("put", o.Put, "$KEY", "$VALUE")
+	check("delete", o.Delete, "$KEY")
+	check("swap", o.Swap, "$KEY", "$OLD", "$VALUE")
+	check("create", o.Create, "$KEY", "$VALUE")
+	return c.commandClient, err
+}
+
+// do sends a command on l and returns the reply, which is nil for an absent key.
+func (c commandClient) do(ctx context.Context, l *link, template, key, value, old string) (any, error) {
+	if template == "" {
+		return nil, workloads.NoEffect(fmt.Errorf("redis: no command template: %w", errors.ErrUnsupported))
+	}
+	values := strings.NewReplacer("$KEY", key, "$VALUE", value, "$OLD", old)
+	var args []any
+	for word := range strings.FieldsSeq(template) {
+		args = append(args, values.Replace(word))
+	}
+	return l.do(ctx, args...)
+}
+
+func (c commandClient) Close() {
+	c.master.close()
+	c.reads.close()
+}
+
+func (c commandClient) Get(ctx context.Context, key string) (workloads.Value, error) {
+	reply, err := c.do(ctx, c.reads, c.commands.Get, key, "", "")
+	if _, ok := reply.(string); !ok && reply != nil {
+		err = fmt.Errorf("redis: get returned %v, want a string", reply)
+	}
+	return decodeValue(reply), err
+}
+
+func (c commandClient) Put(ctx context.Context, key, value string) error {
+	reply, err := c.do(ctx, c.master, c.commands.Put, key, value, "")
+	if _, isCount := reply.(int64); err == nil && reply != "OK" && !isCount {
+		c.master.close()
+		return fmt.Errorf("redis: put returned %v, want OK or an integer", reply)
+	}
+	return err
+}
+
+func (c commandClient) Delete(ctx context.Context, key string) error {
+	_, err := c.do(ctx, c.master, c.commands.Delete, key, "", "")
+	return err
+}
+
+func (c commandClient) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+	template := c.commands.Create
+	if old.Found {
+		template = c.commands.Swap
+	}
+	reply, err := c.do(ctx, c.master, template, key, value, old.Value)
+	swapped := reply == "OK" || reply == int64(1)
+	if !swapped && reply != nil && reply != int64(0) {
+		err = fmt.Errorf("redis: %s returned %v, want OK, 1, nil or 0", template, reply)
+	}
+	return workloads.Swap{Swapped: swapped}, err
+}

@@ -1,0 +1,67 @@
+package redis
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+var testCommands = Commands{Get: "R $KEY", Put: "W $KEY $VALUE", Swap: "S $KEY $OLD $VALUE", Absent: "MISSING"}
+
+func dialCommands(t *testing.T, addr string) process.Client {
+	c, err := newProtocolClient(addr, ClientOptions{Commands: testCommands})
+	require.NoError(t, err)
+	t.Cleanup(c.Close)
+	return c
+}
+
+func TestCommandReplies(t *testing.T) {
+	t.Parallel()
+	for reply, want := range map[string]struct{ found, getErr, putErr, swapped, swapErr bool }{
+		"+OK":          {found: true, swapped: true},
+		":1":           {getErr: true, swapped: true},
+		":0":           {getErr: true},
+		"+other":       {found: true, putErr: true, swapErr: true},
+		"$-1":          {putErr: true},
+		"-MISSING key": {putErr: true},
+		"-READONLY x":  {getErr: true, putErr: true, swapErr: true},
+		"":             {getErr: true, putErr: true, swapErr: true},
+	} {
+		c := dialCommands(t, startServer(t, map[string]string{"R": reply, "W": reply, "S": reply}).Addr)
+		value, getErr := c.Get(t.Context(), "k")
+		putErr := c.Put(t.Context(), "k", "v")
+		swap, swapErr := c.CompareAndSwap(t.Context(), "k", workloads.Some("a"), "b")
+		c.Close()
+		got := want
+		got.found, got.getErr, got.putErr, got.swapped, got.swapErr = value.Found, getErr != nil, putErr != nil, swap.Swapped, swapErr != nil
+		require.Equal(t, want, got, "%q", reply)
+		require.NotErrorIs(t, putErr, workloads.ErrNoEffect, "%q", reply)
+		require.NotErrorIs(t, swapErr, workloads.ErrNoEffect, "%q", reply)
+	}
+}
+
+func TestUnsentCommandsHaveNoEffect(t *testing.T) {
+	t.Parallel()
+	server := startServer(t, map[string]string{})
+	c := dialCommands(t, server.Addr)
+	require.ErrorIs(t, c.Delete(t.Context(), "k"), workloads.ErrNoEffect, "there is no template")
+	require.Empty(t, server.Stop())
+	require.ErrorIs(t, c.Put(t.Context(), "k", "v"), workloads.ErrNoEffect, "the connection is refused")
+	require.NotImplements(t, (*process.Ready)(nil), c)
+	require.NotImplements(t, (*workloads.Transactions)(nil), c)
+}
+
+func TestInvalidCommands(t *testing.T) {
+	t.Parallel()
+	for want, commands := range map[string]Commands{
+		"get: want":    {Absent: "MISSING"},
+		"put: want":    {Get: "R $KEY", Put: "W $KEY"},
+		"delete: want": {Get: "R $KEY", Put: "W $KEY $VALUE", Delete: "D $KEY $HOST"},
+	} {
+		_, err := newProtocolClient("localhost:1", ClientOptions{Commands: commands})
+		require.ErrorContains(t, err, want)
+	}
+}
