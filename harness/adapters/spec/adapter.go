@@ -49,7 +49,7 @@ func (a *Adapter) Defaults() process.Defaults {
 	for _, n := range a.exampleNodes() {
 		s := a.serviceOf(n)
 		if _, built := a.programs[a.programOf(n)]; !built || !strings.HasPrefix(strings.TrimSpace(s.Start.text), "$BIN") {
-			d.RealTime = cmp.Or(d.RealTime, n.Name+" is not started by $BIN from a Go build")
+			d.RealTime = cmp.Or(d.RealTime, "only Go servers can be simulated, and "+n.Name+" is not built from Go source and started as $BIN")
 		}
 	}
 	if a.clientProgram != nil && a.clientProgram.Build == nil {
