@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,28 +17,57 @@ import (
 )
 
 // initTemplate is the file that `ordeal init` writes, with the word PROGRAM in place of the first
-// key.
+// key, and CLIENT in place of the client.
 //
 //go:embed init.yaml
 var initTemplate string
 
+//go:embed _client/client.py
+var pythonClient string
+
+//go:embed _client/main.go
+var goClient string
+
 func initCommand() command {
 	return command{
 		name: "init", short: "Write an ordeal.yaml that describes the server in this directory, for ordeal test",
-		flags: func(*flag.FlagSet) func(context.Context, []string) error {
-			return func(ctx context.Context, _ []string) error {
-				if _, err := os.Stat(usage.FileName); !errors.Is(err, os.ErrNotExist) {
-					return fmt.Errorf("%s already exists: edit it, or remove it to start over", usage.FileName)
-				}
-				text := strings.Replace(initTemplate, "PROGRAM\n", programKey(ctx), 1)
-				if err := os.WriteFile(usage.FileName, []byte(text), 0o644); err != nil {
-					return asFailure(err)
-				}
-				fmt.Printf("wrote %s: edit start and client, then run `ordeal test`\n", usage.FileName)
-				return nil
-			}
+		flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
+			language := fs.String("client", "", "also write a client program to fill in, in this `language`: python or go")
+			return func(ctx context.Context, _ []string) error { return writeTemplates(ctx, *language) }
 		},
 	}
+}
+
+// writeTemplates writes ordeal.yaml, and a client program unless language is "". It writes nothing
+// if one of the files exists.
+func writeTemplates(ctx context.Context, language string) error {
+	files, client := map[string]string{}, "{protocol: etcd, port: 7000}"
+	switch language {
+	case "":
+	case "python":
+		files["client.py"], client = pythonClient, "{run: python3 client.py $HOST:7000}"
+	case "go":
+		files["testclient/main.go"], client = goClient, `{build: ./testclient, args: ["$HOST:7000"]}`
+		if module, _ := exec.CommandContext(ctx, "go", "env", "GOMOD").Output(); !strings.Contains(string(module), "go.mod") {
+			files["testclient/go.mod"] = "module testclient\n\ngo 1.26\n"
+		}
+	default:
+		return fmt.Errorf("unknown client language %q (valid: go, python)", language)
+	}
+	files[usage.FileName] = strings.NewReplacer("PROGRAM\n", programKey(ctx), "CLIENT", client).Replace(initTemplate)
+	names := slices.Sorted(maps.Keys(files))
+	for _, name := range names {
+		if _, err := os.Lstat(name); err == nil {
+			return fmt.Errorf("%s already exists: edit it, or remove it to start over", name)
+		}
+	}
+	for _, name := range names {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(files[name]), 0o644)); err != nil {
+			return asFailure(err)
+		}
+	}
+	fmt.Printf("wrote %s: edit start and client, then run `ordeal test`\n", strings.Join(names, ", "))
+	return nil
 }
 
 // programKey returns the lines that select the server. Among the main packages below the current
@@ -75,8 +105,7 @@ func programKey(ctx context.Context) string {
 // mainDirs returns one line for the directory of each main package below dir, except for those in
 // nested modules. It returns "" if dir is not in a module.
 func mainDirs(ctx context.Context, dir string) string {
-	cmd := exec.CommandContext(ctx, "go", "list", "-e", "-find", "-f", `{{if eq .Name "main"}}{{.Dir}}{{end}}`, "./...")
-	cmd.Dir = dir
-	out, _ := cmd.Output() // on failure, no package is found
+	// On failure, no package is found.
+	out, _ := exec.CommandContext(ctx, "go", "-C", dir, "list", "-e", "-find", "-f", `{{if eq .Name "main"}}{{.Dir}}{{end}}`, "./...").Output()
 	return string(out)
 }

@@ -1,20 +1,25 @@
-# Describes this server for `ordeal test`. docs/your-system.md in Ordeal's source has the details.
+# Edit start and client, and then run `ordeal test`. Nothing else is needed for a first verdict.
+# An in-memory server needs faults without kills: ordeal test -nemesis=partition,pause
 PROGRAM
-nodes: 3
+nodes: 3 # 1 for a server without replication
 
 # The command that runs one node in the foreground, initially and after each crash. There is no shell.
 #   $BIN        the executable          $DIR        the data directory, which survives crashes
 #   $NAME, $ID  n1 and 1, and so on     $HOST:7000  this node's address, with any port
 #   $FIRST:7000 the address of n1       ${each X}   X for each node, separated by commas
-#   $INDEX      0, 1, and so on         ${each X;}  the same, separated by semicolons
+#   $SRC        this file's directory   ${others X} the same without this node
+#   $HOST and ${port 7000} are the host and the port separately.
 start: >
   $BIN --name $NAME --data $DIR --listen $HOST:7000 --peers ${each $NAME=$HOST:7000}
 
-# A stock client: etcd, http, nats, redis, sql or zookeeper.
-client: {protocol: etcd, port: 7000}
-# Or a program in any language that reads operations from stdin; see docs/client-programs.md.
-# client: {run: python3 client.py $HOST:7000}
-# client: {build: ./testclient, args: ["$HOST:7000"]}
+# The client must be able to read and write through every node. Stock protocols are etcd, http,
+# nats, redis, sql and zookeeper. For others, `ordeal init -client=python` or `-client=go` writes a
+# program to fill in; adjust the port below.
+client: CLIENT
+# client: {protocol: http, port: 7000, get: {path: /keys/$KEY}, put: {method: PUT, path: /keys/$KEY, body: $VALUE}}
+# client: {protocol: redis, port: 7000, get: MY.GET $KEY, put: MY.PUT $KEY $VALUE, absent: NOTFOUND} # if not GET and SET
+
+# The rest is optional. docs/your-system.md in Ordeal's source is the reference.
 
 # Files in $DIR, and environment variables:
 # files:
