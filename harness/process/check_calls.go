@@ -29,6 +29,9 @@ func wrongResult(format string, args ...any) error {
 	return harness.Permanent(fmt.Errorf("wrong result: "+format, args...))
 }
 
+// errEmptyIsAbsent is only a warning, because many APIs cannot represent an empty value.
+var errEmptyIsAbsent = errors.New("an empty value was read as no value; no workload writes empty values")
+
 // awaitValue reads a key until it has the given value, for at most staleMax. stale is set if the
 // first read had another value.
 func awaitValue(ctx context.Context, c Client, key string, want workloads.Value) (stale bool, err error) {
@@ -36,9 +39,12 @@ func awaitValue(ctx context.Context, c Client, key string, want workloads.Value)
 		got, err := c.Get(ctx, key)
 		if err != nil || got == want {
 			return stale, err
-		} else if stale = true; time.Now().After(end) {
-			return stale, wrongResult("get %s returned %s, want %s", key, describe(got), describe(want))
+		} else if stale = true; time.Now().Before(end) {
+			continue
+		} else if got == absent && want == empty {
+			return stale, errEmptyIsAbsent
 		}
+		return stale, wrongResult("get %s returned %s, want %s", key, describe(got), describe(want))
 	}
 }
 
@@ -100,7 +106,10 @@ func (c *callCheck) expect(key string, want workloads.Value) {
 	if c.err == nil {
 		stale, c.err = awaitValue(c.ctx, c, key, want)
 	}
-	if stale && c.err == nil {
+	if errors.Is(c.err, errEmptyIsAbsent) {
+		c.warn("%v", c.err)
+		c.err = nil
+	} else if stale && c.err == nil {
 		c.warn(staleWarning)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -24,6 +25,8 @@ func (c *mapClient) Close() {}
 
 func (c *mapClient) Get(_ context.Context, key string) (workloads.Value, error) {
 	if c.gets++; c.flaw == "stale" && c.gets == 3 {
+		return absent, nil
+	} else if c.flaw == "empty is absent" && c.data[key] == empty {
 		return absent, nil
 	}
 	return c.data[key], nil
@@ -64,14 +67,18 @@ func TestCheckCalls(t *testing.T) {
 		{flaw: "short values", err: "(5000 bytes): too long"},
 		{flaw: "always swaps", err: "returned swapped=true"},
 		{flaw: "stale", warning: "a read returned a stale value"},
+		{flaw: "empty is absent", warning: "an empty value was read as no value"},
 		{flaw: "no swap", warning: "always fails, so the runs cannot test it"},
 		{flaw: "no delete", warning: "deletes are not tested"},
 	} {
 		t.Run(c.flaw, func(t *testing.T) {
 			t.Parallel()
 			warnings := ""
-			err := checkCalls(t.Context(), &mapClient{data: map[string]workloads.Value{}, flaw: c.flaw}, "key/1",
-				func(format string, args ...any) { warnings += fmt.Sprintf(format, args...) })
+			var err error
+			synctest.Test(t, func(t *testing.T) { // the check waits for stale reads to catch up
+				err = checkCalls(t.Context(), &mapClient{data: map[string]workloads.Value{}, flaw: c.flaw}, "key/1",
+					func(format string, args ...any) { warnings += fmt.Sprintf(format, args...) })
+			})
 			if c.err != "" {
 				require.ErrorContains(t, err, c.err)
 				require.True(t, harness.IsPermanent(err))
