@@ -34,6 +34,13 @@ type Client interface {
 	Close()
 }
 
+// Redirected is implemented by a client that may send a request to a node other than its own.
+// Reports otherwise attribute every response to the client's node.
+type Redirected interface {
+	// Redirected reports whether the last request went to another node.
+	Redirected() bool
+}
+
 // LeaderReporter is implemented by an adapter that can report whether a node is the leader. Faults can then
 // target the leader.
 type LeaderReporter interface {

@@ -68,6 +68,9 @@ func (c *client) Positions() []workloads.LogPosition {
 		return nil // a native client may use any node
 	}
 	at := workloads.LogPosition{Store: uint64(c.node.ID)}
+	if r, ok := c.Client.(Redirected); ok && r.Redirected() {
+		at.Store = 0
+	}
 	if r, ok := c.Client.(workloads.Revisions); ok {
 		at.Revision = r.Revision()
 	}

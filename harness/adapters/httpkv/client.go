@@ -32,6 +32,8 @@ type client struct {
 	// conns holds a connection for each host. Unlike http.Transport, which repeats some requests if
 	// a reused connection breaks, http.ClientConn never sends a request twice.
 	conns map[string]*http.ClientConn
+	// target is the URL of the last request.
+	target string
 }
 
 // Protocol is the client of [NewClient] for an ordeal.yaml, whose keys are those of [Templates].
@@ -74,6 +76,9 @@ func (c *client) Close() {
 	}
 	clear(c.conns)
 }
+
+// Redirected implements process.Redirected.
+func (c *client) Redirected() bool { return !strings.HasPrefix(c.target, "http://"+c.addrs[0]+"/") }
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 	match, err := c.do(ctx, c.get, key, "", "")
@@ -129,6 +134,7 @@ var errRejected = errors.New("rejected")
 // follow sends an operation to the URL target and follows redirects. Its results are those of do.
 func (c *client) follow(ctx context.Context, op operation, target, body string) ([]string, error) {
 	for range redirectsMax + 1 {
+		c.target = target
 		r, text, err := c.send(ctx, op.Method, target, body)
 		if err != nil {
 			c.Close() // a late response must not be taken for that of the next request

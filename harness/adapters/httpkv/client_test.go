@@ -241,6 +241,7 @@ func TestOtherAddresses(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, test.want, outcome(c.Put(t.Context(), "k", "v")), test.nodes)
 		require.Equal(t, test.requests, requests.Load(), test.nodes)
+		require.Equal(t, test.requests > 1, c.(*client).Redirected(), test.nodes)
 		c.Close()
 	}
 }
