@@ -1,5 +1,5 @@
 # Edit start and client, and then run `ordeal test`. Nothing else is needed for a first verdict.
-# An in-memory server needs faults without kills: ordeal test -nemesis=partition,pause
+# A kill is a power loss. An in-memory server needs faults without it: ordeal test -nemesis=partition,pause
 PROGRAM
 nodes: 3 # 1 for a server without replication
 
@@ -9,6 +9,7 @@ nodes: 3 # 1 for a server without replication
 #   $FIRST:7000 the address of n1       ${each X}   X for each node, separated by commas
 #   $SRC        this file's directory   ${others X} the same without this node
 #   $HOST and ${port 7000} are the host and the port separately.
+#   ${unless $IS_FIRST --join $FIRST:7000} makes the other nodes join n1.
 start: >
   $BIN --name $NAME --data $DIR --listen $HOST:7000 --peers ${each $NAME=$HOST:7000}
 
@@ -17,6 +18,9 @@ start: >
 # program to fill in; adjust the port below.
 client: CLIENT
 # client: {protocol: http, port: 7000, get: {path: /keys/$KEY}, put: {method: PUT, path: /keys/$KEY, body: $VALUE}}
+#   Patterns match the status and the body. In get, ok: '200 .*"value":"(.*?)"' extracts the value.
+#   Next to protocol, absent: '404' matches a missing key. If followers reject writes, add their
+#   response as no_effect: '503', and use address: '$HOST:7000,${others $HOST:7000}' for port.
 # client: {protocol: redis, port: 7000, get: MY.GET $KEY, put: MY.PUT $KEY $VALUE, absent: NOTFOUND} # if not GET and SET
 
 # The rest is optional. docs/your-system.md in Ordeal's source is the reference.
