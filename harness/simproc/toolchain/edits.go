@@ -39,6 +39,8 @@ var edits = []edit{
 	// The runtime's own clocks, which many programs use too.
 	{"runtime/time_nofake.go", "nanotime", entry, "", "if simOn { return simNow() }"},
 	{"runtime/time.go", "time_runtimeNow", entry, "", "if simOn { return simTime() }"},
+	// Programs see this time as MemStats.LastGC, which Prometheus metrics include.
+	{"runtime/mgc.go", "gcMarkTermination", after, "time_now", "if simOn { sec, nsec, _ = simTime() }"},
 	// Without vgetrandom, random bytes come from the simulated system call.
 	{"runtime/vgetrandom_linux.go", "vgetrandomInit", entry, "", "if simOn { return }"},
 

@@ -42,7 +42,8 @@ func main() {
 }
 
 // save writes temporary files, which remain if the process is killed. It responds with the number
-// of allocations, which reveals almost any difference between two runs.
+// of allocations, which reveals almost any difference between two runs, and with the time of a
+// garbage collection.
 func save(w http.ResponseWriter, _ *http.Request) {
 	fmt.Println("saving")
 	for _, dir := range []string{os.TempDir(), os.Getenv("HOME")} {
@@ -55,6 +56,7 @@ func save(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintln(w, errors.Join(err, f.Sync(), f.Close()))
 	}
 	var stats runtime.MemStats
+	runtime.GC()
 	runtime.ReadMemStats(&stats)
-	fmt.Fprint(w, "allocations: ", stats.Mallocs)
+	fmt.Fprint(w, "allocations: ", stats.Mallocs, ", last collection: ", stats.LastGC)
 }
