@@ -231,8 +231,8 @@ func TestDocumentedCommandsExist(t *testing.T) {
 	require.Greater(t, len(all), 20)
 	require.Error(t, validateRunFlags([]string{"-nemesis=fly"}))
 	for _, line := range all {
-		if line == "ordeal test" { // mentioned without a system
-			line += " etcd"
+		if line == "ordeal test" || strings.HasPrefix(line, "ordeal test -") && line != "ordeal test -h" {
+			line = strings.Replace(line, "test", "test etcd", 1) // in place of the user's ordeal.yaml
 		}
 		code, _, stderr := ordeal(t, t.TempDir(), append(ordealArgs(line), "-h")...)
 		require.Equal(t, harness.ExitOK, code, "%s: %s", line, stderr)
