@@ -3,6 +3,7 @@ package engine
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -187,6 +188,31 @@ func TestCleanlyClosedLogReopens(t *testing.T) {
 	}
 }
 
+// copyLiveDir copies the directory of an open engine as a crash would leave it, and returns the path
+// of the copy. A compaction may change files meanwhile, so it retries until no name or size changes.
+func copyLiveDir(t *testing.T, dir string) string {
+	sizes := func() map[string]int64 {
+		all := map[string]int64{}
+		_ = filepath.Walk(dir, func(path string, info os.FileInfo, err error) error { // skips deleted files
+			if err == nil {
+				all[path] = info.Size()
+			}
+			return nil
+		})
+		return all
+	}
+	const triesMax = 100
+	var err error
+	for range triesMax {
+		before, to := sizes(), filepath.Join(t.TempDir(), "left")
+		if err = os.CopyFS(to, os.DirFS(dir)); err == nil && maps.Equal(before, sizes()) {
+			return to
+		}
+	}
+	t.Fatalf("%s changed during each of %d copies (last error: %v)", dir, triesMax, err)
+	return ""
+}
+
 // TestFlushSyncsLog checks that flushed tables never contain a commit that a crash would
 // remove from the log.
 func TestFlushSyncsLog(t *testing.T) {
@@ -204,9 +230,7 @@ func TestFlushSyncsLog(t *testing.T) {
 		}
 		require.NoError(t, d.db.Flush())
 		// The test never called Sync, so the flush must have synced the log.
-		left := filepath.Join(t.TempDir(), "left")
-		require.NoError(t, os.CopyFS(left, os.DirFS(d.path)))
-		after := NewDirDisk(left)
+		after := NewDirDisk(copyLiveDir(t, d.path))
 		again := open(t, after)
 		state, ok := again.Get(ApplyStateKey(1))
 		require.True(t, ok)
