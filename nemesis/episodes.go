@@ -12,7 +12,8 @@ import (
 // The schedule of a real system is a sequence of episodes, each several elections long. A short run is
 // one episode. An episode has independent faults, a chain or a repetition. Independent faults come
 // from a random subset of the families (swarm testing, Groce et al. 2012), and are sometimes followed
-// by crashes of the recovering stores. Chains, opening faults and ambient faults use all families.
+// by crashes of the recovering stores. Chains, opening faults and ambient faults use all families,
+// but half of the runs omit a whole class of faults; see restrict.
 const (
 	// The range of the length of a run's episodes, in election times.
 	episodeElectionsMin, episodeElectionsMax = 4, 24
@@ -27,6 +28,7 @@ const (
 // episodes generates the schedule of a real system from the available families.
 func (g *generator) episodes(all []Family) (s Schedule) {
 	end := g.end
+	all = g.restrict(all)
 	length := g.logUniform(episodeElectionsMin*g.election(), episodeElectionsMax*g.election())
 	n := min(max(1, end/length), generatedMax/episodeEntriesMin)
 	for i := range n {
@@ -37,6 +39,36 @@ func (g *generator) episodes(all []Family) (s Schedule) {
 		s = append(s, entries[:min(len(entries), expectedEntriesMax/int(n))]...)
 	}
 	return s
+}
+
+// restrict limits a quarter of the runs to faults that end a process, and another quarter to faults
+// that do not, and returns the families that remain. Each class masks the bugs of the other. A
+// restart erases wrong state in memory and closes the clients' streams, and a cluster that cannot
+// make progress has nothing to recover.
+func (g *generator) restrict(all []Family) []Family {
+	class := g.rng.IntN(4)
+	if class > 1 {
+		return all
+	}
+	g.excludes = func(f Fault) bool { return endsProcess(f) == (class == 0) }
+	if rest := slices.DeleteFunc(slices.Clone(all), func(f Family) bool { return g.fault(f) == nil }); len(rest) > 0 {
+		return rest
+	}
+	g.excludes = nil
+	return all
+}
+
+// endsProcess reports whether a fault makes a store's process exit.
+func endsProcess(f Fault) bool {
+	switch f := unwrapWhen(f).(type) {
+	case CrashAt:
+		return f.Act.Kind == ActCrash
+	case DeposedLeader:
+		return !f.Transfer
+	case Restart, ReplaceMember:
+		return true
+	}
+	return traitsOf(f)&(takesStore|takesStores) != 0
 }
 
 // episodeEntriesMin is the number of entries that each episode may have at least. It makes the

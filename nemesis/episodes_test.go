@@ -46,6 +46,21 @@ func TestEpisodesVary(t *testing.T) {
 	require.Greater(t, len(repeatedFamilies), 2)
 }
 
+func TestRunsOmitAClassOfFaults(t *testing.T) {
+	t.Parallel()
+	var onlyExits, noExits int
+	for _, s := range shortSchedules(3) {
+		s = s[:len(s)-1] // the blackout
+		if !slices.ContainsFunc(s, func(e Entry) bool { return endsProcess(e.Fault) }) {
+			noExits++
+		} else if !slices.ContainsFunc(s, func(e Entry) bool { return !endsProcess(e.Fault) }) {
+			onlyExits++
+		}
+	}
+	require.InDelta(t, 100, noExits, 40)
+	require.InDelta(t, 100, onlyExits, 40)
+}
+
 func TestOpeningFitsInRunShorterThanElection(t *testing.T) {
 	t.Parallel()
 	replacements := Family{Weight: 1, generate: randomReplaceMember}
