@@ -76,6 +76,8 @@ type Driver struct {
 	interrupted <-chan struct{}
 	// recorded is the run that -replay names.
 	recorded *Summary
+	// extraSeeds holds the number of additional seeds that each workload gets per round of a search.
+	extraSeeds map[string]int
 }
 
 // Close releases the Executor.
@@ -98,14 +100,18 @@ func (d *Driver) ConfigFor(workload string, seed uint64) Config {
 
 // Configs yields the runs that the flags select, until the -for duration has elapsed. It
 // interleaves the workloads, so that a bug that only one of them finds is found early.
+// Each round has one seed of each workload, plus its extra seeds.
 func (d *Driver) Configs(yield func(Config) bool) {
-	began := time.Now()
-	for i := range uint64(d.Seeds) {
+	began, used := time.Now(), map[string]uint64{}
+	for range d.Seeds {
 		for _, workload := range d.Workloads() {
-			for n := 1; n <= d.Repetitions; n++ {
-				c := d.ConfigFor(workload, d.Seed+i)
-				if n > 1 && c.Out != "" {
-					c.Out, c.FailedOnly = fmt.Sprintf("%s-again-%d", c.Out, n), true
+			for n := range d.Repetitions * (1 + d.extraSeeds[workload]) {
+				if n %= d.Repetitions; n == 0 {
+					used[workload]++
+				}
+				c := d.ConfigFor(workload, d.Seed+used[workload]-1)
+				if n > 0 && c.Out != "" {
+					c.Out, c.FailedOnly = fmt.Sprintf("%s-again-%d", c.Out, n+1), true
 				}
 				if !yield(c) || d.For > 0 && time.Since(began) >= d.For {
 					return
