@@ -1,0 +1,55 @@
+package apigen
+
+import (
+	"math/rand/v2"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/wire"
+)
+
+func TestEveryFieldIsSetInSomeRuns(t *testing.T) {
+	t.Parallel()
+	const runs = 60
+	for _, kind := range wire.Kinds[1:] {
+		setIn := map[protoreflect.FieldDescriptor]int{}
+		fields := kind.Call.Descriptor().Fields()
+		for seed := range uint64(runs) {
+			g, all := New(rand.New(rand.NewPCG(seed, 0))), kind.Call.New()
+			for range 20 {
+				m := kind.Call.New().Interface()
+				g.Fill(m)
+				_, err := proto.Marshal(m)
+				require.NoError(t, err)
+				proto.Merge(all.Interface(), m)
+			}
+			all.Range(func(f protoreflect.FieldDescriptor, _ protoreflect.Value) bool {
+				setIn[f]++
+				return true
+			})
+		}
+		for i := range fields.Len() {
+			n := setIn[fields.Get(i)]
+			require.True(t, 0 < n && n < runs, "%s is set in %d runs", fields.Get(i).FullName(), n)
+		}
+	}
+}
+
+func TestPools(t *testing.T) {
+	t.Parallel()
+	g := New(rand.New(rand.NewPCG(1, 0)),
+		Pool{Fields: regexp.MustCompile(`start_key$`), Always: true, Draw: func() any { return []byte("first") }},
+		Pool{Fields: regexp.MustCompile(`key|limit`), Always: true, Draw: func() any { return uint64(7) }})
+	for range 20 {
+		m := &kvrpcpb.ScanRequest{}
+		g.Fill(m)
+		require.Equal(t, "first", string(m.GetStartKey()))
+		require.EqualValues(t, 7, m.GetLimit())
+		require.True(t, m.GetKeyOnly())
+	}
+}
