@@ -76,6 +76,9 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 	if len(failures) == 0 && kept > 0 {
 		notes = append(notes, fmt.Sprintf("reports for %s: %s", plural(kept, "run"), filepath.Join(d.Out, "*", ReportFile)))
 	}
+	if tally.Coverage.Runs > 0 && d.Out != "" {
+		err, notes = cmp.Or(err, tally.Coverage.Write(d.Out)), append(notes, "coverage: "+filepath.Join(d.Out, CoveragePage))
+	}
 	if !d.JSON {
 		d.PrintTally(&tally, time.Since(began), verdict, notes...)
 		failures.Print(d.Stdout)

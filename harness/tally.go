@@ -47,6 +47,8 @@ type Tally struct {
 	Faults map[string]FaultCount `json:"faults"`
 	// Reached is the number of runs that reached each declared state.
 	Reached map[string]int `json:"reached"`
+	// Coverage is the sum of Summary.Coverage.
+	Coverage Coverage `json:"coverage,omitzero"`
 	// Explained is the sum of Summary.Explained.
 	Explained map[string]int `json:"explained,omitempty"`
 	// Warned is the number of runs with warnings, and Warning is the first of those.
@@ -57,7 +59,7 @@ type Tally struct {
 // Add counts a run.
 func (t *Tally) Add(s *Summary) {
 	t.Merge(Tally{Runs: map[string]map[checker.Verdict]int{s.Workload: {s.Verdict: 1}}, Ops: s.Ops, VirtualS: s.VirtualS,
-		Explained: s.Explained, Warned: min(len(s.Warnings), 1), Warning: cmp.Or(s.Warnings...)})
+		Explained: s.Explained, Warned: min(len(s.Warnings), 1), Warning: cmp.Or(s.Warnings...), Coverage: s.Coverage})
 	for _, f := range s.Faults {
 		switch {
 		case f.Skipped != "":
@@ -88,6 +90,7 @@ func (t *Tally) Merge(o Tally) {
 	}
 	t.Ops = Ops{t.Ops.OK + o.Ops.OK, t.Ops.Failed + o.Ops.Failed, t.Ops.Unknown + o.Ops.Unknown}
 	t.VirtualS += o.VirtualS
+	t.Coverage.Merge(o.Coverage)
 	t.Warned, t.Warning = t.Warned+o.Warned, cmp.Or(t.Warning, o.Warning)
 	for family, n := range o.Faults {
 		t.addFaults(family, n)
@@ -199,6 +202,9 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 	}
 	if points := len(t.Reached) - len(states); points > 0 {
 		fmt.Fprintf(w, "failpoints: %d of %d reached\n", points-missed+len(unreached), points)
+	}
+	for _, p := range t.Coverage.Packages() {
+		fmt.Fprintf(w, "coverage: %6s of %4d statements in %s\n", p.Percent(), p.Statements, p.Path)
 	}
 	if len(t.Explained) > 0 {
 		fmt.Fprintln(w, Wrap("explained: "+formatCounts(t.Explained), lineWidth, 2))

@@ -22,7 +22,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: go run -buildvcs=true ./cmd/ordeal nightly -for=5h -shard=${{ matrix.shard }}/10
+      - run: go run -buildvcs=true ./cmd/ordeal nightly -cover -for=5h -shard=${{ matrix.shard }}/10
       - uses: actions/upload-artifact@v4
         if: always()
         with:

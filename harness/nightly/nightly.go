@@ -190,7 +190,8 @@ func (c *command) page() *results.Page {
 // publish writes the page and the JUnit files.
 func (c *command) publish(p *results.Page) error {
 	junit := p.Nightly.JUnit(c.replayCommand)
-	err := errors.Join(harness.ReplaceFile(filepath.Join(c.root, results.IndexFile), p.Write), junit.Write(filepath.Join(c.root, results.JUnitFile)))
+	err := errors.Join(harness.ReplaceFile(filepath.Join(c.root, results.IndexFile), p.Write),
+		junit.Write(filepath.Join(c.root, results.JUnitFile)), p.Nightly.Tally.Coverage.Write(c.root))
 	if c.JUnit != "" {
 		return errors.Join(err, junit.Write(c.JUnit))
 	}

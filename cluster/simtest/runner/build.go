@@ -1,13 +1,16 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -32,39 +35,61 @@ func SourceTree() (string, error) {
 	return root, err
 }
 
-// buildWithBugs builds the command with all planted bugs in the user's cache, and returns its
-// path. The source tree is not modified.
-func buildWithBugs(ctx context.Context, console *harness.Console) (string, error) {
-	const needs = "-bug compiles a worker, which requires Go and Ordeal's source tree: %w"
-	root, err := SourceTree()
-	if err != nil {
-		return "", harness.Usagef(needs, err)
-	}
-	goCommand, err := failpoint.Toolchain()
-	if err != nil {
-		return "", harness.Usagef(needs, err)
+// tree is a source tree from which workers are built.
+type tree struct {
+	// cache is the directory for the tree's workers, in the user's cache.
+	root, goCommand, cache string
+	// sources caches the result of readLines.
+	sources sync.Map
+}
+
+// findTree returns the source tree, or a usage error that names the flag that needs it.
+func findTree(flag string) (*tree, error) {
+	root, rootErr := SourceTree()
+	goCommand, goErr := failpoint.Toolchain()
+	if err := cmp.Or(rootErr, goErr); err != nil {
+		return nil, harness.Usagef("%s compiles a worker, which requires Go and Ordeal's source tree: %w", flag, err)
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		cache = os.TempDir()
 	}
 	cache = filepath.Join(cache, "ordeal", fmt.Sprintf("%016x", xxhash.Sum64String(root)))
-	overlay, _, err := failpoint.Build(root, cache)
+	return &tree{root: root, goCommand: goCommand, cache: cache}, os.MkdirAll(cache, 0o755)
+}
+
+// buildWithBugs builds the command with all planted bugs, and returns its path.
+func buildWithBugs(ctx context.Context, console *harness.Console) (string, error) {
+	t, err := findTree("-bug")
 	if err != nil {
 		return "", err
 	}
+	overlay, _, err := failpoint.Build(t.root, t.cache)
+	if err != nil {
+		return "", err
+	}
+	return t.build(ctx, console, "the planted bugs", "-overlay="+overlay)
+}
+
+// build builds the command with a feature that the flags enable, and returns its path. The source
+// tree is not modified.
+func (t *tree) build(ctx context.Context, console *harness.Console, feature string, flags ...string) (string, error) {
 	// If several processes start at once, one builds the worker and the others find it up to date.
-	lock, err := os.Open(cache)
+	lock, err := os.Open(t.cache)
 	if err != nil {
 		return "", err
 	}
 	defer lock.Close()
 	for syscall.Flock(int(lock.Fd()), syscall.LOCK_EX) == syscall.EINTR {
 	}
-	defer time.AfterFunc(buildNoticeDelay, func() { console.Line("building a worker with the planted bugs") }).Stop()
-	worker := filepath.Join(cache, "ordeal-worker")
-	cmd := exec.CommandContext(ctx, goCommand, "build", "-buildvcs=false", "-ldflags=-w", "-overlay="+overlay, "-o", worker, "./cmd/ordeal")
-	cmd.Dir = root
+	defer time.AfterFunc(buildNoticeDelay, func() { console.Line("building a worker with %s", feature) }).Stop()
+	worker := filepath.Join(t.cache, "ordeal-worker")
+	if slices.Contains(flags, "-cover") {
+		worker += "-cover"
+	}
+	args := slices.Concat([]string{"build", "-buildvcs=false", "-ldflags=-w", "-o", worker}, flags, []string{"./cmd/ordeal"})
+	cmd := exec.CommandContext(ctx, t.goCommand, args...)
+	cmd.Dir = t.root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build the worker (%s): %w\n%s", cmd, err, strings.TrimSpace(string(out)))
 	}

@@ -30,8 +30,12 @@ func NewDriver(fs *flag.FlagSet) *harness.Driver {
 	for _, s := range cluster.States() {
 		d.States[s.Name] = s.About
 	}
+	cover := fs.Bool("cover", false, "measure the statement coverage of the store, and write "+harness.CoveragePage+" to -out")
 	d.Prepare = func(ctx context.Context) error {
 		if err := checkLists(d, options.Bug); err != nil || d.Nemesis == harness.ListValue {
+			return err
+		}
+		if err := harness.RejectFlags(fs, *cover, "with -cover", "bug"); err != nil {
 			return err
 		}
 		if d.Workload == "all" {
@@ -45,6 +49,9 @@ func NewDriver(fs *flag.FlagSet) *harness.Driver {
 		pool, err := NewPool(ctx, d.Console, options.Bug != "")
 		if d.Executor = pool; options.Bug != "" {
 			d.Suffix = "-" + options.Bug
+		}
+		if err == nil && *cover {
+			return pool.MeasureCoverage(ctx, d.Console)
 		}
 		return err
 	}

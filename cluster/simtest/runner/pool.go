@@ -22,6 +22,8 @@ type Pool struct {
 	// number of runs after which a worker is replaced.
 	stallTimeout  time.Duration
 	jobsPerWorker int
+	// covered is the source tree of a worker that measures coverage, or nil.
+	covered *tree
 	// idle holds the idle workers. A nil element is a worker that has not been started.
 	idle chan *process
 }
@@ -62,8 +64,15 @@ func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, e
 	case w = <-p.idle:
 	}
 	defer func() { p.idle <- w }()
+	var counters string
+	if p.covered != nil {
+		if counters, err = os.MkdirTemp("", "ordeal-cover-"); err != nil {
+			return nil, err
+		}
+		defer os.RemoveAll(counters)
+	}
 	if w == nil {
-		if w, err = startProcess(p.path); err != nil {
+		if w, err = startProcess(p.path, counters); err != nil {
 			return nil, err
 		}
 	}
@@ -72,6 +81,9 @@ func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, e
 	if err != nil || w.jobs >= p.jobsPerWorker {
 		w.stop()
 		w = nil
+	}
+	if err == nil && p.covered != nil {
+		s.Coverage, err = p.covered.readCoverage(counters)
 	}
 	crash, crashed := errors.AsType[*crashError](err)
 	if !crashed {

@@ -47,8 +47,9 @@ type process struct {
 	jobs    int
 }
 
-// startProcess starts a worker.
-func startProcess(path string) (*process, error) {
+// startProcess starts a worker. An instrumented worker writes its coverage to the directory
+// counters.
+func startProcess(path, counters string) (*process, error) {
 	p := &process{
 		cmd: exec.Command(path), stderr: &capture{},
 		reports: make(chan report),
@@ -56,7 +57,7 @@ func startProcess(path string) (*process, error) {
 	p.cmd.Args[0] = os.Args[0] // for ps
 	// The user's environment comes later and takes precedence. This makes it possible to test that
 	// runs do not depend on the settings.
-	p.cmd.Env = slices.Concat(workerSettings, os.Environ(), []string{workerVariable + "=1"})
+	p.cmd.Env = slices.Concat(workerSettings, os.Environ(), []string{workerVariable + "=1", "GOCOVERDIR=" + counters})
 	p.cmd.Stderr = p.stderr
 	p.cmd.WaitDelay = stopTimeout
 	stdin, inErr := p.cmd.StdinPipe()

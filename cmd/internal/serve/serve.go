@@ -27,7 +27,7 @@ var contentTypes = map[string]string{
 	harness.ReportFile: "text/html; charset=utf-8", harness.SummaryFile: "application/json",
 	harness.ScheduleFile: "text/plain; charset=utf-8",
 	harness.HistoryFile:  "text/plain; charset=utf-8", harness.CrashFile: "text/plain; charset=utf-8",
-	harness.EventsFile: "text/plain; charset=utf-8",
+	harness.EventsFile: "text/plain; charset=utf-8", harness.CoveragePage: "text/html; charset=utf-8",
 }
 
 // server serves the runs under a directory.

@@ -1,0 +1,72 @@
+package runner
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"ordeal/harness"
+)
+
+// coveredPackages are the patterns of the packages whose statement coverage -cover measures.
+const coveredPackages = "ordeal/system/...,ordeal/raft/...,ordeal/pd/...,ordeal/internal/engine/..."
+
+// MeasureCoverage makes the pool use an instrumented worker, which fills in Summary.Coverage. It
+// must be called before the first Run. Go writes its counters when a process exits, so each run
+// gets a new process.
+func (p *Pool) MeasureCoverage(ctx context.Context, console *harness.Console) (err error) {
+	p.jobsPerWorker = 1
+	if p.covered, err = findTree("-cover"); err == nil {
+		// A program writes counters only if its main package is instrumented too.
+		p.path, err = p.covered.build(ctx, console, "coverage", "-cover", "-covermode=set", "-coverpkg=ordeal/cmd/ordeal,"+coveredPackages)
+	}
+	return err
+}
+
+// readCoverage returns the coverage of the one run whose worker wrote its counters to dir.
+func (t *tree) readCoverage(dir string) (harness.Coverage, error) {
+	file := filepath.Join(dir, harness.CoverageProfile)
+	cmd := exec.Command(t.goCommand, "tool", "covdata", "textfmt", "-pkg="+coveredPackages, "-i="+dir, "-o="+file)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return harness.Coverage{}, fmt.Errorf("read coverage (%s): %w\n%s", cmd, err, out)
+	}
+	profile, err := os.ReadFile(file)
+	if err != nil {
+		return harness.Coverage{}, err
+	}
+	return t.parseProfile(string(profile))
+}
+
+// parseProfile parses the cover profile of one run, and adds the source lines from the tree.
+func (t *tree) parseProfile(profile string) (harness.Coverage, error) {
+	c := harness.Coverage{Runs: 1}
+	_, profile, _ = strings.Cut(profile, "\n") // the mode
+	for line := range strings.Lines(profile) {
+		var b harness.Block
+		var first, last, column int
+		b.File, line, _ = strings.Cut(line, ":")
+		b.Range, _, _ = strings.Cut(line, " ")
+		if _, err := fmt.Sscanf(line, "%d.%d,%d.%d %d %d", &first, &column, &last, &column, &b.Statements, &b.Runs); err != nil {
+			return c, fmt.Errorf("invalid cover profile line %q: %w", line, err)
+		}
+		if lines := t.readLines(b.File); last <= len(lines) {
+			b.Source = strings.Join(lines[first-1:last], "\n")
+		}
+		c.Blocks = append(c.Blocks, b)
+	}
+	return c, nil
+}
+
+// readLines returns the lines of a file that a profile names. Each file is read once, so that edits
+// during a search do not affect its result.
+func (t *tree) readLines(file string) []string {
+	lines, ok := t.sources.Load(file)
+	if !ok {
+		text, _ := os.ReadFile(filepath.Join(t.root, strings.TrimPrefix(file, "ordeal/"))) // the source is optional
+		lines, _ = t.sources.LoadOrStore(file, strings.Split(string(text), "\n"))
+	}
+	return lines.([]string)
+}

@@ -1,0 +1,107 @@
+package harness
+
+import (
+	_ "embed" // for the template of the page
+	"errors"
+	"fmt"
+	"html/template"
+	"io"
+	"path"
+	"path/filepath"
+	"slices"
+
+	"ordeal/checker/report"
+)
+
+const (
+	// CoveragePage and CoverageProfile are the files that Coverage.Write creates. The profile is in
+	// the format of `go tool cover`, and its counts are numbers of runs.
+	CoveragePage, CoverageProfile = "coverage.html", "cover.out"
+	// rarePercent is the share of runs below which a block counts as rare.
+	rarePercent = 1
+)
+
+//go:embed coverage.html.tmpl
+var coverageText string
+
+// Block is a basic block of Go code.
+type Block struct {
+	// File is the import path of the package, followed by the file name. Range has the form
+	// "line.column,line.column".
+	File       string `json:"file"`
+	Range      string `json:"range"`
+	Source     string `json:"source"`
+	Statements int    `json:"statements"`
+	// Runs is the number of runs that entered the block.
+	Runs int `json:"runs"`
+}
+
+// Coverage is the statement coverage of a series of runs. The zero value is empty.
+type Coverage struct {
+	Runs int `json:"runs"`
+	// Blocks lists all blocks of the measured packages, ordered by package.
+	Blocks []Block `json:"blocks"`
+}
+
+// Merge adds the runs of o. If o measured different code, it replaces c.
+func (c *Coverage) Merge(o Coverage) {
+	same := func(a, b Block) bool { return a.File == b.File && a.Range == b.Range && a.Source == b.Source }
+	if slices.EqualFunc(c.Blocks, o.Blocks, same) {
+		c.Runs += o.Runs
+		for i, b := range o.Blocks {
+			c.Blocks[i].Runs += b.Runs
+		}
+	} else if o.Runs > 0 {
+		*c = Coverage{o.Runs, slices.Clone(o.Blocks)}
+	}
+}
+
+// PackageCoverage is the coverage of one package.
+type PackageCoverage struct {
+	Path string
+	// Covered counts the statements that at least one run executed.
+	Statements, Covered int
+	// Rare lists the blocks that fewer than 1% of the runs entered.
+	Rare []Block
+}
+
+// Percent returns the share of covered statements, rounded down to one decimal.
+func (p PackageCoverage) Percent() string {
+	return fmt.Sprintf("%.1f%%", float64(1000*p.Covered/max(p.Statements, 1))/10)
+}
+
+// Packages returns the coverage by package.
+func (c Coverage) Packages() (all []PackageCoverage) {
+	for _, b := range c.Blocks {
+		if len(all) == 0 || all[len(all)-1].Path != path.Dir(b.File) {
+			all = append(all, PackageCoverage{Path: path.Dir(b.File)})
+		}
+		p := &all[len(all)-1]
+		p.Statements += b.Statements
+		p.Covered += b.Statements * min(b.Runs, 1)
+		if b.Statements > 0 && 100*b.Runs < rarePercent*c.Runs {
+			p.Rare = append(p.Rare, b)
+		}
+	}
+	return all
+}
+
+// Write creates the page and the profile in dir. It does nothing if no run was measured.
+func (c Coverage) Write(dir string) error {
+	if c.Runs == 0 {
+		return nil
+	}
+	profile := []byte("mode: count\n")
+	for _, b := range c.Blocks {
+		profile = fmt.Appendf(profile, "%s:%s %d %d\n", b.File, b.Range, b.Statements, b.Runs)
+	}
+	page := template.Must(template.New("").Parse(coverageText))
+	return errors.Join(
+		ReplaceFile(filepath.Join(dir, CoverageProfile), func(w io.Writer) error {
+			_, err := w.Write(profile)
+			return err
+		}),
+		ReplaceFile(filepath.Join(dir, CoveragePage), func(w io.Writer) error {
+			return page.Execute(w, map[string]any{"CSS": template.CSS(report.BaseCSS()), "Runs": c.Runs, "Packages": c.Packages()})
+		}))
+}
