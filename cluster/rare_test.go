@@ -19,19 +19,11 @@ import (
 func TestRareStates(t *testing.T) {
 	t.Parallel()
 	for state, schedule := range map[string]string{
-		"vote-before-split":       "+0.5s for 0.5s delay-messages log region(0) on(0): batch-split region(0) keys(2) left\n",
-		"child-before-split":      "+0.5s for 0.5s delay-messages snapshot region(0) on(0): batch-split region(0) keys(2) left\n",
-		"child-gone":              "+0.5s for 0.5s delay-messages snapshot region(0) on(0) renew: batch-split region(0) keys(2) left\n",
-		"snapshot-of-old-members": "+0.5s for 0.5s delay-messages snapshot region(0) on(0): conf-change remove region(0) from(0)\n",
-		"removal-waits":           "+0.4s for 5s disk all slow(0.020s)\n+0.5s for 0.5s delay-messages removal region(0) on(0)\n",
-		"removal-forgotten": "+0.4s for 5s disk all slow(0.020s)\n+0.4s for 0.2s when removal-waits within 4s: kill matched-store\n" +
-			"+0.5s for 0.5s delay-messages removal region(0) on(0)\n",
-		"removed-peer-leads": "+0.4s for 5s disk all slow(0.020s)\n+0.5s when second-voter-to-go within 4s: restart loop its-leader times(1)\n" +
-			"+0.5s conf-change shrink region(0)\n",
-		"merge-without-leader": "+0.5s merge region(0) right racing disk\n",
-		"quarantined-merging":  "+6s for 1s bit-rot store(2) block(0) merged\n",
-		"merge-of-quarantined": "+6s for 1s bit-rot store(2) block(0) merged\n",
-		"long-old-log":         "+0.5s for 3s deposed-leader tail region(0) clients=0xf after 0.020s asks\n",
+		"vote-before-split":  "+0.5s for 0.5s delay-messages log region(0) on(0): batch-split region(0) keys(2) left\n",
+		"child-before-split": "+0.5s for 0.5s delay-messages snapshot region(0) on(0): batch-split region(0) keys(2) left\n",
+		"removal-waits":      "+0.4s for 5s disk all slow(0.020s)\n+0.5s for 0.5s delay-messages removal region(0) on(0)\n",
+		"second-voter-to-go": "+0.5s conf-change shrink region(0)\n",
+		"long-old-log":       "+0.5s for 3s deposed-leader tail region(0) clients=0xf after 0.020s asks\n",
 	} {
 		t.Run(state, func(t *testing.T) {
 			t.Parallel()

@@ -57,14 +57,14 @@ func TestJournalDeduplicates(t *testing.T) {
 	s, d := listen(j)
 	r := &metapb.Region{Id: 7, RegionEpoch: &metapb.RegionEpoch{Version: 3, ConfVer: 2}}
 	for ; now < 2*stateLogInterval; now += stateLogInterval / 10 {
-		s.Reached.Publish(event.Reached{Store: 1, State: "store-full", Region: 7})
+		s.Reached.Publish(event.Reached{Store: 1, State: "joint", Region: 7})
 		d.RegionHeartbeat.Publish(event.RegionReported{Store: 1, Region: r})
 	}
 	var events []string
 	for _, x := range *written {
 		events = append(events, x.Event)
 	}
-	require.Equal(t, []string{"store-full", Reported, "store-full"}, events)
+	require.Equal(t, []string{"joint", Reported, "joint"}, events)
 }
 
 func TestJournalLogsProposals(t *testing.T) {
@@ -85,7 +85,7 @@ func TestJournalForgetsRegions(t *testing.T) {
 	j := New(func() world.Time { return 0 }, func(nodelog.Line) {})
 	s, d := listen(j)
 	for id := range uint64(mapSizeMax + 10) {
-		s.Reached.Publish(event.Reached{Store: 1, State: "store-full", Region: id})
+		s.Reached.Publish(event.Reached{Store: 1, State: "joint", Region: id})
 		s.Campaigned.Publish(event.Campaigned{Store: 1, Region: id, Term: 5})
 		d.RegionHeartbeat.Publish(event.RegionReported{Store: 1, Region: &metapb.Region{Id: id, RegionEpoch: &metapb.RegionEpoch{Version: 1}}})
 	}

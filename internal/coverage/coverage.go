@@ -1,9 +1,8 @@
-// Package coverage declares and counts the interesting states that a run can reach. A harness that
-// never drives a store into the states where bugs occur finds no bugs, yet looks the same as one
-// that does. Code therefore declares such states in a table and records when it reaches one. Each
-// run counts them, and a state that many runs never reach is a gap in the harness.
+// Package coverage declares and counts the states that faults can wait for. Code declares such
+// states in a table and records when it reaches one. A fault that waits for a state that no run
+// reaches is never injected, so each run counts the states.
 //
-// Reaching a state is an event at a point in time, so it can also trigger a fault.
+// To find code that runs never reach, use `ordeal run -cover` instead of declaring a state.
 package coverage
 
 import (

@@ -24,12 +24,10 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 		s.recordPeerState(p, stateChangeByDeposed)
 	}
 	if !p.acceptsConfChanges() {
-		s.recordPeerState(p, stateChangeRefused)
 		s.ops.failProposal(p, pr, region.ProposalInMergingMode(p.region.GetId()))
 		return
 	}
 	if !fits {
-		s.recordPeerState(p, stateChangeRefused)
 		s.ops.failProposal(p, pr, region.EpochNotMatch(p.region))
 		return
 	}
@@ -47,7 +45,7 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 		s.lingerAfterRemoval(p, r)
 		return
 	}
-	s.recordChange(p, c, cc, e, m == nil)
+	s.recordChange(p, c, cc, m == nil)
 	now := p.group.ApplyConfChange(cc)
 	if m == nil {
 		s.destroyWithData(p, r, "peer was removed from its region")
@@ -68,10 +66,7 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 
 // recordChange records the coverage states of a membership change that is about to be applied.
 // removed is set if the change removes this peer.
-func (s *membership) recordChange(p *peer, c *ordealpb.ChangePeerV2Request, cc raft.ConfChange, e *raft.Entry, removed bool) {
-	if s.snapshots.isSending(p) {
-		s.recordPeerState(p, stateSnapshotWhileChanging)
-	}
+func (s *membership) recordChange(p *peer, c *ordealpb.ChangePeerV2Request, cc raft.ConfChange, removed bool) {
 	if !removed && slices.ContainsFunc(c.GetChanges(), func(one *ordealpb.ChangePeerRequest) bool {
 		return one.GetChangeType() == pdpb.ConfChangeType_RemoveNode
 	}) {
@@ -81,10 +76,7 @@ func (s *membership) recordChange(p *peer, c *ordealpb.ChangePeerV2Request, cc r
 	case removed && p.group.IsLeader():
 		s.recordPeerState(p, stateLeaderRemoved)
 	case cc.EntersJoint():
-		p.jointTerm = e.GetTerm()
 		s.recordPeerState(p, stateJoint)
-	case cc.LeavesJoint() && p.jointTerm != 0 && p.jointTerm != e.GetTerm():
-		s.recordPeerState(p, stateJointLeftByOther)
 	}
 }
 
@@ -128,8 +120,8 @@ func (s *membership) lingerAfterRemoval(p *peer, r *metapb.Region) {
 // transferFromRemoved transfers leadership from a removed leader to a remaining voter.
 func (s *membership) transferFromRemoved(p *peer) {
 	for _, m := range p.region.GetPeers() {
-		if region.IsVoter(m) && s.transferLeader(p, m) == nil { // on failure, the next tick retries
-			s.recordPeerState(p, stateRemovedPeerLeads)
+		if region.IsVoter(m) {
+			_ = s.transferLeader(p, m) // on failure, the next tick retries
 		}
 	}
 }

@@ -49,12 +49,10 @@ func (s *operations) tick() {
 func (s *operations) admit(p *peer, req *request, size int) *errorpb.Error {
 	cost := requestCost(req.body, size)
 	if s.diskLow && addsData(req.body) {
-		s.recordPeerState(p, stateDiskLow)
 		return region.BusyWithBackoff("disk is nearly full", regionBackoff)
 	}
 	err := s.checkOverload(p, cost)
 	if err != nil {
-		s.recordPeerState(p, stateBusy)
 		return err
 	}
 	req.chargedTo = [2]*load{&p.load, &s.load}
@@ -99,7 +97,6 @@ func (req *request) release() {
 
 // rejectWhileStalled handles an event while the disk is stalled.
 func (s *operations) rejectWhileStalled(ev *world.Event) {
-	s.recordState(stateDiskStalled, 0, 0)
 	switch ev.Kind {
 	case world.EventRequest:
 		if req, ok := s.decode(ev); ok {
