@@ -41,6 +41,7 @@ func (g *Group) hasPendingWork() bool {
 func (g *Group) Hibernate() {
 	g.proposed, g.snapshotTicks = nil, nil
 	g.reads = readQueue{seq: g.reads.seq}
+	g.ReleaseCache()
 }
 
 // LeaderSilent advances the election timer of a hibernating follower whose leader's store has been
