@@ -8,7 +8,8 @@ const firstID = 1001
 // before the bound that covers it is committed. The outbox ensures this by holding each response
 // until the preceding log entries are committed.
 type idAllocator struct {
-	next, bound, batch uint64
+	next         uint64 `restart:"volatile"`
+	bound, batch uint64
 }
 
 // allocate allocates n consecutive IDs and returns the first. It calls save with a new bound if the

@@ -1,18 +1,22 @@
 package invariants
 
-import (
-	"ordeal/internal/event"
-)
+import "ordeal/internal/event"
 
 var checkMemoryMatchesDisk = newCheck("memory differs from disk",
 	"A node's state in memory matches the state that it would load from disk after a restart.")
 
+var checkLeftoverData = newCheck("leftover data on a store",
+	"Every key on a node's disk belongs to something that the node would load after a restart.").markSecondary()
+
 func watchMemory(v *Observer) {
 	v.MemoryCompared.On(func(e event.MemoryCompared) {
 		v.countCheck(checkMemoryMatchesDisk)
+		v.countCheck(checkLeftoverData)
+		loaded := untimedEvent("a copy of store %d was loaded from its disk", e.Store)
 		if e.Diff != "" {
-			v.fail(checkMemoryMatchesDisk, untimedEvent("store %d changed the state of region %d", e.Store, e.Region),
-				v.eventNow("store %d: %s", e.Store, e.Diff))
+			v.fail(checkMemoryMatchesDisk, loaded, v.eventNow("store %d: %s", e.Store, e.Diff))
+		} else if e.Stray != "" {
+			v.fail(checkLeftoverData, loaded, v.eventNow("nothing on store %d owns %s", e.Store, e.Stray))
 		}
 	})
 }

@@ -75,8 +75,6 @@ type peerState struct {
 	votes []voteRecord
 	// lastProposed is the latest entry that carries an epoch.
 	lastProposed proposedEpoch
-	// quarantined is the most recently quarantined peer.
-	quarantined quarantineRecord
 	// confChangeIndex is the log index of the last membership change, or 0 if it was overwritten.
 	confChangeIndex uint64
 	// reads holds the minimum valid read index for each recent read. It is cleared when the store

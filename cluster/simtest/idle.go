@@ -130,6 +130,16 @@ func (r *run) commits(nodes []world.NodeID) (sum uint64) {
 	return sum
 }
 
+var checkMemory = phaseCheck("idle node leaks memory",
+	"An idle node holds only its persistent state, bounded histories, and a few records per peer.")
+
+// measureMemory checks the memory that is reachable from each node. Background work may hold more
+// for a while, so only an excess that persists is a leak.
+func (r *run) measureMemory() {
+	r.countChecks(checkMemory, 1)
+	r.awaitResolved(checkMemory, func() time.Duration { return settleTimeout + r.snapshotTime() }, r.cluster.FindLeak)
+}
+
 // awaitIdleReports waits until each region has sent a heartbeat to PD.
 func (r *run) awaitIdleReports() {
 	reported := map[uint64]bool{}

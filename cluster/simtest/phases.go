@@ -26,6 +26,7 @@ func (r *run) phases() []phase {
 
 		{"time-to-hibernate", bounded && hibernates, r.measureAwake},
 		{"idle-costs", bounded, r.measureIdle},
+		{"idle-memory", true, r.measureMemory},
 		{"idle-heartbeats", bounded && seed%3 == 0, r.awaitIdleReports},
 		{"small-operations", bounded && !txns, r.measureSmallOps},
 		{"timestamp-costs", bounded, r.measureTimestamps},
@@ -49,6 +50,7 @@ func (r *run) phases() []phase {
 		{"compact-while-down", small && shortLog && !txns, r.compactWhileDown},
 		{"single-voter", small && seed%2 == 1, r.reduceToOneVoter},
 		{"shortage", shortageRand.IntN(5) == 0 || r.forcedFault != nil, func() { r.runSustainedFault(shortageRand) }},
+		{"restart", small, func() { r.cluster.CompareMemory(true) }},
 		{"compare", true, func() { r.observer.inv.CheckHashes(r.cluster.Replicas()) }},
 
 		// These come last, because their values are too large for the slow snapshots of some runs.

@@ -128,7 +128,7 @@ func (r *run) settleAndCompare() {
 	}
 	r.observer.inv.CheckHashes(r.cluster.Replicas())
 	r.observer.comparePDMembers(r.cluster)
-	r.cluster.FindLeftovers(r.observer.inv.LeftoverData)
+	r.cluster.CompareMemory(true)
 	for _, d := range r.cluster.Damages() {
 		r.observer.inv.CheckRepaired(d.Store, d.Description, d.Undetected)
 		if d.Lost {

@@ -10,7 +10,7 @@ import (
 func (r *run) pollInvariants() {
 	many := r.cfg.Regions > manyRegions
 	if !many {
-		r.cluster.CompareMemory()
+		r.cluster.CompareMemory(false)
 	}
 	r.observer.inv.Poll(many)
 }

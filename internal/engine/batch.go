@@ -18,6 +18,7 @@ type Batch struct {
 	// payloadBytes is the total size of keys and values. pebbleBytes is the part written to Pebble,
 	// which the flush scheduler needs.
 	payloadBytes, pebbleBytes int
+	writers                   writers
 }
 
 // Put sets key to value.
@@ -27,6 +28,7 @@ func (b *Batch) Put(key, value []byte) {
 		b.accountOp(len(key) + len(value))
 		return
 	}
+	b.writers.record(key)
 	b.accountPebbleOp(len(key)+len(value), b.batch.Set(key, value, nil))
 }
 

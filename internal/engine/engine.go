@@ -69,6 +69,9 @@ type Engine struct {
 	// views are closed with the disk.
 	views   *viewSet
 	damages *damageTracker
+	// writers is nil on a real disk, and claimed is nil unless the engine is inert; see inert.go.
+	writers writers
+	claimed *[][2][]byte
 }
 
 // UsedBytes returns the approximate disk usage in bytes, excluding the log.
@@ -92,7 +95,11 @@ func (e *Engine) FreeBytes() uint64 {
 
 // NewBatch returns an empty batch for this engine. Commit resets the batch, so it can be reused.
 func (e *Engine) NewBatch() *Batch {
-	return &Batch{batch: e.db.(*pebble.DB).NewBatch()}
+	b := &Batch{batch: e.db.(*pebble.DB).NewBatch()}
+	if e.claimed == nil {
+		b.writers = e.writers
+	}
+	return b
 }
 
 // Commit applies b atomically and resets it. The writes are visible immediately, but a crash may
@@ -100,6 +107,10 @@ func (e *Engine) NewBatch() *Batch {
 // *FailedError if Pebble fails, for example on a full disk.
 func (e *Engine) Commit(b *Batch) {
 	if b.Empty() {
+		return
+	}
+	if e.claimed != nil {
+		b.Reset()
 		return
 	}
 	if e.flusher != nil {

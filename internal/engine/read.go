@@ -23,6 +23,9 @@ func (e *Engine) Get(key []byte) (value []byte, ok bool) {
 // Read is like Get, but returns a *CorruptError if the key's block is corrupt. It panics on any
 // other disk error.
 func (e *Engine) Read(key []byte) (value []byte, ok bool, err error) {
+	if e.claimed != nil {
+		e.Claim(key, append(slices.Clip(key), 0))
+	}
 	if region, index, ok := DecodeRaftLogKey(key); ok {
 		return e.log.get(position{region, index})
 	}
@@ -65,8 +68,12 @@ func (e *Engine) ReadMany(keys [][]byte, fn func(i int, value []byte, ok bool) b
 // key and value are valid only during the call. The scan does not see commits made by fn. Like Get,
 // it panics on any disk error.
 func (e *Engine) Scan(start, end []byte, fn func(key, value []byte) bool) {
-	if err := e.scan(start, end, false, fn); err != nil {
+	more := true
+	if err := e.scan(start, end, false, func(k, v []byte) bool { more = fn(k, v); return more }); err != nil {
 		panic(err)
+	}
+	if more && e.claimed != nil {
+		e.Claim(start, effectiveEnd(start, end))
 	}
 }
 

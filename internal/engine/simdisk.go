@@ -64,6 +64,7 @@ func (d *SimDisk) Open() (*Engine, error) {
 	d.db, d.flusher, d.views = db, p, &viewSet{}
 	return &Engine{
 		db: db, log: p.log, fs: d.fs, dir: simDir, committed: &d.committed, flusher: p, views: d.views, damages: tracker,
+		writers: writers{},
 	}, nil
 }
 

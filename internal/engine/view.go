@@ -21,8 +21,8 @@ var ErrExcised = errors.New("engine: part of the view was excised")
 // Unlike the engine's methods of the same names, its methods return corruption as an error. Excise
 // also removes keys from views; reading a range that overlaps an excision returns ErrExcised.
 type View struct {
-	views *viewSet
-	snap  reader
+	views *viewSet `restart:"external"`
+	snap  reader   `restart:"external"`
 	// excised holds the [start, end) ranges excised since the view was opened. It is guarded by
 	// views.mu.
 	excised [][2][]byte

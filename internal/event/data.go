@@ -1,8 +1,6 @@
 package event
 
 import (
-	"fmt"
-
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/errorpb"
@@ -129,14 +127,9 @@ type Recovered struct {
 }
 
 // MemoryCompared reports a comparison of a node's in-memory state with its disk. Diff describes the
-// differences, and is empty if there are none.
+// differences, and Stray a key that belongs to nothing that the node would load. Each is empty if
+// there is none.
 type MemoryCompared struct {
-	Store  world.NodeID
-	Region uint64
-	Diff   string
-}
-
-// DescribeMismatch formats a mismatch for MemoryCompared.Diff.
-func DescribeMismatch(part string, memory, disk any) string {
-	return fmt.Sprintf("%s differs: [%v] in memory, [%v] on disk", part, memory, disk)
+	Store       world.NodeID
+	Diff, Stray string
 }

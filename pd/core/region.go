@@ -19,22 +19,22 @@ type RegionInfo struct {
 	Region *metapb.Region
 	// Leader is the peer that sent the heartbeat. It is nil for a region that was loaded from disk
 	// or bootstrapped and has not sent a heartbeat yet.
-	Leader *metapb.Peer
+	Leader *metapb.Peer `restart:"volatile"`
 	// Term is the leader's Raft term, or 0 if the leader is unknown.
-	Term uint64
+	Term uint64 `restart:"volatile"`
 	// Down are the peers from which the leader has received no recent message.
-	Down []*pdpb.PeerStats
+	Down []*pdpb.PeerStats `restart:"volatile"`
 	// Pending are the peers that lag so far behind that they need a snapshot.
-	Pending []*metapb.Peer
+	Pending []*metapb.Peer `restart:"volatile"`
 	// ApproximateSize is the size in bytes, or 0 if unknown.
-	ApproximateSize uint64
-	ApproximateKeys uint64
+	ApproximateSize uint64 `restart:"volatile"`
+	ApproximateKeys uint64 `restart:"volatile"`
 	// Load is the client traffic of the region.
-	Load Load
+	Load Load `restart:"volatile"`
 	// Reported is the arrival time of the heartbeat, or 0 if there was none since this PD leader
 	// was elected. Later heartbeats that change nothing do not update it; see
 	// Cluster.LastHeartbeat.
-	Reported world.Time
+	Reported world.Time `restart:"volatile"`
 }
 
 // Load is a region's read and write traffic in bytes and keys per second. It is zero if unknown.

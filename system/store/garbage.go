@@ -26,10 +26,10 @@ type garbageState struct {
 	// the current full scan started. foundGarbage is set if that scan has seen records that are
 	// garbage now or will be at a later safe point. scannedClean is set if the scan completed
 	// without seeing any such records.
-	lastWriteTurn, scanStartTurn uint64
-	foundGarbage, scannedClean   bool
+	lastWriteTurn, scanStartTurn uint64 `restart:"volatile"`
+	foundGarbage, scannedClean   bool   `restart:"volatile"`
 	// next is the resume key of the scan.
-	next []byte
+	next []byte `restart:"volatile"`
 }
 
 // isClean reports whether a scan would find no garbage at any safe point.

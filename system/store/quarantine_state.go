@@ -30,17 +30,17 @@ func (q quarantinePhase) isReleased() bool { return q == purgeBlocked }
 
 // quarantinedPeer is a peer that is out of service.
 type quarantinedPeer struct {
-	phase  quarantinePhase
+	phase  quarantinePhase `restart:"volatile"`
 	region *metapb.Region
 	peer   *metapb.Peer
 	// members is the latest known membership, from region or from PD. The current leader may have
 	// joined after the end of the quarantined peer's log.
-	members []*metapb.Peer
+	members []*metapb.Peer `restart:"volatile"`
 	// mergedRegion is the peer's region, extended by any merged range that the peer failed to
 	// absorb.
-	mergedRegion *metapb.Region
+	mergedRegion *metapb.Region `restart:"volatile"`
 	// placeholder is a placeholder peer that searches for a region that may have absorbed this one.
 	placeholder *peer
 	// lastPurgeTick is the tick of the last attempt to remove the data.
-	lastPurgeTick uint64
+	lastPurgeTick uint64 `restart:"volatile"`
 }

@@ -9,9 +9,9 @@ import (
 // peerSnapshots is the snapshot state of a peer.
 type peerSnapshots struct {
 	// source is the source of the snapshots built in this turn, or nil.
-	source *snapshotSource
+	source *snapshotSource `restart:"volatile"`
 	// lastApplied is the ID of the last snapshot applied.
-	lastApplied uint64
+	lastApplied uint64 `restart:"volatile"`
 }
 
 // snapshotSource is the state from which a snapshot is read. Streams to several followers can share a

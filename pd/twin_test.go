@@ -7,19 +7,25 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/engine"
 	"ordeal/internal/proto/ordealpb"
 )
 
-// TestDiffWithDisk checks that a member's in-memory state matches its disk after crashes and membership
-// changes, and that DiffWithDisk detects a difference.
-func TestDiffWithDisk(t *testing.T) {
+// TestTwin checks that a member's in-memory state matches its disk after crashes and membership
+// changes, and that its twin reveals a difference.
+func TestTwin(t *testing.T) {
 	t.Parallel()
 	d := newPDGroup(t, 3, func(c *Config) { c.LogEntriesMax = 4 })
 	defer d.close()
+	diff := func(m *Member) string {
+		twin, err := m.Twin()
+		require.NoError(t, err)
+		return twin.Diff() + twin.Stray()
+	}
 	requireNoDiff := func() {
 		d.runFor(time.Second)
 		for _, m := range d.members {
-			require.Empty(t, m.DiffWithDisk())
+			require.Empty(t, diff(m))
 		}
 	}
 	requireNoDiff()
@@ -37,13 +43,17 @@ func TestDiffWithDisk(t *testing.T) {
 
 	leader := d.members[d.awaitLeader(-1)]
 	leader.ids.bound++
-	require.Contains(t, leader.DiffWithDisk(), "ID limit differs")
+	require.Contains(t, diff(leader), "ids.bound is")
+	leader.ids.bound--
+	leader.outbox.put(engine.PDKey("unknown"), nil)
+	d.runFor(time.Second)
+	require.Contains(t, diff(leader), `the PD key "unknown", last written by pd.(*replica).applyWrites`)
 	m := d.members[down].rep
 	m.members = proto.CloneOf(m.members)
 	m.members.Members[0].Learner = true
-	require.Contains(t, d.members[down].DiffWithDisk(), "membership differs")
+	require.Contains(t, diff(d.members[down]), "members.Members")
 	m.members = &ordealpb.PDMembers{}
-	require.Contains(t, d.members[down].DiffWithDisk(), "membership differs")
+	require.Contains(t, diff(d.members[down]), "members.Members")
 }
 
 // TestMemberRemovedBeforeJoining checks that a member learns of its removal even if it never received

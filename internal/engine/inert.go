@@ -1,0 +1,81 @@
+package engine
+
+import (
+	"bytes"
+	"fmt"
+	"path"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+// Inert returns a handle to e for observers that discards all commits. The handle claims each key
+// that Get or Read reads, and each range that Scan reads to its end.
+func (e *Engine) Inert() *Engine {
+	inert := *e
+	inert.claimed = new([][2][]byte)
+	return &inert
+}
+
+// Claim records that the keys in [start, end) have an owner. The engine must be inert.
+func (e *Engine) Claim(start, end []byte) { *e.claimed = append(*e.claimed, [2][]byte{start, end}) }
+
+// FirstUnclaimed returns the first key that is neither claimed nor exempt, or nil. It misses keys
+// in and after corrupt blocks. The engine must be inert.
+func (e *Engine) FirstUnclaimed(exempt func(key []byte) bool) (first []byte) {
+	slices.SortFunc(*e.claimed, func(a, b [2][]byte) int { return bytes.Compare(a[0], b[0]) })
+	from := firstKey
+	for _, r := range append(*e.claimed, [2][]byte{keysEnd, keysEnd}) {
+		if first == nil && bytes.Compare(from, r[0]) < 0 {
+			_ = e.ReadRange(from, r[0], func(key, _ []byte) bool {
+				if !exempt(key) {
+					first = bytes.Clone(key)
+				}
+				return first == nil
+			})
+		}
+		if bytes.Compare(from, r[1]) < 0 {
+			from = r[1]
+		}
+	}
+	return first
+}
+
+// writers holds the innermost calls that last wrote each key since a simulated disk was opened. It
+// omits user data and Raft entries, which are written too often and by few functions.
+type writers map[string][4]uintptr
+
+// record records the callers of Batch.Put. It does nothing if w is nil.
+func (w writers) record(key []byte) {
+	if w != nil && len(key) > 0 && key[0] != spaceData {
+		var calls [4]uintptr
+		runtime.Callers(3, calls[:]) // skip Callers, record and Put
+		w[string(key)] = calls
+	}
+}
+
+// LastWriter returns a phrase to append to a description of key, which names the function that
+// last wrote the key, followed by its callers. It returns "" if the writer is unknown.
+func (e *Engine) LastWriter(key []byte) string {
+	calls, known := e.writers[string(key)]
+	if !known {
+		return ""
+	}
+	var names []string
+	for frames, more := runtime.CallersFrames(calls[:]), true; more; {
+		var f runtime.Frame
+		f, more = frames.Next()
+		names = append(names, path.Base(f.Function))
+	}
+	return ", last written by " + strings.Join(names, " from ")
+}
+
+// DescribeKey describes a key for a report.
+func DescribeKey(key []byte) string {
+	if region, ok := DecodeRaftKey(key); ok {
+		kinds := map[byte]string{raftLog: "an entry", raftHardState: "the hard state", raftApplyState: "the apply state"}
+		return fmt.Sprintf("%s of region %d (key %x)", kinds[key[raftKeyLen-1]], region, key)
+	}
+	kinds := map[byte]string{spaceRegionState: "region state", spacePD: "PD", spaceSpool: "snapshot", spaceData: "user"}
+	return fmt.Sprintf("the %s key %.60q", kinds[key[0]], key[1:])
+}

@@ -1,0 +1,108 @@
+package restart
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// difference is a value that a restart would change. id is the outermost numeric map key on the
+// path to the value, or 0.
+type difference struct {
+	path, live, loaded string
+	id                 uint64
+}
+
+// comparer holds the pairs of pointers that were already compared, which breaks cycles.
+type comparer map[[2]uintptr]bool
+
+// compare compares two values of the same type. tag is the nearest tag on the path to them.
+func (c comparer) compare(a, b reflect.Value, tag string) (all []difference) {
+	switch a.Kind() {
+	case reflect.Pointer:
+		if pair := [2]uintptr{a.Pointer(), b.Pointer()}; pair[0] != pair[1] && !c[pair] {
+			c[pair] = true
+			return c.compare(deref(a), deref(b), tag)
+		}
+	case reflect.Interface:
+		if !a.IsNil() && !b.IsNil() && a.Elem().Type() == b.Elem().Type() {
+			return c.compare(a.Elem(), b.Elem(), tag)
+		}
+		if !a.IsNil() || !b.IsNil() {
+			return differ("a %v", a.Elem().Kind(), b.Elem().Kind())
+		}
+	case reflect.Struct:
+		for _, f := range fieldsOf(a.Type()) {
+			if f.tag != "volatile" && strings.TrimPrefix(tag, "volatile=") != f.name {
+				all = appendUnder(all, ".%s", f.name, c.compare(a.Field(f.index), b.Field(f.index), cmp.Or(f.tag, tag)))
+			}
+		}
+	case reflect.Slice, reflect.Array:
+		return c.compareLists(a, b, tag)
+	case reflect.Map:
+		return c.compareMaps(a, b, tag)
+	default:
+		if !a.Equal(b) {
+			return differ("%v", a, b)
+		}
+	}
+	return all
+}
+
+func (c comparer) compareLists(a, b reflect.Value, tag string) (all []difference) {
+	switch {
+	case a.Type() == reflect.TypeFor[[]byte]():
+		if string(a.Bytes()) != string(b.Bytes()) {
+			return differ("%.40q", a.Bytes(), b.Bytes())
+		}
+	case a.Len() != b.Len():
+		return differ("of length %d", a.Len(), b.Len())
+	case tag == "unordered":
+		x, y := elements(a), elements(b)
+		slices.SortFunc(x, order)
+		slices.SortFunc(y, order)
+		if !slices.EqualFunc(x, y, reflect.Value.Equal) {
+			return differ("%v", a, b)
+		}
+	default:
+		for i := range a.Len() {
+			all = appendUnder(all, "[%d]", i, c.compare(a.Index(i), b.Index(i), tag))
+		}
+	}
+	return all
+}
+
+var presence = map[bool]string{true: "present", false: "absent"}
+
+func (c comparer) compareMaps(a, b reflect.Value, tag string) (all []difference) {
+	keys := append(a.MapKeys(), b.MapKeys()...)
+	slices.SortFunc(keys, order)
+	for _, k := range slices.CompactFunc(keys, reflect.Value.Equal) {
+		var found []difference
+		if x, y := a.MapIndex(k), b.MapIndex(k); x.IsValid() && y.IsValid() {
+			found = c.compare(x, y, tag)
+		} else {
+			found = differ("%s", presence[x.IsValid()], presence[y.IsValid()])
+		}
+		for i := 0; i < len(found) && k.CanUint(); i++ {
+			found[i].id = k.Uint()
+		}
+		all = appendUnder(all, "[%v]", k, found)
+	}
+	return all
+}
+
+func differ(format string, live, loaded any) []difference {
+	return []difference{{live: fmt.Sprintf(format, live), loaded: fmt.Sprintf(format, loaded)}}
+}
+
+// appendUnder appends found to all, and prefixes each path with a formatted step.
+func appendUnder[S any](all []difference, format string, step S, found []difference) []difference {
+	for _, d := range found {
+		d.path = fmt.Sprintf(format, step) + d.path
+		all = append(all, d)
+	}
+	return all
+}

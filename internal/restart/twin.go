@@ -1,0 +1,70 @@
+// Package restart checks that a restart would change nothing. An observer loads an inert twin from
+// a running node's disk, with the code that a restart uses, and compares the two by reflection.
+//
+// Every field is compared by default, including unexported ones. A field opts out with a tag:
+//
+//	restart:"volatile"    a restart may lose the value
+//	restart:"volatile=X"  a restart may lose the field X of the value, whose type has no tags
+//	restart:"unordered"   the order of the slices in the value is irrelevant
+//	restart:"external"    the value is not the node's own state, so it is not measured either
+//
+// Functions are ignored, and a nil pointer, slice or map equals an empty one.
+package restart
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"strings"
+
+	"ordeal/internal/engine"
+)
+
+// Twin is a running node and an inert copy that was loaded from its disk.
+type Twin struct {
+	// Live and Loaded are pointers of the same type.
+	Live, Loaded any
+	// Disk is the inert engine from which Loaded was read.
+	Disk *engine.Engine
+	// Members is the total number of members of the regions that the node knows.
+	Members int
+	// Limits holds the maximum number of elements in each history or buffer that an idle node may
+	// keep, by "type.field".
+	Limits map[string]int
+}
+
+// differencesMax is the number of differences that Diff lists.
+const differencesMax = 3
+
+// Diff describes the differences between the node and its twin, or returns "" if there are none. If
+// they concern a region, it names the last writers of the first such region's records.
+func (t *Twin) Diff() string {
+	var parts []string
+	var region uint64
+	for _, d := range (comparer{}).compare(reflect.ValueOf(t.Live), reflect.ValueOf(t.Loaded), "") {
+		region = cmp.Or(region, d.id)
+		if len(parts) < differencesMax {
+			parts = append(parts, fmt.Sprintf("%s is %s in memory, but %s after a restart", d.path[1:], d.live, d.loaded))
+		}
+	}
+	for _, key := range [][]byte{engine.RegionStateKey(region), engine.ApplyStateKey(region), engine.HardStateKey(region)} {
+		if by := t.Disk.LastWriter(key); by != "" {
+			parts = append(parts, engine.DescribeKey(key)+by)
+		}
+	}
+	return strings.Join(parts, "; ")
+}
+
+// Stray describes the first key on the disk that belongs to nothing that was loaded, or returns "".
+// A hard state is never stray: an uninitialized peer may have voted before a restart, and needs
+// that vote if a message recreates it.
+func (t *Twin) Stray() string {
+	key := t.Disk.FirstUnclaimed(func(key []byte) bool {
+		region, ok := engine.DecodeRaftKey(key)
+		return ok && string(key) == string(engine.HardStateKey(region))
+	})
+	if key == nil {
+		return ""
+	}
+	return engine.DescribeKey(key) + t.Disk.LastWriter(key)
+}

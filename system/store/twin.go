@@ -1,0 +1,55 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+
+	"ordeal/internal/engine"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/restart"
+	"ordeal/world"
+)
+
+// Twin loads an inert copy of the store from its disk, as a restart would. Observers may call it
+// between turns. It returns nil and no error if the state on the disk is in a corrupt block.
+func (s *Store) Twin() (t *restart.Twin, err error) {
+	defer func() {
+		if _, corrupt := errors.AsType[*engine.CorruptError](cmp.Or(corruptionFromPanic(recover()), err)); corrupt {
+			t, err = nil, nil
+		}
+	}()
+	cfg, eng := s.cfg, s.eng.Inert()
+	cfg.Events, cfg.Failpoint = nil, nil
+	loaded, err := New(cfg, world.Env{Addr: s.env.Addr}, eng)
+	if err != nil {
+		return nil, err
+	}
+	others := len(s.peers) * MaxNonMembers
+	t = &restart.Twin{Live: s, Loaded: loaded, Disk: eng, Limits: map[string]int{
+		"splits.votes": MaxPendingVotes, "peer.nonMembers": others, "peer.lastContact": others,
+	}}
+	for _, p := range s.sortedPeers {
+		id := p.region.GetId()
+		if !p.initialized() && loaded.peers[id] == nil {
+			// The next message would recreate the peer, which must then remember its vote.
+			if p, err = loaded.openPeer(&metapb.Region{Id: id}, p.meta); err != nil {
+				return nil, err
+			}
+			loaded.addPeer(p)
+		} else if old := s.tombstones[id]; old != 0 && old < p.meta.GetId() {
+			loaded.tombstones[id] = old // the state of the newer peer has replaced it on disk
+		}
+	}
+	for _, p := range loaded.sortedPeers {
+		p.group.ReleaseCache() // as an idle peer does
+	}
+	for _, r := range loaded.ranges.allOverlapping(0, nil, nil) {
+		t.Members += len(r.GetPeers())
+		eng.Claim(engine.DataRange(r.GetStartKey(), r.GetEndKey()))
+	}
+	for _, id := range loaded.Quarantined() {
+		eng.Claim(engine.RegionRaftRange(id))
+	}
+	s.snapshots.claimSpools(eng)
+	return t, nil
+}
