@@ -13,7 +13,7 @@ import (
 // one episode. An episode has independent faults, a chain or a repetition. Independent faults come
 // from a random subset of the families (swarm testing, Groce et al. 2012), and are sometimes followed
 // by crashes of the recovering stores. Chains, opening faults and ambient faults use all families,
-// but half of the runs omit a whole class of faults; see restrict.
+// but some runs omit all faults that end a process; see omitExits.
 const (
 	// The range of the length of a run's episodes, in election times.
 	episodeElectionsMin, episodeElectionsMax = 4, 24
@@ -28,7 +28,7 @@ const (
 // episodes generates the schedule of a real system from the available families.
 func (g *generator) episodes(all []Family) (s Schedule) {
 	end := g.end
-	all = g.restrict(all)
+	all = g.omitExits(all)
 	length := g.logUniform(episodeElectionsMin*g.election(), episodeElectionsMax*g.election())
 	n := min(max(1, end/length), generatedMax/episodeEntriesMin)
 	for i := range n {
@@ -41,20 +41,18 @@ func (g *generator) episodes(all []Family) (s Schedule) {
 	return s
 }
 
-// restrict limits a quarter of the runs to faults that end a process, and another quarter to faults
-// that do not, and returns the families that remain. Each class masks the bugs of the other. A
-// restart erases wrong state in memory and closes the clients' streams, and a cluster that cannot
-// make progress has nothing to recover.
-func (g *generator) restrict(all []Family) []Family {
-	class := g.rng.IntN(4)
-	if class > 1 {
-		return all
-	}
-	g.excludes = func(f Fault) bool { return endsProcess(f) == (class == 0) }
-	if rest := slices.DeleteFunc(slices.Clone(all), func(f Family) bool { return g.fault(f) == nil }); len(rest) > 0 {
+// One in noExitOdds runs has no fault that ends a process.
+const noExitOdds = 4
+
+// omitExits makes some runs omit the faults that end a process, and returns the families that remain.
+// Those faults mask other bugs: a restart erases wrong state in memory and closes the clients'
+// streams.
+func (g *generator) omitExits(all []Family) []Family {
+	g.noExits = g.rng.IntN(noExitOdds) == 0
+	if rest := slices.DeleteFunc(slices.Clone(all), func(f Family) bool { return g.noExits && g.fault(f) == nil }); len(rest) > 0 {
 		return rest
 	}
-	g.excludes = nil
+	g.noExits = false
 	return all
 }
 

@@ -46,19 +46,15 @@ func TestEpisodesVary(t *testing.T) {
 	require.Greater(t, len(repeatedFamilies), 2)
 }
 
-func TestRunsOmitAClassOfFaults(t *testing.T) {
+func TestSomeRunsEndNoProcess(t *testing.T) {
 	t.Parallel()
-	var onlyExits, noExits int
+	noExits := 0
 	for _, s := range shortSchedules(3) {
-		s = s[:len(s)-1] // the blackout
-		if !slices.ContainsFunc(s, func(e Entry) bool { return endsProcess(e.Fault) }) {
+		if !slices.ContainsFunc(s[:len(s)-1], func(e Entry) bool { return endsProcess(e.Fault) }) { // the last is the blackout
 			noExits++
-		} else if !slices.ContainsFunc(s, func(e Entry) bool { return !endsProcess(e.Fault) }) {
-			onlyExits++
 		}
 	}
 	require.InDelta(t, 100, noExits, 40)
-	require.InDelta(t, 100, onlyExits, 40)
 }
 
 func TestOpeningFitsInRunShorterThanElection(t *testing.T) {

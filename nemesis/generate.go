@@ -65,8 +65,7 @@ type generator struct {
 	focus        extremity     // the region that most faults target
 	pinned       Selector      // if set, the result of store and leader
 	timedEntries []Entry       // the entries so far that have a duration
-	// excludes, if not nil, reports whether this run omits a fault.
-	excludes func(Fault) bool
+	noExits      bool          // the run omits faults that end a process
 }
 
 // Plan is a schedule together with the parameters from which it was generated.
@@ -271,7 +270,7 @@ const faultTries = 32
 // fault generates a fault of a family that the target supports, or returns nil.
 func (g *generator) fault(f Family) Fault {
 	for range faultTries {
-		if fault := f.generate(g); g.opts.unsupportedReason(fault) == "" && (g.excludes == nil || !g.excludes(fault)) {
+		if fault := f.generate(g); g.opts.unsupportedReason(fault) == "" && !(g.noExits && endsProcess(fault)) {
 			return fault
 		}
 	}
