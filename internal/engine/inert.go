@@ -2,6 +2,7 @@ package engine
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"path"
 	"runtime"
@@ -76,6 +77,9 @@ func DescribeKey(key []byte) string {
 		kinds := map[byte]string{raftLog: "an entry", raftHardState: "the hard state", raftApplyState: "the apply state"}
 		return fmt.Sprintf("%s of region %d (key %x)", kinds[key[raftKeyLen-1]], region, key)
 	}
-	kinds := map[byte]string{spaceRegionState: "region state", spacePD: "PD", spaceSpool: "snapshot", spaceData: "user"}
+	if key[0] == spaceRegionState && len(key) == len(RegionStateKey(0)) {
+		return fmt.Sprintf("the state of region %d", binary.BigEndian.Uint64(key[1:]))
+	}
+	kinds := map[byte]string{spacePD: "PD", spaceSpool: "snapshot", spaceData: "user"}
 	return fmt.Sprintf("the %s key %.60q", kinds[key[0]], key[1:])
 }

@@ -15,7 +15,6 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
-	"strings"
 
 	"ordeal/internal/engine"
 )
@@ -33,26 +32,20 @@ type Twin struct {
 	Limits map[string]int
 }
 
-// differencesMax is the number of differences that Diff lists.
-const differencesMax = 3
-
-// Diff describes the differences between the node and its twin, or returns "" if there are none. If
-// they concern a region, it names the last writers of the first such region's records.
-func (t *Twin) Diff() string {
-	var parts []string
+// Diff describes the first difference between the node and its twin, or returns "". It also names
+// the last writers of the records of the first region that differs.
+func (t *Twin) Diff() (diff string) {
 	var region uint64
 	for _, d := range (comparer{}).compare(reflect.ValueOf(t.Live), reflect.ValueOf(t.Loaded), "") {
 		region = cmp.Or(region, d.id)
-		if len(parts) < differencesMax {
-			parts = append(parts, fmt.Sprintf("%s is %s in memory, but %s after a restart", d.path[1:], d.live, d.loaded))
-		}
+		diff = cmp.Or(diff, fmt.Sprintf("%s is %s in memory, but %s after a restart", d.path[1:], d.live, d.loaded))
 	}
 	for _, key := range [][]byte{engine.RegionStateKey(region), engine.ApplyStateKey(region), engine.HardStateKey(region)} {
-		if by := t.Disk.LastWriter(key); by != "" {
-			parts = append(parts, engine.DescribeKey(key)+by)
+		if by := t.Disk.LastWriter(key); diff != "" && by != "" {
+			diff += "; " + engine.DescribeKey(key) + by
 		}
 	}
-	return strings.Join(parts, "; ")
+	return diff
 }
 
 // Stray describes the first key on the disk that belongs to nothing that was loaded, or returns "".
