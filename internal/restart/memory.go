@@ -60,7 +60,9 @@ func (m *meter) walk(v reflect.Value, owner string, nested bool) {
 		}
 	case reflect.Slice, reflect.Array, reflect.Map:
 		isBytes := v.Type() == reflect.TypeFor[[]byte]()
-		m.charge(owner, v.Len(), v.Len()*int(v.Type().Elem().Size()), nested || isBytes)
+		if v.Kind() != reflect.Array { // an array is part of the value that holds it
+			m.charge(owner, v.Len(), v.Len()*int(v.Type().Elem().Size()), nested || isBytes)
+		}
 		if !isBytes {
 			for _, element := range elements(v) {
 				m.walk(element, owner, nested)
