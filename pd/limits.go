@@ -13,8 +13,6 @@ const (
 	// limit. Since keys may be long, a scan also stops at about scanBytesMax bytes. Clients
 	// continue after the last region returned.
 	scanRegionsMax, scanBytesMax = 1 << 16, 8 << 20
-	// regionFlushMax is the maximum number of regions that one tick writes to the log.
-	regionFlushMax = 1024
 	// heldMax is the maximum number of responses waiting for the log or a quorum. Further responses
 	// are dropped, and their clients retry.
 	heldMax = 1 << 16
@@ -39,8 +37,6 @@ const (
 	// diskStallElections is the number of election timeouts that a write may wait for the disk
 	// before the member counts as stalled.
 	diskStallElections = 4
-	// logBytesMax limits the encoded size of the log, and logCacheBytes the part cached in memory.
-	logBytesMax, logCacheBytes = 8 << 20, 256 << 10
 	// snapshotBytesMax is the size of keys and values, in bytes, beyond which a snapshot omits
 	// regions.
 	snapshotBytesMax = 32 << 20

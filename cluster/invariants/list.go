@@ -36,7 +36,8 @@ var registry = []struct {
 	{watchNotExecuted, []*check{checkNotExecuted}},
 	{watchNothing, []*check{checkMisdirected}},
 	{watchHashes, []*check{checkHashes, checkMajority}},
-	{watchRegionData, []*check{checkRecovered, checkSnapshot}},
+	{watchRegionData, []*check{checkRecovered, checkSnapshot, checkLiveData}},
+	{watchGarbage, []*check{checkGarbageInvisible, checkGarbageComplete}},
 	{watchRegionStates, []*check{checkState}},
 	{watchQueues, []*check{checkQueues}},
 	{watchLongLogs, nil}, // reported as checkQueues

@@ -65,8 +65,8 @@ type Observer struct {
 	// of runs with many regions. lastPoll is the latest poll.
 	polled, anyPolled event.Topic[*pollState]
 	lastPoll          pollState
-	// pairs holds the hash of every existing key-value pair, by key.
-	pairs btree.Map[string, uint64]
+	// pairs holds every existing key-value pair, by key.
+	pairs btree.Map[string, pair]
 }
 
 // New returns an Observer that subscribes to the events of all stores. The now function timestamps

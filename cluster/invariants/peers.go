@@ -52,6 +52,8 @@ type peerState struct {
 	// applied is the last applied index. It is valid only if the flag below is true.
 	applied      uint64
 	appliedKnown bool
+	// effects counts the writes and deletions of the entry that the peer is applying.
+	effects int
 	// maxApplied is the highest index ever applied, across restarts.
 	maxApplied uint64
 	// epoch is the region's newest epoch. initialEpoch is the epoch that the region had when the

@@ -6,19 +6,30 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
+	"ordeal/system/mvcc"
 	"ordeal/world"
 )
 
 // A store that recovers from a crash replays entries, which may repair its data before any
 // comparison sees the damage. This file therefore tracks each region's data entry by entry, as
 // reported by the first store to apply each entry. The data that a store finds at startup must
-// match the tracked data at the store's applied index.
+// match the tracked data at the store's applied index. So must the data of a running store, whatever
+// splits, merges, snapshots, compactions and deletions of other peers it has performed.
 
 var checkRecovered = newCheck("recovered data differs from the applied index",
 	"The data on a store's disk matches its applied index before the store replays any entry.")
 
 var checkSnapshot = newCheck("snapshot differs from its applied index",
 	"A snapshot contains exactly the data that its region held at the snapshot's index.")
+
+var checkLiveData = newCheck("data changed without a write",
+	"A replica's data changes only by applying the writes in its log, never by background work.")
+
+// pair is a tracked key-value pair. Its value is kept only if it is a record of package mvcc.
+type pair struct {
+	hash  uint64
+	value string
+}
 
 // regionData is a region's data as of the latest entry that any store has applied.
 type regionData struct {
@@ -31,6 +42,10 @@ type regionData struct {
 	initial checksumAtIndex
 	// lost is true if entries were missed, so that the data is no longer known.
 	lost bool
+	// effects counts the recorded writes and deletions of the latest entry, and deleted holds the
+	// pairs that it deleted.
+	effects int
+	deleted map[string]pair
 }
 
 // checksumAtIndex is the checksum of a region's data at an index.
@@ -46,15 +61,21 @@ func watchRegionData(v *Observer) {
 	v.Applied.On(func(e event.Applied) { v.region(e.Region).advanceData(v.peer(e.Store, e.Region), e.Index) })
 	v.Wrote.On(func(e event.Wrote) {
 		if v.shouldRecordEffects(e.Store, e.Region, e.Index) {
-			hash := hashPair(e.Key, e.Value)
-			old, _ := v.pairs.Set(string(e.Key), hash)
-			v.region(e.Region).data.sum += hash - old
+			now := pair{hash: hashPair(e.Key, e.Value)}
+			if mvcc.IsRecord(e.Key) {
+				now.value = string(e.Value)
+			}
+			old, _ := v.pairs.Set(string(e.Key), now)
+			v.region(e.Region).data.sum += now.hash - old.hash
 		}
 	})
 	v.Deleted.On(v.onDeleted)
 	v.Recovered.On(func(e event.Recovered) {
 		v.compareData(checkRecovered, e.Store, e.Region, e.Index, e.Pairs,
 			"store %d restarted with region %d at applied index %d")
+	})
+	v.DataInspected.On(func(e event.Recovered) {
+		v.compareData(checkLiveData, e.Store, e.Region, e.Index, e.Pairs, "store %d has region %d at applied index %d")
 	})
 	v.SnapshotBuilt.On(func(e event.SnapshotBuilt) {
 		v.compareData(checkSnapshot, e.Store, e.Region.GetId(), e.Index, e.Pairs,
@@ -99,21 +120,29 @@ func (ob *Observer) recordKeyRange(store world.NodeID, now *metapb.Region) {
 
 // pairsIn returns the keys in a range, and the checksum of their current pairs.
 func (ob *Observer) pairsIn(keys keyRange) (found []string, sum uint64) {
-	ob.pairs.Ascend(keys.start, func(key string, hash uint64) bool {
+	ob.pairs.Ascend(keys.start, func(key string, p pair) bool {
 		if keys.end != "" && key >= keys.end {
 			return false
 		}
-		found, sum = append(found, key), sum+hash
+		found, sum = append(found, key), sum+p.hash
 		return true
 	})
 	return found, sum
+}
+
+// tracksDataAt reports whether the current pairs in a region's range are its data at index. They
+// are not if any store has applied later writes.
+func (ob *Observer) tracksDataAt(r *metapb.Region, index uint64) bool {
+	want, known := ob.region(r.GetId()).checksumAt(index)
+	_, sum := ob.pairsIn(keysOf(r))
+	return known && sum == want
 }
 
 // advanceData records that a peer is applying the entry at index. At that point, the region's data
 // for the previous index is complete.
 func (r *regionModel) advanceData(p *peerState, index uint64) {
 	h := &r.data
-	switch {
+	switch p.effects = 0; {
 	case p.removed || h.version == 0 || index <= h.applied:
 		return
 	case h.applied == 0:
@@ -125,14 +154,19 @@ func (r *regionModel) advanceData(p *peerState, index uint64) {
 			s.hasSum, s.sum = true, h.sum
 		}
 	}
-	h.applied = index
+	h.applied, h.effects, h.deleted = index, 0, map[string]pair{}
 }
 
-// shouldRecordEffects reports whether the effects of a peer's entry at index must be recorded. The
-// effects of the latest entry are recorded from every store, because the first store to apply the
-// entry may have crashed halfway.
+// shouldRecordEffects reports whether the next effect of a peer's entry at index must be recorded.
+// Each effect of the latest entry is recorded from the first store that reaches it, because any
+// store may crash halfway through the entry.
 func (ob *Observer) shouldRecordEffects(store world.NodeID, region, index uint64) bool {
-	return index == ob.region(region).data.applied && !ob.peer(store, region).removed
+	h, p := &ob.region(region).data, ob.peer(store, region)
+	if p.effects++; index != h.applied || p.removed || p.effects <= h.effects {
+		return false
+	}
+	h.effects = p.effects
+	return true
 }
 
 // onDeleted records the deletion of the keys in [e.Start, e.End). An empty end means the end of the
@@ -141,11 +175,12 @@ func (ob *Observer) onDeleted(e event.Deleted) {
 	if !ob.shouldRecordEffects(e.Store, e.Region, e.Index) {
 		return
 	}
+	h := &ob.region(e.Region).data
 	gone, sum := ob.pairsIn(keyRange{string(e.Start), string(e.End)})
 	for _, key := range gone {
-		ob.pairs.Delete(key)
+		h.deleted[key], _ = ob.pairs.Delete(key)
 	}
-	ob.region(e.Region).data.sum -= sum
+	h.sum -= sum
 }
 
 // checksumAt returns the checksum of the region's data after the entry at index was applied.

@@ -149,3 +149,17 @@ func TestRecoveredDataOfRemovedPeer(t *testing.T) {
 	s.v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9}) // an entry was skipped
 	require.True(t, s.acceptsRecovered(7, 7, "b", "2"))
 }
+
+// TestLiveData checks the data of a running store, after another store stopped in the middle of an
+// entry that writes a key twice.
+func TestLiveData(t *testing.T) {
+	t.Parallel()
+	s := newDataTest(t)
+	s.put(1, 7, 6, "a", "1")
+	s.v.Wrote.Publish(event.Wrote{Store: 1, Region: 7, Index: 6, Key: []byte("a"), Value: []byte("2")})
+	s.put(2, 7, 6, "a", "1")
+	s.v.DataInspected.Publish(event.Recovered{Store: 1, Region: 7, Index: 6, Pairs: pairsOf("a", "2")})
+	require.Zero(t, s.v.Count())
+	s.v.DataInspected.Publish(event.Recovered{Store: 1, Region: 7, Index: 6, Pairs: pairsOf()})
+	require.Equal(t, checkLiveData.Title, s.v.Violations()[0].Check)
+}

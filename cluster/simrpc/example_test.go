@@ -28,7 +28,7 @@ func Example() {
 
 	done := false
 	w.Go(cluster.FirstClient, "client", func(p world.Proc) {
-		kv := c.WorkloadKV(p, app, kvclient.Leader, nil)
+		kv := c.WorkloadKV(p, app, kvclient.Leader, cluster.Habits{}, nil)
 		if err := kv.Put(context.Background(), "greeting", "hello"); err != nil {
 			log.Fatal(err)
 		}

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"ordeal/checker"
-	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
@@ -16,12 +15,12 @@ import (
 )
 
 // The regions of a run hold only kilobytes, but some limits cannot be scaled down by knobs: the
-// bytes hashed per tick, the scan page size, the WAL segment size, and the MiB unit in which PD
-// weighs regions. Some runs therefore end by filling regions beyond these limits. They then make
-// the cluster hash, move, split and recover the large regions.
+// scan page size, the WAL segment size, and the MiB unit in which PD weighs regions.
+// Some runs therefore end by filling regions beyond these limits. They then make
+// the cluster move, split and recover the large regions.
 
 var checkBulk = phaseCheck("large region loses data or is unavailable",
-	"A region of several MiB returns the written data, even after a consistency check, a move, a split and a recovery.")
+	"A region of several MiB returns the written data, even after a move, a split and a recovery.")
 
 const bulkValueBytes = 192 << 10
 
@@ -50,7 +49,6 @@ func (r *run) fillRegions(rng *rand.Rand) {
 	r.countChecks(checkBulk, 1)
 	r.untilViolated(
 		func() { r.eachPair("written", pairs, r.writeBulkValue) },
-		func() { r.compareHashes(regions[first].ID) },
 		func() { r.eachPair("scanned", pairs[:1], scanVerifier(pairs[:bulkValues[0]])) },
 		func() { r.injectBulkFaults(first) },
 		func() { r.eachPair("read", pairs, verifyValue) },
@@ -100,14 +98,6 @@ func scanVerifier(pairs []checker.KV) func(workloads.KV, *checker.KV) error {
 		}
 		return nil
 	}
-}
-
-// compareHashes starts a consistency check of a region and waits for it to run.
-func (r *run) compareHashes(region uint64) {
-	r.do("bulk", harness.RecoveryTimeout, func(p world.Proc) {
-		_ = r.cluster.Check(p, region) // skipped if PD is moving the region
-		p.Sleep(r.knobs.elections(1))
-	})
 }
 
 func (r *run) injectBulkFaults(region int) {

@@ -53,8 +53,6 @@ var (
 		"reads are slow")
 	costTSO = cost("tso-commits", "disk commits by a PD member per 20 timestamps", 2,
 		"PD persists its timestamp limit too often")
-	costGarbage = cost("garbage", "replica bytes per visible byte (plus 100 per key) after garbage collection", 1.5,
-		"garbage collection leaves old versions")
 	costTimeouts = cost("silent-store", "client requests that time out after the client has found the new leaders", 4,
 		"client keeps calling an unresponsive store")
 	costOperators = cost("operators", "PD operators per region during a prolonged fault", 4,

@@ -37,6 +37,15 @@ type knobs struct {
 	startLoss float64
 	// lateSnapshots makes stores generate snapshots in the middle of a step; see delaySnapshots.
 	lateSnapshots bool
+	// impatience gives one in n calls of the most impatient clients a short deadline; 0 means none.
+	// cold stops the traffic to one key range during a fault.
+	impatience int
+	cold       bool
+	// gcInterval is the minimum pause between garbage collections. Transactions that run for longer
+	// than gcLifeTime are aborted. gcFinishes collects all garbage before the final reads; otherwise
+	// those reads resolve the remaining locks.
+	gcInterval, gcLifeTime time.Duration
+	gcFinishes             bool
 	// zones and racks are the numbers of distinct values that the two location labels take. Zero
 	// means that stores do not have the label.
 	zones, racks int
@@ -63,7 +72,7 @@ func productionKnobs(cfg Config) knobs {
 	k := knobs{Config: cluster.DefaultConfig(), net: sim.DefaultNet(), disk: sim.DefaultDisk()}
 	k.Stores, k.Replicas, k.Clients, k.PDs = cfg.Stores-cfg.Join, cfg.Replicas, cfg.Clients, 3
 	k.Store.LeaseReads, k.Store.MeasureSizes, k.Store.CapacityBytes = true, true, capacityBytes
-	k.Client.CallTimeout = time.Second
+	k.Client.CallTimeout, k.gcInterval, k.gcLifeTime = time.Second, 200*ms, 10*time.Second
 	k.traffic.Regions, k.readFrom = cfg.Regions, make([]kvclient.ReadFrom, cfg.Clients)
 	return k
 }
@@ -96,6 +105,7 @@ func (k *knobs) resolve(cfg Config, production []string) {
 	if k.contendedKeys > 0 {
 		k.traffic.HotKeys = k.contendedKeys
 	}
+	s.Append.MessageBytes = min(s.Append.MessageBytes, s.Append.InflightBytes)
 	k.traffic.PageBytes = s.ScanBytesMax
 	clear(k.readFrom[:k.traffic.Readers]) // read-only clients read from leaders
 	if k.snapshotTicks > 0 {

@@ -7,6 +7,7 @@ import (
 	"ordeal/cluster/simrpc"
 	"ordeal/harness"
 	"ordeal/internal/event"
+	"ordeal/internal/proto/region"
 	"ordeal/world"
 )
 
@@ -15,6 +16,8 @@ import (
 const (
 	// startLossMax is how long the network may be lossy during the bootstrap.
 	startLossMax = 2 * time.Second
+	// deadlineMin is the shortest deadline of a call. It expires before the request arrives.
+	deadlineMin = 50 * time.Microsecond
 	// snapshotRefusalsMax is the number of consecutive snapshot attempts that may fail for a region. An idle
 	// region makes one attempt per heartbeat.
 	snapshotRefusalsMax = 12
@@ -50,6 +53,40 @@ func (r *run) appOf(i int) *simrpc.App {
 			harness.WorldSeed(r.cfg.randSeed(), r.cfg.SecondSeed), r.knobs.rpcFaults, r.Stopped)
 	}
 	return r.app
+}
+
+// habitsOf returns the habits of a client of the workload. They end with the faults.
+func (r *run) habitsOf(p world.Proc) cluster.Habits {
+	odds := 0
+	if r.knobs.impatience > 0 {
+		odds = r.knobs.impatience << p.Rand().IntN(4)
+	}
+	return cluster.Habits{
+		Cold: func(key []byte) bool {
+			return r.cold != nil && !r.Stopped() && region.InRange(key, r.cold.Start, r.cold.End)
+		},
+		Deadline: func(asked time.Duration) (time.Duration, bool) {
+			if odds == 0 || r.Stopped() || p.Rand().IntN(odds) > 0 {
+				return asked, false
+			}
+			return min(asked, deadlineMin<<p.Rand().IntN(10)), p.Rand().IntN(2) == 0
+		},
+	}
+}
+
+// coolRegion makes the key range of a random region cold during a random fault, if the knob is set.
+// The workload leaves the range in whatever state it is, until the final reads.
+func (r *run) coolRegion() {
+	if !r.knobs.cold || len(r.Schedule) == 0 {
+		return
+	}
+	rng := r.cfg.rand(0xc01d)
+	fault := r.Schedule[rng.IntN(len(r.Schedule))]
+	r.w.After(fault.At+time.Duration(rng.Int64N(int64(fault.For+20*ms))), func() {
+		if all := r.cluster.Regions(); len(all) > 2 {
+			r.cold = &all[rng.IntN(len(all))]
+		}
+	})
 }
 
 // peerKey identifies a peer by its store and region.

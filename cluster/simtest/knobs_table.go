@@ -32,7 +32,7 @@ var coin = oneOf(true, false)
 // differs from the production value. Rows are applied in order, so a generator can depend on the
 // final value of an earlier row. Reordering the rows of a stream changes the run of every seed.
 func (k *knobs) table(cfg Config) []knobStream {
-	return slices.Concat(k.generalRows(cfg), k.storeRows(cfg), k.pdRows(cfg))
+	return slices.Concat(k.generalRows(cfg), k.storeRows(cfg), k.pdRows(cfg), k.backgroundRows(cfg))
 }
 
 func (k *knobs) generalRows(cfg Config) []knobStream {
@@ -182,6 +182,35 @@ func (k *knobs) pdRows(cfg Config) []knobStream {
 		{0x517e5, []row{knob("scheduling.splits", "", "scheduling", &k.pdSplits,
 			ifSet(&s.RegionSplitBytes, oneOf(false, true)))}},
 	}
+}
+
+// backgroundRows holds the knobs that cut background work into small parts, and those that keep
+// clients from repairing its mistakes.
+func (k *knobs) backgroundRows(cfg Config) []knobStream {
+	s, p := &k.Store, &k.PD
+	on := cfg.allowsProductionValues() && cfg.Regions <= fewRegions && cfg.Join == 0
+	faults, little := on && len(cfg.Nemesis) > 0, on && cfg.Workload != "churn"
+	return []knobStream{{0xbac6, []row{
+		knob("gc.interval", "", "", &k.gcInterval, when(on, doubled(50*ms, 3))),
+		knob("gc.life-time", "", "", &k.gcLifeTime, oneOf(100*ms, 300*ms, 300*ms, 2*time.Second)),
+		knob("gc.finishes", "", "", &k.gcFinishes, oneOf(true, true, false)),
+		knob("buffers.garbage-bytes", "buffers", "buffers", &s.GarbageBytesMax, when(on, doubled(256, 8))),
+		knob("buffers.merge-bytes", "buffers", "buffers", &s.MergeBytesMax, when(on, oneIn(4, doubled(256, 4)))),
+		// A repair restarts the hash of a region several times per second, so regions must be tiny.
+		knob("buffers.hash-bytes", "buffers", "buffers", &s.HashBytesPerTick, when(little && cfg.Workload != "txn", oneIn(2, doubled(128, 4)))),
+		knob("buffers.split-candidates", "buffers", "buffers", &s.SplitCandidatesMax, when(on, oneIn(2, doubled(8, 3)))),
+		knob("buffers.messages", "buffers", "buffers", &s.MessagesPerTurnMax, when(on, oneIn(4, doubled(16, 2)))),
+		knob("buffers.votes", "buffers", "buffers", &s.PendingVotesMax, when(on, oneIn(4, between(1, 2)))),
+		knob("buffers.inflight-bytes", "buffers", "buffers", &s.Append.InflightBytes, when(on, oneIn(4, doubled[uint64](512, 6)))),
+		knob("buffers.uncommitted", "buffers", "buffers", &s.Append.UncommittedBytes, when(on, oneIn(6, doubled[uint64](512, 6)))),
+		knob("buffers.reads", "buffers", "buffers", &s.Append.WaitingReads, when(on, oneIn(6, doubled(2, 3)))),
+		knob("buffers.flush", "buffers", "buffers", &k.DiskShrink, when(little, oneIn(4, between(1, 3)))),
+		knob("pd.log-bytes", "pd", "pd", &p.LogBytesMax, when(on, oneIn(4, doubled[uint64](512, 4)))),
+		knob("pd.cache-bytes", "pd", "pd", &p.LogCacheBytes, when(on, oneIn(2, doubled[uint64](64, 4)))),
+		knob("pd.region-flush", "pd", "pd", &p.RegionFlushMax, when(little, oneIn(3, between(1, 4)))),
+		knob("traffic.impatience", "", "", &k.impatience, when(faults, oneIn(2, doubled(4, 4)))),
+		knob("traffic.cold", "", "", &k.cold, when(faults, oneIn(3, fixed(true)))),
+	}}}
 }
 
 // randomNet returns an unreliable network in one run in three.

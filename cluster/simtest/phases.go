@@ -30,7 +30,6 @@ func (r *run) phases() []phase {
 		{"idle-heartbeats", bounded && seed%3 == 0, r.awaitIdleReports},
 		{"small-operations", bounded && !txns, r.measureSmallOps},
 		{"timestamp-costs", bounded, r.measureTimestamps},
-		{"garbage", bounded && txns, r.measureGarbage},
 		{"hibernation", true, func() { r.awaitMostHibernate(SampleEnd) }},
 
 		{"pd-removed-members", true, r.checkRetired},

@@ -73,7 +73,7 @@ func (r *run) probe() bool {
 	if !wait(limit + compareTimeout + drainTimeout) {
 		failed = checkServes.newFinding("not every region served reads and writes")
 	}
-	r.slowestProbe = max(0, r.slowestProbe-excused)
+	r.recovery.wait, r.recovery.served = r.recovery.wait+max(0, r.slowestProbe-excused), r.w.Now()
 	wrong = cmp.Or(failed, wrong)
 	r.verify(wrong.check, wrong.why, "%v"+harness.AfterHealing, limit)
 	return wrong.check == nil

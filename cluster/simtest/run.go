@@ -59,6 +59,11 @@ type run struct {
 	forcedFault *sustainedFault
 	bulk        bool
 
+	// cold is the region whose key range the workload no longer uses, or nil.
+	cold *nemesis.Region
+	// probeLast is true if the final reads precede the probe.
+	probeLast bool
+
 	// healedAt is the time at which healing ended. The fields after it hold measurements of the
 	// subsequent recovery.
 	healedAt           world.Time

@@ -119,7 +119,7 @@ func (r *run) finalizeSchedule(families []nemesis.Family) error {
 
 // Client implements harness.System.
 func (sys system) Client(p world.Proc, i int) workloads.KV {
-	return sys.r.cluster.WorkloadKV(p, sys.r.appOf(i), sys.r.knobs.readFrom[i], sys.r.checkAttemptCount)
+	return sys.r.cluster.WorkloadKV(p, sys.r.appOf(i), sys.r.knobs.readFrom[i], sys.r.habitsOf(p), sys.r.checkAttemptCount)
 }
 
 // Verify implements harness.Verifier.
@@ -134,6 +134,7 @@ func (sys system) Verify(phase harness.Phase) (proceed bool) {
 	case harness.ClientsStarted:
 		r.observePD()
 		r.collectGarbage()
+		r.coolRegion()
 		r.useOwnKeys()
 		r.joinStores()
 	case harness.FaultsEnded:
@@ -145,15 +146,19 @@ func (sys system) Verify(phase harness.Phase) (proceed bool) {
 		}
 		r.recovery, r.healedAt = r.watchRecovery(), r.w.Now()
 	case harness.Drained:
-		drained := r.w.Now().Sub(r.healedAt)
+		r.recovery.wait = r.w.Now().Sub(r.healedAt)
 		if r.Load.Transactions {
 			r.awaitLocks()
+			r.finishGarbage()
 		}
-		if !r.probe() {
-			return false
-		}
-		r.recovery.wait, r.recovery.served = drained+r.slowestProbe, r.w.Now()
+		// The probe's writes could repair a cold region before it is read. Only the probe allows
+		// for slow snapshots, though.
+		r.probeLast = r.cold != nil && !quorumNeedsSnapshot(r.cluster.Peers(nil))
+		return r.probeLast || r.probe()
 	case harness.Quiescent:
+		if r.probeLast {
+			r.untilViolated(func() { r.probe() })
+		}
 		r.checkHistory()
 		r.checkQuiescent()
 	case harness.Checked:

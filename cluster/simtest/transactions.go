@@ -3,13 +3,11 @@ package simtest
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"time"
 
 	"ordeal/cluster"
 	"ordeal/harness"
 	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -46,58 +44,65 @@ func (r *run) awaitLocks() {
 	}
 }
 
-// gcLifeTimes lists the GC life times, of which the seed selects one. Transactions that run longer
-// are aborted.
-var gcLifeTimes = []time.Duration{300 * time.Millisecond, 2 * time.Second, 10 * time.Second}
+// garbageKeys is the number of keys that are written concurrently with garbage collection.
+const garbageKeys = 48
 
-// gcInterval is the interval between garbage collections.
-const gcInterval = 200 * time.Millisecond
+// collector returns a client for garbage collection. It abandons its pass once stop returns true,
+// since a pass in tiny parts may take minutes.
+func (r *run) collector(p world.Proc, stop func() bool) *kvclient.Client {
+	return r.cluster.ClientWith(kvclient.ProcCaller(p), r.knobs.Client, cluster.Habits{
+		Deadline: func(asked time.Duration) (time.Duration, bool) {
+			if stop() {
+				return deadlineMin, true
+			}
+			return asked, false
+		}})
+}
 
 // collectGarbage runs garbage collection during the workload, as PD's leader does in a real
-// cluster.
+// cluster. The workload only appends to hot keys, so a transaction races each pass to write and
+// delete keys that may have been idle since before the safe point. Faults may make either fail.
 func (r *run) collectGarbage() {
 	if !r.cluster.Transactional() {
 		return
 	}
-	keep := gcLifeTimes[r.cfg.randSeed()%uint64(len(gcLifeTimes))]
 	r.GoTracked(cluster.ProbeNode, "garbage", func(p world.Proc) {
-		for !r.Stopped() {
-			// faults may cause errors; the next round retries
-			_ = r.cluster.Client(p).CollectGarbage(keep)
-			p.Sleep(gcInterval)
+		rng, took := p.Rand(), ms
+		for bucket := rng.IntN(256); !r.Stopped(); p.Sleep(max(r.knobs.gcInterval, min(3*took, time.Second))) {
+			var writes []*kvrpcpb.Mutation
+			for _, n := range rng.Perm(garbageKeys)[:garbageKeys/8] {
+				m := &kvrpcpb.Mutation{Op: kvrpcpb.Op_Del, Key: fmt.Appendf(nil, "k%02x/garbage/%d", bucket, n)}
+				if writes = append(writes, m); rng.IntN(3) == 0 {
+					m.Op, m.Value = kvrpcpb.Op_Put, make([]byte, 1+rng.IntN(400))
+				}
+			}
+			began := p.Now()
+			r.GoTracked(cluster.ProbeNode, "garbage writer", func(p world.Proc) {
+				p.Sleep(time.Duration(rng.Int64N(int64(min(took, time.Second)) + 1)))
+				if t, err := r.cluster.Client(p).Begin(kvclient.TxnOptions{LockTTL: 200 * ms}); err == nil {
+					_ = t.Commit(writes)
+				}
+			})
+			_ = r.collector(p, r.Stopped).CollectGarbage(r.knobs.gcLifeTime)
+			took = p.Now().Sub(began)
 		}
 	})
 }
 
-// keyOverhead approximates the size of a key's records, excluding the value. garbageSlack
-// approximates the size of the records that the probes write.
-const keyOverhead, garbageSlack = 100, 2000
-
-// measureGarbage collects all old versions and records how much data remains. The first pass only
-// advances the safe point.
-func (r *run) measureGarbage() {
-	visible := 0
-	r.do("garbage", harness.RecoveryTimeout, func(p world.Proc) {
-		cl := r.cluster.Client(p)
-		for range 3 {
-			if p.Sleep(gcInterval); cl.CollectGarbage(time.Millisecond) != nil {
-				return
-			}
+// finishGarbage collects all garbage before the final reads, if the knob is set, and checks that
+// none remains. The first pass advances the safe point, the second resolves any lock that raced the
+// first, and the third removes the resulting records.
+func (r *run) finishGarbage() {
+	if !r.knobs.gcFinishes {
+		return
+	}
+	r.do("garbage", harness.RecoveryTimeout+drainTimeout, func(p world.Proc) {
+		end := p.Now().Add(harness.RecoveryTimeout)
+		cl := r.collector(p, func() bool { return p.Now() >= end })
+		first := cl.CollectGarbage(ms)
+		points, err := cl.SafePoints(nil, nil)
+		if cmp.Or(first, err, cl.CollectGarbage(ms), cl.CollectGarbage(ms)) == nil {
+			r.observer.inv.CheckCollected(points.GetGcSafePoint())
 		}
-		t, err := cl.Begin(kvclient.TxnOptions{})
-		if err != nil {
-			return
-		}
-		pairs, _ := t.Scan([]byte("k"), []byte("l"), math.MaxInt32) // on error, nothing is measured
-		p.Sleep(gcInterval)                                         // let followers apply
-		visible = xslices.Sum(pairs, func(pair *kvrpcpb.KvPair) int { return keyOverhead + len(pair.GetKey()) + len(pair.GetValue()) })
 	})
-	kept := uint64(0)
-	for _, d := range r.cluster.Disks() {
-		_, live := d.Usage()
-		kept += live
-	}
-	if visible > 0 {
-		r.recordCost(costGarbage, float64(kept)/float64(r.cfg.Replicas*(visible+garbageSlack)), fmt.Sprintf("%d bytes stored for %d bytes of visible data", kept, visible))
-	}
 }

@@ -12,6 +12,9 @@ func (r *run) pollInvariants() {
 	if !many {
 		r.cluster.CompareMemory(false)
 	}
+	if !many && r.cfg.allowsProductionValues() { // reading fills the caches, which affects disk faults
+		r.cluster.InspectData()
+	}
 	r.observer.inv.Poll(many)
 }
 

@@ -60,6 +60,8 @@ type flushScheduler struct {
 	// the last compaction. The value depends only on the commits. Like the flush counter, it
 	// belongs to the disk.
 	tableBytes *int
+	// shrink is SimDisk.Shrink.
+	shrink int
 	// written is the total payload committed by this incarnation, in bytes.
 	written uint64
 }
@@ -76,7 +78,7 @@ func (s *flushScheduler) start(replayed bool) {
 
 // beforeCommit flushes the memtable if b might not fit.
 func (s *flushScheduler) beforeCommit(b *Batch) {
-	full := s.pendingBytes+reservedBytes(b) > flushBytes || s.memTableBytes+b.pebbleBytes+(int(b.batch.Count())+1)*entryBytesMax > flushBytes
+	full := s.pendingBytes+reservedBytes(b) > flushBytes>>s.shrink || s.memTableBytes+b.pebbleBytes+(int(b.batch.Count())+1)*entryBytesMax > flushBytes
 	if s.pendingBytes > 0 && (full || isLargeBatch(b)) {
 		if n := s.flushesStarted.Load(); n != s.flushesRequested {
 			panic(fmt.Sprintf("engine: commit %d: unscheduled Pebble flush at %d bytes", s.committed.Load(), s.pendingBytes))

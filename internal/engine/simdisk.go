@@ -14,6 +14,10 @@ import (
 // exactly the commits that the caller chooses. Like everything in the simulation, it is not safe
 // for concurrent use.
 type SimDisk struct {
+	// Shrink makes the disk flush, and move the live entries of its log, after 2^Shrink times less
+	// data. It takes effect when the disk is opened.
+	Shrink int
+
 	fs *crashFS
 	db database
 	// flusher schedules the flushes of the current incarnation.
@@ -53,6 +57,7 @@ func (d *SimDisk) Open() (*Engine, error) {
 	}
 	tracker := &damageTracker{}
 	p := &flushScheduler{fs: d.fs, committed: &d.committed, flushes: &d.flushes, tableBytes: &d.tableBytes, flushesStarted: &atomic.Uint64{}}
+	p.shrink = d.Shrink
 	db, err := pebble.Open(simDir, simOptions(d.fs, tracker, p.flushesStarted))
 	if err == nil {
 		p.db = db
@@ -83,8 +88,9 @@ func (d *SimDisk) recover(p *flushScheduler) (err error) {
 			err = errors.Join(err, p.db.Close())
 		}
 	}()
-	replayed := false
-	if p.log, replayed, err = openLog(d.fs, simDir, p.db, simLogSizes); err != nil {
+	replayed, sizes := false, simLogSizes
+	sizes.GarbageBytes, sizes.MoveBytes = sizes.GarbageBytes>>d.Shrink, sizes.MoveBytes>>d.Shrink
+	if p.log, replayed, err = openLog(d.fs, simDir, p.db, sizes); err != nil {
 		return err
 	}
 	p.start(replayed)

@@ -4,7 +4,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/errorpb"
+	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/world"
 )
 
@@ -23,6 +25,9 @@ type DataTopics struct {
 	HashAgreed          Topic[HashAgreed]
 	Inconsistent        Topic[Inconsistent]
 	Recovered           Topic[Recovered]
+	DataInspected       Topic[Recovered] // of a running peer, between two steps of its store
+	GarbageScanned      Topic[GarbageScanned]
+	GarbageRemoved      Topic[GarbageRemoved]
 	MemoryCompared      Topic[MemoryCompared]
 }
 
@@ -125,6 +130,22 @@ type Recovered struct {
 	Region, Index uint64
 	Pairs         Pairs
 }
+
+// GarbageScanned reports the garbage and the old locks that a leader found at Index, from the
+// request's start key up to Next. If Next is nil, the scan reached the end of the region.
+type GarbageScanned struct {
+	Store   world.NodeID
+	Region  *metapb.Region
+	Index   uint64
+	Request *ordealpb.CollectGarbageRequest
+	Next    []byte
+	Ops     []*ordealpb.Op
+	Locks   []*kvrpcpb.LockInfo
+}
+
+// GarbageRemoved reports that the deletions of the entry at Index were garbage collection, and that
+// the region now serves reads at SafePoint and later.
+type GarbageRemoved struct{ Region, Index, SafePoint uint64 }
 
 // MemoryCompared reports a comparison of a node's in-memory state with its disk. Diff describes the
 // differences, and Stray a key that belongs to nothing that the node would load. Each is empty if

@@ -146,6 +146,10 @@ func (c *Client) SetOpTimeout(d time.Duration) {
 	c.opts.AttemptMin = min(c.opts.CallTimeout, d) / 20
 }
 
+// Abandon makes the operation in progress time out now. It may be called only by the client's
+// Caller, during a call.
+func (c *Client) Abandon() { c.last.deadline = c.p.Now() }
+
 // Get returns the value of key. found is false if the key does not exist. w is the log position at
 // which the read was served.
 func (c *Client) Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt, err error) {

@@ -115,6 +115,6 @@ func (s *operations) publishLoad() {
 		Bytes: s.load.bytes, BytesMax: s.cfg.WaitingBytesMax,
 		Barriers: s.turn.numPendingBarriers(), BarriersMax: uint64(s.cfg.BarriersMax), DiskStalled: s.turn.diskStalled(),
 		PDCalls: s.pd.numPendingCalls(), PDCallsMax: MaxPDCalls,
-		Votes: s.splits.bufferedVotes(), VotesMax: MaxPendingVotes,
+		Votes: s.splits.bufferedVotes(), VotesMax: uint64(s.cfg.PendingVotesMax),
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 
+	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
@@ -14,9 +15,6 @@ import (
 // Garbage collection runs on request, one part of a region at a time. The leader finds the obsolete
 // versions, and all replicas delete them. The safe point is replicated through the log too, so that
 // no replica serves a transaction that needs the deleted versions.
-
-// garbageBytesMax is the approximate number of bytes that one request scans.
-const garbageBytesMax = 1 << 20
 
 // garbageState is a peer's garbage collection state. Times are store turn numbers.
 type garbageState struct {
@@ -56,6 +54,9 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 		s.quarantines.handleReadError(p, err)
 		return regionError{region.ServerIsBusy("failed to read region data")}
 	}
+	s.cfg.Events.GarbageScanned.Publish(event.GarbageScanned{
+		Store: s.id(), Region: p.region, Index: p.applied.Index, Request: c, Next: next, Ops: found.Ops, Locks: found.Locks,
+	})
 	collect := &ordealpb.CollectGarbageCommand{SafePoint: c.GetSafePoint(), Ops: found.Ops}
 	cmd := adminCommand(p.region.GetRegionEpoch(), collect)
 	resp := &ordealpb.AdminResponse{Regions: []*metapb.Region{p.region}, Locks: found.Locks, NextKey: next}
@@ -72,7 +73,7 @@ func (s *operations) findGarbage(p *peer, c *ordealpb.CollectGarbageRequest) (fo
 		g.scanStartTurn, g.foundGarbage, g.scannedClean, g.next = s.turns, false, false, from
 	}
 	found, next, err = mvcc.FindGarbage(mvcc.Region{
-		Snapshot: engineSnapshot{s.eng}, Start: p.region.GetStartKey(), End: p.region.GetEndKey(), BytesMax: garbageBytesMax,
+		Snapshot: engineSnapshot{s.eng}, Start: p.region.GetStartKey(), End: p.region.GetEndKey(), BytesMax: s.cfg.GarbageBytesMax,
 	}, from, c.GetSafePoint(), c.GetLocksUntil())
 	if err == nil {
 		g.foundGarbage = g.foundGarbage || found.MoreLater || len(found.Ops) > 0 || !bytes.Equal(from, g.next)
@@ -99,6 +100,7 @@ func (s *applier) applyGarbage(p *peer, epoch *metapb.RegionEpoch, c *ordealpb.C
 			s.recordWrite(p, op)
 		}
 	}
+	s.cfg.Events.GarbageRemoved.Publish(event.GarbageRemoved{Region: p.region.GetId(), Index: p.applied.Index, SafePoint: p.garbage.safePoint})
 	if pr != nil {
 		s.replyToProposal(p, pr, pr.response)
 	}

@@ -136,6 +136,7 @@ type sizeScan struct {
 	bytes, keys uint64
 	// splitCandidates holds possible split keys, each with the size of the data before it.
 	splitCandidates []splitCandidate
+	candidatesMax   int
 	// spacingBytes and spacingKeys are the minimum distance between two split candidates.
 	spacingBytes, spacingKeys uint64
 	last                      splitCandidate
@@ -149,9 +150,6 @@ type splitCandidate struct {
 const (
 	// candidatesPerRegion is the approximate number of split candidates in a region at the split limit.
 	candidatesPerRegion = 32
-	// splitCandidatesMax limits the split candidates of one scan. At the limit, every other candidate is
-	// dropped.
-	splitCandidatesMax = 1024
 	// scanOverhead is the per-pair overhead, in bytes, charged to the scan budget.
 	scanOverhead = 64
 )
@@ -167,7 +165,7 @@ func (s *splits) scanSize(p *peer) bool {
 	if l == nil || l.version != version {
 		l = &sizeScan{
 			version: version, before: sizeState{bytes: p.size.bytes, keys: p.size.keys, deleted: p.size.deleted},
-			next:         p.region.GetStartKey(),
+			next: p.region.GetStartKey(), candidatesMax: s.cfg.SplitCandidatesMax,
 			spacingBytes: candidateSpacing(s.cfg.RegionSplitBytes), spacingKeys: candidateSpacing(s.cfg.RegionSplitKeys),
 		}
 		if p.size.splitRequested {
@@ -229,7 +227,7 @@ func (s *sizeScan) add(key []byte, size int) {
 	if s.keys > 0 && (far || uint64(size) >= s.spacingBytes) {
 		s.splitCandidates = append(s.splitCandidates, splitCandidate{key: append([]byte(nil), key...), bytes: s.bytes, keys: s.keys})
 	}
-	if len(s.splitCandidates) > splitCandidatesMax {
+	if len(s.splitCandidates) > s.candidatesMax {
 		s.spacingBytes, s.spacingKeys = 2*s.spacingBytes, 2*s.spacingKeys
 		for i := range len(s.splitCandidates) / 2 {
 			s.splitCandidates[i] = s.splitCandidates[2*i+1]

@@ -13,7 +13,7 @@ import (
 
 // scanSizes scans pairs of the given sizes, with sequential keys.
 func scanSizes(boundBytes, boundKeys uint64, sizes ...int) *sizeScan {
-	l := &sizeScan{spacingBytes: candidateSpacing(boundBytes), spacingKeys: candidateSpacing(boundKeys)}
+	l := &sizeScan{candidatesMax: DefaultConfig().SplitCandidatesMax, spacingBytes: candidateSpacing(boundBytes), spacingKeys: candidateSpacing(boundKeys)}
 	for i, n := range sizes {
 		l.add([]byte(fmt.Sprintf("k%05d", i)), n)
 	}
@@ -78,7 +78,7 @@ func TestSplitKeysLeaveNoPartEmpty(t *testing.T) {
 			last = string(k)
 		}
 		require.LessOrEqual(t, len(cuts), region.SplitKeysMax)
-		require.LessOrEqual(t, len(l.splitCandidates), splitCandidatesMax)
+		require.LessOrEqual(t, len(l.splitCandidates), l.candidatesMax)
 		if (reachesLimit(l.bytes, bytes) || reachesLimit(l.keys, keys)) && len(sizes) > 1 {
 			require.NotEmpty(t, cuts)
 		} else {
@@ -90,7 +90,7 @@ func TestSplitKeysLeaveNoPartEmpty(t *testing.T) {
 func TestSplitCandidatesAreBounded(t *testing.T) {
 	t.Parallel()
 	l := scanSizes(32, 0, repeat(100_000, 10)...)
-	require.LessOrEqual(t, len(l.splitCandidates), splitCandidatesMax)
+	require.LessOrEqual(t, len(l.splitCandidates), l.candidatesMax)
 	cuts := l.splitKeys(32, 0)
 	require.Len(t, cuts, region.SplitKeysMax)
 	require.InDelta(t, 100_000/65, parseKeyIndex(t, string(cuts[0])), 500)

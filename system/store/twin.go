@@ -26,7 +26,7 @@ func (s *Store) Twin() (t *restart.Twin, err error) {
 	}
 	others := len(s.peers) * MaxNonMembers
 	t = &restart.Twin{Live: s, Loaded: loaded, Disk: eng, Limits: map[string]int{
-		"splits.votes": MaxPendingVotes, "peer.nonMembers": others, "peer.lastContact": others,
+		"splits.votes": s.cfg.PendingVotesMax, "peer.nonMembers": others, "peer.lastContact": others,
 	}}
 	for _, p := range s.sortedPeers {
 		id := p.region.GetId()

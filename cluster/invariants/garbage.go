@@ -1,0 +1,142 @@
+package invariants
+
+import (
+	"cmp"
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/xslices"
+	"ordeal/system/mvcc"
+)
+
+// This file checks garbage collection against the pairs that region_data.go tracks. It decodes the
+// layout in the comment of package mvcc on its own, and divides the records of a key into those
+// that a client can observe and garbage. Collection must keep the former and find the latter.
+
+var checkGarbageInvisible = newCheck("garbage collection is visible",
+	"Garbage collection changes no lock, no read at or after the safe point, and no outcome since then.")
+
+var checkGarbageComplete = newCheck("garbage collection misses a record",
+	"A garbage scan reports every old lock and all garbage in the range that it covers.")
+
+// The suffixes of an encoded key, by kind of record. All but the first are followed by a timestamp.
+const stateSuffix, versionSuffix, outcomeSuffix, valueSuffix, endSuffix = "\x00", "\x01", "\x02", "\x03", "\x04"
+
+func encodedKey(record string) string { return string(mvcc.EncodedPrefix([]byte(record))) }
+
+func timestampOf(s string) uint64 { return binary.BigEndian.Uint64([]byte(s[:8])) }
+
+func timestampSuffix(ts uint64) string { return string(binary.BigEndian.AppendUint64(nil, ^ts)) }
+
+func decodeState(value string) *ordealpb.TxnKey {
+	state := &ordealpb.TxnKey{}
+	_ = proto.Unmarshal([]byte(value), state) // the store panics on an invalid state
+	return state
+}
+
+// divide divides the records of an encoded key at a safe point. The deleted pairs count as present.
+// Each garbage record comes with the record at which a scan must notice it. A deletion that hides
+// older versions is in neither result: a scan that stops inside the key may leave it.
+func (ob *Observer) divide(key string, safePoint uint64, deleted map[string]pair) (live []string, garbage [][2]string) {
+	records, _ := ob.pairsIn(keyRange{key, key + endSuffix})
+	records = slices.AppendSeq(records, maps.Keys(deleted))
+	slices.Sort(records)
+	hidden := false
+	for _, record := range slices.DeleteFunc(records, func(r string) bool { return r < key || r >= key+endSuffix }) {
+		p, _ := ob.pairs.Get(record)
+		value, suffix, needed, owned := cmp.Or(p.value, deleted[record].value), record[len(key):], false, []string{record}
+		switch suffix[:1] {
+		case stateSuffix:
+			s := decodeState(value)
+			if needed = s.GetLock() != nil || s.GetValueTs() != 0 || s.GetCommitTs() > safePoint; s.GetValueApart() {
+				owned = append(owned, key+valueSuffix+timestampSuffix(s.GetLock().GetLockVersion()))
+			}
+		case versionSuffix:
+			needed, hidden = !hidden, ^timestampOf(suffix[1:]) <= safePoint
+			if needed && hidden && value[8] == 'd' {
+				continue
+			} else if value[8] == 'r' {
+				owned = append(owned, key+valueSuffix+timestampSuffix(timestampOf(value)))
+			}
+		case outcomeSuffix:
+			needed = ^timestampOf(suffix[1:]) >= safePoint || timestampOf(value) > safePoint
+		default:
+			continue // a long value belongs to its lock or version
+		}
+		for _, r := range owned {
+			if _, exists := ob.pairs.Get(r); needed && (exists || deleted[r].hash != 0) {
+				live = append(live, r)
+			} else if exists {
+				garbage = append(garbage, [2]string{r, record})
+			}
+		}
+	}
+	return live, garbage
+}
+
+func watchGarbage(v *Observer) {
+	v.GarbageRemoved.On(func(e event.GarbageRemoved) {
+		h := &v.region(e.Region).data
+		if e.Index != h.applied || h.lost {
+			return
+		}
+		for _, key := range slices.Compact(xslices.Map(slices.Sorted(maps.Keys(h.deleted)), encodedKey)) {
+			before, _ := v.divide(key, e.SafePoint, h.deleted)
+			v.countCheck(checkGarbageInvisible)
+			if after, _ := v.divide(key, e.SafePoint, nil); !slices.Equal(before, after) {
+				v.fail(checkGarbageInvisible, untimedEvent("at safe point %d, clients could observe the records %q", e.SafePoint, before),
+					v.eventNow("entry %d of region %d collected garbage, and they now observe %q", e.Index, e.Region, after))
+			}
+		}
+		clear(h.deleted) // other stores apply the entry too
+	})
+	v.GarbageScanned.On(func(e event.GarbageScanned) {
+		keys := keysOf(e.Region)
+		keys = keyRange{max(keys.start, string(e.Request.GetStartKey())), cmp.Or(string(e.Next), keys.end)}
+		if missed := v.missedRecord(keys, e); missed != "" && v.tracksDataAt(e.Region, e.Index) {
+			v.fail(checkGarbageComplete, untimedEvent("store %d scanned %s at safe point %d, and for locks until %d", e.Store, keys,
+				e.Request.GetSafePoint(), e.Request.GetLocksUntil()), v.eventNow("it did not report the record %q", missed))
+		}
+	})
+}
+
+// missedRecord returns an old lock or garbage in a range that a scan did not report, or "".
+func (ob *Observer) missedRecord(keys keyRange, e event.GarbageScanned) string {
+	ob.countCheck(checkGarbageComplete)
+	reported := map[string]bool{}
+	for _, op := range e.Ops {
+		reported[string(op.GetKey())] = true
+	}
+	for _, lock := range e.Locks {
+		reported[string(mvcc.Encode(lock.GetKey()))+stateSuffix] = true
+	}
+	records, _ := ob.pairsIn(keys)
+	for _, key := range slices.Compact(xslices.Map(records, encodedKey)) {
+		_, due := ob.divide(key, e.Request.GetSafePoint(), nil)
+		state, _ := ob.pairs.Get(key + stateSuffix)
+		if lock := decodeState(state.value).GetLock(); lock != nil && lock.GetLockVersion() <= e.Request.GetLocksUntil() {
+			due = append(due, [2]string{key + stateSuffix, key + stateSuffix})
+		}
+		for _, d := range due {
+			if d[1] >= keys.start && (keys.end == "" || d[1] < keys.end) && !reported[d[0]] {
+				return d[0]
+			}
+		}
+	}
+	return ""
+}
+
+// CheckCollected checks that complete passes of garbage collection have left neither locks nor
+// garbage at the safe point, in any region.
+func (ob *Observer) CheckCollected(safePoint uint64) {
+	request := &ordealpb.CollectGarbageRequest{SafePoint: safePoint, LocksUntil: safePoint}
+	if missed := ob.missedRecord(keyRange{}, event.GarbageScanned{Request: request}); missed != "" {
+		ob.fail(checkGarbageComplete, untimedEvent("garbage collection finished at safe point %d", safePoint),
+			ob.eventNow("it left the record %q", missed))
+	}
+}

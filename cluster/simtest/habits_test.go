@@ -1,0 +1,38 @@
+package simtest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+)
+
+// TestHabits checks that impatient clients leave unknown outcomes, that a cold range receives no
+// calls, and that such a run passes, whichever protocol its clients use.
+func TestHabits(t *testing.T) {
+	t.Parallel()
+	for _, workload := range []string{"batch", "txn"} {
+		r := newRun(Config{Workload: workload, Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 4, Clients: 4,
+			Schedule: "+0.5s transfer-leader region(0) to(0)\n"})
+		defer r.Close()
+		r.tune = func(k *knobs) { k.impatience, k.cold, k.rpcClients, k.net, k.traffic.HotKeys = 4, true, 2, quietNet(), 16 }
+		require.NoError(t, r.Prepare())
+		r.Play()
+		s, err := r.Finish()
+		require.NoError(t, err)
+		require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
+		unknown, cold := 0, 0
+		for _, op := range r.History().Ops {
+			if op.Outcome == checker.Unknown {
+				unknown++
+			} else if strings.Contains(op.Err, "cold") {
+				cold++
+			}
+		}
+		require.True(t, unknown > 0 || workload == "txn") // transactions retry their commands
+		require.Positive(t, cold, workload)
+	}
+}
