@@ -45,8 +45,9 @@ func (m *Member) advanceSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGC
 		}
 	}
 	if b := req.GetBarrier(); b.GetTtlSeconds() > 0 {
-		if b.GetBarrierTs() < old.GetTxnSafePoint() || len(now.GetGcBarriers()) >= gcBarriersMax {
-			return nil, requestErrorf(pdpb.ErrorType_INVALID_VALUE, "invalid GC barrier %s at %d: it must be at or above the safe point %d, "+
+		// A barrier without an ID would be deleted by the next request that has no barrier.
+		if b.GetBarrierId() == "" || b.GetBarrierTs() < old.GetTxnSafePoint() || len(now.GetGcBarriers()) >= gcBarriersMax {
+			return nil, requestErrorf(pdpb.ErrorType_INVALID_VALUE, "invalid GC barrier %q at %d: it must have an ID and be at or above the safe point %d, "+
 				"and at most %d barriers may exist", b.GetBarrierId(), b.GetBarrierTs(), old.GetTxnSafePoint(), gcBarriersMax)
 		}
 		b = proto.CloneOf(b)

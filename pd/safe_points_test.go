@@ -47,6 +47,9 @@ func TestGCBarriersLimitSafePoints(t *testing.T) {
 	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, newRequest(&ordealpb.SafePointsRequest{
 		Barrier: &pdpb.GCBarrierInfo{BarrierId: "late", BarrierTs: 19, TtlSeconds: 100},
 	}))
+	requireErrorType(t, h, pdpb.ErrorType_INVALID_VALUE, newRequest(&ordealpb.SafePointsRequest{
+		Barrier: &pdpb.GCBarrierInfo{BarrierTs: 25, TtlSeconds: 100},
+	}))
 	h.crash(0)
 	require.EqualValues(t, 20, raise(100))
 	h.call(newRequest(&ordealpb.SafePointsRequest{Barrier: &pdpb.GCBarrierInfo{BarrierId: "backup"}}))
