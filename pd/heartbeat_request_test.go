@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/proto/ordealpb"
-	"ordeal/pd/schedule"
+	"ordeal/pd/internal/pdtest"
 	"ordeal/world"
 )
 
@@ -41,7 +41,7 @@ func TestHeartbeatRequestedFromHibernatingRegion(t *testing.T) {
 	require.Subset(t, []uint64{1}, requested[1])
 	require.NotEmpty(t, requested[1])
 	require.Len(t, requested, 1)
-	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s4:1001", schedule.FormatCommand(h.sendRegionHeartbeat(line)))
+	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s4:1001", pdtest.FormatCommand(h.sendRegionHeartbeat(line)))
 }
 
 func TestHeartbeatRequestedAfterRestart(t *testing.T) {

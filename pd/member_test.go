@@ -14,7 +14,6 @@ import (
 	"ordeal/internal/proto/region"
 	"ordeal/pd/core"
 	"ordeal/pd/internal/pdtest"
-	"ordeal/pd/schedule"
 	"ordeal/world"
 )
 
@@ -218,7 +217,7 @@ func TestReplicasAreAdded(t *testing.T) {
 	h := newMemberHarness(t)
 	h.bootstrapCluster(3)
 	cmd := h.sendRegionHeartbeat("r1 [,) v1 c1 {s1:2} leader=1 term=5")
-	require.Equal(t, "r1 v1 c1 to s1:2: AddLearnerNode s2:1001", schedule.FormatCommand(cmd))
+	require.Equal(t, "r1 v1 c1 to s1:2: AddLearnerNode s2:1001", pdtest.FormatCommand(cmd))
 	require.Len(t, h.m.Operators(), 1)
 	h.advance(2*time.Second, 1, 2, 3)
 	o, by := h.m.Overdue()
@@ -227,9 +226,9 @@ func TestReplicasAreAdded(t *testing.T) {
 
 	require.Nil(t, h.sendRegionHeartbeat("r1 [,) v1 c2 {s1:2,s2:1001(Learner)} leader=1 term=5 pending=2"))
 	cmd = h.sendRegionHeartbeat("r1 [,) v1 c2 {s1:2,s2:1001(Learner)} leader=1 term=5")
-	require.Equal(t, "r1 v1 c2 to s1:2: AddNode s2:1001", schedule.FormatCommand(cmd))
+	require.Equal(t, "r1 v1 c2 to s1:2: AddNode s2:1001", pdtest.FormatCommand(cmd))
 	cmd = h.sendRegionHeartbeat("r1 [,) v1 c3 {s1:2,s2:1001} leader=1 term=5")
-	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s3:1002", schedule.FormatCommand(cmd), "the next operator must start immediately")
+	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s3:1002", pdtest.FormatCommand(cmd), "the next operator must start immediately")
 	require.Nil(t, h.sendRegionHeartbeat("r1 [,) v1 c5 {s1:2,s2:1001,s3:1002} leader=1 term=5"))
 	require.Empty(t, h.m.Operators())
 	c := h.m.Counters()
@@ -248,7 +247,7 @@ func TestOnlyLastHeartbeatOfStepIsDispatched(t *testing.T) {
 	h.sync()
 	require.Len(t, h.messages[storeAddr(1)], 1)
 	cmd := h.messages[storeAddr(1)][0].GetRegionHeartbeat()
-	require.Equal(t, "r1 v1 c2 to s1:2: AddLearnerNode s3:1001", schedule.FormatCommand(cmd))
+	require.Equal(t, "r1 v1 c2 to s1:2: AddLearnerNode s3:1001", pdtest.FormatCommand(cmd))
 }
 
 // TestManyHeartbeatsInOneStep checks a single step in which thousands of regions send duplicated
@@ -294,14 +293,14 @@ func TestDownStoreIsReplaced(t *testing.T) {
 	require.Nil(t, h.sendRegionHeartbeat(line))
 	h.advance(time.Second, 1, 2, 4)
 	require.Len(t, h.m.Operators(), 1, "a tick must create the operator without a region heartbeat")
-	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s4:1001", schedule.FormatCommand(h.sendRegionHeartbeat(line)))
+	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s4:1001", pdtest.FormatCommand(h.sendRegionHeartbeat(line)))
 	cmd := h.sendRegionHeartbeat("r1 [,) v1 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
-	require.Equal(t, "r1 v1 c5 to s1:2: RemoveNode s3:4", schedule.FormatCommand(cmd))
+	require.Equal(t, "r1 v1 c5 to s1:2: RemoveNode s3:4", pdtest.FormatCommand(cmd))
 
 	h.advance(16*time.Second, 1, 2, 4)
 	require.Equal(t, uint64(1), h.m.Counters().OperatorsExpired)
 	cmd = h.sendRegionHeartbeat("r1 [,) v1 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
-	require.Equal(t, "r1 v1 c5 to s1:2: RemoveNode s3:4", schedule.FormatCommand(cmd), "a new operator must replace the expired one")
+	require.Equal(t, "r1 v1 c5 to s1:2: RemoveNode s3:4", pdtest.FormatCommand(cmd), "a new operator must replace the expired one")
 	h.sendRegionHeartbeat("r1 [m,) v2 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
 	require.Equal(t, uint64(1), h.m.Counters().OperatorsCanceled)
 }

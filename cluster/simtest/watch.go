@@ -9,7 +9,6 @@ import (
 	"ordeal/checker/report"
 	"ordeal/cluster"
 	"ordeal/cluster/invariants"
-	"ordeal/internal/coverage"
 	"ordeal/internal/event"
 	"ordeal/pd"
 	"ordeal/pd/core"
@@ -43,7 +42,7 @@ type observer struct {
 	placement *placement
 	timeline  *timeline
 	// reached counts how often the run reached each coverage state.
-	reached coverage.Counts
+	reached map[string]uint64
 }
 
 var storeNamePattern = regexp.MustCompile(`\bstore (\d+)`)
@@ -61,7 +60,7 @@ func renameForPD(text string) string {
 
 func newObserver(w *sim.World, regions int) *observer {
 	v := &observer{
-		w: w, stores: &event.Bus{}, pds: &pd.Events{}, reached: coverage.NewCounts(cluster.States()),
+		w: w, stores: &event.Bus{}, pds: &pd.Events{}, reached: map[string]uint64{},
 		placement: newPlacement(w.Now), timeline: newTimeline(w.Now, regions), waiting: map[world.NodeID]uint64{},
 		leadersMax: leadersMax + leadersPerRegion*regions,
 	}
@@ -86,7 +85,10 @@ func (ob *observer) subscribe() {
 		}
 	})
 	ob.stores.Load.On(func(e event.Load) { ob.waiting[e.Store] = e.Requests })
-	reached := func(e event.Reached) { ob.reached.Reached(e.State) }
+	for _, s := range cluster.States() {
+		ob.reached[s.Name] = 0
+	}
+	reached := func(e event.Reached) { ob.reached[e.State]++ }
 	ob.stores.Reached.On(reached)
 	ob.pds.Reached.On(reached)
 

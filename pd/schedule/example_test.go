@@ -41,7 +41,7 @@ func Example() {
 		log.Fatal(reason)
 	}
 	cmd, _ := ctl.Dispatch(view, r)
-	fmt.Println(schedule.FormatCommand(cmd))
+	fmt.Println(pdtest.FormatCommand(cmd))
 	// Output:
 	// r1 replica (2 of 3 peers): add s3:13
 	// r1 v1 c2 to s1:11: AddLearnerNode s3:13

@@ -11,6 +11,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
 	"ordeal/pd/core"
 )
 
@@ -103,4 +104,28 @@ func MustRegion(line string) *core.RegionInfo {
 // Store returns the metadata of a store with the given ID and its default address.
 func Store(id uint64) *metapb.Store {
 	return &metapb.Store{Id: id, Address: fmt.Sprintf("%d/0", id)}
+}
+
+// FormatCommand formats the command in a heartbeat response on one line.
+func FormatCommand(cmd *pdpb.RegionHeartbeatResponse) string {
+	desc := "nothing"
+	switch {
+	case cmd.GetChangePeer() != nil:
+		desc = cmd.GetChangePeer().GetChangeType().String() + " " + region.FormatPeer(cmd.GetChangePeer().GetPeer())
+	case cmd.GetChangePeerV2() != nil && len(cmd.GetChangePeerV2().GetChanges()) == 0:
+		desc = "leave joint"
+	case cmd.GetChangePeerV2() != nil:
+		parts := xslices.Map(cmd.GetChangePeerV2().GetChanges(), func(c *pdpb.ChangePeer) string {
+			return c.GetChangeType().String() + " " + region.FormatPeer(c.GetPeer())
+		})
+		desc = strings.Join(parts, " with ")
+	case cmd.GetMerge() != nil:
+		desc = "Merge into " + region.Format(cmd.GetMerge().GetTarget())
+	case cmd.GetSplitRegion() != nil:
+		desc = "Split " + cmd.GetSplitRegion().GetPolicy().String()
+	case cmd.GetTransferLeader() != nil:
+		desc = "TransferLeader " + region.FormatPeer(cmd.GetTransferLeader().GetPeer())
+	}
+	return fmt.Sprintf("r%d v%d c%d to %s: %s", cmd.GetRegionId(), cmd.GetRegionEpoch().GetVersion(),
+		cmd.GetRegionEpoch().GetConfVer(), region.FormatPeer(cmd.GetTargetPeer()), desc)
 }
