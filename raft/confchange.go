@@ -126,9 +126,6 @@ func (g *Group) ApplyConfChange(cc ConfChange) *ConfState {
 	return g.log.conf
 }
 
-// ConfState returns the membership as of the applied index. The caller must not modify it.
-func (g *Group) ConfState() *ConfState { return g.log.conf }
-
 // FormatConf formats a membership, with peer IDs sorted.
 func FormatConf(c *ConfState) string {
 	sorted := func(ids []uint64) []uint64 { return slices.Sorted(slices.Values(ids)) }
