@@ -86,9 +86,10 @@ func (c Coverage) Packages() (all []PackageCoverage) {
 	return all
 }
 
-// Write creates the page and the profile in dir. It does nothing if no run was measured.
+// Write creates the page and the profile in dir. It does nothing if dir is "" or no run was
+// measured.
 func (c Coverage) Write(dir string) error {
-	if c.Runs == 0 {
+	if c.Runs == 0 || dir == "" {
 		return nil
 	}
 	profile := []byte("mode: count\n")

@@ -73,12 +73,7 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 	} else if ctx.Err() != nil {
 		notes = append(notes, "the search was interrupted")
 	}
-	if len(failures) == 0 && kept > 0 {
-		notes = append(notes, fmt.Sprintf("reports for %s: %s", plural(kept, "run"), filepath.Join(d.Out, "*", ReportFile)))
-	}
-	if tally.Coverage.Runs > 0 && d.Out != "" {
-		err, notes = cmp.Or(err, tally.Coverage.Write(d.Out)), append(notes, "coverage: "+filepath.Join(d.Out, CoveragePage))
-	}
+	notes, err = append(notes, d.describeFiles(&tally, failures, kept)...), cmp.Or(err, tally.Coverage.Write(d.Out))
 	if !d.JSON {
 		d.PrintTally(&tally, time.Since(began), verdict, notes...)
 		failures.Print(d.Stdout)
@@ -90,6 +85,18 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 		d.ShrinkAndPrint(ctx, failures[0].Summary)
 	}
 	return verdict, err
+}
+
+// describeFiles returns lines about the files that a search has written. kept is the number of runs
+// whose directories remain.
+func (d *Driver) describeFiles(t *Tally, failures Failures, kept int) (lines []string) {
+	if len(failures) == 0 && kept > 0 {
+		lines = append(lines, fmt.Sprintf("reports for %s: %s", plural(kept, "run"), filepath.Join(d.Out, "*", ReportFile)))
+	}
+	if t.Coverage.Runs > 0 && d.Out != "" {
+		lines = append(lines, "coverage: "+filepath.Join(d.Out, CoveragePage))
+	}
+	return lines
 }
 
 // extraSeedsMax bounds the additional seeds of a workload in each round.

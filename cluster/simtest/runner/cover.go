@@ -6,13 +6,17 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"strings"
 
 	"ordeal/harness"
 )
 
 // coveredPackages are the patterns of the packages whose statement coverage -cover measures.
-const coveredPackages = "ordeal/system/...,ordeal/raft/...,ordeal/pd/...,ordeal/internal/engine/..."
+const coveredPackages = "./system/...,./raft/...,./pd/...,./internal/engine/..."
+
+// modulePrefix starts the file names in a cover profile.
+var modulePrefix = strings.TrimSuffix(reflect.TypeFor[harness.Block]().PkgPath(), "harness")
 
 // MeasureCoverage makes the pool use an instrumented worker, which fills in Summary.Coverage. It
 // must be called before the first Run. Go writes its counters when a process exits, so each run
@@ -21,7 +25,7 @@ func (p *Pool) MeasureCoverage(ctx context.Context, console *harness.Console) (e
 	p.jobsPerWorker = 1
 	if p.covered, err = findTree("-cover"); err == nil {
 		// A program writes counters only if its main package is instrumented too.
-		p.path, err = p.covered.build(ctx, console, "coverage", "-cover", "-covermode=set", "-coverpkg=ordeal/cmd/ordeal,"+coveredPackages)
+		p.path, err = p.covered.build(ctx, console, "coverage", "-cover", "-covermode=set", "-coverpkg=./cmd/ordeal,"+coveredPackages)
 	}
 	return err
 }
@@ -29,7 +33,7 @@ func (p *Pool) MeasureCoverage(ctx context.Context, console *harness.Console) (e
 // readCoverage returns the coverage of the one run whose worker wrote its counters to dir.
 func (t *tree) readCoverage(dir string) (harness.Coverage, error) {
 	file := filepath.Join(dir, harness.CoverageProfile)
-	cmd := exec.Command(t.goCommand, "tool", "covdata", "textfmt", "-pkg="+coveredPackages, "-i="+dir, "-o="+file)
+	cmd := exec.Command(t.goCommand, "tool", "covdata", "textfmt", "-pkg="+strings.ReplaceAll(coveredPackages, "./", modulePrefix), "-i="+dir, "-o="+file)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return harness.Coverage{}, fmt.Errorf("read coverage (%s): %w\n%s", cmd, err, out)
 	}
@@ -65,7 +69,7 @@ func (t *tree) parseProfile(profile string) (harness.Coverage, error) {
 func (t *tree) readLines(file string) []string {
 	lines, ok := t.sources.Load(file)
 	if !ok {
-		text, _ := os.ReadFile(filepath.Join(t.root, strings.TrimPrefix(file, "ordeal/"))) // the source is optional
+		text, _ := os.ReadFile(filepath.Join(t.root, strings.TrimPrefix(file, modulePrefix))) // the source is optional
 		lines, _ = t.sources.LoadOrStore(file, strings.Split(string(text), "\n"))
 	}
 	return lines.([]string)
