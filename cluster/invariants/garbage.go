@@ -80,12 +80,24 @@ func (ob *Observer) divide(key string, safePoint uint64, deleted map[string]pair
 }
 
 func watchGarbage(v *Observer) {
+	// Whichever region holds a key after splits, merges, snapshots and restarts must still reject
+	// the transactions that need its collected records.
+	collectedAt := map[string]uint64{}
+	v.TxnApplied.On(func(e event.TxnApplied) {
+		for _, key := range mvcc.Keys(e.Request) {
+			if at := collectedAt[string(mvcc.Encode(key))]; e.SafePoint < at && e.Index == v.region(e.Region).data.applied {
+				v.fail(checkGarbageInvisible, untimedEvent("records of key %q were collected at safe point %d", key, at),
+					v.eventNow("store %d serves the key in region %d with the earlier safe point %d", e.Store, e.Region, e.SafePoint))
+			}
+		}
+	})
 	v.GarbageRemoved.On(func(e event.GarbageRemoved) {
 		h := &v.region(e.Region).data
 		if e.Index != h.applied || h.lost {
 			return
 		}
 		for _, key := range slices.Compact(xslices.Map(slices.Sorted(maps.Keys(h.deleted)), encodedKey)) {
+			collectedAt[key] = e.SafePoint
 			before, _ := v.divide(key, e.SafePoint, h.deleted)
 			v.countCheck(checkGarbageInvisible)
 			if after, _ := v.divide(key, e.SafePoint, nil); !slices.Equal(before, after) {

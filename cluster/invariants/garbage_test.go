@@ -100,3 +100,17 @@ func TestCheckCollected(t *testing.T) {
 	v.CheckCollected(25)
 	require.Equal(t, 1, v.Count(), "the lock remains")
 }
+
+func TestSafePointStaysWithItsKeys(t *testing.T) {
+	t.Parallel()
+	v := newGarbageTest(t)
+	require.True(t, collect(v, allGarbage...))
+	v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 8, Term: 5, Hash: 8})
+	e := event.TxnApplied{Store: 1, Region: 7, Index: 8, SafePoint: testSafePoint,
+		Request: &kvrpcpb.TxnHeartBeatRequest{PrimaryLock: []byte("a")}, Response: &kvrpcpb.TxnHeartBeatResponse{}}
+	v.TxnApplied.Publish(e)
+	require.Zero(t, v.Count())
+	e.SafePoint = 0
+	v.TxnApplied.Publish(e)
+	require.Equal(t, 1, v.Count())
+}

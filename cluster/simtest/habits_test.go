@@ -18,7 +18,9 @@ func TestHabits(t *testing.T) {
 		r := newRun(Config{Workload: workload, Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 4, Clients: 4,
 			Schedule: "+0.5s transfer-leader region(0) to(0)\n"})
 		defer r.Close()
-		r.tune = func(k *knobs) { k.impatience, k.cold, k.rpcClients, k.net, k.traffic.HotKeys = 4, true, 2, quietNet(), 16 }
+		r.tune = func(k *knobs) {
+			k.impatience, k.cold, k.rpcClients, k.net, k.traffic.HotKeys = 4, true, 2, quietNet(), 16
+		}
 		require.NoError(t, r.Prepare())
 		r.Play()
 		s, err := r.Finish()
