@@ -27,9 +27,9 @@ var constantLimits = map[string]string{
 	"bounds a message for the real transport": `packetMax scanRegionsMax scanBytesMax`,
 	"protects memory by dropping work, so a tiny value breaks liveness by design": `
 		MaxPDCalls confirmationsMax MaxNonMembers MaxSnapshotBytes maxHashing readiesMax
-		heldMax changesMax waitEdgesMax evictionsMax snapshotBytesMax`,
+		heldMax changesMax waitEdgesMax EvictionsMax snapshotBytesMax`,
 	"an estimate, threshold or retry count that divides no work into parts": `
-		envelopeBytes scanCost rescanBytes missedRenewalsMax promoteLagMax tsoBatchMS historyMax
+		envelopeBytes scanCost rescanBytes missedRenewalsMax promoteLagMax tsoBatchMS HistoryMax
 		weightUnit newStoreBytes mergeSizeDivisor receivingSnapshotsMax TimeoutFactorMax`,
 	"bounds a random sample, which no later step resumes": `regionsScannedMax candidatesMax sourcesMax targetsMax`,
 }
