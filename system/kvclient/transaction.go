@@ -166,7 +166,8 @@ var ErrConflict = errors.New("transaction conflict")
 // Get returns the values of keys in the transaction's snapshot, in the same order.
 func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 	found := map[string][]byte{}
-	for rest := slices.Clone(keys); len(rest) > 0; {
+	// The keys must be distinct, because a truncated response names the key at which to resume.
+	for rest := slices.CompactFunc(slices.SortedFunc(slices.Values(keys), bytes.Compare), bytes.Equal); len(rest) > 0; {
 		p, others, err := t.send(rest, false, func(p regionCall) wire.Call {
 			if p.ctx.ResolvedLocks = t.bypassed; len(p.keys) == 1 {
 				return &kvrpcpb.GetRequest{Context: p.ctx, Key: p.keys[0], Version: t.readTS}

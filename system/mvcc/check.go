@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -67,8 +68,10 @@ func Check(req proto.Message) error {
 		size += len(key)
 	}
 	switch r := req.(type) {
-	case *kvrpcpb.ScanRequest, *kvrpcpb.ScanLockRequest, *kvrpcpb.DeleteRangeRequest:
+	case *kvrpcpb.ScanRequest, *kvrpcpb.ScanLockRequest:
 		return nil
+	case *kvrpcpb.DeleteRangeRequest:
+		return region.CheckRange(r.GetStartKey(), r.GetEndKey())
 	case *kvrpcpb.PrewriteRequest:
 		if n := len(r.GetPessimisticActions()); r.GetForUpdateTs() != 0 && n != len(keys) {
 			return fmt.Errorf("prewrite: %d pessimistic_actions for %d mutations (want one per mutation)", n, len(keys))
@@ -97,6 +100,13 @@ func Check(req proto.Message) error {
 	if len(keys) == 0 || size > region.BatchBytesMax {
 		return fmt.Errorf("invalid request size: %d keys and %d B of keys and values (want at least one key and at most %d B)",
 			len(keys), size, region.BatchBytesMax)
+	}
+	// Nobody could resolve a lock without a primary key, so it would block garbage collection.
+	if r, ok := req.(interface{ GetPrimaryLock() []byte }); ok && len(r.GetPrimaryLock()) == 0 {
+		return errors.New("missing primary key")
+	}
+	if r, ok := req.(*kvrpcpb.CommitRequest); ok && r.GetCommitVersion() <= r.GetStartVersion() {
+		return fmt.Errorf("commit: timestamp %d is not after the start timestamp %d", r.GetCommitVersion(), r.GetStartVersion())
 	}
 	return nil
 }

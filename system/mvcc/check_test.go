@@ -13,7 +13,7 @@ import (
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	key := [][]byte{[]byte("a")}
-	require.NoError(t, Check(&kvrpcpb.CommitRequest{Keys: key}))
+	require.NoError(t, Check(&kvrpcpb.CommitRequest{Keys: key, StartVersion: 1, CommitVersion: 2}))
 	for want, call := range map[string]proto.Message{
 		"not a transactional request":        &kvrpcpb.RawBatchGetRequest{Keys: key},
 		"want at least one key":              &kvrpcpb.CommitRequest{},
@@ -29,4 +29,12 @@ func TestCheck(t *testing.T) {
 		require.ErrorContains(t, Check(call), want)
 	}
 	require.Error(t, Check(nil), "unknown request type")
+}
+
+func TestCheckRejectsMeaninglessCommands(t *testing.T) {
+	t.Parallel()
+	a, b := []byte("a"), []byte("b")
+	require.ErrorContains(t, Check(&kvrpcpb.PrewriteRequest{Mutations: []*kvrpcpb.Mutation{{Key: a}}}), "primary key")
+	require.ErrorContains(t, Check(&kvrpcpb.CommitRequest{Keys: [][]byte{a}, StartVersion: 5}), "not after the start")
+	require.ErrorContains(t, Check(&kvrpcpb.DeleteRangeRequest{StartKey: b, EndKey: a}), "is empty")
 }

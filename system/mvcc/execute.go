@@ -140,6 +140,11 @@ func (c *command) finishTxn(r record, start, commit uint64) {
 
 // commitValue turns the value stored in the lock into a committed version.
 func (c *command) commitValue(r record, commit uint64) {
+	if r.Lock.GetLockType() == kvrpcpb.Op_PessimisticLock {
+		// The key is not part of the commit. A delayed request may have locked it after later
+		// commits, which must stay the latest.
+		return
+	}
 	v := version{startTS: r.Lock.GetLockVersion()}
 	r.CommitTs, r.StartTs = commit, v.startTS
 	switch r.Lock.GetLockType() {

@@ -86,3 +86,20 @@ func TestPessimisticLockResponseLimit(t *testing.T) {
 	lock.Mutations = lock.Mutations[:4]
 	require.Len(t, execute[*kvrpcpb.PessimisticLockResponse](t, data, lock).GetValues(), 4)
 }
+
+// TestResolvingDelayedLockKeepsLatestCommit resolves a pessimistic lock that a delayed request took
+// after its transaction had committed and another had written the key. Reads between the two commits
+// used to see the later one.
+func TestResolvingDelayedLockKeepsLatestCommit(t *testing.T) {
+	t.Parallel()
+	data, key := memSnapshot{}, []byte("a")
+	commit(t, data, 20, 30, "a", "later")
+	require.Empty(t, execute[*kvrpcpb.PessimisticLockResponse](t, data, &kvrpcpb.PessimisticLockRequest{
+		Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: key}}, PrimaryLock: []byte("b"), StartVersion: 5, ForUpdateTs: 6,
+		WakeUpMode: kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock,
+	}).GetErrors())
+	execute[*kvrpcpb.ResolveLockResponse](t, data, &kvrpcpb.ResolveLockRequest{StartVersion: 5, CommitVersion: 10, Keys: [][]byte{key}})
+	got, _, err := Read(Region{Snapshot: data}, &kvrpcpb.GetRequest{Key: key, Version: 15})
+	require.NoError(t, err)
+	require.True(t, got.(*kvrpcpb.GetResponse).GetNotFound())
+}

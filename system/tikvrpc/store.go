@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/kvrpcpb"
@@ -47,19 +45,17 @@ type Host interface {
 type Store struct {
 	Host Host
 	Node world.NodeID
-	// OnResponse, if not nil, is called for each response with the name of the call, its duration,
-	// and the error reason or "".
-	OnResponse func(call string, took time.Duration, reason string)
+	// Observe, if not nil, is called when a call starts. Its result is called with the response.
+	Observe func(wire.Call) func(proto.Message)
 }
 
 // Start begins executing a call. The callback is called once with the response, which may be a
 // *HeldResponse, and must not block.
 func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Message)) {
-	if s.OnResponse != nil {
-		began, respond := s.Host.Now(), callback
+	if s.Observe != nil {
+		observe, respond := s.Observe(req), callback
 		callback = func(resp proto.Message) {
-			call := strings.TrimSuffix(string(req.ProtoReflect().Descriptor().Name()), "Request")
-			s.OnResponse(call, s.Host.Now().Sub(began), errorReason(resp))
+			observe(resp)
 			respond(resp)
 		}
 	}
@@ -161,31 +157,4 @@ func noResponseError(err error) *errorpb.Error {
 		return region.ServerIsBusy(err.Error())
 	}
 	return region.UndeterminedResult(fmt.Sprintf("no response from the store: %v", err))
-}
-
-// errorReason returns the protocol field name of the error in resp, such as not_leader, or "" if
-// there is none.
-func errorReason(resp proto.Message) string {
-	var why proto.Message
-	if r, ok := resp.(interface{ GetRegionError() *errorpb.Error }); ok && r.GetRegionError() != nil {
-		if why = r.GetRegionError(); r.GetRegionError().GetRaftEntryTooLarge() != nil {
-			return "invalid" // see region.Invalid
-		}
-	} else if r, ok := resp.(interface{ GetError() string }); ok && r.GetError() != "" {
-		return "invalid"
-	} else if r, ok := resp.(interface{ GetError() *kvrpcpb.KeyError }); ok && r.GetError() != nil {
-		why = r.GetError()
-	} else if r, ok := resp.(interface{ GetErrors() []*kvrpcpb.KeyError }); ok && len(r.GetErrors()) > 0 {
-		why = r.GetErrors()[0]
-	} else {
-		return ""
-	}
-	reason := "other"
-	why.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, _ protoreflect.Value) bool {
-		if f.Message() != nil {
-			reason = string(f.Name())
-		}
-		return true
-	})
-	return reason
 }
