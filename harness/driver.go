@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync" //tidy:sync runs are performed in parallel, each in a world of its own
 	"time"
@@ -76,8 +77,9 @@ type Driver struct {
 	interrupted <-chan struct{}
 	// recorded is the run that -replay names.
 	recorded *Summary
-	// extraSeeds holds the number of additional seeds that each workload gets per round of a search.
-	extraSeeds map[string]int
+	// listedKinds holds the kinds of listed failures that a search has seen, and favored the workload
+	// that first showed each.
+	listedKinds, favored []string
 }
 
 // Close releases the Executor.
@@ -105,7 +107,8 @@ func (d *Driver) Configs(yield func(Config) bool) {
 	began, used := time.Now(), map[string]uint64{}
 	for range d.Seeds {
 		for _, workload := range d.Workloads() {
-			for n := range d.Repetitions * (1 + d.extraSeeds[workload]) {
+			extra := len(slices.DeleteFunc(slices.Clone(d.favored), func(w string) bool { return w != workload }))
+			for n := range d.Repetitions * (1 + min(extra, extraSeedsMax)) {
 				if n %= d.Repetitions; n == 0 {
 					used[workload]++
 				}

@@ -20,8 +20,7 @@ const barWidth = 16
 // affect the verdict.
 func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 	var tally, unlisted Tally // the latter counts a run with only listed failures as OK
-	known, kinds := knownCounts{}, map[string]bool{}
-	d.extraSeeds = map[string]int{}
+	known := knownCounts{}
 	var failures Failures
 	var unavailable []string // fault families that were unavailable in every run
 	junit := JUnit{Name: d.Name}
@@ -49,9 +48,8 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 		} else if failures.Add(s) && s.Verdict == checker.FAIL {
 			reportErr = cmp.Or(reportErr, d.CheckReplay(ctx, s))
 		}
-		d.favorWorkload(s, kinds)
 		unlisted.Add(&Summary{Verdict: verdict})
-		if s.RunDir != "" {
+		if d.favorWorkload(s); s.RunDir != "" {
 			kept++
 		}
 		if d.JUnit != "" {
@@ -102,12 +100,12 @@ func (d *Driver) describeFiles(t *Tally, failures Failures, kept int) (lines []s
 // extraSeedsMax bounds the additional seeds of a workload in each round.
 const extraSeedsMax = 6
 
-// favorWorkload gives a run's workload one more seed per round if the run failed in a way that is not
-// in seen. Bugs cluster, so a search that passes over known failures spends more time on the part of
+// favorWorkload gives a run's workload one more seed per round if the run has a new kind of listed
+// failure. Bugs cluster, so a search that passes over known failures spends more time on the part of
 // the API that has many. A search for a fixed number of seeds is not affected.
-func (d *Driver) favorWorkload(s *Summary, seen map[string]bool) {
-	if d.UntilFail && !IsSet(d.FlagSet, "seeds") && s.Known == KnownListed && !seen[s.Kind] {
-		seen[s.Kind], d.extraSeeds[s.Workload] = true, min(d.extraSeeds[s.Workload]+1, extraSeedsMax)
+func (d *Driver) favorWorkload(s *Summary) {
+	if d.UntilFail && !IsSet(d.FlagSet, "seeds") && s.Known == KnownListed && !slices.Contains(d.listedKinds, s.Kind) {
+		d.listedKinds, d.favored = append(d.listedKinds, s.Kind), append(d.favored, s.Workload)
 	}
 }
 

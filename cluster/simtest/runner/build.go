@@ -17,6 +17,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"ordeal/harness"
+	"ordeal/harness/simproc/toolchain"
 	"ordeal/internal/failpoint"
 )
 
@@ -64,12 +65,18 @@ func buildWithBugs(ctx context.Context, console *harness.Console) (string, error
 	if err != nil {
 		return "", err
 	}
-	overlay, _, err := failpoint.Build(t.root, t.cache)
-	if err != nil {
-		return "", err
-	}
-	return t.build(ctx, console, "the planted bugs", "-overlay="+overlay)
+	// The bug files are embedded, so they count as source files.
+	o := toolchain.Options{Dir: t.root, Package: "./cmd/ordeal", Out: filepath.Join(t.cache, workerName)}
+	return o.Out, toolchain.IfChanged(o, "", func() error {
+		overlay, _, err := failpoint.Build(t.root, t.cache)
+		if err == nil {
+			_, err = t.build(ctx, console, "the planted bugs", "-overlay="+overlay)
+		}
+		return err
+	})
 }
+
+const workerName = "ordeal-worker"
 
 // build builds the command with a feature that the flags enable, and returns its path. The source
 // tree is not modified.
@@ -83,7 +90,7 @@ func (t *tree) build(ctx context.Context, console *harness.Console, feature stri
 	for syscall.Flock(int(lock.Fd()), syscall.LOCK_EX) == syscall.EINTR {
 	}
 	defer time.AfterFunc(buildNoticeDelay, func() { console.Line("building a worker with %s", feature) }).Stop()
-	worker := filepath.Join(t.cache, "ordeal-worker")
+	worker := filepath.Join(t.cache, workerName)
 	if slices.Contains(flags, "-cover") {
 		worker += "-cover"
 	}
