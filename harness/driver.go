@@ -54,8 +54,6 @@ type Driver struct {
 	Prepare func(context.Context) error
 	// Job, if not nil, is called by Main in place of the search.
 	Job func(context.Context) (checker.Verdict, error)
-	// OnSummary, if not nil, is called for each run of a search, one call at a time.
-	OnSummary func(*Summary)
 
 	// Executor performs the runs, one per processor at a time. If it is nil, they are performed
 	// in this process, one after another. Close closes it if it is an io.Closer.

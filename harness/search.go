@@ -109,11 +109,8 @@ func (d *Driver) favorWorkload(s *Summary) {
 	}
 }
 
-// PrintRun passes a summary to OnSummary, and prints it if -json or -v is set.
+// PrintRun prints a summary if -json or -v is set.
 func (d *Driver) PrintRun(s *Summary) (err error) {
-	if d.OnSummary != nil {
-		d.OnSummary(s)
-	}
 	if d.JSON {
 		d.Console.Done()
 		return WriteJSON(d.Stdout, s)

@@ -52,7 +52,7 @@ func (r *run) fillRegions(rng *rand.Rand) {
 		func() { r.eachPair("scanned", pairs[:1], scanVerifier(pairs[:bulkValues[0]])) },
 		func() { r.injectBulkFaults(first) },
 		func() { r.eachPair("read", pairs, verifyValue) },
-		r.settleAndCompare, func() { r.measureDisks(costDiskBulk) },
+		r.settleAndCompare,
 	)
 }
 

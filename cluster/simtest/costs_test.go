@@ -19,15 +19,13 @@ func shortRun(t *testing.T, stores int) *run {
 }
 
 func TestCostsBeyondTheirBoundsFail(t *testing.T) {
-	for _, c := range Costs {
-		bound := costBounds[c.Name]
-		require.Positive(t, bound, "costs.txt lacks %s: see docs/TESTING.md", c.Name)
-		r := shortRun(t, 3)
+	for _, c := range []*cost{costDisk, costIdle, costSent, costCalls, costTSO, costTimeouts, costPackets, costPDCalls} {
+		r, bound := shortRun(t, 3), c.bound
 		r.recordCost(c, bound, "it")
-		require.Equal(t, checker.OK, r.Verdict(), c.Name)
+		require.Equal(t, checker.OK, r.Verdict(), c.name)
 		r.cfg.Clients = boundedClients + 1
 		r.recordCost(c, bound+1, "it")
-		require.Equal(t, checker.OK, r.Verdict(), "%s must not be checked in a larger run", c.Name)
+		require.Equal(t, checker.OK, r.Verdict(), "%s must not be checked in a larger run", c.name)
 		r.cfg.Clients = boundedClients
 		r.recordCost(c, bound+1, "it")
 		require.Equal(t, c.check.Title, r.Failures()[0].Check)
@@ -44,7 +42,6 @@ func TestRegionsOfSeveralMiB(t *testing.T) {
 	r.Play()
 	require.Empty(t, r.Failures())
 	require.Positive(t, r.checkCounts[checkBulk])
-	require.Contains(t, r.costs, costDiskBulk.Name)
 }
 
 func TestRunsEndSoonAfterAViolation(t *testing.T) {
@@ -66,7 +63,7 @@ func TestSustainedFaults(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, checker.OK, sum.Verdict, "%s: %v", s.description, sum.Reasons)
 		require.Positive(t, r.checkCounts[checkShortage], s.description)
-		require.Contains(t, sum.Costs, costOperators.Name, s.description)
+		require.Contains(t, sum.Costs, costPackets.name, s.description)
 		require.Greater(t, sum.VirtualS, (shortageTicks * tickMin).Seconds(), s.description)
 	}
 }

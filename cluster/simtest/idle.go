@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -77,24 +76,22 @@ func (r *run) awaitMostHibernate(when string) {
 	r.sampleHibernation(when)
 }
 
-// measureAwake measures how long it takes until all peers hibernate.
-func (r *run) measureAwake() {
-	began, last := r.w.Now(), uint64(0)
-	r.poll(r.knobs.ticks(idleTicksMax), progressStep, func() bool {
-		awake := slices.DeleteFunc(r.cluster.Peers(nil), func(p event.Peer) bool { return p.Hibernating })
-		if len(awake) > 0 {
-			last = awake[0].Region.GetId()
-		}
+// awaitAllHibernate checks that all peers hibernate.
+func (r *run) awaitAllHibernate() {
+	var awake []event.Peer
+	if r.countChecks(checkHibernation, 1); !r.poll(r.knobs.ticks(idleTicksMax), progressStep, func() bool {
+		awake = slices.DeleteFunc(r.cluster.Peers(nil), func(p event.Peer) bool { return p.Hibernating })
 		return len(awake) == 0
-	})
-	r.recordCost(costAwake, float64(r.w.Now().Sub(began)/r.knobs.ticks(1)), fmt.Sprintf("region %d", last))
+	}) {
+		r.violate(checkHibernation, "region %d is awake after %d idle ticks", awake[0].Region.GetId(), idleTicksMax)
+	}
 }
 
 // measureIdle measures the traffic and the disk writes of a cluster without clients.
 func (r *run) measureIdle() {
 	r.measureIdleTraffic()
-	r.measureIdleCommits(costIdleStores, r.cluster.Stores())
-	r.measureIdleCommits(costIdlePD, r.cluster.PDs())
+	r.measureIdleCommits("the stores", r.cluster.Stores())
+	r.measureIdleCommits("PD", r.cluster.PDs())
 }
 
 // measureIdleTraffic measures idle traffic. It keeps measuring while PD has operators, because PD
@@ -109,17 +106,17 @@ func (r *run) measureIdleTraffic() {
 			quiet++
 		}
 	}
-	meter.record(func(t trafficKind) *Cost { return t.idle })
+	meter.record("without clients")
 }
 
-func (r *run) measureIdleCommits(c *Cost, nodes []world.NodeID) {
+func (r *run) measureIdleCommits(name string, nodes []world.NodeID) {
 	least := uint64(math.MaxUint64)
 	for i := 0; i < idleWindows && least > 0; i++ {
 		before := r.commits(nodes)
 		r.advance(idleWindowTicks * max(r.knobs.Store.TickInterval, r.knobs.PD.Tick))
 		least = min(least, r.commits(nodes)-before)
 	}
-	r.recordCost(c, float64(least), "without clients")
+	r.recordCost(costIdle, float64(least), name+" without clients")
 }
 
 func (r *run) commits(nodes []world.NodeID) (sum uint64) {

@@ -14,7 +14,7 @@ type phase struct {
 // phases returns all phases in the order in which they run.
 func (r *run) phases() []phase {
 	k, seed := &r.knobs, r.cfg.randSeed()
-	small, bounded, txns := r.cfg.Regions <= manyRegions, r.cfg.Bounded(), r.Load.Transactions
+	small, bounded, txns := r.cfg.Regions <= manyRegions, r.cfg.bounded(), r.Load.Transactions
 	hibernates, merges := k.Store.HibernateTicks > 0, small && seed%2 == 0
 	// Compacting a longer log would take too many writes.
 	shortLog, shortPDLog := k.Store.LogEntriesMax <= 32, k.PD.LogEntriesMax <= 16
@@ -24,7 +24,7 @@ func (r *run) phases() []phase {
 	return []phase{
 		{"balance", r.cfg.Join > 0, r.checkPlacement},
 
-		{"time-to-hibernate", bounded && hibernates, r.measureAwake},
+		{"time-to-hibernate", bounded && hibernates, r.awaitAllHibernate},
 		{"idle-costs", bounded, r.measureIdle},
 		{"idle-memory", true, r.measureMemory},
 		{"idle-heartbeats", bounded && seed%3 == 0, r.awaitIdleReports},

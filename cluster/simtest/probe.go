@@ -73,7 +73,6 @@ func (r *run) probe() bool {
 	if !wait(limit + compareTimeout + drainTimeout) {
 		failed = checkServes.newFinding("not every region served reads and writes")
 	}
-	r.recovery.wait, r.recovery.served = r.recovery.wait+max(0, r.slowestProbe-excused), r.w.Now()
 	wrong = cmp.Or(failed, wrong)
 	r.verify(wrong.check, wrong.why, "%v"+harness.AfterHealing, limit)
 	return wrong.check == nil
@@ -123,12 +122,10 @@ func (r *run) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadl
 		steps = append(steps, probeRanges(ranges, key, string(g.End))...)
 	}
 	for _, step := range steps {
-		began := p.Now()
 		// The steps are idempotent, so they are also retried after an unknown outcome.
 		if err := retryUntil(p, deadline, step.do); err != nil {
 			return fmt.Sprintf("region %d does not serve %s: %v (%s)", g.ID, step.what, err, r.cluster.Describe(g.ID))
 		}
-		r.slowestProbe = max(r.slowestProbe, p.Now().Sub(began))
 	}
 	return ""
 }

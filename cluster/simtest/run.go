@@ -64,10 +64,6 @@ type run struct {
 	// probeLast is true if the final reads precede the probe.
 	probeLast bool
 
-	// healedAt is the time at which healing ended. The fields after it hold measurements of the
-	// subsequent recovery.
-	healedAt           world.Time
-	recovery           *recovery
 	hibernationSamples []HibernationSample
 	balance            *Balance
 	// firstViolationAt is when the first violation was noticed, or 0.
@@ -78,9 +74,7 @@ type run struct {
 	logOrderCount checker.CheckCount
 	// checkCounts counts the evaluations of each phase check.
 	checkCounts map[*check]uint64
-	// slowestProbe is the longest time that any region took for one probe step, including retries.
-	slowestProbe time.Duration
-	costs        map[string]float64
+	costs       map[string]float64
 	// tooManyAttempts is true once a violation of checkAttempts has been reported.
 	tooManyAttempts bool
 }
@@ -92,7 +86,7 @@ func (r *run) hasViolation() bool {
 
 // checkQuiescent runs the checks that need a healed cluster without clients.
 func (r *run) checkQuiescent() {
-	r.untilViolated(r.settleAndCompare, func() { r.measureRecovery(r.recovery) }, r.runPhases)
+	r.untilViolated(r.settleAndCompare, r.runPhases)
 }
 
 // canEndEarly reports whether the faults can end early because of an earlier violation. An unhealed

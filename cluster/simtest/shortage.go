@@ -19,8 +19,8 @@ import (
 
 // Injected faults end within seconds, but in production a store stays missing, full or slow until
 // an operator intervenes. Some runs therefore end with a sustained fault that outlasts all timeouts
-// of stores and PD. They check that the cluster keeps working during the fault. Phase and cost
-// names call such a fault a "shortage".
+// of stores and PD. They check that the cluster keeps working during the fault. The code
+// calls such a fault a "shortage".
 
 var (
 	checkShortage = phaseCheck("region unavailable during a prolonged fault",
@@ -97,13 +97,13 @@ func (r *run) runSustainedFault(rng *rand.Rand) {
 	if len(led) == 0 || r.cfg.Regions > manyRegions || r.hasViolation() {
 		return
 	}
-	stores, regions, operators := r.cluster.Stores(), len(r.cluster.Regions()), r.observer.placement.operators
+	stores, regions := r.cluster.Stores(), len(r.cluster.Regions())
 	about, duration := fmt.Sprintf("store %d %s", led[0].Leader, s.description), r.knobs.ticks(shortageTicks)
 	timeouts, wrong := r.runClientsDuringFault(s, led, duration)
 	r.countChecks(checkShortage, len(led))
 	r.verify(wrong.check, wrong.why, "%s", about)
 	r.checkUnchanged(stores, regions, about)
-	if r.recordCost(costOperators, float64(r.observer.placement.operators-operators)/float64(regions), about); s.unresponsive {
+	if s.unresponsive {
 		r.recordCost(costTimeouts, float64(timeouts), about)
 	}
 	r.cluster.HealNetwork()
@@ -141,7 +141,7 @@ func (r *run) runClientsDuringFault(s *sustainedFault, regions []nemesis.Region,
 			return cluster.NewKV(r.cluster.Client(p), func(o kvclient.OpStats) { timeouts += min(max(round, 0), 1) * o.Timeouts })
 		}
 		writer, reader, meter := connect(), connect(), r.meterTraffic()
-		defer meter.record(func(t trafficKind) *Cost { return t.shortage })
+		defer meter.record("during a prolonged fault")
 		for ; round <= shortageRounds && wrong.check == nil; round++ {
 			if round == 0 {
 				began = p.Now()

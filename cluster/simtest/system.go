@@ -144,9 +144,7 @@ func (sys system) Verify(phase harness.Phase) (proceed bool) {
 		if r.cluster.NeedsPDRepair() {
 			r.completePD()
 		}
-		r.recovery, r.healedAt = r.watchRecovery(), r.w.Now()
 	case harness.Drained:
-		r.recovery.wait = r.w.Now().Sub(r.healedAt)
 		if r.Load.Transactions {
 			r.awaitLocks()
 			r.finishGarbage()

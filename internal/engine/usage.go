@@ -15,6 +15,3 @@ func (d *SimDisk) Usage() (used, live uint64) {
 	})
 	return used, live
 }
-
-// BytesWritten returns the number of bytes committed since the disk was opened. The disk must be open.
-func (d *SimDisk) BytesWritten() uint64 { return d.flusher.written }
