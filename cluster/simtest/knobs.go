@@ -26,6 +26,8 @@ type knobs struct {
 	traffic   workloads.Knobs
 	// burst slows clients down between faults.
 	burst bool
+	// pdCalls enables the pdCaller.
+	pdCalls bool
 	// readFrom is the kind of replica that each client reads from.
 	readFrom []kvclient.ReadFrom
 	// rpcClients is the number of clients that use TiKV's protocol; they are the clients with the

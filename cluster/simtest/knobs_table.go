@@ -165,6 +165,8 @@ func (k *knobs) pdRows(cfg Config) []knobStream {
 			knob("pd.tick", "pd", "pd", &p.Tick, doubled(10*ms, 4), 10*ms),
 			knob("pd.log-entries", "pd", "pd", &p.LogEntriesMax, doubled[uint64](4, 7)),
 		}},
+		{0x9dca11, []row{knob("pd.calls", "pd", "pd", &k.pdCalls,
+			when(cfg.allowsProductionValues() && len(cfg.Nemesis) > 0 && cfg.Join == 0 && cfg.Regions <= manyRegions, oneOf(true, false, false)))}},
 		// With ID 0, PD generates the cluster ID and the stores learn it, as in a real cluster.
 		{0xc1d, []row{knob("pd.cluster-id", "pd", "pd", &k.Store.ClusterID, when(cfg.allowsProductionValues(), oneIn(2, fixed[uint64](0))))}},
 		// With long timeouts, PD waits until a fault is over. With short timeouts, PD replaces

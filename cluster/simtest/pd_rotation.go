@@ -214,7 +214,12 @@ func (r *run) checkStoreStays(n, store world.NodeID) {
 // retryPD retries f, each time with a new client, until it succeeds. PD must respond within
 // pdLeaderTimeout.
 func (r *run) retryPD(f func(*kvclient.Client) error) {
-	if err := r.retry(pdProc, pdLeaderTimeout, func(p world.Proc) error { return f(r.cluster.Client(p)) }); err != nil {
+	r.verifyPDServes(func(p world.Proc) error { return f(r.cluster.Client(p)) })
+}
+
+// verifyPDServes retries f until it succeeds, and reports a violation after pdLeaderTimeout.
+func (r *run) verifyPDServes(f func(world.Proc) error) {
+	if err := r.retry(pdProc, pdLeaderTimeout, f); err != nil {
 		r.violate(checkPDServes, "PD does not respond"+harness.AfterHealing+": %v", err)
 	}
 }

@@ -51,6 +51,7 @@ type run struct {
 	cluster  *cluster.Sim
 	app      *simrpc.App
 	observer *observer
+	pdCaller *pdCaller
 	knobs    knobs
 	// tune, if not nil, modifies the generated knobs. Benchmarks and tests use it.
 	tune func(*knobs)

@@ -133,6 +133,7 @@ func (sys system) Verify(phase harness.Phase) (proceed bool) {
 		r.awaitMostHibernate(SampleStart)
 	case harness.ClientsStarted:
 		r.observePD()
+		r.callPD()
 		r.collectGarbage()
 		r.coolRegion()
 		r.useOwnKeys()
@@ -145,6 +146,7 @@ func (sys system) Verify(phase harness.Phase) (proceed bool) {
 			r.completePD()
 		}
 	case harness.Drained:
+		r.undoPDCalls()
 		if r.Load.Transactions {
 			r.awaitLocks()
 			r.finishGarbage()

@@ -78,7 +78,11 @@ func (ob *observer) attach(c *cluster.Sim, l invariants.Limits) {
 
 // subscribe subscribes to the events that the report and the phases need.
 func (ob *observer) subscribe() {
-	ob.pds.RegionHeartbeat.On(ob.stores.RegionReported.Publish)
+	ob.pds.RegionHeartbeat.On(func(e event.RegionReported) {
+		if e.Store != unknownID { // forged by the pdCaller
+			ob.stores.RegionReported.Publish(e)
+		}
+	})
 	ob.stores.Elected.On(func(e event.Elected) {
 		if len(ob.leaders) < ob.leadersMax {
 			ob.leaders = append(ob.leaders, report.Leader{Region: e.Region, Store: e.Store, From: ob.w.Now(), Term: e.Term})

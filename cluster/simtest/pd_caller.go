@@ -1,0 +1,174 @@
+package simtest
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/cluster/apigen"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/pd/schedule"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+const (
+	// pdCallEvery is the pause between generated calls. Changes are undone after pdUndoAfter calls.
+	pdCallEvery, pdUndoAfter = 20 * time.Millisecond, 32
+	// unknownID exceeds the ID of every store and PD member.
+	unknownID = 1<<62 - 1
+)
+
+// pdCaller sends PD requests of every kind with generated fields, and checks the responses against a
+// model. PD trusts the requests of stores, so a forged one would corrupt its view. Such requests, and
+// those that the nemesis must know of, are generated in forms that PD must reject.
+type pdCaller struct {
+	*run
+	pdModel
+	// undo lists requests that revert the changes made so far.
+	undo []*ordealpb.PDRequest
+}
+
+// callPD runs a pdCaller until the clients are stopped, if the knob is set.
+func (r *run) callPD() {
+	if !r.knobs.pdCalls {
+		return
+	}
+	c := &pdCaller{run: r}
+	r.pdCaller = c
+	r.GoTracked(cluster.ProbeNode, "pd calls", func(p world.Proc) {
+		gen := apigen.New(p.Rand(), c.pools(p)...)
+		for n, undone, served := 1, 0, false; !r.Stopped() && !r.hasViolation(); n++ {
+			// During an outage, only read, because a change without a response weakens the model.
+			req := policyRequest(&ordealpb.PolicyRequest{})
+			if p.Sleep(pdCallEvery); served {
+				req = c.generate(gen)
+			}
+			if served = c.send(p, req) && c.initial != nil; served && n%pdUndoAfter == 0 {
+				for ; undone < len(c.undo) && c.send(p, c.undo[undone]); undone++ {
+				}
+				// Any node must drop a malformed message.
+				to := apigen.OneOf(p.Rand(), slices.Concat(r.cluster.PDs(), r.cluster.Stores())...)
+				r.w.Forward(world.Addr{Node: cluster.ProbeNode}, world.Addr{Node: to}, append(wire.Marshal(req), 0xff))
+			}
+		}
+	})
+}
+
+// pools returns the values of the fields that identify something, or that must be constrained.
+func (c *pdCaller) pools(p world.Proc) []apigen.Pool {
+	rng := p.Rand()
+	pool := func(fields string, draw func() any) apigen.Pool {
+		return apigen.Pool{Fields: regexp.MustCompile(`\.(` + fields + `)$`), Always: true, Draw: draw}
+	}
+	number := func(values ...uint64) uint64 { return apigen.OneOf(rng, values...) }
+	store := func() uint64 { return uint64(apigen.OneOf(rng, c.cluster.Stores()...)) }
+	known := func() *metapb.Region { return apigen.OneOf(rng, append(c.regions, &metapb.Region{})...) }
+	return []apigen.Pool{
+		pool(`PDRequest\.\w+|PolicyRequest\.(pause|rules)|SafePointsRequest\.barrier|\w+Request\.(store|leader)|Region\.region_epoch`, nil),
+		pool(`RequestHeader\.cluster_id`, func() any { return number(0, 0, 0, c.clusterID, c.clusterID, c.clusterID, unknownID) }),
+		pool(`Region\.id|StoreStats\.store_id|RemoveStoreRequest\.store_id|ChangePDMemberRequest\.remove`,
+			func() any { return number(0, unknownID) }),
+		pool(`Store\.id`, func() any { return number(append(c.stores, 0)...) }),
+		pool(`PDMember\.id|member_id`, func() any { return number(0, 0, uint64(c.cluster.PDLeader())) }),
+		pool(`store_id|lead_from|from_store|to_store`, func() any { return number(store(), store(), 0, unknownID) }),
+		pool(`region_id|merge_into`, func() any { return known().GetId() }),
+		pool(`AskBatchSplitRequest\.region`, func() any { return known() }),
+		pool(`region_key|start_key|end_key`, func() any {
+			return apigen.OneOf(rng, known().GetStartKey(), slices.Concat(known().GetEndKey(), []byte{0}))
+		}),
+		pool(`count|split_count`, func() any { return number(0, 1, 2, 1<<rng.IntN(18), 1<<rng.IntN(18)+1) }),
+		pool(`milliseconds|tolerance_percent|hot_bytes`, func() any { return number(0, 1, 100, 101, 1000, 1<<40) }),
+		pool(`ttl_seconds`, func() any { return number(0, 1, 1<<40, 1<<63-1) }),
+		pool(`location_labels`, func() any { return []byte(apigen.OneOf(rng, "zone", "rack", "")) }),
+		pool(`PolicyRequest\.(add|remove)|SchedulerPause\.name`, func() any {
+			name := apigen.OneOf(rng, schedule.Schedulers()...).Name
+			// The nemesis owns the schedulers that evict leaders from real stores.
+			if name == string(schedule.KindGrantLeader) {
+				name = fmt.Sprint(name, "-", store())
+			}
+			return []byte(name)
+		}),
+		// Only a garbage collector that has resolved the locks may raise the GC safe point.
+		pool(`gc_safe_point`, func() any { return number(0, c.points.GetGcSafePoint()) }),
+		pool(`txn_safe_point`, func() any { return number(0, c.points.GetTxnSafePoint(), c.points.GetTxnSafePoint()+2) }),
+		// A barrier is at most about two seconds of timestamps ahead, so that garbage collection reaches it.
+		pool(`barrier_ts`, func() any { return c.points.GetTxnSafePoint() + number(0, 1, rng.Uint64N(1<<28), rng.Uint64N(1<<29)) }),
+	}
+}
+
+// generate returns a request, and records how to undo it.
+func (c *pdCaller) generate(gen *apigen.Generator) *ordealpb.PDRequest {
+	var req *ordealpb.PDRequest
+	// Favor the requests that change the state of the model.
+	for try := 0; try < 3 && req.GetPolicy() == nil && req.GetSafePoints() == nil; try++ {
+		req = &ordealpb.PDRequest{}
+		gen.Fill(req)
+	}
+	req.PdPacket = nil
+	if hb := req.GetRegionHeartbeat(); hb.GetLeader() != nil {
+		hb.Leader = &metapb.Peer{Id: unknownID, StoreId: unknownID} // not a peer
+	}
+	var undo *ordealpb.PDRequest
+	switch policy, was := req.GetPolicy(), c.initial.GetRules(); {
+	case policy.GetRules() != nil:
+		// Other sizes would change the number of regions for the rest of the run.
+		r := policy.GetRules()
+		r.SplitBytes, r.SplitKeys, r.MergeBytes, r.MergeKeys = was.GetSplitBytes(), was.GetSplitKeys(), was.GetMergeBytes(), was.GetMergeKeys()
+		undo = policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: was}})
+	case policy.GetPause() != nil:
+		resume := &ordealpb.SchedulerPause{Name: policy.GetPause().GetName()}
+		undo = policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: resume}})
+	case slices.Contains(c.initial.GetSchedulers(), policy.GetRemove()):
+		undo = policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: policy.GetRemove()}})
+	case policy.GetAdd() != "" && !slices.Contains(c.initial.GetSchedulers(), policy.GetAdd()):
+		undo = policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: policy.GetAdd()}})
+	case req.GetSafePoints().GetBarrier() != nil:
+		undo = wire.Wrap(&ordealpb.PDRequest{},
+			&ordealpb.SafePointsRequest{Barrier: &pdpb.GCBarrierInfo{BarrierId: req.GetSafePoints().GetBarrier().GetBarrierId()}})
+	default:
+		return req
+	}
+	// Read first, or the undo would hide a wrong value.
+	c.undo = append(c.undo, wire.Wrap(&ordealpb.PDRequest{}, wire.Inner(undo).ProtoReflect().New().Interface()), undo)
+	return req
+}
+
+func policyRequest(req *ordealpb.PolicyRequest) *ordealpb.PDRequest {
+	return wire.Wrap(&ordealpb.PDRequest{}, req)
+}
+
+// send sends a request and checks the response. It reports whether a leader responded.
+func (c *pdCaller) send(p world.Proc, req *ordealpb.PDRequest) bool {
+	to := c.cluster.PDLeader()
+	if to == 0 || !c.Stopped() && p.Rand().IntN(8) == 0 { // a deposed leader must not serve stale state
+		to = apigen.OneOf(p.Rand(), c.cluster.PDs()...)
+	}
+	resp, _ := kvclient.ProcCaller(p).CallPD(world.Addr{Node: to}, req, observeTimeout) // empty if the outcome is unknown
+	c.countChecks(checkPDCalls, 1)
+	if problem := c.step(req, resp); problem != "" {
+		c.violate(checkPDCalls, "%s; request to node %d: {%v}; response: {%v}", problem, to, req, resp)
+	}
+	return resp.GetBody() != nil
+}
+
+// undoPDCalls reverts all changes of the pdCaller, because later checks assume the initial policy.
+// Changes that were already undone are undone again, since a delayed call may have overtaken its undo.
+func (r *run) undoPDCalls() {
+	if c := r.pdCaller; c != nil {
+		r.verifyPDServes(func(p world.Proc) error {
+			for ; len(c.undo) > 0; c.undo = c.undo[1:] {
+				if !c.send(p, c.undo[0]) {
+					return errors.New("no response from a leader")
+				}
+			}
+			return nil
+		})
+	}
+}

@@ -1,0 +1,135 @@
+package simtest
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
+	"ordeal/pd/schedule"
+)
+
+var checkPDCalls = phaseCheck("PD's response contradicts its API",
+	"Every PD leader retains accepted changes, rejected calls change nothing, lookups return the requested regions, "+
+		"and safe points never regress or pass a barrier.")
+
+// pdModel checks the responses to a sequence of PD calls, each of which has ended or timed out before
+// the next.
+type pdModel struct {
+	// initial is the policy before the first change. The next fields are from the latest responses.
+	initial, policy *ordealpb.PlacementPolicy
+	points          *pdpb.GCState
+	clusterID       uint64
+	stores          []uint64
+	regions         []*metapb.Region
+	// These fields are set once a change had an unknown outcome. It may take effect at any later time.
+	policyUnknown, barriersUnknown bool
+}
+
+// step applies a call to the model, and returns what is wrong with its response, or "". resp is empty
+// if no response arrived.
+func (m *pdModel) step(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) (problem string) {
+	if resp.GetBody() == nil {
+		unknown := resp.GetNotLeader() == nil || resp.GetNotLeader().GetDeposed()
+		m.policyUnknown = m.policyUnknown || unknown && req.GetPolicy().GetChange() != nil
+		m.barriersUnknown = m.barriersUnknown || unknown && req.GetSafePoints().GetBarrier() != nil
+		return ""
+	}
+	header := wire.Inner(resp).(interface{ GetHeader() *pdpb.ResponseHeader }).GetHeader()
+	if m.clusterID = header.GetClusterId(); header.GetError() != nil {
+		return ""
+	}
+	switch {
+	case mustReject(req) && m.clusterID != 0:
+		return "PD accepted an invalid request"
+	case req.GetPolicy() != nil:
+		return m.checkPolicy(req.GetPolicy(), resp.GetPolicy().GetPolicy())
+	case req.GetSafePoints() != nil:
+		return m.checkSafePoints(req.GetSafePoints().GetBarrier(), resp.GetSafePoints().GetGcState())
+	}
+	return m.checkLookup(req, resp)
+}
+
+// mustReject reports whether a generated request is invalid in every state; see pdCaller.pools.
+func mustReject(req *ordealpb.PDRequest) bool {
+	return wire.Inner(req).(interface{ GetHeader() *pdpb.RequestHeader }).GetHeader().GetClusterId() == unknownID ||
+		req.GetBootstrap() != nil || req.GetPutStore() != nil || req.GetStoreHeartbeat() != nil || req.GetRegionHeartbeat() != nil ||
+		req.GetRemoveStore() != nil
+}
+
+// checkPolicy checks that a policy includes the requested change, or is unchanged after a read.
+func (m *pdModel) checkPolicy(req *ordealpb.PolicyRequest, now *ordealpb.PlacementPolicy) string {
+	// The nemesis adds and removes these schedulers concurrently.
+	evicts := func(name string) bool { return strings.HasPrefix(name, string(schedule.KindEvictLeader)) }
+	now.Schedulers = slices.DeleteFunc(now.Schedulers, evicts)
+	now.Pauses = slices.DeleteFunc(now.Pauses, func(p *ordealpb.SchedulerPause) bool { return evicts(p.GetName()) })
+	before := cmp.Or(m.policy, now)
+	m.initial, m.policy = cmp.Or(m.initial, now), now
+	pause := xslices.Find(now.Pauses, func(p *ordealpb.SchedulerPause) bool { return p.GetName() == req.GetPause().GetName() })
+	switch {
+	case req.GetChange() == nil && !m.policyUnknown && !proto.Equal(before, now):
+		return fmt.Sprintf("the policy changed from {%v}", before)
+	case req.GetAdd() != "" && !slices.Contains(now.Schedulers, req.GetAdd()), slices.Contains(now.Schedulers, req.GetRemove()),
+		pause.GetMilliseconds() != req.GetPause().GetMilliseconds(), req.GetRules() != nil && !proto.Equal(req.GetRules(), now.GetRules()):
+		return "the policy lacks the change"
+	}
+	return ""
+}
+
+// checkSafePoints checks the safe points and barriers after a request that sets or deletes a barrier.
+// changed is nil if it does neither.
+func (m *pdModel) checkSafePoints(changed *pdpb.GCBarrierInfo, now *pdpb.GCState) string {
+	before, txn := m.points, now.GetTxnSafePoint()
+	m.points = now
+	has := func(want *pdpb.GCBarrierInfo) bool {
+		return slices.ContainsFunc(now.GetGcBarriers(), func(b *pdpb.GCBarrierInfo) bool {
+			return b.GetBarrierId() == want.GetBarrierId() && b.GetBarrierTs() == want.GetBarrierTs()
+		})
+	}
+	lost := func(b *pdpb.GCBarrierInfo) bool { // clock jumps can expire any barrier whose TTL is not many years
+		return b.GetTtlSeconds() > math.MaxInt32/2 && (changed == nil || b.GetBarrierId() != changed.GetBarrierId()) && !has(b)
+	}
+	switch {
+	case txn < before.GetTxnSafePoint() || now.GetGcSafePoint() < before.GetGcSafePoint():
+		return fmt.Sprintf("the safe points regressed from {%v}", before)
+	case now.GetGcSafePoint() > txn || slices.ContainsFunc(now.GetGcBarriers(), func(b *pdpb.GCBarrierInfo) bool { return b.GetBarrierTs() < txn }):
+		return "a safe point passed a barrier or the transaction safe point"
+	case changed != nil && has(changed) != (changed.GetTtlSeconds() > 0), !m.barriersUnknown && slices.ContainsFunc(before.GetGcBarriers(), lost):
+		return fmt.Sprintf("the barriers do not follow from {%v}", before)
+	}
+	return ""
+}
+
+// checkLookup checks that a response describes the requested stores or regions.
+func (m *pdModel) checkLookup(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) string {
+	if all := req.GetGetAllStores(); all != nil && !all.GetExcludeTombstoneStores() {
+		before := m.stores
+		m.stores = xslices.Map(resp.GetGetAllStores().GetStores(), (*metapb.Store).GetId)
+		if slices.ContainsFunc(before, func(id uint64) bool { return !slices.Contains(m.stores, id) }) {
+			return fmt.Sprintf("one of the stores %v is missing", before)
+		}
+	}
+	if r := resp.GetGetRegion().GetRegion(); r != nil && !region.Contains(r, req.GetGetRegion().GetRegionKey()) {
+		return "the region does not contain the key"
+	}
+	scan, found := req.GetScanRegions(), resp.GetScanRegions().GetRegionMetas()
+	for i, r := range found {
+		first := max(string(r.GetStartKey()), string(scan.GetStartKey()))
+		if !region.Contains(r, []byte(first)) || len(scan.GetEndKey()) > 0 && bytes.Compare(r.GetStartKey(), scan.GetEndKey()) >= 0 ||
+			i > 0 && bytes.Compare(r.GetStartKey(), found[i-1].GetEndKey()) < 0 || scan.GetLimit() > 0 && i >= int(scan.GetLimit()) {
+			return fmt.Sprintf("%s is outside the scan or out of order", region.Format(r))
+		}
+		m.regions = found
+	}
+	return ""
+}
