@@ -77,14 +77,6 @@ func (c *Sim) CanVote(region uint64, peer *metapb.Peer) bool {
 	return s != nil && c.World.Up(s.id) && s.store.CanVote(region, peer.GetId())
 }
 
-// TimeoutsSinceContact implements event.View. It also supports PD leaders.
-func (c *Sim) TimeoutsSinceContact(leader world.NodeID, region, peer uint64) uint64 {
-	if slices.Contains(c.PDs(), leader) {
-		return c.PDMember(leader).ContactAge(peer)
-	}
-	return c.store(leader).store.TimeoutsSinceContact(region, peer)
-}
-
 // PendingWrites implements event.View.
 func (c *Sim) PendingWrites(on world.NodeID, region uint64) int {
 	if s := c.store(on); s != nil {

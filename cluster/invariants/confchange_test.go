@@ -18,15 +18,5 @@ func TestConfchange(t *testing.T) {
 			v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Applied: 12, Peer: 2})
 			v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 3, Region: 7, Term: 6, Applied: 11, Peer: 2})
 		}},
-		{"two membership changes at once", checkOneChange, func(v *Observer) {
-			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 10, Term: 5, Applied: 9})
-			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 9})
-		}},
-		{"sequential changes or changes by another leader", nil, func(v *Observer) {
-			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 10, Term: 5, Applied: 9})
-			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 10})
-			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 2, Before: regionOf(7), Index: 12, Term: 6, Applied: 11})
-			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 2, Before: regionOf(8), Index: 13, Term: 6, Applied: 11})
-		}},
 	})
 }

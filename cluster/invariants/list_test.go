@@ -45,9 +45,8 @@ func runScenarios(t *testing.T, all []scenario) {
 // fakeView is a fake event.View.
 type fakeView struct {
 	event.View
-	// mayElect lists the peers that would elect another leader. The silent field lists the peers that
-	// have long been unresponsive.
-	mayElect, silent []uint64
+	// mayElect lists the peers that would elect another leader.
+	mayElect []uint64
 	waiting          int
 	damaged          bool
 	// These fields define the result of a poll. Stores that are not listed in machines are healthy.
@@ -106,13 +105,6 @@ func (v fakeView) CanVote(_ uint64, p *metapb.Peer) bool {
 func (v fakeView) PendingWrites(world.NodeID, uint64) int              { return v.waiting }
 func (v fakeView) MayReadCorruption(world.NodeID, *metapb.Region) bool { return v.damaged }
 func (v fakeView) Healthy() bool                                       { return !v.faulty }
-
-func (v fakeView) TimeoutsSinceContact(_ world.NodeID, _, peer uint64) uint64 {
-	if slices.Contains(v.silent, peer) {
-		return silenceMax
-	}
-	return 0
-}
 
 var (
 	keyA, keyB    = []byte("a"), []byte("b")

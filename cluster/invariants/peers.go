@@ -29,7 +29,6 @@ type regionModel struct {
 	// lastCommitted is the last entry that any store has reported as committed.
 	lastCommitted logPosition
 	data          regionData
-	merge         mergeModel
 	// applyProgress records when each index was first applied.
 	applyProgress []applyRecord
 	// peers holds the region's peers, sorted by store ID.
@@ -54,8 +53,6 @@ type peerState struct {
 	appliedKnown bool
 	// effects counts the writes and deletions of the entry that the peer is applying.
 	effects int
-	// maxApplied is the highest index ever applied, across restarts.
-	maxApplied uint64
 	// epoch is the region's newest epoch. initialEpoch is the epoch that the region had when the
 	// peer was created. A crash can revert the peer to that epoch.
 	epoch, initialEpoch checker.Epoch
@@ -65,18 +62,12 @@ type peerState struct {
 	destroyed                   bool
 	// removed is true if the peer was removed from the region but still follows its log.
 	removed bool
-	// lostElections is the number of consecutive elections that the peer has lost. campaignTerm is
-	// the term of the latest one.
-	lostElections int
-	campaignTerm  uint64
 	// epochWrites holds the latest region changes, oldest first. They may not be durable yet.
 	epochWrites []epochWrite
 	// The log field tracks the region's log on the store's disk. The votes field holds the latest
 	// votes that this store cast in the region.
 	log   storedLog
 	votes []voteRecord
-	// lastProposed is the latest entry that carries an epoch.
-	lastProposed proposedEpoch
 	// confChangeIndex is the log index of the last membership change, or 0 if it was overwritten.
 	confChangeIndex uint64
 	// reads holds the minimum valid read index for each recent read. It is cleared when the store
@@ -119,19 +110,19 @@ func (ob *Observer) trackPeers() {
 	ob.Started.On(func(e event.Started) {
 		p, h := ob.peer(e.Store, e.Region.GetId()), hardState{e.Term, e.Vote, e.Commit}
 		p.hard, p.durable, p.commit, p.destroyed, p.epochWrites, p.reads = h, h, 0, false, nil, nil
-		p.applied, p.appliedKnown, p.maxApplied = e.Applied, true, max(p.maxApplied, e.Applied)
+		p.applied, p.appliedKnown = e.Applied, true
 		p.epoch = epochOf(e.Region)
 	})
 	ob.HardState.On(func(e event.HardState) { ob.peer(e.Store, e.Region).hard = hardState{e.Term, e.Vote, e.Commit} })
 	ob.Applied.On(func(e event.Applied) {
 		p, r := ob.peer(e.Store, e.Region), ob.region(e.Region)
-		p.applied, p.appliedKnown, p.maxApplied, p.commit = e.Index, true, max(p.maxApplied, e.Index), max(p.commit, e.Index)
+		p.applied, p.appliedKnown, p.commit = e.Index, true, max(p.commit, e.Index)
 		ob.recordApplied(r, e.Store, e.Index)
 		r.prune()
 	})
 	ob.SnapshotApplied.On(func(e event.SnapshotApplied) {
 		p := ob.peer(e.Store, e.Region.GetId())
-		p.applied, p.appliedKnown, p.destroyed, p.maxApplied = e.Index, true, false, max(p.maxApplied, e.Index)
+		p.applied, p.appliedKnown, p.destroyed = e.Index, true, false
 		p.commit = max(p.commit, e.Index)
 	})
 	ob.RegionChanged.On(func(e event.RegionChanged) {
@@ -163,7 +154,7 @@ func (ob *Observer) onLoaded(e event.Loaded) {
 		p := ob.peer(e.Store, id)
 		p.tombstone = p.durableTombstone
 		if _, there := slices.BinarySearch(e.Regions, id); !there && !p.destroyed {
-			*p = peerState{tombstone: p.durableTombstone, durableTombstone: p.durableTombstone, epoch: p.initialEpoch, maxApplied: p.maxApplied,
+			*p = peerState{tombstone: p.durableTombstone, durableTombstone: p.durableTombstone, epoch: p.initialEpoch,
 				destroyed: true, log: lostDiskLog}
 			ob.onPeerGone(id)
 		}

@@ -52,7 +52,11 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 	require.NoError(t, r.Prepare())
 	defer r.Close()
 	hibernations := 0
-	r.observer.stores.Hibernated.On(func(event.Hibernated) { hibernations++ })
+	r.observer.stores.Reached.On(func(e event.Reached) {
+		if e.State == "hibernating" {
+			hibernations++
+		}
+	})
 	r.Play()
 	s, err := r.Finish()
 	require.NoError(t, err)

@@ -19,14 +19,12 @@ import (
 )
 
 var (
-	checkPolicyKept = phaseCheck("PD loses its scheduling policy",
-		"A new PD leader retains the policy that was set under earlier leaders.")
 	checkStoreKept = phaseCheck("PD loses the cancellation of a store removal",
-		"A new PD leader retains the store states that were set under earlier leaders.").countedAs(checkPolicyKept)
+		"A new PD leader retains the store states that were set under earlier leaders.")
 	checkPDServes = phaseCheck("PD is unreachable",
-		"A client finds the PD leader.").countedAs(checkPolicyKept)
+		"A client finds the PD leader.").countedAs(checkStoreKept)
 	checkPDMembers = phaseCheck("PD member does not recover",
-		"Every PD member can become leader and schedule, and a removed member learns of its removal.").countedAs(checkPolicyKept)
+		"Every PD member can become leader and schedule, and a removed member learns of its removal.").countedAs(checkStoreKept)
 	checkPolicyOutcome = phaseCheck("rule change reported as not executed takes effect",
 		"A client reports a change as not executed only if none of its attempts can have taken effect.")
 )
@@ -41,10 +39,11 @@ const (
 )
 
 // rotatePDLeader makes each PD member the leader once, because followers do not expose their state.
-// Each leader must schedule, and must have the policy and the store states that were set under
-// earlier leaders. Members that have lost their disks are skipped.
+// Each leader must schedule, and must have the store states that were set under earlier leaders.
+// Members that have lost their disks are skipped.
 func (r *run) rotatePDLeader() {
-	policy, staying := r.changePolicy(), r.cancelStoreRemoval()
+	r.changePolicy() // the restart check verifies that it is kept
+	staying := r.cancelStoreRemoval()
 	for _, n := range r.cluster.PDs() {
 		if r.cluster.IsFenced(n) {
 			continue
@@ -56,7 +55,6 @@ func (r *run) rotatePDLeader() {
 			r.violate(checkPDMembers, "the PD member on node %d %s"+harness.AfterHealing, n, problem)
 			return
 		}
-		r.checkPolicy(n, policy)
 		r.checkStoreStays(n, staying)
 	}
 }
@@ -144,7 +142,7 @@ func (r *run) changePolicyWithLostResponses() {
 		r.countChecks(checkPolicyOutcome, 1)
 		r.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error {
 			r.cluster.Cut(r.cluster.PDLeader(), cluster.SetupNode)
-			_, outcome := raiseHotBytes(cl, policy, 1)
+			outcome := raiseHotBytes(cl, policy, 1)
 			r.cluster.HealNetwork()
 			now, err := cl.Policy(&ordealpb.PolicyRequest{})
 			applied := err == nil && now.GetRules().GetHotBytes() == policy.GetRules().GetHotBytes()
@@ -156,31 +154,16 @@ func (r *run) changePolicyWithLostResponses() {
 	}
 }
 
-// changePolicy raises the threshold of hot regions beyond any traffic, and returns the new policy.
-func (r *run) changePolicy() (changed *ordealpb.PlacementPolicy) {
-	r.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) (err error) {
-		changed, err = raiseHotBytes(cl, policy, 1<<50)
-		return err
-	})
-	return changed
+// changePolicy raises the threshold of hot regions beyond any traffic.
+func (r *run) changePolicy() {
+	r.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error { return raiseHotBytes(cl, policy, 1<<50) })
 }
 
 // raiseHotBytes modifies policy, and sends its rules to PD.
-func raiseHotBytes(cl *kvclient.Client, policy *ordealpb.PlacementPolicy, by uint64) (*ordealpb.PlacementPolicy, error) {
+func raiseHotBytes(cl *kvclient.Client, policy *ordealpb.PlacementPolicy, by uint64) error {
 	policy.GetRules().HotBytes += by
-	return cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: policy.GetRules()}})
-}
-
-// checkPolicy checks that the new leader on node n has the expected policy.
-func (r *run) checkPolicy(n world.NodeID, want *ordealpb.PlacementPolicy) {
-	r.withPolicy(func(_ *kvclient.Client, got *ordealpb.PlacementPolicy) error {
-		if !proto.Equal(got, want) {
-			r.violate(checkPolicyKept, "the policy was lost when the PD member on node %d became leader: schedulers %q instead of %q, "+
-				"hot region threshold %d bytes/s instead of %d",
-				n, got.GetSchedulers(), want.GetSchedulers(), got.GetRules().GetHotBytes(), want.GetRules().GetHotBytes())
-		}
-		return nil
-	})
+	_, err := cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: policy.GetRules()}})
+	return err
 }
 
 // cancelStoreRemoval starts and then cancels the removal of the store that leads the most regions,
@@ -202,7 +185,7 @@ func (r *run) cancelStoreRemoval() world.NodeID {
 
 // checkStoreStays checks that a new leader does not remove a store whose removal was canceled.
 func (r *run) checkStoreStays(n, store world.NodeID) {
-	r.countChecks(checkPolicyKept, 1)
+	r.countChecks(checkStoreKept, 1)
 	for _, s := range r.cluster.PD().Stores() {
 		if world.NodeID(s.ID()) == store && s.State >= core.StoreOffline {
 			r.violate(checkStoreKept, "after the PD member on node %d became leader, store %d is offline again, although its "+
@@ -233,16 +216,4 @@ func (r *run) withPolicy(f func(*kvclient.Client, *ordealpb.PlacementPolicy) err
 		}
 		return f(cl, policy)
 	})
-}
-
-// awaitRegionReports checks that a new PD leader gets a heartbeat from every region, even from
-// those that hibernate.
-func (r *run) awaitRegionReports() {
-	limit := pdLeaderTimeout + r.knobs.ticks(2*r.knobs.Store.HibernateReportTicks)
-	reported := func() bool {
-		return !slices.ContainsFunc(r.cluster.PD().Regions(), func(g *core.RegionInfo) bool { return g.Leader == nil })
-	}
-	if !r.poll(limit, progressStep, reported) {
-		r.violate(checkPDIdle, "PD is missing heartbeats from some regions %v after a leader change", limit)
-	}
 }

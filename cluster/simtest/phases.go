@@ -37,11 +37,9 @@ func (r *run) phases() []phase {
 		{"pd-isolated-member", seed%3 == 0, r.isolatePDMember},
 		{"pd-lost-responses", k.Client.OpTimeout > 0, r.changePolicyWithLostResponses},
 		{"pd-rotation", true, r.rotatePDLeader},
-		{"pd-heartbeats", small, r.awaitRegionReports},
 		{"pd-compare", true, func() { r.observer.comparePDMembers(r.cluster) }},
 
 		{"crash-while-hibernating", small && hibernates, r.crashWhileHibernating},
-		{"stalled-disk", small && seed%3 == 0, r.stallDisk},
 		{"merge-during-split", merges, r.mergeDuringSplit},
 		{"merge-with-slow-disk", merges, r.mergeWithSlowDisk},
 		{"merge-with-store-down", merges, r.mergeWithStoreDown},

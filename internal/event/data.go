@@ -12,7 +12,6 @@ import (
 
 // DataTopics groups the topics about the data in regions.
 type DataTopics struct {
-	EntryEpoch          Topic[EntryEpoch]
 	Wrote               Topic[Wrote]
 	TxnApplied          Topic[TxnApplied]
 	Deleted             Topic[Deleted]
@@ -33,14 +32,6 @@ type DataTopics struct {
 
 // Pairs calls visit for each key-value pair in a set. It returns an error if a block is corrupt.
 type Pairs func(visit func(key, value []byte)) error
-
-// EntryEpoch reports that a peer is applying an entry, and gives the region epoch with which that
-// entry was proposed. It is not published for entries without an epoch.
-type EntryEpoch struct {
-	Store         world.NodeID
-	Region, Index uint64
-	Epoch         *metapb.RegionEpoch
-}
 
 // Wrote reports that an entry set Key to Value.
 type Wrote struct {

@@ -17,7 +17,6 @@ type StoreTopics struct {
 	RegistrationRefused Topic[RegistrationRefused]
 	Load                Topic[Load]
 	Reached             Topic[Reached]
-	MessageReceived     Topic[MessageReceived]
 	PDRequestSent       Topic[PDRequestSent]
 }
 
@@ -94,13 +93,6 @@ type Reached struct {
 	Store         world.NodeID
 	State         string
 	Region, Other uint64
-}
-
-// MessageReceived reports that a peer's Raft group is about to process a message addressed to peer
-// To of its region.
-type MessageReceived struct {
-	Store            world.NodeID
-	Region, Peer, To uint64
 }
 
 // PDRequestSent reports that a store sent a request to PD and expects a response with this ID.

@@ -18,7 +18,6 @@ type GroupTopics struct {
 	Applied               Topic[Applied]
 	ConfChangeProposed    Topic[ConfChangeProposed]
 	ConfChangePersisted   Topic[ConfChangePersisted]
-	Hibernated            Topic[Hibernated]
 	LeaseRead             Topic[LeaseRead]
 	ReadReceived          Topic[ReadReceived]
 	ReadConfirmed         Topic[ReadConfirmed]
@@ -87,14 +86,6 @@ type ConfChangeProposed struct {
 type ConfChangePersisted struct {
 	Store                 world.NodeID
 	Region, Index, Commit uint64
-}
-
-// Hibernated reports that a peer began to hibernate at the given applied index.
-type Hibernated struct {
-	Store    world.NodeID
-	Region   *metapb.Region
-	IsLeader bool
-	Applied  uint64
 }
 
 // LeaseRead reports that the leader of Term served reads under its lease.

@@ -35,9 +35,6 @@ type View interface {
 
 	// CanVote reports whether a peer is running and would grant its vote to another candidate.
 	CanVote(region uint64, peer *metapb.Peer) bool
-	// TimeoutsSinceContact returns the number of election timeouts since a region's leader last received a
-	// message from peer.
-	TimeoutsSinceContact(leader world.NodeID, region, peer uint64) uint64
 	// PendingWrites returns the number of client writes pending at a store's peer of a region.
 	PendingWrites(on world.NodeID, region uint64) int
 }

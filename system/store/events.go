@@ -96,25 +96,11 @@ func (s *Store) publishConfChanges(p *peer, rd *raft.Ready) {
 }
 
 // publishApplied publishes an entry that is about to be applied.
-func (s *Store) publishApplied(p *peer, e *raft.Entry, cmd *ordealpb.Command) {
+func (s *Store) publishApplied(p *peer, e *raft.Entry) {
 	if s.cfg.Events.Applied.HasSubscribers() {
 		s.cfg.Events.Applied.Publish(event.Applied{
 			Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Term: p.applied.Term,
 			Hash: xxhash.Sum64(e.GetData()),
-		})
-	}
-	if !s.cfg.Events.EntryEpoch.HasSubscribers() {
-		return
-	}
-	if raft.IsConfChange(e) {
-		cmd = &ordealpb.Command{}
-		if cc, err := raft.DecodeConfChange(e); err != nil || proto.Unmarshal(cc.Context, cmd) != nil {
-			return // the apply path reports the error
-		}
-	}
-	if epoch := cmd.GetEpoch(); epoch != nil {
-		s.cfg.Events.EntryEpoch.Publish(event.EntryEpoch{
-			Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Epoch: epoch,
 		})
 	}
 }
