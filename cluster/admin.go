@@ -40,8 +40,8 @@ type admin struct {
 	txn bool
 }
 
-// userKey returns the user key of a region boundary. It is the inverse of admin.boundary.
-func (a admin) userKey(boundary []byte) []byte {
+// UserKey returns the user key of a region boundary. It is the inverse of admin.boundary.
+func (a admin) UserKey(boundary []byte) []byte {
 	if a.txn && len(boundary) > 0 {
 		return mvcc.Decode(boundary)
 	}
@@ -218,7 +218,7 @@ func (a admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
 		last = keys[len(keys)-1]
 	}
 	for i := len(keys); i < n; i++ {
-		key := append(bytes.Clone(a.userKey(last)), emptySplitSuffix...)
+		key := append(bytes.Clone(a.UserKey(last)), emptySplitSuffix...)
 		if key = a.boundary(append(key, byte('a'+i))); region.Contains(r, key) {
 			keys = append(keys, key)
 		}
@@ -236,7 +236,7 @@ func (a admin) scanHead(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPair
 	cl, start := a.client(p), r.GetStartKey()
 	if a.txn {
 		if t, err := cl.Begin(kvclient.TxnOptions{}); err == nil {
-			pairs, _ = t.Scan(append(bytes.Clone(a.userKey(start)), 0), a.userKey(r.GetEndKey()), splitScanPairsMax)
+			pairs, _ = t.Scan(append(bytes.Clone(a.UserKey(start)), 0), a.UserKey(r.GetEndKey()), splitScanPairsMax)
 		}
 		return pairs
 	}

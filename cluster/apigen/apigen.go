@@ -11,6 +11,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -89,10 +90,8 @@ func (g *Generator) poolOf(f protoreflect.FieldDescriptor) *Pool {
 		return pool
 	}
 	pool = &Pool{}
-	for i := len(g.pools) - 1; i >= 0; i-- {
-		if g.pools[i].Fields.MatchString(string(f.FullName())) {
-			pool = &g.pools[i]
-		}
+	if i := slices.IndexFunc(g.pools, func(p Pool) bool { return p.Fields.MatchString(string(f.FullName())) }); i >= 0 {
+		pool = &g.pools[i]
 	}
 	if f.IsMap() || !pool.Always && g.rand.IntN(disabledOdds) == 0 {
 		pool = nil

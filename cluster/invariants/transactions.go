@@ -10,8 +10,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/cluster/apimodel"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/system/mvcc"
 )
 
 var checkOneOutcome = newCheck("transaction with two outcomes",
@@ -89,6 +91,9 @@ func watchTransactions(v *Observer) {
 		return fmt.Sprintf("entry %d of region %d, %s, %s", e.index, e.region, e.by, what)
 	}
 	v.TxnApplied.On(func(e event.TxnApplied) {
+		if keys := mvcc.Keys(e.Request); len(keys) > 0 && bytes.Contains(keys[0], []byte(apimodel.Marker)) {
+			return // generated calls need not follow the protocol
+		}
 		start, commit, ended := txnOutcome(e.Request, e.Response)
 		if reader := bypassingReadTS(e.Request, e.Response); reader != 0 {
 			passed.put(start, reader, txnOutcomesMax, v.clock())

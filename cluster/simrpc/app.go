@@ -136,10 +136,7 @@ func (c *caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 		return nil, err
 	}
 	if multiplex.IsUnary(call) {
-		body := wire.KindOf(call).Response.New().Interface()
-		err := conn.invoke(call, body, timeout, func(got proto.Message, then func(proto.Message, error)) {
-			conn.store.Start(conn.ctx, got.(wire.Call), func(resp proto.Message) { then(resp, nil) })
-		})
+		body, err := conn.invokeStore(call, timeout)
 		return multiplex.Result(call, body), err
 	}
 	p := c.app.newPending()
@@ -151,6 +148,16 @@ func (c *caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 	c.app.w.Park(timeout)
 	conn.calls.Abandon(id)
 	return multiplex.Result(call, p.batched), p.err
+}
+
+// Invoke sends a call of any kind to a store as a unary call, and returns the response, or nil and an
+// error. Unlike a Caller, it does not set the cluster ID.
+func (a *App) Invoke(to world.NodeID, call wire.Call, timeout time.Duration) (proto.Message, error) {
+	conn, timeout, err := a.connect(to, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return conn.invokeStore(call, timeout)
 }
 
 // must panics on an error that only a bug can cause, such as a message that cannot be decoded.

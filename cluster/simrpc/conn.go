@@ -108,6 +108,17 @@ func (c *conn) invoke(call, response proto.Message, timeout time.Duration, serve
 	return err
 }
 
+// invokeStore makes a unary call to the store. The response is nil if there is an error.
+func (c *conn) invokeStore(call wire.Call, timeout time.Duration) (proto.Message, error) {
+	body := wire.KindOf(call).Response.New().Interface()
+	if err := c.invoke(call, body, timeout, func(got proto.Message, then func(proto.Message, error)) {
+		c.store.Start(c.ctx, got.(wire.Call), func(resp proto.Message) { then(resp, nil) })
+	}); err != nil {
+		return nil, err
+	}
+	return body, nil
+}
+
 func (c *conn) toServer(read func()) {
 	c.up.send(func() {
 		if c.isServing() && !c.stopping {

@@ -9,16 +9,15 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
 
-// Clients never send a region a key outside its range, and they stop using an old epoch as soon as
-// a store rejects it. A store that validates neither keys nor epochs would appear healthy. Probers
-// therefore also send each region's leader requests that the leader must reject.
+// A store that does not validate admin requests would appear healthy, because PD and the faults stop
+// using an old epoch as soon as a store rejects it. Probers therefore send each region's leader
+// admin requests that the leader must reject. api_client.go does the same for reads and writes.
 
 const (
 	// misdirectedTimeout is the timeout of such a request.
@@ -35,68 +34,13 @@ type misdirected struct {
 	call wire.Call
 }
 
-// misdirectedRequests returns requests that r's leader must reject.
-func misdirectedRequests(r nemesis.Region) (all []misdirected) {
-	now, inside := contextOf(r, 0, 0), successor(r.Start)
-	refuse := func(why string, calls ...wire.Call) {
-		for _, call := range calls {
-			all = append(all, misdirected{why, call})
-		}
-	}
-	if len(r.End) > 0 {
-		refuse("for the first key after the region", pointRequests(now, inside, r.End)...)
-		refuse("for a range that ends after the region", rangeRequests(now, inside, successor(r.End), true)...)
-	}
-	if n := len(r.Start); n > 1 {
-		refuse("for a key before the region", pointRequests(now, inside, r.Start[:n-1])...)
-		refuse("for a range that begins before the region", rangeRequests(now, r.Start[:n-1], inside, false)...)
-	}
-	refuse("for the empty key", pointRequests(now, inside, nil)...)
-	refuse("for a key that is too long", pointRequests(now, inside, slices.Concat(inside, make([]byte, region.MaxKeySize)))...)
-	allKinds := func(ctx *kvrpcpb.Context) []wire.Call {
-		return append(pointRequests(ctx, inside, inside), rangeRequests(ctx, inside, successor(inside), false)...)
-	}
-	refuse("with an old epoch", allKinds(contextOf(r, 0, -1))...)
-	refuse("with a future epoch", allKinds(contextOf(r, 0, farFuture))...)
-	nonMember := contextOf(r, 0, 0)
-	nonMember.Peer.Id += farFuture
-	refuse("for a peer that the store does not have", pointRequests(nonMember, inside, inside)...)
-	return append(all, misdirectedAdminRequests(r, nonMember.GetPeer())...)
-}
-
 // successor returns the smallest key after key.
 func successor(key []byte) []byte { return append(slices.Clip(key), 0) }
 
-// pointRequests returns one request of each kind that accesses individual keys, all for the given
-// key. Batch requests also include a second key, which is inside the region.
-func pointRequests(ctx *kvrpcpb.Context, inside, key []byte) []wire.Call {
-	return []wire.Call{
-		&kvrpcpb.RawGetRequest{Context: ctx, Key: key},
-		&kvrpcpb.RawBatchGetRequest{Context: ctx, Keys: [][]byte{inside, key}},
-		&kvrpcpb.RawPutRequest{Context: ctx, Key: key},
-		&kvrpcpb.RawBatchPutRequest{Context: ctx, Pairs: []*kvrpcpb.KvPair{{Key: inside}, {Key: key}}},
-		&kvrpcpb.RawDeleteRequest{Context: ctx, Key: key},
-		&kvrpcpb.RawCASRequest{Context: ctx, Key: key, PreviousNotExist: true},
-	}
-}
-
-// rangeRequests returns one request of each kind that accesses the range [start, end). A scan only
-// has to begin inside the region, so the last argument can select a reverse scan, which begins at
-// the end of the range.
-func rangeRequests(ctx *kvrpcpb.Context, start, end []byte, back bool) []wire.Call {
-	from, to := start, end
-	if back {
-		from, to = end, start
-	}
-	return []wire.Call{
-		&kvrpcpb.RawScanRequest{Context: ctx, StartKey: from, EndKey: to, Limit: 1, Reverse: back},
-		&kvrpcpb.RawDeleteRangeRequest{Context: ctx, StartKey: start, EndKey: end},
-	}
-}
-
-// misdirectedAdminRequests returns admin requests that r's leader must reject. The nonMember must not be a
-// peer of r.
-func misdirectedAdminRequests(r nemesis.Region, nonMember *metapb.Peer) (all []misdirected) {
+// misdirectedRequests returns admin requests that r's leader must reject.
+func misdirectedRequests(r nemesis.Region) (all []misdirected) {
+	nonMember := contextOf(r, 0, 0).GetPeer()
+	nonMember.Id += farFuture
 	now, older, fewer := contextOf(r, 0, 0), contextOf(r, 0, -1), contextOf(r, -1, 0)
 	order := func(ctx *kvrpcpb.Context, why string, a *ordealpb.AdminRequest) {
 		a.Context = ctx

@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -44,8 +43,9 @@ func partitionRegions(regions []nemesis.Region) [][]nemesis.Region {
 // probe writes and reads in every region of the healed cluster, and reports whether all regions
 // responded correctly within the time limit.
 func (r *run) probe() bool {
-	var failed, wrong finding
-	shares := partitionRegions(r.cluster.Regions())
+	var failed finding
+	regions := r.cluster.Regions()
+	shares := partitionRegions(regions)
 	excused := time.Duration(0)
 	if quorumNeedsSnapshot(r.cluster.Peers(nil)) {
 		excused = r.snapshotTime() // some runs send only a few kB per second
@@ -61,21 +61,16 @@ func (r *run) probe() bool {
 				return
 			}
 		}
-		if !r.Load.Transactions {
-			r.countChecks(checkResults, min(len(share), comparedRegions))
-			found := compareWithMap(p, r.cluster.Client(p), share)
-			wrong = cmp.Or(wrong, found)
+		if i == 0 {
+			r.callHealedAPI(p, regions)
 		}
-		if wrong.check == nil {
-			sendMisdirected(p, share, r.observer.inv)
-		}
+		sendMisdirected(p, share, r.observer.inv)
 	})
-	if !wait(limit + compareTimeout + drainTimeout) {
+	if !wait(limit + healedCallsTimeout + drainTimeout) {
 		failed = checkServes.newFinding("not every region served reads and writes")
 	}
-	wrong = cmp.Or(failed, wrong)
-	r.verify(wrong.check, wrong.why, "%v"+harness.AfterHealing, limit)
-	return wrong.check == nil
+	r.verify(failed.check, failed.why, "%v"+harness.AfterHealing, limit)
+	return failed.check == nil
 }
 
 // quorumNeedsSnapshot reports whether some leader cannot commit until a voter has received a

@@ -136,7 +136,7 @@ func (sys system) Verify(phase harness.Phase) (proceed bool) {
 		r.callPD()
 		r.collectGarbage()
 		r.coolRegion()
-		r.useOwnKeys()
+		r.callAPIDuringFaults()
 		r.joinStores()
 	case harness.FaultsEnded:
 		r.sampleHibernation(SampleChaos)

@@ -1,0 +1,258 @@
+// Package apimodel is a reference model of the store's client API, raw and transactional. It keeps
+// plain maps, shares no logic with the store, and predicts the response to any call of a single
+// client that owns the keys with a certain prefix.
+//
+// To model a new call, add a case to Step.raw or Step.transactional. Read the state with Step.key,
+// which also validates the key, and write the new state to Step.Next.
+package apimodel
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/errorpb"
+	kv "ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/system/mvcc"
+)
+
+// Marker is part of every prefix. Checks that assume well-behaved clients ignore such keys.
+const Marker = "/api/"
+
+// Model is the state of the keys with one prefix. It is immutable.
+type Model struct {
+	prefix string
+	txn    bool
+	keys   map[string]keyState
+	// commits holds the commit timestamp of each transaction that has committed any key, and
+	// lastCommit is the highest of them.
+	commits    map[uint64]uint64
+	lastCommit uint64
+}
+
+// keyState is the state of a key. Its fields are replaced, never modified in place.
+type keyState struct {
+	// versions holds the committed writes, oldest first. A raw key has at most one.
+	versions []version
+	// committedAt is the timestamp of the last commit, even of one that only locked the key.
+	committedAt uint64
+	lock        *kv.LockInfo
+	pending     []byte
+	// outcomes holds the commit timestamp of each finished transaction, or 0 for a rollback.
+	outcomes map[uint64]uint64
+}
+
+type version struct {
+	ts     uint64
+	value  []byte
+	exists bool
+}
+
+// at returns the newest version at or before ts.
+func (k keyState) at(ts uint64) (found version) {
+	for _, v := range k.versions {
+		if v.ts <= ts {
+			found = v
+		}
+	}
+	return found
+}
+
+// New returns a model without keys, for a cluster that serves the transactional or the raw API.
+func New(prefix string, txn bool) *Model {
+	return &Model{prefix: prefix, txn: txn, keys: map[string]keyState{}, commits: map[uint64]uint64{}}
+}
+
+// Value returns the latest value of a key, or nil.
+func (m *Model) Value(key string) []byte { return m.keys[key].at(latest).value }
+
+// Span is the range of unencoded keys [Start, End). An empty End means no upper bound.
+type Span struct{ Start, End string }
+
+// Has reports whether key lies in s.
+func (s Span) Has(key string) bool { return key >= s.Start && (s.End == "" || key < s.End) }
+
+func (s Span) clip(to Span) Span {
+	if s.End == "" || to.End != "" && to.End < s.End {
+		s.End = to.End
+	}
+	return Span{max(s.Start, to.Start), s.End}
+}
+
+// Step is the prediction for one call.
+type Step struct {
+	// Next is the state after the call, if the store executes it.
+	Next *Model
+	// Forbidden is set if the call must not be sent: it would affect other clients' keys, or it
+	// violates the protocol in a way that a store cannot detect.
+	Forbidden bool
+	// InParts is set if a rejected call may have had a partial effect.
+	InParts bool
+
+	before *Model
+	call   wire.Call
+	want   proto.Message
+	// region is the range of the addressed region, and scanned is the range of a scan.
+	region, scanned Span
+	// A store must reject an invalid call, unless the call touches no keys. It may reject an
+	// optional call, or one that touches no keys.
+	invalid, optional, touches bool
+}
+
+// Step predicts the result of a call to the region with the given range. If misaddressed is true,
+// the call has the wrong epoch, peer or cluster.
+func (m *Model) Step(call wire.Call, region Span, misaddressed bool) *Step {
+	next := *m
+	next.keys, next.commits = maps.Clone(m.keys), maps.Clone(m.commits)
+	s := &Step{Next: &next, before: m, call: call, region: region, invalid: misaddressed, scanned: Span{m.prefix, m.prefix}}
+	s.want = s.raw()
+	if s.require(m.txn == (s.want == nil)); s.want == nil {
+		s.want = s.transactional()
+	}
+	s.invalid = s.invalid && s.touches
+	s.Forbidden = s.Forbidden && (!s.invalid || s.InParts) // a rejected call is harmless
+	return s
+}
+
+// IsRead reports whether a call leaves the state unchanged, whenever it is executed.
+func IsRead(call wire.Call) bool {
+	name := string(call.ProtoReflect().Descriptor().Name())
+	return strings.Contains(name, "Get") || strings.Contains(name, "Scan") || strings.Contains(name, "Checksum")
+}
+
+// Effect rates how much the call does: the size of a read's response, or 1 for a write that changes
+// the state. It is -1 for a call that is invalid, forbidden or without keys, and 0 otherwise.
+func (s *Step) Effect() int {
+	same := func(a, b keyState) bool {
+		return a.lock == b.lock && bytes.Equal(a.at(latest).value, b.at(latest).value)
+	}
+	switch {
+	case s.invalid || s.Forbidden || !s.touches:
+		return -1
+	case IsRead(s.call):
+		return proto.Size(s.want)
+	case !maps.EqualFunc(s.before.keys, s.Next.keys, same):
+		return 1
+	}
+	return 0
+}
+
+// require marks the call as invalid unless ok is true.
+func (s *Step) require(ok bool) { s.invalid = s.invalid || !ok }
+
+// key validates a key of the call, and returns its state before the call.
+func (s *Step) key(key []byte) keyState {
+	s.require(s.isValidKey(key) && s.region.Has(string(key)))
+	s.touches, s.Forbidden = true, s.Forbidden || !strings.HasPrefix(string(key), s.before.prefix)
+	return s.before.keys[string(key)]
+}
+
+func (s *Step) isValidKey(key []byte) bool {
+	return len(key) > 0 && len(key) <= region.MaxKeySize && (!s.before.txn || len(key) <= mvcc.KeySizeMax)
+}
+
+// keysIn returns the existing keys that lie in both span and the region, in order.
+func (s *Step) keysIn(span Span) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.before.keys)), func(k string) bool { return !span.Has(k) || !s.region.Has(k) })
+}
+
+// Check returns an error if a response differs from the prediction, and reports whether the call
+// was executed. The envelope's error and its flag for a truncated result are passed as rejection and
+// more. Check modifies got.
+func (s *Step) Check(got proto.Message, rejection string, more bool) (executed bool, err error) {
+	if r, ok := got.(interface{ GetError() string }); ok {
+		rejection += r.GetError()
+	}
+	regionErr := got.(interface{ GetRegionError() *errorpb.Error }).GetRegionError()
+	if regionErr.GetRaftEntryTooLarge() != nil || regionErr.GetKeyNotInRegion() != nil {
+		rejection += regionErr.GetMessage()
+	}
+	switch {
+	case rejection != "" && s.touches && !s.invalid && !s.optional:
+		return false, fmt.Errorf("a valid call was rejected: %.200s", rejection)
+	case rejection != "" || regionErr != nil:
+		return false, nil
+	case s.invalid:
+		return true, fmt.Errorf("a call that must be rejected returned {%.300v}", got)
+	}
+	if s.normalize(got, more); !proto.Equal(got, s.want) {
+		return true, fmt.Errorf("got {%.400v}, want {%.400v}", got, s.want)
+	}
+	return true, nil
+}
+
+// normalize removes the parts of a response that the model does not predict.
+func (s *Step) normalize(got proto.Message, more bool) {
+	switch g := got.(type) {
+	case *kv.RawScanResponse:
+		align(s, &g.Kvs, &s.want.(*kv.RawScanResponse).Kvs, more)
+	case *kv.ScanResponse:
+		align(s, &g.Pairs, &s.want.(*kv.ScanResponse).Pairs, more)
+	case *kv.ScanLockResponse:
+		align(s, &g.Locks, &s.want.(*kv.ScanLockResponse).Locks, more)
+	case *kv.BatchGetResponse:
+		g.Pairs = distinct(g.Pairs)
+		align(s, &g.Pairs, &s.want.(*kv.BatchGetResponse).Pairs, more)
+	case *kv.PessimisticLockResponse:
+		// A call that waits for a lock reports only why the wait ended.
+		if want := s.want.(*kv.PessimisticLockResponse).Errors; len(want) > 0 && want[0].Locked != nil && len(g.Errors) == 1 &&
+			(g.Errors[0].Deadlock != nil || g.Errors[0].Conflict != nil) {
+			g.Errors = want
+			return
+		}
+	}
+	switch g := got.(type) {
+	case interface{ GetError() *kv.KeyError }:
+		summarize(g.GetError())
+	case interface{ GetErrors() []*kv.KeyError }:
+		summarize(g.GetErrors()...)
+	}
+}
+
+// align removes other clients' keys from the result of a scan. If the result is incomplete, or such
+// keys may have used up the limit, align truncates the prediction to the same length.
+func align[T interface{ GetKey() []byte }](s *Step, got, want *[]T, more bool) {
+	n := len(*got)
+	*got = slices.DeleteFunc(*got, func(item T) bool {
+		key := string(item.GetKey())
+		return s.scanned.Has(key) && s.region.Has(key) && !strings.HasPrefix(key, s.before.prefix)
+	})
+	if more || len(*got) < n {
+		*want = (*want)[:min(len(*want), len(*got))]
+	}
+}
+
+// distinct removes all but the first pair of each key.
+func distinct(pairs []*kv.KvPair) (first []*kv.KvPair) {
+	for _, p := range pairs {
+		if !slices.ContainsFunc(first, func(q *kv.KvPair) bool { return string(q.Key) == string(p.Key) }) {
+			first = append(first, p)
+		}
+	}
+	return first
+}
+
+// failure returns the summary of a key error, given the name of its field.
+func failure(field string) *kv.KeyError { return &kv.KeyError{Abort: field} }
+
+// summarize replaces key errors other than locks with the result of failure.
+func summarize(errs ...*kv.KeyError) {
+	for _, e := range errs {
+		m, last := e.ProtoReflect(), ""
+		for i, fields := 0, m.Descriptor().Fields(); e != nil && e.Locked == nil && i < fields.Len(); i++ {
+			if f := fields.Get(i); m.Has(f) {
+				m.Clear(f)
+				last = string(f.Name())
+			}
+		}
+		if last != "" {
+			e.Abort = last
+		}
+	}
+}

@@ -1,0 +1,146 @@
+package apimodel
+
+import (
+	"bytes"
+	"hash/crc64"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	kv "ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/region"
+)
+
+// raw returns the response to a call of the raw API, or nil for any other call.
+func (s *Step) raw() proto.Message {
+	if r, ok := s.call.(interface{ GetCf() string }); ok {
+		s.require(r.GetCf() == "" || r.GetCf() == "default")
+	}
+	switch r := s.call.(type) {
+	case *kv.RawGetRequest:
+		v := s.key(r.Key).at(latest)
+		return &kv.RawGetResponse{Value: v.value, NotFound: !v.exists}
+	case *kv.RawGetKeyTTLRequest:
+		return &kv.RawGetKeyTTLResponse{NotFound: !s.key(r.Key).at(latest).exists}
+	case *kv.RawBatchGetRequest:
+		return &kv.RawBatchGetResponse{Pairs: s.read(r.Keys, latest, nil, false)}
+	case *kv.RawPutRequest:
+		s.put(r.Key, r.Value, r.Ttl)
+		return &kv.RawPutResponse{}
+	case *kv.RawBatchPutRequest:
+		s.optional = len(r.Ttls) > 0
+		for _, p := range r.Pairs {
+			s.put(p.Key, p.Value, slices.Max(append([]uint64{0}, r.Ttls...)))
+		}
+		return &kv.RawBatchPutResponse{}
+	case *kv.RawDeleteRequest:
+		s.remove(r.Key)
+		return &kv.RawDeleteResponse{}
+	case *kv.RawBatchDeleteRequest:
+		s.InParts = true
+		s.remove(r.Keys...)
+		return &kv.RawBatchDeleteResponse{}
+	case *kv.RawDeleteRangeRequest:
+		s.remove(s.wholeRange(r.StartKey, r.EndKey)...)
+		return &kv.RawDeleteRangeResponse{}
+	case *kv.RawCASRequest:
+		was := s.key(r.Key).at(latest)
+		matches := !was.exists && r.PreviousNotExist || was.exists && !r.PreviousNotExist && bytes.Equal(was.value, r.PreviousValue)
+		s.require(len(r.PreviousValue) <= region.MaxValueSize)
+		if s.put(r.Key, r.Value, r.Ttl); !matches {
+			s.Next = s.before
+		} else if r.Delete {
+			s.remove(r.Key)
+		}
+		return &kv.RawCASResponse{Succeed: matches, PreviousValue: was.value, PreviousNotExist: !was.exists}
+	case *kv.RawScanRequest:
+		return &kv.RawScanResponse{Kvs: s.scan(r, latest)}
+	case *kv.RawChecksumRequest:
+		return s.checksum(r)
+	}
+	return nil
+}
+
+func (s *Step) put(key, value []byte, ttl uint64) {
+	s.key(key)
+	s.require(len(value) <= region.MaxValueSize && ttl == 0)
+	s.Next.keys[string(key)] = keyState{versions: []version{{value: value, exists: true}}}
+}
+
+func (s *Step) remove(keys ...[]byte) {
+	for _, key := range keys {
+		s.key(key)
+		delete(s.Next.keys, string(key))
+	}
+}
+
+// keyRange validates a range, and returns the keys in it. The range must begin in the region if
+// begins is true, and end in the region if ends is true.
+func (s *Step) keyRange(start, end []byte, begins, ends bool) (keys [][]byte) {
+	s.scanned = Span{string(start), string(end)}
+	empty := len(end) > 0 && bytes.Compare(start, end) >= 0
+	if s.optional = s.optional || empty || max(len(start), len(end)) > region.MaxKeySize; empty {
+		return nil
+	}
+	inside := s.scanned.clip(s.region)
+	s.require(!begins || s.region.Has(string(start)))
+	s.require(!ends || inside.End == string(end) && (len(end) == 0 || inside.Start < inside.End))
+	s.touches = true
+	for _, k := range s.keysIn(s.scanned) {
+		keys = append(keys, []byte(k))
+	}
+	return keys
+}
+
+// wholeRange returns the keys in a range that must lie in the region.
+func (s *Step) wholeRange(start, end []byte) [][]byte {
+	keys := s.keyRange(start, end, true, true)
+	s.forbidOthersKeys()
+	return keys
+}
+
+// forbidOthersKeys forbids the call if its last range extends beyond the model's prefix.
+func (s *Step) forbidOthersKeys() {
+	s.Forbidden = s.Forbidden || s.scanned.clip(Span{s.before.prefix, s.before.prefix + "\xff"}) != s.scanned
+}
+
+type scanRequest interface {
+	GetContext() *kv.Context
+	GetStartKey() []byte
+	GetEndKey() []byte
+	GetLimit() uint32
+	GetReverse() bool
+	GetKeyOnly() bool
+}
+
+// scan returns the result of a raw or transactional scan. Only a raw scan must start in the region.
+func (s *Step) scan(r scanRequest, ts uint64) []*kv.KvPair {
+	_, raw := r.(*kv.RawScanRequest)
+	var keys [][]byte
+	switch {
+	case r.GetLimit() == 0:
+	case r.GetReverse():
+		keys = s.keyRange(r.GetEndKey(), r.GetStartKey(), false, raw)
+		slices.Reverse(keys)
+	default:
+		keys = s.keyRange(r.GetStartKey(), r.GetEndKey(), raw, false)
+	}
+	pairs := s.read(keys, ts, r.GetContext(), false)
+	for i := 0; i < len(pairs) && r.GetKeyOnly(); i++ {
+		pairs[i].Value = nil
+	}
+	return pairs[:min(len(pairs), int(r.GetLimit()))]
+}
+
+func (s *Step) checksum(r *kv.RawChecksumRequest) *kv.RawChecksumResponse {
+	sum := &kv.RawChecksumResponse{}
+	for _, each := range r.Ranges {
+		for _, p := range s.read(s.keyRange(each.StartKey, each.EndKey, true, false), latest, nil, false) {
+			sum.Checksum ^= crc64.Checksum(slices.Concat(p.Key, p.Value), crc64.MakeTable(crc64.ECMA))
+			sum.TotalKvs++
+			sum.TotalBytes += uint64(len(p.Key) + len(p.Value))
+		}
+		s.forbidOthersKeys()
+	}
+	return sum
+}

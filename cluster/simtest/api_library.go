@@ -1,0 +1,131 @@
+package simtest
+
+import (
+	"errors"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/cluster/apimodel"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/system/kvclient"
+)
+
+// This file performs generated raw calls with the methods of package kvclient. In a transactional
+// cluster each call is a transaction, so the raw model applies there too.
+
+// keyValues has the methods that kvclient.Client and kvclient.TxnClient share.
+type keyValues interface {
+	Get(key []byte) ([]byte, bool, *ordealpb.ServedAt, error)
+	Put(key, value []byte) (*ordealpb.ServedAt, error)
+	Delete(key []byte) (*ordealpb.ServedAt, error)
+	CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (bool, []byte, bool, *ordealpb.ServedAt, error)
+	BatchPutPart(pairs []*kvrpcpb.KvPair) (int, error)
+	Scan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []*ordealpb.ServedAt, error)
+	ScanPart(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []byte, bool, error)
+	DeleteRange(start, end []byte) ([]byte, []*ordealpb.ServedAt, error)
+}
+
+func (c *apiClient) keyValues() keyValues {
+	if c.Load.Transactions {
+		return c.cl.Txn()
+	}
+	return c.cl
+}
+
+// callLibrary performs the call, and reports whether the model is still accurate.
+func (c *apiClient) callLibrary() bool {
+	kv, model := c.keyValues(), c.model
+	// Garbage collection may abort the scan of an old snapshot, but must not change its result.
+	if _, scan := c.call.(*kvrpcpb.RawScanRequest); scan && c.Load.Transactions && c.oneIn(2) {
+		defer func(now *apimodel.Model) { c.model = now }(c.model)
+		i := c.p.Rand().IntN(len(c.timestamps))
+		kv, model = c.cl.Txn().At(c.timestamps[i]), c.snapshots[i]
+	}
+	got, err := c.libraryResponse(kv)
+	step := model.Step(c.call, c.span(), false)
+	switch {
+	case errors.Is(err, kvclient.ErrInvalid):
+		return c.check(step, got, err.Error(), false)
+	case err != nil || got == nil:
+		return !errors.Is(err, kvclient.ErrOutcomeUnknown)
+	}
+	return c.check(step, got, "", false)
+}
+
+// libraryResponse performs the call, and returns its result as a response. It returns nil if there
+// is no method for the call.
+func (c *apiClient) libraryResponse(kv keyValues) (resp proto.Message, err error) {
+	raw := !c.Load.Transactions
+	switch r := c.call.(type) {
+	case *kvrpcpb.RawGetRequest:
+		value, found, _, err := kv.Get(r.Key)
+		return &kvrpcpb.RawGetResponse{Value: value, NotFound: !found}, err
+	case *kvrpcpb.RawPutRequest:
+		_, err = kv.Put(r.Key, r.Value)
+		return &kvrpcpb.RawPutResponse{}, err
+	case *kvrpcpb.RawDeleteRequest:
+		_, err = kv.Delete(r.Key)
+		return &kvrpcpb.RawDeleteResponse{}, err
+	case *kvrpcpb.RawBatchPutRequest:
+		done, err := kv.BatchPutPart(r.Pairs)
+		if err == nil {
+			r.Pairs = r.Pairs[:done]
+		}
+		return &kvrpcpb.RawBatchPutResponse{}, err
+	case *kvrpcpb.RawDeleteRangeRequest:
+		if raw { // TxnClient retries the call, so a duplicate could delete later writes
+			_, _, err = kv.DeleteRange(r.StartKey, r.EndKey)
+			return &kvrpcpb.RawDeleteRangeResponse{}, err
+		}
+	case *kvrpcpb.RawCASRequest:
+		got, found := &kvrpcpb.RawCASResponse{}, false
+		if r.Delete = r.Delete && raw; r.Delete {
+			r.Value, r.PreviousNotExist = nil, false
+			got.Succeed, got.PreviousValue, found, _, err = c.cl.CompareAndDelete(r.Key, r.PreviousValue)
+		} else {
+			got.Succeed, got.PreviousValue, found, _, err = kv.CompareAndSwap(r.Key, r.PreviousValue, r.PreviousNotExist, r.Value)
+		}
+		got.PreviousNotExist = !found
+		return got, err
+	case *kvrpcpb.RawBatchGetRequest:
+		return c.libraryBatchGet(r.Keys)
+	case *kvrpcpb.RawScanRequest:
+		r.Reverse = r.Reverse && raw
+		return c.libraryScan(kv, r)
+	}
+	return nil, nil
+}
+
+func (c *apiClient) libraryBatchGet(keys [][]byte) (_ proto.Message, err error) {
+	var values []kvclient.Value
+	var txn *kvclient.Txn
+	if !c.Load.Transactions {
+		values, _, err = c.cl.BatchGet(keys)
+	} else if txn, err = c.cl.Begin(kvclient.TxnOptions{}); err == nil {
+		values, err = txn.Get(keys...)
+	}
+	got := &kvrpcpb.RawBatchGetResponse{}
+	for i, v := range values {
+		if v.Found {
+			got.Pairs = append(got.Pairs, &kvrpcpb.KvPair{Key: keys[i], Value: v.Value})
+		}
+	}
+	return got, err
+}
+
+func (c *apiClient) libraryScan(kv keyValues, r *kvrpcpb.RawScanRequest) (_ proto.Message, err error) {
+	got, limit := &kvrpcpb.RawScanResponse{}, int(r.Limit)
+	switch {
+	case r.Reverse:
+		got.Kvs, _, err = c.cl.ReverseScan(r.EndKey, r.StartKey, limit)
+	case c.oneIn(2):
+		got.Kvs, _, err = kv.Scan(r.StartKey, r.EndKey, limit)
+	default:
+		var page []*kvrpcpb.KvPair
+		for from, last := r.StartKey, false; !last && err == nil && len(got.Kvs) < limit; got.Kvs = append(got.Kvs, page...) {
+			page, from, last, err = kv.ScanPart(from, r.EndKey, limit-len(got.Kvs))
+		}
+	}
+	return got, err
+}
