@@ -44,7 +44,7 @@ func decodeState(value string) *ordealpb.TxnKey {
 // older versions is in neither result: a scan that stops inside the key may leave it.
 func (ob *Observer) divide(key string, safePoint uint64, deleted map[string]pair) (live []string, garbage [][2]string) {
 	records, _ := ob.pairsIn(keyRange{key, key + endSuffix})
-	records = slices.AppendSeq(records, maps.Keys(deleted))
+	records = append(records, slices.Sorted(maps.Keys(deleted))...)
 	slices.Sort(records)
 	hidden := false
 	for _, record := range slices.DeleteFunc(records, func(r string) bool { return r < key || r >= key+endSuffix }) {

@@ -44,6 +44,7 @@ var registry = []struct {
 	{watchStalledLeaders, []*check{checkStalledLeader}},
 	{watchStalledWrites, []*check{checkStalledWrites}},
 	{watchStaleHibernation, []*check{checkStaleHibernation}},
+	{trackMerges, nil},
 	{watchMergeLogs, []*check{checkMergeLog}},
 	{watchMergeEnds, []*check{checkMergeEnds}},
 	{watchStaleViews, []*check{checkStaleView}},

@@ -35,6 +35,7 @@ type regionModel struct {
 	peers []storePeer
 	// contacts records when each store last acknowledged each recent leader.
 	contacts []leaderContact
+	merge    mergeModel
 }
 
 // storePeer is an element of a region's peer list.

@@ -108,7 +108,7 @@ func (ob *Observer) compareData(c *check, store world.NodeID, region, index uint
 func (ob *Observer) recordKeyRange(store world.NodeID, now *metapb.Region) {
 	r, version, member := ob.region(now.GetId()), now.GetRegionEpoch().GetVersion(), region.FindPeer(now, uint64(store)) != nil
 	ob.peer(store, now.GetId()).removed = !member
-	if !member || version <= r.data.version || ob.MergeTarget(now.GetId()) != 0 {
+	if !member || version <= r.data.version || r.merge.into != 0 {
 		return
 	}
 	if keys := keysOf(now); r.data.version == 0 || r.data.keys != keys {

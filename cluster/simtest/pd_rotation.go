@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"ordeal/cluster"
 	"ordeal/harness"
 	"ordeal/internal/proto/ordealpb"
@@ -156,7 +154,9 @@ func (r *run) changePolicyWithLostResponses() {
 
 // changePolicy raises the threshold of hot regions beyond any traffic.
 func (r *run) changePolicy() {
-	r.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error { return raiseHotBytes(cl, policy, 1<<50) })
+	r.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error {
+		return raiseHotBytes(cl, policy, 1<<50)
+	})
 }
 
 // raiseHotBytes modifies policy, and sends its rules to PD.

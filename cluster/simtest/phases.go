@@ -1,5 +1,7 @@
 package simtest
 
+import "ordeal/system/store"
+
 // A phase is a scripted scenario that runs on the healed, quiescent cluster: it injects faults,
 // waits, checks a property and heals the faults, using the steps in script.go. Phases cover
 // situations that random faults rarely produce or quickly mask, such as one long outage.
@@ -20,6 +22,8 @@ func (r *run) phases() []phase {
 	shortLog, shortPDLog := k.Store.LogEntriesMax <= 32, k.PD.LogEntriesMax <= 16
 	fastSnapshots := k.Store.SnapshotBytesPerTick >= 1<<20 && k.Store.SnapshotChunkBytes >= 4<<10
 	takesBulk := bounded && len(r.cfg.Nemesis) > 0 && fastSnapshots && !k.splitsSmall()
+	// A store that allows few unsynced steps rejects requests while it waits, and clients retry them.
+	stalls := k.Store.BarriersMax < store.DefaultConfig().BarriersMax
 	shortageRand, bulkRand := r.cfg.rand(0x5407), r.cfg.rand(0xb01c)
 	return []phase{
 		{"balance", r.cfg.Join > 0, r.checkPlacement},
@@ -28,7 +32,7 @@ func (r *run) phases() []phase {
 		{"idle-costs", bounded, r.measureIdle},
 		{"idle-memory", true, r.measureMemory},
 		{"idle-heartbeats", bounded && seed%3 == 0, r.awaitIdleReports},
-		{"small-operations", bounded && !txns, r.measureSmallOps},
+		{"small-operations", bounded && !txns && !stalls, r.measureSmallOps},
 		{"timestamp-costs", bounded, r.measureTimestamps},
 		{"hibernation", true, func() { r.awaitMostHibernate(SampleEnd) }},
 

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/cespare/xxhash/v2"
-	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
