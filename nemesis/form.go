@@ -181,7 +181,7 @@ func fieldText(v reflect.Value, valid string) string {
 func (s *scanner) fault() (Fault, bool) {
 	s.skipSpace()
 	start := s.pos
-	verb := canonicalName(s.word())
+	verb := s.word()
 	body := s.pos
 	for _, family := range allFamilies {
 		for _, m := range family.forms {

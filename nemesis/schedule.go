@@ -71,7 +71,7 @@ func ParseSchedule(text string) (Schedule, error) {
 		if len(s) == entriesMax {
 			return nil, fmt.Errorf("schedule, line %d: more than %d entries", i+1, entriesMax)
 		}
-		e, err := (&scanner{text: replaceLegacyArgs(line)}).entry()
+		e, err := (&scanner{text: line}).entry()
 		if err != nil {
 			return nil, fmt.Errorf("schedule, line %d, %w", i+1, err)
 		}
