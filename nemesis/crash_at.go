@@ -106,7 +106,7 @@ func (f CrashAt) maxDelays() (stall, network time.Duration) { return f.Act.By, 0
 // apply arms the failpoint. Whether it was hit is only known when it is disarmed.
 func (f CrashAt) apply(_ world.Proc, t Target) (Evidence, error) {
 	if f.Points == 0 {
-		skipFor(unarmableReason(t, f.Point))
+		requireFailpoint(t, f.Point)
 	}
 	if f.Act.Kind == ActError && !strings.HasPrefix(f.Point, errorPrefix) {
 		skipf("failpoint %s cannot inject errors (valid: %s)", f.Point,
@@ -125,18 +125,6 @@ func (f CrashAt) apply(_ world.Proc, t Target) (Evidence, error) {
 		return Evidence{}, fmt.Errorf("arm %s on node %d: %w", f.Point, n, err)
 	}
 	return Evidence{Text: "failpoint armed on " + where}, nil
-}
-
-// unarmableReason returns the reason why a failpoint cannot be armed, or "".
-func unarmableReason(t Target, point string) string {
-	points := failpointsOf(t)
-	if len(points) == 0 {
-		return "this system has no failpoints"
-	}
-	if !slices.Contains(points, point) {
-		return fmt.Sprintf("unknown failpoint %s (valid: %s)", point, strings.Join(points, ", "))
-	}
-	return ""
 }
 
 // SplitPoints separates the failpoints at which a node can crash from those at which operations can
@@ -243,4 +231,9 @@ func randomCrashAt(d *generator) Fault {
 		f.Nodes = Selector{Kind: SelectAll}
 	}
 	return f
+}
+
+// requireFailpoint skips the fault unless t has the given failpoint.
+func requireFailpoint(t Target, point string) {
+	skipFor(Condition{State: point, AtFailpoint: true}.UnsupportedReason(t))
 }

@@ -117,13 +117,5 @@ func reportRepairs(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 const choiceLimit = 1 << 20
 
 func randomFileDamage(d *generator) Fault {
-	return DamageFile{Nodes: d.storeOrLeader(), How: FlipBit + DataFault(d.weightedIndex([]float64{3, 2, 1})), Choice: d.rng.Uint64N(choiceLimit)}
-}
-
-// storeOrLeader returns a selector for the leader half of the time, and otherwise for a random store.
-func (g *generator) storeOrLeader() Selector {
-	if g.rng.IntN(2) == 0 {
-		return g.leader()
-	}
-	return g.store()
+	return DamageFile{Nodes: d.leaderOrStore(2), How: FlipBit + DataFault(d.weightedIndex([]float64{3, 2, 1})), Choice: d.rng.Uint64N(choiceLimit)}
 }

@@ -371,7 +371,7 @@ func (g *generator) leader() Selector {
 		return g.pinned
 	}
 	k := g.region()
-	if g.opts.Target != nil && !canIdentifyLeaders(g.opts.Target) {
+	if g.opts.Target != nil && !needLeader.supportedBy(g.opts.Target) {
 		return Selector{Kind: SelectAny, N: k}
 	}
 	return Leader(k)

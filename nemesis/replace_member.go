@@ -37,4 +37,4 @@ func (f ReplaceMember) apply(p world.Proc, t Target) (Evidence, error) {
 	return r, nil
 }
 
-func randomReplaceMember(d *generator) Fault { return ReplaceMember{d.storeOrLeader()} }
+func randomReplaceMember(d *generator) Fault { return ReplaceMember{d.leaderOrStore(2)} }

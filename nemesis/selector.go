@@ -264,12 +264,16 @@ func (sel NodeSelector) names(t Target, nodes []world.NodeID) string {
 // randomNodeSelector returns a selector for a region's leader, a store or a PD member. The argument
 // sets the odds: a PD member is selected with probability 1/pd.
 func (g *generator) randomNodeSelector(pd int) NodeSelector {
-	switch {
-	case g.rng.IntN(pd) == 0:
+	if g.rng.IntN(pd) == 0 {
 		return NodeSelector{PD: true, Members: g.randomPDSelector(3, 1, 0)}
-	case g.rng.IntN(2) == 0:
-		return NodeSelector{Stores: g.leader()}
-	default:
-		return NodeSelector{Stores: g.store()}
 	}
+	return NodeSelector{Stores: g.leaderOrStore(2)}
+}
+
+// leaderOrStore selects a leader with a probability of one in odds, and otherwise any store.
+func (g *generator) leaderOrStore(odds int) Selector {
+	if g.rng.IntN(odds) == 0 {
+		return g.leader()
+	}
+	return g.store()
 }

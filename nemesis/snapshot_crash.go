@@ -37,7 +37,7 @@ const (
 
 // apply isolates the store from the other stores. It can still reach clients and PD.
 func (f SnapshotCrash) apply(_ world.Proc, t Target) (Evidence, error) {
-	skipFor(unarmableReason(t, f.Point))
+	requireFailpoint(t, f.Point)
 	nodes := f.Nodes.resolveUp(t)
 	cutAll(t, nodes[:1], storesOf(t))
 	return withoutEffect("s%d isolated so that it falls behind", nodes[0]), nil
@@ -49,9 +49,6 @@ func (f SnapshotCrash) apply(_ world.Proc, t Target) (Evidence, error) {
 func healSnapshotCrash(fault Fault, p world.Proc, t Target) (Evidence, error) {
 	f := fault.(SnapshotCrash)
 	defer healNetwork(t)
-	if why := unarmableReason(t, f.Point); why != "" {
-		return Evidence{Skipped: why}, nil
-	}
 	if err := capability[FailpointControl](t).Arm(f.Point, AnyNode, Act{Kind: ActCrash}); err != nil {
 		return Evidence{}, fmt.Errorf("arm %s: %w", f.Point, err)
 	}
