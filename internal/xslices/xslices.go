@@ -2,6 +2,8 @@
 // modify their input, and they visit its elements in order.
 package xslices
 
+import "strings"
+
 // Map returns the results of applying f to each element of s, in order. It returns nil if s is
 // empty.
 func Map[E, R any](s []E, f func(E) R) []R {
@@ -33,14 +35,14 @@ func Count[E any](s []E, match func(E) bool) (n int) {
 	return n
 }
 
-// Find returns the first element of s that satisfies match, or nil if there is none.
-func Find[E any](s []*E, match func(*E) bool) *E {
+// Find returns the first element of s that satisfies match, or the zero value if there is none.
+func Find[E any](s []E, match func(E) bool) (none E) {
 	for _, e := range s {
 		if match(e) {
 			return e
 		}
 	}
-	return nil
+	return none
 }
 
 // Sum returns the sum of the results of applying f to each element of s.
@@ -49,4 +51,12 @@ func Sum[E any, N ~int | ~int64 | ~uint64](s []E, f func(E) N) (sum N) {
 		sum += f(e)
 	}
 	return sum
+}
+
+// Select returns the results of applying f to the elements of s that satisfy keep, in order.
+func Select[E, R any](s []E, keep func(E) bool, f func(E) R) []R { return Map(Filter(s, keep), f) }
+
+// Join formats each element of s, and concatenates the results with sep between them.
+func Join[E any](s []E, sep string, format func(E) string) string {
+	return strings.Join(Map(s, format), sep)
 }

@@ -35,3 +35,16 @@ func TestSum(t *testing.T) {
 	require.Equal(t, 3, Sum([]string{"ab", "", "c"}, length))
 	require.Zero(t, Sum(nil, length))
 }
+
+func TestSelect(t *testing.T) {
+	t.Parallel()
+	odd := func(n int) bool { return n%2 == 1 }
+	require.Equal(t, []string{"3", "1"}, Select([]int{2, 3, 1}, odd, strconv.Itoa))
+	require.Nil(t, Select([]int{2}, odd, strconv.Itoa))
+}
+
+func TestJoin(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "2, 1", Join([]int{2, 1}, ", ", strconv.Itoa))
+	require.Empty(t, Join(nil, ", ", strconv.Itoa))
+}

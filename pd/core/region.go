@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"strings"
 
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
@@ -146,8 +145,7 @@ func formatStores(name string, peers []*metapb.Peer) string {
 	if len(peers) == 0 {
 		return ""
 	}
-	stores := xslices.Map(peers, func(p *metapb.Peer) string { return fmt.Sprint(p.GetStoreId()) })
-	return " " + name + "=" + strings.Join(stores, ",")
+	return " " + name + "=" + xslices.Join(peers, ",", func(p *metapb.Peer) string { return fmt.Sprint(p.GetStoreId()) })
 }
 
 // formatCount formats n as " name=n", or returns "" if n is 0.

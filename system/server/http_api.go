@@ -115,8 +115,7 @@ func (svc *pdService) showCluster(r *http.Request) (any, error) {
 }
 
 func (svc *pdService) showMembers(r *http.Request) (any, error) {
-	got, err := svc.getMembers(r.Context(), &pdpb.GetMembersRequest{})
-	return got, err
+	return svc.getMembers(r.Context(), &pdpb.GetMembersRequest{})
 }
 
 func (svc *pdService) showLeader(r *http.Request) (any, error) {

@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/engine"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -56,11 +57,8 @@ func (s *Store) loadPeers() error {
 
 // liveRegionIDs returns the sorted IDs of the regions that are not tombstones.
 func liveRegionIDs(states []*ordealpb.RegionLocalState) (ids []uint64) {
-	for _, st := range states {
-		if st.GetState() != ordealpb.PeerState_TOMBSTONE {
-			ids = append(ids, st.GetRegion().GetId())
-		}
-	}
+	live := func(st *ordealpb.RegionLocalState) bool { return st.GetState() != ordealpb.PeerState_TOMBSTONE }
+	ids = xslices.Select(states, live, func(st *ordealpb.RegionLocalState) uint64 { return st.GetRegion().GetId() })
 	slices.Sort(ids)
 	return ids
 }
