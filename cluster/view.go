@@ -106,10 +106,6 @@ func (c *Sim) CountHibernating() (hibernating, all int) {
 // SizeCheckPending returns a region, if any, that its leader still has to measure, split or merge
 // because of its size. In an idle cluster, every region must eventually finish this work.
 func (c *Sim) SizeCheckPending() (id uint64, some bool) {
-	for _, p := range c.Peers(nil) {
-		if p.SizeCheckPending {
-			return p.Region.GetId(), true
-		}
-	}
-	return 0, false
+	p := xslices.Find(c.Peers(nil), func(p event.Peer) bool { return p.SizeCheckPending })
+	return p.Region.GetId(), p.SizeCheckPending
 }

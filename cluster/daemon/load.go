@@ -83,6 +83,5 @@ func flagValue(value any) string {
 	if !ok {
 		return fmt.Sprint(value)
 	}
-	all := xslices.Map(list, func(v any) string { return fmt.Sprint(v) })
-	return strings.Join(all, ",")
+	return xslices.Join(list, ",", func(v any) string { return fmt.Sprint(v) })
 }

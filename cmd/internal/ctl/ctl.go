@@ -20,6 +20,7 @@ import (
 	"ordeal/cluster/daemon"
 	"ordeal/harness"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/real"
@@ -90,11 +91,9 @@ var subcommands = []subcommand{
 
 // SubcommandHelp returns the help text for the subcommands, one per line.
 func SubcommandHelp() string {
-	var b strings.Builder
-	for _, v := range subcommands {
-		fmt.Fprintf(&b, "  %-32s %s\n", strings.TrimSpace(v.name+" "+v.args), v.help)
-	}
-	return b.String()
+	return xslices.Join(subcommands, "", func(v subcommand) string {
+		return fmt.Sprintf("  %-32s %s\n", strings.TrimSpace(v.name+" "+v.args), v.help)
+	})
 }
 
 // session holds the state of a running command.
@@ -198,11 +197,13 @@ func (s *session) print(v any, plain func()) error {
 	return json.NewEncoder(s.Out).Encode(v)
 }
 
-// printTable prints rows in aligned columns. The first row is the header.
-func (s *session) printTable(rows ...[]any) {
-	w := tabwriter.NewWriter(s.Out, 0, 0, 2, ' ', 0)
-	for _, row := range rows {
-		fmt.Fprintf(w, strings.Repeat("%v\t", len(row)-1)+"%v\n", row...)
-	}
-	w.Flush()
+// printTable prints views as JSON, or as a table with the given header and one row for each view.
+func printTable[V any](s *session, views []V, header []any, row func(V) []any) error {
+	return s.print(views, func() {
+		w := tabwriter.NewWriter(s.Out, 0, 0, 2, ' ', 0)
+		for _, cells := range slices.Insert(xslices.Map(views, row), 0, header) {
+			fmt.Fprintf(w, strings.Repeat("%v\t", len(cells)-1)+"%v\n", cells...)
+		}
+		w.Flush()
+	})
 }

@@ -35,41 +35,34 @@ func viewOf(r *pdpb.Region) regionView {
 			v.Voters = append(v.Voters, p.GetStoreId())
 		}
 	}
-	for _, p := range r.GetDownPeers() {
-		v.Down = append(v.Down, p.GetPeer().GetStoreId())
-	}
+	v.Down = xslices.Map(r.GetDownPeers(), func(p *pdpb.PeerStats) uint64 { return p.GetPeer().GetStoreId() })
 	slices.Sort(v.Voters)
 	return v
 }
 
 func (s *session) showRegions(all []regionView) error {
-	return s.print(all, func() {
-		rows := [][]any{{"region", "from", "to", "leader", "replicas", "epoch"}}
-		for _, v := range all {
-			to, replicas := formatBytes(v.End), formatStoreIDs(v.Voters)
-			if len(v.End) == 0 {
-				to = "the end"
-			}
-			if len(v.Learners) > 0 {
-				replicas += ", learner " + formatStoreIDs(v.Learners)
-			}
-			if len(v.Down) > 0 {
-				replicas += ", down: " + formatStoreIDs(v.Down)
-			}
-			from := formatBytes(v.Start)
-			if len(v.Start) == 0 {
-				from = "the beginning"
-			}
-			rows = append(rows, []any{v.ID, from, to, fmt.Sprintf("store %d", v.Leader), replicas,
-				fmt.Sprintf("%d.%d", v.ConfVer, v.Version)})
-		}
-		s.printTable(rows...)
-	})
+	return printTable(s, all, []any{"region", "from", "to", "leader", "replicas", "epoch"}, regionView.row)
+}
+
+func (v regionView) row() []any {
+	from, to, replicas := formatBytes(v.Start), formatBytes(v.End), formatStoreIDs(v.Voters)
+	if len(v.Start) == 0 {
+		from = "the beginning"
+	}
+	if len(v.End) == 0 {
+		to = "the end"
+	}
+	if len(v.Learners) > 0 {
+		replicas += ", learner " + formatStoreIDs(v.Learners)
+	}
+	if len(v.Down) > 0 {
+		replicas += ", down: " + formatStoreIDs(v.Down)
+	}
+	return []any{v.ID, from, to, fmt.Sprintf("store %d", v.Leader), replicas, fmt.Sprintf("%d.%d", v.ConfVer, v.Version)}
 }
 
 func formatStoreIDs(stores []uint64) string {
-	words := xslices.Map(stores, func(id uint64) string { return fmt.Sprint(id) })
-	return strings.Join(words, " ")
+	return xslices.Join(stores, " ", func(id uint64) string { return fmt.Sprint(id) })
 }
 
 func regions(s *session, _ []string) error {
@@ -115,11 +108,6 @@ func stores(s *session, _ []string) error {
 		hosts := func(r *pdpb.Region) bool { return region.FindPeer(r.GetRegion(), st.GetId()) != nil }
 		views[i] = storeView{st.GetId(), strings.ToLower(st.GetState().String()), xslices.Count(held, leads), xslices.Count(held, hosts)}
 	}
-	return s.print(views, func() {
-		rows := [][]any{{"store", "state", "leaders", "replicas"}}
-		for _, v := range views {
-			rows = append(rows, []any{v.ID, v.State, v.Leaders, v.Replicas})
-		}
-		s.printTable(rows...)
-	})
+	return printTable(s, views, []any{"store", "state", "leaders", "replicas"},
+		func(v storeView) []any { return []any{v.ID, v.State, v.Leaders, v.Replicas} })
 }

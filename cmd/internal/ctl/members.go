@@ -7,6 +7,7 @@ import (
 
 	"ordeal/cluster/daemon"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/xslices"
 	"ordeal/world/real"
 )
 
@@ -41,20 +42,12 @@ func members(s *session, _ []string) error {
 	}
 	views := make([]memberView, len(all))
 	for i, node := range all {
-		views[i] = memberView{ID: daemon.PDMemberID(node), Leader: node == leader, Learner: learners[node]}
-		for _, at := range s.Topology.PD {
-			if at.ID == views[i].ID {
-				views[i].Peers, views[i].Clients = at.Peers, at.Clients
-			}
-		}
+		id := daemon.PDMemberID(node)
+		at := xslices.Find(s.Topology.PD, func(at daemon.NodeAddrs) bool { return at.ID == id })
+		views[i] = memberView{ID: id, Leader: node == leader, Learner: learners[node], Peers: at.Peers, Clients: at.Clients}
 	}
-	return s.print(views, func() {
-		rows := [][]any{{"member", "role", "clients", "nodes"}}
-		for _, v := range views {
-			rows = append(rows, []any{memberName(v.ID), v.role(), v.Clients, v.Peers})
-		}
-		s.printTable(rows...)
-	})
+	return printTable(s, views, []any{"member", "role", "clients", "nodes"},
+		func(v memberView) []any { return []any{memberName(v.ID), v.role(), v.Clients, v.Peers} })
 }
 
 func memberName(id uint64) string { return fmt.Sprintf("%s%d", daemon.RolePD, id) }
