@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -45,6 +46,8 @@ const (
 	pessimisticEvery = 3
 	// A read uses a scan with probability 1/scansEvery.
 	scansEvery = 4
+	// A client that may crash reads back a write with probability 1/readBackEvery.
+	readBackEvery = 32
 	// scanLimit is the limit of such a scan. If the range holds more keys, the requested keys are
 	// read individually.
 	scanLimit = 64
@@ -52,6 +55,9 @@ const (
 
 // lockTTLs are the lock TTLs to choose from. Short ones expire while their owner is still alive.
 var lockTTLs = []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, time.Second}
+
+// protocols are the commit protocols to choose from.
+var protocols = []kvclient.Protocol{kvclient.OnePhase, kvclient.OnePhase, kvclient.Async, kvclient.TwoPhase}
 
 // Transact implements workloads.Transactions.
 func (k *TxnKV) Transact(
@@ -74,13 +80,28 @@ func (k *TxnKV) Transact(
 	writes := xslices.Map(change(seen), func(w checker.KV) *kvrpcpb.Mutation {
 		return &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: []byte(w.Key), Value: []byte(w.Value)}
 	})
-	return seen, classify(t.Commit(writes))
+	err = t.Decide(writes)
+	if err == nil && k.mayCrash && len(writes) > 0 && k.rand.IntN(readBackEvery) == 0 {
+		k.readBack(writes[0], seen[slices.Index(keys, string(writes[0].Key))])
+	}
+	t.Release()
+	return seen, classify(err)
+}
+
+// readBack reads a key at the maximum timestamp while a committed write may still be locked, and panics
+// if it gets the value that the write has replaced. The history cannot hold such a read, because it is
+// ordered only with the writes of its own key.
+func (k *TxnKV) readBack(write *kvrpcpb.Mutation, old workloads.Value) {
+	got, err := k.c.Latest().Get(write.Key)
+	if err == nil && old.Found && string(got[0].Value) == old.Value && old.Value != string(write.Value) {
+		panic(fmt.Sprintf("a read of %q at the maximum timestamp misses a committed write", write.Key))
+	}
 }
 
 func (k *TxnKV) begin() (*kvclient.Txn, error) {
 	return k.c.Begin(kvclient.TxnOptions{
-		LockTTL: lockTTLs[k.rand.IntN(len(lockTTLs))],
-		Crash:   func() bool { return k.mayCrash && k.rand.IntN(crashEvery) == 0 },
+		LockTTL: lockTTLs[k.rand.IntN(len(lockTTLs))], Protocol: protocols[k.rand.IntN(len(protocols))],
+		Crash: func() bool { return k.mayCrash && k.rand.IntN(crashEvery) == 0 },
 	})
 }
 

@@ -169,6 +169,9 @@ func (s *Step) Check(got proto.Message, rejection string, more bool) (executed b
 	if r, ok := got.(interface{ GetError() string }); ok {
 		rejection += r.GetError()
 	}
+	if r, ok := got.(interface{ GetErrors() []*kv.KeyError }); ok && len(r.GetErrors()) > 0 && strings.HasPrefix(r.GetErrors()[0].Abort, wire.Refused) {
+		rejection += r.GetErrors()[0].Abort
+	}
 	regionErr := got.(interface{ GetRegionError() *errorpb.Error }).GetRegionError()
 	if regionErr.GetRaftEntryTooLarge() != nil || regionErr.GetKeyNotInRegion() != nil {
 		rejection += regionErr.GetMessage()

@@ -67,6 +67,8 @@ func (s *Step) transactional() proto.Message {
 		return s.resolveLock(r)
 	case *kv.CheckTxnStatusRequest:
 		return s.checkTxnStatus(r)
+	case *kv.CheckSecondaryLocksRequest:
+		return s.checkSecondaryLocks(r)
 	case *kv.TxnHeartBeatRequest:
 		k := s.key(r.PrimaryLock)
 		if !k.isLockedBy(r.StartVersion) {
@@ -164,6 +166,7 @@ func (s *Step) finish(key []byte, start, commit uint64) {
 func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
 	s.require(s.isValidKey(r.PrimaryLock) && (r.ForUpdateTs == 0 || len(r.PessimisticActions) == len(r.Mutations)))
 	var errs, assertions []*kv.KeyError
+	committed := false
 	for i, m := range r.Mutations {
 		k, op := s.key(m.Key), m.Op
 		s.require(len(m.Value) <= region.MaxValueSize && op != kv.Op_PessimisticLock && kv.Op_name[int32(op)] != "")
@@ -173,6 +176,8 @@ func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
 		exists := k.at(latest).exists
 		switch err := checkPrewrite(r, i, k); {
 		case k.isLockedBy(r.StartVersion) && !k.isPessimistic():
+		case k.outcomes[r.StartVersion] != 0:
+			committed = true
 		case err != nil:
 			errs = append(errs, err)
 		case exists && (m.Op == kv.Op_Insert || m.Op == kv.Op_CheckNotExists):
@@ -191,8 +196,26 @@ func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
 	if errs == nil {
 		errs = assertions
 	}
-	s.undoIf(errs != nil)
+	if s.undoIf(errs != nil || committed); committed {
+		errs = nil
+	}
 	return &kv.PrewriteResponse{Errors: errs}
+}
+
+func (s *Step) checkSecondaryLocks(r *kv.CheckSecondaryLocksRequest) *kv.CheckSecondaryLocksResponse {
+	resp, ended := &kv.CheckSecondaryLocksResponse{}, false
+	for _, key := range r.Keys {
+		switch k := s.key(key); {
+		case ended:
+		case k.isLockedBy(r.StartVersion) && !k.isPessimistic():
+			resp.Locks = append(resp.Locks, k.lock)
+		default:
+			if resp.Locks, resp.CommitTs, ended = nil, k.outcomes[r.StartVersion], true; resp.CommitTs == 0 {
+				s.finish(key, r.StartVersion, 0)
+			}
+		}
+	}
+	return resp
 }
 
 // checkPrewrite returns the error that keeps a transaction from locking the key of a mutation, or

@@ -27,7 +27,9 @@ var registry = []struct {
 	{watchIDs, []*check{checkIDs}},
 	{watchKeySpace, []*check{checkKeySpace}},
 	{watchAppliedOnce, []*check{checkAppliedOnce}},
-	{watchTransactions, []*check{checkOneOutcome, checkBypassedLock}},
+	{watchTransactions, []*check{checkOneOutcome}},
+	// before watchRegionData, which records the write
+	{watchReadTimestamps, []*check{checkCommitAboveReads}},
 	{watchNotExecuted, []*check{checkNotExecuted}},
 	{watchNothing, []*check{checkMisdirected}},
 	{watchHashes, []*check{checkHashes, checkMajority}},

@@ -47,8 +47,8 @@ type fakeView struct {
 	event.View
 	// mayElect lists the peers that would elect another leader.
 	mayElect []uint64
-	waiting          int
-	damaged          bool
+	waiting  int
+	damaged  bool
 	// These fields define the result of a poll. Stores that are not listed in machines are healthy.
 	peers    []event.Peer
 	machines map[world.NodeID]event.Machine

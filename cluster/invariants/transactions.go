@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -18,9 +17,6 @@ import (
 
 var checkOneOutcome = newCheck("transaction with two outcomes",
 	"A transaction has the same outcome on all of its keys: committed at one timestamp, or rolled back.")
-
-var checkBypassedLock = newCheck("commit timestamp below a read that bypassed the lock",
-	"A transaction commits above the timestamp of every read that bypassed its lock.")
 
 // txnOutcomesMax is the number of recent transactions that are remembered.
 const txnOutcomesMax = 1 << 12
@@ -36,6 +32,12 @@ func txnOutcome(call, response proto.Message) (start, commit uint64, ended bool)
 		return r.GetStartVersion(), cmp.Or(done.GetCommitVersion(), r.GetCommitVersion()), done.GetError() == nil
 	case *kvrpcpb.BatchRollbackRequest:
 		return r.GetStartVersion(), 0, response.(*kvrpcpb.BatchRollbackResponse).GetError() == nil
+	case *kvrpcpb.PrewriteRequest:
+		commit = response.(*kvrpcpb.PrewriteResponse).GetOnePcCommitTs()
+		return r.GetStartVersion(), commit, commit != 0
+	case *kvrpcpb.CheckSecondaryLocksRequest:
+		status := response.(*kvrpcpb.CheckSecondaryLocksResponse)
+		return r.GetStartVersion(), status.GetCommitTs(), len(status.GetLocks()) == 0
 	case *kvrpcpb.ResolveLockRequest:
 		return r.GetStartVersion(), r.GetCommitVersion(), true
 	case *kvrpcpb.CheckTxnStatusRequest:
@@ -45,17 +47,6 @@ func txnOutcome(call, response proto.Message) (start, commit uint64, ended bool)
 		return r.GetLockTs(), status.GetCommitVersion(), !open
 	}
 	return 0, 0, false
-}
-
-// bypassingReadTS returns the timestamp of the read that a command allowed to bypass a live
-// transaction's lock. It returns 0 if the command allowed no such read.
-func bypassingReadTS(call, response proto.Message) uint64 {
-	req, _ := call.(*kvrpcpb.CheckTxnStatusRequest)
-	status, _ := response.(*kvrpcpb.CheckTxnStatusResponse)
-	if status.GetAction() != kvrpcpb.Action_MinCommitTSPushed || req.GetCallerStartTs() == math.MaxUint64 {
-		return 0 // a read of the latest version accepts any commit timestamp
-	}
-	return req.GetCallerStartTs()
 }
 
 // primaryPrewritten returns a transaction's start timestamp if the command prewrote that
@@ -78,8 +69,7 @@ func watchTransactions(v *Observer) {
 		prewritten uint64
 	}
 	var ends boundedMap[end]
-	var passed boundedMap[uint64] // the latest read that bypassed each transaction's lock
-	var safePoint uint64          // the maximum over all regions, since the primary's may be ahead
+	var safePoint uint64 // the maximum over all regions, since the primary's may be ahead
 	describe := func(e end) string {
 		what := fmt.Sprintf("committed it at timestamp %d", e.commit)
 		if e.commit == 0 {
@@ -95,12 +85,6 @@ func watchTransactions(v *Observer) {
 			return // generated calls need not follow the protocol
 		}
 		start, commit, ended := txnOutcome(e.Request, e.Response)
-		if reader := bypassingReadTS(e.Request, e.Response); reader != 0 {
-			passed.put(start, reader, txnOutcomesMax, v.clock())
-			if i, known := passed.find(start); known {
-				passed.values[i] = max(passed.values[i], reader)
-			}
-		}
 		if i, known := ends.find(primaryPrewritten(e.Request, e.Response)); known {
 			if was := &ends.values[i]; was.commit == 0 && was.region == e.Region && was.index < e.Index {
 				was.prewritten = e.Index
@@ -108,14 +92,6 @@ func watchTransactions(v *Observer) {
 		}
 		if safePoint = max(safePoint, e.SafePoint); !ended || commit == 0 && start < safePoint {
 			return // a transaction whose record was collected is rolled back with no effect
-		}
-		if i, known := passed.find(start); known && commit != 0 {
-			v.countCheck(checkBypassedLock)
-			if reader := passed.values[i]; commit <= reader {
-				v.fail(checkBypassedLock,
-					eventAt(passed.insertedAt[i], "a read at timestamp %d bypassed a lock of transaction %d, which must therefore commit at a later timestamp", reader, start),
-					v.eventNow("entry %d of region %d committed it at timestamp %d", e.Index, e.Region, commit))
-			}
 		}
 		v.countCheck(checkOneOutcome)
 		now := end{commit, e.Region, e.Index, strings.TrimPrefix(fmt.Sprintf("%T", e.Request), "*kvrpcpb."), 0}

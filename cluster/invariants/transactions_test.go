@@ -22,17 +22,6 @@ func TestTransactions(t *testing.T) {
 			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 7, Request: commit(9), Response: &kvrpcpb.CommitResponse{}})
 			v.TxnApplied.Publish(event.TxnApplied{Region: 2, Index: 8, Request: commit(10), Response: &kvrpcpb.CommitResponse{}})
 		}},
-		{"commit precedes a read that bypassed the lock", checkBypassedLock, func(v *Observer) {
-			pushed := &kvrpcpb.CheckTxnStatusResponse{LockTtl: 20, Action: kvrpcpb.Action_MinCommitTSPushed}
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 6, Request: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5, CallerStartTs: 8}, Response: pushed})
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 7, Request: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5, CallerStartTs: 7}, Response: pushed})
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 8, Request: commit(8), Response: &kvrpcpb.CommitResponse{}})
-		}},
-		{"commit follows a read that bypassed the lock", nil, func(v *Observer) {
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 6, Request: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5, CallerStartTs: 8},
-				Response: &kvrpcpb.CheckTxnStatusResponse{LockTtl: 20, Action: kvrpcpb.Action_MinCommitTSPushed}})
-			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 8, Request: commit(9), Response: &kvrpcpb.CommitResponse{}})
-		}},
 		{"a transaction is rolled back after the record of its commit was removed", nil, func(v *Observer) {
 			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 7, Request: commit(9), Response: &kvrpcpb.CommitResponse{}})
 			v.TxnApplied.Publish(event.TxnApplied{Region: 1, Index: 8, Request: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5}, SafePoint: 10,

@@ -37,7 +37,12 @@ func (c *apiClient) pools() []apigen.Pool {
 		pool("value|previous_value", true, c.value),
 		pool("start_version|lock_ts|txn", true, c.startTimestamp),
 		pool("resolved_locks|committed_locks", false, c.startTimestamp),
-		pool("version|max_version", true, c.anyTimestamp),
+		// A read beyond PD's timestamps would push the commits of other clients into the future.
+		pool("version|max_version", true, func() any {
+			return apigen.OneOf(c.p.Rand(), c.startTS, c.recentTimestamp(), c.recentTimestamp(), math.MaxUint64)
+		}),
+		// The model cannot predict a timestamp that the store chooses. Calls through kvclient use these.
+		pool("use_async_commit|try_one_pc", false, func() any { return false }),
 		pool("commit_version|status", true, func() any { return c.recentTimestamp() * uint64(min(c.p.Rand().IntN(8), 1)) }),
 		pool(`\w+_ts`, false, c.anyTimestamp),
 		pool("op", true, c.op),

@@ -14,7 +14,7 @@ import (
 // store that leads the most regions.
 
 var checkCompaction = phaseCheck("log grows without bound",
-		"A log is compacted even while a store is down.")
+	"A log is compacted even while a store is down.")
 
 // crashWhileHibernating crashes the busiest store twice, each time while all regions hibernate. The
 // invariants check that its followers wake up both times.

@@ -14,6 +14,7 @@ import (
 type DataTopics struct {
 	Wrote               Topic[Wrote]
 	TxnApplied          Topic[TxnApplied]
+	TxnRead             Topic[TxnRead]
 	Deleted             Topic[Deleted]
 	WriteReplied        Topic[WriteReplied]
 	WriteNotExecuted    Topic[WriteNotExecuted]
@@ -49,6 +50,12 @@ type TxnApplied struct {
 	// SafePoint is the region's GC safe point. The outcomes of older transactions may have been
 	// discarded.
 	SafePoint uint64
+}
+
+// TxnRead reports the request and response of a transactional read that a store has served.
+type TxnRead struct {
+	Store             world.NodeID
+	Request, Response proto.Message
 }
 
 // Deleted reports that an entry deleted the keys in [Start, End). An empty End means no upper

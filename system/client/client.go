@@ -28,6 +28,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"ordeal/internal/proto/kvrpcpb"
@@ -77,6 +78,8 @@ type Client struct {
 	// idle holds the unused sessions. slots is a semaphore with one element per session in use.
 	idle  chan *session
 	slots chan struct{}
+	// releasing is read-locked while a committed transaction releases its locks in the background.
+	releasing sync.RWMutex
 }
 
 // session runs one call at a time and has its own region cache.
@@ -106,11 +109,31 @@ func New(pdMembers []string, o Options) (*Client, error) {
 	}, nil
 }
 
-// Close closes all connections, which aborts the calls in progress.
-func (c *Client) Close() error { return c.net.Close() }
+// Close closes all connections, which aborts the calls in progress. It first waits up to a second
+// for committed transactions to release their locks.
+func (c *Client) Close() error {
+	c.releasing.Lock()
+	defer c.releasing.Unlock()
+	return c.net.Close()
+}
 
 // do runs f with exclusive use of a session.
 func (c *Client) do(ctx context.Context, f func(*kvclient.Client) error) error {
+	s, err := c.doAndKeep(ctx, f)
+	c.release(s)
+	return err
+}
+
+// release returns a session to the pool. The session may be nil.
+func (c *Client) release(s *session) {
+	if s != nil {
+		c.idle <- s // never blocks: idle and slots have the same capacity
+		<-c.slots
+	}
+}
+
+// doAndKeep is like do, but the caller must release the session.
+func (c *Client) doAndKeep(ctx context.Context, f func(*kvclient.Client) error) (s *session, err error) {
 	if _, own := ctx.Deadline(); !own {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.timeout)
@@ -119,12 +142,16 @@ func (c *Client) do(ctx context.Context, f func(*kvclient.Client) error) error {
 	select {
 	case c.slots <- struct{}{}:
 	case <-ctx.Done():
-		return fmt.Errorf("%w: %w", ErrNotDone, context.Cause(ctx))
+		return nil, fmt.Errorf("%w: %w", ErrNotDone, context.Cause(ctx))
 	}
-	defer func() { <-c.slots }()
+	returned := false
+	defer func() {
+		if !returned { // f has panicked
+			<-c.slots
+		}
+	}()
 	c.net.RefreshMembers()
 	pdMembers, version := c.net.PDMembers()
-	var s *session
 	select {
 	case s = <-c.idle:
 	default:
@@ -135,9 +162,8 @@ func (c *Client) do(ctx context.Context, f func(*kvclient.Client) error) error {
 		s.kv.UsePD(pdMembers)
 		s.pdMembers = version
 	}
-	err := s.run(ctx, f)
-	c.idle <- s // never blocks: idle and slots have the same capacity
-	return err
+	err, returned = s.run(ctx, f), true
+	return s, err
 }
 
 func (s *session) run(ctx context.Context, f func(*kvclient.Client) error) error {

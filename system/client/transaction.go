@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"time"
 
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/system/kvclient"
@@ -18,10 +19,12 @@ type Write struct {
 // the given keys, if any, passes their values to the change function, and atomically applies the
 // writes that the function returns. It returns ErrConflict if a concurrent transaction wrote one of
 // the same keys; the caller may then retry.
+//
+// It uses one-phase or async commit if possible, and releases its locks after it has returned.
 func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Value) []Write) error {
-	return c.do(ctx, func(kv *kvclient.Client) error {
-		t, err := kv.Begin(kvclient.TxnOptions{})
-		if err != nil {
+	var t *kvclient.Txn
+	s, err := c.doAndKeep(ctx, func(kv *kvclient.Client) (err error) {
+		if t, err = kv.Begin(kvclient.TxnOptions{}); err != nil {
 			return err
 		}
 		read, err := t.Get(keys...)
@@ -36,6 +39,23 @@ func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Valu
 			}
 			writes = append(writes, m)
 		}
-		return t.Commit(writes)
+		return t.Decide(writes)
 	})
+	if err != nil || !t.HoldsLocks() {
+		c.release(s)
+		return err
+	}
+	c.releasing.RLock()
+	go func() {
+		defer c.releasing.RUnlock()
+		defer c.release(s)
+		ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+		defer cancel()
+		s.caller.Begin(ctx)
+		t.Release()
+	}()
+	return nil
 }
+
+// releaseTimeout bounds the time that a committed transaction spends releasing its locks.
+const releaseTimeout = time.Second

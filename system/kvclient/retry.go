@@ -68,6 +68,7 @@ var (
 	raftEntryTooLarge     = newCause(giveUp, giveUp, giveUp, giveUp)
 	readIndexNotReady     = newCause(nextPeer, wait, wait, wait)
 	proposalInMergingMode = newCause(wait, wait, wait, wait)
+	maxTSNotSynced        = newCause(wait, wait, wait, wait)
 	diskFull              = newCause(wait, wait, wait, wait)
 	undetermined          = newCause(nextPeer, unknown, unknown, unknown)
 	unknownReason         = newCause(nextPeer, unknown, unknown, unknown) // a region error from a newer protocol version
@@ -149,6 +150,8 @@ func regionCause(e *errorpb.Error, learned bool) *failureCause {
 		return readIndexNotReady
 	case e.GetProposalInMergingMode() != nil:
 		return proposalInMergingMode
+	case e.GetMaxTimestampNotSynced() != nil:
+		return maxTSNotSynced
 	case e.GetDiskFull() != nil:
 		return diskFull
 	default:

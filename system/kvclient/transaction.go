@@ -38,13 +38,35 @@ type Txn struct {
 	forUpdateTS uint64
 	// bypassed are the transactions whose locks reads may ignore, because they commit after readTS.
 	bypassed []uint64
+	// unanswered is set once an attempt of a command has had an unknown outcome.
+	unanswered bool
+	// commitTS is the commit timestamp, and uncommitted holds the keys that are still locked although
+	// the transaction is committed.
+	commitTS    uint64
+	uncommitted [][]byte
 }
+
+// Protocol selects how a transaction commits. A store may decline one-phase and async commit, and the
+// transaction then continues with two phases.
+type Protocol uint8
+
+// The commit protocols.
+const (
+	// OnePhase commits with a single request if all keys are in one region, and is otherwise like Async.
+	OnePhase Protocol = iota
+	// Async commits as soon as all keys are locked. Like OnePhase, it is limited to 256 keys.
+	Async
+	// TwoPhase locks all keys, obtains a timestamp, and commits the primary key.
+	TwoPhase
+)
 
 // TxnOptions configures a transaction.
 type TxnOptions struct {
 	// LockTTL is the minimum lifetime of the transaction's locks if the client crashes. The default
 	// is 3s.
 	LockTTL time.Duration
+	// Protocol is the preferred commit protocol.
+	Protocol Protocol
 	// Crash, if not nil, is called before each request. If it returns true, the transaction
 	// simulates a client crash: it fails with ErrClientCrashed and leaves its locks in place.
 	Crash func() bool
@@ -119,6 +141,7 @@ func (t *Txn) send(keys [][]byte, command bool, build callBuilder) (p regionCall
 		}
 		p.Response, f = t.o.send(e, build(p))
 		t.o.indeterminate = command && f != nil && (t.o.indeterminate || f.cause.actions[write] == unknown)
+		t.unanswered = t.unanswered || t.o.indeterminate
 		return f
 	})
 	return p, rest, err
@@ -267,7 +290,8 @@ func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (resolved, later bool,
 		return false, false, err
 	}
 	status, err := t.checkTxnStatus(l, reader, now)
-	if err != nil || status.GetLockTtl() > 0 || status.GetError() != nil {
+	running := status.GetLockTtl() > 0 || status.GetLockInfo() != nil && status.GetAction() == kvrpcpb.Action_NoAction
+	if err != nil || running || status.GetError() != nil {
 		return false, status.GetAction() == kvrpcpb.Action_MinCommitTSPushed, err
 	}
 	if l.GetLockType() != kvrpcpb.Op_PessimisticLock {
@@ -285,21 +309,66 @@ func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (resolved, later bool,
 // response means that the primary is not locked yet. If that timestamp is latestTS, the transaction
 // is rolled back permanently even if it holds only pessimistic locks. Otherwise the transaction may
 // acquire its pessimistic locks again.
-func (t *Txn) checkTxnStatus(l *kvrpcpb.LockInfo, reader, now uint64) (status *kvrpcpb.CheckTxnStatusResponse, err error) {
-	err = t.sendCommand([][]byte{l.GetPrimaryLock()}, func(p regionCall) wire.Call {
-		return &kvrpcpb.CheckTxnStatusRequest{
-			Context: p.ctx, PrimaryKey: l.GetPrimaryLock(), LockTs: l.GetLockVersion(), CallerStartTs: reader, CurrentTs: now,
-			RollbackIfNotExist:       l.GetLockVersion()>>logicalBits+l.GetLockTtl() < now>>logicalBits,
-			ResolvingPessimisticLock: l.GetLockType() == kvrpcpb.Op_PessimisticLock && now != latestTS,
+func (t *Txn) checkTxnStatus(l *kvrpcpb.LockInfo, reader, now uint64) (*kvrpcpb.CheckTxnStatusResponse, error) {
+	expired := func(l *kvrpcpb.LockInfo) bool {
+		return l.GetLockVersion()>>logicalBits+l.GetLockTtl() < now>>logicalBits
+	}
+	for twoPhase := false; ; twoPhase = true {
+		p, _, err := t.send([][]byte{l.GetPrimaryLock()}, true, func(p regionCall) wire.Call {
+			return &kvrpcpb.CheckTxnStatusRequest{
+				Context: p.ctx, PrimaryKey: l.GetPrimaryLock(), LockTs: l.GetLockVersion(), CallerStartTs: reader, CurrentTs: now,
+				RollbackIfNotExist: expired(l), ForceSyncCommit: twoPhase,
+				ResolvingPessimisticLock: l.GetLockType() == kvrpcpb.Op_PessimisticLock && now != latestTS,
+			}
+		})
+		status := p.GetTxn().GetCheckTxnStatus()
+		if e := status.GetError(); err == nil && e != nil && e.GetTxnNotFound() == nil {
+			err = txnError(e)
 		}
-	}, func(resp proto.Message) error {
-		status = resp.(*kvrpcpb.CheckTxnStatusResponse)
-		if e := status.GetError(); e != nil && e.GetTxnNotFound() == nil {
-			return txnError(e)
+		primary := status.GetLockInfo()
+		if err != nil || twoPhase || !primary.GetUseAsyncCommit() || !expired(primary) {
+			return status, err
 		}
-		return nil
-	})
-	return status, err
+		found, err := t.checkLocks(l.GetLockVersion(), primary.GetSecondaries(), primary.GetMinCommitTs())
+		if err != nil {
+			return nil, err
+		}
+		if !found.twoPhase {
+			return &kvrpcpb.CheckTxnStatusResponse{CommitVersion: found.commit}, t.resolveLocks(l.GetLockVersion(), found.commit, [][]byte{primary.GetKey()})
+		}
+	}
+}
+
+// lockState is the state of a transaction that tried one-phase or async commit, as its keys show it.
+type lockState struct {
+	// twoPhase is set if all keys are locked, but a store has declined. The primary then decides.
+	twoPhase bool
+	// commit is otherwise the commit timestamp, or 0 if the transaction is rolled back.
+	commit uint64
+	// ended is set if a key has recorded the outcome. collected is set if a transaction that seems
+	// rolled back may have committed long ago.
+	ended, collected bool
+}
+
+// checkLocks decides a transaction that has locked all but the given keys. least is the lower bound on
+// its commit timestamp that those other locks have set.
+func (t *Txn) checkLocks(start uint64, keys [][]byte, least uint64) (found lockState, err error) {
+	for found.commit = least; len(keys) > 0; {
+		var p regionCall
+		if p, keys, err = t.send(keys, true, func(p regionCall) wire.Call {
+			return &kvrpcpb.CheckSecondaryLocksRequest{Context: p.ctx, StartVersion: start, Keys: p.keys}
+		}); err != nil {
+			return found, err
+		}
+		resp := p.GetTxn().GetCheckSecondaryLocks()
+		if len(resp.GetLocks()) == 0 {
+			return lockState{commit: resp.GetCommitTs(), ended: true, collected: resp.GetError() != nil}, nil
+		}
+		for _, l := range resp.GetLocks() {
+			found.twoPhase, found.commit = found.twoPhase || !l.GetUseAsyncCommit(), max(found.commit, l.GetMinCommitTs())
+		}
+	}
+	return found, nil
 }
 
 // resolveLocks commits a transaction's locks on keys at the given commit timestamp, or rolls them

@@ -1,6 +1,7 @@
 package kvclient
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,12 +22,12 @@ func (t *Txn) Lock(keys ...[]byte) error {
 	if t.forUpdateTS, err = t.timestamp(); err != nil {
 		return notCommitted(err)
 	}
-	err = t.write(keys, func(p regionCall) wire.Call {
+	_, err = t.write(keys, func(p regionCall) wire.Call {
 		return &kvrpcpb.PessimisticLockRequest{
 			Context: p.ctx, Mutations: mutations(kvrpcpb.Op_PessimisticLock, p.keys), PrimaryLock: t.primary, StartVersion: t.startTS,
 			LockTtl: t.ttl(), ForUpdateTs: t.forUpdateTS, MinCommitTs: t.forUpdateTS + 1,
 		}
-	}, func() (err error) {
+	}, nil, func() (err error) {
 		t.forUpdateTS, err = t.timestamp()
 		return err
 	})
@@ -43,51 +44,73 @@ func mutations(op kvrpcpb.Op, keys [][]byte) []*kvrpcpb.Mutation {
 func (t *Txn) ttl() uint64 { return uint64(t.opts.LockTTL / time.Millisecond) }
 
 // write sends a command that locks keys, waiting for other transactions' locks. On a write
-// conflict, it calls onConflict and retries, unless onConflict is nil.
-func (t *Txn) write(keys [][]byte, build callBuilder, onConflict func() error) error {
+// conflict, it calls onConflict and retries, unless onConflict is nil. It passes each
+// successful response to onLocked, if not nil, and returns the keys that may not be locked.
+func (t *Txn) write(keys [][]byte, build callBuilder, onLocked func(regionCall), onConflict func() error) ([][]byte, error) {
 	holdsLocks := t.forUpdateTS != 0
 	for tries := 0; len(keys) > 0; {
 		var keyErrs []*kvrpcpb.KeyError
 		p, rest, err := t.send(keys, true, build)
 		if err != nil {
-			return err
+			return keys, err
 		}
 		if keyErrs = p.GetTxn().GetPrewrite().GetErrors(); keyErrs == nil {
 			keyErrs = p.GetTxn().GetPessimisticLock().GetErrors()
 		}
 		if len(keyErrs) == 0 {
-			keys, holdsLocks = rest, true
+			if keys, holdsLocks = rest, true; onLocked != nil {
+				onLocked(p)
+			}
 			continue
 		}
 		if holdsLocks {
 			tries++
 		}
 		if tries == lockTriesMax {
-			return txnError(keyErrs[0])
+			return keys, txnError(keyErrs[0])
 		}
 		switch {
 		case keyErrs[0].GetLocked() != nil:
 			resolved, _, err := t.resolve(keyErrs[0].GetLocked(), 0)
 			if err != nil {
-				return err
+				return keys, err
 			}
 			if !resolved {
 				t.o.c.p.Sleep(lockPollInterval)
 			}
 		case keyErrs[0].GetConflict() != nil && onConflict != nil:
 			if err := onConflict(); err != nil {
-				return err
+				return keys, err
 			}
 		default:
-			return txnError(keyErrs[0])
+			return keys, txnError(keyErrs[0])
 		}
 	}
-	return nil
+	return nil, nil
 }
 
 // Commit atomically applies writes. ErrOutcomeUnknown means that the transaction may have
 // committed; any other error means that nothing was written.
 func (t *Txn) Commit(writes []*kvrpcpb.Mutation) error {
+	err := t.Decide(writes)
+	t.Release()
+	return err
+}
+
+// HoldsLocks reports whether Decide has committed the transaction and left locks for Release.
+func (t *Txn) HoldsLocks() bool { return len(t.uncommitted) > 0 }
+
+// Release commits the locks that Decide has left. If it fails, or is never called, other transactions
+// resolve those locks, but may first have to wait for them to expire.
+func (t *Txn) Release() {
+	t.extendDeadline()
+	_ = t.commitAt(t.commitTS, t.uncommitted)
+	t.uncommitted = nil
+}
+
+// Decide is like Commit, but returns as soon as the outcome is certain. The caller should then call
+// Release.
+func (t *Txn) Decide(writes []*kvrpcpb.Mutation) error {
 	byKey := map[string]*kvrpcpb.Mutation{}
 	for _, m := range slices.Concat(mutations(kvrpcpb.Op_Lock, t.locked), writes) {
 		byKey[string(m.GetKey())] = m
@@ -104,35 +127,86 @@ func (t *Txn) Commit(writes []*kvrpcpb.Mutation) error {
 	t.primary = keys[0]
 	// TiKV's clients lock in any order, so the protocol must work even if the primary is last
 	slices.Reverse(keys)
-	err := t.write(keys, func(p regionCall) wire.Call {
+	found, err := t.prewrite(keys, byKey)
+	if err == nil && found.twoPhase {
+		keys = keys[:len(keys)-1]
+		t.commitTS, err = t.commitPrimary(found.commit)
+	} else if err == nil && t.commitTS != 0 {
+		keys = nil // committed in one phase
+	} else {
+		t.commitTS = found.commit
+	}
+	if err == nil {
+		t.uncommitted = keys
+	}
+	return err
+}
+
+const (
+	// An async commit has at most asyncKeysMax keys, of asyncKeyBytesMax bytes in total, because its
+	// primary lock lists them. TiKV's client has the same limits.
+	asyncKeysMax, asyncKeyBytesMax = 256, 4 << 10
+	// commitAheadMax bounds how far ahead of PD's time a store may choose a commit timestamp.
+	commitAheadMax = 2 * time.Second
+)
+
+// prewrite locks keys, the last of which is the primary. It sets commitTS after a one-phase commit. If
+// it fails, it rolls the transaction back, unless the error is ErrOutcomeUnknown.
+func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found lockState, err error) {
+	found.twoPhase = t.opts.Protocol == TwoPhase || len(keys) > asyncKeysMax || xslices.Sum(keys, func(k []byte) int { return len(k) }) > asyncKeyBytesMax
+	onePhase, mayCommit := t.opts.Protocol == OnePhase && !found.twoPhase, !found.twoPhase
+	t.unanswered = false
+	rest, err := t.write(keys, func(p regionCall) wire.Call {
+		onePhase = onePhase && len(p.keys) == len(keys)
 		req := &kvrpcpb.PrewriteRequest{Context: p.ctx, PrimaryLock: t.primary, StartVersion: t.startTS, LockTtl: t.ttl(),
-			MinCommitTs: max(t.startTS, t.forUpdateTS) + 1, ForUpdateTs: t.forUpdateTS}
+			MinCommitTs: max(t.readTS, t.forUpdateTS) + 1, ForUpdateTs: t.forUpdateTS, TryOnePc: onePhase, UseAsyncCommit: !found.twoPhase && !onePhase}
+		if !found.twoPhase {
+			req.MaxCommitTs = t.startTS + uint64((t.o.c.p.Now().Sub(t.o.start)+commitAheadMax)/time.Millisecond)<<logicalBits
+		}
+		if req.UseAsyncCommit && bytes.Equal(p.keys[len(p.keys)-1], t.primary) {
+			req.Secondaries = keys[:len(keys)-1]
+		}
 		for _, k := range p.keys {
 			if req.Mutations = append(req.Mutations, byKey[string(k)]); t.forUpdateTS != 0 {
 				req.PessimisticActions = append(req.PessimisticActions, kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK)
 			}
 		}
 		return req
+	}, func(p regionCall) {
+		resp := p.GetTxn().GetPrewrite()
+		t.commitTS, found.commit = resp.GetOnePcCommitTs(), max(found.commit, resp.GetMinCommitTs())
+		found.twoPhase = t.commitTS == 0 && (found.twoPhase || resp.GetMinCommitTs() == 0)
 	}, nil)
-	if err != nil {
-		return t.rollback(err, keys)
+	if err == nil || !mayCommit || !t.unanswered || errors.Is(err, ErrConflict) {
+		return found, t.rollback(err, keys)
 	}
-	at, err := t.commitPrimary()
-	if err == nil && len(keys) > 1 {
-		// The transaction is committed even if this fails. Readers resolve the secondary locks from
-		// the primary.
-		_ = t.commitAt(at, keys[:len(keys)-1])
+	// An attempt without a response may have completed the transaction, or may still do so.
+	t.extendDeadline()
+	state, checkErr := t.checkLocks(t.startTS, rest, found.commit)
+	switch {
+	case checkErr != nil || state.collected:
+		return found, fmt.Errorf("%w: %s", ErrOutcomeUnknown, err.Error())
+	case state.ended && state.commit == 0:
+		return found, t.rollback(err, keys)
 	}
-	return err
+	state.twoPhase = state.twoPhase || found.twoPhase && !state.ended
+	return state, nil
+}
+
+// extendDeadline allows one more call, even past the deadline. Other transactions would otherwise have
+// to wait for the locks to expire.
+func (t *Txn) extendDeadline() {
+	t.o.deadline = max(t.o.deadline, t.o.c.p.Now().Add(t.o.c.opts.CallTimeout))
 }
 
 // commitPrimary commits the primary key, which is the transaction's commit point, and returns the
-// commit timestamp.
-func (t *Txn) commitPrimary() (at uint64, err error) {
+// commit timestamp, which is no lower than least.
+func (t *Txn) commitPrimary(least uint64) (at uint64, err error) {
 	for {
 		if at, err = t.timestamp(); err != nil {
 			return 0, notCommitted(err)
 		}
+		at = max(at, least)
 		err = t.commitAt(at, [][]byte{t.primary})
 		if !errors.Is(err, errCommitTSExpired) {
 			return at, err
@@ -163,9 +237,7 @@ func (t *Txn) rollback(err error, keys [][]byte) error {
 	if err == nil || errors.Is(err, ErrClientCrashed) {
 		return err
 	}
-	// If the rollback fails, other transactions must wait for the locks to expire, so allow it some
-	// time even past the deadline.
-	t.o.deadline = max(t.o.deadline, t.o.c.p.Now().Add(t.o.c.opts.CallTimeout))
+	t.extendDeadline()
 	_ = t.sendCommand(keys, func(p regionCall) wire.Call {
 		return &kvrpcpb.BatchRollbackRequest{Context: p.ctx, StartVersion: t.startTS, Keys: p.keys}
 	}, nil)

@@ -56,6 +56,10 @@ func (o *op) timestamp() (uint64, error) {
 	return uint64(got.GetTimestamp().GetPhysical())<<logicalBits + uint64(got.GetTimestamp().GetLogical()), err
 }
 
+// Latest returns a read-only transaction that reads the latest committed versions, and needs no
+// timestamp from PD. Each key is linearizable by itself, but the reads are not from one snapshot.
+func (c *Client) Latest() *Txn { return &Txn{o: c.newOp(read, "read", nil), readTS: latestTS} }
+
 // Get returns the value of key. found is false if the key does not exist.
 func (t *TxnClient) Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt, err error) {
 	x, err := t.c.Begin(TxnOptions{})

@@ -21,6 +21,25 @@ func IsRead(req proto.Message) bool {
 	return false
 }
 
+// ReadTimestamp returns the timestamp at which req reads, so that no later commit may be at or below
+// it. It returns 0 if there is none, as for a read of the latest version.
+func ReadTimestamp(req proto.Message) (ts uint64) {
+	switch r := req.(type) {
+	case interface{ GetVersion() uint64 }:
+		ts = r.GetVersion()
+	case *kvrpcpb.ScanLockRequest: // garbage collection relies on having seen all earlier commits
+		ts = r.GetMaxVersion()
+	case *kvrpcpb.PrewriteRequest:
+		if slices.ContainsFunc(r.GetMutations(), func(m *kvrpcpb.Mutation) bool { return m.GetOp() == kvrpcpb.Op_CheckNotExists }) {
+			ts = r.GetStartVersion()
+		}
+	}
+	if ts == latestTS {
+		return 0
+	}
+	return ts
+}
+
 // Keys returns the unencoded keys of a request, all of which must be in the region. Range bounds
 // are not included.
 func Keys(req proto.Message) [][]byte {
@@ -78,7 +97,7 @@ func Check(req proto.Message) error {
 		}
 		for _, m := range r.GetMutations() {
 			if !slices.Contains(prewriteOps, m.GetOp()) {
-				return fmt.Errorf("prewrite: unsupported mutation type %d", m.GetOp())
+				return fmt.Errorf("prewrite: mutation type %d is not implemented, as for shared locks; see docs/wire.md", m.GetOp())
 			}
 			if err := region.CheckValue(m.GetValue()); err != nil {
 				return err
@@ -88,12 +107,12 @@ func Check(req proto.Message) error {
 	case *kvrpcpb.PessimisticLockRequest:
 		for _, m := range r.GetMutations() {
 			if m.GetOp() != kvrpcpb.Op_PessimisticLock {
-				return fmt.Errorf("pessimistic lock: unsupported lock type %d", m.GetOp())
+				return fmt.Errorf("pessimistic lock: lock type %d is not implemented, as for shared locks; see docs/wire.md", m.GetOp())
 			}
 		}
 	case *kvrpcpb.GetRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.PessimisticRollbackRequest,
 		*kvrpcpb.CommitRequest, *kvrpcpb.BatchRollbackRequest, *kvrpcpb.CheckTxnStatusRequest, *kvrpcpb.TxnHeartBeatRequest,
-		*kvrpcpb.ResolveLockRequest:
+		*kvrpcpb.ResolveLockRequest, *kvrpcpb.CheckSecondaryLocksRequest:
 	default:
 		return fmt.Errorf("%T is not a transactional request", req)
 	}

@@ -6,6 +6,11 @@
 // commits the others. The primary determines the outcome: a client that encounters a lock left by a
 // failed client checks the status of the primary and resolves the lock accordingly.
 //
+// With async commit, a transaction is committed once all of its keys are locked. Each lock holds a
+// lower bound, chosen by its store, and the highest bound is the commit timestamp. With one-phase
+// commit, a single prewrite commits all keys. A store may decline both, and the client then continues
+// with two phases.
+//
 // # Data layout
 //
 // Keys use an order-preserving encoding that keeps the records of a key adjacent. With E(k) as the

@@ -36,6 +36,8 @@ func Execute(data Reader, req proto.Message) (proto.Message, []*ordealpb.Op, err
 		resp = c.batchRollback(r)
 	case *kvrpcpb.CheckTxnStatusRequest:
 		resp = c.checkTxnStatus(r)
+	case *kvrpcpb.CheckSecondaryLocksRequest:
+		resp = c.checkSecondaryLocks(r)
 	case *kvrpcpb.TxnHeartBeatRequest:
 		resp = c.heartbeat(r)
 	case *kvrpcpb.ResolveLockRequest:

@@ -71,7 +71,7 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 func (c *command) checkPessimisticLock(r record, req *kvrpcpb.PessimisticLockRequest, m *kvrpcpb.Mutation) *kvrpcpb.KeyError {
 	start := req.GetStartVersion()
 	switch _, ended := c.loadOutcome(r, start); {
-	case ended || r.isLockedBy(start) && r.Lock.GetLockType() != kvrpcpb.Op_PessimisticLock:
+	case ended || r.isPrewrittenBy(start):
 		return &kvrpcpb.KeyError{Abort: fmt.Sprintf("pessimistic lock: transaction %d is already prewritten or finished", start)}
 	case r.Lock != nil && !r.isLockedBy(start):
 		return r.lockedError()

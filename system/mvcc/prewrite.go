@@ -1,59 +1,128 @@
 package mvcc
 
 import (
+	"bytes"
 	"fmt"
-	"slices"
 
 	"ordeal/internal/proto/kvrpcpb"
 )
 
-// prewrite atomically locks the given keys.
+// prewrite atomically locks the given keys, or commits them if the request is for a one-phase commit.
 //
-// Clients may request one-phase or async commit. The response has no min_commit_ts, which makes
-// them fall back to two-phase commit.
+// For one-phase and async commit, the store chooses the commit timestamp. The request's min_commit_ts
+// must then exceed every read of its keys; see ChooseAbove.
 func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteResponse {
-	resp := &kvrpcpb.PrewriteResponse{}
+	start := req.GetStartVersion()
+	var errs, assertions []*kvrpcpb.KeyError
+	var fresh []record
+	// commit is the timestamp for the fresh locks, and least the bound that earlier locks have set.
+	commit, least := max(req.GetMinCommitTs(), start+1, req.GetForUpdateTs()+1), start+1
+	onePhase, async := req.GetTryOnePc(), req.GetUseAsyncCommit()
 	for i, m := range req.GetMutations() {
-		r, action := c.load(m.GetKey()), kvrpcpb.PrewriteRequest_DO_CONSTRAINT_CHECK
-		if req.GetForUpdateTs() != 0 {
-			action = req.GetPessimisticActions()[i]
-		}
-		old := r.Lock
-		if !r.isLockedBy(req.GetStartVersion()) {
-			old = nil
-		} else if old.GetLockType() != kvrpcpb.Op_PessimisticLock {
-			continue // duplicate request
-		}
-		if why := c.checkPrewrite(r, req, i, action); why != nil {
-			resp.Errors = append(resp.Errors, why)
+		r := c.load(m.GetKey())
+		if r.isPrewrittenBy(start) { // duplicate request
+			onePhase, async, least = false, async && r.Lock.GetUseAsyncCommit(), max(least, r.Lock.GetMinCommitTs())
 			continue
 		}
-		if m.GetOp() == kvrpcpb.Op_CheckNotExists {
-			continue
+		committedAt, ended := c.loadOutcome(r, start)
+		if committedAt != 0 { // duplicate request, whose client may not know that it has committed
+			return prewriteResponse(req, true, true, committedAt)
 		}
-		kind := m.GetOp()
-		if kind == kvrpcpb.Op_Insert {
-			kind = kvrpcpb.Op_Put
+		switch why := c.checkPrewrite(r, req, i, ended); {
+		case why.GetAssertionFailed() != nil:
+			assertions = append(assertions, why)
+		case why != nil:
+			errs = append(errs, why)
+		case m.GetOp() != kvrpcpb.Op_CheckNotExists:
+			r.Lock, r.Value = newLock(req, m, r.Lock), m.GetValue()
+			fresh, commit = append(fresh, r), max(commit, r.Lock.MinCommitTs, r.CommitTs+1)
 		}
-		if r.Value, r.ValueApart = m.GetValue(), len(m.GetValue()) > shortValueMax; r.ValueApart {
-			c.put(timestampedKey(r.encoded, recordValue, req.GetStartVersion()), r.Value)
-			r.Value = nil
-		}
-		r.Lock = &kvrpcpb.LockInfo{
-			PrimaryLock: req.GetPrimaryLock(), LockVersion: req.GetStartVersion(),
-			LockTtl: max(req.GetLockTtl(), old.GetLockTtl()), MinCommitTs: max(req.GetMinCommitTs(), old.GetMinCommitTs()),
-			TxnSize: req.GetTxnSize(), LockType: kind, LockForUpdateTs: req.GetForUpdateTs(),
-		}
-		c.save(r)
-	}
-	if len(resp.GetErrors()) > 0 {
-		c.writes = nil
 	}
 	// An assertion on one key may fail only because the lock on another was lost, so other errors
 	// take precedence.
-	failed := func(e *kvrpcpb.KeyError) bool { return e.GetAssertionFailed() != nil }
-	if others := slices.DeleteFunc(slices.Clone(resp.GetErrors()), failed); len(others) > 0 {
-		resp.Errors = others
+	if errs == nil {
+		errs = assertions
+	}
+	if errs != nil {
+		return &kvrpcpb.PrewriteResponse{Errors: errs}
+	}
+	if len(fresh) > 0 {
+		allowed := req.GetMaxCommitTs() == 0 || commit <= req.GetMaxCommitTs()
+		onePhase, async, least = onePhase && allowed, async && allowed, max(least, commit)
+	}
+	for _, r := range fresh {
+		if onePhase {
+			c.finishTxn(r, start, commit) // a long value stays in the version, since nothing copies it
+			continue
+		}
+		if async {
+			if r.Lock.UseAsyncCommit, r.Lock.MinCommitTs = true, commit; bytes.Equal(r.key, req.GetPrimaryLock()) {
+				r.Lock.Secondaries = req.GetSecondaries()
+			}
+		}
+		if r.ValueApart = len(r.Value) > shortValueMax; r.ValueApart {
+			c.put(timestampedKey(r.encoded, recordValue, start), r.Value)
+			r.Value = nil
+		}
+		c.save(r)
+	}
+	return prewriteResponse(req, onePhase, async, least)
+}
+
+// prewriteResponse returns the response to a successful prewrite. It grants a protocol only if the
+// client has requested it.
+func prewriteResponse(req *kvrpcpb.PrewriteRequest, onePhase, async bool, ts uint64) *kvrpcpb.PrewriteResponse {
+	switch {
+	case onePhase && req.GetTryOnePc():
+		return &kvrpcpb.PrewriteResponse{OnePcCommitTs: ts}
+	case async && req.GetUseAsyncCommit():
+		return &kvrpcpb.PrewriteResponse{MinCommitTs: ts}
+	}
+	return &kvrpcpb.PrewriteResponse{}
+}
+
+// ChooseAbove prepares a prewrite for Execute, so that a commit timestamp chosen by the store exceeds
+// maxTS. If maxTS is 0, the store declines to choose one, and the client commits in two phases.
+func ChooseAbove(req *kvrpcpb.PrewriteRequest, maxTS uint64) {
+	if maxTS == 0 {
+		req.MaxCommitTs = 1
+	} else {
+		req.MinCommitTs = max(req.GetMinCommitTs(), maxTS+1)
+	}
+}
+
+// newLock returns the lock for a mutation. old is the transaction's pessimistic lock, or nil.
+func newLock(req *kvrpcpb.PrewriteRequest, m *kvrpcpb.Mutation, old *kvrpcpb.LockInfo) *kvrpcpb.LockInfo {
+	kind := m.GetOp()
+	if kind == kvrpcpb.Op_Insert {
+		kind = kvrpcpb.Op_Put
+	}
+	return &kvrpcpb.LockInfo{
+		PrimaryLock: req.GetPrimaryLock(), LockVersion: req.GetStartVersion(),
+		LockTtl: max(req.GetLockTtl(), old.GetLockTtl()), MinCommitTs: max(req.GetMinCommitTs(), old.GetMinCommitTs()),
+		TxnSize: req.GetTxnSize(), LockType: kind, LockForUpdateTs: req.GetForUpdateTs(),
+	}
+}
+
+// isPrewrittenBy reports whether a transaction holds a lock that is not pessimistic.
+func (r record) isPrewrittenBy(start uint64) bool {
+	return r.isLockedBy(start) && r.Lock.GetLockType() != kvrpcpb.Op_PessimisticLock
+}
+
+// checkSecondaryLocks returns an async commit's locks on the given keys, or its outcome. If a key is
+// not prewritten, the transaction is rolled back there, so that a delayed prewrite cannot complete it.
+func (c *command) checkSecondaryLocks(req *kvrpcpb.CheckSecondaryLocksRequest) *kvrpcpb.CheckSecondaryLocksResponse {
+	resp, start := &kvrpcpb.CheckSecondaryLocksResponse{}, req.GetStartVersion()
+	for _, key := range req.GetKeys() {
+		r := c.load(key)
+		if !r.isPrewrittenBy(start) {
+			commit, ended := c.loadOutcome(r, start)
+			if !ended {
+				c.finishTxn(r, start, 0)
+			}
+			return &kvrpcpb.CheckSecondaryLocksResponse{CommitTs: commit}
+		}
+		resp.Locks = append(resp.Locks, r.lockInfo())
 	}
 	return resp
 }
@@ -66,9 +135,11 @@ func lockNotFoundError(start uint64) *kvrpcpb.KeyError {
 
 // checkPrewrite returns the error that prevents a transaction from prewriting a mutation, or nil. The
 // transaction may hold a pessimistic lock on the key.
-func (c *command) checkPrewrite(r record, req *kvrpcpb.PrewriteRequest, mutation int,
-	action kvrpcpb.PrewriteRequest_PessimisticAction) *kvrpcpb.KeyError {
-	start, m := req.GetStartVersion(), req.GetMutations()[mutation]
+func (c *command) checkPrewrite(r record, req *kvrpcpb.PrewriteRequest, mutation int, rolledBack bool) *kvrpcpb.KeyError {
+	start, m, action := req.GetStartVersion(), req.GetMutations()[mutation], kvrpcpb.PrewriteRequest_DO_CONSTRAINT_CHECK
+	if req.GetForUpdateTs() != 0 {
+		action = req.GetPessimisticActions()[mutation]
+	}
 	for _, want := range req.GetForUpdateTsConstraints() {
 		if int(want.GetIndex()) == mutation && (!r.isLockedBy(start) || r.Lock.GetLockForUpdateTs() != want.GetExpectedForUpdateTs()) {
 			return lockNotFoundError(start) // another transaction may have committed between the two locks
@@ -91,7 +162,7 @@ func (c *command) checkPrewrite(r record, req *kvrpcpb.PrewriteRequest, mutation
 		if action == kvrpcpb.PrewriteRequest_DO_CONSTRAINT_CHECK && r.CommitTs > start {
 			return r.writeConflictError(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_Optimistic)
 		}
-		if _, ok := c.loadOutcome(r, start); ok {
+		if rolledBack {
 			return r.writeConflictError(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_SelfRolledBack)
 		}
 	}
@@ -140,6 +211,10 @@ func (c *command) checkTxnStatus(req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.Ch
 		}}
 	}
 	lock := r.lockInfo()
+	if lock.GetUseAsyncCommit() && !req.GetForceSyncCommit() {
+		// The transaction may be committed already, which only its other keys can show.
+		return &kvrpcpb.CheckTxnStatusResponse{LockTtl: lock.GetLockTtl(), LockInfo: lock}
+	}
 	if physicalMillis(start)+lock.GetLockTtl() < physicalMillis(req.GetCurrentTs()) {
 		if req.GetResolvingPessimisticLock() && lock.GetLockType() == kvrpcpb.Op_PessimisticLock {
 			c.unlock(r)

@@ -163,7 +163,7 @@ func (s *snapshotRead) checkLock(r record) (pair *kvrpcpb.KvPair, done bool, err
 	case l == nil, !writes, start > s.ts, l.GetMinCommitTs() > s.ts,
 		s.context.GetIsolationLevel() == kvrpcpb.IsolationLevel_RC,
 		// the transaction commits after this read
-		s.ts == latestTS && bytes.Equal(l.GetPrimaryLock(), r.key),
+		s.ts == latestTS && bytes.Equal(l.GetPrimaryLock(), r.key) && !l.GetUseAsyncCommit(),
 		slices.Contains(s.context.GetResolvedLocks(), start):
 		return nil, false, nil
 	case !slices.Contains(s.context.GetCommittedLocks(), start):

@@ -68,10 +68,8 @@ func (c *caller) batch(req proto.Message) *tikvpb.BatchCommandsResponse_Response
 			all[id] = got.GetResponses()[i]
 		}
 	}
-	// The unsupported call fails on its own. In coprocessor.Response, field 1 is data and field 2
-	// is region_error.
-	refusal := protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType),
-		wire.Marshal(region.Invalid(0, "unsupported call")))
+	// The unsupported call fails on its own. Field 4 of coprocessor.Response is other_error.
+	refusal := protowire.AppendString(protowire.AppendTag(nil, 4, protowire.BytesType), "Ordeal does not implement Coprocessor; see docs/wire.md")
 	require.EqualValues(c, protowire.AppendBytes(protowire.AppendTag(nil, coprocessor, protowire.BytesType), refusal),
 		all[1].ProtoReflect().GetUnknown())
 	return all[2]

@@ -49,6 +49,13 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 	if p.applied.Term != p.group.Term() {
 		return regionError{region.ServerIsBusy("new leader has not yet applied an entry of its term")}
 	}
+	// The scan counts as a read: a lock that it misses must commit after LocksUntil.
+	if ts := c.GetLocksUntil(); ts > p.reads.scanTS {
+		p.reads.scanTS, p.reads.scanIndex = ts, p.observeRead(ts)
+	}
+	if p.applied.Index < p.reads.scanIndex {
+		return regionError{region.ServerIsBusy("earlier prewrites are not yet applied")}
+	}
 	found, next, err := s.findGarbage(p, c)
 	if err != nil {
 		s.quarantines.handleReadError(p, err)

@@ -67,6 +67,11 @@ func txnLogOp(call *tikvpb.BatchCommandsRequest_Request) *ordealpb.Op {
 	return op
 }
 
+// storeChoosesTimestamp reports whether a call requests one-phase or async commit.
+func storeChoosesTimestamp(call *tikvpb.BatchCommandsRequest_Request) bool {
+	return call.GetPrewrite().GetTryOnePc() || call.GetPrewrite().GetUseAsyncCommit()
+}
+
 // applyTxn evaluates a transactional command and applies its writes.
 func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	call := &tikvpb.BatchCommandsRequest_Request{}
@@ -76,6 +81,9 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	inner := wire.Inner(call)
 	if old := mvcc.CheckSafePoint(inner, p.garbage.safePoint); old != nil {
 		return opResult{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, old)}, nil
+	}
+	if storeChoosesTimestamp(call) {
+		mvcc.ChooseAbove(call.GetPrewrite(), op.GetMaxTs())
 	}
 	resp, writes, err := mvcc.Execute(overlayReader{s}, inner)
 	if err != nil {
@@ -88,6 +96,11 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 		resp = &kvrpcpb.CommitResponse{
 			RegionError: region.UndeterminedResult("transaction has finished, and its outcome may have been garbage collected"),
 		}
+	}
+	if r, ok := resp.(*kvrpcpb.CheckSecondaryLocksResponse); ok && len(r.GetLocks()) == 0 && r.GetCommitTs() == 0 &&
+		call.GetCheckSecondaryLocks().GetStartVersion() < p.garbage.safePoint {
+		// This is no region error, because a client that resolves a remaining lock must proceed.
+		r.Error = &kvrpcpb.KeyError{Abort: "the transaction's outcome may have been garbage collected"}
 	}
 	if len(writes) > 0 {
 		p.garbage.lastWriteTurn = s.turns
@@ -121,6 +134,9 @@ func (s *operations) readTxn(p *peer, call *tikvpb.BatchCommandsRequest_Request)
 		Snapshot: engineSnapshot{s.eng}, Start: p.region.GetStartKey(), End: p.region.GetEndKey(), BytesMax: s.cfg.ScanBytesMax,
 		SafePoint: p.garbage.safePoint,
 	}, wire.Inner(call))
+	if err == nil {
+		s.cfg.Events.TxnRead.Publish(event.TxnRead{Store: s.id(), Request: wire.Inner(call), Response: resp})
+	}
 	return &ordealpb.Response{
 		Body: &ordealpb.Response_Txn{Txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, resp)},
 		More: next.More, NextKey: next.Key,

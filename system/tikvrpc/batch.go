@@ -6,7 +6,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
 )
@@ -59,7 +58,7 @@ func (s *Store) StartBatched(ctx context.Context, one *tikvpb.BatchCommandsReque
 		}
 		s.Start(ctx, call, done)
 	default:
-		done(wire.RejectBatchCall(one, region.Invalid(0, "unsupported call")))
+		done(wire.RejectUnimplemented(one))
 	}
 }
 

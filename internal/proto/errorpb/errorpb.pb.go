@@ -750,6 +750,7 @@ type Error struct {
 	RaftEntryTooLarge     *RaftEntryTooLarge     `protobuf:"bytes,9,opt,name=raft_entry_too_large,json=raftEntryTooLarge,proto3" json:"raft_entry_too_large,omitempty"`
 	ReadIndexNotReady     *ReadIndexNotReady     `protobuf:"bytes,11,opt,name=read_index_not_ready,json=readIndexNotReady,proto3" json:"read_index_not_ready,omitempty"`
 	ProposalInMergingMode *ProposalInMergingMode `protobuf:"bytes,12,opt,name=proposal_in_merging_mode,json=proposalInMergingMode,proto3" json:"proposal_in_merging_mode,omitempty"`
+	MaxTimestampNotSynced *MaxTimestampNotSynced `protobuf:"bytes,13,opt,name=max_timestamp_not_synced,json=maxTimestampNotSynced,proto3" json:"max_timestamp_not_synced,omitempty"`
 	RegionNotInitialized  *RegionNotInitialized  `protobuf:"bytes,14,opt,name=region_not_initialized,json=regionNotInitialized,proto3" json:"region_not_initialized,omitempty"`
 	DiskFull              *DiskFull              `protobuf:"bytes,15,opt,name=disk_full,json=diskFull,proto3" json:"disk_full,omitempty"`
 	MismatchPeerId        *MismatchPeerId        `protobuf:"bytes,20,opt,name=mismatch_peer_id,json=mismatchPeerId,proto3" json:"mismatch_peer_id,omitempty"`
@@ -865,6 +866,13 @@ func (x *Error) GetProposalInMergingMode() *ProposalInMergingMode {
 	return nil
 }
 
+func (x *Error) GetMaxTimestampNotSynced() *MaxTimestampNotSynced {
+	if x != nil {
+		return x.MaxTimestampNotSynced
+	}
+	return nil
+}
+
 func (x *Error) GetRegionNotInitialized() *RegionNotInitialized {
 	if x != nil {
 		return x.RegionNotInitialized
@@ -891,6 +899,43 @@ func (x *Error) GetUndeterminedResult() *UndeterminedResult {
 		return x.UndeterminedResult
 	}
 	return nil
+}
+
+// MaxTimestampNotSynced means that a new leader cannot choose commit timestamps yet.
+type MaxTimestampNotSynced struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MaxTimestampNotSynced) Reset() {
+	*x = MaxTimestampNotSynced{}
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MaxTimestampNotSynced) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MaxTimestampNotSynced) ProtoMessage() {}
+
+func (x *MaxTimestampNotSynced) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MaxTimestampNotSynced.ProtoReflect.Descriptor instead.
+func (*MaxTimestampNotSynced) Descriptor() ([]byte, []int) {
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{15}
 }
 
 var File_ordeal_errorpb_errorpb_proto protoreflect.FileDescriptor
@@ -936,7 +981,8 @@ const file_ordeal_errorpb_errorpb_proto_rawDesc = "" +
 	"\x0frequest_peer_id\x18\x01 \x01(\x04R\rrequestPeerId\x12\"\n" +
 	"\rstore_peer_id\x18\x02 \x01(\x04R\vstorePeerId\".\n" +
 	"\x12UndeterminedResult\x12\x18\n" +
-	"\amessage\x18\x01 \x01(\tR\amessage\"\xf6\t\n" +
+	"\amessage\x18\x01 \x01(\tR\amessage\"\xb6\n" +
+	"\n" +
 	"\x05Error\x12\x18\n" +
 	"\amessage\x18\x01 \x01(\tR\amessage\x128\n" +
 	"\n" +
@@ -949,13 +995,15 @@ const file_ordeal_errorpb_errorpb_proto_rawDesc = "" +
 	"\x0fstore_not_match\x18\b \x01(\v2\x1d.ordeal.errorpb.StoreNotMatchR\rstoreNotMatch\x12R\n" +
 	"\x14raft_entry_too_large\x18\t \x01(\v2!.ordeal.errorpb.RaftEntryTooLargeR\x11raftEntryTooLarge\x12R\n" +
 	"\x14read_index_not_ready\x18\v \x01(\v2!.ordeal.errorpb.ReadIndexNotReadyR\x11readIndexNotReady\x12^\n" +
-	"\x18proposal_in_merging_mode\x18\f \x01(\v2%.ordeal.errorpb.ProposalInMergingModeR\x15proposalInMergingMode\x12Z\n" +
+	"\x18proposal_in_merging_mode\x18\f \x01(\v2%.ordeal.errorpb.ProposalInMergingModeR\x15proposalInMergingMode\x12^\n" +
+	"\x18max_timestamp_not_synced\x18\r \x01(\v2%.ordeal.errorpb.MaxTimestampNotSyncedR\x15maxTimestampNotSynced\x12Z\n" +
 	"\x16region_not_initialized\x18\x0e \x01(\v2$.ordeal.errorpb.RegionNotInitializedR\x14regionNotInitialized\x125\n" +
 	"\tdisk_full\x18\x0f \x01(\v2\x18.ordeal.errorpb.DiskFullR\bdiskFull\x12H\n" +
 	"\x10mismatch_peer_id\x18\x14 \x01(\v2\x1e.ordeal.errorpb.MismatchPeerIdR\x0emismatchPeerId\x12S\n" +
 	"\x13undetermined_result\x18\x16 \x01(\v2\".ordeal.errorpb.UndeterminedResultR\x12undeterminedResultJ\x04\b\n" +
-	"\x10\vJ\x04\b\r\x10\x0eJ\x04\b\x10\x10\x14J\x04\b\x15\x10\x16R\x18max_timestamp_not_syncedR\x11data_is_not_readyR\x12RecoveryInProgressR\x13FlashbackInProgressR\x14FlashbackNotPreparedR\n" +
-	"is_witnessR\x18bucket_version_not_matchR\vstale_epochb\x06proto3"
+	"\x10\vJ\x04\b\x10\x10\x14J\x04\b\x15\x10\x16R\x11data_is_not_readyR\x12RecoveryInProgressR\x13FlashbackInProgressR\x14FlashbackNotPreparedR\n" +
+	"is_witnessR\x18bucket_version_not_matchR\vstale_epoch\"\x17\n" +
+	"\x15MaxTimestampNotSyncedb\x06proto3"
 
 var (
 	file_ordeal_errorpb_errorpb_proto_rawDescOnce sync.Once
@@ -969,7 +1017,7 @@ func file_ordeal_errorpb_errorpb_proto_rawDescGZIP() []byte {
 	return file_ordeal_errorpb_errorpb_proto_rawDescData
 }
 
-var file_ordeal_errorpb_errorpb_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_ordeal_errorpb_errorpb_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_ordeal_errorpb_errorpb_proto_goTypes = []any{
 	(*NotLeader)(nil),             // 0: ordeal.errorpb.NotLeader
 	(*DiskFull)(nil),              // 1: ordeal.errorpb.DiskFull
@@ -986,12 +1034,13 @@ var file_ordeal_errorpb_errorpb_proto_goTypes = []any{
 	(*MismatchPeerId)(nil),        // 12: ordeal.errorpb.MismatchPeerId
 	(*UndeterminedResult)(nil),    // 13: ordeal.errorpb.UndeterminedResult
 	(*Error)(nil),                 // 14: ordeal.errorpb.Error
-	(*metapb.Peer)(nil),           // 15: ordeal.metapb.Peer
-	(*metapb.Region)(nil),         // 16: ordeal.metapb.Region
+	(*MaxTimestampNotSynced)(nil), // 15: ordeal.errorpb.MaxTimestampNotSynced
+	(*metapb.Peer)(nil),           // 16: ordeal.metapb.Peer
+	(*metapb.Region)(nil),         // 17: ordeal.metapb.Region
 }
 var file_ordeal_errorpb_errorpb_proto_depIdxs = []int32{
-	15, // 0: ordeal.errorpb.NotLeader.leader:type_name -> ordeal.metapb.Peer
-	16, // 1: ordeal.errorpb.EpochNotMatch.current_regions:type_name -> ordeal.metapb.Region
+	16, // 0: ordeal.errorpb.NotLeader.leader:type_name -> ordeal.metapb.Peer
+	17, // 1: ordeal.errorpb.EpochNotMatch.current_regions:type_name -> ordeal.metapb.Region
 	0,  // 2: ordeal.errorpb.Error.not_leader:type_name -> ordeal.errorpb.NotLeader
 	3,  // 3: ordeal.errorpb.Error.region_not_found:type_name -> ordeal.errorpb.RegionNotFound
 	5,  // 4: ordeal.errorpb.Error.key_not_in_region:type_name -> ordeal.errorpb.KeyNotInRegion
@@ -1002,15 +1051,16 @@ var file_ordeal_errorpb_errorpb_proto_depIdxs = []int32{
 	9,  // 9: ordeal.errorpb.Error.raft_entry_too_large:type_name -> ordeal.errorpb.RaftEntryTooLarge
 	10, // 10: ordeal.errorpb.Error.read_index_not_ready:type_name -> ordeal.errorpb.ReadIndexNotReady
 	11, // 11: ordeal.errorpb.Error.proposal_in_merging_mode:type_name -> ordeal.errorpb.ProposalInMergingMode
-	4,  // 12: ordeal.errorpb.Error.region_not_initialized:type_name -> ordeal.errorpb.RegionNotInitialized
-	1,  // 13: ordeal.errorpb.Error.disk_full:type_name -> ordeal.errorpb.DiskFull
-	12, // 14: ordeal.errorpb.Error.mismatch_peer_id:type_name -> ordeal.errorpb.MismatchPeerId
-	13, // 15: ordeal.errorpb.Error.undetermined_result:type_name -> ordeal.errorpb.UndeterminedResult
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	15, // 12: ordeal.errorpb.Error.max_timestamp_not_synced:type_name -> ordeal.errorpb.MaxTimestampNotSynced
+	4,  // 13: ordeal.errorpb.Error.region_not_initialized:type_name -> ordeal.errorpb.RegionNotInitialized
+	1,  // 14: ordeal.errorpb.Error.disk_full:type_name -> ordeal.errorpb.DiskFull
+	12, // 15: ordeal.errorpb.Error.mismatch_peer_id:type_name -> ordeal.errorpb.MismatchPeerId
+	13, // 16: ordeal.errorpb.Error.undetermined_result:type_name -> ordeal.errorpb.UndeterminedResult
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_errorpb_errorpb_proto_init() }
@@ -1024,7 +1074,7 @@ func file_ordeal_errorpb_errorpb_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_errorpb_errorpb_proto_rawDesc), len(file_ordeal_errorpb_errorpb_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

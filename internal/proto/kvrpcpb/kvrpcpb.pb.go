@@ -2247,8 +2247,12 @@ type LockInfo struct {
 	TxnSize         uint64 `protobuf:"varint,5,opt,name=txn_size,json=txnSize,proto3" json:"txn_size,omitempty"`
 	LockType        Op     `protobuf:"varint,6,opt,name=lock_type,json=lockType,proto3,enum=ordeal.kvrpcpb.Op" json:"lock_type,omitempty"`
 	LockForUpdateTs uint64 `protobuf:"varint,7,opt,name=lock_for_update_ts,json=lockForUpdateTs,proto3" json:"lock_for_update_ts,omitempty"`
+	// Set if the transaction is committed as soon as all of its keys have such a lock.
+	UseAsyncCommit bool `protobuf:"varint,8,opt,name=use_async_commit,json=useAsyncCommit,proto3" json:"use_async_commit,omitempty"`
 	// A lower bound on the transaction's commit_ts.
-	MinCommitTs   uint64 `protobuf:"varint,9,opt,name=min_commit_ts,json=minCommitTs,proto3" json:"min_commit_ts,omitempty"`
+	MinCommitTs uint64 `protobuf:"varint,9,opt,name=min_commit_ts,json=minCommitTs,proto3" json:"min_commit_ts,omitempty"`
+	// The transaction's other keys. Only the primary lock of an async commit has them.
+	Secondaries   [][]byte `protobuf:"bytes,10,rep,name=secondaries,proto3" json:"secondaries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2332,11 +2336,25 @@ func (x *LockInfo) GetLockForUpdateTs() uint64 {
 	return 0
 }
 
+func (x *LockInfo) GetUseAsyncCommit() bool {
+	if x != nil {
+		return x.UseAsyncCommit
+	}
+	return false
+}
+
 func (x *LockInfo) GetMinCommitTs() uint64 {
 	if x != nil {
 		return x.MinCommitTs
 	}
 	return 0
+}
+
+func (x *LockInfo) GetSecondaries() [][]byte {
+	if x != nil {
+		return x.Secondaries
+	}
+	return nil
 }
 
 // Deadlock means that waiting for the lock would create a cycle in the wait-for graph.
@@ -3465,8 +3483,15 @@ type PrewriteRequest struct {
 	PessimisticActions []PrewriteRequest_PessimisticAction `protobuf:"varint,7,rep,packed,name=pessimistic_actions,json=pessimisticActions,proto3,enum=ordeal.kvrpcpb.PrewriteRequest_PessimisticAction" json:"pessimistic_actions,omitempty"`
 	TxnSize            uint64                              `protobuf:"varint,8,opt,name=txn_size,json=txnSize,proto3" json:"txn_size,omitempty"`
 	// Set if the transaction is pessimistic.
-	ForUpdateTs            uint64                                   `protobuf:"varint,9,opt,name=for_update_ts,json=forUpdateTs,proto3" json:"for_update_ts,omitempty"`
-	MinCommitTs            uint64                                   `protobuf:"varint,10,opt,name=min_commit_ts,json=minCommitTs,proto3" json:"min_commit_ts,omitempty"`
+	ForUpdateTs uint64 `protobuf:"varint,9,opt,name=for_update_ts,json=forUpdateTs,proto3" json:"for_update_ts,omitempty"`
+	MinCommitTs uint64 `protobuf:"varint,10,opt,name=min_commit_ts,json=minCommitTs,proto3" json:"min_commit_ts,omitempty"`
+	// Requests async commit. secondaries lists the keys other than the primary.
+	UseAsyncCommit bool     `protobuf:"varint,11,opt,name=use_async_commit,json=useAsyncCommit,proto3" json:"use_async_commit,omitempty"`
+	Secondaries    [][]byte `protobuf:"bytes,12,rep,name=secondaries,proto3" json:"secondaries,omitempty"`
+	// Requests one-phase commit. The request must hold all of the transaction's keys.
+	TryOnePc bool `protobuf:"varint,13,opt,name=try_one_pc,json=tryOnePc,proto3" json:"try_one_pc,omitempty"`
+	// If not 0, the store declines both protocols rather than choose a later commit_ts.
+	MaxCommitTs            uint64                                   `protobuf:"varint,14,opt,name=max_commit_ts,json=maxCommitTs,proto3" json:"max_commit_ts,omitempty"`
 	AssertionLevel         AssertionLevel                           `protobuf:"varint,15,opt,name=assertion_level,json=assertionLevel,proto3,enum=ordeal.kvrpcpb.AssertionLevel" json:"assertion_level,omitempty"`
 	ForUpdateTsConstraints []*PrewriteRequest_ForUpdateTSConstraint `protobuf:"bytes,16,rep,name=for_update_ts_constraints,json=forUpdateTsConstraints,proto3" json:"for_update_ts_constraints,omitempty"`
 	unknownFields          protoimpl.UnknownFields
@@ -3566,6 +3591,34 @@ func (x *PrewriteRequest) GetMinCommitTs() uint64 {
 	return 0
 }
 
+func (x *PrewriteRequest) GetUseAsyncCommit() bool {
+	if x != nil {
+		return x.UseAsyncCommit
+	}
+	return false
+}
+
+func (x *PrewriteRequest) GetSecondaries() [][]byte {
+	if x != nil {
+		return x.Secondaries
+	}
+	return nil
+}
+
+func (x *PrewriteRequest) GetTryOnePc() bool {
+	if x != nil {
+		return x.TryOnePc
+	}
+	return false
+}
+
+func (x *PrewriteRequest) GetMaxCommitTs() uint64 {
+	if x != nil {
+		return x.MaxCommitTs
+	}
+	return 0
+}
+
 func (x *PrewriteRequest) GetAssertionLevel() AssertionLevel {
 	if x != nil {
 		return x.AssertionLevel
@@ -3581,9 +3634,13 @@ func (x *PrewriteRequest) GetForUpdateTsConstraints() []*PrewriteRequest_ForUpda
 }
 
 type PrewriteResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	RegionError   *errorpb.Error         `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	Errors        []*KeyError            `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	RegionError *errorpb.Error         `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
+	Errors      []*KeyError            `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"`
+	// The lower bound on commit_ts for async commit, or 0 if the client must use two phases.
+	MinCommitTs uint64 `protobuf:"varint,3,opt,name=min_commit_ts,json=minCommitTs,proto3" json:"min_commit_ts,omitempty"`
+	// The commit_ts of a one-phase commit, or 0 if the keys were only locked.
+	OnePcCommitTs uint64 `protobuf:"varint,4,opt,name=one_pc_commit_ts,json=onePcCommitTs,proto3" json:"one_pc_commit_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3632,6 +3689,153 @@ func (x *PrewriteResponse) GetErrors() []*KeyError {
 	return nil
 }
 
+func (x *PrewriteResponse) GetMinCommitTs() uint64 {
+	if x != nil {
+		return x.MinCommitTs
+	}
+	return 0
+}
+
+func (x *PrewriteResponse) GetOnePcCommitTs() uint64 {
+	if x != nil {
+		return x.OnePcCommitTs
+	}
+	return 0
+}
+
+// CheckSecondaryLocksRequest determines the state of an async commit at some of its keys. It rolls
+// the transaction back if one of them is not prewritten.
+type CheckSecondaryLocksRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Context       *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
+	Keys          [][]byte               `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	StartVersion  uint64                 `protobuf:"varint,3,opt,name=start_version,json=startVersion,proto3" json:"start_version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckSecondaryLocksRequest) Reset() {
+	*x = CheckSecondaryLocksRequest{}
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckSecondaryLocksRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckSecondaryLocksRequest) ProtoMessage() {}
+
+func (x *CheckSecondaryLocksRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckSecondaryLocksRequest.ProtoReflect.Descriptor instead.
+func (*CheckSecondaryLocksRequest) Descriptor() ([]byte, []int) {
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *CheckSecondaryLocksRequest) GetContext() *Context {
+	if x != nil {
+		return x.Context
+	}
+	return nil
+}
+
+func (x *CheckSecondaryLocksRequest) GetKeys() [][]byte {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *CheckSecondaryLocksRequest) GetStartVersion() uint64 {
+	if x != nil {
+		return x.StartVersion
+	}
+	return 0
+}
+
+type CheckSecondaryLocksResponse struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	RegionError *errorpb.Error         `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
+	// Set if the transaction seems rolled back, but its outcome may have been garbage collected.
+	Error *KeyError `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// One lock per key, or none if the transaction has ended.
+	Locks []*LockInfo `protobuf:"bytes,3,rep,name=locks,proto3" json:"locks,omitempty"`
+	// If the transaction has ended, its commit_ts, or 0 for a rollback.
+	CommitTs      uint64 `protobuf:"varint,4,opt,name=commit_ts,json=commitTs,proto3" json:"commit_ts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckSecondaryLocksResponse) Reset() {
+	*x = CheckSecondaryLocksResponse{}
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckSecondaryLocksResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckSecondaryLocksResponse) ProtoMessage() {}
+
+func (x *CheckSecondaryLocksResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckSecondaryLocksResponse.ProtoReflect.Descriptor instead.
+func (*CheckSecondaryLocksResponse) Descriptor() ([]byte, []int) {
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *CheckSecondaryLocksResponse) GetRegionError() *errorpb.Error {
+	if x != nil {
+		return x.RegionError
+	}
+	return nil
+}
+
+func (x *CheckSecondaryLocksResponse) GetError() *KeyError {
+	if x != nil {
+		return x.Error
+	}
+	return nil
+}
+
+func (x *CheckSecondaryLocksResponse) GetLocks() []*LockInfo {
+	if x != nil {
+		return x.Locks
+	}
+	return nil
+}
+
+func (x *CheckSecondaryLocksResponse) GetCommitTs() uint64 {
+	if x != nil {
+		return x.CommitTs
+	}
+	return 0
+}
+
 // PessimisticLockRequest atomically locks keys before the transaction writes them. It fails if any
 // key was committed after for_update_ts.
 type PessimisticLockRequest struct {
@@ -3656,7 +3860,7 @@ type PessimisticLockRequest struct {
 
 func (x *PessimisticLockRequest) Reset() {
 	*x = PessimisticLockRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[45]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3668,7 +3872,7 @@ func (x *PessimisticLockRequest) String() string {
 func (*PessimisticLockRequest) ProtoMessage() {}
 
 func (x *PessimisticLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[45]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3681,7 +3885,7 @@ func (x *PessimisticLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PessimisticLockRequest.ProtoReflect.Descriptor instead.
 func (*PessimisticLockRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{45}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PessimisticLockRequest) GetContext() *Context {
@@ -3782,7 +3986,7 @@ type PessimisticLockResponse struct {
 
 func (x *PessimisticLockResponse) Reset() {
 	*x = PessimisticLockResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[46]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3794,7 +3998,7 @@ func (x *PessimisticLockResponse) String() string {
 func (*PessimisticLockResponse) ProtoMessage() {}
 
 func (x *PessimisticLockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[46]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3807,7 +4011,7 @@ func (x *PessimisticLockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PessimisticLockResponse.ProtoReflect.Descriptor instead.
 func (*PessimisticLockResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{46}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PessimisticLockResponse) GetRegionError() *errorpb.Error {
@@ -3859,7 +4063,7 @@ type PessimisticLockKeyResult struct {
 
 func (x *PessimisticLockKeyResult) Reset() {
 	*x = PessimisticLockKeyResult{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[47]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3871,7 +4075,7 @@ func (x *PessimisticLockKeyResult) String() string {
 func (*PessimisticLockKeyResult) ProtoMessage() {}
 
 func (x *PessimisticLockKeyResult) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[47]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3884,7 +4088,7 @@ func (x *PessimisticLockKeyResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PessimisticLockKeyResult.ProtoReflect.Descriptor instead.
 func (*PessimisticLockKeyResult) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{47}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PessimisticLockKeyResult) GetType() PessimisticLockKeyResultType {
@@ -3929,7 +4133,7 @@ type PessimisticRollbackRequest struct {
 
 func (x *PessimisticRollbackRequest) Reset() {
 	*x = PessimisticRollbackRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[48]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3941,7 +4145,7 @@ func (x *PessimisticRollbackRequest) String() string {
 func (*PessimisticRollbackRequest) ProtoMessage() {}
 
 func (x *PessimisticRollbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[48]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3954,7 +4158,7 @@ func (x *PessimisticRollbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PessimisticRollbackRequest.ProtoReflect.Descriptor instead.
 func (*PessimisticRollbackRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{48}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *PessimisticRollbackRequest) GetContext() *Context {
@@ -3994,7 +4198,7 @@ type PessimisticRollbackResponse struct {
 
 func (x *PessimisticRollbackResponse) Reset() {
 	*x = PessimisticRollbackResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[49]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4006,7 +4210,7 @@ func (x *PessimisticRollbackResponse) String() string {
 func (*PessimisticRollbackResponse) ProtoMessage() {}
 
 func (x *PessimisticRollbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[49]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4019,7 +4223,7 @@ func (x *PessimisticRollbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PessimisticRollbackResponse.ProtoReflect.Descriptor instead.
 func (*PessimisticRollbackResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{49}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PessimisticRollbackResponse) GetRegionError() *errorpb.Error {
@@ -4041,7 +4245,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[50]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4053,7 +4257,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[50]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4066,7 +4270,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{50}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CommitRequest) GetContext() *Context {
@@ -4108,7 +4312,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[51]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4120,7 +4324,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[51]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4133,7 +4337,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{51}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CommitResponse) GetRegionError() *errorpb.Error {
@@ -4168,7 +4372,7 @@ type BatchRollbackRequest struct {
 
 func (x *BatchRollbackRequest) Reset() {
 	*x = BatchRollbackRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[52]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4180,7 +4384,7 @@ func (x *BatchRollbackRequest) String() string {
 func (*BatchRollbackRequest) ProtoMessage() {}
 
 func (x *BatchRollbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[52]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4193,7 +4397,7 @@ func (x *BatchRollbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRollbackRequest.ProtoReflect.Descriptor instead.
 func (*BatchRollbackRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{52}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *BatchRollbackRequest) GetContext() *Context {
@@ -4227,7 +4431,7 @@ type BatchRollbackResponse struct {
 
 func (x *BatchRollbackResponse) Reset() {
 	*x = BatchRollbackResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[53]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4239,7 +4443,7 @@ func (x *BatchRollbackResponse) String() string {
 func (*BatchRollbackResponse) ProtoMessage() {}
 
 func (x *BatchRollbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[53]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4252,7 +4456,7 @@ func (x *BatchRollbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRollbackResponse.ProtoReflect.Descriptor instead.
 func (*BatchRollbackResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{53}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *BatchRollbackResponse) GetRegionError() *errorpb.Error {
@@ -4272,22 +4476,24 @@ func (x *BatchRollbackResponse) GetError() *KeyError {
 // CheckTxnStatusRequest queries a transaction's status, and rolls it back if its lock has expired
 // at current_ts.
 type CheckTxnStatusRequest struct {
-	state                    protoimpl.MessageState `protogen:"open.v1"`
-	Context                  *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
-	PrimaryKey               []byte                 `protobuf:"bytes,2,opt,name=primary_key,json=primaryKey,proto3" json:"primary_key,omitempty"`
-	LockTs                   uint64                 `protobuf:"varint,3,opt,name=lock_ts,json=lockTs,proto3" json:"lock_ts,omitempty"`
-	CallerStartTs            uint64                 `protobuf:"varint,4,opt,name=caller_start_ts,json=callerStartTs,proto3" json:"caller_start_ts,omitempty"`
-	CurrentTs                uint64                 `protobuf:"varint,5,opt,name=current_ts,json=currentTs,proto3" json:"current_ts,omitempty"`
-	RollbackIfNotExist       bool                   `protobuf:"varint,6,opt,name=rollback_if_not_exist,json=rollbackIfNotExist,proto3" json:"rollback_if_not_exist,omitempty"`
-	ResolvingPessimisticLock bool                   `protobuf:"varint,8,opt,name=resolving_pessimistic_lock,json=resolvingPessimisticLock,proto3" json:"resolving_pessimistic_lock,omitempty"`
-	VerifyIsPrimary          bool                   `protobuf:"varint,9,opt,name=verify_is_primary,json=verifyIsPrimary,proto3" json:"verify_is_primary,omitempty"`
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Context            *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
+	PrimaryKey         []byte                 `protobuf:"bytes,2,opt,name=primary_key,json=primaryKey,proto3" json:"primary_key,omitempty"`
+	LockTs             uint64                 `protobuf:"varint,3,opt,name=lock_ts,json=lockTs,proto3" json:"lock_ts,omitempty"`
+	CallerStartTs      uint64                 `protobuf:"varint,4,opt,name=caller_start_ts,json=callerStartTs,proto3" json:"caller_start_ts,omitempty"`
+	CurrentTs          uint64                 `protobuf:"varint,5,opt,name=current_ts,json=currentTs,proto3" json:"current_ts,omitempty"`
+	RollbackIfNotExist bool                   `protobuf:"varint,6,opt,name=rollback_if_not_exist,json=rollbackIfNotExist,proto3" json:"rollback_if_not_exist,omitempty"`
+	// Treats an async commit like a two-phase commit, to which it has fallen back.
+	ForceSyncCommit          bool `protobuf:"varint,7,opt,name=force_sync_commit,json=forceSyncCommit,proto3" json:"force_sync_commit,omitempty"`
+	ResolvingPessimisticLock bool `protobuf:"varint,8,opt,name=resolving_pessimistic_lock,json=resolvingPessimisticLock,proto3" json:"resolving_pessimistic_lock,omitempty"`
+	VerifyIsPrimary          bool `protobuf:"varint,9,opt,name=verify_is_primary,json=verifyIsPrimary,proto3" json:"verify_is_primary,omitempty"`
 	unknownFields            protoimpl.UnknownFields
 	sizeCache                protoimpl.SizeCache
 }
 
 func (x *CheckTxnStatusRequest) Reset() {
 	*x = CheckTxnStatusRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[54]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4299,7 +4505,7 @@ func (x *CheckTxnStatusRequest) String() string {
 func (*CheckTxnStatusRequest) ProtoMessage() {}
 
 func (x *CheckTxnStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[54]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4312,7 +4518,7 @@ func (x *CheckTxnStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckTxnStatusRequest.ProtoReflect.Descriptor instead.
 func (*CheckTxnStatusRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{54}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CheckTxnStatusRequest) GetContext() *Context {
@@ -4357,6 +4563,13 @@ func (x *CheckTxnStatusRequest) GetRollbackIfNotExist() bool {
 	return false
 }
 
+func (x *CheckTxnStatusRequest) GetForceSyncCommit() bool {
+	if x != nil {
+		return x.ForceSyncCommit
+	}
+	return false
+}
+
 func (x *CheckTxnStatusRequest) GetResolvingPessimisticLock() bool {
 	if x != nil {
 		return x.ResolvingPessimisticLock
@@ -4385,7 +4598,7 @@ type CheckTxnStatusResponse struct {
 
 func (x *CheckTxnStatusResponse) Reset() {
 	*x = CheckTxnStatusResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[55]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4397,7 +4610,7 @@ func (x *CheckTxnStatusResponse) String() string {
 func (*CheckTxnStatusResponse) ProtoMessage() {}
 
 func (x *CheckTxnStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[55]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4410,7 +4623,7 @@ func (x *CheckTxnStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckTxnStatusResponse.ProtoReflect.Descriptor instead.
 func (*CheckTxnStatusResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{55}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CheckTxnStatusResponse) GetRegionError() *errorpb.Error {
@@ -4467,7 +4680,7 @@ type TxnHeartBeatRequest struct {
 
 func (x *TxnHeartBeatRequest) Reset() {
 	*x = TxnHeartBeatRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[56]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4479,7 +4692,7 @@ func (x *TxnHeartBeatRequest) String() string {
 func (*TxnHeartBeatRequest) ProtoMessage() {}
 
 func (x *TxnHeartBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[56]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4492,7 +4705,7 @@ func (x *TxnHeartBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnHeartBeatRequest.ProtoReflect.Descriptor instead.
 func (*TxnHeartBeatRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{56}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *TxnHeartBeatRequest) GetContext() *Context {
@@ -4534,7 +4747,7 @@ type TxnHeartBeatResponse struct {
 
 func (x *TxnHeartBeatResponse) Reset() {
 	*x = TxnHeartBeatResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[57]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4546,7 +4759,7 @@ func (x *TxnHeartBeatResponse) String() string {
 func (*TxnHeartBeatResponse) ProtoMessage() {}
 
 func (x *TxnHeartBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[57]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4559,7 +4772,7 @@ func (x *TxnHeartBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnHeartBeatResponse.ProtoReflect.Descriptor instead.
 func (*TxnHeartBeatResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{57}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *TxnHeartBeatResponse) GetRegionError() *errorpb.Error {
@@ -4597,7 +4810,7 @@ type ScanLockRequest struct {
 
 func (x *ScanLockRequest) Reset() {
 	*x = ScanLockRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[58]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4609,7 +4822,7 @@ func (x *ScanLockRequest) String() string {
 func (*ScanLockRequest) ProtoMessage() {}
 
 func (x *ScanLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[58]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4622,7 +4835,7 @@ func (x *ScanLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanLockRequest.ProtoReflect.Descriptor instead.
 func (*ScanLockRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{58}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ScanLockRequest) GetContext() *Context {
@@ -4670,7 +4883,7 @@ type ScanLockResponse struct {
 
 func (x *ScanLockResponse) Reset() {
 	*x = ScanLockResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[59]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4682,7 +4895,7 @@ func (x *ScanLockResponse) String() string {
 func (*ScanLockResponse) ProtoMessage() {}
 
 func (x *ScanLockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[59]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4695,7 +4908,7 @@ func (x *ScanLockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanLockResponse.ProtoReflect.Descriptor instead.
 func (*ScanLockResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{59}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ScanLockResponse) GetRegionError() *errorpb.Error {
@@ -4723,7 +4936,7 @@ type TxnInfo struct {
 
 func (x *TxnInfo) Reset() {
 	*x = TxnInfo{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[60]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4735,7 +4948,7 @@ func (x *TxnInfo) String() string {
 func (*TxnInfo) ProtoMessage() {}
 
 func (x *TxnInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[60]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4748,7 +4961,7 @@ func (x *TxnInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnInfo.ProtoReflect.Descriptor instead.
 func (*TxnInfo) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{60}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *TxnInfo) GetTxn() uint64 {
@@ -4781,7 +4994,7 @@ type ResolveLockRequest struct {
 
 func (x *ResolveLockRequest) Reset() {
 	*x = ResolveLockRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[61]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4793,7 +5006,7 @@ func (x *ResolveLockRequest) String() string {
 func (*ResolveLockRequest) ProtoMessage() {}
 
 func (x *ResolveLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[61]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4806,7 +5019,7 @@ func (x *ResolveLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveLockRequest.ProtoReflect.Descriptor instead.
 func (*ResolveLockRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{61}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ResolveLockRequest) GetContext() *Context {
@@ -4853,7 +5066,7 @@ type ResolveLockResponse struct {
 
 func (x *ResolveLockResponse) Reset() {
 	*x = ResolveLockResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[62]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4865,7 +5078,7 @@ func (x *ResolveLockResponse) String() string {
 func (*ResolveLockResponse) ProtoMessage() {}
 
 func (x *ResolveLockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[62]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4878,7 +5091,7 @@ func (x *ResolveLockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveLockResponse.ProtoReflect.Descriptor instead.
 func (*ResolveLockResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{62}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ResolveLockResponse) GetRegionError() *errorpb.Error {
@@ -4902,7 +5115,7 @@ type DeleteRangeRequest struct {
 
 func (x *DeleteRangeRequest) Reset() {
 	*x = DeleteRangeRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[63]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4914,7 +5127,7 @@ func (x *DeleteRangeRequest) String() string {
 func (*DeleteRangeRequest) ProtoMessage() {}
 
 func (x *DeleteRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[63]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4927,7 +5140,7 @@ func (x *DeleteRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRangeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRangeRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{63}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *DeleteRangeRequest) GetContext() *Context {
@@ -4967,7 +5180,7 @@ type DeleteRangeResponse struct {
 
 func (x *DeleteRangeResponse) Reset() {
 	*x = DeleteRangeResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[64]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4979,7 +5192,7 @@ func (x *DeleteRangeResponse) String() string {
 func (*DeleteRangeResponse) ProtoMessage() {}
 
 func (x *DeleteRangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[64]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4992,7 +5205,7 @@ func (x *DeleteRangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRangeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRangeResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{64}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *DeleteRangeResponse) GetRegionError() *errorpb.Error {
@@ -5013,7 +5226,7 @@ type SplitRegionRequest struct {
 
 func (x *SplitRegionRequest) Reset() {
 	*x = SplitRegionRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[65]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5025,7 +5238,7 @@ func (x *SplitRegionRequest) String() string {
 func (*SplitRegionRequest) ProtoMessage() {}
 
 func (x *SplitRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[65]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5038,7 +5251,7 @@ func (x *SplitRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRegionRequest.ProtoReflect.Descriptor instead.
 func (*SplitRegionRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{65}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SplitRegionRequest) GetContext() *Context {
@@ -5073,7 +5286,7 @@ type SplitRegionResponse struct {
 
 func (x *SplitRegionResponse) Reset() {
 	*x = SplitRegionResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[66]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5085,7 +5298,7 @@ func (x *SplitRegionResponse) String() string {
 func (*SplitRegionResponse) ProtoMessage() {}
 
 func (x *SplitRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[66]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5098,7 +5311,7 @@ func (x *SplitRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRegionResponse.ProtoReflect.Descriptor instead.
 func (*SplitRegionResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{66}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SplitRegionResponse) GetRegionError() *errorpb.Error {
@@ -5124,7 +5337,7 @@ type GetHealthFeedbackRequest struct {
 
 func (x *GetHealthFeedbackRequest) Reset() {
 	*x = GetHealthFeedbackRequest{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[67]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5136,7 +5349,7 @@ func (x *GetHealthFeedbackRequest) String() string {
 func (*GetHealthFeedbackRequest) ProtoMessage() {}
 
 func (x *GetHealthFeedbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[67]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5149,7 +5362,7 @@ func (x *GetHealthFeedbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHealthFeedbackRequest.ProtoReflect.Descriptor instead.
 func (*GetHealthFeedbackRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{67}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *GetHealthFeedbackRequest) GetContext() *Context {
@@ -5169,7 +5382,7 @@ type GetHealthFeedbackResponse struct {
 
 func (x *GetHealthFeedbackResponse) Reset() {
 	*x = GetHealthFeedbackResponse{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[68]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5181,7 +5394,7 @@ func (x *GetHealthFeedbackResponse) String() string {
 func (*GetHealthFeedbackResponse) ProtoMessage() {}
 
 func (x *GetHealthFeedbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[68]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5194,7 +5407,7 @@ func (x *GetHealthFeedbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHealthFeedbackResponse.ProtoReflect.Descriptor instead.
 func (*GetHealthFeedbackResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{68}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *GetHealthFeedbackResponse) GetRegionError() *errorpb.Error {
@@ -5225,7 +5438,7 @@ type HealthFeedback struct {
 
 func (x *HealthFeedback) Reset() {
 	*x = HealthFeedback{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[69]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5237,7 +5450,7 @@ func (x *HealthFeedback) String() string {
 func (*HealthFeedback) ProtoMessage() {}
 
 func (x *HealthFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[69]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5250,7 +5463,7 @@ func (x *HealthFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthFeedback.ProtoReflect.Descriptor instead.
 func (*HealthFeedback) Descriptor() ([]byte, []int) {
-	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{69}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *HealthFeedback) GetStoreId() uint64 {
@@ -5285,7 +5498,7 @@ type PrewriteRequest_ForUpdateTSConstraint struct {
 
 func (x *PrewriteRequest_ForUpdateTSConstraint) Reset() {
 	*x = PrewriteRequest_ForUpdateTSConstraint{}
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[70]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5297,7 +5510,7 @@ func (x *PrewriteRequest_ForUpdateTSConstraint) String() string {
 func (*PrewriteRequest_ForUpdateTSConstraint) ProtoMessage() {}
 
 func (x *PrewriteRequest_ForUpdateTSConstraint) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[70]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5456,7 +5669,7 @@ const file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc = "" +
 	"\x02op\x18\x01 \x01(\x0e2\x12.ordeal.kvrpcpb.OpR\x02op\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x127\n" +
-	"\tassertion\x18\x04 \x01(\x0e2\x19.ordeal.kvrpcpb.AssertionR\tassertion\"\xac\x02\n" +
+	"\tassertion\x18\x04 \x01(\x0e2\x19.ordeal.kvrpcpb.AssertionR\tassertion\"\xf8\x02\n" +
 	"\bLockInfo\x12!\n" +
 	"\fprimary_lock\x18\x01 \x01(\fR\vprimaryLock\x12!\n" +
 	"\flock_version\x18\x02 \x01(\x04R\vlockVersion\x12\x10\n" +
@@ -5464,9 +5677,11 @@ const file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc = "" +
 	"\block_ttl\x18\x04 \x01(\x04R\alockTtl\x12\x19\n" +
 	"\btxn_size\x18\x05 \x01(\x04R\atxnSize\x12/\n" +
 	"\tlock_type\x18\x06 \x01(\x0e2\x12.ordeal.kvrpcpb.OpR\blockType\x12+\n" +
-	"\x12lock_for_update_ts\x18\a \x01(\x04R\x0flockForUpdateTs\x12\"\n" +
-	"\rmin_commit_ts\x18\t \x01(\x04R\vminCommitTsJ\x04\b\b\x10\tJ\x04\b\n" +
-	"\x10\rJ\x04\bd\x10e\"\xca\x01\n" +
+	"\x12lock_for_update_ts\x18\a \x01(\x04R\x0flockForUpdateTs\x12(\n" +
+	"\x10use_async_commit\x18\b \x01(\bR\x0euseAsyncCommit\x12\"\n" +
+	"\rmin_commit_ts\x18\t \x01(\x04R\vminCommitTs\x12 \n" +
+	"\vsecondaries\x18\n" +
+	" \x03(\fR\vsecondariesJ\x04\b\v\x10\fJ\x04\b\f\x10\rJ\x04\bd\x10e\"\xca\x01\n" +
 	"\bDeadlock\x12\x17\n" +
 	"\alock_ts\x18\x01 \x01(\x04R\x06lockTs\x12\x19\n" +
 	"\block_key\x18\x02 \x01(\fR\alockKey\x12*\n" +
@@ -5561,7 +5776,7 @@ const file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc = "" +
 	"\aend_key\x18\a \x01(\fR\x06endKeyJ\x04\b\b\x10\t\"|\n" +
 	"\fScanResponse\x128\n" +
 	"\fregion_error\x18\x01 \x01(\v2\x15.ordeal.errorpb.ErrorR\vregionError\x12,\n" +
-	"\x05pairs\x18\x02 \x03(\v2\x16.ordeal.kvrpcpb.KvPairR\x05pairsJ\x04\b\x03\x10\x04\"\xbb\x06\n" +
+	"\x05pairs\x18\x02 \x03(\v2\x16.ordeal.kvrpcpb.KvPairR\x05pairsJ\x04\b\x03\x10\x04\"\xc3\a\n" +
 	"\x0fPrewriteRequest\x121\n" +
 	"\acontext\x18\x01 \x01(\v2\x17.ordeal.kvrpcpb.ContextR\acontext\x126\n" +
 	"\tmutations\x18\x02 \x03(\v2\x18.ordeal.kvrpcpb.MutationR\tmutations\x12!\n" +
@@ -5572,7 +5787,12 @@ const file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc = "" +
 	"\btxn_size\x18\b \x01(\x04R\atxnSize\x12\"\n" +
 	"\rfor_update_ts\x18\t \x01(\x04R\vforUpdateTs\x12\"\n" +
 	"\rmin_commit_ts\x18\n" +
-	" \x01(\x04R\vminCommitTs\x12G\n" +
+	" \x01(\x04R\vminCommitTs\x12(\n" +
+	"\x10use_async_commit\x18\v \x01(\bR\x0euseAsyncCommit\x12 \n" +
+	"\vsecondaries\x18\f \x03(\fR\vsecondaries\x12\x1c\n" +
+	"\n" +
+	"try_one_pc\x18\r \x01(\bR\btryOnePc\x12\"\n" +
+	"\rmax_commit_ts\x18\x0e \x01(\x04R\vmaxCommitTs\x12G\n" +
 	"\x0fassertion_level\x18\x0f \x01(\x0e2\x1e.ordeal.kvrpcpb.AssertionLevelR\x0eassertionLevel\x12p\n" +
 	"\x19for_update_ts_constraints\x18\x10 \x03(\v25.ordeal.kvrpcpb.PrewriteRequest.ForUpdateTSConstraintR\x16forUpdateTsConstraints\x1ab\n" +
 	"\x15ForUpdateTSConstraint\x12\x14\n" +
@@ -5581,10 +5801,21 @@ const file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc = "" +
 	"\x11PessimisticAction\x12\x1a\n" +
 	"\x16SKIP_PESSIMISTIC_CHECK\x10\x00\x12\x18\n" +
 	"\x14DO_PESSIMISTIC_CHECK\x10\x01\x12\x17\n" +
-	"\x13DO_CONSTRAINT_CHECK\x10\x02J\x04\b\x06\x10\aJ\x04\b\v\x10\x0fJ\x04\bd\x10e\"\x84\x01\n" +
+	"\x13DO_CONSTRAINT_CHECK\x10\x02J\x04\b\x06\x10\aJ\x04\bd\x10e\"\xd1\x01\n" +
 	"\x10PrewriteResponse\x128\n" +
 	"\fregion_error\x18\x01 \x01(\v2\x15.ordeal.errorpb.ErrorR\vregionError\x120\n" +
-	"\x06errors\x18\x02 \x03(\v2\x18.ordeal.kvrpcpb.KeyErrorR\x06errorsJ\x04\b\x03\x10\x06\"\xa7\x04\n" +
+	"\x06errors\x18\x02 \x03(\v2\x18.ordeal.kvrpcpb.KeyErrorR\x06errors\x12\"\n" +
+	"\rmin_commit_ts\x18\x03 \x01(\x04R\vminCommitTs\x12'\n" +
+	"\x10one_pc_commit_ts\x18\x04 \x01(\x04R\ronePcCommitTsJ\x04\b\x05\x10\x06\"\x88\x01\n" +
+	"\x1aCheckSecondaryLocksRequest\x121\n" +
+	"\acontext\x18\x01 \x01(\v2\x17.ordeal.kvrpcpb.ContextR\acontext\x12\x12\n" +
+	"\x04keys\x18\x02 \x03(\fR\x04keys\x12#\n" +
+	"\rstart_version\x18\x03 \x01(\x04R\fstartVersion\"\xda\x01\n" +
+	"\x1bCheckSecondaryLocksResponse\x128\n" +
+	"\fregion_error\x18\x01 \x01(\v2\x15.ordeal.errorpb.ErrorR\vregionError\x12.\n" +
+	"\x05error\x18\x02 \x01(\v2\x18.ordeal.kvrpcpb.KeyErrorR\x05error\x12.\n" +
+	"\x05locks\x18\x03 \x03(\v2\x18.ordeal.kvrpcpb.LockInfoR\x05locks\x12\x1b\n" +
+	"\tcommit_ts\x18\x04 \x01(\x04R\bcommitTsJ\x04\b\x05\x10\x06\"\xa7\x04\n" +
 	"\x16PessimisticLockRequest\x121\n" +
 	"\acontext\x18\x01 \x01(\v2\x17.ordeal.kvrpcpb.ContextR\acontext\x126\n" +
 	"\tmutations\x18\x02 \x03(\v2\x18.ordeal.kvrpcpb.MutationR\tmutations\x12!\n" +
@@ -5635,7 +5866,7 @@ const file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc = "" +
 	"\x04keys\x18\x03 \x03(\fR\x04keysJ\x04\bd\x10e\"\x87\x01\n" +
 	"\x15BatchRollbackResponse\x128\n" +
 	"\fregion_error\x18\x01 \x01(\v2\x15.ordeal.errorpb.ErrorR\vregionError\x12.\n" +
-	"\x05error\x18\x02 \x01(\v2\x18.ordeal.kvrpcpb.KeyErrorR\x05errorJ\x04\b\x03\x10\x04\"\xf4\x02\n" +
+	"\x05error\x18\x02 \x01(\v2\x18.ordeal.kvrpcpb.KeyErrorR\x05errorJ\x04\b\x03\x10\x04\"\x9a\x03\n" +
 	"\x15CheckTxnStatusRequest\x121\n" +
 	"\acontext\x18\x01 \x01(\v2\x17.ordeal.kvrpcpb.ContextR\acontext\x12\x1f\n" +
 	"\vprimary_key\x18\x02 \x01(\fR\n" +
@@ -5644,9 +5875,10 @@ const file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc = "" +
 	"\x0fcaller_start_ts\x18\x04 \x01(\x04R\rcallerStartTs\x12\x1d\n" +
 	"\n" +
 	"current_ts\x18\x05 \x01(\x04R\tcurrentTs\x121\n" +
-	"\x15rollback_if_not_exist\x18\x06 \x01(\bR\x12rollbackIfNotExist\x12<\n" +
+	"\x15rollback_if_not_exist\x18\x06 \x01(\bR\x12rollbackIfNotExist\x12*\n" +
+	"\x11force_sync_commit\x18\a \x01(\bR\x0fforceSyncCommit\x12<\n" +
 	"\x1aresolving_pessimistic_lock\x18\b \x01(\bR\x18resolvingPessimisticLock\x12*\n" +
-	"\x11verify_is_primary\x18\t \x01(\bR\x0fverifyIsPrimaryJ\x04\b\a\x10\bJ\x04\bd\x10e\"\xb1\x02\n" +
+	"\x11verify_is_primary\x18\t \x01(\bR\x0fverifyIsPrimaryJ\x04\bd\x10e\"\xb1\x02\n" +
 	"\x16CheckTxnStatusResponse\x128\n" +
 	"\fregion_error\x18\x01 \x01(\v2\x15.ordeal.errorpb.ErrorR\vregionError\x12.\n" +
 	"\x05error\x18\x02 \x01(\v2\x18.ordeal.kvrpcpb.KeyErrorR\x05error\x12\x19\n" +
@@ -5757,7 +5989,7 @@ func file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP() []byte {
 }
 
 var file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes = make([]protoimpl.MessageInfo, 71)
+var file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes = make([]protoimpl.MessageInfo, 73)
 var file_ordeal_kvrpcpb_kvrpcpb_proto_goTypes = []any{
 	(IsolationLevel)(0),                           // 0: ordeal.kvrpcpb.IsolationLevel
 	(Op)(0),                                       // 1: ordeal.kvrpcpb.Op
@@ -5813,142 +6045,148 @@ var file_ordeal_kvrpcpb_kvrpcpb_proto_goTypes = []any{
 	(*ScanResponse)(nil),                          // 51: ordeal.kvrpcpb.ScanResponse
 	(*PrewriteRequest)(nil),                       // 52: ordeal.kvrpcpb.PrewriteRequest
 	(*PrewriteResponse)(nil),                      // 53: ordeal.kvrpcpb.PrewriteResponse
-	(*PessimisticLockRequest)(nil),                // 54: ordeal.kvrpcpb.PessimisticLockRequest
-	(*PessimisticLockResponse)(nil),               // 55: ordeal.kvrpcpb.PessimisticLockResponse
-	(*PessimisticLockKeyResult)(nil),              // 56: ordeal.kvrpcpb.PessimisticLockKeyResult
-	(*PessimisticRollbackRequest)(nil),            // 57: ordeal.kvrpcpb.PessimisticRollbackRequest
-	(*PessimisticRollbackResponse)(nil),           // 58: ordeal.kvrpcpb.PessimisticRollbackResponse
-	(*CommitRequest)(nil),                         // 59: ordeal.kvrpcpb.CommitRequest
-	(*CommitResponse)(nil),                        // 60: ordeal.kvrpcpb.CommitResponse
-	(*BatchRollbackRequest)(nil),                  // 61: ordeal.kvrpcpb.BatchRollbackRequest
-	(*BatchRollbackResponse)(nil),                 // 62: ordeal.kvrpcpb.BatchRollbackResponse
-	(*CheckTxnStatusRequest)(nil),                 // 63: ordeal.kvrpcpb.CheckTxnStatusRequest
-	(*CheckTxnStatusResponse)(nil),                // 64: ordeal.kvrpcpb.CheckTxnStatusResponse
-	(*TxnHeartBeatRequest)(nil),                   // 65: ordeal.kvrpcpb.TxnHeartBeatRequest
-	(*TxnHeartBeatResponse)(nil),                  // 66: ordeal.kvrpcpb.TxnHeartBeatResponse
-	(*ScanLockRequest)(nil),                       // 67: ordeal.kvrpcpb.ScanLockRequest
-	(*ScanLockResponse)(nil),                      // 68: ordeal.kvrpcpb.ScanLockResponse
-	(*TxnInfo)(nil),                               // 69: ordeal.kvrpcpb.TxnInfo
-	(*ResolveLockRequest)(nil),                    // 70: ordeal.kvrpcpb.ResolveLockRequest
-	(*ResolveLockResponse)(nil),                   // 71: ordeal.kvrpcpb.ResolveLockResponse
-	(*DeleteRangeRequest)(nil),                    // 72: ordeal.kvrpcpb.DeleteRangeRequest
-	(*DeleteRangeResponse)(nil),                   // 73: ordeal.kvrpcpb.DeleteRangeResponse
-	(*SplitRegionRequest)(nil),                    // 74: ordeal.kvrpcpb.SplitRegionRequest
-	(*SplitRegionResponse)(nil),                   // 75: ordeal.kvrpcpb.SplitRegionResponse
-	(*GetHealthFeedbackRequest)(nil),              // 76: ordeal.kvrpcpb.GetHealthFeedbackRequest
-	(*GetHealthFeedbackResponse)(nil),             // 77: ordeal.kvrpcpb.GetHealthFeedbackResponse
-	(*HealthFeedback)(nil),                        // 78: ordeal.kvrpcpb.HealthFeedback
-	(*PrewriteRequest_ForUpdateTSConstraint)(nil), // 79: ordeal.kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
-	(*metapb.RegionEpoch)(nil),                    // 80: ordeal.metapb.RegionEpoch
-	(*metapb.Peer)(nil),                           // 81: ordeal.metapb.Peer
-	(*errorpb.Error)(nil),                         // 82: ordeal.errorpb.Error
-	(*metapb.Region)(nil),                         // 83: ordeal.metapb.Region
+	(*CheckSecondaryLocksRequest)(nil),            // 54: ordeal.kvrpcpb.CheckSecondaryLocksRequest
+	(*CheckSecondaryLocksResponse)(nil),           // 55: ordeal.kvrpcpb.CheckSecondaryLocksResponse
+	(*PessimisticLockRequest)(nil),                // 56: ordeal.kvrpcpb.PessimisticLockRequest
+	(*PessimisticLockResponse)(nil),               // 57: ordeal.kvrpcpb.PessimisticLockResponse
+	(*PessimisticLockKeyResult)(nil),              // 58: ordeal.kvrpcpb.PessimisticLockKeyResult
+	(*PessimisticRollbackRequest)(nil),            // 59: ordeal.kvrpcpb.PessimisticRollbackRequest
+	(*PessimisticRollbackResponse)(nil),           // 60: ordeal.kvrpcpb.PessimisticRollbackResponse
+	(*CommitRequest)(nil),                         // 61: ordeal.kvrpcpb.CommitRequest
+	(*CommitResponse)(nil),                        // 62: ordeal.kvrpcpb.CommitResponse
+	(*BatchRollbackRequest)(nil),                  // 63: ordeal.kvrpcpb.BatchRollbackRequest
+	(*BatchRollbackResponse)(nil),                 // 64: ordeal.kvrpcpb.BatchRollbackResponse
+	(*CheckTxnStatusRequest)(nil),                 // 65: ordeal.kvrpcpb.CheckTxnStatusRequest
+	(*CheckTxnStatusResponse)(nil),                // 66: ordeal.kvrpcpb.CheckTxnStatusResponse
+	(*TxnHeartBeatRequest)(nil),                   // 67: ordeal.kvrpcpb.TxnHeartBeatRequest
+	(*TxnHeartBeatResponse)(nil),                  // 68: ordeal.kvrpcpb.TxnHeartBeatResponse
+	(*ScanLockRequest)(nil),                       // 69: ordeal.kvrpcpb.ScanLockRequest
+	(*ScanLockResponse)(nil),                      // 70: ordeal.kvrpcpb.ScanLockResponse
+	(*TxnInfo)(nil),                               // 71: ordeal.kvrpcpb.TxnInfo
+	(*ResolveLockRequest)(nil),                    // 72: ordeal.kvrpcpb.ResolveLockRequest
+	(*ResolveLockResponse)(nil),                   // 73: ordeal.kvrpcpb.ResolveLockResponse
+	(*DeleteRangeRequest)(nil),                    // 74: ordeal.kvrpcpb.DeleteRangeRequest
+	(*DeleteRangeResponse)(nil),                   // 75: ordeal.kvrpcpb.DeleteRangeResponse
+	(*SplitRegionRequest)(nil),                    // 76: ordeal.kvrpcpb.SplitRegionRequest
+	(*SplitRegionResponse)(nil),                   // 77: ordeal.kvrpcpb.SplitRegionResponse
+	(*GetHealthFeedbackRequest)(nil),              // 78: ordeal.kvrpcpb.GetHealthFeedbackRequest
+	(*GetHealthFeedbackResponse)(nil),             // 79: ordeal.kvrpcpb.GetHealthFeedbackResponse
+	(*HealthFeedback)(nil),                        // 80: ordeal.kvrpcpb.HealthFeedback
+	(*PrewriteRequest_ForUpdateTSConstraint)(nil), // 81: ordeal.kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
+	(*metapb.RegionEpoch)(nil),                    // 82: ordeal.metapb.RegionEpoch
+	(*metapb.Peer)(nil),                           // 83: ordeal.metapb.Peer
+	(*errorpb.Error)(nil),                         // 84: ordeal.errorpb.Error
+	(*metapb.Region)(nil),                         // 85: ordeal.metapb.Region
 }
 var file_ordeal_kvrpcpb_kvrpcpb_proto_depIdxs = []int32{
-	80, // 0: ordeal.kvrpcpb.Context.region_epoch:type_name -> ordeal.metapb.RegionEpoch
-	81, // 1: ordeal.kvrpcpb.Context.peer:type_name -> ordeal.metapb.Peer
-	0,  // 2: ordeal.kvrpcpb.Context.isolation_level:type_name -> ordeal.kvrpcpb.IsolationLevel
-	38, // 3: ordeal.kvrpcpb.KvPair.error:type_name -> ordeal.kvrpcpb.KeyError
-	9,  // 4: ordeal.kvrpcpb.RawGetRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 5: ordeal.kvrpcpb.RawGetResponse.region_error:type_name -> ordeal.errorpb.Error
-	9,  // 6: ordeal.kvrpcpb.RawBatchGetRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 7: ordeal.kvrpcpb.RawBatchGetResponse.region_error:type_name -> ordeal.errorpb.Error
-	10, // 8: ordeal.kvrpcpb.RawBatchGetResponse.pairs:type_name -> ordeal.kvrpcpb.KvPair
-	9,  // 9: ordeal.kvrpcpb.RawPutRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 10: ordeal.kvrpcpb.RawPutResponse.region_error:type_name -> ordeal.errorpb.Error
-	9,  // 11: ordeal.kvrpcpb.RawBatchPutRequest.context:type_name -> ordeal.kvrpcpb.Context
-	10, // 12: ordeal.kvrpcpb.RawBatchPutRequest.pairs:type_name -> ordeal.kvrpcpb.KvPair
-	82, // 13: ordeal.kvrpcpb.RawBatchPutResponse.region_error:type_name -> ordeal.errorpb.Error
-	9,  // 14: ordeal.kvrpcpb.RawDeleteRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 15: ordeal.kvrpcpb.RawDeleteResponse.region_error:type_name -> ordeal.errorpb.Error
-	9,  // 16: ordeal.kvrpcpb.RawBatchDeleteRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 17: ordeal.kvrpcpb.RawBatchDeleteResponse.region_error:type_name -> ordeal.errorpb.Error
-	9,  // 18: ordeal.kvrpcpb.RawDeleteRangeRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 19: ordeal.kvrpcpb.RawDeleteRangeResponse.region_error:type_name -> ordeal.errorpb.Error
-	9,  // 20: ordeal.kvrpcpb.RawScanRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 21: ordeal.kvrpcpb.RawScanResponse.region_error:type_name -> ordeal.errorpb.Error
-	10, // 22: ordeal.kvrpcpb.RawScanResponse.kvs:type_name -> ordeal.kvrpcpb.KvPair
-	9,  // 23: ordeal.kvrpcpb.RawCASRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 24: ordeal.kvrpcpb.RawCASResponse.region_error:type_name -> ordeal.errorpb.Error
-	9,  // 25: ordeal.kvrpcpb.RawGetKeyTTLRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 26: ordeal.kvrpcpb.RawGetKeyTTLResponse.region_error:type_name -> ordeal.errorpb.Error
-	9,  // 27: ordeal.kvrpcpb.RawChecksumRequest.context:type_name -> ordeal.kvrpcpb.Context
-	31, // 28: ordeal.kvrpcpb.RawChecksumRequest.ranges:type_name -> ordeal.kvrpcpb.KeyRange
-	82, // 29: ordeal.kvrpcpb.RawChecksumResponse.region_error:type_name -> ordeal.errorpb.Error
-	1,  // 30: ordeal.kvrpcpb.Mutation.op:type_name -> ordeal.kvrpcpb.Op
-	2,  // 31: ordeal.kvrpcpb.Mutation.assertion:type_name -> ordeal.kvrpcpb.Assertion
-	1,  // 32: ordeal.kvrpcpb.LockInfo.lock_type:type_name -> ordeal.kvrpcpb.Op
-	37, // 33: ordeal.kvrpcpb.Deadlock.wait_chain:type_name -> ordeal.kvrpcpb.WaitForEntry
-	35, // 34: ordeal.kvrpcpb.KeyError.locked:type_name -> ordeal.kvrpcpb.LockInfo
-	39, // 35: ordeal.kvrpcpb.KeyError.conflict:type_name -> ordeal.kvrpcpb.WriteConflict
-	40, // 36: ordeal.kvrpcpb.KeyError.already_exist:type_name -> ordeal.kvrpcpb.AlreadyExist
-	36, // 37: ordeal.kvrpcpb.KeyError.deadlock:type_name -> ordeal.kvrpcpb.Deadlock
-	42, // 38: ordeal.kvrpcpb.KeyError.commit_ts_expired:type_name -> ordeal.kvrpcpb.CommitTsExpired
-	41, // 39: ordeal.kvrpcpb.KeyError.txn_not_found:type_name -> ordeal.kvrpcpb.TxnNotFound
-	43, // 40: ordeal.kvrpcpb.KeyError.assertion_failed:type_name -> ordeal.kvrpcpb.AssertionFailed
-	44, // 41: ordeal.kvrpcpb.KeyError.primary_mismatch:type_name -> ordeal.kvrpcpb.PrimaryMismatch
-	45, // 42: ordeal.kvrpcpb.KeyError.txn_lock_not_found:type_name -> ordeal.kvrpcpb.TxnLockNotFound
-	7,  // 43: ordeal.kvrpcpb.WriteConflict.reason:type_name -> ordeal.kvrpcpb.WriteConflict.Reason
-	2,  // 44: ordeal.kvrpcpb.AssertionFailed.assertion:type_name -> ordeal.kvrpcpb.Assertion
-	35, // 45: ordeal.kvrpcpb.PrimaryMismatch.lock_info:type_name -> ordeal.kvrpcpb.LockInfo
-	9,  // 46: ordeal.kvrpcpb.GetRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 47: ordeal.kvrpcpb.GetResponse.region_error:type_name -> ordeal.errorpb.Error
-	38, // 48: ordeal.kvrpcpb.GetResponse.error:type_name -> ordeal.kvrpcpb.KeyError
-	9,  // 49: ordeal.kvrpcpb.BatchGetRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 50: ordeal.kvrpcpb.BatchGetResponse.region_error:type_name -> ordeal.errorpb.Error
-	10, // 51: ordeal.kvrpcpb.BatchGetResponse.pairs:type_name -> ordeal.kvrpcpb.KvPair
-	9,  // 52: ordeal.kvrpcpb.ScanRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 53: ordeal.kvrpcpb.ScanResponse.region_error:type_name -> ordeal.errorpb.Error
-	10, // 54: ordeal.kvrpcpb.ScanResponse.pairs:type_name -> ordeal.kvrpcpb.KvPair
-	9,  // 55: ordeal.kvrpcpb.PrewriteRequest.context:type_name -> ordeal.kvrpcpb.Context
-	34, // 56: ordeal.kvrpcpb.PrewriteRequest.mutations:type_name -> ordeal.kvrpcpb.Mutation
-	8,  // 57: ordeal.kvrpcpb.PrewriteRequest.pessimistic_actions:type_name -> ordeal.kvrpcpb.PrewriteRequest.PessimisticAction
-	3,  // 58: ordeal.kvrpcpb.PrewriteRequest.assertion_level:type_name -> ordeal.kvrpcpb.AssertionLevel
-	79, // 59: ordeal.kvrpcpb.PrewriteRequest.for_update_ts_constraints:type_name -> ordeal.kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
-	82, // 60: ordeal.kvrpcpb.PrewriteResponse.region_error:type_name -> ordeal.errorpb.Error
-	38, // 61: ordeal.kvrpcpb.PrewriteResponse.errors:type_name -> ordeal.kvrpcpb.KeyError
-	9,  // 62: ordeal.kvrpcpb.PessimisticLockRequest.context:type_name -> ordeal.kvrpcpb.Context
-	34, // 63: ordeal.kvrpcpb.PessimisticLockRequest.mutations:type_name -> ordeal.kvrpcpb.Mutation
-	4,  // 64: ordeal.kvrpcpb.PessimisticLockRequest.wake_up_mode:type_name -> ordeal.kvrpcpb.PessimisticLockWakeUpMode
-	82, // 65: ordeal.kvrpcpb.PessimisticLockResponse.region_error:type_name -> ordeal.errorpb.Error
-	38, // 66: ordeal.kvrpcpb.PessimisticLockResponse.errors:type_name -> ordeal.kvrpcpb.KeyError
-	56, // 67: ordeal.kvrpcpb.PessimisticLockResponse.results:type_name -> ordeal.kvrpcpb.PessimisticLockKeyResult
-	5,  // 68: ordeal.kvrpcpb.PessimisticLockKeyResult.type:type_name -> ordeal.kvrpcpb.PessimisticLockKeyResultType
-	9,  // 69: ordeal.kvrpcpb.PessimisticRollbackRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 70: ordeal.kvrpcpb.PessimisticRollbackResponse.region_error:type_name -> ordeal.errorpb.Error
-	9,  // 71: ordeal.kvrpcpb.CommitRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 72: ordeal.kvrpcpb.CommitResponse.region_error:type_name -> ordeal.errorpb.Error
-	38, // 73: ordeal.kvrpcpb.CommitResponse.error:type_name -> ordeal.kvrpcpb.KeyError
-	9,  // 74: ordeal.kvrpcpb.BatchRollbackRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 75: ordeal.kvrpcpb.BatchRollbackResponse.region_error:type_name -> ordeal.errorpb.Error
-	38, // 76: ordeal.kvrpcpb.BatchRollbackResponse.error:type_name -> ordeal.kvrpcpb.KeyError
-	9,  // 77: ordeal.kvrpcpb.CheckTxnStatusRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 78: ordeal.kvrpcpb.CheckTxnStatusResponse.region_error:type_name -> ordeal.errorpb.Error
-	38, // 79: ordeal.kvrpcpb.CheckTxnStatusResponse.error:type_name -> ordeal.kvrpcpb.KeyError
-	6,  // 80: ordeal.kvrpcpb.CheckTxnStatusResponse.action:type_name -> ordeal.kvrpcpb.Action
-	35, // 81: ordeal.kvrpcpb.CheckTxnStatusResponse.lock_info:type_name -> ordeal.kvrpcpb.LockInfo
-	9,  // 82: ordeal.kvrpcpb.TxnHeartBeatRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 83: ordeal.kvrpcpb.TxnHeartBeatResponse.region_error:type_name -> ordeal.errorpb.Error
-	38, // 84: ordeal.kvrpcpb.TxnHeartBeatResponse.error:type_name -> ordeal.kvrpcpb.KeyError
-	9,  // 85: ordeal.kvrpcpb.ScanLockRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 86: ordeal.kvrpcpb.ScanLockResponse.region_error:type_name -> ordeal.errorpb.Error
-	35, // 87: ordeal.kvrpcpb.ScanLockResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
-	9,  // 88: ordeal.kvrpcpb.ResolveLockRequest.context:type_name -> ordeal.kvrpcpb.Context
-	69, // 89: ordeal.kvrpcpb.ResolveLockRequest.txn_infos:type_name -> ordeal.kvrpcpb.TxnInfo
-	82, // 90: ordeal.kvrpcpb.ResolveLockResponse.region_error:type_name -> ordeal.errorpb.Error
-	9,  // 91: ordeal.kvrpcpb.DeleteRangeRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 92: ordeal.kvrpcpb.DeleteRangeResponse.region_error:type_name -> ordeal.errorpb.Error
-	9,  // 93: ordeal.kvrpcpb.SplitRegionRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 94: ordeal.kvrpcpb.SplitRegionResponse.region_error:type_name -> ordeal.errorpb.Error
-	83, // 95: ordeal.kvrpcpb.SplitRegionResponse.regions:type_name -> ordeal.metapb.Region
-	9,  // 96: ordeal.kvrpcpb.GetHealthFeedbackRequest.context:type_name -> ordeal.kvrpcpb.Context
-	82, // 97: ordeal.kvrpcpb.GetHealthFeedbackResponse.region_error:type_name -> ordeal.errorpb.Error
-	78, // 98: ordeal.kvrpcpb.GetHealthFeedbackResponse.health_feedback:type_name -> ordeal.kvrpcpb.HealthFeedback
-	99, // [99:99] is the sub-list for method output_type
-	99, // [99:99] is the sub-list for method input_type
-	99, // [99:99] is the sub-list for extension type_name
-	99, // [99:99] is the sub-list for extension extendee
-	0,  // [0:99] is the sub-list for field type_name
+	82,  // 0: ordeal.kvrpcpb.Context.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	83,  // 1: ordeal.kvrpcpb.Context.peer:type_name -> ordeal.metapb.Peer
+	0,   // 2: ordeal.kvrpcpb.Context.isolation_level:type_name -> ordeal.kvrpcpb.IsolationLevel
+	38,  // 3: ordeal.kvrpcpb.KvPair.error:type_name -> ordeal.kvrpcpb.KeyError
+	9,   // 4: ordeal.kvrpcpb.RawGetRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 5: ordeal.kvrpcpb.RawGetResponse.region_error:type_name -> ordeal.errorpb.Error
+	9,   // 6: ordeal.kvrpcpb.RawBatchGetRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 7: ordeal.kvrpcpb.RawBatchGetResponse.region_error:type_name -> ordeal.errorpb.Error
+	10,  // 8: ordeal.kvrpcpb.RawBatchGetResponse.pairs:type_name -> ordeal.kvrpcpb.KvPair
+	9,   // 9: ordeal.kvrpcpb.RawPutRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 10: ordeal.kvrpcpb.RawPutResponse.region_error:type_name -> ordeal.errorpb.Error
+	9,   // 11: ordeal.kvrpcpb.RawBatchPutRequest.context:type_name -> ordeal.kvrpcpb.Context
+	10,  // 12: ordeal.kvrpcpb.RawBatchPutRequest.pairs:type_name -> ordeal.kvrpcpb.KvPair
+	84,  // 13: ordeal.kvrpcpb.RawBatchPutResponse.region_error:type_name -> ordeal.errorpb.Error
+	9,   // 14: ordeal.kvrpcpb.RawDeleteRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 15: ordeal.kvrpcpb.RawDeleteResponse.region_error:type_name -> ordeal.errorpb.Error
+	9,   // 16: ordeal.kvrpcpb.RawBatchDeleteRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 17: ordeal.kvrpcpb.RawBatchDeleteResponse.region_error:type_name -> ordeal.errorpb.Error
+	9,   // 18: ordeal.kvrpcpb.RawDeleteRangeRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 19: ordeal.kvrpcpb.RawDeleteRangeResponse.region_error:type_name -> ordeal.errorpb.Error
+	9,   // 20: ordeal.kvrpcpb.RawScanRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 21: ordeal.kvrpcpb.RawScanResponse.region_error:type_name -> ordeal.errorpb.Error
+	10,  // 22: ordeal.kvrpcpb.RawScanResponse.kvs:type_name -> ordeal.kvrpcpb.KvPair
+	9,   // 23: ordeal.kvrpcpb.RawCASRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 24: ordeal.kvrpcpb.RawCASResponse.region_error:type_name -> ordeal.errorpb.Error
+	9,   // 25: ordeal.kvrpcpb.RawGetKeyTTLRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 26: ordeal.kvrpcpb.RawGetKeyTTLResponse.region_error:type_name -> ordeal.errorpb.Error
+	9,   // 27: ordeal.kvrpcpb.RawChecksumRequest.context:type_name -> ordeal.kvrpcpb.Context
+	31,  // 28: ordeal.kvrpcpb.RawChecksumRequest.ranges:type_name -> ordeal.kvrpcpb.KeyRange
+	84,  // 29: ordeal.kvrpcpb.RawChecksumResponse.region_error:type_name -> ordeal.errorpb.Error
+	1,   // 30: ordeal.kvrpcpb.Mutation.op:type_name -> ordeal.kvrpcpb.Op
+	2,   // 31: ordeal.kvrpcpb.Mutation.assertion:type_name -> ordeal.kvrpcpb.Assertion
+	1,   // 32: ordeal.kvrpcpb.LockInfo.lock_type:type_name -> ordeal.kvrpcpb.Op
+	37,  // 33: ordeal.kvrpcpb.Deadlock.wait_chain:type_name -> ordeal.kvrpcpb.WaitForEntry
+	35,  // 34: ordeal.kvrpcpb.KeyError.locked:type_name -> ordeal.kvrpcpb.LockInfo
+	39,  // 35: ordeal.kvrpcpb.KeyError.conflict:type_name -> ordeal.kvrpcpb.WriteConflict
+	40,  // 36: ordeal.kvrpcpb.KeyError.already_exist:type_name -> ordeal.kvrpcpb.AlreadyExist
+	36,  // 37: ordeal.kvrpcpb.KeyError.deadlock:type_name -> ordeal.kvrpcpb.Deadlock
+	42,  // 38: ordeal.kvrpcpb.KeyError.commit_ts_expired:type_name -> ordeal.kvrpcpb.CommitTsExpired
+	41,  // 39: ordeal.kvrpcpb.KeyError.txn_not_found:type_name -> ordeal.kvrpcpb.TxnNotFound
+	43,  // 40: ordeal.kvrpcpb.KeyError.assertion_failed:type_name -> ordeal.kvrpcpb.AssertionFailed
+	44,  // 41: ordeal.kvrpcpb.KeyError.primary_mismatch:type_name -> ordeal.kvrpcpb.PrimaryMismatch
+	45,  // 42: ordeal.kvrpcpb.KeyError.txn_lock_not_found:type_name -> ordeal.kvrpcpb.TxnLockNotFound
+	7,   // 43: ordeal.kvrpcpb.WriteConflict.reason:type_name -> ordeal.kvrpcpb.WriteConflict.Reason
+	2,   // 44: ordeal.kvrpcpb.AssertionFailed.assertion:type_name -> ordeal.kvrpcpb.Assertion
+	35,  // 45: ordeal.kvrpcpb.PrimaryMismatch.lock_info:type_name -> ordeal.kvrpcpb.LockInfo
+	9,   // 46: ordeal.kvrpcpb.GetRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 47: ordeal.kvrpcpb.GetResponse.region_error:type_name -> ordeal.errorpb.Error
+	38,  // 48: ordeal.kvrpcpb.GetResponse.error:type_name -> ordeal.kvrpcpb.KeyError
+	9,   // 49: ordeal.kvrpcpb.BatchGetRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 50: ordeal.kvrpcpb.BatchGetResponse.region_error:type_name -> ordeal.errorpb.Error
+	10,  // 51: ordeal.kvrpcpb.BatchGetResponse.pairs:type_name -> ordeal.kvrpcpb.KvPair
+	9,   // 52: ordeal.kvrpcpb.ScanRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 53: ordeal.kvrpcpb.ScanResponse.region_error:type_name -> ordeal.errorpb.Error
+	10,  // 54: ordeal.kvrpcpb.ScanResponse.pairs:type_name -> ordeal.kvrpcpb.KvPair
+	9,   // 55: ordeal.kvrpcpb.PrewriteRequest.context:type_name -> ordeal.kvrpcpb.Context
+	34,  // 56: ordeal.kvrpcpb.PrewriteRequest.mutations:type_name -> ordeal.kvrpcpb.Mutation
+	8,   // 57: ordeal.kvrpcpb.PrewriteRequest.pessimistic_actions:type_name -> ordeal.kvrpcpb.PrewriteRequest.PessimisticAction
+	3,   // 58: ordeal.kvrpcpb.PrewriteRequest.assertion_level:type_name -> ordeal.kvrpcpb.AssertionLevel
+	81,  // 59: ordeal.kvrpcpb.PrewriteRequest.for_update_ts_constraints:type_name -> ordeal.kvrpcpb.PrewriteRequest.ForUpdateTSConstraint
+	84,  // 60: ordeal.kvrpcpb.PrewriteResponse.region_error:type_name -> ordeal.errorpb.Error
+	38,  // 61: ordeal.kvrpcpb.PrewriteResponse.errors:type_name -> ordeal.kvrpcpb.KeyError
+	9,   // 62: ordeal.kvrpcpb.CheckSecondaryLocksRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 63: ordeal.kvrpcpb.CheckSecondaryLocksResponse.region_error:type_name -> ordeal.errorpb.Error
+	38,  // 64: ordeal.kvrpcpb.CheckSecondaryLocksResponse.error:type_name -> ordeal.kvrpcpb.KeyError
+	35,  // 65: ordeal.kvrpcpb.CheckSecondaryLocksResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
+	9,   // 66: ordeal.kvrpcpb.PessimisticLockRequest.context:type_name -> ordeal.kvrpcpb.Context
+	34,  // 67: ordeal.kvrpcpb.PessimisticLockRequest.mutations:type_name -> ordeal.kvrpcpb.Mutation
+	4,   // 68: ordeal.kvrpcpb.PessimisticLockRequest.wake_up_mode:type_name -> ordeal.kvrpcpb.PessimisticLockWakeUpMode
+	84,  // 69: ordeal.kvrpcpb.PessimisticLockResponse.region_error:type_name -> ordeal.errorpb.Error
+	38,  // 70: ordeal.kvrpcpb.PessimisticLockResponse.errors:type_name -> ordeal.kvrpcpb.KeyError
+	58,  // 71: ordeal.kvrpcpb.PessimisticLockResponse.results:type_name -> ordeal.kvrpcpb.PessimisticLockKeyResult
+	5,   // 72: ordeal.kvrpcpb.PessimisticLockKeyResult.type:type_name -> ordeal.kvrpcpb.PessimisticLockKeyResultType
+	9,   // 73: ordeal.kvrpcpb.PessimisticRollbackRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 74: ordeal.kvrpcpb.PessimisticRollbackResponse.region_error:type_name -> ordeal.errorpb.Error
+	9,   // 75: ordeal.kvrpcpb.CommitRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 76: ordeal.kvrpcpb.CommitResponse.region_error:type_name -> ordeal.errorpb.Error
+	38,  // 77: ordeal.kvrpcpb.CommitResponse.error:type_name -> ordeal.kvrpcpb.KeyError
+	9,   // 78: ordeal.kvrpcpb.BatchRollbackRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 79: ordeal.kvrpcpb.BatchRollbackResponse.region_error:type_name -> ordeal.errorpb.Error
+	38,  // 80: ordeal.kvrpcpb.BatchRollbackResponse.error:type_name -> ordeal.kvrpcpb.KeyError
+	9,   // 81: ordeal.kvrpcpb.CheckTxnStatusRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 82: ordeal.kvrpcpb.CheckTxnStatusResponse.region_error:type_name -> ordeal.errorpb.Error
+	38,  // 83: ordeal.kvrpcpb.CheckTxnStatusResponse.error:type_name -> ordeal.kvrpcpb.KeyError
+	6,   // 84: ordeal.kvrpcpb.CheckTxnStatusResponse.action:type_name -> ordeal.kvrpcpb.Action
+	35,  // 85: ordeal.kvrpcpb.CheckTxnStatusResponse.lock_info:type_name -> ordeal.kvrpcpb.LockInfo
+	9,   // 86: ordeal.kvrpcpb.TxnHeartBeatRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 87: ordeal.kvrpcpb.TxnHeartBeatResponse.region_error:type_name -> ordeal.errorpb.Error
+	38,  // 88: ordeal.kvrpcpb.TxnHeartBeatResponse.error:type_name -> ordeal.kvrpcpb.KeyError
+	9,   // 89: ordeal.kvrpcpb.ScanLockRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 90: ordeal.kvrpcpb.ScanLockResponse.region_error:type_name -> ordeal.errorpb.Error
+	35,  // 91: ordeal.kvrpcpb.ScanLockResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
+	9,   // 92: ordeal.kvrpcpb.ResolveLockRequest.context:type_name -> ordeal.kvrpcpb.Context
+	71,  // 93: ordeal.kvrpcpb.ResolveLockRequest.txn_infos:type_name -> ordeal.kvrpcpb.TxnInfo
+	84,  // 94: ordeal.kvrpcpb.ResolveLockResponse.region_error:type_name -> ordeal.errorpb.Error
+	9,   // 95: ordeal.kvrpcpb.DeleteRangeRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 96: ordeal.kvrpcpb.DeleteRangeResponse.region_error:type_name -> ordeal.errorpb.Error
+	9,   // 97: ordeal.kvrpcpb.SplitRegionRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 98: ordeal.kvrpcpb.SplitRegionResponse.region_error:type_name -> ordeal.errorpb.Error
+	85,  // 99: ordeal.kvrpcpb.SplitRegionResponse.regions:type_name -> ordeal.metapb.Region
+	9,   // 100: ordeal.kvrpcpb.GetHealthFeedbackRequest.context:type_name -> ordeal.kvrpcpb.Context
+	84,  // 101: ordeal.kvrpcpb.GetHealthFeedbackResponse.region_error:type_name -> ordeal.errorpb.Error
+	80,  // 102: ordeal.kvrpcpb.GetHealthFeedbackResponse.health_feedback:type_name -> ordeal.kvrpcpb.HealthFeedback
+	103, // [103:103] is the sub-list for method output_type
+	103, // [103:103] is the sub-list for method input_type
+	103, // [103:103] is the sub-list for extension type_name
+	103, // [103:103] is the sub-list for extension extendee
+	0,   // [0:103] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_kvrpcpb_kvrpcpb_proto_init() }
@@ -5962,7 +6200,7 @@ func file_ordeal_kvrpcpb_kvrpcpb_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc), len(file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc)),
 			NumEnums:      9,
-			NumMessages:   71,
+			NumMessages:   73,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

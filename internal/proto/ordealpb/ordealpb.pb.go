@@ -218,7 +218,9 @@ type RaftMessage struct {
 	// A marshaled raftpb.Message.
 	Message []byte `protobuf:"bytes,8,opt,name=message,proto3" json:"message,omitempty"`
 	// A message outside the Raft protocol. message is empty.
-	Extra         *ExtraMessage `protobuf:"bytes,9,opt,name=extra,proto3" json:"extra,omitempty"`
+	Extra *ExtraMessage `protobuf:"bytes,9,opt,name=extra,proto3" json:"extra,omitempty"`
+	// In a ReadIndex request: the highest timestamp of the reads that it is for.
+	MaxTs         uint64 `protobuf:"varint,10,opt,name=max_ts,json=maxTs,proto3" json:"max_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -314,6 +316,13 @@ func (x *RaftMessage) GetExtra() *ExtraMessage {
 		return x.Extra
 	}
 	return nil
+}
+
+func (x *RaftMessage) GetMaxTs() uint64 {
+	if x != nil {
+		return x.MaxTs
+	}
+	return 0
 }
 
 // ExtraMessage is a message between the peers of a region outside the Raft protocol.
@@ -5070,9 +5079,12 @@ type Op struct {
 	Key   []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	Value []byte                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
 	// For the compare kinds: the expected value.
-	ExpectAbsent  bool        `protobuf:"varint,4,opt,name=expect_absent,json=expectAbsent,proto3" json:"expect_absent,omitempty"`
-	Expect        []byte      `protobuf:"bytes,5,opt,name=expect,proto3" json:"expect,omitempty"`
-	Pairs         []*KeyValue `protobuf:"bytes,6,rep,name=pairs,proto3" json:"pairs,omitempty"`
+	ExpectAbsent bool        `protobuf:"varint,4,opt,name=expect_absent,json=expectAbsent,proto3" json:"expect_absent,omitempty"`
+	Expect       []byte      `protobuf:"bytes,5,opt,name=expect,proto3" json:"expect,omitempty"`
+	Pairs        []*KeyValue `protobuf:"bytes,6,rep,name=pairs,proto3" json:"pairs,omitempty"`
+	// For a prewrite that requests one-phase or async commit: a timestamp at or above all reads that
+	// preceded the proposal. If it is 0, the leader knew none, and the request is declined.
+	MaxTs         uint64 `protobuf:"varint,7,opt,name=max_ts,json=maxTs,proto3" json:"max_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5147,6 +5159,13 @@ func (x *Op) GetPairs() []*KeyValue {
 		return x.Pairs
 	}
 	return nil
+}
+
+func (x *Op) GetMaxTs() uint64 {
+	if x != nil {
+		return x.MaxTs
+	}
+	return 0
 }
 
 type AdminCommand struct {
@@ -6565,7 +6584,7 @@ var File_ordeal_ordealpb_ordealpb_proto protoreflect.FileDescriptor
 
 const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\n" +
-	"\x1eordeal/ordealpb/ordealpb.proto\x12\x0fordeal.ordealpb\x1a\x1cordeal/errorpb/errorpb.proto\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\x1a\x1aordeal/metapb/metapb.proto\x1a\x16ordeal/pdpb/pdpb.proto\x1a\x1aordeal/tikvpb/tikvpb.proto\"\xf1\x02\n" +
+	"\x1eordeal/ordealpb/ordealpb.proto\x12\x0fordeal.ordealpb\x1a\x1cordeal/errorpb/errorpb.proto\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\x1a\x1aordeal/metapb/metapb.proto\x1a\x16ordeal/pdpb/pdpb.proto\x1a\x1aordeal/tikvpb/tikvpb.proto\"\x88\x03\n" +
 	"\vRaftMessage\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\x04R\bregionId\x120\n" +
 	"\tfrom_peer\x18\x02 \x01(\v2\x13.ordeal.metapb.PeerR\bfromPeer\x12,\n" +
@@ -6575,7 +6594,9 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\aend_key\x18\x06 \x01(\fR\x06endKey\x12!\n" +
 	"\fis_tombstone\x18\a \x01(\bR\visTombstone\x12\x18\n" +
 	"\amessage\x18\b \x01(\fR\amessage\x123\n" +
-	"\x05extra\x18\t \x01(\v2\x1d.ordeal.ordealpb.ExtraMessageR\x05extra\"\x81\x02\n" +
+	"\x05extra\x18\t \x01(\v2\x1d.ordeal.ordealpb.ExtraMessageR\x05extra\x12\x15\n" +
+	"\x06max_ts\x18\n" +
+	" \x01(\x04R\x05maxTs\"\x81\x02\n" +
 	"\fExtraMessage\x12:\n" +
 	"\thibernate\x18\x01 \x01(\v2\x1a.ordeal.ordealpb.HibernateH\x00R\thibernate\x12+\n" +
 	"\x04wake\x18\x02 \x01(\v2\x15.ordeal.ordealpb.WakeH\x00R\x04wake\x12@\n" +
@@ -6919,14 +6940,15 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\aCommand\x120\n" +
 	"\x05epoch\x18\x01 \x01(\v2\x1a.ordeal.metapb.RegionEpochR\x05epoch\x12%\n" +
 	"\x03ops\x18\x02 \x03(\v2\x13.ordeal.ordealpb.OpR\x03ops\x123\n" +
-	"\x05admin\x18\x03 \x01(\v2\x1d.ordeal.ordealpb.AdminCommandR\x05admin\"\xbd\x02\n" +
+	"\x05admin\x18\x03 \x01(\v2\x1d.ordeal.ordealpb.AdminCommandR\x05admin\"\xd4\x02\n" +
 	"\x02Op\x12,\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x18.ordeal.ordealpb.Op.KindR\x04kind\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12#\n" +
 	"\rexpect_absent\x18\x04 \x01(\bR\fexpectAbsent\x12\x16\n" +
 	"\x06expect\x18\x05 \x01(\fR\x06expect\x12/\n" +
-	"\x05pairs\x18\x06 \x03(\v2\x19.ordeal.ordealpb.KeyValueR\x05pairs\"s\n" +
+	"\x05pairs\x18\x06 \x03(\v2\x19.ordeal.ordealpb.KeyValueR\x05pairs\x12\x15\n" +
+	"\x06max_ts\x18\a \x01(\x04R\x05maxTs\"s\n" +
 	"\x04Kind\x12\a\n" +
 	"\x03PUT\x10\x00\x12\n" +
 	"\n" +

@@ -257,6 +257,7 @@ type BatchCommandsRequest_Request struct {
 	//	*BatchCommandsRequest_Request_PessimisticRollback
 	//	*BatchCommandsRequest_Request_CheckTxnStatus
 	//	*BatchCommandsRequest_Request_TxnHeartBeat
+	//	*BatchCommandsRequest_Request_CheckSecondaryLocks
 	//	*BatchCommandsRequest_Request_GetHealthFeedback
 	//	*BatchCommandsRequest_Request_Empty
 	Cmd           isBatchCommandsRequest_Request_Cmd `protobuf_oneof:"cmd"`
@@ -490,6 +491,15 @@ func (x *BatchCommandsRequest_Request) GetTxnHeartBeat() *kvrpcpb.TxnHeartBeatRe
 	return nil
 }
 
+func (x *BatchCommandsRequest_Request) GetCheckSecondaryLocks() *kvrpcpb.CheckSecondaryLocksRequest {
+	if x != nil {
+		if x, ok := x.Cmd.(*BatchCommandsRequest_Request_CheckSecondaryLocks); ok {
+			return x.CheckSecondaryLocks
+		}
+	}
+	return nil
+}
+
 func (x *BatchCommandsRequest_Request) GetGetHealthFeedback() *kvrpcpb.GetHealthFeedbackRequest {
 	if x != nil {
 		if x, ok := x.Cmd.(*BatchCommandsRequest_Request_GetHealthFeedback); ok {
@@ -596,6 +606,10 @@ type BatchCommandsRequest_Request_TxnHeartBeat struct {
 	TxnHeartBeat *kvrpcpb.TxnHeartBeatRequest `protobuf:"bytes,26,opt,name=TxnHeartBeat,proto3,oneof"`
 }
 
+type BatchCommandsRequest_Request_CheckSecondaryLocks struct {
+	CheckSecondaryLocks *kvrpcpb.CheckSecondaryLocksRequest `protobuf:"bytes,33,opt,name=CheckSecondaryLocks,proto3,oneof"`
+}
+
 type BatchCommandsRequest_Request_GetHealthFeedback struct {
 	GetHealthFeedback *kvrpcpb.GetHealthFeedbackRequest `protobuf:"bytes,39,opt,name=GetHealthFeedback,proto3,oneof"`
 }
@@ -646,6 +660,8 @@ func (*BatchCommandsRequest_Request_CheckTxnStatus) isBatchCommandsRequest_Reque
 
 func (*BatchCommandsRequest_Request_TxnHeartBeat) isBatchCommandsRequest_Request_Cmd() {}
 
+func (*BatchCommandsRequest_Request_CheckSecondaryLocks) isBatchCommandsRequest_Request_Cmd() {}
+
 func (*BatchCommandsRequest_Request_GetHealthFeedback) isBatchCommandsRequest_Request_Cmd() {}
 
 func (*BatchCommandsRequest_Request_Empty) isBatchCommandsRequest_Request_Cmd() {}
@@ -675,6 +691,7 @@ type BatchCommandsResponse_Response struct {
 	//	*BatchCommandsResponse_Response_PessimisticRollback
 	//	*BatchCommandsResponse_Response_CheckTxnStatus
 	//	*BatchCommandsResponse_Response_TxnHeartBeat
+	//	*BatchCommandsResponse_Response_CheckSecondaryLocks
 	//	*BatchCommandsResponse_Response_GetHealthFeedback
 	//	*BatchCommandsResponse_Response_Empty
 	Cmd           isBatchCommandsResponse_Response_Cmd `protobuf_oneof:"cmd"`
@@ -908,6 +925,15 @@ func (x *BatchCommandsResponse_Response) GetTxnHeartBeat() *kvrpcpb.TxnHeartBeat
 	return nil
 }
 
+func (x *BatchCommandsResponse_Response) GetCheckSecondaryLocks() *kvrpcpb.CheckSecondaryLocksResponse {
+	if x != nil {
+		if x, ok := x.Cmd.(*BatchCommandsResponse_Response_CheckSecondaryLocks); ok {
+			return x.CheckSecondaryLocks
+		}
+	}
+	return nil
+}
+
 func (x *BatchCommandsResponse_Response) GetGetHealthFeedback() *kvrpcpb.GetHealthFeedbackResponse {
 	if x != nil {
 		if x, ok := x.Cmd.(*BatchCommandsResponse_Response_GetHealthFeedback); ok {
@@ -1014,6 +1040,10 @@ type BatchCommandsResponse_Response_TxnHeartBeat struct {
 	TxnHeartBeat *kvrpcpb.TxnHeartBeatResponse `protobuf:"bytes,26,opt,name=TxnHeartBeat,proto3,oneof"`
 }
 
+type BatchCommandsResponse_Response_CheckSecondaryLocks struct {
+	CheckSecondaryLocks *kvrpcpb.CheckSecondaryLocksResponse `protobuf:"bytes,33,opt,name=CheckSecondaryLocks,proto3,oneof"`
+}
+
 type BatchCommandsResponse_Response_GetHealthFeedback struct {
 	GetHealthFeedback *kvrpcpb.GetHealthFeedbackResponse `protobuf:"bytes,39,opt,name=GetHealthFeedback,proto3,oneof"`
 }
@@ -1064,6 +1094,8 @@ func (*BatchCommandsResponse_Response_CheckTxnStatus) isBatchCommandsResponse_Re
 
 func (*BatchCommandsResponse_Response_TxnHeartBeat) isBatchCommandsResponse_Response_Cmd() {}
 
+func (*BatchCommandsResponse_Response_CheckSecondaryLocks) isBatchCommandsResponse_Response_Cmd() {}
+
 func (*BatchCommandsResponse_Response_GetHealthFeedback) isBatchCommandsResponse_Response_Cmd() {}
 
 func (*BatchCommandsResponse_Response_Empty) isBatchCommandsResponse_Response_Cmd() {}
@@ -1072,11 +1104,11 @@ var File_ordeal_tikvpb_tikvpb_proto protoreflect.FileDescriptor
 
 const file_ordeal_tikvpb_tikvpb_proto_rawDesc = "" +
 	"\n" +
-	"\x1aordeal/tikvpb/tikvpb.proto\x12\rordeal.tikvpb\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\"\xd9\r\n" +
+	"\x1aordeal/tikvpb/tikvpb.proto\x12\rordeal.tikvpb\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\"\xb9\x0e\n" +
 	"\x14BatchCommandsRequest\x12G\n" +
 	"\brequests\x18\x01 \x03(\v2+.ordeal.tikvpb.BatchCommandsRequest.RequestR\brequests\x12\x1f\n" +
 	"\vrequest_ids\x18\x02 \x03(\x04R\n" +
-	"requestIds\x1a\xd6\f\n" +
+	"requestIds\x1a\xb6\r\n" +
 	"\aRequest\x12.\n" +
 	"\x03Get\x18\x01 \x01(\v2\x1a.ordeal.kvrpcpb.GetRequestH\x00R\x03Get\x121\n" +
 	"\x04Scan\x18\x02 \x01(\v2\x1b.ordeal.kvrpcpb.ScanRequestH\x00R\x04Scan\x12=\n" +
@@ -1099,15 +1131,16 @@ const file_ordeal_tikvpb_tikvpb_proto_rawDesc = "" +
 	"\x0fPessimisticLock\x18\x17 \x01(\v2&.ordeal.kvrpcpb.PessimisticLockRequestH\x00R\x0fPessimisticLock\x12^\n" +
 	"\x13PessimisticRollback\x18\x18 \x01(\v2*.ordeal.kvrpcpb.PessimisticRollbackRequestH\x00R\x13PessimisticRollback\x12O\n" +
 	"\x0eCheckTxnStatus\x18\x19 \x01(\v2%.ordeal.kvrpcpb.CheckTxnStatusRequestH\x00R\x0eCheckTxnStatus\x12I\n" +
-	"\fTxnHeartBeat\x18\x1a \x01(\v2#.ordeal.kvrpcpb.TxnHeartBeatRequestH\x00R\fTxnHeartBeat\x12X\n" +
+	"\fTxnHeartBeat\x18\x1a \x01(\v2#.ordeal.kvrpcpb.TxnHeartBeatRequestH\x00R\fTxnHeartBeat\x12^\n" +
+	"\x13CheckSecondaryLocks\x18! \x01(\v2*.ordeal.kvrpcpb.CheckSecondaryLocksRequestH\x00R\x13CheckSecondaryLocks\x12X\n" +
 	"\x11GetHealthFeedback\x18' \x01(\v2(.ordeal.kvrpcpb.GetHealthFeedbackRequestH\x00R\x11GetHealthFeedback\x12A\n" +
 	"\x05Empty\x18\xff\x01 \x01(\v2(.ordeal.tikvpb.BatchCommandsEmptyRequestH\x00R\x05EmptyB\x05\n" +
-	"\x03cmd\"\xc5\x0e\n" +
+	"\x03cmd\"\xa6\x0f\n" +
 	"\x15BatchCommandsResponse\x12K\n" +
 	"\tresponses\x18\x01 \x03(\v2-.ordeal.tikvpb.BatchCommandsResponse.ResponseR\tresponses\x12\x1f\n" +
 	"\vrequest_ids\x18\x02 \x03(\x04R\n" +
 	"requestIds\x12G\n" +
-	"\x0fhealth_feedback\x18\x04 \x01(\v2\x1e.ordeal.kvrpcpb.HealthFeedbackR\x0ehealthFeedback\x1a\xee\f\n" +
+	"\x0fhealth_feedback\x18\x04 \x01(\v2\x1e.ordeal.kvrpcpb.HealthFeedbackR\x0ehealthFeedback\x1a\xcf\r\n" +
 	"\bResponse\x12/\n" +
 	"\x03Get\x18\x01 \x01(\v2\x1b.ordeal.kvrpcpb.GetResponseH\x00R\x03Get\x122\n" +
 	"\x04Scan\x18\x02 \x01(\v2\x1c.ordeal.kvrpcpb.ScanResponseH\x00R\x04Scan\x12>\n" +
@@ -1130,14 +1163,15 @@ const file_ordeal_tikvpb_tikvpb_proto_rawDesc = "" +
 	"\x0fPessimisticLock\x18\x17 \x01(\v2'.ordeal.kvrpcpb.PessimisticLockResponseH\x00R\x0fPessimisticLock\x12_\n" +
 	"\x13PessimisticRollback\x18\x18 \x01(\v2+.ordeal.kvrpcpb.PessimisticRollbackResponseH\x00R\x13PessimisticRollback\x12P\n" +
 	"\x0eCheckTxnStatus\x18\x19 \x01(\v2&.ordeal.kvrpcpb.CheckTxnStatusResponseH\x00R\x0eCheckTxnStatus\x12J\n" +
-	"\fTxnHeartBeat\x18\x1a \x01(\v2$.ordeal.kvrpcpb.TxnHeartBeatResponseH\x00R\fTxnHeartBeat\x12Y\n" +
+	"\fTxnHeartBeat\x18\x1a \x01(\v2$.ordeal.kvrpcpb.TxnHeartBeatResponseH\x00R\fTxnHeartBeat\x12_\n" +
+	"\x13CheckSecondaryLocks\x18! \x01(\v2+.ordeal.kvrpcpb.CheckSecondaryLocksResponseH\x00R\x13CheckSecondaryLocks\x12Y\n" +
 	"\x11GetHealthFeedback\x18' \x01(\v2).ordeal.kvrpcpb.GetHealthFeedbackResponseH\x00R\x11GetHealthFeedback\x12B\n" +
 	"\x05Empty\x18\xff\x01 \x01(\v2).ordeal.tikvpb.BatchCommandsEmptyResponseH\x00R\x05EmptyB\x05\n" +
 	"\x03cmdJ\x04\b\x03\x10\x04\":\n" +
 	"\x19BatchCommandsEmptyRequest\x12\x17\n" +
 	"\atest_id\x18\x01 \x01(\x04R\x06testIdJ\x04\b\x02\x10\x03\"5\n" +
 	"\x1aBatchCommandsEmptyResponse\x12\x17\n" +
-	"\atest_id\x18\x01 \x01(\x04R\x06testId2\x8c\x12\n" +
+	"\atest_id\x18\x01 \x01(\x04R\x06testId2\x80\x13\n" +
 	"\x04Tikv\x12B\n" +
 	"\x05KvGet\x12\x1a.ordeal.kvrpcpb.GetRequest\x1a\x1b.ordeal.kvrpcpb.GetResponse\"\x00\x12E\n" +
 	"\x06KvScan\x12\x1b.ordeal.kvrpcpb.ScanRequest\x1a\x1c.ordeal.kvrpcpb.ScanResponse\"\x00\x12Q\n" +
@@ -1145,7 +1179,8 @@ const file_ordeal_tikvpb_tikvpb_proto_rawDesc = "" +
 	"KvPrewrite\x12\x1f.ordeal.kvrpcpb.PrewriteRequest\x1a .ordeal.kvrpcpb.PrewriteResponse\"\x00\x12f\n" +
 	"\x11KvPessimisticLock\x12&.ordeal.kvrpcpb.PessimisticLockRequest\x1a'.ordeal.kvrpcpb.PessimisticLockResponse\"\x00\x12r\n" +
 	"\x15KVPessimisticRollback\x12*.ordeal.kvrpcpb.PessimisticRollbackRequest\x1a+.ordeal.kvrpcpb.PessimisticRollbackResponse\"\x00\x12]\n" +
-	"\x0eKvTxnHeartBeat\x12#.ordeal.kvrpcpb.TxnHeartBeatRequest\x1a$.ordeal.kvrpcpb.TxnHeartBeatResponse\"\x00\x12c\n" +
+	"\x0eKvTxnHeartBeat\x12#.ordeal.kvrpcpb.TxnHeartBeatRequest\x1a$.ordeal.kvrpcpb.TxnHeartBeatResponse\"\x00\x12r\n" +
+	"\x15KvCheckSecondaryLocks\x12*.ordeal.kvrpcpb.CheckSecondaryLocksRequest\x1a+.ordeal.kvrpcpb.CheckSecondaryLocksResponse\"\x00\x12c\n" +
 	"\x10KvCheckTxnStatus\x12%.ordeal.kvrpcpb.CheckTxnStatusRequest\x1a&.ordeal.kvrpcpb.CheckTxnStatusResponse\"\x00\x12K\n" +
 	"\bKvCommit\x12\x1d.ordeal.kvrpcpb.CommitRequest\x1a\x1e.ordeal.kvrpcpb.CommitResponse\"\x00\x12Q\n" +
 	"\n" +
@@ -1211,37 +1246,39 @@ var file_ordeal_tikvpb_tikvpb_proto_goTypes = []any{
 	(*kvrpcpb.PessimisticRollbackRequest)(nil),  // 25: ordeal.kvrpcpb.PessimisticRollbackRequest
 	(*kvrpcpb.CheckTxnStatusRequest)(nil),       // 26: ordeal.kvrpcpb.CheckTxnStatusRequest
 	(*kvrpcpb.TxnHeartBeatRequest)(nil),         // 27: ordeal.kvrpcpb.TxnHeartBeatRequest
-	(*kvrpcpb.GetHealthFeedbackRequest)(nil),    // 28: ordeal.kvrpcpb.GetHealthFeedbackRequest
-	(*kvrpcpb.GetResponse)(nil),                 // 29: ordeal.kvrpcpb.GetResponse
-	(*kvrpcpb.ScanResponse)(nil),                // 30: ordeal.kvrpcpb.ScanResponse
-	(*kvrpcpb.PrewriteResponse)(nil),            // 31: ordeal.kvrpcpb.PrewriteResponse
-	(*kvrpcpb.CommitResponse)(nil),              // 32: ordeal.kvrpcpb.CommitResponse
-	(*kvrpcpb.BatchGetResponse)(nil),            // 33: ordeal.kvrpcpb.BatchGetResponse
-	(*kvrpcpb.BatchRollbackResponse)(nil),       // 34: ordeal.kvrpcpb.BatchRollbackResponse
-	(*kvrpcpb.ScanLockResponse)(nil),            // 35: ordeal.kvrpcpb.ScanLockResponse
-	(*kvrpcpb.ResolveLockResponse)(nil),         // 36: ordeal.kvrpcpb.ResolveLockResponse
-	(*kvrpcpb.DeleteRangeResponse)(nil),         // 37: ordeal.kvrpcpb.DeleteRangeResponse
-	(*kvrpcpb.RawGetResponse)(nil),              // 38: ordeal.kvrpcpb.RawGetResponse
-	(*kvrpcpb.RawBatchGetResponse)(nil),         // 39: ordeal.kvrpcpb.RawBatchGetResponse
-	(*kvrpcpb.RawPutResponse)(nil),              // 40: ordeal.kvrpcpb.RawPutResponse
-	(*kvrpcpb.RawBatchPutResponse)(nil),         // 41: ordeal.kvrpcpb.RawBatchPutResponse
-	(*kvrpcpb.RawDeleteResponse)(nil),           // 42: ordeal.kvrpcpb.RawDeleteResponse
-	(*kvrpcpb.RawBatchDeleteResponse)(nil),      // 43: ordeal.kvrpcpb.RawBatchDeleteResponse
-	(*kvrpcpb.RawScanResponse)(nil),             // 44: ordeal.kvrpcpb.RawScanResponse
-	(*kvrpcpb.RawDeleteRangeResponse)(nil),      // 45: ordeal.kvrpcpb.RawDeleteRangeResponse
-	(*kvrpcpb.PessimisticLockResponse)(nil),     // 46: ordeal.kvrpcpb.PessimisticLockResponse
-	(*kvrpcpb.PessimisticRollbackResponse)(nil), // 47: ordeal.kvrpcpb.PessimisticRollbackResponse
-	(*kvrpcpb.CheckTxnStatusResponse)(nil),      // 48: ordeal.kvrpcpb.CheckTxnStatusResponse
-	(*kvrpcpb.TxnHeartBeatResponse)(nil),        // 49: ordeal.kvrpcpb.TxnHeartBeatResponse
-	(*kvrpcpb.GetHealthFeedbackResponse)(nil),   // 50: ordeal.kvrpcpb.GetHealthFeedbackResponse
-	(*kvrpcpb.SplitRegionRequest)(nil),          // 51: ordeal.kvrpcpb.SplitRegionRequest
-	(*kvrpcpb.RawGetKeyTTLRequest)(nil),         // 52: ordeal.kvrpcpb.RawGetKeyTTLRequest
-	(*kvrpcpb.RawChecksumRequest)(nil),          // 53: ordeal.kvrpcpb.RawChecksumRequest
-	(*kvrpcpb.RawCASRequest)(nil),               // 54: ordeal.kvrpcpb.RawCASRequest
-	(*kvrpcpb.SplitRegionResponse)(nil),         // 55: ordeal.kvrpcpb.SplitRegionResponse
-	(*kvrpcpb.RawGetKeyTTLResponse)(nil),        // 56: ordeal.kvrpcpb.RawGetKeyTTLResponse
-	(*kvrpcpb.RawChecksumResponse)(nil),         // 57: ordeal.kvrpcpb.RawChecksumResponse
-	(*kvrpcpb.RawCASResponse)(nil),              // 58: ordeal.kvrpcpb.RawCASResponse
+	(*kvrpcpb.CheckSecondaryLocksRequest)(nil),  // 28: ordeal.kvrpcpb.CheckSecondaryLocksRequest
+	(*kvrpcpb.GetHealthFeedbackRequest)(nil),    // 29: ordeal.kvrpcpb.GetHealthFeedbackRequest
+	(*kvrpcpb.GetResponse)(nil),                 // 30: ordeal.kvrpcpb.GetResponse
+	(*kvrpcpb.ScanResponse)(nil),                // 31: ordeal.kvrpcpb.ScanResponse
+	(*kvrpcpb.PrewriteResponse)(nil),            // 32: ordeal.kvrpcpb.PrewriteResponse
+	(*kvrpcpb.CommitResponse)(nil),              // 33: ordeal.kvrpcpb.CommitResponse
+	(*kvrpcpb.BatchGetResponse)(nil),            // 34: ordeal.kvrpcpb.BatchGetResponse
+	(*kvrpcpb.BatchRollbackResponse)(nil),       // 35: ordeal.kvrpcpb.BatchRollbackResponse
+	(*kvrpcpb.ScanLockResponse)(nil),            // 36: ordeal.kvrpcpb.ScanLockResponse
+	(*kvrpcpb.ResolveLockResponse)(nil),         // 37: ordeal.kvrpcpb.ResolveLockResponse
+	(*kvrpcpb.DeleteRangeResponse)(nil),         // 38: ordeal.kvrpcpb.DeleteRangeResponse
+	(*kvrpcpb.RawGetResponse)(nil),              // 39: ordeal.kvrpcpb.RawGetResponse
+	(*kvrpcpb.RawBatchGetResponse)(nil),         // 40: ordeal.kvrpcpb.RawBatchGetResponse
+	(*kvrpcpb.RawPutResponse)(nil),              // 41: ordeal.kvrpcpb.RawPutResponse
+	(*kvrpcpb.RawBatchPutResponse)(nil),         // 42: ordeal.kvrpcpb.RawBatchPutResponse
+	(*kvrpcpb.RawDeleteResponse)(nil),           // 43: ordeal.kvrpcpb.RawDeleteResponse
+	(*kvrpcpb.RawBatchDeleteResponse)(nil),      // 44: ordeal.kvrpcpb.RawBatchDeleteResponse
+	(*kvrpcpb.RawScanResponse)(nil),             // 45: ordeal.kvrpcpb.RawScanResponse
+	(*kvrpcpb.RawDeleteRangeResponse)(nil),      // 46: ordeal.kvrpcpb.RawDeleteRangeResponse
+	(*kvrpcpb.PessimisticLockResponse)(nil),     // 47: ordeal.kvrpcpb.PessimisticLockResponse
+	(*kvrpcpb.PessimisticRollbackResponse)(nil), // 48: ordeal.kvrpcpb.PessimisticRollbackResponse
+	(*kvrpcpb.CheckTxnStatusResponse)(nil),      // 49: ordeal.kvrpcpb.CheckTxnStatusResponse
+	(*kvrpcpb.TxnHeartBeatResponse)(nil),        // 50: ordeal.kvrpcpb.TxnHeartBeatResponse
+	(*kvrpcpb.CheckSecondaryLocksResponse)(nil), // 51: ordeal.kvrpcpb.CheckSecondaryLocksResponse
+	(*kvrpcpb.GetHealthFeedbackResponse)(nil),   // 52: ordeal.kvrpcpb.GetHealthFeedbackResponse
+	(*kvrpcpb.SplitRegionRequest)(nil),          // 53: ordeal.kvrpcpb.SplitRegionRequest
+	(*kvrpcpb.RawGetKeyTTLRequest)(nil),         // 54: ordeal.kvrpcpb.RawGetKeyTTLRequest
+	(*kvrpcpb.RawChecksumRequest)(nil),          // 55: ordeal.kvrpcpb.RawChecksumRequest
+	(*kvrpcpb.RawCASRequest)(nil),               // 56: ordeal.kvrpcpb.RawCASRequest
+	(*kvrpcpb.SplitRegionResponse)(nil),         // 57: ordeal.kvrpcpb.SplitRegionResponse
+	(*kvrpcpb.RawGetKeyTTLResponse)(nil),        // 58: ordeal.kvrpcpb.RawGetKeyTTLResponse
+	(*kvrpcpb.RawChecksumResponse)(nil),         // 59: ordeal.kvrpcpb.RawChecksumResponse
+	(*kvrpcpb.RawCASResponse)(nil),              // 60: ordeal.kvrpcpb.RawCASResponse
 }
 var file_ordeal_tikvpb_tikvpb_proto_depIdxs = []int32{
 	4,  // 0: ordeal.tikvpb.BatchCommandsRequest.requests:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
@@ -1268,88 +1305,92 @@ var file_ordeal_tikvpb_tikvpb_proto_depIdxs = []int32{
 	25, // 21: ordeal.tikvpb.BatchCommandsRequest.Request.PessimisticRollback:type_name -> ordeal.kvrpcpb.PessimisticRollbackRequest
 	26, // 22: ordeal.tikvpb.BatchCommandsRequest.Request.CheckTxnStatus:type_name -> ordeal.kvrpcpb.CheckTxnStatusRequest
 	27, // 23: ordeal.tikvpb.BatchCommandsRequest.Request.TxnHeartBeat:type_name -> ordeal.kvrpcpb.TxnHeartBeatRequest
-	28, // 24: ordeal.tikvpb.BatchCommandsRequest.Request.GetHealthFeedback:type_name -> ordeal.kvrpcpb.GetHealthFeedbackRequest
-	2,  // 25: ordeal.tikvpb.BatchCommandsRequest.Request.Empty:type_name -> ordeal.tikvpb.BatchCommandsEmptyRequest
-	29, // 26: ordeal.tikvpb.BatchCommandsResponse.Response.Get:type_name -> ordeal.kvrpcpb.GetResponse
-	30, // 27: ordeal.tikvpb.BatchCommandsResponse.Response.Scan:type_name -> ordeal.kvrpcpb.ScanResponse
-	31, // 28: ordeal.tikvpb.BatchCommandsResponse.Response.Prewrite:type_name -> ordeal.kvrpcpb.PrewriteResponse
-	32, // 29: ordeal.tikvpb.BatchCommandsResponse.Response.Commit:type_name -> ordeal.kvrpcpb.CommitResponse
-	33, // 30: ordeal.tikvpb.BatchCommandsResponse.Response.BatchGet:type_name -> ordeal.kvrpcpb.BatchGetResponse
-	34, // 31: ordeal.tikvpb.BatchCommandsResponse.Response.BatchRollback:type_name -> ordeal.kvrpcpb.BatchRollbackResponse
-	35, // 32: ordeal.tikvpb.BatchCommandsResponse.Response.ScanLock:type_name -> ordeal.kvrpcpb.ScanLockResponse
-	36, // 33: ordeal.tikvpb.BatchCommandsResponse.Response.ResolveLock:type_name -> ordeal.kvrpcpb.ResolveLockResponse
-	37, // 34: ordeal.tikvpb.BatchCommandsResponse.Response.DeleteRange:type_name -> ordeal.kvrpcpb.DeleteRangeResponse
-	38, // 35: ordeal.tikvpb.BatchCommandsResponse.Response.RawGet:type_name -> ordeal.kvrpcpb.RawGetResponse
-	39, // 36: ordeal.tikvpb.BatchCommandsResponse.Response.RawBatchGet:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
-	40, // 37: ordeal.tikvpb.BatchCommandsResponse.Response.RawPut:type_name -> ordeal.kvrpcpb.RawPutResponse
-	41, // 38: ordeal.tikvpb.BatchCommandsResponse.Response.RawBatchPut:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
-	42, // 39: ordeal.tikvpb.BatchCommandsResponse.Response.RawDelete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
-	43, // 40: ordeal.tikvpb.BatchCommandsResponse.Response.RawBatchDelete:type_name -> ordeal.kvrpcpb.RawBatchDeleteResponse
-	44, // 41: ordeal.tikvpb.BatchCommandsResponse.Response.RawScan:type_name -> ordeal.kvrpcpb.RawScanResponse
-	45, // 42: ordeal.tikvpb.BatchCommandsResponse.Response.RawDeleteRange:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
-	46, // 43: ordeal.tikvpb.BatchCommandsResponse.Response.PessimisticLock:type_name -> ordeal.kvrpcpb.PessimisticLockResponse
-	47, // 44: ordeal.tikvpb.BatchCommandsResponse.Response.PessimisticRollback:type_name -> ordeal.kvrpcpb.PessimisticRollbackResponse
-	48, // 45: ordeal.tikvpb.BatchCommandsResponse.Response.CheckTxnStatus:type_name -> ordeal.kvrpcpb.CheckTxnStatusResponse
-	49, // 46: ordeal.tikvpb.BatchCommandsResponse.Response.TxnHeartBeat:type_name -> ordeal.kvrpcpb.TxnHeartBeatResponse
-	50, // 47: ordeal.tikvpb.BatchCommandsResponse.Response.GetHealthFeedback:type_name -> ordeal.kvrpcpb.GetHealthFeedbackResponse
-	3,  // 48: ordeal.tikvpb.BatchCommandsResponse.Response.Empty:type_name -> ordeal.tikvpb.BatchCommandsEmptyResponse
-	7,  // 49: ordeal.tikvpb.Tikv.KvGet:input_type -> ordeal.kvrpcpb.GetRequest
-	8,  // 50: ordeal.tikvpb.Tikv.KvScan:input_type -> ordeal.kvrpcpb.ScanRequest
-	9,  // 51: ordeal.tikvpb.Tikv.KvPrewrite:input_type -> ordeal.kvrpcpb.PrewriteRequest
-	24, // 52: ordeal.tikvpb.Tikv.KvPessimisticLock:input_type -> ordeal.kvrpcpb.PessimisticLockRequest
-	25, // 53: ordeal.tikvpb.Tikv.KVPessimisticRollback:input_type -> ordeal.kvrpcpb.PessimisticRollbackRequest
-	27, // 54: ordeal.tikvpb.Tikv.KvTxnHeartBeat:input_type -> ordeal.kvrpcpb.TxnHeartBeatRequest
-	26, // 55: ordeal.tikvpb.Tikv.KvCheckTxnStatus:input_type -> ordeal.kvrpcpb.CheckTxnStatusRequest
-	10, // 56: ordeal.tikvpb.Tikv.KvCommit:input_type -> ordeal.kvrpcpb.CommitRequest
-	11, // 57: ordeal.tikvpb.Tikv.KvBatchGet:input_type -> ordeal.kvrpcpb.BatchGetRequest
-	12, // 58: ordeal.tikvpb.Tikv.KvBatchRollback:input_type -> ordeal.kvrpcpb.BatchRollbackRequest
-	13, // 59: ordeal.tikvpb.Tikv.KvScanLock:input_type -> ordeal.kvrpcpb.ScanLockRequest
-	14, // 60: ordeal.tikvpb.Tikv.KvResolveLock:input_type -> ordeal.kvrpcpb.ResolveLockRequest
-	15, // 61: ordeal.tikvpb.Tikv.KvDeleteRange:input_type -> ordeal.kvrpcpb.DeleteRangeRequest
-	51, // 62: ordeal.tikvpb.Tikv.SplitRegion:input_type -> ordeal.kvrpcpb.SplitRegionRequest
-	16, // 63: ordeal.tikvpb.Tikv.RawGet:input_type -> ordeal.kvrpcpb.RawGetRequest
-	17, // 64: ordeal.tikvpb.Tikv.RawBatchGet:input_type -> ordeal.kvrpcpb.RawBatchGetRequest
-	18, // 65: ordeal.tikvpb.Tikv.RawPut:input_type -> ordeal.kvrpcpb.RawPutRequest
-	19, // 66: ordeal.tikvpb.Tikv.RawBatchPut:input_type -> ordeal.kvrpcpb.RawBatchPutRequest
-	20, // 67: ordeal.tikvpb.Tikv.RawDelete:input_type -> ordeal.kvrpcpb.RawDeleteRequest
-	21, // 68: ordeal.tikvpb.Tikv.RawBatchDelete:input_type -> ordeal.kvrpcpb.RawBatchDeleteRequest
-	22, // 69: ordeal.tikvpb.Tikv.RawScan:input_type -> ordeal.kvrpcpb.RawScanRequest
-	23, // 70: ordeal.tikvpb.Tikv.RawDeleteRange:input_type -> ordeal.kvrpcpb.RawDeleteRangeRequest
-	52, // 71: ordeal.tikvpb.Tikv.RawGetKeyTTL:input_type -> ordeal.kvrpcpb.RawGetKeyTTLRequest
-	53, // 72: ordeal.tikvpb.Tikv.RawChecksum:input_type -> ordeal.kvrpcpb.RawChecksumRequest
-	54, // 73: ordeal.tikvpb.Tikv.RawCompareAndSwap:input_type -> ordeal.kvrpcpb.RawCASRequest
-	0,  // 74: ordeal.tikvpb.Tikv.BatchCommands:input_type -> ordeal.tikvpb.BatchCommandsRequest
-	29, // 75: ordeal.tikvpb.Tikv.KvGet:output_type -> ordeal.kvrpcpb.GetResponse
-	30, // 76: ordeal.tikvpb.Tikv.KvScan:output_type -> ordeal.kvrpcpb.ScanResponse
-	31, // 77: ordeal.tikvpb.Tikv.KvPrewrite:output_type -> ordeal.kvrpcpb.PrewriteResponse
-	46, // 78: ordeal.tikvpb.Tikv.KvPessimisticLock:output_type -> ordeal.kvrpcpb.PessimisticLockResponse
-	47, // 79: ordeal.tikvpb.Tikv.KVPessimisticRollback:output_type -> ordeal.kvrpcpb.PessimisticRollbackResponse
-	49, // 80: ordeal.tikvpb.Tikv.KvTxnHeartBeat:output_type -> ordeal.kvrpcpb.TxnHeartBeatResponse
-	48, // 81: ordeal.tikvpb.Tikv.KvCheckTxnStatus:output_type -> ordeal.kvrpcpb.CheckTxnStatusResponse
-	32, // 82: ordeal.tikvpb.Tikv.KvCommit:output_type -> ordeal.kvrpcpb.CommitResponse
-	33, // 83: ordeal.tikvpb.Tikv.KvBatchGet:output_type -> ordeal.kvrpcpb.BatchGetResponse
-	34, // 84: ordeal.tikvpb.Tikv.KvBatchRollback:output_type -> ordeal.kvrpcpb.BatchRollbackResponse
-	35, // 85: ordeal.tikvpb.Tikv.KvScanLock:output_type -> ordeal.kvrpcpb.ScanLockResponse
-	36, // 86: ordeal.tikvpb.Tikv.KvResolveLock:output_type -> ordeal.kvrpcpb.ResolveLockResponse
-	37, // 87: ordeal.tikvpb.Tikv.KvDeleteRange:output_type -> ordeal.kvrpcpb.DeleteRangeResponse
-	55, // 88: ordeal.tikvpb.Tikv.SplitRegion:output_type -> ordeal.kvrpcpb.SplitRegionResponse
-	38, // 89: ordeal.tikvpb.Tikv.RawGet:output_type -> ordeal.kvrpcpb.RawGetResponse
-	39, // 90: ordeal.tikvpb.Tikv.RawBatchGet:output_type -> ordeal.kvrpcpb.RawBatchGetResponse
-	40, // 91: ordeal.tikvpb.Tikv.RawPut:output_type -> ordeal.kvrpcpb.RawPutResponse
-	41, // 92: ordeal.tikvpb.Tikv.RawBatchPut:output_type -> ordeal.kvrpcpb.RawBatchPutResponse
-	42, // 93: ordeal.tikvpb.Tikv.RawDelete:output_type -> ordeal.kvrpcpb.RawDeleteResponse
-	43, // 94: ordeal.tikvpb.Tikv.RawBatchDelete:output_type -> ordeal.kvrpcpb.RawBatchDeleteResponse
-	44, // 95: ordeal.tikvpb.Tikv.RawScan:output_type -> ordeal.kvrpcpb.RawScanResponse
-	45, // 96: ordeal.tikvpb.Tikv.RawDeleteRange:output_type -> ordeal.kvrpcpb.RawDeleteRangeResponse
-	56, // 97: ordeal.tikvpb.Tikv.RawGetKeyTTL:output_type -> ordeal.kvrpcpb.RawGetKeyTTLResponse
-	57, // 98: ordeal.tikvpb.Tikv.RawChecksum:output_type -> ordeal.kvrpcpb.RawChecksumResponse
-	58, // 99: ordeal.tikvpb.Tikv.RawCompareAndSwap:output_type -> ordeal.kvrpcpb.RawCASResponse
-	1,  // 100: ordeal.tikvpb.Tikv.BatchCommands:output_type -> ordeal.tikvpb.BatchCommandsResponse
-	75, // [75:101] is the sub-list for method output_type
-	49, // [49:75] is the sub-list for method input_type
-	49, // [49:49] is the sub-list for extension type_name
-	49, // [49:49] is the sub-list for extension extendee
-	0,  // [0:49] is the sub-list for field type_name
+	28, // 24: ordeal.tikvpb.BatchCommandsRequest.Request.CheckSecondaryLocks:type_name -> ordeal.kvrpcpb.CheckSecondaryLocksRequest
+	29, // 25: ordeal.tikvpb.BatchCommandsRequest.Request.GetHealthFeedback:type_name -> ordeal.kvrpcpb.GetHealthFeedbackRequest
+	2,  // 26: ordeal.tikvpb.BatchCommandsRequest.Request.Empty:type_name -> ordeal.tikvpb.BatchCommandsEmptyRequest
+	30, // 27: ordeal.tikvpb.BatchCommandsResponse.Response.Get:type_name -> ordeal.kvrpcpb.GetResponse
+	31, // 28: ordeal.tikvpb.BatchCommandsResponse.Response.Scan:type_name -> ordeal.kvrpcpb.ScanResponse
+	32, // 29: ordeal.tikvpb.BatchCommandsResponse.Response.Prewrite:type_name -> ordeal.kvrpcpb.PrewriteResponse
+	33, // 30: ordeal.tikvpb.BatchCommandsResponse.Response.Commit:type_name -> ordeal.kvrpcpb.CommitResponse
+	34, // 31: ordeal.tikvpb.BatchCommandsResponse.Response.BatchGet:type_name -> ordeal.kvrpcpb.BatchGetResponse
+	35, // 32: ordeal.tikvpb.BatchCommandsResponse.Response.BatchRollback:type_name -> ordeal.kvrpcpb.BatchRollbackResponse
+	36, // 33: ordeal.tikvpb.BatchCommandsResponse.Response.ScanLock:type_name -> ordeal.kvrpcpb.ScanLockResponse
+	37, // 34: ordeal.tikvpb.BatchCommandsResponse.Response.ResolveLock:type_name -> ordeal.kvrpcpb.ResolveLockResponse
+	38, // 35: ordeal.tikvpb.BatchCommandsResponse.Response.DeleteRange:type_name -> ordeal.kvrpcpb.DeleteRangeResponse
+	39, // 36: ordeal.tikvpb.BatchCommandsResponse.Response.RawGet:type_name -> ordeal.kvrpcpb.RawGetResponse
+	40, // 37: ordeal.tikvpb.BatchCommandsResponse.Response.RawBatchGet:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
+	41, // 38: ordeal.tikvpb.BatchCommandsResponse.Response.RawPut:type_name -> ordeal.kvrpcpb.RawPutResponse
+	42, // 39: ordeal.tikvpb.BatchCommandsResponse.Response.RawBatchPut:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
+	43, // 40: ordeal.tikvpb.BatchCommandsResponse.Response.RawDelete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
+	44, // 41: ordeal.tikvpb.BatchCommandsResponse.Response.RawBatchDelete:type_name -> ordeal.kvrpcpb.RawBatchDeleteResponse
+	45, // 42: ordeal.tikvpb.BatchCommandsResponse.Response.RawScan:type_name -> ordeal.kvrpcpb.RawScanResponse
+	46, // 43: ordeal.tikvpb.BatchCommandsResponse.Response.RawDeleteRange:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
+	47, // 44: ordeal.tikvpb.BatchCommandsResponse.Response.PessimisticLock:type_name -> ordeal.kvrpcpb.PessimisticLockResponse
+	48, // 45: ordeal.tikvpb.BatchCommandsResponse.Response.PessimisticRollback:type_name -> ordeal.kvrpcpb.PessimisticRollbackResponse
+	49, // 46: ordeal.tikvpb.BatchCommandsResponse.Response.CheckTxnStatus:type_name -> ordeal.kvrpcpb.CheckTxnStatusResponse
+	50, // 47: ordeal.tikvpb.BatchCommandsResponse.Response.TxnHeartBeat:type_name -> ordeal.kvrpcpb.TxnHeartBeatResponse
+	51, // 48: ordeal.tikvpb.BatchCommandsResponse.Response.CheckSecondaryLocks:type_name -> ordeal.kvrpcpb.CheckSecondaryLocksResponse
+	52, // 49: ordeal.tikvpb.BatchCommandsResponse.Response.GetHealthFeedback:type_name -> ordeal.kvrpcpb.GetHealthFeedbackResponse
+	3,  // 50: ordeal.tikvpb.BatchCommandsResponse.Response.Empty:type_name -> ordeal.tikvpb.BatchCommandsEmptyResponse
+	7,  // 51: ordeal.tikvpb.Tikv.KvGet:input_type -> ordeal.kvrpcpb.GetRequest
+	8,  // 52: ordeal.tikvpb.Tikv.KvScan:input_type -> ordeal.kvrpcpb.ScanRequest
+	9,  // 53: ordeal.tikvpb.Tikv.KvPrewrite:input_type -> ordeal.kvrpcpb.PrewriteRequest
+	24, // 54: ordeal.tikvpb.Tikv.KvPessimisticLock:input_type -> ordeal.kvrpcpb.PessimisticLockRequest
+	25, // 55: ordeal.tikvpb.Tikv.KVPessimisticRollback:input_type -> ordeal.kvrpcpb.PessimisticRollbackRequest
+	27, // 56: ordeal.tikvpb.Tikv.KvTxnHeartBeat:input_type -> ordeal.kvrpcpb.TxnHeartBeatRequest
+	28, // 57: ordeal.tikvpb.Tikv.KvCheckSecondaryLocks:input_type -> ordeal.kvrpcpb.CheckSecondaryLocksRequest
+	26, // 58: ordeal.tikvpb.Tikv.KvCheckTxnStatus:input_type -> ordeal.kvrpcpb.CheckTxnStatusRequest
+	10, // 59: ordeal.tikvpb.Tikv.KvCommit:input_type -> ordeal.kvrpcpb.CommitRequest
+	11, // 60: ordeal.tikvpb.Tikv.KvBatchGet:input_type -> ordeal.kvrpcpb.BatchGetRequest
+	12, // 61: ordeal.tikvpb.Tikv.KvBatchRollback:input_type -> ordeal.kvrpcpb.BatchRollbackRequest
+	13, // 62: ordeal.tikvpb.Tikv.KvScanLock:input_type -> ordeal.kvrpcpb.ScanLockRequest
+	14, // 63: ordeal.tikvpb.Tikv.KvResolveLock:input_type -> ordeal.kvrpcpb.ResolveLockRequest
+	15, // 64: ordeal.tikvpb.Tikv.KvDeleteRange:input_type -> ordeal.kvrpcpb.DeleteRangeRequest
+	53, // 65: ordeal.tikvpb.Tikv.SplitRegion:input_type -> ordeal.kvrpcpb.SplitRegionRequest
+	16, // 66: ordeal.tikvpb.Tikv.RawGet:input_type -> ordeal.kvrpcpb.RawGetRequest
+	17, // 67: ordeal.tikvpb.Tikv.RawBatchGet:input_type -> ordeal.kvrpcpb.RawBatchGetRequest
+	18, // 68: ordeal.tikvpb.Tikv.RawPut:input_type -> ordeal.kvrpcpb.RawPutRequest
+	19, // 69: ordeal.tikvpb.Tikv.RawBatchPut:input_type -> ordeal.kvrpcpb.RawBatchPutRequest
+	20, // 70: ordeal.tikvpb.Tikv.RawDelete:input_type -> ordeal.kvrpcpb.RawDeleteRequest
+	21, // 71: ordeal.tikvpb.Tikv.RawBatchDelete:input_type -> ordeal.kvrpcpb.RawBatchDeleteRequest
+	22, // 72: ordeal.tikvpb.Tikv.RawScan:input_type -> ordeal.kvrpcpb.RawScanRequest
+	23, // 73: ordeal.tikvpb.Tikv.RawDeleteRange:input_type -> ordeal.kvrpcpb.RawDeleteRangeRequest
+	54, // 74: ordeal.tikvpb.Tikv.RawGetKeyTTL:input_type -> ordeal.kvrpcpb.RawGetKeyTTLRequest
+	55, // 75: ordeal.tikvpb.Tikv.RawChecksum:input_type -> ordeal.kvrpcpb.RawChecksumRequest
+	56, // 76: ordeal.tikvpb.Tikv.RawCompareAndSwap:input_type -> ordeal.kvrpcpb.RawCASRequest
+	0,  // 77: ordeal.tikvpb.Tikv.BatchCommands:input_type -> ordeal.tikvpb.BatchCommandsRequest
+	30, // 78: ordeal.tikvpb.Tikv.KvGet:output_type -> ordeal.kvrpcpb.GetResponse
+	31, // 79: ordeal.tikvpb.Tikv.KvScan:output_type -> ordeal.kvrpcpb.ScanResponse
+	32, // 80: ordeal.tikvpb.Tikv.KvPrewrite:output_type -> ordeal.kvrpcpb.PrewriteResponse
+	47, // 81: ordeal.tikvpb.Tikv.KvPessimisticLock:output_type -> ordeal.kvrpcpb.PessimisticLockResponse
+	48, // 82: ordeal.tikvpb.Tikv.KVPessimisticRollback:output_type -> ordeal.kvrpcpb.PessimisticRollbackResponse
+	50, // 83: ordeal.tikvpb.Tikv.KvTxnHeartBeat:output_type -> ordeal.kvrpcpb.TxnHeartBeatResponse
+	51, // 84: ordeal.tikvpb.Tikv.KvCheckSecondaryLocks:output_type -> ordeal.kvrpcpb.CheckSecondaryLocksResponse
+	49, // 85: ordeal.tikvpb.Tikv.KvCheckTxnStatus:output_type -> ordeal.kvrpcpb.CheckTxnStatusResponse
+	33, // 86: ordeal.tikvpb.Tikv.KvCommit:output_type -> ordeal.kvrpcpb.CommitResponse
+	34, // 87: ordeal.tikvpb.Tikv.KvBatchGet:output_type -> ordeal.kvrpcpb.BatchGetResponse
+	35, // 88: ordeal.tikvpb.Tikv.KvBatchRollback:output_type -> ordeal.kvrpcpb.BatchRollbackResponse
+	36, // 89: ordeal.tikvpb.Tikv.KvScanLock:output_type -> ordeal.kvrpcpb.ScanLockResponse
+	37, // 90: ordeal.tikvpb.Tikv.KvResolveLock:output_type -> ordeal.kvrpcpb.ResolveLockResponse
+	38, // 91: ordeal.tikvpb.Tikv.KvDeleteRange:output_type -> ordeal.kvrpcpb.DeleteRangeResponse
+	57, // 92: ordeal.tikvpb.Tikv.SplitRegion:output_type -> ordeal.kvrpcpb.SplitRegionResponse
+	39, // 93: ordeal.tikvpb.Tikv.RawGet:output_type -> ordeal.kvrpcpb.RawGetResponse
+	40, // 94: ordeal.tikvpb.Tikv.RawBatchGet:output_type -> ordeal.kvrpcpb.RawBatchGetResponse
+	41, // 95: ordeal.tikvpb.Tikv.RawPut:output_type -> ordeal.kvrpcpb.RawPutResponse
+	42, // 96: ordeal.tikvpb.Tikv.RawBatchPut:output_type -> ordeal.kvrpcpb.RawBatchPutResponse
+	43, // 97: ordeal.tikvpb.Tikv.RawDelete:output_type -> ordeal.kvrpcpb.RawDeleteResponse
+	44, // 98: ordeal.tikvpb.Tikv.RawBatchDelete:output_type -> ordeal.kvrpcpb.RawBatchDeleteResponse
+	45, // 99: ordeal.tikvpb.Tikv.RawScan:output_type -> ordeal.kvrpcpb.RawScanResponse
+	46, // 100: ordeal.tikvpb.Tikv.RawDeleteRange:output_type -> ordeal.kvrpcpb.RawDeleteRangeResponse
+	58, // 101: ordeal.tikvpb.Tikv.RawGetKeyTTL:output_type -> ordeal.kvrpcpb.RawGetKeyTTLResponse
+	59, // 102: ordeal.tikvpb.Tikv.RawChecksum:output_type -> ordeal.kvrpcpb.RawChecksumResponse
+	60, // 103: ordeal.tikvpb.Tikv.RawCompareAndSwap:output_type -> ordeal.kvrpcpb.RawCASResponse
+	1,  // 104: ordeal.tikvpb.Tikv.BatchCommands:output_type -> ordeal.tikvpb.BatchCommandsResponse
+	78, // [78:105] is the sub-list for method output_type
+	51, // [51:78] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_tikvpb_tikvpb_proto_init() }
@@ -1379,6 +1420,7 @@ func file_ordeal_tikvpb_tikvpb_proto_init() {
 		(*BatchCommandsRequest_Request_PessimisticRollback)(nil),
 		(*BatchCommandsRequest_Request_CheckTxnStatus)(nil),
 		(*BatchCommandsRequest_Request_TxnHeartBeat)(nil),
+		(*BatchCommandsRequest_Request_CheckSecondaryLocks)(nil),
 		(*BatchCommandsRequest_Request_GetHealthFeedback)(nil),
 		(*BatchCommandsRequest_Request_Empty)(nil),
 	}
@@ -1404,6 +1446,7 @@ func file_ordeal_tikvpb_tikvpb_proto_init() {
 		(*BatchCommandsResponse_Response_PessimisticRollback)(nil),
 		(*BatchCommandsResponse_Response_CheckTxnStatus)(nil),
 		(*BatchCommandsResponse_Response_TxnHeartBeat)(nil),
+		(*BatchCommandsResponse_Response_CheckSecondaryLocks)(nil),
 		(*BatchCommandsResponse_Response_GetHealthFeedback)(nil),
 		(*BatchCommandsResponse_Response_Empty)(nil),
 	}

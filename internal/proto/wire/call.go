@@ -81,6 +81,8 @@ func Reject(call Call, err *errorpb.Error, invalid string) proto.Message {
 	fields := resp.Descriptor().Fields()
 	if f := fields.ByName("error"); f != nil && f.Kind() == protoreflect.StringKind {
 		resp.Set(f, protoreflect.ValueOfString(invalid))
+	} else if f := fields.ByName("errors"); f != nil && invalid != "" {
+		resp.Mutable(f).List().Append(protoreflect.ValueOfMessage((&kvrpcpb.KeyError{Abort: Refused + invalid}).ProtoReflect()))
 	} else if invalid != "" {
 		err = region.Invalid(call.GetContext().GetRegionId(), invalid)
 	}
@@ -99,10 +101,7 @@ func RejectRequest(req *ordealpb.Request, err *errorpb.Error, invalid string) *o
 	case *ordealpb.Request_Scan, *ordealpb.Request_BatchGet:
 		return Wrap(&ordealpb.Response{Error: invalid}, Reject(Inner(req).(Call), err, ""))
 	case *ordealpb.Request_Txn:
-		if invalid != "" {
-			err = region.Invalid(Context(req).GetRegionId(), invalid)
-		}
-		return Wrap(&ordealpb.Response{}, RejectBatchCall(b.Txn, err))
+		return Wrap(&ordealpb.Response{}, RejectBatchCall(b.Txn, err, invalid))
 	}
 	return Wrap(&ordealpb.Response{}, Reject(Inner(req).(Call), err, invalid))
 }

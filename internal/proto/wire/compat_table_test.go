@@ -12,7 +12,7 @@ var tikvMessages = map[string]string{
 		"17 RawDelete kvrpcpb.RawDeleteRequest, 18 RawBatchDelete kvrpcpb.RawBatchDeleteRequest, " +
 		"19 RawScan kvrpcpb.RawScanRequest, 20 RawDeleteRange kvrpcpb.RawDeleteRangeRequest, " +
 		"23 PessimisticLock kvrpcpb.PessimisticLockRequest, 24 PessimisticRollback kvrpcpb.PessimisticRollbackRequest, " +
-		"25 CheckTxnStatus kvrpcpb.CheckTxnStatusRequest, 26 TxnHeartBeat kvrpcpb.TxnHeartBeatRequest, " +
+		"25 CheckTxnStatus kvrpcpb.CheckTxnStatusRequest, 26 TxnHeartBeat kvrpcpb.TxnHeartBeatRequest, 33 CheckSecondaryLocks kvrpcpb.CheckSecondaryLocksRequest, " +
 		"39 GetHealthFeedback kvrpcpb.GetHealthFeedbackRequest, 255 Empty tikvpb.BatchCommandsEmptyRequest",
 	"tikvpb.BatchCommandsResponse": "1 responses []tikvpb.BatchCommandsResponse.Response, 2 request_ids []uint64, 4 health_feedback kvrpcpb.HealthFeedback",
 	"tikvpb.BatchCommandsResponse.Response": "1 Get kvrpcpb.GetResponse, 2 Scan kvrpcpb.ScanResponse, 3 Prewrite kvrpcpb.PrewriteResponse, 4 Commit kvrpcpb.CommitResponse, 7 BatchGet kvrpcpb.BatchGetResponse, 8 BatchRollback kvrpcpb.BatchRollbackResponse, 9 ScanLock kvrpcpb.ScanLockResponse, 10 ResolveLock kvrpcpb.ResolveLockResponse, 12 DeleteRange kvrpcpb.DeleteRangeResponse, " +
@@ -21,7 +21,7 @@ var tikvMessages = map[string]string{
 		"17 RawDelete kvrpcpb.RawDeleteResponse, 18 RawBatchDelete kvrpcpb.RawBatchDeleteResponse, " +
 		"19 RawScan kvrpcpb.RawScanResponse, 20 RawDeleteRange kvrpcpb.RawDeleteRangeResponse, " +
 		"23 PessimisticLock kvrpcpb.PessimisticLockResponse, 24 PessimisticRollback kvrpcpb.PessimisticRollbackResponse, " +
-		"25 CheckTxnStatus kvrpcpb.CheckTxnStatusResponse, 26 TxnHeartBeat kvrpcpb.TxnHeartBeatResponse, " +
+		"25 CheckTxnStatus kvrpcpb.CheckTxnStatusResponse, 26 TxnHeartBeat kvrpcpb.TxnHeartBeatResponse, 33 CheckSecondaryLocks kvrpcpb.CheckSecondaryLocksResponse, " +
 		"39 GetHealthFeedback kvrpcpb.GetHealthFeedbackResponse, 255 Empty tikvpb.BatchCommandsEmptyResponse",
 	"kvrpcpb.GetHealthFeedbackRequest":  "1 context kvrpcpb.Context",
 	"kvrpcpb.GetHealthFeedbackResponse": "1 region_error errorpb.Error, 2 health_feedback kvrpcpb.HealthFeedback",
@@ -57,7 +57,7 @@ var tikvMessages = map[string]string{
 		"8 store_not_match errorpb.StoreNotMatch, 9 raft_entry_too_large errorpb.RaftEntryTooLarge, " +
 		"11 read_index_not_ready errorpb.ReadIndexNotReady, " +
 		"12 proposal_in_merging_mode errorpb.ProposalInMergingMode, " +
-		"14 region_not_initialized errorpb.RegionNotInitialized, 15 disk_full errorpb.DiskFull, " +
+		"13 max_timestamp_not_synced errorpb.MaxTimestampNotSynced, 14 region_not_initialized errorpb.RegionNotInitialized, 15 disk_full errorpb.DiskFull, " +
 		"20 mismatch_peer_id errorpb.MismatchPeerId, 22 undetermined_result errorpb.UndeterminedResult",
 	"kvrpcpb.Context": "1 region_id uint64, 2 region_epoch metapb.RegionEpoch, 3 peer metapb.Peer, 5 term uint64, " +
 		"7 isolation_level kvrpcpb.IsolationLevel, 12 replica_read bool, 13 resolved_locks []uint64, " +
@@ -157,7 +157,7 @@ var tikvMessages = map[string]string{
 	"pdpb.RegionResponse":                       "1 region metapb.Region, 2 leader metapb.Peer, 3 down_peers []pdpb.PeerStats, 4 pending_peers []metapb.Peer",
 	"kvrpcpb.Mutation":                          "1 op kvrpcpb.Op, 2 key bytes, 3 value bytes, 4 assertion kvrpcpb.Assertion",
 	"kvrpcpb.LockInfo": "1 primary_lock bytes, 2 lock_version uint64, 3 key bytes, 4 lock_ttl uint64, " +
-		"5 txn_size uint64, 6 lock_type kvrpcpb.Op, 7 lock_for_update_ts uint64, 9 min_commit_ts uint64",
+		"5 txn_size uint64, 6 lock_type kvrpcpb.Op, 7 lock_for_update_ts uint64, 8 use_async_commit bool, 9 min_commit_ts uint64, 10 secondaries []bytes",
 	"kvrpcpb.KeyError": "1 locked kvrpcpb.LockInfo, 2 retryable string, 3 abort string, 4 conflict " +
 		"kvrpcpb.WriteConflict, 5 already_exist kvrpcpb.AlreadyExist, 6 deadlock kvrpcpb.Deadlock, 7 commit_ts_expired kvrpcpb.CommitTsExpired, 8 " +
 		"txn_not_found kvrpcpb.TxnNotFound, 10 assertion_failed kvrpcpb.AssertionFailed, 11 primary_mismatch " +
@@ -181,17 +181,21 @@ var tikvMessages = map[string]string{
 	"kvrpcpb.ScanResponse": "1 region_error errorpb.Error, 2 pairs []kvrpcpb.KvPair",
 	"kvrpcpb.PrewriteRequest": "1 context kvrpcpb.Context, 2 mutations []kvrpcpb.Mutation, 3 primary_lock bytes, 4 " +
 		"start_version uint64, 5 lock_ttl uint64, 7 pessimistic_actions []kvrpcpb.PrewriteRequest.PessimisticAction, " +
-		"8 txn_size uint64, 9 for_update_ts uint64, 10 min_commit_ts uint64, 15 assertion_level " +
+		"8 txn_size uint64, 9 for_update_ts uint64, 10 min_commit_ts uint64, " +
+		"11 use_async_commit bool, 12 secondaries []bytes, 13 try_one_pc bool, 14 max_commit_ts uint64, 15 assertion_level " +
 		"kvrpcpb.AssertionLevel, 16 for_update_ts_constraints []kvrpcpb.PrewriteRequest.ForUpdateTSConstraint",
 	"kvrpcpb.PrewriteRequest.ForUpdateTSConstraint": "1 index uint32, 2 expected_for_update_ts uint64",
-	"kvrpcpb.PrewriteResponse":                      "1 region_error errorpb.Error, 2 errors []kvrpcpb.KeyError",
+	"kvrpcpb.PrewriteResponse":                      "1 region_error errorpb.Error, 2 errors []kvrpcpb.KeyError, 3 min_commit_ts uint64, 4 one_pc_commit_ts uint64",
+	"kvrpcpb.CheckSecondaryLocksRequest":            "1 context kvrpcpb.Context, 2 keys []bytes, 3 start_version uint64",
+	"kvrpcpb.CheckSecondaryLocksResponse":           "1 region_error errorpb.Error, 2 error kvrpcpb.KeyError, 3 locks []kvrpcpb.LockInfo, 4 commit_ts uint64",
+	"errorpb.MaxTimestampNotSynced":                 "",
 	"kvrpcpb.CommitRequest": "1 context kvrpcpb.Context, 2 start_version uint64, 3 keys []bytes, 4 commit_version " +
 		"uint64",
 	"kvrpcpb.CommitResponse":        "1 region_error errorpb.Error, 2 error kvrpcpb.KeyError, 3 commit_version uint64",
 	"kvrpcpb.BatchRollbackRequest":  "1 context kvrpcpb.Context, 2 start_version uint64, 3 keys []bytes",
 	"kvrpcpb.BatchRollbackResponse": "1 region_error errorpb.Error, 2 error kvrpcpb.KeyError",
 	"kvrpcpb.CheckTxnStatusRequest": "1 context kvrpcpb.Context, 2 primary_key bytes, 3 lock_ts uint64, " +
-		"4 caller_start_ts uint64, 5 current_ts uint64, 6 rollback_if_not_exist bool, " +
+		"4 caller_start_ts uint64, 5 current_ts uint64, 6 rollback_if_not_exist bool, 7 force_sync_commit bool, " +
 		"8 resolving_pessimistic_lock bool, 9 verify_is_primary bool",
 	"kvrpcpb.CheckTxnStatusResponse": "1 region_error errorpb.Error, 2 error kvrpcpb.KeyError, 3 lock_ttl uint64, 4 " +
 		"commit_version uint64, 5 action kvrpcpb.Action, 6 lock_info kvrpcpb.LockInfo",
@@ -293,6 +297,7 @@ var tikvServices = map[string]string{
 	"/tikvpb.Tikv/KvPrewrite":            "kvrpcpb.PrewriteRequest -> kvrpcpb.PrewriteResponse",
 	"/tikvpb.Tikv/KvTxnHeartBeat":        "kvrpcpb.TxnHeartBeatRequest -> kvrpcpb.TxnHeartBeatResponse",
 	"/tikvpb.Tikv/KvCheckTxnStatus":      "kvrpcpb.CheckTxnStatusRequest -> kvrpcpb.CheckTxnStatusResponse",
+	"/tikvpb.Tikv/KvCheckSecondaryLocks": "kvrpcpb.CheckSecondaryLocksRequest -> kvrpcpb.CheckSecondaryLocksResponse",
 	"/tikvpb.Tikv/KvCommit":              "kvrpcpb.CommitRequest -> kvrpcpb.CommitResponse",
 	"/tikvpb.Tikv/KvBatchGet":            "kvrpcpb.BatchGetRequest -> kvrpcpb.BatchGetResponse",
 	"/tikvpb.Tikv/KvBatchRollback":       "kvrpcpb.BatchRollbackRequest -> kvrpcpb.BatchRollbackResponse",

@@ -1,0 +1,89 @@
+package store
+
+import (
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+)
+
+// For one-phase and async commit, the leader chooses the commit timestamp. It must exceed the
+// timestamp of every read that has missed the transaction, or that read would not be repeatable. Three
+// rules ensure this:
+//
+//   - A leader records the timestamp of each read when the read arrives, and writes the maximum into
+//     each such prewrite. Followers send their reads' timestamps with their ReadIndex requests.
+//   - A read that arrives later waits until those prewrites are applied.
+//   - A new leader, or one whose region has absorbed another, does not know the earlier reads. It first
+//     obtains a timestamp from PD, which exceeds them all.
+
+// readTimestamps is a peer's record of reads and of the prewrites that reads must wait for.
+type readTimestamps struct {
+	// max is the highest timestamp of a read.
+	max uint64
+	// lastChosen is the index of the last entry in which this peer, as leader, chose a timestamp.
+	lastChosen uint64
+	// round is the first request to PD whose timestamp exceeds the reads that this leader has missed.
+	// staleSince is the tick at which it began to need one.
+	round, staleSince uint64
+	// scanTS is the timestamp of the latest garbage scan, and scanIndex the value that lastChosen had
+	// when that scan was first requested.
+	scanTS, scanIndex uint64
+}
+
+// timestampRounds tracks a store's timestamp requests to PD, which are numbered from 1. One request
+// serves all peers that are waiting when it is sent.
+type timestampRounds struct {
+	wanted, sent, done uint64
+	pending            bool
+	// ts is the timestamp that request done returned.
+	ts uint64
+}
+
+// resyncMaxTimestamp keeps p from choosing commit timestamps until PD has returned a new timestamp.
+func (s *pdClient) resyncMaxTimestamp(p *peer) {
+	if s.cfg.Txn && p.group.IsLeader() {
+		s.rounds.wanted = s.rounds.sent + 1
+		p.reads.round, p.reads.staleSince = s.rounds.wanted, s.ticks
+		s.requestTimestamp()
+	}
+}
+
+// requestTimestamp requests a timestamp if a peer needs one and no request is pending. After a
+// failure, the next tick calls it again.
+func (s *pdClient) requestTimestamp() {
+	r := &s.rounds
+	if r.pending || r.done >= r.wanted {
+		return
+	}
+	r.sent++
+	r.pending = s.call(0, &pdpb.TsoRequest{Header: s.header(), Count: 1}, func(resp *ordealpb.PDResponse) {
+		const logicalBits = 18
+		r.pending = false
+		if ts := resp.GetTso().GetTimestamp(); ts != nil {
+			r.done, r.ts = r.sent, uint64(ts.GetPhysical())<<logicalBits+uint64(ts.GetLogical())
+			s.requestTimestamp()
+		}
+	}, func() { r.pending = false })
+}
+
+// maxTimestamp returns a timestamp at or above every read of p's region, or 0 if p does not know one.
+func (s *pdClient) maxTimestamp(p *peer) uint64 {
+	if s.rounds.done < p.reads.round {
+		return 0
+	}
+	return max(p.reads.max, s.rounds.ts)
+}
+
+// expectsTimestamp reports whether p lacks its maximum timestamp but should have it shortly. Clients
+// then retry. If PD takes longer, they fall back to two phases, which keeps the region available.
+func (s *pdClient) expectsTimestamp(p *peer) bool {
+	return s.rounds.done < p.reads.round && s.ticks < p.reads.staleSince+uint64(s.cfg.HeartbeatTicks)
+}
+
+// observeRead records the timestamp of a read, and returns the index that must be applied before the
+// read is served. A follower learns that index from the leader instead.
+func (p *peer) observeRead(ts uint64) (index uint64) {
+	if p.reads.max = max(p.reads.max, ts); ts == 0 || !p.group.IsLeader() {
+		return 0
+	}
+	return p.reads.lastChosen
+}
