@@ -6,7 +6,6 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/xslices"
-	"ordeal/nemesis"
 	"ordeal/pd/core"
 	"ordeal/world"
 )
@@ -24,7 +23,7 @@ func (c *Sim) Machine(on world.NodeID) event.Machine {
 	s, now := c.store(on), c.World.Now()
 	m := event.Machine{
 		Uptime: now.Sub(s.upSince), Healthy: c.isHealthy(on) && !c.hasErrorFailpoint(on), Blocked: s.diskStalled,
-		DiskFails: s.diskFault != nemesis.DiskFault{}, DiskStalls: s.diskFault.Stalls, DiskLow: s.diskFault.Low,
+		DiskStalls: s.diskFault.Stalls, DiskLow: s.diskFault.Low,
 	}
 	if !m.Blocked && !c.World.Paused(on) {
 		m.ResponsiveFor = now.Sub(max(c.resumedAt, s.responsiveSince))
@@ -54,11 +53,6 @@ func (c *Sim) PDRegions() (leader world.NodeID, regions []uint64) {
 // LinksHealthy implements event.View.
 func (c *Sim) LinksHealthy() bool {
 	return c.faults[wholeCluster].active&faultLinks == 0 && c.World.Now() >= c.linksHealthyFrom
-}
-
-// OnlyDisksFail implements event.View.
-func (c *Sim) OnlyDisksFail() bool {
-	return c.faults[wholeCluster].active == faultDisk && c.World.Now() >= c.faults[wholeCluster].healthyFrom
 }
 
 // Merging reports whether any running peer of a region is frozen for a merge.

@@ -42,8 +42,6 @@ var registry = []struct {
 	{watchAdminReplies, []*check{checkAdminReply}},
 	{watchIsolatedLeaders, []*check{checkIsolatedLeader}},
 	{watchLeaderless, []*check{checkLeaderless}},
-	// more specific than the next, which fails at the same poll
-	{watchStalledLeaders, []*check{checkStalledLeader}},
 	{watchStalledWrites, []*check{checkStalledWrites}},
 	{watchStaleHibernation, []*check{checkStaleHibernation}},
 	{trackMerges, nil},

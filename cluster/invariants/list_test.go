@@ -66,7 +66,6 @@ func (v fakeView) CanDeliver(from, to world.NodeID, m event.Message) bool {
 func (v fakeView) Peers([]event.Peer) []event.Peer      { return v.peers }
 func (v fakeView) Down() map[world.NodeID]time.Duration { return v.down }
 func (v fakeView) LinksHealthy() bool                   { return !v.faulty }
-func (v fakeView) OnlyDisksFail() bool                  { return !v.faulty }
 func (v fakeView) PDRegions() (world.NodeID, []uint64)  { return 100, v.known }
 
 func (v fakeView) Machine(on world.NodeID) event.Machine {

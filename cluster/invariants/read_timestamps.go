@@ -1,6 +1,8 @@
 package invariants
 
 import (
+	"bytes"
+	"slices"
 	"strings"
 
 	"ordeal/cluster/apimodel"
@@ -13,8 +15,8 @@ import (
 var checkCommitAboveReads = newCheck("commit below an earlier read",
 	"A transaction commits above every timestamp at which one of its keys has already been read.")
 
-// readKeysMax is the number of keys whose reads are remembered. At the limit, all are forgotten.
-const readKeysMax = 1 << 14
+// recentReadsMax is the number of recent reads of keys that are remembered.
+const recentReadsMax = 256
 
 // keysRead returns the keys whose values, or whose absence, a read has returned. It omits the keys that
 // a scan has found absent.
@@ -40,36 +42,48 @@ func keysRead(e event.TxnRead) (keys [][]byte) {
 
 func watchReadTimestamps(v *Observer) {
 	type read struct {
+		key   string // encoded
 		ts    uint64
 		store world.NodeID
 		at    world.Time
 	}
-	latest := map[string]read{} // by encoded key
-	v.TxnRead.On(func(e event.TxnRead) {
-		if len(latest) >= readKeysMax {
-			clear(latest)
+	var recent [recentReadsMax]read
+	reads, checked := 0, map[uint64]uint64{}
+	check := func(region, index uint64, keys keyRange, ts uint64, did string) {
+		v.countCheck(checkCommitAboveReads)
+		if i := slices.IndexFunc(recent[:], func(r read) bool { return r.ts >= ts && r.key >= keys.start && (keys.end == "" || r.key < keys.end) }); i >= 0 {
+			r := recent[i]
+			v.fail(checkCommitAboveReads, eventAt(r.at, "store %d served a read of key %q at timestamp %d", r.store, mvcc.Decode([]byte(r.key)), r.ts),
+				v.eventNow("entry %d of region %d %s at timestamp %d", index, region, did, ts))
 		}
+	}
+	v.TxnRead.On(func(e event.TxnRead) {
 		for _, key := range keysRead(e) {
-			if ts, k := mvcc.ReadTimestamp(e.Request), string(mvcc.Encode(key)); ts > latest[k].ts && !strings.Contains(string(key), apimodel.Marker) {
-				latest[k] = read{ts, e.Store, v.clock()}
+			if !bytes.Contains(key, []byte(apimodel.Marker)) {
+				recent[reads%recentReadsMax] = read{string(mvcc.Encode(key)), mvcc.ReadTimestamp(e.Request), e.Store, v.clock()}
+				reads++
 			}
 		}
 	})
 	v.Wrote.On(func(e event.Wrote) {
-		if len(latest) == 0 || !mvcc.IsRecord(e.Key) || !v.shouldRecordEffects(e.Store, e.Region, e.Index) {
+		if reads == 0 || !mvcc.IsRecord(e.Key) || !v.shouldRecordEffects(e.Store, e.Region, e.Index) {
 			return
 		}
 		record := string(e.Key)
 		key := encodedKey(record)
 		suffix, isVersion := strings.CutPrefix(record[len(key):], versionSuffix)
-		if _, repeated := v.pairs.Get(record); repeated || !isVersion {
-			return
+		if _, repeated := v.pairs.Get(record); isVersion && !repeated {
+			check(e.Region, e.Index, keyRange{key, key + endSuffix}, ^timestampOf(suffix), "committed a write of that key")
 		}
-		v.countCheck(checkCommitAboveReads)
-		if r, commit := latest[key], ^timestampOf(suffix); commit <= r.ts {
-			v.fail(checkCommitAboveReads,
-				eventAt(r.at, "store %d served a read of key %q at timestamp %d", r.store, mvcc.Decode(e.Key), r.ts),
-				v.eventNow("entry %d of region %d committed a write of that key at timestamp %d", e.Index, e.Region, commit))
+	})
+	// A leader keeps one maximum for its whole region, so a timestamp that it chooses must exceed the
+	// reads of all keys. That exposes a lost maximum even if the transaction writes other keys.
+	v.TxnApplied.On(func(e event.TxnApplied) {
+		req, _ := e.Request.(*kvrpcpb.PrewriteRequest)
+		chosen := (req.GetTryOnePc() || req.GetUseAsyncCommit()) && req.GetMinCommitTs() <= req.GetMaxCommitTs()
+		if chosen && e.Index > checked[e.Region] { // a later replica may follow reads that have seen the entry
+			checked[e.Region] = e.Index
+			check(e.Region, e.Index, v.region(e.Region).data.keys, req.GetMinCommitTs(), "was prepared to commit any of its keys")
 		}
 	})
 }

@@ -23,6 +23,11 @@ func TestCommitAboveReads(t *testing.T) {
 			read(v, 7, nil)
 			commit(v, 8)
 		}},
+		{"timestamp chosen below a read of another key", checkCommitAboveReads, func(v *Observer) {
+			read(v, 8, nil)
+			v.TxnApplied.Publish(event.TxnApplied{Region: 7, Index: 6, Response: &kvrpcpb.PrewriteResponse{},
+				Request: &kvrpcpb.PrewriteRequest{UseAsyncCommit: true, MinCommitTs: 8, MaxCommitTs: 20}})
+		}},
 		{"reads that are earlier, blocked, at the maximum, or before a replica's copy", nil, func(v *Observer) {
 			read(v, 8, nil)
 			read(v, 20, &kvrpcpb.KeyError{})

@@ -38,7 +38,7 @@ func (c *apiClient) pools() []apigen.Pool {
 		pool("start_version|lock_ts|txn", true, c.startTimestamp),
 		pool("resolved_locks|committed_locks", false, c.startTimestamp),
 		// A read beyond PD's timestamps would push the commits of other clients into the future.
-		pool("version|max_version", true, func() any {
+		pool("version|max_version|current_ts|caller_start_ts", true, func() any {
 			return apigen.OneOf(c.p.Rand(), c.startTS, c.recentTimestamp(), c.recentTimestamp(), math.MaxUint64)
 		}),
 		// The model cannot predict a timestamp that the store chooses. Calls through kvclient use these.

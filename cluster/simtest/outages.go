@@ -7,14 +7,21 @@ import (
 	"ordeal/cluster/invariants"
 	"ordeal/harness"
 	"ordeal/nemesis"
+	"ordeal/system/store"
 	"ordeal/world"
 )
 
 // Random faults are short and overlap. These phases test the effect of a single long outage of the
 // store that leads the most regions.
 
-var checkCompaction = phaseCheck("log grows without bound",
-	"A log is compacted even while a store is down.")
+var (
+	checkStallEnds = phaseCheck("store does not recover from a disk stall",
+		"A store resumes serving when its disk recovers.").countedAs(checkStalledDisk)
+	checkStalledDisk = phaseCheck("leader with a stalled disk is not replaced",
+		"Another peer takes over from a leader whose disk is stalled.")
+	checkCompaction = phaseCheck("log grows without bound",
+		"A log is compacted even while a store is down.")
+)
 
 // crashWhileHibernating crashes the busiest store twice, each time while all regions hibernate. The
 // invariants check that its followers wake up both times.
@@ -35,6 +42,21 @@ func (r *run) awaitHibernation() {
 		hibernating, peers := r.cluster.CountHibernating()
 		return hibernating == peers
 	})
+}
+
+// stallDisk stalls the busiest store's disk and checks that other stores take over its regions.
+func (r *run) stallDisk() {
+	led := r.busiestLeaderRegions()
+	if len(led) == 0 {
+		return
+	}
+	on, limit := led[0].Leader, r.knobs.elections(store.DiskStallTimeouts+2*invariants.LeaderlessMax)
+	r.countChecks(checkStalledDisk, len(led))
+	heal := r.breakDisks(nemesis.DiskFault{Stalls: true}, on)
+	r.verify(checkStalledDisk, r.write(1, limit, led...),
+		"the disk of store %d has been stalled for %v, and no other store has become leader", on, limit)
+	heal()
+	r.settle(checkStallEnds, "after the disk of store %d was stalled", on)
 }
 
 // compactWhileDown crashes the busiest store and checks that a region compacts its log without it.

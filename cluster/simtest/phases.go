@@ -44,6 +44,7 @@ func (r *run) phases() []phase {
 		{"pd-compare", true, func() { r.observer.comparePDMembers(r.cluster) }},
 
 		{"crash-while-hibernating", small && hibernates, r.crashWhileHibernating},
+		{"stalled-disk", small && seed%3 == 0, r.stallDisk},
 		{"merge-during-split", merges, r.mergeDuringSplit},
 		{"merge-with-slow-disk", merges, r.mergeWithSlowDisk},
 		{"merge-with-store-down", merges, r.mergeWithStoreDown},

@@ -138,6 +138,9 @@ func (sys system) Verify(phase harness.Phase) (proceed bool) {
 		r.coolRegion()
 		r.callAPIDuringFaults()
 		r.joinStores()
+		if r.Load.Transactions && r.cfg.Regions <= manyRegions {
+			r.commitLate()
+		}
 	case harness.FaultsEnded:
 		r.sampleHibernation(SampleChaos)
 		r.w.SetNet(quietNet())

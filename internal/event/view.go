@@ -21,11 +21,9 @@ type View interface {
 	PDRegions() (leader world.NodeID, regions []uint64)
 
 	// Healthy reports whether no machine or link has a current or recent fault, other than cut
-	// links. LinksHealthy reports the same for links only. OnlyDisksFail reports whether some disks
-	// are faulty and everything else is healthy.
+	// links. LinksHealthy reports the same for links only.
 	Healthy() bool
 	LinksHealthy() bool
-	OnlyDisksFail() bool
 	// CanDeliver reports whether m, if sent now, could get from one node to the other. It is false if
 	// a fault drops or holds all such messages. Random loss and delay are reported by LinksHealthy.
 	CanDeliver(from, to world.NodeID, m Message) bool
@@ -68,9 +66,8 @@ type Machine struct {
 	Healthy bool
 	// Blocked is true if the store processes only disk completions.
 	Blocked bool
-	// DiskFails is true if the disk has any fault. DiskStalls and DiskLow identify a stall and low
-	// space.
-	DiskFails, DiskStalls, DiskLow bool
+	// DiskStalls and DiskLow identify a stalled disk and one that is low on space.
+	DiskStalls, DiskLow bool
 }
 
 // Peer is a store's view of one of its peers.

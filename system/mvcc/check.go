@@ -29,6 +29,10 @@ func ReadTimestamp(req proto.Message) (ts uint64) {
 		ts = r.GetVersion()
 	case *kvrpcpb.ScanLockRequest: // garbage collection relies on having seen all earlier commits
 		ts = r.GetMaxVersion()
+	case *kvrpcpb.CheckTxnStatusRequest: // once a lock has expired, its other prewrites must fall back
+		if ts = r.GetCurrentTs(); ts == latestTS {
+			ts = r.GetCallerStartTs()
+		}
 	case *kvrpcpb.PrewriteRequest:
 		if slices.ContainsFunc(r.GetMutations(), func(m *kvrpcpb.Mutation) bool { return m.GetOp() == kvrpcpb.Op_CheckNotExists }) {
 			ts = r.GetStartVersion()

@@ -1,0 +1,48 @@
+package simtest
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/cluster/apimodel"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/metapb"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/system/mvcc"
+	"ordeal/world"
+)
+
+// lateCommitAge is the age of a late transaction, as a difference of timestamps: 150 ms.
+const lateCommitAge = 150 << 18
+
+// commitLate sends the one-phase commit of an old transaction to each leader whose term or range has
+// just begun. The workload's clients are then in backoff, and their first read would repair a maximum
+// timestamp that is too low. The transaction writes nothing; an invariant checks its timestamp.
+func (r *run) commitLate() {
+	var lastRead uint64
+	send := func(store world.NodeID, id uint64) {
+		if r.Stopped() {
+			return
+		}
+		r.w.Go(cluster.ProbeNode, "late-commit", func(p world.Proc) {
+			g, _ := r.findRegion(id)
+			if i := slices.IndexFunc(g.Peers, func(m nemesis.Peer) bool { return m.Store == store }); i >= 0 && g.Leader == store && lastRead > lateCommitAge {
+				key := []byte(r.cluster.FirstKey(g) + apimodel.Marker)
+				req := &kvrpcpb.PrewriteRequest{
+					Context: &kvrpcpb.Context{RegionId: id, RegionEpoch: &metapb.RegionEpoch{ConfVer: g.ConfVer, Version: g.Version},
+						Peer: &metapb.Peer{Id: g.Peers[i].ID, StoreId: uint64(store)}},
+					Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_CheckNotExists, Key: key}}, PrimaryLock: key,
+					StartVersion: lastRead - lateCommitAge, TryOnePc: true, MaxCommitTs: math.MaxUint64,
+				}
+				_, _ = kvclient.ProcCaller(p).CallStore(world.Addr{Node: store}, req, time.Second) // any response is allowed
+			}
+		})
+	}
+	r.observer.stores.TxnRead.On(func(e event.TxnRead) { lastRead = max(lastRead, mvcc.ReadTimestamp(e.Request)) })
+	r.observer.stores.Elected.On(func(e event.Elected) { r.w.After(0, func() { send(e.Store, e.Region) }) })
+	r.observer.stores.MergeCommitted.On(func(e event.MergeCommitted) { r.w.After(0, func() { send(e.Store, e.Region.GetId()) }) })
+}
