@@ -24,25 +24,26 @@ const lateCommitAge = 150 << 18
 // timestamp that is too low. The transaction writes nothing; an invariant checks its timestamp.
 func (r *run) commitLate() {
 	var lastRead uint64
-	send := func(store world.NodeID, id uint64) {
-		if r.Stopped() {
-			return
-		}
-		r.w.Go(cluster.ProbeNode, "late-commit", func(p world.Proc) {
-			g, _ := r.findRegion(id)
-			if i := slices.IndexFunc(g.Peers, func(m nemesis.Peer) bool { return m.Store == store }); i >= 0 && g.Leader == store && lastRead > lateCommitAge {
+	var due []peerKey
+	r.observer.stores.TxnRead.On(func(e event.TxnRead) { lastRead = max(lastRead, mvcc.ReadTimestamp(e.Request)) })
+	r.observer.stores.Elected.On(func(e event.Elected) { due = append(due, peerKey{e.Store, e.Region}) })
+	r.observer.stores.MergeCommitted.On(func(e event.MergeCommitted) { due = append(due, peerKey{e.Store, e.Region.GetId()}) })
+	r.GoTracked(cluster.ProbeNode, "late-commit", func(p world.Proc) {
+		for ; !r.Stopped(); p.Sleep(time.Millisecond) {
+			for ; len(due) > 0; due = due[1:] {
+				g, _ := r.findRegion(due[0].region)
+				i := slices.IndexFunc(g.Peers, func(m nemesis.Peer) bool { return m.Store == g.Leader })
+				if i < 0 || g.Leader != due[0].store || lastRead <= lateCommitAge {
+					continue
+				}
 				key := []byte(r.cluster.FirstKey(g) + apimodel.Marker)
-				req := &kvrpcpb.PrewriteRequest{
-					Context: &kvrpcpb.Context{RegionId: id, RegionEpoch: &metapb.RegionEpoch{ConfVer: g.ConfVer, Version: g.Version},
-						Peer: &metapb.Peer{Id: g.Peers[i].ID, StoreId: uint64(store)}},
+				_, _ = kvclient.ProcCaller(p).CallStore(world.Addr{Node: g.Leader}, &kvrpcpb.PrewriteRequest{ // any response is allowed
+					Context: &kvrpcpb.Context{RegionId: g.ID, RegionEpoch: &metapb.RegionEpoch{ConfVer: g.ConfVer, Version: g.Version},
+						Peer: &metapb.Peer{Id: g.Peers[i].ID, StoreId: uint64(g.Leader)}},
 					Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_CheckNotExists, Key: key}}, PrimaryLock: key,
 					StartVersion: lastRead - lateCommitAge, TryOnePc: true, MaxCommitTs: math.MaxUint64,
-				}
-				_, _ = kvclient.ProcCaller(p).CallStore(world.Addr{Node: store}, req, time.Second) // any response is allowed
+				}, time.Millisecond)
 			}
-		})
-	}
-	r.observer.stores.TxnRead.On(func(e event.TxnRead) { lastRead = max(lastRead, mvcc.ReadTimestamp(e.Request)) })
-	r.observer.stores.Elected.On(func(e event.Elected) { r.w.After(0, func() { send(e.Store, e.Region) }) })
-	r.observer.stores.MergeCommitted.On(func(e event.MergeCommitted) { r.w.After(0, func() { send(e.Store, e.Region.GetId()) }) })
+		}
+	})
 }
