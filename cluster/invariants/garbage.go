@@ -53,7 +53,7 @@ func (ob *Observer) divide(key string, safePoint uint64, deleted map[string]pair
 		switch suffix[:1] {
 		case stateSuffix:
 			s := decodeState(value)
-			if needed = s.GetLock() != nil || s.GetValueTs() != 0 || s.GetCommitTs() > safePoint; s.GetValueApart() {
+			if needed = s.GetLock() != nil || s.GetValueTs() != 0 || s.GetCommitTs() > safePoint || s.GetEndedTs() >= max(safePoint, 1); s.GetValueApart() {
 				owned = append(owned, key+valueSuffix+timestampSuffix(s.GetLock().GetLockVersion()))
 			}
 		case versionSuffix:

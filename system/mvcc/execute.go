@@ -94,7 +94,7 @@ func decodeState(b []byte) *ordealpb.TxnKey {
 }
 
 func (c *command) save(r record) {
-	if r.Lock == nil && r.CommitTs == 0 {
+	if r.Lock == nil && r.CommitTs == 0 && r.EndedTs == 0 {
 		c.writes = append(c.writes, &ordealpb.Op{Kind: ordealpb.Op_DELETE, Key: stateKey(r.encoded)})
 		return
 	}
@@ -126,10 +126,24 @@ func (c *command) loadOutcome(r record, start uint64) (commit uint64, ok bool) {
 	return binary.BigEndian.Uint64(b), true
 }
 
+// loadRecentOutcome is like loadOutcome for a transaction that started at or after the safe point. It
+// usually needs no read.
+func (c *command) loadRecentOutcome(r record, start uint64) (commit uint64, ok bool) {
+	if start >= r.CommitTs && start > r.EndedTs {
+		return 0, false
+	}
+	return c.loadOutcome(r, start)
+}
+
 // finishTxn records a transaction's outcome at a key and releases its lock, if it holds one. commit is 0
 // for a rollback.
 func (c *command) finishTxn(r record, start, commit uint64) {
-	if r.isLockedBy(start) {
+	if commit == 0 || !r.isPrewrittenBy(start) {
+		r.EndedTs = max(r.EndedTs, start)
+	}
+	if !r.isLockedBy(start) {
+		c.save(r)
+	} else {
 		if commit != 0 {
 			c.commitValue(r, commit)
 		} else if r.ValueApart {

@@ -124,7 +124,7 @@ func (s *sweep) visitState(k, v []byte) {
 			s.Locks = append(s.Locks, r.lockInfo())
 		}
 	case r.ValueTs != 0:
-	case r.CommitTs <= s.safePoint:
+	case r.CommitTs <= s.safePoint && (r.EndedTs == 0 || r.EndedTs < s.safePoint):
 		// Another transaction may lock the key before this is applied.
 		s.Ops = append(s.Ops, &ordealpb.Op{Kind: ordealpb.Op_COMPARE_AND_DELETE, Key: bytes.Clone(k), Expect: bytes.Clone(v)})
 	default:

@@ -70,7 +70,7 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 // nil.
 func (c *command) checkPessimisticLock(r record, req *kvrpcpb.PessimisticLockRequest, m *kvrpcpb.Mutation) *kvrpcpb.KeyError {
 	start := req.GetStartVersion()
-	switch _, ended := c.loadOutcome(r, start); {
+	switch _, ended := c.loadRecentOutcome(r, start); {
 	case ended || r.isPrewrittenBy(start):
 		return &kvrpcpb.KeyError{Abort: fmt.Sprintf("pessimistic lock: transaction %d is already prewritten or finished", start)}
 	case r.Lock != nil && !r.isLockedBy(start):

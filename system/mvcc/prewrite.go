@@ -24,7 +24,7 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 			onePhase, async, least = false, async && r.Lock.GetUseAsyncCommit(), max(least, r.Lock.GetMinCommitTs())
 			continue
 		}
-		committedAt, ended := c.loadOutcome(r, start)
+		committedAt, ended := c.loadRecentOutcome(r, start)
 		if committedAt != 0 { // duplicate request, whose client may not know that it has committed
 			return prewriteResponse(req, true, true, committedAt)
 		}

@@ -5915,7 +5915,10 @@ type TxnKey struct {
 	CommitTs uint64 `protobuf:"varint,3,opt,name=commit_ts,json=commitTs,proto3" json:"commit_ts,omitempty"`
 	StartTs  uint64 `protobuf:"varint,4,opt,name=start_ts,json=startTs,proto3" json:"start_ts,omitempty"`
 	// The commit_ts of the key's current value, or 0 if the key does not exist.
-	ValueTs       uint64 `protobuf:"varint,5,opt,name=value_ts,json=valueTs,proto3" json:"value_ts,omitempty"`
+	ValueTs uint64 `protobuf:"varint,5,opt,name=value_ts,json=valueTs,proto3" json:"value_ts,omitempty"`
+	// The highest start_ts of a transaction that ended on the key without changing commit_ts. A later
+	// transaction that also started after commit_ts has no outcome record, which saves it a read.
+	EndedTs       uint64 `protobuf:"varint,7,opt,name=ended_ts,json=endedTs,proto3" json:"ended_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5988,6 +5991,13 @@ func (x *TxnKey) GetStartTs() uint64 {
 func (x *TxnKey) GetValueTs() uint64 {
 	if x != nil {
 		return x.ValueTs
+	}
+	return 0
+}
+
+func (x *TxnKey) GetEndedTs() uint64 {
+	if x != nil {
+		return x.EndedTs
 	}
 	return 0
 }
@@ -7002,7 +7012,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\x04R\x04hash\"8\n" +
 	"\x11CompactLogCommand\x12#\n" +
-	"\rcompact_index\x18\x01 \x01(\x04R\fcompactIndex\"\xc0\x01\n" +
+	"\rcompact_index\x18\x01 \x01(\x04R\fcompactIndex\"\xdb\x01\n" +
 	"\x06TxnKey\x12,\n" +
 	"\x04lock\x18\x01 \x01(\v2\x18.ordeal.kvrpcpb.LockInfoR\x04lock\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x1f\n" +
@@ -7010,7 +7020,8 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"valueApart\x12\x1b\n" +
 	"\tcommit_ts\x18\x03 \x01(\x04R\bcommitTs\x12\x19\n" +
 	"\bstart_ts\x18\x04 \x01(\x04R\astartTs\x12\x19\n" +
-	"\bvalue_ts\x18\x05 \x01(\x04R\avalueTs\"\x91\x01\n" +
+	"\bvalue_ts\x18\x05 \x01(\x04R\avalueTs\x12\x19\n" +
+	"\bended_ts\x18\a \x01(\x04R\aendedTs\"\x91\x01\n" +
 	"\n" +
 	"StoreIdent\x12\x1d\n" +
 	"\n" +
