@@ -19,31 +19,36 @@ import (
 // lateCommitAge is the age of a late transaction, as a difference of timestamps: 150 ms.
 const lateCommitAge = 150 << 18
 
-// commitLate sends the one-phase commit of an old transaction to each leader whose term or range has
-// just begun. The workload's clients are then in backoff, and their first read would repair a maximum
-// timestamp that is too low. The transaction writes nothing; an invariant checks its timestamp.
-func (r *run) commitLate() {
-	var lastRead uint64
+// startLateCommits sends a late commit to each leader whose term or range has just begun. The workload's
+// clients are then in backoff, and their first read would repair a maximum timestamp that is too low.
+func (r *run) startLateCommits() {
 	var due []peerKey
-	r.observer.stores.TxnRead.On(func(e event.TxnRead) { lastRead = max(lastRead, mvcc.ReadTimestamp(e.Request)) })
+	r.observer.stores.TxnRead.On(func(e event.TxnRead) { r.lastRead = max(r.lastRead, mvcc.ReadTimestamp(e.Request)) })
 	r.observer.stores.Elected.On(func(e event.Elected) { due = append(due, peerKey{e.Store, e.Region}) })
 	r.observer.stores.MergeCommitted.On(func(e event.MergeCommitted) { due = append(due, peerKey{e.Store, e.Region.GetId()}) })
 	r.GoTracked(cluster.ProbeNode, "late-commit", func(p world.Proc) {
 		for ; !r.Stopped(); p.Sleep(time.Millisecond) {
 			for ; len(due) > 0; due = due[1:] {
-				g, _ := r.findRegion(due[0].region)
-				i := slices.IndexFunc(g.Peers, func(m nemesis.Peer) bool { return m.Store == g.Leader })
-				if i < 0 || g.Leader != due[0].store || lastRead <= lateCommitAge {
-					continue
+				if g, _ := r.findRegion(due[0].region); g.Leader == due[0].store {
+					r.commitLate(p, g)
 				}
-				key := []byte(r.cluster.FirstKey(g) + apimodel.Marker)
-				_, _ = kvclient.ProcCaller(p).CallStore(world.Addr{Node: g.Leader}, &kvrpcpb.PrewriteRequest{ // any response is allowed
-					Context: &kvrpcpb.Context{RegionId: g.ID, RegionEpoch: &metapb.RegionEpoch{ConfVer: g.ConfVer, Version: g.Version},
-						Peer: &metapb.Peer{Id: g.Peers[i].ID, StoreId: uint64(g.Leader)}},
-					Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_CheckNotExists, Key: key}}, PrimaryLock: key,
-					StartVersion: lastRead - lateCommitAge, TryOnePc: true, MaxCommitTs: math.MaxUint64,
-				}, time.Millisecond)
 			}
 		}
 	})
+}
+
+// commitLate sends the one-phase commit of an old transaction to a region's leader. The transaction
+// writes nothing, and any response is allowed. An invariant checks the timestamp that the leader chooses.
+func (r *run) commitLate(p world.Proc, g nemesis.Region) {
+	i := slices.IndexFunc(g.Peers, func(m nemesis.Peer) bool { return m.Store == g.Leader })
+	if i < 0 || r.lastRead <= lateCommitAge {
+		return
+	}
+	key := []byte(r.cluster.FirstKey(g) + apimodel.Marker)
+	_, _ = kvclient.ProcCaller(p).CallStore(world.Addr{Node: g.Leader}, &kvrpcpb.PrewriteRequest{
+		Context: &kvrpcpb.Context{RegionId: g.ID, RegionEpoch: &metapb.RegionEpoch{ConfVer: g.ConfVer, Version: g.Version},
+			Peer: &metapb.Peer{Id: g.Peers[i].ID, StoreId: uint64(g.Leader)}},
+		Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_CheckNotExists, Key: key}}, PrimaryLock: key,
+		StartVersion: r.lastRead - lateCommitAge, TryOnePc: true, MaxCommitTs: math.MaxUint64,
+	}, time.Millisecond)
 }

@@ -114,6 +114,10 @@ func (r *run) startSplit(key []byte) {
 // merge tries to merge two regions, and waits until the source is no longer frozen.
 func (r *run) merge(source, target nemesis.Region) {
 	r.do("merges", pdLeaderTimeout, func(p world.Proc) { _ = r.cluster.Merge(p, source.ID, target.ID) })
+	defer r.do("merges", pdLeaderTimeout, func(p world.Proc) {
+		merged, _ := r.findRegion(target.ID)
+		r.commitLate(p, merged)
+	})
 	limit := r.knobs.elections(invariants.LeaderlessMax + 2*invariants.MergeMax)
 	r.poll(limit, progressStep, func() bool { return !r.cluster.Merging(source.ID) })
 }

@@ -17,7 +17,7 @@ type phase struct {
 func (r *run) phases() []phase {
 	k, seed := &r.knobs, r.cfg.randSeed()
 	small, bounded, txns := r.cfg.Regions <= manyRegions, r.cfg.bounded(), r.Load.Transactions
-	hibernates, merges := k.Store.HibernateTicks > 0, small && seed%2 == 0
+	hibernates, merges := k.Store.HibernateTicks > 0, small && (seed%2 == 0 || txns)
 	// Compacting a longer log would take too many writes.
 	shortLog, shortPDLog := k.Store.LogEntriesMax <= 32, k.PD.LogEntriesMax <= 16
 	fastSnapshots := k.Store.SnapshotBytesPerTick >= 1<<20 && k.Store.SnapshotChunkBytes >= 4<<10

@@ -76,6 +76,8 @@ type run struct {
 	// checkCounts counts the evaluations of each phase check.
 	checkCounts map[*check]uint64
 	costs       map[string]float64
+	// lastRead is the highest timestamp of a transactional read.
+	lastRead uint64
 	// tooManyAttempts is true once a violation of checkAttempts has been reported.
 	tooManyAttempts bool
 }

@@ -139,7 +139,7 @@ func (sys system) Verify(phase harness.Phase) (proceed bool) {
 		r.callAPIDuringFaults()
 		r.joinStores()
 		if r.Load.Transactions && r.cfg.Regions <= manyRegions {
-			r.commitLate()
+			r.startLateCommits()
 		}
 	case harness.FaultsEnded:
 		r.sampleHibernation(SampleChaos)
