@@ -1,0 +1,54 @@
+package mvcc
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/proto/kvrpcpb"
+)
+
+// fastPrewrite prewrites keys for transaction 5, whose primary is a, on a leader that has read at maxTS.
+func fastPrewrite(t *testing.T, data memSnapshot, onePhase bool, maxTS uint64, keys ...string) *kvrpcpb.PrewriteResponse {
+	req := &kvrpcpb.PrewriteRequest{PrimaryLock: []byte("a"), StartVersion: 5, LockTtl: 1, TryOnePc: onePhase, UseAsyncCommit: true,
+		Secondaries: [][]byte{[]byte("b")}}
+	for _, k := range keys {
+		req.Mutations = append(req.Mutations, &kvrpcpb.Mutation{Key: []byte(k), Value: []byte("v")})
+	}
+	ChooseAbove(req, maxTS)
+	return execute[*kvrpcpb.PrewriteResponse](t, data, req)
+}
+
+func TestOnePhaseCommitIsIdempotent(t *testing.T) {
+	t.Parallel()
+	data := memSnapshot{}
+	require.EqualValues(t, 11, fastPrewrite(t, data, true, 10, "a", "b").GetOnePcCommitTs())
+	require.EqualValues(t, 11, fastPrewrite(t, data, true, 20, "a", "b").GetOnePcCommitTs())
+	require.EqualValues(t, 11, fastPrewrite(t, data, false, 0, "b").GetMinCommitTs(), "a retry after a split")
+}
+
+func TestDeclinedCommitStaysDeclined(t *testing.T) {
+	t.Parallel()
+	data := memSnapshot{}
+	for _, maxTS := range []uint64{0, 10} {
+		resp := fastPrewrite(t, data, true, maxTS, "a", "b")
+		require.Empty(t, resp.GetErrors())
+		require.Zero(t, resp.GetOnePcCommitTs()+resp.GetMinCommitTs())
+	}
+}
+
+func TestAsyncCommitIsDecidedByAllKeys(t *testing.T) {
+	t.Parallel()
+	data := memSnapshot{}
+	require.EqualValues(t, 11, fastPrewrite(t, data, false, 10, "a").GetMinCommitTs())
+	require.EqualValues(t, 11, fastPrewrite(t, data, false, 0, "a").GetMinCommitTs(), "a new leader must not decline a retry")
+
+	status := execute[*kvrpcpb.CheckTxnStatusResponse](t, data, &kvrpcpb.CheckTxnStatusRequest{
+		PrimaryKey: []byte("a"), LockTs: 5, CallerStartTs: 20, CurrentTs: latestTS,
+	})
+	require.Equal(t, kvrpcpb.Action_NoAction, status.GetAction(), "the expired lock is neither pushed nor rolled back")
+
+	check := &kvrpcpb.CheckSecondaryLocksRequest{StartVersion: 5, Keys: status.GetLockInfo().GetSecondaries()}
+	require.Empty(t, execute[*kvrpcpb.CheckSecondaryLocksResponse](t, data, check).GetLocks())
+	require.NotEmpty(t, fastPrewrite(t, data, false, 10, "b").GetErrors(), "a late prewrite must not complete the transaction")
+}
