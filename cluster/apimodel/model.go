@@ -166,12 +166,7 @@ func (s *Step) keysIn(span Span) []string {
 // was executed. The envelope's error and its flag for a truncated result are passed as rejection and
 // more. Check modifies got.
 func (s *Step) Check(got proto.Message, rejection string, more bool) (executed bool, err error) {
-	if r, ok := got.(interface{ GetError() string }); ok {
-		rejection += r.GetError()
-	}
-	if r, ok := got.(interface{ GetErrors() []*kv.KeyError }); ok && len(r.GetErrors()) > 0 && strings.HasPrefix(r.GetErrors()[0].Abort, wire.Refused) {
-		rejection += r.GetErrors()[0].Abort
-	}
+	rejection += wire.Rejection(got)
 	regionErr := got.(interface{ GetRegionError() *errorpb.Error }).GetRegionError()
 	if regionErr.GetRaftEntryTooLarge() != nil || regionErr.GetKeyNotInRegion() != nil {
 		rejection += regionErr.GetMessage()

@@ -101,7 +101,7 @@ func Check(req proto.Message) error {
 		}
 		for _, m := range r.GetMutations() {
 			if !slices.Contains(prewriteOps, m.GetOp()) {
-				return fmt.Errorf("prewrite: mutation type %d is not implemented, as for shared locks; see docs/wire.md", m.GetOp())
+				return fmt.Errorf("prewrite: unsupported mutation type %d (shared locks are not implemented)", m.GetOp())
 			}
 			if err := region.CheckValue(m.GetValue()); err != nil {
 				return err
@@ -111,7 +111,7 @@ func Check(req proto.Message) error {
 	case *kvrpcpb.PessimisticLockRequest:
 		for _, m := range r.GetMutations() {
 			if m.GetOp() != kvrpcpb.Op_PessimisticLock {
-				return fmt.Errorf("pessimistic lock: lock type %d is not implemented, as for shared locks; see docs/wire.md", m.GetOp())
+				return fmt.Errorf("pessimistic lock: unsupported lock type %d (shared locks are not implemented)", m.GetOp())
 			}
 		}
 	case *kvrpcpb.GetRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.PessimisticRollbackRequest,

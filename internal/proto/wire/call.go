@@ -3,6 +3,7 @@ package wire
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -113,9 +114,19 @@ func Errors(call Call, resp *ordealpb.Response) (err *errorpb.Error, invalid str
 	if body == nil || body.ProtoReflect().Type() != KindOf(call).Response {
 		return nil, "", false
 	}
-	if b, ok := body.(interface{ GetError() string }); ok {
-		invalid = b.GetError()
-	}
 	err = body.(interface{ GetRegionError() *errorpb.Error }).GetRegionError()
-	return err, cmp.Or(invalid, resp.GetError()), true
+	return err, cmp.Or(Rejection(body), resp.GetError()), true
+}
+
+// Rejection returns the reason that Reject has put into the error field of a response, or "".
+func Rejection(resp proto.Message) string {
+	switch r := resp.(type) {
+	case interface{ GetError() string }:
+		return r.GetError()
+	case interface{ GetErrors() []*kvrpcpb.KeyError }:
+		if errs := r.GetErrors(); len(errs) > 0 && strings.HasPrefix(errs[0].GetAbort(), Refused) {
+			return errs[0].GetAbort()[len(Refused):]
+		}
+	}
+	return ""
 }
