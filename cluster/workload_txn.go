@@ -48,6 +48,8 @@ const (
 	scansEvery = 4
 	// A client that may crash reads back a write with probability 1/readBackEvery.
 	readBackEvery = 32
+	// releaseTimeout bounds the time that a committed transaction spends on its remaining locks.
+	releaseTimeout = time.Second
 	// scanLimit is the limit of such a scan. If the range holds more keys, the requested keys are
 	// read individually.
 	scanLimit = 64
@@ -84,7 +86,7 @@ func (k *TxnKV) Transact(
 	if err == nil && k.mayCrash && len(writes) > 0 && k.rand.IntN(readBackEvery) == 0 {
 		k.readBack(writes[0], seen[slices.Index(keys, string(writes[0].Key))])
 	}
-	t.Release()
+	t.Release(releaseTimeout)
 	return seen, classify(err)
 }
 

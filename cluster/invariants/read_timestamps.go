@@ -80,8 +80,8 @@ func watchReadTimestamps(v *Observer) {
 	// reads of all keys. That exposes a lost maximum even if the transaction writes other keys.
 	v.TxnApplied.On(func(e event.TxnApplied) {
 		req, _ := e.Request.(*kvrpcpb.PrewriteRequest)
-		chosen := (req.GetTryOnePc() || req.GetUseAsyncCommit()) && req.GetMinCommitTs() <= req.GetMaxCommitTs()
-		if chosen && e.Index > checked[e.Region] { // a later replica may follow reads that have seen the entry
+		chosen := (req.GetTryOnePc() || req.GetUseAsyncCommit()) && req.GetMaxCommitTs() > 1 // 1 if declined
+		if chosen && e.Index > checked[e.Region] {                                           // a later replica may follow reads that have seen the entry
 			checked[e.Region] = e.Index
 			check(e.Region, e.Index, v.region(e.Region).data.keys, req.GetMinCommitTs(), "was prepared to commit any of its keys")
 		}

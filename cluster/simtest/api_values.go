@@ -43,6 +43,7 @@ func (c *apiClient) pools() []apigen.Pool {
 		}),
 		// The model cannot predict a timestamp that the store chooses. Calls through kvclient use these.
 		pool("use_async_commit|try_one_pc", false, func() any { return false }),
+		pool("secondaries", false, func() any { return []byte(c.focus) }),
 		pool("commit_version|status", true, func() any { return c.recentTimestamp() * uint64(min(c.p.Rand().IntN(8), 1)) }),
 		pool(`\w+_ts`, false, c.anyTimestamp),
 		pool("op", true, c.op),

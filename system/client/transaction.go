@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"time"
 
@@ -33,7 +34,7 @@ func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Valu
 		}
 		var writes []*kvrpcpb.Mutation
 		for _, w := range change(read) {
-			m := &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: w.Key, Value: w.Value}
+			m := &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: bytes.Clone(w.Key), Value: w.Value} // the key outlives the call
 			if w.Delete {
 				m.Op, m.Value = kvrpcpb.Op_Del, nil
 			}
@@ -52,7 +53,7 @@ func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Valu
 		ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 		defer cancel()
 		s.caller.Begin(ctx)
-		t.Release()
+		t.Release(releaseTimeout)
 	}()
 	return nil
 }

@@ -93,7 +93,7 @@ func (t *Txn) write(keys [][]byte, build callBuilder, onLocked func(regionCall),
 // committed; any other error means that nothing was written.
 func (t *Txn) Commit(writes []*kvrpcpb.Mutation) error {
 	err := t.Decide(writes)
-	t.Release()
+	t.Release(max(t.o.remaining(), t.o.c.opts.CallTimeout))
 	return err
 }
 
@@ -102,8 +102,9 @@ func (t *Txn) HoldsLocks() bool { return len(t.uncommitted) > 0 }
 
 // Release commits the locks that Decide has left. If it fails, or is never called, other transactions
 // resolve those locks, but may first have to wait for them to expire.
-func (t *Txn) Release() {
-	t.extendDeadline()
+// It takes at most the given time.
+func (t *Txn) Release(limit time.Duration) {
+	t.o.deadline = t.o.c.p.Now().Add(limit)
 	_ = t.commitAt(t.commitTS, t.uncommitted)
 	t.uncommitted = nil
 }

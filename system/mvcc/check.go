@@ -99,6 +99,11 @@ func Check(req proto.Message) error {
 		if n := len(r.GetPessimisticActions()); r.GetForUpdateTs() != 0 && n != len(keys) {
 			return fmt.Errorf("prewrite: %d pessimistic_actions for %d mutations (want one per mutation)", n, len(keys))
 		}
+		if len(r.GetSecondaries()) > 0 { // otherwise the lock could never be resolved
+			if err := Check(&kvrpcpb.CheckSecondaryLocksRequest{Keys: r.GetSecondaries()}); err != nil {
+				return fmt.Errorf("prewrite: secondaries: %w", err)
+			}
+		}
 		for _, m := range r.GetMutations() {
 			if !slices.Contains(prewriteOps, m.GetOp()) {
 				return fmt.Errorf("prewrite: unsupported mutation type %d (shared locks are not implemented)", m.GetOp())

@@ -3,6 +3,7 @@ package mvcc
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"ordeal/internal/proto/kvrpcpb"
 )
@@ -50,8 +51,12 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 		allowed := req.GetMaxCommitTs() == 0 || commit <= req.GetMaxCommitTs()
 		onePhase, async, least = onePhase && allowed, async && allowed, max(least, commit)
 	}
-	for _, r := range fresh {
-		if onePhase {
+	written := map[string]bool{} // of two mutations of a key, the last counts
+	for _, r := range slices.Backward(fresh) {
+		if written[string(r.key)] {
+			continue
+		}
+		if written[string(r.key)] = true; onePhase {
 			c.finishTxn(r, start, commit) // a long value stays in the version, since nothing copies it
 			continue
 		}
@@ -82,9 +87,10 @@ func prewriteResponse(req *kvrpcpb.PrewriteRequest, onePhase, async bool, ts uin
 }
 
 // ChooseAbove prepares a prewrite for Execute, so that a commit timestamp chosen by the store exceeds
-// maxTS. If maxTS is 0, the store declines to choose one, and the client commits in two phases.
+// maxTS. If maxTS is 0 or too high, the store declines to choose one. The client then commits in two
+// phases, possibly below maxTS, so the locks must not get that bound.
 func ChooseAbove(req *kvrpcpb.PrewriteRequest, maxTS uint64) {
-	if maxTS == 0 {
+	if maxTS == 0 || req.GetMaxCommitTs() != 0 && maxTS >= req.GetMaxCommitTs() {
 		req.MaxCommitTs = 1
 	} else {
 		req.MinCommitTs = max(req.GetMinCommitTs(), maxTS+1)

@@ -52,3 +52,28 @@ func TestAsyncCommitIsDecidedByAllKeys(t *testing.T) {
 	require.Empty(t, execute[*kvrpcpb.CheckSecondaryLocksResponse](t, data, check).GetLocks())
 	require.NotEmpty(t, fastPrewrite(t, data, false, 10, "b").GetErrors(), "a late prewrite must not complete the transaction")
 }
+
+func TestDeclinedLockKeepsTheClientsBound(t *testing.T) {
+	t.Parallel()
+	data := memSnapshot{}
+	req := &kvrpcpb.PrewriteRequest{PrimaryLock: []byte("p"), StartVersion: 5, MinCommitTs: 6, MaxCommitTs: 50, UseAsyncCommit: true,
+		Mutations: []*kvrpcpb.Mutation{{Key: []byte("a"), Value: []byte("v")}}}
+	ChooseAbove(req, 1000) // a client has read in the future
+	require.Zero(t, execute[*kvrpcpb.PrewriteResponse](t, data, req).GetMinCommitTs())
+	commit := &kvrpcpb.CommitRequest{StartVersion: 5, CommitVersion: 7, Keys: [][]byte{[]byte("a")}}
+	require.Nil(t, execute[*kvrpcpb.CommitResponse](t, data, commit).GetError())
+}
+
+func TestOnePhaseCommitWritesARepeatedKeyOnce(t *testing.T) {
+	t.Parallel()
+	_, writes, err := Execute(memSnapshot{}, &kvrpcpb.PrewriteRequest{PrimaryLock: []byte("a"), StartVersion: 5, TryOnePc: true,
+		Mutations: []*kvrpcpb.Mutation{{Key: []byte("a"), Value: []byte("v")}, {Key: []byte("a"), Op: kvrpcpb.Op_Lock}}})
+	require.NoError(t, err)
+	require.Len(t, writes, 2, "a state and an outcome, but no version")
+}
+
+func TestSecondariesAreValidated(t *testing.T) {
+	t.Parallel()
+	require.ErrorContains(t, Check(&kvrpcpb.PrewriteRequest{PrimaryLock: []byte("a"), Secondaries: [][]byte{{}},
+		Mutations: []*kvrpcpb.Mutation{{Key: []byte("a")}}}), "secondaries: invalid key size")
+}

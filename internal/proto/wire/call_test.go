@@ -36,7 +36,8 @@ func TestKinds(t *testing.T) {
 		err, invalid, ok = wire.Errors(call, wire.RejectRequest(req, nil, "bad"))
 		require.True(t, ok, "%T", call)
 		require.Equal(t, "bad", invalid+err.GetMessage(), "%T", call)
-		require.Equal(t, req.GetTxn() != nil, err != nil, "%T", call)
+		locks := req.GetTxn().GetPrewrite() != nil || req.GetTxn().GetPessimisticLock() != nil // refused by a key error
+		require.Equal(t, req.GetTxn() != nil && !locks, err != nil, "%T", call)
 	}
 }
 
