@@ -36,8 +36,8 @@ func TestKinds(t *testing.T) {
 		err, invalid, ok = wire.Errors(call, wire.RejectRequest(req, nil, "bad"))
 		require.True(t, ok, "%T", call)
 		require.Equal(t, "bad", invalid+err.GetMessage(), "%T", call)
-		locks := req.GetTxn().GetPrewrite() != nil || req.GetTxn().GetPessimisticLock() != nil // refused by a key error
-		require.Equal(t, req.GetTxn() != nil && !locks, err != nil, "%T", call)
+		ownField := kind.Method == "KvPrewrite" || kind.Method == "KvPessimisticLock" || kind.Method == "RawBatchDelete"
+		require.Equal(t, req.GetTxn() != nil && !ownField, err != nil, "%T", call)
 	}
 }
 
