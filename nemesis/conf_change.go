@@ -2,7 +2,6 @@ package nemesis
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"ordeal/world"
@@ -100,17 +99,14 @@ func shrink(p world.Proc, t Target, before Region) (Evidence, error) {
 	skipFor(corruptedStoreReason(t, before.ID, before.stores()))
 	away := before.followers()
 	var err error
-	for _, n := range away {
+	for i := 0; i < len(away) && err == nil; i++ {
 		err = retryChange(p, func() error {
 			if why := corruptedStoreReason(t, before.ID, before.stores()); why != "" {
 				return errors.New(why)
 			}
-			return capability[Members](t).RemovePeer(p, before.ID, n)
+			return capability[Members](t).RemovePeer(p, before.ID, away[i])
 		})
-		if err != nil {
-			err = fmt.Errorf("remove the peer of region %d from s%d: %w", before.ID, n, err)
-			break
-		}
+		err = wrapf(err, "remove the peer of region %d from s%d", before.ID, away[i])
 	}
 	return membershipEvidence(p, t, before, uint64(len(away)), err == nil), err
 }

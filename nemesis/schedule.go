@@ -42,8 +42,7 @@ type Schedule []Entry
 func (s Schedule) String() string {
 	var b strings.Builder
 	for _, e := range s {
-		b.WriteString(e.String())
-		b.WriteByte('\n')
+		fmt.Fprintln(&b, e)
 	}
 	return b.String()
 }

@@ -38,21 +38,17 @@ const (
 
 // selectorWords maps each kind to its keyword and the valid range of its argument, which is "" if
 // it takes none.
-var selectorWords = []struct {
-	kind  SelectorKind
-	word  string
-	valid string
-}{
-	{SelectStore, "store", ordinalRange},
-	{SelectAny, "any", ordinalRange},
-	{SelectLeader, "leader", ordinalRange},
-	{SelectMajority, "majority", ordinalRange},
-	{SelectStores, "stores", "0x0.."},
-	{SelectAll, "all", ""},
-	{SelectRest, "rest", ""},
-	{SelectMatchedStore, "matched-store", ""},
-	{SelectItsLeader, "its-leader", ""},
-	{SelectOtherLeader, "other-leader", ""},
+var selectorWords = [...]struct{ word, valid string }{
+	SelectStore:        {"store", ordinalRange},
+	SelectAny:          {"any", ordinalRange},
+	SelectLeader:       {"leader", ordinalRange},
+	SelectMajority:     {"majority", ordinalRange},
+	SelectStores:       {"stores", "0x0.."},
+	SelectAll:          {"all", ""},
+	SelectRest:         {"rest", ""},
+	SelectMatchedStore: {"matched-store", ""},
+	SelectItsLeader:    {"its-leader", ""},
+	SelectOtherLeader:  {"other-leader", ""},
 }
 
 // The selectors that parse errors suggest, and the additional ones in a conditional fault.
@@ -83,24 +79,23 @@ func Stores(mask uint64) Selector { return Selector{Kind: SelectStores, N: mask}
 
 // String returns the selector in schedule syntax.
 func (sel Selector) String() string {
-	for _, k := range selectorWords {
-		if k.kind == sel.Kind && k.valid == "" {
-			return k.word
-		}
-		if k.kind == sel.Kind {
-			return fmt.Sprintf("%s(%s)", k.word, fieldText(reflect.ValueOf(sel.N), k.valid))
-		}
+	if sel.Kind == 0 || int(sel.Kind) >= len(selectorWords) {
+		return fmt.Sprintf("selector(%d)", sel.Kind)
 	}
-	return fmt.Sprintf("selector(%d)", sel.Kind)
+	k := selectorWords[sel.Kind]
+	if k.valid == "" {
+		return k.word
+	}
+	return fmt.Sprintf("%s(%s)", k.word, fieldText(reflect.ValueOf(sel.N), k.valid))
 }
 
 // read parses a selector. It does not accept SelectRest, which forms spell out as a literal.
 func (sel *Selector) read(s *scanner) bool {
 	start := s.pos
 	word := s.word()
-	for _, k := range selectorWords {
-		if k.word == word && k.kind != SelectRest && (s.nested || k.kind < SelectRest) {
-			*sel = Selector{Kind: k.kind}
+	for kind := SelectStore; kind <= SelectOtherLeader; kind++ {
+		if k := selectorWords[kind]; k.word == word && kind != SelectRest && (s.nested || kind < SelectRest) {
+			*sel = Selector{Kind: kind}
 			return k.valid == "" || s.argument(&sel.N, k.valid)
 		}
 	}
@@ -161,7 +156,7 @@ func nonEmpty(nodes []world.NodeID, format string, args ...any) []world.NodeID {
 
 // selectRegion is like regionAt, but skips the fault if the region or its replicas are unknown.
 func selectRegion(t Target, k uint64) Region {
-	r, _ := regionAt(t, k)
+	r := regionAt(t, k)
 	if len(r.Peers) == 0 {
 		skipf("no region is known")
 	}
@@ -181,8 +176,7 @@ func selectRegionWithLeader(t Target, k uint64) Region {
 func regionWithLeader(t Target, k uint64) (Region, bool) {
 	regions := regionsOf(t)
 	for i := range regions {
-		r := regions[(k+uint64(i))%uint64(len(regions))]
-		if r.Leader != 0 && t.Up(r.Leader) {
+		if r := pick(regions, k+uint64(i)); r.Leader != 0 && t.Up(r.Leader) {
 			return r, true
 		}
 	}

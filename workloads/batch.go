@@ -134,12 +134,11 @@ func (b *batchClient) recreateCompanion(g group) keyState {
 
 func (b *batchClient) putGroup(g group) {
 	tag := b.value()
-	value := func(i int) string { return fmt.Sprintf("%s.%d", tag, i) }
-	ops := b.beginAll(g.all(), func(i int) checker.Op { return checker.Op{Kind: checker.Put, Value: value(i)} })
 	var pairs []checker.KV
 	for i, k := range g.all() {
-		pairs = append(pairs, checker.KV{Key: k, Value: value(i)})
+		pairs = append(pairs, checker.KV{Key: k, Value: fmt.Sprintf("%s.%d", tag, i)})
 	}
+	ops := b.beginAll(g.all(), func(i int) checker.Op { return checker.Op{Kind: checker.Put, Value: pairs[i].Value} })
 	b.endAll(ops, write(b.Ctx, func(ctx context.Context, kv Batches) error { return kv.BatchPut(ctx, pairs) }))
 }
 

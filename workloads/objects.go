@@ -53,10 +53,7 @@ func appendElement(old, element string) string {
 
 func sets(c *Ctx) {
 	c.runObjectClient("/s", checker.Add, func(old, element string) string {
-		all := []string{element}
-		if old != "" {
-			all = append(all, strings.Split(old, objectSeparator)...)
-		}
+		all := strings.Split(appendElement(old, element), objectSeparator)
 		slices.Sort(all)
 		return strings.Join(slices.Compact(all), objectSeparator)
 	})
@@ -111,30 +108,25 @@ func (o *objectClient) update(key string) {
 		element = "1"
 	}
 	op := o.begin(checker.Op{Kind: o.kind, Key: key, Value: element})
-	old, err := o.read(key)
-	for swaps := 0; err == nil; swaps++ {
-		if swaps == objectSwapsMax {
-			err = errContended
-			break
-		}
-		var swap Swap
-		swap, err = o.requestSwap(key, old, o.apply(old.Value, element))
-		if err != nil || swap.Swapped {
-			break
-		}
-		if swap.Seen != nil {
-			old = *swap.Seen
-		} else {
-			old, err = o.read(key)
-		}
-	}
-	o.end(op, err)
+	o.end(op, o.swapUntilApplied(key, element))
 }
 
-// read reads an object before an update. An error is marked as having no effect.
-func (o *objectClient) read(key string) (Value, error) {
-	v, err := o.requestGet(key)
-	return v, NoEffect(err)
+// swapUntilApplied reads an object and swaps it for its updated value, until a swap succeeds.
+func (o *objectClient) swapUntilApplied(key, element string) error {
+	old, err := o.requestGet(key)
+	for swaps := 0; err == nil; swaps++ {
+		if swaps == objectSwapsMax {
+			return errContended
+		}
+		if swap, swapErr := o.requestSwap(key, old, o.apply(old.Value, element)); swapErr != nil || swap.Swapped {
+			return swapErr
+		} else if swap.Seen != nil {
+			old = *swap.Seen
+		} else {
+			old, err = o.requestGet(key)
+		}
+	}
+	return NoEffect(err) // a read has failed
 }
 
 // recordRead records the result of a read in the form that the workload's model expects.

@@ -60,6 +60,15 @@ func (c *Ctx) end(op *checker.Op, err error) bool {
 	return c.endAs(op, err)
 }
 
+// endIn is like end, but returns the state of the key: after if the call succeeded, and otherwise
+// the unknown state.
+func (c *Ctx) endIn(after keyState, op *checker.Op, err error) keyState {
+	if !c.end(op, err) {
+		return keyState{}
+	}
+	return after
+}
+
 // endAs records the outcome of an operation: ok, failed or, for writes only, indeterminate. It
 // reports whether the operation succeeded.
 func (c *Ctx) endAs(op *checker.Op, err error) bool {
@@ -104,26 +113,17 @@ func (c *Ctx) get(key string) keyState {
 	if err == nil {
 		c.recordRead(op, v)
 	}
-	if !c.end(op, err) {
-		return keyState{}
-	}
-	return stateOf(v)
+	return c.endIn(stateOf(v), op, err)
 }
 
 func (c *Ctx) put(key, value string) keyState {
 	op := c.begin(checker.Op{Kind: checker.Put, Key: key, Value: short(value)})
-	if !c.end(op, write(c, func(ctx context.Context, kv KV) error { return kv.Put(ctx, key, value) })) {
-		return keyState{}
-	}
-	return present(value)
+	return c.endIn(present(value), op, write(c, func(ctx context.Context, kv KV) error { return kv.Put(ctx, key, value) }))
 }
 
 func (c *Ctx) delete(key string) keyState {
 	op := c.begin(checker.Op{Kind: checker.Delete, Key: key})
-	if !c.end(op, write(c, func(ctx context.Context, kv KV) error { return kv.Delete(ctx, key) })) {
-		return keyState{}
-	}
-	return absent
+	return c.endIn(absent, op, write(c, func(ctx context.Context, kv KV) error { return kv.Delete(ctx, key) }))
 }
 
 // cas writes value if the key is as expected.
@@ -150,21 +150,16 @@ func expectedValue(s keyState) *string {
 }
 
 func (c *Ctx) finishSwap(op *checker.Op, swap Swap, err error, after keyState) keyState {
-	if err == nil {
-		op.Swapped = swap.Swapped
-		op.ReadUnknown = !swap.Swapped && swap.Seen == nil
-		if !swap.Swapped && !op.ReadUnknown {
-			op.Found, op.Read = swap.Seen.Found, short(swap.Seen.Value)
-		}
-	}
 	switch {
-	case !c.end(op, err), op.ReadUnknown:
-		return keyState{}
+	case err != nil:
 	case swap.Swapped:
-		return after
+		op.Swapped = true
+	case swap.Seen == nil:
+		op.ReadUnknown, after = true, keyState{}
 	default:
-		return stateOf(*swap.Seen)
+		op.Found, op.Read, after = swap.Seen.Found, short(swap.Seen.Value), stateOf(*swap.Seen)
 	}
+	return c.endIn(after, op, err)
 }
 
 // scan returns the pairs read, in ascending order, and reports whether the read was atomic. A

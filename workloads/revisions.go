@@ -198,6 +198,5 @@ func (r *revisionClient) read(pastPct int) Step {
 // which may be compacted or in the future.
 func (r *revisionClient) revision() int64 {
 	distance := r.Rand.Int64N(1 << r.Rand.IntN(revisionPastLog+1))
-	choices := []int64{r.latest, r.latest, r.deleted, r.deleted - 1, r.latest - distance, r.latest - distance, r.latest + 1 + distance}
-	return max(1, choices[r.Rand.IntN(len(choices))])
+	return max(1, oneOf(r.Ctx, r.latest, r.latest, r.deleted, r.deleted-1, r.latest-distance, r.latest-distance, r.latest+1+distance))
 }

@@ -70,10 +70,8 @@ func (c *Ctx) transact(keys []string, appends int) {
 		c.Fail(completeResponses, "a transaction on %d keys returned %d values", len(keys), len(seen))
 		return
 	}
-	for i, op := range ops[:len(keys)] {
-		if err == nil {
-			c.recordRead(op, seen[i])
-		}
+	for i := 0; err == nil && i < len(keys); i++ {
+		c.recordRead(ops[i], seen[i])
 	}
 	c.endAll(ops, err)
 }

@@ -16,6 +16,7 @@
 package workloads
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -67,55 +68,14 @@ func (w Workload) Busy(k Knobs) []uint64 {
 // All returns all workloads. docs/faults.md describes them.
 func All() []Workload {
 	return []Workload{
-		{
-			Name:           "register",
-			Client:         register,
-			initialBuckets: hotBuckets,
-		},
-		{
-			Name:           "scan",
-			Setup:          scanSetup,
-			Client:         scan,
-			initialBuckets: windowBuckets,
-			needs:          []capability{rangesCapability},
-		},
-		{
-			Name:           "churn",
-			Client:         churn,
-			initialBuckets: churnBuckets,
-		},
-		{
-			Name:           "batch",
-			Client:         batch,
-			initialBuckets: hotBuckets,
-			needs:          []capability{rangesCapability, batchesCapability},
-		},
-		{
-			Name:           "append",
-			Client:         lists,
-			Model:          modelAppend,
-			initialBuckets: hotBuckets,
-		},
-		{
-			Name:           "set",
-			Client:         sets,
-			Model:          modelSet,
-			initialBuckets: hotBuckets,
-		},
-		{
-			Name:           "counter",
-			Client:         counters,
-			Model:          modelCounter,
-			initialBuckets: hotBuckets,
-		},
-		{
-			Name:           "txn",
-			Client:         accounts,
-			Model:          modelAppend,
-			Transactions:   true,
-			initialBuckets: hotBuckets,
-			needs:          []capability{txnCapability},
-		},
+		{Name: "register", Client: register, initialBuckets: hotBuckets},
+		{Name: "scan", Setup: scanSetup, Client: scan, initialBuckets: windowBuckets, needs: []capability{rangesCapability}},
+		{Name: "churn", Client: churn, initialBuckets: churnBuckets},
+		{Name: "batch", Client: batch, initialBuckets: hotBuckets, needs: []capability{rangesCapability, batchesCapability}},
+		{Name: "append", Client: lists, Model: modelAppend, initialBuckets: hotBuckets},
+		{Name: "set", Client: sets, Model: modelSet, initialBuckets: hotBuckets},
+		{Name: "counter", Client: counters, Model: modelCounter, initialBuckets: hotBuckets},
+		{Name: "txn", Client: accounts, Model: modelAppend, Transactions: true, initialBuckets: hotBuckets, needs: []capability{txnCapability}},
 		{Name: "queue", Client: queues, Final: finalQueue, Model: "work-queue", needs: []capability{queuesCapability}},
 		{Name: "stream", Client: streams, Final: finalStream, Model: "stream", needs: []capability{streamsCapability}},
 		{Name: "watch", Setup: watchSetup, Client: watches, Final: finalWatch, Model: "stream", needs: []capability{watchesCapability}},
@@ -205,18 +165,11 @@ type Knobs struct {
 }
 
 func (k Knobs) withDefaults() Knobs {
-	or := func(v *int, def int) {
-		if *v <= 0 {
-			*v = def
-		}
-	}
-	or(&k.Regions, 1)
-	or(&k.HotKeys, hotKeys(k.Rate))
-	or(&k.RotateAfter, rotateAfter(k.Rate, k.HotKeys))
-	or(&k.KeysMax, 4000)
-	if k.FinalWithin <= 0 {
-		k.FinalWithin = time.Minute
-	}
+	k.Regions = cmp.Or(max(k.Regions, 0), 1)
+	k.HotKeys = cmp.Or(max(k.HotKeys, 0), hotKeys(k.Rate))
+	k.RotateAfter = cmp.Or(max(k.RotateAfter, 0), rotateAfter(k.Rate, k.HotKeys))
+	k.KeysMax = cmp.Or(max(k.KeysMax, 0), 4000)
+	k.FinalWithin = cmp.Or(max(k.FinalWithin, 0), time.Minute)
 	return k
 }
 

@@ -140,7 +140,9 @@ func (p *ClientProcess) startSimulated(cmd *exec.Cmd, s *simulation, nodes int) 
 	if id > nodes+simulatedClientsMax {
 		return fmt.Errorf("too many client processes for simulated time (limit %d): lower -clients", simulatedClientsMax)
 	}
-	if p.program, err = s.startOn(id, cmd, listener.Addr().String(), &p.stderr); err != nil {
+	started := &simulatedProgram{simulation: s, node: id, output: &p.stderr}
+	p.program = started
+	if err := started.start(cmd, listener.Addr().String()); err != nil {
 		return err
 	}
 	conn, err := listener.Accept()

@@ -85,7 +85,7 @@ func (s *System) Diagnose() (cause string, events []checker.Event) {
 func (s *System) failingServices() string {
 	var all []string
 	for _, m := range s.services() {
-		if e := m.recentExits.Load(); e != nil && e.consecutive > 1 && time.Since(e.last) < crashLoopWindow {
+		if e := m.exits(); e.recent > 1 && time.Since(e.last) < crashLoopWindow {
 			all = append(all, fmt.Sprintf("%s keeps exiting, with %s%s", m.title(), e.status, logSuffix(e.line)))
 		}
 	}
@@ -103,9 +103,10 @@ func (m *machine) title() string {
 // exitHistory describes the unexpected exits of a node's process. It has the details of the first
 // failed start, because later starts often fail only as a consequence.
 type exitHistory struct {
-	// consecutive counts the exits since the node last served, and last is the time of the latest.
-	consecutive int
-	last        time.Time
+	// consecutive counts the exits since the node last served, recent counts those since the last gap
+	// of crashLoopWindow, and last is the time of the latest.
+	consecutive, recent int
+	last                time.Time
 	// crashed is set if no start has failed yet. The details are then those of the process that
 	// exited after serving.
 	crashed bool
@@ -118,21 +119,19 @@ type exitHistory struct {
 // recordExit records an unexpected exit of the process that was started at the given time.
 func (m *machine) recordExit(started world.Time, status string) {
 	e := m.exits()
+	if time.Since(e.last) >= crashLoopWindow {
+		e.recent = 0
+	}
 	if e.consecutive == 0 || e.crashed {
-		e = exitHistory{crashed: m.served.Load(), status: status, line: m.likelyCause(), started: started, failed: m.log.now()}
+		e = exitHistory{recent: e.recent, crashed: m.served.Load(), status: status, line: m.likelyCause(), started: started, failed: m.log.now()}
 		for _, l := range m.log.lastLines() {
 			if l.Text == e.line {
 				e.failed = l.At
 			}
 		}
 	}
-	e.consecutive, e.last = e.consecutive+1, time.Now()
+	e.consecutive, e.recent, e.last = e.consecutive+1, e.recent+1, time.Now()
 	m.lastExits.Store(&e)
-	recent := e
-	if before := m.recentExits.Load(); before != nil && time.Since(before.last) < crashLoopWindow {
-		recent.consecutive = before.consecutive + 1
-	}
-	m.recentExits.Store(&recent)
 }
 
 func (e exitHistory) inCrashLoop() bool {

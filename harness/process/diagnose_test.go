@@ -131,7 +131,7 @@ func TestDiagnoseNamesService(t *testing.T) {
 	for range 2 {
 		require.NoError(t, service.start())
 		<-service.run.exited
-		service.lastExits.Store(nil) // as after a successful probe
+		service.lastExits.Load().consecutive = 0 // as after a successful probe
 	}
 	cause, _ := s.Diagnose()
 	require.Regexp(t, `^service s3 keeps exiting, with exit status 1, log: "fatal: no bucket"; n1 is not serving`, cause)

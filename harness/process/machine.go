@@ -41,11 +41,9 @@ type machine struct {
 	// retired is set when the run is over, and prevents restarts.
 	retired bool
 
-	// lastExits is nil if the node has served since its last unexpected exit. It is atomic because it
-	// is written while another goroutine may hold mu.
+	// lastExits may be nil if there has been no unexpected exit. It is atomic because it is written
+	// while another goroutine may hold mu.
 	lastExits atomic.Pointer[exitHistory]
-	// recentExits is like lastExits, but its count restarts only after crashLoopWindow without an exit.
-	recentExits atomic.Pointer[exitHistory]
 	// paused is set while a fault has stopped the node's processes.
 	paused atomic.Bool
 	// served is set once the current or last process has been seen serving.
@@ -113,7 +111,7 @@ func (m *machine) startLocked() error {
 	return nil
 }
 
-// exits returns the unexpected exits since the node last served.
+// exits returns the history of the unexpected exits.
 func (m *machine) exits() exitHistory { return *cmp.Or(m.lastExits.Load(), &exitHistory{}) }
 
 // isRunningLocked reports whether the process is running. m.mu must be held.
@@ -173,7 +171,6 @@ func (m *machine) terminate(limit time.Duration) (exited bool) {
 	}
 	m.expectOrderlyExit("graceful stop")
 	defer m.lastExits.Store(m.lastExits.Load()) // this exit is not part of a crash loop
-	defer m.recentExits.Store(m.recentExits.Load())
 	m.log.note("process stopped by a fault")
 	l.signal(syscall.SIGTERM)
 	m.mu.Unlock()

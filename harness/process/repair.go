@@ -107,7 +107,6 @@ func (m *machine) whileStopped(change func() error) error {
 	}
 	m.backend.close() // otherwise a later power loss could revert the change
 	m.lastExits.Store(nil)
-	m.recentExits.Store(nil)
 	return cmp.Or(change(), m.startLocked())
 }
 
@@ -155,7 +154,7 @@ func (d *dataFaults) watch(m *machine) {
 			healthy = time.Now() // or another fault has stopped the node
 		}
 		broken := m.lost.Load() || m.removed.Load() || time.Since(healthy) > repairElections*processes{s}.ElectionMax() ||
-			cmp.Or(m.recentExits.Load(), &exitHistory{}).consecutive >= repairExits
+			m.exits().recent >= repairExits
 		if !broken || !m.suspect.Load() ||
 			slices.ContainsFunc(s.stores(), func(o *machine) bool { return !o.impaired.Load() && s.checkServing(o) != nil }) {
 			return ""

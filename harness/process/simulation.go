@@ -149,10 +149,7 @@ func (s *simulation) call(r request) (response, error) {
 	r.ID = s.last
 	s.waiting[r.ID] = done
 	s.mu.Unlock()
-	b, err := json.Marshal(r)
-	if err != nil {
-		return response{}, err
-	}
+	b, _ := json.Marshal(r) // cannot fail
 	if _, err := s.conn.Write(b); err != nil {
 		return response{}, err
 	}
@@ -188,39 +185,30 @@ type simulatedProgram struct {
 	node   int
 	output io.WriteCloser
 	ended  chan string
+	// logged waits until all output is in the node's log.
+	logged sync.WaitGroup
 }
 
 func (b *simulatedBackend) start(cmd *exec.Cmd) (program, error) {
 	r, w := io.Pipe()
-	p := &loggedProgram{}
+	p := &simulatedProgram{simulation: b.simulation, node: b.node.ID, output: w}
 	p.logged.Go(func() { b.log.read(r) })
-	var err error
-	p.program, err = b.startOn(b.node.ID, cmd, "", w)
-	return p, err
+	return p, p.start(cmd, "")
 }
 
-// loggedProgram is a program whose wait returns only once all its output is in the node's log.
-type loggedProgram struct {
-	program
-	logged sync.WaitGroup
+// start starts a command on the program's node. stdio is simproc.Command.Stdio.
+func (p *simulatedProgram) start(cmd *exec.Cmd, stdio string) error {
+	p.mu.Lock()
+	p.running[p.node], p.ended = p, make(chan string, 1)
+	p.mu.Unlock()
+	_, err := p.call(request{Do: doStart, Node: p.node, Path: cmd.Path, Args: cmd.Args[1:], Env: cmd.Env, Dir: cmd.Dir, Stdio: stdio})
+	return err
 }
 
-func (p *loggedProgram) wait() string {
+func (p *simulatedProgram) wait() string {
 	defer p.logged.Wait()
-	return p.program.wait()
+	return <-p.ended
 }
-
-// startOn starts a command on a node. stdio is simproc.Command.Stdio.
-func (s *simulation) startOn(node int, cmd *exec.Cmd, stdio string, output io.WriteCloser) (program, error) {
-	p := &simulatedProgram{simulation: s, node: node, output: output, ended: make(chan string, 1)}
-	s.mu.Lock()
-	s.running[node] = p
-	s.mu.Unlock()
-	_, err := s.call(request{Do: doStart, Node: node, Path: cmd.Path, Args: cmd.Args[1:], Env: cmd.Env, Dir: cmd.Dir, Stdio: stdio})
-	return p, err
-}
-
-func (p *simulatedProgram) wait() string { return <-p.ended }
 
 func (p *simulatedProgram) signal(s syscall.Signal) {
 	p.mu.Lock()
@@ -306,10 +294,7 @@ func (n simulatedNetwork) Set(from, to int, l world.Link) error {
 }
 
 func (n simulatedNetwork) Effects() world.LinkEffects {
-	a, err := n.call(request{Do: doCount})
-	if err != nil {
-		panic(err) // cannot fail
-	}
+	a, _ := n.call(request{Do: doCount}) // cannot fail
 	return a.Counts
 }
 

@@ -230,10 +230,11 @@ const ReadyKey = "ordeal-ready"
 
 // checkServing returns nil if the node is ready.
 func (s *System) checkServing(m *machine) error {
-	before := m.lastExits.Load()
+	before, after := m.lastExits.Load(), m.exits()
+	after.consecutive = 0
 	err := withTimeout(queryTimeout, func(ctx context.Context) error { return s.probeReady(ctx, m.Node) })
 	// The node must be up, because the client may have used another node.
-	if err == nil && m.isUp() && m.lastExits.CompareAndSwap(before, nil) {
+	if err == nil && m.isUp() && m.lastExits.CompareAndSwap(before, &after) {
 		m.served.Store(true)
 	}
 	return err

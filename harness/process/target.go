@@ -3,7 +3,6 @@ package process
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"syscall"
@@ -26,12 +25,7 @@ func (s *System) Nodes() (all []nemesis.Node) {
 }
 
 // node returns the machine with the given ID, which must be valid.
-func (s *System) node(id world.NodeID) *machine {
-	if id < 1 || int(id) > len(s.nodes) {
-		panic(fmt.Sprintf("process: unknown node %d", id))
-	}
-	return s.nodes[id-1]
-}
+func (s *System) node(id world.NodeID) *machine { return s.nodes[id-1] }
 
 // Up implements nemesis.Target. A node whose process has exited is not up.
 func (s *System) Up(id world.NodeID) bool { return id == clientsNode || s.node(id).isUp() }

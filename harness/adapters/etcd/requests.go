@@ -2,9 +2,9 @@ package etcd
 
 import (
 	"context"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"ordeal/checker"
 	"ordeal/workloads"
@@ -15,8 +15,10 @@ const lastingTTL = 1e9
 
 // Execute implements workloads.Requests.
 func (c *client) Execute(ctx context.Context, r workloads.Request) (resp workloads.Response, err error) {
-	s, results := r.Then[0], []any{nil}
-	switch op := requestOps(r.Then); {
+	var get *pb.RangeResponse
+	var put *pb.PutResponse
+	var del *pb.DeleteRangeResponse
+	switch s, op := r.Then[0], requestOps(r.Then); {
 	case r.Txn:
 		txn := &pb.TxnRequest{Success: op, Failure: requestOps(r.Else)}
 		for _, e := range r.If {
@@ -28,17 +30,18 @@ func (c *client) Execute(ctx context.Context, r workloads.Request) (resp workloa
 		}
 		var done *pb.TxnResponse
 		done, err = c.kv().Txn(ctx, txn)
-		resp.TookElse, results = err == nil && !done.Succeeded, nil
-		for _, result := range done.GetResponses() {
-			results = append(results, result.Response)
+		resp.TookElse, resp.Revision = err == nil && !done.Succeeded, c.revision
+		for _, step := range done.GetResponses() {
+			resp.Results = append(resp.Results, resultOf(step.GetResponseRange(), step.GetResponsePut(), step.GetResponseDeleteRange()))
 		}
+		return resp, err
 	case s.Kind == checker.Get:
 		op[0].GetRequestRange().Serializable = s.Local || c.serializable
-		results[0], err = c.kv().Range(ctx, op[0].GetRequestRange())
+		get, err = c.kv().Range(ctx, op[0].GetRequestRange())
 	case s.Kind == checker.Put:
-		results[0], err = c.kv().Put(ctx, op[0].GetRequestPut())
+		put, err = c.kv().Put(ctx, op[0].GetRequestPut())
 	case s.Kind == checker.Delete:
-		results[0], err = c.kv().DeleteRange(ctx, op[0].GetRequestDeleteRange())
+		del, err = c.kv().DeleteRange(ctx, op[0].GetRequestDeleteRange())
 	case s.Kind == checker.Compact:
 		_, err = c.kv().Compact(ctx, &pb.CompactionRequest{Revision: s.Revision, Physical: s.Physical})
 	case s.Kind == workloads.Grant:
@@ -46,11 +49,7 @@ func (c *client) Execute(ctx context.Context, r workloads.Request) (resp workloa
 	case s.Kind == workloads.Revoke:
 		_, err = c.leases().LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: s.Lease})
 	}
-	for _, result := range results {
-		resp.Results = append(resp.Results, resultOf(result))
-	}
-	resp.Revision = c.revision
-	return resp, err
+	return workloads.Response{Revision: c.revision, Results: []workloads.Result{resultOf(get, put, del)}}, err
 }
 
 // requestOps converts gets, puts and deletes.
@@ -77,24 +76,11 @@ func requestOps(steps []workloads.Step) (ops []*pb.RequestOp) {
 	return ops
 }
 
-// resultOf converts the response to a get, a put or a delete, alone or in a transaction.
-func resultOf(response any) (result workloads.Result) {
-	var kvs []*mvccpb.KeyValue
-	switch r := response.(type) {
-	case *pb.ResponseOp_ResponseRange:
-		return resultOf(r.ResponseRange)
-	case *pb.ResponseOp_ResponsePut:
-		return resultOf(r.ResponsePut)
-	case *pb.ResponseOp_ResponseDeleteRange:
-		return resultOf(r.ResponseDeleteRange)
-	case *pb.RangeResponse:
-		kvs, result.Count = r.GetKvs(), r.GetCount()
-	case *pb.DeleteRangeResponse:
-		kvs, result.Count = r.GetPrevKvs(), r.GetDeleted()
-	case *pb.PutResponse:
-		if r.GetPrevKv() != nil {
-			kvs = append(kvs, r.PrevKv)
-		}
+// resultOf converts the response to a get, a put or a delete. At most one argument is not nil.
+func resultOf(get *pb.RangeResponse, put *pb.PutResponse, del *pb.DeleteRangeResponse) workloads.Result {
+	result, kvs := workloads.Result{Count: get.GetCount() + del.GetDeleted()}, slices.Concat(get.GetKvs(), del.GetPrevKvs())
+	if put.GetPrevKv() != nil {
+		kvs = append(kvs, put.PrevKv)
 	}
 	for _, kv := range kvs {
 		result.Entries = append(result.Entries, workloads.Entry{KV: checker.KV{Key: string(kv.Key), Value: string(kv.Value)},

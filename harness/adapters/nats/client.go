@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -112,16 +113,10 @@ func (c *conn) call(ctx context.Context, to string, header nats.Header, data str
 // escapeKey encodes a key as a single subject token. Letters, digits, '/', '-' and '_' are kept. All
 // other bytes, including the token separator '.', are escaped in hexadecimal.
 func escapeKey(key string) string {
-	var b strings.Builder
-	for _, c := range []byte(key) {
-		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '/' || c == '-' || c == '_' {
-			b.WriteByte(c)
-		} else {
-			fmt.Fprintf(&b, "=%02x", c)
-		}
-	}
-	return b.String()
+	return escaped.ReplaceAllStringFunc(key, func(r string) string { return strings.ReplaceAll(fmt.Sprintf(" % x", r), " ", "=") })
 }
+
+var escaped = regexp.MustCompile(`[^\w/-]`)
 
 // The last message of a deleted key has the header operationHeader with the value deleted.
 const operationHeader, deleted = "KV-Operation", "DEL"
@@ -144,7 +139,7 @@ func (c *client) read(ctx context.Context, key string) (v workloads.Value, seque
 		}
 	}
 	err = c.callJSON(ctx, "STREAM.MSG.GET."+stream, map[string]string{"last_by_subj": subject + escapeKey(key)}, &a)
-	if r, ok := errors.AsType[*nats.APIError](err); ok && r.ErrorCode == nats.JSErrCodeMessageNotFound {
+	if hasCode(err, nats.JSErrCodeMessageNotFound) {
 		return v, 0, nil
 	}
 	if err != nil {

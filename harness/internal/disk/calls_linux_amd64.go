@@ -7,15 +7,9 @@ const auditArch = unix.AUDIT_ARCH_X86_64
 // legacyRules returns the filter rules for legacy system calls that only this architecture has.
 func legacyRules(base uint32) []rule {
 	return []rule{
-		{unix.SYS_OPEN, notify, []condition{hasBit(1, modifyingOpenFlags)}},
-		{unix.SYS_CREAT, notify, nil},
-		{unix.SYS_RENAME, notify, nil},
-		{unix.SYS_UNLINK, notify, nil},
-		{unix.SYS_MKDIR, notify, nil},
-		{unix.SYS_RMDIR, notify, nil},
-		{unix.SYS_LINK, notify, nil},
-		{unix.SYS_SYMLINK, notify, nil},
-		{unix.SYS_DUP2, notify, []condition{isData(0, base)}},
+		{[]uint32{unix.SYS_OPEN}, notify, []condition{hasBit(1, modifyingOpenFlags)}},
+		{[]uint32{unix.SYS_CREAT, unix.SYS_RENAME, unix.SYS_UNLINK, unix.SYS_MKDIR, unix.SYS_RMDIR, unix.SYS_LINK, unix.SYS_SYMLINK}, notify, nil},
+		{[]uint32{unix.SYS_DUP2}, notify, []condition{isData(0, base)}},
 	}
 }
 

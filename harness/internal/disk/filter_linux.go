@@ -12,12 +12,12 @@ import (
 // data are intercepted, and the filter recognizes them by descriptor number: this package opens
 // data files at base and above, while sockets stay below.
 
-// rule applies the action then to a system call if all conditions hold. Otherwise the call is
-// allowed.
+// rule applies the action then to some system calls if all conditions hold. Otherwise the calls
+// are allowed.
 type rule struct {
-	nr   uint32
-	then uint32
-	when []condition
+	calls []uint32
+	then  uint32
+	when  []condition
 }
 
 // condition is BPF code that allows the call if the condition does not hold.
@@ -37,44 +37,23 @@ const firstNonStdFD = 3
 
 func rules(base uint32) []rule {
 	data := []condition{isData(0, base)}
-	dataOrStandard := []condition{isDataOrStandard(0, base)}
 	return append([]rule{
-		{unix.SYS_WRITE, notify, dataOrStandard},
-		{unix.SYS_CLOSE, notify, data},
-		{unix.SYS_MMAP, notify, []condition{hasBit(2, unix.PROT_WRITE), hasBit(3, unix.MAP_SHARED), isData(4, base)}},
-		{unix.SYS_FCNTL, notify, []condition{isData(0, base),
+		{[]uint32{unix.SYS_WRITE, unix.SYS_PWRITE64, unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2, unix.SYS_FTRUNCATE, unix.SYS_FALLOCATE},
+			notify, []condition{isDataOrStandard(0, base)}},
+		{[]uint32{unix.SYS_CLOSE, unix.SYS_DUP, unix.SYS_DUP3, unix.SYS_FLOCK}, notify, data},
+		{[]uint32{unix.SYS_MMAP}, notify, []condition{hasBit(2, unix.PROT_WRITE), hasBit(3, unix.MAP_SHARED), isData(4, base)}},
+		{[]uint32{unix.SYS_FCNTL}, notify, []condition{isData(0, base),
 			isOneOf(1, unix.F_DUPFD, unix.F_DUPFD_CLOEXEC, unix.F_OFD_SETLK, unix.F_OFD_SETLKW)}},
-		{unix.SYS_OPENAT, notify, []condition{hasBit(2, modifyingOpenFlags)}},
-		{unix.SYS_PWRITE64, notify, dataOrStandard},
-		{unix.SYS_WRITEV, notify, dataOrStandard},
-		{unix.SYS_PWRITEV, notify, dataOrStandard},
-		{unix.SYS_PWRITEV2, notify, dataOrStandard},
-		{unix.SYS_FSYNC, notify, nil},
-		{unix.SYS_FDATASYNC, notify, nil},
-		{unix.SYS_SYNC, notify, nil},
-		{unix.SYS_SYNCFS, notify, nil},
-		{unix.SYS_MSYNC, notify, nil},
-		{unix.SYS_TRUNCATE, notify, nil},
-		{unix.SYS_FTRUNCATE, notify, dataOrStandard},
-		{unix.SYS_FALLOCATE, notify, dataOrStandard},
-		{unix.SYS_RENAMEAT, notify, nil},
-		{unix.SYS_RENAMEAT2, notify, nil},
-		{unix.SYS_UNLINKAT, notify, nil},
-		{unix.SYS_MKDIRAT, notify, nil},
-		{unix.SYS_LINKAT, notify, nil},
-		{unix.SYS_SYMLINKAT, notify, nil},
-		{unix.SYS_DUP, notify, data},
-		{unix.SYS_DUP3, notify, data},
-		{unix.SYS_FLOCK, notify, data},
+		{[]uint32{unix.SYS_OPENAT}, notify, []condition{hasBit(2, modifyingOpenFlags)}},
+		{[]uint32{unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC, unix.SYS_SYNCFS, unix.SYS_MSYNC, unix.SYS_TRUNCATE}, notify, nil},
+		{[]uint32{unix.SYS_RENAMEAT, unix.SYS_RENAMEAT2, unix.SYS_UNLINKAT, unix.SYS_MKDIRAT, unix.SYS_LINKAT, unix.SYS_SYMLINKAT}, notify, nil},
 		// These calls would bypass interception. Programs have fallbacks for systems that lack
 		// them.
-		{unix.SYS_IO_URING_SETUP, returnErrno | uint32(unix.ENOSYS), nil},
-		{unix.SYS_IO_SETUP, returnErrno | uint32(unix.ENOSYS), nil},
-		{unix.SYS_OPENAT2, returnErrno | uint32(unix.ENOSYS), nil},
-		{unix.SYS_COPY_FILE_RANGE, returnErrno | uint32(unix.ENOSYS), []condition{isData(2, base)}},
-		{unix.SYS_SENDFILE, returnErrno | uint32(unix.EINVAL), data},
-		{unix.SYS_SPLICE, returnErrno | uint32(unix.EINVAL), []condition{isData(2, base)}},
-		{unix.SYS_IOCTL, returnErrno | uint32(unix.EOPNOTSUPP), []condition{isOneOf(1, unix.FICLONE, unix.FICLONERANGE)}},
+		{[]uint32{unix.SYS_IO_URING_SETUP, unix.SYS_IO_SETUP, unix.SYS_OPENAT2}, returnErrno | uint32(unix.ENOSYS), nil},
+		{[]uint32{unix.SYS_COPY_FILE_RANGE}, returnErrno | uint32(unix.ENOSYS), []condition{isData(2, base)}},
+		{[]uint32{unix.SYS_SENDFILE}, returnErrno | uint32(unix.EINVAL), data},
+		{[]uint32{unix.SYS_SPLICE}, returnErrno | uint32(unix.EINVAL), []condition{isData(2, base)}},
+		{[]uint32{unix.SYS_IOCTL}, returnErrno | uint32(unix.EOPNOTSUPP), []condition{isOneOf(1, unix.FICLONE, unix.FICLONERANGE)}},
 	}, legacyRules(base)...)
 }
 
@@ -83,8 +62,9 @@ func filter(base uint32) []unix.SockFilter {
 	code := []unix.SockFilter{load(4), jump(unix.BPF_JEQ, auditArch, 1, 0), ret(allow), load(0)}
 	for _, r := range rules(base) {
 		body := append(slices.Concat(r.when...), ret(r.then))
-		code = append(code, jump(unix.BPF_JEQ, r.nr, 0, uint8(len(body))))
-		code = append(code, body...)
+		for _, nr := range r.calls {
+			code = slices.Concat(code, []unix.SockFilter{jump(unix.BPF_JEQ, nr, 0, uint8(len(body)))}, body)
+		}
 	}
 	return append(code, ret(allow))
 }

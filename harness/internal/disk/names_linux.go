@@ -144,12 +144,14 @@ func (d *Disk) truncate(path string, size int64) error {
 	return d.undo.resize(f, size)
 }
 
-// record records how to undo a directory change.
+// record records how to undo a directory change. An empty step makes the change durable instead.
 func (u *undoLog) record(s undoStep) {
-	if len(u.steps) >= stepsMax {
+	if len(u.steps) >= stepsMax || s.revert == nil {
 		u.commitJournal()
 	}
-	u.steps = append(u.steps, s)
+	if s.revert != nil {
+		u.steps = append(u.steps, s)
+	}
 }
 
 // create records the creation of path, unless err is not nil.
@@ -168,10 +170,6 @@ func (u *undoLog) remove(path string, flags int) error {
 	if err := unix.Unlinkat(unix.AT_FDCWD, path, flags); err != nil {
 		s.close()
 		return err
-	}
-	if s.revert == nil {
-		u.commitJournal()
-		return nil
 	}
 	u.record(s)
 	return nil
