@@ -5,8 +5,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"ordeal/internal/engine"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -27,19 +25,16 @@ func (m *Member) ClusterID() uint64 { return cmp.Or(m.rep.clusterID, uint64(m.cf
 
 // loadClusterID reads the cluster ID from disk, unless the configuration sets one. Clusters that
 // predate random IDs store it in their bootstrap record.
-func (r *replica) loadClusterID() error {
+func (r *replica) loadClusterID() {
 	if r.clusterID = r.cfg.ClusterID; r.clusterID != 0 {
-		return nil
+		return
 	}
 	if raw, ok := r.eng.Get(engine.PDKey(keyClusterID)); ok {
 		r.clusterID = binary.BigEndian.Uint64(raw)
-		return nil
+		return
 	}
 	raw, _ := r.eng.Get(engine.PDKey(keyCluster))
-	old := &metapb.Cluster{}
-	err := proto.Unmarshal(raw, old)
-	r.clusterID = old.GetId()
-	return err
+	r.clusterID = wire.MustDecode[metapb.Cluster](raw).GetId()
 }
 
 // proposeClusterID proposes a cluster ID on a new leader if the group has none. The ID is derived

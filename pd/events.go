@@ -92,9 +92,9 @@ func (r *replica) publishReady(rd *raft.Ready) {
 	}
 	for _, e := range rd.Appended {
 		if events.ConfChangeProposed.HasSubscribers() && raft.IsConfChange(e) && r.group.IsLeader() {
-			w, _ := r.decode(e)
+			w, _ := decodeEntry(e)
 			events.ConfChangeProposed.Publish(event.ConfChangeProposed{
-				Store: r.id(), Before: groupRegion(r.members), After: groupRegion(r.membersIn(w)),
+				Store: r.id(), Before: groupRegion(r.members), After: groupRegion(membersIn(w)),
 				Index: e.GetIndex(), Term: e.GetTerm(), Applied: r.applied.Index, PromoteLagMax: promoteLagMax,
 			})
 		}

@@ -1,8 +1,6 @@
 package pd
 
 import (
-	"slices"
-
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/raft"
@@ -176,8 +174,7 @@ func (r *replica) adoptMembers() {
 	}
 	for _, member := range old.GetMembers() {
 		if findMember(list, member.GetId()) == nil {
-			change := raft.PeerChange{Change: raft.Remove, Peer: member.GetId()}
-			r.group.ApplyConfChange(raft.ConfChange{Changes: []raft.PeerChange{change}})
+			r.group.ApplyConfChange(raft.ConfChange{Changes: []raft.PeerChange{{Change: raft.Remove, Peer: member.GetId()}}})
 		}
 	}
 }
@@ -197,5 +194,5 @@ func (r *replica) applyConfChange(change raft.ConfChange) {
 // isSingleMember reports whether this member is the only one.
 func (r *replica) isSingleMember() bool {
 	list := r.newestMembers().GetMembers()
-	return len(list) == 1 && slices.ContainsFunc(list, func(m *ordealpb.PDMember) bool { return m.GetId() == r.self })
+	return len(list) == 1 && list[0].GetId() == r.self
 }

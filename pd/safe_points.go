@@ -1,7 +1,6 @@
 package pd
 
 import (
-	"fmt"
 	"math"
 	"time"
 
@@ -20,15 +19,6 @@ const (
 	// gcBarriersMax is the maximum number of GC barriers.
 	gcBarriersMax = 1024
 )
-
-func (m *Member) loadSafePoints() error {
-	m.safePoints = &pdpb.GCState{}
-	raw, _ := m.rep.eng.Get(engine.PDKey(keySafePoints)) // a missing key decodes as the zero state
-	if err := proto.Unmarshal(raw, m.safePoints); err != nil {
-		return fmt.Errorf("decode safe points: %w", err)
-	}
-	return nil
-}
 
 // advanceSafePoints advances the safe points and returns their new values. The GC safe point never
 // exceeds the transaction safe point, since transactions may still read older versions, and neither

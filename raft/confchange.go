@@ -6,7 +6,6 @@ import (
 
 	etcd "go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/wire"
 )
@@ -68,23 +67,13 @@ func (c ConfChange) encode() *raftpb.ConfChangeV2 {
 func IsConfChange(e *Entry) bool { return e.GetType() != raftpb.EntryNormal }
 
 // DecodeConfChange returns the change in a committed entry.
-func DecodeConfChange(e *Entry) (ConfChange, error) {
-	v2 := &raftpb.ConfChangeV2{}
-	if err := proto.Unmarshal(e.GetData(), v2); err != nil {
-		return ConfChange{}, fmt.Errorf("decode conf change at index %d: %w", e.GetIndex(), err)
-	}
-	c := ConfChange{
-		ExplicitLeave: v2.GetTransition() == raftpb.ConfChangeTransitionJointExplicit,
-		Context:       v2.GetContext(),
-	}
+func DecodeConfChange(e *Entry) ConfChange {
+	v2 := wire.MustDecode[raftpb.ConfChangeV2](e.GetData())
+	c := ConfChange{ExplicitLeave: v2.GetTransition() == raftpb.ConfChangeTransitionJointExplicit, Context: v2.GetContext()}
 	for _, change := range v2.GetChanges() {
-		to := PeerChange{Change: change.GetType(), Peer: change.GetNodeId()}
-		if to.Change != AddVoter && to.Change != AddLearner && to.Change != Remove {
-			return ConfChange{}, fmt.Errorf("decode conf change at index %d: unsupported type %v", e.GetIndex(), change.GetType())
-		}
-		c.Changes = append(c.Changes, to)
+		c.Changes = append(c.Changes, PeerChange{Change: change.GetType(), Peer: change.GetNodeId()})
 	}
-	return c, nil
+	return c
 }
 
 // ProposeConfChange proposes a membership change. It returns ErrNotLeader on a follower, and

@@ -1,8 +1,6 @@
 package raft
 
-import (
-	etcd "go.etcd.io/raft/v3"
-)
+import etcd "go.etcd.io/raft/v3"
 
 // CanHibernate reports whether this leader's group is idle: every peer is recently active and has
 // the whole log, the log is committed and applied locally, and no transfer, conf change, snapshot

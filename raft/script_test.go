@@ -315,10 +315,7 @@ func (s *script) handleReady(m *member, rd *Ready) {
 		m.applied = ID{Index: e.GetIndex(), Term: e.GetTerm()}
 		m.g.AppliedTo(m.applied)
 		if IsConfChange(e) {
-			cc, err := DecodeConfChange(e)
-			if err != nil {
-				panic(err)
-			}
+			cc := DecodeConfChange(e)
 			m.conf = m.g.ApplyConfChange(cc)
 			s.printf("%d applied %s", m.id, formatConfChange(cc))
 		} else if len(e.GetData()) > 0 {

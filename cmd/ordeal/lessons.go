@@ -1,8 +1,11 @@
 package main
 
 import (
+	"context"
+	"flag"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -112,4 +115,23 @@ func (l *lesson) excerpt(lines []nodelog.Line) []nodelog.Line {
 		}
 	}
 	return lines[first : last+1]
+}
+
+func explainCommand() command {
+	topics := strings.Join(lessonNames(), "|")
+	return command{
+		name: "explain", args: topics,
+		short: "Walk through a cluster operation in a small simulated run, step by step, with pointers to the source",
+		examples: `  ordeal explain split
+  ordeal explain merge`,
+		flags: func(*flag.FlagSet) func(context.Context, []string) error {
+			return func(_ context.Context, args []string) error {
+				topic, err := oneArgument("explain", "one of "+strings.Join(lessonNames(), ", "), args)
+				if err != nil {
+					return err
+				}
+				return asFailure(showLesson(topic, os.Stdout))
+			}
+		},
+	}
 }

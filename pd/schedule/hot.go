@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/internal/proto/region"
 	"ordeal/pd/core"
 )
 
@@ -58,9 +57,6 @@ func (in Input) balanceReads() *Operator {
 			diff := in.readLoad(from) - in.readLoad(to)
 			if !in.isImbalanced(diff, int64(read(r)), slack) {
 				break
-			}
-			if region.FindPeer(r.Region, to.ID()) == nil {
-				continue
 			}
 			reason := fmt.Sprintf("read load %d B/s, s%d serves %d B/s more than s%d", read(r), from.ID(), diff, to.ID())
 			if op := in.planTransfer(r, KindHotRegion, from.ID(), to.ID(), reason); op != nil {

@@ -99,8 +99,8 @@ func (svc *pdService) removeStore(ctx context.Context, id uint64) (any, error) {
 }
 
 func (svc *pdService) showSchedulers(r *http.Request) (any, error) {
-	p, err := svc.policy(r.Context(), &ordealpb.PolicyRequest{})
-	return append([]string{}, p.GetSchedulers()...), err
+	resp, err := svc.command(r.Context(), &ordealpb.PolicyRequest{})
+	return append([]string{}, resp.GetPolicy().GetPolicy().GetSchedulers()...), err
 }
 
 func (svc *pdService) addScheduler(r *http.Request) (any, error) {
@@ -114,13 +114,13 @@ func (svc *pdService) addScheduler(r *http.Request) (any, error) {
 	if s.Name = strings.TrimSuffix(s.Name, "-scheduler"); s.Store > 0 {
 		s.Name = fmt.Sprintf("%s-%d", s.Name, s.Store)
 	}
-	_, err := svc.policy(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: s.Name}})
+	_, err := svc.command(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: s.Name}})
 	return "added", err
 }
 
 func (svc *pdService) removeScheduler(r *http.Request) (any, error) {
 	name := strings.TrimSuffix(r.PathValue("name"), "-scheduler")
-	_, err := svc.policy(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: name}})
+	_, err := svc.command(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: name}})
 	return "removed", err
 }
 
@@ -133,13 +133,8 @@ func (svc *pdService) pauseScheduler(r *http.Request) (any, error) {
 		return nil, err
 	}
 	pause := &ordealpb.SchedulerPause{Name: strings.TrimSuffix(r.PathValue("name"), "-scheduler"), Milliseconds: 1000 * s.Delay}
-	_, err := svc.policy(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
+	_, err := svc.command(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
 	return "paused", err
-}
-
-func (svc *pdService) policy(ctx context.Context, req *ordealpb.PolicyRequest) (*ordealpb.PlacementPolicy, error) {
-	resp, err := svc.command(ctx, req)
-	return resp.GetPolicy().GetPolicy(), err
 }
 
 // transferLeader transfers PD's leadership to the named member.

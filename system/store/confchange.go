@@ -1,11 +1,6 @@
 package store
 
 import (
-	"fmt"
-
-	"google.golang.org/protobuf/proto"
-
-	"ordeal/internal/engine"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -55,22 +50,11 @@ func confState(r *metapb.Region, self *metapb.Peer, autoLeave bool) *raft.ConfSt
 	return cs
 }
 
-// loadAutoLeave reads from disk whether a region leaves its joint configuration automatically.
-func (s *membership) loadAutoLeave(id uint64) (bool, error) {
-	v, _ := s.eng.Get(engine.RegionStateKey(id)) // a missing key decodes as the zero state
-	st := &ordealpb.RegionLocalState{}
-	if err := proto.Unmarshal(v, st); err != nil {
-		return false, fmt.Errorf("store %d region %d: decode region state: %w", s.cfg.StoreID, id, err)
-	}
-	return st.GetAutoLeave(), nil
-}
-
 // toRaftConfChange converts a request to a raft.ConfChange.
 func toRaftConfChange(c *ordealpb.ChangePeerV2Request) raft.ConfChange {
 	cc := raft.ConfChange{ExplicitLeave: c.GetExplicitLeave()}
 	for _, one := range c.GetChanges() {
-		change := raft.PeerChange{Change: toRaftChangeType(one.GetChangeType()), Peer: one.GetPeer().GetId()}
-		cc.Changes = append(cc.Changes, change)
+		cc.Changes = append(cc.Changes, raft.PeerChange{Change: toRaftChangeType(one.GetChangeType()), Peer: one.GetPeer().GetId()})
 	}
 	return cc
 }

@@ -1,10 +1,7 @@
 package store
 
 import (
-	"fmt"
 	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/engine"
 	"ordeal/internal/event"
@@ -12,6 +9,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 	"ordeal/raft"
 )
 
@@ -51,9 +49,8 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 		s.destroyWithData(p, r, "peer was removed from its region")
 		return
 	}
-	if is, want := raft.FormatConf(now), raft.FormatConf(confState(r, m, now.GetAutoLeave())); is != want {
-		panic(fmt.Sprintf("store %d %s: raft configuration is %s, want %s", s.cfg.StoreID, region.Format(r), is, want))
-	}
+	is, want := raft.FormatConf(now), raft.FormatConf(confState(r, m, now.GetAutoLeave()))
+	s.assert(p, is == want, "raft configuration is %s, want %s", is, want)
 	p.meta = m
 	s.setRegion(p, r)
 	p.confChangeBarrier = s.turn.nextBarrier()
@@ -85,19 +82,13 @@ func (s *membership) recordChange(p *peer, c *ordealpb.ChangePeerV2Request, cc r
 // configuration. This is safe because the leader that wrote the change had applied that joint
 // configuration, and no other can be entered until that one has been left.
 func (s *membership) decodeChange(p *peer, e *raft.Entry) (cc raft.ConfChange, c *ordealpb.ChangePeerV2Request, fits bool) {
-	cc, err := raft.DecodeConfChange(e)
-	if err == nil && cc.LeavesJoint() && len(cc.Context) == 0 {
+	cc = raft.DecodeConfChange(e)
+	if cc.LeavesJoint() && len(cc.Context) == 0 {
 		return cc, &ordealpb.ChangePeerV2Request{}, region.IsJoint(p.region)
 	}
-	cmd := &ordealpb.Command{}
-	if err == nil {
-		err = proto.Unmarshal(cc.Context, cmd)
-	}
+	cmd := wire.MustDecode[ordealpb.Command](cc.Context)
 	c = cmd.GetAdmin().GetChangePeerV2()
-	if err != nil || c == nil {
-		panic(fmt.Sprintf("store %d %s: decode conf change at index %d: %v",
-			s.cfg.StoreID, region.Format(p.region), e.GetIndex(), err))
-	}
+	s.assert(p, c != nil, "conf change at index %d has no request", e.GetIndex())
 	return cc, c, region.CheckEpoch(cmd.GetEpoch(), p.region.GetRegionEpoch(), true, false)
 }
 
@@ -166,10 +157,7 @@ func (s *Store) createByMessage(m *ordealpb.RaftMessage, kind raft.Kind) *peer {
 		return nil
 	}
 	s.splits.takeVote(id)
-	p, err := s.openPeer(&metapb.Region{Id: id}, to)
-	if err != nil {
-		panic(fmt.Sprintf("store %d: create peer %d of region %d: %v", s.cfg.StoreID, to.GetId(), id, err))
-	}
+	p := s.openPeer(&metapb.Region{Id: id}, to)
 	p.creationRegion = &metapb.Region{
 		Id: id, RegionEpoch: m.GetRegionEpoch(), StartKey: m.GetStartKey(), EndKey: m.GetEndKey(),
 	}

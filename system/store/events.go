@@ -149,9 +149,6 @@ func (s *Store) publishStateHash(p *peer) {
 
 // publishRegionState publishes a peer's replicated state other than its data.
 func (s *Store) publishRegionState(p *peer, changed bool) {
-	if !p.initialized() {
-		return
-	}
 	s.cfg.Events.MergeHistory.Publish(event.MergeHistory{Store: s.id(), Region: p.region, Merged: p.merge.history})
 	if !s.cfg.Events.RegionState.HasSubscribers() {
 		return

@@ -1,8 +1,6 @@
 package store
 
-import (
-	"ordeal/internal/proto/metapb"
-)
+import "ordeal/internal/proto/metapb"
 
 // mergeChecks is the number of consecutive size checks at which a region must be small before it is
 // merged.

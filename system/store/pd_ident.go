@@ -28,9 +28,7 @@ func (s *pdClient) loadIdent() error {
 		s.saveIdent(id)
 		return nil
 	}
-	if err := proto.Unmarshal(v, id); err != nil {
-		return fmt.Errorf("store %d: decode store ident: %w", s.cfg.StoreID, err)
-	}
+	id = wire.MustDecode[ordealpb.StoreIdent](v)
 	if id.GetStoreId() != s.cfg.StoreID || s.cfg.ClusterID != 0 && id.GetClusterId() != s.cfg.ClusterID {
 		return fmt.Errorf("store %d of cluster %d: the disk belongs to store %d of cluster %d",
 			s.cfg.StoreID, s.cfg.ClusterID, id.GetStoreId(), id.GetClusterId())

@@ -1,8 +1,6 @@
 package store
 
-import (
-	"ordeal/internal/proto/ordealpb"
-)
+import "ordeal/internal/proto/ordealpb"
 
 // Only the PD leader accepts reports and serves requests. A store uses the member that the others
 // name as the leader. If that member stops responding to store heartbeats, because it is down or

@@ -56,9 +56,7 @@ func (idx *ranges) allOverlapping(id uint64, start, end []byte) []*metapb.Region
 }
 
 // len returns the number of regions.
-func (idx *ranges) len() int {
-	return len(idx.byRegion)
-}
+func (idx *ranges) len() int { return len(idx.byRegion) }
 
 // neighbors returns the local regions adjacent to r on each side. Either may be nil.
 func (idx *ranges) neighbors(r *metapb.Region) (before, after *metapb.Region) {

@@ -6,6 +6,7 @@ import (
 
 	"ordeal/internal/engine"
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/wire"
 	"ordeal/internal/restart"
 	"ordeal/world"
 )
@@ -13,6 +14,7 @@ import (
 // Twin loads an inert copy of the store from its disk, as a restart would. Observers may call it
 // between turns. It returns nil and no error if the state on the disk is in a corrupt block.
 func (s *Store) Twin() (t *restart.Twin, err error) {
+	defer wire.Recover(&err)
 	defer func() {
 		if _, corrupt := errors.AsType[*engine.CorruptError](cmp.Or(corruptionFromPanic(recover()), err)); corrupt {
 			t, err = nil, nil
@@ -32,10 +34,7 @@ func (s *Store) Twin() (t *restart.Twin, err error) {
 		id := p.region.GetId()
 		if !p.initialized() && loaded.peers[id] == nil {
 			// The next message would recreate the peer, which must then remember its vote.
-			if p, err = loaded.openPeer(&metapb.Region{Id: id}, p.meta); err != nil {
-				return nil, err
-			}
-			loaded.addPeer(p)
+			loaded.addPeer(loaded.openPeer(&metapb.Region{Id: id}, p.meta))
 		} else if old := s.tombstones[id]; old != 0 && old < p.meta.GetId() {
 			loaded.tombstones[id] = old // the state of the newer peer has replaced it on disk
 		}

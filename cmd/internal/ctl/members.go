@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"ordeal/cluster/daemon"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
+	"ordeal/system/kvclient"
+	"ordeal/world"
 	"ordeal/world/real"
 )
 
@@ -76,4 +79,30 @@ func (o Options) registerMembers(w *real.World, list *ordealpb.PDMembers) daemon
 		w.SetAddr(daemon.PDNode(at.ID), at.Peers)
 	}
 	return p
+}
+
+// discoverInterval is the interval at which ctl refreshes store addresses.
+const discoverInterval = 200 * time.Millisecond
+
+// discoverStores returns a proc that keeps discovering store addresses. The initial topology can be
+// incomplete: a node that has just started does not know all stores, and stores may have joined
+// after `ordeal up` wrote its file.
+func (o Options) discoverStores(w *real.World) func(world.Proc) {
+	return func(p world.Proc) {
+		c := kvclient.New(p, o.Topology.PDs(), kvclient.Options{
+			CallTimeout: callTimeout, PDChanged: func(list *ordealpb.PDMembers) { o.registerMembers(w, list) },
+		})
+		for ; ; p.Sleep(discoverInterval) {
+			all, err := c.Stores()
+			if err != nil {
+				continue // the command itself reports the error
+			}
+			for _, s := range all {
+				at := daemon.StoreAddrs(s)
+				if node := daemon.StoreNode(at.ID); at.Peers != "" && w.Addr(node) != at.Peers {
+					w.SetAddr(node, at.Peers)
+				}
+			}
+		}
+	}
 }
