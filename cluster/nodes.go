@@ -14,8 +14,7 @@ type createFunc[C, A any] = func(C, world.Env, *engine.Engine) (A, error)
 
 // pdNode returns the node of one member of PD.
 func pdNode[A world.Actor](c Config, id world.NodeID, disk engine.Disk, create createFunc[pd.Config, A]) world.Node {
-	boot := bootActor(PDName(id), disk, c.pdConfig, create)
-	return world.Node{ID: id, Name: PDName(id), Disk: disk, Actors: 1, Boot: boot}
+	return world.Node{ID: id, Name: PDName(id), Disk: disk, Actors: 1, Boot: bootActor(PDName(id), disk, c.pdConfig, create)}
 }
 
 // storeNode returns the node of one store.

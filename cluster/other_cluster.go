@@ -16,8 +16,6 @@ import (
 // higher.
 const otherClusterOffset = 1 << 20
 
-var _ nemesis.OtherClusters = (*Sim)(nil)
-
 // SendAsOtherCluster implements nemesis.OtherClusters. If the messages came from this cluster, each
 // of them would destroy a replica or replace the region in PD.
 func (c *Sim) SendAsOtherCluster(r nemesis.Region) (sent int) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -60,20 +61,12 @@ func (c *Sim) pdMembers() *ordealpb.PDMembers {
 	newest := &ordealpb.PDMembers{}
 	for _, m := range c.pds {
 		list := m.Members()
-		if list.GetVersion() < newest.GetVersion() {
-			continue
+		voters := xslices.Filter(list.GetMembers(), func(one *ordealpb.PDMember) bool { return !one.GetLearner() })
+		hasList := func(one *ordealpb.PDMember) bool {
+			n := world.NodeID(one.GetId())
+			return !c.fencedPDs[n] && c.pds[n-PDNode].DurableMembersVersion() >= list.GetVersion()
 		}
-		voters, have := 0, 0
-		for _, one := range list.GetMembers() {
-			if one.GetLearner() {
-				continue
-			}
-			voters++
-			if n := world.NodeID(one.GetId()); !c.fencedPDs[n] && c.pds[n-PDNode].DurableMembersVersion() >= list.GetVersion() {
-				have++
-			}
-		}
-		if have > voters/2 {
+		if list.GetVersion() >= newest.GetVersion() && xslices.Count(voters, hasList) > len(voters)/2 {
 			newest = list
 		}
 	}

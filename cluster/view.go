@@ -22,8 +22,7 @@ func (c *Sim) Peers(all []event.Peer) []event.Peer {
 func (c *Sim) Machine(on world.NodeID) event.Machine {
 	s, now := c.store(on), c.World.Now()
 	m := event.Machine{
-		Uptime: now.Sub(s.upSince), Healthy: c.isHealthy(on) && !c.hasErrorFailpoint(on), Blocked: s.diskStalled,
-		DiskStalls: s.diskFault.Stalls, DiskLow: s.diskFault.Low,
+		Uptime: now.Sub(s.upSince), Healthy: c.isHealthy(on) && !c.hasErrorFailpoint(on), Blocked: s.diskStalled, DiskLow: s.diskFault.Low,
 	}
 	if !m.Blocked && !c.World.Paused(on) {
 		m.ResponsiveFor = now.Sub(max(c.resumedAt, s.responsiveSince))

@@ -26,14 +26,6 @@ type KV struct {
 	pageBytes int
 }
 
-var _ interface {
-	workloads.KV
-	workloads.CompareAndDeleter
-	workloads.Ranges
-	workloads.Batches
-	workloads.LogPositions
-} = (*KV)(nil)
-
 // NewKV returns a KV that uses c. If onStats is not nil, it receives the statistics of each operation.
 func NewKV(c *kvclient.Client, onStats func(kvclient.OpStats)) *KV {
 	return &KV{c: c, onStats: onStats}

@@ -28,11 +28,6 @@ type TxnKV struct {
 	mayCrash bool
 }
 
-var _ interface {
-	workloads.KV
-	workloads.Transactions
-} = (*TxnKV)(nil)
-
 // NewTxnKV returns a TxnKV that uses c. If mayCrash is true, the client may crash at any point in a
 // transaction. If onStats is not nil, it receives the statistics of each transaction.
 func NewTxnKV(c *kvclient.Client, rand *rand.Rand, mayCrash bool, onStats func(kvclient.OpStats)) *TxnKV {

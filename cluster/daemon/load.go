@@ -57,16 +57,13 @@ func loadFile(fs *flag.FlagSet, path string, set map[string]bool) error {
 		}
 		return fmt.Errorf("%s: %w", path, err)
 	}
+	var known []string
+	fs.VisitAll(func(f *flag.Flag) { known = append(known, f.Name) })
+	known = slices.DeleteFunc(known, func(name string) bool { return name == configFlag || name == checkFlag })
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		switch f := fs.Lookup(name); {
-		case f == nil || name == configFlag || name == checkFlag:
-			var known []string
-			fs.VisitAll(func(f *flag.Flag) {
-				if f.Name != configFlag && f.Name != checkFlag {
-					known = append(known, f.Name)
-				}
-			})
+		switch {
+		case !slices.Contains(known, name):
 			errs = append(errs, fmt.Errorf("%s: unknown setting %q (valid: %s)", path, name, strings.Join(known, ", ")))
 		case !set[name]:
 			if err := fs.Set(name, flagValue(values[name])); err != nil {

@@ -160,11 +160,9 @@ func choosePorts(first int) (Topology, error) {
 // start starts one process.
 func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 	name := fmt.Sprintf("%s%d", role, at.ID)
-	var pdMembers, clients []string
-	for _, p := range c.Topology.PD {
-		pdMembers, clients = append(pdMembers, fmt.Sprintf("%d=%s", p.ID, p.Peers)), append(clients, p.Clients)
-	}
-	stores := xslices.Map(c.Topology.Stores, func(p NodeAddrs) string { return fmt.Sprintf("%d=%s", p.ID, p.Peers) })
+	peerAddr := func(p NodeAddrs) string { return fmt.Sprintf("%d=%s", p.ID, p.Peers) }
+	pdMembers, stores := xslices.Map(c.Topology.PD, peerAddr), xslices.Map(c.Topology.Stores, peerAddr)
+	clients := xslices.Map(c.Topology.PD, func(p NodeAddrs) string { return p.Clients })
 	config := filepath.Join(o.Dir, name+".toml")
 	settings := map[string]any{
 		"id": at.ID, "data": filepath.Join(o.Dir, name), "listen": at.Peers, "clients": at.Clients,

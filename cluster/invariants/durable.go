@@ -84,7 +84,7 @@ func watchDurableLogs(v *Observer) {
 			p.log.unsynced = nil
 		}
 	})
-	v.Recovered.On(func(e event.Recovered) { // the store may have crashed before reporting them
+	v.Recovered.On(func(e event.Data) { // the store may have crashed before reporting them
 		p := v.peer(e.Store, e.Region)
 		p.log.durableIndex = max(p.log.durableIndex, e.Index)
 	})

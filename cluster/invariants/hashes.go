@@ -29,17 +29,20 @@ type ReplicaHash struct {
 	Pairs   int
 }
 
+// indexHash holds the first hash that was computed at an index, and all stores that computed one.
+type indexHash struct {
+	first  ReplicaHash
+	stores []world.NodeID
+}
+
 func watchHashes(v *Observer) {
 	v.StateHash.On(func(e event.StateHash) {
 		has := ReplicaHash{Store: e.Store, Region: e.Region, Applied: e.Index, Hash: e.Hash, Pairs: e.Pairs}
-		r := v.region(e.Region)
-		if known, _ := r.states.put(e.Index, has, statesMax, v.clock()); known.Hash != e.Hash || known.Pairs != e.Pairs {
-			v.CheckHashes([]ReplicaHash{known, has})
+		known, _ := v.region(e.Region).hashes.put(e.Index, &indexHash{first: has}, statesMax, v.clock())
+		if known.first.Hash != e.Hash || known.first.Pairs != e.Pairs {
+			v.CheckHashes([]ReplicaHash{known.first, has})
 		}
-		r.hashedBy.put(e.Index, nil, statesMax, v.clock())
-		if i, found := r.hashedBy.find(e.Index); found && !slices.Contains(r.hashedBy.values[i], e.Store) {
-			r.hashedBy.values[i] = append(r.hashedBy.values[i], e.Store)
-		}
+		known.stores = append(known.stores, e.Store)
 	})
 	v.Inconsistent.On(func(e event.Inconsistent) {
 		v.countCheck(checkHashes)
@@ -53,18 +56,18 @@ func watchHashes(v *Observer) {
 // checkHashMajority checks that a majority of voters computed the hash that a leader accepts. As
 // long as all replicas agree, no other check would reveal that the leader miscounted the majority.
 func (ob *Observer) checkHashMajority(e event.HashAgreed) {
-	hashed := &ob.region(e.Region.GetId()).hashedBy
+	hashed := &ob.region(e.Region.GetId()).hashes
 	i, found := hashed.find(e.Index)
 	if !found {
 		return
 	}
 	// This deliberately does not use the function with which the store under test lists its voters.
 	voters := storesOf(xslices.Filter(e.Region.GetPeers(), region.IsVoter))
-	n := xslices.Count(voters, func(s world.NodeID) bool { return slices.Contains(hashed.values[i], s) })
+	n := xslices.Count(voters, func(s world.NodeID) bool { return slices.Contains(hashed.values[i].stores, s) })
 	ob.countCheck(checkMajority)
 	if n <= len(voters)/2 {
 		ob.fail(checkMajority,
-			eventAt(hashed.insertedAt[i], "only stores %v had computed the hash of region %d at index %d", hashed.values[i],
+			eventAt(hashed.insertedAt[i], "only stores %v had computed the hash of region %d at index %d", hashed.values[i].stores,
 				e.Region.GetId(), e.Index),
 			ob.eventNow("store %d treated their responses as a majority of stores %v", e.Store, voters))
 	}

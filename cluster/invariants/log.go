@@ -87,13 +87,9 @@ func (r *regionModel) prune() {
 	}
 	end := l.first + uint64(len(l.slots))
 	keepFrom := max(l.first, min(lowest, end)-min(lowest, end, logKeep))
-	if end-keepFrom > logMax {
-		keepFrom = end - logMax
-	}
-	if keepFrom > l.first {
-		l.slots = slices.Delete(l.slots, 0, int(keepFrom-l.first))
-		l.first = keepFrom
-	}
+	keepFrom = max(keepFrom, end-min(end, logMax))
+	l.slots = slices.Delete(l.slots, 0, int(keepFrom-l.first))
+	l.first = keepFrom
 	l.pruneAt = len(l.slots) + logKeep
 }
 

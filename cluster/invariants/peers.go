@@ -21,11 +21,9 @@ type regionModel struct {
 	leaders boundedMap[world.NodeID]
 	ranges  boundedMap[keyRange]
 	members boundedMap[[]RegionPeer]
-	states  boundedMap[ReplicaHash]
-	// hashedBy lists, for each index, the stores that computed their data hash at that index.
-	hashedBy boundedMap[[]world.NodeID]
-	regions  boundedMap[regionState]
-	log      regionLog
+	hashes  boundedMap[*indexHash]
+	regions boundedMap[regionState]
+	log     regionLog
 	// lastCommitted is the last entry that any store has reported as committed.
 	lastCommitted logPosition
 	data          regionData

@@ -29,7 +29,7 @@ func TestPromotions(t *testing.T) {
 		}},
 		{"promoted learner crashed before reporting its first snapshot", nil, func(v *Observer) {
 			v.WatchDisks(disks)
-			v.Recovered.Publish(event.Recovered{Store: 2, Region: 7, Index: 99, Pairs: pairsOf()})
+			v.Recovered.Publish(event.Data{Store: 2, Region: 7, Index: 99, Pairs: pairsOf()})
 			promote(v, 100)
 		}},
 	})

@@ -35,10 +35,7 @@ func watchReads(v *Observer) {
 		if last < 0 || n > 0 && p.reads[n-1].index == r.applyProgress[last].index {
 			return
 		}
-		if n == readBoundsMax {
-			p.reads = slices.Delete(p.reads, 0, readBoundsMax/2)
-		}
-		p.reads = append(p.reads, readBound{e.Token, r.applyProgress[last]})
+		p.reads = appendBounded(p.reads, readBound{e.Token, r.applyProgress[last]}, readBoundsMax)
 	})
 	v.ReadConfirmed.On(func(e event.ReadConfirmed) {
 		p := v.peer(e.Store, e.Region)

@@ -70,36 +70,26 @@ func watchRegionData(v *Observer) {
 		}
 	})
 	v.Deleted.On(v.onDeleted)
-	v.Recovered.On(func(e event.Recovered) {
-		v.compareData(checkRecovered, e.Store, e.Region, e.Index, e.Pairs,
-			"store %d restarted with region %d at applied index %d")
-	})
-	v.DataInspected.On(func(e event.Recovered) {
-		v.compareData(checkLiveData, e.Store, e.Region, e.Index, e.Pairs, "store %d has region %d at applied index %d")
-	})
-	v.SnapshotBuilt.On(func(e event.SnapshotBuilt) {
-		v.compareData(checkSnapshot, e.Store, e.Region.GetId(), e.Index, e.Pairs,
-			"store %d built a snapshot of region %d at index %d")
-	})
-	v.SnapshotDataApplied.On(func(e event.SnapshotDataApplied) {
-		v.compareData(checkSnapshot, e.Store, e.Region.GetId(), e.Index, e.Pairs,
-			"store %d applied a snapshot of region %d at index %d")
-	})
+	v.Recovered.On(v.compareData(checkRecovered, "store %d restarted with region %d at applied index %d"))
+	v.DataInspected.On(v.compareData(checkLiveData, "store %d has region %d at applied index %d"))
+	v.SnapshotBuilt.On(v.compareData(checkSnapshot, "store %d built a snapshot of region %d at index %d"))
+	v.SnapshotDataApplied.On(v.compareData(checkSnapshot, "store %d applied a snapshot of region %d at index %d"))
 }
 
-// compareData compares pairs with a region's data at index, if that is known. Read errors are
-// ignored, because the store itself must detect corrupt blocks.
-func (ob *Observer) compareData(c *check, store world.NodeID, region, index uint64, pairs event.Pairs, did string) {
-	want, known := ob.region(region).checksumAt(index)
-	var sum uint64 // independent of the order of the pairs
-	if !known || pairs(func(key, value []byte) { sum += hashPair(key, value) }) != nil {
-		return
-	}
-	ob.countCheck(c)
-	if sum != want {
-		ob.fail(c, untimedEvent(did, store, region, index),
-			ob.eventNow("the data differs from the result of the log up to that index: its hash is %016x, want %016x",
-				sum, want))
+// compareData returns a subscriber that compares pairs with their region's data at the same index,
+// if that is known. It ignores read errors, because the store itself must detect corrupt blocks.
+func (ob *Observer) compareData(c *check, did string) func(event.Data) {
+	return func(e event.Data) {
+		want, known := ob.region(e.Region).checksumAt(e.Index)
+		var sum uint64 // independent of the order of the pairs
+		if !known || e.Pairs(func(key, value []byte) { sum += hashPair(key, value) }) != nil {
+			return
+		}
+		ob.countCheck(c)
+		if sum != want {
+			ob.fail(c, untimedEvent(did, e.Store, e.Region, e.Index),
+				ob.eventNow("the data differs from the result of the log up to that index: its hash is %016x, want %016x", sum, want))
+		}
 	}
 }
 

@@ -50,7 +50,7 @@ func (s dataTest) put(store world.NodeID, region, index uint64, key, value strin
 // observer accepts them.
 func (s dataTest) acceptsRecovered(region, applied uint64, pairs ...string) bool {
 	before := s.v.Count()
-	s.v.Recovered.Publish(event.Recovered{Store: 2, Region: region, Index: applied, Pairs: pairsOf(pairs...)})
+	s.v.Recovered.Publish(event.Data{Store: 2, Region: region, Index: applied, Pairs: pairsOf(pairs...)})
 	return s.v.Count() == before
 }
 
@@ -63,8 +63,8 @@ func TestSnapshotData(t *testing.T) {
 	s.put(1, 7, 7, "b", "1")
 	made := func(index uint64, pairs ...string) int {
 		before := s.v.Count()
-		s.v.SnapshotBuilt.Publish(event.SnapshotBuilt{Store: 1, Region: regionOf(7), Index: index, Pairs: pairsOf(pairs...)})
-		s.v.SnapshotDataApplied.Publish(event.SnapshotDataApplied{Store: 2, Region: regionOf(7), Index: index, Pairs: pairsOf(pairs...)})
+		s.v.SnapshotBuilt.Publish(event.Data{Store: 1, Region: 7, Index: index, Pairs: pairsOf(pairs...)})
+		s.v.SnapshotDataApplied.Publish(event.Data{Store: 2, Region: 7, Index: index, Pairs: pairsOf(pairs...)})
 		return s.v.Count() - before
 	}
 	require.Zero(t, made(7, "a", "1", "b", "1"))
@@ -158,8 +158,8 @@ func TestLiveData(t *testing.T) {
 	s.put(1, 7, 6, "a", "1")
 	s.v.Wrote.Publish(event.Wrote{Store: 1, Region: 7, Index: 6, Key: []byte("a"), Value: []byte("2")})
 	s.put(2, 7, 6, "a", "1")
-	s.v.DataInspected.Publish(event.Recovered{Store: 1, Region: 7, Index: 6, Pairs: pairsOf("a", "2")})
+	s.v.DataInspected.Publish(event.Data{Store: 1, Region: 7, Index: 6, Pairs: pairsOf("a", "2")})
 	require.Zero(t, s.v.Count())
-	s.v.DataInspected.Publish(event.Recovered{Store: 1, Region: 7, Index: 6, Pairs: pairsOf()})
+	s.v.DataInspected.Publish(event.Data{Store: 1, Region: 7, Index: 6, Pairs: pairsOf()})
 	require.Equal(t, checkLiveData.Title, s.v.Violations()[0].Check)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -86,9 +87,7 @@ func (r *run) checkPlacement() {
 	regions, stores := r.cluster.Regions(), r.cluster.Stores()
 	b := &Balance{Moves: p.moves, Unfinished: p.unfinished, Others: p.others}
 	b.Peers, b.Leaders = countPeers(regions, int(slices.Max(stores)))
-	for _, n := range b.Peers[r.cfg.Stores-r.cfg.Join:] {
-		b.Necessary += n
-	}
+	b.Necessary = total(b.Peers[r.cfg.Stores-r.cfg.Join:])
 	b.Allowed = b.Necessary*movesPercent/100 + b.Unfinished + b.Others
 	r.balance = b
 	if b.Moves > b.Allowed {
@@ -118,10 +117,7 @@ func countPeers(regions []nemesis.Region, stores int) (peers, leaders []int) {
 // that have left the cluster are ignored. To avoid rounding, it multiplies each count by the number
 // of stores instead of dividing the sum.
 func describeImbalance(n []int, left []world.NodeID) string {
-	sum, stores := 0, len(n)-len(left)
-	for _, x := range n {
-		sum += x
-	}
+	sum, stores := total(n), len(n)-len(left)
 	for i, x := range n {
 		far := x*stores - sum
 		if !slices.Contains(left, world.NodeID(i+1)) && max(far, -far) > max(sum*balancePercent/100, balanceSlackMin*stores) {
@@ -130,3 +126,5 @@ func describeImbalance(n []int, left []world.NodeID) string {
 	}
 	return ""
 }
+
+func total(counts []int) int { return xslices.Sum(counts, func(n int) int { return n }) }

@@ -2,14 +2,12 @@ package simtest
 
 import (
 	"math"
-	"slices"
 	"time"
 
 	"ordeal/cluster"
 	"ordeal/cluster/apimodel"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/metapb"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/system/mvcc"
@@ -40,15 +38,13 @@ func (r *run) startLateCommits() {
 // commitLate sends the one-phase commit of an old transaction to a region's leader. The transaction
 // writes nothing, and any response is allowed. An invariant checks the timestamp that the leader chooses.
 func (r *run) commitLate(p world.Proc, g nemesis.Region) {
-	i := slices.IndexFunc(g.Peers, func(m nemesis.Peer) bool { return m.Store == g.Leader })
-	if i < 0 || r.lastRead <= lateCommitAge {
+	ctx := contextOf(g, 0, 0)
+	if ctx.Peer.Id == 0 || r.lastRead <= lateCommitAge {
 		return
 	}
 	key := []byte(r.cluster.FirstKey(g) + apimodel.Marker)
 	_, _ = kvclient.ProcCaller(p).CallStore(world.Addr{Node: g.Leader}, &kvrpcpb.PrewriteRequest{
-		Context: &kvrpcpb.Context{RegionId: g.ID, RegionEpoch: &metapb.RegionEpoch{ConfVer: g.ConfVer, Version: g.Version},
-			Peer: &metapb.Peer{Id: g.Peers[i].ID, StoreId: uint64(g.Leader)}},
-		Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_CheckNotExists, Key: key}}, PrimaryLock: key,
+		Context: ctx, Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_CheckNotExists, Key: key}}, PrimaryLock: key,
 		StartVersion: r.lastRead - lateCommitAge, TryOnePc: true, MaxCommitTs: math.MaxUint64,
 	}, time.Millisecond)
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/cluster/invariants"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
@@ -42,30 +44,22 @@ func misdirectedRequests(r nemesis.Region) (all []misdirected) {
 	nonMember := contextOf(r, 0, 0).GetPeer()
 	nonMember.Id += farFuture
 	now, older, fewer := contextOf(r, 0, 0), contextOf(r, 0, -1), contextOf(r, -1, 0)
-	order := func(ctx *kvrpcpb.Context, why string, a *ordealpb.AdminRequest) {
-		a.Context = ctx
-		all = append(all, misdirected{why, a})
+	add := func(ctx *kvrpcpb.Context, why string, body proto.Message) {
+		all = append(all, misdirected{why, wire.Wrap(&ordealpb.AdminRequest{Context: ctx}, body)})
 	}
-	split := func(key []byte) *ordealpb.AdminRequest {
-		req := &ordealpb.SplitRequest{SplitKeys: [][]byte{key}}
-		return &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_Split{Split: req}}
-	}
-	order(older, "to split the region with a stale version", split(successor(r.Start)))
-	order(fewer, "to split the region with a stale conf_ver", split(successor(r.Start)))
-	order(now, "to split the region at its first key", split(r.Start))
+	split := func(key []byte) proto.Message { return &ordealpb.SplitRequest{SplitKeys: [][]byte{key}} }
+	add(older, "to split the region with a stale version", split(successor(r.Start)))
+	add(fewer, "to split the region with a stale conf_ver", split(successor(r.Start)))
+	add(now, "to split the region at its first key", split(r.Start))
 	if len(r.End) > 0 {
-		order(now, "to split the region at its end key", split(r.End))
+		add(now, "to split the region at its end key", split(r.End))
 	}
-	transfer := &ordealpb.AdminRequest_TransferLeader{TransferLeader: &ordealpb.TransferLeaderRequest{Peer: nonMember}}
-	order(now, "to transfer leadership to a nonexistent peer", &ordealpb.AdminRequest{Body: transfer})
+	add(now, "to transfer leadership to a nonexistent peer", &ordealpb.TransferLeaderRequest{Peer: nonMember})
 	if i := slices.IndexFunc(r.Peers, func(p nemesis.Peer) bool { return p.Store != r.Leader }); i >= 0 {
 		peer := &metapb.Peer{Id: r.Peers[i].ID, StoreId: uint64(r.Peers[i].Store)}
 		remove := &ordealpb.ChangePeerRequest{ChangeType: pdpb.ConfChangeType_RemoveNode, Peer: peer}
-		why := "to remove a peer with a stale conf_ver"
-		order(fewer, why, &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeer{ChangePeer: remove}})
-		order(fewer, why, &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeerV2{
-			ChangePeerV2: &ordealpb.ChangePeerV2Request{Changes: []*ordealpb.ChangePeerRequest{remove}},
-		}})
+		add(fewer, "to remove a peer with a stale conf_ver", remove)
+		add(fewer, "to remove a peer with a stale conf_ver", &ordealpb.ChangePeerV2Request{Changes: []*ordealpb.ChangePeerRequest{remove}})
 	}
 	return all
 }

@@ -145,9 +145,9 @@ func runParity(t *testing.T, row parityScenario, seed uint64) {
 	// clients retry writes, so values repeat
 	watch.stores.Wrote = event.Topic[event.Wrote]{}
 	// without Wrote events, the expected data is unknown
-	watch.stores.SnapshotBuilt = event.Topic[event.SnapshotBuilt]{}
-	watch.stores.SnapshotDataApplied = event.Topic[event.SnapshotDataApplied]{}
-	watch.stores.Recovered = event.Topic[event.Recovered]{}
+	watch.stores.SnapshotBuilt = event.Topic[event.Data]{}
+	watch.stores.SnapshotDataApplied = event.Topic[event.Data]{}
+	watch.stores.Recovered = event.Topic[event.Data]{}
 	c, err := cluster.NewSim(w, cfg)
 	require.NoError(t, err)
 	r := &parityRun{t: t, row: row, w: w, c: c, watch: watch}

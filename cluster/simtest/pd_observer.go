@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"fmt"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -15,6 +14,7 @@ import (
 	"ordeal/internal/proto/wire"
 	"ordeal/pd"
 	"ordeal/pd/schedule"
+	"ordeal/system/kvclient"
 	"ordeal/world"
 )
 
@@ -58,12 +58,8 @@ const (
 // faults, a leader's view of a region never regresses, regions in that view never overlap, and
 // every operator ends.
 type pdObserver struct {
-	// count counts n evaluations of a check.
-	count func(c *check, n int)
-	// member returns a running PD member, or nil if it is down.
-	member func(world.NodeID) *pd.Member
-	// onID is called with every ID that the observer receives.
-	onID              func(id uint64)
+	*run
+	// The next fields hold the latest ID and timestamp that the observer has received.
 	id                uint64
 	physical, logical int64
 	// The leader and term fields identify the PD leader whose view is recorded in the known map.
@@ -81,7 +77,7 @@ type pdRegion struct {
 // observePD starts the observer, which runs until the clients are stopped.
 func (r *run) observePD() {
 	r.GoTracked(cluster.ProbeNode, "witness", func(p world.Proc) {
-		w := &pdObserver{count: r.countChecks, member: r.cluster.PDMember, onID: func(id uint64) { r.observer.inv.RecordID(id, 0, 0) }}
+		w := &pdObserver{run: r}
 		for !r.Stopped() {
 			var bad finding
 			for _, n := range r.cluster.PDs() {
@@ -116,12 +112,11 @@ func (r *run) observePD() {
 // checkAllocations requests IDs and timestamps from a member, whether or not it is the leader. The requests
 // are sequential, so each response must be higher than the previous one.
 func (po *pdObserver) checkAllocations(p world.Proc, member world.NodeID) finding {
-	incarnation := po.member(member)
-	req := &pdpb.AllocIDRequest{Count: observeIDs}
-	ids := po.call(p, member, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_AllocId{AllocId: req}}).GetAllocId()
+	incarnation := po.cluster.PDMember(member)
+	ids := callMember(p, member, &pdpb.AllocIDRequest{Count: observeIDs}).GetAllocId()
 	if last := ids.GetId(); last != 0 {
 		first := last - uint64(ids.GetCount()) + 1
-		po.count(checkIDs, int(ids.GetCount()))
+		po.countChecks(checkIDs, int(ids.GetCount()))
 		if first <= po.id {
 			return checkIDs.newFinding("ID %d was allocated after ID %d", first, po.id)
 		}
@@ -129,7 +124,7 @@ func (po *pdObserver) checkAllocations(p world.Proc, member world.NodeID) findin
 			return checkIDs.newFinding("ID %d was allocated, but the log reserves IDs only up to %d", last, promised)
 		}
 		for id := first; id <= last; id++ {
-			po.onID(id)
+			po.observer.inv.RecordID(id, 0, 0)
 		}
 		po.id = last
 	}
@@ -141,11 +136,10 @@ func (po *pdObserver) checkAllocations(p world.Proc, member world.NodeID) findin
 }
 
 func (po *pdObserver) checkTimestampOrder(p world.Proc, member world.NodeID, incarnation *pd.Member) finding {
-	tso := po.call(p, member,
-		&ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: &pdpb.TsoRequest{Count: observeTimestamps}}}).GetTso()
+	tso := callMember(p, member, &pdpb.TsoRequest{Count: observeTimestamps}).GetTso()
 	if ts := tso.GetTimestamp(); ts != nil {
 		first := ts.GetLogical() - int64(tso.GetCount()) + 1
-		po.count(checkTimestamps, int(tso.GetCount()))
+		po.countChecks(checkTimestamps, int(tso.GetCount()))
 		if ts.GetPhysical() < po.physical || ts.GetPhysical() == po.physical && first <= po.logical {
 			return checkTimestamps.newFinding("timestamp %d.%d was allocated after %d.%d", ts.GetPhysical(), first, po.physical,
 				po.logical)
@@ -163,23 +157,16 @@ func (po *pdObserver) checkTimestampOrder(p world.Proc, member world.NodeID, inc
 // The member must have just responded to a request. The next leader may allocate anything above
 // these values. The values are unknown if the member has restarted since the request.
 func (po *pdObserver) reserved(member world.NodeID, incarnation *pd.Member) (id uint64, ms int64, known bool) {
-	if incarnation == nil || po.member(member) != incarnation {
+	if incarnation == nil || po.cluster.PDMember(member) != incarnation {
 		return 0, 0, false
 	}
 	id, ms = incarnation.Reserved()
 	return id, ms, true
 }
 
-// call sends a request to a member and returns the response, or nil if none arrives.
-func (po *pdObserver) call(p world.Proc, member world.NodeID, req *ordealpb.PDRequest) *ordealpb.PDResponse {
-	reply, err := p.Call(world.Addr{Node: member}, wire.Marshal(req), observeTimeout)
-	if err != nil {
-		return nil
-	}
-	resp := &ordealpb.PDResponse{}
-	if err := proto.Unmarshal(reply, resp); err != nil {
-		panic(fmt.Sprintf("simtest: decode PD response: %v", err))
-	}
+// callMember sends a request to a PD member. The response is empty if none arrives.
+func callMember(p world.Proc, member world.NodeID, req proto.Message) *ordealpb.PDResponse {
+	resp, _ := kvclient.ProcCaller(p).CallPD(world.Addr{Node: member}, wire.Wrap(&ordealpb.PDRequest{}, req), observeTimeout)
 	return resp
 }
 
@@ -199,7 +186,7 @@ func overdueOperator(m *pd.Member, usual time.Duration) finding {
 
 // checkView compares PD's view of each region with the previous observation.
 func (po *pdObserver) checkView(m *pd.Member) finding {
-	po.count(checkPDView, 1)
+	po.countChecks(checkPDView, 1)
 	if m != po.leader || m.Term() != po.term {
 		po.leader, po.term, po.known = m, m.Term(), map[uint64]pdRegion{}
 	}

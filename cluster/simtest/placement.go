@@ -281,10 +281,8 @@ func unsafeReason(o *schedule.Operator, s *core.Snapshot) string {
 // leaders are being evicted, or "". Operators that move a peer are exempt: if the leader's own peer
 // moves, there may be no other candidate.
 func leadsEvictedStore(o *schedule.Operator, evicted []uint64) string {
-	moves := slices.ContainsFunc(o.Steps,
-		func(s schedule.Step) bool { _, removes := s.(schedule.RemovePeer); return removes })
-	if moves || o.Kind != schedule.KindBalanceLeader && o.Kind != schedule.KindHotRegion &&
-		o.Kind != schedule.KindGrantLeader {
+	moves := slices.ContainsFunc(o.Steps, func(s schedule.Step) bool { _, removes := s.(schedule.RemovePeer); return removes })
+	if moves || !slices.Contains([]schedule.Kind{schedule.KindBalanceLeader, schedule.KindHotRegion, schedule.KindGrantLeader}, o.Kind) {
 		return ""
 	}
 	for _, step := range o.Steps {

@@ -87,11 +87,6 @@ func (r *run) hasViolation() bool {
 	return r.Violated() || len(r.observer.placement.violations) > 0
 }
 
-// checkQuiescent runs the checks that need a healed cluster without clients.
-func (r *run) checkQuiescent() {
-	r.untilViolated(r.settleAndCompare, r.runPhases)
-}
-
 // canEndEarly reports whether the faults can end early because of an earlier violation. An unhealed
 // run continues, because shrinking looks for the violation's effect on clients.
 func (r *run) canEndEarly() bool {
@@ -114,9 +109,7 @@ func (r *run) settleAndCompare() {
 	r.ReportProgress()
 	limit := settleTimeout + r.snapshotTime()
 	behind := func(d nemesis.Damage) bool { return d.AwaitingSnapshot }
-	for end := r.w.Now().Add(limit); slices.ContainsFunc(r.cluster.Damages(), behind) && r.w.Now() < end; {
-		r.advance(idlePollInterval)
-	}
+	r.poll(limit, idlePollInterval, func() bool { return !slices.ContainsFunc(r.cluster.Damages(), behind) })
 	if slices.ContainsFunc(r.cluster.Damages(), func(d nemesis.Damage) bool { return len(d.Undetected) > 0 }) {
 		r.HealWith("repair", nemesis.Repair)
 	}

@@ -163,7 +163,7 @@ func (sys system) Verify(phase harness.Phase) (proceed bool) {
 			r.untilViolated(func() { r.probe() })
 		}
 		r.checkHistory()
-		r.checkQuiescent()
+		r.untilViolated(r.settleAndCompare, r.runPhases)
 	case harness.Checked:
 		r.conclude()
 	}
@@ -191,10 +191,7 @@ func (r *run) conclude() {
 
 // Stop implements harness.Stopper. It resets the state that the runs of a process share.
 func (sys system) Stop() error {
-	if sys.r.disableBug(); sys.r.cluster != nil {
-		_ = sys.r.cluster.RefuseSnapshots(nil) // disabling cannot fail
-		sys.r.cluster.Disarm()
-	}
+	sys.r.disableBug()
 	return sys.r.log.Close()
 }
 

@@ -3,11 +3,9 @@ package simtest
 import (
 	"math"
 	"slices"
-	"strings"
 
 	"ordeal/checker/report"
 	"ordeal/internal/proto/metapb"
-	"ordeal/internal/xslices"
 	"ordeal/pd/schedule"
 	"ordeal/world"
 )
@@ -81,10 +79,9 @@ func (tl *timeline) onOperatorStarted(o *schedule.Operator) {
 		tl.dropped++
 		return
 	}
-	steps := xslices.Map(o.Steps, schedule.Step.String)
 	tl.open[o] = len(tl.operators)
 	tl.operators = append(tl.operators, report.Operator{
-		Kind: string(o.Kind), Region: o.Region, Why: o.Reason, Steps: strings.Join(steps, ", then "), From: tl.now(),
+		Kind: string(o.Kind), Region: o.Region, Why: o.Reason, Steps: o.StepsText(), From: tl.now(),
 		To: report.Open,
 	})
 }

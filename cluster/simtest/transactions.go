@@ -63,7 +63,7 @@ func (r *run) collector(p world.Proc, stop func() bool) *kvclient.Client {
 // cluster. The workload only appends to hot keys, so a transaction races each pass to write and
 // delete keys that may have been idle since before the safe point. Faults may make either fail.
 func (r *run) collectGarbage() {
-	if !r.cluster.Transactional() {
+	if !r.Load.Transactions {
 		return
 	}
 	r.GoTracked(cluster.ProbeNode, "garbage", func(p world.Proc) {

@@ -18,14 +18,14 @@ type DataTopics struct {
 	Deleted             Topic[Deleted]
 	WriteReplied        Topic[WriteReplied]
 	WriteNotExecuted    Topic[WriteNotExecuted]
-	SnapshotBuilt       Topic[SnapshotBuilt]
-	SnapshotDataApplied Topic[SnapshotDataApplied]
+	SnapshotBuilt       Topic[Data] // of the new snapshot
+	SnapshotDataApplied Topic[Data] // of a peer that has just applied a snapshot
 	SnapshotApplied     Topic[SnapshotApplied]
 	StateHash           Topic[StateHash]
 	HashAgreed          Topic[HashAgreed]
 	Inconsistent        Topic[Inconsistent]
-	Recovered           Topic[Recovered]
-	DataInspected       Topic[Recovered] // of a running peer, between two steps of its store
+	Recovered           Topic[Data] // of a peer whose store has started but applied no entry
+	DataInspected       Topic[Data] // of a running peer, between two steps of its store
 	GarbageScanned      Topic[GarbageScanned]
 	GarbageRemoved      Topic[GarbageRemoved]
 	MemoryCompared      Topic[MemoryCompared]
@@ -81,16 +81,12 @@ type WriteNotExecuted struct {
 	Region, Index, Term uint64
 }
 
-// SnapshotBuilt reports that a snapshot of the region at Index was built from Pairs.
-type SnapshotBuilt struct {
-	Store  world.NodeID
-	Region *metapb.Region
-	Index  uint64
-	Pairs  Pairs
+// Data reports that a peer, or a snapshot, holds Pairs as the region's data at Index.
+type Data struct {
+	Store         world.NodeID
+	Region, Index uint64
+	Pairs         Pairs
 }
-
-// SnapshotDataApplied reports that a snapshot at Index replaced the peer's data with Pairs.
-type SnapshotDataApplied SnapshotBuilt
 
 // SnapshotApplied reports that a snapshot at Index and Term replaced the peer's state.
 type SnapshotApplied struct {
@@ -119,14 +115,6 @@ type HashAgreed struct {
 type Inconsistent struct {
 	Store                         world.NodeID
 	Region, Index, Hash, Majority uint64
-}
-
-// Recovered reports a peer's data at Index after a store has started and before it applies any
-// entry.
-type Recovered struct {
-	Store         world.NodeID
-	Region, Index uint64
-	Pairs         Pairs
 }
 
 // GarbageScanned reports the garbage and the old locks that a leader found at Index, from the

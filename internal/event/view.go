@@ -66,8 +66,8 @@ type Machine struct {
 	Healthy bool
 	// Blocked is true if the store processes only disk completions.
 	Blocked bool
-	// DiskStalls and DiskLow identify a stalled disk and one that is low on space.
-	DiskStalls, DiskLow bool
+	// DiskLow is true if the disk is low on space.
+	DiskLow bool
 }
 
 // Peer is a store's view of one of its peers.
