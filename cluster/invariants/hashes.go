@@ -47,8 +47,7 @@ func watchHashes(v *Observer) {
 	v.Inconsistent.On(func(e event.Inconsistent) {
 		v.countCheck(checkHashes)
 		v.fail(checkHashes, untimedEvent("all replicas of region %d applied entry %d", e.Region, e.Index),
-			v.eventNow("store %d found that the majority's hash %016x differs from its own (%016x)", e.Store,
-				e.Majority, e.Hash))
+			v.eventNow("store %d found that the majority's hash %016x differs from its own (%016x)", e.Store, e.Majority, e.Hash))
 	})
 	v.HashAgreed.On(v.checkHashMajority)
 }
@@ -87,10 +86,8 @@ func (ob *Observer) CheckHashes(hashes []ReplicaHash) {
 		ob.countCheck(checkHashes)
 		if a.Hash != b.Hash || a.Pairs != b.Pairs {
 			ob.fail(checkHashes,
-				untimedEvent("store %d had %d keys in region %d at applied index %d", a.Store, a.Pairs, a.Region,
-					a.Applied),
-				ob.eventNow("store %d has %d keys and a different hash at that index", b.Store,
-					b.Pairs))
+				untimedEvent("store %d had %d keys in region %d at applied index %d", a.Store, a.Pairs, a.Region, a.Applied),
+				ob.eventNow("store %d has %d keys and a different hash at that index", b.Store, b.Pairs))
 		}
 	}
 }

@@ -7,8 +7,7 @@ import (
 	"ordeal/world"
 )
 
-var checkIDs = newCheck("ID allocated twice",
-	"PD allocates each ID only once.")
+var checkIDs = newCheck("ID allocated twice", "PD allocates each ID only once.")
 
 // idsMax is the number of IDs that are remembered. The highest are kept.
 const idsMax = 1 << 17

@@ -11,8 +11,7 @@ import (
 	"ordeal/internal/proto/metapb"
 )
 
-var checkKeySpace = newCheck("gap or overlap in the key space",
-	"Every key belongs to exactly one region.")
+var checkKeySpace = newCheck("gap or overlap in the key space", "Every key belongs to exactly one region.")
 
 // regionKeys is a region's key range at its newest epoch.
 type regionKeys struct {

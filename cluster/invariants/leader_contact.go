@@ -47,8 +47,7 @@ func watchLeaderContact(v *Observer) {
 		}
 		if need := r.majority(); follow < need {
 			v.fail(checkConfirmed,
-				eventAt(e.ReceivedAt, "store %d received a request as leader of region %d in term %d", e.Store,
-					e.Region, e.Term),
+				eventAt(e.ReceivedAt, "store %d received a request as leader of region %d in term %d", e.Store, e.Region, e.Term),
 				v.eventNow("the store responded when only %d voters had confirmed its leadership since the request arrived; %d "+
 					"are required", follow, need))
 		}

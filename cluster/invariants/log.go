@@ -8,8 +8,7 @@ import (
 	"ordeal/world"
 )
 
-var checkCommitted = newCheck("committed entry changed",
-	"A committed entry never changes.")
+var checkCommitted = newCheck("committed entry changed", "A committed entry never changes.")
 
 var checkLogMatch = newCheck("different entries with the same index and term",
 	"An index and a term identify the same entry in every log.")

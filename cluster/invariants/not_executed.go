@@ -35,8 +35,7 @@ func (ob *Observer) onNotExecuted(e event.WriteNotExecuted) {
 	case known, p.applied > e.Index: // replaced, or older than the remembered log
 	default:
 		if last, known := l.committed(p.applied); known && last.term <= e.Term {
-			ob.fail(checkNotExecuted,
-				denied(),
+			ob.fail(checkNotExecuted, denied(),
 				untimedEvent("the log is committed up to index %d, term %d, so that entry may still commit", p.applied, last.term))
 		}
 	}

@@ -13,8 +13,7 @@ import (
 	"ordeal/world"
 )
 
-var checkEpoch = newCheck("region epoch regressed",
-	"The epoch of a region never regresses.")
+var checkEpoch = newCheck("region epoch regressed", "The epoch of a region never regresses.")
 
 var checkRange = newCheck("different ranges at the same region version",
 	"All replicas of a region agree on its range at each version, and a new range has a new version.")

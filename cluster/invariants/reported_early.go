@@ -61,8 +61,7 @@ func (ob *Observer) isDurable(store world.NodeID, p *peerState, had func(checker
 func (ob *Observer) checkSecondVoterRemoval(store world.NodeID, region, peerID uint64) {
 	r := ob.region(region)
 	n := len(r.members.keys)
-	if ob.commits == nil || n < 2 || r.merge.into != 0 || !removesSecondVoter(peerID, r.members.values[n-2],
-		r.members.values[n-1]) {
+	if ob.commits == nil || n < 2 || r.merge.into != 0 || !removesSecondVoter(peerID, r.members.values[n-2], r.members.values[n-1]) {
 		return
 	}
 	alone := func(e checker.Epoch) bool { return e.ConfVer >= r.members.keys[n-1] }

@@ -27,8 +27,7 @@ const (
 	idleTrafficWindows = 2
 )
 
-var checkHibernation = phaseCheck("idle regions do not hibernate",
-	"An idle region needs no ticks.")
+var checkHibernation = phaseCheck("idle regions do not hibernate", "An idle region needs no ticks.")
 
 // HibernationSample counts the hibernating peers on running stores at one point of a run.
 type HibernationSample struct {

@@ -25,8 +25,7 @@ func Explain(h harness.Config, w io.Writer) error {
 	if err := r.Prepare(); err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "%s seed %d: %d stores, %d replicas, %d regions, %d clients, %v under faults\n", cfg.Workload,
-		cfg.Seed,
+	fmt.Fprintf(w, "%s seed %d: %d stores, %d replicas, %d regions, %d clients, %v under faults\n", cfg.Workload, cfg.Seed,
 		cfg.Stores, cfg.Replicas, cfg.Regions, cfg.Clients, cfg.Duration)
 	r.explainFaults(w)
 	fmt.Fprintln(w, "\nknobs:")

@@ -14,8 +14,7 @@ import (
 // AddToReport implements harness.Reporter.
 func (sys system) AddToReport(d *report.Data) {
 	r := sys.r
-	d.Ranges, d.Operators, d.OperatorsLost = r.observer.timeline.ranges, r.observer.timeline.operators,
-		r.observer.timeline.dropped
+	d.Ranges, d.Operators, d.OperatorsLost = r.observer.timeline.ranges, r.observer.timeline.operators, r.observer.timeline.dropped
 	d.Logs = r.log.Since(0)
 	for _, n := range r.hibernationSamples {
 		d.Hibernating = append(d.Hibernating, fmt.Sprintf("%d of %d peers (%s)", n.Hibernating, n.Peers, n.When))

@@ -52,8 +52,7 @@ func (tl *timeline) recordRange(r *metapb.Region) {
 	tl.version[id] = version
 	i, known := tl.last[id]
 	if known {
-		if old := &tl.ranges[i]; string(old.Start) == string(r.GetStartKey()) &&
-			string(old.End) == string(r.GetEndKey()) {
+		if old := &tl.ranges[i]; string(old.Start) == string(r.GetStartKey()) && string(old.End) == string(r.GetEndKey()) {
 			return
 		}
 		tl.ranges[i].To = tl.now()
@@ -99,8 +98,7 @@ func (tl *timeline) onOperatorEnded(e schedule.OperatorRecord) {
 func (tl *timeline) onNewLeader() {
 	//tidy:maporder each is ended in the same way
 	for _, i := range tl.open {
-		tl.operators[i].To, tl.operators[i].Outcome, tl.operators[i].End = tl.now(), report.Forgotten,
-			"PD leader changed"
+		tl.operators[i].To, tl.operators[i].Outcome, tl.operators[i].End = tl.now(), report.Forgotten, "PD leader changed"
 	}
 	clear(tl.open)
 }
