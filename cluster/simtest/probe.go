@@ -62,7 +62,7 @@ func (r *run) probe() bool {
 			}
 		}
 		if i == 0 {
-			r.callHealedAPI(p, regions)
+			r.callHealedAPI(p, share) // other probers delete ranges in their regions
 		}
 		sendMisdirected(p, share, r.observer.inv)
 	})
