@@ -93,7 +93,7 @@ func TestLockOfCrashedClient(t *testing.T) {
 	t.Parallel()
 	withTxnCluster(t, func(p world.Proc, c *kvclient.Client) {
 		left := 2 // allow the calls that begin the transaction and lock the key
-		x, err := c.Begin(kvclient.TxnOptions{Crash: func() bool { left--; return left < 0 }})
+		x, err := c.Begin(kvclient.TxnOptions{Protocol: kvclient.TwoPhase, Crash: func() bool { left--; return left < 0 }})
 		require.NoError(t, err)
 		require.ErrorIs(t, x.Commit(putMutations("1", "a")), kvclient.ErrClientCrashed)
 		began := p.Now()
@@ -111,12 +111,18 @@ func TestLockOfCrashedClient(t *testing.T) {
 // transaction or none of it.
 func TestClientCrashAtomicity(t *testing.T) {
 	t.Parallel()
+	testClientCrashAtomicity(t, kvclient.TwoPhase, 1) // before it commits the secondary
+	testClientCrashAtomicity(t, kvclient.Async, 2)    // before it commits either key
+}
+
+// testClientCrashAtomicity expects the given number of clients to crash after they have committed.
+func testClientCrashAtomicity(t *testing.T, protocol kvclient.Protocol, crashedLate int) {
 	withTxnCluster(t, func(_ world.Proc, c *kvclient.Client) {
 		for _, locks := range []bool{false, true} {
 			committed := 0
 			for calls, alive := 0, false; !alive; calls++ {
 				left, a, z := calls, fmt.Sprint("a", locks, calls), fmt.Sprint("z", locks, calls)
-				x, err := c.Begin(kvclient.TxnOptions{Crash: func() bool { left--; return left < 0 }})
+				x, err := c.Begin(kvclient.TxnOptions{Protocol: protocol, Crash: func() bool { left--; return left < 0 }})
 				if err == nil && locks {
 					err = x.Lock([]byte(a), []byte(z))
 				}
@@ -132,7 +138,7 @@ func TestClientCrashAtomicity(t *testing.T) {
 					require.ErrorIs(t, err, kvclient.ErrClientCrashed)
 				}
 			}
-			require.Equal(t, 2, committed, "one client must have crashed after committing the primary")
+			require.Equal(t, 1+crashedLate, committed)
 		}
 	})
 }
