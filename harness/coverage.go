@@ -14,9 +14,11 @@ import (
 )
 
 const (
-	// CoveragePage and CoverageProfile are the files that Coverage.Write creates. The profile is in
-	// the format of `go tool cover`, and its counts are numbers of runs.
-	CoveragePage, CoverageProfile = "coverage.html", "cover.out"
+	// CoveragePage is the page that Coverage.Write creates.
+	CoveragePage = "coverage.html"
+	// CoverageProfile is the profile that Coverage.Write creates. It is in the format of `go tool
+	// cover`, and its counts are numbers of runs.
+	CoverageProfile = "cover.out"
 	// rarePercent is the share of runs below which a block counts as rare.
 	rarePercent = 1
 )

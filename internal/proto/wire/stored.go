@@ -29,8 +29,8 @@ func MustDecode[T any, M interface {
 	return m
 }
 
-// Recover, when deferred, turns a panic of [Must] into an error, so that a node that is starting
-// can reject its disk. Other panics continue.
+// Recover turns a panic of [Must] into an error, so that a node that is starting can reject its
+// disk. It must be deferred. Other panics continue.
 func Recover(err *error) {
 	panicked := recover()
 	if bad, ok := panicked.(stateError); ok {
