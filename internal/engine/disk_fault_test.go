@@ -229,3 +229,22 @@ func TestFailedErrorMessage(t *testing.T) {
 	require.Equal(t, diskFailed, (&FailedError{Op: "x", Cause: pebble.ErrClosed}).DiskFailure())
 	require.True(t, strings.HasPrefix((&FailedError{Op: "x", Cause: syscall.EIO}).Error(), "engine: x: "))
 }
+
+// TestCrashAfterInterruptedFlush checks that a node can lose power after a read has failed in a flush,
+// which had already synced the log.
+func TestCrashAfterInterruptedFlush(t *testing.T) {
+	t.Parallel()
+	d := NewSimDisk()
+	e := open(t, d)
+	writeNumbered(e, 0, 100, 100)
+	require.NoError(t, d.Close())
+	e = open(t, d) // no table blocks are cached
+	writeNumbered(e, 0, 100, 100)
+	*d.flusher.flushes = compactFlushes // the flush will compact, which reads the tables
+	d.InjectFault(world.DiskFault{Unreadable: true})
+	requireFailedError(t, d.flusher.flush)
+	require.Zero(t, d.Crash(0, false))
+	d.ClearFaults()
+	requireNumbered(t, open(t, d), 100)
+	require.NoError(t, d.Close())
+}

@@ -62,8 +62,9 @@ type flushScheduler struct {
 	tableBytes *int
 	// shrink is SimDisk.Shrink.
 	shrink int
-	// written is the total payload committed by this incarnation, in bytes.
-	written uint64
+	// flushing is set from when a flush has synced the log until it ends. If the node exits in between,
+	// because it cannot read its disk, all commits are durable.
+	flushing bool
 }
 
 // start takes over a newly opened database, and flushes it if batches were replayed from the log.
@@ -91,7 +92,6 @@ func (s *flushScheduler) beforeCommit(b *Batch) {
 
 // afterCommit flushes a large batch, which Pebble would otherwise flush at an arbitrary time.
 func (s *flushScheduler) afterCommit(b *Batch) {
-	s.written += uint64(b.payloadBytes)
 	if isLargeBatch(b) {
 		s.flush()
 	}
@@ -106,7 +106,9 @@ func isLargeBatch(b *Batch) bool { return reservedBytes(b) > largeBatchBytes }
 // seqForCommit returns the log sequence number of a commit, which must be the last flushed commit or a
 // later one.
 func (s *flushScheduler) seqForCommit(commit uint64) uint64 {
-	if next := s.log.log.Next(); next-s.nextSeq != s.committed.Load()-s.flushed {
+	if next := s.log.log.Next(); s.flushing {
+		return next - 1
+	} else if next-s.nextSeq != s.committed.Load()-s.flushed {
 		panic(fmt.Sprintf("engine: log records %d to %d do not match commits %d to %d", s.nextSeq, next-1, s.flushed+1, s.committed.Load()))
 	}
 	return s.nextSeq - 1 + commit - s.flushed
@@ -114,7 +116,9 @@ func (s *flushScheduler) seqForCommit(commit uint64) uint64 {
 
 // flush makes all commits durable and waits until Pebble is idle.
 func (s *flushScheduler) flush() {
-	panicIfFailed(errors.Join(s.log.log.Sync(), s.db.Flush()), "flush after commit %d", s.committed.Load())
+	err := s.log.log.Sync()
+	s.flushing = err == nil
+	panicIfFailed(errors.Join(err, s.db.Flush()), "flush after commit %d", s.committed.Load())
 	*s.tableBytes += s.pendingBytes
 	s.afterFlush()
 }
@@ -152,6 +156,6 @@ func (s *flushScheduler) waitAndReleaseLog() {
 		}
 		panicIfFailed(err, "release log before commit %d", s.committed.Load())
 	}
-	s.pendingBytes, s.memTableBytes = 0, 0
+	s.pendingBytes, s.memTableBytes, s.flushing = 0, 0, false
 	s.flushed, s.nextSeq, s.flushesRequested = s.committed.Load(), s.log.log.Next(), s.flushesStarted.Load()
 }

@@ -104,7 +104,7 @@ func (d *SimDisk) Position() uint64 { return d.committed.Load() }
 // Durable returns the number of durable commits. Commits become durable through Sync and through
 // flushes, which a simulated disk performs after fixed amounts of data.
 func (d *SimDisk) Durable() uint64 {
-	if d.db == nil {
+	if d.db == nil || d.flusher.flushing {
 		return d.committed.Load()
 	}
 	return max(d.synced, d.flusher.flushed)
