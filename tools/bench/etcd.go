@@ -63,8 +63,8 @@ func (e *etcdSide) build() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	cache = filepath.Join(cache, "ordeal", "bench")
-	if found, _ := filepath.Glob(filepath.Join(cache, "etcd-"+etcdVersion)); len(found) == 1 {
+	cache = filepath.Join(cache, "ordeal", "bench", etcdVersion)
+	if found, _ := filepath.Glob(filepath.Join(cache, "etcd")); len(found) == 1 {
 		return found[0], nil
 	}
 	programs, err := etcd.New().(process.Builder).Programs(etcdVersion)
