@@ -63,6 +63,7 @@ func (d *DirDisk) Open() (*Engine, error) {
 	d.views = &viewSet{}
 	return &Engine{
 		db: d.db, log: d.log, fs: vfs.Default, dir: d.path, committed: &d.committed, views: d.views, damages: tracker,
+		cache: &readCache{bytesMax: dirReadCacheBytes},
 	}, nil
 }
 
@@ -168,12 +169,15 @@ var dirLogSizes = logSizes{
 
 const (
 	dirCacheBytes = 64 << 20
+	// dirReadCacheBytes is the size of the cache of ReadCached, enough for the state of about 100,000
+	// transactional keys.
+	dirReadCacheBytes = 16 << 20
 	// dirMemTableBytes is the maximum memtable size. Pebble starts with a smaller memtable and
 	// doubles it as needed. Every write searches the memtable, which gets slower once it exceeds
-	// the CPU caches; see BenchmarkBusyDisk.
-	dirMemTableBytes = 8 << 20
+	// the CPU caches; see BenchmarkBusyDisk. Twice this size is no faster, and half of it is slower.
+	dirMemTableBytes = 4 << 20
 	// dirMemTables is the number of memtables that may await a flush before commits stall.
-	dirMemTables = 8
+	dirMemTables = 16
 	// dirCompactions is the maximum number of concurrent compactions.
 	dirCompactions = 2
 	// dirL0Compact and dirL0Stop are the numbers of overlapping L0 tables that trigger a compaction

@@ -69,6 +69,7 @@ type Engine struct {
 	// views are closed with the disk.
 	views   *viewSet
 	damages *damageTracker
+	cache   *readCache
 	// writers is nil on a real disk, and claimed is nil unless the engine is inert; see inert.go.
 	writers writers
 	claimed *[][2][]byte
@@ -124,6 +125,7 @@ func (e *Engine) Commit(b *Batch) {
 			Op: fmt.Sprintf("commit %d of %d operations, %d bytes", e.committed.Load()+1, b.Count(), b.Size()), Cause: err,
 		})
 	}
+	e.cache.update(b.batch.Repr())
 	e.committed.Add(1)
 	if e.flusher != nil {
 		e.flusher.afterCommit(b)

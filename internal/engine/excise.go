@@ -38,6 +38,7 @@ func (e *Engine) Excise(start, end []byte) error {
 		return bad
 	}
 	e.views.excise(start, end)
+	defer e.cache.clear()
 	e.damages.clearRecent()
 	panicIfFailed(e.db.(*pebble.DB).Excise(context.Background(), pebble.KeyRange{Start: start, End: end}), "excise [%x, %x)", start, end)
 	if e.flusher != nil {

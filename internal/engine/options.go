@@ -24,6 +24,8 @@ const (
 	noLimit = math.MaxInt32 / 2
 	// simCacheBytes is small, because rereading a block from an in-memory file is cheap.
 	simCacheBytes = 8 << 20
+	// simReadCacheBytes is small, so that runs often fill the cache of ReadCached.
+	simReadCacheBytes = 2 << 10
 	// bloomBitsPerKey gives a false positive rate of 1%.
 	bloomBitsPerKey = 10
 	// simBlockBytes is small, so that even a simulation's small data set spans many blocks.

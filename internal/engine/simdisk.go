@@ -69,7 +69,7 @@ func (d *SimDisk) Open() (*Engine, error) {
 	d.db, d.flusher, d.views = db, p, &viewSet{}
 	return &Engine{
 		db: db, log: p.log, fs: d.fs, dir: simDir, committed: &d.committed, flusher: p, views: d.views, damages: tracker,
-		writers: writers{},
+		writers: writers{}, cache: &readCache{bytesMax: simReadCacheBytes},
 	}, nil
 }
 

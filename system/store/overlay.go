@@ -37,7 +37,7 @@ func (s *applier) read(key []byte) ([]byte, bool, error) {
 	if slices.ContainsFunc(s.overlay.deleted, func(r keyRange) bool { return region.InRange(key, r.start, r.end) }) {
 		return nil, false, nil
 	}
-	return s.eng.Read(engine.DataKey(key))
+	return s.eng.ReadCached(engine.DataKey(key))
 }
 
 func (s *applier) put(key, value []byte) {

@@ -1,0 +1,45 @@
+package engine
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+)
+
+func TestReadCachedEqualsRead(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		disk := NewSimDisk()
+		e, err := disk.Open()
+		require.NoError(t, err)
+		defer disk.Crash(0, false)
+		b := e.NewBatch()
+		key := func(t *rapid.T) []byte { return DataKey([]byte{rapid.ByteRange(0, 5).Draw(t, "key")}) }
+		t.Repeat(map[string]func(*rapid.T){
+			"put": func(t *rapid.T) {
+				size := rapid.SampledFrom([]int{0, 1, 2, simReadCacheBytes / 2}).Draw(t, "size")
+				b.Put(key(t), bytes.Repeat([]byte{rapid.Byte().Draw(t, "byte")}, size))
+			},
+			"delete":       func(t *rapid.T) { b.Delete(key(t)) },
+			"delete range": func(t *rapid.T) { b.DeleteRange(key(t), key(t)) },
+			"commit":       func(*rapid.T) { e.Commit(b) },
+			"discard":      func(*rapid.T) { b.Reset() },
+			"excise":       func(t *rapid.T) { require.NoError(t, e.Excise(key(t), DataKey([]byte{6}))) },
+			"": func(t *rapid.T) {
+				k := key(t)
+				want, exists := e.Get(k)
+				got, ok, err := e.ReadCached(k)
+				require.NoError(t, err)
+				require.Equal(t, exists, ok)
+				require.Equal(t, want, got)
+				size := 0
+				for k, v := range e.cache.values {
+					size += len(k) + len(v) + cacheEntryBytes
+				}
+				require.LessOrEqual(t, size, simReadCacheBytes)
+			},
+		})
+	})
+}
