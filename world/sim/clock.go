@@ -11,9 +11,9 @@ import (
 // the node does not exist or the duration is negative.
 func (w *World) JumpClock(id world.NodeID, by time.Duration) error {
 	w.mustNotStep("JumpClock")
-	n := w.nodesByID[id]
+	n := w.node(id)
 	switch {
-	case n == nil || !n.added:
+	case !n.added:
 		return fmt.Errorf("jump clock of node %d: no such node", id)
 	case by < 0:
 		return fmt.Errorf("jump clock of node %d by %v: clocks cannot go back", id, by)
@@ -25,7 +25,7 @@ func (w *World) JumpClock(id world.NodeID, by time.Duration) error {
 
 // ClockAhead returns how far a node's clock is ahead of the world's.
 func (w *World) ClockAhead(id world.NodeID) time.Duration {
-	return w.nodesByID[id].clock.read(w.now).Sub(w.now)
+	return w.node(id).clock.read(w.now).Sub(w.now)
 }
 
 // SpeedClock makes a node's clock run faster than the world's clock from now on. The drift is the
@@ -33,22 +33,16 @@ func (w *World) ClockAhead(id world.NodeID) time.Duration {
 // same world time.
 func (w *World) SpeedClock(id world.NodeID, percent uint64) error {
 	w.mustNotStep("SpeedClock")
-	n := w.nodesByID[id]
+	n := w.node(id)
 	switch {
-	case n == nil || !n.added:
+	case !n.added:
 		return fmt.Errorf("speed up clock of node %d: no such node", id)
 	case percent > 100:
 		return fmt.Errorf("speed up clock of node %d: invalid drift of %d percent, want 0 to 100", id, percent)
 	}
-	drift := w.cfg.ClockDrift * percentToFraction(percent)
-	n.clock = n.clock.withDrift(w.now, int64(drift*million))
+	drift, reading := w.cfg.ClockDrift*percentToFraction(percent), n.clock.read(w.now)
+	n.clock.driftPPM = int64(drift * million)
+	n.clock.offset += reading.Sub(n.clock.read(w.now)) // the current reading stays the same
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindClock, Node: id, Hash: uint64(n.clock.driftPPM)})
 	return nil
-}
-
-// withDrift returns a clock with a different drift that has the same reading at world time t.
-func (c nodeClock) withDrift(t world.Time, fast int64) nodeClock {
-	next := nodeClock{offset: c.offset, driftPPM: fast}
-	next.offset += c.read(t).Sub(next.read(t))
-	return next
 }

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -81,13 +80,6 @@ func DefaultDisk() DiskConfig {
 		SyncMin: 200 * time.Microsecond, SyncMax: 1500 * time.Microsecond,
 		Stall: 0.001, StallMax: 50 * time.Millisecond,
 	}
-}
-
-func (c Config) withDefaults() Config {
-	c.Net = cmp.Or(c.Net, DefaultNet())
-	c.Disk = cmp.Or(c.Disk, DefaultDisk())
-	c.TurnDelay = cmp.Or(c.TurnDelay, defaultTurnDelay)
-	return c
 }
 
 // mustBeValid panics if the configuration is invalid. Configurations come from code, not from user

@@ -22,9 +22,9 @@ func (w *World) Crash(id world.NodeID) error {
 // lost. It fails if the node does not exist or is already down.
 func (w *World) CrashNode(id world.NodeID) (lost uint64, err error) {
 	w.mustNotStep("CrashNode")
-	n := w.nodesByID[id]
+	n := w.node(id)
 	switch {
-	case n == nil || !n.added:
+	case !n.added:
 		return 0, fmt.Errorf("crash node %d: no such node", id)
 	case !n.up:
 		return 0, fmt.Errorf("crash node %d: already down", id)

@@ -19,8 +19,8 @@ const FsyncFailed = "fsync failed"
 func (w *World) InjectDiskFault(id world.NodeID, what world.DiskFault) error {
 	w.mustNotStep("InjectDiskFault")
 	mustBeRange("DiskFault.Slow", 0, what.Slow)
-	n := w.nodesByID[id]
-	if n == nil || n.disk == nil {
+	n := w.node(id)
+	if n.disk == nil {
 		return fmt.Errorf("node %d has no disk", id)
 	}
 	n.syncs.fault = what
@@ -32,13 +32,10 @@ func (w *World) InjectDiskFault(id world.NodeID, what world.DiskFault) error {
 // HealDisk ends the fault of a node's disk and returns how many fsyncs it has affected since the
 // last call.
 func (w *World) HealDisk(id world.NodeID) (touched uint64) {
-	n := w.nodesByID[id]
-	if n == nil || n.disk == nil {
-		return 0
-	}
+	n := w.node(id)
 	touched, n.syncs.affected = n.syncs.affected, 0
 	if f := n.syncs.fault; f.Slow > 0 || f.Stalls || f.Fails {
-		_ = w.InjectDiskFault(id, world.DiskFault{}) // cannot fail, since the node has a disk
+		_ = w.InjectDiskFault(id, world.DiskFault{}) // cannot fail, since only a disk can have a fault
 	}
 	return touched
 }

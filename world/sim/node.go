@@ -41,7 +41,8 @@ type node struct {
 	// node's next turn.
 	stall        time.Duration
 	stalledUntil world.Time
-	deferred     []deferredEffects
+	// deferred applies the effects of the turns whose stall ended during a pause.
+	deferred []func()
 	// pendingCalls holds the requests that this incarnation has received and not replied to.
 	pendingCalls map[world.CallID]struct{}
 	procCounts   map[string]uint64 // number of procs started on this node, by name
@@ -69,7 +70,7 @@ func (w *World) node(id world.NodeID) *node {
 	}
 	n := w.nodesByID[id]
 	if n == nil {
-		n = &node{id: id, index: len(w.nodes), procCounts: map[string]uint64{}}
+		n = &node{id: id, index: len(w.nodes), procCounts: map[string]uint64{}, pendingCalls: map[world.CallID]struct{}{}}
 		w.nodesByID[id] = n
 		w.nodes = append(w.nodes, n)
 	}
@@ -104,9 +105,9 @@ func (w *World) AddNode(spec world.Node) error {
 // Restart boots a node that is down.
 func (w *World) Restart(id world.NodeID) error {
 	w.mustNotStep("Restart")
-	n := w.nodesByID[id]
+	n := w.node(id)
 	switch {
-	case n == nil || !n.added:
+	case !n.added:
 		return fmt.Errorf("restart node %d: no such node", id)
 	case n.isRemoved():
 		return fmt.Errorf("restart node %d: node was removed", id)
@@ -120,8 +121,8 @@ func (w *World) Restart(id world.NodeID) error {
 // are dropped from then on, and its ID cannot be reused.
 func (w *World) RemoveNode(id world.NodeID) error {
 	w.mustNotStep("RemoveNode")
-	n := w.nodesByID[id]
-	if n == nil || !n.added || n.isRemoved() {
+	n := w.node(id)
+	if !n.added || n.isRemoved() {
 		return fmt.Errorf("remove node %d: no such node", id)
 	}
 	if n.up {
@@ -144,10 +145,7 @@ func (n *node) isRemoved() bool { return n.added && n.spec.Boot == nil }
 func (w *World) nodeIDs() []world.NodeID { return slices.Sorted(maps.Keys(w.nodesByID)) }
 
 // Up reports whether a node exists and is running.
-func (w *World) Up(id world.NodeID) bool {
-	n := w.nodesByID[id]
-	return n != nil && n.up
-}
+func (w *World) Up(id world.NodeID) bool { return w.node(id).up }
 
 // Incarnation returns the incarnation number of a running node, which counts its boots from 1. It returns
 // 0 if the node is not running.
@@ -155,7 +153,7 @@ func (w *World) Incarnation(id world.NodeID) uint64 {
 	if !w.Up(id) {
 		return 0
 	}
-	return w.nodesByID[id].incarnation
+	return w.node(id).incarnation
 }
 
 func (w *World) boot(n *node) error {
@@ -325,13 +323,4 @@ func (w *World) send(n *node, actorID uint16, s world.Send, sum uint64) {
 	w.transmit(&event{
 		kind: KindMessage, src: n, to: w.node(s.To.Node), actor: s.To.Actor, from: from, payload: s.Payload, sum: sum,
 	})
-}
-
-// deliverTimer delivers a timer, unless the incarnation that set it has ended.
-func (w *World) deliverTimer(ev *event) {
-	if !ev.to.accepts(ev) {
-		return
-	}
-	w.trace(KindTimer, ev, 0)
-	w.post(ev.to, ev.actor, world.Event{Kind: world.EventTimer, Token: ev.ref}, emptySum)
 }

@@ -15,8 +15,8 @@ const pausedInboxMax = 4096
 // the node is down, and is idempotent. A crash ends the pause.
 func (w *World) Pause(id world.NodeID) error {
 	w.mustNotStep("Pause")
-	n := w.nodesByID[id]
-	if n == nil || !n.up {
+	n := w.node(id)
+	if !n.up {
 		return fmt.Errorf("pause node %d: not up", id)
 	}
 	if !n.paused {
@@ -27,10 +27,7 @@ func (w *World) Pause(id world.NodeID) error {
 }
 
 // Paused reports whether a node is paused.
-func (w *World) Paused(id world.NodeID) bool {
-	n := w.nodesByID[id]
-	return n != nil && n.paused
-}
+func (w *World) Paused(id world.NodeID) bool { return w.node(id).paused }
 
 // Resume calls ResumeNode for every node and returns the sum.
 func (w *World) Resume() (waiting uint64) {
@@ -43,12 +40,15 @@ func (w *World) Resume() (waiting uint64) {
 // ResumeNode resumes a paused node and returns the number of events queued for it.
 func (w *World) ResumeNode(id world.NodeID) (waiting int) {
 	w.mustNotStep("ResumeNode")
-	n := w.nodesByID[id]
-	if n == nil || !n.paused {
+	n := w.node(id)
+	if !n.paused {
 		return 0
 	}
 	n.paused = false
-	w.applyDeferredEffects(n)
+	for _, apply := range n.deferred {
+		apply()
+	}
+	n.deferred = nil
 	for i := range n.actors {
 		a := &n.actors[i]
 		waiting += len(a.inbox)
@@ -60,9 +60,4 @@ func (w *World) ResumeNode(id world.NodeID) (waiting int) {
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindResume, Node: id, Len: waiting})
 	w.releaseHeldSync(n)
 	return waiting
-}
-
-// isInboxFull reports whether the node is paused and the actor's inbox has reached pausedInboxMax.
-func (n *node) isInboxFull(actorID uint16) bool {
-	return n.paused && len(n.actors[actorID].inbox) >= pausedInboxMax
 }

@@ -53,21 +53,25 @@ func TestQueueIsAStableSort(t *testing.T) {
 	})
 }
 
-func TestEntryRing(t *testing.T) {
+func TestPushMonotonic(t *testing.T) {
 	t.Parallel()
-	var l entryRing
+	var q queue
 	next := uint64(0)
-	for i := range uint64(1000) {
-		l.push(entry{at: world.Time(i / 3), seq: i})
-		if i%3 == 2 {
-			require.Equal(t, next, l.pop().seq)
-			next++
-		}
-	}
-	for l.len() > 0 {
-		require.Equal(t, next, l.pop().seq)
+	pop := func() {
+		var ev event
+		q.pop(&ev)
+		require.Equal(t, next, ev.ref)
 		next++
 	}
-	l.push(entry{at: 5})
-	require.Panics(t, func() { l.push(entry{at: 4}) })
+	for i := range uint64(1000) {
+		q.pushMonotonic(world.Time(i/3), &event{ref: i})
+		if i%3 == 2 {
+			pop()
+		}
+	}
+	for q.len() > 0 {
+		pop()
+	}
+	q.pushMonotonic(5, &event{})
+	require.Panics(t, func() { q.pushMonotonic(4, &event{}) })
 }
