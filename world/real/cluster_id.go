@@ -45,19 +45,16 @@ const handshakeClosesMax = 3
 // explainHandshakeError adds advice to a permanent handshake error and reports it to Config.Refused. It returns
 // other errors unchanged.
 func (l *link) explainHandshakeError(addr string, err error) error {
-	var (
-		w           = l.set.w
-		other       otherClusterError
-		certificate *tls.CertificateVerificationError
-		alert       *net.OpError
-	)
+	w := l.set.w
+	other, isOther := errors.AsType[otherClusterError](err)
+	alert, isAlert := errors.AsType[*net.OpError](err)
 	switch {
-	case errors.As(err, &other):
+	case isOther:
 		err = fmt.Errorf("the node at %s belongs to cluster %d, but this process belongs to cluster %d: correct the address in the configuration, "+
 			"or start this node with the data of that cluster", addr, uint64(other), w.ClusterID())
-	case errors.As(err, &certificate), errors.Is(err, secure.ErrRole):
+	case errors.As(err, new(*tls.CertificateVerificationError)), errors.Is(err, secure.ErrRole):
 		err = fmt.Errorf("the node at %s needs a certificate for that address, signed by this cluster's authority: %w", addr, err)
-	case errors.As(err, &alert) && alert.Op == "remote error":
+	case isAlert && alert.Op == "remote error":
 		err = fmt.Errorf("the node at %s rejected this process's certificate, which must be unexpired, valid for client "+
 			"authentication, and signed by that node's authority: %w", addr, err)
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):

@@ -287,7 +287,7 @@ func TestPayloadAllocationIsBounded(t *testing.T) {
 func TestSendQueueIsBounded(t *testing.T) {
 	t.Parallel()
 	of := func(n int) outgoing { return outgoing{frame: frame{payload: make([]byte, n)}} }
-	q := newSendQueue(3, 200)
+	q := newQueue[outgoing](3, 200)
 	require.True(t, q.put(of(500)), "an oversized frame must fit into an empty queue")
 	require.False(t, q.put(of(0)))
 	require.Len(t, q.takeAll(nil), 1)

@@ -64,9 +64,7 @@ func writeFrame(w *bufio.Writer, f *frame) error {
 	binary.BigEndian.PutUint16(h[5:], f.fromActor)
 	binary.BigEndian.PutUint16(h[7:], f.toActor)
 	binary.BigEndian.PutUint64(h[9:], f.call)
-	if _, err := w.Write(h[:]); err != nil {
-		return err
-	}
+	_, _ = w.Write(h[:]) // after an error, the next write returns it too
 	_, err := w.Write(f.payload)
 	return err
 }
@@ -120,11 +118,7 @@ type hello struct {
 }
 
 func (h hello) frame() *frame {
-	p := make([]byte, 0, helloPayloadBytes)
-	p = binary.BigEndian.AppendUint64(p, helloMagic)
-	p = binary.BigEndian.AppendUint64(p, uint64(h.from))
-	p = binary.BigEndian.AppendUint64(p, uint64(h.to))
-	p = binary.BigEndian.AppendUint64(p, h.cluster)
+	p, _ := binary.Append(nil, binary.BigEndian, []uint64{helloMagic, uint64(h.from), uint64(h.to), h.cluster}) // the type is valid
 	return &frame{kind: frameHello, payload: p}
 }
 
@@ -135,8 +129,6 @@ func parseHello(f *frame) (h hello, err error) {
 	if m := binary.BigEndian.Uint64(f.payload); m != helloMagic {
 		return h, fmt.Errorf("%w: protocol %#x, want %#x", errFrame, m, helloMagic)
 	}
-	h.from = world.NodeID(binary.BigEndian.Uint64(f.payload[8:]))
-	h.to = world.NodeID(binary.BigEndian.Uint64(f.payload[16:]))
-	h.cluster = binary.BigEndian.Uint64(f.payload[24:])
-	return h, nil
+	field := func(i int) uint64 { return binary.BigEndian.Uint64(f.payload[8*i:]) }
+	return hello{from: world.NodeID(field(1)), to: world.NodeID(field(2)), cluster: field(3)}, nil
 }

@@ -5,27 +5,29 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"net"
 	"sync"
+	"time"
 
 	"ordeal/world"
 )
 
-// incarnation is a node from one boot to the next crash: its actors, disk queue, listener and
+// incarnation is a node from one boot to the next crash: its actors, barriers, listener and
 // connections.
 type incarnation struct {
-	w       *World
-	node    world.Node
-	cancel  context.CancelFunc
-	ctx     context.Context // done when the incarnation ends
-	wg      sync.WaitGroup
-	actors  []*actor
-	disk    *diskQueue
-	links   *linkSet
-	ln      net.Listener
-	local   localCalls
-	limiter *ConnLimiter
+	w        *World
+	node     world.Node
+	cancel   context.CancelFunc
+	ctx      context.Context // done when the incarnation ends
+	wg       sync.WaitGroup
+	actors   []*actor
+	barriers *queue[barrier]
+	links    *linkSet
+	ln       net.Listener
+	local    localCalls
+	limiter  *ConnLimiter
 
 	mu         sync.Mutex
 	conns      map[uint32]*inbound
@@ -34,7 +36,7 @@ type incarnation struct {
 
 // startIncarnation starts a new incarnation: it listens, boots the actors and starts their goroutines.
 func startIncarnation(w *World, node world.Node, boots uint64) (*incarnation, error) {
-	l := &incarnation{w: w, node: node, conns: make(map[uint32]*inbound), local: localCalls{w: w}, limiter: NewConnLimiter(w.cfg.ConnsMax)}
+	l := &incarnation{w: w, node: node, conns: make(map[uint32]*inbound), local: localCalls{w: w, open: make(map[uint32]*call)}, limiter: NewConnLimiter(w.cfg.ConnsMax)}
 	ln, err := w.listen(node.ID)
 	if err != nil {
 		return nil, err
@@ -59,15 +61,16 @@ func startIncarnation(w *World, node world.Node, boots uint64) (*incarnation, er
 		err = fmt.Errorf("boot node %d (%s): %w", node.ID, node.Name, err)
 		return nil, errors.Join(err, l.closeDisk())
 	}
-	l.disk = newDiskQueue(l, node.Disk)
+	l.barriers = newQueue[barrier](math.MaxInt, math.MaxInt) // each actor bounds its own open barriers
 	l.links = newLinkSet(w, node.ID)
+	l.local.timer = time.AfterFunc(math.MaxInt64, l.local.expire)
 	for i, code := range impls {
-		l.actors = append(l.actors, newActor(l, envs[i].Addr, code))
+		l.actors = append(l.actors, &actor{inc: l, addr: envs[i].Addr, impl: code, inbox: newMailbox(w.cfg.InboxMax)})
 	}
 	for _, a := range l.actors {
 		l.wg.Go(a.run)
 	}
-	l.wg.Go(l.disk.run)
+	l.wg.Go(func() { l.barriers.drain(l.ctx.Done(), l.sync) })
 	l.wg.Go(l.accept)
 	return l, nil
 }
@@ -108,10 +111,7 @@ func (inc *incarnation) send(from world.Addr, s world.Send) {
 	}
 	f := frame{kind: frameMessage, fromActor: from.Actor, toActor: s.To.Actor, payload: s.Payload}
 	inc.mustFit(&f, from, s.To)
-	if inc.w.isCut(from.Node, s.To.Node) {
-		return
-	}
-	if !inc.links.linkTo(s.To.Node).q.put(outgoing{frame: f}) {
+	if !inc.w.isCut(from.Node, s.To.Node) && !inc.links.linkTo(s.To.Node).q.put(outgoing{frame: f}) {
 		inc.w.dropped.Add(1)
 	}
 }
@@ -135,10 +135,7 @@ func (inc *incarnation) reply(from world.Addr, r world.Reply) {
 	if c.peer != r.To.Node {
 		panic(fmt.Sprintf("actor %s replied to %s with call ID %#x, which belongs to node %d", from, r.To, r.Call, c.peer))
 	}
-	if inc.w.isCut(from.Node, r.To.Node) {
-		return
-	}
-	if !c.q.put(outgoing{frame: f}) {
+	if !inc.w.isCut(from.Node, r.To.Node) && !c.q.put(outgoing{frame: f}) {
 		inc.w.dropped.Add(1)
 	}
 }
@@ -160,9 +157,6 @@ func (inc *incarnation) post(actor uint16, e world.Event) bool {
 // newRand returns an independent random source for each combination of arguments.
 func newRand(seed, a, b, c uint64) *rand.Rand {
 	var key [32]byte
-	binary.LittleEndian.PutUint64(key[0:], seed)
-	binary.LittleEndian.PutUint64(key[8:], a)
-	binary.LittleEndian.PutUint64(key[16:], b)
-	binary.LittleEndian.PutUint64(key[24:], c)
+	_, _ = binary.Encode(key[:], binary.LittleEndian, []uint64{seed, a, b, c}) // the sizes match
 	return rand.New(rand.NewChaCha8(key))
 }

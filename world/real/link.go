@@ -2,6 +2,7 @@ package real
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -19,6 +20,8 @@ const (
 	// backoff, messages are dropped and calls are refused immediately.
 	backoffMin = 5 * time.Millisecond
 	backoffMax = 250 * time.Millisecond
+	// linkFramesMax and linkBytesMax bound the send queue of one connection.
+	linkFramesMax, linkBytesMax = 4096, 64 << 20
 )
 
 // linkSet holds one node's outgoing connections. They send messages and requests, and receive
@@ -48,7 +51,7 @@ func (s *linkSet) linkTo(id world.NodeID) *link {
 	if !ok {
 		l = &link{
 			set: s, to: id, pending: make(map[uint32]*call),
-			q: newSendQueue(s.w.cfg.LinkFramesMax, s.w.cfg.LinkBytesMax),
+			q: newQueue[outgoing](linkFramesMax, linkBytesMax),
 		}
 		s.links[id] = l
 		if s.ctx.Err() == nil {
@@ -76,7 +79,7 @@ func (s *linkSet) close() {
 type link struct {
 	set *linkSet
 	to  world.NodeID
-	q   *sendQueue
+	q   *queue[outgoing]
 
 	// These fields are accessed only by the goroutine of run.
 	backoff time.Duration
@@ -123,18 +126,11 @@ type callResult struct {
 // run writes queued frames until the link set is closed.
 func (l *link) run() {
 	defer l.closeConn(nil)
-	var batch []outgoing
-	for {
-		select {
-		case <-l.set.ctx.Done():
-			return
-		case <-l.q.notify:
-		}
-		batch = l.q.takeAll(batch)
+	l.q.drain(l.set.ctx.Done(), func(batch []outgoing) {
 		if sent, err := l.write(batch); err != nil {
 			l.refuse(batch[sent:], err)
 		}
-	}
+	})
 }
 
 // write sends a batch and returns the number of frames handed to a connection. The rest were
@@ -282,14 +278,9 @@ func (l *link) dial() (*linkConn, error) {
 }
 
 func (l *link) handshake(w *linkConn) error {
-	if err := w.c.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
-		return err
-	}
 	w.cluster = l.set.w.clusterID.Load()
-	if err := writeFrame(w.w, hello{from: l.set.from, to: l.to, cluster: w.cluster}.frame()); err != nil {
-		return err
-	}
-	if err := w.w.Flush(); err != nil {
+	first := hello{from: l.set.from, to: l.to, cluster: w.cluster}.frame()
+	if err := cmp.Or(w.c.SetDeadline(time.Now().Add(handshakeTimeout)), writeFrame(w.w, first), w.w.Flush()); err != nil {
 		return err
 	}
 	f, err := readFrame(w.r, frameHeaderBytes)

@@ -15,7 +15,6 @@ import (
 // procSet holds the procs of a world and the links of their nodes. Procs on one node share its
 // links.
 type procSet struct {
-	w      *World
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -24,19 +23,14 @@ type procSet struct {
 	links map[world.NodeID]*linkSet
 }
 
-func (s *procSet) init(w *World) {
-	s.w = w
-	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.links = make(map[world.NodeID]*linkSet)
-}
-
-// shutdown stops the procs, waits for them and closes their links.
-func (s *procSet) shutdown() {
+// stopProcs stops the procs, waits for them and closes their links.
+func (w *World) stopProcs() {
+	s := &w.procs
 	// Cancel under the lock, so that no proc starts between the cancellation and the wait.
 	s.mu.Lock()
 	s.cancel()
 	s.mu.Unlock()
-	s.w.resetLocalCalls()
+	w.resetLocalCalls()
 	s.wg.Wait()
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,32 +8,37 @@ type outgoing struct {
 	call  *call
 }
 
-// sendQueue is a bounded queue between many senders and the goroutine that writes to a socket.
-// Senders never block, and frames that do not fit are rejected: a network may lose messages but
-// must not stall the sending actor.
-type sendQueue struct {
-	framesMax int
-	bytesMax  int
+func (o outgoing) size() int { return o.frame.size() }
+
+// sized is an item of a queue. size returns the number of bytes that count against the queue's bound.
+type sized interface{ size() int }
+
+// queue is a bounded queue between many senders and the goroutine that writes to a socket or syncs
+// a disk. Senders never block, and items that do not fit are rejected: a network may lose messages
+// but must not stall the sending actor.
+type queue[T sized] struct {
+	itemsMax int
+	bytesMax int
 	// notify holds one token while the queue may be non-empty.
 	notify chan struct{}
 
-	mu     sync.Mutex
-	frames []outgoing
-	bytes  int
+	mu    sync.Mutex
+	items []T
+	bytes int
 }
 
-func newSendQueue(framesMax, bytesMax int) *sendQueue {
-	return &sendQueue{framesMax: framesMax, bytesMax: bytesMax, notify: make(chan struct{}, 1)}
+func newQueue[T sized](itemsMax, bytesMax int) *queue[T] {
+	return &queue[T]{itemsMax: itemsMax, bytesMax: bytesMax, notify: make(chan struct{}, 1)}
 }
 
-// put appends o and reports whether it fit. An empty queue accepts a frame of any size, which could
-// otherwise never be sent.
-func (q *sendQueue) put(o outgoing) bool {
-	n := o.frame.size()
+// put appends an item and reports whether it fit. An empty queue accepts an item of any size, which
+// could otherwise never be sent.
+func (q *queue[T]) put(item T) bool {
+	n := item.size()
 	q.mu.Lock()
-	fits := len(q.frames) == 0 || (len(q.frames) < q.framesMax && q.bytes+n <= q.bytesMax)
+	fits := len(q.items) == 0 || (len(q.items) < q.itemsMax && q.bytes+n <= q.bytesMax)
 	if fits {
-		q.frames = append(q.frames, o)
+		q.items = append(q.items, item)
 		q.bytes += n
 	}
 	q.mu.Unlock()
@@ -43,14 +48,30 @@ func (q *sendQueue) put(o outgoing) bool {
 	return fits
 }
 
-// takeAll removes and returns all frames. The queue reuses the memory of buf.
-func (q *sendQueue) takeAll(buf []outgoing) []outgoing {
+// takeAll removes and returns all items. The queue reuses the memory of buf.
+func (q *queue[T]) takeAll(buf []T) []T {
 	clear(buf)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	out := q.frames
-	q.frames, q.bytes = buf[:0], 0
+	out := q.items
+	q.items, q.bytes = buf[:0], 0
 	return out
+}
+
+// drain passes the queued items to handle, in non-empty batches, until done is closed. handle must
+// not retain a batch.
+func (q *queue[T]) drain(done <-chan struct{}, handle func(batch []T)) {
+	var batch []T
+	for {
+		select {
+		case <-done:
+			return
+		case <-q.notify:
+		}
+		if batch = q.takeAll(batch); len(batch) > 0 {
+			handle(batch)
+		}
+	}
 }
 
 // wake sends a token on a channel of capacity 1, unless it already holds one.
