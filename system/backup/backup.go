@@ -177,11 +177,10 @@ func (j *Job) writeNextFile(ctx context.Context, m *Manifest) (err error) {
 	limit := cmp.Or(j.FileBytesMax, fileBytesMax)
 	next, last := m.Next, false
 	for !last && w.file.Bytes < limit {
-		pairs, after, end, err := j.readPage(ctx, next, m.To)
-		if err != nil {
+		var pairs []*kvrpcpb.KvPair
+		if pairs, next, last, err = j.readPage(ctx, next, m.To); err != nil {
 			return err
 		}
-		next, last = after, end
 		if err := w.write(pairs); err != nil {
 			return err
 		}

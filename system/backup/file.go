@@ -41,7 +41,6 @@ type fileWriter struct {
 	dir        string
 	file       File
 	f          *os.File
-	buf        *bufio.Writer
 	sum        hash.Hash
 	compressor *zstd.Encoder
 	line       []byte
@@ -53,8 +52,7 @@ func newFileWriter(dir string, number int) (*fileWriter, error) {
 	if w.f, err = os.Create(filepath.Join(dir, w.file.Name+".new")); err != nil {
 		return nil, err
 	}
-	w.buf = bufio.NewWriterSize(io.MultiWriter(w.f, w.sum), fileBufferSize)
-	w.compressor, err = zstd.NewWriter(w.buf, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+	w.compressor, err = zstd.NewWriter(io.MultiWriter(w.f, w.sum), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
 		zstd.WithWindowSize(windowBytesMax/2))
 	return w, err
 }
@@ -77,7 +75,7 @@ func (w *fileWriter) write(pairs []*kvrpcpb.KvPair) error {
 
 // finish completes the file and makes it durable.
 func (w *fileWriter) finish() (File, error) {
-	err := errors.Join(w.compressor.Close(), w.buf.Flush())
+	err := w.compressor.Close()
 	if info, errInfo := w.f.Stat(); errInfo == nil {
 		w.file.Size = info.Size()
 	}
@@ -110,8 +108,7 @@ func (want File) read(dir string, f func(pair) error) error {
 	}
 	defer lines.Close()
 	got, err := readPairs(lines, f)
-	var corruption *corruptionError
-	if err != nil && !errors.As(err, &corruption) {
+	if err != nil && !errors.As(err, new(*corruptionError)) {
 		return err
 	}
 	if _, errRest := io.Copy(io.Discard, compressed); err == nil {

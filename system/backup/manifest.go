@@ -72,11 +72,7 @@ func fileName(i int) string { return fmt.Sprintf("%06d.jsonl.zst", i+1) }
 // sum returns the checksum of the manifest.
 func (m Manifest) sum() string {
 	m.Sum = ""
-	text, err := json.Marshal(m)
-	if err != nil {
-		// unreachable: all fields can be marshaled
-		panic(fmt.Sprintf("backup: marshal manifest: %v", err))
-	}
+	text, _ := json.Marshal(m) // all fields can be marshaled
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:])
 }

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,7 +33,7 @@ func Verify(dir string) (Manifest, error) {
 	var total Total
 	for _, f := range m.Files {
 		if err := f.read(dir, func(p pair) error {
-			if bytes.Compare(p.Key, last) <= 0 || bytes.Compare(p.Key, m.From) < 0 || len(m.To) > 0 && bytes.Compare(p.Key, m.To) >= 0 {
+			if bytes.Compare(p.Key, last) <= 0 || !region.InRange(p.Key, m.From, m.To) {
 				return &corruptionError{fmt.Sprintf("key %s is out of order or outside the range", region.FormatKey(p.Key))}
 			}
 			last = p.Key
@@ -93,67 +94,93 @@ func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 	return m, errors.Join(err, errors.New("restored keys keep disappearing; stop the client that deletes keys in this range"))
 }
 
+// batchBytesMax keeps batches small, so that other clients' requests can run between them.
+const batchBytesMax = region.BatchBytesMax / 4
+
 // write writes the backup's pairs to the cluster, skipping the given number of leading pairs.
 func (j *Job) write(ctx context.Context, m Manifest, from int64) error {
-	b := &batch{job: j, ctx: ctx}
+	var batch []*kvrpcpb.KvPair
+	var batchBytes int64
+	var seen Total // the pairs that were skipped, written or added to the batch
 	for _, f := range m.Files {
-		if b.done.Pairs+f.Pairs <= from {
-			b.done.add(f.Total)
+		if seen.Pairs+f.Pairs <= from {
+			seen.add(f.Total)
 			continue
 		}
-		if err := f.read(j.Dir, func(p pair) error {
-			if b.done.Pairs < from {
-				b.done.add(Total{1, p.bytes()})
-				return nil
+		if err := f.read(j.Dir, func(p pair) (err error) {
+			if len(batch) == region.BatchKeysMax || len(batch) > 0 && batchBytes+p.bytes() > batchBytesMax {
+				err = j.writeBatch(ctx, batch, seen)
+				batch, batchBytes = batch[:0], 0
 			}
-			return b.add(p)
+			if seen.add(Total{1, p.bytes()}); seen.Pairs > from {
+				batch = append(batch, &kvrpcpb.KvPair{Key: p.Key, Value: p.Value})
+				batchBytes += p.bytes()
+			}
+			return err
 		}); err != nil {
 			return err
 		}
 	}
-	return b.flush()
+	return j.writeBatch(ctx, batch, seen)
+}
+
+// writeBatch writes pairs, and then reports the total as progress. Retries are safe because the
+// write is idempotent.
+func (j *Job) writeBatch(ctx context.Context, pairs []*kvrpcpb.KvPair, total Total) (err error) {
+	for rest := pairs; len(rest) > 0 && err == nil; {
+		err = j.retry(ctx, func() error {
+			n, err := j.Client.BatchPutPart(rest)
+			rest = rest[n:]
+			return err
+		})
+	}
+	if err == nil && len(pairs) > 0 {
+		j.reportProgress(total, pairs[len(pairs)-1].GetKey())
+	}
+	return err
 }
 
 // clearRange deletes all keys in the backup's range. Any progress resets the retry timeout.
-func (j *Job) clearRange(ctx context.Context, m Manifest) error {
-	for next, progressed := m.From, true; progressed; {
-		if err := j.retry(ctx, func() error {
+func (j *Job) clearRange(ctx context.Context, m Manifest) (err error) {
+	for next, progressed := m.From, true; progressed && err == nil; {
+		err = j.retry(ctx, func() error {
 			done, _, err := j.Client.DeleteRange(next, m.To)
 			if progressed = err != nil && bytes.Compare(done, next) > 0; progressed {
 				next = done
 				return nil
 			}
 			return err
-		}); err != nil {
-			return err
-		}
+		})
 	}
-	return nil
+	return err
 }
 
 // restoredPrefix returns how many of the backup's leading pairs the cluster already contains. It
 // returns an error if the range contains data that is not in the backup.
-func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (int64, error) {
-	c := &cursor{job: j, ctx: ctx, next: m.From, to: m.To}
-	var count, prefix int64
-	gap := false
+func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (prefix int64, err error) {
+	var page []*kvrpcpb.KvPair // the cluster's next pairs
+	next, last, gap := m.From, false, false
+	// fill leaves the page empty only if the cluster has no more keys.
+	fill := func() (err error) {
+		for len(page) == 0 && !last && err == nil {
+			page, next, last, err = j.readPage(ctx, next, m.To)
+		}
+		return err
+	}
 	for _, f := range m.Files {
 		err := f.read(j.Dir, func(p pair) error {
-			existing, err := c.peek()
-			switch {
-			case err != nil:
-				return err
-			case existing == nil:
-				return errStopIteration // the cluster has no more keys
-			case bytes.Compare(existing.GetKey(), p.Key) > 0:
+			switch err := fill(); {
+			case err != nil || len(page) == 0:
+				return cmp.Or(err, errStopIteration)
+			case bytes.Compare(page[0].GetKey(), p.Key) > 0:
 				gap = true
-			case !bytes.Equal(existing.GetKey(), p.Key) || !bytes.Equal(existing.GetValue(), p.Value):
-				return rangeNotEmptyError(m, existing.GetKey())
+			case !bytes.Equal(page[0].GetKey(), p.Key) || !bytes.Equal(page[0].GetValue(), p.Value):
+				return rangeNotEmptyError(m, page[0].GetKey())
 			default:
-				c.pairs = c.pairs[1:]
+				page = page[1:]
 			}
-			if count++; !gap {
-				prefix = count
+			if !gap {
+				prefix++
 			}
 			return nil
 		})
@@ -164,9 +191,8 @@ func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (int64, error) {
 			return 0, err
 		}
 	}
-	existing, err := c.peek()
-	if err == nil && existing != nil {
-		err = rangeNotEmptyError(m, existing.GetKey())
+	if err = fill(); err == nil && len(page) > 0 {
+		err = rangeNotEmptyError(m, page[0].GetKey())
 	}
 	return prefix, err
 }
@@ -174,69 +200,4 @@ func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (int64, error) {
 func rangeNotEmptyError(m Manifest, key []byte) error {
 	return fmt.Errorf("the cluster contains other data in the backup's range (%s), such as key %s; specify replace to delete all keys "+
 		"in the range, or restore into an empty cluster", formatRange(m.From, m.To), region.FormatKey(key))
-}
-
-// cursor iterates over the cluster's pairs.
-type cursor struct {
-	job      *Job
-	ctx      context.Context
-	pairs    []*kvrpcpb.KvPair
-	next, to []byte
-	last     bool
-}
-
-// peek returns the next pair without consuming it, or nil at the end.
-func (c *cursor) peek() (*kvrpcpb.KvPair, error) {
-	for len(c.pairs) == 0 && !c.last {
-		var err error
-		if c.pairs, c.next, c.last, err = c.job.readPage(c.ctx, c.next, c.to); err != nil {
-			return nil, err
-		}
-	}
-	if len(c.pairs) == 0 {
-		return nil, nil
-	}
-	return c.pairs[0], nil
-}
-
-// batch collects pairs to write together.
-type batch struct {
-	job   *Job
-	ctx   context.Context
-	pairs []*kvrpcpb.KvPair
-	bytes int64
-	done  Total
-}
-
-// batchBytesMax keeps batches small, so that other clients' requests can run between them.
-const batchBytesMax = region.BatchBytesMax / 4
-
-func (b *batch) add(p pair) error {
-	if len(b.pairs) == region.BatchKeysMax || len(b.pairs) > 0 && b.bytes+p.bytes() > batchBytesMax {
-		if err := b.flush(); err != nil {
-			return err
-		}
-	}
-	b.pairs = append(b.pairs, &kvrpcpb.KvPair{Key: p.Key, Value: p.Value})
-	b.bytes += p.bytes()
-	return nil
-}
-
-// flush writes the batch. Retries are safe because the write is idempotent.
-func (b *batch) flush() error {
-	for rest := b.pairs; len(rest) > 0; {
-		if err := b.job.retry(b.ctx, func() error {
-			n, err := b.job.Client.BatchPutPart(rest)
-			rest = rest[n:]
-			return err
-		}); err != nil {
-			return err
-		}
-	}
-	b.done.add(Total{int64(len(b.pairs)), b.bytes})
-	if len(b.pairs) > 0 {
-		b.job.reportProgress(b.done, b.pairs[len(b.pairs)-1].GetKey())
-	}
-	b.pairs, b.bytes = b.pairs[:0], 0
-	return nil
 }
