@@ -2,6 +2,7 @@ package failpoint
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -25,21 +26,15 @@ type overlay struct{ Replace map[string]string }
 // and concurrent processes do not interfere. Because cacheDir holds Go files, its name must start
 // with a dot if it is inside a module.
 func Build(moduleRoot, cacheDir string) (overlayJSON string, points []string, err error) {
-	if moduleRoot, err = filepath.Abs(moduleRoot); err == nil {
-		cacheDir, err = filepath.Abs(cacheDir)
-	}
-	if err == nil {
-		overlayJSON, points, err = build(moduleRoot, cacheDir)
-	}
-	if err != nil {
-		return "", nil, fmt.Errorf("plant bugs: %w", err)
-	}
-	return overlayJSON, points, nil
-}
-
-func build(root, cacheDir string) (overlayJSON string, points []string, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("plant bugs: %w", err)
+		}
+	}()
+	root, rootErr := filepath.Abs(moduleRoot)
+	cacheDir, cacheErr := filepath.Abs(cacheDir)
 	bySource, err := readBugs(root)
-	if err != nil {
+	if err := cmp.Or(rootErr, cacheErr, err); err != nil {
 		return "", nil, err
 	}
 	o := overlay{Replace: map[string]string{}}

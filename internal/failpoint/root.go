@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -24,12 +25,12 @@ func ModuleRoot(dir string) (string, error) {
 		return "", fmt.Errorf("find module root from %s: %w", dir, err)
 	}
 	for at := start; ; at = filepath.Dir(at) {
-		name, err := readModulePath(at)
-		if err == nil && name == ModuleName {
+		text, err := os.ReadFile(filepath.Join(at, "go.mod"))
+		if moduleLine.Match(text) {
 			return at, nil
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return "", err
+			return "", fmt.Errorf("read module path: %w", err)
 		}
 		if at == filepath.Dir(at) {
 			return "", fmt.Errorf("no go.mod of module %s in %s or its parents (run this inside a checkout): %w",
@@ -38,21 +39,8 @@ func ModuleRoot(dir string) (string, error) {
 	}
 }
 
-// readModulePath returns the module path declared by the go.mod in dir.
-func readModulePath(dir string) (string, error) {
-	file := filepath.Join(dir, "go.mod")
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return "", fmt.Errorf("read module path: %w", err)
-	}
-	for line := range strings.Lines(string(text)) {
-		line, _, _ = strings.Cut(line, "//")
-		if fields := strings.Fields(line); len(fields) == 2 && fields[0] == "module" {
-			return strings.Trim(fields[1], "\"`"), nil
-		}
-	}
-	return "", fmt.Errorf("%s declares no module", file)
-}
+// moduleLine matches the line of a go.mod that declares this module.
+var moduleLine = regexp.MustCompile(`(?m)^\s*module\s+"?` + regexp.QuoteMeta(ModuleName) + `"?\s*(//.*)?$`)
 
 // Toolchain returns the path of the go command, searching PATH, then GOROOT, then /usr/local/go.
 // Programs started by go run or go test get the go command that started them.

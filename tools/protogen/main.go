@@ -94,12 +94,10 @@ func run(root string, check bool) error {
 // end in suffix.
 func filesWithSuffix(root, suffix string) ([]string, error) {
 	var found []string
-	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || !strings.HasSuffix(path, suffix) {
-			return err
+	err := fs.WalkDir(os.DirFS(root), ".", func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() && strings.HasSuffix(path, suffix) {
+			found = append(found, path)
 		}
-		relative, err := filepath.Rel(root, path)
-		found = append(found, filepath.ToSlash(relative))
 		return err
 	})
 	if err != nil {
