@@ -29,19 +29,15 @@ func KindOf(payload []byte) uint64 {
 // fields.
 func eachField(b []byte, f func(protowire.Number, []byte)) {
 	for len(b) > 0 {
-		num, kind, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return
-		}
-		size := protowire.ConsumeFieldValue(num, kind, b[n:])
+		num, kind, size := protowire.ConsumeField(b)
 		if size < 0 {
 			return
 		}
 		var content []byte
 		if kind == protowire.BytesType {
-			content, _ = protowire.ConsumeBytes(b[n:])
+			content, _ = protowire.ConsumeBytes(b[protowire.SizeTag(num):])
 		}
 		f(num, content)
-		b = b[n+size:]
+		b = b[size:]
 	}
 }

@@ -120,14 +120,12 @@ func (c *Remote) Regions() []nemesis.Region {
 func (c *Remote) PDLeader() world.NodeID {
 	var leader world.NodeID
 	_ = c.Do(ProbeNode, "look", func(p world.Proc) error {
-		for i, at := range c.cfg.pdMembers() {
-			if leader != 0 || !c.isUp(c.cfg.pdNodes()[i]) {
-				continue
-			}
-			cl := kvclient.New(p, []world.Addr{at},
+		for _, n := range xslices.Filter(c.cfg.pdNodes(), c.isUp) {
+			cl := kvclient.New(p, []world.Addr{{Node: n}},
 				kvclient.Options{CallTimeout: realAdminTimeout, OpTimeout: realAdminTimeout})
-			if _, id, err := cl.PDMembers(); err == nil {
+			if _, id, err := cl.PDMembers(); err == nil && id != 0 {
 				leader = world.NodeID(id)
+				break
 			}
 		}
 		return nil

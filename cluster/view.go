@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"time"
 
 	"ordeal/internal/event"
@@ -96,9 +97,11 @@ func (c *Sim) CountHibernating() (hibernating, all int) {
 	return xslices.Count(peers, func(p event.Peer) bool { return p.Hibernating }), len(peers)
 }
 
-// SizeCheckPending returns a region, if any, that its leader still has to measure, split or merge
-// because of its size. In an idle cluster, every region must eventually finish this work.
-func (c *Sim) SizeCheckPending() (id uint64, some bool) {
-	p := xslices.Find(c.Peers(nil), func(p event.Peer) bool { return p.SizeCheckPending })
-	return p.Region.GetId(), p.SizeCheckPending
+// UnfinishedSizeChecks describes a region that its leader still has to measure, split or merge because
+// of its size, or returns "". In an idle cluster, every region must eventually finish this work.
+func (c *Sim) UnfinishedSizeChecks() string {
+	if p := xslices.Find(c.Peers(nil), func(p event.Peer) bool { return p.SizeCheckPending }); p.SizeCheckPending {
+		return fmt.Sprintf("region %d still has a pending size check, split or merge", p.Region.GetId())
+	}
+	return ""
 }

@@ -12,6 +12,18 @@ import (
 	"ordeal/workloads"
 )
 
+// KeyValues has the methods that kvclient.Client and kvclient.TxnClient share.
+type KeyValues interface {
+	Get(key []byte) ([]byte, bool, *ordealpb.ServedAt, error)
+	Put(key, value []byte) (*ordealpb.ServedAt, error)
+	Delete(key []byte) (*ordealpb.ServedAt, error)
+	CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (bool, []byte, bool, *ordealpb.ServedAt, error)
+	BatchPutPart(pairs []*kvrpcpb.KvPair) (int, error)
+	Scan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []*ordealpb.ServedAt, error)
+	ScanPart(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []byte, bool, error)
+	DeleteRange(start, end []byte) ([]byte, []*ordealpb.ServedAt, error)
+}
+
 // KV adapts a kvclient.Client to the interfaces of package workloads, including all optional ones.
 // The adapter keeps the workloads independent of this store, and keeps the client independent of
 // its tests. KV ignores contexts. Instead, the client's options bound each call, using the clock of
@@ -51,11 +63,11 @@ func (k *KV) recordResponse(err error, positions ...*ordealpb.ServedAt) error {
 	if len(k.positions) == 1 {
 		k.positions[0].Store = k.c.ServedBy()
 	}
-	return classify(err)
+	return Classify(err)
 }
 
-// classify marks an error as having had no effect, unless the outcome of the operation is unknown.
-func classify(err error) error {
+// Classify marks an error as having had no effect, unless the outcome of the operation is unknown.
+func Classify(err error) error {
 	if errors.Is(err, kvclient.ErrOutcomeUnknown) {
 		return err
 	}

@@ -82,7 +82,7 @@ func (k *TxnKV) Transact(
 		k.readBack(writes[0], seen[slices.Index(keys, string(writes[0].Key))])
 	}
 	t.Release(releaseTimeout)
-	return seen, classify(err)
+	return seen, Classify(err)
 }
 
 // readBack reads a key at the maximum timestamp while a committed write may still be locked, and panics
@@ -151,7 +151,7 @@ func (k *TxnKV) Delete(_ context.Context, key string) error {
 	if err != nil {
 		return workloads.NoEffect(err)
 	}
-	return classify(t.Commit([]*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Del, Key: []byte(key)}}))
+	return Classify(t.Commit([]*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Del, Key: []byte(key)}}))
 }
 
 // CompareAndSwap implements workloads.KV.

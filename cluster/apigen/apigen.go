@@ -10,6 +10,7 @@ package apigen
 import (
 	"math"
 	"math/rand/v2"
+	"reflect"
 	"regexp"
 	"slices"
 
@@ -123,16 +124,8 @@ func (g *Generator) value(f protoreflect.FieldDescriptor, pool *Pool, zero proto
 	switch v := zero.Interface().(type) {
 	case bool:
 		return protoreflect.ValueOfBool(drawn != false)
-	case uint64:
-		return protoreflect.ValueOfUint64(n)
-	case int64:
-		return protoreflect.ValueOfInt64(int64(n))
-	case uint32:
-		return protoreflect.ValueOfUint32(uint32(n))
-	case int32:
-		return protoreflect.ValueOfInt32(int32(n))
-	case protoreflect.EnumNumber:
-		return protoreflect.ValueOfEnum(protoreflect.EnumNumber(n))
+	case uint64, int64, uint32, int32, protoreflect.EnumNumber:
+		return protoreflect.ValueOf(reflect.ValueOf(n).Convert(reflect.TypeOf(v)).Interface())
 	case []byte:
 		return protoreflect.ValueOfBytes(b)
 	case string:

@@ -111,13 +111,11 @@ func (ob *Observer) checkDurableOnMajority(e entryCommitted) {
 		return
 	}
 	ob.countCheck(checkMajorityDurable)
-	need, have := r.majority(), 0
-	for _, p := range r.peers {
+	need, have := r.majority(), xslices.Count(r.peers, func(p storePeer) bool {
 		made, durable := ob.commits(p.store)
-		if p.state.log.sync(durable); made == 0 || p.state.log.durableIndex >= e.index {
-			have++
-		}
-	}
+		p.state.log.sync(durable)
+		return made == 0 || p.state.log.durableIndex >= e.index
+	})
 	if have >= need {
 		return
 	}

@@ -21,13 +21,7 @@ var checkMajority = newCheck("consistency check without a majority",
 const statesMax = 256
 
 // ReplicaHash is the hash of a peer's data at an applied index.
-type ReplicaHash struct {
-	Store   world.NodeID
-	Region  uint64
-	Applied uint64
-	Hash    uint64
-	Pairs   int
-}
+type ReplicaHash event.StateHash
 
 // indexHash holds the first hash that was computed at an index, and all stores that computed one.
 type indexHash struct {
@@ -37,7 +31,7 @@ type indexHash struct {
 
 func watchHashes(v *Observer) {
 	v.StateHash.On(func(e event.StateHash) {
-		has := ReplicaHash{Store: e.Store, Region: e.Region, Applied: e.Index, Hash: e.Hash, Pairs: e.Pairs}
+		has := ReplicaHash(e)
 		known, _ := v.region(e.Region).hashes.put(e.Index, &indexHash{first: has}, statesMax, v.clock())
 		if known.first.Hash != e.Hash || known.first.Pairs != e.Pairs {
 			v.CheckHashes([]ReplicaHash{known.first, has})
@@ -76,17 +70,17 @@ func (ob *Observer) checkHashMajority(e event.HashAgreed) {
 func (ob *Observer) CheckHashes(hashes []ReplicaHash) {
 	hashes = slices.Clone(hashes)
 	slices.SortStableFunc(hashes, func(a, b ReplicaHash) int {
-		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Applied, b.Applied), cmp.Compare(a.Store, b.Store))
+		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Index, b.Index), cmp.Compare(a.Store, b.Store))
 	})
 	for i := 1; i < len(hashes); i++ {
 		a, b := &hashes[i-1], &hashes[i]
-		if a.Region != b.Region || a.Applied != b.Applied {
+		if a.Region != b.Region || a.Index != b.Index {
 			continue
 		}
 		ob.countCheck(checkHashes)
 		if a.Hash != b.Hash || a.Pairs != b.Pairs {
 			ob.fail(checkHashes,
-				untimedEvent("store %d had %d keys in region %d at applied index %d", a.Store, a.Pairs, a.Region, a.Applied),
+				untimedEvent("store %d had %d keys in region %d at applied index %d", a.Store, a.Pairs, a.Region, a.Index),
 				ob.eventNow("store %d has %d keys and a different hash at that index", b.Store, b.Pairs))
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -124,17 +125,14 @@ func (ps *pollState) availableLeader(g group) (leader event.Peer, ok bool) {
 	if leader, ok = g.leader(); !ok || region.IsJoint(leader.Region) {
 		return leader, false
 	}
-	reachable := 0
-	for _, p := range g.peers {
+	reachable := xslices.Count(g.peers, func(p event.Peer) bool {
 		m := region.FindPeerByID(leader.Region, p.Peer)
 		if m == nil || !region.IsVoter(m) || !p.Initialized || p.Last < leader.Truncated {
-			continue
+			return false
 		}
 		on := ps.Machine(p.Store)
-		if on.Healthy && !on.Blocked && ps.canRoundTrip(leader.Store, p.Store, g.region, event.MessageLog) {
-			reachable++
-		}
-	}
+		return on.Healthy && !on.Blocked && ps.canRoundTrip(leader.Store, p.Store, g.region, event.MessageLog)
+	})
 	return leader, reachable > region.CountVoters(leader.Region)/2
 }
 
@@ -146,14 +144,11 @@ func (ps *pollState) wouldWin(p event.Peer, all []event.Peer, canVote func(event
 	if self == nil || !region.IsVoter(self) || region.IsJoint(p.Region) || !canVote(p, self) {
 		return false
 	}
-	votes := 0
-	for _, q := range all {
+	votes := xslices.Count(all, func(q event.Peer) bool {
 		m := region.FindPeerByID(p.Region, q.Peer)
-		if m != nil && region.IsVoter(m) && canVote(q, m) && ps.canRoundTrip(p.Store, q.Store, p.Region.GetId(), event.MessageVote) &&
-			cmp.Or(cmp.Compare(q.LastTerm, p.LastTerm), cmp.Compare(q.Last, p.Last)) <= 0 {
-			votes++
-		}
-	}
+		return m != nil && region.IsVoter(m) && canVote(q, m) && ps.canRoundTrip(p.Store, q.Store, p.Region.GetId(), event.MessageVote) &&
+			cmp.Or(cmp.Compare(q.LastTerm, p.LastTerm), cmp.Compare(q.Last, p.Last)) <= 0
+	})
 	return votes > region.CountVoters(p.Region)/2
 }
 

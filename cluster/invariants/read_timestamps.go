@@ -8,6 +8,7 @@ import (
 	"ordeal/cluster/apimodel"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 	"ordeal/world"
 )
@@ -20,7 +21,7 @@ const recentReadsMax = 256
 
 // keysRead returns the keys whose values, or whose absence, a read has returned. It omits the keys that
 // a scan has found absent.
-func keysRead(e event.TxnRead) (keys [][]byte) {
+func keysRead(e event.TxnRead) [][]byte {
 	ctx := e.Request.(interface{ GetContext() *kvrpcpb.Context }).GetContext()
 	if ctx.GetIsolationLevel() == kvrpcpb.IsolationLevel_RC || len(ctx.GetCommittedLocks()) > 0 {
 		return nil // the read need not be repeatable, or may have seen a lock's value
@@ -31,13 +32,9 @@ func keysRead(e event.TxnRead) (keys [][]byte) {
 			return mvcc.Keys(e.Request)
 		}
 	case interface{ GetPairs() []*kvrpcpb.KvPair }:
-		for _, pair := range r.GetPairs() {
-			if pair.GetError() == nil {
-				keys = append(keys, pair.GetKey())
-			}
-		}
+		return xslices.Select(r.GetPairs(), func(p *kvrpcpb.KvPair) bool { return p.GetError() == nil }, (*kvrpcpb.KvPair).GetKey)
 	}
-	return keys
+	return nil
 }
 
 func watchReadTimestamps(v *Observer) {

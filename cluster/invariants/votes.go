@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ordeal/internal/event"
+	"ordeal/internal/xslices"
 )
 
 var checkElected = newCheck("leader's votes not durable on a majority",
@@ -51,17 +52,14 @@ func (ob *Observer) checkVotes(e event.Elected) {
 		return
 	}
 	ob.countCheck(checkElected)
-	need, have := r.majority(), 0
-	for _, p := range r.peers {
+	have := xslices.Count(r.peers, func(p storePeer) bool {
 		made, durable := ob.commits(p.store)
 		voted := func(b voteRecord) bool {
 			return b.commit <= durable && (b.term > e.Term || b.term == e.Term && b.vote == own)
 		}
-		if made == 0 || p.state.log.durableIndex == lostDiskLog.durableIndex || slices.ContainsFunc(p.state.votes, voted) {
-			have++
-		}
-	}
-	if have < need {
+		return made == 0 || p.state.log.durableIndex == lostDiskLog.durableIndex || slices.ContainsFunc(p.state.votes, voted)
+	})
+	if have < r.majority() {
 		ob.fail(checkElected,
 			untimedEvent("voters of region %d granted their votes to store %d in term %d", e.Region, e.Store, e.Term),
 			ob.eventNow("the store became leader with only %d of these votes synced, so a crash could allow "+

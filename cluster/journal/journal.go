@@ -68,10 +68,11 @@ func putBounded[K comparable, V any](known map[K]V, key K, value V) {
 // stateLogInterval is the minimum interval between lines for the same state and region.
 const stateLogInterval = world.Time(1e9)
 
-// logState logs that a node reached a coverage state, with the state's description.
+// logState logs that a node reached a coverage state, with the state's description. It ignores a
+// state without a description.
 func (j *Journal) logState(node, name, about string, region, other uint64) {
 	key := stateKey{node, name, region, other}
-	if last, before := j.lastLogged[key]; before && j.now() < last+stateLogInterval {
+	if last, before := j.lastLogged[key]; about == "" || before && j.now() < last+stateLogInterval {
 		return
 	}
 	putBounded(j.lastLogged, key, j.now())

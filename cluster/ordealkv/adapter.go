@@ -48,17 +48,13 @@ type adapter struct {
 	settled atomic.Bool
 }
 
-// pdMemberCount returns the number of PD members for a cluster with the given number of stores.
-func pdMemberCount(stores int) int {
-	if stores < 3 {
-		return 1
-	}
-	return 3
-}
-
 // Helpers implements process.Helpers.
 func (*adapter) Helpers(stores int) (all []process.Helper) {
-	for i := range pdMemberCount(stores) {
+	members := 3
+	if stores < 3 {
+		members = 1
+	}
+	for i := range members {
 		all = append(all, process.Helper{Name: fmt.Sprintf("pd%d", i+1), Role: nemesis.RolePD})
 	}
 	return all

@@ -2,9 +2,9 @@ package ordealkv
 
 import (
 	"context"
-	"errors"
 
 	"ordeal/checker"
+	"ordeal/cluster"
 	"ordeal/harness/process"
 	"ordeal/internal/xslices"
 	"ordeal/system/client"
@@ -24,15 +24,6 @@ func (a *adapter) Dial(context.Context, *process.Node) (process.Client, error) {
 	return rawClient{c}, err
 }
 
-// translateError translates an error of package client. Every error except ErrUnknown means that the
-// operation had no effect.
-func translateError(err error) error {
-	if err == nil || errors.Is(err, client.ErrUnknown) {
-		return err
-	}
-	return workloads.NoEffect(err)
-}
-
 func valueOf(v client.Value) workloads.Value {
 	return workloads.Value{Value: string(v.Value), Found: v.Found}
 }
@@ -41,20 +32,20 @@ type rawClient struct{ c *client.Client }
 
 func (r rawClient) Get(ctx context.Context, key string) (workloads.Value, error) {
 	value, found, err := r.c.Get(ctx, []byte(key))
-	return valueOf(client.Value{Value: value, Found: found}), translateError(err)
+	return valueOf(client.Value{Value: value, Found: found}), cluster.Classify(err)
 }
 
 func (r rawClient) Put(ctx context.Context, key, value string) error {
-	return translateError(r.c.Put(ctx, []byte(key), []byte(value)))
+	return cluster.Classify(r.c.Put(ctx, []byte(key), []byte(value)))
 }
 
 func (r rawClient) Delete(ctx context.Context, key string) error {
-	return translateError(r.c.Delete(ctx, []byte(key)))
+	return cluster.Classify(r.c.Delete(ctx, []byte(key)))
 }
 
 func (r rawClient) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
 	swapped, seen, err := r.c.CompareAndSwap(ctx, []byte(key), client.Value{Value: []byte(old.Value), Found: old.Found}, []byte(value))
-	return workloads.Swap{Swapped: swapped, Seen: new(valueOf(seen))}, translateError(err)
+	return workloads.Swap{Swapped: swapped, Seen: new(valueOf(seen))}, cluster.Classify(err)
 }
 
 func (r rawClient) Close() { _ = r.c.Close() } // only closes connections
@@ -72,7 +63,7 @@ func (t txnClient) Transact(ctx context.Context, keys []string, change func([]wo
 		}
 		return xslices.Map(change(seen), func(w checker.KV) client.Write { return client.Write{Key: []byte(w.Key), Value: []byte(w.Value)} })
 	})
-	return seen, translateError(err)
+	return seen, cluster.Classify(err)
 }
 
 func (t txnClient) Get(ctx context.Context, key string) (workloads.Value, error) {

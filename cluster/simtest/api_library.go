@@ -5,28 +5,16 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/cluster"
 	"ordeal/cluster/apimodel"
 	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
 	"ordeal/system/kvclient"
 )
 
 // This file performs generated raw calls with the methods of package kvclient. In a transactional
 // cluster each call is a transaction, so the raw model applies there too.
 
-// keyValues has the methods that kvclient.Client and kvclient.TxnClient share.
-type keyValues interface {
-	Get(key []byte) ([]byte, bool, *ordealpb.ServedAt, error)
-	Put(key, value []byte) (*ordealpb.ServedAt, error)
-	Delete(key []byte) (*ordealpb.ServedAt, error)
-	CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (bool, []byte, bool, *ordealpb.ServedAt, error)
-	BatchPutPart(pairs []*kvrpcpb.KvPair) (int, error)
-	Scan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []*ordealpb.ServedAt, error)
-	ScanPart(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []byte, bool, error)
-	DeleteRange(start, end []byte) ([]byte, []*ordealpb.ServedAt, error)
-}
-
-func (c *apiClient) keyValues() keyValues {
+func (c *apiClient) keyValues() cluster.KeyValues {
 	if c.Load.Transactions {
 		return c.cl.Txn()
 	}
@@ -55,7 +43,7 @@ func (c *apiClient) callLibrary() bool {
 
 // libraryResponse performs the call, and returns its result as a response. It returns nil if there
 // is no method for the call.
-func (c *apiClient) libraryResponse(kv keyValues) (resp proto.Message, err error) {
+func (c *apiClient) libraryResponse(kv cluster.KeyValues) (resp proto.Message, err error) {
 	raw := !c.Load.Transactions
 	switch r := c.call.(type) {
 	case *kvrpcpb.RawGetRequest:
@@ -114,7 +102,7 @@ func (c *apiClient) libraryBatchGet(keys [][]byte) (_ proto.Message, err error) 
 	return got, err
 }
 
-func (c *apiClient) libraryScan(kv keyValues, r *kvrpcpb.RawScanRequest) (_ proto.Message, err error) {
+func (c *apiClient) libraryScan(kv cluster.KeyValues, r *kvrpcpb.RawScanRequest) (_ proto.Message, err error) {
 	got, limit := &kvrpcpb.RawScanResponse{}, int(r.Limit)
 	switch {
 	case r.Reverse:

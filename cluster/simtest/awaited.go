@@ -54,12 +54,10 @@ var awaitedStates = append(slices.Repeat([]nemesis.TriggerState{{State: "pd-prom
 // checkConditions rejects a handwritten schedule with a condition that can never hold.
 func (r *run) checkConditions() error {
 	for _, e := range r.Schedule {
-		w, ok := e.Fault.(nemesis.When)
-		if !ok {
-			continue
-		}
-		if why := w.Cond.UnsupportedReason(r.cluster); why != "" {
-			return fmt.Errorf("schedule: %v: %s", e, why)
+		if w, ok := e.Fault.(nemesis.When); ok {
+			if why := w.Cond.UnsupportedReason(r.cluster); why != "" {
+				return fmt.Errorf("schedule: %v: %s", e, why)
+			}
 		}
 	}
 	return nil

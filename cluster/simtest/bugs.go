@@ -36,10 +36,7 @@ var bugFiles embed.FS
 func Bugs() (all []Bug) {
 	files, _ := fs.Glob(bugFiles, "bugs/*.txt") // the pattern is valid
 	for _, file := range files {
-		text, err := bugFiles.ReadFile(file)
-		if err != nil {
-			panic(err) // the file is embedded
-		}
+		text, _ := bugFiles.ReadFile(file) // the file is embedded
 		all = append(all, parseBug(strings.TrimSuffix(path.Base(file), ".txt"), string(text)))
 	}
 	return all
@@ -63,13 +60,10 @@ func parseBug(name, text string) Bug {
 	return b
 }
 
-// enableBug enables the planted bug, which must have been compiled in.
+// enableBug enables the planted bug, if any, which must have been compiled in.
 func (r *run) enableBug() error {
-	if r.cfg.Bug == "" {
-		return nil
-	}
 	points := failpoint.BugPoints(r.cfg.Bug, gofail.List())
-	if len(points) == 0 {
+	if r.cfg.Bug != "" && len(points) == 0 {
 		return fmt.Errorf("bug %s is not compiled into this binary", r.cfg.Bug)
 	}
 	for _, point := range points {

@@ -12,6 +12,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/world"
@@ -67,13 +68,8 @@ func misdirectedRequests(r nemesis.Region) (all []misdirected) {
 // contextOf returns the context of a request to r's leader, with offsets added to r's epoch.
 func contextOf(r nemesis.Region, confVer, version int) *kvrpcpb.Context {
 	epoch := &metapb.RegionEpoch{ConfVer: r.ConfVer + uint64(confVer), Version: r.Version + uint64(version)}
-	ctx := &kvrpcpb.Context{RegionId: r.ID, RegionEpoch: epoch, Peer: &metapb.Peer{}}
-	for _, p := range r.Peers {
-		if p.Store == r.Leader {
-			ctx.Peer = &metapb.Peer{Id: p.ID, StoreId: uint64(p.Store)}
-		}
-	}
-	return ctx
+	leader := xslices.Find(r.Peers, func(p nemesis.Peer) bool { return p.Store == r.Leader })
+	return &kvrpcpb.Context{RegionId: r.ID, RegionEpoch: epoch, Peer: &metapb.Peer{Id: leader.ID, StoreId: uint64(leader.Store)}}
 }
 
 // sendMisdirected sends the regions' leaders requests that they must reject. A missing response is not a

@@ -60,13 +60,7 @@ func (r *run) awaitRemovedStores() bool {
 // awaitSizes waits until no region remains to be measured, split or merged. In a run with many
 // regions, the hibernation check covers this instead.
 func (r *run) awaitSizes() bool {
-	pending := func() string {
-		if id, ok := r.cluster.SizeCheckPending(); ok {
-			return fmt.Sprintf("region %d still has a pending size check, split or merge", id)
-		}
-		return ""
-	}
-	return r.cfg.Regions > manyRegions || r.awaitResolved(checkSizes, func() time.Duration { return settleTimeout }, pending)
+	return r.cfg.Regions > manyRegions || r.awaitResolved(checkSizes, func() time.Duration { return settleTimeout }, r.cluster.UnfinishedSizeChecks)
 }
 
 // awaitPDIdle waits until PD's view is correct and PD has stopped scheduling, and reports whether

@@ -101,7 +101,7 @@ func (sys system) Start(*harness.Testbed) (err error) {
 		return harness.Usagef("%w", err)
 	}
 	r.Target = r.cluster
-	r.observer.attach(r.cluster, r.knobs.limits())
+	r.observer.inv.View, r.observer.members.View, r.observer.inv.Limits = r.cluster, r.cluster, r.knobs.limits()
 	return r.delaySnapshots()
 }
 

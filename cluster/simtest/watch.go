@@ -71,11 +71,6 @@ func newObserver(w *sim.World, regions int) *observer {
 	return v
 }
 
-// attach attaches the observer to a cluster that publishes to the observer's event buses.
-func (ob *observer) attach(c *cluster.Sim, l invariants.Limits) {
-	ob.inv.View, ob.members.View, ob.inv.Limits = c, c, l
-}
-
 // subscribe subscribes to the events that the report and the phases need.
 func (ob *observer) subscribe() {
 	ob.pds.RegionHeartbeat.On(func(e event.RegionReported) {
@@ -146,7 +141,7 @@ func (ob *observer) comparePDMembers(c *cluster.Sim) {
 	for _, n := range c.PDs() {
 		if m := c.PDMember(n); m != nil && !c.IsFenced(n) {
 			applied, hash, pairs := m.Data()
-			hashes = append(hashes, invariants.ReplicaHash{Store: n, Region: pd.GroupID, Applied: applied, Hash: hash,
+			hashes = append(hashes, invariants.ReplicaHash{Store: n, Region: pd.GroupID, Index: applied, Hash: hash,
 				Pairs: pairs})
 		}
 	}

@@ -106,7 +106,7 @@ func (h histogram) quantile(share float64) (ms float64) {
 // benchResult holds the latencies and errors that clients observed.
 type benchResult struct {
 	mu       sync.Mutex
-	get, put histogram
+	took     map[string]histogram // by kind of request
 	failures int
 	lastErr  error
 }
@@ -117,7 +117,7 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	if _, _, err := c.Get(ctx, []byte(benchPrefix)); err != nil { // establish the connection
 		return err
 	}
-	all := &benchResult{get: histogram{}, put: histogram{}}
+	all := &benchResult{took: map[string]histogram{"get": {}, "put": {}}}
 	var work sync.WaitGroup
 	began := time.Now()
 	for range o.clients {
@@ -126,14 +126,11 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	work.Wait()
 	lasted := time.Since(began)
 	rate := func(n int) float64 { return float64(n) / lasted.Seconds() }
-	fmt.Fprintf(out, "%.0f requests/s with %d clients in %v\n", rate(all.get.count()+all.put.count()), o.clients, lasted.Round(time.Millisecond))
-	for _, kind := range []struct {
-		name string
-		took histogram
-	}{{"get", all.get}, {"put", all.put}} {
-		if n := kind.took.count(); n > 0 {
-			fmt.Fprintf(out, "  %s %8.0f/s   p50 %.1f ms   p99 %.1f ms   max %.1f ms\n", kind.name, rate(n), kind.took.quantile(0.5), kind.took.quantile(0.99),
-				kind.took.quantile(1))
+	fmt.Fprintf(out, "%.0f requests/s with %d clients in %v\n", rate(all.took["get"].count()+all.took["put"].count()), o.clients, lasted.Round(time.Millisecond))
+	for _, kind := range []string{"get", "put"} {
+		if h := all.took[kind]; len(h) > 0 {
+			fmt.Fprintf(out, "  %s %8.0f/s   p50 %.1f ms   p99 %.1f ms   max %.1f ms\n", kind, rate(h.count()),
+				h.quantile(0.5), h.quantile(0.99), h.quantile(1))
 		}
 	}
 	if all.failures > 0 {
@@ -148,11 +145,11 @@ func runBenchClient(ctx context.Context, c *client.Client, o benchOptions, end t
 	for began := time.Now(); ctx.Err() == nil && began.Before(end); began = time.Now() {
 		key := fmt.Appendf(nil, "%s%08d", benchPrefix, rand.IntN(o.keys))
 		var err error
-		to := m.get
+		to := m.took["get"]
 		if rand.Float64() < o.reads {
 			_, _, err = c.Get(ctx, key)
 		} else {
-			to = m.put
+			to = m.took["put"]
 			err = c.Put(ctx, key, value)
 		}
 		took := time.Since(began)

@@ -28,14 +28,12 @@ var pythonClient string
 //go:embed _client/main.go
 var goClient string
 
-func initCommand() command {
-	return command{
-		name: "init", short: "Write an ordeal.yaml that describes the server in this directory, for ordeal test",
-		flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
-			language := fs.String("client", "", "also write a client program to fill in, in this `language`: python or go")
-			return func(ctx context.Context, _ []string) error { return writeTemplates(ctx, *language) }
-		},
-	}
+var initCommand = command{
+	name: "init", short: "Write an ordeal.yaml that describes the server in this directory, for ordeal test",
+	flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
+		language := fs.String("client", "", "also write a client program to fill in, in this `language`: python or go")
+		return func(ctx context.Context, _ []string) error { return writeTemplates(ctx, *language) }
+	},
 }
 
 // writeTemplates writes ordeal.yaml, and a client program unless language is "". It writes nothing

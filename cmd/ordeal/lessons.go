@@ -55,10 +55,8 @@ var lessons = []lesson{
 // explanationWidth is the column at which explanations are wrapped.
 const explanationWidth = 100
 
-// lessonNames returns the names of all lessons.
-func lessonNames() []string {
-	return xslices.Map(lessons, func(l lesson) string { return l.Name })
-}
+// lessonNames lists the names of all lessons.
+var lessonNames = xslices.Map(lessons, func(l lesson) string { return l.Name })
 
 // faultsStart is a virtual time between cluster startup and the first fault of any lesson. By then
 // the first region is fully replicated.
@@ -74,9 +72,9 @@ func (l *lesson) config() simtest.Config {
 
 // showLesson runs the named lesson and writes the annotated log to w.
 func showLesson(name string, w io.Writer) error {
-	i := slices.IndexFunc(lessons, func(l lesson) bool { return l.Name == name })
+	i := slices.Index(lessonNames, name)
 	if i < 0 {
-		return harness.Usagef("explain: unknown topic %q (valid: %s)", name, strings.Join(lessonNames(), ", "))
+		return harness.Usagef("explain: unknown topic %q (valid: %s)", name, strings.Join(lessonNames, ", "))
 	}
 	l := &lessons[i]
 	lines, err := simtest.RunLogged(l.config())
@@ -117,21 +115,18 @@ func (l *lesson) excerpt(lines []nodelog.Line) []nodelog.Line {
 	return lines[first : last+1]
 }
 
-func explainCommand() command {
-	topics := strings.Join(lessonNames(), "|")
-	return command{
-		name: "explain", args: topics,
-		short: "Walk through a cluster operation in a small simulated run, step by step, with pointers to the source",
-		examples: `  ordeal explain split
+var explainCommand = command{
+	name: "explain", args: strings.Join(lessonNames, "|"),
+	short: "Walk through a cluster operation in a small simulated run, step by step, with pointers to the source",
+	examples: `  ordeal explain split
   ordeal explain merge`,
-		flags: func(*flag.FlagSet) func(context.Context, []string) error {
-			return func(_ context.Context, args []string) error {
-				topic, err := oneArgument("explain", "one of "+strings.Join(lessonNames(), ", "), args)
-				if err != nil {
-					return err
-				}
-				return asFailure(showLesson(topic, os.Stdout))
+	flags: func(*flag.FlagSet) func(context.Context, []string) error {
+		return func(_ context.Context, args []string) error {
+			topic, err := oneArgument("explain", "one of "+strings.Join(lessonNames, ", "), args)
+			if err != nil {
+				return err
 			}
-		},
-	}
+			return asFailure(showLesson(topic, os.Stdout))
+		}
+	},
 }

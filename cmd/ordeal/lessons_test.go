@@ -21,7 +21,7 @@ func TestLessons(t *testing.T) {
 		"replace":  {"operator-started", "change-proposed", "snapshot-applied", "operator-ended"},
 	}
 	require.Len(t, want, len(lessons))
-	for _, name := range lessonNames() {
+	for _, name := range lessonNames {
 		var text strings.Builder
 		require.NoError(t, showLesson(name, &text))
 		rest := text.String()

@@ -11,44 +11,42 @@ import (
 	"ordeal/harness"
 )
 
-func replayCommand() command {
-	return command{
-		name: "replay", args: "DIR", ownSignals: true,
-		short: "Replay a recorded run of any system and compare the traces; the new run is written to DIR/replay",
-		examples: `  ordeal replay out/register-7
+var replayCommand = command{
+	name: "replay", args: "DIR", ownSignals: true,
+	short: "Replay a recorded run of any system and compare the traces; the new run is written to DIR/replay",
+	examples: `  ordeal replay out/register-7
   ordeal replay -shrink=5m out/register-7
 
 You can edit DIR/schedule.txt before a replay, in which case the traces will differ. A real-time run
 that failed is retried up to 5 times to reproduce the failure.`,
-		flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
-			fs.Duration("shrink", 0, "maximum `duration` of the search for a smaller run with the same failure, which is written to DIR/small")
-			fs.Bool("v", false, "print the logs of the nodes")
-			fs.Bool("json", false, "print only the two summaries, as one JSON object")
-			fs.Int("again", 0, "maximum `number` of attempts to reproduce a failure (real-time runs only)")
-			fs.String("bin", "", "`path` of a server binary to use instead of the recorded one (only for runs recorded by ordeal test)")
-			fs.String("trace", "", "write one line per simulation event to this `file` (only for runs recorded by ordeal run)")
-			return func(_ context.Context, args []string) error {
-				dir, err := oneArgument("replay", "a run directory", args)
-				if err != nil {
-					return err
-				}
-				s, err := harness.ReadSummary(dir)
-				if err != nil {
-					return err
-				}
-				args = []string{"-replay=" + dir}
-				fs.Visit(func(f *flag.Flag) { args = append(args, "-"+f.Name+"="+f.Value.String()) })
-				system, isTest := strings.CutPrefix(s.Program, usage.TestPrefix)
-				if err := cmp.Or(harness.RejectFlags(fs, isTest, "to runs recorded by ordeal test", "trace"),
-					harness.RejectFlags(fs, !isTest, "to runs recorded by ordeal run", "bin")); err != nil {
-					return err
-				} else if isTest {
-					return harness.Exit(testMain(append([]string{system}, args...)))
-				} else if s.Program == runner.Program {
-					return harness.Exit(runMain(args))
-				}
-				return harness.Usagef("%s was recorded by another program; replay it with: %s", dir, s.Replay)
+	flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
+		fs.Duration("shrink", 0, "maximum `duration` of the search for a smaller run with the same failure, which is written to DIR/small")
+		fs.Bool("v", false, "print the logs of the nodes")
+		fs.Bool("json", false, "print only the two summaries, as one JSON object")
+		fs.Int("again", 0, "maximum `number` of attempts to reproduce a failure (real-time runs only)")
+		fs.String("bin", "", "`path` of a server binary to use instead of the recorded one (only for runs recorded by ordeal test)")
+		fs.String("trace", "", "write one line per simulation event to this `file` (only for runs recorded by ordeal run)")
+		return func(_ context.Context, args []string) error {
+			dir, err := oneArgument("replay", "a run directory", args)
+			if err != nil {
+				return err
 			}
-		},
-	}
+			s, err := harness.ReadSummary(dir)
+			if err != nil {
+				return err
+			}
+			args = []string{"-replay=" + dir}
+			fs.Visit(func(f *flag.Flag) { args = append(args, "-"+f.Name+"="+f.Value.String()) })
+			system, isTest := strings.CutPrefix(s.Program, usage.TestPrefix)
+			if err := cmp.Or(harness.RejectFlags(fs, isTest, "to runs recorded by ordeal test", "trace"),
+				harness.RejectFlags(fs, !isTest, "to runs recorded by ordeal run", "bin")); err != nil {
+				return err
+			} else if isTest {
+				return harness.Exit(testMain(append([]string{system}, args...)))
+			} else if s.Program == runner.Program {
+				return harness.Exit(runMain(args))
+			}
+			return harness.Usagef("%s was recorded by another program; replay it with: %s", dir, s.Replay)
+		}
+	},
 }

@@ -22,26 +22,24 @@ const (
 	readHeaderTimeout, shutdownGrace = 10 * time.Second, 2 * time.Second
 )
 
-func serveCommand() command {
-	return command{
-		name: "serve", args: "[DIR]",
-		short: "Browse the runs in a directory (default out)",
-		examples: `  ordeal serve
+var serveCommand = command{
+	name: "serve", args: "[DIR]",
+	short: "Browse the runs in a directory (default out)",
+	examples: `  ordeal serve
   ordeal serve -addr=127.0.0.1:0 nightly/out`,
-		flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
-			addr := fs.String("addr", serveAddr, "`address` to listen on; port 0 picks a free port")
-			return func(ctx context.Context, args []string) error {
-				dir := "out"
-				if len(args) > 0 {
-					var err error
-					if dir, err = oneArgument("serve", "a directory containing runs", args); err != nil {
-						return err
-					}
+	flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
+		addr := fs.String("addr", serveAddr, "`address` to listen on; port 0 picks a free port")
+		return func(ctx context.Context, args []string) error {
+			dir := "out"
+			if len(args) > 0 {
+				var err error
+				if dir, err = oneArgument("serve", "a directory containing runs", args); err != nil {
+					return err
 				}
-				return serveRuns(ctx, dir, *addr)
 			}
-		},
-	}
+			return serveRuns(ctx, dir, *addr)
+		}
+	},
 }
 
 func serveRuns(ctx context.Context, dir, addr string) error {

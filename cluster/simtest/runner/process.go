@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -75,7 +76,8 @@ func startProcess(path, counters string) (*process, error) {
 
 func (p *process) read(stdout io.Reader) {
 	defer close(p.reports)
-	lines := newLineScanner(stdout)
+	lines := bufio.NewScanner(stdout)
+	lines.Buffer(nil, lineMax)
 	for lines.Scan() {
 		var r report
 		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {

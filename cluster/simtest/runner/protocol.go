@@ -1,8 +1,6 @@
 package runner
 
 import (
-	"bufio"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,8 +15,7 @@ import (
 )
 
 const (
-	// lineMax bounds the length of a line between driver and worker. It fits a schedule or summary
-	// with ten thousand faults.
+	// lineMax bounds the length of a worker's report. It fits a summary with ten thousand faults.
 	lineMax = 64 << 20
 	// progressEvery is the minimum interval between a worker's progress reports.
 	progressEvery = 100 * time.Millisecond
@@ -75,15 +72,13 @@ func serve(in io.Reader, out io.Writer, run executeFunc, onEOF func()) error {
 	var readErr error
 	go func() {
 		defer close(jobs)
-		lines := newLineScanner(in)
-		for lines.Scan() {
+		for dec := json.NewDecoder(in); readErr == nil; {
 			var j job
-			if readErr = json.Unmarshal(lines.Bytes(), &j); readErr != nil {
-				return
+			if readErr = dec.Decode(&j); readErr == nil {
+				jobs <- j
 			}
-			jobs <- j
 		}
-		if readErr = lines.Err(); readErr == nil {
+		if errors.Is(readErr, io.EOF) {
 			onEOF()
 		}
 	}()
@@ -95,7 +90,7 @@ func serve(in io.Reader, out io.Writer, run executeFunc, onEOF func()) error {
 			return fmt.Errorf("report job %d: %w", j.ID, err)
 		}
 	}
-	return fmt.Errorf("read job: %w", cmp.Or(readErr, io.EOF))
+	return fmt.Errorf("read job: %w", readErr)
 }
 
 // runJob runs one job and returns its last report.
@@ -118,10 +113,4 @@ func runJob(j job, run executeFunc, enc *json.Encoder) report {
 		return report{ID: j.ID, Err: err.Error(), Usage: harness.IsUsage(err)}
 	}
 	return report{ID: j.ID, Summary: summary}
-}
-
-func newLineScanner(r io.Reader) *bufio.Scanner {
-	s := bufio.NewScanner(r)
-	s.Buffer(make([]byte, 0, 64<<10), lineMax)
-	return s
 }

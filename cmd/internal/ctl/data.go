@@ -7,9 +7,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"ordeal/cluster"
 	"ordeal/cluster/daemon"
 	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 )
@@ -31,16 +31,6 @@ func formatBytes(b []byte) string {
 	return fmt.Sprintf("%q", b)
 }
 
-// kvClient is the subset of methods shared by client.Client and client.TxnClient.
-type kvClient interface {
-	Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt, err error)
-	Put(key, value []byte) (*ordealpb.ServedAt, error)
-	Delete(key []byte) (*ordealpb.ServedAt, error)
-	Scan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []*ordealpb.ServedAt, error)
-	CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (
-		swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error)
-}
-
 // isTransactional reports whether the cluster serves the transactional API instead of the raw API.
 func (s *session) isTransactional() (bool, error) {
 	all, err := s.c.Stores()
@@ -58,7 +48,7 @@ func (s *session) regionKey(key string) ([]byte, error) {
 }
 
 // withKVClient adapts run to use the raw or the transactional client, whichever the cluster serves.
-func withKVClient(run func(*session, kvClient, []string) error) func(*session, []string) error {
+func withKVClient(run func(*session, cluster.KeyValues, []string) error) func(*session, []string) error {
 	return func(s *session, args []string) error {
 		txn, err := s.isTransactional()
 		if err != nil {
@@ -71,7 +61,7 @@ func withKVClient(run func(*session, kvClient, []string) error) func(*session, [
 	}
 }
 
-func get(s *session, c kvClient, args []string) error {
+func get(s *session, c cluster.KeyValues, args []string) error {
 	value, found, _, err := c.Get([]byte(args[0]))
 	if err != nil {
 		return err
@@ -82,12 +72,12 @@ func get(s *session, c kvClient, args []string) error {
 	return s.print(pair{[]byte(args[0]), value}, func() { fmt.Fprintln(s.Out, string(value)) })
 }
 
-func put(s *session, c kvClient, args []string) error {
+func put(s *session, c cluster.KeyValues, args []string) error {
 	_, err := c.Put([]byte(args[0]), []byte(args[1]))
 	return s.confirm(err)
 }
 
-func remove(s *session, c kvClient, args []string) error {
+func remove(s *session, c cluster.KeyValues, args []string) error {
 	_, err := c.Delete([]byte(args[0]))
 	return s.confirm(err)
 }
@@ -109,7 +99,7 @@ func keyRange(args []string) (from, to []byte) {
 	return bounds[0], bounds[1]
 }
 
-func scan(s *session, c kvClient, args []string) error {
+func scan(s *session, c cluster.KeyValues, args []string) error {
 	from, to := keyRange(args)
 	found, _, err := c.Scan(from, to, scanMax)
 	if err != nil {
@@ -126,7 +116,7 @@ func scan(s *session, c kvClient, args []string) error {
 	})
 }
 
-func cas(s *session, c kvClient, args []string) error {
+func cas(s *session, c cluster.KeyValues, args []string) error {
 	absent := args[1] == "-"
 	swapped, seen, found, _, err := c.CompareAndSwap([]byte(args[0]), []byte(args[1]), absent, []byte(args[2]))
 	if err != nil || swapped {

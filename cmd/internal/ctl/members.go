@@ -39,15 +39,12 @@ func members(s *session, _ []string) error {
 	if err != nil {
 		return err
 	}
-	learners := map[uint64]bool{}
-	for _, m := range s.c.ChangedPD().GetMembers() {
-		learners[m.GetId()] = m.GetLearner()
-	}
 	views := make([]memberView, len(all))
 	for i, node := range all {
 		id := daemon.PDMemberID(node)
 		at := xslices.Find(s.Topology.PD, func(at daemon.NodeAddrs) bool { return at.ID == id })
-		views[i] = memberView{ID: id, Leader: node == leader, Learner: learners[node], Peers: at.Peers, Clients: at.Clients}
+		member := xslices.Find(s.c.ChangedPD().GetMembers(), func(m *ordealpb.PDMember) bool { return m.GetId() == node })
+		views[i] = memberView{ID: id, Leader: node == leader, Learner: member.GetLearner(), Peers: at.Peers, Clients: at.Clients}
 	}
 	return printTable(s, views, []any{"member", "role", "clients", "nodes"},
 		func(v memberView) []any { return []any{memberName(v.ID), v.role(), v.Clients, v.Peers} })

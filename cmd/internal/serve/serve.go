@@ -70,7 +70,11 @@ func (s *server) serveFile(w http.ResponseWriter, r *http.Request) {
 	}
 	f, err := s.root.Open(name)
 	if err != nil {
-		http.Error(w, "run artifact not found", httpStatus(err))
+		status := http.StatusNotFound // whether the path is inside or outside the directory
+		if errors.Is(err, fs.ErrPermission) {
+			status = http.StatusForbidden
+		}
+		http.Error(w, "run artifact not found", status)
 		return
 	}
 	defer f.Close()
@@ -92,13 +96,4 @@ func (s *server) serveFile(w http.ResponseWriter, r *http.Request) {
 	// The name in the report's heading becomes a link to the index.
 	report = bytes.Replace(report, []byte(`<p class="brand">Ordeal</p>`), []byte(`<p class="brand"><a href="/">Ordeal</a></p>`), 1)
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(report))
-}
-
-// httpStatus returns the HTTP status for an error from opening a path. Except for permission errors it
-// is 404, whether the path is inside or outside the directory.
-func httpStatus(err error) int {
-	if errors.Is(err, fs.ErrPermission) {
-		return http.StatusForbidden
-	}
-	return http.StatusNotFound
 }
