@@ -33,11 +33,10 @@ func (f BatchSplit) apply(p world.Proc, t Target) (Evidence, error) {
 	for i := range min(splitTries, len(regions)) {
 		before := pick(regions, f.Region+uint64(i))
 		keys := capability[BatchSplits](t).SplitKeys(p, before.ID, int(f.Keys))
-		if len(keys) < batchSplitMin {
-			continue
+		if len(keys) >= batchSplitMin {
+			err := capability[BatchSplits](t).BatchSplit(p, keys, f.Right)
+			return splitOutcome(p, t, before, fmt.Sprintf("%d keys", len(keys)), len(regions), err)
 		}
-		err := capability[BatchSplits](t).BatchSplit(p, keys, f.Right)
-		return splitOutcome(p, t, before, fmt.Sprintf("%d keys", len(keys)), len(regions), err)
 	}
 	return Evidence{Skipped: fmt.Sprintf("no region at index %d or later has enough keys for a batch split", f.Region)}, nil
 }

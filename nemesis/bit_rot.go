@@ -62,10 +62,8 @@ func (f BitRot) apply(p world.Proc, t Target) (Evidence, error) {
 	unhealthy := capability[Health](t).Unhealthy()
 	all := regionsOf(t)
 	for _, r := range all {
-		if _, _, ok := colocatedNeighbor(all, r.ID); f.Merged && !ok {
-			continue
-		}
-		if !r.Joint && len(r.voters()) >= corruptionVotersMin && slices.Contains(r.stores(), on) && unhealthy[r.ID] == "" {
+		healthy := !r.Joint && len(r.voters()) >= corruptionVotersMin && unhealthy[r.ID] == ""
+		if _, _, mergeable := colocatedNeighbor(all, r.ID); healthy && slices.Contains(r.stores(), on) && (mergeable || !f.Merged) {
 			regions = append(regions, r.ID)
 		}
 	}
@@ -114,20 +112,15 @@ func forceSnapshotSend(p world.Proc, t Target, on world.NodeID) Evidence {
 	return Evidence{Text: "no other store needs a snapshot of the corrupted data"}
 }
 
-// Timeouts for the consistency checks that make stores detect and repair corruption, and the pause
-// between rounds. A single heal gives up early, because other faults may be active. HealAll waits
-// long enough for regions to elect leaders.
-const (
-	repairTimeout    = time.Second
-	repairAllTimeout = 20 * time.Second
-	repairPause      = 200 * time.Millisecond
-)
+// repairAllTimeout replaces healAllTimeout for the consistency checks that make stores detect and
+// repair corruption.
+const repairAllTimeout = 20 * time.Second
 
 // healBitRot runs consistency checks on stores with undetected corruption and waits briefly for the
 // repair. It also reports lost stores to PD.
 func healBitRot(_ Fault, p world.Proc, t Target) (Evidence, error) {
-	reported, err := decommissionLost(p, t, reportLostTimeout)
-	return repair(p, t, repairTimeout).merge(reported), err
+	reported, err := decommissionLost(p, t, healTimeout)
+	return repair(p, t, healTimeout).merge(reported), err
 }
 
 // unrepairedDamages returns the corruptions that have not been repaired.
@@ -140,7 +133,7 @@ func unrepairedDamages(t Target) []Damage {
 // regions, all of which may be unresponsive during faults, so no new check is started after the
 // timeout.
 func repair(p world.Proc, t Target, within time.Duration) Evidence {
-	for end := p.Now().Add(within); ; p.Sleep(repairPause) {
+	for end := p.Now().Add(within); ; p.Sleep(healPause) {
 		// Hidden corruption cannot be read, and lost stores need no check.
 		left := slices.DeleteFunc(unrepairedDamages(t), func(d Damage) bool {
 			return d.Hidden || d.Lost && len(d.Undetected) == 0

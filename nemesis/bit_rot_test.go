@@ -34,7 +34,7 @@ func TestUndetectedCorruption(t *testing.T) {
 	f.adminErr = errors.New("no leader")
 	records := run(t, f, "+1s for 1s bit-rot store(3) block(7)")
 	require.Equal(t, "s3: block 7; s3 quarantined 0 replicas, and has not detected the corruption of regions [1001]", records[0].Text)
-	require.Equal(t, at(2*time.Second).Add(repairTimeout), records[0].HealedAt)
+	require.Equal(t, at(2*time.Second).Add(healTimeout), records[0].HealedAt)
 	before := f.p.now
 	_, err := HealAll(f.p, f)
 	require.EqualError(t, err, "s3 has not detected the corruption of regions [1001] (block 7)")
@@ -67,7 +67,7 @@ func TestCorruptionOfManyRegions(t *testing.T) {
 	}
 	f.damages = []Damage{d}
 	before := f.p.now
-	repair(f.p, f, repairTimeout)
+	repair(f.p, f, healTimeout)
 	require.Equal(t, []string{"check 1001", "check 1002", "check 1003", "check 1004"}, f.calls)
-	require.Less(t, f.p.now.Sub(before), repairTimeout+f.adminTime+repairPause)
+	require.Less(t, f.p.now.Sub(before), healTimeout+f.adminTime+healPause)
 }

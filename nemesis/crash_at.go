@@ -121,10 +121,8 @@ func (f CrashAt) apply(_ world.Proc, t Target) (Evidence, error) {
 		points, _ := splitByMask(f.Points, failpointsOf(t))
 		return withoutEffect("%s armed on %s", Plural(uint64(len(points)), "failpoint"), where), capability[ServerFailpoints](t).ArmAll(points, n, f.Act)
 	}
-	if err := capability[FailpointControl](t).Arm(f.Point, n, f.Act); err != nil {
-		return Evidence{}, fmt.Errorf("arm %s on node %d: %w", f.Point, n, err)
-	}
-	return Evidence{Text: "failpoint armed on " + where}, nil
+	err := capability[FailpointControl](t).Arm(f.Point, n, f.Act)
+	return withoutEffect("failpoint armed on %s", where).onlyIf(err == nil), wrapf(err, "arm %s on node %d", f.Point, n)
 }
 
 // SplitPoints separates the failpoints at which a node can crash from those at which operations can
@@ -135,7 +133,7 @@ func SplitPoints(all []string) (crashes, errors []string) {
 
 // withPrefix returns the names that start with prefix.
 func withPrefix(names []string, prefix string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !strings.HasPrefix(n, prefix) })
+	return filter(names, func(n string) bool { return strings.HasPrefix(n, prefix) })
 }
 
 // disarm disarms all failpoints, records which were hit, and restarts every store that may

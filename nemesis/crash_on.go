@@ -78,9 +78,9 @@ func endCrashOn(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 func randomCrashOn(d *generator) Fault {
 	f := CrashOn{Event: OnSync + CrashEvent(d.weightedIndex([]float64{4, 1, 2, 1, 4, 3})), Process: d.rng.IntN(2) == 0}
 	if f.Nodes = d.store(); f.Event == OnNewLeader {
-		f.Nodes = Selector{Kind: SelectAll}
-	} else if d.rng.IntN(3) == 0 {
-		f.Nodes = d.leader()
+		f.Nodes = everyStore
+	} else {
+		f.Nodes = d.maybeLeader(3, f.Nodes)
 	}
 	return f
 }

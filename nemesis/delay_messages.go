@@ -85,11 +85,10 @@ func (f DelayMessages) moveReplica(p world.Proc, t Target, r Region, from world.
 func recreateNewReplicas(p world.Proc, t Target, before []Region, on world.NodeID) (err error) {
 	for _, r := range regionsOf(t) {
 		old := slices.ContainsFunc(before, func(o Region) bool { return o.ID == r.ID })
-		if old || !slices.Contains(r.stores(), on) {
-			continue
+		if !old && slices.Contains(r.stores(), on) {
+			err = joinErrors(err, changePeer(p, t, r.ID, on, Drop))
+			awaitRegion(p, t, r.ID, err == nil, func(now Region) bool { return now.ConfVer >= r.ConfVer+2 })
 		}
-		err = joinErrors(err, changePeer(p, t, r.ID, on, Drop))
-		awaitRegion(p, t, r.ID, err == nil, func(now Region) bool { return now.ConfVer >= r.ConfVer+2 })
 	}
 	return err
 }

@@ -134,9 +134,7 @@ func (f DelayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 		links.Delay(n, r.Leader, late)
 	}
 	p.Sleep(delayOnsetGap)
-	for _, n := range followers {
-		links.Delay(r.Leader, n, f.Heard)
-	}
+	forEachPair([]world.NodeID{r.Leader}, followers, func(a, b world.NodeID) { links.Delay(a, b, f.Heard) })
 	if held {
 		holds.Follow()
 	}
@@ -145,19 +143,14 @@ func (f DelayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 // endDelays removes all delays and resumes all clients. The evidence is the number of delayed
 // messages.
 func endDelays(t Target) Evidence {
-	var r Evidence
-	if late := callOptional(t, Latencies.EndDelays); late > 0 {
-		r = withEffect("%s delayed", Plural(late, "message"))
-	}
-	return r.merge(resumeClients(t))
+	late := callOptional(t, Latencies.EndDelays)
+	return withEffect("%s delayed", Plural(late, "message")).onlyIf(late > 0).merge(resumeClients(t))
 }
 
 // resumeClients resumes all clients.
 func resumeClients(t Target) Evidence {
-	if reads := callOptional(t, ClientControl.Release); reads > 0 {
-		return withoutEffect("%s of keys written by other clients", Plural(reads, "read"))
-	}
-	return Evidence{}
+	reads := callOptional(t, ClientControl.Release)
+	return withoutEffect("%s of keys written by other clients", Plural(reads, "read")).onlyIf(reads > 0)
 }
 
 // startDelay returns the time until the last round starts.

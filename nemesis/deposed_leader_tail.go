@@ -53,7 +53,7 @@ func (f DivergentLog) apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	cutAll(t, others, []world.NodeID{old})
 	clients := clientsOf(t)
-	if _, real := As[Pace](t); real {
+	if has[Pace](t) {
 		clients = nil // the harness finds the new leader through the clients' links
 	}
 	_, cutOff := splitByMask(f.Clients, clients)
@@ -125,10 +125,8 @@ func awaitState(p world.Proc, t Target, state string, region uint64, within time
 	seen := false
 	cancel, err := states.Await(Condition{State: state}, region, func(world.Proc, Match) { seen = true })
 	do()
-	if err != nil {
-		return // the target does not report this state
-	}
-	if !waitUntil(p, within, conflictPoll, func() bool { return seen }) {
+	// After an error, the target does not report this state.
+	if err == nil && !waitUntil(p, within, conflictPoll, func() bool { return seen }) {
 		cancel()
 	}
 }

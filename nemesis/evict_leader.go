@@ -11,7 +11,7 @@ var evictions = Family{
 	Name: "evict-leader", About: "all leaders are temporarily evicted from a store", Weight: 1,
 	storesMin: 2, needs: []Capability{needEvictions}, generate: randomEvictLeader,
 	heal: func(_ Fault, p world.Proc, t Target) (Evidence, error) {
-		return allowLeaders(p, t, allowLeadersTimeout)
+		return allowLeaders(p, t, healTimeout)
 	},
 	forms: []form{{text: "evict-leader {Nodes}", prototype: EvictLeader{}, about: "PD moves all leaders off the store and assigns it no new ones"}},
 }
@@ -33,14 +33,6 @@ func (f EvictLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	return withEffect("evicting leaders from s%d, which led %s", store, Plural(led, "region")), nil
 }
 
-// Timeouts for ending evictions, in a single heal and in HealAll, and the pause between attempts.
-// PD may have no leader at first.
-const (
-	allowLeadersTimeout    = time.Second
-	allowLeadersAllTimeout = 10 * time.Second
-	allowLeadersPause      = 200 * time.Millisecond
-)
-
 // allowLeaders ends all evictions. HealAll also calls it, so the target may lack the capability.
 func allowLeaders(p world.Proc, t Target, within time.Duration) (Evidence, error) {
 	evictions, ok := As[Evictions](t)
@@ -49,14 +41,12 @@ func allowLeaders(p world.Proc, t Target, within time.Duration) (Evidence, error
 	}
 	var stores []world.NodeID
 	var err error
-	waitUntil(p, within, allowLeadersPause, func() bool {
+	waitUntil(p, within, healPause, func() bool {
 		stores, err = evictions.AllowLeaders(p)
 		return err == nil
 	})
-	if err != nil || len(stores) == 0 {
-		return Evidence{}, wrapf(err, "stop evicting leaders")
-	}
-	return Evidence{Text: formatNodes(t, stores) + " can host leaders again"}, nil
+	r := withoutEffect("%s can host leaders again", formatNodes(t, stores))
+	return r.onlyIf(err == nil && len(stores) > 0), wrapf(err, "stop evicting leaders")
 }
 
 // randomEvictLeader usually selects a store that leads a region.

@@ -93,29 +93,23 @@ func Generate(rng *rand.Rand, families []Family, duration time.Duration, stores 
 
 // GeneratePlan is like Generate, but also returns the parameters of the schedule.
 func GeneratePlan(rng *rand.Rand, families []Family, duration time.Duration, stores int, opts Options) (plan Plan) {
-	families = slices.DeleteFunc(slices.Clone(families), func(f Family) bool {
-		return f.Unavailable(stores, opts) != ""
-	})
+	enabled := filter(families, func(f Family) bool { return f.Unavailable(stores, opts) == "" })
 	d := newGenerator(rng, duration, stores, opts)
-	if len(families) == 0 || d.end < time.Millisecond {
+	if len(enabled) == 0 || d.end < time.Millisecond {
 		return plan
 	}
-	enabled := families
-	families = slices.DeleteFunc(slices.Clone(enabled), isScenarioOnly)
-	if len(families) == 0 {
-		plan.Schedule = d.addScenarios(enabled, 0)
-		return plan
+	all := slices.DeleteFunc(slices.Clone(enabled), isScenarioOnly)
+	if len(all) == 0 {
+		return Plan{Schedule: d.addScenarios(enabled, 0)}
 	}
-	all := families
 	if d.pace != simTimeScale {
-		plan.Schedule = d.withLeaseFaults(all, append(d.episodes(all), d.blackout(all)...))
-		return plan
+		return Plan{Schedule: d.withLeaseFaults(all, append(d.episodes(all), d.blackout(all)...))}
 	}
 	d.singleFamily = len(all) == 1
 	if opts.Target == nil && len(opts.BusyRegions) == 0 {
 		d.focus = d.randomExtremity()
 	}
-	families = d.swarm(families)
+	families = d.swarm(all)
 	rates, sum := d.rates(families), 0.0
 	for _, r := range rates {
 		sum += r
@@ -338,10 +332,9 @@ func (g *generator) randomExtremity() extremity {
 // region returns a random region ordinal.
 func (g *generator) region() uint64 {
 	switch {
-	case g.focus != noEnd && g.rng.IntN(unfocusedOdds) > 0:
-		if g.focus == firstEnd {
-			return 0
-		}
+	case g.focus == firstEnd && g.rng.IntN(unfocusedOdds) > 0:
+		return 0
+	case g.focus == lastEnd && g.rng.IntN(unfocusedOdds) > 0:
 		return lastOrdinal
 	case len(g.opts.BusyRegions) == 0:
 		return g.ordinal()

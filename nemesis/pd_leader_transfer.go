@@ -124,9 +124,8 @@ type RemovePDMembers struct {
 
 // apply requests the removal. The fault takes effect if a member is removed.
 func (f RemovePDMembers) apply(p world.Proc, t Target) (Evidence, error) {
-	nodes := f.Nodes.resolve(t)
+	nodes := f.Nodes.resolve(t)[:1]
 	all := pdsOf(t)
-	nodes = nodes[:1]
 	if f.Twice && len(all) > 1 {
 		nodes = []world.NodeID{nodes[0], all[(slices.Index(all, nodes[0])+1)%len(all)]}
 	}
@@ -153,10 +152,8 @@ const (
 // pdRemovals generates removals of PD members, mostly while another member is unavailable. others
 // is the number of faults already in the schedule.
 func (g *generator) pdRemovals(enabled []Family, others int) (s Schedule) {
-	if !includes(enabled, pdKills.Name, pdTransfers.Name) {
-		return nil
-	}
-	if g.opts.PDs < 3 || g.opts.Light || g.pace != simTimeScale || g.opts.unsupportedReason(RemovePDMembers{}) != "" {
+	supported := includes(enabled, pdKills.Name, pdTransfers.Name) && g.opts.unsupportedReason(RemovePDMembers{}) == ""
+	if !supported || g.opts.PDs < 3 || g.opts.Light || g.pace != simTimeScale {
 		return nil
 	}
 	g.rng = rand.New(rand.NewPCG(g.rng.Uint64(), pdRemovalStream))

@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"cmp"
 	"fmt"
 
 	"ordeal/world"
@@ -58,17 +59,11 @@ func (f PDOperatorBurst) apply(p world.Proc, t Target) (Evidence, error) {
 	first := ""
 	var last error
 	for i := range f.Orders {
-		o, ok := f.requestAt(t, i)
-		if !ok {
-			skipf("the cluster has no regions or no stores")
-		}
-		sentAt := p.Now()
+		o, sentAt := f.requestAt(t, i), p.Now()
 		what, err := capability[PDOperators](t).Order(p, o)
 		switch {
 		case err == nil && what != "":
-			if begun++; begun == 1 {
-				first = what
-			}
+			begun, first = begun+1, cmp.Or(first, what)
 		case err != nil:
 			last = err
 			if p.Now().Sub(sentAt) >= settleInterval*settlePolls {
@@ -85,11 +80,11 @@ func (f PDOperatorBurst) apply(p world.Proc, t Target) (Evidence, error) {
 	return withEffect("%d of %s started (first: %s)", begun, Plural(f.Orders, "operator"), first), nil
 }
 
-// requestAt returns the i-th request of the burst.
-func (f PDOperatorBurst) requestAt(t Target, i uint64) (o OperatorRequest, ok bool) {
+// requestAt returns the i-th request of the burst. It skips the fault if there can be none.
+func (f PDOperatorBurst) requestAt(t Target, i uint64) OperatorRequest {
 	regions, stores := regionsOf(t), without(storesOf(t), decommissionedStores(t))
 	if len(regions) == 0 || len(stores) == 0 {
-		return o, false
+		skipf("the cluster has no regions or no stores")
 	}
 	n := f.Pick<<8 + i
 	randN := func(below int) int { // SplitMix64, so that the choices depend only on Pick and i
@@ -101,7 +96,7 @@ func (f PDOperatorBurst) requestAt(t Target, i uint64) (o OperatorRequest, ok bo
 	}
 	at := randN(len(regions))
 	r := regions[at]
-	o = OperatorRequest{Kind: OperatorKind(randN(int(operatorKindCount))), Region: r.ID, To: stores[randN(len(stores))]}
+	o := OperatorRequest{Kind: OperatorKind(randN(int(operatorKindCount))), Region: r.ID, To: stores[randN(len(stores))]}
 	switch o.Kind {
 	case OperatorTransferLeader:
 		if len(r.Peers) > 0 {
@@ -117,7 +112,7 @@ func (f PDOperatorBurst) requestAt(t Target, i uint64) (o OperatorRequest, ok bo
 	case OperatorMerge:
 		o.Into = regions[(at+1)%len(regions)].ID
 	}
-	return o, true
+	return o
 }
 
 // generatedBurstMax is the maximum number of requests in a generated burst.

@@ -27,11 +27,8 @@ func (f PDReplay) apply(_ world.Proc, t Target) (Evidence, error) {
 // endTamper stops tampering. HealAll also calls it, so the target may lack the capability.
 func endTamper(t Target) Evidence {
 	done := callOptional(t, PDMessages.EndTamper)
-	if done == (LinkEffects{}) {
-		return Evidence{}
-	}
 	return withEffect("%d messages to PD were replayed, %d delayed and %d duplicated",
-		done.Replayed, done.Reordered, done.Duplicated)
+		done.Replayed, done.Reordered, done.Duplicated).onlyIf(done != LinkEffects{})
 }
 
 // replayMin and replayMax bound the generated message delay.

@@ -50,11 +50,8 @@ func (s Schedule) String() string {
 // formatSeconds formats a duration in seconds, with at least millisecond precision and without rounding.
 func formatSeconds(d time.Duration) string {
 	text := fmt.Sprintf("%d.%09d", d/time.Second, d%time.Second)
-	short := strings.TrimRight(text, "0")
-	if msEnd := len(text) - 6; len(short) < msEnd {
-		short = text[:msEnd]
-	}
-	return short + "s"
+	millis := len(text) - 6
+	return text[:millis] + strings.TrimRight(text[millis:], "0") + "s"
 }
 
 // ParseSchedule parses the output of [Schedule.String], ignoring blank lines and # comments. An
@@ -64,7 +61,7 @@ func ParseSchedule(text string) (Schedule, error) {
 	for i, line := range strings.Split(text, "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		line = strings.TrimRight(line, " \t\r")
-		if strings.TrimLeft(line, " \t") == "" {
+		if line == "" {
 			continue
 		}
 		if len(s) == entriesMax {
@@ -99,13 +96,12 @@ func (s *scanner) entry() (e Entry, err error) {
 		}
 	}
 	var ok bool
-	if e.Fault, ok = s.fault(); !ok {
+	switch e.Fault, ok = s.fault(); {
+	case !ok:
 		return e, s.parseError()
-	}
-	if !hasDuration(e.Fault) && e.For > 0 {
+	case !hasDuration(e.Fault) && e.For > 0:
 		return e, s.errorAt(forAt, "%s is instantaneous and takes no duration", FamilyOf(e.Fault))
-	}
-	if hasDuration(e.Fault) && e.For == 0 {
+	case hasDuration(e.Fault) && e.For == 0:
 		return e, s.errorAt(forAt, "%s needs a duration, such as for 0.800s", FamilyOf(e.Fault))
 	}
 	return e, nil

@@ -110,9 +110,7 @@ func (sel *Selector) read(s *scanner) bool {
 // fault if there is none.
 func (sel Selector) resolveInService(t Target) world.NodeID {
 	nodes := sel.resolve(t)
-	staying := nonEmpty(without(nodes, decommissionedStores(t)),
-		"%s is already being decommissioned", formatNodes(t, nodes))
-	return staying[0]
+	return nonEmpty(without(nodes, decommissionedStores(t)), "%s is already being decommissioned", formatNodes(t, nodes))[0]
 }
 
 // resolve returns the selected stores in ascending order. It skips the fault if there are none.
@@ -138,7 +136,7 @@ func (sel Selector) resolve(t Target) (nodes []world.NodeID) {
 	case SelectStores:
 		nodes, _ = splitByMask(sel.N, stores)
 		return nonEmpty(nodes, "mask %#x selects no store", sel.N)
-	case SelectAll:
+	case SelectAll, SelectRest: // a partition removes its other group from the rest
 		return nonEmpty(stores, "there are no stores")
 	case SelectMatchedStore, SelectItsLeader, SelectOtherLeader:
 		nodes = []world.NodeID{sel.resolveMatch(t)}
@@ -221,13 +219,11 @@ func (sel NodeSelector) needs() []Capability {
 }
 
 func (sel *NodeSelector) read(s *scanner) bool {
-	start := s.pos
 	if *sel = (NodeSelector{}); s.literal("pd") {
 		s.skipSpace()
 		sel.PD = true
 		return sel.Members.read(s)
 	}
-	s.pos = start
 	return sel.Stores.read(s)
 }
 
@@ -270,4 +266,12 @@ func (g *generator) leaderOrStore(odds int) Selector {
 		return g.leader()
 	}
 	return g.store()
+}
+
+// maybeLeader selects a leader with a probability of one in odds, and otherwise returns other.
+func (g *generator) maybeLeader(odds int, other Selector) Selector {
+	if g.rng.IntN(odds) == 0 {
+		return g.leader()
+	}
+	return other
 }

@@ -2,7 +2,6 @@ package nemesis
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -68,5 +67,5 @@ func randomSnapshotCrash(d *generator) Fault {
 
 // snapshotPoints returns the failpoints in the snapshot path.
 func snapshotPoints(all []string) []string {
-	return slices.DeleteFunc(slices.Clone(all), func(p string) bool { return !strings.Contains(p, "Snapshot") })
+	return filter(all, func(p string) bool { return strings.Contains(p, "Snapshot") })
 }

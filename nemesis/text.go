@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,12 +58,23 @@ func (s *scanner) errorAt(at int, format string, args ...any) error {
 	return fmt.Errorf("column %d: %s", at+1, fmt.Sprintf(format, args...))
 }
 
-// skipSpace skips spaces and tabs.
-func (s *scanner) skipSpace() {
-	for s.pos < len(s.text) && (s.text[s.pos] == ' ' || s.text[s.pos] == '\t') {
-		s.pos++
-	}
+// The kinds of text that a scanner takes. Each may be empty.
+var (
+	spacePattern  = regexp.MustCompile(`^[ \t]*`)
+	wordPattern   = regexp.MustCompile(`^\w+(?:-\w+)*`)
+	numberPattern = regexp.MustCompile(`^\w*`)
+	timePattern   = regexp.MustCompile(`^[^ \t:)]*`)
+)
+
+// take consumes and returns the text at the current position that matches pattern.
+func (s *scanner) take(pattern *regexp.Regexp) string {
+	text := pattern.FindString(s.text[s.pos:])
+	s.pos += len(text)
+	return text
 }
+
+// skipSpace skips spaces and tabs.
+func (s *scanner) skipSpace() { s.take(spacePattern) }
 
 // atEnd reports whether only whitespace remains.
 func (s *scanner) atEnd() bool {
@@ -73,7 +85,7 @@ func (s *scanner) atEnd() bool {
 // literal consumes the given word or punctuation, and reports whether it was present.
 func (s *scanner) literal(text string) bool {
 	start := s.pos
-	if !isWordByte(text[0]) {
+	if !wordPattern.MatchString(text) {
 		if strings.HasPrefix(s.text[s.pos:], text) {
 			s.pos += len(text)
 			return true
@@ -88,21 +100,7 @@ func (s *scanner) literal(text string) bool {
 }
 
 // word consumes a run of letters, digits, underscores and inner hyphens, which may be empty.
-func (s *scanner) word() string {
-	start := s.pos
-	for s.pos < len(s.text) {
-		hyphen := s.text[s.pos] == '-' && s.pos > start && s.pos+1 < len(s.text) && isWordByte(s.text[s.pos+1])
-		if !hyphen && !isWordByte(s.text[s.pos]) {
-			break
-		}
-		s.pos++
-	}
-	return s.text[start:s.pos]
-}
-
-func isWordByte(c byte) bool {
-	return c == '_' || '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
-}
+func (s *scanner) word() string { return s.take(wordPattern) }
 
 // oneOf consumes one of words and returns its index, or -1.
 func (s *scanner) oneOf(words []string) int {
@@ -121,14 +119,12 @@ const ordinalRange = "0..4294967295"
 // number parses a number within limits. It expects hexadecimal if limits is hexadecimal.
 func (s *scanner) number(to *uint64, limits string) bool {
 	start, base, want := s.pos, 10, "a number in "+limits
-	for s.pos < len(s.text) && isWordByte(s.text[s.pos]) {
-		s.pos++
-	}
-	if limits == ordinalRange && s.text[start:s.pos] == lastWord {
+	text := s.take(numberPattern)
+	if limits == ordinalRange && text == lastWord {
 		*to = lastOrdinal
 		return true
 	}
-	digits, isMask := strings.CutPrefix(s.text[start:s.pos], "0x")
+	digits, isMask := strings.CutPrefix(text, "0x")
 	if strings.HasPrefix(limits, "0x") {
 		base, want = 16, "a mask of up to 64 nodes such as 0x15"
 	}
@@ -151,10 +147,7 @@ func (s *scanner) time(to *time.Duration, limits string) bool {
 	if limits != "" {
 		want = "a time in " + limits
 	}
-	for s.pos < len(s.text) && !strings.ContainsRune(" \t:)", rune(s.text[s.pos])) {
-		s.pos++
-	}
-	text := s.text[start:s.pos]
+	text := s.take(timePattern)
 	d, err := time.ParseDuration(text)
 	if *to = d; err == nil && d >= 0 && text[0] != '+' && (limits == "" || inRange(uint64(d), limits)) {
 		return true

@@ -143,11 +143,8 @@ func (t matchTarget) Unwrap() Target { return t.Target }
 // Regions implements RegionMap.
 func (t matchTarget) Regions() []Region {
 	regions := regionsOf(t.Target)
-	i := slices.IndexFunc(regions, func(r Region) bool { return r.ID == t.match.Region })
-	if i <= 0 {
-		return regions
-	}
-	return append(slices.Clone(regions[i:]), regions[:i]...)
+	i := max(0, slices.IndexFunc(regions, func(r Region) bool { return r.ID == t.match.Region }))
+	return slices.Concat(regions[i:], regions[:i])
 }
 
 // resolveMatch resolves a selector that refers to the match.

@@ -95,12 +95,12 @@ func TestLostStoresAreReportedToPD(t *testing.T) {
 	f.markLost(3)
 	f.adminErr, f.adminTime = errors.New("no leader"), 300*time.Millisecond
 	before := f.p.now
-	_, err := decommissionLost(f.p, f, reportLostTimeout)
+	_, err := decommissionLost(f.p, f, healTimeout)
 	require.EqualError(t, err, "report lost store s3 to the placement driver: no leader")
-	require.Less(t, f.p.now.Sub(before), reportLostTimeout+2*f.adminTime)
+	require.Less(t, f.p.now.Sub(before), healTimeout+2*f.adminTime)
 	require.Equal(t, []string{"join 4", "leave 3", "leave 3", "leave 3"}, f.calls)
 	f.adminErr = nil
-	r, err := decommissionLost(f.p, f, reportLostTimeout)
+	r, err := decommissionLost(f.p, f, healTimeout)
 	require.NoError(t, err)
 	require.Equal(t, "decommissioning lost store s3 with 3 replicas", r.Text)
 }
