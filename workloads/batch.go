@@ -135,16 +135,17 @@ func (b *batchClient) recreateCompanion(g group) keyState {
 func (b *batchClient) putGroup(g group) {
 	tag := b.value()
 	var pairs []checker.KV
+	var ops []*checker.Op
 	for i, k := range g.all() {
 		pairs = append(pairs, checker.KV{Key: k, Value: fmt.Sprintf("%s.%d", tag, i)})
+		ops = append(ops, b.begin(checker.Op{Kind: checker.Put, Key: k, Value: pairs[i].Value}))
 	}
-	ops := b.beginAll(g.all(), func(i int) checker.Op { return checker.Op{Kind: checker.Put, Value: pairs[i].Value} })
 	b.endAll(ops, write(b.Ctx, func(ctx context.Context, kv Batches) error { return kv.BatchPut(ctx, pairs) }))
 }
 
 // deleteGroup deletes the range that contains exactly the group's keys and its companion.
 func (b *batchClient) deleteGroup(g group) {
-	ops := b.beginAll(g.all(), func(int) checker.Op { return checker.Op{Kind: checker.Delete} })
+	ops := b.beginAll(g.all(), checker.Op{Kind: checker.Delete})
 	w := b.Keys.atomicityOf(g)
 	w.deleting++
 	_, err := b.deleteRange(g.prefix, g.endOfAll())
@@ -153,7 +154,7 @@ func (b *batchClient) deleteGroup(g group) {
 }
 
 func (b *batchClient) getGroup(g group) {
-	ops := b.beginAll(g.keys(), func(int) checker.Op { return checker.Op{Kind: checker.Get} })
+	ops := b.beginAll(g.keys(), checker.Op{Kind: checker.Get})
 	values, err := request(b.Ctx, reading, func(ctx context.Context, kv Batches) ([]Value, error) {
 		return kv.BatchGet(ctx, g.keys())
 	})

@@ -69,12 +69,6 @@ func counters(c *Ctx) {
 	})
 }
 
-type objectClient struct {
-	hotSet
-	kind  checker.OpKind
-	apply func(old, element string) string
-}
-
 // newObjectSet returns hot keys that hold objects, which are retired sooner than registers.
 func (c *Ctx) newObjectSet(dir string) hotSet {
 	h := c.newHotSet(dir)
@@ -82,48 +76,41 @@ func (c *Ctx) newObjectSet(dir string) hotSet {
 	return h
 }
 
-// runObjectClient runs a client on a few hot objects under dir.
-func (c *Ctx) runObjectClient(dir string, kind checker.OpKind, changed func(old, element string) string) {
-	o := &objectClient{hotSet: c.newObjectSet(dir), kind: kind, apply: changed}
-	c.loop(o.step)
-}
-
-func (o *objectClient) step() {
-	key, _ := o.use(o.Rand.IntN(len(o.slots)))
-	d := o.roll()
-	switch {
-	case d.selects(objectRetiredPct) && len(o.Keys.retired) > 0:
-		o.getRetired()
-	case d.selects(objectWritePct) && !o.isReadOnly():
-		o.update(key)
-	default:
-		o.get(key)
-	}
-}
-
-// update applies one update to an object, retrying on contention.
-func (o *objectClient) update(key string) {
-	element := o.newValue(0, 0)
-	if o.kind == checker.Increment {
-		element = "1"
-	}
-	op := o.begin(checker.Op{Kind: o.kind, Key: key, Value: element})
-	o.end(op, o.swapUntilApplied(key, element))
+// runObjectClient runs a client on a few hot objects under dir. Its updates have the given kind, and
+// apply returns the value of an object after an update.
+func (c *Ctx) runObjectClient(dir string, kind checker.OpKind, apply func(old, element string) string) {
+	h := c.newObjectSet(dir)
+	c.loop(func() {
+		key, _ := h.use(c.Rand.IntN(len(h.slots)))
+		switch d := c.roll(); {
+		case d.selects(objectRetiredPct) && len(c.Keys.retired) > 0:
+			c.getRetired()
+		case d.selects(objectWritePct) && !c.isReadOnly():
+			element := c.newValue(0, 0)
+			if kind == checker.Increment {
+				element = "1"
+			}
+			op := c.begin(checker.Op{Kind: kind, Key: key, Value: element})
+			c.end(op, c.swapUntilApplied(key, element, apply))
+		default:
+			c.get(key)
+		}
+	})
 }
 
 // swapUntilApplied reads an object and swaps it for its updated value, until a swap succeeds.
-func (o *objectClient) swapUntilApplied(key, element string) error {
-	old, err := o.requestGet(key)
+func (c *Ctx) swapUntilApplied(key, element string, apply func(old, element string) string) error {
+	old, err := c.requestGet(key)
 	for swaps := 0; err == nil; swaps++ {
 		if swaps == objectSwapsMax {
 			return errContended
 		}
-		if swap, swapErr := o.requestSwap(key, old, o.apply(old.Value, element)); swapErr != nil || swap.Swapped {
+		if swap, swapErr := c.requestSwap(key, old, apply(old.Value, element)); swapErr != nil || swap.Swapped {
 			return swapErr
 		} else if swap.Seen != nil {
 			old = *swap.Seen
 		} else {
-			old, err = o.requestGet(key)
+			old, err = c.requestGet(key)
 		}
 	}
 	return NoEffect(err) // a read has failed

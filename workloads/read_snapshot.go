@@ -11,19 +11,6 @@ import (
 // same log index. The exception is a scan, which may continue later in the same region if its
 // response became too large.
 
-// differentSnapshots returns two parts of a response that come from the same region and range but have different
-// log indexes.
-func differentSnapshots(at []LogPosition) (first, second LogPosition, found bool) {
-	for i, p := range at {
-		for _, q := range at[:i] {
-			if p.sameRange(q) && p.Index != q.Index {
-				return q, p, true
-			}
-		}
-	}
-	return first, second, false
-}
-
 // sameRange reports whether two positions belong to the same region with the same range.
 func (p LogPosition) sameRange(q LogPosition) bool {
 	return p.Region != 0 && p.Region == q.Region && p.Epoch.Version == q.Epoch.Version
@@ -42,11 +29,15 @@ func (c *Ctx) checkSnapshot(what string, err error) {
 		return
 	}
 	c.Keys.partialReads++
-	if p, q, found := differentSnapshots(at); found && !c.Keys.reportedReadSkew {
-		c.Keys.reportedReadSkew = true
-		c.Fail(AtomicRegionReads,
-			"%s by client %d at %s observed two states of one region: region %d, version %d, was read at index %d and "+
-				"at %d", what, c.ID, c.Proc.Now(), p.Region, p.Epoch.Version, p.Index, q.Index)
+	for i, q := range at {
+		for _, p := range at[:i] {
+			if p.sameRange(q) && p.Index != q.Index && !c.Keys.reportedReadSkew {
+				c.Keys.reportedReadSkew = true
+				c.Fail(AtomicRegionReads,
+					"%s by client %d at %s observed two states of one region: region %d, version %d, was read at index %d and "+
+						"at %d", what, c.ID, c.Proc.Now(), p.Region, p.Epoch.Version, p.Index, q.Index)
+			}
+		}
 	}
 }
 

@@ -72,28 +72,24 @@ func (c *Ctx) endIn(after keyState, op *checker.Op, err error) keyState {
 // endAs records the outcome of an operation: ok, failed or, for writes only, indeterminate. It
 // reports whether the operation succeeded.
 func (c *Ctx) endAs(op *checker.Op, err error) bool {
-	outcome := checker.Ok
 	switch {
 	case err == nil:
-	case (op.Kind.Writes() || op.Kind == checker.Compact) && !errors.Is(err, ErrNoEffect):
-		outcome, op.Err = checker.Unknown, err.Error()
-	default:
-		outcome, op.Err = checker.Failed, err.Error()
-	}
-	c.Rec.End(op, outcome, c.Proc.Now())
-	if outcome == checker.Ok {
+		c.Rec.End(op, checker.Ok, c.Proc.Now())
 		c.Hold.recordWrite(c.ID, op)
+		return true
+	case (op.Kind.Writes() || op.Kind == checker.Compact) && !errors.Is(err, ErrNoEffect):
+		c.Rec.End(op, checker.Unknown, c.Proc.Now())
+	default:
+		c.Rec.End(op, checker.Failed, c.Proc.Now())
 	}
-	return outcome == checker.Ok
+	op.Err = err.Error()
+	return false
 }
 
 // beginAll and endAll record one multi-key call as a separate operation on each key.
-func (c *Ctx) beginAll(keys []string, op func(i int) checker.Op) []*checker.Op {
-	var ops []*checker.Op
-	for i, k := range keys {
-		o := op(i)
-		o.Key = k
-		ops = append(ops, c.begin(o))
+func (c *Ctx) beginAll(keys []string, op checker.Op) (ops []*checker.Op) {
+	for _, op.Key = range keys {
+		ops = append(ops, c.begin(op))
 	}
 	return ops
 }

@@ -208,7 +208,7 @@ func (s *scanClient) mutateBoundaryKeys(w *window) {
 		s.put(keys[s.Rand.IntN(len(keys))], s.value())
 		return
 	}
-	ops := s.beginAll(keys, func(int) checker.Op { return checker.Op{Kind: checker.Delete} })
+	ops := s.beginAll(keys, checker.Op{Kind: checker.Delete})
 	done, err := s.deleteRange(keys[0], keys[len(keys)-1]+"\x00")
 	for _, op := range ops {
 		if err != nil && !errors.Is(err, ErrNoEffect) && op.Key < done {

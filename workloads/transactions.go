@@ -50,10 +50,8 @@ func (a *accountClient) step() {
 // keys[:appends].
 func (c *Ctx) transact(keys []string, appends int) {
 	element, number := c.newValue(0, 0), c.Rec.Len()+1
-	ops := c.beginAll(keys, func(int) checker.Op { return checker.Op{Kind: checker.Get, Txn: number} })
-	ops = append(ops, c.beginAll(keys[:appends], func(int) checker.Op {
-		return checker.Op{Kind: checker.Append, Value: element, Txn: number}
-	})...)
+	ops := c.beginAll(keys, checker.Op{Kind: checker.Get, Txn: number})
+	ops = append(ops, c.beginAll(keys[:appends], checker.Op{Kind: checker.Append, Value: element, Txn: number})...)
 	var change func([]Value) []checker.KV
 	if appends > 0 {
 		change = func(old []Value) (writes []checker.KV) {
