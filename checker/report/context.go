@@ -67,7 +67,7 @@ func violationContext(d *Data, v *checker.Violation) []string {
 	}
 	var all []string
 	add := func(what []string, more string) {
-		all = append(all, what[:min(len(what), contextEventsMax)]...)
+		all = append(all, head(what, contextEventsMax)...)
 		if n := len(what) - contextEventsMax; n > 0 {
 			all = append(all, fmt.Sprintf(more, n))
 		}
@@ -88,13 +88,8 @@ var regionPattern, storePattern = regexp.MustCompile(`\bregion (\d+)`), regexp.M
 // regionsOf returns the regions that a violation's message names or that served its operations. It
 // may repeat a region.
 func regionsOf(v *checker.Violation) []uint64 {
-	all := regionsInText(v.Message)
-	for i := range v.Ops {
-		if id := v.Ops[i].Region; id != 0 {
-			all = append(all, id)
-		}
-	}
-	return all
+	served := xslices.Select(v.Ops, func(o checker.Op) bool { return o.Region != 0 }, func(o checker.Op) uint64 { return o.Region })
+	return append(regionsInText(v.Message), served...)
 }
 
 // regionsInText returns the IDs of the regions that text names.
@@ -108,17 +103,13 @@ func regionsInText(text string) (all []uint64) {
 }
 
 func faultsAround(d *Data, from, to world.Time) []string {
-	var all []string
-	for _, f := range d.Faults {
-		if f.During(from, to) {
-			s := fmt.Sprintf("Fault %s, %s to %s", f.Fault, checker.Clock(f.From()), checker.Clock(f.To()))
-			if f.Evidence != "" {
-				s += ": " + f.Evidence
-			}
-			all = append(all, clip(s+"."))
+	return xslices.Select(d.Faults, func(f world.FaultRecord) bool { return f.During(from, to) }, func(f world.FaultRecord) string {
+		s := fmt.Sprintf("Fault %s, %s to %s", f.Fault, checker.Clock(f.From()), checker.Clock(f.To()))
+		if f.Evidence != "" {
+			s += ": " + f.Evidence
 		}
-	}
-	return all
+		return clip(s + ".")
+	})
 }
 
 func leadersAround(d *Data, regions []uint64, from, to world.Time) []string {

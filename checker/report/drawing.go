@@ -104,14 +104,8 @@ func widthClass(width int) string {
 }
 
 // clientsOf returns the clients of ops, in order of their first operation.
-func clientsOf(ops []checker.Op) (clients []int) {
-	seen := map[int]bool{}
-	for i := range ops {
-		if c := ops[i].Client; !seen[c] {
-			clients, seen[c] = append(clients, c), true
-		}
-	}
-	return clients
+func clientsOf(ops []checker.Op) []int {
+	return distinct(ops, func(o *checker.Op) int { return o.Client })
 }
 
 // lanesOf assigns each operation a row. A client's operations share a row unless they overlap, as

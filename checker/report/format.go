@@ -17,6 +17,20 @@ func formatBoundary(key []byte, none string) string {
 
 func storeName(n world.NodeID) string { return "s" + strconv.FormatUint(uint64(n), 10) }
 
+// head returns the first n items, or all of them if there are fewer.
+func head[T any](items []T, n int) []T { return items[:min(len(items), n)] }
+
+// distinct returns the different keys of items, in order of first occurrence.
+func distinct[T any, K comparable](items []T, key func(*T) K) (keys []K) {
+	seen := map[K]bool{}
+	for i := range items {
+		if k := key(&items[i]); !seen[k] {
+			keys, seen[k] = append(keys, k), true
+		}
+	}
+	return keys
+}
+
 // clip truncates s to textMax bytes at a rune boundary.
 func clip(s string) string { return clipTo(s, textMax) }
 
@@ -28,8 +42,8 @@ func clipTo(s string, limit int) string {
 }
 
 // formatCount formats n with thousands separators.
-func formatCount(n int) string {
-	s := strconv.Itoa(n)
+func formatCount[N int | uint64](n N) string {
+	s := strconv.FormatInt(int64(n), 10)
 	for i := len(s) - 3; i > 0; i -= 3 {
 		s = s[:i] + "\u202f" + s[i:]
 	}

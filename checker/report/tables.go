@@ -63,7 +63,7 @@ func operatorRows(all []Operator) []operatorRow {
 	}
 	kinds := slices.Sorted(maps.Keys(byKind))
 	slices.SortStableFunc(kinds, func(a, b string) int { return len(byKind[b]) - len(byKind[a]) })
-	return xslices.Map(kinds[:min(len(kinds), operatorRowsMax)], func(k string) operatorRow { return newOperatorRow(k, byKind[k]) })
+	return xslices.Map(head(kinds, operatorRowsMax), func(k string) operatorRow { return newOperatorRow(k, byKind[k]) })
 }
 
 func newOperatorRow(kind string, all []*Operator) operatorRow {

@@ -35,20 +35,19 @@ const (
 	stackMax = 32 << 10
 )
 
-// view is the input of the template. All its contents are already selected, formatted and
-// truncated.
+// view is the input of the template. Its lists are truncated, and hide those of the same name in
+// Data. A field whose name starts with More is the number of omitted entries, if it is positive.
 type view struct {
-	CSS     template.CSS
-	Library template.JS
-	JS      template.JS
+	*Data
+	CSS         template.CSS
+	Library, JS template.JS
 
-	Title, Class, Verdict, Headline, Lead string
+	Class, Headline, Lead string
 	// Chain is the causal chain of a failure, and DetectedBy names the check that found it.
 	Chain      []link
 	DetectedBy string
 	Reasons    []string
 	Replay     string
-	Failed     bool
 	Chips      []pair
 	Violations []violation
 	// Further holds the violations after the first.
@@ -61,26 +60,21 @@ type view struct {
 	Clients         []int
 	Regions         []uint64
 	HasOps          bool
-	// HasLogs reports that the page has log lines. LogsKept is a note on the omitted lines, if any.
-	HasLogs  bool
+	// LogsKept is a note on the omitted log lines, if any.
 	LogsKept string
 
 	Kinds      []kindRow
 	Moves      []operatorRow
-	MovesLost  int
 	Faults     []faultRow
 	MoreFaults int
-	Ends       []regionRow
+	Ends       []Region
 	MoreEnds   int
 	Run        []pair
 	// Checks lists the checked properties. Idle is the number of them that were never exercised.
 	Checks []checkRow
 	Idle   int
-	// Order is a sample linearization. MoreOrder counts the operations omitted from it.
-	Order     []opRow
-	MoreOrder int
-	// Recorded reports that the history was imported.
-	Recorded bool
+	// Order is a sample linearization.
+	Order []opRow
 }
 
 type pair struct{ Name, Text string }
@@ -108,15 +102,16 @@ type violation struct {
 	Lost string
 }
 
-// opRow is an operation of a counterexample. ServedAt identifies the replica and log position that
-// served it.
+// opRow is an operation of a counterexample. Class is its CSS class.
 type opRow struct {
-	Who, Call, Answer, From, To, ServedAt, Note, Class string
+	*checker.Op
+	Note, Class string
 }
 
+// faultRow is a fault and the index of the color of its kind.
 type faultRow struct {
-	Name, From, To, Evidence, Class string
-	TookEffect                      bool
+	world.FaultRecord
+	Color int
 }
 
 // operatorRow summarizes PD's operators of one kind.
@@ -124,38 +119,26 @@ type operatorRow struct {
 	Kind, Total, Finished, Other, Median, Example string
 }
 
-// checkRow is a property and the number of times it was checked, or "" if it never was.
+// checkRow is a property, the number of times it was checked, and whether it was violated.
 type checkRow struct {
-	Promise, Name, Times string
-	Broken               bool
-}
-
-type regionRow struct {
-	ID, Range, Epoch, Peers, Leader, Term string
+	checker.CheckCount
+	Broken bool
 }
 
 func newView(d *Data, size pageLimits) (*view, error) {
-	v := &view{CSS: template.CSS(styles), Library: template.JS(library), JS: template.JS(scripts), Verdict: string(d.Verdict),
-		Class: strings.ToLower(string(d.Verdict)), Headline: headline(d)}
-	v.Title = fmt.Sprintf("%s · %s · seed %d · Ordeal", d.Verdict, d.Workload, d.Seed)
-	if d.Source != "" {
-		v.Recorded = true
-		v.Title = fmt.Sprintf("%s · %s · %s · Ordeal", d.Verdict, d.Workload, clip(d.Source))
-	}
-	v.Order, v.MoreOrder = opRows(&checker.Violation{Ops: d.Order}), d.OrderLost
+	v := &view{Data: d, CSS: template.CSS(styles), Library: template.JS(library), JS: template.JS(scripts),
+		Class: strings.ToLower(string(d.Verdict)), Headline: headline(d), Replay: strings.TrimSpace(d.Replay),
+		Order: opRows(&checker.Violation{Ops: d.Order}), Kinds: kindRows(d.ops()), Moves: operatorRows(d.Operators)}
+	v.Ends, v.MoreEnds = head(d.Regions, regionRowsMax), len(d.Regions)-regionRowsMax
 	v.addFailure(d)
-	for _, full := range d.Reasons[:min(len(d.Reasons), reasonsMax)] {
+	for _, full := range head(d.Reasons, reasonsMax) {
 		if r := clip(full); r != v.Lead && r != v.Headline && !isRedundantReason(d, full) {
 			v.Reasons = append(v.Reasons, r)
 		}
 	}
 	v.addChecks(d)
 	v.addViolations(d, size)
-	v.Kinds = kindRows(d.ops())
-	v.Moves = operatorRows(d.Operators)
-	v.MovesLost = d.OperatorsLost
-	v.addFaults(d)
-	v.addRegions(d)
+	v.Faults, v.MoreFaults = faultRows(head(d.Faults, faultRowsMax)), len(d.Faults)-faultRowsMax
 	v.addRunSummary(d)
 	return v, v.addTimeline(d, size)
 }
@@ -163,7 +146,6 @@ func newView(d *Data, size pageLimits) (*view, error) {
 // addFailure fills in the top of the page: the causal chain of the first violation, and the check that
 // detected it.
 func (v *view) addFailure(d *Data) {
-	v.Replay, v.Failed = strings.TrimSpace(d.Replay), d.Verdict == checker.FAIL
 	if len(d.Violations) == 0 {
 		return
 	}
@@ -222,7 +204,7 @@ func (v *view) addTimeline(d *Data, size pageLimits) (err error) {
 		return nil
 	}
 	p := newTimeline(d, size)
-	v.HasOps, v.Clients, v.Regions = all > 0, p.Ops.Clients, p.regions[:min(len(p.regions), regionChoicesMax)]
+	v.HasOps, v.Clients, v.Regions = all > 0, p.Ops.Clients, head(p.regions, regionChoicesMax)
 	if logged := len(p.Logs.At); logged < len(d.Logs) {
 		v.LogsKept = fmt.Sprintf("Showing %s of %s lines (those nearest to the violations, or the most recent if there are none).",
 			formatCount(logged), formatCount(len(d.Logs)))
@@ -231,7 +213,6 @@ func (v *view) addTimeline(d *Data, size pageLimits) (err error) {
 		v.Drawn = fmt.Sprintf("%s of %s operations are shown: all unsuccessful ones, those in counterexamples, "+
 			"those near the first violation, and a sample of the others.", formatCount(drawn), formatCount(all))
 	}
-	v.HasLogs = len(d.Logs) > 0
 	v.Timeline, err = p.pack()
 	return err
 }
@@ -241,12 +222,8 @@ func (v *view) addTimeline(d *Data, size pageLimits) (err error) {
 func (v *view) addChecks(d *Data) {
 	var broken, idle, held []checkRow
 	for _, l := range d.Checked {
-		row := checkRow{Promise: l.Text, Name: l.Title,
-			Broken: slices.ContainsFunc(d.Violations, func(v checker.Violation) bool { return v.Check == l.Title })}
-		if l.Times > 0 {
-			row.Times = formatCount(int(l.Times))
-		}
-		switch {
+		violates := func(v checker.Violation) bool { return v.Check == l.Title }
+		switch row := (checkRow{l, slices.ContainsFunc(d.Violations, violates)}); {
 		case row.Broken:
 			broken = append(broken, row)
 		case l.Times == 0:
@@ -262,7 +239,7 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 	v := violation{Check: cmp.Or(from.Anomaly, from.Check), Message: clip(from.Message), Drawing: newDrawing(from), Rows: opRows(from), Promise: from.Guarantee}
 	v.More, v.Stack = len(from.Ops)-len(v.Rows), clipTo(from.Stack, stackMax)
 	v.Noted = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.Note != "" })
-	v.Traced = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.ServedAt != "" })
+	v.Traced = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.Region != 0 })
 	v.Around = violationContext(d, from)
 	v.Logs = logsAround(d, from)
 	switch {
@@ -280,19 +257,9 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 
 func opRows(v *checker.Violation) []opRow {
 	var rows []opRow
-	for i := range v.Ops[:min(len(v.Ops), opsMax)] {
+	for i := range head(v.Ops, opsMax) {
 		o := &v.Ops[i]
-		row := opRow{Who: o.ClientName(), Call: clip(o.Call()), Answer: clip(o.Response()), From: checker.Clock(o.Invoke),
-			To: checker.Clock(o.Return), Class: string(o.Outcome)}
-		if o.Return == checker.Never {
-			row.To = "open"
-		}
-		if o.Region != 0 {
-			row.ServedAt = fmt.Sprintf("region %d, term %d, index %d", o.Region, o.Term, o.ApplyIndex)
-			if o.Store != 0 {
-				row.ServedAt = fmt.Sprintf("store %d: %s", o.Store, row.ServedAt)
-			}
-		}
+		row := opRow{Op: o, Class: string(o.Outcome)}
 		if i < len(v.Notes) {
 			row.Note = clip(v.Notes[i])
 		}
@@ -304,30 +271,11 @@ func opRows(v *checker.Violation) []opRow {
 	return rows
 }
 
-func (v *view) addFaults(d *Data) {
-	var kinds []string
-	for _, f := range d.Faults[:min(len(d.Faults), faultRowsMax)] {
-		kind := kindOf(f.Fault)
-		if !slices.Contains(kinds, kind) {
-			kinds = append(kinds, kind)
-		}
-		v.Faults = append(v.Faults, faultRow{Name: clip(f.Fault), From: checker.Clock(f.From()), To: checker.Clock(f.To()),
-			Evidence: clip(f.Evidence), TookEffect: f.TookEffect, Class: fmt.Sprintf("c%d", slices.Index(kinds, kind)%paletteSize)})
-	}
-	v.MoreFaults = len(d.Faults) - len(v.Faults)
-}
-
-func (v *view) addRegions(d *Data) {
-	for _, r := range d.Regions[:min(len(d.Regions), regionRowsMax)] {
-		row := regionRow{ID: strconv.FormatUint(r.ID, 10), Range: keyRange(r.Start, r.End),
-			Epoch: fmt.Sprintf("%d / %d", r.ConfVer, r.Version), Leader: "none", Term: strconv.FormatUint(r.Term, 10)}
-		row.Peers = strings.Join(xslices.Map(r.Peers, storeName), ", ")
-		if r.Leader != 0 {
-			row.Leader = storeName(r.Leader)
-		}
-		v.Ends = append(v.Ends, row)
-	}
-	v.MoreEnds = len(d.Regions) - len(v.Ends)
+func faultRows(faults []world.FaultRecord) []faultRow {
+	kinds := distinct(faults, func(f *world.FaultRecord) string { return kindOf(f.Fault) })
+	return xslices.Map(faults, func(f world.FaultRecord) faultRow {
+		return faultRow{f, slices.Index(kinds, kindOf(f.Fault)) % paletteSize}
+	})
 }
 
 func (v *view) addRunSummary(d *Data) {
@@ -354,20 +302,16 @@ func (v *view) addRunSummary(d *Data) {
 	v.Chips = slices.Concat(v.Run, []pair{{clock, fmt.Sprintf("%.1f s", d.Virtual.Seconds())}}, counts,
 		[]pair{{"faults that took effect", effective}})
 	v.Run = append(v.Run, pair{"flags", clip(d.Flags)}, pair{clock, fmt.Sprintf("%.3f s", d.Virtual.Seconds())})
-	if len(d.Settings) > 0 {
-		v.Run = append(v.Run, pair{"settings", clip(strings.Join(d.Settings, " "))})
+	add := func(known bool, name, text string) {
+		if known {
+			v.Run = append(v.Run, pair{name, clip(text)})
+		}
 	}
-	if d.Events > 0 {
-		v.Run = append(v.Run, pair{"trace hash", d.TraceHash}, pair{"events", formatCount(int(d.Events))})
-	}
-	if d.Wall > 0 && d.Events > 0 {
-		v.Run = append(v.Run, pair{"wall time", fmt.Sprintf("%.3f s (%.0f times faster than real time)",
-			d.Wall.Seconds(), d.Virtual.Seconds()/d.Wall.Seconds())})
-	}
-	if d.Explained != "" {
-		v.Run = append(v.Run, pair{"explained by faults", clip(d.Explained)})
-	}
-	if len(d.Hibernating) > 0 {
-		v.Run = append(v.Run, pair{"hibernating", clip(strings.Join(d.Hibernating, ", "))})
-	}
+	add(len(d.Settings) > 0, "settings", strings.Join(d.Settings, " "))
+	add(d.Events > 0, "trace hash", d.TraceHash)
+	add(d.Events > 0, "events", formatCount(d.Events))
+	add(d.Wall > 0 && d.Events > 0, "wall time",
+		fmt.Sprintf("%.3f s (%.0f times faster than real time)", d.Wall.Seconds(), d.Virtual.Seconds()/d.Wall.Seconds()))
+	add(d.Explained != "", "explained by faults", d.Explained)
+	add(len(d.Hibernating) > 0, "hibernating", strings.Join(d.Hibernating, ", "))
 }
