@@ -91,11 +91,11 @@ func analyze(p *packed, writesOnly bool) *analysis {
 				j.splitIntoVersions(int32(k))
 			}
 		}
-		j.collectUses(j.listUses)
+		j.collectUses(j.listRead)
 	} else {
 		j.markOverwritten()
 		j.markCommitted(j.traceRegisterRead)
-		j.collectUses(j.registerUses)
+		j.collectUses(j.registerRead)
 	}
 	return j
 }
@@ -129,17 +129,25 @@ func (an *analysis) markCommitted(visitRead func(t int32, i int, see func(int32)
 	}
 }
 
-// collectUses finds the uses of all committed transactions.
-func (an *analysis) collectUses(of func(t int32)) {
+// collectUses finds the uses of all committed transactions. It calls read for each read with a known
+// result, which is operation i of transaction t.
+func (an *analysis) collectUses(read func(t int32, i int, c *keyAccess)) {
 	an.uses = make([]use, 0, len(an.ops))
-	an.usesOf = make([]int32, 0, len(an.committed)+1)
-	for t, counts := range an.committed {
-		an.usesOf = append(an.usesOf, int32(len(an.uses)))
-		if counts {
-			of(int32(t))
+	an.usesOf = make([]int32, len(an.committed)+1)
+	for t := range int32(len(an.committed)) {
+		for i, o := range an.txnOps(t) {
+			switch {
+			case !an.committed[t] || an.excluded[o.key]:
+			case o.write != none:
+				c := an.trackAccess(t, o.key)
+				c.writeCount, c.last = c.writeCount+1, o.write
+				an.uses[c.use-1].wrote = !an.h.Lists || an.writes[o.write].at == 0
+			case an.h.Txns[t].Ops[i].Known && !an.writesOnly:
+				read(t, i, an.trackAccess(t, o.key))
+			}
 		}
+		an.usesOf[t+1] = int32(len(an.uses))
 	}
-	an.usesOf = append(an.usesOf, int32(len(an.uses)))
 }
 
 // usesBy returns the uses of transaction t.

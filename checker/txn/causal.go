@@ -215,9 +215,8 @@ func (an *analysis) versionOf(key, t int32) int32 {
 // fracturedRegisters finds a fractured read: a transaction that observed one write of another
 // transaction but missed a second.
 func (s *visibility) fracturedRegisters() arc {
-	reads := make([]*use, len(s.keys))
 	for t := range s.committed {
-		mine := s.usesBy(int32(t))
+		mine, reads := s.usesBy(int32(t)), map[int32]*use{}
 		for i := range mine {
 			reads[mine[i].key] = &mine[i]
 		}
@@ -230,9 +229,6 @@ func (s *visibility) fracturedRegisters() arc {
 					return arc{from: u.txn, to: mine[i].readVersion - 1, key: key, rw: true}
 				}
 			}
-		}
-		for i := range mine {
-			reads[mine[i].key] = nil
 		}
 	}
 	return arc{from: none}

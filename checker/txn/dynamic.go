@@ -1,6 +1,10 @@
 package txn
 
-import "slices"
+import (
+	"slices"
+
+	"ordeal/internal/xslices"
+)
 
 // arc is an edge between nodes, labeled with a key. key is none if it can be derived from the
 // endpoints.
@@ -111,18 +115,11 @@ func (d *dynamic) insertEdge(e addedEdge, rewind func(place int32)) {
 	if first, last := d.nodeIndex[e.to], d.nodeIndex[e.from]; first < last {
 		d.reaches(e.to, e.from)
 		rewind(first)
-		at, later := first, d.queue[:0]
-		for _, v := range d.order[first : last+1] {
-			if d.seen[v] == d.searches {
-				later = append(later, v)
-				continue
-			}
-			d.order[at], d.nodeIndex[v] = v, at
-			at++
-		}
-		for _, v := range later {
-			d.order[at], d.nodeIndex[v] = v, at
-			at++
+		affected, moves := d.order[first:last+1], func(v int32) bool { return d.seen[v] == d.searches }
+		later := xslices.Filter(affected, moves)
+		copy(affected[len(slices.DeleteFunc(affected, moves)):], later)
+		for i, v := range affected {
+			d.nodeIndex[v] = first + int32(i)
 		}
 		d.steps += int(last - first)
 	}

@@ -92,10 +92,8 @@ var conflictNames = [levels][2]string{
 func (an *analysis) explainCore(l Level, txns []int32) anomaly {
 	c := an.shrink(l, txns)
 	if c == nil {
-		a := anomaly{Name: conflictNames[l][0], Elle: conflictNames[l][1], Breaks: l,
+		return anomaly{Name: conflictNames[l][0], Elle: conflictNames[l][1], Breaks: l, Txns: toInts(txns[:min(len(txns), coreShown)]),
 			Message: fmt.Sprintf("no order of %d transactions is consistent with their reads", len(txns))}
-		a.Txns = toInts(txns[:min(len(txns), coreShown)])
-		return a
 	}
 	a := c.explain(l, c.proof)
 	a.Txns = toInts(c.from) // includes transactions that only witness a commit of unknown outcome

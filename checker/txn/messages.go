@@ -151,10 +151,8 @@ func (d *describer) describeConflict(p *proof) string {
 
 // formatFirstRead formats a transaction's first read of a key.
 func (an *analysis) formatFirstRead(t int, key string) string {
-	for i := range an.h.Txns[t].Ops {
-		if o := &an.h.Txns[t].Ops[i]; o.Kind == Read && o.Known && o.Key == key {
-			return an.formatRead(key, o.Saw)
-		}
+	if o := xslices.Find(an.h.Txns[t].Ops, func(o Op) bool { return o.Kind == Read && o.Known && o.Key == key }); o.Known {
+		return an.formatRead(key, o.Saw)
 	}
 	return checker.KeyName(key)
 }

@@ -12,14 +12,14 @@ import (
 
 // plantedBugs lists bugs that each disable one rule of the checker.
 var plantedBugs = []testutil.PlantedBug{
-	{"pack.go", "if p.failed(p.writes[id].txn) {", "if planted(N, p.failed(p.writes[id].txn), false) {"},
+	{"pack.go", "&& p.failed(p.writes[id].txn):", "&& planted(N, p.failed(p.writes[id].txn), false):"},
 	{"analysis.go", "if !an.committed[w] {", "if planted(N, !an.committed[w], !an.committed[w] && an.h.Txns[w].Outcome == checker.Ok) {"},
 	{"analysis.go", "case !missing && u.readVersion == version:", "case !missing && planted(N, u.readVersion == version, true):"},
 	{"lists.go", "if saw[x] != element {", "if planted(N, saw[x] != element, false) {"},
 	{"lists.go", "case an.failed(an.writes[id].txn):", "case planted(N, an.failed(an.writes[id].txn), false):"},
 	{"lists.go", "i < seen && l.order[i] != o.write {", "planted(N, i < seen && l.order[i] != o.write, false) {"},
 	{"lists.go", "\n\t\t\t\tan.writes[o.write].at = int32(i + 1)", "\n\t\t\t\tan.writes[o.write].at = planted(N, int32(i+1), 0)"},
-	{"lists.go", "case !whole:", "case planted(N, !whole, false):"},
+	{"lists.go", "l.versions[versions-1].end != before:", "planted(N, l.versions[versions-1].end != before, false):"},
 	{"lists.go", "case own > c.writeCount:", "case planted(N, own > c.writeCount, false):"},
 	{"lists.go", "case own < c.writeCount:", "case planted(N, own < c.writeCount, false):"},
 	{"registers.go", "an.writes[before].txn == int32(t) {", "planted(N, an.writes[before].txn == int32(t), false) {"},
