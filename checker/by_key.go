@@ -112,9 +112,7 @@ func split(h Operations, validate func(*Op) error) *splitter {
 		return s.keys[n-1]
 	}
 	var scans []int32
-	var buf OpBuffer
-	for i := range int32(h.Len()) {
-		o := h.At(int(i), &buf)
+	for i, o := range Each(h) {
 		if s.malformed = validate(o); s.malformed != nil {
 			return s
 		}
@@ -124,12 +122,12 @@ func split(h Operations, validate func(*Op) error) *splitter {
 			s.opsChecked++
 		}
 		if registers && o.Kind == Scan {
-			scans = append(scans, i)
+			scans = append(scans, int32(i))
 			for _, kv := range o.Pairs {
 				lookup(kv.Key)
 			}
 		} else if k := lookup(o.Key); !registers || !silent {
-			if k.ops = append(k.ops, i); o.Kind == Put || o.Kind == CAS {
+			if k.ops = append(k.ops, int32(i)); o.Kind == Put || o.Kind == CAS {
 				k.writes++
 			}
 		}

@@ -53,9 +53,7 @@ func newDiagnoser(v *Violation, h Operations) *diagnoser {
 	slices.SortStableFunc(c.shown, func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) })
 	c.responses = xslices.Filter(c.shown, (*Op).observes)
 	c.laterInLog = make([]*Op, len(c.responses))
-	var buf OpBuffer
-	for i := range h.Len() {
-		o := h.At(i, &buf)
+	for i, o := range Each(h) {
 		for n, r := range c.responses {
 			if o.Outcome == Ok && o.Return < r.Invoke && servedLater(o, r, o.covers(c.Key)) && c.isBetterEvidence(o, c.laterInLog[n]) {
 				c.laterInLog[n] = h.At(i, nil)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"ordeal/world"
@@ -63,11 +62,8 @@ func (v *Violation) SetEvents(events ...Event) {
 
 // Capitalize returns s with its first letter in upper case.
 func Capitalize(s string) string {
-	first, size := utf8.DecodeRuneInString(s)
-	if size == 0 {
-		return s
-	}
-	return string(unicode.ToUpper(first)) + s[size:]
+	_, size := utf8.DecodeRuneInString(s)
+	return strings.ToUpper(s[:size]) + s[size:]
 }
 
 // Title returns a one-line summary: the headline if there is one, otherwise the name of the check

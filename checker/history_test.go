@@ -20,18 +20,19 @@ func TestRecorderAndMerge(t *testing.T) {
 	c1, c2 := NewRecorder(1), NewRecorder(2)
 	first := c2.Begin(Op{Kind: Put, Key: "x", Value: "1"}, 10)
 	var ops []*Op
-	for i := range 3 * recorderChunk {
+	const many = 768
+	for i := range many {
 		ops = append(ops, c1.Begin(Op{Kind: Get, Key: "x"}, world.Time(10+i)))
 	}
 	for i, o := range ops {
 		o.Found, o.Read = true, "1"
 		c1.End(o, Ok, world.Time(2000+i))
 	}
-	require.Equal(t, 3*recorderChunk, c1.Len())
+	require.Equal(t, many, c1.Len())
 	h := Merge(c2, c1)
-	require.Len(t, h.Ops, 3*recorderChunk+1)
-	require.Equal(t, Counts{Ok: 3 * recorderChunk, Unknown: 1}, h.Count())
-	require.Equal(t, 3*recorderChunk+1, h.Count().Total())
+	require.Len(t, h.Ops, many+1)
+	require.Equal(t, Counts{Ok: many, Unknown: 1}, h.Count())
+	require.Equal(t, many+1, h.Count().Total())
 	require.Equal(t, []int{1, 2, 1}, []int{h.Ops[0].Client, h.Ops[1].Client, h.Ops[2].Client}, "by time, then by client")
 	for i, o := range h.Ops {
 		require.Equal(t, i+1, o.ID)

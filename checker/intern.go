@@ -26,12 +26,8 @@ const recentSize = 1 << 12
 // reset removes all strings and reserves capacity for the given number.
 func (in *interner) reset(capacity int) {
 	size := 1 << bits.Len(uint(max(capacity+capacity/2, 8)))
-	if cap(in.slots) < size {
-		in.slots = make([]uint64, size)
-	} else {
-		in.slots = in.slots[:size]
-		clear(in.slots)
-	}
+	in.slots = slices.Grow(in.slots[:0], size)[:size]
+	clear(in.slots)
 	clear(in.names)
 	in.names = append(slices.Grow(in.names[:0], capacity+1), "")
 }
@@ -47,38 +43,23 @@ func (in *interner) intern(s string) uint32 {
 	return *recent
 }
 
+// find is like intern, given the hash of s, but bypasses the cache.
 func (in *interner) find(s string, h uint64) uint32 {
 	mask := uint64(len(in.slots) - 1)
-	for i := h & mask; ; i = (i + 1) & mask {
-		e := in.slots[i]
-		if e == 0 {
-			return in.add(s, h, i)
-		}
-		if e>>32 == h>>32 && in.names[uint32(e)] == s {
+	i := h & mask
+	for ; in.slots[i] != 0; i = (i + 1) & mask {
+		if e := in.slots[i]; e>>32 == h>>32 && in.names[uint32(e)] == s {
 			return uint32(e)
 		}
 	}
-}
-
-func (in *interner) add(s string, h, slot uint64) uint32 {
 	id := uint32(len(in.names))
-	in.names = append(in.names, s)
-	in.slots[slot] = h>>32<<32 | uint64(id)
-	if 4*len(in.names) > 3*len(in.slots) {
-		in.grow()
+	in.names, in.slots[i] = append(in.names, s), h>>32<<32|uint64(id)
+	if all := in.names; 4*len(all) > 3*len(in.slots) {
+		// Inserting the strings into a larger table in the same order preserves their numbers.
+		in.names, in.slots = all[:1], make([]uint64, 2*len(in.slots))
+		for _, name := range all[1:] {
+			in.find(name, xxhash.Sum64String(name))
+		}
 	}
 	return id
-}
-
-func (in *interner) grow() {
-	in.slots = make([]uint64, 2*len(in.slots))
-	mask := uint64(len(in.slots) - 1)
-	for id, s := range in.names[1:] {
-		h := xxhash.Sum64String(s)
-		i := h & mask
-		for in.slots[i] != 0 {
-			i = (i + 1) & mask
-		}
-		in.slots[i] = h>>32<<32 | uint64(id+1)
-	}
 }

@@ -180,7 +180,7 @@ func searchFrontier(steps []step, unique bool, limits frontier.Limits) keyResult
 		ok, next := steps[op].Apply(value(state))
 		return uint64(next), ok
 	}
-	result := frontier.Check(spans, model, uint64(absent), limits)
+	result, _ := frontier.Search[uint64]{Spans: spans, Step: model, Start: uint64(absent)}.Run(limits)
 	if result == frontier.TooWide {
 		return tooWide
 	}

@@ -31,14 +31,18 @@ func confirmAndVisualize(h Operations, k *keyHistory, steps []step, timeout time
 		ops[i].ClientId = lanes[client]
 	}
 	model := registerModel(absent)
-	model.DescribeOperation = func(input, _ any) string { return k.describe(h, input.(*step)) }
+	model.DescribeOperation = func(input, _ any) string {
+		o := h.At(int(input.(*step).Op), nil)
+		label := fmt.Sprintf("%s %s → %s", o.ClientName(), o.Call(), o.Response())
+		if note := k.note(input.(*step), o); note != "" {
+			label += " (" + note + ")"
+		}
+		return label
+	}
 	model.DescribeState = func(state any) string { return formatRead(state.(value) != absent, k.values[state.(value)]) }
 	result, info := porcupine.CheckOperationsVerbose(model, ops, timeout)
-	if result != porcupine.Illegal {
-		return result, nil
-	}
 	var page bytes.Buffer
-	if err := porcupine.Visualize(model, info, &page); err != nil {
+	if result != porcupine.Illegal || porcupine.Visualize(model, info, &page) != nil {
 		return result, nil
 	}
 	return result, canonicalizePage(bytes.Replace(page.Bytes(), []byte("</head>"), legendStyle, 1))
@@ -47,27 +51,14 @@ func confirmAndVisualize(h Operations, k *keyHistory, steps []step, timeout time
 // legendStyle is a style that keeps the text of porcupine's legend from being clipped.
 var legendStyle = []byte("<style>#legend svg { overflow: visible }</style></head>")
 
-// describe returns the label of a step in the visualization.
-func (k *keyHistory) describe(h Operations, st *step) string {
-	o := h.At(int(st.Op), nil)
-	label := fmt.Sprintf("%s %s → %s", o.ClientName(), o.Call(), o.Response())
-	if note := k.note(st, o); note != "" {
-		label += " (" + note + ")"
-	}
-	return label
-}
+// pictureData precedes the data in porcupine's page, which ends with its line.
+const pictureData = "const data = "
 
-// Markers in porcupine's page.
-var (
-	pictureData = []byte("const data = ")
-	pictureEnd  = []byte("\n")
-	renderCall  = []byte("render(data)")
-	// deferredRenderCall defers rendering until the page has a size. Porcupine measures its labels
-	// while it renders, and an iframe in a report initially has no layout.
-	deferredRenderCall = []byte(`new ResizeObserver((_, seen) => {
+// deferredRenderCall defers rendering until the page has a size. Porcupine measures its labels
+// while it renders, and an iframe in a report initially has no layout.
+const deferredRenderCall = `new ResizeObserver((_, seen) => {
         if (innerWidth > 0) { seen.disconnect(); render(data) }
-      }).observe(document.documentElement)`)
-)
+      }).observe(document.documentElement)`
 
 // visualizationData is the part of porcupine's data that must be sorted.
 type visualizationData struct {
@@ -88,8 +79,8 @@ type visualizedStep struct {
 // partial linearizations in a map, so those of equal length appear in random order. A page in an
 // unexpected format is returned unchanged.
 func canonicalizePage(page []byte) []byte {
-	head, rest, ok := bytes.Cut(page, pictureData)
-	data, tail, ok2 := bytes.Cut(rest, pictureEnd)
+	head, rest, ok := bytes.Cut(page, []byte(pictureData))
+	data, tail, ok2 := bytes.Cut(rest, []byte("\n"))
 	var d visualizationData
 	if !ok || !ok2 || json.Unmarshal(data, &d) != nil {
 		return page
@@ -112,6 +103,6 @@ func canonicalizePage(page []byte) []byte {
 	if err != nil {
 		return page
 	}
-	tail = bytes.Replace(tail, renderCall, deferredRenderCall, 1)
-	return slices.Concat(head, pictureData, sorted, pictureEnd, tail)
+	tail = bytes.Replace(tail, []byte("render(data)"), []byte(deferredRenderCall), 1)
+	return slices.Concat(head, []byte(pictureData), sorted, []byte("\n"), tail)
 }

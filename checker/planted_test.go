@@ -19,7 +19,7 @@ var plantedBugs = []testutil.PlantedBug{
 	{"internal/linear/chain.go", "it.to = c.clampOutsideZones(z, it.to, -1)", "it.to = planted(N, c.clampOutsideZones(z, it.to, -1), it.to)"},
 	{"internal/linear/chain.go", "if it.from > it.to {", "if planted(N, it.from > it.to, it.from >= it.to) {"},
 	{"internal/linear/chain.go", "return walked == c.appliedCount", "return planted(N, walked == c.appliedCount, true)"},
-	{"internal/linear/chain.go", "needsNil := w.Kind == register.Swap", "needsNil := planted(N, w.Kind == register.Swap, false)"},
+	{"internal/linear/chain.go", "leavesNil := w.Kind == register.Swap", "leavesNil := planted(N, w.Kind == register.Swap, false)"},
 	{"internal/linear/chain.go", "all.add(cl.readRet, c", "all.add(planted(N, cl.readRet, register.Never), c"},
 	{"internal/linear/chain.go", "if call > s.last {", "if planted(N, call > s.last, false) {"},
 	{"internal/linear/chain.go", "if i >= 0 && c.items[i].from > c.late[l].from {", "if i >= 0 && planted(N, c.items[i].from > c.late[l].from, false) {"},

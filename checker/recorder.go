@@ -9,17 +9,11 @@ import (
 	"ordeal/world"
 )
 
-// recorderChunk is the number of operations that a recorder allocates at a time. Chunks never move,
-// so the pointers returned by Begin stay valid.
-const recorderChunk = 256
-
 // Recorder records the operations of one client, in order. It is not safe for concurrent use: only
 // that client's proc may use it.
 type Recorder struct {
 	client int
-	chunks [][]Op
-	// n is the number of operations in all chunks.
-	n int
+	ops    []*Op
 	// lastOK is the return time of the latest successful operation.
 	lastOK world.Time
 }
@@ -32,14 +26,8 @@ func NewRecorder(client int) *Recorder { return &Recorder{client: client} }
 // which stays valid.
 func (r *Recorder) Begin(op Op, now world.Time) *Op {
 	op.Client, op.Invoke, op.Return, op.Outcome = r.client, now, Never, Unknown
-	r.n++
-	last := len(r.chunks) - 1
-	if last < 0 || len(r.chunks[last]) == recorderChunk {
-		r.chunks = append(r.chunks, make([]Op, 0, recorderChunk))
-		last++
-	}
-	r.chunks[last] = append(r.chunks[last], op)
-	return &r.chunks[last][len(r.chunks[last])-1]
+	r.ops = append(r.ops, &op)
+	return &op
 }
 
 // End records that op returned at now. It panics if op has already ended or now precedes its
@@ -59,12 +47,12 @@ func (r *Recorder) End(op *Op, outcome Outcome, now world.Time) {
 func (r *Recorder) LastOK() world.Time { return r.lastOK }
 
 // Len returns the number of recorded operations.
-func (r *Recorder) Len() int { return r.n }
+func (r *Recorder) Len() int { return len(r.ops) }
 
 // From calls visit for each operation from the 0-based index n on, in its current state.
 func (r *Recorder) From(n int, visit func(*Op)) {
-	for i := n; i < r.n; i++ {
-		visit(&r.chunks[i/recorderChunk][i%recorderChunk])
+	for _, o := range r.ops[n:] {
+		visit(o)
 	}
 }
 
@@ -74,9 +62,7 @@ func (r *Recorder) From(n int, visit func(*Op)) {
 func Merge(recs ...*Recorder) *History {
 	h := &History{Ops: make([]Op, 0, xslices.Sum(recs, (*Recorder).Len))}
 	for _, r := range recs {
-		for _, c := range r.chunks {
-			h.Ops = append(h.Ops, c...)
-		}
+		r.From(0, func(o *Op) { h.Ops = append(h.Ops, *o) })
 	}
 	slices.SortStableFunc(h.Ops, byInvocation)
 	for i := range h.Ops {

@@ -2,6 +2,7 @@ package checker
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -26,10 +27,8 @@ const (
 )
 
 func (v Verdict) rank() int {
-	for i, known := range [...]Verdict{OK, INCONCLUSIVE, UNKNOWN, FAIL} {
-		if v == known {
-			return i
-		}
+	if i := slices.Index([]Verdict{OK, INCONCLUSIVE, UNKNOWN, FAIL}, v); i >= 0 {
+		return i
 	}
 	panic(fmt.Sprintf("invalid verdict %q", v))
 }
@@ -39,12 +38,7 @@ func (v Verdict) rank() int {
 func CompareWorst(a, b Verdict) int { return b.rank() - a.rank() }
 
 // Worst returns the worse of two verdicts. It panics on an invalid verdict.
-func Worst(a, b Verdict) Verdict {
-	if a.rank() >= b.rank() {
-		return a
-	}
-	return b
-}
+func Worst(a, b Verdict) Verdict { return slices.MinFunc([]Verdict{a, b}, CompareWorst) }
 
 // Violation is a violated property with its evidence.
 type Violation struct {

@@ -238,8 +238,8 @@ func FuzzEDN(f *testing.F) {
 				// longer histories can legitimately exceed the fuzzer's timeout
 				continue
 			}
-			for i := range Models {
-				_, _ = Check(file, &Models[i], checker.Options{KeyTimeout: time.Second})
+			for _, m := range Models {
+				_, _ = Check(file, m, checker.Options{KeyTimeout: time.Second})
 			}
 			h, err := file.history(Registers)
 			if err != nil {

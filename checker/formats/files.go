@@ -15,6 +15,8 @@ import (
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
+
+	"ordeal/internal/xslices"
 )
 
 // historyNames lists the file name patterns under which a history is searched for in the directory
@@ -58,9 +60,7 @@ func findHistoryFiles(name string) ([]string, error) {
 	for _, pattern := range historyNames {
 		for _, suffix := range []string{"", ".gz", ".zst"} {
 			found, _ := fs.Glob(os.DirFS(name), pattern+suffix) // the patterns are valid
-			for i := range found {
-				found[i] = filepath.Join(name, found[i])
-			}
+			found = xslices.Map(found, func(path string) string { return filepath.Join(name, path) })
 			if slices.SortStableFunc(found, func(a, b string) int { return len(a) - len(b) }); found != nil { // client-9 before client-10
 				return found, nil
 			}

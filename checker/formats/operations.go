@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
+	"ordeal/internal/xslices"
 )
 
 // converter converts the calls of a file to operations of a model.
@@ -244,8 +245,7 @@ func (cv *converter) parseCAS(c *call, in *value, op *checker.Op) error {
 		return fmt.Errorf("invalid value %.60s: want [expected new] or [key [expected new]]", in)
 	}
 	if !cv.isAbsent(&in.items[0]) {
-		expect := cv.f.names.text(&in.items[0])
-		op.Expect = &expect
+		op.Expect = new(cv.f.names.text(&in.items[0]))
 	}
 	if op.Value = cv.f.names.text(&in.items[1]); in.items[1].isAbsent() {
 		op.Kind, op.Value = checker.CAD, ""
@@ -295,14 +295,11 @@ func (cv *converter) convertSingleOpTxn(c *call, op *checker.Op) error {
 	return nil
 }
 
-func (cv *converter) parseElements(v *value) (texts []string, err error) {
+func (cv *converter) parseElements(v *value) (_ []string, err error) {
 	if v.kind != kindList {
 		err = fmt.Errorf("invalid result %.60s: want a list of elements", v)
 	}
-	for i := range v.items {
-		texts = append(texts, cv.f.names.text(&v.items[i]))
-	}
-	return texts, err
+	return xslices.Map(v.items, func(item value) string { return cv.f.names.text(&item) }), err
 }
 
 // parseInteger parses an integer. A nil value means 1, the default increment.

@@ -133,7 +133,7 @@ func (f *File) hasIndependentViolation(r *checker.Result, h checker.Operations) 
 		return false
 	}
 	doubtful := map[string]bool{}
-	for o := range allOps(h) {
+	for _, o := range checker.Each(h) {
 		if o.ID > 0 && o.ID <= len(f.calls) && f.calls[o.ID-1].hasUnchecked {
 			doubtful[o.Key] = true
 		}

@@ -64,9 +64,9 @@ func TestRegistersAreNotObjects(t *testing.T) {
 
 // collections returns the list, set and counter objects.
 func collections() (all []*Object) {
-	for i := range All {
-		if All[i].IsCollection() {
-			all = append(all, &All[i])
+	for _, o := range All {
+		if o.IsCollection() {
+			all = append(all, o)
 		}
 	}
 	return all

@@ -62,8 +62,7 @@ func (k *keyed) checkFinalCounter() (never, late *violation) {
 		}
 	}
 	for _, o := range xslices.Filter(k.ops, isGet) {
-		read, err := strconv.ParseInt(o.Read, 10, 64)
-		valid := err == nil || !o.Found // an absent counter reads as 0
+		read, valid := counterValue(o)
 		if valid && sums[read-sure] {
 			continue
 		}

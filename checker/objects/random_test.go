@@ -111,7 +111,7 @@ func referenceAccepts(name, start string, ops []checker.Op) bool {
 
 // modeledObjects lists the objects that refStep models. IDs, streams, work queues and collections have
 // their own tests.
-var modeledObjects = slices.DeleteFunc(slices.Clone(All), func(o Object) bool {
+var modeledObjects = slices.DeleteFunc(slices.Clone(All), func(o *Object) bool {
 	return o.Name == "ids" || o.Name == "stream" || o.Name == "work-queue" || o.Name == "watch" || o.IsCollection()
 })
 
@@ -226,8 +226,7 @@ func formatHistory(h *checker.History) string {
 // and with repeated values.
 func TestAgreesWithPorcupine(t *testing.T) {
 	t.Parallel()
-	for i := range modeledObjects {
-		object := &modeledObjects[i]
+	for i, object := range modeledObjects {
 		for _, unique := range []bool{true, false} {
 			t.Run(fmt.Sprint(object.Name, unique), func(t *testing.T) {
 				t.Parallel()

@@ -240,11 +240,11 @@ func (k *key) check(limits frontier.Limits) checker.Result {
 		}
 	}
 	passed := make([]bool, len(k.ops))
-	result := frontier.Check(spans, func(s state, i int32) (state, bool) {
+	result, _ := frontier.Search[state]{Spans: spans, Start: state{minRevision: -1}, Step: func(s state, i int32) (state, bool) {
 		next, ok := k.step(s, int(i))
 		passed[i] = passed[i] || ok
 		return next, ok
-	}, state{minRevision: -1}, limits)
+	}}.Run(limits)
 	if result == frontier.TooWide {
 		r.GiveUp("too many possible orders of the operations without a %s", k.scope)
 	}

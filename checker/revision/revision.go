@@ -107,11 +107,9 @@ const (
 
 // FromHistory returns the operations of h, or nil if none of them has a revision.
 func FromHistory(h checker.Operations) []Op {
-	var buf checker.OpBuffer
 	found := false
-	for i := 0; i < h.Len() && !found; i++ {
-		o := h.At(i, &buf)
-		found = o.Revision != 0 || o.Kind.Historical() || o.Detail != nil
+	for _, o := range checker.Each(h) {
+		found = found || o.Revision != 0 || o.Kind.Historical() || o.Detail != nil
 	}
 	var ops []Op
 	for i := 0; found && i < h.Len(); i++ {
@@ -152,7 +150,6 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 		}
 	}
 	var keys []*key
-	var names []string
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
 		c, group := &clock{scope: scope}, groups[name]
 		if scope == Key {
@@ -165,11 +162,10 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 		c.checkMultiKeyResults(group, split)
 		r.KeysChecked += len(split)
 		if r.Add(c.violation); c.violation == nil {
-			for _, k := range split {
-				keys, names = append(keys, k), append(names, k.name)
-			}
+			keys = append(keys, split...)
 		}
 	}
+	names := xslices.Map(keys, func(k *key) string { return k.name })
 	r.CheckKeys(names, opts, func(i int, limits frontier.Limits) checker.Result { return keys[i].check(limits) })
 	return r
 }

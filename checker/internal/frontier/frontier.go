@@ -88,12 +88,6 @@ type Search[S comparable] struct {
 	Hint func(state S, op int32) bool
 }
 
-// Check searches for a linearization of the history, starting in the given state.
-func Check[S comparable](spans []Span, model Model[S], start S, limits Limits) Result {
-	result, _ := Search[S]{Spans: spans, Step: model, Start: start}.Run(limits)
-	return result
-}
-
 // Run searches for a linearization. If there is none, op is the first operation whose response
 // cannot be linearized. If the result is TooWide, op is the operation at which the search stopped.
 //

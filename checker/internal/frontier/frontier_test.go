@@ -37,7 +37,13 @@ func modelOf(steps []register.Step) frontier.Model[uint64] {
 }
 
 func check(steps []register.Step, limits frontier.Limits) frontier.Result {
-	return frontier.Check(spansOf(steps), modelOf(steps), 0, limits)
+	return search(spansOf(steps), modelOf(steps), limits)
+}
+
+// search searches for a linearization that starts in state 0.
+func search[S comparable](spans []frontier.Span, model frontier.Model[S], limits frontier.Limits) frontier.Result {
+	result, _ := frontier.Search[S]{Spans: spans, Step: model}.Run(limits)
+	return result
 }
 
 // randomSteps returns the n-th random history. Two out of three histories are mutated.
@@ -178,6 +184,6 @@ func TestAnyModel(t *testing.T) {
 	counter := func(results ...uint64) frontier.Model[uint64] {
 		return func(state uint64, op int32) (uint64, bool) { return state + 1, state+1 == results[op] }
 	}
-	require.Equal(t, frontier.Linearizable, frontier.Check(spans, counter(2, 1, 3), 0, frontier.DefaultLimits))
-	require.Equal(t, frontier.NotLinearizable, frontier.Check(spans, counter(1, 3, 2), 0, frontier.DefaultLimits))
+	require.Equal(t, frontier.Linearizable, search(spans, counter(2, 1, 3), frontier.DefaultLimits))
+	require.Equal(t, frontier.NotLinearizable, search(spans, counter(1, 3, 2), frontier.DefaultLimits))
 }

@@ -182,10 +182,5 @@ func (w *passState[S]) enqueue(c config[S]) {
 
 // isSubset reports whether a[i] <= b[i] for every i.
 func isSubset(a, b []int32) bool {
-	for i := range a {
-		if a[i] > b[i] {
-			return false
-		}
-	}
-	return true
+	return slices.EqualFunc(a, b, func(x, y int32) bool { return x <= y })
 }

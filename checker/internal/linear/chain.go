@@ -90,7 +90,6 @@ func (c *Checker) buildChains() bool {
 func (c *Checker) buildChain(head int32) (values int, ok bool) {
 	w := &c.steps[head]
 	all := chainSpan{w.Ret, w.Call, head}
-	leavesNil := false
 	v, end := w.Value, head
 	for {
 		values++
@@ -110,12 +109,11 @@ func (c *Checker) buildChain(head int32) (values int, ok bool) {
 		}
 		c.next[end], end = cl.consumer, cl.consumer
 		if v = s.Value; v == register.Absent {
-			leavesNil = true
 			break
 		}
 	}
 	c.next[end] = none
-	needsNil := w.Kind == register.Swap
+	needsNil, leavesNil := w.Kind == register.Swap, v == register.Absent
 	way := register.Absent
 	if len(c.exits) > 0 && !leavesNil {
 		if _, ok := c.exits[v]; ok {

@@ -62,12 +62,7 @@ func (s *search) groupBlocks() {
 	s.parent, s.applied = make([]int32, n), make([]bool, n)
 	for i := range s.steps {
 		s.parent[i] = int32(i)
-	}
-	for i := range s.steps {
-		if !s.steps[i].Certain {
-			continue
-		}
-		for r := int32(i); r != none && !s.applied[r]; r = s.writerOf[r] {
+		for r := int32(i); s.steps[i].Certain && r != none && !s.applied[r]; r = s.writerOf[r] {
 			s.applied[r] = true
 		}
 	}

@@ -100,22 +100,14 @@ func (s *Step) DropCondition() {
 
 // Sorted reports whether steps are sorted by call.
 func Sorted(steps []Step) bool {
-	for i := 1; i < len(steps); i++ {
-		if steps[i].Call < steps[i-1].Call {
-			return false
-		}
-	}
-	return true
+	return slices.IsSortedFunc(steps, func(a, b Step) int { return cmp.Compare(a.Call, b.Call) })
 }
 
 // Sort sorts steps by call, then by return.
 func Sort(steps []Step) {
-	byCall := func(a, b Step) int {
+	slices.SortFunc(steps, func(a, b Step) int {
 		return cmp.Or(cmp.Compare(a.Call, b.Call), cmp.Compare(a.Ret, b.Ret), cmp.Compare(a.Op, b.Op))
-	}
-	if !slices.IsSortedFunc(steps, byCall) {
-		slices.SortFunc(steps, byCall)
-	}
+	})
 }
 
 // ReplacedBefore returns a time for each of n steps, which must be sorted by call: the latest call

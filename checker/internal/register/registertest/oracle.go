@@ -15,14 +15,8 @@ func Porcupine(steps []register.Step, limit time.Duration) (explained, checked b
 	for i := range steps {
 		ops[i] = porcupine.Operation{Input: &steps[i], Call: int64(steps[i].Call), Return: int64(steps[i].Ret)}
 	}
-	switch porcupine.CheckOperationsTimeout(oracleModel, ops, limit) {
-	case porcupine.Ok:
-		return true, true
-	case porcupine.Illegal:
-		return false, true
-	default:
-		return false, false
-	}
+	result := porcupine.CheckOperationsTimeout(oracleModel, ops, limit)
+	return result == porcupine.Ok, result != porcupine.Unknown
 }
 
 // oracleModel is a register model written independently of Step.Apply, so that a bug in either is

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"ordeal/checker/internal/register"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -64,13 +65,11 @@ type effect struct {
 // effect at one instant between its call and its return. An operation of unknown outcome may take
 // effect late, or never.
 func Random(r *rand.Rand, s Shape) Steps {
-	mix, sum := s.Mix, 0
+	mix := s.Mix
 	if mix == nil {
 		mix = defaultMix
 	}
-	for _, w := range mix {
-		sum += w
-	}
+	sum := xslices.Sum(mix, func(weight int) int { return weight })
 	kinds := make([]int, s.Ops)
 	steps := make([]register.Step, s.Ops)
 	free := make([]world.Time, s.Clients)
