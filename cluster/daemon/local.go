@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,6 +49,8 @@ type LocalOptions struct {
 	API string
 	// GCLifeTime is how long a transactional cluster retains old versions.
 	GCLifeTime time.Duration
+	// Replicas is the number of replicas per region, from 1 to 3. Zero means 3.
+	Replicas int
 	// Program is the path of the binary to run, normally the current one.
 	Program string
 	// Out receives progress messages.
@@ -171,6 +174,9 @@ func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 	if role == Store && o.API != "" {
 		settings["api"] = o.API
 	}
+	if role == RolePD {
+		settings["replicas"] = cmp.Or(o.Replicas, localNodeCount)
+	}
 	if role == RolePD && o.API == region.APITxn {
 		settings["gc-life-time"] = o.GCLifeTime.String()
 	}
@@ -207,7 +213,7 @@ func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 // Ready waits until every region has all its replicas.
 func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 	cfg := cluster.DefaultConfig()
-	cfg.Stores, cfg.Replicas = localNodeCount, localNodeCount
+	cfg.Stores, cfg.Replicas = localNodeCount, cmp.Or(o.Replicas, localNodeCount)
 	cfg.PDNodes = c.Topology.pdNodes()
 	remote := cluster.NewRemote(cfg, c.Topology.Listen(), func(world.NodeID) bool { return true })
 	defer remote.Close()

@@ -41,9 +41,9 @@ func (c *cluster) String() string {
 }
 
 // startCluster runs `ordeal up` in dir until the test ends. It returns once the cluster is ready.
-func startCluster(t *testing.T, dir string) *cluster {
+func startCluster(t *testing.T, dir string, flags ...string) *cluster {
 	t.Helper()
-	c := &cluster{cmd: exec.Command(binary, "up", "-port=0")}
+	c := &cluster{cmd: exec.Command(binary, append([]string{"up", "-port=0"}, flags...)...)}
 	c.cmd.Dir, c.cmd.Stdout, c.cmd.Stderr = dir, c, c
 	require.NoError(t, c.cmd.Start())
 	t.Cleanup(func() {
@@ -74,6 +74,20 @@ func (c *cluster) kill(t *testing.T, name string) {
 	pid, err := strconv.Atoi(found[1])
 	require.NoError(t, err)
 	require.NoError(t, syscall.Kill(pid, syscall.SIGKILL))
+}
+
+func TestUpWithOneReplica(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	code, _, errs := ordeal(t, dir, "up", "-replicas=4")
+	require.Equal(t, harness.ExitUsage, code)
+	require.Contains(t, errs, "want 1 to 3")
+	startCluster(t, dir, "-replicas=1")
+	code, out, errs := ordeal(t, dir, "ctl", "-timeout=20s", "regions", "-json")
+	require.Equal(t, harness.ExitOK, code, errs)
+	var regions []struct{ Voters []uint64 }
+	require.NoError(t, json.Unmarshal([]byte(out), &regions))
+	require.Len(t, regions[0].Voters, 1)
 }
 
 // TestUp checks that a cluster started by `ordeal up` keeps its data when nodes are killed and when
