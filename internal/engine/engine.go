@@ -120,12 +120,13 @@ func (e *Engine) Commit(b *Batch) {
 		}
 		e.flusher.beforeCommit(b)
 	}
+	written := b.batch.Repr() // Pebble empties a large batch when it applies it
 	if err := e.log.commit(e.db, b); err != nil {
 		panic(&FailedError{
 			Op: fmt.Sprintf("commit %d of %d operations, %d bytes", e.committed.Load()+1, b.Count(), b.Size()), Cause: err,
 		})
 	}
-	e.cache.update(b.batch.Repr())
+	e.cache.update(written)
 	e.committed.Add(1)
 	if e.flusher != nil {
 		e.flusher.afterCommit(b)
