@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness/shrink"
 )
 
 // An Executor performs runs outside of the calling goroutine: in worker processes, or as
@@ -61,7 +60,7 @@ type Driver struct {
 	// Workers, if not 0, is the number of runs that the Executor performs at a time.
 	Workers int
 	// Passes shrink the system's own options.
-	Passes []shrink.Pass[Config]
+	Passes []ShrinkPass
 	// States describes the states that Summary.Reached counts, by name.
 	States map[string]string
 	// Suffix is appended to the names of the runs' directories.

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"ordeal/checker/txn"
-	"ordeal/harness/shrink"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
@@ -81,7 +80,7 @@ func NewDriver(name string, fs *flag.FlagSet, c Config) *Driver {
 	DefineFlag(fs, "nemesis", d.Nemesis, "comma-separated `names` of fault families, or \"all\" or \"none\"; \"list\" prints the available families", d.setNemesis)
 	DefineFlag(fs, "seed", d.Seed, "first random `seed` to run", Number(&d.Seed, 0, math.MaxUint64))
 	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds to run", Number(&d.Seeds, 1, SeedsMax))
-	DefineFlag(fs, "duration", d.Duration, "`duration` of fault injection in each run", timeFlag(&d.Duration, shrink.DurationMin, DurationMax))
+	DefineFlag(fs, "duration", d.Duration, "`duration` of fault injection in each run", timeFlag(&d.Duration, DurationMin, DurationMax))
 	DefineFlag(fs, "clients", d.Clients, "`number` of concurrent clients", Number(&d.Clients, 1, clientsMax))
 
 	fs.BoolVar(&d.UntilFail, "until-fail", false, "run seeds until one has a failure that is neither known nor documented (at most -seeds, if set)")

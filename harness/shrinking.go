@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/checker/report"
-	"ordeal/harness/shrink"
 	"ordeal/nemesis"
 )
 
@@ -36,57 +34,20 @@ func (d *Driver) Shrink(ctx context.Context, s *Summary, budget time.Duration) (
 	defer cancel()
 	c := s.Config
 	c.Out, c.Trace, c.Replay, c.OnProgress = "", "", "", nil
-	search := shrink.Shrinker[Config, Summary]{
-		Run: d.runUntil, With: Config.with, Outcome: (*Summary).outcome, Passes: d.Passes,
-		OnProgress: func(runs int, best shrink.Found[Config, Summary]) {
-			d.Console.Status(fmt.Sprintf("shrinking, %d runs: %s", runs, best.Summary.size()))
-		},
+	search := shrinker{driver: d, best: candidate{Config: c, faults: schedule}, summary: s,
+		overhead: time.Duration(s.WallS*float64(time.Second)) - c.Duration}
+	search.shrink(budgetCtx)
+	if d.Console.Done(); search.err != nil || search.summary == s || ctx.Err() != nil {
+		return s, search.err
 	}
-	if c.Wall {
-		search.Tries = wallTries
-		search.Run = d.runBeforeDeadline(time.Duration(s.WallS*float64(time.Second)) - c.Duration)
-	}
-	best, err := search.Shrink(budgetCtx, shrink.Found[Config, Summary]{Config: c, Summary: s}, shrink.Common{
-		Duration: c.Duration, Clients: c.Clients, Schedule: schedule, SecondSeed: c.SecondSeed, Unhealed: c.Unhealed,
-	})
-	if d.Console.Done(); err != nil || best.Summary == s || ctx.Err() != nil {
-		return s, err
-	}
-	if c = best.Config; s.RunDir != "" {
+	if c = search.best.Config; s.RunDir != "" {
 		c.Out, c.FailedOnly = filepath.Join(s.RunDir, ShrunkDir), true
 	}
-	small, err := d.confirm(ctx, budgetCtx, c, best.Summary)
+	small, err := d.confirm(ctx, budgetCtx, c, search.summary)
 	if err == nil && s.RunDir != "" {
 		err = editReport(s.RunDir, func(page []byte) []byte { return report.LinkShrunk(page, ShrunkDir+"/"+ReportFile, small.size()) })
 	}
 	return small, err
-}
-
-// runUntil performs runs until fits returns true, and returns the index and summary of that run.
-func (d *Driver) runUntil(ctx context.Context, configs []Config, fits func(*Summary) bool) (at int, found *Summary, err error) {
-	err = d.Each(ctx, slices.Values(configs), func(i int, s *Summary) bool {
-		if fits(s) {
-			at, found = i, s
-		}
-		return found == nil
-	})
-	return at, found, err
-}
-
-// runBeforeDeadline returns a variant of runUntil for real-time runs, which cannot be canceled. It skips
-// runs that cannot be performed and confirmed before the deadline, assuming that each takes
-// overhead in addition to its duration.
-func (d *Driver) runBeforeDeadline(overhead time.Duration) func(context.Context, []Config, func(*Summary) bool) (int, *Summary, error) {
-	return func(ctx context.Context, configs []Config, fits func(*Summary) bool) (int, *Summary, error) {
-		for i, c := range configs {
-			if end, _ := ctx.Deadline(); time.Until(end) >= 2*c.Duration+overhead {
-				if _, found, err := d.runUntil(ctx, configs[i:i+1], fits); found != nil || err != nil {
-					return i, found, err
-				}
-			}
-		}
-		return 0, nil, nil
-	}
 }
 
 // confirm repeats the smallest run to write its files. In real time the failure may not recur
@@ -128,26 +89,6 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *Summary) {
 			fmt.Fprintln(d.Stdout, Clip(fmt.Sprintf("  %6.3f s  %s: %s", f.AtS, f.Fault, f.Evidence), lineWidth))
 		}
 		Failures{{Summary: small, Count: 1}}.Print(d.Stdout)
-	}
-}
-
-// with returns a copy of c with the given common settings.
-func (c Config) with(common shrink.Common) Config {
-	c.Duration, c.Clients, c.SecondSeed, c.Unhealed = common.Duration, common.Clients, common.SecondSeed, common.Unhealed
-	return c.WithSchedule(common.Schedule.String())
-}
-
-// outcome returns the results of a run that the shrinker needs.
-func (s *Summary) outcome() shrink.Outcome {
-	kind := s.Kind
-	if slices.Contains(s.Also, KindNoRecovery) {
-		// Which liveness check detects a stuck system first varies between runs of the same bug.
-		kind = KindNoRecovery
-	}
-	return shrink.Outcome{
-		Failed: s.Verdict == checker.FAIL, Kind: kind + s.Known, // an unknown failure must not shrink to a known one
-		FailedAfter: time.Duration(s.FailedS * float64(time.Second)), Ops: s.Ops.All(),
-		Faults: s.Faults, EndS: s.VirtualS,
 	}
 }
 

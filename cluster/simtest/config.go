@@ -17,7 +17,6 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/harness/shrink"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -173,7 +172,7 @@ func (c *Config) setBug(name string) error {
 
 // Passes are the shrinking passes for the store's own options: random knobs, regions, and spare
 // stores.
-var Passes = []shrink.Pass[harness.Config]{
+var Passes = []harness.ShrinkPass{
 	pass(func(c Config) int { return len(c.randomGroups()) }, func(c Config, n int) (all []Config) {
 		for groups := range slices.Chunk(c.randomGroups(), n) {
 			all = append(all, c)
@@ -187,8 +186,8 @@ var Passes = []shrink.Pass[harness.Config]{
 
 // pass adapts a shrinking pass over Config to harness.Config. It ignores Decode errors, because the
 // configuration has already been run.
-func pass(parts func(Config) int, smaller func(Config, int) []Config) shrink.Pass[harness.Config] {
-	return shrink.Pass[harness.Config]{
+func pass(parts func(Config) int, smaller func(Config, int) []Config) harness.ShrinkPass {
+	return harness.ShrinkPass{
 		Parts: func(h harness.Config) int {
 			c, _ := Decode(h)
 			return parts(c)

@@ -11,7 +11,6 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
-	"ordeal/harness/shrink"
 	"ordeal/nemesis"
 )
 
@@ -170,7 +169,7 @@ func TestShrinkSkipsHealing(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, got.Unhealed)
 	require.Empty(t, got.Schedule)
-	require.Equal(t, shrink.DurationMin, got.Duration)
+	require.Equal(t, harness.DurationMin, got.Duration)
 	require.Less(t, tries, 10)
 }
 

@@ -1,4 +1,4 @@
-package shrink
+package harness
 
 import (
 	"context"
@@ -30,41 +30,32 @@ const packGap = 60 * time.Millisecond
 // first. These runs are not prefixes of the original. However, a long run mostly waits for the
 // right few faults to coincide, and a 300 ms run costs little more than its startup. All runs of
 // one size together therefore cost about as much as the original, and a hit is nearly minimal.
-func (s *Shrinker[C, S]) searchShortRuns(ctx context.Context) {
-	whole := s.common.Duration
-	for d := sizeMin; s.Tries == 0 && 2*d <= whole && ctx.Err() == nil; d *= sizeStep {
-		var all []candidate[C]
+func (s *shrinker) searchShortRuns(ctx context.Context) {
+	whole := s.best.Duration
+	for d := sizeMin; !s.best.Wall && 2*d <= whole && ctx.Err() == nil; d *= sizeStep {
+		var all []candidate
 		for round := range searchRounds {
 			parts := slices.Concat(s.singleFaultRuns(d, round), s.familyRuns(d), s.windowRuns(d, round))
 			for i, c := range parts {
-				c.common.SecondSeed += uint64(round)
+				c.SecondSeed += uint64(round)
 				c.allowMoreOps = true
-				all = append(all, s.inSystem(c, i+round))
+				// Rotate among the smallest system, the smallest without the first pass applied, and the original.
+				systems := append(s.inSmallestSystems(c), c)
+				all = append(all, systems[(i+round)%len(systems)])
 			}
 		}
-		if s.tryCandidates(ctx, all, 1) != nil {
+		if s.tryCandidates(ctx, all, 1) {
 			return
 		}
 	}
 }
 
-// inSystem returns c in one of three systems, chosen round-robin: the smallest, the smallest
-// without the first pass applied, and the original.
-func (s *Shrinker[C, S]) inSystem(c candidate[C], turn int) candidate[C] {
-	systems := append(s.inSmallestSystems(c), c)
-	return systems[turn%len(systems)]
-}
-
 // singleFaultRuns returns runs with a single fault. It takes the last effective fault of each family in
 // round 0, the one before it in round 1, and so on.
-func (s *Shrinker[C, S]) singleFaultRuns(d time.Duration, round int) (all []candidate[C]) {
+func (s *shrinker) singleFaultRuns(d time.Duration, round int) (all []candidate) {
 	for _, family := range s.byFamily() {
-		if round >= len(family) {
-			continue
-		}
-		e := family[len(family)-1-round]
-		if all = append(all, s.packedRun(d, e)); len(all) == partsMax {
-			break
+		if round < len(family) && len(all) < partsMax {
+			all = append(all, s.packedRun(d, family[len(family)-1-round]))
 		}
 	}
 	return all
@@ -72,7 +63,7 @@ func (s *Shrinker[C, S]) singleFaultRuns(d time.Duration, round int) (all []cand
 
 // familyRuns returns a run for each family with as many of its last faults as fit into d, if that is
 // more than one.
-func (s *Shrinker[C, S]) familyRuns(d time.Duration) (all []candidate[C]) {
+func (s *shrinker) familyRuns(d time.Duration) (all []candidate) {
 	for _, family := range s.byFamily() {
 		from, takes := len(family), packGap
 		for from > 0 && takes+family[from-1].For+packGap <= d {
@@ -87,8 +78,8 @@ func (s *Shrinker[C, S]) familyRuns(d time.Duration) (all []candidate[C]) {
 }
 
 // byFamily groups the effective faults by family, starting with the family that was injected last.
-func (s *Shrinker[C, S]) byFamily() (all []nemesis.Schedule) {
-	for _, e := range slices.Backward(s.effectiveFaults(s.common.Schedule)) {
+func (s *shrinker) byFamily() (all []nemesis.Schedule) {
+	for _, e := range slices.Backward(s.effectiveFaults()) {
 		i := slices.IndexFunc(all, func(f nemesis.Schedule) bool { return nemesis.FamilyOf(f[0].Fault) == nemesis.FamilyOf(e.Fault) })
 		if i < 0 {
 			i, all = len(all), append(all, nil)
@@ -99,45 +90,38 @@ func (s *Shrinker[C, S]) byFamily() (all []nemesis.Schedule) {
 }
 
 // packedRun returns a run of duration d that injects the given faults one after another.
-func (s *Shrinker[C, S]) packedRun(d time.Duration, faults ...nemesis.Entry) candidate[C] {
+func (s *shrinker) packedRun(d time.Duration, faults ...nemesis.Entry) candidate {
 	part, at := slices.Clone(faults), packGap
 	for i := range part {
 		part[i].At = at
 		part[i].For = min(part[i].For, d-at-packGap)
 		at += part[i].For + packGap
 	}
-	return s.with(func(c *Common) { c.Schedule, c.Duration = part, d })
+	return s.with(func(c *candidate) { c.faults, c.Duration = part, d })
 }
 
 // windowRuns returns time windows of duration d, the latest first, because the run ends right after
 // its failure.
-func (s *Shrinker[C, S]) windowRuns(d time.Duration, round int) (all []candidate[C]) {
+func (s *shrinker) windowRuns(d time.Duration, round int) (all []candidate) {
 	shift := d / searchRounds * time.Duration(round)
-	for to := s.common.Duration - shift; to > 0 && len(all) < partsMax; to -= d {
-		if c := s.window(max(0, to-d), to); len(c.common.Schedule) > 0 {
+	for to := s.best.Duration - shift; to > 0 && len(all) < partsMax; to -= d {
+		if c := s.window(max(0, to-d), to); len(c.faults) > 0 {
 			all = append(all, c)
 		}
 	}
 	return all
 }
 
-// window returns the run restricted to the time between from and to.
-func (s *Shrinker[C, S]) window(from, to time.Duration) candidate[C] {
-	return s.with(func(c *Common) {
-		c.Duration = max(DurationMin, to-from)
-		c.Schedule = sliceSchedule(s.common.Schedule, from, to)
-	})
-}
-
-// sliceSchedule returns the part of a schedule between from and to, with times relative to from.
-func sliceSchedule(all nemesis.Schedule, from, to time.Duration) (part nemesis.Schedule) {
-	for _, e := range all {
-		if e.At >= to || e.At < from && e.At+e.For <= from {
-			continue
+// window returns the run restricted to the time between from and to, with times relative to from.
+func (s *shrinker) window(from, to time.Duration) candidate {
+	c := candidate{Config: s.best.Config}
+	c.Duration = max(DurationMin, to-from)
+	for _, e := range s.best.faults {
+		if e.At < to && (e.At >= from || e.At+e.For > from) {
+			begins, ends := max(e.At, from), min(e.At+e.For, to)
+			e.At, e.For = begins-from, ends-begins
+			c.faults = append(c.faults, e)
 		}
-		begins, ends := max(e.At, from), min(e.At+e.For, to)
-		e.At, e.For = begins-from, ends-begins
-		part = append(part, e)
 	}
-	return part
+	return c
 }

@@ -1,0 +1,200 @@
+package harness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/nemesis"
+)
+
+// DurationMin is the shortest fault phase that is tried, and noFaultsDuration is the duration of a run
+// without faults.
+const (
+	DurationMin      = 20 * time.Millisecond
+	noFaultsDuration = 100 * time.Millisecond
+)
+
+// A shrinker minimizes a failing run of any system. It tries smaller runs and keeps each one that
+// fails in the same way as the original. A smaller run has a shorter fault phase, fewer or shorter
+// faults, fewer clients, or less of a system-specific setting (see [ShrinkPass]).
+//
+// A smaller run behaves differently, so it may miss a timing-dependent failure. Each candidate is
+// therefore also tried with other second seeds, which leave its faults unchanged. The result has
+// been observed to fail, and a simulated run fails again on every replay.
+//
+// The search first tries a run without faults, since the final checks alone may trigger the
+// failure. It then truncates the run at the failure, which avoids healing. Next, it builds short
+// runs from parts of the original, shortest first, because each attempt on a long run is expensive
+// and rarely fails in the same way once a fault is removed. Finally, it applies delta debugging
+// (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002) to each
+// dimension in turn, until a round gains little or time runs out.
+type shrinker struct {
+	driver *Driver
+	// best is the smallest failing run so far, and summary is its outcome.
+	best    candidate
+	summary *Summary
+	// overhead is the real time that a run takes in addition to its fault phase.
+	overhead time.Duration
+	runs     int
+	// round counts the reduction rounds. Each uses different second seeds.
+	round int
+	// err is the first error of a run. No runs follow it.
+	err error
+}
+
+// candidate is a smaller run to try.
+type candidate struct {
+	Config
+	// faults replaces Config.Schedule when the candidate is run.
+	faults nemesis.Schedule
+	// allowMoreOps is set for short runs, which may have more operations than the best run.
+	allowMoreOps bool
+	position     position
+}
+
+// shrink improves s.best until no further reduction is possible or ctx ends.
+func (s *shrinker) shrink(ctx context.Context) {
+	secondSeed := s.best.SecondSeed
+	// The largest reductions come first: a minimal run without faults, or truncation at the failure.
+	if !s.tryCandidates(ctx, s.withoutFaults(), manySeeds) {
+		s.tryCandidates(ctx, s.truncatedAtFailure(0), 1)
+		s.halve(ctx)
+	}
+	s.reduce(ctx)
+	s.round = 0 // simplification keeps the second seed
+	s.exhaust(ctx, s.simplifyingPasses(secondSeed)...)
+	s.removeUnusedFaults(ctx)
+}
+
+// failedAfter returns the time from the start of the fault phase to the failure of the best run, or 0
+// if the failure appeared later.
+func (s *shrinker) failedAfter() time.Duration {
+	return time.Duration(s.summary.FailedS * float64(time.Second))
+}
+
+// removeUnusedFaults removes the faults that had no effect or never started. It runs even after the deadline,
+// because it takes only two runs and makes the schedule easier to read. In real time, where a run
+// may take minutes, it respects the deadline.
+func (s *shrinker) removeUnusedFaults(ctx context.Context) {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return
+	}
+	if !s.best.Wall {
+		ctx = context.WithoutCancel(ctx)
+	}
+	s.tryCandidates(ctx, s.withoutUnstarted(), 1)
+	s.tryCandidates(ctx, s.withoutIneffective(0), 1)
+}
+
+// reduce applies all passes in rounds, each with different second seeds, until a round gains
+// little.
+func (s *shrinker) reduce(ctx context.Context) {
+	for gained := true; gained && ctx.Err() == nil; s.round++ {
+		before, ops := s.best, s.summary.Ops.All()
+		if !before.Unhealed {
+			// Healing dominates the run time, so first search for a part that fails without it.
+			s.searchShortRuns(ctx)
+		}
+		if s.exhaust(ctx, s.passes()...); before.Unhealed {
+			s.searchShortRuns(ctx)
+		}
+		// Faults are removed last because there may be many.
+		s.exhaust(ctx, pass{func() int { return len(s.best.faults) }, s.fewerFaults, defaultSeeds})
+		gained = len(s.best.faults) < len(before.faults) || s.best.Clients < before.Clients ||
+			4*s.best.Duration < 3*before.Duration || 4*s.summary.Ops.All() < 3*ops
+	}
+}
+
+// halve repeatedly halves the fault phase if the failure appears only afterward. Such a failure may
+// depend on timing, so short runs need many attempts, and even a short run of processes takes a
+// second. A few halvings achieve most of the reduction before that search starts.
+func (s *shrinker) halve(ctx context.Context) {
+	for !s.best.Wall && s.failedAfter() == 0 && s.best.Duration >= 2*sizeMin {
+		half, whole := (s.best.Duration / 2).Truncate(time.Millisecond), s.best.Duration
+		if !s.tryCandidates(ctx, []candidate{s.window(0, half), s.window(half, whole)}, defaultSeeds) {
+			return
+		}
+	}
+}
+
+// position is a candidate's position within a pass: index at among the candidates with that number of
+// parts removed.
+type position struct{ parts, at int }
+
+// exhaust applies each pass until it can remove nothing more, starting with large parts and halving
+// their size. It does not retry failed removals after a successful one.
+func (s *shrinker) exhaust(ctx context.Context, passes ...pass) {
+	for _, p := range passes {
+		for from := (position{parts: p.parts()}); ctx.Err() == nil && s.err == nil; from = s.best.position {
+			var all []candidate
+			for parts := min(from.parts, p.parts()); parts >= 1; parts /= 2 {
+				for at, c := range p.smaller(parts) {
+					if c.position = (position{parts, at}); parts < from.parts || at >= from.at {
+						all = append(all, c)
+					}
+				}
+			}
+			if !s.tryCandidates(ctx, all, min(max(int(seedsTime/s.best.Duration), 1), p.seeds)) {
+				break
+			}
+		}
+	}
+}
+
+// tryCandidates tries each candidate with the given number of second seeds. It adopts the first that
+// fails in the same way, and reports whether there is one.
+func (s *shrinker) tryCandidates(ctx context.Context, all []candidate, seeds int) (found bool) {
+	if len(all) == 0 || s.err != nil {
+		return false
+	}
+	if s.best.Wall {
+		seeds = wallTries
+	}
+	var tried []candidate
+	configs := func(yield func(Config) bool) {
+		// Try all candidates with one second seed before moving on to the next.
+		for i := range seeds * len(all) {
+			c := all[i%len(all)]
+			// A real-time run cannot be canceled, so it must be performed and confirmed before the deadline.
+			if end, _ := ctx.Deadline(); c.Wall && time.Until(end) < 2*c.Duration+s.overhead {
+				continue
+			}
+			c.Config = c.WithSchedule(c.faults.String())
+			c.SecondSeed += uint64(s.round*seeds + i/len(all))
+			if tried = append(tried, c); !yield(c.Config) {
+				return
+			}
+		}
+	}
+	s.err = s.driver.Each(ctx, configs, func(i int, sum *Summary) bool {
+		if found = failsAlike(sum, s.summary) && (all[0].allowMoreOps || s.isSmaller(sum)); found {
+			s.best, s.summary = tried[i], sum
+		}
+		s.runs++
+		s.driver.Console.Status(fmt.Sprintf("shrinking, %d runs: %s", s.runs, s.summary.size()))
+		return !found
+	})
+	return found
+}
+
+// failsAlike reports whether run a has failed in the same way as the failed run b. An unknown failure
+// must not shrink to a known one.
+func failsAlike(a, b *Summary) bool {
+	kind := func(s *Summary) string {
+		if slices.Contains(s.Also, KindNoRecovery) {
+			// Which liveness check detects a stuck system first varies between runs of the same bug.
+			return KindNoRecovery
+		}
+		return s.Kind
+	}
+	return a.Verdict == checker.FAIL && kind(a) == kind(b) && a.Known == b.Known
+}
+
+// isSmaller reports whether a run has fewer faults than the best one, or at most 10% more operations.
+func (s *shrinker) isSmaller(o *Summary) bool {
+	return len(o.Faults) < len(s.summary.Faults) || o.Ops.All()*10 <= s.summary.Ops.All()*11
+}

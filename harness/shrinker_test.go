@@ -1,0 +1,189 @@
+package harness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/nemesis"
+)
+
+// fakeRun is the configuration of a system with a number of shards.
+type fakeRun struct {
+	Config
+	faults nemesis.Schedule
+	shards int
+}
+
+func parseFakeRun(c Config) fakeRun {
+	faults, _ := nemesis.ParseSchedule(c.Schedule) // the driver has checked it
+	shards, _ := strconv.Atoi(c.Options["shards"])
+	return fakeRun{c, faults, shards}
+}
+
+func (c fakeRun) has(fault string) bool {
+	return slices.ContainsFunc(c.faults, func(e nemesis.Entry) bool { return nemesis.Text(e.Fault) == fault })
+}
+
+// opCount returns an operation count of one per client and millisecond.
+func opCount(c Config) int { return int(c.Duration.Milliseconds()) * c.Clients }
+
+// fakeRuns is an Executor whose runs fail if the function returns true. The function may edit the summary.
+type fakeRuns func(fakeRun, *Summary) (fails bool, err error)
+
+func (f fakeRuns) Run(_ context.Context, c Config) (*Summary, error) {
+	s := &Summary{Verdict: checker.OK, Kind: "stale read", Ops: Ops{OK: opCount(c)}}
+	fails, err := f(parseFakeRun(c), s)
+	if fails {
+		s.Verdict = checker.FAIL
+	}
+	return s, err
+}
+
+// newFakeDriver returns a driver with fake runs, which fail if fails returns true.
+func newFakeDriver(fails func(fakeRun) bool) *Driver {
+	return &Driver{
+		Executor: fakeRuns(func(c fakeRun, _ *Summary) (bool, error) { return fails(c), nil }),
+		Workers:  1,
+		Passes: []ShrinkPass{{
+			Parts: func(c Config) int { return parseFakeRun(c).shards - 1 },
+			Smaller: func(c Config, n int) []Config {
+				c.Options = map[string]string{"shards": strconv.Itoa(parseFakeRun(c).shards - n)}
+				return []Config{c}
+			},
+		}},
+	}
+}
+
+// fakeFailure returns the summary of a failed run with 5 clients and 16 shards.
+func fakeFailure(schedule string, d time.Duration) *Summary {
+	c := Config{Duration: d, Options: map[string]string{"shards": "16"}}.withDefaults()
+	return &Summary{Verdict: checker.FAIL, Kind: "stale read", Config: c, Schedule: schedule, Ops: Ops{OK: opCount(c)}}
+}
+
+func mustShrink(t *testing.T, s *Driver, schedule string, d time.Duration) fakeRun {
+	t.Helper()
+	best, err := s.Shrink(t.Context(), fakeFailure(schedule, d), time.Hour)
+	require.NoError(t, err)
+	return parseFakeRun(best.Config)
+}
+
+// TestShrinkKeepsRequiredParts checks that a bug that requires a partition, two clients and three
+// shards shrinks to exactly that.
+func TestShrinkKeepsRequiredParts(t *testing.T) {
+	t.Parallel()
+	var progress strings.Builder
+	s := newFakeDriver(func(c fakeRun) bool { return c.has("partition isolate(store(1))") && c.Clients >= 2 && c.shards >= 3 })
+	s.Console = &Console{w: &progress, terminal: true}
+	got := mustShrink(t, s, `
+		+0.500s for 1.000s kill all
+		+2.000s for 1.000s partition isolate(store(1))
+		+4.000s for 1.000s kill store(2)`, 6*time.Second)
+	require.Len(t, got.faults, 1)
+	require.Less(t, got.faults[0].For, 50*time.Millisecond)
+	require.Equal(t, 2, got.Clients)
+	require.Equal(t, 3, got.shards)
+	require.Equal(t, DurationMin, got.Duration)
+	require.Zero(t, got.SecondSeed, "the second seed is unchanged")
+	require.Regexp(t, `1 runs: .* 5 clients .* in 6s.* 2 clients .* in 20ms`, progress.String(), "progress is reported")
+}
+
+// TestShrinkTriesSecondSeeds checks that a run that fails only with some second seeds keeps one of
+// them.
+func TestShrinkTriesSecondSeeds(t *testing.T) {
+	t.Parallel()
+	s := newFakeDriver(func(c fakeRun) bool { return c.SecondSeed == 2 })
+	got := mustShrink(t, s, "+0.500s for 1.000s kill all\n", 6*time.Second)
+	require.Equal(t, uint64(2), got.SecondSeed)
+	require.Empty(t, got.faults)
+}
+
+// TestShrinkEndsWithALongFault checks that the search terminates if the failure requires one very
+// long fault.
+func TestShrinkEndsWithALongFault(t *testing.T) {
+	t.Parallel()
+	runs := 0
+	s := newFakeDriver(nil)
+	s.Executor = fakeRuns(func(c fakeRun, _ *Summary) (bool, error) {
+		if runs++; runs > 1000 {
+			return false, errors.New("the search does not terminate")
+		}
+		return c.has("partition isolate(store(1))") && c.Duration >= 25*time.Second, nil
+	})
+	got := mustShrink(t, s, "+0.500s for 28.000s partition isolate(store(1))\n+29.000s for 0.100s kill store(2)\n", 30*time.Second)
+	require.Len(t, got.faults, 1)
+	require.Less(t, got.Duration, 29*time.Second)
+}
+
+// TestShrinkFindsTheCulprit checks that one culprit among many faults is found cheaply by trying
+// single faults in short runs.
+func TestShrinkFindsTheCulprit(t *testing.T) {
+	t.Parallel()
+	var all strings.Builder
+	for i := range 80 {
+		fault := "kill store(2)"
+		if i%8 == 3 {
+			fault = "partition isolate(store(1))"
+		}
+		fmt.Fprintf(&all, "+%d.%03ds for 0.900s %s\n", i/8, i%8*125, fault)
+	}
+	runs, ops := 0, 0
+	s := newFakeDriver(func(c fakeRun) bool {
+		runs, ops = runs+1, ops+opCount(c.Config)
+		return c.has("partition isolate(store(1))")
+	})
+	got := mustShrink(t, s, all.String(), 10*time.Second)
+	require.Len(t, got.faults, 1)
+	require.Equal(t, 1, got.Clients)
+	require.LessOrEqual(t, got.Duration, 100*time.Millisecond)
+	require.Less(t, runs, 150)
+	require.Less(t, ops, 3*5*10_000, "the search costs less than three original runs")
+}
+
+// TestShrinkEndsWithoutOperations checks that the search terminates if the run has no operations.
+func TestShrinkEndsWithoutOperations(t *testing.T) {
+	t.Parallel()
+	runs := 0
+	s := newFakeDriver(nil)
+	s.Executor = fakeRuns(func(_ fakeRun, sum *Summary) (bool, error) {
+		runs, sum.Ops = runs+1, Ops{}
+		return true, nil
+	})
+	got := mustShrink(t, s, "+0.500s for 1.000s kill all\n", 6*time.Second)
+	require.Empty(t, got.faults)
+	require.Less(t, runs, 50)
+}
+
+// TestShrinkRemovesIneffectiveFaults checks that ineffective faults are removed even if the
+// deadline has already passed.
+func TestShrinkRemovesIneffectiveFaults(t *testing.T) {
+	t.Parallel()
+	const struck, idle = "partition isolate(store(1))", "kill all"
+	s := newFakeDriver(func(c fakeRun) bool { return c.has(struck) })
+	first := fakeFailure("+0.100s for 0.100s "+struck+"\n+0.200s for 0.100s "+idle, time.Second)
+	first.VirtualS, first.Faults = 1, []Fault{{Fault: struck, TookEffect: true}, {Fault: idle}}
+	best, err := s.Shrink(t.Context(), first, 0)
+	require.NoError(t, err)
+	require.Len(t, parseFakeRun(best.Config).faults, 1)
+	require.True(t, parseFakeRun(best.Config).has(struck))
+}
+
+func TestShrinkStopsAtFirstError(t *testing.T) {
+	t.Parallel()
+	s, calls, broken := newFakeDriver(nil), 0, errors.New("disk is full")
+	s.Executor = fakeRuns(func(fakeRun, *Summary) (bool, error) {
+		calls++
+		return false, broken
+	})
+	_, err := s.Shrink(t.Context(), fakeFailure("", time.Second), time.Hour)
+	require.ErrorIs(t, err, broken)
+	require.Equal(t, 1, calls)
+}
