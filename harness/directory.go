@@ -76,7 +76,7 @@ func (d *Driver) preserveFailure(dir string) error {
 	d.Console.Line("moved the earlier run in %s, which failed in real time, to %s", dir, s.RunDir)
 	stale := s.Replay
 	s.Replay = strings.Replace(stale, dir, s.RunDir, 1)
-	return errors.Join(WriteSummary(s.RunDir, s), editReport(s.RunDir, func(page []byte) []byte {
+	return errors.Join(WriteSummary(s.RunDir, s), EditReport(s.RunDir, func(page []byte) []byte {
 		return bytes.ReplaceAll(page, []byte(stale), []byte(s.Replay))
 	}))
 }
@@ -187,8 +187,8 @@ func (s *Session) Page() report.Data {
 	return d
 }
 
-// editReport replaces the report in dir, if there is one, with the result of edit.
-func editReport(dir string, edit func(page []byte) []byte) error {
+// EditReport replaces the report in dir, if there is one, with the result of edit.
+func EditReport(dir string, edit func(page []byte) []byte) error {
 	name := filepath.Join(dir, ReportFile)
 	page, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -54,7 +54,7 @@ func (j *journal) flush(s *Session, now world.Time) {
 		r.From(j.written[i], func(o *checker.Op) { ops = append(ops, *o) })
 		j.written[i] = r.Len()
 	}
-	s.Runtime.(wallRuntime).outside(func() { j.write(ops) })
+	s.Runtime.(*wallRuntime).outside(func() { j.write(ops) })
 }
 
 // write writes operations in an order in which no read precedes the write that it observed.

@@ -79,7 +79,7 @@ func (d *Driver) CheckReplay(ctx context.Context, s *Summary) error {
 		return RemoveRun(c.Out)
 	}
 	return errors.Join(WriteSummary(s.RunDir, s),
-		editReport(s.RunDir, func(page []byte) []byte { return report.WarnOfDivergence(page, s.divergenceWarning()) }))
+		EditReport(s.RunDir, func(page []byte) []byte { return report.WarnOfDivergence(page, s.divergenceWarning()) }))
 }
 
 // Comparison is the output of -replay with -json.

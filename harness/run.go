@@ -14,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/nemesis"
 	"ordeal/workloads"
+	"ordeal/world"
 	"ordeal/world/sim"
 )
 
@@ -99,7 +100,10 @@ func (s *Session) openSimulation() error {
 		closeTrace = func() error { return errors.Join(trace.Flush(), f.Close()) }
 	}
 	s.Sim = sim.New(cfg)
-	s.Runtime, s.testbed = Simulated(s.Sim), newTestbed(s.Sim, s.Seed, s.Clients)
+	s.Runtime, s.testbed = Simulated(s.Sim), &Testbed{Seed: s.Seed, now: s.Sim.Now, sim: &simTarget{World: s.Sim}}
+	for i := range s.Clients {
+		s.testbed.sim.add(nemesis.Node{ID: defaultNodeIDs.FirstClient + world.NodeID(i), Name: fmt.Sprintf("c%d", i), Role: nemesis.RoleClient})
+	}
 	s.close = func() error {
 		// errors of simulated disks do not matter, since nothing reads them again
 		defer s.Sim.Close()
@@ -112,7 +116,7 @@ func (s *Session) openSimulation() error {
 func (s *Session) generateSchedule() (err error) {
 	families, _ := nemesis.ParseFamilies(s.Nemesis) // check has reported the error
 	if s.Stores == 0 {
-		s.Stores = s.numStores()
+		s.Stores = len(nemesis.NodesOf(s.Target, nemesis.RoleStore))
 	}
 	if s.Config.Schedule != "" {
 		s.Schedule, err = nemesis.ParseSchedule(s.Config.Schedule)
@@ -156,9 +160,6 @@ func NewSession(c Config) *Session {
 		FaultRand: rand.New(rand.NewPCG(seed, scheduleStream)), close: func() error { return nil },
 	}
 }
-
-// numStores returns the number of nodes that hold data.
-func (s *Session) numStores() int { return len(nemesis.NodesOf(s.Target, nemesis.RoleStore)) }
 
 // enterPhase notifies a Verifier of a phase, and reports whether the run continues.
 func (s *Session) enterPhase(p Phase) bool {

@@ -159,8 +159,7 @@ func (s *shrinker) tryCandidates(ctx context.Context, all []candidate, seeds int
 		// Try all candidates with one second seed before moving on to the next.
 		for i := range seeds * len(all) {
 			c := all[i%len(all)]
-			// A real-time run cannot be canceled, so it must be performed and confirmed before the deadline.
-			if end, _ := ctx.Deadline(); c.Wall && time.Until(end) < 2*c.Duration+s.overhead {
+			if !s.hasTimeFor(ctx, c.Config) {
 				continue
 			}
 			c.Config = c.WithSchedule(c.faults.String())

@@ -55,19 +55,15 @@ func (s *shrinker) simplifyingPasses(secondSeed uint64) (all []pass) {
 		return []candidate{s.with(func(c *candidate) { c.SecondSeed = secondSeed })}
 	}, 1})
 	for _, p := range s.driver.Passes {
-		all = append(all, pass{func() int { return p.Parts(s.best.Config) }, s.adaptPass(p), 1})
+		smaller := func(n int) (all []candidate) {
+			for _, config := range p.Smaller(s.best.Config, n) {
+				all = append(all, candidate{Config: config, faults: s.best.faults})
+			}
+			return all
+		}
+		all = append(all, pass{func() int { return p.Parts(s.best.Config) }, smaller, 1})
 	}
 	return append(all, pass{func() int { return 2 }, s.shorterFaults, 1})
-}
-
-// adaptPass adapts a ShrinkPass.
-func (s *shrinker) adaptPass(p ShrinkPass) func(n int) []candidate {
-	return func(n int) (all []candidate) {
-		for _, smaller := range p.Smaller(s.best.Config, n) {
-			all = append(all, s.with(func(c *candidate) { c.Config = smaller }))
-		}
-		return all
-	}
 }
 
 // timeSteps is the number of parts into which a duration is split. The largest cut leaves one part.

@@ -45,9 +45,16 @@ func (d *Driver) Shrink(ctx context.Context, s *Summary, budget time.Duration) (
 	}
 	small, err := d.confirm(ctx, budgetCtx, c, search.summary)
 	if err == nil && s.RunDir != "" {
-		err = editReport(s.RunDir, func(page []byte) []byte { return report.LinkShrunk(page, ShrunkDir+"/"+ReportFile, small.size()) })
+		err = EditReport(s.RunDir, func(page []byte) []byte { return report.LinkShrunk(page, ShrunkDir+"/"+ReportFile, small.size()) })
 	}
 	return small, err
+}
+
+// hasTimeFor reports whether a run may start. A run in real time cannot be canceled, so it must be
+// performed and confirmed before the deadline.
+func (s *shrinker) hasTimeFor(ctx context.Context, c Config) bool {
+	end, _ := ctx.Deadline()
+	return !c.Wall || time.Until(end) >= 2*c.Duration+s.overhead
 }
 
 // confirm repeats the smallest run to write its files. In real time the failure may not recur

@@ -71,7 +71,7 @@ func (sys system) Configure(s *harness.Session, w *sim.Config) {
 	}
 	s.FaultOptions, s.FaultRand = &opts, cfg.rand(scheduleStream)
 	s.Hooks = harness.Hooks{
-		OnSchedule: r.finalizeSchedule, ShouldStop: r.canEndEarly, Summarize: r.summarize, Leaders: r.leaders, CheckCounts: r.listChecks,
+		OnSchedule: r.finalizeSchedule, ShouldStop: r.canEndEarly, Leaders: r.leaders, CheckCounts: r.listChecks,
 		Violations: func(seen []checker.Violation) []checker.Violation {
 			return slices.Concat(r.observer.inv.Violations(), seen, r.logOrder.Violations)
 		},
@@ -207,7 +207,9 @@ type Details struct {
 	Balance *Balance `json:"balance,omitempty"`
 }
 
-func (r *run) summarize(s *harness.Summary) {
+// AddToSummary implements harness.Summarizer.
+func (sys system) AddToSummary(s *harness.Summary) {
+	r := sys.r
 	s.Reached, s.Costs = r.observer.reached, r.costs
 	s.Details, _ = json.Marshal(Details{r.cfg.Stores, r.cfg.Replicas, r.hibernationSamples, r.observer.placement.operatorsByKind, r.balance}) // plain data
 }

@@ -165,14 +165,4 @@ type Defaults struct {
 // As returns the adapter's implementation of the optional interface I. An adapter whose features
 // depend on its configuration can provide Setup, LeaderReporter, Transfer, Maintenance, Digests,
 // Pace and harness.Isolated through a method Unwrap() []any. Its own methods take precedence.
-func As[I any](a Adapter) (I, bool) {
-	impl, ok := a.(I)
-	if w, wraps := a.(interface{ Unwrap() []any }); wraps {
-		for _, part := range w.Unwrap() {
-			if !ok {
-				impl, ok = part.(I)
-			}
-		}
-	}
-	return impl, ok
-}
+func As[I any](a Adapter) (I, bool) { return nemesis.As[I](nemesis.With(nil, a)) }

@@ -25,11 +25,11 @@ var eventPatterns = map[nemesis.CommandEvent]*regexp.Regexp{
 func (s adminCommander) StartTargetedCommands(id world.NodeID, name string, at nemesis.CommandEvent) {
 	m, pattern := s.sys.node(id), eventPatterns[at]
 	s.sys.commands.repeat(func(ctx context.Context) string {
-		if election := electionMax(s.sys.cfg.Adapter); at == nemesis.AtRandom && !sleep(ctx, logUniform(election/32, election/2)) {
+		if election := electionMax(s.sys.cfg.Adapter); at == nemesis.AtRandom && !Sleep(ctx, logUniform(election/32, election/2)) {
 			return ""
 		}
 		for seen, started := m.log.Count(), m.log.started.Load(); at != nemesis.AtRandom; {
-			if !sleep(ctx, commandPollInterval) {
+			if !Sleep(ctx, commandPollInterval) {
 				return ""
 			}
 			lines := m.log.Since(seen)
@@ -45,11 +45,11 @@ func (s adminCommander) StartTargetedCommands(id world.NodeID, name string, at n
 			if sent := time.Now(); s.Do(ctx, m.Node, name) == nil || time.Since(sent) > adminCommandInterval {
 				m.log.note("sent " + name + " " + time.Since(sent).String() + " ago")
 				break
-			} else if !sleep(ctx, wait) {
+			} else if !Sleep(ctx, wait) {
 				return ""
 			}
 		}
-		sleep(ctx, adminCommandInterval) // the command itself may log the event
+		Sleep(ctx, adminCommandInterval) // the command itself may log the event
 		return m.Name
 	})
 }

@@ -124,7 +124,7 @@ func (a *aimedCrashes) awaitEvent(ctx context.Context, m *machine, on nemesis.Cr
 	trap, frequent := traps[on], on == nemesis.OnSync || on == nemesis.OnFileOp
 	trap.CutsPower = powerLoss
 	serving := on == nemesis.OnAdminCommand || rand.IntN(recoveryOdds) > 0
-	for serving && a.sys.checkServing(m) != nil && sleep(ctx, servingPollInterval) {
+	for serving && a.sys.checkServing(m) != nil && Sleep(ctx, servingPollInterval) {
 	}
 	switch admin, ok := As[Maintenance](a.sys.cfg.Adapter); {
 	case on == nemesis.OnAdminCommand:
@@ -133,7 +133,7 @@ func (a *aimedCrashes) awaitEvent(ctx context.Context, m *machine, on nemesis.Cr
 		// Without a request to compact, defragment or save, most servers rename files and take snapshots
 		// only every few minutes.
 		defer startBackground(ctx, func(ctx context.Context) {
-			for names, i := admin.AdminCommands(), rand.Uint(); sleep(ctx, adminCommandInterval); i++ {
+			for names, i := admin.AdminCommands(), rand.Uint(); Sleep(ctx, adminCommandInterval); i++ {
 				_ = m.runAdminCommand(ctx, admin, names[i%uint(len(names))]) // the crash makes the command fail
 			}
 		})()
@@ -145,15 +145,15 @@ func (a *aimedCrashes) awaitEvent(ctx context.Context, m *machine, on nemesis.Cr
 			trap.Interval = logUniform(trapIntervalMin, trapIntervalMax)
 		}
 		if !serving {
-			sleep(ctx, logUniform(recoveryMin, recoveryMax))
+			Sleep(ctx, logUniform(recoveryMin, recoveryMax))
 		}
 	case frequent:
 		// Skip some operations, and throttle a serving node. Rare events would then never occur.
 		if serving {
 			defer startBackground(ctx, m.throttle)()
-			sleep(ctx, initialThrottleStop)
+			Sleep(ctx, initialThrottleStop)
 		}
-		sleep(ctx, logUniform(aimAfterMin, aimAfterMax))
+		Sleep(ctx, logUniform(aimAfterMin, aimAfterMax))
 	}
 	if ctx.Err() != nil {
 		return ""
@@ -163,7 +163,7 @@ func (a *aimedCrashes) awaitEvent(ctx context.Context, m *machine, on nemesis.Cr
 
 // awaitTrapInCommand runs a random admin command, and sets the trap only for its duration.
 func (m *machine) awaitTrapInCommand(ctx context.Context, admin Maintenance, trap simproc.Trap) (where string) {
-	if !sleep(ctx, adminCommandInterval) {
+	if !Sleep(ctx, adminCommandInterval) {
 		return ""
 	}
 	name := admin.AdminCommands()[rand.IntN(len(admin.AdminCommands()))]
@@ -171,7 +171,7 @@ func (m *machine) awaitTrapInCommand(ctx context.Context, admin Maintenance, tra
 	defer startBackground(ctx, func(ctx context.Context) {
 		defer cancel()
 		_ = m.runAdminCommand(ctx, admin, name) // the crash makes the command fail
-		sleep(ctx, commandLinger)
+		Sleep(ctx, commandLinger)
 	})()
 	trap.Odds = 2 << rand.IntN(commandOddsBits)
 	if where = m.backend.awaitTrap(ctx, trap); where != "" {
@@ -192,9 +192,9 @@ func (m *machine) runAdminCommand(ctx context.Context, admin Maintenance, name s
 func (m *machine) throttle(ctx context.Context) {
 	for stop := initialThrottleStop; ctx.Err() == nil; stop = throttleStop {
 		m.signalUnlessPaused(syscall.SIGSTOP)
-		sleep(ctx, stop)
+		Sleep(ctx, stop)
 		m.signalUnlessPaused(syscall.SIGCONT)
-		sleep(ctx, logUniform(throttleRunMin, throttleRunMax))
+		Sleep(ctx, logUniform(throttleRunMin, throttleRunMax))
 	}
 }
 
@@ -211,7 +211,7 @@ func logUniform(low, high time.Duration) time.Duration {
 
 // awaitLeader waits until the node is the leader. It returns "" if ctx ends first.
 func (a *aimedCrashes) awaitLeader(ctx context.Context, m *machine) (where string) {
-	for sleep(ctx, newLeaderPollInterval) {
+	for Sleep(ctx, newLeaderPollInterval) {
 		if leads, err := queryNode(a.sys.leaders.adapter.Leads, m.Node); err == nil && leads {
 			return "as the leader"
 		}

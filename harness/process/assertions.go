@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"os/exec"
 	"path"
 	"slices"
@@ -71,7 +70,7 @@ func (m *machine) newAssertionsFile(c *exec.Cmd) *assertionsFile {
 // recovered from disk errors.
 func (m *machine) monitor(ctx context.Context, f *assertionsFile) {
 	for running := true; running; {
-		running = sleep(ctx, assertionsInterval)
+		running = Sleep(ctx, assertionsInterval)
 		served := m.served.Load()
 		m.readAssertions(f)
 		m.causesMu.Lock()
@@ -114,13 +113,7 @@ func (s *simulation) readFileAt(path string, offset int64) []byte {
 		a, _ := s.call(request{Do: doReadFile, Path: path, Offset: offset}) // cannot fail
 		return a.Output
 	}
-	file, err := os.Open(path)
-	if err != nil {
-		return nil // the server does not use the SDK
-	}
-	defer file.Close()
-	text, _ := io.ReadAll(io.NewSectionReader(file, offset, readMax)) // the next call reads the rest
-	return text
+	return readPart(path, offset, io.SeekStart, readMax)
 }
 
 // recordAssertion counts an assertion, and records an incident if it has failed. m.causesMu must be held.

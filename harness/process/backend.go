@@ -132,13 +132,8 @@ func (b *localBackend) launch(p *localProgram) (err error) {
 		}
 		wrappers++
 	}
-	return b.net.Start(b.id, func() (int, error) {
-		// started reports why the exec failed
-		if err := errors.Join(b.startWithClock(p, wrappers), started()); err != nil {
-			return 0, err
-		}
-		return p.Process.Pid, nil
-	})
+	// started reports why the exec failed.
+	return b.net.Start(b.id, p.Cmd, func() error { return errors.Join(b.startWithClock(p, wrappers), started()) })
 }
 
 // startWithClock starts the process, with an adjustable clock if possible.

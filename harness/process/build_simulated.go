@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,15 +23,12 @@ func buildSelf(status io.Writer) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	programs, err := toolchain.CacheDir("simulated")
-	if err != nil {
+	programs, cacheErr := toolchain.CacheDir("simulated")
+	id, idErr := toolchainID()
+	if err := cmp.Or(cacheErr, idErr); err != nil {
 		return "", err
 	}
 	path := filepath.Join(programs, fmt.Sprintf("%s-%x", filepath.Base(dir), xxhash.Sum64String(dir)))
-	id, err := toolchainID()
-	if err != nil {
-		return "", err
-	}
 	o := toolchain.Options{Dir: dir, Package: ".", Out: path}
 	return path, toolchain.IfChanged(o, id, func() error {
 		fmt.Fprintln(status, "building this program for simulated time")

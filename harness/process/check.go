@@ -34,7 +34,7 @@ func (c *command) runCheck(ctx context.Context, d *harness.Driver) error {
 	}
 	system, _ := d.System.(*System) // nil in simulated time, where waiting takes no time
 	stop := startBackground(ctx, func(ctx context.Context) {
-		if system != nil && sleep(ctx, slowStart) {
+		if system != nil && Sleep(ctx, slowStart) {
 			system.explainWait(c.status)
 		}
 	})
@@ -101,7 +101,7 @@ func (c *setupCheck) run(kill bool) error {
 	for _, n := range s.Stores() {
 		err := c.retry(callsTimeout, n, func(ctx context.Context) error {
 			// A key's value is unknown after an error, so each attempt has its own.
-			return s.withClient(ctx, n, func(client Client) error { return checkCalls(ctx, client, c.newKey()+"/2", c.warn) })
+			return WithClient(ctx, s.cfg.Adapter, n, func(client Client) error { return checkCalls(ctx, client, c.newKey()+"/2", c.warn) })
 		})
 		if err != nil {
 			return fmt.Errorf("%w%s", err, logSuffix(s.nodes[n.ID-1].likelyCause()))
@@ -180,7 +180,7 @@ func (c *setupCheck) killStores() error {
 		return err // a proxy accepts connections even if its node is down
 	}
 	return permanentOnly(callWithin(refusalTimeout, func(ctx context.Context) error {
-		return c.sys.withClient(ctx, n, func(client Client) error {
+		return WithClient(ctx, c.sys.cfg.Adapter, n, func(client Client) error {
 			_ = client.Put(ctx, key, "x") // it may use a connection that was open before the kill
 			_, swapErr := client.CompareAndSwap(ctx, key, absent, "x")
 			for _, err := range []error{swapErr, client.Put(ctx, key, "x"), client.Delete(ctx, key)} {
@@ -320,7 +320,7 @@ func (c *setupCheck) awaitRecovery() error {
 	if err == nil {
 		err = eachConcurrently(c.sys.Stores(), func(n *Node) error {
 			return c.retry(commandTimeout, n, func(ctx context.Context) error {
-				return c.sys.withClient(ctx, n, func(client Client) error { return client.Put(ctx, c.newKey(), "x") })
+				return WithClient(ctx, c.sys.cfg.Adapter, n, func(client Client) error { return client.Put(ctx, c.newKey(), "x") })
 			})
 		})
 	}

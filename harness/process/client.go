@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"ordeal/harness"
-	"ordeal/harness/internal/network"
-	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -84,14 +82,7 @@ func (c *command) chooseWorkloads(cfg *harness.Config) error {
 	if _, native := c.Adapter.(Native); native || cfg.Workload == harness.DefaultWorkload {
 		return nil
 	}
-	net, err := network.NewPlain()
-	if err != nil {
-		return err
-	}
-	defer func() { _ = net.Close() }() // no node was started
-	n := &Node{ID: 1, Name: "n1", Role: nemesis.RoleStore, Settings: c.Settings, net: net}
-	n.All = []*Node{n}
-	conn, err := queryNode(c.Adapter.Dial, n)
+	conn, err := queryNode(c.Adapter.Dial, ExampleNodes(c.Adapter, 1, c.Settings)[0])
 	if err != nil {
 		return nil
 	}

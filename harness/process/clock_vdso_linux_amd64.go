@@ -2,6 +2,7 @@ package process
 
 import (
 	"bytes"
+	"cmp"
 	"debug/elf"
 	_ "embed"
 	"encoding/binary"
@@ -48,50 +49,41 @@ func installClockCode(pid int, memory *os.File) (at int64, err error) {
 	if codeOffset < 0 || len(bytes.Trim(image[codeOffset:], "\x00")) > 0 {
 		return 0, errors.New("no free space in this kernel's vDSO")
 	}
-	patches, err := patchVDSO(image, from, codeOffset)
-	if err != nil {
+	if err := patchVDSO(image, from, codeOffset); err != nil {
 		return 0, err
 	}
-	for offset, b := range patches {
-		if _, err := memory.WriteAt(b, from+offset); err != nil {
-			return 0, err
-		}
-	}
-	return from + codeOffset, nil
+	_, err = memory.WriteAt(image, from)
+	return from + codeOffset, err
 }
 
 // findVDSO returns the address range of the vDSO.
 func findVDSO(pid int) (from, to int64, err error) {
 	maps, err := os.ReadFile(sandbox.ProcPath(pid, "maps"))
-	if err != nil {
-		return 0, 0, err
-	}
 	for line := range strings.Lines(string(maps)) {
 		if strings.HasSuffix(line, "[vdso]\n") {
 			_, err := fmt.Sscanf(line, "%x-%x", &from, &to)
 			return from, to, err
 		}
 	}
-	return 0, 0, errors.New("the process has no vDSO")
+	return 0, 0, cmp.Or(err, errors.New("the process has no vDSO"))
 }
 
-// patchVDSO returns the patches, by offset, for the image of a vDSO mapped at base. They write
-// clockCode at the given offset and redirect the symbols of the time functions to it.
-func patchVDSO(image []byte, base, codeOffset int64) (map[int64][]byte, error) {
+// patchVDSO modifies the image of a vDSO mapped at base. It writes clockCode at the given offset and
+// redirects the symbols of the time functions to it.
+func patchVDSO(image []byte, base, codeOffset int64) error {
 	file, err := elf.NewFile(bytes.NewReader(image))
 	if err != nil {
-		return nil, fmt.Errorf("read the vDSO: %w", err)
+		return fmt.Errorf("read the vDSO: %w", err)
 	}
 	symbols, err := file.DynamicSymbols()
 	if err != nil {
-		return nil, fmt.Errorf("read the vDSO's symbols: %w", err)
+		return fmt.Errorf("read the vDSO's symbols: %w", err)
 	}
 	table := file.Section(".dynsym")
 	var h clockHeader
 	if _, err := binary.Decode(clockCode, binary.LittleEndian, &h); err != nil {
 		panic("clock.bin is too short: " + err.Error())
 	}
-	patches := map[int64][]byte{}
 	for i, s := range symbols {
 		var to uint64
 		switch strings.TrimPrefix(s.Name, "__vdso_") {
@@ -106,15 +98,12 @@ func patchVDSO(image []byte, base, codeOffset int64) (map[int64][]byte, error) {
 		}
 		// DynamicSymbols omits the null symbol. The value is at offset 8 of a symbol.
 		at := int64(table.Offset) + int64(i+1)*elf.Sym64Size + 8
-		patches[at] = binary.LittleEndian.AppendUint64(nil, uint64(codeOffset)+to)
+		binary.LittleEndian.PutUint64(image[at:], uint64(codeOffset)+to)
 	}
 	if h.Kernel == 0 {
-		return nil, errors.New("this kernel's vDSO has no clock_gettime")
+		return errors.New("this kernel's vDSO has no clock_gettime")
 	}
-	code := bytes.Clone(clockCode)
-	if _, err := binary.Encode(code, binary.LittleEndian, &h); err != nil {
-		panic(err)
-	}
-	patches[codeOffset] = code
-	return patches, nil
+	copy(image[codeOffset:], clockCode)
+	_, err = binary.Encode(image[codeOffset:], binary.LittleEndian, &h)
+	return err
 }

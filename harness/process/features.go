@@ -28,7 +28,7 @@ const NodesMax = 15
 // selectFeatures enables the fault injection features that this machine supports, and prints a one-line
 // summary.
 func (c *command) selectFeatures(a sandbox.Features) {
-	var has, lacks []string
+	var lacks []string
 	missing := func(what, why string) { lacks = append(lacks, what+" ("+why+")") }
 	kind := c.net
 	if kind == netAuto {
@@ -38,7 +38,7 @@ func (c *command) selectFeatures(a sandbox.Features) {
 		}
 	}
 	c.Network = networks[kind]
-	has = append(has, "network faults using "+kind)
+	has := []string{"network faults using " + kind}
 	switch {
 	case c.noDisk:
 		missing("disks", "-no-disk")

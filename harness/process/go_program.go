@@ -102,12 +102,11 @@ func compile(o toolchain.Options, simulated bool, constants []Constant) (failpoi
 	if err != nil {
 		return nil, err
 	}
-	if len(files) > 0 {
-		flag, err := writeOverlay(filepath.Dir(o.Out), files)
-		if err != nil {
+	if dir := filepath.Dir(o.Out); len(files) > 0 {
+		if err := toolchain.WriteOverlay(dir, dir, "", files); err != nil {
 			return nil, err
 		}
-		o.Flags = append(slices.Clone(o.Flags), flag)
+		o.Flags = append(slices.Clone(o.Flags), "-overlay="+filepath.Join(dir, toolchain.OverlayFile))
 	}
 	if simulated {
 		return failpoints, toolchain.Build(context.Background(), o)

@@ -3,7 +3,6 @@ package process
 import (
 	"bytes"
 	_ "embed" // for hookSource
-	"encoding/json"
 	"errors"
 	"fmt"
 	"go/parser"
@@ -133,16 +132,4 @@ func addDirectives(o toolchain.Options, files map[string][]byte, directives stri
 	text, err := os.ReadFile(env.GOMOD)
 	files[env.GOMOD] = append(text, directives...)
 	return err
-}
-
-// writeOverlay writes files to dir and returns the flag that makes the go command use them.
-func writeOverlay(dir string, files map[string][]byte) (flag string, err error) {
-	replace := map[string]string{}
-	for path, text := range files {
-		replace[path] = filepath.Join(dir, fmt.Sprint(len(replace), ".overlay"))
-		err = errors.Join(err, os.WriteFile(replace[path], text, 0o644))
-	}
-	text, _ := json.Marshal(map[string]any{"Replace": replace}) // cannot fail
-	overlay := filepath.Join(dir, "overlay.json")
-	return "-overlay=" + overlay, errors.Join(err, os.WriteFile(overlay, text, 0o644))
 }

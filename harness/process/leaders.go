@@ -38,7 +38,7 @@ func watchLeaders(a Adapter, nodes []*machine, now func() world.Time) *leaderTra
 	}
 	l := &leaderTracker{adapter: reporter, nodes: nodes, now: now}
 	l.stop = startBackground(context.Background(), func(ctx context.Context) {
-		for l.poll(); sleep(ctx, leaderPollInterval); {
+		for l.poll(); Sleep(ctx, leaderPollInterval); {
 			l.poll()
 		}
 	})

@@ -147,7 +147,7 @@ func (d *dataFaults) watch(m *machine) {
 	}
 	s, healthy := d.sys, time.Now()
 	d.repeat(func(ctx context.Context) string {
-		if !sleep(ctx, repairInterval) {
+		if !Sleep(ctx, repairInterval) {
 			return ""
 		}
 		if !m.suspect.Load() || !m.isUp() && m.unexpectedExit() == "" || s.checkServing(m) == nil {

@@ -29,7 +29,7 @@ func serverLogs(dir string, n int64) map[string][]byte {
 		if err != nil || !e.Type().IsRegular() || !logName.MatchString(e.Name()) || len(logs) == serverLogsMax {
 			return nil
 		}
-		if text := readTail(path, n); len(text) > 0 && bytes.IndexByte(text, 0) < 0 {
+		if text := readPart(path, -n, io.SeekEnd, n); len(text) > 0 && bytes.IndexByte(text, 0) < 0 {
 			logs[strings.TrimPrefix(path, dir+"/")] = text
 		}
 		return nil
@@ -37,14 +37,15 @@ func serverLogs(dir string, n int64) map[string][]byte {
 	return logs
 }
 
-// readTail returns up to the last n bytes of a file, ignoring errors.
-func readTail(path string, n int64) []byte {
+// readPart returns up to n bytes of a file from the position that offset and whence select, as for
+// Seek. It ignores errors.
+func readPart(path string, offset int64, whence int, n int64) []byte {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
-	_, _ = f.Seek(-n, io.SeekEnd) // fails for a shorter file, which is read in full
+	_, _ = f.Seek(offset, whence) // a position before the start fails, and the read begins at the start
 	text, _ := io.ReadAll(io.LimitReader(f, n))
 	return text
 }

@@ -63,10 +63,7 @@ const checkTimeout = 10 * time.Minute
 // runs in the same directory, regardless of the output directory.
 func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary, error) {
 	began, p := time.Now(), s.plan(t)
-	plan, err := json.Marshal(p)
-	if err != nil {
-		return nil, err
-	}
+	plan, _ := json.Marshal(p) // cannot fail
 	dir, end, err := s.createRunDir(ctx, plan)
 	if err != nil {
 		return nil, err
@@ -169,16 +166,9 @@ const (
 
 // copyResults copies the run's files to the output directory.
 func (s *simulator) copyResults(dir string, t harness.Config, r *harness.Summary) error {
-	page := filepath.Join(dir, harness.ReportFile)
-	text, err := os.ReadFile(page)
-	if err != nil {
-		return err
-	}
-	text = []byte(strings.NewReplacer(replayPlaceholder, html.EscapeString(t.Replay), tracePlaceholder, r.TraceHash).Replace(string(text)))
-	if err := os.WriteFile(page, text, 0o644); err != nil {
-		return err
-	}
-	if err := os.Remove(filepath.Join(dir, harness.SummaryFile)); err != nil { // the driver writes it
+	fill := strings.NewReplacer(replayPlaceholder, html.EscapeString(t.Replay), tracePlaceholder, r.TraceHash)
+	err := harness.EditReport(dir, func(page []byte) []byte { return []byte(fill.Replace(string(page))) })
+	if err := cmp.Or(err, os.Remove(filepath.Join(dir, harness.SummaryFile))); err != nil { // the driver writes the summary
 		return err
 	}
 	return os.CopyFS(t.Out, os.DirFS(dir))
@@ -211,7 +201,7 @@ func (h *simulationHost) noteExit(path, status string) {
 
 func newSimulationHost(w *simproc.World, s *simulator) *simulationHost {
 	h := &simulationHost{simulator: s, world: w}
-	for _, n := range New(s.Config).planNodes("") {
+	for _, n := range ExampleNodes(s.Adapter, s.Nodes, s.Settings) {
 		h.nodes = append(h.nodes, w.AddNode(n.Name))
 	}
 	h.harnessNode = w.AddNode("trial")

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"os"
@@ -41,11 +42,8 @@ func (s *simulator) plan(t harness.Config) runPlan {
 // runSimulated performs the run that this process was started for, in simulated time.
 func runSimulated(a Adapter) error {
 	b, err := os.ReadFile(planFile)
-	if err != nil {
-		return err
-	}
 	var p runPlan
-	if err := json.Unmarshal(b, &p); err != nil {
+	if err := cmp.Or(err, json.Unmarshal(b, &p)); err != nil {
 		return err
 	}
 	host, err := joinSimulation()

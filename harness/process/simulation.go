@@ -283,10 +283,7 @@ func (simulatedNetwork) Listen(node, port int) string {
 
 func (n simulatedNetwork) Addr(node, port int) string { return n.Listen(node, port) }
 
-func (simulatedNetwork) Start(_ int, start func() (int, error)) error {
-	_, err := start()
-	return err
-}
+func (simulatedNetwork) Start(_ int, _ *exec.Cmd, start func() error) error { return start() }
 
 func (n simulatedNetwork) Set(from, to int, l world.Link) error {
 	_, err := n.call(request{Do: doLink, Node: from, To: to, Link: l})

@@ -136,6 +136,13 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	return nil
 }
 
+// ExampleNodes returns the stores and helpers of a cluster that is never started. They have loopback
+// addresses, and their directories do not exist.
+func ExampleNodes(a Adapter, stores int, settings Settings) []*Node {
+	s := System{cfg: Config{Adapter: a, Nodes: stores}, settings: settings, net: new(network.NoFaults), clients: new(clientProcesses)}
+	return s.planNodes("/")
+}
+
 // planNodes assigns names and directories to the nodes.
 func (s *System) planNodes(dir string) []*Node {
 	var all []*Node
@@ -243,13 +250,25 @@ func (s *System) checkServing(m *machine) error {
 func (s *System) probeReady(ctx context.Context, n *Node) error {
 	if r, ok := s.cfg.Adapter.(Ready); ok {
 		return r.Ready(ctx, n)
-	} else if n.Role != nemesis.RoleStore {
-		return nil
 	}
-	return s.withClient(ctx, n, func(c Client) error { return ProbeRead(ctx, c) })
+	return ProbeClient(ctx, s.cfg.Adapter, n)
 }
 
-// ProbeRead performs the default readiness check, a read of ReadyKey.
+// ProbeClient performs the default readiness check. It calls a new client's method Ready, if there is
+// one, and otherwise ProbeRead. A helper is always ready.
+func ProbeClient(ctx context.Context, a Adapter, n *Node) error {
+	if n.Role != nemesis.RoleStore {
+		return nil
+	}
+	return WithClient(ctx, a, n, func(c Client) error {
+		if r, ok := c.(Ready); ok {
+			return r.Ready(ctx, n)
+		}
+		return ProbeRead(ctx, c)
+	})
+}
+
+// ProbeRead checks that a client can read ReadyKey.
 func ProbeRead(ctx context.Context, c Client) error {
 	if _, err := c.Get(ctx, ReadyKey); err != nil {
 		return fmt.Errorf("a read of an absent key returns the error: %w", err)
@@ -257,14 +276,17 @@ func ProbeRead(ctx context.Context, c Client) error {
 	return nil
 }
 
-// withClient calls f with a new client of n.
-func (s *System) withClient(ctx context.Context, n *Node, f func(Client) error) error {
-	c, err := s.cfg.Adapter.Dial(ctx, n)
+// WithClient calls f with a new client of the store n. The client must implement C.
+func WithClient[C any](ctx context.Context, a Adapter, n *Node, f func(C) error) error {
+	if n.Role != nemesis.RoleStore {
+		return fmt.Errorf("%s is a service and has no client", n.Name)
+	}
+	c, err := a.Dial(ctx, n)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	return f(c)
+	return f(c.(C))
 }
 
 // Client implements harness.System. Clients are assigned to stores round-robin. For a Native

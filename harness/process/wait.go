@@ -45,8 +45,8 @@ func startBackground(ctx context.Context, f func(context.Context)) (stop func())
 	return func() { cancel(); done.Wait() }
 }
 
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
+// Sleep waits for d. It returns false if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():
 		return false

@@ -26,15 +26,12 @@ func readCheckedHistory(dir fs.FS, name string) (run Run, ok bool) {
 	}
 	defer f.Close()
 	info, err := f.Stat()
-	if err != nil {
-		return Run{}, false
-	}
 	head, _ := io.ReadAll(io.LimitReader(f, headMax)) // an unreadable page has no title
 	_, title, _ := strings.Cut(string(head), "<title>")
 	title, _, _ = strings.Cut(title, "</title>")
 	// The title has the form: verdict · model · file · Ordeal.
 	parts := strings.Split(html.UnescapeString(title), " · ")
-	if len(parts) < 4 || parts[len(parts)-1] != "Ordeal" {
+	if err != nil || len(parts) < 4 || parts[len(parts)-1] != "Ordeal" {
 		return Run{}, false
 	}
 	s := &harness.Summary{}

@@ -74,12 +74,9 @@ func readRun(dir fs.FS, name string) (Run, error) {
 		return Run{}, fmt.Errorf("%s is too large (%d bytes)", harness.SummaryFile, info.Size())
 	}
 	b, err := fs.ReadFile(dir, file)
-	if err != nil {
-		return Run{}, err
-	}
 	r := Run{Summary: &harness.Summary{}, Path: name, At: info.ModTime()}
-	if err := json.Unmarshal(b, r.Summary); err != nil {
-		return Run{}, fmt.Errorf("%s is corrupt: %w", harness.SummaryFile, err)
+	if err := cmp.Or(err, json.Unmarshal(b, r.Summary)); err != nil {
+		return Run{}, fmt.Errorf("read %s: %w", harness.SummaryFile, err)
 	}
 	_, err = fs.Stat(dir, path.Join(name, harness.ReportFile))
 	r.HasReport = err == nil

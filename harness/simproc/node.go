@@ -7,10 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 	"syscall"
 	"time"
 
@@ -103,9 +101,6 @@ func (w *World) AddNode(name string) *Node {
 // ShareLinks makes n use the links of other, so that the same link faults affect both nodes.
 func (n *Node) ShareLinks(other *Node) { n.site = other.site }
 
-// Name returns the name passed to AddNode.
-func (n *Node) Name() string { return n.name }
-
 // Dir returns the node's directory, which is created when its first process starts.
 func (n *Node) Dir() string { return n.dir }
 
@@ -116,9 +111,6 @@ func (n *Node) tempDir() string { return n.dir + ".tmp" }
 
 // IP returns the node's address.
 func (n *Node) IP() string { return IP(int(n.ip[3])) }
-
-// Addr returns the node's host:port for the given port.
-func (n *Node) Addr(port int) string { return net.JoinHostPort(n.IP(), strconv.Itoa(port)) }
 
 // Up reports whether a process is running on the node.
 func (n *Node) Up() bool { return n.run != nil }
@@ -137,15 +129,14 @@ func (n *Node) Start(c Command) error {
 		return fmt.Errorf("start %s: already running", n.name)
 	}
 	c.Dir = cmp.Or(c.Dir, n.dir)
-	path, err := filepath.Abs(c.Path)
+	var err error
+	if c.Path, err = filepath.Abs(c.Path); err == nil {
+		err = toolchain.Check(c.Path)
+	}
 	if err == nil {
-		err = toolchain.Check(path)
+		err = n.prepareFiles()
 	}
 	if err != nil {
-		return fmt.Errorf("start %s: %w", n.name, err)
-	}
-	c.Path = path
-	if err := n.prepareFiles(); err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
 	w := n.w
@@ -232,12 +223,9 @@ const unsupportedStatus = "exit status 97"
 // exited with that status.
 func (n *Node) unsupportedError() error {
 	const most = 1 << 16 // includes the stack trace
-	end, err := n.out.Seek(0, io.SeekEnd)
-	if err != nil {
-		return err
-	}
-	text, err := io.ReadAll(io.NewSectionReader(n.out, max(0, end-most), most))
-	if err != nil {
+	end, seekErr := n.out.Seek(0, io.SeekEnd)
+	text, readErr := io.ReadAll(io.NewSectionReader(n.out, max(0, end-most), most))
+	if err := cmp.Or(seekErr, readErr); err != nil {
 		return err
 	}
 	_, what, found := bytes.Cut(text, []byte("simproc: "))

@@ -21,7 +21,7 @@ import (
 type process struct {
 	watchdog
 	cmd   *exec.Cmd
-	to    pipe
+	to    *os.File
 	from  *bufio.Reader
 	files [2]*os.File // the files underlying to and from
 	hung  atomic.Bool
@@ -29,7 +29,7 @@ type process struct {
 
 func supported() error { return nil }
 
-// pipe is a descriptor with blocking I/O. Go's poller would double the system calls per turn.
+// pipe is a descriptor with blocking reads. Go's poller would double the system calls per turn.
 type pipe int
 
 func (p pipe) Read(b []byte) (int, error) {
@@ -55,17 +55,6 @@ func (p pipe) Read(b []byte) (int, error) {
 	}
 }
 
-func (p pipe) Write(b []byte) (int, error) {
-	for done := 0; done < len(b); {
-		n, err := syscall.Write(int(p), b[done:])
-		if err != nil && err != syscall.EINTR {
-			return done, err
-		}
-		done += max(n, 0)
-	}
-	return len(b), nil
-}
-
 func newPipe() (r, w *os.File, err error) {
 	var p [2]int
 	if err := syscall.Pipe2(p[:], syscall.O_CLOEXEC); err != nil {
@@ -73,6 +62,9 @@ func newPipe() (r, w *os.File, err error) {
 	}
 	return os.NewFile(uintptr(p[0]), "pipe"), os.NewFile(uintptr(p[1]), "pipe"), nil
 }
+
+// readerBytes is a buffer size that holds most reports.
+const readerBytes = 1 << 16
 
 // startProcess starts a program whose output goes to out. It is killed when this process exits.
 func startProcess(c Command, out *os.File, on *core) (*process, error) {
@@ -100,7 +92,7 @@ func startProcess(c Command, out *os.File, on *core) (*process, error) {
 		fromThem.Close()
 		return nil, err
 	}
-	p.to, p.from = pipe(toThem.Fd()), newReader(pipe(fromThem.Fd()))
+	p.to, p.from = toThem, bufio.NewReaderSize(pipe(fromThem.Fd()), readerBytes)
 	return p, nil
 }
 

@@ -1,9 +1,9 @@
 package simproc
 
 import (
-	"bufio"
 	"encoding/binary"
 	"io"
+	"math"
 )
 
 // timerExiting is the timer value in a process's last report. Its exit is detected in its next turn.
@@ -11,15 +11,12 @@ const timerExiting = 1
 
 // startTurn sends the process its inbox and lets it run until the given time.
 func (n *Node) startTurn(until int64) {
-	size := 0
-	for _, b := range n.inbox {
-		size += len(b)
-	}
 	turn := binary.LittleEndian.AppendUint64(n.w.turn[:0], uint64(until))
-	turn = binary.LittleEndian.AppendUint64(turn, uint64(size))
+	turn = binary.LittleEndian.AppendUint64(turn, 0) // the size of the packets
 	for _, b := range n.inbox {
 		turn = append(turn, b...)
 	}
+	binary.LittleEndian.PutUint64(turn[8:], uint64(len(turn)-16))
 	clear(n.inbox)
 	n.inbox, n.w.turn = n.inbox[:0], turn
 	n.w.turns++
@@ -60,35 +57,18 @@ func (n *Node) finishTurn() {
 
 // forwardOutput forwards the process's new output.
 func (n *Node) forwardOutput() {
-	if n.command.Output == nil {
-		return
-	}
-	buf := n.w.buf[:]
-	for {
-		got, err := n.out.ReadAt(buf, n.outputOffset)
-		if got > 0 {
-			n.outputOffset += int64(got)
-			_, _ = n.command.Output.Write(buf[:got]) // the reader may have stopped
-		}
-		if err != nil || got < len(buf) {
-			return
-		}
+	if n.command.Output != nil {
+		to := struct{ io.Writer }{n.command.Output}                                                           // hides any method ReadFrom, which would bypass Write
+		copied, _ := io.CopyBuffer(to, io.NewSectionReader(n.out, n.outputOffset, math.MaxInt64), n.w.buf[:]) // the reader may have stopped
+		n.outputOffset += copied
 	}
 }
 
 // runLastTurn makes the process exit. A paused process first gets the current time.
 func (n *Node) runLastTurn(kind byte) {
-	clear(n.inbox)
-	n.inbox = n.inbox[:0]
-	if n.paused {
-		n.inbox = append(n.inbox, newPacket(kindJump, n.w.now, n.ip))
-	}
+	n.inbox = nil
+	n.Resume()
 	n.inbox = append(n.inbox, newPacket(kind, n.w.now, n.ip))
 	n.startTurn(n.w.now)
 	n.finishTurn()
 }
-
-// readerBytes is a buffer size that holds most reports.
-const readerBytes = 1 << 16
-
-func newReader(r io.Reader) *bufio.Reader { return bufio.NewReaderSize(r, readerBytes) }

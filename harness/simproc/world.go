@@ -88,11 +88,10 @@ func New(cfg Config) (*World, error) {
 	}
 	cfg.Dir = dir
 	cfg.TurnMax, cfg.Latency = cmp.Or(cfg.TurnMax, turnMaxDefault), cmp.Or(cfg.Latency, time.Millisecond)
-	w := &World{
+	return &World{
 		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0)), now: epoch, trace: xxhash.New(),
 		byIP: map[[4]byte]*Node{}, links: map[path]*link{}, core: newCore(),
-	}
-	return w, nil
+	}, nil
 }
 
 // Now returns the simulated time since the start.

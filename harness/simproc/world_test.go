@@ -165,7 +165,7 @@ func checkStdio(t *testing.T, program string) {
 	client.ShareLinks(site)
 	w.SetLink(site, server, world.Link{Cut: true})
 	require.NoError(t, server.Start(Command{Path: program}))
-	require.NoError(t, client.Start(Command{Path: program, Args: []string{"-"}, Stdio: server.Addr(80), Output: &stderr}))
+	require.NoError(t, client.Start(Command{Path: program, Args: []string{"-"}, Stdio: server.IP() + ":80", Output: &stderr}))
 	require.NoError(t, w.Run(time.Second))
 	require.Empty(t, stderr.String())
 	w.SetLink(site, server, world.Link{})

@@ -53,11 +53,8 @@ func Run(t *testing.T, a process.Adapter, s process.Settings) {
 
 // skipUnlessInstalled skips the test if the adapter cannot find the system's executable.
 func skipUnlessInstalled(t *testing.T, a process.Adapter, s process.Settings) {
-	net, err := network.NewPlain()
-	require.NoError(t, err)
-	defer net.Close()
-	n := process.NodeFor(process.Node{ID: 1, Name: "n1", Dir: t.TempDir(), Settings: s}, net)
-	n.All = []*process.Node{n}
+	n := process.ExampleNodes(a, 1, s)[0]
+	n.Dir = t.TempDir()
 	cmd, err := a.Command(n)
 	if err == nil {
 		_, err = exec.LookPath(cmd.Path)

@@ -100,7 +100,7 @@ func (c *conn) call(ctx context.Context, to string, header nats.Header, data str
 		if noEffectCodes[a.Error.ErrorCode] {
 			return workloads.NoEffect(a.Error)
 		} else if hasCode(a.Error, unavailable, nats.JSErrCodeStreamNotFound) {
-			awaitLeader(ctx)
+			process.Sleep(ctx, leaderlessPause)
 		}
 		return a.Error
 	}

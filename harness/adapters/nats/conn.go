@@ -9,6 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 
@@ -62,7 +63,7 @@ func (c *conn) do(ctx context.Context, exchange func() error) (err error) {
 		err = workloads.NoEffect(err)
 	}
 	if errors.Is(err, nats.ErrNoResponders) {
-		awaitLeader(ctx)
+		process.Sleep(ctx, leaderlessPause)
 	}
 	if !stop() || err != nil && !errors.Is(err, nats.ErrNoResponders) {
 		c.Close()
@@ -73,13 +74,6 @@ func (c *conn) do(ctx context.Context, exchange func() error) (err error) {
 // leaderlessPause delays the error of a request that found no leader. An election takes seconds, and
 // requests that fail at once would meanwhile use most of a run's processor time.
 const leaderlessPause = 100 * time.Millisecond
-
-func awaitLeader(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(leaderlessPause):
-	}
-}
 
 // request sends one message without retrying and returns the reply.
 func (c *conn) request(ctx context.Context, subject string, header nats.Header, data string) (reply *nats.Msg, err error) {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -21,28 +20,20 @@ import (
 // generationSeparator is between a node's name and the number of its replacement, as in "n2-1".
 const generationSeparator = "-"
 
-// members implements process.Members.
-type members struct {
-	adapter
-	mu sync.Mutex
-	// replaced counts the replacements of each node, by node ID.
-	replaced map[int]int
-}
-
 // names returns the server names of a node before and after its latest removal.
-func (m *members) names(n *process.Node) (before, after string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if before = n.Name; m.replaced[n.ID] > 1 {
-		before = fmt.Sprint(n.Name, generationSeparator, m.replaced[n.ID]-1)
+func (a *adapter) names(n *process.Node) (before, after string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if before = n.Name; a.replaced[n.ID] > 1 {
+		before = fmt.Sprint(n.Name, generationSeparator, a.replaced[n.ID]-1)
 	}
-	return before, fmt.Sprint(n.Name, generationSeparator, m.replaced[n.ID])
+	return before, fmt.Sprint(n.Name, generationSeparator, a.replaced[n.ID])
 }
 
 // Command overrides the file's server name for a replacement.
-func (m *members) Command(n *process.Node) (*exec.Cmd, error) {
-	cmd, err := m.adapter.Command(n)
-	if _, name := m.names(n); err == nil && n.Joins {
+func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
+	cmd, err := a.Adapter.Command(n)
+	if _, name := a.names(n); err == nil && n.Joins {
 		cmd.Args = append(cmd.Args, "--name", name)
 	}
 	return cmd, err
@@ -51,24 +42,19 @@ func (m *members) Command(n *process.Node) (*exec.Cmd, error) {
 // Remove moves all leaderships off the server, retires its name and requests its removal. It does
 // not fail after that request, which may disable the server even if its outcome is unknown. Add
 // completes the removal.
-func (m *members) Remove(ctx context.Context, via, n *process.Node) error {
+func (a *adapter) Remove(ctx context.Context, via, n *process.Node) error {
 	if n.Up() {
-		c, err := m.Dial(ctx, n)
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		if err := c.(*client).handOver(ctx, n); err != nil {
+		if err := process.WithClient(ctx, a, n, func(c *client) error { return c.handOver(ctx, n) }); err != nil {
 			return err
 		}
 	}
-	m.mu.Lock()
+	a.mu.Lock()
 	if !n.Joins {
-		m.replaced[n.ID] = 0 // the count is from an earlier run
+		a.replaced[n.ID] = 0 // the count is from an earlier run
 	}
-	m.replaced[n.ID]++
-	m.mu.Unlock()
-	_ = m.Add(ctx, via, n)
+	a.replaced[n.ID]++
+	a.mu.Unlock()
+	_ = a.Add(ctx, via, n)
 	time.Sleep(pollInterval) // lets the server take part in its removal from the other groups
 	return nil
 }
@@ -102,16 +88,13 @@ const notMember = 10044
 
 // Add removes the node's previous server. It succeeds only once the cluster no longer knows that
 // server, because old versions respond before the removal is committed.
-func (m *members) Add(ctx context.Context, via, n *process.Node) error {
-	c, err := m.Dial(ctx, via)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
+func (a *adapter) Add(ctx context.Context, via, n *process.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, metaTimeout)
 	defer cancel()
-	name, _ := m.names(n)
-	err = c.(*client).system.callJSON(ctx, "SERVER.REMOVE", map[string]string{"peer_id": peerID(name)}, nil)
+	name, _ := a.names(n)
+	err := process.WithClient(ctx, a, via, func(c *client) error {
+		return c.system.callJSON(ctx, "SERVER.REMOVE", map[string]string{"peer_id": peerID(name)}, nil)
+	})
 	if hasCode(err, notMember) {
 		return nil
 	}

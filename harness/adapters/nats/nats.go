@@ -10,6 +10,7 @@ import (
 	_ "embed"
 	"fmt"
 	"regexp"
+	"sync"
 
 	"ordeal/checker/anomaly"
 	"ordeal/harness"
@@ -22,15 +23,21 @@ var file string
 
 // New returns the adapter.
 func New() process.Adapter {
-	return &members{adapter: adapter{spec.Embedded(file, Protocol)}, replaced: map[int]int{}}
+	return &adapter{Adapter: spec.Embedded(file, Protocol), replaced: map[int]int{}}
 }
 
-type adapter struct{ *spec.Adapter }
+// adapter extends the file with versions, documented failures and process.Members.
+type adapter struct {
+	*spec.Adapter
+	mu sync.Mutex
+	// replaced counts the replacements of each node, by node ID.
+	replaced map[int]int
+}
 
 var versionPattern = regexp.MustCompile(`^v2\.\d{2,}\.\d+(-[A-Za-z]+\.\d+)?$`)
 
 // Programs rejects unsupported versions.
-func (a adapter) Programs(version string) (map[string]process.GoProgram, error) {
+func (a *adapter) Programs(version string) (map[string]process.GoProgram, error) {
 	if process.IsRelease(version) && !versionPattern.MatchString(version) {
 		return nil, fmt.Errorf("unsupported NATS version %q (want v2.10.0 or later)", version)
 	}
@@ -38,7 +45,7 @@ func (a adapter) Programs(version string) (map[string]process.GoProgram, error) 
 }
 
 // Documented implements process.Documenter.
-func (adapter) Documented(f process.Failure) string {
+func (*adapter) Documented(f process.Failure) string {
 	switch {
 	case f.IsStaleRead() && f.Settings.Read == direct:
 		return "any replica may serve a direct get (https://docs.nats.io/nats-concepts/jetstream/key-value-store); " +

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"ordeal/harness/adapters/program"
-	"ordeal/harness/internal/network"
 	"ordeal/harness/process"
 	"ordeal/nemesis"
 )
@@ -127,7 +126,7 @@ func (a *Adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	if bin, err := (scope{Adapter: a, node: n}).bin(); err != nil && n.Settings.Bin != "" {
+	if bin, err := a.newScope(n).bin(); err != nil && n.Settings.Bin != "" {
 		return nil, fmt.Errorf("-bin replaces $BIN: %w", err)
 	} else if err == nil && !n.Settings.Simulated { // a shell may start it, so cmd.Err is not enough
 		if _, err := exec.LookPath(bin); err != nil {
@@ -148,7 +147,8 @@ func (a *Adapter) Command(n *process.Node) (*exec.Cmd, error) {
 
 // render returns a node's command and the content of its files.
 func (a *Adapter) render(n *process.Node) (*exec.Cmd, map[string]string, error) {
-	s, in := a.serviceOf(n), scope{Adapter: a, node: n, listen: true}
+	s, in := a.serviceOf(n), a.newScope(n)
+	in.listen = true
 	cmd, err := in.newCommand(s.Start)
 	if err != nil {
 		return nil, nil, err
@@ -160,15 +160,13 @@ func (a *Adapter) render(n *process.Node) (*exec.Cmd, map[string]string, error) 
 		cmd.Env = append(os.Environ(), cmd.Env...)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
-		value, expandErr := in.expand(s.Env[name])
-		cmd.Env, err = append(cmd.Env, name+"="+value), errors.Join(err, expandErr)
+		cmd.Env = append(cmd.Env, name+"="+in.expand(s.Env[name]))
 	}
 	files := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(s.Files)) {
-		text, expandErr := in.expand(s.Files[name])
-		files[name], err = text, errors.Join(err, expandErr)
+		files[name] = in.expand(s.Files[name])
 	}
-	return cmd, files, err
+	return cmd, files, *in.errs
 }
 
 // newCommand returns the command for a template. A relative path of the program is relative to the
@@ -181,45 +179,29 @@ func (s scope) newCommand(t template) (*exec.Cmd, error) {
 	return exec.Command(s.executable(words[0]), words[1:]...), nil
 }
 
-// exampleNetwork provides the addresses of exampleNodes.
-type exampleNetwork struct{ network.Network }
-
-func (exampleNetwork) Listen(node, port int) string { return fmt.Sprintf("127.0.0.%d:%d", node, port) }
-func (e exampleNetwork) Addr(node, port int) string { return e.Listen(node, port) }
-
 // exampleNodes returns a cluster of two stores and the services, which is never started.
-func (a *Adapter) exampleNodes() (all []*process.Node) {
-	for i, h := range append([]process.Helper{{Name: "n1"}, {Name: "n2"}}, a.Helpers(2)...) {
-		all = append(all, process.NodeFor(process.Node{ID: i + 1, Name: h.Name, Role: h.Role, Dir: "/" + h.Name}, exampleNetwork{}))
-	}
-	for _, n := range all {
-		n.All = all
-	}
-	return all
+func (a *Adapter) exampleNodes() []*process.Node {
+	return process.ExampleNodes(a, 2, process.Settings{})
 }
 
 // checkTemplates expands the templates of all nodes, to find their mistakes.
 func (a *Adapter) checkTemplates() (errs error) {
-	for _, n := range a.exampleNodes()[1:] {
-		_, _, err := a.render(n)
-		probes := []*probe{a.serviceOf(n).Ready}
-		if errs = errors.Join(errs, err); n.Role == nemesis.RoleStore {
-			probes = append(probes, a.file.Leader)
-		}
-		for _, p := range probes {
-			if p != nil {
-				_, _, err := p.expand(scope{Adapter: a, node: n})
-				errs = errors.Join(errs, err)
-			}
-		}
+	nodes := a.exampleNodes()[1:]
+	for _, n := range nodes {
+		_, _, commandErr := a.render(n)
+		_, _, readyErr := a.serviceOf(n).Ready.expand(a.newScope(n))
+		errs = errors.Join(errs, commandErr, readyErr)
 	}
-	return errs
+	_, _, err := a.file.Leader.expand(a.newScope(nodes[0]))
+	return errors.Join(errs, err)
 }
 
+// expand returns the URL and the expected text for a node. Both are "" if p is nil.
 func (p *probe) expand(s scope) (url, contains string, err error) {
-	url, urlErr := s.expand(p.Get)
-	contains, err = s.expand(p.Contains)
-	return url, contains, errors.Join(urlErr, err)
+	if p != nil {
+		url, contains = s.expand(p.Get), s.expand(p.Contains)
+	}
+	return url, contains, *s.errs
 }
 
 // probeClient uses a new connection for each probe, and no proxy.
@@ -230,12 +212,9 @@ const responseMax = 16 << 20
 
 // run returns nil if the probe succeeds.
 func (p *probe) run(ctx context.Context, s scope) error {
-	url, contains, err := p.expand(s)
-	if err != nil {
-		return err
-	}
+	url, contains, expandErr := p.expand(s)
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
+	if err := cmp.Or(expandErr, err); err != nil {
 		return err
 	}
 	response, err := probeClient.Do(request)
@@ -260,7 +239,7 @@ func (l leaderProbe) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	if n.Role != nemesis.RoleStore {
 		return false, nil
 	}
-	err := l.a.file.Leader.run(ctx, scope{Adapter: l.a, node: n})
+	err := l.a.file.Leader.run(ctx, l.a.newScope(n))
 	return err == nil, err
 }
 

@@ -2,8 +2,6 @@ package spec
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os/exec"
 	"reflect"
 	"slices"
@@ -13,7 +11,6 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/process"
-	"ordeal/nemesis"
 )
 
 // Protocol is a client that a file can select.
@@ -140,7 +137,7 @@ func (a *Adapter) Reads() []process.Read {
 	n := a.exampleNodes()[0]
 	return slices.DeleteFunc(slices.Clone(a.protocol.reads), func(r process.Read) bool {
 		n.Settings.Read = r.Name
-		return withClient(context.Background(), a, n, func(process.Client) error { return nil }) != nil
+		return process.WithClient(context.Background(), a, n, func(process.Client) error { return nil }) != nil
 	})
 }
 
@@ -171,18 +168,17 @@ func (a *Adapter) parseClientProgram(node *yaml.Node) error {
 
 // clientCommand returns the command of the client program, which runs in the file's directory.
 func (a *Adapter) clientCommand(n *process.Node) (cmd *exec.Cmd, err error) {
-	in, p := scope{Adapter: a, node: n}, a.clientProgram
+	in, p := a.newScope(n), a.clientProgram
 	if p.Build != nil {
 		cmd = exec.Command(n.Settings.Programs[clientName])
 	} else if cmd, err = in.newCommand(p.Run); err != nil {
 		return nil, err
 	}
 	for _, arg := range p.Args {
-		text, expandErr := in.expand(arg)
-		cmd.Args, err = append(cmd.Args, text), errors.Join(err, expandErr)
+		cmd.Args = append(cmd.Args, in.expand(arg))
 	}
 	cmd.Dir = a.dir
-	return cmd, err
+	return cmd, *in.errs
 }
 
 // Dial implements process.Adapter.
@@ -193,17 +189,12 @@ func (a *Adapter) Dial(_ context.Context, n *process.Node) (process.Client, erro
 			return cmd
 		}), nil
 	}
-	in, keys := scope{Adapter: a, node: n}, yaml.Node{Kind: yaml.MappingNode, Line: a.file.Client.Line}
-	address, err := in.expand(a.client.Address)
-	if err != nil {
-		return nil, err
-	}
+	in, keys := a.newScope(n), yaml.Node{Kind: yaml.MappingNode, Line: a.file.Client.Line}
+	address := in.expand(a.client.Address)
 	for pair := range slices.Chunk(a.file.Client.Content, 2) {
 		key, value := pair[0], pair[1]
 		if value.Kind == yaml.ScalarNode && (a.protocol.verbatim == nil || !a.protocol.verbatim(key.Value)) {
-			if text, err := in.expand(template{value.Value, value.Line}); err != nil {
-				return nil, err
-			} else if text != value.Value {
+			if text := in.expand(template{value.Value, value.Line}); text != value.Value {
 				value = &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: value.Line}
 			}
 		}
@@ -215,36 +206,19 @@ func (a *Adapter) Dial(_ context.Context, n *process.Node) (process.Client, erro
 		keys.Content = append(keys.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: "read"},
 			&yaml.Node{Kind: yaml.ScalarNode, Value: n.Settings.Read})
 	}
+	if *in.errs != nil {
+		return nil, *in.errs
+	}
 	return a.protocol.dial(address, &keys)
-}
-
-// withClient calls f with a new client of n, which must implement C.
-func withClient[C any](ctx context.Context, a *Adapter, n *process.Node, f func(C) error) error {
-	if n.Role != nemesis.RoleStore {
-		return fmt.Errorf("%s is a service and has no client", n.Name)
-	}
-	c, err := a.Dial(ctx, n)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return f(c.(C))
 }
 
 // Ready implements process.Ready. Without a probe, a store is ready once its client says so or can
 // read, and a service is always ready.
 func (a *Adapter) Ready(ctx context.Context, n *process.Node) error {
 	if p := a.serviceOf(n).Ready; p != nil {
-		return p.run(ctx, scope{Adapter: a, node: n})
-	} else if n.Role != nemesis.RoleStore {
-		return nil
+		return p.run(ctx, a.newScope(n))
 	}
-	return withClient(ctx, a, n, func(c process.Client) error {
-		if r, ok := c.(process.Ready); ok {
-			return r.Ready(ctx, n)
-		}
-		return process.ProbeRead(ctx, c)
-	})
+	return process.ProbeClient(ctx, a, n)
 }
 
 // Each of these types implements an optional interface of package process by calling the client.
@@ -260,15 +234,15 @@ type (
 )
 
 func (p setup) Setup(ctx context.Context, n *process.Node) error {
-	return withClient(ctx, p.a, n, func(c process.Setup) error { return c.Setup(ctx, n) })
+	return process.WithClient(ctx, p.a, n, func(c process.Setup) error { return c.Setup(ctx, n) })
 }
 
 func (p transfer) Transfer(ctx context.Context, from, to *process.Node) error {
-	return withClient(ctx, p.a, from, func(c process.Transfer) error { return c.Transfer(ctx, from, to) })
+	return process.WithClient(ctx, p.a, from, func(c process.Transfer) error { return c.Transfer(ctx, from, to) })
 }
 
 func (p leader) Leads(ctx context.Context, n *process.Node) (leads bool, err error) {
-	err = withClient(ctx, p.a, n, func(c process.LeaderReporter) (err error) {
+	err = process.WithClient(ctx, p.a, n, func(c process.LeaderReporter) (err error) {
 		leads, err = c.Leads(ctx, n)
 		return err
 	})
@@ -276,7 +250,7 @@ func (p leader) Leads(ctx context.Context, n *process.Node) (leads bool, err err
 }
 
 func (p digests) Digest(ctx context.Context, n *process.Node) (digest string, err error) {
-	err = withClient(ctx, p.a, n, func(c process.Digests) (err error) {
+	err = process.WithClient(ctx, p.a, n, func(c process.Digests) (err error) {
 		digest, err = c.Digest(ctx, n)
 		return err
 	})
@@ -286,5 +260,5 @@ func (p digests) Digest(ctx context.Context, n *process.Node) (digest string, er
 func (p maintenance) AdminCommands() []string { return p.example.(process.Maintenance).AdminCommands() }
 
 func (p maintenance) Do(ctx context.Context, n *process.Node, command string) error {
-	return withClient(ctx, p.a, n, func(c process.Maintenance) error { return c.Do(ctx, n, command) })
+	return process.WithClient(ctx, p.a, n, func(c process.Maintenance) error { return c.Do(ctx, n, command) })
 }

@@ -156,7 +156,8 @@ func (a *Adapter) parse(text string, protocols []Protocol) error {
 			errs = append(errs, a.addProgram(name, s.Bin, *s.Build, child(node, "build").Line))
 		}
 	}
-	if err := errors.Join(append(errs, a.parseSettings(root))...); err != nil {
+	a.parseSettings(root, require)
+	if err := errors.Join(errs...); err != nil {
 		return err
 	}
 	if f.Election != 0 {

@@ -64,8 +64,9 @@ func (l *list) UnmarshalYAML(node *yaml.Node) error {
 	return node.Decode((*[]string)(l))
 }
 
-// parseSettings validates the keys settings, known and reached.
-func (a *Adapter) parseSettings(root *yaml.Node) (errs error) {
+// parseSettings validates the keys settings, known and reached. require records a mistake unless
+// ok is set.
+func (a *Adapter) parseSettings(root *yaml.Node, require func(ok bool, node *yaml.Node, format string, args ...any)) {
 	for _, name := range slices.Sorted(maps.Keys(a.file.Settings)) {
 		s, variable := a.file.Settings[name], strings.ToUpper(name)
 		var err error
@@ -89,23 +90,18 @@ func (a *Adapter) parseSettings(root *yaml.Node) (errs error) {
 		case s.Flag == nil && !regexp.MustCompile(`\$\{?`+variable+`\b`).MatchString(strings.Join(a.lines, "\n")):
 			err = errors.New("unused: add a flag, or use $" + variable)
 		}
-		if err != nil {
-			errs = errors.Join(errs, errorAt(child(child(root, "settings"), name).Line, "setting %s: %v", name, err))
-		}
+		require(err == nil, child(child(root, "settings"), name), "setting %s: %v", name, err)
 	}
 	for _, entry := range a.file.Known {
-		if _, err := harness.CompileKnown(entry); err != nil {
-			errs = errors.Join(errs, errorAt(child(root, "known").Line, "%v", err))
-		}
+		_, err := harness.CompileKnown(entry)
+		require(err == nil, child(root, "known"), "%v", err)
 	}
 	a.milestones = map[string]*regexp.Regexp{}
 	for _, name := range slices.Sorted(maps.Keys(a.file.Reached)) {
-		var err error
-		if a.milestones[name], err = regexp.Compile(a.file.Reached[name]); err != nil {
-			errs = errors.Join(errs, errorAt(child(child(root, "reached"), name).Line, "%v", err))
-		}
+		pattern, err := regexp.Compile(a.file.Reached[name])
+		require(err == nil, child(child(root, "reached"), name), "%v", err)
+		a.milestones[name] = pattern
 	}
-	return errs
 }
 
 // Milestones implements process.Milestones.
@@ -117,7 +113,7 @@ const helpTimeout = 10 * time.Second
 // Tunables implements process.Tuner. It inspects the executable instead of comparing versions, so
 // it also works for a commit and for -bin. An executable that cannot be run has no settings.
 func (a *Adapter) Tunables(settings process.Settings) (all []process.Tunable) {
-	bin, _ := scope{Adapter: a, node: &process.Node{Settings: settings}}.bin() // parseSettings has checked it
+	bin, _ := a.newScope(&process.Node{Settings: settings}).bin() // parseSettings has checked it
 	help := sync.OnceValue(func() []byte {
 		ctx, cancel := context.WithTimeout(context.Background(), helpTimeout)
 		defer cancel()

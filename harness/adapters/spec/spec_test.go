@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/harness/internal/network"
 	"ordeal/harness/process"
 	"ordeal/nemesis"
 )
@@ -104,7 +105,7 @@ func TestMistakesHaveLines(t *testing.T) {
 }
 
 // proxiedNetwork changes both the host and the port, as a network of proxies does.
-type proxiedNetwork struct{ exampleNetwork }
+type proxiedNetwork struct{ network.Network }
 
 func (proxiedNetwork) Listen(node, port int) string { return fmt.Sprintf("in%d:%d", node, port+node) }
 func (proxiedNetwork) Addr(node, port int) string   { return fmt.Sprintf("out%d:%d", node, port+node) }

@@ -40,6 +40,12 @@ type scope struct {
 	listen bool
 	// command protects the values of variables from being split into words.
 	command bool
+	// errs collects the mistakes in the templates. Copies of a scope share it.
+	errs *error
+}
+
+func (a *Adapter) newScope(n *process.Node) scope {
+	return scope{Adapter: a, node: n, errs: new(error)}
 }
 
 // variables holds the variables that are not addresses.
@@ -73,45 +79,45 @@ func (s scope) addresses() map[string]func(port int) string {
 // function call.
 var reference = regexp.MustCompile(`^(?:(\w+)|\{(\w+)\})(?::(\d+))?|^\{(\w+)\s`)
 
-// expand returns the text of a template. An error has the line of the offending reference.
-func (s scope) expand(t template) (string, error) {
+// expand returns the text of a template, which is incomplete after a mistake.
+func (s scope) expand(t template) string {
 	var out strings.Builder
 	for rest := t.text; ; {
 		before, after, found := strings.Cut(rest, "$")
 		if out.WriteString(before); !found {
-			return out.String(), nil
+			return out.String()
 		}
-		m := reference.FindStringSubmatch(after)
 		var value string
 		var err error
-		switch {
+		switch m := reference.FindStringSubmatch(after); {
 		case strings.HasPrefix(after, "$"):
 			value, rest = "$", after[1:]
 		case m == nil:
-			return "", s.errorIn(t, "$", errors.New("want a variable after $; write $$ for a dollar sign"))
+			return s.fail(t, "$", errors.New("want a variable after $; write $$ for a dollar sign"))
 		case m[4] == "":
 			if value, err = s.variable(m[1]+m[2], m[3]); err != nil {
-				return "", s.errorIn(t, "$"+m[0], err)
+				return s.fail(t, "$"+m[0], err)
 			}
 			rest = after[len(m[0]):]
 		default:
 			end := closingBrace(after)
 			if end < 0 {
-				return "", s.errorIn(t, "${"+m[4], errors.New("missing }"))
+				return s.fail(t, "${"+m[4], errors.New("missing }"))
 			}
-			if value, err = s.call(m[4], template{after[len(m[0]):end], t.line}); err != nil {
-				return "", err
-			}
-			rest = after[end+1:]
+			value, rest = s.call(m[4], template{after[len(m[0]):end], t.line}), after[end+1:]
 		}
 		out.WriteString(value)
 	}
 }
 
-// errorIn returns an error at the line of t that contains the reference.
-func (s scope) errorIn(t template, reference string, err error) error {
+// fail records a mistake at the line of t that contains the reference, and returns "". It records
+// each mistake once, although a list expands its template for every node.
+func (s scope) fail(t template, reference string, err error) string {
 	offset := slices.IndexFunc(s.lines[t.line-1:], func(line string) bool { return strings.Contains(line, reference) })
-	return errorAt(t.line+max(offset, 0), "%s: %v", reference, err)
+	if err = errorAt(t.line+max(offset, 0), "%s: %v", reference, err); !strings.Contains(fmt.Sprint(*s.errs), err.Error()) {
+		*s.errs = errors.Join(*s.errs, err)
+	}
+	return ""
 }
 
 // closingBrace returns the index of the brace that closes the one at the start of text, or -1.
@@ -165,8 +171,8 @@ func parsePort(text string) (int, error) {
 }
 
 // call evaluates ${function argument}.
-func (s scope) call(function string, argument template) (string, error) {
-	fail := func(err error) (string, error) { return "", s.errorIn(argument, "${"+function, err) }
+func (s scope) call(function string, argument template) string {
+	fail := func(err error) string { return s.fail(argument, "${"+function, err) }
 	stores := s.node.Stores()
 	switch function {
 	case "port":
@@ -175,22 +181,20 @@ func (s scope) call(function string, argument template) (string, error) {
 			return fail(err)
 		}
 		_, actual := process.HostPort(s.node.Listen(port))
-		return actual, nil
+		return actual
 	case "if", "unless":
 		end := strings.IndexFunc(argument.text, unicode.IsSpace)
-		condition, err := s.expand(template{argument.text[:max(end, 0)], argument.line})
-		if err != nil {
-			return "", err
-		} else if _, isSetting := s.setting(strings.Trim(argument.text[:max(end, 0)], "${}")); isSetting {
+		condition := s.expand(template{argument.text[:max(end, 0)], argument.line})
+		if _, isSetting := s.setting(strings.Trim(argument.text[:max(end, 0)], "${}")); isSetting {
 			condition = strconv.FormatBool(condition != "" && condition != "false")
 		} else if condition != "true" && condition != "false" {
 			return fail(errors.New("want $IS_FIRST, $IS_SINGLE or a setting, and then the text"))
 		}
-		text, err := s.expand(template{argument.text[end+1:], argument.line}) // also if unused, to find mistakes
+		text := s.expand(template{argument.text[end+1:], argument.line}) // also if unused, to find mistakes
 		if (condition == "true") != (function == "if") {
-			text = ""
+			return ""
 		}
-		return text, err
+		return text
 	case "first":
 		stores = stores[:1]
 	case "others":
@@ -201,18 +205,15 @@ func (s scope) call(function string, argument template) (string, error) {
 	}
 	var texts []string
 	for _, n := range stores {
-		text, err := scope{Adapter: s.Adapter, node: n, command: s.command}.expand(argument)
-		if err != nil {
-			return "", err
-		}
-		texts = append(texts, text)
+		s.node, s.listen = n, false
+		texts = append(texts, s.expand(argument))
 	}
 	if strings.TrimRightFunc(argument.text, unicode.IsSpace) != argument.text {
-		return strings.Join(texts, ""), nil
+		return strings.Join(texts, "")
 	} else if separator := trailingSeparator.FindString(argument.text); separator != "" {
-		return strings.TrimSuffix(strings.Join(texts, ""), separator), nil
+		return strings.TrimSuffix(strings.Join(texts, ""), separator)
 	}
-	return strings.Join(texts, ","), nil
+	return strings.Join(texts, ",")
 }
 
 // trailingSeparator matches the end of a list's item if it replaces the comma between the items.
@@ -234,8 +235,7 @@ var (
 // because a shell cannot run in simulated time.
 func (s scope) words(t template) ([]string, error) {
 	s.command = true
-	text, err := s.expand(t)
-	words := word.FindAllString(text, -1)
+	words := word.FindAllString(s.expand(t), -1)
 	for i, w := range words {
 		if w == `"` || w == "'" {
 			return nil, errorAt(t.line, "unclosed quote in command")
@@ -249,8 +249,8 @@ func (s scope) words(t template) ([]string, error) {
 			return strings.ReplaceAll(p, string(escape), "")
 		})
 	}
-	if len(words) == 0 {
-		return nil, cmp.Or(err, errorAt(t.line, "the command is empty"))
+	if len(words) == 0 || *s.errs != nil {
+		return nil, cmp.Or(*s.errs, errorAt(t.line, "the command is empty"))
 	}
 	return words, nil
 }

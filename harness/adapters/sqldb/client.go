@@ -82,12 +82,7 @@ func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 }
 
 func (c *client) Put(ctx context.Context, key, value string) error {
-	_, err := transact(ctx, c.writes, func(tx *sql.Tx) (bool, error) {
-		if found, err := update(ctx, tx, key, value, ""); found || err != nil {
-			return found, err
-		}
-		return insert(ctx, tx, key, value)
-	})
+	_, err := transact(ctx, c.writes, func(tx *sql.Tx) (bool, error) { return upsert(ctx, tx, key, value) })
 	return err
 }
 
@@ -142,14 +137,11 @@ func (c *client) Transact(
 			return seen, nil
 		}
 		for _, w := range change(seen) {
-			found := false
-			if i := slices.Index(keys, w.Key); i < 0 || seen[i].Found {
-				found, err = update(ctx, tx, w.Key, w.Value, "")
+			write := upsert
+			if i := slices.Index(keys, w.Key); i >= 0 && !seen[i].Found {
+				write = insert
 			}
-			if !found && err == nil {
-				_, err = insert(ctx, tx, w.Key, w.Value)
-			}
-			if err != nil {
+			if _, err := write(ctx, tx, w.Key, w.Value); err != nil {
 				return nil, err
 			}
 		}
@@ -181,6 +173,14 @@ func insert(ctx context.Context, tx *sql.Tx, key, value string) (bool, error) {
 
 func update(ctx context.Context, tx *sql.Tx, key, value, condition string) (bool, error) {
 	return execute(ctx, tx, "UPDATE ordeal SET v = '%x', n = n + 1 WHERE k = '%x'%s", value, key, condition)
+}
+
+// upsert updates a row, or inserts it if it is missing.
+func upsert(ctx context.Context, tx *sql.Tx, key, value string) (bool, error) {
+	if found, err := update(ctx, tx, key, value, ""); found || err != nil {
+		return found, err
+	}
+	return insert(ctx, tx, key, value)
 }
 
 func remove(ctx context.Context, tx *sql.Tx, key, condition string) (bool, error) {

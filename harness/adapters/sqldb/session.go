@@ -1,6 +1,7 @@
 package sqldb
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -61,10 +62,8 @@ func call[T any](ctx context.Context, s *session, f func(*sql.Conn) (T, error)) 
 		result T
 		err    error
 	}
-	l, done := s.link, make(chan outcome)
-	if s.link = nil; l == nil {
-		l = &link{}
-	}
+	l, done := cmp.Or(s.link, &link{}), make(chan outcome)
+	s.link = nil
 	go func() {
 		var o outcome
 		if o.err = l.connect(ctx, s.driver, s.dsn); o.err == nil {

@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,11 +103,9 @@ func (c *client) read(ctx context.Context, key string) (v workloads.Value, versi
 	if err != nil {
 		return v, 0, err
 	}
-	if v, err = decodeValue(p.bytes()); err != nil {
-		return v, 0, err
-	}
+	v, err = decodeValue(p.bytes())
 	version = p.version()
-	return v, version, p.err
+	return v, version, cmp.Or(err, p.err)
 }
 
 // version reads the version from a Stat, skipping the creation and modification zxids and times.

@@ -2,11 +2,7 @@
 
 package disk
 
-import (
-	"os"
-
-	"golang.org/x/sys/unix"
-)
+import "golang.org/x/sys/unix"
 
 // extent is the byte range that a call is about to write.
 type extent struct {
@@ -29,7 +25,7 @@ func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
 		d.affectedCalls++
 		return emulated(unix.EIO)
 	}
-	f, err := d.undo.track(&st, func() (*os.File, error) { return reopen(fdFile(c.tid, fd)) })
+	f, err := d.undo.track(&st, fdFile(c.tid, fd))
 	if err != nil {
 		d.addNote("cannot save previous file contents: " + err.Error())
 		return passThrough
@@ -63,15 +59,6 @@ func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
 		}
 	}
 	return passThrough
-}
-
-// reopen opens a file, which may be unlinked, for this package's own use.
-func reopen(name string) (*os.File, error) {
-	fd, err := unix.Open(name, unix.O_RDWR|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return nil, err
-	}
-	return os.NewFile(uintptr(fd), name), nil
 }
 
 // writeExtent determines the byte range that a write call affects.

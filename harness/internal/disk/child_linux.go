@@ -50,11 +50,10 @@ func (d *Disk) Wrap(c *exec.Cmd) (started func() error, err error) {
 		theirs.Close()
 		defer unix.Close(pair[0])
 		l, data, err := receiveListener(pair[0])
-		if err != nil {
-			return err
+		if err == nil {
+			d.startSupervisor(l, data)
 		}
-		d.startSupervisor(l, data)
-		return nil
+		return err
 	}, nil
 }
 

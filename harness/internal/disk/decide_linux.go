@@ -3,6 +3,7 @@
 package disk
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -125,14 +126,10 @@ func (s *supervisor) handleOpen(c *call) verdict {
 // installFD responds with a data descriptor and takes ownership of fd.
 func (s *supervisor) installFD(c *call, fd int, closeOnExec bool) verdict {
 	var st unix.Stat_t
-	if err := unix.Fstat(fd, &st); err != nil {
+	n, full := s.fds.allocFD(c.tid)
+	if err := cmp.Or(unix.Fstat(fd, &st), full); err != nil {
 		unix.Close(fd)
 		return emulated(err)
-	}
-	n, ok := s.fds.allocFD(c.tid)
-	if !ok {
-		unix.Close(fd)
-		return emulated(unix.EMFILE)
 	}
 	// Register it before responding, because the process may close it immediately.
 	s.fds.copies[n] = fdCopy{fd, inodeOf(&st), c.tid}

@@ -3,6 +3,7 @@
 package disk
 
 import (
+	"cmp"
 	"io"
 	"os"
 
@@ -115,26 +116,21 @@ func (d *Disk) mkdir(path string, mode, tid uint32) error {
 // setOwnerAndMode gives a new file the owner and mode that it would have if thread tid had created it.
 func setOwnerAndMode(path string, mode, tid uint32) error {
 	uid, gid, umask, err := threadOwner(tid)
+	if err == nil && uid != os.Geteuid() {
+		err = unix.Chown(path, uid, gid)
+	}
 	if err != nil {
 		return err
-	}
-	if uid != os.Geteuid() {
-		if err := unix.Chown(path, uid, gid); err != nil {
-			return err
-		}
 	}
 	return unix.Chmod(path, mode&^umask&0o7777)
 }
 
 func (d *Disk) truncate(path string, size int64) error {
 	var st unix.Stat_t
-	if err := unix.Stat(path, &st); err != nil {
+	if err := unix.Stat(path, &st); err != nil || st.Size == size {
 		return err
 	}
-	if st.Size == size {
-		return nil
-	}
-	f, err := d.undo.track(&st, func() (*os.File, error) { return reopen(path) })
+	f, err := d.undo.track(&st, path)
 	if err != nil {
 		return err
 	}
@@ -198,12 +194,10 @@ func (u *undoLog) rename(from, to string, flags uint) error {
 	if f := u.files[inodeOf(&moved)]; f != nil && replaces {
 		f.ordered = true
 	}
-	if replaces && replaced.revert == nil {
-		u.commitJournal()
-		return nil
-	}
 	if replaces {
-		u.record(replaced)
+		if u.record(replaced); replaced.revert == nil {
+			return nil // record has made the rename durable
+		}
 	}
 	u.record(undoStep{revert: func() error { return unix.Renameat2(unix.AT_FDCWD, to, unix.AT_FDCWD, from, flags) }})
 	return nil
@@ -240,13 +234,8 @@ func restoreFile(path string, from *os.File, st *unix.Stat_t) error {
 		return err
 	}
 	defer to.Close()
-	if _, err := io.Copy(to, from); err != nil {
-		return err
+	if _, err = io.Copy(to, from); err == nil && int(st.Uid) != os.Geteuid() {
+		err = to.Chown(int(st.Uid), int(st.Gid))
 	}
-	if int(st.Uid) != os.Geteuid() {
-		if err := to.Chown(int(st.Uid), int(st.Gid)); err != nil {
-			return err
-		}
-	}
-	return to.Chmod(os.FileMode(st.Mode & 0o777))
+	return cmp.Or(err, to.Chmod(os.FileMode(st.Mode&0o777)))
 }

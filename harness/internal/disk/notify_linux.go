@@ -33,11 +33,6 @@ type addFDRequest struct {
 	flags, from, to, bits uint32
 }
 
-const (
-	addFD    = 0x40182103 // SECCOMP_IOCTL_NOTIF_ADDFD
-	setFlags = 0x40082104 // SECCOMP_IOCTL_NOTIF_SET_FLAGS
-)
-
 // listener is the descriptor that receives a filter's notifications.
 type listener int
 
@@ -68,7 +63,7 @@ func (l listener) next(c *call) bool {
 // enableSyncWakeup enables synchronous wakeups between the process and the supervisor on one core (Linux
 // 6.6 and later).
 func (l listener) enableSyncWakeup() {
-	unix.Syscall(unix.SYS_IOCTL, uintptr(l), setFlags, unix.SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP)
+	unix.Syscall(unix.SYS_IOCTL, uintptr(l), unix.SECCOMP_IOCTL_NOTIF_SET_FLAGS, unix.SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP)
 }
 
 // send sends a response. It can fail only if the calling thread has exited.
@@ -88,7 +83,7 @@ func (l listener) addFD(c *call, from int, to uint32, closeOnExec bool) unix.Err
 		a.bits = unix.O_CLOEXEC
 	}
 	for {
-		switch e := l.ioctl(addFD, unsafe.Pointer(&a)); e {
+		switch e := l.ioctl(unix.SECCOMP_IOCTL_NOTIF_ADDFD, unsafe.Pointer(&a)); e {
 		case 0:
 			l.send(&response{id: c.id, value: int64(to)})
 			return 0

@@ -25,9 +25,13 @@ const sweepThreshold = 256
 // allocFD returns a descriptor number that is free in the process. Numbers are assigned round-robin,
 // so that processes that share some descriptors, as after a fork, rarely have different files under
 // one number.
-func (t *fdTable) allocFD(tid uint32) (n uint32, ok bool) {
+func (t *fdTable) allocFD(tid uint32) (n uint32, err error) {
 	if len(t.copies) >= sweepThreshold {
-		t.sweep()
+		for n, h := range t.copies {
+			if !isOpen(h.tid, n) {
+				t.drop(n)
+			}
+		}
 	}
 	for range t.data.to - t.data.from {
 		n = t.next
@@ -35,29 +39,15 @@ func (t *fdTable) allocFD(tid uint32) (n uint32, ok bool) {
 			t.next = t.data.from
 		}
 		if _, taken := t.copies[n]; !taken && !isOpen(tid, n) {
-			return n, true
+			return n, nil
 		}
 	}
-	return 0, false
-}
-
-func (t *fdTable) sweep() {
-	for n, h := range t.copies {
-		if !isOpen(h.tid, n) {
-			t.drop(n)
-		}
-	}
+	return 0, unix.EMFILE
 }
 
 func (t *fdTable) drop(n uint32) {
 	if h, ok := t.copies[n]; ok {
 		unix.Close(h.fd)
 		delete(t.copies, n)
-	}
-}
-
-func (t *fdTable) clear() {
-	for n := range t.copies {
-		t.drop(n)
 	}
 }

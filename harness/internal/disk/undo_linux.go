@@ -78,22 +78,19 @@ type undoStep struct {
 func inodeOf(st *unix.Stat_t) inode { return inode{uint64(st.Dev), st.Ino} }
 
 // track returns the undo state of a file that is about to change, or nil if the file cannot be
-// tracked. It calls open if the file has no state yet.
-func (u *undoLog) track(st *unix.Stat_t, open func() (*os.File, error)) (*file, error) {
+// tracked. The path may be that of a descriptor in /proc, because the file may be unlinked.
+func (u *undoLog) track(st *unix.Stat_t, path string) (*file, error) {
 	if len(u.files) >= filesMax || u.pages >= pagesMax {
 		u.markAllDurable()
 	}
-	if f := u.files[inodeOf(st)]; f != nil {
+	if f := u.files[inodeOf(st)]; f != nil || u.mapped[inodeOf(st)] {
 		return f, nil
 	}
-	if u.mapped[inodeOf(st)] {
-		return nil, nil
-	}
-	h, err := open()
+	fd, err := unix.Open(path, unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
 	}
-	f := &file{f: h, size: st.Size, minSize: st.Size, nextSize: st.Size, old: map[int64][]byte{}, lost: map[int64][]byte{}}
+	f := &file{f: os.NewFile(uintptr(fd), path), size: st.Size, minSize: st.Size, nextSize: st.Size, old: map[int64][]byte{}, lost: map[int64][]byte{}}
 	u.files[inodeOf(st)] = f
 	return f, nil
 }
@@ -127,11 +124,8 @@ func (u *undoLog) savePages(f *file, off, end int64) error {
 func (f *file) read(p int64) ([]byte, error) {
 	var b [pageSize]byte
 	n, err := unix.Pread(int(f.f.Fd()), b[:], p*pageSize)
-	if err != nil {
+	if err != nil || b == [pageSize]byte{} {
 		return nil, err
-	}
-	if b == [pageSize]byte{} {
-		return nil, nil
 	}
 	return bytes.Clone(b[:max(n, 0)]), nil
 }
@@ -163,14 +157,19 @@ func (u *undoLog) resize(f *file, size int64) error {
 // recordResize records a size change that wrote no content.
 func (u *undoLog) recordResize(f *file, before, size int64) {
 	// Data already written there has no blocks yet, so after the journal commit it reads as zeros.
-	for p := pageCount(f.nextSize); p < pageCount(min(before, size)) && u.pages < pagesMax; p++ {
-		if _, ok := f.old[p]; !ok {
-			f.old[p] = nil
+	u.saveZeros(f.old, f.nextSize, min(before, size))
+	f.recordPartialPage(min(before, size))
+	f.minSize, f.nextSize = min(f.minSize, size), size
+}
+
+// saveZeros adds a page of zeros to pages for each missing page that starts in [off, end).
+func (u *undoLog) saveZeros(pages map[int64][]byte, off, end int64) {
+	for p := pageCount(off); p < pageCount(end) && u.pages < pagesMax; p++ {
+		if _, ok := pages[p]; !ok {
+			pages[p] = nil
 			u.pages++
 		}
 	}
-	f.recordPartialPage(min(before, size))
-	f.minSize, f.nextSize = min(f.minSize, size), size
 }
 
 // recordPartialPage records that a file ends at end, or was extended from there without content. ext4 pads that
@@ -236,13 +235,10 @@ func (u *undoLog) commitJournal() {
 			u.pages -= len(f.old) + len(f.lost)
 			truncatePages(f.old, f.minSize, f.nextSize)
 			truncatePages(f.lost, f.minSize, f.nextSize)
-			u.pages += len(f.old) + len(f.lost)
 			for _, p := range f.orderedPages {
-				if _, ok := f.old[p]; ok {
-					delete(f.old, p)
-					u.pages--
-				}
+				delete(f.old, p)
 			}
+			u.pages += len(f.old) + len(f.lost)
 			f.size, f.minSize, f.orderedPages = f.nextSize, f.nextSize, nil
 		}
 	}
@@ -251,12 +247,8 @@ func (u *undoLog) commitJournal() {
 // dropIfUnlinked drops the state of a file that has no links left.
 func (u *undoLog) dropIfUnlinked(id inode) {
 	delete(u.mapped, id)
-	f := u.files[id]
-	if f == nil {
-		return
-	}
 	var st unix.Stat_t
-	if unix.Fstat(int(f.f.Fd()), &st) == nil && st.Nlink == 0 {
+	if f := u.files[id]; f != nil && unix.Fstat(int(f.f.Fd()), &st) == nil && st.Nlink == 0 {
 		u.drop(id, f)
 	}
 }
@@ -279,26 +271,15 @@ func truncatePages(pages map[int64][]byte, size, next int64) {
 func (u *undoLog) recordFailedSync(id inode) {
 	for other, f := range u.files {
 		if id == allFiles || id == other {
-			u.loseDirtyPages(f)
+			maps.Copy(f.lost, f.old)
+			clear(f.old)
+			// The file keeps its new size, and appended data reads as zeros.
+			if st, err := f.f.Stat(); err == nil {
+				u.saveZeros(f.lost, f.size, st.Size())
+				f.size, f.minSize, f.nextSize = st.Size(), st.Size(), st.Size()
+			}
 		}
 	}
-}
-
-func (u *undoLog) loseDirtyPages(f *file) {
-	maps.Copy(f.lost, f.old)
-	clear(f.old)
-	st, err := f.f.Stat()
-	if err != nil {
-		return
-	}
-	// The file keeps its new size, and appended data reads as zeros.
-	for p := pageCount(f.size); p*pageSize < st.Size() && u.pages < pagesMax; p++ {
-		if _, ok := f.lost[p]; !ok {
-			f.lost[p] = nil
-			u.pages++
-		}
-	}
-	f.size, f.minSize, f.nextSize = st.Size(), st.Size(), st.Size()
 }
 
 // markAllDurable marks everything as durable.
@@ -311,7 +292,7 @@ func (u *undoLog) markAllDurable() {
 
 // revert reverts all changes that are not durable. The files must not be modified concurrently.
 func (u *undoLog) revert() (Loss, error) {
-	var l Loss
+	l := Loss{Names: len(u.steps)}
 	var errs []error
 	for _, f := range u.files {
 		n, err := f.revert()
@@ -323,7 +304,6 @@ func (u *undoLog) revert() (Loss, error) {
 	}
 	for _, s := range slices.Backward(u.steps) {
 		errs = append(errs, s.revert())
-		l.Names++
 	}
 	u.markAllDurable()
 	return l, errors.Join(errs...)
@@ -338,15 +318,13 @@ func (f *file) revert() (pages int, err error) {
 	errs := []error{f.f.Truncate(f.size)}
 	for _, old := range []map[int64][]byte{f.old, f.lost} {
 		for p, b := range old {
-			at := p * pageSize
-			if at >= f.size {
-				continue
+			if at := p * pageSize; at < f.size {
+				whole := make([]byte, min(pageSize, f.size-at))
+				copy(whole, b)
+				_, err := f.f.WriteAt(whole, at)
+				errs = append(errs, err)
+				pages++
 			}
-			whole := make([]byte, min(pageSize, f.size-at))
-			copy(whole, b)
-			_, err := f.f.WriteAt(whole, at)
-			errs = append(errs, err)
-			pages++
 		}
 	}
 	return pages, errors.Join(errs...)

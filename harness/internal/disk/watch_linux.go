@@ -32,7 +32,9 @@ func (d *Disk) startSupervisor(l listener, data fdRange) {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		unix.Close(int(l))
-		s.fds.clear()
+		for n := range s.fds.copies {
+			s.fds.drop(n)
+		}
 		s.exited = true
 		d.supervisors--
 		d.changed.Broadcast()

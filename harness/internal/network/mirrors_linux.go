@@ -25,13 +25,6 @@ type endpoint struct {
 	port int
 }
 
-func newMirrors(n *namespaces) *mirrors {
-	return &mirrors{
-		net: n, pipes: newPipes(n.links, &n.effects, false),
-		byNode: make(map[int]*netns), ports: make(map[endpoint]net.Listener),
-	}
-}
-
 // enable sets up the mirrors for a link with latency. Everything except the listeners is kept for
 // reuse.
 func (m *mirrors) enable(p path) error {
@@ -41,7 +34,7 @@ func (m *mirrors) enable(p path) error {
 		}
 	}
 	for _, p := range []path{p, p.reverse()} {
-		for port := range m.net.ports[p.to] {
+		for _, port := range m.net.ports[p.to] {
 			if err := m.listen(endpoint{p, port}); err != nil {
 				return fmt.Errorf("mirror port %d of node %d for node %d: %w", port, p.to, p.from, err)
 			}
@@ -84,18 +77,15 @@ func (m *mirrors) listen(at endpoint) error {
 	if m.ports[at] != nil {
 		return nil
 	}
-	var l net.Listener
-	err := m.byNode[at.from].runInside(func() (err error) {
-		l, err = net.ListenTCP("tcp4", &net.TCPAddr{IP: address(at.to), Port: at.port})
+	peerMirror := m.byNode[at.to]
+	return m.byNode[at.from].runInside(func() error {
+		l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: address(at.to), Port: at.port})
+		if err == nil {
+			m.ports[at] = l
+			go serve(l, func(near *net.TCPConn) { m.connect(at, near, peerMirror) })
+		}
 		return err
 	})
-	if err != nil {
-		return err
-	}
-	m.ports[at] = l
-	peerMirror := m.byNode[at.to]
-	go serve(l, func(near *net.TCPConn) { m.connect(at, near, peerMirror) })
-	return nil
 }
 
 // connect forwards a connection to the real node.

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"os/exec"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -37,16 +40,18 @@ type namespaces struct {
 	interfaces []netlink.Link  // interfaces to delete on Close
 	byNode     map[int]*netns  // includes the sandbox's namespace, as that of Clients
 	mirrors    *mirrors
-	ports      map[int]map[int]bool // requested ports of each node
-	err        error                // deferred error of Listen and Addr
+	ports      map[int][]int // requested ports of each node
+	err        error         // deferred error of Listen and Addr
 }
 
 func newNamespaces(bridge bool) (*namespaces, error) {
 	if err := requireEmptyNetwork(); err != nil {
 		return nil, err
 	}
-	n := &namespaces{links: newLinks(), byNode: make(map[int]*netns), ports: make(map[int]map[int]bool)}
-	n.mirrors, n.sw = newMirrors(n), newFaultySwitch(n)
+	n := &namespaces{links: newLinks(), byNode: make(map[int]*netns), ports: make(map[int][]int)}
+	n.mirrors = &mirrors{net: n, pipes: newPipes(n.links, &n.effects, false), byNode: map[int]*netns{}, ports: map[endpoint]net.Listener{}}
+	n.sw = &faultySwitch{net: n, ports: map[[6]byte]*os.File{}}
+	n.sw.queue = newDelayQueue(n.sw.send)
 	if err := n.build(bridge); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
@@ -87,8 +92,7 @@ func (n *namespaces) build(bridge bool) error {
 }
 
 func (n *namespaces) makeBridge() error {
-	no := false
-	bridge := &netlink.Bridge{LinkAttrs: netlink.NewLinkAttrs(), MulticastSnooping: &no}
+	bridge := &netlink.Bridge{LinkAttrs: netlink.NewLinkAttrs(), MulticastSnooping: new(false)}
 	bridge.Name, bridge.HardwareAddr, bridge.MTU = nodeInterface, nodeMAC(Clients), mtu
 	if err := n.link.LinkAdd(bridge); err != nil {
 		return fmt.Errorf("create bridge: %w", err)
@@ -198,14 +202,10 @@ func (n *namespaces) destinationMAC(p path) net.HardwareAddr {
 func (n *namespaces) Listen(node, port int) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if _, err := n.netnsOf(node); err != nil {
-		n.err = errors.Join(n.err, err)
-	}
-	if n.ports[node] == nil {
-		n.ports[node] = make(map[int]bool)
-	}
-	if !n.ports[node][port] {
-		n.ports[node][port] = true
+	_, err := n.netnsOf(node)
+	n.err = errors.Join(n.err, err)
+	if !slices.Contains(n.ports[node], port) {
+		n.ports[node] = append(n.ports[node], port)
 		for other := range n.byNode {
 			if p := (path{node, other}); n.links.hasLatency(p) {
 				n.err = errors.Join(n.err, n.mirrors.enable(p))
@@ -217,7 +217,7 @@ func (n *namespaces) Listen(node, port int) string {
 
 func (n *namespaces) Addr(node, port int) string { return n.Listen(node, port) }
 
-func (n *namespaces) Start(node int, start func() (pid int, err error)) error {
+func (n *namespaces) Start(node int, _ *exec.Cmd, start func() error) error {
 	n.mu.Lock()
 	r, err := n.netnsOf(node)
 	err = errors.Join(n.err, err)
@@ -225,7 +225,7 @@ func (n *namespaces) Start(node int, start func() (pid int, err error)) error {
 	if err != nil {
 		return err
 	}
-	return r.thread.Launch(start)
+	return r.thread.Do(start)
 }
 
 func (n *namespaces) Set(from, to int, l world.Link) error {

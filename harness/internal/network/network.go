@@ -1,6 +1,10 @@
 package network
 
-import "ordeal/world"
+import (
+	"os/exec"
+
+	"ordeal/world"
+)
 
 // Clients is the node ID from which all clients dial. It stands for the harness process.
 const Clients = 100
@@ -12,9 +16,9 @@ type Network interface {
 	// resources on first use; Start reports any failure.
 	Listen(node, port int) string
 	Addr(node, port int) string
-	// Start calls start, which must start a process of the node and return its PID. The process and
-	// its descendants run in the node's network.
-	Start(node int, start func() (pid int, err error)) error
+	// Start calls start, which must start c as a process of the node. The process and its descendants
+	// run in the node's network.
+	Start(node int, c *exec.Cmd, start func() error) error
 	// Set sets the behavior of a directed link. The zero Link is healthy.
 	Set(from, to int, l world.Link) error
 	// Effects returns the cumulative effects of link faults.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"os/exec"
 	"strconv"
 
 	"ordeal/harness/internal/sandbox"
@@ -51,7 +52,7 @@ func (p *NoFaults) Listen(node, port int) string {
 func (p *NoFaults) Addr(node, port int) string { return p.Listen(node, port) }
 
 // Start implements Network.
-func (p *NoFaults) Start(_ int, start func() (int, error)) error { return p.start.Launch(start) }
+func (p *NoFaults) Start(_ int, _ *exec.Cmd, start func() error) error { return p.start.Do(start) }
 
 // Set implements Network.
 func (p *NoFaults) Set(int, int, world.Link) error { return nil }

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ordeal/world"
@@ -37,7 +38,7 @@ type pipes struct {
 
 	mu     sync.Mutex
 	open   map[*stream]struct{} // the stream from the dialer of each connection
-	closed bool
+	closed atomic.Bool          // set with mu held
 }
 
 func newPipes(links *links, effects *counters, alone bool) *pipes {
@@ -50,7 +51,7 @@ func (s *pipes) forward(p path, near, far *net.TCPConn) {
 	j, back := newStream(s, p, near, far), newStream(s, p.reverse(), far, near)
 	j.other, back.other = back, j
 	s.mu.Lock()
-	if s.closed {
+	if s.closed.Load() {
 		s.mu.Unlock()
 		j.abort()
 		return
@@ -94,7 +95,7 @@ func (s *pipes) reset(p path) {
 func (s *pipes) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.closed = true
+	s.closed.Store(true)
 	for j := range s.open {
 		j.abort()
 	}
@@ -241,7 +242,7 @@ func (d *stream) await(p chunk) {
 			until = breaks
 		}
 		wait := time.Until(until)
-		if d.isClosed() || l == (world.Link{}) || !l.Cut && wait <= 0 {
+		if d.pipes.closed.Load() || l == (world.Link{}) || !l.Cut && wait <= 0 {
 			return
 		}
 		if l.Cut && wait <= 0 {
@@ -253,12 +254,6 @@ func (d *stream) await(p chunk) {
 		case <-time.After(wait):
 		}
 	}
-}
-
-func (d *stream) isClosed() bool {
-	d.pipes.mu.Lock()
-	defer d.pipes.mu.Unlock()
-	return d.pipes.closed
 }
 
 func (d *stream) deliver(p chunk) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"os/exec"
 	"strconv"
 	"sync"
 	"time"
@@ -66,30 +67,20 @@ func (px *proxies) port(node, port int) int {
 	px.mu.Lock()
 	defer px.mu.Unlock()
 	at := endpoint{path{to: node}, port}
-	if px.ports[at] == 0 {
-		l, err := px.listen(node, port)
-		if err != nil {
-			px.err = errors.Join(px.err, err)
+	var errs []error
+	for i := 0; px.ports[at] == 0; i++ {
+		if i == portTries {
+			px.err = errors.Join(px.err, fmt.Errorf("no free port to proxy port %d of node %d: %w", port, node, errors.Join(errs...)))
 			return port
 		}
-		px.ports[at] = l.Addr().(*net.TCPAddr).Port
-		px.open = append(px.open, l)
-		go serve(l, func(near *net.TCPConn) { px.connect(near, node) })
-	}
-	return px.ports[at]
-}
-
-func (px *proxies) listen(node, port int) (net.Listener, error) {
-	var errs []error
-	for i := range portTries {
 		// The port is also free on the node's own address, which nothing else uses.
 		l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: px.ip(node, proxyIP), Port: port + i*portStep})
-		if err == nil {
-			return l, nil
+		if errs = append(errs, err); err == nil {
+			px.ports[at], px.open = l.Addr().(*net.TCPAddr).Port, append(px.open, l)
+			go serve(l, func(near *net.TCPConn) { px.connect(near, node) })
 		}
-		errs = append(errs, err)
 	}
-	return nil, fmt.Errorf("no free port to proxy port %d of node %d: %w", port, node, errors.Join(errs...))
+	return px.ports[at]
 }
 
 // serve calls handle in a new goroutine for each connection, until the listener is closed.
@@ -149,7 +140,7 @@ func isOpen(c *net.TCPConn) bool {
 	return err == nil && open
 }
 
-func (px *proxies) Start(node int, start func() (pid int, err error)) error {
+func (px *proxies) Start(node int, c *exec.Cmd, start func() error) error {
 	px.mu.Lock()
 	err := px.err
 	px.mu.Unlock()
@@ -160,9 +151,9 @@ func (px *proxies) Start(node int, start func() (pid int, err error)) error {
 		px.starting.Lock()
 		defer px.starting.Unlock()
 		maps.DeleteFunc(px.processes, func(pid, _ int) bool { return unix.Kill(pid, 0) == unix.ESRCH })
-		pid, err := start()
+		err := start()
 		if err == nil {
-			px.processes[pid] = node
+			px.processes[c.Process.Pid] = node
 		}
 		return err
 	})

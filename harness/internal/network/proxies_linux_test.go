@@ -77,13 +77,7 @@ func (px *proxies) dial(t *testing.T, from int, to string, helper string) net.Co
 	process.Env = append(os.Environ(), dialVariable+"="+to, helperVariable+"="+helper)
 	process.ExtraFiles = []*os.File{theirs}
 	process.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	require.NoError(t, px.Start(from, func() (int, error) {
-		err := process.Start()
-		if err != nil {
-			return 0, err
-		}
-		return process.Process.Pid, nil
-	}))
+	require.NoError(t, px.Start(from, process, process.Start))
 	c, err := net.FileConn(mine)
 	require.NoError(t, err)
 	t.Cleanup(func() {

@@ -38,12 +38,6 @@ type faultySwitch struct {
 	ports map[[6]byte]*os.File // by MAC address; used without a bridge
 }
 
-func newFaultySwitch(n *namespaces) *faultySwitch {
-	s := &faultySwitch{net: n, ports: make(map[[6]byte]*os.File)}
-	s.queue = newDelayQueue(s.send)
-	return s
-}
-
 // joinBridge connects the switch to the bridge, which sends it all packets that are not addressed
 // to a node.
 func (s *faultySwitch) joinBridge(n *namespaces) error {

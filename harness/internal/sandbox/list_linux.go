@@ -29,24 +29,16 @@ type list struct {
 func newList() (*list, error) {
 	var errs []error
 	for _, dir := range listDirs() {
-		if err := os.MkdirAll(dir, 0o700); err != nil {
-			errs = append(errs, err)
-			continue
-		}
+		err := os.MkdirAll(dir, 0o700)
 		sweep(dir)
-		for {
-			file, err := os.CreateTemp(dir, "")
-			if err != nil {
-				errs = append(errs, err)
-				break
-			}
-			l := &list{file: file}
-			// A concurrently starting sandbox may have removed the new file as stale.
-			if l.lock() && l.exists() {
+		for err == nil {
+			l := new(list)
+			if l.file, err = os.CreateTemp(dir, ""); err == nil && l.lock() && l.exists() {
 				return l, nil
 			}
-			file.Close()
+			l.file.Close() // a concurrently starting sandbox may have removed the new file as stale
 		}
+		errs = append(errs, err)
 	}
 	return nil, fmt.Errorf("create cleanup list: set XDG_CACHE_HOME or TMPDIR to a writable directory: %w",
 		errors.Join(errs...))
@@ -64,15 +56,12 @@ func listDirs() []string {
 func sweep(dir string) {
 	entries, _ := os.ReadDir(dir) // newList reports an unusable directory
 	for _, entry := range entries {
-		file, err := os.OpenFile(filepath.Join(dir, entry.Name()), os.O_RDWR, 0)
-		if err != nil {
-			continue
+		if file, err := os.OpenFile(filepath.Join(dir, entry.Name()), os.O_RDWR, 0); err == nil {
+			if l := (&list{file: file}); l.lock() {
+				l.remove()
+			}
+			file.Close()
 		}
-		l := &list{file: file}
-		if l.lock() {
-			l.remove()
-		}
-		file.Close()
 	}
 }
 
@@ -128,10 +117,7 @@ func (l *list) forget(path string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	text, err := l.read()
-	if err != nil {
-		return err
-	}
-	if at := bytes.Index(append([]byte("\n"), text...), []byte("\n"+path+"\n")); at >= 0 {
+	if at := bytes.Index(append([]byte("\n"), text...), []byte("\n"+path+"\n")); err == nil && at >= 0 {
 		_, err = l.file.WriteAt([]byte(canceledMarker), int64(at))
 	}
 	return err
@@ -150,11 +136,8 @@ func (l *list) remove() error {
 			errs = append(errs, removeDir(dir))
 		}
 	}
-	if err := errors.Join(errs...); err != nil {
-		return err // the next sandbox retries
-	}
-	if !l.exists() {
-		return nil
+	if err := errors.Join(errs...); err != nil || !l.exists() {
+		return err // the next sandbox retries after an error
 	}
 	return os.Remove(l.file.Name())
 }

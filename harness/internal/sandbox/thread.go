@@ -28,14 +28,6 @@ func (t Thread) Do(f func() error) error {
 // Stop makes the thread exit.
 func (t Thread) Stop() { close(t) }
 
-// Launch runs a function that starts a process on the thread, and discards the process ID.
-func (t Thread) Launch(start func() (pid int, err error)) error {
-	return t.Do(func() error {
-		_, err := start()
-		return err
-	})
-}
-
 // OnNewThread runs f on a thread that exits afterward, so f may change the thread irreversibly.
 func OnNewThread(f func() error) error {
 	t := NewThread()

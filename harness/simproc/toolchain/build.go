@@ -14,6 +14,7 @@ package toolchain
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"debug/buildinfo"
@@ -48,13 +49,11 @@ type Options struct {
 
 // Build writes an executable that runs as a simulated process if the environment variable SIM is
 // set, and normally otherwise. It leaves an up-to-date executable unchanged.
-func Build(ctx context.Context, options Options) error {
+func Build(ctx context.Context, options Options) (err error) {
 	b := builder{ctx: ctx, Options: options}
-	out, err := filepath.Abs(options.Out)
-	if err != nil {
+	if b.Out, err = filepath.Abs(b.Out); err != nil {
 		return err
 	}
-	b.Out = out
 	if err := b.build(); err != nil {
 		return fmt.Errorf("build %s for simulation: %w", options.Package, err)
 	}
@@ -73,14 +72,12 @@ type builder struct {
 func (b builder) flags() []string { return append([]string{"-pgo=off", "-buildvcs=false"}, b.Flags...) }
 
 func (b builder) goCommand(environment []string, args ...string) (stdout, stderr []byte, err error) {
-	environment = append(slices.Clone(b.Env), environment...)
-	command := exec.CommandContext(b.ctx, "go", args...)
-	command.Env = append(os.Environ(), environment...)
+	program, env := "go", slices.Concat(os.Environ(), b.Env, environment)
 	if b.goroot != "" {
-		command = exec.CommandContext(b.ctx, filepath.Join(b.goroot, "bin", "go"), args...)
-		command.Env = append(os.Environ(), append(environment, "GOROOT="+b.goroot, "GOTOOLCHAIN=local")...)
+		program, env = filepath.Join(b.goroot, "bin", "go"), append(env, "GOROOT="+b.goroot, "GOTOOLCHAIN=local")
 	}
-	command.Dir = b.Dir
+	command := exec.CommandContext(b.ctx, program, args...)
+	command.Dir, command.Env = b.Dir, env
 	var out, errs bytes.Buffer
 	command.Stdout, command.Stderr = &out, &errs
 	if err := command.Run(); err != nil {
@@ -101,11 +98,8 @@ func ID(ctx context.Context) (string, error) {
 // Later commands use the same Go installation.
 func (b *builder) overlay() (string, error) {
 	text, _, err := b.goCommand(nil, "env", "-json", "GOVERSION", "GOROOT", "GOOS", "GOARCH", "GOMODCACHE")
-	if err != nil {
-		return "", err
-	}
 	var installation goInstallation
-	if err := json.Unmarshal(text, &installation); err != nil {
+	if err := cmp.Or(err, json.Unmarshal(text, &installation)); err != nil {
 		return "", err
 	}
 	if err := installation.check(); err != nil {
@@ -232,10 +226,7 @@ func splitWords(line string) ([]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("parse linker arguments: %w", err)
 		}
-		word, err := strconv.Unquote(quoted)
-		if err != nil {
-			return nil, fmt.Errorf("parse linker arguments: %w", err)
-		}
+		word, _ := strconv.Unquote(quoted) // QuotedPrefix has validated it
 		words, line = append(words, word), line[len(quoted):]
 	}
 	return words, nil
@@ -284,12 +275,7 @@ func buildID(program string) string {
 }
 
 func (b builder) link(plan linkPlan, patched map[string]string, id string) error {
-	var changed []string
-	for _, name := range changedPackages() {
-		if plan.packages[name] != "" {
-			changed = append(changed, name)
-		}
-	}
+	changed := slices.DeleteFunc(changedPackages(), func(name string) bool { return plan.packages[name] == "" })
 	relinker, err := newRelinker(plan.packages, patched, changed)
 	if err != nil {
 		return err

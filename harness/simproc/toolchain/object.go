@@ -104,11 +104,16 @@ func (o *object) stringAt(at uint32) string {
 
 func (o *object) block(i int) []byte { return o.data[o.offsets[i]:o.offsets[i+1]] }
 
+// position returns the entry of an index block for a symbol: the start of the symbol's content.
+func (o *object) position(index, symbol int) int {
+	return int(binary.LittleEndian.Uint32(o.block(index)[4*symbol:]))
+}
+
 func (o *object) fingerprint() []byte { return o.data[fingerprintAt : fingerprintAt+fingerprintSize] }
 
-// eachHash calls f with the name and hash of each content-addressed symbol.
-func (o *object) eachHash(f func(name string, hash []byte)) {
-	hashes := o.block(blockHash)
+// eachHash calls f with the name and hash of each content-addressed symbol. hashes is blockHash
+// or a copy of it.
+func (o *object) eachHash(hashes []byte, f func(name string, hash []byte)) {
 	for i, at := 0, o.offsets[blockHashedSymbols]; at < o.offsets[blockOtherSymbols]; i, at = i+hashSize, at+symbolSize {
 		f(o.stringAt(at), hashes[i:i+hashSize])
 	}
@@ -129,10 +134,7 @@ func (o *object) repack(data []byte) ([]byte, error) {
 		if start <= o.start && o.start < end {
 			body = append(bytes.Clone(o.archive[start:o.start]), data...)
 		}
-		out = append(out, header[:48]...)
-		out = fmt.Appendf(out, "%-10d", len(body))
-		out = append(out, header[58:]...)
-		out = append(out, body...)
+		out = fmt.Appendf(out, "%s%-10d%s%s", header[:48], len(body), header[58:], body)
 		if len(body)%2 == 1 {
 			out = append(out, '\n')
 		}

@@ -119,6 +119,22 @@ func (g goInstallation) patchedSources() (map[string][]byte, error) {
 	})
 }
 
+// OverlayFile is the file that WriteOverlay creates for `go build -overlay`.
+const OverlayFile = "overlay.json"
+
+// WriteOverlay writes OverlayFile and the contents of files to dir, which must have the path final when
+// the overlay is used. The keys of files are the paths to replace, relative to root.
+func WriteOverlay(dir, final, root string, files map[string][]byte) (err error) {
+	replace := map[string]string{}
+	for path, text := range files {
+		name := fmt.Sprint(len(replace), ".overlay")
+		replace[filepath.Join(root, path)] = filepath.Join(final, name)
+		err = errors.Join(err, os.WriteFile(filepath.Join(dir, name), text, 0o644))
+	}
+	text, _ := json.Marshal(map[string]any{"Replace": replace}) // cannot fail
+	return errors.Join(err, os.WriteFile(filepath.Join(dir, OverlayFile), text, 0o644))
+}
+
 // writeOverlay returns the file for `go build -overlay`. It is in a content-addressed cache
 // directory, so that Go's build cache can reuse the compiled packages.
 func (g goInstallation) writeOverlay() (string, error) {
@@ -127,8 +143,7 @@ func (g goInstallation) writeOverlay() (string, error) {
 		return "", err
 	}
 	hash := sha256.New()
-	names := slices.Sorted(maps.Keys(sources))
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(sources)) {
 		fmt.Fprintf(hash, "%s %d\n%s", name, len(sources[name]), sources[name])
 	}
 	cache, err := CacheDir("simproc")
@@ -138,7 +153,7 @@ func (g goInstallation) writeOverlay() (string, error) {
 	// Include GOROOT in the hash, because the overlay refers to files in it.
 	fmt.Fprint(hash, g.GOROOT)
 	dir := filepath.Join(cache, fmt.Sprintf("%s-%x", g.version(), hash.Sum(nil)[:8]))
-	overlay := filepath.Join(dir, "overlay.json")
+	overlay := filepath.Join(dir, OverlayFile)
 	if _, err := os.Stat(overlay); err == nil {
 		return overlay, nil
 	}
@@ -147,19 +162,7 @@ func (g goInstallation) writeOverlay() (string, error) {
 		return "", err
 	}
 	defer os.RemoveAll(temporary)
-	replace := make(map[string]string)
-	for _, name := range names {
-		file := strings.ReplaceAll(name, "/", "_")
-		replace[filepath.Join(g.GOROOT, "src", name)] = filepath.Join(dir, file)
-		if err := os.WriteFile(filepath.Join(temporary, file), sources[name], 0o644); err != nil {
-			return "", err
-		}
-	}
-	text, err := json.MarshalIndent(map[string]any{"Replace": replace}, "", "\t")
-	if err != nil {
-		return "", err
-	}
-	if err := os.WriteFile(filepath.Join(temporary, "overlay.json"), text, 0o644); err != nil {
+	if err := WriteOverlay(temporary, dir, filepath.Join(g.GOROOT, "src"), sources); err != nil {
 		return "", err
 	}
 	if err := os.Rename(temporary, dir); err != nil && !errors.Is(err, fs.ErrExist) {

@@ -1,7 +1,6 @@
 package toolchain
 
 import (
-	"bytes"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -57,48 +56,51 @@ func apply(source []byte, edits []edit) ([]byte, error) {
 	if strings.HasSuffix(edits[0].file, ".s") {
 		return applyAssembly(source, edits)
 	}
-	fset := token.NewFileSet()
-	file, err := parser.ParseFile(fset, edits[0].file, source, parser.ParseComments|parser.SkipObjectResolution)
+	file, err := parser.ParseFile(token.NewFileSet(), edits[0].file, source, parser.ParseComments|parser.SkipObjectResolution)
 	if err != nil {
 		return nil, err
 	}
 	var insertions []insertion
 	for _, e := range edits {
-		found, err := locate(fset, file, e)
+		found, err := locate(file, e)
 		if err != nil {
 			return nil, err
 		}
 		insertions = append(insertions, found...)
 	}
 	slices.SortStableFunc(insertions, func(a, b insertion) int { return a.offset - b.offset })
-	var out bytes.Buffer
-	last := 0
-	for _, i := range insertions {
-		out.Write(source[last:i.offset])
-		out.WriteString(i.text)
-		last = i.offset
+	source = slices.Clone(source)
+	for _, i := range slices.Backward(insertions) {
+		source = slices.Insert(source, i.offset, []byte(i.text)...)
 	}
-	out.Write(source[last:])
-	return out.Bytes(), nil
+	return source, nil
 }
 
-func locate(fset *token.FileSet, file *ast.File, e edit) ([]insertion, error) {
-	offset := func(p token.Pos) int { return fset.Position(p).Offset }
+func locate(file *ast.File, e edit) ([]insertion, error) {
+	offset := func(p token.Pos) int { return int(p - file.FileStart) }
 	if e.at == field {
-		fields, err := structType(file, e)
-		if err != nil {
-			return nil, err
+		for n := range ast.Preorder(file) {
+			if t, ok := n.(*ast.TypeSpec); ok && t.Name.Name == e.decl {
+				if s, ok := t.Type.(*ast.StructType); ok {
+					return []insertion{{offset(s.Fields.Closing), e.code + "\n"}}, nil
+				}
+			}
 		}
-		return []insertion{{offset(fields.Closing), e.code + "\n"}}, nil
+		return nil, fmt.Errorf("struct %s not found in %s", e.decl, e.file)
 	}
-	function, err := functionNamed(file, e)
-	if err != nil {
-		return nil, err
+	var functions []*ast.FuncDecl
+	for _, declaration := range file.Decls {
+		if f, ok := declaration.(*ast.FuncDecl); ok && f.Body != nil && functionName(f) == e.decl {
+			functions = append(functions, f)
+		}
+	}
+	if len(functions) != 1 {
+		return nil, fmt.Errorf("function %s is declared in %s %d times, want 1", e.decl, e.file, len(functions))
 	}
 	if e.at == entry {
-		return []insertion{{offset(function.Body.Lbrace) + 1, " " + e.code + "; "}}, nil
+		return []insertion{{offset(functions[0].Body.Lbrace) + 1, " " + e.code + "; "}}, nil
 	}
-	found := innermostStatements(function.Body, strings.Fields(e.anchor))
+	found := innermostStatements(functions[0].Body, strings.Fields(e.anchor))
 	if len(found) != 1 {
 		return nil, fmt.Errorf("%v matches %d times, want 1", e, len(found))
 	}
@@ -113,76 +115,31 @@ func locate(fset *token.FileSet, file *ast.File, e edit) ([]insertion, error) {
 	}
 }
 
-func functionNamed(file *ast.File, e edit) (*ast.FuncDecl, error) {
-	var found []*ast.FuncDecl
-	for _, declaration := range file.Decls {
-		if f, ok := declaration.(*ast.FuncDecl); ok && f.Body != nil && functionName(f) == e.decl {
-			found = append(found, f)
-		}
-	}
-	if len(found) != 1 {
-		return nil, fmt.Errorf("function %s is declared in %s %d times, want 1", e.decl, e.file, len(found))
-	}
-	return found[0], nil
-}
-
 // functionName returns "Function" or "Type.Method".
 func functionName(f *ast.FuncDecl) string {
-	if f.Recv == nil {
-		return f.Name.Name
-	}
-	receiver := f.Recv.List[0].Type
-	if pointer, ok := receiver.(*ast.StarExpr); ok {
-		receiver = pointer.X
-	}
-	if name, ok := receiver.(*ast.Ident); ok {
-		return name.Name + "." + f.Name.Name
-	}
-	return ""
-}
-
-func structType(file *ast.File, e edit) (*ast.FieldList, error) {
-	for _, declaration := range file.Decls {
-		general, ok := declaration.(*ast.GenDecl)
-		if !ok {
-			continue
-		}
-		for _, spec := range general.Specs {
-			if t, ok := spec.(*ast.TypeSpec); ok && t.Name.Name == e.decl {
-				if s, ok := t.Type.(*ast.StructType); ok {
-					return s.Fields, nil
-				}
+	if f.Recv != nil {
+		for n := range ast.Preorder(f.Recv.List[0].Type) {
+			if receiver, ok := n.(*ast.Ident); ok {
+				return receiver.Name + "." + f.Name.Name
 			}
 		}
 	}
-	return nil, fmt.Errorf("struct %s not found in %s", e.decl, e.file)
+	return f.Name.Name
 }
 
 // innermostStatements returns the innermost statements that contain all the names.
-func innermostStatements(body *ast.BlockStmt, names []string) []ast.Stmt {
-	var found []ast.Stmt
-	var search func(n ast.Node) bool // whether a statement was found in n
-	search = func(n ast.Node) bool {
-		any := false
-		ast.Inspect(n, func(inner ast.Node) bool {
-			list := statements(inner)
-			if list == nil {
-				return true
+func innermostStatements(n ast.Node, names []string) (found []ast.Stmt) {
+	ast.Inspect(n, func(n ast.Node) bool {
+		list := statements(n)
+		for _, s := range list {
+			if inner := innermostStatements(s, names); inner != nil {
+				found = append(found, inner...)
+			} else if containsIdents(s, names) {
+				found = append(found, s)
 			}
-			for _, s := range list {
-				if !containsIdents(s, names) {
-					continue
-				}
-				any = true
-				if !search(s) {
-					found = append(found, s)
-				}
-			}
-			return false
-		})
-		return any
-	}
-	search(body)
+		}
+		return list == nil
+	})
 	return found
 }
 
@@ -201,17 +158,15 @@ func statements(n ast.Node) []ast.Stmt {
 
 func containsIdents(s ast.Stmt, names []string) bool {
 	missing := slices.Clone(names)
-	ast.Inspect(s, func(n ast.Node) bool {
+	for n := range ast.Preorder(s) {
 		if name, ok := n.(*ast.Ident); ok {
 			missing = slices.DeleteFunc(missing, func(m string) bool { return m == name.Name })
 		}
-		return true
-	})
+	}
 	return len(missing) == 0
 }
 
-// applyAssembly puts code before the only line of a function that starts with the instruction
-// e.near.
+// applyAssembly puts code before the only line of a function that equals the edit's anchor.
 func applyAssembly(source []byte, edits []edit) ([]byte, error) {
 	lines := strings.SplitAfter(string(source), "\n")
 	for _, e := range edits {

@@ -1,6 +1,7 @@
 package toolchain
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -31,7 +32,7 @@ func newRelinker(ordinary, patched map[string]string, changed []string) (*relink
 		if err != nil {
 			return nil, err
 		}
-		o.eachHash(func(symbol string, hash []byte) {
+		o.eachHash(o.block(blockHash), func(symbol string, hash []byte) {
 			if strings.HasPrefix(symbol, "go:itab.") {
 				r.methodTables[symbol] = slices.Clone(hash)
 			}
@@ -51,8 +52,7 @@ func newRelinker(ordinary, patched map[string]string, changed []string) (*relink
 		r.patched[name] = o
 	}
 	for _, name := range changed {
-		final := make(map[symbolKey]int)
-		maps.Copy(final, r.original[name].index)
+		final := maps.Clone(r.original[name].index)
 		for _, key := range r.patched[name].keys {
 			if _, ok := final[key]; !ok {
 				final[key] = len(final)
@@ -65,11 +65,9 @@ func newRelinker(ordinary, patched map[string]string, changed []string) (*relink
 
 // layout is a parsed object file.
 type layout struct {
-	name     string
-	o        *object
-	packages []string // referenced packages, by index
-	blocks   [blockEnd][]byte
-	indexes  map[int][]uint32 // blockRelocationIndex, blockAuxIndex, blockDataIndex
+	name   string
+	o      *object
+	blocks [blockEnd][]byte
 }
 
 // indexedBlocks lists the blocks with per-symbol content, each with its index block.
@@ -82,47 +80,28 @@ var indexedBlocks = []struct{ index, content, size int }{
 // rewrite returns the archive of a patched package, adjusted to link with the others.
 func (r *relinker) rewrite(name string) ([]byte, error) {
 	o := r.patched[name]
-	l := &layout{name: name, o: o, indexes: make(map[int][]uint32)}
-	for at := o.offsets[blockPackages]; at < o.offsets[blockFiles]; at += 8 {
-		l.packages = append(l.packages, o.stringAt(at))
-	}
+	l := &layout{name: name, o: o}
 	for i := range blockEnd {
 		l.blocks[i] = slices.Clone(o.block(i))
-	}
-	for _, b := range indexedBlocks {
-		for at := 0; at < len(l.blocks[b.index]); at += 4 {
-			l.indexes[b.index] = append(l.indexes[b.index], binary.LittleEndian.Uint32(l.blocks[b.index][at:]))
-		}
 	}
 	if err := r.fixReferences(l); err != nil {
 		return nil, err
 	}
-	hashes := l.blocks[blockHash]
-	i := 0
-	o.eachHash(func(symbol string, _ []byte) {
-		copy(hashes[i:i+hashSize], r.methodTables[symbol])
-		i += hashSize
-	})
+	o.eachHash(l.blocks[blockHash], func(symbol string, hash []byte) { copy(hash, r.methodTables[symbol]) })
 	r.reorder(l)
 	for at := 0; at < len(l.blocks[blockAutolib]); at += 16 {
-		imported := r.original[o.stringAt(o.offsets[blockAutolib]+uint32(at))]
-		if imported == nil {
-			return nil, fmt.Errorf("patched package %s imports %s, which is not in the program",
-				name, o.stringAt(o.offsets[blockAutolib]+uint32(at)))
+		imported := o.stringAt(o.offsets[blockAutolib] + uint32(at))
+		if r.original[imported] == nil {
+			return nil, fmt.Errorf("patched package %s imports %s, which is not in the program", name, imported)
 		}
-		copy(l.blocks[blockAutolib][at+8:], imported.fingerprint())
+		copy(l.blocks[blockAutolib][at+8:], r.original[imported].fingerprint())
 	}
 	return o.repack(l.join(r.original[name].fingerprint()))
 }
 
 // fixReferences resolves all of a package's symbol references again.
-func (r *relinker) fixReferences(l *layout) error {
-	var failed error
-	fix := func(b []byte) {
-		if err := r.fixReference(l, b); err != nil && failed == nil {
-			failed = err
-		}
-	}
+func (r *relinker) fixReferences(l *layout) (failed error) {
+	fix := func(b []byte) { failed = cmp.Or(failed, r.fixReference(l, b)) }
 	for _, b := range []struct{ block, size, at int }{
 		{blockRelocations, relocationSize, relocationTarget},
 		{blockAux, auxSize, 1},
@@ -146,7 +125,7 @@ func (r *relinker) fixReferences(l *layout) error {
 			continue
 		}
 		done[symbol] = true
-		info := l.blocks[blockData][l.indexes[blockDataIndex][firsts[symbol[0]]+symbol[1]]:]
+		info := l.blocks[blockData][l.o.position(blockDataIndex, int(firsts[symbol[0]]+symbol[1])):]
 		inlined := info[20+4*binary.LittleEndian.Uint32(info[16:]):]
 		for i := range binary.LittleEndian.Uint32(inlined) {
 			fix(inlined[4+24*i+12:])
@@ -161,10 +140,10 @@ func (r *relinker) fixReference(l *layout, b []byte) error {
 	number, index := binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
 	name := l.name
 	if number != selfPackage {
-		if number == 0 || int(number) >= len(l.packages) {
+		if number == 0 || int(number) >= len(l.blocks[blockPackages])/8 {
 			return nil // referenced by name
 		}
-		name = l.packages[number]
+		name = l.o.stringAt(l.o.offsets[blockPackages] + 8*number)
 	}
 	key := r.patched[name].keys[index]
 	final, ok := r.final[name][key]
@@ -179,19 +158,10 @@ func (r *relinker) fixReference(l *layout, b []byte) error {
 // placeholder.
 func (r *relinker) reorder(l *layout) {
 	const gone = -1
-	ordinary := r.original[l.name]
-	var order []int
-	for _, key := range ordinary.keys {
-		if i, ok := l.o.index[key]; ok {
-			order = append(order, i)
-		} else {
-			order = append(order, gone)
-		}
-	}
+	// order maps each final index to the index in the patched package.
+	order := slices.Repeat([]int{gone}, len(r.final[l.name]))
 	for i, key := range l.o.keys {
-		if _, ok := ordinary.index[key]; !ok {
-			order = append(order, i)
-		}
+		order[r.final[l.name][key]] = i
 	}
 	var symbols []byte
 	for _, i := range order {
@@ -202,14 +172,14 @@ func (r *relinker) reorder(l *layout) {
 		}
 	}
 	l.blocks[blockSymbols] = symbols
-	for i := len(l.o.keys); i < len(l.indexes[blockDataIndex])-1; i++ {
+	for i := len(l.o.keys); i < len(l.blocks[blockDataIndex])/4-1; i++ {
 		order = append(order, i)
 	}
 	for _, b := range indexedBlocks {
 		content, index := make([]byte, 0, len(l.blocks[b.content])), make([]byte, 4, 4*len(order)+4)
 		for _, i := range order {
 			if i != gone {
-				from, to := int(l.indexes[b.index][i]), int(l.indexes[b.index][i+1])
+				from, to := l.o.position(b.index, i), l.o.position(b.index, i+1)
 				content = append(content, l.blocks[b.content][from*b.size:to*b.size]...)
 			}
 			index = binary.LittleEndian.AppendUint32(index, uint32(len(content)/b.size))
@@ -222,15 +192,9 @@ func (r *relinker) reorder(l *layout) {
 func (l *layout) join(fingerprint []byte) []byte {
 	out := slices.Clone(l.o.data[:l.o.offsets[0]])
 	copy(out[fingerprintAt:], fingerprint)
-	offsets := make([]byte, 0, 4*(blockEnd+1))
-	at := len(out)
-	for _, b := range l.blocks {
-		offsets = binary.LittleEndian.AppendUint32(offsets, uint32(at))
-		at += len(b)
-	}
-	copy(out[offsetsAt:], binary.LittleEndian.AppendUint32(offsets, uint32(at)))
-	for _, b := range l.blocks {
+	for i, b := range l.blocks {
 		out = append(out, b...)
+		binary.LittleEndian.PutUint32(out[offsetsAt+4*(i+1):], uint32(len(out))) // the next block's offset
 	}
 	return out
 }
