@@ -1,8 +1,11 @@
 package txn
 
 import (
+	"math/bits"
+
+	"github.com/cespare/xxhash/v2"
+
 	"ordeal/checker"
-	"ordeal/internal/xslices"
 )
 
 // none is the invalid index of a transaction, write or version.
@@ -30,8 +33,9 @@ type packed struct {
 	ops   []packedOp
 	// writes is in history order.
 	writes []write
-	// byValue maps, for each key, a value to the index of its write.
-	byValue []map[string]int32
+	// slots is a hash table of writes by key and value. Each entry has 32 bits of the hash,
+	// followed by the 1-based index of the write. 0 marks a free slot.
+	slots []uint64
 }
 
 // packedOp is an interned operation.
@@ -45,10 +49,15 @@ func pack(h *History) *packed {
 	ops, writes := 0, 0
 	for i := range h.Txns {
 		ops += len(h.Txns[i].Ops)
-		writes += xslices.Count(h.Txns[i].Ops, func(o Op) bool { return o.Kind != Read })
+		for k := range h.Txns[i].Ops {
+			if h.Txns[i].Ops[k].Kind != Read {
+				writes++
+			}
+		}
 	}
 	p := &packed{h: h, first: make([]int32, 0, len(h.Txns)+1)}
 	p.ops, p.writes = make([]packedOp, 0, ops), make([]write, 0, writes)
+	p.slots = make([]uint64, 1<<bits.Len(uint(writes+writes/2+8)))
 	numbers := map[string]int32{}
 	for i := range h.Txns {
 		p.first = append(p.first, int32(len(p.ops)))
@@ -58,15 +67,16 @@ func pack(h *History) *packed {
 			if !known {
 				key = int32(len(p.keys))
 				numbers[o.Key] = key
-				p.keys, p.byValue = append(p.keys, o.Key), append(p.byValue, map[string]int32{})
+				p.keys = append(p.keys, o.Key)
 			}
 			id := none
 			if o.Kind != Read {
 				id = int32(len(p.writes))
 				p.writes = append(p.writes, write{txn: int32(i), op: int32(k)})
+			}
+			if p.ops = append(p.ops, packedOp{key, id}); id != none {
 				p.indexWrite(id, key, o.Value)
 			}
-			p.ops = append(p.ops, packedOp{key, id})
 		}
 	}
 	p.first = append(p.first, int32(len(p.ops)))
@@ -84,22 +94,49 @@ func (p *packed) source(id int32) *Op {
 
 func (p *packed) failed(t int32) bool { return p.h.Txns[t].Outcome == checker.Failed }
 
-// indexWrite adds a write to byValue. Among writes of the same value, one that did not fail takes
+func hash(key int32, value string) uint64 {
+	return (xxhash.Sum64String(value) ^ uint64(key)) * 0x9e3779b97f4a7c15
+}
+
+// slot returns the slot of a write in the table, or the free slot where it belongs, and its hash.
+func (p *packed) slot(key int32, value string) (slot, h uint64) {
+	h = hash(key, value)
+	mask := uint64(len(p.slots) - 1)
+	for i := h >> 32 & mask; ; i = (i + 1) & mask {
+		e := p.slots[i]
+		if e == 0 {
+			return i, h
+		}
+		if uint32(e>>32) != uint32(h) {
+			continue
+		}
+		id := int32(uint32(e)) - 1
+		w := &p.writes[id]
+		if p.ops[p.first[w.txn]+w.op].key == key && p.source(id).Value == value {
+			return i, h
+		}
+	}
+}
+
+// indexWrite adds a write to the table. Among writes of the same value, one that did not fail takes
 // precedence, since a failed write cannot be the source of a read.
 func (p *packed) indexWrite(id, key int32, value string) {
-	switch other := p.find(key, value); {
-	case other != none && p.failed(p.writes[id].txn):
-	case other != none && !p.failed(p.writes[other].txn):
-		p.writes[other].duplicate = true
-	default:
-		p.byValue[key][value] = id
+	slot, h := p.slot(key, value)
+	if e := p.slots[slot]; e != 0 {
+		other := &p.writes[int32(uint32(e))-1]
+		if p.failed(p.writes[id].txn) {
+			return
+		}
+		if !p.failed(other.txn) {
+			other.duplicate = true
+			return
+		}
 	}
+	p.slots[slot] = uint64(uint32(h))<<32 | uint64(id+1)
 }
 
 // find returns the write of a value to a key, or none.
 func (p *packed) find(key int32, value string) int32 {
-	if id, written := p.byValue[key][value]; written {
-		return id
-	}
-	return none
+	slot, _ := p.slot(key, value)
+	return int32(uint32(p.slots[slot])) - 1
 }

@@ -12,7 +12,7 @@ import (
 
 // plantedBugs lists bugs that each disable one rule of the checker.
 var plantedBugs = []testutil.PlantedBug{
-	{"pack.go", "&& p.failed(p.writes[id].txn):", "&& planted(N, p.failed(p.writes[id].txn), false):"},
+	{"pack.go", "if p.failed(p.writes[id].txn) {", "if planted(N, p.failed(p.writes[id].txn), false) {"},
 	{"analysis.go", "if !an.committed[w] {", "if planted(N, !an.committed[w], !an.committed[w] && an.h.Txns[w].Outcome == checker.Ok) {"},
 	{"analysis.go", "case !missing && u.readVersion == version:", "case !missing && planted(N, u.readVersion == version, true):"},
 	{"lists.go", "if saw[x] != element {", "if planted(N, saw[x] != element, false) {"},

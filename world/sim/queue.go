@@ -2,10 +2,9 @@ package sim
 
 import (
 	"fmt"
-	"slices"
+	"math/bits"
 
 	"ordeal/world"
-	"ordeal/world/heap"
 )
 
 // event is a scheduled event. Its kind determines which fields are used.
@@ -26,77 +25,169 @@ type event struct {
 	fn      func()
 }
 
+// entry is an event's entry in the queue. It is small because the heap moves entries, while events
+// stay in the slab.
+type entry struct {
+	at   world.Time
+	seq  uint64
+	slot int32
+}
+
+// before compares (at, seq) as one 128-bit number, using the borrow of a subtraction. Comparisons
+// in a heap are unpredictable, so branches would cost more than the arithmetic. Times are never
+// negative.
+func (p *entry) before(q *entry) bool {
+	_, borrow := bits.Sub64(p.seq, q.seq, 0)
+	_, borrow = bits.Sub64(uint64(p.at), uint64(q.at), borrow)
+	return borrow != 0
+}
+
+// fanout is the arity of the heap. A 4-ary heap is half as deep as a binary one, and siblings are
+// adjacent in memory.
+const fanout = 4
+
 // queue holds future events, ordered by time and, at equal times, by the order in which they were
-// pushed. The events stay in the slab, so that the heap moves only their small entries.
+// pushed.
 type queue struct {
-	heap heap.Heap[world.Time, int32]
-	// fifo holds the entries of pushMonotonic, in order. It is short, because an actor has at most
-	// one turn pending.
-	fifo []heap.Item[world.Time, int32]
+	heap []entry
+	fifo entryRing
 	slab []event
 	free []int32 // unused slots of slab
 	seq  uint64
 }
 
-func (q *queue) len() int { return len(q.heap) + len(q.fifo) }
+func (q *queue) len() int { return len(q.heap) + q.fifo.len() }
 
 // next returns the time of the earliest event. The queue must not be empty.
 func (q *queue) next() world.Time {
 	if q.isFIFOFirst() {
-		return q.fifo[0].Key
+		return q.fifo.first().at
 	}
-	return q.heap[0].Key
+	return q.heap[0].at
 }
 
-// isFIFOFirst reports whether the earliest event is in the FIFO rather than the heap.
+// isFIFOFirst reports whether the earliest event is in the FIFO ring rather than the heap.
 func (q *queue) isFIFOFirst() bool {
-	if len(q.fifo) == 0 || len(q.heap) == 0 {
-		return len(q.fifo) > 0
-	}
-	f, h := &q.fifo[0], &q.heap[0]
-	return f.Key < h.Key || f.Key == h.Key && f.Seq < h.Seq
+	return q.fifo.len() > 0 && (len(q.heap) == 0 || q.fifo.first().before(&q.heap[0]))
 }
 
 // push adds a copy of ev.
 func (q *queue) push(at world.Time, ev *event) {
-	q.seq++
-	q.heap.Push(at, q.seq, q.store(ev))
+	q.heap = append(q.heap, entry{})
+	q.siftUp(len(q.heap)-1, q.store(at, ev))
 }
 
 // pushMonotonic adds a copy of ev at a time that must not precede that of any earlier pushMonotonic. It is
 // cheaper than push, and suits events that always have the same delay.
 func (q *queue) pushMonotonic(at world.Time, ev *event) {
-	if n := len(q.fifo); n > 0 && at < q.fifo[n-1].Key {
-		panic(fmt.Sprintf("sim: event for %s pushed after an event for %s", at, q.fifo[n-1].Key))
-	}
-	q.seq++
-	q.fifo = append(q.fifo, heap.Item[world.Time, int32]{Key: at, Seq: q.seq, Value: q.store(ev)})
+	q.fifo.push(q.store(at, ev))
 }
 
-// store copies ev to the slab and returns its slot.
-func (q *queue) store(ev *event) (slot int32) {
-	n := len(q.free)
-	if n == 0 {
+// store copies ev to the slab.
+func (q *queue) store(at world.Time, ev *event) entry {
+	var slot int32
+	if n := len(q.free); n > 0 {
+		slot = q.free[n-1]
+		q.free = q.free[:n-1]
+		q.slab[slot] = *ev
+	} else {
+		slot = int32(len(q.slab))
 		q.slab = append(q.slab, *ev)
-		return int32(len(q.slab) - 1)
 	}
-	slot, q.free = q.free[n-1], q.free[:n-1]
-	q.slab[slot] = *ev
-	return slot
+	q.seq++
+	return entry{at: at, seq: q.seq, slot: slot}
 }
 
 // pop removes the earliest event and copies it to ev. The queue must not be empty.
-func (q *queue) pop(ev *event) (at world.Time) {
-	var slot int32
+func (q *queue) pop(ev *event) world.Time {
+	var top entry
 	if q.isFIFOFirst() {
-		at, slot = q.fifo[0].Key, q.fifo[0].Value
-		q.fifo = slices.Delete(q.fifo, 0, 1)
+		top = q.fifo.pop()
 	} else {
-		at = q.heap[0].Key
-		slot = q.heap.Pop()
+		top = q.heap[0]
+		last := len(q.heap) - 1
+		p := q.heap[last]
+		q.heap = q.heap[:last]
+		if last > 0 {
+			q.siftDown(0, p)
+		}
 	}
-	*ev = q.slab[slot]
-	q.slab[slot].payload, q.slab[slot].fn = nil, nil // allow garbage collection
-	q.free = append(q.free, slot)
-	return at
+	*ev = q.slab[top.slot]
+	q.slab[top.slot].payload, q.slab[top.slot].fn = nil, nil // allow garbage collection
+	q.free = append(q.free, top.slot)
+	return top.at
+}
+
+// siftUp moves the hole at i toward the root until p fits into it.
+func (q *queue) siftUp(i int, p entry) {
+	for i > 0 {
+		parent := (i - 1) / fanout
+		if !p.before(&q.heap[parent]) {
+			break
+		}
+		q.heap[i] = q.heap[parent]
+		i = parent
+	}
+	q.heap[i] = p
+}
+
+// siftDown moves the hole at i toward the leaves until p fits into it.
+func (q *queue) siftDown(i int, p entry) {
+	for {
+		first := fanout*i + 1
+		if first >= len(q.heap) {
+			break
+		}
+		least := first
+		for c := first + 1; c < min(first+fanout, len(q.heap)); c++ {
+			if q.heap[c].before(&q.heap[least]) {
+				least = c
+			}
+		}
+		if !q.heap[least].before(&p) {
+			break
+		}
+		q.heap[i] = q.heap[least]
+		i = least
+	}
+	q.heap[i] = p
+}
+
+// entryRing is a ring buffer of entries that are pushed in time order.
+type entryRing struct {
+	ring       []entry // its length is a power of two
+	head, tail int     // the number of pops and pushes so far
+}
+
+// ringSizeMin is the initial capacity of an entryRing.
+const ringSizeMin = 64
+
+func (r *entryRing) len() int { return r.tail - r.head }
+
+func (r *entryRing) first() *entry { return &r.ring[r.head&(len(r.ring)-1)] }
+
+func (r *entryRing) push(p entry) {
+	if r.len() == len(r.ring) {
+		r.grow()
+	}
+	mask := len(r.ring) - 1
+	if r.len() > 0 && p.at < r.ring[(r.tail-1)&mask].at {
+		panic(fmt.Sprintf("sim: event for %s pushed after an event for %s", p.at, r.ring[(r.tail-1)&mask].at))
+	}
+	r.ring[r.tail&mask] = p
+	r.tail++
+}
+
+func (r *entryRing) pop() entry {
+	p := *r.first()
+	r.head++
+	return p
+}
+
+func (r *entryRing) grow() {
+	ring := make([]entry, max(ringSizeMin, 2*len(r.ring)))
+	for i := r.head; i < r.tail; i++ {
+		ring[i&(len(ring)-1)] = r.ring[i&(len(r.ring)-1)]
+	}
+	r.ring = ring
 }

@@ -53,25 +53,21 @@ func TestQueueIsAStableSort(t *testing.T) {
 	})
 }
 
-func TestPushMonotonic(t *testing.T) {
+func TestEntryRing(t *testing.T) {
 	t.Parallel()
-	var q queue
+	var l entryRing
 	next := uint64(0)
-	pop := func() {
-		var ev event
-		q.pop(&ev)
-		require.Equal(t, next, ev.ref)
-		next++
-	}
 	for i := range uint64(1000) {
-		q.pushMonotonic(world.Time(i/3), &event{ref: i})
+		l.push(entry{at: world.Time(i / 3), seq: i})
 		if i%3 == 2 {
-			pop()
+			require.Equal(t, next, l.pop().seq)
+			next++
 		}
 	}
-	for q.len() > 0 {
-		pop()
+	for l.len() > 0 {
+		require.Equal(t, next, l.pop().seq)
+		next++
 	}
-	q.pushMonotonic(5, &event{})
-	require.Panics(t, func() { q.pushMonotonic(4, &event{}) })
+	l.push(entry{at: 5})
+	require.Panics(t, func() { l.push(entry{at: 4}) })
 }
