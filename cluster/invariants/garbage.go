@@ -1,14 +1,18 @@
 package invariants
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"maps"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/cluster/apimodel"
 	"ordeal/internal/event"
+	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
@@ -19,7 +23,7 @@ import (
 // that a client can observe and garbage. Collection must keep the former and find the latter.
 
 var checkGarbageInvisible = newCheck("garbage collection is visible",
-	"Garbage collection changes no lock, no read at or after the safe point, and no outcome since then.")
+	"Garbage collection changes no lock, no read at or after the safe point, and no outcome that is still needed.")
 
 var checkGarbageComplete = newCheck("garbage collection misses a record",
 	"A garbage scan reports every old lock and all garbage in the range that it covers.")
@@ -83,7 +87,12 @@ func watchGarbage(v *Observer) {
 	// Whichever region holds a key after splits, merges, snapshots and restarts must still reject
 	// the transactions that need its collected records.
 	collectedAt := map[string]uint64{}
+	// A range deletion removes outcomes too, so a delayed prewrite may then lock a key again.
+	rangeDeleted := false
 	v.TxnApplied.On(func(e event.TxnApplied) {
+		if r, ok := e.Request.(*kvrpcpb.DeleteRangeRequest); ok && !bytes.Contains(r.GetStartKey(), []byte(apimodel.Marker)) {
+			rangeDeleted = true
+		}
 		for _, key := range mvcc.Keys(e.Request) {
 			if at := collectedAt[string(mvcc.Encode(key))]; e.SafePoint < at && e.Index == v.region(e.Region).data.applied {
 				v.fail(checkGarbageInvisible, untimedEvent("records of key %q were collected at safe point %d", key, at),
@@ -105,6 +114,10 @@ func watchGarbage(v *Observer) {
 					v.eventNow("entry %d of region %d collected garbage, and they now observe %q", e.Index, e.Region, after))
 			}
 		}
+		if lock := v.orphanedLock(h.deleted); lock != "" && !rangeDeleted {
+			v.fail(checkGarbageInvisible, untimedEvent("the key %q is still locked by a committed transaction", lock),
+				v.eventNow("entry %d of region %d collected a record of that commit, at safe point %d", e.Index, e.Region, e.SafePoint))
+		}
 		clear(h.deleted) // other stores apply the entry too
 	})
 	v.GarbageScanned.On(func(e event.GarbageScanned) {
@@ -115,6 +128,28 @@ func watchGarbage(v *Observer) {
 				e.Request.GetSafePoint(), e.Request.GetLocksUntil()), v.eventNow("it did not report the record %q", missed))
 		}
 	})
+}
+
+// orphanedLock returns a key that is prewritten by a transaction whose commit is among the deleted
+// records, or "". A client that finds such a lock may roll it back.
+func (ob *Observer) orphanedLock(deleted map[string]pair) (key string) {
+	committed := map[uint64]bool{}
+	for _, record := range slices.Sorted(maps.Keys(deleted)) {
+		if suffix := record[len(encodedKey(record)):]; suffix[:1] == outcomeSuffix && timestampOf(deleted[record].value) != 0 {
+			committed[^timestampOf(suffix[1:])] = true
+		}
+	}
+	ob.pairs.Scan(func(record string, p pair) bool {
+		if strings.HasSuffix(record, stateSuffix) && mvcc.IsEncodedKey([]byte(record[:len(record)-1])) {
+			lock, decoded := decodeState(p.value).GetLock(), string(mvcc.Decode([]byte(record)))
+			// Generated calls need not follow the protocol.
+			if committed[lock.GetLockVersion()] && lock.GetLockType() != kvrpcpb.Op_PessimisticLock && !strings.Contains(decoded, apimodel.Marker) {
+				key = decoded
+			}
+		}
+		return key == "" && len(committed) > 0
+	})
+	return key
 }
 
 // missedRecord returns an old lock or garbage in a range that a scan did not report, or "".

@@ -44,18 +44,24 @@ func (r *run) awaitLocks() {
 	}
 }
 
-// garbageKeys is the number of keys that are written concurrently with garbage collection.
-const garbageKeys = 48
+const (
+	// garbageKeys is the number of keys that are written concurrently with garbage collection.
+	garbageKeys = 48
+	// Their writer crashes before a call with probability 1/garbageCrashEvery. No client reads these
+	// keys, so most of its locks remain until a collection resolves them.
+	garbageCrashEvery = 6
+)
 
-// collector returns a client for garbage collection. It abandons its pass once stop returns true,
-// since a pass in tiny parts may take minutes.
+// collector returns a client for garbage collection, which is as impatient as those of the workload. It
+// abandons its pass once stop returns true, since a pass in tiny parts may take minutes.
 func (r *run) collector(p world.Proc, stop func() bool) *kvclient.Client {
+	deadline := r.habitsOf(p).Deadline
 	return r.cluster.ClientWith(kvclient.ProcCaller(p), r.knobs.Client, cluster.Habits{
 		Deadline: func(asked time.Duration) (time.Duration, bool) {
 			if stop() {
 				return deadlineMin, true
 			}
-			return asked, false
+			return deadline(asked)
 		}})
 }
 
@@ -79,7 +85,9 @@ func (r *run) collectGarbage() {
 			began := p.Now()
 			r.GoTracked(cluster.ProbeNode, "garbage writer", func(p world.Proc) {
 				p.Sleep(time.Duration(rng.Int64N(int64(min(took, time.Second)) + 1)))
-				if t, err := r.cluster.Client(p).Begin(kvclient.TxnOptions{LockTTL: 200 * ms}); err == nil {
+				opts := kvclient.TxnOptions{LockTTL: 200 * ms, Protocol: kvclient.Protocol(rng.IntN(int(kvclient.TwoPhase) + 1)),
+					Crash: func() bool { return rng.IntN(garbageCrashEvery) == 0 }}
+				if t, err := r.cluster.Client(p).Begin(opts); err == nil {
 					_ = t.Commit(writes)
 				}
 			})
