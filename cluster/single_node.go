@@ -51,6 +51,7 @@ func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (
 	if id >= PDNode && id < FirstClient {
 		return p, p.World.AddNode(pdNode(cfg, id, disk, inspectable(p, &p.pd, pd.New)))
 	}
+	disk.ReadsBeforeWrites = cfg.Store.Txn
 	return p, p.World.AddNode(storeNode(cfg, id, disk, inspectable(p, &p.store, store.New)))
 }
 

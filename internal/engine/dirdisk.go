@@ -16,6 +16,10 @@ import (
 // DirDisk is a Disk in a directory of the real file system. Only one process can open it at a time.
 // Sync and Position may be called concurrently with reads and commits; Close must not be.
 type DirDisk struct {
+	// ReadsBeforeWrites tunes the disk for a node that reads most keys before it writes them, at the
+	// cost of memory. It must be set before Open.
+	ReadsBeforeWrites bool
+
 	path string
 	// dbMu guards db. Sync holds it for reading, so that it never uses a database that is being
 	// closed.
@@ -77,6 +81,9 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 	}
 	fs := &orderedFS{FS: vfs.OnDiskFull(d.baseFS, d.onDiskFull)}
 	o := dirOptions(tracker)
+	if d.ReadsBeforeWrites {
+		o.MemTableSize, o.MemTableStopWritesThreshold = dirMemTableBytes*readMemTableFactor, dirMemTables/readMemTableFactor
+	}
 	d.compactions = newScheduler()
 	o.FS, o.Lock, o.Experimental.CompactionScheduler = fs, d.lock, d.compactions
 	var flushed atomic.Pointer[engineLog]
@@ -174,8 +181,11 @@ const (
 	dirReadCacheBytes = 16 << 20
 	// dirMemTableBytes is the maximum memtable size. Pebble starts with a smaller memtable and
 	// doubles it as needed. Every write searches the memtable, which gets slower once it exceeds
-	// the CPU caches; see BenchmarkBusyDisk. Twice this size is no faster, and half of it is slower.
+	// the CPU caches; see BenchmarkBusyDisk. For writes alone, twice this size is no faster.
 	dirMemTableBytes = 4 << 20
+	// readMemTableFactor enlarges the memtables for ReadsBeforeWrites. Each flush adds an L0 table that
+	// reads must search.
+	readMemTableFactor = 4
 	// dirMemTables is the number of memtables that may await a flush before commits stall.
 	dirMemTables = 16
 	// dirCompactions is the maximum number of concurrent compactions.
