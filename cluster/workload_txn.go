@@ -26,6 +26,8 @@ type TxnKV struct {
 	onStats func(kvclient.OpStats)
 	// mayCrash is true if the client may crash.
 	mayCrash bool
+	// released holds the locks of an earlier transaction.
+	released []kvclient.Lock
 }
 
 // NewTxnKV returns a TxnKV that uses c. If mayCrash is true, the client may crash at any point in a
@@ -43,6 +45,8 @@ const (
 	scansEvery = 4
 	// A client that may crash reads back a write with probability 1/readBackEvery.
 	readBackEvery = 32
+	// A transaction releases its locks together with earlier ones with probability 1/sharedReleaseEvery.
+	sharedReleaseEvery = 4
 	// releaseTimeout bounds the time that a committed transaction spends on its remaining locks.
 	releaseTimeout = time.Second
 	// scanLimit is the limit of such a scan. If the range holds more keys, the requested keys are
@@ -81,8 +85,21 @@ func (k *TxnKV) Transact(
 	if err == nil && k.mayCrash && len(writes) > 0 && k.rand.IntN(readBackEvery) == 0 {
 		k.readBack(writes[0], seen[slices.Index(keys, string(writes[0].Key))])
 	}
-	t.Release(releaseTimeout)
+	k.release(t)
 	return seen, Classify(err)
+}
+
+// release releases the locks of a transaction. Sometimes it shares the calls with an earlier
+// transaction, as package client does, although other clients may have resolved those locks.
+func (k *TxnKV) release(t *kvclient.Txn) {
+	locks := t.Locks()
+	if len(locks) > 0 && k.rand.IntN(sharedReleaseEvery) == 0 {
+		if k.c.Release(slices.Concat(k.released, locks), releaseTimeout) == nil {
+			k.released = locks
+		}
+		return
+	}
+	t.Release(releaseTimeout)
 }
 
 // readBack reads a key at the maximum timestamp while a committed write may still be locked, and panics

@@ -315,10 +315,7 @@ func (s *Step) commit(r *kv.CommitRequest) *kv.CommitResponse {
 }
 
 func (s *Step) resolveLock(r *kv.ResolveLockRequest) *kv.ResolveLockResponse {
-	ends := []*kv.TxnInfo{{Txn: r.StartVersion, Status: r.CommitVersion}}
-	if len(r.Keys) == 0 {
-		ends = slices.Concat(r.TxnInfos, ends)
-	}
+	ends := append(slices.Clone(r.TxnInfos), &kv.TxnInfo{Txn: r.StartVersion, Status: r.CommitVersion})
 	for _, key := range s.keysOrRegion(r.Keys) {
 		k := s.key(key)
 		if i := slices.IndexFunc(ends, func(e *kv.TxnInfo) bool { return k.isLockedBy(e.Txn) }); i >= 0 {

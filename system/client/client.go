@@ -75,11 +75,13 @@ type Options struct {
 type Client struct {
 	net     *transport.Network
 	timeout time.Duration
-	// idle holds the unused sessions. slots is a semaphore with one element per session in use.
+	// idle holds unused sessions. slots is a semaphore with one element per call in progress.
 	idle  chan *session
 	slots chan struct{}
-	// releasing is read-locked while a committed transaction releases its locks in the background.
-	releasing sync.RWMutex
+	// queuedLocks holds the locks of committed transactions by region. A region is present while a
+	// goroutine releases its locks. mu guards the map.
+	mu          sync.Mutex
+	queuedLocks map[uint64][]kvclient.Lock
 }
 
 // session runs one call at a time and has its own region cache.
@@ -105,35 +107,21 @@ func New(pdMembers []string, o Options) (*Client, error) {
 	}
 	return &Client{
 		net: transport.New(pdMembers, o.ClusterID, o.TLS), timeout: o.Timeout,
-		idle: make(chan *session, o.CallsMax), slots: make(chan struct{}, o.CallsMax),
+		idle: make(chan *session, o.CallsMax), slots: make(chan struct{}, o.CallsMax), queuedLocks: map[uint64][]kvclient.Lock{},
 	}, nil
 }
 
 // Close closes all connections, which aborts the calls in progress. It first waits up to a second
 // for committed transactions to release their locks.
 func (c *Client) Close() error {
-	c.releasing.Lock()
-	defer c.releasing.Unlock()
+	for begin := time.Now(); c.isReleasing() && time.Since(begin) < releaseTimeout; {
+		time.Sleep(time.Millisecond)
+	}
 	return c.net.Close()
 }
 
-// do runs f with exclusive use of a session.
+// do runs f as one call, once fewer than Options.CallsMax are in progress.
 func (c *Client) do(ctx context.Context, f func(*kvclient.Client) error) error {
-	s, err := c.doAndKeep(ctx, f)
-	c.release(s)
-	return err
-}
-
-// release returns a session to the pool. The session may be nil.
-func (c *Client) release(s *session) {
-	if s != nil {
-		c.idle <- s // never blocks: idle and slots have the same capacity
-		<-c.slots
-	}
-}
-
-// doAndKeep is like do, but the caller must release the session.
-func (c *Client) doAndKeep(ctx context.Context, f func(*kvclient.Client) error) (s *session, err error) {
 	if _, own := ctx.Deadline(); !own {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.timeout)
@@ -142,14 +130,15 @@ func (c *Client) doAndKeep(ctx context.Context, f func(*kvclient.Client) error) 
 	select {
 	case c.slots <- struct{}{}:
 	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: %w", ErrNotDone, context.Cause(ctx))
+		return fmt.Errorf("%w: %w", ErrNotDone, context.Cause(ctx))
 	}
-	returned := false
-	defer func() {
-		if !returned { // f has panicked
-			<-c.slots
-		}
-	}()
+	defer func() { <-c.slots }()
+	return c.withSession(ctx, f)
+}
+
+// withSession runs f with exclusive use of a session. ctx must have a deadline.
+func (c *Client) withSession(ctx context.Context, f func(*kvclient.Client) error) error {
+	var s *session
 	c.net.RefreshMembers()
 	pdMembers, version := c.net.PDMembers()
 	select {
@@ -162,8 +151,12 @@ func (c *Client) doAndKeep(ctx context.Context, f func(*kvclient.Client) error) 
 		s.kv.UsePD(pdMembers)
 		s.pdMembers = version
 	}
-	err, returned = s.run(ctx, f), true
-	return s, err
+	err := s.run(ctx, f)
+	select {
+	case c.idle <- s:
+	default:
+	}
+	return err
 }
 
 func (s *session) run(ctx context.Context, f func(*kvclient.Client) error) error {

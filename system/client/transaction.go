@@ -23,9 +23,9 @@ type Write struct {
 //
 // It uses one-phase or async commit if possible, and releases its locks after it has returned.
 func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Value) []Write) error {
-	var t *kvclient.Txn
-	s, err := c.doAndKeep(ctx, func(kv *kvclient.Client) (err error) {
-		if t, err = kv.Begin(kvclient.TxnOptions{}); err != nil {
+	return c.do(ctx, func(kv *kvclient.Client) error {
+		t, err := kv.Begin(kvclient.TxnOptions{})
+		if err != nil {
 			return err
 		}
 		read, err := t.Get(keys...)
@@ -40,23 +40,60 @@ func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Valu
 			}
 			writes = append(writes, m)
 		}
-		return t.Decide(writes)
-	})
-	if err != nil || !t.HoldsLocks() {
-		c.release(s)
+		err = t.Decide(writes)
+		c.queueLocks(t.Locks())
 		return err
-	}
-	c.releasing.RLock()
-	go func() {
-		defer c.releasing.RUnlock()
-		defer c.release(s)
-		ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
-		defer cancel()
-		s.caller.Begin(ctx)
-		t.Release(releaseTimeout)
-	}()
-	return nil
+	})
 }
 
-// releaseTimeout bounds the time that a committed transaction spends releasing its locks.
-const releaseTimeout = time.Second
+const (
+	// releaseTimeout bounds the time to release one batch of locks.
+	releaseTimeout = time.Second
+	// queuedLocksMax bounds the locks that wait for their release in one region. Further locks remain until
+	// another transaction resolves them.
+	queuedLocksMax = 1 << 16
+)
+
+// queueLocks releases locks in the background. Each region has one call in flight, and the locks that
+// arrive meanwhile share the next call.
+func (c *Client) queueLocks(locks []kvclient.Lock) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, l := range locks {
+		queue, active := c.queuedLocks[l.Region]
+		if !active {
+			go c.releaseLocks(l.Region)
+		}
+		if len(queue) < queuedLocksMax {
+			c.queuedLocks[l.Region] = append(queue, l)
+		}
+	}
+}
+
+// releaseLocks releases a region's queued locks until there are none. It does not count against
+// Options.CallsMax, because the calls in progress may be waiting for these locks.
+func (c *Client) releaseLocks(region uint64) {
+	for locks := c.takeLocks(region); locks != nil; locks = c.takeLocks(region) {
+		ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+		_ = c.withSession(ctx, func(kv *kvclient.Client) error { return kv.Release(locks, releaseTimeout) }) // others resolve the rest
+		cancel()
+	}
+}
+
+// takeLocks empties a region's queue. If the queue was empty already, the region becomes inactive.
+func (c *Client) takeLocks(region uint64) []kvclient.Lock {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	locks := c.queuedLocks[region]
+	if c.queuedLocks[region] = nil; locks == nil {
+		delete(c.queuedLocks, region)
+	}
+	return locks
+}
+
+// isReleasing reports whether any locks are queued or being released.
+func (c *Client) isReleasing() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.queuedLocks) > 0
+}

@@ -10,8 +10,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/internal/xslices"
+	"ordeal/system/mvcc"
 )
 
 // Lock acquires pessimistic locks on keys, which must not be empty. It must precede any read. Reads
@@ -97,8 +99,44 @@ func (t *Txn) Commit(writes []*kvrpcpb.Mutation) error {
 	return err
 }
 
-// HoldsLocks reports whether Decide has committed the transaction and left locks for Release.
-func (t *Txn) HoldsLocks() bool { return len(t.uncommitted) > 0 }
+// Lock is a lock that a committed transaction has left.
+type Lock struct {
+	// Region is the ID of the region that probably holds the lock, or 0.
+	Region        uint64
+	key           []byte
+	start, commit uint64
+}
+
+// Locks returns the locks that Decide has left, for Client.Release.
+func (t *Txn) Locks() []Lock {
+	return xslices.Map(t.uncommitted, func(key []byte) Lock {
+		l := Lock{key: key, start: t.startTS, commit: t.commitTS}
+		if e := t.o.c.cache.find(mvcc.Encode(key)); e != nil {
+			l.Region = e.region.GetId()
+		}
+		return l
+	})
+}
+
+// releaseKeysMax is the number of keys that fit into one call, whatever their size.
+const releaseKeysMax = region.BatchBytesMax / region.MaxKeySize
+
+// Release commits the locks of any number of transactions with one call per region, which is much
+// cheaper than a call per transaction. It visits the regions in sequence and stops at the first error,
+// or after the given time.
+func (c *Client) Release(locks []Lock, limit time.Duration) error {
+	t := &Txn{o: c.newOp(read, "release locks", nil)}
+	t.o.deadline = t.o.start.Add(limit)
+	for part := range slices.Chunk(locks, releaseKeysMax) {
+		others := xslices.Map(part[1:], func(l Lock) *kvrpcpb.TxnInfo { return &kvrpcpb.TxnInfo{Txn: l.start, Status: l.commit} })
+		if err := t.sendCommand(xslices.Map(part, func(l Lock) []byte { return l.key }), func(p regionCall) wire.Call {
+			return &kvrpcpb.ResolveLockRequest{Context: p.ctx, Keys: p.keys, StartVersion: part[0].start, CommitVersion: part[0].commit, TxnInfos: others}
+		}, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 // Release commits the locks that Decide has left. If it fails, or is never called, other transactions
 // resolve those locks, but may first have to wait for them to expire.
@@ -110,7 +148,7 @@ func (t *Txn) Release(limit time.Duration) {
 }
 
 // Decide is like Commit, but returns as soon as the outcome is certain. The caller should then call
-// Release.
+// Release, or pass the result of Locks to Client.Release.
 func (t *Txn) Decide(writes []*kvrpcpb.Mutation) error {
 	byKey := map[string]*kvrpcpb.Mutation{}
 	for _, m := range slices.Concat(mutations(kvrpcpb.Op_Lock, t.locked), writes) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -249,11 +250,17 @@ func (c *command) heartbeat(req *kvrpcpb.TxnHeartBeatRequest) *kvrpcpb.TxnHeartB
 	return &kvrpcpb.TxnHeartBeatResponse{LockTtl: r.Lock.GetLockTtl()}
 }
 
-// resolveLock commits or rolls back a transaction's locks according to its known outcome.
+// resolveLock commits or rolls back the locks of one or more transactions according to their known
+// outcomes. If a request lists a transaction twice, the first outcome in txn_infos counts.
 func (c *command) resolveLock(req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveLockResponse {
+	commits := map[uint64]uint64{req.GetStartVersion(): req.GetCommitVersion()}
+	for _, txn := range slices.Backward(req.GetTxnInfos()) {
+		commits[txn.GetTxn()] = txn.GetStatus()
+	}
 	for _, key := range req.GetKeys() {
-		if r := c.load(key); r.isLockedBy(req.GetStartVersion()) {
-			c.finishTxn(r, req.GetStartVersion(), req.GetCommitVersion())
+		r := c.load(key)
+		if commit, known := commits[r.Lock.GetLockVersion()]; known && r.Lock != nil {
+			c.finishTxn(r, r.Lock.GetLockVersion(), commit)
 		}
 	}
 	return &kvrpcpb.ResolveLockResponse{}

@@ -2,7 +2,10 @@ package server_test
 
 import (
 	"fmt"
+	"math"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
@@ -16,6 +19,7 @@ import (
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/system/client"
 	"ordeal/system/mvcc"
 )
 
@@ -223,4 +227,37 @@ func TestAPIMismatchIsRejected(t *testing.T) {
 	c = connectToLeader(t, servertest.Start(t, nil))
 	get := call(c, &kvrpcpb.GetRequest{Key: key(1)}, (*tikvpb.BatchCommandsResponse_Response).GetGet)
 	require.Contains(t, get.GetRegionError().GetMessage(), "cluster was started with -api=raw")
+}
+
+// TestClientReleasesLocks checks that package client commits the locks of concurrent transactions in
+// the background, which share calls.
+func TestClientReleasesLocks(t *testing.T) {
+	t.Parallel()
+	const txns, keys = 8, 300 // too many keys for one-phase commit
+	cluster := servertest.StartTxn(t)
+	c := connectToLeader(t, cluster)
+	app, err := client.New(cluster.PDs, client.Options{Timeout: time.Minute})
+	require.NoError(t, err)
+	defer app.Close()
+	var work sync.WaitGroup
+	for txn := range txns {
+		work.Go(func() {
+			err := app.Transact(t.Context(), nil, func([]client.Value) (writes []client.Write) {
+				for i := range keys {
+					writes = append(writes, client.Write{Key: key(txn*keys + i), Value: []byte{1}})
+				}
+				return writes
+			})
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	work.Wait()
+	require.Eventually(t, func() bool {
+		scan := &kvrpcpb.ScanLockRequest{MaxVersion: math.MaxUint64}
+		return len(call(c, scan, (*tikvpb.BatchCommandsResponse_Response).GetScanLock).GetLocks()) == 0
+	}, time.Minute, 10*time.Millisecond)
+	all := &kvrpcpb.ScanRequest{Version: math.MaxUint64, Limit: 2 * txns * keys}
+	require.Len(t, call(c, all, (*tikvpb.BatchCommandsResponse_Response).GetScan).GetPairs(), txns*keys)
 }
