@@ -135,21 +135,30 @@ func watchGarbage(v *Observer) {
 func (ob *Observer) orphanedLock(deleted map[string]pair) (key string) {
 	committed := map[uint64]bool{}
 	for _, record := range slices.Sorted(maps.Keys(deleted)) {
-		if suffix := record[len(encodedKey(record)):]; suffix[:1] == outcomeSuffix && timestampOf(deleted[record].value) != 0 {
+		suffix := record[len(encodedKey(record)):]
+		if suffix[:1] == outcomeSuffix && timestampOf(deleted[record].value) != 0 && !isGenerated(record) {
 			committed[^timestampOf(suffix[1:])] = true
 		}
 	}
 	ob.pairs.Scan(func(record string, p pair) bool {
 		if strings.HasSuffix(record, stateSuffix) && mvcc.IsEncodedKey([]byte(record[:len(record)-1])) {
-			lock, decoded := decodeState(p.value).GetLock(), string(mvcc.Decode([]byte(record)))
-			// Generated calls need not follow the protocol.
-			if committed[lock.GetLockVersion()] && lock.GetLockType() != kvrpcpb.Op_PessimisticLock && !strings.Contains(decoded, apimodel.Marker) {
-				key = decoded
+			lock := decodeState(p.value).GetLock()
+			if committed[lock.GetLockVersion()] && lock.GetLockType() != kvrpcpb.Op_PessimisticLock && !isGenerated(record) {
+				key = string(mvcc.Decode([]byte(record)))
 			}
 		}
 		return key == "" && len(committed) > 0
 	})
+	if key != "" && slices.ContainsFunc(slices.Sorted(maps.Keys(ob.regions)), func(id uint64) bool { return ob.regions[id].data.lost }) {
+		return "" // the tracked lock may be out of date
+	}
 	return key
+}
+
+// isGenerated reports whether a record belongs to the generated calls, which need not follow the
+// protocol.
+func isGenerated(record string) bool {
+	return bytes.Contains(mvcc.Decode([]byte(record)), []byte(apimodel.Marker))
 }
 
 // missedRecord returns an old lock or garbage in a range that a scan did not report, or "".

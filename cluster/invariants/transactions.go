@@ -80,17 +80,8 @@ func watchTransactions(v *Observer) {
 		}
 		return fmt.Sprintf("entry %d of region %d, %s, %s", e.index, e.region, e.by, what)
 	}
-	v.TxnApplied.On(func(e event.TxnApplied) {
-		if keys := mvcc.Keys(e.Request); len(keys) > 0 && bytes.Contains(keys[0], []byte(apimodel.Marker)) {
-			return // generated calls need not follow the protocol
-		}
-		start, commit, ended := txnOutcome(e.Request, e.Response)
-		if i, known := ends.find(primaryPrewritten(e.Request, e.Response)); known {
-			if was := &ends.values[i]; was.commit == 0 && was.region == e.Region && was.index < e.Index {
-				was.prewritten = e.Index
-			}
-		}
-		if safePoint = max(safePoint, e.SafePoint); !ended || commit == 0 && start < safePoint {
+	record := func(e event.TxnApplied, start, commit uint64) {
+		if commit == 0 && start < safePoint {
 			return // a transaction whose record was collected is rolled back with no effect
 		}
 		v.countCheck(checkOneOutcome)
@@ -98,6 +89,24 @@ func watchTransactions(v *Observer) {
 		if first, at := ends.put(start, now, txnOutcomesMax, v.clock()); first.commit != commit {
 			v.fail(checkOneOutcome,
 				eventAt(at, "transaction %d: %s", start, describe(first)), v.eventNow("%s", describe(now)))
+		}
+	}
+	v.TxnApplied.On(func(e event.TxnApplied) {
+		if keys := mvcc.Keys(e.Request); len(keys) > 0 && bytes.Contains(keys[0], []byte(apimodel.Marker)) {
+			return // generated calls need not follow the protocol
+		}
+		if i, known := ends.find(primaryPrewritten(e.Request, e.Response)); known {
+			if was := &ends.values[i]; was.commit == 0 && was.region == e.Region && was.index < e.Index {
+				was.prewritten = e.Index
+			}
+		}
+		safePoint = max(safePoint, e.SafePoint)
+		if start, commit, ended := txnOutcome(e.Request, e.Response); ended {
+			record(e, start, commit)
+		}
+		resolve, _ := e.Request.(*kvrpcpb.ResolveLockRequest)
+		for _, txn := range resolve.GetTxnInfos() {
+			record(e, txn.GetTxn(), txn.GetStatus())
 		}
 	})
 }
