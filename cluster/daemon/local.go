@@ -49,7 +49,8 @@ type LocalOptions struct {
 	API string
 	// GCLifeTime is how long a transactional cluster retains old versions.
 	GCLifeTime time.Duration
-	// Replicas is the number of replicas per region, from 1 to 3. Zero means 3.
+	// Replicas is the number of replicas per region, from 1 to 3. Zero keeps the number of an
+	// existing cluster, and otherwise means 3.
 	Replicas int
 	// Program is the path of the binary to run, normally the current one.
 	Program string
@@ -62,6 +63,7 @@ type LocalOptions struct {
 // continue.
 type LocalCluster struct {
 	Topology  Topology
+	replicas  int
 	lock      *os.File
 	processes []*process
 	// exits receives each process that exits.
@@ -98,6 +100,10 @@ func StartLocal(o LocalOptions) (*LocalCluster, error) {
 		return nil, errors.Join(fmt.Errorf("all PD members in %s were removed: start their "+
 			"replacements with `ordeal pd`, and the stores with `ordeal store`", o.Dir), lock.Close())
 	}
+	var settings struct{ Replicas int }
+	text, _ := os.ReadFile(filepath.Join(o.Dir, fmt.Sprintf("%s%d.toml", RolePD, c.Topology.PD[0].ID))) // a new cluster has none
+	_ = toml.Unmarshal(text, &settings)                                                                 // the file is about to be replaced
+	c.replicas = cmp.Or(o.Replicas, settings.Replicas, localNodeCount)
 	if earlier, err := ReadTopology(filepath.Join(o.Dir, TopologyFile)); err == nil {
 		c.Topology.Cluster = earlier.Cluster
 	}
@@ -175,7 +181,7 @@ func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 		settings["api"] = o.API
 	}
 	if role == RolePD {
-		settings["replicas"] = cmp.Or(o.Replicas, localNodeCount)
+		settings["replicas"] = c.replicas
 	}
 	if role == RolePD && o.API == region.APITxn {
 		settings["gc-life-time"] = o.GCLifeTime.String()
@@ -213,7 +219,7 @@ func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 // Ready waits until every region has all its replicas.
 func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 	cfg := cluster.DefaultConfig()
-	cfg.Stores, cfg.Replicas = localNodeCount, cmp.Or(o.Replicas, localNodeCount)
+	cfg.Stores, cfg.Replicas = localNodeCount, c.replicas
 	cfg.PDNodes = c.Topology.pdNodes()
 	remote := cluster.NewRemote(cfg, c.Topology.Listen(), func(world.NodeID) bool { return true })
 	defer remote.Close()

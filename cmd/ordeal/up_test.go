@@ -82,7 +82,8 @@ func TestUpWithOneReplica(t *testing.T) {
 	code, _, errs := ordeal(t, dir, "up", "-replicas=4")
 	require.Equal(t, harness.ExitUsage, code)
 	require.Contains(t, errs, "want 1 to 3")
-	startCluster(t, dir, "-replicas=1")
+	startCluster(t, dir, "-replicas=1").stop(t, syscall.SIGINT)
+	startCluster(t, dir) // keeps the number
 	code, out, errs := ordeal(t, dir, "ctl", "-timeout=20s", "regions", "-json")
 	require.Equal(t, harness.ExitOK, code, errs)
 	var regions []struct{ Voters []uint64 }
