@@ -73,22 +73,23 @@ func (c *Client) queueLocks(locks []kvclient.Lock) {
 // releaseLocks releases a region's queued locks until there are none. It does not count against
 // Options.CallsMax, because the calls in progress may be waiting for these locks.
 func (c *Client) releaseLocks(region uint64) {
-	for locks := c.takeLocks(region); locks != nil; locks = c.takeLocks(region) {
+	for locks := c.takeLocks(region); len(locks) > 0; locks = c.takeLocks(region) {
 		ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 		_ = c.withSession(ctx, func(kv *kvclient.Client) error { return kv.Release(locks, releaseTimeout) }) // others resolve the rest
 		cancel()
 	}
 }
 
-// takeLocks empties a region's queue. If the queue was empty already, the region becomes inactive.
+// takeLocks removes the next batch from a region's queue. If there is none, the region becomes inactive.
 func (c *Client) takeLocks(region uint64) []kvclient.Lock {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	locks := c.queuedLocks[region]
-	if c.queuedLocks[region] = nil; locks == nil {
+	queue := c.queuedLocks[region]
+	n := min(len(queue), kvclient.ReleaseMax)
+	if c.queuedLocks[region] = queue[n:]; n == 0 {
 		delete(c.queuedLocks, region)
 	}
-	return locks
+	return queue[:n]
 }
 
 // isReleasing reports whether any locks are queued or being released.

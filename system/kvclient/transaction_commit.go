@@ -118,8 +118,8 @@ func (t *Txn) Locks() []Lock {
 	})
 }
 
-// releaseKeysMax is the number of keys that fit into one call, whatever their size.
-const releaseKeysMax = region.BatchBytesMax / region.MaxKeySize
+// ReleaseMax is the number of locks that Client.Release puts into one call. They fit whatever their size.
+const ReleaseMax = region.BatchBytesMax / region.MaxKeySize
 
 // Release commits the locks of any number of transactions with one call per region, which is much
 // cheaper than a call per transaction. It visits the regions in sequence and stops at the first error,
@@ -127,7 +127,7 @@ const releaseKeysMax = region.BatchBytesMax / region.MaxKeySize
 func (c *Client) Release(locks []Lock, limit time.Duration) error {
 	t := &Txn{o: c.newOp(read, "release locks", nil)}
 	t.o.deadline = t.o.start.Add(limit)
-	for part := range slices.Chunk(locks, releaseKeysMax) {
+	for part := range slices.Chunk(locks, ReleaseMax) {
 		others := xslices.Map(part[1:], func(l Lock) *kvrpcpb.TxnInfo { return &kvrpcpb.TxnInfo{Txn: l.start, Status: l.commit} })
 		if err := t.sendCommand(xslices.Map(part, func(l Lock) []byte { return l.key }), func(p regionCall) wire.Call {
 			return &kvrpcpb.ResolveLockRequest{Context: p.ctx, Keys: p.keys, StartVersion: part[0].start, CommitVersion: part[0].commit, TxnInfos: others}

@@ -4979,8 +4979,8 @@ func (x *TxnInfo) GetStatus() uint64 {
 }
 
 // ResolveLockRequest commits or rolls back locks according to their transactions' outcomes, either
-// on the given keys or in the whole region. Either start_version and commit_version are set, or
-// txn_infos is.
+// on the given keys or in the whole region. start_version and commit_version give one outcome, and
+// txn_infos any number of others.
 type ResolveLockRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Context       *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
