@@ -39,6 +39,10 @@ func NewTxnKV(c *kvclient.Client, rand *rand.Rand, mayCrash bool, onStats func(k
 const (
 	// A client crashes before a call with probability 1/crashEvery.
 	crashEvery = 200
+	// One transaction in fragileEvery exercises recovery: it crashes with probability
+	// 1/fragileCrashEvery, and its locks expire at once. Half of those also make some stores decline to
+	// choose a commit timestamp.
+	fragileEvery, fragileCrashEvery = 4, 10
 	// A write transaction locks its keys before reading them with probability 1/pessimisticEvery.
 	pessimisticEvery = 3
 	// A read uses a scan with probability 1/scansEvery.
@@ -113,10 +117,15 @@ func (k *TxnKV) readBack(write *kvrpcpb.Mutation, old workloads.Value) {
 }
 
 func (k *TxnKV) begin() (*kvclient.Txn, error) {
-	return k.c.Begin(kvclient.TxnOptions{
+	odds := crashEvery
+	opts := kvclient.TxnOptions{
 		LockTTL: lockTTLs[k.rand.IntN(len(lockTTLs))], Protocol: protocols[k.rand.IntN(len(protocols))],
-		Crash: func() bool { return k.mayCrash && k.rand.IntN(crashEvery) == 0 },
-	})
+		Crash: func() bool { return k.mayCrash && k.rand.IntN(odds) == 0 },
+	}
+	if k.mayCrash && k.rand.IntN(fragileEvery) == 0 {
+		odds, opts.LockTTL, opts.CommitAheadMax = fragileCrashEvery, time.Millisecond, -time.Duration(k.rand.IntN(2))*time.Hour
+	}
+	return k.c.Begin(opts)
 }
 
 // read reads keys, sometimes by using a scan.

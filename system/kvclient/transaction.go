@@ -67,6 +67,9 @@ type TxnOptions struct {
 	LockTTL time.Duration
 	// Protocol is the preferred commit protocol.
 	Protocol Protocol
+	// CommitAheadMax bounds how far ahead of PD's time a store may choose a commit timestamp. The
+	// default is 2s. If it is negative, stores decline in regions that were read since the start.
+	CommitAheadMax time.Duration
 	// Crash, if not nil, is called before each request. If it returns true, the transaction
 	// simulates a client crash: it fails with ErrClientCrashed and leaves its locks in place.
 	Crash func() bool

@@ -2,6 +2,7 @@ package kvclient
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -185,8 +186,8 @@ const (
 	// An async commit has at most asyncKeysMax keys, of asyncKeyBytesMax bytes in total, because its
 	// primary lock lists them. TiKV's client has the same limits.
 	asyncKeysMax, asyncKeyBytesMax = 256, 4 << 10
-	// commitAheadMax bounds how far ahead of PD's time a store may choose a commit timestamp.
-	commitAheadMax = 2 * time.Second
+	// commitAheadDefault is the default for TxnOptions.CommitAheadMax.
+	commitAheadDefault = 2 * time.Second
 )
 
 // prewrite locks keys, the last of which is the primary. It sets commitTS after a one-phase commit. If
@@ -200,7 +201,8 @@ func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found
 		req := &kvrpcpb.PrewriteRequest{Context: p.ctx, PrimaryLock: t.primary, StartVersion: t.startTS, LockTtl: t.ttl(),
 			MinCommitTs: max(t.readTS, t.forUpdateTS) + 1, ForUpdateTs: t.forUpdateTS, TryOnePc: onePhase, UseAsyncCommit: !found.twoPhase && !onePhase}
 		if !found.twoPhase {
-			req.MaxCommitTs = t.startTS + uint64((t.o.c.p.Now().Sub(t.o.start)+commitAheadMax)/time.Millisecond)<<logicalBits
+			ahead := max(t.o.c.p.Now().Sub(t.o.start)+cmp.Or(t.opts.CommitAheadMax, commitAheadDefault), time.Millisecond)
+			req.MaxCommitTs = t.startTS + uint64(ahead/time.Millisecond)<<logicalBits
 		}
 		if req.UseAsyncCommit && bytes.Equal(p.keys[len(p.keys)-1], t.primary) {
 			req.Secondaries = keys[:len(keys)-1]
