@@ -122,24 +122,34 @@ func StartLocal(o LocalOptions) (*LocalCluster, error) {
 	return c, nil
 }
 
+// ReservePort returns a local address on which another process can listen, or an error if the port
+// is in use. Zero selects a free port.
+//
+// A port that was merely closed could be given to any program that asks for a free one. ReservePort
+// therefore leaves a connection to it in the TIME_WAIT state, during which (one minute) Linux grants
+// the port only to listeners that name it and set SO_REUSEADDR, as Go's do.
+func ReservePort(port int) (string, error) {
+	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+	if err != nil {
+		return "", err
+	}
+	defer l.Close()
+	client, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		return "", err
+	}
+	defer client.Close()
+	server, err := l.Accept()
+	if err != nil {
+		return "", err
+	}
+	return l.Addr().String(), server.Close() // the side that closes first enters TIME_WAIT
+}
+
 // choosePorts assigns each node a client port above the given first port, and a peer port that is
 // 50 higher than the client port. If any of these ports is in use, all nodes get free ports
 // instead.
 func choosePorts(first int) (Topology, error) {
-	var all []net.Listener
-	defer func() {
-		for _, l := range all {
-			l.Close()
-		}
-	}()
-	take := func(port int) (string, error) {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err != nil {
-			return "", err
-		}
-		all = append(all, l)
-		return l.Addr().String(), nil
-	}
 	var p Topology
 	for i := range 2 * localNodeCount {
 		clients, peers := 0, 0
@@ -149,8 +159,8 @@ func choosePorts(first int) (Topology, error) {
 		}
 		one := NodeAddrs{ID: uint64(i%localNodeCount + 1)}
 		var err, err2 error
-		one.Clients, err = take(clients)
-		one.Peers, err2 = take(peers)
+		one.Clients, err = ReservePort(clients)
+		one.Peers, err2 = ReservePort(peers)
 		if err := errors.Join(err, err2); err != nil {
 			if first == 0 {
 				return p, fmt.Errorf("no free port: %w", err)

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"os/exec"
 	"strings"
@@ -23,11 +22,7 @@ func TestDaemonMutualTLS(t *testing.T) {
 	t.Parallel()
 	dir, at := t.TempDir(), make([]string, 5)
 	for i := range at {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		defer l.Close()
-		at[i] = l.Addr().String()
-		require.NoError(t, l.Close())
+		at[i] = freeAddr(t)
 	}
 	authority := testutil.NewAuthority(t)
 	certificates := func(f secure.Files) []string {
