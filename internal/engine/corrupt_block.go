@@ -2,9 +2,11 @@ package engine
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
@@ -121,9 +123,6 @@ func (d *SimDisk) findBlocks(match func(*Engine, *Block) bool) (found []*Block, 
 	return found, nil
 }
 
-// blockTrailer is the length of the trailer after each block: compression type and checksum.
-const blockTrailer = 5
-
 // dataBlocks returns the data blocks of a table. If a block is corrupt, it returns the preceding
 // blocks, and the iterator has an error.
 func dataBlocks(table string, r *sstable.Reader, it sstable.Iterator) (found []*Block, err error) {
@@ -131,11 +130,9 @@ func dataBlocks(table string, r *sstable.Reader, it sstable.Iterator) (found []*
 	if err != nil {
 		return nil, err
 	}
-	// A table starts with its data blocks, so the disk usage up to a key equals the end offset of
-	// that key's block.
-	at := map[uint64]int{}
-	for i, h := range layout.Data {
-		at[h.Offset+h.Length+blockTrailer] = i
+	props, err := r.ReadPropertiesBlock(context.Background(), nil)
+	if err != nil {
+		return nil, err
 	}
 	var b *Block
 	for kv := it.First(); kv != nil; kv = it.Next() {
@@ -144,7 +141,10 @@ func dataBlocks(table string, r *sstable.Reader, it sstable.Iterator) (found []*
 		if err != nil {
 			return nil, err
 		}
-		h := layout.Data[at[upTo]]
+		// A table starts with its data blocks, so the disk usage up to a key is the end offset of
+		// that key's block, plus a proportional share of the value blocks.
+		end := upTo * props.DataSize / (props.DataSize + props.ValueBlocksSize)
+		h := layout.Data[sort.Search(len(layout.Data), func(i int) bool { return layout.Data[i].Offset >= end })-1]
 		if b == nil || b.From != int(h.Offset) {
 			next := &Block{Table: table, From: int(h.Offset), To: int(h.Offset + h.Length), First: key}
 			if b != nil {

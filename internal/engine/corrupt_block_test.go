@@ -366,3 +366,39 @@ func TestExciseWhileTablesAreCompacted(t *testing.T) {
 	require.Equal(t, "a=2 e=2 ", dump(e, "", ""))
 	require.NoError(t, d.Close())
 }
+
+// TestCorruptBlockWithOldVersions checks that the corrupted block is the reported one if the table
+// also has value blocks. Pebble puts the values of old versions there while a snapshot needs them.
+func TestCorruptBlockWithOldVersions(t *testing.T) {
+	t.Parallel()
+	for _, overwritten := range []int{1, 300} {
+		for n := range uint64(8) {
+			d := NewSimDisk()
+			e := open(t, d)
+			write := func(keys int) {
+				b := e.NewBatch()
+				for i := range keys {
+					b.Put(DataKey(fmt.Appendf(nil, "k%03d", i)), bytes.Repeat([]byte{byte(i)}, 40))
+				}
+				e.Commit(b)
+			}
+			write(500)
+			view := e.View()
+			write(overwritten)
+			require.NoError(t, e.db.Flush())
+			view.Close()
+			require.NoError(t, d.Close())
+			block, err := d.CorruptBlock(n, anyBlock)
+			require.NoError(t, err)
+			require.NotNil(t, block)
+			e = open(t, d)
+			for i := range 500 {
+				key := DataKey(fmt.Appendf(nil, "k%03d", i))
+				inBlock := bytes.Compare(block.First, key) <= 0 && bytes.Compare(key, block.Last) <= 0
+				_, _, err := e.Read(key)
+				require.Equal(t, inBlock, isCorruptError(err), "block %d, key %q, %d old versions", n, key, overwritten)
+			}
+			require.NoError(t, d.Close())
+		}
+	}
+}
