@@ -1,6 +1,11 @@
 package simtest
 
-import "ordeal/system/store"
+import (
+	"slices"
+
+	"ordeal/nemesis"
+	"ordeal/system/store"
+)
 
 // A phase is a scripted scenario that runs on the healed, quiescent cluster: it injects faults,
 // waits, checks a property and heals the faults, using the steps in script.go. Phases cover
@@ -43,21 +48,32 @@ func (r *run) phases() []phase {
 		{"pd-rotation", true, r.rotatePDLeader},
 		{"pd-compare", true, func() { r.observer.comparePDMembers(r.cluster) }},
 
-		{"crash-while-hibernating", small && hibernates, r.crashWhileHibernating},
-		{"stalled-disk", small && seed%3 == 0, r.stallDisk},
+		{"crash-while-hibernating", small && hibernates, r.outage(r.crashWhileHibernating)},
+		{"stalled-disk", small && seed%3 == 0, r.outage(r.stallDisk)},
 		{"merge-during-split", merges, r.mergeDuringSplit},
-		{"merge-with-slow-disk", merges, r.mergeWithSlowDisk},
-		{"merge-with-store-down", merges, r.mergeWithStoreDown},
-		{"missed-merge-rollback", merges && shortLog, r.missMergeRollback},
-		{"compact-while-down", small && shortLog && !txns, r.compactWhileDown},
-		{"single-voter", small && seed%2 == 1, r.reduceToOneVoter},
-		{"shortage", shortageRand.IntN(5) == 0 || r.forcedFault != nil, func() { r.runSustainedFault(shortageRand) }},
+		{"merge-with-slow-disk", merges, r.outage(r.mergeWithSlowDisk)},
+		{"merge-with-store-down", merges, r.outage(r.mergeWithStoreDown)},
+		{"missed-merge-rollback", merges && shortLog, r.outage(r.missMergeRollback)},
+		{"compact-while-down", small && shortLog && !txns, r.outage(r.compactWhileDown)},
+		{"single-voter", small && seed%2 == 1, r.outage(r.reduceToOneVoter)},
+		{"shortage", shortageRand.IntN(5) == 0 || r.forcedFault != nil, r.outage(func() { r.runSustainedFault(shortageRand) })},
 		{"restart", small, func() { r.cluster.CompareMemory(true) }},
 		{"compare", true, func() { r.observer.inv.CheckHashes(r.cluster.Replicas()) }},
 
 		// These come last, because their values are too large for the slow snapshots of some runs.
 		{"write-costs", bounded, r.measureWrites},
 		{"bulk", takesBulk && (bulkRand.IntN(5) == 0 || r.bulk), func() { r.fillRegions(bulkRand) }},
+	}
+}
+
+// outage wraps a phase that takes a replica away and expects its region to continue. The phase does
+// nothing while a disk still holds a corrupt block: a compaction may find the block at any time, and
+// the quarantine would take a second replica away.
+func (r *run) outage(run func()) func() {
+	return func() {
+		if !slices.ContainsFunc(r.cluster.Damages(), func(d nemesis.Damage) bool { return !d.Repaired }) {
+			run()
+		}
 	}
 }
 

@@ -28,7 +28,7 @@ var slowSync = nemesis.DiskFault{Slow: 50 * ms}
 // quickly.
 func (r *run) reduceToOneVoter() {
 	regions := r.cluster.Regions()
-	if len(regions) == 0 || slices.ContainsFunc(r.cluster.Damages(), func(d nemesis.Damage) bool { return !d.Repaired }) {
+	if len(regions) == 0 {
 		return
 	}
 	g := regions[r.cfg.randSeed()%uint64(len(regions))]
