@@ -12,7 +12,8 @@ var checkLeaderless = newCheck("region without a leader",
 	"A region elects a leader promptly whenever a majority of its voters is available.")
 
 // LeaderlessMax is the number of election timeouts that a region may remain without a leader. A
-// peer waits up to two timeouts before it campaigns, and may need several campaigns.
+// peer waits up to two timeouts before it campaigns, and may need several campaigns. The count starts
+// after Limits.Late.
 const LeaderlessMax = 10
 
 func watchLeaderless(v *Observer) {
@@ -36,7 +37,7 @@ func watchLeaderless(v *Observer) {
 				continue
 			}
 			v.countCheck(checkLeaderless)
-			if elapsed := min(since.observe(c, g.region), up); elapsed > LeaderlessMax*v.Limits.Election {
+			if elapsed := min(since.observe(c, g.region), up); elapsed > v.Limits.Late+LeaderlessMax*v.Limits.Election {
 				v.fail(checkLeaderless,
 					eventAt(v.timeAgo(elapsed), "region %d lost its leader, although a majority could elect another", g.region),
 					v.eventNow("the region still has no leader after %v; store %d could be elected", elapsed, candidate))

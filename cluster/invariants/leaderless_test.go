@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"testing"
+	"time"
 
 	"ordeal/internal/event"
 	"ordeal/world"
@@ -13,6 +14,18 @@ func TestLeaderless(t *testing.T) {
 	runScenarios(t, []scenario{
 		{"no leader for too long", checkLeaderless, func(v *Observer) {
 			pollView(v, func(int) fakeView { return fakeView{peers: threePeers(7, 0), mayElect: free} })
+		}},
+		{"duplicates from the former leader still arrive", nil, func(v *Observer) {
+			pollView(v, func(int) fakeView {
+				v.Limits.Late = 8 * time.Second
+				return fakeView{peers: threePeers(7, 0), mayElect: free}
+			})
+		}},
+		{"no leader after the last duplicate", checkLeaderless, func(v *Observer) {
+			pollView(v, func(int) fakeView {
+				v.Limits.Late = 4 * time.Second
+				return fakeView{peers: threePeers(7, 0), mayElect: free}
+			})
 		}},
 		{"no majority available", nil, func(v *Observer) {
 			pollView(v, func(int) fakeView { return fakeView{peers: threePeers(7, 0), mayElect: free[:1]} })

@@ -20,6 +20,9 @@ import (
 type Limits struct {
 	// Election is the election timeout.
 	Election time.Duration
+	// Late is how long after a message the network may deliver a duplicate of it. Each duplicate from
+	// a former leader restarts a follower's election timeout.
+	Late time.Duration
 	// Isolated is the number of ticks that a leader may remain leader without contact with a
 	// majority.
 	Isolated uint64

@@ -60,7 +60,7 @@ func watchStalledWrites(v *Observer) {
 			}
 			next[g.region] = w
 			v.countCheck(checkStalledWrites)
-			if elapsed := c.at.Sub(w.since); elapsed > stalledWritesMax*v.Limits.Election {
+			if elapsed := c.at.Sub(w.since); elapsed > v.Limits.Late+stalledWritesMax*v.Limits.Election {
 				v.fail(checkStalledWrites, eventAt(v.timeAgo(elapsed), "region %d had pending writes and a connected majority", g.region),
 					v.eventNow("no write has been committed since then: %s", stallReason(leader, w.why)))
 			}

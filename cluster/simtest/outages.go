@@ -50,7 +50,7 @@ func (r *run) stallDisk() {
 	if len(led) == 0 {
 		return
 	}
-	on, limit := led[0].Leader, r.knobs.elections(store.DiskStallTimeouts+2*invariants.LeaderlessMax)
+	on, limit := led[0].Leader, r.knobs.net.Late+r.knobs.elections(store.DiskStallTimeouts+2*invariants.LeaderlessMax)
 	r.countChecks(checkStalledDisk, len(led))
 	heal := r.breakDisks(nemesis.DiskFault{Stalls: true}, on)
 	r.verify(checkStalledDisk, r.write(1, limit, led...),

@@ -49,6 +49,7 @@ func (k *knobs) limits() invariants.Limits {
 	d := k.Store
 	l := invariants.Limits{
 		Election: k.elections(1), Isolated: uint64(isolatedMax * d.ElectionTicks), WakeUp: k.wakeUpMax(), LogEntries: d.LogEntriesMax,
+		Late: k.net.Late,
 	}
 	report := d.RegionHeartbeatTicks
 	if asleep := d.HibernateTicks; asleep > 0 {
@@ -56,7 +57,7 @@ func (k *knobs) limits() invariants.Limits {
 		l.Isolated = l.Isolated*uint64(asleep+d.HeartbeatTicks)/uint64(asleep) + uint64(d.HeartbeatTicks)
 		report = max(report, d.HibernateReportTicks) // a hibernating region reports rarely
 	}
-	l.PDView = k.elections(invariants.LeaderlessMax) + k.ticks(reportsMax*report)
+	l.PDView = l.Late + k.elections(invariants.LeaderlessMax) + k.ticks(reportsMax*report)
 	// The peer must first notice that it has no leader. The store then queries PD, which must be up
 	// to date, and then the region that PD names.
 	l.StalePeer = l.PDView + k.ticks(reportsMax*d.StaleCheckTicks)
