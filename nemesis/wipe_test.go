@@ -104,3 +104,28 @@ func TestLostStoresAreReportedToPD(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "decommissioning lost store s3 with 3 replicas", r.Text)
 }
+
+// lateRemoval is a target whose PD applies an earlier request to remove store 2 when it is next called.
+// Like the real PD, it refuses a removal until every departing store has a replacement.
+type lateRemoval struct{ *fakeTarget }
+
+func (l lateRemoval) Decommission(p world.Proc, n world.NodeID) error {
+	if len(l.leaving) == 0 {
+		l.leaving = append(l.leaving, 2)
+	}
+	if l.joined <= len(l.leaving) {
+		return errors.New("too few stores would remain")
+	}
+	return l.fakeTarget.Decommission(p, n)
+}
+
+// TestLateRemovalGetsAReplacement checks that healing replaces a store whose removal takes effect
+// after the first attempt has counted the departing stores.
+func TestLateRemovalGetsAReplacement(t *testing.T) {
+	t.Parallel()
+	f := newFake(3)
+	f.markLost(3)
+	_, err := decommissionLost(f.p, lateRemoval{f}, healTimeout)
+	require.NoError(t, err)
+	require.Equal(t, []string{"join 4", "join 5", "leave 3"}, f.calls)
+}
