@@ -123,7 +123,10 @@ func (k *TxnKV) begin() (*kvclient.Txn, error) {
 		Crash: func() bool { return k.mayCrash && k.rand.IntN(odds) == 0 },
 	}
 	if k.mayCrash && k.rand.IntN(fragileEvery) == 0 {
-		odds, opts.LockTTL, opts.CommitAheadMax = fragileCrashEvery, time.Millisecond, -time.Duration(k.rand.IntN(2))*time.Hour
+		odds, opts.LockTTL = fragileCrashEvery, time.Millisecond
+		if k.rand.IntN(2) == 1 {
+			opts.CommitAheadMax = -time.Hour
+		}
 	}
 	return k.c.Begin(opts)
 }

@@ -67,8 +67,8 @@ func (r *run) phases() []phase {
 }
 
 // outage wraps a phase that takes a replica away and expects its region to continue. The phase does
-// nothing while a disk still holds a corrupt block: a compaction may find the block at any time, and
-// the quarantine would take a second replica away.
+// nothing while a disk is corrupt or a lost store still has replicas. Even a block that holds only
+// deleted data counts: a compaction may find it at any time and quarantine a second replica.
 func (r *run) outage(run func()) func() {
 	return func() {
 		if !slices.ContainsFunc(r.cluster.Damages(), func(d nemesis.Damage) bool { return !d.Repaired }) {
