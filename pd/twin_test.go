@@ -45,9 +45,9 @@ func TestTwin(t *testing.T) {
 	leader.ids.bound++
 	require.Contains(t, diff(leader), "ids.bound is")
 	leader.ids.bound--
-	leader.outbox.put(engine.PDKey("unknown"), nil)
+	leader.outbox.put(engine.PDKey(keyClusterID), nil) // never read, because the configuration has an ID
 	d.runFor(time.Second)
-	require.Contains(t, diff(leader), `the PD key "unknown", last written by pd.(*replica).applyWrites`)
+	require.Contains(t, diff(leader), `the PD key "cluster-id", last written by pd.(*replica).applyWrites`)
 	m := d.members[down].rep
 	m.members = proto.CloneOf(m.members)
 	m.members.Members[0].Learner = true

@@ -71,6 +71,9 @@ const (
 	requestSizeMax = region.RaftEntrySizeMax - 2*region.MaxKeySize
 )
 
+// ErrNotTransactional is wrapped by the error of [Check] for a request of an unsupported type.
+var ErrNotTransactional = errors.New("not a transactional request")
+
 // prewriteOps lists the operations that can be prewritten.
 var prewriteOps = []kvrpcpb.Op{kvrpcpb.Op_Put, kvrpcpb.Op_Del, kvrpcpb.Op_Lock, kvrpcpb.Op_Insert, kvrpcpb.Op_CheckNotExists}
 
@@ -123,7 +126,7 @@ func Check(req proto.Message) error {
 		*kvrpcpb.CommitRequest, *kvrpcpb.BatchRollbackRequest, *kvrpcpb.CheckTxnStatusRequest, *kvrpcpb.TxnHeartBeatRequest,
 		*kvrpcpb.ResolveLockRequest, *kvrpcpb.CheckSecondaryLocksRequest:
 	default:
-		return fmt.Errorf("%T is not a transactional request", req)
+		return fmt.Errorf("%T is %w", req, ErrNotTransactional)
 	}
 	if len(keys) == 0 || size > region.BatchBytesMax {
 		return fmt.Errorf("invalid request size: %d keys and %d B of keys and values (want at least one key and at most %d B)",

@@ -86,13 +86,7 @@ func (c *command) load(key []byte) record {
 	return r
 }
 
-func decodeState(b []byte) *ordealpb.TxnKey {
-	t := &ordealpb.TxnKey{}
-	if err := proto.Unmarshal(b, t); err != nil {
-		panic(fmt.Sprintf("mvcc: decode key state: %v", err))
-	}
-	return t
-}
+func decodeState(b []byte) *ordealpb.TxnKey { return wire.MustDecode[ordealpb.TxnKey](b) }
 
 func (c *command) save(r record) {
 	if r.Lock == nil && r.CommitTs == 0 && r.EndedTs == 0 {

@@ -58,13 +58,27 @@ func txnLogOp(call *tikvpb.BatchCommandsRequest_Request) *ordealpb.Op {
 	if mvcc.IsRead(inner) {
 		return nil
 	}
-	op := &ordealpb.Op{Kind: ordealpb.Op_TXN, Value: wire.Marshal(call)}
+	op := &ordealpb.Op{Kind: ordealpb.Op_TXN, Value: encodeKnown(call)}
 	if keys := mvcc.Keys(inner); len(keys) > 0 {
 		op.Key = mvcc.Encode(keys[0])
 	} else {
 		op.Key = mvcc.Encode(call.GetDeleteRange().GetStartKey())
 	}
 	return op
+}
+
+// encodeKnown encodes a call without the fields and enum values that this build does not know. TiKV's
+// clients send many of them. In the log, they would stop every replica; see wire.MustDecode.
+func encodeKnown(call *tikvpb.BatchCommandsRequest_Request) []byte {
+	data := wire.Marshal(call)
+	if wire.CheckKnown(call.ProtoReflect().Descriptor(), data) == nil {
+		return data
+	}
+	known := proto.CloneOf(call) // a local caller shares the call
+	// mvcc.Check has rejected unknown mutation types. The other enums are options, such as
+	// assertion levels, and an unsupported option has the effect of the default.
+	_ = wire.DropUnknown(known)
+	return wire.Marshal(known)
 }
 
 // storeChoosesTimestamp reports whether a call requests one-phase or async commit.
@@ -74,10 +88,7 @@ func storeChoosesTimestamp(call *tikvpb.BatchCommandsRequest_Request) bool {
 
 // applyTxn evaluates a transactional command and applies its writes.
 func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
-	call := &tikvpb.BatchCommandsRequest_Request{}
-	if err := proto.Unmarshal(op.GetValue(), call); err != nil {
-		panic("store: decode transactional command: " + err.Error())
-	}
+	call := wire.MustDecode[tikvpb.BatchCommandsRequest_Request](op.GetValue())
 	inner := wire.Inner(call)
 	if old := mvcc.CheckSafePoint(inner, p.garbage.safePoint); old != nil {
 		return opResult{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, old)}, nil

@@ -34,6 +34,7 @@ const (
 	ErrorType_NOT_BOOTSTRAPPED     ErrorType = 2
 	ErrorType_STORE_TOMBSTONE      ErrorType = 3
 	ErrorType_ALREADY_BOOTSTRAPPED ErrorType = 4
+	ErrorType_INCOMPATIBLE_VERSION ErrorType = 5
 	ErrorType_REGION_NOT_FOUND     ErrorType = 6
 	ErrorType_DUPLICATED_ENTRY     ErrorType = 8
 	ErrorType_ENTRY_NOT_FOUND      ErrorType = 9
@@ -48,6 +49,7 @@ var (
 		2:  "NOT_BOOTSTRAPPED",
 		3:  "STORE_TOMBSTONE",
 		4:  "ALREADY_BOOTSTRAPPED",
+		5:  "INCOMPATIBLE_VERSION",
 		6:  "REGION_NOT_FOUND",
 		8:  "DUPLICATED_ENTRY",
 		9:  "ENTRY_NOT_FOUND",
@@ -59,6 +61,7 @@ var (
 		"NOT_BOOTSTRAPPED":     2,
 		"STORE_TOMBSTONE":      3,
 		"ALREADY_BOOTSTRAPPED": 4,
+		"INCOMPATIBLE_VERSION": 5,
 		"REGION_NOT_FOUND":     6,
 		"DUPLICATED_ENTRY":     8,
 		"ENTRY_NOT_FOUND":      9,
@@ -4132,13 +4135,14 @@ const file_ordeal_pdpb_pdpb_proto_rawDesc = "" +
 	"safe_point\x18\x02 \x01(\x04R\tsafePoint\"v\n" +
 	"\x19UpdateGCSafePointResponse\x123\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.ordeal.pdpb.ResponseHeaderR\x06header\x12$\n" +
-	"\x0enew_safe_point\x18\x02 \x01(\x04R\fnewSafePoint*\xb9\x01\n" +
+	"\x0enew_safe_point\x18\x02 \x01(\x04R\fnewSafePoint*\xd3\x01\n" +
 	"\tErrorType\x12\x06\n" +
 	"\x02OK\x10\x00\x12\v\n" +
 	"\aUNKNOWN\x10\x01\x12\x14\n" +
 	"\x10NOT_BOOTSTRAPPED\x10\x02\x12\x13\n" +
 	"\x0fSTORE_TOMBSTONE\x10\x03\x12\x18\n" +
-	"\x14ALREADY_BOOTSTRAPPED\x10\x04\x12\x14\n" +
+	"\x14ALREADY_BOOTSTRAPPED\x10\x04\x12\x18\n" +
+	"\x14INCOMPATIBLE_VERSION\x10\x05\x12\x14\n" +
 	"\x10REGION_NOT_FOUND\x10\x06\x12\x14\n" +
 	"\x10DUPLICATED_ENTRY\x10\b\x12\x13\n" +
 	"\x0fENTRY_NOT_FOUND\x10\t\x12\x11\n" +

@@ -247,7 +247,7 @@ var tikvEnums = map[string]string{
 	"metapb.StoreState": "Up=0 Offline=1 Tombstone=2",
 	"metapb.PeerRole":   "Voter=0 Learner=1 IncomingVoter=2 DemotingVoter=3",
 	"pdpb.ErrorType": "OK=0 UNKNOWN=1 NOT_BOOTSTRAPPED=2 STORE_TOMBSTONE=3 ALREADY_BOOTSTRAPPED=4 " +
-		"REGION_NOT_FOUND=6 DUPLICATED_ENTRY=8 ENTRY_NOT_FOUND=9 INVALID_VALUE=10",
+		"INCOMPATIBLE_VERSION=5 REGION_NOT_FOUND=6 DUPLICATED_ENTRY=8 ENTRY_NOT_FOUND=9 INVALID_VALUE=10",
 	"pdpb.ConfChangeType":    "AddNode=0 RemoveNode=1 AddLearnerNode=2",
 	"pdpb.CheckPolicy":       "SCAN=0 APPROXIMATE=1 USEKEY=2",
 	"kvrpcpb.IsolationLevel": "SI=0 RC=1",

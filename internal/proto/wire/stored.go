@@ -4,11 +4,16 @@ import (
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/version"
 )
 
 // A stateError reports that a node's own state, on its disk or in its Raft log, is invalid. Both
-// are checksummed, so the cause is a bug or the disk of another program, and the node cannot go on.
+// are checksummed, so the cause is a bug, another program or another build. The node cannot go on.
 type stateError struct{ error }
+
+// Unwrap returns the cause.
+func (e stateError) Unwrap() error { return e.error }
 
 // Must panics if err, the result of interpreting a node's own state, is not nil. The format and its
 // arguments describe the operation. See [Recover].
@@ -19,14 +24,36 @@ func Must(err error, format string, args ...any) {
 }
 
 // MustDecode decodes a message from a node's disk or Raft log, and fails like [Must]. Empty data,
-// such as the value of a missing key, decodes as the zero message. Do not use it for network input.
+// such as the value of a missing key, decodes as the zero message. If the message has a part that
+// this build does not know, MustDecode fails like [MustKnow]. Do not use it for network input.
+//
+// The schema test of package version freezes each message type that is passed to MustDecode.
 func MustDecode[T any, M interface {
 	*T
 	proto.Message
 }](data []byte) M {
 	m := M(new(T))
 	Must(proto.Unmarshal(data, m), "decode %T", m)
+	MustKnow(CheckKnown(m.ProtoReflect().Descriptor(), data))
 	return m
+}
+
+// MustKnow is like [Must], for an error that describes a part of a node's own state that this build
+// does not know. The resulting error wraps version.ErrIncompatible.
+func MustKnow(err error) {
+	if err != nil {
+		Stop(fmt.Errorf("%w: a log entry, snapshot or stored record has an %w; the node's build supports version %s "+
+			"and has applied no part of it: start the node with the newest build in the cluster",
+			version.ErrIncompatible, err, version.Supported()))
+	}
+}
+
+// Stop is like [Must], for an error that needs no further description. Like a crash, the panic
+// discards the uncommitted writes and the unsent messages of the node's current step.
+func Stop(err error) {
+	if err != nil {
+		panic(stateError{err})
+	}
 }
 
 // Recover turns a panic of [Must] into an error, so that a node that is starting can reject its

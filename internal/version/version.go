@@ -1,0 +1,94 @@
+// Package version numbers the formats that nodes persist and replicate, so that builds can be
+// replaced one node at a time.
+//
+// A build supports a [Range] of versions, and a cluster runs at one version, which PD raises once
+// every node supports a higher one. Until then, a newer build must write, and apply, exactly what
+// the older build does. Code therefore gates each change on the cluster version:
+//
+//	if s.ClusterVersion() >= version.V2 {
+//		op.NewField = value
+//	}
+//
+// The gate belongs where an entry is proposed, never where it is applied: replicas learn of a new
+// version at different log positions, so the entry itself must select the behavior.
+//
+// The file testdata/vN.txt freezes the formats of version N. CONTRIBUTING.md lists the steps of a
+// change.
+package version
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Version identifies a set of persistent formats, and the rules for applying log entries. Zero
+// means that a node has not learned its cluster's version yet.
+type Version uint32
+
+// The versions, in ascending order. Each comment lists the changes that the version enables.
+const (
+	// V1 is the first negotiated version. Earlier builds count as version 0, and are refused.
+	V1 Version = 1
+)
+
+const (
+	// Oldest is the lowest cluster version at which this build can run.
+	Oldest = V1
+	// Current is the highest cluster version at which this build can run.
+	Current = V1
+)
+
+// ErrIncompatible is wrapped by the errors of a node that must stop, because its cluster or its
+// data has a format that its build does not support.
+var ErrIncompatible = errors.New("incompatible version")
+
+// Range is the inclusive range of cluster versions that a node supports.
+type Range struct {
+	// Oldest is the lowest supported version.
+	Oldest Version `json:"oldest"`
+	// Newest is the highest supported version.
+	Newest Version `json:"newest"`
+}
+
+// Supported returns the range of this build.
+func Supported() Range { return Range{Oldest: Oldest, Newest: Current} }
+
+// IsValid reports whether r contains at least one version, and not version 0.
+func (r Range) IsValid() bool { return 0 < r.Oldest && r.Oldest <= r.Newest }
+
+// Contains reports whether r includes v.
+func (r Range) Contains(v Version) bool { return r.Oldest <= v && v <= r.Newest }
+
+// String formats the range as "2" or "1-2", and the zero range as "unknown".
+func (r Range) String() string {
+	switch {
+	case r == Range{}:
+		return "unknown"
+	case r.Oldest == r.Newest:
+		return fmt.Sprint(r.Newest)
+	}
+	return fmt.Sprintf("%d-%d", r.Oldest, r.Newest)
+}
+
+// Check returns nil if r contains v, the version of subject, such as "the cluster". Otherwise it
+// returns an error that wraps [ErrIncompatible], and states both versions and the remedy.
+func (r Range) Check(subject string, v Version) error {
+	if r.Contains(v) {
+		return nil
+	}
+	return fmt.Errorf("%w: %s has version %d, but the node's build supports version %s: %s",
+		ErrIncompatible, subject, v, r, r.remedy(v))
+}
+
+// remedy returns the advice for a node that supports r and meets the unsupported version v.
+func (r Range) remedy(v Version) string {
+	switch {
+	case v == 0:
+		return "builds of version 0 cannot be upgraded in place; run `ordeal ctl backup` with the old build, " +
+			"start a new cluster in empty directories, and run `ordeal ctl restore` with the new build"
+	case v > r.Newest:
+		return fmt.Sprintf("the build is too old; start the node with a build that supports version %d", v)
+	}
+	return fmt.Sprintf("the build is too new; first run all nodes with a build that supports versions %d and %d",
+		v, v+1)
+}
