@@ -38,6 +38,7 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 		(r.Leader == nil || isPeer(old.Region, r.Leader)) {
 		c.recordHeartbeatTime(r)
 		r.inheritSize(old)
+		r.setLastSplit(old)
 		if sameState(old, r) {
 			return HeartbeatResult{Old: old, New: old}, nil
 		}
@@ -62,6 +63,7 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 	}
 	c.recordHeartbeatTime(r)
 	r.inheritSize(old)
+	r.setLastSplit(old)
 	c.put(old, r)
 	return HeartbeatResult{Old: old, New: r, Evicted: evicted}, nil
 }
@@ -72,6 +74,25 @@ func (r *RegionInfo) inheritSize(old *RegionInfo) {
 	if r.ApproximateSize == 0 && old != nil && sameRange(old.Region, r.Region) {
 		r.ApproximateSize, r.ApproximateKeys = old.ApproximateSize, old.ApproximateKeys
 	}
+}
+
+// setLastSplit sets r.LastSplit, given the previous state of the region, which may be nil.
+func (r *RegionInfo) setLastSplit(old *RegionInfo) {
+	r.LastSplit = r.Reported
+	if old != nil && old.Reported != 0 && coversRange(r.Region, old.Region) {
+		r.LastSplit = old.LastSplit
+	}
+}
+
+// coversRange reports whether the range of outer includes all keys of inner.
+func coversRange(outer, inner *metapb.Region) bool {
+	if bytes.Compare(outer.GetStartKey(), inner.GetStartKey()) > 0 {
+		return false
+	}
+	if len(outer.GetEndKey()) == 0 {
+		return true
+	}
+	return len(inner.GetEndKey()) > 0 && bytes.Compare(inner.GetEndKey(), outer.GetEndKey()) <= 0
 }
 
 // findOverlaps returns the older regions that r overlaps, or ErrStale if one of them is newer than r.

@@ -34,6 +34,10 @@ type RegionInfo struct {
 	// was elected. Later heartbeats that change nothing do not update it; see
 	// Cluster.LastHeartbeat.
 	Reported world.Time `restart:"volatile"`
+	// LastSplit is the latest time at which the region may have been split. Split times are not
+	// persisted, so it is the arrival of the first heartbeat that this PD leader received from the
+	// region, or of the last one that showed a narrower range. ProcessHeartbeat sets it.
+	LastSplit world.Time `restart:"volatile"`
 }
 
 // Load is a region's read and write traffic in bytes and keys per second. It is zero if unknown.

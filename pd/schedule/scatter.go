@@ -20,7 +20,7 @@ func ScatterAny(in Input) *Operator {
 // isolation, and transfers leadership to a random peer that stays. It returns nil if r cannot move
 // or nothing would change. It is meant for freshly split regions, which all share the same stores.
 func Scatter(in Input, r *core.RegionInfo) *Operator {
-	if in.Running.Has(r.ID()) || !in.hasLiveLeader(r) || !in.isMergeable(r) {
+	if in.Running.Has(r.ID()) || !in.hasLiveLeader(r) || !in.isFullyReplicated(r) {
 		return nil
 	}
 	var from, to, stay []uint64
