@@ -21,6 +21,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
+	"ordeal/pd"
 	"ordeal/world"
 )
 
@@ -49,6 +50,8 @@ type LocalOptions struct {
 	API string
 	// GCLifeTime is how long a transactional cluster retains old versions.
 	GCLifeTime time.Duration
+	// Merging holds the values of the flags of [RegisterMerging]. Nil means their defaults.
+	Merging *pd.Merging
 	// Replicas is the number of replicas per region, from 1 to 3. Zero keeps the number of an
 	// existing cluster, and otherwise means 3.
 	Replicas int
@@ -192,6 +195,9 @@ func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 	}
 	if role == RolePD {
 		settings["replicas"] = c.replicas
+	}
+	if role == RolePD && o.Merging != nil {
+		addMergeSettings(settings, *o.Merging)
 	}
 	if role == RolePD && o.API == region.APITxn {
 		settings["gc-life-time"] = o.GCLifeTime.String()

@@ -46,7 +46,7 @@ const (
 // serve starts the client, web and monitoring listeners. They run until stop is called.
 func (n *node) serve() (stop func(), err error) {
 	cfg := server.Config{World: n.instance.World, Node: n.id(), HTTP: n.httpHandler(), Identity: n.identity, Insecure: n.Insecure,
-		ConnsMax: clientsMax(), Members: n.pdMembersForClients}
+		ConnsMax: clientsMax(), Members: n.pdMembersForClients, Hosts: n.hostNames()}
 	if n.Role == Store {
 		cfg.IsStore, cfg.OnResponse = true, n.counts.recordCall
 	}
@@ -73,8 +73,10 @@ func (n *node) serve() (stop func(), err error) {
 	}
 	mux := http.NewServeMux()
 	n.registerMonitoring(mux)
-	web := &http.Server{Handler: mux, ReadHeaderTimeout: headerTimeout, ReadTimeout: monitorTimeout, WriteTimeout: monitorTimeout,
-		MaxHeaderBytes: headerBytesMax, IdleTimeout: time.Minute}
+	web := &http.Server{
+		Handler: server.RequireHost(cfg.Hosts, mux), ReadHeaderTimeout: headerTimeout, ReadTimeout: monitorTimeout,
+		WriteTimeout: monitorTimeout, MaxHeaderBytes: headerBytesMax, IdleTimeout: time.Minute,
+	}
 	// returns when the server is closed
 	go func() { _ = web.Serve(real.LimitListener(plain, monitorConnsMax)) }()
 	return func() { s.Stop(); web.Close() }, nil

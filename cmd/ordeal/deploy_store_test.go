@@ -91,6 +91,7 @@ func TestStatefulSets(t *testing.T) {
 		args := m.Spec.Template.Spec.Containers[0].Args
 		for i := range args {
 			args[i] = strings.ReplaceAll(args[i], "$(POD)", "ordeal-"+args[0]+"-3")
+			args[i] = strings.ReplaceAll(args[i], "$(NAMESPACE)", "default")
 		}
 		requireSettings(t, args, []string{"ORDEAL_ID=3"})
 	}

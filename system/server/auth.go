@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
@@ -57,18 +56,15 @@ func requiredRole(req wire.Call) secure.Role {
 	return secure.Write
 }
 
-// withAccessControl wraps an HTTP handler with access control. GET and HEAD require the read role, and other
-// methods the administer role.
+// withAccessControl wraps an HTTP handler with access control. With TLS, GET and HEAD require the
+// read role, and other methods the administer role. Without TLS, the Host must name this node.
 func (c Config) withAccessControl(handler http.Handler) http.Handler {
 	// Prevent cross-site request forgery from a browser that can reach this port.
 	handler = http.NewCrossOriginProtection().Handler(handler)
+	if c.Identity == nil {
+		return RequireHost(c.ownHosts(), handler)
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if c.Identity == nil && !c.Insecure && r.Header.Get("Origin") != "" && !isLoopback(r.Host) {
-			// A site can make its own name resolve to loopback (DNS rebinding); its requests then
-			// look same-origin.
-			writeJSON(w, http.StatusForbidden, "use localhost or 127.0.0.1 to open this page, not "+r.Host)
-			return
-		}
 		needs := secure.Administer
 		if r.Method == http.MethodGet || r.Method == http.MethodHead {
 			needs = secure.Read
@@ -83,10 +79,13 @@ func (c Config) withAccessControl(handler http.Handler) http.Handler {
 	})
 }
 
-// isLoopback reports whether a request's Host names this machine without relying on DNS.
-func isLoopback(host string) bool {
-	name := (&url.URL{Host: host}).Hostname()
-	return name == "localhost" || net.ParseIP(name).IsLoopback()
+// ownHosts returns the node's host names: c.Hosts and, for a PD member, the name that clients learn.
+func (c Config) ownHosts() []string {
+	advertised, _, err := net.SplitHostPort(c.Members()[c.Node])
+	if err != nil {
+		return c.Hosts
+	}
+	return append([]string{advertised}, c.Hosts...)
 }
 
 // stateKey is the context key for the TLS state of an HTTP request's connection.

@@ -71,6 +71,8 @@ type Config struct {
 	// unless Insecure is set.
 	Identity *secure.Identity
 	Insecure bool
+	// Hosts lists the names by which HTTP clients may address a node without TLS; see RequireHost.
+	Hosts []string
 	// OnResponse, if not nil, is called for each store response with the name of the call (such as
 	// RawPut), its duration, and the error reason or "". It must not block.
 	OnResponse func(call string, took time.Duration, reason string)

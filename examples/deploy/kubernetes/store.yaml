@@ -65,12 +65,17 @@ spec:
             - -advertise=$(POD).ordeal-pd:7451
             - -clients=:7401
             - -advertise-clients=$(POD).ordeal-pd:7401
+            # HTTP requests may also use the names of services and the longer names of the pod.
+            - -allowed-hosts=ordeal-pd,ordeal-pd.$(NAMESPACE),$(POD).ordeal-pd.$(NAMESPACE),*.svc,*.cluster.local
             - -pd=ordeal-pd-1.ordeal-pd:7451,ordeal-pd-2.ordeal-pd:7451,ordeal-pd-3.ordeal-pd:7451
             - -log-format=json
           env:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
             - name: ORDEAL_ID
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
@@ -159,12 +164,17 @@ spec:
             - -advertise=$(POD).ordeal-store:7461
             - -clients=:7411
             - -advertise-clients=$(POD).ordeal-store:7411
+            # HTTP requests may also use the names of services and the longer names of the pod.
+            - -allowed-hosts=ordeal-store,ordeal-store.$(NAMESPACE),$(POD).ordeal-store.$(NAMESPACE),*.svc,*.cluster.local
             - -pd=ordeal-pd-1.ordeal-pd:7451,ordeal-pd-2.ordeal-pd:7451,ordeal-pd-3.ordeal-pd:7451
             - -log-format=json
           env:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
             - name: ORDEAL_ID
               valueFrom:
                 fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}
