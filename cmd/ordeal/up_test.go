@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/internal/testutil"
 )
 
 // upTimeout is the timeout for a cluster to start or stop. It allows for a busy machine.
@@ -157,4 +158,42 @@ func TestCtlErrors(t *testing.T) {
 	code, _, errs = ordeal(t, t.TempDir(), "ctl", "verify", "nothing")
 	require.Equal(t, harness.ExitUnknown, code)
 	require.Contains(t, errs, "no backup found in nothing")
+}
+
+// TestUpMergesRegions checks that real processes merge small regions, even if PD has stored its
+// policy.
+func TestUpMergesRegions(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	startCluster(t, dir, "-split-merge-interval=1s")
+	for _, args := range [][]string{{"schedulers", "remove", "balance-leader"}, {"put", "z", "1"}, {"split", "m"}} {
+		code, _, errs := ordeal(t, dir, append([]string{"ctl", "-timeout=20s"}, args...)...)
+		require.Equal(t, harness.ExitOK, code, "%q: %s", args, errs)
+	}
+	require.Eventually(t, func() bool {
+		_, out, _ := ordeal(t, dir, "ctl", "operators")
+		return regexp.MustCompile(`merge into r\d+: finished`).MatchString(out)
+	}, upTimeout, 200*time.Millisecond)
+	_, out, errs := ordeal(t, dir, "ctl", "-timeout=20s", "get", "z")
+	require.Equal(t, "1\n", out, errs)
+}
+
+// TestCtlWithoutQuorum checks that the long-running commands fail with the reason after the loss of
+// two of three stores.
+func TestCtlWithoutQuorum(t *testing.T) {
+	testutil.OnlyLong(t)
+	t.Parallel()
+	dir := t.TempDir()
+	c := startCluster(t, dir)
+	code, _, errs := ordeal(t, dir, "ctl", "backup", "saved")
+	require.Equal(t, harness.ExitOK, code, errs)
+	c.kill(t, "store1")
+	c.kill(t, "store2")
+	for _, args := range [][]string{{"restore", "saved", "replace"}, {"backup", "other"}, {"decommission", "3"}} {
+		code, out, errs := ordeal(t, dir, append([]string{"ctl"}, args...)...)
+		require.Equal(t, harness.ExitUnknown, code, errs)
+		require.Empty(t, out)
+		require.Contains(t, errs, "region 1 (from the beginning to the end) has no quorum: stores 1, 2 are down")
+		require.Contains(t, errs, "ordeal ctl doctor")
+	}
 }

@@ -38,6 +38,35 @@ type Client interface {
 	DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error)
 }
 
+// Phase names a part of a job.
+type Phase string
+
+// These are the phases. A backup has only PhaseBackUp. A restore may repeat PhaseCompare and
+// PhaseWrite, and ends with PhaseCompare.
+const (
+	PhaseBackUp  Phase = "backing up"
+	PhaseVerify  Phase = "verifying the backup"
+	PhaseDelete  Phase = "deleting the range"
+	PhaseCompare Phase = "comparing the cluster with the backup"
+	PhaseWrite   Phase = "restoring"
+)
+
+// Stall describes a job whose attempts to access the cluster are failing.
+type Stall struct {
+	// From is the key at which the job is stalled.
+	From []byte
+	// To is the end of the job's range, or empty if it has no end. The job cannot finish without all
+	// regions in [From, To).
+	To []byte
+	// Duration is the time since the job last made progress.
+	Duration time.Duration
+	// Err is the error of the last attempt.
+	Err error
+}
+
+// ErrStalled indicates that a job made no progress for a minute. Running it again resumes it.
+var ErrStalled = fmt.Errorf("no progress for %v", retryTimeout)
+
 // Job is a backup or a restore. It must be used only from the function that runs Proc.
 type Job struct {
 	Proc   world.Proc
@@ -48,8 +77,16 @@ type Job struct {
 	ClusterNamed bool
 	// Dir is the backup directory.
 	Dir string
-	// Progress, if not nil, is called periodically with the totals so far and the current key.
+	// Progress, if not nil, is called periodically with the totals copied so far and the current key.
 	Progress func(Total, []byte)
+	// CheckProgress is like Progress, for PhaseVerify and PhaseCompare, which copy nothing.
+	CheckProgress func(Total, []byte)
+	// OnPhase, if not nil, is called when a phase begins, with the total at which that phase is
+	// complete, or with zero if the total is unknown.
+	OnPhase func(phase Phase, total Total)
+	// OnRetry, if not nil, is called after each failed attempt to access the cluster. If it returns
+	// an error, the job stops with that error.
+	OnRetry func(Stall) error
 	// Now returns the wall-clock time, which the manifest records for information only.
 	Now func() time.Time
 	// FileBytesMax is the approximate size of a file, in bytes of keys and values. Zero means 256
@@ -59,23 +96,41 @@ type Job struct {
 	lastProgress world.Time
 }
 
-func (j *Job) reportProgress(t Total, at []byte) {
-	if now := j.Proc.Now(); j.Progress != nil && now.Sub(j.lastProgress) >= progressInterval {
+// report calls progress, unless it is nil or the last report was less than progressInterval ago.
+func (j *Job) report(progress func(Total, []byte), t Total, at []byte) {
+	if progress == nil {
+		return
+	}
+	if now := j.Proc.Now(); now.Sub(j.lastProgress) >= progressInterval {
 		j.lastProgress = now
-		j.Progress(t, at)
+		progress(t, at)
 	}
 }
 
-// retry calls f until it succeeds, fails with ErrInvalid, ctx is done, or the retry timeout
-// expires. f must be idempotent.
-func (j *Job) retry(ctx context.Context, f func() error) error {
+func (j *Job) beginPhase(phase Phase, total Total) {
+	if j.OnPhase != nil {
+		j.OnPhase(phase, total)
+	}
+}
+
+// retry calls f until it succeeds, fails with ErrInvalid, ctx is done, OnRetry returns an error, or
+// the retry timeout expires. f must be idempotent. The keys are Stall.From and Stall.To.
+func (j *Job) retry(ctx context.Context, from, to []byte, f func() error) error {
 	for began := j.Proc.Now(); ; {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		err := f()
-		if err == nil || errors.Is(err, kvclient.ErrInvalid) || j.Proc.Now().Sub(began) > retryTimeout {
+		if err == nil || errors.Is(err, kvclient.ErrInvalid) {
 			return err
+		}
+		if j.OnRetry != nil {
+			if err := j.OnRetry(Stall{From: from, To: to, Duration: j.Proc.Now().Sub(began), Err: err}); err != nil {
+				return err
+			}
+		}
+		if j.Proc.Now().Sub(began) > retryTimeout {
+			return fmt.Errorf("%w: %w", ErrStalled, err)
 		}
 		j.Proc.Sleep(retryDelay)
 	}
@@ -83,7 +138,7 @@ func (j *Job) retry(ctx context.Context, f func() error) error {
 
 // readPage returns one page of a scan; see kvclient.Client.ScanPart.
 func (j *Job) readPage(ctx context.Context, from, to []byte) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
-	err = j.retry(ctx, func() (err error) {
+	err = j.retry(ctx, from, to, func() (err error) {
 		pairs, next, last, err = j.Client.ScanPart(from, to, region.ScanLimitMax)
 		return err
 	})
@@ -97,6 +152,9 @@ func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 		return Manifest{}, err
 	}
 	m, err := j.begin(from, to)
+	if err == nil {
+		j.beginPhase(PhaseBackUp, Total{})
+	}
 	for err == nil && m.Unfinished {
 		if err = j.writeNextFile(ctx, &m); err == nil {
 			err = m.write(j.Dir)
@@ -186,7 +244,7 @@ func (j *Job) writeNextFile(ctx context.Context, m *Manifest) (err error) {
 		}
 		total := m.Total
 		total.add(w.file.Total)
-		j.reportProgress(total, next)
+		j.report(j.Progress, total, next)
 	}
 	f, err := w.finish()
 	if err != nil {

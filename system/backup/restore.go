@@ -19,6 +19,12 @@ var errStopIteration = errors.New("found")
 // Verify reads the whole backup in dir and returns its manifest. It returns an error if the backup
 // is unfinished or corrupt.
 func Verify(dir string) (Manifest, error) {
+	return verify(dir, func(Total, []byte) error { return nil })
+}
+
+// verify implements Verify. It calls visit with the running total and the key of each pair, and
+// stops if visit returns an error.
+func verify(dir string, visit func(Total, []byte) error) (Manifest, error) {
 	m, err := Read(dir)
 	if err != nil {
 		return m, err
@@ -30,14 +36,15 @@ func Verify(dir string) (Manifest, error) {
 		return m, err
 	}
 	var last []byte
-	var total Total
+	var total, seen Total
 	for _, f := range m.Files {
 		if err := f.read(dir, func(p pair) error {
 			if bytes.Compare(p.Key, last) <= 0 || !region.InRange(p.Key, m.From, m.To) {
 				return &corruptionError{fmt.Sprintf("key %s is out of order or outside the range", region.FormatKey(p.Key))}
 			}
 			last = p.Key
-			return nil
+			seen.add(Total{Pairs: 1, Bytes: p.bytes()})
+			return visit(seen, p.Key)
 		}); err != nil {
 			return m, err
 		}
@@ -73,7 +80,15 @@ const restoreRoundsMax = 5
 //
 // No other client should write to the range during the restore.
 func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
-	m, err := Verify(j.Dir)
+	m, err := Read(j.Dir)
+	if err != nil {
+		return m, err
+	}
+	j.beginPhase(PhaseVerify, m.Total)
+	m, err = verify(j.Dir, func(seen Total, at []byte) error {
+		j.report(j.CheckProgress, seen, at)
+		return ctx.Err()
+	})
 	if err == nil && replace && j.isOtherCluster(m) && !j.ClusterNamed {
 		err = fmt.Errorf("the backup is from cluster %d, and replace would delete data in cluster %d; to confirm, add -cluster=%[2]d",
 			m.Cluster, j.Cluster)
@@ -99,6 +114,7 @@ const batchBytesMax = region.BatchBytesMax / 4
 
 // write writes the backup's pairs to the cluster, skipping the given number of leading pairs.
 func (j *Job) write(ctx context.Context, m Manifest, from int64) error {
+	j.beginPhase(PhaseWrite, m.Total)
 	var batch []*kvrpcpb.KvPair
 	var batchBytes int64
 	var seen Total // the pairs that were skipped, written or added to the batch
@@ -109,7 +125,7 @@ func (j *Job) write(ctx context.Context, m Manifest, from int64) error {
 		}
 		if err := f.read(j.Dir, func(p pair) (err error) {
 			if len(batch) == region.BatchKeysMax || len(batch) > 0 && batchBytes+p.bytes() > batchBytesMax {
-				err = j.writeBatch(ctx, batch, seen)
+				err = j.writeBatch(ctx, batch, m.To, seen)
 				batch, batchBytes = batch[:0], 0
 			}
 			if seen.add(Total{1, p.bytes()}); seen.Pairs > from {
@@ -121,29 +137,30 @@ func (j *Job) write(ctx context.Context, m Manifest, from int64) error {
 			return err
 		}
 	}
-	return j.writeBatch(ctx, batch, seen)
+	return j.writeBatch(ctx, batch, m.To, seen)
 }
 
 // writeBatch writes pairs, and then reports the total as progress. Retries are safe because the
-// write is idempotent.
-func (j *Job) writeBatch(ctx context.Context, pairs []*kvrpcpb.KvPair, total Total) (err error) {
+// write is idempotent. The backup's range ends at the key to.
+func (j *Job) writeBatch(ctx context.Context, pairs []*kvrpcpb.KvPair, to []byte, total Total) (err error) {
 	for rest := pairs; len(rest) > 0 && err == nil; {
-		err = j.retry(ctx, func() error {
+		err = j.retry(ctx, rest[0].GetKey(), to, func() error {
 			n, err := j.Client.BatchPutPart(rest)
 			rest = rest[n:]
 			return err
 		})
 	}
 	if err == nil && len(pairs) > 0 {
-		j.reportProgress(total, pairs[len(pairs)-1].GetKey())
+		j.report(j.Progress, total, pairs[len(pairs)-1].GetKey())
 	}
 	return err
 }
 
 // clearRange deletes all keys in the backup's range. Any progress resets the retry timeout.
 func (j *Job) clearRange(ctx context.Context, m Manifest) (err error) {
+	j.beginPhase(PhaseDelete, Total{})
 	for next, progressed := m.From, true; progressed && err == nil; {
-		err = j.retry(ctx, func() error {
+		err = j.retry(ctx, next, m.To, func() error {
 			done, _, err := j.Client.DeleteRange(next, m.To)
 			if progressed = err != nil && bytes.Compare(done, next) > 0; progressed {
 				next = done
@@ -158,6 +175,8 @@ func (j *Job) clearRange(ctx context.Context, m Manifest) (err error) {
 // restoredPrefix returns how many of the backup's leading pairs the cluster already contains. It
 // returns an error if the range contains data that is not in the backup.
 func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (prefix int64, err error) {
+	j.beginPhase(PhaseCompare, m.Total)
+	var seen Total
 	var page []*kvrpcpb.KvPair // the cluster's next pairs
 	next, last, gap := m.From, false, false
 	// fill leaves the page empty only if the cluster has no more keys.
@@ -182,6 +201,8 @@ func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (prefix int64, err
 			if !gap {
 				prefix++
 			}
+			seen.add(Total{Pairs: 1, Bytes: p.bytes()})
+			j.report(j.CheckProgress, seen, p.Key)
 			return nil
 		})
 		if errors.Is(err, errStopIteration) {

@@ -119,18 +119,6 @@ func movePeer(s *session, r *metapb.Region, from uint64, rest []string) error {
 	}})
 }
 
-func decommission(s *session, args []string) error { return s.removeStore(args[0], false) }
-
-func recommission(s *session, args []string) error { return s.removeStore(args[0], true) }
-
-func (s *session) removeStore(store string, cancel bool) error {
-	id, err := parseID("store", store)
-	if err != nil {
-		return err
-	}
-	return s.confirm(s.c.RemoveStore(id, cancel))
-}
-
 func schedulers(s *session, args []string) error {
 	req := &ordealpb.PolicyRequest{}
 	switch {

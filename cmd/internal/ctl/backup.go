@@ -1,6 +1,7 @@
 package ctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,13 +13,14 @@ import (
 	"ordeal/internal/proto/pdpb"
 	"ordeal/system/backup"
 	"ordeal/system/kvclient"
+	"ordeal/system/mvcc"
 )
 
 // pageTimeout is the timeout for one page of a backup. The timeout of a whole operation is pageTries
-// times as long.
+// times as long. The job retries the operation after that.
 const (
 	pageTimeout = 5 * time.Second
-	pageTries   = 4
+	pageTries   = 2
 )
 
 const (
@@ -27,19 +29,57 @@ const (
 	barrierTTL, barrierRenewInterval = 10 * time.Minute, time.Minute
 )
 
-// newJob returns a backup or restore job that reports its progress.
-func (s *session) newJob(dir string) (*backup.Job, error) {
-	began := time.Now()
-	c := s.client(kvclient.Options{CallTimeout: pageTimeout, OpTimeout: pageTries * pageTimeout})
-	j := &backup.Job{Proc: s.p, Client: c, Dir: dir, Now: time.Now, Progress: func(t backup.Total, at []byte) {
-		fmt.Fprintf(s.Progress, "%s after %v, at %s\n", formatTotal(t), time.Since(began).Round(time.Second), formatBytes(at))
-	}}
+// newJob returns a backup or restore job that reports its progress, and that fails once it has
+// waited blockedTimeout for a region without a quorum.
+func (s *session) newJob(dir string, report *progress) (*backup.Job, error) {
 	txn, err := s.isTransactional()
-	j.Cluster, j.ClusterNamed = s.c.ClusterID(), s.Cluster != 0
+	if err != nil {
+		return nil, fmt.Errorf("%w; %s", err, doctorHint)
+	}
+	c := s.client(kvclient.Options{CallTimeout: pageTimeout, OpTimeout: pageTries * pageTimeout})
+	j := &backup.Job{
+		Proc: s.p, Client: c, Dir: dir, Now: time.Now, Cluster: s.c.ClusterID(), ClusterNamed: s.Cluster != 0,
+	}
 	if txn {
 		j.Client = c.Txn()
 	}
-	return j, err
+	var phaseTotal backup.Total
+	j.OnPhase = func(phase backup.Phase, total backup.Total) {
+		phaseTotal = total
+		report.note(string(phase))
+	}
+	j.Progress = func(done backup.Total, at []byte) {
+		percent := ""
+		if phaseTotal.Bytes > 0 {
+			percent = fmt.Sprintf("%d%%, ", 100*done.Bytes/phaseTotal.Bytes)
+		}
+		report.update(fmt.Sprintf("%s%s, at %s", percent, formatTotal(done), formatBytes(at)))
+	}
+	j.CheckProgress = j.Progress
+	j.OnRetry = func(stall backup.Stall) error {
+		why := s.explainStall(stall, txn)
+		if why != "" && stall.Duration >= blockedTimeout {
+			return fmt.Errorf("no progress for %v: %s; %s", stall.Duration.Round(time.Second), why, doctorHint)
+		}
+		report.note("waiting: " + cmp.Or(why, stall.Err.Error()))
+		return nil
+	}
+	return j, nil
+}
+
+// explainStall returns the reason why a stalled job cannot finish, or "" if PD's view shows none.
+func (s *session) explainStall(stall backup.Stall, txn bool) string {
+	v, err := s.status.View(s.ctx, s.Topology.PD, "")
+	if err != nil {
+		return "" // the client may not need PD, and its own error tells whether it does
+	}
+	boundary := func(key []byte) []byte {
+		if txn && len(key) > 0 {
+			return mvcc.Encode(key)
+		}
+		return key
+	}
+	return explainLostQuorum(v, boundary(stall.From), boundary(stall.To))
 }
 
 // pinSnapshot makes a backup of a transactional cluster read at the current timestamp. Calling release
@@ -75,16 +115,20 @@ func formatTotal(t backup.Total) string {
 	return fmt.Sprintf("keys: %s, size: %s", humanize.Comma(t.Pairs), humanize.IBytes(uint64(t.Bytes)))
 }
 
-// withResumeHint replaces a cancellation error with instructions for resuming.
+// withResumeHint adds instructions for resuming to the error of a job that was interrupted or stalled.
 func withResumeHint(err error) error {
 	if errors.Is(err, context.Canceled) {
 		return errors.New("interrupted: run the same command again to resume")
+	}
+	if errors.Is(err, backup.ErrStalled) {
+		return fmt.Errorf("%w; %s", err, doctorHint)
 	}
 	return err
 }
 
 func backUp(s *session, args []string) error {
-	j, err := s.newJob(args[0])
+	report := newProgress(s.Progress)
+	j, err := s.newJob(args[0], report)
 	if err != nil {
 		return err
 	}
@@ -95,6 +139,7 @@ func backUp(s *session, args []string) error {
 	defer release()
 	from, to := keyRange(args[1:])
 	m, err := j.Backup(s.ctx, from, to)
+	report.erase()
 	if err != nil {
 		return withResumeHint(err)
 	}
@@ -106,11 +151,13 @@ func restore(s *session, args []string) error {
 	if replace && args[1] != "replace" {
 		return harness.Usagef("invalid argument %q (valid: replace)", args[1])
 	}
-	j, err := s.newJob(args[0])
+	report := newProgress(s.Progress)
+	j, err := s.newJob(args[0], report)
 	if err != nil {
 		return err
 	}
 	m, err := j.Restore(s.ctx, replace)
+	report.erase()
 	if err != nil {
 		return withResumeHint(err)
 	}

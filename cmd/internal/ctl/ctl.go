@@ -84,7 +84,7 @@ var subcommands = []subcommand{
 	{"add-peer", "REGION STORE", "add a replica on STORE; PD later removes any excess replicas", 2, 2, withRegionAndStore(addPeer)},
 	{"remove-peer", "REGION STORE", "remove the replica on STORE; PD later replaces missing replicas", 2, 2, withRegionAndStore(removePeer)},
 	{"move-peer", "REGION FROM TO", "move a replica from one store to another", 3, 3, withRegionAndStore(movePeer)},
-	{"decommission", "STORE", "drain a store and remove it permanently", 1, 1, decommission},
+	{"decommission", "STORE", "drain a store and wait until it is removed permanently", 1, 1, decommission},
 	{"recommission", "STORE", "cancel decommissioning, unless the store is already drained", 1, 1, recommission},
 	{"schedulers", "[add|remove NAME]", "list, add or remove the placement driver's schedulers", 0, 2, schedulers},
 }

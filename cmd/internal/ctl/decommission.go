@@ -1,0 +1,194 @@
+package ctl
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/cluster/daemon"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/xslices"
+	"ordeal/pd/core"
+)
+
+const (
+	// drainPollInterval is the interval at which decommission fetches PD's view.
+	drainPollInterval = time.Second
+	// drainTimeout is how long decommission goes without progress before it fails although it has
+	// found no reason. It allows for slow snapshots, and for PD to retry an operator several times.
+	drainTimeout = 5 * time.Minute
+)
+
+// decommission takes a store offline and waits until it is a tombstone. PD does the work and
+// persists the store's state, so the command can be interrupted and repeated at any time.
+func decommission(s *session, args []string) error {
+	id, err := parseID("store", args[0])
+	if err != nil {
+		return err
+	}
+	state, err := s.storeState(id)
+	if err != nil {
+		return err
+	}
+	if state == metapb.StoreState_Up {
+		if err := s.c.RemoveStore(id, false); err != nil {
+			return s.withLostQuorum(err)
+		}
+	}
+	if state != metapb.StoreState_Tombstone {
+		if err := s.awaitTombstone(id); err != nil {
+			return err
+		}
+	}
+	return s.confirm(nil)
+}
+
+func recommission(s *session, args []string) error {
+	id, err := parseID("store", args[0])
+	if err != nil {
+		return err
+	}
+	return s.confirm(s.c.RemoveStore(id, true))
+}
+
+// storeState returns the state that PD has persisted for a store.
+func (s *session) storeState(id uint64) (metapb.StoreState, error) {
+	all, err := s.c.Stores()
+	if err != nil {
+		return 0, err
+	}
+	found := xslices.Find(all, func(st *metapb.Store) bool { return st.GetId() == id })
+	if found == nil {
+		return 0, fmt.Errorf("store %d not found; `ordeal ctl stores` lists the stores", id)
+	}
+	return found.GetState(), nil
+}
+
+// withLostQuorum adds to err that a region has no quorum, if that is so.
+func (s *session) withLostQuorum(err error) error {
+	v, viewErr := s.status.View(s.ctx, s.Topology.PD, "")
+	if viewErr != nil {
+		return err
+	}
+	if why := explainLostQuorum(v, nil, nil); why != "" {
+		return fmt.Errorf("%w\nalso, %s; %s", err, why, doctorHint)
+	}
+	return err
+}
+
+// awaitTombstone waits until an offline store is a tombstone, and shows the replicas that remain.
+func (s *session) awaitTombstone(id uint64) error {
+	report := newProgress(s.Progress)
+	defer report.erase()
+	hint := fmt.Sprintf("PD continues to drain the store: repeat this command to wait, or cancel with "+
+		"`ordeal ctl recommission %d`", id)
+	d := drain{store: id, lastProgress: time.Now(), lastUnblocked: time.Now()}
+	for ; ; s.p.Sleep(drainPollInterval) {
+		v, err := s.status.View(s.ctx, s.Topology.PD, "")
+		if s.ctx.Err() != nil {
+			return errors.New("interrupted; " + hint)
+		}
+		if err != nil {
+			d.obstacle = err.Error()
+		} else {
+			st, exists := findStore(v, id)
+			if !exists {
+				report.note(fmt.Sprintf("store %d is a tombstone and can be stopped", id))
+				return nil
+			}
+			if st.State != core.StoreOffline.String() {
+				return fmt.Errorf("store %d is %s: its decommissioning was canceled", id, st.State)
+			}
+			d.observe(v, time.Now())
+		}
+		if err := d.checkTimeouts(time.Now()); err != nil {
+			return fmt.Errorf("%w\n%s", err, hint)
+		}
+		if d.obstacle != "" {
+			report.note(d.String() + ", waiting: " + d.obstacle)
+			continue
+		}
+		report.update(d.String())
+	}
+}
+
+// drain tracks the progress of a store's decommissioning.
+type drain struct {
+	// store is the ID of the offline store.
+	store uint64
+	// replicas is the number of replicas on the store.
+	replicas int
+	// obstacle is the reason why the drain cannot finish, or "" if none is known.
+	obstacle string
+	// lastProgress is when the number of replicas last changed.
+	lastProgress time.Time
+	// lastUnblocked is the last time at which there was progress or no obstacle.
+	lastUnblocked time.Time
+}
+
+// String describes the work that remains.
+func (d *drain) String() string {
+	if d.replicas == 0 {
+		return fmt.Sprintf("store %d is empty; PD confirms this with all regions", d.store)
+	}
+	return fmt.Sprintf("replicas left on store %d: %d", d.store, d.replicas)
+}
+
+// observe updates d from PD's view.
+func (d *drain) observe(v *daemon.View, now time.Time) {
+	held := xslices.Filter(v.Regions, func(r daemon.RegionView) bool { return hasReplica(r, d.store) })
+	if len(held) != d.replicas {
+		d.replicas = len(held)
+		d.lastProgress = now
+		d.lastUnblocked = now
+	}
+	// PD makes a store a tombstone only after all regions have reported, even those on other stores.
+	d.obstacle = explainLostQuorum(v, nil, nil)
+	for i := 0; i < len(held) && d.obstacle == ""; i++ {
+		d.obstacle = explainNoTarget(v, held[i])
+	}
+	if d.obstacle == "" {
+		d.lastUnblocked = now
+	}
+}
+
+// checkTimeouts returns an error if the drain has been without progress for too long.
+func (d *drain) checkTimeouts(now time.Time) error {
+	switch {
+	case d.obstacle != "" && now.Sub(d.lastUnblocked) >= blockedTimeout:
+		return fmt.Errorf("%v, and no progress for %v: %s; run `ordeal ctl doctor`", d, blockedTimeout, d.obstacle)
+	case now.Sub(d.lastProgress) >= drainTimeout:
+		return fmt.Errorf("%v, and no progress for %v; run `ordeal ctl doctor` and `ordeal ctl operators`", d, drainTimeout)
+	}
+	return nil
+}
+
+func hasReplica(r daemon.RegionView, store uint64) bool {
+	return slices.Contains(r.Voters, store) || slices.Contains(r.Learners, store)
+}
+
+// explainNoTarget describes why no store can take a replica of r. It returns "" if a store can, or
+// if r has an extra replica and needs no other.
+func explainNoTarget(v *daemon.View, r daemon.RegionView) string {
+	if len(r.Voters)+len(r.Learners) > v.Replicas {
+		return ""
+	}
+	holders := slices.Concat(r.Voters, r.Learners)
+	slices.Sort(holders)
+	reasons := []string{"it already has replicas on " + formatStoreList(holders)}
+	for _, s := range v.Stores {
+		switch {
+		case hasReplica(r, s.ID):
+		case s.State != core.StoreUp.String():
+			reasons = append(reasons, fmt.Sprintf("store %d is %s", s.ID, s.State))
+		case s.LowSpace:
+			reasons = append(reasons, fmt.Sprintf("store %d is low on space", s.ID))
+		default:
+			return ""
+		}
+	}
+	return fmt.Sprintf("no store can take a replica of %s: %s; start or add a store, or free space",
+		formatRegion(r), strings.Join(reasons, "; "))
+}
