@@ -17,6 +17,7 @@ var fixedLimits = map[string]string{
 	"Store.ReserveBytes":                   "faults vary the free space instead",
 	"Store.RegionMergeKeys":                "RegionMergeBytes reaches the same code",
 	"PD.Rules.MergeKeys":                   "MergeBytes reaches the same code",
+	"PD.Rules.MergeLoadMax":                "Merging.LoadMax sets it",
 	"PD.Limits.OperatorsMax":               "the recovery time limits assume it",
 	"PD.Limits.OperatorsPerStoreMax":       "the recovery time limits assume it",
 	"PD.Limits.LeaderTransfersMax":         "the recovery time limits assume it",

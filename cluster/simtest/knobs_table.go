@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/cluster/simrpc"
+	"ordeal/pd"
 	"ordeal/system/kvclient"
 	"ordeal/system/store"
 	"ordeal/world/sim"
@@ -66,6 +67,8 @@ func (k *knobs) generalRows(cfg Config) []knobStream {
 		}},
 		// With a short timeout, clients often have to report that an operation was not executed.
 		{0x9a71e, []row{knob("reads.op-timeout", "reads", "op-timeout", &k.Client.OpTimeout, randomOpTimeout)}},
+		// Without a fixed promise, a lease lasts almost an election timeout.
+		{0x1ea5e, []row{knob("reads.lease-promise", "reads", "leases", &s.LeasePromise, fixed(time.Duration(0)), 0)}},
 		// Several operations in one step use the same key only if there are very few keys.
 		{0xc20fd, []row{knob("traffic.crowd-keys", "", "", &k.contendedKeys,
 			when(small && cfg.Clients <= contendedClientsMax, oneIn(contentionOdds, between(1, contendedKeysMax))))}},
@@ -168,7 +171,7 @@ func (k *knobs) pdRows(cfg Config) []knobStream {
 		{0x9dca11, []row{knob("pd.calls", "pd", "pd", &k.pdCalls,
 			when(cfg.allowsProductionValues() && len(cfg.Nemesis) > 0 && cfg.Join == 0 && cfg.Regions <= manyRegions, oneOf(true, false, false)))}},
 		// With ID 0, PD generates the cluster ID and the stores learn it, as in a real cluster.
-		{0xc1d, []row{knob("pd.cluster-id", "pd", "pd", &k.Store.ClusterID, when(cfg.allowsProductionValues(), oneIn(2, fixed[uint64](0))))}},
+		{0xc1d, []row{knob("pd.cluster-id", "pd", "pd", &k.Store.ClusterID, when(cfg.allowsProductionValues(), oneIn(2, fixed[uint64](0))), 1)}},
 		// With long timeouts, PD waits until a fault is over. With short timeouts, PD replaces
 		// replicas during the fault.
 		{0xd21fe2, []row{
@@ -185,6 +188,9 @@ func (k *knobs) pdRows(cfg Config) []knobStream {
 		// the regions.
 		{0x517e5, []row{knob("scheduling.splits", "", "scheduling", &k.pdSplits,
 			ifSet(&s.RegionSplitBytes, oneOf(false, true)))}},
+		// This knob applies only if neither the stores nor the previous knob merge regions.
+		{0x3e26e, []row{knob("sizes.pd-merging", "sizes", "sizes", &k.merging,
+			when(cfg.allowsProductionValues() && cfg.Workload == "churn", randomMerging), pd.Merging{})}},
 	}
 }
 
@@ -215,6 +221,16 @@ func (k *knobs) backgroundRows(cfg Config) []knobStream {
 		knob("traffic.impatience", "", "", &k.impatience, when(faults, oneIn(2, doubled(4, 4)))),
 		knob("traffic.cold", "", "", &k.cold, when(faults, oneIn(3, fixed(true)))),
 	}}}
+}
+
+// randomMerging returns merge settings that the regions of a churn run reach.
+func randomMerging(rng *rand.Rand, _ pd.Merging) pd.Merging {
+	return pd.Merging{
+		RegionBytesMax: 1 << 10 << rng.IntN(3),
+		RegionKeysMax:  8 << rng.IntN(4),
+		SplitInterval:  250 * ms << rng.IntN(4),
+		LoadMax:        64 << rng.IntN(6),
+	}
 }
 
 // randomNet returns an unreliable network in one run in three.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/cluster"
 	"ordeal/harness"
 )
 
@@ -141,8 +140,8 @@ func TestScheduleWithUnknownState(t *testing.T) {
 func TestProductionValueFrequency(t *testing.T) {
 	t.Parallel()
 	const seeds = 1000
-	def, kept := cluster.DefaultConfig(), map[string]int{}
-	def.Store.LeaseReads, def.Store.MeasureSizes, def.Store.CapacityBytes = true, true, capacityBytes
+	def, kept := productionKnobs(Config{}), map[string]int{}
+	def.EnableMerging(def.merging)
 	def.PD.ClockOrigin = productionClockOrigin
 	for seed := range uint64(seeds) {
 		cfg := Config{Clients: 8, Regions: 4, Defaults: []string{randomValue}}.For("churn", seed)

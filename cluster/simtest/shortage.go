@@ -116,7 +116,7 @@ func (r *run) runSustainedFault(rng *rand.Rand) {
 // checkUnchanged checks that a shortage caused no merges and moved no peer to a new store. The
 // stores and regions arguments describe the cluster before the shortage.
 func (r *run) checkUnchanged(stores []world.NodeID, regions int, about string) {
-	if now := len(r.cluster.Regions()); now < regions && r.knobs.Store.RegionMergeBytes == 0 && r.knobs.PD.Rules.MergeBytes == 0 {
+	if now := len(r.cluster.Regions()); now < regions && !r.knobs.mayMergeBy(r.w.Now()) {
 		r.violate(checkNoMerges, "the region count dropped from %d to %d", regions, now)
 	}
 	for _, p := range r.cluster.Peers(nil) {

@@ -30,7 +30,7 @@ var constantLimits = map[string]string{
 		heldMax changesMax waitEdgesMax EvictionsMax snapshotBytesMax`,
 	"an estimate, threshold or retry count that divides no work into parts": `
 		envelopeBytes scanCost rescanBytes missedRenewalsMax promoteLagMax tsoBatchMS HistoryMax
-		weightUnit newStoreBytes mergeSizeDivisor receivingSnapshotsMax TimeoutFactorMax`,
+		weightUnit newStoreBytes receivingSnapshotsMax TimeoutFactorMax`,
 	"bounds a random sample, which no later step resumes": `regionsScannedMax candidatesMax sourcesMax targetsMax`,
 }
 

@@ -1,0 +1,96 @@
+package simtest
+
+import (
+	"flag"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/cluster"
+	"ordeal/cluster/daemon"
+	"ordeal/internal/testutil"
+	"ordeal/pd"
+	"ordeal/system/store"
+	"ordeal/workloads"
+)
+
+const downAfterReason = "a run must replace the replicas of a lost store within its time limits, not after minutes"
+
+// differentKnobs lists the knobs whose production value is not the daemon's default, with the reason.
+var differentKnobs = map[string]string{
+	"scheduling.down": downAfterReason,
+	"gc.life-time":    "a run lasts seconds, so it would never collect garbage",
+}
+
+// differentFields lists the fields of the configurations that may differ, with the reason.
+var differentFields = map[string]string{
+	"PD.StoreDownAfter":   downAfterReason,
+	"PD.ClockOrigin":      "the daemon reads the clock when it starts",
+	"Store.CapacityBytes": "the daemon measures the disk when it starts",
+}
+
+// daemonKnobs returns the knobs with the values that `ordeal store` and `ordeal pd` use if they are
+// given no settings. Knobs that describe the environment or the clients are taken from base.
+func daemonKnobs(t *testing.T, base knobs) knobs {
+	defaults := func(role daemon.Role) *daemon.Settings {
+		s := &daemon.Settings{}
+		s.Register(flag.NewFlagSet(string(role), flag.ContinueOnError), role)
+		require.NoError(t, s.Complete())
+		return s
+	}
+	member := defaults(daemon.RolePD)
+	base.Store = defaults(daemon.Store).ClusterConfig().Store
+	base.PD = member.ClusterConfig().PD
+	base.Replicas = member.ClusterConfig().Replicas
+	base.merging = member.Merging
+	base.gcLifeTime = member.GCLifeTime
+	return base
+}
+
+// knobValues returns the value of each knob by name.
+func (k knobs) knobValues(cfg Config) map[string]string {
+	values := map[string]string{}
+	for _, stream := range k.table(cfg) {
+		for _, row := range stream.rows {
+			values[row.name] = fmt.Sprint(row.value())
+		}
+	}
+	return values
+}
+
+// nodeFields returns the fields of the configurations of stores and PD. Both derive the
+// configurations of their Raft groups from these. Package engine compares its own options.
+func nodeFields(c cluster.Config) map[string]string {
+	return testutil.Fields(struct {
+		Store store.Config
+		PD    pd.Config
+	}{c.Store, c.PD})
+}
+
+// TestProductionKnobsAreDaemonDefaults checks that what ships is what is tested, knob by knob.
+func TestProductionKnobsAreDaemonDefaults(t *testing.T) {
+	t.Parallel()
+	cfg := Config{Stores: 5, Replicas: 3, Clients: 8, Regions: 4}
+	simulated := productionKnobs(cfg)
+	shipped := daemonKnobs(t, simulated)
+	require.Equal(t, shipped.Replicas, pd.DefaultConfig().Replicas)
+	for _, problem := range testutil.CompareSettings(shipped.knobValues(cfg), simulated.knobValues(cfg), differentKnobs) {
+		t.Error(problem)
+	}
+}
+
+// TestProductionRunsUseDaemonDefaults checks, field by field, the configuration of the runs in which
+// all knobs have their production values. It also covers fields that have no knob, and the
+// constraints between knobs.
+func TestProductionRunsUseDaemonDefaults(t *testing.T) {
+	t.Parallel()
+	base := Config{Stores: 5, Replicas: 3, Clients: 8, Regions: 4, Nemesis: []string{"kill"}, Defaults: []string{randomValue}}
+	shipped := nodeFields(daemonKnobs(t, knobs{}).Config)
+	for seed := uint64(productionEvery - 1); seed < 10*productionEvery; seed += productionEvery {
+		for _, w := range workloads.Defaults() {
+			simulated := nodeFields(generateKnobs(base.For(w, seed)).Config)
+			require.Empty(t, testutil.CompareSettings(shipped, simulated, differentFields), "%v, seed %d", w, seed)
+		}
+	}
+}
