@@ -11,6 +11,8 @@ import (
 const (
 	// logInterval is the minimum interval between two updates in a log.
 	logInterval = time.Second
+	// repeatInterval is the interval at which a log repeats a line that has not changed.
+	repeatInterval = 30 * time.Second
 	// updateColumnsMax limits an update on a terminal, because a wrapped line cannot be overwritten.
 	updateColumnsMax = 79
 	// eraseLine moves a terminal's cursor to the start of the line and erases the line.
@@ -28,23 +30,23 @@ type progress struct {
 	began time.Time
 	// lastLine is when the last complete line was written.
 	lastLine time.Time
-	// lastNote is the text of the last note, unless an update has followed it.
-	lastNote string
+	// lastText is the text of the last complete line.
+	lastText string
 }
 
 func newProgress(w io.Writer) *progress {
 	return &progress{w: w, terminal: harness.IsTerminal(w), began: time.Now()}
 }
 
-// note writes a line that stays visible, unless it would repeat the previous line.
+// note writes a line that stays visible, unless it has just been written.
 func (p *progress) note(text string) {
-	if text == p.lastNote {
+	if text == p.lastText && time.Since(p.lastLine) < repeatInterval {
 		return
 	}
 	p.erase()
 	fmt.Fprintln(p.w, p.withTime(text))
 	p.lastLine = time.Now()
-	p.lastNote = text
+	p.lastText = text
 }
 
 // update shows the current state.
@@ -53,12 +55,8 @@ func (p *progress) update(text string) {
 	case p.terminal:
 		fmt.Fprintf(p.w, "%s%.*s", eraseLine, updateColumnsMax, p.withTime(text))
 	case time.Since(p.lastLine) >= logInterval:
-		fmt.Fprintln(p.w, p.withTime(text))
-		p.lastLine = time.Now()
-	default:
-		return
+		p.note(text)
 	}
-	p.lastNote = ""
 }
 
 // erase removes the last update from a terminal. It must be called before other output.
