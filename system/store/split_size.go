@@ -25,6 +25,8 @@ type sizeState struct {
 	partial     bool
 	scannedKeys uint64
 	deleted     uint64
+	// expired is set if the estimate is due for a scan because of its age; see expire.
+	expired bool
 	// scan is a scan in progress.
 	scan *sizeScan
 	// splitKeys holds the split keys if the last scan found the region too large.
@@ -61,6 +63,11 @@ func (s *sizeState) recordOp(op *ordealpb.Op) {
 	s.bytes += uint64(opSize(op) - len(op.GetExpect()))
 }
 
+// expire makes a scan due if the region has been written since the last one. It is called at every
+// consistency check, which reads the whole region anyway. The other triggers count deleted keys and
+// written bytes, so they miss a region that shrinks by the loss of a few large values.
+func (s *sizeState) expire() { s.expired = s.bytes != s.scannedBytes }
+
 // divide returns the estimated size of each part when the region is split evenly.
 func (s *sizeState) divide(parts uint64) sizeState {
 	return sizeState{bytes: s.bytes / parts, keys: s.keys / parts, partial: s.partial}
@@ -91,6 +98,9 @@ func (s *sizeState) isScanDue(c *Config) bool {
 		return false
 	}
 	if !s.known {
+		return true
+	}
+	if c.MeasureSizes && s.expired {
 		return true
 	}
 	bytes, keys := s.bytes-s.scannedBytes, s.keys-s.scannedKeys
@@ -194,6 +204,7 @@ func (s *splits) scanSize(p *peer) bool {
 	}
 	z := &p.size
 	z.scan, z.known, z.partial = nil, true, false
+	z.expired = false
 	z.scannedBytes, z.scannedKeys = l.bytes, l.keys
 	z.bytes, z.keys = z.scannedBytes+z.bytes-l.before.bytes, z.scannedKeys+z.keys-l.before.keys
 	z.deleted -= l.before.deleted
