@@ -14,18 +14,20 @@ type createFunc[C, A any] = func(C, world.Env, *engine.Engine) (A, error)
 
 // pdNode returns the node of one member of PD.
 func pdNode[A world.Actor](c Config, id world.NodeID, disk engine.Disk, create createFunc[pd.Config, A]) world.Node {
-	return world.Node{ID: id, Name: PDName(id), Disk: disk, Actors: 1, Boot: bootActor(PDName(id), disk, c.pdConfig, create)}
+	config := func() pd.Config { return c.pdConfig(id) }
+	boot := bootActor(c, PDName(id), disk, config, create)
+	return world.Node{ID: id, Name: PDName(id), Disk: disk, Actors: 1, Boot: boot}
 }
 
 // storeNode returns the node of one store.
 func storeNode[A world.Actor](c Config, id world.NodeID, disk engine.Disk, create createFunc[store.Config, A]) world.Node {
 	config := func() store.Config { return c.storeConfig(id) }
-	boot := bootActor(fmt.Sprintf("store %d", id), disk, config, create)
+	boot := bootActor(c, fmt.Sprintf("store %d", id), disk, config, create)
 	return world.Node{ID: id, Name: storeName(id), Disk: disk, Actors: 1, Boot: boot}
 }
 
 // bootActor returns the Boot function of a node that opens its disk and creates one actor on it.
-func bootActor[C any, A world.Actor](name string, disk engine.Disk, config func() C, create createFunc[C, A],
+func bootActor[C any, A world.Actor](c Config, name string, disk engine.Disk, config func() C, create createFunc[C, A],
 ) func([]world.Env) ([]world.Actor, error) {
 	return func(envs []world.Env) ([]world.Actor, error) {
 		eng, err := disk.Open()
@@ -36,7 +38,7 @@ func bootActor[C any, A world.Actor](name string, disk engine.Disk, config func(
 		if err != nil {
 			return nil, err
 		}
-		return []world.Actor{actor}, nil
+		return []world.Actor{c.stopIfIncompatible(envs[0].Addr.Node, actor)}, nil
 	}
 }
 

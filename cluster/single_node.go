@@ -11,6 +11,9 @@ import (
 	"ordeal/world/real"
 )
 
+// EngineDir is the subdirectory of a [SingleNode]'s directory that holds its engine.
+const EngineDir = "data"
+
 // SingleNode is one node of a cluster whose other nodes run in other processes. To stop it, shut
 // down its World.
 type SingleNode struct {
@@ -47,7 +50,7 @@ func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (
 		return nil, err
 	}
 	p := &SingleNode{World: real.New(net), inspections: make(chan func())}
-	disk := engine.NewDirDisk(filepath.Join(dir, "data"))
+	disk := engine.NewDirDisk(filepath.Join(dir, EngineDir))
 	if id >= PDNode && id < FirstClient {
 		return p, p.World.AddNode(pdNode(cfg, id, disk, inspectable(p, &p.pd, pd.New)))
 	}

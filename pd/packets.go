@@ -31,12 +31,13 @@ func (ps *packets) add(m *raft.Message) {
 	p.Raft = append(p.Raft, wire.Marshal(m))
 }
 
-// take returns one packet for each member and empties the list.
-func (ps *packets) take(clusterID uint64) []world.Send {
+// take returns one packet from the sender for each member, and empties the list.
+func (ps *packets) take(sender *replica) []world.Send {
 	out := make([]world.Send, 0, len(*ps))
 	for _, l := range *ps {
-		l.body.ClusterId = clusterID
-		out = append(out, world.Send{To: addrOfMember(l.to), Payload: wire.Marshal(&ordealpb.PDRequest{PdPacket: l.body})})
+		l.body.ClusterId = sender.clusterID
+		req := &ordealpb.PDRequest{PdPacket: l.body, SenderVersions: sender.versionReport()}
+		out = append(out, world.Send{To: addrOfMember(l.to), Payload: wire.Marshal(req)})
 	}
 	*ps = nil
 	return out

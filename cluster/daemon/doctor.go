@@ -105,6 +105,7 @@ func diagnose(v *View, seen findings) (found []string) {
 		found = append(found, "PD has no regions. Start a store, or check its log.")
 	}
 	found = append(found, seen.down...)
+	found = append(found, v.Versions.problems()...)
 	add(few, "available, with a replica on a store that is down. If the store stays down, the replica is replaced.")
 	add(missing, fmt.Sprintf("fewer than %d replicas. Check that a store without a replica is available to host one.", v.Replicas))
 	add(lags, "available, with a replica that lags far behind. If this persists, its store is too slow "+

@@ -88,6 +88,13 @@ type process struct {
 // StartLocal starts the processes of a local cluster. If o.Dir holds the data of an earlier
 // cluster, that cluster is resumed.
 func StartLocal(o LocalOptions) (*LocalCluster, error) {
+	for id := range uint64(localNodeCount) {
+		for _, role := range []Role{RolePD, Store} {
+			if err := checkDataDir(filepath.Join(o.Dir, role.nodeName(id+1))); err != nil {
+				return nil, err
+			}
+		}
+	}
 	lock, err := Lock(o.Dir, 0)
 	if err != nil {
 		return nil, err

@@ -23,6 +23,8 @@ type View struct {
 	// Operators lists the running operators, and Ended the recently ended ones, newest first.
 	Operators []OperatorView `json:"operators"`
 	Ended     []OperatorView `json:"ended"`
+	// Versions describes the versions of the cluster and its nodes.
+	Versions VersionsView `json:"versions"`
 }
 
 // OperatorView describes a PD operator: a leader transfer, a replica move, a split or a merge.
@@ -106,6 +108,7 @@ func (n *node) viewOf(m *pd.Member) *View {
 			Capacity: s.Stats.GetCapacity(), Available: s.Stats.GetAvailable(), LowSpace: s.IsLowSpace(),
 		})
 	}
+	v.Versions = n.versionsOf(m)
 	v.Regions = append(v.Regions, xslices.Map(m.Regions(), regionView)...)
 	for _, o := range m.Operators() {
 		v.Operators = append(v.Operators, operatorView(o, wall(o.Start)))

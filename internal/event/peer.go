@@ -2,6 +2,7 @@ package event
 
 import (
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/version"
 	"ordeal/world"
 )
 
@@ -15,6 +16,7 @@ type StoreTopics struct {
 	PeerRemoved         Topic[PeerRemoved]
 	Quarantined         Topic[Quarantined]
 	RegistrationRefused Topic[RegistrationRefused]
+	VersionAdopted      Topic[VersionAdopted]
 	Load                Topic[Load]
 	Reached             Topic[Reached]
 	PDRequestSent       Topic[PDRequestSent]
@@ -69,6 +71,15 @@ type Quarantined struct {
 type RegistrationRefused struct {
 	Store  world.NodeID
 	Reason string
+}
+
+// VersionAdopted reports that a store or a PD member has learned a higher cluster version. It is
+// published before the node writes that version, or anything that depends on it.
+type VersionAdopted struct {
+	Store world.NodeID
+	// Old is the node's previous version, or 0 if it had none.
+	Old version.Version
+	New version.Version
 }
 
 // Load reports a store's queue lengths and their limits at the end of an event loop iteration.

@@ -42,6 +42,15 @@ const (
 // data has a format that its build does not support.
 var ErrIncompatible = errors.New("incompatible version")
 
+// Refusal is the text of an [ErrIncompatible] error that another node has sent.
+type Refusal string
+
+// Error implements error.
+func (r Refusal) Error() string { return string(r) }
+
+// Unwrap returns ErrIncompatible.
+func (Refusal) Unwrap() error { return ErrIncompatible }
+
 // Range is the inclusive range of cluster versions that a node supports.
 type Range struct {
 	// Oldest is the lowest supported version.
@@ -76,7 +85,7 @@ func (r Range) Check(subject string, v Version) error {
 	if r.Contains(v) {
 		return nil
 	}
-	return fmt.Errorf("%w: %s has version %d, but the node's build supports version %s: %s",
+	return fmt.Errorf("%w: %s has version %d, but this build supports version %s: %s",
 		ErrIncompatible, subject, v, r, r.remedy(v))
 }
 

@@ -94,6 +94,18 @@ func (c *Client) changePD(label string, req *ordealpb.ChangePDMemberRequest) err
 	return err
 }
 
+// Versions returns the cluster version, and the versions that the nodes have reported to PD's leader.
+func (c *Client) Versions() (*ordealpb.VersionsResponse, error) {
+	return callPD[*ordealpb.VersionsResponse](c, "list versions", &ordealpb.VersionsRequest{})
+}
+
+// HoldVersion suspends or resumes the raising of the cluster version, and returns the same result as
+// [Client.Versions]. While the version is held, any node can return to a build that supports it.
+func (c *Client) HoldVersion(hold bool) (*ordealpb.VersionsResponse, error) {
+	req := &ordealpb.VersionsRequest{Change: &ordealpb.VersionsRequest_Hold{Hold: hold}}
+	return callPD[*ordealpb.VersionsResponse](c, "change the hold on the cluster version", req)
+}
+
 // ClusterID returns the cluster ID from PD's last response, or 0 before the first.
 func (c *Client) ClusterID() uint64 { return c.clusterID }
 
@@ -192,7 +204,7 @@ func callPD[B pdBody](c *Client, label string, body proto.Message) (B, error) {
 // changesPD reports whether req changes PD's state, other than by allocating IDs.
 func changesPD(req *ordealpb.PDRequest) bool {
 	return req.GetRemoveStore() != nil || req.GetPolicy().GetChange() != nil || req.GetTransferPdLeader() != nil ||
-		req.GetChangePdMember() != nil
+		req.GetChangePdMember() != nil || req.GetVersions().GetChange() != nil
 }
 
 // pdCall sends one request to the presumed PD leader. If that member does not respond or is not the

@@ -3,6 +3,7 @@ package store
 import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/version"
 	"ordeal/raft"
 	"ordeal/world"
 )
@@ -66,9 +67,10 @@ func (o *outbox) packet(to world.Addr, bytes int) *ordealpb.StorePacket {
 }
 
 // take empties the outbox and appends its packets to sends.
-func (o *outbox) take(sends []world.Send, clusterID uint64) []world.Send {
+func (o *outbox) take(sends []world.Send, clusterID uint64, clusterVersion version.Version) []world.Send {
 	for _, p := range o.packets {
 		p.body.ClusterId = clusterID
+		p.body.ClusterVersion = uint32(clusterVersion)
 		sends = append(sends, world.Send{To: p.to, Payload: wire.Marshal(p.body)})
 		messages := p.body.GetRaft()
 		clear(messages)

@@ -38,7 +38,7 @@ func (s *pdClient) loadIdent() error {
 			s.cfg.StoreID, apiName(id.GetTxn()), apiName(s.cfg.Txn))
 	}
 	s.ident = id
-	return nil
+	return s.checkDiskVersion()
 }
 
 func (s *pdClient) saveIdent(id *ordealpb.StoreIdent) {
@@ -72,6 +72,7 @@ func (s *Store) isAdmitted() bool { return s.pd.ident.GetRegistered() || s.pd.id
 // onRegistered handles PD's response to the store's registration.
 func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse) {
 	if bad := resp.GetHeader().GetError(); bad != nil {
+		s.stopIfIncompatible(bad)
 		s.retryRegistration = true
 		s.permanentlyRejected = bad.GetType() == pdpb.ErrorType_STORE_TOMBSTONE || bad.GetType() == pdpb.ErrorType_DUPLICATED_ENTRY
 		if !s.isAdmitted() {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"syscall"
 
+	"ordeal/world"
 	"ordeal/world/secure"
 )
 
@@ -61,13 +62,21 @@ func (l *link) explainHandshakeError(addr string, err error) error {
 		if l.handshakeCloses++; l.handshakeCloses < handshakeClosesMax {
 			return err
 		}
+		if l.acceptsOldProtocol(addr) {
+			err = fmt.Errorf("the node at %s %w", addr, ErrOldProtocol)
+			break
+		}
 		err = fmt.Errorf("the node at %s closed the connection during the handshake: either the address is not the peer port of the "+
 			"configured node, or only one side uses TLS", addr)
 	default:
 		return err
 	}
-	if w.cfg.Refused != nil {
-		w.cfg.Refused(l.to, err)
-	}
+	w.reportRefusal(l.to, err)
 	return err
+}
+
+func (w *World) reportRefusal(peer world.NodeID, err error) {
+	if w.cfg.Refused != nil {
+		w.cfg.Refused(peer, err)
+	}
 }

@@ -36,10 +36,16 @@ const (
 	// helloPayloadBytes is the size of a hello: magic (8), dialing node (8), destination node (8)
 	// and the dialer's cluster (8).
 	helloPayloadBytes = 32
-	// helloMagic identifies the protocol and its version. Peers with a different magic are
-	// rejected.
-	helloMagic uint64 = 0x6f7264_65616c_0002
+	// helloMagic identifies the protocol. Peers with a different magic are rejected. Actors negotiate
+	// the versions of their own messages, so only a change to the framing needs a new magic.
+	helloMagic uint64 = 0x6f7264_65616c_0003
+	// oldHelloMagic identifies the protocol of builds whose actors negotiate no versions.
+	oldHelloMagic uint64 = 0x6f7264_65616c_0002
 )
+
+// ErrOldProtocol is wrapped by the error that Config.Refused receives for a peer whose build predates
+// the negotiation of versions.
+var ErrOldProtocol = errors.New("uses an old protocol")
 
 // errFrame marks input that violates the protocol.
 var errFrame = errors.New("malformed frame")
@@ -115,10 +121,16 @@ type hello struct {
 	from, to world.NodeID
 	// cluster is 0 if the dialer belongs to no cluster.
 	cluster uint64
+	// old is set if the hello has oldHelloMagic.
+	old bool
 }
 
 func (h hello) frame() *frame {
-	p, _ := binary.Append(nil, binary.BigEndian, []uint64{helloMagic, uint64(h.from), uint64(h.to), h.cluster}) // the type is valid
+	magic := helloMagic
+	if h.old {
+		magic = oldHelloMagic
+	}
+	p, _ := binary.Append(nil, binary.BigEndian, []uint64{magic, uint64(h.from), uint64(h.to), h.cluster}) // the type is valid
 	return &frame{kind: frameHello, payload: p}
 }
 
@@ -126,9 +138,10 @@ func parseHello(f *frame) (h hello, err error) {
 	if f.kind != frameHello || len(f.payload) != helloPayloadBytes {
 		return h, fmt.Errorf("%w: a connection must begin with a hello frame", errFrame)
 	}
-	if m := binary.BigEndian.Uint64(f.payload); m != helloMagic {
-		return h, fmt.Errorf("%w: protocol %#x, want %#x", errFrame, m, helloMagic)
+	magic := binary.BigEndian.Uint64(f.payload)
+	if magic != helloMagic && magic != oldHelloMagic {
+		return h, fmt.Errorf("%w: protocol %#x, want %#x", errFrame, magic, helloMagic)
 	}
 	field := func(i int) uint64 { return binary.BigEndian.Uint64(f.payload[8*i:]) }
-	return hello{from: world.NodeID(field(1)), to: world.NodeID(field(2)), cluster: field(3)}, nil
+	return hello{from: world.NodeID(field(1)), to: world.NodeID(field(2)), cluster: field(3), old: magic == oldHelloMagic}, nil
 }

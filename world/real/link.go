@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -258,6 +259,31 @@ func (l *link) dial() (*linkConn, error) {
 	if addr == "" {
 		return nil, fmt.Errorf("node %d has no address", l.to)
 	}
+	w, err := l.openConn(addr)
+	if err != nil {
+		return nil, err
+	}
+	if err := l.handshake(w, false); err != nil {
+		w.c.Close()
+		return nil, fmt.Errorf("handshake with node %d at %s: %w", l.to, addr, l.explainHandshakeError(addr, err))
+	}
+	return w, nil
+}
+
+// acceptsOldProtocol reports whether the node at addr responds to a hello of the old protocol. Such a
+// node closes the connection without an explanation at any other hello.
+func (l *link) acceptsOldProtocol(addr string) bool {
+	w, err := l.openConn(addr)
+	if err != nil {
+		return false
+	}
+	defer w.c.Close()
+	err = l.handshake(w, true)
+	return err == nil || errors.As(err, new(otherClusterError))
+}
+
+// openConn connects to addr and sends nothing.
+func (l *link) openConn(addr string) (*linkConn, error) {
 	d := net.Dialer{Timeout: dialTimeout}
 	c, err := d.DialContext(l.set.ctx, "tcp", addr)
 	if err != nil {
@@ -268,18 +294,14 @@ func (l *link) dial() (*linkConn, error) {
 		secure.ServerName, _, _ = net.SplitHostPort(addr) // cannot fail, since the dial succeeded
 		c = tls.Client(c, secure)
 	}
-	w := &linkConn{c: c, r: bufio.NewReaderSize(c, socketBuffer), w: bufio.NewWriterSize(c, socketBuffer)}
-	defer context.AfterFunc(l.set.ctx, func() { c.Close() })()
-	if err := l.handshake(w); err != nil {
-		c.Close()
-		return nil, fmt.Errorf("handshake with node %d at %s: %w", l.to, addr, l.explainHandshakeError(addr, err))
-	}
-	return w, nil
+	return &linkConn{c: c, r: bufio.NewReaderSize(c, socketBuffer), w: bufio.NewWriterSize(c, socketBuffer)}, nil
 }
 
-func (l *link) handshake(w *linkConn) error {
+// handshake sends a hello, of the old protocol if old is set, and waits for the welcome.
+func (l *link) handshake(w *linkConn, old bool) error {
+	defer context.AfterFunc(l.set.ctx, func() { w.c.Close() })()
 	w.cluster = l.set.w.clusterID.Load()
-	first := hello{from: l.set.from, to: l.to, cluster: w.cluster}.frame()
+	first := hello{from: l.set.from, to: l.to, cluster: w.cluster, old: old}.frame()
 	if err := cmp.Or(w.c.SetDeadline(time.Now().Add(handshakeTimeout)), writeFrame(w.w, first), w.w.Flush()); err != nil {
 		return err
 	}

@@ -38,7 +38,8 @@ func doctor(s *session, _ []string) error {
 			fmt.Fprintln(s.Out, "-", one)
 		}
 		if len(found) == 0 {
-			fmt.Fprintf(s.Out, "healthy: %d regions on %d stores, in cluster %d\n", len(v.Regions), len(v.Stores), s.c.ClusterID())
+			fmt.Fprintf(s.Out, "healthy: %d regions on %d stores, in cluster %d, at %s\n",
+				len(v.Regions), len(v.Stores), s.c.ClusterID(), formatVersion(v.Versions))
 		}
 	}); err != nil {
 		return err

@@ -8,6 +8,8 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/internal/version"
 	"ordeal/internal/xslices"
 )
 
@@ -91,6 +93,8 @@ type storeView struct {
 	State    string `json:"state"`
 	Leaders  int    `json:"leaders"`
 	Replicas int    `json:"replicas"`
+	// Versions are the cluster versions that the store supports, or zero if it has not reported them.
+	Versions version.Range `json:"versions"`
 }
 
 func stores(s *session, _ []string) error {
@@ -102,12 +106,22 @@ func stores(s *session, _ []string) error {
 	if err != nil {
 		return err
 	}
+	versions, err := s.c.Versions()
+	if err != nil {
+		return err
+	}
 	views := make([]storeView, len(all))
 	for i, st := range all {
 		leads := func(r *pdpb.Region) bool { return r.GetLeader().GetStoreId() == st.GetId() }
 		hosts := func(r *pdpb.Region) bool { return region.FindPeer(r.GetRegion(), st.GetId()) != nil }
-		views[i] = storeView{st.GetId(), strings.ToLower(st.GetState().String()), xslices.Count(held, leads), xslices.Count(held, hosts)}
+		views[i] = storeView{
+			ID:       st.GetId(),
+			State:    strings.ToLower(st.GetState().String()),
+			Leaders:  xslices.Count(held, leads),
+			Replicas: xslices.Count(held, hosts),
+			Versions: wire.ReportedVersions(versions.GetStores(), st.GetId()),
+		}
 	}
-	return printTable(s, views, []any{"store", "state", "leaders", "replicas"},
-		func(v storeView) []any { return []any{v.ID, v.State, v.Leaders, v.Replicas} })
+	return printTable(s, views, []any{"store", "state", "leaders", "replicas", "versions"},
+		func(v storeView) []any { return []any{v.ID, v.State, v.Leaders, v.Replicas, v.Versions} })
 }

@@ -8,6 +8,8 @@ import (
 
 	"ordeal/cluster/daemon"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/internal/version"
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/world"
@@ -22,6 +24,8 @@ type memberView struct {
 	Learner bool   `json:"learner"`
 	Peers   string `json:"peers"`
 	Clients string `json:"clients"`
+	// Versions are the cluster versions that the member supports, or zero if they are unknown.
+	Versions version.Range `json:"versions"`
 }
 
 func (v memberView) role() string {
@@ -39,15 +43,21 @@ func members(s *session, _ []string) error {
 	if err != nil {
 		return err
 	}
+	var versions *ordealpb.VersionsResponse
+	if leader != 0 {
+		// Only the leader knows the versions, but the list is most needed when PD has no quorum.
+		versions, _ = s.c.Versions()
+	}
 	views := make([]memberView, len(all))
 	for i, node := range all {
 		id := daemon.PDMemberID(node)
 		at := xslices.Find(s.Topology.PD, func(at daemon.NodeAddrs) bool { return at.ID == id })
 		member := xslices.Find(s.c.ChangedPD().GetMembers(), func(m *ordealpb.PDMember) bool { return m.GetId() == node })
 		views[i] = memberView{ID: id, Leader: node == leader, Learner: member.GetLearner(), Peers: at.Peers, Clients: at.Clients}
+		views[i].Versions = wire.ReportedVersions(versions.GetMembers(), node)
 	}
-	return printTable(s, views, []any{"member", "role", "clients", "nodes"},
-		func(v memberView) []any { return []any{memberName(v.ID), v.role(), v.Clients, v.Peers} })
+	return printTable(s, views, []any{"member", "role", "clients", "nodes", "versions"},
+		func(v memberView) []any { return []any{memberName(v.ID), v.role(), v.Clients, v.Peers, v.Versions} })
 }
 
 func memberName(id uint64) string { return fmt.Sprintf("%s%d", daemon.RolePD, id) }

@@ -42,7 +42,7 @@ func MustDecode[T any, M interface {
 // does not know. The resulting error wraps version.ErrIncompatible.
 func MustKnow(err error) {
 	if err != nil {
-		Stop(fmt.Errorf("%w: a log entry, snapshot or stored record has an %w; the node's build supports version %s "+
+		Stop(fmt.Errorf("%w: a log entry, snapshot or stored record has an %w; this build supports version %s "+
 			"and has applied no part of it: start the node with the newest build in the cluster",
 			version.ErrIncompatible, err, version.Supported()))
 	}

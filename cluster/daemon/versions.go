@@ -1,0 +1,179 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/internal/version"
+	"ordeal/internal/xslices"
+	"ordeal/pd"
+	"ordeal/pd/core"
+	"ordeal/world"
+	"ordeal/world/real"
+)
+
+// VersionsView describes the versions of a cluster and its nodes, as seen by the PD leader.
+type VersionsView struct {
+	// Cluster is the version at which the cluster runs.
+	Cluster version.Version `json:"cluster"`
+	// Held is true if an administrator has suspended raising the cluster version.
+	Held bool `json:"held"`
+	// Nodes lists the PD members, the stores other than tombstones, and recently refused nodes.
+	Nodes []NodeVersions `json:"nodes"`
+}
+
+// NodeVersions describes the versions of one node.
+type NodeVersions struct {
+	// Name is the node's name, such as pd1 or store2.
+	Name string `json:"name"`
+	// Supports is the range of the node's build. It is zero if the node has not reported to the
+	// current PD leader, or if its build has version 0.
+	Supports version.Range `json:"supports"`
+	// Knows is the cluster version that the node has recorded, or 0.
+	Knows version.Version `json:"knows"`
+	// Refused is true if the node cannot run at the cluster version.
+	Refused bool `json:"refused"`
+}
+
+// Build formats the versions that the node's build supports.
+func (v NodeVersions) Build() string {
+	if v.Refused && !v.Supports.IsValid() {
+		return "0"
+	}
+	return v.Supports.String()
+}
+
+// versionsOf returns the PD leader's view of the versions. It must be called between two steps of
+// that member.
+func (n *node) versionsOf(m *pd.Member) VersionsView {
+	reports := m.Versions()
+	v := VersionsView{Cluster: version.Version(reports.GetCluster().GetVersion()), Held: reports.GetCluster().GetHeld()}
+	nodes := map[world.NodeID]*ordealpb.NodeVersions{}
+	for _, member := range m.Members().GetMembers() {
+		nodes[world.NodeID(member.GetId())] = nil
+	}
+	for _, s := range m.Stores() {
+		if s.State != core.StoreTombstone {
+			nodes[StoreNode(s.ID())] = nil
+		}
+	}
+	for _, r := range slices.Concat(reports.GetMembers(), reports.GetStores()) {
+		nodes[world.NodeID(r.GetId())] = r.GetVersions()
+	}
+	for _, id := range n.unversioned.recent() {
+		nodes[id] = &ordealpb.NodeVersions{}
+	}
+	for _, id := range slices.Sorted(maps.Keys(nodes)) {
+		supports := wire.SupportedVersions(nodes[id])
+		v.Nodes = append(v.Nodes, NodeVersions{
+			Name:     nameOfNode(id),
+			Supports: supports,
+			Knows:    version.Version(nodes[id].GetCluster()),
+			Refused:  nodes[id] != nil && !supports.Contains(v.Cluster),
+		})
+	}
+	return v
+}
+
+// nameOfNode returns the name of a store or a PD member.
+func nameOfNode(id world.NodeID) string {
+	if id >= cluster.PDNode {
+		return RolePD.nodeName(PDMemberID(uint64(id)))
+	}
+	return Store.nodeName(uint64(id))
+}
+
+// problems describes the refused nodes, and an upgrade that is not complete.
+func (v VersionsView) problems() (found []string) {
+	var newest version.Version
+	for _, node := range v.Nodes {
+		switch {
+		case !node.Refused:
+			newest = max(newest, node.Supports.Newest)
+		case node.Supports.Oldest > v.Cluster:
+			found = append(found, v.describeRefusal(node, "new"))
+		default:
+			found = append(found, v.describeRefusal(node, "old"))
+		}
+	}
+	behind := xslices.Filter(v.Nodes, func(node NodeVersions) bool {
+		return !node.Refused && node.Supports.Newest < newest
+	})
+	switch {
+	case newest <= v.Cluster:
+	case len(behind) > 0:
+		names := xslices.Map(behind, func(node NodeVersions) string { return node.Name + ": " + node.Build() })
+		found = append(found, fmt.Sprintf("The builds are mixed. The cluster stays at version %d until all nodes "+
+			"support version %d. Upgrade, start or remove the others (%s).", v.Cluster, newest, strings.Join(names, ", ")))
+	case v.Held:
+		found = append(found, fmt.Sprintf("All nodes support version %d, but the cluster is held at version %d. "+
+			"Run `ordeal ctl version release` to finish the upgrade.", newest, v.Cluster))
+	}
+	return found
+}
+
+// describeRefusal describes a node whose build is too old or too new.
+func (v VersionsView) describeRefusal(node NodeVersions, too string) string {
+	return fmt.Sprintf("Node %s was refused as too %s: the cluster has version %d, but its build supports version %s. "+
+		"Its log explains what to do.", node.Name, too, v.Cluster, node.Build())
+}
+
+// ExplainRefusal adds both versions and the remedy to the error of a connection, if the other side
+// has a build of version 0. It returns other errors unchanged.
+func ExplainRefusal(err error) error {
+	if !errors.Is(err, real.ErrOldProtocol) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", err, version.Supported().Check("its build", 0))
+}
+
+// unversionedFor is how long a node of version 0 is reported after its last connection attempt.
+const unversionedFor = 10 * time.Second
+
+// unversionedNodes tracks the stores and PD members whose builds have version 0. They are refused
+// when they connect, so PD never gets a report from them.
+type unversionedNodes struct {
+	mu sync.Mutex
+	// refusedAt holds the time of each node's last refusal.
+	refusedAt map[world.NodeID]time.Time
+}
+
+func (u *unversionedNodes) add(id world.NodeID) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.refusedAt == nil {
+		u.refusedAt = map[world.NodeID]time.Time{}
+	}
+	u.refusedAt[id] = time.Now()
+}
+
+// recent returns the nodes that were refused within unversionedFor, in no particular order.
+func (u *unversionedNodes) recent() []world.NodeID {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	maps.DeleteFunc(u.refusedAt, func(_ world.NodeID, at time.Time) bool { return time.Since(at) > unversionedFor })
+	return slices.Collect(maps.Keys(u.refusedAt))
+}
+
+// onVersionAdopted records a new cluster version in the data directory, before the node writes
+// anything that depends on it. It blocks the event loop for one sync, once for each version.
+func (n *node) onVersionAdopted(e event.VersionAdopted) {
+	wire.Must(n.recordVersion(e.New), "record cluster version %d", e.New)
+}
+
+// stopIncompatible makes Run return err, unless it is already returning.
+func (n *node) stopIncompatible(err error) {
+	select {
+	case n.incompatible <- err:
+	default:
+	}
+}

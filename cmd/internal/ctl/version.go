@@ -1,0 +1,46 @@
+package ctl
+
+import (
+	"fmt"
+
+	"ordeal/cluster/daemon"
+	"ordeal/harness"
+)
+
+// clusterVersion optionally holds or releases the cluster version, and prints the versions of the
+// cluster and its nodes.
+func clusterVersion(s *session, args []string) error {
+	if len(args) > 0 {
+		if args[0] != "hold" && args[0] != "release" {
+			return harness.Usagef("unknown argument %q; usage: ordeal ctl version [hold|release]", args[0])
+		}
+		if _, err := s.c.HoldVersion(args[0] == "hold"); err != nil {
+			return err
+		}
+	}
+	view, err := s.status.View(s.ctx, s.Topology.PD, "")
+	if err != nil {
+		return err
+	}
+	if s.JSON {
+		return s.print(view.Versions, nil)
+	}
+	fmt.Fprintln(s.Out, "cluster", formatVersion(view.Versions))
+	return printTable(s, view.Versions.Nodes, []any{"node", "supports", "runs at"}, func(v daemon.NodeVersions) []any {
+		switch {
+		case v.Refused:
+			return []any{v.Name, v.Build(), "refused"}
+		case v.Knows == 0:
+			return []any{v.Name, v.Build(), "unknown"}
+		}
+		return []any{v.Name, v.Build(), v.Knows}
+	})
+}
+
+// formatVersion formats the cluster version and its hold.
+func formatVersion(v daemon.VersionsView) string {
+	if v.Held {
+		return fmt.Sprintf("version %d (held)", v.Cluster)
+	}
+	return fmt.Sprintf("version %d", v.Cluster)
+}
