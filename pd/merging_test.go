@@ -36,6 +36,7 @@ func newMergingHarness(t *testing.T, m Merging) *memberHarness {
 // mergesWithin reports whether PD starts a merge within d, while the given regions report every
 // second that they are small and have served the given number of reads.
 func (h *memberHarness) mergesWithin(d time.Duration, regions []string, reads uint64) bool {
+	isMerge := func(o *schedule.Operator) bool { return o.Kind == schedule.KindMerge }
 	for range d / time.Second {
 		for _, line := range regions {
 			req := heartbeat(line)
@@ -46,7 +47,7 @@ func (h *memberHarness) mergesWithin(d time.Duration, regions []string, reads ui
 			h.send(1, req)
 		}
 		h.advance(time.Second, 1, 2, 3)
-		if slices.ContainsFunc(h.m.Operators(), func(o *schedule.Operator) bool { return o.Kind == schedule.KindMerge }) {
+		if slices.ContainsFunc(h.m.Operators(), isMerge) {
 			return true
 		}
 	}

@@ -75,9 +75,7 @@ func TestProductionKnobsAreDaemonDefaults(t *testing.T) {
 	simulated := productionKnobs(cfg)
 	shipped := daemonKnobs(t, simulated)
 	require.Equal(t, shipped.Replicas, pd.DefaultConfig().Replicas)
-	for _, problem := range testutil.CompareSettings(shipped.knobValues(cfg), simulated.knobValues(cfg), differentKnobs) {
-		t.Error(problem)
-	}
+	require.Empty(t, testutil.CompareSettings(shipped.knobValues(cfg), simulated.knobValues(cfg), differentKnobs))
 }
 
 // TestProductionRunsUseDaemonDefaults checks, field by field, the configuration of the runs in which
@@ -85,7 +83,9 @@ func TestProductionKnobsAreDaemonDefaults(t *testing.T) {
 // constraints between knobs.
 func TestProductionRunsUseDaemonDefaults(t *testing.T) {
 	t.Parallel()
-	base := Config{Stores: 5, Replicas: 3, Clients: 8, Regions: 4, Nemesis: []string{"kill"}, Defaults: []string{randomValue}}
+	base := Config{
+		Stores: 5, Replicas: 3, Clients: 8, Regions: 4, Nemesis: []string{"kill"}, Defaults: []string{randomValue},
+	}
 	shipped := nodeFields(daemonKnobs(t, knobs{}).Config)
 	for seed := uint64(productionEvery - 1); seed < 10*productionEvery; seed += productionEvery {
 		for _, w := range workloads.Defaults() {

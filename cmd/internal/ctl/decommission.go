@@ -160,7 +160,8 @@ func (d *drain) checkTimeouts(now time.Time) error {
 	case d.obstacle != "" && now.Sub(d.lastUnblocked) >= blockedTimeout:
 		return fmt.Errorf("%v, and no progress for %v: %s; run `ordeal ctl doctor`", d, blockedTimeout, d.obstacle)
 	case now.Sub(d.lastProgress) >= drainTimeout:
-		return fmt.Errorf("%v, and no progress for %v; run `ordeal ctl doctor` and `ordeal ctl operators`", d, drainTimeout)
+		return fmt.Errorf("%v, and no progress for %v; run `ordeal ctl doctor` and `ordeal ctl operators`",
+			d, drainTimeout)
 	}
 	return nil
 }

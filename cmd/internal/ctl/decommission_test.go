@@ -50,7 +50,7 @@ func TestDrainTimeouts(t *testing.T) {
 		after time.Duration
 		want  string
 	}{
-		{name: "no quorum", view: testView(2, 3), after: blockedTimeout, want: "region 10 (from the beginning to m) has no quorum"},
+		{name: "no quorum", view: testView(2, 3), after: blockedTimeout, want: "has no quorum: stores 2, 3"},
 		{name: "target down", view: testView(4), after: blockedTimeout, want: "store 4 is disconnected"},
 		{name: "target full", view: full, after: blockedTimeout, want: "store 4 is low on space"},
 		{name: "no reason", view: testView(), after: drainTimeout, want: "no progress for 5m0s"},
