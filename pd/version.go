@@ -53,7 +53,9 @@ func (m *Member) ClusterVersion() version.Version { return m.rep.version }
 
 // Versions returns the cluster version and the nodes' last reports. Only the leader has them.
 func (m *Member) Versions() *ordealpb.VersionsResponse {
-	return &ordealpb.VersionsResponse{Cluster: m.version, Stores: m.storeReports.list(), Members: m.memberReports.list()}
+	members := maps.Clone(m.memberReports)
+	members[m.rep.self] = versionReport{versions: m.rep.versionReport()}
+	return &ordealpb.VersionsResponse{Cluster: m.version, Stores: m.storeReports.list(), Members: members.list()}
 }
 
 // loadVersionRecord returns the applied record of the cluster version. Its version is 0 if there is
@@ -106,16 +108,11 @@ func (m *Member) saveVersion(v version.Version, held bool) {
 	m.outbox.put(engine.PDKey(keyVersion), wire.Marshal(m.version))
 }
 
-// startVersions runs on a new leader. It sets the version of a new cluster.
-func (m *Member) startVersions() {
+// initVersion runs on a new leader. It sets the version of a new cluster.
+func (m *Member) initVersion() {
 	if m.leaderVersion() == 0 {
 		m.saveVersion(m.cfg.Versions.Oldest, false)
 	}
-	m.recordOwnVersions()
-}
-
-func (m *Member) recordOwnVersions() {
-	m.memberReports[m.rep.self] = versionReport{versions: m.rep.versionReport(), received: m.now}
 }
 
 // observeMemberVersions handles the report in a packet from another member. It stops this member if
@@ -165,9 +162,10 @@ func (m *Member) raiseVersion() {
 	if m.version.GetHeld() || target <= m.leaderVersion() {
 		return
 	}
-	m.recordOwnVersions()
 	for _, member := range m.rep.members.GetMembers() {
-		target = min(target, m.newestSupported(m.memberReports[member.GetId()]))
+		if member.GetId() != m.rep.self {
+			target = min(target, m.newestSupported(m.memberReports[member.GetId()]))
+		}
 	}
 	for _, s := range m.cluster.Stores(m.now) {
 		if s.State != core.StoreTombstone {

@@ -43,7 +43,7 @@ func TestUnknownWriteStopsTheMember(t *testing.T) {
 		want  string
 	}{
 		{name: "key", key: "quota", want: `unknown key "\x04quota"`},
-		{name: "field", key: keyPolicy, value: unknownField, want: "unknown field 999 in ordeal.ordealpb.PlacementPolicy"},
+		{name: "field", key: keyPolicy, value: unknownField, want: "field 999 in ordeal.ordealpb.PlacementPolicy"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			h := newMemberHarness(t)
@@ -97,7 +97,8 @@ func TestRebuiltPDAdoptsTheStoresVersion(t *testing.T) {
 	require.Contains(t, refusal.GetMessage(), "store 1 has version 3, but PD's build supports version 1-2")
 	require.Nil(t, h.register(2, &ordealpb.NodeVersions{Oldest: 2, Newest: 3, Cluster: 2}))
 	require.EqualValues(t, 2, h.m.ClusterVersion())
-	require.Equal(t, pdpb.ErrorType_INCOMPATIBLE_VERSION, h.register(3, &ordealpb.NodeVersions{Oldest: 1, Newest: 1}).GetType())
+	refusal = h.register(3, &ordealpb.NodeVersions{Oldest: 1, Newest: 1})
+	require.Equal(t, pdpb.ErrorType_INCOMPATIBLE_VERSION, refusal.GetType())
 
 	require.Len(t, h.m.Versions().GetStores(), 3)
 	h.advance(h.cfg.StoreDownAfter + time.Second)

@@ -113,7 +113,8 @@ func (v VersionsView) problems() (found []string) {
 	case len(behind) > 0:
 		names := xslices.Map(behind, func(node NodeVersions) string { return node.Name + ": " + node.Build() })
 		found = append(found, fmt.Sprintf("The builds are mixed. The cluster stays at version %d until all nodes "+
-			"support version %d. Upgrade, start or remove the others (%s).", v.Cluster, newest, strings.Join(names, ", ")))
+			"support version %d. Upgrade, start or remove the others (%s).",
+			v.Cluster, newest, strings.Join(names, ", ")))
 	case v.Held:
 		found = append(found, fmt.Sprintf("All nodes support version %d, but the cluster is held at version %d. "+
 			"Run `ordeal ctl version release` to finish the upgrade.", newest, v.Cluster))
@@ -124,7 +125,7 @@ func (v VersionsView) problems() (found []string) {
 // describeRefusal describes a node whose build is too old or too new.
 func (v VersionsView) describeRefusal(node NodeVersions, too string) string {
 	return fmt.Sprintf("Node %s was refused as too %s: the cluster has version %d, but its build supports version %s. "+
-		"Its log explains what to do.", node.Name, too, v.Cluster, node.Build())
+		"Replace it with a build that supports version %[3]d.", node.Name, too, v.Cluster, node.Build())
 }
 
 // ExplainRefusal adds both versions and the remedy to the error of a connection, if the other side

@@ -23,9 +23,20 @@ func TestVersionProblems(t *testing.T) {
 		{name: "same builds", pd: current, store: NodeVersions{Supports: current}},
 		{name: "held before an upgrade", held: true, pd: current, store: NodeVersions{Supports: current}},
 		{name: "no report", pd: current},
-		{name: "mixed", pd: upgraded, store: NodeVersions{Supports: current}, want: "support version 3. Upgrade, start or remove the others (store1: 2)"},
+		{
+			name:  "mixed",
+			pd:    upgraded,
+			store: NodeVersions{Supports: current},
+			want:  "support version 3. Upgrade, start or remove the others (store1: 2)",
+		},
 		{name: "no report during an upgrade", pd: upgraded, want: "(store1: unknown)"},
-		{name: "held after an upgrade", held: true, pd: upgraded, store: NodeVersions{Supports: upgraded}, want: "ctl version release"},
+		{
+			name:  "held after an upgrade",
+			held:  true,
+			pd:    upgraded,
+			store: NodeVersions{Supports: upgraded},
+			want:  "ctl version release",
+		},
 		{
 			name:  "too new",
 			pd:    current,
@@ -41,7 +52,8 @@ func TestVersionProblems(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			tc.store.Name = "store1"
-			v := VersionsView{Cluster: 2, Held: tc.held, Nodes: []NodeVersions{{Name: "pd1", Supports: tc.pd}, tc.store}}
+			nodes := []NodeVersions{{Name: "pd1", Supports: tc.pd}, tc.store}
+			v := VersionsView{Cluster: 2, Held: tc.held, Nodes: nodes}
 			if tc.want == "" {
 				require.Empty(t, v.problems())
 				return

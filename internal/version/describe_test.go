@@ -41,7 +41,7 @@ func describeSchema(t *testing.T) []string {
 	)
 }
 
-// mustDecodeCall matches a call of wire.MustDecode, and captures the package and the name of its type.
+// mustDecodeCall matches a call of wire.MustDecode, and captures its type's package and name.
 var mustDecodeCall = regexp.MustCompile(`MustDecode\[(\w+)\.(\w+)\]`)
 
 // storedMessages returns the roots of the protobuf schema: the values of PD's records, and each

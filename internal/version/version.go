@@ -13,7 +13,7 @@
 // version at different log positions, so the entry itself must select the behavior.
 //
 // The file testdata/vN.txt freezes the formats of version N. CONTRIBUTING.md lists the steps of a
-// change.
+// change, and docs/decisions/0066-versions.md gives the reasons for the design.
 package version
 
 import (
@@ -93,8 +93,9 @@ func (r Range) Check(subject string, v Version) error {
 func (r Range) remedy(v Version) string {
 	switch {
 	case v == 0:
-		return "builds of version 0 cannot be upgraded in place; run `ordeal ctl backup` with the old build, " +
-			"start a new cluster in empty directories, and run `ordeal ctl restore` with the new build"
+		return "version 0 cannot be upgraded in place or mixed with later versions; to move its data, " +
+			"run `ordeal ctl backup` with the old build, start a new cluster in empty directories, " +
+			"and run `ordeal ctl restore` with the new build"
 	case v > r.Newest:
 		return fmt.Sprintf("the build is too old; start the node with a build that supports version %d", v)
 	}

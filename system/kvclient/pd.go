@@ -94,7 +94,7 @@ func (c *Client) changePD(label string, req *ordealpb.ChangePDMemberRequest) err
 	return err
 }
 
-// Versions returns the cluster version, and the versions that the nodes have reported to PD's leader.
+// Versions returns the cluster version, and the versions that nodes have reported to PD's leader.
 func (c *Client) Versions() (*ordealpb.VersionsResponse, error) {
 	return callPD[*ordealpb.VersionsResponse](c, "list versions", &ordealpb.VersionsRequest{})
 }

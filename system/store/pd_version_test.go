@@ -109,7 +109,8 @@ func TestUnknownPartsOfRequestsStayOutOfTheLog(t *testing.T) {
 		require.Len(t, replies, 1)
 		return replies[0]
 	}
-	context := withUnknownField(&kvrpcpb.Context{RegionId: FirstRegion, RegionEpoch: p.region.GetRegionEpoch(), Peer: p.meta})
+	context := &kvrpcpb.Context{RegionId: FirstRegion, RegionEpoch: p.region.GetRegionEpoch(), Peer: p.meta}
+	withUnknownField(context)
 
 	prewrite := withUnknownField(&kvrpcpb.PrewriteRequest{
 		Context:        context,
@@ -123,7 +124,8 @@ func TestUnknownPartsOfRequestsStayOutOfTheLog(t *testing.T) {
 
 	addLearner := func(peer *metapb.Peer) *ordealpb.AdminResponse {
 		change := &ordealpb.ChangePeerRequest{ChangeType: pdpb.ConfChangeType_AddLearnerNode, Peer: peer}
-		return send(wire.Wrap(&ordealpb.Request{}, wire.Wrap(&ordealpb.AdminRequest{Context: context}, change))).GetAdmin()
+		admin := wire.Wrap(&ordealpb.AdminRequest{Context: context}, change)
+		return send(wire.Wrap(&ordealpb.Request{}, admin)).GetAdmin()
 	}
 	require.Contains(t, addLearner(&metapb.Peer{Id: 9, StoreId: 4, Role: 99}).GetError(), "unknown value 99")
 	require.Len(t, addLearner(withUnknownField(&metapb.Peer{Id: 9, StoreId: 4})).GetRegions()[0].GetPeers(), 2)

@@ -67,8 +67,8 @@ func txnLogOp(call *tikvpb.BatchCommandsRequest_Request) *ordealpb.Op {
 	return op
 }
 
-// encodeKnown encodes a call without the fields and enum values that this build does not know. TiKV's
-// clients send many of them. In the log, they would stop every replica; see wire.MustDecode.
+// encodeKnown encodes a call without the fields and enum values that this build does not know.
+// TiKV's clients send many. In the log, they would stop every replica; see wire.MustDecode.
 func encodeKnown(call *tikvpb.BatchCommandsRequest_Request) []byte {
 	data := wire.Marshal(call)
 	if wire.CheckKnown(call.ProtoReflect().Descriptor(), data) == nil {

@@ -36,15 +36,15 @@ const (
 	// helloPayloadBytes is the size of a hello: magic (8), dialing node (8), destination node (8)
 	// and the dialer's cluster (8).
 	helloPayloadBytes = 32
-	// helloMagic identifies the protocol. Peers with a different magic are rejected. Actors negotiate
-	// the versions of their own messages, so only a change to the framing needs a new magic.
+	// helloMagic identifies the protocol. Peers with a different magic are rejected. Actors
+	// negotiate their own versions, so only a change to the framing needs a new magic.
 	helloMagic uint64 = 0x6f7264_65616c_0003
 	// oldHelloMagic identifies the protocol of builds whose actors negotiate no versions.
 	oldHelloMagic uint64 = 0x6f7264_65616c_0002
 )
 
-// ErrOldProtocol is wrapped by the error that Config.Refused receives for a peer whose build predates
-// the negotiation of versions.
+// ErrOldProtocol is wrapped by the error that Config.Refused receives for a peer whose build
+// predates the negotiation of versions.
 var ErrOldProtocol = errors.New("uses an old protocol")
 
 // errFrame marks input that violates the protocol.
@@ -130,7 +130,8 @@ func (h hello) frame() *frame {
 	if h.old {
 		magic = oldHelloMagic
 	}
-	p, _ := binary.Append(nil, binary.BigEndian, []uint64{magic, uint64(h.from), uint64(h.to), h.cluster}) // the type is valid
+	fields := []uint64{magic, uint64(h.from), uint64(h.to), h.cluster}
+	p, _ := binary.Append(nil, binary.BigEndian, fields) // the type is valid
 	return &frame{kind: frameHello, payload: p}
 }
 
@@ -143,5 +144,6 @@ func parseHello(f *frame) (h hello, err error) {
 		return h, fmt.Errorf("%w: protocol %#x, want %#x", errFrame, magic, helloMagic)
 	}
 	field := func(i int) uint64 { return binary.BigEndian.Uint64(f.payload[8*i:]) }
-	return hello{from: world.NodeID(field(1)), to: world.NodeID(field(2)), cluster: field(3), old: magic == oldHelloMagic}, nil
+	h = hello{from: world.NodeID(field(1)), to: world.NodeID(field(2)), cluster: field(3), old: magic == oldHelloMagic}
+	return h, nil
 }

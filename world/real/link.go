@@ -270,8 +270,8 @@ func (l *link) dial() (*linkConn, error) {
 	return w, nil
 }
 
-// acceptsOldProtocol reports whether the node at addr responds to a hello of the old protocol. Such a
-// node closes the connection without an explanation at any other hello.
+// acceptsOldProtocol reports whether the node at addr responds to a hello of the old protocol. Such
+// a node closes the connection without an explanation at any other hello.
 func (l *link) acceptsOldProtocol(addr string) bool {
 	w, err := l.openConn(addr)
 	if err != nil {

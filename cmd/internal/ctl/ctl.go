@@ -76,7 +76,7 @@ var subcommands = []subcommand{
 	{"stores", "", "show stores", 0, 0, stores},
 	{"operators", "", "show the placement driver's running and finished operators", 0, 0, operators},
 	{"doctor", "", "diagnose problems with the cluster", 0, 0, doctor},
-	{"version", "[hold|release]", "show the cluster version; hold it to allow rollbacks during an upgrade", 0, 1, clusterVersion},
+	{"version", "[hold|release]", "show the cluster version, or hold it during an upgrade", 0, 1, clusterVersion},
 	{"members", "", "show the members of the placement driver", 0, 0, members},
 	{"remove-member", "MEMBER", "permanently remove a member of the placement driver", 1, 1, removeMember},
 	{"split", "KEY", "split a region at KEY", 1, 1, split},

@@ -93,7 +93,7 @@ type storeView struct {
 	State    string `json:"state"`
 	Leaders  int    `json:"leaders"`
 	Replicas int    `json:"replicas"`
-	// Versions are the cluster versions that the store supports, or zero if it has not reported them.
+	// Versions are the cluster versions that the store supports, or zero if they are unknown.
 	Versions version.Range `json:"versions"`
 }
 
