@@ -89,8 +89,10 @@ func (r *replica) adoptVersion(w *ordealpb.PDWrites) {
 		}
 		wire.Stop(r.cfg.Versions.Check("the cluster", v))
 		r.cfg.Events.VersionAdopted.Publish(event.VersionAdopted{Store: r.id(), Old: r.version, New: v})
+		if r.version != 0 {
+			r.mustSync = true // so that an older build is refused at its start
+		}
 		r.version = v
-		r.mustSync = true // so that an older build is refused at its start
 	}
 }
 
