@@ -15,6 +15,8 @@ type Batch struct {
 	entries []byte
 	// count is the total number of operations.
 	count int
+	// dataOps is the number of puts and point deletions of user data.
+	dataOps int
 	// payloadBytes is the total size of keys and values. pebbleBytes is the part written to Pebble,
 	// which the flush scheduler needs.
 	payloadBytes, pebbleBytes int
@@ -29,6 +31,7 @@ func (b *Batch) Put(key, value []byte) {
 		return
 	}
 	b.writers.record(key)
+	b.countDataOp(key)
 	b.accountPebbleOp(len(key)+len(value), b.batch.Set(key, value, nil))
 }
 
@@ -40,6 +43,7 @@ func (b *Batch) Delete(key []byte) {
 		b.accountOp(len(key))
 		return
 	}
+	b.countDataOp(key)
 	b.accountPebbleOp(len(key), b.batch.Delete(key, nil))
 }
 
@@ -71,6 +75,12 @@ func (b *Batch) accountPebbleOp(payload int, err error) {
 	b.accountOp(payload)
 }
 
+func (b *Batch) countDataOp(key []byte) {
+	if len(key) > 0 && key[0] == spaceData {
+		b.dataOps++
+	}
+}
+
 func (b *Batch) accountOp(payload int) {
 	b.payloadBytes += payload
 	b.count++
@@ -90,4 +100,5 @@ func (b *Batch) Size() int { return b.batch.Len() + len(b.entries) }
 func (b *Batch) Reset() {
 	b.batch.Reset()
 	b.entries, b.count, b.payloadBytes, b.pebbleBytes = b.entries[:0], 0, 0, 0
+	b.dataOps = 0
 }

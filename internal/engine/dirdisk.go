@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"        //tidy:sync a real disk is synced and closed concurrently with commits
@@ -10,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"ordeal/internal/engine/osmem"
 	"ordeal/internal/engine/wal"
 )
 
@@ -29,6 +31,8 @@ type DirDisk struct {
 	views *viewSet
 	// compactions schedules the compactions of db.
 	compactions *compactionScheduler
+	// reclaimer frees the space and memory of db.
+	reclaimer *reclaimer
 	// lock is the directory's lock file.
 	lock *pebble.Lock
 	// sizes configures the log.
@@ -64,10 +68,9 @@ func (d *DirDisk) Open() (*Engine, error) {
 	if err := d.acquire(tracker); err != nil {
 		return nil, fmt.Errorf("open disk %s: %w", d.path, errors.Join(err, d.release()))
 	}
-	d.views = &viewSet{}
 	return &Engine{
-		db: d.db, log: d.log, fs: vfs.Default, dir: d.path, committed: &d.committed, views: d.views, damages: tracker,
-		cache: &readCache{bytesMax: dirReadCacheBytes},
+		db: d.db, log: d.log, fs: d.baseFS, dir: d.path, committed: &d.committed, views: d.views, damages: tracker,
+		cache: d.reclaimer.reads, reclaimer: d.reclaimer,
 	}, nil
 }
 
@@ -79,17 +82,22 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 	if d.lock, err = pebble.LockDirectory(d.path, vfs.Default); err != nil {
 		return fmt.Errorf("lock directory (is another process using it?): %w", err)
 	}
-	fs := &orderedFS{FS: vfs.OnDiskFull(d.baseFS, d.onDiskFull)}
+	osmem.MapLargeAllocations()
 	o := dirOptions(tracker)
+	o.Cache = pebble.NewCache(dirCacheBytes)
+	defer o.Cache.Unref() // the database has its own reference
 	if d.ReadsBeforeWrites {
 		o.MemTableSize, o.MemTableStopWritesThreshold = dirMemTableBytes*readMemTableFactor, dirMemTables/readMemTableFactor
 	}
+	room := &roomFS{FS: vfs.OnDiskFull(d.baseFS, d.onDiskFull), dir: d.path, floorBytes: floorMemTables * o.MemTableSize}
+	fs := &orderedFS{FS: room}
 	d.compactions = newScheduler()
 	o.FS, o.Lock, o.Experimental.CompactionScheduler = fs, d.lock, d.compactions
 	var flushed atomic.Pointer[engineLog]
 	o.EventListener.FlushEnd = func(pebble.FlushInfo) {
 		if t := flushed.Load(); t != nil {
 			t.flushed.Store(true)
+			t.unflushedDataOps.Store(0)
 		}
 	}
 	db, err := pebble.Open(d.path, o)
@@ -103,6 +111,11 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 	}
 	fs.log.Store(d.log.log)
 	flushed.Store(d.log)
+	d.views = &viewSet{}
+	d.reclaimer = &reclaimer{
+		db: d.db, log: d.log, fs: room, views: d.views, reads: &readCache{bytesMax: dirReadCacheBytes}, blocks: o.Cache,
+	}
+	d.reclaimer.ctx, d.reclaimer.cancel = context.WithCancel(context.Background())
 	if replayed {
 		// Flush, so that the log does not keep growing across short-lived incarnations.
 		_, err = d.db.(*pebble.DB).AsyncFlush()
@@ -112,6 +125,10 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 
 // release closes everything that acquire opened.
 func (d *DirDisk) release() (err error) {
+	if d.reclaimer != nil {
+		d.reclaimer.stop()
+		d.reclaimer = nil
+	}
 	db, elog, lock := d.db, d.log, d.lock
 	d.db, d.log, d.lock = nil, nil, nil
 	if db != nil {
@@ -171,7 +188,7 @@ func (d *DirDisk) Close() error {
 // small store uses little space.
 var dirLogSizes = logSizes{
 	Options:      wal.Options{SegmentBytes: 16 << 20, PreallocBytes: 1 << 20, FreeMax: 16},
-	GarbageBytes: 64 << 20, MoveBytes: 1 << 20, FlushBytes: 128 << 20, BufferBytes: 8 << 20,
+	GarbageBytes: 64 << 20, MoveBytes: 1 << 20, FlushBytes: 128 << 20, BufferBytes: 8 << 20, IdleBytes: 1 << 20,
 }
 
 const (
@@ -188,6 +205,9 @@ const (
 	readMemTableFactor = 4
 	// dirMemTables is the number of memtables that may await a flush before commits stall.
 	dirMemTables = 16
+	// floorMemTables is the free space that reclaiming leaves, in memtables: one for a flush, and one
+	// for the log.
+	floorMemTables = 2
 	// dirCompactions is the maximum number of concurrent compactions.
 	dirCompactions = 2
 	// dirL0Compact and dirL0Stop are the numbers of overlapping L0 tables that trigger a compaction
@@ -203,7 +223,7 @@ func dirOptions(tracker *damageTracker) *pebble.Options {
 	o := &pebble.Options{
 		FormatMajorVersion:          formatVersion,
 		Logger:                      logger{},
-		CacheSize:                   dirCacheBytes,
+		FlushDelayDeleteRange:       rangeDeleteFlushDelay,
 		MemTableSize:                dirMemTableBytes,
 		MemTableStopWritesThreshold: dirMemTables,
 		L0CompactionThreshold:       dirL0Compact,

@@ -133,6 +133,13 @@ func (fs *crashFS) checkWritable() error {
 	return errno
 }
 
+// isFull reports whether checkWritable would fail, without counting a failed operation.
+func (fs *crashFS) isFull() bool {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return fs.fault.Full || fs.fault.permanent
+}
+
 // checkReadable returns EIO if the file is unreadable. The caller must hold the mutex.
 func (fs *crashFS) checkReadable(name string) error {
 	if !strings.HasSuffix(name, ".sst") {

@@ -13,7 +13,7 @@
 // Pebble stores everything except Raft entries, and its own WAL is disabled. The engine's log holds
 // all batches, and recovery replays those that Pebble had not flushed. Raft entries are stored only
 // in that log and located through an in-memory index (engine_log.go, release.go). Callers see a
-// single key space.
+// single key space. [Engine.Reclaim] returns the space and memory that an idle engine does not need.
 //
 // # Disks
 //
@@ -33,7 +33,6 @@ package engine
 
 import (
 	"fmt"
-	"math"
 	"sync/atomic" //tidy:sync the commit count is read from other goroutines
 
 	"github.com/cockroachdb/pebble/v2"
@@ -66,6 +65,10 @@ type Engine struct {
 	committed *atomic.Uint64
 	// flusher makes Pebble's flushes deterministic. It is nil on a real disk.
 	flusher *flushScheduler
+	// reclaimer runs the passes of Reclaim. It is nil on a simulated disk.
+	reclaimer *reclaimer
+	// writtenAtReclaim is the value of engineLog.writtenBytes at the last call of Reclaim.
+	writtenAtReclaim int64
 	// views are closed with the disk.
 	views   *viewSet
 	damages *damageTracker
@@ -86,13 +89,7 @@ func (e *Engine) UsedBytes() uint64 {
 }
 
 // FreeBytes returns the free space of the file system in bytes, or math.MaxUint64 if it is unknown.
-func (e *Engine) FreeBytes() uint64 {
-	u, err := e.fs.GetDiskUsage(e.dir)
-	if err != nil {
-		return math.MaxUint64
-	}
-	return u.AvailBytes
-}
+func (e *Engine) FreeBytes() uint64 { return freeBytes(e.fs, e.dir) }
 
 // NewBatch returns an empty batch for this engine. Commit resets the batch, so it can be reused.
 func (e *Engine) NewBatch() *Batch {

@@ -38,6 +38,11 @@ type engineLog struct {
 	// is set once a flush of that part has been requested.
 	flushed, flushRequested atomic.Bool
 	unflushedBytes          atomic.Int64
+	// writtenBytes is the total size of the batches that were committed or replayed.
+	writtenBytes atomic.Int64
+	// unflushedDataOps is the approximate number of writes of user data that Pebble has not flushed.
+	// Only real disks reset it.
+	unflushedDataOps atomic.Int64
 }
 
 // logSizes configures an engine's log. All sizes are in bytes.
@@ -46,6 +51,8 @@ type logSizes struct {
 	// GarbageBytes is the amount of garbage allowed in old segments, on top of an amount equal to the live
 	// data.
 	GarbageBytes int64
+	// IdleBytes is the amount of garbage that is not worth a flush of an idle engine.
+	IdleBytes int64
 	// MoveBytes bounds the amount of live data copied forward in one step, to limit latency.
 	MoveBytes int64
 	// FlushBytes is the unflushed log size that triggers a Pebble flush, and BufferBytes limits the data
@@ -83,6 +90,8 @@ func (l *engineLog) commit(db database, b *Batch) error {
 	}
 	l.append(b.entries, b.batch.Repr())
 	l.mu.Unlock()
+	l.writtenBytes.Add(int64(b.Size()))
+	l.unflushedDataOps.Add(int64(b.dataOps))
 
 	err := db.(*pebble.DB).Apply(b.batch.(*pebble.Batch), pebble.NoSync)
 
@@ -124,6 +133,7 @@ func openLog(fs vfs.FS, dirPath string, db database, sizes logSizes) (t *engineL
 			return nil
 		}
 		replayed = true
+		t.writtenBytes.Add(int64(len(batch)))
 		b := db.(*pebble.DB).NewBatch()
 		if err := b.SetRepr(slices.Clone(batch)); err != nil {
 			return fmt.Errorf("replay log record %d: %w", r.Seq, err)

@@ -62,6 +62,8 @@ type flushScheduler struct {
 	tableBytes *int
 	// shrink is SimDisk.Shrink.
 	shrink int
+	// reclaimed is set if nothing was committed since reclaim compacted the tables.
+	reclaimed bool
 	// flushing is set from when a flush has synced the log until it ends. If the node exits in between,
 	// because it cannot read its disk, all commits are durable.
 	flushing bool
@@ -86,6 +88,7 @@ func (s *flushScheduler) beforeCommit(b *Batch) {
 		}
 		s.flush()
 	}
+	s.reclaimed = false
 	s.pendingBytes += b.payloadBytes + b.Count()*entryBytes
 	s.memTableBytes += b.pebbleBytes + (int(b.batch.Count())+1)*entryBytes
 }
@@ -121,6 +124,25 @@ func (s *flushScheduler) flush() {
 	panicIfFailed(errors.Join(err, s.db.Flush()), "flush after commit %d", s.committed.Load())
 	*s.tableBytes += s.pendingBytes
 	s.afterFlush()
+}
+
+// reclaim is a pass of [Engine.Reclaim]. A simulated disk is small, so it compacts all tables if
+// anything was committed, unless views are open, which would keep old values alive.
+func (s *flushScheduler) reclaim(hasViews bool) {
+	compacts := !hasViews && !s.reclaimed
+	if !compacts && !s.log.isOversized() || s.fs.isFull() {
+		return
+	}
+	if compacts {
+		s.reclaimed = true
+		*s.flushes = compactFlushes
+	}
+	s.flush()
+	if s.log.isOversized() {
+		s.flushing = true // the log is synced, and shrink adds records that are not commits
+		panicIfFailed(s.log.shrink(s.db, func() bool { return true }), "shrink log after commit %d", s.committed.Load())
+		s.waitAndReleaseLog()
+	}
 }
 
 // afterFlush runs a compaction if one is due.

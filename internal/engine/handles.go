@@ -37,3 +37,9 @@ type writeBatch interface {
 	Repr() []byte
 	Reset()
 }
+
+// blockCache is a *pebble.Cache.
+type blockCache interface {
+	Size() int64
+	Reserve(n int) (release func())
+}

@@ -34,10 +34,15 @@ const (
 	simFiles = 64
 )
 
+// SimIdleBytes is the size of the log, beyond twice its live entries, that [Engine.Reclaim] leaves on a
+// simulated disk.
+const SimIdleBytes = 16 << 10
+
 // simLogSizes configures the log of a simulated disk. The sizes are small, so that runs use many
 // segments.
 var simLogSizes = logSizes{
 	Options: wal.Options{SegmentBytes: 64 << 10, FreeMax: 4}, GarbageBytes: 128 << 10, MoveBytes: 32 << 10,
+	IdleBytes: SimIdleBytes,
 }
 
 // simOptions returns Pebble options that disable automatic flushes, compactions and statistics.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"ordeal/internal/engine/wal"
 )
 
 // A log segment is released once Pebble has flushed its data and it holds no live entries. The
@@ -14,7 +16,8 @@ import (
 //	2 × live entries + logSizes.GarbageBytes for the flushed part, and
 //	unflushedFactorMax × logSizes.FlushBytes for the unflushed part,
 //
-// plus a few segments that are free or being written (wal.Options.FreeMax).
+// plus a few segments that are free or being written (wal.Options.FreeMax). An idle engine keeps
+// less; see reclaim.go.
 
 // unflushedFactorMax bounds the unflushed part of the log, as a multiple of FlushBytes. Beyond it, commits
 // block.
@@ -33,9 +36,20 @@ func (l *engineLog) release(db database) (more bool, err error) {
 		l.flushed.Store(true) // retry after the next sync
 		return false, nil
 	}
+	flushed := l.releaseFlushed(marker)
+	if l.excessBytes(flushed, func(s wal.Segment) int64 { return s.Bytes }) <= l.sizes.GarbageBytes {
+		return false, nil
+	}
+	return true, l.relocateEntries(flushed[0].Number)
+}
+
+// releaseFlushed releases the oldest segments that have no live entries and end at or before the
+// given record, which Pebble must have flushed. It returns the other segments that end there,
+// except for the active one. The caller must hold the lock.
+func (l *engineLog) releaseFlushed(marker uint64) []wal.Segment {
 	segs := l.log.Segments()
 	if len(segs) == 0 {
-		return false, nil
+		return nil
 	}
 	last := len(segs) - 1 // the active segment
 	oldest := 0
@@ -48,14 +62,20 @@ func (l *engineLog) release(db database) (more bool, err error) {
 		unflushed += segs[i].Bytes
 	}
 	l.unflushedBytes.Store(unflushed)
-	var total, live int64
-	for i := oldest; i < last && segs[i].Last <= marker; i++ {
-		total, live = total+segs[i].Bytes, live+l.entries.liveBytes[segs[i].Number]
+	end := oldest
+	for end < last && segs[end].Last <= marker {
+		end++
 	}
-	if total <= 2*live+l.sizes.GarbageBytes {
-		return false, nil
+	return segs[oldest:end]
+}
+
+// excessBytes returns the amount by which the size of segs exceeds twice their live entries. The
+// caller must hold the lock.
+func (l *engineLog) excessBytes(segs []wal.Segment, size func(wal.Segment) int64) (excess int64) {
+	for _, s := range segs {
+		excess += size(s) - 2*l.entries.liveBytes[s.Number]
 	}
-	return true, l.relocateEntries(segs[oldest].Number)
+	return excess
 }
 
 // afterSync runs one step of release if Pebble has flushed since the last call or work remains.

@@ -48,10 +48,12 @@ func (e *Engine) View() *View {
 }
 
 // OpenViews returns the number of open views.
-func (e *Engine) OpenViews() int {
-	e.views.mu.Lock()
-	defer e.views.mu.Unlock()
-	return len(e.views.open)
+func (e *Engine) OpenViews() int { return e.views.count() }
+
+func (vs *viewSet) count() int {
+	vs.mu.Lock()
+	defer vs.mu.Unlock()
+	return len(vs.open)
 }
 
 // Close releases the view. It is idempotent.

@@ -38,6 +38,7 @@ var exemptPackages = []struct{ pkg, why string }{
 	{"cluster/simtest/runner/...", "distributes runs across processes but is not part of one"},
 	{"cmd/internal/serve", "displays finished runs"},
 	{"world/secure", "certificates are only used on real connections"},
+	{"internal/engine/osmem", "manages the memory of a real process"},
 	{"internal/failpoint", "runs at build time"},
 	{"harness/simproc/...", "connects real processes to a run"},
 	{"internal/browsertest", "used only by tests"},
@@ -51,6 +52,7 @@ var exemptPackages = []struct{ pkg, why string }{
 var exemptFiles = []struct{ files, why string }{
 	{"cluster/remote.go", "queries a real cluster"},
 	{"cluster/single_node.go", "exposes the state of a real node"},
+	{"internal/engine/reclaim_real.go", "compacts a real disk in the background"},
 	{"checker/parallel.go", "checks the histories of finished runs in parallel"},
 	{"harness/wall.go", "executes runs in real time and measures the duration of simulated ones"},
 	{"harness/driver.go", "distributes runs across CPUs but is not part of one"},

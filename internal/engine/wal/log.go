@@ -30,6 +30,8 @@ type segment struct {
 	end, size int64
 	// slot is nil until the first write.
 	slot *slot
+	// fileBytes is the size of the slot's file after the last write.
+	fileBytes int64
 }
 
 // chunk is a buffered part of a segment that has not been written yet.
@@ -65,15 +67,16 @@ type Log struct {
 	err             error
 	// spareBuffers holds the buffers of written chunks for reuse.
 	spareBuffers [][]byte
+	// free holds the files without a live segment.
+	free []*slot
+	// oldestNeeded is the oldest segment that the newest header on disk needs.
+	oldestNeeded uint64
 
 	// The remaining fields are owned by the goroutine that is writing.
 
-	free []*slot
 	// lastSlotNumber is the highest file number used so far.
 	lastSlotNumber int
-	// oldestNeeded is the oldest segment that the newest header on disk needs.
-	oldestNeeded uint64
-	mark         markWriter
+	mark           markWriter
 }
 
 // Next returns the sequence number of the next record.
@@ -181,6 +184,8 @@ type Segment struct {
 	// Last is the sequence number of the segment's last record, and Bytes is its used size.
 	Last  uint64
 	Bytes int64
+	// FileBytes is the size of the segment's file, which may have been preallocated or recycled.
+	FileBytes int64
 }
 
 // Segments returns the segments that have not been released, oldest first.
@@ -189,7 +194,7 @@ func (l *Log) Segments() []Segment {
 	defer l.mu.Unlock()
 	out := make([]Segment, len(l.segs))
 	for i, s := range l.segs {
-		out[i] = Segment{Number: uint32(s.number), Last: l.next - 1, Bytes: s.end}
+		out[i] = Segment{Number: uint32(s.number), Last: l.next - 1, Bytes: s.end, FileBytes: s.fileBytes}
 		if i+1 < len(l.segs) {
 			out[i].Last = l.segs[i+1].first - 1
 		}

@@ -128,7 +128,10 @@ func (l *Log) loadSegments(newest *slot) error {
 		if s == nil {
 			return &DamagedError{File: fmt.Sprintf("segment %d", number), Reason: fmt.Sprintf("%s refers to it", newest.name)}
 		}
-		l.segs = append(l.segs, &segment{number: number, first: s.header.first, salt: segmentSalt(number), end: headerBytes, slot: s})
+		l.segs = append(l.segs, &segment{
+			number: number, first: s.header.first, salt: segmentSalt(number), end: headerBytes,
+			slot: s, fileBytes: s.fileSize,
+		})
 		l.free = slices.DeleteFunc(l.free, func(o *slot) bool { return o == s })
 	}
 	l.next = l.segs[0].first
@@ -184,7 +187,7 @@ func (l *Log) openSlots() error {
 	}
 	for _, name := range names {
 		var n int
-		if _, err := fmt.Sscanf(name, slotPrefix+"%04d", &n); err != nil || slotName(n) != name {
+		if _, err := fmt.Sscanf(name, slotPrefix+"%d", &n); err != nil || slotName(n) != name {
 			continue
 		}
 		l.lastSlotNumber = max(l.lastSlotNumber, n)

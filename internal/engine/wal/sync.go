@@ -73,6 +73,7 @@ func (l *Log) write(chunks []chunk, upTo uint64) error {
 		}
 		l.mu.Lock()
 		c.seg.slot, l.oldestNeeded = s, s.header.oldest
+		c.seg.fileBytes = s.fileSize
 		l.mu.Unlock()
 	}
 	return l.mark.write(upTo)
@@ -122,8 +123,8 @@ func (l *Log) acquireSlot() (found *slot, created bool, err error) {
 	l.free = keep
 	l.mu.Unlock()
 	for _, s := range excess {
-		if err := errors.Join(s.Close(), l.dir.Remove(s.name)); err != nil {
-			return nil, false, fmt.Errorf("remove %s: %w", s.name, err)
+		if err := l.remove(s); err != nil {
+			return nil, false, err
 		}
 	}
 	if found != nil {

@@ -1,0 +1,268 @@
+package engine
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"ordeal/internal/engine/osmem"
+)
+
+const (
+	// rangeDeleteFlushDelay is the longest time for which a range deletion stays in the memtable.
+	// It is a few bytes that may free any amount of space.
+	rangeDeleteFlushDelay = 5 * time.Second
+	// idleCacheBytes is the amount of cached blocks that a node with few requests may keep.
+	idleCacheBytes = 2 << 20
+	// An idle process runs the garbage collector again once Go's memory has grown by
+	// 1/regrowthDivisor.
+	regrowthDivisor = 16
+)
+
+// pass describes one pass of a reclaimer.
+type pass struct {
+	// lowSpace lowers the share of garbage at which tables are compacted.
+	lowSpace bool
+	// memory also releases memory.
+	memory bool
+	// all flushes and compacts regardless of the cost.
+	all bool
+}
+
+// reclaimer runs the passes of a real disk (see reclaim.go), one at a time.
+type reclaimer struct {
+	db    database
+	log   *engineLog
+	fs    *roomFS
+	views *viewSet
+	reads *readCache
+	// blocks is Pebble's block cache.
+	blocks blockCache
+	// ctx ends when stop is called.
+	ctx    context.Context
+	cancel context.CancelFunc
+
+	// running is held during a pass, and guards the fields below.
+	running sync.Mutex
+	// failure is the state of the disk after the last pass, if that pass could not compact a span.
+	failure *failedPass
+	// writtenAtRenewal is the value of engineLog.writtenBytes when the memtables were last renewed.
+	writtenAtRenewal int64
+	// changed is set if a pass has written to the disk since memory was last released.
+	changed bool
+	// retained is the value of osmem.Retained after memory was last released.
+	retained uint64
+}
+
+// failedPass records the circumstances of a failure. Until they change, a retry would fail too.
+type failedPass struct {
+	tableBytes, freeBytes uint64
+}
+
+// request starts a pass in the background, unless one is running.
+func (r *reclaimer) request(p pass) {
+	if !r.running.TryLock() {
+		return
+	}
+	go func() {
+		defer r.running.Unlock()
+		if err := r.run(p); err != nil && r.ctx.Err() == nil {
+			slog.Error("engine: reclaim space: " + err.Error())
+		}
+	}()
+}
+
+// stop ends the running pass after its current compaction, and prevents further passes.
+func (r *reclaimer) stop() {
+	r.cancel()
+	r.running.Lock()
+	defer r.running.Unlock()
+}
+
+// run makes one pass. The caller must hold r.running.
+func (r *reclaimer) run(p pass) error {
+	if err := r.ctx.Err(); err != nil {
+		return err
+	}
+	err := errors.Join(r.shrinkLog(p), r.compactTables(p))
+	if p.memory {
+		err = errors.Join(err, r.releaseMemory())
+	}
+	return err
+}
+
+// shrinkLog flushes the memtable and shrinks the log, if either may free enough. Flushing for less
+// would turn a trickle of writes into a stream of tiny tables, and those into compactions.
+func (r *reclaimer) shrinkLog(p pass) error {
+	if err := r.log.log.RemoveFree(); err != nil {
+		return err
+	}
+	levels, err := r.db.(*pebble.DB).SSTables()
+	if err != nil {
+		return err
+	}
+	superseded := r.log.unflushedDataOps.Load() * dataEntryBytes(levels)
+	if !p.all && !r.log.isOversized() && superseded < r.log.sizes.IdleBytes {
+		return nil
+	}
+	if !r.hasRoom() {
+		if p.all {
+			return errNoRoom
+		}
+		return nil
+	}
+	r.changed = true
+	return r.log.shrink(r.db, r.hasRoom)
+}
+
+// hasRoom reports whether the pass may continue with a flush or a step of shrinking the log.
+func (r *reclaimer) hasRoom() bool {
+	return r.ctx.Err() == nil && r.fs.freeBytes() > r.fs.floorBytes+uint64(r.log.sizes.MoveBytes)
+}
+
+// compactTables compacts the spans that have enough garbage, in key order. Each compaction removes
+// its input before the next one starts, so a pass needs free space only for the live data of a few
+// tables. A span that does not fit is skipped.
+func (r *reclaimer) compactTables(p pass) (failures error) {
+	if !p.all && !r.shouldCompact(p) {
+		return nil
+	}
+	for after := []byte(nil); r.ctx.Err() == nil; {
+		levels, err := r.db.(*pebble.DB).SSTables()
+		if err != nil {
+			return err
+		}
+		spans := findSpans(levels)
+		i := slices.IndexFunc(spans, func(s span) bool { return bytes.Compare(s.start, after) > 0 && p.compacts(s) })
+		if i < 0 {
+			break
+		}
+		after = spans[i].start
+		if err := r.compact(spans[i]); failures == nil {
+			failures = err
+		}
+	}
+	r.failure = nil
+	if failures != nil {
+		r.failure = &failedPass{tableBytes: r.tableBytes(), freeBytes: r.fs.freeBytes()}
+	}
+	return errors.Join(failures, r.ctx.Err())
+}
+
+// compacts reports whether the pass compacts s.
+func (p pass) compacts(s span) bool {
+	switch {
+	case s.garbage == 0:
+		return false
+	case p.all:
+		return true
+	case s.garbage < float64(dirLogSizes.IdleBytes)/idleDivisor:
+		return false // a compaction also flushes, so tiny spans would be compacted on every pass
+	case p.lowSpace:
+		return s.garbage*lowSpaceDivisor >= s.bytes
+	}
+	return s.garbage*idleDivisor >= s.bytes
+}
+
+// shouldCompact reports whether an automatic pass should look for spans to compact.
+func (r *reclaimer) shouldCompact(p pass) bool {
+	if f := r.failure; f != nil && f.tableBytes == r.tableBytes() && r.fs.freeBytes() <= 2*f.freeBytes {
+		return false
+	}
+	// A compaction would copy the values that a view can see to the bottom level, where they stay.
+	return p.lowSpace || r.views.count() == 0
+}
+
+func (r *reclaimer) tableBytes() uint64 {
+	return r.db.(*pebble.DB).Metrics().Table.Local.LiveSize
+}
+
+// compact merges all tables of a span into the bottom level, and waits until the old files are gone.
+func (r *reclaimer) compact(s span) error {
+	if !r.hasRoom() {
+		return errNoRoom
+	}
+	r.changed = true
+	r.fs.guarded.Store(true)
+	defer r.fs.guarded.Store(false)
+	err := r.db.Compact(r.ctx, s.start, s.end(), true)
+	r.db.TestOnlyWaitForCleaning() // see flushScheduler.waitAndReleaseLog
+	if err != nil {
+		return fmt.Errorf("compact tables: %w", err)
+	}
+	return nil
+}
+
+// releaseMemory frees the memory that only a busy engine needs.
+func (r *reclaimer) releaseMemory() (err error) {
+	if written := r.log.writtenBytes.Load(); written-r.writtenAtRenewal > r.log.sizes.IdleBytes && r.hasRoom() {
+		r.writtenAtRenewal = written
+		r.changed = true
+		err = r.renewMemTables()
+	}
+	if !r.changed && r.blocks.Size() <= idleCacheBytes && osmem.Retained() <= r.retained+r.retained/regrowthDivisor {
+		return err
+	}
+	unreserve := r.blocks.Reserve(dirCacheBytes) // evicts all blocks
+	unreserve()
+	r.reads.clear()
+	r.log.log.ReleaseBuffers()
+	osmem.Release()
+	r.changed = false
+	r.retained = osmem.Retained()
+	return err
+}
+
+// memTableRenewals is the number of memtables that renewMemTables retires: the two used ones, and a
+// new one that stays for recycling.
+const memTableRenewals = 3
+
+// renewMemTables replaces Pebble's current memtable and the one that it keeps for recycling by new
+// ones, whose pages use no memory until they are written. An open iterator prevents a flushed
+// memtable from being recycled. Of those that become free, Pebble keeps the last.
+func (r *reclaimer) renewMemTables() (err error) {
+	var pins []io.Closer
+	for len(pins) < memTableRenewals && err == nil {
+		var it *pebble.Iterator
+		if it, err = r.db.(*pebble.DB).NewIter(nil); err == nil {
+			pins = append(pins, it)
+			err = r.db.Flush()
+		}
+	}
+	for _, it := range pins {
+		err = errors.Join(err, it.Close())
+	}
+	return err
+}
+
+// Compact frees as much space and memory as possible: it flushes, shrinks the log and merges all
+// tables into the bottom level. It may rewrite all data, and runs concurrently with reads and
+// commits. It returns an error if the disk is closed meanwhile, or if some tables are corrupt or
+// cannot be rewritten within the free space; the other tables are still compacted.
+func (d *DirDisk) Compact() error {
+	d.dbMu.RLock()
+	r := d.reclaimer
+	d.dbMu.RUnlock()
+	if r == nil {
+		return fmt.Errorf("compact disk %s: not open", d.path)
+	}
+	r.running.Lock()
+	defer r.running.Unlock()
+	if err := r.run(pass{all: true, memory: true}); err != nil {
+		return fmt.Errorf("compact disk %s: %w", d.path, err)
+	}
+	return nil
+}
+
+// FileBytes returns the total size of the disk's files.
+func (d *DirDisk) FileBytes() (uint64, error) {
+	return fileBytes(d.baseFS, d.path, func(string) bool { return true })
+}
