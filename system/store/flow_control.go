@@ -3,6 +3,7 @@ package store
 import (
 	"time"
 
+	"ordeal/internal/engine"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/ordealpb"
@@ -43,6 +44,42 @@ func (s *operations) tick() {
 	}
 }
 
+const (
+	// A store is nearly full if less than reclaimReserves × ReserveBytes or 1/reclaimDivisor of its capacity
+	// is available. It thus reclaims space before it has to reject writes, and while a compaction of
+	// its largest tables still fits.
+	reclaimReserves, reclaimDivisor = 2, 100
+	// fewRequestsPerTick is the average number of requests up to which a store needs no caches.
+	fewRequestsPerTick = 5
+)
+
+// reclaim periodically lets the engine free space and memory. It is called on every tick.
+func (s *operations) reclaim() {
+	period := uint64(s.cfg.ReclaimTicks)
+	due := s.ticks%period == 0
+	if !due && s.ticks%uint64(s.cfg.StoreHeartbeatTicks) != 0 {
+		return
+	}
+	wanted := max(reclaimReserves*s.cfg.ReserveBytes, s.cfg.CapacityBytes/reclaimDivisor)
+	demand := engine.Demand{LowSpace: s.availableBytes() < wanted}
+	if due {
+		demand.FewReads = s.admitted <= fewRequestsPerTick*period
+		s.admitted = 0
+	}
+	if due || demand.LowSpace {
+		s.eng.Reclaim(demand)
+	}
+}
+
+// availableBytes returns the space that the store may still use, within its disk and its capacity.
+func (s *Store) availableBytes() uint64 {
+	capacity := s.cfg.CapacityBytes
+	if capacity == 0 {
+		return s.eng.FreeBytes()
+	}
+	return min(capacity-min(s.eng.UsedBytes(), capacity), s.eng.FreeBytes())
+}
+
 // admit charges a request of size bytes to its region and to the store, or returns an error if
 // either is at capacity. Reads and writes count equally, because both hold memory until they
 // complete.
@@ -55,6 +92,7 @@ func (s *operations) admit(p *peer, req *request, size int) *errorpb.Error {
 	if err != nil {
 		return err
 	}
+	s.admitted++
 	req.chargedTo = [2]*load{&p.load, &s.load}
 	req.cost, req.admittedTick = cost, s.ticks
 	for _, l := range req.chargedTo {
