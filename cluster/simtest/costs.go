@@ -22,6 +22,11 @@ var (
 	// three times the flush size; see internal/engine/release.go.
 	costDisk = newCost("disk", "bytes on a store's disk, including the WAL, per byte of its data plus 512 KiB", 1+2+3,
 		"store uses too much disk space")
+	// Once writes stop, leaders compact their logs to LogIdleBytes, the tables are merged, and the WAL
+	// shrinks to twice its live entries plus engine.SimIdleBytes; see internal/engine/reclaim.go. The
+	// tables get the same factor, for their indexes, filters and footers.
+	costIdleDisk = newCost("idle-disk", "bytes in an idle store's files per byte of its data, idle Raft logs and 16 KiB", 2,
+		"idle store does not free disk space")
 	// Nothing is persisted periodically, so the quietest window has no commit.
 	costIdle = newCost("idle-commits", "disk commits in ten idle ticks", 0, "idle node keeps writing")
 	// An entry is sent once, and again if the leader probes the follower. The rest is for headers.

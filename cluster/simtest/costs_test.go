@@ -19,7 +19,7 @@ func shortRun(t *testing.T, stores int) *run {
 }
 
 func TestCostsBeyondTheirBoundsFail(t *testing.T) {
-	for _, c := range []*cost{costDisk, costIdle, costSent, costCalls, costTSO, costTimeouts, costPackets, costPDCalls} {
+	for _, c := range []*cost{costDisk, costIdleDisk, costIdle, costSent, costCalls, costTSO, costTimeouts, costPackets, costPDCalls} {
 		r, bound := shortRun(t, 3), c.bound
 		r.recordCost(c, bound, "it")
 		require.Equal(t, checker.OK, r.Verdict(), c.name)

@@ -136,6 +136,11 @@ func (k *knobs) storeRows(cfg Config) []knobStream {
 			knob("buffers.entries", "buffers", "buffers", &s.EntriesInFlightMax, doubled(1, 5)),
 			knob("buffers.first-id", "buffers", "buffers", &k.PD.FirstID, oneIn(5, randomHighID)),
 		}},
+		// With short periods, stores reclaim space between the faults of a run.
+		{0x59ace, []row{
+			knob("buffers.reclaim-ticks", "buffers", "buffers", &s.ReclaimTicks, oneIn(2, doubled(5, 4))),
+			knob("buffers.idle-log", "buffers", "buffers", &s.LogIdleBytes, oneIn(2, doubled[uint64](256, 4))),
+		}},
 		// Small values find most bugs, because regions hibernate and wake all the time. A region in
 		// use never hibernates, so in some runs all clients pause periodically.
 		{0x51ee9, []row{

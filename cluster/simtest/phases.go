@@ -62,6 +62,7 @@ func (r *run) phases() []phase {
 
 		// These come last, because their values are too large for the slow snapshots of some runs.
 		{"write-costs", bounded, r.measureWrites},
+		{"idle-disks", bounded, r.outage(r.measureIdleDisks)},
 		{"bulk", takesBulk && (bulkRand.IntN(5) == 0 || r.bulk), func() { r.fillRegions(bulkRand) }},
 	}
 }
