@@ -63,6 +63,9 @@ func defaultSides(sc scenario) []string {
 	if sc.Kind == kindServed {
 		return []string{"served", "etcd"}
 	}
+	if sc.Kind == kindRest {
+		return []string{"served"}
+	}
 	return []string{"ordeal", "dragonboat"}
 }
 
@@ -103,6 +106,10 @@ func runChild(o options) (*result, error) {
 	if sc.stopsStores() && !isLibrary {
 		return nil, fmt.Errorf("%s: server processes cannot be stopped or restarted", o.side)
 	}
+	servers, isServed := s.(*serverSide)
+	if sc.Kind == kindRest && !isServed {
+		return nil, fmt.Errorf("%s: %s measures only the side \"served\"", o.side, sc.Name)
+	}
 	if err := s.Start(o.dir, sc); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: start: %w", o.side, err), s.Close())
 	}
@@ -119,6 +126,8 @@ func runChild(o options) (*result, error) {
 		err = measureFailover(sc, lib, r)
 	case kindRestart:
 		err = measureRestart(o, sc, lib, r)
+	case kindRest:
+		err = measureRest(o, sc, servers, r)
 	}
 	if err := errors.Join(err, s.Close()); err != nil {
 		return nil, fmt.Errorf("%s: %s: %w", o.side, sc.Name, err)

@@ -20,6 +20,8 @@ const (
 	kindServed kind = "served"
 	// kindRestart restarts all stores and times the first write to each region.
 	kindRestart kind = "restart"
+	// kindRest measures the memory and disk space that our servers keep after a load.
+	kindRest kind = "rest"
 )
 
 const (
@@ -46,6 +48,8 @@ type scenario struct {
 	TxnKeys int
 	// Hibernate lets idle regions hibernate (quiesce, in Dragonboat).
 	Hibernate bool
+	// Deletes makes a scenario of kindRest overwrite large values and then delete them.
+	Deletes bool
 }
 
 // callMode is a way to call our servers without package client.
@@ -70,7 +74,7 @@ func (s scenario) timeout() time.Duration {
 
 // valueSize returns the size of the scenario's values in bytes.
 func (s scenario) valueSize() int {
-	if s.Kind == kindServed {
+	if s.Kind == kindServed || s.Kind == kindRest {
 		return servedValueBytes
 	}
 	return valueBytes
@@ -103,6 +107,8 @@ var scenarios = []scenario{
 	{Name: "failover-1000", Kind: kindFailover, Regions: 1000},
 	{Name: "failover-1000-quiet", Kind: kindFailover, Regions: 1000, Hibernate: true},
 	{Name: "restart-1000", Kind: kindRestart, Regions: 1000, Clients: 256},
+	{Name: "rest-puts", Kind: kindRest, Regions: 3, Clients: 256},
+	{Name: "rest-deletes", Kind: kindRest, Regions: 1, Clients: 64, Deletes: true},
 }
 
 // description returns a description of the scenario.
@@ -121,6 +127,11 @@ func (s scenario) description() string {
 		return fmt.Sprintf("%s, one store of %d stops: time to the first write of each region it led", regions, stores)
 	case kindRestart:
 		return regions + ", all stores restart: time until each region accepts a write"
+	case kindRest:
+		if s.Deletes {
+			return fmt.Sprintf("156 MiB written three times, then deleted: memory and disk after %v", restTime)
+		}
+		return fmt.Sprintf("writes over gRPC, %s, %d clients: memory after %v", regions, s.Clients, restTime)
 	}
 	desc := "writes"
 	switch {

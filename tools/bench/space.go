@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"path/filepath"
+	"time"
+)
+
+const (
+	// A space scenario writes spaceKeys values of spaceValueBytes each (156 MiB), spaceRounds times.
+	spaceKeys, spaceValueBytes, spaceRounds = 40_000, 4 << 10, 3
+	// restTime is how long the stores are idle before their resources are measured.
+	restTime = 60 * time.Second
+)
+
+// measureRest applies load to our servers, and measures the memory of the stores before it, after it
+// and after restTime. A scenario that deletes also measures the disk usage.
+func measureRest(o options, sc scenario, s *serverSide, r *result) error {
+	if err := recordStoreMemory(s, r, "PSS MiB at start"); err != nil {
+		return err
+	}
+	load := func() error { return runLoad(o, sc, s, &result{}) }
+	if sc.Deletes {
+		load = func() error { return overwriteKeys(sc, s) }
+	}
+	if err := errors.Join(load(), recordStoreMemory(s, r, "PSS MiB loaded")); err != nil {
+		return err
+	}
+	time.Sleep(restTime)
+	if err := recordStoreMemory(s, r, "PSS MiB idle"); err != nil || !sc.Deletes {
+		return err
+	}
+	if err := recordStoreDisk(o.dir, r, "disk MiB written"); err != nil {
+		return err
+	}
+	if err := forEachKey(sc, s.client.Delete); err != nil {
+		return fmt.Errorf("delete: %w", err)
+	}
+	time.Sleep(restTime)
+	return recordStoreDisk(o.dir, r, "disk MiB deleted")
+}
+
+// overwriteKeys writes each key spaceRounds times, with values that cannot be compressed.
+func overwriteKeys(sc scenario, s *serverSide) error {
+	for range spaceRounds {
+		err := forEachKey(sc, func(ctx context.Context, key []byte) error {
+			value := make([]byte, 0, spaceValueBytes)
+			for len(value) < spaceValueBytes {
+				value = binary.LittleEndian.AppendUint64(value, rand.Uint64())
+			}
+			return s.client.Put(ctx, key, value)
+		})
+		if err != nil {
+			return fmt.Errorf("put: %w", err)
+		}
+	}
+	return nil
+}
+
+// forEachKey calls op for spaceKeys keys, from the scenario's number of clients, and retries failures.
+func forEachKey(sc scenario, op func(ctx context.Context, key []byte) error) error {
+	return parallel(sc.Clients, func(client int) error {
+		for i := client; i < spaceKeys; i += sc.Clients {
+			err := retry(func() error {
+				ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
+				defer cancel()
+				return op(ctx, regionKey(i%sc.Regions, i/sc.Regions))
+			})
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// recordStoreMemory records the total PSS of the stores.
+func recordStoreMemory(s *serverSide, r *result, name string) error {
+	_, pss, err := memoryMiB(s.Servers()[len(s.cluster.Topology.PD):]...)
+	r.set(name, pss)
+	return err
+}
+
+// recordStoreDisk records the mean size of the stores' directories.
+func recordStoreDisk(dir string, r *result, name string) error {
+	total := int64(0)
+	add := func(_ string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if info, err := entry.Info(); err == nil { // a store may just have removed the file
+			total += info.Size()
+		}
+		return nil
+	}
+	for store := 1; store <= stores; store++ {
+		if err := filepath.WalkDir(filepath.Join(dir, fmt.Sprintf("store%d", store)), add); err != nil {
+			return err
+		}
+	}
+	r.set(name, float64(total)/stores/(1<<20))
+	return nil
+}
