@@ -18,6 +18,8 @@ const EngineDir = "data"
 // down its World.
 type SingleNode struct {
 	World *real.World
+	// Disk holds the node's data.
+	Disk  *engine.DirDisk
 	store *store.Store
 	pd    *pd.Member
 	// inspections carries functions to run between two steps of the node.
@@ -49,8 +51,8 @@ func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	p := &SingleNode{World: real.New(net), inspections: make(chan func())}
 	disk := engine.NewDirDisk(filepath.Join(dir, EngineDir))
+	p := &SingleNode{World: real.New(net), Disk: disk, inspections: make(chan func())}
 	if id >= PDNode && id < FirstClient {
 		return p, p.World.AddNode(pdNode(cfg, id, disk, inspectable(p, &p.pd, pd.New)))
 	}

@@ -118,6 +118,9 @@ func (n *node) httpHandler() http.Handler {
 		found, _ := n.status.Diagnose(r.Context(), *n.topology.Load(), nil)
 		writeJSON(w, append([]string{}, found...))
 	})
+	if n.Role == Store {
+		mux.HandleFunc("POST "+compactPath, n.serveCompact)
+	}
 	mux.HandleFunc("GET /{$}", servePage)
 	return mux
 }

@@ -115,6 +115,7 @@ func TestUp(t *testing.T) {
 	}
 	require.NoError(t, json.Unmarshal([]byte(ctl("regions", "-json")), &regions))
 	require.Len(t, regions, 1)
+	require.Regexp(t, `^store +before +after\n2 +[\d.]+ MiB +[\d.]+ MiB$`, ctl("compact", "2"))
 	c.kill(t, "store"+strconv.FormatUint(regions[0].Leader, 10))
 	require.Equal(t, "1", ctl("get", "a"))
 	c.kill(t, "pd1")
@@ -136,6 +137,10 @@ func TestUp(t *testing.T) {
 	require.Contains(t, errs, "such as key a")
 	ctl("restore", "saved", "replace")
 	require.Equal(t, "2", ctl("get", "a"))
+	code, out, errs = ordeal(t, dir, "ctl", "compact")
+	require.Equal(t, harness.ExitUnknown, code)
+	require.Regexp(t, `compact store \d at .*connection refused`, errs)
+	require.Equal(t, 3, strings.Count(out, "\n"), "want a header and the two running stores: %s", out)
 	ctl("split", "m")
 	require.NoError(t, json.Unmarshal([]byte(ctl("regions", "-json")), &regions))
 	require.Len(t, regions, 2)

@@ -87,6 +87,7 @@ var subcommands = []subcommand{
 	{"move-peer", "REGION FROM TO", "move a replica from one store to another", 3, 3, withRegionAndStore(movePeer)},
 	{"decommission", "STORE", "drain a store and wait until it is removed permanently", 1, 1, decommission},
 	{"recommission", "STORE", "cancel decommissioning, unless the store is already drained", 1, 1, recommission},
+	{"compact", "[STORE...]", "free the disk space of deleted data now, on all stores by default", 0, cluster.StoresMax, compact},
 	{"schedulers", "[add|remove NAME]", "list, add or remove the placement driver's schedulers", 0, 2, schedulers},
 }
 
