@@ -89,7 +89,7 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 	if d.ReadsBeforeWrites {
 		o.MemTableSize, o.MemTableStopWritesThreshold = dirMemTableBytes*readMemTableFactor, dirMemTables/readMemTableFactor
 	}
-	room := &roomFS{FS: vfs.OnDiskFull(d.baseFS, d.onDiskFull), dir: d.path, floorBytes: floorMemTables * o.MemTableSize}
+	room := &roomFS{FS: vfs.OnDiskFull(d.baseFS, d.onDiskFull), dir: d.path, memTableBytes: o.MemTableSize}
 	fs := &orderedFS{FS: room}
 	d.compactions = newScheduler()
 	o.FS, o.Lock, o.Experimental.CompactionScheduler = fs, d.lock, d.compactions
@@ -205,9 +205,6 @@ const (
 	readMemTableFactor = 4
 	// dirMemTables is the number of memtables that may await a flush before commits stall.
 	dirMemTables = 16
-	// floorMemTables is the free space that reclaiming leaves, in memtables: one for a flush, and one
-	// for the log.
-	floorMemTables = 2
 	// dirCompactions is the maximum number of concurrent compactions.
 	dirCompactions = 2
 	// dirL0Compact and dirL0Stop are the numbers of overlapping L0 tables that trigger a compaction

@@ -20,6 +20,7 @@ const (
 func differentOptions() map[string]string {
 	reasons := map[string]string{
 		"Log.GarbageBytes":                           reasonScale,
+		"Log.IdleBytes":                              reasonScale,
 		"Log.MoveBytes":                              reasonScale,
 		"Log.Options.FreeMax":                        reasonScale,
 		"Log.Options.SegmentBytes":                   reasonScale,
@@ -34,6 +35,7 @@ func differentOptions() map[string]string {
 		"Pebble.EventListener.FlushBegin":            reasonBackground,
 		"Pebble.Experimental.CompactionScheduler":    reasonBackground,
 		"Pebble.Experimental.ReadSamplingMultiplier": reasonBackground,
+		"Pebble.FlushDelayDeleteRange":               reasonBackground,
 		"Pebble.L0CompactionThreshold":               reasonBackground,
 		"Pebble.L0StopWritesThreshold":               reasonBackground,
 		"Pebble.MemTableStopWritesThreshold":         reasonBackground,

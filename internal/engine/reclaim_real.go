@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -50,14 +51,17 @@ type reclaimer struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
+	// shrinking is held while the log is shrunk. It is acquired after running.
+	shrinking sync.Mutex
+	// changed is set if a pass has written to the disk since memory was last released.
+	changed atomic.Bool
+
 	// running is held during a pass, and guards the fields below.
 	running sync.Mutex
 	// failure is the state of the disk after the last pass, if that pass could not compact a span.
 	failure *failedPass
 	// writtenAtRenewal is the value of engineLog.writtenBytes when the memtables were last renewed.
 	writtenAtRenewal int64
-	// changed is set if a pass has written to the disk since memory was last released.
-	changed bool
 	// retained is the value of osmem.Retained after memory was last released.
 	retained uint64
 }
@@ -67,17 +71,23 @@ type failedPass struct {
 	tableBytes, freeBytes uint64
 }
 
-// request starts a pass in the background, unless one is running.
+// request starts a pass in the background. If one is still running, it may be waiting for a long
+// compaction, during which the log must not fill a nearly full disk.
 func (r *reclaimer) request(p pass) {
-	if !r.running.TryLock() {
-		return
+	switch {
+	case r.running.TryLock():
+		go r.runAndUnlock(&r.running, r.run, p)
+	case p.lowSpace && r.shrinking.TryLock():
+		go r.runAndUnlock(&r.shrinking, r.shrinkLog, p)
 	}
-	go func() {
-		defer r.running.Unlock()
-		if err := r.run(p); err != nil && r.ctx.Err() == nil {
-			slog.Error("engine: reclaim space: " + err.Error())
-		}
-	}()
+}
+
+// runAndUnlock runs a pass or one of its steps, logs a failure, and releases the lock that it needs.
+func (r *reclaimer) runAndUnlock(held *sync.Mutex, run func(pass) error, p pass) {
+	defer held.Unlock()
+	if err := run(p); err != nil && r.ctx.Err() == nil {
+		slog.Error("engine: reclaim space: " + err.Error())
+	}
 }
 
 // stop ends the running pass after its current compaction, and prevents further passes.
@@ -85,6 +95,8 @@ func (r *reclaimer) stop() {
 	r.cancel()
 	r.running.Lock()
 	defer r.running.Unlock()
+	r.shrinking.Lock()
+	defer r.shrinking.Unlock()
 }
 
 // run makes one pass. The caller must hold r.running.
@@ -92,7 +104,10 @@ func (r *reclaimer) run(p pass) error {
 	if err := r.ctx.Err(); err != nil {
 		return err
 	}
-	err := errors.Join(r.shrinkLog(p), r.compactTables(p))
+	r.shrinking.Lock()
+	err := r.shrinkLog(p)
+	r.shrinking.Unlock()
+	err = errors.Join(err, r.compactTables(p))
 	if p.memory {
 		err = errors.Join(err, r.releaseMemory())
 	}
@@ -100,8 +115,12 @@ func (r *reclaimer) run(p pass) error {
 }
 
 // shrinkLog flushes the memtable and shrinks the log, if either may free enough. Flushing for less
-// would turn a trickle of writes into a stream of tiny tables, and those into compactions.
+// would turn a trickle of writes into a stream of tiny tables, and those into compactions. The
+// caller must hold r.shrinking.
 func (r *reclaimer) shrinkLog(p pass) error {
+	if err := r.ctx.Err(); err != nil {
+		return err
+	}
 	if err := r.log.log.RemoveFree(); err != nil {
 		return err
 	}
@@ -119,13 +138,13 @@ func (r *reclaimer) shrinkLog(p pass) error {
 		}
 		return nil
 	}
-	r.changed = true
+	r.changed.Store(true)
 	return r.log.shrink(r.db, r.hasRoom)
 }
 
 // hasRoom reports whether the pass may continue with a flush or a step of shrinking the log.
 func (r *reclaimer) hasRoom() bool {
-	return r.ctx.Err() == nil && r.fs.freeBytes() > r.fs.floorBytes+uint64(r.log.sizes.MoveBytes)
+	return r.ctx.Err() == nil && r.fs.freeBytes() > r.fs.memTableBytes+uint64(r.log.sizes.MoveBytes)
 }
 
 // compactTables compacts the spans that have enough garbage, in key order. Each compaction removes
@@ -190,9 +209,7 @@ func (r *reclaimer) compact(s span) error {
 	if !r.hasRoom() {
 		return errNoRoom
 	}
-	r.changed = true
-	r.fs.guarded.Store(true)
-	defer r.fs.guarded.Store(false)
+	r.changed.Store(true)
 	err := r.db.Compact(r.ctx, s.start, s.end(), true)
 	r.db.TestOnlyWaitForCleaning() // see flushScheduler.waitAndReleaseLog
 	if err != nil {
@@ -205,10 +222,10 @@ func (r *reclaimer) compact(s span) error {
 func (r *reclaimer) releaseMemory() (err error) {
 	if written := r.log.writtenBytes.Load(); written-r.writtenAtRenewal > r.log.sizes.IdleBytes && r.hasRoom() {
 		r.writtenAtRenewal = written
-		r.changed = true
+		r.changed.Store(true)
 		err = r.renewMemTables()
 	}
-	if !r.changed && r.blocks.Size() <= idleCacheBytes && osmem.Retained() <= r.retained+r.retained/regrowthDivisor {
+	if !r.changed.Load() && r.blocks.Size() <= idleCacheBytes && osmem.Retained() <= r.retained+r.retained/regrowthDivisor {
 		return err
 	}
 	unreserve := r.blocks.Reserve(dirCacheBytes) // evicts all blocks
@@ -216,7 +233,7 @@ func (r *reclaimer) releaseMemory() (err error) {
 	r.reads.clear()
 	r.log.log.ReleaseBuffers()
 	osmem.Release()
-	r.changed = false
+	r.changed.Store(false)
 	r.retained = osmem.Retained()
 	return err
 }

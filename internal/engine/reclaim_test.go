@@ -6,9 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -46,18 +48,22 @@ func filledDisk(t *testing.T, d *DirDisk) *Engine {
 	return e
 }
 
-// runPass makes a pass once Pebble has loaded the statistics of its tables, which it does in the
-// background.
 func runPass(d *DirDisk, p pass) error {
-	for m := d.db.(*pebble.DB).Metrics(); !m.Table.InitialStatsCollectionComplete || m.Table.PendingStatsCollectionCount > 0; {
-		m = d.db.(*pebble.DB).Metrics()
-	}
 	d.reclaimer.running.Lock()
 	defer d.reclaimer.running.Unlock()
 	return d.reclaimer.run(p)
 }
 
-func diskBytes(t *testing.T, d *DirDisk) int {
+// reclaimUntilEmpty repeats passes until the disk is nearly empty. A single pass may miss garbage,
+// because Pebble flushes and loads the statistics of tables in the background.
+func reclaimUntilEmpty(t *testing.T, d *DirDisk) {
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		require.NoError(c, runPass(d, pass{}))
+		require.Less(c, diskBytes(c, d), emptyDiskBytes)
+	}, time.Minute, 10*time.Millisecond)
+}
+
+func diskBytes(t require.TestingT, d *DirDisk) int {
 	d.db.TestOnlyWaitForCleaning()
 	n, err := d.FileBytes()
 	require.NoError(t, err)
@@ -79,9 +85,7 @@ func TestReclaimFreesSupersededData(t *testing.T) {
 			want := dump(e, "", "")
 			require.NoError(t, d.Close())
 			e = open(t, d)
-			require.NoError(t, d.db.Flush()) // waits for the flush that Open has started
-			require.NoError(t, runPass(d, pass{memory: true}))
-			require.Less(t, diskBytes(t, d), emptyDiskBytes)
+			reclaimUntilEmpty(t, d)
 			require.Equal(t, want, dump(e, "", ""))
 		})
 	}
@@ -92,9 +96,7 @@ func TestReclaimFlushesDeletions(t *testing.T) {
 	d := NewDirDisk(t.TempDir())
 	e := filledDisk(t, d)
 	commitEach(e, func(b *Batch, i int) { b.Delete(reclaimKey(i)) })
-	require.NoError(t, runPass(d, pass{}))
-	require.NoError(t, runPass(d, pass{})) // the first may have lacked the new table's statistics
-	require.Less(t, diskBytes(t, d), emptyDiskBytes)
+	reclaimUntilEmpty(t, d)
 }
 
 func TestReclaimDoesNotRewriteForATrickle(t *testing.T) {
@@ -194,11 +196,16 @@ func TestCompactFailsBeforeTheDiskIsFull(t *testing.T) {
 	d.baseFS = shrinkingFS{FS: vfs.Default, full: make(chan struct{})}
 	e := open(t, d)
 	for range 2 { // two tables, so that Pebble cannot just move one
-		commit(e, [2]string{string(reclaimKey(0)), "x"})
+		b := e.NewBatch()
+		for i := range 2 * roomCheckBytes / reclaimValueBytes {
+			putRandom(b, i)
+		}
+		e.Commit(b)
 		require.NoError(t, d.db.Flush())
 	}
+	want := dump(e, "", "")
 	require.ErrorIs(t, d.Compact(), errNoRoom)
-	require.Equal(t, "z000000=x ", dump(e, "", ""))
+	require.Equal(t, want, dump(e, "", ""))
 	require.NoError(t, d.Close())
 }
 

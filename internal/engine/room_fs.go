@@ -3,31 +3,37 @@ package engine
 import (
 	"errors"
 	"math"
-	"sync/atomic" //tidy:sync Pebble calls its file system from its own goroutines
+	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// errNoRoom reports that reclaiming space would itself have filled the disk.
+// errNoRoom reports that a flush or a compaction would have filled the disk.
 var errNoRoom = errors.New("too little free space to rewrite the data; delete more data or other files")
 
 const (
 	// compactionWrites is the category of the tables that Pebble's compactions write.
 	compactionWrites vfs.DiskWriteCategory = "pebble-compaction"
-	// roomCheckBytes is the amount that a guarded compaction writes between checks of the free space.
+	// roomCheckBytes is the amount that a compaction writes to a table before each check of the free
+	// space. A smaller table is always written: it may be all that is left of deleted data.
 	roomCheckBytes = 256 << 10
+	// floorMemTables is the free space that compactions leave for flushes and the log, in memtables.
+	floorMemTables = 3
+	// noRoomPause delays the compaction after one that did not fit, because Pebble retries at once.
+	noRoomPause = time.Second
 )
 
-// roomFS can make compactions fail before they fill the disk, which would stop the node. The size of
+// roomFS makes compactions fail before they fill the disk, which would stop the node. The size of
 // a compaction's output is not known in advance. Pebble removes the output of a failed compaction.
 type roomFS struct {
 	vfs.FS
 	// dir is the disk's directory.
 	dir string
-	// floorBytes is the free space that guarded compactions leave for flushes and the log.
-	floorBytes uint64
-	// guarded is set while a reclaimer compacts. Pebble would retry its own compactions at once.
-	guarded atomic.Bool
+	// memTableBytes is the size of a memtable, and thus of the largest flush.
+	memTableBytes uint64
+	// failed is set if a compaction has failed and no other has paused since.
+	failed atomic.Bool
 }
 
 // Unwrap implements vfs.FS.
@@ -46,11 +52,14 @@ func freeBytes(fs vfs.FS, dir string) uint64 {
 
 // Create implements vfs.FS.
 func (fs *roomFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if c == compactionWrites && fs.failed.Swap(false) {
+		time.Sleep(noRoomPause)
+	}
 	f, err := fs.FS.Create(path, c)
 	if err != nil || c != compactionWrites {
 		return f, err
 	}
-	return &compactionOutput{File: f, fs: fs}, nil
+	return &compactionOutput{File: f, fs: fs, unchecked: roomCheckBytes}, nil
 }
 
 // compactionOutput is a table that a compaction is writing.
@@ -64,8 +73,9 @@ type compactionOutput struct {
 // Write implements vfs.File.
 func (f *compactionOutput) Write(p []byte) (int, error) {
 	f.unchecked -= len(p)
-	if f.unchecked < 0 && f.fs.guarded.Load() {
-		if f.fs.freeBytes() < f.fs.floorBytes+uint64(len(p)) {
+	if f.unchecked < 0 {
+		if f.fs.freeBytes() < floorMemTables*f.fs.memTableBytes+uint64(len(p)) {
+			f.fs.failed.Store(true)
 			return 0, errNoRoom
 		}
 		f.unchecked = roomCheckBytes

@@ -53,6 +53,7 @@ var exemptFiles = []struct{ files, why string }{
 	{"cluster/remote.go", "queries a real cluster"},
 	{"cluster/single_node.go", "exposes the state of a real node"},
 	{"internal/engine/reclaim_real.go", "compacts a real disk in the background"},
+	{"internal/engine/room_fs.go", "delays the compactions of a real disk"},
 	{"checker/parallel.go", "checks the histories of finished runs in parallel"},
 	{"harness/wall.go", "executes runs in real time and measures the duration of simulated ones"},
 	{"harness/driver.go", "distributes runs across CPUs but is not part of one"},
