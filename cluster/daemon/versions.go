@@ -17,6 +17,7 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 	"ordeal/pd/core"
+	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/real"
 )
@@ -169,6 +170,28 @@ func (u *unversionedNodes) recent() []world.NodeID {
 // anything that depends on it. It blocks the event loop for one sync, once for each version.
 func (n *node) onVersionAdopted(e event.VersionAdopted) {
 	wire.Must(n.recordVersion(e.New), "record cluster version %d", e.New)
+}
+
+// checkClusterVersion returns an error unless this build supports the cluster version.
+func checkClusterVersion(versions *ordealpb.VersionsResponse) error {
+	return version.Supported().Check("the cluster", version.Version(versions.GetCluster().GetVersion()))
+}
+
+// awaitAdmission stops a new store if PD refuses its version. PD cannot send the refusal, because
+// it learns only the addresses of registered stores. The store runs until PD has its report, so that
+// doctor can show the refusal.
+func (n *node) awaitAdmission(p world.Proc) {
+	c := n.client(p, kvclient.Options{CallTimeout: discoveryInterval, OpTimeout: discoveryTimeout})
+	for ; n.instance.World.ClusterID() == 0; p.Sleep(discoveryInterval) {
+		versions, err := c.Versions()
+		if err != nil || !wire.ReportedVersions(versions.GetStores(), n.ID).IsValid() {
+			continue
+		}
+		if err := checkClusterVersion(versions); err != nil {
+			n.stopIncompatible(err)
+			return
+		}
+	}
 }
 
 // stopIncompatible makes Run return err, unless it is already returning.
