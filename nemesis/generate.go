@@ -95,33 +95,47 @@ func Generate(rng *rand.Rand, families []Family, duration time.Duration, stores 
 func GeneratePlan(rng *rand.Rand, families []Family, duration time.Duration, stores int, opts Options) (plan Plan) {
 	enabled := filter(families, func(f Family) bool { return f.Unavailable(stores, opts) == "" })
 	d := newGenerator(rng, duration, stores, opts)
-	if len(enabled) == 0 || d.end < time.Millisecond {
+	if d.end < time.Millisecond {
+		return plan
+	}
+	end := d.end // episodes change it
+	plan = d.plan(filter(enabled, func(f Family) bool { return f.Name != upgrades.Name }))
+	if includes(enabled, upgrades.Name) { // last, so that the other faults are the same as without it
+		d.end = end
+		plan.Schedule = append(plan.Schedule, d.rollout(enabled)...)
+	}
+	return plan
+}
+
+// plan generates the faults of the enabled families.
+func (g *generator) plan(enabled []Family) (plan Plan) {
+	if len(enabled) == 0 {
 		return plan
 	}
 	all := slices.DeleteFunc(slices.Clone(enabled), isScenarioOnly)
 	if len(all) == 0 {
-		return Plan{Schedule: d.addScenarios(enabled, 0)}
+		return Plan{Schedule: g.addScenarios(enabled, 0)}
 	}
-	if d.pace != simTimeScale {
-		return Plan{Schedule: d.withLeaseFaults(all, append(d.episodes(all), d.blackout(all)...))}
+	if g.pace != simTimeScale {
+		return Plan{Schedule: g.withLeaseFaults(all, append(g.episodes(all), g.blackout(all)...))}
 	}
-	d.singleFamily = len(all) == 1
-	if opts.Target == nil && len(opts.BusyRegions) == 0 {
-		d.focus = d.randomExtremity()
+	g.singleFamily = len(all) == 1
+	if g.opts.Target == nil && len(g.opts.BusyRegions) == 0 {
+		g.focus = g.randomExtremity()
 	}
-	families = d.swarm(all)
-	rates, sum := d.rates(families), 0.0
+	families := g.swarm(all)
+	rates, sum := g.rates(families), 0.0
 	for _, r := range rates {
 		sum += r
 	}
 	for i, f := range families {
 		plan.Shares = append(plan.Shares, Share{f.Name, rates[i] / sum})
 	}
-	plan.Gap = d.meanGap()
-	plan.Schedule = d.schedule(families, all, rates, 0, plan.Gap)
-	plan.Schedule = append(plan.Schedule, d.addScenarios(enabled, len(plan.Schedule))...)
-	plan.Schedule = append(plan.Schedule, d.pdRemovals(enabled, len(plan.Schedule))...)
-	plan.Schedule = d.withLeaseFaults(all, plan.Schedule)
+	plan.Gap = g.meanGap()
+	plan.Schedule = g.schedule(families, all, rates, 0, plan.Gap)
+	plan.Schedule = append(plan.Schedule, g.addScenarios(enabled, len(plan.Schedule))...)
+	plan.Schedule = append(plan.Schedule, g.pdRemovals(enabled, len(plan.Schedule))...)
+	plan.Schedule = g.withLeaseFaults(all, plan.Schedule)
 	return plan
 }
 

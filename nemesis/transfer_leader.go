@@ -21,7 +21,11 @@ func (f TransferLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	before := selectRegionWithLeader(t, f.Region)
 	others := nonEmpty(upOnly(t, before.followers()),
 		"region %d has no other replica that is up", before.ID)
-	to := pick(others, f.To)
+	return transferLeader(p, t, before, pick(others, f.To))
+}
+
+// transferLeader transfers a region's leadership to a store, and waits briefly for the new leader.
+func transferLeader(p world.Proc, t Target, before Region, to world.NodeID) (Evidence, error) {
 	err := capability[Transfers](t).TransferLeader(p, before.ID, to)
 	err = wrapf(err, "transfer region %d from s%d to s%d", before.ID, before.Leader, to)
 	now, moved := awaitRegion(p, t, before.ID, err == nil, func(r Region) bool {

@@ -1,0 +1,366 @@
+package nemesis
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/world"
+)
+
+var upgrades = Family{
+	Name: "upgrade", About: "nodes restart with the version of -upgrade-to", Weight: 1,
+	storesMin: 1, needs: []Capability{needUpgrades}, generate: randomUpgrade,
+	forms: []form{
+		{text: "upgrade {Nodes}", prototype: Upgrade{},
+			about: "gracefully restarts the first old node"},
+		{text: "upgrade {Nodes} {How:process|power-loss}", prototype: Upgrade{},
+			about: "kills it instead"},
+		{text: "rollback {Nodes}", prototype: Upgrade{Rollback: true}, needs: []Capability{needRollbacks},
+			about: "undoes an upgrade, if ordeal.yaml allows that"},
+		{text: "rollback {Nodes} {How:process|power-loss}", prototype: Upgrade{Rollback: true},
+			needs: []Capability{needRollbacks}, about: "likewise"},
+		{text: "switch-leaders to({To})", prototype: SwitchLeaders{}, needs: []Capability{needLeader},
+			about: "moves leaders to the other version"},
+	},
+}
+
+// Rollbacks specifies when a system allows a node to return to the old version.
+type Rollbacks string
+
+// The values of Rollbacks. The zero value is equivalent to RollbackNever.
+const (
+	// RollbackNever is for a system whose old version may be unable to read the new version's data.
+	RollbackNever Rollbacks = "never"
+	// RollbackMixed is for a system that enables new formats once all members run the new version. A
+	// node is rolled back only while another one with its role is [NodeVersion.Original].
+	RollbackMixed Rollbacks = "mixed"
+	// RollbackAlways also allows rollbacks after all nodes have run the new version.
+	RollbackAlways Rollbacks = "always"
+)
+
+// NodeVersion describes the version of a node.
+type NodeVersion struct {
+	Node
+	// New is set if the node runs the new version, or will at its next start.
+	New bool
+	// Original is set if the node has been a member with the old version since the start of the run.
+	// Only such a node is certain to keep the system from enabling new formats. The system may have
+	// stale information about a node that was rolled back, and ignores one that is being replaced.
+	Original bool
+	// Unproven is set from a change of the node's version until the node serves with that version.
+	Unproven bool
+	// Failing is set if the node's process has exited on its own, and the node has not served since.
+	Failing bool
+}
+
+// Upgrades is implemented by targets that have an old and a new version of their system. All nodes
+// start with the old version. Such a target must allow concurrent calls; see [Schedule.Tracks].
+type Upgrades interface {
+	Kills
+	Stops
+	Serving
+	// Versions returns the nodes that can be upgraded, in ascending order.
+	Versions() []NodeVersion
+	// Rollbacks returns the system's rule for rollbacks.
+	Rollbacks() Rollbacks
+	// Install selects the version for a node's later starts, and returns the version's name.
+	Install(n world.NodeID, isNew bool) (version string)
+}
+
+// ConsistencyChecks is implemented by targets that can make the replicas of a region compare their
+// data. The target reports a difference by its own means.
+type ConsistencyChecks interface {
+	// Check starts a comparison, and does not wait for its result.
+	Check(p world.Proc, region uint64) error
+}
+
+var (
+	needUpgrades  = processOnly(CapabilityOf[Upgrades]("upgrades without -upgrade-to"))
+	needRollbacks = processOnly(Capability{
+		description: "rollbacks, unless rollback in ordeal.yaml allows them",
+		supportedBy: func(t Target) bool {
+			rule := callOptional(t, Upgrades.Rollbacks)
+			return rule == RollbackMixed || rule == RollbackAlways
+		},
+	})
+)
+
+// Ending is a way to end a node's process.
+type Ending uint8
+
+// The ways to end a process.
+const (
+	// EndGracefully sends SIGTERM.
+	EndGracefully Ending = iota
+	// EndProcess kills the process, whose unsynced writes survive.
+	EndProcess
+	// EndPower cuts the node's power.
+	EndPower
+)
+
+// Upgrade restarts one node with another version.
+//
+// Like an operator, it does not continue a rollout while a node keeps exiting or has not served
+// since its own upgrade. Otherwise the completion of the upgrade would hide that the two versions
+// cannot work together.
+type Upgrade struct {
+	// Nodes selects the node: the first selected one that does not have the version yet.
+	Nodes NodeSelector
+	// Rollback selects the old version instead of the new one.
+	Rollback bool
+	// How is the way in which the running process ends.
+	How Ending
+}
+
+// upgradeWait bounds the wait for the nodes that hold up a rollout, at the pace of a simulated system.
+const upgradeWait = 2 * SimElectionTime
+
+// apply does not wait for the new process, so that other faults can hit its first start.
+func (f Upgrade) apply(p world.Proc, t Target) (Evidence, error) {
+	u := capability[Upgrades](t)
+	unsettled := func(v NodeVersion) bool { return (v.Unproven || v.Failing) && !u.Serves(p, v.ID) }
+	waitUntil(p, timeScaleOf(t).scale(upgradeWait), servingPoll, func() bool {
+		return !slices.ContainsFunc(u.Versions(), unsettled)
+	})
+	for _, v := range u.Versions() {
+		if v.Failing {
+			skipf("%s has exited, and has not served since", nameOf(t, v.ID))
+		}
+		if v.Unproven {
+			skipf("%s has not served since its version was changed", nameOf(t, v.ID))
+		}
+	}
+	n := f.selectNode(t, u)
+	markBegin(p)
+	return f.replace(t, u, n)
+}
+
+// selectNode returns the node whose version changes, or skips the fault.
+func (f Upgrade) selectNode(t Target, u Upgrades) world.NodeID {
+	var selected []world.NodeID
+	if f.Nodes.PD {
+		selected = f.Nodes.Members.resolve(t)
+	} else {
+		selected = f.Nodes.Stores.resolve(t)
+	}
+	all := u.Versions()
+	i := slices.IndexFunc(all, func(v NodeVersion) bool {
+		return v.New == f.Rollback && slices.Contains(selected, v.ID)
+	})
+	if i < 0 {
+		skipf("%s cannot be upgraded or already has that version", formatNodes(t, selected))
+	}
+	n := all[i]
+	if u.Rollbacks() == RollbackAlways {
+		return n.ID
+	}
+	others := filter(all, func(v NodeVersion) bool { return v.Role == n.Role && v.ID != n.ID })
+	if slices.ContainsFunc(others, func(v NodeVersion) bool { return v.Original }) {
+		return n.ID
+	}
+	if f.Rollback {
+		skipf("no other node has only ever run the old version, so the upgrade may be final")
+	}
+	// The upgrade of the last original node may be final, so other old nodes must precede it.
+	if old := filter(others, func(v NodeVersion) bool { return !v.New }); n.Original && len(old) > 0 {
+		return old[0].ID
+	}
+	return n.ID
+}
+
+// replace installs the version on a node, and restarts the node if it is up.
+func (f Upgrade) replace(t Target, u Upgrades, n world.NodeID) (Evidence, error) {
+	verb := "upgraded"
+	if f.Rollback {
+		verb = "rolled back"
+	}
+	r := withEffect("%s %s to %s", nameOf(t, n), verb, u.Install(n, !f.Rollback))
+	if !t.Up(n) {
+		r.Text += " while down"
+		return r, nil
+	}
+	var err error
+	switch f.How {
+	case EndGracefully:
+		_, err = u.StopGracefully([]world.NodeID{n})
+	case EndProcess:
+		err = u.Kill(n)
+	case EndPower:
+		var lost LostWrites
+		lost, err = t.Crash(n)
+		r.Text += lost.evidence()
+	}
+	_, restartErr := restart(t, []world.NodeID{n})
+	return r, joinErrors(wrapf(err, "stop %s", nameOf(t, n)), restartErr)
+}
+
+// HasUpgrade reports whether the schedule upgrades a node.
+func (s Schedule) HasUpgrade() bool {
+	return slices.ContainsFunc(s, func(e Entry) bool {
+		u, ok := unwrapWhen(e.Fault).(Upgrade)
+		return ok && !u.Rollback
+	})
+}
+
+// Tracks divides the indexes of the entries between two concurrent calls of [Run]. rollout has those of
+// the upgrade family if t supports it, and faults has the rest. Some faults take many seconds to
+// inject, and a single call would perform no upgrade meanwhile.
+func (s Schedule) Tracks(t Target) (faults, rollout []int) {
+	upgradable := has[Upgrades](t)
+	for i, e := range s {
+		if upgradable && FamilyOf(e.Fault) == upgrades.Name {
+			rollout = append(rollout, i)
+		} else {
+			faults = append(faults, i)
+		}
+	}
+	return faults, rollout
+}
+
+// FinishUpgrade upgrades the remaining nodes of a healed target that implements [Upgrades], one at a
+// time. Before and after each upgrade, it waits until all nodes serve, and returns an error if that
+// takes longer than timeout. While versions are mixed, it also switches the leaders there and back. It
+// calls log with the record of each fault, whose Index is not set. The caller must restart nodes that
+// exit.
+func FinishUpgrade(p world.Proc, t Target, timeout time.Duration, log func(Record)) error {
+	u := capability[Upgrades](t)
+	inject := func(f Fault) {
+		r := Record{Entry: Entry{Fault: f}, AppliedAt: p.Now()}
+		r.Evidence, r.Err = Apply(p, t, f)
+		r.Evidence = r.merge(withoutEffect("after healing").onlyIf(r.Skipped == ""))
+		r.HealedAt = p.Now()
+		log(r)
+	}
+	// A node needs a second attempt only if another one has exited in the meantime.
+	for attempt := range 2*len(u.Versions()) + 1 {
+		if err := awaitUpgradable(p, t, timeout); err != nil {
+			return err
+		}
+		old := filter(u.Versions(), func(v NodeVersion) bool { return !v.New })
+		if len(old) == 0 {
+			return nil
+		}
+		for i := 0; i < finishSwitches && len(old) < len(u.Versions()); i++ {
+			if f := (SwitchLeaders{To: uint64(attempt)}); Missing(f, t) == "" {
+				inject(f)
+			}
+			p.Sleep(timeScaleOf(t).scale(finishPause))
+		}
+		if err := awaitUpgradable(p, t, timeout); err != nil {
+			return err
+		}
+		inject(Upgrade{Nodes: selectorFor(t, old[0].Node)})
+	}
+	return errors.New("nodes keep exiting")
+}
+
+// FinishUpgrade switches the leaders finishSwitches times between two upgrades, and lets clients work
+// for finishPause after each switch, at the pace of a simulated system.
+const finishSwitches, finishPause = 2, SimElectionTime / 4
+
+// awaitUpgradable waits until all nodes that take part in upgrades serve.
+func awaitUpgradable(p world.Proc, t Target, timeout time.Duration) (err error) {
+	u := capability[Upgrades](t)
+	waitUntil(p, timeout, servingPoll, func() bool {
+		err = nil
+		for _, v := range u.Versions() {
+			if err == nil && (!t.Up(v.ID) || !u.Serves(p, v.ID)) {
+				err = fmt.Errorf("%s is not serving after %v", nameOf(t, v.ID), timeout)
+			}
+		}
+		return err == nil
+	})
+	return err
+}
+
+// selectorFor returns a selector for exactly the given store or PD member.
+func selectorFor(t Target, n Node) NodeSelector {
+	if n.Role == RolePD {
+		return NodeSelector{PD: true, Members: PDSelector{Kind: PDAny, N: uint64(slices.Index(pdsOf(t), n.ID))}}
+	}
+	return NodeSelector{Stores: Store(n.ID)}
+}
+
+// SwitchLeaders moves leaders to nodes that run the other version. Each version then has to apply
+// entries that the other one has proposed, and serves reads of the result before clients overwrite
+// it.
+type SwitchLeaders struct {
+	// To is an index into the serving replicas with the other version, and into the list of regions
+	// for the first one to move. It wraps around.
+	To uint64
+}
+
+// switchedRegionsMax bounds the regions whose leaders one fault moves.
+const switchedRegionsMax = 4
+
+func (f SwitchLeaders) apply(p world.Proc, t Target) (r Evidence, err error) {
+	u := capability[Upgrades](t)
+	var newNodes, oldNodes []world.NodeID
+	for _, v := range u.Versions() {
+		if v.New {
+			newNodes = append(newNodes, v.ID)
+		} else {
+			oldNodes = append(oldNodes, v.ID)
+		}
+	}
+	if len(newNodes) == 0 || len(oldNodes) == 0 {
+		skipf("all nodes have the same version")
+	}
+	// A transfer to a node that cannot take over would stall the clients.
+	serving := filter(slices.Concat(newNodes, oldNodes), func(n world.NodeID) bool { return t.Up(n) && u.Serves(p, n) })
+	// successors returns the serving candidates whose version differs from that of the leader.
+	successors := func(leader world.NodeID, candidates []world.NodeID) []world.NodeID {
+		return filter(candidates, func(n world.NodeID) bool {
+			return slices.Contains(serving, n) && slices.Contains(newNodes, n) != slices.Contains(newNodes, leader)
+		})
+	}
+	regions := filter(regionsOf(t), func(g Region) bool {
+		return slices.Contains(serving, g.Leader) && len(successors(g.Leader, g.voters())) > 0
+	})
+	for i := range uint64(min(len(regions), switchedRegionsMax)) {
+		g := pick(regions, f.To+i)
+		moved, err := switchLeader(p, t, g, pick(successors(g.Leader, g.voters()), f.To))
+		r = r.merge(moved)
+		if err != nil {
+			return r, err
+		}
+	}
+	if leader := pdLeader(t); leader != 0 {
+		if to := successors(leader, pdsOf(t)); len(to) > 0 {
+			err = wrapf(capability[PDMembers](t).TransferPD(p, pick(to, f.To)), "transfer PD's leadership")
+			r = r.merge(withEffect("PD's leadership is moving to %s", nameOf(t, pick(to, f.To))).onlyIf(err == nil))
+		}
+	}
+	if r.Text == "" && err == nil {
+		skipf("no known leader has a serving follower with the other version")
+	}
+	return r, err
+}
+
+// switchLeader moves a region's leadership to a follower. If the target cannot transfer leadership,
+// it stops the leader until any other node has taken over, for at most one election time.
+func switchLeader(p world.Proc, t Target, g Region, to world.NodeID) (Evidence, error) {
+	if c, ok := As[ConsistencyChecks](t); ok {
+		if err := c.Check(p, g.ID); err != nil {
+			return Evidence{}, fmt.Errorf("check region %d: %w", g.ID, err)
+		}
+	}
+	if has[Transfers](t) {
+		return transferLeader(p, t, g, to)
+	}
+	if !canLoseStore(t) {
+		skipf("cannot stop %s without losing a quorum", nameOf(t, g.Leader))
+	}
+	_, err := capability[Upgrades](t).StopGracefully([]world.NodeID{g.Leader})
+	r := withoutEffect("%s was restarted, but no other leader was elected meanwhile", nameOf(t, g.Leader))
+	waitUntil(p, timeScaleOf(t).scale(SimElectionTime), servingPoll, func() bool {
+		if now, _ := regionByID(t, g.ID); now.Leader != 0 && now.Leader != g.Leader {
+			r = withEffect("%s was restarted, and %s took over", nameOf(t, g.Leader), nameOf(t, now.Leader))
+		}
+		return r.TookEffect
+	})
+	_, restartErr := restart(t, []world.NodeID{g.Leader})
+	return r, joinErrors(err, restartErr)
+}

@@ -1,0 +1,120 @@
+package nemesis
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// One in rollbackOdds rollouts includes rollbacks, if the system allows them.
+	rollbackOdds = 2
+	// One in staysMixedOdds rollouts leaves its last store to FinishUpgrade. The mixed cluster must then
+	// recover from the faults, and its leaders are switched even if the faults have prevented that. The
+	// other rollouts become final during the faults.
+	staysMixedOdds = 2
+	// If kills are enabled, one in hardEndingOdds steps does not stop its node gracefully, and one in
+	// firstStartCrashOdds steps is followed by a crash within firstStartMax, when the new process may
+	// still be converting its files.
+	hardEndingOdds, firstStartCrashOdds = 2, 4
+	firstStartMax                       = 300 * time.Millisecond
+	// switchesMax bounds the leader switches between two steps. Switches are half an election time
+	// apart, or restartSwitchElections election times if they restart the leader.
+	switchesMax, restartSwitchElections = 4, 3
+)
+
+// randomUpgrade returns the upgrade of a random store. Generated schedules use rollout instead.
+func randomUpgrade(g *generator) Fault { return Upgrade{Nodes: NodeSelector{Stores: g.store()}} }
+
+// rollout returns a rolling upgrade. Its steps are spread evenly over the run, so that versions are
+// mixed for most of it, and leaders move between the versions after each step. families lists the
+// enabled families.
+func (g *generator) rollout(families []Family) (s Schedule) {
+	steps := g.rolloutSteps()
+	staysMixed := g.stores > 1 && g.rng.IntN(staysMixedOdds) == 0
+	if staysMixed {
+		steps = withoutLastStore(steps)
+	}
+	slot := g.end / time.Duration(len(steps))
+	for i, step := range steps {
+		jitter := time.Duration(g.rng.Float64() * float64(slot/4))
+		at := (slot*time.Duration(i) + slot/4 + jitter).Truncate(time.Millisecond)
+		crashes := includes(families, kills.Name)
+		if crashes && g.rng.IntN(hardEndingOdds) == 0 {
+			step.How = EndProcess + Ending(g.rng.IntN(2))
+		}
+		s = append(s, Entry{At: at, Fault: step})
+		if crashes && !step.Nodes.PD && g.rng.IntN(firstStartCrashOdds) == 0 {
+			delay := g.logUniform(time.Millisecond, firstStartMax)
+			crash := Entry{At: at + delay, For: faultDurationMin, Fault: Kill{step.Nodes.Stores}}
+			if crash.end() <= g.end && g.keepsMajority(crash) {
+				s = append(s, crash)
+			}
+		}
+		if i < len(steps)-1 || staysMixed {
+			s = append(s, g.leaderSwitches(at, slot*3/4)...)
+		}
+	}
+	return s
+}
+
+// withoutLastStore removes the last step that concerns a store.
+func withoutLastStore(steps []Upgrade) []Upgrade {
+	last := len(steps) - 1
+	for steps[last].Nodes.PD {
+		last--
+	}
+	return slices.Delete(steps, last, last+1)
+}
+
+// rolloutSteps upgrades all nodes in a random order. It may interrupt that to roll back some of the
+// upgraded nodes, which it then upgrades again.
+func (g *generator) rolloutSteps() (steps []Upgrade) {
+	t := g.opts.Target
+	u := capability[Upgrades](t)
+	nodes := slices.Clone(u.Versions())
+	g.rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	add := func(nodes []NodeVersion, rollback bool) {
+		for _, n := range nodes {
+			steps = append(steps, Upgrade{Nodes: selectorFor(t, n.Node), Rollback: rollback})
+		}
+	}
+	if !g.opts.supports(needRollbacks) || g.rng.IntN(rollbackOdds) > 0 {
+		add(nodes, false)
+		return steps
+	}
+	turn := len(nodes)
+	if u.Rollbacks() == RollbackMixed {
+		turn--
+	}
+	turn -= g.rng.IntN(turn/2 + 1)
+	early, late := nodes[:turn], nodes[turn:]
+	back := filter(early, func(n NodeVersion) bool {
+		return u.Rollbacks() == RollbackAlways ||
+			slices.ContainsFunc(late, func(o NodeVersion) bool { return o.Role == n.Role })
+	})
+	if len(back) > 0 {
+		back = back[g.rng.IntN(len(back)):]
+	}
+	add(early, false)
+	add(back, true)
+	add(slices.Concat(back, late), false)
+	return steps
+}
+
+// leaderSwitches returns at least one switch within the given time after from, unless the target
+// does not support them.
+func (g *generator) leaderSwitches(from, within time.Duration) (s Schedule) {
+	if g.stores < 2 || g.opts.unsupportedReason(SwitchLeaders{}) != "" {
+		return nil
+	}
+	gap := g.election() / 2
+	if !g.opts.supports(needTransfers) {
+		gap = restartSwitchElections * g.election()
+	}
+	n := min(max(1, within/gap), switchesMax)
+	for i := range n {
+		at := from + within*(i+1)/(n+1)
+		s = append(s, Entry{At: at.Truncate(time.Millisecond), Fault: SwitchLeaders{To: g.ordinal()}})
+	}
+	return s
+}
