@@ -92,8 +92,9 @@ func (s *Session) Add(results ...checker.Result) {
 	}
 }
 
-// Conclude is the last phase. It makes the run INCONCLUSIVE if no operation succeeded or no fault
-// took effect. cut indicates that the run was stopped at its first violation.
+// Conclude is the last phase. It makes the run INCONCLUSIVE if no operation succeeded, no fault
+// took effect or a requested upgrade did not begin. cut indicates that the run was stopped at its
+// first violation.
 func (s *Session) Conclude(cut bool) {
 	if cut {
 		s.reasons = append(s.reasons,
@@ -104,6 +105,9 @@ func (s *Session) Conclude(cut bool) {
 	}
 	if s.counts.Ok == 0 {
 		s.markInconclusive(KindNoOperations, nil)
+	}
+	if s.missedUpgrade() {
+		s.markInconclusive(KindNoUpgrade, nil)
 	}
 	tookEffect := slices.ContainsFunc(s.faults(), func(f Fault) bool { return f.TookEffect })
 	if (s.Config.Schedule != "" || s.Nemesis != noFaults) && !tookEffect {

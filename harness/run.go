@@ -200,6 +200,7 @@ func (s *Session) Play() {
 	}
 	s.Heal()
 	s.supervise(s.System)
+	s.finishUpgrade()
 	s.enterPhase(Healed)
 	if s.Drain(); !s.enterPhase(Drained) {
 		return

@@ -1,5 +1,5 @@
 // Package ordealkv is the process adapter for Ordeal's own store. It runs stores and PD members as
-// separate processes by re-executing the current binary.
+// separate processes by re-executing the current binary, or by building another version.
 package ordealkv
 
 import (
@@ -46,6 +46,9 @@ type adapter struct {
 	txn bool
 	// settled is set once the cluster has been quiescent.
 	settled atomic.Bool
+	// jointMu guards remote's record of joint configurations, because a rollout lists the regions
+	// while other faults change them.
+	jointMu sync.Mutex
 }
 
 // Helpers implements process.Helpers.
@@ -55,7 +58,7 @@ func (*adapter) Helpers(stores int) (all []process.Helper) {
 		members = 1
 	}
 	for i := range members {
-		all = append(all, process.Helper{Name: fmt.Sprintf("pd%d", i+1), Role: nemesis.RolePD})
+		all = append(all, process.Helper{Name: fmt.Sprintf("pd%d", i+1), Role: nemesis.RolePD, RunsServer: true})
 	}
 	return all
 }

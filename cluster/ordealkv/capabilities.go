@@ -24,10 +24,32 @@ var _ interface {
 	nemesis.PDMembers
 	nemesis.PDOperators
 	nemesis.Evictions
+	nemesis.ConsistencyChecks
 } = adminCommands{}
 
 // Capabilities implements process.Capabilities.
 func (a *adapter) Capabilities() []any { return []any{adminCommands{a.cluster(), a}} }
+
+// Regions implements nemesis.RegionMap.
+func (c adminCommands) Regions() []nemesis.Region {
+	c.a.jointMu.Lock()
+	defer c.a.jointMu.Unlock()
+	return c.Remote.Regions()
+}
+
+// ChangePeers implements nemesis.JointMembers.
+func (c adminCommands) ChangePeers(p world.Proc, id uint64, changes []nemesis.PeerChange, explicitLeave bool) error {
+	c.a.jointMu.Lock()
+	defer c.a.jointMu.Unlock()
+	return c.Remote.ChangePeers(p, id, changes, explicitLeave)
+}
+
+// LeaveJoint implements nemesis.JointMembers.
+func (c adminCommands) LeaveJoint(p world.Proc, id uint64) error {
+	c.a.jointMu.Lock()
+	defer c.a.jointMu.Unlock()
+	return c.Remote.LeaveJoint(p, id)
+}
 
 // PDLeader implements nemesis.PDMembers.
 func (c adminCommands) PDLeader() world.NodeID {

@@ -58,15 +58,15 @@ func run(args []string) error {
 
 // newDriver returns the driver of a built-in system or of a file.
 func newDriver(system string) (*harness.Driver, error) {
-	if file := usage.SystemFile(system); file != "" {
+	name, version := usage.SplitVersion(system)
+	if file := usage.SystemFile(name); file != "" {
 		a, err := spec.Load(file, protocols...)
 		if err != nil {
 			return nil, err
 		}
 		path, err := filepath.Abs(file) // a simulated run has another working directory
-		return process.NewDriver(a, "", usage.TestPrefix+system, []string{path}), err
+		return process.NewDriver(a, version, usage.TestPrefix+system, []string{path}), err
 	}
-	name, version, _ := strings.Cut(system, "@")
 	if systems[name] == nil {
 		return nil, fmt.Errorf("unknown system %q: want %s, ordeal, a YAML file (see `ordeal init`), or a directory, such as ./mine",
 			name, strings.Join(slices.Sorted(maps.Keys(systems)), ", "))

@@ -41,6 +41,9 @@ client: CLIENT
 # Damage to one node that the cluster must survive. Without this key, no file is damaged or wiped.
 # tolerates: {corruption: ["*.wal"], truncation: [snapshots], wipe: false}
 
+# With -upgrade-to, nodes may also return to the old version: never, mixed (until the last node is upgraded) or always.
+# rollback: never
+
 # Other nodes, which may have their own build. The address of this one is $COORDINATOR:7100.
 # services:
 #   coordinator:

@@ -25,6 +25,8 @@ that failed is retried up to 5 times to reproduce the failure.`,
 		fs.Bool("json", false, "print only the two summaries, as one JSON object")
 		fs.Int("again", 0, "maximum `number` of attempts to reproduce a failure (real-time runs only)")
 		fs.String("bin", "", "`path` of a server binary to use instead of the recorded one (only for runs recorded by ordeal test)")
+		fs.String("upgrade-to", "", "new `version` to use instead of the recorded one "+
+			"(only for runs recorded by ordeal test)")
 		fs.String("trace", "", "write one line per simulation event to this `file` (only for runs recorded by ordeal run)")
 		return func(_ context.Context, args []string) error {
 			dir, err := oneArgument("replay", "a run directory", args)
@@ -39,7 +41,7 @@ that failed is retried up to 5 times to reproduce the failure.`,
 			fs.Visit(func(f *flag.Flag) { args = append(args, "-"+f.Name+"="+f.Value.String()) })
 			system, isTest := strings.CutPrefix(s.Program, usage.TestPrefix)
 			if err := cmp.Or(harness.RejectFlags(fs, isTest, "to runs recorded by ordeal test", "trace"),
-				harness.RejectFlags(fs, !isTest, "to runs recorded by ordeal run", "bin")); err != nil {
+				harness.RejectFlags(fs, !isTest, "to runs recorded by ordeal run", "bin", "upgrade-to")); err != nil {
 				return err
 			} else if isTest {
 				return harness.Exit(testMain(append([]string{system}, args...)))

@@ -36,13 +36,18 @@ func testMain(args []string) int {
 // testSystem tests a system and returns the exit code. This program tests only Ordeal's own store.
 // For other systems, it is replaced by the user's adapter or by ordeal-test.
 func testSystem(system string, args []string) int {
-	if name, version, _ := strings.Cut(system, "@"); name == "ordeal" {
+	name, version := usage.SplitVersion(system)
+	if name == "ordeal" {
 		d := process.NewDriver(ordealkv.New(), version, usage.TestPrefix+system, []string{"test", system})
 		d.ReplayCommand = runner.ReplayCommand
 		return usage.Main(d, args)
 	}
-	if !usage.IsDirectory(system) || usage.SystemFile(system) != "" {
+	if !usage.IsDirectory(name) || usage.SystemFile(name) != "" {
 		return exitCode(execTester(append([]string{system}, args...)))
+	}
+	if version != "" {
+		return exitCode(fmt.Errorf("%s: a version requires an %s; for an adapter in Go, use -bin",
+			system, usage.FileName))
 	}
 	bin, err := buildProgram(system)
 	if err == nil {

@@ -92,6 +92,9 @@ type Helpers interface {
 type Helper struct {
 	Name string
 	Role nemesis.Role
+	// RunsServer is set if the helper runs the same executable as the stores, and is therefore upgraded
+	// with them.
+	RunsServer bool
 }
 
 // Native is implemented by the adapter of a system whose nodes exchange the messages of package
@@ -137,7 +140,8 @@ type Maintenance interface {
 // system can also run deterministically in simulated time.
 type Builder interface {
 	// Programs returns the programs to build, by name. version is the server's version, as in
-	// `ordeal test etcd@v3.5.4`, or "" for the default. Settings holds the paths of the results.
+	// `ordeal test etcd@v3.5.4`, or "" for the default; see GoProgram.Version. Settings holds the paths
+	// of the results.
 	Programs(version string) (map[string]GoProgram, error)
 }
 
@@ -164,5 +168,6 @@ type Defaults struct {
 
 // As returns the adapter's implementation of the optional interface I. An adapter whose features
 // depend on its configuration can provide Setup, LeaderReporter, Transfer, Maintenance, Digests,
-// Pace and harness.Isolated through a method Unwrap() []any. Its own methods take precedence.
+// Pace, Reversible and harness.Isolated through a method Unwrap() []any. Its own methods take
+// precedence.
 func As[I any](a Adapter) (I, bool) { return nemesis.As[I](nemesis.With(nil, a)) }

@@ -41,7 +41,11 @@ func (s leaderTransferer) TransferLeader(_ world.Proc, _ uint64, to world.NodeID
 	if from == 0 {
 		return errors.New("no known leader")
 	}
-	return withTimeout(commandTimeout, func(ctx context.Context) error {
+	timeout := commandTimeout
+	if s.sys.rollout != nil { // its many transfers would otherwise hold up the upgrades
+		timeout = electionMax(s.sys.cfg.Adapter)
+	}
+	return withTimeout(timeout, func(ctx context.Context) error {
 		return s.adapter.Transfer(ctx, s.sys.node(world.NodeID(from)).Node, s.sys.node(to).Node)
 	})
 }
@@ -93,6 +97,7 @@ const memberChangeTimeout = 3 * time.Second
 func (s *System) replace(m *machine) error {
 	if !m.removed.Load() {
 		m.setCause(&m.removal, "member removal")
+		s.rollout.noteRemoval(m)
 		if err := s.changeMembers(Members.Remove, m); err != nil {
 			return fmt.Errorf("remove %s: %w", m.Name, err)
 		}

@@ -92,12 +92,14 @@ func (s *System) failingServices() string {
 	return strings.Join(all, "; ")
 }
 
-// title returns the node's name, and marks a node that stores no data as a service.
+// title returns the node's name and, during an upgrade, its version. It marks a node that stores no
+// data as a service.
 func (m *machine) title() string {
+	name := m.Name + m.sys.rollout.describe(m)
 	if m.Role != nemesis.RoleStore {
-		return "service " + m.Name
+		return "service " + name
 	}
-	return m.Name
+	return name
 }
 
 // exitHistory describes the unexpected exits of a node's process. It has the details of the first

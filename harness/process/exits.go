@@ -242,6 +242,7 @@ func (s *System) Incidents(faults []harness.Fault) (all []harness.Incident, asse
 		}
 		m.causesMu.Unlock()
 	}
+	all = append(all, s.alarms()...)
 	for i, in := range all {
 		recent := func(f harness.Fault) bool { return f.During(in.At.Add(-2*processes{s}.ElectionMax()), in.At) }
 		if in.Cause == "" && strings.HasPrefix(in.Kind, kindExit) && len(s.services()) > 0 && slices.ContainsFunc(faults, recent) {

@@ -105,7 +105,7 @@ func (toyAdapter) Programs(version string) (map[string]GoProgram, error) {
 // the result at a failpoint in its dependency.
 func TestFailpointsOfBranch(t *testing.T) {
 	serveToyModules(t)
-	c := &command{Config: Config{Adapter: toyAdapter{}, Nodes: 1}, version: "main", status: io.Discard}
+	c := &command{Config: Config{Adapter: toyAdapter{}, Nodes: 1}, source: source{version: "main"}, status: io.Discard}
 	require.NoError(t, c.fetch(false))
 	require.Equal(t, toyVersion, c.version)
 	require.Equal(t, []string{"atStart", "step"}, c.Settings.Failpoints)

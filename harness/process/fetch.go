@@ -21,32 +21,60 @@ import (
 // pathFile is the file in a version's cache directory that holds the path of its executable.
 const pathFile = "path"
 
+// source selects the server's executable. The zero value selects the adapter's default.
+type source struct {
+	// version is a version of the source code, as in GoProgram.Version.
+	version string
+	// bin is the path of an existing executable.
+	bin string
+}
+
 // fetch locates the system's executables, and fetches and builds them if necessary. With
 // forSimulation, the results can run in both simulated and real time. A dry run builds nothing.
-func (c *command) fetch(forSimulation bool) (err error) {
-	version := c.version
-	if version == "latest" {
+func (c *command) fetch(forSimulation bool) error {
+	settings, err := c.fetchSource(&c.source, forSimulation)
+	if err != nil {
+		return err
+	}
+	c.Settings = settings
+	if c.upgradeTo == "" {
+		return nil
+	}
+	return c.fetchUpgrade(forSimulation)
+}
+
+// fetchSource returns a copy of c.Settings with the executables and failpoints of a source. It
+// replaces a branch in from with its commit, and makes the path of a checkout absolute.
+func (c *command) fetchSource(from *source, forSimulation bool) (s Settings, err error) {
+	version := from.version
+	switch {
+	case version == "latest":
 		version = ""
-	} else if version != "" && '0' <= version[0] && version[0] <= '9' && strings.Contains(version, ".") {
+	case isPath(version):
+		if version, err = filepath.Abs(version); err != nil {
+			return s, err
+		}
+		from.version = version
+	case version != "" && '0' <= version[0] && version[0] <= '9' && strings.Contains(version, "."):
 		version = "v" + version // Go module versions start with v
 	}
 	var programs map[string]GoProgram
 	if b, ok := c.Adapter.(Builder); ok {
 		programs, err = b.Programs(version)
-	} else if c.version != "" {
-		err = errors.New("this system cannot be fetched by version: install it and set -bin")
+	} else if from.version != "" {
+		err = ErrNoVersions
 	}
 	if err != nil {
-		return err
+		return s, err
 	}
 	paths := map[string]string{}
-	if c.bin != "" {
-		if c.version != "" {
-			return errors.New("want a version or -bin, not both")
-		} else if paths[Server], err = filepath.Abs(c.bin); err != nil {
-			return err
-		} else if _, err := os.Stat(c.bin); err != nil {
-			return err
+	if from.bin != "" {
+		if from.version != "" {
+			return s, errors.New("want a version or -bin, not both")
+		} else if paths[Server], err = filepath.Abs(from.bin); err != nil {
+			return s, err
+		} else if _, err := os.Stat(from.bin); err != nil {
+			return s, err
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(programs)) {
@@ -55,27 +83,34 @@ func (c *command) fetch(forSimulation bool) (err error) {
 		}
 		p, err := programs[name].pinned(c.status)
 		if err != nil {
-			return err
+			return s, err
 		} else if name == Server && version != "" && p.Version != version {
-			c.version = p.Version
+			from.version = p.Version
 		}
 		if c.dryRun {
 			dir, _ := p.cacheDir(forSimulation) // without one, nothing has been built
 			paths[name] = builtIn(dir)
 		} else if paths[name], err = p.cached(forSimulation, c.status); err != nil {
-			return err
+			return s, err
 		}
 	}
+	s = c.Settings
+	s.Args = slices.Clone(s.Args)
 	names, _ := os.ReadFile(paths[Server] + failpointsSuffix) // only Build writes this file
-	c.Settings.Failpoints = strings.Fields(string(names))
+	s.Failpoints = strings.Fields(string(names))
 	if _, ok := programs[Server]; ok && paths[Server] == "" {
 		fmt.Fprintln(c.status, "crash-at requires gofail failpoints, which are unknown until the server has been built")
-		c.Settings.Failpoints = []string{"unknown"}
+		s.Failpoints = []string{"unknown"}
 	}
-	c.Settings.Bin, c.Settings.Programs = paths[Server], paths
+	s.Bin, s.Programs = paths[Server], paths
 	delete(paths, Server)
-	return nil
+	return s, nil
 }
+
+// ErrNoVersions is the error of a [Builder] that is asked for a version of a server that it does not
+// build.
+var ErrNoVersions = errors.New("this system cannot be fetched by version: install it, and pass the path of " +
+	"its executable to -bin or -upgrade-to")
 
 // builtIn returns the path of the executable in a program's cache directory, or "".
 func builtIn(dir string) string {

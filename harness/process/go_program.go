@@ -23,8 +23,9 @@ type GoProgram struct {
 	// Name is the system's name, such as etcd.
 	Name string
 	// Module and Version identify the source, such as go.etcd.io/etcd/server/v3 and v3.5.4. The
-	// version may be a commit or a branch. Package is the package within the module; "" is its
-	// root.
+	// version may be a commit or a branch, or the absolute path of another checkout. With Dir, it may
+	// be "" or any revision of Dir's Git repository. Package is the package within the module; "" is
+	// its root.
 	Module, Version, Package string
 	// Dir, if not "", is a directory to build Package in, as `go build` would, instead of fetching
 	// Module. Its go.work file and replace directives apply.
@@ -65,7 +66,7 @@ func (p GoProgram) Build(dir string, simulated bool, status io.Writer) (string, 
 	return o.Out, toolchain.IfChanged(o, fmt.Sprint(simulated, p.Constants), build)
 }
 
-func (p GoProgram) title() string { return strings.TrimSpace(p.Name + " " + p.Version) }
+func (p GoProgram) title() string { return strings.TrimSpace(p.Name + " " + versionName(p.Version)) }
 
 // build fetches the program if necessary, compiles it in a temporary directory and moves it to o.Out.
 func (p GoProgram) build(o toolchain.Options, simulated bool, status io.Writer) error {

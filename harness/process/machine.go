@@ -79,7 +79,7 @@ func (m *machine) startLocked() error {
 	m.resetCauses()
 	m.expectDiskFault(m.diskFault)
 	started := m.log.now()
-	c, err := m.sys.cfg.Adapter.Command(m.Node)
+	c, err := m.sys.rollout.command(m)
 	if err != nil {
 		return fmt.Errorf("%s: %w", m.Name, err)
 	}

@@ -60,13 +60,14 @@ const (
 // command holds the settings from the command line.
 type command struct {
 	Config
-	version string
-	bin     string
-	args    string
-	pins    string
-	net     string
-	noDisk  bool
-	flags   *flag.FlagSet
+	source
+	// upgradeTo is the new version of an upgrade, or "".
+	upgradeTo string
+	args      string
+	pins      string
+	net       string
+	noDisk    bool
+	flags     *flag.FlagSet
 	// adapterFlags are the names of the flags that the adapter defines.
 	adapterFlags []string
 	// simulated selects simulated time. pauses controls how often the nodes' goroutines are
@@ -99,8 +100,8 @@ func NewDriver(a Adapter, version, name string, typed []string) *harness.Driver 
 		}
 		os.Exit(harness.ExitOK)
 	}
-	t := &command{selfArgs: typed, Config: Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault}, version: version,
-		status: os.Stderr, flags: flag.NewFlagSet(name, flag.ContinueOnError)}
+	t := &command{selfArgs: typed, Config: Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault},
+		source: source{version: version}, status: os.Stderr, flags: flag.NewFlagSet(name, flag.ContinueOnError)}
 	if own, ok := a.(Flags); ok {
 		own.Flags(t.flags)
 	}
@@ -121,6 +122,8 @@ func NewDriver(a Adapter, version, name string, typed []string) *harness.Driver 
 func (c *command) defineFlags(fs *flag.FlagSet) {
 	fs.IntVar(&c.Nodes, "nodes", c.Nodes, "`number` of data nodes")
 	fs.StringVar(&c.bin, "bin", "", "`path` of the system's executable")
+	fs.StringVar(&c.upgradeTo, upgradeFlag, "", "upgrade the nodes one at a time to this `version`: a release, "+
+		"a commit or a branch, or the path of a checkout or an executable; adds upgrade to -nemesis")
 	fs.StringVar(&c.args, "args", "", "additional `arguments` for each node, separated by spaces")
 	fs.StringVar(&c.pins, "set", "", "comma-separated `name=value` pairs for settings that seeds otherwise choose; "+
 		"\"default\" selects the first choice of all others")
@@ -157,6 +160,7 @@ func (c *command) prepare(ctx context.Context, d *harness.Driver) (err error) {
 		return harness.Usagef("%w", err)
 	}
 	c.recordVersion(d, requested)
+	c.enableUpgrades(d)
 	box, code, err := sandbox.Enter()
 	if box == nil {
 		return cmp.Or(err, error(harness.Exit(code)))
@@ -182,7 +186,11 @@ func (c *command) prepare(ctx context.Context, d *harness.Driver) (err error) {
 	if c.simulated {
 		d.Options["simulated"] = "true"
 		if d.ReplayPath == "" {
-			d.SetDefault("duration", max(simulatedDuration, simulatedElections*electionMax(c.Adapter)))
+			duration := max(simulatedDuration, simulatedElections*electionMax(c.Adapter))
+			if c.Upgrade != nil {
+				duration *= upgradeDurationFactor
+			}
+			d.SetDefault("duration", duration)
 		}
 	}
 	return nil
@@ -216,6 +224,9 @@ func (c *command) needsRealTime() string {
 			return "-" + name + " requires it"
 		}
 	}
+	if c.upgradesToExecutable() {
+		return "an executable in -" + upgradeFlag + " requires it"
+	}
 	return c.defaults.RealTime
 }
 
@@ -237,7 +248,7 @@ const builtVariable = "ORDEAL_BUILT"
 // build builds the system and, for simulated time, this program. With fallBack, it selects real time
 // if they can be built only for that.
 func (c *command) build(fallBack bool) error {
-	results := []any{&c.Settings, &c.simulated, &c.self, &c.version}
+	results := []any{&c.Settings, &c.simulated, &c.self, &c.version, &c.Upgrade, &c.upgradeTo}
 	if sandbox.Inside() {
 		return json.Unmarshal([]byte(os.Getenv(builtVariable)), &results)
 	}
@@ -251,7 +262,10 @@ func (c *command) build(fallBack bool) error {
 		}
 	}
 	if err == nil && !c.dryRun {
-		err = c.tune()
+		err = c.tune(&c.Settings)
+	}
+	if err == nil && !c.dryRun && c.Upgrade != nil {
+		err = c.tune(&c.Upgrade.Settings)
 	}
 	if err != nil {
 		return err

@@ -29,6 +29,8 @@ type Node struct {
 
 	net network.Network
 	up  func() bool
+	// runsServer is set if the node's executable is Settings.Bin.
+	runsServer bool
 	// clients is shared by the nodes of a run.
 	clients *clientProcesses
 }

@@ -18,6 +18,7 @@ const simulatedVariable = "ORDEAL_SIMULATED"
 type runPlan struct {
 	harness.Config
 	Settings Settings
+	Upgrade  *Upgrade `json:",omitempty"`
 	Nodes    int
 	Timeout  time.Duration
 	Pauses   int
@@ -36,7 +37,8 @@ const steadyOdds = 3
 func (s *simulator) plan(t harness.Config) runPlan {
 	t.Options = nil // the other fields hold the parsed values
 	t.Bursts = harness.WorkloadSeed(t.Seed, t.Workload)%steadyOdds != 0 && t.Knobs.Rate == 0 && t.Nemesis != "none"
-	return runPlan{Config: t, Settings: s.Settings, Nodes: s.Nodes, Timeout: s.Timeout, Pauses: s.pauses}
+	return runPlan{Config: t, Settings: s.Settings, Upgrade: s.Upgrade, Nodes: s.Nodes, Timeout: s.Timeout,
+		Pauses: s.pauses}
 }
 
 // runSimulated performs the run that this process was started for, in simulated time.
@@ -51,7 +53,8 @@ func runSimulated(a Adapter) error {
 		return err
 	}
 	host.reseed()
-	cfg := Config{Adapter: a, Settings: p.Settings, Nodes: p.Nodes, Timeout: p.Timeout, simulation: host, Disks: true, Clocks: true,
+	cfg := Config{Adapter: a, Settings: p.Settings, Upgrade: p.Upgrade, Nodes: p.Nodes, Timeout: p.Timeout,
+		simulation: host, Disks: true, Clocks: true,
 		Network: func() (network.Network, error) { return simulatedNetwork{host}, nil }}
 	t := p.Config
 	t.System, t.Wall, t.Out, t.Replay = New(cfg), true, reportDir, replayPlaceholder

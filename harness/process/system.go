@@ -25,6 +25,8 @@ import (
 type Config struct {
 	Adapter  Adapter
 	Settings Settings
+	// Upgrade, if not nil, enables the upgrade fault.
+	Upgrade *Upgrade
 	// Nodes is the number of data nodes.
 	Nodes int
 	// Network creates the network for a run. Disks enables disk faults and the loss of unsynced
@@ -62,6 +64,8 @@ type System struct {
 	points              *failpoints
 	data                *dataFaults
 	clients             *clientProcesses
+	// rollout is nil unless the run has an upgrade.
+	rollout *rollout
 	// commands repeats the admin commands that wait for an event.
 	commands repeater
 	// outDir is the run's directory, or "".
@@ -121,6 +125,7 @@ func (s *System) Start(testbed *harness.Testbed) error {
 		}
 		s.nodes = append(s.nodes, m)
 	}
+	s.rollout = newRollout(s, testbed.Seed, testbed.Workload.Name)
 	s.links = newLinks(net, s.Nodes())
 	s.workload = testbed.Workload
 	if n, ok := s.cfg.Adapter.(Native); ok {
@@ -146,16 +151,16 @@ func ExampleNodes(a Adapter, stores int, settings Settings) []*Node {
 // planNodes assigns names and directories to the nodes.
 func (s *System) planNodes(dir string) []*Node {
 	var all []*Node
-	add := func(name string, role nemesis.Role) {
+	add := func(name string, role nemesis.Role, runsServer bool) {
 		all = append(all, &Node{ID: len(all) + 1, Name: name, Role: role, Dir: filepath.Join(dir, name),
-			Settings: s.settings, net: s.net, clients: s.clients})
+			Settings: s.settings, net: s.net, clients: s.clients, runsServer: runsServer})
 	}
 	for i := range s.cfg.Nodes {
-		add(fmt.Sprintf("n%d", i+1), nemesis.RoleStore)
+		add(fmt.Sprintf("n%d", i+1), nemesis.RoleStore, true)
 	}
 	if h, ok := s.cfg.Adapter.(Helpers); ok {
 		for _, helper := range h.Helpers(s.cfg.Nodes) {
-			add(helper.Name, helper.Role)
+			add(helper.Name, helper.Role, helper.RunsServer)
 		}
 	}
 	for _, n := range all {
@@ -243,6 +248,7 @@ func (s *System) checkServing(m *machine) error {
 	// The node must be up, because the client may have used another node.
 	if err == nil && m.isUp() && m.lastExits.CompareAndSwap(before, &after) {
 		m.served.Store(true)
+		s.rollout.noteServing(m)
 	}
 	return err
 }

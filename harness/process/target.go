@@ -57,6 +57,9 @@ func (s *System) Unwrap() []any {
 	if len(s.cfg.Settings.Failpoints) > 0 {
 		parts = append(parts, s.points)
 	}
+	if s.rollout != nil {
+		parts = append(parts, s.rollout)
+	}
 	return append(parts, s.adapterCapabilities()...)
 }
 

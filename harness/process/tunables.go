@@ -86,12 +86,12 @@ func (s Settings) choose(seed uint64, workload string) Settings {
 	return s
 }
 
-// tune sets Settings.Tunables to the adapter's settings, restricted by -set and -args. It must be
+// tune sets s.Tunables to the adapter's settings, restricted by -set and -args. It must be
 // called once the executables are known.
-func (c *command) tune() error {
+func (c *command) tune(s *Settings) error {
 	var all []Tunable
 	if t, ok := As[Tuner](c.Adapter); ok {
-		all = t.Tunables(c.Settings)
+		all = t.Tunables(*s)
 	}
 	var names, missing []string
 	for i, t := range all {
@@ -100,7 +100,7 @@ func (c *command) tune() error {
 		}
 	}
 	pins := strings.FieldsFunc(c.pins, func(r rune) bool { return r == ',' || r == ' ' })
-	c.Settings.Args = slices.DeleteFunc(c.Settings.Args, func(arg string) bool {
+	s.Args = slices.DeleteFunc(s.Args, func(arg string) bool {
 		name, _, ok := strings.Cut(arg, "=")
 		if ok = ok && slices.Contains(names, name); ok {
 			pins = append(pins, arg)
@@ -122,8 +122,8 @@ func (c *command) tune() error {
 		}
 		all[i].Choices = []string{value}
 	}
-	c.Settings.Tunables = slices.DeleteFunc(all, func(t Tunable) bool {
-		return t.Flag != "" && slices.ContainsFunc(c.Settings.Args, func(arg string) bool {
+	s.Tunables = slices.DeleteFunc(all, func(t Tunable) bool {
+		return t.Flag != "" && slices.ContainsFunc(s.Args, func(arg string) bool {
 			return strings.HasPrefix(strings.TrimLeft(arg, "-")+"=", strings.TrimLeft(t.Flag, "-")+"=")
 		})
 	})
@@ -136,6 +136,7 @@ func (c *command) tune() error {
 // AddToSummary implements harness.Summarizer. It adds the run's settings, failpoints and milestones.
 func (s *System) AddToSummary(sum *harness.Summary) {
 	sum.Settings, sum.Reached = s.settings.Values, s.points.countReached()
+	s.rollout.addReached(sum.Reached)
 	a, ok := As[Milestones](s.cfg.Adapter)
 	if !ok || len(a.Milestones()) == 0 {
 		return

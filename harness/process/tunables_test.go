@@ -21,7 +21,7 @@ func (tunedAdapter) Tunables(Settings) []Tunable {
 
 func tuned(pins, args string) (Settings, error) {
 	c := &command{Config: Config{Adapter: tunedAdapter{}, Settings: Settings{Args: strings.Fields(args)}}, pins: pins, status: io.Discard}
-	err := c.tune()
+	err := c.tune(&c.Settings)
 	return c.Settings, err
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 
@@ -25,7 +26,12 @@ func IsRelease(version string) bool {
 // pinned returns the program with a version whose meaning cannot change, because builds are cached by
 // version. A branch, or a query such as v3.5, is looked up every time.
 func (p GoProgram) pinned(status io.Writer) (GoProgram, error) {
-	if p.Module == "" || IsRelease(p.Version) || commitPattern.MatchString(p.Version) {
+	switch {
+	case filepath.IsAbs(p.Version):
+		return p.inCheckout()
+	case p.Module == "" && p.Version != "":
+		return p.atRevision()
+	case p.Module == "" || IsRelease(p.Version) || commitPattern.MatchString(p.Version):
 		return p, nil
 	}
 	var m toolchain.Module

@@ -25,6 +25,21 @@ func IsDirectory(system string) bool {
 	return strings.ContainsRune(system, os.PathSeparator) || system == "." || system == ".."
 }
 
+// SplitVersion splits the argument of `ordeal test` into the system and its version, which may be "".
+// The path of a system may itself contain an @.
+func SplitVersion(argument string) (system, version string) {
+	if _, err := os.Stat(argument); err == nil {
+		return argument, ""
+	}
+	for i := strings.LastIndex(argument, "@"); i > 0; i = strings.LastIndex(argument[:i], "@") {
+		if _, err := os.Stat(argument[:i]); err == nil {
+			return argument[:i], argument[i+1:]
+		}
+	}
+	system, version, _ = strings.Cut(argument, "@")
+	return system, version
+}
+
 // SystemFile returns the YAML file that the argument of `ordeal test` selects, or "".
 func SystemFile(system string) string {
 	if ext := filepath.Ext(system); ext == ".yaml" || ext == ".yml" {
@@ -42,12 +57,15 @@ Usage:
   ordeal test [flags]            the server that ./ordeal.yaml describes; see ordeal init
   ordeal test SYSTEM [flags]
 
-SYSTEM is one of etcd, nats, ordeal, postgres, redis, zookeeper, with @VERSION where versions can
-be fetched; a YAML file; or a directory, such as ./mine, with an ordeal.yaml or with an adapter in Go.
+SYSTEM is one of etcd, nats, ordeal, postgres, redis, zookeeper; a YAML file; or a directory, such as
+./mine, with an ordeal.yaml or with an adapter in Go. For a server that is built from Go source,
+SYSTEM@VERSION selects a release, a commit, a branch or the path of another checkout.
 
 Examples:
   ordeal test -until-fail
   ordeal test etcd@v3.5.4 -nodes=1
+  ordeal test etcd@v3.6.17 -upgrade-to=v3.7.4 -simulated
+  ordeal test .@v1.2.0 -upgrade-to=.
   ordeal test redis -nemesis=partition
   ordeal test postgres -workload=txn
   ordeal test etcd -h

@@ -11,6 +11,8 @@ start: >
 env: {ETCD_VERIFY: $VERIFY}
 # The database has no checksums, and a truncated log is taken for a torn write.
 tolerates: {corruption: ["*.wal", "*.snap"], truncation: ["*.snap"]}
+# Once all members have run a new minor version, a downgrade needs its own procedure.
+rollback: mixed
 client: {protocol: etcd, port: 2379, admin: true, auth: $AUTH}
 settings:
   auth: [false, false, false, true]

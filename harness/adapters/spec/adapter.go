@@ -67,11 +67,14 @@ func (a *Adapter) Tolerances() process.Tolerances {
 	return t
 }
 
+// Rollbacks implements process.Reversible.
+func (a *Adapter) Rollbacks() nemesis.Rollbacks { return a.file.Rollback }
+
 // Programs implements process.Builder.
 func (a *Adapter) Programs(version string) (map[string]process.GoProgram, error) {
 	programs := maps.Clone(a.programs)
-	if server := programs[process.Server]; version != "" && server.Module == "" {
-		return nil, errors.New("this system cannot be fetched by version: install it and set -bin")
+	if server, built := programs[process.Server]; version != "" && !built {
+		return nil, process.ErrNoVersions
 	} else if version != "" {
 		server.Version = version
 		programs[process.Server] = server
@@ -82,10 +85,15 @@ func (a *Adapter) Programs(version string) (map[string]process.GoProgram, error)
 // roles maps the values of a service's faults key to the role that receives those faults.
 var roles = map[string]nemesis.Role{"all": nemesis.RolePD, "network": nemesis.RoleClient}
 
+// binPattern matches a use of $BIN.
+var binPattern = regexp.MustCompile(`\$\{?BIN\b`)
+
 // Helpers implements process.Helpers. Each service has one node.
 func (a *Adapter) Helpers(int) (all []process.Helper) {
 	for _, name := range slices.Sorted(maps.Keys(a.file.Services)) {
-		all = append(all, process.Helper{Name: name, Role: roles[a.file.Services[name].Faults]})
+		s := a.file.Services[name]
+		runsServer := s.Build == nil && s.Bin == "" && binPattern.MatchString(s.Start.text)
+		all = append(all, process.Helper{Name: name, Role: roles[s.Faults], RunsServer: runsServer})
 	}
 	return all
 }

@@ -22,6 +22,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"ordeal/harness/process"
+	"ordeal/nemesis"
 )
 
 // file is the content of an ordeal.yaml.
@@ -35,6 +36,7 @@ type file struct {
 	Reached   map[string]string  `yaml:"reached"`
 	Known     list               `yaml:"known"`
 	Tolerates process.Tolerances `yaml:"tolerates"`
+	Rollback  nemesis.Rollbacks  `yaml:"rollback"`
 	Client    yaml.Node          `yaml:"client"`
 }
 
@@ -130,6 +132,9 @@ func (a *Adapter) parse(text string, protocols []Protocol) error {
 	require(f.Election > 0 || child(root, "election") == root, child(root, "election"), "election: want a positive duration, such as 5s")
 	require(f.Server.Faults == "", child(root, "faults"), "faults applies only to services; use -nemesis for the server")
 	require(f.Leader == nil || f.Leader.Get.isURL(), child(root, "leader"), wantURL)
+	rules := []nemesis.Rollbacks{"", nemesis.RollbackNever, nemesis.RollbackMixed, nemesis.RollbackAlways}
+	require(slices.Contains(rules, f.Rollback), child(root, "rollback"),
+		"rollback: want never, mixed (until the last node is upgraded) or always")
 	require(!f.Client.IsZero(), root, "missing key client")
 	for _, pattern := range slices.Concat(f.Tolerates.Corruption, f.Tolerates.Truncation, f.Tolerates.Except) {
 		_, err := path.Match(pattern, "")

@@ -53,17 +53,18 @@ func TestMistakesHaveLines(t *testing.T) {
 	t.Parallel()
 	const start = "start: db\n"
 	for text, want := range map[string]string{
-		"":                    ":1: the file is empty",
-		"start: a\n b: c\n":   ":2: mapping values",
-		"- a\n":               ":1: want keys and values",
-		start:                 ":1: missing key client",
-		validClient:           ":1: missing start",
-		start + "node: 3\n":   `:2: unknown key "node" (valid: bin, build, client,`,
-		start + start:         `:2: mapping key "start" already defined`,
-		start + "nodes: x\n":  ":2: cannot unmarshal",
-		start + "nodes: 0\n":  ":2: nodes: want 1 to 15",
-		"\nstart: [a, b]\n":   ":2: want a string",
-		start + "election: 5": ":2: cannot unmarshal",
+		"":                            ":1: the file is empty",
+		"start: a\n b: c\n":           ":2: mapping values",
+		"- a\n":                       ":1: want keys and values",
+		start:                         ":1: missing key client",
+		validClient:                   ":1: missing start",
+		start + "node: 3\n":           `:2: unknown key "node" (valid: bin, build, client,`,
+		start + start:                 `:2: mapping key "start" already defined`,
+		start + "nodes: x\n":          ":2: cannot unmarshal",
+		start + "nodes: 0\n":          ":2: nodes: want 1 to 15",
+		"\nstart: [a, b]\n":           ":2: want a string",
+		start + "election: 5":         ":2: cannot unmarshal",
+		start + "rollback: sometimes": ":2: rollback: want never, mixed",
 
 		start + "build:\n  tag: [a]\n":                     `:3: unknown key "tag"`,
 		start + "build: {}\n":                              ":1: start does not use $BIN",
@@ -157,7 +158,7 @@ client: {protocol: fake, port: 10, peer: "$FIRST:20", nodes: $NODES, read: a}
 	cmd, err = a.Command(nodes[2])
 	require.NoError(t, err)
 	require.Equal(t, []string{"/bin/db", "s3", "in3:13"}, cmd.Args)
-	require.Equal(t, []process.Helper{{Name: "s3", Role: nemesis.RoleClient}}, a.Helpers(2))
+	require.Equal(t, []process.Helper{{Name: "s3", Role: nemesis.RoleClient, RunsServer: true}}, a.Helpers(2))
 
 	c, err := a.Dial(t.Context(), n)
 	require.NoError(t, err)

@@ -1,0 +1,47 @@
+package ordealkv
+
+import (
+	"fmt"
+	"regexp"
+	"runtime/debug"
+	"slices"
+
+	"ordeal/cluster/journal"
+	"ordeal/cluster/simtest/runner"
+	"ordeal/harness/process"
+	"ordeal/nemesis"
+)
+
+// Programs implements process.Builder. A version is a Git revision of Ordeal's source tree, or the
+// path of another checkout. The default version is this program, which needs no build.
+func (*adapter) Programs(version string) (map[string]process.GoProgram, error) {
+	if version == "" {
+		return nil, nil
+	}
+	tree, err := runner.SourceTree()
+	if err != nil {
+		return nil, fmt.Errorf("another version of the store requires Ordeal's source tree: %w", err)
+	}
+	server := process.GoProgram{Name: "ordeal", Dir: tree, Package: "./cmd/ordeal", Version: version, Cgo: usesCgo()}
+	return map[string]process.GoProgram{process.Server: server}, nil
+}
+
+// usesCgo reports whether this program was built with cgo. A build with the same setting finds the
+// dependencies in Go's cache.
+func usesCgo() bool {
+	info, ok := debug.ReadBuildInfo()
+	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "1"})
+}
+
+// Rollbacks implements process.Reversible. The cluster's version rises once all nodes support the new
+// one, and never falls.
+func (*adapter) Rollbacks() nemesis.Rollbacks { return nemesis.RollbackMixed }
+
+// inconsistentPattern matches the line of a replica that has failed a consistency check.
+var inconsistentPattern = regexp.MustCompile(`\b` + journal.Inconsistent + `\b.* majority=`)
+
+// Alarms implements process.Alarms. The cluster replaces a replica that differs from the majority, so
+// clients may never observe the difference.
+func (*adapter) Alarms() map[string]*regexp.Regexp {
+	return map[string]*regexp.Regexp{"a replica differs from the majority": inconsistentPattern}
+}

@@ -1,0 +1,219 @@
+package process
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os/exec"
+	"slices"
+	"sync"
+
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// Upgrade describes the version to which the nodes of a run are upgraded.
+type Upgrade struct {
+	// From and To are the names of the old and the new version, for messages.
+	From, To string
+	// Settings replaces Node.Settings in the command of an upgraded node. A seed chooses the same
+	// value for a setting in both versions, unless one of them lacks the setting.
+	Settings Settings
+}
+
+// Reversible is implemented by the adapter of a system that supports rollbacks of an upgrade.
+type Reversible interface {
+	// Rollbacks returns the rule that the system documents.
+	Rollbacks() nemesis.Rollbacks
+}
+
+// rollout implements nemesis.Upgrades. It is nil in a run without an upgrade, and its unexported
+// methods then have no effect. They may be called with or without machine.mu.
+type rollout struct {
+	processes
+	// plan has the settings that the seed has chosen.
+	plan Upgrade
+
+	mu sync.Mutex
+	// nodes holds the state of the nodes that run the server's executable.
+	nodes map[*machine]*nodeVersion
+	// upgrades and rollbacks count the changes of versions.
+	upgrades, rollbacks uint64
+}
+
+// nodeVersion is the state of a node in a rollout.
+type nodeVersion struct {
+	nemesis.NodeVersion
+	// startedNew is set if the node's latest process has the new version.
+	startedNew bool
+	// changed is set once the node has had the new version.
+	changed bool
+	// command describes the command of the latest process.
+	command string
+}
+
+// newRollout returns the rollout of a system whose nodes have not started, or nil.
+func newRollout(s *System, seed uint64, workload string) *rollout {
+	if s.cfg.Upgrade == nil {
+		return nil
+	}
+	r := &rollout{processes: processes{s}, plan: *s.cfg.Upgrade, nodes: map[*machine]*nodeVersion{}}
+	r.plan.Settings = r.plan.Settings.choose(seed, workload)
+	for _, m := range s.nodes {
+		if m.runsServer && m.Role != nemesis.RoleClient { // a node with that role must never stop
+			node := nemesis.Node{ID: world.NodeID(m.ID), Name: m.Name, Role: m.Role}
+			r.nodes[m] = &nodeVersion{NodeVersion: nemesis.NodeVersion{Node: node, Original: true}}
+		}
+	}
+	return r
+}
+
+// Versions implements nemesis.Upgrades.
+func (r *rollout) Versions() (all []nemesis.NodeVersion) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, m := range r.sys.nodes {
+		if v := r.nodes[m]; v != nil {
+			v.Failing = m.exits().consecutive > 0
+			all = append(all, v.NodeVersion)
+		}
+	}
+	return all
+}
+
+// Rollbacks implements nemesis.Upgrades.
+func (r *rollout) Rollbacks() nemesis.Rollbacks {
+	if a, ok := As[Reversible](r.sys.cfg.Adapter); ok {
+		return cmp.Or(a.Rollbacks(), nemesis.RollbackNever)
+	}
+	return nemesis.RollbackNever
+}
+
+// Install implements nemesis.Upgrades.
+func (r *rollout) Install(id world.NodeID, isNew bool) (version string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.installLocked(r.sys.node(id), isNew)
+}
+
+func (r *rollout) installLocked(m *machine, isNew bool) (version string) {
+	v := r.nodes[m]
+	v.New = isNew
+	v.Original = false
+	v.Unproven = true
+	v.changed = true
+	if isNew {
+		r.upgrades++
+		m.log.note("upgrade to " + r.plan.To)
+		return r.plan.To
+	}
+	r.rollbacks++
+	m.log.note("rollback to " + r.plan.From)
+	return r.plan.From
+}
+
+// errSameCommand aborts a run in which an upgrade would only restart the old version.
+var errSameCommand = errors.New("-upgrade-to has no effect on the command that starts a node: " +
+	"use $BIN in start, or Settings.Bin in an adapter's Command")
+
+// command returns the adapter's command for the node's next process. m.mu must be held.
+func (r *rollout) command(m *machine) (*exec.Cmd, error) {
+	adapter := m.sys.cfg.Adapter
+	if r == nil || r.nodes[m] == nil {
+		return adapter.Command(m.Node)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	v, node := r.nodes[m], m.Node
+	if !v.New && r.mayBeFinalLocked(m.Role) {
+		r.installLocked(m, true)
+	}
+	if v.New {
+		node = withSettings(node, r.plan.Settings)
+	}
+	c, err := adapter.Command(node)
+	if err != nil {
+		return nil, err
+	}
+	command := fmt.Sprint(c.Path, c.Args, c.Env)
+	if v.New != v.startedNew && command == v.command && m.Settings.Bin != r.plan.Settings.Bin {
+		m.Abort(errSameCommand)
+	}
+	v.command = command
+	v.startedNew = v.New
+	return c, nil
+}
+
+// mayBeFinalLocked reports whether the system may refuse the old version on nodes with the role. A
+// member that is replaced at such a time must return with the new version.
+func (r *rollout) mayBeFinalLocked(role nemesis.Role) bool {
+	peers := slices.DeleteFunc(slices.Collect(maps.Values(r.nodes)), func(v *nodeVersion) bool { return v.Role != role })
+	return r.Rollbacks() != nemesis.RollbackAlways &&
+		slices.ContainsFunc(peers, func(v *nodeVersion) bool { return v.New }) &&
+		!slices.ContainsFunc(peers, func(v *nodeVersion) bool { return v.Original })
+}
+
+// withSettings returns a copy of a node with other settings. The copy is in its own list of nodes,
+// because adapters may compare the pointers.
+func withSettings(n *Node, settings Settings) *Node {
+	changed := *n
+	changed.Settings = settings
+	changed.All = slices.Clone(n.All)
+	changed.All[n.ID-1] = &changed
+	return &changed
+}
+
+// update calls f with the state of a node, if the node is part of the rollout.
+func (r *rollout) update(m *machine, f func(*nodeVersion)) {
+	if r == nil || r.nodes[m] == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f(r.nodes[m])
+}
+
+// noteServing records that the node's latest process serves.
+func (r *rollout) noteServing(m *machine) {
+	r.update(m, func(v *nodeVersion) { v.Unproven = v.New != v.startedNew })
+}
+
+// noteRemoval records that the node may leave the cluster.
+func (r *rollout) noteRemoval(m *machine) {
+	r.update(m, func(v *nodeVersion) { v.Original = false })
+}
+
+// describe returns a suffix for the node's name that gives the version of its latest process. It
+// returns "" until a node has been upgraded.
+func (r *rollout) describe(m *machine) (suffix string) {
+	r.update(m, func(v *nodeVersion) {
+		switch {
+		case v.startedNew:
+			suffix = " (upgraded to " + r.plan.To + ")"
+		case v.changed && !v.New:
+			suffix = " (rolled back to " + r.plan.From + ")"
+		case r.upgrades > 0:
+			suffix = " (still at " + r.plan.From + ")"
+		}
+	})
+	return suffix
+}
+
+// addReached adds the progress of the rollout to harness.Summary.Reached.
+func (r *rollout) addReached(reached map[string]uint64) {
+	if r == nil {
+		return
+	}
+	const completed = "upgrade completed"
+	reached[completed] = 0
+	if !slices.ContainsFunc(r.Versions(), func(v nemesis.NodeVersion) bool { return !v.New || v.Unproven }) {
+		reached[completed] = 1
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	reached["upgrade begun"] = r.upgrades
+	if r.Rollbacks() != nemesis.RollbackNever {
+		reached["upgrade rolled back"] = r.rollbacks
+	}
+}

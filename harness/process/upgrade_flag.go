@@ -1,0 +1,93 @@
+package process
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ordeal/harness"
+	"ordeal/harness/simproc/toolchain"
+)
+
+const (
+	// upgradeFlag is the flag that names the new version, and upgradeFamily the fault family that it
+	// enables.
+	upgradeFlag, upgradeFamily = "upgrade-to", "upgrade"
+	// upgradeDurationFactor lengthens the default duration of a simulated run with an upgrade, so that
+	// each combination of versions lasts for about an election or more.
+	upgradeDurationFactor = 2
+)
+
+// upgradesToExecutable reports whether -upgrade-to is what -bin would be, rather than a version of
+// the source. That can be a directory for a system that is not built from source.
+func (c *command) upgradesToExecutable() bool {
+	info, err := os.Stat(c.upgradeTo)
+	if err != nil || !isPath(c.upgradeTo) {
+		return false
+	}
+	b, ok := c.Adapter.(Builder)
+	if !ok || !info.IsDir() {
+		return true
+	}
+	_, err = b.Programs(c.upgradeTo)
+	return errors.Is(err, ErrNoVersions)
+}
+
+// fetchUpgrade is like fetch for the version of -upgrade-to, and sets c.Upgrade. The old version must
+// have been fetched.
+func (c *command) fetchUpgrade(forSimulation bool) error {
+	next := source{version: c.upgradeTo}
+	if c.upgradesToExecutable() {
+		next = source{bin: c.upgradeTo}
+	}
+	settings, err := c.fetchSource(&next, forSimulation)
+	if err == nil && next.bin != "" && forSimulation && !c.dryRun {
+		err = toolchain.Check(settings.Bin)
+	}
+	if err != nil {
+		return fmt.Errorf("-%s=%s: %w", upgradeFlag, c.upgradeTo, err)
+	}
+	if settings.Bin == c.Settings.Bin && !c.dryRun {
+		fmt.Fprintf(c.status, "warning: -%s=%s is also the old version; select another with SYSTEM@OLD or -bin\n",
+			upgradeFlag, c.upgradeTo)
+	}
+	c.upgradeTo = cmp.Or(next.version, settings.Bin)
+	c.Upgrade = &Upgrade{From: cmp.Or(versionName(cmp.Or(c.version, c.bin)), "the old version"),
+		To: versionName(c.upgradeTo), Settings: settings}
+	// A process ignores armed failpoints that it does not have.
+	c.Settings.Failpoints = sortedSet(slices.Concat(c.Settings.Failpoints, settings.Failpoints))
+	return nil
+}
+
+// versionName shortens a commit's hash or a path for messages.
+func versionName(version string) string {
+	const hashLength, shown = 40, 12
+	if isPath(version) {
+		return filepath.Base(version)
+	}
+	if len(version) == hashLength && commitPattern.MatchString(version) {
+		return version[:shown]
+	}
+	return version
+}
+
+// enableUpgrades records the resolved value of -upgrade-to for replays, and adds the upgrade to the
+// requested faults. A replay and a given schedule keep their faults.
+func (c *command) enableUpgrades(d *harness.Driver) {
+	if c.Upgrade == nil {
+		return
+	}
+	d.Options[upgradeFlag] = c.upgradeTo
+	families := strings.Split(strings.ReplaceAll(d.Nemesis, " ", ""), ",")
+	switch {
+	case d.ReplayPath != "" || d.Schedule != "" || slices.Contains(families, upgradeFamily):
+	case families[0] == "none":
+		d.Nemesis = upgradeFamily
+	case families[0] != harness.DefaultNemesis && families[0] != harness.ListValue:
+		d.Nemesis += "," + upgradeFamily
+	}
+}

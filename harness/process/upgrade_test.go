@@ -1,0 +1,137 @@
+package process
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/internal/network"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// versionedAdapter has a command that names the node's executable, unless ignoresBin is set.
+type versionedAdapter struct {
+	Adapter
+	rule       nemesis.Rollbacks
+	ignoresBin bool
+}
+
+func (a versionedAdapter) Command(n *Node) (*exec.Cmd, error) {
+	if a.ignoresBin {
+		return exec.Command("/server"), nil
+	}
+	return exec.Command(n.All[n.ID-1].Settings.Bin), nil
+}
+
+func (a versionedAdapter) Rollbacks() nemesis.Rollbacks { return a.rule }
+
+func (versionedAdapter) Alarms() map[string]*regexp.Regexp {
+	return map[string]*regexp.Regexp{"divergence": regexp.MustCompile("hash mismatch")}
+}
+
+// newUpgradeSystem returns a system of two nodes that never start.
+func newUpgradeSystem(t *testing.T, a versionedAdapter) *System {
+	upgrade := &Upgrade{From: "v1", To: "v2", Settings: Settings{Bin: "/new"}}
+	s := New(Config{Adapter: a, Nodes: 2, Upgrade: upgrade})
+	s.net, s.settings = new(network.NoFaults), Settings{Bin: "/old"}
+	for _, n := range s.planNodes(t.TempDir()) {
+		m, err := s.newMachine(n, t.TempDir(), func() world.Time { return 1 })
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, m.log.Close()) })
+		s.nodes = append(s.nodes, m)
+	}
+	s.rollout = newRollout(s, 1, "register")
+	return s
+}
+
+// nextExecutable returns the executable of a node's next start.
+func nextExecutable(t *testing.T, m *machine) string {
+	c, err := m.sys.rollout.command(m)
+	require.NoError(t, err)
+	return c.Path
+}
+
+func TestVersionOfNextStart(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSystem(t, versionedAdapter{rule: nemesis.RollbackMixed})
+	first, second := s.nodes[0], s.nodes[1]
+	require.Equal(t, "/old", nextExecutable(t, first))
+	require.Equal(t, "n1", first.title())
+
+	s.rollout.Install(1, true)
+	s.rollout.noteServing(first)
+	require.True(t, s.rollout.Versions()[0].Unproven, "the old process has served")
+	require.Equal(t, "/new", nextExecutable(t, first))
+	require.Equal(t, "/old", nextExecutable(t, second))
+	s.rollout.noteServing(first)
+	require.False(t, s.rollout.Versions()[0].Unproven)
+	require.Equal(t, "n1 (upgraded to v2)", first.title())
+	require.Equal(t, "n2 (still at v1)", second.title())
+
+	s.rollout.Install(1, false)
+	require.Equal(t, "/old", nextExecutable(t, first))
+	require.Equal(t, "n1 (rolled back to v1)", first.title())
+	require.NoError(t, s.Aborted())
+}
+
+// TestReplacementOfLastOldMember checks that a new member does not join with a version that the
+// others may have left behind.
+func TestReplacementOfLastOldMember(t *testing.T) {
+	t.Parallel()
+	for rule, want := range map[nemesis.Rollbacks]string{
+		nemesis.RollbackNever: "/new", nemesis.RollbackMixed: "/new", nemesis.RollbackAlways: "/old",
+	} {
+		s := newUpgradeSystem(t, versionedAdapter{rule: rule})
+		s.rollout.noteRemoval(s.nodes[1])
+		require.Equal(t, "/old", nextExecutable(t, s.nodes[1]), "before any upgrade")
+		s.rollout.Install(1, true)
+		require.Equal(t, want, nextExecutable(t, s.nodes[1]), rule)
+	}
+}
+
+func TestUpgradeWithoutEffectAbortsRun(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSystem(t, versionedAdapter{ignoresBin: true})
+	nextExecutable(t, s.nodes[0])
+	s.rollout.Install(1, true)
+	nextExecutable(t, s.nodes[0])
+	require.ErrorIs(t, s.Aborted(), errSameCommand)
+}
+
+func TestAlarms(t *testing.T) {
+	t.Parallel()
+	s := newUpgradeSystem(t, versionedAdapter{})
+	s.nodes[0].log.print("hashes agree")
+	s.nodes[1].log.print("hash mismatch at 7")
+	all, _ := s.Incidents(nil)
+	require.Len(t, all, 1)
+	require.Equal(t, `Alarm on n2: divergence, log: "hash mismatch at 7"`, all[0].Headline)
+	require.Empty(t, all[0].Cause)
+}
+
+// TestProgramInCheckout checks that any level of another checkout selects the same package.
+func TestProgramInCheckout(t *testing.T) {
+	t.Parallel()
+	root := t.TempDir()
+	for checkout, module := range map[string]string{"old": "example.com/db/server", "new": "example.com/db/server/v2"} {
+		dir := filepath.Join(root, checkout)
+		require.NoError(t, os.MkdirAll(filepath.Join(dir, "server/cmd/db"), 0o755))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module example.com/db\n"), 0o644))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "server/go.mod"), []byte("module "+module+"\n"), 0o644))
+	}
+	p := GoProgram{Dir: filepath.Join(root, "old/server/cmd/db"), Package: "."}
+	for _, level := range []string{"new", "new/server", "new/server/cmd/db"} {
+		p.Version = filepath.Join(root, level)
+		got, err := p.inCheckout()
+		require.NoError(t, err, level)
+		require.Equal(t, filepath.Join(root, "new/server/cmd/db"), got.Dir, level)
+	}
+	p.Version = t.TempDir()
+	_, err := p.inCheckout()
+	require.ErrorContains(t, err, "does not contain example.com/db/server/cmd/db")
+}

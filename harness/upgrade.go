@@ -1,0 +1,49 @@
+package harness
+
+import (
+	"slices"
+
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// finishUpgrade completes the rolling upgrade that the schedule has begun, while the clients still
+// run. Steps are skipped during other faults, but the final reads should test the new version. A node
+// that does not serve in a healed system fails the run.
+func (s *Session) finishUpgrade() {
+	u, ok := nemesis.As[nemesis.Upgrades](s.Target)
+	if !ok || !s.Schedule.HasUpgrade() {
+		return
+	}
+	done := false
+	var err error
+	s.Runtime.GoBlocking(s.NodeIDs.Helper, "upgrade", func(p world.Proc, locked func(func())) {
+		index := len(s.Schedule)
+		result := nemesis.FinishUpgrade(p, s.Target, RecoveryTimeout, func(r nemesis.Record) {
+			r.Index = index
+			index++
+			locked(func() { s.recordFault(r) })
+		})
+		locked(func() {
+			done = true
+			err = result
+		})
+	})
+	limit := drainTimeout
+	for range u.Versions() {
+		limit += 2*RecoveryTimeout + drainTimeout
+	}
+	if !s.Await(func() bool { return !done }, limit) {
+		s.failRecovery("the upgrade did not finish within %v"+AfterHealing, limit)
+	} else if err != nil {
+		s.failRecovery("the upgrade cannot be completed"+AfterHealing+" (%v)", err)
+	}
+}
+
+// missedUpgrade reports whether the system has a new version that no node has received.
+func (s *Session) missedUpgrade() bool {
+	_, ok := nemesis.As[nemesis.Upgrades](s.Target)
+	return ok && !slices.ContainsFunc(s.Records, func(r nemesis.Record) bool {
+		return r.TookEffect && nemesis.Schedule{r.Entry}.HasUpgrade()
+	})
+}
