@@ -87,6 +87,26 @@ jobs:
         with:
           name: real-bugs
           path: docs/real-systems.md
+  # Rolling upgrades of the store, from the oldest version that it supports. The last step checks that
+  # such runs detect a change without a new version.
+  upgrade:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: bash tools/upgrade-oldest.sh -simulated -workload=register,txn -seed=$(date +%Y%m%d)00000 -for=1h -keep=0 -out=out/upgrade/simulated
+      - run: bash tools/upgrade-oldest.sh -workload=register,txn -seed=$(date +%Y%m%d)00000 -keep=0 -out=out/upgrade/real
+      - run: bash tools/upgrade-check.sh
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: upgrade
+          path: out/upgrade*
   fuzz:
     runs-on: ubuntu-latest
     timeout-minutes: 90
