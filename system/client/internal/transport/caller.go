@@ -32,6 +32,9 @@ type Caller struct {
 	// expired is set once the operation's context has been observed to be done. From then on, the
 	// Now method returns a time past the deadline.
 	expired bool
+	// skipped is the time of the sleeps that the end of the context has cut short. Now includes it,
+	// because an operation that extends its own deadline would otherwise retry in a busy loop.
+	skipped time.Duration
 	// timer and response are reused by successive stream calls.
 	timer    *time.Timer
 	response responseChan
@@ -46,7 +49,11 @@ func (n *Network) NewCaller() *Caller {
 }
 
 // Begin starts an operation that is limited by ctx, which must have a deadline.
-func (c *Caller) Begin(ctx context.Context) { c.ctx, c.expired = ctx, false }
+func (c *Caller) Begin(ctx context.Context) {
+	c.ctx = ctx
+	c.expired = false
+	c.skipped = 0
+}
 
 const (
 	// Forever is longer than any call's timeout.
@@ -60,9 +67,9 @@ func (c *Caller) Now() world.Time {
 	now := world.Time(time.Since(c.net.startTime))
 	switch end, _ := c.ctx.Deadline(); {
 	case c.expired && errors.Is(c.ctx.Err(), context.DeadlineExceeded):
-		return max(now, world.Time(end.Sub(c.net.startTime)).Add(expiryMargin))
+		return max(now, world.Time(end.Sub(c.net.startTime)).Add(expiryMargin)).Add(c.skipped)
 	case c.expired:
-		return now.Add(Forever)
+		return now.Add(Forever + c.skipped)
 	}
 	return now
 }
@@ -76,6 +83,7 @@ func (c *Caller) Sleep(d time.Duration) {
 	case <-time.After(d):
 	case <-c.ctx.Done():
 		c.expired = true
+		c.skipped += d
 	}
 }
 
