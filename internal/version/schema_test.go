@@ -22,7 +22,8 @@ const (
 	// freezeCommand creates the schema file of the current version.
 	freezeCommand = "go test ./internal/version -run=TestSchemaIsFrozen -rewrite"
 	// schemaHeader starts each schema file.
-	schemaHeader = "# The persistent formats of version %d. Generated; never edit it after a release.\n"
+	schemaHeader = "# The persistent formats of version %d. Generated; never edit it after a release, " +
+		"because upgrade tests start from its last commit.\n"
 )
 
 func schemaPath(v version.Version) string {
