@@ -32,9 +32,7 @@ func (l *Log) Sync() error {
 func (l *Log) writeTail() {
 	upTo := l.next - 1
 	l.writeInProgress, l.writing, l.tail, l.bufferedBytes = true, l.tail, nil, 0
-	l.mu.Unlock()
-	err := l.write(l.writing, upTo)
-	l.mu.Lock()
+	err := l.writeUnlocked(upTo)
 	l.writeInProgress = false
 	if err != nil {
 		l.err = fmt.Errorf("wal: records from %d on may be lost: %w", l.synced+1, err)
@@ -49,6 +47,14 @@ func (l *Log) writeTail() {
 		l.freeReleased()
 	}
 	l.writeDone.Broadcast()
+}
+
+// writeUnlocked writes l.writing without the lock. It takes the lock again even if the file system
+// panics, as it does on a full disk, because the caller's deferred unlock would hide that panic.
+func (l *Log) writeUnlocked(upTo uint64) error {
+	l.mu.Unlock()
+	defer l.mu.Lock()
+	return l.write(l.writing, upTo)
 }
 
 // write writes and syncs each chunk in order, then writes the mark.
