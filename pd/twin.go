@@ -34,7 +34,7 @@ func (m *Member) Twin() (*restart.Twin, error) {
 	}
 	// Only the leader keeps the applied state in memory, and it is ahead of its disk until its
 	// changes are applied.
-	if m.term == 0 || len(m.outbox.writes) > 0 || m.rep.appliedSeq < m.outbox.proposed || len(m.dirtyRegions) > 0 {
+	if m.term == 0 || m.rebuild != nil || !m.isApplied() || len(m.dirtyRegions) > 0 {
 		t.Live, t.Loaded = m.rep, loaded.rep
 	}
 	return t, nil

@@ -110,9 +110,10 @@ func (m *Member) saveVersion(v version.Version, held bool) {
 	m.outbox.put(engine.PDKey(keyVersion), wire.Marshal(m.version))
 }
 
-// initVersion runs on a new leader. It sets the version of a new cluster.
+// initVersion runs on a new leader. It sets the version of a new cluster. A PD that is being rebuilt
+// gets the version from the stores instead.
 func (m *Member) initVersion() {
-	if m.leaderVersion() == 0 {
+	if m.leaderVersion() == 0 && m.rebuild == nil {
 		m.saveVersion(m.cfg.Versions.Oldest, false)
 	}
 }

@@ -73,7 +73,7 @@ func (c *pdCaller) pools(p world.Proc) []apigen.Pool {
 	return []apigen.Pool{
 		pool(`PDRequest\.\w+|PolicyRequest\.(pause|rules)|SafePointsRequest\.barrier|\w+Request\.(store|leader)|Region\.region_epoch`, nil),
 		pool(`RequestHeader\.cluster_id`, func() any { return number(0, 0, 0, c.clusterID, c.clusterID, c.clusterID, unknownID) }),
-		pool(`Region\.id|StoreStats\.store_id|RemoveStoreRequest\.store_id|ChangePDMemberRequest\.remove`,
+		pool(`Region\.id|StoreStats\.store_id|RemoveStoreRequest\.store_id|StoreIDs\.ids|ChangePDMemberRequest\.remove`,
 			func() any { return number(0, unknownID) }),
 		pool(`Store\.id`, func() any { return number(append(c.stores, 0)...) }),
 		pool(`PDMember\.id|member_id`, func() any { return number(0, 0, uint64(c.cluster.PDLeader())) }),

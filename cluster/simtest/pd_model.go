@@ -64,7 +64,7 @@ func (m *pdModel) step(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) (prob
 func mustReject(req *ordealpb.PDRequest) bool {
 	return wire.Inner(req).(interface{ GetHeader() *pdpb.RequestHeader }).GetHeader().GetClusterId() == unknownID ||
 		req.GetBootstrap() != nil || req.GetPutStore() != nil || req.GetStoreHeartbeat() != nil || req.GetRegionHeartbeat() != nil ||
-		req.GetRemoveStore() != nil
+		req.GetRemoveStore() != nil || req.GetRecovery().GetBegin() != nil || req.GetRecovery().GetCommit() != nil
 }
 
 // checkPolicy checks that a policy includes the requested change, or is unchanged after a read.

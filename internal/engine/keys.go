@@ -8,6 +8,7 @@ import (
 // The key spaces of a node. They are disjoint and identified by a key's first byte.
 //
 //	0x01 0x01               store identity
+//	0x01 0x02               a store's state for disaster recovery
 //	0x02 region 0x01 index  Raft log entry
 //	0x02 region 0x02        Raft hard state
 //	0x02 region 0x03        apply state
@@ -25,7 +26,8 @@ const (
 	spaceSpool       = 0x05
 	spaceData        = 'z'
 
-	storeIdent = 0x01
+	storeIdent    = 0x01
+	storeRecovery = 0x02
 
 	raftLog        = 0x01
 	raftHardState  = 0x02
@@ -39,6 +41,9 @@ const (
 
 // StoreIdentKey returns the key of the store's identity.
 func StoreIdentKey() []byte { return []byte{spaceStore, storeIdent} }
+
+// StoreRecoveryKey returns the key of the store's state for disaster recovery.
+func StoreRecoveryKey() []byte { return []byte{spaceStore, storeRecovery} }
 
 // RaftLogKey returns the key of an entry in a region's Raft log.
 func RaftLogKey(region, index uint64) []byte {

@@ -2,6 +2,7 @@ package event
 
 import (
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/version"
 	"ordeal/world"
 )
@@ -17,6 +18,10 @@ type StoreTopics struct {
 	Quarantined         Topic[Quarantined]
 	RegistrationRefused Topic[RegistrationRefused]
 	VersionAdopted      Topic[VersionAdopted]
+	StoreRemoved        Topic[StoreRemoved]
+	Suspended           Topic[Suspended]
+	PlanPrepared        Topic[PlanPrepared]
+	Resumed             Topic[Resumed]
 	Load                Topic[Load]
 	Reached             Topic[Reached]
 	PDRequestSent       Topic[PDRequestSent]
@@ -80,6 +85,31 @@ type VersionAdopted struct {
 	// Old is the node's previous version, or 0 if it had none.
 	Old version.Version
 	New version.Version
+}
+
+// StoreRemoved reports that the store has learned that it was removed as a failed store. It does no
+// further work, and cannot be started again.
+type StoreRemoved struct{ Store world.NodeID }
+
+// Suspended reports that the store has suspended its replicas for an attempt to remove failed stores.
+type Suspended struct {
+	Store   world.NodeID
+	Attempt uint64
+}
+
+// PlanPrepared reports that a suspended store has accepted the plan of an attempt. Subscribers may
+// retain Plan.
+type PlanPrepared struct {
+	Store world.NodeID
+	Plan  *ordealpb.RecoveryPlan
+}
+
+// Resumed reports that the attempt for which the store was suspended has ended.
+type Resumed struct {
+	Store   world.NodeID
+	Attempt uint64
+	// Plan is the plan that the store has executed, or nil if the attempt was aborted.
+	Plan *ordealpb.RecoveryPlan
 }
 
 // Load reports a store's queue lengths and their limits at the end of an event loop iteration.

@@ -20,6 +20,7 @@ var storeComponents = map[string][]string{
 	"operations":  {"request.go", "read.go", "flow_control.go"},
 	"pdClient":    {"pd_*.go"},
 	"quarantines": {"quarantine.go"},
+	"recovery":    {"recovery*.go"},
 	"snapshots":   {"snap*.go"},
 	"splits":      {"split*.go"},
 	"transport":   {"transport.go"},

@@ -53,8 +53,11 @@ func (c *Client) Stores() ([]*metapb.Store, error) {
 }
 
 // AllocID allocates a unique ID from PD. It retries if a response is lost, which only wastes an ID.
-func (c *Client) AllocID() (uint64, error) {
-	req := &pdpb.AllocIDRequest{Count: 1}
+func (c *Client) AllocID() (uint64, error) { return c.AllocIDs(1) }
+
+// AllocIDs is like AllocID, but allocates n consecutive IDs, at most 10,000, and returns the last.
+func (c *Client) AllocIDs(n uint32) (last uint64, err error) {
+	req := &pdpb.AllocIDRequest{Count: n}
 	resp, err := callPD[*pdpb.AllocIDResponse](c, "allocate ID", req)
 	return resp.GetId(), err
 }
@@ -204,7 +207,7 @@ func callPD[B pdBody](c *Client, label string, body proto.Message) (B, error) {
 // changesPD reports whether req changes PD's state, other than by allocating IDs.
 func changesPD(req *ordealpb.PDRequest) bool {
 	return req.GetRemoveStore() != nil || req.GetPolicy().GetChange() != nil || req.GetTransferPdLeader() != nil ||
-		req.GetChangePdMember() != nil || req.GetVersions().GetChange() != nil
+		req.GetChangePdMember() != nil || req.GetVersions().GetChange() != nil || req.GetRecovery().GetCommit() != nil
 }
 
 // pdCall sends one request to the presumed PD leader. If that member does not respond or is not the

@@ -44,6 +44,29 @@ func ReadTimestamp(req proto.Message) (ts uint64) {
 	return ts
 }
 
+// WriteTimestamp returns the highest timestamp that req supplies for the records that it writes. A
+// commit timestamp that a store chooses exceeds the result by at most one.
+func WriteTimestamp(req proto.Message) (ts uint64) {
+	switch r := req.(type) {
+	case *kvrpcpb.PrewriteRequest:
+		return max(r.GetStartVersion(), r.GetForUpdateTs(), r.GetMinCommitTs())
+	case *kvrpcpb.PessimisticLockRequest:
+		return max(r.GetStartVersion(), r.GetForUpdateTs())
+	case *kvrpcpb.CommitRequest:
+		return r.GetCommitVersion()
+	case *kvrpcpb.CheckTxnStatusRequest:
+		return r.GetLockTs()
+	case *kvrpcpb.ResolveLockRequest:
+		for _, txn := range r.GetTxnInfos() {
+			ts = max(ts, txn.GetTxn(), txn.GetStatus())
+		}
+		return max(ts, r.GetStartVersion(), r.GetCommitVersion())
+	case interface{ GetStartVersion() uint64 }:
+		return r.GetStartVersion()
+	}
+	return 0
+}
+
 // Keys returns the unencoded keys of a request, all of which must be in the region. Range bounds
 // are not included.
 func Keys(req proto.Message) [][]byte {

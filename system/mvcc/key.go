@@ -104,6 +104,9 @@ func splitRecord(b []byte) (encoded []byte, kind byte, ts uint64) {
 	return encoded, kind, ts
 }
 
+// StateKey returns the key of the record that holds the state of a user key.
+func StateKey(key []byte) []byte { return stateKey(Encode(key)) }
+
 // IsRecord reports whether b is a valid record key.
 func IsRecord(b []byte) bool {
 	n := encodedLen(b)

@@ -14,7 +14,7 @@ import (
 // New loads a store from its disk, or initializes an empty disk for cfg.StoreID. It returns an
 // error if cfg is invalid or the disk belongs to another store or cluster. It also returns an error
 // if logs, hard states or other Raft state are corrupt, because the store cannot safely rejoin
-// without them.
+// without them. It returns an error that wraps ErrRemoved if the store was removed as failed.
 func New(cfg Config, env world.Env, eng *engine.Engine) (_ *Store, err error) {
 	defer wire.Recover(&err)
 	defer func() {
@@ -29,6 +29,9 @@ func New(cfg Config, env world.Env, eng *engine.Engine) (_ *Store, err error) {
 	}
 	s := newStore(cfg, env, eng)
 	if err := s.pd.loadIdent(); err != nil {
+		return nil, err
+	}
+	if err := s.recovery.load(); err != nil {
 		return nil, err
 	}
 	s.loadPeers()

@@ -66,11 +66,23 @@ func (o *outbox) packet(to world.Addr, bytes int) *ordealpb.StorePacket {
 	return body
 }
 
+// packetHeader holds the fields that describe the sender in each of its packets.
+type packetHeader struct {
+	clusterID      uint64
+	clusterVersion version.Version
+	generation     uint64
+}
+
+func (s *Store) packetHeader() packetHeader {
+	return packetHeader{clusterID: s.ClusterID(), clusterVersion: s.ClusterVersion(), generation: s.recovery.generation()}
+}
+
 // take empties the outbox and appends its packets to sends.
-func (o *outbox) take(sends []world.Send, clusterID uint64, clusterVersion version.Version) []world.Send {
+func (o *outbox) take(sends []world.Send, header packetHeader) []world.Send {
 	for _, p := range o.packets {
-		p.body.ClusterId = clusterID
-		p.body.ClusterVersion = uint32(clusterVersion)
+		p.body.ClusterId = header.clusterID
+		p.body.ClusterVersion = uint32(header.clusterVersion)
+		p.body.Generation = header.generation
 		sends = append(sends, world.Send{To: p.to, Payload: wire.Marshal(p.body)})
 		messages := p.body.GetRaft()
 		clear(messages)

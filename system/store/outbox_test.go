@@ -21,7 +21,7 @@ func TestOutboxMemory(t *testing.T) {
 		for _, addr := range to {
 			box.add(addr, &ordealpb.RaftMessage{RegionId: region, Message: []byte("message")})
 		}
-		return box.take(nil, 1, 0)
+		return box.take(nil, packetHeader{clusterID: 1})
 	}
 	regions := func(sends []world.Send) (of []uint64) {
 		for _, s := range sends {
@@ -39,7 +39,7 @@ func TestOutboxMemory(t *testing.T) {
 	require.Len(t, second, 1, "a store with no messages gets no packet")
 	require.Equal(t, []uint64{2}, regions(second))
 	require.Equal(t, []uint64{1, 1, 1}, regions(first))
-	require.Empty(t, box.take(nil, 1, 0))
+	require.Empty(t, box.take(nil, packetHeader{clusterID: 1}))
 }
 
 // TestOutboxMixedMessages checks that Raft messages and other messages share a packet.
@@ -49,7 +49,7 @@ func TestOutboxMixedMessages(t *testing.T) {
 	var box outbox
 	box.packet(to, 0).SnapshotAcks = []*ordealpb.SnapshotAck{{Id: 3}}
 	box.add(to, &ordealpb.RaftMessage{RegionId: 7})
-	sends := box.take(nil, 1, 0)
+	sends := box.take(nil, packetHeader{clusterID: 1})
 	require.Len(t, sends, 1)
 	p := &ordealpb.StorePacket{}
 	require.NoError(t, proto.Unmarshal(sends[0].Payload, p))
@@ -65,14 +65,14 @@ func TestOutboxReusesBuffers(t *testing.T) {
 	var box outbox
 	box.packet(to, 0).SnapshotAcks = []*ordealpb.SnapshotAck{{Id: 3}}
 	box.add(to, &ordealpb.RaftMessage{Message: box.encode(&raft.Message{Context: []byte("old")})})
-	box.take(nil, 1, 0)
+	box.take(nil, packetHeader{clusterID: 1})
 
 	const messages = 100
 	for i := range uint64(messages) {
 		box.add(to, &ordealpb.RaftMessage{Message: box.encode(&raft.Message{Term: &i})})
 	}
 	p := &ordealpb.StorePacket{}
-	require.NoError(t, proto.Unmarshal(box.take(nil, 1, 0)[0].Payload, p))
+	require.NoError(t, proto.Unmarshal(box.take(nil, packetHeader{clusterID: 1})[0].Payload, p))
 	require.Empty(t, p.GetSnapshotAcks())
 	require.Len(t, p.GetRaft(), messages)
 	for i, m := range p.GetRaft() {
@@ -97,7 +97,7 @@ func TestOutboxSplitsPackets(t *testing.T) {
 		p.SnapshotChunks = append(p.SnapshotChunks, &ordealpb.SnapshotChunk{Data: make([]byte, each)})
 	}
 	messages, chunks := 0, 0
-	for _, s := range box.take(nil, 1, 0) {
+	for _, s := range box.take(nil, packetHeader{clusterID: 1}) {
 		require.Less(t, len(s.Payload), packetMax+each+1024)
 		p := &ordealpb.StorePacket{}
 		require.NoError(t, proto.Unmarshal(s.Payload, p))

@@ -20,7 +20,7 @@ func TestFilterPacket(t *testing.T) {
 		box.add(to, &ordealpb.RaftMessage{RegionId: 1 + region})
 	}
 	box.packet(to, 0).SnapshotChunks = []*ordealpb.SnapshotChunk{{RegionId: 4, Id: 7}, {RegionId: 4, Id: 8}}
-	packet := box.take(nil, 1, 0)[0].Payload
+	packet := box.take(nil, packetHeader{clusterID: 1})[0].Payload
 
 	sent, kept := FilterPacket(packet, func(event.Message) FilterAction { return FilterPass })
 	require.Equal(t, packet, sent)

@@ -24,6 +24,15 @@ func (s *pdClient) confirmLater(p *peer) {
 	}
 }
 
+// reportAllRegions reports the regions that this store leads to a PD that has lost them.
+func (s *pdClient) reportAllRegions() {
+	for _, p := range s.sortedPeers {
+		p.versionAtPD = 0
+		s.heartbeatRegion(p)
+		s.confirmLater(p)
+	}
+}
+
 // confirmRegions looks up the regions that may be missing in PD. Active leaders are skipped because
 // they send regular heartbeats.
 func (s *pdClient) confirmRegions() {

@@ -56,7 +56,6 @@ func (s *pdClient) requestTimestamp() {
 	}
 	r.sent++
 	r.pending = s.call(0, &pdpb.TsoRequest{Header: s.header(), Count: 1}, func(resp *ordealpb.PDResponse) {
-		const logicalBits = 18
 		r.pending = false
 		if ts := resp.GetTso().GetTimestamp(); ts != nil {
 			r.done, r.ts = r.sent, uint64(ts.GetPhysical())<<logicalBits+uint64(ts.GetLogical())
@@ -70,8 +69,11 @@ func (s *pdClient) maxTimestamp(p *peer) uint64 {
 	if s.rounds.done < p.reads.round {
 		return 0
 	}
-	return max(p.reads.max, s.rounds.ts)
+	return s.highestTimestamp(p)
 }
+
+// highestTimestamp returns the highest timestamp that p knows from reads and from PD.
+func (s *pdClient) highestTimestamp(p *peer) uint64 { return max(p.reads.max, s.rounds.ts) }
 
 // expectsTimestamp reports whether p lacks its maximum timestamp but should have it shortly. Clients
 // then retry. If PD takes longer, they fall back to two phases, which keeps the region available.

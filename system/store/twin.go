@@ -12,8 +12,12 @@ import (
 )
 
 // Twin loads an inert copy of the store from its disk, as a restart would. Observers may call it
-// between turns. It returns nil and no error if the state on the disk is in a corrupt block.
+// between turns. It returns nil and no error if the state on the disk is in a corrupt block, or if
+// the store was removed.
 func (s *Store) Twin() (t *restart.Twin, err error) {
+	if s.Removed() {
+		return nil, nil
+	}
 	defer wire.Recover(&err)
 	defer func() {
 		if _, corrupt := errors.AsType[*engine.CorruptError](cmp.Or(corruptionFromPanic(recover()), err)); corrupt {

@@ -100,6 +100,9 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	if err != nil {
 		return opResult{}, err
 	}
+	if len(writes) > 0 {
+		s.recovery.observeTimestamp(mvcc.WriteTimestamp(inner))
+	}
 	s.cfg.Events.TxnApplied.Publish(event.TxnApplied{
 		Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Request: inner, Response: resp, SafePoint: p.garbage.safePoint,
 	})

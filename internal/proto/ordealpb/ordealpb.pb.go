@@ -1063,8 +1063,10 @@ type StorePacket struct {
 	// The cluster version that the sender knows, or 0. The receiver adopts a higher version before it
 	// handles the rest of the packet.
 	ClusterVersion uint32 `protobuf:"varint,15,opt,name=cluster_version,json=clusterVersion,proto3" json:"cluster_version,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The sender's RecoveryRecord.generation. Stores drop packets from stores of another generation.
+	Generation    uint64 `protobuf:"varint,9,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StorePacket) Reset() {
@@ -1156,6 +1158,13 @@ func (x *StorePacket) GetClusterId() uint64 {
 func (x *StorePacket) GetClusterVersion() uint32 {
 	if x != nil {
 		return x.ClusterVersion
+	}
+	return 0
+}
+
+func (x *StorePacket) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
 	}
 	return 0
 }
@@ -1807,6 +1816,8 @@ type AdminRequest struct {
 	//	*AdminRequest_Merge
 	//	*AdminRequest_ConsistencyCheck
 	//	*AdminRequest_CollectGarbage
+	//	*AdminRequest_ReportReplicas
+	//	*AdminRequest_PrepareRecovery
 	Body          isAdminRequest_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1928,6 +1939,24 @@ func (x *AdminRequest) GetCollectGarbage() *CollectGarbageRequest {
 	return nil
 }
 
+func (x *AdminRequest) GetReportReplicas() *ReportReplicasRequest {
+	if x != nil {
+		if x, ok := x.Body.(*AdminRequest_ReportReplicas); ok {
+			return x.ReportReplicas
+		}
+	}
+	return nil
+}
+
+func (x *AdminRequest) GetPrepareRecovery() *RecoveryPlan {
+	if x != nil {
+		if x, ok := x.Body.(*AdminRequest_PrepareRecovery); ok {
+			return x.PrepareRecovery
+		}
+	}
+	return nil
+}
+
 type isAdminRequest_Body interface {
 	isAdminRequest_Body()
 }
@@ -1964,6 +1993,15 @@ type AdminRequest_CollectGarbage struct {
 	CollectGarbage *CollectGarbageRequest `protobuf:"bytes,9,opt,name=collect_garbage,json=collectGarbage,proto3,oneof"`
 }
 
+type AdminRequest_ReportReplicas struct {
+	// These two address the whole store, so the context needs only the store's ID.
+	ReportReplicas *ReportReplicasRequest `protobuf:"bytes,20,opt,name=report_replicas,json=reportReplicas,proto3,oneof"`
+}
+
+type AdminRequest_PrepareRecovery struct {
+	PrepareRecovery *RecoveryPlan `protobuf:"bytes,21,opt,name=prepare_recovery,json=prepareRecovery,proto3,oneof"`
+}
+
 func (*AdminRequest_Split) isAdminRequest_Body() {}
 
 func (*AdminRequest_ChangePeer) isAdminRequest_Body() {}
@@ -1979,6 +2017,10 @@ func (*AdminRequest_Merge) isAdminRequest_Body() {}
 func (*AdminRequest_ConsistencyCheck) isAdminRequest_Body() {}
 
 func (*AdminRequest_CollectGarbage) isAdminRequest_Body() {}
+
+func (*AdminRequest_ReportReplicas) isAdminRequest_Body() {}
+
+func (*AdminRequest_PrepareRecovery) isAdminRequest_Body() {}
 
 // SplitRequest asks the leader to split its region at the given keys. The store gets the new IDs
 // from PD.
@@ -2384,10 +2426,12 @@ type AdminResponse struct {
 	// The request is invalid for the region regardless of its leader. Nothing was started.
 	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
 	// For CollectGarbageRequest: the locks found, and the key at which to resume, if any.
-	Locks         []*kvrpcpb.LockInfo `protobuf:"bytes,5,rep,name=locks,proto3" json:"locks,omitempty"`
-	NextKey       []byte              `protobuf:"bytes,6,opt,name=next_key,json=nextKey,proto3" json:"next_key,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Locks   []*kvrpcpb.LockInfo `protobuf:"bytes,5,rep,name=locks,proto3" json:"locks,omitempty"`
+	NextKey []byte              `protobuf:"bytes,6,opt,name=next_key,json=nextKey,proto3" json:"next_key,omitempty"`
+	// For ReportReplicasRequest.
+	ReplicaReports *ReplicaReports `protobuf:"bytes,20,opt,name=replica_reports,json=replicaReports,proto3" json:"replica_reports,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *AdminResponse) Reset() {
@@ -2458,6 +2502,13 @@ func (x *AdminResponse) GetLocks() []*kvrpcpb.LockInfo {
 func (x *AdminResponse) GetNextKey() []byte {
 	if x != nil {
 		return x.NextKey
+	}
+	return nil
+}
+
+func (x *AdminResponse) GetReplicaReports() *ReplicaReports {
+	if x != nil {
+		return x.ReplicaReports
 	}
 	return nil
 }
@@ -2575,6 +2626,7 @@ type PDRequest struct {
 	//	*PDRequest_SafePoints
 	//	*PDRequest_WaitFor
 	//	*PDRequest_Versions
+	//	*PDRequest_Recovery
 	Body isPDRequest_Body `protobuf_oneof:"body"`
 	// A packet between PD members. It has no body and no response.
 	PdPacket *PDPacket `protobuf:"bytes,18,opt,name=pd_packet,json=pdPacket,proto3" json:"pd_packet,omitempty"`
@@ -2583,8 +2635,11 @@ type PDRequest struct {
 	MembersVersion uint64 `protobuf:"varint,19,opt,name=members_version,json=membersVersion,proto3" json:"members_version,omitempty"`
 	// Set by stores in registrations and store heartbeats, and by PD members in all packets.
 	SenderVersions *NodeVersions `protobuf:"bytes,20,opt,name=sender_versions,json=senderVersions,proto3" json:"sender_versions,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The checkpoint that the sending store has. It is complete in a registration, and otherwise has
+	// only its index. Clients omit it.
+	Checkpoint    *PDCheckpoint `protobuf:"bytes,30,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PDRequest) Reset() {
@@ -2829,6 +2884,15 @@ func (x *PDRequest) GetVersions() *VersionsRequest {
 	return nil
 }
 
+func (x *PDRequest) GetRecovery() *RecoveryRequest {
+	if x != nil {
+		if x, ok := x.Body.(*PDRequest_Recovery); ok {
+			return x.Recovery
+		}
+	}
+	return nil
+}
+
 func (x *PDRequest) GetPdPacket() *PDPacket {
 	if x != nil {
 		return x.PdPacket
@@ -2846,6 +2910,13 @@ func (x *PDRequest) GetMembersVersion() uint64 {
 func (x *PDRequest) GetSenderVersions() *NodeVersions {
 	if x != nil {
 		return x.SenderVersions
+	}
+	return nil
+}
+
+func (x *PDRequest) GetCheckpoint() *PDCheckpoint {
+	if x != nil {
+		return x.Checkpoint
 	}
 	return nil
 }
@@ -2943,6 +3014,10 @@ type PDRequest_Versions struct {
 	Versions *VersionsRequest `protobuf:"bytes,40,opt,name=versions,proto3,oneof"`
 }
 
+type PDRequest_Recovery struct {
+	Recovery *RecoveryRequest `protobuf:"bytes,29,opt,name=recovery,proto3,oneof"`
+}
+
 func (*PDRequest_Bootstrap) isPDRequest_Body() {}
 
 func (*PDRequest_IsBootstrapped) isPDRequest_Body() {}
@@ -2986,6 +3061,8 @@ func (*PDRequest_SafePoints) isPDRequest_Body() {}
 func (*PDRequest_WaitFor) isPDRequest_Body() {}
 
 func (*PDRequest_Versions) isPDRequest_Body() {}
+
+func (*PDRequest_Recovery) isPDRequest_Body() {}
 
 // NodeVersions is a node's report of its versions; see package internal/version.
 type NodeVersions struct {
@@ -3902,12 +3979,15 @@ type PDResponse struct {
 	//	*PDResponse_SafePoints
 	//	*PDResponse_WaitFor
 	//	*PDResponse_Versions
+	//	*PDResponse_Recovery
 	Body isPDResponse_Body `protobuf_oneof:"body"`
 	// Set instead of a body if the member is not, or is no longer, the leader. The caller must not
 	// rely on any effect of the request.
 	NotLeader *NotPDLeader `protobuf:"bytes,18,opt,name=not_leader,json=notLeader,proto3" json:"not_leader,omitempty"`
 	// PD's members, if the request carried an older version of the list.
-	PdMembers     *PDMembers `protobuf:"bytes,19,opt,name=pd_members,json=pdMembers,proto3" json:"pd_members,omitempty"`
+	PdMembers *PDMembers `protobuf:"bytes,19,opt,name=pd_members,json=pdMembers,proto3" json:"pd_members,omitempty"`
+	// PD's checkpoint, if the request carried another one.
+	Checkpoint    *PDCheckpoint `protobuf:"bytes,30,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4154,6 +4234,15 @@ func (x *PDResponse) GetVersions() *VersionsResponse {
 	return nil
 }
 
+func (x *PDResponse) GetRecovery() *RecoveryResponse {
+	if x != nil {
+		if x, ok := x.Body.(*PDResponse_Recovery); ok {
+			return x.Recovery
+		}
+	}
+	return nil
+}
+
 func (x *PDResponse) GetNotLeader() *NotPDLeader {
 	if x != nil {
 		return x.NotLeader
@@ -4164,6 +4253,13 @@ func (x *PDResponse) GetNotLeader() *NotPDLeader {
 func (x *PDResponse) GetPdMembers() *PDMembers {
 	if x != nil {
 		return x.PdMembers
+	}
+	return nil
+}
+
+func (x *PDResponse) GetCheckpoint() *PDCheckpoint {
+	if x != nil {
+		return x.Checkpoint
 	}
 	return nil
 }
@@ -4261,6 +4357,10 @@ type PDResponse_Versions struct {
 	Versions *VersionsResponse `protobuf:"bytes,40,opt,name=versions,proto3,oneof"`
 }
 
+type PDResponse_Recovery struct {
+	Recovery *RecoveryResponse `protobuf:"bytes,29,opt,name=recovery,proto3,oneof"`
+}
+
 func (*PDResponse_Bootstrap) isPDResponse_Body() {}
 
 func (*PDResponse_IsBootstrapped) isPDResponse_Body() {}
@@ -4304,6 +4404,8 @@ func (*PDResponse_SafePoints) isPDResponse_Body() {}
 func (*PDResponse_WaitFor) isPDResponse_Body() {}
 
 func (*PDResponse_Versions) isPDResponse_Body() {}
+
+func (*PDResponse_Recovery) isPDResponse_Body() {}
 
 // NotPDLeader identifies PD's leader, as far as the responder knows.
 type NotPDLeader struct {
@@ -6968,6 +7070,921 @@ func (x *SnapshotData) GetSafePoint() uint64 {
 	return 0
 }
 
+// RecoveryRequest drives an attempt to remove failed stores; see package system/recovery. Without
+// a step, it only returns PD's state.
+type RecoveryRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *pdpb.RequestHeader    `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// Types that are valid to be assigned to Step:
+	//
+	//	*RecoveryRequest_Check
+	//	*RecoveryRequest_Begin
+	//	*RecoveryRequest_Commit
+	//	*RecoveryRequest_Abort
+	Step          isRecoveryRequest_Step `protobuf_oneof:"step"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoveryRequest) Reset() {
+	*x = RecoveryRequest{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveryRequest) ProtoMessage() {}
+
+func (x *RecoveryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[79]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveryRequest.ProtoReflect.Descriptor instead.
+func (*RecoveryRequest) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{79}
+}
+
+func (x *RecoveryRequest) GetHeader() *pdpb.RequestHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *RecoveryRequest) GetStep() isRecoveryRequest_Step {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
+func (x *RecoveryRequest) GetCheck() *StoreIDs {
+	if x != nil {
+		if x, ok := x.Step.(*RecoveryRequest_Check); ok {
+			return x.Check
+		}
+	}
+	return nil
+}
+
+func (x *RecoveryRequest) GetBegin() *StoreIDs {
+	if x != nil {
+		if x, ok := x.Step.(*RecoveryRequest_Begin); ok {
+			return x.Begin
+		}
+	}
+	return nil
+}
+
+func (x *RecoveryRequest) GetCommit() *RecoveryCommit {
+	if x != nil {
+		if x, ok := x.Step.(*RecoveryRequest_Commit); ok {
+			return x.Commit
+		}
+	}
+	return nil
+}
+
+func (x *RecoveryRequest) GetAbort() uint64 {
+	if x != nil {
+		if x, ok := x.Step.(*RecoveryRequest_Abort); ok {
+			return x.Abort
+		}
+	}
+	return 0
+}
+
+type isRecoveryRequest_Step interface {
+	isRecoveryRequest_Step()
+}
+
+type RecoveryRequest_Check struct {
+	// Verifies that the stores could be removed, and changes nothing.
+	Check *StoreIDs `protobuf:"bytes,2,opt,name=check,proto3,oneof"`
+}
+
+type RecoveryRequest_Begin struct {
+	// Starts an attempt to remove the stores, which ends any running attempt.
+	Begin *StoreIDs `protobuf:"bytes,3,opt,name=begin,proto3,oneof"`
+}
+
+type RecoveryRequest_Commit struct {
+	Commit *RecoveryCommit `protobuf:"bytes,4,opt,name=commit,proto3,oneof"`
+}
+
+type RecoveryRequest_Abort struct {
+	// Ends the given attempt, unless it was committed.
+	Abort uint64 `protobuf:"varint,5,opt,name=abort,proto3,oneof"`
+}
+
+func (*RecoveryRequest_Check) isRecoveryRequest_Step() {}
+
+func (*RecoveryRequest_Begin) isRecoveryRequest_Step() {}
+
+func (*RecoveryRequest_Commit) isRecoveryRequest_Step() {}
+
+func (*RecoveryRequest_Abort) isRecoveryRequest_Step() {}
+
+type StoreIDs struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Ids           []uint64               `protobuf:"varint,1,rep,packed,name=ids,proto3" json:"ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoreIDs) Reset() {
+	*x = StoreIDs{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoreIDs) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoreIDs) ProtoMessage() {}
+
+func (x *StoreIDs) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoreIDs.ProtoReflect.Descriptor instead.
+func (*StoreIDs) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *StoreIDs) GetIds() []uint64 {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+// RecoveryCommit makes the plan of a running attempt take effect.
+type RecoveryCommit struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Attempt uint64                 `protobuf:"varint,1,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// The stores that have prepared the plan, in ascending order. They must be all remaining stores.
+	PreparedStores []uint64 `protobuf:"varint,2,rep,packed,name=prepared_stores,json=preparedStores,proto3" json:"prepared_stores,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *RecoveryCommit) Reset() {
+	*x = RecoveryCommit{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveryCommit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveryCommit) ProtoMessage() {}
+
+func (x *RecoveryCommit) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[81]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveryCommit.ProtoReflect.Descriptor instead.
+func (*RecoveryCommit) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{81}
+}
+
+func (x *RecoveryCommit) GetAttempt() uint64 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
+func (x *RecoveryCommit) GetPreparedStores() []uint64 {
+	if x != nil {
+		return x.PreparedStores
+	}
+	return nil
+}
+
+type RecoveryResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Header *pdpb.ResponseHeader   `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
+	// The running attempt, or 0. Attempts are numbered like regions, so they only increase.
+	Attempt uint64          `protobuf:"varint,2,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	Record  *RecoveryRecord `protobuf:"bytes,3,opt,name=record,proto3" json:"record,omitempty"`
+	// PD is being rebuilt, so the record is not known yet.
+	Rebuilding    bool `protobuf:"varint,4,opt,name=rebuilding,proto3" json:"rebuilding,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoveryResponse) Reset() {
+	*x = RecoveryResponse{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveryResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveryResponse) ProtoMessage() {}
+
+func (x *RecoveryResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveryResponse.ProtoReflect.Descriptor instead.
+func (*RecoveryResponse) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{82}
+}
+
+func (x *RecoveryResponse) GetHeader() *pdpb.ResponseHeader {
+	if x != nil {
+		return x.Header
+	}
+	return nil
+}
+
+func (x *RecoveryResponse) GetAttempt() uint64 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
+func (x *RecoveryResponse) GetRecord() *RecoveryRecord {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *RecoveryResponse) GetRebuilding() bool {
+	if x != nil {
+		return x.Rebuilding
+	}
+	return false
+}
+
+// RecoveryRecord is PD's record of the last committed attempt.
+type RecoveryRecord struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of that attempt, or 0 if there was none.
+	Generation uint64 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
+	// The stores that did not take part, in ascending order. They must never run again.
+	RemovedStores []uint64 `protobuf:"varint,2,rep,packed,name=removed_stores,json=removedStores,proto3" json:"removed_stores,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoveryRecord) Reset() {
+	*x = RecoveryRecord{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveryRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveryRecord) ProtoMessage() {}
+
+func (x *RecoveryRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveryRecord.ProtoReflect.Descriptor instead.
+func (*RecoveryRecord) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *RecoveryRecord) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *RecoveryRecord) GetRemovedStores() []uint64 {
+	if x != nil {
+		return x.RemovedStores
+	}
+	return nil
+}
+
+// ReportReplicasRequest returns one page of a store's replicas.
+type ReportReplicasRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If nonzero, the store first suspends all its replicas until PD has decided this attempt.
+	Attempt uint64 `protobuf:"varint,1,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// The page starts at this region ID, and ends after about bytes_max bytes.
+	FirstRegionId uint64 `protobuf:"varint,2,opt,name=first_region_id,json=firstRegionId,proto3" json:"first_region_id,omitempty"`
+	BytesMax      uint64 `protobuf:"varint,3,opt,name=bytes_max,json=bytesMax,proto3" json:"bytes_max,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportReplicasRequest) Reset() {
+	*x = ReportReplicasRequest{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportReplicasRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportReplicasRequest) ProtoMessage() {}
+
+func (x *ReportReplicasRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportReplicasRequest.ProtoReflect.Descriptor instead.
+func (*ReportReplicasRequest) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{84}
+}
+
+func (x *ReportReplicasRequest) GetAttempt() uint64 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
+func (x *ReportReplicasRequest) GetFirstRegionId() uint64 {
+	if x != nil {
+		return x.FirstRegionId
+	}
+	return 0
+}
+
+func (x *ReportReplicasRequest) GetBytesMax() uint64 {
+	if x != nil {
+		return x.BytesMax
+	}
+	return 0
+}
+
+type ReplicaReports struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The store's RecoveryRecord.generation.
+	Generation uint64 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
+	// Sorted by region ID.
+	Replicas []*ReplicaReport `protobuf:"bytes,2,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	// The region ID at which the next page starts, or 0 after the last page.
+	NextRegionId  uint64 `protobuf:"varint,3,opt,name=next_region_id,json=nextRegionId,proto3" json:"next_region_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaReports) Reset() {
+	*x = ReplicaReports{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaReports) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaReports) ProtoMessage() {}
+
+func (x *ReplicaReports) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[85]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaReports.ProtoReflect.Descriptor instead.
+func (*ReplicaReports) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{85}
+}
+
+func (x *ReplicaReports) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *ReplicaReports) GetReplicas() []*ReplicaReport {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
+func (x *ReplicaReports) GetNextRegionId() uint64 {
+	if x != nil {
+		return x.NextRegionId
+	}
+	return 0
+}
+
+// ReplicaReport is everything that a store knows about one region.
+type ReplicaReport struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The region as of the applied index. It has no peers if the replica is uninitialized, and only
+	// an ID if the store has no replica.
+	Region *metapb.Region `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	// The replica's peer ID, or 0 if the store has no replica that is in service.
+	PeerId uint64 `protobuf:"varint,2,opt,name=peer_id,json=peerId,proto3" json:"peer_id,omitempty"`
+	// Peers with IDs up to this one can never serve on the store.
+	DestroyedPeerId uint64 `protobuf:"varint,3,opt,name=destroyed_peer_id,json=destroyedPeerId,proto3" json:"destroyed_peer_id,omitempty"`
+	// The replica's data is corrupt.
+	Quarantined bool         `protobuf:"varint,4,opt,name=quarantined,proto3" json:"quarantined,omitempty"`
+	Applied     *LogPosition `protobuf:"bytes,5,opt,name=applied,proto3" json:"applied,omitempty"`
+	// The last entry of each term among the entries that are not applied, in log order.
+	Unapplied []*LogPosition `protobuf:"bytes,6,rep,name=unapplied,proto3" json:"unapplied,omitempty"`
+	// The region after each membership change that is not applied, in log order.
+	PendingConfigurations []*metapb.Region `protobuf:"bytes,7,rep,name=pending_configurations,json=pendingConfigurations,proto3" json:"pending_configurations,omitempty"`
+	// The region is frozen, or an entry that is not applied belongs to a merge.
+	Merging       bool `protobuf:"varint,8,opt,name=merging,proto3" json:"merging,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaReport) Reset() {
+	*x = ReplicaReport{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaReport) ProtoMessage() {}
+
+func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[86]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
+func (*ReplicaReport) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{86}
+}
+
+func (x *ReplicaReport) GetRegion() *metapb.Region {
+	if x != nil {
+		return x.Region
+	}
+	return nil
+}
+
+func (x *ReplicaReport) GetPeerId() uint64 {
+	if x != nil {
+		return x.PeerId
+	}
+	return 0
+}
+
+func (x *ReplicaReport) GetDestroyedPeerId() uint64 {
+	if x != nil {
+		return x.DestroyedPeerId
+	}
+	return 0
+}
+
+func (x *ReplicaReport) GetQuarantined() bool {
+	if x != nil {
+		return x.Quarantined
+	}
+	return false
+}
+
+func (x *ReplicaReport) GetApplied() *LogPosition {
+	if x != nil {
+		return x.Applied
+	}
+	return nil
+}
+
+func (x *ReplicaReport) GetUnapplied() []*LogPosition {
+	if x != nil {
+		return x.Unapplied
+	}
+	return nil
+}
+
+func (x *ReplicaReport) GetPendingConfigurations() []*metapb.Region {
+	if x != nil {
+		return x.PendingConfigurations
+	}
+	return nil
+}
+
+func (x *ReplicaReport) GetMerging() bool {
+	if x != nil {
+		return x.Merging
+	}
+	return false
+}
+
+type LogPosition struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogPosition) Reset() {
+	*x = LogPosition{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogPosition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogPosition) ProtoMessage() {}
+
+func (x *LogPosition) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[87]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogPosition.ProtoReflect.Descriptor instead.
+func (*LogPosition) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{87}
+}
+
+func (x *LogPosition) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *LogPosition) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+// RecoveryPlan replaces regions that cannot serve. All stores get the same plan.
+type RecoveryPlan struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Attempt uint64                 `protobuf:"varint,1,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// The regions whose replicas are destroyed, in ascending order.
+	EndedRegions []uint64 `protobuf:"varint,2,rep,packed,name=ended_regions,json=endedRegions,proto3" json:"ended_regions,omitempty"`
+	// The regions that replace them, in key order. Each has one peer.
+	Regions       []*RecoveredRegion `protobuf:"bytes,3,rep,name=regions,proto3" json:"regions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecoveryPlan) Reset() {
+	*x = RecoveryPlan{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveryPlan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveryPlan) ProtoMessage() {}
+
+func (x *RecoveryPlan) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[88]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveryPlan.ProtoReflect.Descriptor instead.
+func (*RecoveryPlan) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{88}
+}
+
+func (x *RecoveryPlan) GetAttempt() uint64 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
+func (x *RecoveryPlan) GetEndedRegions() []uint64 {
+	if x != nil {
+		return x.EndedRegions
+	}
+	return nil
+}
+
+func (x *RecoveryPlan) GetRegions() []*RecoveredRegion {
+	if x != nil {
+		return x.Regions
+	}
+	return nil
+}
+
+type RecoveredRegion struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Region *metapb.Region         `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
+	// The region whose replica on the peer's store holds the data, or 0 if the region starts empty.
+	SourceRegionId uint64 `protobuf:"varint,2,opt,name=source_region_id,json=sourceRegionId,proto3" json:"source_region_id,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *RecoveredRegion) Reset() {
+	*x = RecoveredRegion{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecoveredRegion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecoveredRegion) ProtoMessage() {}
+
+func (x *RecoveredRegion) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[89]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecoveredRegion.ProtoReflect.Descriptor instead.
+func (*RecoveredRegion) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{89}
+}
+
+func (x *RecoveredRegion) GetRegion() *metapb.Region {
+	if x != nil {
+		return x.Region
+	}
+	return nil
+}
+
+func (x *RecoveredRegion) GetSourceRegionId() uint64 {
+	if x != nil {
+		return x.SourceRegionId
+	}
+	return 0
+}
+
+// PDCheckpoint is a recent copy of PD's state, from which PD can be rebuilt. Every store keeps one.
+type PDCheckpoint struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The index in PD's log at which the checkpoint was made.
+	Index uint64 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
+	// The highest ID and the highest physical timestamp, in milliseconds, that PD had reserved.
+	IdBound        uint64 `protobuf:"varint,2,opt,name=id_bound,json=idBound,proto3" json:"id_bound,omitempty"`
+	TimestampBound uint64 `protobuf:"varint,3,opt,name=timestamp_bound,json=timestampBound,proto3" json:"timestamp_bound,omitempty"`
+	// PD's other keys, except regions and members.
+	State *PDWrites `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	// A copy of the record in state, for stores.
+	Recovery *RecoveryRecord `protobuf:"bytes,5,opt,name=recovery,proto3" json:"recovery,omitempty"`
+	// The ID bound at which PD was last rebuilt, or 0. When it changes, stores report all regions.
+	RebuiltAt     uint64 `protobuf:"varint,6,opt,name=rebuilt_at,json=rebuiltAt,proto3" json:"rebuilt_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PDCheckpoint) Reset() {
+	*x = PDCheckpoint{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PDCheckpoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PDCheckpoint) ProtoMessage() {}
+
+func (x *PDCheckpoint) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[90]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PDCheckpoint.ProtoReflect.Descriptor instead.
+func (*PDCheckpoint) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{90}
+}
+
+func (x *PDCheckpoint) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *PDCheckpoint) GetIdBound() uint64 {
+	if x != nil {
+		return x.IdBound
+	}
+	return 0
+}
+
+func (x *PDCheckpoint) GetTimestampBound() uint64 {
+	if x != nil {
+		return x.TimestampBound
+	}
+	return 0
+}
+
+func (x *PDCheckpoint) GetState() *PDWrites {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
+func (x *PDCheckpoint) GetRecovery() *RecoveryRecord {
+	if x != nil {
+		return x.Recovery
+	}
+	return nil
+}
+
+func (x *PDCheckpoint) GetRebuiltAt() uint64 {
+	if x != nil {
+		return x.RebuiltAt
+	}
+	return 0
+}
+
+// StoreRecoveryState is a store's persistent state for both kinds of disaster recovery.
+type StoreRecoveryState struct {
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Checkpoint *PDCheckpoint          `protobuf:"bytes,1,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	// At or above the physical part, in milliseconds, of every timestamp that the store has applied.
+	TimestampBound uint64 `protobuf:"varint,2,opt,name=timestamp_bound,json=timestampBound,proto3" json:"timestamp_bound,omitempty"`
+	// The attempt for which the store is suspended, or 0.
+	Attempt uint64 `protobuf:"varint,3,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// The attempt's plan, once the store has prepared it.
+	Plan          *RecoveryPlan `protobuf:"bytes,4,opt,name=plan,proto3" json:"plan,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StoreRecoveryState) Reset() {
+	*x = StoreRecoveryState{}
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StoreRecoveryState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StoreRecoveryState) ProtoMessage() {}
+
+func (x *StoreRecoveryState) ProtoReflect() protoreflect.Message {
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[91]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StoreRecoveryState.ProtoReflect.Descriptor instead.
+func (*StoreRecoveryState) Descriptor() ([]byte, []int) {
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{91}
+}
+
+func (x *StoreRecoveryState) GetCheckpoint() *PDCheckpoint {
+	if x != nil {
+		return x.Checkpoint
+	}
+	return nil
+}
+
+func (x *StoreRecoveryState) GetTimestampBound() uint64 {
+	if x != nil {
+		return x.TimestampBound
+	}
+	return 0
+}
+
+func (x *StoreRecoveryState) GetAttempt() uint64 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
+func (x *StoreRecoveryState) GetPlan() *RecoveryPlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
 var File_ordeal_ordealpb_ordealpb_proto protoreflect.FileDescriptor
 
 const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
@@ -7045,7 +8062,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\n" +
 	"\x06MERGED\x10\x01\x12\x0e\n" +
 	"\n" +
-	"NOT_MERGED\x10\x02J\x04\b\x06\x10\aR\x04into\"\xf8\x03\n" +
+	"NOT_MERGED\x10\x02J\x04\b\x06\x10\aR\x04into\"\x98\x04\n" +
 	"\vStorePacket\x120\n" +
 	"\x04raft\x18\x01 \x03(\v2\x1c.ordeal.ordealpb.RaftMessageR\x04raft\x12+\n" +
 	"\x02pd\x18\x02 \x01(\v2\x1b.ordeal.ordealpb.PDResponseR\x02pd\x12G\n" +
@@ -7056,7 +8073,10 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x05alive\x18\a \x01(\v2\x1b.ordeal.ordealpb.StoreAliveR\x05alive\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\b \x01(\x04R\tclusterId\x12'\n" +
-	"\x0fcluster_version\x18\x0f \x01(\rR\x0eclusterVersion\"\x9c\x01\n" +
+	"\x0fcluster_version\x18\x0f \x01(\rR\x0eclusterVersion\x12\x1e\n" +
+	"\n" +
+	"generation\x18\t \x01(\x04R\n" +
+	"generation\"\x9c\x01\n" +
 	"\n" +
 	"StoreAlive\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\x04R\astoreId\x12\x14\n" +
@@ -7102,7 +8122,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x1f\n" +
 	"\vapply_index\x18\x04 \x01(\x04R\n" +
 	"applyIndex\x12\x19\n" +
-	"\bstore_id\x18\x05 \x01(\x04R\astoreId\"\x85\x05\n" +
+	"\bstore_id\x18\x05 \x01(\x04R\astoreId\"\xa4\x06\n" +
 	"\fAdminRequest\x121\n" +
 	"\acontext\x18\x01 \x01(\v2\x17.ordeal.kvrpcpb.ContextR\acontext\x125\n" +
 	"\x05split\x18\x02 \x01(\v2\x1d.ordeal.ordealpb.SplitRequestH\x00R\x05split\x12E\n" +
@@ -7113,7 +8133,9 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x0echange_peer_v2\x18\x06 \x01(\v2$.ordeal.ordealpb.ChangePeerV2RequestH\x00R\fchangePeerV2\x125\n" +
 	"\x05merge\x18\a \x01(\v2\x1d.ordeal.ordealpb.MergeRequestH\x00R\x05merge\x12W\n" +
 	"\x11consistency_check\x18\b \x01(\v2(.ordeal.ordealpb.ConsistencyCheckRequestH\x00R\x10consistencyCheck\x12Q\n" +
-	"\x0fcollect_garbage\x18\t \x01(\v2&.ordeal.ordealpb.CollectGarbageRequestH\x00R\x0ecollectGarbageB\x06\n" +
+	"\x0fcollect_garbage\x18\t \x01(\v2&.ordeal.ordealpb.CollectGarbageRequestH\x00R\x0ecollectGarbage\x12Q\n" +
+	"\x0freport_replicas\x18\x14 \x01(\v2&.ordeal.ordealpb.ReportReplicasRequestH\x00R\x0ereportReplicas\x12J\n" +
+	"\x10prepare_recovery\x18\x15 \x01(\v2\x1d.ordeal.ordealpb.RecoveryPlanH\x00R\x0fprepareRecoveryB\x06\n" +
 	"\x04body\"a\n" +
 	"\fSplitRequest\x12\x1d\n" +
 	"\n" +
@@ -7137,21 +8159,22 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x04peer\x18\x02 \x01(\v2\x13.ordeal.metapb.PeerR\x04peer\"@\n" +
 	"\x15TransferLeaderRequest\x12'\n" +
 	"\x04peer\x18\x01 \x01(\v2\x13.ordeal.metapb.PeerR\x04peer\"\x0f\n" +
-	"\rStatusRequest\"\x92\x02\n" +
+	"\rStatusRequest\"\xdc\x02\n" +
 	"\rAdminResponse\x128\n" +
 	"\fregion_error\x18\x01 \x01(\v2\x15.ordeal.errorpb.ErrorR\vregionError\x12/\n" +
 	"\aregions\x18\x02 \x03(\v2\x15.ordeal.metapb.RegionR\aregions\x125\n" +
 	"\x06status\x18\x03 \x01(\v2\x1d.ordeal.ordealpb.RegionStatusR\x06status\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12.\n" +
 	"\x05locks\x18\x05 \x03(\v2\x18.ordeal.kvrpcpb.LockInfoR\x05locks\x12\x19\n" +
-	"\bnext_key\x18\x06 \x01(\fR\anextKey\"\xeb\x01\n" +
+	"\bnext_key\x18\x06 \x01(\fR\anextKey\x12H\n" +
+	"\x0freplica_reports\x18\x14 \x01(\v2\x1f.ordeal.ordealpb.ReplicaReportsR\x0ereplicaReports\"\xeb\x01\n" +
 	"\fRegionStatus\x12+\n" +
 	"\x06leader\x18\x01 \x01(\v2\x13.ordeal.metapb.PeerR\x06leader\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12#\n" +
 	"\rapplied_index\x18\x03 \x01(\x04R\fappliedIndex\x12!\n" +
 	"\fcommit_index\x18\x04 \x01(\x04R\vcommitIndex\x12'\n" +
 	"\x0ftruncated_index\x18\x05 \x01(\x04R\x0etruncatedIndex\x12)\n" +
-	"\x10approximate_size\x18\x06 \x01(\x04R\x0fapproximateSize\"\xc1\r\n" +
+	"\x10approximate_size\x18\x06 \x01(\x04R\x0fapproximateSize\"\xc0\x0e\n" +
 	"\tPDRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12=\n" +
 	"\tbootstrap\x18\x02 \x01(\v2\x1d.ordeal.pdpb.BootstrapRequestH\x00R\tbootstrap\x12M\n" +
@@ -7179,10 +8202,14 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\vsafe_points\x18\x1b \x01(\v2\".ordeal.ordealpb.SafePointsRequestH\x00R\n" +
 	"safePoints\x12<\n" +
 	"\bwait_for\x18\x1c \x01(\v2\x1f.ordeal.ordealpb.WaitForRequestH\x00R\awaitFor\x12>\n" +
-	"\bversions\x18( \x01(\v2 .ordeal.ordealpb.VersionsRequestH\x00R\bversions\x126\n" +
+	"\bversions\x18( \x01(\v2 .ordeal.ordealpb.VersionsRequestH\x00R\bversions\x12>\n" +
+	"\brecovery\x18\x1d \x01(\v2 .ordeal.ordealpb.RecoveryRequestH\x00R\brecovery\x126\n" +
 	"\tpd_packet\x18\x12 \x01(\v2\x19.ordeal.ordealpb.PDPacketR\bpdPacket\x12'\n" +
 	"\x0fmembers_version\x18\x13 \x01(\x04R\x0emembersVersion\x12F\n" +
-	"\x0fsender_versions\x18\x14 \x01(\v2\x1d.ordeal.ordealpb.NodeVersionsR\x0esenderVersionsB\x06\n" +
+	"\x0fsender_versions\x18\x14 \x01(\v2\x1d.ordeal.ordealpb.NodeVersionsR\x0esenderVersions\x12=\n" +
+	"\n" +
+	"checkpoint\x18\x1e \x01(\v2\x1d.ordeal.ordealpb.PDCheckpointR\n" +
+	"checkpointB\x06\n" +
 	"\x04body\"X\n" +
 	"\fNodeVersions\x12\x16\n" +
 	"\x06oldest\x18\x01 \x01(\rR\x06oldest\x12\x16\n" +
@@ -7237,7 +8264,7 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\bstore_id\x18\x02 \x01(\x04R\astoreId\x12\x16\n" +
 	"\x06cancel\x18\x03 \x01(\bR\x06cancel\"J\n" +
 	"\x13RemoveStoreResponse\x123\n" +
-	"\x06header\x18\x01 \x01(\v2\x1b.ordeal.pdpb.ResponseHeaderR\x06header\"\x9f\r\n" +
+	"\x06header\x18\x01 \x01(\v2\x1b.ordeal.pdpb.ResponseHeaderR\x06header\"\x9f\x0e\n" +
 	"\n" +
 	"PDResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12>\n" +
@@ -7266,11 +8293,15 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\vsafe_points\x18\x1b \x01(\v2\x1f.ordeal.pdpb.GetGCStateResponseH\x00R\n" +
 	"safePoints\x12=\n" +
 	"\bwait_for\x18\x1c \x01(\v2 .ordeal.ordealpb.WaitForResponseH\x00R\awaitFor\x12?\n" +
-	"\bversions\x18( \x01(\v2!.ordeal.ordealpb.VersionsResponseH\x00R\bversions\x12;\n" +
+	"\bversions\x18( \x01(\v2!.ordeal.ordealpb.VersionsResponseH\x00R\bversions\x12?\n" +
+	"\brecovery\x18\x1d \x01(\v2!.ordeal.ordealpb.RecoveryResponseH\x00R\brecovery\x12;\n" +
 	"\n" +
 	"not_leader\x18\x12 \x01(\v2\x1c.ordeal.ordealpb.NotPDLeaderR\tnotLeader\x129\n" +
 	"\n" +
-	"pd_members\x18\x13 \x01(\v2\x1a.ordeal.ordealpb.PDMembersR\tpdMembersB\x06\n" +
+	"pd_members\x18\x13 \x01(\v2\x1a.ordeal.ordealpb.PDMembersR\tpdMembers\x12=\n" +
+	"\n" +
+	"checkpoint\x18\x1e \x01(\v2\x1d.ordeal.ordealpb.PDCheckpointR\n" +
+	"checkpointB\x06\n" +
 	"\x04body\"?\n" +
 	"\vNotPDLeader\x12\x16\n" +
 	"\x06leader\x18\x01 \x01(\tR\x06leader\x12\x18\n" +
@@ -7476,7 +8507,75 @@ const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x06merged\x18\x05 \x01(\v2\x17.ordeal.ordealpb.MergedR\x06merged\x12\x0e\n" +
 	"\x02id\x18\x06 \x01(\x04R\x02id\x12\x1d\n" +
 	"\n" +
-	"safe_point\x18\a \x01(\x04R\tsafePointJ\x04\b\x02\x10\x03J\x04\b\x03\x10\x04R\x05pairsR\bchecksum*D\n" +
+	"safe_point\x18\a \x01(\x04R\tsafePointJ\x04\b\x02\x10\x03J\x04\b\x03\x10\x04R\x05pairsR\bchecksum\"\x86\x02\n" +
+	"\x0fRecoveryRequest\x122\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.ordeal.pdpb.RequestHeaderR\x06header\x121\n" +
+	"\x05check\x18\x02 \x01(\v2\x19.ordeal.ordealpb.StoreIDsH\x00R\x05check\x121\n" +
+	"\x05begin\x18\x03 \x01(\v2\x19.ordeal.ordealpb.StoreIDsH\x00R\x05begin\x129\n" +
+	"\x06commit\x18\x04 \x01(\v2\x1f.ordeal.ordealpb.RecoveryCommitH\x00R\x06commit\x12\x16\n" +
+	"\x05abort\x18\x05 \x01(\x04H\x00R\x05abortB\x06\n" +
+	"\x04step\"\x1c\n" +
+	"\bStoreIDs\x12\x10\n" +
+	"\x03ids\x18\x01 \x03(\x04R\x03ids\"S\n" +
+	"\x0eRecoveryCommit\x12\x18\n" +
+	"\aattempt\x18\x01 \x01(\x04R\aattempt\x12'\n" +
+	"\x0fprepared_stores\x18\x02 \x03(\x04R\x0epreparedStores\"\xba\x01\n" +
+	"\x10RecoveryResponse\x123\n" +
+	"\x06header\x18\x01 \x01(\v2\x1b.ordeal.pdpb.ResponseHeaderR\x06header\x12\x18\n" +
+	"\aattempt\x18\x02 \x01(\x04R\aattempt\x127\n" +
+	"\x06record\x18\x03 \x01(\v2\x1f.ordeal.ordealpb.RecoveryRecordR\x06record\x12\x1e\n" +
+	"\n" +
+	"rebuilding\x18\x04 \x01(\bR\n" +
+	"rebuilding\"W\n" +
+	"\x0eRecoveryRecord\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x01 \x01(\x04R\n" +
+	"generation\x12%\n" +
+	"\x0eremoved_stores\x18\x02 \x03(\x04R\rremovedStores\"v\n" +
+	"\x15ReportReplicasRequest\x12\x18\n" +
+	"\aattempt\x18\x01 \x01(\x04R\aattempt\x12&\n" +
+	"\x0ffirst_region_id\x18\x02 \x01(\x04R\rfirstRegionId\x12\x1b\n" +
+	"\tbytes_max\x18\x03 \x01(\x04R\bbytesMax\"\x92\x01\n" +
+	"\x0eReplicaReports\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x01 \x01(\x04R\n" +
+	"generation\x12:\n" +
+	"\breplicas\x18\x02 \x03(\v2\x1e.ordeal.ordealpb.ReplicaReportR\breplicas\x12$\n" +
+	"\x0enext_region_id\x18\x03 \x01(\x04R\fnextRegionId\"\x81\x03\n" +
+	"\rReplicaReport\x12-\n" +
+	"\x06region\x18\x01 \x01(\v2\x15.ordeal.metapb.RegionR\x06region\x12\x17\n" +
+	"\apeer_id\x18\x02 \x01(\x04R\x06peerId\x12*\n" +
+	"\x11destroyed_peer_id\x18\x03 \x01(\x04R\x0fdestroyedPeerId\x12 \n" +
+	"\vquarantined\x18\x04 \x01(\bR\vquarantined\x126\n" +
+	"\aapplied\x18\x05 \x01(\v2\x1c.ordeal.ordealpb.LogPositionR\aapplied\x12:\n" +
+	"\tunapplied\x18\x06 \x03(\v2\x1c.ordeal.ordealpb.LogPositionR\tunapplied\x12L\n" +
+	"\x16pending_configurations\x18\a \x03(\v2\x15.ordeal.metapb.RegionR\x15pendingConfigurations\x12\x18\n" +
+	"\amerging\x18\b \x01(\bR\amerging\"7\n" +
+	"\vLogPosition\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\"\x89\x01\n" +
+	"\fRecoveryPlan\x12\x18\n" +
+	"\aattempt\x18\x01 \x01(\x04R\aattempt\x12#\n" +
+	"\rended_regions\x18\x02 \x03(\x04R\fendedRegions\x12:\n" +
+	"\aregions\x18\x03 \x03(\v2 .ordeal.ordealpb.RecoveredRegionR\aregions\"j\n" +
+	"\x0fRecoveredRegion\x12-\n" +
+	"\x06region\x18\x01 \x01(\v2\x15.ordeal.metapb.RegionR\x06region\x12(\n" +
+	"\x10source_region_id\x18\x02 \x01(\x04R\x0esourceRegionId\"\xf5\x01\n" +
+	"\fPDCheckpoint\x12\x14\n" +
+	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x19\n" +
+	"\bid_bound\x18\x02 \x01(\x04R\aidBound\x12'\n" +
+	"\x0ftimestamp_bound\x18\x03 \x01(\x04R\x0etimestampBound\x12/\n" +
+	"\x05state\x18\x04 \x01(\v2\x19.ordeal.ordealpb.PDWritesR\x05state\x12;\n" +
+	"\brecovery\x18\x05 \x01(\v2\x1f.ordeal.ordealpb.RecoveryRecordR\brecovery\x12\x1d\n" +
+	"\n" +
+	"rebuilt_at\x18\x06 \x01(\x04R\trebuiltAt\"\xc9\x01\n" +
+	"\x12StoreRecoveryState\x12=\n" +
+	"\n" +
+	"checkpoint\x18\x01 \x01(\v2\x1d.ordeal.ordealpb.PDCheckpointR\n" +
+	"checkpoint\x12'\n" +
+	"\x0ftimestamp_bound\x18\x02 \x01(\x04R\x0etimestampBound\x12\x18\n" +
+	"\aattempt\x18\x03 \x01(\x04R\aattempt\x121\n" +
+	"\x04plan\x18\x04 \x01(\v2\x1d.ordeal.ordealpb.RecoveryPlanR\x04plan*D\n" +
 	"\tPeerState\x12\n" +
 	"\n" +
 	"\x06NORMAL\x10\x00\x12\r\n" +
@@ -7497,7 +8596,7 @@ func file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP() []byte {
 }
 
 var file_ordeal_ordealpb_ordealpb_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_ordeal_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
+var file_ordeal_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
 var file_ordeal_ordealpb_ordealpb_proto_goTypes = []any{
 	(PeerState)(0),                                // 0: ordeal.ordealpb.PeerState
 	(MergeAnswer_Outcome)(0),                      // 1: ordeal.ordealpb.MergeAnswer.Outcome
@@ -7581,85 +8680,98 @@ var file_ordeal_ordealpb_ordealpb_proto_goTypes = []any{
 	(*ApplyState)(nil),                            // 79: ordeal.ordealpb.ApplyState
 	(*KeyValue)(nil),                              // 80: ordeal.ordealpb.KeyValue
 	(*SnapshotData)(nil),                          // 81: ordeal.ordealpb.SnapshotData
-	(*metapb.Peer)(nil),                           // 82: ordeal.metapb.Peer
-	(*metapb.RegionEpoch)(nil),                    // 83: ordeal.metapb.RegionEpoch
-	(*metapb.Region)(nil),                         // 84: ordeal.metapb.Region
-	(*kvrpcpb.RawGetRequest)(nil),                 // 85: ordeal.kvrpcpb.RawGetRequest
-	(*kvrpcpb.RawPutRequest)(nil),                 // 86: ordeal.kvrpcpb.RawPutRequest
-	(*kvrpcpb.RawDeleteRequest)(nil),              // 87: ordeal.kvrpcpb.RawDeleteRequest
-	(*kvrpcpb.RawCASRequest)(nil),                 // 88: ordeal.kvrpcpb.RawCASRequest
-	(*kvrpcpb.RawScanRequest)(nil),                // 89: ordeal.kvrpcpb.RawScanRequest
-	(*kvrpcpb.RawBatchGetRequest)(nil),            // 90: ordeal.kvrpcpb.RawBatchGetRequest
-	(*kvrpcpb.RawBatchPutRequest)(nil),            // 91: ordeal.kvrpcpb.RawBatchPutRequest
-	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 92: ordeal.kvrpcpb.RawDeleteRangeRequest
-	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 93: ordeal.tikvpb.BatchCommandsRequest.Request
-	(*kvrpcpb.RawGetResponse)(nil),                // 94: ordeal.kvrpcpb.RawGetResponse
-	(*kvrpcpb.RawPutResponse)(nil),                // 95: ordeal.kvrpcpb.RawPutResponse
-	(*kvrpcpb.RawDeleteResponse)(nil),             // 96: ordeal.kvrpcpb.RawDeleteResponse
-	(*kvrpcpb.RawCASResponse)(nil),                // 97: ordeal.kvrpcpb.RawCASResponse
-	(*kvrpcpb.RawScanResponse)(nil),               // 98: ordeal.kvrpcpb.RawScanResponse
-	(*kvrpcpb.RawBatchGetResponse)(nil),           // 99: ordeal.kvrpcpb.RawBatchGetResponse
-	(*kvrpcpb.RawBatchPutResponse)(nil),           // 100: ordeal.kvrpcpb.RawBatchPutResponse
-	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 101: ordeal.kvrpcpb.RawDeleteRangeResponse
-	(*tikvpb.BatchCommandsResponse_Response)(nil), // 102: ordeal.tikvpb.BatchCommandsResponse.Response
-	(*kvrpcpb.Context)(nil),                       // 103: ordeal.kvrpcpb.Context
-	(pdpb.ConfChangeType)(0),                      // 104: ordeal.pdpb.ConfChangeType
-	(*errorpb.Error)(nil),                         // 105: ordeal.errorpb.Error
-	(*kvrpcpb.LockInfo)(nil),                      // 106: ordeal.kvrpcpb.LockInfo
-	(*pdpb.BootstrapRequest)(nil),                 // 107: ordeal.pdpb.BootstrapRequest
-	(*pdpb.IsBootstrappedRequest)(nil),            // 108: ordeal.pdpb.IsBootstrappedRequest
-	(*pdpb.AllocIDRequest)(nil),                   // 109: ordeal.pdpb.AllocIDRequest
-	(*pdpb.PutStoreRequest)(nil),                  // 110: ordeal.pdpb.PutStoreRequest
-	(*pdpb.StoreHeartbeatRequest)(nil),            // 111: ordeal.pdpb.StoreHeartbeatRequest
-	(*pdpb.RegionHeartbeatRequest)(nil),           // 112: ordeal.pdpb.RegionHeartbeatRequest
-	(*pdpb.GetRegionRequest)(nil),                 // 113: ordeal.pdpb.GetRegionRequest
-	(*pdpb.GetRegionByIDRequest)(nil),             // 114: ordeal.pdpb.GetRegionByIDRequest
-	(*pdpb.GetStoreRequest)(nil),                  // 115: ordeal.pdpb.GetStoreRequest
-	(*pdpb.GetAllStoresRequest)(nil),              // 116: ordeal.pdpb.GetAllStoresRequest
-	(*pdpb.AskBatchSplitRequest)(nil),             // 117: ordeal.pdpb.AskBatchSplitRequest
-	(*pdpb.ScanRegionsRequest)(nil),               // 118: ordeal.pdpb.ScanRegionsRequest
-	(*pdpb.TsoRequest)(nil),                       // 119: ordeal.pdpb.TsoRequest
-	(*pdpb.GetMembersRequest)(nil),                // 120: ordeal.pdpb.GetMembersRequest
-	(*pdpb.RequestHeader)(nil),                    // 121: ordeal.pdpb.RequestHeader
-	(*pdpb.ResponseHeader)(nil),                   // 122: ordeal.pdpb.ResponseHeader
-	(*pdpb.BootstrapResponse)(nil),                // 123: ordeal.pdpb.BootstrapResponse
-	(*pdpb.IsBootstrappedResponse)(nil),           // 124: ordeal.pdpb.IsBootstrappedResponse
-	(*pdpb.AllocIDResponse)(nil),                  // 125: ordeal.pdpb.AllocIDResponse
-	(*pdpb.PutStoreResponse)(nil),                 // 126: ordeal.pdpb.PutStoreResponse
-	(*pdpb.StoreHeartbeatResponse)(nil),           // 127: ordeal.pdpb.StoreHeartbeatResponse
-	(*pdpb.RegionHeartbeatResponse)(nil),          // 128: ordeal.pdpb.RegionHeartbeatResponse
-	(*pdpb.GetRegionResponse)(nil),                // 129: ordeal.pdpb.GetRegionResponse
-	(*pdpb.GetStoreResponse)(nil),                 // 130: ordeal.pdpb.GetStoreResponse
-	(*pdpb.GetAllStoresResponse)(nil),             // 131: ordeal.pdpb.GetAllStoresResponse
-	(*pdpb.AskBatchSplitResponse)(nil),            // 132: ordeal.pdpb.AskBatchSplitResponse
-	(*pdpb.ScanRegionsResponse)(nil),              // 133: ordeal.pdpb.ScanRegionsResponse
-	(*pdpb.TsoResponse)(nil),                      // 134: ordeal.pdpb.TsoResponse
-	(*pdpb.GetMembersResponse)(nil),               // 135: ordeal.pdpb.GetMembersResponse
-	(*pdpb.GetGCStateResponse)(nil),               // 136: ordeal.pdpb.GetGCStateResponse
-	(*pdpb.GCState)(nil),                          // 137: ordeal.pdpb.GCState
-	(*pdpb.GCBarrierInfo)(nil),                    // 138: ordeal.pdpb.GCBarrierInfo
-	(*kvrpcpb.WaitForEntry)(nil),                  // 139: ordeal.kvrpcpb.WaitForEntry
+	(*RecoveryRequest)(nil),                       // 82: ordeal.ordealpb.RecoveryRequest
+	(*StoreIDs)(nil),                              // 83: ordeal.ordealpb.StoreIDs
+	(*RecoveryCommit)(nil),                        // 84: ordeal.ordealpb.RecoveryCommit
+	(*RecoveryResponse)(nil),                      // 85: ordeal.ordealpb.RecoveryResponse
+	(*RecoveryRecord)(nil),                        // 86: ordeal.ordealpb.RecoveryRecord
+	(*ReportReplicasRequest)(nil),                 // 87: ordeal.ordealpb.ReportReplicasRequest
+	(*ReplicaReports)(nil),                        // 88: ordeal.ordealpb.ReplicaReports
+	(*ReplicaReport)(nil),                         // 89: ordeal.ordealpb.ReplicaReport
+	(*LogPosition)(nil),                           // 90: ordeal.ordealpb.LogPosition
+	(*RecoveryPlan)(nil),                          // 91: ordeal.ordealpb.RecoveryPlan
+	(*RecoveredRegion)(nil),                       // 92: ordeal.ordealpb.RecoveredRegion
+	(*PDCheckpoint)(nil),                          // 93: ordeal.ordealpb.PDCheckpoint
+	(*StoreRecoveryState)(nil),                    // 94: ordeal.ordealpb.StoreRecoveryState
+	(*metapb.Peer)(nil),                           // 95: ordeal.metapb.Peer
+	(*metapb.RegionEpoch)(nil),                    // 96: ordeal.metapb.RegionEpoch
+	(*metapb.Region)(nil),                         // 97: ordeal.metapb.Region
+	(*kvrpcpb.RawGetRequest)(nil),                 // 98: ordeal.kvrpcpb.RawGetRequest
+	(*kvrpcpb.RawPutRequest)(nil),                 // 99: ordeal.kvrpcpb.RawPutRequest
+	(*kvrpcpb.RawDeleteRequest)(nil),              // 100: ordeal.kvrpcpb.RawDeleteRequest
+	(*kvrpcpb.RawCASRequest)(nil),                 // 101: ordeal.kvrpcpb.RawCASRequest
+	(*kvrpcpb.RawScanRequest)(nil),                // 102: ordeal.kvrpcpb.RawScanRequest
+	(*kvrpcpb.RawBatchGetRequest)(nil),            // 103: ordeal.kvrpcpb.RawBatchGetRequest
+	(*kvrpcpb.RawBatchPutRequest)(nil),            // 104: ordeal.kvrpcpb.RawBatchPutRequest
+	(*kvrpcpb.RawDeleteRangeRequest)(nil),         // 105: ordeal.kvrpcpb.RawDeleteRangeRequest
+	(*tikvpb.BatchCommandsRequest_Request)(nil),   // 106: ordeal.tikvpb.BatchCommandsRequest.Request
+	(*kvrpcpb.RawGetResponse)(nil),                // 107: ordeal.kvrpcpb.RawGetResponse
+	(*kvrpcpb.RawPutResponse)(nil),                // 108: ordeal.kvrpcpb.RawPutResponse
+	(*kvrpcpb.RawDeleteResponse)(nil),             // 109: ordeal.kvrpcpb.RawDeleteResponse
+	(*kvrpcpb.RawCASResponse)(nil),                // 110: ordeal.kvrpcpb.RawCASResponse
+	(*kvrpcpb.RawScanResponse)(nil),               // 111: ordeal.kvrpcpb.RawScanResponse
+	(*kvrpcpb.RawBatchGetResponse)(nil),           // 112: ordeal.kvrpcpb.RawBatchGetResponse
+	(*kvrpcpb.RawBatchPutResponse)(nil),           // 113: ordeal.kvrpcpb.RawBatchPutResponse
+	(*kvrpcpb.RawDeleteRangeResponse)(nil),        // 114: ordeal.kvrpcpb.RawDeleteRangeResponse
+	(*tikvpb.BatchCommandsResponse_Response)(nil), // 115: ordeal.tikvpb.BatchCommandsResponse.Response
+	(*kvrpcpb.Context)(nil),                       // 116: ordeal.kvrpcpb.Context
+	(pdpb.ConfChangeType)(0),                      // 117: ordeal.pdpb.ConfChangeType
+	(*errorpb.Error)(nil),                         // 118: ordeal.errorpb.Error
+	(*kvrpcpb.LockInfo)(nil),                      // 119: ordeal.kvrpcpb.LockInfo
+	(*pdpb.BootstrapRequest)(nil),                 // 120: ordeal.pdpb.BootstrapRequest
+	(*pdpb.IsBootstrappedRequest)(nil),            // 121: ordeal.pdpb.IsBootstrappedRequest
+	(*pdpb.AllocIDRequest)(nil),                   // 122: ordeal.pdpb.AllocIDRequest
+	(*pdpb.PutStoreRequest)(nil),                  // 123: ordeal.pdpb.PutStoreRequest
+	(*pdpb.StoreHeartbeatRequest)(nil),            // 124: ordeal.pdpb.StoreHeartbeatRequest
+	(*pdpb.RegionHeartbeatRequest)(nil),           // 125: ordeal.pdpb.RegionHeartbeatRequest
+	(*pdpb.GetRegionRequest)(nil),                 // 126: ordeal.pdpb.GetRegionRequest
+	(*pdpb.GetRegionByIDRequest)(nil),             // 127: ordeal.pdpb.GetRegionByIDRequest
+	(*pdpb.GetStoreRequest)(nil),                  // 128: ordeal.pdpb.GetStoreRequest
+	(*pdpb.GetAllStoresRequest)(nil),              // 129: ordeal.pdpb.GetAllStoresRequest
+	(*pdpb.AskBatchSplitRequest)(nil),             // 130: ordeal.pdpb.AskBatchSplitRequest
+	(*pdpb.ScanRegionsRequest)(nil),               // 131: ordeal.pdpb.ScanRegionsRequest
+	(*pdpb.TsoRequest)(nil),                       // 132: ordeal.pdpb.TsoRequest
+	(*pdpb.GetMembersRequest)(nil),                // 133: ordeal.pdpb.GetMembersRequest
+	(*pdpb.RequestHeader)(nil),                    // 134: ordeal.pdpb.RequestHeader
+	(*pdpb.ResponseHeader)(nil),                   // 135: ordeal.pdpb.ResponseHeader
+	(*pdpb.BootstrapResponse)(nil),                // 136: ordeal.pdpb.BootstrapResponse
+	(*pdpb.IsBootstrappedResponse)(nil),           // 137: ordeal.pdpb.IsBootstrappedResponse
+	(*pdpb.AllocIDResponse)(nil),                  // 138: ordeal.pdpb.AllocIDResponse
+	(*pdpb.PutStoreResponse)(nil),                 // 139: ordeal.pdpb.PutStoreResponse
+	(*pdpb.StoreHeartbeatResponse)(nil),           // 140: ordeal.pdpb.StoreHeartbeatResponse
+	(*pdpb.RegionHeartbeatResponse)(nil),          // 141: ordeal.pdpb.RegionHeartbeatResponse
+	(*pdpb.GetRegionResponse)(nil),                // 142: ordeal.pdpb.GetRegionResponse
+	(*pdpb.GetStoreResponse)(nil),                 // 143: ordeal.pdpb.GetStoreResponse
+	(*pdpb.GetAllStoresResponse)(nil),             // 144: ordeal.pdpb.GetAllStoresResponse
+	(*pdpb.AskBatchSplitResponse)(nil),            // 145: ordeal.pdpb.AskBatchSplitResponse
+	(*pdpb.ScanRegionsResponse)(nil),              // 146: ordeal.pdpb.ScanRegionsResponse
+	(*pdpb.TsoResponse)(nil),                      // 147: ordeal.pdpb.TsoResponse
+	(*pdpb.GetMembersResponse)(nil),               // 148: ordeal.pdpb.GetMembersResponse
+	(*pdpb.GetGCStateResponse)(nil),               // 149: ordeal.pdpb.GetGCStateResponse
+	(*pdpb.GCState)(nil),                          // 150: ordeal.pdpb.GCState
+	(*pdpb.GCBarrierInfo)(nil),                    // 151: ordeal.pdpb.GCBarrierInfo
+	(*kvrpcpb.WaitForEntry)(nil),                  // 152: ordeal.kvrpcpb.WaitForEntry
 }
 var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
-	82,  // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
-	82,  // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
-	83,  // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	95,  // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
+	95,  // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
+	96,  // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
 	4,   // 3: ordeal.ordealpb.RaftMessage.extra:type_name -> ordeal.ordealpb.ExtraMessage
 	5,   // 4: ordeal.ordealpb.ExtraMessage.hibernate:type_name -> ordeal.ordealpb.Hibernate
 	6,   // 5: ordeal.ordealpb.ExtraMessage.wake:type_name -> ordeal.ordealpb.Wake
 	7,   // 6: ordeal.ordealpb.ExtraMessage.quarantined:type_name -> ordeal.ordealpb.Quarantined
 	8,   // 7: ordeal.ordealpb.ExtraMessage.hash_report:type_name -> ordeal.ordealpb.HashReport
-	82,  // 8: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
-	82,  // 9: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
-	82,  // 10: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
-	82,  // 11: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
-	82,  // 12: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
-	82,  // 13: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
-	84,  // 14: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
+	95,  // 8: ordeal.ordealpb.SnapshotChunk.from_peer:type_name -> ordeal.metapb.Peer
+	95,  // 9: ordeal.ordealpb.SnapshotChunk.to_peer:type_name -> ordeal.metapb.Peer
+	95,  // 10: ordeal.ordealpb.SnapshotAck.from_peer:type_name -> ordeal.metapb.Peer
+	95,  // 11: ordeal.ordealpb.SnapshotAck.to_peer:type_name -> ordeal.metapb.Peer
+	95,  // 12: ordeal.ordealpb.MergeQuery.to_peer:type_name -> ordeal.metapb.Peer
+	95,  // 13: ordeal.ordealpb.MergeQuery.from_peer:type_name -> ordeal.metapb.Peer
+	97,  // 14: ordeal.ordealpb.MergeQuery.target:type_name -> ordeal.metapb.Region
 	67,  // 15: ordeal.ordealpb.MergeQuery.commit:type_name -> ordeal.ordealpb.CommitMergeCommand
-	82,  // 16: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
+	95,  // 16: ordeal.ordealpb.MergeAnswer.to_peer:type_name -> ordeal.metapb.Peer
 	1,   // 17: ordeal.ordealpb.MergeAnswer.outcome:type_name -> ordeal.ordealpb.MergeAnswer.Outcome
-	84,  // 18: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
+	97,  // 18: ordeal.ordealpb.MergeAnswer.region:type_name -> ordeal.metapb.Region
 	77,  // 19: ordeal.ordealpb.MergeAnswer.end:type_name -> ordeal.ordealpb.MergedRegion
 	3,   // 20: ordeal.ordealpb.StorePacket.raft:type_name -> ordeal.ordealpb.RaftMessage
 	44,  // 21: ordeal.ordealpb.StorePacket.pd:type_name -> ordeal.ordealpb.PDResponse
@@ -7668,29 +8780,29 @@ var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
 	11,  // 24: ordeal.ordealpb.StorePacket.merge_queries:type_name -> ordeal.ordealpb.MergeQuery
 	12,  // 25: ordeal.ordealpb.StorePacket.merge_answers:type_name -> ordeal.ordealpb.MergeAnswer
 	14,  // 26: ordeal.ordealpb.StorePacket.alive:type_name -> ordeal.ordealpb.StoreAlive
-	85,  // 27: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
-	86,  // 28: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
-	87,  // 29: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
-	88,  // 30: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
-	89,  // 31: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
+	98,  // 27: ordeal.ordealpb.Request.get:type_name -> ordeal.kvrpcpb.RawGetRequest
+	99,  // 28: ordeal.ordealpb.Request.put:type_name -> ordeal.kvrpcpb.RawPutRequest
+	100, // 29: ordeal.ordealpb.Request.delete:type_name -> ordeal.kvrpcpb.RawDeleteRequest
+	101, // 30: ordeal.ordealpb.Request.cas:type_name -> ordeal.kvrpcpb.RawCASRequest
+	102, // 31: ordeal.ordealpb.Request.scan:type_name -> ordeal.kvrpcpb.RawScanRequest
 	18,  // 32: ordeal.ordealpb.Request.admin:type_name -> ordeal.ordealpb.AdminRequest
-	90,  // 33: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
-	91,  // 34: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
-	92,  // 35: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
-	93,  // 36: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
-	94,  // 37: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
-	95,  // 38: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
-	96,  // 39: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
-	97,  // 40: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
-	98,  // 41: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
+	103, // 33: ordeal.ordealpb.Request.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetRequest
+	104, // 34: ordeal.ordealpb.Request.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutRequest
+	105, // 35: ordeal.ordealpb.Request.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeRequest
+	106, // 36: ordeal.ordealpb.Request.txn:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
+	107, // 37: ordeal.ordealpb.Response.get:type_name -> ordeal.kvrpcpb.RawGetResponse
+	108, // 38: ordeal.ordealpb.Response.put:type_name -> ordeal.kvrpcpb.RawPutResponse
+	109, // 39: ordeal.ordealpb.Response.delete:type_name -> ordeal.kvrpcpb.RawDeleteResponse
+	110, // 40: ordeal.ordealpb.Response.cas:type_name -> ordeal.kvrpcpb.RawCASResponse
+	111, // 41: ordeal.ordealpb.Response.scan:type_name -> ordeal.kvrpcpb.RawScanResponse
 	27,  // 42: ordeal.ordealpb.Response.admin:type_name -> ordeal.ordealpb.AdminResponse
-	99,  // 43: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
-	100, // 44: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
-	101, // 45: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
-	102, // 46: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
+	112, // 43: ordeal.ordealpb.Response.batch_get:type_name -> ordeal.kvrpcpb.RawBatchGetResponse
+	113, // 44: ordeal.ordealpb.Response.batch_put:type_name -> ordeal.kvrpcpb.RawBatchPutResponse
+	114, // 45: ordeal.ordealpb.Response.delete_range:type_name -> ordeal.kvrpcpb.RawDeleteRangeResponse
+	115, // 46: ordeal.ordealpb.Response.txn:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
 	17,  // 47: ordeal.ordealpb.Response.served_at:type_name -> ordeal.ordealpb.ServedAt
-	83,  // 48: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
-	103, // 49: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
+	96,  // 48: ordeal.ordealpb.ServedAt.region_epoch:type_name -> ordeal.metapb.RegionEpoch
+	116, // 49: ordeal.ordealpb.AdminRequest.context:type_name -> ordeal.kvrpcpb.Context
 	19,  // 50: ordeal.ordealpb.AdminRequest.split:type_name -> ordeal.ordealpb.SplitRequest
 	24,  // 51: ordeal.ordealpb.AdminRequest.change_peer:type_name -> ordeal.ordealpb.ChangePeerRequest
 	25,  // 52: ordeal.ordealpb.AdminRequest.transfer_leader:type_name -> ordeal.ordealpb.TransferLeaderRequest
@@ -7699,132 +8811,156 @@ var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
 	21,  // 55: ordeal.ordealpb.AdminRequest.merge:type_name -> ordeal.ordealpb.MergeRequest
 	22,  // 56: ordeal.ordealpb.AdminRequest.consistency_check:type_name -> ordeal.ordealpb.ConsistencyCheckRequest
 	23,  // 57: ordeal.ordealpb.AdminRequest.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageRequest
-	24,  // 58: ordeal.ordealpb.ChangePeerV2Request.changes:type_name -> ordeal.ordealpb.ChangePeerRequest
-	84,  // 59: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
-	104, // 60: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
-	82,  // 61: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
-	82,  // 62: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
-	105, // 63: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
-	84,  // 64: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
-	28,  // 65: ordeal.ordealpb.AdminResponse.status:type_name -> ordeal.ordealpb.RegionStatus
-	106, // 66: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
-	82,  // 67: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
-	107, // 68: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
-	108, // 69: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
-	109, // 70: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
-	110, // 71: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
-	111, // 72: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
-	112, // 73: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
-	113, // 74: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
-	114, // 75: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
-	115, // 76: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
-	116, // 77: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
-	117, // 78: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
-	118, // 79: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
-	119, // 80: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
-	42,  // 81: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
-	120, // 82: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
-	40,  // 83: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
-	52,  // 84: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
-	57,  // 85: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
-	38,  // 86: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
-	49,  // 87: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
-	50,  // 88: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
-	32,  // 89: ordeal.ordealpb.PDRequest.versions:type_name -> ordeal.ordealpb.VersionsRequest
-	35,  // 90: ordeal.ordealpb.PDRequest.pd_packet:type_name -> ordeal.ordealpb.PDPacket
-	30,  // 91: ordeal.ordealpb.PDRequest.sender_versions:type_name -> ordeal.ordealpb.NodeVersions
-	121, // 92: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	122, // 93: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	31,  // 94: ordeal.ordealpb.VersionsResponse.cluster:type_name -> ordeal.ordealpb.ClusterVersion
-	34,  // 95: ordeal.ordealpb.VersionsResponse.stores:type_name -> ordeal.ordealpb.VersionReport
-	34,  // 96: ordeal.ordealpb.VersionsResponse.members:type_name -> ordeal.ordealpb.VersionReport
-	30,  // 97: ordeal.ordealpb.VersionReport.versions:type_name -> ordeal.ordealpb.NodeVersions
-	37,  // 98: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
-	36,  // 99: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
-	121, // 100: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	36,  // 101: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
-	122, // 102: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	121, // 103: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	122, // 104: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	121, // 105: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	122, // 106: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	123, // 107: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
-	124, // 108: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
-	125, // 109: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
-	126, // 110: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
-	127, // 111: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
-	128, // 112: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
-	129, // 113: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
-	129, // 114: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
-	130, // 115: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
-	131, // 116: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
-	132, // 117: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
-	133, // 118: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
-	134, // 119: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
-	43,  // 120: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
-	135, // 121: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
-	41,  // 122: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
-	53,  // 123: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
-	58,  // 124: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
-	39,  // 125: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
-	136, // 126: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
-	51,  // 127: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
-	33,  // 128: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
-	45,  // 129: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
-	37,  // 130: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
-	47,  // 131: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
-	121, // 132: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	137, // 133: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
-	138, // 134: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
-	121, // 135: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	139, // 136: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
-	122, // 137: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	139, // 138: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
-	121, // 139: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	54,  // 140: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
-	56,  // 141: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
-	122, // 142: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	55,  // 143: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
-	54,  // 144: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
-	56,  // 145: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
-	121, // 146: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
-	59,  // 147: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
-	122, // 148: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
-	83,  // 149: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
-	61,  // 150: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
-	62,  // 151: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
-	2,   // 152: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
-	80,  // 153: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
-	64,  // 154: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
-	72,  // 155: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
-	20,  // 156: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
-	66,  // 157: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
-	67,  // 158: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
-	68,  // 159: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
-	70,  // 160: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
-	71,  // 161: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
-	69,  // 162: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
-	63,  // 163: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
-	61,  // 164: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
-	65,  // 165: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
-	84,  // 166: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
-	84,  // 167: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
-	106, // 168: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
-	84,  // 169: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
-	77,  // 170: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
-	0,   // 171: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
-	84,  // 172: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
-	82,  // 173: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
-	75,  // 174: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
-	76,  // 175: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
-	84,  // 176: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
-	75,  // 177: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
-	76,  // 178: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
-	179, // [179:179] is the sub-list for method output_type
-	179, // [179:179] is the sub-list for method input_type
-	179, // [179:179] is the sub-list for extension type_name
-	179, // [179:179] is the sub-list for extension extendee
-	0,   // [0:179] is the sub-list for field type_name
+	87,  // 58: ordeal.ordealpb.AdminRequest.report_replicas:type_name -> ordeal.ordealpb.ReportReplicasRequest
+	91,  // 59: ordeal.ordealpb.AdminRequest.prepare_recovery:type_name -> ordeal.ordealpb.RecoveryPlan
+	24,  // 60: ordeal.ordealpb.ChangePeerV2Request.changes:type_name -> ordeal.ordealpb.ChangePeerRequest
+	97,  // 61: ordeal.ordealpb.MergeRequest.target:type_name -> ordeal.metapb.Region
+	117, // 62: ordeal.ordealpb.ChangePeerRequest.change_type:type_name -> ordeal.pdpb.ConfChangeType
+	95,  // 63: ordeal.ordealpb.ChangePeerRequest.peer:type_name -> ordeal.metapb.Peer
+	95,  // 64: ordeal.ordealpb.TransferLeaderRequest.peer:type_name -> ordeal.metapb.Peer
+	118, // 65: ordeal.ordealpb.AdminResponse.region_error:type_name -> ordeal.errorpb.Error
+	97,  // 66: ordeal.ordealpb.AdminResponse.regions:type_name -> ordeal.metapb.Region
+	28,  // 67: ordeal.ordealpb.AdminResponse.status:type_name -> ordeal.ordealpb.RegionStatus
+	119, // 68: ordeal.ordealpb.AdminResponse.locks:type_name -> ordeal.kvrpcpb.LockInfo
+	88,  // 69: ordeal.ordealpb.AdminResponse.replica_reports:type_name -> ordeal.ordealpb.ReplicaReports
+	95,  // 70: ordeal.ordealpb.RegionStatus.leader:type_name -> ordeal.metapb.Peer
+	120, // 71: ordeal.ordealpb.PDRequest.bootstrap:type_name -> ordeal.pdpb.BootstrapRequest
+	121, // 72: ordeal.ordealpb.PDRequest.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedRequest
+	122, // 73: ordeal.ordealpb.PDRequest.alloc_id:type_name -> ordeal.pdpb.AllocIDRequest
+	123, // 74: ordeal.ordealpb.PDRequest.put_store:type_name -> ordeal.pdpb.PutStoreRequest
+	124, // 75: ordeal.ordealpb.PDRequest.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatRequest
+	125, // 76: ordeal.ordealpb.PDRequest.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatRequest
+	126, // 77: ordeal.ordealpb.PDRequest.get_region:type_name -> ordeal.pdpb.GetRegionRequest
+	127, // 78: ordeal.ordealpb.PDRequest.get_region_by_id:type_name -> ordeal.pdpb.GetRegionByIDRequest
+	128, // 79: ordeal.ordealpb.PDRequest.get_store:type_name -> ordeal.pdpb.GetStoreRequest
+	129, // 80: ordeal.ordealpb.PDRequest.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresRequest
+	130, // 81: ordeal.ordealpb.PDRequest.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitRequest
+	131, // 82: ordeal.ordealpb.PDRequest.scan_regions:type_name -> ordeal.pdpb.ScanRegionsRequest
+	132, // 83: ordeal.ordealpb.PDRequest.tso:type_name -> ordeal.pdpb.TsoRequest
+	42,  // 84: ordeal.ordealpb.PDRequest.remove_store:type_name -> ordeal.ordealpb.RemoveStoreRequest
+	133, // 85: ordeal.ordealpb.PDRequest.get_members:type_name -> ordeal.pdpb.GetMembersRequest
+	40,  // 86: ordeal.ordealpb.PDRequest.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderRequest
+	52,  // 87: ordeal.ordealpb.PDRequest.policy:type_name -> ordeal.ordealpb.PolicyRequest
+	57,  // 88: ordeal.ordealpb.PDRequest.operator:type_name -> ordeal.ordealpb.OperatorRequest
+	38,  // 89: ordeal.ordealpb.PDRequest.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberRequest
+	49,  // 90: ordeal.ordealpb.PDRequest.safe_points:type_name -> ordeal.ordealpb.SafePointsRequest
+	50,  // 91: ordeal.ordealpb.PDRequest.wait_for:type_name -> ordeal.ordealpb.WaitForRequest
+	32,  // 92: ordeal.ordealpb.PDRequest.versions:type_name -> ordeal.ordealpb.VersionsRequest
+	82,  // 93: ordeal.ordealpb.PDRequest.recovery:type_name -> ordeal.ordealpb.RecoveryRequest
+	35,  // 94: ordeal.ordealpb.PDRequest.pd_packet:type_name -> ordeal.ordealpb.PDPacket
+	30,  // 95: ordeal.ordealpb.PDRequest.sender_versions:type_name -> ordeal.ordealpb.NodeVersions
+	93,  // 96: ordeal.ordealpb.PDRequest.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	134, // 97: ordeal.ordealpb.VersionsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	135, // 98: ordeal.ordealpb.VersionsResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	31,  // 99: ordeal.ordealpb.VersionsResponse.cluster:type_name -> ordeal.ordealpb.ClusterVersion
+	34,  // 100: ordeal.ordealpb.VersionsResponse.stores:type_name -> ordeal.ordealpb.VersionReport
+	34,  // 101: ordeal.ordealpb.VersionsResponse.members:type_name -> ordeal.ordealpb.VersionReport
+	30,  // 102: ordeal.ordealpb.VersionReport.versions:type_name -> ordeal.ordealpb.NodeVersions
+	37,  // 103: ordeal.ordealpb.PDPacket.members:type_name -> ordeal.ordealpb.PDMembers
+	36,  // 104: ordeal.ordealpb.PDMembers.members:type_name -> ordeal.ordealpb.PDMember
+	134, // 105: ordeal.ordealpb.ChangePDMemberRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	36,  // 106: ordeal.ordealpb.ChangePDMemberRequest.add:type_name -> ordeal.ordealpb.PDMember
+	135, // 107: ordeal.ordealpb.ChangePDMemberResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	134, // 108: ordeal.ordealpb.TransferPDLeaderRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	135, // 109: ordeal.ordealpb.TransferPDLeaderResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	134, // 110: ordeal.ordealpb.RemoveStoreRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	135, // 111: ordeal.ordealpb.RemoveStoreResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	136, // 112: ordeal.ordealpb.PDResponse.bootstrap:type_name -> ordeal.pdpb.BootstrapResponse
+	137, // 113: ordeal.ordealpb.PDResponse.is_bootstrapped:type_name -> ordeal.pdpb.IsBootstrappedResponse
+	138, // 114: ordeal.ordealpb.PDResponse.alloc_id:type_name -> ordeal.pdpb.AllocIDResponse
+	139, // 115: ordeal.ordealpb.PDResponse.put_store:type_name -> ordeal.pdpb.PutStoreResponse
+	140, // 116: ordeal.ordealpb.PDResponse.store_heartbeat:type_name -> ordeal.pdpb.StoreHeartbeatResponse
+	141, // 117: ordeal.ordealpb.PDResponse.region_heartbeat:type_name -> ordeal.pdpb.RegionHeartbeatResponse
+	142, // 118: ordeal.ordealpb.PDResponse.get_region:type_name -> ordeal.pdpb.GetRegionResponse
+	142, // 119: ordeal.ordealpb.PDResponse.get_region_by_id:type_name -> ordeal.pdpb.GetRegionResponse
+	143, // 120: ordeal.ordealpb.PDResponse.get_store:type_name -> ordeal.pdpb.GetStoreResponse
+	144, // 121: ordeal.ordealpb.PDResponse.get_all_stores:type_name -> ordeal.pdpb.GetAllStoresResponse
+	145, // 122: ordeal.ordealpb.PDResponse.ask_batch_split:type_name -> ordeal.pdpb.AskBatchSplitResponse
+	146, // 123: ordeal.ordealpb.PDResponse.scan_regions:type_name -> ordeal.pdpb.ScanRegionsResponse
+	147, // 124: ordeal.ordealpb.PDResponse.tso:type_name -> ordeal.pdpb.TsoResponse
+	43,  // 125: ordeal.ordealpb.PDResponse.remove_store:type_name -> ordeal.ordealpb.RemoveStoreResponse
+	148, // 126: ordeal.ordealpb.PDResponse.get_members:type_name -> ordeal.pdpb.GetMembersResponse
+	41,  // 127: ordeal.ordealpb.PDResponse.transfer_pd_leader:type_name -> ordeal.ordealpb.TransferPDLeaderResponse
+	53,  // 128: ordeal.ordealpb.PDResponse.policy:type_name -> ordeal.ordealpb.PolicyResponse
+	58,  // 129: ordeal.ordealpb.PDResponse.operator:type_name -> ordeal.ordealpb.OperatorResponse
+	39,  // 130: ordeal.ordealpb.PDResponse.change_pd_member:type_name -> ordeal.ordealpb.ChangePDMemberResponse
+	149, // 131: ordeal.ordealpb.PDResponse.safe_points:type_name -> ordeal.pdpb.GetGCStateResponse
+	51,  // 132: ordeal.ordealpb.PDResponse.wait_for:type_name -> ordeal.ordealpb.WaitForResponse
+	33,  // 133: ordeal.ordealpb.PDResponse.versions:type_name -> ordeal.ordealpb.VersionsResponse
+	85,  // 134: ordeal.ordealpb.PDResponse.recovery:type_name -> ordeal.ordealpb.RecoveryResponse
+	45,  // 135: ordeal.ordealpb.PDResponse.not_leader:type_name -> ordeal.ordealpb.NotPDLeader
+	37,  // 136: ordeal.ordealpb.PDResponse.pd_members:type_name -> ordeal.ordealpb.PDMembers
+	93,  // 137: ordeal.ordealpb.PDResponse.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	47,  // 138: ordeal.ordealpb.PDWrites.writes:type_name -> ordeal.ordealpb.PDWrite
+	134, // 139: ordeal.ordealpb.SafePointsRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	150, // 140: ordeal.ordealpb.SafePointsRequest.raise:type_name -> ordeal.pdpb.GCState
+	151, // 141: ordeal.ordealpb.SafePointsRequest.barrier:type_name -> ordeal.pdpb.GCBarrierInfo
+	134, // 142: ordeal.ordealpb.WaitForRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	152, // 143: ordeal.ordealpb.WaitForRequest.entry:type_name -> ordeal.kvrpcpb.WaitForEntry
+	135, // 144: ordeal.ordealpb.WaitForResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	152, // 145: ordeal.ordealpb.WaitForResponse.chain:type_name -> ordeal.kvrpcpb.WaitForEntry
+	134, // 146: ordeal.ordealpb.PolicyRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	54,  // 147: ordeal.ordealpb.PolicyRequest.pause:type_name -> ordeal.ordealpb.SchedulerPause
+	56,  // 148: ordeal.ordealpb.PolicyRequest.rules:type_name -> ordeal.ordealpb.PlacementRules
+	135, // 149: ordeal.ordealpb.PolicyResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	55,  // 150: ordeal.ordealpb.PolicyResponse.policy:type_name -> ordeal.ordealpb.PlacementPolicy
+	54,  // 151: ordeal.ordealpb.PlacementPolicy.pauses:type_name -> ordeal.ordealpb.SchedulerPause
+	56,  // 152: ordeal.ordealpb.PlacementPolicy.rules:type_name -> ordeal.ordealpb.PlacementRules
+	134, // 153: ordeal.ordealpb.OperatorRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	59,  // 154: ordeal.ordealpb.OperatorRequest.move:type_name -> ordeal.ordealpb.PeerMove
+	135, // 155: ordeal.ordealpb.OperatorResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	96,  // 156: ordeal.ordealpb.Command.epoch:type_name -> ordeal.metapb.RegionEpoch
+	61,  // 157: ordeal.ordealpb.Command.ops:type_name -> ordeal.ordealpb.Op
+	62,  // 158: ordeal.ordealpb.Command.admin:type_name -> ordeal.ordealpb.AdminCommand
+	2,   // 159: ordeal.ordealpb.Op.kind:type_name -> ordeal.ordealpb.Op.Kind
+	80,  // 160: ordeal.ordealpb.Op.pairs:type_name -> ordeal.ordealpb.KeyValue
+	64,  // 161: ordeal.ordealpb.AdminCommand.split:type_name -> ordeal.ordealpb.SplitCommand
+	72,  // 162: ordeal.ordealpb.AdminCommand.compact_log:type_name -> ordeal.ordealpb.CompactLogCommand
+	20,  // 163: ordeal.ordealpb.AdminCommand.change_peer_v2:type_name -> ordeal.ordealpb.ChangePeerV2Request
+	66,  // 164: ordeal.ordealpb.AdminCommand.prepare_merge:type_name -> ordeal.ordealpb.PrepareMergeCommand
+	67,  // 165: ordeal.ordealpb.AdminCommand.commit_merge:type_name -> ordeal.ordealpb.CommitMergeCommand
+	68,  // 166: ordeal.ordealpb.AdminCommand.rollback_merge:type_name -> ordeal.ordealpb.RollbackMergeCommand
+	70,  // 167: ordeal.ordealpb.AdminCommand.compute_hash:type_name -> ordeal.ordealpb.ComputeHashCommand
+	71,  // 168: ordeal.ordealpb.AdminCommand.verify_hash:type_name -> ordeal.ordealpb.VerifyHashCommand
+	69,  // 169: ordeal.ordealpb.AdminCommand.refuse_merge:type_name -> ordeal.ordealpb.RefuseMergeCommand
+	63,  // 170: ordeal.ordealpb.AdminCommand.collect_garbage:type_name -> ordeal.ordealpb.CollectGarbageCommand
+	61,  // 171: ordeal.ordealpb.CollectGarbageCommand.ops:type_name -> ordeal.ordealpb.Op
+	65,  // 172: ordeal.ordealpb.SplitCommand.regions:type_name -> ordeal.ordealpb.NewRegion
+	97,  // 173: ordeal.ordealpb.PrepareMergeCommand.target:type_name -> ordeal.metapb.Region
+	97,  // 174: ordeal.ordealpb.CommitMergeCommand.source:type_name -> ordeal.metapb.Region
+	119, // 175: ordeal.ordealpb.TxnKey.lock:type_name -> ordeal.kvrpcpb.LockInfo
+	97,  // 176: ordeal.ordealpb.MergeState.target:type_name -> ordeal.metapb.Region
+	77,  // 177: ordeal.ordealpb.Merged.regions:type_name -> ordeal.ordealpb.MergedRegion
+	0,   // 178: ordeal.ordealpb.RegionLocalState.state:type_name -> ordeal.ordealpb.PeerState
+	97,  // 179: ordeal.ordealpb.RegionLocalState.region:type_name -> ordeal.metapb.Region
+	95,  // 180: ordeal.ordealpb.RegionLocalState.peer:type_name -> ordeal.metapb.Peer
+	75,  // 181: ordeal.ordealpb.RegionLocalState.merge:type_name -> ordeal.ordealpb.MergeState
+	76,  // 182: ordeal.ordealpb.RegionLocalState.merged:type_name -> ordeal.ordealpb.Merged
+	97,  // 183: ordeal.ordealpb.SnapshotData.region:type_name -> ordeal.metapb.Region
+	75,  // 184: ordeal.ordealpb.SnapshotData.merge:type_name -> ordeal.ordealpb.MergeState
+	76,  // 185: ordeal.ordealpb.SnapshotData.merged:type_name -> ordeal.ordealpb.Merged
+	134, // 186: ordeal.ordealpb.RecoveryRequest.header:type_name -> ordeal.pdpb.RequestHeader
+	83,  // 187: ordeal.ordealpb.RecoveryRequest.check:type_name -> ordeal.ordealpb.StoreIDs
+	83,  // 188: ordeal.ordealpb.RecoveryRequest.begin:type_name -> ordeal.ordealpb.StoreIDs
+	84,  // 189: ordeal.ordealpb.RecoveryRequest.commit:type_name -> ordeal.ordealpb.RecoveryCommit
+	135, // 190: ordeal.ordealpb.RecoveryResponse.header:type_name -> ordeal.pdpb.ResponseHeader
+	86,  // 191: ordeal.ordealpb.RecoveryResponse.record:type_name -> ordeal.ordealpb.RecoveryRecord
+	89,  // 192: ordeal.ordealpb.ReplicaReports.replicas:type_name -> ordeal.ordealpb.ReplicaReport
+	97,  // 193: ordeal.ordealpb.ReplicaReport.region:type_name -> ordeal.metapb.Region
+	90,  // 194: ordeal.ordealpb.ReplicaReport.applied:type_name -> ordeal.ordealpb.LogPosition
+	90,  // 195: ordeal.ordealpb.ReplicaReport.unapplied:type_name -> ordeal.ordealpb.LogPosition
+	97,  // 196: ordeal.ordealpb.ReplicaReport.pending_configurations:type_name -> ordeal.metapb.Region
+	92,  // 197: ordeal.ordealpb.RecoveryPlan.regions:type_name -> ordeal.ordealpb.RecoveredRegion
+	97,  // 198: ordeal.ordealpb.RecoveredRegion.region:type_name -> ordeal.metapb.Region
+	46,  // 199: ordeal.ordealpb.PDCheckpoint.state:type_name -> ordeal.ordealpb.PDWrites
+	86,  // 200: ordeal.ordealpb.PDCheckpoint.recovery:type_name -> ordeal.ordealpb.RecoveryRecord
+	93,  // 201: ordeal.ordealpb.StoreRecoveryState.checkpoint:type_name -> ordeal.ordealpb.PDCheckpoint
+	91,  // 202: ordeal.ordealpb.StoreRecoveryState.plan:type_name -> ordeal.ordealpb.RecoveryPlan
+	203, // [203:203] is the sub-list for method output_type
+	203, // [203:203] is the sub-list for method input_type
+	203, // [203:203] is the sub-list for extension type_name
+	203, // [203:203] is the sub-list for extension extendee
+	0,   // [0:203] is the sub-list for field type_name
 }
 
 func init() { file_ordeal_ordealpb_ordealpb_proto_init() }
@@ -7871,6 +9007,8 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*AdminRequest_Merge)(nil),
 		(*AdminRequest_ConsistencyCheck)(nil),
 		(*AdminRequest_CollectGarbage)(nil),
+		(*AdminRequest_ReportReplicas)(nil),
+		(*AdminRequest_PrepareRecovery)(nil),
 	}
 	file_ordeal_ordealpb_ordealpb_proto_msgTypes[26].OneofWrappers = []any{
 		(*PDRequest_Bootstrap)(nil),
@@ -7895,6 +9033,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*PDRequest_SafePoints)(nil),
 		(*PDRequest_WaitFor)(nil),
 		(*PDRequest_Versions)(nil),
+		(*PDRequest_Recovery)(nil),
 	}
 	file_ordeal_ordealpb_ordealpb_proto_msgTypes[29].OneofWrappers = []any{
 		(*VersionsRequest_Hold)(nil),
@@ -7926,6 +9065,7 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*PDResponse_SafePoints)(nil),
 		(*PDResponse_WaitFor)(nil),
 		(*PDResponse_Versions)(nil),
+		(*PDResponse_Recovery)(nil),
 	}
 	file_ordeal_ordealpb_ordealpb_proto_msgTypes[49].OneofWrappers = []any{
 		(*PolicyRequest_Add)(nil),
@@ -7953,13 +9093,19 @@ func file_ordeal_ordealpb_ordealpb_proto_init() {
 		(*AdminCommand_RefuseMerge)(nil),
 		(*AdminCommand_CollectGarbage)(nil),
 	}
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[79].OneofWrappers = []any{
+		(*RecoveryRequest_Check)(nil),
+		(*RecoveryRequest_Begin)(nil),
+		(*RecoveryRequest_Commit)(nil),
+		(*RecoveryRequest_Abort)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_ordealpb_ordealpb_proto_rawDesc), len(file_ordeal_ordealpb_ordealpb_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   79,
+			NumMessages:   92,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,14 @@
+package wire
+
+import (
+	"cmp"
+
+	"ordeal/internal/proto/ordealpb"
+)
+
+// IsNewerCheckpoint reports whether PD made the checkpoint a after b, which may be nil. Indexes
+// order the checkpoints of one Raft group, and each rebuild of PD starts another group.
+func IsNewerCheckpoint(a, b *ordealpb.PDCheckpoint) bool {
+	order := cmp.Or(cmp.Compare(a.GetRebuiltAt(), b.GetRebuiltAt()), cmp.Compare(a.GetIndex(), b.GetIndex()))
+	return order > 0
+}

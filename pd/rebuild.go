@@ -1,0 +1,239 @@
+package pd
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ordeal/internal/engine"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/pd/core"
+	"ordeal/raft"
+)
+
+// A PD that has lost its data is rebuilt from the checkpoints of the stores (checkpoint.go). The new
+// members start with empty disks and Config.Rebuild. Their leader allocates nothing at first, and
+// collects the checkpoints, which stores send when their heartbeats go unacknowledged. Once every
+// store in the newest checkpoint has reported, the leader writes that checkpoint to its log, with
+// higher bounds for IDs and timestamps. The stores then report their regions.
+//
+// The log of the new group starts at a higher index and term than the lost group can have reached.
+// A former member that still has its disk can therefore never lead the new group. If its ID is that
+// of a new member, it receives a snapshot like any follower that lags behind.
+
+const (
+	// keyRebuilding exists from the start of the new group until its state is rebuilt. Its value is
+	// the group's first index.
+	keyRebuilding = "rebuilding"
+	// keyRebuiltAt is the key of PDCheckpoint.rebuilt_at.
+	keyRebuiltAt = "rebuilt-at"
+)
+
+const (
+	// rebuildIDGap is the number of IDs that a rebuilt PD skips. It covers the IDs that clients
+	// obtained after the last checkpoint. Stores receive a checkpoint together with their IDs.
+	rebuildIDGap = 1_000_000_000
+	// rebuildTimeGap is the time, in milliseconds, that a rebuilt PD skips. It exceeds
+	// checkpointTimeStep plus the interval of store heartbeats. It matters only if the new clock is
+	// behind the timestamps of the lost PD.
+	rebuildTimeGap = 15_000
+	// rebuildShift is the position of Rebuild.Number in the new group's first index, its first term
+	// and the version of its member list.
+	rebuildShift = 32
+)
+
+// Rebuild identifies one rebuild of a cluster's PD. It implements flag.Value.
+type Rebuild struct {
+	// ClusterID is the ID that the stores have.
+	ClusterID uint64
+	// Number is 1 for the cluster's first rebuild, and one higher for each further rebuild.
+	Number uint16
+}
+
+// NextRebuild returns the value for rebuilding a PD whose member list had the given version.
+func NextRebuild(clusterID, membersVersion uint64) Rebuild {
+	return Rebuild{ClusterID: clusterID, Number: uint16(membersVersion>>rebuildShift) + 1}
+}
+
+// String formats r as CLUSTER-NUMBER, and the zero value as "".
+func (r Rebuild) String() string {
+	if r == (Rebuild{}) {
+		return ""
+	}
+	return fmt.Sprintf("%d-%d", r.ClusterID, r.Number)
+}
+
+// Set parses the result of String.
+func (r *Rebuild) Set(text string) error {
+	clusterText, numberText, _ := strings.Cut(text, "-")
+	cluster, clusterErr := strconv.ParseUint(clusterText, 10, 64)
+	number, numberErr := strconv.ParseUint(numberText, 10, 16)
+	if clusterErr != nil || numberErr != nil || cluster == 0 || number == 0 {
+		return errors.New("want CLUSTER-NUMBER, as printed by `ordeal ctl doctor`")
+	}
+	*r = Rebuild{ClusterID: cluster, Number: uint16(number)}
+	return nil
+}
+
+// origin returns the first index, term and member list version of the rebuilt group.
+func (r Rebuild) origin() uint64 { return uint64(r.Number) << rebuildShift }
+
+// initializeRebuild writes the initial state of a rebuilt group, which is the same on all members.
+func (r *replica) initializeRebuild(memberIDs []uint64) {
+	origin := r.cfg.Rebuild.origin()
+	r.applied = raft.ID{Index: origin, Term: origin}
+	members := r.cfg.initialMembers(memberIDs)
+	members.Version = origin
+	r.batch.Put(engine.PDKey(keyMembers), wire.Marshal(members))
+	r.batch.Put(engine.PDKey(keyClusterID), binary.BigEndian.AppendUint64(nil, r.cfg.Rebuild.ClusterID))
+	r.batch.Put(engine.PDKey(keyRebuilding), binary.BigEndian.AppendUint64(nil, origin))
+}
+
+// checkRebuilt returns an error if a rebuild is configured, but the disk was not created by it or by
+// a later one.
+func (r *replica) checkRebuilt(id *ordealpb.PDIdentity) error {
+	if r.cfg.Rebuild == (Rebuild{}) {
+		return nil
+	}
+	r.loadClusterID()
+	version := r.loadMembers(id.GetMembers()).GetVersion()
+	if r.clusterID == r.cfg.Rebuild.ClusterID && version >= r.cfg.Rebuild.origin() {
+		return nil
+	}
+	return fmt.Errorf("rebuild %s needs an empty data directory, but this one has data of an earlier placement driver: "+
+		"move the directory away, or start the member without -rebuild", r.cfg.Rebuild)
+}
+
+// rebuild is the leader's state while it collects checkpoints. A new leader starts over.
+type rebuild struct {
+	// newest is the newest checkpoint that was reported, or nil.
+	newest *ordealpb.PDCheckpoint
+	// stores lists the stores in newest.
+	stores []*metapb.Store
+	// disks holds the disk label of each store that has reported.
+	disks map[uint64]string
+	// timestampBound is the highest bound in any report.
+	timestampBound uint64
+	// failed lists the stores that an administrator has declared lost.
+	failed []uint64
+	// written is true once the rebuilt state was added to the log.
+	written bool
+}
+
+// loadRebuild starts to collect checkpoints if the state has yet to be rebuilt.
+func (m *Member) loadRebuild() {
+	m.checkpoints.rebuiltAt, _ = m.loadLimit(keyRebuiltAt, "rebuilt ID")
+	if _, ok := m.rep.eng.Get(engine.PDKey(keyRebuilding)); ok {
+		m.rebuild = &rebuild{disks: map[uint64]string{}}
+	}
+}
+
+// Rebuilding reports whether this leader is rebuilding PD's state. If so, it returns the stores that
+// have yet to report, which are unknown until the first store has reported.
+func (m *Member) Rebuilding() (rebuilding bool, awaited []uint64) {
+	if m.rebuild == nil {
+		return false, nil
+	}
+	for _, s := range m.rebuild.stores {
+		// A store with another disk has lost the data that it had under this ID.
+		disk, reported := m.rebuild.disks[s.GetId()]
+		reported = reported && disk == region.Label(s, region.DiskLabel)
+		if !reported && s.GetState() != metapb.StoreState_Tombstone && !slices.Contains(m.rebuild.failed, s.GetId()) {
+			awaited = append(awaited, s.GetId())
+		}
+	}
+	return true, awaited
+}
+
+// errRebuilding returns the retryable error for requests that arrive during a rebuild.
+func (m *Member) errRebuilding() error {
+	_, awaited := m.Rebuilding()
+	return requestErrorf(pdpb.ErrorType_UNKNOWN, "the placement driver is being rebuilt, and waits for the stores %v; "+
+		"see `ordeal ctl doctor`", awaited)
+}
+
+// admitWhileRebuilding returns an error if req must wait for a rebuild in progress. It collects the
+// checkpoint in a store's registration.
+func (m *Member) admitWhileRebuilding(req *ordealpb.PDRequest) error {
+	if m.rebuild == nil {
+		return nil
+	}
+	switch body := req.GetBody().(type) {
+	case *ordealpb.PDRequest_GetMembers, *ordealpb.PDRequest_GetStore, *ordealpb.PDRequest_GetAllStores,
+		*ordealpb.PDRequest_Recovery:
+		return nil
+	case *ordealpb.PDRequest_PutStore:
+		m.collectCheckpoint(body.PutStore.GetStore(), req.GetCheckpoint())
+	}
+	return m.errRebuilding()
+}
+
+// collectCheckpoint records a store's report. The stores are also added to the leader's view, for
+// their addresses and liveness. That view is discarded when the rebuild ends, so conflicts in it do
+// not matter.
+func (m *Member) collectCheckpoint(from *metapb.Store, c *ordealpb.PDCheckpoint) {
+	r := m.rebuild
+	if c.GetState() == nil || r.written {
+		return // a store without a checkpoint has never been admitted
+	}
+	r.disks[from.GetId()] = region.Label(from, region.DiskLabel)
+	r.timestampBound = max(r.timestampBound, c.GetTimestampBound())
+	if wire.IsNewerCheckpoint(c, r.newest) {
+		r.newest, r.stores = c, storesIn(c)
+		for _, s := range r.stores {
+			_ = m.cluster.PutStore(s, m.now)
+		}
+	}
+	if s, known := m.cluster.Store(from.GetId(), m.now); !known || s.State != core.StoreTombstone {
+		_ = m.cluster.PutStore(from, m.now)
+		_ = m.cluster.HeartbeatStore(&pdpb.StoreStats{StoreId: from.GetId()}, m.now)
+	}
+}
+
+// storesIn returns the stores in a checkpoint, sorted by ID.
+func storesIn(c *ordealpb.PDCheckpoint) []*metapb.Store {
+	var stores []*metapb.Store
+	for _, w := range c.GetState().GetWrites() {
+		if bytes.HasPrefix(w.GetKey(), engine.PDKey(prefixStore)) {
+			stores = append(stores, wire.MustDecode[metapb.Store](w.GetValue()))
+		}
+	}
+	return stores
+}
+
+// advanceRebuild writes the rebuilt state once all stores have reported, and starts to use that
+// state once it is applied.
+func (m *Member) advanceRebuild() {
+	rebuilding, awaited := m.Rebuilding()
+	switch {
+	case !rebuilding:
+	case m.rebuild.written && m.isApplied():
+		m.takeOver()
+	case !m.rebuild.written && m.rebuild.newest != nil && len(awaited) == 0:
+		m.writeRebuiltState()
+		m.rebuild.written = true
+	}
+}
+
+// writeRebuiltState adds the newest checkpoint to this step's log entry.
+func (m *Member) writeRebuiltState() {
+	c := m.rebuild.newest
+	for _, w := range c.GetState().GetWrites() {
+		m.outbox.put(w.GetKey(), w.GetValue())
+	}
+	idBound := c.GetIdBound() + rebuildIDGap
+	m.saveIDs(idBound)
+	m.saveTSO(int64(m.rebuild.timestampBound + rebuildTimeGap))
+	m.outbox.put(engine.PDKey(keyRebuiltAt), binary.BigEndian.AppendUint64(nil, idBound))
+	// Even if the checkpoint predates the bootstrap, a second first region must never be created.
+	m.saveCluster()
+	m.outbox.remove(engine.PDKey(keyRebuilding))
+}

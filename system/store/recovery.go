@@ -1,0 +1,257 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/engine"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+)
+
+// A store takes part in two kinds of disaster recovery. It keeps a checkpoint from which PD can be
+// rebuilt, and it is a participant in the two-phase commit that removes failed stores; see package
+// system/recovery. The transitions of that protocol are:
+//
+//	serving   -> suspended  a report is requested for a new attempt (recovery_report.go)
+//	suspended -> prepared   the attempt's plan arrives
+//	prepared  -> serving    a checkpoint shows that PD committed the attempt (recovery_execute.go)
+//	suspended -> serving    PD reports that the attempt was aborted, also if the plan was prepared
+//	any       -> removed    a checkpoint lists the store as removed
+//
+// All states survive a restart. A suspended store does not change its replicas, so that the plan
+// still fits them when it is executed. A removed store behaves like a suspended one, permanently.
+
+// ErrRemoved indicates that the store was removed as failed, so that its data is obsolete.
+var ErrRemoved = errors.New("this store was removed from the cluster as failed, and its replicas were replaced: " +
+	"start a store with an unused ID and an empty data directory instead")
+
+const (
+	// logicalBits is the width of a timestamp's logical part.
+	logicalBits = 18
+	// timestampStep is the time, in milliseconds, by which the stored timestamp bound exceeds the
+	// timestamp that raised it. The bound is therefore written at most once per step.
+	timestampStep = 5_000
+	// physicalYear2200 is the physical part of a timestamp in the year 2200. Higher timestamps were
+	// not allocated by PD, but made up by clients.
+	physicalYear2200 = 7_258_118_400_000
+)
+
+// recovery holds the store's state for disaster recovery.
+type recovery struct {
+	*Store
+	// state equals the record on the disk, including this turn's batch.
+	state *ordealpb.StoreRecoveryState
+	// removed is true if the checkpoint in state lists this store as removed.
+	removed bool
+	// querying is true while a request for the outcome of the attempt is outstanding.
+	querying bool `restart:"volatile"`
+}
+
+// load reads the state from the disk. It returns an error that wraps ErrRemoved if the store was
+// removed.
+func (s *recovery) load() error {
+	raw, _ := s.eng.Get(engine.StoreRecoveryKey()) // a missing key decodes as the zero state
+	s.state = wire.MustDecode[ordealpb.StoreRecoveryState](raw)
+	if s.isRemovedIn(s.state.GetCheckpoint()) {
+		return fmt.Errorf("store %d: %w", s.cfg.StoreID, ErrRemoved)
+	}
+	return nil
+}
+
+// save adds the state to the current batch.
+func (s *recovery) save() { s.batch.Put(engine.StoreRecoveryKey(), wire.Marshal(s.state)) }
+
+// saveDurably is like save, but also requests a sync.
+func (s *recovery) saveDurably() {
+	s.save()
+	s.turn.whenDurable(func() {})
+}
+
+func (s *recovery) isRemovedIn(c *ordealpb.PDCheckpoint) bool {
+	return slices.Contains(c.GetRecovery().GetRemovedStores(), s.cfg.StoreID)
+}
+
+// generation returns the last committed attempt that this store knows of, or 0.
+func (s *recovery) generation() uint64 { return s.state.GetCheckpoint().GetRecovery().GetGeneration() }
+
+// Removed reports whether the store has learned that it was removed as failed.
+func (s *Store) Removed() bool { return s.recovery.removed }
+
+// isSuspended reports whether the store must leave its replicas alone.
+func (s *recovery) isSuspended() bool { return s.state.GetAttempt() != 0 || s.removed }
+
+// acceptsPacket reports whether the store may handle the messages that another store sent in pkt.
+// A packet of an earlier generation may be from a removed store, or concern a region that has ended.
+func (s *recovery) acceptsPacket(pkt *ordealpb.StorePacket) bool {
+	return !s.isSuspended() && pkt.GetGeneration() == s.generation()
+}
+
+// observeTimestamp raises the stored timestamp bound above ts, in the batch that writes ts. A
+// rebuilt PD thus exceeds the timestamps in the data, even if no checkpoint covers them.
+func (s *recovery) observeTimestamp(ts uint64) {
+	physical := ts >> logicalBits
+	if physical >= s.state.GetTimestampBound() && physical < physicalYear2200 {
+		s.state.TimestampBound = physical + timestampStep
+		s.save()
+	}
+}
+
+// checkpointFor returns the value of the field checkpoint for a request to PD.
+func (s *recovery) checkpointFor(req *ordealpb.PDRequest) *ordealpb.PDCheckpoint {
+	have := s.state.GetCheckpoint()
+	if req.GetPutStore() == nil || have == nil {
+		return &ordealpb.PDCheckpoint{Index: have.GetIndex()}
+	}
+	report := proto.CloneOf(have)
+	report.TimestampBound = max(have.GetTimestampBound(), s.state.GetTimestampBound())
+	// A leader commits above the reads that it has served, so these must not be in the future either.
+	for _, p := range s.sortedPeers {
+		if physical := s.pd.highestTimestamp(p) >> logicalBits; physical < physicalYear2200 {
+			report.TimestampBound = max(report.GetTimestampBound(), physical)
+		}
+	}
+	return report
+}
+
+// onCheckpoint adopts a checkpoint from PD if it is newer than the stored one. c may be nil.
+func (s *recovery) onCheckpoint(c *ordealpb.PDCheckpoint) {
+	old := s.state.GetCheckpoint()
+	if s.removed || !s.isAdmitted() || !wire.IsNewerCheckpoint(c, old) {
+		return
+	}
+	s.state.Checkpoint = c
+	switch {
+	case s.isRemovedIn(c):
+		s.removed = true
+		s.pd.failAllCalls()
+		s.turn.whenDurable(func() { s.cfg.Events.StoreRemoved.Publish(event.StoreRemoved{Store: s.id()}) })
+	case s.state.GetPlan() != nil && s.state.GetAttempt() == s.generation():
+		s.execute(s.state.GetPlan())
+	}
+	if !s.removed && c.GetRebuiltAt() != old.GetRebuiltAt() {
+		s.pd.reportAllRegions()
+	}
+	s.saveDurably()
+}
+
+// intercept handles a request that belongs to a recovery, or that a suspended store must reject. It
+// reports whether it has responded.
+func (s *recovery) intercept(req *request, ctx *kvrpcpb.Context) bool {
+	report, plan := req.body.GetAdmin().GetReportReplicas(), req.body.GetAdmin().GetPrepareRecovery()
+	if report == nil && plan == nil && !s.isSuspended() {
+		return false
+	}
+	var resp *ordealpb.AdminResponse
+	var err error
+	switch to := ctx.GetPeer().GetStoreId(); {
+	case to != s.cfg.StoreID || s.removed:
+		err = regionError{region.StoreNotMatch(to, s.cfg.StoreID)}
+	case report != nil:
+		resp, err = s.report(report)
+	case plan != nil:
+		resp, err = s.prepare(plan)
+	default:
+		err = errBusy("the store is suspended while failed stores are removed")
+	}
+	if retryable, ok := errors.AsType[regionError](err); ok {
+		s.ops.replyError(req, nil, retryable.err)
+		return true
+	}
+	if err != nil {
+		resp = &ordealpb.AdminResponse{Error: err.Error()}
+	}
+	s.ops.reply(req, wire.Wrap(&ordealpb.Response{}, resp))
+	return true
+}
+
+// errBusy returns the error for a request that the caller should repeat.
+func errBusy(reason string) error { return regionError{region.BusyWithBackoff(reason, storeBackoff)} }
+
+// suspend suspends the store for an attempt. It returns a retryable error until the replicas have
+// stopped changing and are durable, so that a restart finds them in the same state.
+func (s *recovery) suspend(attempt uint64) error {
+	switch current := s.state.GetAttempt(); {
+	case attempt <= s.generation() || attempt < current:
+		return fmt.Errorf("attempt %d has ended", attempt)
+	case current == 0:
+		s.state.Attempt = attempt
+		s.save()
+		s.pd.failAllCalls() // their responses could split or destroy replicas
+		s.cfg.Events.Suspended.Publish(event.Suspended{Store: s.id(), Attempt: attempt})
+	case current < attempt:
+		return errBusy("the store has yet to learn the outcome of an earlier attempt from PD")
+	}
+	if !s.turn.settle() {
+		return errBusy("the store has yet to finish and sync its work")
+	}
+	return nil
+}
+
+// prepare stores the plan of the attempt for which the store is suspended. It returns a retryable
+// error until the plan is durable.
+func (s *recovery) prepare(plan *ordealpb.RecoveryPlan) (*ordealpb.AdminResponse, error) {
+	if plan.GetAttempt() == 0 || plan.GetAttempt() != s.state.GetAttempt() {
+		return nil, fmt.Errorf("the store is not suspended for attempt %d", plan.GetAttempt())
+	}
+	if s.state.GetPlan() == nil {
+		if err := s.validate(plan); err != nil {
+			return nil, fmt.Errorf("invalid plan: %w", err)
+		}
+		s.state.Plan = proto.CloneOf(plan)
+		s.save()
+		s.cfg.Events.PlanPrepared.Publish(event.PlanPrepared{Store: s.id(), Plan: s.state.GetPlan()})
+	}
+	if !s.turn.settle() {
+		return nil, errBusy("the store has yet to sync the plan")
+	}
+	return &ordealpb.AdminResponse{}, nil
+}
+
+// onSuspendedTick replaces onTick while the store is suspended. It keeps the store in contact with
+// PD, and queries the outcome of the attempt.
+func (s *recovery) onSuspendedTick() {
+	if s.removed {
+		return
+	}
+	s.out.After(s.cfg.TickInterval, tokenTick)
+	s.ticks++
+	s.pd.tick()
+	if s.querying {
+		return
+	}
+	attempt := s.state.GetAttempt()
+	onResponse := func(resp *ordealpb.PDResponse) {
+		s.querying = false
+		if attempt == s.state.GetAttempt() && isAborted(attempt, resp.GetRecovery()) {
+			s.resume(nil)
+		}
+	}
+	req := &ordealpb.RecoveryRequest{Header: s.pd.header()}
+	s.querying = s.pd.call(0, req, onResponse, func() { s.querying = false })
+}
+
+// isAborted reports whether PD's response proves that an attempt, which began before the request
+// was sent, can never be committed.
+func isAborted(attempt uint64, resp *ordealpb.RecoveryResponse) bool {
+	if resp == nil || resp.GetHeader().GetError() != nil || resp.GetRebuilding() {
+		return false
+	}
+	return resp.GetAttempt() != attempt && resp.GetRecord().GetGeneration() != attempt
+}
+
+// resume ends the suspension. executed is the plan that was executed, or nil.
+func (s *recovery) resume(executed *ordealpb.RecoveryPlan) {
+	s.cfg.Events.Resumed.Publish(event.Resumed{Store: s.id(), Attempt: s.state.GetAttempt(), Plan: executed})
+	s.state.Attempt, s.state.Plan = 0, nil
+	s.saveDurably()
+	for _, p := range s.sortedPeers {
+		s.markReady(p) // hibernating peers have missed the messages that would have woken them
+	}
+}

@@ -1,0 +1,202 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+
+	"ordeal/internal/engine"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/raft"
+)
+
+// validate returns an error unless the store can execute plan. A store cannot refuse a committed
+// plan, so every condition must be checked before the store votes for it.
+func (s *recovery) validate(plan *ordealpb.RecoveryPlan) error {
+	var previous *metapb.Region
+	for _, recovered := range plan.GetRegions() {
+		r := recovered.GetRegion()
+		if previous != nil && (len(previous.GetEndKey()) == 0 || string(previous.GetEndKey()) > string(r.GetStartKey())) {
+			return fmt.Errorf("%s does not follow %s", region.Format(r), region.Format(previous))
+		}
+		previous = r
+		if len(r.GetPeers()) != 1 || s.peers[r.GetId()] != nil || s.tombstones[r.GetId()] != 0 {
+			return fmt.Errorf("%s is not a new region with one peer", region.Format(r))
+		}
+		for _, local := range s.ranges.allOverlapping(0, r.GetStartKey(), r.GetEndKey()) {
+			if _, ended := slices.BinarySearch(plan.GetEndedRegions(), local.GetId()); !ended {
+				return fmt.Errorf("%s overlaps %s, which does not end", region.Format(r), region.Format(local))
+			}
+		}
+		if id := recovered.GetSourceRegionId(); id != 0 && s.isLocal(r) {
+			source := s.peers[id]
+			if source == nil || !source.initialized() || !covers(source.region, r) {
+				return fmt.Errorf("no replica of region %d holds the range of %s", id, region.Format(r))
+			}
+		}
+	}
+	return nil
+}
+
+func (s *recovery) isLocal(r *metapb.Region) bool { return region.FindPeer(r, s.cfg.StoreID) != nil }
+
+// covers reports whether outer contains every key of inner.
+func covers(outer, inner *metapb.Region) bool {
+	return region.Contains(outer, inner.GetStartKey()) && region.EndsIn(outer, inner.GetEndKey())
+}
+
+// execute replaces the ended regions of a committed plan with the new ones, and resumes the store.
+// All changes are in one batch, which also holds the new generation. After a crash, the plan has
+// therefore either taken effect or is executed again.
+func (s *recovery) execute(plan *ordealpb.RecoveryPlan) {
+	// A new region inherits from its source like the child of a split. An empty one has no source.
+	sources := map[uint64]*peer{0: {}}
+	for _, recovered := range plan.GetRegions() {
+		id := recovered.GetSourceRegionId()
+		if sources[id] == nil && s.isLocal(recovered.GetRegion()) {
+			sources[id] = s.peers[id]
+			s.applyRemainingWrites(sources[id])
+		}
+	}
+	for _, id := range plan.GetEndedRegions() {
+		s.endReplica(id)
+	}
+	var created []*ordealpb.RecoveredRegion
+	for _, recovered := range plan.GetRegions() {
+		r, source := recovered.GetRegion(), recovered.GetSourceRegionId()
+		if !s.isLocal(r) || source == 0 {
+			s.batch.DeleteRange(engine.DataRange(r.GetStartKey(), r.GetEndKey()))
+		}
+		if s.isLocal(r) {
+			s.splits.writeInitialState(r, r.GetPeers()[0], nil, sources[source])
+			created = append(created, recovered)
+		}
+	}
+	s.resume(plan)
+	s.commit() // the new peers are loaded from disk
+	for _, recovered := range created {
+		p := s.openSoleVoter(recovered.GetRegion())
+		p.merge.history = sources[recovered.GetSourceRegionId()].merge.history
+		p.size.partial = true
+	}
+}
+
+// endReplica destroys the local replica of an ended region, if any. It keeps the data of a replica
+// that is not corrupt, since a new region may adopt it.
+func (s *recovery) endReplica(id uint64) {
+	if o := s.quarantines.find(id); o != nil {
+		s.quarantines.discard(o)
+	}
+	if p := s.peers[id]; p != nil {
+		s.ops.failAll(p, "region was replaced when failed stores were removed")
+		s.snapshots.stop(p)
+		s.hashes.stop(p)
+		s.destroyPeer(p, p.region.GetRegionEpoch(), nil)
+	}
+}
+
+// openSoleVoter opens and elects the only peer of a region whose initial state was just committed.
+func (s *Store) openSoleVoter(r *metapb.Region) *peer {
+	meta := r.GetPeers()[0]
+	p := s.openPeer(r, meta)
+	s.addPeer(p)
+	s.cfg.Events.PeerCreated.Publish(event.PeerCreated{Store: s.id(), Region: r.GetId(), Peer: meta.GetId()})
+	s.cfg.Events.RegionChanged.Publish(event.RegionChanged{Store: s.id(), Region: r})
+	p.group.Campaign()
+	s.markReady(p)
+	return p
+}
+
+// applyRemainingWrites applies the writes in p's log that are not known to be committed. The
+// lost majority may have acknowledged them. The survivor itself may even have applied them, and
+// lost that work in a power failure.
+//
+// The writes have the effect that they would have had in the region. They stop at a corrupt block,
+// and at a CommitMerge, because later writes depend on the data of another region.
+func (s *recovery) applyRemainingWrites(p *peer) {
+	if !p.isMember() {
+		return // the peer has skipped the writes since its removal
+	}
+	future := s.project(p)
+	for _, e := range p.unappliedEntries() {
+		cmd := future.advance(e)
+		if cmd.GetAdmin().GetCommitMerge() != nil {
+			return
+		}
+		ops := cmd.GetOps()
+		if gc := cmd.GetAdmin().GetCollectGarbage(); gc != nil {
+			p.garbage.safePoint = max(p.garbage.safePoint, gc.GetSafePoint())
+			ops = gc.GetOps()
+		}
+		// The writes need the projected range, which may differ from that in the store's tables.
+		projected := &peer{region: future.region, meta: p.meta, applied: p.applied, garbage: p.garbage}
+		for _, op := range ops {
+			if _, err := s.applier.applyOp(projected, op); err != nil {
+				return // the new replica finds the block again
+			}
+		}
+	}
+}
+
+// projection follows the descriptor of a region through log entries, without applying them.
+type projection struct {
+	store *Store
+	// region is the descriptor after the entries so far.
+	region *metapb.Region
+	// prepareIndex is the index of the PrepareMerge that has frozen the region, or 0.
+	prepareIndex uint64
+}
+
+// project returns a projection that starts at p's applied index.
+func (s *Store) project(p *peer) *projection {
+	return &projection{store: s, region: p.region, prepareIndex: p.merge.prepared.GetCommitIndex()}
+}
+
+// advance moves the projection past the next entry, by the rules of applier.apply. It returns the
+// entry's command if that would take effect, and nil otherwise or for a membership change.
+func (f *projection) advance(e *raft.Entry) *ordealpb.Command {
+	if raft.IsConfChange(e) {
+		_, change, fits := f.store.membership.decodeChange(&peer{region: f.region}, e)
+		if fits && f.prepareIndex == 0 {
+			f.region = regionAfterChange(f.region, change)
+		}
+		return nil
+	}
+	cmd := wire.MustDecode[ordealpb.Command](e.GetData())
+	admin := cmd.GetAdmin()
+	if f.prepareIndex != 0 {
+		if admin.GetRollbackMerge().GetCommitIndex() != f.prepareIndex {
+			return nil
+		}
+		f.prepareIndex = 0
+		f.raiseEpoch(0)
+		return cmd
+	}
+	writes := admin == nil || admin.GetCollectGarbage() != nil
+	if !region.CheckEpoch(cmd.GetEpoch(), f.region.GetRegionEpoch(), !writes, true) {
+		return nil
+	}
+	switch body := admin.GetBody().(type) {
+	case *ordealpb.AdminCommand_Split:
+		parts, own := splitParts(f.region, body.Split)
+		f.region = parts[own]
+	case *ordealpb.AdminCommand_PrepareMerge:
+		f.prepareIndex = e.GetIndex()
+		f.raiseEpoch(1)
+	case *ordealpb.AdminCommand_CommitMerge:
+		f.region = regionAfterMerge(f.region, body.CommitMerge.GetSource())
+	case *ordealpb.AdminCommand_RefuseMerge:
+		f.raiseEpoch(0)
+	}
+	return cmd
+}
+
+// raiseEpoch increments the region's version, and adds confChanges to its conf_ver.
+func (f *projection) raiseEpoch(confChanges uint64) {
+	f.region = region.Clone(f.region)
+	f.region.RegionEpoch.Version++
+	f.region.RegionEpoch.ConfVer += confChanges
+}
