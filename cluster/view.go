@@ -47,6 +47,9 @@ func (c *Sim) PDRegions() (leader world.NodeID, regions []uint64) {
 	if leader = c.PDLeader(); leader == 0 || !c.isHealthy(leader) {
 		return 0, nil
 	}
+	if rebuilding, _ := c.PDMember(leader).Rebuilding(); rebuilding {
+		return 0, nil
+	}
 	return leader, xslices.Map(c.PDMember(leader).Regions(), (*core.RegionInfo).ID)
 }
 

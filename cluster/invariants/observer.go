@@ -40,6 +40,8 @@ type Observer struct {
 	checkCounts []uint64
 	violations  []checker.Violation
 	count       int
+	// enforced, if not nil, lists the only invariants whose violations are still recorded.
+	enforced []*check
 	// If parent is not nil, it receives this observer's violations. The rename function rewrites
 	// their messages first.
 	parent *Observer
@@ -96,6 +98,22 @@ func (ob *Observer) WatchDisks(commits func(world.NodeID) (made, durable uint64)
 	ob.commits = commits
 }
 
+// AllowLostHistory prepares the observer for a disaster that erases committed entries, after which
+// regions are replaced without a split or merge. From then on, it enforces only the invariants that
+// concern the state of one node, or the Raft log of one group.
+func (ob *Observer) AllowLostHistory() {
+	ob.enforced = []*check{
+		checkLeader, checkLogMatch, checkOrder, checkHardState, checkTombstone, checkEpoch, checkRange, checkMembers,
+		checkIDs, checkHashes, checkMemoryMatchesDisk, checkLeftoverData,
+	}
+}
+
+// AllowRestartedGroups prepares the observer for groups that start over under their old IDs, as PD's
+// does when it is rebuilt. From then on, it only compares the state of nodes.
+func (ob *Observer) AllowRestartedGroups() {
+	ob.enforced = []*check{checkHashes, checkMemoryMatchesDisk, checkLeftoverData}
+}
+
 // Violations returns the first few violations of each invariant, in the order in which they
 // occurred.
 func (ob *Observer) Violations() []checker.Violation { return ob.violations }
@@ -136,6 +154,9 @@ func (ob *Observer) countCheck(c *check) { ob.checkCounts[c.index]++ }
 
 // fail records a violation with the events that led to it.
 func (ob *Observer) fail(c *check, events ...checker.Event) {
+	if ob.enforced != nil && !slices.Contains(ob.enforced, c) {
+		return
+	}
 	to, about := ob, ""
 	if ob.parent != nil {
 		to = ob.parent

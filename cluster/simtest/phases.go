@@ -30,6 +30,7 @@ func (r *run) phases() []phase {
 	// A store that allows few unsynced steps rejects requests while it waits, and clients retry them.
 	stalls := k.Store.BarriersMax < store.DefaultConfig().BarriersMax
 	shortageRand, bulkRand := r.cfg.rand(0x5407), r.cfg.rand(0xb01c)
+	disasterRand := r.cfg.rand(0xd15a)
 	return []phase{
 		{"balance", r.cfg.Join > 0, r.checkPlacement},
 
@@ -64,6 +65,11 @@ func (r *run) phases() []phase {
 		{"write-costs", bounded, r.measureWrites},
 		{"idle-disks", bounded, r.outage(r.measureIdleDisks)},
 		{"bulk", takesBulk && (bulkRand.IntN(5) == 0 || r.bulk), func() { r.fillRegions(bulkRand) }},
+
+		// No phase can follow this one, because it loses data.
+		{"disaster", small && (r.forcedDisaster || disasterRand.IntN(disasterOdds) == 0), r.outage(func() {
+			r.runDisaster(disasterRand)
+		})},
 	}
 }
 

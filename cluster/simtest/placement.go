@@ -45,6 +45,8 @@ type placement struct {
 	// membership and range changes, and the time of the latest one.
 	moves, unfinished, others int
 	lastOtherChange           world.Time
+	// disabled is set once a disaster has made the tracked moves meaningless.
+	disabled bool
 	// violations lists the violations by PD, and firstViolationAt is the time of the first.
 	violations       []finding
 	firstViolationAt world.Time
@@ -86,6 +88,9 @@ func isBalanceOperator(o *schedule.Operator) bool {
 const reportDelayMax = 2 * time.Second
 
 func (p *placement) fail(f finding) {
+	if p.disabled {
+		return
+	}
 	if len(p.violations) == 0 {
 		p.firstViolationAt = p.now()
 	}

@@ -59,6 +59,8 @@ type run struct {
 	// use them.
 	forcedFault *sustainedFault
 	bulk        bool
+	// forcedDisaster does the same for the disaster phase.
+	forcedDisaster bool
 
 	// cold is the region whose key range the workload no longer uses, or nil.
 	cold *nemesis.Region

@@ -1,0 +1,245 @@
+package simtest
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// Some runs end with a disaster: they lose any number of stores, PD's data, or both, while clients
+// write and regions split, merge and move. The run then recovers as an operator would, and checks
+// the regions and the data. The files disaster_*.go hold the two recoveries and the check of the
+// data.
+
+var (
+	checkRecovers = phaseCheck("cluster does not recover from a disaster",
+		"After failed stores are removed and PD is rebuilt, every key is served and every region regains its replicas.")
+	checkRecoveredKeySpace = phaseCheck("gap or overlap after a disaster",
+		"After a recovery, every key belongs to exactly one region.").countedAs(checkRecovers)
+)
+
+const (
+	// One run in disasterOdds ends with a disaster.
+	disasterOdds = 3
+	// disasterProc is the name of the procs of the phase.
+	disasterProc = "disaster"
+	// reshapers is the number of procs that change regions concurrently, and reshapesMax bounds the
+	// changes of each.
+	reshapers, reshapesMax = 3, 12
+	// disasterDelayMax bounds the time for which regions change before the disaster.
+	disasterDelayMax = 600 * ms
+)
+
+// disasterStates are the states of a region at which a disaster may strike.
+var disasterStates = []string{
+	"split", "merging", "merge-committed", "merge-rolled-back", "joint", "removal-applied", "peer-by-message",
+	"snapshot-arriving",
+}
+
+// disaster is the state of the phase.
+type disaster struct {
+	*run
+	rng    *rand.Rand
+	ledger *ledger
+	// failed lists the stores that are lost.
+	failed []world.NodeID
+	// losesPD is true if PD's data is lost.
+	losesPD bool
+	// stopped tells the procs of the phase to return.
+	stopped bool
+}
+
+// runDisaster runs the phase.
+func (r *run) runDisaster(rng *rand.Rand) {
+	d := &disaster{run: r, rng: rng}
+	d.ledger = newLedger(d)
+	d.losesPD = rng.IntN(3) == 0
+	if !d.losesPD || rng.IntN(3) == 0 {
+		d.failed = d.chooseStores()
+	}
+	r.countChecks(checkRecovers, 1)
+	loss := &pdLoss{disaster: d}
+	var awaitLoad func()
+	r.untilViolated(
+		func() { r.settle(nil, "before a disaster") },
+		d.checkRefusesLiveStores,
+		loss.prepare,
+		func() { awaitLoad = d.startLoad() },
+		d.awaitMoment,
+		loss.strike,
+		d.failStores,
+		loss.restartMembers,
+		d.removeFailedStores,
+		loss.checkRebuild,
+		func() { awaitLoad() },
+		d.reviveFailedStores,
+		d.settleAfterDisaster,
+		d.ledger.readAll,
+	)
+	d.stopped = true
+}
+
+// storesInService returns the stores that are neither lost nor decommissioned.
+func (d *disaster) storesInService() []world.NodeID {
+	leaving := d.cluster.Decommissioning()
+	return xslices.Filter(d.cluster.Stores(), func(n world.NodeID) bool {
+		return !slices.Contains(leaving, n) && !slices.Contains(d.failed, n)
+	})
+}
+
+// chooseStores returns a random set of stores to lose. At least one store remains.
+func (d *disaster) chooseStores() []world.NodeID {
+	stores := d.storesInService()
+	if len(stores) < 2 {
+		return nil
+	}
+	d.rng.Shuffle(len(stores), func(i, j int) { stores[i], stores[j] = stores[j], stores[i] })
+	// The higher of two numbers favors the sets that hold a majority of some region.
+	count := 1 + max(d.rng.IntN(len(stores)-1), d.rng.IntN(len(stores)-1))
+	return slices.Sorted(slices.Values(stores[:count]))
+}
+
+// startLoad starts to write keys and to change regions. The returned function stops both.
+func (d *disaster) startLoad() (stop func()) {
+	awaitWriters := d.spawn(cluster.ProbeNode, disasterProc, ledgerWriters, d.ledger.write)
+	awaitReshapers := d.spawn(cluster.SetupNode, disasterProc, reshapers, func(p world.Proc, _ int) {
+		for i := 0; i < reshapesMax && !d.stopped; i++ {
+			p.Sleep(time.Duration(p.Rand().Int64N(int64(disasterDelayMax / 4))))
+			d.reshape(p)
+		}
+	})
+	return func() {
+		d.stopped = true
+		awaitWriters(settleTimeout)
+		awaitReshapers(settleTimeout)
+	}
+}
+
+// reshape attempts one random split, merge or membership change. Many attempts fail, because they
+// race with each other and with the disaster.
+func (d *disaster) reshape(p world.Proc) {
+	rng, regions, stores := p.Rand(), d.cluster.Regions(), d.cluster.Stores()
+	if len(regions) == 0 {
+		return
+	}
+	index := rng.IntN(len(regions))
+	g := regions[index]
+	member, store := g.Peers[rng.IntN(len(g.Peers))].Store, stores[rng.IntN(len(stores))]
+	switch rng.IntN(8) {
+	case 0, 1:
+		key := d.cluster.Boundary([]byte(d.ledger.newKey(rng)))
+		_ = d.cluster.BatchSplit(p, [][]byte{key}, rng.IntN(2) == 0)
+	case 2, 3, 4:
+		races := []nemesis.Race{nemesis.RaceNone, nemesis.RaceNone, nemesis.RaceSplit, nemesis.RaceTarget}
+		merge := nemesis.Merge{Region: uint64(index), Right: rng.IntN(2) == 0, Race: races[rng.IntN(len(races))]}
+		_, _ = nemesis.Apply(p, d.cluster, merge)
+	case 5:
+		move := nemesis.OperatorRequest{Kind: nemesis.OperatorMovePeer, Region: g.ID, From: member, To: store}
+		_, _ = d.cluster.Order(p, move)
+	case 6:
+		_ = d.cluster.AddPeer(p, g.ID, store)
+	case 7:
+		_ = d.cluster.RemovePeer(p, g.ID, member)
+	}
+}
+
+// awaitMoment lets the load run until a random time, or until a region reaches a random state.
+// Meanwhile, some survivors are cut off from the other stores, so that they lag behind.
+func (d *disaster) awaitMoment() {
+	randomDelay := func() time.Duration { return time.Duration(d.rng.Int64N(int64(disasterDelayMax))) }
+	for _, n := range d.storesInService() {
+		if d.rng.IntN(3) == 0 {
+			d.w.After(randomDelay(), func() {
+				if d.ledger.beforeDisaster {
+					d.partition(n, d.cluster.Stores()...)
+				}
+			})
+		}
+	}
+	d.advance(randomDelay())
+	reached := false
+	state := disasterStates[d.rng.IntN(len(disasterStates))]
+	cancel := d.onState(state, 0, func(world.Proc, nemesis.Match) { reached = true })
+	d.w.RunWhile(func() bool { return !reached }, d.w.Now().Add(disasterDelayMax))
+	cancel()
+	d.ledger.beforeDisaster = false
+}
+
+// failStores loses the chosen stores. Some survivors lose power at the same moment, and with it the
+// entries that they had applied but not synced.
+func (d *disaster) failStores() {
+	if len(d.failed) > 0 {
+		d.observer.inv.AllowLostHistory()
+		d.observer.placement.disabled = true
+	}
+	for _, n := range d.failed {
+		d.must(d.cluster.FailStore(n), "fail store %d", n)
+	}
+	for _, n := range d.storesInService() {
+		if d.rng.IntN(2) == 0 {
+			d.ledger.recordBeforePowerLoss(n)
+			d.powerCycle(n)
+		}
+	}
+	d.cluster.HealNetwork()
+}
+
+// settleAfterDisaster adds stores in place of the lost ones, waits until the cluster is quiescent,
+// and checks its regions.
+func (d *disaster) settleAfterDisaster() {
+	for range d.cfg.Replicas - min(len(d.storesInService()), d.cfg.Replicas) {
+		_, err := d.cluster.AddEmptyStore()
+		d.must(err, "add a store")
+	}
+	limit := settleTimeout + d.snapshotTime()
+	blocker := ""
+	d.poll(limit, idlePollInterval, func() bool {
+		blocker = cmp.Or(d.cluster.QuiescenceBlocker(), d.cluster.PDViewDiff())
+		return blocker == ""
+	})
+	d.verify(checkRecoveredKeySpace, gapOrOverlap(d.cluster.Regions()), "after the loss of %s", d.describe())
+	d.verify(checkRecovers, blocker, "the cluster is not quiescent %v after the loss of %s", limit, d.describe())
+	d.observer.inv.CheckHashes(d.cluster.Replicas())
+	d.observer.comparePDMembers(d.cluster)
+	d.cluster.CompareMemory(true)
+}
+
+// describe names what was lost.
+func (d *disaster) describe() string {
+	lost := xslices.Join(d.failed, ", ", func(n world.NodeID) string { return fmt.Sprintf("store %d", n) })
+	switch {
+	case !d.losesPD:
+		return lost
+	case lost == "":
+		return "PD"
+	}
+	return lost + " and PD"
+}
+
+// gapOrOverlap describes the first key that does not belong to exactly one of the regions, which are
+// sorted by start key. It returns "" if there is none.
+func gapOrOverlap(regions []nemesis.Region) string {
+	var next []byte // the first key that is not covered yet
+	for i, g := range regions {
+		switch order := bytes.Compare(g.Start, next); {
+		case i > 0 && (len(next) == 0 || order < 0):
+			return "two regions contain the key " + region.FormatKey(g.Start)
+		case order > 0:
+			return "no region contains the key " + region.FormatKey(next)
+		}
+		next = g.End
+	}
+	if len(regions) == 0 || len(next) > 0 {
+		return "no region contains the key " + region.FormatKey(next)
+	}
+	return ""
+}

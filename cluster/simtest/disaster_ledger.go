@@ -1,0 +1,185 @@
+package simtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/harness"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
+	"ordeal/system/kvclient"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+var (
+	checkSurvivorWrites = phaseCheck("recovery loses a write that a survivor had applied",
+		"When failed stores are removed, every write that a surviving replica has applied remains.")
+	checkOtherRanges = phaseCheck("recovery changes a range outside its plan",
+		"Outside the ranges that a recovery lists, acknowledged writes remain and rejected writes never appear.",
+	).countedAs(checkSurvivorWrites)
+)
+
+const (
+	// ledgerWriters is the number of clients, and ledgerWritesMax bounds the writes of each.
+	ledgerWriters, ledgerWritesMax = 4, 60
+	// ledgerPauseMax bounds the pause between two writes of a client before the disaster. After it,
+	// pauses are ten times as long, so that writes continue during the recovery.
+	ledgerPauseMax = 30 * ms
+)
+
+// ledger writes keys during a disaster, and tracks which of them must remain. Each key is written
+// once, with itself as the value, so that no later write can hide a loss.
+type ledger struct {
+	*disaster
+	// prefixes holds the first key of each region at the start of the phase.
+	prefixes []string
+	entries  []*ledgerEntry
+	// beforeDisaster is true until the disaster strikes.
+	beforeDisaster bool
+	// committed is the set of attempts whose plan some store has executed.
+	committed map[uint64]bool
+}
+
+// ledgerEntry is one write.
+type ledgerEntry struct {
+	key string
+	// acknowledged is true if the write has succeeded.
+	acknowledged bool
+	// rejected is true if the client was told that the write had no effect.
+	rejected bool
+	// beforePowerLoss lists the survivors' replicas that had applied the write when they lost power.
+	beforePowerLoss []event.Peer
+	// plans lists the prepared plans that replace the key's region, once for each store.
+	plans []plannedLoss
+}
+
+// plannedLoss records that a store has prepared a plan that replaces the region of a key.
+type plannedLoss struct {
+	attempt uint64
+	store   world.NodeID
+	// applied is true if the store had applied the write.
+	applied bool
+}
+
+func newLedger(d *disaster) *ledger {
+	l := &ledger{
+		disaster:       d,
+		prefixes:       xslices.Map(d.cluster.Regions(), d.cluster.FirstKey),
+		beforeDisaster: true,
+		committed:      map[uint64]bool{},
+	}
+	d.observer.stores.PlanPrepared.On(func(e event.PlanPrepared) {
+		d.w.RunAfterStep(func() { l.recordPlan(e.Store, e.Plan) })
+	})
+	d.observer.stores.Resumed.On(func(e event.Resumed) {
+		if e.Plan != nil {
+			l.committed[e.Attempt] = true
+		}
+	})
+	return l
+}
+
+// newKey returns an unused key in a random region.
+func (l *ledger) newKey(rng *rand.Rand) string {
+	return fmt.Sprintf("%sledger/%016x", l.prefixes[rng.IntN(len(l.prefixes))], rng.Uint64())
+}
+
+// write runs one client until the phase stops it.
+func (l *ledger) write(p world.Proc, _ int) {
+	kv := l.cluster.KV(p, kvclient.Leader)
+	for i := 0; i < ledgerWritesMax && !l.stopped; i++ {
+		e := &ledgerEntry{key: l.newKey(p.Rand())}
+		l.entries = append(l.entries, e)
+		err := kv.Put(context.Background(), e.key, e.key)
+		e.acknowledged, e.rejected = err == nil, errors.Is(err, workloads.ErrNoEffect)
+		pause := time.Duration(p.Rand().Int64N(int64(ledgerPauseMax)))
+		if !l.beforeDisaster {
+			pause *= 10
+		}
+		p.Sleep(pause)
+	}
+}
+
+// recordBeforePowerLoss records the writes that a survivor has applied.
+func (l *ledger) recordBeforePowerLoss(store world.NodeID) {
+	for _, e := range l.entries {
+		if holder, found := l.cluster.FindKey(store, []byte(e.key)); found {
+			e.beforePowerLoss = append(e.beforePowerLoss, holder)
+		}
+	}
+}
+
+// recordPlan records which of the keys in a plan's ranges a store holds. The store is suspended, so
+// the result is final.
+func (l *ledger) recordPlan(store world.NodeID, plan *ordealpb.RecoveryPlan) {
+	peers := l.cluster.Peers(nil)
+	// A replica that has lost applied writes in a power loss still has them in its log. They must be
+	// applied again, unless the replica is gone or has lost a split or merge too.
+	isUnchanged := func(was event.Peer) bool {
+		return was.Store == store && slices.ContainsFunc(peers, func(p event.Peer) bool {
+			return p.Peer == was.Peer && p.Region.GetRegionEpoch().GetVersion() == was.Region.GetRegionEpoch().GetVersion()
+		})
+	}
+	for _, e := range l.entries {
+		key := l.cluster.Boundary([]byte(e.key))
+		replaces := func(r *ordealpb.RecoveredRegion) bool { return region.Contains(r.GetRegion(), key) }
+		if !slices.ContainsFunc(plan.GetRegions(), replaces) {
+			continue
+		}
+		_, applied := l.cluster.FindKey(store, []byte(e.key))
+		applied = applied || slices.ContainsFunc(e.beforePowerLoss, isUnchanged)
+		e.plans = append(e.plans, plannedLoss{attempt: plan.GetAttempt(), store: store, applied: applied})
+	}
+}
+
+// readAll reads every key, and compares the result with what the recovery may have done.
+func (l *ledger) readAll() {
+	limit := harness.RecoveryTimeout + lockTTLMax + timestampStallMax
+	wait := l.spawn(cluster.ProbeNode, disasterProc, ledgerWriters, func(p world.Proc, reader int) {
+		kv, end := l.cluster.KV(p, kvclient.Leader), p.Now().Add(limit)
+		for i := reader; i < len(l.entries) && !l.hasViolation(); i += ledgerWriters {
+			e := l.entries[i]
+			var got workloads.Value
+			err := retryUntil(p, end, func() (err error) {
+				got, err = kv.Get(context.Background(), e.key)
+				return err
+			})
+			if err != nil {
+				l.violate(checkRecovers, "key %q cannot be read after the loss of %s: %v", e.key, l.describe(), err)
+				return
+			}
+			l.countChecks(checkSurvivorWrites, 1)
+			if bad := l.checkValue(e, got); bad.check != nil {
+				l.violate(bad.check, "after the loss of %s, key %q %s", l.describe(), e.key, bad.why)
+			}
+		}
+	})
+	wait(limit + drainTimeout)
+}
+
+// checkValue checks the value that was read for an entry.
+func (l *ledger) checkValue(e *ledgerEntry, got workloads.Value) finding {
+	executed := xslices.Filter(e.plans, func(p plannedLoss) bool { return l.committed[p.attempt] })
+	witness := xslices.Find(executed, func(p plannedLoss) bool { return p.applied })
+	switch {
+	case got.Found && got.Value != e.key:
+		return checkOtherRanges.newFinding("has the value %q, which was never written", got.Value)
+	case !got.Found && witness.applied:
+		return checkSurvivorWrites.newFinding("is missing, although store %d had applied the write", witness.store)
+	case len(executed) > 0:
+		return finding{}
+	case !got.Found && e.acknowledged:
+		return checkOtherRanges.newFinding("is missing, although its write was acknowledged and no plan listed it")
+	case got.Found && e.rejected:
+		return checkOtherRanges.newFinding("exists, although its write was rejected and no plan listed it")
+	}
+	return finding{}
+}

@@ -1,0 +1,164 @@
+package simtest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/cluster"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/xslices"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+var checkRebuiltPD = phaseCheck("rebuilt PD contradicts the lost one",
+	"A rebuilt PD allocates IDs and timestamps above all earlier ones, and retains the stores and the policy.")
+
+const (
+	// pdClockJump is how far the clocks of the PD that is about to be lost are set ahead. The new
+	// members' clocks are correct, so that only the stores can know the highest timestamp.
+	pdClockJump = time.Hour
+	// checkpointHeartbeats is the number of store heartbeats within which every store has received a
+	// change of PD's state.
+	checkpointHeartbeats = 5
+)
+
+// pdLoss is the part of a disaster that loses PD's data. Its steps do nothing unless losesPD is set.
+type pdLoss struct {
+	*disaster
+	// id and timestamp are the last that the lost PD has allocated.
+	id, timestamp uint64
+	// policy is the placement policy of the lost PD.
+	policy *ordealpb.PlacementPolicy
+	// stores lists the stores that the lost PD knew.
+	stores []*metapb.Store
+	// spared is a member that keeps its disk, or 0.
+	spared world.NodeID
+}
+
+// prepare records PD's state, and keeps allocating IDs and timestamps until PD is lost.
+func (l *pdLoss) prepare() {
+	if !l.losesPD {
+		return
+	}
+	l.jumpClocks()
+	err := l.retry(disasterProc, pdLeaderTimeout, func(p world.Proc) error {
+		cl := l.cluster.Client(p)
+		var policyErr, storesErr error
+		l.policy, policyErr = cl.Policy(&ordealpb.PolicyRequest{})
+		l.stores, storesErr = cl.Stores()
+		return errors.Join(policyErr, storesErr, l.allocate(cl))
+	})
+	l.must(err, "read PD's state before a disaster")
+	l.advance(l.knobs.ticks(checkpointHeartbeats * l.knobs.Store.StoreHeartbeatTicks))
+
+	// If the clocks jump while the stores cannot reach PD, no checkpoint covers the timestamps. Those
+	// in the stores' data must still be exceeded, which the ledger checks.
+	if l.Load.Transactions && len(l.failed) == 0 && l.rng.IntN(2) == 0 {
+		for _, n := range l.cluster.PDs() {
+			l.partition(n, l.cluster.Stores()...)
+		}
+		l.jumpClocks()
+		return
+	}
+	l.w.Go(cluster.ProbeNode, disasterProc, func(p world.Proc) {
+		for cl := l.cluster.Client(p); l.ledger.beforeDisaster; p.Sleep(observeEvery) {
+			_ = l.allocate(cl) // PD is about to be lost
+		}
+	})
+}
+
+func (l *pdLoss) jumpClocks() {
+	for _, n := range l.cluster.PDs() {
+		l.must(l.w.JumpClock(n, pdClockJump), "set the clock of node %d", n)
+	}
+}
+
+// allocate allocates an ID and a timestamp, and records them if they are from the PD to be lost.
+func (l *pdLoss) allocate(cl *kvclient.Client) error {
+	id, idErr := cl.AllocID()
+	timestamp, timestampErr := cl.Timestamp()
+	if l.ledger.beforeDisaster {
+		l.id, l.timestamp = max(l.id, id), max(l.timestamp, timestamp)
+	}
+	return errors.Join(idErr, timestampErr)
+}
+
+// strike loses the disks of all members, or of all but one.
+func (l *pdLoss) strike() {
+	if !l.losesPD {
+		return
+	}
+	if members := l.cluster.PDs(); len(members) >= 3 && l.rng.IntN(2) == 0 {
+		if n := members[l.rng.IntN(len(members))]; !l.cluster.IsFenced(n) {
+			l.spared = n
+		}
+	}
+	l.observer.members.AllowRestartedGroups()
+	l.must(l.cluster.LosePD(l.spared), "lose PD's data")
+}
+
+// restartMembers starts the members at random intervals. The spared member starts at any position
+// among them, and the new leader may lose power during the rebuild.
+func (l *pdLoss) restartMembers() {
+	if !l.losesPD {
+		return
+	}
+	members := l.cluster.PDs()
+	for _, i := range l.rng.Perm(len(members)) {
+		l.must(l.cluster.Restart(members[i]), "start PD member %d", members[i])
+		l.advance(time.Duration(l.rng.Int64N(int64(time.Second))))
+	}
+	if leader := l.cluster.PDLeader(); leader != 0 && l.rng.IntN(2) == 0 {
+		l.powerCycle(leader)
+	}
+}
+
+// checkRebuild waits for the rebuild, and compares the result with the lost PD.
+func (l *pdLoss) checkRebuild() {
+	if !l.losesPD {
+		return
+	}
+	l.countChecks(checkRebuiltPD, 1)
+	problem := ""
+	err := l.retry(disasterProc, settleTimeout, func(p world.Proc) (err error) {
+		problem, err = l.compare(l.cluster.Client(p))
+		return err
+	})
+	if err != nil {
+		l.violate(checkRecovers, "PD does not serve %v after the loss of %s: %v", settleTimeout, l.describe(), err)
+		return
+	}
+	l.verify(checkRebuiltPD, problem, "after the loss of %s", l.describe())
+}
+
+// compare describes a difference between the rebuilt PD and the lost one, or returns "".
+func (l *pdLoss) compare(cl *kvclient.Client) (problem string, err error) {
+	id, idErr := cl.AllocID()
+	timestamp, timestampErr := cl.Timestamp()
+	policy, policyErr := cl.Policy(&ordealpb.PolicyRequest{})
+	stores, storesErr := cl.Stores()
+	if err := errors.Join(idErr, timestampErr, policyErr, storesErr); err != nil {
+		return "", err
+	}
+	switch {
+	case id <= l.id:
+		return fmt.Sprintf("PD allocated ID %d after ID %d", id, l.id), nil
+	case timestamp <= l.timestamp:
+		return fmt.Sprintf("PD allocated timestamp %d after timestamp %d", timestamp, l.timestamp), nil
+	case !proto.Equal(policy, l.policy):
+		return fmt.Sprintf("PD has the policy {%v}, want {%v}", policy, l.policy), nil
+	}
+	for _, want := range l.stores {
+		got := xslices.Find(stores, func(s *metapb.Store) bool { return s.GetId() == want.GetId() })
+		if !proto.Equal(got, want) && !slices.Contains(l.failed, world.NodeID(want.GetId())) {
+			return fmt.Sprintf("PD has the store {%v}, want {%v}", got, want), nil
+		}
+	}
+	return "", nil
+}

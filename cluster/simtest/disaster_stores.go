@@ -1,0 +1,173 @@
+package simtest
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/harness"
+	"ordeal/internal/event"
+	"ordeal/internal/xslices"
+	"ordeal/pd"
+	"ordeal/system/kvclient"
+	"ordeal/system/recovery"
+	"ordeal/system/store"
+	"ordeal/world"
+)
+
+var (
+	checkLiveStoreKept = phaseCheck("store is removed as failed although it is alive",
+		"A store that either PD or the administrator can reach is not removed as failed.")
+	checkStaysRemoved = phaseCheck("removed store rejoins the cluster",
+		"A store that was removed as failed takes no part in any region, and stops once it reaches PD.")
+)
+
+const (
+	// removalTimeout bounds the time for all attempts to remove the failed stores.
+	removalTimeout = 8 * pd.RecoveryTimeout
+	// interruptAfterMax bounds the number of calls after which the administrator is interrupted.
+	interruptAfterMax = 60
+)
+
+// removal returns a removal of the failed stores that runs on p.
+func (d *disaster) removal(p world.Proc) *recovery.Removal {
+	opts := kvclient.Options{
+		CallTimeout: observeTimeout,
+		OpTimeout:   d.knobs.PD.StoreDisconnectAfter + 4*observeTimeout,
+	}
+	members := xslices.Map(d.cluster.PDs(), func(n world.NodeID) world.Addr { return world.Addr{Node: n} })
+	return &recovery.Removal{
+		Proc:   p,
+		Client: kvclient.New(p, members, opts),
+		Failed: xslices.Map(d.failed, func(n world.NodeID) uint64 { return uint64(n) }),
+		// A tiny size yields one replica per page, and one attempt for each region.
+		MessageBytes: []int{0, 0, 1, 300}[p.Rand().IntN(4)],
+	}
+}
+
+// checkRefusesLiveStores tries to remove the stores before they have failed, while either PD or the
+// administrator cannot reach them.
+func (d *disaster) checkRefusesLiveStores() {
+	if len(d.failed) == 0 || d.rng.IntN(4) > 0 {
+		return
+	}
+	hiddenFromPD := d.rng.IntN(2) == 0
+	for _, n := range d.failed {
+		if hiddenFromPD {
+			d.partition(n, d.cluster.PDs()...)
+		} else {
+			d.partition(n, cluster.SetupNode)
+		}
+	}
+	d.countChecks(checkLiveStoreKept, 1)
+	d.do(disasterProc, removalTimeout, func(p world.Proc) {
+		if _, err := d.removal(p).Run(); err == nil {
+			d.violate(checkLiveStoreKept, "the stores %v were removed (cut off from PD: %t)", d.failed, hiddenFromPD)
+		}
+	})
+	d.cluster.HealNetwork()
+}
+
+// interruptedProc is a proc whose process is killed after a number of calls.
+type interruptedProc struct {
+	world.Proc
+	callsLeft int
+}
+
+// Call implements world.Proc.
+func (p *interruptedProc) Call(to world.Addr, request []byte, timeout time.Duration) ([]byte, error) {
+	if p.callsLeft == 0 {
+		return nil, world.ErrRefused
+	}
+	p.callsLeft--
+	return p.Proc.Call(to, request, timeout)
+}
+
+// removeFailedStores removes the failed stores. The first try may be interrupted, and nodes may lose
+// power at each step of an attempt. The command is repeated until it succeeds.
+func (d *disaster) removeFailedStores() {
+	if len(d.failed) == 0 {
+		return
+	}
+	stop := d.crashDuringRemoval()
+	if d.rng.IntN(2) == 0 {
+		calls := d.rng.IntN(interruptAfterMax)
+		d.spawn(cluster.SetupNode, disasterProc, 1, func(p world.Proc, _ int) {
+			// If the proc is still giving up when the next try starts, the two must not disturb each other.
+			_, _ = d.removal(&interruptedProc{Proc: p, callsLeft: calls}).Run()
+		})(d.knobs.PD.StoreDisconnectAfter + time.Second)
+	}
+	err := d.retry(disasterProc, removalTimeout, func(p world.Proc) error {
+		_, err := d.removal(p).Run()
+		return err
+	})
+	stop()
+	if err != nil {
+		d.violate(checkRecovers, "%s cannot be recovered from within %v: %v", d.describe(), removalTimeout, err)
+	}
+}
+
+// crashDuringRemoval makes up to two nodes lose power soon after a store takes a step of an attempt.
+// The node is that store or PD's leader. The returned function prevents further crashes.
+func (d *disaster) crashDuringRemoval() (stop func()) {
+	crashesLeft, inService := d.rng.IntN(3), d.storesInService()
+	onStep := func(victim world.NodeID) {
+		if crashesLeft == 0 || d.rng.IntN(4) > 0 || !slices.Contains(inService, victim) {
+			return
+		}
+		crashesLeft--
+		crashesPD, delay := d.rng.IntN(3) == 0, time.Duration(d.rng.Int64N(int64(10*ms)))
+		d.w.RunAfterStep(func() {
+			d.w.After(delay, func() {
+				if leader := d.cluster.PDLeader(); crashesPD && leader != 0 {
+					victim = leader
+				}
+				d.powerCycle(victim)
+			})
+		})
+	}
+	bus := d.observer.stores
+	bus.Suspended.On(func(e event.Suspended) { onStep(e.Store) })
+	bus.PlanPrepared.On(func(e event.PlanPrepared) { onStep(e.Store) })
+	bus.Resumed.On(func(e event.Resumed) { onStep(e.Store) })
+	return func() { crashesLeft = 0 }
+}
+
+// reviveFailedStores starts the removed stores again, with their old disks. At first they cannot
+// reach PD, so they campaign as if nothing had happened.
+func (d *disaster) reviveFailedStores() {
+	if len(d.failed) == 0 || d.rng.IntN(2) == 0 {
+		return
+	}
+	d.countChecks(checkStaysRemoved, len(d.failed))
+	for _, n := range d.failed {
+		d.partition(n, d.cluster.PDs()...)
+		d.must(d.cluster.ReviveStore(n), "start store %d again", n)
+	}
+	followsSurvivor := func(p event.Peer) bool {
+		return slices.Contains(d.failed, p.Store) && p.LeaderStore != 0 && !slices.Contains(d.failed, p.LeaderStore)
+	}
+	if d.poll(d.knobs.elections(3), progressStep, func() bool {
+		return slices.ContainsFunc(d.cluster.Peers(nil), followsSurvivor)
+	}) {
+		p := xslices.Find(d.cluster.Peers(nil), followsSurvivor)
+		d.violate(checkStaysRemoved, "store %d follows the leader of region %d on store %d",
+			p.Store, p.Region.GetId(), p.LeaderStore)
+	}
+	d.cluster.HealNetwork()
+	for _, n := range d.failed {
+		if !d.poll(harness.RecoveryTimeout, progressStep, func() bool { return d.cluster.KnowsRemoval(n) }) {
+			d.violate(checkStaysRemoved, "store %d has not learned of its removal in %v", n, harness.RecoveryTimeout)
+			return
+		}
+		d.poll(harness.RecoveryTimeout, progressStep, func() bool {
+			made, durable := d.w.Commits(n)
+			return made == durable
+		})
+		d.crash(n)
+		if err := d.cluster.ReviveStore(n); !errors.Is(err, store.ErrRemoved) {
+			d.violate(checkStaysRemoved, "store %d knew of its removal, but its next start returned %v", n, err)
+		}
+	}
+}
