@@ -53,7 +53,12 @@ func PDName(id world.NodeID) string {
 // storeName returns the name of a store's node and data directory.
 func storeName(id world.NodeID) string { return fmt.Sprintf("s%d", id) }
 
-func (c Config) storeNodes() []world.NodeID { return nodesFrom(1, c.Stores) }
+func (c Config) storeNodes() []world.NodeID {
+	if len(c.StoreNodes) > 0 {
+		return c.StoreNodes
+	}
+	return nodesFrom(1, c.Stores)
+}
 
 func (c Config) clientNodes() []world.NodeID { return nodesFrom(FirstClient, c.Clients) }
 

@@ -41,11 +41,12 @@ func (c *Remote) poll(p world.Proc) ([]storeView, error) {
 	for _, info := range regions {
 		r := info.GetRegion()
 		for _, m := range r.GetPeers() {
-			if m.GetStoreId() < 1 || m.GetStoreId() > uint64(c.cfg.Stores) {
+			i := slices.IndexFunc(all, func(k storeView) bool { return uint64(k.store) == m.GetStoreId() })
+			if i < 0 {
 				return nil, fmt.Errorf("%s has a peer on store %d, which is not part of this cluster", region.Format(r),
 					m.GetStoreId())
 			}
-			k := &all[m.GetStoreId()-1]
+			k := &all[i]
 			if !k.up || timedOut[m.GetStoreId()] {
 				continue
 			}

@@ -20,8 +20,13 @@ var ErrNotProbed = errors.New("not probed")
 func (c *StatusClient) Diagnose(ctx context.Context, nodes Topology, probe func([]RegionView) map[uint64]error) ([]string, *View) {
 	v, err := c.View(ctx, nodes.PD, "")
 	if err != nil {
-		return append(c.checkNodes(ctx, nodes).down, "PD has no reachable leader, so clients cannot locate uncached regions. "+
-			"PD needs a majority of its members: start the members that are down."), nil
+		problem := "PD has no reachable leader, so clients cannot locate uncached regions. " +
+			"PD needs a majority of its members: start the members that are down. " +
+			"If the data of half of them or more is lost, " + adviseRebuild(c.nextRebuild(ctx, nodes))
+		return append(c.checkNodes(ctx, nodes).down, problem), nil
+	}
+	if problem := c.diagnoseLostPD(ctx, nodes, v); problem != "" {
+		return []string{problem}, v
 	}
 	// Stores may have joined, left or moved.
 	nodes.Stores = xslices.Map(v.Stores, func(s StoreView) NodeAddrs { return NodeAddrs{ID: s.ID, Clients: s.Clients} })
@@ -72,10 +77,18 @@ const examplesMax = 5
 // diagnose describes the problems of the regions and stores in v.
 func diagnose(v *View, seen findings) (found []string) {
 	var lost, stuck, unknown, few, lags, missing []uint64
+	// A store that has lost its data may be running, but PD accepts no heartbeats from it.
+	failed := slices.Clone(seen.downStores)
+	for _, s := range v.Stores {
+		if !s.Alive && !slices.Contains(failed, s.ID) {
+			failed = append(failed, s.ID)
+		}
+	}
 	for _, r := range v.Regions {
 		alive := len(slices.DeleteFunc(slices.Clone(r.Voters), func(id uint64) bool { return slices.Contains(seen.downStores, id) }))
+		failedVoters := xslices.Count(r.Voters, func(id uint64) bool { return slices.Contains(failed, id) })
 		switch err := seen.readErrors[r.ID]; {
-		case (err != nil || seen.readErrors == nil) && 2*alive <= len(r.Voters):
+		case err != nil && 2*failedVoters >= len(r.Voters), seen.readErrors == nil && 2*alive <= len(r.Voters):
 			lost = append(lost, r.ID)
 		case errors.Is(err, ErrNotProbed):
 			unknown = append(unknown, r.ID)
@@ -95,14 +108,16 @@ func diagnose(v *View, seen findings) (found []string) {
 			found = append(found, fmt.Sprintf("%s: %s", formatRegions(regions), problem))
 		}
 	}
-	add(lost, "unavailable because at least half of the replicas are on stores that are down. Start those stores.")
+	add(lost, "unavailable because at least half of the replicas are on stores that are down. Start those stores. "+
+		"If they are lost permanently, "+adviseRemoval(failed))
 	if len(stuck) > 0 {
 		add(stuck, fmt.Sprintf("unreadable although a majority of the replicas are on stores that are up. Check the stores' logs and "+
 			"the network between them. First error: %v", seen.readErrors[stuck[0]]))
 	}
 	add(unknown, "not checked because too many other regions are unreadable.")
 	if len(v.Regions) == 0 {
-		found = append(found, "PD has no regions. Start a store, or check its log.")
+		found = append(found, "PD has no regions. Start a store, or check its log. "+
+			"If PD has lost its data, run `ordeal ctl -at=STORE doctor` with the client address of a store.")
 	}
 	found = append(found, seen.down...)
 	found = append(found, v.Versions.problems()...)

@@ -55,6 +55,8 @@ type LocalOptions struct {
 	// Replicas is the number of replicas per region, from 1 to 3. Zero keeps the number of an
 	// existing cluster, and otherwise means 3.
 	Replicas int
+	// Rebuild, if not zero, replaces the data of PD with that of a PD rebuilt from the stores.
+	Rebuild pd.Rebuild
 	// Program is the path of the binary to run, normally the current one.
 	Program string
 	// Out receives progress messages.
@@ -69,6 +71,8 @@ type LocalCluster struct {
 	replicas  int
 	lock      *os.File
 	processes []*process
+	// degraded is true if a store has lost its data, so that the cluster may need a recovery.
+	degraded bool
 	// exits receives each process that exits.
 	exits chan *process
 }
@@ -104,7 +108,7 @@ func StartLocal(o LocalOptions) (*LocalCluster, error) {
 		return nil, errors.Join(err, lock.Close())
 	}
 	c.Topology.PD = slices.DeleteFunc(c.Topology.PD, func(p NodeAddrs) bool {
-		return IsRemoved(filepath.Join(o.Dir, RolePD.nodeName(p.ID)))
+		return o.Rebuild == (pd.Rebuild{}) && IsRemoved(filepath.Join(o.Dir, RolePD.nodeName(p.ID)))
 	})
 	if len(c.Topology.PD) == 0 {
 		return nil, errors.Join(fmt.Errorf("all PD members in %s were removed: start their "+
@@ -114,8 +118,8 @@ func StartLocal(o LocalOptions) (*LocalCluster, error) {
 	text, _ := os.ReadFile(filepath.Join(o.Dir, fmt.Sprintf("%s%d.toml", RolePD, c.Topology.PD[0].ID))) // a new cluster has none
 	_ = toml.Unmarshal(text, &settings)                                                                 // the file is about to be replaced
 	c.replicas = cmp.Or(o.Replicas, settings.Replicas, localNodeCount)
-	if earlier, err := ReadTopology(filepath.Join(o.Dir, TopologyFile)); err == nil {
-		c.Topology.Cluster = earlier.Cluster
+	if err := c.resume(o); err != nil {
+		return nil, errors.Join(err, lock.Close())
 	}
 	if err := c.Topology.Write(filepath.Join(o.Dir, TopologyFile)); err != nil {
 		return nil, errors.Join(err, lock.Close())
@@ -206,6 +210,9 @@ func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 	if role == RolePD && o.Merging != nil {
 		addMergeSettings(settings, *o.Merging)
 	}
+	if role == RolePD && o.Rebuild != (pd.Rebuild{}) {
+		settings["rebuild"] = o.Rebuild.String()
+	}
 	if role == RolePD && o.API == region.APITxn {
 		settings["gc-life-time"] = o.GCLifeTime.String()
 	}
@@ -239,11 +246,19 @@ func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 	return nil
 }
 
+// ErrDegraded is wrapped by the error of [LocalCluster.Ready] for a resumed cluster that is not
+// ready. Such a cluster should keep running, because only a running cluster can be recovered.
+var ErrDegraded = errors.New("the cluster is running, but not ready")
+
 // Ready waits until every region has all its replicas.
 func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
+	if c.degraded {
+		return fmt.Errorf("%w: a store has lost its data", ErrDegraded)
+	}
 	cfg := cluster.DefaultConfig()
 	cfg.Stores, cfg.Replicas = localNodeCount, c.replicas
 	cfg.PDNodes = c.Topology.pdNodes()
+	cfg.StoreNodes = xslices.Map(c.Topology.Stores, func(at NodeAddrs) world.NodeID { return StoreNode(at.ID) })
 	remote := cluster.NewRemote(cfg, c.Topology.Listen(), func(world.NodeID) bool { return true })
 	defer remote.Close()
 	ctx, cancel := context.WithCancel(ctx)
@@ -266,13 +281,19 @@ func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
+			if why != "" && c.Topology.Cluster != 0 {
+				return fmt.Errorf("%w after %v: %s", ErrDegraded, readyTimeout, why)
+			}
 			if why != "" {
 				return fmt.Errorf("cluster not ready after %v: %s", readyTimeout, why)
 			}
 			return c.saveClusterID(ctx, o.Dir)
 		case p := <-c.exits:
-			if !p.isRemoved() { // a member may exit on learning of an earlier removal
+			if !p.isRemoved() { // a node may exit on learning of an earlier removal
 				return fmt.Errorf("%s exited before the cluster was ready: %s", p.name, p.lastLogLine())
+			}
+			if p.isStore() {
+				return fmt.Errorf("%w: %s was %s", ErrDegraded, p.name, p.describeRemoval())
 			}
 		}
 	}
@@ -305,7 +326,17 @@ func (c *LocalCluster) Stop() error {
 	return c.lock.Close()
 }
 
-// isRemoved reports whether the process is a member that was removed from PD.
+func (p *process) isStore() bool { return strings.HasPrefix(p.name, string(Store)) }
+
+// describeRemoval explains the exit of a process for which isRemoved is true.
+func (p *process) describeRemoval() string {
+	if p.isStore() {
+		return "removed as failed; the next `ordeal up` starts a new store in its place"
+	}
+	return "removed from PD"
+}
+
+// isRemoved reports whether the process is a node that was removed.
 func (p *process) isRemoved() bool { return IsRemoved(filepath.Join(filepath.Dir(p.logPath), p.name)) }
 
 // lastLogLine returns the last log line of a process that has exited.
@@ -348,7 +379,7 @@ func (c *LocalCluster) Wait(ctx context.Context, w io.Writer) {
 			return
 		case p := <-c.exits:
 			if p.isRemoved() {
-				fmt.Fprintf(w, "%s exited: removed from PD\n", p.name)
+				fmt.Fprintf(w, "%s exited: %s\n", p.name, p.describeRemoval())
 				continue
 			}
 			fmt.Fprintf(w, "%s exited: %v. To restart it: ordeal %s\n", p.name, p.err, strings.Join(p.args, " "))

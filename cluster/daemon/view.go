@@ -25,6 +25,12 @@ type View struct {
 	Ended     []OperatorView `json:"ended"`
 	// Versions describes the versions of the cluster and its nodes.
 	Versions VersionsView `json:"versions"`
+	// Cluster is the ID of PD's cluster.
+	Cluster uint64 `json:"cluster_id,string"`
+	// Rebuilding is true while PD is being rebuilt from the stores.
+	Rebuilding bool `json:"rebuilding,omitempty"`
+	// AwaitedStores lists the stores for which the rebuild still waits.
+	AwaitedStores []uint64 `json:"awaited_stores,omitempty"`
 }
 
 // OperatorView describes a PD operator: a leader transfer, a replica move, a split or a merge.
@@ -109,6 +115,8 @@ func (n *node) viewOf(m *pd.Member) *View {
 		})
 	}
 	v.Versions = n.versionsOf(m)
+	v.Cluster = m.ClusterID()
+	v.Rebuilding, v.AwaitedStores = m.Rebuilding()
 	v.Regions = append(v.Regions, xslices.Map(m.Regions(), regionView)...)
 	for _, o := range m.Operators() {
 		v.Operators = append(v.Operators, operatorView(o, wall(o.Start)))

@@ -45,7 +45,9 @@ type Options struct {
 	Timeout time.Duration
 	// JSON selects machine-readable output.
 	JSON bool
-	Out  io.Writer
+	// Yes confirms a command that loses data.
+	Yes bool
+	Out io.Writer
 	// Progress receives progress reports from long-running commands.
 	Progress io.Writer
 }
@@ -75,7 +77,7 @@ var subcommands = []subcommand{
 	{"region", "KEY", "show the region that holds KEY", 1, 1, regionOf},
 	{"stores", "", "show stores", 0, 0, stores},
 	{"operators", "", "show the placement driver's running and finished operators", 0, 0, operators},
-	{"doctor", "", "diagnose problems with the cluster", 0, 0, doctor},
+	{doctorCommand, "", "diagnose problems with the cluster", 0, 0, doctor},
 	{"version", "[hold|release]", "show the cluster version, or hold it during an upgrade", 0, 1, clusterVersion},
 	{"members", "", "show the members of the placement driver", 0, 0, members},
 	{"remove-member", "MEMBER", "permanently remove a member of the placement driver", 1, 1, removeMember},
@@ -88,6 +90,8 @@ var subcommands = []subcommand{
 	{"decommission", "STORE", "drain a store and wait until it is removed permanently", 1, 1, decommission},
 	{"recommission", "STORE", "cancel decommissioning, unless the store is already drained", 1, 1, recommission},
 	{"compact", "[STORE...]", "free the disk space of deleted data now, on all stores by default", 0, cluster.StoresMax, compact},
+	{RemoveFailedCommand, "STORE...", "recover from the permanent loss of stores; needs -yes, or only prints the plan",
+		1, cluster.StoresMax, removeFailedStores},
 	{"schedulers", "[add|remove NAME]", "list, add or remove the placement driver's schedulers", 0, 2, schedulers},
 }
 
@@ -120,7 +124,11 @@ func Run(ctx context.Context, o Options, args []string) error {
 	}
 	net := daemon.World(o.Identity)
 	refused := make(chan error, 1)
-	net.Listen, net.Refused = o.Topology.Listen(), reportAllRefused(o.Topology.PDs(), refused)
+	net.Listen = o.Topology.Listen()
+	// A PD that has lost its data refuses the cluster's ID, which doctor explains better.
+	if v.name != doctorCommand || o.Cluster != 0 {
+		net.Refused = reportAllRefused(o.Topology.PDs(), refused)
+	}
 	w := real.New(net)
 	w.SetClusterID(cmp.Or(o.Cluster, o.Topology.Cluster))
 	ended := make(chan error, 1)

@@ -30,6 +30,9 @@ func operators(s *session, _ []string) error {
 	})
 }
 
+// doctorCommand is the name of the subcommand doctor.
+const doctorCommand = "doctor"
+
 // doctor prints the cluster's problems, most severe first.
 func doctor(s *session, _ []string) error {
 	found, v := s.status.Diagnose(s.ctx, s.Topology, s.probe)

@@ -63,14 +63,19 @@ func explainLostQuorum(v *daemon.View, from, to []byte) string {
 
 // formatRegion formats a region's ID and range for messages.
 func formatRegion(r daemon.RegionView) string {
+	return fmt.Sprintf("region %d (%s)", r.ID, formatRange(r.Start, r.End))
+}
+
+// formatRange formats the bounds of a region for messages.
+func formatRange(start, end []byte) string {
 	from, to := "the beginning", "the end"
-	if len(r.Start) > 0 {
-		from = formatBytes(r.Start)
+	if len(start) > 0 {
+		from = formatBytes(start)
 	}
-	if len(r.End) > 0 {
-		to = formatBytes(r.End)
+	if len(end) > 0 {
+		to = formatBytes(end)
 	}
-	return fmt.Sprintf("region %d (from %s to %s)", r.ID, from, to)
+	return fmt.Sprintf("from %s to %s", from, to)
 }
 
 // formatStoreList formats store IDs for use in a sentence.

@@ -1,0 +1,75 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"ordeal/internal/xslices"
+	"ordeal/pd"
+)
+
+// diagnoseLostPD describes a PD that has a leader but lacks the cluster's state, or returns "". v is
+// that leader's view.
+func (c *StatusClient) diagnoseLostPD(ctx context.Context, nodes Topology, v *View) string {
+	if len(v.Regions) > 0 && nodes.Cluster>>32 != 0 && nodes.Cluster != v.Cluster {
+		return fmt.Sprintf("PD belongs to cluster %d, not to cluster %d. Check -data, -at and the nodes' -pd.",
+			v.Cluster, nodes.Cluster)
+	}
+	if len(v.Regions) > 0 {
+		return ""
+	}
+	if len(v.AwaitedStores) > 0 {
+		return fmt.Sprintf("PD is being rebuilt, and waits for the stores %s. Start them. If they are lost permanently, %s",
+			formatIDs(v.AwaitedStores), adviseRemoval(v.AwaitedStores))
+	}
+	next := c.nextRebuild(ctx, nodes)
+	if next.ClusterID != 0 && next.ClusterID != v.Cluster {
+		return fmt.Sprintf("The stores belong to cluster %d, but PD is empty and belongs to cluster %d. "+
+			"Check the members' data directories. If PD's data is lost, %s", next.ClusterID, v.Cluster, adviseRebuild(next))
+	}
+	if v.Rebuilding {
+		return "PD is being rebuilt, but no store has reported yet. Start the stores with PD's addresses in -pd. " +
+			"If they are running, check the value of -rebuild with `ordeal ctl -at=STORE doctor`."
+	}
+	return ""
+}
+
+// nextRebuild returns the value with which PD would have to be rebuilt, according to the stores that
+// respond, or else according to nodes. Its cluster ID is 0 if that is unknown.
+func (c *StatusClient) nextRebuild(ctx context.Context, nodes Topology) pd.Rebuild {
+	var clusterID, membersVersion uint64
+	for _, at := range nodes.Stores {
+		var reported Topology
+		if at.Clients != "" && c.GetJSON(ctx, at.Clients, TopologyPath, &reported) == nil {
+			clusterID = cmp.Or(clusterID, reported.Cluster)
+			membersVersion = max(membersVersion, reported.Version)
+		}
+	}
+	clusterID = cmp.Or(clusterID, nodes.Cluster)
+	if clusterID>>32 == 0 {
+		return pd.Rebuild{} // a PD member without a leader knows only the lower half
+	}
+	return pd.NextRebuild(clusterID, max(membersVersion, nodes.Version))
+}
+
+// adviseRebuild completes a sentence with the steps that rebuild PD.
+func adviseRebuild(next pd.Rebuild) string {
+	if next.ClusterID == 0 {
+		return "run `ordeal ctl -at=STORE doctor` with the client address of a store."
+	}
+	return fmt.Sprintf("rebuild PD from the stores: stop all members, and start each with an empty data directory as "+
+		"`ordeal pd -rebuild=%[1]s …`, or restart a local cluster with `ordeal up -rebuild=%[1]s`.", next)
+}
+
+// adviseRemoval completes a sentence with the command that removes failed stores.
+func adviseRemoval(stores []uint64) string {
+	return fmt.Sprintf("`ordeal ctl remove-failed-stores %s` shows what a recovery would lose, and -yes executes it.",
+		formatIDs(stores))
+}
+
+// formatIDs formats IDs in ascending order, separated by spaces.
+func formatIDs(ids []uint64) string {
+	return xslices.Join(slices.Sorted(slices.Values(ids)), " ", func(id uint64) string { return fmt.Sprint(id) })
+}

@@ -1,0 +1,92 @@
+package ctl
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/internal/xslices"
+	"ordeal/system/kvclient"
+	"ordeal/system/recovery"
+)
+
+// RemoveFailedCommand is the name of the subcommand that removes failed stores.
+const RemoveFailedCommand = "remove-failed-stores"
+
+// removalCallTimeout is the timeout of one request of a removal. A report may hold thousands of
+// replicas.
+const removalCallTimeout = 2 * time.Second
+
+// removalResult is the JSON representation of a removal.
+type removalResult struct {
+	*recovery.Plan
+	// Executed is false if the plan was only printed.
+	Executed bool `json:"executed"`
+}
+
+// removeFailedStores prints the plan for removing the stores, or executes it if Options.Yes is set.
+func removeFailedStores(s *session, args []string) error {
+	removal := &recovery.Removal{
+		Proc:   s.p,
+		Client: s.client(kvclient.Options{CallTimeout: min(removalCallTimeout, s.Timeout), OpTimeout: s.Timeout}),
+	}
+	for _, arg := range args {
+		id, err := parseID("store", arg)
+		if err != nil {
+			return err
+		}
+		removal.Failed = append(removal.Failed, id)
+	}
+	run := removal.Preview
+	if s.Yes {
+		run = removal.Run
+	}
+	plan, err := run()
+	if err != nil && s.Yes && !errors.Is(err, recovery.ErrAlive) {
+		err = fmt.Errorf("%w; it is safe to repeat this command", err)
+	}
+	if err != nil && (plan == nil || plan.IsEmpty()) {
+		return err
+	}
+	return errors.Join(s.print(removalResult{Plan: plan, Executed: s.Yes}, func() { s.printRemoval(plan) }), err)
+}
+
+// printRemoval describes what a plan would do or, with Options.Yes, has done.
+func (s *session) printRemoval(plan *recovery.Plan) {
+	if plan.IsEmpty() {
+		fmt.Fprintln(s.Out, "nothing to do: the stores are already removed, and every region has a quorum")
+		return
+	}
+	hasReplica := func(r recovery.Range) bool { return r.SourceRegion != 0 }
+	s.printRanges("These ranges may lose recent writes:", xslices.Filter(plan.Ranges, hasReplica))
+	s.printRanges("These ranges have no replica left, and lose all their keys:",
+		slices.DeleteFunc(slices.Clone(plan.Ranges), hasReplica))
+	if len(plan.Ranges) == 0 {
+		fmt.Fprintln(s.Out, "Every region has a quorum, so no write is lost.")
+	}
+	switch {
+	case !s.Yes:
+		fmt.Fprintln(s.Out, "Nothing was changed. Add -yes to do this; the stores can then never rejoin.")
+	case len(plan.Stores) > 0:
+		fmt.Fprintf(s.Out, "Removed stores: %s. Add stores with new IDs to restore the replicas.\n",
+			formatStoreList(plan.Stores))
+	}
+}
+
+// printRanges prints the ranges under a heading, unless there are none.
+func (s *session) printRanges(heading string, ranges []recovery.Range) {
+	if len(ranges) > 0 {
+		fmt.Fprintln(s.Out, heading)
+	}
+	for _, r := range ranges {
+		source := fmt.Sprintf("the replica of region %d on store %d", r.SourceRegion, r.Store)
+		if r.SourceRegion == 0 {
+			source = fmt.Sprintf("an empty region on store %d", r.Store)
+		}
+		if len(r.CorruptOn) > 0 {
+			source += fmt.Sprintf("; corrupt replicas are deleted (stores: %s)", formatStoreList(r.CorruptOn))
+		}
+		fmt.Fprintf(s.Out, "  %s: served by %s\n", formatRange(r.Start, r.End), source)
+	}
+}
