@@ -23,12 +23,10 @@ func clusterIDsDiffer(a, b uint64) bool { return a != 0 && b != 0 && a != b }
 // derived from the configuration (Config.InitialCluster).
 func (m *Member) ClusterID() uint64 { return cmp.Or(m.rep.clusterID, uint64(m.cfg.InitialCluster)) }
 
-// loadClusterID reads the cluster ID from disk, unless the configuration sets one. A rebuild
-// always records its ID on the disk. Clusters that predate random IDs store it in their bootstrap
-// record.
+// loadClusterID reads the cluster ID from disk, unless the configuration sets one. Clusters that
+// predate random IDs store it in their bootstrap record.
 func (r *replica) loadClusterID() {
-	r.clusterID = r.cfg.ClusterID
-	if r.clusterID != 0 && r.cfg.Rebuild == (Rebuild{}) {
+	if r.clusterID = r.cfg.ClusterID; r.clusterID != 0 {
 		return
 	}
 	if raw, ok := r.eng.Get(engine.PDKey(keyClusterID)); ok {

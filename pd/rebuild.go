@@ -93,7 +93,9 @@ func (r *replica) initializeRebuild(memberIDs []uint64) {
 	members := r.cfg.initialMembers(memberIDs)
 	members.Version = origin
 	r.batch.Put(engine.PDKey(keyMembers), wire.Marshal(members))
-	r.batch.Put(engine.PDKey(keyClusterID), binary.BigEndian.AppendUint64(nil, r.cfg.Rebuild.ClusterID))
+	if r.cfg.ClusterID == 0 {
+		r.batch.Put(engine.PDKey(keyClusterID), binary.BigEndian.AppendUint64(nil, r.cfg.Rebuild.ClusterID))
+	}
 	r.batch.Put(engine.PDKey(keyRebuilding), binary.BigEndian.AppendUint64(nil, origin))
 }
 
