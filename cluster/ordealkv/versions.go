@@ -9,20 +9,21 @@ import (
 	"ordeal/cluster/journal"
 	"ordeal/cluster/simtest/runner"
 	"ordeal/harness/process"
+	"ordeal/internal/version"
 	"ordeal/nemesis"
 )
 
 // Programs implements process.Builder. A version is a Git revision of Ordeal's source tree, or the
 // path of another checkout. The default version is this program, which needs no build.
-func (*adapter) Programs(version string) (map[string]process.GoProgram, error) {
-	if version == "" {
+func (*adapter) Programs(revision string) (map[string]process.GoProgram, error) {
+	if revision == "" {
 		return nil, nil
 	}
 	tree, err := runner.SourceTree()
 	if err != nil {
 		return nil, fmt.Errorf("another version of the store requires Ordeal's source tree: %w", err)
 	}
-	server := process.GoProgram{Name: "ordeal", Dir: tree, Package: "./cmd/ordeal", Version: version, Cgo: usesCgo()}
+	server := process.GoProgram{Name: "ordeal", Dir: tree, Package: "./cmd/ordeal", Version: revision, Cgo: usesCgo()}
 	return map[string]process.GoProgram{process.Server: server}, nil
 }
 
@@ -37,11 +38,12 @@ func usesCgo() bool {
 // one, and never falls.
 func (*adapter) Rollbacks() nemesis.Rollbacks { return nemesis.RollbackMixed }
 
-// inconsistentPattern matches the line of a replica that has failed a consistency check.
-var inconsistentPattern = regexp.MustCompile(`\b` + journal.Inconsistent + `\b.* majority=`)
-
-// Alarms implements process.Alarms. The cluster replaces a replica that differs from the majority, so
-// clients may never observe the difference.
-func (*adapter) Alarms() map[string]*regexp.Regexp {
-	return map[string]*regexp.Regexp{"a replica differs from the majority": inconsistentPattern}
+// alarms holds the store's last defenses against a change that lacks a version.
+var alarms = map[string]*regexp.Regexp{
+	"a replica differs from the majority": regexp.MustCompile(`\b` + journal.Inconsistent + `\b.* majority=`),
+	"the versions cannot work together":   regexp.MustCompile(regexp.QuoteMeta(version.ErrIncompatible.Error() + ":")),
 }
+
+// Alarms implements process.Alarms. Clients may never notice either condition: the cluster replaces
+// a replica that differs, and a snapshot can take an old node past an entry at which it has stopped.
+func (*adapter) Alarms() map[string]*regexp.Regexp { return alarms }

@@ -244,12 +244,20 @@ func (s *System) Incidents(faults []harness.Fault) (all []harness.Incident, asse
 	}
 	all = append(all, s.alarms()...)
 	for i, in := range all {
-		recent := func(f harness.Fault) bool { return f.During(in.At.Add(-2*processes{s}.ElectionMax()), in.At) }
+		recent := func(f harness.Fault) bool {
+			return !isStoreRollout(f) && f.During(in.At.Add(-2*processes{s}.ElectionMax()), in.At)
+		}
 		if in.Cause == "" && strings.HasPrefix(in.Kind, kindExit) && len(s.services()) > 0 && slices.ContainsFunc(faults, recent) {
 			all[i].Kind, all[i].Cause = kindExit, "fault in a system with services"
 		}
 	}
 	return all, assertionChecks(reached)
+}
+
+// isStoreRollout reports whether a fault is a step of an upgrade that restarts no service. It must not
+// explain an exit, because an old node may exit as soon as it hears from a new one.
+func isStoreRollout(f harness.Fault) bool {
+	return f.Kind == upgradeFamily && !slices.Contains(strings.Fields(f.Fault), "pd")
 }
 
 // restartAfterDiskErrors restarts a process that has survived errors of its disk, as an operator

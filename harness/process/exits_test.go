@@ -106,6 +106,8 @@ func TestFaultExplainsOrderlyExitWithServices(t *testing.T) {
 	m.classifyExit("signal: aborted", false)
 	quiet, _ := s.Incidents(nil)
 	faulted, _ := s.Incidents([]harness.Fault{{}})
+	upgraded, _ := s.Incidents([]harness.Fault{{Kind: upgradeFamily, Fault: "upgrade store(2)"}})
+	require.Empty(t, upgraded[0].Cause)
 	require.Empty(t, quiet[0].Cause)
 	require.NotEmpty(t, faulted[0].Cause)
 	require.Empty(t, faulted[1].Cause)

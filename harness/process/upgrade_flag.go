@@ -67,7 +67,7 @@ func (c *command) fetchUpgrade(forSimulation bool) error {
 func versionName(version string) string {
 	const hashLength, shown = 40, 12
 	if isPath(version) {
-		return filepath.Base(version)
+		return ".../" + filepath.Base(version)
 	}
 	if len(version) == hashLength && commitPattern.MatchString(version) {
 		return version[:shown]
