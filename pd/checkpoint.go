@@ -7,6 +7,7 @@ import (
 
 	"ordeal/internal/engine"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/wire"
 )
 
@@ -37,6 +38,33 @@ type checkpoints struct {
 	rebuiltAt uint64
 	// checkedIndex is the applied index at which current was last found to be up to date.
 	checkedIndex uint64
+	// overtakenRound is the first ReadIndex round after a store named a checkpoint beyond the applied
+	// index, or 0 if no store has.
+	overtakenRound uint64
+}
+
+// checkNotOvertaken returns a retryable error from the moment that a store names a checkpoint beyond
+// the applied index. Either this leader was deposed, or the log has lost committed entries, because
+// members have voted with empty or restored disks. It would then allocate IDs and timestamps again.
+// Refused requests write nothing, so the log stays behind until PD is rebuilt.
+func (m *Member) checkNotOvertaken(req *ordealpb.PDRequest) error {
+	c := &m.checkpoints
+	if c.overtakenRound == 0 && req.GetCheckpoint().GetIndex() > m.rep.applied.Index {
+		c.overtakenRound = m.outbox.rounds + 1
+	}
+	// Nodes need these requests to find each other.
+	if c.overtakenRound == 0 || req.GetGetMembers() != nil || req.GetGetAllStores() != nil {
+		return nil
+	}
+	return requestErrorf(pdpb.ErrorType_UNKNOWN, "the placement driver has lost data that the stores have seen, "+
+		"and must be rebuilt; see `ordeal ctl doctor`")
+}
+
+// Outdated reports whether the stores have seen a later state of PD than this leader has, although a
+// quorum has since confirmed its leadership. Such a PD serves no requests, and must be rebuilt.
+func (m *Member) Outdated() bool {
+	round := m.checkpoints.overtakenRound
+	return round != 0 && m.rep.confirmedRound >= round
 }
 
 // newerCheckpoint returns the current checkpoint if req is from a store that has another one, and
