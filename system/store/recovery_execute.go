@@ -16,6 +16,9 @@ import (
 // validate returns an error unless the store can execute plan. A store cannot refuse a committed
 // plan, so every condition must be checked before the store votes for it.
 func (s *recovery) validate(plan *ordealpb.RecoveryPlan) error {
+	if err := checkNewRegions(plan); err != nil {
+		return err
+	}
 	var previous *metapb.Region
 	for _, recovered := range plan.GetRegions() {
 		r := recovered.GetRegion()
@@ -37,6 +40,25 @@ func (s *recovery) validate(plan *ordealpb.RecoveryPlan) error {
 				return fmt.Errorf("no replica of region %d holds the range of %s", id, region.Format(r))
 			}
 		}
+	}
+	return nil
+}
+
+// checkNewRegions returns an error unless each new region of plan is well formed and has its own ID.
+func checkNewRegions(plan *ordealpb.RecoveryPlan) error {
+	seen := map[uint64]bool{}
+	for _, recovered := range plan.GetRegions() {
+		r := recovered.GetRegion()
+		isInvalid := func(p *metapb.Peer) bool { return p.GetId() == 0 || p.GetRole() != metapb.PeerRole_Voter }
+		switch {
+		case r.GetId() == 0 || seen[r.GetId()]:
+			return fmt.Errorf("%s has no ID of its own", region.Format(r))
+		case r.GetRegionEpoch() == nil || slices.ContainsFunc(r.GetPeers(), isInvalid):
+			return fmt.Errorf("%s needs an epoch, and a voter with an ID", region.Format(r))
+		case len(r.GetEndKey()) > 0 && string(r.GetStartKey()) >= string(r.GetEndKey()):
+			return fmt.Errorf("%s has no keys", region.Format(r))
+		}
+		seen[r.GetId()] = true
 	}
 	return nil
 }

@@ -1,0 +1,39 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+)
+
+// A store executes a committed plan again at each start, so it must not vote for one that it cannot
+// execute.
+func TestMalformedPlanIsRefused(t *testing.T) {
+	t.Parallel()
+	s := newLoneLeader(t).s
+	part := func(id uint64, start, end string) *ordealpb.RecoveredRegion {
+		return &ordealpb.RecoveredRegion{SourceRegionId: FirstRegion, Region: &metapb.Region{
+			Id: id, StartKey: []byte(start), EndKey: []byte(end),
+			RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 100},
+			Peers:       []*metapb.Peer{{Id: id + 1, StoreId: s.cfg.StoreID}},
+		}}
+	}
+	validate := func(change func(*metapb.Region)) error {
+		plan := &ordealpb.RecoveryPlan{
+			EndedRegions: []uint64{FirstRegion},
+			Regions:      []*ordealpb.RecoveredRegion{part(10, "", "m"), part(20, "m", "")},
+		}
+		change(plan.GetRegions()[1].GetRegion())
+		return s.recovery.validate(plan)
+	}
+	require.NoError(t, validate(func(*metapb.Region) {}))
+	require.Error(t, validate(func(r *metapb.Region) { r.Id = 0 }), "no ID")
+	require.Error(t, validate(func(r *metapb.Region) { r.Id = 10 }), "repeated ID")
+	require.Error(t, validate(func(r *metapb.Region) { r.RegionEpoch = nil }), "no epoch")
+	require.Error(t, validate(func(r *metapb.Region) { r.EndKey = []byte("c") }), "reversed range")
+	require.Error(t, validate(func(r *metapb.Region) { r.Peers[0].Id = 0 }), "no peer ID")
+	require.Error(t, validate(func(r *metapb.Region) { r.Peers[0].Role = metapb.PeerRole_Learner }), "no voter")
+}
