@@ -21,7 +21,7 @@ func (c *StatusClient) Diagnose(ctx context.Context, nodes Topology, probe func(
 	v, err := c.View(ctx, nodes.PD, "")
 	if err != nil {
 		problem := "PD has no reachable leader, so clients cannot locate uncached regions. " +
-			"PD needs a majority of its members: start the members that are down. " +
+			"PD needs a majority of its members: start the members that are down, or correct -pd-clients if they run. " +
 			"If the data of half of them or more is lost, " + adviseRebuild(c.nextRebuild(ctx, nodes))
 		return append(c.checkNodes(ctx, nodes).down, problem), nil
 	}
@@ -115,9 +115,8 @@ func diagnose(v *View, seen findings) (found []string) {
 			"the network between them. First error: %v", seen.readErrors[stuck[0]]))
 	}
 	add(unknown, "not checked because too many other regions are unreadable.")
-	if len(v.Regions) == 0 {
-		found = append(found, "PD has no regions. Start a store, or check its log. "+
-			"If PD has lost its data, run `ordeal ctl -at=STORE doctor` with the client address of a store.")
+	if problem := diagnoseGaps(v, seen.downStores); problem != "" {
+		found = append(found, problem)
 	}
 	found = append(found, seen.down...)
 	found = append(found, v.Versions.problems()...)

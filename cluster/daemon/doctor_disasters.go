@@ -1,11 +1,13 @@
 package daemon
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
 	"slices"
 
+	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/pd"
 )
@@ -16,6 +18,11 @@ func (c *StatusClient) diagnoseLostPD(ctx context.Context, nodes Topology, v *Vi
 	if len(v.Regions) > 0 && nodes.Cluster>>32 != 0 && nodes.Cluster != v.Cluster {
 		return fmt.Sprintf("PD belongs to cluster %d, not to cluster %d. Check -data, -at and the nodes' -pd.",
 			v.Cluster, nodes.Cluster)
+	}
+	if v.Outdated {
+		return "PD refuses requests, because the stores have seen data that it has lost. Members were started with " +
+			"empty or old data directories, or with a value of -rebuild that was used before. " +
+			"If the right directories are lost, " + adviseRebuild(c.nextRebuild(ctx, nodes))
 	}
 	if len(v.Regions) > 0 {
 		return ""
@@ -34,6 +41,42 @@ func (c *StatusClient) diagnoseLostPD(ctx context.Context, nodes Topology, v *Vi
 			"If they are running, check the value of -rebuild with `ordeal ctl -at=STORE doctor`."
 	}
 	return ""
+}
+
+// diagnoseGaps describes the keys for which PD knows no region, or returns "". A rebuilt PD learns
+// regions only from their leaders, so it never hears of a region that has no quorum. down lists the
+// unreachable stores.
+func diagnoseGaps(v *View, down []uint64) string {
+	start, found := firstGap(v.Regions)
+	if !found {
+		return ""
+	}
+	problem := "PD knows no region for the first keys."
+	if len(start) > 0 {
+		problem = fmt.Sprintf("PD knows no region for the keys from %s.", region.FormatKey(start))
+	}
+	switch {
+	case len(down) > 0:
+		return problem + " Start the stores that are down. If they are lost permanently, " + adviseRemoval(down)
+	case len(v.Regions) == 0:
+		return "PD has no regions. Start a store, or check its log. " +
+			"If PD has lost its data, run `ordeal ctl -at=STORE doctor` with the client address of a store."
+	}
+	return "" // after a split, the parts report one after the other
+}
+
+// firstGap returns the first key that none of the regions contains. They must be in key order.
+func firstGap(regions []RegionView) (start []byte, found bool) {
+	for _, r := range regions {
+		if !bytes.Equal(r.Start, start) {
+			break
+		}
+		if len(r.End) == 0 {
+			return nil, false
+		}
+		start = r.End
+	}
+	return start, true
 }
 
 // nextRebuild returns the value with which PD would have to be rebuilt, according to the stores that

@@ -39,6 +39,13 @@ func TestDiagnose(t *testing.T) {
 		{"no heartbeats", View{
 			Stores: []StoreView{store(1, true), store(2, false), store(3, false)}, Regions: []RegionView{region(1, 1, 2, 3)},
 		}, []string{"Store 2 is up, but", "Store 3 is up, but"}},
+		{"a rebuilt PD that no leader reports to", View{
+			Stores: []StoreView{store(1, true), store(2, false), store(3, false)},
+		}, []string{"PD knows no region for the first keys. Start the stores that are down"}},
+		{"a rebuilt PD that lacks a region", View{
+			Stores:  []StoreView{store(1, true), store(2, true), store(3, true), store(4, false)},
+			Regions: []RegionView{{ID: 1, End: []byte("m"), Voters: []uint64{1, 2, 3}}},
+		}, []string{"PD knows no region for the keys from m."}},
 		{"a full store", View{Stores: []StoreView{{ID: 1, Alive: true, LowSpace: true}}},
 			[]string{"PD has no regions", "Store 1 is low on space"}},
 	} {

@@ -27,6 +27,8 @@ type View struct {
 	Versions VersionsView `json:"versions"`
 	// Cluster is the ID of PD's cluster.
 	Cluster uint64 `json:"cluster_id,string"`
+	// Outdated is true if PD has lost data that the stores have seen, and therefore refuses requests.
+	Outdated bool `json:"outdated,omitempty"`
 	// Rebuilding is true while PD is being rebuilt from the stores.
 	Rebuilding bool `json:"rebuilding,omitempty"`
 	// AwaitedStores lists the stores for which the rebuild still waits.
@@ -116,6 +118,7 @@ func (n *node) viewOf(m *pd.Member) *View {
 	}
 	v.Versions = n.versionsOf(m)
 	v.Cluster = m.ClusterID()
+	v.Outdated = m.Outdated()
 	v.Rebuilding, v.AwaitedStores = m.Rebuilding()
 	v.Regions = append(v.Regions, xslices.Map(m.Regions(), regionView)...)
 	for _, o := range m.Operators() {

@@ -5,9 +5,11 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
+	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 )
@@ -36,6 +38,11 @@ const doctorCommand = "doctor"
 // doctor prints the cluster's problems, most severe first.
 func doctor(s *session, _ []string) error {
 	found, v := s.status.Diagnose(s.ctx, s.Topology, s.probe)
+	if v == nil && s.hasPDLeader() {
+		found = []string{fmt.Sprintf("PD has a leader, but it does not respond at the members' client addresses (%s), "+
+			"so the cluster was not checked. Start each node with the right addresses in -pd-clients.",
+			xslices.Join(s.Topology.PD, ", ", func(at daemon.NodeAddrs) string { return at.Clients }))}
+	}
 	if err := s.print(map[string][]string{"wrong": found}, func() {
 		for _, one := range found {
 			fmt.Fprintln(s.Out, "-", one)
@@ -51,6 +58,15 @@ func doctor(s *session, _ []string) error {
 		return ErrNegative
 	}
 	return nil
+}
+
+// leaderProbeTimeout bounds the search for PD's leader by hasPDLeader.
+const leaderProbeTimeout = time.Second
+
+// hasPDLeader reports whether PD serves requests at the members' peer addresses.
+func (s *session) hasPDLeader() bool {
+	_, err := s.client(kvclient.Options{CallTimeout: leaderProbeTimeout / 2, OpTimeout: leaderProbeTimeout}).Stores()
+	return err == nil
 }
 
 // probesMax is the number of regions that are probed concurrently.
