@@ -54,13 +54,15 @@ type disaster struct {
 	failed []world.NodeID
 	// losesPD is true if PD's data is lost.
 	losesPD bool
+	// copyTime is the time for sending all replicas, computed while PD still knew their sizes.
+	copyTime time.Duration
 	// stopped tells the procs of the phase to return.
 	stopped bool
 }
 
 // runDisaster runs the phase.
 func (r *run) runDisaster(rng *rand.Rand) {
-	d := &disaster{run: r, rng: rng}
+	d := &disaster{run: r, rng: rng, copyTime: r.snapshotTime()}
 	d.ledger = newLedger(d)
 	d.losesPD = rng.IntN(3) == 0
 	if !d.losesPD || rng.IntN(3) == 0 {
@@ -127,7 +129,10 @@ func (d *disaster) startLoad() (stop func()) {
 // reshape attempts one random split, merge or membership change. Many attempts fail, because they
 // race with each other and with the disaster.
 func (d *disaster) reshape(p world.Proc) {
-	rng, regions, stores := p.Rand(), d.cluster.Regions(), d.cluster.Stores()
+	rng, regions, stores := p.Rand(), d.cluster.Regions(), d.storesInService()
+	if d.ledger.beforeDisaster {
+		stores = append(stores, d.failed...)
+	}
 	if len(regions) == 0 {
 		return
 	}
@@ -200,7 +205,7 @@ func (d *disaster) settleAfterDisaster() {
 		_, err := d.cluster.AddEmptyStore()
 		d.must(err, "add a store")
 	}
-	limit := settleTimeout + d.snapshotTime()
+	limit := settleTimeout + 2*d.copyTime // regions may have moved since, and streams may restart
 	blocker := ""
 	d.poll(limit, idlePollInterval, func() bool {
 		blocker = cmp.Or(d.cluster.QuiescenceBlocker(), d.cluster.PDViewDiff())
