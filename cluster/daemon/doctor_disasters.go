@@ -16,8 +16,9 @@ import (
 // that leader's view.
 func (c *StatusClient) diagnoseLostPD(ctx context.Context, nodes Topology, v *View) string {
 	if len(v.Regions) > 0 && nodes.Cluster>>32 != 0 && nodes.Cluster != v.Cluster {
-		return fmt.Sprintf("PD belongs to cluster %d, not to cluster %d. Check -data, -at and the nodes' -pd.",
-			v.Cluster, nodes.Cluster)
+		return fmt.Sprintf("PD belongs to cluster %d, not to cluster %d. Check -data, -at and the nodes' -pd. "+
+			"If nodes that lost their data have formed a new cluster, stop its stores, and %s",
+			v.Cluster, nodes.Cluster, adviseRebuild(c.nextRebuild(ctx, nodes)))
 	}
 	if v.Outdated {
 		return "PD refuses requests, because the stores have seen data that it has lost. Members were started with " +
@@ -80,21 +81,25 @@ func firstGap(regions []RegionView) (start []byte, found bool) {
 }
 
 // nextRebuild returns the value with which PD would have to be rebuilt, according to the stores that
-// respond, or else according to nodes. Its cluster ID is 0 if that is unknown.
+// respond, or else according to nodes. Its cluster ID is 0 if that is unknown. Stores that have lost
+// their data may have joined another cluster, so that of nodes wins if any store belongs to it.
 func (c *StatusClient) nextRebuild(ctx context.Context, nodes Topology) pd.Rebuild {
-	var clusterID, membersVersion uint64
+	var clusterID uint64
+	membersVersions := map[uint64]uint64{} // by cluster
 	for _, at := range nodes.Stores {
 		var reported Topology
 		if at.Clients != "" && c.GetJSON(ctx, at.Clients, TopologyPath, &reported) == nil {
 			clusterID = cmp.Or(clusterID, reported.Cluster)
-			membersVersion = max(membersVersion, reported.Version)
+			membersVersions[reported.Cluster] = max(membersVersions[reported.Cluster], reported.Version)
 		}
 	}
-	clusterID = cmp.Or(clusterID, nodes.Cluster)
+	if _, confirmed := membersVersions[nodes.Cluster]; clusterID == 0 || confirmed && nodes.Cluster != 0 {
+		clusterID = nodes.Cluster
+	}
 	if clusterID>>32 == 0 {
 		return pd.Rebuild{} // a PD member without a leader knows only the lower half
 	}
-	return pd.NextRebuild(clusterID, max(membersVersion, nodes.Version))
+	return pd.NextRebuild(clusterID, max(membersVersions[clusterID], nodes.Version))
 }
 
 // adviseRebuild completes a sentence with the steps that rebuild PD.
