@@ -21,7 +21,7 @@ import (
 
 const (
 	// checkpointIDStep is the number of reserved IDs that causes a new checkpoint.
-	checkpointIDStep = 1_000_000
+	checkpointIDStep = 1_000
 	// checkpointTimeStep is the reserved time, in milliseconds, that causes a new checkpoint.
 	checkpointTimeStep = 5_000
 )

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -25,9 +24,6 @@ const (
 	// polling interval.
 	awaitTimeout, pollInterval = 15 * time.Second, 50 * time.Millisecond
 )
-
-// ErrAlive is wrapped by the error for a store that was named as failed, but responds.
-var ErrAlive = errors.New("is alive")
 
 // Removal removes failed stores from a cluster.
 type Removal struct {
@@ -90,12 +86,11 @@ func (r *Removal) Preview() (*Plan, error) {
 	return plan, nil
 }
 
-// probe returns an error that wraps ErrAlive if one of the stores responds.
+// probe returns an error if one of the stores responds.
 func (r *Removal) probe(stores []uint64) error {
 	for _, id := range stores {
 		if r.Client.Responds(id) {
-			return fmt.Errorf("store %d %w: decommission it instead, or stop it first if it has lost its data",
-				id, ErrAlive)
+			return fmt.Errorf("store %d is alive: decommission it instead, or stop it first if it has lost its data", id)
 		}
 	}
 	return nil
@@ -115,7 +110,7 @@ func (r *Removal) Run() (*Plan, error) {
 		var ranges []Range
 		part, ranges, more, err = r.attempt()
 		if err != nil {
-			return done, err
+			return done, fmt.Errorf("%w; it is safe to repeat the removal", err)
 		}
 		done.Stores = preview.Stores
 		done.Ranges = append(done.Ranges, ranges...)

@@ -8,6 +8,7 @@ import (
 
 	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
+	"ordeal/system/mvcc"
 	"ordeal/system/recovery"
 )
 
@@ -43,13 +44,24 @@ func removeFailedStores(s *session, args []string) error {
 		run = removal.Run
 	}
 	plan, err := run()
-	if err != nil && s.Yes && !errors.Is(err, recovery.ErrAlive) {
-		err = fmt.Errorf("%w; it is safe to repeat this command", err)
-	}
 	if err != nil && (plan == nil || plan.IsEmpty()) {
 		return err
 	}
+	// The plan's bounds are region boundaries, which a transactional cluster encodes.
+	if txn, _ := s.isTransactional(); txn { // without PD, the encoded keys are printed
+		for i, r := range plan.Ranges {
+			plan.Ranges[i].Start, plan.Ranges[i].End = userKey(r.Start), userKey(r.End)
+		}
+	}
 	return errors.Join(s.print(removalResult{Plan: plan, Executed: s.Yes}, func() { s.printRemoval(plan) }), err)
+}
+
+// userKey decodes a region boundary of a transactional cluster.
+func userKey(boundary []byte) []byte {
+	if !mvcc.IsEncodedKey(boundary) {
+		return boundary // the beginning or the end of the key space
+	}
+	return mvcc.Decode(boundary)
 }
 
 // printRemoval describes what a plan would do or, with Options.Yes, has done.
