@@ -20,5 +20,11 @@
 // schedule is generated, and appear in its text as literal numbers. Executing a schedule uses no
 // randomness.
 //
+// # Files
+//
+// Each fault has a file, such as pause.go, and families.go lists them. The other files are named
+// after their role: generate*.go turns a seed into a schedule, schedule*.go prints and parses
+// schedules, runner*.go executes them, and target*.go describes and queries the system under test.
+//
 // docs/faults.md describes the schedule syntax and all faults.
 package nemesis

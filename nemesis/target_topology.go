@@ -98,3 +98,9 @@ func joinedCount(t Target) int { return callOptional(t, Replacements.Joined) }
 func replacementOf(t Target, n world.NodeID) world.NodeID {
 	return callOptional(t, func(r Replacements) world.NodeID { return r.ReplacementOf(n) })
 }
+
+// upOnly returns the nodes that are up.
+func upOnly(t Target, nodes []world.NodeID) []world.NodeID { return filter(nodes, t.Up) }
+
+// canLoseStore reports whether a majority of stores stays up if one more goes down.
+func canLoseStore(t Target) bool { return len(upOnly(t, storesOf(t)))-1 > len(storesOf(t))/2 }
