@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"os/exec"
 	"path"
@@ -101,19 +100,6 @@ func (m *machine) readAssertions(f *assertionsFile) {
 			m.recordAssertion(&event.Assertion)
 		}
 	}
-}
-
-// readMax bounds the result of readFileAt, so that it fits in a response of the simulation.
-const readMax = 16 << 10
-
-// readFileAt returns up to readMax bytes of a file, or none if it is missing. s is nil in real time. In
-// simulated time, the host reads the file between turns, because processes run in parallel within a turn.
-func (s *simulation) readFileAt(path string, offset int64) []byte {
-	if s != nil {
-		a, _ := s.call(request{Do: doReadFile, Path: path, Offset: offset}) // cannot fail
-		return a.Output
-	}
-	return readPart(path, offset, io.SeekStart, readMax)
 }
 
 // recordAssertion counts an assertion, and records an incident if it has failed. m.causesMu must be held.

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"ordeal/harness/internal/clock"
 	"ordeal/harness/internal/disk"
 	"ordeal/harness/internal/network"
 	"ordeal/harness/internal/sandbox"
@@ -67,7 +68,7 @@ type localBackend struct {
 // localProgram is a process and its descendants.
 type localProgram struct {
 	*exec.Cmd
-	clock  *wallClock
+	clock  *clock.Wall
 	family sandbox.Family
 	// output, if not nil, is the pipe from which logged copies the output to the node's log.
 	output *os.File
@@ -82,8 +83,8 @@ func (p *localProgram) signal(s syscall.Signal) { p.family.Signal(s) }
 
 func (p *localProgram) wait() string {
 	if p.clock != nil {
-		defer p.clock.close()
-		p.clock.awaitUntraced()
+		defer p.clock.Close()
+		p.clock.AwaitUntraced()
 	}
 	how := cmp.Or(p.Wait(), errExitedNormally).Error()
 	p.family.End()                                             // children would hold ports and write after a power loss
@@ -141,13 +142,13 @@ func (b *localBackend) startWithClock(p *localProgram, wrappers int) (err error)
 	if !b.clocks {
 		return p.Start()
 	}
-	if p.clock, err = startClocked(p.Cmd, wrappers); errors.Is(err, errors.ErrUnsupported) {
+	if p.clock, err = clock.Start(p.Cmd, wrappers); errors.Is(err, errors.ErrUnsupported) {
 		b.log.note(err.Error())
 		return nil
 	} else if err != nil {
 		return err
 	}
-	if err := p.clock.set(b.clockOffset); !errors.Is(err, nemesis.ErrClockUnreachable) {
+	if err := p.clock.Set(b.clockOffset); !errors.Is(err, nemesis.ErrClockUnreachable) {
 		return err
 	}
 	return nil // a shell's server gets the offset when it starts
@@ -210,7 +211,7 @@ func (b *localBackend) heal(world.DiskFault) uint64 { return b.disk.Heal() }
 func (b *localBackend) setClock(p program, ahead time.Duration) error {
 	b.clockOffset = ahead
 	if p, ok := p.(*localProgram); ok && p.clock != nil {
-		return p.clock.set(ahead, p.family.Members()...)
+		return p.clock.Set(ahead, p.family.Members()...)
 	}
 	// No process observes the jump now, and a later process might not observe it either.
 	return nemesis.ErrClockUnreachable

@@ -3,6 +3,7 @@
 // even if it is killed. The package is independent of any system: an [Adapter] supplies the command
 // that starts a node, and a client.
 //
-// It builds on three internal packages: sandbox contains and cleans up the processes, network
-// connects them, and disk drops unsynced writes.
+// It builds on five internal packages: build compiles Go servers, sandbox contains and cleans up
+// the processes, network connects them, disk drops unsynced writes, and clock moves their wall
+// clocks.
 package process

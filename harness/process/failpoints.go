@@ -3,7 +3,7 @@ package process
 import (
 	"errors"
 	"fmt"
-	"os"
+	"slices"
 	"strings"
 	"sync"
 
@@ -15,14 +15,16 @@ import (
 const (
 	// failpointsVariable names the file that arms a node's failpoints.
 	failpointsVariable = "ORDEAL_FAILPOINTS"
+	// failpointsSuffix is appended to a node's directory to name that file.
+	failpointsSuffix = ".failpoints"
 	// hookPrefix starts a report of the hook. A failpoint's name and an event follow. The event is
 	// hookReached for the first hit in a process, hookCrash, or the duration of a delay.
 	hookPrefix, hookReached, hookCrash = "ordeal-failpoint ", "reached", "crash"
 )
 
-// failpoints implements nemesis.ServerFailpoints for a server that was built with _hook/hook.go. The
-// hook decides when a failpoint fires. For a crash, it blocks its goroutine until the harness has
-// ended the process, so the exit is that of any other injected crash.
+// failpoints implements nemesis.ServerFailpoints for a server into which package build has compiled
+// its hook. The hook decides when a failpoint fires. For a crash, it blocks its goroutine until the
+// harness has ended the process, so the exit is that of any other injected crash.
 type failpoints struct {
 	sys *System
 
@@ -90,6 +92,8 @@ func (f *failpoints) Disarm() (fired []string) {
 	return fired
 }
 
+func sortedSet(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
+
 // publish writes the file of each store. f.mu must be held.
 func (f *failpoints) publish() error {
 	for _, m := range f.sys.stores() {
@@ -110,19 +114,6 @@ func (f *failpoints) publish() error {
 	return nil
 }
 
-// replaceFile replaces a file atomically. s is nil in real time. In simulated time, the host writes the
-// file between turns, because processes run in parallel within a turn.
-func (s *simulation) replaceFile(path, text string) error {
-	if s != nil {
-		_, err := s.call(request{Do: doReplaceFile, Path: path, Args: []string{text}})
-		return err
-	}
-	if err := os.WriteFile(path+".new", []byte(text), 0o644); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
-}
-
 // noteError logs an error that has no caller to return to.
 func (f *failpoints) noteError(err error) {
 	if err != nil {
@@ -130,8 +121,8 @@ func (f *failpoints) noteError(err error) {
 	}
 }
 
-// handleReport handles the text after hookPrefix in a node's output. It does not block, because a crash
-// waits for the end of that output.
+// handleReport handles the text after hookPrefix in a node's output. It does not block, because a
+// crash waits for the end of that output.
 func (f *failpoints) handleReport(m *machine, report string) {
 	point, event, _ := strings.Cut(report, " ")
 	if event != hookReached && event != hookCrash {
@@ -140,7 +131,8 @@ func (f *failpoints) handleReport(m *machine, report string) {
 	go f.handleEvent(nodePoint{m, point}, event, m.log.started.Load())
 }
 
-// handleEvent records an event and performs a crash. started identifies the process that reported it.
+// handleEvent records an event and performs a crash. started identifies the process that reported
+// it.
 func (f *failpoints) handleEvent(at nodePoint, event string, started int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/harness/internal/build"
 	"ordeal/harness/internal/network"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -152,9 +153,7 @@ func TestFailpointsOfDirectory(t *testing.T) {
 	writeFiles(t, dir, files)
 	bin, err := GoProgram{Name: "toy", Dir: filepath.Join(dir, "server"), Package: "."}.Build(t.TempDir(), false, io.Discard)
 	require.NoError(t, err)
-	names, err := os.ReadFile(bin + failpointsSuffix)
-	require.NoError(t, err)
-	require.Equal(t, "atStart\nstep", string(names))
+	require.Equal(t, []string{"atStart", "step"}, build.Failpoints(bin))
 	program, err := os.ReadFile(bin)
 	require.NoError(t, err)
 	require.True(t, bytes.Contains(program, []byte("toy.test/lib.ordealHit")))
@@ -162,13 +161,5 @@ func TestFailpointsOfDirectory(t *testing.T) {
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		require.NoError(t, err)
 		require.Equal(t, want, string(text))
-	}
-}
-
-func TestIsRelease(t *testing.T) {
-	t.Parallel()
-	for version, want := range map[string]bool{"v3.5.7": true, "v3.6.0-alpha.0": true, "": false, "main": false, "v3.5": false,
-		toyCommit: false, toyVersion: false, "v3.6.0-alpha.0.0.20240102030405-" + toyCommit: false} {
-		require.Equal(t, want, IsRelease(version), version)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/harness/internal/build"
 	"ordeal/harness/internal/disk"
 	"ordeal/harness/internal/sandbox"
 	"ordeal/harness/nightly"
@@ -254,7 +255,7 @@ func (c *command) build(fallBack bool) error {
 	}
 	err := c.fetch(c.simulated)
 	if err == nil && c.simulated && !c.dryRun {
-		c.self, err = buildSelf(c.status)
+		c.self, err = build.Self(c.status)
 	}
 	if reason := err; err != nil && c.simulated && fallBack {
 		if err = c.fetch(false); err == nil {

@@ -32,10 +32,6 @@ const (
 
 func TestMain(m *testing.M) {
 	process.Child()
-	if os.Getenv(process.ClockVariable) != "" {
-		process.PrintClocks()
-		return
-	}
 	if mode := os.Getenv(serverVariable); mode != "" {
 		serve(mode, os.Args[1], os.Args[2])
 		return

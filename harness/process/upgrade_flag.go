@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"ordeal/harness"
+	"ordeal/harness/internal/build"
 	"ordeal/harness/simproc/toolchain"
 )
 
@@ -26,7 +26,7 @@ const (
 // the source. That can be a directory for a system that is not built from source.
 func (c *command) upgradesToExecutable() bool {
 	info, err := os.Stat(c.upgradeTo)
-	if err != nil || !isPath(c.upgradeTo) {
+	if err != nil || !build.IsPath(c.upgradeTo) {
 		return false
 	}
 	b, ok := c.Adapter.(Builder)
@@ -56,23 +56,11 @@ func (c *command) fetchUpgrade(forSimulation bool) error {
 			upgradeFlag, c.upgradeTo)
 	}
 	c.upgradeTo = cmp.Or(next.version, settings.Bin)
-	c.Upgrade = &Upgrade{From: cmp.Or(versionName(cmp.Or(c.version, c.bin)), "the old version"),
-		To: versionName(c.upgradeTo), Settings: settings}
+	c.Upgrade = &Upgrade{From: cmp.Or(build.VersionName(cmp.Or(c.version, c.bin)), "the old version"),
+		To: build.VersionName(c.upgradeTo), Settings: settings}
 	// A process ignores armed failpoints that it does not have.
 	c.Settings.Failpoints = sortedSet(slices.Concat(c.Settings.Failpoints, settings.Failpoints))
 	return nil
-}
-
-// versionName shortens a commit's hash or a path for messages.
-func versionName(version string) string {
-	const hashLength, shown = 40, 12
-	if isPath(version) {
-		return ".../" + filepath.Base(version)
-	}
-	if len(version) == hashLength && commitPattern.MatchString(version) {
-		return version[:shown]
-	}
-	return version
 }
 
 // enableUpgrades records the resolved value of -upgrade-to for replays, and adds the upgrade to the

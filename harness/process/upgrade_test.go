@@ -1,9 +1,7 @@
 package process
 
 import (
-	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"testing"
 
@@ -112,26 +110,4 @@ func TestAlarms(t *testing.T) {
 	require.Len(t, all, 1)
 	require.Equal(t, `Alarm on n2: divergence, log: "hash mismatch at 7"`, all[0].Headline)
 	require.Empty(t, all[0].Cause)
-}
-
-// TestProgramInCheckout checks that any level of another checkout selects the same package.
-func TestProgramInCheckout(t *testing.T) {
-	t.Parallel()
-	root := t.TempDir()
-	for checkout, module := range map[string]string{"old": "example.com/db/server", "new": "example.com/db/server/v2"} {
-		dir := filepath.Join(root, checkout)
-		require.NoError(t, os.MkdirAll(filepath.Join(dir, "server/cmd/db"), 0o755))
-		require.NoError(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module example.com/db\n"), 0o644))
-		require.NoError(t, os.WriteFile(filepath.Join(dir, "server/go.mod"), []byte("module "+module+"\n"), 0o644))
-	}
-	p := GoProgram{Dir: filepath.Join(root, "old/server/cmd/db"), Package: "."}
-	for _, level := range []string{"new", "new/server", "new/server/cmd/db"} {
-		p.Version = filepath.Join(root, level)
-		got, err := p.inCheckout()
-		require.NoError(t, err, level)
-		require.Equal(t, filepath.Join(root, "new/server/cmd/db"), got.Dir, level)
-	}
-	p.Version = t.TempDir()
-	_, err := p.inCheckout()
-	require.ErrorContains(t, err, "does not contain example.com/db/server/cmd/db")
 }

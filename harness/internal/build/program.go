@@ -1,4 +1,4 @@
-package process
+package build
 
 import (
 	"cmp"
@@ -17,9 +17,9 @@ import (
 	"ordeal/harness/simproc/toolchain"
 )
 
-// GoProgram describes a program that is built from a public Go module or from a directory. The go
+// Program describes a program that is built from a public Go module or from a directory. The go
 // command fetches the dependencies. Without cgo, the executable is static and runs in any container.
-type GoProgram struct {
+type Program struct {
 	// Name is the system's name, such as etcd.
 	Name string
 	// Module and Version identify the source, such as go.etcd.io/etcd/server/v3 and v3.5.4. The
@@ -49,7 +49,7 @@ const buildRevision = 2
 // command and either a module proxy or a complete module cache. The executable is installed
 // atomically, so concurrent builds are safe. The program's gofail failpoints are compiled in, and
 // listed in a file next to the executable.
-func (p GoProgram) Build(dir string, simulated bool, status io.Writer) (string, error) {
+func (p Program) Build(dir string, simulated bool, status io.Writer) (string, error) {
 	if _, err := exec.LookPath("go"); err != nil {
 		return "", fmt.Errorf("build %s: go command not found in PATH; install Go from "+
 			"go.dev, or set -bin to an existing executable", p.title())
@@ -66,10 +66,10 @@ func (p GoProgram) Build(dir string, simulated bool, status io.Writer) (string, 
 	return o.Out, toolchain.IfChanged(o, fmt.Sprint(simulated, p.Constants), build)
 }
 
-func (p GoProgram) title() string { return strings.TrimSpace(p.Name + " " + versionName(p.Version)) }
+func (p Program) title() string { return strings.TrimSpace(p.Name + " " + VersionName(p.Version)) }
 
 // build fetches the program if necessary, compiles it in a temporary directory and moves it to o.Out.
-func (p GoProgram) build(o toolchain.Options, simulated bool, status io.Writer) error {
+func (p Program) build(o toolchain.Options, simulated bool, status io.Writer) error {
 	work, err := os.MkdirTemp(filepath.Dir(o.Out), "build-")
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package process
+package clock
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package process
+package build
 
 import (
 	"fmt"
@@ -23,9 +23,9 @@ func IsRelease(version string) bool {
 	return releasePattern.MatchString(version) && !commitPattern.MatchString(version)
 }
 
-// pinned returns the program with a version whose meaning cannot change, because builds are cached by
+// Pin returns the program with a version whose meaning cannot change, because builds are cached by
 // version. A branch, or a query such as v3.5, is looked up every time.
-func (p GoProgram) pinned(status io.Writer) (GoProgram, error) {
+func Pin(p Program, status io.Writer) (Program, error) {
 	switch {
 	case filepath.IsAbs(p.Version):
 		return p.inCheckout()
@@ -45,7 +45,7 @@ func (p GoProgram) pinned(status io.Writer) (GoProgram, error) {
 }
 
 // download makes o.Dir a module that requires the program.
-func (p GoProgram) download(o toolchain.Options) error {
+func (p Program) download(o toolchain.Options) error {
 	if err := goCommand(o, nil, "mod", "init", "built"); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ var oldAssertions = regexp.MustCompile(`^v0\.[0-8]\.`)
 // pinSiblings selects a commit for the other modules of the program's repository. They are the
 // requirements that its go.mod file replaces with directories. The go command ignores those
 // directives in a dependency, and between releases, the required versions are out of date.
-func (p GoProgram) pinSiblings(o toolchain.Options, commit string) error {
+func (p Program) pinSiblings(o toolchain.Options, commit string) error {
 	var m toolchain.Module
 	if err := goCommand(o, &m, "list", "-m", "-json", p.Module+"@"+p.Version); err != nil {
 		return err
@@ -92,4 +92,16 @@ func (p GoProgram) pinSiblings(o toolchain.Options, commit string) error {
 		}
 	}
 	return goCommand(o, nil, edit...)
+}
+
+// VersionName shortens a commit's hash or a path for messages.
+func VersionName(version string) string {
+	const hashLength, shown = 40, 12
+	if IsPath(version) {
+		return ".../" + filepath.Base(version)
+	}
+	if len(version) == hashLength && commitPattern.MatchString(version) {
+		return version[:shown]
+	}
+	return version
 }

@@ -1,4 +1,4 @@
-package process
+package clock
 
 import (
 	"errors"
@@ -25,7 +25,7 @@ func isShell(pid int) bool {
 // followShell installs the clock when a shell execs its server, since each exec maps a new vDSO.
 // That may take long or never happen, so the calling thread hands the tracing over to another
 // thread. SIGSTOP holds the shell during the handover.
-func (c *wallClock) followShell(pid int) error {
+func (c *Wall) followShell(pid int) error {
 	if err := errors.Join(syscall.Kill(pid, syscall.SIGSTOP), syscall.PtraceDetach(pid)); err != nil {
 		return fmt.Errorf("stop shell: %w", err)
 	}

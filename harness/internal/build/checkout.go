@@ -1,4 +1,4 @@
-package process
+package build
 
 import (
 	"cmp"
@@ -13,9 +13,9 @@ import (
 	"ordeal/harness/simproc/toolchain"
 )
 
-// isPath reports whether a version names a file or a directory. The name of a branch may contain a
+// IsPath reports whether a version names a file or a directory. The name of a branch may contain a
 // slash too, so a relative path must exist or start with a dot.
-func isPath(version string) bool {
+func IsPath(version string) bool {
 	if strings.HasPrefix(version, ".") || filepath.IsAbs(version) {
 		return true
 	}
@@ -25,7 +25,7 @@ func isPath(version string) bool {
 
 // inCheckout returns the same program in another checkout of its source, whose absolute path is
 // p.Version. That directory may correspond to p.Dir or to any of its parents.
-func (p GoProgram) inCheckout() (GoProgram, error) {
+func (p Program) inCheckout() (Program, error) {
 	if _, err := os.Stat(p.Version); err != nil {
 		return p, err
 	}
@@ -66,7 +66,7 @@ func importPath(dir string) string {
 // atRevision returns the program of a directory as of the Git revision p.Version, which becomes the
 // hash of the commit. The commit's files are copied to the user's cache once. The repository is not
 // modified.
-func (p GoProgram) atRevision() (GoProgram, error) {
+func (p Program) atRevision() (Program, error) {
 	commit, err := git(p.Dir, nil, "rev-parse", "--verify", "--end-of-options", p.Version+"^{commit}")
 	if err != nil {
 		return p, fmt.Errorf("look up %s in the repository of %s (want a commit, a tag or a branch, or a path that "+

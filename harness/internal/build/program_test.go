@@ -1,4 +1,4 @@
-package process
+package build
 
 import (
 	"strings"
@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestGoProgramErrors checks that errors name the missing prerequisite and a remedy.
-func TestGoProgramErrors(t *testing.T) {
-	p := GoProgram{Name: "etcd", Module: "go.etcd.io/etcd/server/v3", Version: "v3.999.0"}
+// TestProgramErrors checks that errors name the missing prerequisite and a remedy.
+func TestProgramErrors(t *testing.T) {
+	p := Program{Name: "etcd", Module: "go.etcd.io/etcd/server/v3", Version: "v3.999.0"}
 	t.Setenv("GOPROXY", "off")
 	var status strings.Builder
 	_, err := p.Build(t.TempDir(), false, &status)

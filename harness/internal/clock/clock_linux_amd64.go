@@ -1,4 +1,4 @@
-package process
+package clock
 
 import (
 	"bytes"
@@ -19,10 +19,10 @@ import (
 	"ordeal/nemesis"
 )
 
-// wallClock is the adjustable wall clock of a process in any language, and of children that it
+// Wall is the adjustable wall clock of a process in any language, and of children that it
 // forks without exec. Monotonic clocks are not adjusted, because a program that computes a deadline
 // on one monotonic clock and waits on another would hang. It is safe for concurrent use.
-type wallClock struct {
+type Wall struct {
 	mu sync.Mutex
 	// memFile is the process's memory, in which clockCode is at offset at. It is nil while the
 	// process is a shell.
@@ -33,7 +33,7 @@ type wallClock struct {
 	untraced chan struct{}
 }
 
-// startClocked starts a command with an adjustable wall clock. execs is the number of wrapper
+// Start starts a command with an adjustable wall clock. execs is the number of wrapper
 // programs, such as the disk's, that exec before the real program. A shell is followed until it
 // execs its server.
 //
@@ -42,14 +42,14 @@ type wallClock struct {
 // not running.
 //
 // The calling thread becomes the parent of the process, which matters for Pdeathsig.
-func startClocked(c *exec.Cmd, execs int) (*wallClock, error) {
+func Start(c *exec.Cmd, execs int) (*Wall, error) {
 	// Only the tracing thread can detach.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if err := startTraced(c, execs); err != nil {
 		return nil, err
 	}
-	k, pid := &wallClock{untraced: make(chan struct{})}, c.Process.Pid
+	k, pid := &Wall{untraced: make(chan struct{})}, c.Process.Pid
 	if isShell(pid) {
 		return k, k.followShell(pid)
 	}
@@ -66,7 +66,7 @@ func startClocked(c *exec.Cmd, execs int) (*wallClock, error) {
 
 // install installs the clock in a traced process that has not executed any instruction of its
 // program yet.
-func (c *wallClock) install(pid int) (err error) {
+func (c *Wall) install(pid int) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	memory, err := os.OpenFile(sandbox.ProcPath(pid, "mem"), os.O_RDWR, 0)
@@ -129,11 +129,11 @@ func awaitStop(pid int) (syscall.WaitStatus, error) {
 	}
 }
 
-// set sets the offset of the wall clock from the true time, which must not move it before 1970. It
+// Set sets the offset of the wall clock from the true time, which must not move it before 1970. It
 // also updates the clock's copies in any relatives that were forked from the process. It returns
 // nemesis.ErrClockUnreachable if the process currently has no such clock, because it is a shell or
 // has executed another program.
-func (c *wallClock) set(ahead time.Duration, relatives ...int) error {
+func (c *Wall) Set(ahead time.Duration, relatives ...int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Now().Add(ahead).UnixNano() < 0 {
@@ -153,7 +153,7 @@ func (c *wallClock) set(ahead time.Duration, relatives ...int) error {
 }
 
 // write stores the offset in a process's memory, if clockCode is installed there.
-func (c *wallClock) write(memory *os.File) error {
+func (c *Wall) write(memory *os.File) error {
 	found, header := make([]byte, len(clockCode)), binary.Size(clockHeader{})
 	if _, err := memory.ReadAt(found, c.at); err != nil || !bytes.Equal(found[header:], clockCode[header:]) {
 		return nemesis.ErrClockUnreachable
@@ -168,9 +168,9 @@ func (c *wallClock) write(memory *os.File) error {
 	return nil
 }
 
-// awaitUntraced waits until tracing has ended. Call it before Wait, which would treat a ptrace stop
+// AwaitUntraced waits until tracing has ended. Call it before Wait, which would treat a ptrace stop
 // as an exit.
-func (c *wallClock) awaitUntraced() { <-c.untraced }
+func (c *Wall) AwaitUntraced() { <-c.untraced }
 
-// close releases the process's memory file and leaves its clock unchanged.
-func (c *wallClock) close() error { return c.memFile.Close() }
+// Close releases the process's memory file and leaves its clock unchanged.
+func (c *Wall) Close() error { return c.memFile.Close() }

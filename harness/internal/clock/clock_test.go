@@ -1,4 +1,4 @@
-package process
+package clock
 
 import (
 	"bufio"
@@ -19,11 +19,19 @@ import (
 	"ordeal/nemesis"
 )
 
-// ClockVariable makes the test binary print its clocks instead of running the tests.
-const ClockVariable = "PROCESS_TEST_CLOCK"
+// clockVariable makes the test binary print its clocks instead of running the tests.
+const clockVariable = "CLOCK_TEST_PRINT"
 
-// PrintClocks prints the wall clock and the elapsed monotonic time for each line of input.
-func PrintClocks() {
+func TestMain(m *testing.M) {
+	if os.Getenv(clockVariable) != "" {
+		printClocks()
+		return
+	}
+	os.Exit(m.Run())
+}
+
+// printClocks prints the wall clock and the elapsed monotonic time for each line of input.
+func printClocks() {
 	begin := time.Now()
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 		fmt.Println(time.Now().UnixNano(), int64(time.Since(begin)))
@@ -37,14 +45,14 @@ type clockProcess struct {
 	lines *bufio.Scanner
 }
 
-func startClockProcess(t *testing.T, c *exec.Cmd, execs int) (*clockProcess, *wallClock) {
+func startClockProcess(t *testing.T, c *exec.Cmd, execs int) (*clockProcess, *Wall) {
 	t.Helper()
 	in, err := c.StdinPipe()
 	require.NoError(t, err)
 	out, err := c.StdoutPipe()
 	require.NoError(t, err)
 	c.Stderr = os.Stderr
-	k, err := startClocked(c, execs)
+	k, err := Start(c, execs)
 	if errors.Is(err, syscall.EPERM) && c.Process == nil {
 		t.Skip("tracing is not permitted")
 	} else if errors.Is(err, errors.ErrUnsupported) {
@@ -55,9 +63,9 @@ func startClockProcess(t *testing.T, c *exec.Cmd, execs int) (*clockProcess, *wa
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		c.Process.Kill()
-		k.awaitUntraced()
+		k.AwaitUntraced()
 		c.Wait()
-		k.close()
+		k.Close()
 	})
 	return &clockProcess{t, in, bufio.NewScanner(out)}, k
 }
@@ -85,15 +93,15 @@ const clockTolerance = float64(5 * time.Second)
 func TestWallClockMoves(t *testing.T) {
 	t.Parallel()
 	c := exec.Command(testExecutable(t))
-	c.Env = append(os.Environ(), ClockVariable+"=1")
+	c.Env = append(os.Environ(), clockVariable+"=1")
 	a, k := startClockProcess(t, c, 0)
 	for _, want := range []time.Duration{0, time.Hour, -24 * time.Hour, 0} {
-		require.NoError(t, k.set(want))
+		require.NoError(t, k.Set(want))
 		got, passed := a.readClocks()
 		require.InDelta(t, want, got, clockTolerance)
 		require.Less(t, passed, time.Minute, "only the wall clock moves")
 	}
-	require.Error(t, k.set(-100*365*24*time.Hour))
+	require.Error(t, k.Set(-100*365*24*time.Hour))
 }
 
 // TestClockThroughShell checks a script that runs other programs, receives signals, is paused and
@@ -102,16 +110,16 @@ func TestWallClockMoves(t *testing.T) {
 func TestClockThroughShell(t *testing.T) {
 	t.Parallel()
 	c := exec.Command("sh", "-c", `trap 'echo trapped' USR1; kill -USR1 $$; read go; env true; exec sh -c 'exec "$0"' "$0"`, testExecutable(t))
-	c.Env = append(os.Environ(), ClockVariable+"=1")
+	c.Env = append(os.Environ(), clockVariable+"=1")
 	a, k := startClockProcess(t, c, 0)
 	require.True(t, a.lines.Scan())
-	require.ErrorIs(t, k.set(time.Hour), nemesis.ErrClockUnreachable)
+	require.ErrorIs(t, k.Set(time.Hour), nemesis.ErrClockUnreachable)
 	require.NoError(t, c.Process.Signal(syscall.SIGSTOP))
 	fmt.Fprintln(a.in)
 	require.NoError(t, c.Process.Signal(syscall.SIGCONT))
 	got, _ := a.readClocks()
 	require.InDelta(t, time.Hour, got, clockTolerance)
-	require.NoError(t, k.set(-time.Hour))
+	require.NoError(t, k.Set(-time.Hour))
 	got, _ = a.readClocks()
 	require.InDelta(t, -time.Hour, got, clockTolerance)
 }
@@ -158,7 +166,7 @@ int main() {
 		require.True(t, a.lines.Scan())
 		child, err := strconv.Atoi(a.lines.Text())
 		require.NoError(t, err)
-		require.NoError(t, k.set(48*time.Hour, child))
+		require.NoError(t, k.Set(48*time.Hour, child))
 		fmt.Fprintln(a.in)
 		require.True(t, a.lines.Scan())
 		var times [5]int64
@@ -172,11 +180,11 @@ int main() {
 
 func TestClockOfMissingProgram(t *testing.T) {
 	t.Parallel()
-	_, err := startClocked(exec.Command("/not/there"), 0)
+	_, err := Start(exec.Command("/not/there"), 0)
 	require.Error(t, err)
 	require.NotErrorIs(t, err, errors.ErrUnsupported)
 	c := exec.Command("true")
-	if _, err = startClocked(c, 1); errors.Is(err, syscall.EPERM) {
+	if _, err = Start(c, 1); errors.Is(err, syscall.EPERM) {
 		t.Skip("tracing is not permitted")
 	}
 	require.Error(t, err, "the program never calls exec")

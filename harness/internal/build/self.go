@@ -1,4 +1,4 @@
-package process
+package build
 
 import (
 	"cmp"
@@ -12,13 +12,12 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"ordeal/harness"
 	"ordeal/harness/simproc/toolchain"
 )
 
-// buildSelf builds this program from source for simulated time and returns its path. That takes
+// Self builds this program from source for simulated time and returns its path. That takes
 // seconds if the source has changed.
-func buildSelf(status io.Writer) (string, error) {
+func Self(status io.Writer) (string, error) {
 	dir, err := mainDir()
 	if err != nil {
 		return "", err
@@ -45,7 +44,7 @@ func mainDir() (string, error) {
 		if frame.Function == "main.main" || frame.Function == "main.TestMain" {
 			dir := filepath.Dir(frame.File)
 			if _, err := os.Stat(frame.File); err != nil || !filepath.IsAbs(dir) {
-				return "", harness.Usagef("-simulated compiles this program again, which needs Go and its source tree, "+
+				return "", fmt.Errorf("-simulated compiles this program again, which needs Go and its source tree, "+
 					"but %s is missing: use `go run` in the source tree, or test in real time", frame.File)
 			}
 			return dir, nil

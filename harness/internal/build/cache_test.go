@@ -1,4 +1,4 @@
-package process
+package build
 
 import (
 	"fmt"
@@ -37,7 +37,7 @@ func TestOldBuildsAreRemoved(t *testing.T) {
 // TestBuildIsMarkedAsUsed checks that using a cached build updates its modification time.
 func TestBuildIsMarkedAsUsed(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
-	p := GoProgram{Name: "db", Version: "v1"}
+	p := Program{Name: "db", Version: "v1"}
 	dir, err := p.cacheDir(false)
 	require.NoError(t, err)
 	program := filepath.Join(dir, "program")
@@ -45,7 +45,7 @@ func TestBuildIsMarkedAsUsed(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, pathFile), []byte(program), 0o644))
 	made := time.Now().Add(-time.Hour)
 	require.NoError(t, os.Chtimes(dir, made, made))
-	path, err := p.cached(false, nil)
+	path, err := Cached(p, false, nil)
 	require.NoError(t, err)
 	require.Equal(t, program, path)
 	used, err := os.Stat(dir)

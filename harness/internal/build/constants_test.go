@@ -1,4 +1,4 @@
-package process
+package build
 
 import (
 	"os"
@@ -27,7 +27,7 @@ func main() {
 	println(size+uint64(len(table)), wait)
 }
 `), 0o644))
-	p := GoProgram{Name: "toy", Dir: dir, Package: ".", Constants: []Constant{
+	p := Program{Name: "toy", Dir: dir, Package: ".", Constants: []Constant{
 		{"main", "size", "uint64", "SIZE"}, {"main", "gone", "int", "GONE"}, {"other", "slots", "int", "SIZE"}}}
 	run := func(env string) (string, string) {
 		var status strings.Builder

@@ -1,4 +1,4 @@
-package process
+package build
 
 import (
 	"bytes"
@@ -24,16 +24,23 @@ import (
 //go:embed _hook/hook.go
 var hookSource string
 
-// failpointsSuffix is appended to the path of an executable to name the file that lists its failpoints,
-// and to a node's directory to name the file that arms them.
+// failpointsSuffix is appended to the path of an executable to name the file that lists its
+// failpoints, one per line.
 const failpointsSuffix = ".failpoints"
+
+// Failpoints returns the sorted names of the failpoints that Build has compiled into an executable.
+// It returns none for an executable from another source.
+func Failpoints(executable string) []string {
+	names, _ := os.ReadFile(executable + failpointsSuffix) // only Build writes this file
+	return strings.Fields(string(names))
+}
 
 // failpointPattern matches a line that declares a failpoint in gofail's syntax.
 var failpointPattern = regexp.MustCompile(`(?m)^[ \t]+(// gofail: var (\w+) )`)
 
-// instrument finds the failpoints in all packages of a program. It returns their names and, by path,
-// the files that a build must replace or add to make them call the hook, and to make the constants
-// adjustable. No source file is modified.
+// instrument finds the failpoints in all packages of a program. It returns their names and, by
+// path, the files that a build must replace or add to make them call the hook, and to make the
+// constants adjustable. No source file is modified.
 func instrument(o toolchain.Options, constants []Constant) (names []string, files map[string][]byte, err error) {
 	packages, err := toolchain.List(o)
 	if err != nil {
@@ -80,8 +87,8 @@ func instrument(o toolchain.Options, constants []Constant) (names []string, file
 
 func sortedSet(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
 
-// insertHooks returns a source file with a call to the hook before each failpoint's comment, and the
-// failpoints' names. Line numbers do not change, and a failpoint's own code remains a comment.
+// insertHooks returns a source file with a call to the hook before each failpoint's comment, and
+// the failpoints' names. Line numbers do not change, and a failpoint's own code remains a comment.
 func insertHooks(path string) (text []byte, names []string, err error) {
 	if text, err = os.ReadFile(path); err != nil || !bytes.Contains(text, []byte("// gofail: var ")) {
 		return text, nil, err
@@ -104,9 +111,9 @@ func insertHooks(path string) (text []byte, names []string, err error) {
 	return text, names, nil
 }
 
-// linkModule returns a symbolic link to a downloaded module, because an overlay cannot replace files
-// in the module cache. The link's path is stable, since it is part of the executable and of the keys
-// of Go's build cache.
+// linkModule returns a symbolic link to a downloaded module, because an overlay cannot replace
+// files in the module cache. The link's path is stable, since it is part of the executable and of
+// the keys of Go's build cache.
 func linkModule(m toolchain.Module) (string, error) {
 	dir, err := toolchain.CacheDir("modules", fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(m.Dir))), path.Dir(m.Path))
 	if err != nil {

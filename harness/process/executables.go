@@ -1,0 +1,120 @@
+package process
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ordeal/harness/internal/build"
+)
+
+// GoProgram describes a program that is built from a public Go module or from a directory:
+//
+//	GoProgram{Name: "etcd", Module: "go.etcd.io/etcd/server/v3", Version: "v3.5.4"}
+//	GoProgram{Name: "db", Dir: "/src/db", Package: "./cmd/db", Tags: []string{"debug"}, Cgo: true}
+//
+// `go doc ordeal/harness/internal/build Program` describes all fields.
+type GoProgram = build.Program
+
+// Constant names an integer or a duration in the source of a [GoProgram] that the build makes
+// adjustable through an environment variable:
+//
+//	Constant{Package: "wal", Name: "segmentSize", Type: "int64", Env: "SEGMENT_SIZE"}
+type Constant = build.Constant
+
+// IsRelease reports whether a version is the number of a release, such as v3.5.4, rather than a
+// commit or a branch.
+func IsRelease(version string) bool { return build.IsRelease(version) }
+
+// source selects the server's executable. The zero value selects the adapter's default.
+type source struct {
+	// version is a version of the source code, as in GoProgram.Version.
+	version string
+	// bin is the path of an existing executable.
+	bin string
+}
+
+// fetch locates the system's executables, and fetches and builds them if necessary. With
+// forSimulation, the results can run in both simulated and real time. A dry run builds nothing.
+func (c *command) fetch(forSimulation bool) error {
+	settings, err := c.fetchSource(&c.source, forSimulation)
+	if err != nil {
+		return err
+	}
+	c.Settings = settings
+	if c.upgradeTo == "" {
+		return nil
+	}
+	return c.fetchUpgrade(forSimulation)
+}
+
+// fetchSource returns a copy of c.Settings with the executables and failpoints of a source. It
+// replaces a branch in from with its commit, and makes the path of a checkout absolute.
+func (c *command) fetchSource(from *source, forSimulation bool) (s Settings, err error) {
+	version := from.version
+	switch {
+	case version == "latest":
+		version = ""
+	case build.IsPath(version):
+		if version, err = filepath.Abs(version); err != nil {
+			return s, err
+		}
+		from.version = version
+	case version != "" && '0' <= version[0] && version[0] <= '9' && strings.Contains(version, "."):
+		version = "v" + version // Go module versions start with v
+	}
+	var programs map[string]GoProgram
+	if b, ok := c.Adapter.(Builder); ok {
+		programs, err = b.Programs(version)
+	} else if from.version != "" {
+		err = ErrNoVersions
+	}
+	if err != nil {
+		return s, err
+	}
+	paths := map[string]string{}
+	if from.bin != "" {
+		if from.version != "" {
+			return s, errors.New("want a version or -bin, not both")
+		} else if paths[Server], err = filepath.Abs(from.bin); err != nil {
+			return s, err
+		} else if _, err := os.Stat(from.bin); err != nil {
+			return s, err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(programs)) {
+		if paths[name] != "" {
+			continue
+		}
+		p, err := build.Pin(programs[name], c.status)
+		if err != nil {
+			return s, err
+		} else if name == Server && version != "" && p.Version != version {
+			from.version = p.Version
+		}
+		if c.dryRun {
+			paths[name] = build.Lookup(p, forSimulation)
+		} else if paths[name], err = build.Cached(p, forSimulation, c.status); err != nil {
+			return s, err
+		}
+	}
+	s = c.Settings
+	s.Args = slices.Clone(s.Args)
+	s.Failpoints = build.Failpoints(paths[Server])
+	if _, ok := programs[Server]; ok && paths[Server] == "" {
+		fmt.Fprintln(c.status, "crash-at requires gofail failpoints, which are unknown until the server has been built")
+		s.Failpoints = []string{"unknown"}
+	}
+	s.Bin, s.Programs = paths[Server], paths
+	delete(paths, Server)
+	return s, nil
+}
+
+// ErrNoVersions is the error of a [Builder] that is asked for a version of a server that it does
+// not build.
+var ErrNoVersions = errors.New("this system cannot be fetched by version: install it, and pass the path of " +
+	"its executable to -bin or -upgrade-to")

@@ -1,0 +1,143 @@
+package process
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"os/exec"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"ordeal/harness/simproc"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// simulatedBackend is a node of the simulation.
+type simulatedBackend struct {
+	*simulation
+	node *Node
+	log  *nodeLog
+	// lost is the number of writes lost in the last power cut.
+	lost int
+}
+
+type simulatedProgram struct {
+	*simulation
+	node   int
+	output io.WriteCloser
+	ended  chan string
+	// logged waits until all output is in the node's log.
+	logged sync.WaitGroup
+}
+
+func (b *simulatedBackend) start(cmd *exec.Cmd) (program, error) {
+	r, w := io.Pipe()
+	p := &simulatedProgram{simulation: b.simulation, node: b.node.ID, output: w}
+	p.logged.Go(func() { b.log.read(r) })
+	return p, p.start(cmd, "")
+}
+
+// start starts a command on the program's node. stdio is simproc.Command.Stdio.
+func (p *simulatedProgram) start(cmd *exec.Cmd, stdio string) error {
+	p.mu.Lock()
+	p.running[p.node], p.ended = p, make(chan string, 1)
+	p.mu.Unlock()
+	_, err := p.call(request{Do: doStart, Node: p.node, Path: cmd.Path, Args: cmd.Args[1:], Env: cmd.Env, Dir: cmd.Dir, Stdio: stdio})
+	return err
+}
+
+func (p *simulatedProgram) wait() string {
+	defer p.logged.Wait()
+	return <-p.ended
+}
+
+func (p *simulatedProgram) signal(s syscall.Signal) {
+	p.mu.Lock()
+	running := p.running[p.node] == p // otherwise the node may run another process by now
+	p.mu.Unlock()
+	if running {
+		_, _ = p.call(request{Do: doSignal, Node: p.node, Signal: int(s)}) // no effect after an exit
+	}
+}
+
+// cutPower first slows down syncs, as localBackend does, so that a write that is acknowledged
+// without a sync is lost.
+func (b *simulatedBackend) cutPower(p program, acked func() time.Time) {
+	if p != nil {
+		b.injectDiskFault(world.DiskFault{Slow: powerCutSyncDelay})
+		slow := time.Now()
+		for end := slow.Add(powerCutTimeout); time.Now().Before(end) && !acked().After(slow); time.Sleep(powerCutPollInterval) {
+		}
+	}
+	a, _ := b.call(request{Do: doCutPower, Node: b.node.ID}) // cannot fail
+	b.lost = a.Lost
+}
+
+func (b *simulatedBackend) awaitTrap(ctx context.Context, t simproc.Trap) (where string) {
+	fired := make(chan string, 2) // the trap that this one replaces may trigger too
+	b.mu.Lock()
+	b.traps[b.node.ID] = fired
+	b.mu.Unlock()
+	_, _ = b.call(request{Do: doTrap, Node: b.node.ID, Trap: t}) // cannot fail
+	select {
+	case where = <-fired:
+	case <-ctx.Done():
+		_, _ = b.call(request{Do: doTrap, Node: b.node.ID})
+		if len(fired) > 0 { // the trap has triggered meanwhile
+			where = <-fired
+		}
+	}
+	return strings.Replace(where, b.node.Dir+"/", "", 1)
+}
+
+func (b *simulatedBackend) settle(f world.DiskFault) (nemesis.LostWrites, error) {
+	b.injectDiskFault(f)
+	return nemesis.LostWrites{Count: uint64(b.lost), Unit: "write"}, nil
+}
+
+func (b *simulatedBackend) injectDiskFault(f world.DiskFault) {
+	_, _ = b.call(request{Do: doDisk, Node: b.node.ID, Disk: f}) // cannot fail
+}
+
+// heal returns 1 if the disk had a fault, because the simulation does not count the affected calls.
+func (b *simulatedBackend) heal(f world.DiskFault) (touched uint64) {
+	if f != (world.DiskFault{}) {
+		touched = 1
+	}
+	b.injectDiskFault(world.DiskFault{})
+	return touched
+}
+
+func (b *simulatedBackend) setClock(_ program, ahead time.Duration) error {
+	_, err := b.call(request{Do: doClock, Node: b.node.ID, Ahead: ahead})
+	return err
+}
+
+func (*simulatedBackend) close() {}
+
+// simulatedNetwork implements network.Network in the simulation.
+type simulatedNetwork struct{ *simulation }
+
+func (simulatedNetwork) Listen(node, port int) string {
+	return net.JoinHostPort(simproc.IP(node), fmt.Sprint(port))
+}
+
+func (n simulatedNetwork) Addr(node, port int) string { return n.Listen(node, port) }
+
+func (simulatedNetwork) Start(_ int, _ *exec.Cmd, start func() error) error { return start() }
+
+func (n simulatedNetwork) Set(from, to int, l world.Link) error {
+	_, err := n.call(request{Do: doLink, Node: from, To: to, Link: l})
+	return err
+}
+
+func (n simulatedNetwork) Effects() world.LinkEffects {
+	a, _ := n.call(request{Do: doCount}) // cannot fail
+	return a.Counts
+}
+
+func (simulatedNetwork) Close() error { return nil }

@@ -1,0 +1,159 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"sync"
+
+	"ordeal/harness"
+	"ordeal/harness/internal/network"
+	"ordeal/harness/simproc"
+)
+
+// runSimulated performs the run that this process was started for, in simulated time.
+func runSimulated(a Adapter) error {
+	b, err := os.ReadFile(planFile)
+	var p runPlan
+	if err := cmp.Or(err, json.Unmarshal(b, &p)); err != nil {
+		return err
+	}
+	host, err := joinSimulation()
+	if err != nil {
+		return err
+	}
+	host.reseed()
+	cfg := Config{Adapter: a, Settings: p.Settings, Upgrade: p.Upgrade, Nodes: p.Nodes, Timeout: p.Timeout,
+		simulation: host, Disks: true, Clocks: true,
+		Network: func() (network.Network, error) { return simulatedNetwork{host}, nil }}
+	t := p.Config
+	t.System, t.Wall, t.Out, t.Replay = New(cfg), true, reportDir, replayPlaceholder
+	_, err = new(harness.Driver).Run(context.Background(), t)
+	return err
+}
+
+// simulation is the harness process's connection to the simulation.
+type simulation struct {
+	conn net.Conn
+
+	mu      sync.Mutex
+	last    uint64
+	waiting map[uint64]chan response
+	running map[int]*simulatedProgram
+	// traps holds, by node, the channel that receives the location at which its trap triggers. A trap
+	// triggers at most once.
+	traps map[int]chan string
+}
+
+// responseMax bounds a datagram from the simulation.
+const responseMax = 1 << 17
+
+func joinSimulation() (*simulation, error) {
+	conn, err := net.Dial("udp", simproc.HostAddr)
+	if err != nil {
+		return nil, fmt.Errorf("connect to simulation: %w", err)
+	}
+	s := &simulation{conn: conn, waiting: map[uint64]chan response{}, running: map[int]*simulatedProgram{},
+		traps: map[int]chan string{}}
+	go s.receive()
+	return s, nil
+}
+
+func (s *simulation) receive() {
+	buf := make([]byte, responseMax)
+	for {
+		n, err := s.conn.Read(buf)
+		if err != nil {
+			return
+		}
+		var r response
+		if err := json.Unmarshal(buf[:n], &r); err != nil {
+			panic(fmt.Sprintf("decode simulation response %q: %v", buf[:n], err))
+		}
+		s.mu.Lock()
+		waiter, p := s.waiting[r.ID], s.running[r.Node]
+		delete(s.waiting, r.ID)
+		if r.Ended != "" {
+			delete(s.running, r.Node)
+		}
+		if where, ok := strings.CutPrefix(r.Ended, simproc.TrapStatus); ok {
+			s.traps[r.Node] <- where
+		}
+		s.mu.Unlock()
+		switch {
+		case waiter != nil:
+			waiter <- r
+		case p != nil:
+			_, _ = p.output.Write(r.Output)
+			if r.Ended != "" {
+				_ = p.output.Close()
+				p.ended <- r.Ended
+			}
+		}
+	}
+}
+
+// call sends a request and waits for the response, which takes at most one turn.
+func (s *simulation) call(r request) (response, error) {
+	if s.conn == nil { // in a dry run
+		return response{}, nil
+	}
+	done := make(chan response, 1)
+	s.mu.Lock()
+	s.last++
+	r.ID = s.last
+	s.waiting[r.ID] = done
+	s.mu.Unlock()
+	b, _ := json.Marshal(r) // cannot fail
+	if _, err := s.conn.Write(b); err != nil {
+		return response{}, err
+	}
+	a := <-done
+	if a.Unsupported {
+		return a, fmt.Errorf("%s: %w", a.Err, errors.ErrUnsupported)
+	}
+	if a.Err != "" {
+		return a, errors.New(a.Err)
+	}
+	return a, nil
+}
+
+// reseed resets all randomness in this process from the seed. Runs that differ only in their
+// ending or in later faults therefore start identically.
+func (s *simulation) reseed() {
+	if s != nil {
+		_, _ = s.call(request{Do: doReseed}) // cannot fail
+	}
+}
+
+// replaceFile replaces a file atomically. s is nil in real time. In simulated time, the host writes the
+// file between turns, because processes run in parallel within a turn.
+func (s *simulation) replaceFile(path, text string) error {
+	if s != nil {
+		_, err := s.call(request{Do: doReplaceFile, Path: path, Args: []string{text}})
+		return err
+	}
+	if err := os.WriteFile(path+".new", []byte(text), 0o644); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
+}
+
+// readMax bounds the result of readFileAt, so that it fits in a response of the simulation.
+const readMax = 16 << 10
+
+// readFileAt returns up to readMax bytes of a file, or none if it is missing. s is nil in real time. In
+// simulated time, the host reads the file between turns, because processes run in parallel within a turn.
+func (s *simulation) readFileAt(path string, offset int64) []byte {
+	if s != nil {
+		a, _ := s.call(request{Do: doReadFile, Path: path, Offset: offset}) // cannot fail
+		return a.Output
+	}
+	return readPart(path, offset, io.SeekStart, readMax)
+}

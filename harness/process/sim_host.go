@@ -1,0 +1,146 @@
+package process
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"ordeal/harness/simproc"
+	"ordeal/harness/simproc/toolchain"
+)
+
+// simulationHost serves the requests of the harness process.
+type simulationHost struct {
+	*simulator
+	world       *simproc.World
+	nodes       []*simproc.Node // indexed by ID-1
+	harnessNode *simproc.Node
+	// port is the harness process's port for responses and notifications.
+	port int
+	// seed seeds the harness process's random numbers.
+	seed uint64
+	// started is set once a process has been started, and ready once the system has become ready.
+	started, ready bool
+	// hung describes a process that hung before the system was ready.
+	hung error
+}
+
+// noteExit ends the run if a process hangs before the system is ready. Such a program cannot be
+// simulated, and each restart would waste the watchdog's time again.
+func (h *simulationHost) noteExit(path, status string) {
+	if status == simproc.HungStatus && !h.ready {
+		h.hung = fmt.Errorf("%s hung at its start, so simulated time cannot pass: add a sleep to any loop that "+
+			"polls without blocking, or use -simulated=false", filepath.Base(path))
+	}
+}
+
+func newSimulationHost(w *simproc.World, s *simulator) *simulationHost {
+	h := &simulationHost{simulator: s, world: w}
+	for _, n := range ExampleNodes(s.Adapter, s.Nodes, s.Settings) {
+		h.nodes = append(h.nodes, w.AddNode(n.Name))
+	}
+	h.harnessNode = w.AddNode("trial")
+	w.Serve(func(from *simproc.Node, port int, b []byte) {
+		if from != h.harnessNode {
+			return
+		}
+		h.port = port
+		var r request
+		if err := json.Unmarshal(b, &r); err != nil {
+			panic(fmt.Sprintf("decode simulation request %q: %v", b, err))
+		}
+		a := response{ID: r.ID}
+		if err := h.do(r, &a); err != nil {
+			a.Err = err.Error()
+		}
+		h.send(a)
+	})
+	return h
+}
+
+func (h *simulationHost) send(r response) {
+	b, _ := json.Marshal(r) // cannot fail
+	h.harnessNode.Send(h.port, b)
+}
+
+// node returns the node with the given ID. Clients run on the harness's node. The IDs after those
+// of the system's nodes belong to client processes, whose nodes are added on demand.
+func (h *simulationHost) node(id int) *simproc.Node {
+	if id == int(clientsNode) {
+		return h.harnessNode
+	}
+	for len(h.nodes) < id {
+		n := h.world.AddNode(fmt.Sprint("client-", len(h.nodes)+1))
+		n.ShareLinks(h.harnessNode)
+		h.nodes = append(h.nodes, n)
+	}
+	return h.nodes[id-1]
+}
+
+func (h *simulationHost) do(r request, a *response) error {
+	switch r.Do {
+	case doCount:
+		a.Counts = h.world.PacketCounts()
+		return nil
+	case doReplaceFile:
+		return os.WriteFile(r.Path, []byte(r.Args[0]), 0o644)
+	case doReadFile:
+		a.Output = (*simulation)(nil).readFileAt(r.Path, r.Offset)
+		return nil
+	case doReseed:
+		h.ready = h.started // the harness reseeds before the first start, and once the system is ready
+		h.harnessNode.Reseed(h.seed)
+		return nil
+	}
+	n := h.node(r.Node)
+	switch r.Do {
+	case doStart:
+		if err := toolchain.Check(r.Path); err != nil {
+			a.Unsupported = true
+			return fmt.Errorf("%w: test it in real time, with -simulated=false", err)
+		}
+		h.started = true
+		return n.Start(simproc.Command{Path: r.Path, Args: r.Args, Env: r.Env, Dir: r.Dir, Stdio: r.Stdio, GoroutinePauses: h.pauses,
+			Output: outputForwarder{h, r.Node}, OnExit: func(how string) {
+				h.noteExit(r.Path, how)
+				h.send(response{Node: r.Node, Ended: how})
+			}})
+	case doCutPower:
+		a.Lost = n.CutPower()
+	case doTrap:
+		n.SetTrap(r.Trap)
+	case doDisk:
+		n.SetDisk(r.Disk)
+	case doClock:
+		n.SetClock(r.Ahead)
+	case doLink:
+		h.world.SetLink(n, h.node(r.To), r.Link)
+	case doSignal:
+		switch s := syscall.Signal(r.Signal); s {
+		case syscall.SIGKILL:
+			n.Kill()
+		case syscall.SIGSTOP:
+			n.Pause()
+		case syscall.SIGCONT:
+			n.Resume()
+		default:
+			n.Signal(s)
+		}
+	default:
+		return fmt.Errorf("unknown simulation request %s", r.Do)
+	}
+	return nil
+}
+
+// outputForwarder forwards a node's output to the harness process.
+type outputForwarder struct {
+	host *simulationHost
+	node int
+}
+
+func (o outputForwarder) Write(b []byte) (int, error) {
+	o.host.send(response{Node: o.node, Output: b})
+	return len(b), nil
+}
