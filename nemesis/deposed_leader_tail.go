@@ -53,7 +53,7 @@ func (f DivergentLog) apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	cutAll(t, others, []world.NodeID{old})
 	clients := clientsOf(t)
-	if has[Pace](t) {
+	if isPaced(t) {
 		clients = nil // the harness finds the new leader through the clients' links
 	}
 	_, cutOff := splitByMask(f.Clients, clients)

@@ -116,7 +116,7 @@ func (g *generator) plan(enabled []Family) (plan Plan) {
 	if len(all) == 0 {
 		return Plan{Schedule: g.addScenarios(enabled, 0)}
 	}
-	if g.pace != simTimeScale {
+	if isPaced(g.opts.Target) {
 		return Plan{Schedule: g.withLeaseFaults(all, append(g.episodes(all), g.blackout(all)...))}
 	}
 	g.singleFamily = len(all) == 1

@@ -48,7 +48,7 @@ func isScenarioOnly(f Family) bool { return f.Name == delayedMessages.Name }
 // faults in the schedule.
 func (g *generator) addScenarios(enabled []Family, others int) (s Schedule) {
 	possible := slices.DeleteFunc(scenarios(), func(c scenario) bool { return !includes(enabled, c.families...) })
-	if len(possible) == 0 || g.downMax() == 0 || g.opts.Light || g.pace != simTimeScale {
+	if len(possible) == 0 || g.downMax() == 0 || g.opts.Light || isPaced(g.opts.Target) {
 		return nil
 	}
 	g.rng = rand.New(rand.NewPCG(g.rng.Uint64(), scenarioStream))

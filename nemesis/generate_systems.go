@@ -15,7 +15,7 @@ func (g *generator) gapRange() (low, high time.Duration) {
 		return builtinGapMin, builtinGapMax
 	}
 	low, high = g.scaleRange(gapMin, gapMax)
-	if g.pace == simTimeScale {
+	if !isPaced(g.opts.Target) {
 		return low, high
 	}
 	return g.election() / 2, max(g.election(), high)

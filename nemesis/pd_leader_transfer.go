@@ -153,7 +153,7 @@ const (
 // is the number of faults already in the schedule.
 func (g *generator) pdRemovals(enabled []Family, others int) (s Schedule) {
 	supported := includes(enabled, pdKills.Name, pdTransfers.Name) && g.opts.unsupportedReason(RemovePDMembers{}) == ""
-	if !supported || g.opts.PDs < 3 || g.opts.Light || g.pace != simTimeScale {
+	if !supported || g.opts.PDs < 3 || g.opts.Light {
 		return nil
 	}
 	g.rng = rand.New(rand.NewPCG(g.rng.Uint64(), pdRemovalStream))

@@ -34,7 +34,7 @@ const (
 )
 
 func awaitWorkload(p world.Proc, t Target) {
-	if timeScaleOf(t) == simTimeScale {
+	if !isPaced(t) {
 		return
 	}
 	// Stores that are down stay down meanwhile, and without a majority the others cannot serve.

@@ -1,7 +1,9 @@
 package nemesis
 
 import (
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -27,7 +29,8 @@ func TestSchedulesScaleWithElectionTime(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
 			s := GenerateFor(rng, Families(), length, slowTarget{newFake(5), election})
 			require.NotEmpty(t, s)
-			require.LessOrEqual(t, s.Duration(), length-quietMax)
+			require.LessOrEqual(t, s.Duration(), length)
+			require.LessOrEqual(t, s[:len(s)-1].Duration(), length-quietMax, "only the final power loss is later")
 			for i, e := range s {
 				if FamilyOf(e.Fault) == kills.Name {
 					continue // blackouts and the crashes of a chain are short on any system
@@ -48,4 +51,66 @@ func TestSchedulesScaleWithElectionTime(t *testing.T) {
 	require.Less(t, slower, usual/3)
 	require.Greater(t, slower, 50*3)
 	require.Greater(t, long, 3*short)
+}
+
+// TestFastElectionsGetTheSameFaults checks that the election time does not decide which kinds of
+// faults a real server gets. A server that elected within SimElectionTime was once taken for the
+// simulated store.
+func TestFastElectionsGetTheSameFaults(t *testing.T) {
+	t.Parallel()
+	const schedules, length = 200, 10 * time.Second
+	for _, election := range []time.Duration{100 * time.Millisecond, 300 * time.Millisecond, 301 * time.Millisecond} {
+		t.Run(election.String(), func(t *testing.T) {
+			t.Parallel()
+			target := slowTarget{newProcessTarget(3), election}
+			families := map[string]bool{}
+			withRepetition := 0
+			for seed := range uint64(schedules) {
+				s := GenerateFor(rand.New(rand.NewPCG(seed, 1)), Families(), length, target)
+				last := s[len(s)-1]
+				require.Equal(t, Kill{everyStore}, last.Fault, "seed %d has no final power loss", seed)
+				require.Greater(t, last.At, length-quietMax, "seed %d", seed)
+				require.LessOrEqual(t, s.Duration(), length, "seed %d", seed)
+				for _, e := range s {
+					families[FamilyOf(e.Fault)] = true
+				}
+				if hasRepetition(s) {
+					withRepetition++
+				}
+			}
+			require.Greater(t, withRepetition, schedules/4)
+			require.ElementsMatch(t, availableFamilies(target), slices.Collect(maps.Keys(families)))
+		})
+	}
+}
+
+// hasRepetition reports whether the same fault with the same duration occurs five times in a row.
+// Only episodes produce that.
+func hasRepetition(s Schedule) bool {
+	times := 0
+	for i, e := range s {
+		if i == 0 || e.For == 0 || e.For != s[i-1].For || e.Fault != s[i-1].Fault {
+			times = 0
+		}
+		times++
+		if times == 5 {
+			return true
+		}
+	}
+	return false
+}
+
+// TestRunnerIgnoresElectionTime checks that the precautions for real servers also apply to those
+// with fast elections.
+func TestRunnerIgnoresElectionTime(t *testing.T) {
+	t.Parallel()
+	run := func(text string) []Record {
+		s := newProcessTarget(3)
+		s.started[1] = at(2 * time.Second) // serves a second later
+		return runOn(t, s.f, text, slowTarget{s, 100 * time.Millisecond})
+	}
+	require.Equal(t, at(3*time.Second+workloadDuration), run("+1s for 1s kill all")[0].AppliedAt)
+	require.Contains(t, run("+1s restart rolling all")[0].Skipped, "is not serving")
+	late := run("+4s restart rolling all\n+4.1s for 1s kill store(1)\n+9s for 1s kill store(2)")
+	require.Contains(t, late[1].Skipped, "longer than planned")
 }
