@@ -39,8 +39,8 @@ func TestConditionText(t *testing.T) {
 		"error-at errorRead store(2)":            CrashAt{Point: "errorRead", Nodes: Store(2), Act: Act{Kind: ActError}},
 		"when merging within 2.000s: kill other-leader": When{
 			Cond: Condition{State: "merging"}, Within: 2 * time.Second, Fault: Kill{Selector{Kind: SelectOtherLeader}}},
-		"when snapshot-arriving region(3) within 0.500s: partition isolate(matched-store)": When{
-			Cond: Condition{State: "snapshot-arriving", SingleRegion: true, Region: 3}, Within: 500 * time.Millisecond,
+		"when snapshot-receiving region(3) within 0.500s: partition isolate(matched-store)": When{
+			Cond: Condition{State: "snapshot-receiving", SingleRegion: true, Region: 3}, Within: 500 * time.Millisecond,
 			Fault: Partition{First: Selector{Kind: SelectMatchedStore}, Second: rest, PD: SideBoth, Clients: SideBoth}},
 		"when at crashAfterSplit within 1.000s: delay-at crashAfterCommit its-leader by 0.100s": When{
 			Cond: Condition{State: "crashAfterSplit", AtFailpoint: true}, Within: time.Second,

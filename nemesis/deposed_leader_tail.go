@@ -105,7 +105,7 @@ func (f DivergentLog) appendUnreplicated(p world.Proc, t Target, region uint64) 
 func (f DivergentLog) campaign(p world.Proc, t Target, region uint64, old, next world.NodeID) (Evidence, error) {
 	p.Sleep(f.After)
 	others := without(storesOf(t), []world.NodeID{old, next})
-	awaitState(p, t, "long-old-log", region, campaignTimeout, func() {
+	awaitState(p, t, "longer-stale-log", region, campaignTimeout, func() {
 		// clients still write only to the old leader
 		uncutAll(t, []world.NodeID{old}, others)
 	})

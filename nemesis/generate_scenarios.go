@@ -117,7 +117,7 @@ func restartWhen(state string, who SelectorKind) Fault {
 func unsyncedRemovalScenario(d *generator, at time.Duration) Schedule {
 	slow := d.logUniform(20*time.Millisecond, 100*time.Millisecond)
 	return Schedule{
-		{At: at, Fault: restartWhen("removal-waits", SelectMatchedStore)},
+		{At: at, Fault: restartWhen("removal-unsynced", SelectMatchedStore)},
 		d.timedEntry(at, scenarioWait, 2*scenarioWait, Disk{NodeSelector{Stores: Selector{Kind: SelectAll}}, DiskFault{Slow: slow}}),
 		d.timedEntry(at+time.Millisecond, 500*time.Millisecond, time.Second, DelayMessages{What: HeldVotes, Region: d.region(), On: d.ordinal()}),
 	}
@@ -145,7 +145,7 @@ func crashAfterFailedSync(d *generator, at time.Duration) Schedule {
 
 // crashBeforeSync crashes a store while a response or vote is waiting for its fsync.
 func crashBeforeSync(d *generator, at time.Duration) Schedule {
-	return Schedule{{At: at, Fault: restartWhen([]string{"answer-waits", "vote-waits"}[d.rng.IntN(2)], SelectMatchedStore)}}
+	return Schedule{{At: at, Fault: restartWhen([]string{"response-unsynced", "vote-unsynced"}[d.rng.IntN(2)], SelectMatchedStore)}}
 }
 
 // corruptedMergeScenario makes a replica detect corruption while its region is frozen for a merge.
@@ -162,7 +162,7 @@ func removedLeaderScenario(d *generator, at time.Duration) Schedule {
 	over := d.pickFault(TransferLeader{}, Restart{Nodes: leader, Times: 1}, Restart{Nodes: leader, Times: 2})
 	slow := d.logUniform(10*time.Millisecond, 50*time.Millisecond)
 	return Schedule{
-		{At: at, Fault: When{Condition{State: "second-voter-to-go"}, scenarioWait, over}},
+		{At: at, Fault: When{Condition{State: "second-voter-removing"}, scenarioWait, over}},
 		d.timedEntry(at, scenarioWait, 2*scenarioWait, Disk{NodeSelector{Stores: Selector{Kind: SelectAll}}, DiskFault{Slow: slow}}),
 		{At: at + time.Millisecond, Fault: ConfChange{Kind: ShrinkRegion, Region: d.region()}},
 	}

@@ -32,8 +32,8 @@ func TestScenarios(t *testing.T) {
 			}
 		}
 	}
-	for _, name := range []string{"log", "snapshot", "removal", "removal-waits", "racing disk", "merged", "answer-waits", "vote-waits",
-		"asks", "second-voter-to-go"} {
+	for _, name := range []string{"log", "snapshot", "removal", "removal-unsynced", "racing disk", "merged", "response-unsynced", "vote-unsynced",
+		"asks", "second-voter-removing"} {
 		require.Greater(t, kinds[name], 2, "%s of %v", name, kinds)
 	}
 }

@@ -9,9 +9,9 @@ import (
 var States coverage.Table
 
 var (
-	stateTookOver         = States.Declare("pd-took-over", "a new leader took over a bootstrapped cluster")
-	stateReserved         = States.Declare("pd-promised", "the PD leader reserved more IDs or timestamps in the log")
-	stateOperatorCanceled = States.Declare("pd-operator-cancelled", "an operator became stale or was replaced")
+	stateTookOver         = States.Declare("pd-leader-elected", "a new leader took over a bootstrapped cluster")
+	stateReserved         = States.Declare("pd-reserved", "the PD leader reserved more IDs or timestamps in the log")
+	stateOperatorCanceled = States.Declare("pd-operator-canceled", "an operator became stale or was replaced")
 )
 
 // recordState publishes a coverage state. region is the affected region, or 0.

@@ -2,7 +2,7 @@
 # Searches for the named planted bugs, or for all. Each bug is run until a run fails, and that run
 # is replayed.
 #
-#   tools/bug-bench.sh stale-read merge-writes
+#   tools/bug-bench.sh stale-read merge-accepts-frozen-writes
 #
 # SEED is the first seed (default 1), and SEEDS the maximum number of seeds (2000). Exit codes: 0 if
 # all bugs were found and replayed, 1 if not, 2 for an unknown bug.

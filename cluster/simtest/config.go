@@ -164,6 +164,7 @@ func (c *Config) setDefaults(list string) error {
 }
 
 func (c *Config) setBug(name string) error {
+	name = cmp.Or(formerBugNames[name], name)
 	if c.Bug = name; name == "" || name == harness.ListValue || slices.ContainsFunc(Bugs(), func(b Bug) bool { return b.Name == name }) {
 		return nil
 	}

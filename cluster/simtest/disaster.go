@@ -42,7 +42,7 @@ const (
 // disasterStates are the states of a region at which a disaster may strike.
 var disasterStates = []string{
 	"split", "merging", "merge-committed", "merge-rolled-back", "joint", "removal-applied", "peer-by-message",
-	"snapshot-arriving",
+	"snapshot-receiving",
 }
 
 // disaster is the state of the phase.

@@ -19,7 +19,7 @@ func TestRunsCountStates(t *testing.T) {
 	s, err := Execute(cfg.Encode())
 	require.NoError(t, err)
 	require.Len(t, s.Reached, len(cluster.States()))
-	for _, state := range []string{"split", "peer-by-message", "snapshot-sending", "snapshot-arriving", "leader-deposed"} {
+	for _, state := range []string{"split", "peer-by-message", "snapshot-sending", "snapshot-receiving", "leader-deposed"} {
 		require.Positive(t, s.Reached[state], state)
 	}
 	require.Zero(t, s.Reached["quarantined"])

@@ -79,7 +79,7 @@ func (r *run) findRegion(id uint64) (nemesis.Region, int) {
 //   - The other voter has already left. The leader then forgets that the removal was committed, and
 //     either peer can be elected.
 func (r *run) crashRemovingLeader(id uint64) (stop func()) {
-	const begun, done = "second-voter-to-go", "second-voter-leaves"
+	const begun, done = "second-voter-removing", "second-voter-removed"
 	state := []string{"", begun, "", done}[r.cfg.randSeed()/2%4]
 	if state == "" {
 		return func() {}

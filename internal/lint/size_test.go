@@ -39,11 +39,11 @@ func TestLengths(t *testing.T) {
 		case !excepted && lines > limit:
 			t.Errorf("%s has %d lines (limit %d): split it by responsibility", name, lines, limit)
 		case excepted && lines <= limit:
-			t.Errorf("%s has %d lines, which is within the limit: remove it from tooLong", name, lines)
+			t.Errorf("%s has %d lines, which is within the limit: remove it from lengthExceptions", name, lines)
 		case excepted && lines > exception:
 			t.Errorf("%s grew from %d to %d lines: split it by responsibility", name, exception, lines)
 		case excepted && lines < exception:
-			t.Errorf("%s now has %d lines: lower its entry in tooLong from %d", name, lines, exception)
+			t.Errorf("%s now has %d lines: lower its entry in lengthExceptions from %d", name, lines, exception)
 		}
 	}
 	for _, file := range repo.sources {
@@ -60,7 +60,7 @@ func TestLengths(t *testing.T) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(lengthExceptions)) {
 		if !used[name] {
-			t.Errorf("%s no longer exists: remove it from tooLong", name)
+			t.Errorf("%s no longer exists: remove it from lengthExceptions", name)
 		}
 	}
 }

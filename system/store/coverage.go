@@ -20,7 +20,7 @@ var (
 		"a merge was rolled back because the target had changed")
 	stateMergeCommitted = states.Declare("merge-committed",
 		"a region was merged into its neighbor")
-	stateMergeByLog = states.Declare("merge-catches-up",
+	stateMergeByLog = states.Declare("merge-catching-up",
 		"a lagging source peer applied the rest of its own log before the merge")
 	stateMergeDeclined = states.Declare("merge-declined",
 		"a target declined a merge because one of its peers was waiting for a snapshot")
@@ -28,7 +28,7 @@ var (
 		"a frozen region elected a new leader")
 	stateSnapshotSending = states.Declare("snapshot-sending",
 		"a leader began to send a snapshot")
-	stateSnapshotArriving = states.Declare("snapshot-arriving",
+	stateSnapshotArriving = states.Declare("snapshot-receiving",
 		"the first chunk of a snapshot was accepted")
 	stateSnapshotOverData = states.Declare("snapshot-over-data",
 		"a snapshot replaced a peer's data")
@@ -40,31 +40,31 @@ var (
 		"a split found that a message had already created the new region's peer")
 	stateVoteBuffered = states.Declare("vote-before-split",
 		"a vote request was buffered for a region that a pending split will create")
-	stateChangeByDeposed = states.Declare("change-by-deposed",
+	stateChangeByDeposed = states.Declare("conf-change-inherited",
 		"a leader applied a membership change that an earlier leader had proposed")
 	stateJoint = states.Declare("joint",
 		"a region entered a joint configuration")
 	stateLeaderRemoved = states.Declare("leader-removed",
 		"a leader applied its own removal")
-	stateSecondVoterRemovalProposed = states.Declare("second-voter-to-go",
+	stateSecondVoterRemovalProposed = states.Declare("second-voter-removing",
 		"a leader proposed removing one of two voters")
-	stateSecondVoterLeaves = states.Declare("second-voter-leaves",
+	stateSecondVoterLeaves = states.Declare("second-voter-removed",
 		"one of two voters was removed but was kept alive in case its vote was needed")
 	statePeerByMessage = states.Declare("peer-by-message",
 		"a message created an uninitialized peer")
 	stateRemovalApplied = states.Declare("removal-applied",
 		"a peer applied the removal of another peer")
-	stateRemovalWaits = states.Declare("removal-waits",
+	stateRemovalWaits = states.Declare("removal-unsynced",
 		"a removal notification waited for the removal to become durable")
-	stateVoteWaits = states.Declare("vote-waits",
+	stateVoteWaits = states.Declare("vote-unsynced",
 		"a vote waited for a disk sync")
-	stateAppendAckWaits = states.Declare("answer-waits",
+	stateAppendAckWaits = states.Declare("response-unsynced",
 		"an append response waited for a disk sync (recorded once per tick)")
 	stateLogTruncatedEarly = states.Declare("log-truncated-early",
 		"a log was compacted although a follower still needed it")
 	stateHibernated = states.Declare("hibernating",
 		"a leader hibernated after all of its followers had hibernated")
-	stateWokenBySilence = states.Declare("woken-by-silence",
+	stateWokenBySilence = states.Declare("woken-by-store-timeout",
 		"hibernating peers woke because a store stopped sending heartbeats")
 	stateWokenByRestart = states.Declare("woken-by-restart",
 		"hibernating peers woke because a store had restarted")
