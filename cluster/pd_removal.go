@@ -20,7 +20,7 @@ const (
 	noWaitTimeout = time.Millisecond
 )
 
-// RemovePDMembers implements nemesis.PDRemovals.
+// RemovePDMembers implements nemesis.PDFaults.
 func (c *Sim) RemovePDMembers(p world.Proc, members []world.NodeID) (left int, why string) {
 	before := len(c.PDs())
 	noWait := c.admin

@@ -23,7 +23,7 @@ const (
 // 0, the new member is added and no member is removed.
 type memberReplacement struct{ old, next world.NodeID }
 
-// ReplacePDMember implements nemesis.PDReplacements. The new member counts as a member immediately.
+// ReplacePDMember implements nemesis.PDFaults. The new member counts as a member immediately.
 // The old member keeps counting as one until its removal is confirmed. If PD has too few members,
 // the old member is not removed.
 func (c *Sim) ReplacePDMember(p world.Proc, old world.NodeID) (added world.NodeID, why string, err error) {

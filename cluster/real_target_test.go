@@ -23,7 +23,6 @@ var (
 	_ nemesis.Merges       = (*Real)(nil)
 	_ nemesis.PDMembers    = (*Real)(nil)
 	_ nemesis.PDOperators  = (*Real)(nil)
-	_ nemesis.Evictions    = (*Real)(nil)
 )
 
 // Nodes implements nemesis.Target.

@@ -10,7 +10,7 @@ import (
 
 var bitRot = Family{
 	Name: "bit-rot", About: "a data block or the write-ahead log of a store is corrupted", Weight: 2,
-	storesMin: 3, traits: takesDisk | needsSpareStore, heal: healBitRot, needs: []Capability{needCorruption, needHealth}, generate: randomBitRot,
+	storesMin: 3, traits: takesDisk | needsSpareStore, heal: healBitRot, needs: []Capability{needDiskDamage, needHealth}, generate: randomBitRot,
 	variant: &fileDamage,
 	forms: []form{
 		{text: "bit-rot {Nodes} block({Block})", prototype: BitRot{},
@@ -21,9 +21,9 @@ var bitRot = Family{
 			needs: []Capability{needRegions, needSplits, needMerges, needStates, needDisks},
 			about: "a region with data in that block is merged while the store detects the corruption"},
 		{text: "bit-rot {Nodes} last-block", prototype: BitRot{Last: true}, about: "corrupts the last eligible block"},
-		{text: "bit-rot {Nodes} last-record({Record})", prototype: CorruptLog{Last: true}, needs: []Capability{needDecommissions, needReplacements},
+		{text: "bit-rot {Nodes} last-record({Record})", prototype: CorruptLog{Last: true}, needs: []Capability{needDecommissions},
 			traits: takesStore, about: "corrupts the last record of the write-ahead log, which must not be mistaken for a torn write"},
-		{text: "bit-rot {Nodes} log({Record})", prototype: CorruptLog{}, needs: []Capability{needDecommissions, needReplacements},
+		{text: "bit-rot {Nodes} log({Record})", prototype: CorruptLog{}, needs: []Capability{needDecommissions},
 			traits: takesStore, about: "corrupts a record of the write-ahead log: the store must refuse to start, and is permanently lost"},
 	},
 }
@@ -70,7 +70,7 @@ func (f BitRot) apply(p world.Proc, t Target) (Evidence, error) {
 	if len(regions) == 0 {
 		skipf("s%d has no region with %d healthy voters", on, corruptionVotersMin)
 	}
-	what, err := capability[Corruption](t).CorruptBlock(on, regions, ordinalOrLast(f.Block, f.Last))
+	what, err := capability[DiskDamage](t).CorruptBlock(on, regions, ordinalOrLast(f.Block, f.Last))
 	err = wrapf(err, "corrupt s%d", on)
 	if what == "" {
 		return withoutEffect("s%d has no block that holds only data of healthy regions", on), err
@@ -205,7 +205,7 @@ func undetectedCorruption(t Target) (err error) {
 // modulo the number of records selects the record, and the quotient selects the bit to flip.
 const logRecordOrdinalLimit = 1 << 20
 
-// ordinalOrLast encodes an ordinal for the methods of Corruption.
+// ordinalOrLast encodes an ordinal for the methods of DiskDamage.
 func ordinalOrLast(n uint64, last bool) uint64 {
 	if last {
 		return n | world.LastOrdinal
@@ -253,7 +253,7 @@ type CorruptLog struct {
 func (f CorruptLog) apply(p world.Proc, t Target) (Evidence, error) {
 	on := selectStoreToLose(t, f.Nodes)
 	held := replicasOn(t, on)
-	what, refused, err := capability[Corruption](t).CorruptLog(on, ordinalOrLast(f.Record, f.Last))
+	what, refused, err := capability[DiskDamage](t).CorruptLog(on, ordinalOrLast(f.Record, f.Last))
 	switch {
 	case err != nil:
 		return Evidence{TookEffect: what != "", Text: what}, fmt.Errorf("corrupt the log of s%d: %w", on, err)

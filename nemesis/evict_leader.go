@@ -9,7 +9,7 @@ import (
 
 var evictions = Family{
 	Name: "evict-leader", About: "all leaders are temporarily evicted from a store", Weight: 1,
-	storesMin: 2, needs: []Capability{needEvictions}, generate: randomEvictLeader,
+	storesMin: 2, needs: []Capability{needPDOperators}, generate: randomEvictLeader,
 	heal: func(_ Fault, p world.Proc, t Target) (Evidence, error) {
 		return allowLeaders(p, t, healTimeout)
 	},
@@ -27,7 +27,7 @@ type EvictLeader struct {
 func (f EvictLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	store := f.Nodes.resolveInService(t)
 	led := countRegions(t, func(r Region) bool { return r.Leader == store })
-	if err := retryChange(p, func() error { return capability[Evictions](t).EvictLeaders(p, store) }); err != nil {
+	if err := retryChange(p, func() error { return capability[PDOperators](t).EvictLeaders(p, store) }); err != nil {
 		return Evidence{}, fmt.Errorf("evict leaders from s%d: %w", store, err)
 	}
 	return withEffect("evicting leaders from s%d, which led %s", store, Plural(led, "region")), nil
@@ -35,7 +35,7 @@ func (f EvictLeader) apply(p world.Proc, t Target) (Evidence, error) {
 
 // allowLeaders ends all evictions. HealAll also calls it, so the target may lack the capability.
 func allowLeaders(p world.Proc, t Target, within time.Duration) (Evidence, error) {
-	evictions, ok := As[Evictions](t)
+	evictions, ok := As[PDOperators](t)
 	if !ok {
 		return Evidence{}, nil
 	}

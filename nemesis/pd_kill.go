@@ -8,7 +8,7 @@ var pdKills = Family{
 	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return restartPDs(t) },
 	forms: []form{
 		{text: "kill pd [{Nodes}]", prototype: KillPD{}, about: "PD members lose power, and restart when the fault ends"},
-		{text: "wipe pd {Nodes}", prototype: WipePD{}, needs: []Capability{needPDWipes},
+		{text: "wipe pd {Nodes}", prototype: WipePD{}, needs: []Capability{needPDFaults},
 			about: "wipes the disk of the first of MEMBERS, which must not rejoin the group afterward"},
 	},
 }
@@ -46,7 +46,7 @@ type WipePD struct {
 // apply wipes the disk, which counts as the effect.
 func (f WipePD) apply(_ world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
-	why, err := capability[PDWipes](t).WipePD(nodes[0])
+	why, err := capability[PDFaults](t).WipePD(nodes[0])
 	skipFor(why)
 	return Evidence{TookEffect: err == nil, Text: pdNames(t, nodes[:1]) + " lost its disk"}, err
 }

@@ -16,9 +16,9 @@ var pdTransfers = Family{
 		{text: "pd-leader-transfer to({To})", prototype: TransferPD{}, needs: []Capability{needPDMembers}, about: "transfers PD's leadership to another member"},
 		{text: "pd-leader-transfer to({To}) unheard", prototype: TransferPD{DropRequest: true}, needs: []Capability{needPDMembers, needLinks},
 			about: "drops the transfer request to the new leader, so that the transfer times out"},
-		{text: "replace-member pd {Nodes}", prototype: ReplacePDMember{}, needs: []Capability{needPDReplacements},
+		{text: "replace-member pd {Nodes}", prototype: ReplacePDMember{}, needs: []Capability{needPDFaults},
 			about: "adds a new member, then permanently removes the first of MEMBERS"},
-		{text: "decommission pd {Nodes} [twice]", prototype: RemovePDMembers{}, needs: []Capability{needPDRemovals},
+		{text: "decommission pd {Nodes} [twice]", prototype: RemovePDMembers{}, needs: []Capability{needPDFaults},
 			about: "requests the removal of the first of MEMBERS even if others are down, and adds no replacement until all faults are healed. With twice, also requests the removal of the next member"},
 	},
 	precondition:     func(o Options) bool { return o.PDs > 1 },
@@ -99,7 +99,7 @@ type ReplacePDMember struct {
 func (f ReplacePDMember) apply(p world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
 	left := pdNames(t, nodes[:1])
-	added, why, err := capability[PDReplacements](t).ReplacePDMember(p, nodes[0])
+	added, why, err := capability[PDFaults](t).ReplacePDMember(p, nodes[0])
 	switch {
 	case err != nil:
 		return Evidence{}, fmt.Errorf("replace %s: %w", left, err)
@@ -130,7 +130,7 @@ func (f RemovePDMembers) apply(p world.Proc, t Target) (Evidence, error) {
 		nodes = []world.NodeID{nodes[0], all[(slices.Index(all, nodes[0])+1)%len(all)]}
 	}
 	who := pdNames(t, nodes)
-	left, why := capability[PDRemovals](t).RemovePDMembers(p, nodes)
+	left, why := capability[PDFaults](t).RemovePDMembers(p, nodes)
 	if left == 0 {
 		return withoutEffect("removal of %s from the placement driver failed: %s", who, why), nil
 	}

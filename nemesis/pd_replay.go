@@ -8,7 +8,7 @@ import (
 
 var pdReplays = Family{
 	Name: "pd-replay", About: "messages between stores and PD are delayed, duplicated, reordered and replayed", Weight: 1,
-	storesMin: 1, needs: []Capability{needPDMessages}, generate: randomPDReplay, cause: maybeRestartFamily,
+	storesMin: 1, needs: []Capability{needPDFaults}, generate: randomPDReplay, cause: maybeRestartFamily,
 	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return endTamper(t), nil },
 	forms: []form{{text: "pd-replay late({Reorder:0..100}) duplicate({Duplicate:0..100}) replay({Replay:0..100}) within {Delay:1ns..}", prototype: PDReplay{},
 		about: "reorders, duplicates or replays the given percentages of the messages between stores and PD, with delays of up to TIME"}},
@@ -20,13 +20,13 @@ type PDReplay struct{ LinkFault }
 
 // apply starts tampering until the fault is healed.
 func (f PDReplay) apply(_ world.Proc, t Target) (Evidence, error) {
-	capability[PDMessages](t).Tamper(f.LinkFault)
+	capability[PDFaults](t).Tamper(f.LinkFault)
 	return Evidence{}, nil
 }
 
 // endTamper stops tampering. HealAll also calls it, so the target may lack the capability.
 func endTamper(t Target) Evidence {
-	done := callOptional(t, PDMessages.EndTamper)
+	done := callOptional(t, PDFaults.EndTamper)
 	return withEffect("%d messages to PD were replayed, %d delayed and %d duplicated",
 		done.Replayed, done.Reordered, done.Duplicated).onlyIf(done != LinkEffects{})
 }

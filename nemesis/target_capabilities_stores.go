@@ -2,7 +2,8 @@ package nemesis
 
 import "ordeal/world"
 
-// Decommissions is implemented by targets whose PD can drain stores.
+// Decommissions is implemented by targets whose PD can drain stores, and that can add new stores to
+// replace them.
 type Decommissions interface {
 	// Decommission instructs PD to drain a store. It fails if too few stores would remain for the
 	// replicas.
@@ -12,13 +13,9 @@ type Decommissions interface {
 	Decommissioning() []world.NodeID
 	// ReplicasWanted returns the replication factor.
 	ReplicasWanted() int
-}
-
-// Replacements is implemented by targets that can add new stores to replace others.
-type Replacements interface {
-	// Join starts a new store to replace a departing one. Joined returns the number of stores that
-	// have joined.
+	// Join starts a new store to replace a departing one.
 	Join(p world.Proc) (world.NodeID, error)
+	// Joined returns the number of stores that have joined.
 	Joined() int
 	// DiscardOldStores removes the machines of departed stores, except for the most recent few, and
 	// returns the number of stores that can still join.
@@ -67,9 +64,10 @@ type Damage struct {
 	AwaitingSnapshot bool
 }
 
-// Corruption is implemented by targets whose disks can be corrupted. Block and record indexes wrap
-// around. An index with the bit world.LastOrdinal set selects the last block or record.
-type Corruption interface {
+// DiskDamage is implemented by targets whose stores' disks can be corrupted, wiped or made to fail
+// permanently. Block and record indexes wrap around. An index with the bit world.LastOrdinal set
+// selects the last block or record.
+type DiskDamage interface {
 	// CorruptBlock cuts a store's power, corrupts a block that holds only data of the given
 	// regions, and restarts the store. block is an ordinal among the eligible blocks. It returns a
 	// description of the block, or "" if there is none.
@@ -78,33 +76,26 @@ type Corruption interface {
 	// restart it. The store must refuse to start, and is then lost. It returns a description of the
 	// corruption, or "" if there was none, and the reason why the store did not start.
 	CorruptLog(n world.NodeID, record uint64) (what, refused string, err error)
-}
-
-// Wipes is implemented by targets that can wipe the disks of stores.
-type Wipes interface {
-	// DestroyStore permanently removes a store and its disk. DestroyedStores returns all such
-	// stores in ascending order.
+	// DestroyStore permanently removes a store and its disk.
 	DestroyStore(n world.NodeID) error
+	// DestroyedStores returns all destroyed stores in ascending order.
 	DestroyedStores() []world.NodeID
-	// WipeAndRestart cuts a store's power and restarts it with an empty disk. WipedStores returns
-	// the stores that are running in that state.
+	// WipeAndRestart cuts a store's power and restarts it with an empty disk.
 	WipeAndRestart(n world.NodeID) error
+	// WipedStores returns the stores that are running after WipeAndRestart.
 	WipedStores() []WipedStore
-}
-
-// WipedStore is a store that restarted with an empty disk. Refused is the reason why the cluster
-// rejected the store, or "" if the store has not received a response yet.
-type WipedStore struct {
-	Store   world.NodeID
-	Refused string
-}
-
-// DiskFailures is implemented by targets whose disks can fail permanently.
-type DiskFailures interface {
 	// FailDisk makes all further reads and writes of a store's disk fail.
 	FailDisk(n world.NodeID) error
 	// RestartFailed tries to restart a store whose disk has failed. The store must have exited when
 	// it accessed the disk and must refuse to start; it is then lost. RestartFailed returns the
 	// reason why it did not start, or "" if it is running.
 	RestartFailed(n world.NodeID) (refused string, err error)
+}
+
+// WipedStore is a store that restarted with an empty disk.
+type WipedStore struct {
+	Store world.NodeID
+	// Refused is the reason why the cluster rejected the store, or "" if the store has not received
+	// a response yet.
+	Refused string
 }

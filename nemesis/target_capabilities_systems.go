@@ -25,29 +25,21 @@ type Serving interface {
 	Serves(p world.Proc, n world.NodeID) bool
 }
 
-// Exits is implemented by targets that can detect nodes which exited on their own, for example
-// after a disk failure. Such nodes are restarted no later than the end of the fault that caused the
-// exit.
-type Exits interface {
-	// Exited returns the nodes that are down without having been crashed, in ascending order.
-	Exited() []world.NodeID
-}
-
 // ManyRuns marks targets that run in simulated time. Their runs are cheap, so no fault needs to be
 // part of each one.
 type ManyRuns interface{ ManyRuns() }
 
-// Kills is implemented by targets that can kill a node's process without crashing its machine, so
-// that unsynced writes survive.
-type Kills interface {
+// Processes is implemented by targets whose nodes are processes, which can end while their machines
+// keep running.
+type Processes interface {
+	// Kill kills a node's process without crashing its machine, so that unsynced writes survive.
 	Kill(n world.NodeID) error
-}
-
-// Stops is implemented by targets that can ask their nodes to shut down.
-type Stops interface {
-	// StopGracefully sends SIGTERM to the nodes and waits a bounded time for their exits. It then kills
-	// and returns those that are still running.
+	// StopGracefully sends SIGTERM to the nodes and waits a bounded time for their exits. It then
+	// kills and returns those that are still running.
 	StopGracefully(nodes []world.NodeID) (killed []world.NodeID, err error)
+	// Exited returns the nodes that exited on their own, for example after a disk failure, in
+	// ascending order. They are restarted no later than the end of the fault that caused the exit.
+	Exited() []world.NodeID
 }
 
 // Blackouts is implemented by targets that can cut the power of several nodes simultaneously.

@@ -178,22 +178,16 @@ func TestTargetsWithFewCapabilities(t *testing.T) {
 				Merges
 			}{regionMapTarget{b, f}, f, f}
 		}, []string{"split", "merge"}},
-		{"evictions", func(b Target, f *fakeTarget) Target {
-			return struct {
-				Target
-				Evictions
-			}{b, f}
-		}, []string{"evict-leader"}},
 		{"orders", func(b Target, f *fakeTarget) Target {
 			return struct {
 				Target
 				PDOperators
 			}{b, f}
-		}, []string{"pd-operator-burst"}},
-		{"PD messages", func(b Target, f *fakeTarget) Target {
+		}, []string{"pd-operator-burst", "evict-leader"}},
+		{"PD faults", func(b Target, f *fakeTarget) Target {
 			return struct {
 				Target
-				PDMessages
+				PDFaults
 			}{b, f}
 		}, []string{"pd-replay"}},
 	} {

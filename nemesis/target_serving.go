@@ -83,7 +83,7 @@ const exitsPoll = 500 * time.Millisecond
 // sleep waits for up to d. It then restarts the nodes that exited on their own, as a supervisor
 // would, unless an active fault may have caused the exit.
 func (r *runner) sleep(d time.Duration) {
-	e, supervised := As[Exits](r.t)
+	e, supervised := As[Processes](r.t)
 	if supervised {
 		d = min(d, exitsPoll)
 	}

@@ -24,8 +24,9 @@ func (s slowTarget) ElectionMax() time.Duration { return s.election }
 func TestSchedulesScaleWithElectionTime(t *testing.T) {
 	t.Parallel()
 	const length = time.Minute
-	measure := func(election time.Duration) (faults int, lasts time.Duration) {
-		for seed := range uint64(50) {
+	// measure returns the mean number of faults in a schedule, and their mean duration.
+	measure := func(election time.Duration, schedules int) (faults int, lasts time.Duration) {
+		for seed := range uint64(schedules) {
 			rng := rand.New(rand.NewPCG(seed, 1))
 			s := GenerateFor(rng, Families(), length, slowTarget{newFake(5), election})
 			require.NotEmpty(t, s)
@@ -42,14 +43,14 @@ func TestSchedulesScaleWithElectionTime(t *testing.T) {
 				lasts += e.For
 			}
 		}
-		return faults, lasts / time.Duration(faults)
+		return faults / schedules, lasts / time.Duration(faults)
 	}
-	quick, short := measure(SimElectionTime / 2)
-	usual, _ := measure(SimElectionTime)
-	slower, long := measure(2 * time.Second)
+	quick, short := measure(SimElectionTime/2, 3)
+	usual, _ := measure(SimElectionTime, 3)
+	slower, long := measure(2*time.Second, 20)
 	require.Equal(t, usual, quick, "the time scale is never below the default")
 	require.Less(t, slower, usual/3)
-	require.Greater(t, slower, 50*3)
+	require.Greater(t, slower, 3)
 	require.Greater(t, long, 3*short)
 }
 

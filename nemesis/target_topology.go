@@ -85,18 +85,18 @@ func decommissionedStores(t Target) []world.NodeID {
 }
 
 // lostStores returns the stores that lost their disks.
-func lostStores(t Target) []world.NodeID { return callOptional(t, Wipes.DestroyedStores) }
+func lostStores(t Target) []world.NodeID { return callOptional(t, DiskDamage.DestroyedStores) }
 
-func wipedStores(t Target) []WipedStore { return callOptional(t, Wipes.WipedStores) }
+func wipedStores(t Target) []WipedStore { return callOptional(t, DiskDamage.WipedStores) }
 
 func damagesOf(t Target) []Damage { return callOptional(t, Health.Damages) }
 
 // joinedCount returns the number of replacement stores that have joined.
-func joinedCount(t Target) int { return callOptional(t, Replacements.Joined) }
+func joinedCount(t Target) int { return callOptional(t, Decommissions.Joined) }
 
 // replacementOf returns the store that replaced a discarded one, or 0.
 func replacementOf(t Target, n world.NodeID) world.NodeID {
-	return callOptional(t, func(r Replacements) world.NodeID { return r.ReplacementOf(n) })
+	return callOptional(t, func(r Decommissions) world.NodeID { return r.ReplacementOf(n) })
 }
 
 // upOnly returns the nodes that are up.

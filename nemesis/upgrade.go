@@ -58,8 +58,7 @@ type NodeVersion struct {
 // Upgrades is implemented by targets that have an old and a new version of their system. All nodes
 // start with the old version. Such a target must allow concurrent calls; see [Schedule.Tracks].
 type Upgrades interface {
-	Kills
-	Stops
+	Processes
 	Serving
 	// Versions returns the nodes that can be upgraded, in ascending order.
 	Versions() []NodeVersion

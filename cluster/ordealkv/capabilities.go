@@ -23,7 +23,6 @@ var _ interface {
 	nemesis.Merges
 	nemesis.PDMembers
 	nemesis.PDOperators
-	nemesis.Evictions
 	nemesis.ConsistencyChecks
 } = adminCommands{}
 

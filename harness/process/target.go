@@ -90,10 +90,10 @@ func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs er
 	return sum, errs
 }
 
-// Kill implements nemesis.Kills.
+// Kill implements nemesis.Processes.
 func (s processes) Kill(id world.NodeID) error { return s.sys.node(id).kill() }
 
-// StopGracefully implements nemesis.Stops.
+// StopGracefully implements nemesis.Processes.
 func (s processes) StopGracefully(ids []world.NodeID) (killed []world.NodeID, err error) {
 	late := make([]bool, len(s.sys.nodes)+1)
 	err = eachConcurrently(ids, func(id world.NodeID) error {
@@ -103,7 +103,7 @@ func (s processes) StopGracefully(ids []world.NodeID) (killed []world.NodeID, er
 	return slices.DeleteFunc(slices.Clone(ids), func(id world.NodeID) bool { return !late[id] }), err
 }
 
-// Exited implements nemesis.Exits.
+// Exited implements nemesis.Processes.
 func (s processes) Exited() (ids []world.NodeID) {
 	for _, m := range s.sys.nodes {
 		if m.unexpectedExit() != "" {
