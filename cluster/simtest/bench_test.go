@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/nemesis"
 )
 
@@ -29,7 +30,7 @@ func BenchmarkLoad(b *testing.B) {
 	ops, virtual := 0, 0.0
 	for i := range b.N {
 		r := newRun(benchConfig(uint64(i + 1)))
-		r.tune = func(k *knobs) { k.turnDelay, k.traffic.ThinkMax = 400*time.Microsecond, 0 }
+		r.tune = func(k *knobs.Knobs) { k.TurnDelay, k.Traffic.ThinkMax = 400*time.Microsecond, 0 }
 		require.NoError(b, r.Prepare())
 		r.Play()
 		s, err := r.Finish()
@@ -49,9 +50,9 @@ func BenchmarkIdle(b *testing.B) {
 		cfg := benchConfig(uint64(i + 1))
 		cfg.Nemesis, cfg.Clients, cfg.Duration = nil, 8, 500*time.Second
 		r := newRun(cfg)
-		r.tune = func(k *knobs) {
+		r.tune = func(k *knobs.Knobs) {
 			// The clients send less than one request per second in total.
-			k.traffic.ThinkMax, k.Store.TickInterval = 20*time.Second, cluster.DefaultConfig().Store.TickInterval
+			k.Traffic.ThinkMax, k.Store.TickInterval = 20*time.Second, cluster.DefaultConfig().Store.TickInterval
 		}
 		require.NoError(b, r.Prepare())
 		r.Play()

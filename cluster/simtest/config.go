@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
@@ -40,7 +41,7 @@ type Config struct {
 	Join int
 	// Bug is the planted bug to enable, "" for none.
 	Bug string
-	// Defaults lists the groups of knobs, from KnobGroups, that get their simplest values. If it
+	// Defaults lists the groups of knobs, from knobs.Groups, that get their simplest values. If it
 	// contains "drawn", the seed also gives some other knobs their production values.
 	Defaults []string
 	// Checker selects the history checker. The empty value means checker.Auto.
@@ -63,7 +64,7 @@ const CheckerUsage = "`name` of the linearizability checker: auto (fast, falling
 const (
 	noNames = "none"
 	// randomValue means that the value is generated from the seed.
-	randomValue = "drawn"
+	randomValue = knobs.Random
 )
 
 // DefineOptions adds the store's options to fs, as flags that set the fields of c.
@@ -78,7 +79,7 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 	harness.DefineFlag(fs, "bug", "", "`name` of a planted bug to enable, or list to print the names; requires Go and the source tree", c.setBug)
 	harness.DefineFlag(fs, "defaults", randomValue, fmt.Sprintf("comma-separated `groups` of configuration knobs to set to their simplest values: %s; or all, "+
 		"or none; with %s, each remaining knob keeps its production value in 1 of %d runs, and all knobs do so for every %dth seed",
-		strings.Join(KnobGroups(), ", "), randomValue, productionOdds, productionEvery), c.setDefaults)
+		strings.Join(knobs.Groups(), ", "), randomValue, knobs.ProductionOdds, knobs.ProductionEvery), c.setDefaults)
 	harness.DefineFlag(fs, "checker", checker.Auto, CheckerUsage, func(name string) (err error) {
 		c.Checker, err = checker.ParseEngine(name)
 		return err
@@ -148,7 +149,7 @@ func numberOrRandom(to *int, hi uint64) func(string) error {
 }
 
 func (c *Config) setDefaults(list string) error {
-	valid := append([]string{randomValue}, KnobGroups()...)
+	valid := append([]string{randomValue}, knobs.Groups()...)
 	switch c.Defaults = strings.Split(strings.ReplaceAll(list, " ", ""), ","); list {
 	case noNames:
 		c.Defaults = nil
@@ -206,5 +207,20 @@ func pass(parts func(Config) int, smaller func(Config, int) []Config) harness.Sh
 
 // randomGroups returns the groups of knobs that are generated from the seed.
 func (c Config) randomGroups() []string {
-	return slices.DeleteFunc(KnobGroups(), func(name string) bool { return slices.Contains(c.Defaults, name) })
+	return slices.DeleteFunc(knobs.Groups(), func(name string) bool { return slices.Contains(c.Defaults, name) })
+}
+
+// knobParams returns the parts of c that the knobs depend on.
+func (c Config) knobParams() knobs.Params {
+	return knobs.Params{
+		Workload: c.Workload,
+		Seed:     c.Seed,
+		Stores:   c.Stores,
+		Join:     c.Join,
+		Replicas: c.Replicas,
+		Regions:  c.Regions,
+		Clients:  c.Clients,
+		Faults:   len(c.Nemesis) > 0,
+		Defaults: c.Defaults,
+	}
 }

@@ -64,7 +64,7 @@ func (r *run) measureIdleDisks() {
 		return
 	}
 	// The first period may still be busy. The logs are compacted within it, too.
-	round := r.knobs.elections(2) + r.knobs.ticks(2*r.knobs.Store.ReclaimTicks)
+	round := r.knobs.Elections(2) + r.knobs.Ticks(2*r.knobs.Store.ReclaimTicks)
 	least, of := math.Inf(1), ""
 	for i := 0; i < reclaimRounds && least > costIdleDisk.bound; i++ {
 		r.do("costs", harness.RecoveryTimeout, func(p world.Proc) {

@@ -7,12 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/cluster/simtest/knobs"
 )
 
 func shortRun(t *testing.T, stores int) *run {
 	r := newRun(Config{Workload: "register", Seed: 2, Duration: 200 * time.Millisecond, Stores: stores, Replicas: 3, Regions: 3,
 		Clients: 2})
-	r.tune = func(k *knobs) { k.Store.TickInterval = tickMin }
+	r.tune = func(k *knobs.Knobs) { k.Store.TickInterval = knobs.TickMin }
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
 	return r
@@ -64,6 +65,6 @@ func TestSustainedFaults(t *testing.T) {
 		require.Equal(t, checker.OK, sum.Verdict, "%s: %v", s.description, sum.Reasons)
 		require.Positive(t, r.checkCounts[checkShortage], s.description)
 		require.Contains(t, sum.Costs, costPackets.name, s.description)
-		require.Greater(t, sum.VirtualS, (shortageTicks * tickMin).Seconds(), s.description)
+		require.Greater(t, sum.VirtualS, (shortageTicks * knobs.TickMin).Seconds(), s.description)
 	}
 }

@@ -55,7 +55,7 @@ func (l *pdLoss) prepare() {
 		return errors.Join(policyErr, storesErr, l.allocate(cl))
 	})
 	l.must(err, "read PD's state before a disaster")
-	l.advance(l.knobs.ticks(checkpointHeartbeats * l.knobs.Store.StoreHeartbeatTicks))
+	l.advance(l.knobs.Ticks(checkpointHeartbeats * l.knobs.Store.StoreHeartbeatTicks))
 
 	// If the clocks jump while the stores cannot reach PD, no checkpoint covers the timestamps. Those
 	// in the stores' data must still be exceeded, which the ledger checks.

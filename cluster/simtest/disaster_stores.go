@@ -148,7 +148,7 @@ func (d *disaster) reviveFailedStores() {
 	followsSurvivor := func(p event.Peer) bool {
 		return slices.Contains(d.failed, p.Store) && p.LeaderStore != 0 && !slices.Contains(d.failed, p.LeaderStore)
 	}
-	if d.poll(d.knobs.elections(3), progressStep, func() bool {
+	if d.poll(d.knobs.Elections(3), progressStep, func() bool {
 		return slices.ContainsFunc(d.cluster.Peers(nil), followsSurvivor)
 	}) {
 		p := xslices.Find(d.cluster.Peers(nil), followsSurvivor)

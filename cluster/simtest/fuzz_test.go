@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
@@ -27,7 +28,7 @@ func fuzzConfig(workload byte, seed uint16, faults []byte) Config {
 		Workload: all[int(workload)%len(all)], Seed: uint64(seed), Duration: 1500 * time.Millisecond,
 		Stores: 5, Replicas: 3, Regions: 3, Clients: 4,
 	}
-	members := generateKnobs(cfg).PDs
+	members := knobs.Generate(cfg.knobParams()).PDs
 	schedule := nemesis.FromBytes(faults, nemesis.Families(), cfg.Duration, cfg.Stores, nemesis.Options{Clients: cfg.Clients, PDs: members})
 	if cfg.Schedule = schedule.String(); cfg.Schedule != "" {
 		cfg.Nemesis = nemesisNames()

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/cluster/simtest/knobs"
 )
 
 // TestHabits checks that impatient clients leave unknown outcomes, that a cold range receives no
@@ -18,8 +19,8 @@ func TestHabits(t *testing.T) {
 		r := newRun(Config{Workload: workload, Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 4, Clients: 4,
 			Schedule: "+0.5s transfer-leader region(0) to(0)\n"})
 		defer r.Close()
-		r.tune = func(k *knobs) {
-			k.impatience, k.cold, k.rpcClients, k.net, k.traffic.HotKeys = 4, true, 2, quietNet(), 16
+		r.tune = func(k *knobs.Knobs) {
+			k.Impatience, k.Cold, k.RPCClients, k.Net, k.Traffic.HotKeys = 4, true, 2, knobs.QuietNet(), 16
 		}
 		require.NoError(t, r.Prepare())
 		r.Play()

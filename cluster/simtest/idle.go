@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/event"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -62,7 +63,7 @@ func (r *run) sampleHibernation(when string) {
 // awaitMostHibernate waits until most regions hibernate, if the cluster has too many regions to
 // keep them all awake. In such a cluster, hibernation is as essential as correctness.
 func (r *run) awaitMostHibernate(when string) {
-	if r.cfg.Regions > manyRegions {
+	if r.cfg.Regions > knobs.ManyRegions {
 		var hibernating, peers int
 		enough := func() bool {
 			hibernating, peers = r.cluster.CountHibernating()
@@ -78,7 +79,7 @@ func (r *run) awaitMostHibernate(when string) {
 // awaitAllHibernate checks that all peers hibernate.
 func (r *run) awaitAllHibernate() {
 	var awake []event.Peer
-	if r.countChecks(checkHibernation, 1); !r.poll(r.knobs.ticks(idleTicksMax), progressStep, func() bool {
+	if r.countChecks(checkHibernation, 1); !r.poll(r.knobs.Ticks(idleTicksMax), progressStep, func() bool {
 		awake = slices.DeleteFunc(r.cluster.Peers(nil), func(p event.Peer) bool { return p.Hibernating })
 		return len(awake) == 0
 	}) {
@@ -100,7 +101,7 @@ func (r *run) measureIdleTraffic() {
 	meter := r.meterTraffic()
 	for i, quiet := 0, 0; i < idleWindows && quiet < idleTrafficWindows; i++ {
 		started, running := r.observer.placement.operators, len(r.cluster.PD().Operators())
-		r.advance(r.knobs.ticks(idleWindowTicks))
+		r.advance(r.knobs.Ticks(idleWindowTicks))
 		if meter.endWindow(); running == 0 && started == r.observer.placement.operators {
 			quiet++
 		}
@@ -140,7 +141,7 @@ func (r *run) measureMemory() {
 func (r *run) awaitIdleReports() {
 	reported := map[uint64]bool{}
 	r.observer.pds.RegionHeartbeat.On(func(e event.RegionReported) { reported[e.Region.GetId()] = true })
-	limit := reportsMax * r.knobs.ticks(max(r.knobs.Store.HibernateReportTicks, r.knobs.Store.RegionHeartbeatTicks))
+	limit := knobs.ReportsMax * r.knobs.Ticks(max(r.knobs.Store.HibernateReportTicks, r.knobs.Store.RegionHeartbeatTicks))
 	r.countChecks(checkIdleReports, len(r.cluster.Regions()))
 	var silent []nemesis.Region
 	if !r.poll(limit, idlePollInterval, func() bool {

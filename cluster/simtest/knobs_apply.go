@@ -25,32 +25,32 @@ const (
 
 // start bootstraps the cluster, on a lossy network if the knob is set.
 func (r *run) start() error {
-	if r.knobs.startLoss == 0 {
+	if r.knobs.StartLoss == 0 {
 		return r.cluster.Start()
 	}
-	lossy, started := r.knobs.net, false
-	lossy.Loss = max(lossy.Loss, r.knobs.startLoss)
+	lossy, started := r.knobs.Net, false
+	lossy.Loss = max(lossy.Loss, r.knobs.StartLoss)
 	r.w.SetNet(lossy)
 	r.w.After(startLossMax, func() {
 		if !started {
-			r.w.SetNet(r.knobs.net)
+			r.w.SetNet(r.knobs.Net)
 		}
 	})
 	err := r.cluster.Start()
 	started = true
-	r.w.SetNet(r.knobs.net)
+	r.w.SetNet(r.knobs.Net)
 	return err
 }
 
 // appOf returns the application that client i uses for TiKV's protocol, or nil if the client calls
 // stores directly.
 func (r *run) appOf(i int) *simrpc.App {
-	if i < r.cfg.Clients-r.knobs.rpcClients {
+	if i < r.cfg.Clients-r.knobs.RPCClients {
 		return nil
 	}
 	if r.app == nil {
 		r.app = r.cluster.NewApp(cluster.FirstClient+world.NodeID(r.cfg.Clients-1),
-			harness.WorldSeed(r.cfg.randSeed(), r.cfg.SecondSeed), r.knobs.rpcFaults, r.Stopped)
+			harness.WorldSeed(r.cfg.randSeed(), r.cfg.SecondSeed), r.knobs.RPCFaults, r.Stopped)
 	}
 	return r.app
 }
@@ -58,8 +58,8 @@ func (r *run) appOf(i int) *simrpc.App {
 // habitsOf returns the habits of a client of the workload. They end with the faults.
 func (r *run) habitsOf(p world.Proc) cluster.Habits {
 	odds := 0
-	if r.knobs.impatience > 0 {
-		odds = r.knobs.impatience << p.Rand().IntN(4)
+	if r.knobs.Impatience > 0 {
+		odds = r.knobs.Impatience << p.Rand().IntN(4)
 	}
 	return cluster.Habits{
 		Cold: func(key []byte) bool {
@@ -77,7 +77,7 @@ func (r *run) habitsOf(p world.Proc) cluster.Habits {
 // coolRegion makes the key range of a random region cold during a random fault, if the knob is set.
 // The workload leaves the range in whatever state it is, until the final reads.
 func (r *run) coolRegion() {
-	if !r.knobs.cold || len(r.Schedule) == 0 {
+	if !r.knobs.Cold || len(r.Schedule) == 0 {
 		return
 	}
 	rng := r.cfg.rand(0xc01d)
@@ -102,7 +102,7 @@ type peerKey struct {
 // after the leader has applied entries whose writes have not reached the disk. This function forces
 // such a retry.
 func (r *run) delaySnapshots() error {
-	if !r.knobs.lateSnapshots {
+	if !r.knobs.LateSnapshots {
 		return nil
 	}
 	applied := map[peerKey]world.Time{} // time of the last apply, which identifies the step

@@ -10,20 +10,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simrpc"
+	"ordeal/cluster/simtest/knobs"
 )
-
-func TestFrontKnobs(t *testing.T) {
-	t.Parallel()
-	drawn := 0
-	for seed := range uint64(300) {
-		cfg := Config{Seed: seed, Clients: 8, Regions: 4, Defaults: []string{randomValue}}
-		drawn += min(generateKnobs(cfg).rpcClients, 1)
-		cfg.Defaults = append(cfg.Defaults, "front")
-		require.Zero(t, generateKnobs(cfg).rpcClients)
-		require.Zero(t, generateKnobs(cfg).rpcFaults)
-	}
-	require.InDelta(t, 100, drawn, 25)
-}
 
 // TestStreamsBreak checks that broken streams alone cause writes with unknown outcomes, and that
 // such a run passes and is deterministic.
@@ -34,8 +22,8 @@ func TestStreamsBreak(t *testing.T) {
 		for range 2 {
 			r := newRun(Config{Workload: workload, Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 4})
 			defer r.Close()
-			r.tune = func(k *knobs) {
-				k.rpcClients, k.rpcFaults = 4, simrpc.Faults{BreakEvery: 40, SlowEvery: 50, SlowMax: 4 * time.Millisecond}
+			r.tune = func(k *knobs.Knobs) {
+				k.RPCClients, k.RPCFaults = 4, simrpc.Faults{BreakEvery: 40, SlowEvery: 50, SlowMax: 4 * time.Millisecond}
 			}
 			require.NoError(t, r.Prepare())
 			r.Play()

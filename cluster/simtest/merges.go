@@ -118,7 +118,7 @@ func (r *run) merge(source, target nemesis.Region) {
 		merged, _ := r.findRegion(target.ID)
 		r.commitLate(p, merged)
 	})
-	limit := r.knobs.net.Late + r.knobs.elections(invariants.LeaderlessMax+2*invariants.MergeMax)
+	limit := r.knobs.Net.Late + r.knobs.Elections(invariants.LeaderlessMax+2*invariants.MergeMax)
 	r.poll(limit, progressStep, func() bool { return !r.cluster.Merging(source.ID) })
 }
 

@@ -20,7 +20,8 @@ import (
 
 // A store that does not validate admin requests would appear healthy, because PD and the faults stop
 // using an old epoch as soon as a store rejects it. Probers therefore send each region's leader
-// admin requests that the leader must reject. api_client.go does the same for reads and writes.
+// admin requests that the leader must reject. Package apiclient does the same for reads and
+// writes.
 
 const (
 	// misdirectedTimeout is the timeout of such a request.

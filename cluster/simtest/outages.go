@@ -30,7 +30,7 @@ func (r *run) crashWhileHibernating() {
 	for i := 0; i < 2 && on != 0 && len(r.cluster.Stores()) > 1 && !r.hasViolation(); i++ {
 		r.awaitHibernation()
 		restart := r.crash(on)
-		r.advance(r.knobs.wakeUpMax() + r.Schedule.MessageDelayMax() + 2*progressStep)
+		r.advance(r.knobs.WakeUpMax() + r.Schedule.MessageDelayMax() + 2*progressStep)
 		restart()
 	}
 }
@@ -50,7 +50,7 @@ func (r *run) stallDisk() {
 	if len(led) == 0 {
 		return
 	}
-	on, limit := led[0].Leader, r.knobs.net.Late+r.knobs.elections(store.DiskStallTimeouts+2*invariants.LeaderlessMax)
+	on, limit := led[0].Leader, r.knobs.Net.Late+r.knobs.Elections(store.DiskStallTimeouts+2*invariants.LeaderlessMax)
 	r.countChecks(checkStalledDisk, len(led))
 	heal := r.breakDisks(nemesis.DiskFault{Stalls: true}, on)
 	r.verify(checkStalledDisk, r.write(1, limit, led...),
@@ -85,7 +85,7 @@ func (r *run) compactWhileDown() {
 // waits for the compaction. It returns a description of a write that failed, or "".
 func (r *run) forceCompaction(g nemesis.Region) string {
 	problem := r.write(invariants.LongLogFactor*int(r.knobs.Store.LogEntriesMax)+1, harness.RecoveryTimeout, g)
-	r.advance(r.knobs.elections(invariants.CompactMax))
+	r.advance(r.knobs.Elections(invariants.CompactMax))
 	return problem
 }
 

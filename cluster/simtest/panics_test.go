@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/internal/event"
 	"ordeal/nemesis"
@@ -38,7 +39,7 @@ func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 
 func TestOnlyPDMemberDoesNotRestart(t *testing.T) {
 	r := newRun(Config{Workload: "register", Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 1, Clients: 1})
-	r.tune = func(k *knobs) { k.PDs = 1 }
+	r.tune = func(k *knobs.Knobs) { k.PDs = 1 }
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
 	require.NoError(t, r.start())

@@ -9,6 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/nemesis"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -53,7 +54,7 @@ func (r *parityRun) do(name string, f func(world.Proc)) {
 func (r *parityRun) round() {
 	r.stop = false
 	if r.row.unreliable {
-		net := quietNet()
+		net := knobs.QuietNet()
 		net.Loss = parityLoss
 		r.w.SetNet(net)
 	}
@@ -68,7 +69,7 @@ func (r *parityRun) round() {
 	}
 	r.w.Run(r.w.Now().Add(parityRound))
 	r.stop = true
-	r.w.SetNet(quietNet())
+	r.w.SetNet(knobs.QuietNet())
 	r.await("the round")
 	if r.row.crash {
 		r.crashAll()

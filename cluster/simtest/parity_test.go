@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/event"
 	"ordeal/internal/testutil"
 	"ordeal/world"
@@ -137,7 +138,7 @@ func (row parityScenario) config() cluster.Config {
 
 // runParity runs a scenario with a seed.
 func runParity(t *testing.T, row parityScenario, seed uint64) {
-	w := sim.New(sim.Config{Seed: seed, Net: quietNet()})
+	w := sim.New(sim.Config{Seed: seed, Net: knobs.QuietNet()})
 	defer func() { require.NoError(t, w.Close()) }()
 	watch := newObserver(w, 1)
 	cfg := row.config()

@@ -7,6 +7,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
@@ -89,7 +90,7 @@ func (r *run) observePD() {
 				w.physical > 0 && ahead > aheadMax {
 				bad = checkTimestampsAhead.newFinding("timestamp %d is %v ahead of the clock", w.physical, ahead)
 			}
-			if bad.check == nil && r.cfg.Regions <= manyRegions {
+			if bad.check == nil && r.cfg.Regions <= knobs.ManyRegions {
 				bad = w.checkView(r.cluster.PD())
 			}
 			if miscounted := r.cluster.PD().CheckOperatorCounts(); bad.check == nil && miscounted != "" {

@@ -3,6 +3,7 @@ package simtest
 import (
 	"slices"
 
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/nemesis"
 	"ordeal/system/store"
 )
@@ -21,12 +22,12 @@ type phase struct {
 // phases returns all phases in the order in which they run.
 func (r *run) phases() []phase {
 	k, seed := &r.knobs, r.cfg.randSeed()
-	small, bounded, txns := r.cfg.Regions <= manyRegions, r.cfg.bounded(), r.Load.Transactions
+	small, bounded, txns := r.cfg.Regions <= knobs.ManyRegions, r.cfg.bounded(), r.Load.Transactions
 	hibernates, merges := k.Store.HibernateTicks > 0, small && (seed%2 == 0 || txns)
 	// Compacting a longer log would take too many writes.
 	shortLog, shortPDLog := k.Store.LogEntriesMax <= 32, k.PD.LogEntriesMax <= 16
 	fastSnapshots := k.Store.SnapshotBytesPerTick >= 1<<20 && k.Store.SnapshotChunkBytes >= 4<<10
-	takesBulk := bounded && len(r.cfg.Nemesis) > 0 && fastSnapshots && !k.splitsSmall()
+	takesBulk := bounded && len(r.cfg.Nemesis) > 0 && fastSnapshots && !k.SplitsSmall()
 	// A store that allows few unsynced steps rejects requests while it waits, and clients retry them.
 	stalls := k.Store.BarriersMax < store.DefaultConfig().BarriersMax
 	shortageRand, bulkRand := r.cfg.rand(0x5407), r.cfg.rand(0xb01c)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/workloads"
 )
 
@@ -23,7 +24,7 @@ func TestEveryPhaseIsSelected(t *testing.T) {
 		var err error
 		r.Load, err = workloads.ByName(r.cfg.Workload)
 		require.NoError(t, err)
-		r.knobs = generateKnobs(r.cfg)
+		r.knobs = knobs.Generate(r.cfg.knobParams())
 		for _, p := range r.phases() {
 			selected[p.name] = selected[p.name] || p.selected
 		}

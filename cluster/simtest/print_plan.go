@@ -29,10 +29,8 @@ func Explain(h harness.Config, w io.Writer) error {
 		cfg.Stores, cfg.Replicas, cfg.Regions, cfg.Clients, cfg.Duration)
 	r.explainFaults(w)
 	fmt.Fprintln(w, "\nknobs:")
-	for _, stream := range r.knobs.table(cfg) {
-		for _, row := range stream.rows {
-			fmt.Fprintf(w, "  %-28s %+v\n", row.name, row.value())
-		}
+	for name, value := range r.knobs.All() {
+		fmt.Fprintf(w, "  %-28s %+v\n", name, value)
 	}
 	fmt.Fprintln(w, "\nphases after healing:")
 	for _, p := range r.phases() {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
@@ -24,15 +25,14 @@ var checkServes = phaseCheck("region unavailable after healing",
 const (
 	// probePause is the delay before an operation is retried.
 	probePause = 50 * time.Millisecond
-	// probeShare is the minimum number of regions per prober, and probersMax the maximum number of
-	// probers.
-	probeShare, probersMax = 256, 64
+	// probeShare is the minimum number of regions per prober.
+	probeShare = 256
 )
 
 // partitionRegions divides regions among concurrent probers. Each prober has one time limit for all of its
 // regions.
 func partitionRegions(regions []nemesis.Region) [][]nemesis.Region {
-	n := min(max(len(regions)/probeShare, 1), probersMax)
+	n := min(max(len(regions)/probeShare, 1), knobs.ProbersMax)
 	shares := make([][]nemesis.Region, n)
 	for i := range shares {
 		shares[i] = regions[i*len(regions)/n : (i+1)*len(regions)/n]

@@ -7,7 +7,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/cluster/apiclient"
 	"ordeal/cluster/simrpc"
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -21,6 +23,9 @@ var (
 	checkStarts = phaseCheck("cluster does not start",
 		"A cluster bootstraps even if responses are lost.").countedAs(checkSettles)
 )
+
+// ms shortens the durations of the phases.
+const ms = time.Millisecond
 
 // Time limits for a healed cluster, in virtual time.
 const (
@@ -51,10 +56,10 @@ type run struct {
 	cluster  *cluster.Sim
 	app      *simrpc.App
 	observer *observer
-	pdCaller *pdCaller
-	knobs    knobs
+	pdCaller *apiclient.PDCaller
+	knobs    knobs.Knobs
 	// tune, if not nil, modifies the generated knobs. Benchmarks and tests use it.
-	tune func(*knobs)
+	tune func(*knobs.Knobs)
 	// These fields, if set, force the sustained-fault and bulk phases regardless of the seed. Tests
 	// use them.
 	forcedFault *sustainedFault

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/pd/core"
@@ -60,7 +61,7 @@ func (r *run) awaitRemovedStores() bool {
 // awaitSizes waits until no region remains to be measured, split or merged. In a run with many
 // regions, the hibernation check covers this instead.
 func (r *run) awaitSizes() bool {
-	return r.cfg.Regions > manyRegions || r.awaitResolved(checkSizes, func() time.Duration { return settleTimeout }, r.cluster.UnfinishedSizeChecks)
+	return r.cfg.Regions > knobs.ManyRegions || r.awaitResolved(checkSizes, func() time.Duration { return settleTimeout }, r.cluster.UnfinishedSizeChecks)
 }
 
 // awaitPDIdle waits until PD's view is correct and PD has stopped scheduling, and reports whether
@@ -69,7 +70,7 @@ func (r *run) awaitSizes() bool {
 // only the total time is limited. The check is skipped with thousands of regions, where it would
 // take too long.
 func (r *run) awaitPDIdle() bool {
-	if r.cfg.Regions > manyRegions {
+	if r.cfg.Regions > knobs.ManyRegions {
 		return true
 	}
 	r.countChecks(checkPDIdle, 1)

@@ -2,7 +2,9 @@ package simtest
 
 import (
 	"cmp"
+	"math/rand/v2"
 
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 )
 
@@ -19,6 +21,9 @@ const (
 
 // randSeed returns the seed for all random choices of a run.
 func (c Config) randSeed() uint64 { return harness.WorkloadSeed(c.Seed, c.Workload) }
+
+// rand returns one of the independent random streams of a run; see knobs.Params.Rand.
+func (c Config) rand(stream uint64) *rand.Rand { return c.knobParams().Rand(stream) }
 
 // generateShape generates the numbers of stores and replicas if they are 0. If only one of the
 // numbers is given, it bounds the generated number.
@@ -38,7 +43,7 @@ func (c *Config) generateShape() {
 	if rng.IntN(fiveReplicasOdds) == 0 {
 		replicas = defaultStores
 	}
-	if c.Join > 0 || c.Regions > manyRegions {
+	if c.Join > 0 || c.Regions > knobs.ManyRegions {
 		stores, replicas = defaultStores, defaultReplicas
 	}
 	if c.Replicas == 0 {

@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
@@ -57,7 +58,7 @@ var sustainedFaults = []sustainedFault{
 	{description: "has a slow disk", begin: func(r *run, g nemesis.Region) {
 		// A sync must be faster than the clients' timeouts, or no write would succeed.
 		c := r.knobs.Client
-		timeout := min(r.knobs.elections(1), c.CallTimeout, cmp.Or(c.OpTimeout, c.CallTimeout))
+		timeout := min(r.knobs.Elections(1), c.CallTimeout, cmp.Or(c.OpTimeout, c.CallTimeout))
 		r.breakDisks(nemesis.DiskFault{Slow: timeout / 8}, g.Leader)
 	}},
 	{description: "is joined by a new store with a full disk", begin: func(r *run, _ nemesis.Region) {
@@ -90,15 +91,15 @@ func (r *run) isolate(on world.NodeID) {
 // runSustainedFault injects a random shortage into the store that leads the most regions. If there
 // are as many replicas as stores, PD has no spare store to replace that store.
 func (r *run) runSustainedFault(rng *rand.Rand) {
-	r.advance(r.knobs.elections(1)) // a merge of an earlier phase may be in progress
+	r.advance(r.knobs.Elections(1)) // a merge of an earlier phase may be in progress
 	r.settle(nil, "before a prolonged fault")
 	// The first shortage is twice as likely as each of the others.
 	s, led := cmp.Or(r.forcedFault, &sustainedFaults[rng.IntN(len(sustainedFaults)+1)%len(sustainedFaults)]), r.busiestLeaderRegions()
-	if len(led) == 0 || r.cfg.Regions > manyRegions || r.hasViolation() {
+	if len(led) == 0 || r.cfg.Regions > knobs.ManyRegions || r.hasViolation() {
 		return
 	}
 	stores, regions := r.cluster.Stores(), len(r.cluster.Regions())
-	about, duration := fmt.Sprintf("store %d %s", led[0].Leader, s.description), r.knobs.ticks(shortageTicks)
+	about, duration := fmt.Sprintf("store %d %s", led[0].Leader, s.description), r.knobs.Ticks(shortageTicks)
 	timeouts, wrong := r.runClientsDuringFault(s, led, duration)
 	r.countChecks(checkShortage, len(led))
 	r.verify(wrong.check, wrong.why, "%s", about)
@@ -116,7 +117,7 @@ func (r *run) runSustainedFault(rng *rand.Rand) {
 // checkUnchanged checks that a shortage caused no merges and moved no peer to a new store. The
 // stores and regions arguments describe the cluster before the shortage.
 func (r *run) checkUnchanged(stores []world.NodeID, regions int, about string) {
-	if now := len(r.cluster.Regions()); now < regions && !r.knobs.mayMergeBy(r.w.Now()) {
+	if now := len(r.cluster.Regions()); now < regions && !r.knobs.MayMergeBy(r.w.Now()) {
 		r.violate(checkNoMerges, "the region count dropped from %d to %d", regions, now)
 	}
 	for _, p := range r.cluster.Peers(nil) {
@@ -160,7 +161,7 @@ func (r *run) runClientsDuringFault(s *sustainedFault, regions []nemesis.Region,
 				}
 				if err := r.exerciseRegion(p, writer, reader, s, key, end); err != nil {
 					wrong = checkShortage.newFinding("in round %d, region %d is unavailable: %v (%s)", round, g.ID, err, r.cluster.Describe(g.ID))
-					if r.exerciseRegion(p, connect(), connect(), s, key, p.Now().Add(r.knobs.elections(1))) == nil {
+					if r.exerciseRegion(p, connect(), connect(), s, key, p.Now().Add(r.knobs.Elections(1))) == nil {
 						wrong = costTimeouts.check.newFinding("region %d serves new clients, but not a client that had cached the region: %v", g.ID, err)
 					}
 				} else if s.diskFull && round > 0 {

@@ -10,6 +10,7 @@ import (
 	"ordeal/checker/txn"
 	"ordeal/cluster"
 	"ordeal/cluster/invariants"
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/pd/schedule"
@@ -47,7 +48,7 @@ func (system) Isolation() txn.Level { return txn.StrongSnapshotIsolation }
 // Configure implements harness.Verifier. It generates the knobs.
 func (sys system) Configure(s *harness.Session, w *sim.Config) {
 	r, cfg := sys.r, sys.r.cfg
-	r.Session, r.checkCounts, r.costs, r.knobs = s, map[*check]uint64{}, map[string]float64{}, generateKnobs(cfg)
+	r.Session, r.checkCounts, r.costs, r.knobs = s, map[*check]uint64{}, map[string]float64{}, knobs.Generate(cfg.knobParams())
 	k := &r.knobs
 	if r.tune != nil {
 		r.tune(k)
@@ -56,18 +57,18 @@ func (sys system) Configure(s *harness.Session, w *sim.Config) {
 		// PD's timestamps follow the wall clock, which must be the same for all members
 		k.Store.ClockDrift = 0
 	}
-	*w = sim.Config{Seed: harness.WorldSeed(cfg.randSeed(), cfg.SecondSeed), Net: k.net, Disk: k.disk, TurnDelay: k.turnDelay,
+	*w = sim.Config{Seed: harness.WorldSeed(cfg.randSeed(), cfg.SecondSeed), Net: k.Net, Disk: k.Disk, TurnDelay: k.TurnDelay,
 		ClockDrift: k.Store.ClockDrift, KindOf: cluster.KindOf}
-	k.traffic.Rate, k.traffic.Readers = cmp.Or(s.Knobs.Rate, k.traffic.Rate), cmp.Or(s.Knobs.Readers, k.traffic.Readers)
-	s.Knobs, s.Engine, s.Stores = k.traffic, cfg.Checker, cfg.Stores
+	k.Traffic.Rate, k.Traffic.Readers = cmp.Or(s.Knobs.Rate, k.Traffic.Rate), cmp.Or(s.Knobs.Readers, k.Traffic.Readers)
+	s.Knobs, s.Engine, s.Stores = k.Traffic, cfg.Checker, cfg.Stores
 	s.NodeIDs = harness.NodeIDs{FirstClient: cluster.FirstClient, Nemesis: cluster.NemesisNode, Helper: cluster.SetupNode}
-	if k.burst {
+	if k.Burst {
 		s.Burst = &workloads.Burst{Before: 5 * time.Millisecond, After: 40 * time.Millisecond, PauseMax: 80 * time.Millisecond}
 	}
 	opts := nemesis.Options{Clients: cfg.Clients, FullyReplicated: cfg.Replicas == cfg.Stores, PDs: k.PDs, States: awaitedStates, Light: cfg.Join > 0}
 	opts.CrashPoints, opts.ErrorPoints = nemesis.SplitPoints(cluster.Failpoints())
-	if cfg.Regions > manyRegions {
-		opts.BusyRegions, opts.Regions = s.Load.Busy(k.traffic), uint64(cfg.Regions)
+	if cfg.Regions > knobs.ManyRegions {
+		opts.BusyRegions, opts.Regions = s.Load.Busy(k.Traffic), uint64(cfg.Regions)
 	}
 	s.FaultOptions, s.FaultRand = &opts, cfg.rand(scheduleStream)
 	s.Hooks = harness.Hooks{
@@ -92,7 +93,7 @@ func (sys system) Start(*harness.Testbed) (err error) {
 	if err := cmp.Or(r.enableBug(), err); err != nil {
 		return harness.Usagef("%w", err)
 	}
-	cc := r.knobs.cluster(r.cfg)
+	cc := r.knobs.ClusterConfig(r.cfg.knobParams())
 	cc.Store.Events, cc.PD.Events, cc.Journal = r.observer.stores, r.observer.pds, journal
 	if r.Load.Transactions {
 		cc.EnableTransactions()
@@ -101,7 +102,7 @@ func (sys system) Start(*harness.Testbed) (err error) {
 		return harness.Usagef("%w", err)
 	}
 	r.Target = r.cluster
-	r.observer.inv.View, r.observer.members.View, r.observer.inv.Limits = r.cluster, r.cluster, r.knobs.limits()
+	r.observer.inv.View, r.observer.members.View, r.observer.inv.Limits = r.cluster, r.cluster, r.knobs.LivenessLimits()
 	return r.delaySnapshots()
 }
 
@@ -119,7 +120,7 @@ func (r *run) finalizeSchedule(families []nemesis.Family) error {
 
 // Client implements harness.System.
 func (sys system) Client(p world.Proc, i int) workloads.KV {
-	return sys.r.cluster.WorkloadKV(p, sys.r.appOf(i), sys.r.knobs.readFrom[i], sys.r.habitsOf(p), sys.r.checkAttemptCount)
+	return sys.r.cluster.WorkloadKV(p, sys.r.appOf(i), sys.r.knobs.ReadFrom[i], sys.r.habitsOf(p), sys.r.checkAttemptCount)
 }
 
 // Verify implements harness.Verifier.
@@ -138,12 +139,12 @@ func (sys system) Verify(phase harness.Phase) (proceed bool) {
 		r.coolRegion()
 		r.callAPIDuringFaults()
 		r.joinStores()
-		if r.Load.Transactions && r.cfg.Regions <= manyRegions {
+		if r.Load.Transactions && r.cfg.Regions <= knobs.ManyRegions {
 			r.startLateCommits()
 		}
 	case harness.FaultsEnded:
 		r.sampleHibernation(SampleChaos)
-		r.w.SetNet(quietNet())
+		r.w.SetNet(knobs.QuietNet())
 	case harness.Healed:
 		if r.cluster.NeedsPDRepair() {
 			r.completePD()

@@ -74,7 +74,7 @@ func (r *run) collectGarbage() {
 	}
 	r.GoTracked(cluster.ProbeNode, "garbage", func(p world.Proc) {
 		rng, took := p.Rand(), ms
-		for bucket := rng.IntN(256); !r.Stopped(); p.Sleep(max(r.knobs.gcInterval, min(3*took, time.Second))) {
+		for bucket := rng.IntN(256); !r.Stopped(); p.Sleep(max(r.knobs.GCInterval, min(3*took, time.Second))) {
 			var writes []*kvrpcpb.Mutation
 			for _, n := range rng.Perm(garbageKeys)[:garbageKeys/8] {
 				m := &kvrpcpb.Mutation{Op: kvrpcpb.Op_Del, Key: fmt.Appendf(nil, "k%02x/garbage/%d", bucket, n)}
@@ -91,7 +91,7 @@ func (r *run) collectGarbage() {
 					_ = t.Commit(writes)
 				}
 			})
-			_ = r.collector(p, r.Stopped).CollectGarbage(r.knobs.gcLifeTime)
+			_ = r.collector(p, r.Stopped).CollectGarbage(r.knobs.GCLifeTime)
 			took = p.Now().Sub(began)
 		}
 	})
@@ -101,7 +101,7 @@ func (r *run) collectGarbage() {
 // none remains. The first pass advances the safe point, the second resolves any lock that raced the
 // first, and the third removes the resulting records.
 func (r *run) finishGarbage() {
-	if !r.knobs.gcFinishes {
+	if !r.knobs.GCFinishes {
 		return
 	}
 	r.do("garbage", harness.RecoveryTimeout+drainTimeout, func(p world.Proc) {

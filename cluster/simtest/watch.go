@@ -8,7 +8,9 @@ import (
 
 	"ordeal/checker/report"
 	"ordeal/cluster"
+	"ordeal/cluster/apiclient"
 	"ordeal/cluster/invariants"
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/event"
 	"ordeal/pd"
 	"ordeal/pd/core"
@@ -74,7 +76,7 @@ func newObserver(w *sim.World, regions int) *observer {
 // subscribe subscribes to the events that the report and the phases need.
 func (ob *observer) subscribe() {
 	ob.pds.RegionHeartbeat.On(func(e event.RegionReported) {
-		if e.Store != unknownID { // forged by the pdCaller
+		if e.Store != apiclient.UnknownID { // forged by the pdCaller
 			ob.stores.RegionReported.Publish(e)
 		}
 	})
@@ -134,7 +136,7 @@ func (ob *observer) onMerged(region uint64) {
 
 // comparePDMembers checks that PD members with the same applied index hold the same data.
 func (ob *observer) comparePDMembers(c *cluster.Sim) {
-	if len(c.Regions()) > manyRegions {
+	if len(c.Regions()) > knobs.ManyRegions {
 		return // a snapshot may omit some regions
 	}
 	var hashes []invariants.ReplicaHash

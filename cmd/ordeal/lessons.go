@@ -12,6 +12,7 @@ import (
 
 	"ordeal/cluster/journal"
 	"ordeal/cluster/simtest"
+	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/internal/xslices"
 	"ordeal/world/nodelog"
@@ -66,7 +67,7 @@ const faultsStart = 400 * time.Millisecond
 func (l *lesson) config() simtest.Config {
 	return simtest.Config{
 		Workload: "register", Seed: 1, Duration: l.duration + 2*time.Second, Stores: 4, Replicas: 3, Regions: l.regions,
-		Clients: 1, Defaults: simtest.KnobGroups(), Schedule: l.schedule,
+		Clients: 1, Defaults: knobs.Groups(), Schedule: l.schedule,
 	}
 }
 

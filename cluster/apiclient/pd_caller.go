@@ -1,4 +1,4 @@
-package simtest
+package apiclient
 
 import (
 	"errors"
@@ -19,65 +19,75 @@ import (
 )
 
 const (
-	// pdCallEvery is the pause between generated calls. Changes are undone after pdUndoAfter calls.
-	pdCallEvery, pdUndoAfter = 20 * time.Millisecond, 32
-	// unknownID exceeds the ID of every store and PD member.
-	unknownID = 1<<62 - 1
+	// pdCallEvery is the pause between generated calls.
+	pdCallEvery = 20 * time.Millisecond
+	// pdUndoAfter is the number of calls after which changes are undone.
+	pdUndoAfter = 32
+	// UnknownID exceeds the ID of every store and PD member.
+	UnknownID = 1<<62 - 1
 )
 
-// pdCaller sends PD requests of every kind with generated fields, and checks the responses against a
+// PDCaller sends PD requests of every kind with generated fields, and checks the responses against a
 // model. PD trusts the requests of stores, so a forged one would corrupt its view. Such requests, and
 // those that the nemesis must know of, are generated in forms that PD must reject.
-type pdCaller struct {
-	*run
+type PDCaller struct {
+	env Env
 	pdModel
 	// undo lists requests that revert the changes made so far.
 	undo []*ordealpb.PDRequest
 }
 
-// callPD runs a pdCaller until the clients are stopped, if the knob is set.
-func (r *run) callPD() {
-	if !r.knobs.pdCalls {
-		return
-	}
-	c := &pdCaller{run: r}
-	r.pdCaller = c
-	r.GoTracked(cluster.ProbeNode, "pd calls", func(p world.Proc) {
-		gen := apigen.New(p.Rand(), c.pools(p)...)
-		for n, undone, served := 1, 0, false; !r.Stopped() && !r.hasViolation(); n++ {
-			// During an outage, only read, because a change without a response weakens the model.
-			req := policyRequest(&ordealpb.PolicyRequest{})
-			if p.Sleep(pdCallEvery); served {
-				req = c.generate(gen)
-			}
-			if served = c.send(p, req) && c.initial != nil; served && n%pdUndoAfter == 0 {
-				for ; undone < len(c.undo) && c.send(p, c.undo[undone]); undone++ {
-				}
-				// Any node must drop a malformed message.
-				to := apigen.OneOf(p.Rand(), slices.Concat(r.cluster.PDs(), r.cluster.Stores())...)
-				r.w.Forward(world.Addr{Node: cluster.ProbeNode}, world.Addr{Node: to}, append(wire.Marshal(req), 0xff))
-			}
+// NewPDCaller returns a caller that has made no changes yet.
+func NewPDCaller(env Env) *PDCaller { return &PDCaller{env: env} }
+
+// Run sends requests from p, which must run on cluster.ProbeNode, until the run has stopped its
+// clients or has failed. Some changes to PD may remain afterward; see Undo.
+func (c *PDCaller) Run(p world.Proc) {
+	gen := apigen.New(p.Rand(), c.pools(p)...)
+	undone := 0     // the number of requests in c.undo that a leader has responded to
+	served := false // whether a leader responded to the last request
+	for n := 1; !c.env.Stopped() && !c.env.Violated(); n++ {
+		p.Sleep(pdCallEvery)
+		// During an outage, only read, because a change without a response weakens the model.
+		req := policyRequest(&ordealpb.PolicyRequest{})
+		if served {
+			req = c.generate(gen)
 		}
-	})
+		served = c.send(p, req) && c.initial != nil
+		if !served || n%pdUndoAfter != 0 {
+			continue
+		}
+		for undone < len(c.undo) && c.send(p, c.undo[undone]) {
+			undone++
+		}
+		// Any node must drop a malformed message.
+		to := apigen.OneOf(p.Rand(), slices.Concat(c.env.Cluster.PDs(), c.env.Cluster.Stores())...)
+		malformed := append(wire.Marshal(req), 0xff)
+		c.env.World.Forward(world.Addr{Node: cluster.ProbeNode}, world.Addr{Node: to}, malformed)
+	}
 }
 
 // pools returns the values of the fields that identify something, or that must be constrained.
-func (c *pdCaller) pools(p world.Proc) []apigen.Pool {
+func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 	rng := p.Rand()
 	pool := func(fields string, draw func() any) apigen.Pool {
 		return apigen.Pool{Fields: regexp.MustCompile(`\.(` + fields + `)$`), Always: true, Draw: draw}
 	}
 	number := func(values ...uint64) uint64 { return apigen.OneOf(rng, values...) }
-	store := func() uint64 { return uint64(apigen.OneOf(rng, c.cluster.Stores()...)) }
+	store := func() uint64 { return uint64(apigen.OneOf(rng, c.env.Cluster.Stores()...)) }
 	known := func() *metapb.Region { return apigen.OneOf(rng, append(c.regions, &metapb.Region{})...) }
 	return []apigen.Pool{
-		pool(`PDRequest\.\w+|PolicyRequest\.(pause|rules)|SafePointsRequest\.barrier|\w+Request\.(store|leader)|Region\.region_epoch`, nil),
-		pool(`RequestHeader\.cluster_id`, func() any { return number(0, 0, 0, c.clusterID, c.clusterID, c.clusterID, unknownID) }),
-		pool(`Region\.id|StoreStats\.store_id|RemoveStoreRequest\.store_id|StoreIDs\.ids|ChangePDMemberRequest\.remove`,
-			func() any { return number(0, unknownID) }),
+		pool(`PDRequest\.\w+|PolicyRequest\.(pause|rules)|SafePointsRequest\.barrier|`+
+			`\w+Request\.(store|leader)|Region\.region_epoch`, nil),
+		pool(`RequestHeader\.cluster_id`, func() any {
+			return number(0, 0, 0, c.clusterID, c.clusterID, c.clusterID, UnknownID)
+		}),
+		pool(`Region\.id|StoreStats\.store_id|RemoveStoreRequest\.store_id|`+
+			`StoreIDs\.ids|ChangePDMemberRequest\.remove`,
+			func() any { return number(0, UnknownID) }),
 		pool(`Store\.id`, func() any { return number(append(c.stores, 0)...) }),
-		pool(`PDMember\.id|member_id`, func() any { return number(0, 0, uint64(c.cluster.PDLeader())) }),
-		pool(`store_id|lead_from|from_store|to_store`, func() any { return number(store(), store(), 0, unknownID) }),
+		pool(`PDMember\.id|member_id`, func() any { return number(0, 0, uint64(c.env.Cluster.PDLeader())) }),
+		pool(`store_id|lead_from|from_store|to_store`, func() any { return number(store(), store(), 0, UnknownID) }),
 		pool(`region_id|merge_into`, func() any { return known().GetId() }),
 		pool(`AskBatchSplitRequest\.region`, func() any { return known() }),
 		pool(`region_key|start_key|end_key`, func() any {
@@ -97,14 +107,18 @@ func (c *pdCaller) pools(p world.Proc) []apigen.Pool {
 		}),
 		// Only a garbage collector that has resolved the locks may raise the GC safe point.
 		pool(`gc_safe_point`, func() any { return number(0, c.points.GetGcSafePoint()) }),
-		pool(`txn_safe_point`, func() any { return number(0, c.points.GetTxnSafePoint(), c.points.GetTxnSafePoint()+2) }),
+		pool(`txn_safe_point`, func() any {
+			return number(0, c.points.GetTxnSafePoint(), c.points.GetTxnSafePoint()+2)
+		}),
 		// A barrier is at most about two seconds of timestamps ahead, so that garbage collection reaches it.
-		pool(`barrier_ts`, func() any { return c.points.GetTxnSafePoint() + number(0, 1, rng.Uint64N(1<<28), rng.Uint64N(1<<29)) }),
+		pool(`barrier_ts`, func() any {
+			return c.points.GetTxnSafePoint() + number(0, 1, rng.Uint64N(1<<28), rng.Uint64N(1<<29))
+		}),
 	}
 }
 
 // generate returns a request, and records how to undo it.
-func (c *pdCaller) generate(gen *apigen.Generator) *ordealpb.PDRequest {
+func (c *PDCaller) generate(gen *apigen.Generator) *ordealpb.PDRequest {
 	var req *ordealpb.PDRequest
 	// Favor the requests that change the state of the model.
 	for try := 0; try < 3 && req.GetPolicy() == nil && req.GetSafePoints() == nil; try++ {
@@ -113,14 +127,15 @@ func (c *pdCaller) generate(gen *apigen.Generator) *ordealpb.PDRequest {
 	}
 	req.PdPacket = nil
 	if hb := req.GetRegionHeartbeat(); hb.GetLeader() != nil {
-		hb.Leader = &metapb.Peer{Id: unknownID, StoreId: unknownID} // not a peer
+		hb.Leader = &metapb.Peer{Id: UnknownID, StoreId: UnknownID} // not a peer
 	}
 	var undo *ordealpb.PDRequest
 	switch policy, was := req.GetPolicy(), c.initial.GetRules(); {
 	case policy.GetRules() != nil:
 		// Other sizes would change the number of regions for the rest of the run.
 		r := policy.GetRules()
-		r.SplitBytes, r.SplitKeys, r.MergeBytes, r.MergeKeys = was.GetSplitBytes(), was.GetSplitKeys(), was.GetMergeBytes(), was.GetMergeKeys()
+		r.SplitBytes, r.SplitKeys = was.GetSplitBytes(), was.GetSplitKeys()
+		r.MergeBytes, r.MergeKeys = was.GetMergeBytes(), was.GetMergeKeys()
 		undo = policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: was}})
 	case policy.GetPause() != nil:
 		resume := &ordealpb.SchedulerPause{Name: policy.GetPause().GetName()}
@@ -130,8 +145,9 @@ func (c *pdCaller) generate(gen *apigen.Generator) *ordealpb.PDRequest {
 	case policy.GetAdd() != "" && !slices.Contains(c.initial.GetSchedulers(), policy.GetAdd()):
 		undo = policyRequest(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: policy.GetAdd()}})
 	case req.GetSafePoints().GetBarrier() != nil:
-		undo = wire.Wrap(&ordealpb.PDRequest{},
-			&ordealpb.SafePointsRequest{Barrier: &pdpb.GCBarrierInfo{BarrierId: req.GetSafePoints().GetBarrier().GetBarrierId()}})
+		// A barrier without a TTL deletes the barrier with its ID.
+		barrier := &pdpb.GCBarrierInfo{BarrierId: req.GetSafePoints().GetBarrier().GetBarrierId()}
+		undo = wire.Wrap(&ordealpb.PDRequest{}, &ordealpb.SafePointsRequest{Barrier: barrier})
 	default:
 		return req
 	}
@@ -145,30 +161,29 @@ func policyRequest(req *ordealpb.PolicyRequest) *ordealpb.PDRequest {
 }
 
 // send sends a request and checks the response. It reports whether a leader responded.
-func (c *pdCaller) send(p world.Proc, req *ordealpb.PDRequest) bool {
-	to := c.cluster.PDLeader()
-	if to == 0 || !c.Stopped() && p.Rand().IntN(8) == 0 { // a deposed leader must not serve stale state
-		to = apigen.OneOf(p.Rand(), c.cluster.PDs()...)
+func (c *PDCaller) send(p world.Proc, req *ordealpb.PDRequest) bool {
+	to := c.env.Cluster.PDLeader()
+	if to == 0 || !c.env.Stopped() && p.Rand().IntN(8) == 0 { // a deposed leader must not serve stale state
+		to = apigen.OneOf(p.Rand(), c.env.Cluster.PDs()...)
 	}
-	resp, _ := kvclient.ProcCaller(p).CallPD(world.Addr{Node: to}, req, observeTimeout) // empty if the outcome is unknown
-	c.countChecks(checkPDCalls, 1)
+	// The response is empty if the outcome is unknown.
+	resp, _ := kvclient.ProcCaller(p).CallPD(world.Addr{Node: to}, req, apiCallTimeout)
+	c.env.OnCheck()
 	if problem := c.step(req, resp); problem != "" {
-		c.violate(checkPDCalls, "%s; request to node %d: {%v}; response: {%v}", problem, to, req, resp)
+		c.env.Violate("%s; request to node %d: {%v}; response: {%v}", problem, to, req, resp)
 	}
 	return resp.GetBody() != nil
 }
 
-// undoPDCalls reverts all changes of the pdCaller, because later checks assume the initial policy.
-// Changes that were already undone are undone again, since a delayed call may have overtaken its undo.
-func (r *run) undoPDCalls() {
-	if c := r.pdCaller; c != nil {
-		r.verifyPDServes(func(p world.Proc) error {
-			for ; len(c.undo) > 0; c.undo = c.undo[1:] {
-				if !c.send(p, c.undo[0]) {
-					return errors.New("no response from a leader")
-				}
-			}
-			return nil
-		})
+// Undo reverts all changes that Run has made. Changes that were already undone are undone again,
+// since a delayed call may have overtaken its undo. Undo returns an error if no leader responds to
+// a request; the next call then resumes with that request.
+func (c *PDCaller) Undo(p world.Proc) error {
+	for len(c.undo) > 0 {
+		if !c.send(p, c.undo[0]) {
+			return errors.New("no response from a leader")
+		}
+		c.undo = c.undo[1:]
 	}
+	return nil
 }

@@ -1,4 +1,4 @@
-package simtest
+package apiclient
 
 import (
 	"errors"
@@ -14,18 +14,19 @@ import (
 // This file performs generated raw calls with the methods of package kvclient. In a transactional
 // cluster each call is a transaction, so the raw model applies there too.
 
-func (c *apiClient) keyValues() cluster.KeyValues {
-	if c.Load.Transactions {
+// keyValues returns the library interface for the API that the cluster serves.
+func (c *Client) keyValues() cluster.KeyValues {
+	if c.env.Transactions {
 		return c.cl.Txn()
 	}
 	return c.cl
 }
 
 // callLibrary performs the call, and reports whether the model is still accurate.
-func (c *apiClient) callLibrary() bool {
+func (c *Client) callLibrary() bool {
 	kv, model := c.keyValues(), c.model
 	// Garbage collection may abort the scan of an old snapshot, but must not change its result.
-	if _, scan := c.call.(*kvrpcpb.RawScanRequest); scan && c.Load.Transactions && c.oneIn(2) {
+	if _, scan := c.call.(*kvrpcpb.RawScanRequest); scan && c.env.Transactions && c.oneIn(2) {
 		defer func(now *apimodel.Model) { c.model = now }(c.model)
 		i := c.p.Rand().IntN(len(c.timestamps))
 		kv, model = c.cl.Txn().At(c.timestamps[i]), c.snapshots[i]
@@ -43,8 +44,11 @@ func (c *apiClient) callLibrary() bool {
 
 // libraryResponse performs the call, and returns its result as a response. It returns nil if there
 // is no method for the call.
-func (c *apiClient) libraryResponse(kv cluster.KeyValues) (resp proto.Message, err error) {
-	raw := !c.Load.Transactions
+//
+// If the library performs only a part or a variant of the call, libraryResponse modifies the call
+// to match, so that the model steps through the same operation.
+func (c *Client) libraryResponse(kv cluster.KeyValues) (resp proto.Message, err error) {
+	raw := !c.env.Transactions
 	switch r := c.call.(type) {
 	case *kvrpcpb.RawGetRequest:
 		value, found, _, err := kv.Get(r.Key)
@@ -68,11 +72,13 @@ func (c *apiClient) libraryResponse(kv cluster.KeyValues) (resp proto.Message, e
 		}
 	case *kvrpcpb.RawCASRequest:
 		got, found := &kvrpcpb.RawCASResponse{}, false
-		if r.Delete = r.Delete && raw; r.Delete {
+		r.Delete = r.Delete && raw
+		if r.Delete {
 			r.Value, r.PreviousNotExist = nil, false
 			got.Succeed, got.PreviousValue, found, _, err = c.cl.CompareAndDelete(r.Key, r.PreviousValue)
 		} else {
-			got.Succeed, got.PreviousValue, found, _, err = kv.CompareAndSwap(r.Key, r.PreviousValue, r.PreviousNotExist, r.Value)
+			got.Succeed, got.PreviousValue, found, _, err = kv.CompareAndSwap(
+				r.Key, r.PreviousValue, r.PreviousNotExist, r.Value)
 		}
 		got.PreviousNotExist = !found
 		return got, err
@@ -85,10 +91,11 @@ func (c *apiClient) libraryResponse(kv cluster.KeyValues) (resp proto.Message, e
 	return nil, nil
 }
 
-func (c *apiClient) libraryBatchGet(keys [][]byte) (_ proto.Message, err error) {
+// libraryBatchGet reads keys at once. Like a store, it omits absent keys from the response.
+func (c *Client) libraryBatchGet(keys [][]byte) (_ proto.Message, err error) {
 	var values []kvclient.Value
 	var txn *kvclient.Txn
-	if !c.Load.Transactions {
+	if !c.env.Transactions {
 		values, _, err = c.cl.BatchGet(keys)
 	} else if txn, err = c.cl.Begin(kvclient.TxnOptions{}); err == nil {
 		values, err = txn.Get(keys...)
@@ -102,7 +109,8 @@ func (c *apiClient) libraryBatchGet(keys [][]byte) (_ proto.Message, err error) 
 	return got, err
 }
 
-func (c *apiClient) libraryScan(kv cluster.KeyValues, r *kvrpcpb.RawScanRequest) (_ proto.Message, err error) {
+// libraryScan performs a scan. Half of the forward scans fetch one page at a time.
+func (c *Client) libraryScan(kv cluster.KeyValues, r *kvrpcpb.RawScanRequest) (_ proto.Message, err error) {
 	got, limit := &kvrpcpb.RawScanResponse{}, int(r.Limit)
 	switch {
 	case r.Reverse:
@@ -110,9 +118,11 @@ func (c *apiClient) libraryScan(kv cluster.KeyValues, r *kvrpcpb.RawScanRequest)
 	case c.oneIn(2):
 		got.Kvs, _, err = kv.Scan(r.StartKey, r.EndKey, limit)
 	default:
-		var page []*kvrpcpb.KvPair
-		for from, last := r.StartKey, false; !last && err == nil && len(got.Kvs) < limit; got.Kvs = append(got.Kvs, page...) {
+		from, last := r.StartKey, false
+		for !last && err == nil && len(got.Kvs) < limit {
+			var page []*kvrpcpb.KvPair
 			page, from, last, err = kv.ScanPart(from, r.EndKey, limit-len(got.Kvs))
+			got.Kvs = append(got.Kvs, page...)
 		}
 	}
 	return got, err

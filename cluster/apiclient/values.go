@@ -1,4 +1,4 @@
-package simtest
+package apiclient
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ import (
 var apiKeys = []string{"a", "a\x00", "a\x00b", "b", "b\xff"}
 
 // pools returns the values of the fields for which arbitrary values would rarely be meaningful.
-func (c *apiClient) pools() []apigen.Pool {
+func (c *Client) pools() []apigen.Pool {
 	pool := func(names string, always bool, draw func() any) apigen.Pool {
 		return apigen.Pool{Fields: regexp.MustCompile(`\.(` + names + `)$`), Always: always, Draw: draw}
 	}
@@ -44,7 +44,7 @@ func (c *apiClient) pools() []apigen.Pool {
 		// The model cannot predict a timestamp that the store chooses. Calls through kvclient use these.
 		pool("use_async_commit|try_one_pc", false, func() any { return false }),
 		pool("secondaries", false, func() any { return []byte(c.focus) }),
-		pool("commit_version|status", true, func() any { return c.recentTimestamp() * uint64(min(c.p.Rand().IntN(8), 1)) }),
+		pool("commit_version|status", true, c.commitTimestamp),
 		pool(`\w+_ts`, false, c.anyTimestamp),
 		pool("op", true, c.op),
 		pool("limit", true, numbers(0, 1, 1, 2, 3, 5, 9, 9, 300)),
@@ -59,10 +59,11 @@ func (c *apiClient) pools() []apigen.Pool {
 	}
 }
 
-func (c *apiClient) ownKey() string { return c.prefix + apigen.OneOf(c.p.Rand(), apiKeys...) }
+// ownKey returns a random one of the generation's keys.
+func (c *Client) ownKey() string { return c.prefix + apigen.OneOf(c.p.Rand(), apiKeys...) }
 
 // key returns one of the generation's keys, or rarely an invalid key or one at the region's edge.
-func (c *apiClient) key() any {
+func (c *Client) key() any {
 	switch n, other := c.p.Rand().IntN(20), c.ownKey(); {
 	case c.hostile && n == 0:
 		return []byte{}
@@ -77,13 +78,13 @@ func (c *apiClient) key() any {
 }
 
 // edge returns a key at or next to a boundary of the region.
-func (c *apiClient) edge() []byte {
+func (c *Client) edge() []byte {
 	s := c.span()
 	return []byte(apigen.OneOf(c.p.Rand(), s.Start[:max(len(s.Start)-1, 0)], s.Start, s.End, s.End, s.End+"\x00"))
 }
 
 // bound returns one end of a range.
-func (c *apiClient) bound() any {
+func (c *Client) bound() any {
 	if !c.library && c.oneIn(4) {
 		return apigen.OneOf(c.p.Rand(), c.edge(), c.edge(), nil, c.key().([]byte))
 	}
@@ -92,15 +93,15 @@ func (c *apiClient) bound() any {
 
 // value returns the value that a compare-and-swap needs to succeed, or a new one. Values that may
 // be written are unique unless they are empty.
-func (c *apiClient) value() any {
+func (c *Client) value() any {
 	c.values++
 	r, _ := c.call.(*kvrpcpb.RawCASRequest)
 	switch n := c.p.Rand().IntN(400); {
-	case n < 2 && c.hostile && !(c.library && c.Load.Transactions): // TxnClient sends only some values
+	case n < 2 && c.hostile && !(c.library && c.env.Transactions): // TxnClient sends only some values
 		return make([]byte, region.MaxValueSize+1)
 	case n < 80:
 		return []byte{}
-	case n < 160 && c.Load.Transactions: // long values are stored in separate records
+	case n < 160 && c.env.Transactions: // long values are stored in separate records
 		return append(bytes.Repeat([]byte(" "), 250+n%10), fmt.Sprint(c.values)...)
 	case n < 300 && r.GetValue() != nil:
 		return c.model.Value(string(r.GetKey()))
@@ -108,31 +109,42 @@ func (c *apiClient) value() any {
 	return []byte(fmt.Sprint(c.values))
 }
 
-func (c *apiClient) op() any {
+// op returns the operation of a mutation. Only a hostile call may get one that does not suit it.
+func (c *Client) op() any {
 	if c.hostile && c.oneIn(4) {
 		return nil
 	}
 	if _, ok := c.call.(*kvrpcpb.PessimisticLockRequest); ok {
 		return uint64(kvrpcpb.Op_PessimisticLock)
 	}
-	return uint64(apigen.OneOf(c.p.Rand(), kvrpcpb.Op_Put, kvrpcpb.Op_Put, kvrpcpb.Op_Put, kvrpcpb.Op_Del, kvrpcpb.Op_Lock,
-		kvrpcpb.Op_Insert, kvrpcpb.Op_CheckNotExists))
+	return uint64(apigen.OneOf(c.p.Rand(), kvrpcpb.Op_Put, kvrpcpb.Op_Put, kvrpcpb.Op_Put,
+		kvrpcpb.Op_Del, kvrpcpb.Op_Lock, kvrpcpb.Op_Insert, kvrpcpb.Op_CheckNotExists))
 }
 
 // recentTimestamp returns one of the last few timestamps, or 0 if there are none.
-func (c *apiClient) recentTimestamp() uint64 {
+func (c *Client) recentTimestamp() uint64 {
 	if n := len(c.timestamps); n > 0 {
 		return c.timestamps[max(0, n-1-apigen.OneOf(c.p.Rand(), 0, 0, 0, 0, 1, 2, 5))]
 	}
 	return 0
 }
 
-func (c *apiClient) startTimestamp() any {
+// startTimestamp usually returns the current transaction's timestamp, and otherwise a recent one.
+func (c *Client) startTimestamp() any {
 	return apigen.OneOf(c.p.Rand(), c.startTS, c.startTS, c.startTS, c.recentTimestamp())
 }
 
 // anyTimestamp returns a timestamp at or right after one that other calls use, or the maximum.
-func (c *apiClient) anyTimestamp() any {
+func (c *Client) anyTimestamp() any {
 	ts := c.recentTimestamp()
 	return apigen.OneOf(c.p.Rand(), ts, ts, ts, ts+1, c.startTS, math.MaxUint64)
+}
+
+// commitTimestamp returns a recent timestamp or, one time in eight, 0, which means a rollback.
+func (c *Client) commitTimestamp() any {
+	ts := c.recentTimestamp()
+	if c.oneIn(8) {
+		return uint64(0)
+	}
+	return ts
 }

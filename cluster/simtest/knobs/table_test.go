@@ -1,4 +1,4 @@
-package simtest
+package knobs
 
 import (
 	"maps"
@@ -9,9 +9,9 @@ import (
 )
 
 // knobValues returns the values of the knobs in a group, by name.
-func knobValues(k *knobs, group string) map[string]any {
+func knobValues(k *Knobs, group string) map[string]any {
 	values := map[string]any{}
-	for _, stream := range k.table(Config{}) {
+	for _, stream := range k.table(Params{}) {
 		for _, row := range stream.rows {
 			if row.group == group {
 				values[row.name] = row.value()
@@ -27,7 +27,7 @@ func TestKnobTable(t *testing.T) {
 	t.Parallel()
 	streams, names := map[uint64]bool{}, map[string]bool{}
 	groups, sets := map[string]bool{}, map[string]bool{}
-	for _, stream := range new(knobs).table(Config{}) {
+	for _, stream := range new(Knobs).table(Params{}) {
 		require.NotContains(t, streams, stream.id)
 		streams[stream.id] = true
 		for _, row := range stream.rows {
@@ -35,7 +35,7 @@ func TestKnobTable(t *testing.T) {
 			names[row.name], groups[row.group], sets[row.set] = true, true, true
 		}
 	}
-	require.ElementsMatch(t, append(KnobGroups(), ""), slices.Collect(maps.Keys(groups)))
+	require.ElementsMatch(t, append(Groups(), ""), slices.Collect(maps.Keys(groups)))
 	require.ElementsMatch(t, append([]string{""}, productionSets...), slices.Collect(maps.Keys(sets)))
 }
 
@@ -43,21 +43,21 @@ func TestKnobTable(t *testing.T) {
 // the knobs of other groups. Shrinking relies on both.
 func TestGroupsAreIndependent(t *testing.T) {
 	t.Parallel()
-	for _, group := range KnobGroups() {
+	for _, group := range Groups() {
 		var simplest map[string]any
 		for seed := range uint64(20) {
-			cfg := Config{Clients: 8, Regions: 4, Nemesis: []string{"kill"}, Defaults: []string{randomValue}}.For("scan", seed)
-			drawn := generateKnobs(cfg)
+			cfg := Params{Clients: 8, Regions: 4, Faults: true, Defaults: []string{Random}}.with("scan", seed)
+			drawn := Generate(cfg)
 			if drawn.pdSplits {
 				continue // PD takes over some of the sizes
 			}
 			cfg.Defaults = append(cfg.Defaults, group)
-			k := generateKnobs(cfg)
+			k := Generate(cfg)
 			if simplest == nil {
 				simplest = knobValues(&k, group)
 			}
 			require.Equal(t, simplest, knobValues(&k, group), "seed %d", seed)
-			for _, other := range slices.DeleteFunc(KnobGroups(), func(g string) bool { return g == group }) {
+			for _, other := range slices.DeleteFunc(Groups(), func(g string) bool { return g == group }) {
 				require.Equal(t, knobValues(&drawn, other), knobValues(&k, other), "%s, seed %d", group, seed)
 			}
 		}

@@ -1,4 +1,4 @@
-package simtest
+package apiclient
 
 import (
 	"fmt"
@@ -19,21 +19,10 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
-	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/system/mvcc"
 	"ordeal/world"
 )
-
-// Workloads behave like applications, so they use a small part of the API. An additional client
-// therefore generates calls of every kind with arbitrary fields, and compares each response with a
-// model. It sends them to stores directly, through TiKV's protocol, or through package kvclient.
-//
-// The client is the only user of its keys. A write with an unknown outcome may take effect at any
-// later time, so the client then abandons its keys and begins a new generation of them.
-
-var checkAPI = phaseCheck("response differs from the model",
-	"For a single client, a store rejects exactly the invalid calls and answers the others as a reference model does.")
 
 const (
 	// generationCallsMax is the maximum number of calls per generation.
@@ -42,51 +31,62 @@ const (
 	candidatesMax = 8
 	// apiCallTimeout is the timeout of one call.
 	apiCallTimeout = 300 * time.Millisecond
-	// After healing, the client makes healedCalls calls in each of three regions, for at most
-	// healedCallsTimeout in total.
-	healedCalls, healedCallsTimeout = 60, 30 * time.Second
-	// apiSplitsMax is the number of splits that the client may request during the faults.
-	apiSplitsMax = 2
+	// farFuture exceeds every version and peer ID of a run, and is not the cluster's ID.
+	farFuture = 1 << 30
 	// ownCall is a timestamp that no transaction has. It marks the client's calls in resolved_locks.
 	ownCall = 1
 )
 
 // frequentCalls lists the calls that the others depend on or that reveal the most, indexed like
-// apiClient.kinds.
+// Client.kinds.
 var frequentCalls = map[bool][]wire.Call{
 	false: {&kvrpcpb.RawBatchPutRequest{}, &kvrpcpb.RawScanRequest{}},
 	true:  {&kvrpcpb.PrewriteRequest{}, &kvrpcpb.CommitRequest{}},
 }
 
-// apiClient generates calls and checks their responses.
-type apiClient struct {
-	*run
+// Client generates calls of the key-value API and checks their responses. It sends them to stores
+// directly, through TiKV's protocol, or through package kvclient. Only the proc that was passed to
+// New may use it.
+//
+// The client is the only user of its keys. A write with an unknown outcome may take effect at any
+// later time, so the client then abandons its keys and begins a new generation of them.
+type Client struct {
+	env Env
 	p   world.Proc
-	cl  *kvclient.Client
+	// cl performs library calls, and queries PD for regions and timestamps.
+	cl *kvclient.Client
+	// app sends calls through TiKV's protocol.
 	app *simrpc.App
+	// gen fills in the fields of calls; see pools.
 	gen *apigen.Generator
 	// kinds lists the raw and the transactional calls, indexed by whether they are transactional.
 	kinds map[bool][]wire.Kind
 	// region is the region of the key focus, or nil if it must be looked up.
 	region *metapb.Region
+	// leader is the last known leader of region.
 	leader *metapb.Peer
-	// splits is the number of splits that the client may still request, and values counts the
-	// generated values.
-	splits, values int
-	// call is the call that is being generated. Only a hostile call gets invalid values on purpose.
-	call    wire.Call
+	// splits is the number of splits that the client may still request.
+	splits int
+	// values counts the generated values, which makes them unique.
+	values int
+	// call is the call that is being generated.
+	call wire.Call
+	// hostile is true if call may get invalid values on purpose.
 	hostile bool
 	generation
 }
 
 // generation is the state of one set of keys.
 type generation struct {
+	// prefix begins every key of the generation.
 	prefix string
-	model  *apimodel.Model
+	// model holds the expected data under prefix.
+	model *apimodel.Model
 	// library is set if the calls use package kvclient.
 	library bool
-	// Most calls use the key focus and the start timestamp startTS, so that they build on each other.
-	focus   string
+	// focus is the key that most calls use, so that they build on each other.
+	focus string
+	// startTS is the start timestamp that most transactional calls use, or 0 if there is none yet.
 	startTS uint64
 	// timestamps holds the generation's timestamps from PD, in order.
 	timestamps []uint64
@@ -97,63 +97,46 @@ type generation struct {
 	snapshots []*apimodel.Model
 }
 
-func (r *run) newAPIClient(p world.Proc) *apiClient {
-	c := &apiClient{run: r, p: p, cl: r.cluster.Client(p), kinds: map[bool][]wire.Kind{},
-		app: r.cluster.NewApp(cluster.ProbeNode, p.Rand().Uint64(), r.knobs.rpcFaults, r.Stopped)}
+// New returns a client that runs in p, on cluster.ProbeNode. In addition to its other calls, the
+// client requests at most splits region splits.
+func New(p world.Proc, env Env, splits int) *Client {
+	c := &Client{
+		env:    env,
+		p:      p,
+		cl:     env.Cluster.Client(p),
+		app:    env.Cluster.NewApp(cluster.ProbeNode, p.Rand().Uint64(), env.StreamFaults, env.Stopped),
+		kinds:  map[bool][]wire.Kind{},
+		splits: splits,
+	}
 	c.gen = apigen.New(p.Rand(), c.pools()...)
-	r.observer.stores.TxnApplied.On(func(e event.TxnApplied) {
-		if !slices.Contains(e.Request.(wire.Call).GetContext().GetResolvedLocks(), ownCall) {
-			c.disturbed = c.disturbed || slices.ContainsFunc(mvcc.Keys(e.Request), func(k []byte) bool { return strings.HasPrefix(string(k), c.prefix) })
-		}
-	})
+	env.StoreEvents.TxnApplied.On(c.onTxnApplied)
 	for _, k := range wire.Kinds {
-		if txn := !strings.HasPrefix(k.Method, "Raw"); k.Method != "" && k.Method != "SplitRegion" {
+		if k.Method != "" && k.Method != "SplitRegion" {
+			txn := !strings.HasPrefix(k.Method, "Raw")
 			c.kinds[txn] = append(c.kinds[txn], k)
 		}
 	}
 	return c
 }
 
-// callAPIDuringFaults starts a client whose keys lie outside of the workload's. They can lie after them
-// only in a transactional cluster, because raw workloads scan to the end of the key space. Raw
-// workloads check the common calls themselves, so most of their runs omit the client.
-func (r *run) callAPIDuringFaults() {
-	rng, base, pauseMax := r.cfg.rand(0xa91), "a", 60*time.Millisecond
-	if r.Load.Transactions {
-		base, pauseMax = apigen.OneOf(rng, "a", "z"), 20*time.Millisecond
-	}
-	if !r.cfg.allowsProductionValues() || !r.Load.Transactions && rng.IntN(3) > 0 {
+// onTxnApplied notices the commands of other clients that touch the generation's keys.
+func (c *Client) onTxnApplied(e event.TxnApplied) {
+	if slices.Contains(e.Request.(wire.Call).GetContext().GetResolvedLocks(), ownCall) {
 		return
 	}
-	r.GoTracked(cluster.ProbeNode, "api", func(p world.Proc) {
-		c := r.newAPIClient(p)
-		if slices.Contains(r.cfg.Nemesis, "split") {
-			c.splits = apiSplitsMax
-		}
-		c.runGenerations(base, func() bool {
-			p.Sleep(time.Duration(rng.Int64N(int64(pauseMax))))
-			return !r.Stopped()
-		})
-	})
+	isOwn := func(key []byte) bool { return strings.HasPrefix(string(key), c.prefix) }
+	c.disturbed = c.disturbed || slices.ContainsFunc(mvcc.Keys(e.Request), isOwn)
 }
 
-// callHealedAPI makes calls in the first, the last and a random one of regions.
-func (r *run) callHealedAPI(p world.Proc, regions []nemesis.Region) {
-	c, deadline := r.newAPIClient(p), p.Now().Add(healedCallsTimeout)
-	for i, g := range []nemesis.Region{regions[0], regions[len(regions)-1], apigen.OneOf(p.Rand(), regions...)} {
-		// Delayed deletions may still hit the keys that were used during the faults.
-		if base, n := r.cluster.FirstKey(g)+fmt.Sprint(i), 0; !strings.Contains(base, apimodel.Marker) {
-			c.runGenerations(base, func() bool { n++; return n <= healedCalls && p.Now() < deadline })
-		}
-	}
-}
-
-// runGenerations makes calls on keys that begin with base, as long as proceed returns true.
-func (c *apiClient) runGenerations(base string, proceed func() bool) {
+// Run makes calls on keys that begin with base, as long as proceed returns true.
+// The client calls proceed before each call, so proceed may also sleep to pace it. Once proceed has
+// returned false, it must keep doing so. No other client may write keys that begin with base
+// followed by apimodel.Marker.
+func (c *Client) Run(base string, proceed func() bool) {
 	base += apimodel.Marker
-	for n, txn := 0, c.Load.Transactions; proceed() && !c.Violated(); n++ {
+	for n := 0; proceed() && !c.env.Violated(); n++ {
 		c.generation = generation{prefix: fmt.Sprintf("%s%04d/", base, n), library: c.oneIn(3)}
-		c.model = apimodel.New(c.prefix, txn && !c.library)
+		c.model = apimodel.New(c.prefix, c.env.Transactions && !c.library)
 		for calls := 1; c.step() && calls < generationCallsMax && proceed(); calls++ {
 		}
 		// If this fails, the next generation tries again.
@@ -161,17 +144,23 @@ func (c *apiClient) runGenerations(base string, proceed func() bool) {
 	}
 }
 
-func (c *apiClient) oneIn(n int) bool { return c.p.Rand().IntN(n) == 0 }
+// oneIn returns true with probability 1/n.
+func (c *Client) oneIn(n int) bool { return c.p.Rand().IntN(n) == 0 }
 
 // step makes one call, and reports whether the model is still accurate.
-func (c *apiClient) step() bool {
-	if c.hostile = c.oneIn(4); c.focus == "" || c.oneIn(5) {
+func (c *Client) step() bool {
+	c.hostile = c.oneIn(4)
+	if c.focus == "" || c.oneIn(5) {
 		c.focus = c.ownKey()
 	}
-	if c.Load.Transactions && !c.advanceTime() || !c.library && !c.locate() {
+	if c.env.Transactions && !c.advanceTime() {
 		return true
 	}
-	if c.generate(); c.library {
+	if !c.library && !c.locate() {
+		return true
+	}
+	c.generate()
+	if c.library {
 		return c.callLibrary()
 	}
 	return c.callStore()
@@ -179,24 +168,28 @@ func (c *apiClient) step() bool {
 
 // generate generates the next call. Most random calls do nothing, so it often picks the candidate
 // for which the model predicts the greatest effect.
-func (c *apiClient) generate() {
+func (c *Client) generate() {
 	// A few calls are for the API that the cluster does not serve.
-	txn := !c.library && c.Load.Transactions != c.oneIn(40)
+	txn := !c.library && c.env.Transactions != c.oneIn(40)
 	kind := apigen.OneOf(c.p.Rand(), c.kinds[txn]...).Call
 	if c.oneIn(3) {
 		kind = apigen.OneOf(c.p.Rand(), frequentCalls[txn]...).ProtoReflect().Type()
 	}
 	var best wire.Call
-	for i, most := 0, math.MinInt; i == 0 || i < candidatesMax && !c.hostile && (most <= 0 || apimodel.IsRead(best)); i++ {
+	most := math.MinInt
+	for range candidatesMax {
 		c.call = kind.New().Interface().(wire.Call)
 		c.gen.Fill(c.call)
+		// A valid prewrite has either no actions or one for each mutation.
 		if r, ok := c.call.(*kvrpcpb.PrewriteRequest); ok && len(r.PessimisticActions) > 0 && !c.hostile {
 			r.PessimisticActions = slices.Repeat(r.PessimisticActions, len(r.Mutations))[:len(r.Mutations)]
 		}
 		if effect := c.model.Step(c.call, c.span(), false).Effect(); effect > most {
 			best, most = c.call, effect
 		}
-		if c.oneIn(candidatesMax) {
+		// A hostile call is not meant to have an effect.
+		effective := most > 0 && !apimodel.IsRead(best)
+		if c.oneIn(candidatesMax) || c.hostile || effective {
 			break
 		}
 	}
@@ -205,29 +198,37 @@ func (c *apiClient) generate() {
 
 // advanceTime occasionally obtains a timestamp and switches to another transaction. It reports
 // whether there is a transaction.
-func (c *apiClient) advanceTime() bool {
+func (c *Client) advanceTime() bool {
 	if c.startTS == 0 || c.oneIn(8) {
 		c.startTS = c.recentTimestamp()
 	} else if !c.oneIn(8) {
 		return true
 	}
 	if ts, err := c.cl.Timestamp(); err == nil {
-		c.timestamps, c.snapshots = append(c.timestamps, ts), append(c.snapshots, c.model)
+		c.timestamps = append(c.timestamps, ts)
+		c.snapshots = append(c.snapshots, c.model)
 	}
 	return c.startTS != 0
 }
 
 // locate looks up the region of the focus key if necessary, occasionally after splitting it there,
 // and reports whether the region is known.
-func (c *apiClient) locate() bool {
+func (c *Client) locate() bool {
 	key := []byte(c.focus)
-	if c.Load.Transactions {
+	if c.env.Transactions {
 		key = mvcc.Encode(key)
 	}
 	if c.region != nil && region.Contains(c.region, key) && c.splits > 0 && c.oneIn(generationCallsMax) {
 		c.splits--
-		split := &kvrpcpb.SplitRegionRequest{SplitKeys: [][]byte{[]byte(c.focus)}, IsRawKv: !c.Load.Transactions,
-			Context: &kvrpcpb.Context{RegionId: c.region.GetId(), RegionEpoch: c.region.GetRegionEpoch(), Peer: c.leader}}
+		split := &kvrpcpb.SplitRegionRequest{
+			Context: &kvrpcpb.Context{
+				RegionId:    c.region.GetId(),
+				RegionEpoch: c.region.GetRegionEpoch(),
+				Peer:        c.leader,
+			},
+			SplitKeys: [][]byte{[]byte(c.focus)},
+			IsRawKv:   !c.env.Transactions,
+		}
 		_, _ = c.app.Invoke(world.NodeID(c.leader.GetStoreId()), split, apiCallTimeout)
 	}
 	if c.region == nil || !region.Contains(c.region, key) {
@@ -240,20 +241,26 @@ func (c *apiClient) locate() bool {
 }
 
 // span returns the range of the current region, or all keys for package kvclient.
-func (c *apiClient) span() apimodel.Span {
+func (c *Client) span() apimodel.Span {
 	if c.library {
 		return apimodel.Span{}
 	}
-	return apimodel.Span{Start: string(c.cluster.UserKey(c.region.GetStartKey())), End: string(c.cluster.UserKey(c.region.GetEndKey()))}
+	return apimodel.Span{
+		Start: string(c.env.Cluster.UserKey(c.region.GetStartKey())),
+		End:   string(c.env.Cluster.UserKey(c.region.GetEndKey())),
+	}
 }
 
 // address fills in the context of the call, and reports whether it is deliberately wrong.
-func (c *apiClient) address(rpc bool) (wrong bool) {
+func (c *Client) address(rpc bool) (wrong bool) {
 	ctx, peer := c.call.GetContext(), c.leader
 	if ctx.ReplicaRead && (c.hostile || apimodel.IsRead(c.call)) {
 		peer = apigen.OneOf(c.p.Rand(), c.region.GetPeers()...)
 	}
-	ctx.RegionId, ctx.RegionEpoch, ctx.Peer, ctx.ClusterId = c.region.GetId(), proto.CloneOf(c.region.GetRegionEpoch()), proto.CloneOf(peer), 0
+	ctx.RegionId = c.region.GetId()
+	ctx.RegionEpoch = proto.CloneOf(c.region.GetRegionEpoch())
+	ctx.Peer = proto.CloneOf(peer)
+	ctx.ClusterId = 0
 	ctx.ResolvedLocks = append(ctx.ResolvedLocks, ownCall)
 	switch n := c.p.Rand().IntN(12); {
 	case !c.hostile:
@@ -273,7 +280,7 @@ func (c *apiClient) address(rpc bool) (wrong bool) {
 }
 
 // callStore sends the call to a store, and reports whether the model is still accurate.
-func (c *apiClient) callStore() bool {
+func (c *Client) callStore() bool {
 	caller := apigen.OneOf(c.p.Rand(), kvclient.ProcCaller(c.p), nil) // nil selects TiKV's protocol
 	switch c.call.(type) {
 	case *kvrpcpb.RawBatchDeleteRequest, *kvrpcpb.RawGetKeyTTLRequest, *kvrpcpb.RawChecksumRequest:
@@ -283,8 +290,10 @@ func (c *apiClient) callStore() bool {
 	if step.Forbidden {
 		return true
 	}
-	to, rejection, more := world.NodeID(c.call.GetContext().GetPeer().GetStoreId()), "", false
-	var got proto.Message
+	to := world.NodeID(c.call.GetContext().GetPeer().GetStoreId())
+	var got proto.Message // nil if no response arrives
+	var rejection string
+	var more bool
 	if caller == nil {
 		got, _ = c.app.Invoke(to, c.call, apiCallTimeout)
 	} else if resp, err := caller.CallStore(world.Addr{Node: to}, c.call, apiCallTimeout); err == nil {
@@ -305,15 +314,17 @@ func (c *apiClient) callStore() bool {
 }
 
 // check compares a response with the model, and reports whether the model is still accurate.
-func (c *apiClient) check(step *apimodel.Step, got proto.Message, rejection string, more bool) bool {
-	c.countChecks(checkAPI, 1)
+func (c *Client) check(step *apimodel.Step, got proto.Message, rejection string, more bool) bool {
+	c.env.OnCheck()
 	executed, err := step.Check(got, rejection, more)
+	// A direct call cannot be predicted once another client or garbage collection has ended one of
+	// the generation's transactions. The generation then ends without a violation.
 	if err != nil && (c.library || !c.disturbed && !c.mayBeCollected()) {
 		to := "kvclient"
 		if !c.library {
 			to = region.Format(c.region)
 		}
-		c.violate(checkAPI, "%s {%.500v} to %s: %v", c.call.ProtoReflect().Descriptor().Name(), c.call, to, err)
+		c.env.Violate("%s {%.500v} to %s: %v", c.call.ProtoReflect().Descriptor().Name(), c.call, to, err)
 	}
 	if executed {
 		c.model = step.Next
@@ -323,8 +334,8 @@ func (c *apiClient) check(step *apimodel.Step, got proto.Message, rejection stri
 
 // mayBeCollected reports whether garbage collection may have ended one of the generation's
 // transactions, which the model does not predict.
-func (c *apiClient) mayBeCollected() bool {
-	if !c.Load.Transactions {
+func (c *Client) mayBeCollected() bool {
+	if !c.env.Transactions {
 		return false
 	}
 	points, err := c.cl.SafePoints(nil, nil)

@@ -1,4 +1,4 @@
-package simtest
+package knobs
 
 import (
 	"reflect"
@@ -50,14 +50,14 @@ func TestSeedsVaryEveryLimit(t *testing.T) {
 	}
 	for seed := range uint64(100) {
 		for _, w := range workloads.Defaults() {
-			k := generateKnobs(Config{Clients: 8, Regions: 4, Nemesis: []string{"kill"}, Defaults: []string{randomValue}}.For(w, seed))
+			k := Generate(Params{Clients: 8, Regions: 4, Faults: true, Defaults: []string{Random}}.with(w, seed))
 			visitLimits("Store", reflect.ValueOf(k.Store), visit)
 			visitLimits("PD", reflect.ValueOf(k.PD), visit)
 		}
 	}
 	for path := range varied {
 		if varied[path] != (fixedLimits[path] == "") {
-			t.Errorf("%s needs either a row in knobs_table.go or an entry in fixedLimits", path)
+			t.Errorf("%s needs either a row in table.go or an entry in fixedLimits", path)
 		}
 	}
 	for path := range fixedLimits {

@@ -1,4 +1,4 @@
-package simtest
+package apiclient
 
 import (
 	"bytes"
@@ -19,21 +19,26 @@ import (
 	"ordeal/pd/schedule"
 )
 
-var checkPDCalls = phaseCheck("PD's response contradicts its API",
-	"Every PD leader retains accepted changes, rejected calls change nothing, lookups return the requested regions, "+
-		"and safe points never regress or pass a barrier.")
-
 // pdModel checks the responses to a sequence of PD calls, each of which has ended or timed out before
 // the next.
 type pdModel struct {
-	// initial is the policy before the first change. The next fields are from the latest responses.
-	initial, policy *ordealpb.PlacementPolicy
-	points          *pdpb.GCState
-	clusterID       uint64
-	stores          []uint64
-	regions         []*metapb.Region
-	// These fields are set once a change had an unknown outcome. It may take effect at any later time.
-	policyUnknown, barriersUnknown bool
+	// initial is the policy before the first change, or nil until a leader has returned it.
+	initial *ordealpb.PlacementPolicy
+	// policy is the policy in the latest response, without the nemesis's schedulers.
+	policy *ordealpb.PlacementPolicy
+	// points holds the safe points and barriers in the latest response.
+	points *pdpb.GCState
+	// clusterID is the ID in the header of the latest response.
+	clusterID uint64
+	// stores holds the IDs in the latest list of all stores, including tombstones.
+	stores []uint64
+	// regions is the result of the latest scan that found any.
+	regions []*metapb.Region
+	// policyUnknown is set once a change of the policy had an unknown outcome. The change may take
+	// effect at any later time.
+	policyUnknown bool
+	// barriersUnknown is the same for a change of a barrier.
+	barriersUnknown bool
 }
 
 // step applies a call to the model, and returns what is wrong with its response, or "". resp is empty
@@ -46,7 +51,8 @@ func (m *pdModel) step(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) (prob
 		return ""
 	}
 	header := wire.Inner(resp).(interface{ GetHeader() *pdpb.ResponseHeader }).GetHeader()
-	if m.clusterID = header.GetClusterId(); header.GetError() != nil {
+	m.clusterID = header.GetClusterId()
+	if header.GetError() != nil {
 		return ""
 	}
 	switch {
@@ -60,11 +66,14 @@ func (m *pdModel) step(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) (prob
 	return m.checkLookup(req, resp)
 }
 
-// mustReject reports whether a generated request is invalid in every state; see pdCaller.pools.
+// mustReject reports whether a generated request is invalid in every state; see PDCaller.pools.
 func mustReject(req *ordealpb.PDRequest) bool {
-	return wire.Inner(req).(interface{ GetHeader() *pdpb.RequestHeader }).GetHeader().GetClusterId() == unknownID ||
-		req.GetBootstrap() != nil || req.GetPutStore() != nil || req.GetStoreHeartbeat() != nil || req.GetRegionHeartbeat() != nil ||
-		req.GetRemoveStore() != nil || req.GetRecovery().GetBegin() != nil || req.GetRecovery().GetCommit() != nil
+	header := wire.Inner(req).(interface{ GetHeader() *pdpb.RequestHeader }).GetHeader()
+	fromStore := req.GetBootstrap() != nil || req.GetPutStore() != nil ||
+		req.GetStoreHeartbeat() != nil || req.GetRegionHeartbeat() != nil
+	removesStores := req.GetRemoveStore() != nil ||
+		req.GetRecovery().GetBegin() != nil || req.GetRecovery().GetCommit() != nil
+	return header.GetClusterId() == UnknownID || fromStore || removesStores
 }
 
 // checkPolicy checks that a policy includes the requested change, or is unchanged after a read.
@@ -74,13 +83,19 @@ func (m *pdModel) checkPolicy(req *ordealpb.PolicyRequest, now *ordealpb.Placeme
 	now.Schedulers = slices.DeleteFunc(now.Schedulers, evicts)
 	now.Pauses = slices.DeleteFunc(now.Pauses, func(p *ordealpb.SchedulerPause) bool { return evicts(p.GetName()) })
 	before := cmp.Or(m.policy, now)
-	m.initial, m.policy = cmp.Or(m.initial, now), now
-	pause := xslices.Find(now.Pauses, func(p *ordealpb.SchedulerPause) bool { return p.GetName() == req.GetPause().GetName() })
+	m.initial = cmp.Or(m.initial, now)
+	m.policy = now
+	pause := xslices.Find(now.Pauses, func(p *ordealpb.SchedulerPause) bool {
+		return p.GetName() == req.GetPause().GetName()
+	})
+	notAdded := req.GetAdd() != "" && !slices.Contains(now.Schedulers, req.GetAdd())
+	notRemoved := slices.Contains(now.Schedulers, req.GetRemove())
+	wrongPause := pause.GetMilliseconds() != req.GetPause().GetMilliseconds()
+	wrongRules := req.GetRules() != nil && !proto.Equal(req.GetRules(), now.GetRules())
 	switch {
 	case req.GetChange() == nil && !m.policyUnknown && !proto.Equal(before, now):
 		return fmt.Sprintf("the policy changed from {%v}", before)
-	case req.GetAdd() != "" && !slices.Contains(now.Schedulers, req.GetAdd()), slices.Contains(now.Schedulers, req.GetRemove()),
-		pause.GetMilliseconds() != req.GetPause().GetMilliseconds(), req.GetRules() != nil && !proto.Equal(req.GetRules(), now.GetRules()):
+	case notAdded || notRemoved || wrongPause || wrongRules:
 		return "the policy lacks the change"
 	}
 	return ""
@@ -96,15 +111,21 @@ func (m *pdModel) checkSafePoints(changed *pdpb.GCBarrierInfo, now *pdpb.GCState
 			return b.GetBarrierId() == want.GetBarrierId() && b.GetBarrierTs() == want.GetBarrierTs()
 		})
 	}
-	lost := func(b *pdpb.GCBarrierInfo) bool { // clock jumps can expire any barrier whose TTL is not many years
-		return b.GetTtlSeconds() > math.MaxInt32/2 && (changed == nil || b.GetBarrierId() != changed.GetBarrierId()) && !has(b)
+	lost := func(b *pdpb.GCBarrierInfo) bool {
+		// Clock jumps can expire any barrier whose TTL is not many years.
+		lasts := b.GetTtlSeconds() > math.MaxInt32/2
+		untouched := changed == nil || b.GetBarrierId() != changed.GetBarrierId()
+		return lasts && untouched && !has(b)
 	}
+	passed := func(b *pdpb.GCBarrierInfo) bool { return b.GetBarrierTs() < txn }
+	// A request with a TTL sets its barrier, and one without deletes it.
+	ignored := changed != nil && has(changed) != (changed.GetTtlSeconds() > 0)
 	switch {
 	case txn < before.GetTxnSafePoint() || now.GetGcSafePoint() < before.GetGcSafePoint():
 		return fmt.Sprintf("the safe points regressed from {%v}", before)
-	case now.GetGcSafePoint() > txn || slices.ContainsFunc(now.GetGcBarriers(), func(b *pdpb.GCBarrierInfo) bool { return b.GetBarrierTs() < txn }):
+	case now.GetGcSafePoint() > txn || slices.ContainsFunc(now.GetGcBarriers(), passed):
 		return "a safe point passed a barrier or the transaction safe point"
-	case changed != nil && has(changed) != (changed.GetTtlSeconds() > 0), !m.barriersUnknown && slices.ContainsFunc(before.GetGcBarriers(), lost):
+	case ignored || !m.barriersUnknown && slices.ContainsFunc(before.GetGcBarriers(), lost):
 		return fmt.Sprintf("the barriers do not follow from {%v}", before)
 	}
 	return ""
@@ -125,8 +146,11 @@ func (m *pdModel) checkLookup(req *ordealpb.PDRequest, resp *ordealpb.PDResponse
 	scan, found := req.GetScanRegions(), resp.GetScanRegions().GetRegionMetas()
 	for i, r := range found {
 		first := max(string(r.GetStartKey()), string(scan.GetStartKey()))
-		if !region.Contains(r, []byte(first)) || len(scan.GetEndKey()) > 0 && bytes.Compare(r.GetStartKey(), scan.GetEndKey()) >= 0 ||
-			i > 0 && bytes.Compare(r.GetStartKey(), found[i-1].GetEndKey()) < 0 || scan.GetLimit() > 0 && i >= int(scan.GetLimit()) {
+		beforeStart := !region.Contains(r, []byte(first))
+		afterEnd := len(scan.GetEndKey()) > 0 && bytes.Compare(r.GetStartKey(), scan.GetEndKey()) >= 0
+		outOfOrder := i > 0 && bytes.Compare(r.GetStartKey(), found[i-1].GetEndKey()) < 0
+		overLimit := scan.GetLimit() > 0 && i >= int(scan.GetLimit())
+		if beforeStart || afterEnd || outOfOrder || overLimit {
 			return fmt.Sprintf("%s is outside the scan or out of order", region.Format(r))
 		}
 		m.regions = found

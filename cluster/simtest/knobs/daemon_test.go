@@ -1,4 +1,4 @@
-package simtest
+package knobs
 
 import (
 	"flag"
@@ -32,7 +32,7 @@ var differentFields = map[string]string{
 
 // daemonKnobs returns the knobs with the values that `ordeal store` and `ordeal pd` use if they are
 // given no settings. Knobs that describe the environment or the clients are taken from base.
-func daemonKnobs(t *testing.T, base knobs) knobs {
+func daemonKnobs(t *testing.T, base Knobs) Knobs {
 	defaults := func(role daemon.Role) *daemon.Settings {
 		s := &daemon.Settings{}
 		s.Register(flag.NewFlagSet(string(role), flag.ContinueOnError), role)
@@ -44,12 +44,12 @@ func daemonKnobs(t *testing.T, base knobs) knobs {
 	base.PD = member.ClusterConfig().PD
 	base.Replicas = member.ClusterConfig().Replicas
 	base.merging = member.Merging
-	base.gcLifeTime = member.GCLifeTime
+	base.GCLifeTime = member.GCLifeTime
 	return base
 }
 
 // knobValues returns the value of each knob by name.
-func (k knobs) knobValues(cfg Config) map[string]string {
+func (k Knobs) knobValues(cfg Params) map[string]string {
 	values := map[string]string{}
 	for _, stream := range k.table(cfg) {
 		for _, row := range stream.rows {
@@ -71,7 +71,7 @@ func nodeFields(c cluster.Config) map[string]string {
 // TestProductionKnobsAreDaemonDefaults checks that what ships is what is tested, knob by knob.
 func TestProductionKnobsAreDaemonDefaults(t *testing.T) {
 	t.Parallel()
-	cfg := Config{Stores: 5, Replicas: 3, Clients: 8, Regions: 4}
+	cfg := Params{Stores: 5, Replicas: 3, Clients: 8, Regions: 4}
 	simulated := productionKnobs(cfg)
 	shipped := daemonKnobs(t, simulated)
 	require.Equal(t, shipped.Replicas, pd.DefaultConfig().Replicas)
@@ -83,13 +83,13 @@ func TestProductionKnobsAreDaemonDefaults(t *testing.T) {
 // constraints between knobs.
 func TestProductionRunsUseDaemonDefaults(t *testing.T) {
 	t.Parallel()
-	base := Config{
-		Stores: 5, Replicas: 3, Clients: 8, Regions: 4, Nemesis: []string{"kill"}, Defaults: []string{randomValue},
+	base := Params{
+		Stores: 5, Replicas: 3, Clients: 8, Regions: 4, Faults: true, Defaults: []string{Random},
 	}
-	shipped := nodeFields(daemonKnobs(t, knobs{}).Config)
-	for seed := uint64(productionEvery - 1); seed < 10*productionEvery; seed += productionEvery {
+	shipped := nodeFields(daemonKnobs(t, Knobs{}).Config)
+	for seed := uint64(ProductionEvery - 1); seed < 10*ProductionEvery; seed += ProductionEvery {
 		for _, w := range workloads.Defaults() {
-			simulated := nodeFields(generateKnobs(base.For(w, seed)).Config)
+			simulated := nodeFields(Generate(base.with(w, seed)).Config)
 			require.Empty(t, testutil.CompareSettings(shipped, simulated, differentFields), "%v, seed %d", w, seed)
 		}
 	}

@@ -1,4 +1,4 @@
-package simtest
+package knobs
 
 import (
 	"math/rand/v2"
@@ -6,12 +6,15 @@ import (
 	"time"
 )
 
-// KnobGroups returns, in order, the knob groups that Config.Defaults can set to their simplest
+// Groups returns, in order, the knob groups that Params.Defaults can set to their simplest
 // values. A failure is easier to understand once irrelevant conditions, such as an unreliable
 // network, are removed.
-func KnobGroups() []string {
+func Groups() []string {
 	return []string{"net", "disk", "clocks", "hibernate", "reads", "front", "buffers", "sizes", "pd"}
 }
+
+// Random is the element of Params.Defaults that lets the seed select production values.
+const Random = "drawn"
 
 // productionSets names the sets of knobs that take their production values together. They are
 // sampled in this order, so add new ones at the end.
@@ -21,37 +24,47 @@ var productionSets = []string{
 }
 
 // Generated knob values are small, so that runs often reach limits. The production values must be
-// tested as well. Each set of knobs therefore takes its production values with probability
-// 1/productionOdds. In addition, all sets take them for one seed in every productionEvery seeds.
-const productionOdds, productionEvery = 4, 10
+// tested as well.
+const (
+	// Each set of knobs takes its production values with probability 1/ProductionOdds.
+	ProductionOdds = 4
+	// All sets take their production values for one seed in every ProductionEvery seeds.
+	ProductionEvery = 10
+)
 
 // pickProductionSets returns the sets that have their production values in a run.
-func pickProductionSets(cfg Config) []string {
-	rng, all := cfg.rand(0x960d), cfg.Seed%productionEvery == productionEvery-1
+func pickProductionSets(cfg Params) []string {
+	rng := cfg.Rand(0x960d)
+	all := cfg.Seed%ProductionEvery == ProductionEvery-1
 	return slices.DeleteFunc(slices.Clone(productionSets), func(string) bool {
-		return !cfg.allowsProductionValues() || !all && rng.IntN(productionOdds) > 0
+		return !cfg.AllowsProductionValues() || !all && rng.IntN(ProductionOdds) > 0
 	})
 }
 
-// allowsProductionValues reports whether the seed may select production values. It is false in the
+// AllowsProductionValues reports whether the seed may select production values. It is false in the
 // configurations of regression tests, whose runs must not change when a knob is added.
-func (c Config) allowsProductionValues() bool { return slices.Contains(c.Defaults, randomValue) }
+func (p Params) AllowsProductionValues() bool { return slices.Contains(p.Defaults, Random) }
 
 // A knobStream is a part of the knob table whose rows consume one random stream in order. Adding a
 // row at the end of a stream, or in a new stream, does not change the other knobs of a seed.
 type knobStream struct {
+	// id is the argument of Params.Rand.
 	id   uint64
 	rows []row
 }
 
 // A row describes one knob.
 type row struct {
-	// The group field is one of KnobGroups, and the set field is one of productionSets. Either can
-	// be empty.
-	name, group, set string
+	// name is the knob's name in the output of -explain.
+	name string
+	// group is one of Groups, or "" if the knob has no simplest value to offer.
+	group string
+	// set is one of productionSets, or "" if the knob is always generated.
+	set string
 	// apply generates the knob's value. It uses the simplest or the production value instead if
 	// requested.
 	apply func(rng *rand.Rand, simplest, production bool)
+	// value returns the knob's current value.
 	value func() any
 }
 
@@ -59,7 +72,11 @@ type row struct {
 // the knob's production value. The simplest value defaults to the production value, and is also the
 // generator's fallback.
 func knob[T any](name, group, set string, field *T, d generator[T], simplest ...T) row {
-	production, fallback := *field, append(simplest, *field)[0]
+	production := *field
+	fallback := production
+	if len(simplest) > 0 {
+		fallback = simplest[0]
+	}
 	apply := func(rng *rand.Rand, useSimplest, useProduction bool) {
 		// Generate a value even if it is discarded, so that the following rows are not affected.
 		*field = d(rng, fallback)
@@ -69,12 +86,13 @@ func knob[T any](name, group, set string, field *T, d generator[T], simplest ...
 			*field = production
 		}
 	}
-	return row{name, group, set, apply, func() any { return *field }}
+	return row{name: name, group: group, set: set, apply: apply, value: func() any { return *field }}
 }
 
 // A generator returns either a random value for a knob or the fallback value.
 type generator[T any] func(rng *rand.Rand, fallback T) T
 
+// integer lists the types of numeric knobs.
 type integer interface{ int | uint64 | time.Duration }
 
 // doubled returns a generator that doubles the given value i times, for a random i in [0, n).

@@ -1,4 +1,4 @@
-package simtest
+package knobs
 
 import (
 	"testing"
@@ -13,11 +13,11 @@ import (
 // require.
 func TestWakeUpMax(t *testing.T) {
 	t.Parallel()
-	k := productionKnobs(Config{})
+	k := productionKnobs(Params{})
 	election := time.Duration(store.DefaultConfig().ElectionTicks) * k.Store.TickInterval
-	require.Equal(t, 2*election+wakeUpSlack, k.wakeUpMax())
-	k.net.Late = election / 2
-	require.Equal(t, 2*election+wakeUpSlack, k.wakeUpMax())
-	k.net.Late = 4 * time.Second
-	require.Equal(t, election+4*time.Second+wakeUpSlack, k.wakeUpMax())
+	require.Equal(t, 2*election+wakeUpSlack, k.WakeUpMax())
+	k.Net.Late = election / 2
+	require.Equal(t, 2*election+wakeUpSlack, k.WakeUpMax())
+	k.Net.Late = 4 * time.Second
+	require.Equal(t, election+4*time.Second+wakeUpSlack, k.WakeUpMax())
 }

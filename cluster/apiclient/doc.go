@@ -1,0 +1,38 @@
+// Package apiclient tests the whole API of a simulated cluster with generated calls. Workloads
+// behave like applications, so they use a small part of the API. The clients of this package
+// generate calls of every kind with arbitrary fields, using package apigen, and compare each
+// response with a model.
+//
+// A [Client] calls stores, and checks them against package apimodel. A [PDCaller] calls PD, and
+// checks it against a model in this package. Both run in procs of the simulator, draw all random
+// numbers from their procs, and tolerate any fault.
+package apiclient
+
+import (
+	"ordeal/cluster"
+	"ordeal/cluster/simrpc"
+	"ordeal/internal/event"
+	"ordeal/world/sim"
+)
+
+// Env connects a client to a run. No field may be nil.
+type Env struct {
+	// World is the simulator in which Cluster runs.
+	World *sim.World
+	// Cluster is the cluster under test.
+	Cluster *cluster.Sim
+	// StoreEvents is the bus on which the cluster's stores publish their events.
+	StoreEvents *event.Bus
+	// Transactions is true if the cluster serves the transactional API instead of the raw one.
+	Transactions bool
+	// StreamFaults configures the faults of the streams that carry TiKV's protocol.
+	StreamFaults simrpc.Faults
+	// Stopped reports whether the run has stopped its clients, after which streams have no faults.
+	Stopped func() bool
+	// Violated reports whether the run has failed. A client then stops making calls soon.
+	Violated func() bool
+	// OnCheck is called for each response that is compared with the model.
+	OnCheck func()
+	// Violate reports a response that contradicts the model.
+	Violate func(format string, args ...any)
+}

@@ -1,0 +1,88 @@
+package simtest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/cluster/apiclient"
+	"ordeal/cluster/apigen"
+	"ordeal/cluster/apimodel"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// This file starts the clients of package apiclient that call stores.
+
+var checkAPI = phaseCheck("response differs from the model",
+	"For a single client, a store rejects exactly the invalid calls and answers the others as a reference model does.")
+
+const (
+	// healedCalls is the number of calls in each of three regions of the healed cluster.
+	healedCalls = 60
+	// healedCallsTimeout bounds the total time for these calls.
+	healedCallsTimeout = 30 * time.Second
+	// apiSplitsMax is the number of splits that the client may request during the faults.
+	apiSplitsMax = 2
+)
+
+// apiEnv returns the environment of a generated client whose responses count as evaluations of c.
+func (r *run) apiEnv(c *check) apiclient.Env {
+	return apiclient.Env{
+		World:        r.w,
+		Cluster:      r.cluster,
+		StoreEvents:  r.observer.stores,
+		Transactions: r.Load.Transactions,
+		StreamFaults: r.knobs.RPCFaults,
+		Stopped:      r.Stopped,
+		Violated:     r.Violated,
+		OnCheck:      func() { r.countChecks(c, 1) },
+		Violate:      func(format string, args ...any) { r.violate(c, format, args...) },
+	}
+}
+
+// callAPIDuringFaults starts a client whose keys lie outside of the workload's. They can lie after them
+// only in a transactional cluster, because raw workloads scan to the end of the key space. Raw
+// workloads check the common calls themselves, so most of their runs omit the client.
+func (r *run) callAPIDuringFaults() {
+	rng := r.cfg.rand(0xa91)
+	base := "a"
+	pauseMax := 60 * time.Millisecond
+	if r.Load.Transactions {
+		base = apigen.OneOf(rng, "a", "z")
+		pauseMax = 20 * time.Millisecond
+	}
+	if !r.cfg.knobParams().AllowsProductionValues() || !r.Load.Transactions && rng.IntN(3) > 0 {
+		return
+	}
+	r.GoTracked(cluster.ProbeNode, "api", func(p world.Proc) {
+		splits := 0
+		if slices.Contains(r.cfg.Nemesis, "split") {
+			splits = apiSplitsMax
+		}
+		c := apiclient.New(p, r.apiEnv(checkAPI), splits)
+		c.Run(base, func() bool {
+			p.Sleep(time.Duration(rng.Int64N(int64(pauseMax))))
+			return !r.Stopped()
+		})
+	})
+}
+
+// callHealedAPI makes calls in the first, the last and a random one of regions.
+func (r *run) callHealedAPI(p world.Proc, regions []nemesis.Region) {
+	c := apiclient.New(p, r.apiEnv(checkAPI), 0)
+	deadline := p.Now().Add(healedCallsTimeout)
+	for i, g := range []nemesis.Region{regions[0], regions[len(regions)-1], apigen.OneOf(p.Rand(), regions...)} {
+		base := r.cluster.FirstKey(g) + fmt.Sprint(i)
+		if strings.Contains(base, apimodel.Marker) {
+			continue // delayed deletions may still hit the keys that were used during the faults
+		}
+		calls := 0
+		c.Run(base, func() bool {
+			calls++
+			return calls <= healedCalls && p.Now() < deadline
+		})
+	}
+}

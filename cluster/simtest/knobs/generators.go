@@ -1,0 +1,94 @@
+package knobs
+
+import (
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/cluster/simrpc"
+	"ordeal/pd"
+	"ordeal/system/kvclient"
+	"ordeal/world/sim"
+)
+
+// This file holds the generators that serve a single knob. The order in which each one consumes
+// random numbers is part of the run of every seed.
+
+// randomMerging returns merge settings that the regions of a churn run reach.
+func randomMerging(rng *rand.Rand, _ pd.Merging) pd.Merging {
+	return pd.Merging{
+		RegionBytesMax: 1 << 10 << rng.IntN(3),
+		RegionKeysMax:  8 << rng.IntN(4),
+		SplitInterval:  250 * ms << rng.IntN(4),
+		LoadMax:        64 << rng.IntN(6),
+	}
+}
+
+// randomNet returns an unreliable network in one run in three.
+func randomNet(rng *rand.Rand, _ sim.NetConfig) sim.NetConfig {
+	n := sim.DefaultNet()
+	if rng.IntN(3) == 0 {
+		n.Loss = rng.Float64() * 0.05
+		n.Duplicate = rng.Float64() * 0.05
+		n.Reorder = rng.Float64() * 0.2
+		// A duplicate can arrive after an election or a snapshot.
+		n.Late = 4 * time.Second >> rng.IntN(9)
+	}
+	return n
+}
+
+// randomSlowDisk returns a disk whose syncs take up to 1 to 20 ms, and occasionally stall.
+func randomSlowDisk(rng *rand.Rand, d sim.DiskConfig) sim.DiskConfig {
+	d.SyncMax = multiple(ms, 20)(rng, 0)
+	d.Stall = rng.Float64() * 0.01
+	return d
+}
+
+// randomTick returns a tick interval from a log-uniform distribution.
+func randomTick(rng *rand.Rand, _ time.Duration) time.Duration {
+	return time.Duration(float64(TickMin) * math.Pow(float64(TickMax)/float64(TickMin), rng.Float64()))
+}
+
+// randomOpTimeout returns a short timeout in half of the runs.
+func randomOpTimeout(rng *rand.Rand, usual time.Duration) time.Duration {
+	return when(rng.IntN(2) == 1, doubled(100*ms, 5))(rng, usual)
+}
+
+// randomReadFrom lets no client, every client, or a random half of the clients read from any replica.
+func randomReadFrom(rng *rand.Rand, leaders []kvclient.ReadFrom) []kvclient.ReadFrom {
+	from := slices.Clone(leaders)
+	mode := rng.IntN(3)
+	for i := range from {
+		if mode == 1 || mode == 2 && rng.IntN(2) == 0 {
+			from[i] = kvclient.AnyReplica
+		}
+	}
+	return from
+}
+
+// randomStreamFaults returns faults that both break and delay streams.
+func randomStreamFaults(rng *rand.Rand, _ simrpc.Faults) simrpc.Faults {
+	return simrpc.Faults{
+		BreakEvery: 40 << rng.IntN(4),
+		SlowEvery:  50 << rng.IntN(4),
+		SlowMax:    4 * ms << rng.IntN(7),
+	}
+}
+
+// randomHighID returns an ID just below 2^16 or 2^32, so that an early split gets the last ID before
+// a carry.
+func randomHighID(rng *rand.Rand, _ uint64) uint64 {
+	return 1<<(16*(1+rng.IntN(2))) - 1 - uint64(rng.IntN(2)*rng.IntN(64))
+}
+
+// randomPause returns a pause that is long enough for all regions to hibernate.
+func (k *Knobs) randomPause(rng *rand.Rand, _ time.Duration) time.Duration {
+	return k.Ticks(k.Store.HibernateTicks + 2*k.Store.HeartbeatTicks + rng.IntN(2*k.Store.ElectionTicks))
+}
+
+// randomPauseInterval returns an interval that leaves the clients at least as much time to work as
+// to pause.
+func (k *Knobs) randomPauseInterval(rng *rand.Rand, _ time.Duration) time.Duration {
+	return 2*k.Traffic.PauseFor + time.Duration(100+rng.IntN(900))*ms
+}

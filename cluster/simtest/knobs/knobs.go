@@ -1,0 +1,337 @@
+// Package knobs generates the settings of a simulated run from its seed: the limits and timeouts of
+// stores and PD, the behavior of the network and the disks, and the habits of clients. Most
+// generated values are small, so that a run of a few seconds reaches limits that a production
+// cluster reaches in days.
+//
+// Each knob is a row of the table in table.go. A knob has three kinds of values:
+//   - A generated value, which the row's generator samples.
+//   - Its production value, which the daemon uses by default. The seed selects production values
+//     for whole sets of knobs, so that the configuration that ships is tested too.
+//   - Its simplest value, such as a reliable network. Params.Defaults selects these values for
+//     whole groups of knobs, which is how shrinking removes irrelevant conditions from a failure.
+//
+// Equal Params yield equal knobs. `ordeal run -explain` prints the knobs of a seed.
+package knobs
+
+import (
+	"fmt"
+	"iter"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/cluster/simrpc"
+	"ordeal/harness"
+	"ordeal/pd"
+	"ordeal/pd/schedule"
+	"ordeal/system/kvclient"
+	"ordeal/system/store"
+	"ordeal/workloads"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+// Params describes the run for which knobs are generated.
+type Params struct {
+	// Workload is the name of the run's workload.
+	Workload string
+	// Seed is the run's seed. Different workloads get different knobs from the same seed.
+	Seed uint64
+	// Stores is the final number of stores.
+	Stores int
+	// Join is how many of these stores join while clients are running.
+	Join int
+	// Replicas is the number of replicas per region.
+	Replicas int
+	// Regions is the initial number of regions.
+	Regions int
+	// Clients is the number of the workload's clients.
+	Clients int
+	// Faults is true if the run has at least one fault family.
+	Faults bool
+	// Defaults lists the Groups that get their simplest values. It may also contain Random.
+	Defaults []string
+}
+
+// Rand returns a new generator for one of the independent random streams of a run. Each use must
+// have its own stream number, so that adding a random choice does not change the others.
+func (p Params) Rand(stream uint64) *rand.Rand {
+	return rand.New(rand.NewPCG(harness.WorkloadSeed(p.Seed, p.Workload), stream))
+}
+
+// Knobs holds the settings that a seed selects in addition to the fault schedule. The table in
+// table.go describes each of them; most rows point directly into the cluster's configuration.
+type Knobs struct {
+	// Config lacks the split keys and the labels; ClusterConfig adds them.
+	cluster.Config
+	// Net is the network's behavior until the faults end.
+	Net sim.NetConfig
+	// Disk is the behavior of every disk that has no injected fault.
+	Disk sim.DiskConfig
+	// TurnDelay is the simulator's sim.Config.TurnDelay.
+	TurnDelay time.Duration
+	// Traffic shapes the workload.
+	Traffic workloads.Knobs
+	// Burst slows clients down between faults.
+	Burst bool
+	// PDCalls enables a client that sends generated requests to PD.
+	PDCalls bool
+	// ReadFrom is the kind of replica that each client reads from.
+	ReadFrom []kvclient.ReadFrom
+	// RPCClients is the number of clients that use TiKV's protocol; they are the clients with the
+	// highest numbers.
+	RPCClients int
+	// RPCFaults configures the faults of those clients' streams.
+	RPCFaults simrpc.Faults
+	// StartLoss is the message loss rate while the cluster bootstraps. If it is 0, the rate in Net
+	// applies.
+	StartLoss float64
+	// LateSnapshots makes stores generate snapshots in the middle of a step.
+	LateSnapshots bool
+	// Impatience gives one in n calls of the most impatient clients a short deadline; 0 means none.
+	Impatience int
+	// Cold stops the traffic to one key range during a fault.
+	Cold bool
+	// GCInterval is the minimum pause between garbage collections.
+	GCInterval time.Duration
+	// GCLifeTime is the age at which garbage collection aborts a transaction.
+	GCLifeTime time.Duration
+	// GCFinishes collects all garbage before the final reads. Otherwise those reads resolve the
+	// remaining locks.
+	GCFinishes bool
+
+	// The remaining fields only affect other knobs.
+
+	// zones is the number of values of the label "zone", or 0 if stores do not have the label.
+	zones int
+	// racks is the same for the label "rack", which requires zones.
+	racks int
+	// contendedKeys, if positive, replaces the number of hot keys.
+	contendedKeys int
+	// snapshotTicks, if positive, is how long the snapshot of a typical region takes.
+	snapshotTicks int
+	// shortPDTimeouts makes PD give up on a store within seconds.
+	shortPDTimeouts bool
+	// jointChanges enables the scheduler schedule.KindJointState.
+	jointChanges bool
+	// pdSplits moves the decisions to split and merge from the stores to PD.
+	pdSplits bool
+	// merging makes PD merge the regions that the stores split, as in production.
+	merging pd.Merging
+}
+
+const (
+	// ManyRegions is the number of regions above which a run restricts its knobs and phases.
+	ManyRegions = 256
+	// ProbersMax is the maximum number of clients that probe a healed cluster concurrently. The
+	// knobs let a store hold the requests of all of them.
+	ProbersMax = 64
+	// fewRegions is the number of regions up to which a run may have tiny per-store limits.
+	fewRegions = 16
+	// productionClockOrigin is a present-day time, as a duration since 1970.
+	productionClockOrigin = 56 * 365 * 24 * time.Hour
+	// capacityBytes is the capacity that stores report. No run comes near it.
+	capacityBytes = 1 << 30
+	// productionLeasePromise is the daemon's store.Config.LeasePromise.
+	productionLeasePromise = 180 * ms
+)
+
+// productionKnobs returns the settings of a production cluster, as set by `ordeal store` and
+// `ordeal pd`, with the shape that cfg specifies. daemon_test.go compares the two.
+func productionKnobs(cfg Params) Knobs {
+	k := Knobs{
+		Config:     cluster.DefaultConfig(),
+		Net:        sim.DefaultNet(),
+		Disk:       sim.DefaultDisk(),
+		Traffic:    workloads.Knobs{Regions: cfg.Regions},
+		ReadFrom:   make([]kvclient.ReadFrom, cfg.Clients),
+		GCInterval: 200 * ms,
+		GCLifeTime: 10 * time.Second,
+		merging:    cluster.DefaultMerging(),
+	}
+	k.Stores = cfg.Stores - cfg.Join
+	k.Replicas = cfg.Replicas
+	k.Clients = cfg.Clients
+	k.PDs = 3
+	k.Store.LeaseReads = true
+	k.Store.LeasePromise = productionLeasePromise
+	k.Store.MeasureSizes = true
+	k.Store.CapacityBytes = capacityBytes
+	k.Store.ClusterID = 0 // generated by PD
+	k.PD.Tick = k.Store.TickInterval
+	k.Client.CallTimeout = time.Second
+	return k
+}
+
+// Generate generates the knobs of a run. It applies the rows of the table in order, and then the
+// constraints between them.
+func Generate(cfg Params) Knobs {
+	k := productionKnobs(cfg)
+	production := pickProductionSets(cfg)
+	if cfg.Regions > ManyRegions {
+		cfg.Defaults = append(slices.Clone(cfg.Defaults), "buffers")
+	}
+	for _, s := range k.table(cfg) {
+		rng := cfg.Rand(s.id)
+		for _, row := range s.rows {
+			row.apply(rng, slices.Contains(cfg.Defaults, row.group), slices.Contains(production, row.set))
+		}
+	}
+	k.resolve(cfg, production)
+	k.limitForSize(cfg)
+	k.resolvePD(cfg)
+	return k
+}
+
+// All returns the name and the value of each knob, in the order of the table.
+func (k *Knobs) All() iter.Seq2[string, any] {
+	return func(yield func(string, any) bool) {
+		// The parameters affect only the generators of the rows.
+		for _, s := range k.table(Params{}) {
+			for _, row := range s.rows {
+				if !yield(row.name, row.value()) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// resolve applies the knobs that override other knobs.
+func (k *Knobs) resolve(cfg Params, production []string) {
+	s := &k.Store
+	if cfg.AllowsProductionValues() {
+		k.PD.ClockOrigin = productionClockOrigin
+	}
+	if k.contendedKeys > 0 {
+		k.Traffic.HotKeys = k.contendedKeys
+	}
+	s.Append.MessageBytes = min(s.Append.MessageBytes, s.Append.InflightBytes)
+	s.LeasePromise = min(s.LeasePromise, k.Ticks(s.ElectionTicks-1))
+	k.Traffic.PageBytes = s.ScanBytesMax
+	clear(k.ReadFrom[:k.Traffic.Readers]) // read-only clients read from leaders
+	if k.snapshotTicks > 0 {
+		s.SnapshotBytesPerTick = max(1, regionBytes[cfg.Workload]/k.snapshotTicks)
+		s.SnapshotChunkBytes = s.SnapshotBytesPerTick
+	}
+	// A snapshot can be late only if other snapshots and entries are forced to wait.
+	if k.LateSnapshots {
+		s.EntriesInFlightMax = 1
+	}
+	if slices.Contains(production, "snapshots") {
+		k.LateSnapshots = false
+	}
+	if k.LateSnapshots {
+		s.SnapshotsSendingMax = 1
+	}
+}
+
+// limitForSize overrides the knobs that a cluster with many regions cannot tolerate.
+func (k *Knobs) limitForSize(cfg Params) {
+	s, def := &k.Store, cluster.DefaultConfig()
+	if cfg.Regions > fewRegions {
+		// Otherwise a store would receive almost no messages, and PD would take minutes to notice
+		// a missing replica.
+		s.BarriersMax = def.Store.BarriersMax
+		k.PD.RegionsPerTick = def.PD.RegionsPerTick
+	}
+	if cfg.Regions > ManyRegions {
+		// Each tick costs time for each awake region.
+		s.TickInterval = k.tickFor(cfg)
+		s.HibernateTicks = max(s.HibernateTicks, 1)
+		// One store must be able to hold the waiting requests of all probers.
+		s.WaitingMax = max(s.WaitingMax, ProbersMax)
+		// The regions, which start empty, must not be merged.
+		s.RegionMergeBytes = 0
+	}
+}
+
+// tickFor returns the tick interval, raised to the minimum for the number of regions.
+func (k *Knobs) tickFor(cfg Params) time.Duration {
+	if cfg.Regions > ManyRegions {
+		return max(k.Store.TickInterval, 50*time.Millisecond)
+	}
+	return k.Store.TickInterval
+}
+
+// resolvePD enables the schedulers that PD's knobs need, and adapts the stores to them.
+func (k *Knobs) resolvePD(cfg Params) {
+	s, rules := &k.Store, &k.PD.Rules
+	enable := func(kind schedule.Kind, on bool) {
+		if on {
+			k.PD.Schedulers = append(k.PD.Schedulers, string(kind))
+		}
+	}
+	enable(schedule.KindHotRegion, rules.HotBytes > 0)
+	enable(schedule.KindJointState, k.jointChanges)
+	enable(schedule.KindIsolation, k.zones > 0)
+	enable(schedule.KindSplit, k.pdSplits)
+	enable(schedule.KindMerge, k.pdSplits)
+	if k.zones > 0 {
+		rules.LocationLabels = append(rules.LocationLabels, "zone")
+	}
+	if k.racks > 0 {
+		rules.LocationLabels = append(rules.LocationLabels, "rack")
+	}
+	if k.pdSplits {
+		rules.SplitBytes = s.RegionSplitBytes
+		rules.SplitKeys = s.RegionSplitKeys
+		rules.MergeBytes = s.RegionMergeBytes
+		s.MeasureSizes = true
+		// A split in half scans the whole region.
+		s.SplitCheckBytesPerTick = max(s.SplitCheckBytesPerTick, 64<<10)
+	}
+	if cfg.Workload == "churn" && !k.SplitsSmall() {
+		// A snapshot of several MB must finish within the longest operator timeout (1,280 ticks).
+		s.SnapshotBytesPerTick = max(s.SnapshotBytesPerTick, 16<<10)
+		s.SnapshotChunkBytes = max(s.SnapshotChunkBytes, 4<<10)
+	}
+	if cfg.Join > 0 {
+		*rules = schedule.Rules{} // such runs count moves, and every rule causes more of them
+	}
+	if k.pdSplits || cfg.Join > 0 {
+		s.RegionSplitBytes, s.RegionSplitKeys, s.RegionMergeBytes = 0, 0, 0
+	}
+	if s.RegionMergeBytes == 0 {
+		s.MergeRestTicks = store.DefaultConfig().MergeRestTicks
+	}
+	if !k.pdSplits && s.RegionMergeBytes == 0 && cfg.Join == 0 && cfg.Regions <= ManyRegions {
+		k.EnableMerging(k.merging)
+	}
+}
+
+// MayMergeBy reports whether the stores or PD may have decided to merge regions by the given time.
+func (k *Knobs) MayMergeBy(now world.Time) bool {
+	if k.Store.RegionMergeBytes > 0 || k.PD.Rules.MergeBytes > 0 {
+		return true
+	}
+	return k.PD.Merging.Enabled() && now.Sub(0) >= k.PD.Merging.SplitInterval
+}
+
+// SplitsSmall reports whether the stores or PD split regions well below 1 MiB.
+func (k *Knobs) SplitsSmall() bool {
+	bound := max(k.Store.RegionSplitBytes, k.PD.Rules.SplitBytes)
+	return bound > 0 && bound < 1<<20
+}
+
+// ClusterConfig returns the configuration of the run's cluster.
+func (k Knobs) ClusterConfig(cfg Params) cluster.Config {
+	k.SplitKeys = workloads.SplitKeys(cfg.Regions)
+	// Stores are assigned to zones round-robin, and within each zone to racks.
+	k.Labels = func(id world.NodeID) (labels []store.Label) {
+		for i, key := range k.PD.Rules.LocationLabels {
+			values := []int{int(id-1) % k.zones, int(id-1) / k.zones % max(k.racks, 1)}
+			labels = append(labels, store.Label{Key: key, Value: fmt.Sprint(values[i])})
+		}
+		return labels
+	}
+	return k.Config
+}
+
+// QuietNet returns a network that neither loses nor reorders messages.
+func QuietNet() sim.NetConfig {
+	n := sim.DefaultNet()
+	n.Loss, n.Duplicate, n.Reorder, n.Late = 0, 0, 0, 0
+	return n
+}

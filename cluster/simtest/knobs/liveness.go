@@ -1,0 +1,59 @@
+package knobs
+
+import (
+	"time"
+
+	"ordeal/cluster/invariants"
+)
+
+// This file derives time limits from the knobs. A fixed limit would either accuse a correct cluster
+// with a slow tick or overlook a stuck cluster with a fast one.
+
+// Ticks returns the duration of n ticks of a store.
+func (k *Knobs) Ticks(n int) time.Duration { return time.Duration(n) * k.Store.TickInterval }
+
+// Elections returns the duration of n election timeouts.
+func (k *Knobs) Elections(n int) time.Duration { return k.Ticks(n * k.Store.ElectionTicks) }
+
+// WakeUpMax returns the time within which a follower must notice that its leader's store is down.
+// It allows one election timeout after the last message, and another for delays. Late duplicates
+// can extend this time: for example, a duplicate heartbeat wakes the follower, and a duplicate
+// hibernate message then puts it back to sleep.
+func (k *Knobs) WakeUpMax() time.Duration {
+	return k.Elections(1) + max(k.Elections(1), k.Net.Late) + wakeUpSlack
+}
+
+const (
+	// isolatedMax is the number of election timeouts that an isolated leader may take to step down,
+	// measured on the leader's own clock. A leader checks once per timeout for messages received
+	// since its last check.
+	isolatedMax = 3
+	// ReportsMax is the number of consecutive reports that may be lost or come from a deposed
+	// leader.
+	ReportsMax = 3
+	// wakeUpSlack covers the delays of messages and steps, which do not depend on the tick.
+	wakeUpSlack = 100 * time.Millisecond
+)
+
+// LivenessLimits returns the liveness bounds for a cluster with these knobs.
+func (k *Knobs) LivenessLimits() invariants.Limits {
+	d := k.Store
+	l := invariants.Limits{
+		Election:   k.Elections(1),
+		Isolated:   uint64(isolatedMax * d.ElectionTicks),
+		WakeUp:     k.WakeUpMax(),
+		LogEntries: d.LogEntriesMax,
+		Late:       k.Net.Late,
+	}
+	report := d.RegionHeartbeatTicks
+	if asleep := d.HibernateTicks; asleep > 0 {
+		// A leader does not count ticks while it waits for its followers to agree to hibernate.
+		l.Isolated = l.Isolated*uint64(asleep+d.HeartbeatTicks)/uint64(asleep) + uint64(d.HeartbeatTicks)
+		report = max(report, d.HibernateReportTicks) // a hibernating region reports rarely
+	}
+	l.PDView = l.Late + k.Elections(invariants.LeaderlessMax) + k.Ticks(ReportsMax*report)
+	// The peer must first notice that it has no leader. The store then queries PD, which must be up
+	// to date, and then the region that PD names.
+	l.StalePeer = l.PDView + k.Ticks(ReportsMax*d.StaleCheckTicks)
+	return l
+}
