@@ -87,10 +87,14 @@ const (
 	DefaultOut = "out"
 )
 
+// DurationMax bounds Config.Duration.
+const DurationMax = 24 * time.Hour
+
 // noFaults is the value of Config.Nemesis for a run without faults.
 const noFaults = "none"
 
-func (c Config) withDefaults() Config {
+// WithDefaults returns c with the defaults in place of zero values.
+func (c Config) WithDefaults() Config {
 	c.Workload, c.Nemesis = cmp.Or(c.Workload, DefaultWorkload), cmp.Or(c.Nemesis, DefaultNemesis)
 	c.Duration, c.Clients = cmp.Or(c.Duration, DefaultDuration), cmp.Or(c.Clients, DefaultClients)
 	c.Seed = cmp.Or(c.Seed, 1)
@@ -143,8 +147,8 @@ func (c Config) check() error {
 	switch {
 	case c.Duration < 0 || c.Duration > DurationMax:
 		return fmt.Errorf("invalid duration %v: want 0 to %v", c.Duration, DurationMax)
-	case c.Clients < 0 || c.Clients > clientsMax:
-		return fmt.Errorf("invalid number of clients %d: want 1 to %d", c.Clients, clientsMax)
+	case c.Clients < 0 || c.Clients > ClientsMax:
+		return fmt.Errorf("invalid number of clients %d: want 1 to %d", c.Clients, ClientsMax)
 	}
 	return cmp.Or(workload, families, schedule, workloads.CheckRate(c.Knobs.Rate))
 }

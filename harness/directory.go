@@ -1,7 +1,6 @@
 package harness
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -57,28 +56,6 @@ func RemoveRun(dir string) error {
 	}
 	_ = os.Remove(dir) // fails if the user has files there
 	return err
-}
-
-// preserveFailure renames dir if it holds a run that failed in real time, which cannot be reproduced
-// exactly. The new name is dir with the first unused suffix of the form "-failed-1".
-func (d *Driver) preserveFailure(dir string) error {
-	s, err := ReadSummary(dir)
-	if dir == "" || err != nil || s.Verdict != checker.FAIL || s.TraceHash != "" || s.VirtualS == 0 {
-		return nil // RemoveRun decides whether dir may be replaced
-	}
-	for n := 1; err == nil; n++ {
-		s.RunDir = fmt.Sprintf("%s-failed-%d", dir, n)
-		_, err = os.Lstat(s.RunDir)
-	}
-	if err := os.Rename(dir, s.RunDir); err != nil {
-		return fmt.Errorf("keep the earlier failed run: %w", err)
-	}
-	d.Console.Line("moved the earlier run in %s, which failed in real time, to %s", dir, s.RunDir)
-	stale := s.Replay
-	s.Replay = strings.Replace(stale, dir, s.RunDir, 1)
-	return errors.Join(WriteSummary(s.RunDir, s), EditReport(s.RunDir, func(page []byte) []byte {
-		return bytes.ReplaceAll(page, []byte(stale), []byte(s.Replay))
-	}))
 }
 
 // ReplaceFile replaces a file atomically. Several processes may do so at the same time.
@@ -176,7 +153,7 @@ func (s *Session) writeResults(sum *Summary) (err error) {
 func (s *Session) Page() report.Data {
 	d := report.Data{
 		Workload: s.Load.Name, Verdict: s.verdict, Reasons: s.reasons, Violations: s.Failures(), Checked: s.CheckCounts(),
-		Virtual: s.Runtime.Now().Sub(0), History: s.history, Explained: formatCounts(s.explained),
+		Virtual: s.Runtime.Now().Sub(0), History: s.history, Explained: FormatCounts(s.explained),
 		Linearizable: !s.Load.Transactions && s.Reads == "" && objects.ByName(s.Load.Model) == nil,
 	}
 	if len(d.Violations) > 0 {

@@ -15,7 +15,6 @@
 //
 // # Many runs
 //
-// A [Driver] turns command-line flags into runs. It searches seeds, shrinks and replays failures,
-// and prints the results, in the same way for every system. [Main] and [Test] wrap it for programs
-// and for Go tests, and package nightly runs it for hours on many machines.
+// This package performs one run at a time. Package driver turns command-line flags into many runs,
+// and shrinks and replays their failures. Package nightly runs a driver for hours on many machines.
 package harness

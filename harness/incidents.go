@@ -74,8 +74,8 @@ func (s *Session) checkIncidents() {
 	s.failures = append(found, s.failures...) // the others were detected after the faults
 }
 
-// formatCounts lists counts by name, such as "3× exit (disk error), 1× exit (member removal)".
-func formatCounts(counts map[string]int) string {
+// FormatCounts lists counts by name, such as "3× exit (disk error), 1× exit (member removal)".
+func FormatCounts(counts map[string]int) string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(counts)) {
 		all = append(all, fmt.Sprintf("%d× %s", counts[name], name))

@@ -2,7 +2,6 @@ package harness
 
 import (
 	"fmt"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -79,50 +78,4 @@ func (s *Session) summarizeKnown(sum *Summary) {
 		sum.Also = slices.DeleteFunc(append([]string{sum.Kind}, sum.Also...), func(kind string) bool { return kind == sum.DetectedBy })
 		sum.Kind = sum.DetectedBy
 	}
-}
-
-// knownCounts counts the runs of a search that have known failures, by the entry of Config.Known or
-// by the documented kind.
-type knownCounts map[string]int
-
-// add counts a run, and prints a line for the first occurrence of each known failure. To bound the
-// disk space, it removes the directory of a later occurrence as if the run had passed.
-func (counts knownCounts) add(d *Driver, s *Summary) (err error) {
-	names, first := s.Matched, false
-	if s.Known == KnownDocumented {
-		names = append(slices.Clone(names), documentedPrefix+s.Kind+")")
-	}
-	for _, name := range names {
-		if counts[name]++; counts[name] == 1 {
-			first = true
-			d.Console.Line("known failure: %s: first in %s (%s)", name, s.Title(), filepath.Join(s.RunDir, ReportFile))
-		}
-	}
-	if first && s.Known == KnownDocumented {
-		d.Console.Line("  %s", Wrap(Clip(s.Reason(), headlineMax), lineWidth, 2))
-	}
-	if s.Known != "" && !first && s.Config.FailedOnly && s.RunDir != "" {
-		err, s.RunDir = RemoveRun(s.RunDir), ""
-	}
-	return err
-}
-
-// notes returns a line for each entry of Config.Known, and the flags that would pass over the first
-// of the other failures.
-func (counts knownCounts) notes(d *Driver, failures Failures) (lines []string) {
-	for _, entry := range d.Known {
-		if counts[entry] == 0 {
-			lines = append(lines, "known failure: "+entry+": never matched")
-		} else {
-			lines = append(lines, "known failure: "+entry+": "+plural(counts[entry], "run"))
-		}
-	}
-	if len(failures) > 0 && len(failures[0].Unlisted) > 0 {
-		line := "to pass over the first failure below:"
-		for _, name := range failures[0].Unlisted {
-			line += " -known=" + ShellQuote("^"+regexp.QuoteMeta(name)+"$")
-		}
-		lines = append(lines, line)
-	}
-	return lines
 }

@@ -1,7 +1,6 @@
 package harness
 
 import (
-	"io"
 	"strings"
 	"testing"
 
@@ -43,5 +42,6 @@ func TestRecoverInternal(t *testing.T) {
 	}()
 	require.ErrorContains(t, err, "boom")
 	require.ErrorContains(t, err, "panics_test.go")
-	require.Equal(t, ExitUnknown, NewConsole(io.Discard).Report(err))
+	require.ErrorIs(t, err, ErrInternal)
+	require.False(t, IsUsage(err))
 }

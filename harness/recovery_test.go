@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/world"
 )
 
@@ -51,7 +52,7 @@ func TestCrashLoopShowsTheFaultsBeforeIt(t *testing.T) {
 	require.Equal(t, harness.KindNoRecovery, r.Kind)
 	require.Contains(t, r.Reasons, "active at the time: kill store(2)")
 	var printed strings.Builder
-	harness.Failures{{Summary: r}}.Print(&printed)
+	driver.Failures{{Summary: r}}.Print(&printed)
 	require.Contains(t, printed.String(), "active at the time: kill store(2)\n")
 }
 
@@ -59,7 +60,7 @@ func TestSystemThatDoesNotStartIsNotBlamed(t *testing.T) {
 	t.Parallel()
 	r, err := harness.Run(harness.Config{System: configurableSystem{start: func(*harness.Testbed) error { return errors.New("no program") }}})
 	require.NoError(t, err)
-	require.Equal(t, harness.ExitUnknown, harness.ExitCode(r.Verdict))
+	require.Equal(t, driver.ExitUnknown, driver.ExitCode(r.Verdict))
 	require.Equal(t, []string{"the system did not start: no program"}, r.Reasons)
 	require.Equal(t, harness.KindNotStarted, r.Kind)
 }

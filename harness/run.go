@@ -28,11 +28,11 @@ const (
 // Run performs one run in this process and writes its directory. An error means that the run could
 // not be performed. Failures of the system under test are reported in the summary.
 func Run(c Config) (*Summary, error) {
-	return new(Driver).Run(context.Background(), c.withDefaults())
+	return Runner{}.Run(context.Background(), c.WithDefaults())
 }
 
 // Execute performs a run on behalf of an Executor. Unlike Run, it applies no defaults and expects
-// that c.Out exists, and it leaves summary.json to the Driver.
+// that c.Out exists, and it leaves summary.json to the Runner.
 func Execute(c Config) (_ *Summary, err error) {
 	defer RecoverInternal(&err)
 	s := NewSession(c)

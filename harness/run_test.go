@@ -1,9 +1,6 @@
 package harness_test
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
 	"path/filepath"
 	"testing"
 	"time"
@@ -12,127 +9,16 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
-	"ordeal/workloads"
-	"ordeal/world"
+	"ordeal/harness/internal/toytest"
 )
 
-// toy is a system of three servers. The first accepts all writes and replicates them
-// asynchronously. It also serves all reads, unless anyReads is set, in which case any server may
-// return a stale value.
-type toy struct{ anyReads bool }
-
-type toyRequest struct {
-	Op, Key, Value string
-	Old            workloads.Value
-}
-
-type toyServer struct{ data map[string]string }
-
-func mustMarshal(v any) []byte {
-	b, err := json.Marshal(v)
-	if err != nil {
-		panic(err)
-	}
-	return b
-}
-
-func mustUnmarshal[T any](b []byte) (v T) {
-	if err := json.Unmarshal(b, &v); err != nil {
-		panic(err)
-	}
-	return v
-}
-
-func (s *toyServer) Step(_ world.Time, in []world.Event, out *world.Effects) {
-	for _, ev := range in {
-		q := mustUnmarshal[toyRequest](ev.Payload)
-		value, found := s.data[q.Key]
-		seen := workloads.Value{Found: found, Value: value}
-		swap := workloads.Swap{Swapped: q.Op == "put" || q.Op == "cas" && q.Old == seen, Seen: &seen}
-		if swap.Swapped {
-			s.data[q.Key] = q.Value
-		}
-		if q.Op == "delete" {
-			delete(s.data, q.Key)
-		}
-		if ev.Kind != world.EventRequest {
-			continue
-		}
-		out.Reply(ev.From, ev.Call, mustMarshal(swap))
-		for n := world.NodeID(2); n <= 3 && (swap.Swapped || q.Op == "delete"); n++ {
-			replicated := q
-			if q.Op == "cas" {
-				replicated.Op = "put"
-			}
-			out.Send(world.Addr{Node: n}, mustMarshal(replicated))
-		}
-	}
-}
-
-func (toy) Start(testbed *harness.Testbed) error {
-	for id, name := range []string{"", "first", "second", "third"} {
-		if id == 0 {
-			continue
-		}
-		err := testbed.AddNode(world.Node{ID: world.NodeID(id), Name: name, Actors: 1, Boot: func([]world.Env) ([]world.Actor, error) {
-			return []world.Actor{&toyServer{data: map[string]string{}}}, nil
-		}})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (t toy) Client(p world.Proc, _ int) workloads.KV { return &toyClient{p, t.anyReads} }
-
-type toyClient struct {
-	p        world.Proc
-	anyReads bool
-}
-
-func (k *toyClient) call(to world.NodeID, q toyRequest) (workloads.Swap, error) {
-	reply, err := k.p.Call(world.Addr{Node: to}, mustMarshal(q), 100*time.Millisecond)
-	if errors.Is(err, world.ErrRefused) {
-		return workloads.Swap{}, workloads.NoEffect(err)
-	}
-	if err != nil {
-		return workloads.Swap{}, err
-	}
-	return mustUnmarshal[workloads.Swap](reply), nil
-}
-
-func (k *toyClient) Get(_ context.Context, key string) (workloads.Value, error) {
-	to := world.NodeID(1)
-	if k.anyReads {
-		to += world.NodeID(k.p.Rand().IntN(3))
-	}
-	a, err := k.call(to, toyRequest{Op: "get", Key: key})
-	if err != nil {
-		return workloads.Value{}, err
-	}
-	return *a.Seen, nil
-}
-
-func (k *toyClient) Put(_ context.Context, key, value string) error {
-	_, err := k.call(1, toyRequest{Op: "put", Key: key, Value: value})
-	return err
-}
-
-func (k *toyClient) Delete(_ context.Context, key string) error {
-	_, err := k.call(1, toyRequest{Op: "delete", Key: key})
-	return err
-}
-
-func (k *toyClient) CompareAndSwap(_ context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
-	return k.call(1, toyRequest{Op: "cas", Key: key, Value: value, Old: old})
-}
+type toy = toytest.System
 
 func TestToy(t *testing.T) {
 	t.Parallel()
 	const d = 3 * time.Second
 	out := filepath.Join(t.TempDir(), "run")
-	r, err := harness.Run(harness.Config{System: toy{anyReads: true}, Nemesis: "partition", Duration: d, Out: out})
+	r, err := harness.Run(harness.Config{System: toy{AnyReads: true}, Nemesis: "partition", Duration: d, Out: out})
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, r.Verdict, "%v", r.Reasons)
 	t.Log(r.Err(), r.Ops, r.TraceHash)

@@ -24,10 +24,10 @@ import (
 //
 //	go test ./workloads -nemesis=all -run=TestBalance -seeds=500
 func TestBalance(t *testing.T) {
-	for i := range uint64(driver.Seeds) {
-		seed, names := driver.Seed+i, driver.Workloads()
-		c := driver.ConfigFor(names[seed%uint64(len(names))], seed)
-		c.Out, c.Options = filepath.Join(driver.Out, "balance", filepath.Base(c.Out)), maps.Clone(c.Options)
+	for i := range uint64(storeDriver.Seeds) {
+		seed, names := storeDriver.Seed+i, storeDriver.Workloads()
+		c := storeDriver.ConfigFor(names[seed%uint64(len(names))], seed)
+		c.Out, c.Options = filepath.Join(storeDriver.Out, "balance", filepath.Base(c.Out)), maps.Clone(c.Options)
 		regions := balanceRegionsMin + seed*balanceRegionsStep%(balanceRegionsMax-balanceRegionsMin+1)
 		maps.Copy(c.Options, map[string]string{"stores": "6", "joining-stores": "3", "replicas": "3", "regions": fmt.Sprint(regions)})
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {

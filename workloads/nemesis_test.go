@@ -14,11 +14,12 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
-// driver provides the flags of `ordeal run` for `go test ./workloads -nemesis=all -seeds=20`. Tests
-// do not modify it.
-var driver = runner.NewDriver(flag.NewFlagSet("", flag.ContinueOnError))
+// storeDriver provides the flags of `ordeal run` for `go test ./workloads -nemesis=all -seeds=20`.
+// Tests do not modify it.
+var storeDriver = runner.NewDriver(flag.NewFlagSet("", flag.ContinueOnError))
 
 // short holds the flags that TestNemesis uses if none are given. They make a smoke test of a few
 // seconds.
@@ -31,9 +32,9 @@ var notInTests = []string{"until-fail", "known", "for", "shrink", "replay", "aga
 func TestMain(m *testing.M) {
 	runner.Child()
 	flagsSet := false
-	for _, name := range harness.FlagsExcept(driver.FlagSet, notInTests...) {
-		set := func(value string) error { flagsSet = true; return driver.FlagSet.Set(name, value) }
-		if f := driver.FlagSet.Lookup(name); f.DefValue == "false" {
+	for _, name := range driver.FlagsExcept(storeDriver.FlagSet, notInTests...) {
+		set := func(value string) error { flagsSet = true; return storeDriver.FlagSet.Set(name, value) }
+		if f := storeDriver.FlagSet.Lookup(name); f.DefValue == "false" {
 			flag.BoolFunc(name, f.Usage, set)
 		} else {
 			flag.Func(name, f.Usage, set)
@@ -42,37 +43,37 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	if !flagsSet {
 		for name, value := range short {
-			driver.SetDefault(name, value)
+			storeDriver.SetDefault(name, value)
 		}
-	} else if driver.Nemesis == harness.ListValue {
-		os.Exit(driver.Main(nil))
+	} else if storeDriver.Nemesis == driver.ListValue {
+		os.Exit(storeDriver.Main(nil))
 	} else if run := flag.Lookup("test.run").Value; run.String() == "" {
 		_ = run.Set("^TestNemesis$") // flags select runs, not the other tests of the package
 	}
 	// Directories are relative to the module's root, as for `go run ./cmd/ordeal`.
-	if !filepath.IsAbs(driver.Out) && driver.Out != "" {
-		driver.Out = filepath.Join("..", driver.Out)
+	if !filepath.IsAbs(storeDriver.Out) && storeDriver.Out != "" {
+		storeDriver.Out = filepath.Join("..", storeDriver.Out)
 	}
-	driver.ReplayCommand = func(dir string) string {
+	storeDriver.ReplayCommand = func(dir string) string {
 		return "go run ./cmd/ordeal replay " + harness.ShellQuote(strings.TrimPrefix(dir, "../"))
 	}
-	if err := driver.Open(context.Background()); err != nil {
-		os.Exit(driver.Console.Report(err))
+	if err := storeDriver.Open(context.Background()); err != nil {
+		os.Exit(storeDriver.Console.Report(err))
 	}
-	defer driver.Close()
+	defer storeDriver.Close()
 	m.Run()
 }
 
 // TestNemesis runs workloads under faults in simulated clusters, with a subtest for each run. It
 // has the flags, the workers and the directories of `ordeal run`.
 func TestNemesis(t *testing.T) {
-	for _, w := range driver.Workloads() {
+	for _, w := range storeDriver.Workloads() {
 		t.Run(w, func(t *testing.T) {
 			t.Parallel()
-			for i := range uint64(driver.Seeds) {
-				t.Run(fmt.Sprintf("seed=%d", driver.Seed+i), func(t *testing.T) {
+			for i := range uint64(storeDriver.Seeds) {
+				t.Run(fmt.Sprintf("seed=%d", storeDriver.Seed+i), func(t *testing.T) {
 					t.Parallel()
-					runOne(t, driver.ConfigFor(w, driver.Seed+i))
+					runOne(t, storeDriver.ConfigFor(w, storeDriver.Seed+i))
 				})
 			}
 		})
@@ -81,7 +82,7 @@ func TestNemesis(t *testing.T) {
 
 // runOne performs a run that must be OK: UNKNOWN and INCONCLUSIVE fail the test too.
 func runOne(t *testing.T, c harness.Config) *harness.Summary {
-	s, err := driver.Run(context.WithoutCancel(t.Context()), c)
+	s, err := storeDriver.Run(context.WithoutCancel(t.Context()), c)
 	require.NoError(t, err)
 	if t.Log(s); s.Verdict != checker.OK {
 		t.Errorf("%s: %s\nreport: %s\nreplay: %s", s.Verdict, s.Reason(), strings.TrimPrefix(filepath.Join(s.RunDir, harness.ReportFile), "../"), s.Replay)

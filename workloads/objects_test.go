@@ -15,21 +15,22 @@ import (
 	"ordeal/cluster/simtest"
 	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // TestObjects checks that the list, set and counter workloads pass on correct code and find a
 // planted bug, and that `ordeal check` finds the same violation in the failed run's history.
 func TestObjects(t *testing.T) {
-	pool, err := runner.NewPool(t.Context(), harness.NewConsole(os.Stderr), true)
+	pool, err := runner.NewPool(t.Context(), driver.NewConsole(os.Stderr), true)
 	require.NoError(t, err)
-	buggy := &harness.Driver{Executor: pool}
+	buggy := &driver.Driver{Executor: pool}
 	t.Cleanup(func() { require.NoError(t, buggy.Close()) })
 	for _, load := range []string{"append", "set", "counter"} {
 		cfg := simtest.Config{Workload: load, Stores: 5, Replicas: 3, Regions: 4, Clients: 8, Duration: 5 * time.Second}
 		t.Run(load, func(t *testing.T) {
 			t.Parallel()
 			c := cfg.Encode()
-			c.Nemesis, c.Seed, c.Out = driver.Nemesis, driver.Seed, t.TempDir()
+			c.Nemesis, c.Seed, c.Out = storeDriver.Nemesis, storeDriver.Seed, t.TempDir()
 			require.NotZero(t, runOne(t, c).Ops.OK)
 		})
 		t.Run(load+" with a bug", func(t *testing.T) {
@@ -47,7 +48,7 @@ const linearizability = "linearizability"
 // staleSeedsMax bounds the runs needed to find a stale read. About every second run finds one.
 const staleSeedsMax = 40
 
-func findStaleRead(t *testing.T, d *harness.Driver, cfg harness.Config) {
+func findStaleRead(t *testing.T, d *driver.Driver, cfg harness.Config) {
 	for cfg.Seed = 1; cfg.Seed <= staleSeedsMax; cfg.Seed++ {
 		cfg.Out = t.TempDir()
 		s, err := d.Run(t.Context(), cfg)

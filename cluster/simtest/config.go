@@ -18,6 +18,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -69,18 +70,18 @@ const (
 
 // DefineOptions adds the store's options to fs, as flags that set the fields of c.
 func (c *Config) DefineOptions(fs *flag.FlagSet) {
-	harness.DefineFlag(fs, "stores", randomValue, fmt.Sprintf("`number` of stores, 1 to %d; %s picks %d to %d based on the seed",
+	driver.DefineFlag(fs, "stores", randomValue, fmt.Sprintf("`number` of stores, 1 to %d; %s picks %d to %d based on the seed",
 		StoresMax, randomValue, randomStoresMin, randomStoresMax), numberOrRandom(&c.Stores, StoresMax))
-	harness.DefineFlag(fs, "replicas", randomValue, fmt.Sprintf("`number` of replicas per region, 1 to %d; %s picks %d or %d based on the seed",
+	driver.DefineFlag(fs, "replicas", randomValue, fmt.Sprintf("`number` of replicas per region, 1 to %d; %s picks %d or %d based on the seed",
 		ReplicasMax, randomValue, defaultReplicas, defaultStores), numberOrRandom(&c.Replicas, ReplicasMax))
-	harness.DefineFlag(fs, "regions", 4, "initial `number` of regions", harness.Number(&c.Regions, 1, workloads.RegionsMax))
-	harness.DefineFlag(fs, "joining-stores", 0, "`number` of empty stores that join during the run; also enables strict checks of PD's load balancing",
-		harness.Number(&c.Join, 0, StoresMax))
-	harness.DefineFlag(fs, "bug", "", "`name` of a planted bug to enable, or list to print the names; requires Go and the source tree", c.setBug)
-	harness.DefineFlag(fs, "defaults", randomValue, fmt.Sprintf("comma-separated `groups` of configuration knobs to set to their simplest values: %s; or all, "+
+	driver.DefineFlag(fs, "regions", 4, "initial `number` of regions", driver.Number(&c.Regions, 1, workloads.RegionsMax))
+	driver.DefineFlag(fs, "joining-stores", 0, "`number` of empty stores that join during the run; also enables strict checks of PD's load balancing",
+		driver.Number(&c.Join, 0, StoresMax))
+	driver.DefineFlag(fs, "bug", "", "`name` of a planted bug to enable, or list to print the names; requires Go and the source tree", c.setBug)
+	driver.DefineFlag(fs, "defaults", randomValue, fmt.Sprintf("comma-separated `groups` of configuration knobs to set to their simplest values: %s; or all, "+
 		"or none; with %s, each remaining knob keeps its production value in 1 of %d runs, and all knobs do so for every %dth seed",
 		strings.Join(knobs.Groups(), ", "), randomValue, knobs.ProductionOdds, knobs.ProductionEvery), c.setDefaults)
-	harness.DefineFlag(fs, "checker", checker.Auto, CheckerUsage, func(name string) (err error) {
+	driver.DefineFlag(fs, "checker", checker.Auto, CheckerUsage, func(name string) (err error) {
 		c.Checker, err = checker.ParseEngine(name)
 		return err
 	})
@@ -119,7 +120,7 @@ func Decode(h harness.Config) (Config, error) {
 	return c, nil
 }
 
-// Encode returns c as the configuration of a harness.Driver.
+// Encode returns c as the configuration of a driver.Driver.
 func (c Config) Encode() harness.Config {
 	h := harness.Config{
 		Workload: c.Workload, Seed: c.Seed, SecondSeed: c.SecondSeed, Duration: c.Duration, Clients: c.Clients,
@@ -141,7 +142,7 @@ func numberOrRandom(to *int, hi uint64) func(string) error {
 		if *to = 0; text == randomValue {
 			return nil
 		}
-		if err := harness.Number(to, 1, hi)(text); err != nil {
+		if err := driver.Number(to, 1, hi)(text); err != nil {
 			return fmt.Errorf("%w, or %s", err, randomValue)
 		}
 		return nil
@@ -166,7 +167,7 @@ func (c *Config) setDefaults(list string) error {
 
 func (c *Config) setBug(name string) error {
 	name = cmp.Or(formerBugNames[name], name)
-	if c.Bug = name; name == "" || name == harness.ListValue || slices.ContainsFunc(Bugs(), func(b Bug) bool { return b.Name == name }) {
+	if c.Bug = name; name == "" || name == driver.ListValue || slices.ContainsFunc(Bugs(), func(b Bug) bool { return b.Name == name }) {
 		return nil
 	}
 	return fmt.Errorf("unknown bug %q: -bug=list prints the names", name)
@@ -174,7 +175,7 @@ func (c *Config) setBug(name string) error {
 
 // Passes are the shrinking passes for the store's own options: random knobs, regions, and spare
 // stores.
-var Passes = []harness.ShrinkPass{
+var Passes = []driver.ShrinkPass{
 	pass(func(c Config) int { return len(c.randomGroups()) }, func(c Config, n int) (all []Config) {
 		for groups := range slices.Chunk(c.randomGroups(), n) {
 			all = append(all, c)
@@ -188,8 +189,8 @@ var Passes = []harness.ShrinkPass{
 
 // pass adapts a shrinking pass over Config to harness.Config. It ignores Decode errors, because the
 // configuration has already been run.
-func pass(parts func(Config) int, smaller func(Config, int) []Config) harness.ShrinkPass {
-	return harness.ShrinkPass{
+func pass(parts func(Config) int, smaller func(Config, int) []Config) driver.ShrinkPass {
+	return driver.ShrinkPass{
 		Parts: func(h harness.Config) int {
 			c, _ := Decode(h)
 			return parts(c)

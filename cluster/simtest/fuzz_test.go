@@ -14,6 +14,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/internal/testutil"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -71,7 +72,7 @@ func saveFuzzFailure(t *testing.T, cfg Config) string {
 	}
 	h := cfg.Encode()
 	h.Out, h.System = filepath.Join("../..", harness.DefaultOut, t.Name()), system{&run{cfg: cfg}}
-	_, err := (&harness.Driver{Name: "ordeal run"}).Run(t.Context(), h)
+	_, err := (&driver.Driver{Name: "ordeal run"}).Run(t.Context(), h)
 	require.NoError(t, err)
 	return "replay: go run ./cmd/ordeal replay " + filepath.ToSlash(filepath.Join(harness.DefaultOut, t.Name()))
 }

@@ -10,6 +10,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/internal/event"
 	"ordeal/nemesis"
 	"ordeal/pd"
@@ -31,7 +32,7 @@ func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 		r.Play()
 		s, err := r.Finish()
 		require.NoError(t, err, name)
-		require.Equal(t, harness.ExitUnknown, harness.ExitCode(s.Verdict), name)
+		require.Equal(t, driver.ExitUnknown, driver.ExitCode(s.Verdict), name)
 		require.Contains(t, strings.Join(s.Reasons, "\n"), harness.ErrInternal.Error(), name)
 		require.Empty(t, r.Failures(), name)
 	}

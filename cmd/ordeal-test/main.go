@@ -24,6 +24,7 @@ import (
 	"ordeal/harness/adapters/spec"
 	"ordeal/harness/adapters/sqldb"
 	"ordeal/harness/adapters/zookeeper"
+	"ordeal/harness/driver"
 	"ordeal/harness/process"
 )
 
@@ -38,7 +39,7 @@ var protocols = []spec.Protocol{etcd.Protocol, httpkv.Protocol, nats.Protocol, r
 
 func main() {
 	process.Child()
-	os.Exit(harness.NewConsole(os.Stderr).Report(run(os.Args[1:])))
+	os.Exit(driver.NewConsole(os.Stderr).Report(run(os.Args[1:])))
 }
 
 func run(args []string) error {
@@ -53,11 +54,11 @@ func run(args []string) error {
 	d.ReplayCommand = func(dir string) string {
 		return cmp.Or(os.Getenv(usage.CommandVariable), "ordeal") + " replay " + harness.ShellQuote(dir)
 	}
-	return harness.Exit(usage.Main(d, args[1:]))
+	return driver.Exit(usage.Main(d, args[1:]))
 }
 
 // newDriver returns the driver of a built-in system or of a file.
-func newDriver(system string) (*harness.Driver, error) {
+func newDriver(system string) (*driver.Driver, error) {
 	name, version := usage.SplitVersion(system)
 	if file := usage.SystemFile(name); file != "" {
 		a, err := spec.Load(file, protocols...)

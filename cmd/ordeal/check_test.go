@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // TestCheckStandardInput verifies that `check -` reads its input to the end, even if the writer
@@ -27,8 +27,8 @@ func TestCheckStandardInput(t *testing.T) {
 		name, read string
 		code       int
 	}{
-		{"linearizable", "v1", harness.ExitOK},
-		{"stale read", "", harness.ExitFail},
+		{"linearizable", "v1", driver.ExitOK},
+		{"stale read", "", driver.ExitFail},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -71,11 +71,11 @@ func TestCheckPrintsACommandThatWorks(t *testing.T) {
 	args := []string{"check", "-json", "-fields=ignore=rack", "h.json"}
 	for range 2 {
 		code, _, stderr := ordeal(t, dir, args...)
-		require.Equal(t, harness.ExitUsage, code, stderr)
+		require.Equal(t, driver.ExitUsage, code, stderr)
 		args = strings.Fields(regexp.MustCompile(`(?m): ordeal (check .*)$`).FindStringSubmatch(stderr)[1])
 	}
 	code, stdout, stderr := ordeal(t, dir, args...)
-	require.Equal(t, harness.ExitFail, code, "%v: %s", args, stderr)
+	require.Equal(t, driver.ExitFail, code, "%v: %s", args, stderr)
 	require.Regexp(t, `"unchecked":\s*\[\s*{\s*"what":\s*"field \\"rack`, stdout)
 }
 
@@ -94,7 +94,7 @@ func TestCheckJSONAccountsForEveryOperation(t *testing.T) {
 		}
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "h.json"), []byte(text), 0o644))
 		code, stdout, stderr := ordeal(t, dir, "check", "-json", flag, "h.json")
-		require.Equal(t, harness.ExitOK, code, stdout+stderr)
+		require.Equal(t, driver.ExitOK, code, stdout+stderr)
 		var r checkJSON
 		require.NoError(t, json.Unmarshal([]byte(stdout), &r))
 		for _, u := range r.Unchecked {

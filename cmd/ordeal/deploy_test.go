@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"ordeal/harness"
-
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
+
+	"ordeal/harness/driver"
 )
 
 const deploy, workflows = "../../examples/deploy", "../../.github/workflows"
@@ -49,15 +49,15 @@ func readWorkflow(t *testing.T, dir, name string) (w workflow) {
 func requireValidArgs(t *testing.T, args []string) {
 	t.Helper()
 	code, stdout, stderr := ordeal(t, t.TempDir(), append(slices.Clone(args), "-h")...)
-	require.Equal(t, harness.ExitOK, code, "%q: %s", args, stderr)
+	require.Equal(t, driver.ExitOK, code, "%q: %s", args, stderr)
 	require.Contains(t, stdout, "ordeal "+args[0])
 	if slices.Contains(args, "-merge") {
 		code, _, stderr = ordeal(t, t.TempDir(), append(slices.Clone(args), "-out=night")...)
-		require.Equal(t, harness.ExitUsage, code)
+		require.Equal(t, driver.ExitUsage, code)
 		require.Contains(t, stderr, "no nightly.json found under night")
 	} else if args[0] == "nightly" {
 		code, stdout, stderr = ordeal(t, t.TempDir(), append(slices.Clone(args), "-for=1ns", "-out=night")...)
-		require.Equal(t, harness.ExitUnknown, code, "%q: %s", args, stderr)
+		require.Equal(t, driver.ExitUnknown, code, "%q: %s", args, stderr)
 		require.Contains(t, stdout, "verdict: INCONCLUSIVE")
 	}
 }
@@ -65,11 +65,11 @@ func requireValidArgs(t *testing.T, args []string) {
 func TestInvalidNightlyArgs(t *testing.T) {
 	t.Parallel()
 	code, _, _ := ordeal(t, t.TempDir(), "nightly", "-hours=8", "-h")
-	require.Equal(t, harness.ExitUsage, code)
+	require.Equal(t, driver.ExitUsage, code)
 	code, _, _ = ordeal(t, t.TempDir(), "nightly", "-for=8", "-h")
-	require.Equal(t, harness.ExitUsage, code)
+	require.Equal(t, driver.ExitUsage, code)
 	code, _, _ = ordeal(t, t.TempDir(), "nightly", "-shard=10/10", "-for=1ns")
-	require.Equal(t, harness.ExitUsage, code)
+	require.Equal(t, driver.ExitUsage, code)
 }
 
 // TestKubernetesManifest checks that the container's arguments are valid and that shard numbers

@@ -17,7 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/internal/testutil"
 )
 
@@ -106,10 +106,10 @@ func TestImage(t *testing.T) {
 	t.Run("runs and replays without Go or sources", func(t *testing.T) {
 		t.Parallel()
 		d := newDeployment(t, image)
-		out := d.wait(d.start("run -v -workload=register -seeds=1 -nemesis=crash-at"), harness.ExitOK)
+		out := d.wait(d.start("run -v -workload=register -seeds=1 -nemesis=crash-at"), driver.ExitOK)
 		require.Regexp(t, `(?m)^crash-at +[1-9]`, out, "a failpoint has fired")
-		require.Contains(t, d.wait(d.start("replay out/register-1"), harness.ExitOK), "the traces agree")
-		require.Contains(t, d.wait(d.start("run -bug=stale-read"), harness.ExitUsage), "requires Go and Ordeal's source tree")
+		require.Contains(t, d.wait(d.start("replay out/register-1"), driver.ExitOK), "the traces agree")
+		require.Contains(t, d.wait(d.start("run -bug=stale-read"), driver.ExitUsage), "requires Go and Ordeal's source tree")
 	})
 	t.Run("three shards give one result", func(t *testing.T) {
 		t.Parallel()
@@ -118,19 +118,19 @@ func TestImage(t *testing.T) {
 			return d.start(fmt.Sprintf("nightly -out=nightly -shard=%d/3 -seed=1 -workload=register -nemesis=none -duration=100ms %s", i, more))
 		}
 		victim, first, last := shard(1, ""), shard(0, "-runs=1"), shard(2, "-runs=1")
-		d.wait(first, harness.ExitOK)
-		d.wait(last, harness.ExitOK)
+		d.wait(first, driver.ExitOK)
+		d.wait(last, driver.ExitOK)
 		require.Eventually(t, func() bool { return d.read(victim, "nightly/shard-1/nightly.json") != "" }, containerTimeout, 100*time.Millisecond)
-		require.Contains(t, d.wait(shard(1, ""), harness.ExitUsage), "shard 1 is already running")
+		require.Contains(t, d.wait(shard(1, ""), driver.ExitUsage), "shard 1 is already running")
 
 		code, out := docker(t, "kill", victim)
 		require.Zero(t, code, out)
 		d.wait(victim, 128+9)
-		require.Contains(t, d.wait(d.start("nightly -merge -out=nightly"), harness.ExitUnknown), "2 of 3 shards finished; shard 1: died")
+		require.Contains(t, d.wait(d.start("nightly -merge -out=nightly"), driver.ExitUnknown), "2 of 3 shards finished; shard 1: died")
 		require.Contains(t, d.read(victim, "nightly/index.html"), "Incomplete: shard 1 (died).")
 
-		d.wait(shard(1, "-runs=1"), harness.ExitOK)
-		require.Regexp(t, `session 1: \d+ runs; 3 of 3 shards finished`, d.wait(d.start("nightly -merge -out=nightly"), harness.ExitOK))
+		d.wait(shard(1, "-runs=1"), driver.ExitOK)
+		require.Regexp(t, `session 1: \d+ runs; 3 of 3 shards finished`, d.wait(d.start("nightly -merge -out=nightly"), driver.ExitOK))
 		page := d.read(victim, "nightly/index.html")
 		require.Contains(t, page, `<span class="badge ok">OK</span> Nightly session 1`)
 		require.Equal(t, 3, strings.Count(page, "<td>finished</td>"))

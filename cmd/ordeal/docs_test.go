@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/internal/testutil"
 )
 
@@ -235,7 +235,7 @@ func TestDocumentedCommandsExist(t *testing.T) {
 			line = strings.Replace(line, "test", "test etcd", 1) // in place of the user's ordeal.yaml
 		}
 		code, _, stderr := ordeal(t, t.TempDir(), append(ordealArgs(line), "-h")...)
-		require.Equal(t, harness.ExitOK, code, "%s: %s", line, stderr)
+		require.Equal(t, driver.ExitOK, code, "%s: %s", line, stderr)
 		if ordealArgs(line)[0] == "run" {
 			require.NoError(t, validateRunFlags(ordealArgs(line)[1:]), line)
 		}
@@ -251,7 +251,7 @@ func TestReadmeCommands(t *testing.T) {
 	const job = "go run ./cmd/ordeal run -nemesis=all -seeds=20 "
 	require.Contains(t, text, "\n"+job)
 	code, out, stderr := ordeal(t, t.TempDir(), append(ordealArgs(job), short...)...)
-	require.Equal(t, harness.ExitOK, code, "%s%s", out, stderr)
+	require.Equal(t, driver.ExitOK, code, "%s%s", out, stderr)
 
 	const tests = "go test ./workloads -nemesis=all "
 	require.Contains(t, text, "\n"+tests)
@@ -263,7 +263,7 @@ func TestReadmeCommands(t *testing.T) {
 	}
 
 	code, out, stderr = ordeal(t, t.TempDir(), "explain", "split")
-	require.Equal(t, harness.ExitOK, code, stderr)
+	require.Equal(t, driver.ExitOK, code, stderr)
 	require.Contains(t, out, "split-applied")
 	require.Contains(t, text, "\n./ordeal explain split ")
 }

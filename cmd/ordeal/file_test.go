@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // tinyServer is a workspace with a durable key-value server of one node. It compiles only if go.work,
@@ -91,10 +91,10 @@ func TestFile(t *testing.T) {
 		{"nightly", "-system=.", "-simulated=false", "-nemesis=none", "-for=1s"},
 	} {
 		code, stdout, stderr := ordeal(t, dir, append(args, "-duration=500ms", "-rate=100", "-clients=2")...)
-		require.Equal(t, harness.ExitOK, code, "%v: %s%s", args, stdout, stderr)
+		require.Equal(t, driver.ExitOK, code, "%v: %s%s", args, stdout, stderr)
 	}
 	code, _, stderr := ordeal(t, dir, "test", "-read=stale")
-	require.Equal(t, harness.ExitUsage, code)
+	require.Equal(t, driver.ExitUsage, code)
 	require.Contains(t, stderr, "only one read mode")
 }
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // TestInitClient runs each client program as init writes it, and again after filling it in. In the
@@ -52,9 +52,9 @@ func TestInitClient(t *testing.T) {
 				out, err := cmd.CombinedOutput()
 				return string(out), err
 			}
-			expect(harness.ExitUsage, "unknown client language", "init", "-client=cobol")
-			expect(harness.ExitOK, c.file, "init", "-client="+language)
-			expect(harness.ExitOK, "-check", "test", "-h")
+			expect(driver.ExitUsage, "unknown client language", "init", "-client=cobol")
+			expect(driver.ExitOK, c.file, "init", "-client="+language)
+			expect(driver.ExitOK, "-check", "test", "-h")
 			out, err := run()
 			require.Error(t, err)
 			require.Contains(t, out, "fill in connect in "+c.file)
@@ -67,7 +67,7 @@ func TestInitClient(t *testing.T) {
 			}
 			require.NoError(t, os.WriteFile(file, []byte(filled), 0o644))
 			require.NoError(t, os.Remove(filepath.Join(dir, "ordeal.yaml")))
-			expect(harness.ExitUsage, "already exists", "init", "-client="+language)
+			expect(driver.ExitUsage, "already exists", "init", "-client="+language)
 			require.NoFileExists(t, filepath.Join(dir, "ordeal.yaml"))
 
 			out, err = run()
@@ -92,6 +92,6 @@ func TestInitStockClients(t *testing.T) {
 		dir := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "ordeal.yaml"), []byte("start: db\n"+client[1]), 0o644))
 		code, _, stderr := ordeal(t, dir, "test", "-h")
-		require.Equal(t, harness.ExitOK, code, stderr)
+		require.Equal(t, driver.ExitOK, code, stderr)
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // TestInit checks that init finds the main package and writes a file that test accepts.
@@ -23,17 +23,17 @@ func TestInit(t *testing.T) {
 		require.Equal(t, want, code, stderr)
 		require.Contains(t, stdout+stderr, text)
 	}
-	expect(harness.ExitUsage, "run `ordeal init`", "test")
-	expect(harness.ExitOK, "wrote ordeal.yaml", "init")
-	expect(harness.ExitUsage, "already exists", "init")
-	expect(harness.ExitOK, "-check", "test", "-h")
+	expect(driver.ExitUsage, "run `ordeal init`", "test")
+	expect(driver.ExitOK, "wrote ordeal.yaml", "init")
+	expect(driver.ExitUsage, "already exists", "init")
+	expect(driver.ExitOK, "-check", "test", "-h")
 
 	file := filepath.Join(dir, "ordeal.yaml")
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.Contains(t, string(text), "\nbuild: {package: ./cmd/mydb}")
 	require.NoError(t, os.WriteFile(file, append([]byte("\nnode: 1\n"), text...), 0o644))
-	expect(harness.ExitUsage, `ordeal.yaml:2: unknown key "node"`, "test")
+	expect(driver.ExitUsage, `ordeal.yaml:2: unknown key "node"`, "test")
 }
 
 func TestInitFindsNestedModule(t *testing.T) {
@@ -44,7 +44,7 @@ func TestInitFindsNestedModule(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
 	code, _, stderr := ordeal(t, dir, "init")
-	require.Equal(t, harness.ExitOK, code, stderr)
+	require.Equal(t, driver.ExitOK, code, stderr)
 	text, err := os.ReadFile(filepath.Join(dir, "ordeal.yaml"))
 	require.NoError(t, err)
 	require.Contains(t, string(text), "\nbuild: {package: ./cmd/db}")
@@ -58,6 +58,6 @@ func TestExampleFilesAreValid(t *testing.T) {
 	require.NotEmpty(t, files)
 	for _, file := range files {
 		code, _, stderr := ordeal(t, ".", "test", file, "-h")
-		require.Equal(t, harness.ExitOK, code, stderr)
+		require.Equal(t, driver.ExitOK, code, stderr)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"ordeal/cluster/simtest"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/internal/xslices"
 	"ordeal/world/nodelog"
 )
@@ -92,7 +93,7 @@ func showLesson(name string, w io.Writer) error {
 	for _, line := range shown {
 		if s, known := steps[line.Event]; known && !explained[line.Event] {
 			explained[line.Event] = true
-			fmt.Fprintf(w, "\n%s\n  %s: %s\n\n", harness.Wrap(s.explanation, explanationWidth, 0), s.file, s.function)
+			fmt.Fprintf(w, "\n%s\n  %s: %s\n\n", driver.Wrap(s.explanation, explanationWidth, 0), s.file, s.function)
 		}
 		fmt.Fprintln(w, line)
 	}

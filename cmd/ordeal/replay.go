@@ -9,6 +9,7 @@ import (
 	"ordeal/cluster/simtest/runner"
 	"ordeal/cmd/internal/usage"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 var replayCommand = command{
@@ -40,13 +41,13 @@ that failed is retried up to 5 times to reproduce the failure.`,
 			args = []string{"-replay=" + dir}
 			fs.Visit(func(f *flag.Flag) { args = append(args, "-"+f.Name+"="+f.Value.String()) })
 			system, isTest := strings.CutPrefix(s.Program, usage.TestPrefix)
-			if err := cmp.Or(harness.RejectFlags(fs, isTest, "to runs recorded by ordeal test", "trace"),
-				harness.RejectFlags(fs, !isTest, "to runs recorded by ordeal run", "bin", "upgrade-to")); err != nil {
+			if err := cmp.Or(driver.RejectFlags(fs, isTest, "to runs recorded by ordeal test", "trace"),
+				driver.RejectFlags(fs, !isTest, "to runs recorded by ordeal run", "bin", "upgrade-to")); err != nil {
 				return err
 			} else if isTest {
-				return harness.Exit(testMain(append([]string{system}, args...)))
+				return driver.Exit(testMain(append([]string{system}, args...)))
 			} else if s.Program == runner.Program {
-				return harness.Exit(runMain(args))
+				return driver.Exit(runMain(args))
 			}
 			return harness.Usagef("%s was recorded by another program; replay it with: %s", dir, s.Replay)
 		}

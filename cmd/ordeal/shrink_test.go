@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // TestShrunkRunLeavesNoGoFile runs the README's failing command. It checks that the printed
@@ -20,7 +21,7 @@ func TestShrunkRunLeavesNoGoFile(t *testing.T) {
 	dir := t.TempDir()
 	code, out, stderr := ordeal(t, dir,
 		"run", "-bug=stale-read", "-workload=register", "-until-fail", "-seeds=1", "-shrink=1s")
-	require.Equal(t, harness.ExitFail, code, "%s%s", out, stderr)
+	require.Equal(t, driver.ExitFail, code, "%s%s", out, stderr)
 	require.Contains(t, out, "\ndetected by: ")
 	require.NotContains(t, out, "go test")
 
@@ -29,7 +30,7 @@ func TestShrunkRunLeavesNoGoFile(t *testing.T) {
 	small := replays[1][1]
 	require.Equal(t, filepath.Join(replays[0][1], harness.ShrunkDir), small)
 	code, out, stderr = ordeal(t, dir, "replay", small)
-	require.Equal(t, harness.ExitFail, code, "%s%s", out, stderr)
+	require.Equal(t, driver.ExitFail, code, "%s%s", out, stderr)
 	require.Contains(t, out, "the traces agree")
 
 	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, _ fs.DirEntry, err error) error {

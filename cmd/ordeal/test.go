@@ -16,6 +16,7 @@ import (
 	"ordeal/cluster/simtest/runner"
 	"ordeal/cmd/internal/usage"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/harness/process"
 	"ordeal/harness/simproc/toolchain"
 )
@@ -28,7 +29,7 @@ func testMain(args []string) int {
 		return testSystem(".", args)
 	case len(args) == 1 && slices.Contains([]string{"-h", "-help", "--help"}, args[0]):
 		fmt.Print(usage.Test)
-		return harness.ExitOK
+		return driver.ExitOK
 	}
 	return exitCode(fmt.Errorf("no %s in this directory: run `ordeal init`, or name a system; see `ordeal test -h`", usage.FileName))
 }

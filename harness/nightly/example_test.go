@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/harness/nightly"
 )
 
@@ -28,7 +29,7 @@ func ExampleMain() {
 	}
 	defer os.RemoveAll(dir)
 	run := func(args ...string) int {
-		d := harness.NewDriver("example", flag.NewFlagSet("example", flag.ContinueOnError), harness.Config{})
+		d := driver.New("example", flag.NewFlagSet("example", flag.ContinueOnError), harness.Config{})
 		d.Stdout, d.Executor, d.Prepare = io.Discard, passingExecutor{}, func(context.Context) error { return nil }
 		return nightly.Main(d, append(args, "-out="+dir), false)
 	}

@@ -25,6 +25,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/harness/results"
 	"ordeal/nemesis"
 )
@@ -42,7 +43,7 @@ const (
 
 // command holds the state of one invocation.
 type command struct {
-	*harness.Driver
+	*driver.Driver
 	index, count int
 	runs         int
 	notify       string
@@ -56,14 +57,14 @@ type command struct {
 // Main performs a nightly run with the driver of any system and returns the exit code. inner must
 // be set if the driver's Prepare started this process. The lock and the notifications then stay
 // with the outer process, which has network access.
-func Main(d *harness.Driver, args []string, inner bool) int {
+func Main(d *driver.Driver, args []string, inner bool) int {
 	c := &command{Driver: d, release: func() {}}
 	defer func() { c.release() }()
 	c.defineFlags(time.Now())
 	prepare := d.Prepare
 	d.Job, d.Prepare = c.run, func(ctx context.Context) error {
-		err := harness.RejectFlags(d.FlagSet, true, "to -replay or -nemesis=list", "shard", "runs", "merge", "notify")
-		if d.ReplayPath == "" && d.Nemesis != harness.ListValue {
+		err := driver.RejectFlags(d.FlagSet, true, "to -replay or -nemesis=list", "shard", "runs", "merge", "notify")
+		if d.ReplayPath == "" && d.Nemesis != driver.ListValue {
 			err = c.open(inner)
 		}
 		if err != nil {
@@ -76,15 +77,15 @@ func Main(d *harness.Driver, args []string, inner bool) int {
 
 func (c *command) defineFlags(now time.Time) {
 	fs := c.FlagSet
-	harness.DefineFlag(fs, "shard", "0/1", "run shard `i/n` (i counts from 0); shards use disjoint seeds", c.setShard)
-	harness.DefineFlag(fs, "runs", 0, "maximum `number` of runs that this shard performs per session", harness.Number(&c.runs, 0, math.MaxInt32))
+	driver.DefineFlag(fs, "shard", "0/1", "run shard `i/n` (i counts from 0); shards use disjoint seeds", c.setShard)
+	driver.DefineFlag(fs, "runs", 0, "maximum `number` of runs that this shard performs per session", driver.Number(&c.runs, 0, math.MaxInt32))
 	fs.BoolVar(&c.merge, "merge", false, "merge the results of the shards under -out into one report, JUnit file and exit code, without running tests")
 	fs.StringVar(&c.notify, "notify", "", "shell `command` to run for each new kind of failure, with JSON on stdin "+
 		"and ORDEAL_KIND and ORDEAL_REPLAY in its environment")
 	year, month, day := now.UTC().Date()
 	c.SetDefault("seed", uint64(year*10_000+int(month)*100+day)*seedsPerDay)
 	fs.Lookup("seed").Usage = "first `seed` of the first session; the default is the date followed by nine zeros"
-	c.SetDefault("seeds", harness.SeedsMax)
+	c.SetDefault("seeds", driver.SeedsMax)
 	c.SetDefault("for", defaultLength)
 	c.SetDefault("workload", "all")
 	c.SetDefault("out", filepath.Join(harness.DefaultOut, "nightly"))
@@ -107,9 +108,9 @@ func (c *command) setShard(text string) error {
 func (c *command) open(inner bool) error {
 	c.root, c.name = c.Out, fmt.Sprint("shard-", c.index)
 	switch err := cmp.Or(
-		harness.RejectFlags(c.FlagSet, c.merge, "with -merge", harness.FlagsExcept(c.FlagSet, "merge", "out", "junit", "v")...),
-		harness.RejectFlags(c.FlagSet, true, "to a nightly run, which runs each seed once", "again"),
-		harness.RejectFlags(c.FlagSet, true, "to a nightly run, which records the failures that it has seen", "known")); {
+		driver.RejectFlags(c.FlagSet, c.merge, "with -merge", driver.FlagsExcept(c.FlagSet, "merge", "out", "junit", "v")...),
+		driver.RejectFlags(c.FlagSet, true, "to a nightly run, which runs each seed once", "again"),
+		driver.RejectFlags(c.FlagSet, true, "to a nightly run, which records the failures that it has seen", "known")); {
 	case err != nil:
 		return err
 	case c.root == "" || c.For == 0:
@@ -221,7 +222,7 @@ func (c *command) mergeShards() error {
 		note += fmt.Sprintf("; shard %d: %s", s.Index, s.Status)
 	}
 	c.print(r, r.Verdict(), note)
-	return harness.Exit(harness.ExitCode(r.Verdict()))
+	return driver.Exit(driver.ExitCode(r.Verdict()))
 }
 
 func describeSession(n results.Session) string {
@@ -230,7 +231,7 @@ func describeSession(n results.Session) string {
 
 // print prints a report in the form of any other series of runs.
 func (c *command) print(r *results.Report, verdict checker.Verdict, notes ...string) {
-	var open harness.Failures
+	var open driver.Failures
 	for _, f := range r.Failures {
 		if f.Fixed != "" {
 			continue
@@ -238,7 +239,7 @@ func (c *command) print(r *results.Report, verdict checker.Verdict, notes ...str
 		if f.Run.Differs != "" {
 			notes = append(notes, fmt.Sprintf("the replay of %s differs: %s", f.Run.Dir, f.Run.Differs))
 		}
-		open = append(open, harness.Failure{Count: f.Count, Summary: &harness.Summary{
+		open = append(open, driver.Failure{Count: f.Count, Summary: &harness.Summary{
 			Verdict: f.Verdict, Kind: f.Kind, Workload: f.Run.Workload, Seed: f.Run.Seed, DetectedBy: f.Run.DetectedBy,
 			Reasons: []string{"(" + r.Status(f) + ") " + f.Run.Reason}, RunDir: filepath.Join(c.root, f.Run.Dir), Replay: c.replayCommand(f.Run.Dir),
 		}})

@@ -23,6 +23,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/harness/results"
 	"ordeal/internal/browsertest"
 	"ordeal/world/nodelog"
@@ -66,9 +67,9 @@ func (f *fixture) Run(_ context.Context, c harness.Config) (*harness.Summary, er
 	return sum, nil
 }
 
-func (f *fixture) driver() (*harness.Driver, *bytes.Buffer) {
-	d, out := harness.NewDriver("toy", flag.NewFlagSet("toy", flag.ContinueOnError), harness.Config{Wall: f.wall}), &bytes.Buffer{}
-	d.Stdout, d.Console, d.Executor, d.Workers = out, harness.NewConsole(out), f, 1
+func (f *fixture) driver() (*driver.Driver, *bytes.Buffer) {
+	d, out := driver.New("toy", flag.NewFlagSet("toy", flag.ContinueOnError), harness.Config{Wall: f.wall}), &bytes.Buffer{}
+	d.Stdout, d.Console, d.Executor, d.Workers = out, driver.NewConsole(out), f, 1
 	d.Prepare = func(context.Context) error { return nil }
 	return d, out
 }
@@ -123,23 +124,23 @@ func TestShardsPartitionTheSeeds(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
 	for shard := range 3 {
-		s.main(harness.ExitOK, fmt.Sprintf("-shard=%d/3 -workload=register,set -seeds=10", shard))
+		s.main(driver.ExitOK, fmt.Sprintf("-shard=%d/3 -workload=register,set -seeds=10", shard))
 	}
 	var want []string
 	for seed := 100; seed < 130; seed++ {
 		want = append(want, fmt.Sprint("register-", seed), fmt.Sprint("set-", seed))
 	}
 	require.ElementsMatch(t, want, s.performed)
-	require.Contains(t, s.main(harness.ExitOK, "-merge"), "session 1: 60 runs; 3 of 3 shards finished\n")
+	require.Contains(t, s.main(driver.ExitOK, "-merge"), "session 1: 60 runs; 3 of 3 shards finished\n")
 }
 
 func TestShardsWithDifferentFirstSeedsDoNotOverlap(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.main(harness.ExitOK, "-shard=0/2 -runs=2")
-	s.main(harness.ExitOK, "-shard=1/2 -runs=2 -seed=101")
+	s.main(driver.ExitOK, "-shard=0/2 -runs=2")
+	s.main(driver.ExitOK, "-shard=1/2 -runs=2 -seed=101")
 	require.Equal(t, []string{"register-100", "register-102", "register-101", "register-103"}, s.performed)
-	require.Contains(t, s.main(harness.ExitOK, "-shard=1/2 -runs=1"), "-seed is ignored")
+	require.Contains(t, s.main(driver.ExitOK, "-shard=1/2 -runs=1"), "-seed is ignored")
 }
 
 // TestMergeMatchesSessionsByTime checks that sessions are matched by time, since machines with
@@ -147,16 +148,16 @@ func TestShardsWithDifferentFirstSeedsDoNotOverlap(t *testing.T) {
 func TestMergeMatchesSessionsByTime(t *testing.T) {
 	t.Parallel()
 	all, a, b := newFixture(t, nil), newFixture(t, nil), newFixture(t, nil)
-	a.main(harness.ExitOK, "-shard=0/2 -runs=1")
-	a.main(harness.ExitOK, "-shard=0/2 -runs=1")
-	b.main(harness.ExitOK, "-shard=1/2 -runs=1")
+	a.main(driver.ExitOK, "-shard=0/2 -runs=1")
+	a.main(driver.ExitOK, "-shard=0/2 -runs=1")
+	b.main(driver.ExitOK, "-shard=1/2 -runs=1")
 	require.NoError(t, os.CopyFS(all.dir, os.DirFS(a.dir)))
 	require.NoError(t, os.Symlink(filepath.Join(b.dir, "shard-1"), filepath.Join(all.dir, "shard-1")))
-	require.Contains(t, all.main(harness.ExitOK, "-merge"), "session 2: 2 runs; 2 of 2 shards finished\n")
+	require.Contains(t, all.main(driver.ExitOK, "-merge"), "session 2: 2 runs; 2 of 2 shards finished\n")
 
 	// If no shard has started recently, old results must not be reported as current.
 	a.edit("shard-0", func(state *results.Shard) { state.Updated = time.Now().Add(-26 * time.Hour) })
-	require.Contains(t, a.main(harness.ExitUnknown, "-merge"), "shard 0: stale")
+	require.Contains(t, a.main(driver.ExitUnknown, "-merge"), "shard 0: stale")
 }
 
 func TestDefaultSeedIsTheDate(t *testing.T) {
@@ -169,7 +170,7 @@ func TestDefaultSeedIsTheDate(t *testing.T) {
 func TestOneRunOfEachKindIsKept(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{101: "stale read", 102: "panic", 104: "stale read"})
-	text := s.main(harness.ExitFail, "-runs=8")
+	text := s.main(driver.ExitFail, "-runs=8")
 	require.Contains(t, text, ": 5 OK, 3 FAIL\n")
 	require.Contains(t, text, "verdict: FAIL\nFAIL 2× register seed 104: (new) stale read of k1\nFAIL 1× register seed 102")
 	kept, err := fs.Glob(os.DirFS(s.dir), "shard-0/runs/*")
@@ -184,7 +185,7 @@ func TestSearchFlagsApply(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{102: "stale read"})
 	junit := filepath.Join(t.TempDir(), "junit.xml")
-	require.Equal(t, 3, strings.Count(s.main(harness.ExitFail, "-until-fail -keep=1 -json", "-junit="+junit), "\n"))
+	require.Equal(t, 3, strings.Count(s.main(driver.ExitFail, "-until-fail -keep=1 -json", "-junit="+junit), "\n"))
 	require.FileExists(t, junit)
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100"))
 	require.NoDirExists(t, filepath.Join(s.dir, "shard-0/runs/register-101"))
@@ -194,7 +195,7 @@ func TestRunWhoseReplayDiffers(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})
 	s.hook = func(c harness.Config, sum *harness.Summary) error { sum.TraceHash = c.Out; return nil }
-	require.Contains(t, s.main(harness.ExitFail, "-runs=1"), "differs: recorded trace")
+	require.Contains(t, s.main(driver.ExitFail, "-runs=1"), "differs: recorded trace")
 	require.Contains(t, s.read(results.IndexFile), "its replay differs")
 }
 
@@ -207,16 +208,16 @@ func TestInterruptedShardResumes(t *testing.T) {
 		}
 		return nil
 	}
-	s.main(harness.ExitUnknown, "-runs=6")
+	s.main(driver.ExitUnknown, "-runs=6")
 	require.Equal(t, results.Interrupted, s.report().Shards[0].Status)
 	// Runs finish out of order. Simulate that the fourth has finished and the third has not.
 	s.edit("shard-0", func(state *results.Shard) { state.Next, state.Ahead = 2, []uint64{3} })
 	s.hook, s.performed = nil, nil
-	require.Contains(t, s.main(harness.ExitOK, "-runs=6"), "session 1: 6 runs")
+	require.Contains(t, s.main(driver.ExitOK, "-runs=6"), "session 1: 6 runs")
 	require.Equal(t, []string{"register-102", "register-104", "register-105"}, s.performed)
 	require.Empty(t, s.report().Shards[0].Ahead)
 
-	require.Contains(t, s.main(harness.ExitOK, "-runs=1"), "session 2: 1 run;")
+	require.Contains(t, s.main(driver.ExitOK, "-runs=1"), "session 2: 1 run;")
 	require.Equal(t, "register-106", s.performed[3], "the next session continues with the following seeds")
 	r := s.report()
 	require.Equal(t, []string{"merging", "split"}, r.Tally.RarestStates())
@@ -239,14 +240,14 @@ func TestFailuresBecomeKnownAndFixed(t *testing.T) {
 		require.Equal(t, status, s.report().Status(s.report().Failures[0]))
 		require.Equal(t, notifications, strings.Count(string(text), "\n"))
 	}
-	session(harness.ExitFail, 100, "new", 1)
+	session(driver.ExitFail, 100, "new", 1)
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100"), "the run of the notification")
-	session(harness.ExitFail, 1, "known", 1)
+	session(driver.ExitFail, 1, "known", 1)
 	s.kinds = map[uint64]string{202: "stale read"}
-	session(harness.ExitOK, 1, "fixed", 1)
+	session(driver.ExitOK, 1, "fixed", 1)
 	require.Equal(t, "its saved run now passes", s.report().Failures[0].Fixed)
 	require.Contains(t, s.read(results.IndexFile), `<tr class="fixed">`)
-	session(harness.ExitFail, 1, "new", 2)
+	session(driver.ExitFail, 1, "new", 2)
 }
 
 // TestFailuresExpireInRealTime checks expiry for runs that cannot be replayed exactly. A failure
@@ -256,9 +257,9 @@ func TestFailuresExpireInRealTime(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{139: "stale read"})
 	s.wall = true
-	s.main(harness.ExitFail, "-runs=40")
-	s.main(harness.ExitFail, "-runs=119")
-	s.main(harness.ExitOK, "-runs=1")
+	s.main(driver.ExitFail, "-runs=40")
+	s.main(driver.ExitFail, "-runs=119")
+	s.main(driver.ExitOK, "-runs=1")
 	require.Equal(t, "not seen in the last 120 runs (it took 40 runs to find)", s.report().Failures[0].Fixed)
 }
 
@@ -286,56 +287,56 @@ func TestMergeCountsEachFailureOnce(t *testing.T) {
 	t.Parallel()
 	kinds := map[uint64]string{100: "stale read", 101: "stale read", 104: "panic"}
 	all := newFixture(t, nil)
-	for shard, code := range []int{harness.ExitOK, harness.ExitFail, harness.ExitFail} {
+	for shard, code := range []int{driver.ExitOK, driver.ExitFail, driver.ExitFail} {
 		own := newFixture(t, kinds)
 		own.main(code, fmt.Sprintf("-shard=%d/3 -runs=2", shard))
 		require.NoError(t, os.CopyFS(filepath.Join(all.dir, fmt.Sprint("machine-", shard)), os.DirFS(own.dir)))
 	}
-	text := all.main(harness.ExitFail, "-merge")
+	text := all.main(driver.ExitFail, "-merge")
 	require.Contains(t, text, "FAIL 2× register seed 101: (new) stale read of k1\nFAIL 1× register seed 104")
 	require.Contains(t, text, "replay: toy -replay="+filepath.Join(all.dir, "machine-2/shard-2/runs/register-101"))
 	require.Equal(t, 2, strings.Count(all.read(results.IndexFile), `<tr class="new">`))
-	var j harness.JUnit
+	var j driver.JUnit
 	require.NoError(t, xml.Unmarshal([]byte(all.read(results.JUnitFile)), &j))
 	require.Equal(t, []int{5, 2, 0}, []int{j.Tests, j.Failures, j.Skipped})
 
 	require.NoError(t, os.CopyFS(filepath.Join(all.dir, "twice"), os.DirFS(filepath.Join(all.dir, "machine-2"))))
-	require.Contains(t, all.main(harness.ExitUsage, "-merge"), "are both shard 2 of 3")
+	require.Contains(t, all.main(driver.ExitUsage, "-merge"), "are both shard 2 of 3")
 }
 
 func TestOnlyTheFirstShardNotifies(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read", 101: "stale read"})
-	require.Contains(t, s.main(harness.ExitFail, "-shard=0/2 -runs=1", "-notify=echo called; false"), "-notify failed: exit status 1: called")
-	require.NotContains(t, s.main(harness.ExitFail, "-shard=1/2 -runs=1", "-notify=false"), "-notify")
+	require.Contains(t, s.main(driver.ExitFail, "-shard=0/2 -runs=1", "-notify=echo called; false"), "-notify failed: exit status 1: called")
+	require.NotContains(t, s.main(driver.ExitFail, "-shard=1/2 -runs=1", "-notify=false"), "-notify")
 }
 
 func TestMergeMarksIncompleteShards(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, nil)
-	s.main(harness.ExitOK, "-shard=0/3 -runs=1")
-	s.main(harness.ExitOK, "-shard=1/3 -runs=1")
+	s.main(driver.ExitOK, "-shard=0/3 -runs=1")
+	s.main(driver.ExitOK, "-shard=1/3 -runs=1")
 	s.edit("shard-1", func(state *results.Shard) { state.Status = results.Running })
-	require.Contains(t, s.main(harness.ExitUnknown, "-merge"), "1 of 3 shards finished; shard 1: died; shard 2: missing\nverdict: INCONCLUSIVE")
+	require.Contains(t, s.main(driver.ExitUnknown, "-merge"), "1 of 3 shards finished; shard 1: died; shard 2: missing\nverdict: INCONCLUSIVE")
 	require.Contains(t, s.read(results.IndexFile), "Incomplete: shard 1 (died), shard 2 (missing).")
 	require.Contains(t, s.read(results.JUnitFile), `errors="2"`)
-	s.main(harness.ExitOK, "-shard=1/3 -runs=1")
-	s.main(harness.ExitOK, "-shard=2/3 -runs=1")
-	s.main(harness.ExitOK, "-merge")
+	s.main(driver.ExitOK, "-shard=1/3 -runs=1")
+	s.main(driver.ExitOK, "-shard=2/3 -runs=1")
+	s.main(driver.ExitOK, "-merge")
 
 	// A shard that skips the second session is missing, although it finished the first.
-	s.main(harness.ExitOK, "-shard=0/3 -runs=1")
-	s.main(harness.ExitOK, "-shard=1/3 -runs=1")
-	require.Contains(t, s.main(harness.ExitUnknown, "-merge"), "session 2: 2 runs; 2 of 3 shards finished; shard 2: missing\n")
+	s.main(driver.ExitOK, "-shard=0/3 -runs=1")
+	s.main(driver.ExitOK, "-shard=1/3 -runs=1")
+	require.Contains(t, s.main(driver.ExitUnknown, "-merge"), "session 2: 2 runs; 2 of 3 shards finished; shard 2: missing\n")
 
 	// A day later that shard starts first, and the others join its session.
 	for _, dir := range []string{"shard-0", "shard-1"} {
 		s.edit(dir, func(state *results.Shard) { state.Latest().Begun = time.Now().Add(-24 * time.Hour) })
 	}
 	for _, shard := range []int{2, 0, 1} {
-		s.main(harness.ExitOK, fmt.Sprintf("-shard=%d/3 -runs=1", shard))
+		s.main(driver.ExitOK, fmt.Sprintf("-shard=%d/3 -runs=1", shard))
 	}
-	require.Contains(t, s.main(harness.ExitOK, "-merge"), "session 3: 3 runs; 3 of 3 shards finished\n")
+	require.Contains(t, s.main(driver.ExitOK, "-merge"), "session 3: 3 runs; 3 of 3 shards finished\n")
 }
 
 func TestSameShardTwice(t *testing.T) {
@@ -343,22 +344,22 @@ func TestSameShardTwice(t *testing.T) {
 	s := newFixture(t, nil)
 	s.hook = func(harness.Config, *harness.Summary) error {
 		before := s.files()
-		require.Contains(t, s.main(harness.ExitUsage, "-runs=1"), "shard 0 is already running")
+		require.Contains(t, s.main(driver.ExitUsage, "-runs=1"), "shard 0 is already running")
 		require.Equal(t, before, s.files())
 		require.Equal(t, results.Running, s.report().Shards[0].Status)
 		return nil
 	}
-	s.main(harness.ExitOK, "-runs=1")
+	s.main(driver.ExitOK, "-runs=1")
 }
 
 func TestUnusableStateChangesNothing(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read"})
-	s.main(harness.ExitFail, "-shard=0/2 -runs=2")
+	s.main(driver.ExitFail, "-shard=0/2 -runs=2")
 	refused := func(args, want string) {
 		t.Helper()
 		before := s.files()
-		text := s.main(harness.ExitUsage, args)
+		text := s.main(driver.ExitUsage, args)
 		require.Contains(t, text, want)
 		require.Equal(t, 1, strings.Count(text, "\n"), text)
 		require.Equal(t, before, s.files())
@@ -376,7 +377,7 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 		refused("-merge", "shard-0/nightly.json is corrupt")
 	}
 	page := s.read(results.IndexFile)
-	require.Contains(t, s.main(harness.ExitOK, "-shard=1/2 -runs=1"), "shard-0/nightly.json is corrupt", "other shards run, with a warning")
+	require.Contains(t, s.main(driver.ExitOK, "-shard=1/2 -runs=1"), "shard-0/nightly.json is corrupt", "other shards run, with a warning")
 	require.Equal(t, page, s.read(results.IndexFile))
 
 	s = newFixture(t, nil)
@@ -395,8 +396,8 @@ func TestBrowserPageLinksToViolation(t *testing.T) {
 		}
 		return os.WriteFile(filepath.Join(c.Out, harness.ReportFile), failureReport(t), 0o644)
 	}
-	s.main(harness.ExitFail, "-shard=1/3 -runs=2")
-	s.main(harness.ExitFail, "-shard=2/3 -runs=2")
+	s.main(driver.ExitFail, "-shard=1/3 -runs=2")
+	s.main(driver.ExitFail, "-shard=2/3 -runs=2")
 	ctx := browsertest.Open(t, (&url.URL{Scheme: "file", Path: filepath.Join(s.dir, results.IndexFile)}).String())
 	text := func(selector string) string {
 		return browsertest.Eval[string](t, ctx, "[...document.querySelectorAll('"+selector+"')].map((n) => n.textContent).join()")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/harness/results"
 )
 
@@ -79,6 +80,6 @@ func (c *command) announce(f *results.Failure) {
 	cmd.Stdin, cmd.WaitDelay = bytes.NewReader(input), time.Second
 	cmd.Env = append(os.Environ(), "ORDEAL_KIND="+f.Kind, "ORDEAL_REPLAY="+c.replayCommand(dir))
 	if out, err := cmd.CombinedOutput(); err != nil {
-		c.Console.Line("-notify failed: %v: %s", err, harness.Clip(string(out), outputMax))
+		c.Console.Line("-notify failed: %v: %s", err, driver.Clip(string(out), outputMax))
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/harness/results"
 )
 
@@ -50,7 +51,7 @@ func (c *command) load(now time.Time) (*shard, error) {
 	cfg, root := c.Config, os.DirFS(c.root)
 	cfg.Seed = 0
 	fresh := &results.Shard{Format: results.Format, Program: c.Name, Config: cfg, Count: c.count, Index: c.index, Base: c.Seed, Dir: c.name}
-	fresh.Tally.Merge(harness.Tally{})
+	fresh.Tally.Merge(driver.Tally{})
 	state, err := results.ReadShard(root, c.name)
 	if errors.Is(err, fs.ErrNotExist) {
 		state, err = fresh, nil
@@ -73,7 +74,7 @@ func (c *command) load(now time.Time) (*shard, error) {
 	for _, err := range damaged { // errors in other shards must not stop this one
 		c.Console.Line("ordeal: in %s: %v; %s and %s will not be updated until it is moved elsewhere", c.root, err, results.IndexFile, results.JUnitFile)
 	}
-	if harness.IsSet(c.FlagSet, "seed") && c.Seed != state.Base {
+	if driver.IsSet(c.FlagSet, "seed") && c.Seed != state.Base {
 		c.Console.Line("-seed is ignored: this shard continues its existing sequence, which started at seed %d", state.Base)
 	}
 	s := &shard{Shard: state, c: c}
@@ -136,7 +137,7 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 func (s *shard) configs(pending map[int]uint64) func(func(harness.Config) bool) {
 	return func(yield func(harness.Config) bool) {
 		left := cmp.Or(s.c.runs, 1<<62)
-		if harness.IsSet(s.c.FlagSet, "seeds") {
+		if driver.IsSet(s.c.FlagSet, "seeds") {
 			left = min(left, s.c.Seeds*len(s.c.Workloads()))
 		}
 		left -= s.Latest().Runs

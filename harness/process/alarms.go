@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // Alarms is implemented by the adapter of a server that detects violations of its own invariants, but
@@ -30,7 +31,7 @@ func (s *System) alarms() (all []harness.Incident) {
 				if !patterns[name].MatchString(line.Text) {
 					continue
 				}
-				quote := logSuffix(harness.Clip(line.Text, headlineMax))
+				quote := logSuffix(driver.Clip(line.Text, headlineMax))
 				all = append(all, harness.Incident{At: line.At, Kind: kindAssertion + ": " + name,
 					Headline: fmt.Sprintf("Alarm on %s: %s%s", m.Name, name, quote)})
 			}

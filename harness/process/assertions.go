@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // assertionsVariable names the file to which the Antithesis SDKs of all languages write assertions,
@@ -114,7 +115,7 @@ func (m *machine) recordAssertion(a *assertion) {
 	details := fmt.Sprintf(", at %s:%d %s", path.Base(a.Location.File), a.Location.Line, a.Details)
 	m.log.note("assertion failed: " + a.Message + details)
 	m.recordIncident(harness.Incident{At: m.log.now(), Kind: assertionKind(a.Message), Cause: m.diskCause(),
-		Headline: fmt.Sprintf("Failed assertion on %s: %s", m.title(), a.Message), Details: harness.Clip(details, headlineMax)})
+		Headline: fmt.Sprintf("Failed assertion on %s: %s", m.title(), a.Message), Details: driver.Clip(details, headlineMax)})
 }
 
 func assertionKind(message string) string { return fmt.Sprintf("%s %q", kindAssertion, message) }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -23,7 +24,7 @@ const checkDir = "check"
 
 // runCheck starts the system, calls CheckSetup and prints its warnings. It returns an error if the
 // system does not start or fails the check.
-func (c *command) runCheck(ctx context.Context, d *harness.Driver) error {
+func (c *command) runCheck(ctx context.Context, d *driver.Driver) error {
 	fmt.Fprintln(c.status, "checking the start of the nodes and the client")
 	run := harness.Config{System: d.System, Wall: d.Wall, Workload: harness.DefaultWorkload, Nemesis: "none", Seed: d.Seed,
 		Duration: time.Millisecond, Clients: 1, Unhealed: d.Unhealed, SetupOnly: true, FailedOnly: true}

@@ -13,6 +13,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/harness/simproc"
 	"ordeal/world"
 )
@@ -183,7 +184,7 @@ func describeExit(node, status string, output, recent []string) (in harness.Inci
 	if stack := panicLines(output); stack != nil && (crashed || status == goPanicStatus || status == "exit status 101") {
 		in.Stack = filePattern.ReplaceAllString(strings.Join(stack, "\n"), "\t$0") + "\n"
 		in.Kind = cmp.Or(harness.PanicSite(in.Stack), kindPanic+": "+plainWords(stack[0]))
-		in.Headline = fmt.Sprintf("Panic on %s: %s", node, harness.Clip(strings.TrimPrefix(stack[0], "panic: "), headlineMax))
+		in.Headline = fmt.Sprintf("Panic on %s: %s", node, driver.Clip(strings.TrimPrefix(stack[0], "panic: "), headlineMax))
 		return in, true
 	}
 	line, prefix := likelyCause(withoutUsage(recent)), kindExit
@@ -191,7 +192,7 @@ func describeExit(node, status string, output, recent []string) (in harness.Inci
 		prefix = kindPanic
 	}
 	in.Kind = strings.TrimSpace(fmt.Sprintf("%s: %s %s", prefix, status, plainWords(line)))
-	in.Headline = fmt.Sprintf("Unexpected exit of %s with %s%s", node, status, logSuffix(harness.Clip(line, headlineMax)))
+	in.Headline = fmt.Sprintf("Unexpected exit of %s with %s%s", node, status, logSuffix(driver.Clip(line, headlineMax)))
 	in.Stack = "last output:\n" + strings.Join(output[max(0, len(output)-stackLinesMax):], "\n") + "\n"
 	return in, crashed
 }

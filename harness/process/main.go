@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/harness/internal/build"
 	"ordeal/harness/internal/disk"
 	"ordeal/harness/internal/sandbox"
@@ -21,11 +22,11 @@ import (
 )
 
 // Main is the main function of a program that tests an adapter's system, as `ordeal test` does.
-// With "nightly" as its first argument, the program works like `ordeal nightly`. See harness.Main
+// With "nightly" as its first argument, the program works like `ordeal nightly`. See driver.Main
 // for flags and exit codes. Main must be the first call in main.
 func Main(a Adapter) {
 	Child()
-	d, args := NewDriver(a, "", harness.ProgramName(), nil), os.Args[1:]
+	d, args := NewDriver(a, "", driver.ProgramName(), nil), os.Args[1:]
 	if len(args) > 0 && args[0] == "nightly" {
 		os.Exit(Nightly(d, args[1:]))
 	}
@@ -33,7 +34,7 @@ func Main(a Adapter) {
 }
 
 // Nightly is nightly.Main for a driver from NewDriver. It selects simulated time by default.
-func Nightly(d *harness.Driver, args []string) int {
+func Nightly(d *driver.Driver, args []string) int {
 	d.SetDefault("simulated", true)
 	return nightly.Main(d, args, sandbox.Inside())
 }
@@ -89,7 +90,7 @@ type command struct {
 // version is "". name is the command without flags. typed holds the arguments that make a new
 // instance of this program call NewDriver for the same system. In the process of a simulated run,
 // NewDriver does not return.
-func NewDriver(a Adapter, version, name string, typed []string) *harness.Driver {
+func NewDriver(a Adapter, version, name string, typed []string) *driver.Driver {
 	if os.Getenv(simulatedVariable) != "" {
 		switch err := runSimulated(a); {
 		case err == nil:
@@ -99,7 +100,7 @@ func NewDriver(a Adapter, version, name string, typed []string) *harness.Driver 
 		default:
 			fmt.Println(err)
 		}
-		os.Exit(harness.ExitOK)
+		os.Exit(driver.ExitOK)
 	}
 	t := &command{selfArgs: typed, Config: Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault},
 		source: source{version: version}, status: os.Stderr, flags: flag.NewFlagSet(name, flag.ContinueOnError)}
@@ -110,9 +111,9 @@ func NewDriver(a Adapter, version, name string, typed []string) *harness.Driver 
 		t.defaults = own.Defaults()
 		t.Nodes = cmp.Or(t.defaults.Nodes, t.Nodes)
 	}
-	t.adapterFlags = harness.FlagsExcept(t.flags)
+	t.adapterFlags = driver.FlagsExcept(t.flags)
 	t.defineFlags(t.flags)
-	d := harness.NewDriver(name, t.flags, harness.Config{Wall: true, Duration: durationDefault, Clients: clientsDefault, Known: t.defaults.Known})
+	d := driver.New(name, t.flags, harness.Config{Wall: true, Duration: durationDefault, Clients: clientsDefault, Known: t.defaults.Known})
 	if t.defaults.Check { // defined after the driver's flags, so that it is not recorded
 		t.flags.BoolVar(&t.checkSetup, "check", true, "check the start of the nodes and the client before the first run")
 	}
@@ -141,9 +142,9 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 
 // prepare builds the system's executables and enters the sandbox. It runs twice: in the process
 // that the user started, and again inside the sandbox.
-func (c *command) prepare(ctx context.Context, d *harness.Driver) (err error) {
+func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	// A replay runs in the kind of time that was recorded, and nightly runs have their own default.
-	automatic := c.defaults.Check && !c.simulated && !harness.IsSet(c.flags, "simulated") && d.ReplayPath == ""
+	automatic := c.defaults.Check && !c.simulated && !driver.IsSet(c.flags, "simulated") && d.ReplayPath == ""
 	if automatic {
 		c.simulated = true
 		if reason := c.needsRealTime(); reason != "" {
@@ -155,7 +156,7 @@ func (c *command) prepare(ctx context.Context, d *harness.Driver) (err error) {
 	if err := cmp.Or(c.check(), c.chooseWorkloads(&d.Config)); err != nil {
 		return harness.Usagef("%w", err)
 	}
-	c.dryRun = d.Nemesis == harness.ListValue
+	c.dryRun = d.Nemesis == driver.ListValue
 	requested := "@" + c.version
 	if err := c.build(automatic); err != nil {
 		return harness.Usagef("%w", err)
@@ -164,7 +165,7 @@ func (c *command) prepare(ctx context.Context, d *harness.Driver) (err error) {
 	c.enableUpgrades(d)
 	box, code, err := sandbox.Enter()
 	if box == nil {
-		return cmp.Or(err, error(harness.Exit(code)))
+		return cmp.Or(err, error(driver.Exit(code)))
 	}
 	// The nodes' data is on the same disk as the report, and is removed with the sandbox.
 	if dir, err := box.MkdirTemp(d.Out); err != nil {
@@ -172,7 +173,7 @@ func (c *command) prepare(ctx context.Context, d *harness.Driver) (err error) {
 	} else if err := os.Setenv("TMPDIR", dir); err != nil {
 		return err
 	}
-	if c.install(d, box); c.checkSetup && d.ReplayPath == "" && d.Nemesis != harness.ListValue {
+	if c.install(d, box); c.checkSetup && d.ReplayPath == "" && d.Nemesis != driver.ListValue {
 		err := c.runCheck(ctx, d)
 		if err != nil && automatic && c.simulated {
 			if err = c.useRealTime("in simulated time, "+err.Error(), true); err == nil {
@@ -198,7 +199,7 @@ func (c *command) prepare(ctx context.Context, d *harness.Driver) (err error) {
 }
 
 // recordVersion replaces a branch in the recorded command with its commit, which a replay needs.
-func (c *command) recordVersion(d *harness.Driver, requested string) {
+func (c *command) recordVersion(d *driver.Driver, requested string) {
 	if name, ok := strings.CutSuffix(d.Name, requested); ok && len(c.selfArgs) > 0 {
 		last := &c.selfArgs[len(c.selfArgs)-1]
 		d.Name, *last = name+"@"+c.version, strings.Replace(*last, requested, "@"+c.version, 1)
@@ -206,7 +207,7 @@ func (c *command) recordVersion(d *harness.Driver, requested string) {
 }
 
 // install makes the driver perform its runs in the selected kind of time.
-func (c *command) install(d *harness.Driver, box *sandbox.Sandbox) {
+func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
 	if c.Settings.Simulated, d.Wall = c.simulated, !c.simulated || c.dryRun; c.simulated && c.dryRun {
 		c.Network, c.Disks, c.Clocks, c.simulation = networks[netProxies], true, true, new(simulation)
 		d.System, d.Executor = New(c.Config), nil
@@ -221,7 +222,7 @@ func (c *command) install(d *harness.Driver, box *sandbox.Sandbox) {
 // needsRealTime returns the reason why simulated time cannot be the default, or "".
 func (c *command) needsRealTime() string {
 	for _, name := range append([]string{"bin", "net", "no-disk", "again"}, c.adapterFlags...) {
-		if harness.IsSet(c.flags, name) {
+		if driver.IsSet(c.flags, name) {
 			return "-" + name + " requires it"
 		}
 	}
@@ -234,7 +235,7 @@ func (c *command) needsRealTime() string {
 // useRealTime gives up on simulated time, and prints the reason if announce is set. It returns a
 // usage error if a flag requires simulated time.
 func (c *command) useRealTime(reason string, announce bool) error {
-	if harness.IsSet(c.flags, "pauses") {
+	if driver.IsSet(c.flags, "pauses") {
 		return harness.Usagef("-pauses does not apply in real time; remove it. Simulated time is unavailable: %s", reason)
 	}
 	if c.simulated = false; announce {
@@ -275,13 +276,13 @@ func (c *command) build(fallBack bool) error {
 	return errors.Join(err, os.Setenv(builtVariable, string(text)))
 }
 
-// check checks the flags. It returns a harness.Exit if they only request a list.
+// check checks the flags. It returns a driver.Exit if they only request a list.
 func (c *command) check() error {
 	c.Settings.Args = strings.Fields(c.args)
 	if err := cmp.Or(
-		harness.RejectFlags(c.flags, c.Settings.Read == harness.ListValue, "with -read=list", harness.FlagsExcept(c.flags, "read")...),
-		harness.RejectFlags(c.flags, c.simulated, "with -simulated", append(c.adapterFlags, "net", "no-disk")...),
-		harness.RejectFlags(c.flags, !c.simulated, "without -simulated", "pauses"),
+		driver.RejectFlags(c.flags, c.Settings.Read == driver.ListValue, "with -read=list", driver.FlagsExcept(c.flags, "read")...),
+		driver.RejectFlags(c.flags, c.simulated, "with -simulated", append(c.adapterFlags, "net", "no-disk")...),
+		driver.RejectFlags(c.flags, !c.simulated, "without -simulated", "pauses"),
 	); err != nil {
 		return err
 	}
@@ -313,7 +314,7 @@ func (c *command) checkRead() error {
 	case len(names) == 0:
 		return fmt.Errorf("-read=%s: this system has only one read mode", c.Settings.Read)
 	case c.Settings.Read == "list":
-		return harness.Exit(harness.ExitOK)
+		return driver.Exit(driver.ExitOK)
 	case !slices.Contains(names, c.Settings.Read):
 		return fmt.Errorf("-read=%s: want %s", c.Settings.Read, strings.Join(names, ", "))
 	}

@@ -19,6 +19,7 @@ import (
 
 	"ordeal/harness"
 	"ordeal/harness/adapters/program"
+	"ordeal/harness/driver"
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
@@ -275,7 +276,7 @@ func TestPowerLossDetectsMissingSync(t *testing.T) {
 		lines = append(lines, fmt.Sprintf("+%d.000s for 0.100s kill all", i))
 	}
 	require.NoError(t, os.WriteFile(faults, []byte(strings.Join(lines, "\n")), 0o644))
-	for mode, want := range map[string]int{"careful": harness.ExitOK, "hasty": harness.ExitFail} {
+	for mode, want := range map[string]int{"careful": driver.ExitOK, "hasty": driver.ExitFail} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			code, text, out := runCommand(t, mode, "-v", "-duration=7s", "-rate=500", "-schedule="+faults)
@@ -319,7 +320,7 @@ func TestAimedCrashes(t *testing.T) {
 	} {
 		t.Run(event, func(t *testing.T) {
 			t.Parallel()
-			got := runFaultEvidence(t, "careful", "for 2.000s crash-on "+event+" store(1)", "3s", harness.ExitOK)
+			got := runFaultEvidence(t, "careful", "for 2.000s crash-on "+event+" store(1)", "3s", driver.ExitOK)
 			require.Regexp(t, `^crashed \d+ times?, most recently n1 at the `+want+`$`, got)
 		})
 	}
@@ -334,7 +335,7 @@ func TestStopsAndDamage(t *testing.T) {
 +0.020s for 1.500s admin-command snapshot store(1) at restart
 +0.200s for 0.050s kill store(1) graceful`), 0o644))
 	code, text, out := runCommand(t, "checking", "-nodes=3", "-clients=1", "-duration=2s", "-rate=100", "-schedule="+faults)
-	require.Equal(t, harness.ExitOK, code, "%s", text)
+	require.Equal(t, driver.ExitOK, code, "%s", text)
 	s, err := harness.ReadSummary(filepath.Join(out, "register-1"))
 	require.NoError(t, err)
 	require.Equal(t, "sent 1 command, most recently to n1", s.Faults[1].Evidence)
@@ -348,8 +349,8 @@ func TestStopsAndDamage(t *testing.T) {
 func TestClockJumpThroughShell(t *testing.T) {
 	t.Parallel()
 	const jump = "clock store(1) jump(60.000s)"
-	require.Contains(t, runFaultEvidence(t, "exec", jump, "1s", harness.ExitOK), "jumped by")
-	require.Contains(t, runFaultEvidence(t, "fork", jump, "1s", harness.ExitUnknown), "no server process observed the clock jump")
+	require.Contains(t, runFaultEvidence(t, "exec", jump, "1s", driver.ExitOK), "jumped by")
+	require.Contains(t, runFaultEvidence(t, "fork", jump, "1s", driver.ExitUnknown), "no server process observed the clock jump")
 }
 
 // TestUsageErrors checks the messages for invalid flags.
@@ -362,7 +363,7 @@ func TestUsageErrors(t *testing.T) {
 		"-bin=/no/such":  "no such file",
 	} {
 		code, text, _ := runCommand(t, "careful", flag, "-duration=1s")
-		require.Equal(t, harness.ExitUsage, code, "%s", text)
+		require.Equal(t, driver.ExitUsage, code, "%s", text)
 		require.Contains(t, text, want)
 	}
 }
@@ -372,7 +373,7 @@ func TestUsageErrors(t *testing.T) {
 func TestNodeExitsAtStartup(t *testing.T) {
 	t.Parallel()
 	code, text, _ := runCommand(t, "broken", "-nemesis=none", "-duration=1s")
-	require.Equal(t, harness.ExitUnknown, code, "%s", text)
+	require.Equal(t, driver.ExitUnknown, code, "%s", text)
 	require.Regexp(t, `the system did not start: n1 exited 1\d times in a row, first with\sexit status 7`, text)
 	require.Contains(t, text, `log: "FATA unlicensed"`)
 }
@@ -380,7 +381,7 @@ func TestNodeExitsAtStartup(t *testing.T) {
 func TestNodeIsRestartedAfterItsFirstStart(t *testing.T) {
 	t.Parallel()
 	code, text, _ := runCommand(t, "flaky", "-nemesis=none", "-duration=200ms", "-rate=200")
-	require.Equal(t, harness.ExitOK, code, "%s", text)
+	require.Equal(t, driver.ExitOK, code, "%s", text)
 	require.Contains(t, text, "explained: 1× exit (first start)")
 }
 
@@ -388,7 +389,7 @@ func TestNodeIsRestartedAfterItsFirstStart(t *testing.T) {
 func TestPanicFailsTheRun(t *testing.T) {
 	t.Parallel()
 	code, text, out := runCommand(t, "panicky", "-nemesis=none", "-duration=500ms", "-rate=500")
-	require.Equal(t, harness.ExitFail, code, "%s", text)
+	require.Equal(t, driver.ExitFail, code, "%s", text)
 	require.Contains(t, text, "Panic on n1: planted")
 	s, err := harness.ReadSummary(filepath.Join(out, "register-1"))
 	require.NoError(t, err)
@@ -416,7 +417,7 @@ func TestBrokenClientProgramHasNoVerdict(t *testing.T) {
 		first + fail + "echo hello; read op": "the line: hello",
 	} {
 		code, text, _ := runCommand(t, "program:"+script, "-nemesis=none", "-clients=2", "-duration=1h")
-		require.Equal(t, harness.ExitUsage, code, "%s", text)
+		require.Equal(t, driver.ExitUsage, code, "%s", text)
 		require.Contains(t, text, want)
 		require.Contains(t, text, "its stderr: out of luck")
 		require.NotContains(t, text, "verdict")

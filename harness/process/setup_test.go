@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/harness/process"
 	"ordeal/nemesis"
 	"ordeal/workloads"
@@ -91,17 +91,17 @@ func TestSetupCheck(t *testing.T) {
 		code int
 		want string
 	}{
-		{"none", harness.ExitOK, "verdict: OK"},
-		{"no deadline", harness.ExitUsage, "while the nodes were paused: a call did not return within 2s after the deadline"},
-		{"timeouts have no effect", harness.ExitUsage, "after the nodes were paused: client of n1: wrong result: a put took effect"},
-		{"server rejects a write", harness.ExitOK, "warning: a put took effect, but its error (not the leader"},
-		{"server crashes", harness.ExitOK, "warning: during the check, n1 "},
-		{"always unknown", harness.ExitOK, "warning: a write whose connection was refused"},
-		{"always unknown", harness.ExitOK, `a client program should respond with "outcome":"failed"`},
-		{"no swap", harness.ExitOK, "always fails, so the runs cannot test it: bad request"},
-		{"no digest", harness.ExitOK, "warning in 1 run: the replicas were not compared: digest of n1: not implemented"},
-		{"service exits", harness.ExitUsage, `did not start: service s3 keeps exiting, with exit status 1, log: "fatal: s3 is unhappy"`},
-		{"service exits", harness.ExitUsage, `the command of n1 was ["/bin/sh" "-c" "echo fatal: $0 is unhappy; exit 1" "n1"]`},
+		{"none", driver.ExitOK, "verdict: OK"},
+		{"no deadline", driver.ExitUsage, "while the nodes were paused: a call did not return within 2s after the deadline"},
+		{"timeouts have no effect", driver.ExitUsage, "after the nodes were paused: client of n1: wrong result: a put took effect"},
+		{"server rejects a write", driver.ExitOK, "warning: a put took effect, but its error (not the leader"},
+		{"server crashes", driver.ExitOK, "warning: during the check, n1 "},
+		{"always unknown", driver.ExitOK, "warning: a write whose connection was refused"},
+		{"always unknown", driver.ExitOK, `a client program should respond with "outcome":"failed"`},
+		{"no swap", driver.ExitOK, "always fails, so the runs cannot test it: bad request"},
+		{"no digest", driver.ExitOK, "warning in 1 run: the replicas were not compared: digest of n1: not implemented"},
+		{"service exits", driver.ExitUsage, `did not start: service s3 keeps exiting, with exit status 1, log: "fatal: s3 is unhappy"`},
+		{"service exits", driver.ExitUsage, `the command of n1 was ["/bin/sh" "-c" "echo fatal: $0 is unhappy; exit 1" "n1"]`},
 	} {
 		t.Run(c.flaw, func(t *testing.T) {
 			t.Parallel()
@@ -118,6 +118,6 @@ func TestSetupCheck(t *testing.T) {
 func TestPausesAreRejectedAfterFallback(t *testing.T) {
 	t.Setenv("PATH", "")
 	code, text, _ := runCommand(t, "check:no simulated build", "-pauses=5")
-	require.Equal(t, harness.ExitUsage, code, "%s", text)
+	require.Equal(t, driver.ExitUsage, code, "%s", text)
 	require.Contains(t, text, "-pauses does not apply in real time")
 }

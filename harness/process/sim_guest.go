@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/harness/internal/network"
 	"ordeal/harness/simproc"
 )
@@ -34,7 +34,7 @@ func runSimulated(a Adapter) error {
 		Network: func() (network.Network, error) { return simulatedNetwork{host}, nil }}
 	t := p.Config
 	t.System, t.Wall, t.Out, t.Replay = New(cfg), true, reportDir, replayPlaceholder
-	_, err = new(harness.Driver).Run(context.Background(), t)
+	_, err = new(driver.Driver).Run(context.Background(), t)
 	return err
 }
 

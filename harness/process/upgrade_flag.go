@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/harness/internal/build"
 	"ordeal/harness/simproc/toolchain"
 )
@@ -65,7 +66,7 @@ func (c *command) fetchUpgrade(forSimulation bool) error {
 
 // enableUpgrades records the resolved value of -upgrade-to for replays, and adds the upgrade to the
 // requested faults. A replay and a given schedule keep their faults.
-func (c *command) enableUpgrades(d *harness.Driver) {
+func (c *command) enableUpgrades(d *driver.Driver) {
 	if c.Upgrade == nil {
 		return
 	}
@@ -75,7 +76,7 @@ func (c *command) enableUpgrades(d *harness.Driver) {
 	case d.ReplayPath != "" || d.Schedule != "" || slices.Contains(families, upgradeFamily):
 	case families[0] == "none":
 		d.Nemesis = upgradeFamily
-	case families[0] != harness.DefaultNemesis && families[0] != harness.ListValue:
+	case families[0] != harness.DefaultNemesis && families[0] != driver.ListValue:
 		d.Nemesis += "," + upgradeFamily
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // shardDepthMax is the maximum nesting depth of a shard's directory. Downloaded artifacts and
@@ -30,7 +30,7 @@ type Report struct {
 	Flags string
 	// Sessions lists the latest sessions, oldest first, with the runs of all shards.
 	Sessions []Session
-	Tally    harness.Tally
+	Tally    driver.Tally
 	States   map[string]string
 	// Failures has each kind of failure once: new ones first, then known and fixed ones.
 	Failures []*Failure
@@ -207,8 +207,8 @@ func (r *Report) Verdict() checker.Verdict {
 
 // JUnit returns the report as test cases: one for each shard, and one for each failure that is not
 // fixed. replay returns the command that repeats a kept run.
-func (r *Report) JUnit(replay func(dir string) string) *harness.JUnit {
-	j := &harness.JUnit{Name: "ordeal nightly"}
+func (r *Report) JUnit(replay func(dir string) string) *driver.JUnit {
+	j := &driver.JUnit{Name: "ordeal nightly"}
 	for _, s := range r.Shards {
 		if name := fmt.Sprint("shard ", s.Index); s.Status == Finished {
 			j.Add("shards", name, s.Latest().Elapsed.Seconds(), checker.OK, "", "")

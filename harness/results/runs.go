@@ -14,6 +14,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 const (
@@ -123,7 +124,7 @@ func groupFailures(all []Run) (groups []failureGroup) {
 }
 
 // Why returns the failure's headline or first reason, truncated for display.
-func (r Run) Why() string { return harness.Clip(cmp.Or(r.Headline, r.Reason()), shownMax) }
+func (r Run) Why() string { return driver.Clip(cmp.Or(r.Headline, r.Reason()), shownMax) }
 
 // filterNames are the properties by which runs can be filtered.
 var filterNames = []string{"verdict", "workload", "fault", "option"}

@@ -14,6 +14,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // Files and directories of a nightly run.
@@ -74,7 +75,7 @@ type Shard struct {
 	Seen     map[string]bool `json:"seen"`
 	// Tally and Failures cover all sessions. Others counts the failed runs of new kinds after
 	// Failures became full. States describes the states in the tally.
-	Tally    harness.Tally     `json:"tally"`
+	Tally    driver.Tally      `json:"tally"`
 	Failures []*Failure        `json:"failures"`
 	Others   int               `json:"others"`
 	States   map[string]string `json:"states"`

@@ -28,6 +28,7 @@ var exemptPackages = []struct{ pkg, why string }{
 	{"system/server/...", "serves real clients from a real node"},
 	{"system/client/...", "used by real applications"},
 	{"cmd/...", "commands run outside the simulation"},
+	{"harness/driver", "distributes runs across CPUs but is not part of one"},
 	{"harness/nightly", "schedules runs but is not part of one"},
 	{"harness/results", "reads the files of finished runs"},
 	{"harness/process/...", "manages real processes"},
@@ -56,12 +57,7 @@ var exemptFiles = []struct{ files, why string }{
 	{"internal/engine/room_fs.go", "delays the compactions of a real disk"},
 	{"checker/parallel.go", "checks the histories of finished runs in parallel"},
 	{"harness/wall.go", "executes runs in real time and measures the duration of simulated ones"},
-	{"harness/driver.go", "distributes runs across CPUs but is not part of one"},
-	{"harness/main.go", "handles signals between runs"},
-	{"harness/search.go", "reports the duration of a series of runs"},
-	{"harness/shrinking.go", "limits the duration of a series of runs"},
-	{"harness/tally.go", "summarizes finished runs"},
-	{"harness/console.go", "displays progress"},
+	{"harness/runner.go", "waits for a run or a signal but is not part of the run"},
 }
 
 var bannedImports = map[string]string{

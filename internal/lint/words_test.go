@@ -27,7 +27,7 @@ var standardTerms = map[string]string{
 // allowedIdentifiers matches the identifiers that use such a word in its ordinary sense.
 var allowedIdentifiers = regexp.MustCompile(`^(letters|IsLetter)$`)
 
-// runPackages lists the packages that use harness.Driver.
+// runPackages lists the packages that use driver.Driver.
 var runPackages = []string{"harness/...", "cluster/simtest/...", "cmd/...", "workloads"}
 
 // identifierWords splits camelCase and snake_case.
@@ -47,7 +47,7 @@ func TestIdentifiersUseStandardTerms(t *testing.T) {
 			}
 			for _, word := range identifierWords.FindAllString(id.Name, -1) {
 				word = strings.TrimSuffix(strings.ToLower(word), "s")
-				// Outside the store, "driver" means harness.Driver or a database/sql driver.
+				// Outside the store, "driver" means the harness's driver or a database/sql driver.
 				exempt := word == "driver" && matchesAny(runPackages, file.pkg())
 				if better := standardTerms[word]; better != "" && !exempt {
 					t.Errorf("%s: %s: use %s instead of %s", repo.fset.Position(id.Pos()), id.Name, better, word)

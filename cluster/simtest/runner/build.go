@@ -17,6 +17,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/harness/simproc/toolchain"
 	"ordeal/internal/failpoint"
 )
@@ -60,7 +61,7 @@ func findTree(flag string) (*tree, error) {
 }
 
 // buildWithBugs builds the command with all planted bugs, and returns its path.
-func buildWithBugs(ctx context.Context, console *harness.Console) (string, error) {
+func buildWithBugs(ctx context.Context, console *driver.Console) (string, error) {
 	t, err := findTree("-bug")
 	if err != nil {
 		return "", err
@@ -80,7 +81,7 @@ const workerName = "ordeal-worker"
 
 // build builds the command with a feature that the flags enable, and returns its path. The source
 // tree is not modified.
-func (t *tree) build(ctx context.Context, console *harness.Console, feature string, flags ...string) (string, error) {
+func (t *tree) build(ctx context.Context, console *driver.Console, feature string, flags ...string) (string, error) {
 	// If several processes start at once, one builds the worker and the others find it up to date.
 	lock, err := os.Open(t.cache)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // coveredPackages are the patterns of the packages whose statement coverage -cover measures.
@@ -21,7 +22,7 @@ var modulePrefix = strings.TrimSuffix(reflect.TypeFor[harness.Block]().PkgPath()
 // MeasureCoverage makes the pool use an instrumented worker, which fills in Summary.Coverage. It
 // must be called before the first Run. Go writes its counters when a process exits, so each run
 // gets a new process.
-func (p *Pool) MeasureCoverage(ctx context.Context, console *harness.Console) (err error) {
+func (p *Pool) MeasureCoverage(ctx context.Context, console *driver.Console) (err error) {
 	p.jobsPerWorker = 1
 	if p.covered, err = findTree("-cover"); err == nil {
 		// A program writes counters only if its main package is instrumented too.

@@ -11,6 +11,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/workloads"
 )
 
@@ -21,10 +22,10 @@ const Program = "ordeal run"
 const defaultSeeds, defaultClients = 5, 8
 
 // NewDriver returns the driver for Ordeal's store and adds its flags to fs.
-func NewDriver(fs *flag.FlagSet) *harness.Driver {
+func NewDriver(fs *flag.FlagSet) *driver.Driver {
 	var options simtest.Config
 	options.DefineOptions(fs)
-	d := harness.NewDriver(Program, fs, harness.Config{Workload: strings.Join(workloads.Defaults(), ","), Clients: defaultClients})
+	d := driver.New(Program, fs, harness.Config{Workload: strings.Join(workloads.Defaults(), ","), Clients: defaultClients})
 	d.SetDefault("seeds", defaultSeeds)
 	d.ReplayCommand, d.Passes, d.States = ReplayCommand, simtest.Passes, map[string]string{}
 	for _, s := range cluster.States() {
@@ -32,10 +33,10 @@ func NewDriver(fs *flag.FlagSet) *harness.Driver {
 	}
 	cover := fs.Bool("cover", false, "measure the statement coverage of the store, and write "+harness.CoveragePage+" to -out")
 	d.Prepare = func(ctx context.Context) error {
-		if err := checkLists(d, options.Bug); err != nil || d.Nemesis == harness.ListValue {
+		if err := checkLists(d, options.Bug); err != nil || d.Nemesis == driver.ListValue {
 			return err
 		}
-		if err := harness.RejectFlags(fs, *cover, "with -cover", "bug"); err != nil {
+		if err := driver.RejectFlags(fs, *cover, "with -cover", "bug"); err != nil {
 			return err
 		}
 		if d.Workload == "all" {
@@ -60,20 +61,20 @@ func NewDriver(fs *flag.FlagSet) *harness.Driver {
 
 // checkLists handles -bug=list and -nemesis=list. It rejects flags that do not apply to them, and
 // for -bug=list prints each planted bug with the flags that find it quickly.
-func checkLists(d *harness.Driver, bug string) error {
+func checkLists(d *driver.Driver, bug string) error {
 	others := func(name string) []string {
-		return slices.DeleteFunc(harness.FlagsExcept(d.FlagSet, name), func(n string) bool { return strings.HasPrefix(n, "test.") })
+		return slices.DeleteFunc(driver.FlagsExcept(d.FlagSet, name), func(n string) bool { return strings.HasPrefix(n, "test.") })
 	}
-	if bug != harness.ListValue {
-		return harness.RejectFlags(d.FlagSet, d.Nemesis == harness.ListValue, "with -nemesis=list", others("nemesis")...)
+	if bug != driver.ListValue {
+		return driver.RejectFlags(d.FlagSet, d.Nemesis == driver.ListValue, "with -nemesis=list", others("nemesis")...)
 	}
-	if err := harness.RejectFlags(d.FlagSet, true, "with -bug=list", others("bug")...); err != nil {
+	if err := driver.RejectFlags(d.FlagSet, true, "with -bug=list", others("bug")...); err != nil {
 		return err
 	}
 	for _, b := range simtest.Bugs() {
 		fmt.Fprintf(d.Stdout, "%-20s -workload=%s -nemesis=%s  %s\n", b.Name, b.Workload, b.Nemesis, b.Defect)
 	}
-	return harness.Exit(harness.ExitOK)
+	return driver.Exit(driver.ExitOK)
 }
 
 // ReplayCommand returns the `ordeal replay` command for a directory, as the user would type it.

@@ -14,13 +14,14 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/nemesis"
 )
 
 // parse returns the store's driver, configured with the given arguments.
-func parse(t *testing.T, args ...string) (*harness.Driver, error) {
+func parse(t *testing.T, args ...string) (*driver.Driver, error) {
 	d := NewDriver(flag.NewFlagSet("test", flag.ContinueOnError))
-	if _, err := harness.ParseArgs(d.FlagSet, args); err != nil {
+	if _, err := driver.ParseArgs(d.FlagSet, args); err != nil {
 		return nil, harness.Usagef("%w", err)
 	}
 	return d, d.Open(t.Context())
@@ -115,7 +116,7 @@ func TestSearchAndScheduleFlags(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte(schedule), 0o644))
 	require.Equal(t, schedule, decodeArgs(t, "-schedule="+file)[0].Schedule)
 	for args, seeds := range map[string]int{
-		"-until-fail": harness.SeedsMax, "-for=1m": harness.SeedsMax, "-until-fail -seeds=3": 3, "-until-fail -seed=18446744073709551614": 2,
+		"-until-fail": driver.SeedsMax, "-for=1m": driver.SeedsMax, "-until-fail -seeds=3": 3, "-until-fail -seed=18446744073709551614": 2,
 	} {
 		d, err := parse(t, strings.Fields(args)...)
 		require.NoError(t, err)

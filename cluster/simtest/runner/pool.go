@@ -9,6 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // recycleAfter is the number of runs after which a worker is replaced, which bounds any leak.
@@ -30,9 +31,9 @@ type Pool struct {
 
 // NewPool returns a pool whose workers start on demand. If bugs is true, it first builds a worker
 // with the planted bugs, and returns a usage error if Go or the source tree is missing.
-func NewPool(ctx context.Context, console *harness.Console, bugs bool) (p *Pool, err error) {
+func NewPool(ctx context.Context, console *driver.Console, bugs bool) (p *Pool, err error) {
 	// On Linux, this path refers to the running binary even after its file has been replaced.
-	p = &Pool{path: "/proc/self/exe", stallTimeout: defaultStallTimeout, jobsPerWorker: recycleAfter, idle: make(chan *process, harness.Parallel())}
+	p = &Pool{path: "/proc/self/exe", stallTimeout: defaultStallTimeout, jobsPerWorker: recycleAfter, idle: make(chan *process, driver.Parallel())}
 	for range cap(p.idle) {
 		p.idle <- nil
 	}

@@ -16,6 +16,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 func TestMain(m *testing.M) {
@@ -63,7 +64,7 @@ func fakeRun(c harness.Config) (*harness.Summary, error) {
 }
 
 // fakeDriver returns a driver with one fake worker.
-func fakeDriver(t *testing.T) (*harness.Driver, *Pool) {
+func fakeDriver(t *testing.T) (*driver.Driver, *Pool) {
 	d, err := parse(t, "-out="+t.TempDir())
 	require.NoError(t, err)
 	p := d.Executor.(*Pool)

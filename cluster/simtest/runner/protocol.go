@@ -12,6 +12,7 @@ import (
 
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 const (
@@ -60,8 +61,8 @@ func child(execute executeFunc) {
 	// Redirect standard output, so that a run cannot corrupt the stream of reports.
 	out := os.Stdout
 	os.Stdout = os.Stderr
-	fmt.Fprintln(os.Stderr, serve(os.Stdin, out, execute, func() { os.Exit(harness.ExitOK) }))
-	os.Exit(harness.ExitUnknown)
+	fmt.Fprintln(os.Stderr, serve(os.Stdin, out, execute, func() { os.Exit(driver.ExitOK) }))
+	os.Exit(driver.ExitUnknown)
 }
 
 // serve is the worker's main loop. It reads jobs from its input, runs them sequentially and writes

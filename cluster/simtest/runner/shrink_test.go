@@ -11,6 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/nemesis"
 )
 
@@ -47,7 +48,7 @@ func (f fakeExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary
 
 // shrink returns the configuration of the smallest run that fails like from.
 func (f fakeExecutor) shrink(ctx context.Context, from *harness.Summary) (simtest.Config, error) {
-	small, err := (&harness.Driver{Executor: f, Workers: 1, Passes: simtest.Passes}).Shrink(ctx, from, time.Hour)
+	small, err := (&driver.Driver{Executor: f, Workers: 1, Passes: simtest.Passes}).Shrink(ctx, from, time.Hour)
 	if err != nil {
 		return simtest.Config{}, err
 	}
@@ -169,7 +170,7 @@ func TestShrinkSkipsHealing(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, got.Unhealed)
 	require.Empty(t, got.Schedule)
-	require.Equal(t, harness.DurationMin, got.Duration)
+	require.Equal(t, driver.DurationMin, got.Duration)
 	require.Less(t, tries, 10)
 }
 

@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 const (
@@ -35,7 +35,7 @@ type progress struct {
 }
 
 func newProgress(w io.Writer) *progress {
-	return &progress{w: w, terminal: harness.IsTerminal(w), began: time.Now()}
+	return &progress{w: w, terminal: driver.IsTerminal(w), began: time.Now()}
 }
 
 // note writes a line that stays visible, unless it has just been written.

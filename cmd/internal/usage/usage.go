@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"ordeal/harness"
+	"ordeal/harness/driver"
 	"ordeal/harness/process"
 )
 
@@ -91,7 +91,7 @@ run or, if the run has finished, starts a new one with the next seeds.
 
 // Main runs `ordeal test` with the driver of a system, or `ordeal nightly` if the first argument is
 // "nightly". It returns the exit code.
-func Main(d *harness.Driver, args []string) int {
+func Main(d *driver.Driver, args []string) int {
 	if len(args) > 0 && args[0] == "nightly" {
 		d.Usage = Nightly
 		return process.Nightly(d, args[1:])

@@ -1,4 +1,4 @@
-package harness
+package driver
 
 import (
 	"cmp"
@@ -8,9 +8,9 @@ import (
 	"io"
 	"io/fs"
 	"slices"
-	"strings"
 
 	"ordeal/checker"
+	"ordeal/harness"
 	"ordeal/world/nodelog"
 )
 
@@ -25,39 +25,21 @@ func sortEvents(all []nodelog.Line) {
 	slices.SortStableFunc(all, func(a, b nodelog.Line) int { return cmp.Compare(a.At, b.At) })
 }
 
-// ReadLogs returns the lines of all logs in a run's directory, ordered by time.
-func ReadLogs(dir fs.FS) (all []nodelog.Line, err error) {
-	files, _ := fs.Glob(dir, "*.log") // the pattern is valid
-	for _, name := range files {
-		log, err := fs.ReadFile(dir, name)
-		if err != nil {
-			return nil, err
-		}
-		node := strings.TrimSuffix(name, ".log")
-		if name == EventsFile {
-			node = ""
-		}
-		all = append(all, nodelog.Parse(node, string(log))...)
-	}
-	sortEvents(all)
-	return all, nil
-}
-
 // readEvents returns the log lines, faults and operations in a run's directory, ordered by time.
 func readEvents(dir fs.FS) (all []nodelog.Line, err error) {
 	defer func() { sortEvents(all) }()
-	if all, err = ReadLogs(dir); err != nil {
+	if all, err = harness.ReadLogs(dir); err != nil {
 		return nil, err
 	}
-	text, err := fs.ReadFile(dir, SummaryFile)
-	var s Summary
+	text, err := fs.ReadFile(dir, harness.SummaryFile)
+	var s harness.Summary
 	if err := cmp.Or(err, json.Unmarshal(text, &s)); err != nil {
 		return nil, err
 	}
 	for _, f := range s.Faults {
 		all = append(all, nodelog.Line{At: f.From(), Text: "fault " + f.Fault})
 	}
-	history, err := dir.Open(HistoryFile)
+	history, err := dir.Open(harness.HistoryFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return all, nil
 	} else if err != nil {

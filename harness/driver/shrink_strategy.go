@@ -1,4 +1,4 @@
-package harness
+package driver
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/harness"
 	"ordeal/nemesis"
 )
 
@@ -36,7 +37,7 @@ type shrinker struct {
 	driver *Driver
 	// best is the smallest failing run so far, and summary is its outcome.
 	best    candidate
-	summary *Summary
+	summary *harness.Summary
 	// overhead is the real time that a run takes in addition to its fault phase.
 	overhead time.Duration
 	runs     int
@@ -48,7 +49,7 @@ type shrinker struct {
 
 // candidate is a smaller run to try.
 type candidate struct {
-	Config
+	harness.Config
 	// faults replaces Config.Schedule when the candidate is run.
 	faults nemesis.Schedule
 	// allowMoreOps is set for short runs, which may have more operations than the best run.
@@ -155,7 +156,7 @@ func (s *shrinker) tryCandidates(ctx context.Context, all []candidate, seeds int
 		seeds = wallTries
 	}
 	var tried []candidate
-	configs := func(yield func(Config) bool) {
+	configs := func(yield func(harness.Config) bool) {
 		// Try all candidates with one second seed before moving on to the next.
 		for i := range seeds * len(all) {
 			c := all[i%len(all)]
@@ -169,12 +170,12 @@ func (s *shrinker) tryCandidates(ctx context.Context, all []candidate, seeds int
 			}
 		}
 	}
-	s.err = s.driver.Each(ctx, configs, func(i int, sum *Summary) bool {
+	s.err = s.driver.Each(ctx, configs, func(i int, sum *harness.Summary) bool {
 		if found = failsAlike(sum, s.summary) && (all[0].allowMoreOps || s.isSmaller(sum)); found {
 			s.best, s.summary = tried[i], sum
 		}
 		s.runs++
-		s.driver.Console.Status(fmt.Sprintf("shrinking, %d runs: %s", s.runs, s.summary.size()))
+		s.driver.Console.Status(fmt.Sprintf("shrinking, %d runs: %s", s.runs, sizeOf(s.summary)))
 		return !found
 	})
 	return found
@@ -182,11 +183,11 @@ func (s *shrinker) tryCandidates(ctx context.Context, all []candidate, seeds int
 
 // failsAlike reports whether run a has failed in the same way as the failed run b. An unknown failure
 // must not shrink to a known one.
-func failsAlike(a, b *Summary) bool {
-	kind := func(s *Summary) string {
-		if slices.Contains(s.Also, KindNoRecovery) {
+func failsAlike(a, b *harness.Summary) bool {
+	kind := func(s *harness.Summary) string {
+		if slices.Contains(s.Also, harness.KindNoRecovery) {
 			// Which liveness check detects a stuck system first varies between runs of the same bug.
-			return KindNoRecovery
+			return harness.KindNoRecovery
 		}
 		return s.Kind
 	}
@@ -194,6 +195,6 @@ func failsAlike(a, b *Summary) bool {
 }
 
 // isSmaller reports whether a run has fewer faults than the best one, or at most 10% more operations.
-func (s *shrinker) isSmaller(o *Summary) bool {
+func (s *shrinker) isSmaller(o *harness.Summary) bool {
 	return len(o.Faults) < len(s.summary.Faults) || o.Ops.All()*10 <= s.summary.Ops.All()*11
 }

@@ -1,4 +1,4 @@
-package harness
+package driver
 
 import (
 	"cmp"
@@ -8,33 +8,23 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"sync" //tidy:sync runs are performed in parallel, each in a world of its own
 	"time"
 
 	"ordeal/checker"
+	"ordeal/harness"
 )
 
-// An Executor performs runs outside of the calling goroutine: in worker processes, or as
-// simulated processes.
-type Executor interface {
-	// Run performs one run. It may be called concurrently, and returns ctx.Err() soon after ctx is
-	// canceled. If c.Out is not "", the directory exists, and Run writes all files except
-	// summary.json.
-	Run(ctx context.Context, c Config) (*Summary, error)
-}
-
 // A Driver performs many runs of one system: it searches seeds, shrinks and replays failures, and
-// reports the results. NewDriver connects it to command-line flags. The zero value can Run and
+// reports the results. New connects it to command-line flags. The zero value can Run and
 // Shrink in this process.
 type Driver struct {
 	// Config is the template of all runs. Its Workload is a list, Seed is the first seed, and Out
 	// is the parent of the runs' directories.
-	Config
+	harness.Config
 	Flags
 
 	// Name is the command without flags, such as "ordeal test etcd". Summaries record it.
@@ -56,7 +46,7 @@ type Driver struct {
 
 	// Executor performs the runs, one per processor at a time. If it is nil, they are performed
 	// in this process, one after another. Close closes it if it is an io.Closer.
-	Executor Executor
+	Executor harness.Executor
 	// Workers, if not 0, is the number of runs that the Executor performs at a time.
 	Workers int
 	// Passes shrink the system's own options.
@@ -73,7 +63,7 @@ type Driver struct {
 	// interrupted is closed when the program receives a signal.
 	interrupted <-chan struct{}
 	// recorded is the run that -replay names.
-	recorded *Summary
+	recorded *harness.Summary
 	// listedKinds holds the kinds of listed failures that a search has seen, and favored the workload
 	// that first showed each.
 	listedKinds, favored []string
@@ -88,7 +78,7 @@ func (d *Driver) Close() error {
 }
 
 // ConfigFor returns the configuration of one run.
-func (d *Driver) ConfigFor(workload string, seed uint64) Config {
+func (d *Driver) ConfigFor(workload string, seed uint64) harness.Config {
 	c := d.Config
 	c.Workload, c.Seed, c.FailedOnly = workload, seed, seed-d.Seed >= uint64(d.Keep)
 	if c.Out != "" {
@@ -100,7 +90,7 @@ func (d *Driver) ConfigFor(workload string, seed uint64) Config {
 // Configs yields the runs that the flags select, until the -for duration has elapsed. It
 // interleaves the workloads, so that a bug that only one of them finds is found early.
 // Each round has one seed of each workload, plus its extra seeds.
-func (d *Driver) Configs(yield func(Config) bool) {
+func (d *Driver) Configs(yield func(harness.Config) bool) {
 	began, used := time.Now(), map[string]uint64{}
 	for range d.Seeds {
 		for _, workload := range d.Workloads() {
@@ -121,84 +111,14 @@ func (d *Driver) Configs(yield func(Config) bool) {
 	}
 }
 
-// Run performs one run and maintains its directory. From the start, the directory has a summary
-// that is enough to replay the run, in case the process is killed.
-func (d *Driver) Run(ctx context.Context, c Config) (*Summary, error) {
-	if err := c.check(); err != nil {
-		return nil, Usagef("%w", err)
-	}
-	c.Replay = d.replayCommand(c)
-	if c.Out != "" {
-		if err := RemoveRun(c.Out); err != nil {
-			return nil, err
-		}
-		if err := os.MkdirAll(c.Out, 0o755); err != nil {
-			return nil, Usagef("%v; choose another -out", err)
-		}
-		if err := d.record(c, Unfinished(checker.INCONCLUSIVE, KindUnfinished)); err != nil {
-			return nil, err
-		}
-	}
-	s, err := d.execute(ctx, c)
-	passed := s != nil && c.FailedOnly && s.Verdict == checker.OK
-	if c.Out != "" && (passed || IsUsage(err) || s == nil && ctx.Err() != nil && d.Executor != nil) {
-		err, c.Out = errors.Join(err, RemoveRun(c.Out)), ""
-	}
-	if s == nil {
-		return nil, err
-	}
-	return s, errors.Join(err, d.record(c, s))
+// Run performs one run and maintains its directory; see [harness.Runner.Run].
+func (d *Driver) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+	return d.runner().Run(ctx, c)
 }
 
-// execute performs a run. An in-process run cannot be canceled, so after a signal it is abandoned
-// with the history written so far. This lets the program report the other runs and exit.
-func (d *Driver) execute(ctx context.Context, c Config) (*Summary, error) {
-	if d.Executor != nil {
-		return d.Executor.Run(ctx, c)
-	}
-	var s *Summary
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		s, err = Execute(c)
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return s, err
-	case <-d.interrupted:
-		return nil, context.Canceled
-	}
-}
-
-// record completes a summary with the run's configuration, and writes it.
-func (d *Driver) record(c Config, s *Summary) error {
-	s.Config, s.Workload, s.Seed, s.RunDir = c, c.Workload, c.Seed, c.Out
-	s.Program, s.Replay = d.Name, d.replayCommand(c)
-	s.Revision, s.Go = cmp.Or(s.Revision, Revision()), runtime.Version()
-	if s.Kind == "" && s.Verdict != checker.OK {
-		s.Kind = cmp.Or(s.DetectedBy, KindUnfinished)
-	}
-	if s.Verdict == checker.FAIL && s.Known == "" && s.Unlisted == nil { // no session has classified the failure
-		if s.Matched = c.matchKnown(s.Kind, s.Headline, s.Reason()); s.Matched != nil {
-			s.Known = KnownListed
-		}
-	}
-	if c.Out == "" {
-		return nil
-	}
-	if s.Schedule == "" { // the process may have exited after writing the file
-		text, _ := os.ReadFile(filepath.Join(c.Out, ScheduleFile))
-		s.Schedule = string(text)
-	}
-	return WriteSummary(c.Out, s)
-}
-
-func (d *Driver) replayCommand(c Config) string {
-	if c.Out == "" || d.ReplayCommand == nil {
-		return cmp.Or(c.Replay, cmp.Or(d.Name, "harness.Run with")+" "+strings.Join(c.Args(), " "))
-	}
-	return d.ReplayCommand(c.Out)
+// runner returns a Runner with the current fields of d, which Prepare may have changed.
+func (d *Driver) runner() harness.Runner {
+	return harness.Runner{Name: d.Name, ReplayCommand: d.ReplayCommand, Executor: d.Executor, Interrupted: d.interrupted}
 }
 
 // errStopped cancels the remaining runs of Each.
@@ -208,7 +128,7 @@ var errStopped = errors.New("no more runs are needed")
 // configs, in completion order. When take returns false, the other runs are canceled. configs and
 // take are never called concurrently. Each returns the first error of a run. Cancellation of ctx is
 // not an error.
-func (d *Driver) Each(ctx context.Context, configs iter.Seq[Config], take func(int, *Summary) bool) error {
+func (d *Driver) Each(ctx context.Context, configs iter.Seq[harness.Config], take func(int, *harness.Summary) bool) error {
 	runCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	next, stop := iter.Pull(configs)

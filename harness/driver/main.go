@@ -1,4 +1,4 @@
-package harness
+package driver
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/harness"
 	"ordeal/nemesis"
 )
 
@@ -43,23 +44,12 @@ type Exit int
 
 func (e Exit) Error() string { return fmt.Sprint("exit status ", int(e)) }
 
-// usageError is an error in the command line or in a Config.
-type usageError struct{ error }
-
-func (e usageError) Unwrap() error { return e.error }
-
-// Usagef is fmt.Errorf for a usage error: one line with the problem and the valid values.
-func Usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
-
-// IsUsage reports whether err is, or wraps, a usage error.
-func IsUsage(err error) bool { return errors.As(err, &usageError{}) }
-
 // Report prints err, unless it is nil or an Exit, and returns the exit code for it.
 func (c *Console) Report(err error) int {
 	if code := Exit(ExitOK); err == nil || errors.As(err, &code) {
 		return int(code)
 	}
-	if c.Line("ordeal: %v", err); IsUsage(err) {
+	if c.Line("ordeal: %v", err); harness.IsUsage(err) {
 		return ExitUsage
 	}
 	return ExitUnknown
@@ -67,21 +57,21 @@ func (c *Console) Report(err error) int {
 
 // Main is the main function of a program that tests a system. c specifies the system and the flag
 // defaults. The program may define its own flags beforehand. Main does not return.
-func Main(c Config) { os.Exit(NewDriver(ProgramName(), flag.CommandLine, c).Main(os.Args[1:])) }
+func Main(c harness.Config) { os.Exit(New(ProgramName(), flag.CommandLine, c).Main(os.Args[1:])) }
 
 // Main parses the arguments, performs the runs, prints the results and returns the exit code.
 func (d *Driver) Main(args []string) int { return d.Console.Report(d.main(args)) }
 
 func (d *Driver) main(args []string) (err error) {
-	defer RecoverInternal(&err)
+	defer harness.RecoverInternal(&err)
 	switch rest, err := ParseArgs(d.FlagSet, args); {
 	case errors.Is(err, flag.ErrHelp):
 		d.printHelp()
 		return nil
 	case err != nil:
-		return Usagef("%w", err)
+		return harness.Usagef("%w", err)
 	case len(rest) > 0:
-		return Usagef("unexpected argument %q (only flags are accepted; see -h)", rest[0])
+		return harness.Usagef("unexpected argument %q (only flags are accepted; see -h)", rest[0])
 	}
 	ctx := context.Background()
 	if err := d.Open(ctx); err != nil {
@@ -112,8 +102,8 @@ func (d *Driver) main(args []string) (err error) {
 // does not support it.
 func (d *Driver) listFamilies(ctx context.Context) (_ checker.Verdict, err error) {
 	c := d.Config
-	c.Workload, c.Nemesis, c.Out, c.Duration = DefaultWorkload, DefaultNemesis, "", time.Millisecond
-	s := NewSession(c)
+	c.Workload, c.Nemesis, c.Out, c.Duration = harness.DefaultWorkload, harness.DefaultNemesis, "", time.Millisecond
+	s := harness.NewSession(c)
 	if d.Executor != nil {
 		sum, err := d.Run(ctx, c)
 		if err != nil {
@@ -121,8 +111,8 @@ func (d *Driver) listFamilies(ctx context.Context) (_ checker.Verdict, err error
 		}
 		s.Unavailable = sum.Unavailable
 	} else if c.System != nil {
-		if err = s.Prepare(); err == nil && s.verdict != checker.OK {
-			err = errors.New(s.reasons[0])
+		if err = s.Prepare(); err == nil && s.Verdict() != checker.OK {
+			err = errors.New(s.Reasons()[0])
 		}
 		if err := errors.Join(err, s.Close()); err != nil {
 			return "", err

@@ -1,4 +1,4 @@
-package harness
+package driver
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
+	"ordeal/harness"
 )
 
 // replayTries is the default number of attempts to reproduce a failure in real time, where the
@@ -21,20 +22,20 @@ const replayTries = 5
 // loadRecorded replaces the configuration with that of the run that -replay names. An option that
 // the user has given, such as the path of a fixed server, overrides the recorded one.
 func (d *Driver) loadRecorded() (err error) {
-	if d.recorded, err = ReadSummary(d.ReplayPath); err != nil {
+	if d.recorded, err = harness.ReadSummary(d.ReplayPath); err != nil {
 		return err
 	}
 	if builtinSystem(d.recorded.Program) != builtinSystem(d.Name) {
-		return Usagef("%s was recorded by %q; replay it with: %s", d.ReplayPath, d.recorded.Program, d.recorded.Replay)
+		return harness.Usagef("%s was recorded by %q; replay it with: %s", d.ReplayPath, d.recorded.Program, d.recorded.Replay)
 	}
 	c := d.recorded.Config
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
 		if !slices.Contains(d.options, name) {
-			return Usagef("%s uses the unknown option -%s; it was recorded by %q", d.ReplayPath, name, d.recorded.Program)
+			return harness.Usagef("%s uses the unknown option -%s; it was recorded by %q", d.ReplayPath, name, d.recorded.Program)
 		}
 		if !IsSet(d.FlagSet, name) {
 			if err := d.FlagSet.Set(name, c.Options[name]); err != nil {
-				return Usagef("%s: -%s=%s: %w", filepath.Join(d.ReplayPath, SummaryFile), name, c.Options[name], err)
+				return harness.Usagef("%s: -%s=%s: %w", filepath.Join(d.ReplayPath, harness.SummaryFile), name, c.Options[name], err)
 			}
 		}
 	}
@@ -58,13 +59,13 @@ func builtinSystem(program string) string {
 // differs, it sets s.Divergence, adds that to the run's summary and report, and keeps the files of
 // the replay in the subdirectory ReplayDir. It does nothing for a run in real time or if ctx ends
 // first. It returns an error only if it cannot update the files.
-func (d *Driver) CheckReplay(ctx context.Context, s *Summary) error {
+func (d *Driver) CheckReplay(ctx context.Context, s *harness.Summary) error {
 	c := s.Config
 	if c.Wall {
 		return nil
 	}
 	if c.Trace, c.OnProgress = "", nil; c.Out != "" {
-		c.Out = filepath.Join(c.Out, ReplayDir)
+		c.Out = filepath.Join(c.Out, harness.ReplayDir)
 	}
 	d.Console.Status("replaying " + s.Title())
 	switch again, err := d.Run(ctx, c); {
@@ -76,16 +77,16 @@ func (d *Driver) CheckReplay(ctx context.Context, s *Summary) error {
 	if c.Out == "" {
 		return nil
 	} else if s.Divergence == "" {
-		return RemoveRun(c.Out)
+		return harness.RemoveRun(c.Out)
 	}
-	return errors.Join(WriteSummary(s.RunDir, s),
-		EditReport(s.RunDir, func(page []byte) []byte { return report.WarnOfDivergence(page, s.divergenceWarning()) }))
+	return errors.Join(harness.WriteSummary(s.RunDir, s),
+		harness.EditReport(s.RunDir, func(page []byte) []byte { return report.WarnOfDivergence(page, s.DivergenceWarning()) }))
 }
 
 // Comparison is the output of -replay with -json.
 type Comparison struct {
-	Recorded *Summary `json:"recorded"`
-	Replayed *Summary `json:"replayed"`
+	Recorded *harness.Summary `json:"recorded"`
+	Replayed *harness.Summary `json:"replayed"`
 	// Agree reports whether the trace hashes are equal. If the recorded run has none, because it
 	// ran in real time or its process died, Agree reports whether the verdicts are equal.
 	Agree bool `json:"agree"`
@@ -96,14 +97,16 @@ type Comparison struct {
 func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	recorded, c, tries := d.recorded, d.Config, d.Repetitions
 	if d.ShrinkBudget > 0 && recorded.Verdict != checker.FAIL {
-		return "", Usagef("-shrink: only failed runs can be shrunk, but the verdict was %s", recorded.Verdict)
+		return "", harness.Usagef("-shrink: only failed runs can be shrunk, but the verdict was %s", recorded.Verdict)
 	}
-	if c.Out = filepath.Join(d.ReplayPath, ReplayDir); c.Wall && recorded.Verdict == checker.FAIL && !IsSet(d.FlagSet, "again") {
+	if c.Out = filepath.Join(d.ReplayPath, harness.ReplayDir); c.Wall && recorded.Verdict == checker.FAIL && !IsSet(d.FlagSet, "again") {
 		tries = replayTries
 	}
-	var s *Summary
+	var s *harness.Summary
 	for try := 1; try <= tries && (s == nil || s.Verdict != checker.FAIL); try++ {
-		c.OnProgress = func(p Progress) { d.Console.Status(fmt.Sprintf("replay %d of %d, %.0f s", try, tries, p.VirtualS)) }
+		c.OnProgress = func(p harness.Progress) {
+			d.Console.Status(fmt.Sprintf("replay %d of %d, %.0f s", try, tries, p.VirtualS))
+		}
 		var err error
 		if s, err = d.Run(ctx, c); err != nil {
 			return "", err
@@ -122,7 +125,7 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 		verdict = checker.UNKNOWN
 	}
 	if d.JSON {
-		return verdict, WriteJSON(d.Stdout, result)
+		return verdict, harness.WriteJSON(d.Stdout, result)
 	}
 	if err := d.printComparison(result); err != nil {
 		return "", err
@@ -135,7 +138,7 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 func (d *Driver) printComparison(c Comparison) error {
 	w, recorded, s := d.Stdout, c.Recorded, c.Replayed
 	if d.Verbose {
-		lines, err := ReadLogs(os.DirFS(s.RunDir))
+		lines, err := harness.ReadLogs(os.DirFS(s.RunDir))
 		if err != nil {
 			return err
 		}

@@ -1,4 +1,4 @@
-package harness
+package driver
 
 import (
 	"bytes"

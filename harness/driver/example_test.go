@@ -1,4 +1,4 @@
-package harness_test
+package driver_test
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // racyExecutor stands in for a system with a bug that needs at least two clients.
@@ -21,7 +22,7 @@ func (racyExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, 
 }
 
 func ExampleDriver_Shrink() {
-	d := harness.Driver{Executor: racyExecutor{}, Workers: 1}
+	d := driver.Driver{Executor: racyExecutor{}, Workers: 1}
 	large, err := d.Run(context.Background(), harness.Config{Workload: "register", Nemesis: "none", Duration: 10 * time.Second, Clients: 16})
 	if err != nil {
 		log.Fatal(err)

@@ -1,4 +1,4 @@
-package harness
+package driver
 
 import (
 	"cmp"
@@ -14,14 +14,14 @@ import (
 	"time"
 
 	"ordeal/checker/txn"
+	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/workloads"
 )
 
 // Bounds and defaults of the flags.
 const (
-	SeedsMax    = 1_000_000
-	DurationMax = 24 * time.Hour
+	SeedsMax = 1_000_000
 	// searchMax bounds -for and -shrink, and repetitionsMax bounds -again.
 	searchMax, repetitionsMax = 1000 * time.Hour, 1000
 	// defaultKeep limits the directories of passing runs, which take about 2 MB each.
@@ -66,27 +66,27 @@ var commonFlags = []flagGroup{
 	{"Advanced run options", []string{"schedule", "second-seed", "no-heal", "rate", "readers", "reads", "consistency"}},
 }
 
-// NewDriver returns a Driver for the command with the given name, and adds the common flags to fs,
+// New returns a Driver for the command with the given name, and adds the common flags to fs,
 // with defaults from c. The flags that fs already has are the system's options, which are recorded
 // with each run. Flags that are added later belong to the command, and are not recorded.
-func NewDriver(name string, fs *flag.FlagSet, c Config) *Driver {
+func New(name string, fs *flag.FlagSet, c harness.Config) *Driver {
 	d := &Driver{
-		Config: c.withDefaults(), Name: name, Usage: "Usage:\n  " + name + " [flags]\n", FlagSet: fs, options: FlagsExcept(fs),
+		Config: c.WithDefaults(), Name: name, Usage: "Usage:\n  " + name + " [flags]\n", FlagSet: fs, options: FlagsExcept(fs),
 		Stdout: os.Stdout, Console: NewConsole(os.Stderr),
-		ReplayCommand: func(dir string) string { return name + " -replay=" + ShellQuote(dir) },
+		ReplayCommand: func(dir string) string { return name + " -replay=" + harness.ShellQuote(dir) },
 	}
 	fs.VisitAll(func(f *flag.Flag) { d.defaults = append(d.defaults, f.DefValue) })
 	fs.StringVar(&d.Workload, "workload", d.Workload, "comma-separated workload `names` ("+strings.Join(workloads.Names(), ", ")+"), or \"all\" for every workload that the system supports")
 	DefineFlag(fs, "nemesis", d.Nemesis, "comma-separated `names` of fault families, or \"all\" or \"none\"; \"list\" prints the available families", d.setNemesis)
 	DefineFlag(fs, "seed", d.Seed, "first random `seed` to run", Number(&d.Seed, 0, math.MaxUint64))
 	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds to run", Number(&d.Seeds, 1, SeedsMax))
-	DefineFlag(fs, "duration", d.Duration, "`duration` of fault injection in each run", timeFlag(&d.Duration, DurationMin, DurationMax))
-	DefineFlag(fs, "clients", d.Clients, "`number` of concurrent clients", Number(&d.Clients, 1, clientsMax))
+	DefineFlag(fs, "duration", d.Duration, "`duration` of fault injection in each run", timeFlag(&d.Duration, DurationMin, harness.DurationMax))
+	DefineFlag(fs, "clients", d.Clients, "`number` of concurrent clients", Number(&d.Clients, 1, harness.ClientsMax))
 
 	fs.BoolVar(&d.UntilFail, "until-fail", false, "run seeds until one has a failure that is neither known nor documented (at most -seeds, if set)")
 	fs.Func("known", "pass over failures whose kind or description matches this `regexp`, and exclude them from the exit code; may be repeated",
 		func(entry string) error {
-			_, err := CompileKnown(entry)
+			_, err := harness.CompileKnown(entry)
 			if !slices.Contains(d.Known, entry) {
 				d.Known = append(d.Known, entry)
 			}
@@ -97,7 +97,7 @@ func NewDriver(name string, fs *flag.FlagSet, c Config) *Driver {
 	fs.StringVar(&d.ReplayPath, "replay", "", "replay the run recorded in this `directory`")
 	DefineFlag(fs, "again", 1, "`number` of times to run each seed with the same faults (real-time runs only)", Number(&d.Repetitions, 1, repetitionsMax))
 
-	fs.StringVar(&d.Out, "out", cmp.Or(d.Out, DefaultOut), "output `directory`")
+	fs.StringVar(&d.Out, "out", cmp.Or(d.Out, harness.DefaultOut), "output `directory`")
 	DefineFlag(fs, "keep", defaultKeep, "`number` of seeds for which the output of passing runs is kept", Number(&d.Keep, 0, SeedsMax))
 	fs.BoolVar(&d.Verbose, "v", false, "print a line for each run, and tables of fault and state coverage")
 	fs.BoolVar(&d.JSON, "json", false, "print only each run's summary, as one JSON object per line")
@@ -132,7 +132,7 @@ func (d *Driver) Workloads() []string { return workloads.Select(d.Workload) }
 // Open checks the parsed flags and calls Prepare. Close must be called unless Open fails.
 func (d *Driver) Open(ctx context.Context) error {
 	if err := d.checkFlags(); err != nil {
-		return Usagef("%w", err)
+		return harness.Usagef("%w", err)
 	}
 	if d.ReplayPath != "" {
 		if err := d.loadRecorded(); err != nil {
@@ -146,7 +146,7 @@ func (d *Driver) Open(ctx context.Context) error {
 		}
 	}
 	if err := os.MkdirAll(filepath.Dir(d.JUnit), 0o755); err != nil {
-		return Usagef("-junit=%s: %w", d.JUnit, err)
+		return harness.Usagef("-junit=%s: %w", d.JUnit, err)
 	}
 	if d.Prepare != nil {
 		if err := d.Prepare(ctx); err != nil {
@@ -154,7 +154,7 @@ func (d *Driver) Open(ctx context.Context) error {
 		}
 	}
 	if d.Repetitions > 1 && !d.Wall {
-		return errors.Join(Usagef("-again does not apply to simulated runs, which are deterministic; use -seeds=%d", d.Repetitions), d.Close())
+		return errors.Join(harness.Usagef("-again does not apply to simulated runs, which are deterministic; use -seeds=%d", d.Repetitions), d.Close())
 	}
 	return nil
 }

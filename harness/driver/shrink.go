@@ -1,4 +1,4 @@
-package harness
+package driver
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/report"
+	"ordeal/harness"
 	"ordeal/nemesis"
 )
 
@@ -22,9 +23,9 @@ const wallTries = 3
 // The search takes at most the budget plus a few runs. Shrink returns the summary of the smaller
 // run, whose files are in the subdirectory ShrunkDir of the original run, or s if it finds no
 // smaller run.
-func (d *Driver) Shrink(ctx context.Context, s *Summary, budget time.Duration) (*Summary, error) {
+func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Duration) (*harness.Summary, error) {
 	if s.Verdict != checker.FAIL {
-		return nil, Usagef("only failed runs can be shrunk, but the verdict was %s", s.Verdict)
+		return nil, harness.Usagef("only failed runs can be shrunk, but the verdict was %s", s.Verdict)
 	}
 	schedule, err := nemesis.ParseSchedule(s.Schedule)
 	if err != nil {
@@ -41,25 +42,27 @@ func (d *Driver) Shrink(ctx context.Context, s *Summary, budget time.Duration) (
 		return s, search.err
 	}
 	if c = search.best.Config; s.RunDir != "" {
-		c.Out, c.FailedOnly = filepath.Join(s.RunDir, ShrunkDir), true
+		c.Out, c.FailedOnly = filepath.Join(s.RunDir, harness.ShrunkDir), true
 	}
 	small, err := d.confirm(ctx, budgetCtx, c, search.summary)
 	if err == nil && s.RunDir != "" {
-		err = EditReport(s.RunDir, func(page []byte) []byte { return report.LinkShrunk(page, ShrunkDir+"/"+ReportFile, small.size()) })
+		err = harness.EditReport(s.RunDir, func(page []byte) []byte {
+			return report.LinkShrunk(page, harness.ShrunkDir+"/"+harness.ReportFile, sizeOf(small))
+		})
 	}
 	return small, err
 }
 
 // hasTimeFor reports whether a run may start. A run in real time cannot be canceled, so it must be
 // performed and confirmed before the deadline.
-func (s *shrinker) hasTimeFor(ctx context.Context, c Config) bool {
+func (s *shrinker) hasTimeFor(ctx context.Context, c harness.Config) bool {
 	end, _ := ctx.Deadline()
 	return !c.Wall || time.Until(end) >= 2*c.Duration+s.overhead
 }
 
 // confirm repeats the smallest run to write its files. In real time the failure may not recur
 // within the budget; the directory then gets the summary of the earlier failure, for replay.
-func (d *Driver) confirm(ctx, budget context.Context, c Config, best *Summary) (*Summary, error) {
+func (d *Driver) confirm(ctx, budget context.Context, c harness.Config, best *harness.Summary) (*harness.Summary, error) {
 	for try := 0; try < wallTries && (try == 0 || budget.Err() == nil); try++ {
 		s, err := d.Run(ctx, c)
 		if err != nil || s.Verdict == checker.FAIL {
@@ -73,13 +76,14 @@ func (d *Driver) confirm(ctx, budget context.Context, c Config, best *Summary) (
 	if c.Out == "" {
 		return best, nil
 	}
-	return best, errors.Join(RemoveRun(c.Out), os.MkdirAll(c.Out, 0o755), c.writeFile(ScheduleFile, c.Schedule), d.record(c, best))
+	return best, errors.Join(harness.RemoveRun(c.Out), os.MkdirAll(c.Out, 0o755),
+		os.WriteFile(filepath.Join(c.Out, harness.ScheduleFile), []byte(c.Schedule), 0o644), d.runner().Record(c, best))
 }
 
 // ShrinkAndPrint shrinks a failed run for the duration of -shrink and prints the result. It does
 // nothing if that duration is 0 or the run has not failed. Errors are printed instead of returned,
 // so that they do not hide the verdict.
-func (d *Driver) ShrinkAndPrint(ctx context.Context, s *Summary) {
+func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) {
 	if d.ShrinkBudget == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
 		return
 	}
@@ -91,7 +95,7 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *Summary) {
 	case small == s:
 		fmt.Fprintln(d.Stdout, "\nfound no smaller run with the same failure")
 	default:
-		fmt.Fprintf(d.Stdout, "\nshrunk to %s, from %s\n", small.size(), s.size())
+		fmt.Fprintf(d.Stdout, "\nshrunk to %s, from %s\n", sizeOf(small), sizeOf(s))
 		for _, f := range small.Faults {
 			fmt.Fprintln(d.Stdout, Clip(fmt.Sprintf("  %6.3f s  %s: %s", f.AtS, f.Fault, f.Evidence), lineWidth))
 		}
@@ -99,8 +103,8 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *Summary) {
 	}
 }
 
-// size describes the size of a run.
-func (s *Summary) size() string {
+// sizeOf describes the size of a run.
+func sizeOf(s *harness.Summary) string {
 	return fmt.Sprintf("%s of %s and %s in %v", plural(s.Ops.All(), "operation"), plural(s.Config.Clients, "client"),
 		plural(len(s.Faults), "fault"), s.Config.Duration.Round(time.Millisecond))
 }

@@ -1,4 +1,4 @@
-package harness
+package driver
 
 import (
 	"encoding/xml"
@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ordeal/checker"
+	"ordeal/harness"
 )
 
 // JUnit is a test report in the XML format that CI systems read.
@@ -61,14 +62,14 @@ func (j *JUnit) Write(file string) error {
 	if err != nil {
 		return err
 	}
-	return ReplaceFile(file, func(w io.Writer) error {
+	return harness.ReplaceFile(file, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "%s%s\n", xml.Header, text)
 		return err
 	})
 }
 
 // annotate prints a failure as a workflow command when the program runs in GitHub Actions.
-func annotate(w io.Writer, s *Summary) {
+func annotate(w io.Writer, s *harness.Summary) {
 	if os.Getenv("GITHUB_ACTIONS") != "true" {
 		return
 	}

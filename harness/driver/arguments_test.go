@@ -1,7 +1,8 @@
-package harness_test
+package driver_test
 
 import (
 	"flag"
+	"io"
 	"strings"
 	"testing"
 
@@ -9,12 +10,13 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 func TestExitCodes(t *testing.T) {
 	t.Parallel()
 	for v, want := range map[checker.Verdict]int{checker.OK: 0, checker.FAIL: 1, checker.UNKNOWN: 3, checker.INCONCLUSIVE: 3} {
-		require.Equal(t, want, harness.ExitCode(v), v)
+		require.Equal(t, want, driver.ExitCode(v), v)
 	}
 }
 
@@ -32,15 +34,20 @@ func TestDashPrefixedArguments(t *testing.T) {
 		fs := flag.NewFlagSet("", flag.ContinueOnError)
 		json := fs.Bool("json", false, "")
 		fs.Duration("wait", 0, "")
-		rest, err := harness.ParseArgs(fs, strings.Fields(c.args))
+		rest, err := driver.ParseArgs(fs, strings.Fields(c.args))
 		require.NoError(t, err, c.args)
 		require.Equal(t, strings.Fields(c.want), rest, c.args)
 		require.Equal(t, c.json, *json, c.args)
 	}
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
 	fs.Duration("wait", 0, "")
-	_, err := harness.ParseArgs(fs, []string{"-wait", "-5x"})
+	_, err := driver.ParseArgs(fs, []string{"-wait", "-5x"})
 	require.ErrorContains(t, err, "-wait=-5x: ")
-	_, err = harness.ParseArgs(fs, []string{"put", "a", "-b"})
+	_, err = driver.ParseArgs(fs, []string{"put", "a", "-b"})
 	require.ErrorContains(t, err, "unknown flag -b")
+}
+
+func TestInternalErrorIsUnknown(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, driver.ExitUnknown, driver.NewConsole(io.Discard).Report(harness.ErrInternal))
 }

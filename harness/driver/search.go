@@ -1,15 +1,19 @@
-package harness
+package driver
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"ordeal/checker"
+	"ordeal/harness"
 )
 
 // barWidth is the width of the progress bar, in characters.
@@ -26,29 +30,29 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 	junit := JUnit{Name: d.Name}
 	began, planned, kept := time.Now(), d.Seeds*len(d.Workloads())*d.Repetitions, 0
 	if d.Executor == nil || planned == 1 {
-		d.OnProgress = func(p Progress) {
+		d.OnProgress = func(p harness.Progress) {
 			d.Console.Status(fmt.Sprintf("run %d, %.0f s: %d operations, %d faults  %s", tally.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
 		}
 	}
 	var reportErr, preserveErr error
-	configs := func(yield func(Config) bool) {
-		d.Configs(func(c Config) bool {
+	configs := func(yield func(harness.Config) bool) {
+		d.Configs(func(c harness.Config) bool {
 			preserveErr = d.preserveFailure(c.Out)
 			return preserveErr == nil && yield(c)
 		})
 	}
-	err := d.Each(ctx, configs, func(_ int, s *Summary) bool {
+	err := d.Each(ctx, configs, func(_ int, s *harness.Summary) bool {
 		if tally.Add(s); tally.Count() == 1 {
 			unavailable = slices.Clone(s.Unavailable)
 		}
 		unavailable = slices.DeleteFunc(unavailable, func(why string) bool { return !slices.Contains(s.Unavailable, why) })
 		verdict := s.Verdict
-		if reportErr = known.add(d, s); s.Known == KnownListed {
+		if reportErr = known.add(d, s); s.Known == harness.KnownListed {
 			verdict = checker.OK
 		} else if failures.Add(s) && s.Verdict == checker.FAIL {
 			reportErr = cmp.Or(reportErr, d.CheckReplay(ctx, s))
 		}
-		unlisted.Add(&Summary{Verdict: verdict})
+		unlisted.Add(&harness.Summary{Verdict: verdict})
 		if d.favorWorkload(s); s.RunDir != "" {
 			kept++
 		}
@@ -89,10 +93,10 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 // whose directories remain.
 func (d *Driver) describeFiles(t *Tally, failures Failures, kept int) (lines []string) {
 	if len(failures) == 0 && kept > 0 {
-		lines = append(lines, fmt.Sprintf("reports for %s: %s", plural(kept, "run"), filepath.Join(d.Out, "*", ReportFile)))
+		lines = append(lines, fmt.Sprintf("reports for %s: %s", plural(kept, "run"), filepath.Join(d.Out, "*", harness.ReportFile)))
 	}
 	if t.Coverage.Runs > 0 && d.Out != "" {
-		lines = append(lines, "coverage: "+filepath.Join(d.Out, CoveragePage))
+		lines = append(lines, "coverage: "+filepath.Join(d.Out, harness.CoveragePage))
 	}
 	return lines
 }
@@ -103,17 +107,17 @@ const extraSeedsMax = 6
 // favorWorkload gives a run's workload one more seed per round if the run has a new kind of listed
 // failure. Bugs cluster, so a search that passes over known failures spends more time on the part of
 // the API that has many. A search for a fixed number of seeds is not affected.
-func (d *Driver) favorWorkload(s *Summary) {
-	if d.UntilFail && !IsSet(d.FlagSet, "seeds") && s.Known == KnownListed && !slices.Contains(d.listedKinds, s.Kind) {
+func (d *Driver) favorWorkload(s *harness.Summary) {
+	if d.UntilFail && !IsSet(d.FlagSet, "seeds") && s.Known == harness.KnownListed && !slices.Contains(d.listedKinds, s.Kind) {
 		d.listedKinds, d.favored = append(d.listedKinds, s.Kind), append(d.favored, s.Workload)
 	}
 }
 
 // PrintRun prints a summary if -json or -v is set.
-func (d *Driver) PrintRun(s *Summary) (err error) {
+func (d *Driver) PrintRun(s *harness.Summary) (err error) {
 	if d.JSON {
 		d.Console.Done()
-		return WriteJSON(d.Stdout, s)
+		return harness.WriteJSON(d.Stdout, s)
 	} else if d.Verbose {
 		d.Console.Done()
 		_, err = fmt.Fprintln(d.Stdout, s)
@@ -136,8 +140,30 @@ func (d *Driver) progress(t *Tally, planned int, elapsed time.Duration) string {
 // describeUnavailable returns lines about the requested faults that the system does not support.
 func (d *Driver) describeUnavailable(reasons []string) []string {
 	const listedMax = 3
-	if len(reasons) > 0 && !d.Verbose && (d.Nemesis == DefaultNemesis || len(reasons) > listedMax) {
+	if len(reasons) > 0 && !d.Verbose && (d.Nemesis == harness.DefaultNemesis || len(reasons) > listedMax) {
 		return []string{fmt.Sprintf("unavailable fault families: %d (-v lists the reasons)", len(reasons))}
 	}
 	return reasons
+}
+
+// preserveFailure renames dir if it holds a run that failed in real time, which cannot be reproduced
+// exactly. The new name is dir with the first unused suffix of the form "-failed-1".
+func (d *Driver) preserveFailure(dir string) error {
+	s, err := harness.ReadSummary(dir)
+	if dir == "" || err != nil || s.Verdict != checker.FAIL || s.TraceHash != "" || s.VirtualS == 0 {
+		return nil // RemoveRun decides whether dir may be replaced
+	}
+	for n := 1; err == nil; n++ {
+		s.RunDir = fmt.Sprintf("%s-failed-%d", dir, n)
+		_, err = os.Lstat(s.RunDir)
+	}
+	if err := os.Rename(dir, s.RunDir); err != nil {
+		return fmt.Errorf("keep the earlier failed run: %w", err)
+	}
+	d.Console.Line("moved the earlier run in %s, which failed in real time, to %s", dir, s.RunDir)
+	stale := s.Replay
+	s.Replay = strings.Replace(stale, dir, s.RunDir, 1)
+	return errors.Join(harness.WriteSummary(s.RunDir, s), harness.EditReport(s.RunDir, func(page []byte) []byte {
+		return bytes.ReplaceAll(page, []byte(stale), []byte(s.Replay))
+	}))
 }

@@ -1,4 +1,4 @@
-package harness_test
+package driver_test
 
 import (
 	"bytes"
@@ -19,12 +19,16 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
+	"ordeal/harness/internal/toytest"
 )
 
+type toy = toytest.System
+
 // newDriver returns a driver whose output and status go to one buffer.
-func newDriver(c harness.Config) (*harness.Driver, *bytes.Buffer) {
-	d, out := harness.NewDriver("toy", flag.NewFlagSet("toy", flag.ContinueOnError), c), &bytes.Buffer{}
-	d.Stdout, d.Console = out, harness.NewConsole(out)
+func newDriver(c harness.Config) (*driver.Driver, *bytes.Buffer) {
+	d, out := driver.New("toy", flag.NewFlagSet("toy", flag.ContinueOnError), c), &bytes.Buffer{}
+	d.Stdout, d.Console = out, driver.NewConsole(out)
 	return d, out
 }
 
@@ -55,7 +59,7 @@ func (f fakeExecutor) Run(ctx context.Context, c harness.Config) (*harness.Summa
 func (f fakeExecutor) main(t *testing.T, args ...string) (code int, text, dir string) {
 	d, out := newDriver(harness.Config{Out: t.TempDir()})
 	d.Executor, d.Workers, d.States = f, 1, map[string]string{"merging": "a region is frozen"}
-	d.Console = harness.NewConsole(io.Discard)
+	d.Console = driver.NewConsole(io.Discard)
 	code = d.Main(args)
 	return code, regexp.MustCompile(` in \d+s:`).ReplaceAllString(strings.ReplaceAll(out.String(), d.Out, "out"), " in 0s:"), d.Out
 }
@@ -79,7 +83,7 @@ var failingExecutor fakeExecutor = func(_ context.Context, c harness.Config, s *
 func TestOutputOfPassingRuns(t *testing.T) {
 	t.Parallel()
 	code, text, _ := passingExecutor.main(t, "-seeds=200", "-keep=2")
-	require.Equal(t, harness.ExitOK, code)
+	require.Equal(t, driver.ExitOK, code)
 	require.Equal(t, `200 runs in 0s: 200 OK
 operations: 1400 ok, 400 failed, 200 unknown, in 4000 s of test time
 faults: 200 of 600 took effect; never: split
@@ -96,7 +100,7 @@ verdict: OK
 func TestOutputOfFailures(t *testing.T) {
 	t.Parallel()
 	code, text, _ := failingExecutor.main(t, "-seeds=6", "-shrink=0")
-	require.Equal(t, harness.ExitFail, code)
+	require.Equal(t, driver.ExitFail, code)
 	require.Contains(t, text, "6 runs in 0s: 1 OK, 4 FAIL, 1 UNKNOWN\n")
 	require.Regexp(t, `(?s)verdict: FAIL
 FAIL 3× register seed 4: c4 read an old value .*…
@@ -115,7 +119,7 @@ func TestJSONAndJUnit(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "junit.xml")
 	code, text, _ := failingExecutor.main(t, "-seeds=3", "-json", "-junit="+file)
-	require.Equal(t, harness.ExitFail, code)
+	require.Equal(t, driver.ExitFail, code)
 	var verdicts []checker.Verdict
 	for line := range strings.Lines(text) {
 		var s harness.Summary
@@ -126,7 +130,7 @@ func TestJSONAndJUnit(t *testing.T) {
 	require.Equal(t, []checker.Verdict{checker.OK, checker.FAIL, checker.UNKNOWN}, verdicts)
 	report, err := os.ReadFile(file)
 	require.NoError(t, err)
-	var j harness.JUnit
+	var j driver.JUnit
 	require.NoError(t, xml.Unmarshal(report, &j))
 	require.Equal(t, []int{3, 1, 1}, []int{j.Tests, j.Failures, j.Skipped})
 	require.Nil(t, j.Cases[0].Failure)
@@ -138,14 +142,14 @@ func TestAnnotationsAreOneLine(t *testing.T) {
 	t.Setenv("GITHUB_ACTIONS", "true")
 	var out strings.Builder
 	s := &harness.Summary{Verdict: checker.FAIL, Kind: "stale read: c4, c5", Reasons: []string{"100 %"}, Replay: "replay"}
-	harness.Failures{{Summary: s, Count: 1}}.Print(&out)
+	driver.Failures{{Summary: s, Count: 1}}.Print(&out)
 	require.Contains(t, out.String(), "\n::error title=stale read%3A c4%2C c5::100 %25%0Areplay\n")
 }
 
 func TestSearchStopsAtTheFirstFailure(t *testing.T) {
 	t.Parallel()
 	code, text, dir := failingExecutor.main(t, "-until-fail", "-shrink=0", "-keep=0")
-	require.Equal(t, harness.ExitFail, code)
+	require.Equal(t, driver.ExitFail, code)
 	require.Contains(t, text, "2 runs in 0s: 1 OK, 1 FAIL\n")
 	require.NotContains(t, text, "did not finish")
 	left, err := filepath.Glob(filepath.Join(dir, "*"))
@@ -153,7 +157,7 @@ func TestSearchStopsAtTheFirstFailure(t *testing.T) {
 	require.Equal(t, []string{filepath.Join(dir, "register-2")}, left)
 
 	code, text, _ = passingExecutor.main(t, "-for=1ns")
-	require.Equal(t, harness.ExitOK, code)
+	require.Equal(t, driver.ExitOK, code)
 	require.Contains(t, text, "1 run in 0s: 1 OK\n")
 }
 
@@ -165,7 +169,7 @@ func TestErrorKeepsFinishedRuns(t *testing.T) {
 		}
 		return nil
 	}).main(t, "-seeds=3")
-	require.Equal(t, harness.ExitUnknown, code)
+	require.Equal(t, driver.ExitUnknown, code)
 	require.Contains(t, text, "2 of 3 runs did not finish")
 	require.Contains(t, text, "verdict: INCONCLUSIVE")
 	require.DirExists(t, filepath.Join(dir, "register-1"))
@@ -205,17 +209,17 @@ func TestEachCancelsRunsInProgress(t *testing.T) {
 
 func TestNoRunIsNotOK(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, checker.INCONCLUSIVE, new(harness.Tally).Verdict())
+	require.Equal(t, checker.INCONCLUSIVE, new(driver.Tally).Verdict())
 }
 
 func TestReplay(t *testing.T) {
 	t.Parallel()
 	c := harness.Config{System: toy{}, Nemesis: "partition", Duration: time.Second, Out: t.TempDir()}
 	code, text := runMain(c, "-clients=2", "-seed=3")
-	require.Equal(t, harness.ExitOK, code, text)
+	require.Equal(t, driver.ExitOK, code, text)
 	dir := filepath.Join(c.Out, "register-3")
 	code, text = runMain(c, "-replay="+dir)
-	require.Equal(t, harness.ExitOK, code, text)
+	require.Equal(t, driver.ExitOK, code, text)
 	require.Contains(t, text, "the traces agree")
 
 	// If the seed now generates different faults, the recorded ones are used.
@@ -228,7 +232,7 @@ func TestReplay(t *testing.T) {
 
 	require.NoError(t, os.WriteFile(filepath.Join(dir, harness.ScheduleFile), nil, 0o644))
 	code, text = runMain(c, "-replay="+dir)
-	require.Equal(t, harness.ExitUnknown, code, text)
+	require.Equal(t, driver.ExitUnknown, code, text)
 	require.Contains(t, text, "0 of 0 faults")
 	require.Contains(t, text, "replay diverged")
 }
@@ -258,7 +262,7 @@ func TestDivergenceOfFailureIsReported(t *testing.T) {
 		_, err := harness.Execute(c) // writes a report
 		return err
 	}).main(t, "-shrink=0")
-	require.Equal(t, harness.ExitFail, code, text)
+	require.Equal(t, driver.ExitFail, code, text)
 	const divergence = `recorded trace "bad" (FAIL), replayed trace "c0ffee" (OK)`
 	require.Contains(t, text, "replay diverged: "+divergence)
 	dir = filepath.Join(dir, "register-1")
@@ -288,16 +292,9 @@ func TestReplayInRealTime(t *testing.T) {
 		return d.Main(args), out.String()
 	}
 	code, text := run("-again=4", "-shrink=0")
-	require.Equal(t, harness.ExitFail, code)
+	require.Equal(t, driver.ExitFail, code)
 	require.Contains(t, text, ": 2 OK, 2 FAIL\n")
 	code, text = run("-replay=" + filepath.Join(dir, "register-1"))
-	require.Equal(t, harness.ExitFail, code, text)
+	require.Equal(t, driver.ExitFail, code, text)
 	require.Equal(t, 7, attempts)
-}
-
-func TestShellQuote(t *testing.T) {
-	t.Parallel()
-	require.Equal(t, "out/register-7", harness.ShellQuote("out/register-7"))
-	require.Equal(t, `'my out/it'\''s'`, harness.ShellQuote("my out/it's"))
-	require.Equal(t, "''", harness.ShellQuote(""))
 }

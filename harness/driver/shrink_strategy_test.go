@@ -1,4 +1,4 @@
-package harness
+package driver
 
 import (
 	"context"
@@ -13,17 +13,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/harness"
 	"ordeal/nemesis"
 )
 
 // fakeRun is the configuration of a system with a number of shards.
 type fakeRun struct {
-	Config
+	harness.Config
 	faults nemesis.Schedule
 	shards int
 }
 
-func parseFakeRun(c Config) fakeRun {
+func parseFakeRun(c harness.Config) fakeRun {
 	faults, _ := nemesis.ParseSchedule(c.Schedule) // the driver has checked it
 	shards, _ := strconv.Atoi(c.Options["shards"])
 	return fakeRun{c, faults, shards}
@@ -34,13 +35,13 @@ func (c fakeRun) has(fault string) bool {
 }
 
 // opCount returns an operation count of one per client and millisecond.
-func opCount(c Config) int { return int(c.Duration.Milliseconds()) * c.Clients }
+func opCount(c harness.Config) int { return int(c.Duration.Milliseconds()) * c.Clients }
 
 // fakeRuns is an Executor whose runs fail if the function returns true. The function may edit the summary.
-type fakeRuns func(fakeRun, *Summary) (fails bool, err error)
+type fakeRuns func(fakeRun, *harness.Summary) (fails bool, err error)
 
-func (f fakeRuns) Run(_ context.Context, c Config) (*Summary, error) {
-	s := &Summary{Verdict: checker.OK, Kind: "stale read", Ops: Ops{OK: opCount(c)}}
+func (f fakeRuns) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+	s := &harness.Summary{Verdict: checker.OK, Kind: "stale read", Ops: harness.Ops{OK: opCount(c)}}
 	fails, err := f(parseFakeRun(c), s)
 	if fails {
 		s.Verdict = checker.FAIL
@@ -51,22 +52,22 @@ func (f fakeRuns) Run(_ context.Context, c Config) (*Summary, error) {
 // newFakeDriver returns a driver with fake runs, which fail if fails returns true.
 func newFakeDriver(fails func(fakeRun) bool) *Driver {
 	return &Driver{
-		Executor: fakeRuns(func(c fakeRun, _ *Summary) (bool, error) { return fails(c), nil }),
+		Executor: fakeRuns(func(c fakeRun, _ *harness.Summary) (bool, error) { return fails(c), nil }),
 		Workers:  1,
 		Passes: []ShrinkPass{{
-			Parts: func(c Config) int { return parseFakeRun(c).shards - 1 },
-			Smaller: func(c Config, n int) []Config {
+			Parts: func(c harness.Config) int { return parseFakeRun(c).shards - 1 },
+			Smaller: func(c harness.Config, n int) []harness.Config {
 				c.Options = map[string]string{"shards": strconv.Itoa(parseFakeRun(c).shards - n)}
-				return []Config{c}
+				return []harness.Config{c}
 			},
 		}},
 	}
 }
 
 // fakeFailure returns the summary of a failed run with 5 clients and 16 shards.
-func fakeFailure(schedule string, d time.Duration) *Summary {
-	c := Config{Duration: d, Options: map[string]string{"shards": "16"}}.withDefaults()
-	return &Summary{Verdict: checker.FAIL, Kind: "stale read", Config: c, Schedule: schedule, Ops: Ops{OK: opCount(c)}}
+func fakeFailure(schedule string, d time.Duration) *harness.Summary {
+	c := harness.Config{Duration: d, Options: map[string]string{"shards": "16"}}.WithDefaults()
+	return &harness.Summary{Verdict: checker.FAIL, Kind: "stale read", Config: c, Schedule: schedule, Ops: harness.Ops{OK: opCount(c)}}
 }
 
 func mustShrink(t *testing.T, s *Driver, schedule string, d time.Duration) fakeRun {
@@ -112,7 +113,7 @@ func TestShrinkEndsWithALongFault(t *testing.T) {
 	t.Parallel()
 	runs := 0
 	s := newFakeDriver(nil)
-	s.Executor = fakeRuns(func(c fakeRun, _ *Summary) (bool, error) {
+	s.Executor = fakeRuns(func(c fakeRun, _ *harness.Summary) (bool, error) {
 		if runs++; runs > 1000 {
 			return false, errors.New("the search does not terminate")
 		}
@@ -153,8 +154,8 @@ func TestShrinkEndsWithoutOperations(t *testing.T) {
 	t.Parallel()
 	runs := 0
 	s := newFakeDriver(nil)
-	s.Executor = fakeRuns(func(_ fakeRun, sum *Summary) (bool, error) {
-		runs, sum.Ops = runs+1, Ops{}
+	s.Executor = fakeRuns(func(_ fakeRun, sum *harness.Summary) (bool, error) {
+		runs, sum.Ops = runs+1, harness.Ops{}
 		return true, nil
 	})
 	got := mustShrink(t, s, "+0.500s for 1.000s kill all\n", 6*time.Second)
@@ -169,7 +170,7 @@ func TestShrinkRemovesIneffectiveFaults(t *testing.T) {
 	const struck, idle = "partition isolate(store(1))", "kill all"
 	s := newFakeDriver(func(c fakeRun) bool { return c.has(struck) })
 	first := fakeFailure("+0.100s for 0.100s "+struck+"\n+0.200s for 0.100s "+idle, time.Second)
-	first.VirtualS, first.Faults = 1, []Fault{{Fault: struck, TookEffect: true}, {Fault: idle}}
+	first.VirtualS, first.Faults = 1, []harness.Fault{{Fault: struck, TookEffect: true}, {Fault: idle}}
 	best, err := s.Shrink(t.Context(), first, 0)
 	require.NoError(t, err)
 	require.Len(t, parseFakeRun(best.Config).faults, 1)
@@ -179,11 +180,21 @@ func TestShrinkRemovesIneffectiveFaults(t *testing.T) {
 func TestShrinkStopsAtFirstError(t *testing.T) {
 	t.Parallel()
 	s, calls, broken := newFakeDriver(nil), 0, errors.New("disk is full")
-	s.Executor = fakeRuns(func(fakeRun, *Summary) (bool, error) {
+	s.Executor = fakeRuns(func(fakeRun, *harness.Summary) (bool, error) {
 		calls++
 		return false, broken
 	})
 	_, err := s.Shrink(t.Context(), fakeFailure("", time.Second), time.Hour)
 	require.ErrorIs(t, err, broken)
 	require.Equal(t, 1, calls)
+}
+
+func TestLivenessFailuresAreAlike(t *testing.T) {
+	t.Parallel()
+	liveness := []string{harness.KindNoRecovery}
+	serves := &harness.Summary{Verdict: checker.FAIL, Kind: "region does not serve", Also: liveness}
+	settles := &harness.Summary{Verdict: checker.FAIL, Kind: "cluster does not settle", Also: liveness}
+	safety := &harness.Summary{Verdict: checker.FAIL, Kind: "ID reused"}
+	require.True(t, failsAlike(serves, settles))
+	require.False(t, failsAlike(serves, safety))
 }

@@ -1,18 +1,19 @@
-package harness
+package driver
 
 import (
 	"slices"
 	"time"
 
+	"ordeal/harness"
 	"ordeal/nemesis"
 )
 
 // ShrinkPass shrinks a system-specific part of a configuration, such as the number of regions.
 type ShrinkPass struct {
 	// Parts returns the maximum number of parts that can be removed.
-	Parts func(Config) int
+	Parts func(harness.Config) int
 	// Smaller returns configurations with n parts removed. It must not modify c.
-	Smaller func(c Config, n int) []Config
+	Smaller func(c harness.Config, n int) []harness.Config
 }
 
 // pass shrinks one dimension of a run.

@@ -1,4 +1,4 @@
-package harness_test
+package driver_test
 
 import (
 	"io"
@@ -14,13 +14,14 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness"
+	"ordeal/harness/driver"
 )
 
 // TestShrink shrinks a stale read, which needs no fault, and a data loss, which needs a crash.
 func TestShrink(t *testing.T) {
 	t.Parallel()
 	for name, large := range map[string]harness.Config{
-		"stale reads": {System: toy{anyReads: true}, Nemesis: "partition", Duration: 3 * time.Second},
+		"stale reads": {System: toy{AnyReads: true}, Nemesis: "partition", Duration: 3 * time.Second},
 		"data loss":   {System: toy{}, Nemesis: "kill", Duration: 3 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -30,7 +31,7 @@ func TestShrink(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, checker.FAIL, r.Verdict)
 
-			found, err := new(harness.Driver).Shrink(t.Context(), r, time.Minute)
+			found, err := new(driver.Driver).Shrink(t.Context(), r, time.Minute)
 			require.NoError(t, err)
 			t.Logf("%v\n%v\n%v", r, found, found.Err())
 			require.Equal(t, checker.FAIL, found.Verdict)
@@ -50,7 +51,7 @@ func TestShrink(t *testing.T) {
 func TestShrinkRequiresFailure(t *testing.T) {
 	t.Parallel()
 	fine := &harness.Summary{Verdict: checker.OK}
-	_, err := new(harness.Driver).Shrink(t.Context(), fine, time.Second)
+	_, err := new(driver.Driver).Shrink(t.Context(), fine, time.Second)
 	require.EqualError(t, err, "only failed runs can be shrunk, but the verdict was OK")
 }
 
@@ -72,7 +73,7 @@ func TestShrinkReportsNondeterminism(t *testing.T) {
 	cfg := harness.Config{System: statefulSystem{runs: new(int)}, Nemesis: "none", Duration: time.Second}
 	r, err := harness.Run(cfg)
 	require.NoError(t, err)
-	_, err = new(harness.Driver).Shrink(t.Context(), r, time.Second)
+	_, err = new(driver.Driver).Shrink(t.Context(), r, time.Second)
 	require.ErrorContains(t, err, "a smaller run failed, but its verdict was OK when repeated")
 }
 
@@ -87,7 +88,7 @@ func TestMainShrinksFirstFailure(t *testing.T) {
 	t.Parallel()
 	run := func(arguments ...string) string {
 		code, text := runMain(harness.Config{System: toy{}, Nemesis: "kill"}, arguments...)
-		require.Equal(t, harness.ExitFail, code, text)
+		require.Equal(t, driver.ExitFail, code, text)
 		return text
 	}
 	out := t.TempDir()
@@ -112,7 +113,7 @@ func TestLosesData(t *testing.T) {
 	if os.Getenv("TOY_LOSES_DATA") == "" {
 		t.Skip("only runs as a subprocess")
 	}
-	harness.Test(t, harness.Config{System: toy{}, Nemesis: "kill"}, 2)
+	driver.Test(t, harness.Config{System: toy{}, Nemesis: "kill"}, 2)
 }
 
 func TestTestShrinksFirstFailure(t *testing.T) {
@@ -120,7 +121,7 @@ func TestTestShrinksFirstFailure(t *testing.T) {
 	dir := t.TempDir()
 	run := func(pattern, flags string) string {
 		cmd := exec.Command(os.Args[0], "-test.v", "-test.run="+pattern)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "TOY_LOSES_DATA=1", harness.FlagsVariable+"="+flags)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "TOY_LOSES_DATA=1", driver.FlagsVariable+"="+flags)
 		text, err := cmd.CombinedOutput()
 		require.Error(t, err, "%s", text)
 		return string(text)

@@ -1,4 +1,4 @@
-package harness
+package driver
 
 import (
 	"errors"
@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"ordeal/harness"
 )
 
 // ParseArgs parses flags with one or two dashes at any position and returns the positional
@@ -107,7 +109,7 @@ func IsSet(fs *flag.FlagSet, name string) (is bool) {
 func RejectFlags(fs *flag.FlagSet, condition bool, context string, names ...string) (err error) {
 	fs.Visit(func(f *flag.Flag) {
 		if condition && err == nil && slices.Contains(names, f.Name) {
-			err = Usagef("-%s does not apply %s; remove it", f.Name, context)
+			err = harness.Usagef("-%s does not apply %s; remove it", f.Name, context)
 		}
 	})
 	return err
@@ -122,15 +124,4 @@ func FlagsExcept(fs *flag.FlagSet, names ...string) (others []string) {
 		}
 	})
 	return others
-}
-
-// plainWord matches text that a shell takes literally.
-var plainWord = regexp.MustCompile(`^[\w/.+:@%,=-]+$`)
-
-// ShellQuote quotes text for a POSIX shell, if necessary.
-func ShellQuote(text string) string {
-	if plainWord.MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

@@ -1,18 +1,17 @@
-package harness
+package driver
 
 import (
 	"cmp"
 	"fmt"
 	"io"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"ordeal/checker"
+	"ordeal/harness"
 )
 
 const (
@@ -24,9 +23,6 @@ const (
 	// characters.
 	headlineMax, evidenceMax = 4 * lineWidth, 50
 )
-
-// Verdicts lists all verdicts in the order in which they are printed.
-var Verdicts = []checker.Verdict{checker.OK, checker.FAIL, checker.UNKNOWN, checker.INCONCLUSIVE}
 
 // FaultCount counts the faults of a family.
 type FaultCount struct {
@@ -41,14 +37,14 @@ type FaultCount struct {
 type Tally struct {
 	// Runs counts the runs by workload and verdict.
 	Runs     map[string]map[checker.Verdict]int `json:"runs"`
-	Ops      Ops                                `json:"ops"`
+	Ops      harness.Ops                        `json:"ops"`
 	VirtualS float64                            `json:"virtual_s"`
 	// Faults are counted by family.
 	Faults map[string]FaultCount `json:"faults"`
 	// Reached is the number of runs that reached each declared state.
 	Reached map[string]int `json:"reached"`
 	// Coverage is the sum of Summary.Coverage.
-	Coverage Coverage `json:"coverage,omitzero"`
+	Coverage harness.Coverage `json:"coverage,omitzero"`
 	// Explained is the sum of Summary.Explained.
 	Explained map[string]int `json:"explained,omitempty"`
 	// Warned is the number of runs with warnings, and Warning is the first of those.
@@ -57,7 +53,7 @@ type Tally struct {
 }
 
 // Add counts a run.
-func (t *Tally) Add(s *Summary) {
+func (t *Tally) Add(s *harness.Summary) {
 	t.Merge(Tally{Runs: map[string]map[checker.Verdict]int{s.Workload: {s.Verdict: 1}}, Ops: s.Ops, VirtualS: s.VirtualS,
 		Explained: s.Explained, Warned: min(len(s.Warnings), 1), Warning: cmp.Or(s.Warnings...), Coverage: s.Coverage})
 	for _, f := range s.Faults {
@@ -88,7 +84,7 @@ func (t *Tally) Merge(o Tally) {
 			t.Runs[workload][v] += n
 		}
 	}
-	t.Ops = Ops{t.Ops.OK + o.Ops.OK, t.Ops.Failed + o.Ops.Failed, t.Ops.Unknown + o.Ops.Unknown}
+	t.Ops = harness.Ops{t.Ops.OK + o.Ops.OK, t.Ops.Failed + o.Ops.Failed, t.Ops.Unknown + o.Ops.Unknown}
 	t.VirtualS += o.VirtualS
 	t.Coverage.Merge(o.Coverage)
 	t.Warned, t.Warning = t.Warned+o.Warned, cmp.Or(t.Warning, o.Warning)
@@ -136,7 +132,7 @@ func (t *Tally) Verdict() checker.Verdict {
 // Headline returns a line such as "12 runs in 3s: 11 OK, 1 FAIL".
 func (t *Tally) Headline(elapsed time.Duration) string {
 	var counts []string
-	for _, v := range Verdicts {
+	for _, v := range harness.Verdicts {
 		if n := t.Count(v); n > 0 {
 			counts = append(counts, fmt.Sprint(n, " ", v))
 		}
@@ -149,9 +145,6 @@ func (t *Tally) Headline(elapsed time.Duration) string {
 func (t *Tally) RarestStates() []string {
 	return slices.SortedFunc(maps.Keys(t.Reached), func(a, b string) int { return cmp.Or(t.Reached[a]-t.Reached[b], cmp.Compare(a, b)) })
 }
-
-// FailpointPrefix starts the names in Summary.Reached that count the hits of a server's failpoints.
-const FailpointPrefix = "failpoint "
 
 // PrintTally prints a few lines about a series of runs, the notes, and the verdict. With -v, tables
 // of faults and states come first.
@@ -191,7 +184,7 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 		fmt.Fprintln(w, Clip(line, lineWidth))
 	}
 	withNames(fmt.Sprintf("faults: %d of %d took effect", effective, all), "never", idle)
-	isPoint := func(state string) bool { return strings.HasPrefix(state, FailpointPrefix) }
+	isPoint := func(state string) bool { return strings.HasPrefix(state, harness.FailpointPrefix) }
 	states, missed := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Reached)), isPoint), len(unreached)
 	if unreached = slices.DeleteFunc(unreached, isPoint); len(d.States) > 0 || len(states) > statesListedMax {
 		withNames(fmt.Sprintf("states: %d of %d reached", len(states)-len(unreached), len(states)), "never", unreached)
@@ -207,7 +200,7 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 		fmt.Fprintf(w, "coverage: %6s of %4d statements in %s\n", p.Percent(), p.Statements, p.Path)
 	}
 	if len(t.Explained) > 0 {
-		fmt.Fprintln(w, Wrap("explained: "+formatCounts(t.Explained), lineWidth, 2))
+		fmt.Fprintln(w, Wrap("explained: "+harness.FormatCounts(t.Explained), lineWidth, 2))
 	}
 	if t.Warned > 0 {
 		fmt.Fprintf(w, "warning in %s: %s\n", plural(t.Warned, "run"), t.Warning)
@@ -216,70 +209,4 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 		fmt.Fprintln(w, note)
 	}
 	fmt.Fprintf(w, "verdict: %s\n", Colored(w, verdict))
-}
-
-// Failure is a group of runs with the same verdict and kind. Summary describes one representative
-// run.
-type Failure struct {
-	*Summary
-	Count int
-}
-
-// Failures lists the kinds of failure: the worst verdict first, then those that are not known, then
-// the most frequent kind.
-type Failures []Failure
-
-// Add counts a run unless it is OK. The first run of a kind represents the kind, and Add reports
-// whether s is that run.
-func (all *Failures) Add(s *Summary) (first bool) {
-	if s.Verdict == checker.OK {
-		return false
-	}
-	i := slices.IndexFunc(*all, func(f Failure) bool { return f.Verdict == s.Verdict && f.Kind == s.Kind && f.Known == s.Known })
-	if first = i < 0; first {
-		i, *all = len(*all), append(*all, Failure{Summary: s})
-	}
-	(*all)[i].Count++
-	slices.SortStableFunc(*all, func(a, b Failure) int {
-		return cmp.Or(checker.CompareWorst(a.Verdict, b.Verdict), cmp.Compare(a.Known, b.Known), b.Count-a.Count)
-	})
-	return first
-}
-
-// Print prints each kind of failure, and then the replay command and the report of the first.
-func (all Failures) Print(w io.Writer) {
-	for i, f := range all {
-		if i == failuresPrinted {
-			fmt.Fprintf(w, "and %d more kinds\n", len(all)-i)
-			break
-		}
-		text := Wrap(Clip(fmt.Sprintf("%s %d× %s: %s", f.Verdict, f.Count, f.Title(), cmp.Or(f.Headline, f.Reason())), headlineMax), lineWidth, 0)
-		fmt.Fprintln(w, strings.Replace(text, string(f.Verdict), Colored(w, f.Verdict), 1))
-		for _, reason := range f.Reasons {
-			if strings.HasPrefix(reason, documentedPrefix) || strings.HasPrefix(reason, activePrefix) {
-				fmt.Fprintln(w, Wrap(reason, lineWidth, 2))
-			}
-		}
-		if f.Divergence != "" {
-			fmt.Fprintln(w, Wrap(f.divergenceWarning(), lineWidth, 2))
-		}
-		annotate(w, f.Summary)
-	}
-	if len(all) == 0 {
-		return
-	}
-	first := all[0]
-	if first.DetectedBy != "" {
-		fmt.Fprintln(w, "detected by:", first.DetectedBy)
-	}
-	fmt.Fprintln(w, "replay:", first.Replay)
-	if first.RunDir != "" {
-		label, file := "report:", filepath.Join(first.RunDir, ReportFile)
-		if _, err := os.Stat(file); err != nil {
-			if _, err := os.Stat(filepath.Join(first.RunDir, CrashFile)); err == nil {
-				label, file = "stacks:", filepath.Join(first.RunDir, CrashFile) // the run's process crashed
-			}
-		}
-		fmt.Fprintln(w, label, file)
-	}
 }

@@ -1,4 +1,4 @@
-package harness
+package driver
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/harness"
 )
 
 // FlagsVariable is the environment variable with flags for Test, which are those of Main:
@@ -25,19 +26,21 @@ const testShrinkBudget = 5 * time.Second
 // Test performs one run per seed, each as a subtest: `go test -run 'TestStore/seed=7$'` repeats
 // one. A run that is not OK fails its subtest and leaves its files below out/TESTNAME in the
 // package's directory. The first failure is shrunk for a few seconds.
-func Test(t *testing.T, c Config, seeds int) {
+func Test(t *testing.T, c harness.Config, seeds int) {
 	t.Helper()
 	if seeds < 1 {
 		t.Fatalf("invalid number of seeds %d: want 1 or more", seeds)
 	}
 	command := fmt.Sprintf("go test -run '^%s$'", t.Name())
-	d := NewDriver(command, flag.NewFlagSet(FlagsVariable, flag.ContinueOnError), c)
+	d := New(command, flag.NewFlagSet(FlagsVariable, flag.ContinueOnError), c)
 	d.Stdout, d.Console = t.Output(), NewConsole(t.Output())
-	d.ReplayCommand = func(dir string) string { return FlagsVariable + "=" + ShellQuote("-replay="+dir) + " " + command }
+	d.ReplayCommand = func(dir string) string {
+		return FlagsVariable + "=" + harness.ShellQuote("-replay="+dir) + " " + command
+	}
 	d.SetDefault("seeds", seeds)
 	d.SetDefault("keep", 0)
 	d.SetDefault("shrink", testShrinkBudget)
-	d.SetDefault("out", filepath.Join(cmp.Or(c.Out, DefaultOut), t.Name()))
+	d.SetDefault("out", filepath.Join(cmp.Or(c.Out, harness.DefaultOut), t.Name()))
 	d.Job = func(ctx context.Context) (checker.Verdict, error) {
 		for c := range d.Configs {
 			name := fmt.Sprintf("seed=%d", c.Seed)
@@ -59,7 +62,7 @@ func Test(t *testing.T, c Config, seeds int) {
 }
 
 // test performs one run of Test.
-func (d *Driver) test(t *testing.T, c Config) {
+func (d *Driver) test(t *testing.T, c harness.Config) {
 	s, err := d.Run(t.Context(), c)
 	if err == nil && s.Verdict == checker.FAIL {
 		err = d.CheckReplay(t.Context(), s)

@@ -1,0 +1,21 @@
+// Package driver turns command-line flags into runs of package harness. It searches seeds, shrinks
+// and replays failures, and prints the results, in the same way for every system.
+//
+// [Main] is the main function of a program that tests a system, and [Test] does the same in a Go
+// test:
+//
+//	func main() { driver.Main(harness.Config{System: mine}) }
+//
+// A command that needs more control defines its system's flags, passes them to [New], sets fields
+// of the [Driver], and calls [Driver.Main]. The flags then select one of three jobs:
+//
+//   - A search (search.go) performs a run for each seed and workload. It counts them in a [Tally],
+//     groups those that are not OK into [Failures], and replays the first failure of each kind to
+//     check that it is deterministic.
+//   - A replay (replay.go) repeats the run that is recorded in a directory. If the traces differ,
+//     it shows the first difference (difference.go).
+//   - -nemesis=list prints the fault families that the system supports.
+//
+// A failure is then shrunk. shrink.go has the entry points, shrink_strategy.go decides what to try
+// next, and shrink_passes.go and shrink_short_runs.go build the smaller runs.
+package driver

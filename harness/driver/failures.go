@@ -1,0 +1,78 @@
+package driver
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/harness"
+)
+
+// Failure is a group of runs with the same verdict and kind. Summary describes one representative
+// run.
+type Failure struct {
+	*harness.Summary
+	Count int
+}
+
+// Failures lists the kinds of failure: the worst verdict first, then those that are not known, then
+// the most frequent kind.
+type Failures []Failure
+
+// Add counts a run unless it is OK. The first run of a kind represents the kind, and Add reports
+// whether s is that run.
+func (all *Failures) Add(s *harness.Summary) (first bool) {
+	if s.Verdict == checker.OK {
+		return false
+	}
+	i := slices.IndexFunc(*all, func(f Failure) bool { return f.Verdict == s.Verdict && f.Kind == s.Kind && f.Known == s.Known })
+	if first = i < 0; first {
+		i, *all = len(*all), append(*all, Failure{Summary: s})
+	}
+	(*all)[i].Count++
+	slices.SortStableFunc(*all, func(a, b Failure) int {
+		return cmp.Or(checker.CompareWorst(a.Verdict, b.Verdict), cmp.Compare(a.Known, b.Known), b.Count-a.Count)
+	})
+	return first
+}
+
+// Print prints each kind of failure, and then the replay command and the report of the first.
+func (all Failures) Print(w io.Writer) {
+	for i, f := range all {
+		if i == failuresPrinted {
+			fmt.Fprintf(w, "and %d more kinds\n", len(all)-i)
+			break
+		}
+		text := Wrap(Clip(fmt.Sprintf("%s %d× %s: %s", f.Verdict, f.Count, f.Title(), cmp.Or(f.Headline, f.Reason())), headlineMax), lineWidth, 0)
+		fmt.Fprintln(w, strings.Replace(text, string(f.Verdict), Colored(w, f.Verdict), 1))
+		for _, reason := range f.Context() {
+			fmt.Fprintln(w, Wrap(reason, lineWidth, 2))
+		}
+		if f.Divergence != "" {
+			fmt.Fprintln(w, Wrap(f.DivergenceWarning(), lineWidth, 2))
+		}
+		annotate(w, f.Summary)
+	}
+	if len(all) == 0 {
+		return
+	}
+	first := all[0]
+	if first.DetectedBy != "" {
+		fmt.Fprintln(w, "detected by:", first.DetectedBy)
+	}
+	fmt.Fprintln(w, "replay:", first.Replay)
+	if first.RunDir != "" {
+		label, file := "report:", filepath.Join(first.RunDir, harness.ReportFile)
+		if _, err := os.Stat(file); err != nil {
+			if _, err := os.Stat(filepath.Join(first.RunDir, harness.CrashFile)); err == nil {
+				label, file = "stacks:", filepath.Join(first.RunDir, harness.CrashFile) // the run's process crashed
+			}
+		}
+		fmt.Fprintln(w, label, file)
+	}
+}

@@ -1,0 +1,52 @@
+package driver_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness"
+	"ordeal/harness/driver"
+)
+
+func TestUsageExitCodes(t *testing.T) {
+	t.Parallel()
+	for argument, want := range map[string]string{
+		"-seeds=0":        "-seeds=0: want an integer from 1",
+		"-workload=scan":  "workload scan needs a client that scans",
+		"-schedule=/none": "open /none",
+		"-duration=soon":  "-duration=soon: want a duration",
+		"-again=2":        "use -seeds=2",
+		"more":            `unexpected argument "more"`,
+	} {
+		code, text := runMain(harness.Config{System: toy{}}, "-out=", argument)
+		require.Equal(t, driver.ExitUsage, code, "%s", argument)
+		require.Contains(t, text, want)
+	}
+}
+
+func TestSeveralWorkloads(t *testing.T) {
+	t.Parallel()
+	run := func(arguments ...string) string {
+		_, text := runMain(harness.Config{System: toy{}, Duration: 100 * time.Millisecond}, arguments...)
+		return text
+	}
+	out := run("-workload=all", "-nemesis=none", "-seeds=2", "-out=", "-v")
+	for _, name := range []string{"register", "churn", "append", "set", "counter"} {
+		require.Contains(t, out, name+" seed 1: OK")
+		require.Contains(t, out, name+" seed 2: OK")
+	}
+	require.NotContains(t, out, "scan")
+	require.Contains(t, run("-workload=register,nonsense"), `unknown workload "nonsense"`)
+	require.Contains(t, run("-nemesis=list"), "partition: ")
+	require.Contains(t, run("-workload=all", "-nemesis=list"), "-workload does not apply")
+}
+
+// TestSeedsFromZero checks that -seed=0 is an ordinary seed, distinct from seed 1.
+func TestSeedsFromZero(t *testing.T) {
+	t.Parallel()
+	_, text := runMain(harness.Config{System: toy{}}, "-out=", "-seed=0", "-seeds=2", "-duration=100ms", "-nemesis=none", "-v")
+	require.Contains(t, text, "register seed 0: OK")
+	require.Contains(t, text, "register seed 1: OK")
+}

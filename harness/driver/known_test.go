@@ -1,0 +1,61 @@
+package driver_test
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/driver"
+)
+
+func TestSearchPassesOverKnownFailures(t *testing.T) {
+	t.Parallel()
+	executor := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
+		s.Verdict, s.Kind = checker.FAIL, "old"
+		if c.Seed == 4 {
+			s.Kind, s.Known = "manual", harness.KnownDocumented
+		} else if c.Seed > 4 {
+			s.Kind, s.Unlisted = "new", []string{"new (P1)"}
+		}
+		return nil
+	})
+	code, text, dir := executor.main(t, "-until-fail", "-known=^old$", "-known=other", "-shrink=0", "-keep=0")
+	require.Equal(t, driver.ExitFail, code)
+	require.Contains(t, text, `known failure: ^old$: 3 runs
+known failure: other: never matched
+to pass over the first failure below: -known='^new \(P1\)$'
+verdict: FAIL
+FAIL 1× register seed 5`)
+	kept, err := filepath.Glob(filepath.Join(dir, "*"))
+	require.NoError(t, err)
+	require.Len(t, kept, 3, "the first run of each failure")
+
+	for args, want := range map[string]int{"-seeds=3": driver.ExitOK, "-seeds=4": driver.ExitFail, "-known=(": driver.ExitUsage} {
+		code, _, _ = executor.main(t, "-known=old", "-shrink=0", args)
+		require.Equal(t, want, code, args)
+	}
+}
+
+func TestSearchFavorsWorkloadWithManyFailures(t *testing.T) {
+	t.Parallel()
+	var scans atomic.Uint64
+	executor := fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
+		if c.Workload == "scan" {
+			scans.Add(1)
+			s.Verdict, s.Kind = checker.FAIL, "old"
+			s.Kind += strings.Repeat("er", int(c.Seed%4))
+			s.Known = harness.KnownListed
+		} else if c.Seed == 20 {
+			s.Verdict, s.Kind = checker.FAIL, "new"
+		}
+		return nil
+	})
+	code, _, _ := executor.main(t, "-workload=register,scan", "-until-fail", "-known=^old", "-shrink=0", "-keep=0")
+	require.Equal(t, driver.ExitFail, code)
+	require.Greater(t, scans.Load(), uint64(50), "four kinds of failure add four seeds to each round")
+}

@@ -1,0 +1,28 @@
+package harness
+
+import (
+	"cmp"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"ordeal/world/nodelog"
+)
+
+// ReadLogs returns the lines of all logs in a run's directory, ordered by time.
+func ReadLogs(dir fs.FS) (all []nodelog.Line, err error) {
+	files, _ := fs.Glob(dir, "*.log") // the pattern is valid
+	for _, name := range files {
+		log, err := fs.ReadFile(dir, name)
+		if err != nil {
+			return nil, err
+		}
+		node := strings.TrimSuffix(name, ".log")
+		if name == EventsFile {
+			node = ""
+		}
+		all = append(all, nodelog.Parse(node, string(log))...)
+	}
+	slices.SortStableFunc(all, func(a, b nodelog.Line) int { return cmp.Compare(a.At, b.At) })
+	return all, nil
+}

@@ -1,0 +1,115 @@
+package harness
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"ordeal/checker"
+)
+
+// An Executor performs runs outside of the calling goroutine: in worker processes, or as
+// simulated processes.
+type Executor interface {
+	// Run performs one run. It may be called concurrently, and returns ctx.Err() soon after ctx is
+	// canceled. If c.Out is not "", the directory exists, and Run writes all files except
+	// summary.json.
+	Run(ctx context.Context, c Config) (*Summary, error)
+}
+
+// A Runner performs single runs and maintains their directories. The zero value performs them in
+// this process.
+type Runner struct {
+	// Name is the command without flags, such as "ordeal test etcd". Summaries record it.
+	Name string
+	// ReplayCommand, if not nil, returns the command that repeats the run in a directory.
+	ReplayCommand func(dir string) string
+	// Executor, if not nil, performs the runs.
+	Executor Executor
+	// Interrupted, if not nil, is closed when the program receives a signal.
+	Interrupted <-chan struct{}
+}
+
+// Run performs one run and maintains its directory. From the start, the directory has a summary
+// that is enough to replay the run, in case the process is killed.
+func (r Runner) Run(ctx context.Context, c Config) (*Summary, error) {
+	if err := c.check(); err != nil {
+		return nil, Usagef("%w", err)
+	}
+	c.Replay = r.replayCommand(c)
+	if c.Out != "" {
+		if err := RemoveRun(c.Out); err != nil {
+			return nil, err
+		}
+		if err := os.MkdirAll(c.Out, 0o755); err != nil {
+			return nil, Usagef("%v; choose another -out", err)
+		}
+		if err := r.Record(c, Unfinished(checker.INCONCLUSIVE, KindUnfinished)); err != nil {
+			return nil, err
+		}
+	}
+	s, err := r.execute(ctx, c)
+	passed := s != nil && c.FailedOnly && s.Verdict == checker.OK
+	if c.Out != "" && (passed || IsUsage(err) || s == nil && ctx.Err() != nil && r.Executor != nil) {
+		err, c.Out = errors.Join(err, RemoveRun(c.Out)), ""
+	}
+	if s == nil {
+		return nil, err
+	}
+	return s, errors.Join(err, r.Record(c, s))
+}
+
+// execute performs a run. An in-process run cannot be canceled, so after a signal it is abandoned
+// with the history written so far. This lets the program report the other runs and exit.
+func (r Runner) execute(ctx context.Context, c Config) (*Summary, error) {
+	if r.Executor != nil {
+		return r.Executor.Run(ctx, c)
+	}
+	var s *Summary
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		s, err = Execute(c)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return s, err
+	case <-r.Interrupted:
+		return nil, context.Canceled
+	}
+}
+
+// Record completes a summary with the run's configuration, and writes it.
+func (r Runner) Record(c Config, s *Summary) error {
+	s.Config, s.Workload, s.Seed, s.RunDir = c, c.Workload, c.Seed, c.Out
+	s.Program, s.Replay = r.Name, r.replayCommand(c)
+	s.Revision, s.Go = cmp.Or(s.Revision, Revision()), runtime.Version()
+	if s.Kind == "" && s.Verdict != checker.OK {
+		s.Kind = cmp.Or(s.DetectedBy, KindUnfinished)
+	}
+	if s.Verdict == checker.FAIL && s.Known == "" && s.Unlisted == nil { // no session has classified the failure
+		if s.Matched = c.matchKnown(s.Kind, s.Headline, s.Reason()); s.Matched != nil {
+			s.Known = KnownListed
+		}
+	}
+	if c.Out == "" {
+		return nil
+	}
+	if s.Schedule == "" { // the process may have exited after writing the file
+		text, _ := os.ReadFile(filepath.Join(c.Out, ScheduleFile))
+		s.Schedule = string(text)
+	}
+	return WriteSummary(c.Out, s)
+}
+
+func (r Runner) replayCommand(c Config) string {
+	if c.Out == "" || r.ReplayCommand == nil {
+		return cmp.Or(c.Replay, cmp.Or(r.Name, "harness.Run with")+" "+strings.Join(c.Args(), " "))
+	}
+	return r.ReplayCommand(c.Out)
+}
