@@ -59,6 +59,12 @@ type Violation struct {
 	Key string `json:"key,omitempty"`
 	// Message describes the violation.
 	Message string `json:"message"`
+	// Regions lists the regions that the violation concerns, in addition to those that served Ops.
+	// A report shows their logs, leader changes and faults, and marks the first in its timeline.
+	Regions []uint64 `json:"regions,omitempty"`
+	// Stores lists the stores that the violation concerns. A report shows their logs if the
+	// violation has no region.
+	Stores []world.NodeID `json:"stores,omitempty"`
 	// Stack is the stack trace or the last output of a node that has crashed, or "".
 	Stack string `json:"stack,omitempty"`
 	// At is the time on the world's clock at which an invariant violation was detected. It is 0 if

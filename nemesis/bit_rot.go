@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var bitRot = Family{
@@ -106,7 +107,7 @@ func forceSnapshotSend(p world.Proc, t Target, on world.NodeID) Evidence {
 			continue
 		}
 		if err := capability[JointMembers](t).ChangePeers(p, r.ID, []PeerChange{{MakeLearner, free[0]}}, false); err == nil {
-			return withoutEffect("s%d must receive a snapshot of region %d from the corrupted store", free[0], r.ID)
+			return withoutEffect("s%d must receive a snapshot of %s from the corrupted store", free[0], phrase.Region(r.ID))
 		}
 	}
 	return Evidence{Text: "no other store needs a snapshot of the corrupted data"}
@@ -312,7 +313,7 @@ func mergeCorruptedRegion(p world.Proc, t Target) Evidence {
 			continue // the store has just restarted, and others may not know yet
 		}
 		p.Sleep(2 * frozenSyncDelay)
-		return withoutEffect("requested a merge of region %d into region %d", source.ID, target.ID)
+		return withoutEffect("requested a merge of %s into %s", phrase.Region(source.ID), phrase.Region(target.ID))
 	}
-	return withoutEffect("region %d was not merged", hit[0])
+	return withoutEffect("%s was not merged", phrase.Region(hit[0]))
 }

@@ -1,11 +1,11 @@
 package nemesis
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var delayedMessages = Family{
@@ -55,7 +55,7 @@ func (f DelayMessages) apply(p world.Proc, t Target) (Evidence, error) {
 	case HeldSnapshot:
 		var err error
 		if on, err = f.moveReplica(p, t, r, on); err != nil || on == 0 {
-			return withoutEffect("no replica was added to region %d", r.ID), err
+			return withoutEffect("no replica was added to %s", phrase.Region(r.ID)), err
 		}
 	default:
 		capability[HeldMessages](t).HoldMessages(MessageSelector{f.What, r.ID, on})
@@ -65,7 +65,7 @@ func (f DelayMessages) apply(p world.Proc, t Target) (Evidence, error) {
 	if f.Renew {
 		err = joinErrors(err, recreateNewReplicas(p, t, before, on))
 	}
-	return withoutEffect("region %d on s%d: %s%s", r.ID, on, done.Text, done.Skipped), err
+	return withoutEffect("%s on s%d: %s%s", phrase.Region(r.ID), on, done.Text, done.Skipped), err
 }
 
 // moveReplica removes a replica and holds the snapshot for the replacement that PD creates, on the same
@@ -106,14 +106,16 @@ func (f DelayMessages) removeReplica(p world.Proc, t Target, r Region, on world.
 	caught, _ := held.HeldCount()
 	if caught == 0 {
 		held.ReleaseMessages()
-		return withoutEffect("the replica of region %d on s%d did not request votes", r.ID, on), nil
+		return withoutEffect("the replica of %s on s%d did not request votes", phrase.Region(r.ID), on), nil
 	}
 	_, err := capability[StateWatch](t).Await(Condition{State: removalApplied}, r.ID, func(world.Proc, Match) { held.ReleaseMessages() })
 	if err == nil {
 		err = removePeer(p, t, r.ID, on)
 	}
-	return Evidence{TookEffect: err == nil,
-		Text: fmt.Sprintf("removed the replica of region %d from s%d; %s delayed", r.ID, on, Plural(caught, "vote request"))}, err
+	removed := withoutEffect("removed the replica of %s from s%d; %s delayed",
+		phrase.Region(r.ID), on, Plural(caught, "vote request"))
+	removed.TookEffect = err == nil
+	return removed, err
 }
 
 // awaitHeld waits up to holdTimeout for a message to be held.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var deposedLeaders = Family{
@@ -102,7 +103,7 @@ func (f DeposedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 				r.ID, r.Leader, next, err)
 		}
 		forEachPair(storesOf(t), []world.NodeID{r.Leader}, capability[Links](t).Cut)
-		return withoutEffect("started a leadership transfer of region %d to s%d; dropping all messages to s%d", r.ID, next, r.Leader), nil
+		return withoutEffect("started a leadership transfer of %s to s%d; dropping all messages to s%d", phrase.Region(r.ID), next, r.Leader), nil
 	}
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(timeScaleOf(t).scale(replicationWait))
@@ -114,7 +115,7 @@ func (f DeposedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 		return err
 	})
 	_, e := restart(t, others[1:])
-	return withoutEffect("s%d is campaigning against s%d, the leader of region %d; %s restarted", next, r.Leader, r.ID, formatNodes(t, others[1:])),
+	return withoutEffect("s%d is campaigning against s%d, the leader of %s; %s restarted", next, r.Leader, phrase.Region(r.ID), formatNodes(t, others[1:])),
 		joinErrors(err, e)
 }
 
@@ -154,7 +155,7 @@ func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 		return Evidence{Text: "the leader rejected the request"}, err
 	}
 	forEachPair(storesOf(t), []world.NodeID{source.Leader}, capability[Links](t).Cut)
-	return withoutEffect("merging region %d into region %d; dropping all messages to s%d", source.ID, target.ID, source.Leader), nil
+	return withoutEffect("merging %s into %s; dropping all messages to s%d", phrase.Region(source.ID), phrase.Region(target.ID), source.Leader), nil
 }
 
 // mergeWithIsolatedFollower merges a region while a store that leads neither the source nor the target has been
@@ -164,15 +165,15 @@ func (f DeposedLeader) mergeWithIsolatedFollower(p world.Proc, t Target, source,
 		"no store is a follower of both region %d and region %d", source.ID, target.ID)
 	cutAll(t, storesOf(t), away[:1])
 	p.Sleep(f.After)
-	text := fmt.Sprintf("merging region %d into region %d after isolating s%d for %s", source.ID, target.ID,
+	merging := withoutEffect("merging %s into %s after isolating s%d for %s", phrase.Region(source.ID), phrase.Region(target.ID),
 		away[0], formatSeconds(f.After))
 	if err := retryChange(p, func() error { return requestMerge(p, t, source, target) }); err != nil {
-		return Evidence{Text: text}, err
+		return merging, err
 	}
 	if r, _ := (Merge{}).awaitOutcome(p, t, source, target, len(regionsOf(t)), nil); r.TookEffect && f.Long {
 		growLog(p, t, target.ID)
 	}
-	return Evidence{Text: text}, nil
+	return merging, nil
 }
 
 // growLogEntriesMax is the maximum number of entries that growLog adds, and growLogTimeout is its timeout.
@@ -206,8 +207,8 @@ func (f DeposedLeader) delayLeaderMessages(p world.Proc, t Target, r Region) (Ev
 	forEachPair([]world.NodeID{r.Leader}, storesOf(t), capability[Links](t).Cut)
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(f.Late) // responses can keep arriving for this long
-	return withoutEffect("messages of s%d, the leader of region %d, were delayed, and its outgoing messages are now dropped (%d messages delayed)", r.Leader,
-		r.ID, done.Delayed), nil
+	return withoutEffect("messages of s%d, the leader of %s, were delayed, and its outgoing messages are now dropped (%d messages delayed)", r.Leader,
+		phrase.Region(r.ID), done.Delayed), nil
 }
 
 // cutClients cuts a node off from the clients that are not in the mask.
@@ -287,12 +288,13 @@ func (f IsolatedNewVoter) apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	now, changed := awaitRegion(p, t, r.ID, true, func(r Region) bool { return !r.Joint && r.Leader != 0 })
 	if !changed {
-		return Evidence{Text: formatNodes(t, behind) + fmt.Sprintf(" isolated; region %d has not left its joint configuration", r.ID)}, nil
+		return withoutEffect("%s isolated; %s has not left its joint configuration",
+			formatNodes(t, behind), phrase.Region(r.ID)), nil
 	}
 	p.Sleep(replicationWait) // until the new peer learns that it is a voter
 	left := append(behind, joining)
 	uncutAll(t, left, storesOf(t))
 	cutAll(t, left, without(now.stores(), left))
-	return withoutEffect("region %d: partitioned %s from the other replicas; %s missed the addition of s%d", r.ID, formatNodes(t, left), formatNodes(t, behind),
+	return withoutEffect("%s: partitioned %s from the other replicas; %s missed the addition of s%d", phrase.Region(r.ID), formatNodes(t, left), formatNodes(t, behind),
 		joining), nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 // DivergentLog isolates a leader together with some clients. The leader keeps appending those
@@ -72,7 +73,7 @@ func (f DivergentLog) apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	if next == 0 {
 		healNetwork(t)
-		return withoutEffect("no new leader was elected for region %d after isolating s%d", r.ID, old), nil
+		return withoutEffect("no new leader was elected for %s after isolating s%d", phrase.Region(r.ID), old), nil
 	}
 	if f.Campaigns {
 		return f.campaign(p, t, r.ID, old, next)
@@ -84,7 +85,7 @@ func (f DivergentLog) apply(p world.Proc, t Target) (Evidence, error) {
 		return Evidence{}, fmt.Errorf("crash s%d: %w", old, err)
 	}
 	_, err = restart(t, []world.NodeID{old})
-	return withoutEffect("leadership of region %d moved to s%d; s%d restarted%s", r.ID, next, old, lost.evidence()), err
+	return withoutEffect("leadership of %s moved to s%d; s%d restarted%s", phrase.Region(r.ID), next, old, lost.evidence()), err
 }
 
 // unreplicatedEntries is the number of unreplicated entries added to the leader's log. Client writes would
@@ -111,7 +112,7 @@ func (f DivergentLog) campaign(p world.Proc, t Target, region uint64, old, next 
 	})
 	healNetwork(t)
 	cutAll(t, []world.NodeID{next}, append(others, old))
-	return withoutEffect("leadership of region %d moved to s%d, which is now isolated; s%d is campaigning", region, next, old), nil
+	return withoutEffect("leadership of %s moved to s%d, which is now isolated; s%d is campaigning", phrase.Region(region), next, old), nil
 }
 
 // awaitState runs the given function, and then waits until the region reaches the state or the

@@ -1,6 +1,9 @@
 package nemesis
 
-import "ordeal/world"
+import (
+	"ordeal/world"
+	"ordeal/world/phrase"
+)
 
 var otherClusters = Family{
 	Name: "other-cluster", About: "a node of another cluster, with the same region IDs and higher peer IDs, sends messages to this one", Weight: 1,
@@ -29,5 +32,5 @@ type OtherCluster struct {
 func (f OtherCluster) apply(_ world.Proc, t Target) (Evidence, error) {
 	r := selectRegionWithLeader(t, f.Region)
 	sent := capability[OtherClusters](t).SendAsOtherCluster(r)
-	return withEffect("%s from another cluster about region %d", Plural(uint64(sent), "message"), r.ID), nil
+	return withEffect("%s from another cluster about %s", Plural(uint64(sent), "message"), phrase.Region(r.ID)), nil
 }

@@ -1,6 +1,9 @@
 package nemesis
 
-import "ordeal/world"
+import (
+	"ordeal/world"
+	"ordeal/world/phrase"
+)
 
 var leaderTransfers = Family{
 	Name: "transfer-leader", About: "leadership is transferred to another replica", Weight: 4,
@@ -32,10 +35,10 @@ func transferLeader(p world.Proc, t Target, before Region, to world.NodeID) (Evi
 		return r.Leader != 0 && r.Leader != before.Leader && r.Term >= before.Term
 	})
 	if !moved {
-		return withoutEffect("leadership of region %d did not move from %s", before.ID, nameOf(t, before.Leader)), err
+		return withoutEffect("leadership of %s did not move from %s", phrase.Region(before.ID), nameOf(t, before.Leader)), err
 	}
-	return withEffect("leadership of region %d moved from %s to %s (term %d to %d)",
-		before.ID, nameOf(t, before.Leader), nameOf(t, now.Leader), before.Term, now.Term), err
+	return withEffect("leadership of %s moved from %s to %s (term %d to %d)",
+		phrase.Region(before.ID), nameOf(t, before.Leader), nameOf(t, now.Leader), before.Term, now.Term), err
 }
 
 func randomTransferLeader(d *generator) Fault {

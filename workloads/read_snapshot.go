@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
+	"ordeal/world/phrase"
 )
 
 // A system may serve a multi-key read in parts, one per region. The keys of one region must be read
@@ -34,8 +35,8 @@ func (c *Ctx) checkSnapshot(what string, err error) {
 			if p.sameRange(q) && p.Index != q.Index && !c.Keys.reportedReadSkew {
 				c.Keys.reportedReadSkew = true
 				c.Fail(AtomicRegionReads,
-					"%s by client %d at %s observed two states of one region: region %d, version %d, was read at index %d and "+
-						"at %d", what, c.ID, c.Proc.Now(), p.Region, p.Epoch.Version, p.Index, q.Index)
+					"%s by client %d at %s observed two states of one region: %s, version %d, was read at index %d and "+
+						"at %d", what, c.ID, c.Proc.Now(), phrase.Region(p.Region), p.Epoch.Version, p.Index, q.Index)
 			}
 		}
 	}

@@ -95,8 +95,8 @@ func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
 		if !f.TookEffect || f.From() > end || f.To() < begin.Add(-contextWindow) {
 			continue
 		}
-		of := regionsInText(f.Evidence)
-		if len(of) > 0 && len(regions) > 0 && !slices.ContainsFunc(of, func(id uint64) bool { return slices.Contains(regions, id) }) {
+		shared := slices.ContainsFunc(f.Regions, func(id uint64) bool { return slices.Contains(regions, id) })
+		if len(f.Regions) > 0 && len(regions) > 0 && !shared {
 			continue
 		}
 		all = append(all, link{at: f.From(), Kind: linkFault, What: fmt.Sprintf("%s: %s", f.Fault, clipTo(f.Evidence, evidenceMax))})

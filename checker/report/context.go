@@ -2,9 +2,7 @@ package report
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
 	"time"
 
 	"ordeal/checker"
@@ -82,21 +80,24 @@ func violationContext(d *Data, v *checker.Violation) []string {
 	return all
 }
 
-// regionPattern and storePattern match region and store IDs in messages.
-var regionPattern, storePattern = regexp.MustCompile(`\bregion (\d+)`), regexp.MustCompile(`\bstore (\d+)`)
-
-// regionsOf returns the regions that a violation's message names or that served its operations. It
-// may repeat a region.
+// regionsOf returns the regions that a violation concerns or that served its operations. It may
+// repeat a region.
 func regionsOf(v *checker.Violation) []uint64 {
-	served := xslices.Select(v.Ops, func(o checker.Op) bool { return o.Region != 0 }, func(o checker.Op) uint64 { return o.Region })
-	return append(regionsInText(v.Message), served...)
+	all := slices.Clone(v.Regions)
+	for i := range v.Ops {
+		if id := v.Ops[i].Region; id != 0 {
+			all = append(all, id)
+		}
+	}
+	return all
 }
 
-// regionsInText returns the IDs of the regions that text names.
-func regionsInText(text string) (all []uint64) {
-	for _, m := range regionPattern.FindAllStringSubmatch(text, -1) {
-		if id, err := strconv.ParseUint(m[1], 10, 64); err == nil {
-			all = append(all, id)
+// storesOf is like regionsOf for stores.
+func storesOf(v *checker.Violation) []world.NodeID {
+	all := slices.Clone(v.Stores)
+	for i := range v.Ops {
+		if id := v.Ops[i].Store; id != 0 {
+			all = append(all, world.NodeID(id))
 		}
 	}
 	return all

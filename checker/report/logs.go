@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/xslices"
+	"ordeal/world"
 	"ordeal/world/nodelog"
 )
 
@@ -52,7 +53,7 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 	}
 	when, regions, nodes := span(v), regionsOf(v), []string(nil)
 	if len(regions) == 0 {
-		nodes = xslices.Map(storePattern.FindAllStringSubmatch(v.Message, -1), func(m []string) string { return "s" + m[1] })
+		nodes = xslices.Map(storesOf(v), func(id world.NodeID) string { return fmt.Sprintf("s%d", id) })
 	}
 	var near, others []int
 	for i := range d.Logs {

@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/world/phrase"
 )
 
 var checkAdminReply = newCheck("admin request acknowledged too early",
@@ -19,7 +20,7 @@ func watchAdminReplies(v *Observer) {
 				return // applied, or older than the recorded history
 			}
 		}
-		v.fail(checkAdminReply, v.eventNow("an admin request for region %d was acknowledged with epoch (%s)", id, at),
+		v.fail(checkAdminReply, v.eventNow("an admin request for %s was acknowledged with epoch (%s)", phrase.Region(id), at),
 			untimedEvent("no store had applied the change yet"))
 	})
 }

@@ -5,6 +5,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/event"
+	"ordeal/world/phrase"
 )
 
 // A client must not retry a write whose outcome is unknown, and a store must not report a write as
@@ -43,9 +44,9 @@ func watchAppliedOnce(v *Observer) {
 			}
 		} else if first != at {
 			v.fail(checkAppliedOnce,
-				untimedEvent("entry %d of region %d wrote %s", first.index, first.region, checker.KeyName(string(e.Key))),
-				v.eventNow("entry %d of region %d wrote the same value again: a client or store %d repeated a "+
-					"write that had taken effect", e.Index, e.Region, e.Store))
+				untimedEvent("entry %d of %s wrote %s", first.index, phrase.Region(first.region), checker.KeyName(string(e.Key))),
+				v.eventNow("entry %d of %s wrote the same value again: a client or %s repeated a "+
+					"write that had taken effect", e.Index, phrase.Region(e.Region), phrase.Store(e.Store)))
 		}
 	})
 }

@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/world/phrase"
 )
 
 var checkTransferDuringChange = newCheck("leader transfer during a membership change",
@@ -18,7 +19,7 @@ func watchConfChanges(v *Observer) {
 		v.countCheck(checkTransferDuringChange)
 		if c := changes[e.Region]; c.term == e.Term && c.index > e.Applied {
 			v.fail(checkTransferDuringChange,
-				untimedEvent("the leader of region %d on store %d proposed a membership change at index %d", e.Region, e.Store, c.index),
+				untimedEvent("the leader of %s on %s proposed a membership change at index %d", phrase.Region(e.Region), phrase.Store(e.Store), c.index),
 				v.eventNow("the leader started a transfer to peer %d, but had applied the log only up to index %d", e.Peer, e.Applied))
 		}
 	})

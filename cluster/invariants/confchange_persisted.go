@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/world/phrase"
 )
 
 var checkChangePersisted = newCheck("membership change persisted with a stale commit index",
@@ -17,7 +18,7 @@ func watchPersistedConfChanges(v *Observer) {
 		v.countCheck(checkChangePersisted)
 		if p.confChangeIndex > e.Commit {
 			v.fail(checkChangePersisted,
-				untimedEvent("store %d had a membership change of region %d at log index %d", e.Store, e.Region, p.confChangeIndex),
+				untimedEvent("%s had a membership change of %s at log index %d", phrase.Store(e.Store), phrase.Region(e.Region), p.confChangeIndex),
 				v.eventNow("the store persisted the next change, at index %d, with commit index %d", e.Index, e.Commit))
 		}
 		p.confChangeIndex = e.Index

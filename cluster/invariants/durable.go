@@ -1,14 +1,13 @@
 package invariants
 
 import (
-	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"ordeal/internal/event"
 	"ordeal/internal/xslices"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkMajorityDurable = newCheck("committed entry not durable on a majority",
@@ -119,9 +118,11 @@ func (ob *Observer) checkDurableOnMajority(e entryCommitted) {
 	if have >= need {
 		return
 	}
-	kept := xslices.Map(r.peers, func(p storePeer) string { return fmt.Sprintf("store %d up to %d", p.store, p.state.log.durableIndex) })
+	kept := xslices.Map(r.peers, func(p storePeer) phrase.Text {
+		return phrase.Format("%s up to %d", phrase.Store(p.store), p.state.log.durableIndex)
+	})
 	ob.fail(checkMajorityDurable,
-		untimedEvent("entry %d of region %d was acknowledged before it was synced (synced: %s)", e.index,
-			e.region, strings.Join(kept, ", ")),
+		untimedEvent("entry %d of %s was acknowledged before it was synced (synced: %s)", e.index,
+			phrase.Region(e.region), phrase.Join(kept, ", ")),
 		ob.eventNow("the entry was applied when it was durable on only %d stores; a majority requires %d", have, need))
 }

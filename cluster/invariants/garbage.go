@@ -16,6 +16,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
+	"ordeal/world/phrase"
 )
 
 // This file checks garbage collection against the pairs that region_data.go tracks. It decodes the
@@ -96,7 +97,7 @@ func watchGarbage(v *Observer) {
 		for _, key := range mvcc.Keys(e.Request) {
 			if at := collectedAt[string(mvcc.Encode(key))]; e.SafePoint < at && e.Index == v.region(e.Region).data.applied {
 				v.fail(checkGarbageInvisible, untimedEvent("records of key %q were collected at safe point %d", key, at),
-					v.eventNow("store %d serves the key in region %d with the earlier safe point %d", e.Store, e.Region, e.SafePoint))
+					v.eventNow("%s serves the key in %s with the earlier safe point %d", phrase.Store(e.Store), phrase.Region(e.Region), e.SafePoint))
 			}
 		}
 	})
@@ -111,12 +112,12 @@ func watchGarbage(v *Observer) {
 			v.countCheck(checkGarbageInvisible)
 			if after, _ := v.divide(key, e.SafePoint, nil); !slices.Equal(before, after) {
 				v.fail(checkGarbageInvisible, untimedEvent("at safe point %d, clients could observe the records %q", e.SafePoint, before),
-					v.eventNow("entry %d of region %d collected garbage, and they now observe %q", e.Index, e.Region, after))
+					v.eventNow("entry %d of %s collected garbage, and they now observe %q", e.Index, phrase.Region(e.Region), after))
 			}
 		}
 		if lock := v.orphanedLock(h.deleted); lock != "" && !rangeDeleted {
 			v.fail(checkGarbageInvisible, untimedEvent("the key %q is still locked by a committed transaction", lock),
-				v.eventNow("entry %d of region %d collected a record of that commit, at safe point %d", e.Index, e.Region, e.SafePoint))
+				v.eventNow("entry %d of %s collected a record of that commit, at safe point %d", e.Index, phrase.Region(e.Region), e.SafePoint))
 		}
 		clear(h.deleted) // other stores apply the entry too
 	})
@@ -124,7 +125,7 @@ func watchGarbage(v *Observer) {
 		keys := keysOf(e.Region)
 		keys = keyRange{max(keys.start, string(e.Request.GetStartKey())), cmp.Or(string(e.Next), keys.end)}
 		if missed := v.missedRecord(keys, e); missed != "" && v.tracksDataAt(e.Region, e.Index) {
-			v.fail(checkGarbageComplete, untimedEvent("store %d scanned %s at safe point %d, and for locks until %d", e.Store, keys,
+			v.fail(checkGarbageComplete, untimedEvent("%s scanned %s at safe point %d, and for locks until %d", phrase.Store(e.Store), keys,
 				e.Request.GetSafePoint(), e.Request.GetLocksUntil()), v.eventNow("it did not report the record %q", missed))
 		}
 	})

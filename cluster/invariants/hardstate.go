@@ -6,6 +6,7 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkHardState = newCheck("hard state regressed",
@@ -55,6 +56,6 @@ func (ob *Observer) checkHardStateOrder(store world.NodeID, region uint64, had s
 		return
 	}
 	ob.fail(checkHardState,
-		untimedEvent("store %d %s %s, for its peer of region %d", store, had, from, region),
+		untimedEvent("%s %s %s, for its peer of %s", phrase.Store(store), had, from, phrase.Region(region)),
 		ob.eventNow("the peer now has %s: %s", to, what))
 }

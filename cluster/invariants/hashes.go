@@ -9,6 +9,7 @@ import (
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkHashes = newCheck("replicas differ at one applied index",
@@ -40,8 +41,8 @@ func watchHashes(v *Observer) {
 	})
 	v.Inconsistent.On(func(e event.Inconsistent) {
 		v.countCheck(checkHashes)
-		v.fail(checkHashes, untimedEvent("all replicas of region %d applied entry %d", e.Region, e.Index),
-			v.eventNow("store %d found that the majority's hash %016x differs from its own (%016x)", e.Store, e.Majority, e.Hash))
+		v.fail(checkHashes, untimedEvent("all replicas of %s applied entry %d", phrase.Region(e.Region), e.Index),
+			v.eventNow("%s found that the majority's hash %016x differs from its own (%016x)", phrase.Store(e.Store), e.Majority, e.Hash))
 	})
 	v.HashAgreed.On(v.checkHashMajority)
 }
@@ -60,9 +61,9 @@ func (ob *Observer) checkHashMajority(e event.HashAgreed) {
 	ob.countCheck(checkMajority)
 	if n <= len(voters)/2 {
 		ob.fail(checkMajority,
-			eventAt(hashed.insertedAt[i], "only stores %v had computed the hash of region %d at index %d", hashed.values[i].stores,
-				e.Region.GetId(), e.Index),
-			ob.eventNow("store %d treated their responses as a majority of stores %v", e.Store, voters))
+			eventAt(hashed.insertedAt[i], "only stores %v had computed the hash of %s at index %d", hashed.values[i].stores,
+				phrase.Region(e.Region.GetId()), e.Index),
+			ob.eventNow("%s treated their responses as a majority of stores %v", phrase.Store(e.Store), voters))
 	}
 }
 
@@ -80,8 +81,8 @@ func (ob *Observer) CheckHashes(hashes []ReplicaHash) {
 		ob.countCheck(checkHashes)
 		if a.Hash != b.Hash || a.Pairs != b.Pairs {
 			ob.fail(checkHashes,
-				untimedEvent("store %d had %d keys in region %d at applied index %d", a.Store, a.Pairs, a.Region, a.Index),
-				ob.eventNow("store %d has %d keys and a different hash at that index", b.Store, b.Pairs))
+				untimedEvent("%s had %d keys in %s at applied index %d", phrase.Store(a.Store), a.Pairs, phrase.Region(a.Region), a.Index),
+				ob.eventNow("%s has %d keys and a different hash at that index", phrase.Store(b.Store), b.Pairs))
 		}
 	}
 }

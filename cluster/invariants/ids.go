@@ -1,10 +1,9 @@
 package invariants
 
 import (
-	"fmt"
-
 	"ordeal/internal/event"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkIDs = newCheck("ID allocated twice", "PD allocates each ID only once.")
@@ -19,14 +18,15 @@ type idOwner struct {
 	store  world.NodeID
 }
 
-func (o idOwner) String() string {
+// describe returns the use of the ID, as in "used by region 7".
+func (o idOwner) describe() phrase.Text {
 	switch {
 	case o.region == 0:
-		return "allocated but unused"
+		return phrase.Format("allocated but unused")
 	case o.store == 0:
-		return fmt.Sprintf("used by region %d", o.region)
+		return phrase.Format("used by %s", phrase.Region(o.region))
 	}
-	return fmt.Sprintf("used by the peer of region %d on store %d", o.region, o.store)
+	return phrase.Format("used by the peer of %s on %s", phrase.Region(o.region), phrase.Store(o.store))
 }
 
 func watchIDs(v *Observer) {
@@ -45,7 +45,7 @@ func (ob *Observer) RecordID(id, region uint64, store world.NodeID) {
 	ob.countCheck(checkIDs)
 	if first, since := ob.ids.put(id, is, idsMax, ob.clock()); first != is {
 		ob.fail(checkIDs,
-			eventAt(since, "PD allocated ID %d, which is %s", id, first),
-			ob.eventNow("PD allocated the same ID again; the duplicate is %s", is))
+			eventAt(since, "PD allocated ID %d, which is %s", id, first.describe()),
+			ob.eventNow("PD allocated the same ID again; the duplicate is %s", is.describe()))
 	}
 }

@@ -1,6 +1,9 @@
 package invariants
 
-import "ordeal/world"
+import (
+	"ordeal/world"
+	"ordeal/world/phrase"
+)
 
 var checkIsolatedLeader = newCheck("leader without a quorum does not step down",
 	"A leader that loses contact with a majority steps down.")
@@ -34,8 +37,8 @@ func watchIsolatedLeaders(v *Observer) {
 			v.countCheck(checkIsolatedLeader)
 			if ticks := p.TicksSinceQuorum - was.first; ticks > v.Limits.Isolated {
 				v.fail(checkIsolatedLeader,
-					untimedEvent("store %d, leader of region %d in term %d, last had contact with a majority %d ticks ago",
-						p.Store, key.region, p.Term, ticks),
+					untimedEvent("%s, leader of %s in term %d, last had contact with a majority %d ticks ago",
+						phrase.Store(p.Store), phrase.Region(key.region), p.Term, ticks),
 					v.eventNow("the store is still leader; the limit is %d ticks", v.Limits.Isolated))
 			}
 		}

@@ -2,13 +2,13 @@ package invariants
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
 	"ordeal/checker"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
+	"ordeal/world/phrase"
 )
 
 var checkKeySpace = newCheck("gap or overlap in the key space", "Every key belongs to exactly one region.")
@@ -20,8 +20,8 @@ type regionKeys struct {
 	epoch  checker.Epoch
 }
 
-func (r regionKeys) String() string {
-	return fmt.Sprintf("region %d %s (%s)", r.region, r.keys, r.epoch)
+func (r regionKeys) describe() phrase.Text {
+	return phrase.Format("%s %s (%s)", phrase.Region(r.region), r.keys, r.epoch)
 }
 
 func watchKeySpace(v *Observer) {
@@ -82,7 +82,7 @@ func (ob *Observer) compareKeys(regions map[uint64]regionKeys) {
 	}) {
 		switch {
 		case ended || r.keys.start < next:
-			ob.fail(checkKeySpace, changed, ob.eventNow("%s and %s overlap", before, r))
+			ob.fail(checkKeySpace, changed, ob.eventNow("%s and %s overlap", before.describe(), r.describe()))
 		case r.keys.start > next:
 			ob.fail(checkKeySpace, changed, ob.eventNow("no region covers %s", keyRange{next, r.keys.start}))
 		}

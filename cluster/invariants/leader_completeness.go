@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/world/phrase"
 )
 
 var checkLeaderCompleteness = newCheck("leader is missing a committed entry",
@@ -23,8 +24,8 @@ func watchLeaderCompleteness(v *Observer) {
 			return
 		}
 		v.fail(checkLeaderCompleteness,
-			untimedEvent("entry %d of region %d, from term %d, was committed", r.lastCommitted.index, e.Region, r.lastCommitted.term),
-			v.eventNow("store %d was elected in term %d with a log that ends at index %d, term %d", e.Store, e.Term, e.LastIndex,
+			untimedEvent("entry %d of %s, from term %d, was committed", r.lastCommitted.index, phrase.Region(e.Region), r.lastCommitted.term),
+			v.eventNow("%s was elected in term %d with a log that ends at index %d, term %d", phrase.Store(e.Store), e.Term, e.LastIndex,
 				e.LastTerm))
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/xslices"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 // A leader may have been deposed without knowing it. A response is safe only if a majority has
@@ -47,7 +48,7 @@ func watchLeaderContact(v *Observer) {
 		}
 		if need := r.majority(); follow < need {
 			v.fail(checkConfirmed,
-				eventAt(e.ReceivedAt, "store %d received a request as leader of region %d in term %d", e.Store, e.Region, e.Term),
+				eventAt(e.ReceivedAt, "%s received a request as leader of %s in term %d", phrase.Store(e.Store), phrase.Region(e.Region), e.Term),
 				v.eventNow("the store responded when only %d voters had confirmed its leadership since the request arrived; %d "+
 					"are required", follow, need))
 		}

@@ -6,6 +6,7 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkLeaderless = newCheck("region without a leader",
@@ -39,8 +40,8 @@ func watchLeaderless(v *Observer) {
 			v.countCheck(checkLeaderless)
 			if elapsed := min(since.observe(c, g.region), up); elapsed > v.Limits.Late+LeaderlessMax*v.Limits.Election {
 				v.fail(checkLeaderless,
-					eventAt(v.timeAgo(elapsed), "region %d lost its leader, although a majority could elect another", g.region),
-					v.eventNow("the region still has no leader after %v; store %d could be elected", elapsed, candidate))
+					eventAt(v.timeAgo(elapsed), "%s lost its leader, although a majority could elect another", phrase.Region(g.region)),
+					v.eventNow("the region still has no leader after %v; %s could be elected", elapsed, phrase.Store(candidate)))
 			}
 		}
 	})

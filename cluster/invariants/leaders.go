@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/world/phrase"
 )
 
 var checkLeader = newCheck("two leaders in one term",
@@ -15,8 +16,8 @@ func watchLeaders(v *Observer) {
 		v.countCheck(checkLeader)
 		if first, since := v.region(e.Region).leaders.put(e.Term, e.Store, termsMax, v.clock()); first != e.Store {
 			v.fail(checkLeader,
-				eventAt(since, "store %d was elected leader of region %d in term %d", first, e.Region, e.Term),
-				v.eventNow("store %d was also elected leader of region %d in term %d", e.Store, e.Region, e.Term))
+				eventAt(since, "%s was elected leader of %s in term %d", phrase.Store(first), phrase.Region(e.Region), e.Term),
+				v.eventNow("%s was also elected leader of %s in term %d", phrase.Store(e.Store), phrase.Region(e.Region), e.Term))
 		}
 	})
 }

@@ -1,12 +1,12 @@
 package invariants
 
 import (
-	"ordeal/checker"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkLease = newCheck("lease read by a former leader",
@@ -24,8 +24,8 @@ func watchLeases(v *Observer) {
 		id := e.Region.GetId()
 		v.countCheck(checkPromise)
 		v.countCheck(checkLease)
-		readEvent := func() checker.Event {
-			return v.eventNow("store %d served reads of region %d under its lease of term %d", e.Store, id, e.Term)
+		readEvent := func() step {
+			return v.eventNow("%s served reads of %s under its lease of term %d", phrase.Store(e.Store), phrase.Region(id), e.Term)
 		}
 		// The lease is unsafe if a majority would vote for another peer now, even if none has
 		// campaigned.
@@ -36,12 +36,12 @@ func watchLeases(v *Observer) {
 		// Voters may elect the target of a leader transfer despite their promise to the old leader,
 		// and the transfer message may arrive late.
 		if transferred[id] == e.Term {
-			v.fail(checkPromise, untimedEvent("store %d began to transfer leadership in term %d", e.Store, e.Term), readEvent())
+			v.fail(checkPromise, untimedEvent("%s began to transfer leadership in term %d", phrase.Store(e.Store), e.Term), readEvent())
 		}
 		leaders, merge := &v.region(id).leaders, &v.region(id).merge
 		if n := len(leaders.keys); n > 0 && leaders.keys[n-1] > e.Term {
-			v.fail(checkLease, eventAt(leaders.insertedAt[n-1], "store %d was elected leader of region %d in term %d",
-				leaders.values[n-1], id, leaders.keys[n-1]), readEvent())
+			v.fail(checkLease, eventAt(leaders.insertedAt[n-1], "%s was elected leader of %s in term %d",
+				phrase.Store(leaders.values[n-1]), phrase.Region(id), leaders.keys[n-1]), readEvent())
 		}
 		if merge.into != 0 {
 			v.fail(checkLease, merge.mergedEvent(id), readEvent())

@@ -6,6 +6,7 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkCommitted = newCheck("committed entry changed", "A committed entry never changes.")
@@ -112,13 +113,13 @@ func (ob *Observer) onAppended(e event.Appended) {
 	put := entry{e.Term, e.Hash}
 	ob.countCheck(checkLogMatch)
 	if other, differs := s.observe(put); differs {
-		ob.fail(checkLogMatch, untimedEvent("the log of region %d had %s at index %d", e.Region, other, e.Index),
-			ob.eventNow("store %d appended %s at that index, a different entry with the same term", e.Store, put))
+		ob.fail(checkLogMatch, untimedEvent("the log of %s had %s at index %d", phrase.Region(e.Region), other, e.Index),
+			ob.eventNow("%s appended %s at that index, a different entry with the same term", phrase.Store(e.Store), put))
 	}
 	if e.Index <= p.commit && s.known && s.committed != put {
 		ob.fail(checkCommitted,
-			eventAt(s.at, "store %d had committed %s at index %d of region %d", s.committedBy, s.committed, e.Index, e.Region),
-			ob.eventNow("store %d replaced it with %s", e.Store, put))
+			eventAt(s.at, "%s had committed %s at index %d of %s", phrase.Store(s.committedBy), s.committed, e.Index, phrase.Region(e.Region)),
+			ob.eventNow("%s replaced it with %s", phrase.Store(e.Store), put))
 	}
 	r.prune()
 }
@@ -147,13 +148,13 @@ func (ob *Observer) onApplied(e event.Applied) {
 	p := ob.peer(e.Store, e.Region)
 	if p.destroyed {
 		ob.fail(checkOrder,
-			untimedEvent("store %d destroyed its peer of region %d", e.Store, e.Region),
+			untimedEvent("%s destroyed its peer of %s", phrase.Store(e.Store), phrase.Region(e.Region)),
 			ob.eventNow("the destroyed peer applied entry %d", e.Index))
 	}
 	ob.countCheck(checkOrder)
 	if p.appliedKnown && e.Index != p.applied+1 {
 		ob.fail(checkOrder,
-			untimedEvent("store %d had applied region %d up to index %d", e.Store, e.Region, p.applied),
+			untimedEvent("%s had applied %s up to index %d", phrase.Store(e.Store), phrase.Region(e.Region), p.applied),
 			ob.eventNow("the store applied entry %d next", e.Index))
 	}
 	ob.checkSameCommitted(e)
@@ -174,8 +175,8 @@ func (ob *Observer) checkSameCommitted(e event.Applied) {
 	ob.countCheck(checkCommitted)
 	if s.committed != one {
 		ob.fail(checkCommitted,
-			eventAt(s.at, "store %d had committed %s at index %d of region %d", s.committedBy, s.committed, e.Index, e.Region),
-			ob.eventNow("store %d applied %s at that index", e.Store, one))
+			eventAt(s.at, "%s had committed %s at index %d of %s", phrase.Store(s.committedBy), s.committed, e.Index, phrase.Region(e.Region)),
+			ob.eventNow("%s applied %s at that index", phrase.Store(e.Store), one))
 	}
 }
 
@@ -186,13 +187,13 @@ func (ob *Observer) onSnapshotApplied(e event.SnapshotApplied) {
 	r, p := ob.region(region), ob.peer(e.Store, region)
 	if p.appliedKnown && e.Index < p.applied {
 		ob.fail(checkOrder,
-			untimedEvent("store %d had applied region %d up to index %d", e.Store, region, p.applied),
+			untimedEvent("%s had applied %s up to index %d", phrase.Store(e.Store), phrase.Region(region), p.applied),
 			ob.eventNow("the store replaced its data with an older snapshot at index %d", e.Index))
 	}
 	if s := r.log.peek(e.Index); s != nil && s.known && s.committed.term != e.Term {
 		ob.fail(checkCommitted,
-			eventAt(s.at, "store %d had committed %s at index %d of region %d", s.committedBy, s.committed, e.Index, region),
-			ob.eventNow("store %d applied a snapshot that ends at that index with term %d", e.Store, e.Term))
+			eventAt(s.at, "%s had committed %s at index %d of %s", phrase.Store(s.committedBy), s.committed, e.Index, phrase.Region(region)),
+			ob.eventNow("%s applied a snapshot that ends at that index with term %d", phrase.Store(e.Store), e.Term))
 	}
 }
 

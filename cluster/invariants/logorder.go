@@ -6,6 +6,7 @@ import (
 	"ordeal/checker"
 	"ordeal/world"
 	"ordeal/world/heap"
+	"ordeal/world/phrase"
 )
 
 var checkLogOrder = newCheck("stale read (by log order)",
@@ -65,9 +66,9 @@ func (lo *logOrder) check(o *checker.Op) {
 		lo.checked++
 	}
 	if early != nil && isStale(o, early.ApplyIndex) {
-		first := eventAt(early.Return, "%s served %s's %s (region %d, term %d, index %d)", serverName(early), early.ClientName(),
+		first := eventAt(early.Return, "%s served %s's %s (%s, term %d, index %d)", serverName(early), early.ClientName(),
 			early.Call(),
-			early.Region, early.Term, early.ApplyIndex)
+			phrase.Region(early.Region), early.Term, early.ApplyIndex)
 		lo.fail(o, early.ApplyIndex, fmt.Sprintf("when %s's %s returned at %s, before", early.ClientName(), early.Kind,
 			checker.Clock(early.Return)), first, *early, *o)
 		return
@@ -77,7 +78,7 @@ func (lo *logOrder) check(o *checker.Op) {
 	}
 	if r := lo.observer.appliedBefore(o.Region, o.Invoke); isStale(o, r.index) {
 		lo.fail(o, r.index, "on some store before",
-			eventAt(r.at, "store %d had applied region %d up to index %d", r.store, o.Region, r.index), *o)
+			eventAt(r.at, "%s had applied %s up to index %d", phrase.Store(r.store), phrase.Region(o.Region), r.index), *o)
 	}
 	if m := lo.observer.region(o.Region).merge; m.into != 0 && o.ApplyIndex >= m.commit {
 		lo.add(o, m.mergedEvent(o.Region), fmt.Sprintf("it had been merged into region %d", m.into),
@@ -95,7 +96,7 @@ func isStale(o *checker.Op, index uint64) bool {
 
 // fail records that o was served from a state older than the given index, although the region had
 // already reached that index.
-func (lo *logOrder) fail(o *checker.Op, index uint64, earlier string, first checker.Event, shown ...checker.Op) {
+func (lo *logOrder) fail(o *checker.Op, index uint64, earlier string, first step, shown ...checker.Op) {
 	lo.add(o, first, fmt.Sprintf("index %d had been reached", index),
 		fmt.Sprintf("%s's %s was served at index %d of region %d, although index %d had been reached "+
 			"in that region %s the operation was invoked at %s",
@@ -104,24 +105,25 @@ func (lo *logOrder) fail(o *checker.Op, index uint64, earlier string, first chec
 
 // add records that o was served from a superseded state. The argument named first is the event that
 // superseded the state. The argument named ended summarizes that event for the headline.
-func (lo *logOrder) add(o *checker.Op, first checker.Event, ended, message string, shown ...checker.Op) {
+func (lo *logOrder) add(o *checker.Op, first step, ended, message string, shown ...checker.Op) {
 	if lo.total++; len(lo.found) < repeatsMax {
 		found := checker.Violation{Key: o.Key, Message: message, Ops: shown, Wrong: o.ID}
 		found.Headline = fmt.Sprintf("Stale read: %s served index %d of region %d after %s", serverName(o),
 			o.ApplyIndex, o.Region, ended)
 		found.SetProperty(checkLogOrder.Property)
 		found.Anomaly = "stale read"
-		found.SetEvents(first, eventAt(o.Return, "%s served %s's %s, which was invoked at %s (region %d, term %d, "+
-			"index %d)", serverName(o),
-			o.ClientName(), o.Call(), checker.Clock(o.Invoke), o.Region, o.Term, o.ApplyIndex))
+		setEvents(&found, first, eventAt(o.Return,
+			"%s served %s's %s, which was invoked at %s (%s, term %d, index %d)",
+			serverName(o), o.ClientName(), o.Call(), checker.Clock(o.Invoke), phrase.Region(o.Region),
+			o.Term, o.ApplyIndex))
 		lo.found = append(lo.found, found)
 	}
 }
 
 // serverName returns the name of the store that served o.
-func serverName(o *checker.Op) string {
+func serverName(o *checker.Op) phrase.Text {
 	if o.Store == 0 {
-		return "a store"
+		return phrase.Format("a store")
 	}
-	return fmt.Sprintf("store %d", o.Store)
+	return phrase.Store(o.Store)
 }

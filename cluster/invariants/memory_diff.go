@@ -1,6 +1,9 @@
 package invariants
 
-import "ordeal/internal/event"
+import (
+	"ordeal/internal/event"
+	"ordeal/world/phrase"
+)
 
 var checkMemoryMatchesDisk = newCheck("memory differs from disk",
 	"A node's state in memory matches the state that it would load from disk after a restart.")
@@ -12,11 +15,11 @@ func watchMemory(v *Observer) {
 	v.MemoryCompared.On(func(e event.MemoryCompared) {
 		v.countCheck(checkMemoryMatchesDisk)
 		v.countCheck(checkLeftoverData)
-		loaded := untimedEvent("a copy of store %d was loaded from its disk", e.Store)
+		loaded := untimedEvent("a copy of %s was loaded from its disk", phrase.Store(e.Store))
 		if e.Diff != "" {
-			v.fail(checkMemoryMatchesDisk, loaded, v.eventNow("store %d: %s", e.Store, e.Diff))
+			v.fail(checkMemoryMatchesDisk, loaded, v.eventNow("%s: %s", phrase.Store(e.Store), e.Diff))
 		} else if e.Stray != "" {
-			v.fail(checkLeftoverData, loaded, v.eventNow("nothing on store %d owns %s", e.Store, e.Stray))
+			v.fail(checkLeftoverData, loaded, v.eventNow("nothing on %s owns %s", phrase.Store(e.Store), e.Stray))
 		}
 	})
 }

@@ -1,9 +1,9 @@
 package invariants
 
 import (
-	"ordeal/checker"
 	"ordeal/internal/event"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 // mergeModel records the merge of a source region. The into field is the target, or 0 if the region
@@ -16,8 +16,8 @@ type mergeModel struct {
 }
 
 // mergedEvent returns the event that describes the region's merge.
-func (m *mergeModel) mergedEvent(region uint64) checker.Event {
-	return eventAt(m.at, "store %d merged region %d, frozen at index %d, into region %d", m.by, region, m.commit, m.into)
+func (m *mergeModel) mergedEvent(region uint64) step {
+	return eventAt(m.at, "%s merged %s, frozen at index %d, into %s", phrase.Store(m.by), phrase.Region(region), m.commit, phrase.Region(m.into))
 }
 
 // trackMerges records each region's merge for the invariants that need it.

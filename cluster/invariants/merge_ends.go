@@ -1,6 +1,9 @@
 package invariants
 
-import "ordeal/internal/event"
+import (
+	"ordeal/internal/event"
+	"ordeal/world/phrase"
+)
 
 var checkMergeEnds = newCheck("merge is stuck",
 	"A region that is frozen for a merge is promptly merged or unfrozen.")
@@ -29,8 +32,8 @@ func watchMergeEnds(v *Observer) {
 			elapsed := since.observe(c, merge{g.region, source.Region.GetRegionEpoch().GetVersion(), source.MergeTarget})
 			if elapsed > MergeMax*v.Limits.Election {
 				v.fail(checkMergeEnds,
-					eventAt(v.timeAgo(elapsed), "region %d was frozen for a merge into region %d", g.region, source.MergeTarget),
-					v.eventNow("the region is still frozen, although both regions have a leader and a quorum; its leader is on store %d", source.Store))
+					eventAt(v.timeAgo(elapsed), "%s was frozen for a merge into %s", phrase.Region(g.region), phrase.Region(source.MergeTarget)),
+					v.eventNow("the region is still frozen, although both regions have a leader and a quorum; its leader is on %s", phrase.Store(source.Store)))
 			}
 		}
 	})

@@ -5,6 +5,7 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/world/phrase"
 )
 
 var checkMergeHistory = newCheck("merge missing from the merge history",
@@ -43,9 +44,9 @@ func watchMergeHistory(v *Observer) {
 			if version >= s.version && e.Merged.GetForgotten() < s.version && keys.overlaps(s.keys) &&
 				!slices.ContainsFunc(e.Merged.GetRegions(), knows) {
 				v.fail(checkMergeHistory,
-					untimedEvent("region %d was merged into region %d at version %d, with range %s", s.source, s.into, s.version, s.keys),
-					v.eventNow("store %d has the descendant region %d at version %d, which has no record of the merge",
-						e.Store, e.Region.GetId(), version))
+					untimedEvent("%s was merged into %s at version %d, with range %s", phrase.Region(s.source), phrase.Region(s.into), s.version, s.keys),
+					v.eventNow("%s has the descendant %s at version %d, which has no record of the merge",
+						phrase.Store(e.Store), phrase.Region(e.Region.GetId()), version))
 				return
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkMergeLog = newCheck("merge relies on entries that are not durable",
@@ -42,8 +43,8 @@ func (ob *Observer) checkMergeLog(leader world.NodeID, source *metapb.Region, in
 			continue
 		}
 		ob.fail(checkMergeLog,
-			untimedEvent("store %d had persisted the log of region %d up to index %d", s, source.GetId(), p.log.durableIndex),
-			ob.eventNow("store %d proceeded with a merge of that region that requires all stores to have index %d", leader, index))
+			untimedEvent("%s had persisted the log of %s up to index %d", phrase.Store(s), phrase.Region(source.GetId()), p.log.durableIndex),
+			ob.eventNow("%s proceeded with a merge of that region that requires all stores to have index %d", phrase.Store(leader), index))
 		return
 	}
 }

@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkMisdirected = newCheck("misdirected request executed",
@@ -11,6 +12,6 @@ var checkMisdirected = newCheck("misdirected request executed",
 // what argument describes the mismatch.
 func (ob *Observer) ReportMisdirected(store world.NodeID, region uint64, what string) {
 	ob.fail(checkMisdirected,
-		untimedEvent("store %d received a request for region %d %s", store, region, what),
+		untimedEvent("%s received a request for %s %s", phrase.Store(store), phrase.Region(region), what),
 		ob.eventNow("the store executed the request instead of rejecting it"))
 }

@@ -1,8 +1,8 @@
 package invariants
 
 import (
-	"ordeal/checker"
 	"ordeal/internal/event"
+	"ordeal/world/phrase"
 )
 
 // A client may retry a write that is reported as not executed, so the original write must never
@@ -24,9 +24,9 @@ func (ob *Observer) onNotExecuted(e event.WriteNotExecuted) {
 		return
 	}
 	ob.countCheck(checkNotExecuted)
-	denied := func() checker.Event {
-		return ob.eventNow("store %d reported a write as not executed: region %d, index %d, term %d",
-			e.Store, e.Region, e.Index, e.Term)
+	denied := func() step {
+		return ob.eventNow("%s reported a write as not executed: %s, index %d, term %d",
+			phrase.Store(e.Store), phrase.Region(e.Region), e.Index, e.Term)
 	}
 	l := &ob.region(e.Region).log
 	switch there, known := l.committed(e.Index); {

@@ -12,6 +12,7 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/xslices"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 // repeatsMax is the number of violations that are kept per invariant. Further violations are only
@@ -42,10 +43,10 @@ type Observer struct {
 	count       int
 	// enforced, if not nil, lists the only invariants whose violations are still recorded.
 	enforced []*check
-	// If parent is not nil, it receives this observer's violations. The rename function rewrites
-	// their messages first.
+	// If parent is not nil, it receives this observer's violations. Their messages use names for the
+	// regions and stores.
 	parent *Observer
-	rename func(text string) string
+	names  phrase.Names
 
 	// regions and peers hold the state that the invariants share.
 	regions map[uint64]*regionModel
@@ -84,11 +85,14 @@ func New(now func() world.Time, stores *event.Bus) *Observer {
 }
 
 // NewChild returns an Observer for a separate set of Raft groups, such as PD's. The child keeps its
-// own state, but reports its violations and check counts to this Observer. The rename function
-// replaces the store and region names in a message with the names used by those groups.
-func (ob *Observer) NewChild(rename func(text string) string, members *event.Bus) *Observer {
+// own state, but reports its violations and check counts to this Observer. Its messages call the
+// groups and their members by the given names, and its violations list no regions or stores.
+func (ob *Observer) NewChild(names phrase.Names, members *event.Bus) *Observer {
 	of := New(ob.now, members)
-	of.commits, of.checkCounts, of.parent, of.rename = ob.commits, ob.checkCounts, ob, rename
+	of.commits = ob.commits
+	of.checkCounts = ob.checkCounts
+	of.parent = ob
+	of.names = names
 	return of
 }
 
@@ -153,7 +157,7 @@ func (ob *Observer) CheckCounts() []checker.CheckCount {
 func (ob *Observer) countCheck(c *check) { ob.checkCounts[c.index]++ }
 
 // fail records a violation with the events that led to it.
-func (ob *Observer) fail(c *check, events ...checker.Event) {
+func (ob *Observer) fail(c *check, events ...step) {
 	if ob.enforced != nil && !slices.Contains(ob.enforced, c) {
 		return
 	}
@@ -161,7 +165,7 @@ func (ob *Observer) fail(c *check, events ...checker.Event) {
 	if ob.parent != nil {
 		to = ob.parent
 		for i := range events {
-			events[i].Text = ob.rename(events[i].Text)
+			events[i].text = events[i].text.Rename(ob.names)
 		}
 	}
 	to.count++
@@ -172,7 +176,7 @@ func (ob *Observer) fail(c *check, events ...checker.Event) {
 	}
 	found := checker.Violation{At: ob.clock(), Count: 1}
 	found.SetProperty(c.Property)
-	found.SetEvents(events...)
+	setEvents(&found, events...)
 	texts := xslices.Map(found.Events, func(e checker.Event) string { return e.Text })
 	if found.At != 0 {
 		about = "at " + checker.Clock(found.At) + ": "
@@ -192,15 +196,32 @@ func (ob *Observer) clock() world.Time {
 // timeAgo returns the current time minus the given duration, or 0 if the observer has no clock.
 func (ob *Observer) timeAgo(ago time.Duration) world.Time { return max(0, ob.clock().Add(-ago)) }
 
-// eventAt returns an event at the given time. A time of 0 means unknown.
-func eventAt(at world.Time, format string, args ...any) checker.Event {
-	return checker.Event{At: at, Text: fmt.Sprintf(format, args...)}
+// step is a [checker.Event] whose text still knows the regions and stores that it mentions.
+type step struct {
+	// at is the time of the event, or 0 if it is unknown.
+	at   world.Time
+	text phrase.Text
+}
+
+// setEvents sets the events of v, and the regions and stores that they mention.
+func setEvents(v *checker.Violation, steps ...step) {
+	events := xslices.Map(steps, func(s step) checker.Event { return checker.Event{At: s.at, Text: s.text.String()} })
+	v.SetEvents(events...)
+	all := phrase.Join(xslices.Map(steps, func(s step) phrase.Text { return s.text }), "")
+	v.Regions = all.Regions()
+	v.Stores = all.Stores()
+}
+
+// eventAt returns an event at the given time. A time of 0 means unknown. Pass regions and stores as
+// [phrase.Region] and [phrase.Store], so that the report can show their context.
+func eventAt(at world.Time, format string, args ...any) step {
+	return step{at: at, text: phrase.Format(format, args...)}
 }
 
 // untimedEvent returns an event at an unknown time.
-func untimedEvent(format string, args ...any) checker.Event { return eventAt(0, format, args...) }
+func untimedEvent(format string, args ...any) step { return eventAt(0, format, args...) }
 
 // eventNow returns an event at the current time.
-func (ob *Observer) eventNow(format string, args ...any) checker.Event {
+func (ob *Observer) eventNow(format string, args ...any) step {
 	return eventAt(ob.clock(), format, args...)
 }

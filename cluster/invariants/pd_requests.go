@@ -5,6 +5,7 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 // A delayed response may reach a store that has since restarted. The store must not mistake it for
@@ -31,7 +32,7 @@ func watchPDRequests(v *Observer) {
 		}
 		if slices.ContainsFunc(ranges, func(q requestIDRange) bool { return q.first <= e.ID && e.ID <= q.last }) {
 			v.fail(checkRequestID,
-				untimedEvent("store %d sent PD a request with ID %d and restarted", e.Store, e.ID),
+				untimedEvent("%s sent PD a request with ID %d and restarted", phrase.Store(e.Store), e.ID),
 				v.eventNow("the store reused the ID for a new request, so it would accept a late response to the old request"))
 		}
 		all[e.Store] = appendBounded(ranges, requestIDRange{e.ID, e.ID}, incarnationsMax)

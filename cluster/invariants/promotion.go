@@ -5,6 +5,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkPromoted = newCheck("lagging learner promoted",
@@ -24,8 +25,8 @@ func watchPromotions(v *Observer) {
 			id, on := e.Before.GetId(), world.NodeID(m.GetStoreId())
 			if end := v.peer(on, id).log.lastIndex(); end < e.Applied && e.Applied-end > e.PromoteLagMax {
 				v.fail(checkPromoted,
-					untimedEvent("the learner of region %d on store %d had the log up to index %d", id, on, end),
-					v.eventNow("store %d, at applied index %d, proposed to promote the learner", e.Store, e.Applied))
+					untimedEvent("the learner of %s on %s had the log up to index %d", phrase.Region(id), phrase.Store(on), end),
+					v.eventNow("%s, at applied index %d, proposed to promote the learner", phrase.Store(e.Store), e.Applied))
 			}
 		}
 	})

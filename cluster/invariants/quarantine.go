@@ -3,6 +3,7 @@ package invariants
 import (
 	"ordeal/internal/event"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkIntact = newCheck("replica quarantined on a healthy disk",
@@ -16,7 +17,7 @@ func watchQuarantines(v *Observer) {
 		id := e.Region.GetId()
 		v.countCheck(checkIntact)
 		if v.View != nil && !v.View.MayReadCorruption(e.Store, e.Region) {
-			v.fail(checkIntact, untimedEvent("no fault had corrupted the data of store %d in region %d", e.Store, id),
+			v.fail(checkIntact, untimedEvent("no fault had corrupted the data of %s in %s", phrase.Store(e.Store), phrase.Region(id)),
 				v.eventNow("the store quarantined its peer %d: %s", e.Peer, e.Reason))
 		}
 	})
@@ -29,7 +30,7 @@ func (ob *Observer) CheckRepaired(store world.NodeID, what string, unreadable []
 	ob.countCheck(checkRepaired)
 	if len(unreadable) > 0 {
 		ob.fail(checkRepaired,
-			untimedEvent("the disk of store %d was corrupted: %s", store, what),
+			untimedEvent("the disk of %s was corrupted: %s", phrase.Store(store), what),
 			ob.eventNow("the store still serves regions %d, whose data it cannot read", unreadable))
 	}
 }

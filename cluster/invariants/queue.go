@@ -3,6 +3,7 @@ package invariants
 import (
 	"ordeal/internal/event"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkQueues = newCheck("queue exceeds its bound",
@@ -24,7 +25,7 @@ func (ob *Observer) CheckQueue(store world.NodeID, what string, n, bound uint64)
 	ob.countCheck(checkQueues)
 	if n > bound {
 		ob.fail(checkQueues,
-			untimedEvent("a queue of store %d grew: %s", store, what),
+			untimedEvent("a queue of %s grew: %s", phrase.Store(store), what),
 			ob.eventNow("the queue has length %d, which exceeds its bound of %d", n, bound))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkCommitAboveReads = newCheck("commit below an earlier read",
@@ -50,8 +51,8 @@ func watchReadTimestamps(v *Observer) {
 		v.countCheck(checkCommitAboveReads)
 		if i := slices.IndexFunc(recent[:], func(r read) bool { return r.ts >= ts && r.key >= keys.start && (keys.end == "" || r.key < keys.end) }); i >= 0 {
 			r := recent[i]
-			v.fail(checkCommitAboveReads, eventAt(r.at, "store %d served a read of key %q at timestamp %d", r.store, mvcc.Decode([]byte(r.key)), r.ts),
-				v.eventNow("entry %d of region %d %s at timestamp %d", index, region, did, ts))
+			v.fail(checkCommitAboveReads, eventAt(r.at, "%s served a read of key %q at timestamp %d", phrase.Store(r.store), mvcc.Decode([]byte(r.key)), r.ts),
+				v.eventNow("entry %d of %s %s at timestamp %d", index, phrase.Region(region), did, ts))
 		}
 	}
 	v.TxnRead.On(func(e event.TxnRead) {

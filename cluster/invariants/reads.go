@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"ordeal/internal/event"
+	"ordeal/world/phrase"
 )
 
 // A read is linearizable if it waits for every entry that was committed before it was requested. A
@@ -46,8 +47,8 @@ func watchReads(v *Observer) {
 		v.countCheck(checkReadIndex)
 		if was := p.reads[i-1]; e.Index < was.index {
 			v.fail(checkReadIndex,
-				eventAt(was.at, "store %d had applied region %d up to index %d", was.store, e.Region, was.index),
-				v.eventNow("store %d served a later read with the lower read index %d", e.Store, e.Index))
+				eventAt(was.at, "%s had applied %s up to index %d", phrase.Store(was.store), phrase.Region(e.Region), was.index),
+				v.eventNow("%s served a later read with the lower read index %d", phrase.Store(e.Store), e.Index))
 		}
 	})
 	// A leader's commit index is current only after it has committed an entry of its own term.
@@ -59,8 +60,8 @@ func watchReads(v *Observer) {
 		v.countCheck(checkOwnTerm)
 		if !s.mayHaveTerm(e.Term) {
 			v.fail(checkOwnTerm,
-				untimedEvent("store %d became leader of region %d in term %d, and its first entry was not yet committed", e.Store,
-					e.Region, e.Term),
+				untimedEvent("%s became leader of %s in term %d, and its first entry was not yet committed", phrase.Store(e.Store),
+					phrase.Region(e.Region), e.Term),
 				v.eventNow("the leader allowed reads at index %d, which belongs to an earlier term", e.Index))
 		}
 	})

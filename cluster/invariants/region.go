@@ -11,6 +11,7 @@ import (
 	"ordeal/internal/proto/region"
 	"ordeal/internal/xslices"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkEpoch = newCheck("region epoch regressed", "The epoch of a region never regresses.")
@@ -76,19 +77,19 @@ func (ob *Observer) compareRegion(store world.NodeID, now *metapb.Region) {
 	r, p := ob.region(id), ob.peer(store, id)
 	ob.countCheck(checkEpoch)
 	if next.Before(p.epoch) {
-		ob.fail(checkEpoch, untimedEvent("store %d had region %d at epoch (%s)", store, id, p.epoch),
+		ob.fail(checkEpoch, untimedEvent("%s had %s at epoch (%s)", phrase.Store(store), phrase.Region(id), p.epoch),
 			ob.eventNow("the store now has the region at epoch (%s)", next))
 	}
 	ob.countCheck(checkRange)
 	if has, since := r.ranges.put(next.Version, keys, versionsMax, ob.clock()); has != keys {
-		ob.fail(checkRange, eventAt(since, "region %d had range %s at version %d", id, has, next.Version),
-			ob.eventNow("store %d has range %s at the same version", store, keys))
+		ob.fail(checkRange, eventAt(since, "%s had range %s at version %d", phrase.Region(id), has, next.Version),
+			ob.eventNow("%s has range %s at the same version", phrase.Store(store), keys))
 	}
 	members := xslices.Map(now.GetPeers(), func(m *metapb.Peer) RegionPeer { return RegionPeer{ID: m.GetId(), Votes: region.IsVoter(m)} })
 	slices.SortFunc(members, func(a, b RegionPeer) int { return cmp.Compare(a.ID, b.ID) })
 	ob.countCheck(checkMembers)
 	if has, since := r.members.put(next.ConfVer, members, versionsMax, ob.clock()); !slices.Equal(has, members) {
-		ob.fail(checkMembers, eventAt(since, "region %d had peers %v at conf_ver %d", id, has, next.ConfVer),
-			ob.eventNow("store %d has peers %v at the same conf_ver", store, members))
+		ob.fail(checkMembers, eventAt(since, "%s had peers %v at conf_ver %d", phrase.Region(id), has, next.ConfVer),
+			ob.eventNow("%s has peers %v at the same conf_ver", phrase.Store(store), members))
 	}
 }

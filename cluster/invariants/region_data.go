@@ -8,6 +8,7 @@ import (
 	"ordeal/internal/proto/region"
 	"ordeal/system/mvcc"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 // A store that recovers from a crash replays entries, which may repair its data before any
@@ -70,10 +71,10 @@ func watchRegionData(v *Observer) {
 		}
 	})
 	v.Deleted.On(v.onDeleted)
-	v.Recovered.On(v.compareData(checkRecovered, "store %d restarted with region %d at applied index %d"))
-	v.DataInspected.On(v.compareData(checkLiveData, "store %d has region %d at applied index %d"))
-	v.SnapshotBuilt.On(v.compareData(checkSnapshot, "store %d built a snapshot of region %d at index %d"))
-	v.SnapshotDataApplied.On(v.compareData(checkSnapshot, "store %d applied a snapshot of region %d at index %d"))
+	v.Recovered.On(v.compareData(checkRecovered, "%s restarted with %s at applied index %d"))
+	v.DataInspected.On(v.compareData(checkLiveData, "%s has %s at applied index %d"))
+	v.SnapshotBuilt.On(v.compareData(checkSnapshot, "%s built a snapshot of %s at index %d"))
+	v.SnapshotDataApplied.On(v.compareData(checkSnapshot, "%s applied a snapshot of %s at index %d"))
 }
 
 // compareData returns a subscriber that compares pairs with their region's data at the same index,
@@ -87,7 +88,7 @@ func (ob *Observer) compareData(c *check, did string) func(event.Data) {
 		}
 		ob.countCheck(c)
 		if sum != want {
-			ob.fail(c, untimedEvent(did, e.Store, e.Region, e.Index),
+			ob.fail(c, untimedEvent(did, phrase.Store(e.Store), phrase.Region(e.Region), e.Index),
 				ob.eventNow("the data differs from the result of the log up to that index: its hash is %016x, want %016x", sum, want))
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkState = newCheck("region states differ at one applied index",
@@ -40,8 +41,8 @@ func (ob *Observer) compareState(e event.RegionState) {
 			did = "applied the same entry"
 		}
 		ob.fail(checkState,
-			eventAt(known.insertedAt[i], "store %d applied entry %d of region %d and had %s", last.store,
-				known.keys[i], e.Region, last.state),
-			ob.eventNow("store %d %s and has %s", e.Store, did, e.State))
+			eventAt(known.insertedAt[i], "%s applied entry %d of %s and had %s", phrase.Store(last.store),
+				known.keys[i], phrase.Region(e.Region), last.state),
+			ob.eventNow("%s %s and has %s", phrase.Store(e.Store), did, e.State))
 	}
 }

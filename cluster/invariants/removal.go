@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/world/phrase"
 )
 
 var checkRemoved = newCheck("peer destroyed because of a stale epoch",
@@ -12,7 +13,7 @@ func watchRemovals(v *Observer) {
 		v.countCheck(checkRemoved)
 		if p := v.peer(e.Store, e.Region); e.ConfVer < p.epoch.ConfVer {
 			v.fail(checkRemoved,
-				untimedEvent("store %d had its peer of region %d at epoch (%s)", e.Store, e.Region, p.epoch),
+				untimedEvent("%s had its peer of %s at epoch (%s)", phrase.Store(e.Store), phrase.Region(e.Region), p.epoch),
 				untimedEvent("the store learned that the peer was not a member at the older conf_ver %d", e.ConfVer),
 				v.eventNow("the store destroyed the peer"))
 		}

@@ -7,6 +7,7 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/xslices"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 // PD and other stores act on a store's region reports, for example by destroying peers. A store
@@ -39,7 +40,7 @@ func watchReportedEarly(v *Observer) {
 		v.countCheck(checkReportedEarly)
 		if v.commits != nil && p != nil && !v.isDurable(e.Store, p, func(has checker.Epoch) bool { return has == epoch }) {
 			v.fail(checkReportedEarly,
-				untimedEvent("region %d reached epoch (%s) on store %d, which had not synced it", e.Region.GetId(), epoch, e.Store),
+				untimedEvent("%s reached epoch (%s) on %s, which had not synced it", phrase.Region(e.Region.GetId()), epoch, phrase.Store(e.Store)),
 				v.eventNow("PD received a heartbeat with that epoch, which a crash can still undo"))
 		}
 	})
@@ -71,8 +72,8 @@ func (ob *Observer) checkSecondVoterRemoval(store world.NodeID, region, peerID u
 		}
 	}
 	ob.fail(checkReportedEarly,
-		untimedEvent("one of the two voters of region %d was removed, and the other had not synced the removal", region),
-		ob.eventNow("store %d destroyed the removed voter, whose vote may still be needed after a crash", store))
+		untimedEvent("one of the two voters of %s was removed, and the other had not synced the removal", phrase.Region(region)),
+		ob.eventNow("%s destroyed the removed voter, whose vote may still be needed after a crash", phrase.Store(store)))
 }
 
 // removesSecondVoter reports whether a change removed the peer and thereby reduced two voters to one.

@@ -3,6 +3,7 @@ package invariants
 import (
 	"ordeal/internal/event"
 	"ordeal/internal/proto/region"
+	"ordeal/world/phrase"
 )
 
 var checkReporter = newCheck("region reported by a non-member",
@@ -12,7 +13,7 @@ func watchReporters(v *Observer) {
 	v.RegionReported.On(func(e event.RegionReported) {
 		v.countCheck(checkReporter)
 		if region.FindPeer(e.Region, uint64(e.Store)) == nil {
-			v.fail(checkReporter, untimedEvent("store %d was leader of region %d and was removed from it", e.Store, e.Region.GetId()),
+			v.fail(checkReporter, untimedEvent("%s was leader of %s and was removed from it", phrase.Store(e.Store), phrase.Region(e.Region.GetId())),
 				v.eventNow("the store sent PD a heartbeat for that region"))
 		}
 	})

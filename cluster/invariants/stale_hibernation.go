@@ -5,6 +5,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/xslices"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkStaleHibernation = newCheck("peer hibernates although its leader is down",
@@ -30,8 +31,8 @@ func watchStaleHibernation(v *Observer) {
 				v.countCheck(checkStaleHibernation)
 				if lasts := min(since, c.Machine(p.Store).ResponsiveFor); lasts > v.Limits.WakeUp {
 					v.fail(checkStaleHibernation,
-						eventAt(v.timeAgo(lasts), "store %d, which hosts the leader or a follower of region %d, went down", gone, p.Region.GetId()),
-						v.eventNow("the peer on store %d is still hibernating and has not started an election", p.Store))
+						eventAt(v.timeAgo(lasts), "%s, which hosts the leader or a follower of %s, went down", phrase.Store(gone), phrase.Region(p.Region.GetId())),
+						v.eventNow("the peer on %s is still hibernating and has not started an election", phrase.Store(p.Store)))
 				}
 			}
 		}

@@ -1,13 +1,13 @@
 package invariants
 
 import (
-	"fmt"
 	"maps"
 	"time"
 
 	"ordeal/internal/event"
 	"ordeal/internal/proto/region"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkStaleView = newCheck("store missed a merge or removal",
@@ -37,13 +37,13 @@ func watchStaleViews(v *Observer) {
 			if elapsed <= limit {
 				return
 			}
-			node := fmt.Sprintf("store %d", s.node)
+			node := phrase.Store(s.node)
 			if s.node == pd {
-				node = "PD's leader"
+				node = phrase.Format("PD's leader")
 			}
-			what := fmt.Sprintf("region %d was merged into region %d", s.region, s.into)
+			what := phrase.Format("%s was merged into %s", phrase.Region(s.region), phrase.Region(s.into))
 			if s.region == s.into {
-				what = fmt.Sprintf("the peer of region %d on %s was removed", s.region, node)
+				what = phrase.Format("the peer of %s on %s was removed", phrase.Region(s.region), node)
 			}
 			v.fail(checkStaleView, eventAt(v.timeAgo(elapsed), "%s", what),
 				v.eventNow("%s still has the stale region, although it can reach the region's leader", node))

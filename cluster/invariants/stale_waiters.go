@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/world/phrase"
 )
 
 var checkStaleWaiters = newCheck("write still pending after a snapshot",
@@ -19,7 +20,7 @@ func watchStaleWaiters(v *Observer) {
 		v.countCheck(checkStaleWaiters)
 		id := e.Region.GetId()
 		if writes := v.View.PendingWrites(e.Store, id); writes > 0 {
-			v.fail(checkStaleWaiters, untimedEvent("store %d accepted writes as leader of region %d", e.Store, id),
+			v.fail(checkStaleWaiters, untimedEvent("%s accepted writes as leader of %s", phrase.Store(e.Store), phrase.Region(id)),
 				v.eventNow("a snapshot replaced the region's log, but %d writes are still waiting for their entries", writes))
 		}
 	})

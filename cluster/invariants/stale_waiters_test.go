@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/internal/event"
+	"ordeal/world/phrase"
 )
 
 func TestStaleWaiters(t *testing.T) {
@@ -27,7 +28,7 @@ func TestStaleWaiters(t *testing.T) {
 func TestNoWaitersInPD(t *testing.T) {
 	t.Parallel()
 	v := New(nil, &event.Bus{})
-	members := v.NewChild(nil, &event.Bus{})
+	members := v.NewChild(phrase.Names{}, &event.Bus{})
 	members.View = fakeView{}
 	members.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
 	for _, c := range v.CheckCounts() {

@@ -2,13 +2,13 @@ package invariants
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkStalledWrites = newCheck("region makes no progress on writes",
@@ -61,7 +61,7 @@ func watchStalledWrites(v *Observer) {
 			next[g.region] = w
 			v.countCheck(checkStalledWrites)
 			if elapsed := c.at.Sub(w.since); elapsed > v.Limits.Late+stalledWritesMax*v.Limits.Election {
-				v.fail(checkStalledWrites, eventAt(v.timeAgo(elapsed), "region %d had pending writes and a connected majority", g.region),
+				v.fail(checkStalledWrites, eventAt(v.timeAgo(elapsed), "%s had pending writes and a connected majority", phrase.Region(g.region)),
 					v.eventNow("no write has been committed since then: %s", stallReason(leader, w.why)))
 			}
 		}
@@ -69,12 +69,12 @@ func watchStalledWrites(v *Observer) {
 	})
 }
 
-func stallReason(leader event.Peer, refusal string) string {
-	now := "the region has no leader"
+func stallReason(leader event.Peer, refusal string) phrase.Text {
+	now := phrase.Format("the region has no leader")
 	if leader.Leader {
-		now = fmt.Sprintf("the leader is on store %d", leader.Store)
+		now = phrase.Format("the leader is on %s", phrase.Store(leader.Store))
 	}
-	return now + "; " + cmp.Or(refusal, "writes are still pending")
+	return phrase.Format("%s; %s", now, cmp.Or(refusal, "writes are still pending"))
 }
 
 // isWritable reports whether a region should be able to commit writes, and returns its leader, if

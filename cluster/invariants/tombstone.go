@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"ordeal/internal/event"
+	"ordeal/world/phrase"
 )
 
 var checkTombstone = newCheck("destroyed peer recreated",
@@ -17,7 +18,7 @@ func watchTombstones(v *Observer) {
 		}
 		v.countCheck(checkTombstone)
 		if e.Peer <= dead {
-			v.fail(checkTombstone, untimedEvent("store %d destroyed peer %d of region %d", e.Store, dead, e.Region),
+			v.fail(checkTombstone, untimedEvent("%s destroyed peer %d of %s", phrase.Store(e.Store), dead, phrase.Region(e.Region)),
 				v.eventNow("the store created peer %d of the same region, although that peer ID is not higher", e.Peer))
 		}
 	})

@@ -13,6 +13,7 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/system/mvcc"
+	"ordeal/world/phrase"
 )
 
 var checkOneOutcome = newCheck("transaction with two outcomes",
@@ -70,7 +71,7 @@ func watchTransactions(v *Observer) {
 	}
 	var ends boundedMap[end]
 	var safePoint uint64 // the maximum over all regions, since the primary's may be ahead
-	describe := func(e end) string {
+	describe := func(e end) phrase.Text {
 		what := fmt.Sprintf("committed it at timestamp %d", e.commit)
 		if e.commit == 0 {
 			what = "rolled it back"
@@ -78,7 +79,7 @@ func watchTransactions(v *Observer) {
 		if e.prewritten != 0 {
 			what += fmt.Sprintf(", but entry %d prewrote its primary key again", e.prewritten)
 		}
-		return fmt.Sprintf("entry %d of region %d, %s, %s", e.index, e.region, e.by, what)
+		return phrase.Format("entry %d of %s, %s, %s", e.index, phrase.Region(e.region), e.by, what)
 	}
 	record := func(e event.TxnApplied, start, commit uint64) {
 		if commit == 0 && start < safePoint {

@@ -5,6 +5,7 @@ import (
 
 	"ordeal/internal/event"
 	"ordeal/internal/xslices"
+	"ordeal/world/phrase"
 )
 
 var checkElected = newCheck("leader's votes not durable on a majority",
@@ -61,7 +62,7 @@ func (ob *Observer) checkVotes(e event.Elected) {
 	})
 	if have < r.majority() {
 		ob.fail(checkElected,
-			untimedEvent("voters of region %d granted their votes to store %d in term %d", e.Region, e.Store, e.Term),
+			untimedEvent("voters of %s granted their votes to %s in term %d", phrase.Region(e.Region), phrase.Store(e.Store), e.Term),
 			ob.eventNow("the store became leader with only %d of these votes synced, so a crash could allow "+
 				"a second leader", have))
 	}

@@ -1,11 +1,10 @@
 package simtest
 
 import (
-	"fmt"
-
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/workloads"
+	"ordeal/world/phrase"
 )
 
 // check is a property that a phase of a run verifies, in addition to the history and the
@@ -44,11 +43,11 @@ func (c *check) countedAs(other *check) *check {
 // violation.
 type finding struct {
 	check *check
-	why   string
+	why   phrase.Text
 }
 
 func (c *check) newFinding(format string, args ...any) finding {
-	return finding{c, fmt.Sprintf(format, args...)}
+	return finding{c, phrase.Format(format, args...)}
 }
 
 // violate fails the run with a violation of c.

@@ -13,6 +13,7 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 // Some runs end with a disaster: they lose any number of stores, PD's data, or both, while clients
@@ -187,7 +188,7 @@ func (d *disaster) failStores() {
 		d.observer.placement.disabled = true
 	}
 	for _, n := range d.failed {
-		d.must(d.cluster.FailStore(n), "fail store %d", n)
+		d.must(d.cluster.FailStore(n), "fail %s", phrase.Store(n))
 	}
 	for _, n := range d.storesInService() {
 		if d.rng.IntN(2) == 0 {

@@ -17,6 +17,7 @@ import (
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var (
@@ -173,7 +174,7 @@ func (l *ledger) checkValue(e *ledgerEntry, got workloads.Value) finding {
 	case got.Found && got.Value != e.key:
 		return checkOtherRanges.newFinding("has the value %q, which was never written", got.Value)
 	case !got.Found && witness.applied:
-		return checkSurvivorWrites.newFinding("is missing, although store %d had applied the write", witness.store)
+		return checkSurvivorWrites.newFinding("is missing, although %s had applied the write", phrase.Store(witness.store))
 	case len(executed) > 0:
 		return finding{}
 	case !got.Found && e.acknowledged:

@@ -14,6 +14,7 @@ import (
 	"ordeal/system/recovery"
 	"ordeal/system/store"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var (
@@ -143,7 +144,7 @@ func (d *disaster) reviveFailedStores() {
 	d.countChecks(checkStaysRemoved, len(d.failed))
 	for _, n := range d.failed {
 		d.partition(n, d.cluster.PDs()...)
-		d.must(d.cluster.ReviveStore(n), "start store %d again", n)
+		d.must(d.cluster.ReviveStore(n), "start %s again", phrase.Store(n))
 	}
 	followsSurvivor := func(p event.Peer) bool {
 		return slices.Contains(d.failed, p.Store) && p.LeaderStore != 0 && !slices.Contains(d.failed, p.LeaderStore)
@@ -152,13 +153,13 @@ func (d *disaster) reviveFailedStores() {
 		return slices.ContainsFunc(d.cluster.Peers(nil), followsSurvivor)
 	}) {
 		p := xslices.Find(d.cluster.Peers(nil), followsSurvivor)
-		d.violate(checkStaysRemoved, "store %d follows the leader of region %d on store %d",
-			p.Store, p.Region.GetId(), p.LeaderStore)
+		d.violate(checkStaysRemoved, "%s follows the leader of %s on %s",
+			phrase.Store(p.Store), phrase.Region(p.Region.GetId()), phrase.Store(p.LeaderStore))
 	}
 	d.cluster.HealNetwork()
 	for _, n := range d.failed {
 		if !d.poll(harness.RecoveryTimeout, progressStep, func() bool { return d.cluster.KnowsRemoval(n) }) {
-			d.violate(checkStaysRemoved, "store %d has not learned of its removal in %v", n, harness.RecoveryTimeout)
+			d.violate(checkStaysRemoved, "%s has not learned of its removal in %v", phrase.Store(n), harness.RecoveryTimeout)
 			return
 		}
 		d.poll(harness.RecoveryTimeout, progressStep, func() bool {
@@ -167,7 +168,7 @@ func (d *disaster) reviveFailedStores() {
 		})
 		d.crash(n)
 		if err := d.cluster.ReviveStore(n); !errors.Is(err, store.ErrRemoved) {
-			d.violate(checkStaysRemoved, "store %d knew of its removal, but its next start returned %v", n, err)
+			d.violate(checkStaysRemoved, "%s knew of its removal, but its next start returned %v", phrase.Store(n), err)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"ordeal/internal/event"
 	"ordeal/nemesis"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 // A quiescent cluster without clients must use almost no resources, yet still report its regions to
@@ -83,7 +84,7 @@ func (r *run) awaitAllHibernate() {
 		awake = slices.DeleteFunc(r.cluster.Peers(nil), func(p event.Peer) bool { return p.Hibernating })
 		return len(awake) == 0
 	}) {
-		r.violate(checkHibernation, "region %d is awake after %d idle ticks", awake[0].Region.GetId(), idleTicksMax)
+		r.violate(checkHibernation, "%s is awake after %d idle ticks", phrase.Region(awake[0].Region.GetId()), idleTicksMax)
 	}
 }
 
@@ -149,6 +150,6 @@ func (r *run) awaitIdleReports() {
 		return len(silent) == 0
 	}) {
 		id := silent[0].ID
-		r.violate(checkIdleReports, "PD has received no heartbeat from region %d for %v (%s)", id, limit, r.cluster.Describe(id))
+		r.violate(checkIdleReports, "PD has received no heartbeat from %s for %v (%s)", phrase.Region(id), limit, r.cluster.Describe(id))
 	}
 }

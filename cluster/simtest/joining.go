@@ -10,6 +10,7 @@ import (
 	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkBalance = phaseCheck("PD does not balance new stores",
@@ -65,7 +66,7 @@ func (r *run) joinStores() {
 		r.w.Go(cluster.SetupNode, "join", func(p world.Proc) {
 			p.Sleep(wait)
 			if id, err := r.cluster.AddEmptyStore(); err != nil {
-				r.Fail("store %d could not join: %v", id, err)
+				r.Fail("%s could not join: %v", phrase.Store(id), err)
 			}
 		})
 	}

@@ -2,7 +2,6 @@ package simtest
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkRollback = phaseCheck("region stays frozen on a store that missed the rollback",
@@ -48,7 +48,7 @@ func (r *run) mergeDuringSplit() {
 // The invariants check that the merge does not rely on that entry.
 func (r *run) mergeWithSlowDisk() {
 	source, target, _, ok := r.neighbors(false)
-	if !ok || r.write(1, harness.RecoveryTimeout, source) != "" { // the write wakes the region
+	if !ok || r.write(1, harness.RecoveryTimeout, source).String() != "" { // the write wakes the region
 		return
 	}
 	heal := r.breakDisks(nemesis.DiskFault{Slow: 200 * ms}, source.Leader)
@@ -89,7 +89,7 @@ func (r *run) missMergeRollback() {
 			p.Sleep(time.Millisecond)
 		}
 		if !over { // otherwise this is a later merge, started by PD
-			r.must(r.cluster.DegradeLinks("merges", other, nemesis.LinkFault{Loss: 100}), "cut the links of store %d", other)
+			r.must(r.cluster.DegradeLinks("merges", other, nemesis.LinkFault{Loss: 100}), "cut the links of %s", phrase.Store(other))
 		}
 	})
 	r.do("merges", pdLeaderTimeout, func(p world.Proc) {
@@ -98,8 +98,8 @@ func (r *run) missMergeRollback() {
 		}
 		_ = r.cluster.Merge(p, source.ID, target.ID) // the split is meant to make it fail
 	})
-	situation := fmt.Sprintf("store %d missed the rollback of a merge of region %d", other, source.ID)
-	r.verify(checkRollback, r.forceCompaction(source), "%s", situation)
+	situation := phrase.Format("%s missed the rollback of a merge of %s", phrase.Store(other), phrase.Region(source.ID))
+	r.reportFinding(finding{checkRollback, r.forceCompaction(source)}, "%s", situation)
 	cancel()
 	over = true
 	r.cluster.RestoreLinks("merges")

@@ -9,6 +9,7 @@ import (
 	"ordeal/nemesis"
 	"ordeal/system/store"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 // Random faults are short and overlap. These phases test the effect of a single long outage of the
@@ -53,10 +54,10 @@ func (r *run) stallDisk() {
 	on, limit := led[0].Leader, r.knobs.Net.Late+r.knobs.Elections(store.DiskStallTimeouts+2*invariants.LeaderlessMax)
 	r.countChecks(checkStalledDisk, len(led))
 	heal := r.breakDisks(nemesis.DiskFault{Stalls: true}, on)
-	r.verify(checkStalledDisk, r.write(1, limit, led...),
-		"the disk of store %d has been stalled for %v, and no other store has become leader", on, limit)
+	r.reportFinding(finding{checkStalledDisk, r.write(1, limit, led...)},
+		"the disk of %s has been stalled for %v, and no other store has become leader", phrase.Store(on), limit)
 	heal()
-	r.settle(checkStallEnds, "after the disk of store %d was stalled", on)
+	r.settle(checkStallEnds, "after the disk of %s was stalled", phrase.Store(on))
 }
 
 // compactWhileDown crashes the busiest store and checks that a region compacts its log without it.
@@ -70,20 +71,20 @@ func (r *run) compactWhileDown() {
 	r.countChecks(checkCompaction, 1)
 	restart := r.crash(g.Leader)
 	problem := r.forceCompaction(g)
-	r.verify(nil, problem, "store %d is down, and region %d was written to", g.Leader, g.ID)
+	r.reportFinding(finding{why: problem}, "%s is down, and %s was written to", phrase.Store(g.Leader), phrase.Region(g.ID))
 	for _, p := range r.cluster.Peers(nil) {
-		if problem == "" && p.Leader && p.Region.GetId() == g.ID && p.Applied > p.Truncated+invariants.LongLogFactor*entries {
-			r.violate(checkCompaction, "store %d is down, and the log of region %d has %d entries instead of %d",
-				g.Leader, g.ID, p.Applied-p.Truncated, entries)
+		if problem.String() == "" && p.Leader && p.Region.GetId() == g.ID && p.Applied > p.Truncated+invariants.LongLogFactor*entries {
+			r.violate(checkCompaction, "%s is down, and the log of %s has %d entries instead of %d",
+				phrase.Store(g.Leader), phrase.Region(g.ID), p.Applied-p.Truncated, entries)
 		}
 	}
 	restart()
-	r.settle(nil, "after store %d restarted", g.Leader)
+	r.settle(nil, "after %s restarted", phrase.Store(g.Leader))
 }
 
 // forceCompaction writes to a region until its log must be compacted even if a follower lags, and
 // waits for the compaction. It returns a description of a write that failed, or "".
-func (r *run) forceCompaction(g nemesis.Region) string {
+func (r *run) forceCompaction(g nemesis.Region) phrase.Text {
 	problem := r.write(invariants.LongLogFactor*int(r.knobs.Store.LogEntriesMax)+1, harness.RecoveryTimeout, g)
 	r.advance(r.knobs.Elections(invariants.CompactMax))
 	return problem

@@ -14,6 +14,7 @@ import (
 	"ordeal/pd/core"
 	"ordeal/system/kvclient"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var (
@@ -188,8 +189,8 @@ func (r *run) checkStoreStays(n, store world.NodeID) {
 	r.countChecks(checkStoreKept, 1)
 	for _, s := range r.cluster.PD().Stores() {
 		if world.NodeID(s.ID()) == store && s.State >= core.StoreOffline {
-			r.violate(checkStoreKept, "after the PD member on node %d became leader, store %d is offline again, although its "+
-				"removal was canceled", n, store)
+			r.violate(checkStoreKept, "after the PD member on node %d became leader, %s is offline again, although its "+
+				"removal was canceled", n, phrase.Store(store))
 		}
 	}
 }

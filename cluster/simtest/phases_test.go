@@ -42,10 +42,10 @@ func TestStepsReportProblems(t *testing.T) {
 	g := r.cluster.Regions()[0]
 	heal := r.partition(1, 2, 3)
 	restart := r.crash(2)
-	require.Contains(t, r.write(1, time.Second, g), "does not accept writes")
+	require.Contains(t, r.write(1, time.Second, g).String(), "does not accept writes")
 	heal()
 	restart()
-	require.Empty(t, r.write(1, time.Minute, g))
+	require.Empty(t, r.write(1, time.Minute, g).String())
 	r.settle(checkCompaction, "after a restart")
 	require.Empty(t, r.Failures())
 

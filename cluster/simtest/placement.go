@@ -11,6 +11,7 @@ import (
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var (
@@ -105,14 +106,14 @@ func (p *placement) onNewLeader(s *core.Snapshot) {
 	clear(p.open)
 	for _, store := range s.Stores() {
 		if store.State == core.StoreDown {
-			p.fail(checkNewPDLeader.newFinding("a new leader considers store %d down before it could receive a heartbeat", store.ID()))
+			p.fail(checkNewPDLeader.newFinding("a new leader considers %s down before it could receive a heartbeat", phrase.Store(store.ID())))
 		}
 	}
 }
 
 func (p *placement) onStoreChanged(s core.StoreInfo) {
 	if s.State == core.StoreTombstone && s.Counts.Regions > 0 {
-		p.fail(checkTombstones.newFinding("store %d became a tombstone, but PD knows of %d peers on it", s.ID(), s.Counts.Regions))
+		p.fail(checkTombstones.newFinding("%s became a tombstone, but PD knows of %d peers on it", phrase.Store(s.ID()), s.Counts.Regions))
 	}
 }
 
@@ -200,8 +201,8 @@ func (p *placement) peerAdded(region uint64, m *metapb.Peer) {
 	p.moves++
 	left, was := p.movedOffAt[[2]uint64{region, m.GetStoreId()}]
 	if was && left > p.lastOtherChange.Add(reportDelayMax) {
-		p.fail(checkMovesBack.newFinding("region %d was moved off store %d by an operator started at %v and moved back, although nothing "+
-			"else has changed since %v", region, m.GetStoreId(), left, p.lastOtherChange))
+		p.fail(checkMovesBack.newFinding("%s was moved off %s by an operator started at %v and moved back, although nothing "+
+			"else has changed since %v", phrase.Region(region), phrase.Store(m.GetStoreId()), left, p.lastOtherChange))
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var checkServes = phaseCheck("region unavailable after healing",
@@ -56,7 +57,7 @@ func (r *run) probe() bool {
 		share, kv := shares[i], r.cluster.KV(p, kvclient.Leader)
 		r.countChecks(checkServes, len(share))
 		for _, g := range share {
-			if why := r.probeRegion(p, kv, g, deadline); why != "" {
+			if why := r.probeRegion(p, kv, g, deadline); why.String() != "" {
 				failed = finding{checkServes, why}
 				return
 			}
@@ -69,7 +70,7 @@ func (r *run) probe() bool {
 	if !wait(limit + healedCallsTimeout + drainTimeout) {
 		failed = checkServes.newFinding("not every region served reads and writes")
 	}
-	r.verify(failed.check, failed.why, "%v"+harness.AfterHealing, limit)
+	r.reportFinding(failed, "%v"+harness.AfterHealing, limit)
 	return failed.check == nil
 }
 
@@ -100,7 +101,7 @@ type probeStep struct {
 
 // probeRegion writes and reads a key of a region, and uses the keys at both of its ends, retrying
 // until deadline. It returns a description of the step that failed, or "".
-func (r *run) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadline world.Time) string {
+func (r *run) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadline world.Time) phrase.Text {
 	key, value, tries := r.cluster.FirstKey(g), "", 0
 	steps := []probeStep{
 		{"writes", func() error {
@@ -119,10 +120,10 @@ func (r *run) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadl
 	for _, step := range steps {
 		// The steps are idempotent, so they are also retried after an unknown outcome.
 		if err := retryUntil(p, deadline, step.do); err != nil {
-			return fmt.Sprintf("region %d does not serve %s: %v (%s)", g.ID, step.what, err, r.cluster.Describe(g.ID))
+			return phrase.Format("%s does not serve %s: %v (%s)", phrase.Region(g.ID), step.what, err, r.cluster.Describe(g.ID))
 		}
 	}
-	return ""
+	return phrase.Text{}
 }
 
 // probeRanges returns the steps that run range operations from a region's first key to its end.

@@ -10,6 +10,7 @@ import (
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 // This file defines the steps from which phases are built. A step that injects a fault returns the
@@ -20,7 +21,7 @@ import (
 // must fails the run if a step that cannot fail in a healthy cluster has returned an error.
 func (r *run) must(err error, format string, args ...any) bool {
 	if err != nil {
-		r.Fail("%s: %v", fmt.Sprintf(format, args...), err)
+		r.Fail("%s: %v", phrase.Format(format, args...), err)
 	}
 	return err == nil
 }
@@ -28,11 +29,20 @@ func (r *run) must(err error, format string, args ...any) bool {
 // verify reports a violation of c unless the problem string is empty. The format and its arguments
 // describe the situation. If c is nil, the violation is a general failure to recover.
 func (r *run) verify(c *check, problem, format string, args ...any) {
-	if problem != "" && c == nil {
-		r.Fail("%s: %s", fmt.Sprintf(format, args...), problem)
-	} else if problem != "" {
-		r.violate(c, "%s: %s", fmt.Sprintf(format, args...), problem)
+	r.reportFinding(c.newFinding("%s", problem), format, args...)
+}
+
+// reportFinding is like verify for a problem that may mention regions and stores.
+func (r *run) reportFinding(f finding, format string, args ...any) {
+	if f.why.String() == "" {
+		return
 	}
+	situation := phrase.Format(format, args...)
+	if f.check == nil {
+		r.Fail("%s: %s", situation, f.why)
+		return
+	}
+	r.violate(f.check, "%s: %s", situation, f.why)
 }
 
 // settle waits until the cluster is quiescent, and reports a violation of c if that takes too long.
@@ -40,7 +50,7 @@ func (r *run) verify(c *check, problem, format string, args ...any) {
 // has already failed does not wait.
 func (r *run) settle(c *check, format string, args ...any) {
 	if limit := settleTimeout + r.snapshotTime(); !r.hasViolation() {
-		r.verify(c, r.cluster.WaitQuiescent(limit), "the cluster is not quiescent %v %s", limit, fmt.Sprintf(format, args...))
+		r.verify(c, r.cluster.WaitQuiescent(limit), "the cluster is not quiescent %v %s", limit, phrase.Format(format, args...))
 	}
 }
 
@@ -57,7 +67,7 @@ func (r *run) powerCycle(n world.NodeID) { r.crash(n)() }
 // breakDisks injects f into the disks of the stores.
 func (r *run) breakDisks(f nemesis.DiskFault, stores ...world.NodeID) (healAll func()) {
 	for _, n := range stores {
-		r.must(r.cluster.InjectDiskFault(n, f), "inject a disk fault into store %d", n)
+		r.must(r.cluster.InjectDiskFault(n, f), "inject a disk fault into %s", phrase.Store(n))
 	}
 	return func() { r.cluster.HealDisks() }
 }
@@ -76,7 +86,7 @@ func (r *run) partition(n world.NodeID, others ...world.NodeID) (healAll func())
 // onState runs f in a proc when the region reaches the declared state.
 func (r *run) onState(state string, region uint64, f func(world.Proc, nemesis.Match)) (cancel func()) {
 	cancel, err := r.cluster.Await(nemesis.Condition{State: state}, region, f)
-	if !r.must(err, "wait for state %s of region %d", state, region) {
+	if !r.must(err, "wait for state %s of %s", state, phrase.Region(region)) {
 		return func() {}
 	}
 	return cancel
@@ -136,25 +146,26 @@ func retryUntil(p world.Proc, end world.Time, do func() error) error {
 
 // startWrites starts n writes to each of the regions. The returned function waits for the writes.
 // It returns a description of a write that did not succeed within the limit, or "".
-func (r *run) startWrites(n int, limit time.Duration, regions ...nemesis.Region) (wait func() string) {
-	end, problem := r.w.Now().Add(limit), ""
+func (r *run) startWrites(n int, limit time.Duration, regions ...nemesis.Region) (wait func() phrase.Text) {
+	end := r.w.Now().Add(limit)
+	var problem phrase.Text
 	await := r.spawn(cluster.ProbeNode, "writer", len(regions), func(p world.Proc, i int) {
 		g, kv := regions[i], r.cluster.KV(p, kvclient.Leader)
 		for range n {
 			if err := retryUntil(p, end, func() error { return kv.Put(context.Background(), r.cluster.FirstKey(g), uniqueValue(p)) }); err != nil {
-				problem = fmt.Sprintf("region %d does not accept writes: %v (%s)", g.ID, err, r.cluster.Describe(g.ID))
+				problem = phrase.Format("%s does not accept writes: %v (%s)", phrase.Region(g.ID), err, r.cluster.Describe(g.ID))
 				return
 			}
 		}
 	})
-	return func() string {
+	return func() phrase.Text {
 		await(limit + drainTimeout)
 		return problem
 	}
 }
 
 // write is like startWrites, but waits for the result.
-func (r *run) write(n int, limit time.Duration, regions ...nemesis.Region) string {
+func (r *run) write(n int, limit time.Duration, regions ...nemesis.Region) phrase.Text {
 	return r.startWrites(n, limit, regions...)()
 }
 

@@ -3,7 +3,6 @@ package simtest
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 // Injected faults end within seconds, but in production a store stays missing, full or slow until
@@ -99,30 +99,31 @@ func (r *run) runSustainedFault(rng *rand.Rand) {
 		return
 	}
 	stores, regions := r.cluster.Stores(), len(r.cluster.Regions())
-	about, duration := fmt.Sprintf("store %d %s", led[0].Leader, s.description), r.knobs.Ticks(shortageTicks)
+	about, duration := phrase.Format("%s %s", phrase.Store(led[0].Leader), s.description), r.knobs.Ticks(shortageTicks)
 	timeouts, wrong := r.runClientsDuringFault(s, led, duration)
 	r.countChecks(checkShortage, len(led))
-	r.verify(wrong.check, wrong.why, "%s", about)
+	r.reportFinding(wrong, "%s", about)
 	r.checkUnchanged(stores, regions, about)
 	if s.unresponsive {
-		r.recordCost(costTimeouts, float64(timeouts), about)
+		r.recordCost(costTimeouts, float64(timeouts), about.String())
 	}
 	r.cluster.HealNetwork()
 	r.cluster.HealDisks()
 	r.untilViolated(func() {
-		r.verify(checkAfterShortage, r.write(1, harness.RecoveryTimeout+r.snapshotTime(), led...), "after %v in which %s", duration, about)
+		problem := r.write(1, harness.RecoveryTimeout+r.snapshotTime(), led...)
+		r.reportFinding(finding{checkAfterShortage, problem}, "after %v in which %s", duration, about)
 	}, r.settleAndCompare)
 }
 
 // checkUnchanged checks that a shortage caused no merges and moved no peer to a new store. The
 // stores and regions arguments describe the cluster before the shortage.
-func (r *run) checkUnchanged(stores []world.NodeID, regions int, about string) {
+func (r *run) checkUnchanged(stores []world.NodeID, regions int, about phrase.Text) {
 	if now := len(r.cluster.Regions()); now < regions && !r.knobs.MayMergeBy(r.w.Now()) {
 		r.violate(checkNoMerges, "the region count dropped from %d to %d", regions, now)
 	}
 	for _, p := range r.cluster.Peers(nil) {
 		if !slices.Contains(stores, p.Store) {
-			r.violate(checkNoMoveToFullStore, "%s, which received a peer of region %d", about, p.Region.GetId())
+			r.violate(checkNoMoveToFullStore, "%s, which received a peer of %s", about, phrase.Region(p.Region.GetId()))
 			return
 		}
 	}
@@ -160,9 +161,9 @@ func (r *run) runClientsDuringFault(s *sustainedFault, regions []nemesis.Region,
 					break
 				}
 				if err := r.exerciseRegion(p, writer, reader, s, key, end); err != nil {
-					wrong = checkShortage.newFinding("in round %d, region %d is unavailable: %v (%s)", round, g.ID, err, r.cluster.Describe(g.ID))
+					wrong = checkShortage.newFinding("in round %d, %s is unavailable: %v (%s)", round, phrase.Region(g.ID), err, r.cluster.Describe(g.ID))
 					if r.exerciseRegion(p, connect(), connect(), s, key, p.Now().Add(r.knobs.Elections(1))) == nil {
-						wrong = costTimeouts.check.newFinding("region %d serves new clients, but not a client that had cached the region: %v", g.ID, err)
+						wrong = costTimeouts.check.newFinding("%s serves new clients, but not a client that had cached the region: %v", phrase.Region(g.ID), err)
 					}
 				} else if s.diskFull && round > 0 {
 					wrong = checkWritesRejected(p, writer, key, regions[0].Leader)

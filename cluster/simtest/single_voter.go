@@ -11,6 +11,7 @@ import (
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/world"
+	"ordeal/world/phrase"
 )
 
 var (
@@ -41,7 +42,7 @@ func (r *run) reduceToOneVoter() {
 		r.countChecks(checkSingleVoter, 1)
 		r.readFromSingleVoter(g, on)
 	}
-	r.settle(checkSingleVoter, "after region %d had a single voter", g.ID)
+	r.settle(checkSingleVoter, "after %s had a single voter", phrase.Region(g.ID))
 }
 
 // removeLeader removes the leader of a region, and reports whether that succeeded.
@@ -56,8 +57,8 @@ func (r *run) removeLeader(g nemesis.Region) bool {
 		return nil
 	})
 	if err != nil {
-		r.violate(checkLeaderRemoval, "store %d, the leader of region %d, could not be removed within %v: %v",
-			g.Leader, g.ID, harness.RecoveryTimeout, err)
+		r.violate(checkLeaderRemoval, "%s, the leader of %s, could not be removed within %v: %v",
+			phrase.Store(g.Leader), phrase.Region(g.ID), harness.RecoveryTimeout, err)
 	}
 	return err == nil
 }

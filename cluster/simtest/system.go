@@ -183,7 +183,7 @@ func (r *run) conclude() {
 	r.checkHistory()
 	r.Add(r.observer.inv.Result(), r.logOrder)
 	if p := r.observer.placement; len(p.violations) > 0 {
-		r.ViolateAt(p.firstViolationAt, p.violations[0].check.Property, p.violations[0].why)
+		r.ViolateAt(p.firstViolationAt, p.violations[0].check.Property, "%s", p.violations[0].why)
 	}
 	if r.Panicked() {
 		r.Notes += r.w.DumpState() + "\n"

@@ -1,11 +1,6 @@
 package simtest
 
 import (
-	"fmt"
-	"regexp"
-	"strconv"
-	"strings"
-
 	"ordeal/checker/report"
 	"ordeal/cluster"
 	"ordeal/cluster/apiclient"
@@ -15,6 +10,7 @@ import (
 	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/world"
+	"ordeal/world/phrase"
 	"ordeal/world/sim"
 )
 
@@ -47,17 +43,11 @@ type observer struct {
 	reached map[string]uint64
 }
 
-var storeNamePattern = regexp.MustCompile(`\bstore (\d+)`)
-
-// renameForPD rewrites an invariant's message for PD's own Raft group. The invariants refer to that
-// group as a region and to its members as stores.
-func renameForPD(text string) string {
-	text = strings.ReplaceAll(text, fmt.Sprintf("region %d", pd.GroupID), "PD's group")
-	return storeNamePattern.ReplaceAllStringFunc(text, func(store string) string {
-		// the pattern matches only digits
-		id, _ := strconv.Atoi(storeNamePattern.FindStringSubmatch(store)[1])
-		return cluster.PDName(world.NodeID(id))
-	})
+// pdNames holds the names for violations in PD's own Raft group. The invariants see that group as
+// their only region, and its members as stores.
+var pdNames = phrase.Names{
+	Region: func(uint64) string { return "PD's group" },
+	Store:  cluster.PDName,
 }
 
 func newObserver(w *sim.World, regions int) *observer {
@@ -68,7 +58,7 @@ func newObserver(w *sim.World, regions int) *observer {
 	}
 	v.inv = invariants.New(w.Now, v.stores)
 	v.inv.WatchDisks(w.Commits)
-	v.members = v.inv.NewChild(renameForPD, &v.pds.Bus)
+	v.members = v.inv.NewChild(pdNames, &v.pds.Bus)
 	v.subscribe()
 	return v
 }

@@ -1,0 +1,38 @@
+package invariants
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/event"
+	"ordeal/world"
+	"ordeal/world/phrase"
+)
+
+// TestViolationMentions checks that a violation lists its regions and stores, unless they stand for
+// the group and the members of a child observer.
+func TestViolationMentions(t *testing.T) {
+	t.Parallel()
+	v := New(nil, &event.Bus{})
+	child := v.NewChild(phrase.Names{
+		Region: func(uint64) string { return "the group" },
+		Store:  func(id world.NodeID) string { return fmt.Sprintf("member %d", id) },
+	}, &event.Bus{})
+	for _, ob := range []*Observer{v, child} {
+		ob.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
+		ob.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 5})
+	}
+	require.Len(t, v.Violations(), 2)
+
+	own := v.Violations()[0]
+	require.Contains(t, own.Message, "store 1 was elected leader of region 7")
+	require.Equal(t, []uint64{7}, own.Regions)
+	require.Equal(t, []world.NodeID{1, 2}, own.Stores)
+
+	renamed := v.Violations()[1]
+	require.Contains(t, renamed.Message, "member 1 was elected leader of the group")
+	require.Empty(t, renamed.Regions)
+	require.Empty(t, renamed.Stores)
+}

@@ -1,0 +1,34 @@
+package phrase
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/world"
+)
+
+func TestText(t *testing.T) {
+	t.Parallel()
+	stores := Join([]Text{Store(uint64(3)), Store(world.NodeID(1))}, " % ")
+	text := Format("%s, %s: %s, %s and %s", Region(9), stores, Region(7), Region(9), "region 4")
+
+	t.Run("mentions", func(t *testing.T) {
+		require.Equal(t, "region 9, store 3 % store 1: region 7, region 9 and region 4", text.String())
+		require.Equal(t, []uint64{9, 7}, text.Regions(), "a plain string mentions nothing")
+		require.Equal(t, []world.NodeID{3, 1}, text.Stores())
+	})
+	t.Run("rename", func(t *testing.T) {
+		renamed := text.Rename(Names{
+			Region: func(id uint64) string { return fmt.Sprint("g", id) },
+			Store:  func(id world.NodeID) string { return fmt.Sprint("m", uint64(id)) },
+		})
+		require.Equal(t, "g9, m3 % m1: g7, g9 and region 4", renamed.String())
+		require.Empty(t, renamed.Regions())
+		require.Empty(t, renamed.Stores())
+	})
+	t.Run("zero value", func(t *testing.T) {
+		require.Empty(t, Text{}.Rename(Names{}).String())
+	})
+}
