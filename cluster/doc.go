@@ -1,8 +1,7 @@
-// Package cluster runs a complete cluster, PD and stores, in a world, and provides the means to
-// inspect it, inject faults and connect clients. A simulated cluster is a target for package
-// nemesis.
+// Package cluster describes a complete cluster, PD and stores, runs it in the real world, and
+// connects workloads to it. Package cluster/sim runs the same actors in a simulated world.
 //
-// [Sim] is a cluster in a simulated world. It reads each store's state directly from the actor,
-// without messages, so inspecting the cluster does not affect the run. [Real] runs the same actors
-// in a real world, in one process, with loopback sockets and directories.
+// [Config] describes a cluster of either kind. [Real] runs all nodes in this process, with loopback
+// sockets and directories. [SingleNode] runs one node of a cluster of processes, and [Remote]
+// inspects such a cluster through requests. [KV] and [TxnKV] adapt a client to package workloads.
 package cluster

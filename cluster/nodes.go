@@ -1,33 +1,38 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 
+	"ordeal/cluster/internal/view"
 	"ordeal/internal/engine"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
 	"ordeal/pd"
 	"ordeal/system/store"
 	"ordeal/world"
 )
 
-// createFunc creates one incarnation of an actor of type A from its configuration.
-type createFunc[C, A any] = func(C, world.Env, *engine.Engine) (A, error)
+// CreateFunc creates one incarnation of an actor of type A from its configuration.
+type CreateFunc[C, A any] = func(C, world.Env, *engine.Engine) (A, error)
 
-// pdNode returns the node of one member of PD.
-func pdNode[A world.Actor](c Config, id world.NodeID, disk engine.Disk, create createFunc[pd.Config, A]) world.Node {
+// NewPDNode returns the node of one member of PD.
+func NewPDNode[A world.Actor](c Config, id world.NodeID, disk engine.Disk, create CreateFunc[pd.Config, A]) world.Node {
 	config := func() pd.Config { return c.pdConfig(id) }
 	boot := bootActor(c, PDName(id), disk, config, create)
 	return world.Node{ID: id, Name: PDName(id), Disk: disk, Actors: 1, Boot: boot}
 }
 
-// storeNode returns the node of one store.
-func storeNode[A world.Actor](c Config, id world.NodeID, disk engine.Disk, create createFunc[store.Config, A]) world.Node {
+// NewStoreNode returns the node of one store.
+func NewStoreNode[A world.Actor](c Config, id world.NodeID, disk engine.Disk, create CreateFunc[store.Config, A]) world.Node {
 	config := func() store.Config { return c.storeConfig(id) }
 	boot := bootActor(c, fmt.Sprintf("store %d", id), disk, config, create)
-	return world.Node{ID: id, Name: storeName(id), Disk: disk, Actors: 1, Boot: boot}
+	return world.Node{ID: id, Name: view.StoreName(id), Disk: disk, Actors: 1, Boot: boot}
 }
 
 // bootActor returns the Boot function of a node that opens its disk and creates one actor on it.
-func bootActor[C any, A world.Actor](c Config, name string, disk engine.Disk, config func() C, create createFunc[C, A],
+func bootActor[C any, A world.Actor](c Config, name string, disk engine.Disk, config func() C, create CreateFunc[C, A],
 ) func([]world.Env) ([]world.Actor, error) {
 	return func(envs []world.Env) ([]world.Actor, error) {
 		eng, err := disk.Open()
@@ -50,22 +55,35 @@ func PDName(id world.NodeID) string {
 	return fmt.Sprintf("pd%d", id-PDNode+1)
 }
 
-// storeName returns the name of a store's node and data directory.
-func storeName(id world.NodeID) string { return fmt.Sprintf("s%d", id) }
-
-func (c Config) storeNodes() []world.NodeID {
+// StoreIDs returns the nodes of the initial stores.
+func (c Config) StoreIDs() []world.NodeID {
 	if len(c.StoreNodes) > 0 {
 		return c.StoreNodes
 	}
 	return nodesFrom(1, c.Stores)
 }
 
-func (c Config) clientNodes() []world.NodeID { return nodesFrom(FirstClient, c.Clients) }
+// ClientIDs returns the nodes of the clients, in ascending order.
+func (c Config) ClientIDs() []world.NodeID { return nodesFrom(FirstClient, c.Clients) }
 
+// nodesFrom returns n consecutive node IDs.
 func nodesFrom(first world.NodeID, n int) []world.NodeID {
 	ids := make([]world.NodeID, n)
 	for i := range ids {
 		ids[i] = first + world.NodeID(i)
 	}
 	return ids
+}
+
+// TargetNodes describes the given stores, the PD members and the clients for a nemesis.
+func (c Config) TargetNodes(stores []world.NodeID) []nemesis.Node {
+	all := xslices.Map(stores, func(n world.NodeID) nemesis.Node { return nemesis.Node{ID: n, Name: view.StoreName(n)} })
+	for _, n := range c.PDIDs() {
+		all = append(all, nemesis.Node{ID: n, Name: PDName(n), Role: nemesis.RolePD})
+	}
+	for _, n := range c.ClientIDs() {
+		all = append(all, nemesis.Node{ID: n, Name: fmt.Sprintf("c%d", n-FirstClient), Role: nemesis.RoleClient})
+	}
+	slices.SortFunc(all, func(a, b nemesis.Node) int { return cmp.Compare(a.ID, b.ID) })
+	return all
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"ordeal/cluster/internal/view"
 	"ordeal/internal/engine"
 	"ordeal/pd"
 	"ordeal/system/store"
@@ -49,17 +50,17 @@ func DefaultRealConfig() Config {
 // of cfg.Store.Events are called on the goroutines of all stores. Unless cfg.Store sets the
 // election jitter, the Raft library's own is used.
 func NewReal(cfg Config, dir string) (*Real, error) {
-	if err := cfg.validate(); err != nil {
+	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	w := real.New(real.Config{})
 	c := &Real{Remote: newRemote(cfg, w, w.Up)}
 	var nodes []world.Node
-	for _, id := range cfg.pdNodes() {
-		nodes = append(nodes, pdNode(cfg, id, engine.NewDirDisk(filepath.Join(dir, PDName(id))), pd.New))
+	for _, id := range cfg.PDIDs() {
+		nodes = append(nodes, NewPDNode(cfg, id, engine.NewDirDisk(filepath.Join(dir, PDName(id))), pd.New))
 	}
-	for _, id := range cfg.storeNodes() {
-		nodes = append(nodes, storeNode(cfg, id, engine.NewDirDisk(filepath.Join(dir, storeName(id))), store.New))
+	for _, id := range cfg.StoreIDs() {
+		nodes = append(nodes, NewStoreNode(cfg, id, engine.NewDirDisk(filepath.Join(dir, view.StoreName(id))), store.New))
 	}
 	for _, n := range nodes {
 		if err := c.World.AddNode(n); err != nil {

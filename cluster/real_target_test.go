@@ -26,16 +26,16 @@ var (
 )
 
 // Nodes implements nemesis.Target.
-func (c *Real) Nodes() []nemesis.Node { return c.cfg.targetNodes(c.Stores()) }
+func (c *Real) Nodes() []nemesis.Node { return c.cfg.TargetNodes(c.Stores()) }
 
 // Stores returns the store nodes in ascending order.
-func (c *Real) Stores() []world.NodeID { return c.cfg.storeNodes() }
+func (c *Real) Stores() []world.NodeID { return c.cfg.StoreIDs() }
 
 // Procs returns the client nodes in ascending order.
-func (c *Real) Procs() []world.NodeID { return c.cfg.clientNodes() }
+func (c *Real) Procs() []world.NodeID { return c.cfg.ClientIDs() }
 
 // PDs returns the PD nodes in ascending order.
-func (c *Real) PDs() []world.NodeID { return c.cfg.pdNodes() }
+func (c *Real) PDs() []world.NodeID { return c.cfg.PDIDs() }
 
 // Up implements nemesis.Target. It waits for any crash or restart of the node that is in progress.
 func (c *Real) Up(n world.NodeID) bool { return c.World.Up(n) }
@@ -60,6 +60,3 @@ func (c *Real) Crash(n world.NodeID) (nemesis.LostWrites, error) {
 
 // Restart implements nemesis.Target.
 func (c *Real) Restart(n world.NodeID) error { return c.World.Restart(n) }
-
-// Procs returns the client nodes in ascending order.
-func (c *Sim) Procs() []world.NodeID { return c.cfg.clientNodes() }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/cluster/internal/view"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
@@ -21,18 +22,18 @@ const statusTimeout = 300 * time.Millisecond
 
 // poll fetches the regions from PD and then queries each peer for its state. If PD is unreachable,
 // it returns the result of the last poll and an error.
-func (c *Remote) poll(p world.Proc) ([]storeView, error) {
+func (c *Remote) poll(p world.Proc) ([]view.Store, error) {
 	regions, err := []*pdpb.Region(nil), errors.New("PD is down")
-	if slices.ContainsFunc(c.cfg.pdNodes(), c.isUp) {
-		regions, err = c.client(p).Regions()
+	if slices.ContainsFunc(c.cfg.PDIDs(), c.isUp) {
+		regions, err = c.AdminClient(p).Regions()
 	}
 	if err != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return c.lastViews, err
 	}
-	all := xslices.Map(c.cfg.storeNodes(), func(id world.NodeID) storeView { return storeView{store: id, up: c.isUp(id)} })
-	cl := kvclient.New(p, c.cfg.pdMembers(), kvclient.Options{CallTimeout: statusTimeout, OpTimeout: statusTimeout})
+	all := xslices.Map(c.cfg.StoreIDs(), func(id world.NodeID) view.Store { return view.Store{ID: id, Up: c.isUp(id)} })
+	cl := kvclient.New(p, c.cfg.PDAddrs(), kvclient.Options{CallTimeout: statusTimeout, OpTimeout: statusTimeout})
 	// Locate the PD leader first, because Status tries each node only once.
 	if _, err := cl.Stores(); err != nil {
 		return nil, err
@@ -41,13 +42,13 @@ func (c *Remote) poll(p world.Proc) ([]storeView, error) {
 	for _, info := range regions {
 		r := info.GetRegion()
 		for _, m := range r.GetPeers() {
-			i := slices.IndexFunc(all, func(k storeView) bool { return uint64(k.store) == m.GetStoreId() })
+			i := slices.IndexFunc(all, func(k view.Store) bool { return uint64(k.ID) == m.GetStoreId() })
 			if i < 0 {
 				return nil, fmt.Errorf("%s has a peer on store %d, which is not part of this cluster", region.Format(r),
 					m.GetStoreId())
 			}
 			k := &all[i]
-			if !k.up || timedOut[m.GetStoreId()] {
+			if !k.Up || timedOut[m.GetStoreId()] {
 				continue
 			}
 			// A peer that does not respond is omitted. After a timeout, the store's other peers are
@@ -55,7 +56,7 @@ func (c *Remote) poll(p world.Proc) ([]storeView, error) {
 			began := p.Now()
 			status, desc, err := cl.Status(r, m)
 			if err == nil && desc != nil {
-				k.peers = append(k.peers, event.Peer{
+				k.Peers = append(k.Peers, event.Peer{
 					Region: desc, Peer: m.GetId(), Initialized: true, Leader: status.GetLeader().GetId() == m.GetId(),
 					Term: status.GetTerm(), Truncated: status.GetTruncatedIndex(), Applied: status.GetAppliedIndex(),
 				})
@@ -76,21 +77,21 @@ func (c *Remote) checkQuiescent(p world.Proc) error {
 		return err
 	}
 	// PD may not know yet of a region that was just split off.
-	regions := currentRegions(all)
+	regions := view.Regions(all)
 	next := []byte{}
 	for i, r := range regions {
-		if string(r.region.GetStartKey()) != string(next) {
+		if string(r.Region.GetStartKey()) != string(next) {
 			return errors.New("no known region starts at key " + region.FormatKey(next))
 		}
-		next = r.region.GetEndKey()
+		next = r.Region.GetEndKey()
 		if len(next) == 0 && i < len(regions)-1 {
-			return errors.New(region.Format(r.region) + " is unbounded but is not the last region")
+			return errors.New(region.Format(r.Region) + " is unbounded but is not the last region")
 		}
 	}
 	if len(regions) == 0 || len(next) > 0 {
 		return errors.New("no known region starts at key " + region.FormatKey(next))
 	}
-	if why := quiescenceBlocker(all, c.cfg.Replicas); why != "" {
+	if why := view.QuiescenceBlocker(all, c.cfg.Replicas); why != "" {
 		return errors.New(why)
 	}
 	return nil
@@ -99,13 +100,13 @@ func (c *Remote) checkQuiescent(p world.Proc) error {
 // region returns the current descriptor of a region, or nil.
 func (c *Remote) region(p world.Proc, id uint64) *metapb.Region {
 	all, _ := c.poll(p)
-	return findRegion(currentRegions(all), id)
+	return view.Find(view.Regions(all), id)
 }
 
 // Regions implements nemesis.RegionMap. It queries the cluster, so it blocks, especially when nodes
 // are unresponsive. While PD is unreachable, it returns the previous result.
 func (c *Remote) Regions() []nemesis.Region {
-	var all []storeView
+	var all []view.Store
 	err := c.Do(ProbeNode, "look", func(p world.Proc) error {
 		all, _ = c.poll(p)
 		return nil
@@ -113,7 +114,7 @@ func (c *Remote) Regions() []nemesis.Region {
 	if err != nil {
 		return nil
 	}
-	return toNemesisRegions(currentRegions(all), c.explicitJoint)
+	return view.ForNemesis(view.Regions(all), c.StaysJoint)
 }
 
 // PDLeader implements nemesis.PDMembers. It blocks while it queries the members in turn, until one
@@ -121,7 +122,7 @@ func (c *Remote) Regions() []nemesis.Region {
 func (c *Remote) PDLeader() world.NodeID {
 	var leader world.NodeID
 	_ = c.Do(ProbeNode, "look", func(p world.Proc) error {
-		for _, n := range xslices.Filter(c.cfg.pdNodes(), c.isUp) {
+		for _, n := range xslices.Filter(c.cfg.PDIDs(), c.isUp) {
 			cl := kvclient.New(p, []world.Addr{{Node: n}},
 				kvclient.Options{CallTimeout: realAdminTimeout, OpTimeout: realAdminTimeout})
 			if _, id, err := cl.PDMembers(); err == nil && id != 0 {

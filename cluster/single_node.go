@@ -48,20 +48,20 @@ func (w inspectableActor) Step(now world.Time, in []world.Event, out *world.Effe
 // its data in dir. The net argument holds the addresses of the cluster's nodes, including the one
 // that this node listens on. Use World.Reach to add more.
 func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (*SingleNode, error) {
-	if err := cfg.validate(); err != nil {
+	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
 	disk := engine.NewDirDisk(filepath.Join(dir, EngineDir))
 	p := &SingleNode{World: real.New(net), Disk: disk, inspections: make(chan func())}
 	if id >= PDNode && id < FirstClient {
-		return p, p.World.AddNode(pdNode(cfg, id, disk, inspectable(p, &p.pd, pd.New)))
+		return p, p.World.AddNode(NewPDNode(cfg, id, disk, inspectable(p, &p.pd, pd.New)))
 	}
 	disk.ReadsBeforeWrites = cfg.Store.Txn
-	return p, p.World.AddNode(storeNode(cfg, id, disk, inspectable(p, &p.store, store.New)))
+	return p, p.World.AddNode(NewStoreNode(cfg, id, disk, inspectable(p, &p.store, store.New)))
 }
 
 // inspectable wraps create so that it saves the actor in a field of sn and makes it inspectable.
-func inspectable[C any, A world.Actor](sn *SingleNode, field *A, create createFunc[C, A]) createFunc[C, world.Actor] {
+func inspectable[C any, A world.Actor](sn *SingleNode, field *A, create CreateFunc[C, A]) CreateFunc[C, world.Actor] {
 	return func(cfg C, env world.Env, eng *engine.Engine) (_ world.Actor, err error) {
 		if *field, err = create(cfg, env, eng); err != nil {
 			return nil, err

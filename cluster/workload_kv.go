@@ -29,13 +29,14 @@ type KeyValues interface {
 // its tests. KV ignores contexts. Instead, the client's options bound each call, using the clock of
 // the client's proc.
 type KV struct {
+	// PageBytes, if not 0, is the size at which a store truncates a scan response.
+	PageBytes int
+
 	c *kvclient.Client
 	// positions holds the log positions of the last response.
 	positions []workloads.LogPosition
 	// onStats, if not nil, receives the statistics of each operation.
 	onStats func(kvclient.OpStats)
-	// pageBytes, if not 0, is the size at which a store truncates a scan response.
-	pageBytes int
 }
 
 // NewKV returns a KV that uses c. If onStats is not nil, it receives the statistics of each operation.
@@ -123,7 +124,7 @@ func (k *KV) Scan(_ context.Context, start, end string, limit int, reverse bool)
 		return checker.KV{Key: string(p.GetKey()), Value: string(p.GetValue())}
 	})
 	size := xslices.Sum(seen, func(p checker.KV) int { return len(p.Key) + len(p.Value) })
-	if len(positions) == 1 && positions[0] == nil && k.pageBytes > 0 && size >= k.pageBytes {
+	if len(positions) == 1 && positions[0] == nil && k.PageBytes > 0 && size >= k.PageBytes {
 		// the server may have assembled the response from several pages
 		positions = append(positions, nil)
 	}

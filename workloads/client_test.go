@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/nemesis"
@@ -22,7 +23,7 @@ func init() { workloads.StartCluster = startCluster }
 
 // simCluster implements workloads.TestCluster.
 type simCluster struct {
-	sim           *cluster.Sim
+	sim           *clustersim.Sim
 	t             *testing.T
 	lostWriteRate float64
 }
@@ -30,7 +31,7 @@ type simCluster struct {
 func startCluster(t *testing.T, w *sim.World, splitKeys [][]byte) workloads.TestCluster {
 	cfg := cluster.DefaultConfig()
 	cfg.Stores, cfg.SplitKeys = 3, splitKeys
-	c, err := cluster.NewSim(w, cfg)
+	c, err := clustersim.New(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
 	return &simCluster{sim: c, t: t}

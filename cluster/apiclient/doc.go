@@ -9,7 +9,7 @@
 package apiclient
 
 import (
-	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simrpc"
 	"ordeal/internal/event"
 	"ordeal/world/sim"
@@ -20,7 +20,7 @@ type Env struct {
 	// World is the simulator in which Cluster runs.
 	World *sim.World
 	// Cluster is the cluster under test.
-	Cluster *cluster.Sim
+	Cluster *clustersim.Sim
 	// StoreEvents is the bus on which the cluster's stores publish their events.
 	StoreEvents *event.Bus
 	// Transactions is true if the cluster serves the transactional API instead of the raw one.

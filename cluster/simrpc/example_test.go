@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simrpc"
 	"ordeal/system/kvclient"
 	"ordeal/world"
@@ -17,7 +18,7 @@ import (
 func Example() {
 	w := sim.New(sim.Config{Seed: 1})
 	defer w.Close()
-	c, err := cluster.NewSim(w, cluster.DefaultConfig())
+	c, err := clustersim.New(w, cluster.DefaultConfig())
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -28,7 +29,7 @@ func Example() {
 
 	done := false
 	w.Go(cluster.FirstClient, "client", func(p world.Proc) {
-		kv := c.WorkloadKV(p, app, kvclient.Leader, cluster.Habits{}, nil)
+		kv := c.WorkloadKV(p, app, kvclient.Leader, clustersim.Habits{}, nil)
 		if err := kv.Put(context.Background(), "greeting", "hello"); err != nil {
 			log.Fatal(err)
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/internal/coverage"
 	"ordeal/nemesis"
 )
@@ -15,7 +15,7 @@ import (
 func TestAwaitedStatesAreDeclared(t *testing.T) {
 	t.Parallel()
 	for _, a := range awaitedStates {
-		require.True(t, slices.ContainsFunc(cluster.States(), func(s coverage.State) bool { return s.Name == a.State }), a.State)
+		require.True(t, slices.ContainsFunc(clustersim.States(), func(s coverage.State) bool { return s.Name == a.State }), a.State)
 		known := a.By == "" || slices.ContainsFunc(nemesis.Families(), func(f nemesis.Family) bool { return f.Name == a.By })
 		require.True(t, known, a.By)
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simrpc"
 	"ordeal/harness"
 	"ordeal/internal/event"
@@ -56,12 +57,12 @@ func (r *run) appOf(i int) *simrpc.App {
 }
 
 // habitsOf returns the habits of a client of the workload. They end with the faults.
-func (r *run) habitsOf(p world.Proc) cluster.Habits {
+func (r *run) habitsOf(p world.Proc) clustersim.Habits {
 	odds := 0
 	if r.knobs.Impatience > 0 {
 		odds = r.knobs.Impatience << p.Rand().IntN(4)
 	}
-	return cluster.Habits{
+	return clustersim.Habits{
 		Cold: func(key []byte) bool {
 			return r.cold != nil && !r.Stopped() && region.InRange(key, r.cold.Start, r.cold.End)
 		},

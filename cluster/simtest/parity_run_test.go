@@ -9,6 +9,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -20,7 +21,7 @@ type parityRun struct {
 	t       *testing.T
 	row     parityScenario
 	w       *sim.World
-	c       *cluster.Sim
+	c       *clustersim.Sim
 	watch   *observer
 	clients []*parityClient
 	// stop ends the clients and faults of a round. busy counts the procs that are still running.

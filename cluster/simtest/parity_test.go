@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/event"
 	"ordeal/internal/testutil"
@@ -149,7 +150,7 @@ func runParity(t *testing.T, row parityScenario, seed uint64) {
 	watch.stores.SnapshotBuilt = event.Topic[event.Data]{}
 	watch.stores.SnapshotDataApplied = event.Topic[event.Data]{}
 	watch.stores.Recovered = event.Topic[event.Data]{}
-	c, err := cluster.NewSim(w, cfg)
+	c, err := clustersim.New(w, cfg)
 	require.NoError(t, err)
 	r := &parityRun{t: t, row: row, w: w, c: c, watch: watch}
 	for id := range row.clients {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 )
 
 // TestRunsCountStates checks that a run reports how often it reached each declared coverage state.
@@ -18,7 +18,7 @@ func TestRunsCountStates(t *testing.T) {
 			"+1s for 0.5s when split within 3s: kill its-leader\n+2.5s merge region(0) right\n"}
 	s, err := Execute(cfg.Encode())
 	require.NoError(t, err)
-	require.Len(t, s.Reached, len(cluster.States()))
+	require.Len(t, s.Reached, len(clustersim.States()))
 	for _, state := range []string{"split", "peer-by-message", "snapshot-sending", "snapshot-receiving", "leader-deposed"} {
 		require.Positive(t, s.Reached[state], state)
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/cluster"
 	"ordeal/cluster/apiclient"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simrpc"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
@@ -53,7 +53,7 @@ type run struct {
 	log *nodelog.Writer
 
 	w        *sim.World
-	cluster  *cluster.Sim
+	cluster  *clustersim.Sim
 	app      *simrpc.App
 	observer *observer
 	pdCaller *apiclient.PDCaller

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/internal/xslices"
@@ -95,8 +95,8 @@ func (r *run) awaitPDIdle() bool {
 			why = "an operator is running: " + running[0].String()
 		}
 		if labels := r.knobs.PD.Rules.LocationLabels; why == "" {
-			why = cluster.PoorlyIsolated(m, labels)
-			if uneven := cluster.Unbalanced(m, balanceTolerancePercent, labels); why == "" && uneven != "" {
+			why = clustersim.PoorlyIsolated(m, labels)
+			if uneven := clustersim.Unbalanced(m, balanceTolerancePercent, labels); why == "" && uneven != "" {
 				why = "stores are unbalanced: " + uneven
 			}
 		}

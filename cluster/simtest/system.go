@@ -10,6 +10,7 @@ import (
 	"ordeal/checker/txn"
 	"ordeal/cluster"
 	"ordeal/cluster/invariants"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
 	"ordeal/nemesis"
@@ -58,7 +59,7 @@ func (sys system) Configure(s *harness.Session, w *sim.Config) {
 		k.Store.ClockDrift = 0
 	}
 	*w = sim.Config{Seed: harness.WorldSeed(cfg.randSeed(), cfg.SecondSeed), Net: k.Net, Disk: k.Disk, TurnDelay: k.TurnDelay,
-		ClockDrift: k.Store.ClockDrift, KindOf: cluster.KindOf}
+		ClockDrift: k.Store.ClockDrift, KindOf: clustersim.KindOf}
 	k.Traffic.Rate, k.Traffic.Readers = cmp.Or(s.Knobs.Rate, k.Traffic.Rate), cmp.Or(s.Knobs.Readers, k.Traffic.Readers)
 	s.Knobs, s.Engine, s.Stores = k.Traffic, cfg.Checker, cfg.Stores
 	s.NodeIDs = harness.NodeIDs{FirstClient: cluster.FirstClient, Nemesis: cluster.NemesisNode, Helper: cluster.SetupNode}
@@ -66,7 +67,7 @@ func (sys system) Configure(s *harness.Session, w *sim.Config) {
 		s.Burst = &workloads.Burst{Before: 5 * time.Millisecond, After: 40 * time.Millisecond, PauseMax: 80 * time.Millisecond}
 	}
 	opts := nemesis.Options{Clients: cfg.Clients, FullyReplicated: cfg.Replicas == cfg.Stores, PDs: k.PDs, States: awaitedStates, Light: cfg.Join > 0}
-	opts.CrashPoints, opts.ErrorPoints = nemesis.SplitPoints(cluster.Failpoints())
+	opts.CrashPoints, opts.ErrorPoints = nemesis.SplitPoints(clustersim.Failpoints())
 	if cfg.Regions > knobs.ManyRegions {
 		opts.BusyRegions, opts.Regions = s.Load.Busy(k.Traffic), uint64(cfg.Regions)
 	}
@@ -98,7 +99,7 @@ func (sys system) Start(*harness.Testbed) (err error) {
 	if r.Load.Transactions {
 		cc.EnableTransactions()
 	}
-	if r.cluster, err = cluster.NewSim(r.w, cc); err != nil {
+	if r.cluster, err = clustersim.New(r.w, cc); err != nil {
 		return harness.Usagef("%w", err)
 	}
 	r.Target = r.cluster

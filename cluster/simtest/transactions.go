@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/harness"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/system/kvclient"
@@ -56,7 +57,7 @@ const (
 // abandons its pass once stop returns true, since a pass in tiny parts may take minutes.
 func (r *run) collector(p world.Proc, stop func() bool) *kvclient.Client {
 	deadline := r.habitsOf(p).Deadline
-	return r.cluster.ClientWith(kvclient.ProcCaller(p), r.knobs.Client, cluster.Habits{
+	return r.cluster.ClientWith(kvclient.ProcCaller(p), r.knobs.Client, clustersim.Habits{
 		Deadline: func(asked time.Duration) (time.Duration, bool) {
 			if stop() {
 				return deadlineMin, true

@@ -5,6 +5,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/apiclient"
 	"ordeal/cluster/invariants"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/internal/event"
 	"ordeal/pd"
@@ -76,7 +77,7 @@ func (ob *observer) subscribe() {
 		}
 	})
 	ob.stores.Load.On(func(e event.Load) { ob.waiting[e.Store] = e.Requests })
-	for _, s := range cluster.States() {
+	for _, s := range clustersim.States() {
 		ob.reached[s.Name] = 0
 	}
 	reached := func(e event.Reached) { ob.reached[e.State]++ }
@@ -125,7 +126,7 @@ func (ob *observer) onMerged(region uint64) {
 }
 
 // comparePDMembers checks that PD members with the same applied index hold the same data.
-func (ob *observer) comparePDMembers(c *cluster.Sim) {
+func (ob *observer) comparePDMembers(c *clustersim.Sim) {
 	if len(c.Regions()) > knobs.ManyRegions {
 		return // a snapshot may omit some regions
 	}

@@ -44,7 +44,7 @@ var restrictedLibraries = []struct {
 		"all disk access goes through the engine, so that durability is decided in one place"},
 	{"google.golang.org/grpc", []string{"system/server", "system/client/...", "harness/adapters/etcd"},
 		"nodes use their own framing; gRPC is only for clients"},
-	{"go.etcd.io/gofail", []string{"system/store", "cluster", "cluster/simtest/..."},
+	{"go.etcd.io/gofail", []string{"system/store", "cluster/sim", "cluster/simtest/..."},
 		"the store declares failpoints, and only the simulation enables them"},
 }
 

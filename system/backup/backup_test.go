@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
@@ -27,7 +28,7 @@ const keys = 2500
 func key(i int) []byte { return fmt.Appendf(nil, "k%04d", i) }
 
 // newCluster starts a simulated cluster that is split at the given keys and loses no messages.
-func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *cluster.Sim {
+func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *clustersim.Sim {
 	t.Helper()
 	net := sim.DefaultNet()
 	net.Loss = 0
@@ -35,14 +36,14 @@ func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *clu
 	t.Cleanup(func() { require.NoError(t, w.Close()) })
 	cfg := cluster.DefaultConfig()
 	cfg.Stores, cfg.SplitKeys = stores, splitKeys
-	c, err := cluster.NewSim(w, cfg)
+	c, err := clustersim.New(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
 	return c
 }
 
 // runJob runs f as the only client of c.
-func runJob(t *testing.T, c *cluster.Sim, f func(*backup.Job)) {
+func runJob(t *testing.T, c *clustersim.Sim, f func(*backup.Job)) {
 	t.Helper()
 	done := false
 	c.World.Go(cluster.FirstClient, "client", func(p world.Proc) {
@@ -57,7 +58,7 @@ func runJob(t *testing.T, c *cluster.Sim, f func(*backup.Job)) {
 
 // withFaults calls f while a nemesis runs and the client's links are slow and lossy. It returns
 // when all faults have healed.
-func withFaults(t *testing.T, c *cluster.Sim, p world.Proc, f func()) {
+func withFaults(t *testing.T, c *clustersim.Sim, p world.Proc, f func()) {
 	families, err := nemesis.ParseFamilies("split,merge,transfer-leader,replace,kill,pause")
 	require.NoError(t, err)
 	const duration = 5 * time.Second

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/system/backup"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -25,7 +26,7 @@ func Example() {
 	defer os.RemoveAll(dir)
 	w := sim.New(sim.Config{Seed: 1})
 	defer w.Close()
-	cl, err := cluster.NewSim(w, cluster.DefaultConfig())
+	cl, err := clustersim.New(w, cluster.DefaultConfig())
 	check(cl, err)
 	check(cl, cl.Start())
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/sim"
@@ -16,7 +17,7 @@ import (
 func Example() {
 	w := sim.New(sim.Config{Seed: 1})
 	defer w.Close()
-	cl, err := cluster.NewSim(w, cluster.DefaultConfig())
+	cl, err := clustersim.New(w, cluster.DefaultConfig())
 	if err == nil {
 		err = cl.Start()
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
@@ -44,7 +45,7 @@ type logPosition struct{ region, index uint64 }
 
 // testCluster is a simulated cluster that injects faults into the calls of its clients.
 type testCluster struct {
-	*cluster.Sim
+	*clustersim.Sim
 	t      *testing.T
 	faults faults
 	// applied holds, for each value, the entries that have written it.
@@ -70,7 +71,7 @@ func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *tes
 		c.applied[string(e.Value)][logPosition{e.Region, e.Index}] = true
 	})
 	var err error
-	c.Sim, err = cluster.NewSim(w, cfg)
+	c.Sim, err = clustersim.New(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
 	return c

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/cluster"
+	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
 	"ordeal/harness/driver"
@@ -28,7 +28,7 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 	d := driver.New(Program, fs, harness.Config{Workload: strings.Join(workloads.Defaults(), ","), Clients: defaultClients})
 	d.SetDefault("seeds", defaultSeeds)
 	d.ReplayCommand, d.Passes, d.States = ReplayCommand, simtest.Passes, map[string]string{}
-	for _, s := range cluster.States() {
+	for _, s := range clustersim.States() {
 		d.States[s.Name] = s.About
 	}
 	cover := fs.Bool("cover", false, "measure the statement coverage of the store, and write "+harness.CoveragePage+" to -out")

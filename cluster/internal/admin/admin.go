@@ -1,0 +1,286 @@
+// Package admin executes a nemesis's commands through a client, as an operator would. It works alike
+// on simulated and real clusters.
+package admin
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/system/mvcc"
+	"ordeal/world"
+)
+
+// Config describes the cluster on which an [Admin] works.
+type Config struct {
+	// FindRegion returns the current descriptor of a region, or nil if the region does not exist.
+	FindRegion func(p world.Proc, id uint64) *metapb.Region
+	// PDMembers returns the addresses of the PD members, in the order in which they are tried.
+	PDMembers func() []world.Addr
+	// Timeout bounds one request, including its retries.
+	Timeout time.Duration
+	// Replies receives the region descriptors found in responses. It may be nil.
+	Replies *event.Topic[event.AdminReplied]
+	// SplitEmpty allows splitting regions that have too little data. In a cluster with thousands of
+	// regions, most are empty.
+	SplitEmpty bool
+	// Txn is true if the cluster serves the transactional API, where region boundaries are encoded
+	// keys.
+	Txn bool
+}
+
+// Admin implements the nemesis capabilities that need only a client. It uses a new client for each
+// command, so that no command depends on what an earlier one has cached.
+type Admin struct {
+	cfg Config
+	// evictedStores lists every store for which a leader eviction was ever requested. Stores stay
+	// listed because a delayed eviction request may arrive after the request that cancels it.
+	evictedStores []world.NodeID
+	// explicitJoint holds the regions that were asked to stay in a joint configuration and are not
+	// known to have left it.
+	explicitJoint map[uint64]bool
+}
+
+// New returns an Admin for the cluster that cfg describes.
+func New(cfg Config) *Admin {
+	return &Admin{cfg: cfg, explicitJoint: map[uint64]bool{}}
+}
+
+// StaysJoint reports whether a region was asked to stay in a joint configuration and is not known to
+// have left it.
+func (a *Admin) StaysJoint(id uint64) bool { return a.explicitJoint[id] }
+
+// UserKey returns the user key of a region boundary. It is the inverse of [Admin.Boundary].
+func (a *Admin) UserKey(boundary []byte) []byte {
+	if a.cfg.Txn && len(boundary) > 0 {
+		return mvcc.Decode(boundary)
+	}
+	return boundary
+}
+
+// Boundary returns the region boundary for a user key.
+func (a *Admin) Boundary(key []byte) []byte {
+	if a.cfg.Txn {
+		return mvcc.Encode(key)
+	}
+	return key
+}
+
+// AdminClient returns a new client whose requests time out after Config.Timeout.
+func (a *Admin) AdminClient(p world.Proc) *kvclient.Client {
+	timeout := a.cfg.Timeout
+	return kvclient.New(p, a.cfg.PDMembers(), kvclient.Options{CallTimeout: timeout, OpTimeout: timeout})
+}
+
+// publishRegion publishes the region of a successful response, if any, and returns err.
+func (a *Admin) publishRegion(r *metapb.Region, err error) error {
+	if err == nil && r != nil && a.cfg.Replies != nil {
+		a.cfg.Replies.Publish(event.AdminReplied{Region: r})
+	}
+	return err
+}
+
+// TransferPD implements nemesis.PDMembers.
+func (a *Admin) TransferPD(p world.Proc, to world.NodeID) error {
+	return a.AdminClient(p).TransferPDLeader(uint64(to))
+}
+
+// TransferLeader implements nemesis.Transfers.
+func (a *Admin) TransferLeader(p world.Proc, id uint64, to world.NodeID) error {
+	r := a.cfg.FindRegion(p, id)
+	m := region.FindPeer(r, uint64(to))
+	if m == nil {
+		return fmt.Errorf("region %d has no peer on store %d", id, to)
+	}
+	return a.AdminClient(p).TransferLeader(r, m)
+}
+
+// AddPeer implements nemesis.Members.
+func (a *Admin) AddPeer(p world.Proc, id uint64, on world.NodeID) error {
+	r := a.cfg.FindRegion(p, id)
+	if r == nil {
+		return fmt.Errorf("region %d not found", id)
+	}
+	cl := a.AdminClient(p)
+	peerID, err := cl.AllocID()
+	if err != nil {
+		return err
+	}
+	return a.publishRegion(cl.ChangePeer(r, pdpb.ConfChangeType_AddNode, &metapb.Peer{Id: peerID, StoreId: uint64(on)}))
+}
+
+// RemovePeer implements nemesis.Members.
+func (a *Admin) RemovePeer(p world.Proc, id uint64, from world.NodeID) error {
+	r := a.cfg.FindRegion(p, id)
+	m := region.FindPeer(r, uint64(from))
+	if m == nil {
+		return fmt.Errorf("region %d has no peer on store %d", id, from)
+	}
+	return a.publishRegion(a.AdminClient(p).ChangePeer(r, pdpb.ConfChangeType_RemoveNode, m))
+}
+
+// ChangePeers implements nemesis.JointMembers.
+func (a *Admin) ChangePeers(p world.Proc, id uint64, changes []nemesis.PeerChange, explicitLeave bool) error {
+	r := a.cfg.FindRegion(p, id)
+	if r == nil {
+		return fmt.Errorf("region %d not found", id)
+	}
+	cl := a.AdminClient(p)
+	var requests []*pdpb.ChangePeer
+	for _, c := range changes {
+		m := region.FindPeer(r, uint64(c.Store))
+		if m == nil {
+			peerID, err := cl.AllocID()
+			if err != nil {
+				return err
+			}
+			m = &metapb.Peer{Id: peerID, StoreId: uint64(c.Store)}
+		}
+		requests = append(requests, &pdpb.ChangePeer{Peer: m, ChangeType: changeTypes[c.Kind]})
+	}
+	if explicitLeave {
+		a.explicitJoint[id] = true
+	}
+	return a.publishRegion(cl.ChangePeers(r, requests, explicitLeave))
+}
+
+// changeTypes maps each kind of peer change to its wire type.
+var changeTypes = map[nemesis.PeerChangeKind]pdpb.ConfChangeType{
+	nemesis.MakeVoter:   pdpb.ConfChangeType_AddNode,
+	nemesis.MakeLearner: pdpb.ConfChangeType_AddLearnerNode,
+	nemesis.Drop:        pdpb.ConfChangeType_RemoveNode,
+}
+
+// LeaveJoint implements nemesis.JointMembers.
+func (a *Admin) LeaveJoint(p world.Proc, id uint64) error {
+	r := a.cfg.FindRegion(p, id)
+	if r == nil {
+		return fmt.Errorf("region %d not found", id)
+	}
+	left, err := a.AdminClient(p).LeaveJoint(r)
+	if err == nil {
+		delete(a.explicitJoint, id)
+	}
+	return a.publishRegion(left, err)
+}
+
+// Merge implements nemesis.Merges.
+func (a *Admin) Merge(p world.Proc, source, target uint64) error {
+	from, to := a.cfg.FindRegion(p, source), a.cfg.FindRegion(p, target)
+	if from == nil || to == nil {
+		return fmt.Errorf("region %d or region %d not found", source, target)
+	}
+	return a.AdminClient(p).Merge(from, to)
+}
+
+// Check implements nemesis.Health.
+func (a *Admin) Check(p world.Proc, id uint64) error {
+	r := a.cfg.FindRegion(p, id)
+	if r == nil {
+		return fmt.Errorf("region %d not found", id)
+	}
+	return a.AdminClient(p).CheckConsistency(r)
+}
+
+// Split implements nemesis.Splits.
+func (a *Admin) Split(p world.Proc, key []byte) error {
+	return a.BatchSplit(p, [][]byte{key}, false)
+}
+
+// BatchSplit implements nemesis.BatchSplits.
+func (a *Admin) BatchSplit(p world.Proc, keys [][]byte, right bool) error {
+	parts, err := a.AdminClient(p).BatchSplit(keys, right)
+	for _, r := range parts {
+		_ = a.publishRegion(r, nil)
+	}
+	return err
+}
+
+// The search for split keys scans up to splitScanPairsMax pairs, splitScanBatch per request, and
+// sends no further request after splitScanTimeout. The time limit is needed because a store may
+// return a single pair per response.
+const (
+	splitScanPairsMax = 64
+	splitScanBatch    = 8
+	splitScanTimeout  = 50 * time.Millisecond
+)
+
+// SplitKey implements nemesis.Splits.
+func (a *Admin) SplitKey(p world.Proc, id uint64) []byte {
+	keys := a.dataKeys(p, a.cfg.FindRegion(p, id), 1)
+	if len(keys) == 0 && a.cfg.SplitEmpty {
+		keys = a.SplitKeys(p, id, 1)
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	return keys[0]
+}
+
+// SplitKeys implements nemesis.BatchSplits. If the region has too little data, it adds unused keys,
+// which produces empty regions.
+func (a *Admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
+	n = min(n, region.SplitKeysMax)
+	r := a.cfg.FindRegion(p, id)
+	keys := a.dataKeys(p, r, n)
+	if r == nil || len(keys) == n {
+		return keys
+	}
+	last := r.GetStartKey()
+	if len(keys) > 0 {
+		last = keys[len(keys)-1]
+	}
+	for i := len(keys); i < n; i++ {
+		key := append(bytes.Clone(a.UserKey(last)), emptySplitSuffix...)
+		if key = a.Boundary(append(key, byte('a'+i))); region.Contains(r, key) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// emptySplitSuffix is part of the split keys generated for ranges without data. No workload key contains
+// it.
+const emptySplitSuffix = "~cut"
+
+// scanHead returns the first pairs of a region, within the limits splitScanPairsMax and
+// splitScanTimeout.
+func (a *Admin) scanHead(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPair) {
+	cl, start := a.AdminClient(p), r.GetStartKey()
+	if a.cfg.Txn {
+		if t, err := cl.Begin(kvclient.TxnOptions{}); err == nil {
+			pairs, _ = t.Scan(append(bytes.Clone(a.UserKey(start)), 0), a.UserKey(r.GetEndKey()), splitScanPairsMax)
+		}
+		return pairs
+	}
+	for end := p.Now().Add(splitScanTimeout); len(pairs) < splitScanPairsMax && (len(pairs) == 0 || p.Now() < end); {
+		piece, _, err := cl.Scan(start, r.GetEndKey(), splitScanBatch)
+		if pairs = append(pairs, piece...); err != nil || len(piece) < splitScanBatch {
+			break
+		}
+		start = append(bytes.Clone(piece[len(piece)-1].GetKey()), 0)
+	}
+	return pairs
+}
+
+// dataKeys returns up to n keys that divide the scanned pairs into parts of about equal size.
+func (a *Admin) dataKeys(p world.Proc, r *metapb.Region, n int) [][]byte {
+	if r == nil {
+		return nil
+	}
+	pairs := a.scanHead(p, r)
+	// The first pair precedes all split keys.
+	n = min(n, len(pairs)-1)
+	var keys [][]byte
+	for i := range max(n, 0) {
+		keys = append(keys, a.Boundary(pairs[(i+1)*len(pairs)/(n+1)].GetKey()))
+	}
+	return keys
+}

@@ -1,0 +1,63 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// Order implements nemesis.PDOperators.
+func (a *Admin) Order(p world.Proc, o nemesis.OperatorRequest) (string, error) {
+	req := &ordealpb.OperatorRequest{RegionId: o.Region}
+	switch o.Kind {
+	case nemesis.OperatorTransferLeader:
+		req.What = &ordealpb.OperatorRequest_LeadFrom{LeadFrom: uint64(o.To)}
+	case nemesis.OperatorMovePeer:
+		move := &ordealpb.PeerMove{FromStore: uint64(o.From), ToStore: uint64(o.To)}
+		req.What = &ordealpb.OperatorRequest_Move{Move: move}
+	case nemesis.OperatorSplit:
+		req.What = &ordealpb.OperatorRequest_Split{Split: true}
+	case nemesis.OperatorMerge:
+		req.What = &ordealpb.OperatorRequest_MergeInto{MergeInto: o.Into}
+	case nemesis.OperatorScatter:
+		req.What = &ordealpb.OperatorRequest_Scatter{Scatter: true}
+	case nemesis.OperatorCancel:
+		req.What = &ordealpb.OperatorRequest_Cancel{Cancel: true}
+	}
+	return a.AdminClient(p).AddOperator(req)
+}
+
+// EvictLeaders implements nemesis.PDOperators.
+func (a *Admin) EvictLeaders(p world.Proc, n world.NodeID) error {
+	if !slices.Contains(a.evictedStores, n) {
+		a.evictedStores = append(a.evictedStores, n) // PD may accept the request even if the response is lost
+	}
+	_, err := a.AdminClient(p).Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: evictSchedulerName(n)}})
+	return err
+}
+
+// evictPause is how long a scheduler is paused before it is removed.
+const evictPause = time.Minute
+
+// AllowLeaders implements nemesis.PDOperators. It pauses each scheduler before removing it, as a
+// cautious operator would.
+func (a *Admin) AllowLeaders(p world.Proc) (stores []world.NodeID, err error) {
+	for _, n := range a.evictedStores {
+		name, cl := evictSchedulerName(n), a.AdminClient(p)
+		pause := &ordealpb.SchedulerPause{Name: name, Milliseconds: uint64(evictPause / time.Millisecond)}
+		// fails if the scheduler does not exist
+		_, _ = cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
+		if _, err := cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: name}}); err != nil {
+			return stores, err
+		}
+		stores = append(stores, n)
+	}
+	return stores, nil
+}
+
+// evictSchedulerName returns the name of the scheduler that evicts leaders from store n.
+func evictSchedulerName(n world.NodeID) string { return fmt.Sprintf("evict-leader-%d", n) }

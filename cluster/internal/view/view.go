@@ -1,0 +1,159 @@
+// Package view derives the state of a cluster's regions from the states of its stores. A simulated
+// cluster reads those states from the actors, and a real one polls them.
+package view
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// Region is the state of a region according to its most up-to-date peer.
+type Region struct {
+	Region *metapb.Region
+	// Leader is the store of the leader with the highest term, or 0 if there is no leader.
+	Leader world.NodeID
+	Term   uint64
+	// Frozen is true if the leader has frozen the region for a merge.
+	Frozen bool
+}
+
+// Store is the state of one store's peers.
+type Store struct {
+	ID    world.NodeID
+	Up    bool
+	Peers []event.Peer
+	// Quarantined lists the regions whose peers on the store are quarantined.
+	Quarantined []uint64
+}
+
+// Regions combines the stores' states into a list of regions, sorted by start key. For each
+// region it takes the descriptor with the highest epoch and the leader with the highest term. It
+// omits regions that any peer knows to be merged.
+func Regions(all []Store) []Region {
+	byID := map[uint64]int{}
+	ended := map[uint64]bool{}
+	for _, k := range all {
+		for _, v := range k.Peers {
+			for _, id := range v.Merged {
+				ended[id] = true
+			}
+		}
+	}
+	var out []Region
+	for _, k := range all {
+		for _, v := range k.Peers {
+			if !v.Initialized || ended[v.Region.GetId()] {
+				continue
+			}
+			i, ok := byID[v.Region.GetId()]
+			if !ok {
+				i = len(out)
+				byID[v.Region.GetId()] = i
+				out = append(out, Region{Region: v.Region})
+			}
+			r := &out[i]
+			if region.IsEpochStale(r.Region.GetRegionEpoch(), v.Region.GetRegionEpoch()) {
+				r.Region = v.Region
+			}
+			if k.Up && v.Leader && v.Term > r.Term {
+				r.Leader, r.Term, r.Frozen = k.ID, v.Term, v.Merging
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b Region) int { return bytes.Compare(a.Region.GetStartKey(), b.Region.GetStartKey()) })
+	return out
+}
+
+// ForNemesis converts regions to the form that a nemesis uses. staysJoint reports whether a
+// region must stay in a joint configuration until it is explicitly taken out of it.
+func ForNemesis(all []Region, staysJoint func(id uint64) bool) []nemesis.Region {
+	return xslices.Map(all, func(r Region) nemesis.Region {
+		n := nemesis.Region{
+			ID: r.Region.GetId(), Start: r.Region.GetStartKey(), End: r.Region.GetEndKey(),
+			ConfVer: r.Region.GetRegionEpoch().GetConfVer(), Version: r.Region.GetRegionEpoch().GetVersion(),
+			Leader: r.Leader, Term: r.Term, Joint: region.IsJoint(r.Region), ExplicitLeave: staysJoint(r.Region.GetId()),
+		}
+		for _, m := range r.Region.GetPeers() {
+			n.Peers = append(n.Peers, nemesis.Peer{
+				ID: m.GetId(), Store: world.NodeID(m.GetStoreId()), Learner: m.GetRole() == metapb.PeerRole_Learner,
+				Demoting: m.GetRole() == metapb.PeerRole_DemotingVoter,
+			})
+		}
+		return n
+	})
+}
+
+// Find returns the descriptor of the region with the given ID, or nil.
+func Find(all []Region, id uint64) *metapb.Region {
+	return xslices.Find(all, func(r Region) bool { return r.Region.GetId() == id }).Region
+}
+
+// QuiescenceBlocker returns the reason why a cluster is not quiescent, or "" if it is. A cluster is
+// quiescent if all of the following hold:
+//   - It has at least one region.
+//   - Every region has a leader and the configured number of replicas.
+//   - All replicas are voters on running stores.
+//   - The replicas of each region agree on the descriptor and the applied index.
+//   - No store has a surplus or quarantined peer.
+func QuiescenceBlocker(all []Store, replicas int) string {
+	count := map[uint64]int{}
+	applied := map[uint64]uint64{}
+	regions := map[uint64]*metapb.Region{}
+	now := Regions(all)
+	if len(now) == 0 {
+		return "no region is known yet"
+	}
+	for _, r := range now {
+		if r.Leader == 0 {
+			return region.Format(r.Region) + " has no leader"
+		}
+		if len(r.Region.GetPeers()) != replicas || region.CountVoters(r.Region) != replicas || region.IsJoint(r.Region) {
+			return region.Format(r.Region) + " does not have the configured replicas"
+		}
+		if r.Frozen {
+			return region.Format(r.Region) + " is being merged"
+		}
+		regions[r.Region.GetId()] = r.Region
+	}
+	for _, k := range all {
+		if !k.Up {
+			return StoreName(k.ID) + " is down"
+		}
+		if len(k.Quarantined) > 0 {
+			return fmt.Sprintf("%s has a quarantined peer of region %d", StoreName(k.ID), k.Quarantined[0])
+		}
+		for _, v := range k.Peers {
+			id := v.Region.GetId()
+			r := regions[id]
+			switch {
+			case !v.Initialized:
+				return fmt.Sprintf("%s has uninitialized peer %d of region %d, %s", StoreName(k.ID), v.Peer, id, region.Format(r))
+			case region.FindPeerByID(r, v.Peer) == nil:
+				return fmt.Sprintf("%s has peer %d, which was removed from %s", StoreName(k.ID), v.Peer, region.Format(r))
+			case !region.SameEpoch(v.Region.GetRegionEpoch(), r.GetRegionEpoch()):
+				return fmt.Sprintf("peer %d on %s lags behind %s", v.Peer, StoreName(k.ID), region.Format(r))
+			}
+			if count[id]++; count[id] > 1 && applied[id] != v.Applied {
+				return "peers have different applied indexes in " + region.Format(r)
+			}
+			applied[id] = v.Applied
+		}
+	}
+	for _, r := range now {
+		if count[r.Region.GetId()] != replicas {
+			return "a store is missing its peer of " + region.Format(r.Region)
+		}
+	}
+	return ""
+}
+
+// StoreName returns the name of a store's node and data directory.
+func StoreName(id world.NodeID) string { return fmt.Sprintf("s%d", id) }

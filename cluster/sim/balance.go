@@ -1,0 +1,91 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
+	"ordeal/pd"
+	"ordeal/pd/core"
+)
+
+// Unbalanced describes two stores whose region weights differ by more than twice the heaviest
+// region plus tolerancePercent of the mean weight. It returns "" if there are none. Stores that are
+// being removed are ignored. If labels is not empty, a pair counts only if a peer could move
+// between the two stores without reducing its region's isolation.
+func Unbalanced(m *pd.Member, tolerancePercent int64, labels []string) string {
+	stores := activeStores(m)
+	heaviest := int64(1)
+	for _, r := range m.Regions() {
+		heaviest = max(heaviest, core.Weight(r.ApproximateSize))
+	}
+	sum := xslices.Sum(stores, func(s core.StoreInfo) int64 { return s.Counts.Weight })
+	slack := sum / int64(max(len(stores), 1)) * tolerancePercent / 100
+	for _, hi := range stores {
+		for _, lo := range stores {
+			if hi.Counts.Weight-lo.Counts.Weight > 2*heaviest+slack && canMovePeer(m, stores, &hi, &lo, labels) {
+				return fmt.Sprintf("%s and %s", &hi, &lo)
+			}
+		}
+	}
+	return ""
+}
+
+// PoorlyIsolated describes a region with a peer that would be better isolated on another store,
+// according to the location labels. It returns "" if there is none.
+func PoorlyIsolated(m *pd.Member, labels []string) string {
+	stores := activeStores(m)
+	for _, r := range m.Regions() {
+		for _, p := range r.Region.GetPeers() {
+			for _, s := range stores {
+				near := func(on uint64) string { return proximity(stores, r.Region, p, on, labels) }
+				if region.FindPeer(r.Region, s.ID()) == nil && near(s.ID()) < near(p.GetStoreId()) {
+					return fmt.Sprintf("%s has a peer on store %d that would be better isolated on store %d", r,
+						p.GetStoreId(), s.ID())
+				}
+			}
+		}
+	}
+	return ""
+}
+
+// activeStores returns the stores that are not removed or being removed.
+func activeStores(m *pd.Member) []core.StoreInfo {
+	return slices.DeleteFunc(m.Stores(), func(s core.StoreInfo) bool { return s.State > core.StoreDown })
+}
+
+// canMovePeer reports whether a peer could move from hi to lo without reducing its region's isolation.
+func canMovePeer(m *pd.Member, stores []core.StoreInfo, hi, lo *core.StoreInfo, labels []string) bool {
+	return slices.ContainsFunc(m.Regions(), func(r *core.RegionInfo) bool {
+		p := region.FindPeer(r.Region, hi.ID())
+		return p != nil && region.FindPeer(r.Region, lo.ID()) == nil &&
+			proximity(stores, r.Region, p, lo.ID(), labels) <= proximity(stores, r.Region, p, hi.ID(), labels)
+	})
+}
+
+// proximity scores how close peer p of r would be to the other peers if it were on the given store.
+// Byte i of the result counts the peers that share the first i+1 labels, so a smaller string means
+// better isolation. A missing label matches any value.
+func proximity(stores []core.StoreInfo, r *metapb.Region, p *metapb.Peer, on uint64, labels []string) string {
+	shared := make([]byte, len(labels))
+	for _, q := range r.GetPeers() {
+		if q.GetId() == p.GetId() {
+			continue
+		}
+		for i, label := range labels {
+			a, b := storeInfo(stores, on).Label(label), storeInfo(stores, q.GetStoreId()).Label(label)
+			if a != "" && b != "" && a != b {
+				break
+			}
+			shared[i]++
+		}
+	}
+	return string(shared)
+}
+
+// storeInfo returns the store with the given ID, or a zero StoreInfo if there is none.
+func storeInfo(stores []core.StoreInfo, id uint64) *core.StoreInfo {
+	return new(xslices.Find(stores, func(s core.StoreInfo) bool { return s.ID() == id }))
+}

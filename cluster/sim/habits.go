@@ -1,0 +1,82 @@
+package sim
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"ordeal/cluster/internal/admin"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/system/kvclient"
+	"ordeal/system/kvclient/multiplex"
+	"ordeal/system/mvcc"
+	"ordeal/world"
+)
+
+// Habits makes a client leave work unfinished. Otherwise the response, a retry or the next write
+// repairs most wrong states before anything observes them. Both fields may be nil.
+type Habits struct {
+	// Deadline returns the timeout of the next call, given the timeout that the client asked for.
+	// If the call times out and abandon is true, the client also gives up its operation.
+	Deadline func(asked time.Duration) (timeout time.Duration, abandon bool)
+	// Cold reports whether a key, encoded like a region boundary, must receive no calls. Such calls
+	// are rejected without being sent, even in the middle of a transaction.
+	Cold func(key []byte) bool
+}
+
+// ClientWith returns a client of the cluster that has the given habits.
+func (c *Sim) ClientWith(caller kvclient.Caller, opts kvclient.Options, habits Habits) *kvclient.Client {
+	h := &habitCaller{Caller: caller, Habits: habits, admin: c.Admin}
+	h.client = kvclient.NewCaller(h, c.cfg.PDAddrs(), opts)
+	return h.client
+}
+
+// habitCaller applies Habits to the calls of a client.
+type habitCaller struct {
+	kvclient.Caller
+	Habits
+	admin  *admin.Admin
+	client *kvclient.Client
+}
+
+// CallStore implements kvclient.Caller.
+func (h *habitCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
+	if h.Cold != nil && slices.ContainsFunc(keysOfCall(call), func(key []byte) bool { return h.Cold(h.admin.Boundary(key)) }) {
+		resp := multiplex.Result(call, wire.KindOf(call).Response.New().Interface())
+		resp.Error = "not sent: the test keeps this key range cold"
+		return resp, nil
+	}
+	return withDeadline(h, timeout, func(d time.Duration) (*ordealpb.Response, error) { return h.Caller.CallStore(to, call, d) })
+}
+
+// CallPD implements kvclient.Caller.
+func (h *habitCaller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
+	return withDeadline(h, timeout, func(d time.Duration) (*ordealpb.PDResponse, error) { return h.Caller.CallPD(to, req, d) })
+}
+
+func withDeadline[R any](h *habitCaller, timeout time.Duration, call func(time.Duration) (R, error)) (R, error) {
+	abandon := false
+	if h.Deadline != nil {
+		timeout, abandon = h.Deadline(timeout)
+	}
+	resp, err := call(timeout)
+	if abandon && errors.Is(err, world.ErrTimeout) {
+		h.client.Abandon()
+	}
+	return resp, err
+}
+
+// keysOfCall returns the keys of a call, or the start of its range.
+func keysOfCall(call wire.Call) [][]byte {
+	switch c := call.(type) {
+	case interface{ GetKey() []byte }:
+		return [][]byte{c.GetKey()}
+	case interface{ GetStartKey() []byte }:
+		return [][]byte{c.GetStartKey()}
+	case *kvrpcpb.RawBatchPutRequest:
+		return [][]byte{c.GetPairs()[0].GetKey()}
+	}
+	return mvcc.Keys(call)
+}

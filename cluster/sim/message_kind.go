@@ -1,0 +1,43 @@
+package sim
+
+import (
+	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// KindOf returns a hash that classifies a message between nodes, for worldsim.Config.KindOf. The hash
+// depends on which top-level fields are set, and on which fields are set within the nested Raft and
+// PD messages.
+func KindOf(payload []byte) uint64 {
+	// covers StorePacket.raft and StorePacket.pd; other fields with these numbers only add kinds
+	const nestedMax = 2
+	var fields [1 + nestedMax]uint64
+	eachField(payload, func(n protowire.Number, content []byte) {
+		fields[0] |= 1 << (n % 64)
+		if n <= nestedMax {
+			eachField(content, func(m protowire.Number, _ []byte) { fields[n] |= 1 << (m % 64) })
+		}
+	})
+	b := make([]byte, 0, 8*len(fields)) // stays on the stack
+	for _, f := range fields {
+		b = protowire.AppendFixed64(b, f)
+	}
+	return xxhash.Sum64(b)
+}
+
+// eachField calls f for each field of an encoded message, passing the contents of length-delimited
+// fields.
+func eachField(b []byte, f func(protowire.Number, []byte)) {
+	for len(b) > 0 {
+		num, kind, size := protowire.ConsumeField(b)
+		if size < 0 {
+			return
+		}
+		var content []byte
+		if kind == protowire.BytesType {
+			content, _ = protowire.ConsumeBytes(b[protowire.SizeTag(num):])
+		}
+		f(num, content)
+		b = b[size:]
+	}
+}

@@ -1,0 +1,49 @@
+package sim
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/nemesis"
+	"ordeal/raft"
+	"ordeal/world"
+)
+
+// otherClusterOffset is the amount by which the other cluster's peer IDs, epochs and terms are
+// higher.
+const otherClusterOffset = 1 << 20
+
+// SendAsOtherCluster implements nemesis.OtherClusters. If the messages came from this cluster, each
+// of them would destroy a replica or replace the region in PD.
+func (c *Sim) SendAsOtherCluster(r nemesis.Region) (sent int) {
+	id, ours := c.cfg.Store.ClusterID+1, c.region(r.ID)
+	theirs := proto.CloneOf(ours)
+	theirs.RegionEpoch.ConfVer += otherClusterOffset
+	theirs.RegionEpoch.Version += otherClusterOffset
+	for _, p := range theirs.GetPeers() {
+		p.Id += otherClusterOffset
+	}
+	leader := region.FindPeer(theirs, uint64(r.Leader))
+	send := func(to world.NodeID, m proto.Message) {
+		c.World.Forward(world.Addr{Node: r.Leader}, world.Addr{Node: to}, wire.Marshal(m))
+		sent++
+	}
+	for i, p := range ours.GetPeers() {
+		m := &ordealpb.RaftMessage{RegionId: r.ID, RegionEpoch: theirs.GetRegionEpoch(), FromPeer: leader, ToPeer: p, IsTombstone: true}
+		if i%2 == 0 {
+			m.ToPeer, m.IsTombstone, m.Message = theirs.GetPeers()[i], false, wire.Marshal(&raft.Message{})
+		}
+		if to := world.NodeID(p.GetStoreId()); c.store(to) != nil {
+			send(to, &ordealpb.StorePacket{ClusterId: id, Raft: []*ordealpb.RaftMessage{m}})
+		}
+	}
+	if to := c.PDLeader(); to != 0 {
+		send(to, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_RegionHeartbeat{RegionHeartbeat: &pdpb.RegionHeartbeatRequest{
+			Header: &pdpb.RequestHeader{ClusterId: id}, Region: theirs, Leader: leader, Term: r.Term + otherClusterOffset,
+		}}})
+	}
+	return sent
+}

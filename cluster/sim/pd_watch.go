@@ -1,0 +1,54 @@
+package sim
+
+import (
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/pd"
+	"ordeal/world"
+)
+
+// watchedPD wraps a PD member to observe its behavior externally, because a buggy member could
+// misreport it.
+type watchedPD struct {
+	*pd.Member
+	c  *Sim
+	id world.NodeID
+	// pending holds the requests that the member has not responded to. Call IDs are unique in a
+	// simulated world.
+	pending map[world.CallID]pendingRequest
+}
+
+// pendingRequest records when a member received a request, and the member's term as leader at that
+// time.
+type pendingRequest struct {
+	at   world.Time
+	term uint64
+}
+
+// Step implements world.Actor.
+func (w *watchedPD) Step(now world.Time, in []world.Event, out *world.Effects) {
+	for i := range in {
+		if ev := &in[i]; ev.Kind == world.EventRequest {
+			w.pending[ev.Call] = pendingRequest{w.c.World.Now(), w.Term()}
+		}
+	}
+	w.Member.Step(now, in, out)
+	for _, r := range out.Replies {
+		if was := w.pending[r.Call]; isLeaderResponse(r.Payload) {
+			w.c.cfg.PD.Events.LeaderReplied.Publish(event.LeaderReplied{
+				Store: w.id, Region: pd.GroupID, Term: was.term, ReceivedAt: was.at,
+			})
+		}
+		delete(w.pending, r.Call)
+	}
+}
+
+// isLeaderResponse reports whether the given response is of a kind that only the leader may send.
+// Any member may list the members, and the response to a leader transfer guarantees nothing.
+func isLeaderResponse(payload []byte) bool {
+	resp := &ordealpb.PDResponse{}
+	return proto.Unmarshal(payload, resp) == nil && resp.GetNotLeader() == nil && resp.GetGetMembers() == nil &&
+		resp.GetTransferPdLeader() == nil
+}

@@ -1,0 +1,51 @@
+package sim
+
+import (
+	"fmt"
+
+	"ordeal/internal/engine"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/region"
+)
+
+// publishRecovered publishes the replicas that a starting store has recovered from its disk.
+func (c *Sim) publishRecovered(s *simStore) {
+	if !c.cfg.Store.Events.Recovered.HasSubscribers() || len(s.store.Peers()) == 0 {
+		return
+	}
+	err := s.disk.Inspect(func(g *engine.DiskReader) error {
+		s.publishData(&c.cfg.Store.Events.Recovered, g.Scan)
+		return nil
+	})
+	if err != nil {
+		panic(fmt.Sprintf("cluster: inspect the disk of store %d: %v", s.id, err))
+	}
+}
+
+// publishData publishes the data of each peer that is an initialized member of its region.
+func (s *simStore) publishData(to *event.Topic[event.Data], scan func(start, end []byte, fn func(key, value []byte) bool) error) {
+	for _, v := range s.store.Peers() {
+		if v.Initialized && region.FindPeerByID(v.Region, v.Peer) != nil {
+			to.Publish(event.Data{Store: s.id, Region: v.Region.GetId(), Index: v.Applied,
+				Pairs: engine.DataPairs(v.Region.GetStartKey(), v.Region.GetEndKey(), scan)})
+		}
+	}
+}
+
+// inspectEvery is the number of calls of InspectData after which a store is inspected again, unless
+// one of its peers was reshaped, restored or destroyed meanwhile.
+const inspectEvery = 10
+
+// InspectData publishes the replicas of each running store that has written to its disk and is due
+// for an inspection. Stores with corrupt blocks are skipped, since they must find those themselves.
+func (c *Sim) InspectData() {
+	for _, s := range c.runningStores() {
+		if s.inspectIn--; s.inspectIn > 0 || s.disk.Position() == s.inspectedAt || c.hasCorruption(s.id) {
+			continue
+		}
+		s.inspectIn, s.inspectedAt = inspectEvery, s.disk.Position()
+		view := s.engine.View()
+		s.disk.WithoutFaults(func() { s.publishData(&c.cfg.Store.Events.DataInspected, view.Scan) })
+		view.Close()
+	}
+}

@@ -1,0 +1,67 @@
+package sim
+
+import (
+	"cmp"
+	"slices"
+
+	"ordeal/cluster/internal/view"
+	"ordeal/cluster/invariants"
+	"ordeal/internal/engine"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+)
+
+// storeViews returns the state of every store that is not lost. For a store that is down, it
+// returns the last known state.
+func (c *Sim) storeViews() []view.Store {
+	all := make([]view.Store, 0, len(c.stores))
+	for _, s := range c.stores {
+		if s.lost {
+			continue
+		}
+		k := view.Store{ID: s.id, Up: c.World.Up(s.id), Peers: c.peersOf(s)}
+		if k.Up {
+			k.Quarantined = s.store.Quarantined()
+		}
+		all = append(all, k)
+	}
+	return all
+}
+
+// Regions implements nemesis.RegionMap.
+func (c *Sim) Regions() []nemesis.Region {
+	return view.ForNemesis(view.Regions(c.storeViews()), c.StaysJoint)
+}
+
+// region returns the current descriptor of a region, or nil.
+func (c *Sim) region(id uint64) *metapb.Region { return view.Find(view.Regions(c.storeViews()), id) }
+
+// Replicas hashes every readable, initialized replica on the stores that are up. The result is
+// sorted by region and then by store.
+func (c *Sim) Replicas() (all []invariants.ReplicaHash) {
+	for _, s := range c.runningStores() {
+		for _, v := range s.store.Peers() {
+			if !v.Initialized {
+				continue
+			}
+			// An error is undetected corruption, which Damages reports.
+			if h, n, err := s.hash(v.Region); err == nil {
+				all = append(all, invariants.ReplicaHash{Store: s.id, Region: v.Region.GetId(), Index: v.Applied, Hash: h, Pairs: n})
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b invariants.ReplicaHash) int { return cmp.Compare(a.Region, b.Region) })
+	return all
+}
+
+// Disks returns the disks of the stores that are up.
+func (c *Sim) Disks() []*engine.SimDisk {
+	return xslices.Map(c.runningStores(), func(s *simStore) *engine.SimDisk { return s.disk })
+}
+
+// QuiescenceBlocker returns the reason why the cluster is not quiescent, or "" if it is. In a
+// quiescent cluster, every region has a leader and all its replicas are in sync.
+func (c *Sim) QuiescenceBlocker() string {
+	return view.QuiescenceBlocker(c.storeViews(), c.cfg.Replicas)
+}

@@ -1,0 +1,56 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/cluster/internal/setup"
+	"ordeal/world"
+)
+
+// Start runs the simulation until the new cluster is bootstrapped, split at the configured keys and
+// fully replicated.
+func (c *Sim) Start() error {
+	if len(c.cfg.SplitKeys) >= manyRegions {
+		return c.startManyRegions()
+	}
+	if err := c.splitAll("setup", false, c.cfg.SplitKeys); err != nil {
+		return err
+	}
+	return setup.CheckReady(c.WaitQuiescent(setup.Timeout))
+}
+
+// splitAll calls setup.SplitAt concurrently, in one proc of the given name per list of keys.
+func (c *Sim) splitAll(name string, batched bool, lists ...[][]byte) (failed error) {
+	remaining, limit := len(lists), setup.SplitLimit(len(c.cfg.SplitKeys), batched)
+	for _, keys := range lists {
+		c.World.Go(cluster.SetupNode, name, func(p world.Proc) {
+			failed = cmp.Or(setup.SplitAt(p, c.cfg.PDAddrs(), keys, batched, limit), failed)
+			remaining--
+		})
+	}
+	if !c.World.RunWhile(func() bool { return remaining > 0 }, c.World.Now().Add(limit)) {
+		has := "no store has bootstrapped the first region"
+		if n := len(c.Regions()); n > 0 {
+			has = fmt.Sprintf("got %d regions", n)
+		}
+		return fmt.Errorf("cluster: not split into %d regions after %v: %s", len(c.cfg.SplitKeys)+1, limit, has)
+	}
+	return failed
+}
+
+// WaitQuiescent runs the simulation for up to limit, until the cluster is quiescent. It returns ""
+// on success, and otherwise the reason why the cluster is not quiescent.
+func (c *Sim) WaitQuiescent(limit time.Duration) string {
+	c.runUntil(limit, func() bool { return c.QuiescenceBlocker() == "" })
+	return c.QuiescenceBlocker()
+}
+
+// runUntil runs the simulation for up to limit, until a poll finds the condition true.
+func (c *Sim) runUntil(limit time.Duration, done func() bool) {
+	for end := c.World.Now().Add(limit); c.World.Now() < end && !done(); {
+		c.World.Run(min(end, c.World.Now().Add(setup.PollInterval)))
+	}
+}

@@ -1,0 +1,61 @@
+package sim
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/cluster"
+	"ordeal/world"
+	worldsim "ordeal/world/sim"
+)
+
+// TestHibernationOnStalledStore checks that a store whose disk is stalled does not notice a lost leader,
+// and is not expected to until it processes messages again.
+func TestHibernationOnStalledStore(t *testing.T) {
+	t.Parallel()
+	cfg := cluster.DefaultConfig()
+	cfg.Stores, cfg.SplitKeys = 3, [][]byte{[]byte("m")}
+	cfg.Store.HibernateTicks, cfg.Store.BarriersMax = 2, 1
+	w := worldsim.New(worldsim.Config{Seed: 1, Net: worldsim.NetConfig{LatencyMin: time.Millisecond, LatencyMax: time.Millisecond}})
+	c, err := New(w, cfg)
+	require.NoError(t, err)
+	require.NoError(t, c.Start())
+	w.Run(w.Now().Add(10 * time.Second))
+	hibernating, all := c.CountHibernating()
+	require.Equal(t, all, hibernating)
+
+	leader := c.Regions()[0].Leader
+	stalled := leader%3 + 1
+	if c.Regions()[1].Leader == stalled {
+		stalled = stalled%3 + 1
+	}
+	require.NoError(t, w.InjectDiskFault(stalled, world.DiskFault{Stalls: true}))
+	do(t, c, func(p world.Proc) {
+		_, err := c.Client(p).Put([]byte("z"), []byte("z"))
+		require.NoError(t, err)
+	})
+	_, err = c.Crash(leader)
+	require.NoError(t, err)
+	w.Run(w.Now().Add(5 * time.Second))
+	orphans := func() (on []world.NodeID) {
+		for _, p := range c.Peers(nil) {
+			if p.Hibernating && p.LeaderStore == leader {
+				on = append(on, p.Store)
+			}
+		}
+		return on
+	}
+	require.Contains(t, orphans(), stalled)
+	require.Contains(t, c.Down(), leader)
+	require.Zero(t, c.Machine(stalled).ResponsiveFor)
+
+	w.HealDisk(stalled)
+	w.Run(w.Now().Add(500 * time.Millisecond))
+	require.Contains(t, orphans(), stalled)
+	require.InDelta(t, 500, c.Machine(stalled).ResponsiveFor.Milliseconds(), 10, "time since the stall ended")
+	w.Run(w.Now().Add(2 * time.Second))
+	require.Empty(t, orphans())
+	require.NoError(t, w.Close())
+}

@@ -1,0 +1,110 @@
+package sim
+
+import (
+	"fmt"
+	"time"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/xslices"
+	"ordeal/pd/core"
+	"ordeal/world"
+)
+
+// Peers implements event.View.
+func (c *Sim) Peers(all []event.Peer) []event.Peer {
+	for _, s := range c.runningStores() {
+		all = s.store.AppendPeers(all)
+	}
+	return all
+}
+
+// Machine implements event.View.
+func (c *Sim) Machine(on world.NodeID) event.Machine {
+	s, now := c.store(on), c.World.Now()
+	m := event.Machine{
+		Uptime: now.Sub(s.upSince), Healthy: c.isHealthy(on) && !c.hasErrorFailpoint(on), Blocked: s.diskStalled, DiskLow: s.diskFault.Low,
+	}
+	if !m.Blocked && !c.World.Paused(on) {
+		m.ResponsiveFor = now.Sub(max(c.resumedAt, s.responsiveSince))
+	}
+	return m
+}
+
+// Down implements event.View.
+func (c *Sim) Down() map[world.NodeID]time.Duration {
+	down := map[world.NodeID]time.Duration{}
+	for _, s := range c.stores {
+		if !c.World.Up(s.id) {
+			down[s.id] = c.World.Now().Sub(s.downSince)
+		}
+	}
+	return down
+}
+
+// PDRegions implements event.View.
+func (c *Sim) PDRegions() (leader world.NodeID, regions []uint64) {
+	if leader = c.PDLeader(); leader == 0 || !c.isHealthy(leader) {
+		return 0, nil
+	}
+	if rebuilding, _ := c.PDMember(leader).Rebuilding(); rebuilding {
+		return 0, nil
+	}
+	return leader, xslices.Map(c.PDMember(leader).Regions(), (*core.RegionInfo).ID)
+}
+
+// LinksHealthy implements event.View.
+func (c *Sim) LinksHealthy() bool {
+	return c.faults[wholeCluster].active&faultLinks == 0 && c.World.Now() >= c.linksHealthyFrom
+}
+
+// Merging reports whether any running peer of a region is frozen for a merge.
+func (c *Sim) Merging(id uint64) bool { return len(c.MergingOn(id)) > 0 }
+
+// MergingOn returns the running stores on which a region is frozen for a merge.
+func (c *Sim) MergingOn(id uint64) []world.NodeID {
+	merging := xslices.Filter(c.Peers(nil), func(p event.Peer) bool { return p.Merging && p.Region.GetId() == id })
+	return xslices.Map(merging, func(p event.Peer) world.NodeID { return p.Store })
+}
+
+// CanVote implements event.View.
+func (c *Sim) CanVote(region uint64, peer *metapb.Peer) bool {
+	s := c.store(world.NodeID(peer.GetStoreId()))
+	return s != nil && c.World.Up(s.id) && s.store.CanVote(region, peer.GetId())
+}
+
+// PendingWrites implements event.View.
+func (c *Sim) PendingWrites(on world.NodeID, region uint64) int {
+	if s := c.store(on); s != nil {
+		p, _ := s.store.Peer(region)
+		return p.PendingWrites
+	}
+	return 0
+}
+
+// recordDiskStall records whether a store ignores messages because its disk is stalled.
+func (c *Sim) recordDiskStall(e event.Load) {
+	switch s := c.store(e.Store); {
+	case e.DiskStalled:
+		s.diskStalled = true
+	case s.diskStalled:
+		s.diskStalled = false
+		s.responsiveSince = c.World.Now()
+	}
+}
+
+// CountHibernating returns the number of hibernating peers and the total number of peers on running
+// stores.
+func (c *Sim) CountHibernating() (hibernating, all int) {
+	peers := c.Peers(nil)
+	return xslices.Count(peers, func(p event.Peer) bool { return p.Hibernating }), len(peers)
+}
+
+// UnfinishedSizeChecks describes a region that its leader still has to measure, split or merge because
+// of its size, or returns "". In an idle cluster, every region must eventually finish this work.
+func (c *Sim) UnfinishedSizeChecks() string {
+	if p := xslices.Find(c.Peers(nil), func(p event.Peer) bool { return p.SizeCheckPending }); p.SizeCheckPending {
+		return fmt.Sprintf("region %d still has a pending size check, split or merge", p.Region.GetId())
+	}
+	return ""
+}
