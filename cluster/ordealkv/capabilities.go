@@ -26,7 +26,7 @@ var _ interface {
 	nemesis.ConsistencyChecks
 } = adminCommands{}
 
-// Capabilities implements process.Capabilities.
+// Capabilities implements process.Native.
 func (a *adapter) Capabilities() []any { return []any{adminCommands{a.cluster(), a}} }
 
 // Regions implements nemesis.RegionMap.

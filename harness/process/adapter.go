@@ -40,8 +40,8 @@ type Redirected interface {
 	Redirected() bool
 }
 
-// LeaderReporter is implemented by an adapter that can report whether a node is the leader. Faults can then
-// target the leader.
+// LeaderReporter is implemented by an adapter that can report whether a node is the leader. Faults
+// can then target the leader.
 type LeaderReporter interface {
 	Leads(ctx context.Context, n *Node) (bool, error)
 }
@@ -92,8 +92,8 @@ type Helpers interface {
 type Helper struct {
 	Name string
 	Role nemesis.Role
-	// RunsServer is set if the helper runs the same executable as the stores, and is therefore upgraded
-	// with them.
+	// RunsServer is set if the helper runs the same executable as the stores, and is therefore
+	// upgraded with them.
 	RunsServer bool
 }
 
@@ -104,12 +104,10 @@ type Native interface {
 	// Reach registers the address of each node with Testbed.Reach. It is called before any node
 	// starts.
 	Reach(nodes []*Node, testbed *harness.Testbed)
+	// Client returns the client with index i, which runs in p.
 	Client(p world.Proc, i int) workloads.KV
-}
-
-// Capabilities is implemented by an adapter that provides further capabilities of package nemesis,
-// such as splits. State that they share with the run must be protected by a lock.
-type Capabilities interface {
+	// Capabilities returns values that implement further capabilities of package nemesis, such as
+	// splits. State that they share with the run must be protected by a lock.
 	Capabilities() []any
 }
 
@@ -120,8 +118,8 @@ type Pace = nemesis.Pace
 // Members is implemented by an adapter that can change the cluster's membership through the node
 // via.
 type Members interface {
-	// Remove permanently removes n from the cluster. n may be down. Remove is retried after an error,
-	// and must succeed if an earlier attempt took effect.
+	// Remove permanently removes n from the cluster. n may be down. Remove is retried after an
+	// error, and must succeed if an earlier attempt took effect.
 	Remove(ctx context.Context, via, n *Node) error
 	// Add adds n as a new member. The node is then started with an empty directory and n.Joins set.
 	// Add is retried after an error and must be idempotent, because a duplicate member for the same
@@ -140,8 +138,8 @@ type Maintenance interface {
 // system can also run deterministically in simulated time.
 type Builder interface {
 	// Programs returns the programs to build, by name. version is the server's version, as in
-	// `ordeal test etcd@v3.5.4`, or "" for the default; see GoProgram.Version. Settings holds the paths
-	// of the results.
+	// `ordeal test etcd@v3.5.4`, or "" for the default; see GoProgram.Version. Settings holds the
+	// paths of the results.
 	Programs(version string) (map[string]GoProgram, error)
 }
 

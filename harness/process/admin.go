@@ -9,7 +9,8 @@ import (
 	"ordeal/world"
 )
 
-// adapterCapabilities returns the nemesis capabilities that the adapter's optional interfaces provide.
+// adapterCapabilities returns the nemesis capabilities that the adapter's optional interfaces
+// provide.
 func (s *System) adapterCapabilities() (parts []any) {
 	a := s.cfg.Adapter
 	if s.leaders != nil {
@@ -24,8 +25,8 @@ func (s *System) adapterCapabilities() (parts []any) {
 	if _, ok := a.(Members); ok && len(s.stores()) >= replaceMinNodes {
 		parts = append(parts, memberReplacer{s})
 	}
-	if p, ok := a.(Capabilities); ok {
-		parts = append(parts, p.Capabilities()...)
+	if n, ok := a.(Native); ok {
+		parts = append(parts, n.Capabilities()...)
 	}
 	return parts
 }
@@ -58,8 +59,8 @@ type adminCommander struct {
 	Maintenance
 }
 
-// adminCommandTimeout is the timeout for an admin command. It is short because no other fault can start
-// or end meanwhile.
+// adminCommandTimeout is the timeout for an admin command. It is short because no other fault can
+// start or end meanwhile.
 const adminCommandTimeout = 3 * time.Second
 
 // RunAdminCommand implements nemesis.AdminCommands.
@@ -72,8 +73,9 @@ const replaceMinNodes = 3
 
 type memberReplacer struct{ sys *System }
 
-// ReplaceMember implements nemesis.MemberReplacements. After an error, the node's operator completes the
-// replacement if the node stops serving, because a request that timed out may still take effect.
+// ReplaceMember implements nemesis.MemberReplacements. After an error, the node's operator
+// completes the replacement if the node stops serving, because a request that timed out may still
+// take effect.
 func (s memberReplacer) ReplaceMember(_ world.Proc, id world.NodeID) error {
 	m := s.sys.node(id)
 	m.repairMu.Lock()
@@ -92,8 +94,8 @@ func (s memberReplacer) ReplaceMember(_ world.Proc, id world.NodeID) error {
 // memberChangeTimeout is the timeout for one attempt to add or remove a member.
 const memberChangeTimeout = 3 * time.Second
 
-// replace removes a node from the cluster, wipes it, adds it as a new member and starts it. After an
-// error, the next call resumes. m.repairMu must be held.
+// replace removes a node from the cluster, wipes it, adds it as a new member and starts it. After
+// an error, the next call resumes. m.repairMu must be held.
 func (s *System) replace(m *machine) error {
 	if !m.removed.Load() {
 		m.setCause(&m.removal, "member removal")

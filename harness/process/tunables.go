@@ -16,15 +16,12 @@ import (
 	"ordeal/harness"
 )
 
-// Tuner is implemented by an adapter whose server has settings that each seed chooses.
+// Tuner is implemented by an adapter whose server has settings that each seed chooses. Their
+// purpose is to make runs reach states that are rare with the defaults, such as the installation of
+// a snapshot. Milestones show whether they do.
 type Tuner interface {
 	// Tunables returns the settings. s has the paths of the executables, which may lack some.
 	Tunables(s Settings) []Tunable
-}
-
-// Milestones is implemented by an adapter that can recognize states of its server that runs should
-// reach, such as the installation of a snapshot.
-type Milestones interface {
 	// Milestones returns a pattern for each state, by name. A run has reached the state if the
 	// pattern matches a line of a node's output, or the path of a file that remains in a node's
 	// directory.
@@ -133,11 +130,12 @@ func (c *command) tune(s *Settings) error {
 	return nil
 }
 
-// AddToSummary implements harness.Summarizer. It adds the run's settings, failpoints and milestones.
+// AddToSummary implements harness.Summarizer. It adds the run's settings, failpoints and
+// milestones.
 func (s *System) AddToSummary(sum *harness.Summary) {
 	sum.Settings, sum.Reached = s.settings.Values, s.points.countReached()
 	s.rollout.addReached(sum.Reached)
-	a, ok := As[Milestones](s.cfg.Adapter)
+	a, ok := As[Tuner](s.cfg.Adapter)
 	if !ok || len(a.Milestones()) == 0 {
 		return
 	}

@@ -2,6 +2,7 @@ package process
 
 import (
 	"io"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,6 +19,8 @@ func (tunedAdapter) Tunables(Settings) []Tunable {
 		{Name: "new", Choices: []string{"1"}, Missing: "too old"},
 	}
 }
+
+func (tunedAdapter) Milestones() map[string]*regexp.Regexp { return nil }
 
 func tuned(pins, args string) (Settings, error) {
 	c := &command{Config: Config{Adapter: tunedAdapter{}, Settings: Settings{Args: strings.Fields(args)}}, pins: pins, status: io.Discard}

@@ -104,7 +104,7 @@ func (a *Adapter) parseSettings(root *yaml.Node, require func(ok bool, node *yam
 	}
 }
 
-// Milestones implements process.Milestones.
+// Milestones implements process.Tuner.
 func (a *Adapter) Milestones() map[string]*regexp.Regexp { return a.milestones }
 
 // helpTimeout bounds the time that an executable takes to print its help.
