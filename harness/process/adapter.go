@@ -30,6 +30,7 @@ type Adapter interface {
 // [workloads.Locks], enables a workload.
 type Client interface {
 	workloads.KV
+	// Close releases the client's connections.
 	Close()
 }
 
@@ -43,12 +44,16 @@ type Redirected interface {
 // LeaderReporter is implemented by an adapter that can report whether a node is the leader. Faults
 // can then target the leader.
 type LeaderReporter interface {
+	// Leads reports whether n considers itself the leader, and returns false with any error. It is
+	// polled several times per second, concurrently for all running nodes.
 	Leads(ctx context.Context, n *Node) (bool, error)
 }
 
 // Ready is implemented by the adapter of a system that serves reads before it is ready. By default,
 // a node is ready once a get succeeds.
 type Ready interface {
+	// Ready returns nil if n can serve clients, and otherwise an error that gives the reason. It is
+	// polled at the start of a run and after each restart.
 	Ready(ctx context.Context, n *Node) error
 }
 
@@ -63,6 +68,7 @@ type Setup interface {
 // Flags is implemented by an adapter that defines its own flags. They are not supported in
 // simulated time.
 type Flags interface {
+	// Flags defines the flags in fs, before the command line is parsed.
 	Flags(fs *flag.FlagSet)
 }
 
@@ -73,11 +79,17 @@ type Reads interface {
 	Reads() []Read
 }
 
-// Read is a read mode, with its name and a one-line description of its guarantee.
-type Read struct{ Name, About string }
+// Read is a read mode.
+type Read struct {
+	// Name is the value of -read that selects the mode.
+	Name string
+	// About describes the mode's guarantee in one line, for -read=list.
+	About string
+}
 
 // Transfer is implemented by an adapter that can transfer leadership.
 type Transfer interface {
+	// Transfer asks from, the last known leader, to hand its leadership to the node to.
 	Transfer(ctx context.Context, from, to *Node) error
 }
 
@@ -90,7 +102,9 @@ type Helpers interface {
 
 // Helper describes a node that stores no data.
 type Helper struct {
+	// Name is the node's name in logs and reports, and the name of its directory.
 	Name string
+	// Role decides which faults select the node.
 	Role nemesis.Role
 	// RunsServer is set if the helper runs the same executable as the stores, and is therefore
 	// upgraded with them.
@@ -130,7 +144,10 @@ type Members interface {
 // Maintenance is implemented by an adapter whose nodes accept administrative commands, such as
 // compact or snapshot.
 type Maintenance interface {
+	// AdminCommands returns the names of the commands. The result must not change during a run.
 	AdminCommands() []string
+	// Do runs one of the commands on n. Faults may crash the node meanwhile, so an error does not
+	// fail the run.
 	Do(ctx context.Context, n *Node, command string) error
 }
 
@@ -148,6 +165,7 @@ const Server = ""
 
 // Defaulter is implemented by an adapter that changes the defaults of flags.
 type Defaulter interface {
+	// Defaults is called once, before the command line is parsed.
 	Defaults() Defaults
 }
 

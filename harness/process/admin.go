@@ -31,6 +31,8 @@ func (s *System) adapterCapabilities() (parts []any) {
 	return parts
 }
 
+// leaderTransferer provides leader transfers through an adapter. It requires a LeaderReporter too,
+// which identifies the source of the transfer.
 type leaderTransferer struct {
 	sys     *System
 	adapter Transfer
@@ -54,6 +56,8 @@ func (s leaderTransferer) TransferLeader(_ world.Proc, _ uint64, to world.NodeID
 // commandTimeout is the timeout for a command to a node.
 const commandTimeout = 10 * time.Second
 
+// adminCommander runs an adapter's admin commands, either immediately or at an event of the server
+// (see targeted_commands.go).
 type adminCommander struct {
 	sys *System
 	Maintenance
@@ -71,6 +75,7 @@ func (s adminCommander) RunAdminCommand(_ world.Proc, n world.NodeID, name strin
 // replaceMinNodes is the minimum cluster size for replacing a member.
 const replaceMinNodes = 3
 
+// memberReplacer replaces members through an adapter that implements Members.
 type memberReplacer struct{ sys *System }
 
 // ReplaceMember implements nemesis.MemberReplacements. After an error, the node's operator
@@ -111,7 +116,8 @@ func (s *System) replace(m *machine) error {
 	if err := s.changeMembers(Members.Add, m); err != nil {
 		return fmt.Errorf("add %s again: %w", m.Name, err)
 	}
-	m.undo, m.attempts = nil, 0
+	m.undo = nil // the damaged files are gone
+	m.attempts = 0
 	m.rejoined()
 	return m.start()
 }
@@ -120,7 +126,9 @@ func (s *System) replace(m *machine) error {
 func (s *System) changeMembers(change func(Members, context.Context, *Node, *Node) error, m *machine) error {
 	for _, via := range s.stores() {
 		if via != m && via.isUp() && s.checkServing(via) == nil {
-			return withTimeout(memberChangeTimeout, func(ctx context.Context) error { return change(s.cfg.Adapter.(Members), ctx, via.Node, m.Node) })
+			return withTimeout(memberChangeTimeout, func(ctx context.Context) error {
+				return change(s.cfg.Adapter.(Members), ctx, via.Node, m.Node)
+			})
 		}
 	}
 	return errors.New("no other node is serving")

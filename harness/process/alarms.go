@@ -10,11 +10,11 @@ import (
 	"ordeal/harness/driver"
 )
 
-// Alarms is implemented by the adapter of a server that detects violations of its own invariants, but
-// only logs them.
+// Alarms is implemented by the adapter of a server that detects violations of its own invariants,
+// but only logs them.
 type Alarms interface {
-	// Alarms returns a pattern for each kind of violation, by name. A run fails if a pattern matches a
-	// line of a node's output.
+	// Alarms returns a pattern for each kind of violation, by name. A run fails if a pattern
+	// matches a line of a node's output.
 	Alarms() map[string]*regexp.Regexp
 }
 
@@ -32,8 +32,11 @@ func (s *System) alarms() (all []harness.Incident) {
 					continue
 				}
 				quote := logSuffix(driver.Clip(line.Text, headlineMax))
-				all = append(all, harness.Incident{At: line.At, Kind: kindAssertion + ": " + name,
-					Headline: fmt.Sprintf("Alarm on %s: %s%s", m.Name, name, quote)})
+				all = append(all, harness.Incident{
+					At:       line.At,
+					Kind:     kindAssertion + ": " + name,
+					Headline: fmt.Sprintf("Alarm on %s: %s%s", m.Name, name, quote),
+				})
 			}
 		}
 	}

@@ -20,22 +20,31 @@ import (
 // as lines of JSON. Each process reports an assertion at most once for each outcome.
 const assertionsVariable = "ANTITHESIS_SDK_LOCAL_OUTPUT"
 
-// assertionsInterval is the interval for reading that file. It is read while the process runs because
-// the file has no times, and because a simulated power loss may revert it.
+// assertionsInterval is the interval for reading that file. It is read while the process runs
+// because the file has no times, and because a simulated power loss may revert it.
 const assertionsInterval = 250 * time.Millisecond
 
-// assertion is an assertion in the SDK's output.
+// assertion is an assertion in the SDK's output. A line has this form, without the line break:
+//
+//	{"antithesis_assert":{"message":"term grows","display_type":"Always","assert_type":"always",
+//	"hit":true,"condition":false,"location":{"file":"raft.go","begin_line":7},"details":{}}}
 type assertion struct {
+	// Message identifies the assertion.
 	Message string
-	// Display is the name of the SDK's function, such as Always, and Type is its class.
+	// Display is the name of the SDK's function, such as Always.
 	Display string `json:"display_type"`
-	Type    string `json:"assert_type"`
+	// Type is the function's class, such as "always" or "sometimes".
+	Type string `json:"assert_type"`
 	// Hit is false if the line only declares the assertion.
-	Hit, Condition bool
-	Location       struct {
+	Hit bool
+	// Condition is the value of the asserted expression.
+	Condition bool
+	// Location is the position of the assertion in the server's source.
+	Location struct {
 		File string
 		Line int `json:"begin_line"`
 	}
+	// Details holds the values that the server has attached. They are shown verbatim.
 	Details json.RawMessage
 }
 
@@ -48,7 +57,8 @@ func (a *assertion) failed() bool {
 // assertionsFile is the SDK's output of one process. It is not the standard error, because some
 // versions of the SDK truncate the file.
 type assertionsFile struct {
-	path   string
+	path string
+	// offset is the number of bytes that have been read.
 	offset int64
 	// partial is the incomplete line before offset.
 	partial []byte
@@ -85,7 +95,9 @@ func (m *machine) monitor(ctx context.Context, f *assertionsFile) {
 func (m *machine) readAssertions(f *assertionsFile) {
 	for more := true; more; {
 		text := m.sys.cfg.simulation.readFileAt(f.path, f.offset)
-		f.offset, f.partial, more = f.offset+int64(len(text)), append(f.partial, text...), len(text) == readMax
+		f.offset += int64(len(text))
+		f.partial = append(f.partial, text...)
+		more = len(text) == readMax
 	}
 	lines := bytes.Split(f.partial, []byte("\n"))
 	f.partial = lines[len(lines)-1]
@@ -97,13 +109,15 @@ func (m *machine) readAssertions(f *assertionsFile) {
 		}
 		if err := json.Unmarshal(line, &event); err != nil { // a simulated disk fault can tear a line
 			m.log.note("unreadable output of the Antithesis SDK: " + err.Error())
-		} else if event.Assertion.Location.File != "" { // other events and the SDK's own assertions have no location
+		} else if event.Assertion.Location.File != "" {
+			// Other events and the SDK's own assertions have no location.
 			m.recordAssertion(&event.Assertion)
 		}
 	}
 }
 
-// recordAssertion counts an assertion, and records an incident if it has failed. m.causesMu must be held.
+// recordAssertion counts an assertion, and records an incident if it has failed. m.causesMu must be
+// held.
 func (m *machine) recordAssertion(a *assertion) {
 	m.assertions[a.Message] += 0 // a declared assertion is listed even if it is never reached
 	if a.Hit && (a.Condition || a.Type != "sometimes") {
@@ -114,10 +128,17 @@ func (m *machine) recordAssertion(a *assertion) {
 	}
 	details := fmt.Sprintf(", at %s:%d %s", path.Base(a.Location.File), a.Location.Line, a.Details)
 	m.log.note("assertion failed: " + a.Message + details)
-	m.recordIncident(harness.Incident{At: m.log.now(), Kind: assertionKind(a.Message), Cause: m.diskCause(),
-		Headline: fmt.Sprintf("Failed assertion on %s: %s", m.title(), a.Message), Details: driver.Clip(details, headlineMax)})
+	m.recordIncident(harness.Incident{
+		At:       m.log.now(),
+		Kind:     assertionKind(a.Message),
+		Cause:    m.diskCause(),
+		Headline: fmt.Sprintf("Failed assertion on %s: %s", m.title(), a.Message),
+		Details:  driver.Clip(details, headlineMax),
+	})
 }
 
+// assertionKind returns the kind of the incidents of an assertion, which is also the title of its
+// property.
 func assertionKind(message string) string { return fmt.Sprintf("%s %q", kindAssertion, message) }
 
 // assertionChecks returns assertions as checked properties, given how often each was reported.

@@ -23,6 +23,9 @@ import (
 )
 
 // backend is the environment of a node's process, either local or simulated.
+//
+// A power loss takes three steps: cutPower, a kill of the program, and settle. They are separate so
+// that all nodes of a blackout can be frozen before the first one is killed.
 type backend interface {
 	// start starts a command.
 	start(c *exec.Cmd) (program, error)
@@ -32,12 +35,12 @@ type backend interface {
 	// settle reverts the writes that were unsynced when the power was cut, and restores the disk's
 	// fault f. The program must have exited.
 	settle(f world.DiskFault) (nemesis.LostWrites, error)
-	// awaitTrap sets a trap and returns where it has stopped the program, or "" if ctx ends first. The
-	// caller must then kill the program and call settle.
+	// awaitTrap sets a trap and returns where it has stopped the program, or "" if ctx ends first.
+	// The caller must then kill the program and call settle.
 	awaitTrap(ctx context.Context, t simproc.Trap) (where string)
-	// injectDiskFault sets the disk's fault, which outlives the program. heal clears the fault f and
-	// returns the number of calls that it affected.
+	// injectDiskFault sets the disk's fault, which outlives the program.
 	injectDiskFault(f world.DiskFault)
+	// heal clears the fault f and returns the number of calls that it affected.
 	heal(f world.DiskFault) (touched uint64)
 	// setClock sets the clock's offset from the true time, for p and for later programs.
 	setClock(p program, ahead time.Duration) error
@@ -47,6 +50,8 @@ type backend interface {
 
 // program is a running process.
 type program interface {
+	// signal sends a signal to the process and its descendants. It has no effect after they have
+	// exited.
 	signal(s syscall.Signal)
 	// wait waits for the process and its descendants, and returns a description of its exit status.
 	wait() (how string)
@@ -54,29 +59,36 @@ type program interface {
 
 // localBackend runs a node's process on this machine.
 type localBackend struct {
-	id  int
+	// id is Node.ID, which selects the node's place in net.
+	id int
+	// dir is Node.Dir.
 	dir string
 	net network.Network
+	// log receives the output of the node's processes.
 	log *nodeLog
 	// disk is nil if disk faults are unavailable. A killed process then loses no writes.
 	disk *disk.Disk
 	// clocks is set if the clocks of the node's processes can be adjusted.
-	clocks      bool
+	clocks bool
+	// clockOffset is the offset from the true time with which the next process starts.
 	clockOffset time.Duration
 }
 
 // localProgram is a process and its descendants.
 type localProgram struct {
 	*exec.Cmd
-	clock  *clock.Wall
+	// clock is nil if the process's clock cannot be adjusted.
+	clock *clock.Wall
+	// family includes the descendants that have left the process group.
 	family sandbox.Family
 	// output, if not nil, is the pipe from which logged copies the output to the node's log.
 	output *os.File
+	// logged waits until that copy has ended.
 	logged sync.WaitGroup
 }
 
-// drainTimeout bounds the wait for the output, because a process outside the family may hold the pipe
-// open.
+// drainTimeout bounds the wait for the output, because a process outside the family may hold the
+// pipe open.
 const drainTimeout = time.Second
 
 func (p *localProgram) signal(s syscall.Signal) { p.family.Signal(s) }
@@ -93,6 +105,7 @@ func (p *localProgram) wait() string {
 	return how
 }
 
+// errExitedNormally provides the status of a process for which exec.Cmd.Wait returns no error.
 var errExitedNormally = errors.New("exit code 0")
 
 func (b *localBackend) start(c *exec.Cmd) (program, error) {
@@ -104,7 +117,9 @@ func (b *localBackend) start(c *exec.Cmd) (program, error) {
 		return nil, err
 	}
 	defer w.Close() // the process has its own descriptor
-	c.Stdout, c.Stderr = w, w
+	// One pipe for both streams keeps their lines in order.
+	c.Stdout = w
+	c.Stderr = w
 	p := &localProgram{Cmd: c, output: r}
 	p.logged.Go(func() { b.log.read(r) })
 	p.family, err = sandbox.StartFamily(c, func() error { return b.launch(p) })
@@ -114,9 +129,9 @@ func (b *localBackend) start(c *exec.Cmd) (program, error) {
 // ownTempDir sets the TMPDIR of a node's command to dir+".tmp", unless the command sets its own.
 // Some servers delete temporary files that could belong to other instances.
 func ownTempDir(c *exec.Cmd, dir string) error {
-	if c.Env = c.Environ(); slices.ContainsFunc(c.Env, func(v string) bool {
-		return strings.HasPrefix(v, "TMPDIR=") && v != "TMPDIR="+os.Getenv("TMPDIR")
-	}) {
+	c.Env = c.Environ()
+	inherited := "TMPDIR=" + os.Getenv("TMPDIR")
+	if slices.ContainsFunc(c.Env, func(v string) bool { return strings.HasPrefix(v, "TMPDIR=") && v != inherited }) {
 		return nil
 	}
 	c.Env = append(c.Env, "TMPDIR="+dir+".tmp")
@@ -126,7 +141,8 @@ func ownTempDir(c *exec.Cmd, dir string) error {
 // launch starts the process on the node's disk, in its network and with its clock.
 func (b *localBackend) launch(p *localProgram) (err error) {
 	sandbox.KillWithParent(p.SysProcAttr) // tests of adapters have no sandbox
-	wrappers, started := 0, func() error { return nil }
+	wrappers := 0                         // programs that exec before the server
+	started := func() error { return nil }
 	if b.disk != nil {
 		if started, err = b.disk.Wrap(p.Cmd); err != nil {
 			return err
@@ -165,6 +181,7 @@ const (
 	powerCutPollInterval = 100 * time.Microsecond
 )
 
+// cutPower implements backend. Without a disk, it only stops the program.
 func (b *localBackend) cutPower(p program, acked func() time.Time) {
 	if b.disk != nil && p != nil {
 		b.disk.Inject(world.DiskFault{Slow: powerCutSyncDelay})
@@ -184,14 +201,23 @@ func (b *localBackend) cutPower(p program, acked func() time.Time) {
 
 // awaitTrap supports only syncs and renames, and ignores the trap's Interval.
 func (b *localBackend) awaitTrap(ctx context.Context, t simproc.Trap) (where string) {
-	name := regexp.MustCompile("(?i)" + strings.ReplaceAll(regexp.QuoteMeta(strings.Join(t.Words, "/")), "/", "|"))
-	trap := disk.Trap{Syncs: t.Ops&simproc.Syncs != 0, Renames: t.Ops&simproc.Renames != 0, Name: name, Odds: t.Odds, CutsPower: t.CutsPower}
+	// A file's name cannot contain a slash, so it can separate the words while they are quoted.
+	words := strings.ReplaceAll(regexp.QuoteMeta(strings.Join(t.Words, "/")), "/", "|")
+	trap := disk.Trap{
+		Syncs:     t.Ops&simproc.Syncs != 0,
+		Renames:   t.Ops&simproc.Renames != 0,
+		Name:      regexp.MustCompile("(?i)" + words),
+		Odds:      t.Odds,
+		CutsPower: t.CutsPower,
+	}
 	if call := b.disk.Await(ctx, trap); call != "" {
 		return "at the " + call
 	}
 	return ""
 }
 
+// settle implements backend. It counts lost pages, and logs the writes that the disk could not
+// intercept.
 func (b *localBackend) settle(f world.DiskFault) (nemesis.LostWrites, error) {
 	if b.disk == nil {
 		return nemesis.LostWrites{}, nil
@@ -208,6 +234,8 @@ func (b *localBackend) injectDiskFault(f world.DiskFault) { b.disk.Inject(f) }
 
 func (b *localBackend) heal(world.DiskFault) uint64 { return b.disk.Heal() }
 
+// setClock implements backend. It returns nemesis.ErrClockUnreachable if no running process
+// observes the change.
 func (b *localBackend) setClock(p program, ahead time.Duration) error {
 	b.clockOffset = ahead
 	if p, ok := p.(*localProgram); ok && p.clock != nil {

@@ -14,7 +14,12 @@ import (
 
 // TrickyValues returns values that break a protocol with incorrect framing.
 func TrickyValues() []string {
-	return []string{"", " ", "0", "null", "\x00", "\r\n$-1\r\n", "\"quoted\"", "\xff\xfe\x80", "später ☃", string(make([]byte, 5000))}
+	return []string{
+		"", " ", "0", "null", // resemble a missing value
+		"\x00", "\r\n$-1\r\n", "\"quoted\"", // contain delimiters of common protocols
+		"\xff\xfe\x80", "später ☃", // invalid and valid UTF-8
+		string(make([]byte, 5000)), // exceeds a buffer of 4 KiB
+	}
 }
 
 const (
@@ -39,9 +44,12 @@ func awaitValue(ctx context.Context, c Client, key string, want workloads.Value)
 		got, err := c.Get(ctx, key)
 		if err != nil || got == want {
 			return stale, err
-		} else if stale = true; time.Now().Before(end) {
+		}
+		stale = true
+		if time.Now().Before(end) {
 			continue
-		} else if got == absent && want == empty {
+		}
+		if got == absent && want == empty {
 			return stale, errEmptyIsAbsent
 		}
 		return stale, wrongResult("get %s returned %s, want %s", key, describe(got), describe(want))
@@ -51,10 +59,13 @@ func awaitValue(ctx context.Context, c Client, key string, want workloads.Value)
 // callCheck tests the calls of a client on one key. After the first error, its methods do nothing.
 type callCheck struct {
 	Client
-	ctx  context.Context
-	key  string
+	ctx context.Context
+	// key is the key under test. If the client cannot delete, set moves on to a new one.
+	key string
+	// warn reports a result that a correct client may have.
 	warn func(format string, args ...any)
-	err  error
+	// err is the first error.
+	err error
 }
 
 // checkCalls tests the methods of a client with a fixed sequence of calls, and returns the first
@@ -68,9 +79,9 @@ func checkCalls(ctx context.Context, client Client, key string, warn func(string
 		c.set(workloads.Some(value))
 	}
 	c.expect(key[:len(key)-2], absent)
-	for _, pair := range swaps {
-		c.conditionally("compare-and-swap", pair[0], pair[1], three, func() (workloads.Swap, error) {
-			return c.CompareAndSwap(ctx, c.key, pair[1], three.Value)
+	for _, swap := range swaps {
+		c.conditionally("compare-and-swap", swap.actual, swap.expected, three, func() (workloads.Swap, error) {
+			return c.CompareAndSwap(ctx, c.key, swap.expected, three.Value)
 		})
 	}
 	swapEmpty := func() (workloads.Swap, error) { return c.CompareAndSwap(ctx, c.key, one, "") }
@@ -88,16 +99,28 @@ func checkCalls(ctx context.Context, client Client, key string, warn func(string
 	return c.err
 }
 
+// Values that the check writes. Clients often confuse absent and empty.
 var (
-	absent, empty   = workloads.Value{}, workloads.Some("")
-	one, two, three = workloads.Some("one"), workloads.Some("two"), workloads.Some("three")
-
-	// swaps holds the actual and the expected value of each compare-and-swap.
-	swaps = [][2]workloads.Value{
-		{absent, one}, {absent, empty}, {absent, absent}, {one, absent}, {one, two}, {empty, absent}, {empty, empty},
-	}
+	absent = workloads.Value{}
+	empty  = workloads.Some("")
+	one    = workloads.Some("one")
+	two    = workloads.Some("two")
+	three  = workloads.Some("three")
 )
 
+// swaps lists the compare-and-swaps to test, by the value that the key has and the value that the
+// call expects.
+var swaps = []struct{ actual, expected workloads.Value }{
+	{actual: absent, expected: one},
+	{actual: absent, expected: empty},
+	{actual: absent, expected: absent},
+	{actual: one, expected: absent},
+	{actual: one, expected: two},
+	{actual: empty, expected: absent},
+	{actual: empty, expected: empty},
+}
+
+// staleWarning is not an error, because the selected read mode may allow stale reads.
 const staleWarning = "a read returned a stale value, even without faults"
 
 // expect checks that a key has the given value.
@@ -118,24 +141,32 @@ func (c *callCheck) expect(key string, want workloads.Value) {
 func (c *callCheck) set(v workloads.Value) {
 	if c.err != nil {
 		return
-	} else if v.Found {
+	}
+	if v.Found {
 		if err := c.Put(c.ctx, c.key, v.Value); err != nil {
 			c.err = fmt.Errorf("put %s: %w", describe(v), err)
 		}
-	} else if c.err = c.Delete(c.ctx, c.key); errors.Is(c.err, errors.ErrUnsupported) {
-		c.warn("deletes are not tested: %v", c.err)
-		c.key, c.err = c.key+"0", nil // a new key is absent
+	} else if err := c.Delete(c.ctx, c.key); errors.Is(err, errors.ErrUnsupported) {
+		c.warn("deletes are not tested: %v", err)
+		c.key += "0" // a new key is absent
+	} else {
+		c.err = err
 	}
 	c.expect(c.key, v)
 }
 
 // conditionally sets the key to before, and checks a write that changes it from old to after.
-func (c *callCheck) conditionally(name string, before, old, after workloads.Value, write func() (workloads.Swap, error)) {
-	matches, got, err := before == old, workloads.Swap{}, workloads.ErrNoEffect
+func (c *callCheck) conditionally(
+	name string, before, old, after workloads.Value, write func() (workloads.Swap, error),
+) {
+	matches := before == old
+	var got workloads.Swap
+	err := workloads.ErrNoEffect
 	// A client may fail without effect if it cannot confirm that the key has another value. Each
 	// attempt follows a successful write, so that an outage is not taken for a missing operation.
 	for i := 0; errors.Is(err, workloads.ErrNoEffect) && (i == 0 || matches && i < conditionalTries); i++ {
-		if c.set(before); c.err != nil {
+		c.set(before)
+		if c.err != nil {
 			return
 		}
 		got, err = write()

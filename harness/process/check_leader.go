@@ -26,6 +26,7 @@ func checkLeader(a Adapter, stores []*Node, timeout time.Duration) error {
 				fmt.Fprintf(&reasons, "\n%s: %v", n.Name, err)
 			}
 		}
-		return fmt.Errorf("no node was the leader within %v: correct or remove the key leader or admin%s", timeout, &reasons)
+		return fmt.Errorf("no node was the leader within %v: correct or remove the key leader or admin%s",
+			timeout, &reasons)
 	})
 }

@@ -28,7 +28,8 @@ func (s *System) startAdvice() string {
 	advice := fmt.Sprintf("\nthe command of n1 was %q", s.nodes[0].args)
 	if !slices.ContainsFunc(s.nodes, func(m *machine) bool { return m.exits().consecutive > 0 }) {
 		advice += "\nby default, each node, even a follower, must answer a read of an absent key without an error" +
-			"\nif the error comes from the server, check its configuration, and whether the client should report it as an absent key" +
+			"\nif the error comes from the server, check its configuration, " +
+			"and whether the client should report it as an absent key" +
 			"\nif the client cannot connect, check that the node listens on its own address and the client's port" +
 			"\nsee \"The client\" in docs/your-system.md"
 	}

@@ -22,11 +22,15 @@ const ShortWait = 100 * time.Millisecond
 const errorPause = 20 * time.Millisecond
 
 // client is the workloads.Wrapper around an adapter's Client.
+//
+// It belongs to one proc. An adapter's calls block on real sockets, so Request makes them outside
+// of the scheduler of procs, and the adapter need not know about package world.
 type client struct {
 	// Client is nil until Dial has succeeded.
 	Client
 	sys  *System
 	proc world.Proc
+	// node is the store that the client dials. It never changes.
 	node *Node
 }
 
@@ -93,7 +97,8 @@ func (c *command) chooseWorkloads(cfg *harness.Config) error {
 	}
 	for _, name := range workloads.Select(cfg.Workload) {
 		if !slices.Contains(supported, name) {
-			return fmt.Errorf("-workload=%s: unsupported by this system's client (supported: %s)", name, strings.Join(supported, ", "))
+			return fmt.Errorf("-workload=%s: unsupported by this system's client (supported: %s)",
+				name, strings.Join(supported, ", "))
 		}
 	}
 	return nil

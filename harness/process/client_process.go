@@ -18,14 +18,17 @@ import (
 // ClientProcess is a process that runs on behalf of a client. Network faults affect it as they
 // affect other clients, and no other fault does.
 type ClientProcess struct {
-	// Stdin and Stdout are connected to the process. Stdout ends when the process exits.
-	Stdin  io.WriteCloser
+	// Stdin is connected to the process's standard input.
+	Stdin io.WriteCloser
+	// Stdout is connected to its standard output, and ends when the process exits.
 	Stdout io.Reader
 
 	program program
-	stderr  tailBuffer
-	once    sync.Once
-	status  string
+	// stderr may be read only after the process has exited.
+	stderr tailBuffer
+	// once guards the kill, which sets status.
+	once   sync.Once
+	status string
 }
 
 // Stop kills the process unless it has exited, and returns its exit status and the end of its
@@ -60,15 +63,18 @@ type clientProcesses struct {
 	// aborted is the first error passed to Node.Abort.
 	aborted atomic.Pointer[error]
 
-	mu      sync.Mutex
-	all     []*ClientProcess
+	mu sync.Mutex
+	// all includes the processes that have exited.
+	all []*ClientProcess
+	// stopped is set at the end of the run, and prevents further starts.
 	stopped bool
 }
 
 // StartClient starts a process for a client of n, and stops it at the end of the run. In simulated
 // time, cmd must name an executable that was built by package toolchain.
 func (n *Node) StartClient(cmd *exec.Cmd) (*ClientProcess, error) {
-	c, p := n.clients, new(ClientProcess)
+	c := n.clients
+	p := new(ClientProcess)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var err error
@@ -105,6 +111,8 @@ func (c *clientProcesses) stop() {
 	}
 }
 
+// startLocal starts the process on this machine. It shares the network of the harness, so its
+// connections count as those of the clients.
 func (p *ClientProcess) startLocal(cmd *exec.Cmd) (err error) {
 	if p.Stdin, err = cmd.StdinPipe(); err != nil {
 		return err
@@ -112,7 +120,8 @@ func (p *ClientProcess) startLocal(cmd *exec.Cmd) (err error) {
 	if p.Stdout, err = cmd.StdoutPipe(); err != nil {
 		return err
 	}
-	cmd.Stderr, cmd.WaitDelay = &p.stderr, drainTimeout
+	cmd.Stderr = &p.stderr
+	cmd.WaitDelay = drainTimeout
 	family, err := sandbox.StartFamily(cmd, cmd.Start)
 	p.program = &localProgram{Cmd: cmd, family: family}
 	return err
@@ -138,7 +147,8 @@ func (p *ClientProcess) startSimulated(cmd *exec.Cmd, s *simulation, nodes int) 
 	}
 	s.mu.Unlock()
 	if id > nodes+simulatedClientsMax {
-		return fmt.Errorf("too many client processes for simulated time (limit %d): lower -clients", simulatedClientsMax)
+		return fmt.Errorf("too many client processes for simulated time (limit %d): lower -clients",
+			simulatedClientsMax)
 	}
 	started := &simulatedProgram{simulation: s, node: id, output: &p.stderr}
 	p.program = started

@@ -16,15 +16,16 @@ import (
 	"ordeal/nemesis"
 )
 
-// Tolerant is implemented by the adapter of a system that claims to survive the loss of synced data on
-// one of its nodes. Without such a claim, no file is damaged and no node is wiped in place.
+// Tolerant is implemented by the adapter of a system that claims to survive the loss of synced data
+// on one of its nodes. Without such a claim, no file is damaged and no node is wiped in place.
 type Tolerant interface {
+	// Tolerances returns the claims. The zero value claims nothing.
 	Tolerances() Tolerances
 }
 
-// Tolerances lists the damage that a system claims to survive. A node may detect the damage and exit.
-// Files are selected by patterns of [path.Match], which match the name of a file or of a directory
-// above it, or their path relative to Node.Dir. Log files are never damaged.
+// Tolerances lists the damage that a system claims to survive. A node may detect the damage and
+// exit. Files are selected by patterns of [path.Match], which match the name of a file or of a
+// directory above it, or their path relative to Node.Dir. Log files are never damaged.
 type Tolerances struct {
 	// Corruption selects the files in which bits may flip.
 	Corruption []string `yaml:"corruption"`
@@ -44,32 +45,50 @@ func (t Tolerances) patterns(f nemesis.DataFault) []string {
 	return t.Truncation
 }
 
+// matchesAny reports whether a pattern selects the file with the given relative path, as described
+// for Tolerances. For example, "wal", "*.dat" and "db/wal/*" all select db/wal/1.dat.
 func matchesAny(patterns []string, name string) bool {
-	return name != "." && (matchesAny(patterns, path.Dir(name)) || slices.ContainsFunc(patterns, func(p string) bool {
+	if name == "." {
+		return false
+	}
+	if matchesAny(patterns, path.Dir(name)) {
+		return true
+	}
+	return slices.ContainsFunc(patterns, func(p string) bool {
 		whole, _ := path.Match(p, name) // an invalid pattern matches nothing
 		base, _ := path.Match(p, path.Base(name))
 		return whole || base
-	}))
+	})
 }
 
 // numberPattern matches the parts of a path in which files of the same kind differ.
 var numberPattern = regexp.MustCompile(`[0-9a-f]+`)
 
-// eligibleFiles returns the files in dir that may suffer a fault, in random order. In half of the orders, each kind of
-// file is equally likely to come first, however many files it has and however large they are. The others
-// favor large files instead, because dozens of kinds of metadata would hide the data.
+// eligibleFiles returns the files in dir that may suffer a fault, in random order. In half of the
+// orders, each kind of file is equally likely to come first, however many files it has and however
+// large they are. The others favor large files instead, because dozens of kinds of metadata would
+// hide the data.
 func (t Tolerances) eligibleFiles(dir string, f nemesis.DataFault, rng *rand.Rand) (names []string, err error) {
-	logs, bySize := serverLogs(dir, serverLogTailBytes), rng.IntN(bySizeOdds) == 0
-	kinds, rank := map[string]float64{}, map[string]float64{}
+	logs := serverLogs(dir, serverLogTailBytes)
+	bySize := rng.IntN(bySizeOdds) == 0
+	// Files are sorted by a random rank. Its integer part belongs to the kind, and its fraction to
+	// the file.
+	kinds := map[string]float64{}
+	rank := map[string]float64{}
 	err = fs.WalkDir(os.DirFS(dir), ".", func(name string, e fs.DirEntry, err error) error {
-		if err != nil || !e.Type().IsRegular() || logs[name] != nil || !matchesAny(t.patterns(f), name) || matchesAny(t.Except, name) {
+		if err != nil || !e.Type().IsRegular() {
 			return err
+		}
+		if logs[name] != nil || !matchesAny(t.patterns(f), name) || matchesAny(t.Except, name) {
+			return nil
 		}
 		kind := numberPattern.ReplaceAllString(name, "")
 		kinds[kind] = cmp.Or(kinds[kind], float64(rng.Uint32()))
-		names, rank[name] = append(names, name), kinds[kind]+rng.Float64()
+		names = append(names, name)
+		rank[name] = kinds[kind] + rng.Float64()
 		info, err := e.Info()
 		if bySize && err == nil {
+			// The chance to have the lowest rank is then proportional to the size.
 			rank[name] = rng.ExpFloat64() / float64(info.Size()+1)
 		}
 		return err
@@ -79,6 +98,7 @@ func (t Tolerances) eligibleFiles(dir string, f nemesis.DataFault, rng *rand.Ran
 }
 
 const (
+	// One in bySizeOdds faults selects its file by size rather than by kind.
 	bySizeOdds = 2
 	// A fault flips fewer than 2^flipsBits bits.
 	flipsBits = 7
@@ -95,10 +115,14 @@ func readData(name string) (data []byte, err error) {
 		return nil, err
 	}
 	defer f.Close()
-	for chunk, at := make([]byte, 1<<16), 0; err == nil && at < damagedBytesMax; {
+	chunk := make([]byte, 1<<16)
+	for at := 0; err == nil && at < damagedBytesMax; {
 		var n int
-		if n, err = f.Read(chunk); bytes.Count(chunk[:n], []byte{0}) < n {
-			data = append(append(data, make([]byte, at-len(data))...), bytes.TrimRight(chunk[:n], "\x00")...)
+		n, err = f.Read(chunk)
+		if bytes.Count(chunk[:n], []byte{0}) < n {
+			// Zeros are added only once data follows them.
+			data = append(data, make([]byte, at-len(data))...)
+			data = append(data, bytes.TrimRight(chunk[:n], "\x00")...)
 		}
 		at += n
 	}
@@ -118,10 +142,14 @@ func writeAt(name string, data []byte, at int) error {
 	return errors.Join(err, f.Close())
 }
 
-// damageFile damages the data of one eligible file in dir. It returns a description, which is "" if no
-// such file has data, and a function that undoes the damage. Unless the server refuses to start, that
-// function leaves a file that the server has shortened or removed.
-func (t Tolerances) damageFile(dir string, f nemesis.DataFault, choice uint64) (what string, undo func(refuses bool) error, err error) {
+// damageFile damages the data of one eligible file in dir. It returns a description, which is "" if
+// no such file has data, and a function that undoes the damage. Unless the server refuses to start,
+// that function leaves a file that the server has shortened or removed.
+//
+// choice seeds the selection of the file and of the position. The server must not be running.
+func (t Tolerances) damageFile(
+	dir string, f nemesis.DataFault, choice uint64,
+) (what string, undo func(refuses bool) error, err error) {
 	rng := rand.New(rand.NewPCG(choice, 0))
 	names, err := t.eligibleFiles(dir, f, rng)
 	var data []byte
@@ -138,32 +166,46 @@ func (t Tolerances) damageFile(dir string, f nemesis.DataFault, choice uint64) (
 	if rng.IntN(2) == 0 {
 		from = len(data) - 1 - (from >> rng.IntN(12))
 	}
-	file, damaged, to := path.Join(dir, name), slices.Clone(data), from+1
+	file := path.Join(dir, name)
+	// damaged is the content after the fault. Unless it is truncated, it differs from data only in
+	// [from, to).
+	damaged := slices.Clone(data)
+	to := from + 1
 	switch f {
 	case nemesis.FlipBit:
 		// A single flip would mostly hit a record that has since been overwritten.
 		flips := 1 << rng.IntN(flipsBits)
-		for i, at := 0, from; i < flips; i, at = i+1, from+rng.IntN(len(data)-from) {
-			damaged[at], to = data[at]^1<<rng.IntN(8), max(to, at+1)
+		at := from
+		for range flips {
+			damaged[at] = data[at] ^ 1<<rng.IntN(8)
+			to = max(to, at+1)
+			at = from + rng.IntN(len(data)-from)
 		}
-		what, err = "flipped up to "+nemesis.Plural(uint64(flips), "bit"), writeAt(file, damaged[from:to], from)
+		what = "flipped up to " + nemesis.Plural(uint64(flips), "bit")
+		err = writeAt(file, damaged[from:to], from)
 	case nemesis.ZeroBlock:
 		from -= from % diskBlock
 		to = min(from+diskBlock, len(data))
 		clear(damaged[from:to])
-		what, err = "zeroed a block", writeAt(file, damaged[from:to], from)
+		what = "zeroed a block"
+		err = writeAt(file, damaged[from:to], from)
 	default:
 		damaged = damaged[:from]
-		what, err = "truncated", os.Truncate(file, int64(from))
+		what = "truncated"
+		err = os.Truncate(file, int64(from))
 	}
 	// The undo must not discard data that the server has written since.
-	return fmt.Sprintf("%s at byte %d of %d in %s", what, from, len(data), name), func(refuses bool) error {
-		switch now, _ := readData(file); { // the server may have removed the file
-		case refuses && bytes.HasPrefix(damaged, now) || bytes.Equal(now, bytes.TrimRight(damaged, "\x00")):
+	undo = func(refuses bool) error {
+		now, _ := readData(file) // the server may have removed the file
+		unchanged := bytes.Equal(now, bytes.TrimRight(damaged, "\x00"))
+		if unchanged || refuses && bytes.HasPrefix(damaged, now) {
 			return writeAt(file, data, 0)
-		case to <= min(len(now), len(damaged)) && bytes.Equal(now[from:to], damaged[from:to]):
+		}
+		// The server has written to the file. Restore only the damaged range, if it is still there.
+		if to <= min(len(now), len(damaged)) && bytes.Equal(now[from:to], damaged[from:to]) {
 			return writeAt(file, data[from:to], from)
 		}
 		return nil
-	}, err
+	}
+	return fmt.Sprintf("%s at byte %d of %d in %s", what, from, len(data), name), undo, err
 }

@@ -15,7 +15,10 @@ import (
 
 // A node is in a crash loop if it has exited unexpectedly crashLoopExits times without serving in
 // between, most recently within crashLoopWindow. A node that has run for longer may be recovering.
-const crashLoopExits, crashLoopWindow = 10, 15 * time.Second
+const (
+	crashLoopExits  = 10
+	crashLoopWindow = 15 * time.Second
+)
 
 // watchInterval is the interval at which a new process is probed until it serves. It is also the
 // delay before a node that exits during the system's startup is restarted.
@@ -42,6 +45,9 @@ func (s *System) watch(m *machine, l *incarnation) {
 }
 
 // Supervise implements harness.Supervised.
+//
+// Like an init system, it restarts each node whose process has exited by itself. It leaves a node
+// that a fault has killed.
 func (s *System) Supervise() (crashLoop bool) {
 	for _, m := range s.nodes {
 		if m.unexpectedExit() != "" {
@@ -63,6 +69,7 @@ func (s *System) Diagnose() (cause string, events []checker.Event) {
 		case e.consecutive > 0 && (time.Since(e.last) < crashLoopWindow || !m.isUp()):
 			text := m.title() + " " + e.String()
 			exiting = append(exiting, text)
+			// The events show the earliest failed start of any node.
 			if !e.crashed && (events == nil || e.failed < events[1].At) {
 				events = []checker.Event{{At: e.started, Text: m.Name + " started"}, {At: e.failed, Text: text}}
 			}
@@ -105,17 +112,25 @@ func (m *machine) title() string {
 // exitHistory describes the unexpected exits of a node's process. It has the details of the first
 // failed start, because later starts often fail only as a consequence.
 type exitHistory struct {
-	// consecutive counts the exits since the node last served, recent counts those since the last gap
-	// of crashLoopWindow, and last is the time of the latest.
-	consecutive, recent int
-	last                time.Time
-	// crashed is set if no start has failed yet. The details are then those of the process that
-	// exited after serving.
+	// consecutive counts the exits since the node last served.
+	consecutive int
+	// recent counts the exits since the last gap of crashLoopWindow, even if the node has served in
+	// between.
+	recent int
+	// last is the time of the latest exit.
+	last time.Time
+	// crashed is set if no start has failed yet. The details below are then those of the process
+	// that exited after serving.
 	crashed bool
-	// status and line are the process's exit status and most relevant log line. started and failed
-	// are the times of its start and of that line.
-	status, line    string
-	started, failed world.Time
+	// status is the process's exit status.
+	status string
+	// line is the line of its log that most likely explains the exit.
+	line string
+	// started is the time of the process's start.
+	started world.Time
+	// failed is the time of line, or that of the exit if line is from one of the server's own log
+	// files.
+	failed world.Time
 }
 
 // recordExit records an unexpected exit of the process that was started at the given time.
@@ -125,14 +140,23 @@ func (m *machine) recordExit(started world.Time, status string) {
 		e.recent = 0
 	}
 	if e.consecutive == 0 || e.crashed {
-		e = exitHistory{recent: e.recent, crashed: m.served.Load(), status: status, line: m.likelyCause(), started: started, failed: m.log.now()}
+		e = exitHistory{
+			recent:  e.recent,
+			crashed: m.served.Load(),
+			status:  status,
+			line:    m.likelyCause(),
+			started: started,
+			failed:  m.log.now(),
+		}
 		for _, l := range m.log.lastLines() {
 			if l.Text == e.line {
 				e.failed = l.At
 			}
 		}
 	}
-	e.consecutive, e.recent, e.last = e.consecutive+1, e.recent+1, time.Now()
+	e.consecutive++
+	e.recent++
+	e.last = time.Now()
 	m.lastExits.Store(&e)
 }
 
@@ -140,6 +164,9 @@ func (e exitHistory) inCrashLoop() bool {
 	return e.consecutive >= crashLoopExits && time.Since(e.last) < crashLoopWindow
 }
 
+// String returns a phrase to follow the node's name, such as
+//
+//	exited 3 times in a row, first with exit status 1, log: "bad magic number"
 func (e exitHistory) String() string {
 	times := ""
 	if e.consecutive > 1 {
@@ -157,6 +184,7 @@ func (m *machine) explainNotServing(err error) error {
 	return fmt.Errorf("%s is running, but is not ready: %w", m.title(), err)
 }
 
+// logSuffix returns the suffix with which a message quotes a log line, or "" if there is no line.
 func logSuffix(line string) string {
 	if line == "" {
 		return ""
@@ -198,19 +226,30 @@ func withoutUsage(output []string) []string {
 // serverLogTailBytes is the number of bytes searched at the end of each log file.
 const serverLogTailBytes = 4 << 10
 
-// lineScores scores log lines by how likely they are to explain a server's exit.
+// stackFramePoints is the score of a stack frame. A line with no higher score is never quoted.
+const stackFramePoints = -10
+
+// lineScores scores log lines by how likely they are to explain a server's exit. A line gets the
+// sum of the points of all patterns that match it.
 var lineScores = []struct {
 	pattern *regexp.Regexp
 	points  int
 }{
-	{regexp.MustCompile(`(?i)\b(panic|fatal?|ftl|assertion)\b`), 3},
-	{regexp.MustCompile(`(?i)\b(error|erro?|severe)\b|(Exception|Error): `), 2},
-	{regexp.MustCompile(`(?i)corrupt|\bbad\b|invalid|mismatch|missing|no space|in use|denied|no such|not found|\bno \w+ found`), 2},
-	{regexp.MustCompile(`(?i)fail|unable|cannot|can't|could not|refus`), 1},
-	{regexp.MustCompile(`^Caused by: `), 2},
+	// Log levels and exceptions.
+	{points: 3, pattern: regexp.MustCompile(`(?i)\b(panic|fatal?|ftl|assertion)\b`)},
+	{points: 2, pattern: regexp.MustCompile(`(?i)\b(error|erro?|severe)\b|(Exception|Error): `)},
+	// A specific cause is worth more than a general failure.
+	{points: 2, pattern: regexp.MustCompile(`(?i)corrupt|\bbad\b|invalid|mismatch|missing|no space|in use|denied|` +
+		`no such|not found|\bno \w+ found`)},
+	{points: 1, pattern: regexp.MustCompile(`(?i)fail|unable|cannot|can't|could not|refus`)},
+	// Java prints the underlying exception after the one that wraps it.
+	{points: 2, pattern: regexp.MustCompile(`^Caused by: `)},
 	// Warnings, shutdown messages and stack frames do not name a cause.
-	{regexp.MustCompile(`(?i)\b(warn|warning|info|note|debug)\b|aborting|exiting|shutting down`), -3},
-	{regexp.MustCompile(`^at \S+\(|^goroutine \d|\.go:\d+ \+0x|^[\w./*()-]+\(.*\)$`), -10},
+	{points: -3, pattern: regexp.MustCompile(`(?i)\b(warn|warning|info|note|debug)\b|aborting|exiting|shutting down`)},
+	{
+		points:  stackFramePoints,
+		pattern: regexp.MustCompile(`^at \S+\(|^goroutine \d|\.go:\d+ \+0x|^[\w./*()-]+\(.*\)$`),
+	},
 }
 
 // likelyCause returns the first line with the highest score, since later errors are usually
@@ -224,8 +263,10 @@ func likelyCause(lines []string) (best string) {
 				points += t.points
 			}
 		}
-		if points > most || most == 0 && points > -10 && line != "" {
-			best, most = line, max(points, 0)
+		fallback := most == 0 && points > stackFramePoints && line != ""
+		if points > most || fallback {
+			best = line
+			most = max(points, 0)
 		}
 	}
 	return best

@@ -17,15 +17,18 @@ type Documenter interface {
 
 // Failure describes one failure of a run.
 type Failure struct {
-	// Name is in lower case, such as "lost write", "stale read" or "long fork". Message gives the
-	// details.
-	Name, Message string
-	Settings      Settings
+	// Name is in lower case, such as "lost write", "stale read" or "long fork".
+	Name string
+	// Message gives the details, as the report shows them.
+	Message string
+	// Settings includes the values that the run's seed has chosen.
+	Settings Settings
 	// Nodes is the number of data nodes.
 	Nodes int
-	// PowerLoss is set if any node lost power during the run, and Blackout if a majority did at the
-	// same time.
-	PowerLoss, Blackout bool
+	// PowerLoss is set if any node lost power during the run.
+	PowerLoss bool
+	// Blackout is set if a majority of the nodes lost power at the same time.
+	Blackout bool
 	// Damaged is set if a file of any node was damaged, or a node was wiped in place.
 	Damaged bool
 }
@@ -37,7 +40,9 @@ func (f Failure) IsStaleRead() bool {
 
 // IsCrash reports whether the failure is a panic, an exit or a failed assertion of a server.
 func (f Failure) IsCrash() bool {
-	return strings.HasPrefix(f.Name, kindPanic) || strings.HasPrefix(f.Name, kindExit) || strings.HasPrefix(f.Name, kindAssertion)
+	return strings.HasPrefix(f.Name, kindPanic) ||
+		strings.HasPrefix(f.Name, kindExit) ||
+		strings.HasPrefix(f.Name, kindAssertion)
 }
 
 // IsLoss reports whether the loss of acknowledged writes can explain the failure. A lost write
@@ -54,6 +59,13 @@ func (s *System) Documented(name, message string) string {
 	if !ok {
 		return ""
 	}
-	return d.Documented(Failure{Name: name, Message: message, Settings: s.settings, Nodes: s.cfg.Nodes,
-		PowerLoss: s.powerLost.Load(), Blackout: s.blackout.Load(), Damaged: s.data.injected.Load()})
+	return d.Documented(Failure{
+		Name:      name,
+		Message:   message,
+		Settings:  s.settings,
+		Nodes:     s.cfg.Nodes,
+		PowerLoss: s.powerLost.Load(),
+		Blackout:  s.blackout.Load(),
+		Damaged:   s.data.injected.Load(),
+	})
 }

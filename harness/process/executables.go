@@ -80,37 +80,46 @@ func (c *command) fetchSource(from *source, forSimulation bool) (s Settings, err
 	if from.bin != "" {
 		if from.version != "" {
 			return s, errors.New("want a version or -bin, not both")
-		} else if paths[Server], err = filepath.Abs(from.bin); err != nil {
+		}
+		paths[Server], err = filepath.Abs(from.bin)
+		if err != nil {
 			return s, err
-		} else if _, err := os.Stat(from.bin); err != nil {
+		}
+		if _, err := os.Stat(from.bin); err != nil {
 			return s, err
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(programs)) {
 		if paths[name] != "" {
-			continue
+			continue // -bin replaces the server, but not the other programs
 		}
 		p, err := build.Pin(programs[name], c.status)
 		if err != nil {
 			return s, err
-		} else if name == Server && version != "" && p.Version != version {
+		}
+		if name == Server && version != "" && p.Version != version {
 			from.version = p.Version
 		}
 		if c.dryRun {
 			paths[name] = build.Lookup(p, forSimulation)
-		} else if paths[name], err = build.Cached(p, forSimulation, c.status); err != nil {
+			continue
+		}
+		paths[name], err = build.Cached(p, forSimulation, c.status)
+		if err != nil {
 			return s, err
 		}
 	}
 	s = c.Settings
 	s.Args = slices.Clone(s.Args)
 	s.Failpoints = build.Failpoints(paths[Server])
+	// A dry run lists the faults that depend on failpoints even if the server has not been built.
 	if _, ok := programs[Server]; ok && paths[Server] == "" {
 		fmt.Fprintln(c.status, "crash-at requires gofail failpoints, which are unknown until the server has been built")
 		s.Failpoints = []string{"unknown"}
 	}
-	s.Bin, s.Programs = paths[Server], paths
+	s.Bin = paths[Server]
 	delete(paths, Server)
+	s.Programs = paths
 	return s, nil
 }
 

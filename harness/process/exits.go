@@ -22,39 +22,45 @@ import (
 // panic or a fatal signal, is explained only by the faults after which a server cannot trust its
 // disk. An orderly exit, with any exit code, may be the server's design in more situations.
 
-// exitCauses holds the injected faults that would explain an exit of a node's process. Each is a short
-// noun phrase that runs are counted by, such as "failpoint", or "". Its methods may be called with or
-// without machine.mu.
+// exitCauses holds the injected faults that would explain an exit of a node's process. Each is a
+// short noun phrase that runs are counted by, such as "failpoint", or "". Its methods may be called
+// with or without machine.mu.
 type exitCauses struct {
 	// causesMu guards the fields of exitCauses, machine.incidents and machine.assertions.
 	causesMu sync.Mutex
-	// orderlyExit applies to the current process, and untilWiped to later ones too.
-	orderlyExit, untilWiped string
-	// removal is like orderlyExit, but lasts until a wipe: a request that timed out may take effect later.
-	// clockJump never ends, because the clock keeps its offset across restarts.
-	removal, clockJump string
-	// diskError lasts until a process that has only had a healthy disk serves, because the errors may
-	// have left files half written.
+	// orderlyExit explains an exit of the current process, but not a crash.
+	orderlyExit string
+	// untilWiped explains exits and crashes of the current process and of later ones.
+	untilWiped string
+	// removal is like orderlyExit, but lasts until a wipe: a request that timed out may take effect
+	// later.
+	removal string
+	// clockJump is like orderlyExit, but never ends, because the clock keeps its offset across
+	// restarts.
+	clockJump string
+	// diskError lasts until a process that has only had a healthy disk serves, because the errors
+	// may have left files half written.
 	diskError string
-	// failedSync is like untilWiped, but applies only after a power loss, which discards the data of
-	// the failed sync however old it is.
+	// failedSync is like untilWiped, but applies only after a power loss, which discards the data
+	// of the failed sync however old it is.
 	failedSync string
 	// diskFails is set if the current process has run on a disk that returns errors.
 	diskFails bool
 }
 
+// setCause sets a field of c under its lock. An empty reason clears the cause.
 func (c *exitCauses) setCause(field *string, reason string) {
 	c.causesMu.Lock()
 	defer c.causesMu.Unlock()
 	*field = reason
 }
 
-// expectOrderlyExit explains an exit of the current process, but a panic or a fatal signal still fails
-// the run. It suits a graceful stop. The next start resets it.
+// expectOrderlyExit explains an exit of the current process, but a panic or a fatal signal still
+// fails the run. It suits a graceful stop. The next start resets it.
 func (c *exitCauses) expectOrderlyExit(reason string) { c.setCause(&c.orderlyExit, reason) }
 
-// expectExitsUntilWiped explains all exits and failed assertions until machine.wipe is called. It suits
-// damaged files.
+// expectExitsUntilWiped explains all exits and failed assertions until machine.wipe is called. It
+// suits damaged files.
 func (c *exitCauses) expectExitsUntilWiped(reason string) { c.setCause(&c.untilWiped, reason) }
 
 // expectDiskFault records that the current process runs with the given fault of its disk.
@@ -62,7 +68,8 @@ func (c *exitCauses) expectDiskFault(f world.DiskFault) {
 	c.causesMu.Lock()
 	defer c.causesMu.Unlock()
 	if f.Fails || f.OutOfSpace() || f.Unreadable {
-		c.diskFails, c.diskError = true, "disk error"
+		c.diskFails = true
+		c.diskError = "disk error"
 	}
 	if f.Fails {
 		c.failedSync = "failed sync and power loss"
@@ -76,7 +83,8 @@ func (c *exitCauses) expectDiskFault(f world.DiskFault) {
 func (c *exitCauses) resetCauses() {
 	c.causesMu.Lock()
 	defer c.causesMu.Unlock()
-	c.orderlyExit, c.diskFails = "", false
+	c.orderlyExit = ""
+	c.diskFails = false
 }
 
 // wipe deletes all data of the node. It must be called through whileStopped.
@@ -87,8 +95,8 @@ func (m *machine) wipe() error {
 	return errors.Join(os.RemoveAll(m.Dir), os.Mkdir(m.Dir, 0o755))
 }
 
-// diskCause returns the fault because of which the node cannot trust its disk, or "". m.causesMu must
-// be held.
+// diskCause returns the fault because of which the node cannot trust its disk, or "". m.causesMu
+// must be held.
 func (m *machine) diskCause() string {
 	if m.sys.powerLost.Load() {
 		return cmp.Or(m.diskError, m.untilWiped, m.failedSync)
@@ -103,8 +111,8 @@ const (
 	kindAssertion = "assertion"
 )
 
-// recordIncident stores an incident. Their number is bounded by that of the node's starts times that
-// of its assertions. m.causesMu must be held.
+// recordIncident stores an incident. Their number is bounded by that of the node's starts times
+// that of its assertions. m.causesMu must be held.
 func (m *machine) recordIncident(in harness.Incident) {
 	if in.Cause != "" {
 		in.Stack = ""
@@ -114,7 +122,13 @@ func (m *machine) recordIncident(in harness.Incident) {
 }
 
 // goPanicStatus is the exit status of a Go program after a panic or a fatal error of the runtime.
+//
+// A program may also choose this status itself, so it indicates a panic only together with a stack
+// trace.
 const goPanicStatus = "exit status 2"
+
+// rustPanicStatus is the exit status of a Rust program after a panic of its main thread.
+const rustPanicStatus = "exit status 101"
 
 // classifyExit records the end of a process as an incident. If the process was to be killed, only a
 // panic that came first counts.
@@ -125,21 +139,24 @@ func (m *machine) classifyExit(status string, killed bool) {
 	var output, recent []string
 	now := m.log.now()
 	for _, l := range m.log.lines(logLinesMax) { // a dump of all goroutines is long
-		if output = append(output, l.Text); now.Sub(l.At) < lastWordsWindow {
+		output = append(output, l.Text)
+		if now.Sub(l.At) < lastWordsWindow {
 			recent = append(recent, l.Text)
 		}
 	}
 	in, crashed := describeExit(m.title(), status, output, recent)
 	m.causesMu.Lock()
 	defer m.causesMu.Unlock()
-	in.At, in.Cause = now, m.diskCause()
+	in.At = now
+	// The first cause that applies explains the exit. An incident without a cause fails the run.
+	in.Cause = m.diskCause()
 	switch {
 	case in.Cause != "":
 	case !m.sys.ready.Load():
 		in.Cause = "first start"
 	case status == simproc.HungStatus: // in real time, a loop that polls is harmless
 		in.Cause = "watchdog of the simulation"
-	case crashed:
+	case crashed: // the remaining causes explain only an orderly exit
 	case m.served.Load():
 		in.Cause = cmp.Or(m.removal, m.orderlyExit, m.clockJump)
 	default:
@@ -169,7 +186,8 @@ var (
 	// fatalSignalPattern matches the status after a signal that a program causes itself, also as a
 	// shell reports it.
 	fatalSignalPattern = regexp.MustCompile(`^signal: (segm|abort|bus|illegal|floating|trace)|^exit status 13[2-69]$`)
-	// filePattern matches the second line of a Go stack frame, whose indentation the log has dropped.
+	// filePattern matches the second line of a Go stack frame, whose indentation the log has
+	// dropped.
 	filePattern = regexp.MustCompile(`(?m)^\S+\.(go|s):\d+`)
 	// messagePattern captures the message of a structured log line.
 	messagePattern = regexp.MustCompile(`\bmsg"?[:=]"([^"]+)"`)
@@ -181,18 +199,22 @@ var (
 // recent is the end. crashed reports whether a panic or a fatal signal ended the process.
 func describeExit(node, status string, output, recent []string) (in harness.Incident, crashed bool) {
 	crashed = fatalSignalPattern.MatchString(status)
-	if stack := panicLines(output); stack != nil && (crashed || status == goPanicStatus || status == "exit status 101") {
+	stack := panicLines(output)
+	if stack != nil && (crashed || status == goPanicStatus || status == rustPanicStatus) {
 		in.Stack = filePattern.ReplaceAllString(strings.Join(stack, "\n"), "\t$0") + "\n"
 		in.Kind = cmp.Or(harness.PanicSite(in.Stack), kindPanic+": "+plainWords(stack[0]))
-		in.Headline = fmt.Sprintf("Panic on %s: %s", node, driver.Clip(strings.TrimPrefix(stack[0], "panic: "), headlineMax))
+		message := strings.TrimPrefix(stack[0], "panic: ")
+		in.Headline = fmt.Sprintf("Panic on %s: %s", node, driver.Clip(message, headlineMax))
 		return in, true
 	}
-	line, prefix := likelyCause(withoutUsage(recent)), kindExit
+	line := likelyCause(withoutUsage(recent))
+	prefix := kindExit
 	if crashed {
 		prefix = kindPanic
 	}
 	in.Kind = strings.TrimSpace(fmt.Sprintf("%s: %s %s", prefix, status, plainWords(line)))
-	in.Headline = fmt.Sprintf("Unexpected exit of %s with %s%s", node, status, logSuffix(driver.Clip(line, headlineMax)))
+	quote := logSuffix(driver.Clip(line, headlineMax))
+	in.Headline = fmt.Sprintf("Unexpected exit of %s with %s%s", node, status, quote)
 	in.Stack = "last output:\n" + strings.Join(output[max(0, len(output)-stackLinesMax):], "\n") + "\n"
 	return in, crashed
 }
@@ -210,10 +232,12 @@ func panicLines(output []string) []string {
 	for start > 0 && panicPattern.MatchString(output[start-1]) { // a deferred call has panicked again
 		start--
 	}
-	lines, goroutines := output[start:min(len(output), start+stackLinesMax)], 0
+	lines := output[start:min(len(output), start+stackLinesMax)]
+	goroutines := 0
 	for i, l := range lines {
 		if strings.HasPrefix(l, "goroutine ") && strings.HasSuffix(l, "]:") {
-			if goroutines++; goroutines > 1 {
+			goroutines++
+			if goroutines > 1 {
 				return lines[:i]
 			}
 		}
@@ -222,6 +246,9 @@ func panicLines(output []string) []string {
 }
 
 // plainWords returns the part of a log line that is likely to be the same in each run.
+//
+// Failures are grouped by their kind, which therefore must not contain times, addresses or IDs. For
+// example, "12:00:01 cannot open /data/7.wal" becomes "cannot open".
 func plainWords(line string) string {
 	if m := messagePattern.FindStringSubmatch(line); m != nil {
 		line = m[1]
@@ -230,9 +257,9 @@ func plainWords(line string) string {
 	return strings.Join(words[:min(len(words), kindWordsMax)], " ")
 }
 
-// Incidents implements harness.Monitored. A node that depends on another kind of node may exit when it
-// loses contact, for example because its lease has expired. In a system with services, any recent
-// fault therefore explains an orderly exit.
+// Incidents implements harness.Monitored. A node that depends on another kind of node may exit when
+// it loses contact, for example because its lease has expired. In a system with services, any
+// recent fault therefore explains an orderly exit.
 func (s *System) Incidents(faults []harness.Fault) (all []harness.Incident, assertions []checker.CheckCount) {
 	reached := map[string]uint64{}
 	for _, m := range s.nodes {
@@ -248,22 +275,24 @@ func (s *System) Incidents(faults []harness.Fault) (all []harness.Incident, asse
 		recent := func(f harness.Fault) bool {
 			return !isStoreRollout(f) && f.During(in.At.Add(-2*processes{s}.ElectionMax()), in.At)
 		}
-		if in.Cause == "" && strings.HasPrefix(in.Kind, kindExit) && len(s.services()) > 0 && slices.ContainsFunc(faults, recent) {
-			all[i].Kind, all[i].Cause = kindExit, "fault in a system with services"
+		unexplainedExit := in.Cause == "" && strings.HasPrefix(in.Kind, kindExit)
+		if unexplainedExit && len(s.services()) > 0 && slices.ContainsFunc(faults, recent) {
+			all[i].Kind = kindExit
+			all[i].Cause = "fault in a system with services"
 		}
 	}
 	return all, assertionChecks(reached)
 }
 
-// isStoreRollout reports whether a fault is a step of an upgrade that restarts no service. It must not
-// explain an exit, because an old node may exit as soon as it hears from a new one.
+// isStoreRollout reports whether a fault is a step of an upgrade that restarts no service. It must
+// not explain an exit, because an old node may exit as soon as it hears from a new one.
 func isStoreRollout(f harness.Fault) bool {
 	return f.Kind == upgradeFamily && !slices.Contains(strings.Fields(f.Fault), "pd")
 }
 
 // restartAfterDiskErrors restarts a process that has survived errors of its disk, as an operator
-// would. Such a server may have shut down a part of itself, which a readiness probe need not notice.
-// touched reports whether the disk's fault has affected any call. m.mu must be held.
+// would. Such a server may have shut down a part of itself, which a readiness probe need not
+// notice. touched reports whether the disk's fault has affected any call. m.mu must be held.
 func (m *machine) restartAfterDiskErrors(touched bool) {
 	m.causesMu.Lock()
 	restart := m.diskFails && touched && m.isRunningLocked()

@@ -17,9 +17,14 @@ const (
 	failpointsVariable = "ORDEAL_FAILPOINTS"
 	// failpointsSuffix is appended to a node's directory to name that file.
 	failpointsSuffix = ".failpoints"
-	// hookPrefix starts a report of the hook. A failpoint's name and an event follow. The event is
-	// hookReached for the first hit in a process, hookCrash, or the duration of a delay.
-	hookPrefix, hookReached, hookCrash = "ordeal-failpoint ", "reached", "crash"
+	// hookPrefix starts a report of the hook on the standard error. A failpoint's name and an event
+	// follow, as in "ordeal-failpoint beforeCommit 12ms". The event is the duration of a delay, or
+	// one of the two words below.
+	hookPrefix = "ordeal-failpoint "
+	// hookReached is the event for the first hit of a failpoint in a process.
+	hookReached = "reached"
+	// hookCrash is the event with which the hook requests a crash.
+	hookCrash = "crash"
 )
 
 // failpoints implements nemesis.ServerFailpoints for a server into which package build has compiled
@@ -31,7 +36,8 @@ type failpoints struct {
 	// mu is held during crashes, so that none follows Disarm.
 	mu sync.Mutex
 	// armed holds the armed failpoints. Those that one call has armed share their arming.
-	armed  map[nodePoint]*arming
+	armed map[nodePoint]*arming
+	// serial is the serial number of the latest arming.
 	serial int
 	// reached counts the processes that have hit each failpoint.
 	reached map[nodePoint]uint64
@@ -39,13 +45,17 @@ type failpoints struct {
 	fired []string
 }
 
+// nodePoint is a failpoint of one node.
 type nodePoint struct {
 	node  *machine
 	point string
 }
 
+// arming is the action of one call of ArmAll.
 type arming struct {
 	nemesis.Act
+	// serial lets the hook distinguish a new arming, whose hits it counts from zero, from one that
+	// is merely written to the file again.
 	serial int
 }
 
@@ -69,7 +79,7 @@ func (f *failpoints) ArmAll(points []string, n world.NodeID, act nemesis.Act) er
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.serial++
-	a := &arming{act, f.serial}
+	a := &arming{Act: act, serial: f.serial}
 	for _, m := range f.sys.stores() {
 		for _, point := range points {
 			if n == nemesis.AnyNode || int(n) == m.ID {
@@ -88,13 +98,20 @@ func (f *failpoints) Disarm() (fired []string) {
 		clear(f.armed)
 		f.noteError(f.publish())
 	}
-	fired, f.fired = sortedSet(f.fired), nil
+	fired = sortedSet(f.fired)
+	f.fired = nil
 	return fired
 }
 
 func sortedSet(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
 
 // publish writes the file of each store. f.mu must be held.
+//
+// The file has a line for each armed failpoint: its name, the serial number, the hit at which it
+// fires or 0, and Act.Rare and Act.By in nanoseconds. For example, this line delays the third hit
+// by 1 ms:
+//
+//	beforeCommit 7 3 0 1000000
 func (f *failpoints) publish() error {
 	for _, m := range f.sys.stores() {
 		var text strings.Builder
@@ -136,19 +153,28 @@ func (f *failpoints) handleReport(m *machine, report string) {
 func (f *failpoints) handleEvent(at nodePoint, event string, started int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	m, a := at.node, f.armed[at]
+	m := at.node
+	a := f.armed[at]
 	if event == hookReached {
 		f.reached[at]++
 		return
 	}
+	if a == nil {
+		return // the fault has ended
+	}
 	crash := event == hookCrash
-	if a == nil || crash && (a.Kind != nemesis.ActCrash || started != m.log.started.Load() || m.paused.Load() || !m.isUp()) {
-		return // the fault has ended, or another one came first
+	if crash {
+		replaced := a.Kind != nemesis.ActCrash
+		restarted := started != m.log.started.Load()
+		if replaced || restarted || m.paused.Load() || !m.isUp() {
+			return // another fault came first
+		}
 	}
 	f.fired = append(f.fired, at.point)
 	if !crash && a.Rare > 0 {
 		return // such delays repeat
 	}
+	// The failpoint fires only once, even if the call has armed it on all nodes.
 	for _, other := range f.sys.stores() {
 		if same := (nodePoint{other, at.point}); f.armed[same] == a {
 			delete(f.armed, same)

@@ -16,23 +16,28 @@ const (
 	netPlain      = "plain"
 )
 
+// netKinds lists the valid values of -net, in the order of error messages.
 var netKinds = []string{netAuto, netNamespaces, netProxies, netPlain}
 
+// networks holds the constructor for each value of -net other than netAuto.
 var networks = map[string]func() (network.Network, error){
-	netNamespaces: network.NewNamespaces, netProxies: network.NewProxies, netPlain: network.NewPlain,
+	netNamespaces: network.NewNamespaces,
+	netProxies:    network.NewProxies,
+	netPlain:      network.NewPlain,
 }
 
 // NodesMax is the maximum number of data nodes.
 const NodesMax = 15
 
-// selectFeatures enables the fault injection features that this machine supports, and prints a one-line
-// summary.
+// selectFeatures enables the fault injection features that this machine supports, and prints a
+// one-line summary.
 func (c *command) selectFeatures(a sandbox.Features) {
 	var lacks []string
 	missing := func(what, why string) { lacks = append(lacks, what+" ("+why+")") }
 	kind := c.net
 	if kind == netAuto {
-		if kind = netNamespaces; a.Namespaces != "" {
+		kind = netNamespaces
+		if a.Namespaces != "" {
 			kind = netProxies
 			missing("packet loss and reordering", a.Namespaces)
 		}
@@ -48,7 +53,8 @@ func (c *command) selectFeatures(a sandbox.Features) {
 		c.Disks = true
 		has = append(has, "disk faults")
 	}
-	if c.Clocks = a.Ptrace == ""; c.Clocks {
+	c.Clocks = a.Ptrace == ""
+	if c.Clocks {
 		has = append(has, "clock jumps")
 	} else {
 		missing("clocks", a.Ptrace)

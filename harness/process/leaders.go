@@ -9,12 +9,14 @@ import (
 	"ordeal/world"
 )
 
-// leaderTracker tracks the leader by polling. Faults need the current leader immediately, and reports
-// need the history of leaders.
+// leaderTracker tracks the leader by polling. Faults need the current leader immediately, and
+// reports need the history of leaders.
 type leaderTracker struct {
 	adapter LeaderReporter
-	nodes   []*machine
-	now     func() world.Time
+	// nodes is indexed by ID-1.
+	nodes []*machine
+	// now returns the time of the run, on the scale of its history.
+	now func() world.Time
 	// stop ends the polling.
 	stop func()
 
@@ -46,6 +48,9 @@ func watchLeaders(a Adapter, nodes []*machine, now func() world.Time) *leaderTra
 }
 
 // poll polls all nodes concurrently. If several claim to be the leader, it prefers the new one.
+//
+// A deposed leader may keep its claim until it learns of the new term, as it does behind a
+// partition.
 func (l *leaderTracker) poll() {
 	isLeader := make([]bool, len(l.nodes))
 	_ = eachConcurrently(l.nodes, func(m *machine) (err error) { // a failing node is not the leader
@@ -54,14 +59,21 @@ func (l *leaderTracker) poll() {
 		}
 		return err
 	})
-	last, leader := int(l.current.Load()), 0
+	last := int(l.current.Load())
+	leader := 0
 	for i, m := range l.nodes {
 		if isLeader[i] && (leader == 0 || m.ID != last) {
 			leader = m.ID
 		}
 	}
-	if l.current.Store(int64(leader)); len(l.history) == 0 || leader != last {
-		l.history = append(l.history, report.Leader{Region: singleRegion, Store: world.NodeID(leader), From: l.now(), Term: uint64(len(l.history) + 1)})
+	l.current.Store(int64(leader))
+	if len(l.history) == 0 || leader != last {
+		l.history = append(l.history, report.Leader{
+			Region: singleRegion,
+			Store:  world.NodeID(leader),
+			From:   l.now(),
+			Term:   uint64(len(l.history) + 1), // the real term is unknown
+		})
 	}
 }
 
@@ -74,13 +86,15 @@ func (l *leaderTracker) Leader() world.NodeID {
 	}
 }
 
-// singleRegion is the region ID that reports use for the whole system, which is treated as one group.
+// singleRegion is the region ID that reports use for the whole system, which is treated as one
+// group.
 const singleRegion = 1
 
 // AddToReport implements harness.Reporter. It adds the history of leaders and the nodes' logs.
 func (s *System) AddToReport(page *report.Data) {
 	if s.leaders != nil {
-		page.Ranges, page.Leaders = []report.Range{{Region: singleRegion, To: report.Open}}, s.leaders.history
+		page.Ranges = []report.Range{{Region: singleRegion, To: report.Open}}
+		page.Leaders = s.leaders.history
 	}
 	for _, m := range s.nodes {
 		page.Logs = append(page.Logs, m.log.Since(0)...)

@@ -18,11 +18,15 @@ import (
 // Only DegradeLinks can return the network's errors. If another change fails, its fault is left
 // without evidence.
 type links struct {
-	net   network.Network
+	net network.Network
+	// nodes includes the node that stands for all clients.
 	nodes []nemesis.Node
 
-	mu      sync.Mutex
-	cut     map[directedLink]bool
+	// mu guards the fields below, and is held during calls of net.Set.
+	mu sync.Mutex
+	// cut is the set of links that partitions have cut.
+	cut map[directedLink]bool
+	// latency holds the delays that Delay has added.
 	latency map[directedLink]time.Duration
 	// lateSince is the network's Late count before the first of these delays.
 	lateSince uint64
@@ -32,10 +36,12 @@ type links struct {
 	applied map[directedLink]world.Link
 }
 
+// directedLink is one direction between two nodes. The other direction has its own faults.
 type directedLink struct{ from, to world.NodeID }
 
 // degradation is a fault that one family has injected into all links of a node.
 type degradation struct {
+	// family is the name of the fault's family. A family has at most one degradation per node.
 	family string
 	node   world.NodeID
 	fault  world.LinkFault
@@ -44,8 +50,13 @@ type degradation struct {
 }
 
 func newLinks(net network.Network, nodes []nemesis.Node) *links {
-	return &links{net: net, nodes: nodes, cut: map[directedLink]bool{}, latency: map[directedLink]time.Duration{},
-		applied: map[directedLink]world.Link{}}
+	return &links{
+		net:     net,
+		nodes:   nodes,
+		cut:     map[directedLink]bool{},
+		latency: map[directedLink]time.Duration{},
+		applied: map[directedLink]world.Link{},
+	}
 }
 
 // change calls edit with s.mu held, and passes each link that has changed to the network.
@@ -98,7 +109,8 @@ func (s *links) MessagesCut() uint64 { return s.net.Effects().Cut }
 // DegradeLinks implements nemesis.LinkQuality.
 func (s *links) DegradeLinks(family string, n world.NodeID, f world.LinkFault) error {
 	return s.change(func() {
-		s.degraded = slices.DeleteFunc(s.degraded, func(d degradation) bool { return d.family == family && d.node == n })
+		replaced := func(d degradation) bool { return d.family == family && d.node == n }
+		s.degraded = slices.DeleteFunc(s.degraded, replaced)
 		s.degraded = append(s.degraded, degradation{family: family, node: n, fault: f, since: s.net.Effects()})
 	})
 }
@@ -110,13 +122,16 @@ func (s *links) RestoreLinks(family string) world.LinkEffects {
 	ends := func(d degradation) bool { return d.family == family }
 	_ = s.change(func() {
 		if i := slices.IndexFunc(s.degraded, ends); i >= 0 {
-			since, now = s.degraded[i].since, s.net.Effects()
+			since = s.degraded[i].since
+			now = s.net.Effects()
 		}
 		s.degraded = slices.DeleteFunc(s.degraded, ends)
 	})
 	return world.LinkEffects{
-		Lost: now.Lost - since.Lost, Duplicated: now.Duplicated - since.Duplicated,
-		Reordered: now.Reordered - since.Reordered, Delayed: now.Delayed - since.Delayed,
+		Lost:       now.Lost - since.Lost,
+		Duplicated: now.Duplicated - since.Duplicated,
+		Reordered:  now.Reordered - since.Reordered,
+		Delayed:    now.Delayed - since.Delayed,
 	}
 }
 

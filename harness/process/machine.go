@@ -17,6 +17,10 @@ import (
 )
 
 // machine controls a node's process, power, disk and clock. It is safe for concurrent use.
+//
+// A machine lasts for a whole run, and has one incarnation for each start of its process. Locks are
+// acquired in the order repairMu, mu, causesMu. The goroutine that waits for a process never
+// acquires mu, because killLocked holds mu while it waits for that goroutine.
 type machine struct {
 	*Node
 	log *nodeLog
@@ -24,18 +28,25 @@ type machine struct {
 
 	repairState
 	exitCauses
+	// incidents lists the node's exits and failed assertions, including those that a fault
+	// explains.
 	incidents []harness.Incident
 	// assertions counts how often each of the server's assertions was reported, by message.
 	assertions map[string]uint64
 
-	mu      sync.Mutex
+	// mu serializes starts, kills and faults, and guards the fields up to retired.
+	mu sync.Mutex
+	// backend does not change after newMachine.
 	backend backend
-	run     *incarnation
+	// run is the latest process. It is nil before the first start and after a kill, but stays set
+	// if the process exits by itself.
+	run *incarnation
 	// clockOffset is the clock's offset from the true time. It persists across restarts.
 	clockOffset time.Duration
-	// diskFault is the current fault of the disk, and starts counts the processes.
+	// diskFault is the current fault of the disk. It persists across restarts.
 	diskFault world.DiskFault
-	starts    int
+	// starts counts the processes, so that each gets its own file of assertions.
+	starts int
 	// args is the command line of the latest start.
 	args []string
 	// retired is set when the run is over, and prevents restarts.
@@ -55,7 +66,9 @@ type incarnation struct {
 	program
 	// exited is closed when the process has exited, after status is set.
 	exited chan struct{}
+	// status describes the exit, such as "exit status 1" or "signal: killed".
 	status string
+	// killed is set if Ordeal ends the process, so that its exit is expected.
 	killed atomic.Bool
 }
 
@@ -70,6 +83,8 @@ func (m *machine) start() error {
 	return m.startLocked()
 }
 
+// startLocked is start for a caller that holds m.mu. It returns once the process exists, which may
+// be long before it serves.
 func (m *machine) startLocked() error {
 	if m.retired || m.lost.Load() || m.removed.Load() || m.isRunningLocked() {
 		return nil
@@ -83,7 +98,8 @@ func (m *machine) startLocked() error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", m.Name, err)
 	}
-	c.Dir, m.args = cmp.Or(c.Dir, m.Dir), c.Args
+	c.Dir = cmp.Or(c.Dir, m.Dir)
+	m.args = c.Args
 	assertions := m.newAssertionsFile(c)
 	c.Env = append(c.Env, failpointsVariable+"="+m.Dir+failpointsSuffix)
 	p, err := m.backend.start(c)
@@ -91,6 +107,8 @@ func (m *machine) startLocked() error {
 		return fmt.Errorf("start %s: %w", m.Name, err)
 	}
 	l := &incarnation{program: p, exited: make(chan struct{})}
+	// The exit is recorded before exited is closed, so a caller that sees it also sees its
+	// incident.
 	go func() {
 		stop := startBackground(context.Background(), func(ctx context.Context) { m.monitor(ctx, assertions) })
 		l.status = p.wait()
@@ -142,7 +160,8 @@ func (m *machine) isUp() bool {
 	return m.isRunningLocked()
 }
 
-// unexpectedExit returns the exit status if the process exited without being killed, and "" otherwise.
+// unexpectedExit returns the exit status if the process exited without being killed, and ""
+// otherwise.
 func (m *machine) unexpectedExit() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -161,7 +180,8 @@ func (m *machine) signal(s syscall.Signal) {
 	}
 }
 
-// terminate asks the node's processes to exit, and reports whether they have done so within the limit.
+// terminate asks the node's processes to exit, and reports whether they have done so within the
+// limit.
 func (m *machine) terminate(limit time.Duration) (exited bool) {
 	m.mu.Lock()
 	l := m.run
@@ -189,6 +209,8 @@ func (m *machine) kill() error {
 	return m.killLocked()
 }
 
+// killLocked is kill for a caller that holds m.mu. It waits for the exit, for at most killTimeout.
+// It does nothing if the process has already been killed.
 func (m *machine) killLocked() error {
 	l := m.run
 	if l == nil {
@@ -266,7 +288,8 @@ func (m *machine) jumpClock(by time.Duration) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.clockOffset += by
-	m.setCause(&m.clockJump, "clock jump") // some servers exit if their clock differs from those of their peers
+	// Some servers exit if their clock differs from those of their peers.
+	m.setCause(&m.clockJump, "clock jump")
 	return m.backend.setClock(m.runningProgram(), m.clockOffset)
 }
 

@@ -12,8 +12,9 @@ import (
 
 // Node describes one node to an adapter.
 type Node struct {
-	// ID starts at 1. Name is the display name, such as n1 or the name of a Helper.
-	ID   int
+	// ID starts at 1. The stores come first, and the helpers follow.
+	ID int
+	// Name is the display name, such as n1 or the name of a Helper.
 	Name string
 	// Role is nemesis.RoleStore, except for helpers.
 	Role nemesis.Role
@@ -22,13 +23,17 @@ type Node struct {
 	// All lists the cluster's initial nodes in ID order, including this one.
 	All []*Node
 	// Joins is set if the node joins a running cluster instead of bootstrapping a new one.
-	Joins    bool
+	Joins bool
+	// Settings includes the values that the run's seed has chosen. After an upgrade of the node,
+	// Adapter.Command sees the settings of the new version.
 	Settings Settings
 	// Workload is the name of the run's workload, or "" if clients may use any interface.
 	Workload string
 
+	// net assigns the node's addresses.
 	net network.Network
-	up  func() bool
+	// up is nil for a node that no System runs, which counts as up.
+	up func() bool
 	// runsServer is set if the node's executable is Settings.Bin.
 	runsServer bool
 	// clients is shared by the nodes of a run.
@@ -40,7 +45,8 @@ func (n *Node) Up() bool { return n.up == nil || n.up() }
 
 // NodeFor returns a copy of n that is attached to net. It is intended for adapter tests.
 func NodeFor(n Node, net network.Network) *Node {
-	n.net, n.clients = net, new(clientProcesses)
+	n.net = net
+	n.clients = new(clientProcesses)
 	return &n
 }
 
@@ -59,9 +65,10 @@ type Settings struct {
 	Args []string
 	// Read is one of the adapter's read modes, or "" for the default.
 	Read string
-	// Tunables holds the settings that each seed chooses, and Values the choices of the current run.
+	// Tunables holds the settings that each seed chooses.
 	Tunables []Tunable
-	Values   map[string]string
+	// Values holds the choices of the current run, by Tunable.Name. A value may be Default.
+	Values map[string]string
 }
 
 // HostPort splits an address that Listen or Addr returned.

@@ -16,8 +16,11 @@ import (
 // nodeLog logs a node's output across all its incarnations.
 type nodeLog struct {
 	*nodelog.Writer
+	// node is the name that each line is attributed to.
 	node string
-	now  func() world.Time
+	// now returns the time of the run. A line gets the time at which it is read, not the server's
+	// own timestamp, which clock faults distort.
+	now func() world.Time
 	// started is how many lines were logged before the node's current or last process started.
 	started atomic.Int64
 	// onHook, if not nil, receives the reports of the failpoint hook, which are not logged.
@@ -27,9 +30,10 @@ type nodeLog struct {
 const (
 	// logLinesMax is how many of a node's newest lines are kept for the report.
 	logLinesMax = 200_000
-	// lastLinesMax is how many lines are searched for the cause of a process's exit, not counting up
-	// to usageLinesMax lines of usage text after them.
-	lastLinesMax, usageLinesMax = 200, 1000
+	// lastLinesMax is how many lines are searched for the cause of a process's exit.
+	lastLinesMax = 200
+	// usageLinesMax is how many lines of usage text may follow them.
+	usageLinesMax = 1000
 )
 
 // read logs lines until all writers have closed the pipe.
@@ -56,6 +60,8 @@ var escapePattern = regexp.MustCompile(`\x1b\[[0-?]*[ -/]*[@-~]`)
 
 func stripEscapes(text []byte) string { return string(escapePattern.ReplaceAll(text, nil)) }
 
+// notePrefix marks Ordeal's own lines in a node's log, so that they are not taken for the cause of
+// an exit.
 const notePrefix = "ordeal: "
 
 // note logs a message from Ordeal itself.

@@ -14,23 +14,35 @@ import (
 	"ordeal/world"
 )
 
+// A data fault damages a node's files or takes its disk away. A correct server may then refuse to
+// start, so the fault cannot simply be healed by a restart. Instead, each affected node gets an
+// operator: a goroutine that does what a human operator would. If the node stops serving, it uses
+// the first of these repairs that the system supports:
+//
+//  1. Remove the member, and add an empty one.
+//  2. Restart the node with an empty directory.
+//  3. Undo the damage.
+
 // repairState tracks a node from the loss of data until its repair.
 type repairState struct {
-	// impaired is set while the node may lack data that it has acknowledged. Only a replacement clears
-	// it, because no probe shows that a server has noticed the loss and has caught up.
+	// impaired is set while the node may lack data that it has acknowledged. Only a replacement
+	// clears it, because no probe shows that a server has noticed the loss and has caught up.
 	impaired atomic.Bool
 	// suspect is set while the node must be repaired if it stops serving.
 	suspect atomic.Bool
-	// lost is set while the node must be replaced, and removed once it has left the cluster. Either
-	// prevents starts.
-	lost, removed atomic.Bool
+	// lost is set while the node must be replaced. It prevents starts.
+	lost atomic.Bool
+	// removed is set from the node's removal from the cluster until it is added again. It prevents
+	// starts too.
+	removed atomic.Bool
 	// operated is set once an operator watches the node.
 	operated atomic.Bool
 
-	// repairMu is held during a data fault or a repair. It guards undo, which holds the functions that
-	// restore the damaged files, newest first, and attempts, which counts the attempts at a replacement.
+	// repairMu is held during a data fault or a repair, and guards the fields below.
 	repairMu sync.Mutex
-	undo     []func(refuses bool) error
+	// undo holds the functions that restore the damaged files, newest first.
+	undo []func(refuses bool) error
+	// attempts counts the attempts at the current replacement.
 	attempts int
 }
 
@@ -42,6 +54,7 @@ type dataFaults struct {
 	injected atomic.Bool
 }
 
+// tolerances returns the adapter's claims, or the zero value if it makes none.
 func (d *dataFaults) tolerances() (t Tolerances) {
 	if a, ok := As[Tolerant](d.sys.cfg.Adapter); ok {
 		t = a.Tolerances()
@@ -77,7 +90,8 @@ func (d *dataFaults) InjectDataFault(id world.NodeID, f nemesis.DataFault, choic
 	err = m.whileStopped(func() (err error) {
 		var undo func(bool) error
 		choice += uint64(len(m.undo)) // a repeated fault hits other files
-		if what, undo, err = d.tolerances().damageFile(m.Dir, f, choice); what != "" {
+		what, undo, err = d.tolerances().damageFile(m.Dir, f, choice)
+		if what != "" {
 			m.undo = slices.Insert(m.undo, 0, undo)
 			m.log.note(what)
 			m.expectExitsUntilWiped("damaged file")
@@ -89,6 +103,8 @@ func (d *dataFaults) InjectDataFault(id world.NodeID, f nemesis.DataFault, choic
 	return what, err
 }
 
+// wipeInPlace restarts a node with an empty directory under its old identity. The node is no longer
+// suspect, because the system claims to recover from this by itself. m.repairMu must be held.
 func (d *dataFaults) wipeInPlace(m *machine) error {
 	d.injected.Store(true)
 	m.impaired.Store(true)
@@ -97,8 +113,8 @@ func (d *dataFaults) wipeInPlace(m *machine) error {
 	return m.whileStopped(m.wipe)
 }
 
-// whileStopped kills the node's process, changes its files and starts it, atomically with respect to
-// other faults.
+// whileStopped kills the node's process, changes its files and starts it, atomically with respect
+// to other faults.
 func (m *machine) whileStopped(change func() error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -134,18 +150,27 @@ func (d *dataFaults) RepairStatus() string {
 	return strings.Join(all, "; ")
 }
 
-// An operator checks a suspect node every repairInterval. The node needs a repair once it has exited
-// repairExits times recently, or has not served for repairElections election times.
-const repairInterval, repairExits, repairElections = 300 * time.Millisecond, 2, 3
+const (
+	// repairInterval is the interval at which an operator checks a suspect node.
+	repairInterval = 300 * time.Millisecond
+	// repairExits is the number of recent exits after which the node needs a repair.
+	repairExits = 2
+	// repairElections is the number of election times without serving after which it needs one.
+	repairElections = 3
+)
 
-// watch marks a node as impaired and suspect, and starts its operator. Repairs wait until all nodes that
-// are not impaired serve, and are retried until the end of the run.
+// watch marks a node as impaired and suspect, and starts its operator. Repairs wait until all nodes
+// that are not impaired serve, and are retried until the end of the run.
 func (d *dataFaults) watch(m *machine) {
 	m.impaired.Store(true)
-	if m.suspect.Store(true); m.operated.Swap(true) {
+	m.suspect.Store(true)
+	if m.operated.Swap(true) {
 		return
 	}
-	s, healthy := d.sys, time.Now()
+	s := d.sys
+	healthy := time.Now() // when the node last gave no reason for a repair
+	// A repair could otherwise remove the last copy of some data.
+	intactButDown := func(o *machine) bool { return !o.impaired.Load() && s.checkServing(o) != nil }
 	d.repeat(func(ctx context.Context) string {
 		if !Sleep(ctx, repairInterval) {
 			return ""
@@ -153,10 +178,9 @@ func (d *dataFaults) watch(m *machine) {
 		if !m.suspect.Load() || !m.isUp() && m.unexpectedExit() == "" || s.checkServing(m) == nil {
 			healthy = time.Now() // or another fault has stopped the node
 		}
-		broken := m.lost.Load() || m.removed.Load() || time.Since(healthy) > repairElections*processes{s}.ElectionMax() ||
-			m.exits().recent >= repairExits
-		if !broken || !m.suspect.Load() ||
-			slices.ContainsFunc(s.stores(), func(o *machine) bool { return !o.impaired.Load() && s.checkServing(o) != nil }) {
+		stalled := time.Since(healthy) > repairElections*processes{s}.ElectionMax()
+		broken := m.lost.Load() || m.removed.Load() || stalled || m.exits().recent >= repairExits
+		if !broken || !m.suspect.Load() || slices.ContainsFunc(s.stores(), intactButDown) {
 			return ""
 		}
 		how, err := d.repair(m)
@@ -169,8 +193,8 @@ func (d *dataFaults) watch(m *machine) {
 	})
 }
 
-// removalAttemptsMax is the number of failed removals after which a node is repaired in another way,
-// because a system need not be able to remove a member that is down.
+// removalAttemptsMax is the number of failed removals after which a node is repaired in another
+// way, because a system need not be able to remove a member that is down.
 const removalAttemptsMax = 3
 
 // repair repairs a node in the best way that the system supports.

@@ -20,11 +20,18 @@ type Digests interface {
 	Digest(ctx context.Context, n *Node) (string, error)
 }
 
-// convergenceTimeout is how long the replicas may take to converge. It starts once no replica
-// reports that it is catching up, which may take catchUpTimeout.
-const convergenceTimeout, catchUpTimeout = 5 * time.Second, 20 * time.Second
+const (
+	// convergenceTimeout is how long the replicas may take to converge. It starts once no replica
+	// reports that it is catching up.
+	convergenceTimeout = 5 * time.Second
+	// catchUpTimeout is how long such reports can postpone that start.
+	catchUpTimeout = 20 * time.Second
+)
 
 // CompareReplicas implements harness.Replicated.
+//
+// It polls the digests until they agree, because a follower may still be applying the last writes.
+// On a timeout, it returns the last result.
 func (s *System) CompareReplicas(world.Proc) (differ string, err error) {
 	d, ok := As[Digests](s.cfg.Adapter)
 	if !ok {
@@ -49,7 +56,8 @@ func compareDigests(d Digests, nodes []*Node) (differ string, err error) {
 		if digest, err := queryNode(d.Digest, n); err != nil {
 			return "", fmt.Errorf("digest of %s: %w", n.Name, err)
 		} else if digest != "" {
-			digests, named = append(digests, digest), append(named, n.Name+" has "+digest)
+			digests = append(digests, digest)
+			named = append(named, n.Name+" has "+digest)
 		}
 	}
 	if len(slices.Compact(digests)) <= 1 {

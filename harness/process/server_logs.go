@@ -16,9 +16,9 @@ import (
 var logName = regexp.MustCompile(`\.(log|err|out)$|^LOG$`)
 
 const (
-	// serverLogsMax is the number of log files kept per node, and serverLogBytesMax is the number of
-	// trailing bytes kept of each.
-	serverLogsMax     = 16
+	// serverLogsMax is the number of log files kept per node.
+	serverLogsMax = 16
+	// serverLogBytesMax is the number of trailing bytes kept of each.
 	serverLogBytesMax = 4 << 20
 )
 

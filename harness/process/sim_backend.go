@@ -25,11 +25,14 @@ type simulatedBackend struct {
 	lost int
 }
 
+// simulatedProgram is a process in the simulation, of either a node or a client.
 type simulatedProgram struct {
 	*simulation
-	node   int
+	node int
+	// output receives the standard output and error, and is closed at the exit.
 	output io.WriteCloser
-	ended  chan string
+	// ended receives the exit status.
+	ended chan string
 	// logged waits until all output is in the node's log.
 	logged sync.WaitGroup
 }
@@ -44,9 +47,19 @@ func (b *simulatedBackend) start(cmd *exec.Cmd) (program, error) {
 // start starts a command on the program's node. stdio is simproc.Command.Stdio.
 func (p *simulatedProgram) start(cmd *exec.Cmd, stdio string) error {
 	p.mu.Lock()
-	p.running[p.node], p.ended = p, make(chan string, 1)
+	// Register first, because output may arrive before the response.
+	p.running[p.node] = p
+	p.ended = make(chan string, 1)
 	p.mu.Unlock()
-	_, err := p.call(request{Do: doStart, Node: p.node, Path: cmd.Path, Args: cmd.Args[1:], Env: cmd.Env, Dir: cmd.Dir, Stdio: stdio})
+	_, err := p.call(request{
+		Do:    doStart,
+		Node:  p.node,
+		Path:  cmd.Path,
+		Args:  cmd.Args[1:],
+		Env:   cmd.Env,
+		Dir:   cmd.Dir,
+		Stdio: stdio,
+	})
 	return err
 }
 
@@ -70,13 +83,16 @@ func (b *simulatedBackend) cutPower(p program, acked func() time.Time) {
 	if p != nil {
 		b.injectDiskFault(world.DiskFault{Slow: powerCutSyncDelay})
 		slow := time.Now()
-		for end := slow.Add(powerCutTimeout); time.Now().Before(end) && !acked().After(slow); time.Sleep(powerCutPollInterval) {
+		end := slow.Add(powerCutTimeout)
+		for time.Now().Before(end) && !acked().After(slow) {
+			time.Sleep(powerCutPollInterval)
 		}
 	}
 	a, _ := b.call(request{Do: doCutPower, Node: b.node.ID}) // cannot fail
 	b.lost = a.Lost
 }
 
+// awaitTrap implements backend. The path in its result is relative to the node's directory.
 func (b *simulatedBackend) awaitTrap(ctx context.Context, t simproc.Trap) (where string) {
 	fired := make(chan string, 2) // the trap that this one replaces may trigger too
 	b.mu.Lock()
@@ -94,6 +110,7 @@ func (b *simulatedBackend) awaitTrap(ctx context.Context, t simproc.Trap) (where
 	return strings.Replace(where, b.node.Dir+"/", "", 1)
 }
 
+// settle implements backend. The host has already reverted the writes in cutPower.
 func (b *simulatedBackend) settle(f world.DiskFault) (nemesis.LostWrites, error) {
 	b.injectDiskFault(f)
 	return nemesis.LostWrites{Count: uint64(b.lost), Unit: "write"}, nil

@@ -27,9 +27,11 @@ import (
 // simulator performs runs in simulated time, each in its own world.
 type simulator struct {
 	Config
-	// program is this program's simulated build, and args are the arguments that precede the flags.
+	// program is the path of this program's simulated build.
 	program string
-	args    []string
+	// args holds the arguments that make that program select the same system.
+	args []string
+	// sandbox removes the directory of a run that is killed.
 	sandbox *sandbox.Sandbox
 	// pauses is simproc.Command.GoroutinePauses for nodes.
 	pauses int
@@ -37,31 +39,37 @@ type simulator struct {
 
 // Files in the working directory of a simulated run.
 const (
-	planFile  = "plan.json"
+	// planFile holds the runPlan, which the host writes for the guest.
+	planFile = "plan.json"
+	// reportDir is the guest's output directory.
 	reportDir = "report"
-	dataDir   = "data"
+	// dataDir is the guest's TMPDIR, and so holds the directories of the nodes.
+	dataDir = "data"
 )
 
-// latencies are the network latencies of consecutive seeds. Slow networks are cheaper to simulate and
-// keep races open for longer, but fast ones must be covered too.
-var latencies = []time.Duration{4 * time.Millisecond, 2 * time.Millisecond, 4 * time.Millisecond, time.Millisecond, 4 * time.Millisecond}
+// latencies are the network latencies of consecutive seeds. Slow networks are cheaper to simulate
+// and keep races open for longer, but fast ones must be covered too.
+var latencies = []time.Duration{
+	4 * time.Millisecond, 2 * time.Millisecond, 4 * time.Millisecond, time.Millisecond, 4 * time.Millisecond,
+}
 
-// slownessMax bounds the factor by which a system that elects slowly gets a slower network, so that its
-// longer runs cost no more.
+// slownessMax bounds the factor by which a system that elects slowly gets a slower network, so that
+// its longer runs cost no more.
 const slownessMax = 3
 
 // overheadMax is the simulated time that a run may take in addition to its fault phase.
 const overheadMax = 10 * time.Minute
 
-// checkTimeout is the real time that the harness process may take for one turn. Its last turn checks
-// the history.
+// checkTimeout is the real time that the harness process may take for one turn. Its last turn
+// checks the history.
 const checkTimeout = 10 * time.Minute
 
 // Run implements harness.Executor. A process can observe the name of its directory, and the
 // resulting allocations affect its memory layout. For determinism, the same plan therefore always
 // runs in the same directory, regardless of the output directory.
 func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary, error) {
-	began, p := time.Now(), s.plan(t)
+	began := time.Now()
+	p := s.plan(t)
 	plan, _ := json.Marshal(p) // cannot fail
 	dir, end, err := s.createRunDir(ctx, plan)
 	if err != nil {
@@ -76,8 +84,13 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	defer events.Close()
 	logEvent := func(at time.Duration, text string) { events.Add(nodelog.Line{At: world.Time(at), Text: text}) }
 	slowness := min(max(1, electionMax(s.Adapter)/defaultElectionMax), slownessMax)
-	world, err := simproc.New(simproc.Config{Seed: p.worldSeed(), Dir: filepath.Join(dir, "nodes"), Events: logEvent,
-		Latency: latencies[p.seed()%uint64(len(latencies))] * slowness, CutsReset: p.seed()%2 == 1})
+	world, err := simproc.New(simproc.Config{
+		Seed:      p.worldSeed(),
+		Dir:       filepath.Join(dir, "nodes"),
+		Events:    logEvent,
+		Latency:   latencies[p.seed()%uint64(len(latencies))] * slowness,
+		CutsReset: p.seed()%2 == 1,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -95,24 +108,38 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	if err != nil {
 		return nil, err
 	}
-	r.Events, r.TraceHash, r.WallS = world.Turns(), fmt.Sprintf("%016x", world.TraceHash()), time.Since(began).Seconds()
+	// The guest cannot know these values.
+	r.Events = world.Turns()
+	r.TraceHash = fmt.Sprintf("%016x", world.TraceHash())
+	r.WallS = time.Since(began).Seconds()
 	if t.Out == "" || t.FailedOnly && r.Verdict == checker.OK {
 		return r, nil
 	}
-	return r, errors.Join(os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(report, harness.EventsFile)), s.copyResults(report, t, r))
+	err = os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(report, harness.EventsFile))
+	return r, errors.Join(err, s.copyResults(report, t, r))
 }
 
 // simulate runs the simulation to completion. If the run has no summary, simulate returns the
 // reason.
-func (s *simulator) simulate(ctx context.Context, world *simproc.World, p runPlan, dir string) (console string, err error) {
+func (s *simulator) simulate(
+	ctx context.Context, world *simproc.World, p runPlan, dir string,
+) (console string, err error) {
 	host := newSimulationHost(world, s)
 	host.seed = p.worldSeed()
 	var out bytes.Buffer
-	if err := host.harnessNode.Start(simproc.Command{Path: s.program, Args: s.args, Dir: dir, Output: &out, TurnMax: checkTimeout,
-		Env: []string{simulatedVariable + "=1", "TMPDIR=" + filepath.Join(dir, dataDir)}}); err != nil {
+	err = host.harnessNode.Start(simproc.Command{
+		Path:    s.program,
+		Args:    s.args,
+		Dir:     dir,
+		Output:  &out,
+		TurnMax: checkTimeout,
+		Env:     []string{simulatedVariable + "=1", "TMPDIR=" + filepath.Join(dir, dataDir)},
+	})
+	if err != nil {
 		return "", err
 	}
-	ended, err := world.RunWhile(func() bool { return host.harnessNode.Up() && cmp.Or(ctx.Err(), host.hung) == nil }, p.Duration+overheadMax)
+	running := func() bool { return host.harnessNode.Up() && ctx.Err() == nil && host.hung == nil }
+	ended, err := world.RunWhile(running, p.Duration+overheadMax)
 	if err := cmp.Or(ctx.Err(), host.hung); err != nil {
 		return "", err
 	}
@@ -120,7 +147,8 @@ func (s *simulator) simulate(ctx context.Context, world *simproc.World, p runPla
 		err = fmt.Errorf("simulated run did not finish within %v: %s", world.Now(), &out)
 	}
 	if console, ok := strings.CutSuffix(out.String(), doneLine); !ok {
-		return cmp.Or(strings.TrimSpace(console), "simulated run exited without a result: "+host.harnessNode.ExitStatus()), err
+		exit := "simulated run exited without a result: " + host.harnessNode.ExitStatus()
+		return cmp.Or(strings.TrimSpace(console), exit), err
 	}
 	return "", err
 }
@@ -135,8 +163,11 @@ func (s *simulator) createRunDir(ctx context.Context, plan []byte) (dir string, 
 		return "", nil, err
 	}
 	dir = filepath.Join(runs, fmt.Sprintf("%016x", xxhash.Sum64(plan)))
-	for err = os.Mkdir(dir, 0o755); errors.Is(err, os.ErrExist) && ctx.Err() == nil; err = os.Mkdir(dir, 0o755) {
+	// The directory doubles as the lock on its plan.
+	err = os.Mkdir(dir, 0o755)
+	for errors.Is(err, os.ErrExist) && ctx.Err() == nil {
 		time.Sleep(runDirPollInterval)
+		err = os.Mkdir(dir, 0o755)
 	}
 	if err != nil {
 		return "", nil, err
@@ -146,8 +177,11 @@ func (s *simulator) createRunDir(ctx context.Context, plan []byte) (dir string, 
 			_ = s.sandbox.CancelRemoval(dir) // so that another sandbox can reuse the path
 		}
 	}
-	return dir, end, errors.Join(s.sandbox.RemoveOnExit(dir), os.WriteFile(filepath.Join(dir, planFile), plan, 0o644),
-		os.Mkdir(filepath.Join(dir, dataDir), 0o755))
+	return dir, end, errors.Join(
+		s.sandbox.RemoveOnExit(dir),
+		os.WriteFile(filepath.Join(dir, planFile), plan, 0o644),
+		os.Mkdir(filepath.Join(dir, dataDir), 0o755),
+	)
 }
 
 // runDirPollInterval is the polling interval while an identical run is in progress.
@@ -173,9 +207,16 @@ func (s *simulator) copyResults(dir string, t harness.Config, r *harness.Summary
 // cheaper and also leaves the system idle at times.
 const steadyOdds = 3
 
+// plan returns the guest's configuration for a run.
 func (s *simulator) plan(t harness.Config) runPlan {
 	t.Options = nil // the other fields hold the parsed values
 	t.Bursts = harness.WorkloadSeed(t.Seed, t.Workload)%steadyOdds != 0 && t.Knobs.Rate == 0 && t.Nemesis != "none"
-	return runPlan{Config: t, Settings: s.Settings, Upgrade: s.Upgrade, Nodes: s.Nodes, Timeout: s.Timeout,
-		Pauses: s.pauses}
+	return runPlan{
+		Config:   t,
+		Settings: s.Settings,
+		Upgrade:  s.Upgrade,
+		Nodes:    s.Nodes,
+		Timeout:  s.Timeout,
+		Pauses:   s.pauses,
+	}
 }

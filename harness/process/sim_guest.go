@@ -29,42 +29,63 @@ func runSimulated(a Adapter) error {
 		return err
 	}
 	host.reseed()
-	cfg := Config{Adapter: a, Settings: p.Settings, Upgrade: p.Upgrade, Nodes: p.Nodes, Timeout: p.Timeout,
-		simulation: host, Disks: true, Clocks: true,
-		Network: func() (network.Network, error) { return simulatedNetwork{host}, nil }}
+	cfg := Config{
+		Adapter:    a,
+		Settings:   p.Settings,
+		Upgrade:    p.Upgrade,
+		Nodes:      p.Nodes,
+		Timeout:    p.Timeout,
+		simulation: host,
+		Disks:      true,
+		Clocks:     true,
+		Network:    func() (network.Network, error) { return simulatedNetwork{host}, nil },
+	}
 	t := p.Config
-	t.System, t.Wall, t.Out, t.Replay = New(cfg), true, reportDir, replayPlaceholder
+	t.System = New(cfg)
+	t.Wall = true // the clock of this process is the simulated one
+	t.Out = reportDir
+	t.Replay = replayPlaceholder
 	_, err = new(driver.Driver).Run(context.Background(), t)
 	return err
 }
 
 // simulation is the harness process's connection to the simulation.
 type simulation struct {
+	// conn is nil in a dry run, where all requests succeed without effect.
 	conn net.Conn
 
-	mu      sync.Mutex
-	last    uint64
+	mu sync.Mutex
+	// last is the ID of the latest request.
+	last uint64
+	// waiting holds, by ID, the channel of each request that awaits its response.
 	waiting map[uint64]chan response
+	// running holds, by node, the process whose exit has not been reported yet.
 	running map[int]*simulatedProgram
-	// traps holds, by node, the channel that receives the location at which its trap triggers. A trap
-	// triggers at most once.
+	// traps holds, by node, the channel that receives the location at which its trap triggers. A
+	// trap triggers at most once.
 	traps map[int]chan string
 }
 
 // responseMax bounds a datagram from the simulation.
 const responseMax = 1 << 17
 
+// joinSimulation connects to the host. The connection lasts until this process exits.
 func joinSimulation() (*simulation, error) {
 	conn, err := net.Dial("udp", simproc.HostAddr)
 	if err != nil {
 		return nil, fmt.Errorf("connect to simulation: %w", err)
 	}
-	s := &simulation{conn: conn, waiting: map[uint64]chan response{}, running: map[int]*simulatedProgram{},
-		traps: map[int]chan string{}}
+	s := &simulation{
+		conn:    conn,
+		waiting: map[uint64]chan response{},
+		running: map[int]*simulatedProgram{},
+		traps:   map[int]chan string{},
+	}
 	go s.receive()
 	return s, nil
 }
 
+// receive passes each response to its caller, and each notification to its process.
 func (s *simulation) receive() {
 	buf := make([]byte, responseMax)
 	for {
@@ -77,7 +98,8 @@ func (s *simulation) receive() {
 			panic(fmt.Sprintf("decode simulation response %q: %v", buf[:n], err))
 		}
 		s.mu.Lock()
-		waiter, p := s.waiting[r.ID], s.running[r.Node]
+		waiter := s.waiting[r.ID]
+		p := s.running[r.Node]
 		delete(s.waiting, r.ID)
 		if r.Ended != "" {
 			delete(s.running, r.Node)
@@ -132,8 +154,8 @@ func (s *simulation) reseed() {
 	}
 }
 
-// replaceFile replaces a file atomically. s is nil in real time. In simulated time, the host writes the
-// file between turns, because processes run in parallel within a turn.
+// replaceFile replaces a file atomically. s is nil in real time. In simulated time, the host writes
+// the file between turns, because processes run in parallel within a turn.
 func (s *simulation) replaceFile(path, text string) error {
 	if s != nil {
 		_, err := s.call(request{Do: doReplaceFile, Path: path, Args: []string{text}})
@@ -148,8 +170,9 @@ func (s *simulation) replaceFile(path, text string) error {
 // readMax bounds the result of readFileAt, so that it fits in a response of the simulation.
 const readMax = 16 << 10
 
-// readFileAt returns up to readMax bytes of a file, or none if it is missing. s is nil in real time. In
-// simulated time, the host reads the file between turns, because processes run in parallel within a turn.
+// readFileAt returns up to readMax bytes of a file, or none if it is missing. s is nil in real
+// time. In simulated time, the host reads the file between turns, because processes run in parallel
+// within a turn.
 func (s *simulation) readFileAt(path string, offset int64) []byte {
 	if s != nil {
 		a, _ := s.call(request{Do: doReadFile, Path: path, Offset: offset}) // cannot fail

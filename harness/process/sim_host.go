@@ -12,17 +12,22 @@ import (
 )
 
 // simulationHost serves the requests of the harness process.
+//
+// The world calls it between turns, while all processes are stopped, so it needs no lock.
 type simulationHost struct {
 	*simulator
-	world       *simproc.World
-	nodes       []*simproc.Node // indexed by ID-1
+	world *simproc.World
+	nodes []*simproc.Node // indexed by ID-1
+	// harnessNode runs the harness process, and thereby the clients.
 	harnessNode *simproc.Node
 	// port is the harness process's port for responses and notifications.
 	port int
 	// seed seeds the harness process's random numbers.
 	seed uint64
-	// started is set once a process has been started, and ready once the system has become ready.
-	started, ready bool
+	// started is set once a process of the system has been started.
+	started bool
+	// ready is set once the system has become ready.
+	ready bool
 	// hung describes a process that hung before the system was ready.
 	hung error
 }
@@ -36,6 +41,8 @@ func (h *simulationHost) noteExit(path, status string) {
 	}
 }
 
+// newSimulationHost adds the system's nodes to w in ID order, followed by the node of the harness.
+// simproc.IP then gives each node's address by its ID.
 func newSimulationHost(w *simproc.World, s *simulator) *simulationHost {
 	h := &simulationHost{simulator: s, world: w}
 	for _, n := range ExampleNodes(s.Adapter, s.Nodes, s.Settings) {
@@ -60,6 +67,7 @@ func newSimulationHost(w *simproc.World, s *simulator) *simulationHost {
 	return h
 }
 
+// send sends a response or a notification to the harness process.
 func (h *simulationHost) send(r response) {
 	b, _ := json.Marshal(r) // cannot fail
 	h.harnessNode.Send(h.port, b)
@@ -79,6 +87,7 @@ func (h *simulationHost) node(id int) *simproc.Node {
 	return h.nodes[id-1]
 }
 
+// do performs a request, and stores its results in a.
 func (h *simulationHost) do(r request, a *response) error {
 	switch r.Do {
 	case doCount:
@@ -102,11 +111,19 @@ func (h *simulationHost) do(r request, a *response) error {
 			return fmt.Errorf("%w: test it in real time, with -simulated=false", err)
 		}
 		h.started = true
-		return n.Start(simproc.Command{Path: r.Path, Args: r.Args, Env: r.Env, Dir: r.Dir, Stdio: r.Stdio, GoroutinePauses: h.pauses,
-			Output: outputForwarder{h, r.Node}, OnExit: func(how string) {
+		return n.Start(simproc.Command{
+			Path:            r.Path,
+			Args:            r.Args,
+			Env:             r.Env,
+			Dir:             r.Dir,
+			Stdio:           r.Stdio,
+			GoroutinePauses: h.pauses,
+			Output:          outputForwarder{host: h, node: r.Node},
+			OnExit: func(how string) {
 				h.noteExit(r.Path, how)
 				h.send(response{Node: r.Node, Ended: how})
-			}})
+			},
+		})
 	case doCutPower:
 		a.Lost = n.CutPower()
 	case doTrap:

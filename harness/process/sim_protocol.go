@@ -25,11 +25,13 @@ const simulatedVariable = "ORDEAL_SIMULATED"
 // runPlan is the configuration passed to a simulated run. Equal plans produce identical runs.
 type runPlan struct {
 	harness.Config
+	// The next four fields are those of the same name in this package's Config.
 	Settings Settings
 	Upgrade  *Upgrade `json:",omitempty"`
 	Nodes    int
 	Timeout  time.Duration
-	Pauses   int
+	// Pauses is the value of -pauses. Only the host uses that, but it distinguishes plans.
+	Pauses int
 }
 
 // worldSeed returns the seed for all randomness except the fault schedule.
@@ -38,26 +40,41 @@ func (p runPlan) worldSeed() uint64 { return harness.WorldSeed(p.seed(), p.Secon
 // seed returns the seed for the run's faults, load and network latency.
 func (p runPlan) seed() uint64 { return harness.WorkloadSeed(p.Seed, p.Workload) }
 
-// A run's process prints doneLine last if it has written a summary, and usagePrefix before a usage
-// error.
-const doneLine, usagePrefix = "done\n", "usage: "
+// The guest reports its outcome on its standard output. Any other output is the text of an error.
+const (
+	// doneLine is the last line if the guest has written a summary.
+	doneLine = "done\n"
+	// usagePrefix precedes a usage error.
+	usagePrefix = "usage: "
+)
 
 // request is a request from the harness process to the simulation.
 type request struct {
-	ID   uint64
-	Do   string
+	// ID matches the response to the request. It starts at 1.
+	ID uint64
+	// Do is one of the request types below, and decides which other fields apply.
+	Do string
+	// Node is the ID of the node that the request applies to.
 	Node int
-	// Path, Args, Env and Dir specify the command to start.
-	Path      string
-	Args, Env []string
-	Dir       string
+	// Path is the executable to start, or the file to read or replace.
+	Path string
+	// Args holds the arguments of the command, without the name of the program.
+	Args []string
+	// Env is the command's whole environment.
+	Env []string
+	// Dir is the command's working directory.
+	Dir string
 	// Stdio is simproc.Command.Stdio. It is set for the process of a client.
-	Stdio  string `json:",omitempty"`
+	Stdio string `json:",omitempty"`
+	// Signal is the number of a syscall.Signal.
 	Signal int
 	// To is the destination of the link from Node.
-	To   int
+	To int
+	// Link is the new state of that link. The zero value heals it.
 	Link world.Link
+	// Disk is the new fault of the node's disk. The zero value heals it.
 	Disk world.DiskFault
+	// Trap replaces the node's trap. The zero value removes it.
 	Trap simproc.Trap `json:",omitzero"`
 	// Offset is a position in the file Path.
 	Offset int64 `json:",omitempty"`
@@ -67,15 +84,21 @@ type request struct {
 
 // Request types.
 const (
-	doStart    = "start"
-	doSignal   = "signal"
+	// doStart starts a process on Node. Its output and its exit arrive as notifications.
+	doStart = "start"
+	// doSignal sends Signal to the process of Node.
+	doSignal = "signal"
+	// doCutPower ends the process of Node and reverts its unsynced writes.
 	doCutPower = "cut-power"
-	doLink     = "link"
-	doDisk     = "disk"
-	doTrap     = "trap"
-	doClock    = "clock"
-	doReseed   = "draw-anew"
-	doCount    = "count"
+	// doLink, doDisk, doTrap and doClock apply the fields Link, Disk, Trap and Ahead to Node.
+	doLink  = "link"
+	doDisk  = "disk"
+	doTrap  = "trap"
+	doClock = "clock"
+	// doReseed resets the randomness of the harness process.
+	doReseed = "draw-anew"
+	// doCount returns the effects of link faults.
+	doCount = "count"
 	// doReplaceFile writes Args[0] to Path.
 	doReplaceFile = "replace-file"
 	// doReadFile reads Path at Offset.
@@ -85,14 +108,19 @@ const (
 // response is the response to the request with the same ID. Without an ID, it is a notification of
 // a node's output or exit.
 type response struct {
-	ID  uint64 `json:",omitempty"`
+	ID uint64 `json:",omitempty"`
+	// Err is the text of the request's error, or "".
 	Err string `json:",omitempty"`
 	// Unsupported is set if the simulation does not support the request.
 	Unsupported bool `json:",omitempty"`
-	Counts      world.LinkEffects
+	// Counts is the result of doCount.
+	Counts world.LinkEffects
 	// Lost is the number of writes lost in a power cut.
-	Lost   int    `json:",omitempty"`
-	Node   int    `json:",omitempty"`
+	Lost int `json:",omitempty"`
+	// Node is the subject of a notification.
+	Node int `json:",omitempty"`
+	// Output is a part of the node's output, or the result of doReadFile.
 	Output []byte `json:",omitempty"`
-	Ended  string `json:",omitempty"`
+	// Ended is the exit status in the last notification of a process.
+	Ended string `json:",omitempty"`
 }

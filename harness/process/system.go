@@ -23,17 +23,20 @@ import (
 
 // Config specifies how a system is run.
 type Config struct {
-	Adapter  Adapter
+	// Adapter starts the nodes and connects to them. It is required.
+	Adapter Adapter
+	// Settings is passed to the adapter in each Node, with the choices of the run's seed.
 	Settings Settings
 	// Upgrade, if not nil, enables the upgrade fault.
 	Upgrade *Upgrade
-	// Nodes is the number of data nodes.
+	// Nodes is the number of data nodes, from 1 to NodesMax.
 	Nodes int
-	// Network creates the network for a run. Disks enables disk faults and the loss of unsynced
-	// writes, and Clocks enables clock jumps.
+	// Network creates the network for a run. The system closes it at the end of that run.
 	Network func() (network.Network, error)
-	Disks   bool
-	Clocks  bool
+	// Disks enables disk faults and the loss of unsynced writes. In real time, it requires seccomp.
+	Disks bool
+	// Clocks enables clock jumps. In real time, it requires ptrace.
+	Clocks bool
 	// simulation is nil in real time.
 	simulation *simulation
 	// Timeout bounds each client request.
@@ -44,26 +47,39 @@ type Config struct {
 
 // System is a harness.System whose nodes are processes. It implements nemesis.Target, with the
 // capabilities of its machines and its adapter.
+//
+// A System can perform several runs, one after the other. Each Start creates a new network and new
+// machines.
 type System struct {
-	cfg      Config
-	net      network.Network
+	cfg Config
+	// net is the network of the current run.
+	net network.Network
+	// nodes is indexed by ID-1. The first cfg.Nodes are the stores, and the helpers follow.
 	nodes    []*machine
 	workload workloads.Workload
 	// settings is cfg.Settings with the choices of the current run.
 	settings Settings
-	links    *links
-	leaders  *leaderTracker
-	ready    atomic.Bool
+	// links holds the current faults of net.
+	links *links
+	// leaders is nil unless the adapter implements LeaderReporter.
+	leaders *leaderTracker
+	// ready is set once all nodes have served for the first time. Faults do not clear it.
+	ready atomic.Bool
 	// lastAck is the time at which a client last received an acknowledgment of a write, in Unix
 	// nanoseconds.
 	lastAck atomic.Int64
-	// powerLost is set once any node has lost power in this run, and blackout once a majority has
-	// at the same time.
-	powerLost, blackout atomic.Bool
-	aimed               *aimedCrashes
-	points              *failpoints
-	data                *dataFaults
-	clients             *clientProcesses
+	// powerLost is set once any node has lost power in this run.
+	powerLost atomic.Bool
+	// blackout is set once a majority has lost power at the same time.
+	blackout atomic.Bool
+	// aimed repeats the crashes that wait for an event.
+	aimed *aimedCrashes
+	// points arms the failpoints that are compiled into the server.
+	points *failpoints
+	// data damages files and repairs the affected nodes.
+	data *dataFaults
+	// clients holds the processes that the adapter has started for its clients.
+	clients *clientProcesses
 	// rollout is nil unless the run has an upgrade.
 	rollout *rollout
 	// commands repeats the admin commands that wait for an event.
@@ -115,8 +131,11 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	s.ready.Store(false)
 	s.powerLost.Store(false)
 	s.blackout.Store(false)
-	s.aimed, s.outDir, s.isSetUp = &aimedCrashes{sys: s}, testbed.Out, false
-	s.points, s.data = newFailpoints(s), &dataFaults{sys: s}
+	s.outDir = testbed.Out
+	s.isSetUp = false
+	s.aimed = &aimedCrashes{sys: s}
+	s.points = newFailpoints(s)
+	s.data = &dataFaults{sys: s}
 	for _, n := range s.planNodes(testbed.Dir) {
 		n.Workload = testbed.Workload.Name
 		m, err := s.newMachine(n, cmp.Or(testbed.Out, testbed.Dir), testbed.Now)
@@ -132,7 +151,7 @@ func (s *System) Start(testbed *harness.Testbed) error {
 		n.Reach(s.nodes[0].All, testbed)
 	}
 	for _, m := range s.nodes {
-		m.retired = s.cfg.dryRun
+		m.retired = s.cfg.dryRun // a retired machine starts no process
 		if err := m.start(); err != nil {
 			return err
 		}
@@ -141,10 +160,15 @@ func (s *System) Start(testbed *harness.Testbed) error {
 	return nil
 }
 
-// ExampleNodes returns the stores and helpers of a cluster that is never started. They have loopback
-// addresses, and their directories do not exist.
+// ExampleNodes returns the stores and helpers of a cluster that is never started. They have
+// loopback addresses, and their directories do not exist.
 func ExampleNodes(a Adapter, stores int, settings Settings) []*Node {
-	s := System{cfg: Config{Adapter: a, Nodes: stores}, settings: settings, net: new(network.NoFaults), clients: new(clientProcesses)}
+	s := System{
+		cfg:      Config{Adapter: a, Nodes: stores},
+		settings: settings,
+		net:      new(network.NoFaults),
+		clients:  new(clientProcesses),
+	}
 	return s.planNodes("/")
 }
 
@@ -152,8 +176,16 @@ func ExampleNodes(a Adapter, stores int, settings Settings) []*Node {
 func (s *System) planNodes(dir string) []*Node {
 	var all []*Node
 	add := func(name string, role nemesis.Role, runsServer bool) {
-		all = append(all, &Node{ID: len(all) + 1, Name: name, Role: role, Dir: filepath.Join(dir, name),
-			Settings: s.settings, net: s.net, clients: s.clients, runsServer: runsServer})
+		all = append(all, &Node{
+			ID:         len(all) + 1,
+			Name:       name,
+			Role:       role,
+			Dir:        filepath.Join(dir, name),
+			Settings:   s.settings,
+			net:        s.net,
+			clients:    s.clients,
+			runsServer: runsServer,
+		})
 	}
 	for i := range s.cfg.Nodes {
 		add(fmt.Sprintf("n%d", i+1), nemesis.RoleStore, true)
@@ -169,6 +201,8 @@ func (s *System) planNodes(dir string) []*Node {
 	return all
 }
 
+// newMachine creates a node's data directory, its log file in the directory logs, and its backend.
+// It starts no process.
 func (s *System) newMachine(n *Node, logs string, now func() world.Time) (*machine, error) {
 	if err := os.MkdirAll(n.Dir, 0o755); err != nil {
 		return nil, err
@@ -187,7 +221,8 @@ func (s *System) newMachine(n *Node, logs string, now func() world.Time) (*machi
 		return m, nil
 	}
 	local := &localBackend{id: n.ID, dir: n.Dir, net: s.net, log: log, clocks: s.cfg.Clocks}
-	if m.backend = local; s.cfg.Disks {
+	m.backend = local
+	if s.cfg.Disks {
 		local.disk, err = disk.New(n.Dir) // the error names the directory
 	}
 	return m, err
@@ -210,7 +245,8 @@ func (s *System) Ready(world.Proc) error {
 	return err
 }
 
-// checkAllServing performs the adapter's setup, and returns the first reason why a node is not ready.
+// checkAllServing performs the adapter's setup, and returns the first reason why a node is not
+// ready.
 func (s *System) checkAllServing() error {
 	for _, m := range s.nodes {
 		if e := m.exits(); e.inCrashLoop() {
@@ -224,7 +260,8 @@ func (s *System) checkAllServing() error {
 	}
 	if a, ok := As[Setup](s.cfg.Adapter); ok && !s.isSetUp {
 		first := s.nodes[0]
-		if err := withTimeout(commandTimeout, func(ctx context.Context) error { return a.Setup(ctx, first.Node) }); err != nil {
+		err := withTimeout(commandTimeout, func(ctx context.Context) error { return a.Setup(ctx, first.Node) })
+		if err != nil {
 			return fmt.Errorf("set up %s: %w%s", first.Name, err, logSuffix(first.likelyCause()))
 		}
 		s.isSetUp = true
@@ -241,8 +278,12 @@ func (s *System) checkAllServing() error {
 const ReadyKey = "ordeal-ready"
 
 // checkServing returns nil if the node is ready.
+//
+// A successful probe also ends the node's series of consecutive exits, unless the node has exited
+// again during the probe.
 func (s *System) checkServing(m *machine) error {
-	before, after := m.lastExits.Load(), m.exits()
+	before := m.lastExits.Load()
+	after := m.exits()
 	after.consecutive = 0
 	err := withTimeout(queryTimeout, func(ctx context.Context) error { return s.probeReady(ctx, m.Node) })
 	// The node must be up, because the client may have used another node.
@@ -253,6 +294,7 @@ func (s *System) checkServing(m *machine) error {
 	return err
 }
 
+// probeReady calls the adapter's readiness check, or else the default one.
 func (s *System) probeReady(ctx context.Context, n *Node) error {
 	if r, ok := s.cfg.Adapter.(Ready); ok {
 		return r.Ready(ctx, n)
@@ -260,8 +302,8 @@ func (s *System) probeReady(ctx context.Context, n *Node) error {
 	return ProbeClient(ctx, s.cfg.Adapter, n)
 }
 
-// ProbeClient performs the default readiness check. It calls a new client's method Ready, if there is
-// one, and otherwise ProbeRead. A helper is always ready.
+// ProbeClient performs the default readiness check. It calls a new client's method Ready, if there
+// is one, and otherwise ProbeRead. A helper is always ready.
 func ProbeClient(ctx context.Context, a Adapter, n *Node) error {
 	if n.Role != nemesis.RoleStore {
 		return nil
@@ -327,6 +369,7 @@ func (s *System) lastAckTime() time.Time { return time.Unix(0, s.lastAck.Load())
 // Stores returns the nodes that store data. The system must have started.
 func (s *System) Stores() []*Node { return s.nodes[0].All[:s.cfg.Nodes] }
 
+// stores returns the machines of the nodes that store data.
 func (s *System) stores() []*machine { return s.nodes[:s.cfg.Nodes] }
 
 // services returns the machines of the adapter's helpers.
@@ -338,6 +381,7 @@ func (s *System) Stop() error {
 	if s.leaders != nil {
 		s.leaders.stop()
 	}
+	// Background faults end first, so that they do not act on nodes that are being retired.
 	s.clients.stop()
 	s.aimed.end()
 	s.commands.end()

@@ -13,6 +13,11 @@ import (
 	"ordeal/world"
 )
 
+// Package nemesis selects the faults of a run by the interfaces that its target implements. Which
+// faults are possible here depends on the machine and on the adapter, so System itself implements
+// only nemesis.Target. Each group of capabilities is a separate small type, which Unwrap returns
+// only if it is available.
+
 // clientsNode is the node ID that all clients share.
 const clientsNode world.NodeID = network.Clients
 
@@ -63,16 +68,20 @@ func (s *System) Unwrap() []any {
 	return append(parts, s.adapterCapabilities()...)
 }
 
+// manyRuns marks a system in simulated time, where a search performs many short runs rather than
+// one long run.
 type manyRuns struct{}
 
 // ManyRuns implements nemesis.ManyRuns.
 func (manyRuns) ManyRuns() {}
 
+// processes provides the capabilities that need only signals, and are therefore always available.
 type processes struct{ sys *System }
 
 // Blackout implements nemesis.Blackouts. All nodes are frozen before the first is killed.
 func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs error) {
-	if s.sys.powerLost.Store(true); 2*len(ids) > s.sys.cfg.Nodes {
+	s.sys.powerLost.Store(true)
+	if 2*len(ids) > s.sys.cfg.Nodes {
 		s.sys.blackout.Store(true)
 	}
 	called := time.Now()
@@ -84,7 +93,8 @@ func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs er
 	sum.Delay = time.Since(called)
 	for _, id := range ids {
 		lost, err := s.sys.node(id).settle()
-		sum.Count, sum.Unit = sum.Count+lost.Count, cmp.Or(sum.Unit, lost.Unit)
+		sum.Count += lost.Count
+		sum.Unit = cmp.Or(sum.Unit, lost.Unit)
 		errs = errors.Join(errs, err)
 	}
 	return sum, errs
@@ -94,6 +104,9 @@ func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs er
 func (s processes) Kill(id world.NodeID) error { return s.sys.node(id).kill() }
 
 // StopGracefully implements nemesis.Processes.
+//
+// It sends SIGTERM to all nodes at once, and kills those that are still running after an election
+// time.
 func (s processes) StopGracefully(ids []world.NodeID) (killed []world.NodeID, err error) {
 	late := make([]bool, len(s.sys.nodes)+1)
 	err = eachConcurrently(ids, func(id world.NodeID) error {
@@ -121,6 +134,8 @@ func (s processes) Serves(_ world.Proc, id world.NodeID) bool {
 // ElectionMax implements nemesis.Pace.
 func (s processes) ElectionMax() time.Duration { return electionMax(s.sys.cfg.Adapter) }
 
+// electionMax returns the usual maximum time in which the adapter's system recovers from the loss
+// of its leader.
 func electionMax(a Adapter) time.Duration {
 	if p, ok := As[Pace](a); ok {
 		return p.ElectionMax()
@@ -143,7 +158,8 @@ func (s processes) Pause(id world.NodeID) error {
 // queued messages is unknown.
 func (s processes) Resume() (waiting uint64) {
 	for _, m := range s.sys.nodes {
-		if m.paused.Store(false); m.isUp() {
+		m.paused.Store(false)
+		if m.isUp() {
 			m.signal(syscall.SIGCONT)
 			waiting++
 		}
@@ -151,6 +167,7 @@ func (s processes) Resume() (waiting uint64) {
 	return waiting
 }
 
+// disks provides the capabilities that require Config.Disks.
 type disks struct{ sys *System }
 
 // InjectDiskFault implements nemesis.Disks.
@@ -170,6 +187,7 @@ func (s disks) HealDisks() (touched uint64) {
 	return touched
 }
 
+// clocks provides the capability that requires Config.Clocks.
 type clocks struct{ sys *System }
 
 // JumpWallClock implements nemesis.WallClocks.

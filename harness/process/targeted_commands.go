@@ -17,41 +17,63 @@ const commandPollInterval = 10 * time.Millisecond
 
 // eventPatterns holds the words with which servers commonly log an event.
 var eventPatterns = map[nemesis.CommandEvent]*regexp.Regexp{
-	nemesis.AtElection: regexp.MustCompile(`(?i)\belect|candidate|(new|became|becoming|lost)\b.*\b(leader|master|primary)`),
+	nemesis.AtElection: regexp.MustCompile(
+		`(?i)\belect|candidate|(new|became|becoming|lost)\b.*\b(leader|master|primary)`),
 	nemesis.AtSnapshot: regexp.MustCompile(`(?i)\b(snapshot|checkpoint|catchup)`),
 }
 
-// StartTargetedCommands implements nemesis.TargetedCommands.
+// StartTargetedCommands implements nemesis.TargetedCommands. Until EndTargetedCommands is called,
+// it sends the command each time that the event occurs on the node.
 func (s adminCommander) StartTargetedCommands(id world.NodeID, name string, at nemesis.CommandEvent) {
-	m, pattern := s.sys.node(id), eventPatterns[at]
+	m := s.sys.node(id)
 	s.sys.commands.repeat(func(ctx context.Context) string {
-		if election := electionMax(s.sys.cfg.Adapter); at == nemesis.AtRandom && !Sleep(ctx, logUniform(election/32, election/2)) {
+		if !s.awaitEvent(ctx, m, at) {
 			return ""
-		}
-		for seen, started := m.log.Count(), m.log.started.Load(); at != nemesis.AtRandom; {
-			if !Sleep(ctx, commandPollInterval) {
-				return ""
-			}
-			lines := m.log.Since(seen)
-			if seen += len(lines); pattern == nil && m.log.started.Load() != started ||
-				pattern != nil && slices.ContainsFunc(lines, func(l nodelog.Line) bool { return pattern.MatchString(l.Text) }) {
-				break
-			}
 		}
 		ctx, cancel := context.WithTimeout(ctx, adminCommandTimeout)
 		defer cancel()
 		for wait := commandPollInterval; ; wait += commandPollInterval {
+			sent := time.Now()
+			err := s.Do(ctx, m.Node, name)
 			// A command that fails only after a while has probably been running.
-			if sent := time.Now(); s.Do(ctx, m.Node, name) == nil || time.Since(sent) > adminCommandInterval {
+			if err == nil || time.Since(sent) > adminCommandInterval {
 				m.log.note("sent " + name + " " + time.Since(sent).String() + " ago")
 				break
-			} else if !Sleep(ctx, wait) {
+			}
+			if !Sleep(ctx, wait) {
 				return ""
 			}
 		}
 		Sleep(ctx, adminCommandInterval) // the command itself may log the event
 		return m.Name
 	})
+}
+
+// awaitEvent waits for the next occurrence of an event on a node. It returns false if ctx ends
+// first.
+//
+// An event in eventPatterns occurs when the node logs a matching line, and AtRandom after a random
+// part of an election time. Any other event occurs when the node starts a new process.
+func (s adminCommander) awaitEvent(ctx context.Context, m *machine, at nemesis.CommandEvent) bool {
+	if at == nemesis.AtRandom {
+		election := electionMax(s.sys.cfg.Adapter)
+		return Sleep(ctx, logUniform(election/32, election/2))
+	}
+	pattern := eventPatterns[at]
+	matches := func(l nodelog.Line) bool { return pattern.MatchString(l.Text) }
+	seen := m.log.Count()
+	started := m.log.started.Load()
+	for Sleep(ctx, commandPollInterval) {
+		lines := m.log.Since(seen)
+		seen += len(lines)
+		if pattern == nil && m.log.started.Load() != started {
+			return true
+		}
+		if pattern != nil && slices.ContainsFunc(lines, matches) {
+			return true
+		}
+	}
+	return false
 }
 
 // EndTargetedCommands implements nemesis.TargetedCommands.

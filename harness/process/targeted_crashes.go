@@ -15,8 +15,13 @@ import (
 	"ordeal/world"
 )
 
-// aimedCrashes implements nemesis.TargetedCrashes for processes whose system calls are intercepted or
-// simulated.
+// aimedCrashes implements nemesis.TargetedCrashes for processes whose system calls are intercepted
+// or simulated.
+//
+// A crash at a random time rarely hits the short windows in which recovery bugs hide, such as that
+// between a rename and the sync of its directory. A targeted crash instead sets a trap in the
+// node's backend, which stops the process at a chosen file operation. The node is then crashed and
+// restarted, and the trap is set again.
 type aimedCrashes struct {
 	sys *System
 	repeater
@@ -24,15 +29,18 @@ type aimedCrashes struct {
 
 // repeater repeats faults in the background and counts them.
 type repeater struct {
-	mu    sync.Mutex
+	// mu guards stops.
+	mu sync.Mutex
+	// stops has a function for each repetition, which cancels it and waits for it.
 	stops []func()
-	// count counts the faults, and last describes the latest.
+	// count is the number of faults since it was last reset.
 	count atomic.Uint64
-	last  atomic.Value
+	// last holds the description of the latest fault, as a string.
+	last atomic.Value
 }
 
-// repeat calls inject until end is called. inject describes its fault, or returns "" if there was none.
-// It must block for some time.
+// repeat calls inject until end is called. inject describes its fault, or returns "" if there was
+// none. It must block for some time.
 func (r *repeater) repeat(inject func(context.Context) string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -59,32 +67,43 @@ func (r *repeater) end() (count uint64, last string) {
 }
 
 const (
-	// The delay before a sync is trapped is sampled log-uniformly between these bounds.
-	aimAfterMin, aimAfterMax = 300 * time.Millisecond, 900 * time.Millisecond
-	// One crash in recoveryOdds does not wait until the node serves, which is polled every
-	// servingPollInterval.
-	recoveryOdds        = 4
+	// In real time, the delay before a sync is trapped is sampled log-uniformly between these
+	// bounds.
+	aimAfterMin = 300 * time.Millisecond
+	aimAfterMax = 900 * time.Millisecond
+	// One crash in recoveryOdds does not wait until the node serves.
+	recoveryOdds = 4
+	// servingPollInterval is the polling interval while the other crashes wait for that.
 	servingPollInterval = 50 * time.Millisecond
-	// adminCommandInterval is the pause between admin commands while a crash waits for a rename or a
-	// snapshot.
+	// adminCommandInterval is the pause between admin commands while a crash waits for a rename or
+	// a snapshot.
 	adminCommandInterval = 200 * time.Millisecond
-	// A throttled node is stopped for initialThrottleStop at first and for throttleStop afterward. In
-	// between, it runs for a time within these bounds.
-	initialThrottleStop, throttleStop = 500 * time.Millisecond, 100 * time.Millisecond
-	throttleRunMin, throttleRunMax    = 100 * time.Microsecond, 2 * time.Millisecond
+	// initialThrottleStop is the length of the first stop of a throttled node.
+	initialThrottleStop = 500 * time.Millisecond
+	// throttleStop is the length of each later stop.
+	throttleStop = 100 * time.Millisecond
+	// Between two stops, a throttled node runs for a time within these bounds.
+	throttleRunMin = 100 * time.Microsecond
+	throttleRunMax = 2 * time.Millisecond
 )
 
 const (
-	// In simulated time, a crash of a recovering node waits for a time within these bounds, so that it can
-	// hit any phase from opening the files to catching up.
-	recoveryMin, recoveryMax = time.Millisecond, 300 * time.Millisecond
-	// Bounds on simproc.Trap.Interval. Each kind of operation triggers a trap after trapOdds intervals
-	// on average, and a rare operation does so once in trapOdds times.
-	trapIntervalMin, trapIntervalMax, trapOdds = 30 * time.Millisecond, 300 * time.Millisecond, 3
-	// During an admin command, the odds are a power of two up to 2^commandOddsBits, because commands
-	// differ widely in their number of operations. The trap stays for commandLinger after the response,
-	// because the work may continue in the background.
-	commandOddsBits, commandLinger = 5, 50 * time.Millisecond
+	// In simulated time, a crash of a recovering node waits for a time within these bounds, so that
+	// it can hit any phase from opening the files to catching up.
+	recoveryMin = time.Millisecond
+	recoveryMax = 300 * time.Millisecond
+	// In simulated time, simproc.Trap.Interval is sampled log-uniformly between these bounds.
+	trapIntervalMin = 30 * time.Millisecond
+	trapIntervalMax = 300 * time.Millisecond
+	// Each kind of operation triggers a trap after trapOdds intervals on average, and a rare
+	// operation does so once in trapOdds times.
+	trapOdds = 3
+	// During an admin command, the odds are a power of two up to 2^commandOddsBits, because
+	// commands differ widely in their number of operations.
+	commandOddsBits = 5
+	// commandLinger is how long the trap stays after a command's response, because the work may
+	// continue in the background.
+	commandLinger = 50 * time.Millisecond
 )
 
 // newLeaderPollInterval is the polling interval while a crash waits for a node to become leader.
@@ -115,13 +134,16 @@ func (a *aimedCrashes) StartTargetedCrashes(id world.NodeID, on nemesis.CrashEve
 	})
 }
 
-// awaitEvent waits for an event and describes it, or returns "" if it has not occurred. It usually waits
-// until the node serves; the remaining crashes hit its recovery.
-func (a *aimedCrashes) awaitEvent(ctx context.Context, m *machine, on nemesis.CrashEvent, powerLoss bool) (where string) {
+// awaitEvent waits for an event and describes it, or returns "" if it has not occurred. It usually
+// waits until the node serves; the remaining crashes hit its recovery.
+func (a *aimedCrashes) awaitEvent(
+	ctx context.Context, m *machine, on nemesis.CrashEvent, powerLoss bool,
+) (where string) {
 	if on == nemesis.OnNewLeader {
 		return a.awaitLeader(ctx, m)
 	}
-	trap, frequent := traps[on], on == nemesis.OnSync || on == nemesis.OnFileOp
+	frequent := on == nemesis.OnSync || on == nemesis.OnFileOp
+	trap := traps[on]
 	trap.CutsPower = powerLoss
 	serving := on == nemesis.OnAdminCommand || rand.IntN(recoveryOdds) > 0
 	for serving && a.sys.checkServing(m) != nil && Sleep(ctx, servingPollInterval) {
@@ -130,8 +152,8 @@ func (a *aimedCrashes) awaitEvent(ctx context.Context, m *machine, on nemesis.Cr
 	case on == nemesis.OnAdminCommand:
 		return m.awaitTrapInCommand(ctx, admin, trap)
 	case !frequent && ok && len(admin.AdminCommands()) > 0:
-		// Without a request to compact, defragment or save, most servers rename files and take snapshots
-		// only every few minutes.
+		// Without a request to compact, defragment or save, most servers rename files and take
+		// snapshots only every few minutes.
 		defer startBackground(ctx, func(ctx context.Context) {
 			for names, i := admin.AdminCommands(), rand.Uint(); Sleep(ctx, adminCommandInterval); i++ {
 				_ = m.runAdminCommand(ctx, admin, names[i%uint(len(names))]) // the crash makes the command fail
@@ -174,12 +196,14 @@ func (m *machine) awaitTrapInCommand(ctx context.Context, admin Maintenance, tra
 		Sleep(ctx, commandLinger)
 	})()
 	trap.Odds = 2 << rand.IntN(commandOddsBits)
-	if where = m.backend.awaitTrap(ctx, trap); where != "" {
+	where = m.backend.awaitTrap(ctx, trap)
+	if where != "" {
 		where += " during " + name
 	}
 	return where
 }
 
+// runAdminCommand runs an admin command on the node, for at most adminCommandTimeout.
 func (m *machine) runAdminCommand(ctx context.Context, admin Maintenance, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, adminCommandTimeout)
 	defer cancel()
@@ -205,6 +229,8 @@ func (m *machine) signalUnlessPaused(s syscall.Signal) {
 	}
 }
 
+// logUniform returns a random duration between two positive bounds. Each order of magnitude is
+// equally likely, which suits a delay whose most effective size is unknown.
 func logUniform(low, high time.Duration) time.Duration {
 	return time.Duration(float64(low) * math.Pow(float64(high)/float64(low), rand.Float64()))
 }
@@ -223,6 +249,9 @@ func (a *aimedCrashes) awaitLeader(ctx context.Context, m *machine) (where strin
 func (a *aimedCrashes) EndTargetedCrashes() (crashes uint64, last string) { return a.end() }
 
 // crashAndRestart crashes and restarts the node, atomically with respect to other faults.
+//
+// With powerLoss, the node's unsynced writes are reverted. Unlike in System.Crash, the power is cut
+// immediately, because the caller has already chosen the moment.
 func (m *machine) crashAndRestart(powerLoss bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -33,6 +33,7 @@ const Default = "default"
 
 // Tunable is a setting of the server. All nodes of a run have the same value.
 type Tunable struct {
+	// Name identifies the setting in -set, in Settings.Values and in summaries.
 	Name string
 	// Choices are equally likely. Each is Default, a value, or a range of positive integers or
 	// durations such as 5..5000, in which values are distributed log-uniformly. The first should be
@@ -46,9 +47,13 @@ type Tunable struct {
 
 // Sample returns the value of a choice at a position from 0 to 1 in its range. A choice that is not
 // a range is its own value.
+//
+// For example, the choice "1..100" has the value "1" at position 0, "10" at 0.5 and "100" at 1.
+// Durations are rounded to milliseconds. Sample returns an error for a malformed or descending
+// range.
 func Sample(choice string, position float64) (string, error) {
 	from, to, isRange := strings.Cut(choice, "..")
-	if !isRange || strings.Contains(choice, "/") {
+	if !isRange || strings.Contains(choice, "/") { // a path may contain ".."
 		return choice, nil
 	}
 	between := func(lo, hi int64) int64 {
@@ -62,7 +67,8 @@ func Sample(choice string, position float64) (string, error) {
 	if longest, _ := time.ParseDuration(to); time.Millisecond <= shortest && shortest <= longest {
 		return fmt.Sprint(between(shortest.Milliseconds(), longest.Milliseconds()), "ms"), nil
 	}
-	return "", fmt.Errorf("invalid range %s: want ascending positive integers or durations, such as 5..5000 or 1ms..2s", choice)
+	return "", fmt.Errorf("invalid range %s: want ascending positive integers or durations, "+
+		"such as 5..5000 or 1ms..2s", choice)
 }
 
 // choose returns the settings of one run. Each value depends only on the seed, the workload and its
@@ -75,7 +81,8 @@ func (s Settings) choose(seed uint64, workload string) Settings {
 		fmt.Fprint(hash, workload, " ", t.Name)
 		r := rand.New(rand.NewPCG(seed, hash.Sum64()))
 		value, _ := Sample(t.Choices[r.IntN(len(t.Choices))], r.Float64()) // the choices have been validated
-		if s.Values[t.Name] = value; t.Flag != "" && value != Default {
+		s.Values[t.Name] = value
+		if t.Flag != "" && value != Default {
 			flags = append(flags, t.Flag+"="+value)
 		}
 	}
@@ -92,33 +99,43 @@ func (c *command) tune(s *Settings) error {
 	}
 	var names, missing []string
 	for i, t := range all {
-		if names = append(names, t.Name); t.Missing != "" {
-			all[i].Choices, missing = []string{Default}, append(missing, t.Name)
+		names = append(names, t.Name)
+		if t.Missing != "" {
+			all[i].Choices = []string{Default}
+			missing = append(missing, t.Name)
 		}
 	}
 	pins := strings.FieldsFunc(c.pins, func(r rune) bool { return r == ',' || r == ' ' })
+	// In -args, NAME=VALUE for one of the settings is equivalent to -set.
 	s.Args = slices.DeleteFunc(s.Args, func(arg string) bool {
-		name, _, ok := strings.Cut(arg, "=")
-		if ok = ok && slices.Contains(names, name); ok {
+		name, _, hasValue := strings.Cut(arg, "=")
+		isPin := hasValue && slices.Contains(names, name)
+		if isPin {
 			pins = append(pins, arg)
 		}
-		return ok
+		return isPin
 	})
-	for i := 0; i < len(all) && slices.Contains(pins, Default); i++ {
-		all[i].Choices = all[i].Choices[:1]
+	if slices.Contains(pins, Default) {
+		for i := range all {
+			all[i].Choices = all[i].Choices[:1]
+		}
 	}
 	for _, pin := range slices.DeleteFunc(pins, func(pin string) bool { return pin == Default }) {
 		name, value, _ := strings.Cut(pin, "=")
 		i := slices.Index(names, name)
 		if _, err := Sample(value, 0); err != nil {
 			return fmt.Errorf("-set=%s: %w", pin, err)
-		} else if i < 0 || value == "" {
-			return fmt.Errorf("-set=%s: want NAME=VALUE for one of the system's settings (%s)", pin, strings.Join(names, ", "))
-		} else if all[i].Missing != "" && value != Default {
+		}
+		if i < 0 || value == "" {
+			return fmt.Errorf("-set=%s: want NAME=VALUE for one of the system's settings (%s)",
+				pin, strings.Join(names, ", "))
+		}
+		if all[i].Missing != "" && value != Default {
 			return fmt.Errorf("-set=%s: %s", pin, all[i].Missing)
 		}
 		all[i].Choices = []string{value}
 	}
+	// Seeds do not choose a setting whose flag the user has passed in -args.
 	s.Tunables = slices.DeleteFunc(all, func(t Tunable) bool {
 		return t.Flag != "" && slices.ContainsFunc(s.Args, func(arg string) bool {
 			return strings.HasPrefix(strings.TrimLeft(arg, "-")+"=", strings.TrimLeft(t.Flag, "-")+"=")
@@ -133,7 +150,8 @@ func (c *command) tune(s *Settings) error {
 // AddToSummary implements harness.Summarizer. It adds the run's settings, failpoints and
 // milestones.
 func (s *System) AddToSummary(sum *harness.Summary) {
-	sum.Settings, sum.Reached = s.settings.Values, s.points.countReached()
+	sum.Settings = s.settings.Values
+	sum.Reached = s.points.countReached()
 	s.rollout.addReached(sum.Reached)
 	a, ok := As[Tuner](s.cfg.Adapter)
 	if !ok || len(a.Milestones()) == 0 {

@@ -15,8 +15,10 @@ import (
 
 // Upgrade describes the version to which the nodes of a run are upgraded.
 type Upgrade struct {
-	// From and To are the names of the old and the new version, for messages.
-	From, To string
+	// From is the name of the old version, for messages.
+	From string
+	// To is the name of the new version.
+	To string
 	// Settings replaces Node.Settings in the command of an upgraded node. A seed chooses the same
 	// value for a setting in both versions, unless one of them lacks the setting.
 	Settings Settings
@@ -30,16 +32,23 @@ type Reversible interface {
 
 // rollout implements nemesis.Upgrades. It is nil in a run without an upgrade, and its unexported
 // methods then have no effect. They may be called with or without machine.mu.
+//
+// Package nemesis decides which node changes its version, and when. Install only records that
+// decision, which takes effect when the node next starts a process.
 type rollout struct {
 	processes
 	// plan has the settings that the seed has chosen.
 	plan Upgrade
 
+	// mu guards the counters and the values of nodes. The map itself does not change after
+	// newRollout.
 	mu sync.Mutex
 	// nodes holds the state of the nodes that run the server's executable.
 	nodes map[*machine]*nodeVersion
-	// upgrades and rollbacks count the changes of versions.
-	upgrades, rollbacks uint64
+	// upgrades counts the installations of the new version.
+	upgrades uint64
+	// rollbacks counts the installations of the old version.
+	rollbacks uint64
 }
 
 // nodeVersion is the state of a node in a rollout.
@@ -97,6 +106,8 @@ func (r *rollout) Install(id world.NodeID, isNew bool) (version string) {
 	return r.installLocked(r.sys.node(id), isNew)
 }
 
+// installLocked selects the version of the node's next process and returns its name. r.mu must be
+// held.
 func (r *rollout) installLocked(m *machine, isNew bool) (version string) {
 	v := r.nodes[m]
 	v.New = isNew
@@ -125,7 +136,8 @@ func (r *rollout) command(m *machine) (*exec.Cmd, error) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	v, node := r.nodes[m], m.Node
+	v := r.nodes[m]
+	node := m.Node
 	if !v.New && r.mayBeFinalLocked(m.Role) {
 		r.installLocked(m, true)
 	}
@@ -148,7 +160,8 @@ func (r *rollout) command(m *machine) (*exec.Cmd, error) {
 // mayBeFinalLocked reports whether the system may refuse the old version on nodes with the role. A
 // member that is replaced at such a time must return with the new version.
 func (r *rollout) mayBeFinalLocked(role nemesis.Role) bool {
-	peers := slices.DeleteFunc(slices.Collect(maps.Values(r.nodes)), func(v *nodeVersion) bool { return v.Role != role })
+	peers := slices.Collect(maps.Values(r.nodes))
+	peers = slices.DeleteFunc(peers, func(v *nodeVersion) bool { return v.Role != role })
 	return r.Rollbacks() != nemesis.RollbackAlways &&
 		slices.ContainsFunc(peers, func(v *nodeVersion) bool { return v.New }) &&
 		!slices.ContainsFunc(peers, func(v *nodeVersion) bool { return v.Original })

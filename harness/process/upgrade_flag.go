@@ -15,11 +15,12 @@ import (
 )
 
 const (
-	// upgradeFlag is the flag that names the new version, and upgradeFamily the fault family that it
-	// enables.
-	upgradeFlag, upgradeFamily = "upgrade-to", "upgrade"
-	// upgradeDurationFactor lengthens the default duration of a simulated run with an upgrade, so that
-	// each combination of versions lasts for about an election or more.
+	// upgradeFlag is the flag that names the new version.
+	upgradeFlag = "upgrade-to"
+	// upgradeFamily is the fault family that the flag enables.
+	upgradeFamily = "upgrade"
+	// upgradeDurationFactor lengthens the default duration of a simulated run with an upgrade, so
+	// that each combination of versions lasts for about an election or more.
 	upgradeDurationFactor = 2
 )
 
@@ -38,8 +39,8 @@ func (c *command) upgradesToExecutable() bool {
 	return errors.Is(err, ErrNoVersions)
 }
 
-// fetchUpgrade is like fetch for the version of -upgrade-to, and sets c.Upgrade. The old version must
-// have been fetched.
+// fetchUpgrade is like fetch for the version of -upgrade-to, and sets c.Upgrade. The old version
+// must have been fetched.
 func (c *command) fetchUpgrade(forSimulation bool) error {
 	next := source{version: c.upgradeTo}
 	if c.upgradesToExecutable() {
@@ -57,8 +58,11 @@ func (c *command) fetchUpgrade(forSimulation bool) error {
 			upgradeFlag, c.upgradeTo)
 	}
 	c.upgradeTo = cmp.Or(next.version, settings.Bin)
-	c.Upgrade = &Upgrade{From: cmp.Or(build.VersionName(cmp.Or(c.version, c.bin)), "the old version"),
-		To: build.VersionName(c.upgradeTo), Settings: settings}
+	c.Upgrade = &Upgrade{
+		From:     cmp.Or(build.VersionName(cmp.Or(c.version, c.bin)), "the old version"),
+		To:       build.VersionName(c.upgradeTo),
+		Settings: settings,
+	}
 	// A process ignores armed failpoints that it does not have.
 	c.Settings.Failpoints = sortedSet(slices.Concat(c.Settings.Failpoints, settings.Failpoints))
 	return nil

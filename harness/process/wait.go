@@ -26,7 +26,8 @@ func retry(limit, interval time.Duration, f func() error) error {
 	}
 }
 
-// eachConcurrently calls f for all items at once, and returns the error of the first item that has one.
+// eachConcurrently calls f for all items at once, and returns the error of the first item that has
+// one.
 func eachConcurrently[T any](items []T, f func(T) error) error {
 	errs := make([]error, len(items))
 	var all sync.WaitGroup
@@ -42,7 +43,10 @@ func startBackground(ctx context.Context, f func(context.Context)) (stop func())
 	ctx, cancel := context.WithCancel(ctx)
 	var done sync.WaitGroup
 	done.Go(func() { f(ctx) })
-	return func() { cancel(); done.Wait() }
+	return func() {
+		cancel()
+		done.Wait()
+	}
 }
 
 // Sleep waits for d. It returns false if ctx ends first.

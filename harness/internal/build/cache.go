@@ -36,6 +36,9 @@ func builtIn(dir string) string {
 
 // Cached returns the path of the program in the user's cache. A version of a module is built once,
 // and a directory whenever it has changed.
+//
+// It prints the progress of a build to status. The version must have been resolved by Pin, or a
+// branch would never be built again.
 func Cached(p Program, simulated bool, status io.Writer) (string, error) {
 	dir, err := p.cacheDir(simulated)
 	if err != nil {
@@ -59,7 +62,9 @@ func Cached(p Program, simulated bool, status io.Writer) (string, error) {
 // Each change to Go or to the simulation produces new simulated builds. For each system, the most
 // recently used builds are kept, along with those that a run may still be using.
 const (
-	buildsKept  = 10
+	// buildsKept is the number of builds that are kept regardless of their age.
+	buildsKept = 10
+	// buildAgeMin is the time since its last use during which any build is kept.
 	buildAgeMin = 24 * time.Hour
 )
 
@@ -88,8 +93,12 @@ const simulatedInfix = "-simulated-"
 var toolchainID = sync.OnceValues(func() (string, error) { return toolchain.ID(context.Background()) })
 
 // cacheDir returns the program's directory in the user's cache directory.
+//
+// Its name is the version and a checksum of everything else that affects the executable, such as
+// programs/etcd/v3.5.4-1a2b3c4d. That of a simulated build also has the ID of the toolchain.
 func (p Program) cacheDir(simulated bool) (string, error) {
-	name := fmt.Sprintf("%s-%08x", filepath.Base(cmp.Or(p.Version, "dir")), crc32.ChecksumIEEE(fmt.Appendf(nil, "%#v %d %s", p, buildRevision, hookSource)))
+	checksum := crc32.ChecksumIEEE(fmt.Appendf(nil, "%#v %d %s", p, buildRevision, hookSource))
+	name := fmt.Sprintf("%s-%08x", filepath.Base(cmp.Or(p.Version, "dir")), checksum)
 	if simulated {
 		id, err := toolchainID()
 		if err != nil {

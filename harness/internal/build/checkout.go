@@ -30,10 +30,13 @@ func (p Program) inCheckout() (Program, error) {
 		return p, err
 	}
 	if p.Module != "" {
-		p.Dir, p.Package = p.Version, path.Join(p.Module, p.Package)
+		p.Dir = p.Version
+		p.Package = path.Join(p.Module, p.Package)
 		return p, nil
 	}
-	want, within := importPath(p.Dir), "."
+	// Try ever longer suffixes of p.Dir below the checkout, until one has the same import path.
+	want := importPath(p.Dir)
+	within := "."
 	for at := p.Dir; at != filepath.Dir(at); at = filepath.Dir(at) {
 		dir := filepath.Join(p.Version, within)
 		if _, err := os.Stat(dir); err == nil && importPath(dir) == want {
@@ -48,8 +51,8 @@ func (p Program) inCheckout() (Program, error) {
 // modulePattern captures the module path in a go.mod file, without its major version.
 var modulePattern = regexp.MustCompile(`(?m)^\s*module\s+"?(\S+?)(/v\d+)?"?(\s|$)`)
 
-// importPath returns the import path of a directory without its module's major version, or "" if the
-// directory is not in a module.
+// importPath returns the import path of a directory without its module's major version, or "" if
+// the directory is not in a module.
 func importPath(dir string) string {
 	text, _ := os.ReadFile(filepath.Join(dir, "go.mod")) // most directories have none
 	if m := modulePattern.FindSubmatch(text); m != nil {
@@ -82,7 +85,8 @@ func (p Program) atRevision() (Program, error) {
 	if err := exportCommit(root, commit, tree); err != nil {
 		return p, fmt.Errorf("check out %s: %w", p.title(), err)
 	}
-	p.Version, p.Dir = commit, filepath.Join(tree, within)
+	p.Version = commit
+	p.Dir = filepath.Join(tree, within)
 	_, err = os.Stat(p.Dir)
 	return p, err
 }
@@ -97,7 +101,9 @@ func exportCommit(repository, commit, tree string) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(work) }() // leftovers in the cache are harmless
-	files, index := filepath.Join(work, "files"), []string{"GIT_INDEX_FILE=" + filepath.Join(work, "index")}
+	files := filepath.Join(work, "files")
+	// A separate index leaves the user's staged changes alone.
+	index := []string{"GIT_INDEX_FILE=" + filepath.Join(work, "index")}
 	if _, err := git(repository, index, "read-tree", commit); err != nil {
 		return err
 	}
@@ -116,7 +122,9 @@ func exportCommit(repository, commit, tree string) error {
 func git(dir string, env []string, args ...string) (string, error) {
 	var stderr strings.Builder
 	cmd := exec.Command("git", args...)
-	cmd.Dir, cmd.Env, cmd.Stderr = dir, append(os.Environ(), env...), &stderr
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), env...)
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("git %s: %s", args[0], cmp.Or(strings.TrimSpace(stderr.String()), err.Error()))

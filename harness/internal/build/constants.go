@@ -10,11 +10,20 @@ import (
 	"slices"
 )
 
-// Constant is an integer or a duration in a Go program's source that a build makes adjustable. If
-// the environment variable Env is set, its value replaces that of every constant or variable with
-// this name in a package with this name, including those that functions declare. Type is the type
-// that its uses require, such as uint64.
-type Constant struct{ Package, Name, Type, Env string }
+// Constant is an integer or a duration in a Go program's source that a build makes adjustable. It
+// lets runs vary a limit for which the server has no flag. It stands for every constant or variable
+// with its name in every package with its name, including those that functions declare.
+type Constant struct {
+	// Package is the name in the package clause, not the import path.
+	Package string
+	// Name must be the only name in its declaration, and must have an explicit value.
+	Name string
+	// Type is the type that its uses require, such as uint64.
+	Type string
+	// Env names the environment variable that replaces the value, if it is set. It holds an
+	// integer, or a duration such as 5ms.
+	Env string
+}
 
 // constantsHook follows the package clause of a file that is added to each package with a Constant.
 // It must compile with any version of Go in go.mod.
@@ -35,10 +44,18 @@ func ordealSetting(env string, original int64) int64 {
 `
 
 // adjustConstants returns a source file of the named package in which the constants are adjustable,
-// or nil if it declares none. Each declaration is renamed, and followed by a variable with the original
-// name. Line numbers do not change.
+// or nil if it declares none. Each declaration is renamed, and followed by a variable with the
+// original name. Line numbers do not change.
+//
+// For example, with the type int and the variable SIZE, "const size = 64" becomes these
+// declarations, on one line:
+//
+//	const ordeal_size = 64
+//	var size = int(ordealSetting("SIZE", int64(ordeal_size)))
+//	var _ = size
 func adjustConstants(text []byte, pkg string, constants []Constant) []byte {
-	if !slices.ContainsFunc(constants, func(c Constant) bool { return c.Package == pkg && bytes.Contains(text, []byte(c.Name)) }) {
+	mentioned := func(c Constant) bool { return c.Package == pkg && bytes.Contains(text, []byte(c.Name)) }
+	if !slices.ContainsFunc(constants, mentioned) {
 		return nil
 	}
 	file, err := parser.ParseFile(token.NewFileSet(), "", text, parser.SkipObjectResolution)
@@ -48,12 +65,19 @@ func adjustConstants(text []byte, pkg string, constants []Constant) []byte {
 	insertions := map[token.Pos]string{}
 	for node := range ast.Preorder(file) {
 		decl, ok := node.(*ast.GenDecl)
-		for i := 0; ok && i < len(decl.Specs); i++ {
-			spec, isValue := decl.Specs[i].(*ast.ValueSpec)
+		if !ok {
+			continue
+		}
+		for _, s := range decl.Specs {
+			spec, ok := s.(*ast.ValueSpec)
+			if !ok || len(spec.Values) != 1 {
+				continue
+			}
 			for _, c := range constants {
-				if isValue && len(spec.Values) == 1 && c.Package == pkg && c.Name == spec.Names[0].Name {
+				if c.Package == pkg && c.Name == spec.Names[0].Name {
+					const variable = "; var %s = %s(ordealSetting(%q, int64(ordeal_%[1]s))); var _ = %[1]s"
 					insertions[spec.Pos()] = "ordeal_"
-					insertions[decl.End()] += fmt.Sprintf("; var %s = %s(ordealSetting(%q, int64(ordeal_%[1]s))); var _ = %[1]s", c.Name, c.Type, c.Env)
+					insertions[decl.End()] += fmt.Sprintf(variable, c.Name, c.Type, c.Env)
 				}
 			}
 		}
@@ -62,6 +86,7 @@ func adjustConstants(text []byte, pkg string, constants []Constant) []byte {
 		return nil
 	}
 	text = slices.Clone(text)
+	// Insert from the end, so that the earlier positions stay valid.
 	for _, at := range slices.Backward(slices.Sorted(maps.Keys(insertions))) {
 		text = slices.Insert(text, int(at-file.FileStart), []byte(insertions[at])...)
 	}

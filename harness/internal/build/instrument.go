@@ -36,6 +36,10 @@ func Failpoints(executable string) []string {
 }
 
 // failpointPattern matches a line that declares a failpoint in gofail's syntax.
+//
+// It captures the start of the comment, and the name:
+//
+//	// gofail: var beforeCommit struct{}
 var failpointPattern = regexp.MustCompile(`(?m)^[ \t]+(// gofail: var (\w+) )`)
 
 // instrument finds the failpoints in all packages of a program. It returns their names and, by
@@ -51,10 +55,11 @@ func instrument(o toolchain.Options, constants []Constant) (names []string, file
 	for _, p := range packages {
 		for _, file := range slices.Concat(p.GoFiles, p.CgoFiles) {
 			text, found, err := insertHooks(filepath.Join(p.Dir, file))
-			adjusted := adjustConstants(text, p.Name, constants)
 			if err != nil {
 				return nil, nil, err
-			} else if len(found) == 0 && adjusted == nil {
+			}
+			adjusted := adjustConstants(text, p.Name, constants)
+			if len(found) == 0 && adjusted == nil {
 				continue
 			}
 			dir := p.Dir
@@ -64,19 +69,24 @@ func instrument(o toolchain.Options, constants []Constant) (names []string, file
 					return nil, nil, err
 				}
 				// A module that predates go.mod files has one only in the download cache.
-				if files[filepath.Join(link, "go.mod")], err = os.ReadFile(m.GoMod); err != nil {
+				goMod, err := os.ReadFile(m.GoMod)
+				if err != nil {
 					return nil, nil, err
 				}
+				files[filepath.Join(link, "go.mod")] = goMod
 				dir = link + strings.TrimPrefix(dir, m.Dir)
 				replaces = append(replaces, fmt.Sprintf("\nreplace %s %s => %q\n", m.Path, m.Version, link))
 			}
 			if len(found) > 0 {
-				files[filepath.Join(dir, "ordeal_hook.go")] = []byte(strings.Replace(hookSource, "\npackage hook", "\npackage "+p.Name, 1))
+				hook := strings.Replace(hookSource, "\npackage hook", "\npackage "+p.Name, 1)
+				files[filepath.Join(dir, "ordeal_hook.go")] = []byte(hook)
 			}
 			if adjusted != nil {
-				text, files[filepath.Join(dir, "ordeal_constants.go")] = adjusted, []byte("package "+p.Name+constantsHook)
+				text = adjusted
+				files[filepath.Join(dir, "ordeal_constants.go")] = []byte("package " + p.Name + constantsHook)
 			}
-			names, files[filepath.Join(dir, file)] = append(names, found...), text
+			names = append(names, found...)
+			files[filepath.Join(dir, file)] = text
 		}
 	}
 	if len(replaces) > 0 {
@@ -90,7 +100,8 @@ func sortedSet(all []string) []string { return slices.Compact(slices.Sorted(slic
 // insertHooks returns a source file with a call to the hook before each failpoint's comment, and
 // the failpoints' names. Line numbers do not change, and a failpoint's own code remains a comment.
 func insertHooks(path string) (text []byte, names []string, err error) {
-	if text, err = os.ReadFile(path); err != nil || !bytes.Contains(text, []byte("// gofail: var ")) {
+	text, err = os.ReadFile(path)
+	if err != nil || !bytes.Contains(text, []byte("// gofail: var ")) {
 		return text, nil, err
 	}
 	file, err := parser.ParseFile(token.NewFileSet(), path, text, parser.ParseComments|parser.SkipObjectResolution)
@@ -103,9 +114,12 @@ func insertHooks(path string) (text []byte, names []string, err error) {
 			isComment[int(c.Pos()-file.FileStart)] = true
 		}
 	}
+	// Insert from the end, so that the earlier offsets stay valid.
 	for _, m := range slices.Backward(failpointPattern.FindAllSubmatchIndex(text, -1)) {
-		if name := string(text[m[4]:m[5]]); isComment[m[2]] {
-			names, text = append(names, name), slices.Insert(text, m[2], fmt.Appendf(nil, "ordealFailpoint(%q) ", name)...)
+		if comment := m[2]; isComment[comment] {
+			name := string(text[m[4]:m[5]])
+			names = append(names, name)
+			text = slices.Insert(text, comment, fmt.Appendf(nil, "ordealFailpoint(%q) ", name)...)
 		}
 	}
 	return text, names, nil
@@ -115,7 +129,8 @@ func insertHooks(path string) (text []byte, names []string, err error) {
 // files in the module cache. The link's path is stable, since it is part of the executable and of
 // the keys of Go's build cache.
 func linkModule(m toolchain.Module) (string, error) {
-	dir, err := toolchain.CacheDir("modules", fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(m.Dir))), path.Dir(m.Path))
+	checksum := fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(m.Dir)))
+	dir, err := toolchain.CacheDir("modules", checksum, path.Dir(m.Path))
 	if err != nil {
 		return "", err
 	}

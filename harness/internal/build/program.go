@@ -18,21 +18,25 @@ import (
 )
 
 // Program describes a program that is built from a public Go module or from a directory. The go
-// command fetches the dependencies. Without cgo, the executable is static and runs in any container.
+// command fetches the dependencies. Without cgo, the executable is static and runs in any
+// container.
 type Program struct {
 	// Name is the system's name, such as etcd.
 	Name string
-	// Module and Version identify the source, such as go.etcd.io/etcd/server/v3 and v3.5.4. The
-	// version may be a commit or a branch, or the absolute path of another checkout. With Dir, it may
-	// be "" or any revision of Dir's Git repository. Package is the package within the module; "" is
-	// its root.
-	Module, Version, Package string
+	// Module is the path of the module to fetch, such as go.etcd.io/etcd/server/v3.
+	Module string
+	// Version is a release such as v3.5.4, a commit, a branch, or the absolute path of another
+	// checkout. With Dir, it may be "" or any revision of Dir's Git repository.
+	Version string
+	// Package is the main package, relative to Module or Dir. "" is the root of Module.
+	Package string
 	// Dir, if not "", is a directory to build Package in, as `go build` would, instead of fetching
 	// Module. Its go.work file and replace directives apply.
 	Dir string
-	// Tags holds build tags, and Cgo enables cgo.
+	// Tags holds build tags.
 	Tags []string
-	Cgo  bool
+	// Cgo enables cgo, which requires a C compiler.
+	Cgo bool
 	// Constants lists the constants that the build makes adjustable.
 	Constants []Constant
 }
@@ -49,14 +53,22 @@ const buildRevision = 2
 // command and either a module proxy or a complete module cache. The executable is installed
 // atomically, so concurrent builds are safe. The program's gofail failpoints are compiled in, and
 // listed in a file next to the executable.
+//
+// With simulated, the executable can also run in simulated time. Progress is printed to status.
 func (p Program) Build(dir string, simulated bool, status io.Writer) (string, error) {
 	if _, err := exec.LookPath("go"); err != nil {
 		return "", fmt.Errorf("build %s: go command not found in PATH; install Go from "+
 			"go.dev, or set -bin to an existing executable", p.title())
 	}
-	o := toolchain.Options{Dir: p.Dir, Package: p.Package, Out: filepath.Join(dir, p.Name), Env: []string{"CGO_ENABLED=0", "GOOS=", "GOARCH="}}
+	cgo := "CGO_ENABLED=0"
 	if p.Cgo {
-		o.Env[0] = "CGO_ENABLED=1"
+		cgo = "CGO_ENABLED=1"
+	}
+	o := toolchain.Options{
+		Dir:     p.Dir,
+		Package: p.Package,
+		Out:     filepath.Join(dir, p.Name),
+		Env:     []string{cgo, "GOOS=", "GOARCH="}, // for this machine, even if the user cross-compiles
 	}
 	o.Flags = []string{"-tags=" + strings.Join(append([]string{assertionsTag}, p.Tags...), ",")}
 	build := func() error { return p.build(o, simulated, status) }
@@ -66,19 +78,25 @@ func (p Program) Build(dir string, simulated bool, status io.Writer) (string, er
 	return o.Out, toolchain.IfChanged(o, fmt.Sprint(simulated, p.Constants), build)
 }
 
+// title returns the program's name and version for messages, such as "etcd v3.5.4".
 func (p Program) title() string { return strings.TrimSpace(p.Name + " " + VersionName(p.Version)) }
 
-// build fetches the program if necessary, compiles it in a temporary directory and moves it to o.Out.
+// build fetches the program if necessary, compiles it in a temporary directory and moves it to
+// o.Out.
 func (p Program) build(o toolchain.Options, simulated bool, status io.Writer) error {
 	work, err := os.MkdirTemp(filepath.Dir(o.Out), "build-")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(work) }() // leftovers in the cache are harmless
-	installed, note := o.Out, ""
-	if o.Out = filepath.Join(work, "program"); p.Dir == "" {
-		o.Dir, o.Package = work, path.Join(p.Module, p.Package)
-		o.Env, note = append(o.Env, "GOWORK=off", "GOFLAGS=-mod=mod"), " (takes a minute or two; the result is cached)"
+	installed := o.Out
+	o.Out = filepath.Join(work, "program")
+	note := ""
+	if p.Dir == "" {
+		o.Dir = work
+		o.Package = path.Join(p.Module, p.Package)
+		o.Env = append(o.Env, "GOWORK=off", "GOFLAGS=-mod=mod")
+		note = " (takes a minute or two; the result is cached)"
 		fmt.Fprintf(status, "%s: fetching source\n", p.title())
 		if err := p.download(o); err != nil {
 			return fmt.Errorf("fetch %s (check that the version exists): %w", p.title(), err)
@@ -86,15 +104,20 @@ func (p Program) build(o toolchain.Options, simulated bool, status io.Writer) er
 	}
 	fmt.Fprintf(status, "%s: compiling%s\n", p.title(), note)
 	failpoints, err := compile(o, simulated, p.Constants)
-	if reason := err; err != nil && len(p.Constants) > 0 { // this version may use one where Go requires a constant
-		if failpoints, err = compile(o, simulated, nil); err == nil {
+	if err != nil && len(p.Constants) > 0 {
+		// This version may use one of them where Go requires a constant.
+		reason := err
+		failpoints, err = compile(o, simulated, nil)
+		if err == nil {
 			fmt.Fprintf(status, "%s: its constants cannot be made adjustable: %v\n", p.title(), reason)
 		}
 	}
 	if err != nil {
 		return fmt.Errorf("build %s: %w", p.title(), err)
 	}
-	return errors.Join(os.WriteFile(installed+failpointsSuffix, []byte(strings.Join(failpoints, "\n")), 0o644), os.Rename(o.Out, installed))
+	// The list comes first, so that whoever sees the executable also sees its failpoints.
+	err = os.WriteFile(installed+failpointsSuffix, []byte(strings.Join(failpoints, "\n")), 0o644)
+	return errors.Join(err, os.Rename(o.Out, installed))
 }
 
 // compile compiles a program with its failpoints, and returns their names.
@@ -112,20 +135,26 @@ func compile(o toolchain.Options, simulated bool, constants []Constant) (failpoi
 	if simulated {
 		return failpoints, toolchain.Build(context.Background(), o)
 	}
-	return failpoints, goCommand(o, nil, slices.Concat([]string{"build", "-buildvcs=false", "-ldflags=-s -w", "-o", o.Out}, o.Flags, []string{o.Package})...)
+	args := []string{"build", "-buildvcs=false", "-ldflags=-s -w", "-o", o.Out}
+	args = append(args, o.Flags...)
+	args = append(args, o.Package)
+	return failpoints, goCommand(o, nil, args...)
 }
 
-// goCommand runs the go command in the directory and environment of a build. It decodes the output into
-// result, unless that is nil.
+// goCommand runs the go command in the directory and environment of a build. It decodes the output
+// into result, unless that is nil.
 func goCommand(o toolchain.Options, result any, args ...string) error {
 	var stderr strings.Builder
 	cmd := exec.Command("go", args...)
-	cmd.Dir, cmd.Env, cmd.Stderr = o.Dir, append(os.Environ(), o.Env...), &stderr
+	cmd.Dir = o.Dir
+	cmd.Env = append(os.Environ(), o.Env...)
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		lines := strings.Split(cmp.Or(strings.TrimSpace(stderr.String()), err.Error()), "\n")
 		return errors.New("go " + args[0] + ": " + strings.Join(lines[max(0, len(lines)-linesShown):], "\n"))
-	} else if result == nil {
+	}
+	if result == nil {
 		return nil
 	}
 	return json.Unmarshal(out, result)

@@ -17,6 +17,8 @@ import (
 
 // Self builds this program from source for simulated time and returns its path. That takes
 // seconds if the source has changed.
+//
+// It must be called from the goroutine of main or TestMain, whose stack shows where the source is.
 func Self(status io.Writer) (string, error) {
 	dir, err := mainDir()
 	if err != nil {
@@ -27,6 +29,7 @@ func Self(status io.Writer) (string, error) {
 	if err := cmp.Or(cacheErr, idErr); err != nil {
 		return "", err
 	}
+	// Each checkout of the source gets its own executable.
 	path := filepath.Join(programs, fmt.Sprintf("%s-%x", filepath.Base(dir), xxhash.Sum64String(dir)))
 	o := toolchain.Options{Dir: dir, Package: ".", Out: path}
 	return path, toolchain.IfChanged(o, id, func() error {

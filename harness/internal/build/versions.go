@@ -25,6 +25,9 @@ func IsRelease(version string) bool {
 
 // Pin returns the program with a version whose meaning cannot change, because builds are cached by
 // version. A branch, or a query such as v3.5, is looked up every time.
+//
+// The result is printed to status. A path or a Git revision becomes a Dir, and the source at that
+// path may still change; Cached notices that.
 func Pin(p Program, status io.Writer) (Program, error) {
 	switch {
 	case filepath.IsAbs(p.Version):
@@ -66,8 +69,12 @@ func (p Program) download(o toolchain.Options) error {
 
 // Old versions of the Antithesis SDK need cgo once assertions are enabled, so a build replaces them
 // with assertionsVersion.
-const assertionsModule, assertionsVersion = "github.com/antithesishq/antithesis-sdk-go", "v0.9.0-default-no-op"
+const (
+	assertionsModule  = "github.com/antithesishq/antithesis-sdk-go"
+	assertionsVersion = "v0.9.0-default-no-op"
+)
 
+// oldAssertions matches those old versions.
 var oldAssertions = regexp.MustCompile(`^v0\.[0-8]\.`)
 
 // pinSiblings selects a commit for the other modules of the program's repository. They are the
@@ -87,7 +94,8 @@ func (p Program) pinSiblings(o toolchain.Options, commit string) error {
 	}
 	edit := []string{"mod", "edit", "-fmt"}
 	for _, r := range file.Replace {
-		if r.New.Version == "" && slices.ContainsFunc(file.Require, func(m toolchain.Module) bool { return m.Path == r.Old.Path }) {
+		required := slices.ContainsFunc(file.Require, func(m toolchain.Module) bool { return m.Path == r.Old.Path })
+		if required && r.New.Version == "" { // a directory has no version
 			edit = append(edit, "-replace="+r.Old.Path+"="+r.Old.Path+"@"+commit)
 		}
 	}

@@ -23,12 +23,14 @@ import (
 // forks without exec. Monotonic clocks are not adjusted, because a program that computes a deadline
 // on one monotonic clock and waits on another would hang. It is safe for concurrent use.
 type Wall struct {
+	// mu guards memFile, at and offset.
 	mu sync.Mutex
-	// memFile is the process's memory, in which clockCode is at offset at. It is nil while the
-	// process is a shell.
+	// memFile is the process's memory. It is nil while the process is a shell.
 	memFile *os.File
-	at      int64
-	offset  time.Duration
+	// at is the address of clockCode in the process.
+	at int64
+	// offset is the latest argument of Set. A shell's server starts with it.
+	offset time.Duration
 	// untraced is closed when the process is no longer traced.
 	untraced chan struct{}
 }
@@ -49,7 +51,8 @@ func Start(c *exec.Cmd, execs int) (*Wall, error) {
 	if err := startTraced(c, execs); err != nil {
 		return nil, err
 	}
-	k, pid := &Wall{untraced: make(chan struct{})}, c.Process.Pid
+	k := &Wall{untraced: make(chan struct{})}
+	pid := c.Process.Pid
 	if isShell(pid) {
 		return k, k.followShell(pid)
 	}
@@ -80,6 +83,8 @@ func (c *Wall) install(pid int) (err error) {
 	return c.write(c.memFile)
 }
 
+// clockUnsupportedError returns the error for a process that is running without an adjustable
+// clock.
 func clockUnsupportedError(why error) error {
 	return fmt.Errorf("cannot adjust the process's clock: %w: %w", why, errors.ErrUnsupported)
 }
@@ -95,7 +100,8 @@ func startTraced(c *exec.Cmd, execs int) error {
 	if _, err := awaitStop(pid); err != nil || execs == 0 {
 		return err
 	}
-	if err := errors.Join(syscall.PtraceSetOptions(pid, syscall.PTRACE_O_TRACEEXEC), syscall.PtraceCont(pid, 0)); err != nil {
+	err := errors.Join(syscall.PtraceSetOptions(pid, syscall.PTRACE_O_TRACEEXEC), syscall.PtraceCont(pid, 0))
+	if err != nil {
 		return fmt.Errorf("trace process: %w", err)
 	}
 	return awaitExec(pid, func() bool {
@@ -109,6 +115,7 @@ func awaitStop(pid int) (syscall.WaitStatus, error) {
 	var info unix.Siginfo
 	var status syscall.WaitStatus
 	for {
+		// WNOWAIT only peeks at the event, which Wait4 then consumes if it is a stop.
 		err := unix.Waitid(unix.P_PID, pid, &info, unix.WEXITED|unix.WSTOPPED|unix.WNOWAIT|unix.WALL, nil)
 		if err == unix.EINTR {
 			continue
@@ -139,7 +146,8 @@ func (c *Wall) Set(ahead time.Duration, relatives ...int) error {
 	if time.Now().Add(ahead).UnixNano() < 0 {
 		return fmt.Errorf("the clock would be before 1970: %v", ahead)
 	}
-	if c.offset = ahead; c.memFile == nil {
+	c.offset = ahead
+	if c.memFile == nil {
 		return nemesis.ErrClockUnreachable
 	}
 	err := c.write(c.memFile)
@@ -154,13 +162,18 @@ func (c *Wall) Set(ahead time.Duration, relatives ...int) error {
 
 // write stores the offset in a process's memory, if clockCode is installed there.
 func (c *Wall) write(memory *os.File) error {
-	found, header := make([]byte, len(clockCode)), binary.Size(clockHeader{})
+	found := make([]byte, len(clockCode))
+	header := binary.Size(clockHeader{})
 	if _, err := memory.ReadAt(found, c.at); err != nil || !bytes.Equal(found[header:], clockCode[header:]) {
 		return nemesis.ErrClockUnreachable
 	}
 	// The process may read concurrently, so write the inactive slot first and then switch to it.
 	use := settingSize - int64(found[activeSlotOffset])
-	for _, w := range []struct{ at, value int64 }{{settingsOffset + use, int64(c.offset)}, {activeSlotOffset, use}} {
+	writes := []struct{ at, value int64 }{
+		{at: settingsOffset + use, value: int64(c.offset)},
+		{at: activeSlotOffset, value: use},
+	}
+	for _, w := range writes {
 		if _, err := memory.WriteAt(binary.LittleEndian.AppendUint64(nil, uint64(w.value)), c.at+w.at); err != nil {
 			return fmt.Errorf("%w: %w", nemesis.ErrClockUnreachable, err) // the process has just exited
 		}

@@ -17,6 +17,7 @@ import (
 // shells lists programs that launch a server rather than being one.
 var shells = []string{"sh", "ash", "bash", "busybox", "dash", "ksh", "zsh", "env", "nice", "setpriv", "taskset"}
 
+// isShell reports whether the process currently executes one of shells.
 func isShell(pid int) bool {
 	program, err := os.Readlink(sandbox.ProcPath(pid, "exe"))
 	return err == nil && slices.Contains(shells, filepath.Base(program))
@@ -35,7 +36,8 @@ func (c *Wall) followShell(pid int) error {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := ptrace(unix.PTRACE_SEIZE, pid, unix.PTRACE_O_TRACEEXEC)
-		if seized <- err; err == nil && awaitExec(pid, func() bool { return !isShell(pid) }) == nil {
+		seized <- err
+		if err == nil && awaitExec(pid, func() bool { return !isShell(pid) }) == nil {
 			_ = c.install(pid)            // on failure, jumps report no effect
 			_ = syscall.PtraceDetach(pid) // fails if the process was killed
 		}
@@ -55,21 +57,24 @@ func awaitExec(pid int, final func() bool) error {
 		if err != nil {
 			return err
 		}
-		request, signal := unix.PTRACE_CONT, 0
+		request := unix.PTRACE_CONT
+		signal := 0
 		switch event := int(status >> 16); {
 		case event == unix.PTRACE_EVENT_EXEC && final():
 			return nil
 		case event == unix.PTRACE_EVENT_STOP && status.StopSignal() != syscall.SIGTRAP:
 			request = unix.PTRACE_LISTEN // stay paused until SIGCONT
 		case event == 0:
-			signal = int(status.StopSignal())
+			signal = int(status.StopSignal()) // deliver the signal that the tracer has intercepted
 		}
 		_ = ptrace(request, pid, signal) // if the process was killed, the next wait reports it
 	}
 }
 
+// ptrace makes a request without an address. Package syscall lacks PTRACE_SEIZE and PTRACE_LISTEN.
 func ptrace(request, pid, data int) error {
-	if _, _, errno := unix.Syscall6(unix.SYS_PTRACE, uintptr(request), uintptr(pid), 0, uintptr(data), 0, 0); errno != 0 {
+	_, _, errno := unix.Syscall6(unix.SYS_PTRACE, uintptr(request), uintptr(pid), 0, uintptr(data), 0, 0)
+	if errno != 0 {
 		return errno
 	}
 	return nil

@@ -19,14 +19,22 @@ import (
 //go:embed clock.bin
 var clockCode []byte
 
-// clockHeader is the header of clockCode. Settings holds the wall clock's offset from the true
-// time, in nanoseconds.
+// clockHeader is the header of clockCode. Its layout must match the start of clock.asm.
 type clockHeader struct {
-	Use                      uint64
-	Settings                 [2]int64
-	Kernel                   uint64
-	Gettime, TimeOfDay, Time uint64
+	// Use is the byte offset of the active element of Settings: 0 or settingSize.
+	Use uint64
+	// Settings holds the wall clock's offset from the true time, in nanoseconds. There are two
+	// slots, so that the process never reads a half-written value.
+	Settings [2]int64
+	// Kernel is the address of the kernel's clock_gettime in the process.
+	Kernel uint64
+	// The remaining fields are the offsets of the replacement functions in clockCode.
+	Gettime   uint64
+	TimeOfDay uint64
+	Time      uint64
 }
+
+// Positions and sizes in clockHeader, in bytes.
 
 const (
 	activeSlotOffset = 0
@@ -34,8 +42,8 @@ const (
 	settingSize      = 8
 )
 
-// installClockCode installs clockCode in the vDSO of a process that has not executed any instruction yet.
-// It returns the address of clockCode.
+// installClockCode installs clockCode in the vDSO of a process that has not executed any
+// instruction yet. It returns the address of clockCode.
 func installClockCode(pid int, memory *os.File) (at int64, err error) {
 	from, to, err := findVDSO(pid)
 	if err != nil {
@@ -45,6 +53,8 @@ func installClockCode(pid int, memory *os.File) (at int64, err error) {
 	if _, err := memory.ReadAt(image, from); err != nil {
 		return 0, err
 	}
+	// The vDSO is padded with zeros to whole pages. The code goes at their end, aligned to 16
+	// bytes.
 	codeOffset := int64(len(image)-len(clockCode)) &^ 15
 	if codeOffset < 0 || len(bytes.Trim(image[codeOffset:], "\x00")) > 0 {
 		return 0, errors.New("no free space in this kernel's vDSO")
@@ -68,8 +78,8 @@ func findVDSO(pid int) (from, to int64, err error) {
 	return 0, 0, cmp.Or(err, errors.New("the process has no vDSO"))
 }
 
-// patchVDSO modifies the image of a vDSO mapped at base. It writes clockCode at the given offset and
-// redirects the symbols of the time functions to it.
+// patchVDSO modifies the image of a vDSO mapped at base. It writes clockCode at the given offset
+// and redirects the symbols of the time functions to it.
 func patchVDSO(image []byte, base, codeOffset int64) error {
 	file, err := elf.NewFile(bytes.NewReader(image))
 	if err != nil {
@@ -88,7 +98,8 @@ func patchVDSO(image []byte, base, codeOffset int64) error {
 		var to uint64
 		switch strings.TrimPrefix(s.Name, "__vdso_") {
 		case "clock_gettime":
-			h.Kernel, to = uint64(base)+s.Value, h.Gettime
+			h.Kernel = uint64(base) + s.Value
+			to = h.Gettime
 		case "gettimeofday":
 			to = h.TimeOfDay
 		case "time":

@@ -2,18 +2,28 @@ package disk
 
 import "golang.org/x/sys/unix"
 
+// auditArch identifies this architecture's system calls to the filter.
 const auditArch = unix.AUDIT_ARCH_X86_64
 
 // legacyRules returns the filter rules for legacy system calls that only this architecture has.
 func legacyRules(base uint32) []rule {
 	return []rule{
-		{[]uint32{unix.SYS_OPEN}, notify, []condition{hasBit(1, modifyingOpenFlags)}},
-		{[]uint32{unix.SYS_CREAT, unix.SYS_RENAME, unix.SYS_UNLINK, unix.SYS_MKDIR, unix.SYS_RMDIR, unix.SYS_LINK, unix.SYS_SYMLINK}, notify, nil},
-		{[]uint32{unix.SYS_DUP2}, notify, []condition{isData(0, base)}},
+		{calls: []uint32{unix.SYS_OPEN}, when: []condition{hasBit(1, modifyingOpenFlags)}, then: notify},
+		{
+			calls: []uint32{
+				unix.SYS_CREAT, unix.SYS_RENAME, unix.SYS_UNLINK, unix.SYS_MKDIR, unix.SYS_RMDIR,
+				unix.SYS_LINK, unix.SYS_SYMLINK,
+			},
+			then: notify,
+		},
+		{calls: []uint32{unix.SYS_DUP2}, when: []condition{isData(0, base)}, then: notify},
 	}
 }
 
 // modernize converts a legacy system call to its modern equivalent.
+//
+// The handlers then need to know only the calls that all architectures have. Only the supervisor's
+// copy changes; if the call continues, the kernel executes the original.
 func (c *call) modernize() {
 	const here = unix.AT_FDCWD & (1<<64 - 1)
 	a := c.args

@@ -6,12 +6,16 @@ import "golang.org/x/sys/unix"
 
 // extent is the byte range that a call is about to write.
 type extent struct {
+	// at and end are offsets in the file. end is exclusive.
 	at, end int64
 	// durable is set if the call returns only after the data is on disk.
 	durable bool
 }
 
 // handleWrite handles any call that changes the content or size of an open file.
+//
+// The kernel performs a write itself, after the pages that it overwrites have been saved. Calls
+// that only change the size are emulated.
 func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
 	d := s.d
 	st, ok := s.statDataFile(c.tid, fd)
@@ -62,6 +66,9 @@ func (s *supervisor) handleWrite(c *call, fd uint32) verdict {
 }
 
 // writeExtent determines the byte range that a write call affects.
+//
+// The offset and the flags come from the copy of the descriptor if there is one, and otherwise from
+// /proc. ok is false if they or the call's arguments are invalid.
 func (s *supervisor) writeExtent(c *call, fd uint32, st *unix.Stat_t) (e extent, ok bool) {
 	var flags int
 	var err error
@@ -76,7 +83,8 @@ func (s *supervisor) writeExtent(c *call, fd uint32, st *unix.Stat_t) (e extent,
 	if err != nil {
 		return e, false
 	}
-	length, special := int64(c.args[2]), uint64(0)
+	length := int64(c.args[2])
+	var special uint64 // the RWF flags of pwritev2
 	switch c.nr {
 	case unix.SYS_PWRITE64:
 		e.at = int64(c.args[3])
@@ -104,6 +112,7 @@ func needsSpace(st *unix.Stat_t, f *file, e extent) bool {
 	if e.end > st.Size {
 		return true
 	}
+	// Within its size, only a sparse file needs new blocks, where the write reaches a hole.
 	if st.Blocks*512 >= st.Size || f == nil {
 		return false
 	}

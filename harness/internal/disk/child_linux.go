@@ -16,18 +16,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// A seccomp filter can be installed only by the process that it applies to, and Go cannot run code
+// between fork and exec. Wrap therefore starts this program in place of the server. That child
+// installs the filter, sends its listener to the parent over a socket, and then executes the
+// server, which keeps the filter.
+
 // childName is the argv[0] with which this program is re-executed to install the filter and exec
 // the target program.
 const childName = "ordeal: disk interposer"
 
 const (
-	// dataFrom is the first descriptor for data files if the rlimit allows it, and dataMax is their
-	// maximum number.
+	// dataFrom is the first descriptor for data files if the rlimit allows it.
 	dataFrom = 16384
-	dataMax  = 4096
+	// dataMax is the maximum number of descriptors for data files.
+	dataMax = 4096
 )
 
-// fdRange is a range of descriptors.
+// fdRange is the range [from, to) of descriptors.
 type fdRange struct{ from, to uint32 }
 
 // Wrap modifies an unstarted command so that its process and all descendants use this disk. The
@@ -58,8 +63,12 @@ func (d *Disk) Wrap(c *exec.Cmd) (started func() error, err error) {
 }
 
 // receiveListener receives the seccomp listener and the data descriptor range from the child.
+//
+// A message with a descriptor holds the two bounds of the range. A message without one is the text
+// of an error.
 func receiveListener(socket int) (l listener, data fdRange, err error) {
-	text, rights := make([]byte, 1024), make([]byte, unix.CmsgSpace(4))
+	text := make([]byte, 1024)
+	rights := make([]byte, unix.CmsgSpace(4)) // for one descriptor
 	n, k, _, _, err := unix.Recvmsg(socket, text, rights, unix.MSG_CMSG_CLOEXEC)
 	if err != nil {
 		return 0, fdRange{}, fmt.Errorf("receive seccomp listener: %w", err)
@@ -145,8 +154,8 @@ func install(socket int) error {
 	return errors.New("install seccomp filter: requires Linux 5.9 or later")
 }
 
-// reserveDescriptors returns the descriptor range reserved for data files. The process can use all lower
-// descriptors for other purposes.
+// reserveDescriptors returns the descriptor range reserved for data files. The process can use all
+// lower descriptors for other purposes.
 func reserveDescriptors() (data fdRange, err error) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {

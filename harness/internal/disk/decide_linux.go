@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// passThrough is the verdict for a call that the kernel executes unchanged.
 var passThrough = verdict{kind: actionContinue}
 
 // emulated returns the verdict for a call that was executed on behalf of the kernel.
@@ -48,7 +49,8 @@ func (s *supervisor) decide(c *call) verdict {
 		return s.handleDup(c, fd, false)
 	case unix.SYS_DUP3:
 		if to := uint32(c.args[1]); to >= firstNonStdFD && to < s.fds.data.from {
-			s.d.addNote(fmt.Sprintf("a process duplicated a data file to descriptor %d; writes through it are not intercepted", to))
+			s.d.addNote(fmt.Sprintf("a process duplicated a data file to descriptor %d; "+
+				"writes through it are not intercepted", to))
 		}
 	case unix.SYS_MMAP:
 		s.handleMmap(c.tid, uint32(c.args[4]))
@@ -66,8 +68,8 @@ func (s *supervisor) hangIfPoweredOff(v verdict) verdict {
 	return v
 }
 
-// statDataFile returns the status of the file that a descriptor refers to, and whether it is in the data
-// directory.
+// statDataFile returns the status of the file that a descriptor refers to, and whether it is in the
+// data directory.
 func (s *supervisor) statDataFile(tid, fd uint32) (st unix.Stat_t, ok bool) {
 	name := fdFile(tid, fd)
 	if unix.Stat(name, &st) != nil {
@@ -84,6 +86,8 @@ func (s *supervisor) statDataFile(tid, fd uint32) (st unix.Stat_t, ok bool) {
 	return st, err == nil && (path == s.d.realDir || s.d.containsPath(path))
 }
 
+// handleSync handles fsync and fdatasync. The filter passes all of them, because a program may sync
+// a directory or a file that it has opened read-only, with an ordinary descriptor.
 func (s *supervisor) handleSync(tid, fd uint32) verdict {
 	st, ok := s.statDataFile(tid, fd)
 	if !ok {
@@ -97,10 +101,11 @@ func (s *supervisor) handleSync(tid, fd uint32) verdict {
 	return s.hangIfPoweredOff(verdict{kind: actionSync, sync: inodeOf(&st)})
 }
 
-// handleOpen opens a data file on behalf of the process and assigns it a descriptor in the range that
-// the filter intercepts.
+// handleOpen opens a data file on behalf of the process and assigns it a descriptor in the range
+// that the filter intercepts.
 func (s *supervisor) handleOpen(c *call) verdict {
-	d, flags := s.d, int(int32(c.args[2]))
+	d := s.d
+	flags := int(int32(c.args[2]))
 	path, ok := d.resolvePath(c.tid, c.args[0], c.args[1])
 	if !ok || flags&unix.O_PATH != 0 {
 		return passThrough
@@ -110,8 +115,10 @@ func (s *supervisor) handleOpen(c *call) verdict {
 	}
 	var st unix.Stat_t
 	err := unix.Stat(path, &st)
-	if err == nil && st.Mode&unix.S_IFMT != unix.S_IFREG || err != nil && unix.Lstat(path, &st) == nil {
-		return passThrough // a directory, device or dangling link
+	irregular := err == nil && st.Mode&unix.S_IFMT != unix.S_IFREG
+	danglingLink := err != nil && unix.Lstat(path, &st) == nil
+	if irregular || danglingLink {
+		return passThrough
 	}
 	if d.poweredOff {
 		return verdict{kind: actionHang}
@@ -132,7 +139,7 @@ func (s *supervisor) installFD(c *call, fd int, closeOnExec bool) verdict {
 		return emulated(err)
 	}
 	// Register it before responding, because the process may close it immediately.
-	s.fds.copies[n] = fdCopy{fd, inodeOf(&st), c.tid}
+	s.fds.copies[n] = fdCopy{fd: fd, id: inodeOf(&st), tid: c.tid}
 	if e := s.l.addFD(c, fd, n, closeOnExec); e != 0 {
 		s.fds.drop(n)
 		return emulated(e)
@@ -140,10 +147,13 @@ func (s *supervisor) installFD(c *call, fd int, closeOnExec bool) verdict {
 	return verdict{kind: actionResponded}
 }
 
+// handleDup duplicates a data descriptor within the intercepted range. The kernel would choose the
+// lowest free number, which the filter ignores.
 func (s *supervisor) handleDup(c *call, fd uint32, closeOnExec bool) verdict {
 	h, ok := s.fds.copies[fd]
 	if !ok {
-		s.d.addNote("a process duplicated a locked or inherited descriptor; writes through the copy are not intercepted")
+		s.d.addNote("a process duplicated a locked or inherited descriptor; " +
+			"writes through the copy are not intercepted")
 		return passThrough
 	}
 	copied, err := unix.FcntlInt(uintptr(h.fd), unix.F_DUPFD_CLOEXEC, 0)
@@ -161,9 +171,12 @@ func (s *supervisor) handleMmap(tid, fd uint32) {
 	}
 	s.d.undo.untrack(inodeOf(&st))
 	path, _ := os.Readlink(fdFile(tid, fd))
-	s.d.addNote(path + " is written through a memory mapping (mmap), which is not intercepted; these writes survive a power loss")
+	s.d.addNote(path + " is written through a memory mapping (mmap), which is not intercepted; " +
+		"these writes survive a power loss")
 }
 
+// addNote adds a warning for Notes, unless it is a duplicate or there are too many. d.mu must be
+// held.
 func (d *Disk) addNote(text string) {
 	if len(d.notes) < notesMax && !slices.Contains(d.notes, text) {
 		d.notes = append(d.notes, text)

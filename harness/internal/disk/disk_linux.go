@@ -14,30 +14,40 @@ import (
 
 // Disk is the disk of one node. It outlives the node's processes. It is safe for concurrent use.
 type Disk struct {
-	// dir is the data directory as given, and real is the same path with symbolic links resolved.
-	dir, realDir string
+	// dir is the absolute path of the data directory.
+	dir string
+	// realDir is the same path with symbolic links resolved, as /proc reports it.
+	realDir string
 
-	mu            sync.Mutex
-	undo          undoLog
-	fault         world.DiskFault
+	// mu guards the fields below and those of all supervisors. It is held while a call is decided,
+	// so the undo log sees the calls of all processes in one order.
+	mu   sync.Mutex
+	undo undoLog
+	// fault is the current fault. Its field Fails is cleared once a sync has failed.
+	fault world.DiskFault
+	// affectedCalls counts the calls that a fault has delayed or failed since the last Heal.
 	affectedCalls uint64
-	trap          *activeTrap
-	poweredOff    bool
+	// trap is nil unless Await is waiting.
+	trap *activeTrap
+	// poweredOff is set from a power cut until Settle.
+	poweredOff bool
 	// changed is broadcast when the power state or the fault changes, or processes exit.
 	changed sync.Cond
-	// delayedSyncs is the number of syncs that the fault is delaying. delayedSince is when that number last
-	// became nonzero.
+	// delayedSyncs is the number of syncs that the fault is delaying.
 	delayedSyncs int
+	// delayedSince is when that number last became nonzero.
 	delayedSince time.Time
 	// supervisors is the number of running supervisors.
 	supervisors int
-	notes       []string
+	// notes holds the distinct warnings for Notes, oldest first.
+	notes []string
 }
 
 const (
 	// settleTimeout is how long Settle waits for killed processes to exit.
 	settleTimeout = 10 * time.Second
-	notesMax      = 20
+	// notesMax bounds the warnings of a disk.
+	notesMax = 20
 )
 
 // New returns a disk for the files under dir, which must exist. The current contents are considered
@@ -66,7 +76,8 @@ func (d *Disk) Inject(f world.DiskFault) {
 func (d *Disk) Heal() (touched uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	touched, d.affectedCalls = d.affectedCalls, 0
+	touched = d.affectedCalls
+	d.affectedCalls = 0
 	d.fault = world.DiskFault{}
 	d.changed.Broadcast()
 	return touched

@@ -15,18 +15,24 @@ import (
 // rule applies the action then to some system calls if all conditions hold. Otherwise the calls
 // are allowed.
 type rule struct {
+	// calls holds system call numbers. Each may appear in only one rule.
 	calls []uint32
-	then  uint32
-	when  []condition
+	// when holds the conditions. Without any, the action always applies.
+	when []condition
+	// then is notify, or returnErrno with an errno.
+	then uint32
 }
 
 // condition is BPF code that allows the call if the condition does not hold.
 type condition []unix.SockFilter
 
 const (
-	allow       = 0x7fff0000
-	notify      = 0x7fc00000
-	returnErrno = 0x00050000 // OR-ed with an errno
+	// allow is SECCOMP_RET_ALLOW: the kernel executes the call.
+	allow = 0x7fff0000
+	// notify is SECCOMP_RET_USER_NOTIF: the call waits for the supervisor.
+	notify = 0x7fc00000
+	// returnErrno is SECCOMP_RET_ERRNO: the call fails with the errno that is OR-ed with it.
+	returnErrno = 0x00050000
 )
 
 // modifyingOpenFlags holds the open flags that can modify a file.
@@ -35,29 +41,72 @@ const modifyingOpenFlags = unix.O_WRONLY | unix.O_RDWR | unix.O_CREAT | unix.O_T
 // firstNonStdFD is the first descriptor after stdin, stdout and stderr, which shells redirect.
 const firstNonStdFD = 3
 
+// rules returns the rules for a process whose data descriptors start at base.
 func rules(base uint32) []rule {
 	data := []condition{isData(0, base)}
 	return append([]rule{
-		{[]uint32{unix.SYS_WRITE, unix.SYS_PWRITE64, unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2, unix.SYS_FTRUNCATE, unix.SYS_FALLOCATE},
-			notify, []condition{isDataOrStandard(0, base)}},
-		{[]uint32{unix.SYS_CLOSE, unix.SYS_DUP, unix.SYS_DUP3, unix.SYS_FLOCK}, notify, data},
-		{[]uint32{unix.SYS_MMAP}, notify, []condition{hasBit(2, unix.PROT_WRITE), hasBit(3, unix.MAP_SHARED), isData(4, base)}},
-		{[]uint32{unix.SYS_FCNTL}, notify, []condition{isData(0, base),
-			isOneOf(1, unix.F_DUPFD, unix.F_DUPFD_CLOEXEC, unix.F_OFD_SETLK, unix.F_OFD_SETLKW)}},
-		{[]uint32{unix.SYS_OPENAT}, notify, []condition{hasBit(2, modifyingOpenFlags)}},
-		{[]uint32{unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC, unix.SYS_SYNCFS, unix.SYS_MSYNC, unix.SYS_TRUNCATE}, notify, nil},
-		{[]uint32{unix.SYS_RENAMEAT, unix.SYS_RENAMEAT2, unix.SYS_UNLINKAT, unix.SYS_MKDIRAT, unix.SYS_LINKAT, unix.SYS_SYMLINKAT}, notify, nil},
+		// Calls that change content.
+		{
+			calls: []uint32{
+				unix.SYS_WRITE, unix.SYS_PWRITE64, unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2,
+				unix.SYS_FTRUNCATE, unix.SYS_FALLOCATE,
+			},
+			when: []condition{isDataOrStandard(0, base)},
+			then: notify,
+		},
+		// Calls that affect the supervisor's copies of descriptors, or that map a file for writing.
+		{calls: []uint32{unix.SYS_CLOSE, unix.SYS_DUP, unix.SYS_DUP3, unix.SYS_FLOCK}, when: data, then: notify},
+		{
+			calls: []uint32{unix.SYS_MMAP},
+			when:  []condition{hasBit(2, unix.PROT_WRITE), hasBit(3, unix.MAP_SHARED), isData(4, base)},
+			then:  notify,
+		},
+		{
+			calls: []uint32{unix.SYS_FCNTL},
+			when: []condition{
+				isData(0, base),
+				isOneOf(1, unix.F_DUPFD, unix.F_DUPFD_CLOEXEC, unix.F_OFD_SETLK, unix.F_OFD_SETLKW),
+			},
+			then: notify,
+		},
+		// A filter cannot read paths, so the supervisor decides whether these calls concern the
+		// data directory.
+		{calls: []uint32{unix.SYS_OPENAT}, when: []condition{hasBit(2, modifyingOpenFlags)}, then: notify},
+		{
+			calls: []uint32{
+				unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC, unix.SYS_SYNCFS, unix.SYS_MSYNC, unix.SYS_TRUNCATE,
+			},
+			then: notify,
+		},
+		{
+			calls: []uint32{
+				unix.SYS_RENAMEAT, unix.SYS_RENAMEAT2, unix.SYS_UNLINKAT, unix.SYS_MKDIRAT, unix.SYS_LINKAT,
+				unix.SYS_SYMLINKAT,
+			},
+			then: notify,
+		},
 		// These calls would bypass interception. Programs have fallbacks for systems that lack
 		// them.
-		{[]uint32{unix.SYS_IO_URING_SETUP, unix.SYS_IO_SETUP, unix.SYS_OPENAT2}, returnErrno | uint32(unix.ENOSYS), nil},
-		{[]uint32{unix.SYS_COPY_FILE_RANGE}, returnErrno | uint32(unix.ENOSYS), []condition{isData(2, base)}},
-		{[]uint32{unix.SYS_SENDFILE}, returnErrno | uint32(unix.EINVAL), data},
-		{[]uint32{unix.SYS_SPLICE}, returnErrno | uint32(unix.EINVAL), []condition{isData(2, base)}},
-		{[]uint32{unix.SYS_IOCTL}, returnErrno | uint32(unix.EOPNOTSUPP), []condition{isOneOf(1, unix.FICLONE, unix.FICLONERANGE)}},
+		{calls: []uint32{unix.SYS_IO_URING_SETUP, unix.SYS_IO_SETUP, unix.SYS_OPENAT2}, then: failWith(unix.ENOSYS)},
+		{calls: []uint32{unix.SYS_COPY_FILE_RANGE}, when: []condition{isData(2, base)}, then: failWith(unix.ENOSYS)},
+		{calls: []uint32{unix.SYS_SENDFILE}, when: data, then: failWith(unix.EINVAL)},
+		{calls: []uint32{unix.SYS_SPLICE}, when: []condition{isData(2, base)}, then: failWith(unix.EINVAL)},
+		{
+			calls: []uint32{unix.SYS_IOCTL},
+			when:  []condition{isOneOf(1, unix.FICLONE, unix.FICLONERANGE)},
+			then:  failWith(unix.EOPNOTSUPP),
+		},
 	}, legacyRules(base)...)
 }
 
+// failWith returns the action that makes a call fail.
+func failWith(errno unix.Errno) uint32 { return returnErrno | uint32(errno) }
+
 // filter returns the complete BPF program.
+//
+// It allows the calls of other architectures, whose numbers differ. It then compares the call's
+// number with that of each rule, and skips the rule's body unless they are equal. Every path
+// through a body returns, so the number stays in the accumulator for the next comparison.
 func filter(base uint32) []unix.SockFilter {
 	code := []unix.SockFilter{load(4), jump(unix.BPF_JEQ, auditArch, 1, 0), ret(allow), load(0)}
 	for _, r := range rules(base) {
@@ -69,10 +118,12 @@ func filter(base uint32) []unix.SockFilter {
 	return append(code, ret(allow))
 }
 
+// hasBit holds if the argument with index arg has any of the bits.
 func hasBit(arg, bits uint32) condition {
 	return condition{loadArg(arg), jump(unix.BPF_JSET, bits, 1, 0), ret(allow)}
 }
 
+// isOneOf holds if the argument with index arg equals one of the values.
 func isOneOf(arg uint32, values ...uint32) condition {
 	c := condition{loadArg(arg)}
 	for i, v := range values {
@@ -86,10 +137,13 @@ func isData(arg, base uint32) condition {
 	return condition{loadArg(arg), jump(unix.BPF_JGE, 1<<31, 1, 0), jump(unix.BPF_JGE, base, 1, 0), ret(allow)}
 }
 
+// isDataOrStandard matches descriptors at or above base, and the three standard ones, which a shell
+// may have redirected to a data file.
 func isDataOrStandard(arg, base uint32) condition {
 	return condition{loadArg(arg), jump(unix.BPF_JGE, base, 2, 0), jump(unix.BPF_JGE, firstNonStdFD, 0, 1), ret(allow)}
 }
 
+// ret returns an instruction that ends the filter with an action.
 func ret(what uint32) unix.SockFilter {
 	return unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: what}
 }

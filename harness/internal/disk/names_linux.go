@@ -10,15 +10,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// handleDirChange handles calls that change directory entries. It executes them itself so that they can be
-// undone.
+// handleDirChange handles calls that change directory entries. It executes them itself so that they
+// can be undone.
 func (s *supervisor) handleDirChange(c *call) verdict {
-	d, a := s.d, c.args
+	d := s.d
+	a := c.args
 	var paths []string
-	inside := 0
+	inside := 0 // the number of paths that are in the data directory
 	add := func(dir, name uint64) {
 		p, ok := d.resolvePath(c.tid, dir, name)
-		if paths = append(paths, p); ok {
+		paths = append(paths, p)
+		if ok {
 			inside++
 		}
 	}
@@ -55,7 +57,8 @@ func (s *supervisor) handleDirChange(c *call) verdict {
 	case unix.SYS_MKDIRAT:
 		return emulated(d.mkdir(paths[0], uint32(a[2]), c.tid))
 	case unix.SYS_LINKAT:
-		return emulated(d.undo.create(paths[1], unix.Linkat(unix.AT_FDCWD, paths[0], unix.AT_FDCWD, paths[1], int(a[4]))))
+		err := unix.Linkat(unix.AT_FDCWD, paths[0], unix.AT_FDCWD, paths[1], int(a[4]))
+		return emulated(d.undo.create(paths[1], err))
 	case unix.SYS_SYMLINKAT:
 		target, ok := readPath(c.tid, a[0])
 		if !ok {
@@ -67,6 +70,7 @@ func (s *supervisor) handleDirChange(c *call) verdict {
 	}
 }
 
+// rename performs a rename. If that triggers the trap, the call never returns.
 func (d *Disk) rename(from, to string, flags uint) verdict {
 	err := d.undo.rename(from, to, flags)
 	if err == nil && d.fireTrap(true, to) {
@@ -76,6 +80,9 @@ func (d *Disk) rename(from, to string, flags uint) verdict {
 }
 
 // open is open(2), with the owner and mode of a new file derived from thread tid.
+//
+// Creation and truncation are separate steps, because the undo log must know whether each has
+// occurred.
 func (d *Disk) open(path string, flags int, mode, tid uint32) (fd int, err error) {
 	const special = unix.O_CREAT | unix.O_EXCL | unix.O_TRUNC
 	for range 3 { // the file may be created and removed concurrently
@@ -106,6 +113,7 @@ func (d *Disk) open(path string, flags int, mode, tid uint32) (fd int, err error
 	return 0, err
 }
 
+// mkdir is mkdir(2), with the owner and mode derived from thread tid.
 func (d *Disk) mkdir(path string, mode, tid uint32) error {
 	if err := unix.Mkdir(path, 0o700); err != nil {
 		return err
@@ -113,7 +121,8 @@ func (d *Disk) mkdir(path string, mode, tid uint32) error {
 	return d.undo.create(path, setOwnerAndMode(path, mode, tid))
 }
 
-// setOwnerAndMode gives a new file the owner and mode that it would have if thread tid had created it.
+// setOwnerAndMode gives a new file the owner and mode that it would have if thread tid had created
+// it.
 func setOwnerAndMode(path string, mode, tid uint32) error {
 	uid, gid, umask, err := threadOwner(tid)
 	if err == nil && uid != os.Geteuid() {
@@ -125,6 +134,7 @@ func setOwnerAndMode(path string, mode, tid uint32) error {
 	return unix.Chmod(path, mode&^umask&0o7777)
 }
 
+// truncate is truncate(2), and saves the content that it discards.
 func (d *Disk) truncate(path string, size int64) error {
 	var st unix.Stat_t
 	if err := unix.Stat(path, &st); err != nil || st.Size == size {
@@ -158,6 +168,7 @@ func (u *undoLog) create(path string, err error) error {
 	return err
 }
 
+// remove removes a file or a directory, and records how to restore it. flags is that of unlinkat.
 func (u *undoLog) remove(path string, flags int) error {
 	s, err := u.restoreStep(path)
 	if err != nil {
@@ -171,6 +182,8 @@ func (u *undoLog) remove(path string, flags int) error {
 	return nil
 }
 
+// rename renames a file, and records how to move it back and how to restore the file that it
+// replaces. flags is that of renameat2.
 func (u *undoLog) rename(from, to string, flags uint) error {
 	var moved unix.Stat_t
 	if err := unix.Lstat(from, &moved); err != nil {
@@ -195,7 +208,8 @@ func (u *undoLog) rename(from, to string, flags uint) error {
 		f.ordered = true
 	}
 	if replaces {
-		if u.record(replaced); replaced.revert == nil {
+		u.record(replaced)
+		if replaced.revert == nil {
 			return nil // record has made the rename durable
 		}
 	}
@@ -203,8 +217,8 @@ func (u *undoLog) rename(from, to string, flags uint) error {
 	return nil
 }
 
-// restoreStep returns the step that restores path after its removal. If that is impossible, the step
-// is empty, and the caller must make the removal durable immediately.
+// restoreStep returns the step that restores path after its removal. If that is impossible, the
+// step is empty, and the caller must make the removal durable immediately.
 func (u *undoLog) restoreStep(path string) (undoStep, error) {
 	var st unix.Stat_t
 	if err := unix.Lstat(path, &st); err != nil {
@@ -216,7 +230,11 @@ func (u *undoLog) restoreStep(path string) (undoStep, error) {
 		if err != nil {
 			return undoStep{}, nil // unreadable
 		}
-		return undoStep{removedFile: f, revert: func() error { return restoreFile(path, f, &st) }, removedInode: inodeOf(&st)}, nil
+		return undoStep{
+			revert:       func() error { return restoreFile(path, f, &st) },
+			removedFile:  f,
+			removedInode: inodeOf(&st),
+		}, nil
 	case unix.S_IFDIR:
 		return undoStep{revert: func() error { return unix.Mkdir(path, st.Mode&0o7777) }}, nil
 	case unix.S_IFLNK:

@@ -8,29 +8,44 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// The types below mirror those of linux/seccomp.h, so the order and the sizes of their fields are
+// fixed. See seccomp_unotify(2).
+
 // call is struct seccomp_notif: a system call that awaits a response.
 type call struct {
-	id    uint64
+	// id matches the response to the call.
+	id uint64
+	// tid is the ID of the calling thread.
 	tid   uint32
 	flags uint32
-	nr    int32
-	arch  uint32
-	ip    uint64
-	args  [6]uint64
+	// nr is the number of the system call.
+	nr   int32
+	arch uint32
+	ip   uint64
+	// args holds the raw arguments. Pointers refer to the caller's memory; see readMemory.
+	args [6]uint64
 }
 
 // response is struct seccomp_notif_resp.
 type response struct {
-	id    uint64
+	id uint64
+	// value is the result of a successful call.
 	value int64
+	// errno is the negated error number, or 0.
 	errno int32
 	flags uint32
 }
 
 // addFDRequest is struct seccomp_notif_addfd.
 type addFDRequest struct {
-	id                    uint64
-	flags, from, to, bits uint32
+	id    uint64
+	flags uint32
+	// from is a descriptor of this process.
+	from uint32
+	// to is the number of its copy in the calling process.
+	to uint32
+	// bits holds the flags of that copy: O_CLOEXEC or 0.
+	bits uint32
 }
 
 // listener is the descriptor that receives a filter's notifications.
@@ -60,10 +75,12 @@ func (l listener) next(c *call) bool {
 	}
 }
 
-// enableSyncWakeup enables synchronous wakeups between the process and the supervisor on one core (Linux
-// 6.6 and later).
+// enableSyncWakeup enables synchronous wakeups between the process and the supervisor on one core
+// (Linux 6.6 and later).
 func (l listener) enableSyncWakeup() {
-	unix.Syscall(unix.SYS_IOCTL, uintptr(l), unix.SECCOMP_IOCTL_NOTIF_SET_FLAGS, unix.SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP)
+	// An older kernel rejects the request, and is merely slower.
+	unix.Syscall(unix.SYS_IOCTL, uintptr(l), unix.SECCOMP_IOCTL_NOTIF_SET_FLAGS,
+		unix.SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP)
 }
 
 // send sends a response. It can fail only if the calling thread has exited.

@@ -22,6 +22,8 @@ func fdFile(tid, fd uint32) string {
 	return sandbox.ProcPath(int(tid), "fd/"+strconv.FormatUint(uint64(fd), 10))
 }
 
+// isOpen reports whether a thread has a descriptor with this number. It returns false if the thread
+// has exited.
 func isOpen(tid, fd uint32) bool {
 	var st unix.Stat_t
 	return unix.Lstat(fdFile(tid, fd), &st) == nil
@@ -82,6 +84,10 @@ func readLength(tid uint32, at, pieces uint64) (total int64, ok bool) {
 }
 
 // resolvePath resolves a path argument of a thread and reports whether it is in the data directory.
+//
+// dir and name are the arguments of a call such as openat: a descriptor or AT_FDCWD, and the
+// address of a string. The result starts with d.realDir. Symbolic links in the argument are not
+// followed, except for those in d.dir.
 func (d *Disk) resolvePath(tid uint32, dir, name uint64) (string, bool) {
 	p, ok := readPath(tid, name)
 	if !ok || p == "" {
@@ -107,4 +113,5 @@ func (d *Disk) resolvePath(tid uint32, dir, name uint64) (string, bool) {
 	return "", false
 }
 
+// containsPath reports whether a path without symbolic links is below the data directory.
 func (d *Disk) containsPath(path string) bool { return strings.HasPrefix(path, d.realDir+"/") }

@@ -4,27 +4,35 @@ package disk
 
 import "golang.org/x/sys/unix"
 
-// fdTable holds a copy of each data descriptor given to a process. A copy shares the file offset with
-// the original and is the source for duplicates. A missing copy is harmless, but a stale one would
-// keep the locks of a file that all processes have closed.
+// fdTable holds a copy of each data descriptor given to a process. A copy shares the file offset
+// with the original and is the source for duplicates. A missing copy is harmless, but a stale one
+// would keep the locks of a file that all processes have closed.
 type fdTable struct {
-	data   fdRange
-	next   uint32
+	// data is the range that the filter intercepts.
+	data fdRange
+	// next is the number at which allocFD continues its search.
+	next uint32
+	// copies is keyed by the number of the descriptor in the process.
 	copies map[uint32]fdCopy
 }
 
+// fdCopy is the supervisor's copy of a process's descriptor.
 type fdCopy struct {
-	fd  int
-	id  inode
+	// fd is the descriptor in this process.
+	fd int
+	// id detects that a process has another file under the same number, as it may after a fork.
+	id inode
+	// tid is the thread that received the original. A copy counts as stale once that thread no
+	// longer has it.
 	tid uint32
 }
 
 // sweepThreshold is the number of copies at which stale ones are swept.
 const sweepThreshold = 256
 
-// allocFD returns a descriptor number that is free in the process. Numbers are assigned round-robin,
-// so that processes that share some descriptors, as after a fork, rarely have different files under
-// one number.
+// allocFD returns a descriptor number that is free in the process. Numbers are assigned
+// round-robin, so that processes that share some descriptors, as after a fork, rarely have
+// different files under one number.
 func (t *fdTable) allocFD(tid uint32) (n uint32, err error) {
 	if len(t.copies) >= sweepThreshold {
 		for n, h := range t.copies {
@@ -35,7 +43,8 @@ func (t *fdTable) allocFD(tid uint32) (n uint32, err error) {
 	}
 	for range t.data.to - t.data.from {
 		n = t.next
-		if t.next++; t.next == t.data.to {
+		t.next++
+		if t.next == t.data.to {
 			t.next = t.data.from
 		}
 		if _, taken := t.copies[n]; !taken && !isOpen(tid, n) {
@@ -45,6 +54,7 @@ func (t *fdTable) allocFD(tid uint32) (n uint32, err error) {
 	return 0, unix.EMFILE
 }
 
+// drop closes the copy of descriptor n, if there is one.
 func (t *fdTable) drop(n uint32) {
 	if h, ok := t.copies[n]; ok {
 		unix.Close(h.fd)

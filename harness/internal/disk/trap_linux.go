@@ -18,6 +18,8 @@ type activeTrap struct {
 // Await blocks until a process makes a call that matches the trap, and returns a description such
 // as "sync of data/wal". That call never returns, so the caller must kill the processes and call
 // Settle. If ctx ends first, Await returns "".
+//
+// A disk has one trap, so a concurrent call replaces the earlier one, which then waits for its ctx.
 func (d *Disk) Await(ctx context.Context, t Trap) (call string) {
 	a := &activeTrap{Trap: t, call: make(chan string, 1)}
 	d.mu.Lock()
@@ -37,12 +39,23 @@ func (d *Disk) Await(ctx context.Context, t Trap) (call string) {
 	return <-a.call // the trap may have triggered meanwhile
 }
 
+// matches reports whether the trap selects a sync of path or a rename to path, regardless of its
+// odds.
+func (t Trap) matches(rename bool, path string) bool {
+	if rename && !t.Renames || !rename && !t.Syncs {
+		return false
+	}
+	return t.Name == nil || t.Name.MatchString(filepath.Base(path))
+}
+
 // fireTrap fires the trap if it matches a sync of path or a rename to path, and reports whether it
 // fired. d.mu must be held.
 func (d *Disk) fireTrap(rename bool, path string) bool {
 	t := d.trap
-	if t == nil || rename && !t.Renames || !rename && !t.Syncs || t.Name != nil && !t.Name.MatchString(filepath.Base(path)) ||
-		t.Odds > 1 && rand.Uint64N(t.Odds) > 0 {
+	if t == nil || !t.matches(rename, path) {
+		return false
+	}
+	if t.Odds > 1 && rand.Uint64N(t.Odds) > 0 {
 		return false
 	}
 	call := "sync of "

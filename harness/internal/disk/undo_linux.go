@@ -21,8 +21,8 @@ const (
 	stepsMax = 1 << 10
 )
 
-// undoLog tracks the state that files would have after a power loss. It models ext4 with default mount
-// options:
+// undoLog tracks the state that files would have after a power loss. It models ext4 with default
+// mount options:
 //
 //   - A sync makes the file's content durable, along with all earlier changes to names and sizes of
 //     any file, because they share one journal.
@@ -33,14 +33,21 @@ const (
 //
 // The kernel may write anything earlier than required, so treating too much as durable is always
 // valid, and treating too little as durable never is.
+//
+// The real files always hold the newest data, which the processes read as they would from the page
+// cache. The log holds what is needed to return to the durable state.
 type undoLog struct {
+	// files holds the files whose content or size is not durable.
 	files map[inode]*file
+	// steps undoes the directory changes since the last journal commit. It is ordered oldest first.
 	steps []undoStep
+	// pages is the total number of saved pages of all files.
 	pages int
 	// mapped is the set of memory-mapped files, which are not tracked.
 	mapped map[inode]bool
 }
 
+// inode identifies a file across renames and hard links.
 type inode struct{ dev, ino uint64 }
 
 // Sentinels for calls that sync all files, or all memory-mapped files, instead of one.
@@ -51,27 +58,30 @@ var (
 
 // file is a file with changes that are not durable.
 type file struct {
+	// f is the log's own descriptor, which stays valid after a rename or a removal.
 	f *os.File
-	// size and old are the durable state. old holds the previous content of each modified page; nil
-	// is a page of zeros.
+	// size is the durable size.
 	size int64
-	old  map[int64][]byte
+	// old holds the durable content of each modified page, by page number. nil is a page of zeros.
+	old map[int64][]byte
 	// lost is like old, for pages whose sync failed.
 	lost map[int64][]byte
 	// Size changes reach the journal before the content does: the file shrinks to minSize and then
 	// grows to nextSize.
 	minSize, nextSize int64
-	// ordered is set if the content is written before the journal. orderedPages lists individual
-	// pages for which that is true.
-	ordered      bool
+	// ordered is set if the content is written before the journal.
+	ordered bool
+	// orderedPages lists individual pages for which that is true.
 	orderedPages []int64
 }
 
 // undoStep undoes one directory change.
 type undoStep struct {
+	// revert is nil if the change cannot be undone.
 	revert func() error
-	// removedFile is the file that the change removed, and removedInode is its inode.
-	removedFile  *os.File
+	// removedFile, if not nil, keeps the content of the file that the change removed.
+	removedFile *os.File
+	// removedInode is the inode of that file.
 	removedInode inode
 }
 
@@ -90,7 +100,14 @@ func (u *undoLog) track(st *unix.Stat_t, path string) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &file{f: os.NewFile(uintptr(fd), path), size: st.Size, minSize: st.Size, nextSize: st.Size, old: map[int64][]byte{}, lost: map[int64][]byte{}}
+	f := &file{
+		f:        os.NewFile(uintptr(fd), path),
+		size:     st.Size,
+		minSize:  st.Size,
+		nextSize: st.Size,
+		old:      map[int64][]byte{},
+		lost:     map[int64][]byte{},
+	}
 	u.files[inodeOf(st)] = f
 	return f, nil
 }
@@ -101,6 +118,9 @@ func (f *file) canSave(off, end int64) bool {
 }
 
 // savePages saves the pages of [off, end) before they are modified.
+//
+// A page is saved only before its first change. Pages beyond the durable and the journaled size
+// need no copy, because revert truncates the file.
 func (u *undoLog) savePages(f *file, off, end int64) error {
 	end = min(end, max(f.size, f.nextSize))
 	for p := off / pageSize; p*pageSize < end; p++ {
@@ -121,6 +141,8 @@ func (u *undoLog) savePages(f *file, off, end int64) error {
 	return nil
 }
 
+// read returns the current content of page p, or nil if it has only zeros. The last page of a file
+// may be short.
 func (f *file) read(p int64) ([]byte, error) {
 	var b [pageSize]byte
 	n, err := unix.Pread(int(f.f.Fd()), b[:], p*pageSize)
@@ -159,7 +181,8 @@ func (u *undoLog) recordResize(f *file, before, size int64) {
 	// Data already written there has no blocks yet, so after the journal commit it reads as zeros.
 	u.saveZeros(f.old, f.nextSize, min(before, size))
 	f.recordPartialPage(min(before, size))
-	f.minSize, f.nextSize = min(f.minSize, size), size
+	f.minSize = min(f.minSize, size)
+	f.nextSize = size
 }
 
 // saveZeros adds a page of zeros to pages for each missing page that starts in [off, end).
@@ -172,8 +195,8 @@ func (u *undoLog) saveZeros(pages map[int64][]byte, off, end int64) {
 	}
 }
 
-// recordPartialPage records that a file ends at end, or was extended from there without content. ext4 pads that
-// page with zeros and, if the page has a block, writes it before the journal.
+// recordPartialPage records that a file ends at end, or was extended from there without content.
+// ext4 pads that page with zeros and, if the page has a block, writes it before the journal.
 func (f *file) recordPartialPage(end int64) {
 	p := end / pageSize
 	if end%pageSize != 0 && p < pageCount(f.size) && !slices.Contains(f.orderedPages, p) {
@@ -216,7 +239,8 @@ func (u *undoLog) markDurable(id inode, f *file) {
 	if st, err := f.f.Stat(); err == nil {
 		f.size, f.minSize, f.nextSize = st.Size(), st.Size(), st.Size()
 	}
-	f.ordered, f.orderedPages = false, nil
+	f.ordered = false
+	f.orderedPages = nil
 }
 
 // commitJournal makes names and sizes durable.
@@ -239,7 +263,9 @@ func (u *undoLog) commitJournal() {
 				delete(f.old, p)
 			}
 			u.pages += len(f.old) + len(f.lost)
-			f.size, f.minSize, f.orderedPages = f.nextSize, f.nextSize, nil
+			f.size = f.nextSize
+			f.minSize = f.nextSize
+			f.orderedPages = nil
 		}
 	}
 }
@@ -302,6 +328,7 @@ func (u *undoLog) revert() (Loss, error) {
 			l.Pages += n
 		}
 	}
+	// Names follow content, because a removed file is restored from a copy of its content.
 	for _, s := range slices.Backward(u.steps) {
 		errs = append(errs, s.revert())
 	}
@@ -309,6 +336,8 @@ func (u *undoLog) revert() (Loss, error) {
 	return l, errors.Join(errs...)
 }
 
+// revert restores the durable size and content, and returns the number of pages that it has
+// discarded or overwritten.
 func (f *file) revert() (pages int, err error) {
 	st, err := f.f.Stat()
 	if err != nil {
@@ -330,8 +359,10 @@ func (f *file) revert() (pages int, err error) {
 	return pages, errors.Join(errs...)
 }
 
+// pageCount returns the number of pages that size bytes occupy.
 func pageCount(size int64) int64 { return (size + pageSize - 1) / pageSize }
 
+// close releases a step that will not be reverted again.
 func (s undoStep) close() {
 	if s.removedFile != nil {
 		s.removedFile.Close()

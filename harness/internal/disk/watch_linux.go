@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// supervisor handles the calls of one process and its descendants. Its fields are guarded by the disk's
-// mutex.
+// supervisor handles the calls of one process and its descendants. Its fields are guarded by the
+// disk's mutex.
 type supervisor struct {
 	d   *Disk
 	l   listener
@@ -18,6 +18,8 @@ type supervisor struct {
 	exited bool
 }
 
+// startSupervisor handles the calls that arrive at l in a new goroutine, until all of their
+// processes have exited. It takes ownership of l.
 func (d *Disk) startSupervisor(l listener, data fdRange) {
 	s := &supervisor{d: d, l: l, fds: fdTable{data: data, next: data.from, copies: map[uint32]fdCopy{}}}
 	l.enableSyncWakeup()
@@ -43,12 +45,14 @@ func (d *Disk) startSupervisor(l listener, data fdRange) {
 
 // verdict specifies how a call is handled.
 type verdict struct {
-	kind  action
+	kind action
+	// errno is the result for actionReturn. It is 0 for success.
 	errno unix.Errno
 	// sync identifies the files that must be made durable first.
 	sync inode
 }
 
+// action is the next step for an intercepted call.
 type action int
 
 const (
@@ -60,12 +64,14 @@ const (
 	actionResponded
 	// actionHang means that the call never returns because the power is cut.
 	actionHang
-	// actionSync completes the call after a simulated sync. actionSyncThenContinue lets the kernel
-	// execute the call after the sync.
+	// actionSync completes the call after a simulated sync.
 	actionSync
+	// actionSyncThenContinue lets the kernel execute the call after a simulated sync.
 	actionSyncThenContinue
 )
 
+// handle decides a call and responds to it. A delayed sync gets its own goroutine, so that it does
+// not hold up the calls of other threads.
 func (s *supervisor) handle(c call) {
 	d := s.d
 	d.mu.Lock()
@@ -83,6 +89,7 @@ func (s *supervisor) handle(c call) {
 	s.send(&c, v)
 }
 
+// send sends the response of a verdict, if it has one.
 func (s *supervisor) send(c *call, v verdict) {
 	switch v.kind {
 	case actionContinue:
@@ -94,10 +101,12 @@ func (s *supervisor) send(c *call, v verdict) {
 
 // delaySync delays a sync as the fault specifies. d.mu must not be held.
 func (s *supervisor) delaySync(c call, v verdict) {
-	d, begin := s.d, time.Now()
+	d := s.d
+	begin := time.Now()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.delayedSyncs++; d.delayedSyncs == 1 {
+	d.delayedSyncs++
+	if d.delayedSyncs == 1 {
 		d.delayedSince = begin
 	}
 	defer func() { d.delayedSyncs-- }()

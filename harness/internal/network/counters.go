@@ -6,10 +6,17 @@ import (
 	"ordeal/world"
 )
 
-// counters records the effects of faults.
+// counters records the effects of faults. Each field is that of the same name in world.LinkEffects.
+// It counts packets in the switch, and chunks in pipes.
 type counters struct{ cut, lost, duplicated, reordered, delayed, late atomic.Uint64 }
 
 func (c *counters) snapshot() world.LinkEffects {
-	return world.LinkEffects{Cut: c.cut.Load(), Lost: c.lost.Load(), Duplicated: c.duplicated.Load(),
-		Reordered: c.reordered.Load(), Delayed: c.delayed.Load(), Late: c.late.Load()}
+	return world.LinkEffects{
+		Cut:        c.cut.Load(),
+		Lost:       c.lost.Load(),
+		Duplicated: c.duplicated.Load(),
+		Reordered:  c.reordered.Load(),
+		Delayed:    c.delayed.Load(),
+		Late:       c.late.Load(),
+	}
 }

@@ -10,18 +10,24 @@ import (
 
 // delayQueue holds packets until they are due.
 type delayQueue struct {
+	// send delivers a packet. It is called with mu held, which keeps packets in order.
 	send func([]byte)
 	// start is the origin of all due times.
 	start time.Time
 
-	mu     sync.Mutex
-	queue  heap.Heap[time.Duration, packet]
-	last   map[path]time.Duration // due time of the last in-order packet of each link
-	seq    uint64
+	mu sync.Mutex
+	// queue is ordered by due time, and then by seq.
+	queue heap.Heap[time.Duration, packet]
+	// last holds the due time of the last in-order packet of each link.
+	last map[path]time.Duration
+	// seq counts the packets that have been queued.
+	seq uint64
+	// timer calls wake when the first packet is due.
 	timer  *time.Timer
 	closed bool
 }
 
+// packet is a queued frame. It owns data.
 type packet struct {
 	path path
 	data []byte
@@ -53,7 +59,7 @@ func (q *delayQueue) add(p path, data []byte, delay time.Duration, reorder bool)
 		return false
 	}
 	q.seq++
-	q.queue.Push(due, q.seq, packet{p, bytes.Clone(data)})
+	q.queue.Push(due, q.seq, packet{path: p, data: bytes.Clone(data)})
 	q.timer.Reset(q.queue[0].Key - now)
 	return true
 }
@@ -76,6 +82,7 @@ func (q *delayQueue) flush(p path) {
 	delete(q.last, p)
 }
 
+// wake sends the packets that are due, and sets the timer for the next one.
 func (q *delayQueue) wake() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -88,6 +95,7 @@ func (q *delayQueue) wake() {
 	}
 }
 
+// close stops the timer. Queued packets are lost.
 func (q *delayQueue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()

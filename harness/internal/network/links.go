@@ -19,8 +19,10 @@ func affectsPackets(l world.Link) bool {
 // links holds the state of all faulty links. To wait for a change, receive from the channel that
 // get returns.
 type links struct {
-	mu      sync.RWMutex
-	faulty  map[path]world.Link
+	mu sync.RWMutex
+	// faulty lacks the links that have never been set, which are healthy.
+	faulty map[path]world.Link
+	// changed is closed and replaced at each change.
 	changed chan struct{}
 }
 

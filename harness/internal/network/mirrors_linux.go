@@ -12,11 +12,19 @@ import (
 // connects to a mirror of the other: a namespace with the other node's address and listeners on its
 // ports. The mirror acknowledges data immediately, so TCP sees no delay. The bytes are then
 // forwarded to the other node's mirror, which delivers them from the sender's address.
+//
+// A connection from node A to node B thus has three parts:
+//
+//	A -> B's address in A's mirror -> pipes -> A's address in B's mirror -> B
+//
+// The methods require namespaces.mu, except for connect.
 type mirrors struct {
-	net    *namespaces
-	pipes  *pipes
-	byNode map[int]*netns            // by the node that connects to the mirror
-	ports  map[endpoint]net.Listener // open listeners
+	net   *namespaces
+	pipes *pipes
+	// byNode holds each mirror by the node that connects to it.
+	byNode map[int]*netns
+	// ports holds the open listeners.
+	ports map[endpoint]net.Listener
 }
 
 // endpoint is a port of the path's destination node, as seen from its source node.
@@ -73,6 +81,8 @@ func (m *mirrors) addAddress(p path) error {
 	return r.assignAddress(p.to)
 }
 
+// listen accepts the connections to an endpoint in the mirror of its source, unless it already
+// does.
 func (m *mirrors) listen(at endpoint) error {
 	if m.ports[at] != nil {
 		return nil
@@ -92,7 +102,8 @@ func (m *mirrors) listen(at endpoint) error {
 func (m *mirrors) connect(at endpoint, near *net.TCPConn, peerMirror *netns) {
 	var far *net.TCPConn
 	err := peerMirror.runInside(func() (err error) {
-		me, to := &net.TCPAddr{IP: address(at.from)}, &net.TCPAddr{IP: address(at.to), Port: at.port}
+		me := &net.TCPAddr{IP: address(at.from)}
+		to := &net.TCPAddr{IP: address(at.to), Port: at.port}
 		far, err = net.DialTCP("tcp4", me, to)
 		return err
 	})

@@ -20,9 +20,11 @@ import (
 const (
 	// nodeInterface is the name of each namespace's interface. For the clients, that is the bridge.
 	nodeInterface = "eth0"
-	mtu           = 1500
-	// upTimeout is the timeout for an interface to come up, and upPollInterval is the polling interval.
-	upTimeout      = 10 * time.Second
+	// mtu is that of Ethernet, in bytes.
+	mtu = 1500
+	// upTimeout is the timeout for an interface to come up.
+	upTimeout = 10 * time.Second
+	// upPollInterval is the polling interval during that time.
 	upPollInterval = 200 * time.Microsecond
 )
 
@@ -34,22 +36,36 @@ type namespaces struct {
 	effects counters
 	sw      *faultySwitch
 
-	mu         sync.Mutex
-	link       *netlink.Handle // for the sandbox's namespace, where clients run
-	bridge     int             // bridge index, or 0 if unsupported
-	interfaces []netlink.Link  // interfaces to delete on Close
-	byNode     map[int]*netns  // includes the sandbox's namespace, as that of Clients
-	mirrors    *mirrors
-	ports      map[int][]int // requested ports of each node
-	err        error         // deferred error of Listen and Addr
+	mu sync.Mutex
+	// link configures the sandbox's namespace, where clients run.
+	link *netlink.Handle
+	// bridge is the index of the bridge, or 0 if the kernel supports none.
+	bridge int
+	// interfaces lists the interfaces to delete on Close.
+	interfaces []netlink.Link
+	// byNode includes the sandbox's namespace, as that of Clients.
+	byNode  map[int]*netns
+	mirrors *mirrors
+	// ports holds the ports that have been requested for each node. Mirrors listen on all of them.
+	ports map[int][]int
+	// err holds the errors of Listen and Addr, which Start returns.
+	err error
 }
 
+// newNamespaces creates the network in the current namespace, which must have only a loopback
+// interface. Unless bridge is set, the switch forwards all packets, as it does on a kernel without
+// bridges.
 func newNamespaces(bridge bool) (*namespaces, error) {
 	if err := requireEmptyNetwork(); err != nil {
 		return nil, err
 	}
 	n := &namespaces{links: newLinks(), byNode: make(map[int]*netns), ports: make(map[int][]int)}
-	n.mirrors = &mirrors{net: n, pipes: newPipes(n.links, &n.effects, false), byNode: map[int]*netns{}, ports: map[endpoint]net.Listener{}}
+	n.mirrors = &mirrors{
+		net:    n,
+		pipes:  newPipes(n.links, &n.effects, false),
+		byNode: map[int]*netns{},
+		ports:  map[endpoint]net.Listener{},
+	}
 	n.sw = &faultySwitch{net: n, ports: map[[6]byte]*os.File{}}
 	n.sw.queue = newDelayQueue(n.sw.send)
 	if err := n.build(bridge); err != nil {
@@ -78,7 +94,8 @@ func (n *namespaces) build(bridge bool) error {
 	if err != nil {
 		return err
 	}
-	n.link, n.byNode[Clients] = clients.link, clients
+	n.link = clients.link
+	n.byNode[Clients] = clients
 	if bridge {
 		err = n.makeBridge()
 	}
@@ -91,9 +108,13 @@ func (n *namespaces) build(bridge bool) error {
 	return clients.assignAddress(Clients)
 }
 
+// makeBridge creates the bridge, which is also the interface of the clients. The error wraps
+// EOPNOTSUPP if the kernel has no bridges.
 func (n *namespaces) makeBridge() error {
 	bridge := &netlink.Bridge{LinkAttrs: netlink.NewLinkAttrs(), MulticastSnooping: new(false)}
-	bridge.Name, bridge.HardwareAddr, bridge.MTU = nodeInterface, nodeMAC(Clients), mtu
+	bridge.Name = nodeInterface
+	bridge.HardwareAddr = nodeMAC(Clients)
+	bridge.MTU = mtu
 	if err := n.link.LinkAdd(bridge); err != nil {
 		return fmt.Errorf("create bridge: %w", err)
 	}
@@ -150,7 +171,9 @@ func (n *namespaces) attach(name string, r *netns, mac net.HardwareAddr) error {
 // addPort creates a veth pair, adds its first end to the bridge, if any, and brings that end up.
 func (n *namespaces) addPort(name string, port *netlink.Veth) error {
 	port.LinkAttrs = netlink.NewLinkAttrs()
-	port.Name, port.MTU, port.MasterIndex = name, mtu, n.bridge
+	port.Name = name
+	port.MTU = mtu
+	port.MasterIndex = n.bridge
 	if err := n.link.LinkAdd(port); err != nil {
 		return fmt.Errorf("create interface %s: %w", name, err)
 	}
@@ -172,12 +195,20 @@ func (n *namespaces) awaitUp(name string) error {
 	}
 }
 
+// setStaticForwarding makes the bridge send a port the packets for mac and no other unicast
+// packets. Only the switch's port is then flooded with those for unknown addresses, which include
+// all faulty links.
 func (n *namespaces) setStaticForwarding(port netlink.Link, mac net.HardwareAddr) error {
 	return errors.Join(
 		n.link.LinkSetLearning(port, false),
 		n.link.LinkSetFlood(port, false),
-		n.link.NeighSet(&netlink.Neigh{LinkIndex: port.Attrs().Index, Family: unix.AF_BRIDGE, State: unix.NUD_NOARP,
-			Flags: netlink.NTF_MASTER, HardwareAddr: mac}),
+		n.link.NeighSet(&netlink.Neigh{
+			LinkIndex:    port.Attrs().Index,
+			Family:       unix.AF_BRIDGE,
+			State:        unix.NUD_NOARP,
+			Flags:        netlink.NTF_MASTER,
+			HardwareAddr: mac,
+		}),
 	)
 }
 
@@ -217,6 +248,7 @@ func (n *namespaces) Listen(node, port int) string {
 
 func (n *namespaces) Addr(node, port int) string { return n.Listen(node, port) }
 
+// Start implements Network. A process inherits the namespace of the thread that starts it.
 func (n *namespaces) Start(node int, _ *exec.Cmd, start func() error) error {
 	n.mu.Lock()
 	r, err := n.netnsOf(node)
@@ -228,6 +260,8 @@ func (n *namespaces) Start(node int, _ *exec.Cmd, start func() error) error {
 	return r.thread.Do(start)
 }
 
+// Set implements Network. Packet faults apply to open connections too. Latency changes the endpoint
+// of a link's connections, so they do not survive its start or its end.
 func (n *namespaces) Set(from, to int, l world.Link) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

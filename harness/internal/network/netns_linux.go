@@ -12,10 +12,14 @@ import (
 
 // netns is a network namespace.
 type netns struct {
-	fd     int            // descriptor of the namespace
-	thread sandbox.Thread // runs in the namespace
-	link   *netlink.Handle
-	eth    netlink.Link // its interface
+	// fd is a descriptor of the namespace, or -1 before open.
+	fd int
+	// thread runs in the namespace, and starts its processes.
+	thread sandbox.Thread
+	// link configures the namespace from any thread.
+	link *netlink.Handle
+	// eth is the namespace's interface. It is nil before bringUp.
+	eth netlink.Link
 }
 
 // newNetns creates a namespace if flags is CLONE_NEWNET, and opens the current one if it is 0.
@@ -29,6 +33,7 @@ func newNetns(flags int) (*netns, error) {
 	return r, nil
 }
 
+// open moves the calling thread into the namespace. It must run on ns.thread.
 func (ns *netns) open(flags int) (err error) {
 	if err := unix.Unshare(flags); err != nil {
 		return fmt.Errorf("create network namespace: %w", err)
@@ -42,8 +47,8 @@ func (ns *netns) open(flags int) (err error) {
 	return sandbox.LoopbackUp()
 }
 
-// runInside runs f on a new thread in the namespace, so that f does not block other callers. Sockets
-// that f opens belong to the namespace.
+// runInside runs f on a new thread in the namespace, so that f does not block other callers.
+// Sockets that f opens belong to the namespace.
 func (ns *netns) runInside(f func() error) error {
 	return sandbox.OnNewThread(func() error {
 		if err := unix.Setns(ns.fd, unix.CLONE_NEWNET); err != nil {
@@ -74,10 +79,14 @@ func (ns *netns) close() {
 	unix.Close(ns.fd) // fails harmlessly if never opened
 }
 
-// setNeighbor routes a node's packets to a MAC address. It takes effect immediately, including for open
-// connections.
+// setNeighbor routes a node's packets to a MAC address. It takes effect immediately, including for
+// open connections.
 func (ns *netns) setNeighbor(to int, mac net.HardwareAddr) error {
 	return ns.link.NeighSet(&netlink.Neigh{
-		LinkIndex: ns.eth.Attrs().Index, Family: unix.AF_INET, State: unix.NUD_PERMANENT, IP: address(to), HardwareAddr: mac,
+		LinkIndex:    ns.eth.Attrs().Index,
+		Family:       unix.AF_INET,
+		State:        unix.NUD_PERMANENT,
+		IP:           address(to),
+		HardwareAddr: mac,
 	})
 }

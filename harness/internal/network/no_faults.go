@@ -18,18 +18,23 @@ const guardPort = 20100
 // NoFaults is a Network on plain loopback that cannot inject faults. It reserves a range of
 // addresses, so that concurrent runs do not collide.
 type NoFaults struct {
-	group byte // the A in 127.A.*.*
+	// group is the A in 127.A.*.*.
+	group byte
+	// guard holds guardPort, and thereby the range.
 	guard net.Listener
+	// start starts the processes, and outlives them; see sandbox.Thread.
 	start sandbox.Thread
 }
 
 // NewPlain returns a NoFaults network.
 func NewPlain() (Network, error) { return newNoFaults() }
 
+// newNoFaults reserves the first free range, in random order.
 func newNoFaults() (_ *NoFaults, err error) {
 	for _, group := range rand.Perm(254) {
 		p := &NoFaults{group: byte(group + 1)} // 127.0.*.* is shared
-		if p.guard, err = net.ListenTCP("tcp4", &net.TCPAddr{IP: p.ip(0, nodeIP), Port: guardPort}); err == nil {
+		p.guard, err = net.ListenTCP("tcp4", &net.TCPAddr{IP: p.ip(0, nodeIP), Port: guardPort})
+		if err == nil {
 			p.start = sandbox.NewThread()
 			return p, nil
 		}

@@ -23,6 +23,7 @@ func (px *proxies) owner(near *net.TCPConn) int {
 		return Clients // already closed, so the owner is irrelevant
 	}
 	owns := func(pid int) bool { return hasFile(pid, fmt.Sprintf("socket:[%d]", inode)) }
+	// Most servers are a single process. Only otherwise is it worth reading all of /proc.
 	for pid, node := range px.processes {
 		if owns(pid) {
 			return node
@@ -47,6 +48,9 @@ func hasFile(pid int, name string) bool {
 }
 
 // socketQuery is the kernel's inet_diag_req_v2, a query for one socket.
+//
+// See sock_diag(7). Ports and addresses are in network byte order, and the other fields in that of
+// the host.
 type socketQuery struct {
 	Family, Protocol, More, _ uint8
 	States                    uint32

@@ -14,12 +14,13 @@ import (
 )
 
 const (
+	// chunkSize bounds the bytes of one read, and so the unit to which faults apply.
 	chunkSize = 32 << 10
 	// bufferedMax bounds the bytes buffered in one direction of a connection. Beyond it, the sender
 	// blocks.
 	bufferedMax = 64 << 20
-	// retransmitDelay is the delay that a lost packet adds to a stream: TCP's minimum retransmission
-	// timeout.
+	// retransmitDelay is the delay that a lost packet adds to a stream: TCP's minimum
+	// retransmission timeout.
 	retransmitDelay = 200 * time.Millisecond
 	// cutTimeout is how long a cut link holds data before the sender's side of the connection is
 	// reset. It is similar to typical connection timeouts.
@@ -31,24 +32,34 @@ const (
 type pipes struct {
 	links   *links
 	effects *counters
-	// emulateAll is set if there are no packet-level faults, so pipes must emulate every link fault.
+	// emulateAll is set if there are no packet-level faults, so pipes must emulate every link
+	// fault.
 	emulateAll bool
 	// cutTimeout is how long a cut link holds data before a reset. Only tests change it.
 	cutTimeout time.Duration
 
-	mu     sync.Mutex
-	open   map[*stream]struct{} // the stream from the dialer of each connection
-	closed atomic.Bool          // set with mu held
+	mu sync.Mutex
+	// open holds, for each connection, the stream from its dialer.
+	open map[*stream]struct{}
+	// closed is set with mu held, and read without it.
+	closed atomic.Bool
 }
 
-func newPipes(links *links, effects *counters, alone bool) *pipes {
-	return &pipes{links: links, effects: effects, emulateAll: alone, cutTimeout: cutTimeout, open: make(map[*stream]struct{})}
+func newPipes(links *links, effects *counters, emulateAll bool) *pipes {
+	return &pipes{
+		links:      links,
+		effects:    effects,
+		emulateAll: emulateAll,
+		cutTimeout: cutTimeout,
+		open:       make(map[*stream]struct{}),
+	}
 }
 
 // forward forwards data between two connections until both have closed. near belongs to the path's
 // source node.
 func (s *pipes) forward(p path, near, far *net.TCPConn) {
-	j, back := newStream(s, p, near, far), newStream(s, p.reverse(), far, near)
+	j := newStream(s, p, near, far)
+	back := newStream(s, p.reverse(), far, near)
 	j.other, back.other = back, j
 	s.mu.Lock()
 	if s.closed.Load() {
@@ -92,6 +103,7 @@ func (s *pipes) reset(p path) {
 	}
 }
 
+// close resets all connections, and wakes the streams that wait for a link.
 func (s *pipes) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -107,24 +119,38 @@ func (s *pipes) close() {
 // chunk is a chunk of data or the end of a stream.
 type chunk struct {
 	data []byte
-	end  error // io.EOF or the connection's error
-	due  time.Time
+	// end is nil for data, and otherwise io.EOF or the connection's error.
+	end error
+	// due is the time of delivery, unless the link is cut or healed before.
+	due time.Time
 }
 
 // stream is one direction of a connection.
+//
+// On a healthy link, run writes the data that it reads. Otherwise it queues chunks, and drain
+// delivers them in order, each when it is due.
 type stream struct {
-	pipes    *pipes
-	path     path
+	pipes *pipes
+	// path is the link whose faults apply.
+	path path
+	// Data flows from the connection from to the connection to.
 	from, to *net.TCPConn
-	other    *stream
-	ended    chan struct{} // closed once the end has been forwarded
+	// other is the opposite direction.
+	other *stream
+	// ended is closed once the end has been forwarded.
+	ended chan struct{}
 
-	mu       sync.Mutex
-	notFull  sync.Cond
-	queue    []chunk
+	mu sync.Mutex
+	// notFull is broadcast when buffered shrinks.
+	notFull sync.Cond
+	// queue holds the undelivered chunks, including the one that drain is waiting for.
+	queue []chunk
+	// buffered is the number of bytes in queue.
 	buffered int
-	draining bool // a goroutine is draining the queue
-	closed   bool // the end has been queued
+	// draining is set while a goroutine runs drain.
+	draining bool
+	// closed is set once the end has been queued.
+	closed bool
 }
 
 func newStream(s *pipes, p path, from, to *net.TCPConn) *stream {
@@ -133,6 +159,7 @@ func newStream(s *pipes, p path, from, to *net.TCPConn) *stream {
 	return d
 }
 
+// run reads until the stream ends, and returns once that end has been forwarded.
 func (d *stream) run() {
 	buffer := make([]byte, chunkSize)
 	for {
@@ -160,11 +187,12 @@ func (d *stream) tryForward(data []byte) bool {
 	return true
 }
 
+// write writes data to the destination. It reports an error to the sender with the link's delay, or
+// immediately if the opposite direction has already ended.
 func (d *stream) write(data []byte) {
-	if _, err := d.to.Write(data); err == nil {
-		return
-	} else if !d.other.add(chunk{end: err}) { // report the error with the link's delay
-		abort(d.from) // or immediately, if that direction has already ended
+	_, err := d.to.Write(data)
+	if err != nil && !d.other.add(chunk{end: err}) {
+		abort(d.from)
 	}
 }
 
@@ -189,6 +217,8 @@ func (d *stream) add(p chunk) bool {
 	return true
 }
 
+// delay returns the delay of the next chunk, and counts the faults that affect it. A stream cannot
+// lose data, so a loss takes the time of a retransmission.
 func (d *stream) delay() time.Duration {
 	l, _ := d.pipes.links.get(d.path)
 	wait := l.Latency
@@ -212,6 +242,7 @@ func (d *stream) delay() time.Duration {
 	return wait
 }
 
+// drain delivers the queued chunks, and returns when there are none. At most one goroutine runs it.
 func (d *stream) drain() {
 	for {
 		d.mu.Lock()
@@ -256,6 +287,8 @@ func (d *stream) await(p chunk) {
 	}
 }
 
+// deliver passes a chunk to the destination. An orderly end closes only this direction, and an
+// error resets the connection.
 func (d *stream) deliver(p chunk) {
 	switch {
 	case p.end == nil:
@@ -269,4 +302,5 @@ func (d *stream) deliver(p chunk) {
 	close(d.ended)
 }
 
+// withProbability returns true with a probability of p percent.
 func withProbability(p uint64) bool { return p > 0 && rand.Uint64N(100) < p }

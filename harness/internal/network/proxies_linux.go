@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// portTries is the number of ports to try if the default one is bound on all addresses, and
-	// portStep is the distance between them.
+	// portTries is the number of ports to try if the default one is bound on all addresses.
 	portTries = 10
-	portStep  = 1000
+	// portStep is the distance between those ports.
+	portStep = 1000
 )
 
 // proxies is the Network for machines that do not permit namespaces. Each node listens on its own
@@ -31,15 +31,19 @@ type proxies struct {
 	pipes   *pipes
 	*NoFaults
 
-	mu    sync.Mutex
-	ports map[endpoint]int // actual port for each default port; usually equal
-	open  []net.Listener
-	err   error // deferred error of Listen and Addr
+	mu sync.Mutex
+	// ports holds the actual port for each default port. They are usually equal.
+	ports map[endpoint]int
+	// open lists the listeners of the proxies.
+	open []net.Listener
+	// err holds the errors of Listen and Addr, which Start returns.
+	err error
 
 	// starting is held while a process starts, so that its connections wait until its node is
 	// registered.
-	starting  sync.RWMutex
-	processes map[int]int // PID to node
+	starting sync.RWMutex
+	// processes maps the PID of each started process to its node. starting guards it.
+	processes map[int]int
 }
 
 func newProxies() (*proxies, error) {
@@ -48,7 +52,10 @@ func newProxies() (*proxies, error) {
 		return nil, err
 	}
 	x := &proxies{
-		links: newLinks(), NoFaults: plain, ports: make(map[endpoint]int), processes: make(map[int]int),
+		links:     newLinks(),
+		NoFaults:  plain,
+		ports:     make(map[endpoint]int),
+		processes: make(map[int]int),
 	}
 	x.pipes = newPipes(x.links, &x.effects, true)
 	return x, nil
@@ -70,15 +77,19 @@ func (px *proxies) port(node, port int) int {
 	var errs []error
 	for i := 0; px.ports[at] == 0; i++ {
 		if i == portTries {
-			px.err = errors.Join(px.err, fmt.Errorf("no free port to proxy port %d of node %d: %w", port, node, errors.Join(errs...)))
+			err := fmt.Errorf("no free port to proxy port %d of node %d: %w", port, node, errors.Join(errs...))
+			px.err = errors.Join(px.err, err)
 			return port
 		}
 		// The port is also free on the node's own address, which nothing else uses.
 		l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: px.ip(node, proxyIP), Port: port + i*portStep})
-		if errs = append(errs, err); err == nil {
-			px.ports[at], px.open = l.Addr().(*net.TCPAddr).Port, append(px.open, l)
-			go serve(l, func(near *net.TCPConn) { px.connect(near, node) })
+		if err != nil {
+			errs = append(errs, err)
+			continue
 		}
+		px.ports[at] = l.Addr().(*net.TCPAddr).Port
+		px.open = append(px.open, l)
+		go serve(l, func(near *net.TCPConn) { px.connect(near, node) })
 	}
 	return px.ports[at]
 }
@@ -90,6 +101,8 @@ func serve(l net.Listener, handle func(*net.TCPConn)) {
 	}
 }
 
+// connect forwards a connection that the proxy of node has accepted. If the node is down, the
+// dialer sees a reset rather than a refused connection.
 func (px *proxies) connect(near *net.TCPConn, node int) {
 	p := path{px.owner(near), node}
 	if !px.awaitConnectivity(p, near) {
@@ -107,8 +120,8 @@ func (px *proxies) connect(near *net.TCPConn, node int) {
 	px.pipes.forward(p, near, far)
 }
 
-// awaitConnectivity blocks until neither direction is cut, as a TCP handshake would. It returns false if the
-// dialer has closed the connection or would have timed out.
+// awaitConnectivity blocks until neither direction is cut, as a TCP handshake would. It returns
+// false if the dialer has closed the connection or would have timed out.
 func (px *proxies) awaitConnectivity(p path, near *net.TCPConn) bool {
 	gaveUp := time.After(px.pipes.cutTimeout)
 	for waited := false; ; waited = true {
@@ -150,6 +163,7 @@ func (px *proxies) Start(node int, c *exec.Cmd, start func() error) error {
 	return px.start.Do(func() error {
 		px.starting.Lock()
 		defer px.starting.Unlock()
+		// Forget the processes that have exited, because their PIDs may be reused.
 		maps.DeleteFunc(px.processes, func(pid, _ int) bool { return unix.Kill(pid, 0) == unix.ESRCH })
 		err := start()
 		if err == nil {

@@ -18,24 +18,32 @@ const (
 	// checksums and segmentation. If it is passed back unchanged, the kernel completes that work
 	// where necessary.
 	virtioHeader = 10
-	packetMax    = virtioHeader + 14 + 1<<16
+	// ethernetHeader is the size of the header that follows it, and starts with the destination's
+	// MAC address.
+	ethernetHeader = 14
+	// packetMax exceeds the MTU, because the kernel passes on segments before it splits them.
+	packetMax = virtioHeader + ethernetHeader + 1<<16
 	// reorderDelay is the extra delay of a reordered packet.
 	reorderDelay = 3 * time.Millisecond
 	// inFlightMax bounds the number of queued packets. Further packets are dropped, as in a router.
-	inFlightMax   = 1 << 14
+	inFlightMax = 1 << 14
+	// receiveBuffer is the requested buffer size of each packet socket, in bytes.
 	receiveBuffer = 8 << 20
 )
 
 // faultySwitch forwards or drops the packets of faulty links. If the kernel has no bridge support,
 // it forwards all packets.
 type faultySwitch struct {
-	net     *namespaces
-	queue   *delayQueue
+	net   *namespaces
+	queue *delayQueue
+	// readers waits for the goroutine that reads each file.
 	readers sync.WaitGroup
 
-	mu    sync.RWMutex
+	mu sync.RWMutex
+	// files holds the packet sockets. With a bridge, there is only one.
 	files []*os.File
-	ports map[[6]byte]*os.File // by MAC address; used without a bridge
+	// ports holds the socket for each MAC address. It is used only without a bridge.
+	ports map[[6]byte]*os.File
 }
 
 // joinBridge connects the switch to the bridge, which sends it all packets that are not addressed
@@ -72,8 +80,10 @@ func (s *faultySwitch) attach(index int, mac net.HardwareAddr) error {
 	return nil
 }
 
+// openPackets returns a socket that receives all packets that arrive at an interface, and sends
+// packets through it. See packet(7).
 func openPackets(index int) (*os.File, error) {
-	all := uint16(unix.ETH_P_ALL<<8 | unix.ETH_P_ALL>>8)
+	all := uint16(unix.ETH_P_ALL<<8 | unix.ETH_P_ALL>>8) // in network byte order
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open packet socket: %w", err)
@@ -93,6 +103,7 @@ func openPackets(index int) (*os.File, error) {
 	return file, nil
 }
 
+// read routes the packets of a socket by their destination, until the socket is closed.
 func (s *faultySwitch) read(file *os.File) {
 	buffer := make([]byte, packetMax)
 	for {
@@ -103,7 +114,7 @@ func (s *faultySwitch) read(file *os.File) {
 		if err != nil {
 			return // closed
 		}
-		if size < virtioHeader+14 {
+		if size < virtioHeader+ethernetHeader {
 			continue
 		}
 		if mac := buffer[virtioHeader:][:6]; mac[0] == 2 && mac[1] == macFaulty {
@@ -126,6 +137,7 @@ func (s *faultySwitch) applyFaults(p path, packet []byte) {
 		effects.lost.Add(1)
 		return
 	}
+	// Replace the address of the faulty link with the real one.
 	copy(packet[virtioHeader:], s.net.destinationMAC(p))
 	var delay time.Duration
 	if l.Delay > 0 {
@@ -143,6 +155,7 @@ func (s *faultySwitch) applyFaults(p path, packet []byte) {
 	}
 }
 
+// send sends a packet toward its destination MAC address. It drops a packet for an unknown one.
 func (s *faultySwitch) send(packet []byte) {
 	s.mu.RLock()
 	file := s.ports[[6]byte(packet[virtioHeader:])]

@@ -10,6 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// probeFeatures tries the kernel's features, because containers and security modules restrict them
+// in ways that no version number shows. refused is the reason why namespaces are unavailable, or
+// "".
 func probeFeatures(refused string) Features {
 	return Features{Namespaces: refused, Seccomp: runProbe(trySeccomp), Ptrace: runProbe(tryPtrace)}
 }
@@ -44,6 +47,7 @@ func runProbe(try func() error) string {
 	return ""
 }
 
+// trySeccomp installs a filter with a listener on the calling thread. It cannot be removed again.
 func trySeccomp() error {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("set no_new_privs: %w", err)
@@ -65,7 +69,8 @@ func trySeccomp() error {
 
 // tryPtrace starts this program as a traced child, which stops before its first instruction.
 func tryPtrace() error {
-	pid, err := syscall.ForkExec("/proc/self/exe", []string{"probe"}, &syscall.ProcAttr{Sys: &syscall.SysProcAttr{Ptrace: true}})
+	attr := &syscall.ProcAttr{Sys: &syscall.SysProcAttr{Ptrace: true}}
+	pid, err := syscall.ForkExec("/proc/self/exe", []string{"probe"}, attr)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 // reason why namespaces are unavailable. Child unsets it immediately.
 const roleVariable = "ORDEAL_CELL"
 
+// Roles in roleVariable. The front process has none.
 const (
 	supervisorRole = "keeper"
 	workerRole     = "trial"
@@ -19,7 +20,10 @@ const (
 
 // Descriptors that the sandbox's processes inherit.
 const (
-	listFile  = 3
+	// listFile is the list of paths to remove.
+	listFile = 3
+	// frontFile is the supervisor's socket to the front process. Each byte from it is an interrupt,
+	// and its end means that the front process has exited.
 	frontFile = 4
 )
 

@@ -19,6 +19,7 @@ import (
 // marked with a random soft RLIMIT_LOCKS. Linux does not enforce that limit, descendants inherit
 // it, and /proc exposes it without privileges.
 type Family struct {
+	// leader is the PID of the first process, and the ID of its process group.
 	leader int
 	// mark is the limit as /proc prints it, or nil if only the leader's process group can be
 	// signaled.
@@ -56,7 +57,8 @@ func (f Family) Signal(s syscall.Signal) {
 		more = false
 		for _, pid := range f.Members() {
 			if !sent[pid] {
-				sent[pid], more = true, s != unix.SIGCONT // continued processes keep forking
+				sent[pid] = true
+				more = s != unix.SIGCONT // continued processes keep forking
 				unix.Kill(pid, s)
 			}
 		}
@@ -76,7 +78,9 @@ func (f Family) Members() (pids []int) {
 		return nil
 	}
 	for _, pid := range allPIDs() {
-		if limits, _ := os.ReadFile(ProcPath(pid, "limits")); pid != os.Getpid() && bytes.Contains(limits, f.mark) && isAlive(pid) {
+		limits, _ := os.ReadFile(ProcPath(pid, "limits")) // empty if the process has exited
+		// This process carries the mark while it starts the family.
+		if pid != os.Getpid() && bytes.Contains(limits, f.mark) && isAlive(pid) {
 			pids = append(pids, pid)
 		}
 	}
@@ -86,7 +90,12 @@ func (f Family) Members() (pids []int) {
 // isAlive reports whether a process has a thread that has not exited.
 func isAlive(pid int) bool {
 	status, err := os.ReadFile(ProcPath(pid, "status"))
-	return err == nil && !(bytes.Contains(status, []byte("State:\tZ")) && bytes.Contains(status, []byte("Threads:\t1\n")))
+	if err != nil {
+		return false
+	}
+	// A process is also shown as a zombie if only its main thread has exited.
+	zombie := bytes.Contains(status, []byte("State:\tZ"))
+	return !zombie || !bytes.Contains(status, []byte("Threads:\t1\n"))
 }
 
 // KillWithParent makes the kernel kill a new process when the thread that started it exits.

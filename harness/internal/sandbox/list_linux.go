@@ -20,7 +20,11 @@ import (
 // list is a file of the paths that a sandbox must remove. All of the sandbox's processes keep it
 // open and locked, so an unlocked list is stale: the machine lost power, or all processes were
 // killed at once.
+//
+// Each line is an absolute path. It is written before the path is created, so that no crash can
+// leave an unlisted directory.
 type list struct {
+	// mu serializes changes to the file.
 	mu   sync.Mutex
 	file *os.File
 }
@@ -33,7 +37,8 @@ func newList() (*list, error) {
 		sweep(dir)
 		for err == nil {
 			l := new(list)
-			if l.file, err = os.CreateTemp(dir, ""); err == nil && l.lock() && l.exists() {
+			l.file, err = os.CreateTemp(dir, "")
+			if err == nil && l.lock() && l.exists() {
 				return l, nil
 			}
 			l.file.Close() // a concurrently starting sandbox may have removed the new file as stale
@@ -53,6 +58,8 @@ func listDirs() []string {
 	return dirs
 }
 
+// sweep removes the stale lists in dir, and the paths that they name. It ignores errors, because
+// the next sandbox tries again.
 func sweep(dir string) {
 	entries, _ := os.ReadDir(dir) // newList reports an unusable directory
 	for _, entry := range entries {
@@ -65,8 +72,10 @@ func sweep(dir string) {
 	}
 }
 
+// lock tries to lock the file without waiting. The lock lasts until all processes have closed it.
 func (l *list) lock() bool { return unix.Flock(int(l.file.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil }
 
+// exists reports whether the file's name still refers to the open file.
 func (l *list) exists() bool {
 	mine, mineErr := l.file.Stat()
 	there, thereErr := os.Stat(l.file.Name())
@@ -142,6 +151,7 @@ func (l *list) remove() error {
 	return os.Remove(l.file.Name())
 }
 
+// removeDir removes a directory, even if a server has left mounts or read-only directories in it.
 func removeDir(dir string) error {
 	unmountBelow(dir)
 	if os.RemoveAll(dir) == nil {

@@ -34,6 +34,7 @@ func Enter() (box *Sandbox, code int, err error) {
 	if err := adoptOrphans(); err != nil {
 		return nil, 1, fmt.Errorf("become subreaper: %w", err)
 	}
+	// Children that were started before the sandbox are not part of it.
 	others := ReadProcessTree()[os.Getpid()]
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
@@ -44,7 +45,8 @@ func Enter() (box *Sandbox, code int, err error) {
 	}
 	defer toSupervisor.Close()
 	go forwardSignals(signals, toSupervisor)
-	if err = supervisor.Wait(); supervisor.ProcessState != nil && supervisor.ProcessState.Exited() {
+	err = supervisor.Wait()
+	if supervisor.ProcessState != nil && supervisor.ProcessState.Exited() {
 		err = nil // the exit code is the result
 	}
 	killAll(others)
@@ -54,8 +56,8 @@ func Enter() (box *Sandbox, code int, err error) {
 	return nil, exitCode(supervisor.ProcessState.Sys().(syscall.WaitStatus)), err
 }
 
-// forwardSignals forwards the first two signals to the supervisor. A third terminates the front process, in
-// case the supervisor hangs.
+// forwardSignals forwards the first two signals to the supervisor. A third terminates the front
+// process, in case the supervisor hangs.
 func forwardSignals(signals chan os.Signal, supervisor io.Writer) {
 	for range 2 {
 		<-signals
@@ -88,22 +90,27 @@ func startSupervisor(l *list) (*exec.Cmd, *os.File, error) {
 // namespaceError is the error for a supervisor that could not get the requested namespaces.
 type namespaceError struct{ error }
 
+// startSupervisorIn starts the supervisor in the namespaces that the clone flags select, and waits
+// until it has started the worker. It returns the socket to the supervisor. refused is passed on as
+// Features.Namespaces.
 func startSupervisorIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.File, error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, nil, err
 	}
-	mine, theirs := os.NewFile(uintptr(pair[0]), "supervisor"), os.NewFile(uintptr(pair[1]), "front")
+	mine := os.NewFile(uintptr(pair[0]), "supervisor")
+	theirs := os.NewFile(uintptr(pair[1]), "front")
 	defer theirs.Close()
 	supervisor := exec.Command("/proc/self/exe")
 	supervisor.Args = os.Args
 	supervisor.Env = append(os.Environ(), roleVariable+"="+supervisorRole+":"+refused)
 	supervisor.Stdin, supervisor.Stdout, supervisor.Stderr = os.Stdin, os.Stdout, os.Stderr
-	supervisor.ExtraFiles = []*os.File{l.file, theirs}
+	supervisor.ExtraFiles = []*os.File{l.file, theirs} // listFile and frontFile
 	supervisor.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: flags}
 	if flags&unix.CLONE_NEWUSER != 0 {
-		supervisor.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getuid(), HostID: os.Getuid(), Size: 1}}
-		supervisor.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getgid(), HostID: os.Getgid(), Size: 1}}
+		uid, gid := os.Getuid(), os.Getgid()
+		supervisor.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: uid, HostID: uid, Size: 1}}
+		supervisor.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: gid, HostID: gid, Size: 1}}
 		// An unprivileged user keeps the same UID and would lose the namespace capabilities on
 		// exec.
 		supervisor.SysProcAttr.AmbientCaps = []uintptr{
@@ -116,7 +123,8 @@ func startSupervisorIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.F
 	}
 	theirs.Close()
 	response, _ := bufio.NewReader(mine).ReadString('\n') // "" if the supervisor was killed
-	if response = strings.TrimSpace(response); response == readyMessage {
+	response = strings.TrimSpace(response)
+	if response == readyMessage {
 		return supervisor, mine, nil
 	}
 	mine.Close()
@@ -127,6 +135,7 @@ func startSupervisorIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.F
 	return nil, nil, fmt.Errorf("sandbox supervisor exited before starting the worker: %w", err)
 }
 
+// exitCode returns the exit code as a shell reports it: 128 plus the number of a fatal signal.
 func exitCode(s syscall.WaitStatus) int {
 	if s.Signaled() {
 		return 128 + int(s.Signal())

@@ -94,7 +94,8 @@ func ReadProcessTree() ProcessTree {
 func (t ProcessTree) Descendants(pid int, spare ...int) (found []int) {
 	for _, child := range t[pid] {
 		if !slices.Contains(spare, child) {
-			found = append(append(found, child), t.Descendants(child)...)
+			found = append(found, child)
+			found = append(found, t.Descendants(child)...)
 		}
 	}
 	return found

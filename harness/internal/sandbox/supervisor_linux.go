@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readyMessage is the supervisor's message to the front process once the worker has started. Any other
-// message is an error.
+// readyMessage is the supervisor's message to the front process once the worker has started. Any
+// other message is an error.
 const readyMessage = "ready"
 
 // supervise is the supervisor's main function. It returns the worker's exit code.
@@ -31,6 +31,8 @@ func supervise(l *list, front *os.File, refused string) int {
 	return code
 }
 
+// startWorker finishes the setup of the sandbox and starts the worker. It does not use package
+// exec, because reapUntil waits for all children.
 func startWorker(l *list, refused string) (pid int, err error) {
 	if err := adoptOrphans(); err != nil {
 		return 0, err
@@ -52,6 +54,7 @@ func setUpNamespaces() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)
 	}
+	// In a new PID namespace, the inherited /proc would show the IDs of the outer one.
 	if os.Getpid() == 1 {
 		if err := unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
 			return fmt.Errorf("mount /proc: %w", err)

@@ -15,6 +15,7 @@ import (
 
 // A Case is a sequence of file operations that ends in a power loss.
 type Case struct {
+	// Name is the rest of the line that starts the case in cases.txt.
 	Name string
 	// Scripts holds one script for each process; see Run. Each process but the last is killed.
 	Scripts []string
@@ -77,7 +78,9 @@ func Describe(dir string) (string, error) {
 }
 
 var (
-	longRun     = regexp.MustCompile(`a{10,}|\.{10,}`)
+	// longRun matches the runs that abbreviate shortens.
+	longRun = regexp.MustCompile(`a{10,}|\.{10,}`)
+	// abbreviated matches the runs that expand restores.
 	abbreviated = regexp.MustCompile(`a\{\d+\}`)
 )
 
@@ -95,6 +98,7 @@ func expand(text string) []byte {
 	}))
 }
 
+// number parses a decimal argument of a step. It panics on a malformed case.
 func number(text string) int64 {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {

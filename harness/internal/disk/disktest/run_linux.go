@@ -21,12 +21,16 @@ func Run(script string) {
 	}
 }
 
+// runner holds the state of a script. It makes the system calls directly, so that a case controls
+// exactly which ones occur.
 type runner struct {
 	// fds holds the descriptor that was opened last under each name.
-	fds    map[string]int
+	fds map[string]int
+	// mapped is the memory of the latest mmap step.
 	mapped []byte
 }
 
+// openFlags holds the flags for each argument of an open step.
 var openFlags = map[string]int{
 	"":       unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC,
 	"sync":   unix.O_RDWR | unix.O_CREAT | unix.O_SYNC,
@@ -34,6 +38,7 @@ var openFlags = map[string]int{
 	"read":   unix.O_RDONLY,
 }
 
+// do performs one step. name is a path, and the meaning of arg and text depends on op.
 func (r *runner) do(op, name, arg, text string) (err error) {
 	fd := r.fds[name]
 	switch op {

@@ -1,0 +1,229 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// pauseAll pauses all nodes. Their connections stay open, so only its deadline can end a call.
+func (c *setupCheck) pauseAll() error {
+	return eachConcurrently(c.sys.nodes, func(m *machine) error {
+		return processes{c.sys}.Pause(world.NodeID(m.ID))
+	})
+}
+
+// killStores kills the stores, and checks that writes are then reported to have no effect.
+func (c *setupCheck) killStores() error {
+	n := c.sys.nodes[0].Node
+	key := c.newKey()
+	if err := eachConcurrently(c.sys.stores(), (*machine).kill); err != nil {
+		return err
+	}
+	if n.Listen(anyPort) != n.Addr(anyPort) {
+		return nil // a proxy accepts connections even if its node is down
+	}
+	return permanentOnly(callWithin(refusalTimeout, func(ctx context.Context) error {
+		return WithClient(ctx, c.sys.cfg.Adapter, n, func(client Client) error {
+			_ = client.Put(ctx, key, "x") // it may use a connection that was open before the kill
+			_, swapErr := client.CompareAndSwap(ctx, key, absent, "x")
+			for _, err := range []error{swapErr, client.Put(ctx, key, "x"), client.Delete(ctx, key)} {
+				if !errors.Is(err, workloads.ErrNoEffect) {
+					c.warn("a write whose connection was refused is not reported to have no effect, "+
+						`which weakens the verdicts: %v; a client program should respond with "outcome":"failed", `+
+						"and an adapter should return workloads.NoEffect", err)
+				}
+			}
+			return nil
+		})
+	}))
+}
+
+// permanentOnly returns err if it is permanent, and nil otherwise.
+func permanentOnly(err error) error {
+	if harness.IsPermanent(err) {
+		return err
+	}
+	return nil
+}
+
+// blameServer wraps errNoRecovery around an error that is not permanent. It is for calls that have
+// already worked with this client.
+func blameServer(err error) error {
+	if err == nil || harness.IsPermanent(err) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", errNoRecovery, err)
+}
+
+// checkWriter is a client that writes new keys and remembers the results.
+type checkWriter struct {
+	// Client is nil until connect has dialed.
+	Client
+	*setupCheck
+	// node is the store that the client dials.
+	node *Node
+	// acked is the last key whose write succeeded.
+	acked string
+	// rejected holds, by key, the writes that were reported to have no effect.
+	rejected map[string]rejection
+	// stopped is set while no store can respond.
+	stopped atomic.Bool
+}
+
+// rejection is the error of a write that was reported to have no effect.
+type rejection struct {
+	err error
+	// byClient is set if the error cannot have come from a server.
+	byClient bool
+}
+
+// put writes a new key, and records the result for verify.
+func (w *checkWriter) put(ctx context.Context) error {
+	key := w.newKey()
+	stopped := w.stopped.Load()
+	err := w.Put(ctx, key, "x")
+	if err == nil {
+		w.acked = key
+	} else if errors.Is(err, workloads.ErrNoEffect) {
+		deadline, _ := ctx.Deadline() // every call of the check has one
+		w.rejected[key] = rejection{err: err, byClient: stopped || !time.Now().Before(deadline)}
+	}
+	return err
+}
+
+// checkFault injects a fault that stops all stores while clients write, and heals it. state
+// describes the nodes during the fault. After an error, the clients stay open, because a call may
+// still be in progress.
+func (c *setupCheck) checkFault(state string, inject func() error) error {
+	stores := c.sys.Stores()
+	var writers []*checkWriter
+	for i := range checkWriters {
+		writers = append(writers, &checkWriter{
+			setupCheck: c,
+			node:       stores[i%len(stores)],
+			rejected:   map[string]rejection{},
+		})
+	}
+	if err := eachConcurrently(writers, (*checkWriter).connect); err != nil {
+		return blameServer(err)
+	}
+	injected, done := context.WithCancelCause(context.Background())
+	time.AfterFunc(writeDuration, func() { done(inject()) })
+	err := eachConcurrently(writers, func(w *checkWriter) error { return w.writeThrough(injected, state) })
+	<-injected.Done()
+	if context.Cause(injected) != context.Canceled { // inject has failed
+		err = context.Cause(injected)
+	}
+	processes{c.sys}.Resume()
+	if err != nil {
+		return fmt.Errorf("while the nodes were %s: %w", state, err)
+	}
+	err = c.awaitRecovery()
+	if err == nil {
+		err = eachConcurrently(writers, (*checkWriter).verify)
+	}
+	if err != nil {
+		return fmt.Errorf("after the nodes were %s: %w", state, err)
+	}
+	for _, w := range writers {
+		w.Close()
+	}
+	return nil
+}
+
+// connect dials, and writes until that succeeds.
+func (w *checkWriter) connect() error {
+	return w.retry(commandTimeout, w.node, func(ctx context.Context) error {
+		if w.Client == nil {
+			client, err := w.sys.cfg.Adapter.Dial(ctx, w.node)
+			if err != nil {
+				return err
+			}
+			w.Client = client
+		}
+		return w.put(ctx)
+	})
+}
+
+// writeThrough writes until the fault has been injected, and then makes calls that must time out
+// or fail.
+func (w *checkWriter) writeThrough(injected context.Context, state string) (err error) {
+	for i := 0; i < writesMax && err == nil && injected.Err() == nil; i++ {
+		err = callWithin(shortDeadline, w.put)
+	}
+	<-injected.Done()
+	w.stopped.Store(true)
+	defer w.stopped.Store(false)
+	get := func(ctx context.Context) error { return ProbeRead(ctx, w) }
+	for _, call := range []func(context.Context) error{w.put, get, w.put} {
+		if harness.IsPermanent(err) {
+			break
+		}
+		err = callWithin(shortDeadline, call)
+		if err == nil {
+			w.warn("a call succeeded while the nodes were %s", state)
+		}
+	}
+	return permanentOnly(err)
+}
+
+// awaitRecovery restarts the nodes that are down, and waits until a new client can write to each
+// store. The error wraps errNoRecovery.
+func (c *setupCheck) awaitRecovery() error {
+	err := retry(harness.StartTimeout, watchInterval, func() error {
+		return cmp.Or(eachConcurrently(c.sys.nodes, (*machine).start), c.sys.Ready(nil))
+	})
+	if err == nil {
+		err = eachConcurrently(c.sys.Stores(), func(n *Node) error {
+			return c.retry(commandTimeout, n, func(ctx context.Context) error {
+				return WithClient(ctx, c.sys.cfg.Adapter, n, func(client Client) error {
+					return client.Put(ctx, c.newKey(), "x")
+				})
+			})
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", errNoRecovery, err)
+	}
+	return nil
+}
+
+// verify checks that the client works again, and that the results of its writes hold.
+func (w *checkWriter) verify() error {
+	acked := w.acked
+	if err := w.connect(); err != nil {
+		// The server may have failed again in the meantime.
+		return cmp.Or(w.awaitRecovery(),
+			fmt.Errorf("new clients can write, but an old one does not reconnect: %w", err))
+	}
+	return blameServer(w.retry(commandTimeout, w.node, func(ctx context.Context) error {
+		for key, r := range w.rejected {
+			const applied = "a put took effect, but its error (%v) was reported to have no effect"
+			if got, err := w.Get(ctx, key); err != nil {
+				return err
+			} else if got.Found && r.byClient {
+				return wrongResult(applied, r.err)
+			} else if got.Found {
+				w.warn(applied+"; unless the server promises that, fix the client, "+
+					"or the runs report false violations", r.err)
+			}
+		}
+		if len(w.sys.Stores()) > 1 {
+			return nil // replication may lose acknowledged writes
+		}
+		_, err := awaitValue(ctx, w, acked, workloads.Some("x"))
+		if harness.IsPermanent(err) {
+			w.warn("an acknowledged write was lost: %v", err)
+			return nil
+		}
+		return err
+	}))
+}
