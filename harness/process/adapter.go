@@ -22,12 +22,18 @@ type Adapter interface {
 	// on n.Listen and advertise n.Addr.
 	Command(n *Node) (*exec.Cmd, error)
 	// Dial returns a client that sends its requests to this node. It may connect lazily.
+	//
+	// It is called concurrently, and also while the node is down. A client outlives the node's
+	// process, and must reconnect by itself.
 	Dial(ctx context.Context, n *Node) (Client, error)
 }
 
 // Client sends requests to one node. [workloads.KV] defines the meaning of errors. Each
 // optional interface of package workloads that it implements, such as [workloads.Ranges] or
 // [workloads.Locks], enables a workload.
+//
+// Each call must return by the deadline of its context. An error must wrap [workloads.ErrNoEffect]
+// only if the request can never take effect; otherwise a correct server would be accused.
 type Client interface {
 	workloads.KV
 	// Close releases the client's connections.
@@ -131,6 +137,9 @@ type Pace = nemesis.Pace
 
 // Members is implemented by an adapter that can change the cluster's membership through the node
 // via.
+//
+// The fault that replaces a member requires at least three stores. Members also lets Ordeal repair
+// a node that has lost its disk.
 type Members interface {
 	// Remove permanently removes n from the cluster. n may be down. Remove is retried after an
 	// error, and must succeed if an earlier attempt took effect.

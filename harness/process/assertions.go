@@ -118,6 +118,9 @@ func (m *machine) readAssertions(f *assertionsFile) {
 
 // recordAssertion counts an assertion, and records an incident if it has failed. m.causesMu must be
 // held.
+//
+// A Sometimes assertion counts only when its condition holds, because its purpose is to show that a
+// run has reached a state.
 func (m *machine) recordAssertion(a *assertion) {
 	m.assertions[a.Message] += 0 // a declared assertion is listed even if it is never reached
 	if a.Hit && (a.Condition || a.Type != "sometimes") {

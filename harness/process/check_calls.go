@@ -156,6 +156,9 @@ func (c *callCheck) set(v workloads.Value) {
 }
 
 // conditionally sets the key to before, and checks a write that changes it from old to after.
+//
+// The write must succeed exactly if before equals old. name describes the operation in messages.
+// Confusing an absent with an empty value is only a warning.
 func (c *callCheck) conditionally(
 	name string, before, old, after workloads.Value, write func() (workloads.Swap, error),
 ) {

@@ -197,6 +197,9 @@ func (c *setupCheck) awaitRecovery() error {
 }
 
 // verify checks that the client works again, and that the results of its writes hold.
+//
+// A rejected write that is visible proves the client wrong only if no server could have sent the
+// error. Otherwise the server may be at fault, which is for the runs to report.
 func (w *checkWriter) verify() error {
 	acked := w.acked
 	if err := w.connect(); err != nil {

@@ -101,6 +101,8 @@ func (n *Node) Abort(err error) { n.clients.aborted.CompareAndSwap(nil, &err) }
 func (s *System) Aborted() error { return *cmp.Or(s.clients.aborted.Load(), new(error)) }
 
 // stop stops all processes. The exits that it causes do not abort the run.
+//
+// It fills aborted with a nil error first, so that later calls of Node.Abort have no effect.
 func (c *clientProcesses) stop() {
 	c.aborted.CompareAndSwap(nil, new(error))
 	c.mu.Lock()

@@ -48,15 +48,19 @@ func Child() {
 
 // Defaults for runs with real processes.
 const (
-	nodesDefault    = 3
+	nodesDefault = 3
+	// durationDefault is the length of the fault phase in real time.
 	durationDefault = 60 * time.Second
-	// simulatedDuration is short because many seeds find more bugs than one long run. A slow
-	// system gets simulatedElections election times instead.
+	// simulatedDuration replaces it in simulated time. It is short because many seeds find more
+	// bugs than one long run.
+	simulatedDuration = 10 * time.Second
+	// simulatedElections is the minimum length in election times, which matters for a slow system.
 	simulatedElections = 4
-	simulatedDuration  = 10 * time.Second
 	clientsDefault     = 12
-	timeoutDefault     = 2 * time.Second
-	pausesDefault      = 60
+	// timeoutDefault bounds each client request.
+	timeoutDefault = 2 * time.Second
+	// pausesDefault is the average number of allocations between two delays of a node's goroutines.
+	pausesDefault = 60
 )
 
 // command holds the settings from the command line.
@@ -65,24 +69,31 @@ type command struct {
 	source
 	// upgradeTo is the new version of an upgrade, or "".
 	upgradeTo string
-	args      string
-	pins      string
-	net       string
-	noDisk    bool
-	flags     *flag.FlagSet
+	// args is the value of -args, which check splits into Settings.Args.
+	args string
+	// pins is the value of -set, which tune applies.
+	pins string
+	// net is one of netKinds.
+	net string
+	// noDisk runs the nodes without intercepting their system calls.
+	noDisk bool
+	// flags holds the flags of the adapter, of this package and of the driver.
+	flags *flag.FlagSet
 	// adapterFlags are the names of the flags that the adapter defines.
 	adapterFlags []string
-	// simulated selects simulated time. pauses controls how often the nodes' goroutines are
-	// delayed.
+	// simulated selects simulated time. Unless the user has set it, prepare may change it.
 	simulated bool
-	pauses    int
-	// defaults holds the adapter's defaults, and checkSetup is set if the runs are preceded by a check.
-	defaults   Defaults
+	// pauses controls how often the nodes' goroutines are delayed.
+	pauses int
+	// defaults holds the adapter's defaults.
+	defaults Defaults
+	// checkSetup is set if the runs are preceded by a check.
 	checkSetup bool
 	// selfArgs are the arguments that make this program call NewDriver for the same system.
 	selfArgs []string
 	// self is the path of this program's simulated build.
-	self   string
+	self string
+	// status receives progress messages and warnings.
 	status io.Writer
 }
 
@@ -102,8 +113,13 @@ func NewDriver(a Adapter, version, name string, typed []string) *driver.Driver {
 		}
 		os.Exit(driver.ExitOK)
 	}
-	t := &command{selfArgs: typed, Config: Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault},
-		source: source{version: version}, status: os.Stderr, flags: flag.NewFlagSet(name, flag.ContinueOnError)}
+	t := &command{
+		Config:   Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault},
+		source:   source{version: version},
+		flags:    flag.NewFlagSet(name, flag.ContinueOnError),
+		selfArgs: typed,
+		status:   os.Stderr,
+	}
 	if own, ok := a.(Flags); ok {
 		own.Flags(t.flags)
 	}
@@ -111,16 +127,23 @@ func NewDriver(a Adapter, version, name string, typed []string) *driver.Driver {
 		t.defaults = own.Defaults()
 		t.Nodes = cmp.Or(t.defaults.Nodes, t.Nodes)
 	}
-	t.adapterFlags = driver.FlagsExcept(t.flags)
+	t.adapterFlags = driver.FlagsExcept(t.flags) // no others are defined yet
 	t.defineFlags(t.flags)
-	d := driver.New(name, t.flags, harness.Config{Wall: true, Duration: durationDefault, Clients: clientsDefault, Known: t.defaults.Known})
+	d := driver.New(name, t.flags, harness.Config{
+		Wall:     true,
+		Duration: durationDefault,
+		Clients:  clientsDefault,
+		Known:    t.defaults.Known,
+	})
 	if t.defaults.Check { // defined after the driver's flags, so that it is not recorded
-		t.flags.BoolVar(&t.checkSetup, "check", true, "check the start of the nodes and the client before the first run")
+		t.flags.BoolVar(&t.checkSetup, "check", true,
+			"check the start of the nodes and the client before the first run")
 	}
 	d.Prepare = func(ctx context.Context) error { return t.prepare(ctx, d) }
 	return d
 }
 
+// defineFlags defines the flags that apply to all systems of processes.
 func (c *command) defineFlags(fs *flag.FlagSet) {
 	fs.IntVar(&c.Nodes, "nodes", c.Nodes, "`number` of data nodes")
 	fs.StringVar(&c.bin, "bin", "", "`path` of the system's executable")
@@ -134,14 +157,21 @@ func (c *command) defineFlags(fs *flag.FlagSet) {
 	fs.StringVar(&c.net, "net", netAuto, "network `type`: namespaces, proxies, or plain (loopback without link "+
 		"faults); auto selects the first that this machine supports")
 	fs.BoolVar(&c.noDisk, "no-disk", false, "disable disk faults and the loss of unsynced writes")
-	fs.BoolVar(&c.simulated, "simulated", false, "run nodes and clients in simulated time, so that a seed reproduces a run "+
-		"exactly; Go systems only, and the default for an ordeal.yaml where possible")
+	fs.BoolVar(&c.simulated, "simulated", false, "run nodes and clients in simulated time, so that a seed "+
+		"reproduces a run exactly; Go systems only, and the default for an ordeal.yaml where possible")
 	fs.IntVar(&c.pauses, "pauses", pausesDefault, "with -simulated, delay a node's goroutine at one in `n` "+
 		"allocations to expose races; 0 disables it")
 }
 
 // prepare builds the system's executables and enters the sandbox. It runs twice: in the process
 // that the user started, and again inside the sandbox.
+//
+// The first call builds, waits in sandbox.Enter until all runs are over, and returns their exit
+// code as a driver.Exit. The second call takes over the results of the build, checks the setup and
+// returns nil, so that the driver performs the runs.
+//
+// If the adapter requests a check and the user has not chosen the kind of time, prepare tries
+// simulated time. It falls back to real time if a flag, the build or the check rules that out.
 func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	// A replay runs in the kind of time that was recorded, and nightly runs have their own default.
 	automatic := c.defaults.Check && !c.simulated && !driver.IsSet(c.flags, "simulated") && d.ReplayPath == ""
@@ -173,10 +203,12 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 	} else if err := os.Setenv("TMPDIR", dir); err != nil {
 		return err
 	}
-	if c.install(d, box); c.checkSetup && d.ReplayPath == "" && d.Nemesis != driver.ListValue {
+	c.install(d, box)
+	if c.checkSetup && d.ReplayPath == "" && d.Nemesis != driver.ListValue {
 		err := c.runCheck(ctx, d)
 		if err != nil && automatic && c.simulated {
-			if err = c.useRealTime("in simulated time, "+err.Error(), true); err == nil {
+			err = c.useRealTime("in simulated time, "+err.Error(), true)
+			if err == nil {
 				c.install(d, box)
 				err = c.runCheck(ctx, d)
 			}
@@ -202,20 +234,32 @@ func (c *command) prepare(ctx context.Context, d *driver.Driver) (err error) {
 func (c *command) recordVersion(d *driver.Driver, requested string) {
 	if name, ok := strings.CutSuffix(d.Name, requested); ok && len(c.selfArgs) > 0 {
 		last := &c.selfArgs[len(c.selfArgs)-1]
-		d.Name, *last = name+"@"+c.version, strings.Replace(*last, requested, "@"+c.version, 1)
+		*last = strings.Replace(*last, requested, "@"+c.version, 1)
+		d.Name = name + "@" + c.version
 	}
 }
 
 // install makes the driver perform its runs in the selected kind of time.
 func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
-	if c.Settings.Simulated, d.Wall = c.simulated, !c.simulated || c.dryRun; c.simulated && c.dryRun {
-		c.Network, c.Disks, c.Clocks, c.simulation = networks[netProxies], true, true, new(simulation)
-		d.System, d.Executor = New(c.Config), nil
-	} else if c.simulated {
-		d.System, d.Executor = nil, &simulator{Config: c.Config, sandbox: box, program: c.self, args: c.selfArgs, pauses: c.pauses}
-	} else {
+	c.Settings.Simulated = c.simulated
+	d.Wall = !c.simulated || c.dryRun
+	switch {
+	case !c.simulated:
 		c.selectFeatures(box.Features)
-		d.System, d.Executor = New(c.Config), nil
+		d.System = New(c.Config)
+		d.Executor = nil
+	case c.dryRun:
+		// Listing the faults needs no simulation, only a system with the same capabilities.
+		c.Network = networks[netProxies]
+		c.Disks = true
+		c.Clocks = true
+		c.simulation = new(simulation)
+		d.System = New(c.Config)
+		d.Executor = nil
+	default:
+		// The guest of each run creates its own System.
+		d.System = nil
+		d.Executor = &simulator{Config: c.Config, sandbox: box, program: c.self, args: c.selfArgs, pauses: c.pauses}
 	}
 }
 
@@ -236,9 +280,11 @@ func (c *command) needsRealTime() string {
 // usage error if a flag requires simulated time.
 func (c *command) useRealTime(reason string, announce bool) error {
 	if driver.IsSet(c.flags, "pauses") {
-		return harness.Usagef("-pauses does not apply in real time; remove it. Simulated time is unavailable: %s", reason)
+		return harness.Usagef("-pauses does not apply in real time; remove it. "+
+			"Simulated time is unavailable: %s", reason)
 	}
-	if c.simulated = false; announce {
+	c.simulated = false
+	if announce {
 		fmt.Fprintf(c.status, "running in real time, so failures cannot be replayed exactly: %s\n", reason)
 	}
 	return nil
@@ -247,9 +293,11 @@ func (c *command) useRealTime(reason string, announce bool) error {
 // builtVariable passes the results of build into the sandbox.
 const builtVariable = "ORDEAL_BUILT"
 
-// build builds the system and, for simulated time, this program. With fallBack, it selects real time
-// if they can be built only for that.
+// build builds the system and, for simulated time, this program. With fallBack, it selects real
+// time if they can be built only for that.
 func (c *command) build(fallBack bool) error {
+	// The sandbox may have no network, so it cannot repeat the build. These are the fields that a
+	// build changes.
 	results := []any{&c.Settings, &c.simulated, &c.self, &c.version, &c.Upgrade, &c.upgradeTo}
 	if sandbox.Inside() {
 		return json.Unmarshal([]byte(os.Getenv(builtVariable)), &results)
@@ -258,8 +306,10 @@ func (c *command) build(fallBack bool) error {
 	if err == nil && c.simulated && !c.dryRun {
 		c.self, err = build.Self(c.status)
 	}
-	if reason := err; err != nil && c.simulated && fallBack {
-		if err = c.fetch(false); err == nil {
+	if err != nil && c.simulated && fallBack {
+		reason := err
+		err = c.fetch(false)
+		if err == nil {
 			err = c.useRealTime(reason.Error(), true)
 		}
 	}
@@ -279,8 +329,9 @@ func (c *command) build(fallBack bool) error {
 // check checks the flags. It returns a driver.Exit if they only request a list.
 func (c *command) check() error {
 	c.Settings.Args = strings.Fields(c.args)
+	listsReads := c.Settings.Read == driver.ListValue
 	if err := cmp.Or(
-		driver.RejectFlags(c.flags, c.Settings.Read == driver.ListValue, "with -read=list", driver.FlagsExcept(c.flags, "read")...),
+		driver.RejectFlags(c.flags, listsReads, "with -read=list", driver.FlagsExcept(c.flags, "read")...),
 		driver.RejectFlags(c.flags, c.simulated, "with -simulated", append(c.adapterFlags, "net", "no-disk")...),
 		driver.RejectFlags(c.flags, !c.simulated, "without -simulated", "pauses"),
 	); err != nil {
@@ -298,6 +349,8 @@ func (c *command) check() error {
 }
 
 // checkRead validates -read against the adapter's read modes.
+//
+// For -read=list, it prints the modes and returns a driver.Exit.
 func (c *command) checkRead() error {
 	if c.Settings.Read == "" {
 		return nil
@@ -305,7 +358,8 @@ func (c *command) checkRead() error {
 	var names []string
 	if r, ok := c.Adapter.(Reads); ok {
 		for _, read := range r.Reads() {
-			if names = append(names, read.Name); c.Settings.Read == "list" {
+			names = append(names, read.Name)
+			if c.Settings.Read == "list" {
 				fmt.Fprintf(c.status, "%s: %s\n", read.Name, read.About)
 			}
 		}

@@ -78,6 +78,9 @@ func HostPort(addr string) (host, port string) {
 }
 
 // Listen returns the host:port that the node must bind for the port with the given default number.
+//
+// Nodes may share a machine's network, so a server must bind this address and not a wildcard. With
+// n.Listen(2379), for example, the result may be 10.9.0.1:2379 or 127.83.1.1:2379.
 func (n *Node) Listen(port int) string { return n.net.Listen(n.ID, port) }
 
 // Addr returns the host:port that the node advertises and clients dial for the given port. It

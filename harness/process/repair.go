@@ -75,6 +75,9 @@ func (d *dataFaults) Tolerates(f nemesis.DataFault) bool {
 }
 
 // InjectDataFault implements nemesis.DataFaults.
+//
+// A node that has lost its disk stays down until its operator replaces it. After the other faults,
+// the node restarts immediately. what is "" if no eligible file has data.
 func (d *dataFaults) InjectDataFault(id world.NodeID, f nemesis.DataFault, choice uint64) (what string, err error) {
 	m := d.sys.node(id)
 	m.repairMu.Lock()
@@ -137,6 +140,8 @@ func (d *dataFaults) Impaired() (ids []world.NodeID) {
 }
 
 // RepairStatus implements nemesis.DataFaults.
+//
+// It describes the latest repair since the previous call, and the suspect nodes that keep exiting.
 func (d *dataFaults) RepairStatus() string {
 	var all []string
 	if d.count.Swap(0) > 0 {

@@ -17,6 +17,9 @@ import (
 type Digests interface {
 	// Digest returns "" for a node that is not meant to hold a replica. An error that wraps
 	// harness.ErrCatchingUp or harness.ErrVanished fails the run if it persists.
+	//
+	// Digests are compared as strings, so they must not include anything that differs between
+	// correct replicas, such as a node's ID.
 	Digest(ctx context.Context, n *Node) (string, error)
 }
 

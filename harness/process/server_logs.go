@@ -23,6 +23,9 @@ const (
 )
 
 // serverLogs returns the last n bytes of each log file in a server's directory, by relative path.
+//
+// Many servers, such as those in Java, log to files rather than to their standard error. A file
+// counts as binary if its end contains a zero byte.
 func serverLogs(dir string, n int64) map[string][]byte {
 	logs := map[string][]byte{}
 	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error { // unreadable files are skipped

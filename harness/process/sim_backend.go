@@ -137,6 +137,9 @@ func (b *simulatedBackend) setClock(_ program, ahead time.Duration) error {
 func (*simulatedBackend) close() {}
 
 // simulatedNetwork implements network.Network in the simulation.
+//
+// Each node has its own address, so it listens on the address that it advertises. The world
+// outlives the network, so there is nothing to close.
 type simulatedNetwork struct{ *simulation }
 
 func (simulatedNetwork) Listen(node, port int) string {

@@ -189,8 +189,11 @@ const runDirPollInterval = 100 * time.Millisecond
 
 // Placeholders in a simulated run's report, which are replaced after the run.
 const (
+	// replayPlaceholder stands for the replay command. It contains the user's output directory,
+	// which must not affect the guest.
 	replayPlaceholder = "ORDEAL-REPLAY-COMMAND"
-	tracePlaceholder  = "ORDEAL-TRACE-HASH"
+	// tracePlaceholder stands for the trace hash, which is known only after the guest has exited.
+	tracePlaceholder = "ORDEAL-TRACE-HASH"
 )
 
 // copyResults copies the run's files to the output directory.

@@ -149,6 +149,9 @@ func (c *command) tune(s *Settings) error {
 
 // AddToSummary implements harness.Summarizer. It adds the run's settings, failpoints and
 // milestones.
+//
+// A milestone's count is the number of log lines and paths that match it. One that was never
+// reached is listed with 0.
 func (s *System) AddToSummary(sum *harness.Summary) {
 	sum.Settings = s.settings.Values
 	sum.Reached = s.points.countReached()

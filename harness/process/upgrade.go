@@ -129,6 +129,9 @@ var errSameCommand = errors.New("-upgrade-to has no effect on the command that s
 	"use $BIN in start, or Settings.Bin in an adapter's Command")
 
 // command returns the adapter's command for the node's next process. m.mu must be held.
+//
+// It aborts the run if a change of the version leaves the command as it was, because the run would
+// otherwise pass without having tested an upgrade.
 func (r *rollout) command(m *machine) (*exec.Cmd, error) {
 	adapter := m.sys.cfg.Adapter
 	if r == nil || r.nodes[m] == nil {

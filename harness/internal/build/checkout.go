@@ -25,6 +25,9 @@ func IsPath(version string) bool {
 
 // inCheckout returns the same program in another checkout of its source, whose absolute path is
 // p.Version. That directory may correspond to p.Dir or to any of its parents.
+//
+// For example, if p.Dir is /src/db/cmd/server, both /old/db and /old/db/cmd/server select the
+// program in /old/db/cmd/server.
 func (p Program) inCheckout() (Program, error) {
 	if _, err := os.Stat(p.Version); err != nil {
 		return p, err

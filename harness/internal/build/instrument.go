@@ -45,6 +45,9 @@ var failpointPattern = regexp.MustCompile(`(?m)^[ \t]+(// gofail: var (\w+) )`)
 // instrument finds the failpoints in all packages of a program. It returns their names and, by
 // path, the files that a build must replace or add to make them call the hook, and to make the
 // constants adjustable. No source file is modified.
+//
+// A downloaded module is first replaced by a link to it; see linkModule. The files then include a
+// go.mod or go.work file with the replace directives.
 func instrument(o toolchain.Options, constants []Constant) (names []string, files map[string][]byte, err error) {
 	packages, err := toolchain.List(o)
 	if err != nil {
@@ -99,6 +102,10 @@ func sortedSet(all []string) []string { return slices.Compact(slices.Sorted(slic
 
 // insertHooks returns a source file with a call to the hook before each failpoint's comment, and
 // the failpoints' names. Line numbers do not change, and a failpoint's own code remains a comment.
+//
+// For example, the line in the comment of failpointPattern becomes:
+//
+//	ordealFailpoint("beforeCommit") // gofail: var beforeCommit struct{}
 func insertHooks(path string) (text []byte, names []string, err error) {
 	text, err = os.ReadFile(path)
 	if err != nil || !bytes.Contains(text, []byte("// gofail: var ")) {

@@ -24,10 +24,9 @@ func IsRelease(version string) bool {
 }
 
 // Pin returns the program with a version whose meaning cannot change, because builds are cached by
-// version. A branch, or a query such as v3.5, is looked up every time.
-//
-// The result is printed to status. A path or a Git revision becomes a Dir, and the source at that
-// path may still change; Cached notices that.
+// version. A branch, or a query such as v3.5, is looked up every time, and the result is printed to
+// status. A path or a Git revision becomes a Dir. The source at a path may still change, which
+// Cached notices.
 func Pin(p Program, status io.Writer) (Program, error) {
 	switch {
 	case filepath.IsAbs(p.Version):
@@ -48,6 +47,8 @@ func Pin(p Program, status io.Writer) (Program, error) {
 }
 
 // download makes o.Dir a module that requires the program.
+//
+// The module is temporary, so the versions that it selects affect nothing else.
 func (p Program) download(o toolchain.Options) error {
 	if err := goCommand(o, nil, "mod", "init", "built"); err != nil {
 		return err

@@ -15,6 +15,8 @@ import (
 var passThrough = verdict{kind: actionContinue}
 
 // emulated returns the verdict for a call that was executed on behalf of the kernel.
+//
+// An error that is not an errno is reported to the process as EIO.
 func emulated(err error) verdict {
 	e, ok := err.(unix.Errno)
 	if !ok && err != nil {
@@ -24,6 +26,8 @@ func emulated(err error) verdict {
 }
 
 // decide decides how to handle a call. d.mu must be held.
+//
+// It applies the call's effects on the undo log, but leaves syncs and the response to handle.
 func (s *supervisor) decide(c *call) verdict {
 	fd := uint32(c.args[0])
 	switch c.nr {

@@ -64,6 +64,9 @@ func New(dir string) (*Disk, error) {
 }
 
 // Inject replaces the fault of the disk.
+//
+// The fault applies to current and later processes. A sync that is being delayed is reconsidered,
+// so the zero fault releases it.
 func (d *Disk) Inject(f world.DiskFault) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

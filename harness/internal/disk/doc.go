@@ -14,4 +14,17 @@
 // (mmap), and writes through a descriptor that the process duplicated to a chosen number above 2.
 // Notes reports them. io_uring appears to be unavailable, and programs cannot gain privileges
 // through setuid.
+//
+// A power loss takes these steps:
+//
+//	started, err := d.Wrap(cmd)
+//	err = errors.Join(cmd.Start(), started())
+//	// The process runs.
+//	d.CutPower()
+//	// Kill the process and its descendants.
+//	loss, err := d.Settle()
+//
+// Each intercepted call passes through the filter (filter_linux.go) to the process's supervisor
+// (watch_linux.go). The supervisor saves what the call is about to overwrite in the undo log
+// (undo_linux.go), and then lets the call continue or performs it itself (decide_linux.go).
 package disk

@@ -113,6 +113,8 @@ func (u *undoLog) track(st *unix.Stat_t, path string) (*file, error) {
 }
 
 // canSave reports whether the range is small enough to be saved.
+//
+// A caller that cannot save a range makes everything durable instead.
 func (f *file) canSave(off, end int64) bool {
 	return pageCount(min(end, max(f.size, f.nextSize))-off) <= pagesMax
 }
@@ -212,6 +214,7 @@ func (u *undoLog) untrack(id inode) {
 	u.mapped[id] = true
 }
 
+// drop forgets a file, which makes its current content durable.
 func (u *undoLog) drop(id inode, f *file) {
 	u.pages -= len(f.old) + len(f.lost)
 	delete(u.files, id)
@@ -219,6 +222,8 @@ func (u *undoLog) drop(id inode, f *file) {
 }
 
 // recordSync records a successful sync.
+//
+// id is a file, or one of the sentinels. Any sync also commits the journal.
 func (u *undoLog) recordSync(id inode) {
 	for other, f := range u.files {
 		if id == allFiles || id == other {
@@ -244,6 +249,9 @@ func (u *undoLog) markDurable(id inode, f *file) {
 }
 
 // commitJournal makes names and sizes durable.
+//
+// The content of an ordered file becomes durable too. Any other file gets its new size but keeps
+// its saved pages, so a power loss can leave it with old data or zeros.
 func (u *undoLog) commitJournal() {
 	for _, s := range u.steps {
 		s.close()

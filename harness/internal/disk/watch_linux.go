@@ -100,6 +100,9 @@ func (s *supervisor) send(c *call, v verdict) {
 }
 
 // delaySync delays a sync as the fault specifies. d.mu must not be held.
+//
+// It rereads the fault after each change. If the power is cut meanwhile, the sync has no effect and
+// never returns.
 func (s *supervisor) delaySync(c call, v verdict) {
 	d := s.d
 	begin := time.Now()
@@ -123,6 +126,9 @@ func (s *supervisor) delaySync(c call, v verdict) {
 }
 
 // sync performs a simulated sync, or fails it if the fault requires that.
+//
+// Only one sync fails for each injection. Like Linux, the disk reports the error once, and a retry
+// succeeds without writing the lost pages. d.mu must be held.
 func (s *supervisor) sync(v verdict) verdict {
 	d := s.d
 	if d.fault.Fails {

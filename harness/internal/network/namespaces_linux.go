@@ -230,6 +230,8 @@ func (n *namespaces) destinationMAC(p path) net.HardwareAddr {
 	return nodeMAC(p.to)
 }
 
+// Listen implements Network. Each node has its own address, so the port keeps its default number.
+// If a link of the node already has latency, its mirror starts to listen on the new port too.
 func (n *namespaces) Listen(node, port int) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()

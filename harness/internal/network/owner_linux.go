@@ -15,6 +15,10 @@ import (
 )
 
 // owner returns the node whose process dialed a connection, or Clients if there is none.
+//
+// The source address does not identify the dialer, because servers rarely bind their outgoing
+// connections. owner looks up the socket at the other end instead, and searches for it among the
+// descriptors of the nodes' processes.
 func (px *proxies) owner(near *net.TCPConn) int {
 	px.starting.RLock()
 	defer px.starting.RUnlock()

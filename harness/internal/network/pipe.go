@@ -176,6 +176,8 @@ func (d *stream) run() {
 }
 
 // tryForward forwards data immediately if the link is healthy and the queue is empty.
+//
+// It returns false if the caller must queue the data instead.
 func (d *stream) tryForward(data []byte) bool {
 	d.mu.Lock()
 	waits := d.draining || d.closed
@@ -197,6 +199,9 @@ func (d *stream) write(data []byte) {
 }
 
 // add appends a piece to the queue. It returns false if the stream has ended.
+//
+// It blocks while more than bufferedMax bytes are queued, which stops the reads and so makes TCP
+// slow down the sender.
 func (d *stream) add(p chunk) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -70,6 +70,8 @@ func (px *proxies) Addr(node, port int) string {
 }
 
 // port returns the actual number of a node's port, and starts a proxy for it on the first call.
+//
+// If no port is free, it returns the default number, and Start reports the error.
 func (px *proxies) port(node, port int) int {
 	px.mu.Lock()
 	defer px.mu.Unlock()
@@ -153,6 +155,8 @@ func isOpen(c *net.TCPConn) bool {
 	return err == nil && open
 }
 
+// Start implements Network. It registers the process, so that owner can attribute its connections
+// to the node.
 func (px *proxies) Start(node int, c *exec.Cmd, start func() error) error {
 	px.mu.Lock()
 	err := px.err

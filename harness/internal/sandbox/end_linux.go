@@ -9,6 +9,8 @@ import (
 
 // killAll kills all descendants of this process, except for the subtrees of the children in spare,
 // and waits until they are gone. This process must be a subreaper so that no orphan escapes.
+//
+// It reads the tree again after each round, because a process may fork until it is killed.
 func killAll(spare []int) {
 	for {
 		left := ReadProcessTree().Descendants(os.Getpid(), spare...)

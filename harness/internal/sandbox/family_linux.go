@@ -50,6 +50,8 @@ func StartFamily(c *exec.Cmd, start func() error) (f Family, err error) {
 }
 
 // Signal sends a signal to every process of the family, including those forked concurrently.
+//
+// It repeats its search until it finds no new member.
 func (f Family) Signal(s syscall.Signal) {
 	unix.Kill(-f.leader, s)
 	sent := map[int]bool{}

@@ -52,6 +52,8 @@ func parsePID(text []byte) int {
 }
 
 // ProcField returns the rest of the line that starts with name in a file of /proc, or "".
+//
+// For example, ProcField(status, "PPid:") returns "1" for the line "PPid: 1".
 func ProcField(text []byte, name string) string {
 	for line := range bytes.Lines(text) {
 		if value, ok := bytes.CutPrefix(line, []byte(name)); ok {

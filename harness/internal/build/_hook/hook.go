@@ -25,13 +25,16 @@ const (
 	// hit. An exponent above 1 makes it fire less often per second the more often it is hit.
 	ordealBias = 1.5
 	// A random delay is log-uniform, and shorter than the maximum by up to one of these factors.
-	ordealRareSpread, ordealFrequentSpread = 10, 1000
+	ordealRareSpread     = 10
+	ordealFrequentSpread = 1000
 )
 
 // ordealArm is an armed failpoint.
 type ordealArm struct {
-	// serial identifies the fault, and hits counts this process's hits since the fault began.
-	serial, hits int64
+	// serial identifies the fault.
+	serial int64
+	// hits counts this process's hits since the fault began.
+	hits int64
 	// The failpoint fires at hit number nth, and also at random if rare is not 0.
 	nth  int64
 	rare ordealTime.Duration
@@ -40,18 +43,24 @@ type ordealArm struct {
 }
 
 var (
+	// ordealFile is "" if the server runs outside of a test. Failpoints then do nothing.
 	ordealFile  = ordealOS.Getenv("ORDEAL_FAILPOINTS")
 	ordealStart = ordealTime.Now()
 
-	ordealMutex  ordealSync.Mutex
+	// ordealMutex guards the variables below.
+	ordealMutex ordealSync.Mutex
+	// ordealPolled is the uptime at the last read of the file. The first hit always reads it.
 	ordealPolled = -ordealPollInterval
-	ordealText   string
-	ordealArms   map[string]*ordealArm
-	ordealHits   = map[string]float64{}
+	// ordealText is the content of the file at that time.
+	ordealText string
+	// ordealArms holds the parsed lines of ordealText, by failpoint.
+	ordealArms map[string]*ordealArm
+	// ordealHits counts all hits of each failpoint in this process, whether armed or not.
+	ordealHits = map[string]float64{}
 )
 
-// ordealFailpoint is called at each failpoint. It holds no lock while it sleeps, so other goroutines
-// can overtake this one.
+// ordealFailpoint is called at each failpoint. It holds no lock while it sleeps, so other
+// goroutines can overtake this one.
 func ordealFailpoint(name string) {
 	if ordealFile != "" {
 		ordealTime.Sleep(ordealHit(name))
@@ -67,15 +76,18 @@ func ordealHit(name string) ordealTime.Duration {
 		ordealPolled = uptime
 		ordealPoll()
 	}
-	if ordealHits[name]++; ordealHits[name] == 1 {
+	ordealHits[name]++
+	if ordealHits[name] == 1 {
 		ordealFmt.Fprintln(ordealOS.Stderr, "ordeal-failpoint", name, "reached")
 	}
 	arm := ordealArms[name]
 	if arm == nil {
 		return 0
 	}
-	chance, spread := 0.0, float64(ordealFrequentSpread)
-	if arm.hits++; arm.hits == arm.nth {
+	chance := 0.0
+	spread := float64(ordealFrequentSpread)
+	arm.hits++
+	if arm.hits == arm.nth {
 		chance = 1
 	} else if arm.rare > 0 {
 		chance = ordealMath.Pow(uptime.Seconds()/ordealHits[name]/arm.rare.Seconds(), ordealBias)
@@ -103,7 +115,8 @@ func ordealPoll() {
 		return
 	}
 	before := ordealArms
-	ordealText, ordealArms = string(text), map[string]*ordealArm{}
+	ordealText = string(text)
+	ordealArms = map[string]*ordealArm{}
 	for lines := ordealStrings.NewReader(ordealText); ; {
 		name, arm := "", &ordealArm{}
 		if _, err := ordealFmt.Fscanln(lines, &name, &arm.serial, &arm.nth, &arm.rare, &arm.delay); err != nil {
