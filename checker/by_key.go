@@ -66,7 +66,9 @@ func (l *loader) load(k *keyHistory) (steps []step, values []string) {
 func (l *loader) appendScanStep(key string, index int32) {
 	o := l.h.At(int(index), &l.buf)
 	st := step{Call: o.Invoke, Ret: o.Return, Op: index, Expect: anything, Kind: register.Read, Certain: true}
-	at, found := slices.BinarySearchFunc(o.Pairs, key, func(kv KV, key string) int { return strings.Compare(kv.Key, key) })
+	at, found := slices.BinarySearchFunc(o.Pairs, key, func(kv KV, key string) int {
+		return strings.Compare(kv.Key, key)
+	})
 	if found {
 		st.Value = l.interner.intern(o.Pairs[at].Value)
 	}
@@ -113,7 +115,8 @@ func split(h Operations, validate func(*Op) error) *splitter {
 	}
 	var scans []int32
 	for i, o := range Each(h) {
-		if s.malformed = validate(o); s.malformed != nil {
+		s.malformed = validate(o)
+		if s.malformed != nil {
 			return s
 		}
 		s.anySucceeded = s.anySucceeded || o.Outcome == Ok
@@ -127,7 +130,8 @@ func split(h Operations, validate func(*Op) error) *splitter {
 				lookup(kv.Key)
 			}
 		} else if k := lookup(o.Key); !registers || !silent {
-			if k.ops = append(k.ops, int32(i)); o.Kind == Put || o.Kind == CAS {
+			k.ops = append(k.ops, int32(i))
+			if o.Kind == Put || o.Kind == CAS {
 				k.writes++
 			}
 		}
@@ -186,10 +190,16 @@ func (s *splitter) addScan(o *Op, index int32) {
 		return
 	}
 	if problem := ScanFormViolation(o); problem != "" {
-		s.scanViolations = append(s.scanViolations, Violation{Check: ScanForm, Ops: []Op{*o}, Message: o.label() + " " + o.formatInterval() + " " + problem})
+		s.scanViolations = append(s.scanViolations, Violation{
+			Check:   ScanForm,
+			Ops:     []Op{*o},
+			Message: o.label() + " " + o.formatInterval() + " " + problem,
+		})
 		return
 	}
-	from, _ := slices.BinarySearchFunc(s.keys, o.Start, func(k *keyHistory, key string) int { return strings.Compare(k.key, key) })
+	from, _ := slices.BinarySearchFunc(s.keys, o.Start, func(k *keyHistory, key string) int {
+		return strings.Compare(k.key, key)
+	})
 	for _, k := range s.keys[from:] {
 		if !o.covers(k.key) {
 			break

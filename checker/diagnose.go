@@ -55,14 +55,18 @@ func newDiagnoser(v *Violation, h Operations) *diagnoser {
 	c.laterInLog = make([]*Op, len(c.responses))
 	for i, o := range Each(h) {
 		for n, r := range c.responses {
-			if o.Outcome == Ok && o.Return < r.Invoke && servedLater(o, r, o.covers(c.Key)) && c.isBetterEvidence(o, c.laterInLog[n]) {
+			if o.Outcome == Ok && o.Return < r.Invoke && servedLater(o, r, o.covers(c.Key)) &&
+				c.isBetterEvidence(o, c.laterInLog[n]) {
 				c.laterInLog[n] = h.At(i, nil)
 			}
 		}
 		switch {
 		case o.Kind.Historical():
 		case !o.covers(c.Key):
-			if o.Kind.Writes() && slices.ContainsFunc(c.responses, func(r *Op) bool { return c.observedContent(r) == content{true, o.Value} }) {
+			if o.Kind.Writes() &&
+				slices.ContainsFunc(c.responses, func(r *Op) bool {
+					return c.observedContent(r) == content{true, o.Value}
+				}) {
 				c.otherKeyWrites = append(c.otherKeyWrites, h.At(i, nil))
 			}
 		case o.Outcome == Ok || o.mayWrite():
@@ -127,14 +131,19 @@ func (dg *diagnoser) writers(v content) []*Op {
 
 // readers returns the operations that observed v.
 func (dg *diagnoser) readers(v content) []*Op {
-	return xslices.Filter(dg.keyOps, func(o *Op) bool { return o.observes() && !o.ReadUnknown && dg.observedContent(o) == v })
+	return xslices.Filter(dg.keyOps, func(o *Op) bool {
+		return o.observes() && !o.ReadUnknown && dg.observedContent(o) == v
+	})
 }
 
 // diagnose applies the rules in order, each to every response. Rules that need no order of the
 // operations come first: a value that was never written is not stale.
 func (dg *diagnoser) diagnose() diagnosis {
 	wrong := xslices.Find(dg.responses, func(o *Op) bool { return o.ID == dg.Wrong })
-	rules := []func(*Op) diagnosis{dg.matchUnwrittenValue, dg.matchMissedWrite, dg.matchLogRegression, dg.matchLostUpdate, dg.matchWrongRefusal, dg.matchMissingInLog, dg.matchOutdatedRead}
+	rules := []func(*Op) diagnosis{
+		dg.matchUnwrittenValue, dg.matchMissedWrite, dg.matchLogRegression, dg.matchLostUpdate, dg.matchWrongRefusal,
+		dg.matchMissingInLog, dg.matchOutdatedRead,
+	}
 	switch {
 	case dg.Check == ScanForm:
 		return diagnosis{anomaly.MalformedScan, completeScans, nil, dg.shown[0]}
@@ -142,7 +151,9 @@ func (dg *diagnoser) diagnose() diagnosis {
 		if wrong == nil && len(dg.responses) > 0 {
 			wrong = dg.responses[len(dg.responses)-1]
 		}
-		rules = []func(*Op) diagnosis{dg.matchMissedWrite, dg.matchLogRegression, func(o *Op) diagnosis { return dg.matchLostElement(o, wrong) }}
+		rules = []func(*Op) diagnosis{
+			dg.matchMissedWrite, dg.matchLogRegression, func(o *Op) diagnosis { return dg.matchLostElement(o, wrong) },
+		}
 	}
 	for _, rule := range rules {
 		for _, o := range dg.responses {
@@ -184,7 +195,8 @@ func (dg *diagnoser) matchLogRegression(o *Op) diagnosis {
 
 // matchMissedWrite is like matchLogRegression, but matches only responses that miss a write to the key.
 func (dg *diagnoser) matchMissedWrite(o *Op) diagnosis {
-	if d := dg.matchLogRegression(o); d.other != nil && d.other.wrote() && d.other.Key == dg.Key && d.other.writtenContent() != dg.observedContent(o) {
+	if d := dg.matchLogRegression(o); d.other != nil && d.other.wrote() && d.other.Key == dg.Key &&
+		d.other.writtenContent() != dg.observedContent(o) {
 		return d
 	}
 	return diagnosis{}
@@ -235,7 +247,8 @@ func (dg *diagnoser) matchMissingInLog(o *Op) diagnosis {
 	unplaced := func(w *Op) bool {
 		return w.Invoke < o.Return && (w.Outcome == Unknown || w.Region == 0 && w.Return > last.Invoke)
 	}
-	if last == nil || o.ReadUnknown || last.writtenContent() == dg.observedContent(o) || slices.ContainsFunc(dg.writers(dg.observedContent(o)), unplaced) {
+	if last == nil || o.ReadUnknown || last.writtenContent() == dg.observedContent(o) ||
+		slices.ContainsFunc(dg.writers(dg.observedContent(o)), unplaced) {
 		return diagnosis{}
 	}
 	return dg.diagnoseLostWrite(last, o)
@@ -243,16 +256,21 @@ func (dg *diagnoser) matchMissingInLog(o *Op) diagnosis {
 
 // diagnoseLostWrite returns the diagnosis of o missing the effect of w, which no other write can have replaced.
 func (dg *diagnoser) diagnoseLostWrite(w, o *Op) diagnosis {
-	d, present := diagnosis{anomaly.LostWrite, durability, w, o}, dg.observedContent(o).found
+	d := diagnosis{anomaly.LostWrite, durability, w, o}
+	present := dg.observedContent(o).found
 	// Refused connections are common, so only a log position is reason to suspect a failed delete.
-	failed := xslices.Find(dg.rejectedWrites, func(d *Op) bool { return d.Kind == Delete && d.Invoke < o.Return && d.Return > w.Invoke })
+	failed := xslices.Find(dg.rejectedWrites, func(d *Op) bool {
+		return d.Kind == Delete && d.Invoke < o.Return && d.Return > w.Invoke
+	})
 	if !present && failed != nil && o.Region != 0 {
 		return diagnosis{anomaly.AbortedRead, atMostOnce, failed, o}
 	}
 	if !present && o.Kind == Scan {
 		// The scan is incomplete, unless a later point read of the key also misses w.
 		deletes := dg.writers(content{})
-		if !slices.ContainsFunc(dg.readers(content{}), func(r *Op) bool { return r.Kind != Scan && r.Invoke > o.Return && !anyWriteBetween(deletes, w, r) }) {
+		if !slices.ContainsFunc(dg.readers(content{}), func(r *Op) bool {
+			return r.Kind != Scan && r.Invoke > o.Return && !anyWriteBetween(deletes, w, r)
+		}) {
 			return diagnosis{anomaly.IncompleteScan, completeScans, w, o}
 		}
 	}
@@ -267,7 +285,9 @@ func (dg *diagnoser) diagnoseLostWrite(w, o *Op) diagnosis {
 
 // anyWriteBetween reports whether one of writes may have taken effect after a and before b.
 func anyWriteBetween(writes []*Op, a, b *Op) bool {
-	return slices.ContainsFunc(writes, func(w *Op) bool { return w.Invoke <= b.Return && w.latestEffectTime() >= a.Invoke })
+	return slices.ContainsFunc(writes, func(w *Op) bool {
+		return w.Invoke <= b.Return && w.latestEffectTime() >= a.Invoke
+	})
 }
 
 // matchOutdatedRead matches a response that is older than an operation that had returned before it
@@ -308,7 +328,8 @@ func (dg *diagnoser) newerStateSurvives(last, o *Op) bool {
 	old := dg.observedContent(o)
 	persists := slices.ContainsFunc(dg.readers(old), func(r *Op) bool { return r.Invoke > o.Return })
 	missed := xslices.Filter(dg.keyOps, func(w *Op) bool {
-		return w.ID == last.ID || w.wrote() && w.Return >= last.Invoke && w.Return < o.Invoke && w.writtenContent() != old
+		return w.ID == last.ID ||
+			w.wrote() && w.Return >= last.Invoke && w.Return < o.Invoke && w.writtenContent() != old
 	})
 	return slices.ContainsFunc(missed, func(w *Op) bool {
 		v := dg.contentAfter(w)
@@ -334,7 +355,8 @@ func (dg *diagnoser) lastNewerOp(o *Op, ops, writers []*Op) (last *Op) {
 		}
 	}
 	for _, n := range ops {
-		proves := n.Outcome == Ok && !n.ReadUnknown && dg.contentAfter(n) != v && n.Invoke > written && n.Return < o.Invoke
+		proves := n.Outcome == Ok && !n.ReadUnknown && dg.contentAfter(n) != v && n.Invoke > written &&
+			n.Return < o.Invoke
 		if proves && !o.ReadUnknown && (last == nil || n.Invoke > last.Return) {
 			last = n
 		}
@@ -347,12 +369,15 @@ func (dg *diagnoser) lastNewerOp(o *Op, ops, writers []*Op) (last *Op) {
 // one that was added later. Otherwise the history allows both causes.
 func (dg *diagnoser) matchLostElement(o, wrong *Op) diagnosis {
 	w := xslices.Find(dg.shown, func(w *Op) bool {
-		return (w.Kind == Append || w.Kind == Add) && w.wrote() && w.Return < o.Invoke && !slices.Contains(o.Items, w.Value)
+		return (w.Kind == Append || w.Kind == Add) && w.wrote() && w.Return < o.Invoke &&
+			!slices.Contains(o.Items, w.Value)
 	})
 	if o != wrong || w == nil {
 		return diagnosis{}
 	}
-	if slices.ContainsFunc(dg.keyOps, func(r *Op) bool { return r.Return > o.Return && slices.Contains(r.Items, w.Value) }) {
+	if slices.ContainsFunc(dg.keyOps, func(r *Op) bool {
+		return r.Return > o.Return && slices.Contains(r.Items, w.Value)
+	}) {
 		return diagnoseStaleRead(w, o)
 	}
 	addedLater := map[string]bool{}
@@ -360,7 +385,8 @@ func (dg *diagnoser) matchLostElement(o, wrong *Op) diagnosis {
 		addedLater[a.Value] = addedLater[a.Value] || a.Kind == w.Kind && a.Invoke > w.Return
 	}
 	if slices.ContainsFunc(dg.keyOps, func(r *Op) bool {
-		return !slices.Contains(r.Items, w.Value) && slices.ContainsFunc(r.Items, func(e string) bool { return addedLater[e] })
+		return !slices.Contains(r.Items, w.Value) &&
+			slices.ContainsFunc(r.Items, func(e string) bool { return addedLater[e] })
 	}) {
 		return diagnosis{anomaly.LostWrite, durability, w, o}
 	}
@@ -384,7 +410,9 @@ func (dg *diagnoser) diagnoseSession() diagnosis {
 	if d := dg.matchUnwrittenValue(o); d.anomaly != "" {
 		return d
 	}
-	others := xslices.Filter(dg.shown, func(r *Op) bool { return r != o && r.Outcome == Ok && dg.contentAfter(r) != dg.observedContent(o) })
+	others := xslices.Filter(dg.shown, func(r *Op) bool {
+		return r != o && r.Outcome == Ok && dg.contentAfter(r) != dg.observedContent(o)
+	})
 	slices.Reverse(others)
 	if r := xslices.Find(dg.responses, func(r *Op) bool { return isRead(r) && r.Client != o.Client }); r != nil {
 		return diagnosis{divergentOrder, "", r, o}

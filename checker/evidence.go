@@ -48,7 +48,10 @@ func (e Event) String() string {
 
 // SetProperty records p as the violated property.
 func (v *Violation) SetProperty(p Property) {
-	v.Check, v.Guarantee, v.Anomaly, v.Follows = p.Title, p.Text, p.Anomaly, p.Follows
+	v.Check = p.Title
+	v.Guarantee = p.Text
+	v.Anomaly = p.Anomaly
+	v.Follows = p.Follows
 }
 
 // SetEvents sets v.Events, sorted by time. If the time of any event is unknown, the given order is

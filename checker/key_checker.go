@@ -32,14 +32,16 @@ const (
 	keyLinearizable    keyResult = "linearizable"
 	keyNotLinearizable keyResult = "not linearizable"
 	timedOut           keyResult = "linearizability search timed out"
-	tooLarge           keyResult = "too many operations without a quiescent point; -checker=porcupine handles the most, but needs gigabytes of memory"
-	tooWide            keyResult = "too many ways to order overlapping operations; try -checker=porcupine -timeout=10m"
-	undecided          keyResult = "the fast checker cannot decide this key; use -checker=auto"
+	tooLarge           keyResult = "too many operations without a quiescent point; " +
+		"-checker=porcupine handles the most, but needs gigabytes of memory"
+	tooWide   keyResult = "too many ways to order overlapping operations; try -checker=porcupine -timeout=10m"
+	undecided keyResult = "the fast checker cannot decide this key; use -checker=auto"
 	// duplicateValue is returned only if a search that allows repeated values found no violation.
 	duplicateValue keyResult = "the workload wrote a value twice, but values must be unique"
 	// writersUnknown and clientOverlap occur only at weaker read levels.
 	writersUnknown keyResult = "too many candidate writes match the reads, because values are repeated or deleted"
-	clientOverlap  keyResult = "a client's operations overlap, so its reads are not totally ordered; use -reads=stale, which does not require an order"
+	clientOverlap  keyResult = "a client's operations overlap, so its reads are not totally ordered; " +
+		"use -reads=stale, which does not require an order"
 )
 
 // resultOf returns the result of a key that was decided.
@@ -128,7 +130,8 @@ func (kc *keyChecker) searchReduced(steps []step, values int) keyResult {
 	case t == nil && kc.repeats && kc.engine == Auto:
 		return kc.searchRepeats(steps)
 	case t == nil:
-		if result := search(steps, false); result == keyNotLinearizable || kc.repeats || kc.useNarrowLimits && result == tooWide {
+		if result := search(steps, false); result == keyNotLinearizable || kc.repeats ||
+			kc.useNarrowLimits && result == tooWide {
 			return result
 		}
 		return duplicateValue
@@ -148,7 +151,8 @@ func (kc *keyChecker) searchRepeats(steps []step) keyResult {
 	if result := searchFrontier(steps, false, narrowLimits); result != tooWide || kc.useNarrowLimits {
 		return result
 	}
-	if result := kc.checkSegments(steps, min(kc.timeout, firstTryTimeout)); result == keyLinearizable || result == keyNotLinearizable {
+	if result := kc.checkSegments(steps,
+		min(kc.timeout, firstTryTimeout)); result == keyLinearizable || result == keyNotLinearizable {
 		return result
 	}
 	if result := searchFrontier(steps, false, frontier.DefaultLimits); result != tooWide {
@@ -192,7 +196,9 @@ func searchFrontier(steps []step, unique bool, limits frontier.Limits) keyResult
 // segment is checked separately. A segment of one step needs no search, so a key whose operations
 // never overlap is checked in linear time.
 func (kc *keyChecker) checkSegments(steps []step, timeout time.Duration) keyResult {
-	state, from, busyUntil := absent, 0, world.Time(math.MinInt64)
+	state := absent
+	from := 0
+	busyUntil := world.Time(math.MinInt64)
 	for i := range steps {
 		st := &steps[i]
 		alone := busyUntil < st.Call && (i+1 == len(steps) || st.Ret < steps[i+1].Call) && !st.ValueUnknown()

@@ -58,7 +58,8 @@ func (o *Options) checkKeys(n int, worker func() KeyCheck) []*Result {
 				if int64(i) > end.Load() {
 					return
 				}
-				if run(check, wide[i], frontier.DefaultLimits); found[wide[i]].failed() {
+				run(check, wide[i], frontier.DefaultLimits)
+				if found[wide[i]].failed() {
 					end.Store(int64(i))
 				}
 			}
@@ -121,7 +122,8 @@ func (r *Result) merge(found []*Result, name func(i int) string) {
 		if f == nil {
 			continue
 		}
-		r.Verdict, r.Violations = Worst(r.Verdict, f.Verdict), append(r.Violations, f.Violations...)
+		r.Verdict = Worst(r.Verdict, f.Verdict)
+		r.Violations = append(r.Violations, f.Violations...)
 		for _, text := range f.Reasons {
 			if keys[text] == nil {
 				reasons = append(reasons, text)
@@ -133,7 +135,8 @@ func (r *Result) merge(found []*Result, name func(i int) string) {
 		size := func(v Violation) int { return cmp.Or(len(v.Ops), math.MaxInt32) }
 		slices.SortStableFunc(r.Violations, func(a, b Violation) int { return size(a) - size(b) })
 		r.Violations = r.Violations[:min(n, violationsMax)]
-		if r.Lower(FAIL, "%s", r.Violations[0].Message); n > 1 {
+		r.Lower(FAIL, "%s", r.Violations[0].Message)
+		if n > 1 {
 			r.Lower(FAIL, "%d violations in total", n)
 		}
 	}

@@ -23,7 +23,8 @@ const shownMax = 24
 // in [Clock]. The counterexample holds wrong and the last invoked operations of the evidence, at
 // most shownMax in total.
 func NewViolation(wrong *Op, evidence []*Op, format string, facts ...any) *Violation {
-	ops, words := append(slices.Clone(evidence), wrong), slices.Clone(facts)
+	ops := append(slices.Clone(evidence), wrong)
+	words := slices.Clone(facts)
 	for i, fact := range facts {
 		switch fact := fact.(type) {
 		case *Op:
@@ -33,13 +34,16 @@ func NewViolation(wrong *Op, evidence []*Op, format string, facts ...any) *Viola
 		}
 	}
 	v := &Violation{Check: checkLinear, Key: wrong.Key, Wrong: wrong.ID,
-		Message: fmt.Sprintf("%s → %s %s%s", wrong.label(), wrong.Response(), wrong.formatInterval(), fmt.Sprintf(format, words...))}
+		Message: fmt.Sprintf("%s → %s %s%s",
+			wrong.label(), wrong.Response(), wrong.formatInterval(), fmt.Sprintf(format, words...))}
 	slices.SortStableFunc(ops, func(a, b *Op) int {
 		return cmp.Or(cmp.Compare(a.Invoke, b.Invoke), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Client, b.Client))
 	})
-	if ops = slices.Compact(ops); len(ops) > shownMax {
+	ops = slices.Compact(ops)
+	if len(ops) > shownMax {
 		v.Message += fmt.Sprintf("; the latest %d operations are shown", shownMax)
-		if ops = ops[len(ops)-shownMax:]; !slices.Contains(ops, wrong) {
+		ops = ops[len(ops)-shownMax:]
+		if !slices.Contains(ops, wrong) {
 			ops[0] = wrong
 		}
 	}
@@ -54,9 +58,11 @@ func NewUnwrittenValue(wrong *Op, value string, write *Op) *Violation {
 	case write == nil:
 		return NewViolation(wrong, nil, ": %q was never written", value).Named(anomaly.FromNowhere)
 	case write.Outcome == Failed:
-		return NewViolation(wrong, nil, ": %q was returned, although %s failed", value, write).Named(anomaly.AbortedRead)
+		return NewViolation(wrong, nil, ": %q was returned, although %s failed", value, write).Named(
+			anomaly.AbortedRead)
 	}
-	return NewViolation(wrong, nil, ": %q was returned, although %s was not invoked until %s", value, write, write.Invoke).Named(anomaly.FromFuture)
+	return NewViolation(wrong, nil, ": %q was returned, although %s was not invoked until %s",
+		value, write, write.Invoke).Named(anomaly.FromFuture)
 }
 
 // Named sets the anomaly of v, derives the headline from it and from the message, and returns v.
@@ -67,19 +73,25 @@ func (v *Violation) Named(name string) *Violation {
 
 // The store's guarantees that a violation can be attributed to if the history has log positions.
 const (
-	leaderReads    = "A leader serves reads only after a majority has confirmed its leadership, or while its lease is valid."
-	followerReads  = "A follower serves a read only after it has applied all entries that its leader had committed when the read arrived."
-	appliedReads   = "A store serves a read only after it has applied all entries that were committed when the read arrived."
+	leaderReads = "A leader serves reads only after a majority has confirmed its leadership, " +
+		"or while its lease is valid."
+	followerReads = "A follower serves a read only after it has applied all entries that its leader had committed " +
+		"when the read arrived."
+	appliedReads = "A store serves a read only after it has applied all entries that were committed when the " +
+		"read arrived."
 	regionHandover = "When a key moves to another region, the former region stops serving it, and no write is lost."
-	durability     = "An acknowledged write is stored on a majority of the replicas, and remains visible until it is overwritten."
-	completeScans  = "A scan returns every key that was in its range when it took effect."
-	atomicCompare  = "A conditional write is evaluated against the state after all earlier log entries, and is applied once."
-	atMostOnce     = "A write that is reported as failed has no effect, and no write is applied twice."
+	durability     = "An acknowledged write is stored on a majority of the replicas, " +
+		"and remains visible until it is overwritten."
+	completeScans = "A scan returns every key that was in its range when it took effect."
+	atomicCompare = "A conditional write is evaluated against the state after all earlier log entries, " +
+		"and is applied once."
+	atMostOnce = "A write that is reported as failed has no effect, and no write is applied twice."
 )
 
 // linearizable is the guarantee that a violation is attributed to if the history has no log
 // positions.
-const linearizable = "Every operation takes effect at one instant between its invocation and its response (linearizability)."
+const linearizable = "Every operation takes effect at one instant between its invocation and its response " +
+	"(linearizability)."
 
 // Explain sets the anomaly, headline, events and guarantee of a violation in the history h, and
 // leaves its message unchanged. It does nothing if v has no operations or already has a headline,
@@ -101,7 +113,8 @@ func describeViolation(v *Violation, h Operations, level Reads) {
 		diagnose = c.diagnoseSession
 	}
 	d := diagnose()
-	if v.Message = c.formatMessage(d, true); level == "" {
+	v.Message = c.formatMessage(d, true)
+	if level == "" {
 		c.annotate(d)
 	}
 }
@@ -114,7 +127,8 @@ func noLinearization(key string, ops int) string {
 // annotate stores d in the violation.
 func (dg *diagnoser) annotate(d diagnosis) {
 	dg.Anomaly, dg.Headline = d.anomaly, Capitalize(d.anomaly)+": "+dg.formatHeadline(d)
-	if dg.Guarantee = linearizable; dg.hasLogPositions {
+	dg.Guarantee = linearizable
+	if dg.hasLogPositions {
 		dg.Guarantee = d.guarantee
 	}
 	if d.wrong == nil {
@@ -149,7 +163,8 @@ func (v *Violation) addOp(o *Op) {
 		return
 	}
 	at, _ := slices.BinarySearchFunc(v.Ops, *o, byInvocation)
-	if v.Ops = slices.Insert(v.Ops, at, *o); len(v.Notes) > 0 && at <= len(v.Notes) {
+	v.Ops = slices.Insert(v.Ops, at, *o)
+	if len(v.Notes) > 0 && at <= len(v.Notes) {
 		v.Notes = slices.Insert(v.Notes, at, "")
 	}
 }
@@ -167,7 +182,8 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 	case anomaly.Contradiction, anomaly.MalformedScan:
 		return dg.Message
 	case anomaly.FromNowhere:
-		if why = "but that value was never written to the key"; d.other != nil {
+		why = "but that value was never written to the key"
+		if d.other != nil {
 			why += fmt.Sprintf(": %s wrote it to %s", d.other.ClientName(), KeyName(d.other.Key))
 		}
 	case anomaly.FromFuture:
@@ -175,9 +191,11 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 	case anomaly.WrongRefusal:
 		why = "but that is the expected value, so the swap should have succeeded"
 	case anomaly.LostUpdate:
-		why = fmt.Sprintf("and %s: both replaced %s, which was written once", describe(d.other), dg.formatContent(dg.observedContent(d.wrong)))
+		why = fmt.Sprintf("and %s: both replaced %s, which was written once",
+			describe(d.other), dg.formatContent(dg.observedContent(d.wrong)))
 	case anomaly.AbortedRead:
-		if why = "although " + describe(d.other); d.other.Refused() {
+		why = "although " + describe(d.other)
+		if d.other.Refused() {
 			why = fmt.Sprintf("although %s did not swap", d.other.label())
 		}
 	case divergentOrder:
@@ -187,7 +205,8 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 	case missedOwnWrite:
 		why = "which is older than the same client's earlier write: " + describe(d.other)
 	default:
-		if why = "although " + describe(d.other); !dg.hasLogPositions && dg.observedContent(d.wrong).found && !d.other.wrote() {
+		why = "although " + describe(d.other)
+		if !dg.hasLogPositions && dg.observedContent(d.wrong).found && !d.other.wrote() {
 			why += fmt.Sprintf(", after %s had been written", quote(dg.observedContent(d.wrong).value))
 		}
 	}
@@ -199,7 +218,9 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 // those are known.
 func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	earlier, o := d.other, d.wrong
-	if !slices.Contains([]string{anomaly.StaleRead, anomaly.LostWrite, anomaly.LostOrStale, anomaly.Resurrected, anomaly.IncompleteScan}, d.anomaly) {
+	if !slices.Contains([]string{
+		anomaly.StaleRead, anomaly.LostWrite, anomaly.LostOrStale, anomaly.Resurrected, anomaly.IncompleteScan,
+	}, d.anomaly) {
 		return dg.formatMessage(d, false)
 	}
 	kind, verb := "a "+earlier.Kind.String(), "served"

@@ -17,7 +17,9 @@ const pictureStepsMax = 100
 
 // confirmAndVisualize checks the unreduced steps with porcupine. If they are not linearizable, it also returns
 // porcupine's visualization; otherwise the page is nil.
-func confirmAndVisualize(h Operations, k *keyHistory, steps []step, timeout time.Duration) (porcupine.CheckResult, []byte) {
+func confirmAndVisualize(
+	h Operations, k *keyHistory, steps []step, timeout time.Duration,
+) (porcupine.CheckResult, []byte) {
 	if len(steps) > pictureStepsMax {
 		return porcupine.Unknown, nil
 	}
@@ -88,7 +90,9 @@ func canonicalizePage(page []byte) []byte {
 	for p := range d.Partitions {
 		part := &d.Partitions[p]
 		slices.SortFunc(part.PartialLinearizations, func(a, b []visualizedStep) int {
-			return cmp.Or(len(b)-len(a), slices.CompareFunc(a, b, func(x, y visualizedStep) int { return x.Index - y.Index }))
+			return cmp.Or(len(b)-len(a), slices.CompareFunc(a, b, func(x, y visualizedStep) int {
+				return x.Index - y.Index
+			}))
 		})
 		part.Largest = map[int]int{}
 		for i, order := range part.PartialLinearizations {

@@ -124,7 +124,9 @@ func (c *checkRun) checkLevel(steps []step, level Reads) keyResult {
 // reported under the weakest level that it violates.
 func (c *checkRun) explainLevel(k *keyHistory) *Violation {
 	s := shrinker{check: func(steps []step) keyResult { return c.checkLevel(steps, c.opts.Reads) }}
-	core := ddmin.Minimize(s.shortestFailingPrefix(k.steps), removeStepsAndReaders, func(steps []step) bool { return s.check(steps) == keyNotLinearizable })
+	core := ddmin.Minimize(s.shortestFailingPrefix(k.steps), removeStepsAndReaders, func(steps []step) bool {
+		return s.check(steps) == keyNotLinearizable
+	})
 	register.Sort(core)
 	v := c.counterexample(k, core, isRead)
 	for _, l := range readsLevels[1:] {

@@ -26,10 +26,12 @@ func (kc *keyChecker) checkChains(steps []step, values int) (linearizable bool, 
 	if !anyBlindRefusal(steps) {
 		return kc.linear.Check(steps, values)
 	}
-	others, indexes := make([]step, 0, len(steps)), make([]int32, 0, len(steps))
+	others := make([]step, 0, len(steps))
+	indexes := make([]int32, 0, len(steps))
 	for i := range steps {
 		if !steps[i].ValueUnknown() {
-			others, indexes = append(others, steps[i]), append(indexes, int32(i))
+			others = append(others, steps[i])
+			indexes = append(indexes, int32(i))
 		}
 	}
 	if linearizable, err = kc.linear.Check(others, values); !linearizable {
@@ -70,7 +72,8 @@ func refusalsFit(steps []step, order []int32) bool {
 	gaps[last] = gap{state: state, from: now, to: Never, nextChange: int32(last + 1)}
 	for n := last - 1; n >= 0; n-- {
 		gaps[n].to = min(gaps[n+1].to, steps[order[n]].Ret)
-		if gaps[n].nextChange = gaps[n+1].nextChange; gaps[n].state != gaps[n+1].state {
+		gaps[n].nextChange = gaps[n+1].nextChange
+		if gaps[n].state != gaps[n+1].state {
 			gaps[n].nextChange = int32(n + 1)
 		}
 	}
@@ -114,7 +117,8 @@ func (s *shrinker) dropBlindRefusals(steps []step) []step {
 		t := newTightener(slices.Clone(steps), s.values)
 		return resultOf(t == nil || !t.refutes())
 	}
-	if s.blindRefusals = check(steps) == keyLinearizable; !s.blindRefusals {
+	s.blindRefusals = check(steps) == keyLinearizable
+	if !s.blindRefusals {
 		s.check = check
 	}
 	return steps

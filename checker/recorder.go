@@ -25,7 +25,10 @@ func NewRecorder(client int) *Recorder { return &Recorder{client: client} }
 // until [Recorder.End] is called. The caller fills in the outputs through the returned pointer,
 // which stays valid.
 func (r *Recorder) Begin(op Op, now world.Time) *Op {
-	op.Client, op.Invoke, op.Return, op.Outcome = r.client, now, Never, Unknown
+	op.Client = r.client
+	op.Invoke = now
+	op.Return = Never
+	op.Outcome = Unknown
 	r.ops = append(r.ops, &op)
 	return &op
 }
@@ -38,7 +41,8 @@ func (r *Recorder) End(op *Op, outcome Outcome, now world.Time) {
 		panic(fmt.Sprintf("client %d: End at %s of an operation invoked at %s that ended at %s",
 			r.client, now, op.Invoke, op.Return))
 	}
-	if op.Return, op.Outcome = now, outcome; outcome == Ok {
+	op.Return, op.Outcome = now, outcome
+	if outcome == Ok {
 		r.lastOK = now
 	}
 }

@@ -38,10 +38,13 @@ func (r *reader) clientOf(process *value, typ string, op *word, line int) *clien
 		r.skip(line, Unchecked{What: "lines of ignored operations", Reason: "ignored as specified by -ops"})
 		return nil
 	case c != nil:
-	case name == "nemesis" || name == "-1" || name == "" || typ == typeInfo && !process.isNumber(): // -1 is jepsen.history's nemesis
+		// -1 is jepsen.history's nemesis.
+	case name == "nemesis" || name == "-1" || name == "" || typ == typeInfo && !process.isNumber():
 		u := Unchecked{What: "lines of process " + process.String(), Reason: "not client operations"}
 		if op.kind != "" && name != "nemesis" {
-			u.Reason, u.CouldHide, u.CouldExplain = "they look like operations but have no client ID", true, true
+			u.Reason = "they look like operations but have no client ID"
+			u.CouldHide = true
+			u.CouldExplain = true
 		}
 		r.skip(line, u)
 	default:

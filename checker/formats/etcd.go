@@ -47,13 +47,19 @@ func (r *reader) addEtcd() *Broken {
 		}
 		if refusal := request.response.at("ClientError").text; len(calls) == 0 {
 			// the rejection itself may have been incorrect
-			r.skip(request.call.line(), Unchecked{What: cmp.Or(refusal, "requests that touch no key"), Reason: "they had no effect on keys", CouldHide: refusal != ""})
+			r.skip(request.call.line(), Unchecked{
+				What:      cmp.Or(refusal, "requests that touch no key"),
+				Reason:    "they had no effect on keys",
+				CouldHide: refusal != "",
+			})
 		}
 		for _, c := range calls {
-			if r.record(c); orNilValue(c.key).text != orNilValue(calls[0].key).text {
+			r.record(c)
+			if orNilValue(c.key).text != orNilValue(calls[0].key).text {
 				r.warn("the operations of a multi-key request are checked separately, except for their common revision")
 			}
-			counted = counted || slices.ContainsFunc(c.revision.Seen, func(seen revision.Condition) bool { return seen.Version > 1 })
+			counted = counted ||
+				slices.ContainsFunc(c.revision.Seen, func(seen revision.Condition) bool { return seen.Version > 1 })
 		}
 	}
 	// Histories that are built with etcd's test helpers have 1 as a placeholder for every version.
@@ -91,7 +97,8 @@ func (r *etcdRecord) isIndeterminate() bool {
 // branch returns the operations that a transaction executed or may have executed. failed reports
 // whether a condition was false.
 func (r *etcdRecord) branch() (ops []value, failed bool) {
-	success, failure := r.in.at("Txn", "OperationsOnSuccess").items, r.in.at("Txn", "OperationsOnFailure").items
+	success := r.in.at("Txn", "OperationsOnSuccess").items
+	failure := r.in.at("Txn", "OperationsOnFailure").items
 	if r.isIndeterminate() {
 		reads := func(op value) bool { return op.at("Type").text == "range-operation" }
 		return slices.Concat(success, slices.DeleteFunc(slices.Clone(failure), reads)), false
@@ -146,7 +153,8 @@ func (r *etcdRecord) calls(leases etcdLeases) (all []*call, err error) {
 			// The check of register values models the revocation as a cas that deletes the key if
 			// the key still holds the value of the put.
 			c := r.newCall(casWord, put.at("Key"), pairOf(etcdValue(put.at("Value")), nilValue))
-			c.revision.Kind, c.revision.Lease = checker.Delete, put.at("LeaseID").integer()
+			c.revision.Kind = checker.Delete
+			c.revision.Lease = put.at("LeaseID").integer()
 			all = append(all, c)
 		}
 	}
@@ -169,13 +177,16 @@ func (r *etcdRecord) txnCalls() (all []*call, err error) {
 			c = r.newCall(writeWord, op.at("Put", "Key"), etcdValue(op.at("Put", "Value")))
 			c.revision.Lease = op.at("Put", "LeaseID").integer()
 		case "delete-operation":
-			if c = r.newCall(deleteWord, op.at("Delete", "Key"), nil); deleted == "0" && !r.isIndeterminate() {
+			c = r.newCall(deleteWord, op.at("Delete", "Key"), nil)
+			if deleted == "0" && !r.isIndeterminate() {
 				c.word = readWord // it found the key absent
 			} else if deleted != "" {
 				c.revision.Found, c.revision.Count = true, new(results[i].at("Deleted").integer())
 			}
 		default:
-			return nil, fmt.Errorf("a transaction has the operation %.60s: want range-operation, put-operation or delete-operation", op.at("Type"))
+			return nil, fmt.Errorf(
+				"a transaction has the operation %.60s: want range-operation, put-operation or delete-operation",
+				op.at("Type"))
 		}
 		all = append(all, c)
 	}
@@ -184,12 +195,18 @@ func (r *etcdRecord) txnCalls() (all []*call, err error) {
 		c := r.newRevisionCall(checker.Compare, condition.at("Key"))
 		o := c.revision
 		o.Key, o.Swapped = c.key.bytes(), !failed
-		o.If = &revision.Condition{Modified: condition.at("ExpectedRevision").integer(), Version: condition.at("ExpectedVersion").integer()}
-		n := slices.IndexFunc(all, func(w *call) bool { return w.kind.Writes() && w.key.text == o.Key && w.revision.If == nil })
+		o.If = &revision.Condition{
+			Modified: condition.at("ExpectedRevision").integer(),
+			Version:  condition.at("ExpectedVersion").integer(),
+		}
+		n := slices.IndexFunc(all, func(w *call) bool {
+			return w.kind.Writes() && w.key.text == o.Key && w.revision.If == nil
+		})
 		switch {
 		case failed && len(compares) > 0: // the response does not report which condition was false
 			first := compares[0].revision
-			if first.Several = append(first.Several, *o); first.If != nil {
+			first.Several = append(first.Several, *o)
+			if first.If != nil {
 				first.Several, first.If = append(first.Several, *first), nil
 			}
 		case failed || n < 0 || n >= len(r.in.at("Txn", "OperationsOnSuccess").items):
@@ -222,21 +239,27 @@ func (r *etcdRecord) newReadCall(request, result *value) *call {
 	c := r.newCall(readWord, r.call.key, nil)
 	var pairs []value
 	for _, kv := range result.at("KVs").items {
-		c.revision.Seen = append(c.revision.Seen, revision.Condition{Modified: kv.at("ModRevision").integer(), Version: kv.at("Version").integer()})
+		c.revision.Seen = append(c.revision.Seen, revision.Condition{
+			Modified: kv.at("ModRevision").integer(),
+			Version:  kv.at("Version").integer(),
+		})
 		pairs = append(pairs, *pairOf(kv.at("Key"), etcdValue(kv.at("Value"))))
 	}
-	if c.revision.KeysOnly = request.at("KeysOnly").text == "true"; result.at("Count").text != "" {
+	c.revision.KeysOnly = request.at("KeysOnly").text == "true"
+	if result.at("Count").text != "" {
 		c.revision.Count = new(result.at("Count").integer())
 	}
 	start, end := request.at("Start"), request.at("End")
 	if end.text == "" {
-		if c.key = start; len(pairs) > 0 {
+		c.key = start
+		if len(pairs) > 0 {
 			c.out = pairs[0].item(1)
 		}
 		return c
 	}
 	limit := value{kind: kindAtom, text: cmp.Or(request.at("Limit").text, "0")}
-	if c.word = scanWord; end.text == "\x00" {
+	c.word = scanWord
+	if end.text == "\x00" {
 		end = noKey
 	}
 	c.in = mapOf(stringOf("start"), *start, stringOf("end"), *end, stringOf("limit"), limit)

@@ -77,10 +77,17 @@ var revisionKinds = []checker.OpKind{checker.Get, checker.Put, checker.Delete, c
 
 // fieldTable maps the names of fields to their meanings.
 var fieldTable = [fieldCount]fieldRow{
-	fieldIgnored: {name: "ignore", aliases: "id opid opindex requestid uuid host node server store region zone dc addr address ip port pid " +
-		"run test trace traceid span spanid latency duration elapsed took attempt attempts retry retries message msg " +
-		"logger source debug comment metadata confver applyindex"},
-	fieldExpiry:   {name: "expiry", aliases: "ttl expire expires expiration expiresat expiresin lease leaseid leasetime"},
+	fieldIgnored: {
+		name: "ignore",
+		aliases: "id opid opindex requestid uuid host node server store region zone dc addr address ip port pid " +
+			"run test trace traceid span spanid latency duration elapsed took attempt attempts retry retries " +
+			"message msg " +
+			"logger source debug comment metadata confver applyindex",
+	},
+	fieldExpiry: {
+		name:    "expiry",
+		aliases: "ttl expire expires expiration expiresat expiresin lease leaseid leasetime",
+	},
 	fieldClient:   {name: "client", aliases: "process proc p clientid worker session"},
 	fieldThread:   {name: "thread", aliases: "goroutine"},
 	fieldKind:     {name: "kind", aliases: "f op operation method command cmd action function fn name"},
@@ -91,14 +98,31 @@ var fieldTable = [fieldCount]fieldRow{
 	fieldNew:      {name: "new", aliases: "to", opKinds: swapKinds},
 	fieldObserved: {name: "saw", opKinds: swapKinds},
 	fieldFound:    {name: "found", aliases: "exists"},
-	fieldFence:    {name: "fence", aliases: "token fencingtoken fencetoken", opKinds: []checker.OpKind{checker.Acquire, checker.Release}},
-	fieldOffset:   {name: "offset", aliases: "position lsn seqnum sequence", opKinds: []checker.OpKind{checker.Send, checker.Poll}},
-	fieldFinal:    {name: "final", aliases: "last"},
-	fieldRevision: {name: "revision", aliases: "rev storerevision headerrevision currentrevision", opKinds: revisionKinds},
-	fieldModified: {name: "modrevision", aliases: "modrev modifiedrevision modifiedindex modifyindex", opKinds: revisionKinds},
-	fieldVersion:  {name: "version", aliases: "ver", opKinds: revisionKinds},
+	fieldFence: {
+		name:    "fence",
+		aliases: "token fencingtoken fencetoken",
+		opKinds: []checker.OpKind{checker.Acquire, checker.Release},
+	},
+	fieldOffset: {
+		name:    "offset",
+		aliases: "position lsn seqnum sequence",
+		opKinds: []checker.OpKind{checker.Send, checker.Poll},
+	},
+	fieldFinal: {name: "final", aliases: "last"},
+	fieldRevision: {
+		name:    "revision",
+		aliases: "rev storerevision headerrevision currentrevision",
+		opKinds: revisionKinds,
+	},
+	fieldModified: {
+		name:    "modrevision",
+		aliases: "modrev modifiedrevision modifiedindex modifyindex",
+		opKinds: revisionKinds,
+	},
+	fieldVersion: {name: "version", aliases: "ver", opKinds: revisionKinds},
 	fieldAsOf: {name: "asof", aliases: "asofrevision atrevision atrev readrevision requestedrevision compactrevision " +
-		"ifrevision ifrev ifmodrevision expectrevision expectedrevision expectedrev expectedmodrevision", opKinds: revisionKinds},
+		"ifrevision ifrev ifmodrevision expectrevision expectedrevision expectedrev expectedmodrevision",
+		opKinds: revisionKinds},
 	fieldIfVersion: {name: "ifversion", aliases: "expectversion expectedversion atversion", opKinds: revisionKinds},
 	fieldOutcome:   {name: "outcome", aliases: "type status event phase state"},
 	fieldOk:        {name: "ok", aliases: "swapped success succeeded"},
@@ -153,7 +177,9 @@ func parseFields(text string) (map[string]field, error) {
 		means, name, ok := strings.Cut(pair, "=")
 		at := slices.IndexFunc(fieldTable[:], func(row fieldRow) bool { return row.name == means && means != "" })
 		if !ok || name == "" || at < 0 {
-			return nil, fmt.Errorf("-fields: invalid pair %q: want MEANING=NAME, such as key=account (valid meanings: %s)", pair, fieldNames())
+			return nil, fmt.Errorf(
+				"-fields: invalid pair %q: want MEANING=NAME, such as key=account (valid meanings: %s)",
+				pair, fieldNames())
 		}
 		fields[name] = field(at)
 	}

@@ -22,7 +22,9 @@ import (
 // historyNames lists the file name patterns under which a history is searched for in the directory
 // of a run or a test, in order of preference. The last pattern is for etcd's robustness tests. Each
 // name may also end in .gz or .zst.
-var historyNames = []string{"history.jsonl", "history.edn", "history.json", "history.txt", "jepsen.log", "client-*/operations.json"}
+var historyNames = []string{
+	"history.jsonl", "history.edn", "history.json", "history.txt", "jepsen.log", "client-*/operations.json",
+}
 
 // stdinName is the name of standard input in messages.
 const stdinName = "standard input"
@@ -38,7 +40,8 @@ func ReadFiles(names []string, stdin io.Reader, opts Options) (*File, error) {
 		}
 		found, err := findHistoryFiles(name)
 		if err != nil {
-			return nil, fmt.Errorf("%w; want the files of one history, the directory of a run or test, or - for standard input", err)
+			return nil, fmt.Errorf(
+				"%w; want the files of one history, the directory of a run or test, or - for standard input", err)
 		}
 		for _, path := range found {
 			file, err := os.Open(path)
@@ -61,12 +64,14 @@ func findHistoryFiles(name string) ([]string, error) {
 		for _, suffix := range []string{"", ".gz", ".zst"} {
 			found, _ := fs.Glob(os.DirFS(name), pattern+suffix) // the patterns are valid
 			found = xslices.Map(found, func(path string) string { return filepath.Join(name, path) })
-			if slices.SortStableFunc(found, func(a, b string) int { return len(a) - len(b) }); found != nil { // client-9 before client-10
+			slices.SortStableFunc(found, func(a, b string) int { return len(a) - len(b) })
+			if found != nil { // client-9 before client-10
 				return found, nil
 			}
 		}
 	}
-	return nil, fmt.Errorf("no history in directory %s: want one of %s (optionally .gz or .zst)", name, strings.Join(historyNames, ", "))
+	return nil, fmt.Errorf("no history in directory %s: want one of %s (optionally .gz or .zst)",
+		name, strings.Join(historyNames, ", "))
 }
 
 // byteOrderMark is the prefix that some editors add to UTF-8 files.
@@ -105,7 +110,9 @@ func openAndDetect(r io.Reader, format Format) (*bufio.Reader, Format, error) {
 	if head, err = buf.Peek(peekBytes); errors.Is(err, io.EOF) {
 		err = nil
 	}
-	at := slices.IndexFunc(signatures, func(s signature) bool { return s.pattern.Match(bytes.TrimLeft(head, " \t\r\n,")) })
+	at := slices.IndexFunc(signatures, func(s signature) bool {
+		return s.pattern.Match(bytes.TrimLeft(head, " \t\r\n,"))
+	})
 	return buf, signatures[at].format, err
 }
 
@@ -118,7 +125,8 @@ type signature struct {
 // signatures are tried in order.
 var signatures = []signature{
 	{regexp.MustCompile(`^[rw]\((-?\d+,){3}-?\d+\)`), Sessions},
-	{regexp.MustCompile(`^\{\s*"(params|info)"\s*:(?s:.*)"data"\s*:\s*\[|^\{\s*"data"\s*:\s*\[\s*\[(?s:.*)"events"`), Sessions},
+	{regexp.MustCompile(`^\{\s*"(params|info)"\s*:(?s:.*)"data"\s*:\s*\[|^\{\s*"data"\s*:\s*\[\s*\[(?s:.*)"events"`),
+		Sessions},
 	{regexp.MustCompile(`^\[?\s*\{[^}]*("kind"\s*:[^}]*"invoke_ns"|"invoke_ns"\s*:[^}]*"kind")\s*:`), JSONL},
 	{regexp.MustCompile(`^[\[(]?[\s,]*\{[\s,]*"`), JSON},
 	{regexp.MustCompile(`^(;|[\[(]?[\s,]*($|[\]){]|#\S))`), EDN},

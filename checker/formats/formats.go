@@ -187,8 +187,19 @@ func ReadAll(sources []Source, opts Options) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &File{Options: opts, declared: fields, renamed: words, names: interner{known: map[string]internedText{}}, prefixes: prefixes{}}
-	r := &reader{File: f, fieldCache: map[string]*fieldName{}, wordCache: map[string]*word{}, clientsByName: map[clientName]*client{}}
+	f := &File{
+		Options:  opts,
+		declared: fields,
+		renamed:  words,
+		names:    interner{known: map[string]internedText{}},
+		prefixes: prefixes{},
+	}
+	r := &reader{
+		File:          f,
+		fieldCache:    map[string]*fieldName{},
+		wordCache:     map[string]*word{},
+		clientsByName: map[clientName]*client{},
+	}
 	f.files = xslices.Map(sources, func(s Source) string { return s.Name })
 	for ; int(r.file) < len(sources) && f.Broken == nil; r.file++ {
 		if err := r.read(sources[r.file], opts.Format); err != nil {
@@ -214,12 +225,15 @@ func (r *reader) read(s Source, requested Format) error {
 	if err != nil {
 		return err
 	}
-	renames := slices.ContainsFunc(slices.Sorted(maps.Values(r.declared)), func(means field) bool { return means != fieldIgnored })
+	renames := slices.ContainsFunc(slices.Sorted(maps.Values(r.declared)), func(means field) bool {
+		return means != fieldIgnored
+	})
 	if format == Records || format == JSONL && (renames || r.Ops != "" || len(r.files) > 1) {
 		format = JSON // each line shows whether it is an event or a whole operation
 	}
 	if format != r.Format && r.events+len(r.etcd) > 0 {
-		return fmt.Errorf("format is %s, but %s has format %s: all files must have the same format", format, r.files[0], r.Format)
+		return fmt.Errorf("format is %s, but %s has format %s: all files must have the same format",
+			format, r.files[0], r.Format)
 	}
 	r.Format = format
 	head, _ := buf.Peek(quotedBytesMax)
@@ -235,9 +249,12 @@ func (r *reader) read(s Source, requested Format) error {
 	case format != Log:
 		r.Broken = newEDN(buf, format == JSON).each(r.parseRow)
 	default:
-		if r.Broken = eachLine(buf, r.parseLogEvent); requested != Log && r.events == before && (r.Broken == nil || r.Broken.Truncated) {
-			return fmt.Errorf("unrecognized history format: file begins with %q; want Ordeal's JSON lines, EDN or JSON events, "+
-				"operations with Call and Return, or a Jepsen log with :invoke and :ok; specify it with -format=", begin)
+		r.Broken = eachLine(buf, r.parseLogEvent)
+		if requested != Log && r.events == before && (r.Broken == nil || r.Broken.Truncated) {
+			return fmt.Errorf("unrecognized history format: file begins with %q; want Ordeal's JSON lines, "+
+				"EDN or JSON events, "+
+				"operations with Call and Return, or a Jepsen log with :invoke and :ok; specify it with -format=",
+				begin)
 		}
 	}
 	return nil
@@ -253,11 +270,13 @@ func (r *reader) finish() error {
 	if err := r.orderCalls(); err != nil {
 		return err
 	}
-	if r.count = len(r.calls); r.wholeOps && r.Format == JSON {
+	r.count = len(r.calls)
+	if r.wholeOps && r.Format == JSON {
 		r.Format = Records
 	}
 	r.numberClients()
-	if r.names.detached = true; r.hasRevisions {
+	r.names.detached = true
+	if r.hasRevisions {
 		r.readRevisions()
 	}
 	if r.hasUnknownOps {
@@ -276,7 +295,8 @@ func (f *File) warn(what string) {
 // Warnings returns warnings about how the input was interpreted.
 func (f *File) Warnings() []string {
 	if f.names.mixed != "" {
-		return append(slices.Clone(f.warnings), fmt.Sprintf("%s occurs both as a string and as another type; the two are treated as equal", f.names.mixed))
+		return append(slices.Clone(f.warnings),
+			fmt.Sprintf("%s occurs both as a string and as another type; the two are treated as equal", f.names.mixed))
 	}
 	return f.warnings
 }

@@ -19,7 +19,8 @@ func (f *File) locate(r *checker.Result) {
 				continue
 			}
 			at := f.position(&o)
-			if v.Notes[n] = strings.TrimPrefix(v.Notes[n]+"; "+at, "; "); o.Outcome != checker.Ok && o.Err != "" {
+			v.Notes[n] = strings.TrimPrefix(v.Notes[n]+"; "+at, "; ")
+			if o.Outcome != checker.Ok && o.Err != "" {
 				v.Notes[n] += "; error: " + o.Err
 			}
 			if v.Wrong == o.ID && o.ID != 0 {
@@ -40,8 +41,11 @@ func (f *File) position(o *checker.Op) string {
 	var buf checker.OpBuffer
 	for i := 0; f.ops != nil && i < f.ops.Len(); i++ {
 		at := (max(o.ID-1, 0) + i) % f.ops.Len() // IDs usually number the lines of Ordeal's format
-		if got := f.ops.At(at, &buf); got.ID == o.ID && got.Client == o.Client && got.Invoke == o.Invoke && got.Key == o.Key {
-			next, _ := slices.BinarySearchFunc(f.lineRuns, at+1, func(run lineRun, index int) int { return run.first - index })
+		if got := f.ops.At(at, &buf); got.ID == o.ID && got.Client == o.Client && got.Invoke == o.Invoke &&
+			got.Key == o.Key {
+			next, _ := slices.BinarySearchFunc(f.lineRuns, at+1, func(run lineRun, index int) int {
+				return run.first - index
+			})
 			return fmt.Sprintf("line %d", at+f.lineRuns[next-1].offset)
 		}
 	}

@@ -12,11 +12,34 @@ import (
 
 // nativeFields maps the names in Ordeal's own format to the fields of o.
 func nativeFields(o *checker.Op) map[string]any {
-	return map[string]any{"id": &o.ID, "client": &o.Client, "kind": (*string)(&o.Kind), "txn": &o.Txn, "key": &o.Key, "value": &o.Value,
-		"expect": &o.Expect, "start": &o.Start, "end": &o.End, "limit": &o.Limit, "invoke_ns": (*int64)(&o.Invoke),
-		"return_ns": (*int64)(&o.Return), "outcome": (*string)(&o.Outcome), "found": &o.Found, "read": &o.Read, "items": &o.Items,
-		"swapped": &o.Swapped, "pairs": &o.Pairs, "region": &o.Region, "conf_ver": &o.Epoch.ConfVer, "version": &o.Epoch.Version,
-		"term": &o.Term, "apply_index": &o.ApplyIndex, "store": &o.Store, "store_revision": &o.Revision, "err": &o.Err}
+	return map[string]any{
+		"id":             &o.ID,
+		"client":         &o.Client,
+		"kind":           (*string)(&o.Kind),
+		"txn":            &o.Txn,
+		"key":            &o.Key,
+		"value":          &o.Value,
+		"expect":         &o.Expect,
+		"start":          &o.Start,
+		"end":            &o.End,
+		"limit":          &o.Limit,
+		"invoke_ns":      (*int64)(&o.Invoke),
+		"return_ns":      (*int64)(&o.Return),
+		"outcome":        (*string)(&o.Outcome),
+		"found":          &o.Found,
+		"read":           &o.Read,
+		"items":          &o.Items,
+		"swapped":        &o.Swapped,
+		"pairs":          &o.Pairs,
+		"region":         &o.Region,
+		"conf_ver":       &o.Epoch.ConfVer,
+		"version":        &o.Epoch.Version,
+		"term":           &o.Term,
+		"apply_index":    &o.ApplyIndex,
+		"store":          &o.Store,
+		"store_revision": &o.Revision,
+		"err":            &o.Err,
+	}
 }
 
 // readNativeOp reads a line of Ordeal's own format, whose fields are those of checker.Op.
@@ -43,10 +66,12 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 			}
 			r.skipField(as.name, as.field, val, line, source)
 		case !decode(val, to):
-			return fmt.Errorf("invalid field %q: got %.60s, want type %s", name.text, val, strings.TrimLeft(fmt.Sprintf("%T", to), "*"))
+			return fmt.Errorf("invalid field %q: got %.60s, want type %s",
+				name.text, val, strings.TrimLeft(fmt.Sprintf("%T", to), "*"))
 		}
 	}
-	o.ReadUnknown = slices.Contains(swapKinds, o.Kind) && o.Outcome == checker.Ok && !o.Swapped && v.at("found").kind == kindNil
+	o.ReadUnknown = slices.Contains(swapKinds, o.Kind) && o.Outcome == checker.Ok && !o.Swapped &&
+		v.at("found").kind == kindNil
 	if err := o.Validate(); err != nil {
 		return err
 	}
@@ -57,7 +82,9 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 		r.lineRuns = append(r.lineRuns, lineRun{r.count, line - r.count})
 	}
 	r.packed.Add(o)
-	r.count, r.unsorted, r.invoked = r.count+1, r.unsorted || o.Invoke < r.invoked, max(r.invoked, o.Invoke)
+	r.count = r.count + 1
+	r.unsorted = r.unsorted || o.Invoke < r.invoked
+	r.invoked = max(r.invoked, o.Invoke)
 	return nil
 }
 

@@ -84,11 +84,14 @@ func (cv *converter) convertOps() (h checker.Operations, err error) {
 		packer.Add(&op)
 	}
 	if c := cv.firstRead[kindMap]; c != nil && !cv.storedKinds[kindMap] && cv.model == Registers {
-		return nil, f.wrapCallError(c, notUnderstood("result %.60s matches no written value\nif it holds the balances of accounts: %s", c.out, f.command("-model=bank")))
+		return nil, f.wrapCallError(c, notUnderstood(
+			"result %.60s matches no written value\nif it holds the balances of accounts: %s",
+			c.out, f.command("-model=bank")))
 	}
 	if c := cv.firstRead[kindList]; c != nil && !cv.storedKinds[kindList] && cv.model == Registers {
 		return nil, f.shapeError(c, map[bool]Values{false: Versioned, true: KeyedVersioned}[cv.values.isKeyed()],
-			fmt.Sprintf("result %.60s matches no written value: a register holds a single value, not a list or a set", c.out))
+			fmt.Sprintf("result %.60s matches no written value: a register holds a single value, not a list or a set",
+				c.out))
 	}
 	return packer.Packed(), nil
 }
@@ -122,7 +125,8 @@ func (cv *converter) convertOp(c *call, op *checker.Op) error {
 	if c.ops != nil || c.f == txnCall {
 		return errors.New("multi-operation transaction: unsupported by single-object models")
 	}
-	if op.Kind = c.kind; op.Kind == checker.Add && cv.model.Name == "counter" {
+	op.Kind = c.kind
+	if op.Kind == checker.Add && cv.model.Name == "counter" {
 		op.Kind = checker.Increment
 	}
 	if !slices.Contains(cv.model.Kinds, op.Kind) {
@@ -135,16 +139,20 @@ func (cv *converter) convertOp(c *call, op *checker.Op) error {
 	if err != nil {
 		return err
 	}
-	if op.Key = key; cv.values.isVersioned() {
+	op.Key = key
+	if cv.values.isVersioned() {
 		in, out = cv.splitVersion(c, in, out)
 	}
-	if c.outcome == checker.Ok && out.isBool() && out.text == "false" && !c.in.equal(out) && slices.Contains(falseMeansFailKinds, op.Kind) {
-		if op.Outcome, out = checker.Failed, nilValue; op.Kind == checker.CAS {
+	if c.outcome == checker.Ok && out.isBool() && out.text == "false" && !c.in.equal(out) &&
+		slices.Contains(falseMeansFailKinds, op.Kind) {
+		op.Outcome, out = checker.Failed, nilValue
+		if op.Kind == checker.CAS {
 			c.observed = cmp.Or(c.observed, somethingElse)
 		}
 	}
 	cv.skipUncheckedParts(c, op.Kind, in, out)
-	text, hasResult := cv.f.names.text, op.Outcome == checker.Ok && out.kind != kindNil
+	text := cv.f.names.text
+	hasResult := op.Outcome == checker.Ok && out.kind != kindNil
 	switch op.Kind {
 	case checker.Get:
 		if op.Outcome == checker.Ok {
@@ -152,7 +160,8 @@ func (cv *converter) convertOp(c *call, op *checker.Op) error {
 		}
 	case checker.Put:
 		cv.storedKinds[in.kind] = true
-		if op.Value = text(in); in.isAbsent() {
+		op.Value = text(in)
+		if in.isAbsent() {
 			op.Kind, op.Value = checker.Delete, ""
 		}
 	case checker.CAS:
@@ -222,11 +231,13 @@ func (cv *converter) splitKey(c *call) (key string, in, out *value, err error) {
 		case tuple.isPair():
 			from, in = &tuple.items[0], &tuple.items[1]
 		default:
-			return "", nil, nil, fmt.Errorf("missing key in value %.60s, but other operations have one: want [key value]", tuple)
+			return "", nil, nil, fmt.Errorf(
+				"missing key in value %.60s, but other operations have one: want [key value]", tuple)
 		}
 		if c.outcome == checker.Ok && out.kind != kindNil && !out.isBool() {
 			if !out.isPair() && (!out.isTriple() || c.kind != checker.CAS) || out.items[0].String() != from.String() {
-				return "", nil, nil, fmt.Errorf("invalid result %.60s: want [key value] with key %.60s, as in the invocation", out, from)
+				return "", nil, nil, fmt.Errorf(
+					"invalid result %.60s: want [key value] with key %.60s, as in the invocation", out, from)
 			}
 			out = &out.items[1]
 		}
@@ -236,7 +247,9 @@ func (cv *converter) splitKey(c *call) (key string, in, out *value, err error) {
 
 // falseMeansFailKinds lists the operations for which a result of false is equivalent to :fail,
 // unless the argument was false as well.
-var falseMeansFailKinds = []checker.OpKind{checker.CAS, checker.Acquire, checker.Release, checker.Enqueue, checker.Push, checker.Transfer}
+var falseMeansFailKinds = []checker.OpKind{
+	checker.CAS, checker.Acquire, checker.Release, checker.Enqueue, checker.Push, checker.Transfer,
+}
 
 // parseCAS parses [expected new]. A failed cas had no effect, but the value that it observed is checked
 // if the file records it.
@@ -247,13 +260,15 @@ func (cv *converter) parseCAS(c *call, in *value, op *checker.Op) error {
 	if !cv.isAbsent(&in.items[0]) {
 		op.Expect = new(cv.f.names.text(&in.items[0]))
 	}
-	if op.Value = cv.f.names.text(&in.items[1]); in.items[1].isAbsent() {
+	op.Value = cv.f.names.text(&in.items[1])
+	if in.items[1].isAbsent() {
 		op.Kind, op.Value = checker.CAD, ""
 	}
 	op.Swapped, cv.storedKinds[in.items[1].kind] = op.Outcome == checker.Ok, true
 	if c.observed != nil && op.Outcome == checker.Failed {
 		op.Outcome = checker.Ok
-		if op.ReadUnknown = c.observed.equal(somethingElse); !op.ReadUnknown && !cv.isAbsent(c.observed) {
+		op.ReadUnknown = c.observed.equal(somethingElse)
+		if !op.ReadUnknown && !cv.isAbsent(c.observed) {
 			op.Found, op.Read = true, cv.f.names.text(c.observed)
 		}
 	}
@@ -264,15 +279,22 @@ func (cv *converter) parseCAS(c *call, in *value, op *checker.Op) error {
 func (cv *converter) parseScan(c *call, op *checker.Op) error {
 	limit, ok := c.in.at("limit").number()
 	if c.in.kind != kindMap || !ok && c.in.at("limit").kind != kindNil || limit < 0 || limit > math.MaxInt32 {
-		return fmt.Errorf("invalid value %.60s (:limit is %.60s): want a map with :start, :end and a non-negative :limit", c.in, c.in.at("limit"))
+		return fmt.Errorf(
+			"invalid value %.60s (:limit is %.60s): want a map with :start, :end and a non-negative :limit",
+			c.in, c.in.at("limit"))
 	}
-	op.Start, op.End, op.Limit = cv.f.names.key(c.in.at("start")), cv.f.names.key(c.in.at("end")), int(limit)
+	op.Start = cv.f.names.key(c.in.at("start"))
+	op.End = cv.f.names.key(c.in.at("end"))
+	op.Limit = int(limit)
 	for _, p := range c.out.at("pairs").items {
 		if !p.isPair() {
 			return fmt.Errorf("invalid pair %.60s in result: want [key value]", &p)
 		}
 		if c.outcome == checker.Ok {
-			op.Pairs = append(op.Pairs, checker.KV{Key: cv.f.names.text(&p.items[0]), Value: cv.f.names.text(&p.items[1])})
+			op.Pairs = append(op.Pairs, checker.KV{
+				Key:   cv.f.names.text(&p.items[0]),
+				Value: cv.f.names.text(&p.items[1]),
+			})
 		}
 	}
 	return nil
@@ -281,13 +303,17 @@ func (cv *converter) parseScan(c *call, op *checker.Op) error {
 // convertSingleOpTxn converts a transaction with a single micro-operation.
 func (cv *converter) convertSingleOpTxn(c *call, op *checker.Op) error {
 	step := &c.ops[0]
-	if op.Kind, op.Key, op.Value = microOpKinds[step.Kind], step.Key, step.Value; !slices.Contains(cv.model.Kinds, op.Kind) {
+	op.Kind = microOpKinds[step.Kind]
+	op.Key = step.Key
+	op.Value = step.Value
+	if !slices.Contains(cv.model.Kinds, op.Kind) {
 		return cv.unsupportedError(c, op.Kind)
 	}
 	if lacksResult(*step) && c.outcome == checker.Ok {
 		return errors.New("completion has no result: want the invoked micro-operation with its result")
 	}
-	if op.Found = c.outcome == checker.Ok && len(step.Saw) > 0; op.Found && cv.f.txns.lists.line != 0 {
+	op.Found = c.outcome == checker.Ok && len(step.Saw) > 0
+	if op.Found && cv.f.txns.lists.line != 0 {
 		op.Items = step.Saw
 	} else if op.Found {
 		op.Read = step.Saw[0]
@@ -317,9 +343,13 @@ func (cv *converter) parseTransfer(v *value) ([]checker.KV, error) {
 	}
 	n, ok := v.at("amount").number()
 	if !ok || v.at("from").kind == kindNil || v.at("to").kind == kindNil {
-		return nil, fmt.Errorf("invalid value %.60s: want {:from account, :to account, :amount n} with an integer amount", v)
+		return nil, fmt.Errorf(
+			"invalid value %.60s: want {:from account, :to account, :amount n} with an integer amount", v)
 	}
-	return []checker.KV{{Key: cv.f.names.text(v.at("from")), Value: fmt.Sprint(-n)}, {Key: cv.f.names.text(v.at("to")), Value: fmt.Sprint(n)}}, nil
+	return []checker.KV{
+		{Key: cv.f.names.text(v.at("from")), Value: fmt.Sprint(-n)},
+		{Key: cv.f.names.text(v.at("to")), Value: fmt.Sprint(n)},
+	}, nil
 }
 
 // parseBalances parses {account n, account n}.

@@ -18,7 +18,8 @@ func (r *reader) parseOperation(w *row) error {
 	if client == nil {
 		return nil
 	}
-	began, end := event{eventPos: w.eventPos, word: w.word, client: client, typ: typeInvoke, value: nilValue}, event{}
+	began := event{eventPos: w.eventPos, word: w.word, client: client, typ: typeInvoke, value: nilValue}
+	end := event{}
 	if err := w.parseTimes(&began.eventPos, &end.eventPos); err != nil {
 		return err
 	}
@@ -71,20 +72,24 @@ func (w *row) parseTimes(called, returned *eventPos) error {
 // completionType returns the type of the completion of a whole operation. An operation with an
 // error may have taken effect.
 func (r *reader) completionType(w *row, called eventPos, end *event) (string, error) {
-	typ, status, returned := typeOK, w.values[fieldOutcome], end.line != 0
+	typ := typeOK
+	status := w.values[fieldOutcome]
+	returned := end.line != 0
 	if status != nil {
 		typ = r.wordOf(status).completionType()
 	}
 	negative := typ == typeOK && w.hasText(fieldOk, "false") && !w.hasError()
 	switch {
-	case w.kind == checker.CAS && returned && typ != "" && !w.hasError() && (w.hasText(fieldOk, "false") || w.values[fieldOk] == nil && w.values[fieldFound] != nil):
+	case w.kind == checker.CAS && returned && typ != "" && !w.hasError() &&
+		(w.hasText(fieldOk, "false") || w.values[fieldOk] == nil && w.values[fieldFound] != nil):
 		return typeFail, nil // it did not swap
 	case negative && returned && slices.Contains(observerKinds, w.kind):
 		if !orNilValue(w.values[fieldValue]).isPair() { // a pair also has the key
 			w.values[fieldFound] = falseValue
 		}
 		return r.failureType(w, end, "notfound"), nil
-	case w.kind != checker.Get && (negative || typ == typeFail && outcomeWords[plainWord(orNilValue(w.values[fieldError]))] != typeInfo):
+	case w.kind != checker.Get &&
+		(negative || typ == typeFail && outcomeWords[plainWord(orNilValue(w.values[fieldError]))] != typeInfo):
 		if !returned { // a failure may be recorded without a return time
 			end.eventPos = called
 		}
@@ -93,8 +98,14 @@ func (r *reader) completionType(w *row, called eventPos, end *event) (string, er
 		return typeInfo, nil
 	case typ == "":
 		return "", r.unknownOutcomeError(status, typeInfo)
-	case !returned && typ == typeOK && (status != nil || w.kind == checker.Get && !orNilValue(cmp.Or(w.values[fieldRead], w.values[fieldValue])).isEmpty()):
-		r.skip(int(w.line), Unchecked{What: "successful operations without a return time", Reason: "checked as if they had not returned", CouldHide: true})
+	case !returned && typ == typeOK &&
+		(status != nil ||
+			w.kind == checker.Get && !orNilValue(cmp.Or(w.values[fieldRead], w.values[fieldValue])).isEmpty()):
+		r.skip(int(w.line), Unchecked{
+			What:      "successful operations without a return time",
+			Reason:    "checked as if they had not returned",
+			CouldHide: true,
+		})
 		return typeInfo, nil
 	case !returned || typ == typeFail:
 		return typeInfo, nil
@@ -109,8 +120,13 @@ func (r *reader) failureType(w *row, end *event, definite string) string {
 	name := w.f + ".failed"
 	if r.renamed[name] == "" {
 		end.hasUnchecked = true
-		r.skip(int(w.line), Unchecked{What: name, CouldExplain: true, keyLocal: true, Flag: "-ops=" + name + "=" + typeInfo,
-			Reason: "the outcome may be unknown; if it is definite: " + r.command("-ops="+name+"="+definite)})
+		r.skip(int(w.line), Unchecked{
+			What:         name,
+			CouldExplain: true,
+			keyLocal:     true,
+			Flag:         "-ops=" + name + "=" + typeInfo,
+			Reason:       "the outcome may be unknown; if it is definite: " + r.command("-ops="+name+"="+definite),
+		})
 	}
 	return cmp.Or(outcomeWords[cmp.Or(r.renamed[name], definite)], typeInfo)
 }

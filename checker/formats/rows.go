@@ -51,7 +51,12 @@ func orNilValue(v *value) *value { return cmp.Or(v, nilValue) }
 // readRow reads a map through the table of fields.
 func (r *reader) readRow(v *value, source string, line int) *row {
 	w := &r.row
-	*w = row{word: noWord, source: source, extra: w.extra[:0], eventPos: eventPos{time: none, line: int32(line), index: none, file: r.file}}
+	*w = row{
+		word:     noWord,
+		source:   source,
+		extra:    w.extra[:0],
+		eventPos: eventPos{time: none, line: int32(line), index: none, file: r.file},
+	}
 	r.addFields(w, v)
 	w.values[fieldClient] = cmp.Or(w.values[fieldClient], w.values[fieldThread])
 	if in := w.values[fieldInput]; in != nil && isEtcd(in) {
@@ -65,7 +70,8 @@ func (r *reader) readRow(v *value, source string, line int) *row {
 	} else {
 		w.markUnknown(fieldInput)
 	}
-	if w.word = r.wordOf(w.values[fieldKind]); w.word == noWord && orNilValue(w.values[fieldValue]).isMicroOps() {
+	w.word = r.wordOf(w.values[fieldKind])
+	if w.word == noWord && orNilValue(w.values[fieldValue]).isMicroOps() {
 		w.word = txnWord // Elle does not require :f
 	}
 	if val := w.values[fieldValue]; val != nil && val.kind == kindMap && r.hasNestedFields(w, val) {
@@ -73,11 +79,14 @@ func (r *reader) readRow(v *value, source string, line int) *row {
 		r.addFields(w, val)
 	}
 	r.readOutput(w)
-	if w.kind == checker.Remove && w.values[fieldCall] != nil && orNilValue(w.values[fieldValue]).isEmpty() && w.values[fieldKey] != nil {
+	if w.kind == checker.Remove && w.values[fieldCall] != nil && orNilValue(w.values[fieldValue]).isEmpty() &&
+		w.values[fieldKey] != nil {
 		w.word = deleteWord // it removes a key, not an element
 	}
 	// The value of an acquire may be its fence.
-	if w.values[fieldRead] != nil && (slices.Contains(observerKinds, w.kind) || w.kind == checker.Acquire && orNilValue(w.values[fieldValue]).isNumber()) ||
+	if w.values[fieldRead] != nil &&
+		(slices.Contains(observerKinds, w.kind) ||
+			w.kind == checker.Acquire && orNilValue(w.values[fieldValue]).isNumber()) ||
 		w.kind == checker.CAS && w.values[fieldNew] != nil {
 		w.markUnknown(fieldValue)
 	}
@@ -95,7 +104,8 @@ func (r *reader) readRow(v *value, source string, line int) *row {
 func (r *reader) hasNestedFields(w *row, val *value) bool {
 	for i := 0; i < len(val.items); i += 2 {
 		if f := r.lookupField(&val.items[i]).field; f == fieldExpiry || f == fieldKey && w.values[fieldKey] == nil ||
-			fieldRevision <= f && f <= fieldIfVersion && (f != fieldVersion || val.at("value") != nilValue || val.at(":value") != nilValue) {
+			fieldRevision <= f && f <= fieldIfVersion &&
+				(f != fieldVersion || val.at("value") != nilValue || val.at(":value") != nilValue) {
 			return true
 		}
 	}
@@ -109,21 +119,26 @@ func (r *reader) readOutput(w *row) {
 	case out == nil:
 		return
 	case out.kind == kindMap:
-		value, name, ok := w.values[fieldValue], w.fieldNames[fieldValue], w.values[fieldOk]
+		value := w.values[fieldValue]
+		name := w.fieldNames[fieldValue]
+		ok := w.values[fieldOk]
 		w.values[fieldValue], w.values[fieldOk] = nil, nil
 		r.addFields(w, out)
 		if w.values[fieldRead] == nil {
 			w.values[fieldRead], w.values[fieldValue] = w.values[fieldValue], nil
 		}
 		w.markUnknown(fieldValue)
-		if w.values[fieldValue], w.fieldNames[fieldValue] = value, name; w.kind == checker.Get { // ok means found
+		w.values[fieldValue], w.fieldNames[fieldValue] = value, name
+		if w.kind == checker.Get { // ok means found
 			w.values[fieldFound], w.values[fieldOk] = cmp.Or(w.values[fieldFound], w.values[fieldOk]), nil
 		}
 		w.values[fieldOk] = cmp.Or(w.values[fieldOk], ok)
 		return
 	case out.isBool() && w.kind != checker.Get:
 		as = fieldOk
-	case w.values[fieldOutcome] == nil && (r.outcomeInOutput || w.values[fieldValue] != nil || w.kind != checker.Get) && outcomeWords[plainWord(out)] != "":
+	case w.values[fieldOutcome] == nil &&
+		(r.outcomeInOutput || w.values[fieldValue] != nil || w.kind != checker.Get) &&
+		outcomeWords[plainWord(out)] != "":
 		r.outcomeInOutput, as = true, fieldOutcome
 	}
 	w.set(as, w.fieldNames[fieldOutput], out)
@@ -176,7 +191,8 @@ func (w *row) set(f field, as *fieldName, v *value) {
 func (r *reader) countRow(w *row) (doubtful bool) {
 	r.rows, r.hasUnknownOps = r.rows+1, r.hasUnknownOps || w.kind == ""
 	for _, x := range w.extra {
-		if w.values[fieldKey] == nil && w.kind != "" && strings.EqualFold(x.name, "id") && r.declared[x.name] == fieldUnknown {
+		if w.values[fieldKey] == nil && w.kind != "" && strings.EqualFold(x.name, "id") &&
+			r.declared[x.name] == fieldUnknown {
 			x.meaning = fieldUnknown // it may name the object rather than the request
 		}
 		doubtful = r.skipField(x.name, x.meaning, x.value, int(w.line), w.source) || doubtful
@@ -193,10 +209,12 @@ func quote(source string) string {
 // unknown field with a suitable value, the message suggests a command that maps the unknown field
 // to f.
 func (r *reader) missingFieldError(w *row, f field, fits func(*value) bool, problem string) error {
-	err, means := fmt.Errorf("%s in %s", problem, quote(w.source)), fieldTable[f].name
+	err := fmt.Errorf("%s in %s", problem, quote(w.source))
+	means := fieldTable[f].name
 	for _, x := range w.extra {
 		if x.meaning == fieldUnknown && fits(x.value) {
-			err = notUnderstood("%v\nif field %q is the %s: %s", err, x.name, means, r.command("-fields="+means+"="+x.name))
+			err = notUnderstood("%v\nif field %q is the %s: %s",
+				err, x.name, means, r.command("-fields="+means+"="+x.name))
 		}
 	}
 	return err
@@ -211,7 +229,8 @@ func (r *reader) parseRow(v *value, source string, line int) error {
 	}
 	w := r.readRow(v, source, line)
 	typ := r.wordOf(w.values[fieldOutcome]).eventType
-	if w.kind == checker.Get && (typ == typeOK || typ != typeInvoke && w.values[fieldCall] != nil) && (w.isNotFound(fieldOutcome) || w.isNotFound(fieldError)) {
+	if w.kind == checker.Get && (typ == typeOK || typ != typeInvoke && w.values[fieldCall] != nil) &&
+		(w.isNotFound(fieldOutcome) || w.isNotFound(fieldError)) {
 		w.values[fieldFound], w.values[fieldError], w.values[fieldOk] = falseValue, nil, nil
 		w.values[fieldOutcome] = new(stringOf(typeOK))
 	}
@@ -220,7 +239,8 @@ func (r *reader) parseRow(v *value, source string, line int) error {
 		return r.parseOperation(w)
 	case w.values[fieldReturn] != nil && w.values[fieldOutcome] == nil:
 		return r.missingFieldError(w, fieldCall, isTime, "missing call time")
-	case w.values[fieldStart] != nil && (orNilValue(w.values[fieldValue]).isAbsent() || w.values[fieldValue].item(1).kind == kindKeyword):
+	case w.values[fieldStart] != nil &&
+		(orNilValue(w.values[fieldValue]).isAbsent() || w.values[fieldValue].item(1).kind == kindKeyword):
 		r.exported = true
 		return nil // WriteEDN emits this for other checkers, to mark a register as initially empty
 	}
@@ -282,7 +302,9 @@ func (r *reader) unknownOutcomeError(v *value, likely string) error {
 // hasError reports whether the row has an error, rather than a value such as "" or "OK".
 func (w *row) hasError() bool {
 	v := w.values[fieldError]
-	return v != nil && (len(v.items) > 0 || !slices.Contains(nilWords, plainWord(v)) && !slices.Contains([]string{"false", "0", typeOK}, plainWord(v)))
+	return v != nil &&
+		(len(v.items) > 0 ||
+			!slices.Contains(nilWords, plainWord(v)) && !slices.Contains([]string{"false", "0", typeOK}, plainWord(v)))
 }
 
 var falseValue = &value{kind: kindAtom, text: "false"}
@@ -295,14 +317,17 @@ func (w *row) isNotFound(f field) bool {
 // parseBody reads the name of the operation, and its argument or result, into an event whose type is
 // set.
 func (r *reader) parseBody(w *row, e *event) error {
-	if e.word = w.word; e.f == "" {
+	e.word = w.word
+	if e.f == "" {
 		return r.missingFieldError(w, fieldKind, (*value).isName, "missing operation name, such as :f :read,")
 	}
 	e.value = orNilValue(w.values[fieldValue])
 	e.noValue = w.values[fieldValue] == nil && w.values[fieldFound] == nil
 	if w.values[fieldExpect] != nil || w.values[fieldNew] != nil {
-		from, to := w.values[fieldExpect], cmp.Or(w.values[fieldNew], w.values[fieldValue])
-		e.value, e.noValue = pairOf(orNilValue(from), orNilValue(to)), from == nil || to == nil
+		from := w.values[fieldExpect]
+		to := cmp.Or(w.values[fieldNew], w.values[fieldValue])
+		e.value = pairOf(orNilValue(from), orNilValue(to))
+		e.noValue = from == nil || to == nil
 	}
 	if found := w.values[fieldRead]; found != nil && e.typ != typeInvoke {
 		e.value, e.noValue = found, false

@@ -24,23 +24,35 @@ func (r *reader) readCalls(buf io.Reader) *Broken {
 	return eachLine(buf, func(line string, n int) error {
 		m := callLine.FindStringSubmatch(strings.TrimSpace(line))
 		if m == nil {
-			return fmt.Errorf("invalid line %.60q: want r(key,value,session,transaction) or w(…)", strings.TrimSpace(line))
+			return fmt.Errorf("invalid line %.60q: want r(key,value,session,transaction) or w(…)",
+				strings.TrimSpace(line))
 		}
 		at := [2]string{m[4], m[5]}
 		if txns[at] == nil || m[5] == "-1" {
 			txns[at] = r.addSessionTxn(m[4], n, m[5] != "-1")
 		}
-		txns[at].addMicroOp(m[1] == "w", r.names.text(&value{kind: kindAtom, text: m[2]}), r.names.text(&value{kind: kindAtom, text: m[3]}))
+		txns[at].addMicroOp(m[1] == "w", r.names.text(&value{kind: kindAtom, text: m[2]}), r.names.text(&value{
+			kind: kindAtom,
+			text: m[3],
+		}))
 		return nil
 	})
 }
 
 // addSessionTxn appends a transaction to the named session.
 func (r *reader) addSessionTxn(name string, line int, committed bool) *call {
-	c := newCall(&event{word: txnWord, client: r.clientOf(new(stringOf("c"+name)), typeInvoke, txnWord, line), value: nilValue, ops: []txn.Op{},
-		eventPos: eventPos{time: none, index: int32(r.events), line: int32(line), file: r.file}})
-	c.returnPos, c.outcome, r.untimed = c.invokePos, checker.Ok, true
-	if c.returnPos.index++; !committed {
+	c := newCall(&event{
+		word:     txnWord,
+		client:   r.clientOf(new(stringOf("c"+name)), typeInvoke, txnWord, line),
+		value:    nilValue,
+		ops:      []txn.Op{},
+		eventPos: eventPos{time: none, index: int32(r.events), line: int32(line), file: r.file},
+	})
+	c.returnPos = c.invokePos
+	c.outcome = checker.Ok
+	r.untimed = true
+	c.returnPos.index++
+	if !committed {
 		c.outcome = checker.Failed
 	}
 	r.record(c)
@@ -71,12 +83,15 @@ func (r *reader) readSessions(v *value, _ string, line int) error {
 			for _, e := range t.at("events").items {
 				// older versions have a field "write" instead
 				did := cmp.Or(e.get("Read"), e.get("Write"), &e)
-				key, val := did.get("variable"), cmp.Or(did.get("version"), did.get("value"))
+				key := did.get("variable")
+				val := cmp.Or(did.get("version"), did.get("value"))
 				if key == nil || val == nil {
-					return fmt.Errorf(`invalid event %.80s: want {"Read":{"variable":0,"version":1}} or the same with "Write"`, &e)
+					return fmt.Errorf(
+						`invalid event %.80s: want {"Read":{"variable":0,"version":1}} or the same with "Write"`, &e)
 				}
 				if did.at("success").text != "false" {
-					c.addMicroOp(e.get("Write") != nil || e.at("write").text == "true", r.names.text(key), r.names.key(val))
+					c.addMicroOp(e.get("Write") != nil || e.at("write").text == "true", r.names.text(key),
+						r.names.key(val))
 				}
 			}
 		}

@@ -63,7 +63,8 @@ func (f *File) shape() (Values, error) {
 	first := &call{word: noWord, in: nilValue}
 	for _, c := range f.calls { // the first read, if any
 		if c.hasShape() && (first.word == noWord || !c.needsArgument()) {
-			if first = c; !c.needsArgument() {
+			first = c
+			if !c.needsArgument() {
 				break
 			}
 		}
@@ -73,10 +74,12 @@ func (f *File) shape() (Values, error) {
 		switch got := shapeOf(c); {
 		case !c.hasShape():
 		case (c.key == nil) != (first.key == nil):
-			return "", f.wrapCallError(c, fmt.Errorf("this operation and the :%s in line %d differ in whether they have a key: want a key for all operations or for none", first.f, first.line()))
+			return "", f.wrapCallError(c, fmt.Errorf("this operation and the :%s in line %d differ in whether they "+
+				"have a key: want a key for all operations or for none", first.f, first.line()))
 		case got != want && (want != Plain || !c.needsArgument() || f.model == Registers):
 			return "", f.shapeError(c, cmp.Or(map[Values]Values{Plain: want}[got], got),
-				fmt.Sprintf("value %.60s is %s, but that of the :%s of line %d is %s", c.in, got, first.f, first.line(), want))
+				fmt.Sprintf("value %.60s is %s, but that of the :%s of line %d is %s",
+					c.in, got, first.f, first.line(), want))
 		}
 	}
 	return want, nil

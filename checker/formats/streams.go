@@ -29,7 +29,8 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 	polled, subscribed := map[int][]string{}, false // polled holds the streams of each client
 	h := &checker.History{}
 	cv.offsets = slices.ContainsFunc(cv.f.calls, func(c *call) bool {
-		return c.in.isStreamOps() || c.kind == checker.Send && !c.out.equal(c.in) && (c.out.isPair() || c.out.isNumber())
+		return c.in.isStreamOps() ||
+			c.kind == checker.Send && !c.out.equal(c.in) && (c.out.isPair() || c.out.isNumber())
 	})
 	for i, c := range cv.f.calls {
 		base := c.op(i + 1)
@@ -44,18 +45,27 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 			cv.f.skipPart(c, "value", skipMissing)
 		}
 		if cv.unnumbered && c.kind == checker.Poll && c.f != "poll" && c.out.isName() {
-			cv.f.skip(c.line(), Unchecked{What: "the meaning of :" + c.f, CouldExplain: true, Flag: "-ops=" + c.f + "=poll",
-				Reason: "it returns single records without offsets; if consumers share the records, map the operations to enqueue and dequeue"})
+			cv.f.skip(c.line(), Unchecked{
+				What:         "the meaning of :" + c.f,
+				CouldExplain: true,
+				Flag:         "-ops=" + c.f + "=poll",
+				Reason: "it returns single records without offsets; if consumers share the records, " +
+					"map the operations to enqueue and dequeue",
+			})
 		}
 		if slices.Contains(streamControlOps, c.f) {
 			subscribed, polled[base.Client] = subscribed || c.f == "subscribe", nil
 			cv.f.skip(c.line(), Unchecked{What: ":" + c.f, Reason: "the client may poll from any offset afterward"})
 		} else if len(ops) == 0 {
-			cv.f.skip(c.line(), Unchecked{What: "polls without records", Reason: "an empty poll is valid because a consumer may lag"})
+			cv.f.skip(c.line(), Unchecked{
+				What:   "polls without records",
+				Reason: "an empty poll is valid because a consumer may lag",
+			})
 		}
 		for n := range ops {
 			if o := &ops[n]; o.Kind == checker.Poll {
-				if o.Found = !subscribed && slices.Contains(polled[o.Client], o.Key); !o.Found && !subscribed {
+				o.Found = !subscribed && slices.Contains(polled[o.Client], o.Key)
+				if !o.Found && !subscribed {
 					polled[o.Client] = append(polled[o.Client], o.Key)
 				}
 			}
@@ -158,21 +168,25 @@ func (cv *converter) assignOffsets(h *checker.History) error {
 	for i := range h.Ops {
 		if o := &h.Ops[i]; o.Kind == checker.Send && o.Outcome != checker.Failed {
 			if records[checker.KV{Key: o.Key, Value: o.Value}] != nil {
-				return cv.f.wrapCallError(cv.f.calls[o.ID-1], errors.New("duplicate value sent: want offsets or unique values"))
+				return cv.f.wrapCallError(cv.f.calls[o.ID-1],
+					errors.New("duplicate value sent: want offsets or unique values"))
 			}
 			rec := &record{invoked: o.Invoke, returned: checker.Never}
 			if o.Outcome == checker.Ok {
 				rec.returned = o.Return
 			}
-			records[checker.KV{Key: o.Key, Value: o.Value}], sent[o.Key] = rec, append(sent[o.Key], rec)
+			records[checker.KV{Key: o.Key, Value: o.Value}] = rec
+			sent[o.Key] = append(sent[o.Key], rec)
 		}
 	}
 	last := map[clientName]*record{}
 	for i := range h.Ops {
 		o, consumer := &h.Ops[i], clientName{int32(h.Ops[i].Client), h.Ops[i].Key}
 		for n, p := range o.Pairs {
-			before, rec := last[consumer], records[checker.KV{Key: o.Key, Value: p.Value}]
-			if (n > 0 || o.Found) && before != nil && rec != nil && before.next == nil && !rec.hasPredecessor && canBeAdjacent(sent[o.Key], before, rec) {
+			before := last[consumer]
+			rec := records[checker.KV{Key: o.Key, Value: p.Value}]
+			if (n > 0 || o.Found) && before != nil && rec != nil && before.next == nil && !rec.hasPredecessor &&
+				canBeAdjacent(sent[o.Key], before, rec) {
 				before.next, rec.hasPredecessor = rec, true
 			}
 			last[consumer] = rec
@@ -194,14 +208,17 @@ func (cv *converter) assignOffsets(h *checker.History) error {
 			o.Pairs[n].Key = offset(o.Key, p.Value)
 		}
 	}
-	cv.f.warn("the records have no offsets; offsets were derived from the order of the polls and the times of the sends")
+	cv.f.warn(
+		"the records have no offsets; offsets were derived from the order of the polls and the times of the sends")
 	return nil
 }
 
 // canBeAdjacent reports whether b can directly follow a, given the times of all sends, which are sorted
 // by invocation.
 func canBeAdjacent(all []*record, a, b *record) bool {
-	for i := sort.Search(len(all), func(i int) bool { return all[i].invoked > a.returned }); i < len(all) && all[i].invoked < b.invoked; i++ {
+	for i := sort.Search(len(all), func(i int) bool {
+		return all[i].invoked > a.returned
+	}); i < len(all) && all[i].invoked < b.invoked; i++ {
 		if all[i].returned < b.invoked {
 			return false
 		}
@@ -216,12 +233,14 @@ func orderRecords(all []*record) {
 	for _, head := range slices.DeleteFunc(all, func(r *record) bool { return r.hasPredecessor }) {
 		zone := record{returned: checker.Never, next: head}
 		for rec := head; rec != nil; rec = rec.next {
-			zone.invoked, zone.returned = max(zone.invoked, rec.invoked), min(zone.returned, rec.returned)
+			zone.invoked = max(zone.invoked, rec.invoked)
+			zone.returned = min(zone.returned, rec.returned)
 		}
 		zones = append(zones, zone)
 	}
 	slices.SortStableFunc(zones, func(a, b record) int {
-		return cmp.Or(cmp.Compare(min(a.returned, a.invoked), min(b.returned, b.invoked)), cmp.Compare(a.invoked, b.invoked))
+		return cmp.Or(cmp.Compare(min(a.returned, a.invoked), min(b.returned, b.invoked)),
+			cmp.Compare(a.invoked, b.invoked))
 	})
 	offset := 0
 	for _, zone := range zones {

@@ -74,7 +74,10 @@ var fieldReasons = [...]string{fieldUnknown: "its meaning is unknown", fieldIgno
 func (f *File) skipField(name string, means field, v *value, line int, source string) bool {
 	u := Unchecked{What: `field "` + name + `"`, Reason: fieldReasons[means]}
 	if means != fieldIgnored {
-		u.CouldHide, u.CouldExplain, u.keyLocal, u.Flag = true, true, true, "-fields=ignore="+name
+		u.CouldHide = true
+		u.CouldExplain = true
+		u.keyLocal = true
+		u.Flag = "-fields=ignore=" + name
 	}
 	total := f.skip(line, u)
 	if means == fieldUnknown {
@@ -94,17 +97,20 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 	var flags, causes []string
 	var unknown *Unchecked
 	var refusal error
-	failed, independent := r.Verdict == checker.FAIL, f.hasIndependentViolation(r, h)
+	failed := r.Verdict == checker.FAIL
+	independent := f.hasIndependentViolation(r, h)
 	for i := range f.unchecked {
 		u := &f.unchecked[i]
 		if u.unknown != "" { // a field that is constant on every line is neither a key nor a result
 			u.CouldHide = u.varies || u.Count < f.rows
 		}
 		if failed && u.CouldExplain && !(u.keyLocal && independent) || !failed && u.CouldHide {
-			if causes = append(causes, u.What); u.Flag != "" {
+			causes = append(causes, u.What)
+			if u.Flag != "" {
 				flags = append(flags, u.Flag)
 			}
-			if refusal = cmp.Or(refusal, u.refusal); unknown == nil && u.unknown != "" {
+			refusal = cmp.Or(refusal, u.refusal)
+			if unknown == nil && u.unknown != "" {
 				unknown = u
 			}
 		}
@@ -115,10 +121,14 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 	case causes == nil || refusal != nil:
 		return refusal
 	case failed:
-		r.Verdict, r.Violations, r.Reasons = checker.UNKNOWN, nil, nil
-		r.Lower(checker.UNKNOWN, "the history seems to have a violation, but unchecked input could explain it: %s", strings.Join(causes, ", "))
+		r.Verdict = checker.UNKNOWN
+		r.Violations = nil
+		r.Reasons = nil
+		r.Lower(checker.UNKNOWN, "the history seems to have a violation, but unchecked input could explain it: %s",
+			strings.Join(causes, ", "))
 	default:
-		r.Lower(checker.UNKNOWN, "no violation was found, but unchecked input could hide one: %s", strings.Join(causes, ", "))
+		r.Lower(checker.UNKNOWN, "no violation was found, but unchecked input could hide one: %s",
+			strings.Join(causes, ", "))
 	}
 	if flags != nil {
 		r.Reasons = append(r.Reasons, "to settle it: "+f.command(flags...))
@@ -138,7 +148,8 @@ func (f *File) hasIndependentViolation(r *checker.Result, h checker.Operations) 
 			doubtful[o.Key] = true
 		}
 	}
-	return !doubtful[""] && slices.ContainsFunc(r.Violations, func(v checker.Violation) bool { return v.Key != "" && !doubtful[v.Key] })
+	return !doubtful[""] &&
+		slices.ContainsFunc(r.Violations, func(v checker.Violation) bool { return v.Key != "" && !doubtful[v.Key] })
 }
 
 // NotUnderstoodError reports an unknown field or operation. The message gives the first line on
@@ -205,6 +216,11 @@ func (f *File) skipRest(r *checker.Result, earlier bool) {
 			text = "%v; the %d operations before it were checked, treating incomplete ones as indeterminate"
 		}
 		r.Reasons = append(r.Reasons, fmt.Sprintf(text, b, f.Len()))
-		f.skip(b.Line, Unchecked{What: "the rest of the file", Reason: "it could not be read", CouldHide: !b.Truncated, CouldExplain: earlier})
+		f.skip(b.Line, Unchecked{
+			What:         "the rest of the file",
+			Reason:       "it could not be read",
+			CouldHide:    !b.Truncated,
+			CouldExplain: earlier,
+		})
 	}
 }

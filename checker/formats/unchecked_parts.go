@@ -43,7 +43,9 @@ var (
 // name, as in -fields=ignore=write.result.
 func (f *File) skipPart(c *call, part string, u Unchecked) {
 	name := c.f + "." + part
-	u.What, u.Flag, u.keyLocal = name, "-fields=ignore="+name, true
+	u.What = name
+	u.Flag = "-fields=ignore=" + name
+	u.keyLocal = true
 	if f.declared[name] == fieldIgnored {
 		u = Unchecked{What: name, Reason: "irrelevant"}
 	}
@@ -79,14 +81,18 @@ func (cv *converter) inferLockValues() error {
 	count, own, numbers := 0, true, map[string]bool{}
 	for _, c := range cv.f.calls {
 		if c.kind == checker.Acquire && c.key == nil && c.in.isName() {
-			if named = cmp.Or(named, c); !named.in.equal(c.in) && cmp.Or(cv.f.Values, AnyValues) == AnyValues {
-				return cv.f.shapeError(c, Keyed, fmt.Sprintf("value %.60s may name a different lock than %.60s in line %d", c.in, named.in, named.line()))
+			named = cmp.Or(named, c)
+			if !named.in.equal(c.in) && cmp.Or(cv.f.Values, AnyValues) == AnyValues {
+				return cv.f.shapeError(c, Keyed, fmt.Sprintf(
+					"value %.60s may name a different lock than %.60s in line %d", c.in, named.in, named.line()))
 			}
 		}
 		cv.lockNames = named != nil && cv.values.isKeyed()
 		if _, in, out, err := cv.splitKey(c); err == nil && c.kind == checker.Acquire {
 			if fence, declared := fenceOf(c, in, out); fence != nil && !declared {
-				first, numbers[fence.text], own = cmp.Or(first, c), true, own && fence.text == fmt.Sprint(c.client.number)
+				first = cmp.Or(first, c)
+				numbers[fence.text] = true
+				own = own && fence.text == fmt.Sprint(c.client.number)
 				count++
 			}
 		}
@@ -96,8 +102,13 @@ func (cv *converter) inferLockValues() error {
 		cv.f.skip(first.line(), Unchecked{What: first.f + ".result", Reason: "not a fencing token"}).Count = count
 	case count > 1 && len(numbers) == 1:
 		name := first.f + ".result"
-		cv.f.skip(first.line(), Unchecked{What: name, CouldHide: true, Flag: "-ops=" + first.f + "=" + fencedLock,
-			Reason: "it may be a fencing token, but never changes; if it is a status code: " + cv.f.command("-fields=ignore="+name)})
+		cv.f.skip(first.line(), Unchecked{
+			What:      name,
+			CouldHide: true,
+			Flag:      "-ops=" + first.f + "=" + fencedLock,
+			Reason: "it may be a fencing token, but never changes; if it is a status code: " +
+				cv.f.command("-fields=ignore="+name),
+		})
 	default:
 		cv.fenced = true
 	}

@@ -54,7 +54,9 @@ func (v *value) isEmpty() bool { return v.text == "" && len(v.items) == 0 }
 
 // equal reports whether two values are the same.
 func (v *value) equal(o *value) bool {
-	return v == o || v.kind == o.kind && v.text == o.text && slices.EqualFunc(v.items, o.items, func(a, b value) bool { return a.equal(&b) })
+	return v == o ||
+		v.kind == o.kind && v.text == o.text &&
+			slices.EqualFunc(v.items, o.items, func(a, b value) bool { return a.equal(&b) })
 }
 
 // clone returns a copy that shares no memory with the ednReader.
@@ -198,7 +200,8 @@ func (n *interner) text(v *value) string {
 		if !n.detached {
 			s = strings.Clone(s)
 		}
-		if t = (internedText{s, v.kind}); v.kind == kindKeyword {
+		t = (internedText{s, v.kind})
+		if v.kind == kindKeyword {
 			t.shown, n.hasKeywords = ":"+s, true
 		}
 		if len(n.known) < namesMax || n.hasKeywords {

@@ -14,18 +14,47 @@ import (
 // opKindsByName maps operation names, in lower case and without _ and -, to their kinds. Add is used by
 // both sets and counters.
 var opKindsByName = map[string]checker.OpKind{
-	"read": checker.Get, "get": checker.Get, "r": checker.Get,
-	"write": checker.Put, "put": checker.Put, "set": checker.Put, "w": checker.Put,
-	"delete": checker.Delete, "del": checker.Delete,
-	"cas": checker.CAS, "compareandswap": checker.CAS, "compareandset": checker.CAS,
-	"scan": checker.Scan, "compact": checker.Compact, "append": checker.Append, "add": checker.Add, "remove": checker.Remove,
-	"increment": checker.Increment, "inc": checker.Increment, "incr": checker.Increment,
-	"acquire": checker.Acquire, "lock": checker.Acquire, fencedLock: checker.Acquire, "release": checker.Release, "unlock": checker.Release,
-	"enqueue": checker.Enqueue, "dequeue": checker.Dequeue, "drain": checker.Drain, "push": checker.Push, "pop": checker.Pop,
-	"transfer":  checker.Transfer,
-	"broadcast": checker.Add, "generate": checker.Generate, "nextid": checker.Generate, "uniqueid": checker.Generate,
-	"send": checker.Send, "produce": checker.Send, "publish": checker.Send,
-	"poll": checker.Poll, "consume": checker.Poll, "fetch": checker.Poll,
+	"read":           checker.Get,
+	"get":            checker.Get,
+	"r":              checker.Get,
+	"write":          checker.Put,
+	"put":            checker.Put,
+	"set":            checker.Put,
+	"w":              checker.Put,
+	"delete":         checker.Delete,
+	"del":            checker.Delete,
+	"cas":            checker.CAS,
+	"compareandswap": checker.CAS,
+	"compareandset":  checker.CAS,
+	"scan":           checker.Scan,
+	"compact":        checker.Compact,
+	"append":         checker.Append,
+	"add":            checker.Add,
+	"remove":         checker.Remove,
+	"increment":      checker.Increment,
+	"inc":            checker.Increment,
+	"incr":           checker.Increment,
+	"acquire":        checker.Acquire,
+	"lock":           checker.Acquire,
+	fencedLock:       checker.Acquire,
+	"release":        checker.Release,
+	"unlock":         checker.Release,
+	"enqueue":        checker.Enqueue,
+	"dequeue":        checker.Dequeue,
+	"drain":          checker.Drain,
+	"push":           checker.Push,
+	"pop":            checker.Pop,
+	"transfer":       checker.Transfer,
+	"broadcast":      checker.Add,
+	"generate":       checker.Generate,
+	"nextid":         checker.Generate,
+	"uniqueid":       checker.Generate,
+	"send":           checker.Send,
+	"produce":        checker.Send,
+	"publish":        checker.Send,
+	"poll":           checker.Poll,
+	"consume":        checker.Poll,
+	"fetch":          checker.Poll,
 }
 
 // streamControlOps are the operations that change which records a consumer of a stream polls.
@@ -33,13 +62,42 @@ var streamControlOps = []string{"assign", "subscribe", "crash", "seek", "debug-t
 
 // outcomeWords maps words for the type of an event or the outcome of an operation to the four types.
 var outcomeWords = map[string]string{
-	typeInvoke: typeInvoke, "invocation": typeInvoke, "invoked": typeInvoke, "call": typeInvoke, "start": typeInvoke, "begin": typeInvoke,
-	typeOK: typeOK, "response": typeOK, "success": typeOK, "succeeded": typeOK, "successful": typeOK, "done": typeOK,
-	"complete": typeOK, "completed": typeOK, "committed": typeOK, "found": typeOK, "notfound": typeOK, "return": typeOK, "end": typeOK,
-	typeFail: typeFail, "failed": typeFail, "failure": typeFail,
-	typeInfo: typeInfo, "unknown": typeInfo, "error": typeInfo, "timeout": typeInfo, "indeterminate": typeInfo,
-	"timedout": typeInfo, "aborted": typeInfo, "canceled": typeInfo, "cancelled": typeInfo, "unavailable": typeInfo,
-	"refused": typeInfo, "rejected": typeInfo, "lost": typeInfo, "err": typeInfo,
+	typeInvoke:      typeInvoke,
+	"invocation":    typeInvoke,
+	"invoked":       typeInvoke,
+	"call":          typeInvoke,
+	"start":         typeInvoke,
+	"begin":         typeInvoke,
+	typeOK:          typeOK,
+	"response":      typeOK,
+	"success":       typeOK,
+	"succeeded":     typeOK,
+	"successful":    typeOK,
+	"done":          typeOK,
+	"complete":      typeOK,
+	"completed":     typeOK,
+	"committed":     typeOK,
+	"found":         typeOK,
+	"notfound":      typeOK,
+	"return":        typeOK,
+	"end":           typeOK,
+	typeFail:        typeFail,
+	"failed":        typeFail,
+	"failure":       typeFail,
+	typeInfo:        typeInfo,
+	"unknown":       typeInfo,
+	"error":         typeInfo,
+	"timeout":       typeInfo,
+	"indeterminate": typeInfo,
+	"timedout":      typeInfo,
+	"aborted":       typeInfo,
+	"canceled":      typeInfo,
+	"cancelled":     typeInfo,
+	"unavailable":   typeInfo,
+	"refused":       typeInfo,
+	"rejected":      typeInfo,
+	"lost":          typeInfo,
+	"err":           typeInfo,
 }
 
 // nilWords lists the ways in which programs print nil. notFoundWords lists the statuses, errors and
@@ -119,9 +177,12 @@ func (cv *converter) unsupportedError(c *call, kind checker.OpKind) error {
 	if other := modelOf(kind); other != nil {
 		also = "; model " + other.Name + " supports it"
 	}
-	supported := joinNames(cv.model.Kinds, func(k checker.OpKind) string { return ":" + cmp.Or(jepsenNames[k], string(k)) })
+	supported := joinNames(cv.model.Kinds, func(k checker.OpKind) string {
+		return ":" + cmp.Or(jepsenNames[k], string(k))
+	})
 	return notUnderstood("unsupported by model %s: want one of %s%s; valid for -model: %s\nto ignore it: %s",
-		cv.model.Name, strings.Replace(supported, ", :cad", "", 1), also, modelNames(), cv.f.command("-ops="+c.f+"=ignore"))
+		cv.model.Name, strings.Replace(supported, ", :cad", "", 1), also, modelNames(),
+		cv.f.command("-ops="+c.f+"=ignore"))
 }
 
 // ignored is the meaning of an operation that the user declares irrelevant.
@@ -133,8 +194,12 @@ func parseOps(text string) (map[string]string, error) {
 	ops := map[string]string{}
 	for pair := range strings.FieldsFuncSeq(text, isComma) {
 		name, means, _ := strings.Cut(pair, "=")
-		if name == "" || opKindsByName[means] == "" && outcomeWords[means] == "" && !slices.Contains(streamControlOps, means) && means != ignored && means != txnCall {
-			return nil, fmt.Errorf("-ops: invalid pair %q: want NAME=MEANING, such as publish=append (valid meanings: %s)", pair, opNames())
+		if name == "" ||
+			opKindsByName[means] == "" && outcomeWords[means] == "" && !slices.Contains(streamControlOps, means) &&
+				means != ignored && means != txnCall {
+			return nil, fmt.Errorf(
+				"-ops: invalid pair %q: want NAME=MEANING, such as publish=append (valid meanings: %s)",
+				pair, opNames())
 		}
 		ops[strings.TrimPrefix(name, ":")] = means
 	}
@@ -162,7 +227,8 @@ func (r *reader) wordOf(v *value) *word {
 			name = plain
 		}
 		w = newWord(strings.Clone(name))
-		r.wordCache[strings.Clone(v.text)], r.hasRevisions = w, r.hasRevisions || w.kind == checker.Compact
+		r.wordCache[strings.Clone(v.text)] = w
+		r.hasRevisions = r.hasRevisions || w.kind == checker.Compact
 	}
 	return w
 }
@@ -172,11 +238,13 @@ func (f *File) rejectUnknownOps() error {
 	var first *call
 	var mapped, dropped []string
 	for _, c := range f.calls {
-		if c.kind != "" || c.f == txnCall || c.ops != nil || c.in.isStreamOps() || slices.Contains(streamControlOps, c.f) {
+		if c.kind != "" || c.f == txnCall || c.ops != nil || c.in.isStreamOps() ||
+			slices.Contains(streamControlOps, c.f) {
 			continue
 		}
 		if drop := "-ops=" + c.f + "=ignore"; len(dropped) < uncheckedMax && !slices.Contains(dropped, drop) {
-			first, mapped, dropped = cmp.Or(first, c), append(mapped, "-ops="+c.f+"="+string(f.proposeKind(c.f))), append(dropped, drop)
+			first, mapped, dropped = cmp.Or(first, c), append(mapped,
+				"-ops="+c.f+"="+string(f.proposeKind(c.f))), append(dropped, drop)
 		}
 	}
 	if first == nil {
@@ -195,15 +263,18 @@ func (f *File) proposeKind(name string) checker.OpKind {
 	var appends, advances bool
 	written, heads := map[string]bool{}, map[*client]*value{}
 	for _, c := range f.calls {
-		if c.f == name && !c.in.isEmpty() && (!f.wholeOps || !c.in.isName() || !written[c.in.text]) { // else it is the value of a read
+		// Else it is the value of a read.
+		if c.f == name && !c.in.isEmpty() && (!f.wholeOps || !c.in.isName() || !written[c.in.text]) {
 			arg = cmp.Or(arg, c.in)
 		}
-		if written[c.in.text] = true; !c.in.isEmpty() || c.out.isEmpty() {
+		written[c.in.text] = true
+		if !c.in.isEmpty() || c.out.isEmpty() {
 			continue
 		}
 		if head := c.out.item(0); head != nilValue { // reads of a list start alike, while polls of a stream advance
 			appends, advances, heads[c.client] = true, advances || !cmp.Or(heads[c.client], head).equal(head), head
-		} else if arg != nil && arg.kind == kindString && !written[c.out.text] && strings.Index(c.out.text, arg.text) > 0 {
+		} else if arg != nil && arg.kind == kindString && !written[c.out.text] &&
+			strings.Index(c.out.text, arg.text) > 0 {
 			appends = true
 		}
 	}

@@ -45,7 +45,9 @@ func (r *reader) readRevisions() {
 			}
 		}
 		compacts = compacts || c.kind == checker.Compact
-		varies = varies || len(c.responseRevisions) != 1 || c.responseRevisions[fieldVersion] != r.calls[0].responseRevisions[fieldVersion] || !r.wholeOps && !maps.Equal(c.requestRevisions, c.responseRevisions)
+		varies = varies || len(c.responseRevisions) != 1 ||
+			c.responseRevisions[fieldVersion] != r.calls[0].responseRevisions[fieldVersion] ||
+			!r.wholeOps && !maps.Equal(c.requestRevisions, c.responseRevisions)
 	}
 	if len(reported) != 1 || compacts { // these fix the scope of the numbers
 		r.revisionField = ""
@@ -55,13 +57,19 @@ func (r *reader) readRevisions() {
 		if c.requestRevisions == nil && c.responseRevisions == nil && c.kind != checker.Compact {
 			continue
 		} else if !varies && reported[fieldVersion] {
-			r.skip(c.line(), Unchecked{What: "versions", Reason: "the value is identical on all lines, so it is not a per-key version"})
+			r.skip(c.line(), Unchecked{
+				What:   "versions",
+				Reason: "the value is identical on all lines, so it is not a per-key version",
+			})
 			continue
 		}
 		r.versioned = !store
-		if c.setRevision(store); compacts && c.revision.AsOf > 0 && strings.Contains(orNilValue(c.errValue).String(), "compacted") {
+		c.setRevision(store)
+		if compacts && c.revision.AsOf > 0 && strings.Contains(orNilValue(c.errValue).String(), "compacted") {
 			// In a file without compactions, the store may have compacted automatically.
-			c.outcome, c.noValue, c.revision.Compacted = checker.Ok, false, true
+			c.outcome = checker.Ok
+			c.noValue = false
+			c.revision.Compacted = true
 		}
 	}
 }
@@ -80,8 +88,13 @@ func (f *File) checkRevisions(ops []revision.Op, scope revision.Scope, opts chec
 	other := map[revision.Scope]revision.Scope{revision.Store: revision.Key, revision.Key: revision.Store}[scope]
 	if revision.Check(ops, other, opts).Verdict != checker.FAIL {
 		flag := func(s revision.Scope) string { return fmt.Sprintf("-fields=%s=%s", s, f.revisionField) }
-		f.skip(0, Unchecked{What: fmt.Sprintf("the scope of field %q", f.revisionField), CouldExplain: true, Flag: flag(other),
-			Reason: fmt.Sprintf("a revision counts across keys and a version per key; if it is a %s: %s", scope, f.command(flag(scope)))})
+		f.skip(0, Unchecked{
+			What:         fmt.Sprintf("the scope of field %q", f.revisionField),
+			CouldExplain: true,
+			Flag:         flag(other),
+			Reason: fmt.Sprintf("a revision counts across keys and a version per key; if it is a %s: %s",
+				scope, f.command(flag(scope))),
+		})
 	}
 	return r
 }
@@ -96,7 +109,9 @@ func dropVersions(seen []revision.Condition) (dropped bool) {
 
 // setRevision sets c.revision from the fields of the call.
 func (c *call) setRevision(store bool) {
-	n, o, kind := map[field]int64{}, &revision.Op{}, c.kind
+	n := map[field]int64{}
+	o := &revision.Op{}
+	kind := c.kind
 	maps.Copy(n, c.responseRevisions)
 	for f := fieldRevision; f <= fieldIfVersion; f++ {
 		// If the response to a put only echoes the number in the request, the client chose the
@@ -110,7 +125,8 @@ func (c *call) setRevision(store bool) {
 	c.revision, o.Revision = o, n[fieldRevision]
 	asOf := cmp.Or(n[fieldAsOf], n[fieldIfVersion])
 	if _, ok := n[fieldVersion]; !store {
-		o.Revision, o.HasRevision = n[fieldVersion], ok && (n[fieldVersion] > 0 || !c.out.isAbsent())
+		o.Revision = n[fieldVersion]
+		o.HasRevision = ok && (n[fieldVersion] > 0 || !c.out.isAbsent())
 	} else if kind.Writes() {
 		o.Revision = cmp.Or(o.Revision, n[fieldModified])
 	}
@@ -150,12 +166,15 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 	ops := make([]revision.Op, h.Len())
 	for i := range ops {
 		o, plain := &ops[i], *h.At(i, nil)
-		if o.Op = plain; plain.Client == checker.Start || f.calls[plain.ID-1].revision == nil {
+		o.Op = plain
+		if plain.Client == checker.Start || f.calls[plain.ID-1].revision == nil {
 			continue
 		}
 		c := f.calls[plain.ID-1]
 		*o = *c.revision
-		o.Op, o.Revision, o.Found = plain, c.revision.Revision, plain.Found || c.revision.Found
+		o.Op = plain
+		o.Revision = c.revision.Revision
+		o.Found = plain.Found || c.revision.Found
 		if !c.revision.Current() && plain.Return != checker.Never {
 			// File.history replaced the outcome with Unknown
 			o.Outcome = c.outcome
@@ -178,7 +197,8 @@ func (cv *converter) splitVersion(c *call, in, out *value) (_, _ *value) {
 		version, out = out.item(0), out.item(1)
 	}
 	if n, ok := version.number(); ok && n >= 0 && c.outcome == checker.Ok && c.revision == nil {
-		c.revision, cv.f.versioned = &revision.Op{Op: checker.Op{Revision: n}, HasRevision: true}, true
+		c.revision = &revision.Op{Op: checker.Op{Revision: n}, HasRevision: true}
+		cv.f.versioned = true
 	}
 	return in, out
 }

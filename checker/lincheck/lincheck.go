@@ -71,7 +71,9 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 	r.convert(partitions)
 	var err error
 	cores := make([][]porcupine.Operation, len(r.ops)+1) // by the ID of the wrong operation
-	r.Result, err = checker.CheckObjects(&r.history, opts, validate, func(ops []*checker.Op, limits frontier.Limits) checker.Result {
+	r.Result, err = checker.CheckObjects(&r.history, opts, validate, func(
+		ops []*checker.Op, limits frontier.Limits,
+	) checker.Result {
 		s := search{model: model, ops: r.ops, timeout: cmp.Or(opts.KeyTimeout, checker.DefaultKeyTimeout)}
 		if limits != frontier.DefaultLimits {
 			// the first of two rounds: one hard partition must not delay the others
@@ -86,7 +88,8 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 				r.setDescription(o)
 				cores[wrong.ID] = append(cores[wrong.ID], r.ops[o.ID-1])
 			}
-			found.Add(checker.NewViolation(wrong, core, ": no linearization of these %d operations allows this response", len(core)).Named("not linearizable"))
+			found.Add(checker.NewViolation(wrong, core,
+				": no linearization of these %d operations allows this response", len(core)).Named("not linearizable"))
 		}
 		return found
 	})
@@ -101,7 +104,8 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 
 func validate(o *checker.Op) error {
 	if o.Return < o.Invoke {
-		return fmt.Errorf("an operation of client %d returns at %s, before its call at %s", o.Client, o.Return, o.Invoke)
+		return fmt.Errorf("an operation of client %d returns at %s, before its call at %s",
+			o.Client, o.Return, o.Invoke)
 	}
 	return nil
 }
@@ -159,8 +163,15 @@ func (r *Result) WriteReport(path string) error {
 	}
 	slices.SortStableFunc(h.Ops, func(a, b checker.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
 	var page bytes.Buffer
-	err := report.Write(&page, report.Data{Source: "porcupine operations", Workload: "porcupine model", Linearizable: true,
-		Verdict: r.Verdict, Reasons: r.Reasons, Violations: r.Violations, History: h})
+	err := report.Write(&page, report.Data{
+		Source:       "porcupine operations",
+		Workload:     "porcupine model",
+		Linearizable: true,
+		Verdict:      r.Verdict,
+		Reasons:      r.Reasons,
+		Violations:   r.Violations,
+		History:      h,
+	})
 	if err != nil {
 		return err
 	}

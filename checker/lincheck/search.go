@@ -37,14 +37,17 @@ type search struct {
 func (s *search) run(ops []*checker.Op) (core []*checker.Op, wrong *checker.Op, result porcupine.CheckResult) {
 	if s.model.StepContext == nil {
 		step := s.model.Step
-		s.model.StepContext = func(_ context.Context, state, input, output any) (bool, any) { return step(state, input, output) }
+		s.model.StepContext = func(_ context.Context, state, input, output any) (bool, any) {
+			return step(state, input, output)
+		}
 	}
 	if s.model.Equal == nil {
 		s.model.Equal = func(a, b any) bool { return a == b }
 	}
 	returns := slices.SortedFunc(slices.Values(ops), byReturn)
 	last := len(returns) - 1
-	if result = s.check(ops, returns[last], nil); result != porcupine.Illegal {
+	result = s.check(ops, returns[last], nil)
+	if result != porcupine.Illegal {
 		return nil, nil, result
 	}
 	wrong = returns[sort.Search(last, func(i int) bool { return s.check(ops, returns[i], nil) == porcupine.Illegal })]
@@ -71,7 +74,8 @@ func (s *search) shrink(ops []*checker.Op, wrong *checker.Op) []*checker.Op {
 	}
 	budget := shrinkBudget
 	without := func(ops []*checker.Op, from, to int) []*checker.Op {
-		if budget -= len(ops); budget < 0 || slices.Contains(ops[from:to], wrong) {
+		budget -= len(ops)
+		if budget < 0 || slices.Contains(ops[from:to], wrong) {
 			return nil
 		}
 		return slices.Concat(ops[:from], ops[to:])
@@ -112,7 +116,8 @@ func (t *trace) record(s *search, wrong *porcupine.Operation, among *trace) obse
 		}
 		t.onlyWrongLeft = t.onlyWrongLeft || from.remaining == 1
 		same := func(other any) bool { return s.model.Equal(from.model, other) }
-		if len(t.rejected) < statesMax && !slices.ContainsFunc(t.rejected, same) && (among == nil || slices.ContainsFunc(among.rejected, same)) {
+		if len(t.rejected) < statesMax && !slices.ContainsFunc(t.rejected, same) &&
+			(among == nil || slices.ContainsFunc(among.rejected, same)) {
 			t.rejected = append(t.rejected, from.model)
 		}
 	}

@@ -19,7 +19,9 @@ func validateTransfer(o *checker.Op) error {
 	for _, kv := range o.Pairs {
 		n, ok := parseAmount(kv.Value)
 		if !ok {
-			return fmt.Errorf("operation %d: invalid amount for account %q: %q (want an integer of magnitude at most %d)", o.ID, kv.Key, kv.Value, int64(balanceMax))
+			return fmt.Errorf(
+				"operation %d: invalid amount for account %q: %q (want an integer of magnitude at most %d)",
+				o.ID, kv.Key, kv.Value, int64(balanceMax))
 		}
 		sum += n
 	}
@@ -39,14 +41,18 @@ func checkBank(k *keyed) *violation {
 		for _, kv := range o.Pairs {
 			n, ok := parseAmount(kv.Value)
 			if !ok {
-				return checker.NewViolation(o, nil, ": account %s held %q, which is not a valid amount", checker.KeyName(kv.Key), kv.Value)
+				return checker.NewViolation(o, nil, ": account %s held %q, which is not a valid amount",
+					checker.KeyName(kv.Key), kv.Value)
 			}
-			if sum += n; n < 0 {
+			sum += n
+			if n < 0 {
 				overdrawn = cmp.Or(overdrawn, o)
 			}
 		}
 		if i > 0 && sum != total {
-			return checker.NewViolation(o, reads[:1], ": the total was %d, but %s had observed %d; transfers must preserve the total", sum, reads[0].ClientName(), total)
+			return checker.NewViolation(o, reads[:1],
+				": the total was %d, but %s had observed %d; transfers must preserve the total",
+				sum, reads[0].ClientName(), total)
 		}
 		total = sum
 	}
@@ -80,18 +86,23 @@ func bankModel(ops []*checker.Op) Model[string] {
 		}
 	}
 	learns := func(get *checker.Op) bool { return get.Invoke <= firstRead }
-	return Model[string]{clientIndependent: true, revealsState: learns, Step: func(now string, o *checker.Op) (string, bool) {
-		if now == "" && o.Kind == checker.Transfer {
-			return now, true
-		}
-		next := make([]byte, 8*len(accounts))
-		if o.Kind == checker.Transfer {
-			copy(next, now)
-		}
-		for _, kv := range o.Pairs {
-			balance := next[accounts[kv.Key]:]
-			binary.BigEndian.PutUint64(balance, binary.BigEndian.Uint64(balance)+uint64(parseValidatedInt(kv.Value)))
-		}
-		return string(next), o.Kind == checker.Transfer || now == "" || now == string(next)
-	}}
+	return Model[string]{
+		clientIndependent: true,
+		revealsState:      learns,
+		Step: func(now string, o *checker.Op) (string, bool) {
+			if now == "" && o.Kind == checker.Transfer {
+				return now, true
+			}
+			next := make([]byte, 8*len(accounts))
+			if o.Kind == checker.Transfer {
+				copy(next, now)
+			}
+			for _, kv := range o.Pairs {
+				balance := next[accounts[kv.Key]:]
+				binary.BigEndian.PutUint64(balance,
+					binary.BigEndian.Uint64(balance)+uint64(parseValidatedInt(kv.Value)))
+			}
+			return string(next), o.Kind == checker.Transfer || now == "" || now == string(next)
+		},
+	}
 }

@@ -55,15 +55,18 @@ func (c *chain) check() *violation {
 			if c.writer[e] == nil {
 				return c.confirm(c.unwritten(r, e), e)
 			} else if seen[e] {
-				return c.confirm(checker.NewViolation(r, c.writers(e), " contains %q twice, although it was written once", e), e)
+				return c.confirm(
+					checker.NewViolation(r, c.writers(e), " contains %q twice, although it was written once", e), e)
 			}
 			seen[e] = true
 		}
 	}
 	for i := 1; i < len(c.reads); i++ {
 		if a, b := c.reads[i-1], c.reads[i]; c.firstDifference(a, b) >= 0 {
-			has, lacks := b.Items[c.firstDifference(b, a)], a.Items[c.firstDifference(a, b)]
-			return c.confirm(checker.NewViolation(b, c.writers(has, lacks), " contains %q instead of %q, which is inconsistent with %s → %s",
+			has := b.Items[c.firstDifference(b, a)]
+			lacks := a.Items[c.firstDifference(a, b)]
+			return c.confirm(checker.NewViolation(b, c.writers(has, lacks),
+				" contains %q instead of %q, which is inconsistent with %s → %s",
 				has, lacks, a, a.Response()), has, lacks)
 		}
 	}
@@ -127,9 +130,11 @@ func (c *chain) orderViolation(first, second *checker.Op) *violation {
 	switch {
 	case isGet(first) && isGet(second):
 		gone := second.Items[c.firstDifference(second, first)]
-		return c.confirm(checker.NewViolation(first, c.writers(gone), " is missing %q, which %s had returned by %s", gone, second, second.Return), gone)
+		return c.confirm(checker.NewViolation(first, c.writers(gone), " is missing %q, which %s had returned by %s",
+			gone, second, second.Return), gone)
 	case isGet(first):
-		return c.confirm(checker.NewViolation(first, nil, " is missing %q, although %s had been acknowledged at %s", second.Value, second, second.Return), second.Value)
+		return c.confirm(checker.NewViolation(first, nil, " is missing %q, although %s had been acknowledged at %s",
+			second.Value, second, second.Return), second.Value)
 	case isGet(second):
 		return c.confirm(checker.NewUnwrittenValue(second, first.Value, first), first.Value)
 	}
@@ -140,7 +145,8 @@ func (c *chain) orderViolation(first, second *checker.Op) *violation {
 	if c.isList {
 		i = len(c.reads) - 1
 	}
-	return c.confirm(checker.NewViolation(c.reads[i], nil, " contains %q without %q before it, although %s had been acknowledged at %s, before %s was invoked",
+	return c.confirm(checker.NewViolation(c.reads[i], nil,
+		" contains %q without %q before it, although %s had been acknowledged at %s, before %s was invoked",
 		first.Value, second.Value, second, second.Return, first), second.Value, first.Value)
 }
 
@@ -151,7 +157,8 @@ func (c *chain) confirm(v *violation, elements ...string) *violation {
 	var projected []*checker.Op
 	v.Notes = make([]string, len(v.Ops))
 	for i, o := range v.Ops {
-		if o.Items = xslices.Filter(o.Items, func(e string) bool { return slices.Contains(elements, e) }); isGet(&o) {
+		o.Items = xslices.Filter(o.Items, func(e string) bool { return slices.Contains(elements, e) })
+		if isGet(&o) {
 			v.Notes[i] = fmt.Sprintf("among the relevant elements %q, the result contains %q", elements, o.Items)
 		}
 		if o.Outcome != checker.Failed {

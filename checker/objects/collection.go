@@ -28,7 +28,9 @@ func (k *keyed) checkElements(m Model[string], isList bool) *violation {
 // element unless the element was removed first, in which case the insertion makes no difference.
 func (k *keyed) searchCollection(m Model[string]) *violation {
 	seen := elementSet(k.ops...)
-	wrong, invoked := m.firstWrong(k, xslices.Filter(k.ops, func(o *checker.Op) bool { return o.Outcome == checker.Ok || !isPut(o) || seen[o.Value] }))
+	wrong, invoked := m.firstWrong(k, xslices.Filter(k.ops, func(o *checker.Op) bool {
+		return o.Outcome == checker.Ok || !isPut(o) || seen[o.Value]
+	}))
 	if wrong == nil {
 		return nil
 	}
@@ -69,9 +71,11 @@ func checkCounter(k *keyed) *violation {
 		switch {
 		case !valid: // the search reports the value
 		case n < least[done]:
-			return outOfBounds(o, acknowledged[:done], ", although increments totaling %d had been acknowledged before %s", least[done], o.Invoke)
+			return outOfBounds(o, acknowledged[:done],
+				", although increments totaling %d had been acknowledged before %s", least[done], o.Invoke)
 		case n > most[tried]:
-			return outOfBounds(o, begun[:tried], ", although the increments invoked by %s total only %d", o.Return, most[tried])
+			return outOfBounds(o, begun[:tried], ", although the increments invoked by %s total only %d",
+				o.Return, most[tried])
 		}
 	}
 	return k.searchCollection(m)

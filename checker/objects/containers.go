@@ -156,11 +156,14 @@ func (k *keyed) searchContainer(m Model[string]) *violation {
 			continue
 		}
 		if o.Outcome == checker.Unknown {
-			k.Lower(checker.UNKNOWN, "values were inserted more than once, and drains with an unknown outcome may have removed any of them")
+			k.Lower(checker.UNKNOWN,
+				"values were inserted more than once, and drains with an unknown outcome may have removed any of them")
 			return nil
 		}
 		empty := *o
-		empty.Kind, empty.Found, empty.Items = checker.Dequeue, false, nil
+		empty.Kind = checker.Dequeue
+		empty.Found = false
+		empty.Items = nil
 		for _, value := range o.Items {
 			one := empty
 			one.Found, one.Read = true, value

@@ -34,7 +34,8 @@ func (e *element) presence() string {
 	if e.take == nil {
 		return "it had not been removed by then"
 	}
-	return fmt.Sprintf("%s's %s did not remove it until %s", e.take.ClientName(), e.take.Call(), checker.Clock(e.out.from))
+	return fmt.Sprintf("%s's %s did not remove it until %s",
+		e.take.ClientName(), e.take.Call(), checker.Clock(e.out.from))
 }
 
 // content holds all elements that passed through a queue or a stack.
@@ -79,7 +80,8 @@ func (k *keyed) matchElements() (c *content, wrong *violation, twice bool) {
 				if e == nil || o.Return < e.put.Invoke {
 					return nil, k.unwritten(o, value), false
 				} else if e.take != nil {
-					return nil, checker.NewViolation(o, evidence(e), ": %q was inserted once but removed twice, also by %s", value, e.take), false
+					return nil, checker.NewViolation(o, evidence(e),
+						": %q was inserted once but removed twice, also by %s", value, e.take), false
 				}
 				e.take, e.out = o, span{o.Invoke, o.Return}
 			}
@@ -89,7 +91,9 @@ func (k *keyed) matchElements() (c *content, wrong *violation, twice bool) {
 		}
 	}
 	// An element that was never removed and may never have been inserted is irrelevant.
-	c.elements = slices.DeleteFunc(c.elements, func(e *element) bool { return e.take == nil && e.put.Outcome == checker.Unknown })
+	c.elements = slices.DeleteFunc(c.elements, func(e *element) bool {
+		return e.take == nil && e.put.Outcome == checker.Unknown
+	})
 	return c, nil, false
 }
 
@@ -108,7 +112,8 @@ func removedValues(o *checker.Op) []string {
 func evidence(elements ...*element) []*checker.Op {
 	var ops []*checker.Op
 	for _, e := range elements {
-		if ops = append(ops, e.put); e.take != nil {
+		ops = append(ops, e.put)
+		if e.take != nil {
 			ops = append(ops, e.take)
 		}
 	}

@@ -28,7 +28,8 @@ func Converged(h checker.Operations, marked bool, opts checker.Options) (checker
 		if marked {
 			return cmp.Or(late, never) // the missing update occurs first in the history
 		} else if never == nil && late != nil {
-			k.Lower(checker.INCONCLUSIVE, "%s; replicas may not have converged yet: mark the final reads with :final? true", late.Message)
+			k.Lower(checker.INCONCLUSIVE,
+				"%s; replicas may not have converged yet: mark the final reads with :final? true", late.Message)
 		}
 		return never
 	})
@@ -49,7 +50,8 @@ func (k *keyed) checkFinalCounter() (never, late *violation) {
 			k.Lower(checker.UNKNOWN, "%s: increment is not an integer", o)
 			return nil, nil
 		}
-		if low, high = low+min(n, 0), high+max(n, 0); o.Outcome == checker.Ok {
+		low, high = low+min(n, 0), high+max(n, 0)
+		if o.Outcome == checker.Ok {
 			sure += n
 			continue
 		}
@@ -90,7 +92,8 @@ func (k *keyed) checkFinalSet() (never, late *violation) {
 		has := elementSet(o)
 		for _, a := range k.ops {
 			if late == nil && a.Kind == checker.Add && a.Outcome == checker.Ok && !removed[a.Value] && !has[a.Value] {
-				late = checker.NewViolation(o, nil, ": the final read is missing %q, although %s had been acknowledged", a.Value, a)
+				late = checker.NewViolation(o, nil,
+					": the final read is missing %q, although %s had been acknowledged", a.Value, a)
 			}
 		}
 	}

@@ -15,7 +15,8 @@ import (
 func checkMutex(k *keyed) *violation {
 	if wrong, invoked := semaphoreModel(1).firstWrong(k, k.ops); wrong != nil {
 		if n := k.minPermits(); n > 1 && !wrong.Found { // a semaphore has no fencing tokens
-			k.Lower(checker.OK, "the history is valid for a semaphore with %d permits: -model=semaphore -initial=%d", n, n)
+			k.Lower(checker.OK, "the history is valid for a semaphore with %d permits: -model=semaphore -initial=%d",
+				n, n)
 		}
 		v := permitViolation(1, wrong, invoked)
 		if isAcquire(wrong) {
@@ -24,11 +25,13 @@ func checkMutex(k *keyed) *violation {
 		return v
 	}
 	if v := k.checkFencingTokens(); v != nil {
-		k.Lower(checker.OK, "if these numbers are not fencing tokens, use -model=semaphore -initial=1 to check only the lock")
+		k.Lower(checker.OK,
+			"if these numbers are not fencing tokens, use -model=semaphore -initial=1 to check only the lock")
 		return v
 	}
 	if o := k.foreignRelease(); o != nil {
-		k.Lower(checker.OK, "at %s, %s released a lock that it had not acquired; lock ownership is not checked", checker.Clock(o.Return), o.ClientName())
+		k.Lower(checker.OK, "at %s, %s released a lock that it had not acquired; lock ownership is not checked",
+			checker.Clock(o.Return), o.ClientName())
 	}
 	return nil
 }
@@ -36,9 +39,12 @@ func checkMutex(k *keyed) *violation {
 // checkFencingTokens checks the fencing tokens of a lock, if it returns any. They must increase with each
 // holder, so that a resource can reject a previous holder.
 func (k *keyed) checkFencingTokens() *violation {
-	fenced := xslices.Filter(k.ops, func(o *checker.Op) bool { return isAcquire(o) && o.Outcome == checker.Ok && o.Found })
+	fenced := xslices.Filter(k.ops, func(o *checker.Op) bool {
+		return isAcquire(o) && o.Outcome == checker.Ok && o.Found
+	})
 	highest, o := firstNotIncreasing(fenced)
-	if o == nil || slices.ContainsFunc(fenced, func(o *checker.Op) bool { _, valid := counterValue(o); return !valid }) {
+	if o == nil ||
+		slices.ContainsFunc(fenced, func(o *checker.Op) bool { _, valid := counterValue(o); return !valid }) {
 		return nil
 	}
 	return checker.NewViolation(o, nil, ": the fencing token did not increase: %s had received %s by %s",
@@ -89,7 +95,9 @@ func checkSemaphore(k *keyed) *violation {
 		return permitViolation(n, wrong, invoked)
 	}
 	if !known && k.Verdict == checker.OK {
-		k.Lower(checker.INCONCLUSIVE, "the number of permits is unknown: the history requires at least %d; specify it with -initial=%[1]d", k.minPermits())
+		k.Lower(checker.INCONCLUSIVE,
+			"the number of permits is unknown: the history requires at least %d; specify it with -initial=%[1]d",
+			k.minPermits())
 	}
 	return nil
 }
@@ -129,12 +137,16 @@ func permitViolation(n int, o *checker.Op, invoked []*checker.Op) *violation {
 			released = max(released, b.Return)
 		}
 	}
-	holders := xslices.Filter(completed(invoked), func(b *checker.Op) bool { return b != o && isAcquire(b) && b.Invoke > released && b.Return <= o.Return })
+	holders := xslices.Filter(completed(invoked), func(b *checker.Op) bool {
+		return b != o && isAcquire(b) && b.Invoke > released && b.Return <= o.Return
+	})
 	switch {
 	case !isAcquire(o):
 		return checker.NewViolation(o, invoked, ": released a permit that was not held")
 	case len(holders) == n && n == 1:
-		return checker.NewViolation(o, holders, ": %s had held the lock since %s at the latest, and no release had been invoked", holders[0].ClientName(), holders[0].Return)
+		return checker.NewViolation(o, holders,
+			": %s had held the lock since %s at the latest, and no release had been invoked",
+			holders[0].ClientName(), holders[0].Return)
 	case len(holders) == n:
 		return checker.NewViolation(o, holders, ": all %d permits were held, and no release had been invoked", n)
 	}

@@ -97,7 +97,8 @@ func noLinearization(wrong *checker.Op, invoked []*checker.Op) *violation {
 	if wrong == nil {
 		return nil
 	}
-	return checker.NewViolation(wrong, invoked, ": the %d operations up to this response are not linearizable", len(invoked))
+	return checker.NewViolation(wrong, invoked, ": the %d operations up to this response are not linearizable",
+		len(invoked))
 }
 
 // confirm returns v, a violation of k, unless porcupine finds a linearization of ops.

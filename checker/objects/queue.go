@@ -22,7 +22,8 @@ import (
 func checkQueue(k *keyed) *violation {
 	v := k.firstViolation((*keyed).checkQueueRules)
 	if v != nil && k.truncateAt(checker.Never).checkBagRules() == nil {
-		k.Lower(checker.OK, "no value was lost or dequeued twice; if the queue does not guarantee FIFO order, use -model=bag")
+		k.Lower(checker.OK,
+			"no value was lost or dequeued twice; if the queue does not guarantee FIFO order, use -model=bag")
 	}
 	return v
 }
@@ -30,7 +31,9 @@ func checkQueue(k *keyed) *violation {
 func checkBag(k *keyed) *violation { return k.firstViolation((*keyed).checkBagRules) }
 
 func (k *keyed) checkQueueRules() *violation {
-	return k.checkContainer(queueModel(), func(c *content) *violation { return cmp.Or(c.checkFIFO(), c.checkEmptyReads()) })
+	return k.checkContainer(queueModel(), func(c *content) *violation {
+		return cmp.Or(c.checkFIFO(), c.checkEmptyReads())
+	})
 }
 
 func (k *keyed) checkBagRules() *violation {
@@ -66,7 +69,8 @@ func (c *content) checkFIFO() *violation {
 	}
 	// A value that was never returned must have left before any later value was dequeued, and each
 	// such value needs its own operation of unknown outcome.
-	left := sortedBy(xslices.Filter(c.elements, func(e *element) bool { return !e.wasRemoved() }), (*element).insertedBy)
+	left := sortedBy(xslices.Filter(c.elements, func(e *element) bool { return !e.wasRemoved() }),
+		(*element).insertedBy)
 	for _, e := range sortedBy(removed, func(e *element) world.Time { return e.out.to }) {
 		if n := c.maxUnknownRemovals(e.out.to); n < len(left) && left[n].in.to < e.in.from {
 			return overtakeViolation(left[n], e)
@@ -76,7 +80,8 @@ func (c *content) checkFIFO() *violation {
 }
 
 func overtakeViolation(front, e *element) *violation {
-	return checker.NewViolation(e.take, evidence(front), ": %q was removed, although %q was ahead of it: %s had returned at %s, before %s was invoked at %s, and %s",
+	return checker.NewViolation(e.take, evidence(front),
+		": %q was removed, although %q was ahead of it: %s had returned at %s, before %s was invoked at %s, and %s",
 		e.value, front.value, front.put, front.in.to, e.put, e.in.from, front.presence())
 }
 
@@ -131,9 +136,16 @@ func (c *content) checkEmptyReads() *violation {
 // emptyReadViolation returns the violation for o, listing the values that were present while o found the
 // container empty.
 func (c *content) emptyReadViolation(o *checker.Op) *violation {
-	there := xslices.Filter(c.elements, func(e *element) bool { return e.wasCertainlyPresent() && e.in.to <= o.Return && e.out.from >= o.Invoke })
-	if e := xslices.Find(there, func(e *element) bool { return e.in.to < o.Invoke && e.out.from > o.Return }); e != nil {
-		return checker.NewViolation(o, evidence(e), ": found empty, although %q was present: %s had returned at %s, and %s", e.value, e.put, e.in.to, e.presence())
+	there := xslices.Filter(c.elements, func(e *element) bool {
+		return e.wasCertainlyPresent() && e.in.to <= o.Return && e.out.from >= o.Invoke
+	})
+	if e := xslices.Find(there, func(e *element) bool {
+		return e.in.to < o.Invoke && e.out.from > o.Return
+	}); e != nil {
+		return checker.NewViolation(o, evidence(e),
+			": found empty, although %q was present: %s had returned at %s, and %s",
+			e.value, e.put, e.in.to, e.presence())
 	}
-	return checker.NewViolation(o, evidence(there...), ": found empty, although at least one of %d values was present throughout the operation", len(there))
+	return checker.NewViolation(o, evidence(there...),
+		": found empty, although at least one of %d values was present throughout the operation", len(there))
 }

@@ -25,7 +25,9 @@ func (k *keyed) checkStackRules() *violation {
 		for _, e := range c.elements {
 			keep[e.put], keep[e.take] = e.wasCertainlyPresent(), e.wasCertainlyPresent()
 		}
-		ops, codes := xslices.Filter(k.ops, func(o *checker.Op) bool { return !isPut(o) && !o.Found || keep[o] }), codes{}
+		ops, codes := xslices.Filter(k.ops, func(o *checker.Op) bool {
+			return !isPut(o) && !o.Found || keep[o]
+		}), codes{}
 		m := stackModel(ops, codes)
 		m.hint = c.stackHint(codes)
 		return m.search(k, ops)
@@ -44,10 +46,13 @@ func findLIFOViolation(elements []*element) []*element {
 	elements = sortedBy(xslices.Filter(elements, (*element).wasCertainlyPresent), (*element).insertedBy)
 	for parts := [][]*element{elements}; len(parts) > 0; {
 		part := parts[len(parts)-1]
-		if parts = parts[:len(parts)-1]; len(part) < 2 {
+		parts = parts[:len(parts)-1]
+		if len(part) < 2 {
 			continue
 		}
-		first, last, from := part[0].in.to, part[0].out.from, 0
+		first := part[0].in.to
+		last := part[0].out.from
+		from := 0
 		for i, e := range part {
 			if i > 0 && e.in.to >= last { // the stack may have been empty
 				parts, from = append(parts, part[from:i]), i
@@ -56,7 +61,9 @@ func findLIFOViolation(elements []*element) []*element {
 		}
 		rest := part[from:]
 		if from == 0 {
-			rest = slices.DeleteFunc(slices.Clone(part), func(e *element) bool { return e.in.from <= first && e.out.to >= last })
+			rest = slices.DeleteFunc(slices.Clone(part), func(e *element) bool {
+				return e.in.from <= first && e.out.to >= last
+			})
 		}
 		if len(rest) == len(part) {
 			return part
@@ -73,7 +80,9 @@ func findLIFOViolation(elements []*element) []*element {
 //     outcome.
 //   - A pop of unknown outcome does not remove a value that another pop returned.
 func (c *content) stackHint(codes codes) func(now string, o *checker.Op) bool {
-	popped := sortedBy(xslices.Filter(c.elements, func(e *element) bool { return e.wasRemoved() && e.wasCertainlyPresent() }), (*element).insertedBy)
+	popped := sortedBy(
+		xslices.Filter(c.elements, func(e *element) bool { return e.wasRemoved() && e.wasCertainlyPresent() }),
+		(*element).insertedBy)
 	// gone returns the earliest time, at or after t, at which none of the values pushed after the
 	// time since is certainly on the stack.
 	gone := func(values []*element, since, t world.Time) world.Time {
@@ -84,9 +93,12 @@ func (c *content) stackHint(codes codes) func(now string, o *checker.Op) bool {
 		}
 		return t
 	}
-	earliest, latest, emptied := map[*checker.Op]world.Time{}, map[string]world.Time{wildcard: checker.Never}, checker.Beginning
+	earliest := map[*checker.Op]world.Time{}
+	latest := map[string]world.Time{wildcard: checker.Never}
+	emptied := checker.Beginning
 	for i, e := range popped {
-		earliest[e.put], latest[codes[e.value]] = gone(popped[i:], e.in.to, e.out.from), e.out.to
+		earliest[e.put] = gone(popped[i:], e.in.to, e.out.from)
+		latest[codes[e.value]] = e.out.to
 	}
 	for _, o := range c.emptyReads {
 		emptied = max(emptied, o.Invoke)
@@ -109,16 +121,21 @@ func (c *content) stackHint(codes codes) func(now string, o *checker.Op) bool {
 // checkLIFO returns a violation of the order of a stack, or nil. It ignores the values that a pop
 // of unknown outcome may have taken.
 func (c *content) checkLIFO() *violation {
-	bad := findLIFOViolation(xslices.Filter(c.elements, func(e *element) bool { return e.wasRemoved() || len(c.unknownRemovals) == 0 }))
+	bad := findLIFOViolation(xslices.Filter(c.elements, func(e *element) bool {
+		return e.wasRemoved() || len(c.unknownRemovals) == 0
+	}))
 	if bad == nil {
 		return nil
 	}
 	failingRest := func(all []*element, from, to int) []*element {
 		return findLIFOViolation(slices.Concat(all[:from], all[to:]))
 	}
-	if bad = ddmin.Minimize(bad, failingRest, func([]*element) bool { return true }); len(bad) == 2 {
-		return checker.NewViolation(bad[0].take, evidence(bad...), ": %q was removed, although %q was on top of it", bad[0].value, bad[1].value)
+	bad = ddmin.Minimize(bad, failingRest, func([]*element) bool { return true })
+	if len(bad) == 2 {
+		return checker.NewViolation(bad[0].take, evidence(bad...), ": %q was removed, although %q was on top of it",
+			bad[0].value, bad[1].value)
 	}
 	ops := completed(evidence(bad...))
-	return checker.NewViolation(ops[len(ops)-1], evidence(bad...), ": these %d values cannot have been popped in the reverse order of their pushes", len(bad))
+	return checker.NewViolation(ops[len(ops)-1], evidence(bad...),
+		": these %d values cannot have been popped in the reverse order of their pushes", len(bad))
 }

@@ -41,7 +41,8 @@ const firstOffsets = 10
 func checkStream(k *keyed) *violation {
 	highest, o := firstNotIncreasing(xslices.Filter(k.ops, func(o *checker.Op) bool { return isPut(o) && o.Found }))
 	if o != nil && parseValidatedInt(o.Read) <= firstOffsets && parseValidatedInt(highest.Read) > 2*firstOffsets {
-		return checker.NewViolation(o, nil, ": the offsets begin again, although %s at offset %s had been acknowledged by %s",
+		return checker.NewViolation(o, nil,
+			": the offsets begin again, although %s at offset %s had been acknowledged by %s",
 			highest, highest.Read, highest.Return).Named("stream started over")
 	}
 	known, v := k.collectRecords()
@@ -49,7 +50,8 @@ func checkStream(k *keyed) *violation {
 		return v
 	}
 	if o != nil {
-		return checker.NewViolation(o, nil, ": the offset does not exceed that of %s at offset %s, which had been acknowledged by %s",
+		return checker.NewViolation(o, nil,
+			": the offset does not exceed that of %s at offset %s, which had been acknowledged by %s",
 			highest, highest.Read, highest.Return).Named("non-increasing offset")
 	}
 	last := map[int]record{} // the last record of each client
@@ -77,7 +79,9 @@ func checkStream(k *keyed) *violation {
 
 // collectRecords returns the observed records, sorted by offset, or a violation if they conflict.
 func (k *keyed) collectRecords() (known []record, v *violation) {
-	sends, at, of := map[string][]*checker.Op{}, map[int64]record{}, map[string]record{}
+	sends := map[string][]*checker.Op{}
+	at := map[int64]record{}
+	of := map[string]record{}
 	for _, o := range xslices.Filter(k.ops, isPut) {
 		sends[o.Value] = append(sends[o.Value], o)
 	}
@@ -88,7 +92,9 @@ func (k *keyed) collectRecords() (known []record, v *violation) {
 		}
 		for _, pair := range pairs {
 			r := record{parseValidatedInt(pair.Key), pair.Value, o}
-			sent, other, twin := sends[r.value], at[r.offset], of[r.value]
+			sent := sends[r.value]
+			other := at[r.offset]
+			twin := of[r.value]
 			switch {
 			case len(sent) == 0:
 				return nil, k.unwritten(o, r.value)
@@ -96,10 +102,13 @@ func (k *keyed) collectRecords() (known []record, v *violation) {
 				return nil, checker.NewViolation(o, nil, ": offset %d holds %q, but %s had found %q there",
 					r.offset, r.value, other.observer, other.value).Named("two records at one offset")
 			case twin.observer != nil && twin.offset != r.offset && len(sent) == 1 && sent[0].Outcome == checker.Ok:
-				return nil, checker.NewViolation(o, append(sent, twin.observer), ": %q is at offsets %d and %d, but was sent once",
+				return nil, checker.NewViolation(o, append(sent, twin.observer),
+					": %q is at offsets %d and %d, but was sent once",
 					r.value, twin.offset, r.offset).Named("duplicate record")
 			case other.observer == nil:
-				at[r.offset], of[r.value], known = r, r, append(known, r)
+				at[r.offset] = r
+				of[r.value] = r
+				known = append(known, r)
 			}
 		}
 	}
@@ -113,8 +122,11 @@ func checkSuccessor(known []record, before, r record) *violation {
 		return checker.NewViolation(r.observer, []*checker.Op{before.observer}, ": offset %d came after offset %d",
 			r.offset, before.offset).Named("record out of order")
 	}
-	if next := known[sort.Search(len(known), func(i int) bool { return known[i].offset > before.offset })]; next.offset < r.offset {
-		return checker.NewViolation(r.observer, []*checker.Op{next.observer, before.observer}, ": %q at offset %d was skipped, between offsets %d and %d",
+	if next := known[sort.Search(len(known), func(i int) bool {
+		return known[i].offset > before.offset
+	})]; next.offset < r.offset {
+		return checker.NewViolation(r.observer, []*checker.Op{next.observer, before.observer},
+			": %q at offset %d was skipped, between offsets %d and %d",
 			next.value, next.offset, before.offset, r.offset).Named("skipped record")
 	}
 	return nil

@@ -21,13 +21,15 @@ import (
 
 // The guarantees of watches. The first six have the names that etcd's documentation uses.
 const (
-	ordered      = "Ordered: a watch delivers events in the order of their revisions."
-	unique       = "Unique: a watch delivers no event twice."
-	reliable     = "Reliable: a watch skips no event that matches it."
-	atomic       = "Atomic: a watch delivers all events of a revision in one response."
-	resumable    = "Resumable: a watch starts exactly at its start revision, and is canceled only by a compaction of revisions that it needs."
-	bookmarkable = "Bookmarkable: a progress notification follows all events up to its revision, and a watch can be resumed after it."
-	faithful     = "An event matches its watch, and describes a change that a client made."
+	ordered   = "Ordered: a watch delivers events in the order of their revisions."
+	unique    = "Unique: a watch delivers no event twice."
+	reliable  = "Reliable: a watch skips no event that matches it."
+	atomic    = "Atomic: a watch delivers all events of a revision in one response."
+	resumable = "Resumable: a watch starts exactly at its start revision, " +
+		"and is canceled only by a compaction of revisions that it needs."
+	bookmarkable = "Bookmarkable: a progress notification follows all events up to its revision, " +
+		"and a watch can be resumed after it."
+	faithful = "An event matches its watch, and describes a change that a client made."
 )
 
 // changeID identifies a change. A commit changes each key at most once.
@@ -82,7 +84,8 @@ func checkWatches(k *keyed) *violation {
 	responses := xslices.Filter(k.ops, func(o *checker.Op) bool { return o.Feed != nil && o.Outcome == checker.Ok })
 	for _, o := range responses {
 		for _, e := range o.Feed.Events {
-			if l.observe(o, e); e.Prev != nil {
+			l.observe(o, e)
+			if e.Prev != nil {
 				l.observe(o, *e.Prev)
 			}
 		}
@@ -91,7 +94,9 @@ func checkWatches(k *keyed) *violation {
 		return cmp.Or(cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Key, b.Key))
 	})
 	l.checkPredecessors(responses)
-	for _, ops := range slices.SortedFunc(maps.Values(watches), func(a, b []*checker.Op) int { return a[0].ID - b[0].ID }) {
+	for _, ops := range slices.SortedFunc(maps.Values(watches), func(a, b []*checker.Op) int {
+		return a[0].ID - b[0].ID
+	}) {
 		l.checkWatch(ops)
 	}
 	return nil
@@ -120,9 +125,12 @@ func (l *changeLog) addCommit(o *checker.Op) {
 	}
 	for _, e := range o.Feed.Events {
 		if other := l.commits[e.Revision]; other != nil && other != o {
-			l.report("two commits at one revision", "Each commit creates a new revision.", o, nil, "%s created the same revision", other)
+			l.report("two commits at one revision", "Each commit creates a new revision.", o, nil,
+				"%s created the same revision", other)
 		}
-		l.commits[e.Revision], l.revisions[o], l.changes[idOf(e)] = o, e.Revision, knownChange{e, o}
+		l.commits[e.Revision] = o
+		l.revisions[o] = e.Revision
+		l.changes[idOf(e)] = knownChange{e, o}
 	}
 }
 
@@ -130,7 +138,8 @@ func (l *changeLog) addCommit(o *checker.Op) {
 // to the known changes if it is possible.
 func (l *changeLog) observe(o *checker.Op, c checker.Change) {
 	had, isKnown := l.changes[idOf(c)]
-	creator, writer := l.commits[c.Revision], l.writers[checker.KV{Key: c.Key, Value: c.Value}]
+	creator := l.commits[c.Revision]
+	writer := l.writers[checker.KV{Key: c.Key, Value: c.Value}]
 	mayHaveDeleted := func(w *checker.Op) bool {
 		return (creator == nil || creator == w) && w.Invoke <= o.Return &&
 			slices.ContainsFunc(w.Feed.Writes, func(d checker.Change) bool { return d.Deleted && d.Contains(c.Key) })
@@ -140,15 +149,19 @@ func (l *changeLog) observe(o *checker.Op, c checker.Change) {
 		!c.Deleted && (writer == nil || writer.Outcome == checker.Failed || writer.Invoke > o.Return):
 		l.report("event without a write", faithful, o, cmp.Or(writer, creator), "no commit can have caused %s", c)
 	case !c.Deleted && (cmp.Or(creator, writer) != writer || cmp.Or(l.revisions[writer], c.Revision) != c.Revision):
-		l.report("event at the wrong revision", faithful, o, creator, "%s was written by %s, which did not create that revision", c, writer)
-	case isKnown && had.Deleted != c.Deleted, had.Version != 0 && (had.Version != c.Version || had.Created != c.Created):
-		l.report("event with the wrong version", faithful, o, had.observer, "%s has version %d and create revision %d, but had %d and %d in another response",
+		l.report("event at the wrong revision", faithful, o, creator,
+			"%s was written by %s, which did not create that revision", c, writer)
+	case isKnown && had.Deleted != c.Deleted,
+		had.Version != 0 && (had.Version != c.Version || had.Created != c.Created):
+		l.report("event with the wrong version", faithful, o, had.observer,
+			"%s has version %d and create revision %d, but had %d and %d in another response",
 			c, c.Version, c.Created, had.Version, had.Created)
 	case !isKnown && !c.Deleted:
 		// The commit took effect, and so did its other puts. Their versions remain unknown.
 		l.commits[c.Revision], l.revisions[writer] = writer, c.Revision
 		for _, w := range writer.Feed.Writes {
-			if w.Revision = c.Revision; !w.Deleted {
+			w.Revision = c.Revision
+			if !w.Deleted {
 				l.changes[idOf(w)] = knownChange{w, o}
 			}
 		}
@@ -171,14 +184,18 @@ func (l *changeLog) checkPredecessors(responses []*checker.Op) {
 		for _, e := range o.Feed.Events {
 			switch p, isKnown := before[idOf(e)]; {
 			case !isKnown:
-			case e.Prev != nil && (idOf(*e.Prev) != idOf(p.Change) || !e.Deleted && (e.Version != e.Prev.Version+1 || e.Created != e.Prev.Created)):
-				l.report("wrong previous value", faithful, o, p.observer, "%s (version %d) claims to replace %s (version %d); the preceding change is %s",
+			case e.Prev != nil &&
+				(idOf(*e.Prev) != idOf(p.Change) ||
+					!e.Deleted && (e.Version != e.Prev.Version+1 || e.Created != e.Prev.Created)):
+				l.report("wrong previous value", faithful, o, p.observer,
+					"%s (version %d) claims to replace %s (version %d); the preceding change is %s",
 					e, e.Version, *e.Prev, e.Prev.Version, p.Change)
 			case e.Prev == nil && o.Feed.Watch.Prev && (e.Deleted || e.Version > 1):
 				if i := slices.IndexFunc(l.pastReads, func(r *checker.Op) bool {
 					return r.Invoke >= o.Return && parseValidatedInt(r.Value) == e.Revision-1
 				}); i >= 0 {
-					l.report("missing previous value", faithful, o, nil, "%s lacks the requested previous value, although %s succeeded later", e, l.pastReads[i])
+					l.report("missing previous value", faithful, o, nil,
+						"%s lacks the requested previous value, although %s succeeded later", e, l.pastReads[i])
 				}
 			}
 		}
@@ -204,12 +221,15 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 			from = min(from, n.Revision+1)
 		case n.Compacted != 0 && n.Compacted <= max(w.From, event.revision+1):
 			// Progress notifications do not count: a server need not remember them.
-			l.report("needless cancellation of a watch", resumable, o, event.op, "the watch needed no revision before %d", max(w.From, event.revision+1))
+			l.report("needless cancellation of a watch", resumable, o, event.op,
+				"the watch needed no revision before %d", max(w.From, event.revision+1))
 		case !n.IsProgress():
 		case n.Revision < w.From-1:
-			l.report("progress notification before the start revision", bookmarkable, o, nil, "resuming after it would deliver events before the start revision")
+			l.report("progress notification before the start revision", bookmarkable, o, nil,
+				"resuming after it would deliver events before the start revision")
 		case n.Revision < max(event.revision, progress.revision):
-			l.report("progress notification goes back", bookmarkable, o, event.op, "the watch had reached revision %d", max(event.revision, progress.revision))
+			l.report("progress notification goes back", bookmarkable, o, event.op, "the watch had reached revision %d",
+				max(event.revision, progress.revision))
 		case n.Revision > progress.revision:
 			progress = position{n.Revision, o}
 		}
@@ -224,14 +244,17 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 			case e.Revision < event.revision:
 				l.report("event out of order", ordered, o, event.op, "%s came after revision %d", e, event.revision)
 			case e.Revision <= progress.revision:
-				l.report("progress notification ahead of events", bookmarkable, o, progress.op, "%s came after progress at revision %d", e, progress.revision)
+				l.report("progress notification ahead of events", bookmarkable, o, progress.op,
+					"%s came after progress at revision %d", e, progress.revision)
 			case e.Revision == event.revision && event.op != o:
-				l.report("revision split across responses", atomic, o, event.op, "%s came after the other events of its revision", e)
+				l.report("revision split across responses", atomic, o, event.op,
+					"%s came after the other events of its revision", e)
 			}
 			if w.From == 0 && event.op == nil {
 				from = min(from, e.Revision)
 			}
-			if delivered[idOf(e)] = o; e.Revision > event.revision {
+			delivered[idOf(e)] = o
+			if e.Revision > event.revision {
 				event = position{e.Revision, o}
 			}
 		}
@@ -250,7 +273,8 @@ func (l *changeLog) checkGaps(ops []*checker.Op, delivered map[changeID]*checker
 			break
 		}
 		if !arrived && ops[0].Feed.Watch.Matches(c.Change) {
-			if gap = append(gap, c); !c.Deleted {
+			gap = append(gap, c)
+			if !c.Deleted {
 				what = "put"
 			}
 		}
@@ -263,10 +287,15 @@ func (l *changeLog) checkGaps(ops []*checker.Op, delivered map[changeID]*checker
 	wrong := slices.IndexFunc(ops, func(o *checker.Op) bool { return slices.ContainsFunc(o.Feed.Events, reaches) })
 	if wrong < 0 {
 		// No later event shows whether the change was lost or the notification was early.
-		wrong = slices.IndexFunc(ops, func(o *checker.Op) bool { return o.Feed.IsProgress() && o.Feed.Revision >= revision })
+		wrong = slices.IndexFunc(ops, func(o *checker.Op) bool {
+			return o.Feed.IsProgress() && o.Feed.Revision >= revision
+		})
 		where, guarantee = "before a progress notification", bookmarkable
-	} else if slices.ContainsFunc(ops, func(o *checker.Op) bool { return len(o.Feed.Events) > 0 && !reaches(o.Feed.Events[0]) }) {
+	} else if slices.ContainsFunc(ops, func(o *checker.Op) bool {
+		return len(o.Feed.Events) > 0 && !reaches(o.Feed.Events[0])
+	}) {
 		where, guarantee = "in the middle of a watch", reliable
 	}
-	l.report("missing "+what+" "+where, guarantee, ops[wrong], gap[0].observer, "%s was skipped (consecutive missing events: %d)", gap[0].Change, len(gap))
+	l.report("missing "+what+" "+where, guarantee, ops[wrong], gap[0].observer,
+		"%s was skipped (consecutive missing events: %d)", gap[0].Change, len(gap))
 }

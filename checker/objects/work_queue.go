@@ -42,7 +42,9 @@ func checkWorkQueue(k *keyed) *violation {
 			return k.unwritten(o, o.Read)
 		}
 		if ack := acked[o.Read]; ack != nil && ack.Return < o.Invoke {
-			return checker.NewViolation(o, []*checker.Op{put}, ": the message was redelivered after %s had returned at %s", ack, ack.Return).Named("redelivery after ack")
+			return checker.NewViolation(o, []*checker.Op{put},
+				": the message was redelivered after %s had returned at %s", ack, ack.Return).Named(
+				"redelivery after ack")
 		}
 	}
 	for _, drain := range drains {
@@ -50,10 +52,12 @@ func checkWorkQueue(k *keyed) *violation {
 			switch ack := tried[o.Value]; {
 			case o.Kind != checker.Enqueue || o.Outcome != checker.Ok || o.Return >= drain.Invoke:
 			case drain.Found && ack == nil:
-				return checker.NewViolation(drain, nil, ": the queue has a backlog but delivers nothing, and no client acknowledged the message from %s",
+				return checker.NewViolation(drain, nil,
+					": the queue has a backlog but delivers nothing, and no client acknowledged the message from %s",
 					o).Named("message never redelivered")
 			case !drain.Found && (ack == nil || ack.Invoke > drain.Return):
-				return checker.NewViolation(drain, nil, ": the message from %s was lost before any client acknowledged it", o).Named("lost message")
+				return checker.NewViolation(drain, nil,
+					": the message from %s was lost before any client acknowledged it", o).Named("lost message")
 			}
 		}
 	}

@@ -65,7 +65,8 @@ func causalChain(d *Data) []link {
 		all = insertByTime(all, f)
 	}
 	for i := range all {
-		if all[i].What = clip(all[i].What); all[i].at > 0 {
+		all[i].What = clip(all[i].What)
+		if all[i].at > 0 {
 			all[i].At = checker.Clock(all[i].at)
 		}
 	}
@@ -99,7 +100,11 @@ func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
 		if len(f.Regions) > 0 && len(regions) > 0 && !shared {
 			continue
 		}
-		all = append(all, link{at: f.From(), Kind: linkFault, What: fmt.Sprintf("%s: %s", f.Fault, clipTo(f.Evidence, evidenceMax))})
+		all = append(all, link{
+			at:   f.From(),
+			Kind: linkFault,
+			What: fmt.Sprintf("%s: %s", f.Fault, clipTo(f.Evidence, evidenceMax)),
+		})
 	}
 	slices.SortStableFunc(all, func(a, b link) int { return cmp.Compare(a.at, b.at) })
 	// A fault that started after the invariant was violated cannot have caused the violation.
@@ -112,6 +117,7 @@ func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
 // isRedundantReason reports whether a reason repeats one of the violations.
 func isRedundantReason(d *Data, reason string) bool {
 	return slices.ContainsFunc(d.Violations, func(v checker.Violation) bool {
-		return v.Message != "" && strings.Contains(reason, v.Detail()) || v.Headline != "" && strings.Contains(reason, v.Headline)
+		return v.Message != "" && strings.Contains(reason, v.Detail()) ||
+			v.Headline != "" && strings.Contains(reason, v.Headline)
 	})
 }

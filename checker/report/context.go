@@ -104,7 +104,9 @@ func storesOf(v *checker.Violation) []world.NodeID {
 }
 
 func faultsAround(d *Data, from, to world.Time) []string {
-	return xslices.Select(d.Faults, func(f world.FaultRecord) bool { return f.During(from, to) }, func(f world.FaultRecord) string {
+	return xslices.Select(d.Faults, func(f world.FaultRecord) bool { return f.During(from, to) }, func(
+		f world.FaultRecord,
+	) string {
 		s := fmt.Sprintf("Fault %s, %s to %s", f.Fault, checker.Clock(f.From()), checker.Clock(f.To()))
 		if f.Evidence != "" {
 			s += ": " + f.Evidence
@@ -119,7 +121,8 @@ func leadersAround(d *Data, regions []uint64, from, to world.Time) []string {
 		if l.From < from || l.From > to || !slices.Contains(regions, l.Region) {
 			continue
 		}
-		s := fmt.Sprintf("Region %d: %s became leader at %s in term %d", l.Region, storeName(l.Store), checker.Clock(l.From), l.Term)
+		s := fmt.Sprintf("Region %d: %s became leader at %s in term %d",
+			l.Region, storeName(l.Store), checker.Clock(l.From), l.Term)
 		if i > 0 && d.Leaders[i-1].Region == l.Region {
 			s += fmt.Sprintf(", after %s in term %d", storeName(d.Leaders[i-1].Store), d.Leaders[i-1].Term)
 		}
@@ -129,8 +132,11 @@ func leadersAround(d *Data, regions []uint64, from, to world.Time) []string {
 }
 
 func rangesAround(d *Data, regions []uint64, from, to world.Time) []string {
-	changes := xslices.Filter(d.Ranges, func(r Range) bool { return r.From >= from && r.From <= to && slices.Contains(regions, r.Region) })
+	changes := xslices.Filter(d.Ranges, func(r Range) bool {
+		return r.From >= from && r.From <= to && slices.Contains(regions, r.Region)
+	})
 	return xslices.Map(changes, func(r Range) string {
-		return clip(fmt.Sprintf("Region %d covers %s as of %s.", r.Region, keyRange(r.Start, r.End), checker.Clock(r.From)))
+		return clip(fmt.Sprintf("Region %d covers %s as of %s.",
+			r.Region, keyRange(r.Start, r.End), checker.Clock(r.From)))
 	})
 }

@@ -68,8 +68,15 @@ func newDrawing(v *checker.Violation) *drawing {
 	g.Width = right + instantGap
 	for i := range v.Ops {
 		o := &v.Ops[i]
-		b := drawingBox{X: x[o.Invoke], Call: clipTo(o.Call(), boxTextMax), Answer: "→ " + clipTo(o.Response(), boxTextMax), Clock: formatOpTimes(o), Class: opClass(o)}
-		if b.Open = isOpenEnded(o); b.Open {
+		b := drawingBox{
+			X:      x[o.Invoke],
+			Call:   clipTo(o.Call(), boxTextMax),
+			Answer: "→ " + clipTo(o.Response(), boxTextMax),
+			Clock:  formatOpTimes(o),
+			Class:  opClass(o),
+		}
+		b.Open = isOpenEnded(o)
+		if b.Open {
 			b.W = right + instantGap - b.X
 		} else {
 			b.W = x[o.Return] - b.X
@@ -78,7 +85,12 @@ func newDrawing(v *checker.Violation) *drawing {
 			b.Class += " subject"
 		}
 		top := laneHeight*rows[i] + (laneHeight-boxHeight)/2
-		b.Y, b.H, b.TextX, b.Y1, b.Y2, b.Y3 = top, boxHeight, b.X+boxPadding/2, top+20, top+37, top+52
+		b.Y = top
+		b.H = boxHeight
+		b.TextX = b.X + boxPadding/2
+		b.Y1 = top + 20
+		b.Y2 = top + 37
+		b.Y3 = top + 52
 		g.Boxes = append(g.Boxes, b)
 	}
 	for i, a := range v.Arrows {
@@ -126,7 +138,10 @@ func lanesOf(v *checker.Violation) (rows []int, lanes []drawingLane) {
 			if row < first {
 				row = len(last)
 				last = append(last, nil)
-				lanes = append(lanes, drawingLane{Y: laneHeight*row + laneHeight/2, Text: laneHeight*row + laneHeight/2 + 4})
+				lanes = append(lanes, drawingLane{
+					Y:    laneHeight*row + laneHeight/2,
+					Text: laneHeight*row + laneHeight/2 + 4,
+				})
 			}
 			rows[i], last[row] = row, o
 		}
@@ -138,7 +153,10 @@ func lanesOf(v *checker.Violation) (rows []int, lanes []drawingLane) {
 // newArrow returns the i-th arrow. It runs directly to a box that starts later, and otherwise loops
 // around on the right, further out for larger i.
 func newArrow(from, to *drawingBox, i int, why string) drawingArrow {
-	x1, y1, x2, y2 := from.X+from.W, from.Y+from.H/2, to.X, to.Y+to.H/2
+	x1 := from.X + from.W
+	y1 := from.Y + from.H/2
+	x2 := to.X
+	y2 := to.Y + to.H/2
 	bend1, bend2 := x1+instantGap, x2-instantGap
 	a := drawingArrow{TextX: (x1 + x2) / 2, TextY: (y1+y2)/2 + 4, Why: why}
 	if x2 < x1+instantGap {
@@ -190,8 +208,10 @@ func isOpenEnded(o *checker.Op) bool {
 
 // textWidth returns the width of an operation's text.
 func textWidth(o *checker.Op) int {
-	letters := max(utf8.RuneCountInString(clipTo(o.Call(), boxTextMax)), 2+utf8.RuneCountInString(clipTo(o.Response(), boxTextMax)))
-	return int(max(float64(letters)*charWidth, float64(utf8.RuneCountInString(formatOpTimes(o)))*smallCharWidth)) + boxPadding
+	letters := max(utf8.RuneCountInString(clipTo(o.Call(), boxTextMax)),
+		2+utf8.RuneCountInString(clipTo(o.Response(), boxTextMax)))
+	return int(max(float64(letters)*charWidth, float64(utf8.RuneCountInString(formatOpTimes(o)))*smallCharWidth)) +
+		boxPadding
 }
 
 func formatOpTimes(o *checker.Op) string {

@@ -51,7 +51,9 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 	if !isTimed(v) {
 		return nil
 	}
-	when, regions, nodes := span(v), regionsOf(v), []string(nil)
+	when := span(v)
+	regions := regionsOf(v)
+	nodes := []string(nil)
 	if len(regions) == 0 {
 		nodes = xslices.Map(storesOf(v), func(id world.NodeID) string { return fmt.Sprintf("s%d", id) })
 	}

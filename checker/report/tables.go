@@ -46,13 +46,22 @@ func newKindRow(kind string, ops []*checker.Op) kindRow {
 	var c checker.Counts
 	var took []float64 // the latencies of the successful operations, in seconds
 	for _, o := range ops {
-		if c.Add(o.Outcome); o.Outcome == checker.Ok {
+		c.Add(o.Outcome)
+		if o.Outcome == checker.Ok {
 			took = append(took, o.Return.Sub(o.Invoke).Seconds())
 		}
 	}
 	slices.Sort(took)
-	return kindRow{Kind: kind, Total: formatCount(c.Total()), Ok: formatCount(c.Ok), Failed: formatCount(c.Failed), Unknown: formatCount(c.Unknown),
-		P50: formatQuantile(took, 0.5), P99: formatQuantile(took, 0.99), Max: formatQuantile(took, 1)}
+	return kindRow{
+		Kind:    kind,
+		Total:   formatCount(c.Total()),
+		Ok:      formatCount(c.Ok),
+		Failed:  formatCount(c.Failed),
+		Unknown: formatCount(c.Unknown),
+		P50:     formatQuantile(took, 0.5),
+		P99:     formatQuantile(took, 0.99),
+		Max:     formatQuantile(took, 1),
+	}
 }
 
 // operatorRows counts operators by kind, most frequent first.
@@ -77,7 +86,15 @@ func newOperatorRow(kind string, all []*Operator) operatorRow {
 		}
 	}
 	slices.Sort(took)
-	rest := xslices.Map(slices.Sorted(maps.Keys(others)), func(how string) string { return formatCount(others[how]) + " " + how })
-	return operatorRow{Kind: clip(kind), Total: formatCount(len(all)), Finished: formatCount(len(took)), Other: strings.Join(rest, ", "),
-		Median: formatQuantile(took, 0.5), Example: clip(all[0].describe())}
+	rest := xslices.Map(slices.Sorted(maps.Keys(others)), func(how string) string {
+		return formatCount(others[how]) + " " + how
+	})
+	return operatorRow{
+		Kind:     clip(kind),
+		Total:    formatCount(len(all)),
+		Finished: formatCount(len(took)),
+		Other:    strings.Join(rest, ", "),
+		Median:   formatQuantile(took, 0.5),
+		Example:  clip(all[0].describe()),
+	}
 }

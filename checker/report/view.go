@@ -129,7 +129,8 @@ func newView(d *Data, size pageLimits) (*view, error) {
 	v := &view{Data: d, CSS: template.CSS(styles), Library: template.JS(library), JS: template.JS(scripts),
 		Class: strings.ToLower(string(d.Verdict)), Headline: headline(d), Replay: strings.TrimSpace(d.Replay),
 		Order: opRows(&checker.Violation{Ops: d.Order}), Kinds: kindRows(d.ops()), Moves: operatorRows(d.Operators)}
-	v.Ends, v.MoreEnds = head(d.Regions, regionRowsMax), len(d.Regions)-regionRowsMax
+	v.Ends = head(d.Regions, regionRowsMax)
+	v.MoreEnds = len(d.Regions) - regionRowsMax
 	v.addFailure(d)
 	for _, full := range head(d.Reasons, reasonsMax) {
 		if r := clip(full); r != v.Lead && r != v.Headline && !isRedundantReason(d, full) {
@@ -172,11 +173,13 @@ func (v *view) addViolations(d *Data, size pageLimits) {
 		} else if len(from.Ops) > 0 || from.Count == 0 {
 			times[name]++
 		}
-		if slices.ContainsFunc(v.Violations, func(v violation) bool { return v.Check == name }) || len(v.Violations) == violationsMax {
+		if slices.ContainsFunc(v.Violations, func(v violation) bool { return v.Check == name }) ||
+			len(v.Violations) == violationsMax {
 			continue
 		}
 		shown := newViolation(d, from, i < size.pictures)
-		if shown.Mark = -1; isTimed(from) {
+		shown.Mark = -1
+		if isTimed(from) {
 			shown.Mark = mark
 		}
 		v.Violations = append(v.Violations, shown)
@@ -206,7 +209,8 @@ func (v *view) addTimeline(d *Data, size pageLimits) (err error) {
 	p := newTimeline(d, size)
 	v.HasOps, v.Clients, v.Regions = all > 0, p.Ops.Clients, head(p.regions, regionChoicesMax)
 	if logged := len(p.Logs.At); logged < len(d.Logs) {
-		v.LogsKept = fmt.Sprintf("Showing %s of %s lines (those nearest to the violations, or the most recent if there are none).",
+		v.LogsKept = fmt.Sprintf(
+			"Showing %s of %s lines (those nearest to the violations, or the most recent if there are none).",
 			formatCount(logged), formatCount(len(d.Logs)))
 	}
 	if drawn := len(p.Ops.At); drawn < all {
@@ -236,7 +240,13 @@ func (v *view) addChecks(d *Data) {
 }
 
 func newViolation(d *Data, from *checker.Violation, picture bool) violation {
-	v := violation{Check: cmp.Or(from.Anomaly, from.Check), Message: clip(from.Message), Drawing: newDrawing(from), Rows: opRows(from), Promise: from.Guarantee}
+	v := violation{
+		Check:   cmp.Or(from.Anomaly, from.Check),
+		Message: clip(from.Message),
+		Drawing: newDrawing(from),
+		Rows:    opRows(from),
+		Promise: from.Guarantee,
+	}
 	v.More, v.Stack = len(from.Ops)-len(v.Rows), clipTo(from.Stack, stackMax)
 	v.Noted = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.Note != "" })
 	v.Traced = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.Region != 0 })
@@ -247,7 +257,8 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 	case !picture:
 		v.Lost = "Porcupine's visualization is omitted to keep this file small."
 	case len(from.Picture) > pictureMax:
-		v.Lost = fmt.Sprintf("Porcupine's visualization is omitted because of its size (%d KiB).", len(from.Picture)>>10)
+		v.Lost = fmt.Sprintf("Porcupine's visualization is omitted because of its size (%d KiB).",
+			len(from.Picture)>>10)
 	default:
 		v.Picture = string(from.Picture)
 		v.PictureHeight = 100 + 50*min(len(clientsOf(from.Ops)), 10)
@@ -311,7 +322,8 @@ func (v *view) addRunSummary(d *Data) {
 	add(d.Events > 0, "trace hash", d.TraceHash)
 	add(d.Events > 0, "events", formatCount(d.Events))
 	add(d.Wall > 0 && d.Events > 0, "wall time",
-		fmt.Sprintf("%.3f s (%.0f times faster than real time)", d.Wall.Seconds(), d.Virtual.Seconds()/d.Wall.Seconds()))
+		fmt.Sprintf("%.3f s (%.0f times faster than real time)",
+			d.Wall.Seconds(), d.Virtual.Seconds()/d.Wall.Seconds()))
 	add(d.Explained != "", "explained by faults", d.Explained)
 	add(len(d.Hibernating) > 0, "hibernating", strings.Join(d.Hibernating, ", "))
 }

@@ -61,7 +61,11 @@ func resolveWrites(ops []Op) (first *checker.Violation) {
 				}
 			case put.Outcome == checker.Unknown && put.Detail != nil:
 				for _, w := range batches[batch{put.Client, put.Detail.Batch}] {
-					w.Outcome, w.Return, w.Revision, w.HasRevision, w.inferred = checker.Ok, o.Return, o.Seen[n].Modified, true, true
+					w.Outcome = checker.Ok
+					w.Return = o.Return
+					w.Revision = o.Seen[n].Modified
+					w.HasRevision = true
+					w.inferred = true
 				}
 			}
 		}

@@ -33,7 +33,9 @@ type state struct {
 // and records that revision as exact.
 func (s *state) constrainModified(revision int64) bool {
 	ok := revision == s.modified || !s.exact && revision > s.modified
-	s.modified, s.exact, s.minRevision = revision, true, max(s.minRevision, revision)
+	s.modified = revision
+	s.exact = true
+	s.minRevision = max(s.minRevision, revision)
 	return ok
 }
 
@@ -65,7 +67,8 @@ type key struct {
 func (k *key) step(s state, i int) (state, bool) {
 	o := k.ops[i]
 	conditional := o.Kind == checker.CAS || o.Kind == checker.CAD
-	if s.minRevision = max(s.minRevision, o.floor); o.known && s.done != i ||
+	s.minRevision = max(s.minRevision, o.floor)
+	if o.known && s.done != i ||
 		o.If != nil && !s.satisfies(o, o.Kind != checker.Compare || o.Swapped) ||
 		conditional && o.writes() != (s.found == (o.Expect != nil) && (!s.found || s.value == *o.Expect)) {
 		return s, false
@@ -79,10 +82,12 @@ func (k *key) step(s state, i int) (state, bool) {
 	} else if o.Kind != checker.Compare && !o.ReadUnknown {
 		ok = s.found == o.Found && (!s.found || o.KeysOnly || s.value == o.Read) && k.matchesResponse(&s, o)
 	}
-	if s.unobserved = o.Outcome != checker.Ok; o.known {
+	s.unobserved = o.Outcome != checker.Ok
+	if o.known {
 		ok, s.done = ok && s.minRevision <= o.at, s.done+1
 		// A revocation that spared the key may be ordered before the delete that created its revision.
-		if s.minRevision = max(s.minRevision, o.at-1); o.Kind != checker.Delete || !s.found {
+		s.minRevision = max(s.minRevision, o.at-1)
+		if o.Kind != checker.Delete || !s.found {
 			s.minRevision = o.at
 		}
 	}
@@ -96,16 +101,20 @@ func (k *key) write(s *state, o *Op) bool {
 		return o.Outcome == checker.Ok && !o.Found
 	}
 	next := state{found: put, exact: o.known, done: s.done, minRevision: s.minRevision + 1}
-	if next.modified = o.at; !o.known {
+	next.modified = o.at
+	if !o.known {
 		next.minRevision = k.nextUnusedRevision(next.minRevision)
 		next.modified = next.minRevision
 	}
 	if put {
-		next.value, next.version, next.lease = o.Value, s.version+1, o.Lease
+		next.value = o.Value
+		next.version = s.version + 1
+		next.lease = o.Lease
 	}
 	// Unless the key's version is tracked, the search omits writes that were overwritten without
 	// being observed.
-	omitted := !k.tracksVersion && (!o.known || !k.writes[len(k.writes)-1].known && k.nextUnusedRevision(s.modified+1) < o.at)
+	omitted := !k.tracksVersion &&
+		(!o.known || !k.writes[len(k.writes)-1].known && k.nextUnusedRevision(s.modified+1) < o.at)
 	if put && (s.version < 0 || omitted || o.Client == checker.Start) {
 		next.version = -1
 	}
@@ -120,7 +129,8 @@ func (k *key) matchesResponse(s *state, o *Op) bool {
 	}
 	seen := o.Seen[0]
 	ok := seen.Version == 0 || s.version < 0 || s.version == seen.Version
-	if s.version = cmp.Or(seen.Version, s.version); seen.Modified == 0 && k.scope == Store {
+	s.version = cmp.Or(seen.Version, s.version)
+	if seen.Modified == 0 && k.scope == Store {
 		return ok
 	}
 	// In a store, a revision that no recorded write created may have rewritten the same value.
@@ -134,7 +144,8 @@ func (k *key) stateAt(o *Op) (s state, certain bool) {
 	var since int64
 	for _, w := range k.writes {
 		if w.known && w.at <= o.at {
-			if k.write(&s, w); w.createsRevision() {
+			k.write(&s, w)
+			if w.createsRevision() {
 				since = w.at
 			}
 		} else if !w.known && w.Invoke <= o.Return {
@@ -196,7 +207,8 @@ func (k *key) tryGreedyOrder() bool {
 				continue
 			}
 			next, ok := k.step(from, u)
-			if open[at] = -1; ok && reach(next, i, n-1, deadline) {
+			open[at] = -1
+			if ok && reach(next, i, n-1, deadline) {
 				now = max(now, k.ops[u].Invoke)
 				return true
 			}
@@ -240,11 +252,15 @@ func (k *key) check(limits frontier.Limits) checker.Result {
 		}
 	}
 	passed := make([]bool, len(k.ops))
-	result, _ := frontier.Search[state]{Spans: spans, Start: state{minRevision: -1}, Step: func(s state, i int32) (state, bool) {
-		next, ok := k.step(s, int(i))
-		passed[i] = passed[i] || ok
-		return next, ok
-	}}.Run(limits)
+	result, _ := frontier.Search[state]{
+		Spans: spans,
+		Start: state{minRevision: -1},
+		Step: func(s state, i int32) (state, bool) {
+			next, ok := k.step(s, int(i))
+			passed[i] = passed[i] || ok
+			return next, ok
+		},
+	}.Run(limits)
 	if result == frontier.TooWide {
 		r.GiveUp("too many possible orders of the operations without a %s", k.scope)
 	}

@@ -76,7 +76,8 @@ type Condition = checker.Condition
 // Current reports whether the operation reads or writes the current value of a register. All other
 // operations must be excluded from a linearizability check.
 func (o *Op) Current() bool {
-	return o.AsOf == 0 && !o.KeysOnly && o.Kind != checker.Compact && o.Kind != checker.Compare && (o.Kind != checker.Delete || o.Lease == 0)
+	return o.AsOf == 0 && !o.KeysOnly && o.Kind != checker.Compact && o.Kind != checker.Compare &&
+		(o.Kind != checker.Delete || o.Lease == 0)
 }
 
 // writes reports whether the operation changed its key, or may have.
@@ -116,7 +117,12 @@ func FromHistory(h checker.Operations) []Op {
 		o := h.At(i, nil)
 		ops = append(ops, Op{Op: *o, HasRevision: o.Revision != 0})
 		if d, op := o.Detail, &ops[i]; d != nil {
-			op.AsOf, op.KeysOnly, op.Seen, op.Count, op.If, op.Lease = d.AsOf, d.KeysOnly, d.Seen, d.Count, d.If, d.Lease
+			op.AsOf = d.AsOf
+			op.KeysOnly = d.KeysOnly
+			op.Seen = d.Seen
+			op.Count = d.Count
+			op.If = d.If
+			op.Lease = d.Lease
 		}
 		if o.Kind == checker.GetAt || o.Kind == checker.Compact {
 			// an invalid value yields 0, the current revision
@@ -136,7 +142,8 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 		r.Add(resolveWrites(ops))
 	}
 	for _, o := range ops {
-		if o.Outcome == checker.Failed && !o.detail().Future || o.Outcome == checker.Unknown && !o.writes() && o.Kind != checker.Compact {
+		if o.Outcome == checker.Failed && !o.detail().Future ||
+			o.Outcome == checker.Unknown && !o.writes() && o.Kind != checker.Compact {
 			continue
 		}
 		o.at = cmp.Or(o.AsOf, o.Revision)
@@ -145,7 +152,8 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 		if scope == Key {
 			group = o.Key
 		}
-		if groups[group] = append(groups[group], &o); o.Client != checker.Start {
+		groups[group] = append(groups[group], &o)
+		if o.Client != checker.Start {
 			r.OpsChecked++
 		}
 	}
@@ -161,7 +169,8 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 		split := c.split(group)
 		c.checkMultiKeyResults(group, split)
 		r.KeysChecked += len(split)
-		if r.Add(c.violation); c.violation == nil {
+		r.Add(c.violation)
+		if c.violation == nil {
 			keys = append(keys, split...)
 		}
 	}
@@ -198,7 +207,8 @@ func (c *clock) newViolation(name string, wrong, other *Op, format string, facts
 	if other != nil {
 		evidence = append(evidence, &other.Op)
 	}
-	v := checker.NewViolation(&wrong.Op, evidence, strings.TrimSuffix(" "+c.formatRevision(wrong), " ")+format, facts...)
+	v := checker.NewViolation(&wrong.Op, evidence, strings.TrimSuffix(" "+c.formatRevision(wrong), " ")+format,
+		facts...)
 	for _, o := range v.Ops {
 		if other != nil && o.ID == other.ID && o.Invoke == other.Invoke {
 			v.Notes = append(v.Notes, c.formatRevision(other))
@@ -265,7 +275,8 @@ func separateIncarnations(ops []*Op) {
 		}
 	}
 	for _, o := range ops {
-		if o.Seen = nil; o.known && o.AsOf == 0 {
+		o.Seen = nil
+		if o.known && o.AsOf == 0 {
 			o.Seen = []Condition{{Modified: o.at}}
 		}
 	}
@@ -286,12 +297,14 @@ func (c *clock) checkMonotonic(ops []*Op) {
 		}
 		switch o.floor = highest.reached(); {
 		case o.detail().Future && o.AsOf <= o.floor:
-			c.fail(decreased, o, highest, " was refused as a future revision after %s had returned, by %s", c.describe(highest), highest.Return)
+			c.fail(decreased, o, highest, " was refused as a future revision after %s had returned, by %s",
+				c.describe(highest), highest.Return)
 		case !o.known:
 		case o.reached() < o.floor && (o.AsOf == 0 || o.Detail != nil && o.HasRevision):
 			c.fail(decreased, o, highest, " began after %s had returned, by %s", c.describe(highest), highest.Return)
 		case o.AsOf != 0:
-			if o.floor = -1; o.HasRevision && o.AsOf > o.Revision && o.Kind != checker.Compact && c.scope == Store {
+			o.floor = -1
+			if o.HasRevision && o.AsOf > o.Revision && o.Kind != checker.Compact && c.scope == Store {
 				c.fail(inconsistent, o, nil, " succeeded, although the store was only at revision %d", o.Revision)
 			}
 		case o.createsRevision() && o.at == o.floor:
@@ -315,7 +328,8 @@ func (c *clock) checkCompactions(ops []*Op) {
 		if o.Compacted && !possible {
 			c.fail(wronglyDenied, o, nil, " was rejected as compacted, although no client had compacted that revision")
 		} else if !o.Compacted && certain >= 0 {
-			c.fail(notCompacted, o, all[certain], " succeeded after %s had compacted that revision", c.describe(all[certain]))
+			c.fail(notCompacted, o, all[certain], " succeeded after %s had compacted that revision",
+				c.describe(all[certain]))
 		}
 	}
 }
@@ -360,7 +374,8 @@ func (c *clock) checkMultiKeyResults(ops []*Op, keys []*key) {
 		}
 		for _, k := range keys {
 			// The search checks the keys up to the limit.
-			omitted := o.detail().CountOnly && k.name >= o.Start || o.Limit > 0 && len(o.Pairs) == o.Limit && k.name > o.Pairs[o.Limit-1].Key
+			omitted := o.detail().CountOnly && k.name >= o.Start ||
+				o.Limit > 0 && len(o.Pairs) == o.Limit && k.name > o.Pairs[o.Limit-1].Key
 			if !omitted || o.End != "" && k.name >= o.End {
 				continue
 			} else if s, certain := k.stateAt(o); !certain {
@@ -370,7 +385,8 @@ func (c *clock) checkMultiKeyResults(ops []*Op, keys []*key) {
 			}
 		}
 		if o.Count != nil && (*o.Count < least || *o.Count > least+open) {
-			c.fail(inconsistent, o, nil, " counted %d keys, but there were between %d and %d", *o.Count, least, least+open)
+			c.fail(inconsistent, o, nil, " counted %d keys, but there were between %d and %d",
+				*o.Count, least, least+open)
 		}
 	}
 }
@@ -385,7 +401,9 @@ func (c *clock) split(ops []*Op) []*key {
 		}
 		for i, p := range o.Pairs {
 			read := *o
-			read.Found, read.Read, read.Seen = true, p.Value, o.Seen[min(i, len(o.Seen)):]
+			read.Found = true
+			read.Read = p.Value
+			read.Seen = o.Seen[min(i, len(o.Seen)):]
 			byKey[p.Key] = append(byKey[p.Key], &read)
 		}
 	}

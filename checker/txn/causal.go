@@ -59,7 +59,8 @@ func (an *analysis) checkVisibility(l Level) (decision, *proof) {
 		newer.add(a.from, a.to)
 	}
 	newer.finalize()
-	if order = newer.topologicalOrder(nil); len(order) < int(newer.nodes) {
+	order = newer.topologicalOrder(nil)
+	if len(order) < int(newer.nodes) {
 		return no, &proof{graph: newer, order: order, newer: s.newer, visibilityProof: &proof{graph: g, order: s.order}}
 	}
 	if l == Causal && !an.h.Lists {
@@ -97,7 +98,8 @@ const clockEntriesMax = 1 << 28
 // findMissedWrite returns a read that lacks a write that had to be visible to it. known is false if the
 // vector clocks would exceed clockEntriesMax.
 func (s *visibility) findMissedWrite() (missed arc, known bool) {
-	if s.buildChains(); int(s.nodes)*s.chains > clockEntriesMax {
+	s.buildChains()
+	if int(s.nodes)*s.chains > clockEntriesMax {
 		return missed, false
 	}
 	s.computeClocks()
@@ -124,7 +126,9 @@ func (s *visibility) findMissedWrite() (missed arc, known bool) {
 			if chain == s.chain[u.txn] {
 				upTo = s.position[u.txn] - 1
 			}
-			last, _ := slices.BinarySearchFunc(all[:n], upTo+1, func(t, place int32) int { return cmp.Compare(s.position[t], place) })
+			last, _ := slices.BinarySearchFunc(all[:n], upTo+1, func(t, place int32) int {
+				return cmp.Compare(s.position[t], place)
+			})
 			if last > 0 && s.isNewer(all[last-1], u) {
 				return arc{from: u.txn, to: all[last-1], key: u.key, rw: true}, true
 			}
@@ -136,7 +140,8 @@ func (s *visibility) findMissedWrite() (missed arc, known bool) {
 
 // buildChains partitions the transactions into chains.
 func (s *visibility) buildChains() {
-	s.chain, s.position = make([]int32, s.txns), make([]int32, s.txns)
+	s.chain = make([]int32, s.txns)
+	s.position = make([]int32, s.txns)
 	last := map[string][]int32{} // for each client, the last transaction of each of its chains
 	begins, _ := s.byTime()
 	for _, t := range begins {
@@ -274,7 +279,9 @@ func (s *visibility) fracturedLists() arc {
 				if a.readVersion <= 0 || b.readVersion == none || len(of) == 0 {
 					continue
 				}
-				n, _ := slices.BinarySearchFunc(of, a.readVersion, func(x both, v int32) int { return cmp.Compare(x.version, v) })
+				n, _ := slices.BinarySearchFunc(of, a.readVersion, func(x both, v int32) int {
+					return cmp.Compare(x.version, v)
+				})
 				if n > 0 && of[n-1].latest >= b.readVersion {
 					return arc{from: int32(t), to: of[n-1].txn, key: b.key, rw: true}
 				}

@@ -36,7 +36,9 @@ func (an *analysis) findCycle(g *graph, order []int32, l Level) []int32 {
 		starts[0] = before[starts[0]]
 	}
 	w := cycleFinder{graph: g}
-	w.via, w.seen, w.length = make([]int32, g.nodes), make([]int32, g.nodes), make([]int32, g.nodes)
+	w.via = make([]int32, g.nodes)
+	w.seen = make([]int32, g.nodes)
+	w.length = make([]int32, g.nodes)
 	var best []int32
 	most := int32(math.MaxInt32)
 	for i, v := range starts {
@@ -44,7 +46,8 @@ func (an *analysis) findCycle(g *graph, order []int32, l Level) []int32 {
 			continue
 		}
 		if c, length := w.shortestCycleThrough(v, int32(i)+1, most); c != nil {
-			if best, most = c, length; i == 0 {
+			best, most = c, length
+			if i == 0 {
 				most++ // prefer an equally short cycle that starts at an earlier transaction
 			}
 		}
@@ -97,7 +100,9 @@ type cycleFinder struct {
 // shortestCycleThrough returns the cycle through start with the fewest transactions, if it has fewer than most.
 func (w *cycleFinder) shortestCycleThrough(start, stamp, most int32) ([]int32, int32) {
 	now, later := []int32{start}, []int32(nil)
-	w.seen[start], w.via[start], w.length[start] = stamp, none, 0
+	w.seen[start] = stamp
+	w.via[start] = none
+	w.length[start] = 0
 	for length := int32(1); len(now) > 0 && length < most; length++ {
 		for len(now) > 0 {
 			v := now[len(now)-1]

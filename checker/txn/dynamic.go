@@ -66,7 +66,9 @@ func (d *dynamic) reaches(from, to int32) bool {
 	if d.nodeIndex[from] > end {
 		return false
 	}
-	d.seen[from], d.via[from], d.by[from] = d.searches, none, 0
+	d.seen[from] = d.searches
+	d.via[from] = none
+	d.by[from] = 0
 	d.queue = append(d.queue[:0], from)
 	for i := 0; i < len(d.queue) && d.seen[to] != d.searches; i++ {
 		v := d.queue[i]

@@ -23,7 +23,8 @@ func (an *analysis) explain(l Level, p *proof) anomaly {
 			a := arc{from: v, to: nodes[(i+1)%len(nodes)], key: none}
 			for _, n := range p.newer {
 				if n.from == p.txnOf(a.from) && n.to == p.txnOf(a.to) && a.from == p.commit(n.from) {
-					if a = n.arc; n.by != none {
+					a = n.arc
+					if n.by != none {
 						seen = append(seen, an.edges(p.visibilityProof.graph, p.visibilityProof.path(n.from, n.by))...)
 					}
 					break
@@ -34,7 +35,8 @@ func (an *analysis) explain(l Level, p *proof) anomaly {
 	}
 	a := anomaly{Cycle: an.shortenCycle(an.edges(p.graph, arcs))}
 	for _, e := range seen {
-		a.Txns, a.Keys = append(a.Txns, e.From, e.To), append(a.Keys, e.Key)
+		a.Txns = append(a.Txns, e.From, e.To)
+		a.Keys = append(a.Keys, e.Key)
 	}
 	an.nameCycle(&a)
 	t := describer{analysis: an}
@@ -58,9 +60,12 @@ func (p *proof) path(from, to int32) []arc {
 func (an *analysis) explainConflict(l Level, p *proof) anomaly {
 	c := p.conflict
 	a := anomaly{Cycle: an.edges(p.graph, append([]arc{c.or}, c.orPath...))}
-	if an.nameCycle(&a); a.Breaks != l {
+	an.nameCycle(&a)
+	if a.Breaks != l {
 		// The cycle includes edges that were inferred from the level.
-		a.Name, a.Elle, a.Breaks = conflictNames[l][0], conflictNames[l][1], l
+		a.Name = conflictNames[l][0]
+		a.Elle = conflictNames[l][1]
+		a.Breaks = l
 	}
 	a.Txns = append(a.Txns, toInts(c.txns)...)
 	an.addWitnesses(&a)
@@ -73,8 +78,10 @@ func (an *analysis) explainConflict(l Level, p *proof) anomaly {
 		a.Message = t.describeConflict(p)
 		return a
 	}
-	if a.Message = t.describeAnomaly(&a); c.either.from != none && a.Name != lostUpdate {
-		a.Message += t.describeVersions(c.either.key, p.txnOf(c.either.to), p.txnOf(c.either.from), an.edges(p.graph, c.eitherPath))
+	a.Message = t.describeAnomaly(&a)
+	if c.either.from != none && a.Name != lostUpdate {
+		a.Message += t.describeVersions(c.either.key, p.txnOf(c.either.to), p.txnOf(c.either.from),
+			an.edges(p.graph, c.eitherPath))
 	}
 	return a
 }
@@ -92,8 +99,13 @@ var conflictNames = [levels][2]string{
 func (an *analysis) explainCore(l Level, txns []int32) anomaly {
 	c := an.shrink(l, txns)
 	if c == nil {
-		return anomaly{Name: conflictNames[l][0], Elle: conflictNames[l][1], Breaks: l, Txns: toInts(txns[:min(len(txns), coreShown)]),
-			Message: fmt.Sprintf("no order of %d transactions is consistent with their reads", len(txns))}
+		return anomaly{
+			Name:    conflictNames[l][0],
+			Elle:    conflictNames[l][1],
+			Breaks:  l,
+			Txns:    toInts(txns[:min(len(txns), coreShown)]),
+			Message: fmt.Sprintf("no order of %d transactions is consistent with their reads", len(txns)),
+		}
 	}
 	a := c.explain(l, c.proof)
 	a.Txns = toInts(c.from) // includes transactions that only witness a commit of unknown outcome
@@ -143,14 +155,18 @@ func (an *analysis) edge(g *graph, from, to int32, moment bool) edge {
 	a, b := g.txnOf(from), g.txnOf(to)
 	// With snapshots, only anti-dependencies start at the begin of a transaction.
 	readsOnly := g.splitNodes && from == g.begin(a)
-	for _, e := range []edge{{Kind: writeRead}, {Kind: writeWrite}, {Kind: readWrite, bothWrote: true}, {Kind: readWrite}} {
+	for _, e := range []edge{
+		{Kind: writeRead}, {Kind: writeWrite}, {Kind: readWrite, bothWrote: true}, {Kind: readWrite},
+	} {
 		if e.isPureAntiDependency() && moment || !e.isPureAntiDependency() && readsOnly {
 			continue
 		}
 		for _, u := range an.usesBy(a) {
 			for _, w := range an.usesBy(b) {
 				if u.key == w.key && an.hasDependency(e.Kind, u, w) && (!e.bothWrote || u.wrote && w.wrote) {
-					e.From, e.To, e.Key = int(a), int(b), an.keys[u.key]
+					e.From = int(a)
+					e.To = int(b)
+					e.Key = an.keys[u.key]
 					return e
 				}
 			}
@@ -168,9 +184,11 @@ func (an *analysis) hasDependency(kind edgeKind, a, b use) bool {
 	n := int32(len(v))
 	switch kind {
 	case writeRead:
-		return b.readVersion > 0 && slices.ContainsFunc(v[:b.readVersion], func(v version) bool { return v.txn == a.txn })
+		return b.readVersion > 0 &&
+			slices.ContainsFunc(v[:b.readVersion], func(v version) bool { return v.txn == a.txn })
 	case readWrite:
-		return a.readVersion != none && (a.readVersion < n && v[a.readVersion].txn == b.txn || a.readVersion == n && b.wrote)
+		return a.readVersion != none &&
+			(a.readVersion < n && v[a.readVersion].txn == b.txn || a.readVersion == n && b.wrote)
 	}
 	i := slices.IndexFunc(v, func(v version) bool { return v.txn == a.txn })
 	return i >= 0 && (i+1 < len(v) && v[i+1].txn == b.txn || i+1 == len(v) && b.wrote)

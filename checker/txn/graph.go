@@ -110,7 +110,8 @@ func (g *graph) topologicalOrder(rank []int32) []int32 {
 			order = append(order, ready.Pop())
 		}
 		for _, w := range g.successors(order[i]) {
-			if before[w]--; before[w] == 0 {
+			before[w]--
+			if before[w] == 0 {
 				release(w)
 			}
 		}

@@ -26,7 +26,8 @@ const (
 
 var levelNames = [levels]string{
 	"strict-serializable", "strong-session-serializable", "serializable", "strong-snapshot-isolation",
-	"strong-session-snapshot-isolation", "snapshot-isolation", "causal", "read-atomic", "read-committed", "read-uncommitted",
+	"strong-session-snapshot-isolation", "snapshot-isolation", "causal", "read-atomic", "read-committed",
+	"read-uncommitted",
 }
 
 // String returns the name of the level, as accepted by [ParseLevel].

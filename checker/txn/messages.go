@@ -18,11 +18,13 @@ var defectTemplates = [...]struct{ name, elle, template string }{
 	unwrittenValue:   {"value from nowhere", "", "but VALUE was never written to it"},
 	abortedRead:      {"aborted read", "G1a", "but the WRITE by OTHER had failed"},
 	duplicateElement: {"duplicate element", "duplicate-elements", "which has VALUE twice, but OTHER appended it once"},
-	forkedList:       {"incompatible order", incompatibleOrder, "with VALUE where OTHER had read CONFLICT: neither list is a prefix of the other"},
+	forkedList: {"incompatible order", incompatibleOrder,
+		"with VALUE where OTHER had read CONFLICT: neither list is a prefix of the other"},
 	intermediateRead: {"intermediate read", "G1b", "but OTHER wrote to it again later in the same transaction"},
 	futureRead:       {"future read", "future-read", "which it wrote only later in the same transaction"},
 	missedOwnWrite:   {"own write missing", "internal", "without its earlier write in the same transaction"},
-	unrepeatableRead: {"non-repeatable read", "internal", "but had read a different version earlier in the same transaction"},
+	unrepeatableRead: {"non-repeatable read", "internal",
+		"but had read a different version earlier in the same transaction"},
 }
 
 const incompatibleOrder = "incompatible-order"
@@ -52,7 +54,8 @@ func (an *analysis) tornWriteAnomaly(key, writer, found, own int32) anomaly {
 	if other := an.writes[found].txn; other != writer && an.writes[own].at != 0 {
 		a.Name, a.Elle = "dirty write", "G0"
 		a.Txns = append(a.Txns, int(other))
-		a.Message = fmt.Sprintf("%s, and %s from %s was interleaved with them", text, an.source(found).Value, an.txnLabel(int(other)))
+		a.Message = fmt.Sprintf("%s, and %s from %s was interleaved with them",
+			text, an.source(found).Value, an.txnLabel(int(other)))
 		return a
 	}
 	a.Name, a.Elle = "partial transaction", "G1b"
@@ -94,7 +97,8 @@ func (d *describer) describeEdge(e edge) string {
 			to, d.formatFirstRead(e.To, e.Key), d.writeLabel(d.lastWrittenValue(e.From, e.Key)), from, first, second)
 	case e.Kind == writeWrite:
 		text := fmt.Sprintf("the %s to %s by %s came before the %s by %s",
-			d.writeLabel(d.lastWrittenValue(e.From, e.Key)), key, from, d.writeLabel(d.lastWrittenValue(e.To, e.Key)), to)
+			d.writeLabel(d.lastWrittenValue(e.From, e.Key)), key, from, d.writeLabel(d.lastWrittenValue(e.To, e.Key)),
+			to)
 		if !d.h.Lists {
 			text += ", whose value was read later" // the read is the evidence for the order
 		}
@@ -121,7 +125,8 @@ func (d *describer) describePath(path []edge, last string) string {
 // contradiction: a real-time edge, or else an anti-dependency.
 func (d *describer) describeAnomaly(a *anomaly) string {
 	if e := a.Cycle[0]; a.Name == lostUpdate {
-		return fmt.Sprintf("%s read %s and then wrote %s, %s read %s and then wrote %s: neither observed the other's write",
+		return fmt.Sprintf(
+			"%s read %s and then wrote %s, %s read %s and then wrote %s: neither observed the other's write",
 			d.name(e.From), d.formatFirstRead(e.From, e.Key), d.lastWrittenValue(e.From, e.Key),
 			d.name(e.To), d.formatFirstRead(e.To, e.Key), d.lastWrittenValue(e.To, e.Key))
 	}
@@ -136,7 +141,8 @@ func (d *describer) describeAnomaly(a *anomaly) string {
 // one that transaction newer wrote, given the path between them.
 func (d *describer) describeVersions(key, older, newer int32, path []edge) string {
 	return fmt.Sprintf("; and %s is newer than %s, since %s",
-		d.lastWrittenValue(int(newer), d.keys[key]), d.lastWrittenValue(int(older), d.keys[key]), d.describePath(path, "; and "))
+		d.lastWrittenValue(int(newer), d.keys[key]), d.lastWrittenValue(int(older), d.keys[key]),
+		d.describePath(path, "; and "))
 }
 
 // describeConflict describes two writers of one key, neither of which can have committed first.
@@ -145,13 +151,17 @@ func (d *describer) describeConflict(p *proof) string {
 	a, b := int(p.txnOf(c.or.from)), int(p.txnOf(c.or.to))
 	both := fmt.Sprintf("%s and %s both wrote %s, so one must have ended before the other took its snapshot",
 		d.name(a), d.name(b), checker.KeyName(d.keys[c.or.key]))
-	notA, notB := d.describePath(d.edges(p.graph, c.orPath), "; and "), d.describePath(d.edges(p.graph, c.eitherPath), "; and ")
-	return fmt.Sprintf("%s. The first cannot be %s, since %s; nor can it be %s, since %s", both, d.clientName(a), notA, d.clientName(b), notB)
+	notA := d.describePath(d.edges(p.graph, c.orPath), "; and ")
+	notB := d.describePath(d.edges(p.graph, c.eitherPath), "; and ")
+	return fmt.Sprintf("%s. The first cannot be %s, since %s; nor can it be %s, since %s",
+		both, d.clientName(a), notA, d.clientName(b), notB)
 }
 
 // formatFirstRead formats a transaction's first read of a key.
 func (an *analysis) formatFirstRead(t int, key string) string {
-	if o := xslices.Find(an.h.Txns[t].Ops, func(o Op) bool { return o.Kind == Read && o.Known && o.Key == key }); o.Known {
+	if o := xslices.Find(an.h.Txns[t].Ops, func(o Op) bool {
+		return o.Kind == Read && o.Known && o.Key == key
+	}); o.Known {
 		return an.formatRead(key, o.Saw)
 	}
 	return checker.KeyName(key)
@@ -223,7 +233,8 @@ func (d *describer) addOlder(a *anomaly, p *proof) {
 		if u.key == p.missed.key && u.readVersion > 0 {
 			older := d.edges(p.graph, p.path(u.readVersion-1, p.missed.to))
 			for _, e := range older {
-				a.Txns, a.Keys = append(a.Txns, e.From), append(a.Keys, e.Key)
+				a.Txns = append(a.Txns, e.From)
+				a.Keys = append(a.Keys, e.Key)
 			}
 			a.Message += d.describeVersions(u.key, u.readVersion-1, p.missed.to, older)
 		}

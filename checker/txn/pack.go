@@ -56,7 +56,8 @@ func pack(h *History) *packed {
 		}
 	}
 	p := &packed{h: h, first: make([]int32, 0, len(h.Txns)+1)}
-	p.ops, p.writes = make([]packedOp, 0, ops), make([]write, 0, writes)
+	p.ops = make([]packedOp, 0, ops)
+	p.writes = make([]write, 0, writes)
 	p.slots = make([]uint64, 1<<bits.Len(uint(writes+writes/2+8)))
 	numbers := map[string]int32{}
 	for i := range h.Txns {
@@ -74,7 +75,8 @@ func pack(h *History) *packed {
 				id = int32(len(p.writes))
 				p.writes = append(p.writes, write{txn: int32(i), op: int32(k)})
 			}
-			if p.ops = append(p.ops, packedOp{key, id}); id != none {
+			p.ops = append(p.ops, packedOp{key, id})
+			if id != none {
 				p.indexWrite(id, key, o.Value)
 			}
 		}

@@ -30,10 +30,17 @@ func (an *analysis) checkRepeatedValues(decisions *decisions) {
 		case no:
 			keys := xslices.Map(an.h.Txns[at].Ops, func(o Op) string { return o.Key })
 			decisions[l] = no
-			an.report(none, anomaly{Name: "no order", Breaks: l, Txns: []int{at}, Keys: keys,
-				Message: fmt.Sprintf("no serial order of the transactions is consistent with the reads of %s", an.txnLabel(at))})
+			an.report(none, anomaly{
+				Name:   "no order",
+				Breaks: l,
+				Txns:   []int{at},
+				Keys:   keys,
+				Message: fmt.Sprintf("no serial order of the transactions is consistent with the reads of %s",
+					an.txnLabel(at)),
+			})
 		case yes:
-			if decisions.settle(l, yes); decisions[an.required] == yes {
+			decisions.settle(l, yes)
+			if decisions[an.required] == yes {
 				an.ambiguousKeys = 0
 			}
 			return
@@ -56,7 +63,8 @@ func (an *analysis) searchSerialOrder(inTime bool) (a decision, at int) {
 			span.Mode = frontier.Optional
 		}
 		if txn.Outcome != checker.Failed {
-			search.Spans, txns = append(search.Spans, span), append(txns, int32(t))
+			search.Spans = append(search.Spans, span)
+			txns = append(txns, int32(t))
 		}
 	}
 	search.Step = func(state string, i int32) (string, bool) { return p.step(state, txns[i]) }

@@ -12,7 +12,8 @@ import (
 func (an *analysis) checkReadUncommitted() decision {
 	h := &History{Lists: an.h.Lists, Txns: slices.Clone(an.h.Txns)}
 	for t := range h.Txns {
-		if h.Txns[t].Ops = slices.Clone(h.Txns[t].Ops); h.Txns[t].Outcome == checker.Failed {
+		h.Txns[t].Ops = slices.Clone(h.Txns[t].Ops)
+		if h.Txns[t].Outcome == checker.Failed {
 			h.Txns[t].Outcome = checker.Unknown // its writes may be read
 		}
 	}
@@ -28,7 +29,8 @@ func (an *analysis) checkReadUncommitted() decision {
 	found := slices.DeleteFunc(sub.found, func(a anomaly) bool { return a.Breaks != ReadCommitted })
 	if a, proof := sub.decide(ReadCommitted); a == no && len(found) == 0 {
 		cycle := sub.explain(ReadCommitted, proof)
-		if cycle.Name, cycle.Elle = "dirty write", "G0"; !h.Lists {
+		cycle.Name, cycle.Elle = "dirty write", "G0"
+		if !h.Lists {
 			cycle.Message += "; each then overwrote the value that it had read"
 		}
 		cycle.Breaks = ReadUncommitted
@@ -36,7 +38,9 @@ func (an *analysis) checkReadUncommitted() decision {
 		found = append(found, cycle)
 	}
 	for _, a := range found {
-		an.found = slices.DeleteFunc(an.found, func(b anomaly) bool { return b.Name == a.Name && b.Breaks == ReadCommitted })
+		an.found = slices.DeleteFunc(an.found, func(b anomaly) bool {
+			return b.Name == a.Name && b.Breaks == ReadCommitted
+		})
 		a.Breaks, a.Message = ReadUncommitted, a.Message+note
 		an.found = append(an.found, a)
 	}
@@ -55,7 +59,8 @@ func (an *analysis) checkReadUncommitted() decision {
 // register orders two writes only if the reader then overwrites the value.
 func (p *packed) keepWriteOrder(t int32, i int) bool {
 	o, key := &p.h.Txns[t].Ops[i], p.txnOps(t)[i].key
-	if o.Known = o.Known && p.h.Txns[t].Outcome == checker.Ok; !o.Known {
+	o.Known = o.Known && p.h.Txns[t].Outcome == checker.Ok
+	if !o.Known {
 		return false
 	}
 	writesAfter := func(t, op int32) bool {
@@ -71,7 +76,8 @@ func (p *packed) keepWriteOrder(t int32, i int) bool {
 		if !p.h.Lists && !writesAfter(t, int32(i)) {
 			return true
 		}
-		return !w.duplicate && (p.h.Txns[w.txn].Outcome != checker.Ok || !p.h.Lists && (w.txn == t || writesAfter(w.txn, w.op)))
+		return !w.duplicate &&
+			(p.h.Txns[w.txn].Outcome != checker.Ok || !p.h.Lists && (w.txn == t || writesAfter(w.txn, w.op)))
 	})
 	o.Known = len(o.Saw) > 0
 	return p.h.Lists && len(o.Saw) < n

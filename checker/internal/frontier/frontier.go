@@ -125,7 +125,8 @@ func newSchedule(spans []Span) *schedule {
 	var calls, now []int32
 	var returns []world.Time
 	for i, p := range spans {
-		if calls = append(calls, int32(i)); p.Mode <= Reader {
+		calls = append(calls, int32(i))
+		if p.Mode <= Reader {
 			returns = append(returns, p.Ret)
 		}
 	}
@@ -149,8 +150,11 @@ func newSchedule(spans []Span) *schedule {
 				s.unknown[groups[class]-1] = append(s.unknown[groups[class]-1], op)
 			default:
 				s.slots[op] = uint8(slices.Index(busy[:], false))
-				at, _ := slices.BinarySearchFunc(now, op, func(a, _ int32) int { return cmp.Or(cmp.Compare(spans[a].Ret, p.Ret), -1) })
-				now, busy[s.slots[op]] = slices.Concat(now[:at], []int32{op}, now[at:]), true
+				at, _ := slices.BinarySearchFunc(now, op, func(a, _ int32) int {
+					return cmp.Or(cmp.Compare(spans[a].Ret, p.Ret), -1)
+				})
+				now = slices.Concat(now[:at], []int32{op}, now[at:])
+				busy[s.slots[op]] = true
 				if len(now) > OverlapMax {
 					s.open = append(s.open, now)
 					return s

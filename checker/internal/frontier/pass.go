@@ -73,12 +73,14 @@ func (s Search[S]) runPass(sched *schedule, limits Limits, depthFirst bool) (res
 		}
 		c := w.queue.Pop()
 		if depthFirst && w.reached > reached {
-			reached, workMax = w.reached, min(limits.Work, w.work+limits.Work/stallShare)
+			reached = w.reached
+			workMax = min(limits.Work, w.work+limits.Work/stallShare)
 		}
 		for ; !depthFirst && freed < c.responses; freed++ {
 			w.seen[freed], w.memoryBytes = nil, w.memoryBytes-w.sizes[freed]
 		}
-		if w.work > workMax || len(w.seen[c.responses]) > limits.Width || w.memoryBytes > memoryMax || len(open[c.responses]) > OverlapMax {
+		if w.work > workMax || len(w.seen[c.responses]) > limits.Width || w.memoryBytes > memoryMax ||
+			len(open[c.responses]) > OverlapMax {
 			return TooWide, open[w.reached][0]
 		}
 		w.extend(&c)
@@ -122,7 +124,13 @@ func (w *passState[S]) extend(c *config[S]) {
 		return
 	}
 	if len(w.unknown)+len(w.once) > 0 {
-		w.enqueue(config[S]{point: c.point, used: c.used, responses: c.responses, cost: c.cost + 1, needsUnknownOp: true})
+		w.enqueue(config[S]{
+			point:          c.point,
+			used:           c.used,
+			responses:      c.responses,
+			cost:           c.cost + 1,
+			needsUnknownOp: true,
+		})
 	}
 	calls := w.open[c.responses]
 	for i, op := range slices.Backward(calls) { // the first to return is visited first
@@ -155,16 +163,19 @@ func (w *passState[S]) add(c config[S]) {
 		}
 		c.flip(returning)
 	}
-	if w.reached = max(w.reached, c.responses); c.responses == len(w.open) {
+	w.reached = max(w.reached, c.responses)
+	if c.responses == len(w.open) {
 		return
 	} else if w.seen[c.responses] == nil {
 		w.seen[c.responses] = map[point[S]][][]int32{}
 	}
 	others := w.seen[c.responses][c.point]
-	if w.work += len(others); !slices.ContainsFunc(others, func(used []int32) bool { return isSubset(used, c.used) }) {
+	w.work += len(others)
+	if !slices.ContainsFunc(others, func(used []int32) bool { return isSubset(used, c.used) }) {
 		text, _ := any(c.state).(string)
 		size := configSize + len(text) + 4*len(c.used)
-		w.seen[c.responses][c.point], w.sizes[c.responses], w.memoryBytes = append(others, c.used), w.sizes[c.responses]+size, w.memoryBytes+size
+		w.seen[c.responses][c.point], w.sizes[c.responses], w.memoryBytes = append(others,
+			c.used), w.sizes[c.responses]+size, w.memoryBytes+size
 		w.enqueue(c)
 	}
 }

@@ -108,7 +108,8 @@ func (c *Checker) buildChain(head int32) (values int, ok bool) {
 			return values, false
 		}
 		c.next[end], end = cl.consumer, cl.consumer
-		if v = s.Value; v == register.Absent {
+		v = s.Value
+		if v == register.Absent {
 			break
 		}
 	}
@@ -179,7 +180,8 @@ func (c *Checker) sortAndClip() bool {
 // of their starts if none overlap. No comparisons are needed: each window starts, and each zone
 // ends, with the call of a distinct step, and the steps are sorted by call.
 func (c *Checker) sort() {
-	items, zones := slices.Grow(c.spareItems[:0], len(c.items)), slices.Grow(c.spareZones[:0], len(c.zones))
+	items := slices.Grow(c.spareItems[:0], len(c.items))
+	zones := slices.Grow(c.spareZones[:0], len(c.zones))
 	for _, n := range c.slots {
 		switch {
 		case n > 0:

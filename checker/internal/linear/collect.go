@@ -90,7 +90,9 @@ func (c *Checker) reset(values int) {
 	}
 	c.heads = slices.Grow(c.heads[:0], chains)
 	c.items = slices.Grow(c.items[:0], chains+others)
-	c.late, c.zones, c.unknownDeletes = c.late[:0], c.zones[:0], c.unknownDeletes[:0]
+	c.late = c.late[:0]
+	c.zones = c.zones[:0]
+	c.unknownDeletes = c.unknownDeletes[:0]
 }
 
 // addRead adds a read. It returns false for a conditional step that observed its expected value but

@@ -47,7 +47,8 @@ var (
 	ErrDuplicateValue = fmt.Errorf("%w: a value is written twice", ErrUndecided)
 	// ErrIndeterminateDelete means that the result depends on whether a conditional delete of unknown
 	// outcome took effect.
-	ErrIndeterminateDelete = fmt.Errorf("%w: result depends on a conditional delete with an unknown outcome", ErrUndecided)
+	ErrIndeterminateDelete = fmt.Errorf("%w: result depends on a conditional delete with an unknown outcome",
+		ErrUndecided)
 )
 
 // Checker checks one key at a time and reuses its buffers, which take 70 to 90 bytes per step. The

@@ -136,7 +136,10 @@ func (c *Checker) setAbsent() {
 
 // setPresent records that the key holds a value. The argument is that value if the value has an
 // exit, and Absent otherwise.
-func (c *Checker) setPresent(way register.Value) { c.absent, c.exitValue = false, way }
+func (c *Checker) setPresent(way register.Value) {
+	c.absent = false
+	c.exitValue = way
+}
 
 // flushCreators emits pending creators while the key is absent or can take an exit. It is called before
 // the current state is overwritten.

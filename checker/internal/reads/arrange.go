@@ -96,7 +96,9 @@ func (s *search) guessesInBlock(root int32) guesses {
 // form a cycle, it returns a step of that block; otherwise it returns none.
 func (s *search) linkSwaps() (bad int32) {
 	n := len(s.steps)
-	s.next, s.head, s.depth = slices.Repeat([]int32{none}, n), slices.Repeat([]int32{none}, n), make([]int32, n)
+	s.next = slices.Repeat([]int32{none}, n)
+	s.head = slices.Repeat([]int32{none}, n)
+	s.depth = make([]int32, n)
 	for i := range s.steps {
 		w := s.writerOf[i]
 		if w == none || !s.applied[i] || s.steps[i].Kind != register.Swap {
@@ -132,7 +134,9 @@ func (s *search) computeBounds() (bad int32) {
 	// strict is the earliest return of the linearizable reads of each write.
 	strict := make([]world.Time, n)
 	for i := range s.steps {
-		s.seen[i], s.called[i], strict[i] = s.steps[i].Ret, s.steps[i].Call, register.Never
+		s.seen[i] = s.steps[i].Ret
+		s.called[i] = s.steps[i].Call
+		strict[i] = register.Never
 	}
 	for i := range s.steps {
 		st, w := &s.steps[i], s.writerOf[i]
@@ -141,7 +145,8 @@ func (s *search) computeBounds() (bad int32) {
 		case st.WeakRead:
 			s.seen[w] = min(s.seen[w], st.Ret)
 		default:
-			strict[w], s.called[w] = min(strict[w], st.Ret), max(s.called[w], st.Call)
+			strict[w] = min(strict[w], st.Ret)
+			s.called[w] = max(s.called[w], st.Call)
 		}
 	}
 	for i := range s.steps {
@@ -239,7 +244,8 @@ func (s *search) sort() (cycle []int32) {
 		done[b] = true
 		s.order = append(s.order, b)
 		for _, f := range followers[b] {
-			if waits[f]--; waits[f] == 0 {
+			waits[f]--
+			if waits[f] == 0 {
 				ready.Push(s.last[f], 0, f)
 			}
 		}

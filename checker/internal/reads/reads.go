@@ -86,7 +86,14 @@ type search struct {
 
 func newSearch(steps []Step, start register.Value, level Level) *search {
 	s := &search{level: level, workLeft: workMax, writers: map[register.Value][]int32{}}
-	first := register.Step{Call: beginning, Ret: beginning, Kind: register.Write, Value: start, Expect: register.Anything, Certain: true}
+	first := register.Step{
+		Call:    beginning,
+		Ret:     beginning,
+		Kind:    register.Write,
+		Value:   start,
+		Expect:  register.Anything,
+		Certain: true,
+	}
 	s.steps = append(make([]Step, 0, len(steps)+1), Step{Step: first, Client: none})
 	for i := range steps {
 		// A read without a response constrains nothing.
@@ -94,8 +101,11 @@ func newSearch(steps []Step, start register.Value, level Level) *search {
 			s.steps = append(s.steps, steps[i])
 		}
 	}
-	slices.SortStableFunc(s.steps, func(a, b Step) int { return cmp.Or(cmp.Compare(a.Call, b.Call), cmp.Compare(a.Ret, b.Ret)) })
-	s.writerOf, s.guessed = make([]int32, len(s.steps)), make([]bool, len(s.steps))
+	slices.SortStableFunc(s.steps, func(a, b Step) int {
+		return cmp.Or(cmp.Compare(a.Call, b.Call), cmp.Compare(a.Ret, b.Ret))
+	})
+	s.writerOf = make([]int32, len(s.steps))
+	s.guessed = make([]bool, len(s.steps))
 	clients := map[int]int{}
 	for i := range s.steps {
 		st := &s.steps[i]
@@ -121,7 +131,9 @@ func newSearch(steps []Step, start register.Value, level Level) *search {
 // Overlap reports whether a client has two concurrent steps. Such a client has no program order.
 func Overlap(steps []Step) bool {
 	steps = slices.DeleteFunc(slices.Clone(steps), func(st Step) bool { return !st.Certain })
-	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.Call, b.Call)) })
+	slices.SortStableFunc(steps, func(a, b Step) int {
+		return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.Call, b.Call))
+	})
 	for i := 1; i < len(steps); i++ {
 		if steps[i-1].Client == steps[i].Client && steps[i-1].Ret > steps[i].Call {
 			return true

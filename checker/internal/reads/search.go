@@ -67,7 +67,8 @@ type guesses map[int32]bool
 // solve searches for a writer for every step that does not have one yet. If it fails, it returns a
 // set of guesses that includes all guesses that caused the conflict.
 func (s *search) solve() (found bool, why guesses) {
-	if s.workLeft -= len(s.steps); s.workLeft < 0 {
+	s.workLeft -= len(s.steps)
+	if s.workLeft < 0 {
 		return false, nil
 	}
 	if why, ok := s.arrange(); !ok {
@@ -119,7 +120,8 @@ func (s *search) findUnsatisfied() int32 {
 // earliest suitable version. It returns a read that has no suitable version, or none if every read
 // was matched.
 func (s *search) replay() int32 {
-	place, since := make([]int32, len(s.steps)), make([]world.Time, 0, len(s.steps))
+	place := make([]int32, len(s.steps))
+	since := make([]world.Time, 0, len(s.steps))
 	versions := map[register.Value][]int32{}
 	now := beginning
 	for _, b := range s.order {
@@ -156,7 +158,8 @@ func (s *search) replay() int32 {
 			}
 			switch {
 			case w == none:
-				if free, floor = i, sees(i, floor); floor == none {
+				free, floor = i, sees(i, floor)
+				if floor == none {
 					return i
 				}
 			case place[w] < floor:

@@ -121,7 +121,8 @@ func ReplacedBefore(n int, step func(i int) *Step) []world.Time {
 		}
 	}
 	slices.SortFunc(ended, func(a, b *Step) int { return cmp.Compare(a.Ret, b.Ret) })
-	replaced, last := make([]world.Time, n), world.Time(math.MinInt64)
+	replaced := make([]world.Time, n)
+	last := world.Time(math.MinInt64)
 	for i := range n {
 		for ; len(ended) > 0 && ended[0].Ret < step(i).Call; ended = ended[1:] {
 			last = max(last, ended[0].Call)

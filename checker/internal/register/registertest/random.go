@@ -117,7 +117,9 @@ func applyStep(r *rand.Rand, st *register.Step, kind int, a effect, state, last 
 	if r.IntN(3) == 0 {
 		expect = register.Value(r.IntN(int(*last) + 1))
 	}
-	st.Kind, st.Expect, st.Value = register.Write, register.Anything, register.Value(a.i+1)
+	st.Kind = register.Write
+	st.Expect = register.Anything
+	st.Value = register.Value(a.i + 1)
 	switch {
 	case kind == 0:
 		st.Kind, st.Value = register.Read, *state
@@ -164,7 +166,8 @@ func (h Steps) Mutate(r *rand.Rand) {
 	case s.Kind == register.Read && n == 4:
 		s.Expect = seen()
 	case s.Kind == register.Swap && n < 3:
-		if s.Expect = seen(); s.Expect == register.Absent && s.Value == register.Absent {
+		s.Expect = seen()
+		if s.Expect == register.Absent && s.Value == register.Absent {
 			s.Kind, s.Expect = register.Write, register.Anything
 		}
 	case s.Kind != register.Read && n == 3:
