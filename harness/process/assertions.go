@@ -57,6 +57,8 @@ func (a *assertion) failed() bool {
 // assertionsFile is the SDK's output of one process. It is not the standard error, because some
 // versions of the SDK truncate the file.
 type assertionsFile struct {
+	// path is next to the node's directory, so that data faults do not hit it and a wipe does not
+	// remove it.
 	path string
 	// offset is the number of bytes that have been read.
 	offset int64

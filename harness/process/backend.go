@@ -93,6 +93,8 @@ const drainTimeout = time.Second
 
 func (p *localProgram) signal(s syscall.Signal) { p.family.Signal(s) }
 
+// wait implements program. Once the first process has exited, it kills the rest of the family, and
+// waits until their output is in the log.
 func (p *localProgram) wait() string {
 	if p.clock != nil {
 		defer p.clock.Close()
@@ -108,6 +110,7 @@ func (p *localProgram) wait() string {
 // errExitedNormally provides the status of a process for which exec.Cmd.Wait returns no error.
 var errExitedNormally = errors.New("exit code 0")
 
+// start implements backend. It replaces the command's standard output and error.
 func (b *localBackend) start(c *exec.Cmd) (program, error) {
 	if err := ownTempDir(c, b.dir); err != nil {
 		return nil, err
@@ -230,6 +233,8 @@ func (b *localBackend) settle(f world.DiskFault) (nemesis.LostWrites, error) {
 	return nemesis.LostWrites{Count: uint64(lost.Pages), Unit: "page"}, err
 }
 
+// injectDiskFault implements backend. Like heal and awaitTrap, it requires a disk; System.Unwrap
+// offers their faults only if there is one.
 func (b *localBackend) injectDiskFault(f world.DiskFault) { b.disk.Inject(f) }
 
 func (b *localBackend) heal(world.DiskFault) uint64 { return b.disk.Heal() }

@@ -100,6 +100,7 @@ type setupCheck struct {
 	// keys is the number of keys that newKey has returned.
 	keys atomic.Int64
 
+	// mu guards warnings, to which abandoned calls may add even after the check has ended.
 	mu sync.Mutex
 	// warnings holds the first warning of each format.
 	warnings map[string]string

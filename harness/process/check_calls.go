@@ -59,6 +59,7 @@ func awaitValue(ctx context.Context, c Client, key string, want workloads.Value)
 // callCheck tests the calls of a client on one key. After the first error, its methods do nothing.
 type callCheck struct {
 	Client
+	// ctx bounds the whole sequence of calls, not each one.
 	ctx context.Context
 	// key is the key under test. If the client cannot delete, set moves on to a new one.
 	key string

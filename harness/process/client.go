@@ -28,7 +28,8 @@ const errorPause = 20 * time.Millisecond
 type client struct {
 	// Client is nil until Dial has succeeded.
 	Client
-	sys  *System
+	sys *System
+	// proc is the proc of the workload that makes the requests.
 	proc world.Proc
 	// node is the store that the client dials. It never changes.
 	node *Node

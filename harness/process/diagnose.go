@@ -160,6 +160,7 @@ func (m *machine) recordExit(started world.Time, status string) {
 	m.lastExits.Store(&e)
 }
 
+// inCrashLoop reports whether further restarts are unlikely to help; see crashLoopExits.
 func (e exitHistory) inCrashLoop() bool {
 	return e.consecutive >= crashLoopExits && time.Since(e.last) < crashLoopWindow
 }

@@ -17,7 +17,7 @@ import (
 //	GoProgram{Name: "etcd", Module: "go.etcd.io/etcd/server/v3", Version: "v3.5.4"}
 //	GoProgram{Name: "db", Dir: "/src/db", Package: "./cmd/db", Tags: []string{"debug"}, Cgo: true}
 //
-// `go doc ordeal/harness/internal/build Program` describes all fields.
+// `go doc ./harness/internal/build Program` describes all fields.
 type GoProgram = build.Program
 
 // Constant names an integer or a duration in the source of a [GoProgram] that the build makes
@@ -54,6 +54,9 @@ func (c *command) fetch(forSimulation bool) error {
 
 // fetchSource returns a copy of c.Settings with the executables and failpoints of a source. It
 // replaces a branch in from with its commit, and makes the path of a checkout absolute.
+//
+// The version may be "" or "latest" for the adapter's default, a path, or anything else that
+// GoProgram.Version accepts. A release may omit its v, as in 3.5.4.
 func (c *command) fetchSource(from *source, forSimulation bool) (s Settings, err error) {
 	version := from.version
 	switch {

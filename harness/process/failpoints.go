@@ -103,6 +103,7 @@ func (f *failpoints) Disarm() (fired []string) {
 	return fired
 }
 
+// sortedSet returns a sorted copy without duplicates.
 func sortedSet(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
 
 // publish writes the file of each store. f.mu must be held.

@@ -31,6 +31,9 @@ const NodesMax = 15
 
 // selectFeatures enables the fault injection features that this machine supports, and prints a
 // one-line summary.
+//
+// A network type that the user has named is selected even if it is unavailable, so that the run
+// fails instead of silently testing less.
 func (c *command) selectFeatures(a sandbox.Features) {
 	var lacks []string
 	missing := func(what, why string) { lacks = append(lacks, what+" ("+why+")") }

@@ -23,6 +23,7 @@ import (
 // acquires mu, because killLocked holds mu while it waits for that goroutine.
 type machine struct {
 	*Node
+	// log holds the output of all incarnations, and Ordeal's notes on their faults.
 	log *nodeLog
 	sys *System
 

@@ -37,6 +37,9 @@ const (
 )
 
 // read logs lines until all writers have closed the pipe.
+//
+// It passes the reports of the failpoint hook to onHook, which must not block: the process would
+// stall on its next write.
 func (j *nodeLog) read(r io.ReadCloser) {
 	defer r.Close()
 	in := bufio.NewReaderSize(r, 1<<16)
@@ -58,6 +61,8 @@ func (j *nodeLog) read(r io.ReadCloser) {
 // escapePattern matches the control sequences of terminals, such as those that set colors.
 var escapePattern = regexp.MustCompile(`\x1b\[[0-?]*[ -/]*[@-~]`)
 
+// stripEscapes removes those sequences, which would clutter the report and keep patterns from
+// matching.
 func stripEscapes(text []byte) string { return string(escapePattern.ReplaceAll(text, nil)) }
 
 // notePrefix marks Ordeal's own lines in a node's log, so that they are not taken for the cause of

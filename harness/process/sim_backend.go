@@ -37,6 +37,8 @@ type simulatedProgram struct {
 	logged sync.WaitGroup
 }
 
+// start implements backend. The output passes through a pipe, so that the log splits it into lines
+// as it does in real time.
 func (b *simulatedBackend) start(cmd *exec.Cmd) (program, error) {
 	r, w := io.Pipe()
 	p := &simulatedProgram{simulation: b.simulation, node: b.node.ID, output: w}
@@ -129,6 +131,8 @@ func (b *simulatedBackend) heal(f world.DiskFault) (touched uint64) {
 	return touched
 }
 
+// setClock implements backend. The clock belongs to the simulated node, so a jump succeeds even if
+// no process is running.
 func (b *simulatedBackend) setClock(_ program, ahead time.Duration) error {
 	_, err := b.call(request{Do: doClock, Node: b.node.ID, Ahead: ahead})
 	return err

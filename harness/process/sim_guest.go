@@ -54,6 +54,8 @@ type simulation struct {
 	// conn is nil in a dry run, where all requests succeed without effect.
 	conn net.Conn
 
+	// mu guards the fields below. It must not be held during a call, because receive needs it to
+	// deliver the response.
 	mu sync.Mutex
 	// last is the ID of the latest request.
 	last uint64

@@ -108,6 +108,7 @@ const (
 // response is the response to the request with the same ID. Without an ID, it is a notification of
 // a node's output or exit.
 type response struct {
+	// ID is that of the request, or 0 in a notification.
 	ID uint64 `json:",omitempty"`
 	// Err is the text of the request's error, or "".
 	Err string `json:",omitempty"`

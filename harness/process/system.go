@@ -55,7 +55,8 @@ type System struct {
 	// net is the network of the current run.
 	net network.Network
 	// nodes is indexed by ID-1. The first cfg.Nodes are the stores, and the helpers follow.
-	nodes    []*machine
+	nodes []*machine
+	// workload is that of the current run. Client consults it for a Native adapter.
 	workload workloads.Workload
 	// settings is cfg.Settings with the choices of the current run.
 	settings Settings

@@ -75,6 +75,7 @@ func (c *command) enableUpgrades(d *driver.Driver) {
 		return
 	}
 	d.Options[upgradeFlag] = c.upgradeTo
+	// A selection that starts with "all" already includes the upgrade.
 	families := strings.Split(strings.ReplaceAll(d.Nemesis, " ", ""), ",")
 	switch {
 	case d.ReplayPath != "" || d.Schedule != "" || slices.Contains(families, upgradeFamily):

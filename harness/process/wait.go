@@ -18,6 +18,8 @@ func withTimeout(limit time.Duration, f func(context.Context) error) error {
 
 // retry calls f at the given interval until it succeeds, fails permanently, or limit has elapsed.
 // It returns the last result.
+//
+// f is called at least once, and limit does not interrupt a call.
 func retry(limit, interval time.Duration, f func() error) error {
 	for end := time.Now().Add(limit); ; time.Sleep(interval) {
 		if err := f(); err == nil || harness.IsPermanent(err) || time.Now().After(end) {
@@ -28,6 +30,8 @@ func retry(limit, interval time.Duration, f func() error) error {
 
 // eachConcurrently calls f for all items at once, and returns the error of the first item that has
 // one.
+//
+// It waits for all calls, even after an error.
 func eachConcurrently[T any](items []T, f func(T) error) error {
 	errs := make([]error, len(items))
 	var all sync.WaitGroup

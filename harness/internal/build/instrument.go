@@ -98,6 +98,7 @@ func instrument(o toolchain.Options, constants []Constant) (names []string, file
 	return sortedSet(names), files, err
 }
 
+// sortedSet returns a sorted copy without duplicates.
 func sortedSet(all []string) []string { return slices.Compact(slices.Sorted(slices.Values(all))) }
 
 // insertHooks returns a source file with a call to the hook before each failpoint's comment, and

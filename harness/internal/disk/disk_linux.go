@@ -21,7 +21,9 @@ type Disk struct {
 
 	// mu guards the fields below and those of all supervisors. It is held while a call is decided,
 	// so the undo log sees the calls of all processes in one order.
-	mu   sync.Mutex
+	mu sync.Mutex
+	// undo holds what a power loss would revert. It carries over to the next process after a kill,
+	// as the page cache does.
 	undo undoLog
 	// fault is the current fault. Its field Fails is cleared once a sync has failed.
 	fault world.DiskFault
@@ -116,6 +118,7 @@ func (d *Disk) CutPower() {
 	d.cutPower()
 }
 
+// cutPower is CutPower for a caller that holds d.mu.
 func (d *Disk) cutPower() {
 	d.poweredOff = true
 	d.changed.Broadcast()

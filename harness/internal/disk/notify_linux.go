@@ -33,6 +33,8 @@ type response struct {
 	value int64
 	// errno is the negated error number, or 0.
 	errno int32
+	// flags is SECCOMP_USER_NOTIF_FLAG_CONTINUE if the kernel is to execute the call. value and
+	// errno must then be 0.
 	flags uint32
 }
 
@@ -51,6 +53,7 @@ type addFDRequest struct {
 // listener is the descriptor that receives a filter's notifications.
 type listener int
 
+// ioctl makes a request of the listener, and returns 0 on success.
 func (l listener) ioctl(request uintptr, arg unsafe.Pointer) unix.Errno {
 	_, _, e := unix.Syscall(unix.SYS_IOCTL, uintptr(l), request, uintptr(arg))
 	return e

@@ -11,7 +11,9 @@ import (
 // supervisor handles the calls of one process and its descendants. Its fields are guarded by the
 // disk's mutex.
 type supervisor struct {
-	d   *Disk
+	d *Disk
+	// l is closed when exited is set. No response may be sent afterward, because the number may
+	// have been reused.
 	l   listener
 	fds fdTable
 	// exited is set when all of the processes have exited.

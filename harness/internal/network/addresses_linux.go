@@ -16,8 +16,13 @@ const (
 // address returns the IP address of a node in a network of namespaces.
 func address(node int) net.IP { return net.IPv4(10, 9, 0, byte(node)) }
 
-func nodeMAC(node int) net.HardwareAddr   { return net.HardwareAddr{2, macNode, 0, 0, 0, byte(node)} }
+func nodeMAC(node int) net.HardwareAddr { return net.HardwareAddr{2, macNode, 0, 0, 0, byte(node)} }
+
+// mirrorMAC returns the address of the mirror to which node connects.
 func mirrorMAC(node int) net.HardwareAddr { return net.HardwareAddr{2, macMirror, 0, 0, 0, byte(node)} }
+
+// faultyMAC returns an address that no interface has. It names the link, so the switch need not
+// parse the packet to find its faults.
 func faultyMAC(p path) net.HardwareAddr {
 	return net.HardwareAddr{2, macFaulty, 0, 0, byte(p.from), byte(p.to)}
 }

@@ -10,6 +10,7 @@ import (
 // It counts packets in the switch, and chunks in pipes.
 type counters struct{ cut, lost, duplicated, reordered, delayed, late atomic.Uint64 }
 
+// snapshot reads the counters one by one, so a concurrent packet may be counted in only some.
 func (c *counters) snapshot() world.LinkEffects {
 	return world.LinkEffects{
 		Cut:        c.cut.Load(),

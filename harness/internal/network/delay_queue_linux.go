@@ -23,7 +23,8 @@ type delayQueue struct {
 	// seq counts the packets that have been queued.
 	seq uint64
 	// timer calls wake when the first packet is due.
-	timer  *time.Timer
+	timer *time.Timer
+	// closed makes add reject packets that are not yet due.
 	closed bool
 }
 
@@ -33,6 +34,7 @@ type packet struct {
 	data []byte
 }
 
+// newDelayQueue returns an empty queue. The caller must close it.
 func newDelayQueue(send func([]byte)) *delayQueue {
 	w := &delayQueue{send: send, start: time.Now(), last: make(map[path]time.Duration)}
 	w.timer = time.AfterFunc(time.Hour, w.wake)

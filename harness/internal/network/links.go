@@ -37,6 +37,7 @@ func (s *links) get(p path) (world.Link, <-chan struct{}) {
 	return s.faulty[p], s.changed
 }
 
+// set replaces the state of a link, and wakes all waiters.
 func (s *links) set(p path, l world.Link) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

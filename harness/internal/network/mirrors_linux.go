@@ -19,7 +19,9 @@ import (
 //
 // The methods require namespaces.mu, except for connect.
 type mirrors struct {
-	net   *namespaces
+	net *namespaces
+	// pipes adds only the latency. The packets between a node and its mirror still pass the switch,
+	// which applies the other faults.
 	pipes *pipes
 	// byNode holds each mirror by the node that connects to it.
 	byNode map[int]*netns

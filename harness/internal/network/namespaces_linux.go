@@ -32,10 +32,12 @@ const (
 // entries are static, so there is no ARP. A faulty link uses a different MAC address, which routes
 // its packets through a switch in this process. Healthy links therefore have no overhead.
 type namespaces struct {
+	// links is shared with the switch and the pipes, which read it without mu.
 	links   *links
 	effects counters
 	sw      *faultySwitch
 
+	// mu guards the fields below, and serializes changes to the kernel's configuration.
 	mu sync.Mutex
 	// link configures the sandbox's namespace, where clients run.
 	link *netlink.Handle
@@ -290,6 +292,8 @@ func (n *namespaces) Set(from, to int, l world.Link) error {
 
 func (n *namespaces) Effects() world.LinkEffects { return n.effects.snapshot() }
 
+// Close implements Network. It also cleans up a partly built network, and leaves the sandbox's
+// namespace empty for the next run.
 func (n *namespaces) Close() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -71,6 +71,8 @@ func (ns *netns) assignAddress(node int) error {
 	return ns.link.AddrReplace(ns.eth, &netlink.Addr{IPNet: &net.IPNet{IP: address(node), Mask: net.CIDRMask(24, 32)}})
 }
 
+// close releases this process's references. The kernel destroys the namespace once its processes
+// and sockets are gone too.
 func (ns *netns) close() {
 	ns.thread.Stop()
 	if ns.link != nil {

@@ -57,15 +57,19 @@ func hasFile(pid int, name string) bool {
 // the host.
 type socketQuery struct {
 	Family, Protocol, More, _ uint8
-	States                    uint32
-	SourcePort, TargetPort    [2]byte
-	Source, Target            [16]byte
-	Interface                 uint32
-	Cookie                    [2]uint32
+	// States is the bit set of the TCP states to match.
+	States                 uint32
+	SourcePort, TargetPort [2]byte
+	Source, Target         [16]byte
+	Interface              uint32
+	// Cookie is TCPDIAG_NOCOOKIE, so that the addresses alone select the socket.
+	Cookie [2]uint32
 }
 
+// Len implements nl.NetlinkRequestData.
 func (q *socketQuery) Len() int { return binary.Size(q) }
 
+// Serialize implements nl.NetlinkRequestData.
 func (q *socketQuery) Serialize() []byte {
 	b, _ := binary.Append(nil, binary.NativeEndian, q) // all fields have a fixed size
 	return b

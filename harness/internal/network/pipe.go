@@ -140,6 +140,8 @@ type stream struct {
 	// ended is closed once the end has been forwarded.
 	ended chan struct{}
 
+	// mu guards the fields below. It is not held while the stream reads, writes or waits for a
+	// chunk's time.
 	mu sync.Mutex
 	// notFull is broadcast when buffered shrinks.
 	notFull sync.Cond

@@ -29,6 +29,7 @@ type proxies struct {
 	links   *links
 	effects counters
 	pipes   *pipes
+	// NoFaults provides the range of addresses, and the thread that starts processes.
 	*NoFaults
 
 	mu sync.Mutex
@@ -61,10 +62,13 @@ func newProxies() (*proxies, error) {
 	return x, nil
 }
 
+// Listen implements Network. Connections to this address bypass all faults, so a node must
+// advertise Addr instead.
 func (px *proxies) Listen(node, port int) string {
 	return px.NoFaults.Listen(node, px.port(node, port))
 }
 
+// Addr implements Network. It returns the address of the node's proxy.
 func (px *proxies) Addr(node, port int) string {
 	return net.JoinHostPort(px.ip(node, proxyIP).String(), strconv.Itoa(px.port(node, port)))
 }
@@ -177,6 +181,8 @@ func (px *proxies) Start(node int, c *exec.Cmd, start func() error) error {
 	})
 }
 
+// Set implements Network. Open connections observe the change with their next chunk, and those that
+// wait are woken.
 func (px *proxies) Set(from, to int, l world.Link) error {
 	px.links.set(path{from, to}, l)
 	return nil
@@ -184,6 +190,7 @@ func (px *proxies) Set(from, to int, l world.Link) error {
 
 func (px *proxies) Effects() world.LinkEffects { return px.effects.snapshot() }
 
+// Close implements Network. It resets the open connections.
 func (px *proxies) Close() error {
 	px.mu.Lock()
 	defer px.mu.Unlock()

@@ -34,7 +34,9 @@ const (
 // faultySwitch forwards or drops the packets of faulty links. If the kernel has no bridge support,
 // it forwards all packets.
 type faultySwitch struct {
-	net   *namespaces
+	net *namespaces
+	// queue receives every packet that survives a faulty link, even without a delay, so that it
+	// cannot overtake earlier ones by accident.
 	queue *delayQueue
 	// readers waits for the goroutine that reads each file.
 	readers sync.WaitGroup
@@ -168,6 +170,7 @@ func (s *faultySwitch) send(packet []byte) {
 	}
 }
 
+// close closes the sockets and waits for their readers.
 func (s *faultySwitch) close() error {
 	s.mu.Lock()
 	var errs []error

@@ -33,6 +33,7 @@ func namespaceErrorReason(err error) string {
 	return strings.ReplaceAll(err.Error(), "\n", ": ")
 }
 
+// readSysctl returns a kernel setting by its path below /proc/sys.
 func readSysctl(name string) string {
 	text, _ := os.ReadFile("/proc/sys/" + name) // "" if the kernel has no such setting
 	return strings.TrimSpace(string(text))

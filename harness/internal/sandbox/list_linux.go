@@ -117,6 +117,8 @@ func (l *list) add(path string) error {
 // canceledMarker overwrites the first byte of a canceled entry. No absolute path starts with it.
 const canceledMarker = "-"
 
+// read returns the whole list. It leaves the file's offset alone, which all processes of the
+// sandbox share.
 func (l *list) read() ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(l.file, 0, math.MaxInt64))
 }

@@ -21,11 +21,19 @@ type System struct {
 	AnyReads bool
 }
 
+// toyRequest is a request of a client, or a write that the first server replicates. It is sent as
+// JSON, and every reply is a workloads.Swap.
 type toyRequest struct {
-	Op, Key, Value string
-	Old            workloads.Value
+	// Op is "get", "put", "delete" or "cas".
+	Op  string
+	Key string
+	// Value is the new value of a put or a cas.
+	Value string
+	// Old is the value that a cas expects.
+	Old workloads.Value
 }
 
+// toyServer replies before the other servers have the write, and never repeats a lost message.
 type toyServer struct{ data map[string]string }
 
 func mustMarshal(v any) []byte {
@@ -76,9 +84,10 @@ func (System) Start(testbed *harness.Testbed) error {
 		if id == 0 {
 			continue
 		}
-		err := testbed.AddNode(world.Node{ID: world.NodeID(id), Name: name, Actors: 1, Boot: func([]world.Env) ([]world.Actor, error) {
+		boot := func([]world.Env) ([]world.Actor, error) {
 			return []world.Actor{&toyServer{data: map[string]string{}}}, nil
-		}})
+		}
+		err := testbed.AddNode(world.Node{ID: world.NodeID(id), Name: name, Actors: 1, Boot: boot})
 		if err != nil {
 			return err
 		}
@@ -94,6 +103,7 @@ type toyClient struct {
 	anyReads bool
 }
 
+// call sends a request once. Only a refused call is known to have had no effect.
 func (k *toyClient) call(to world.NodeID, q toyRequest) (workloads.Swap, error) {
 	reply, err := k.p.Call(world.Addr{Node: to}, mustMarshal(q), 100*time.Millisecond)
 	if errors.Is(err, world.ErrRefused) {
@@ -131,6 +141,8 @@ func (k *toyClient) Delete(_ context.Context, key string) error {
 }
 
 // CompareAndSwap implements workloads.KV.
-func (k *toyClient) CompareAndSwap(_ context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (k *toyClient) CompareAndSwap(
+	_ context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
 	return k.call(1, toyRequest{Op: "cas", Key: key, Value: value, Old: old})
 }
