@@ -33,7 +33,8 @@ const (
 	apiCallTimeout = 300 * time.Millisecond
 	// farFuture exceeds every version and peer ID of a run, and is not the cluster's ID.
 	farFuture = 1 << 30
-	// ownCall is a timestamp that no transaction has. It marks the client's calls in resolved_locks.
+	// ownCall is a timestamp that no transaction has. It marks the client's calls in
+	// resolved_locks.
 	ownCall = 1
 )
 

@@ -27,9 +27,9 @@ const (
 	UnknownID = 1<<62 - 1
 )
 
-// PDCaller sends PD requests of every kind with generated fields, and checks the responses against a
-// model. PD trusts the requests of stores, so a forged one would corrupt its view. Such requests, and
-// those that the nemesis must know of, are generated in forms that PD must reject.
+// PDCaller sends PD requests of every kind with generated fields, and checks the responses against
+// a model. PD trusts the requests of stores, so a forged one would corrupt its view. Such requests,
+// and those that the nemesis must know of, are generated in forms that PD must reject.
 type PDCaller struct {
 	env Env
 	pdModel
@@ -110,7 +110,8 @@ func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 		pool(`txn_safe_point`, func() any {
 			return number(0, c.points.GetTxnSafePoint(), c.points.GetTxnSafePoint()+2)
 		}),
-		// A barrier is at most about two seconds of timestamps ahead, so that garbage collection reaches it.
+		// A barrier is at most about two seconds of timestamps ahead, so that garbage collection
+		// reaches it.
 		pool(`barrier_ts`, func() any {
 			return c.points.GetTxnSafePoint() + number(0, 1, rng.Uint64N(1<<28), rng.Uint64N(1<<29))
 		}),

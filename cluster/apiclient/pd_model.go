@@ -19,8 +19,8 @@ import (
 	"ordeal/pd/schedule"
 )
 
-// pdModel checks the responses to a sequence of PD calls, each of which has ended or timed out before
-// the next.
+// pdModel checks the responses to a sequence of PD calls, each of which has ended or timed out
+// before the next.
 type pdModel struct {
 	// initial is the policy before the first change, or nil until a leader has returned it.
 	initial *ordealpb.PlacementPolicy
@@ -41,8 +41,8 @@ type pdModel struct {
 	barriersUnknown bool
 }
 
-// step applies a call to the model, and returns what is wrong with its response, or "". resp is empty
-// if no response arrived.
+// step applies a call to the model, and returns what is wrong with its response, or "". resp is
+// empty if no response arrived.
 func (m *pdModel) step(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) (problem string) {
 	if resp.GetBody() == nil {
 		unknown := resp.GetNotLeader() == nil || resp.GetNotLeader().GetDeposed()
@@ -101,8 +101,8 @@ func (m *pdModel) checkPolicy(req *ordealpb.PolicyRequest, now *ordealpb.Placeme
 	return ""
 }
 
-// checkSafePoints checks the safe points and barriers after a request that sets or deletes a barrier.
-// changed is nil if it does neither.
+// checkSafePoints checks the safe points and barriers after a request that sets or deletes a
+// barrier. changed is nil if it does neither.
 func (m *pdModel) checkSafePoints(changed *pdpb.GCBarrierInfo, now *pdpb.GCState) string {
 	before, txn := m.points, now.GetTxnSafePoint()
 	m.points = now

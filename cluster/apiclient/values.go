@@ -41,7 +41,8 @@ func (c *Client) pools() []apigen.Pool {
 		pool("version|max_version|current_ts|caller_start_ts", true, func() any {
 			return apigen.OneOf(c.p.Rand(), c.startTS, c.recentTimestamp(), c.recentTimestamp(), math.MaxUint64)
 		}),
-		// The model cannot predict a timestamp that the store chooses. Calls through kvclient use these.
+		// The model cannot predict a timestamp that the store chooses. Calls through kvclient use
+		// these.
 		pool("use_async_commit|try_one_pc", false, func() any { return false }),
 		pool("secondaries", false, func() any { return []byte(c.focus) }),
 		pool("commit_version|status", true, c.commitTimestamp),

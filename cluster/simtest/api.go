@@ -29,53 +29,53 @@ const (
 )
 
 // apiEnv returns the environment of a generated client whose responses count as evaluations of c.
-func (r *run) apiEnv(c *check) apiclient.Env {
+func (rs *runState) apiEnv(c *check) apiclient.Env {
 	return apiclient.Env{
-		World:        r.w,
-		Cluster:      r.cluster,
-		StoreEvents:  r.observer.stores,
-		Transactions: r.Load.Transactions,
-		StreamFaults: r.knobs.RPCFaults,
-		Stopped:      r.Stopped,
-		Violated:     r.Violated,
-		OnCheck:      func() { r.countChecks(c, 1) },
-		Violate:      func(format string, args ...any) { r.violate(c, format, args...) },
+		World:        rs.w,
+		Cluster:      rs.cluster,
+		StoreEvents:  rs.observer.stores,
+		Transactions: rs.Load.Transactions,
+		StreamFaults: rs.knobs.RPCFaults,
+		Stopped:      rs.Stopped,
+		Violated:     rs.Violated,
+		OnCheck:      func() { rs.countChecks(c, 1) },
+		Violate:      func(format string, args ...any) { rs.violate(c, format, args...) },
 	}
 }
 
-// callAPIDuringFaults starts a client whose keys lie outside of the workload's. They can lie after them
-// only in a transactional cluster, because raw workloads scan to the end of the key space. Raw
+// callAPIDuringFaults starts a client whose keys lie outside of the workload's. They can lie after
+// them only in a transactional cluster, because raw workloads scan to the end of the key space. Raw
 // workloads check the common calls themselves, so most of their runs omit the client.
-func (r *run) callAPIDuringFaults() {
-	rng := r.cfg.rand(0xa91)
+func (cs *clients) callAPIDuringFaults() {
+	rng := cs.cfg.rand(0xa91)
 	base := "a"
 	pauseMax := 60 * time.Millisecond
-	if r.Load.Transactions {
+	if cs.Load.Transactions {
 		base = apigen.OneOf(rng, "a", "z")
 		pauseMax = 20 * time.Millisecond
 	}
-	if !r.cfg.knobParams().AllowsProductionValues() || !r.Load.Transactions && rng.IntN(3) > 0 {
+	if !cs.cfg.knobParams().AllowsProductionValues() || !cs.Load.Transactions && rng.IntN(3) > 0 {
 		return
 	}
-	r.GoTracked(cluster.ProbeNode, "api", func(p world.Proc) {
+	cs.GoTracked(cluster.ProbeNode, "api", func(p world.Proc) {
 		splits := 0
-		if slices.Contains(r.cfg.Nemesis, "split") {
+		if slices.Contains(cs.cfg.Nemesis, "split") {
 			splits = apiSplitsMax
 		}
-		c := apiclient.New(p, r.apiEnv(checkAPI), splits)
+		c := apiclient.New(p, cs.apiEnv(checkAPI), splits)
 		c.Run(base, func() bool {
 			p.Sleep(time.Duration(rng.Int64N(int64(pauseMax))))
-			return !r.Stopped()
+			return !cs.Stopped()
 		})
 	})
 }
 
 // callHealedAPI makes calls in the first, the last and a random one of regions.
-func (r *run) callHealedAPI(p world.Proc, regions []nemesis.Region) {
-	c := apiclient.New(p, r.apiEnv(checkAPI), 0)
+func (pr *prober) callHealedAPI(p world.Proc, regions []nemesis.Region) {
+	c := apiclient.New(p, pr.apiEnv(checkAPI), 0)
 	deadline := p.Now().Add(healedCallsTimeout)
 	for i, g := range []nemesis.Region{regions[0], regions[len(regions)-1], apigen.OneOf(p.Rand(), regions...)} {
-		base := r.cluster.FirstKey(g) + fmt.Sprint(i)
+		base := pr.cluster.FirstKey(g) + fmt.Sprint(i)
 		if strings.Contains(base, apimodel.Marker) {
 			continue // delayed deletions may still hit the keys that were used during the faults
 		}

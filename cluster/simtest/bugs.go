@@ -16,12 +16,17 @@ import (
 // Bug is a planted bug: a realistic defect for the harness to find. The file bugs/NAME.txt holds
 // the fields below and the code change, in the format that package failpoint describes.
 type Bug struct {
+	// Name is the value of -bug that enables the bug.
 	Name string
-	// Defect describes the defect in one line, and Symptom how it usually manifests.
-	Defect, Symptom string
-	// Workload and Nemesis are flag values that find the bug within a few seeds. The defaults need
-	// more seeds.
-	Workload, Nemesis string
+	// Defect describes the defect in one line.
+	Defect string
+	// Symptom describes how the defect usually manifests.
+	Symptom string
+	// Workload is a value of -workload that, together with Nemesis, finds the bug within a few
+	// seeds. The defaults need more seeds.
+	Workload string
+	// Nemesis is the corresponding value of -nemesis.
+	Nemesis string
 	// Origin lists public reports of similar bugs, as owner/repository#number or as URLs. It is ""
 	// if none is known.
 	Origin string
@@ -46,7 +51,11 @@ func Bugs() (all []Bug) {
 func parseBug(name, text string) Bug {
 	b := Bug{Name: name}
 	fields := map[string]*string{
-		"wrong": &b.Defect, "symptom": &b.Symptom, "workload": &b.Workload, "nemesis": &b.Nemesis, "origin": &b.Origin,
+		"wrong":    &b.Defect,
+		"symptom":  &b.Symptom,
+		"workload": &b.Workload,
+		"nemesis":  &b.Nemesis,
+		"origin":   &b.Origin,
 	}
 	for line := range strings.Lines(text) {
 		line = strings.TrimSuffix(line, "\n")
@@ -54,6 +63,7 @@ func parseBug(name, text string) Bug {
 		if field := fields[key]; field != nil {
 			*field = value
 		} else if line != "" && !strings.ContainsAny(line[:1], " \t+-") && !slices.Contains(b.Files, line) {
+			// The lines of a code change are indented or marked, so this line names a file.
 			b.Files = append(b.Files, line)
 		}
 	}

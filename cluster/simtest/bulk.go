@@ -22,6 +22,7 @@ import (
 var checkBulk = phaseCheck("large region loses data or is unavailable",
 	"A region of several MiB returns the written data, even after a move, a split and a recovery.")
 
+// bulkValueBytes is the size of each value.
 const bulkValueBytes = 192 << 10
 
 // bulkValues is the number of values written to each region: over 4 MiB to the first, and over 2
@@ -35,36 +36,45 @@ const bulkFaults = `
 +0.500s split region(%[1]d)
 +0.600s for 0.100s kill all`
 
+// bulk runs the phase with large regions.
+type bulk struct {
+	script
+	// quiescence compares the replicas of the large regions.
+	quiescence *quiescence
+	// forced selects the phase in every run whose knobs allow it. Tests use it.
+	forced bool
+}
+
 // fillRegions writes several MiB to some regions, injects bulkFaults, and reads the data back.
-func (r *run) fillRegions(rng *rand.Rand) {
-	regions := r.cluster.Regions()
+func (b *bulk) fillRegions(rng *rand.Rand) {
+	regions := b.cluster.Regions()
 	first := rng.IntN(len(regions))
 	var pairs []checker.KV
 	for i, n := range bulkValues[:min(len(bulkValues), len(regions))] {
 		for j := range n {
-			key := fmt.Sprintf("%sbulk/%02d", r.cluster.FirstKey(regions[(first+i)%len(regions)]), j)
+			key := fmt.Sprintf("%sbulk/%02d", b.cluster.FirstKey(regions[(first+i)%len(regions)]), j)
 			pairs = append(pairs, checker.KV{Key: key})
 		}
 	}
-	r.countChecks(checkBulk, 1)
-	r.untilViolated(
-		func() { r.eachPair("written", pairs, r.writeBulkValue) },
-		func() { r.eachPair("scanned", pairs[:1], scanVerifier(pairs[:bulkValues[0]])) },
-		func() { r.injectBulkFaults(first) },
-		func() { r.eachPair("read", pairs, verifyValue) },
-		r.settleAndCompare,
+	b.countChecks(checkBulk, 1)
+	b.untilViolated(
+		func() { b.eachPair("written", pairs, b.writeBulkValue) },
+		func() { b.eachPair("scanned", pairs[:1], scanVerifier(pairs[:bulkValues[0]])) },
+		func() { b.injectBulkFaults(first) },
+		func() { b.eachPair("read", pairs, verifyValue) },
+		b.quiescence.settleAndCompare,
 	)
 }
 
 // eachPair calls the given function for each pair. It retries each call until the call succeeds or
 // returns an incorrect result.
-func (r *run) eachPair(what string, pairs []checker.KV, do func(workloads.KV, *checker.KV) error) {
-	r.do("bulk", settleTimeout+drainTimeout, func(p world.Proc) {
-		kv, end := r.cluster.KV(p, kvclient.Leader), p.Now().Add(settleTimeout)
+func (b *bulk) eachPair(what string, pairs []checker.KV, do func(workloads.KV, *checker.KV) error) {
+	b.do("bulk", settleTimeout+drainTimeout, func(p world.Proc) {
+		kv, end := b.cluster.KV(p, kvclient.Leader), p.Now().Add(settleTimeout)
 		for i := range pairs {
 			pair := &pairs[i]
 			if err := retryUntil(p, end, func() error { return do(kv, pair) }); err != nil {
-				r.violate(checkBulk, "key %q with %d bytes cannot be %s: %v", pair.Key, len(pair.Value), what, err)
+				b.violate(checkBulk, "key %q with %d bytes cannot be %s: %v", pair.Key, len(pair.Value), what, err)
 				return
 			}
 		}
@@ -72,12 +82,13 @@ func (r *run) eachPair(what string, pairs []checker.KV, do func(workloads.KV, *c
 }
 
 // writeBulkValue assigns a new unique value to p and writes it.
-func (r *run) writeBulkValue(kv workloads.KV, p *checker.KV) error {
-	word := fmt.Sprintf("%20d", r.w.Now())
+func (b *bulk) writeBulkValue(kv workloads.KV, p *checker.KV) error {
+	word := fmt.Sprintf("%20d", b.w.Now())
 	p.Value = strings.Repeat(word, bulkValueBytes/len(word))
 	return kv.Put(context.Background(), p.Key, p.Value)
 }
 
+// verifyValue reads the key of p, and returns a wrongResult unless it has the value of p.
 func verifyValue(kv workloads.KV, p *checker.KV) error {
 	got, err := kv.Get(context.Background(), p.Key)
 	return expectResult(err, got == workloads.Some(p.Value), "got %d bytes: %.40q", len(got.Value), got.Value)
@@ -87,12 +98,19 @@ func verifyValue(kv workloads.KV, p *checker.KV) error {
 func scanVerifier(pairs []checker.KV) func(workloads.KV, *checker.KV) error {
 	return func(kv workloads.KV, from *checker.KV) error {
 		ranges, ok := kv.(workloads.Ranges)
-		for i := 0; ok && i < 2; i++ {
-			got, err := ranges.Scan(context.Background(), from.Key, pairs[len(pairs)-1].Key+"\x00", len(pairs)+1, i == 1)
-			if i == 1 {
+		if !ok {
+			return nil
+		}
+		end := pairs[len(pairs)-1].Key + "\x00"
+		for _, reverse := range []bool{false, true} {
+			// The limit leaves room for a pair that should not exist.
+			got, err := ranges.Scan(context.Background(), from.Key, end, len(pairs)+1, reverse)
+			if reverse {
 				slices.Reverse(got)
 			}
-			if err := expectResult(err, slices.Equal(got, pairs), "got %d pairs that differ from the %d written", len(got), len(pairs)); err != nil {
+			err = expectResult(err, slices.Equal(got, pairs),
+				"got %d pairs that differ from the %d written", len(got), len(pairs))
+			if err != nil {
 				return err
 			}
 		}
@@ -100,10 +118,11 @@ func scanVerifier(pairs []checker.KV) func(workloads.KV, *checker.KV) error {
 	}
 }
 
-func (r *run) injectBulkFaults(region int) {
+// injectBulkFaults runs bulkFaults against the region with the given index, in key order.
+func (b *bulk) injectBulkFaults(region int) {
 	faults, err := nemesis.ParseSchedule(fmt.Sprintf(bulkFaults, region))
 	if err != nil {
 		panic(err) // the schedule is a constant
 	}
-	r.do("bulk", drainTimeout, func(p world.Proc) { nemesis.Run(p, r.cluster, faults, drainTimeout, nil) })
+	b.do("bulk", drainTimeout, func(p world.Proc) { nemesis.Run(p, b.cluster, faults, drainTimeout, nil) })
 }

@@ -22,13 +22,17 @@ var checks []*check
 // phaseCheck declares a check. title names a violation, and text states the guarantee.
 func phaseCheck(title, text string) *check {
 	c := &check{Property: checker.Property{Title: title, Text: text}}
-	c.counter, checks = c, append(checks, c)
+	c.counter = c
+	checks = append(checks, c)
 	return c
 }
 
 // These checks verify that a healed cluster recovers. One liveness bug may violate any of them.
 func init() {
-	for _, c := range []*check{checkServes, checkSettles, checkSizes, checkStoreRemoval, checkPDMembers, checkPDServes, checkPDIdle} {
+	liveness := []*check{
+		checkServes, checkSettles, checkSizes, checkStoreRemoval, checkPDMembers, checkPDServes, checkPDIdle,
+	}
+	for _, c := range liveness {
 		c.Follows = true
 	}
 }
@@ -42,19 +46,25 @@ func (c *check) countedAs(other *check) *check {
 // finding is a violation that is returned for the caller to report. The zero value means no
 // violation.
 type finding struct {
+	// check is the violated check, or nil.
 	check *check
-	why   phrase.Text
+	// why is the violation's message.
+	why phrase.Text
 }
 
+// newFinding returns a violation of c with a formatted message.
 func (c *check) newFinding(format string, args ...any) finding {
-	return finding{c, phrase.Format(format, args...)}
+	return finding{check: c, why: phrase.Format(format, args...)}
 }
 
 // violate fails the run with a violation of c.
-func (r *run) violate(c *check, format string, args ...any) { r.Violate(c.Property, format, args...) }
+func (rs *runState) violate(c *check, format string, args ...any) {
+	rs.Violate(c.Property, format, args...)
+}
 
 // countChecks counts n evaluations of c.
-func (r *run) countChecks(c *check, n int) { r.checkCounts[c] += uint64(n) }
+// The summary shows the counts, so that a check that never ran is not mistaken for one that passed.
+func (rs *runState) countChecks(c *check, n int) { rs.checkCounts[c] += uint64(n) }
 
 // listChecks returns all checks except the history check, with the number of times that each was
 // evaluated.

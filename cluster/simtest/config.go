@@ -27,17 +27,32 @@ import (
 // Config is a harness.Config with the store's options parsed. Decode and Encode convert between
 // the two.
 type Config struct {
-	Workload         string
-	Seed, SecondSeed uint64
+	// Workload is one of workloads.ForStore.
+	Workload string
+	// Seed determines the shape, the knobs, the faults and the operations.
+	Seed uint64
+	// SecondSeed varies the simulator's own choices, such as message delays, while the shape, the
+	// knobs and the fault schedule stay the same.
+	SecondSeed uint64
 	// Nemesis lists the fault families, in the order of nemesis.Families; it may be empty.
-	Nemesis  []string
+	Nemesis []string
+	// Duration is the virtual time for which the workload runs under faults.
 	Duration time.Duration
-	Clients  int
+	// Clients is the number of the workload's clients, at most ClientsMax.
+	Clients int
+	// Unhealed is harness.Config.Unhealed.
 	Unhealed bool
+	// Schedule is a fault schedule in the format of nemesis.ParseSchedule. If it is empty, the
+	// schedule is generated from the seed.
 	Schedule string
 
-	// Stores and Replicas are generated from the seed if they are 0.
-	Stores, Replicas, Regions int
+	// Stores is the number of stores, including those that join. Decode replaces 0 with a number
+	// that it generates from the seed.
+	Stores int
+	// Replicas is the number of replicas per region. Decode replaces 0 as it does for Stores.
+	Replicas int
+	// Regions is the initial number of regions.
+	Regions int
 	// Join is the number of stores that join while clients are running.
 	Join int
 	// Bug is the planted bug to enable, "" for none.
@@ -63,6 +78,7 @@ const CheckerUsage = "`name` of the linearizability checker: auto (fast, falling
 
 // Special values of options.
 const (
+	// noNames is the text of an empty list.
 	noNames = "none"
 	// randomValue means that the value is generated from the seed.
 	randomValue = knobs.Random
@@ -70,17 +86,27 @@ const (
 
 // DefineOptions adds the store's options to fs, as flags that set the fields of c.
 func (c *Config) DefineOptions(fs *flag.FlagSet) {
-	driver.DefineFlag(fs, "stores", randomValue, fmt.Sprintf("`number` of stores, 1 to %d; %s picks %d to %d based on the seed",
-		StoresMax, randomValue, randomStoresMin, randomStoresMax), numberOrRandom(&c.Stores, StoresMax))
-	driver.DefineFlag(fs, "replicas", randomValue, fmt.Sprintf("`number` of replicas per region, 1 to %d; %s picks %d or %d based on the seed",
-		ReplicasMax, randomValue, defaultReplicas, defaultStores), numberOrRandom(&c.Replicas, ReplicasMax))
-	driver.DefineFlag(fs, "regions", 4, "initial `number` of regions", driver.Number(&c.Regions, 1, workloads.RegionsMax))
-	driver.DefineFlag(fs, "joining-stores", 0, "`number` of empty stores that join during the run; also enables strict checks of PD's load balancing",
+	storesUsage := fmt.Sprintf("`number` of stores, 1 to %d; %s picks %d to %d based on the seed",
+		StoresMax, randomValue, randomStoresMin, randomStoresMax)
+	driver.DefineFlag(fs, "stores", randomValue, storesUsage, numberOrRandom(&c.Stores, StoresMax))
+
+	replicasUsage := fmt.Sprintf("`number` of replicas per region, 1 to %d; %s picks %d or %d based on the seed",
+		ReplicasMax, randomValue, defaultReplicas, defaultStores)
+	driver.DefineFlag(fs, "replicas", randomValue, replicasUsage, numberOrRandom(&c.Replicas, ReplicasMax))
+
+	driver.DefineFlag(fs, "regions", 4, "initial `number` of regions",
+		driver.Number(&c.Regions, 1, workloads.RegionsMax))
+	driver.DefineFlag(fs, "joining-stores", 0,
+		"`number` of empty stores that join during the run; also enables strict checks of PD's load balancing",
 		driver.Number(&c.Join, 0, StoresMax))
-	driver.DefineFlag(fs, "bug", "", "`name` of a planted bug to enable, or list to print the names; requires Go and the source tree", c.setBug)
-	driver.DefineFlag(fs, "defaults", randomValue, fmt.Sprintf("comma-separated `groups` of configuration knobs to set to their simplest values: %s; or all, "+
-		"or none; with %s, each remaining knob keeps its production value in 1 of %d runs, and all knobs do so for every %dth seed",
-		strings.Join(knobs.Groups(), ", "), randomValue, knobs.ProductionOdds, knobs.ProductionEvery), c.setDefaults)
+	driver.DefineFlag(fs, "bug", "",
+		"`name` of a planted bug to enable, or list to print the names; requires Go and the source tree", c.setBug)
+	driver.DefineFlag(fs, "defaults", randomValue,
+		fmt.Sprintf("comma-separated `groups` of configuration knobs to set to their simplest values: %s; "+
+			"or all, or none; with %s, each remaining knob keeps its production value in 1 of %d runs, "+
+			"and all knobs do so for every %dth seed",
+			strings.Join(knobs.Groups(), ", "), randomValue, knobs.ProductionOdds, knobs.ProductionEvery),
+		c.setDefaults)
 	driver.DefineFlag(fs, "checker", checker.Auto, CheckerUsage, func(name string) (err error) {
 		c.Checker, err = checker.ParseEngine(name)
 		return err
@@ -95,9 +121,14 @@ func Decode(h harness.Config) (Config, error) {
 		return Config{}, harness.Usagef("%w", err)
 	}
 	c := Config{
-		Workload: h.Workload, Seed: h.Seed, SecondSeed: h.SecondSeed, Duration: h.Duration, Clients: h.Clients,
-		Unhealed: h.Unhealed, Schedule: h.Schedule,
-		Nemesis: xslices.Map(families, func(f nemesis.Family) string { return f.Name }),
+		Workload:   h.Workload,
+		Seed:       h.Seed,
+		SecondSeed: h.SecondSeed,
+		Duration:   h.Duration,
+		Clients:    h.Clients,
+		Unhealed:   h.Unhealed,
+		Schedule:   h.Schedule,
+		Nemesis:    xslices.Map(families, func(f nemesis.Family) string { return f.Name }),
 	}
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
 	c.DefineOptions(fs)
@@ -106,9 +137,12 @@ func Decode(h harness.Config) (Config, error) {
 			return c, harness.Usagef("-%s=%s: %w", name, h.Options[name], err)
 		}
 	}
-	switch joinMax := max(cmp.Or(c.Stores, defaultStores)-cmp.Or(c.Replicas, defaultReplicas), 0); {
+	// The stores that start the cluster must be able to hold all replicas.
+	joinMax := max(cmp.Or(c.Stores, defaultStores)-cmp.Or(c.Replicas, defaultReplicas), 0)
+	switch {
 	case !slices.Contains(workloads.ForStore(), c.Workload):
-		return c, harness.Usagef("-workload=%s: want all, or a list of %s", c.Workload, strings.Join(workloads.ForStore(), ","))
+		return c, harness.Usagef("-workload=%s: want all, or a list of %s",
+			c.Workload, strings.Join(workloads.ForStore(), ","))
 	case c.Clients > ClientsMax:
 		return c, harness.Usagef("-clients=%d: want an integer from 1 to %d", c.Clients, ClientsMax)
 	case c.Stores > 0 && c.Replicas > c.Stores:
@@ -123,15 +157,28 @@ func Decode(h harness.Config) (Config, error) {
 // Encode returns c as the configuration of a driver.Driver.
 func (c Config) Encode() harness.Config {
 	h := harness.Config{
-		Workload: c.Workload, Seed: c.Seed, SecondSeed: c.SecondSeed, Duration: c.Duration, Clients: c.Clients,
-		Unhealed: c.Unhealed, Schedule: c.Schedule, Nemesis: cmp.Or(strings.Join(c.Nemesis, ","), noNames),
+		Workload:   c.Workload,
+		Seed:       c.Seed,
+		SecondSeed: c.SecondSeed,
+		Duration:   c.Duration,
+		Clients:    c.Clients,
+		Unhealed:   c.Unhealed,
+		Schedule:   c.Schedule,
+		Nemesis:    cmp.Or(strings.Join(c.Nemesis, ","), noNames),
 		Options: map[string]string{
-			"stores": fmt.Sprint(c.Stores), "replicas": fmt.Sprint(c.Replicas), "regions": fmt.Sprint(c.Regions),
-			"joining-stores": fmt.Sprint(c.Join), "bug": c.Bug, "checker": string(c.Checker),
-			"defaults": cmp.Or(strings.Join(c.Defaults, ","), noNames),
+			"stores":         fmt.Sprint(c.Stores),
+			"replicas":       fmt.Sprint(c.Replicas),
+			"regions":        fmt.Sprint(c.Regions),
+			"joining-stores": fmt.Sprint(c.Join),
+			"bug":            c.Bug,
+			"checker":        string(c.Checker),
+			"defaults":       cmp.Or(strings.Join(c.Defaults, ","), noNames),
 		},
 	}
-	maps.DeleteFunc(h.Options, func(_, value string) bool { return value == "" || value == "0" || value == string(checker.Auto) })
+	// Options with their default values are omitted, which keeps stored runs short.
+	maps.DeleteFunc(h.Options, func(_, value string) bool {
+		return value == "" || value == "0" || value == string(checker.Auto)
+	})
 	return h
 }
 
@@ -139,7 +186,8 @@ func (c Config) Encode() harness.Config {
 // randomValue, which it stores as 0.
 func numberOrRandom(to *int, hi uint64) func(string) error {
 	return func(text string) error {
-		if *to = 0; text == randomValue {
+		*to = 0
+		if text == randomValue {
 			return nil
 		}
 		if err := driver.Number(to, 1, hi)(text); err != nil {
@@ -149,9 +197,11 @@ func numberOrRandom(to *int, hi uint64) func(string) error {
 	}
 }
 
+// setDefaults parses the value of -defaults.
 func (c *Config) setDefaults(list string) error {
 	valid := append([]string{randomValue}, knobs.Groups()...)
-	switch c.Defaults = strings.Split(strings.ReplaceAll(list, " ", ""), ","); list {
+	c.Defaults = strings.Split(strings.ReplaceAll(list, " ", ""), ",")
+	switch list {
 	case noNames:
 		c.Defaults = nil
 	case "all":
@@ -165,9 +215,12 @@ func (c *Config) setDefaults(list string) error {
 	return nil
 }
 
+// setBug parses the value of -bug.
 func (c *Config) setBug(name string) error {
 	name = cmp.Or(formerBugNames[name], name)
-	if c.Bug = name; name == "" || name == driver.ListValue || slices.ContainsFunc(Bugs(), func(b Bug) bool { return b.Name == name }) {
+	c.Bug = name
+	isKnown := func(b Bug) bool { return b.Name == name }
+	if name == "" || name == driver.ListValue || slices.ContainsFunc(Bugs(), isKnown) {
 		return nil
 	}
 	return fmt.Errorf("unknown bug %q: -bug=list prints the names", name)
@@ -176,15 +229,30 @@ func (c *Config) setBug(name string) error {
 // Passes are the shrinking passes for the store's own options: random knobs, regions, and spare
 // stores.
 var Passes = []driver.ShrinkPass{
-	pass(func(c Config) int { return len(c.randomGroups()) }, func(c Config, n int) (all []Config) {
-		for groups := range slices.Chunk(c.randomGroups(), n) {
-			all = append(all, c)
-			all[len(all)-1].Defaults = slices.Concat(c.Defaults, groups)
-		}
-		return all
-	}),
-	pass(func(c Config) int { return c.Regions - 1 }, func(c Config, n int) []Config { c.Regions -= n; return []Config{c} }),
-	pass(func(c Config) int { return c.Stores - c.Replicas - c.Join }, func(c Config, n int) []Config { c.Stores -= n; return []Config{c} }),
+	pass(func(c Config) int { return len(c.randomGroups()) }, withSimplerKnobs),
+	pass(func(c Config) int { return c.Regions - 1 }, withFewerRegions),
+	pass(func(c Config) int { return c.Stores - c.Replicas - c.Join }, withFewerStores),
+}
+
+// withSimplerKnobs divides the generated groups of knobs into chunks of n. For each chunk, it
+// returns c with those groups set to their simplest values.
+func withSimplerKnobs(c Config, n int) (all []Config) {
+	for groups := range slices.Chunk(c.randomGroups(), n) {
+		simpler := c
+		simpler.Defaults = slices.Concat(c.Defaults, groups)
+		all = append(all, simpler)
+	}
+	return all
+}
+
+func withFewerRegions(c Config, n int) []Config {
+	c.Regions -= n
+	return []Config{c}
+}
+
+func withFewerStores(c Config, n int) []Config {
+	c.Stores -= n
+	return []Config{c}
 }
 
 // pass adapts a shrinking pass over Config to harness.Config. It ignores Decode errors, because the

@@ -11,66 +11,100 @@ import (
 
 // cost is a measure of resource use.
 type cost struct {
-	// name is the cost's key in a summary, and unit describes the measurement.
-	name, unit string
-	bound      float64
-	check      *check
+	// name is the cost's key in a summary.
+	name string
+	// unit describes the measurement, and completes the sentence "There are at most N ...".
+	unit string
+	// bound is the highest value that passes.
+	bound float64
+	// check is violated by a value above bound.
+	check *check
 }
 
 var (
 	// A disk holds the data once. The WAL holds the Raft log with as much garbage again, and up to
 	// three times the flush size; see internal/engine/release.go.
-	costDisk = newCost("disk", "bytes on a store's disk, including the WAL, per byte of its data plus 512 KiB", 1+2+3,
-		"store uses too much disk space")
-	// Once writes stop, leaders compact their logs to LogIdleBytes, the tables are merged, and the WAL
-	// shrinks to twice its live entries plus engine.SimIdleBytes; see internal/engine/reclaim.go. The
-	// tables get the same factor, for their indexes, filters and footers.
-	costIdleDisk = newCost("idle-disk", "bytes in an idle store's files per byte of its data, idle Raft logs and 16 KiB", 2,
-		"idle store does not free disk space")
+	costDisk = newCost("disk",
+		"bytes on a store's disk, including the WAL, per byte of its data plus 512 KiB",
+		1+2+3, "store uses too much disk space")
+	// Once writes stop, leaders compact their logs to LogIdleBytes, the tables are merged, and the
+	// WAL shrinks to twice its live entries plus engine.SimIdleBytes; see
+	// internal/engine/reclaim.go. The tables get the same factor, for their indexes, filters and
+	// footers.
+	costIdleDisk = newCost("idle-disk",
+		"bytes in an idle store's files per byte of its data, idle Raft logs and 16 KiB",
+		2, "idle store does not free disk space")
 	// Nothing is persisted periodically, so the quietest window has no commit.
-	costIdle = newCost("idle-commits", "disk commits in ten idle ticks", 0, "idle node keeps writing")
+	costIdle = newCost("idle-commits",
+		"disk commits in ten idle ticks",
+		0, "idle node keeps writing")
 	// An entry is sent once, and again if the leader probes the follower. The rest is for headers.
-	costSent = newCost("bytes-sent", "bytes sent per acknowledged byte and follower", 2.5, "replication sends too many bytes")
+	costSent = newCost("bytes-sent",
+		"bytes sent per acknowledged byte and follower",
+		2.5, "replication sends too many bytes")
 	// With a warm region cache, an operation is one request.
-	costCalls = newCost("calls", "client requests per put or get", 1, "client sends unnecessary requests")
+	costCalls = newCost("calls",
+		"client requests per put or get",
+		1, "client sends unnecessary requests")
 	// PD reserves timestamps for seconds, so the measurement spans at most one reservation. That is
 	// one commit to append it and one to apply it.
-	costTSO = newCost("tso-commits", "disk commits by a PD member per 20 timestamps", 2, "PD persists its timestamp limit too often")
+	costTSO = newCost("tso-commits",
+		"disk commits by a PD member per 20 timestamps",
+		2, "PD persists its timestamp limit too often")
 	// Each of the two clients may try the store once before and once after it has asked PD.
-	costTimeouts = newCost("silent-store", "client requests that time out after the client has found the new leaders", 2*2,
-		"client keeps calling an unresponsive store")
-	// A turn sends a store at most one packet at once and one after the sync. In each tick, a store has
-	// a turn for the tick, and one for each of the other store's messages and syncs that it responds to.
-	costPackets = newCost("packets", "packets per tick from one store to another", 2*(1+4), "stores exchange too many messages")
+	costTimeouts = newCost("silent-store",
+		"client requests that time out after the client has found the new leaders",
+		2*2, "client keeps calling an unresponsive store")
+	// A turn sends a store at most one packet at once and one after the sync. In each tick, a store
+	// has a turn for the tick, and one for each of the other store's messages and syncs that it
+	// responds to.
+	costPackets = newCost("packets",
+		"packets per tick from one store to another",
+		2*(1+4), "stores exchange too many messages")
 	// Heartbeats and queries are sent by timers, at most one per tick and peer.
-	costPDCalls = newCost("pd-calls", "messages per tick and peer from a store to PD", 1, "store calls PD too often")
+	costPDCalls = newCost("pd-calls",
+		"messages per tick and peer from a store to PD",
+		1, "store calls PD too often")
 )
 
+// newCost declares a cost and the check of its bound. title names a violation.
 func newCost(name, unit string, bound float64, title string) *cost {
-	return &cost{name, unit, bound, phaseCheck(title, fmt.Sprintf("There are at most %g %s.", bound, unit))}
+	text := fmt.Sprintf("There are at most %g %s.", bound, unit)
+	return &cost{name: name, unit: unit, bound: bound, check: phaseCheck(title, text)}
 }
 
-// The bounds assume a small cluster, whose Raft logs fit in diskSlack and whose regions stay in place
-// during a measurement.
+// The bounds assume a small cluster, whose Raft logs fit in diskSlack and whose regions stay in
+// place during a measurement.
 const (
-	boundedRegions, boundedClients = 4, 8
-	boundedDuration                = 10 * time.Second
+	boundedRegions  = 4
+	boundedClients  = 8
+	boundedDuration = 10 * time.Second
 )
 
 // bounded reports whether the cost bounds apply to a run with this configuration.
 func (c Config) bounded() bool {
-	return c.Regions <= boundedRegions && c.Clients <= boundedClients && c.Duration <= boundedDuration && c.Join == 0 &&
-		c.Stores <= randomStoresMax && c.Replicas >= defaultReplicas && c.Replicas <= defaultStores
+	light := c.Regions <= boundedRegions && c.Clients <= boundedClients && c.Duration <= boundedDuration
+	usualShape := c.Stores <= randomStoresMax && c.Replicas >= defaultReplicas && c.Replicas <= defaultStores
+	return light && usualShape && c.Join == 0
 }
 
-// recordCost records a cost and fails the run if the cost exceeds its bound. The last argument names
-// the subject of the measurement.
-func (r *run) recordCost(c *cost, value float64, of string) {
-	r.costs[c.name] = max(r.costs[c.name], math.Round(value*100)/100)
-	if !r.cfg.bounded() || r.hasViolation() { // costs are meaningless after a violation
+// costMeter measures the costs of a healed cluster. Background work can inflate any single
+// measurement, so most measurements are repeated, and the lowest or the median value counts.
+type costMeter struct {
+	script
+	// highest holds the highest value of each cost by name, rounded to two decimals.
+	highest map[string]float64
+}
+
+// recordCost records a cost and fails the run if the cost exceeds its bound. The last argument
+// names the subject of the measurement.
+func (cm *costMeter) recordCost(c *cost, value float64, of string) {
+	cm.highest[c.name] = max(cm.highest[c.name], math.Round(value*100)/100)
+	if !cm.cfg.bounded() || cm.hasViolation() { // costs are meaningless after a violation
 		return
 	}
-	if r.countChecks(c.check, 1); value > c.bound {
-		r.violate(c.check, "%s: %.3g %s; the bound is %g", of, value, c.unit, c.bound)
+	cm.countChecks(c.check, 1)
+	if value > c.bound {
+		cm.violate(c.check, "%s: %.3g %s; the bound is %g", of, value, c.unit, c.bound)
 	}
 }

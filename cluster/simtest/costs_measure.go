@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// The measurement makes measuredWrites writes of measuredBytes bytes each, which is enough to
-	// outweigh heartbeats and headers.
-	measuredWrites, measuredBytes = 7, 32 << 10
+	// measuredWrites is the number of writes whose traffic is measured.
+	measuredWrites = 7
+	// measuredBytes is the size of each write, which is enough to outweigh heartbeats and headers.
+	measuredBytes = 32 << 10
 	// diskSlack is the space that a disk may use without any data, for Raft logs and unflushed WAL
 	// segments.
 	diskSlack = 512 << 10
@@ -27,62 +28,64 @@ const (
 )
 
 // measureWrites records the disk usage and the network amplification of a healthy cluster.
-func (r *run) measureWrites() {
-	regions := r.cluster.Regions()
+func (cm *costMeter) measureWrites() {
+	regions := cm.cluster.Regions()
 	if len(regions) == 0 {
 		return
 	}
-	for _, d := range r.cluster.Disks() {
+	for _, d := range cm.cluster.Disks() {
 		used, live := d.Usage()
-		r.recordCost(costDisk, float64(used)/float64(live+diskSlack), fmt.Sprintf("%d bytes on disk for %d bytes of data", used, live))
+		cm.recordCost(costDisk, float64(used)/float64(live+diskSlack), fmt.Sprintf(
+			"%d bytes on disk for %d bytes of data", used, live))
 	}
 	var sent []float64
-	r.do("costs", harness.RecoveryTimeout, func(p world.Proc) {
-		kv, key := r.cluster.KV(p, kvclient.Leader), r.cluster.FirstKey(regions[0])
-		nodes := slices.Concat(r.cluster.Stores(), r.cluster.PDs())
+	cm.do("costs", harness.RecoveryTimeout, func(p world.Proc) {
+		kv, key := cm.cluster.KV(p, kvclient.Leader), cm.cluster.FirstKey(regions[0])
+		nodes := slices.Concat(cm.cluster.Stores(), cm.cluster.PDs())
 		for i := range measuredWrites {
-			_, before := r.trafficFrom(nodes...)
+			_, before := cm.trafficFrom(nodes...)
 			if kv.Put(context.Background(), key, fmt.Sprintf("%*d", measuredBytes, i)) != nil {
 				return
 			}
-			_, after := r.trafficFrom(nodes...)
+			_, after := cm.trafficFrom(nodes...)
 			sent = append(sent, float64(after-before))
 		}
 	})
+	// A failed write voids the measurement. Availability is the subject of other checks.
 	if len(sent) == measuredWrites {
 		of := fmt.Sprintf("writes of %d bytes to region %d", measuredBytes, regions[0].ID)
-		r.recordCost(costSent, median(sent)/measuredBytes/float64(r.cfg.Replicas-1), of)
+		cm.recordCost(costSent, median(sent)/measuredBytes/float64(cm.cfg.Replicas-1), of)
 	}
 }
 
-// measureIdleDisks deletes the value that measureWrites has overwritten, and records the size of the
-// stores' files once they have had the time to free its space. The deletion is repeated in each round,
-// so the stores are not entirely idle.
-func (r *run) measureIdleDisks() {
-	regions := r.cluster.Regions()
+// measureIdleDisks deletes the value that measureWrites has overwritten, and records the size of
+// the stores' files once they have had the time to free its space. The deletion is repeated in each
+// round, so the stores are not entirely idle.
+func (cm *costMeter) measureIdleDisks() {
+	regions := cm.cluster.Regions()
 	if len(regions) == 0 {
 		return
 	}
 	// The first period may still be busy. The logs are compacted within it, too.
-	round := r.knobs.Elections(2) + r.knobs.Ticks(2*r.knobs.Store.ReclaimTicks)
+	round := cm.knobs.Elections(2) + cm.knobs.Ticks(2*cm.knobs.Store.ReclaimTicks)
 	least, of := math.Inf(1), ""
 	for i := 0; i < reclaimRounds && least > costIdleDisk.bound; i++ {
-		r.do("costs", harness.RecoveryTimeout, func(p world.Proc) {
+		cm.do("costs", harness.RecoveryTimeout, func(p world.Proc) {
 			// If the value stays, it counts as data.
-			_ = r.cluster.KV(p, kvclient.Leader).Delete(context.Background(), r.cluster.FirstKey(regions[0]))
+			_ = cm.cluster.KV(p, kvclient.Leader).Delete(context.Background(), cm.cluster.FirstKey(regions[0]))
 		})
-		r.advance(round)
-		if ratio, disk := r.largestIdleDisk(); ratio < least {
+		cm.advance(round)
+		if ratio, disk := cm.largestIdleDisk(); ratio < least {
 			least, of = ratio, disk
 		}
 	}
-	r.recordCost(costIdleDisk, least, of)
+	cm.recordCost(costIdleDisk, least, of)
 }
 
 // largestIdleDisk returns the highest value of costIdleDisk among the stores, and a description.
-func (r *run) largestIdleDisk() (ratio float64, of string) {
-	logs := uint64(len(r.cluster.Regions())) * r.knobs.Store.LogIdleBytes * entryOverheadFactor
-	for _, d := range r.cluster.Disks() {
+func (cm *costMeter) largestIdleDisk() (ratio float64, of string) {
+	logs := uint64(len(cm.cluster.Regions())) * cm.knobs.Store.LogIdleBytes * entryOverheadFactor
+	for _, d := range cm.cluster.Disks() {
 		files, pairs := d.Footprint()
 		if one := float64(files) / float64(pairs+logs+engine.SimIdleBytes); one > ratio {
 			ratio = one

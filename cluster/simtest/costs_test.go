@@ -22,13 +22,13 @@ func shortRun(t *testing.T, stores int) *run {
 func TestCostsBeyondTheirBoundsFail(t *testing.T) {
 	for _, c := range []*cost{costDisk, costIdleDisk, costIdle, costSent, costCalls, costTSO, costTimeouts, costPackets, costPDCalls} {
 		r, bound := shortRun(t, 3), c.bound
-		r.recordCost(c, bound, "it")
+		r.costs.recordCost(c, bound, "it")
 		require.Equal(t, checker.OK, r.Verdict(), c.name)
 		r.cfg.Clients = boundedClients + 1
-		r.recordCost(c, bound+1, "it")
+		r.costs.recordCost(c, bound+1, "it")
 		require.Equal(t, checker.OK, r.Verdict(), "%s must not be checked in a larger run", c.name)
 		r.cfg.Clients = boundedClients
-		r.recordCost(c, bound+1, "it")
+		r.costs.recordCost(c, bound+1, "it")
 		require.Equal(t, c.check.Title, r.Failures()[0].Check)
 	}
 }
@@ -37,7 +37,7 @@ func TestRegionsOfSeveralMiB(t *testing.T) {
 	r := newRun(Config{Workload: "register", Seed: 9, Duration: 200 * time.Millisecond, Stores: 4, Replicas: 3, Regions: 3,
 		// seed 9 has all production values
 		Clients: 2, Nemesis: []string{"split"}, Defaults: []string{randomValue}})
-	r.bulk = true
+	r.bulk.forced = true
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
 	r.Play()
@@ -58,7 +58,7 @@ func TestRunsEndSoonAfterAViolation(t *testing.T) {
 func TestSustainedFaults(t *testing.T) {
 	for _, s := range sustainedFaults {
 		r := shortRun(t, 3)
-		r.forcedFault = &s
+		r.shortages.forced = &s
 		r.Play()
 		sum, err := r.Finish()
 		require.NoError(t, err)

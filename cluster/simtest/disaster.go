@@ -33,9 +33,10 @@ const (
 	disasterOdds = 3
 	// disasterProc is the name of the procs of the phase.
 	disasterProc = "disaster"
-	// reshapers is the number of procs that change regions concurrently, and reshapesMax bounds the
-	// changes of each.
-	reshapers, reshapesMax = 3, 12
+	// reshapers is the number of procs that change regions concurrently.
+	reshapers = 3
+	// reshapesMax bounds the changes of each of these procs.
+	reshapesMax = 12
 	// disasterDelayMax bounds the time for which regions change before the disaster.
 	disasterDelayMax = 600 * ms
 )
@@ -48,8 +49,10 @@ var disasterStates = []string{
 
 // disaster is the state of the phase.
 type disaster struct {
-	*run
-	rng    *rand.Rand
+	script
+	// rng supplies the choices of the phase. Its procs use their own generators.
+	rng *rand.Rand
+	// ledger tracks the writes that must survive.
 	ledger *ledger
 	// failed lists the stores that are lost.
 	failed []world.NodeID
@@ -61,19 +64,20 @@ type disaster struct {
 	stopped bool
 }
 
-// runDisaster runs the phase.
-func (r *run) runDisaster(rng *rand.Rand) {
-	d := &disaster{run: r, rng: rng, copyTime: r.snapshotTime()}
+// runDisaster runs the phase. The steps that concern only the stores or only PD do nothing if the
+// disaster spares them.
+func runDisaster(sc script, rng *rand.Rand) {
+	d := &disaster{script: sc, rng: rng, copyTime: sc.snapshotTime()}
 	d.ledger = newLedger(d)
 	d.losesPD = rng.IntN(3) == 0
 	if !d.losesPD || rng.IntN(3) == 0 {
 		d.failed = d.chooseStores()
 	}
-	r.countChecks(checkRecovers, 1)
+	sc.countChecks(checkRecovers, 1)
 	loss := &pdLoss{disaster: d}
 	var awaitLoad func()
-	r.untilViolated(
-		func() { r.settle(nil, "before a disaster") },
+	sc.untilViolated(
+		func() { sc.settle(nil, "before a disaster") },
 		d.checkRefusesLiveStores,
 		loss.prepare,
 		func() { awaitLoad = d.startLoad() },
@@ -130,7 +134,9 @@ func (d *disaster) startLoad() (stop func()) {
 // reshape attempts one random split, merge or membership change. Many attempts fail, because they
 // race with each other and with the disaster.
 func (d *disaster) reshape(p world.Proc) {
-	rng, regions, stores := p.Rand(), d.cluster.Regions(), d.storesInService()
+	rng := p.Rand()
+	regions := d.cluster.Regions()
+	stores := d.storesInService()
 	if d.ledger.beforeDisaster {
 		stores = append(stores, d.failed...)
 	}
@@ -139,7 +145,8 @@ func (d *disaster) reshape(p world.Proc) {
 	}
 	index := rng.IntN(len(regions))
 	g := regions[index]
-	member, store := g.Peers[rng.IntN(len(g.Peers))].Store, stores[rng.IntN(len(stores))]
+	member := g.Peers[rng.IntN(len(g.Peers))].Store
+	store := stores[rng.IntN(len(stores))]
 	switch rng.IntN(8) {
 	case 0, 1:
 		key := d.cluster.Boundary([]byte(d.ledger.newKey(rng)))
@@ -231,8 +238,8 @@ func (d *disaster) describe() string {
 	return lost + " and PD"
 }
 
-// gapOrOverlap describes the first key that does not belong to exactly one of the regions, which are
-// sorted by start key. It returns "" if there is none.
+// gapOrOverlap describes the first key that does not belong to exactly one of the regions, which
+// are sorted by start key. It returns "" if there is none.
 func gapOrOverlap(regions []nemesis.Region) string {
 	var next []byte // the first key that is not covered yet
 	for i, g := range regions {

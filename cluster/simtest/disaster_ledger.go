@@ -29,8 +29,10 @@ var (
 )
 
 const (
-	// ledgerWriters is the number of clients, and ledgerWritesMax bounds the writes of each.
-	ledgerWriters, ledgerWritesMax = 4, 60
+	// ledgerWriters is the number of clients.
+	ledgerWriters = 4
+	// ledgerWritesMax bounds the writes of each client.
+	ledgerWritesMax = 60
 	// ledgerPauseMax bounds the pause between two writes of a client before the disaster. After it,
 	// pauses are ten times as long, so that writes continue during the recovery.
 	ledgerPauseMax = 30 * ms
@@ -42,7 +44,8 @@ type ledger struct {
 	*disaster
 	// prefixes holds the first key of each region at the start of the phase.
 	prefixes []string
-	entries  []*ledgerEntry
+	// entries lists all writes, including those in progress.
+	entries []*ledgerEntry
 	// beforeDisaster is true until the disaster strikes.
 	beforeDisaster bool
 	// committed is the set of attempts whose plan some store has executed.
@@ -51,12 +54,14 @@ type ledger struct {
 
 // ledgerEntry is one write.
 type ledgerEntry struct {
+	// key is both the key and the value.
 	key string
 	// acknowledged is true if the write has succeeded.
 	acknowledged bool
 	// rejected is true if the client was told that the write had no effect.
 	rejected bool
-	// beforePowerLoss lists the survivors' replicas that had applied the write when they lost power.
+	// beforePowerLoss lists the survivors' replicas that had applied the write when they lost
+	// power.
 	beforePowerLoss []event.Peer
 	// plans lists the prepared plans that replace the key's region, once for each store.
 	plans []plannedLoss
@@ -64,12 +69,14 @@ type ledgerEntry struct {
 
 // plannedLoss records that a store has prepared a plan that replaces the region of a key.
 type plannedLoss struct {
+	// attempt identifies the attempt of the recovery. Its plan counts only if it was executed.
 	attempt uint64
 	store   world.NodeID
 	// applied is true if the store had applied the write.
 	applied bool
 }
 
+// newLedger returns an empty ledger that follows the plans of the recovery.
 func newLedger(d *disaster) *ledger {
 	l := &ledger{
 		disaster:       d,
@@ -100,7 +107,8 @@ func (l *ledger) write(p world.Proc, _ int) {
 		e := &ledgerEntry{key: l.newKey(p.Rand())}
 		l.entries = append(l.entries, e)
 		err := kv.Put(context.Background(), e.key, e.key)
-		e.acknowledged, e.rejected = err == nil, errors.Is(err, workloads.ErrNoEffect)
+		e.acknowledged = err == nil
+		e.rejected = errors.Is(err, workloads.ErrNoEffect)
 		pause := time.Duration(p.Rand().Int64N(int64(ledgerPauseMax)))
 		if !l.beforeDisaster {
 			pause *= 10
@@ -122,11 +130,12 @@ func (l *ledger) recordBeforePowerLoss(store world.NodeID) {
 // the result is final.
 func (l *ledger) recordPlan(store world.NodeID, plan *ordealpb.RecoveryPlan) {
 	peers := l.cluster.Peers(nil)
-	// A replica that has lost applied writes in a power loss still has them in its log. They must be
-	// applied again, unless the replica is gone or has lost a split or merge too.
+	// A replica that has lost applied writes in a power loss still has them in its log. They must
+	// be applied again, unless the replica is gone or has lost a split or merge too.
 	isUnchanged := func(was event.Peer) bool {
 		return was.Store == store && slices.ContainsFunc(peers, func(p event.Peer) bool {
-			return p.Peer == was.Peer && p.Region.GetRegionEpoch().GetVersion() == was.Region.GetRegionEpoch().GetVersion()
+			return p.Peer == was.Peer &&
+				p.Region.GetRegionEpoch().GetVersion() == was.Region.GetRegionEpoch().GetVersion()
 		})
 	}
 	for _, e := range l.entries {
@@ -174,8 +183,10 @@ func (l *ledger) checkValue(e *ledgerEntry, got workloads.Value) finding {
 	case got.Found && got.Value != e.key:
 		return checkOtherRanges.newFinding("has the value %q, which was never written", got.Value)
 	case !got.Found && witness.applied:
-		return checkSurvivorWrites.newFinding("is missing, although %s had applied the write", phrase.Store(witness.store))
+		return checkSurvivorWrites.newFinding("is missing, although %s had applied the write",
+			phrase.Store(witness.store))
 	case len(executed) > 0:
+		// An executed plan has announced that writes in this range may be lost.
 		return finding{}
 	case !got.Found && e.acknowledged:
 		return checkOtherRanges.newFinding("is missing, although its write was acknowledged and no plan listed it")

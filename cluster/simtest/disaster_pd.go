@@ -23,16 +23,19 @@ const (
 	// pdClockJump is how far the clocks of the PD that is about to be lost are set ahead. The new
 	// members' clocks are correct, so that only the stores can know the highest timestamp.
 	pdClockJump = time.Hour
-	// checkpointHeartbeats is the number of store heartbeats within which every store has received a
-	// change of PD's state.
+	// checkpointHeartbeats is the number of store heartbeats within which every store has received
+	// a change of PD's state.
 	checkpointHeartbeats = 5
 )
 
-// pdLoss is the part of a disaster that loses PD's data. Its steps do nothing unless losesPD is set.
+// pdLoss is the part of a disaster that loses PD's data. Its steps do nothing unless losesPD is
+// set.
 type pdLoss struct {
 	*disaster
-	// id and timestamp are the last that the lost PD has allocated.
-	id, timestamp uint64
+	// id is the last ID that the lost PD has allocated.
+	id uint64
+	// timestamp is the last timestamp that it has allocated.
+	timestamp uint64
 	// policy is the placement policy of the lost PD.
 	policy *ordealpb.PlacementPolicy
 	// stores lists the stores that the lost PD knew.
@@ -57,8 +60,8 @@ func (l *pdLoss) prepare() {
 	l.must(err, "read PD's state before a disaster")
 	l.advance(l.knobs.Ticks(checkpointHeartbeats * l.knobs.Store.StoreHeartbeatTicks))
 
-	// If the clocks jump while the stores cannot reach PD, no checkpoint covers the timestamps. Those
-	// in the stores' data must still be exceeded, which the ledger checks.
+	// If the clocks jump while the stores cannot reach PD, no checkpoint covers the timestamps.
+	// Those in the stores' data must still be exceeded, which the ledger checks.
 	if l.Load.Transactions && len(l.failed) == 0 && l.rng.IntN(2) == 0 {
 		for _, n := range l.cluster.PDs() {
 			l.partition(n, l.cluster.Stores()...)
@@ -73,6 +76,7 @@ func (l *pdLoss) prepare() {
 	})
 }
 
+// jumpClocks sets the clocks of all members ahead by pdClockJump.
 func (l *pdLoss) jumpClocks() {
 	for _, n := range l.cluster.PDs() {
 		l.must(l.w.JumpClock(n, pdClockJump), "set the clock of node %d", n)
@@ -84,7 +88,8 @@ func (l *pdLoss) allocate(cl *kvclient.Client) error {
 	id, idErr := cl.AllocID()
 	timestamp, timestampErr := cl.Timestamp()
 	if l.ledger.beforeDisaster {
-		l.id, l.timestamp = max(l.id, id), max(l.timestamp, timestamp)
+		l.id = max(l.id, id)
+		l.timestamp = max(l.timestamp, timestamp)
 	}
 	return errors.Join(idErr, timestampErr)
 }

@@ -73,6 +73,7 @@ func (d *disaster) checkRefusesLiveStores() {
 // interruptedProc is a proc whose process is killed after a number of calls.
 type interruptedProc struct {
 	world.Proc
+	// callsLeft is the number of calls that still go out. All later calls fail without being sent.
 	callsLeft int
 }
 
@@ -85,8 +86,8 @@ func (p *interruptedProc) Call(to world.Addr, request []byte, timeout time.Durat
 	return p.Proc.Call(to, request, timeout)
 }
 
-// removeFailedStores removes the failed stores. The first try may be interrupted, and nodes may lose
-// power at each step of an attempt. The command is repeated until it succeeds.
+// removeFailedStores removes the failed stores. The first try may be interrupted, and nodes may
+// lose power at each step of an attempt. The command is repeated until it succeeds.
 func (d *disaster) removeFailedStores() {
 	if len(d.failed) == 0 {
 		return
@@ -95,7 +96,8 @@ func (d *disaster) removeFailedStores() {
 	if d.rng.IntN(2) == 0 {
 		calls := d.rng.IntN(interruptAfterMax)
 		d.spawn(cluster.SetupNode, disasterProc, 1, func(p world.Proc, _ int) {
-			// If the proc is still giving up when the next try starts, the two must not disturb each other.
+			// If the proc is still giving up when the next try starts, the two must not disturb
+			// each other.
 			_, _ = d.removal(&interruptedProc{Proc: p, callsLeft: calls}).Run()
 		})(d.knobs.PD.StoreDisconnectAfter + time.Second)
 	}
@@ -109,16 +111,18 @@ func (d *disaster) removeFailedStores() {
 	}
 }
 
-// crashDuringRemoval makes up to two nodes lose power soon after a store takes a step of an attempt.
-// The node is that store or PD's leader. The returned function prevents further crashes.
+// crashDuringRemoval makes up to two nodes lose power soon after a store takes a step of an
+// attempt. The node is that store or PD's leader. The returned function prevents further crashes.
 func (d *disaster) crashDuringRemoval() (stop func()) {
-	crashesLeft, inService := d.rng.IntN(3), d.storesInService()
+	crashesLeft := d.rng.IntN(3)
+	inService := d.storesInService()
 	onStep := func(victim world.NodeID) {
 		if crashesLeft == 0 || d.rng.IntN(4) > 0 || !slices.Contains(inService, victim) {
 			return
 		}
 		crashesLeft--
-		crashesPD, delay := d.rng.IntN(3) == 0, time.Duration(d.rng.Int64N(int64(10*ms)))
+		crashesPD := d.rng.IntN(3) == 0
+		delay := time.Duration(d.rng.Int64N(int64(10 * ms)))
 		d.w.RunAfterStep(func() {
 			d.w.After(delay, func() {
 				if leader := d.cluster.PDLeader(); crashesPD && leader != 0 {
@@ -159,9 +163,11 @@ func (d *disaster) reviveFailedStores() {
 	d.cluster.HealNetwork()
 	for _, n := range d.failed {
 		if !d.poll(harness.RecoveryTimeout, progressStep, func() bool { return d.cluster.KnowsRemoval(n) }) {
-			d.violate(checkStaysRemoved, "%s has not learned of its removal in %v", phrase.Store(n), harness.RecoveryTimeout)
+			d.violate(checkStaysRemoved, "%s has not learned of its removal in %v",
+				phrase.Store(n), harness.RecoveryTimeout)
 			return
 		}
+		// Wait until the knowledge of the removal is durable, so that it must survive a power loss.
 		d.poll(harness.RecoveryTimeout, progressStep, func() bool {
 			made, durable := d.w.Commits(n)
 			return made == durable

@@ -21,10 +21,12 @@ var checkIdleReports = phaseCheck("idle region sends no heartbeats to PD",
 const (
 	// idleTicksMax is the number of ticks that a run waits for all peers to hibernate.
 	idleTicksMax = 1000
-	// Commits are counted in several time windows. idleWindows is the maximum number of windows,
-	// and idleWindowTicks is the length of each. Only the quietest window counts, because the
-	// others may contain a final compaction or consistency check.
-	idleWindows, idleWindowTicks = 50, 10
+	// idleWindows is the maximum number of time windows in which commits are counted. Only the
+	// quietest window counts, because the others may contain a final compaction or consistency
+	// check.
+	idleWindows = 50
+	// idleWindowTicks is the length of each window.
+	idleWindowTicks = 10
 	// idleTrafficWindows is the number of operator-free windows that are measured.
 	idleTrafficWindows = 2
 )
@@ -34,9 +36,11 @@ var checkHibernation = phaseCheck("idle regions do not hibernate", "An idle regi
 // HibernationSample counts the hibernating peers on running stores at one point of a run.
 type HibernationSample struct {
 	// When is SampleStart, SampleChaos or SampleEnd.
-	When        string `json:"when"`
-	Hibernating int    `json:"hibernating"`
-	Peers       int    `json:"peers"`
+	When string `json:"when"`
+	// Hibernating is the number of peers that hibernate.
+	Hibernating int `json:"hibernating"`
+	// Peers is the number of all peers.
+	Peers int `json:"peers"`
 }
 
 // These are the points at which hibernation is sampled: before the workload and faults start, after
@@ -55,74 +59,92 @@ const (
 	hibernatePct = 90
 )
 
+// hibernation checks that idle regions hibernate, and that they still report to PD.
+type hibernation struct {
+	script
+	// samples holds the counts for the summary and the report, in the order in which they were
+	// taken.
+	samples []HibernationSample
+}
+
 // sampleHibernation records a HibernationSample.
-func (r *run) sampleHibernation(when string) {
-	hibernating, peers := r.cluster.CountHibernating()
-	r.hibernationSamples = append(r.hibernationSamples, HibernationSample{When: when, Hibernating: hibernating, Peers: peers})
+func (h *hibernation) sampleHibernation(when string) {
+	hibernating, peers := h.cluster.CountHibernating()
+	h.samples = append(h.samples, HibernationSample{When: when, Hibernating: hibernating, Peers: peers})
 }
 
 // awaitMostHibernate waits until most regions hibernate, if the cluster has too many regions to
 // keep them all awake. In such a cluster, hibernation is as essential as correctness.
-func (r *run) awaitMostHibernate(when string) {
-	if r.cfg.Regions > knobs.ManyRegions {
+func (h *hibernation) awaitMostHibernate(when string) {
+	if h.cfg.Regions > knobs.ManyRegions {
 		var hibernating, peers int
 		enough := func() bool {
-			hibernating, peers = r.cluster.CountHibernating()
+			hibernating, peers = h.cluster.CountHibernating()
 			return hibernating*100 >= peers*hibernatePct
 		}
-		if r.countChecks(checkHibernation, 1); !r.poll(hibernateTimeout, progressStep, enough) {
-			r.violate(checkHibernation, "only %d of %d peers hibernate after %v of idleness (%s)", hibernating, peers, hibernateTimeout, when)
+		h.countChecks(checkHibernation, 1)
+		if !h.poll(hibernateTimeout, progressStep, enough) {
+			h.violate(checkHibernation, "only %d of %d peers hibernate after %v of idleness (%s)",
+				hibernating, peers, hibernateTimeout, when)
 		}
 	}
-	r.sampleHibernation(when)
+	h.sampleHibernation(when)
 }
 
 // awaitAllHibernate checks that all peers hibernate.
-func (r *run) awaitAllHibernate() {
+func (h *hibernation) awaitAllHibernate() {
 	var awake []event.Peer
-	if r.countChecks(checkHibernation, 1); !r.poll(r.knobs.Ticks(idleTicksMax), progressStep, func() bool {
-		awake = slices.DeleteFunc(r.cluster.Peers(nil), func(p event.Peer) bool { return p.Hibernating })
+	allHibernate := func() bool {
+		awake = slices.DeleteFunc(h.cluster.Peers(nil), func(p event.Peer) bool { return p.Hibernating })
 		return len(awake) == 0
-	}) {
-		r.violate(checkHibernation, "%s is awake after %d idle ticks", phrase.Region(awake[0].Region.GetId()), idleTicksMax)
+	}
+	h.countChecks(checkHibernation, 1)
+	if !h.poll(h.knobs.Ticks(idleTicksMax), progressStep, allHibernate) {
+		h.violate(checkHibernation, "%s is awake after %d idle ticks",
+			phrase.Region(awake[0].Region.GetId()), idleTicksMax)
 	}
 }
 
 // measureIdle measures the traffic and the disk writes of a cluster without clients.
-func (r *run) measureIdle() {
-	r.measureIdleTraffic()
-	r.measureIdleCommits("the stores", r.cluster.Stores())
-	r.measureIdleCommits("PD", r.cluster.PDs())
+func (cm *costMeter) measureIdle() {
+	cm.measureIdleTraffic()
+	cm.measureIdleCommits("the stores", cm.cluster.Stores())
+	cm.measureIdleCommits("PD", cm.cluster.PDs())
 }
 
 // measureIdleTraffic measures idle traffic. It keeps measuring while PD has operators, because PD
 // may move a region long after the load has ended, and a snapshot is not idle traffic. If PD never
 // stops scheduling, the windows with operators count anyway.
-func (r *run) measureIdleTraffic() {
-	meter := r.meterTraffic()
+func (cm *costMeter) measureIdleTraffic() {
+	meter := cm.meterTraffic()
 	for i, quiet := 0, 0; i < idleWindows && quiet < idleTrafficWindows; i++ {
-		started, running := r.observer.placement.operators, len(r.cluster.PD().Operators())
-		r.advance(r.knobs.Ticks(idleWindowTicks))
-		if meter.endWindow(); running == 0 && started == r.observer.placement.operators {
+		started := cm.observer.placement.operators
+		running := len(cm.cluster.PD().Operators())
+		cm.advance(cm.knobs.Ticks(idleWindowTicks))
+		meter.endWindow()
+		if running == 0 && started == cm.observer.placement.operators {
 			quiet++
 		}
 	}
 	meter.record("without clients")
 }
 
-func (r *run) measureIdleCommits(name string, nodes []world.NodeID) {
+// measureIdleCommits records the disk commits of the nodes in their quietest window. name describes
+// the nodes in a violation.
+func (cm *costMeter) measureIdleCommits(name string, nodes []world.NodeID) {
 	least := uint64(math.MaxUint64)
 	for i := 0; i < idleWindows && least > 0; i++ {
-		before := r.commits(nodes)
-		r.advance(idleWindowTicks * max(r.knobs.Store.TickInterval, r.knobs.PD.Tick))
-		least = min(least, r.commits(nodes)-before)
+		before := cm.commits(nodes)
+		cm.advance(idleWindowTicks * max(cm.knobs.Store.TickInterval, cm.knobs.PD.Tick))
+		least = min(least, cm.commits(nodes)-before)
 	}
-	r.recordCost(costIdle, float64(least), name+" without clients")
+	cm.recordCost(costIdle, float64(least), name+" without clients")
 }
 
-func (r *run) commits(nodes []world.NodeID) (sum uint64) {
+// commits returns the number of disk commits that the nodes have made so far, durable or not.
+func (cm *costMeter) commits(nodes []world.NodeID) (sum uint64) {
 	for _, n := range nodes {
-		made, _ := r.w.Commits(n)
+		made, _ := cm.w.Commits(n)
 		sum += made
 	}
 	return sum
@@ -133,23 +155,27 @@ var checkMemory = phaseCheck("idle node leaks memory",
 
 // measureMemory checks the memory that is reachable from each node. Background work may hold more
 // for a while, so only an excess that persists is a leak.
-func (r *run) measureMemory() {
-	r.countChecks(checkMemory, 1)
-	r.awaitResolved(checkMemory, func() time.Duration { return settleTimeout + r.snapshotTime() }, r.cluster.FindLeak)
+func (cm *costMeter) measureMemory() {
+	cm.countChecks(checkMemory, 1)
+	limit := func() time.Duration { return settleTimeout + cm.snapshotTime() }
+	cm.awaitResolved(checkMemory, limit, cm.cluster.FindLeak)
 }
 
 // awaitIdleReports waits until each region has sent a heartbeat to PD.
-func (r *run) awaitIdleReports() {
+func (h *hibernation) awaitIdleReports() {
 	reported := map[uint64]bool{}
-	r.observer.pds.RegionHeartbeat.On(func(e event.RegionReported) { reported[e.Region.GetId()] = true })
-	limit := knobs.ReportsMax * r.knobs.Ticks(max(r.knobs.Store.HibernateReportTicks, r.knobs.Store.RegionHeartbeatTicks))
-	r.countChecks(checkIdleReports, len(r.cluster.Regions()))
+	h.observer.pds.RegionHeartbeat.On(func(e event.RegionReported) { reported[e.Region.GetId()] = true })
+	interval := h.knobs.Ticks(max(h.knobs.Store.HibernateReportTicks, h.knobs.Store.RegionHeartbeatTicks))
+	limit := knobs.ReportsMax * interval
+	h.countChecks(checkIdleReports, len(h.cluster.Regions()))
 	var silent []nemesis.Region
-	if !r.poll(limit, idlePollInterval, func() bool {
-		silent = slices.DeleteFunc(r.cluster.Regions(), func(g nemesis.Region) bool { return reported[g.ID] })
+	allReported := func() bool {
+		silent = slices.DeleteFunc(h.cluster.Regions(), func(g nemesis.Region) bool { return reported[g.ID] })
 		return len(silent) == 0
-	}) {
+	}
+	if !h.poll(limit, idlePollInterval, allReported) {
 		id := silent[0].ID
-		r.violate(checkIdleReports, "PD has received no heartbeat from %s for %v (%s)", phrase.Region(id), limit, r.cluster.Describe(id))
+		h.violate(checkIdleReports, "PD has received no heartbeat from %s for %v (%s)",
+			phrase.Region(id), limit, h.cluster.Describe(id))
 	}
 }

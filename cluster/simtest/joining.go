@@ -28,9 +28,10 @@ const (
 const (
 	// Stores join within the first 1/joinShare of the fault period.
 	joinShare = 4
-	// At the end, a store's peer and leader counts may differ from the mean by balancePercent
-	// percent, or by balanceSlackMin if that is more.
-	balancePercent, balanceSlackMin = 10, 1
+	// balancePercent is how far a store's final peer and leader counts may differ from the mean.
+	balancePercent = 10
+	// balanceSlackMin is the difference that is allowed even if it exceeds balancePercent.
+	balanceSlackMin = 1
 	// movesPercent bounds the number of balancing moves, as a percentage of the necessary moves.
 	// Peers move one at a time to the emptiest store, so few peers move twice.
 	movesPercent = 110
@@ -38,66 +39,75 @@ const (
 
 // Balance summarizes the peer moves of a run in which stores joined.
 type Balance struct {
-	// Moves counts the peers moved for balance since the first store joined. Allowed is the bound
-	// on Moves. It is the sum of:
-	//   - 110% of Necessary, the number of peers that the new stores end up with.
-	//   - Unfinished, the number of operators that did not finish.
-	//   - Others, the number of membership or range changes that the balancer did not make. Each of
-	//     these may have unbalanced the stores again.
-	Moves      int `json:"moves"`
-	Allowed    int `json:"allowed"`
-	Necessary  int `json:"necessary"`
+	// Moves counts the peers moved for balance since the first store joined.
+	Moves int `json:"moves"`
+	// Allowed is the bound on Moves: 110% of Necessary, plus Unfinished, plus Others.
+	Allowed int `json:"allowed"`
+	// Necessary is the number of peers that the new stores end up with.
+	Necessary int `json:"necessary"`
+	// Unfinished is the number of balancing operators that did not finish.
 	Unfinished int `json:"unfinished"`
-	Others     int `json:"others"`
-	// Peers and Leaders hold the final counts for each store.
-	Peers   []int `json:"peers"`
+	// Others is the number of membership or range changes that the balancer did not make. Each of
+	// these may have unbalanced the stores again.
+	Others int `json:"others"`
+	// Peers holds the final number of peers on each store, starting with store 1.
+	Peers []int `json:"peers"`
+	// Leaders holds the final number of leaders on each store, in the same order.
 	Leaders []int `json:"leaders"`
 }
 
+// joining adds the stores of Config.Join to the cluster, and checks how PD balances them.
+type joining struct {
+	script
+	// balance is the result for the summary. It is nil until checkPlacement has run.
+	balance *Balance
+}
+
 // joinStores schedules each new store to join at a random time.
-func (r *run) joinStores() {
-	if r.cfg.Join == 0 {
+func (j *joining) joinStores() {
+	if j.cfg.Join == 0 {
 		return
 	}
-	rng := r.cfg.rand(joinStream)
-	r.observer.placement.startCounting()
-	for range r.cfg.Join {
-		wait := time.Duration(rng.Int64N(int64(r.cfg.Duration) / joinShare))
-		r.w.Go(cluster.SetupNode, "join", func(p world.Proc) {
+	rng := j.cfg.rand(joinStream)
+	j.observer.placement.startCounting()
+	for range j.cfg.Join {
+		wait := time.Duration(rng.Int64N(int64(j.cfg.Duration) / joinShare))
+		j.w.Go(cluster.SetupNode, "join", func(p world.Proc) {
 			p.Sleep(wait)
-			if id, err := r.cluster.AddEmptyStore(); err != nil {
-				r.Fail("%s could not join: %v", phrase.Store(id), err)
+			if id, err := j.cluster.AddEmptyStore(); err != nil {
+				j.Fail("%s could not join: %v", phrase.Store(id), err)
 			}
 		})
 	}
 }
 
 // addPDFaults adds PD-only faults to a light schedule, because PD is busy throughout such a run.
-func (r *run) addPDFaults(rng *rand.Rand, families []nemesis.Family) {
+func (j *joining) addPDFaults(rng *rand.Rand, families []nemesis.Family) {
 	own := slices.DeleteFunc(slices.Clone(families), func(f nemesis.Family) bool {
 		return f.Name != "pd-kill" && f.Name != "pd-leader-transfer"
 	})
-	opts := nemesis.Options{PDs: r.knobs.PDs}
-	r.Schedule = append(r.Schedule, nemesis.Generate(rng, own, r.cfg.Duration, r.cfg.Stores, opts)...)
+	opts := nemesis.Options{PDs: j.knobs.PDs}
+	j.Schedule = append(j.Schedule, nemesis.Generate(rng, own, j.cfg.Duration, j.cfg.Stores, opts)...)
 }
 
 // checkPlacement checks how PD balanced a cluster in which stores joined. The cluster must be
 // quiescent.
-func (r *run) checkPlacement() {
-	p := r.observer.placement
-	regions, stores := r.cluster.Regions(), r.cluster.Stores()
+func (j *joining) checkPlacement() {
+	p := j.observer.placement
+	regions, stores := j.cluster.Regions(), j.cluster.Stores()
 	b := &Balance{Moves: p.moves, Unfinished: p.unfinished, Others: p.others}
 	b.Peers, b.Leaders = countPeers(regions, int(slices.Max(stores)))
-	b.Necessary = total(b.Peers[r.cfg.Stores-r.cfg.Join:])
+	// The stores that joined have the highest IDs.
+	b.Necessary = total(b.Peers[j.cfg.Stores-j.cfg.Join:])
 	b.Allowed = b.Necessary*movesPercent/100 + b.Unfinished + b.Others
-	r.balance = b
+	j.balance = b
 	if b.Moves > b.Allowed {
-		r.violate(checkBalance, "PD moved %d peers for balance, more than the %d allowed: %d were necessary, %d "+
-			"operators did not "+
-			"finish, and %d changes had other causes", b.Moves, b.Allowed, b.Necessary, b.Unfinished, b.Others)
+		j.violate(checkBalance, "PD moved %d peers for balance, more than the %d allowed: %d were necessary, "+
+			"%d operators did not finish, and %d changes had other causes",
+			b.Moves, b.Allowed, b.Necessary, b.Unfinished, b.Others)
 	}
-	r.verify(checkBalance, describeImbalance(b.Peers, r.cluster.Decommissioning()), "peer counts are unbalanced")
-	r.verify(checkBalance, describeImbalance(b.Leaders, r.cluster.Decommissioning()), "leader counts are unbalanced")
+	j.verify(checkBalance, describeImbalance(b.Peers, j.cluster.Decommissioning()), "peer counts are unbalanced")
+	j.verify(checkBalance, describeImbalance(b.Leaders, j.cluster.Decommissioning()), "leader counts are unbalanced")
 }
 
 // countPeers returns the number of peers and of leaders on each store.
@@ -121,7 +131,8 @@ func describeImbalance(n []int, left []world.NodeID) string {
 	sum, stores := total(n), len(n)-len(left)
 	for i, x := range n {
 		far := x*stores - sum
-		if !slices.Contains(left, world.NodeID(i+1)) && max(far, -far) > max(sum*balancePercent/100, balanceSlackMin*stores) {
+		allowed := max(sum*balancePercent/100, balanceSlackMin*stores)
+		if !slices.Contains(left, world.NodeID(i+1)) && max(far, -far) > allowed {
 			return fmt.Sprintf("store %d has %d of %d; counts of all %d stores: %v", i+1, x, sum, stores, n)
 		}
 	}

@@ -15,20 +15,27 @@ import (
 )
 
 // lateCommitAge is the age of a late transaction, as a difference of timestamps: 150 ms.
+// A timestamp holds milliseconds above 18 bits of logical counter.
 const lateCommitAge = 150 << 18
 
-// startLateCommits sends a late commit to each leader whose term or range has just begun. The workload's
-// clients are then in backoff, and their first read would repair a maximum timestamp that is too low.
-func (r *run) startLateCommits() {
+// startLateCommits sends a late commit to each leader whose term or range has just begun. The
+// workload's clients are then in backoff, and their first read would repair a maximum timestamp
+// that is too low.
+func (tx *transactions) startLateCommits() {
+	// due queues the leaders that have not received their late commit yet.
 	var due []peerKey
-	r.observer.stores.TxnRead.On(func(e event.TxnRead) { r.lastRead = max(r.lastRead, mvcc.ReadTimestamp(e.Request)) })
-	r.observer.stores.Elected.On(func(e event.Elected) { due = append(due, peerKey{e.Store, e.Region}) })
-	r.observer.stores.MergeCommitted.On(func(e event.MergeCommitted) { due = append(due, peerKey{e.Store, e.Region.GetId()}) })
-	r.GoTracked(cluster.ProbeNode, "late-commit", func(p world.Proc) {
-		for ; !r.Stopped(); p.Sleep(time.Millisecond) {
+	tx.observer.stores.TxnRead.On(func(e event.TxnRead) {
+		tx.lastRead = max(tx.lastRead, mvcc.ReadTimestamp(e.Request))
+	})
+	tx.observer.stores.Elected.On(func(e event.Elected) { due = append(due, peerKey{e.Store, e.Region}) })
+	tx.observer.stores.MergeCommitted.On(func(e event.MergeCommitted) {
+		due = append(due, peerKey{e.Store, e.Region.GetId()})
+	})
+	tx.GoTracked(cluster.ProbeNode, "late-commit", func(p world.Proc) {
+		for ; !tx.Stopped(); p.Sleep(time.Millisecond) {
 			for ; len(due) > 0; due = due[1:] {
-				if g, _ := r.findRegion(due[0].region); g.Leader == due[0].store {
-					r.commitLate(p, g)
+				if g, _ := tx.findRegion(due[0].region); g.Leader == due[0].store {
+					tx.commitLate(p, g)
 				}
 			}
 		}
@@ -36,15 +43,20 @@ func (r *run) startLateCommits() {
 }
 
 // commitLate sends the one-phase commit of an old transaction to a region's leader. The transaction
-// writes nothing, and any response is allowed. An invariant checks the timestamp that the leader chooses.
-func (r *run) commitLate(p world.Proc, g nemesis.Region) {
+// writes nothing, and any response is allowed. An invariant checks the timestamp that the leader
+// chooses.
+func (tx *transactions) commitLate(p world.Proc, g nemesis.Region) {
 	ctx := contextOf(g, 0, 0)
-	if ctx.Peer.Id == 0 || r.lastRead <= lateCommitAge {
+	if ctx.Peer.Id == 0 || tx.lastRead <= lateCommitAge {
 		return
 	}
-	key := []byte(r.cluster.FirstKey(g) + apimodel.Marker)
+	key := []byte(tx.cluster.FirstKey(g) + apimodel.Marker)
 	_, _ = kvclient.ProcCaller(p).CallStore(world.Addr{Node: g.Leader}, &kvrpcpb.PrewriteRequest{
-		Context: ctx, Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_CheckNotExists, Key: key}}, PrimaryLock: key,
-		StartVersion: r.lastRead - lateCommitAge, TryOnePc: true, MaxCommitTs: math.MaxUint64,
+		Context:      ctx,
+		Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_CheckNotExists, Key: key}},
+		PrimaryLock:  key,
+		StartVersion: tx.lastRead - lateCommitAge,
+		TryOnePc:     true,
+		MaxCommitTs:  math.MaxUint64,
 	}, time.Millisecond)
 }

@@ -61,18 +61,18 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 	s, err := r.Finish()
 	require.NoError(t, err)
 	t.Logf("%d ok, %d failed, %d unknown, %d faults, %.1f virtual s in %.2f s, hibernating: %+v", s.Ops.OK, s.Ops.Failed, s.Ops.Unknown,
-		len(s.Faults), s.VirtualS, s.WallS, r.hibernationSamples)
+		len(s.Faults), s.VirtualS, s.WallS, r.hibernation.samples)
 	require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
 	require.Positive(t, s.Ops.OK)
-	require.Len(t, r.hibernationSamples, 3)
-	for _, rest := range r.hibernationSamples {
+	require.Len(t, r.hibernation.samples, 3)
+	for _, rest := range r.hibernation.samples {
 		require.InDelta(t, regions*cfg.Replicas, rest.Peers, float64(regions), "%s: faults add and remove some peers", rest.When)
 		if rest.When != SampleChaos {
 			require.Greater(t, rest.Hibernating*100, rest.Peers*hibernatePct, rest.When)
 		}
 	}
 	// The probe wrote to every region, so each leader must have woken up and then hibernated again.
-	require.Greater(t, hibernations, r.hibernationSamples[0].Hibernating+regions)
+	require.Greater(t, hibernations, r.hibernation.samples[0].Hibernating+regions)
 }
 
 // peakMemory returns the peak resident size of this process, if the system reports it.

@@ -18,9 +18,9 @@ import (
 	"ordeal/world"
 )
 
-// A store that does not validate admin requests would appear healthy, because PD and the faults stop
-// using an old epoch as soon as a store rejects it. Probers therefore send each region's leader
-// admin requests that the leader must reject. Package apiclient does the same for reads and
+// A store that does not validate admin requests would appear healthy, because PD and the faults
+// stop using an old epoch as soon as a store rejects it. Probers therefore send each region's
+// leader admin requests that the leader must reject. Package apiclient does the same for reads and
 // writes.
 
 const (
@@ -34,7 +34,9 @@ const (
 
 // misdirected is a request that no store may execute.
 type misdirected struct {
-	why  string
+	// why completes the sentence "The store was asked ...".
+	why string
+	// call is the request, with its context.
 	call wire.Call
 }
 
@@ -45,9 +47,11 @@ func successor(key []byte) []byte { return append(slices.Clip(key), 0) }
 func misdirectedRequests(r nemesis.Region) (all []misdirected) {
 	nonMember := contextOf(r, 0, 0).GetPeer()
 	nonMember.Id += farFuture
-	now, older, fewer := contextOf(r, 0, 0), contextOf(r, 0, -1), contextOf(r, -1, 0)
+	now := contextOf(r, 0, 0)
+	older := contextOf(r, 0, -1) // a stale version
+	fewer := contextOf(r, -1, 0) // a stale conf_ver
 	add := func(ctx *kvrpcpb.Context, why string, body proto.Message) {
-		all = append(all, misdirected{why, wire.Wrap(&ordealpb.AdminRequest{Context: ctx}, body)})
+		all = append(all, misdirected{why: why, call: wire.Wrap(&ordealpb.AdminRequest{Context: ctx}, body)})
 	}
 	split := func(key []byte) proto.Message { return &ordealpb.SplitRequest{SplitKeys: [][]byte{key}} }
 	add(older, "to split the region with a stale version", split(successor(r.Start)))
@@ -61,20 +65,27 @@ func misdirectedRequests(r nemesis.Region) (all []misdirected) {
 		peer := &metapb.Peer{Id: r.Peers[i].ID, StoreId: uint64(r.Peers[i].Store)}
 		remove := &ordealpb.ChangePeerRequest{ChangeType: pdpb.ConfChangeType_RemoveNode, Peer: peer}
 		add(fewer, "to remove a peer with a stale conf_ver", remove)
-		add(fewer, "to remove a peer with a stale conf_ver", &ordealpb.ChangePeerV2Request{Changes: []*ordealpb.ChangePeerRequest{remove}})
+		add(fewer, "to remove a peer with a stale conf_ver", &ordealpb.ChangePeerV2Request{
+			Changes: []*ordealpb.ChangePeerRequest{remove},
+		})
 	}
 	return all
 }
 
 // contextOf returns the context of a request to r's leader, with offsets added to r's epoch.
+// If r has no leader, the peer's ID is 0.
 func contextOf(r nemesis.Region, confVer, version int) *kvrpcpb.Context {
 	epoch := &metapb.RegionEpoch{ConfVer: r.ConfVer + uint64(confVer), Version: r.Version + uint64(version)}
 	leader := xslices.Find(r.Peers, func(p nemesis.Peer) bool { return p.Store == r.Leader })
-	return &kvrpcpb.Context{RegionId: r.ID, RegionEpoch: epoch, Peer: &metapb.Peer{Id: leader.ID, StoreId: uint64(leader.Store)}}
+	return &kvrpcpb.Context{
+		RegionId:    r.ID,
+		RegionEpoch: epoch,
+		Peer:        &metapb.Peer{Id: leader.ID, StoreId: uint64(leader.Store)},
+	}
 }
 
-// sendMisdirected sends the regions' leaders requests that they must reject. A missing response is not a
-// violation.
+// sendMisdirected sends the regions' leaders requests that they must reject. A missing response is
+// not a violation.
 func sendMisdirected(p world.Proc, regions []nemesis.Region, inv *invariants.Observer) {
 	for _, r := range regions[:min(len(regions), misdirectedMax)] {
 		for _, m := range misdirectedRequests(r) {

@@ -9,13 +9,19 @@ import (
 )
 
 // plannedLoad is the weight and the number of leaders that running operators will add to a store.
-type plannedLoad struct{ weight, leaders int64 }
+type plannedLoad struct {
+	// weight is in the unit of core.Weight, and negative if the store loses data.
+	weight int64
+	// leaders is negative if the store loses leaders.
+	leaders int64
+}
 
 // overshootReason returns the reason why a balancing operator would have to be undone, or "". Once
 // all running operators finish, including this one, the source store must not have a lower load
 // than the target store. A scheduler that ignores running operators repeats the same moves until
 // their effect becomes visible.
 func overshootReason(o *schedule.Operator, s *core.Snapshot, all []*schedule.Operator) string {
+	// A move of a peer may also transfer leadership, which does not define the move's stores.
 	var from, to uint64
 	for _, step := range o.Steps {
 		switch step := step.(type) {
@@ -39,23 +45,26 @@ func overshootReason(o *schedule.Operator, s *core.Snapshot, all []*schedule.Ope
 			addPlanned(pending, x, r)
 		}
 	}
-	what, kept, targetLoad := "MiB", source.Counts.Weight+pending[from].weight, target.Counts.Weight+pending[to].weight
+	unit := "MiB"
+	sourceLoad := source.Counts.Weight + pending[from].weight
+	targetLoad := target.Counts.Weight + pending[to].weight
 	if o.Kind == schedule.KindBalanceLeader {
-		what, kept, targetLoad = "leaders", int64(source.Counts.Leaders)+pending[from].leaders,
-			int64(target.Counts.Leaders)+pending[to].leaders
+		unit = "leaders"
+		sourceLoad = int64(source.Counts.Leaders) + pending[from].leaders
+		targetLoad = int64(target.Counts.Leaders) + pending[to].leaders
 	}
-	if kept >= targetLoad {
+	if sourceLoad >= targetLoad {
 		return ""
 	}
-	return fmt.Sprintf("after all running operators finish, store %d would have %d %s and store %d would have %d", from, kept,
-		what, to, targetLoad)
+	return fmt.Sprintf("after all running operators finish, store %d would have %d %s and store %d would have %d",
+		from, sourceLoad, unit, to, targetLoad)
 }
 
 // addPlanned adds to the map the effects of an operator that region r does not reflect yet.
 func addPlanned(pending map[uint64]plannedLoad, o *schedule.Operator, r *core.RegionInfo) {
 	add := func(store uint64, weight, leaders int64) {
 		w := pending[store]
-		pending[store] = plannedLoad{w.weight + weight, w.leaders + leaders}
+		pending[store] = plannedLoad{weight: w.weight + weight, leaders: w.leaders + leaders}
 	}
 	for _, step := range o.Steps {
 		peer, store, delta := peerChange(step)

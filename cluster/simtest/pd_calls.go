@@ -9,20 +9,30 @@ var checkPDCalls = phaseCheck("PD's response contradicts its API",
 	"Every PD leader retains accepted changes, rejected calls change nothing, lookups return the requested regions, "+
 		"and safe points never regress or pass a barrier.")
 
+// pdChecks checks PD. During the faults it observes PD (pd_observer.go) and sends it generated
+// requests. After healing it runs the phases in pd_rotation.go.
+type pdChecks struct {
+	script
+	// merges performs a merge that a PD member must learn of from a snapshot.
+	merges *merges
+	// caller sends the generated requests. It is nil unless the knob PDCalls is set.
+	caller *apiclient.PDCaller
+}
+
 // callPD sends generated requests to PD until the clients are stopped, if the knob is set.
-func (r *run) callPD() {
-	if !r.knobs.PDCalls {
+func (pc *pdChecks) callPD() {
+	if !pc.knobs.PDCalls {
 		return
 	}
-	env := r.apiEnv(checkPDCalls)
-	env.Violated = r.hasViolation
-	r.pdCaller = apiclient.NewPDCaller(env)
-	r.GoTracked(cluster.ProbeNode, "pd calls", r.pdCaller.Run)
+	env := pc.apiEnv(checkPDCalls)
+	env.Violated = pc.hasViolation
+	pc.caller = apiclient.NewPDCaller(env)
+	pc.GoTracked(cluster.ProbeNode, "pd calls", pc.caller.Run)
 }
 
 // undoPDCalls reverts the changes of callPD, because later checks assume the initial policy.
-func (r *run) undoPDCalls() {
-	if r.pdCaller != nil {
-		r.verifyPDServes(r.pdCaller.Undo)
+func (pc *pdChecks) undoPDCalls() {
+	if pc.caller != nil {
+		pc.verifyPDServes(pc.caller.Undo)
 	}
 }

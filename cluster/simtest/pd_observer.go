@@ -38,20 +38,24 @@ var (
 
 // Parameters and time limits of the PD checks.
 const (
-	// observeEvery is the interval between observations, and observeTimeout the timeout of one
-	// request.
-	observeEvery, observeTimeout = 50 * time.Millisecond, 300 * time.Millisecond
-	// observeIDs and observeTimestamps are the batch sizes of the observer's requests.
-	observeIDs, observeTimestamps = 3, 50
+	// observeEvery is the interval between observations.
+	observeEvery = 50 * time.Millisecond
+	// observeTimeout is the timeout of one request.
+	observeTimeout = 300 * time.Millisecond
+	// observeIDs is the number of IDs that the observer requests at once.
+	observeIDs = 3
+	// observeTimestamps is the number of timestamps that it requests at once.
+	observeTimestamps = 50
 	// overdueMax is how far an operator may exceed its timeout, since PD checks timeouts once per
 	// tick.
 	overdueMax = time.Second
 	// idleFor is how long a healed cluster must go without an operator to count as quiescent.
+	idleFor = 3 * time.Second
 	// idleMax bounds the wait for such a period, excluding the time for snapshots.
-	idleFor, idleMax = 3 * time.Second, 180 * time.Second
+	idleMax = 180 * time.Second
 	// aheadMax exceeds the total clock offset that the faults of a run can cause.
 	aheadMax = 365 * 24 * time.Hour
-	// idlePollInterval is the polling interval.
+	// idlePollInterval is the interval at which the checks of a healed cluster poll it.
 	idlePollInterval = 500 * time.Millisecond
 )
 
@@ -59,14 +63,20 @@ const (
 // faults, a leader's view of a region never regresses, regions in that view never overlap, and
 // every operator ends.
 type pdObserver struct {
-	*run
-	// The next fields hold the latest ID and timestamp that the observer has received.
-	id                uint64
-	physical, logical int64
-	// The leader and term fields identify the PD leader whose view is recorded in the known map.
+	*runState
+	// id is the highest ID that the observer has received.
+	id uint64
+	// physical is the physical part of the highest timestamp received, in milliseconds.
+	physical int64
+	// logical is the logical part of that timestamp.
+	logical int64
+	// leader is the PD member whose view is recorded in known.
 	leader *pd.Member
-	term   uint64
-	known  map[uint64]pdRegion
+	// term is that member's Raft term. A new leader may know less than its predecessor, so the
+	// record starts again with each term.
+	term uint64
+	// known holds the latest view of each region, by ID.
+	known map[uint64]pdRegion
 }
 
 // pdRegion is PD's view of a region: its epoch and the Raft term of its leader.
@@ -76,33 +86,12 @@ type pdRegion struct {
 }
 
 // observePD starts the observer, which runs until the clients are stopped.
-func (r *run) observePD() {
-	r.GoTracked(cluster.ProbeNode, "witness", func(p world.Proc) {
-		w := &pdObserver{run: r}
-		for !r.Stopped() {
-			var bad finding
-			for _, n := range r.cluster.PDs() {
-				if bad.check == nil {
-					bad = w.checkAllocations(p, n)
-				}
-			}
-			if ahead := time.Duration(w.physical)*time.Millisecond - r.knobs.PD.ClockOrigin - time.Duration(p.Now()); bad.check == nil &&
-				w.physical > 0 && ahead > aheadMax {
-				bad = checkTimestampsAhead.newFinding("timestamp %d is %v ahead of the clock", w.physical, ahead)
-			}
-			if bad.check == nil && r.cfg.Regions <= knobs.ManyRegions {
-				bad = w.checkView(r.cluster.PD())
-			}
-			if miscounted := r.cluster.PD().CheckOperatorCounts(); bad.check == nil && miscounted != "" {
-				bad = checkOperatorCounts.newFinding("PD's operator counts are wrong: %s", miscounted)
-			}
-			// A member that is down, was stalled or had a clock jump may not have checked its
-			// timeouts yet.
-			if bad.check == nil && r.cluster.PDLeader() != 0 && r.cluster.Healthy() {
-				bad = overdueOperator(r.cluster.PD(), r.knobs.PD.OperatorTimeout)
-			}
-			if bad.check != nil {
-				r.violate(bad.check, "%s", bad.why)
+func (pc *pdChecks) observePD() {
+	pc.GoTracked(cluster.ProbeNode, "witness", func(p world.Proc) {
+		po := &pdObserver{runState: pc.runState}
+		for !pc.Stopped() {
+			if bad := po.observe(p); bad.check != nil {
+				pc.violate(bad.check, "%s", bad.why)
 				return
 			}
 			p.Sleep(observeEvery)
@@ -110,12 +99,39 @@ func (r *run) observePD() {
 	})
 }
 
-// checkAllocations requests IDs and timestamps from a member, whether or not it is the leader. The requests
-// are sequential, so each response must be higher than the previous one.
+// observe makes one observation, and returns the first violation that it finds.
+func (po *pdObserver) observe(p world.Proc) finding {
+	for _, n := range po.cluster.PDs() {
+		if bad := po.checkAllocations(p, n); bad.check != nil {
+			return bad
+		}
+	}
+	ahead := time.Duration(po.physical)*time.Millisecond - po.knobs.PD.ClockOrigin - time.Duration(p.Now())
+	if po.physical > 0 && ahead > aheadMax {
+		return checkTimestampsAhead.newFinding("timestamp %d is %v ahead of the clock", po.physical, ahead)
+	}
+	if po.cfg.Regions <= knobs.ManyRegions {
+		if bad := po.checkView(po.cluster.PD()); bad.check != nil {
+			return bad
+		}
+	}
+	if miscounted := po.cluster.PD().CheckOperatorCounts(); miscounted != "" {
+		return checkOperatorCounts.newFinding("PD's operator counts are wrong: %s", miscounted)
+	}
+	// A member that is down, was stalled or had a clock jump may not have checked its timeouts yet.
+	if po.cluster.PDLeader() != 0 && po.cluster.Healthy() {
+		return overdueOperator(po.cluster.PD(), po.knobs.PD.OperatorTimeout)
+	}
+	return finding{}
+}
+
+// checkAllocations requests IDs and timestamps from a member, whether or not it is the leader. The
+// requests are sequential, so each response must be higher than the previous one.
 func (po *pdObserver) checkAllocations(p world.Proc, member world.NodeID) finding {
 	incarnation := po.cluster.PDMember(member)
 	ids := callMember(p, member, &pdpb.AllocIDRequest{Count: observeIDs}).GetAllocId()
 	if last := ids.GetId(); last != 0 {
+		// A response holds the last ID of its batch.
 		first := last - uint64(ids.GetCount()) + 1
 		po.countChecks(checkIDs, int(ids.GetCount()))
 		if first <= po.id {
@@ -136,17 +152,21 @@ func (po *pdObserver) checkAllocations(p world.Proc, member world.NodeID) findin
 	return po.checkTimestampOrder(p, member, incarnation)
 }
 
+// checkTimestampOrder requests a batch of timestamps from a member, and checks that the batch
+// follows the previous one and is reserved. A missing response is not a violation.
 func (po *pdObserver) checkTimestampOrder(p world.Proc, member world.NodeID, incarnation *pd.Member) finding {
 	tso := callMember(p, member, &pdpb.TsoRequest{Count: observeTimestamps}).GetTso()
 	if ts := tso.GetTimestamp(); ts != nil {
 		first := ts.GetLogical() - int64(tso.GetCount()) + 1
 		po.countChecks(checkTimestamps, int(tso.GetCount()))
 		if ts.GetPhysical() < po.physical || ts.GetPhysical() == po.physical && first <= po.logical {
-			return checkTimestamps.newFinding("timestamp %d.%d was allocated after %d.%d", ts.GetPhysical(), first, po.physical,
+			return checkTimestamps.newFinding("timestamp %d.%d was allocated after %d.%d",
+				ts.GetPhysical(), first, po.physical,
 				po.logical)
 		}
 		if _, promised, known := po.reserved(member, incarnation); known && ts.GetPhysical() > promised {
-			return checkTimestamps.newFinding("timestamp %d.%d was allocated, but the log reserves timestamps only up to %d", ts.GetPhysical(),
+			return checkTimestamps.newFinding(
+				"timestamp %d.%d was allocated, but the log reserves timestamps only up to %d", ts.GetPhysical(),
 				first, promised)
 		}
 		po.physical, po.logical = ts.GetPhysical(), ts.GetLogical()
@@ -167,7 +187,8 @@ func (po *pdObserver) reserved(member world.NodeID, incarnation *pd.Member) (id 
 
 // callMember sends a request to a PD member. The response is empty if none arrives.
 func callMember(p world.Proc, member world.NodeID, req proto.Message) *ordealpb.PDResponse {
-	resp, _ := kvclient.ProcCaller(p).CallPD(world.Addr{Node: member}, wire.Wrap(&ordealpb.PDRequest{}, req), observeTimeout)
+	wrapped := wire.Wrap(&ordealpb.PDRequest{}, req)
+	resp, _ := kvclient.ProcCaller(p).CallPD(world.Addr{Node: member}, wrapped, observeTimeout)
 	return resp
 }
 
@@ -179,7 +200,8 @@ func overdueOperator(m *pd.Member, usual time.Duration) finding {
 	}
 	for _, o := range m.Operators() {
 		if most := schedule.TimeoutFactorMax * usual; o.Timeout > most {
-			return checkOperatorEnds.newFinding("an operator has a timeout of %v, above the limit of %v: %s", o.Timeout, most, o)
+			return checkOperatorEnds.newFinding("an operator has a timeout of %v, above the limit of %v: %s",
+				o.Timeout, most, o)
 		}
 	}
 	return finding{}
@@ -189,16 +211,20 @@ func overdueOperator(m *pd.Member, usual time.Duration) finding {
 func (po *pdObserver) checkView(m *pd.Member) finding {
 	po.countChecks(checkPDView, 1)
 	if m != po.leader || m.Term() != po.term {
-		po.leader, po.term, po.known = m, m.Term(), map[uint64]pdRegion{}
+		po.leader = m
+		po.term = m.Term()
+		po.known = map[uint64]pdRegion{}
 	}
+	// The regions are sorted by start key, so only neighbors can overlap.
 	var before *metapb.Region
 	for _, r := range m.Regions() {
 		e := checker.Epoch{ConfVer: r.Region.GetRegionEpoch().GetConfVer(),
 			Version: r.Region.GetRegionEpoch().GetVersion()}
 		if last := po.known[r.ID()]; e.Before(last.epoch) || r.Term < last.term {
-			return checkPDView.newFinding("PD's view of a region regressed to %s from %s of term %d", r, last.epoch, last.term)
+			return checkPDView.newFinding("PD's view of a region regressed to %s from %s of term %d",
+				r, last.epoch, last.term)
 		}
-		po.known[r.ID()] = pdRegion{e, r.Term}
+		po.known[r.ID()] = pdRegion{epoch: e, term: r.Term}
 		if before != nil && (len(before.GetEndKey()) == 0 ||
 			string(before.GetEndKey()) > string(r.Region.GetStartKey())) {
 			return checkPDOverlap.newFinding("two regions overlap in PD's view: %s and %s", region.Format(before), r)

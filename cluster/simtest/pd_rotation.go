@@ -23,7 +23,8 @@ var (
 	checkPDServes = phaseCheck("PD is unreachable",
 		"A client finds the PD leader.").countedAs(checkStoreKept)
 	checkPDMembers = phaseCheck("PD member does not recover",
-		"Every PD member can become leader and schedule, and a removed member learns of its removal.").countedAs(checkStoreKept)
+		"Every PD member can become leader and schedule, and a removed member learns of its removal.",
+	).countedAs(checkStoreKept)
 	checkPolicyOutcome = phaseCheck("rule change reported as not executed takes effect",
 		"A client reports a change as not executed only if none of its attempts can have taken effect.")
 )
@@ -40,41 +41,46 @@ const (
 // rotatePDLeader makes each PD member the leader once, because followers do not expose their state.
 // Each leader must schedule, and must have the store states that were set under earlier leaders.
 // Members that have lost their disks are skipped.
-func (r *run) rotatePDLeader() {
-	r.changePolicy() // the restart check verifies that it is kept
-	staying := r.cancelStoreRemoval()
-	for _, n := range r.cluster.PDs() {
-		if r.cluster.IsFenced(n) {
+func (pc *pdChecks) rotatePDLeader() {
+	pc.changePolicy() // the restart check verifies that it is kept
+	staying := pc.cancelStoreRemoval()
+	for _, n := range pc.cluster.PDs() {
+		if pc.cluster.IsFenced(n) {
 			continue
 		}
-		if len(r.cluster.PDs()) == 1 {
-			r.powerCycle(n) // it is already the leader, so force an election
+		if len(pc.cluster.PDs()) == 1 {
+			pc.powerCycle(n) // it is already the leader, so force an election
 		}
-		if problem := r.makePDLeader(n); problem != "" {
-			r.violate(checkPDMembers, "the PD member on node %d %s"+harness.AfterHealing, n, problem)
+		if problem := pc.makePDLeader(n); problem != "" {
+			pc.violate(checkPDMembers, "the PD member on node %d %s"+harness.AfterHealing, n, problem)
 			return
 		}
-		r.checkStoreStays(n, staying)
+		pc.checkStoreStays(n, staying)
 	}
 }
 
 // makePDLeader transfers leadership to a member and waits until it schedules. It returns a
 // description of the member's problem, or "".
-func (r *run) makePDLeader(n world.NodeID) string {
-	member := r.cluster.PDMember(n)
+func (pc *pdChecks) makePDLeader(n world.NodeID) string {
+	member := pc.cluster.PDMember(n)
 	if member == nil {
 		return "is down"
 	}
-	end, ticks := r.w.Now().Add(pdLeaderTimeout), member.Counters().ScheduleTicks
-	for ; r.cluster.PDLeader() != n || r.cluster.PD().Counters().ScheduleTicks <= ticks; r.advance(500 * ms) {
-		switch leads, late := r.cluster.PDLeader() == n, r.w.Now() >= end; {
+	end := pc.w.Now().Add(pdLeaderTimeout)
+	ticks := member.Counters().ScheduleTicks
+	for pc.cluster.PDLeader() != n || pc.cluster.PD().Counters().ScheduleTicks <= ticks {
+		leads := pc.cluster.PDLeader() == n
+		late := pc.w.Now() >= end
+		switch {
 		case late && leads:
 			return "is leader but does not schedule"
 		case late:
 			return "did not become leader within " + pdLeaderTimeout.String()
 		case !leads:
-			r.do(pdProc, pdLeaderTimeout, func(p world.Proc) { _ = r.cluster.TransferPD(p, n) }) // retried if it is refused
+			// If the transfer is refused, the next iteration repeats it.
+			pc.do(pdProc, pdLeaderTimeout, func(p world.Proc) { _ = pc.cluster.TransferPD(p, n) })
 		}
+		pc.advance(500 * ms)
 	}
 	return ""
 }
@@ -82,71 +88,78 @@ func (r *run) makePDLeader(n world.NodeID) string {
 // checkRetired checks that removed PD members learn of their removal. Otherwise they would query
 // the other members forever. A removed member is exempt only while it knows no running member that
 // could inform it.
-func (r *run) checkRetired() {
-	unaware := func(m *pd.Member) bool { return !m.Removed() && !r.cluster.IsStranded(m) }
-	if !r.Await(func() bool { return slices.ContainsFunc(r.cluster.Retired(), unaware) }, pdLeaderTimeout) {
-		r.violate(checkPDMembers, "a removed PD member has not learned of its removal"+harness.AfterHealing)
+func (pc *pdChecks) checkRetired() {
+	unaware := func(m *pd.Member) bool { return !m.Removed() && !pc.cluster.IsStranded(m) }
+	if !pc.Await(func() bool { return slices.ContainsFunc(pc.cluster.Retired(), unaware) }, pdLeaderTimeout) {
+		pc.violate(checkPDMembers, "a removed PD member has not learned of its removal"+harness.AfterHealing)
 	}
 }
 
 // completePD finishes the PD membership changes that faults interrupted, and replaces removed
 // members.
-func (r *run) completePD() {
+func (pc *pdChecks) completePD() {
 	why := "failed operation"
-	r.do(pdProc, pdLeaderTimeout+drainTimeout, func(p world.Proc) { why = r.cluster.RestorePDMembership(p, pdLeaderTimeout) })
-	r.verify(checkPDMembers, why, "PD does not return to its full size"+harness.AfterHealing)
+	pc.do(pdProc, pdLeaderTimeout+drainTimeout, func(p world.Proc) {
+		why = pc.cluster.RestorePDMembership(p, pdLeaderTimeout)
+	})
+	pc.verify(checkPDMembers, why, "PD does not return to its full size"+harness.AfterHealing)
 }
 
 // restorePDMember crashes a PD follower and makes it miss some entries: policy changes and, if
 // possible, a merge. The follower stays down until the log is compacted beyond those entries. It
 // then needs a snapshot, and loses half of its messages. The follower is compared with the other
 // members before it becomes leader, because a leader repairs its own state.
-func (r *run) restorePDMember() {
-	followers := slices.DeleteFunc(slices.Clone(r.cluster.PDs()), func(n world.NodeID) bool { return n == r.cluster.PDLeader() })
-	if len(followers) == 0 || slices.ContainsFunc(r.cluster.PDs(), r.cluster.IsFenced) {
+func (pc *pdChecks) restorePDMember() {
+	followers := slices.DeleteFunc(slices.Clone(pc.cluster.PDs()), func(n world.NodeID) bool {
+		return n == pc.cluster.PDLeader()
+	})
+	if len(followers) == 0 || slices.ContainsFunc(pc.cluster.PDs(), pc.cluster.IsFenced) {
 		return
 	}
 	n := followers[0]
-	restart := r.crash(n)
-	if source, target, _, ok := r.neighbors(false); ok {
-		r.merge(source, target)
+	restart := pc.crash(n)
+	if source, target, _, ok := pc.merges.neighbors(false); ok {
+		pc.merges.merge(source, target)
 	}
-	for range 2 * r.knobs.PD.LogEntriesMax {
-		r.changePolicy()
+	for range 2 * pc.knobs.PD.LogEntriesMax {
+		pc.changePolicy()
 	}
 	restart()
-	r.must(r.cluster.DegradeLinks(pdProc, n, nemesis.LinkFault{Loss: 50}), "degrade the links of node %d", n)
-	r.advance(pdFaultTicks * r.knobs.PD.Tick)
-	r.cluster.RestoreLinks(pdProc)
-	r.advance(pdFaultTicks * r.knobs.PD.Tick)
-	r.observer.comparePDMembers(r.cluster)
+	pc.must(pc.cluster.DegradeLinks(pdProc, n, nemesis.LinkFault{Loss: 50}), "degrade the links of node %d", n)
+	pc.advance(pdFaultTicks * pc.knobs.PD.Tick)
+	pc.cluster.RestoreLinks(pdProc)
+	pc.advance(pdFaultTicks * pc.knobs.PD.Tick)
+	pc.observer.comparePDMembers(pc.cluster)
 }
 
 // isolatePDMember partitions one member from the others: the member that clients try first. The
 // partition lasts until that member is not the leader and does not know the leader. A new client
 // must then try the next member.
-func (r *run) isolatePDMember() {
-	if all := r.cluster.PDs(); len(all) > 1 && !slices.ContainsFunc(all, r.cluster.IsFenced) {
-		heal := r.partition(all[0], all...)
-		r.advance(pdFaultTicks * r.knobs.PD.Tick)
-		r.withPolicy(func(*kvclient.Client, *ordealpb.PlacementPolicy) error { return nil })
+func (pc *pdChecks) isolatePDMember() {
+	if all := pc.cluster.PDs(); len(all) > 1 && !slices.ContainsFunc(all, pc.cluster.IsFenced) {
+		heal := pc.partition(all[0], all...)
+		pc.advance(pdFaultTicks * pc.knobs.PD.Tick)
+		pc.withPolicy(func(*kvclient.Client, *ordealpb.PlacementPolicy) error { return nil })
 		heal()
 	}
 }
 
-// changePolicyWithLostResponses changes PD's rules three times while the responses are lost. A client with
-// a short timeout must not report "not executed" for a change that took effect.
-func (r *run) changePolicyWithLostResponses() {
+// changePolicyWithLostResponses changes PD's rules three times while the responses are lost. A
+// client with a short timeout must not report "not executed" for a change that took effect.
+func (pc *pdChecks) changePolicyWithLostResponses() {
 	for range 3 {
-		r.countChecks(checkPolicyOutcome, 1)
-		r.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error {
-			r.cluster.Cut(r.cluster.PDLeader(), cluster.SetupNode)
+		pc.countChecks(checkPolicyOutcome, 1)
+		pc.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error {
+			// Only the direction from the leader to the client is cut, so the request still
+			// arrives.
+			pc.cluster.Cut(pc.cluster.PDLeader(), cluster.SetupNode)
 			outcome := raiseHotBytes(cl, policy, 1)
-			r.cluster.HealNetwork()
+			pc.cluster.HealNetwork()
 			now, err := cl.Policy(&ordealpb.PolicyRequest{})
 			applied := err == nil && now.GetRules().GetHotBytes() == policy.GetRules().GetHotBytes()
 			if applied && errors.Is(outcome, kvclient.ErrNotExecuted) {
-				r.violate(checkPolicyOutcome, "a change to PD's rules took effect, but the client received the error: %v", outcome)
+				pc.violate(checkPolicyOutcome,
+					"a change to PD's rules took effect, but the client received the error: %v", outcome)
 			}
 			return err
 		})
@@ -154,8 +167,8 @@ func (r *run) changePolicyWithLostResponses() {
 }
 
 // changePolicy raises the threshold of hot regions beyond any traffic.
-func (r *run) changePolicy() {
-	r.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error {
+func (pc *pdChecks) changePolicy() {
+	pc.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error {
 		return raiseHotBytes(cl, policy, 1<<50)
 	})
 }
@@ -169,13 +182,13 @@ func raiseHotBytes(cl *kvclient.Client, policy *ordealpb.PlacementPolicy, by uin
 
 // cancelStoreRemoval starts and then cancels the removal of the store that leads the most regions,
 // and returns that store. It returns 0 if no store can be spared.
-func (r *run) cancelStoreRemoval() world.NodeID {
-	store := r.busiestStore()
-	staying := xslices.Count(r.cluster.PD().Stores(), func(s core.StoreInfo) bool { return s.State < core.StoreDown })
-	if store == 0 || staying <= r.cfg.Replicas {
+func (pc *pdChecks) cancelStoreRemoval() world.NodeID {
+	store := pc.busiestStore()
+	staying := xslices.Count(pc.cluster.PD().Stores(), func(s core.StoreInfo) bool { return s.State < core.StoreDown })
+	if store == 0 || staying <= pc.cfg.Replicas {
 		return 0
 	}
-	r.retryPD(func(cl *kvclient.Client) error {
+	pc.retryPD(func(cl *kvclient.Client) error {
 		if err := cl.RemoveStore(uint64(store), false); err != nil {
 			return err
 		}
@@ -185,32 +198,32 @@ func (r *run) cancelStoreRemoval() world.NodeID {
 }
 
 // checkStoreStays checks that a new leader does not remove a store whose removal was canceled.
-func (r *run) checkStoreStays(n, store world.NodeID) {
-	r.countChecks(checkStoreKept, 1)
-	for _, s := range r.cluster.PD().Stores() {
+func (pc *pdChecks) checkStoreStays(n, store world.NodeID) {
+	pc.countChecks(checkStoreKept, 1)
+	for _, s := range pc.cluster.PD().Stores() {
 		if world.NodeID(s.ID()) == store && s.State >= core.StoreOffline {
-			r.violate(checkStoreKept, "after the PD member on node %d became leader, %s is offline again, although its "+
-				"removal was canceled", n, phrase.Store(store))
+			pc.violate(checkStoreKept, "after the PD member on node %d became leader, %s is offline again, "+
+				"although its removal was canceled", n, phrase.Store(store))
 		}
 	}
 }
 
 // retryPD retries f, each time with a new client, until it succeeds. PD must respond within
 // pdLeaderTimeout.
-func (r *run) retryPD(f func(*kvclient.Client) error) {
-	r.verifyPDServes(func(p world.Proc) error { return f(r.cluster.Client(p)) })
+func (pc *pdChecks) retryPD(f func(*kvclient.Client) error) {
+	pc.verifyPDServes(func(p world.Proc) error { return f(pc.cluster.Client(p)) })
 }
 
 // verifyPDServes retries f until it succeeds, and reports a violation after pdLeaderTimeout.
-func (r *run) verifyPDServes(f func(world.Proc) error) {
-	if err := r.retry(pdProc, pdLeaderTimeout, f); err != nil {
-		r.violate(checkPDServes, "PD does not respond"+harness.AfterHealing+": %v", err)
+func (pc *pdChecks) verifyPDServes(f func(world.Proc) error) {
+	if err := pc.retry(pdProc, pdLeaderTimeout, f); err != nil {
+		pc.violate(checkPDServes, "PD does not respond"+harness.AfterHealing+": %v", err)
 	}
 }
 
 // withPolicy is like retryPD, but reads PD's policy before each call of f.
-func (r *run) withPolicy(f func(*kvclient.Client, *ordealpb.PlacementPolicy) error) {
-	r.retryPD(func(cl *kvclient.Client) error {
+func (pc *pdChecks) withPolicy(f func(*kvclient.Client, *ordealpb.PlacementPolicy) error) {
+	pc.retryPD(func(cl *kvclient.Client) error {
 		policy, err := cl.Policy(&ordealpb.PolicyRequest{})
 		if err != nil {
 			return err

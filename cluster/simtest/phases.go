@@ -12,67 +12,129 @@ import (
 // waits, checks a property and heals the faults, using the steps in script.go. Phases cover
 // situations that random faults rarely produce or quickly mask, such as one long outage.
 type phase struct {
+	// name is the phase's name in the output of -explain.
 	name string
 	// selected reports whether the run includes the phase. It depends only on the configuration and
 	// the knobs. A selected phase does nothing if the cluster has no suitable region or store.
 	selected bool
-	run      func()
+	// run performs the phase, and reports its violations to the run.
+	run func()
 }
 
-// phases returns all phases in the order in which they run.
+// These random streams first decide whether a run has a phase, and then supply the phase's own
+// choices.
+const (
+	shortageStream = 0x5407
+	bulkStream     = 0xb01c
+	disasterStream = 0xd15a
+)
+
+const (
+	// One run in shortageOdds has a sustained fault.
+	shortageOdds = 5
+	// One in bulkOdds of the runs whose knobs allow large regions has them.
+	bulkOdds = 5
+)
+
+// phases returns all phases in the order in which they run. A phase leaves its traces in the
+// cluster, so the order is part of the run of every seed.
 func (r *run) phases() []phase {
-	k, seed := &r.knobs, r.cfg.randSeed()
-	small, bounded, txns := r.cfg.Regions <= knobs.ManyRegions, r.cfg.bounded(), r.Load.Transactions
-	hibernates, merges := k.Store.HibernateTicks > 0, small && (seed%2 == 0 || txns)
-	// Compacting a longer log would take too many writes.
-	shortLog, shortPDLog := k.Store.LogEntriesMax <= 32, k.PD.LogEntriesMax <= 16
-	fastSnapshots := k.Store.SnapshotBytesPerTick >= 1<<20 && k.Store.SnapshotChunkBytes >= 4<<10
-	takesBulk := bounded && len(r.cfg.Nemesis) > 0 && fastSnapshots && !k.SplitsSmall()
-	// A store that allows few unsynced steps rejects requests while it waits, and clients retry them.
-	stalls := k.Store.BarriersMax < store.DefaultConfig().BarriersMax
-	shortageRand, bulkRand := r.cfg.rand(0x5407), r.cfg.rand(0xb01c)
-	disasterRand := r.cfg.rand(0xd15a)
+	balance := phase{name: "balance", selected: r.cfg.Join > 0, run: r.joining.checkPlacement}
+	return slices.Concat([]phase{balance}, r.idlePhases(), r.pdPhases(), r.outagePhases(), r.finalPhases())
+}
+
+// idlePhases returns the phases that measure a cluster without faults.
+func (r *run) idlePhases() []phase {
+	bounded := r.cfg.bounded()
+	hibernates := r.knobs.Store.HibernateTicks > 0
+	// A store that allows few unsynced steps rejects requests while it waits, and clients retry
+	// them.
+	stalls := r.knobs.Store.BarriersMax < store.DefaultConfig().BarriersMax
+	oneCallPerOp := !r.Load.Transactions && !stalls
 	return []phase{
-		{"balance", r.cfg.Join > 0, r.checkPlacement},
-
-		{"time-to-hibernate", bounded && hibernates, r.awaitAllHibernate},
-		{"idle-costs", bounded, r.measureIdle},
-		{"idle-memory", true, r.measureMemory},
-		{"idle-heartbeats", bounded && seed%3 == 0, r.awaitIdleReports},
-		{"small-operations", bounded && !txns && !stalls, r.measureSmallOps},
-		{"timestamp-costs", bounded, r.measureTimestamps},
-		{"hibernation", true, func() { r.awaitMostHibernate(SampleEnd) }},
-
-		{"pd-removed-members", true, r.checkRetired},
-		{"pd-snapshot", k.PDs > 1 && shortPDLog, r.restorePDMember},
-		{"pd-isolated-member", seed%3 == 0, r.isolatePDMember},
-		{"pd-lost-responses", k.Client.OpTimeout > 0, r.changePolicyWithLostResponses},
-		{"pd-rotation", true, r.rotatePDLeader},
-		{"pd-compare", true, func() { r.observer.comparePDMembers(r.cluster) }},
-
-		{"crash-while-hibernating", small && hibernates, r.outage(r.crashWhileHibernating)},
-		{"stalled-disk", small && seed%3 == 0, r.outage(r.stallDisk)},
-		{"merge-during-split", merges, r.mergeDuringSplit},
-		{"merge-with-slow-disk", merges, r.outage(r.mergeWithSlowDisk)},
-		{"merge-with-store-down", merges, r.outage(r.mergeWithStoreDown)},
-		{"missed-merge-rollback", merges && shortLog, r.outage(r.missMergeRollback)},
-		{"compact-while-down", small && shortLog && !txns, r.outage(r.compactWhileDown)},
-		{"single-voter", small && seed%2 == 1, r.outage(r.reduceToOneVoter)},
-		{"shortage", shortageRand.IntN(5) == 0 || r.forcedFault != nil, r.outage(func() { r.runSustainedFault(shortageRand) })},
-		{"restart", small, func() { r.cluster.CompareMemory(true) }},
-		{"compare", true, func() { r.observer.inv.CheckHashes(r.cluster.Replicas()) }},
-
-		// These come last, because their values are too large for the slow snapshots of some runs.
-		{"write-costs", bounded, r.measureWrites},
-		{"idle-disks", bounded, r.outage(r.measureIdleDisks)},
-		{"bulk", takesBulk && (bulkRand.IntN(5) == 0 || r.bulk), func() { r.fillRegions(bulkRand) }},
-
-		// No phase can follow this one, because it loses data.
-		{"disaster", small && (r.forcedDisaster || disasterRand.IntN(disasterOdds) == 0), r.outage(func() {
-			r.runDisaster(disasterRand)
-		})},
+		{name: "time-to-hibernate", selected: bounded && hibernates, run: r.hibernation.awaitAllHibernate},
+		{name: "idle-costs", selected: bounded, run: r.costs.measureIdle},
+		{name: "idle-memory", selected: true, run: r.costs.measureMemory},
+		{name: "idle-heartbeats", selected: bounded && r.cfg.isEveryThirdSeed(), run: r.hibernation.awaitIdleReports},
+		{name: "small-operations", selected: bounded && oneCallPerOp, run: r.costs.measureSmallOps},
+		{name: "timestamp-costs", selected: bounded, run: r.costs.measureTimestamps},
+		{name: "hibernation", selected: true, run: func() { r.hibernation.awaitMostHibernate(SampleEnd) }},
 	}
 }
+
+// pdPhases returns the phases that test PD's members.
+func (r *run) pdPhases() []phase {
+	hasFollowers := r.knobs.PDs > 1
+	// Compacting a longer log would take too many writes.
+	shortLog := r.knobs.PD.LogEntriesMax <= 16
+	clientsGiveUp := r.knobs.Client.OpTimeout > 0
+	return []phase{
+		{name: "pd-removed-members", selected: true, run: r.pd.checkRetired},
+		{name: "pd-snapshot", selected: hasFollowers && shortLog, run: r.pd.restorePDMember},
+		{name: "pd-isolated-member", selected: r.cfg.isEveryThirdSeed(), run: r.pd.isolatePDMember},
+		{name: "pd-lost-responses", selected: clientsGiveUp, run: r.pd.changePolicyWithLostResponses},
+		{name: "pd-rotation", selected: true, run: r.pd.rotatePDLeader},
+		{name: "pd-compare", selected: true, run: func() { r.observer.comparePDMembers(r.cluster) }},
+	}
+}
+
+// outagePhases returns the phases that inject faults into stores, and then compare the replicas.
+func (r *run) outagePhases() []phase {
+	small := r.cfg.Regions <= knobs.ManyRegions
+	raw := !r.Load.Transactions
+	hibernates := r.knobs.Store.HibernateTicks > 0
+	// Compacting a longer log would take too many writes.
+	shortLog := r.knobs.Store.LogEntriesMax <= 32
+	// A raw run tests either merges or a single voter. A transactional run always tests merges.
+	evenSeed := r.cfg.randSeed()%2 == 0
+	testsMerges := small && (evenSeed || !raw)
+	testsSingleVoter := small && !evenSeed
+	shortageRand := r.cfg.rand(shortageStream)
+	testsShortage := shortageRand.IntN(shortageOdds) == 0 || r.shortages.forced != nil
+	shortage := func() { r.shortages.runSustainedFault(shortageRand) }
+	return []phase{
+		{
+			name:     "crash-while-hibernating",
+			selected: small && hibernates,
+			run:      r.outage(r.outages.crashWhileHibernating),
+		},
+		{name: "stalled-disk", selected: small && r.cfg.isEveryThirdSeed(), run: r.outage(r.outages.stallDisk)},
+		{name: "merge-during-split", selected: testsMerges, run: r.merges.mergeDuringSplit},
+		{name: "merge-with-slow-disk", selected: testsMerges, run: r.outage(r.merges.mergeWithSlowDisk)},
+		{name: "merge-with-store-down", selected: testsMerges, run: r.outage(r.merges.mergeWithStoreDown)},
+		{name: "missed-merge-rollback", selected: testsMerges && shortLog, run: r.outage(r.merges.missMergeRollback)},
+		{name: "compact-while-down", selected: small && shortLog && raw, run: r.outage(r.outages.compactWhileDown)},
+		{name: "single-voter", selected: testsSingleVoter, run: r.outage(r.outages.reduceToOneVoter)},
+		{name: "shortage", selected: testsShortage, run: r.outage(shortage)},
+		{name: "restart", selected: small, run: func() { r.cluster.CompareMemory(true) }},
+		{name: "compare", selected: true, run: func() { r.observer.inv.CheckHashes(r.cluster.Replicas()) }},
+	}
+}
+
+// finalPhases returns the phases that must come last. The first three write values that are too
+// large for the slow snapshots of some runs, and the disaster loses data.
+func (r *run) finalPhases() []phase {
+	k := &r.knobs
+	bounded := r.cfg.bounded()
+	fastSnapshots := k.Store.SnapshotBytesPerTick >= 1<<20 && k.Store.SnapshotChunkBytes >= 4<<10
+	allowsBulk := bounded && len(r.cfg.Nemesis) > 0 && fastSnapshots && !k.SplitsSmall()
+	bulkRand := r.cfg.rand(bulkStream)
+	testsBulk := allowsBulk && (bulkRand.IntN(bulkOdds) == 0 || r.bulk.forced)
+
+	small := r.cfg.Regions <= knobs.ManyRegions
+	disasterRand := r.cfg.rand(disasterStream)
+	testsDisaster := small && (r.forcedDisaster || disasterRand.IntN(disasterOdds) == 0)
+	return []phase{
+		{name: "write-costs", selected: bounded, run: r.costs.measureWrites},
+		{name: "idle-disks", selected: bounded, run: r.outage(r.costs.measureIdleDisks)},
+		{name: "bulk", selected: testsBulk, run: func() { r.bulk.fillRegions(bulkRand) }},
+		{name: "disaster", selected: testsDisaster, run: r.outage(func() { runDisaster(r.script, disasterRand) })},
+	}
+}
+
+// isEveryThirdSeed reports whether the run is among the third of all runs that have some slow
+// phases.
+func (c Config) isEveryThirdSeed() bool { return c.randSeed()%3 == 0 }
 
 // outage wraps a phase that takes a replica away and expects its region to continue. The phase does
 // nothing while a disk is corrupt or a lost store still has replicas. Even a block that holds only

@@ -32,29 +32,36 @@ type placement struct {
 	now func() world.Time
 	// regions holds the newest descriptor of each region that any store has applied.
 	regions map[uint64]*metapb.Region
-	// adds and removes map a peer ID to the operator that adds or removes that peer.
-	adds, removes map[uint64]startedOperator
+	// adds maps a peer ID to the operator that adds that peer.
+	adds map[uint64]startedOperator
+	// removes maps a peer ID to the operator that removes that peer.
+	removes map[uint64]startedOperator
 	// open holds the running balancing operators of the current PD leader.
 	open map[*schedule.Operator]bool
 	// since is when counting began, or -1.
 	since world.Time
-	// movedOffAt holds the start time of each balancing operator that moved a region off a store, by
-	// region and store.
-	movedOffAt map[[2]uint64]world.Time
-	// moves counts the peers moved for balance, and unfinished counts the balancing operators that
-	// failed or were lost in a PD leader change. The remaining fields hold the number of all other
-	// membership and range changes, and the time of the latest one.
-	moves, unfinished, others int
-	lastOtherChange           world.Time
+	// movedOffAt holds the start time of each balancing operator that moved a region off a store,
+	// by region and store.
+	movedOffAt map[peerKey]world.Time
+	// moves counts the peers moved for balance since counting began.
+	moves int
+	// unfinished counts the balancing operators that failed or were lost in a PD leader change.
+	unfinished int
+	// others counts all other membership and range changes since counting began.
+	others int
+	// lastOtherChange is the time of the latest such change, counted or not.
+	lastOtherChange world.Time
 	// disabled is set once a disaster has made the tracked moves meaningless.
 	disabled bool
-	// violations lists the violations by PD, and firstViolationAt is the time of the first.
-	violations       []finding
+	// violations lists the violations by PD.
+	violations []finding
+	// firstViolationAt is the time of the first of them.
 	firstViolationAt world.Time
 	// leaders counts the PD leader changes.
 	leaders int
-	// These fields count the operators that PD has started, in total and by kind.
-	operators       int
+	// operators counts the operators that PD has started.
+	operators int
+	// operatorsByKind counts the same operators by kind.
 	operatorsByKind map[schedule.Kind]int
 }
 
@@ -67,9 +74,14 @@ type startedOperator struct {
 
 func newPlacement(now func() world.Time) *placement {
 	return &placement{
-		now: now, regions: map[uint64]*metapb.Region{}, adds: map[uint64]startedOperator{}, removes: map[uint64]startedOperator{},
-		movedOffAt: map[[2]uint64]world.Time{}, since: -1, operatorsByKind: map[schedule.Kind]int{},
-		open: map[*schedule.Operator]bool{},
+		now:             now,
+		regions:         map[uint64]*metapb.Region{},
+		adds:            map[uint64]startedOperator{},
+		removes:         map[uint64]startedOperator{},
+		movedOffAt:      map[peerKey]world.Time{},
+		since:           -1,
+		operatorsByKind: map[schedule.Kind]int{},
+		open:            map[*schedule.Operator]bool{},
 	}
 }
 
@@ -84,10 +96,11 @@ func isBalanceOperator(o *schedule.Operator) bool {
 	return o != nil && o.Kind == schedule.KindBalanceRegion
 }
 
-// reportDelayMax bounds how late PD may learn of a change, since heartbeats may be lost and PD may be
-// down.
+// reportDelayMax bounds how late PD may learn of a change, since heartbeats may be lost and PD may
+// be down.
 const reportDelayMax = 2 * time.Second
 
+// fail records a violation. The run reports the first one when it concludes.
 func (p *placement) fail(f finding) {
 	if p.disabled {
 		return
@@ -106,19 +119,22 @@ func (p *placement) onNewLeader(s *core.Snapshot) {
 	clear(p.open)
 	for _, store := range s.Stores() {
 		if store.State == core.StoreDown {
-			p.fail(checkNewPDLeader.newFinding("a new leader considers %s down before it could receive a heartbeat", phrase.Store(store.ID())))
+			p.fail(checkNewPDLeader.newFinding("a new leader considers %s down before it could receive a heartbeat",
+				phrase.Store(store.ID())))
 		}
 	}
 }
 
+// onStoreChanged checks that a store is empty, as far as PD knows, when it becomes a tombstone.
 func (p *placement) onStoreChanged(s core.StoreInfo) {
 	if s.State == core.StoreTombstone && s.Counts.Regions > 0 {
-		p.fail(checkTombstones.newFinding("%s became a tombstone, but PD knows of %d peers on it", phrase.Store(s.ID()), s.Counts.Regions))
+		p.fail(checkTombstones.newFinding("%s became a tombstone, but PD knows of %d peers on it",
+			phrase.Store(s.ID()), s.Counts.Regions))
 	}
 }
 
-// onOperatorStarted records a new operator and checks it against PD's own view of the cluster. The all
-// argument lists the running operators, including o.
+// onOperatorStarted records a new operator and checks it against PD's own view of the cluster. The
+// all argument lists the running operators, including o.
 func (p *placement) onOperatorStarted(o *schedule.Operator, in schedule.Input, all []*schedule.Operator) {
 	p.operatorsByKind[o.Kind]++
 	p.operators++
@@ -144,6 +160,7 @@ func (p *placement) onOperatorStarted(o *schedule.Operator, in schedule.Input, a
 	}
 }
 
+// onOperatorEnded counts a balancing operator that ended without finishing.
 func (p *placement) onOperatorEnded(e schedule.OperatorRecord) {
 	if !p.open[e.Operator] {
 		return // not a balancing operator, or started by a deposed leader
@@ -156,11 +173,13 @@ func (p *placement) onOperatorEnded(e schedule.OperatorRecord) {
 
 // onRegionChanged records the membership of a region that a store has applied.
 func (p *placement) onRegionChanged(r *metapb.Region) {
+	// Every replica reports each change, so only the first report of an epoch counts.
 	before, known := p.regions[r.GetId()]
 	if known && !region.IsEpochStale(before.GetRegionEpoch(), r.GetRegionEpoch()) {
 		return
 	}
-	if p.regions[r.GetId()] = region.Clone(r); !known {
+	p.regions[r.GetId()] = region.Clone(r)
+	if !known {
 		return
 	}
 	if r.GetRegionEpoch().GetVersion() > before.GetRegionEpoch().GetVersion() {
@@ -178,6 +197,8 @@ func (p *placement) onRegionChanged(r *metapb.Region) {
 	}
 }
 
+// recordOtherChange records a change that the balancer did not make. Such a change may justify
+// further moves, including one that reverses an earlier move.
 func (p *placement) recordOtherChange() {
 	if p.isCounting() {
 		p.others++
@@ -188,6 +209,9 @@ func (p *placement) recordOtherChange() {
 // onMerged forgets a region that was merged into another.
 func (p *placement) onMerged(source uint64) { delete(p.regions, source) }
 
+// peerAdded counts a balancing move, and checks that it does not return a region to a store that
+// the balancer has moved it off. That is allowed only if PD may have started the earlier move
+// before it knew of the latest other change.
 func (p *placement) peerAdded(region uint64, m *metapb.Peer) {
 	planned := p.adds[m.GetId()]
 	delete(p.adds, m.GetId()) // a peer ID is added only once
@@ -199,13 +223,15 @@ func (p *placement) peerAdded(region uint64, m *metapb.Peer) {
 		return
 	}
 	p.moves++
-	left, was := p.movedOffAt[[2]uint64{region, m.GetStoreId()}]
+	left, was := p.movedOffAt[peerKey{store: world.NodeID(m.GetStoreId()), region: region}]
 	if was && left > p.lastOtherChange.Add(reportDelayMax) {
-		p.fail(checkMovesBack.newFinding("%s was moved off %s by an operator started at %v and moved back, although nothing "+
-			"else has changed since %v", phrase.Region(region), phrase.Store(m.GetStoreId()), left, p.lastOtherChange))
+		p.fail(checkMovesBack.newFinding("%s was moved off %s by an operator started at %v "+
+			"and moved back, although nothing else has changed since %v",
+			phrase.Region(region), phrase.Store(m.GetStoreId()), left, p.lastOtherChange))
 	}
 }
 
+// peerRemoved remembers that the balancer has moved a region off a store, for peerAdded.
 func (p *placement) peerRemoved(region uint64, m *metapb.Peer) {
 	left := p.removes[m.GetId()]
 	delete(p.removes, m.GetId())
@@ -213,7 +239,7 @@ func (p *placement) peerRemoved(region uint64, m *metapb.Peer) {
 		p.recordOtherChange()
 		return
 	}
-	p.movedOffAt[[2]uint64{region, m.GetStoreId()}] = left.at
+	p.movedOffAt[peerKey{store: world.NodeID(m.GetStoreId()), region: region}] = left.at
 }
 
 // peerChange returns the peer that a step adds or removes, and that peer's store. The delta is 1 if
@@ -238,7 +264,8 @@ func unsafeReason(o *schedule.Operator, s *core.Snapshot) string {
 	if r == nil {
 		return "unknown region"
 	}
-	added, gone := 0, map[uint64]bool{}
+	added := 0
+	gone := map[uint64]bool{} // the IDs of the peers that the operator removes
 	for _, step := range o.Steps {
 		peer, target, delta := peerChange(step)
 		transfer, leads := step.(schedule.TransferLeader)
@@ -254,16 +281,18 @@ func unsafeReason(o *schedule.Operator, s *core.Snapshot) string {
 			continue
 		}
 		at := region.FindPeer(r.Region, target)
-		if store := s.Store(target); at == nil && (store == nil || store.State != core.StoreUp) {
+		store := s.Store(target)
+		if at == nil && (store == nil || store.State != core.StoreUp) {
 			return fmt.Sprintf("store %d is not up", target)
 		}
-		if store := s.Store(target); at == nil && isBalanceOperator(o) && store.Stats.GetCapacity() > 0 && store.Stats.GetAvailable() == 0 {
+		if at == nil && isBalanceOperator(o) && store.Stats.GetCapacity() > 0 && store.Stats.GetAvailable() == 0 {
 			return fmt.Sprintf("store %d has reported a full disk", target)
 		}
 		if leads && at != nil && !isHealthyVoter(s, r, at) {
 			return fmt.Sprintf("it transfers leadership to peer %s, which is not healthy", region.FormatPeer(at))
 		}
 	}
+	// The peers that the operator adds count as healthy voters, since their stores are up.
 	voters, healthyVoters := added, added
 	for _, m := range r.Region.GetPeers() {
 		fine := isHealthyVoter(s, r, m)
@@ -287,8 +316,13 @@ func unsafeReason(o *schedule.Operator, s *core.Snapshot) string {
 // leaders are being evicted, or "". Operators that move a peer are exempt: if the leader's own peer
 // moves, there may be no other candidate.
 func leadsEvictedStore(o *schedule.Operator, evicted []uint64) string {
-	moves := slices.ContainsFunc(o.Steps, func(s schedule.Step) bool { _, removes := s.(schedule.RemovePeer); return removes })
-	if moves || !slices.Contains([]schedule.Kind{schedule.KindBalanceLeader, schedule.KindHotRegion, schedule.KindGrantLeader}, o.Kind) {
+	movesPeer := slices.ContainsFunc(o.Steps, func(s schedule.Step) bool {
+		_, removes := s.(schedule.RemovePeer)
+		return removes
+	})
+	choosesLeader := o.Kind == schedule.KindBalanceLeader || o.Kind == schedule.KindHotRegion ||
+		o.Kind == schedule.KindGrantLeader
+	if movesPeer || !choosesLeader {
 		return ""
 	}
 	for _, step := range o.Steps {
@@ -306,7 +340,8 @@ func underReplicates(o *schedule.Operator, peers, wanted int) string {
 	least := min(peers, wanted)
 	for i, step := range o.Steps {
 		_, _, delta := peerChange(step)
-		if peers += delta; peers < least {
+		peers += delta
+		if peers < least {
 			return fmt.Sprintf("step %d, %s, leaves %d of %d peers", i+1, step, peers, least)
 		}
 	}

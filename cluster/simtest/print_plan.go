@@ -25,7 +25,8 @@ func Explain(h harness.Config, w io.Writer) error {
 	if err := r.Prepare(); err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "%s seed %d: %d stores, %d replicas, %d regions, %d clients, %v under faults\n", cfg.Workload, cfg.Seed,
+	fmt.Fprintf(w, "%s seed %d: %d stores, %d replicas, %d regions, %d clients, %v under faults\n",
+		cfg.Workload, cfg.Seed,
 		cfg.Stores, cfg.Replicas, cfg.Regions, cfg.Clients, cfg.Duration)
 	r.explainFaults(w)
 	fmt.Fprintln(w, "\nknobs:")
@@ -55,7 +56,8 @@ func (r *run) explainFaults(w io.Writer) {
 	in := map[string]bool{}
 	for _, s := range r.Plan.Shares {
 		in[s.Family] = true
-		fmt.Fprintf(w, "  %-20s %3.0f %%  one every %v\n", s.Family, 100*s.Fraction, time.Duration(float64(r.Plan.Gap)/s.Fraction).Round(ms))
+		gap := time.Duration(float64(r.Plan.Gap) / s.Fraction)
+		fmt.Fprintf(w, "  %-20s %3.0f %%  one every %v\n", s.Family, 100*s.Fraction, gap.Round(ms))
 	}
 	for _, e := range r.Schedule {
 		in[nemesis.FamilyOf(e.Fault)] = true // the schedule may include families without a share

@@ -30,8 +30,8 @@ const (
 	probeShare = 256
 )
 
-// partitionRegions divides regions among concurrent probers. Each prober has one time limit for all of its
-// regions.
+// partitionRegions divides regions among concurrent probers. Each prober has one time limit for all
+// of its regions.
 func partitionRegions(regions []nemesis.Region) [][]nemesis.Region {
 	n := min(max(len(regions)/probeShare, 1), knobs.ProbersMax)
 	shares := make([][]nemesis.Region, n)
@@ -41,36 +41,40 @@ func partitionRegions(regions []nemesis.Region) [][]nemesis.Region {
 	return shares
 }
 
+// prober checks liveness: once all faults have healed, every region must serve requests within a
+// time limit. The history cannot show this, because operations that fail are always consistent.
+type prober struct{ script }
+
 // probe writes and reads in every region of the healed cluster, and reports whether all regions
 // responded correctly within the time limit.
-func (r *run) probe() bool {
+func (pr *prober) probe() bool {
 	var failed finding
-	regions := r.cluster.Regions()
+	regions := pr.cluster.Regions()
 	shares := partitionRegions(regions)
 	excused := time.Duration(0)
-	if quorumNeedsSnapshot(r.cluster.Peers(nil)) {
-		excused = r.snapshotTime() // some runs send only a few kB per second
+	if quorumNeedsSnapshot(pr.cluster.Peers(nil)) {
+		excused = pr.snapshotTime() // some runs send only a few kB per second
 	}
-	limit := harness.RecoveryTimeout + time.Duration(r.cfg.Regions)*recoverTimePerRegion + excused
-	deadline := r.w.Now().Add(limit)
-	wait := r.spawn(cluster.ProbeNode, "probe", len(shares), func(p world.Proc, i int) {
-		share, kv := shares[i], r.cluster.KV(p, kvclient.Leader)
-		r.countChecks(checkServes, len(share))
+	limit := harness.RecoveryTimeout + time.Duration(pr.cfg.Regions)*recoverTimePerRegion + excused
+	deadline := pr.w.Now().Add(limit)
+	wait := pr.spawn(cluster.ProbeNode, "probe", len(shares), func(p world.Proc, i int) {
+		share, kv := shares[i], pr.cluster.KV(p, kvclient.Leader)
+		pr.countChecks(checkServes, len(share))
 		for _, g := range share {
-			if why := r.probeRegion(p, kv, g, deadline); why.String() != "" {
-				failed = finding{checkServes, why}
+			if why := pr.probeRegion(p, kv, g, deadline); why.String() != "" {
+				failed = finding{check: checkServes, why: why}
 				return
 			}
 		}
 		if i == 0 {
-			r.callHealedAPI(p, share) // other probers delete ranges in their regions
+			pr.callHealedAPI(p, share) // other probers delete ranges in their regions
 		}
-		sendMisdirected(p, share, r.observer.inv)
+		sendMisdirected(p, share, pr.observer.inv)
 	})
 	if !wait(limit + healedCallsTimeout + drainTimeout) {
 		failed = checkServes.newFinding("not every region served reads and writes")
 	}
-	r.reportFinding(failed, "%v"+harness.AfterHealing, limit)
+	pr.reportFinding(failed, "%v"+harness.AfterHealing, limit)
 	return failed.check == nil
 }
 
@@ -85,6 +89,7 @@ func quorumNeedsSnapshot(peers []event.Peer) bool {
 		if !leader.Leader {
 			return false
 		}
+		// A voter can catch up from the log if its own log reaches the leader's truncation point.
 		current := xslices.Count(leader.Region.GetPeers(), func(m *metapb.Peer) bool {
 			p := byID[m.GetId()]
 			return region.IsVoter(m) && p.Initialized && p.Last >= leader.Truncated
@@ -95,23 +100,30 @@ func quorumNeedsSnapshot(peers []event.Peer) bool {
 
 // probeStep is one operation that a region must serve.
 type probeStep struct {
+	// what names the operation in a violation, as in "region 7 does not serve reads".
 	what string
-	do   func() error
+	// do makes one attempt.
+	do func() error
 }
 
 // probeRegion writes and reads a key of a region, and uses the keys at both of its ends, retrying
 // until deadline. It returns a description of the step that failed, or "".
-func (r *run) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadline world.Time) phrase.Text {
-	key, value, tries := r.cluster.FirstKey(g), "", 0
+func (pr *prober) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadline world.Time) phrase.Text {
+	key := pr.cluster.FirstKey(g)
+	// Each attempt writes a new value, because an invariant treats a repeated value as a repeated
+	// write.
+	value := ""
+	tries := 0
 	steps := []probeStep{
-		{"writes", func() error {
+		{what: "writes", do: func() error {
 			tries++
 			value = fmt.Sprintf("probe %d of region %d", tries, g.ID)
 			return kv.Put(context.Background(), key, value)
 		}},
-		{"reads", func() error {
+		{what: "reads", do: func() error {
 			got, err := kv.Get(context.Background(), key)
-			return expectResult(err, got == workloads.Some(value), "wrote %q and read %q (found: %v)", value, got.Value, got.Found)
+			return expectResult(err, got == workloads.Some(value), "wrote %q and read %q (found: %v)",
+				value, got.Value, got.Found)
 		}},
 	}
 	if ranges, ok := kv.(workloads.Ranges); ok {
@@ -120,28 +132,31 @@ func (r *run) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadl
 	for _, step := range steps {
 		// The steps are idempotent, so they are also retried after an unknown outcome.
 		if err := retryUntil(p, deadline, step.do); err != nil {
-			return phrase.Format("%s does not serve %s: %v (%s)", phrase.Region(g.ID), step.what, err, r.cluster.Describe(g.ID))
+			return phrase.Format("%s does not serve %s: %v (%s)",
+				phrase.Region(g.ID), step.what, err, pr.cluster.Describe(g.ID))
 		}
 	}
 	return phrase.Text{}
 }
 
 // probeRanges returns the steps that run range operations from a region's first key to its end.
+// They must run in order, after the key first has been written. An empty end means the end of the
+// key space.
 func probeRanges(kv workloads.Ranges, first, end string) []probeStep {
 	last := ""
 	return []probeStep{
-		{"scans from its first key", func() error {
+		{what: "scans from its first key", do: func() error {
 			kvs, err := kv.Scan(context.Background(), first, end, 1, false)
 			return expectResult(err, len(kvs) == 1 && kvs[0].Key == first, "got %q", kvs)
 		}},
-		{"reverse scans from its end", func() error {
+		{what: "reverse scans from its end", do: func() error {
 			kvs, err := kv.Scan(context.Background(), first, end, 1, true)
 			if err == nil && len(kvs) == 1 {
 				last = kvs[0].Key
 			}
 			return expectResult(err, last >= first, "got %q", kvs)
 		}},
-		{"deletions up to its end", func() error {
+		{what: "deletions up to its end", do: func() error {
 			after := last + "\x00" // the range from here on is empty
 			if after == end {
 				return nil

@@ -14,23 +14,33 @@ import (
 // AddToReport implements harness.Reporter.
 func (sys system) AddToReport(d *report.Data) {
 	r := sys.r
-	d.Ranges, d.Operators, d.OperatorsLost = r.observer.timeline.ranges, r.observer.timeline.operators, r.observer.timeline.dropped
+	d.Ranges = r.observer.timeline.ranges
+	d.Operators = r.observer.timeline.operators
+	d.OperatorsLost = r.observer.timeline.dropped
 	d.Logs = r.log.Since(0)
-	for _, n := range r.hibernationSamples {
+	for _, n := range r.hibernation.samples {
 		d.Hibernating = append(d.Hibernating, fmt.Sprintf("%d of %d peers (%s)", n.Hibernating, n.Peers, n.When))
 	}
 	d.Leaders = r.leaders()
 	for _, g := range r.cluster.Regions() {
 		d.Regions = append(d.Regions, report.Region{
-			ID: g.ID, Start: g.Start, End: g.End, ConfVer: g.ConfVer, Version: g.Version, Leader: g.Leader,
-			Term: g.Term, Peers: storesOf(g),
+			ID:      g.ID,
+			Start:   g.Start,
+			End:     g.End,
+			ConfVer: g.ConfVer,
+			Version: g.Version,
+			Leader:  g.Leader,
+			Term:    g.Term,
+			Peers:   storesOf(g),
 		})
 	}
 }
 
 // leaders returns the leader history of all regions, sorted by region and time.
 func (r *run) leaders() []report.Leader {
-	return slices.SortedStableFunc(slices.Values(r.observer.leaders), func(a, b report.Leader) int { return cmp.Compare(a.Region, b.Region) })
+	return slices.SortedStableFunc(slices.Values(r.observer.leaders), func(a, b report.Leader) int {
+		return cmp.Compare(a.Region, b.Region)
+	})
 }
 
 // storesOf returns the stores of a region's peers.

@@ -2,13 +2,23 @@ package simtest
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	clustersim "ordeal/cluster/sim"
 	"ordeal/cluster/simtest/knobs"
 	"ordeal/harness"
-	"ordeal/internal/xslices"
-	"ordeal/pd/core"
+	"ordeal/nemesis"
+	"ordeal/pd"
+	"ordeal/world"
+)
+
+var (
+	checkSettles = phaseCheck("cluster does not become quiescent",
+		"After all faults have healed, every region has a leader and all of its replicas, and the replicas catch up.")
+	checkStarts = phaseCheck("cluster does not start",
+		"A cluster bootstraps even if responses are lost.").countedAs(checkSettles)
 )
 
 var checkPDIdle = phaseCheck("PD does not become idle",
@@ -27,41 +37,70 @@ const operatorsShownMax = 4
 // being removed, excluding the time for snapshots.
 const removalMax = 120 * time.Second
 
-// snapshotTime returns the time that one store needs to send all data once per replica, at its
-// maximum rate. This is the worst case, in which one store leads all regions and all other stores
-// are new.
-func (r *run) snapshotTime() time.Duration {
-	bytes := xslices.Sum(r.cluster.PD().Regions(), func(x *core.RegionInfo) uint64 { return x.ApproximateSize })
-	return time.Duration(bytes*uint64(r.cfg.Replicas)/uint64(r.knobs.Store.SnapshotBytesPerTick)) * r.knobs.Store.TickInterval
-}
+// quiescence checks that a healed cluster comes to rest: that repairs, removals, splits, merges and
+// PD's operators all end, and that the replicas then agree. Most phases assume such a cluster.
+type quiescence struct{ script }
 
-// awaitResolved calls the problem function once per idlePollInterval until that function returns
-// "". If the limit passes first, awaitResolved reports a violation of c. It returns whether the
-// problem was resolved. Unlike poll, it does not run the watchdog while it waits.
-func (r *run) awaitResolved(c *check, limit func() time.Duration, problem func() string) bool {
-	for began := r.w.Now(); ; r.w.Run(r.w.Now().Add(idlePollInterval)) {
-		if why := problem(); why == "" || r.w.Now().Sub(began) >= limit() {
-			r.verify(c, why, "%v"+harness.AfterHealing, limit())
-			return why == ""
+// settleAndCompare waits until the cluster is quiescent and compares its replicas.
+func (q *quiescence) settleAndCompare() {
+	q.ReportProgress()
+	limit := settleTimeout + q.snapshotTime()
+	behind := func(d nemesis.Damage) bool { return d.AwaitingSnapshot }
+	q.poll(limit, idlePollInterval, func() bool { return !slices.ContainsFunc(q.cluster.Damages(), behind) })
+	if slices.ContainsFunc(q.cluster.Damages(), func(d nemesis.Damage) bool { return len(d.Undetected) > 0 }) {
+		q.HealWith("repair", nemesis.Repair)
+	}
+	left := limit
+	if !q.awaitRemovedStores() || !q.awaitPDIdle() || !q.awaitSizes() {
+		left = 0 // the limit has already been exceeded
+	}
+	q.countChecks(checkSettles, len(q.cluster.Regions()))
+	if why := q.cluster.WaitQuiescent(left); why != "" {
+		q.violate(checkSettles, "the cluster is not quiescent %v"+harness.AfterHealing+": %s", limit, why)
+	}
+	q.observer.inv.CheckHashes(q.cluster.Replicas())
+	q.observer.comparePDMembers(q.cluster)
+	q.cluster.CompareMemory(true)
+	for _, d := range q.cluster.Damages() {
+		q.observer.inv.CheckRepaired(d.Store, d.Description, d.Undetected)
+		if d.Lost {
+			delete(q.observer.waiting, d.Store) // its machine may have been removed from the cluster too
 		}
-		r.ReportProgress()
+	}
+	// All clients have finished, so their last requests must complete or be dropped.
+	storeHasPending := func() bool {
+		return slices.ContainsFunc(slices.Sorted(maps.Values(q.observer.waiting)), func(n uint64) bool { return n > 0 })
+	}
+	pdHasPending := func() bool {
+		return slices.ContainsFunc(q.cluster.PDs(), func(n world.NodeID) bool { return q.w.PendingRequests(n) > 0 })
+	}
+	q.Await(func() bool { return storeHasPending() || pdHasPending() }, responseTimeout)
+	for _, n := range slices.Sorted(maps.Keys(q.observer.waiting)) {
+		q.observer.inv.CheckQueue(n, "client requests that never complete", q.observer.waiting[n], 0)
+	}
+	for _, n := range q.cluster.PDs() {
+		q.observer.inv.CheckQueue(n, "unanswered requests to PD", uint64(q.w.PendingRequests(n)), 0)
 	}
 }
 
 // awaitRemovedStores waits until the stores that are being removed are empty tombstones.
-func (r *run) awaitRemovedStores() bool {
+func (q *quiescence) awaitRemovedStores() bool {
 	longest := removalMax
 	limit := func() time.Duration {
-		longest = max(longest, removalMax+r.snapshotTime()) // PD learns the region sizes over time
+		longest = max(longest, removalMax+q.snapshotTime()) // PD learns the region sizes over time
 		return longest
 	}
-	return r.awaitResolved(checkStoreRemoval, limit, r.cluster.UnfinishedRemovals)
+	return q.awaitResolved(checkStoreRemoval, limit, q.cluster.UnfinishedRemovals)
 }
 
 // awaitSizes waits until no region remains to be measured, split or merged. In a run with many
 // regions, the hibernation check covers this instead.
-func (r *run) awaitSizes() bool {
-	return r.cfg.Regions > knobs.ManyRegions || r.awaitResolved(checkSizes, func() time.Duration { return settleTimeout }, r.cluster.UnfinishedSizeChecks)
+func (q *quiescence) awaitSizes() bool {
+	if q.cfg.Regions > knobs.ManyRegions {
+		return true
+	}
+	limit := func() time.Duration { return settleTimeout }
+	return q.awaitResolved(checkSizes, limit, q.cluster.UnfinishedSizeChecks)
 }
 
 // awaitPDIdle waits until PD's view is correct and PD has stopped scheduling, and reports whether
@@ -69,55 +108,73 @@ func (r *run) awaitSizes() bool {
 // the stores must be balanced to within one move. PD may pause while it waits for heartbeats, so
 // only the total time is limited. The check is skipped with thousands of regions, where it would
 // take too long.
-func (r *run) awaitPDIdle() bool {
-	if r.cfg.Regions > knobs.ManyRegions {
+func (q *quiescence) awaitPDIdle() bool {
+	if q.cfg.Regions > knobs.ManyRegions {
 		return true
 	}
-	r.countChecks(checkPDIdle, 1)
-	limit := idleMax + r.snapshotTime()
-	end := r.w.Now().Add(limit)
-	idle, started, lastTicks := time.Duration(0), uint64(0), r.cluster.PD().Counters().ScheduleTicks
-	for why := ""; idle < idleFor; {
-		m := r.cluster.PD()
-		if why = r.cluster.PDViewDiff(); why == "" && m.Counters().OperatorsStarted != started {
+	q.countChecks(checkPDIdle, 1)
+	limit := idleMax + q.snapshotTime()
+	end := q.w.Now().Add(limit)
+	var idle time.Duration // how long PD has been idle
+	var started uint64     // the number of operators that are accounted for
+	lastTicks := q.cluster.PD().Counters().ScheduleTicks
+	for idle < idleFor {
+		m := q.cluster.PD()
+		why := q.cluster.PDViewDiff()
+		if why == "" && m.Counters().OperatorsStarted != started {
 			started = m.Counters().OperatorsStarted
-			why = "PD keeps scheduling operators"
-			ends := m.History()
-			for _, e := range ends[max(0, len(ends)-operatorsShownMax):] {
-				why += fmt.Sprintf("; %v, started at %.3f s and %s at %.3f s", e.Operator, e.Operator.Start.Seconds(),
-					e.Outcome, e.At.Seconds())
-				if e.Reason != "" {
-					why += " because " + e.Reason
-				}
-			}
+			why = "PD keeps scheduling operators" + describeRecentOperators(m)
 		}
-		if running := m.Operators(); why == "" && len(running) > 0 {
-			why = "an operator is running: " + running[0].String()
-		}
-		if labels := r.knobs.PD.Rules.LocationLabels; why == "" {
-			why = clustersim.PoorlyIsolated(m, labels)
-			if uneven := clustersim.Unbalanced(m, balanceTolerancePercent, labels); why == "" && uneven != "" {
-				why = "stores are unbalanced: " + uneven
-			}
+		if why == "" {
+			why = q.remainingPDWork(m)
 		}
 		idle += idlePollInterval
 		ticks := m.Counters().ScheduleTicks
+		// A PD that does nothing at all would look idle too.
 		if why == "" && idle >= idleFor && ticks == lastTicks {
 			why = "PD's schedulers have stopped running"
 		}
 		if why != "" {
 			idle, lastTicks = 0, ticks
 		}
-		if r.w.Now() >= end {
-			r.violate(checkPDIdle, "PD is not idle %v"+harness.AfterHealing+": %s", limit, why)
+		if q.w.Now() >= end {
+			q.violate(checkPDIdle, "PD is not idle %v"+harness.AfterHealing+": %s", limit, why)
 			return false
 		}
-		r.ReportProgress()
-		r.w.Run(r.w.Now().Add(idlePollInterval))
+		q.ReportProgress()
+		q.w.Run(q.w.Now().Add(idlePollInterval))
 	}
 	return true
 }
 
-// balanceTolerancePercent is the allowed difference between stores, as a percentage of the mean, in addition
-// to the effect of one move.
+// describeRecentOperators describes the operators that have ended last, each after a semicolon.
+func describeRecentOperators(m *pd.Member) (text string) {
+	ends := m.History()
+	for _, e := range ends[max(0, len(ends)-operatorsShownMax):] {
+		text += fmt.Sprintf("; %v, started at %.3f s and %s at %.3f s",
+			e.Operator, e.Operator.Start.Seconds(), e.Outcome, e.At.Seconds())
+		if e.Reason != "" {
+			text += " because " + e.Reason
+		}
+	}
+	return text
+}
+
+// remainingPDWork describes work that m is doing or should be doing, or returns "".
+func (q *quiescence) remainingPDWork(m *pd.Member) string {
+	if running := m.Operators(); len(running) > 0 {
+		return "an operator is running: " + running[0].String()
+	}
+	labels := q.knobs.PD.Rules.LocationLabels
+	if why := clustersim.PoorlyIsolated(m, labels); why != "" {
+		return why
+	}
+	if uneven := clustersim.Unbalanced(m, balanceTolerancePercent, labels); uneven != "" {
+		return "stores are unbalanced: " + uneven
+	}
+	return ""
+}
+
+// balanceTolerancePercent is the allowed difference between stores, as a percentage of the mean, in
+// addition to the effect of one move.
 const balanceTolerancePercent = 10

@@ -10,13 +10,17 @@ import (
 
 // These constants define the cluster shape when the flags leave it to the seed.
 const (
-	randomStoresMin, randomStoresMax = 3, 9
+	// randomStoresMin is the smallest generated number of stores.
+	randomStoresMin = 3
+	// randomStoresMax is the largest generated number of stores.
+	randomStoresMax = 9
 	// A run with enough stores has five replicas per region with probability 1/fiveReplicasOdds.
 	// The other runs have three.
 	fiveReplicasOdds = 3
-	// defaultStores and defaultReplicas are the fixed shape of runs that do not benefit from a random
-	// one.
-	defaultStores, defaultReplicas = 5, 3
+	// defaultStores is the number of stores in runs that do not benefit from a random shape.
+	defaultStores = 5
+	// defaultReplicas is the number of replicas per region in such runs.
+	defaultReplicas = 3
 )
 
 // randSeed returns the seed for all random choices of a run.
@@ -48,7 +52,8 @@ func (c *Config) generateShape() {
 	}
 	if c.Replicas == 0 {
 		most := cmp.Or(c.Stores, stores)
-		if c.Replicas = replicas; c.Replicas > most {
+		c.Replicas = replicas
+		if c.Replicas > most {
 			c.Replicas = min(defaultReplicas, most)
 		}
 	}

@@ -25,7 +25,8 @@ import (
 
 var (
 	checkShortage = phaseCheck("region unavailable during a prolonged fault",
-		"Regions stay available while one store is partitioned or slow, or PD is unreachable. While a disk is full, they serve reads and deletes.")
+		"Regions stay available while one store is partitioned or slow, or PD is unreachable. "+
+			"While a disk is full, they serve reads and deletes.")
 	checkReserve = phaseCheck("store with a full disk accepts writes",
 		"A leader whose disk has reached its reserve rejects all writes that add data.").countedAs(checkShortage)
 	checkNoMoveToFullStore = phaseCheck("PD moves a replica to a store with a full disk",
@@ -33,137 +34,177 @@ var (
 	checkNoMerges = phaseCheck("regions merged although merging is disabled",
 		"Without a merge threshold, regions are never merged.").countedAs(checkShortage)
 	checkAfterShortage = phaseCheck("region rejects writes after a prolonged fault",
-		"Requests that were queued or rejected during a prolonged fault do not block later requests.").countedAs(checkShortage)
+		"Requests that were queued or rejected during a prolonged fault do not block later requests.",
+	).countedAs(checkShortage)
 )
 
-// A shortage lasts shortageTicks, which is two minutes with the default tick. Clients use the
-// cluster in shortageRounds rounds after it starts.
-const shortageTicks, shortageRounds = 1200, 6
+const (
+	// shortageTicks is the duration of a shortage, which is two minutes with the default tick.
+	shortageTicks = 1200
+	// shortageRounds is the number of rounds in which clients use the cluster after its start.
+	shortageRounds = 6
+)
 
 // sustainedFault is a long-lasting fault. It targets the store that leads the most regions, and its
 // begin function receives one of those regions.
 type sustainedFault struct {
+	// description completes the sentence "Store 3 ...".
 	description string
-	begin       func(r *run, g nemesis.Region)
-	// These flags specify whether the store rejects writes, whether it stops responding, and
-	// whether regions may become unavailable.
-	diskFull, unresponsive, losesQuorum bool
+	// begin injects the fault. Healing the network and the disks must end it.
+	begin func(sh *shortages, g nemesis.Region)
+	// diskFull is true if the store must reject writes.
+	diskFull bool
+	// unresponsive is true if the store stops responding, so that clients must learn to avoid it.
+	unresponsive bool
+	// losesQuorum is true if regions may become unavailable.
+	losesQuorum bool
 }
 
+// sustainedFaults lists the shortages. A seed selects one by its index.
 var sustainedFaults = []sustainedFault{
-	{description: "is partitioned", unresponsive: true, begin: func(r *run, g nemesis.Region) { r.isolate(g.Leader) }},
-	{description: "has a full disk", diskFull: true, begin: func(r *run, g nemesis.Region) {
-		r.breakDisks(nemesis.DiskFault{Low: true}, g.Leader)
+	{description: "is partitioned",
+		unresponsive: true, begin: func(sh *shortages, g nemesis.Region) { sh.isolate(g.Leader) }},
+	{description: "has a full disk", diskFull: true, begin: func(sh *shortages, g nemesis.Region) {
+		sh.breakDisks(nemesis.DiskFault{Low: true}, g.Leader)
 	}},
-	{description: "has a slow disk", begin: func(r *run, g nemesis.Region) {
+	{description: "has a slow disk", begin: func(sh *shortages, g nemesis.Region) {
 		// A sync must be faster than the clients' timeouts, or no write would succeed.
-		c := r.knobs.Client
-		timeout := min(r.knobs.Elections(1), c.CallTimeout, cmp.Or(c.OpTimeout, c.CallTimeout))
-		r.breakDisks(nemesis.DiskFault{Slow: timeout / 8}, g.Leader)
+		c := sh.knobs.Client
+		timeout := min(sh.knobs.Elections(1), c.CallTimeout, cmp.Or(c.OpTimeout, c.CallTimeout))
+		sh.breakDisks(nemesis.DiskFault{Slow: timeout / 8}, g.Leader)
 	}},
-	{description: "is joined by a new store with a full disk", begin: func(r *run, _ nemesis.Region) {
-		if n, err := r.cluster.AddEmptyStore(); r.must(err, "add a store") {
-			r.breakDisks(nemesis.DiskFault{Low: true}, n)
+	{description: "is joined by a new store with a full disk", begin: func(sh *shortages, _ nemesis.Region) {
+		if n, err := sh.cluster.AddEmptyStore(); sh.must(err, "add a store") {
+			sh.breakDisks(nemesis.DiskFault{Low: true}, n)
 		}
 	}},
-	{description: "cannot reach its followers", losesQuorum: true, begin: func(r *run, g nemesis.Region) {
+	{description: "cannot reach its followers", losesQuorum: true, begin: func(sh *shortages, g nemesis.Region) {
 		for _, m := range g.Peers {
 			if m.Store != g.Leader {
-				r.isolate(m.Store)
+				sh.isolate(m.Store)
 			}
 		}
 	}},
-	{description: "and all other stores cannot reach PD", begin: func(r *run, _ nemesis.Region) {
-		for _, n := range r.cluster.PDs() {
-			r.partition(n, r.cluster.Stores()...)
+	{description: "and all other stores cannot reach PD", begin: func(sh *shortages, _ nemesis.Region) {
+		for _, n := range sh.cluster.PDs() {
+			sh.partition(n, sh.cluster.Stores()...)
 		}
 	}},
 }
 
+// shortages runs the phase with a sustained fault.
+type shortages struct {
+	script
+	// costs records the traffic and the timeouts during the fault.
+	costs *costMeter
+	// quiescence checks the cluster after the fault.
+	quiescence *quiescence
+	// forced, if not nil, selects the phase and its fault regardless of the seed. Tests use it.
+	forced *sustainedFault
+}
+
 // isolate partitions a store from all nodes and from the clients of a shortage.
-func (r *run) isolate(on world.NodeID) {
-	for _, n := range r.cluster.Nodes() {
-		r.partition(on, n.ID)
+func (sh *shortages) isolate(on world.NodeID) {
+	for _, n := range sh.cluster.Nodes() {
+		sh.partition(on, n.ID)
 	}
-	r.partition(on, cluster.SetupNode)
+	sh.partition(on, cluster.SetupNode)
 }
 
 // runSustainedFault injects a random shortage into the store that leads the most regions. If there
 // are as many replicas as stores, PD has no spare store to replace that store.
-func (r *run) runSustainedFault(rng *rand.Rand) {
-	r.advance(r.knobs.Elections(1)) // a merge of an earlier phase may be in progress
-	r.settle(nil, "before a prolonged fault")
+func (sh *shortages) runSustainedFault(rng *rand.Rand) {
+	sh.advance(sh.knobs.Elections(1)) // a merge of an earlier phase may be in progress
+	sh.settle(nil, "before a prolonged fault")
 	// The first shortage is twice as likely as each of the others.
-	s, led := cmp.Or(r.forcedFault, &sustainedFaults[rng.IntN(len(sustainedFaults)+1)%len(sustainedFaults)]), r.busiestLeaderRegions()
-	if len(led) == 0 || r.cfg.Regions > knobs.ManyRegions || r.hasViolation() {
+	index := rng.IntN(len(sustainedFaults)+1) % len(sustainedFaults)
+	s := cmp.Or(sh.forced, &sustainedFaults[index])
+	led := sh.busiestLeaderRegions()
+	if len(led) == 0 || sh.cfg.Regions > knobs.ManyRegions || sh.hasViolation() {
 		return
 	}
-	stores, regions := r.cluster.Stores(), len(r.cluster.Regions())
-	about, duration := phrase.Format("%s %s", phrase.Store(led[0].Leader), s.description), r.knobs.Ticks(shortageTicks)
-	timeouts, wrong := r.runClientsDuringFault(s, led, duration)
-	r.countChecks(checkShortage, len(led))
-	r.reportFinding(wrong, "%s", about)
-	r.checkUnchanged(stores, regions, about)
+	stores := sh.cluster.Stores()
+	regions := len(sh.cluster.Regions())
+	about := phrase.Format("%s %s", phrase.Store(led[0].Leader), s.description)
+	duration := sh.knobs.Ticks(shortageTicks)
+	timeouts, wrong := sh.runClientsDuringFault(s, led, duration)
+	sh.countChecks(checkShortage, len(led))
+	sh.reportFinding(wrong, "%s", about)
+	sh.checkUnchanged(stores, regions, about)
 	if s.unresponsive {
-		r.recordCost(costTimeouts, float64(timeouts), about.String())
+		sh.costs.recordCost(costTimeouts, float64(timeouts), about.String())
 	}
-	r.cluster.HealNetwork()
-	r.cluster.HealDisks()
-	r.untilViolated(func() {
-		problem := r.write(1, harness.RecoveryTimeout+r.snapshotTime(), led...)
-		r.reportFinding(finding{checkAfterShortage, problem}, "after %v in which %s", duration, about)
-	}, r.settleAndCompare)
+	sh.cluster.HealNetwork()
+	sh.cluster.HealDisks()
+	sh.untilViolated(func() {
+		problem := sh.write(1, harness.RecoveryTimeout+sh.snapshotTime(), led...)
+		sh.reportFinding(finding{check: checkAfterShortage, why: problem}, "after %v in which %s", duration, about)
+	}, sh.quiescence.settleAndCompare)
 }
 
 // checkUnchanged checks that a shortage caused no merges and moved no peer to a new store. The
 // stores and regions arguments describe the cluster before the shortage.
-func (r *run) checkUnchanged(stores []world.NodeID, regions int, about phrase.Text) {
-	if now := len(r.cluster.Regions()); now < regions && !r.knobs.MayMergeBy(r.w.Now()) {
-		r.violate(checkNoMerges, "the region count dropped from %d to %d", regions, now)
+func (sh *shortages) checkUnchanged(stores []world.NodeID, regions int, about phrase.Text) {
+	if now := len(sh.cluster.Regions()); now < regions && !sh.knobs.MayMergeBy(sh.w.Now()) {
+		sh.violate(checkNoMerges, "the region count dropped from %d to %d", regions, now)
 	}
-	for _, p := range r.cluster.Peers(nil) {
+	for _, p := range sh.cluster.Peers(nil) {
 		if !slices.Contains(stores, p.Store) {
-			r.violate(checkNoMoveToFullStore, "%s, which received a peer of %s", about, phrase.Region(p.Region.GetId()))
+			sh.violate(checkNoMoveToFullStore, "%s, which received a peer of %s",
+				about, phrase.Region(p.Region.GetId()))
 			return
 		}
 	}
 }
 
-// runClientsDuringFault starts a shortage and runs rounds in which one client writes to some regions and
-// another reads from them. Both clients have warm region caches. It returns the number of requests
-// that timed out after the first round.
-func (r *run) runClientsDuringFault(s *sustainedFault, regions []nemesis.Region, duration time.Duration) (timeouts int, wrong finding) {
-	r.do("shortage", duration+(shortageRounds+2)*(harness.RecoveryTimeout+drainTimeout), func(p world.Proc) {
+// runClientsDuringFault starts a shortage and runs rounds in which one client writes to some
+// regions and another reads from them. Both clients have warm region caches. It returns the number
+// of requests that timed out after the first round.
+func (sh *shortages) runClientsDuringFault(
+	s *sustainedFault, regions []nemesis.Region, duration time.Duration,
+) (timeouts int, wrong finding) {
+	sh.do("shortage", duration+(shortageRounds+2)*(harness.RecoveryTimeout+drainTimeout), func(p world.Proc) {
 		var began world.Time
 		round := -1 // precedes the shortage and warms the clients' caches
 		connect := func() workloads.KV {
-			if r.Load.Transactions {
-				return r.cluster.KV(p, kvclient.Leader)
+			if sh.Load.Transactions {
+				return sh.cluster.KV(p, kvclient.Leader)
 			}
-			return cluster.NewKV(r.cluster.Client(p), func(o kvclient.OpStats) { timeouts += min(max(round, 0), 1) * o.Timeouts })
+			return cluster.NewKV(sh.cluster.Client(p), func(o kvclient.OpStats) {
+				if round > 0 {
+					timeouts += o.Timeouts
+				}
+			})
 		}
-		writer, reader, meter := connect(), connect(), r.meterTraffic()
+		writer, reader := connect(), connect()
+		meter := sh.costs.meterTraffic()
 		defer meter.record("during a prolonged fault")
 		for ; round <= shortageRounds && wrong.check == nil; round++ {
 			if round == 0 {
 				began = p.Now()
-				s.begin(r, regions[0])
+				s.begin(sh, regions[0])
 			}
 			p.Sleep(max(0, began.Add(duration*time.Duration(round)/shortageRounds).Sub(p.Now())))
 			if round > 0 {
 				meter.endWindow()
 			}
-			for end, i := p.Now().Add(harness.RecoveryTimeout), 0; i < len(regions) && wrong.check == nil; i++ {
-				g, key := regions[i], r.cluster.FirstKey(regions[i])
+			end := p.Now().Add(harness.RecoveryTimeout)
+			for i := 0; i < len(regions) && wrong.check == nil; i++ {
+				g, key := regions[i], sh.cluster.FirstKey(regions[i])
 				if s.losesQuorum {
 					// meant to stay pending in the store
 					_ = writer.Put(context.Background(), key, uniqueValue(p))
 					break
 				}
-				if err := r.exerciseRegion(p, writer, reader, s, key, end); err != nil {
-					wrong = checkShortage.newFinding("in round %d, %s is unavailable: %v (%s)", round, phrase.Region(g.ID), err, r.cluster.Describe(g.ID))
-					if r.exerciseRegion(p, connect(), connect(), s, key, p.Now().Add(r.knobs.Elections(1))) == nil {
-						wrong = costTimeouts.check.newFinding("%s serves new clients, but not a client that had cached the region: %v", phrase.Region(g.ID), err)
+				if err := sh.exerciseRegion(p, writer, reader, s, key, end); err != nil {
+					wrong = checkShortage.newFinding("in round %d, %s is unavailable: %v (%s)",
+						round, phrase.Region(g.ID), err, sh.cluster.Describe(g.ID))
+					// If new clients succeed, the fault lies with the old clients and not with the
+					// region.
+					if sh.exerciseRegion(p, connect(), connect(), s, key, p.Now().Add(sh.knobs.Elections(1))) == nil {
+						wrong = costTimeouts.check.newFinding(
+							"%s serves new clients, but not a client that had cached the region: %v",
+							phrase.Region(g.ID), err)
 					}
 				} else if s.diskFull && round > 0 {
 					wrong = checkWritesRejected(p, writer, key, regions[0].Leader)
@@ -174,14 +215,16 @@ func (r *run) runClientsDuringFault(s *sustainedFault, regions []nemesis.Region,
 	return timeouts, wrong
 }
 
-// exerciseRegion runs the operations that a region must serve during a shortage, retrying until they
-// succeed or the time is past end.
-func (r *run) exerciseRegion(p world.Proc, writer, reader workloads.KV, s *sustainedFault, key string, end world.Time) error {
+// exerciseRegion runs the operations that a region must serve during a shortage, retrying until
+// they succeed or the time is past end.
+func (sh *shortages) exerciseRegion(
+	p world.Proc, writer, reader workloads.KV, s *sustainedFault, key string, end world.Time,
+) error {
 	return retryUntil(p, end, func() (err error) {
 		switch {
 		case !s.diskFull:
 			err = writer.Put(context.Background(), key, uniqueValue(p))
-		case !r.Load.Transactions: // a transactional delete also needs space
+		case !sh.Load.Transactions: // a transactional delete also needs space
 			err = writer.Delete(context.Background(), key)
 		}
 		if err == nil {
@@ -191,24 +234,26 @@ func (r *run) exerciseRegion(p world.Proc, writer, reader workloads.KV, s *susta
 	})
 }
 
-// checkWritesRejected tries each kind of raw write on an absent key. The store whose disk is full must reject
-// all of them.
+// checkWritesRejected tries each kind of raw write on an absent key. The store whose disk is full
+// must reject all of them.
 func checkWritesRejected(p world.Proc, kv workloads.KV, key string, full world.NodeID) finding {
 	raw, ok := kv.(*cluster.KV)
 	if !ok {
 		return finding{}
 	}
 	for _, write := range []probeStep{
-		{"compare-and-swap", func() error {
+		{what: "compare-and-swap", do: func() error {
 			_, err := raw.CompareAndSwap(context.Background(), key, workloads.Value{}, uniqueValue(p))
 			return err
 		}},
-		{"put", func() error { return raw.Put(context.Background(), key, uniqueValue(p)) }},
-		{"batch put", func() error {
+		{what: "put", do: func() error { return raw.Put(context.Background(), key, uniqueValue(p)) }},
+		{what: "batch put", do: func() error {
 			return raw.BatchPut(context.Background(), []checker.KV{{Key: key, Value: uniqueValue(p)}})
 		}},
 	} {
-		if write.do() == nil && slices.ContainsFunc(raw.Positions(), func(at workloads.LogPosition) bool { return at.Store == uint64(full) }) {
+		// Leadership may have moved to a store that has space.
+		onFullStore := func(at workloads.LogPosition) bool { return at.Store == uint64(full) }
+		if write.do() == nil && slices.ContainsFunc(raw.Positions(), onFullStore) {
 			return checkReserve.newFinding("the store accepted a %s", write.what)
 		}
 	}

@@ -27,13 +27,14 @@ func Execute(h harness.Config) (*harness.Summary, error) {
 	if err != nil {
 		return nil, err
 	}
-	h.System = system{&run{cfg: cfg}}
+	h.System = system{assembleRun(cfg)}
 	return harness.Execute(h)
 }
 
 // newRun returns a run whose session the caller drives step by step. It writes no files.
 func newRun(cfg Config) *run {
-	r, h := &run{cfg: cfg}, cfg.Encode()
+	r := assembleRun(cfg)
+	h := cfg.Encode()
 	h.System = system{r}
 	r.Session = harness.NewSession(h)
 	return r
@@ -49,7 +50,8 @@ func (system) Isolation() txn.Level { return txn.StrongSnapshotIsolation }
 // Configure implements harness.Verifier. It generates the knobs.
 func (sys system) Configure(s *harness.Session, w *sim.Config) {
 	r, cfg := sys.r, sys.r.cfg
-	r.Session, r.checkCounts, r.costs, r.knobs = s, map[*check]uint64{}, map[string]float64{}, knobs.Generate(cfg.knobParams())
+	r.Session = s
+	r.knobs = knobs.Generate(cfg.knobParams())
 	k := &r.knobs
 	if r.tune != nil {
 		r.tune(k)
@@ -58,22 +60,55 @@ func (sys system) Configure(s *harness.Session, w *sim.Config) {
 		// PD's timestamps follow the wall clock, which must be the same for all members
 		k.Store.ClockDrift = 0
 	}
-	*w = sim.Config{Seed: harness.WorldSeed(cfg.randSeed(), cfg.SecondSeed), Net: k.Net, Disk: k.Disk, TurnDelay: k.TurnDelay,
-		ClockDrift: k.Store.ClockDrift, KindOf: clustersim.KindOf}
-	k.Traffic.Rate, k.Traffic.Readers = cmp.Or(s.Knobs.Rate, k.Traffic.Rate), cmp.Or(s.Knobs.Readers, k.Traffic.Readers)
-	s.Knobs, s.Engine, s.Stores = k.Traffic, cfg.Checker, cfg.Stores
-	s.NodeIDs = harness.NodeIDs{FirstClient: cluster.FirstClient, Nemesis: cluster.NemesisNode, Helper: cluster.SetupNode}
-	if k.Burst {
-		s.Burst = &workloads.Burst{Before: 5 * time.Millisecond, After: 40 * time.Millisecond, PauseMax: 80 * time.Millisecond}
+	*w = sim.Config{
+		Seed:       harness.WorldSeed(cfg.randSeed(), cfg.SecondSeed),
+		Net:        k.Net,
+		Disk:       k.Disk,
+		TurnDelay:  k.TurnDelay,
+		ClockDrift: k.Store.ClockDrift,
+		KindOf:     clustersim.KindOf,
 	}
-	opts := nemesis.Options{Clients: cfg.Clients, FullyReplicated: cfg.Replicas == cfg.Stores, PDs: k.PDs, States: awaitedStates, Light: cfg.Join > 0}
+	// The flags override the generated traffic.
+	k.Traffic.Rate = cmp.Or(s.Knobs.Rate, k.Traffic.Rate)
+	k.Traffic.Readers = cmp.Or(s.Knobs.Readers, k.Traffic.Readers)
+	s.Knobs = k.Traffic
+	s.Engine = cfg.Checker
+	s.Stores = cfg.Stores
+	s.NodeIDs = harness.NodeIDs{
+		FirstClient: cluster.FirstClient,
+		Nemesis:     cluster.NemesisNode,
+		Helper:      cluster.SetupNode,
+	}
+	if k.Burst {
+		s.Burst = &workloads.Burst{
+			Before:   5 * time.Millisecond,
+			After:    40 * time.Millisecond,
+			PauseMax: 80 * time.Millisecond,
+		}
+	}
+	opts := nemesis.Options{
+		Clients:         cfg.Clients,
+		FullyReplicated: cfg.Replicas == cfg.Stores,
+		PDs:             k.PDs,
+		States:          awaitedStates,
+		Light:           cfg.Join > 0,
+	}
 	opts.CrashPoints, opts.ErrorPoints = nemesis.SplitPoints(clustersim.Failpoints())
 	if cfg.Regions > knobs.ManyRegions {
 		opts.BusyRegions, opts.Regions = s.Load.Busy(k.Traffic), uint64(cfg.Regions)
 	}
-	s.FaultOptions, s.FaultRand = &opts, cfg.rand(scheduleStream)
-	s.Hooks = harness.Hooks{
-		OnSchedule: r.finalizeSchedule, ShouldStop: r.canEndEarly, Leaders: r.leaders, CheckCounts: r.listChecks,
+	s.FaultOptions = &opts
+	s.FaultRand = cfg.rand(scheduleStream)
+	s.Hooks = r.hooks()
+}
+
+// hooks returns the callbacks through which the session consults the run.
+func (r *run) hooks() harness.Hooks {
+	return harness.Hooks{
+		OnSchedule:  r.finalizeSchedule,
+		ShouldStop:  r.canEndEarly,
+		Leaders:     r.leaders,
+		CheckCounts: r.listChecks,
 		Violations: func(seen []checker.Violation) []checker.Violation {
 			return slices.Concat(r.observer.inv.Violations(), seen, r.logOrder.Violations)
 		},
@@ -89,13 +124,16 @@ func (sys system) Configure(s *harness.Session, w *sim.Config) {
 // Start implements harness.System. It creates the cluster, which boots in the phase Starting.
 func (sys system) Start(*harness.Testbed) (err error) {
 	r := sys.r
-	r.w, r.observer = r.Sim, newObserver(r.Sim, r.cfg.Regions)
+	r.w = r.Sim
+	r.observer = newObserver(r.Sim, r.cfg.Regions)
 	journal, err := r.openLog()
 	if err := cmp.Or(r.enableBug(), err); err != nil {
 		return harness.Usagef("%w", err)
 	}
 	cc := r.knobs.ClusterConfig(r.cfg.knobParams())
-	cc.Store.Events, cc.PD.Events, cc.Journal = r.observer.stores, r.observer.pds, journal
+	cc.Store.Events = r.observer.stores
+	cc.PD.Events = r.observer.pds
+	cc.Journal = journal
 	if r.Load.Transactions {
 		cc.EnableTransactions()
 	}
@@ -103,15 +141,18 @@ func (sys system) Start(*harness.Testbed) (err error) {
 		return harness.Usagef("%w", err)
 	}
 	r.Target = r.cluster
-	r.observer.inv.View, r.observer.members.View, r.observer.inv.Limits = r.cluster, r.cluster, r.knobs.LivenessLimits()
+	r.observer.inv.View = r.cluster
+	r.observer.members.View = r.cluster
+	r.observer.inv.Limits = r.knobs.LivenessLimits()
 	return r.delaySnapshots()
 }
 
 // finalizeSchedule completes and checks the schedule.
 func (r *run) finalizeSchedule(families []nemesis.Family) error {
 	if r.cfg.Join > 0 && r.cfg.Schedule == "" {
-		r.addPDFaults(r.FaultRand, families)
+		r.joining.addPDFaults(r.FaultRand, families)
 	}
+	// A delayed message can keep a follower from noticing that its leader is gone.
 	r.observer.inv.Limits.WakeUp += r.Schedule.MessageDelayMax()
 	if r.cfg.Schedule == "" {
 		return nil
@@ -121,10 +162,17 @@ func (r *run) finalizeSchedule(families []nemesis.Family) error {
 
 // Client implements harness.System.
 func (sys system) Client(p world.Proc, i int) workloads.KV {
-	return sys.r.cluster.WorkloadKV(p, sys.r.appOf(i), sys.r.knobs.ReadFrom[i], sys.r.habitsOf(p), sys.r.checkAttemptCount)
+	r := sys.r
+	cs := r.clients
+	return r.cluster.WorkloadKV(p, cs.appOf(i), r.knobs.ReadFrom[i], cs.habitsOf(p), cs.checkAttemptCount)
 }
 
 // Verify implements harness.Verifier.
+// It returns false if the rest of the run is pointless, because the cluster did not start or does
+// not serve requests.
+//
+// The order of the calls in each case is the order in which procs start and subscribe to events,
+// and so is part of the trace hash.
 func (sys system) Verify(phase harness.Phase) (proceed bool) {
 	switch r := sys.r; phase {
 	case harness.Starting:
@@ -132,40 +180,41 @@ func (sys system) Verify(phase harness.Phase) (proceed bool) {
 			r.violate(checkStarts, "%v", err)
 			return false
 		}
-		r.awaitMostHibernate(SampleStart)
+		r.hibernation.awaitMostHibernate(SampleStart)
 	case harness.ClientsStarted:
-		r.observePD()
-		r.callPD()
-		r.collectGarbage()
-		r.coolRegion()
-		r.callAPIDuringFaults()
-		r.joinStores()
+		r.pd.observePD()
+		r.pd.callPD()
+		r.txns.collectGarbage()
+		r.clients.coolRegion()
+		r.clients.callAPIDuringFaults()
+		r.joining.joinStores()
 		if r.Load.Transactions && r.cfg.Regions <= knobs.ManyRegions {
-			r.startLateCommits()
+			r.txns.startLateCommits()
 		}
 	case harness.FaultsEnded:
-		r.sampleHibernation(SampleChaos)
+		r.hibernation.sampleHibernation(SampleChaos)
+		// The time limits of the remaining checks assume a reliable network.
 		r.w.SetNet(knobs.QuietNet())
 	case harness.Healed:
 		if r.cluster.NeedsPDRepair() {
-			r.completePD()
+			r.pd.completePD()
 		}
 	case harness.Drained:
-		r.undoPDCalls()
+		r.pd.undoPDCalls()
 		if r.Load.Transactions {
-			r.awaitLocks()
-			r.finishGarbage()
+			r.txns.awaitLocks()
+			r.txns.finishGarbage()
 		}
 		// The probe's writes could repair a cold region before it is read. Only the probe allows
 		// for slow snapshots, though.
-		r.probeLast = r.cold != nil && !quorumNeedsSnapshot(r.cluster.Peers(nil))
-		return r.probeLast || r.probe()
+		r.probeLast = r.clients.cold != nil && !quorumNeedsSnapshot(r.cluster.Peers(nil))
+		return r.probeLast || r.prober.probe()
 	case harness.Quiescent:
 		if r.probeLast {
-			r.untilViolated(func() { r.probe() })
+			r.untilViolated(func() { r.prober.probe() })
 		}
 		r.checkHistory()
-		r.untilViolated(r.settleAndCompare, r.runPhases)
+		r.untilViolated(r.quiescence.settleAndCompare, r.runPhases)
 	case harness.Checked:
 		r.conclude()
 	}
@@ -199,7 +248,9 @@ func (sys system) Stop() error {
 
 // Details is the store's part of a summary.
 type Details struct {
-	Stores   int `json:"stores"`
+	// Stores is the number of stores that the run was configured with, including joining ones.
+	Stores int `json:"stores"`
+	// Replicas is the number of replicas per region.
 	Replicas int `json:"replicas"`
 	// Hibernation is the number of hibernating peers at some points of the run.
 	Hibernation []HibernationSample `json:"hibernation,omitempty"`
@@ -212,6 +263,14 @@ type Details struct {
 // AddToSummary implements harness.Summarizer.
 func (sys system) AddToSummary(s *harness.Summary) {
 	r := sys.r
-	s.Reached, s.Costs = r.observer.reached, r.costs
-	s.Details, _ = json.Marshal(Details{r.cfg.Stores, r.cfg.Replicas, r.hibernationSamples, r.observer.placement.operatorsByKind, r.balance}) // plain data
+	s.Reached = r.observer.reached
+	s.Costs = r.costs.highest
+	details := Details{
+		Stores:      r.cfg.Stores,
+		Replicas:    r.cfg.Replicas,
+		Hibernation: r.hibernation.samples,
+		Operators:   r.observer.placement.operatorsByKind,
+		Balance:     r.joining.balance,
+	}
+	s.Details, _ = json.Marshal(details) // plain data cannot fail to encode
 }

@@ -22,28 +22,34 @@ const (
 type timeline struct {
 	now func() world.Time
 
-	// ranges is sorted by start time. The last map holds the index of each region's newest range.
-	// The version map holds each region's newest version, or the maximum if the region was merged.
-	ranges    []report.Range
+	// ranges is sorted by start time.
+	ranges []report.Range
+	// rangesMax bounds the length of ranges. Later changes are not recorded.
 	rangesMax int
-	last      map[uint64]int
-	version   map[uint64]uint64
-	// operators is sorted by start time. open holds the index of each running operator.
+	// last maps a region's ID to the index of its newest range.
+	last map[uint64]int
+	// version holds each region's newest version, or the maximum if the region was merged.
+	version map[uint64]uint64
+	// operators is sorted by start time.
 	operators []report.Operator
-	open      map[*schedule.Operator]int
+	// open holds the index in operators of each running operator.
+	open map[*schedule.Operator]int
 	// dropped counts the operators beyond timelineMax.
 	dropped int
 }
 
 func newTimeline(now func() world.Time, regions int) *timeline {
 	return &timeline{
-		now: now, rangesMax: timelineMax + timelinePerRegion*regions, last: map[uint64]int{},
-		version: map[uint64]uint64{}, open: map[*schedule.Operator]int{},
+		now:       now,
+		rangesMax: timelineMax + timelinePerRegion*regions,
+		last:      map[uint64]int{},
+		version:   map[uint64]uint64{},
+		open:      map[*schedule.Operator]int{},
 	}
 }
 
-// recordRange records the key range of a region that a store has applied. It uses the version to ignore
-// old ranges from lagging stores.
+// recordRange records the key range of a region that a store has applied. It uses the version to
+// ignore old ranges from lagging stores.
 func (tl *timeline) recordRange(r *metapb.Region) {
 	id, version := r.GetId(), r.GetRegionEpoch().GetVersion()
 	if version <= tl.version[id] || len(tl.ranges) >= tl.rangesMax {
@@ -52,15 +58,19 @@ func (tl *timeline) recordRange(r *metapb.Region) {
 	tl.version[id] = version
 	i, known := tl.last[id]
 	if known {
-		if old := &tl.ranges[i]; string(old.Start) == string(r.GetStartKey()) && string(old.End) == string(r.GetEndKey()) {
+		old := &tl.ranges[i]
+		if string(old.Start) == string(r.GetStartKey()) && string(old.End) == string(r.GetEndKey()) {
 			return
 		}
 		tl.ranges[i].To = tl.now()
 	}
 	tl.last[id] = len(tl.ranges)
 	tl.ranges = append(tl.ranges, report.Range{
-		Region: id, Start: slices.Clone(r.GetStartKey()), End: slices.Clone(r.GetEndKey()), From: tl.now(),
-		To: report.Open,
+		Region: id,
+		Start:  slices.Clone(r.GetStartKey()),
+		End:    slices.Clone(r.GetEndKey()),
+		From:   tl.now(),
+		To:     report.Open,
 	})
 }
 
@@ -73,6 +83,8 @@ func (tl *timeline) onMerged(source uint64) {
 	tl.version[source] = math.MaxUint64
 }
 
+// onOperatorStarted opens an operator's interval. It uses the simulator's clock, because the clock
+// of a PD member may drift or jump.
 func (tl *timeline) onOperatorStarted(o *schedule.Operator) {
 	if len(tl.operators) >= timelineMax {
 		tl.dropped++
@@ -80,8 +92,12 @@ func (tl *timeline) onOperatorStarted(o *schedule.Operator) {
 	}
 	tl.open[o] = len(tl.operators)
 	tl.operators = append(tl.operators, report.Operator{
-		Kind: string(o.Kind), Region: o.Region, Why: o.Reason, Steps: o.StepsText(), From: tl.now(),
-		To: report.Open,
+		Kind:   string(o.Kind),
+		Region: o.Region,
+		Why:    o.Reason,
+		Steps:  o.StepsText(),
+		From:   tl.now(),
+		To:     report.Open,
 	})
 }
 
@@ -91,14 +107,20 @@ func (tl *timeline) onOperatorEnded(e schedule.OperatorRecord) {
 		return // started by an earlier PD leader, or dropped
 	}
 	delete(tl.open, e.Operator)
-	tl.operators[i].To, tl.operators[i].Outcome, tl.operators[i].End = tl.now(), string(e.Outcome), e.Reason
+	op := &tl.operators[i]
+	op.To = tl.now()
+	op.Outcome = string(e.Outcome)
+	op.End = e.Reason
 }
 
 // onNewLeader ends all running operators, because a new PD leader does not inherit them.
 func (tl *timeline) onNewLeader() {
 	//tidy:maporder each is ended in the same way
 	for _, i := range tl.open {
-		tl.operators[i].To, tl.operators[i].Outcome, tl.operators[i].End = tl.now(), report.Forgotten, "PD leader changed"
+		op := &tl.operators[i]
+		op.To = tl.now()
+		op.Outcome = report.Forgotten
+		op.End = "PD leader changed"
 	}
 	clear(tl.open)
 }

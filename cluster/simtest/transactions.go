@@ -3,6 +3,7 @@ package simtest
 import (
 	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"ordeal/cluster"
@@ -13,7 +14,16 @@ import (
 	"ordeal/world"
 )
 
-// This file holds the steps that apply only to transactional runs.
+// transactions runs the background work that only a transactional cluster has: garbage collection,
+// the expiry of locks, and the commits of old transactions (late_commits.go).
+type transactions struct {
+	script
+	// clients supplies the deadlines of the garbage collector's calls.
+	clients *clients
+	// lastRead is the highest timestamp of a transactional read. It stays 0 unless startLateCommits
+	// has been called.
+	lastRead uint64
+}
 
 var checkTimestampsAdvance = phaseCheck("PD's timestamps stall",
 	"Timestamps track the clock, so that locks expire.").countedAs(checkTimestamps)
@@ -29,10 +39,11 @@ const (
 // awaitLocks waits for the locks of crashed clients to expire. Lock expiry is based on PD's
 // timestamps. Each new PD leader starts above all timestamps that its predecessor may have
 // allocated, so its timestamps stay ahead of the clock until the clock catches up.
-func (r *run) awaitLocks() {
+func (tx *transactions) awaitLocks() {
 	passed := time.Duration(0)
-	r.do("locks", timestampStallMax, func(p world.Proc) {
-		cl, first := r.cluster.Client(p), uint64(0)
+	tx.do("locks", timestampStallMax, func(p world.Proc) {
+		cl := tx.cluster.Client(p)
+		var first uint64
 		for end := p.Now().Add(timestampStallMax); passed <= lockTTLMax && p.Now() < end; p.Sleep(probePause) {
 			if now, err := cl.Timestamp(); err == nil {
 				first = cmp.Or(first, now)
@@ -41,23 +52,24 @@ func (r *run) awaitLocks() {
 		}
 	})
 	if passed <= lockTTLMax {
-		r.violate(checkTimestampsAdvance, "PD's timestamps advanced by only %v in %v", passed, timestampStallMax)
+		tx.violate(checkTimestampsAdvance, "PD's timestamps advanced by only %v in %v", passed, timestampStallMax)
 	}
 }
 
 const (
 	// garbageKeys is the number of keys that are written concurrently with garbage collection.
 	garbageKeys = 48
-	// Their writer crashes before a call with probability 1/garbageCrashEvery. No client reads these
-	// keys, so most of its locks remain until a collection resolves them.
+	// Their writer crashes before a call with probability 1/garbageCrashEvery. No client reads
+	// these keys, so most of its locks remain until a collection resolves them.
 	garbageCrashEvery = 6
 )
 
-// collector returns a client for garbage collection, which is as impatient as those of the workload. It
-// abandons its pass once stop returns true, since a pass in tiny parts may take minutes.
-func (r *run) collector(p world.Proc, stop func() bool) *kvclient.Client {
-	deadline := r.habitsOf(p).Deadline
-	return r.cluster.ClientWith(kvclient.ProcCaller(p), r.knobs.Client, clustersim.Habits{
+// collector returns a client for garbage collection, which is as impatient as those of the
+// workload. It abandons its pass once stop returns true, since a pass in tiny parts may take
+// minutes.
+func (tx *transactions) collector(p world.Proc, stop func() bool) *kvclient.Client {
+	deadline := tx.clients.habitsOf(p).Deadline
+	return tx.cluster.ClientWith(kvclient.ProcCaller(p), tx.knobs.Client, clustersim.Habits{
 		Deadline: func(asked time.Duration) (time.Duration, bool) {
 			if stop() {
 				return deadlineMin, true
@@ -69,49 +81,64 @@ func (r *run) collector(p world.Proc, stop func() bool) *kvclient.Client {
 // collectGarbage runs garbage collection during the workload, as PD's leader does in a real
 // cluster. The workload only appends to hot keys, so a transaction races each pass to write and
 // delete keys that may have been idle since before the safe point. Faults may make either fail.
-func (r *run) collectGarbage() {
-	if !r.Load.Transactions {
+func (tx *transactions) collectGarbage() {
+	if !tx.Load.Transactions {
 		return
 	}
-	r.GoTracked(cluster.ProbeNode, "garbage", func(p world.Proc) {
-		rng, took := p.Rand(), ms
-		for bucket := rng.IntN(256); !r.Stopped(); p.Sleep(max(r.knobs.GCInterval, min(3*took, time.Second))) {
-			var writes []*kvrpcpb.Mutation
-			for _, n := range rng.Perm(garbageKeys)[:garbageKeys/8] {
-				m := &kvrpcpb.Mutation{Op: kvrpcpb.Op_Del, Key: fmt.Appendf(nil, "k%02x/garbage/%d", bucket, n)}
-				if writes = append(writes, m); rng.IntN(3) == 0 {
-					m.Op, m.Value = kvrpcpb.Op_Put, make([]byte, 1+rng.IntN(400))
-				}
-			}
+	tx.GoTracked(cluster.ProbeNode, "garbage", func(p world.Proc) {
+		rng := p.Rand()
+		bucket := rng.IntN(256)
+		took := ms // the duration of the last pass
+		for ; !tx.Stopped(); p.Sleep(max(tx.knobs.GCInterval, min(3*took, time.Second))) {
+			writes := garbageWrites(rng, bucket)
 			began := p.Now()
-			r.GoTracked(cluster.ProbeNode, "garbage writer", func(p world.Proc) {
+			tx.GoTracked(cluster.ProbeNode, "garbage writer", func(p world.Proc) {
+				// Start at a random moment of the pass, assuming that it takes as long as the last
+				// one.
 				p.Sleep(time.Duration(rng.Int64N(int64(min(took, time.Second)) + 1)))
-				opts := kvclient.TxnOptions{LockTTL: 200 * ms, Protocol: kvclient.Protocol(rng.IntN(int(kvclient.TwoPhase) + 1)),
-					Crash: func() bool { return rng.IntN(garbageCrashEvery) == 0 }}
-				if t, err := r.cluster.Client(p).Begin(opts); err == nil {
+				opts := kvclient.TxnOptions{
+					LockTTL:  200 * ms,
+					Protocol: kvclient.Protocol(rng.IntN(int(kvclient.TwoPhase) + 1)),
+					Crash:    func() bool { return rng.IntN(garbageCrashEvery) == 0 },
+				}
+				if t, err := tx.cluster.Client(p).Begin(opts); err == nil {
 					_ = t.Commit(writes)
 				}
 			})
-			_ = r.collector(p, r.Stopped).CollectGarbage(r.knobs.GCLifeTime)
+			_ = tx.collector(p, tx.Stopped).CollectGarbage(tx.knobs.GCLifeTime)
 			took = p.Now().Sub(began)
 		}
 	})
 }
 
+// garbageWrites returns mutations for an eighth of the garbage keys. A third of them are puts, and
+// the others deletions. bucket, from 0 to 255, places the keys among those of the workload.
+func garbageWrites(rng *rand.Rand, bucket int) (writes []*kvrpcpb.Mutation) {
+	for _, n := range rng.Perm(garbageKeys)[:garbageKeys/8] {
+		m := &kvrpcpb.Mutation{Op: kvrpcpb.Op_Del, Key: fmt.Appendf(nil, "k%02x/garbage/%d", bucket, n)}
+		if rng.IntN(3) == 0 {
+			m.Op = kvrpcpb.Op_Put
+			m.Value = make([]byte, 1+rng.IntN(400))
+		}
+		writes = append(writes, m)
+	}
+	return writes
+}
+
 // finishGarbage collects all garbage before the final reads, if the knob is set, and checks that
 // none remains. The first pass advances the safe point, the second resolves any lock that raced the
 // first, and the third removes the resulting records.
-func (r *run) finishGarbage() {
-	if !r.knobs.GCFinishes {
+func (tx *transactions) finishGarbage() {
+	if !tx.knobs.GCFinishes {
 		return
 	}
-	r.do("garbage", harness.RecoveryTimeout+drainTimeout, func(p world.Proc) {
+	tx.do("garbage", harness.RecoveryTimeout+drainTimeout, func(p world.Proc) {
 		end := p.Now().Add(harness.RecoveryTimeout)
-		cl := r.collector(p, func() bool { return p.Now() >= end })
+		cl := tx.collector(p, func() bool { return p.Now() >= end })
 		first := cl.CollectGarbage(ms)
 		points, err := cl.SafePoints(nil, nil)
 		if cmp.Or(first, err, cl.CollectGarbage(ms), cl.CollectGarbage(ms)) == nil {
-			r.observer.inv.CheckCollected(points.GetGcSafePoint())
+			tx.observer.inv.CheckCollected(points.GetGcSafePoint())
 		}
 	})
 }

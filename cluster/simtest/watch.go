@@ -25,21 +25,26 @@ const (
 // observer observes a running cluster. It checks the invariants and records the data that the
 // report shows in addition to the history.
 type observer struct {
-	w      *sim.World
+	w *sim.World
+	// stores is the bus on which all stores publish their events.
 	stores *event.Bus
-	pds    *pd.Events
-	inv    *invariants.Observer
+	// pds is the same for PD's members.
+	pds *pd.Events
+	// inv checks the invariants of the stores' regions.
+	inv *invariants.Observer
 	// members checks the invariants of PD's own Raft group.
 	members *invariants.Observer
 
+	// leaders lists the elections of all regions, in the order in which they happened.
 	leaders []report.Leader
 	// leadersMax bounds the length of the leaders slice.
 	leadersMax int
 	// waiting counts the pending client requests in each store.
 	waiting map[world.NodeID]uint64
-	// placement tracks peer moves, and timeline records them for the report.
+	// placement checks PD's operators and counts peer moves.
 	placement *placement
-	timeline  *timeline
+	// timeline records key ranges and operators for the report.
+	timeline *timeline
 	// reached counts how often the run reached each coverage state.
 	reached map[string]uint64
 }
@@ -51,10 +56,17 @@ var pdNames = phrase.Names{
 	Store:  cluster.PDName,
 }
 
+// newObserver returns an observer for a cluster that starts with the given number of regions. The
+// cluster must be configured to publish on the observer's buses.
 func newObserver(w *sim.World, regions int) *observer {
 	v := &observer{
-		w: w, stores: &event.Bus{}, pds: &pd.Events{}, reached: map[string]uint64{},
-		placement: newPlacement(w.Now), timeline: newTimeline(w.Now, regions), waiting: map[world.NodeID]uint64{},
+		w:          w,
+		stores:     &event.Bus{},
+		pds:        &pd.Events{},
+		reached:    map[string]uint64{},
+		placement:  newPlacement(w.Now),
+		timeline:   newTimeline(w.Now, regions),
+		waiting:    map[world.NodeID]uint64{},
 		leadersMax: leadersMax + leadersPerRegion*regions,
 	}
 	v.inv = invariants.New(w.Now, v.stores)
@@ -73,10 +85,16 @@ func (ob *observer) subscribe() {
 	})
 	ob.stores.Elected.On(func(e event.Elected) {
 		if len(ob.leaders) < ob.leadersMax {
-			ob.leaders = append(ob.leaders, report.Leader{Region: e.Region, Store: e.Store, From: ob.w.Now(), Term: e.Term})
+			ob.leaders = append(ob.leaders, report.Leader{
+				Region: e.Region,
+				Store:  e.Store,
+				From:   ob.w.Now(),
+				Term:   e.Term,
+			})
 		}
 	})
 	ob.stores.Load.On(func(e event.Load) { ob.waiting[e.Store] = e.Requests })
+	// A state that is never reached must appear in the summary too.
 	for _, s := range clustersim.States() {
 		ob.reached[s.Name] = 0
 	}
@@ -85,6 +103,7 @@ func (ob *observer) subscribe() {
 	ob.pds.Reached.On(reached)
 
 	ob.stores.RegionChanged.On(func(e event.RegionChanged) {
+		// A lagging replica may still report a region that has been merged away.
 		if ob.inv.MergeTarget(e.Region.GetId()) == 0 {
 			ob.placement.onRegionChanged(e.Region)
 		}

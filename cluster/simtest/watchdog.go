@@ -3,6 +3,7 @@ package simtest
 import "ordeal/cluster/simtest/knobs"
 
 // pollInvariants polls the whole cluster for invariant violations.
+// The checks whose cost grows with the data are skipped in a cluster with many regions.
 func (r *run) pollInvariants() {
 	many := r.cfg.Regions > knobs.ManyRegions
 	if !many {

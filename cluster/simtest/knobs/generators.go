@@ -55,7 +55,8 @@ func randomOpTimeout(rng *rand.Rand, usual time.Duration) time.Duration {
 	return when(rng.IntN(2) == 1, doubled(100*ms, 5))(rng, usual)
 }
 
-// randomReadFrom lets no client, every client, or a random half of the clients read from any replica.
+// randomReadFrom lets no client, every client, or a random half of the clients read from any
+// replica.
 func randomReadFrom(rng *rand.Rand, leaders []kvclient.ReadFrom) []kvclient.ReadFrom {
 	from := slices.Clone(leaders)
 	mode := rng.IntN(3)
@@ -76,8 +77,8 @@ func randomStreamFaults(rng *rand.Rand, _ simrpc.Faults) simrpc.Faults {
 	}
 }
 
-// randomHighID returns an ID just below 2^16 or 2^32, so that an early split gets the last ID before
-// a carry.
+// randomHighID returns an ID just below 2^16 or 2^32, so that an early split gets the last ID
+// before a carry.
 func randomHighID(rng *rand.Rand, _ uint64) uint64 {
 	return 1<<(16*(1+rng.IntN(2))) - 1 - uint64(rng.IntN(2)*rng.IntN(64))
 }

@@ -95,7 +95,8 @@ func (t *tree) build(ctx context.Context, console *driver.Console, feature strin
 	if slices.Contains(flags, "-cover") {
 		worker += "-cover"
 	}
-	args := slices.Concat([]string{"build", "-buildvcs=false", "-ldflags=-w", "-o", worker}, flags, []string{"./cmd/ordeal"})
+	args := slices.Concat([]string{"build", "-buildvcs=false", "-ldflags=-w", "-o",
+		worker}, flags, []string{"./cmd/ordeal"})
 	cmd := exec.CommandContext(ctx, t.goCommand, args...)
 	cmd.Dir = t.root
 	if out, err := cmd.CombinedOutput(); err != nil {

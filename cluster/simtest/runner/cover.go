@@ -26,7 +26,8 @@ func (p *Pool) MeasureCoverage(ctx context.Context, console *driver.Console) (er
 	p.jobsPerWorker = 1
 	if p.covered, err = findTree("-cover"); err == nil {
 		// A program writes counters only if its main package is instrumented too.
-		p.path, err = p.covered.build(ctx, console, "coverage", "-cover", "-covermode=set", "-coverpkg=./cmd/ordeal,"+coveredPackages)
+		p.path, err = p.covered.build(ctx, console, "coverage", "-cover", "-covermode=set",
+			"-coverpkg=./cmd/ordeal,"+coveredPackages)
 	}
 	return err
 }
@@ -34,7 +35,8 @@ func (p *Pool) MeasureCoverage(ctx context.Context, console *driver.Console) (er
 // readCoverage returns the coverage of the one run whose worker wrote its counters to dir.
 func (t *tree) readCoverage(dir string) (harness.Coverage, error) {
 	file := filepath.Join(dir, harness.CoverageProfile)
-	cmd := exec.Command(t.goCommand, "tool", "covdata", "textfmt", "-pkg="+strings.ReplaceAll(coveredPackages, "./", modulePrefix), "-i="+dir, "-o="+file)
+	cmd := exec.Command(t.goCommand, "tool", "covdata", "textfmt", "-pkg="+strings.ReplaceAll(coveredPackages, "./",
+		modulePrefix), "-i="+dir, "-o="+file)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return harness.Coverage{}, fmt.Errorf("read coverage (%s): %w\n%s", cmd, err, out)
 	}
@@ -54,7 +56,8 @@ func (t *tree) parseProfile(profile string) (harness.Coverage, error) {
 		var first, last, column int
 		b.File, line, _ = strings.Cut(line, ":")
 		b.Range, _, _ = strings.Cut(line, " ")
-		if _, err := fmt.Sscanf(line, "%d.%d,%d.%d %d %d", &first, &column, &last, &column, &b.Statements, &b.Runs); err != nil {
+		if _, err := fmt.Sscanf(line, "%d.%d,%d.%d %d %d",
+			&first, &column, &last, &column, &b.Statements, &b.Runs); err != nil {
 			return c, fmt.Errorf("invalid cover profile line %q: %w", line, err)
 		}
 		if lines := t.readLines(b.File); last <= len(lines) {

@@ -4,8 +4,8 @@
 // A run uses one goroutine and behaves identically in any process. One worker process per core is
 // faster than goroutines that share a garbage collector, and a run that crashes takes down only its
 // own worker. A worker is the current binary, so its main or TestMain must call [Child] first. Only
-// planted bugs and coverage need another binary, which is built from the source tree. The driver and
-// the workers exchange lines of JSON.
+// planted bugs and coverage need another binary, which is built from the source tree. The driver
+// and the workers exchange lines of JSON.
 //
 // This package is outside the simulation, so it may use clocks, goroutines and processes.
 package runner

@@ -25,13 +25,17 @@ const defaultSeeds, defaultClients = 5, 8
 func NewDriver(fs *flag.FlagSet) *driver.Driver {
 	var options simtest.Config
 	options.DefineOptions(fs)
-	d := driver.New(Program, fs, harness.Config{Workload: strings.Join(workloads.Defaults(), ","), Clients: defaultClients})
+	d := driver.New(Program, fs, harness.Config{
+		Workload: strings.Join(workloads.Defaults(), ","),
+		Clients:  defaultClients,
+	})
 	d.SetDefault("seeds", defaultSeeds)
 	d.ReplayCommand, d.Passes, d.States = ReplayCommand, simtest.Passes, map[string]string{}
 	for _, s := range clustersim.States() {
 		d.States[s.Name] = s.About
 	}
-	cover := fs.Bool("cover", false, "measure the statement coverage of the store, and write "+harness.CoveragePage+" to -out")
+	cover := fs.Bool("cover",
+		false, "measure the statement coverage of the store, and write "+harness.CoveragePage+" to -out")
 	d.Prepare = func(ctx context.Context) error {
 		if err := checkLists(d, options.Bug); err != nil || d.Nemesis == driver.ListValue {
 			return err
@@ -48,7 +52,8 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 			}
 		}
 		pool, err := NewPool(ctx, d.Console, options.Bug != "")
-		if d.Executor = pool; options.Bug != "" {
+		d.Executor = pool
+		if options.Bug != "" {
 			d.Suffix = "-" + options.Bug
 		}
 		if err == nil && *cover {
@@ -63,7 +68,9 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 // for -bug=list prints each planted bug with the flags that find it quickly.
 func checkLists(d *driver.Driver, bug string) error {
 	others := func(name string) []string {
-		return slices.DeleteFunc(driver.FlagsExcept(d.FlagSet, name), func(n string) bool { return strings.HasPrefix(n, "test.") })
+		return slices.DeleteFunc(driver.FlagsExcept(d.FlagSet, name), func(n string) bool {
+			return strings.HasPrefix(n, "test.")
+		})
 	}
 	if bug != driver.ListValue {
 		return driver.RejectFlags(d.FlagSet, d.Nemesis == driver.ListValue, "with -nemesis=list", others("nemesis")...)

@@ -33,7 +33,12 @@ type Pool struct {
 // with the planted bugs, and returns a usage error if Go or the source tree is missing.
 func NewPool(ctx context.Context, console *driver.Console, bugs bool) (p *Pool, err error) {
 	// On Linux, this path refers to the running binary even after its file has been replaced.
-	p = &Pool{path: "/proc/self/exe", stallTimeout: defaultStallTimeout, jobsPerWorker: recycleAfter, idle: make(chan *process, driver.Parallel())}
+	p = &Pool{
+		path:          "/proc/self/exe",
+		stallTimeout:  defaultStallTimeout,
+		jobsPerWorker: recycleAfter,
+		idle:          make(chan *process, driver.Parallel()),
+	}
 	for range cap(p.idle) {
 		p.idle <- nil
 	}
@@ -91,7 +96,8 @@ func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, e
 		return s, err
 	}
 	s = harness.Unfinished(crash.verdict, crash.reason)
-	if s.WallS = time.Since(began).Seconds(); s.Verdict == checker.FAIL {
+	s.WallS = time.Since(began).Seconds()
+	if s.Verdict == checker.FAIL {
 		s.DetectedBy = harness.PanicSite(crash.stderr)
 	}
 	if c.Out == "" {

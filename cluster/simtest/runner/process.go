@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// defaultStallTimeout is how long a worker may report no progress before it counts as stuck. Checking a
-	// long history can take a while.
+	// defaultStallTimeout is how long a worker may report no progress before it counts as stuck.
+	// Checking a long history can take a while.
 	defaultStallTimeout = 2 * time.Minute
 	// stopTimeout is how long a worker may take to exit.
 	stopTimeout = 3 * time.Second
@@ -52,7 +52,8 @@ type process struct {
 // counters.
 func startProcess(path, counters string) (*process, error) {
 	p := &process{
-		cmd: exec.Command(path), stderr: &capture{},
+		cmd:     exec.Command(path),
+		stderr:  &capture{},
 		reports: make(chan report),
 	}
 	p.cmd.Args[0] = os.Args[0] // for ps
@@ -153,7 +154,8 @@ func (p *process) killWithStacks(stallTimeout time.Duration) error {
 		}
 	}
 	p.stop()
-	return &crashError{checker.UNKNOWN, fmt.Sprintf("the run made no progress for %v and was killed", stallTimeout), p.stderr.String()}
+	return &crashError{checker.UNKNOWN, fmt.Sprintf("the run made no progress for %v and was killed",
+		stallTimeout), p.stderr.String()}
 }
 
 // stop terminates the worker and waits for it to exit. It does nothing if p is nil or already

@@ -1,0 +1,83 @@
+package simtest
+
+import (
+	"slices"
+	"time"
+
+	clustersim "ordeal/cluster/sim"
+	"ordeal/cluster/simtest/knobs"
+	"ordeal/harness"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/pd/core"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+// runState is the state that all components of a run share. Its methods record violations and
+// inspect the cluster, and never advance the simulation.
+//
+// The fields are set in stages: the session and the knobs by system.Configure, and the simulator,
+// the cluster and the observer by system.Start.
+type runState struct {
+	// Session holds the workload, the fault schedule, the history and the violations.
+	*harness.Session
+	// cfg is the run's configuration, with the numbers of stores and replicas filled in.
+	cfg Config
+	// knobs holds the settings that the seed has selected.
+	knobs knobs.Knobs
+	// w is the simulator, whose clock is the run's virtual time.
+	w *sim.World
+	// cluster is the cluster under test.
+	cluster *clustersim.Sim
+	// observer receives the cluster's events and checks the invariants.
+	observer *observer
+	// checkCounts counts the evaluations of each phase check.
+	checkCounts map[*check]uint64
+}
+
+// hasViolation reports whether a violation has been found so far.
+func (rs *runState) hasViolation() bool {
+	return rs.Violated() || len(rs.observer.placement.violations) > 0
+}
+
+// snapshotTime returns the time that one store needs to send all data once per replica, at its
+// maximum rate. This is the worst case, in which one store leads all regions and all other stores
+// are new.
+func (rs *runState) snapshotTime() time.Duration {
+	bytes := xslices.Sum(rs.cluster.PD().Regions(), func(x *core.RegionInfo) uint64 { return x.ApproximateSize })
+	ticks := bytes * uint64(rs.cfg.Replicas) / uint64(rs.knobs.Store.SnapshotBytesPerTick)
+	return time.Duration(ticks) * rs.knobs.Store.TickInterval
+}
+
+// findRegion returns the current state of a region and its index, or the zero region and -1.
+func (rs *runState) findRegion(id uint64) (nemesis.Region, int) {
+	for i, g := range rs.cluster.Regions() {
+		if g.ID == id {
+			return g, i
+		}
+	}
+	return nemesis.Region{}, -1
+}
+
+// busiestStore returns the store that leads the most regions, or 0 if no region has a leader.
+func (rs *runState) busiestStore() (most world.NodeID) {
+	leads := map[world.NodeID]int{}
+	for _, g := range rs.cluster.Regions() {
+		leads[g.Leader]++
+		if g.Leader != 0 && (most == 0 || leads[g.Leader] > leads[most]) {
+			most = g.Leader
+		}
+	}
+	return most
+}
+
+// busiestLeaderRegions returns up to three regions that the busiest store leads, and that would
+// still have a quorum without that store.
+func (rs *runState) busiestLeaderRegions() []nemesis.Region {
+	on := rs.busiestStore()
+	led := slices.DeleteFunc(rs.cluster.Regions(), func(g nemesis.Region) bool {
+		return on == 0 || g.Leader != on || len(g.Peers) < 3
+	})
+	return led[:min(len(led), 3)]
+}
