@@ -15,6 +15,9 @@ import (
 
 // checkAdminOperations tests the adapter's optional administrative operations. Data written
 // beforehand must survive each of them.
+//
+// It covers the read modes, the maintenance commands, leader transfer and the replacement of a
+// member, as far as the adapter implements them, and finally compares the replicas.
 func checkAdminOperations(t *testing.T, c cluster) {
 	nodes := c.Stores()
 	client := c.dial(nodes[0])
@@ -83,7 +86,8 @@ func (c cluster) awaitLeader() (leader *process.Node) {
 		leaders := 0
 		for _, n := range c.Stores() {
 			if leads, err := adapter.Leads(ctx, n); err == nil && leads { // a failing node is not the leader
-				leader, leaders = n, leaders+1
+				leader = n
+				leaders++
 			}
 		}
 		if leaders != 1 {

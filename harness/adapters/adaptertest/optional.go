@@ -17,7 +17,9 @@ import (
 // error it retries, with a new name if any name is valid.
 func checkOptionalInterfaces(t *testing.T, c, other process.Client) {
 	if r, ok := c.(workloads.Ranges); ok {
-		retryWithNewName(t, "ranges-%d", func(ctx context.Context, name string) error { return checkScans(ctx, t, c, r, name) })
+		retryWithNewName(t, "ranges-%d", func(ctx context.Context, name string) error {
+			return checkScans(ctx, t, c, r, name)
+		})
 	}
 	if q, ok := c.(workloads.Queues); ok {
 		retry(t, func(ctx context.Context) error { return checkRedelivery(ctx, t, q, workloads.QueueNames()[0]) })
@@ -39,6 +41,11 @@ func checkOptionalInterfaces(t *testing.T, c, other process.Client) {
 	}
 }
 
+// checkScans writes four keys under the prefix name and deletes the second with DeleteRange. It
+// then checks that a forward scan excludes its end key and that a reverse scan stops at its limit.
+//
+// Like the other checks in this file, it returns the error of a failed call, so that the caller can
+// retry, and fails the test if a call succeeds with the wrong result.
 func checkScans(ctx context.Context, t *testing.T, c process.Client, r workloads.Ranges, name string) error {
 	var pairs []checker.KV
 	for _, suffix := range []string{"/a", "/b", "/c", "/d"} {
@@ -63,12 +70,14 @@ func checkScans(ctx context.Context, t *testing.T, c process.Client, r workloads
 func checkRedelivery(ctx context.Context, t *testing.T, q workloads.Queues, name string) error {
 	err := q.Enqueue(ctx, name, "job")
 	var m workloads.Message
+	// Receive the message twice without acknowledging it.
 	for taken := 0; err == nil && taken < 2; time.Sleep(pollInterval) {
 		if m, err = q.Take(ctx, name, workloads.RedeliverAfter); m.Found {
 			require.Equal(t, "job", m.Value)
 			taken++
 		}
 	}
+	// Drain the queue, which shows that an acknowledgment removes a message.
 	for left := 1; err == nil && left > 0; time.Sleep(pollInterval) {
 		if m.Found {
 			err = q.Acknowledge(ctx, name, m)
@@ -111,6 +120,7 @@ func checkMutualExclusion(ctx context.Context, t *testing.T, first, second workl
 	if err != nil {
 		return err
 	}
+	// If the machine stalled for a whole lease, the second client may rightly get the lock.
 	if _, err := second.Lock(ctx, name, ttl); time.Since(began) < ttl {
 		require.Error(t, err, "the lock is held")
 	}
@@ -119,6 +129,7 @@ func checkMutualExclusion(ctx context.Context, t *testing.T, first, second workl
 	}
 	require.Error(t, first.Renew(ctx, name, ttl), "the lock was released")
 	next, err := second.Lock(ctx, name, ttl)
+	// A fence of 0 means that the system has no fencing tokens.
 	if err == nil && fence != 0 {
 		require.Greater(t, next, fence)
 	}

@@ -18,9 +18,13 @@ import (
 const (
 	// clusterSize is the smallest cluster size that survives the loss of one node.
 	clusterSize = 3
-	// Startup takes a few seconds, or ten with a JVM; the rest of retryTimeout is slack for busy
-	// machines.
-	retryTimeout, attemptTimeout, pollInterval = 90 * time.Second, 30 * time.Second, 50 * time.Millisecond
+	// retryTimeout bounds all attempts of a call. Startup takes a few seconds, or ten with a JVM;
+	// the rest is slack for busy machines.
+	retryTimeout = 90 * time.Second
+	// attemptTimeout bounds one attempt.
+	attemptTimeout = 30 * time.Second
+	// pollInterval is the pause between two attempts.
+	pollInterval = 50 * time.Millisecond
 	// logLinesShown is the number of the nodes' last log lines that a failing test prints.
 	logLinesShown = 60
 )
@@ -73,8 +77,15 @@ type cluster struct {
 
 // start starts a cluster and waits until it is ready.
 func start(t *testing.T, cfg process.Config) cluster {
-	c, out := cluster{process.New(cfg), t, cfg.Adapter}, t.TempDir()
-	session := harness.NewSession(harness.Config{System: c.System, Wall: true, Workload: harness.DefaultWorkload, Nemesis: "none", Out: out})
+	c := cluster{System: process.New(cfg), t: t, adapter: cfg.Adapter}
+	out := t.TempDir()
+	session := harness.NewSession(harness.Config{
+		System:   c.System,
+		Wall:     true,
+		Workload: harness.DefaultWorkload,
+		Nemesis:  "none",
+		Out:      out,
+	})
 	t.Cleanup(func() {
 		require.NoError(t, session.Close())
 		lines, _ := harness.ReadLogs(os.DirFS(out)) // the logs only help to explain a failure
@@ -88,6 +99,7 @@ func start(t *testing.T, cfg process.Config) cluster {
 	return c
 }
 
+// awaitReady waits until the system reports that it is ready.
 func (c cluster) awaitReady() {
 	retry(c.t, func(context.Context) error {
 		c.Supervise()
@@ -95,6 +107,7 @@ func (c cluster) awaitReady() {
 	})
 }
 
+// dial returns a client of n that is closed at the end of the test.
 func (c cluster) dial(n *process.Node) (client process.Client) {
 	retry(c.t, func(ctx context.Context) (err error) {
 		client, err = c.adapter.Dial(ctx, n)
@@ -104,14 +117,15 @@ func (c cluster) dial(n *process.Node) (client process.Client) {
 	return client
 }
 
-// retry calls f until it returns no error. On a busy machine, leaders change and calls
-// occasionally fail.
+// retry calls f until it returns no error. On a busy machine, leaders change and calls occasionally
+// fail. It fails the test after a permanent error or after retryTimeout.
 func retry(t *testing.T, f func(context.Context) error) {
 	t.Helper()
 	for end := time.Now().Add(retryTimeout); ; time.Sleep(pollInterval) {
 		ctx, cancel := context.WithTimeout(t.Context(), attemptTimeout)
 		err := f(ctx)
-		if cancel(); err == nil || harness.IsPermanent(err) || time.Now().After(end) {
+		cancel()
+		if err == nil || harness.IsPermanent(err) || time.Now().After(end) {
 			require.NoError(t, err)
 			return
 		}

@@ -28,6 +28,10 @@ func (c *client) cluster() pb.ClusterClient { return pb.NewClusterClient(c.conne
 // Digest describes the member's local copy of the replicated state: its revision, its key-value
 // pairs, their history since the last compaction, its leases and the members that it knows. A part
 // that the server does not implement is the same on all members.
+//
+// Two members that have applied the same log return the same text, such as:
+//
+//	revision 7 with hash 5f3a…, history 9c01… since revision 0, 1 leases (4be2) and 3 members (07d1)
 func (c *client) Digest(ctx context.Context, _ *process.Node) (string, error) {
 	ctx = context.WithValue(ctx, asRoot{}, true) // the member may have lost the user's permissions
 	all, err := c.kv().Range(ctx, &pb.RangeRequest{Key: bound(""), RangeEnd: bound(""), Serializable: true})
@@ -36,13 +40,15 @@ func (c *client) Digest(ctx context.Context, _ *process.Node) (string, error) {
 	}
 	hash := xxhash.New()
 	for _, kv := range all.GetKvs() {
-		fmt.Fprintf(hash, "%q %q %d %d %d %d\n", kv.Key, kv.Value, kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease)
+		fmt.Fprintf(hash, "%q %q %d %d %d %d\n",
+			kv.Key, kv.Value, kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease)
 	}
 	digest := fmt.Sprintf("revision %d with hash %016x", c.revision, hash.Sum64())
 	// If no key is left, etcd's hash covers revisions that a running compaction has yet to remove.
 	history, historyErr := c.maintenance().HashKV(ctx, &pb.HashKVRequest{})
 	if len(all.Kvs) > 0 {
-		digest += fmt.Sprintf(", history %08x since revision %d", history.GetHash(), max(0, history.GetCompactRevision()))
+		digest += fmt.Sprintf(", history %08x since revision %d",
+			history.GetHash(), max(0, history.GetCompactRevision()))
 	}
 	leases, leasesErr := c.leases().LeaseLeases(ctx, &pb.LeaseLeasesRequest{})
 	members, membersErr := c.cluster().MemberList(ctx, &pb.MemberListRequest{})
@@ -53,7 +59,9 @@ func (c *client) Digest(ctx context.Context, _ *process.Node) (string, error) {
 	for _, m := range members.GetMembers() {
 		memberSum += xxhash.Sum64String(fmt.Sprint(m.ID, m.PeerURLs, m.IsLearner))
 	}
-	failures := slices.DeleteFunc([]error{historyErr, leasesErr, membersErr}, func(err error) bool { return errors.Is(err, errors.ErrUnsupported) })
+	failures := slices.DeleteFunc([]error{historyErr, leasesErr, membersErr}, func(err error) bool {
+		return errors.Is(err, errors.ErrUnsupported)
+	})
 	return fmt.Sprintf("%s, %d leases (%04x) and %d members (%04x)", digest, len(leases.GetLeases()), uint16(leaseSum),
 		len(members.GetMembers()), uint16(memberSum)), errors.Join(failures...)
 }
@@ -105,7 +113,8 @@ func (a *adapter) Add(ctx context.Context, via, n *process.Node) error {
 		return err
 	}
 	// An earlier attempt may have succeeded even though its response was lost.
-	if !slices.ContainsFunc(current.Members, func(m *pb.Member) bool { return slices.Contains(m.PeerURLs, peerURL(n)) }) {
+	isNode := func(m *pb.Member) bool { return slices.Contains(m.PeerURLs, peerURL(n)) }
+	if !slices.ContainsFunc(current.Members, isNode) {
 		added, err := c.cluster().MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{peerURL(n)}})
 		if err != nil {
 			return err
@@ -141,6 +150,7 @@ func (*client) AdminCommands() []string { return []string{"compact", "defragment
 func (c *client) Do(ctx context.Context, _ *process.Node, command string) error {
 	switch command {
 	case "compact":
+		// The response sets c.revision.
 		if _, err := c.maintenance().Status(ctx, &pb.StatusRequest{}); err != nil {
 			return err
 		}
@@ -153,6 +163,7 @@ func (c *client) Do(ctx context.Context, _ *process.Node, command string) error 
 		_, err := c.maintenance().Defragment(ctx, &pb.DefragmentRequest{})
 		return err
 	case "snapshot":
+		// The member's work is the purpose, so the snapshot is read and discarded.
 		stream, err := c.maintenance().Snapshot(ctx, &pb.SnapshotRequest{})
 		for err == nil {
 			_, err = stream.Recv()

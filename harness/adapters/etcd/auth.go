@@ -18,7 +18,13 @@ import (
 
 // The accounts that Setup creates. Each has a role of the same name. Workloads run as user, whose
 // role grants all keys, and administrative calls as root.
-const root, user, password = "root", "ordeal", "ordeal"
+const (
+	root = "root"
+	user = "ordeal"
+)
+
+// password is the password of both accounts.
+const password = "ordeal"
 
 // loginFailed starts the error of a call that was refused, and not repeated for lack of a token.
 const loginFailed = "login failed: "
@@ -27,7 +33,9 @@ var (
 	// userMethods matches the calls that need no root role.
 	userMethods = regexp.MustCompile(`/(Range|Put|DeleteRange|Txn|Watch|Lease(Grant|Revoke|KeepAlive)|Lock|Unlock)$`)
 	// needsLogin matches the errors with which a member refuses a missing or outdated token.
-	needsLogin = regexp.MustCompile(`etcdserver: (user name is empty|invalid auth token|revision of auth store is old)$`)
+	needsLogin = regexp.MustCompile(
+		`etcdserver: (user name is empty|invalid auth token|revision of auth store is old)$`,
+	)
 	// tokens holds the last token for each member and account. Clients share it, because a login
 	// needs a quorum and each administrative call has a new client.
 	tokens sync.Map
@@ -44,6 +52,7 @@ func (c *client) Setup(ctx context.Context, _ *process.Node) (err error) {
 	}
 	tokens.Clear() // an earlier run may have had the same addresses
 	auth := pb.NewAuthClient(c.connection())
+	// do keeps the first error. Setup may be repeated, so an existing user or role is not an error.
 	do := func(_ any, failure error) {
 		if err == nil && failure != nil && !strings.Contains(failure.Error(), "already exists") {
 			err = failure
@@ -77,7 +86,8 @@ func withToken(ctx context.Context, conn *grpc.ClientConn, method string, f func
 	if !needsLogin.MatchString(status.Convert(err).Message()) {
 		return err
 	}
-	login, loginErr := pb.NewAuthClient(conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: name, Password: password}, direct{})
+	credentials := &pb.AuthenticateRequest{Name: name, Password: password}
+	login, loginErr := pb.NewAuthClient(conn).Authenticate(ctx, credentials, direct{})
 	if loginErr != nil {
 		return status.Errorf(status.Code(loginErr), loginFailed+"%s", status.Convert(loginErr).Message())
 	}
@@ -90,18 +100,23 @@ type direct struct{ grpc.EmptyCallOption }
 
 // dial returns a new connection to the member, which logs in if necessary.
 func (c *client) dial(options ...grpc.DialOption) *grpc.ClientConn {
-	unary := func(ctx context.Context, method string, in, out any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	unary := func(ctx context.Context, method string, in, out any, conn *grpc.ClientConn,
+		invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+	) error {
 		if slices.Contains(opts, grpc.CallOption(direct{})) {
 			return invoke(ctx, method, in, out, conn, opts...)
 		}
-		return withToken(ctx, conn, method, func(ctx context.Context) error { return invoke(ctx, method, in, out, conn, opts...) })
+		return withToken(ctx, conn, method, func(ctx context.Context) error {
+			return invoke(ctx, method, in, out, conn, opts...)
+		})
 	}
 	// A stream reports an invalid token too late, so a local read tests the token first.
 	stream := func(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string,
 		open grpc.Streamer, opts ...grpc.CallOption,
 	) (s grpc.ClientStream, err error) {
 		err = withToken(ctx, conn, method, func(ctx context.Context) (err error) {
-			if _, err = pb.NewKVClient(conn).Range(ctx, getOp(process.ReadyKey, true).GetRequestRange(), direct{}); err == nil {
+			probe := getOp(process.ReadyKey, true).GetRequestRange()
+			if _, err = pb.NewKVClient(conn).Range(ctx, probe, direct{}); err == nil {
 				s, err = open(ctx, desc, conn, method, opts...)
 			}
 			return err

@@ -31,10 +31,15 @@ type ClientOptions struct {
 // login. Only a client of the full API has administrative calls.
 var Protocol = spec.NewProtocol("etcd", newClient,
 	process.Read{Name: "linearizable", About: "default; observes every previously acknowledged write"},
-	process.Read{Name: serializable, About: "reads the node's local state; may be stale and is not monotonic across nodes"})
+	process.Read{
+		Name:  serializable,
+		About: "reads the node's local state; may be stale and is not monotonic across nodes",
+	})
 
+// serializable is the read mode in which a member responds without contacting the leader.
 const serializable = "serializable"
 
+// newClient returns the client for the dialect of o. It performs no I/O.
 func newClient(addr string, o ClientOptions) (process.Client, error) {
 	c := &client{addr: addr, serializable: o.Read == serializable, auth: o.Auth}
 	switch {
@@ -48,16 +53,21 @@ func newClient(addr string, o ClientOptions) (process.Client, error) {
 	return kubernetesClient{c}, nil
 }
 
-// client sends requests to one member.
+// client sends requests to one member. It is not safe for concurrent use.
 type client struct {
+	// addr is the member's client address, as host:port.
 	addr string
 	// conn is nil before the first call and after a failure.
-	conn         *grpc.ClientConn
+	conn *grpc.ClientConn
+	// serializable makes reads use the member's local state.
 	serializable bool
-	auth         bool
-	held         heldLock
-	watch        *watchStream
-	// revision is the revision of the last response.
+	// auth makes calls carry a token; see withToken.
+	auth bool
+	// held is the lock that the client holds or last held.
+	held heldLock
+	// watch is the stream that all watches share, or nil if none is open.
+	watch *watchStream
+	// revision is the revision of the last response. It is 0 after a failed call.
 	revision int64
 	// lastRead is the last pair that a read returned, or nil.
 	lastRead *mvccpb.KeyValue
@@ -69,24 +79,32 @@ func (c *client) Close() {
 }
 
 func putOp(key, value string) *pb.RequestOp {
-	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: []byte(key), Value: []byte(value)}}}
+	put := &pb.PutRequest{Key: []byte(key), Value: []byte(value)}
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: put}}
 }
 
 func deleteOp(key string) *pb.RequestOp {
-	return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte(key)}}}
+	del := &pb.DeleteRangeRequest{Key: []byte(key)}
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: del}}
 }
 
 func getOp(key string, serializable bool) *pb.RequestOp {
-	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(key), Serializable: serializable}}}
+	get := &pb.RangeRequest{Key: []byte(key), Serializable: serializable}
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: get}}
 }
 
 // modifiedAt returns the condition that key was last modified at revision. An absent or deleted key
 // has revision 0.
 func modifiedAt(key string, revision int64) *pb.Compare {
-	return &pb.Compare{Key: []byte(key), Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}
+	return &pb.Compare{
+		Key:         []byte(key),
+		Target:      pb.Compare_MOD,
+		TargetUnion: &pb.Compare_ModRevision{ModRevision: revision},
+	}
 }
 
-// valueOf returns the value and the mod revision in the response to a read of one key.
+// valueOf returns the value and the mod revision in the response to a read of one key. Both are
+// zero if the key is absent or r is nil.
 func valueOf(r *pb.RangeResponse) (v workloads.Value, revision int64) {
 	if len(r.GetKvs()) == 0 {
 		return workloads.Value{}, 0
@@ -118,7 +136,9 @@ func (c *client) Delete(ctx context.Context, key string) error {
 	return err
 }
 
-func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (c *client) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
 	return c.swap(ctx, key, old, putOp(key, value))
 }
 
@@ -131,6 +151,7 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 // the revision of that value instead, as in Kubernetes. The two are equivalent for registers, whose
 // values are unique; the other workloads retry.
 func (c *client) swap(ctx context.Context, key string, old workloads.Value, do *pb.RequestOp) (workloads.Swap, error) {
+	// Only an absent key has the create revision 0.
 	cond := &pb.Compare{Key: []byte(key), Target: pb.Compare_CREATE, TargetUnion: &pb.Compare_CreateRevision{}}
 	if last := c.lastRead; old.Found && last != nil && string(last.Key) == key && string(last.Value) == old.Value {
 		cond = modifiedAt(key, last.ModRevision)
@@ -151,8 +172,11 @@ func (c *client) swap(ctx context.Context, key string, old workloads.Value, do *
 	return workloads.Swap{Seen: &seen}, nil
 }
 
-// Transact reads all keys at one revision, and writes if none of them has changed since.
-func (c *client) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) ([]workloads.Value, error) {
+// Transact reads all keys at one revision, and writes if none of them has changed since. A nil
+// change makes the transaction read-only. A conflict or a failed read has no effect.
+func (c *client) Transact(
+	ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV,
+) ([]workloads.Value, error) {
 	var read, write pb.TxnRequest
 	for _, key := range keys {
 		read.Success = append(read.Success, getOp(key, c.serializable))
@@ -162,12 +186,14 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 		return nil, workloads.NoEffect(err)
 	}
 	if len(r.Responses) != len(keys) {
-		return nil, workloads.NoEffect(fmt.Errorf("etcd: transaction with %d reads returned %d results", len(keys), len(r.Responses)))
+		err := fmt.Errorf("etcd: transaction with %d reads returned %d results", len(keys), len(r.Responses))
+		return nil, workloads.NoEffect(err)
 	}
 	var seen []workloads.Value
 	for i, key := range keys {
 		v, revision := valueOf(r.Responses[i].GetResponseRange())
-		seen, write.Compare = append(seen, v), append(write.Compare, modifiedAt(key, revision))
+		seen = append(seen, v)
+		write.Compare = append(write.Compare, modifiedAt(key, revision))
 	}
 	if change == nil {
 		return seen, nil

@@ -45,6 +45,8 @@ func (c *client) connection() *grpc.ClientConn {
 
 func (c *client) kv() pb.KVClient { return pb.NewKVClient(c.connection()) }
 
+// disconnect closes the connection, so that the next call opens a new one. Watches have their own
+// connection and continue.
 func (c *client) disconnect() {
 	if c.conn != nil {
 		_ = c.conn.Close() // fails only if already closed

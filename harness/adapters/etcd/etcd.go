@@ -27,8 +27,10 @@ func New() process.Adapter {
 	return &adapter{Adapter: spec.Embedded(file, Protocol), joins: make(map[int]string)}
 }
 
+// adapter extends the file with versions, documented failures and membership changes.
 type adapter struct {
 	*spec.Adapter
+	// mu guards joins.
 	mu sync.Mutex
 	// joins maps the node ID of each member added at run time to its -initial-cluster value.
 	joins map[int]string
@@ -45,8 +47,11 @@ func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	return cmd, err
 }
 
+// peerURL returns the address at which the other members reach n. It identifies n in a member list
+// even before n has started and has a name.
 func peerURL(n *process.Node) string { return "http://" + n.Addr(peerPort) }
 
+// versionPattern matches releases from v3.5.0 on, including prereleases such as v3.6.0-rc.1.
 var versionPattern = regexp.MustCompile(`^v3\.([5-9]|[1-9]\d+)\.\d+(-[a-z]+\.\d+)?$`)
 
 // Programs rejects unsupported versions.
@@ -60,11 +65,12 @@ func (a *adapter) Programs(version string) (map[string]process.GoProgram, error)
 // Documented implements process.Documenter.
 func (*adapter) Documented(f process.Failure) string {
 	if f.IsStaleRead() && f.Settings.Read == serializable {
-		return "a member serves serializable reads from its local state (https://etcd.io/docs/v3.5/learning/api_guarantees/); " +
-			"-read=linearizable prevents it"
+		return "a member serves serializable reads from its local state " +
+			"(https://etcd.io/docs/v3.5/learning/api_guarantees/); -read=linearizable prevents it"
 	}
 	if f.IsLoss() && f.Damaged {
-		return "a file was damaged, which may be the cause: a member discards the end of its log if damage there resembles a torn write " +
+		return "a file was damaged, which may be the cause: " +
+			"a member discards the end of its log if damage there resembles a torn write " +
 			"(https://pkg.go.dev/go.etcd.io/etcd/server/v3/storage/wal#Repair); -nemesis without bit-rot prevents it"
 	}
 	return ""

@@ -32,7 +32,9 @@ func (c kubernetesClient) Delete(ctx context.Context, key string) error {
 	return err
 }
 
-func (c kubernetesClient) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (c kubernetesClient) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
 	return c.write(ctx, registry+key, &old, putOp(registry+key, value))
 }
 
@@ -43,7 +45,9 @@ func (c kubernetesClient) CompareAndDelete(ctx context.Context, key, old string)
 
 // write runs an operation if old is nil or the key holds old. If the key changes after the read, the
 // result is a conflict and not a failed comparison, since the key may hold old again.
-func (c kubernetesClient) write(ctx context.Context, key string, old *workloads.Value, do *pb.RequestOp) (workloads.Swap, error) {
+func (c kubernetesClient) write(
+	ctx context.Context, key string, old *workloads.Value, do *pb.RequestOp,
+) (workloads.Swap, error) {
 	r, err := c.full.kv().Range(ctx, &pb.RangeRequest{Key: []byte(key)})
 	if err != nil {
 		return workloads.Swap{}, workloads.NoEffect(err)

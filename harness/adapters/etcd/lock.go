@@ -35,6 +35,7 @@ const lockWait = 5 * process.ShortWait
 // Lock implements workloads.Locks. The fence is the revision at which the client was first in the
 // queue.
 func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error) {
+	// etcd takes whole seconds. Rounding up keeps the lease at least as long as the client assumes.
 	granted, err := c.leases().LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: int64((ttl + time.Second - 1) / time.Second)})
 	if err != nil {
 		return 0, err
@@ -43,8 +44,10 @@ func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fenc
 	wait, cancel := context.WithTimeout(ctx, lockWait)
 	defer cancel()
 	var r lockResponse
-	if err := c.connection().Invoke(wait, "/v3lockpb.Lock/Lock", &lockRequest{Key: []byte(name), CreateRevision: granted.ID}, &r); err != nil {
-		_, _ = c.leases().LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: granted.ID}) // otherwise the lease expires eventually
+	request := &lockRequest{Key: []byte(name), CreateRevision: granted.ID}
+	if err := c.connection().Invoke(wait, "/v3lockpb.Lock/Lock", request, &r); err != nil {
+		// If the revocation fails too, the lease expires eventually.
+		_, _ = c.leases().LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: granted.ID})
 		return 0, fmt.Errorf("acquire lock: %w", err)
 	}
 	c.held.key = []byte(r.Token)

@@ -15,7 +15,12 @@ func bound(key string) []byte { return []byte(cmp.Or(key, "\x00")) }
 
 // Scan implements workloads.Ranges.
 func (c *client) Scan(ctx context.Context, start, end string, limit int, reverse bool) (pairs []checker.KV, err error) {
-	request := &pb.RangeRequest{Key: bound(start), RangeEnd: bound(end), Limit: int64(limit), Serializable: c.serializable}
+	request := &pb.RangeRequest{
+		Key:          bound(start),
+		RangeEnd:     bound(end),
+		Limit:        int64(limit),
+		Serializable: c.serializable,
+	}
 	if reverse {
 		request.SortOrder = pb.RangeRequest_DESCEND
 	}
@@ -26,7 +31,8 @@ func (c *client) Scan(ctx context.Context, start, end string, limit int, reverse
 	return pairs, err
 }
 
-// DeleteRange implements workloads.Ranges.
+// DeleteRange implements workloads.Ranges. etcd deletes a range atomically, so there is never a
+// partial result to return.
 func (c *client) DeleteRange(ctx context.Context, start, end string) (done string, err error) {
 	_, err = c.kv().DeleteRange(ctx, &pb.DeleteRangeRequest{Key: bound(start), RangeEnd: bound(end)})
 	return "", err

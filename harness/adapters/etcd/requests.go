@@ -13,12 +13,16 @@ import (
 // lastingTTL is the TTL, in seconds, of a lease that neither a run nor a clock jump outlasts.
 const lastingTTL = 1e9
 
-// Execute implements workloads.Requests.
+// Execute implements workloads.Requests. A transaction is sent as one. Any other request has a
+// single step, which is sent with the call for its kind, because the server handles those calls
+// separately.
 func (c *client) Execute(ctx context.Context, r workloads.Request) (resp workloads.Response, err error) {
 	var get *pb.RangeResponse
 	var put *pb.PutResponse
 	var del *pb.DeleteRangeResponse
-	switch s, op := r.Then[0], requestOps(r.Then); {
+	s := r.Then[0]
+	op := requestOps(r.Then)
+	switch {
 	case r.Txn:
 		txn := &pb.TxnRequest{Success: op, Failure: requestOps(r.Else)}
 		for _, e := range r.If {
@@ -30,9 +34,11 @@ func (c *client) Execute(ctx context.Context, r workloads.Request) (resp workloa
 		}
 		var done *pb.TxnResponse
 		done, err = c.kv().Txn(ctx, txn)
-		resp.TookElse, resp.Revision = err == nil && !done.Succeeded, c.revision
+		resp.TookElse = err == nil && !done.Succeeded
+		resp.Revision = c.revision
 		for _, step := range done.GetResponses() {
-			resp.Results = append(resp.Results, resultOf(step.GetResponseRange(), step.GetResponsePut(), step.GetResponseDeleteRange()))
+			result := resultOf(step.GetResponseRange(), step.GetResponsePut(), step.GetResponseDeleteRange())
+			resp.Results = append(resp.Results, result)
 		}
 		return resp, err
 	case s.Kind == checker.Get:
@@ -52,25 +58,33 @@ func (c *client) Execute(ctx context.Context, r workloads.Request) (resp workloa
 	return workloads.Response{Revision: c.revision, Results: []workloads.Result{resultOf(get, put, del)}}, err
 }
 
-// requestOps converts gets, puts and deletes.
+// requestOps converts gets, puts and deletes. It skips steps of other kinds, which cannot be part
+// of a transaction.
 func requestOps(steps []workloads.Step) (ops []*pb.RequestOp) {
 	for _, s := range steps {
 		switch s.Kind {
 		case checker.Put:
 			op := putOp(s.Key, s.Value)
-			op.GetRequestPut().Lease, op.GetRequestPut().PrevKv = s.Lease, s.Previous
+			op.GetRequestPut().Lease = s.Lease
+			op.GetRequestPut().PrevKv = s.Previous
 			ops = append(ops, op)
 		case checker.Delete:
 			op := deleteOp(s.Key)
-			op.GetRequestDeleteRange().RangeEnd, op.GetRequestDeleteRange().PrevKv = []byte(s.End), s.Previous
+			op.GetRequestDeleteRange().RangeEnd = []byte(s.End)
+			op.GetRequestDeleteRange().PrevKv = s.Previous
 			ops = append(ops, op)
 		case checker.Get:
 			op := getOp(s.Key, s.Local)
 			r := op.GetRequestRange()
-			r.RangeEnd, r.Revision, r.Limit, r.KeysOnly, r.CountOnly = []byte(s.End), s.Revision, s.Limit, s.KeysOnly, s.CountOnly
-			if ops = append(ops, op); s.Descend {
+			r.RangeEnd = []byte(s.End)
+			r.Revision = s.Revision
+			r.Limit = s.Limit
+			r.KeysOnly = s.KeysOnly
+			r.CountOnly = s.CountOnly
+			if s.Descend {
 				r.SortOrder = pb.RangeRequest_DESCEND
 			}
+			ops = append(ops, op)
 		}
 	}
 	return ops
@@ -78,13 +92,16 @@ func requestOps(steps []workloads.Step) (ops []*pb.RequestOp) {
 
 // resultOf converts the response to a get, a put or a delete. At most one argument is not nil.
 func resultOf(get *pb.RangeResponse, put *pb.PutResponse, del *pb.DeleteRangeResponse) workloads.Result {
-	result, kvs := workloads.Result{Count: get.GetCount() + del.GetDeleted()}, slices.Concat(get.GetKvs(), del.GetPrevKvs())
+	result := workloads.Result{Count: get.GetCount() + del.GetDeleted()}
+	kvs := slices.Concat(get.GetKvs(), del.GetPrevKvs())
 	if put.GetPrevKv() != nil {
 		kvs = append(kvs, put.PrevKv)
 	}
 	for _, kv := range kvs {
-		result.Entries = append(result.Entries, workloads.Entry{KV: checker.KV{Key: string(kv.Key), Value: string(kv.Value)},
-			Condition: checker.Condition{Modified: kv.ModRevision, Version: kv.Version}})
+		result.Entries = append(result.Entries, workloads.Entry{
+			KV:        checker.KV{Key: string(kv.Key), Value: string(kv.Value)},
+			Condition: checker.Condition{Modified: kv.ModRevision, Version: kv.Version},
+		})
 	}
 	return result
 }

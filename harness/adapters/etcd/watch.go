@@ -26,15 +26,24 @@ const watchRequestsMax = 64
 // watchStream is a stream of watches on a dedicated connection. It neither requires a leader nor
 // probes the member, so it outlasts partitions and pauses.
 type watchStream struct {
+	// requests holds the requests that run has yet to send.
 	requests chan *pb.WatchRequest
 	// responses is closed when the stream ends, after err is set.
 	responses chan *pb.WatchResponse
-	err       error
-	cancel    context.CancelFunc
-	// Some servers ignore the ID that a client chooses. pending holds the IDs of the watches whose
-	// creation is unconfirmed, oldest first. ours maps the server's IDs to them, and theirs is the inverse.
-	pending      []int64
-	ours, theirs map[int64]int64
+	// err is the reason why the stream ended. It may be read only once responses is closed.
+	err error
+	// cancel ends the stream and its goroutines.
+	cancel context.CancelFunc
+
+	// Some servers ignore the ID that a client chooses, so the stream translates IDs. A server
+	// confirms the creations in the order of the requests.
+
+	// pending holds the IDs of the watches whose creation is unconfirmed, oldest first.
+	pending []int64
+	// ours maps the server's IDs to the client's.
+	ours map[int64]int64
+	// theirs is the inverse of ours.
+	theirs map[int64]int64
 }
 
 // changeOf returns the put that wrote kv, or nil if kv is nil.
@@ -51,7 +60,8 @@ func (c *client) Commit(ctx context.Context, writes []checker.Change) (changes [
 	var txn pb.TxnRequest
 	for _, w := range writes {
 		op := putOp(w.Key, w.Value)
-		if op.GetRequestPut().PrevKv = true; w.Deleted {
+		op.GetRequestPut().PrevKv = true
+		if w.Deleted {
 			op.Request = &pb.RequestOp_RequestDeleteRange{
 				RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte(w.Key), RangeEnd: []byte(w.End), PrevKv: true}}
 		}
@@ -66,11 +76,21 @@ func (c *client) Commit(ctx context.Context, writes []checker.Change) (changes [
 	}
 	for i, w := range writes {
 		for _, kv := range r.Responses[i].GetResponseDeleteRange().GetPrevKvs() {
-			changes = append(changes, checker.Change{Span: checker.Span{Key: string(kv.Key)}, Deleted: true, Revision: c.revision, Prev: changeOf(kv)})
+			changes = append(changes, checker.Change{
+				Span:     checker.Span{Key: string(kv.Key)},
+				Deleted:  true,
+				Revision: c.revision,
+				Prev:     changeOf(kv),
+			})
 		}
-		w.Revision, w.Created, w.Version = c.revision, c.revision, 1
-		if w.Prev = changeOf(r.Responses[i].GetResponsePut().GetPrevKv()); w.Prev != nil {
-			w.Created, w.Version = w.Prev.Created, w.Prev.Version+1
+		// A put creates the key unless there was a previous value.
+		w.Revision = c.revision
+		w.Created = c.revision
+		w.Version = 1
+		w.Prev = changeOf(r.Responses[i].GetResponsePut().GetPrevKv())
+		if w.Prev != nil {
+			w.Created = w.Prev.Created
+			w.Version = w.Prev.Version + 1
 		}
 		if !w.Deleted {
 			changes = append(changes, w)
@@ -105,14 +125,18 @@ func (c *client) StartWatch(ctx context.Context, w checker.Watch) error {
 // CancelWatch implements workloads.Feeds.
 func (c *client) CancelWatch(ctx context.Context, id int64) error {
 	id = cmp.Or(c.watchStream().theirs[id], id)
-	return c.sendOnStream(ctx, &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}})
+	request := &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{WatchId: id}}
+	return c.sendOnStream(ctx, &pb.WatchRequest{RequestUnion: request})
 }
 
 // RequestProgress implements workloads.Feeds.
 func (c *client) RequestProgress(ctx context.Context) error {
-	return c.sendOnStream(ctx, &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}})
+	request := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
+	return c.sendOnStream(ctx, &pb.WatchRequest{RequestUnion: request})
 }
 
+// sendOnStream queues r without waiting for it to be sent. NextNotification reports a failure of
+// the stream.
 func (c *client) sendOnStream(ctx context.Context, r *pb.WatchRequest) error {
 	select {
 	case c.watchStream().requests <- r:
@@ -122,7 +146,8 @@ func (c *client) sendOnStream(ctx context.Context, r *pb.WatchRequest) error {
 	}
 }
 
-// NextNotification implements workloads.Feeds. etcd's ID for all watches equals workloads.AllWatches.
+// NextNotification implements workloads.Feeds. etcd's ID for all watches equals
+// workloads.AllWatches. The notification is nil if none arrives within process.ShortWait.
 func (c *client) NextNotification(context.Context) (int64, *checker.Notification, error) {
 	var r *pb.WatchResponse
 	select {
@@ -133,19 +158,27 @@ func (c *client) NextNotification(context.Context) (int64, *checker.Notification
 	if r == nil {
 		return 0, nil, fmt.Errorf("watch ended: %w", responseError(c.watch.err))
 	}
-	n := &checker.Notification{Started: r.Created, Canceled: r.Canceled, Compacted: r.CompactRevision, Revision: r.Header.GetRevision()}
+	n := &checker.Notification{
+		Started:   r.Created,
+		Canceled:  r.Canceled,
+		Compacted: r.CompactRevision,
+		Revision:  r.Header.GetRevision(),
+	}
 	if r.WatchId == workloads.AllWatches && !n.IsProgress() {
 		return 0, nil, fmt.Errorf("etcd: watch refused: %s", r.CancelReason)
 	}
 	if s := c.watch; r.Created && len(s.pending) > 0 {
-		s.ours[r.WatchId], s.theirs[s.pending[0]], s.pending = s.pending[0], r.WatchId, s.pending[1:]
+		s.ours[r.WatchId] = s.pending[0]
+		s.theirs[s.pending[0]] = r.WatchId
+		s.pending = s.pending[1:]
 	}
 	for _, e := range r.Events {
 		change := changeOf(e.Kv)
 		if change == nil {
 			return 0, nil, errors.New("etcd: watch event without a key")
 		}
-		change.Deleted, change.Prev = e.Type == mvccpb.DELETE, changeOf(e.PrevKv)
+		change.Deleted = e.Type == mvccpb.DELETE
+		change.Prev = changeOf(e.PrevKv)
 		n.Events = append(n.Events, *change)
 	}
 	return cmp.Or(c.watch.ours[r.WatchId], r.WatchId), n, nil
@@ -163,8 +196,13 @@ func (c *client) CloseWatches() {
 func (c *client) watchStream() *watchStream {
 	if c.watch == nil {
 		ctx, cancel := context.WithCancel(context.Background())
-		s := &watchStream{requests: make(chan *pb.WatchRequest, watchRequestsMax), responses: make(chan *pb.WatchResponse), cancel: cancel,
-			ours: map[int64]int64{}, theirs: map[int64]int64{}}
+		s := &watchStream{
+			requests:  make(chan *pb.WatchRequest, watchRequestsMax),
+			responses: make(chan *pb.WatchResponse),
+			cancel:    cancel,
+			ours:      map[int64]int64{},
+			theirs:    map[int64]int64{},
+		}
 		go func() {
 			defer close(s.responses)
 			s.err = s.run(ctx, c.dial(grpc.WithStaticStreamWindowSize(watchWindow)))
@@ -191,15 +229,18 @@ func (s *watchStream) run(ctx context.Context, conn *grpc.ClientConn) error {
 			}
 		}
 	}()
-	for events := []*mvccpb.Event(nil); ; {
+	var events []*mvccpb.Event // of the fragments so far
+	for {
 		r, err := stream.Recv()
 		if err != nil {
 			return err
 		}
-		if events = append(events, r.Events...); r.Fragment {
+		events = append(events, r.Events...)
+		if r.Fragment {
 			continue
 		}
 		r.Events, events = events, nil
+		// responses has no buffer, so a slow watcher holds back the server through flow control.
 		select {
 		case s.responses <- r:
 		case <-ctx.Done():

@@ -26,8 +26,10 @@ const (
 // client sends requests to one node, and to the nodes to which it is redirected.
 type client struct {
 	// addrs holds the address of the node, and then those to try if it rejects an operation.
-	addrs                          []string
-	headers                        map[string]string
+	addrs []string
+	// headers are sent with every request.
+	headers map[string]string
+	// These are the compiled templates. One that was omitted has an empty Path.
 	get, put, delete, swap, create operation
 	// conns holds a connection for each host. Unlike http.Transport, which repeats some requests if
 	// a reused connection breaks, http.ClientConn never sends a request twice.
@@ -57,7 +59,8 @@ func NewClient(addr string, t Templates) (process.Client, error) {
 		return nil, errors.New("a list of addresses needs no_effect, the pattern of a follower's response")
 	}
 	c := &client{addrs: addrs, headers: t.Headers, conns: map[string]*http.ClientConn{}}
-	absent, notSwapped := cmp.Or(t.Absent, "404"), cmp.Or(t.NotSwapped, "412")
+	absent := cmp.Or(t.Absent, "404")
+	notSwapped := cmp.Or(t.NotSwapped, "412")
 	var errs [5]error
 	c.get, errs[0] = t.compile("get", t.Get, http.MethodGet, absent, "KEY")
 	c.put, errs[1] = t.compile("put", t.Put, http.MethodPut, never, "KEY", "VALUE")
@@ -77,7 +80,8 @@ func (c *client) Close() {
 	clear(c.conns)
 }
 
-// Redirected implements process.Redirected.
+// Redirected implements process.Redirected. It reports whether the last request went to another
+// node than the client's own.
 func (c *client) Redirected() bool { return !strings.HasPrefix(c.target, "http://"+c.addrs[0]+"/") }
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
@@ -98,7 +102,9 @@ func (c *client) Delete(ctx context.Context, key string) error {
 	return err
 }
 
-func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (c *client) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
 	op := c.create
 	if old.Found {
 		op = c.swap
@@ -132,6 +138,7 @@ func (c *client) do(ctx context.Context, op operation, key, value, old string) (
 var errRejected = errors.New("rejected")
 
 // follow sends an operation to the URL target and follows redirects. Its results are those of do.
+// Exceeding redirectsMax has no effect, because every response so far was a rejection.
 func (c *client) follow(ctx context.Context, op operation, target, body string) ([]string, error) {
 	for range redirectsMax + 1 {
 		c.target = target
@@ -140,6 +147,7 @@ func (c *client) follow(ctx context.Context, op operation, target, body string) 
 			c.Close() // a late response must not be taken for that of the next request
 			return nil, err
 		}
+		// Following a redirect sends the request again, which is safe only if it was not executed.
 		rejected := op.name == "get" || r.StatusCode == http.StatusTemporaryRedirect ||
 			r.StatusCode == http.StatusPermanentRedirect || op.noEffect.MatchString(text)
 		if next, err := r.Location(); err == nil && r.StatusCode/100 == 3 && rejected {
@@ -160,6 +168,7 @@ func (c *client) follow(ctx context.Context, op operation, target, body string) 
 }
 
 // send sends one request. It returns the response and the text against which patterns are matched.
+// An error before the request was sent wraps workloads.ErrNoEffect.
 func (c *client) send(ctx context.Context, method, target, body string) (*http.Response, string, error) {
 	request, err := http.NewRequestWithContext(ctx, method, target, strings.NewReader(body))
 	if err != nil {
@@ -168,6 +177,7 @@ func (c *client) send(ctx context.Context, method, target, body string) (*http.R
 	for name, value := range c.headers {
 		request.Header.Set(name, value)
 	}
+	// Package http ignores a Host header and uses this field.
 	request.Host = cmp.Or(request.Header.Get("Host"), request.Host)
 	host := net.JoinHostPort(request.URL.Hostname(), cmp.Or(request.URL.Port(), "80"))
 	conn := c.conns[host]

@@ -58,16 +58,25 @@ type Request struct {
 // operation is a validated Request with its compiled patterns.
 type operation struct {
 	Request
+	// name is the operation's key in the file, such as "get".
 	name string
+	// ok matches a successful response.
+	ok *regexp.Regexp
 	// negative matches the response for an absent key or a failed condition.
-	ok, negative, noEffect *regexp.Regexp
+	negative *regexp.Regexp
+	// noEffect matches the response to a request that was not executed.
+	noEffect *regexp.Regexp
 }
 
 // never is a pattern that matches no response.
 const never = `$`
 
-// compile validates a request, which must use exactly the given variables.
-func (t Templates) compile(name string, r Request, method, negative string, variables ...string) (op operation, err error) {
+// compile validates a request, which must use exactly the given variables. method is the default
+// method, and negative is the pattern of an absent key or a failed condition. It returns only the
+// first error.
+func (t Templates) compile(
+	name string, r Request, method, negative string, variables ...string,
+) (op operation, err error) {
 	if r == (Request{}) && name != "get" && name != "put" {
 		return operation{name: name}, nil
 	}
@@ -82,15 +91,23 @@ func (t Templates) compile(name string, r Request, method, negative string, vari
 		return re
 	}
 	r.Method = cmp.Or(r.Method, method)
-	op = operation{r, name, pattern(cmp.Or(r.OK, `2.. (.*?)\s*$`)), pattern(negative), pattern(cmp.Or(t.NoEffect, never))}
-	check(name != "get" || op.ok == nil || op.ok.NumSubexp() == 1, "ok needs exactly one group, which matches the value")
+	op = operation{
+		r,
+		name,
+		pattern(cmp.Or(r.OK, `2.. (.*?)\s*$`)),
+		pattern(negative),
+		pattern(cmp.Or(t.NoEffect, never)),
+	}
+	check(name != "get" || op.ok == nil || op.ok.NumSubexp() == 1,
+		"ok needs exactly one group, which matches the value")
 	check(strings.HasPrefix(r.Path, "/"), "want a path that starts with a slash, such as /keys/$KEY")
 	_, invalid := http.NewRequest(r.Method, r.Path, nil)
 	check(invalid == nil, "%v", invalid)
 	used := map[string]bool{}
 	os.Expand(r.Path+" "+r.Body, func(v string) string {
 		used[v] = true
-		check(v == "$" || slices.Contains(variables, v), "unknown variable $%s (valid: %s)", v, strings.Join(variables, ", "))
+		check(v == "$" || slices.Contains(variables, v),
+			"unknown variable $%s (valid: %s)", v, strings.Join(variables, ", "))
 		return ""
 	})
 	for _, v := range variables {
@@ -99,9 +116,11 @@ func (t Templates) compile(name string, r Request, method, negative string, vari
 	return op, err
 }
 
+// escaped matches the characters that encode replaces.
 var escaped = regexp.MustCompile(`[^A-Za-z0-9-]`)
 
-// encode converts a key or value to the alphabet that the package comment describes.
+// encode converts a key or value to the alphabet that the package comment describes. For example,
+// "a/b" becomes "a_2fb".
 func encode(s string) string {
 	return cmp.Or(escaped.ReplaceAllStringFunc(s, func(r string) string {
 		return strings.ReplaceAll(fmt.Sprintf(" % x", r), " ", "_")

@@ -20,6 +20,8 @@ const metaTimeout = time.Second
 // Setup creates the bucket, and the stream and consumers of the workload. Nothing creates them
 // again, so a server that loses one cannot hide it.
 func (c *client) Setup(ctx context.Context, n *process.Node) (err error) {
+	// create skips its request after an error. Repeating a creation with the same configuration
+	// succeeds, so Setup can be retried.
 	create := func(to string, request map[string]any) {
 		ctx, cancel := context.WithTimeout(ctx, metaTimeout)
 		defer cancel()
@@ -33,8 +35,13 @@ func (c *client) Setup(ctx context.Context, n *process.Node) (err error) {
 		}
 		create("STREAM.CREATE."+s.name, c.config(s))
 		for _, name := range consumersOf(s) {
-			create("CONSUMER.CREATE."+s.name+"."+name, map[string]any{"stream_name": s.name, "config": map[string]any{
-				"durable_name": name, "filter_subject": s.prefix + name, "ack_policy": "explicit", "ack_wait": workloads.RedeliverAfter}})
+			config := map[string]any{
+				"durable_name":   name,
+				"filter_subject": s.prefix + name,
+				"ack_policy":     "explicit",
+				"ack_wait":       workloads.RedeliverAfter,
+			}
+			create("CONSUMER.CREATE."+s.name+"."+name, map[string]any{"stream_name": s.name, "config": config})
 		}
 	}
 	return err
@@ -42,13 +49,23 @@ func (c *client) Setup(ctx context.Context, n *process.Node) (err error) {
 
 // config returns the configuration of a store's stream.
 func (c *client) config(s store) map[string]any {
-	config := map[string]any{"name": s.name, "subjects": []string{s.prefix + ">"}, "storage": "file", "num_replicas": c.replicas}
+	config := map[string]any{
+		"name":         s.name,
+		"subjects":     []string{s.prefix + ">"},
+		"storage":      "file",
+		"num_replicas": c.replicas,
+	}
 	switch s {
 	case queues:
 		config["retention"] = c.retention
 	case bucket: // as the official clients configure it
 		maps.Copy(config, map[string]any{
-			"max_msgs_per_subject": 1, "discard": "new", "allow_rollup_hdrs": true, "deny_delete": true, "allow_direct": true})
+			"max_msgs_per_subject": 1,
+			"discard":              "new",
+			"allow_rollup_hdrs":    true,
+			"deny_delete":          true,
+			"allow_direct":         true,
+		})
 	}
 	return config
 }
@@ -80,13 +97,15 @@ func (c *client) Transfer(ctx context.Context, _, to *process.Node) error {
 	} else if s.member(to) == "" {
 		return fmt.Errorf("nats: %s has no replica of %s", to.Name, name)
 	}
-	err = c.callJSON(ctx, "STREAM.LEADER.STEPDOWN."+name, map[string]any{"placement": map[string]string{"preferred": s.member(to)}}, nil)
+	request := map[string]any{"placement": map[string]string{"preferred": s.member(to)}}
+	err = c.callJSON(ctx, "STREAM.LEADER.STEPDOWN."+name, request, nil)
 	if hasCode(err, badRequest) {
 		return c.callJSON(ctx, "STREAM.LEADER.STEPDOWN."+name, nil, nil)
 	}
 	return err
 }
 
+// hasCode reports whether err wraps an error of the JetStream API with one of the codes.
 func hasCode(err error, codes ...nats.ErrorCode) bool {
 	r, ok := errors.AsType[*nats.APIError](err)
 	return ok && slices.Contains(codes, r.ErrorCode)
@@ -110,9 +129,10 @@ func (c *client) Do(ctx context.Context, n *process.Node, command string) error 
 	case "meta-step-down":
 		return c.system.callJSON(ctx, "META.LEADER.STEPDOWN", nil, nil)
 	case "backup": // the server reads and checks its files, and nothing receives them
-		return c.callJSON(ctx, "STREAM.SNAPSHOT."+s.name, map[string]any{"deliver_subject": "backup", "jsck": true}, nil)
-	case "scratch-stream":
-		scratch := store{"SCRATCH", "scratch."}
+		request := map[string]any{"deliver_subject": "backup", "jsck": true}
+		return c.callJSON(ctx, "STREAM.SNAPSHOT."+s.name, request, nil)
+	case "scratch-stream": // adds entries to the log of the cluster's metadata
+		scratch := store{name: "SCRATCH", prefix: "scratch."}
 		return errors.Join(c.callJSON(ctx, "STREAM.CREATE."+scratch.name, c.config(scratch), nil),
 			c.callJSON(ctx, "STREAM.DELETE."+scratch.name, nil, nil))
 	}
@@ -126,12 +146,15 @@ const pollInterval = 100 * time.Millisecond
 // current, and returns their states.
 func (c *client) awaitCurrent(ctx context.Context, s store) ([]info, error) {
 	isBehind := func(p *nats.PeerInfo) bool { return p.Pending || !p.Current }
+	isIncomplete := func(g info) bool {
+		// Replicas omits the leader.
+		return len(g.Cluster.Replicas) != c.replicas-1 || slices.ContainsFunc(g.Cluster.Replicas, isBehind)
+	}
 	for ; ctx.Err() == nil; time.Sleep(pollInterval) {
 		attempt, cancel := context.WithTimeout(ctx, metaTimeout)
 		groups, err := c.groups(attempt, s)
-		if cancel(); err == nil && !slices.ContainsFunc(groups, func(g info) bool {
-			return len(g.Cluster.Replicas) != c.replicas-1 || slices.ContainsFunc(g.Cluster.Replicas, isBehind)
-		}) {
+		cancel()
+		if err == nil && !slices.ContainsFunc(groups, isIncomplete) {
 			return groups, nil
 		}
 	}

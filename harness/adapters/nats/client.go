@@ -19,21 +19,31 @@ import (
 
 // A bucket is a stream that keeps the last message of each subject, and a key is a subject.
 const (
-	stream  = "KV_ordeal"
+	// stream is the name of the bucket's stream.
+	stream = "KV_ordeal"
+	// subject is the prefix of the subjects of its keys.
 	subject = "$KV.ordeal."
-	api     = "$JS.API."
+	// api is the prefix of the subjects of the JetStream API.
+	api = "$JS.API."
 	// replicas is the replication factor, capped by the number of nodes.
 	replicas = 3
 )
 
+// client sends requests to one server. It is not safe for concurrent use.
 type client struct {
 	conn
 	// system is the connection of the system account to the same server.
-	system          conn
-	direct          bool
-	nodes, replicas int
-	retention       string
-	consumer        orderedConsumer
+	system conn
+	// direct makes reads use the direct get API, which any replica may serve.
+	direct bool
+	// nodes is the number of servers in the cluster.
+	nodes int
+	// replicas is the replication factor of all streams.
+	replicas int
+	// retention is the policy of the queues' stream; see ClientOptions.Retention.
+	retention string
+	// consumer is the consumer of the last read of a stream or watch, or zero if that read failed.
+	consumer orderedConsumer
 }
 
 // ClientOptions configures a client.
@@ -51,9 +61,13 @@ type ClientOptions struct {
 
 // Protocol is the client of one NATS server. It connects on demand and never uses another server.
 var Protocol = spec.NewProtocol("nats", newClient,
-	process.Read{Name: "leader", About: "default; reads from the stream's leader, which may have been deposed without noticing"},
+	process.Read{
+		Name:  "leader",
+		About: "default; reads from the stream's leader, which may have been deposed without noticing",
+	},
 	process.Read{Name: direct, About: "reads from any replica, as the official clients do by default; may be stale"})
 
+// direct is the read mode in which any replica may respond.
 const direct = "direct"
 
 func newClient(addr string, o ClientOptions) (*client, error) {
@@ -61,8 +75,14 @@ func newClient(addr string, o ClientOptions) (*client, error) {
 		return nil, fmt.Errorf("nats: nodes is %d (want the number of servers)", o.Nodes)
 	}
 	nodes := cmp.Or(o.Nodes, replicas)
-	return &client{conn: conn{addr: addr}, system: conn{addr: addr, login: o.System}, direct: o.Read == direct,
-		nodes: nodes, replicas: min(replicas, nodes), retention: cmp.Or(o.Retention, "workqueue")}, nil
+	return &client{
+		conn:      conn{addr: addr},
+		system:    conn{addr: addr, login: o.System},
+		direct:    o.Read == direct,
+		nodes:     nodes,
+		replicas:  min(replicas, nodes),
+		retention: cmp.Or(o.Retention, "workqueue"),
+	}, nil
 }
 
 // Close closes both connections.
@@ -86,7 +106,9 @@ var noEffectCodes = map[nats.ErrorCode]bool{
 // unavailable is the error code of a group without a leader.
 const unavailable = 10008
 
-// call sends a JetStream request and decodes the response into out, unless out is nil.
+// call sends a JetStream request and decodes the response into out, unless out is nil. to is the
+// whole subject. An error in the response is returned as a *nats.APIError, which is wrapped with
+// workloads.ErrNoEffect if its code is in noEffectCodes.
 func (c *conn) call(ctx context.Context, to string, header nats.Header, data string, out any) error {
 	m, err := c.request(ctx, to, header, data)
 	if err != nil {
@@ -110,16 +132,22 @@ func (c *conn) call(ctx context.Context, to string, header nats.Header, data str
 	return json.Unmarshal(m.Data, out)
 }
 
-// escapeKey encodes a key as a single subject token. Letters, digits, '/', '-' and '_' are kept. All
-// other bytes, including the token separator '.', are escaped in hexadecimal.
+// escapeKey encodes a key as a single subject token. Letters, digits, '/', '-' and '_' are kept.
+// All other bytes, including the token separator '.', are escaped in hexadecimal. For example,
+// "a.b" becomes "a=2eb".
 func escapeKey(key string) string {
-	return escaped.ReplaceAllStringFunc(key, func(r string) string { return strings.ReplaceAll(fmt.Sprintf(" % x", r), " ", "=") })
+	return escaped.ReplaceAllStringFunc(key, func(r string) string {
+		return strings.ReplaceAll(fmt.Sprintf(" % x", r), " ", "=")
+	})
 }
 
 var escaped = regexp.MustCompile(`[^\w/-]`)
 
 // The last message of a deleted key has the header operationHeader with the value deleted.
-const operationHeader, deleted = "KV-Operation", "DEL"
+const (
+	operationHeader = "KV-Operation"
+	deleted         = "DEL"
+)
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 	if c.direct {
@@ -151,6 +179,7 @@ func (c *client) read(ctx context.Context, key string) (v workloads.Value, seque
 	return v, a.Message.Seq, nil
 }
 
+// getDirect gets a key from whichever replica responds, which may be behind the leader.
 func (c *client) getDirect(ctx context.Context, key string) (workloads.Value, error) {
 	m, err := c.request(ctx, api+"DIRECT.GET."+stream+"."+subject+escapeKey(key), nil, "")
 	switch {
@@ -173,7 +202,9 @@ func (c *client) Delete(ctx context.Context, key string) error {
 }
 
 // CompareAndSwap reads the key and then writes it, provided that no other write intervened.
-func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (c *client) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
 	return c.swap(ctx, key, old, nats.Header{}, value)
 }
 
@@ -186,7 +217,12 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 // a claim about the current state, but a deposed leader may have served a stale read.
 var errMismatch = workloads.NoEffect(errors.New("nats: comparison failed on a possibly stale value"))
 
-func (c *client) swap(ctx context.Context, key string, old workloads.Value, header nats.Header, data string) (workloads.Swap, error) {
+// swap publishes a message for key if the key holds old. The message carries the sequence that the
+// read returned, and the leader rejects it unless that is still the last of its subject. So a stale
+// read can make a swap fail, but never succeed.
+func (c *client) swap(
+	ctx context.Context, key string, old workloads.Value, header nats.Header, data string,
+) (workloads.Swap, error) {
 	now, sequence, err := c.read(ctx, key)
 	if err != nil {
 		return workloads.Swap{}, workloads.NoEffect(err)

@@ -19,9 +19,11 @@ import (
 type conn struct {
 	addr string
 	// login is "user" or "user:password", or "" for none.
-	login  string
+	login string
+	// socket is the TCP connection under nc, or nil while the connection is closed.
 	socket net.Conn
-	nc     *nats.Conn
+	// nc is nil until the handshake has succeeded.
+	nc *nats.Conn
 }
 
 // statusHeader is the header in which the library stores the code of a status message.
@@ -53,10 +55,11 @@ func (c *conn) do(ctx context.Context, exchange func() error) (err error) {
 	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
 	if c.nc == nil {
 		user, password, _ := strings.Cut(c.login, ":")
-		c.nc, err = nats.Connect(c.addr, nats.SetCustomDialer(c), nats.SkipHostLookup(), nats.NoReconnect(), nats.ReconnectBufSize(-1),
-			nats.UserInfo(user, password))
+		c.nc, err = nats.Connect(c.addr, nats.SetCustomDialer(c), nats.SkipHostLookup(), nats.NoReconnect(),
+			nats.ReconnectBufSize(-1), nats.UserInfo(user, password))
 	}
-	if err = workloads.NoEffect(err); err == nil {
+	err = workloads.NoEffect(err) // nothing is sent before the handshake
+	if err == nil {
 		err = exchange()
 	}
 	if errors.Is(err, nats.ErrNoResponders) || errors.Is(err, nats.ErrMaxPayload) {
@@ -65,6 +68,8 @@ func (c *conn) do(ctx context.Context, exchange func() error) (err error) {
 	if errors.Is(err, nats.ErrNoResponders) {
 		process.Sleep(ctx, leaderlessPause)
 	}
+	// Keep the connection only if it is known to work: ctx has not closed it, and the server has
+	// responded.
 	if !stop() || err != nil && !errors.Is(err, nats.ErrNoResponders) {
 		c.Close()
 	}
@@ -76,7 +81,9 @@ func (c *conn) do(ctx context.Context, exchange func() error) (err error) {
 const leaderlessPause = 100 * time.Millisecond
 
 // request sends one message without retrying and returns the reply.
-func (c *conn) request(ctx context.Context, subject string, header nats.Header, data string) (reply *nats.Msg, err error) {
+func (c *conn) request(
+	ctx context.Context, subject string, header nats.Header, data string,
+) (reply *nats.Msg, err error) {
 	err = c.do(ctx, func() (err error) {
 		reply, err = c.nc.RequestMsgWithContext(ctx, &nats.Msg{Subject: subject, Header: header, Data: []byte(data)})
 		return err

@@ -24,7 +24,8 @@ const generationSeparator = "-"
 func (a *adapter) names(n *process.Node) (before, after string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if before = n.Name; a.replaced[n.ID] > 1 {
+	before = n.Name
+	if a.replaced[n.ID] > 1 {
 		before = fmt.Sprint(n.Name, generationSeparator, a.replaced[n.ID]-1)
 	}
 	return before, fmt.Sprint(n.Name, generationSeparator, a.replaced[n.ID])
@@ -67,6 +68,7 @@ func (c *client) handOver(ctx context.Context, n *process.Node) error {
 	}
 	s := storeOf(n)
 	groups, err := c.awaitCurrent(ctx, s)
+	// JSZ is the monitoring endpoint for JetStream. It names the leader of the metadata group.
 	if err = errors.Join(err, c.monitor(ctx, "JSZ", "", &own)); err != nil {
 		return err
 	}

@@ -29,11 +29,13 @@ func New() process.Adapter {
 // adapter extends the file with versions, documented failures and process.Members.
 type adapter struct {
 	*spec.Adapter
+	// mu guards replaced.
 	mu sync.Mutex
 	// replaced counts the replacements of each node, by node ID.
 	replaced map[int]int
 }
 
+// versionPattern matches releases from v2.10.0 on, including prereleases such as v2.11.0-RC.1.
 var versionPattern = regexp.MustCompile(`^v2\.\d{2,}\.\d+(-[A-Za-z]+\.\d+)?$`)
 
 // Programs rejects unsupported versions.
@@ -46,6 +48,7 @@ func (a *adapter) Programs(version string) (map[string]process.GoProgram, error)
 
 // Documented implements process.Documenter.
 func (*adapter) Documented(f process.Failure) string {
+	unsynced := f.Settings.Values["sync_interval"] != "always"
 	switch {
 	case f.IsStaleRead() && f.Settings.Read == direct:
 		return "any replica may serve a direct get (https://docs.nats.io/nats-concepts/jetstream/key-value-store); " +
@@ -53,9 +56,9 @@ func (*adapter) Documented(f process.Failure) string {
 	case f.Name == anomaly.StaleRead:
 		return "NATS does not guarantee that reads see earlier writes, and a deposed leader serves them for some " +
 			"seconds (https://docs.nats.io/nats-concepts/jetstream/key-value-store)"
-	// If a majority has lost entries at once, Raft guarantees nothing. Power losses of single nodes
-	// may lose writes too, but the replicas must still agree and recover.
-	case f.Settings.Values["sync_interval"] != "always" && (f.Blackout || f.PowerLoss && f.IsLoss() && f.Name != harness.KindDiverged):
+		// If a majority has lost entries at once, Raft guarantees nothing. Power losses of single nodes
+		// may lose writes too, but the replicas must still agree and recover.
+	case unsynced && (f.Blackout || f.PowerLoss && f.IsLoss() && f.Name != harness.KindDiverged):
 		return "NATS acknowledges writes at once and syncs them every two minutes " +
 			"(https://github.com/nats-io/nats-server/issues/7564); -set=sync_interval=always syncs each"
 	}

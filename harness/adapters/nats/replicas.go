@@ -20,13 +20,20 @@ type info struct {
 	Config struct {
 		Name string
 	}
-	State          nats.StreamState
-	Cluster        nats.ClusterInfo
-	Undelivered    int `json:"num_pending"`
+	// State is set only for a stream.
+	State nats.StreamState
+	// Cluster describes the Raft group. Its Replicas omit the leader.
+	Cluster nats.ClusterInfo
+	// Undelivered is the number of messages that a consumer has yet to deliver.
+	Undelivered int `json:"num_pending"`
+	// Unacknowledged is the number of messages that a consumer has delivered and that await an
+	// acknowledgment.
 	Unacknowledged int `json:"num_ack_pending"`
 }
 
-// info requests the state of a stream or a consumer from its leader.
+// info requests the state of a stream or a consumer from its leader. to is a subject such as
+// "STREAM.INFO.LOGS". The error wraps harness.ErrVanished if the server does not know the stream or
+// consumer.
 func (c *client) info(ctx context.Context, to string, request any) (i info, err error) {
 	_, name, _ := strings.Cut(to, ".INFO.")
 	err = c.callJSON(ctx, to, request, &i)
@@ -77,11 +84,14 @@ func (c *client) groups(ctx context.Context, s store) (all []info, err error) {
 }
 
 // monitor queries a monitoring endpoint of the client's own server through the system account.
+// options is a JSON object or "", and out receives the data of the response.
 func (c *client) monitor(ctx context.Context, endpoint, options string, out any) error {
+	// The subject contains the server's ID, which is known only once the client is connected.
 	if err := c.system.do(ctx, func() error { return nil }); err != nil {
 		return err
 	}
-	return c.system.call(ctx, "$SYS.REQ.SERVER."+c.system.nc.ConnectedServerId()+"."+endpoint, nil, options, &struct{ Data any }{out})
+	to := "$SYS.REQ.SERVER." + c.system.nc.ConnectedServerId() + "." + endpoint
+	return c.system.call(ctx, to, nil, options, &struct{ Data any }{out})
 }
 
 // Ready returns nil if the stream and the consumers of the workload have leaders, none of them lacks
@@ -101,11 +111,13 @@ func (c *client) checkReplica(ctx context.Context, n *process.Node) (assigned bo
 	}
 	for _, g := range groups {
 		if g.member(n) == "" && len(g.peers()) < c.replicas {
-			return false, fmt.Errorf("%w: %s has %d of %d replicas", harness.ErrCatchingUp, g.Config.Name, len(g.peers()), c.replicas)
+			return false, fmt.Errorf("%w: %s has %d of %d replicas",
+				harness.ErrCatchingUp, g.Config.Name, len(g.peers()), c.replicas)
 		}
 	}
 	var health struct{ Error string }
-	if err = c.monitor(ctx, "HEALTHZ", "", &health); health.Error != "" && !isAboutReader(health.Error, s) {
+	err = c.monitor(ctx, "HEALTHZ", "", &health)
+	if health.Error != "" && !isAboutReader(health.Error, s) {
 		err = fmt.Errorf("%w: %s", harness.ErrCatchingUp, health.Error)
 	}
 	return err == nil && (c.nodes == 1 || groups[0].member(n) != ""), err
@@ -118,7 +130,8 @@ func isAboutReader(text string, s store) bool {
 }
 
 // Digest describes the server's own copy of the workload's stream. Where acknowledgments remove
-// messages, it has only the last sequence, because a replica may remove them minutes later.
+// messages, it has only the last sequence, because a replica may remove them minutes later. The
+// digest is "" if the server is not assigned a replica.
 func (c *client) Digest(ctx context.Context, n *process.Node) (string, error) {
 	assigned, err := c.checkReplica(ctx, n)
 	if err == nil && c.system.login == "" {

@@ -18,14 +18,22 @@ import (
 
 // store is a JetStream stream. Each key, stream, queue or watched key of a workload is a subject in
 // a store.
-type store struct{ name, prefix string }
+type store struct {
+	// name is the name of the stream.
+	name string
+	// prefix starts all subjects of the stream, and ends with a dot.
+	prefix string
+}
 
 var (
-	bucket = store{stream, subject}
-	logs   = store{"LOGS", "logs."}
-	queues = store{"QUEUES", "queues."}
+	// bucket holds the keys of the key-value workloads.
+	bucket = store{name: stream, prefix: subject}
+	// logs holds the records of the stream workload.
+	logs = store{name: "LOGS", prefix: "logs."}
+	// queues holds the messages of the queue workload, with a durable consumer for each queue.
+	queues = store{name: "QUEUES", prefix: "queues."}
 	// watched is a bucket that retains all values of a key, so a watcher must receive every change.
-	watched = store{"KV_watched", "$KV.watched."}
+	watched = store{name: "KV_watched", prefix: "$KV.watched."}
 )
 
 // storeOf returns the store that the run's workload uses.
@@ -75,21 +83,41 @@ func (c *client) Watch(ctx context.Context, key string, after int64, limit int) 
 // is held in the memory of one server, needs no acknowledgments, and is replaced after an error or
 // a gap in its delivery sequence.
 type orderedConsumer struct {
-	name, subject    string
-	after, delivered int64
+	// name is random, so that a new consumer never resumes an abandoned one.
+	name string
+	// subject is the only subject that the consumer delivers.
+	subject string
+	// after is the stream sequence after which the next delivery starts.
+	after int64
+	// delivered is the number of messages received, which must equal the consumer sequence of the
+	// last one.
+	delivered int64
 }
 
 // orderedIdleMax is how long a server keeps an inactive ordered consumer.
 const orderedIdleMax = 5 * time.Second
 
-func (c *client) consume(ctx context.Context, s store, key string, after int64, limit int) (records []workloads.Record, err error) {
+// consume returns up to limit messages of a key with sequences above after. It keeps using the
+// consumer of the previous call if it continues where that call ended, and otherwise creates one.
+func (c *client) consume(
+	ctx context.Context, s store, key string, after int64, limit int,
+) (records []workloads.Record, err error) {
 	o := c.consumer
 	c.consumer = orderedConsumer{} // restored on success
 	if subject := s.prefix + escapeKey(key); o.subject != subject || o.after != after {
 		o = orderedConsumer{name: strconv.FormatUint(rand.Uint64(), 36), subject: subject, after: after}
-		if err := c.callJSON(ctx, "CONSUMER.CREATE."+s.name+"."+o.name, map[string]any{"stream_name": s.name, "config": map[string]any{
-			"name": o.name, "filter_subject": subject, "deliver_policy": "by_start_sequence", "opt_start_seq": after + 1,
-			"ack_policy": "none", "num_replicas": 1, "mem_storage": true, "inactive_threshold": orderedIdleMax}}, nil); err != nil {
+		config := map[string]any{
+			"name":               o.name,
+			"filter_subject":     subject,
+			"deliver_policy":     "by_start_sequence",
+			"opt_start_seq":      after + 1,
+			"ack_policy":         "none",
+			"num_replicas":       1,
+			"mem_storage":        true,
+			"inactive_threshold": orderedIdleMax,
+		}
+		request := map[string]any{"stream_name": s.name, "config": config}
+		if err := c.callJSON(ctx, "CONSUMER.CREATE."+s.name+"."+o.name, request, nil); err != nil {
 			return nil, err
 		}
 	}
@@ -103,7 +131,8 @@ func (c *client) consume(ctx context.Context, s store, key string, after int64, 
 			return nil, fmt.Errorf("nats delivered a message with the reply subject %q: %w", m.Reply, err)
 		}
 		o.after = int64(meta.Sequence.Stream)
-		if o.delivered++; int64(meta.Sequence.Consumer) != o.delivered {
+		o.delivered++
+		if int64(meta.Sequence.Consumer) != o.delivered {
 			return nil, errors.New("nats: gap in delivery sequence")
 		}
 		records = append(records, workloads.Record{Offset: o.after, Value: string(m.Data)})
@@ -122,11 +151,13 @@ func (c *client) pull(ctx context.Context, s store, consumer string, limit int) 
 		}
 		defer func() { _ = inbox.Unsubscribe() }() // fails only if the connection is closed
 		request := fmt.Appendf(nil, `{"batch":%d,"no_wait":true,"expires":%d}`, limit, process.ShortWait)
-		if err := c.nc.PublishRequest(api+"CONSUMER.MSG.NEXT."+s.name+"."+consumer, inbox.Subject, request); err != nil {
+		to := api + "CONSUMER.MSG.NEXT." + s.name + "." + consumer
+		if err := c.nc.PublishRequest(to, inbox.Subject, request); err != nil {
 			return err
 		}
 		for len(messages) < limit {
 			m, err := inbox.NextMsgWithContext(ctx)
+			// Status 404 means that there are no messages, and 408 that the request has expired.
 			if err != nil || m.Header.Get(statusHeader) == "404" || m.Header.Get(statusHeader) == "408" {
 				return err
 			}
@@ -155,7 +186,8 @@ func (c *client) Take(ctx context.Context, queue string, _ time.Duration) (workl
 	return workloads.Message{Found: true, Value: string(messages[0].Data), Receipt: messages[0].Reply}, nil
 }
 
-// reply sends one of the given acknowledgments for a message, and waits for the server's confirmation.
+// reply sends one of the given acknowledgments for a message, and waits for the server's
+// confirmation. The choice is random, and a repeated one is more likely.
 func (c *client) reply(ctx context.Context, m workloads.Message, choices ...string) error {
 	_, err := c.request(ctx, m.Receipt, nil, choices[rand.IntN(len(choices))])
 	return err

@@ -36,23 +36,33 @@ const (
 
 // request is an operation, as the program reads it.
 type request struct {
-	ID        int           `json:"id"`
-	Kind      string        `json:"kind"`
-	Key       checker.Text  `json:"key"`
-	Value     *checker.Text `json:"value,omitempty"`
-	Expect    *checker.Text `json:"expect,omitempty"`
-	TimeoutMS int64         `json:"timeout_ms"`
+	// ID counts the requests to one process from 1. The response must repeat it.
+	ID int `json:"id"`
+	// Kind is "get", "put", "delete" or "cas".
+	Kind string       `json:"kind"`
+	Key  checker.Text `json:"key"`
+	// Value is the value that a put or a cas writes.
+	Value *checker.Text `json:"value,omitempty"`
+	// Expect is the value that a cas expects, or nil if it expects an absent key.
+	Expect *checker.Text `json:"expect,omitempty"`
+	// TimeoutMS is the time until the operation's deadline in milliseconds, and at least 1.
+	TimeoutMS int64 `json:"timeout_ms"`
 }
 
 // response is the outcome of an operation. It may repeat the fields of the request. A missing field
 // is nil, so that it is never mistaken for a result.
 type response struct {
 	request
-	Outcome string        `json:"outcome"`
-	Found   *bool         `json:"found"`
-	Read    *checker.Text `json:"read"`
-	Swapped *bool         `json:"swapped"`
-	Err     string        `json:"err"`
+	// Outcome is "ok", "failed" if the operation had no effect, or "unknown".
+	Outcome string `json:"outcome"`
+	// Found reports whether the key existed. It is required for a get.
+	Found *bool `json:"found"`
+	// Read is the value that was observed. It is required if Found is true.
+	Read *checker.Text `json:"read"`
+	// Swapped reports whether a cas wrote its value. It is required for a cas.
+	Swapped *bool `json:"swapped"`
+	// Err describes an outcome other than "ok".
+	Err string `json:"err"`
 }
 
 // parse decodes and validates the response to a request.
@@ -61,10 +71,11 @@ func parse(line []byte, to request) (r response, err error) {
 	dec.DisallowUnknownFields()
 	switch err := dec.Decode(&r); {
 	case err != nil || !json.Valid(line):
-		return r, fmt.Errorf("want one JSON object per line, and logs on stderr: %w", cmp.Or(err, errors.New("trailing data")))
+		return r, fmt.Errorf("want one JSON object per line, and logs on stderr: %w",
+			cmp.Or(err, errors.New("trailing data")))
 	case r.ID != to.ID:
 		return r, fmt.Errorf(`want "id":%d`, to.ID)
-	case r.Outcome == "failed" || r.Outcome == "unknown":
+	case r.Outcome == "failed" || r.Outcome == "unknown": // needs no other field
 	case r.Outcome != "ok":
 		return r, errors.New(`"outcome" must be "ok", "failed" or "unknown"`)
 	case r.Err != "":
@@ -92,15 +103,20 @@ func (r response) seen() *workloads.Value {
 // worker is one process of the program. It has at most one operation in progress.
 type worker struct {
 	*process.ClientProcess
+	// node is the node to which the process sends its operations.
 	node *process.Node
-	// pending holds the request that awaits a response. responses is closed when the worker has
-	// ended, and err is then the reason.
-	pending   chan request
+	// pending holds the request that awaits a response.
+	pending chan request
+	// responses is closed when the worker has ended.
 	responses chan response
-	err       error
-	// replaced is set before the process is stopped for being late, and ended once it has exited.
-	replaced, ended atomic.Bool
-	lastID          int
+	// err is the reason why the worker ended. It may be read only once responses is closed.
+	err error
+	// replaced is set before the process is stopped for being late, which must not abort the run.
+	replaced atomic.Bool
+	// ended is set once the process has exited.
+	ended atomic.Bool
+	// lastID is the ID of the last request, or 0.
+	lastID int
 	// due is the deadline of the operation whose response has not been received, or zero.
 	due time.Time
 }
@@ -114,7 +130,8 @@ func (w *worker) read(name string) {
 	status, stderr := w.Stop()
 	if !w.replaced.Load() {
 		w.err = fmt.Errorf("client program %s %w\nits stderr: %s", name,
-			cmp.Or(err, fmt.Errorf("exited or closed its stdout (%s)", status)), cmp.Or(strings.TrimSpace(stderr), "(empty)"))
+			cmp.Or(err, fmt.Errorf("exited or closed its stdout (%s)", status)),
+			cmp.Or(strings.TrimSpace(stderr), "(empty)"))
 		w.node.Abort(w.err)
 	}
 }
@@ -139,7 +156,8 @@ func (w *worker) deliver() error {
 	return nil
 }
 
-// await returns the response to the operation in progress.
+// await returns the response to the operation in progress. If ctx ends first, the operation stays
+// in progress, and a later call receives its response.
 func (w *worker) await(ctx context.Context) (response, error) {
 	select {
 	case r, ok := <-w.responses:
@@ -157,7 +175,9 @@ func (w *worker) await(ctx context.Context) (response, error) {
 // node, because a program may take longer to start than a readiness probe waits. The zero value is
 // ready to use, and its methods are safe for concurrent use.
 type Pool struct {
-	mu   sync.Mutex
+	// mu guards idle.
+	mu sync.Mutex
+	// idle holds the workers of closed clients. They may still have an operation in progress.
 	idle []*worker
 }
 
@@ -176,24 +196,28 @@ func (p *Pool) Client(n *process.Node, command func() *exec.Cmd) process.Client 
 	return c
 }
 
+// client implements process.Client with a worker. It is not safe for concurrent use.
 type client struct {
-	pool    *Pool
-	node    *process.Node
+	pool *Pool
+	node *process.Node
+	// command returns a new command for each start of the program.
 	command func() *exec.Cmd
 	// worker is nil until the first call.
 	worker *worker
 }
 
+// Close returns the worker to the pool and leaves its process running.
 func (c *client) Close() {
 	c.pool.mu.Lock()
 	defer c.pool.mu.Unlock()
 	if c.worker != nil {
-		c.pool.idle, c.worker = append(c.pool.idle, c.worker), nil
+		c.pool.idle = append(c.pool.idle, c.worker)
+		c.worker = nil
 	}
 }
 
 // prepare makes c.worker a process with no operation in progress. It discards the late response to
-// an earlier operation.
+// an earlier operation. If that response is more than lateMax overdue, it replaces the process.
 func (c *client) prepare(ctx context.Context) error {
 	if w := c.worker; w != nil {
 		if w.due.IsZero() {
@@ -204,9 +228,11 @@ func (c *client) prepare(ctx context.Context) error {
 		}
 		w.replaced.Store(true)
 		_, stderr := w.Stop()
-		if c.worker = nil; w.lastID == 1 {
+		c.worker = nil
+		if w.lastID == 1 {
 			err := fmt.Errorf("client program did not respond to its first operation within %v after the timeout: "+
-				"it must start in that time, respect timeout_ms and flush stdout\nits stderr: %s", lateMax, cmp.Or(stderr, "(empty)"))
+				"it must start in that time, respect timeout_ms and flush stdout\nits stderr: %s",
+				lateMax, cmp.Or(stderr, "(empty)"))
 			c.node.Abort(err)
 			return err
 		}
@@ -218,7 +244,12 @@ func (c *client) prepare(ctx context.Context) error {
 		c.node.Abort(err)
 		return err
 	}
-	c.worker = &worker{ClientProcess: p, node: c.node, pending: make(chan request, 1), responses: make(chan response, 1)}
+	c.worker = &worker{
+		ClientProcess: p,
+		node:          c.node,
+		pending:       make(chan request, 1),
+		responses:     make(chan response, 1),
+	}
 	go c.worker.read(fmt.Sprintf("%q", strings.Join(cmd.Args, " ")))
 	return nil
 }
@@ -239,7 +270,8 @@ func (c *client) do(ctx context.Context, op request) (response, error) {
 	if err != nil || r.Outcome == "ok" {
 		return r, err
 	}
-	if err = errors.New(cmp.Or(r.Err, r.Outcome)); r.Outcome == "failed" {
+	err = errors.New(cmp.Or(r.Err, r.Outcome))
+	if r.Outcome == "failed" {
 		err = workloads.NoEffect(err)
 	}
 	return response{}, err
@@ -260,7 +292,9 @@ func (c *client) Delete(ctx context.Context, key string) error {
 	return err
 }
 
-func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (c *client) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
 	op := request{Kind: "cas", Key: checker.Text(key), Value: new(checker.Text(value))}
 	if old.Found {
 		op.Expect = new(checker.Text(old.Value))

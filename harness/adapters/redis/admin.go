@@ -11,6 +11,8 @@ import (
 // An unsynced replica serves reads from an empty data set and could be promoted in that state.
 func (c *client) Ready(ctx context.Context, _ *process.Node) error {
 	role, err := callOnce(ctx, c.addr, "ROLE")
+	// The reply starts with the role. For a replica, element 3 is the state of its link to the
+	// master.
 	if err == nil && stringElem(role, 0) != "master" && stringElem(role, 3) != "connected" {
 		return fmt.Errorf("replica %s has not synced", c.addr)
 	}

@@ -35,10 +35,14 @@ var Protocol = spec.NewProtocol("redis", newProtocolClient,
 	process.Read{Name: replica, About: "reads from the node's local server, which may lag"},
 ).Verbatim("get", "put", "delete", "swap", "create")
 
+// replica is the read mode in which a client reads from its own server, whatever its role.
 const replica = "replica"
 
+// client adds the operations that need the commands of Redis itself: scripts, transactions, streams
+// and locks. It is not safe for concurrent use.
 type client struct {
 	commandClient
+	// addr is the address of the client's own server, which receives administrative calls.
 	addr string
 	// token identifies the lock that the client holds.
 	token string
@@ -46,17 +50,20 @@ type client struct {
 
 func newClient(addr string, o ClientOptions) (*client, error) {
 	if (o.Sentinel == "") != (o.Master == "") {
-		return nil, errors.New("redis: set both sentinel (its address) and master (the name that it monitors), or neither")
+		return nil, errors.New(
+			"redis: set both sentinel (its address) and master (the name that it monitors), or neither")
 	}
 	c := &client{addr: addr}
 	c.commands = cmp.Or(o.Commands, Commands{Get: "GET $KEY", Put: "SET $KEY $VALUE", Delete: "DEL $KEY"})
 	c.master = &link{addr: cmp.Or(o.Sentinel, addr), master: o.Master, commands: o.Commands}
-	if c.reads = c.master; o.Read == replica {
+	c.reads = c.master
+	if o.Read == replica {
 		c.reads = &link{addr: addr, commands: o.Commands}
 	}
 	return c, nil
 }
 
+// decodeValue converts a reply. Anything but a string, such as a nil reply, is an absent key.
 func decodeValue(resp any) workloads.Value {
 	s, found := resp.(string)
 	return workloads.Value{Found: found, Value: s}
@@ -72,7 +79,9 @@ if (ARGV[1] == '1' and v ~= ARGV[2]) or (ARGV[1] == '0' and v) then return {0, v
 	compareAndDelete = compare + "redis.call('DEL', KEYS[1]) return {1}"
 )
 
-func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (c *client) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
 	expected := "0"
 	if old.Found {
 		expected = "1"
@@ -85,6 +94,8 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 	return c.swap(ctx, compareAndDelete, key, "1", old)
 }
 
+// swap runs a script that starts with compare. The script returns {1} after a write, and {0, value}
+// if the comparison failed.
 func (c *client) swap(ctx context.Context, script, key string, args ...any) (workloads.Swap, error) {
 	resp, err := result(c.master, c.master.open(ctx).Eval(ctx, script, []string{key}, args...))
 	if err != nil {

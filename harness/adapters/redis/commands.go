@@ -29,13 +29,16 @@ type Commands struct {
 	Absent string `yaml:"absent"`
 }
 
+// variable matches a variable in a command template.
 var variable = regexp.MustCompile(`\$\w+`)
 
 // commandClient implements the key-value operations with Commands.
 type commandClient struct {
-	// master is the link for writes. reads is master, or a link to the client's own server.
-	master, reads *link
-	commands      Commands
+	// master is the link for writes.
+	master *link
+	// reads is master, or a link to the client's own server.
+	reads    *link
+	commands Commands
 }
 
 // newProtocolClient returns a commandClient if o has templates, and otherwise a client of Redis.
@@ -44,10 +47,13 @@ func newProtocolClient(addr string, o ClientOptions) (process.Client, error) {
 	if err != nil || o.Commands == (Commands{}) {
 		return c, err
 	}
+	// check adds an error unless the template uses exactly the variables want, which are sorted.
 	check := func(name, template string, want ...string) {
 		used := slices.Sorted(slices.Values(variable.FindAllString(template, -1)))
-		if omitted := template == "" && name != "get" && name != "put"; !omitted && !slices.Equal(slices.Compact(used), want) {
-			err = errors.Join(err, fmt.Errorf("%s: want a command with %s and no other variable", name, strings.Join(want, ", ")))
+		omitted := template == "" && name != "get" && name != "put"
+		if !omitted && !slices.Equal(slices.Compact(used), want) {
+			err = errors.Join(err,
+				fmt.Errorf("%s: want a command with %s and no other variable", name, strings.Join(want, ", ")))
 		}
 	}
 	check("get", o.Get, "$KEY")
@@ -58,7 +64,8 @@ func newProtocolClient(addr string, o ClientOptions) (process.Client, error) {
 	return c.commandClient, err
 }
 
-// do sends a command on l and returns the reply, which is nil for an absent key.
+// do sends a command on l and returns the reply, which is nil for an absent key. Variables are
+// replaced after the split, so a key or value with white space stays one argument.
 func (c commandClient) do(ctx context.Context, l *link, template, key, value, old string) (any, error) {
 	if template == "" {
 		return nil, workloads.NoEffect(fmt.Errorf("redis: no command template: %w", errors.ErrUnsupported))
@@ -98,7 +105,9 @@ func (c commandClient) Delete(ctx context.Context, key string) error {
 	return err
 }
 
-func (c commandClient) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (c commandClient) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
 	template := c.commands.Create
 	if old.Found {
 		template = c.commands.Swap

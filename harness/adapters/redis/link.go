@@ -21,12 +21,14 @@ func init() { logging.Disable() }
 // failure. It does not use the library's pool, which could replace the connection between WATCH and
 // EXEC.
 type link struct {
-	// addr is the address to dial. If master is set, it is the address of a sentinel, which is
-	// asked for the address of that master.
-	addr, master string
+	// addr is the address to dial, or that of a sentinel if master is set.
+	addr string
+	// master, unless it is "", is the name of the master whose address the sentinel provides.
+	master string
 	// commands is zero for Redis. The error replies of other servers are never rejections.
 	commands Commands
 
+	// pool exists only to create conn. Both are nil while the link is closed.
 	pool *redis.Client
 	conn *redis.Conn
 	// connected is set once the handshake has succeeded. No command is sent before that.
@@ -52,6 +54,7 @@ func (l *link) open(ctx context.Context) *redis.Conn {
 	return l.conn
 }
 
+// dial connects to the server. With a sentinel, it first resolves the master's current address.
 func (l *link) dial(ctx context.Context) (net.Conn, error) {
 	addr := l.addr
 	if l.master != "" {
@@ -59,7 +62,8 @@ func (l *link) dial(ctx context.Context) (net.Conn, error) {
 		if err != nil {
 			return nil, fmt.Errorf("redis: resolve master %s: %w", l.master, err)
 		}
-		if addr = net.JoinHostPort(stringElem(at, 0), stringElem(at, 1)); addr == ":" {
+		addr = net.JoinHostPort(stringElem(at, 0), stringElem(at, 1))
+		if addr == ":" {
 			return nil, fmt.Errorf("redis: the sentinel has no master named %s", l.master)
 		}
 	}
@@ -71,7 +75,8 @@ func (l *link) dial(ctx context.Context) (net.Conn, error) {
 func (l *link) handshake(ctx context.Context, conn *redis.Conn) error {
 	err := conn.Ping(ctx).Err()
 	_, replied := errors.AsType[redis.Error](err)
-	if l.connected = err == nil || replied; l.connected {
+	l.connected = err == nil || replied
+	if l.connected {
 		return nil
 	}
 	return err
@@ -80,7 +85,9 @@ func (l *link) handshake(ctx context.Context, conn *redis.Conn) error {
 func (l *link) close() {
 	if l.pool != nil {
 		_ = l.pool.Close() // nothing more is sent or read
-		l.pool, l.conn, l.connected = nil, nil, false
+		l.pool = nil
+		l.conn = nil
+		l.connected = false
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 // both in one integer.
 const sequenceMax = 1_000_000
 
+// parseOffset converts an entry's ID to an offset, preserving the order. For example, "5-2" becomes
+// 5000002.
 func parseOffset(id string) (int64, error) {
 	var ms, sequence int64
 	if _, err := fmt.Sscanf(id, "%d-%d", &ms, &sequence); err != nil || sequence >= sequenceMax {
@@ -24,7 +26,8 @@ func parseOffset(id string) (int64, error) {
 
 // Append implements workloads.Streams.
 func (c *client) Append(ctx context.Context, stream, value string) (int64, error) {
-	id, err := result(c.master, c.master.open(ctx).XAdd(ctx, &redis.XAddArgs{Stream: stream, Values: []string{"value", value}}))
+	args := &redis.XAddArgs{Stream: stream, Values: []string{"value", value}}
+	id, err := result(c.master, c.master.open(ctx).XAdd(ctx, args))
 	if err != nil {
 		return 0, err
 	}
@@ -32,7 +35,10 @@ func (c *client) Append(ctx context.Context, stream, value string) (int64, error
 }
 
 // Read implements workloads.Streams.
-func (c *client) Read(ctx context.Context, stream string, after int64, limit int) (records []workloads.Record, err error) {
+func (c *client) Read(
+	ctx context.Context, stream string, after int64, limit int,
+) (records []workloads.Record, err error) {
+	// The parenthesis excludes the start of the range.
 	from := fmt.Sprintf("(%d-%d", after/sequenceMax, after%sequenceMax)
 	entries, err := result(c.reads, c.reads.open(ctx).XRangeN(ctx, stream, from, "+", int64(limit)))
 	for _, entry := range entries {
@@ -72,21 +78,41 @@ func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Dur
 	const consumer = "worker"
 	conn := c.master.open(ctx)
 	pending, err := result(c.master, conn.XPendingExt(ctx,
-		&redis.XPendingExtArgs{Stream: queue, Group: consumerGroup, Idle: redeliverAfter, Start: "-", End: "+", Count: 1}))
+		&redis.XPendingExtArgs{
+			Stream: queue,
+			Group:  consumerGroup,
+			Idle:   redeliverAfter,
+			Start:  "-",
+			End:    "+",
+			Count:  1,
+		}))
+	// The first call for a queue creates its group, and a later call takes a message.
 	if redis.HasErrorPrefix(err, "NOGROUP") {
-		return workloads.Message{}, c.master.expect(ctx, "OK", "XGROUP", "CREATE", queue, consumerGroup, "0", "MKSTREAM")
+		return workloads.Message{}, c.master.expect(ctx, "OK",
+			"XGROUP", "CREATE", queue, consumerGroup, "0", "MKSTREAM")
 	}
 	if err != nil {
 		return workloads.Message{}, err
 	}
 	if len(pending) > 0 {
 		claimed, err := result(c.master, conn.XClaim(ctx, &redis.XClaimArgs{
-			Stream: queue, Group: consumerGroup, Consumer: consumer, MinIdle: redeliverAfter, Messages: []string{pending[0].ID}}))
+			Stream:   queue,
+			Group:    consumerGroup,
+			Consumer: consumer,
+			MinIdle:  redeliverAfter,
+			Messages: []string{pending[0].ID},
+		}))
 		return firstMessage(claimed), err
 	}
 	// A Block of 0 would wait forever.
 	streams, err := result(c.master, conn.XReadGroup(ctx,
-		&redis.XReadGroupArgs{Group: consumerGroup, Consumer: consumer, Streams: []string{queue, ">"}, Count: 1, Block: -1}))
+		&redis.XReadGroupArgs{
+			Group:    consumerGroup,
+			Consumer: consumer,
+			Streams:  []string{queue, ">"},
+			Count:    1,
+			Block:    -1,
+		}))
 	if err != nil || len(streams) == 0 {
 		return workloads.Message{}, err
 	}

@@ -13,7 +13,9 @@ import (
 
 // Transact implements workloads.Transactions with WATCH, MULTI and EXEC. An error closes the
 // connection, which discards the transaction.
-func (c *client) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) ([]workloads.Value, error) {
+func (c *client) Transact(
+	ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV,
+) ([]workloads.Value, error) {
 	if change == nil {
 		return getAll(ctx, c.reads, keys)
 	}
@@ -37,6 +39,7 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 		}
 	}
 	exec := redis.NewSliceCmd(ctx, "EXEC")
+	// EXEC returns nil, and executes nothing, if a watched key has changed.
 	if errors.Is(c.master.open(ctx).Process(ctx, exec), redis.Nil) {
 		return nil, workloads.NoEffect(errors.New("redis: transaction conflict"))
 	}
@@ -49,6 +52,7 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 	return seen, err
 }
 
+// getAll reads the keys atomically with one MGET.
 func getAll(ctx context.Context, l *link, keys []string) (seen []workloads.Value, err error) {
 	values, err := result(l, l.open(ctx).MGet(ctx, keys...))
 	for _, v := range values {

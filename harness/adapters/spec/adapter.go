@@ -24,18 +24,24 @@ import (
 // Adapter is the process.Adapter that a file describes. Use [process.As] to find the optional
 // interfaces that depend on the file.
 type Adapter struct {
-	file     file
+	// file is the decoded file.
+	file file
+	// embedded is set if the file is part of a Go package; see [Embedded].
 	embedded bool
-	// dir is the absolute path of the file's directory, and lines is the file's text.
-	dir   string
+	// dir is the absolute path of the file's directory, or "" if the file is embedded.
+	dir string
+	// lines is the file's text, in which errors look up their line.
 	lines []string
 	// programs holds the programs to build, by the name of their service.
 	programs map[string]process.GoProgram
-	client   client
+	// client holds the keys that all stock clients have.
+	client client
+	// protocol is the stock client that the file selects. It is zero for a client program.
 	protocol Protocol
 	// clientProgram is nil for a stock client.
 	clientProgram *clientProgram
-	pool          program.Pool
+	// pool holds the idle processes of the client program.
+	pool program.Pool
 	// milestones holds the patterns of the key reached.
 	milestones map[string]*regexp.Regexp
 	// parts holds the implementations of optional interfaces.
@@ -45,13 +51,16 @@ type Adapter struct {
 // Unwrap returns the values that [process.As] searches.
 func (a *Adapter) Unwrap() []any { return a.parts }
 
-// Defaults implements process.Defaulter.
+// Defaults implements process.Defaulter. RealTime is set to the first reason why the system cannot
+// run in simulated time.
 func (a *Adapter) Defaults() process.Defaults {
 	d := process.Defaults{Nodes: a.file.Nodes, Check: !a.embedded, Known: a.file.Known}
 	for _, n := range a.exampleNodes() {
 		s := a.serviceOf(n)
-		if _, built := a.programs[a.programOf(n)]; !built || !strings.HasPrefix(strings.TrimSpace(s.Start.text), "$BIN") {
-			d.RealTime = cmp.Or(d.RealTime, "only Go servers can be simulated, and "+n.Name+" is not built from Go source and started as $BIN")
+		_, built := a.programs[a.programOf(n)]
+		if !built || !strings.HasPrefix(strings.TrimSpace(s.Start.text), "$BIN") {
+			d.RealTime = cmp.Or(d.RealTime,
+				"only Go servers can be simulated, and "+n.Name+" is not built from Go source and started as $BIN")
 		}
 	}
 	if a.clientProgram != nil && a.clientProgram.Build == nil {
@@ -70,7 +79,8 @@ func (a *Adapter) Tolerances() process.Tolerances {
 // Rollbacks implements process.Reversible.
 func (a *Adapter) Rollbacks() nemesis.Rollbacks { return a.file.Rollback }
 
-// Programs implements process.Builder.
+// Programs implements process.Builder. A version applies only to the server, and requires that the
+// file builds it.
 func (a *Adapter) Programs(version string) (map[string]process.GoProgram, error) {
 	programs := maps.Clone(a.programs)
 	if server, built := programs[process.Server]; version != "" && !built {
@@ -98,6 +108,7 @@ func (a *Adapter) Helpers(int) (all []process.Helper) {
 	return all
 }
 
+// serviceOf returns the part of the file that describes n.
 func (a *Adapter) serviceOf(n *process.Node) service {
 	if n.Role == nemesis.RoleStore {
 		return a.file.Server
@@ -113,7 +124,8 @@ func (a *Adapter) programOf(n *process.Node) string {
 	return process.Server
 }
 
-// bin returns the value of $BIN.
+// bin returns the value of $BIN. In order of precedence, that is the executable that was built or
+// given with -bin, the key bin, and the name of a program that is yet to be built.
 func (in scope) bin() (string, error) {
 	a, n := in.Adapter, in.node
 	s, built := a.file.Server, n.Settings.Bin
@@ -146,25 +158,30 @@ func (a *Adapter) Command(n *process.Node) (*exec.Cmd, error) {
 		if _, err := os.Stat(path); err == nil {
 			continue
 		}
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(files[name]), 0o644)); err != nil {
+		dirErr := os.MkdirAll(filepath.Dir(path), 0o755)
+		if err := errors.Join(dirErr, os.WriteFile(path, []byte(files[name]), 0o644)); err != nil {
 			return nil, err
 		}
 	}
 	return cmd, nil
 }
 
-// render returns a node's command and the content of its files.
+// render returns a node's command and the content of its files. It has no side effects, so it also
+// serves to validate the templates.
 func (a *Adapter) render(n *process.Node) (*exec.Cmd, map[string]string, error) {
-	s, in := a.serviceOf(n), a.newScope(n)
+	s := a.serviceOf(n)
+	in := a.newScope(n)
 	in.listen = true
 	cmd, err := in.newCommand(s.Start)
 	if err != nil {
 		return nil, nil, err
 	}
-	if cmd.Dir = n.Dir; n.Role == nemesis.RoleStore {
+	cmd.Dir = n.Dir
+	if n.Role == nemesis.RoleStore {
 		cmd.Args = append(cmd.Args, n.Settings.Args...)
 	}
-	if cmd.Env = in.constants(); len(cmd.Env)+len(s.Env) > 0 && !n.Settings.Simulated { // a simulated process inherits nothing
+	cmd.Env = in.constants()
+	if len(cmd.Env)+len(s.Env) > 0 && !n.Settings.Simulated { // a simulated process inherits nothing
 		cmd.Env = append(os.Environ(), cmd.Env...)
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Env)) {

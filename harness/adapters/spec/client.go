@@ -15,12 +15,15 @@ import (
 
 // Protocol is a client that a file can select.
 type Protocol struct {
-	name  string
+	// name is the value of the key protocol that selects the client.
+	name string
+	// reads lists the client's read modes.
 	reads []process.Read
 	// verbatim, unless it is nil, reports whether the value of a key is left unexpanded.
 	verbatim func(key string) bool
 	// keys is a struct with all keys of the client in the file.
 	keys reflect.Type
+	// dial returns a client of address. keys is the client's mapping, with its templates expanded.
 	dial func(address string, keys *yaml.Node) (process.Client, error)
 }
 
@@ -31,12 +34,14 @@ type Protocol struct {
 // A client can implement process.Setup, process.Ready and harness.Isolated. With admin: true, the
 // adapter also uses process.LeaderReporter, process.Transfer, process.Maintenance and
 // process.Digests. It calls each method on a new client of the method's first node.
-func NewProtocol[O any, C process.Client](name string, newClient func(address string, options O) (C, error), reads ...process.Read) Protocol {
+func NewProtocol[O any, C process.Client](
+	name string, newClient func(address string, options O) (C, error), reads ...process.Read,
+) Protocol {
 	type keys struct {
 		Common  client `yaml:",inline"`
 		Options O      `yaml:",inline"`
 	}
-	return Protocol{name: name, reads: reads, keys: reflect.TypeFor[keys](), dial: func(address string, node *yaml.Node) (process.Client, error) {
+	dial := func(address string, node *yaml.Node) (process.Client, error) {
 		var k keys
 		if err := node.Decode(&k); err != nil {
 			return nil, err
@@ -46,7 +51,8 @@ func NewProtocol[O any, C process.Client](name string, newClient func(address st
 			return nil, errorAt(node.Line, "client: %v", err)
 		}
 		return c, nil
-	}}
+	}
+	return Protocol{name: name, reads: reads, keys: reflect.TypeFor[keys](), dial: dial}
 }
 
 // Verbatim returns a protocol that does not expand the given options, because the client has its
@@ -58,10 +64,14 @@ func (p Protocol) Verbatim(keys ...string) Protocol {
 
 // client holds the keys that all clients have.
 type client struct {
-	Protocol string   `yaml:"protocol"`
-	Port     string   `yaml:"port"`
-	Address  template `yaml:"address"`
-	Admin    bool     `yaml:"admin"`
+	// Protocol is the name of a [Protocol].
+	Protocol string `yaml:"protocol"`
+	// Port is short for the address $HOST:PORT. Exactly one of Port and Address is set.
+	Port string `yaml:"port"`
+	// Address is passed to the protocol's constructor after expansion.
+	Address template `yaml:"address"`
+	// Admin enables the client's administrative calls, which a compatible server may lack.
+	Admin bool `yaml:"admin"`
 }
 
 // parseClient validates the client, and adds the optional interfaces that the file enables.
@@ -74,12 +84,14 @@ func (a *Adapter) parseClient(protocols []Protocol) (err error) {
 	} else if err := node.Decode(c); err != nil {
 		return err
 	}
-	if a.protocol, err = choose(child(node, "protocol"), "protocol", protocols, func(p Protocol) string { return p.name }); err != nil {
+	a.protocol, err = choose(child(node, "protocol"), "protocol", protocols, func(p Protocol) string { return p.name })
+	if err != nil {
 		return err
 	} else if err := checkKeys(node, a.protocol.keys); err != nil {
 		return err
 	} else if read := child(node, "read"); read != node {
-		if _, err := choose(read, "read mode", a.protocol.reads, func(r process.Read) string { return r.Name }); err != nil {
+		nameOf := func(r process.Read) string { return r.Name }
+		if _, err := choose(read, "read mode", a.protocol.reads, nameOf); err != nil {
 			return err
 		}
 	}
@@ -91,6 +103,8 @@ func (a *Adapter) parseClient(protocols []Protocol) (err error) {
 		}
 		c.Address = template{"$HOST:" + c.Port, line}
 	}
+	// Constructors perform no I/O, so a client of a node that never starts validates the options
+	// and shows which optional interfaces the client has.
 	example, err := a.Dial(context.Background(), a.exampleNodes()[0])
 	if err != nil {
 		return err
@@ -107,13 +121,15 @@ func (a *Adapter) parseClient(protocols []Protocol) (err error) {
 		forward[process.Digests](a, example, digests{a})
 		forward[process.Maintenance](a, example, maintenance{a, example})
 		if len(a.parts) == before {
-			return errorAt(child(node, "admin").Line, "this client has no administrative calls: remove admin, and use the key leader")
+			return errorAt(child(node, "admin").Line,
+				"this client has no administrative calls: remove admin, and use the key leader")
 		}
 	}
 	return nil
 }
 
-// choose returns the choice whose name is the value of node.
+// choose returns the choice whose name is the value of node. Otherwise the error lists the valid
+// names. kind is the noun for a choice in that error.
 func choose[T any](node *yaml.Node, kind string, choices []T, name func(T) string) (none T, err error) {
 	var valid []string
 	for _, choice := range choices {
@@ -143,21 +159,27 @@ func (a *Adapter) Reads() []process.Read {
 
 // clientProgram describes a client that is a separate program; see package program.
 type clientProgram struct {
-	Build *build     `yaml:"build"`
-	Run   template   `yaml:"run"`
-	Args  []template `yaml:"args"`
+	// Build is a Go program to build and run. Exactly one of Build and Run is set.
+	Build *build `yaml:"build"`
+	// Run is the command of a program that needs no build.
+	Run template `yaml:"run"`
+	// Args are appended to the command. Each is one argument, whatever it expands to.
+	Args []template `yaml:"args"`
 }
 
 // clientName is the name of the client program among the programs to build.
 const clientName = "client"
 
+// parseClientProgram validates a client that has no key protocol.
 func (a *Adapter) parseClientProgram(node *yaml.Node) error {
 	p := new(clientProgram)
 	if (child(node, "run") == node) == (child(node, "build") == node) {
 		return errorAt(node.Line, "the client needs either protocol, or one of run and build for a client program")
 	} else if err := decode(node, p); err != nil {
 		return err
-	} else if a.clientProgram = p; p.Build != nil {
+	}
+	a.clientProgram = p
+	if p.Build != nil {
 		if err := a.addProgram(clientName, "", *p.Build, child(node, "build").Line); err != nil {
 			return err
 		}
@@ -181,7 +203,8 @@ func (a *Adapter) clientCommand(n *process.Node) (cmd *exec.Cmd, err error) {
 	return cmd, *in.errs
 }
 
-// Dial implements process.Adapter.
+// Dial implements process.Adapter. For a stock client, it expands the client's scalar keys for n,
+// and replaces the key read if -read is set.
 func (a *Adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
 	if a.clientProgram != nil {
 		return a.pool.Client(n, func() *exec.Cmd {
@@ -189,11 +212,13 @@ func (a *Adapter) Dial(_ context.Context, n *process.Node) (process.Client, erro
 			return cmd
 		}), nil
 	}
-	in, keys := a.newScope(n), yaml.Node{Kind: yaml.MappingNode, Line: a.file.Client.Line}
+	in := a.newScope(n)
+	keys := yaml.Node{Kind: yaml.MappingNode, Line: a.file.Client.Line}
 	address := in.expand(a.client.Address)
 	for pair := range slices.Chunk(a.file.Client.Content, 2) {
 		key, value := pair[0], pair[1]
 		if value.Kind == yaml.ScalarNode && (a.protocol.verbatim == nil || !a.protocol.verbatim(key.Value)) {
+			// The new node has no tag, so that a value such as $NODES can be decoded as a number.
 			if text := in.expand(template{value.Value, value.Line}); text != value.Value {
 				value = &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: value.Line}
 			}
@@ -228,7 +253,8 @@ type (
 	leader      struct{ a *Adapter }
 	digests     struct{ a *Adapter }
 	maintenance struct {
-		a       *Adapter
+		a *Adapter
+		// example is a closed client, which only lists the commands.
 		example process.Client
 	}
 )

@@ -27,37 +27,62 @@ import (
 
 // file is the content of an ordeal.yaml.
 type file struct {
-	Server    service            `yaml:",inline"`
-	Nodes     int                `yaml:"nodes"`
-	Services  map[string]service `yaml:"services"`
-	Leader    *probe             `yaml:"leader"`
-	Election  time.Duration      `yaml:"election"`
-	Settings  map[string]setting `yaml:"settings"`
-	Reached   map[string]string  `yaml:"reached"`
-	Known     list               `yaml:"known"`
+	// Server describes the stores. Its keys are at the top level of the file.
+	Server service `yaml:",inline"`
+	// Nodes is the default number of stores, or 0 if the file leaves it open.
+	Nodes int `yaml:"nodes"`
+	// Services describes the other programs of the system by name. Each runs on one node of its
+	// own.
+	Services map[string]service `yaml:"services"`
+	// Leader, unless it is nil, succeeds only on a store that considers itself the leader.
+	Leader *probe `yaml:"leader"`
+	// Election is the longest time that an election takes, or 0 if it is unknown.
+	Election time.Duration `yaml:"election"`
+	// Settings holds the settings that each seed chooses, by name.
+	Settings map[string]setting `yaml:"settings"`
+	// Reached maps the name of a milestone to the regular expression that detects it.
+	Reached map[string]string `yaml:"reached"`
+	// Known lists the known failures, in the syntax of harness.CompileKnown.
+	Known list `yaml:"known"`
+	// Tolerates lists the damage to its files that the server claims to survive.
 	Tolerates process.Tolerances `yaml:"tolerates"`
-	Rollback  nemesis.Rollbacks  `yaml:"rollback"`
-	Client    yaml.Node          `yaml:"client"`
+	// Rollback specifies when a node may return to the old version during an upgrade.
+	Rollback nemesis.Rollbacks `yaml:"rollback"`
+	// Client is decoded by parseClient, because its valid keys depend on the protocol.
+	Client yaml.Node `yaml:"client"`
 }
 
 // service describes a program that nodes run: the server itself, or one of its services.
 type service struct {
-	Build  *build              `yaml:"build"`
-	Bin    string              `yaml:"bin"`
-	Start  template            `yaml:"start"`
-	Files  map[string]template `yaml:"files"`
-	Env    map[string]template `yaml:"env"`
-	Ready  *probe              `yaml:"ready"`
-	Faults string              `yaml:"faults"`
+	// Build, unless it is nil, builds the program from Go source.
+	Build *build `yaml:"build"`
+	// Bin is the name or path of the executable. With Build, it names the result.
+	Bin string `yaml:"bin"`
+	// Start is the command line. It is split into words without a shell.
+	Start template `yaml:"start"`
+	// Files maps paths relative to the data directory to the content that they have at the first
+	// start.
+	Files map[string]template `yaml:"files"`
+	// Env holds additional environment variables.
+	Env map[string]template `yaml:"env"`
+	// Ready, unless it is nil, succeeds once the node can serve.
+	Ready *probe `yaml:"ready"`
+	// Faults is a key of roles. It is required for a service and invalid for the server.
+	Faults string `yaml:"faults"`
 }
 
 // build describes how to build a Go program.
 type build struct {
-	Dir     string   `yaml:"dir"`
-	Module  string   `yaml:"module"`
-	Package string   `yaml:"package"`
-	Tags    []string `yaml:"tags"`
-	Cgo     bool     `yaml:"cgo"`
+	// Dir is a local source directory, relative to the file. It excludes Module.
+	Dir string `yaml:"dir"`
+	// Module is a module to download, such as example.com/db@v1.2.3.
+	Module string `yaml:"module"`
+	// Package is the main package. The default is ".".
+	Package string `yaml:"package"`
+	// Tags are the build tags.
+	Tags []string `yaml:"tags"`
+	// Cgo enables cgo for the build.
+	Cgo bool `yaml:"cgo"`
 }
 
 // UnmarshalYAML implements yaml.Unmarshaler. A string is short for a build with only a package.
@@ -76,6 +101,8 @@ type probe struct {
 }
 
 // Load reads the file at path. protocols holds the clients that the file can select.
+//
+// An error about the content has one line for each mistake, in the form PATH:LINE: MESSAGE.
 func Load(path string, protocols ...Protocol) (*Adapter, error) {
 	text, readErr := os.ReadFile(path)
 	dir, dirErr := filepath.Abs(filepath.Dir(path))
@@ -104,11 +131,15 @@ func Embedded(text string, protocol Protocol) *Adapter {
 // linePrefix matches the start of an error, as written by errorAt and by package yaml.
 var linePrefix = regexp.MustCompile(`(?m)^ *(?:line (\d+):)`)
 
+// errorAt returns an error about a line of the file, in the format of package yaml. A missing node
+// has line 0, which is reported as line 1.
 func errorAt(line int, format string, args ...any) error {
 	return fmt.Errorf("line %d: %s", max(line, 1), fmt.Sprintf(format, args...))
 }
 
-// parse decodes and validates a file.
+// parse decodes and validates a file. It collects the mistakes in the keys, so that one attempt
+// reports them all. The templates and the client are checked only if the keys are valid, because
+// expansion relies on them.
 func (a *Adapter) parse(text string, protocols []Protocol) error {
 	var document yaml.Node
 	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
@@ -128,9 +159,12 @@ func (a *Adapter) parse(text string, protocols []Protocol) error {
 		}
 	}
 	f := &a.file
-	require(f.Nodes >= 1 && f.Nodes <= process.NodesMax || child(root, "nodes") == root, child(root, "nodes"), "nodes: want 1 to %d", process.NodesMax)
-	require(f.Election > 0 || child(root, "election") == root, child(root, "election"), "election: want a positive duration, such as 5s")
-	require(f.Server.Faults == "", child(root, "faults"), "faults applies only to services; use -nemesis for the server")
+	require(f.Nodes >= 1 && f.Nodes <= process.NodesMax || child(root, "nodes") == root, child(root, "nodes"),
+		"nodes: want 1 to %d", process.NodesMax)
+	require(f.Election > 0 || child(root, "election") == root, child(root, "election"),
+		"election: want a positive duration, such as 5s")
+	require(f.Server.Faults == "", child(root, "faults"),
+		"faults applies only to services; use -nemesis for the server")
 	require(f.Leader == nil || f.Leader.Get.isURL(), child(root, "leader"), wantURL)
 	rules := []nemesis.Rollbacks{"", nemesis.RollbackNever, nemesis.RollbackMixed, nemesis.RollbackAlways}
 	require(slices.Contains(rules, f.Rollback), child(root, "rollback"),
@@ -138,7 +172,8 @@ func (a *Adapter) parse(text string, protocols []Protocol) error {
 	require(!f.Client.IsZero(), root, "missing key client")
 	for _, pattern := range slices.Concat(f.Tolerates.Corruption, f.Tolerates.Truncation, f.Tolerates.Except) {
 		_, err := path.Match(pattern, "")
-		require(err == nil && filepath.IsLocal(pattern) && path.Clean(pattern) == pattern && !strings.Contains(pattern, "$"), child(root, "tolerates"),
+		valid := err == nil && filepath.IsLocal(pattern) && path.Clean(pattern) == pattern
+		require(valid && !strings.Contains(pattern, "$"), child(root, "tolerates"),
 			"tolerates: invalid pattern %q: want a name or a path relative to $DIR, such as *.wal", pattern)
 	}
 	a.programs = map[string]process.GoProgram{}
@@ -146,16 +181,18 @@ func (a *Adapter) parse(text string, protocols []Protocol) error {
 		s, node := f.Server, root
 		if name != process.Server {
 			s, node = f.Services[name], child(child(root, "services"), name)
-			require(serviceName.MatchString(name) && !reservedName.MatchString(name) && variables[strings.ToUpper(name)] == nil, node,
-				"invalid service name %q: want lower-case letters and digits, other than the name of a node or variable", name)
+			require(isValidName(name), node, "invalid service name %q: "+
+				"want lower-case letters and digits, other than the name of a node or variable", name)
 			_, known := roles[s.Faults]
 			require(known, child(node, "faults"), "service %s needs faults: all, or faults: network", name)
 		}
 		require(strings.TrimSpace(s.Start.text) != "", child(node, "start"), "missing start command")
-		require(s.Build == nil && s.Bin == "" || strings.Contains(s.Start.text, "BIN"), child(node, "start"), "start does not use $BIN")
+		require(s.Build == nil && s.Bin == "" || strings.Contains(s.Start.text, "BIN"), child(node, "start"),
+			"start does not use $BIN")
 		require(s.Ready == nil || s.Ready.Get.isURL(), child(node, "ready"), wantURL)
 		for _, file := range slices.Sorted(maps.Keys(s.Files)) {
-			require(filepath.IsLocal(file), child(child(node, "files"), file), "file name %q must be relative to the data directory", file)
+			require(filepath.IsLocal(file), child(child(node, "files"), file),
+				"file name %q must be relative to the data directory", file)
 		}
 		if s.Build != nil {
 			errs = append(errs, a.addProgram(name, s.Bin, *s.Build, child(node, "build").Line))
@@ -177,10 +214,19 @@ func (a *Adapter) parse(text string, protocols []Protocol) error {
 const wantURL = "want get: with a URL, such as http://$HOST:8080/health"
 
 var (
-	serviceName   = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
-	reservedName  = regexp.MustCompile(`^(n\d+|clients?|host|addr|first)$`)
+	// serviceName matches the form of the name of a service or a setting.
+	serviceName = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
+	// reservedName matches the names of nodes and of the address variables.
+	reservedName = regexp.MustCompile(`^(n\d+|clients?|host|addr|first)$`)
+	// moduleVersion splits MODULE@VERSION.
 	moduleVersion = regexp.MustCompile(`^([^@\s]+)@(\S+)$`)
 )
+
+// isValidName reports whether a service or a setting may have the name. In upper case it becomes a
+// variable, so it must not hide a built-in one.
+func isValidName(name string) bool {
+	return serviceName.MatchString(name) && !reservedName.MatchString(name) && variables[strings.ToUpper(name)] == nil
+}
 
 // addProgram validates the build at the given line and records it under a name. bin, if not "",
 // names the executable.
@@ -213,6 +259,7 @@ func (a *Adapter) addProgram(name, bin string, b build, line int) error {
 	return nil
 }
 
+// majorVersion matches the suffix of an import path that is not part of the executable's name.
 var majorVersion = regexp.MustCompile(`/v\d+$`)
 
 // executable resolves the name of a program. Without a slash, it is left to be found in PATH.
@@ -250,7 +297,8 @@ func decode(node *yaml.Node, to any) error {
 	return node.Decode(to)
 }
 
-// checkKeys returns an error for each key under node that has no field in the type t.
+// checkKeys returns an error for each key under node that has no field in the type t. It does not
+// descend into types that decode themselves, which must call decode to reject unknown keys.
 func checkKeys(node *yaml.Node, t reflect.Type) (err error) {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -275,7 +323,8 @@ func checkKeys(node *yaml.Node, t reflect.Type) (err error) {
 	return err
 }
 
-// fieldsOf returns the types of a struct's fields by their keys.
+// fieldsOf returns the types of a struct's fields by their keys. The fields of an inline struct
+// count as those of t.
 func fieldsOf(t reflect.Type) map[string]reflect.Type {
 	fields := map[string]reflect.Type{}
 	for f := range t.Fields() {

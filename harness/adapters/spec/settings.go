@@ -68,16 +68,19 @@ func (l *list) UnmarshalYAML(node *yaml.Node) error {
 // ok is set.
 func (a *Adapter) parseSettings(root *yaml.Node, require func(ok bool, node *yaml.Node, format string, args ...any)) {
 	for _, name := range slices.Sorted(maps.Keys(a.file.Settings)) {
-		s, variable := a.file.Settings[name], strings.ToUpper(name)
+		s := a.file.Settings[name]
+		variable := strings.ToUpper(name)
 		var err error
 		for _, choice := range s.Values {
 			_, invalid := process.Sample(choice, 0)
 			err = errors.Join(err, invalid)
 		}
-		constant, server := constantPattern.FindStringSubmatch(s.Constant), a.programs[process.Server]
+		constant := constantPattern.FindStringSubmatch(s.Constant)
+		server := a.programs[process.Server]
 		switch _, isService := a.file.Services[name]; {
-		case !serviceName.MatchString(name) || reservedName.MatchString(name) || variables[variable] != nil || isService:
-			err = errors.New("want lower-case letters, digits and _, other than the name of a node, service or variable")
+		case !isValidName(name) || isService:
+			err = errors.New("want lower-case letters, digits and _, " +
+				"other than the name of a node, service or variable")
 		case len(s.Values) == 0:
 			err = errors.New("want values, such as [default, 5..5000]")
 		case (s.Flag != nil || s.Needs != "") && a.file.Server.Build == nil && a.file.Server.Bin == "":
@@ -85,7 +88,12 @@ func (a *Adapter) parseSettings(root *yaml.Node, require func(ok bool, node *yam
 		case s.Constant != "" && (constant == nil || a.file.Server.Build == nil):
 			err = errors.New("constant requires build, and the form PACKAGE.NAME TYPE, such as wal.segmentSize int64")
 		case constant != nil:
-			server.Constants = append(server.Constants, process.Constant{Package: constant[1], Name: constant[2], Type: constant[3], Env: constantVariable(name)})
+			server.Constants = append(server.Constants, process.Constant{
+				Package: constant[1],
+				Name:    constant[2],
+				Type:    constant[3],
+				Env:     constantVariable(name),
+			})
 			a.programs[process.Server] = server
 		case s.Flag == nil && !regexp.MustCompile(`\$\{?`+variable+`\b`).MatchString(strings.Join(a.lines, "\n")):
 			err = errors.New("unused: add a flag, or use $" + variable)
@@ -114,6 +122,7 @@ const helpTimeout = 10 * time.Second
 // it also works for a commit and for -bin. An executable that cannot be run has no settings.
 func (a *Adapter) Tunables(settings process.Settings) (all []process.Tunable) {
 	bin, _ := a.newScope(&process.Node{Settings: settings}).bin() // parseSettings has checked it
+	// The executable is run only if a setting has a flag, and at most once.
 	help := sync.OnceValue(func() []byte {
 		ctx, cancel := context.WithTimeout(context.Background(), helpTimeout)
 		defer cancel()
@@ -127,9 +136,11 @@ func (a *Adapter) Tunables(settings process.Settings) (all []process.Tunable) {
 	for _, name := range slices.Sorted(maps.Keys(a.file.Settings)) {
 		s := a.file.Settings[name]
 		t := process.Tunable{Name: name, Choices: s.Values}
-		if i := slices.IndexFunc(s.Flag, func(flag string) bool {
-			return regexp.MustCompile(`(^|[^\w-])--?` + regexp.QuoteMeta(strings.TrimLeft(flag, "-")) + `([^\w-]|$)`).Match(help())
-		}); i >= 0 {
+		isMentioned := func(flag string) bool {
+			word := regexp.QuoteMeta(strings.TrimLeft(flag, "-"))
+			return regexp.MustCompile(`(^|[^\w-])--?` + word + `([^\w-]|$)`).Match(help())
+		}
+		if i := slices.IndexFunc(s.Flag, isMentioned); i >= 0 {
 			t.Flag = s.Flag[i]
 		} else if s.Constant != "" && !bytes.Contains(content, []byte(constantVariable(name))) {
 			t.Missing = bin + " was not built by Ordeal from source that declares " + s.Constant
@@ -162,7 +173,8 @@ func mapExecutable(bin string) (content []byte) {
 // constants returns the environment variables that set the constants of a store.
 func (s scope) constants() (env []string) {
 	for _, name := range slices.Sorted(maps.Keys(s.file.Settings)) {
-		if value, _ := s.setting(strings.ToUpper(name)); value != "" && s.file.Settings[name].Constant != "" && s.node.Role == nemesis.RoleStore {
+		value, _ := s.setting(strings.ToUpper(name))
+		if value != "" && s.file.Settings[name].Constant != "" && s.node.Role == nemesis.RoleStore {
 			env = append(env, constantVariable(name)+"="+value)
 		}
 	}

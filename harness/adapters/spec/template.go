@@ -15,7 +15,12 @@ import (
 	"ordeal/harness/process"
 )
 
-// template is a text with variables, and the line at which it starts.
+// template is a text with variables, and the line at which it starts. The syntax is:
+//
+//	$NAME or ${NAME}   a built-in variable or a setting
+//	$HOST:8080         an address variable with a port
+//	${each TEXT}       a function, which may contain templates; see scope.call
+//	$$                 a dollar sign
 type template struct {
 	text string
 	line int
@@ -35,6 +40,7 @@ func (t template) isURL() bool { return strings.HasPrefix(t.text, "http://") }
 // scope holds what is needed to expand a template for one node.
 type scope struct {
 	*Adapter
+	// node is the node to which variables such as $NAME refer. Functions like each change it.
 	node *process.Node
 	// listen makes $HOST the address that the node binds, instead of the one that others dial.
 	listen bool
@@ -44,6 +50,7 @@ type scope struct {
 	errs *error
 }
 
+// newScope returns a scope for n in which no mistake has been recorded.
 func (a *Adapter) newScope(n *process.Node) scope {
 	return scope{Adapter: a, node: n, errs: new(error)}
 }
@@ -63,7 +70,8 @@ var variables = map[string]func(scope) (string, error){
 	"IS_SINGLE": func(s scope) (string, error) { return strconv.FormatBool(len(s.node.Stores()) == 1), nil },
 }
 
-// addresses returns the variables that are addresses. Each maps a port to a host and port.
+// addresses returns the variables that are addresses. Each maps a port to a host and port. Besides
+// $HOST, $ADDR and $FIRST, each service has a variable with its name in upper case.
 func (s scope) addresses() map[string]func(port int) string {
 	all := map[string]func(int) string{"HOST": s.node.Addr, "ADDR": s.node.Addr, "FIRST": s.node.All[0].Addr}
 	if s.listen {
@@ -76,7 +84,7 @@ func (s scope) addresses() map[string]func(port int) string {
 }
 
 // reference matches what follows a dollar sign: a variable with an optional port, or the start of a
-// function call.
+// function call. Group 1 or 2 is the variable, group 3 the port, and group 4 the function.
 var reference = regexp.MustCompile(`^(?:(\w+)|\{(\w+)\})(?::(\d+))?|^\{(\w+)\s`)
 
 // expand returns the text of a template, which is incomplete after a mistake.
@@ -84,7 +92,8 @@ func (s scope) expand(t template) string {
 	var out strings.Builder
 	for rest := t.text; ; {
 		before, after, found := strings.Cut(rest, "$")
-		if out.WriteString(before); !found {
+		out.WriteString(before)
+		if !found {
 			return out.String()
 		}
 		var value string
@@ -114,7 +123,8 @@ func (s scope) expand(t template) string {
 // each mistake once, although a list expands its template for every node.
 func (s scope) fail(t template, reference string, err error) string {
 	offset := slices.IndexFunc(s.lines[t.line-1:], func(line string) bool { return strings.Contains(line, reference) })
-	if err = errorAt(t.line+max(offset, 0), "%s: %v", reference, err); !strings.Contains(fmt.Sprint(*s.errs), err.Error()) {
+	err = errorAt(t.line+max(offset, 0), "%s: %v", reference, err)
+	if !strings.Contains(fmt.Sprint(*s.errs), err.Error()) {
 		*s.errs = errors.Join(*s.errs, err)
 	}
 	return ""
@@ -127,7 +137,8 @@ func closingBrace(text string) int {
 		if c == '{' {
 			depth++
 		} else if c == '}' {
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return i
 			}
 		}
@@ -154,7 +165,8 @@ func (s scope) variable(name, port string) (string, error) {
 		value, err = variables[name](s)
 	} else if !isSetting {
 		valid := strings.TrimSuffix(names(variables)+", "+strings.ToUpper(names(s.file.Settings)), ", ")
-		return "", fmt.Errorf("unknown variable (valid: %s, %s); write $$ for a dollar sign", names(s.addresses()), valid)
+		return "", fmt.Errorf("unknown variable (valid: %s, %s); write $$ for a dollar sign",
+			names(s.addresses()), valid)
 	}
 	if s.command {
 		value = special.ReplaceAllString(value, string(escape)+"$0")
@@ -162,6 +174,8 @@ func (s scope) variable(name, port string) (string, error) {
 	return value + strings.TrimSuffix(":"+port, ":"), err
 }
 
+// parsePort parses a port from 1 to 65535. With an error it returns anyPort, so that the caller can
+// still form an address.
 func parsePort(text string) (int, error) {
 	port, err := strconv.ParseUint(text, 10, 16)
 	if err != nil || port == 0 {
@@ -170,7 +184,17 @@ func parsePort(text string) (int, error) {
 	return int(port), nil
 }
 
-// call evaluates ${function argument}.
+// call evaluates ${function argument}. The functions are:
+//
+//	${port 8080}        the port that the node binds in place of 8080
+//	${if COND TEXT}     TEXT if COND is true, or is a setting that is neither default nor false
+//	${unless COND TEXT} TEXT otherwise
+//	${each TEXT}        TEXT for every store
+//	${others TEXT}      TEXT for every store but this node
+//	${first TEXT}       TEXT for the first store
+//
+// The items of a list are joined with commas, unless TEXT ends with white space or with a separator
+// of its own.
 func (s scope) call(function string, argument template) string {
 	fail := func(err error) string { return s.fail(argument, "${"+function, err) }
 	stores := s.node.Stores()
@@ -223,6 +247,7 @@ var trailingSeparator = regexp.MustCompile(`[,;|]$`)
 const escape = '\x00'
 
 var (
+	// special matches the characters that would split a word or start a quote.
 	special = regexp.MustCompile(`[\s'"]`)
 	// word matches a word of a command, and part matches its quoted or escaped parts.
 	word = regexp.MustCompile(`(?s)(?:\x00.|"(?:\x00.|[^"])*"|'(?:\x00.|[^'])*'|[^\s'"])+|['"]`)

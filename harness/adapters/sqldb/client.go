@@ -45,12 +45,17 @@ var reads = []process.Read{
 
 // client runs each call in a separate transaction at the configured isolation level.
 type client struct {
-	// local is the session with the client's own server, and reads runs the read-only transactions.
-	// All three may be the same session.
-	local, writes, reads *session
-	options              ClientOptions
+	// local is the session with the client's own server. The three sessions may be the same.
+	local *session
+	// writes is the session with the primary.
+	writes *session
+	// reads runs the read-only transactions. It is one of the other two.
+	reads   *session
+	options ClientOptions
 }
 
+// newClient validates o and returns a client of the server with the connection string dsn. It
+// performs no I/O.
 func newClient(dsn string, o ClientOptions) (*client, error) {
 	if !slices.Contains(sql.Drivers(), o.Driver) {
 		return nil, fmt.Errorf("sql: unknown driver %q (want %s)", o.Driver, strings.Join(sql.Drivers(), " or "))
@@ -64,7 +69,11 @@ func newClient(dsn string, o ClientOptions) (*client, error) {
 	c := &client{local: s, writes: s, reads: s, options: o}
 	if s.dsn != dsn {
 		// Standbys reject serializable transactions.
-		c.local = &session{driver: o.Driver, dsn: dsn, options: sql.TxOptions{Isolation: min(level, sql.LevelRepeatableRead), ReadOnly: true}}
+		c.local = &session{
+			driver:  o.Driver,
+			dsn:     dsn,
+			options: sql.TxOptions{Isolation: min(level, sql.LevelRepeatableRead), ReadOnly: true},
+		}
 	}
 	if o.Read == standby {
 		c.reads = c.local
@@ -93,7 +102,9 @@ func (c *client) Delete(ctx context.Context, key string) error {
 
 // CompareAndSwap compares within the writing statement or through the primary key, so it is atomic
 // at every isolation level.
-func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (c *client) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
 	return transact(ctx, c.writes, func(tx *sql.Tx) (s workloads.Swap, err error) {
 		if old.Found {
 			s.Swapped, err = update(ctx, tx, key, value, valueCondition(old.Value))
@@ -110,7 +121,9 @@ func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.V
 
 // CompareAndDelete implements workloads.CompareAndDeleter.
 func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloads.Swap, error) {
-	deleted, err := transact(ctx, c.writes, func(tx *sql.Tx) (bool, error) { return remove(ctx, tx, key, valueCondition(old)) })
+	deleted, err := transact(ctx, c.writes, func(tx *sql.Tx) (bool, error) {
+		return remove(ctx, tx, key, valueCondition(old))
+	})
 	return workloads.Swap{Swapped: deleted}, err
 }
 
@@ -129,7 +142,8 @@ func (c *client) Transact(
 	return transact(ctx, s, func(tx *sql.Tx) (seen []workloads.Value, err error) {
 		seen = make([]workloads.Value, len(keys))
 		for i, key := range keys {
-			if seen[i], err = get(ctx, tx, key, lock); err != nil {
+			seen[i], err = get(ctx, tx, key, lock)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -137,6 +151,8 @@ func (c *client) Transact(
 			return seen, nil
 		}
 		for _, w := range change(seen) {
+			// Inserting a row that was read as absent makes a concurrent insert fail on the primary
+			// key. An upsert would overwrite it.
 			write := upsert
 			if i := slices.Index(keys, w.Key); i >= 0 && !seen[i].Found {
 				write = insert
@@ -149,9 +165,11 @@ func (c *client) Transact(
 	})
 }
 
+// get reads a key. lock is "" or a locking clause, such as " FOR UPDATE".
 func get(ctx context.Context, tx *sql.Tx, key, lock string) (workloads.Value, error) {
 	var text string
-	switch err := tx.QueryRowContext(ctx, fmt.Sprintf("SELECT v FROM ordeal WHERE k = '%x'%s", key, lock)).Scan(&text); {
+	query := fmt.Sprintf("SELECT v FROM ordeal WHERE k = '%x'%s", key, lock)
+	switch err := tx.QueryRowContext(ctx, query).Scan(&text); {
 	case errors.Is(err, sql.ErrNoRows):
 		return workloads.Value{}, nil
 	case err != nil:
@@ -167,10 +185,13 @@ func get(ctx context.Context, tx *sql.Tx, key, lock string) (workloads.Value, er
 // valueCondition returns an SQL condition that matches rows with the given value.
 func valueCondition(value string) string { return fmt.Sprintf(" AND v = '%x'", value) }
 
+// insert adds a row. It fails if the key exists.
 func insert(ctx context.Context, tx *sql.Tx, key, value string) (bool, error) {
 	return execute(ctx, tx, "INSERT INTO ordeal (k, v, n) VALUES ('%x', '%x', 0)", key, value)
 }
 
+// update sets the value of a key and reports whether a row matched. condition is "" or the result
+// of valueCondition.
 func update(ctx context.Context, tx *sql.Tx, key, value, condition string) (bool, error) {
 	return execute(ctx, tx, "UPDATE ordeal SET v = '%x', n = n + 1 WHERE k = '%x'%s", value, key, condition)
 }
@@ -183,6 +204,7 @@ func upsert(ctx context.Context, tx *sql.Tx, key, value string) (bool, error) {
 	return insert(ctx, tx, key, value)
 }
 
+// remove deletes a key and reports whether a row matched. condition is as for update.
 func remove(ctx context.Context, tx *sql.Tx, key, condition string) (bool, error) {
 	return execute(ctx, tx, "DELETE FROM ordeal WHERE k = '%x'%s", key, condition)
 }

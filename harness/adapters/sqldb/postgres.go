@@ -29,15 +29,17 @@ func NewPostgres() process.Adapter {
 	return p
 }
 
+// postgres extends the file with the -isolation flag and documented failures.
 type postgres struct {
 	*spec.Adapter
+	// isolation is the value of that flag, a key of isolations.
 	isolation string
 }
 
 // Flags implements process.Flags.
 func (p *postgres) Flags(fs *flag.FlagSet) {
-	fs.Var((*isolation)(&p.isolation), "isolation", "isolation `level` of transactions: serializable, repeatable-read (checked "+
-		"as snapshot-isolation) or read-committed; -consistency checks another level")
+	fs.Var((*isolation)(&p.isolation), "isolation", "isolation `level` of transactions: serializable, "+
+		"repeatable-read (checked as snapshot-isolation) or read-committed; -consistency checks another level")
 }
 
 // Isolation implements harness.Isolated.
@@ -79,7 +81,8 @@ func (c postgresClient) Do(ctx context.Context, _ *process.Node, command string)
 // Documented implements process.Documenter.
 func (p *postgres) Documented(f process.Failure) string {
 	const manual = "https://www.postgresql.org/docs/current/"
-	skew, standbys := f.Name == "write skew" || f.Name == "read-only anomaly", f.Settings.Read == standby && f.Nodes > 1
+	skew := f.Name == "write skew" || f.Name == "read-only anomaly"
+	standbys := f.Settings.Read == standby && f.Nodes > 1
 	switch {
 	case skew && p.isolation != serializable:
 		return "PostgreSQL's repeatable read is snapshot isolation (" + manual + "transaction-iso.html); " +

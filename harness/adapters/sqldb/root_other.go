@@ -4,4 +4,5 @@ package sqldb
 
 import "os/exec"
 
+// withoutRoot returns c unchanged, because only Linux has user namespaces.
 func withoutRoot(c *exec.Cmd) *exec.Cmd { return c }

@@ -15,18 +15,23 @@ import (
 // session is one connection to a server. It uses sql.Conn because the methods of sql.DB retry a
 // statement after some errors.
 type session struct {
+	// driver and dsn are the arguments of sql.Open.
 	driver, dsn string
-	options     sql.TxOptions
+	// options apply to every transaction of the session.
+	options sql.TxOptions
 	// link is nil before the first call, and after one that may have left the connection in an
 	// unknown state.
 	link *link
 }
 
+// link is the connection of a session and the pool from which it came. During a call it belongs to
+// that call's goroutine, so an abandoned call shares nothing with the next one.
 type link struct {
 	db   *sql.DB
 	conn *sql.Conn
 }
 
+// connect opens the link if it is new. After an error, the link must be closed and discarded.
 func (l *link) connect(ctx context.Context, driver, dsn string) (err error) {
 	if l.db == nil {
 		if l.db, err = sql.Open(driver, dsn); err != nil {
@@ -47,6 +52,7 @@ func (l *link) close() {
 	}
 }
 
+// close discards the connection without waiting for the server. The next call opens a new one.
 func (s *session) close() {
 	if s.link != nil {
 		go s.link.close()
@@ -62,11 +68,13 @@ func call[T any](ctx context.Context, s *session, f func(*sql.Conn) (T, error)) 
 		result T
 		err    error
 	}
-	l, done := cmp.Or(s.link, &link{}), make(chan outcome)
+	l := cmp.Or(s.link, &link{})
+	done := make(chan outcome) // unbuffered, so that exactly one side ends up with l
 	s.link = nil
 	go func() {
 		var o outcome
-		if o.err = l.connect(ctx, s.driver, s.dsn); o.err == nil {
+		o.err = l.connect(ctx, s.driver, s.dsn)
+		if o.err == nil {
 			o.result, o.err = f(l.conn)
 		}
 		select {
@@ -77,7 +85,8 @@ func call[T any](ctx context.Context, s *session, f func(*sql.Conn) (T, error)) 
 	}()
 	select {
 	case o := <-done:
-		if s.link = l; o.err != nil && !isConflict(o.err) {
+		s.link = l
+		if o.err != nil && !isConflict(o.err) {
 			s.close()
 		}
 		return o.result, o.err
@@ -121,5 +130,6 @@ func isConflict(err error) bool {
 	} else if e := (interface{ SQLState() string })(nil); errors.As(err, &e) {
 		state = e.SQLState()
 	}
+	// These are serialization_failure and deadlock_detected.
 	return state == "40001" || state == "40P01"
 }

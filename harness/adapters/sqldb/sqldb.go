@@ -35,12 +35,14 @@ const createTable = "CREATE TABLE IF NOT EXISTS ordeal (k VARCHAR(700) PRIMARY K
 // Repeatable read is checked as snapshot isolation, as most databases document it. Adya's
 // definition would also forbid write skew.
 var isolations = map[string]struct {
-	asked  sql.IsolationLevel
+	// asked is the level that transactions request from the server.
+	asked sql.IsolationLevel
+	// judged is the level against which their history is checked.
 	judged txn.Level
 }{
-	serializable:      {sql.LevelSerializable, txn.Serializable},
-	"repeatable-read": {sql.LevelRepeatableRead, txn.SnapshotIsolation},
-	"read-committed":  {sql.LevelReadCommitted, txn.ReadCommitted},
+	serializable:      {asked: sql.LevelSerializable, judged: txn.Serializable},
+	"repeatable-read": {asked: sql.LevelRepeatableRead, judged: txn.SnapshotIsolation},
+	"read-committed":  {asked: sql.LevelReadCommitted, judged: txn.ReadCommitted},
 }
 
 // serializable is the default isolation level.
@@ -79,7 +81,8 @@ func (c *client) Ready(ctx context.Context, _ *process.Node) error {
 	return err
 }
 
-// Digest returns the row count and a hash of the rows on the client's own server.
+// Digest returns the row count and a hash of the rows on the client's own server. The hash is a
+// sum, so it does not depend on the order in which the server returns the rows.
 func (c *client) Digest(ctx context.Context, _ *process.Node) (string, error) {
 	return call(ctx, c.local, func(c *sql.Conn) (string, error) {
 		rows, err := c.QueryContext(ctx, "SELECT k, v FROM ordeal")

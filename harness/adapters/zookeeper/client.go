@@ -31,7 +31,9 @@ const syncFirst = "sync"
 // client sends requests to one server. Its session holds no state, so a new session replaces it
 // after a connection failure.
 type client struct {
+	// session carries all requests except those for locks.
 	session
+	// sync makes every read wait until the server has caught up with the leader.
 	sync bool
 	// lock is the session of the lock that the client holds or last held.
 	lock session
@@ -46,7 +48,8 @@ func (c *client) Close() {
 	c.close()
 }
 
-// Leads reports whether the server considers itself the leader, or is the only server.
+// Leads reports whether the server considers itself the leader, or is the only server. It sends the
+// four-letter command srvr, which needs a connection without a session.
 func (c *client) Leads(ctx context.Context, _ *process.Node) (bool, error) {
 	defer c.close()
 	if err := c.dial(ctx); err != nil {
@@ -89,6 +92,8 @@ func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 // noVersion is the version of a znode that does not exist.
 const noVersion = -1
 
+// read returns the value of a key and the version of its znode, which is noVersion if the key was
+// never written.
 func (c *client) read(ctx context.Context, key string) (v workloads.Value, version int32, err error) {
 	if c.sync {
 		if _, err := c.call(ctx, opSync, frame(nil).bytes(znodePath(key))); err != nil {
@@ -128,7 +133,9 @@ func (c *client) Delete(ctx context.Context, key string) error {
 }
 
 // CompareAndSwap reads the key and then writes it if its version is unchanged.
-func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (c *client) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
 	return c.swap(ctx, key, old, presentPrefix+value)
 }
 
@@ -141,6 +148,8 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 // a claim about the current state, but reads are local and may be stale.
 var errMismatch = workloads.NoEffect(errors.New("zookeeper: comparison failed on a possibly stale value"))
 
+// swap writes data, which includes its prefix, if the key holds old. The write is conditional on
+// the version that was read, so a stale read can make a swap fail, but never succeed.
 func (c *client) swap(ctx context.Context, key string, old workloads.Value, data string) (workloads.Swap, error) {
 	now, version, err := c.read(ctx, key)
 	if err != nil {
@@ -160,6 +169,7 @@ func (c *client) swap(ctx context.Context, key string, old workloads.Value, data
 	return workloads.Swap{Swapped: err == nil}, err
 }
 
+// anyVersion makes a write unconditional.
 const anyVersion = -1
 
 // set writes a znode and returns its new version.
@@ -173,10 +183,14 @@ func (s *session) set(ctx context.Context, key, data string, version int32) (int
 }
 
 // Znode creation modes.
-const persistent, ephemeral = 0, 1
+const (
+	persistent = 0
+	ephemeral  = 1 // deleted when its session ends
+)
 
 // create creates a znode and returns the response, which holds its path and Stat.
 func (s *session) create(ctx context.Context, key, data string, kind int32) (*decoder, error) {
+	// The access control list has one entry, which grants all five permissions to anyone.
 	const all = 31
 	everybody := frame(nil).int32(1).int32(all).bytes("world").bytes("anyone")
 	return s.call(ctx, opCreate, append(frame(nil).bytes(znodePath(key)).bytes(data), everybody...).int32(kind))

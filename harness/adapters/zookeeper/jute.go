@@ -22,11 +22,14 @@ const maxFrameSize = 1<<20 + 1<<16
 
 var errProtocol = errors.New("invalid ZooKeeper protocol response")
 
+// send writes f with its length prefix.
 func (f frame) send(w io.Writer) error {
 	_, err := w.Write(append(frame(nil).int32(int32(len(f))), f...))
 	return err
 }
 
+// receive reads one length-prefixed message. It returns errProtocol if the length exceeds
+// maxFrameSize.
 func receive(r io.Reader) (*decoder, error) {
 	var size [4]byte
 	if _, err := io.ReadFull(r, size[:]); err != nil {
@@ -43,12 +46,15 @@ func receive(r io.Reader) (*decoder, error) {
 
 // decoder decodes a message. After the first error, all methods return zero values.
 type decoder struct {
+	// rest holds the bytes that have not been decoded.
 	rest []byte
-	err  error
+	// err is errProtocol once a read has passed the end of the message.
+	err error
 	// status is the error code in the response header.
 	status errorCode
 }
 
+// take consumes n bytes. If there are fewer, it records an error and returns nil.
 func (d *decoder) take(n int) []byte {
 	if n < 0 || n > len(d.rest) {
 		d.rest, d.err = nil, errProtocol
@@ -71,6 +77,7 @@ func (d *decoder) int64() (v int64) {
 	return v
 }
 
+// none is the length of a null string, and the opcode or error of a multi header that has none.
 const none = -1
 
 // bytes reads a length-prefixed byte string. A length of -1 means null.

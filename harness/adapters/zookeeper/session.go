@@ -45,11 +45,15 @@ type session struct {
 	timeout time.Duration
 	// conn is nil while the session is closed.
 	conn net.Conn
-	// last is when the last request began. After idleMax without one, the session is replaced.
-	last    time.Time
+	// last is when the last request began.
+	last time.Time
+	// idleMax is how long the session may be without a request before it is replaced: half of the
+	// timeout that the server granted.
 	idleMax time.Duration
-	xid     int32
-	watch   activeWatch
+	// xid is the ID of the last request, which its response must repeat.
+	xid int32
+	// watch is the watch that is set in this session, or zero.
+	watch activeWatch
 }
 
 func (s *session) close() {
@@ -74,7 +78,8 @@ func (s *session) begin(ctx context.Context) error {
 	return s.conn.SetDeadline(deadline)
 }
 
-// call sends one request and returns the response body.
+// call sends one request and returns the response body. It opens a session if necessary. An error
+// code that is not in noEffectCodes is returned as a bare errorCode, and leaves the session open.
 func (s *session) call(ctx context.Context, request int32, body frame) (p *decoder, err error) {
 	if s.conn == nil || time.Since(s.last) > s.idleMax {
 		err = workloads.NoEffect(s.connect(ctx))
@@ -114,12 +119,15 @@ func (s *session) connect(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%s refused a session (it may have no leader): %w", s.addr, err)
 	}
+	// Skip the protocol version.
 	p.int32()
 	// After a longer idle time the server may have expired the session and would not respond.
 	s.idleMax = time.Duration(p.int32()) * time.Millisecond / 2
 	return p.err
 }
 
+// exchange sends a request on the open session and reads its response, whose error code is left in
+// the decoder's status. A notification that arrives first clears s.watch.
 func (s *session) exchange(ctx context.Context, request int32, body frame) (*decoder, error) {
 	if err := s.begin(ctx); err != nil {
 		return nil, err

@@ -12,8 +12,12 @@ import (
 // Transact implements workloads.Transactions. It reads the keys and then sends one multi that
 // checks each key's version and applies the writes. A read-only transaction also sends the checks,
 // because its reads are local and not atomic.
-func (c *client) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) ([]workloads.Value, error) {
+func (c *client) Transact(
+	ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV,
+) ([]workloads.Value, error) {
 	var body frame
+	// Each operation of a multi has a header with its opcode, a done flag and an error code. A
+	// header with the flag set ends the list.
 	add := func(request int32, f frame) { body = slices.Concat(body.int32(request), frame{0}.int32(none), f) }
 	seen := make([]workloads.Value, len(keys))
 	for i, key := range keys {

@@ -28,7 +28,8 @@ func (c *client) Change(ctx context.Context, key, value string) (int64, error) {
 
 // activeWatch is a watch that is set and has not fired.
 type activeWatch struct {
-	key   string
+	key string
+	// after is the last version that the watcher has seen.
 	after int64
 }
 
@@ -53,7 +54,8 @@ func (c *client) Watch(ctx context.Context, key string, after int64, _ int) ([]w
 	if err == nil && int64(version) <= after {
 		return nil, nil
 	}
-	switch c.watch = (activeWatch{}); {
+	c.watch = activeWatch{}
+	switch {
 	case err != nil:
 		return nil, err
 	case int64(version) > after+1:

@@ -21,6 +21,7 @@ var file string
 // New returns the adapter.
 func New() process.Adapter { return adapter{spec.Embedded(file, Protocol)} }
 
+// adapter extends the file with the search for an installation and with documented failures.
 type adapter struct{ *spec.Adapter }
 
 // Command adds the class path of the installation that -bin selects, and passes -args to the JVM.
@@ -37,16 +38,25 @@ func (a adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	} else if script != "" {
 		cmd = exec.Command(script, "start-foreground", filepath.Join(n.Dir, "zoo.cfg"))
 	}
-	cmd.Env = append(cmd.Environ(), "CLASSPATH="+n.Dir+":"+classes, "JAVA_TOOL_OPTIONS="+strings.Join(n.Settings.Args, " "))
+	cmd.Env = append(cmd.Environ(),
+		"CLASSPATH="+n.Dir+":"+classes,
+		"JAVA_TOOL_OPTIONS="+strings.Join(n.Settings.Args, " "))
 	return cmd, nil
 }
 
 // defaultPaths lists the common installation paths of ZooKeeper.
-var defaultPaths = []string{"/usr/share/java/zookeeper.jar", "/usr/share/zookeeper", "/opt/zookeeper", "/usr/local/zookeeper"}
+var defaultPaths = []string{
+	"/usr/share/java/zookeeper.jar",
+	"/usr/share/zookeeper",
+	"/opt/zookeeper",
+	"/usr/local/zookeeper",
+}
 
+// debianLogs is appended to the class path of Debian's jar, so that the server writes a log.
 const debianLogs = ":/usr/share/java/slf4j-log4j12.jar:/usr/share/java/log4j-1.2.jar"
 
-// findInstallation returns either a class path or a script that starts a server.
+// findInstallation returns either a class path or a script that starts a server. bin is a jar, a
+// directory with jars or a script. If it is "", defaultPaths are searched.
 func findInstallation(bin string) (classes, script string, err error) {
 	candidates := defaultPaths
 	if bin != "" {
@@ -59,7 +69,8 @@ func findInstallation(bin string) (classes, script string, err error) {
 			return candidate + debianLogs, "", nil
 		}
 		for _, dir := range []string{candidate, filepath.Join(candidate, "lib")} {
-			if jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")); len(jars) > 0 { // the pattern is valid
+			jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")) // the pattern is valid
+			if len(jars) > 0 {
 				return dir + "/*", "", nil
 			}
 		}
@@ -70,18 +81,21 @@ func findInstallation(bin string) (classes, script string, err error) {
 	if bin != "" {
 		return "", "", fmt.Errorf("%s is neither a directory with ZooKeeper's jar files nor a start script", bin)
 	}
-	return "", "", fmt.Errorf("ZooKeeper not found in %s: install it (Debian: apt install zookeeper) or set -bin to the directory "+
-		"of its jar files", strings.Join(defaultPaths, ", "))
+	return "", "", fmt.Errorf("ZooKeeper not found in %s: install it (Debian: apt install zookeeper) "+
+		"or set -bin to the directory of its jar files", strings.Join(defaultPaths, ", "))
 }
 
 // Documented implements process.Documenter.
 func (adapter) Documented(f process.Failure) string {
 	if f.IsStaleRead() && f.Nodes > 1 && f.Settings.Read != syncFirst {
 		return "each server serves reads from its local state " +
-			"(https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#ch_zkGuarantees); -read=sync catches up first"
+			"(https://zookeeper.apache.org/doc/current/zookeeperProgrammers.html#ch_zkGuarantees); " +
+			"-read=sync catches up first"
 	}
 	if f.PowerLoss && strings.Contains(f.Message, "No snapshot found, but there are log entries") {
-		return "a server refuses to start with a log and no snapshot (https://issues.apache.org/jira/browse/ZOOKEEPER-3056), " +
+		return "a server refuses to start with a log and no snapshot " +
+			"(https://issues.apache.org/jira/browse/ZOOKEEPER-3056), " +
+
 			"and its first snapshot is not synced; -args=-Dzookeeper.snapshot.trust.empty=true skips that check"
 	}
 	return ""

@@ -31,9 +31,10 @@ func Start(t *testing.T, handle func(conn net.Conn, record func(string))) Server
 			_ = conn.Close()
 		}
 	})
-	return Server{listener.Addr().String(), func() []string {
+	stop := func() []string {
 		_ = listener.Close()
 		serving.Wait()
 		return records
-	}}
+	}
+	return Server{Addr: listener.Addr().String(), Stop: stop}
 }
