@@ -13,7 +13,9 @@ import (
 // cheaper. A lock on the core's sysfs directory reserves it across programs and users. If no core
 // is free, the world is not pinned.
 type core struct {
+	// CPUSet contains the core, or is empty if none was reserved.
 	unix.CPUSet
+	// lock holds the reservation until it is closed. It is nil if there is none.
 	lock *os.File
 }
 

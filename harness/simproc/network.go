@@ -10,6 +10,7 @@ import (
 // retransmitDelayMax is the maximum delay of a TCP retransmission after a link heals.
 const retransmitDelayMax = int64(200 * time.Millisecond)
 
+// path identifies one direction between two sites; see Node.ShareLinks.
 type path struct{ from, to *Node }
 
 // link is the state of a path.
@@ -21,6 +22,7 @@ type link struct {
 	last int64
 }
 
+// link returns the state of the path between the sites of two nodes. A new link is healthy.
 func (w *World) link(from, to *Node) *link {
 	from, to = from.site, to.site
 	l := w.links[path{from, to}]
@@ -40,6 +42,7 @@ func (w *World) SetLink(from, to *Node, how world.Link) {
 	}
 	w.logEvent("link from %s to %s: %+v", from.name, to.name, how)
 	l.Link = how
+	// When a cut ends, TCP retransmits what the link has held back.
 	if held := l.held; !how.Cut && len(held) > 0 {
 		l.held = nil
 		again := w.now + w.rng.Int64N(retransmitDelayMax)
@@ -55,7 +58,8 @@ func (w *World) SetLink(from, to *Node, how world.Link) {
 // PacketCounts returns the cumulative effects of link faults.
 func (w *World) PacketCounts() world.LinkEffects { return w.counts }
 
-// send routes a packet from a process.
+// send routes a packet from a process. The packet keeps b. The reports of a power loss and of a
+// trap are addressed to the world, and only update the node.
 func (w *World) send(from *Node, b []byte) {
 	ip := [4]byte(b[offsetIP:])
 	at := int64(binary.LittleEndian.Uint64(b[offsetTime:]))
@@ -75,26 +79,31 @@ func (w *World) send(from *Node, b []byte) {
 		return
 	}
 	if ip[0] != 127 && ip != from.ip {
-		if p.to = w.byIP[ip]; p.to == nil {
+		p.to = w.byIP[ip]
+		if p.to == nil {
 			return // unknown destination
 		}
+		// The receiver sees the source address in place of the destination.
 		copy(b[offsetIP:], from.ip[:])
 	}
 	w.scheduleArrival(w.link(from, p.to), p, at)
 }
 
-// scheduleArrival schedules the arrival of a packet that is sent at the given time, applying the link's
-// faults.
+// scheduleArrival schedules the arrival of a packet that is sent at the given time, applying the
+// link's faults. A stream packet is never dropped, duplicated or overtaken by a later one on its
+// link; faults only delay it.
 func (w *World) scheduleArrival(l *link, p packet, at int64) {
 	stream := p.kind() != kindDatagram
 	switch {
 	case l.Cut:
-		if w.counts.Cut++; stream {
+		w.counts.Cut++
+		if stream {
 			l.held = append(l.held, p)
 		}
 		return
 	case l.Loss > 0 && w.rng.Uint64N(100) < l.Loss:
-		if w.counts.Lost++; !stream {
+		w.counts.Lost++
+		if !stream {
 			return
 		}
 		at += retransmitDelayMax
@@ -138,6 +147,7 @@ func (w *World) deliver(p packet) {
 		if p.kind() == kindConnect { // the dialer retries until the node has power
 			to.pendingConnects = append(to.pendingConnects, p)
 		}
+	// The machine is up without a process, so its kernel resets the connection.
 	case p.from.run != nil && p.kind() != kindReset && p.kind() != kindGone && p.kind() != kindDatagram:
 		refusal := newPacket(kindReset, w.now, p.from.ip)
 		refusal[offsetSide] = p.b[offsetSide] ^ 1

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -18,32 +19,44 @@ import (
 
 // Node is a simulated machine with an address and a directory. It runs one process at a time.
 type Node struct {
-	w    *World
+	w *World
+	// name is the node's host name, and the name of its directory.
 	name string
 	ip   [4]byte
 	dir  string
 	// site is the node whose links this node uses, usually the node itself.
 	site *Node
 	// run is nil while no process runs.
-	run          *process
+	run *process
+	// incarnations counts the processes that were started.
 	incarnations int
-	exitStatus   string
-	// timer is the time of the process's next timer.
+	// exitStatus describes the exit of the latest process, or is "" while it runs.
+	exitStatus string
+	// timer is the time of the process's next timer, or never.
 	timer int64
+	// inbox holds the packets for the process's next turn.
 	inbox [][]byte
-	// paused is set while the process is not scheduled, and poweredOff while the machine has no
-	// power. pendingConnects holds the connection attempts that wait for power to return.
-	paused, poweredOff bool
-	disk               world.DiskFault
-	clockOffset        time.Duration
+	// paused is set while the process is not scheduled.
+	paused bool
+	// poweredOff is set from a power loss until the next Start.
+	poweredOff bool
+	// disk is the fault of the node's disk. It outlives a process, as does clockOffset.
+	disk world.DiskFault
+	// clockOffset is how far the node's wall clock is ahead of simulated time.
+	clockOffset time.Duration
 	// lost is the number of writes lost in the last power cut.
-	lost            int
+	lost int
+	// pendingConnects holds the connection attempts that wait for power to return.
 	pendingConnects []packet
-	command         Command
-	outputOffset    int64
-	out             *os.File
-	// trapped describes where trap has triggered in the current turn.
-	trap    Trap
+	// command is the command of the latest process.
+	command Command
+	// outputOffset is the length of the part of out that was forwarded to Command.Output.
+	outputOffset int64
+	// out receives the output of all of the node's processes. It is nil before the first Start.
+	out *os.File
+	// trap is the trap that is set, or zero.
+	trap Trap
+	// trapped describes where trap has triggered in the current turn, or is "".
 	trapped string
 }
 
@@ -75,6 +88,7 @@ type Command struct {
 // hostIP is the address at which a process reaches the simulation itself.
 var hostIP = [4]byte{10, 0, 255, 254}
 
+// hostPort is the port of HostAddr.
 const hostPort = 1
 
 // HostAddr is the address at which World.Serve receives datagrams.
@@ -93,8 +107,10 @@ func (w *World) AddNode(name string) *Node {
 		panic(fmt.Sprintf("simproc: too many nodes (limit %d)", nodesMax))
 	}
 	n := &Node{w: w, name: name, ip: [4]byte{10, 0, 0, byte(len(w.nodes) + 1)}, timer: never}
-	n.dir, n.site = filepath.Join(w.cfg.Dir, name), n
-	w.nodes, w.byIP[n.ip] = append(w.nodes, n), n
+	n.dir = filepath.Join(w.cfg.Dir, name)
+	n.site = n
+	w.nodes = append(w.nodes, n)
+	w.byIP[n.ip] = n
 	return n
 }
 
@@ -141,18 +157,19 @@ func (n *Node) Start(c Command) error {
 	}
 	w := n.w
 	n.incarnations++
-	c.Env = append(append([]string{"TZ=UTC", "HOME=" + n.tempDir(), "TMPDIR=" + n.tempDir(), "PATH=/usr/bin:/bin"}, c.Env...),
-		"GOMAXPROCS=1", "GOGC=off", fmt.Sprintf("GOMEMLIMIT=%dMiB", memoryMax), "PWD="+c.Dir,
-		fmt.Sprint("SIM=", w.rng.Uint32(), " ", w.now, " ", c.GoroutinePauses), "SIM_IP="+n.IP(), fmt.Sprint("SIM_LIFE=", n.incarnations),
-		fmt.Sprint("SIM_AHEAD=", int64(n.clockOffset)), fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", n.diskFlags()), "SIM_KEPT="+n.dir+".kept",
-		"SIM_HOSTS="+w.hostsPath(), "SIM_STDIO="+c.Stdio)
+	c.Env = n.environment(c)
 	run, err := startProcess(c, n.out, &w.core)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
 	run.watch(cmp.Or(c.TurnMax, w.cfg.TurnMax), run.endHung)
-	n.run, n.command, n.exitStatus, n.paused, n.inbox = run, c, "", false, nil
+	n.run = run
+	n.command = c
+	n.exitStatus = ""
+	n.paused = false
+	n.inbox = nil
 	w.logEvent("%s starts", n.name)
+	// The peers learn only now that their connections did not survive the power loss.
 	if n.poweredOff {
 		n.poweredOff = false
 		n.resetConnections()
@@ -168,12 +185,36 @@ func (n *Node) Start(c Command) error {
 	return nil
 }
 
+// environment returns the environment of a new process, and draws its seed. The command's variables
+// can override the defaults, but not the settings of the simulated runtime, which come last.
+func (n *Node) environment(c Command) []string {
+	defaults := []string{"TZ=UTC", "HOME=" + n.tempDir(), "TMPDIR=" + n.tempDir(), "PATH=/usr/bin:/bin"}
+	settings := []string{
+		"GOMAXPROCS=1",
+		"GOGC=off",
+		fmt.Sprintf("GOMEMLIMIT=%dMiB", memoryMax),
+		"PWD=" + c.Dir,
+		fmt.Sprint("SIM=", n.w.rng.Uint32(), " ", n.w.now, " ", c.GoroutinePauses),
+		"SIM_IP=" + n.IP(),
+		fmt.Sprint("SIM_LIFE=", n.incarnations),
+		fmt.Sprint("SIM_AHEAD=", int64(n.clockOffset)),
+		fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", n.diskFlags()),
+		"SIM_KEPT=" + n.dir + ".kept",
+		"SIM_HOSTS=" + n.w.hostsPath(),
+		"SIM_STDIO=" + c.Stdio,
+	}
+	return slices.Concat(defaults, c.Env, settings)
+}
+
+// prepareFiles creates the node's directories and its output file, and rewrites the hosts file so
+// that it lists all nodes added so far.
 func (n *Node) prepareFiles() error {
 	hosts := []byte("127.0.0.1 localhost\n")
 	for _, o := range n.w.nodes {
 		hosts = fmt.Appendln(hosts, o.IP(), o.name)
 	}
-	err := errors.Join(os.MkdirAll(n.dir, 0o755), os.MkdirAll(n.tempDir(), 0o755), os.WriteFile(n.w.hostsPath(), hosts, 0o600))
+	err := errors.Join(os.MkdirAll(n.dir, 0o755), os.MkdirAll(n.tempDir(), 0o755),
+		os.WriteFile(n.w.hostsPath(), hosts, 0o600))
 	if err != nil || n.out != nil {
 		return err
 	}
@@ -186,11 +227,12 @@ func (n *Node) close() error {
 	if n.out == nil {
 		return nil
 	}
-	return errors.Join(n.out.Close(), os.Remove(n.out.Name()), os.RemoveAll(n.dir+".kept"), os.RemoveAll(n.tempDir()), os.RemoveAll(n.dir))
+	return errors.Join(n.out.Close(), os.Remove(n.out.Name()),
+		os.RemoveAll(n.dir+".kept"), os.RemoveAll(n.tempDir()), os.RemoveAll(n.dir))
 }
 
 // stop kills the process if it is still running. Its peers' connections are reset unless the
-// machine has lost power.
+// machine has lost power. why, unless it is "", replaces the exit status that the kernel reports.
 func (n *Node) stop(why string) {
 	p := n.run
 	if p == nil {
@@ -199,14 +241,17 @@ func (n *Node) stop(why string) {
 	p.stopped.Store(true)
 	how := p.end()
 	n.forwardOutput()
-	if n.exitStatus = how; why != "" {
+	n.exitStatus = how
+	if why != "" {
 		n.exitStatus = why
 	}
 	n.w.logEvent("%s exited: %s", n.name, n.exitStatus)
 	if how == unsupportedStatus {
 		n.w.err = cmp.Or(n.w.err, n.unsupportedError())
 	}
-	n.run, n.timer, n.inbox = nil, never, nil
+	n.run = nil
+	n.timer = never
+	n.inbox = nil
 	if !n.poweredOff {
 		n.resetConnections()
 	}
@@ -235,6 +280,8 @@ func (n *Node) unsupportedError() error {
 	return fmt.Errorf("cannot simulate %s: %s", n.name, bytes.TrimSpace(what))
 }
 
+// resetConnections tells all other running processes that their connections to n are gone. The
+// notices travel over the links, so a cut delays them.
 func (n *Node) resetConnections() {
 	for _, o := range n.w.nodes {
 		if o != n && o.run != nil {
@@ -269,7 +316,8 @@ func (n *Node) CutPower() (lost int) {
 	if n.run == nil {
 		return 0
 	}
-	n.poweredOff, n.lost = true, 0
+	n.poweredOff = true
+	n.lost = 0
 	n.runLastTurn(kindPowerCut)
 	n.stop("power lost")
 	return n.lost
@@ -323,5 +371,7 @@ func (n *Node) sendSettings() {
 	}
 	clock := binary.LittleEndian.AppendUint64(nil, uint64(n.clockOffset))
 	disk := append(binary.LittleEndian.AppendUint64(nil, uint64(n.disk.Slow)), n.diskFlags())
-	n.inbox = append(n.inbox, newPacket(kindClock, n.w.now, n.ip, clock...), newPacket(kindDisk, n.w.now, n.ip, disk...))
+	n.inbox = append(n.inbox,
+		newPacket(kindClock, n.w.now, n.ip, clock...),
+		newPacket(kindDisk, n.w.now, n.ip, disk...))
 }

@@ -9,7 +9,14 @@ import "encoding/binary"
 // All integers are little-endian. The address is the destination when a process sends a packet, and
 // the source when it receives one.
 const (
-	offsetKind, offsetSide, offsetTime, offsetConn, offsetIP, offsetPort, offsetSourcePort, headerSize = 4, 5, 6, 14, 22, 26, 28, 30
+	offsetKind       = 4
+	offsetSide       = 5
+	offsetTime       = 6
+	offsetConn       = 14
+	offsetIP         = 22
+	offsetPort       = 26
+	offsetSourcePort = 28
+	headerSize       = 30
 )
 
 // Packet kinds. The world forwards the other kinds, for stream data and shutdown, without
@@ -31,12 +38,17 @@ const (
 	kindTrapped  = 'Y' // the trap has triggered; data: a description
 )
 
+// packet is an encoded packet on its way through the network.
 type packet struct {
+	// at is the time of its arrival.
 	at int64
 	// seq is a sequence number that orders packets with equal times.
-	seq      uint64
-	from, to *Node // to is nil for the host
-	b        []byte
+	seq  uint64
+	from *Node
+	// to is nil for the host.
+	to *Node
+	// b holds the header and the data.
+	b []byte
 }
 
 func (p packet) kind() byte { return p.b[offsetKind] }

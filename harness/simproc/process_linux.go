@@ -20,13 +20,17 @@ import (
 // process is one incarnation of a program.
 type process struct {
 	watchdog
-	cmd   *exec.Cmd
-	to    *os.File
+	cmd *exec.Cmd
+	// to carries turns to the process, which reads them from descriptor 3.
+	to *os.File
+	// from carries the reports that the process writes to descriptor 4.
 	from  *bufio.Reader
 	files [2]*os.File // the files underlying to and from
-	hung  atomic.Bool
+	// hung is set by the watchdog, on another goroutine.
+	hung atomic.Bool
 }
 
+// supported returns nil if processes can be simulated on this operating system.
 func supported() error { return nil }
 
 // pipe is a descriptor with blocking reads. Go's poller would double the system calls per turn.
@@ -40,7 +44,8 @@ func (p pipe) Read(b []byte) (int, error) {
 		ready := unix.PollFd{Fd: int32(p), Events: unix.POLLIN}
 		n, _, err := syscall.RawSyscall6(syscall.SYS_PPOLL, uintptr(unsafe.Pointer(&ready)), 1, 0, 0, 0, 0)
 		if err == 0 {
-			n, _, err = syscall.RawSyscall(syscall.SYS_READ, uintptr(p), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
+			n, _, err = syscall.RawSyscall(syscall.SYS_READ, uintptr(p),
+				uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
 		}
 		switch {
 		case err == syscall.EINTR:
@@ -55,6 +60,7 @@ func (p pipe) Read(b []byte) (int, error) {
 	}
 }
 
+// newPipe returns a pipe in blocking mode. Those of os.Pipe are registered with Go's poller.
 func newPipe() (r, w *os.File, err error) {
 	var p [2]int
 	if err := syscall.Pipe2(p[:], syscall.O_CLOEXEC); err != nil {
@@ -80,7 +86,10 @@ func startProcess(c Command, out *os.File, on *core) (*process, error) {
 	}
 	defer theirOut.Close()
 	p := &process{cmd: exec.Command(c.Path, c.Args...), files: [2]*os.File{toThem, fromThem}}
-	p.cmd.Dir, p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = c.Dir, c.Env, out, out
+	p.cmd.Dir = c.Dir
+	p.cmd.Env = c.Env
+	p.cmd.Stdout = out
+	p.cmd.Stderr = out
 	p.cmd.ExtraFiles = []*os.File{theirIn, theirOut}
 	// Use a new process group so that Ctrl-C does not reach the child.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
@@ -92,7 +101,8 @@ func startProcess(c Command, out *os.File, on *core) (*process, error) {
 		fromThem.Close()
 		return nil, err
 	}
-	p.to, p.from = toThem, bufio.NewReaderSize(pipe(fromThem.Fd()), readerBytes)
+	p.to = toThem
+	p.from = bufio.NewReaderSize(pipe(fromThem.Fd()), readerBytes)
 	return p, nil
 }
 

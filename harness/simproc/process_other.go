@@ -9,6 +9,7 @@ import (
 	"os"
 )
 
+// errLinux is returned by New. The rest of this file only lets the package compile.
 var errLinux = errors.New("process simulation requires Linux")
 
 type process struct {

@@ -23,6 +23,7 @@ const (
 // Trap crashes a process at a random file operation, either immediately before or immediately after
 // it. No other goroutine runs in between. The zero value never triggers.
 type Trap struct {
+	// Ops is the set of operations that can trigger the trap.
 	Ops FileOps
 	// Words, if not empty, restricts the trap to files whose base name contains one of the words,
 	// ignoring case. For a rename, that is the new name.
@@ -44,7 +45,8 @@ const TrapStatus = "crashed "
 // SetTrap replaces the node's trap, before the process runs again. The trap applies to later processes
 // too, from their second turn, until it has triggered once.
 func (n *Node) SetTrap(t Trap) {
-	if n.trap = t; n.run == nil {
+	n.trap = t
+	if n.run == nil {
 		return
 	}
 	data := []byte{byte(t.Ops), 0}
@@ -69,7 +71,9 @@ func (n *Node) SetTrap(t Trap) {
 // stopIfTrapped ends a process whose trap has triggered in this turn.
 func (n *Node) stopIfTrapped() {
 	if where := n.trapped; where != "" {
-		n.poweredOff, n.trap, n.trapped = n.trap.CutsPower, Trap{}, ""
+		n.poweredOff = n.trap.CutsPower
+		n.trap = Trap{}
+		n.trapped = ""
 		n.stop(TrapStatus + where)
 	}
 }

@@ -9,7 +9,10 @@ import (
 // timerExiting is the timer value in a process's last report. Its exit is detected in its next turn.
 const timerExiting = 1
 
-// startTurn sends the process its inbox and lets it run until the given time.
+// startTurn sends the process its inbox and lets it run until the given time. It does not wait, so
+// that several processes can run at once; finishTurn must follow. A turn is:
+//
+//	[8] until [8] size of the packets, packets
 func (n *Node) startTurn(until int64) {
 	turn := binary.LittleEndian.AppendUint64(n.w.turn[:0], uint64(until))
 	turn = binary.LittleEndian.AppendUint64(turn, 0) // the size of the packets
@@ -18,12 +21,18 @@ func (n *Node) startTurn(until int64) {
 	}
 	binary.LittleEndian.PutUint64(turn[8:], uint64(len(turn)-16))
 	clear(n.inbox)
-	n.inbox, n.w.turn = n.inbox[:0], turn
+	n.inbox = n.inbox[:0]
+	n.w.turn = turn
 	n.w.turns++
 	_, _ = n.run.to.Write(turn) // finishTurn detects an exited process
 }
 
-// finishTurn waits for the end of the process's turn and collects its packets and output.
+// finishTurn waits for the end of the process's turn and collects its packets and output. If the
+// process has exited instead, it stops the node. The report that ends a turn is:
+//
+//	[8] next timer or 0 [8] size of the packets [8] random draw, packets
+//
+// The draw is part of the trace hash, so a divergence shows even if it has not changed a packet.
 func (n *Node) finishTurn() {
 	w, p := n.w, n.run
 	p.beginTurn()
@@ -33,7 +42,8 @@ func (n *Node) finishTurn() {
 		n.stop("")
 		return
 	}
-	if n.timer = int64(binary.LittleEndian.Uint64(head[:])); n.timer == 0 {
+	n.timer = int64(binary.LittleEndian.Uint64(head[:]))
+	if n.timer == 0 {
 		n.timer = never
 	}
 	ends := n.timer == timerExiting
@@ -58,8 +68,10 @@ func (n *Node) finishTurn() {
 // forwardOutput forwards the process's new output.
 func (n *Node) forwardOutput() {
 	if n.command.Output != nil {
-		to := struct{ io.Writer }{n.command.Output}                                                           // hides any method ReadFrom, which would bypass Write
-		copied, _ := io.CopyBuffer(to, io.NewSectionReader(n.out, n.outputOffset, math.MaxInt64), n.w.buf[:]) // the reader may have stopped
+		// The wrapper hides any method ReadFrom, which would bypass Write.
+		to := struct{ io.Writer }{n.command.Output}
+		from := io.NewSectionReader(n.out, n.outputOffset, math.MaxInt64)
+		copied, _ := io.CopyBuffer(to, from, n.w.buf[:]) // the reader may have stopped
 		n.outputOffset += copied
 	}
 }

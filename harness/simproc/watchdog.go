@@ -10,7 +10,8 @@ import (
 // simulated or spins waiting for time to pass. It counts polls, so that a turn reads no clock.
 type watchdog struct {
 	// polls is the number of polls in the current turn, or negative between turns.
-	polls   atomic.Int64
+	polls atomic.Int64
+	// stopped ends the polling once the process is gone.
 	stopped atomic.Bool
 }
 

@@ -48,18 +48,28 @@ const turnMaxDefault = 30 * time.Second
 
 // World is a simulated network of nodes and their processes. It is not safe for concurrent use.
 type World struct {
-	cfg    Config
-	rng    *rand.Rand
-	now    int64
-	nodes  []*Node
-	byIP   map[[4]byte]*Node
-	queue  heap.Heap[int64, packet]
-	sent   uint64
-	links  map[path]*link
+	cfg Config
+	// rng makes all random choices of the world, including the seeds of the processes.
+	rng *rand.Rand
+	// now is the simulated Unix time in nanoseconds, like all times of type int64.
+	now int64
+	// nodes holds the nodes in the order in which they were added, which is the order of their turns.
+	nodes []*Node
+	byIP  map[[4]byte]*Node
+	// queue holds the packets in flight by their arrival time.
+	queue heap.Heap[int64, packet]
+	// sent is the sequence number of the latest packet.
+	sent uint64
+	// links holds the paths that were used or configured.
+	links map[path]*link
+	// counts holds the result of PacketCounts.
 	counts world.LinkEffects
-	serve  func(from *Node, port int, request []byte)
-	trace  *xxhash.Digest
-	turns  uint64
+	// serve is the handler that Serve has registered, or nil.
+	serve func(from *Node, port int, request []byte)
+	// trace hashes the reports of all processes.
+	trace *xxhash.Digest
+	// turns counts the turns of all processes.
+	turns uint64
 	// turn and buf are reusable buffers for a process's input and output.
 	turn []byte
 	buf  [1 << 14]byte
@@ -87,10 +97,16 @@ func New(cfg Config) (*World, error) {
 		return nil, fmt.Errorf("create node directory: %w", err)
 	}
 	cfg.Dir = dir
-	cfg.TurnMax, cfg.Latency = cmp.Or(cfg.TurnMax, turnMaxDefault), cmp.Or(cfg.Latency, time.Millisecond)
+	cfg.TurnMax = cmp.Or(cfg.TurnMax, turnMaxDefault)
+	cfg.Latency = cmp.Or(cfg.Latency, time.Millisecond)
 	return &World{
-		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0)), now: epoch, trace: xxhash.New(),
-		byIP: map[[4]byte]*Node{}, links: map[path]*link{}, core: newCore(),
+		cfg:   cfg,
+		rng:   rand.New(rand.NewPCG(cfg.Seed, 0)),
+		now:   epoch,
+		trace: xxhash.New(),
+		byIP:  map[[4]byte]*Node{},
+		links: map[path]*link{},
+		core:  newCore(),
 	}, nil
 }
 
@@ -148,7 +164,8 @@ func (w *World) step(limit int64) {
 		if n.paused {
 			continue
 		}
-		if next = min(next, n.timer); len(n.inbox) > 0 {
+		next = min(next, n.timer)
+		if len(n.inbox) > 0 {
 			next = w.now
 		}
 	}
@@ -156,6 +173,8 @@ func (w *World) step(limit int64) {
 		next = min(next, w.queue[0].Key)
 	}
 	w.now = max(w.now, next)
+	// A packet that is sent in this turn arrives after until, so the processes are independent.
+	// Their reports are read in the order of the nodes, whichever finishes first.
 	until := w.now + int64(w.cfg.Latency) - 1
 	for len(w.queue) > 0 && w.queue[0].Key <= until {
 		w.deliver(w.queue.Pop())

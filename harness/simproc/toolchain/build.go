@@ -60,6 +60,7 @@ func Build(ctx context.Context, options Options) (err error) {
 	return nil
 }
 
+// builder runs the go command for one program.
 type builder struct {
 	Options
 	ctx context.Context
@@ -71,10 +72,14 @@ type builder struct {
 // would change the executable without a source change.
 func (b builder) flags() []string { return append([]string{"-pgo=off", "-buildvcs=false"}, b.Flags...) }
 
+// goCommand runs the go command in b.Dir with additional environment variables. Its error includes
+// the command's standard error.
 func (b builder) goCommand(environment []string, args ...string) (stdout, stderr []byte, err error) {
-	program, env := "go", slices.Concat(os.Environ(), b.Env, environment)
+	program := "go"
+	env := slices.Concat(os.Environ(), b.Env, environment)
 	if b.goroot != "" {
-		program, env = filepath.Join(b.goroot, "bin", "go"), append(env, "GOROOT="+b.goroot, "GOTOOLCHAIN=local")
+		program = filepath.Join(b.goroot, "bin", "go")
+		env = append(env, "GOROOT="+b.goroot, "GOTOOLCHAIN=local")
 	}
 	command := exec.CommandContext(b.ctx, program, args...)
 	command.Dir, command.Env = b.Dir, env
@@ -112,6 +117,9 @@ func (b *builder) overlay() (string, error) {
 	return installation.writeOverlay()
 }
 
+// build compiles the program as usual, compiles only the patched standard packages with the
+// overlay, and links the two. Compiling the whole program with the overlay would rebuild every
+// package, because all of them depend on the runtime.
 func (b *builder) build() error {
 	overlay, err := b.overlay()
 	if err != nil {
@@ -158,7 +166,8 @@ func (b builder) compile(environment []string, args ...string) (map[string]strin
 
 // linkPlan describes how `go build` would link the program.
 type linkPlan struct {
-	args     []string // without -o, -importcfg and -buildid
+	args []string // without -o, -importcfg and -buildid
+	// packages maps each import path to the package's archive.
 	packages map[string]string
 	others   []string // further lines of the linker's configuration
 }
@@ -253,6 +262,7 @@ func Check(program string) error {
 	return fmt.Errorf("%s was not built for simulated time; build it with package harness/simproc/toolchain", program)
 }
 
+// idPrefix starts the build ID of every executable that Build writes, by which Check recognizes it.
 const idPrefix = "simproc/"
 
 // buildID returns the Go build ID of an executable, or "".
@@ -274,6 +284,8 @@ func buildID(program string) string {
 	return string(note[header:min(len(note), header+int(binary.LittleEndian.Uint32(note[4:])))])
 }
 
+// link links the program with the patched archives in place of the original ones. It writes to a
+// temporary directory and renames the result, so b.Out is never incomplete.
 func (b builder) link(plan linkPlan, patched map[string]string, id string) error {
 	changed := slices.DeleteFunc(changedPackages(), func(name string) bool { return plan.packages[name] == "" })
 	relinker, err := newRelinker(plan.packages, patched, changed)

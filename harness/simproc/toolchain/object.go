@@ -32,16 +32,19 @@ const (
 )
 
 const (
-	objectMagic      = "\x00go120ld"
-	offsetsAt        = 20 // in the header: magic, fingerprint, flags
-	fingerprintAt    = 8
-	fingerprintSize  = 8
+	// objectMagic starts the compiled part of an archive. It changes with the format.
+	objectMagic     = "\x00go120ld"
+	offsetsAt       = 20 // in the header: magic, fingerprint, flags
+	fingerprintAt   = 8
+	fingerprintSize = 8
+	// symbolSize and the other sizes are those of one entry of a block, in bytes.
 	symbolSize       = 21
 	relocationSize   = 23
 	relocationTarget = 15 // offset of a relocation's target symbol
 	auxSize          = 9
 	hashSize         = 16
-	archiveHeader    = 60
+	// archiveHeader is the size of the header of each member of a Unix archive.
+	archiveHeader = 60
 
 	// Symbols are identified by package and index. These pseudo-packages refer to the file's own
 	// lists.
@@ -55,19 +58,26 @@ const (
 type symbolKey struct {
 	name string
 	abi  uint16
-	n    int
+	// n counts the symbols with this name and ABI, from 1.
+	n int
 }
 
 // object is the compiled part of a package's archive.
 type object struct {
+	// archive is the whole file.
 	archive []byte
 	start   int // offset of data within archive
-	data    []byte
+	// data starts with objectMagic. All offsets in the object are relative to it.
+	data []byte
+	// offsets holds the start of each block, which is also the end of the previous one.
 	offsets [blockEnd + 1]uint32
-	keys    []symbolKey
-	index   map[symbolKey]int
+	// keys holds the symbols that other packages can refer to by index, and index is its inverse.
+	// Both are empty until indexSymbols is called.
+	keys  []symbolKey
+	index map[symbolKey]int
 }
 
+// readObject reads a package's archive and the header of its compiled part.
 func readObject(file string) (*object, error) {
 	archive, err := os.ReadFile(file)
 	if err != nil {
@@ -109,13 +119,16 @@ func (o *object) position(index, symbol int) int {
 	return int(binary.LittleEndian.Uint32(o.block(index)[4*symbol:]))
 }
 
+// fingerprint returns the hash of the package's export data. The linker requires that importers
+// have recorded the same one.
 func (o *object) fingerprint() []byte { return o.data[fingerprintAt : fingerprintAt+fingerprintSize] }
 
 // eachHash calls f with the name and hash of each content-addressed symbol. hashes is blockHash
 // or a copy of it.
 func (o *object) eachHash(hashes []byte, f func(name string, hash []byte)) {
-	for i, at := 0, o.offsets[blockHashedSymbols]; at < o.offsets[blockOtherSymbols]; i, at = i+hashSize, at+symbolSize {
-		f(o.stringAt(at), hashes[i:i+hashSize])
+	for at := o.offsets[blockHashedSymbols]; at < o.offsets[blockOtherSymbols]; at += symbolSize {
+		f(o.stringAt(at), hashes[:hashSize])
+		hashes = hashes[hashSize:]
 	}
 }
 
@@ -125,6 +138,8 @@ func (o *object) repack(data []byte) ([]byte, error) {
 	out := []byte(magic)
 	for at := len(magic); at < len(o.archive); {
 		header := o.archive[at : at+archiveHeader]
+		// Bytes 48 to 57 of a header hold the member's size in decimal. Members start at even
+		// offsets.
 		size, err := strconv.Atoi(string(bytes.TrimSpace(header[48:58])))
 		if err != nil {
 			return nil, fmt.Errorf("parse package archive: %w", err)

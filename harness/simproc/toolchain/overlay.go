@@ -25,6 +25,7 @@ var supportedVersions = []string{"go1.25", "go1.26", "go1.27"}
 //go:embed _overlay
 var overlayFiles embed.FS
 
+// addedRoot is the top directory of overlayFiles. Its underscore hides it from the go command.
 const addedRoot = "_overlay"
 
 // changedPackages returns the import paths of the patched packages.
@@ -45,6 +46,7 @@ type goInstallation struct {
 // version returns the release version without experiment tags.
 func (g goInstallation) version() string { return strings.Fields(g.GOVERSION)[0] }
 
+// check returns an error unless the patches support the installation's version and platform.
 func (g goInstallation) check() error {
 	version := g.version()
 	known := func(s string) bool { return version == s || strings.HasPrefix(version, s+".") }

@@ -15,7 +15,9 @@ type position int
 const (
 	// entry puts code before the first statement of a function.
 	entry position = iota
+	// before puts code before the matched statement.
 	before
+	// after puts code after the matched statement.
 	after
 	// instead runs code in place of the statement when the simulation is on.
 	instead
@@ -34,8 +36,10 @@ type edit struct {
 	decl string
 	at   position
 	// anchor lists identifiers. The edit matches the innermost statement that contains all of them.
+	// In an assembly file, it is the whole line.
 	anchor string
-	code   string
+	// code is the text to insert.
+	code string
 }
 
 func (e edit) String() string {
@@ -51,12 +55,14 @@ type insertion struct {
 	text   string
 }
 
-// apply applies all edits of one file.
+// apply applies all edits of one file. edits must not be empty. An edit that does not match exactly
+// once is an error.
 func apply(source []byte, edits []edit) ([]byte, error) {
 	if strings.HasSuffix(edits[0].file, ".s") {
 		return applyAssembly(source, edits)
 	}
-	file, err := parser.ParseFile(token.NewFileSet(), edits[0].file, source, parser.ParseComments|parser.SkipObjectResolution)
+	file, err := parser.ParseFile(token.NewFileSet(), edits[0].file, source,
+		parser.ParseComments|parser.SkipObjectResolution)
 	if err != nil {
 		return nil, err
 	}
@@ -70,12 +76,15 @@ func apply(source []byte, edits []edit) ([]byte, error) {
 	}
 	slices.SortStableFunc(insertions, func(a, b insertion) int { return a.offset - b.offset })
 	source = slices.Clone(source)
+	// Insert from the end, so that the remaining offsets stay valid.
 	for _, i := range slices.Backward(insertions) {
 		source = slices.Insert(source, i.offset, []byte(i.text)...)
 	}
 	return source, nil
 }
 
+// locate returns the insertions that implement an edit: two for instead, which wraps the statement
+// in an else branch, and otherwise one.
 func locate(file *ast.File, e edit) ([]insertion, error) {
 	offset := func(p token.Pos) int { return int(p - file.FileStart) }
 	if e.at == field {
@@ -156,6 +165,7 @@ func statements(n ast.Node) []ast.Stmt {
 	return nil
 }
 
+// containsIdents reports whether each of the names occurs as an identifier in s.
 func containsIdents(s ast.Stmt, names []string) bool {
 	missing := slices.Clone(names)
 	for n := range ast.Preorder(s) {

@@ -24,9 +24,16 @@ type relinker struct {
 	methodTables map[string][]byte
 }
 
+// newRelinker reads the archives, which are given by import path. ordinary holds all packages of
+// the program, patched holds those that were compiled with the overlay, and changed names the ones
+// to replace.
 func newRelinker(ordinary, patched map[string]string, changed []string) (*relinker, error) {
-	r := &relinker{original: make(map[string]*object), patched: make(map[string]*object),
-		final: make(map[string]map[symbolKey]int), methodTables: make(map[string][]byte)}
+	r := &relinker{
+		original:     make(map[string]*object),
+		patched:      make(map[string]*object),
+		final:        make(map[string]map[symbolKey]int),
+		methodTables: make(map[string][]byte),
+	}
 	for name, file := range ordinary {
 		o, err := readObject(file)
 		if err != nil {
@@ -65,16 +72,19 @@ func newRelinker(ordinary, patched map[string]string, changed []string) (*relink
 
 // layout is a parsed object file.
 type layout struct {
-	name   string
-	o      *object
+	// name is the package's import path.
+	name string
+	// o is the object as it was compiled. It is never modified.
+	o *object
+	// blocks holds the copies of its blocks that are rewritten.
 	blocks [blockEnd][]byte
 }
 
 // indexedBlocks lists the blocks with per-symbol content, each with its index block.
 var indexedBlocks = []struct{ index, content, size int }{
-	{blockRelocationIndex, blockRelocations, relocationSize},
-	{blockAuxIndex, blockAux, auxSize},
-	{blockDataIndex, blockData, 1},
+	{index: blockRelocationIndex, content: blockRelocations, size: relocationSize},
+	{index: blockAuxIndex, content: blockAux, size: auxSize},
+	{index: blockDataIndex, content: blockData, size: 1},
 }
 
 // rewrite returns the archive of a patched package, adjusted to link with the others.
@@ -89,6 +99,8 @@ func (r *relinker) rewrite(name string) ([]byte, error) {
 	}
 	o.eachHash(l.blocks[blockHash], func(symbol string, hash []byte) { copy(hash, r.methodTables[symbol]) })
 	r.reorder(l)
+	// The linker compares fingerprints, so the package takes those of the original compilation, for
+	// its imports and for itself.
 	for at := 0; at < len(l.blocks[blockAutolib]); at += 16 {
 		imported := o.stringAt(o.offsets[blockAutolib] + uint32(at))
 		if r.original[imported] == nil {
@@ -102,11 +114,12 @@ func (r *relinker) rewrite(name string) ([]byte, error) {
 // fixReferences resolves all of a package's symbol references again.
 func (r *relinker) fixReferences(l *layout) (failed error) {
 	fix := func(b []byte) { failed = cmp.Or(failed, r.fixReference(l, b)) }
+	// Each entry of these blocks has size bytes, with a reference at offset at.
 	for _, b := range []struct{ block, size, at int }{
-		{blockRelocations, relocationSize, relocationTarget},
-		{blockAux, auxSize, 1},
-		{blockReferenceFlags, 10, 0},
-		{blockReferenceNames, 16, 0},
+		{block: blockRelocations, size: relocationSize, at: relocationTarget},
+		{block: blockAux, size: auxSize, at: 1},
+		{block: blockReferenceFlags, size: 10, at: 0},
+		{block: blockReferenceNames, size: 16, at: 0},
 	} {
 		for at := 0; at < len(l.blocks[b.block]); at += b.size {
 			fix(l.blocks[b.block][at+b.at:])
@@ -172,6 +185,7 @@ func (r *relinker) reorder(l *layout) {
 		}
 	}
 	l.blocks[blockSymbols] = symbols
+	// The index blocks also cover the hashed and other symbols, which keep their order.
 	for i := len(l.o.keys); i < len(l.blocks[blockDataIndex])/4-1; i++ {
 		order = append(order, i)
 	}

@@ -51,8 +51,10 @@ func List(o Options) (all []Package, err error) {
 type stamp struct {
 	// Dirs lists the directories whose files can change the executable.
 	Dirs []string
-	// Inputs is a hash of the settings and those files' metadata, and Output describes the executable.
-	Inputs, Output string
+	// Inputs is a hash of the settings and those files' metadata.
+	Inputs string
+	// Output describes the executable, so that one that was replaced is built again.
+	Output string
 }
 
 // IfChanged calls build, which must write o.Out, unless an earlier call has built that file from the
@@ -62,16 +64,19 @@ type stamp struct {
 func IfChanged(o Options, key string, build func() error) error {
 	began := time.Now()
 	b := builder{ctx: context.Background(), Options: o}
-	env, _, err := b.goCommand(nil, "env", "GOWORK", "GOMOD", "GOVERSION", "GOROOT", "GOFLAGS", "GOOS", "GOARCH", "GOAMD64",
+	env, _, err := b.goCommand(nil, "env", "GOWORK", "GOMOD", "GOVERSION", "GOROOT", "GOFLAGS",
+		"GOOS", "GOARCH", "GOAMD64",
 		"GOEXPERIMENT", "GOMODCACHE", "CGO_ENABLED", "CC")
 	if err != nil {
 		return build() // which explains the problem
 	}
 	cgo := slices.DeleteFunc(os.Environ(), func(v string) bool { return !strings.HasPrefix(v, "CGO_") })
-	settings, path := fmt.Sprintf("%q %q %q %q", o, key, env, cgo), o.Out+".stamp"
+	settings := fmt.Sprintf("%q %q %q %q", o, key, env, cgo)
+	path := o.Out + ".stamp"
 	var s stamp
 	if text, err := os.ReadFile(path); err == nil && json.Unmarshal(text, &s) == nil {
-		if inputs, _ := hashInputs(settings, s.Dirs); inputs == s.Inputs && describeFile(o.Out, new(time.Time)) == s.Output {
+		inputs, _ := hashInputs(settings, s.Dirs)
+		if inputs == s.Inputs && describeFile(o.Out, new(time.Time)) == s.Output {
 			return nil
 		}
 	}
@@ -85,7 +90,8 @@ func IfChanged(o Options, key string, build func() error) error {
 	workFile, _, _ := strings.Cut(string(env), "\n")
 	s = stamp{Dirs: sourceDirs(packages, workFile), Output: describeFile(o.Out, new(time.Time))}
 	var newest time.Time
-	if s.Inputs, newest = hashInputs(settings, s.Dirs); newest.After(began.Add(-timestampLag)) {
+	s.Inputs, newest = hashInputs(settings, s.Dirs)
+	if newest.After(began.Add(-timestampLag)) {
 		return nil // the build may have missed that change
 	}
 	text, _ := json.Marshal(s) // cannot fail

@@ -17,7 +17,9 @@ import (
 
 func main() {
 	if len(os.Args) == 1 {
-		http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, "hello ", r.RemoteAddr, " ", rand.Int()) })
+		http.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+			fmt.Fprint(w, "hello ", r.RemoteAddr, " ", rand.Int())
+		})
 		http.HandleFunc("/save", save)
 		fmt.Println(http.ListenAndServe(":80", nil))
 		return

@@ -12,6 +12,8 @@ func simStarted() bool
 
 var simOn = simStarted()
 
+// simInterfaces returns the interface with an index, or both if index is 0. The machine has a
+// loopback interface and one with its simulated address.
 func simInterfaces(index int) []Interface {
 	ip := syscall.SimIP
 	var all []Interface
@@ -27,6 +29,7 @@ func simInterfaces(index int) []Interface {
 	return all
 }
 
+// simAddresses returns the addresses of an interface, or of both if i is nil.
 func simAddresses(i *Interface) []Addr {
 	ip := syscall.SimIP
 	var all []Addr

@@ -28,8 +28,10 @@ var (
 	simRandState uint64 // state of simDraw
 	simDriver    *g     // the driver goroutine, which is never delayed
 	simHeld      int    // positive while delays are disabled
-	simChans     uintptr
-	simCaches    uint32
+	// simChans is the ID of the latest channel. IDs replace addresses as the sort key of select.
+	simChans uintptr
+	// simCaches counts the calls of simCheaprand, which are the only input of its results.
+	simCaches uint32
 )
 
 func simStarted() bool { return simOn }
@@ -99,7 +101,8 @@ func simShuffle(gp *g) bool {
 // simIdle reports whether time may advance while a goroutine waits for w. The holder of a lock may
 // be sleeping.
 func simIdle(w waitReason) bool {
-	return simOn && (w == waitReasonSyncMutexLock || w == waitReasonSyncRWMutexLock || w == waitReasonSyncRWMutexRLock ||
+	return simOn && (w == waitReasonSyncMutexLock || w == waitReasonSyncRWMutexLock ||
+		w == waitReasonSyncRWMutexRLock ||
 		w == waitReasonSyncWaitGroupWait || w == waitReasonIOWait)
 }
 
@@ -127,6 +130,7 @@ var simAhead int64
 
 func simSetAhead(ns int64) { simAhead = ns }
 
+// simSetSeed restarts the random sequence, so that the run continues differently from here on.
 func simSetSeed(state uint64) { simRandState = state }
 
 //go:nosplit
@@ -161,7 +165,9 @@ func simWait() {
 const simYieldsMax = 1000
 
 var (
-	simYields   int
+	// simYields counts the calls of Gosched in this turn.
+	simYields int
+	// simSpinners holds the goroutines that are blocked until simWait.
 	simSpinners gList
 )
 
@@ -216,6 +222,7 @@ func simCollect() {
 	simLive = gcController.heapLive.Load()
 }
 
+// simLive is the size of the live heap after the last collection, in bytes.
 var simLive uint64
 
 // simFatal exits because the program used an unsupported feature. The scheduler recognizes the exit
@@ -230,6 +237,7 @@ func simFatal(what string) {
 // simEnding is called before the process exits.
 var simEnding func()
 
+// simAtEnd sets the function that runs, at most once, before an exit or a fatal panic.
 func simAtEnd(f func()) { simEnding = f }
 
 // simEnd calls simEnding, unless the runtime itself has failed and cannot run Go code.
@@ -246,7 +254,8 @@ func simEnd() {
 // simDrives registers the calling goroutine as the driver.
 func simDrives() { simDriver = getg() }
 
-// simHold disables or re-enables delays while the caller holds state that the driver needs.
+// simHold disables or re-enables delays while the caller holds state that the driver needs. Calls
+// nest, and each simHold(true) needs a simHold(false).
 func simHold(held bool) {
 	if held {
 		simHeld++
@@ -292,7 +301,8 @@ const (
 var (
 	// simSites holds the time of each site's last allocation, in milliseconds since the start of
 	// the process, by the site's hash. No site is cold at first, so that the start is not slow.
-	simSites         [1 << 15]uint32
+	simSites [1 << 15]uint32
+	// simNextLongPause is the earliest time of the next long pause.
 	simNextLongPause int64
 )
 
@@ -327,6 +337,7 @@ func simEnter() {
 	gopark(nil, nil, waitReasonZero, traceBlockForever, 1)
 }
 
+// simMainGoroutine passes the main goroutine from simEnter to simRoot, which resumes it.
 var simMainGoroutine *g
 
 // simRoot keeps the bubble alive. It is linked under a name outside package runtime, because
@@ -353,6 +364,8 @@ var (
 	simThreadsUp, simThreadsDown int
 )
 
+// simStartThreads blocks one goroutine in the kernel for each element of simParked, which makes the
+// runtime start a thread for each, and then releases them. The threads remain as idle ones.
 func simStartThreads() {
 	for range simParked {
 		go simThread()
@@ -387,6 +400,9 @@ var (
 	simNoteCount int // in words
 )
 
+// simNote appends a note to the buffer. It must not allocate, because it is called from the
+// allocator.
+//
 //go:nosplit
 func simNote(x uintptr) {
 	if simNoteCount+simNoteWords > len(simNotes) {
@@ -406,6 +422,8 @@ func simNote(x uintptr) {
 	}
 }
 
+// simFlushNotes writes the buffered notes to descriptor 5.
+//
 //go:nosplit
 func simFlushNotes() {
 	if simNoteCount > 0 {

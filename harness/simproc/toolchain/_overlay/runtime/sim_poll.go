@@ -3,11 +3,15 @@ package runtime
 // simPolled holds the descriptors of simulated sockets. No other descriptor can be polled.
 var simPolled []simPoll
 
+// simPoll is the state of one descriptor number.
 type simPoll struct {
-	is         bool
+	// is reports whether the descriptor belongs to a simulated socket.
+	is bool
+	// descriptor is the poller's state, or nil unless the descriptor is registered with it.
 	descriptor *pollDesc
 }
 
+// simPollable records whether a descriptor belongs to a simulated socket.
 func simPollable(fd int, is bool) {
 	for len(simPolled) <= fd {
 		simPolled = append(simPolled, simPoll{})
@@ -22,12 +26,14 @@ func simPollOpen(fd uintptr, pd *pollDesc) uintptr {
 		return 1 // EPERM
 	}
 	simPolled[fd].descriptor = pd
+	// Deadlines use the bubble's clock.
 	pd.rt.isFake, pd.wt.isFake = true, true
 	pd.rg.Store(pdReady)
 	pd.wg.Store(pdReady)
 	return 0
 }
 
+// simPollClose replaces netpollclose.
 func simPollClose(fd uintptr) uintptr {
 	simPolled[fd].descriptor = nil
 	return 0

@@ -2,6 +2,7 @@ package syscall
 
 import "unsafe"
 
+// simDatagram is a received datagram that waits to be read. It owns its data.
 type simDatagram struct {
 	from simAddress
 	data []byte
@@ -10,6 +11,9 @@ type simDatagram struct {
 // simGramsMax is the capacity of a socket's receive queue. Further datagrams are dropped.
 const simGramsMax = 1000
 
+// writeGram sends a datagram, and first binds the socket to a free port if it is unbound. A local
+// receiver gets it after simLocalDelay, and all others through the scheduler. As in UDP, the call
+// succeeds even if there is no receiver.
 func (s *simSocket) writeGram(p unsafe.Pointer, n int, to simAddress) (uintptr, Errno) {
 	if to == (simAddress{}) {
 		return 0, EDESTADDRREQ
@@ -29,6 +33,7 @@ func (s *simSocket) writeGram(p unsafe.Pointer, n int, to simAddress) (uintptr, 
 	if from.ip == [4]byte{} && s.domain == AF_INET {
 		from.ip = to.ip
 	}
+	// The caller may reuse its buffer while the datagram waits to be read.
 	copied := append([]byte(nil), data...)
 	simHold(false)
 	simSleep(simLocalDelay)
@@ -39,6 +44,8 @@ func (s *simSocket) writeGram(p unsafe.Pointer, n int, to simAddress) (uintptr, 
 	return uintptr(n), 0
 }
 
+// takeGram queues a datagram. It drops the datagram if the queue is full, or if the socket is
+// connected to another peer.
 func (s *simSocket) takeGram(d simDatagram) {
 	if s.up && s.peer != d.from || len(s.grams) >= simGramsMax {
 		return
@@ -47,12 +54,15 @@ func (s *simSocket) takeGram(d simDatagram) {
 	s.ready('r')
 }
 
+// simGramArrives delivers a datagram from another machine to the socket on its port, if any.
 func simGramArrives(p simPacket) {
 	if s := simBoundTo(SOCK_DGRAM, simAddress{ip: SimIP, port: p.port()}); s != nil {
 		s.takeGram(simDatagram{p.address(), append([]byte(nil), p.data()...)})
 	}
 }
 
+// readGram returns the oldest datagram, and discards the part of it that exceeds n bytes. It stores
+// the sender's address at from, unless that is nil.
 func (s *simSocket) readGram(p unsafe.Pointer, n int, from unsafe.Pointer, size *uint32) (uintptr, Errno) {
 	if err := s.await('r', func() bool { return len(s.grams) > 0 || s.inDone }); err != 0 || len(s.grams) == 0 {
 		return 0, err
@@ -63,6 +73,7 @@ func (s *simSocket) readGram(p unsafe.Pointer, n int, from unsafe.Pointer, size 
 	return uintptr(copy(unsafe.Slice((*byte)(p), n), d.data)), 0
 }
 
+// simSendTo implements sendto. A stream ignores the address.
 func simSendTo(fd int, p unsafe.Pointer, n int, to unsafe.Pointer, size int) (uintptr, Errno) {
 	s := simSocketOf(fd)
 	if s.kind == SOCK_DGRAM && to != nil {
@@ -71,6 +82,7 @@ func simSendTo(fd int, p unsafe.Pointer, n int, to unsafe.Pointer, size int) (ui
 	return simWrite(fd, p, n)
 }
 
+// simReceiveFrom implements recvfrom. The only supported flag is MSG_PEEK, and only for streams.
 func simReceiveFrom(fd int, p unsafe.Pointer, n, flags int, from unsafe.Pointer, size *uint32) (uintptr, Errno) {
 	s := simSocketOf(fd)
 	if s.kind == SOCK_DGRAM {

@@ -7,10 +7,12 @@ import "unsafe"
 
 // simDisk holds the disk faults that the scheduler has set.
 var simDisk struct {
-	slow   int64 // extra sync latency in ns
+	slow int64 // extra sync latency in ns
+	// faults is a set of the flags below.
 	faults byte
 }
 
+// The disk faults, in the order in which simproc.Node.diskFlags encodes them.
 const (
 	simSyncsHang = 1 << iota // until the fault is cleared
 	simSyncFails             // the next sync only
@@ -19,6 +21,7 @@ const (
 )
 
 const (
+	// simPage is the unit, in bytes, in which writes are kept or lost.
 	simPage = 4096
 	// simWrittenBack is the age at which the kernel has written back a dirty page. Pages expire
 	// after 30 s, and writeback runs every 5 s.
@@ -26,32 +29,42 @@ const (
 )
 
 // simFile is a file that the program has opened for writing.
+//
+// The real file always has the latest content. The simFile holds what is needed to undo the writes
+// that are not durable yet. All descriptors and mappings of an inode share one simFile.
 type simFile struct {
-	next     *simFile
-	key      [2]uint64 // device and inode
-	fd       int       // private descriptor, or -1 if nothing can be lost
-	path     string    // at the time when the file was last opened
-	uses     int
-	size     int64
-	blank    int64 // offset after which the file is all zeros
+	// next is the next file in the same bucket of simFiles.
+	next *simFile
+	key  [2]uint64 // device and inode
+	fd   int       // private descriptor, or -1 if nothing can be lost
+	path string    // at the time when the file was last opened
+	// uses counts the descriptors, mappings and running syncs. fd stays open while there are any.
+	uses int
+	// size is the size that the program sees.
+	size  int64
+	blank int64 // offset after which the file is all zeros
+	// modified is the simulated wall time of the last write in ns, or 0 if there was none.
 	modified int64
 	names    int // directory changes that must be committed with the latest size
 	synced   int // number of durable changes
-	changes  []simChange
-	lost     []simLostPage
-	listed   bool // in simWritten
-	resized  bool // a change resized it without writing
+	// changes holds the writes that a power loss can undo, oldest first.
+	changes []simChange
+	// lost holds the pages whose sync has failed and that were not rewritten since.
+	lost    []simLostPage
+	listed  bool // in simWritten
+	resized bool // a change resized it without writing
 }
 
 // simChange is an unsynced write.
 type simChange struct {
 	at     int64 // time of the write
 	offset int64
-	old    []byte
-	zeros  int64 // number of zero bytes that followed old
-	size   int64 // previous file size, or -1 if unchanged
-	end    int64 // end offset of the write
-	cut    bool  // the file was truncated
+	// old is the previous content at offset, up to the file's blank part.
+	old   []byte
+	zeros int64 // number of zero bytes that followed old
+	size  int64 // previous file size, or -1 if unchanged
+	end   int64 // end offset of the write
+	cut   bool  // the file was truncated
 }
 
 // simLostPage is a page whose sync failed. The kernel marks it clean, so it becomes durable only if
@@ -61,7 +74,8 @@ type simLostPage struct {
 	old    []byte
 }
 
-// simWriteFile writes at an offset, or at the descriptor's position if offset is negative.
+// simWriteFile writes at an offset, or at the descriptor's position if offset is negative. It first
+// saves the bytes that the write replaces. With O_SYNC or O_DSYNC, it then syncs the file.
 func simWriteFile(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno) {
 	d := simDescribed(fd)
 	f := d.file
@@ -71,6 +85,7 @@ func simWriteFile(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno
 		if d.flags&O_APPEND != 0 {
 			at = f.size
 		} else if at < 0 {
+			// The cached position is unknown, or a duplicate of the descriptor may have moved it.
 			if d.offset < 0 || d.copied {
 				here, _, _ := simKernel(SYS_LSEEK, uintptr(fd), 0, 1, 0, 0, 0)
 				d.offset = int64(here)
@@ -98,11 +113,14 @@ func simWriteFile(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno
 	return done, err
 }
 
+// simPwrite implements pwrite64.
 func simPwrite(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno) {
 	return simWriteFile(fd, p, n, offset)
 }
 
 // change saves n bytes at offset before they are overwritten and the file grows to at least size.
+// It returns the error of a disk fault instead, and the caller must then leave the real file
+// unchanged.
 func (f *simFile) change(offset, n, size int64) Errno {
 	if simDisk.faults&simWritesFail != 0 {
 		return EIO
@@ -116,6 +134,7 @@ func (f *simFile) change(offset, n, size int64) Errno {
 	return 0
 }
 
+// remember is change without the disk faults. The caller must have called simHold.
 func (f *simFile) remember(offset, n, size int64) {
 	c := simChange{at: simNow(), offset: offset, size: -1, end: offset + n}
 	if there := min(offset+n, f.blank) - offset; there > 0 {
@@ -150,7 +169,8 @@ func (f *simFile) findBlank() int64 {
 		from := (end - 1) / int64(len(simChunk)) * int64(len(simChunk))
 		data, _, err := simKernel(SYS_LSEEK, uintptr(f.fd), uintptr(from), seekData, 0, 0, 0)
 		if err == 0 && int64(data) < end {
-			got, _, _ := simKernel(SYS_PREAD64, uintptr(f.fd), uintptr(unsafe.Pointer(&simChunk)), uintptr(end-from), uintptr(from), 0, 0)
+			got, _, _ := simKernel(SYS_PREAD64, uintptr(f.fd), uintptr(unsafe.Pointer(&simChunk)),
+				uintptr(end-from), uintptr(from), 0, 0)
 			for i := int(got) - 1; i >= 0; i-- {
 				if simChunk[i] != 0 {
 					return from + int64(i) + 1
@@ -162,6 +182,7 @@ func (f *simFile) findBlank() int64 {
 	return 0
 }
 
+// append records a change, and drops those that are old enough to have been written back.
 func (f *simFile) append(c simChange) {
 	if !f.listed {
 		simWritten, f.listed = append(simWritten, f), true
@@ -189,6 +210,8 @@ func (f *simFile) drop(n int) {
 	f.synced += n
 }
 
+// simTruncate implements ftruncate. Shrinking saves the removed bytes, as an overwrite does, and
+// growing saves only the previous size.
 func simTruncate(fd int, size int64) (uintptr, Errno) {
 	if f := simDescribed(fd).file; f != nil && size < f.size {
 		defer simAfter(simBefore(simOpTruncate, f.path))
@@ -206,6 +229,7 @@ func simTruncate(fd int, size int64) (uintptr, Errno) {
 		}
 	}
 	n, _, err := simKernel(SYS_FTRUNCATE, uintptr(fd), uintptr(size), 0, 0, 0, 0)
+	// The part of a mapping that lies within the file may have changed.
 	if f := simDescribed(fd).file; f != nil {
 		simHold(true)
 		f.rememberMapped()
@@ -214,6 +238,7 @@ func simTruncate(fd int, size int64) (uintptr, Errno) {
 	return n, err
 }
 
+// simTruncatePath implements truncate.
 func simTruncatePath(path *byte, size int64) (uintptr, Errno) {
 	fd, err := simOpen(simCurrentDir, path, O_WRONLY|O_CLOEXEC, 0)
 	if err != 0 {
@@ -224,6 +249,8 @@ func simTruncatePath(path *byte, size int64) (uintptr, Errno) {
 	return 0, err
 }
 
+// simAllocate implements fallocate. Punching a hole or zeroing a range counts as a write, and a
+// plain allocation changes only the size.
 func simAllocate(fd int, mode uintptr, offset, n int64) (uintptr, Errno) {
 	const keepSize, punchHole, zeroRange = 1, 2, 16
 	if f := simDescribed(fd).file; f != nil {

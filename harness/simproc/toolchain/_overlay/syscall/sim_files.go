@@ -4,7 +4,9 @@ import "unsafe"
 
 // simDescriptor is the state of a descriptor for a writable file.
 type simDescriptor struct {
-	file   *simFile
+	// file is nil if the descriptor is not tracked.
+	file *simFile
+	// flags are the flags with which the file was opened.
 	flags  int
 	offset int64 // file offset, or -1 if unknown
 	copied bool  // the offset is shared with a duplicate
@@ -15,10 +17,13 @@ var (
 	simFiles       [256]*simFile   // hash table by inode, chained through next
 	simWritten     []*simFile      // files with changes, in order of their first change
 
+	// simHosts is the path of the file that replaces /etc/hosts, or "".
 	simHosts string
 )
 
-// simOpen opens a file, unless it would reveal the real machine.
+// simOpen opens a file, unless it would reveal the real machine. It tracks regular files that are
+// opened for writing, and records the creation of a file as a directory change. The random devices
+// return bytes from the seed.
 func simOpen(dir int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
 	name := unsafe.String(path, simLength(path))
 	switch {
@@ -46,6 +51,8 @@ func simOpen(dir int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
 			defer simAfter(simBefore(simOpCreate, created))
 		}
 	}
+	// The kernel must not truncate the file before its content is saved, so simTruncate does it
+	// below.
 	kept := uintptr(flags &^ O_TRUNC)
 	fd, _, err := simKernel(SYS_OPENAT, uintptr(dir), uintptr(unsafe.Pointer(path)), kept, mode, 0, 0)
 	if err != 0 {
@@ -73,7 +80,8 @@ func simOpen(dir int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
 }
 
 // simKnown looks up a file. It avoids a map, whose allocations would depend on inode numbers, which
-// differ between runs.
+// differ between runs. It returns the link that points to the file, or the nil link at which the
+// file belongs.
 func simKnown(key [2]uint64) **simFile {
 	at := &simFiles[key[1]%uint64(len(simFiles))]
 	for *at != nil && (*at).key != key {
@@ -82,6 +90,7 @@ func simKnown(key [2]uint64) **simFile {
 	return at
 }
 
+// simStart is the simulated wall time at which this incarnation started.
 var simStart = simWallNow()
 
 // simDate replaces the real timestamps of a file. A file that this incarnation has not written gets
@@ -103,19 +112,23 @@ func simStat(dir int, path *byte, st *Stat_t, flags uintptr) Errno {
 	if simHidden(unsafe.String(path, simLength(path))) {
 		return ENOENT
 	}
-	_, _, err := simKernel(SYS_NEWFSTATAT, uintptr(dir), uintptr(unsafe.Pointer(path)), uintptr(unsafe.Pointer(st)), flags, 0, 0)
+	_, _, err := simKernel(SYS_NEWFSTATAT, uintptr(dir), uintptr(unsafe.Pointer(path)),
+		uintptr(unsafe.Pointer(st)), flags, 0, 0)
 	if err == 0 {
 		simDate(st)
 	}
 	return err
 }
 
+// simGrowDescriptors makes fd a valid index of simDescriptors. It may move the slice, which
+// invalidates the results of simDescribed.
 func simGrowDescriptors(fd int) {
 	for len(simDescriptors) <= fd {
 		simDescriptors = append(simDescriptors, simDescriptor{})
 	}
 }
 
+// simCopyDescriptor records that to is now a duplicate of from, if from is tracked.
 func simCopyDescriptor(from, to int) {
 	if d := simDescribed(from); d.file != nil {
 		simHold(true)
@@ -136,6 +149,7 @@ func simHidden(name string) bool {
 		name == "/etc/resolv.conf" || name == "/etc/nsswitch.conf"
 }
 
+// simLength returns the length of a C string.
 func simLength(p *byte) (n int) {
 	for *(*byte)(unsafe.Add(unsafe.Pointer(p), n)) != 0 {
 		n++
@@ -143,7 +157,9 @@ func simLength(p *byte) (n int) {
 	return n
 }
 
-// simRemember returns the tracked file of a descriptor, or nil if it is not a regular file.
+// simRemember returns the tracked file of a descriptor, or nil if it is not a regular file. It
+// starts tracking the file if necessary. The private descriptor is a new one for reading and
+// writing, so that it has its own position and outlives those of the program.
 func simRemember(fd int) *simFile {
 	var st Stat_t
 	_, _, err := simKernel(SYS_FSTAT, uintptr(fd), uintptr(unsafe.Pointer(&st)), 0, 0, 0, 0)
@@ -184,7 +200,8 @@ func simForget(fd int) {
 	f.forget()
 }
 
-// forget stops tracking a file that has no unsynced changes.
+// forget stops tracking a file that has no unsynced changes. It closes the private descriptor once
+// the file is not in use. The entry in simFiles stays, because simDate needs its modification time.
 func (f *simFile) forget() {
 	if len(f.changes) > 0 || len(f.lost) > 0 {
 		return
@@ -206,7 +223,8 @@ func (f *simFile) forget() {
 // simRemoved drops the modification time of an unlinked file before its inode is reused.
 func simRemoved(fd int) {
 	var st Stat_t
-	if _, _, err := simKernel(SYS_FSTAT, uintptr(fd), uintptr(unsafe.Pointer(&st)), 0, 0, 0, 0); err != 0 || st.Nlink > 0 {
+	if _, _, err := simKernel(SYS_FSTAT, uintptr(fd),
+		uintptr(unsafe.Pointer(&st)), 0, 0, 0, 0); err != 0 || st.Nlink > 0 {
 		return
 	}
 	if known := simKnown([2]uint64{st.Dev, st.Ino}); *known != nil && (*known).fd < 0 {
@@ -223,6 +241,7 @@ func simDescribed(fd int) *simDescriptor {
 	return &simNoDescriptor
 }
 
+// simNoDescriptor is the state of all untracked descriptors. It must not be modified.
 var simNoDescriptor simDescriptor
 
 // simMoved invalidates a descriptor's cached offset.

@@ -6,18 +6,26 @@ import "unsafe"
 // them. Syncing a directory, or a file with a new name or size, commits all earlier changes. So
 // does the periodic journal commit.
 
+// simNameChange is a directory change that the journal has not committed. The real directory
+// already shows it.
 type simNameChange struct {
-	at       int64
-	call     uintptr // SYS_OPENAT for a new file, SYS_MKDIRAT, SYS_UNLINKAT, SYS_RENAMEAT
-	path     string
-	new      string // target of a rename
-	dir      bool   // a directory was removed
-	lost     int    // descriptor of the file that had this name, or -1
+	// at is the time of the change.
+	at   int64
+	call uintptr // SYS_OPENAT for a new file, SYS_MKDIRAT, SYS_UNLINKAT, SYS_RENAMEAT
+	// path is the absolute path that was created, removed or renamed.
+	path string
+	new  string // target of a rename
+	dir  bool   // a directory was removed
+	lost int    // descriptor of the file that had this name, or -1
+	// replaced is set if a rename put a file with unsynced writes in place of another file. ext4
+	// then writes that data before it commits the rename (auto_da_alloc).
 	replaced *simFile
 	upto     int // changes of replaced that are written before the rename
 }
 
 var (
+	// simNames holds the uncommitted changes, oldest first. Changes are numbered from the start of
+	// the process, so simNamesGone+len(simNames) is the number of all changes so far.
 	simNames     []simNameChange
 	simNamesGone int // number of committed changes
 )
@@ -40,7 +48,7 @@ func simAbsolute(dir int, name string) string {
 	return name
 }
 
-// simPathOf returns the path of an open file or directory.
+// simPathOf returns the path of an open file or directory. It returns "" if the kernel knows none.
 func simPathOf(fd int) string {
 	link := "/proc/self/cwd\x00"
 	if fd != simCurrentDir {
@@ -56,6 +64,7 @@ func simPathOf(fd int) string {
 	return string(path[:n])
 }
 
+// simString returns a copy of a C string.
 func simString(p *byte) string { return string(unsafe.Slice(p, simLength(p))) }
 
 // simPathCall makes a real system call with an absolute path.
@@ -71,7 +80,8 @@ func simExists(path string) bool {
 	return err == 0
 }
 
-// simKeep opens a regular file that is about to be unlinked, so that it can be restored.
+// simKeep opens a regular file that is about to be unlinked, so that it can be restored. It returns
+// -1 if there is no such file.
 func simKeep(path string) int {
 	var st Stat_t
 	const noFollow = 0x100
@@ -86,7 +96,8 @@ func simKeep(path string) int {
 	return int(fd)
 }
 
-// simChangeNames implements mkdirat, unlinkat and renameat.
+// simChangeNames implements mkdirat, unlinkat and renameat. a3 is the call's third argument: the
+// mode, the flags or the new directory, respectively. newName is nil except for a rename.
 func simChangeNames(trap uintptr, dir int, name *byte, a3 uintptr, newName *byte, flags uintptr) (uintptr, Errno) {
 	simHold(true)
 	defer simHold(false)
@@ -121,7 +132,8 @@ func simChangeNames(trap uintptr, dir int, name *byte, a3 uintptr, newName *byte
 			simKernel(SYS_CLOSE, uintptr(fd), 0, 0, 0, 0, 0)
 		}
 		target := append([]byte(c.new), 0)
-		n, _, err = simKernel(simRenameat2, uintptr(at), path, uintptr(at), uintptr(unsafe.Pointer(&target[0])), flags, 0)
+		n, _, err = simKernel(simRenameat2, uintptr(at), path, uintptr(at),
+			uintptr(unsafe.Pointer(&target[0])), flags, 0)
 	}
 	if err != 0 {
 		c.written()
@@ -131,6 +143,7 @@ func simChangeNames(trap uintptr, dir int, name *byte, a3 uintptr, newName *byte
 		simRemoved(c.lost)
 	}
 	simNames = append(simNames, c)
+	// Commit the changes that are older than the commit interval, or too many.
 	old := 0
 	for old < len(simNames) && (simNames[old].at < c.at-simNamesWritten || len(simNames)-old > simNamesMax) {
 		old++
@@ -172,6 +185,8 @@ func simWriteNames(n int) {
 	simNames = simNames[:left]
 }
 
+// written releases what was kept to undo c. If c replaced a file, the writes that preceded the
+// rename become durable.
 func (c *simNameChange) written() {
 	if c.replaced != nil {
 		c.replaced.drop(min(c.upto-c.replaced.synced, len(c.replaced.changes)))
@@ -215,7 +230,7 @@ func (c *simNameChange) undo() {
 	}
 }
 
-// simRestoreFile restores an unlinked file by copying it.
+// simRestoreFile restores an unlinked file by copying it. It does nothing if fd is negative.
 func simRestoreFile(path string, fd int) {
 	var st Stat_t
 	if fd < 0 {

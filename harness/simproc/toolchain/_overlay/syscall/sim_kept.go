@@ -20,6 +20,8 @@ func simEnd() {
 	simReport(simEnds)
 }
 
+// simKeepUnsynced writes the undo state of all files to simKeptFile. It panics if it cannot,
+// because a later power loss would silently lose less than it should.
 func simKeepUnsynced() {
 	if simKeptFile == "" || len(simWritten) == 0 {
 		return
@@ -49,7 +51,8 @@ func (f *simFile) keep(out []byte) []byte {
 	if len(f.changes)+len(f.lost) == 0 || st.Nlink == 0 {
 		return out
 	}
-	times := [2]Timespec{{Sec: f.modified / 1e9, Nsec: f.modified % 1e9}, {Sec: f.modified / 1e9, Nsec: f.modified % 1e9}}
+	times := [2]Timespec{{Sec: f.modified / 1e9, Nsec: f.modified % 1e9},
+		{Sec: f.modified / 1e9, Nsec: f.modified % 1e9}}
 	simKernel(SYS_UTIMENSAT, uintptr(f.fd), 0, uintptr(unsafe.Pointer(&times)), 0, 0, 0)
 	out = simAppend(out, simPathOf(f.fd), f.modified, int64(len(f.changes)), int64(len(f.lost)))
 	for i := range f.changes {
@@ -66,7 +69,8 @@ func (f *simFile) keep(out []byte) []byte {
 	return out
 }
 
-// simAppend serializes a string and integers.
+// simAppend serializes a string and integers. The layout is [8]number for each integer, [8]length,
+// text.
 func simAppend(out []byte, text string, numbers ...int64) []byte {
 	var b [8]byte
 	for _, n := range append(numbers, int64(len(text))) {
@@ -88,7 +92,8 @@ func simTake(in *[]byte, numbers ...*int64) []byte {
 	return text
 }
 
-// simLoadUnsynced loads the undo state of the node's previous process.
+// simLoadUnsynced loads the undo state of the node's previous process. It removes the file, so that
+// the state is never applied twice.
 func simLoadUnsynced() {
 	fd, err := simPathCall(SYS_OPENAT, simKeptFile, O_RDONLY|O_CLOEXEC, 0)
 	if err != 0 {
@@ -111,6 +116,8 @@ func simLoadUnsynced() {
 	}
 }
 
+// simLoadFile consumes one result of keep from in. It discards the state if the file is gone or was
+// modified in the meantime, since the saved bytes would no longer fit its content.
 func simLoadFile(in *[]byte) {
 	var modified, changes, lost int64
 	path := string(simTake(in, &modified, &changes, &lost))

@@ -5,27 +5,41 @@ package syscall
 
 import "unsafe"
 
+// simStarted reports whether the process is simulated. Like the other functions without a body, it
+// is implemented in the overlay of package runtime.
+//
 //go:linkname simStarted runtime.simStarted
 func simStarted() bool
 
+// simDraw returns the next value of the process's seeded random sequence.
+//
 //go:linkname simDraw runtime.simDraw
 func simDraw() uint64
 
 //go:linkname simHold runtime.simHold
 func simHold(bool)
 
+// simNow returns the simulated monotonic time in ns.
+//
 //go:linkname simNow runtime.simNow
 func simNow() int64
 
+// simWallNow returns the simulated wall time in ns, which includes the node's clock offset.
+//
 //go:linkname simWallNow runtime.simWallNow
 func simWallNow() int64
 
+// simSleep blocks the calling goroutine for a simulated duration.
+//
 //go:linkname simSleep runtime.simSleep
 func simSleep(ns int64)
 
+// simFatal ends the process because it used the unsupported feature what.
+//
 //go:linkname simFatal runtime.simFatal
 func simFatal(what string)
 
+// simOn guards all patches of this package, so that the executable also runs normally.
 var simOn = simStarted()
 
 // SimIP is the address of the simulated machine.
@@ -54,7 +68,8 @@ func simSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno
 	case SYS_CLOSE:
 		r1, err = simClose(int(a1))
 	case SYS_SOCKET, SYS_PIPE, SYS_PIPE2, SYS_SOCKETPAIR, SYS_CONNECT, SYS_BIND, SYS_LISTEN, SYS_ACCEPT, SYS_ACCEPT4,
-		SYS_SENDTO, SYS_RECVFROM, SYS_SENDMSG, SYS_RECVMSG, SYS_SHUTDOWN, SYS_GETSOCKNAME, SYS_GETPEERNAME, SYS_GETSOCKOPT, SYS_SETSOCKOPT,
+		SYS_SENDTO, SYS_RECVFROM, SYS_SENDMSG, SYS_RECVMSG, SYS_SHUTDOWN, SYS_GETSOCKNAME, SYS_GETPEERNAME,
+		SYS_GETSOCKOPT, SYS_SETSOCKOPT,
 		SYS_FCNTL, SYS_DUP, SYS_DUP2, SYS_DUP3:
 		return simSocketCall(trap, a1, a2, a3, a4, a5, a6)
 	case SYS_OPENAT:
@@ -159,6 +174,7 @@ const (
 // simRandomDevice is the descriptor kind of /dev/urandom.
 const simRandomDevice = -1
 
+// simRandomBytes fills n bytes at p from the seed, and returns n.
 func simRandomBytes(p unsafe.Pointer, n int) uintptr {
 	for i := range n {
 		*(*byte)(unsafe.Add(p, i)) = byte(simDraw() >> 8)
@@ -232,6 +248,7 @@ func simDescribeMachine(trap, a1, a2 uintptr) {
 	switch trap {
 	case SYS_STATFS, SYS_FSTATFS:
 		s := (*Statfs_t)(unsafe.Pointer(a2))
+		// The disk has 100 GiB, of which 80 are free.
 		s.Bsize, s.Blocks, s.Bfree, s.Bavail, s.Files, s.Ffree = 4096, 25<<20, 20<<20, 20<<20, 6<<20, 6<<20
 	case SYS_SYSINFO:
 		s := (*Sysinfo_t)(unsafe.Pointer(a1))
@@ -250,6 +267,8 @@ func simDescribeMachine(trap, a1, a2 uintptr) {
 	case SYS_UNAME:
 		u := (*Utsname)(unsafe.Pointer(a1))
 		n := int(SimIP[3])
+		// The host name is "node" and the last byte of the address in three digits, such as
+		// node001.
 		u.Nodename = [65]int8{'n', 'o', 'd', 'e', int8('0' + n/100), int8('0' + n/10%10), int8('0' + n%10)}
 	}
 }
@@ -266,13 +285,17 @@ func simClock(id uintptr) int64 {
 // simTimeOfDay is the result of gettimeofday, which calls simGetTimeOfDay first.
 var simTimeOfDay Timeval
 
+// simGetTimeOfDay is called from the patched assembly of gettimeofday, which would otherwise read
+// the real clock through the vDSO.
+//
 //go:nosplit
 func simGetTimeOfDay() {
 	now := simWallNow()
 	simTimeOfDay = Timeval{Sec: now / 1e9, Usec: now % 1e9 / 1000}
 }
 
-// simKill implements kill without the real kernel, because the process appears to have PID 1.
+// simKill implements kill without the real kernel, because the process appears to have PID 1. whole
+// is set for kill, and unset for the calls that signal one thread.
 func simKill(pid, signal int, whole bool) Errno {
 	if pid != 1 && pid != 0 && whole {
 		return ESRCH
@@ -283,6 +306,8 @@ func simKill(pid, signal int, whole bool) Errno {
 	return 0
 }
 
+// simSignal delivers a signal asynchronously. If the program does not handle it, the process exits
+// with 128 plus the signal's number, as a shell would report it.
 func simSignal(signal int) {
 	go func() {
 		if SimSignal == nil || !SimSignal(signal) {
@@ -292,6 +317,8 @@ func simSignal(signal int) {
 	}()
 }
 
+// simItoa formats a number that is not negative. A patched package cannot add imports such as
+// strconv, because the program may not contain them.
 func simItoa(n int) string {
 	if n < 10 {
 		return string(rune('0' + n))

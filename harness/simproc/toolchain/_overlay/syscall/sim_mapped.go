@@ -3,10 +3,12 @@ package syscall
 // A program can modify a mapped file without a system call. The content is therefore saved when the
 // file is mapped, at each sync, and at each writeback interval.
 
+// simMapping is a shared, writable mapping of a tracked file. It counts as a use of the file.
 type simMapping struct {
 	address, size uintptr
-	offset        int64
-	file          *simFile
+	// offset is the position in the file at which the mapping starts.
+	offset int64
+	file   *simFile
 }
 
 var (
@@ -39,6 +41,7 @@ func simMappingAt(address uintptr) int {
 	return -1
 }
 
+// simUnmap implements munmap. A mapping stays tracked if only a part of it is unmapped.
 func simUnmap(address, size uintptr) (uintptr, Errno) {
 	simHold(true)
 	defer simHold(false)
@@ -52,6 +55,7 @@ func simUnmap(address, size uintptr) (uintptr, Errno) {
 	return n, err
 }
 
+// simRemap implements mremap, and saves the content of the new range.
 func simRemap(address, oldSize, size, flags, to uintptr) (uintptr, Errno) {
 	at, _, err := simKernel(SYS_MREMAP, address, oldSize, size, flags, to, 0)
 	if i := simMappingAt(address); i >= 0 && err == 0 {
@@ -64,6 +68,8 @@ func simRemap(address, oldSize, size, flags, to uintptr) (uintptr, Errno) {
 	return at, err
 }
 
+// simSyncMapped implements msync. With MS_SYNC it syncs the data of the whole file, and not only
+// the given range.
 func simSyncMapped(address, size, flags uintptr) (uintptr, Errno) {
 	if i := simMappingAt(address); i >= 0 && flags&MS_SYNC != 0 {
 		return 0, simMappings[i].file.sync(true)
@@ -93,6 +99,7 @@ func (f *simFile) rememberMapped() {
 		if m.file != f || m.offset >= f.size {
 			continue
 		}
+		// Stores through the mapping may have filled a part that was blank.
 		if !seen {
 			f.blank, seen = f.findBlank(), true
 		}

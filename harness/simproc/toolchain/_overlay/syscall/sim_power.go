@@ -2,7 +2,9 @@ package syscall
 
 import "unsafe"
 
-// simCrash simulates a power loss, reports the number of lost writes and exits.
+// simCrash simulates a power loss, reports the number of lost writes and exits. It reverts the real
+// files in place, so the node's next process finds what a disk would have kept. Contents are
+// reverted before names, because a removed file is restored from its content.
 func simCrash() {
 	simHold(true)
 	if path := simUnknownFile(); path != "" {
@@ -25,7 +27,9 @@ func simCrash() {
 
 const (
 	simFirstDescriptor = 6 // lower ones are for the scheduler and for output
-	simDescriptorsMax  = 1 << 10
+	// simDescriptorsMax bounds the descriptors that are closed at the start and inspected at a
+	// power loss.
+	simDescriptorsMax = 1 << 10
 )
 
 // simUnknownFile returns the path of a writable file that was opened outside the simulation, or "".
@@ -55,7 +59,7 @@ func (f *simFile) writtenBack() int {
 
 // crash undoes a random part of the changes, newest first. A file grows in write order, because
 // ext4 never exposes allocated but unwritten blocks. If the size is unchanged, pages may be written
-// in any order, each in some past state.
+// in any order, each in some past state. It returns the number of changes and pages that were lost.
 func (f *simFile) crash() (lost int) {
 	most := uint64(len(f.changes) + 1)
 	inOrder := int(simDraw() % most)
@@ -67,12 +71,15 @@ func (f *simFile) crash() (lost int) {
 			inOrder = len(f.changes)
 		}
 	}
+	// kept reports whether change i has reached the disk for a page. In any order, a hash of the
+	// page selects how many of the changes it has.
 	kept := func(i int, page int64) bool {
 		if anyOrder {
 			return uint64(i) < (salt^uint64(page)*0x9e3779b97f4a7c15)>>32%most
 		}
 		return i < inOrder
 	}
+	// A lost page is durable again if a change that rewrote it is kept.
 	for i := range f.changes {
 		for l := len(f.lost) - 1; l >= 0; l-- {
 			if page := f.lost[l].number; f.changes[i].touches(page) && kept(i, page) {
@@ -88,7 +95,8 @@ func (f *simFile) crash() (lost int) {
 	return lost + f.loseLost()
 }
 
-// undo reverts a change, except on the pages where it is kept.
+// undo reverts a change, except on the pages where it is kept. The file's size is kept or reverted
+// together with page 0. undo reports whether it reverted anything.
 func (f *simFile) undo(c *simChange, kept func(page int64) bool) (undone bool) {
 	if c.size >= 0 && !kept(0) {
 		simKernel(SYS_FTRUNCATE, uintptr(f.fd), uintptr(c.size), 0, 0, 0, 0)
@@ -110,7 +118,8 @@ func (f *simFile) undo(c *simChange, kept func(page int64) bool) (undone bool) {
 func (f *simFile) loseLost() int {
 	for _, l := range f.lost {
 		if start := l.number * simPage; start < f.size {
-			simKernel(SYS_PWRITE64, uintptr(f.fd), uintptr(unsafe.Pointer(&l.old[0])), uintptr(min(simPage, f.size-start)), uintptr(start), 0, 0)
+			simKernel(SYS_PWRITE64, uintptr(f.fd), uintptr(unsafe.Pointer(&l.old[0])),
+				uintptr(min(simPage, f.size-start)), uintptr(start), 0, 0)
 		}
 	}
 	return len(f.lost)

@@ -2,12 +2,14 @@ package syscall
 
 import "unsafe"
 
+// simAddress is the address of an IPv4 socket or a Unix socket. The zero ip means any address.
 type simAddress struct {
 	ip   [4]byte
 	port int
 	path string // of a Unix socket
 }
 
+// local reports whether the address is on this machine, so that its traffic bypasses the scheduler.
 func (a simAddress) local() bool {
 	return a.path != "" || a.ip[0] == 127 || a.ip == SimIP || a.ip == [4]byte{}
 }
@@ -15,21 +17,27 @@ func (a simAddress) local() bool {
 // simSocket is a socket or one end of a pipe. Its descriptors are real but unconnected, so that
 // socket options and flags work.
 type simSocket struct {
+	// domain is AF_INET or AF_UNIX. kind is SOCK_STREAM, SOCK_DGRAM or simRandomDevice.
 	domain, kind int
-	fds          []int
-	self, peer   simAddress
-	bound        bool
-	listening    bool
-	accepted     []*simSocket // connections waiting for accept
-	failure      Errno        // pending error for the next call
-	blocks       bool         // blocking mode
+	// fds holds the descriptors that refer to the socket. Closing the last one closes the socket.
+	fds        []int
+	self, peer simAddress
+	// bound is set once the socket is in simBound.
+	bound     bool
+	listening bool
+	accepted  []*simSocket // connections waiting for accept
+	failure   Errno        // pending error for the next call
+	blocks    bool         // blocking mode
 	simStream
+	// grams holds the received datagrams, oldest first.
 	grams []simDatagram
 }
 
 var (
-	simFDs      []*simSocket // by descriptor
-	simBound    []*simSocket
+	simFDs []*simSocket // by descriptor
+	// simBound holds the sockets that own an address, in the order in which they were bound.
+	simBound []*simSocket
+	// simLastPort is the last ephemeral port that was assigned.
 	simLastPort = 32768
 )
 
@@ -37,12 +45,16 @@ var (
 // loops advance time.
 const simLocalDelay = 10_000
 
+// simPollable tells the runtime whether a descriptor is simulated, so that its poller waits for
+// simReady and not for the kernel.
+//
 //go:linkname simPollable runtime.simPollable
 func simPollable(fd int, is bool)
 
 //go:linkname simReady runtime.simReady
 func simReady(fd int, mode int32)
 
+// simSocketOf returns the socket of a descriptor, or nil if it is a file or is not open.
 func simSocketOf(fd int) *simSocket {
 	if uint(fd) < uint(len(simFDs)) {
 		return simFDs[fd]
@@ -67,12 +79,14 @@ func (s *simSocket) ready(mode int32) {
 	}
 }
 
+// fail breaks the connection and wakes all waiters. err is returned once, by a later call.
 func (s *simSocket) fail(err Errno) {
 	s.failure, s.broken = err, true
 	s.ready('r')
 	s.ready('w')
 }
 
+// simClose implements close, for sockets and files.
 func simClose(fd int) (uintptr, Errno) {
 	if s := simSocketOf(fd); s != nil {
 		simHold(true)
@@ -94,6 +108,8 @@ func simClose(fd int) (uintptr, Errno) {
 	return n, err
 }
 
+// close releases the socket's address, resets the connections that were never accepted, and ends
+// its stream.
 func (s *simSocket) close() {
 	for i := range simBound {
 		if simBound[i] == s {
@@ -141,7 +157,8 @@ func simSocketCall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Er
 		case SYS_SENDTO:
 			r1, err = simSendTo(fd, unsafe.Pointer(p2), int(a3), unsafe.Pointer(p5), int(a6))
 		case SYS_RECVFROM:
-			r1, err = simReceiveFrom(fd, unsafe.Pointer(p2), int(a3), int(a4), unsafe.Pointer(p5), (*uint32)(unsafe.Pointer(a6)))
+			r1, err = simReceiveFrom(fd, unsafe.Pointer(p2), int(a3), int(a4),
+				unsafe.Pointer(p5), (*uint32)(unsafe.Pointer(a6)))
 		case SYS_SENDMSG, SYS_RECVMSG:
 			r1, err = simMessage(fd, (*Msghdr)(unsafe.Pointer(p2)), int(a3), trap == SYS_SENDMSG)
 		case SYS_SETSOCKOPT:
@@ -187,6 +204,8 @@ func simCopies(trap, command uintptr) bool {
 	return trap == SYS_DUP || trap == SYS_DUP2 || trap == SYS_DUP3
 }
 
+// simNewSocket implements socket. kind may include flags such as SOCK_NONBLOCK. Other domains than
+// IPv4 and Unix fail as on a kernel without them.
 func simNewSocket(domain, kind, protocol int) (uintptr, Errno) {
 	if domain != AF_INET && domain != AF_UNIX {
 		return 0, EAFNOSUPPORT
@@ -200,6 +219,7 @@ func simNewSocket(domain, kind, protocol int) (uintptr, Errno) {
 	return fd, err
 }
 
+// simNewPipe implements pipe2 with a pair of connected streams.
 func simNewPipe(fds *[2]int32, flags uintptr) Errno {
 	var own [2]int32 // the caller's array may be on a moving stack
 	if _, _, err := simKernel(SYS_PIPE2, uintptr(unsafe.Pointer(&own)), flags, 0, 0, 0, 0); err != 0 {
@@ -215,6 +235,8 @@ func simNewPipe(fds *[2]int32, flags uintptr) Errno {
 	return 0
 }
 
+// simBind implements bind. Port 0 selects a free port. Only a Unix socket is also bound in the real
+// kernel, which then detects a conflict; ports exist only in the simulation.
 func simBind(fd int, p unsafe.Pointer, size int) Errno {
 	s, at := simSocketOf(fd), simReadAddress(p, size)
 	if !at.local() {
@@ -240,6 +262,7 @@ func simBind(fd int, p unsafe.Pointer, size int) Errno {
 	return 0
 }
 
+// simFreePort returns the next port in Linux's default ephemeral range to which no socket is bound.
 func simFreePort() int {
 	const first, last = 32768, 60999
 	for {
@@ -268,6 +291,8 @@ func simBoundTo(kind int, to simAddress) *simSocket {
 	return nil
 }
 
+// simAccept implements accept4. A connection is established when its request arrives, and may
+// already hold data, so this only gives it a descriptor.
 func simAccept(fd int, p unsafe.Pointer, size *uint32, flags uintptr) (uintptr, Errno) {
 	s := simSocketOf(fd)
 	if !s.listening {
@@ -290,6 +315,7 @@ func simAccept(fd int, p unsafe.Pointer, size *uint32, flags uintptr) (uintptr, 
 	return own, 0
 }
 
+// simName implements getsockname, or getpeername if peer is set.
 func simName(fd int, p unsafe.Pointer, size *uint32, peer bool) Errno {
 	s := simSocketOf(fd)
 	at := s.self
@@ -302,6 +328,7 @@ func simName(fd int, p unsafe.Pointer, size *uint32, peer bool) Errno {
 	return 0
 }
 
+// simReadAddress decodes a struct sockaddr of size bytes, whose port is in network byte order.
 func simReadAddress(p unsafe.Pointer, size int) (a simAddress) {
 	if size < 2 {
 		return a
@@ -319,12 +346,16 @@ func simReadAddress(p unsafe.Pointer, size int) (a simAddress) {
 	return a
 }
 
+// simWriteAddress encodes a as a struct sockaddr at p, unless p is nil, and stores its length in
+// size. It assumes that the buffer is large enough.
 func simWriteAddress(domain int, a simAddress, p unsafe.Pointer, size *uint32) {
 	if p == nil {
 		return
 	}
 	if domain == AF_INET {
-		*(*RawSockaddrInet4)(p) = RawSockaddrInet4{Family: AF_INET, Port: uint16(a.port)>>8 | uint16(a.port)<<8, Addr: a.ip}
+		*(*RawSockaddrInet4)(p) = RawSockaddrInet4{Family: AF_INET,
+			Port: uint16(a.port)>>8 | uint16(a.port)<<8,
+			Addr: a.ip}
 		*size = SizeofSockaddrInet4
 		return
 	}
@@ -334,6 +365,7 @@ func simWriteAddress(domain int, a simAddress, p unsafe.Pointer, size *uint32) {
 		raw.Path[i] = int8(a.path[i])
 	}
 	*size = uint32(2 + len(a.path))
+	// A name that starts with a zero byte is abstract, and has no terminator.
 	if a.path != "" && a.path[0] != 0 {
 		raw.Path[len(a.path)] = 0
 		*size++
@@ -341,6 +373,8 @@ func simWriteAddress(domain int, a simAddress, p unsafe.Pointer, size *uint32) {
 }
 
 // await blocks until ready returns true. For a nonblocking descriptor, it returns EAGAIN instead.
+// It polls at intervals that grow from 1 µs to 10 ms, and returns EBADF if the socket is closed
+// meanwhile.
 func (s *simSocket) await(mode int32, ready func() bool) Errno {
 	for delay := int64(1000); !ready(); delay = min(2*delay, 10e6) {
 		if !s.blocks {

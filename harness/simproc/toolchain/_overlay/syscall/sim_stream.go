@@ -3,15 +3,26 @@ package syscall
 import "unsafe"
 
 // simStream is the state of an ordered byte stream, carried by packets or directly to a local peer.
+//
+// The scheduler delivers the packets of a stream reliably and in order, so there are no sequence
+// numbers and no retransmissions. The client sends simSyn, and the server responds with simAck or
+// simReset. Each side then sends simData, grants more of the window with simWindow, and ends with
+// simFin or simReset.
 type simStream struct {
-	id      uint64 // connection ID; 0 if local
-	side    byte
-	mate    *simSocket
-	in      []byte // received data
-	read    int    // read offset within in
-	up      bool   // connected
-	broken  bool
-	inDone  bool // the peer has finished writing
+	id uint64 // connection ID; 0 if local
+	// side is 0 for the end that connected and 1 for the end that accepted. A packet carries the
+	// side of its receiver.
+	side byte
+	// mate is the other end of a local connection or pipe, or nil.
+	mate *simSocket
+	in   []byte // received data
+	read int    // read offset within in
+	up   bool   // connected
+	// broken is set once the connection has failed or the local peer has closed it. Writes then
+	// fail.
+	broken bool
+	inDone bool // the peer has finished writing
+	// outDone is set once this end has shut down writing.
 	outDone bool
 	resets  bool // close sends a reset
 
@@ -24,9 +35,12 @@ const simWindowSize = 1 << 20
 
 var (
 	simConnections uint64 // number of the latest connection
-	simConnected   = map[uint64]*simSocket{}
+	// simConnected holds the connections to other machines by key. It is never iterated, so its
+	// order cannot affect a run.
+	simConnected = map[uint64]*simSocket{}
 )
 
+// key identifies this end of a connection in simConnected.
 func (s *simSocket) key() uint64 { return s.id<<1 | uint64(s.side) }
 
 // simOpenConnections returns the connections to other machines, in descriptor order.
@@ -54,6 +68,9 @@ func simPair(domain int) (a, b *simSocket) {
 	return a, b
 }
 
+// simConnect implements connect. A datagram socket only records its peer, and a local stream is
+// connected or refused before the call returns. For a stream to another machine, the call returns
+// EINPROGRESS, even in blocking mode, and the socket becomes writable when the response arrives.
 func simConnect(fd int, p unsafe.Pointer, size int) Errno {
 	s, to := simSocketOf(fd), simReadAddress(p, size)
 	if s.up {
@@ -85,12 +102,15 @@ func simConnect(fd int, p unsafe.Pointer, size int) Errno {
 		return s.connectLocally(to)
 	}
 	simConnections++
+	// The address makes the ID unique among machines.
 	s.id = uint64(SimIP[3])<<48 | simConnections
 	simConnected[s.key()] = s
 	simSend(simSyn, 1, s.id, to, s.self.port, nil)
 	return EINPROGRESS
 }
 
+// connectLocally connects s to a listener on this machine. The caller has called simHold, which is
+// released during the delay.
 func (s *simSocket) connectLocally(to simAddress) Errno {
 	simHold(false)
 	simSleep(simLocalDelay)
@@ -106,6 +126,7 @@ func (s *simSocket) connectLocally(to simAddress) Errno {
 	return 0
 }
 
+// simRead implements read, for sockets, the random devices and files.
 func simRead(fd int, p unsafe.Pointer, n int) (uintptr, Errno) {
 	s := simSocketOf(fd)
 	if s == nil {
@@ -122,6 +143,8 @@ func simRead(fd int, p unsafe.Pointer, n int) (uintptr, Errno) {
 	return s.readStream(p, n, false)
 }
 
+// readStream reads up to n bytes, and leaves them in the buffer if peek is set. Buffered data comes
+// before a pending error, after which the stream appears to have ended.
 func (s *simSocket) readStream(p unsafe.Pointer, n int, peek bool) (uintptr, Errno) {
 	if !s.up && !s.broken {
 		return 0, ENOTCONN
@@ -142,6 +165,7 @@ func (s *simSocket) readStream(p unsafe.Pointer, n int, peek bool) (uintptr, Err
 		s.in, s.read = s.in[:0], 0
 	}
 	s.taken += uint64(got)
+	// Reporting a quarter of the window at a time keeps the number of packets low.
 	if s.taken-s.reported >= simWindowSize/4 {
 		s.reported = s.taken
 		simHold(true)
@@ -157,11 +181,13 @@ func (s *simSocket) readStream(p unsafe.Pointer, n int, peek bool) (uintptr, Err
 	return uintptr(got), 0
 }
 
+// confirm records that the peer has read taken bytes in total, which may unblock a writer.
 func (s *simSocket) confirm(taken uint64) {
 	s.confirmed = taken
 	s.ready('w')
 }
 
+// simWrite implements write, for sockets and files.
 func simWrite(fd int, p unsafe.Pointer, n int) (uintptr, Errno) {
 	s := simSocketOf(fd)
 	if s == nil {
@@ -173,6 +199,8 @@ func simWrite(fd int, p unsafe.Pointer, n int) (uintptr, Errno) {
 	return s.writeStream(p, n)
 }
 
+// writeStream writes as many of the n bytes as the window has room for, and waits only if it is
+// full. As in TCP, success does not mean that the peer will receive the data.
 func (s *simSocket) writeStream(p unsafe.Pointer, n int) (uintptr, Errno) {
 	if s.failure != 0 {
 		err := s.failure
@@ -204,6 +232,8 @@ func (s *simSocket) writeStream(p unsafe.Pointer, n int) (uintptr, Errno) {
 	return uintptr(n), 0
 }
 
+// shutdown ends the directions that how selects. The peer sees the end of the stream after all data
+// that was written before.
 func (s *simSocket) shutdown(how int) Errno {
 	if !s.up {
 		return ENOTCONN
@@ -242,6 +272,7 @@ func (s *simSocket) closeStream() {
 	}
 }
 
+// abort resets the connection, unless it is already broken. The peer gets ECONNRESET.
 func (s *simSocket) abort() {
 	if s.id != 0 {
 		delete(simConnected, s.key())
@@ -257,6 +288,7 @@ func (s *simSocket) abort() {
 	}
 }
 
+// simStreamArrives handles a packet of a connection to another machine.
 func simStreamArrives(p simPacket) {
 	side, id := p[5], p.id()
 	if p[4] == simSyn {
@@ -265,6 +297,8 @@ func simStreamArrives(p simPacket) {
 	}
 	s := simConnected[id<<1|uint64(side)]
 	if s == nil {
+		// The connection is closed, or belonged to an earlier process. A reset is never answered,
+		// which would start an endless exchange.
 		if p[4] != simReset && p[4] != simFin && p[4] != simWindow {
 			simSend(simReset, side^1, id, p.address(), 0, nil)
 		}
@@ -295,6 +329,8 @@ func simStreamArrives(p simPacket) {
 	}
 }
 
+// simSynArrives accepts a connection request on behalf of the listener, or refuses it if there is
+// none. The backlog has no limit.
 func simSynArrives(p simPacket) {
 	from, self := p.address(), simAddress{ip: SimIP, port: p.port()}
 	listener := simBoundTo(SOCK_STREAM, self)
@@ -310,7 +346,8 @@ func simSynArrives(p simPacket) {
 	simSend(simAck, 0, s.id, from, 0, nil)
 }
 
-// simVector implements readv and writev.
+// simVector implements readv and writev. It makes one call for each part, and stops at the first
+// short one. An error is returned only if nothing was transferred.
 func simVector(fd int, p unsafe.Pointer, parts int, write bool) (uintptr, Errno) {
 	total := uintptr(0)
 	for _, part := range unsafe.Slice((*Iovec)(p), parts) {

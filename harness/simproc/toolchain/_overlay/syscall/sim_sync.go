@@ -14,6 +14,7 @@ func simSync(fd int, onlyData bool) Errno {
 	if f != nil {
 		return f.sync(onlyData)
 	}
+	// Anything but a regular file, usually a directory, commits the journal.
 	defer simAfter(simBefore(simOpSync, simPathOf(fd)))
 	names := simNamesGone + len(simNames)
 	err := simDiskSyncs()
@@ -49,12 +50,16 @@ func simDiskSyncs() Errno {
 	return 0
 }
 
+// sync makes the changes durable that precede the call. Other goroutines run while it waits for the
+// disk, and their writes are not covered. If the sync fails, the pages of its changes are lost; see
+// simLostPage.
 func (f *simFile) sync(onlyData bool) Errno {
 	defer simAfter(simBefore(simOpSync, f.path))
 	upto, names := f.synced+len(f.changes), f.names
 	if !onlyData {
 		names = simNamesGone + len(simNames)
 	}
+	// Keep the file tracked even if its descriptor is closed during the wait.
 	f.uses++
 	simHold(true)
 	f.rememberMapped() // later stores may miss this sync
@@ -76,6 +81,7 @@ func (f *simFile) sync(onlyData bool) Errno {
 // simCommit commits the journal: the directory changes up to the given number, and all truncations.
 func simCommit(names int) {
 	simWriteNames(names - simNamesGone)
+	// Iterate backward, because forget removes the file from the list.
 	for i := len(simWritten) - 1; i >= 0; i-- {
 		f := simWritten[i]
 		f.drop(f.journaled(simNow()))
@@ -104,6 +110,7 @@ func (f *simFile) journaled(at int64) (n int) {
 	return n
 }
 
+// empties reports whether the change truncated the file to zero.
 func (c *simChange) empties() bool { return c.cut && c.offset == 0 }
 
 // grows reports whether the change extended the file without writing, as ftruncate does.
@@ -137,7 +144,8 @@ func (f *simFile) isLost(page int64) bool {
 	return false
 }
 
-// written returns the durable content of a page.
+// written returns the durable content of a page. It reads the current content and reverts all
+// unsynced changes in memory, newest first.
 func (f *simFile) written(page int64) []byte {
 	b, start := make([]byte, simPage), page*simPage
 	simKernel(SYS_PREAD64, uintptr(f.fd), uintptr(unsafe.Pointer(&b[0])), simPage, uintptr(start), 0, 0)

@@ -12,6 +12,7 @@ const (
 	simOpWrite
 )
 
+// simOpNames holds the start of the description of each operation, which the path completes.
 var simOpNames = [...]string{"sync of ", "rename to ", "removal of ", "creation of ", "truncation of ", "write to "}
 
 // simTrap is the data of the latest simTrapIs packet. No operation matches if ops is 0.
@@ -26,13 +27,20 @@ var simTrap struct {
 // simLastOps holds the time of the latest operation of each kind, by hash.
 var simLastOps [1 << 10]int64
 
+// simSetTrap decodes the data of a simTrapIs packet, which simproc.Node.SetTrap encodes.
 func simSetTrap(b []byte) {
 	t := &simTrap
-	t.ops, t.cutsPower, t.odds, t.interval, t.words = b[0], b[1] != 0, simGet64(b[2:]), int64(simGet64(b[10:])), string(b[18:])
+	t.ops, t.cutsPower, t.odds, t.interval, t.words = b[0], b[1] != 0,
+		simGet64(b[2:]), int64(simGet64(b[10:])), string(b[18:])
 }
 
 // simBefore is called before a file operation, and may crash the process. The caller must pass the
 // result to simAfter once the operation is complete.
+//
+// If the operation triggers the trap, it is equally likely to crash before and after. The result is
+// then the operation's description, and otherwise "". Callers use:
+//
+//	defer simAfter(simBefore(simOpWrite, path))
 func simBefore(op int, path string) (after string) {
 	kind := uint(op)
 	for _, c := range []byte(path) {
@@ -55,6 +63,7 @@ func simBefore(op int, path string) (after string) {
 	return simOpNames[op] + path
 }
 
+// simAfter crashes the process if simBefore has selected the operation and the trap is still set.
 func simAfter(what string) {
 	if what != "" && simTrap.ops != 0 {
 		simSpring("after the ", what)

@@ -51,16 +51,22 @@ const (
 // simPacket is [4]length kind side [8]time [8]connection [4]ip [2]port [2]port2 data.
 type simPacket []byte
 
+// simHeader is the size of a packet without its data. The layout must match that in package
+// simproc.
 const simHeader = 30
 
 func (p simPacket) time() int64 { return int64(simGet64(p[6:])) }
 func (p simPacket) id() uint64  { return simGet64(p[14:]) }
+
+// address returns the sender of a received packet, and port returns the destination port.
 func (p simPacket) address() simAddress {
 	return simAddress{ip: [4]byte(p[22:26]), port: int(p[28]) | int(p[29])<<8}
 }
 func (p simPacket) port() int    { return int(p[26]) | int(p[27])<<8 }
 func (p simPacket) data() []byte { return p[simHeader:] }
 
+// simPut64 stores v in the byte order of amd64, the only supported architecture. It panics if b has
+// fewer than 8 bytes.
 func simPut64(b []byte, v uint64) { *(*uint64)(unsafe.Pointer(&b[:8][0])) = v }
 
 func simGet64(b []byte) uint64 { return *(*uint64)(unsafe.Pointer(&b[:8][0])) }
@@ -69,11 +75,14 @@ func simGet64(b []byte) uint64 { return *(*uint64)(unsafe.Pointer(&b[:8][0])) }
 // report.
 var simOut = make([]byte, simReportHeader, 1<<12)
 
+// The sizes of the headers that simDrive describes.
 const (
 	simReportHeader = 24
 	simTurnHeader   = 16
 )
 
+// simSend adds a packet to the next report, stamped with the current time. from is the source port.
+// data is copied.
 func simSend(kind, side byte, id uint64, to simAddress, from int, data []byte) {
 	var h [simHeader]byte
 	n := simHeader + len(data)
@@ -86,6 +95,8 @@ func simSend(kind, side byte, id uint64, to simAddress, from int, data []byte) {
 	simOut = append(append(simOut, h[:]...), data...)
 }
 
+// init configures the process from the environment variables that simproc.Node.Start sets, and
+// starts the driver. It runs before the packages that import syscall are initialized.
 func init() {
 	if !simOn {
 		return
@@ -146,6 +157,7 @@ func simConnectStdio(to SockaddrInet4) {
 	}
 }
 
+// simAtoi parses a valid decimal number. It returns 0 for "".
 func simAtoi(s string) (n int64) {
 	if s != "" && s[0] == '-' {
 		return -simAtoi(s[1:])
@@ -158,6 +170,10 @@ func simAtoi(s string) (n int64) {
 
 // simDrive is the driver's loop, which executes turns. A report is [8]next timer, [8]length,
 // [8]random draw (to detect divergence), packets. A turn is [8]until, [8]length, packets.
+//
+// The driver waits until all other goroutines are blocked, reports, and blocks in a real read until
+// the scheduler sends the next turn. It then sleeps until the time of each packet and until the end
+// of the turn, which lets the timers in between fire.
 func simDrive() {
 	simDrives()
 	in := make([]byte, 1<<14)
@@ -181,6 +197,8 @@ func simDrive() {
 	}
 }
 
+// simReport ends a turn by writing simOut to the scheduler's pipe, descriptor 4. next is the time
+// of the next timer, or simEnds.
 func simReport(next int64) {
 	simPut64(simOut, uint64(next))
 	simPut64(simOut[8:], uint64(len(simOut)-simReportHeader))
@@ -199,7 +217,7 @@ func simReport(next int64) {
 }
 
 // simReceive reads a turn, usually with one system call. No data follows until the turn's report is
-// sent.
+// sent. It reads from descriptor 3 into b, which it grows if necessary.
 func simReceive(b []byte) []byte {
 	b = b[:cap(b)]
 	for got, size := 0, simTurnHeader; got < size; {
@@ -223,6 +241,8 @@ func simReceive(b []byte) []byte {
 	return nil
 }
 
+// simArrive handles one packet of a turn at the packet's time. It does not return after a power
+// loss or a kill.
 func simArrive(p simPacket) {
 	switch p[4] {
 	case simPower:

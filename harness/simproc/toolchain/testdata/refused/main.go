@@ -17,7 +17,8 @@ func main() {
 		_, _ = syscall.EpollWait(0, nil, 0)
 	case "file of C":
 		path, here := []byte("file\x00"), -100
-		kernel(syscall.SYS_OPENAT, uintptr(here), uintptr(unsafe.Pointer(&path[0])), syscall.O_CREAT|syscall.O_RDWR, 0o600)
+		kernel(syscall.SYS_OPENAT, uintptr(here), uintptr(unsafe.Pointer(&path[0])),
+			syscall.O_CREAT|syscall.O_RDWR, 0o600)
 		time.Sleep(time.Hour)
 	}
 }
