@@ -63,7 +63,8 @@ func (h Heap[K, V]) siftDown(i int, item Item[K, V]) {
 		if !h[child].less(&item) {
 			break
 		}
-		h[i], i = h[child], child
+		h[i] = h[child]
+		i = child
 	}
 	h[i] = item
 }

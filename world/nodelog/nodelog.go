@@ -43,8 +43,11 @@ func (l Line) String() string {
 // textMax is the number of bytes of a line's text that are kept in memory.
 const textMax = 500
 
+// clip trims a text and limits it to textMax bytes. It copies a shortened text, so that the
+// original can be freed.
 func clip(text string) string {
-	if text = strings.TrimSpace(text); len(text) > textMax {
+	text = strings.TrimSpace(text)
+	if len(text) > textMax {
 		return strings.Clone(text[:textMax])
 	}
 	return text
@@ -65,13 +68,17 @@ func Parse(node, log string) (lines []Line) {
 // Writer writes all lines to a file, and keeps the newest ones in memory. It is safe for
 // concurrent use.
 type Writer struct {
-	mu   sync.Mutex
+	// mu guards all fields but keep.
+	mu sync.Mutex
+	// file is nil if there is no file, or after Close.
 	file *os.File
 	out  *bufio.Writer
-	// ring is a ring buffer of the newest lines. Line number i is stored at index i % keep, and
-	// count is the number of lines written so far.
-	ring        []Line
-	keep, count int
+	// ring is a ring buffer of the newest lines. Line number i is stored at index i % keep.
+	ring []Line
+	// keep is the capacity of ring.
+	keep int
+	// count is the number of lines added so far.
+	count int
 }
 
 // Create returns a Writer that keeps the newest keep lines in memory; keep must be positive. If
@@ -101,7 +108,8 @@ func (w *Writer) Add(l Line) {
 		fmt.Fprintf(w.out, "%10.3f %s\n", l.At.Seconds(), l.Text)
 		_ = w.out.Flush() // the buffer keeps the error for Close
 	}
-	if l.Text = clip(l.Text); w.count < w.keep {
+	l.Text = clip(l.Text)
+	if w.count < w.keep {
 		w.ring = append(w.ring, l)
 	} else {
 		w.ring[w.count%w.keep] = l
@@ -135,7 +143,8 @@ func (w *Writer) Close() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	f := w.file
-	if w.file = nil; f == nil {
+	w.file = nil
+	if f == nil {
 		return nil
 	}
 	return errors.Join(w.out.Flush(), f.Close())

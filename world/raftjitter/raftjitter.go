@@ -46,11 +46,14 @@ var (
 	jitterOffset = fieldOffset(raftType(), "randomizedElectionTimeout")
 )
 
+// raftType returns the unexported struct type to which RawNode points.
 func raftType() reflect.Type {
 	f, _ := reflect.TypeFor[raft.RawNode]().FieldByName("raft")
 	return f.Type.Elem()
 }
 
+// fieldOffset returns the offset of a field in the struct type t. It panics if the field is
+// missing, or if the timeout is no longer an int, since Set would then corrupt memory.
 func fieldOffset(t reflect.Type, name string) uintptr {
 	f, ok := t.FieldByName(name)
 	if !ok {

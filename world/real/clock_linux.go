@@ -26,13 +26,16 @@ func (w *World) detectSuspension() {
 	now := time.Now()
 	since := int64(now.Sub(w.start))
 	apart := now.UnixNano() - since
-	if gained := apart - w.wallOffset.Load(); -jumpMin < gained && gained < jumpMin && since < w.lastChecked.Load()+recheckInterval {
+	gained := apart - w.wallOffset.Load()
+	steady := -jumpMin < gained && gained < jumpMin
+	if steady && since < w.lastChecked.Load()+recheckInterval {
 		return
 	}
 	boot := sinceBoot()
 	// The monotonic clock is read second, so this never overestimates, and the world's time neither
 	// jumps ahead nor goes back.
 	found := boot - w.bootOffset - int64(time.Since(w.start))
+	// Actors may get here concurrently, so keep the maximum.
 	for old := w.suspended.Load(); found > old && !w.suspended.CompareAndSwap(old, found); {
 		old = w.suspended.Load()
 	}

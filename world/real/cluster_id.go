@@ -51,23 +51,26 @@ func (l *link) explainHandshakeError(addr string, err error) error {
 	alert, isAlert := errors.AsType[*net.OpError](err)
 	switch {
 	case isOther:
-		err = fmt.Errorf("the node at %s belongs to cluster %d, but this process belongs to cluster %d: correct the address in the configuration, "+
-			"or start this node with the data of that cluster", addr, uint64(other), w.ClusterID())
+		err = fmt.Errorf("the node at %s belongs to cluster %d, but this process belongs to cluster %d: "+
+			"correct the address in the configuration, or start this node with the data of that cluster",
+			addr, uint64(other), w.ClusterID())
 	case errors.As(err, new(*tls.CertificateVerificationError)), errors.Is(err, secure.ErrRole):
-		err = fmt.Errorf("the node at %s needs a certificate for that address, signed by this cluster's authority: %w", addr, err)
+		err = fmt.Errorf("the node at %s needs a certificate for that address, signed by this cluster's authority: %w",
+			addr, err)
 	case isAlert && alert.Op == "remote error":
-		err = fmt.Errorf("the node at %s rejected this process's certificate, which must be unexpired, valid for client "+
-			"authentication, and signed by that node's authority: %w", addr, err)
+		err = fmt.Errorf("the node at %s rejected this process's certificate, which must be unexpired, "+
+			"valid for client authentication, and signed by that node's authority: %w", addr, err)
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		if l.handshakeCloses++; l.handshakeCloses < handshakeClosesMax {
+		l.handshakeCloses++
+		if l.handshakeCloses < handshakeClosesMax {
 			return err
 		}
 		if l.acceptsOldProtocol(addr) {
 			err = fmt.Errorf("the node at %s %w", addr, ErrOldProtocol)
 			break
 		}
-		err = fmt.Errorf("the node at %s closed the connection during the handshake: either the address is not the peer port of the "+
-			"configured node, or only one side uses TLS", addr)
+		err = fmt.Errorf("the node at %s closed the connection during the handshake: "+
+			"either the address is not the peer port of the configured node, or only one side uses TLS", addr)
 	default:
 		return err
 	}

@@ -12,10 +12,16 @@ import (
 // At the limit, a new connection evicts the oldest connection that has not sent anything yet, since
 // legitimate clients send a request immediately. No single host can use all slots.
 type ConnLimiter struct {
-	limit, hostLimit int
+	// limit is the number of slots.
+	limit int
+	// hostLimit is the number of slots that one host may use.
+	hostLimit int
 
-	mu      sync.Mutex
-	open    int
+	// mu guards the following fields, and the mutable fields of all LimitedConns.
+	mu sync.Mutex
+	// open is the number of slots in use.
+	open int
+	// perHost counts them by host. It has no zero entries.
 	perHost map[string]int
 	// silent holds the connections that have not sent anything yet, oldest first.
 	silent list.List
@@ -33,7 +39,9 @@ type LimitedConn struct {
 	conn    net.Conn
 	host    string
 	// silent is the connection's element in ConnLimiter.silent, or nil.
-	silent   *list.Element
+	silent *list.Element
+	// released is set once the slot is free. After an eviction, the connection's owner releases it
+	// again.
 	released bool
 }
 
@@ -78,6 +86,7 @@ func (lc *LimitedConn) MarkActive() {
 	lc.limiter.markActive(lc)
 }
 
+// markActive removes g from the candidates for eviction. The caller must hold cl.mu.
 func (cl *ConnLimiter) markActive(g *LimitedConn) {
 	if g.silent != nil {
 		cl.silent.Remove(g.silent)
@@ -92,6 +101,7 @@ func (lc *LimitedConn) Release() {
 	lc.limiter.release(lc)
 }
 
+// release frees the slot of g without closing its connection. The caller must hold cl.mu.
 func (cl *ConnLimiter) release(g *LimitedConn) {
 	if g.released {
 		return
@@ -99,7 +109,8 @@ func (cl *ConnLimiter) release(g *LimitedConn) {
 	g.released = true
 	cl.markActive(g)
 	cl.open--
-	if cl.perHost[g.host]--; cl.perHost[g.host] == 0 {
+	cl.perHost[g.host]--
+	if cl.perHost[g.host] == 0 {
 		delete(cl.perHost, g.host)
 	}
 }

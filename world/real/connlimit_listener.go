@@ -13,6 +13,7 @@ type limitedListener struct {
 	limiter *ConnLimiter
 }
 
+// Accept returns the next connection that gets a slot, and closes those that get none.
 func (l *limitedListener) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()

@@ -19,8 +19,11 @@ const (
 	// frameWelcome accepts a hello. The dialer sends nothing before it, so a failed dial has
 	// delivered nothing.
 	frameWelcome
+	// frameMessage carries a one-way message.
 	frameMessage
+	// frameRequest carries a request. Its call field is unique among the link's open calls.
 	frameRequest
+	// frameReply carries the reply to the request with the same call field.
 	frameReply
 	// frameRefuse reports that a request was not delivered to its actor and never will be.
 	frameRefuse
@@ -32,7 +35,8 @@ const (
 	// frameHeaderBytes is the size of a header: length of the rest of the frame (4), kind (1),
 	// sending actor (2), receiving actor (2) and call (8).
 	frameHeaderBytes = 4 + 1 + 2 + 2 + 8
-	frameFixedBytes  = frameHeaderBytes - 4
+	// frameFixedBytes is the part of a header that its length field counts.
+	frameFixedBytes = frameHeaderBytes - 4
 	// helloPayloadBytes is the size of a hello: magic (8), dialing node (8), destination node (8)
 	// and the dialer's cluster (8).
 	helloPayloadBytes = 32
@@ -63,6 +67,7 @@ type frame struct {
 // size returns the encoded size of the frame in bytes.
 func (f *frame) size() int { return frameHeaderBytes + len(f.payload) }
 
+// writeFrame encodes f, with big-endian integers, and does not flush w.
 func writeFrame(w *bufio.Writer, f *frame) error {
 	var h [frameHeaderBytes]byte
 	binary.BigEndian.PutUint32(h[0:], uint32(frameFixedBytes+len(f.payload)))
@@ -104,6 +109,8 @@ func readFrame(r *bufio.Reader, sizeMax int) (frame, error) {
 // buffer doubles only as data arrives.
 const payloadPreallocMax = 1 << 20
 
+// readPayload reads size bytes, so that a peer must send data in order to use up memory; see
+// payloadPreallocMax.
 func readPayload(r io.Reader, size int) ([]byte, error) {
 	payload := make([]byte, min(size, payloadPreallocMax))
 	_, err := io.ReadFull(r, payload)
@@ -135,6 +142,8 @@ func (h hello) frame() *frame {
 	return &frame{kind: frameHello, payload: p}
 }
 
+// parseHello decodes the first frame of a connection. It accepts the old protocol too, so that the
+// caller can report it. Errors wrap errFrame.
 func parseHello(f *frame) (h hello, err error) {
 	if f.kind != frameHello || len(f.payload) != helloPayloadBytes {
 		return h, fmt.Errorf("%w: a connection must begin with a hello frame", errFrame)

@@ -17,26 +17,42 @@ import (
 // incarnation is a node from one boot to the next crash: its actors, barriers, listener and
 // connections.
 type incarnation struct {
-	w        *World
-	node     world.Node
-	cancel   context.CancelFunc
-	ctx      context.Context // done when the incarnation ends
-	wg       sync.WaitGroup
-	actors   []*actor
+	w      *World
+	node   world.Node
+	cancel context.CancelFunc
+	ctx    context.Context // done when the incarnation ends
+	// wg counts the goroutines that shutdown waits for.
+	wg sync.WaitGroup
+	// actors is indexed by actor number, and is fixed before any goroutine starts.
+	actors []*actor
+	// barriers holds the barriers that wait for the next sync.
 	barriers *queue[barrier]
-	links    *linkSet
-	ln       net.Listener
-	local    localCalls
-	limiter  *ConnLimiter
+	// links holds the connections that this node has dialed.
+	links *linkSet
+	ln    net.Listener
+	// local holds the open calls from this process.
+	local localCalls
+	// limiter bounds the connections that ln accepts.
+	limiter *ConnLimiter
 
-	mu         sync.Mutex
+	// mu guards conns and lastConnID.
+	mu sync.Mutex
+	// conns holds the accepted connections that have sent a valid hello, by ID.
 	conns      map[uint32]*inbound
 	lastConnID uint32
 }
 
-// startIncarnation starts a new incarnation: it listens, boots the actors and starts their goroutines.
+// startIncarnation starts a new incarnation: it listens, boots the actors and starts their
+// goroutines. boots is the number of the node's earlier incarnations, which varies the actors'
+// random sources.
 func startIncarnation(w *World, node world.Node, boots uint64) (*incarnation, error) {
-	l := &incarnation{w: w, node: node, conns: make(map[uint32]*inbound), local: localCalls{w: w, open: make(map[uint32]*call)}, limiter: NewConnLimiter(w.cfg.ConnsMax)}
+	l := &incarnation{
+		w:       w,
+		node:    node,
+		conns:   make(map[uint32]*inbound),
+		local:   localCalls{w: w, open: make(map[uint32]*call)},
+		limiter: NewConnLimiter(w.cfg.ConnsMax),
+	}
 	ln, err := w.listen(node.ID)
 	if err != nil {
 		return nil, err
@@ -119,7 +135,13 @@ func (inc *incarnation) send(from world.Addr, s world.Send) {
 // reply sends a reply on the connection named by its call ID. If that connection is gone, the call
 // has already failed and the reply is dropped.
 func (inc *incarnation) reply(from world.Addr, r world.Reply) {
-	f := frame{kind: frameReply, fromActor: from.Actor, toActor: r.To.Actor, call: uint64(uint32(r.Call)), payload: r.Payload}
+	f := frame{
+		kind:      frameReply,
+		fromActor: from.Actor,
+		toActor:   r.To.Actor,
+		call:      uint64(uint32(r.Call)),
+		payload:   r.Payload,
+	}
 	inc.mustFit(&f, from, r.To)
 	if r.Call>>32 == localConn {
 		if !inc.w.isCut(from.Node, r.To.Node) {
@@ -133,7 +155,8 @@ func (inc *incarnation) reply(from world.Addr, r world.Reply) {
 		return
 	}
 	if c.peer != r.To.Node {
-		panic(fmt.Sprintf("actor %s replied to %s with call ID %#x, which belongs to node %d", from, r.To, r.Call, c.peer))
+		panic(fmt.Sprintf("actor %s replied to %s with call ID %#x, which belongs to node %d",
+			from, r.To, r.Call, c.peer))
 	}
 	if !inc.w.isCut(from.Node, r.To.Node) && !c.q.put(outgoing{frame: f}) {
 		inc.w.dropped.Add(1)

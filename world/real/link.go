@@ -22,18 +22,22 @@ const (
 	backoffMin = 5 * time.Millisecond
 	backoffMax = 250 * time.Millisecond
 	// linkFramesMax and linkBytesMax bound the send queue of one connection.
-	linkFramesMax, linkBytesMax = 4096, 64 << 20
+	linkFramesMax = 4096
+	linkBytesMax  = 64 << 20
 )
 
 // linkSet holds one node's outgoing connections. They send messages and requests, and receive
 // replies.
 type linkSet struct {
-	w      *World
-	from   world.NodeID
+	w    *World
+	from world.NodeID
+	// ctx is canceled by close, which ends all dials and connections of the set.
 	ctx    context.Context
 	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	// wg counts the writers and readers of the links.
+	wg sync.WaitGroup
 
+	// mu guards links. A link is never removed.
 	mu    sync.Mutex
 	links map[world.NodeID]*link
 }
@@ -80,16 +84,24 @@ func (s *linkSet) close() {
 type link struct {
 	set *linkSet
 	to  world.NodeID
-	q   *queue[outgoing]
+	// q holds the frames that run has yet to write.
+	q *queue[outgoing]
 
-	// These fields are accessed only by the goroutine of run.
+	// The next three fields are accessed only by the goroutine of run.
+
+	// backoff is the current backoff, or 0 if the last dial succeeded.
 	backoff time.Duration
+	// retryAt is the earliest time of the next dial.
 	retryAt time.Time
 	// handshakeCloses counts consecutive handshakes that the peer has closed.
 	handshakeCloses int
 
-	mu         sync.Mutex
-	conn       *linkConn
+	// mu guards the following fields. It is never held during I/O.
+	mu sync.Mutex
+	// conn is the current connection, or nil.
+	conn *linkConn
+	// pending holds the calls that may have been written to conn, by ID. The goroutine that removes
+	// a call is the only one that may complete it.
 	pending    map[uint32]*call
 	lastCallID uint32
 }
@@ -117,6 +129,7 @@ type call struct {
 	deadline world.Time
 }
 
+// callResult is the outcome of a call: a reply or an error.
 type callResult struct {
 	reply []byte
 	// message replaces reply in a call by World.Start.
@@ -178,6 +191,7 @@ func (l *link) markPending(c *linkConn, o *outgoing) (skip bool, err error) {
 	if o.call.abandoned {
 		return true, nil
 	}
+	// IDs wrap around, so skip 0 and those in use.
 	for l.lastCallID++; l.lastCallID == 0 || l.pending[l.lastCallID] != nil; l.lastCallID++ {
 	}
 	o.call.id = l.lastCallID
@@ -208,14 +222,16 @@ func (l *link) refuse(batch []outgoing, err error) {
 	}
 }
 
-// closeConn closes connection c, or the current connection if c is nil, and resets the calls sent on it.
+// closeConn closes connection c, or the current connection if c is nil, and resets the calls sent
+// on it. It does nothing if c was replaced already, so the reader and the writer may both call it.
 func (l *link) closeConn(c *linkConn) {
 	l.mu.Lock()
 	if l.conn == nil || (c != nil && l.conn != c) {
 		l.mu.Unlock()
 		return
 	}
-	c, l.conn = l.conn, nil
+	c = l.conn
+	l.conn = nil
 	calls := l.pending
 	l.pending = make(map[uint32]*call)
 	l.mu.Unlock()
@@ -245,7 +261,8 @@ func (l *link) connect() (*linkConn, error) {
 		l.retryAt = time.Now().Add(l.backoff/2 + rand.N(l.backoff/2))
 		return nil, err
 	}
-	l.backoff, l.handshakeCloses = 0, 0
+	l.backoff = 0
+	l.handshakeCloses = 0
 	l.mu.Lock()
 	l.conn = c
 	l.mu.Unlock()
@@ -302,7 +319,8 @@ func (l *link) handshake(w *linkConn, old bool) error {
 	defer context.AfterFunc(l.set.ctx, func() { w.c.Close() })()
 	w.cluster = l.set.w.clusterID.Load()
 	first := hello{from: l.set.from, to: l.to, cluster: w.cluster, old: old}.frame()
-	if err := cmp.Or(w.c.SetDeadline(time.Now().Add(handshakeTimeout)), writeFrame(w.w, first), w.w.Flush()); err != nil {
+	deadline := time.Now().Add(handshakeTimeout)
+	if err := cmp.Or(w.c.SetDeadline(deadline), writeFrame(w.w, first), w.w.Flush()); err != nil {
 		return err
 	}
 	f, err := readFrame(w.r, frameHeaderBytes)

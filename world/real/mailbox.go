@@ -11,12 +11,15 @@ import (
 // completions are not. Blocking the disk on the inbox of an actor that waits for the disk would
 // deadlock, and the actor itself bounds its open barriers.
 type mailbox struct {
+	// boundedMax is the maximum number of messages and requests.
 	boundedMax int
 	// notify holds one token while the mailbox may be non-empty.
 	notify chan struct{}
 
-	mu      sync.Mutex
-	events  []world.Event
+	// mu guards the following fields.
+	mu     sync.Mutex
+	events []world.Event
+	// bounded is the number of messages and requests in events.
 	bounded int
 	closed  bool
 }
@@ -56,7 +59,8 @@ func (m *mailbox) take(buf []world.Event, n int) []world.Event {
 		}
 	}
 	buf = append(buf, taken...)
-	if m.events = slices.Delete(m.events, 0, len(taken)); len(m.events) > 0 {
+	m.events = slices.Delete(m.events, 0, len(taken))
+	if len(m.events) > 0 {
 		wake(m.notify)
 	}
 	return buf

@@ -15,10 +15,12 @@ import (
 // procSet holds the procs of a world and the links of their nodes. Procs on one node share its
 // links.
 type procSet struct {
+	// ctx is canceled by Shutdown, which makes procs exit at their next Sleep or Call.
 	ctx    context.Context
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
+	// mu guards links, and orders the start of a proc with the cancellation of ctx.
 	mu    sync.Mutex
 	links map[world.NodeID]*linkSet
 }
@@ -90,6 +92,8 @@ func (p *proc) Sleep(d time.Duration) {
 	}
 }
 
+// Call implements world.Proc. A request that is too large or finds the link's queue full fails with
+// ErrRefused. A request over a cut link is dropped, so that the call times out.
 func (p *proc) Call(to world.Addr, request []byte, timeout time.Duration) ([]byte, error) {
 	f := frame{kind: frameRequest, toActor: to.Actor, payload: request}
 	if f.size() > p.w.cfg.FrameBytesMax {

@@ -22,8 +22,10 @@ type queue[T sized] struct {
 	// notify holds one token while the queue may be non-empty.
 	notify chan struct{}
 
+	// mu guards items and bytes.
 	mu    sync.Mutex
 	items []T
+	// bytes is the total size of items.
 	bytes int
 }
 
@@ -68,7 +70,8 @@ func (q *queue[T]) drain(done <-chan struct{}, handle func(batch []T)) {
 			return
 		case <-q.notify:
 		}
-		if batch = q.takeAll(batch); len(batch) > 0 {
+		batch = q.takeAll(batch)
+		if len(batch) > 0 {
 			handle(batch)
 		}
 	}

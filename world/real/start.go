@@ -29,7 +29,10 @@ func (w *World) postLocal(l *incarnation, to world.Addr, c *call, e world.Event)
 		w.refused.Add(1)
 		return fmt.Errorf("%w: node %d is down", world.ErrRefused, to.Node)
 	}
-	e.Kind, e.Call = world.EventRequest, localConn<<32|world.CallID(c.id)
+	e.Kind = world.EventRequest
+	e.Call = localConn<<32 | world.CallID(c.id)
+	// If take finds nothing, a timeout or a shutdown has completed the call, which must not fail
+	// twice.
 	if !l.post(to.Actor, e) && l.local.take(c.id) != nil {
 		w.refused.Add(1)
 		return fmt.Errorf("%w: actor %s does not exist or its inbox is full", world.ErrRefused, to)

@@ -30,6 +30,7 @@ const (
 	Node
 )
 
+// roleNames holds the organizational unit that grants each role.
 var roleNames = []string{None: "none", Read: "read", Write: "write", Administer: "administer", Node: "node"}
 
 func (r Role) String() string { return roleNames[r] }
@@ -43,6 +44,8 @@ func RoleOf(state *tls.ConnectionState) Role {
 	return certRole(state.PeerCertificates[0])
 }
 
+// certRole returns the highest role that a certificate names, ignoring other organizational units.
+// It does not verify the certificate.
 func certRole(cert *x509.Certificate) Role {
 	best := None
 	for _, unit := range cert.Subject.OrganizationalUnit {
@@ -53,24 +56,31 @@ func certRole(cert *x509.Certificate) Role {
 
 // Files holds the paths of PEM files.
 type Files struct {
-	// Authority is the CA certificate of the cluster and its clients. Cert and Key are this
-	// process's certificate and private key.
-	Authority, Cert, Key string
+	// Authority is the CA certificate of the cluster and its clients.
+	Authority string
+	// Cert is this process's certificate.
+	Cert string
+	// Key is the private key of Cert.
+	Key string
 }
 
 // reloadInterval is the minimum interval between checks for changed files. Checks happen only on new
 // connections.
 const reloadInterval = time.Second
 
-// Identity holds this process's certificate and the authority against which it verifies peers.
+// Identity holds this process's certificate and the authority against which it verifies peers. It
+// is safe for concurrent use.
 type Identity struct {
 	files Files
 
-	mu          sync.Mutex
+	// mu guards the following fields.
+	mu sync.Mutex
+	// lastChecked is when the files were last checked for changes.
 	lastChecked time.Time
-	modTimes    [3]time.Time
-	cert        *tls.Certificate
-	pool        *x509.CertPool
+	// modTimes holds the modification times of the files from which cert and pool were loaded.
+	modTimes [3]time.Time
+	cert     *tls.Certificate
+	pool     *x509.CertPool
 }
 
 // Open loads an Identity from the files.
@@ -79,7 +89,8 @@ func Open(f Files) (*Identity, error) {
 	return i, i.load()
 }
 
-// load reads the files if they have changed.
+// load reads the files if they have changed. After an error, i is unchanged. The caller must hold
+// i.mu, unless i is not shared yet.
 func (i *Identity) load() error {
 	var stamp [3]time.Time
 	for n, path := range []string{i.files.Authority, i.files.Cert, i.files.Key} {
@@ -104,7 +115,9 @@ func (i *Identity) load() error {
 	if !pool.AppendCertsFromPEM(authority) {
 		return fmt.Errorf("load certificates: %s contains no PEM certificate", i.files.Authority)
 	}
-	i.cert, i.pool, i.modTimes = &cert, pool, stamp
+	i.cert = &cert
+	i.pool = pool
+	i.modTimes = stamp
 	return nil
 }
 
@@ -177,6 +190,8 @@ func (i *Identity) PeerConfigs() (accept *tls.Config, dial func() *tls.Config) {
 	}
 }
 
+// requireRole returns a check for tls.Config.VerifyConnection, which runs after the peer's
+// certificate has been verified. Its error wraps ErrRole.
 func requireRole(want Role) func(tls.ConnectionState) error {
 	return func(state tls.ConnectionState) error {
 		if role := certRole(state.PeerCertificates[0]); role < want {

@@ -40,7 +40,8 @@ func (w *World) SpeedClock(id world.NodeID, percent uint64) error {
 	case percent > 100:
 		return fmt.Errorf("speed up clock of node %d: invalid drift of %d percent, want 0 to 100", id, percent)
 	}
-	drift, reading := w.cfg.ClockDrift*percentToFraction(percent), n.clock.read(w.now)
+	drift := w.cfg.ClockDrift * percentToFraction(percent)
+	reading := n.clock.read(w.now)
 	n.clock.driftPPM = int64(drift * million)
 	n.clock.offset += reading.Sub(n.clock.read(w.now)) // the current reading stays the same
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindClock, Node: id, Hash: uint64(n.clock.driftPPM)})

@@ -40,7 +40,8 @@ type NetConfig struct {
 	LatencyMin, LatencyMax time.Duration
 	// Tail is the fraction of messages, from 0 to 1, whose latency lies between LatencyMax and
 	// LatencyTail instead.
-	Tail        float64
+	Tail float64
+	// LatencyTail is the longest latency of a message in the tail. It is ignored if Tail is 0.
 	LatencyTail time.Duration
 	// Loss is the probability that a message, request or reply is lost.
 	Loss float64
@@ -59,7 +60,8 @@ type DiskConfig struct {
 	// SyncMin and SyncMax bound the normal duration of an fsync, which is uniformly distributed.
 	SyncMin, SyncMax time.Duration
 	// Stall is the probability that an fsync takes up to StallMax longer.
-	Stall    float64
+	Stall float64
+	// StallMax bounds the additional duration, which is uniformly distributed.
 	StallMax time.Duration
 }
 

@@ -54,10 +54,12 @@ func (w *World) crash(n *node) (lost uint64) {
 			panic(fmt.Sprintf("sim: node %d made %d commits, but %d are durable", n.id, made, n.syncs.durable))
 		}
 		kept := n.syncs.durable + n.crashRand.Uint64N(made-n.syncs.durable+1)
+		// torn lets the disk leave a part of the first lost commit, as an interrupted write does.
 		torn = n.crashRand.IntN(2) == 0 && kept < made
 		lost = n.disk.Crash(kept, torn)
 		if left := n.position(); left < kept || left > made || lost != made-left {
-			panic(fmt.Sprintf("sim: the disk of node %d had %d commits and should have kept %d, but it lost %d and is at position %d",
+			panic(fmt.Sprintf("sim: the disk of node %d had %d commits and should have kept %d, "+
+				"but it lost %d and is at position %d",
 				n.id, made, kept, lost, left))
 		}
 	}
@@ -68,7 +70,10 @@ func (w *World) crash(n *node) (lost uint64) {
 // endIncarnation ends the node's incarnation: its memory is discarded, and the calls that it had received are
 // reset. Messages already in flight are still delivered.
 func (w *World) endIncarnation(n *node, lost uint64, torn bool) {
-	n.up, n.paused, n.actors, n.deferred = false, false, nil, nil
+	n.up = false
+	n.paused = false
+	n.actors = nil
+	n.deferred = nil
 	n.syncs.held = false
 	n.syncs.running.reset()
 	n.syncs.waiting.reset()

@@ -15,8 +15,10 @@ type linkFault struct {
 	world.LinkFault
 	node *node
 	// owner is the name given to DegradeLinks.
-	owner   string
-	rng     *rand.Rand
+	owner string
+	// rng is nil until the fault first becomes active.
+	rng *rand.Rand
+	// effects includes those of the earlier faults that this one has replaced.
 	effects world.LinkEffects
 }
 
@@ -56,7 +58,8 @@ func (w *World) activate(f *linkFault) {
 	if n.linkRand == nil {
 		n.linkRand = newStream(w.cfg.Seed, "weather", uint64(n.id))
 	}
-	n.degraded, f.rng = f, n.linkRand
+	n.degraded = f
+	f.rng = n.linkRand
 	w.traceNet(n)
 }
 
@@ -98,7 +101,8 @@ func (w *World) Tamper(id world.NodeID, f world.LinkFault) {
 func (w *World) EndTamper(id world.NodeID) (done world.LinkEffects) {
 	if f := w.node(id).tampered; f != nil {
 		w.Tamper(id, world.LinkFault{})
-		done, f.effects = f.effects, done
+		done = f.effects
+		f.effects = world.LinkEffects{}
 	}
 	return done
 }

@@ -19,6 +19,7 @@ func (w *World) SetMessageFilter(s MessageFilter) {
 func (w *World) Forward(from, to world.Addr, payload []byte) {
 	w.mustNotStep("Forward")
 	w.transmit(&event{
-		kind: KindMessage, src: w.node(from.Node), to: w.node(to.Node), actor: to.Actor, from: from, payload: payload, sum: w.payloadHash(payload),
+		kind: KindMessage, src: w.node(from.Node), to: w.node(to.Node), actor: to.Actor, from: from,
+		payload: payload, sum: w.payloadHash(payload),
 	})
 }

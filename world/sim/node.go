@@ -19,27 +19,32 @@ import (
 type node struct {
 	id    world.NodeID
 	index int // index in World.nodes
-	// degraded is the active fault from DegradeLinks, and tampered is the active fault from Tamper.
-	// Each may be nil. linkRand is the random source that all of the node's DegradeLinks faults
-	// share.
-	degraded, tampered *linkFault
-	linkRand           *rand.Rand
-	links              []*link // by index of the destination; nil if never used
+	// degraded is the active fault from DegradeLinks, or nil.
+	degraded *linkFault
+	// tampered is the fault from Tamper, or nil if there has never been one.
+	tampered *linkFault
+	// linkRand is the random source that all of the node's DegradeLinks faults share.
+	linkRand *rand.Rand
+	links    []*link // by index of the destination; nil if never used
 
-	// The remaining fields are valid only after AddNode.
-	added       bool
+	// The remaining fields are valid only after AddNode. added is set by AddNode, and stays set
+	// after RemoveNode.
+	added bool
+	// spec is the argument of AddNode, or zero after RemoveNode.
 	spec        world.Node
 	clock       nodeClock
 	crashRand   *rand.Rand // decides which commits survive a crash
 	disk        world.Disk // nil if the node has no disk
 	syncs       syncQueue
 	incarnation uint64 // counts boots
-	up          bool
-	paused      bool
-	actors      []actor
-	// stall is the extra duration of the current turn, and stalledUntil is the earliest time of the
-	// node's next turn.
-	stall        time.Duration
+	// up is set from a successful boot until the next crash. A paused node is up.
+	up     bool
+	paused bool
+	// actors is indexed by actor number. It is nil while the node is down.
+	actors []actor
+	// stall is the extra duration of the current turn.
+	stall time.Duration
+	// stalledUntil is the earliest time of the node's next turn.
 	stalledUntil world.Time
 	// deferred applies the effects of the turns whose stall ended during a pause.
 	deferred []func()
@@ -50,7 +55,8 @@ type node struct {
 
 // actor is an actor with its inbox.
 type actor struct {
-	impl   world.Actor
+	impl world.Actor
+	// inbox holds the events for the next turn, in the order of their arrival.
 	inbox  []world.Event
 	sums   []uint64 // hashes of the inbox's payloads, under Config.CheckPayloads
 	queued bool     // a turn is in the queue, or held
@@ -70,7 +76,12 @@ func (w *World) node(id world.NodeID) *node {
 	}
 	n := w.nodesByID[id]
 	if n == nil {
-		n = &node{id: id, index: len(w.nodes), procCounts: map[string]uint64{}, pendingCalls: map[world.CallID]struct{}{}}
+		n = &node{
+			id:           id,
+			index:        len(w.nodes),
+			procCounts:   map[string]uint64{},
+			pendingCalls: map[world.CallID]struct{}{},
+		}
 		w.nodesByID[id] = n
 		w.nodes = append(w.nodes, n)
 	}
@@ -94,7 +105,9 @@ func (w *World) AddNode(spec world.Node) error {
 	if n.added {
 		return fmt.Errorf("add node %d: node already exists", spec.ID)
 	}
-	n.added, n.spec, n.disk = true, spec, spec.Disk
+	n.added = true
+	n.spec = spec
+	n.disk = spec.Disk
 	n.clock = newNodeClock(w.cfg.Seed, n.id, w.cfg.ClockDrift)
 	n.crashRand = newStream(w.cfg.Seed, "crash", uint64(n.id))
 	n.syncs.rng = newStream(w.cfg.Seed, "disk", uint64(n.id))
@@ -128,8 +141,13 @@ func (w *World) RemoveNode(id world.NodeID) error {
 	if n.up {
 		w.crash(n)
 	}
-	n.spec, n.disk, n.syncs, n.links = world.Node{}, nil, syncQueue{}, nil
-	n.degraded, n.tampered, n.linkRand = nil, nil, nil
+	n.spec = world.Node{}
+	n.disk = nil
+	n.syncs = syncQueue{}
+	n.links = nil
+	n.degraded = nil
+	n.tampered = nil
+	n.linkRand = nil
 	for _, o := range w.nodes {
 		if n.index < len(o.links) {
 			o.links[n.index] = nil
@@ -156,6 +174,8 @@ func (w *World) Incarnation(id world.NodeID) uint64 {
 	return w.node(id).incarnation
 }
 
+// boot starts a new incarnation, whose actors get fresh random streams and a first turn without
+// events. A failpoint that crashes the node in Boot leaves it down, and is not an error.
 func (w *World) boot(n *node) error {
 	n.incarnation++
 	n.stall, n.stalledUntil = 0, 0
@@ -173,7 +193,8 @@ func (w *World) boot(n *node) error {
 	returned := false
 	defer func() { w.unwinding = !returned }()
 	impls, failpoint, err := n.bootGuarded(envs)
-	w.stepping, returned = nil, true
+	w.stepping = nil
+	returned = true
 	if failpoint != nil {
 		w.failpointCrash(n, failpoint)
 		return nil
@@ -243,7 +264,8 @@ func (w *World) post(n *node, to uint16, ev world.Event, sum uint64) {
 // scheduleTurn schedules a turn of an actor.
 func (w *World) scheduleTurn(n *node, to uint16) {
 	n.actors[to].queued = true
-	w.queue.pushMonotonic(w.timeAfter(w.cfg.TurnDelay), &event{kind: KindTurn, to: n, actor: to, incarnation: n.incarnation})
+	ev := event{kind: KindTurn, to: n, actor: to, incarnation: n.incarnation}
+	w.queue.pushMonotonic(w.timeAfter(w.cfg.TurnDelay), &ev)
 }
 
 // turns is incremented at the start and at the end of every turn in this process.
@@ -254,7 +276,8 @@ var turns atomic.Uint64
 // concurrent use.
 func Turns() uint64 { return turns.Load() }
 
-// runTurn steps an actor with its inbox and converts the effects to events.
+// runTurn steps an actor with its inbox and converts the effects to events. If a failpoint crashes
+// the node during the step, all of the step's effects are dropped.
 func (w *World) runTurn(n *node, actorID uint16) {
 	a := &n.actors[actorID]
 	a.queued = false
@@ -271,7 +294,8 @@ func (w *World) runTurn(n *node, actorID uint16) {
 	}
 	w.tracer.add(TraceEvent{
 		Time: w.now, Kind: KindTurn, Node: n.id, Actor: actorID, Ref: n.position(), Len: len(a.inbox),
-		Hash: uint64(len(out.Sends))<<48 | uint64(len(out.Replies))<<32 | uint64(len(out.Timers))<<16 | uint64(len(out.Barriers)),
+		Hash: uint64(len(out.Sends))<<48 | uint64(len(out.Replies))<<32 |
+			uint64(len(out.Timers))<<16 | uint64(len(out.Barriers)),
 	})
 	w.checkInbox(n, actorID)
 	clear(a.inbox)
@@ -304,18 +328,21 @@ func (w *World) applyEffects(n *node, actorID uint16, out *world.Effects) {
 		w.reply(n, actorID, r)
 	}
 	for _, t := range out.Timers {
-		w.queue.push(w.timeAfter(n.clock.worldDuration(t.Delay)), &event{kind: KindTimer, to: n, actor: actorID, incarnation: n.incarnation, ref: t.Token})
+		ev := event{kind: KindTimer, to: n, actor: actorID, incarnation: n.incarnation, ref: t.Token}
+		w.queue.push(w.timeAfter(n.clock.worldDuration(t.Delay)), &ev)
 	}
 	if len(out.Barriers) > 0 {
 		w.sync(n, actorID, out.Barriers)
 	}
 }
 
-// send puts a one-way message on the network.
+// send puts a one-way message on the network. sum is the result of payloadHash at the time when the
+// actor gave up the payload.
 func (w *World) send(n *node, actorID uint16, s world.Send, sum uint64) {
 	from := world.Addr{Node: n.id, Actor: actorID}
 	if w.filter != nil && n.id != s.To.Node {
-		if s.Payload = w.filter(from, s.To, s.Payload); s.Payload == nil {
+		s.Payload = w.filter(from, s.To, s.Payload)
+		if s.Payload == nil {
 			return
 		}
 		sum = w.payloadHash(s.Payload)

@@ -17,6 +17,8 @@ type proc struct {
 	id   uint64 // index in World.procs, plus 1
 	node *node
 	name string
+	// rng depends only on the seed, the node, the name and the number of earlier procs with that
+	// name.
 	rng  *rand.Rand
 	body func(world.Proc)
 
@@ -24,11 +26,14 @@ type proc struct {
 	stop  func()                  // terminates the parked proc
 	yield func(struct{}) bool     // parks the proc
 
-	call      call
+	// call is the outstanding call, or zero.
+	call call
+	// calls counts the proc's calls, and forms the low bits of their IDs.
 	calls     uint64
 	timeoutAt world.Time // time of the earliest valid timeout event, or never
 	result    []byte     // reply to the last call
-	err       error
+	// err is the error of the last call.
+	err error
 }
 
 var _ world.Proc = (*proc)(nil)

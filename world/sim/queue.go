@@ -13,23 +13,29 @@ type event struct {
 	actor uint16 // number of the destination actor
 	// src is the sending node if the event crosses a link, and nil otherwise.
 	src *node
-	to  *node
+	// to is the destination node. It is nil only for a callback.
+	to *node
 	// incarnation is the destination's incarnation that the event is for, or 0 if the event
 	// survives crashes.
 	incarnation uint64
-	from        world.Addr
-	ref         uint64 // a call, a token or a proc
-	// sum is the hash of payload at the time of sending. It is set only with Config.CheckPayloads.
+	// from is the sender of an event that crosses a link.
+	from world.Addr
+	ref  uint64 // a call, a token or a proc
+	// payload belongs to the world, and may be shared by duplicates of the event.
 	payload []byte
-	sum     uint64
-	fn      func()
+	// sum is the hash of payload at the time of sending. It is set only with Config.CheckPayloads.
+	sum uint64
+	// fn is the function of a KindCallback event.
+	fn func()
 }
 
 // entry is an event's entry in the queue. It is small because the heap moves entries, while events
 // stay in the slab.
 type entry struct {
-	at   world.Time
-	seq  uint64
+	at world.Time
+	// seq orders the entries with equal times. It is unique.
+	seq uint64
+	// slot is the event's index in queue.slab.
 	slot int32
 }
 
@@ -49,11 +55,15 @@ const fanout = 4
 // queue holds future events, ordered by time and, at equal times, by the order in which they were
 // pushed.
 type queue struct {
+	// heap holds the entries of push.
 	heap []entry
+	// fifo holds the entries of pushMonotonic, which are already sorted.
 	fifo entryRing
+	// slab holds the events of both.
 	slab []event
 	free []int32 // unused slots of slab
-	seq  uint64
+	// seq is the sequence number of the latest entry. Sharing it gives heap and fifo one order.
+	seq uint64
 }
 
 func (q *queue) len() int { return len(q.heap) + q.fifo.len() }
@@ -166,6 +176,8 @@ func (r *entryRing) len() int { return r.tail - r.head }
 
 func (r *entryRing) first() *entry { return &r.ring[r.head&(len(r.ring)-1)] }
 
+// push appends p. It panics if p is earlier than the last entry, which would break the queue's
+// order.
 func (r *entryRing) push(p entry) {
 	if r.len() == len(r.ring) {
 		r.grow()
@@ -184,6 +196,8 @@ func (r *entryRing) pop() entry {
 	return p
 }
 
+// grow doubles the capacity. head and tail stay valid, because each entry moves to its index under
+// the new mask.
 func (r *entryRing) grow() {
 	ring := make([]entry, max(ringSizeMin, 2*len(r.ring)))
 	for i := r.head; i < r.tail; i++ {

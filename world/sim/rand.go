@@ -47,6 +47,7 @@ const clockOffsetMax = 4 * time.Hour
 
 // nodeClock is a machine's local clock. It survives crashes.
 type nodeClock struct {
+	// offset is how far the clock is ahead of the world's, apart from the gain from its drift.
 	offset time.Duration
 	// driftPPM is the clock's drift relative to the world's clock, in parts per million.
 	driftPPM int64

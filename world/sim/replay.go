@@ -3,9 +3,10 @@ package sim
 import "math/rand/v2"
 
 const (
-	// replayKinds is the number of message kinds that a link distinguishes, and replaysPerKind is
-	// the number of messages that it keeps of each.
-	replayKinds, replaysPerKind = 64, 4
+	// replayKinds is the number of message kinds that a link distinguishes.
+	replayKinds = 64
+	// replaysPerKind is the number of messages that it keeps of each.
+	replaysPerKind = 4
 	// replayBytesMax is the size of the largest message that is kept.
 	replayBytesMax = 4 << 10
 )
@@ -14,13 +15,18 @@ const (
 // delivered again. Nearly all messages are alike, so it keeps a few of each kind (reservoir
 // sampling).
 type replayBuffer struct {
-	rng   *rand.Rand
+	rng *rand.Rand
+	// kinds is in the order of first appearance. A map would make pick nondeterministic.
 	kinds []replayKind
 }
 
+// replayKind is the sample of one kind of message.
 type replayKind struct {
+	// kind is the result of Config.KindOf.
 	kind uint64
+	// seen counts the messages that were offered to the sample.
 	seen uint64
+	// kept holds 1 to replaysPerKind of them.
 	kept []event
 }
 
