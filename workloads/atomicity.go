@@ -6,9 +6,9 @@ package workloads
 // the group may legitimately appear torn. The number of parts is known only when a deletion ends,
 // so reports of torn reads are deferred until then.
 type atomicityTracker struct {
-	// deleting counts the deletions in progress. multiPart is set once a deletion had, or may have
-	// had, several parts.
-	deleting  int
+	// deleting counts the deletions in progress.
+	deleting int
+	// multiPart is set once a deletion had, or may have had, several parts.
 	multiPart bool
 	// torn holds the torn reads observed during deletions.
 	torn []string
@@ -40,6 +40,8 @@ func (a *atomicityTracker) finishDeletion(whole bool) (violations []string) {
 	return a.takeViolations()
 }
 
+// takeViolations returns the deferred reads once no deletion is in progress. After a deletion in
+// several parts, it discards them and all later ones.
 func (a *atomicityTracker) takeViolations() (violations []string) {
 	switch {
 	case a.multiPart:

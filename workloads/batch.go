@@ -31,7 +31,7 @@ type batchClient struct {
 }
 
 // group is a set of keys that are written together, plus their companion. No other keys lie in its
-// range.
+// range. The keys of the prefix "p/" are "p/0" to "p/3", and the companion is "p/n".
 type group struct{ prefix string }
 
 // groupKeys is the number of keys in a group.
@@ -132,6 +132,8 @@ func (b *batchClient) recreateCompanion(g group) keyState {
 	return b.cas(key, absent, b.value())
 }
 
+// putGroup writes the group and its companion in one batch. The values are a unique tag and the
+// key's index, such as c3-17.2, so that a reader can tell which batch wrote each of them.
 func (b *batchClient) putGroup(g group) {
 	tag := b.value()
 	var pairs []checker.KV
@@ -153,6 +155,7 @@ func (b *batchClient) deleteGroup(g group) {
 	b.report(w.finishDeletion(b.wasAtomic(err)))
 }
 
+// getGroup reads the group without its companion in one BatchGet, and checks that it is not torn.
 func (b *batchClient) getGroup(g group) {
 	ops := b.beginAll(g.keys(), checker.Op{Kind: checker.Get})
 	values, err := request(b.Ctx, reading, func(ctx context.Context, kv Batches) ([]Value, error) {
@@ -181,9 +184,11 @@ func (b *batchClient) checkAtomic(g group, what string, pairs []checker.KV, limi
 	for _, p := range pairs {
 		whole = whole && batchOf(p) == batchOf(pairs[0])
 	}
-	if b.torn = !whole; b.torn {
+	b.torn = !whole
+	if b.torn {
 		b.report(b.Keys.atomicityOf(g).recordTornRead(fmt.Sprintf(
-			"%s by client %d observed a torn batch at %s: the %d keys of %s are always written together, but it read %v",
+			"%s by client %d observed a torn batch at %s: "+
+				"the %d keys of %s are always written together, but it read %v",
 			what, b.ID, b.Proc.Now(), groupKeys, g.prefix, pairs)))
 	}
 }

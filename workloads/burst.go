@@ -11,12 +11,15 @@ import (
 // most of the CPU time of a simulated run, and those far from a fault find few bugs. All clients
 // share one Burst.
 type Burst struct {
-	// A burst starts Before a fault, so that operations are in flight, and ends After it. PauseMax is
-	// a client's longest pause between bursts.
-	Before, After, PauseMax time.Duration
-	// due holds the times at which faults start or end, in ascending order. until is the end of the
-	// latest burst.
-	due   []world.Time
+	// Before is how long before a fault a burst starts, so that operations are in flight.
+	Before time.Duration
+	// After is how long after a fault a burst ends.
+	After time.Duration
+	// PauseMax is a client's longest pause between bursts.
+	PauseMax time.Duration
+	// due holds the times at which faults start or end, in ascending order.
+	due []world.Time
+	// until is the end of the burst of the latest call to Begin.
 	until world.Time
 }
 
@@ -34,7 +37,8 @@ func (b *Burst) Begin(now world.Time) {
 	}
 }
 
-// untilNext returns the time until the next burst, capped at limit.
+// untilNext returns the time until the next burst, capped at limit. It returns 0 during a burst,
+// and discards the times whose bursts are over.
 func (b *Burst) untilNext(now world.Time, limit time.Duration) time.Duration {
 	for len(b.due) > 0 && b.due[0].Add(b.After) <= now {
 		b.due = b.due[1:]

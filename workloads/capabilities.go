@@ -13,18 +13,43 @@ import (
 type capability struct {
 	// description completes the sentence "the workload needs a client ...".
 	description string
-	has         func(KV) bool
+	// has reports whether a client has the capability.
+	has func(KV) bool
 }
 
 var (
-	rangesCapability   = capability{"that scans and deletes ranges (Ranges)", implements[Ranges]}
-	batchesCapability  = capability{"that reads and writes several keys at once (Batches)", implements[Batches]}
-	txnCapability      = capability{"with transactions (Transactions)", implements[Transactions]}
-	queuesCapability   = capability{"with queues (Queues)", implements[Queues]}
-	streamsCapability  = capability{"with streams (Streams)", implements[Streams]}
-	watchesCapability  = capability{"with watches (Watches)", func(kv KV) bool { return implements[Watches](kv) || implements[Feeds](kv) }}
-	requestsCapability = capability{"with general requests to a store with revisions (Requests)", implements[Requests]}
-	locksCapability    = capability{"with locks (Locks)", implements[Locks]}
+	rangesCapability = capability{
+		description: "that scans and deletes ranges (Ranges)",
+		has:         implements[Ranges],
+	}
+	batchesCapability = capability{
+		description: "that reads and writes several keys at once (Batches)",
+		has:         implements[Batches],
+	}
+	txnCapability = capability{
+		description: "with transactions (Transactions)",
+		has:         implements[Transactions],
+	}
+	queuesCapability = capability{
+		description: "with queues (Queues)",
+		has:         implements[Queues],
+	}
+	streamsCapability = capability{
+		description: "with streams (Streams)",
+		has:         implements[Streams],
+	}
+	watchesCapability = capability{
+		description: "with watches (Watches)",
+		has:         func(kv KV) bool { return implements[Watches](kv) || implements[Feeds](kv) },
+	}
+	requestsCapability = capability{
+		description: "with general requests to a store with revisions (Requests)",
+		has:         implements[Requests],
+	}
+	locksCapability = capability{
+		description: "with locks (Locks)",
+		has:         implements[Locks],
+	}
 )
 
 // implements reports whether a client implements the interface A.

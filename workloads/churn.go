@@ -5,7 +5,8 @@ import "fmt"
 // churn keeps creating keys so that regions grow until they split. Most new keys go to a hot range
 // that moves over time, so that regions grow unevenly.
 func churn(c *Ctx) {
-	if c.Knobs = c.Knobs.withDefaults(); c.Knobs.ValueMax <= 0 {
+	c.Knobs = c.Knobs.withDefaults()
+	if c.Knobs.ValueMax <= 0 {
 		c.Knobs.ValueMin, c.Knobs.ValueMax = churnValueMin, churnValueMax
 	}
 	ch := &churnClient{Ctx: c, grid: gridFor(c.Knobs.Regions)}
@@ -13,8 +14,13 @@ func churn(c *Ctx) {
 }
 
 // Sizes of values in bytes.
-const churnValueMin, churnValueMax = 100, 1000
+const (
+	churnValueMin = 100
+	churnValueMax = 1000
+)
 
+// churnClient is a client of the churn workload. It writes only its own keys, and reads those of
+// all clients.
 type churnClient struct {
 	*Ctx
 	grid grid
@@ -22,6 +28,7 @@ type churnClient struct {
 	ownKeys []ownKey
 }
 
+// ownKey is a key of one client, with the state that its last write left.
 type ownKey struct {
 	key  string
 	last keyState
@@ -37,9 +44,12 @@ const (
 	churnRecentPct = 16 // read a recently created key of any client
 	// churnRecent is the number of keys that count as recent.
 	churnRecent = 32
-	// churnHotPct is the percentage of new keys that go to the hot range. The range is
-	// churnHotBuckets wide and moves after every churnHotKeys keys of a client.
-	churnHotPct, churnHotBuckets, churnHotKeys = 70, 16, 128
+	// churnHotPct is the percentage of new keys that go to the hot range.
+	churnHotPct = 70
+	// churnHotBuckets is the width of the hot range.
+	churnHotBuckets = 16
+	// churnHotKeys is the number of keys of a client after which the hot range moves.
+	churnHotKeys = 128
 	// churnInitialHotRanges is the number of hot ranges that a run of a few seconds reaches.
 	churnInitialHotRanges = 4
 )

@@ -18,7 +18,8 @@ type Hold struct {
 	since world.Time
 	// written is the key of the first tracked write, or "" if there is none yet.
 	written string
-	reads   uint64
+	// reads counts the reads of the held clients since Begin.
+	reads uint64
 }
 
 const (
@@ -70,7 +71,8 @@ func (c *Ctx) stepIfHeld() bool {
 		c.timeout = unheldTimeout
 		return false
 	}
-	if c.timeout = heldTimeout; h.written == "" {
+	c.timeout = heldTimeout
+	if h.written == "" {
 		c.Proc.Sleep(holdPollInterval)
 	} else {
 		h.reads++

@@ -8,7 +8,8 @@ type hotSet struct {
 	*Ctx
 	grid grid
 	// dir is the part of the keys that names the workload, such as "/r".
-	dir         string
+	dir string
+	// slots has one element for each of Knobs.HotKeys.
 	slots       []hotSlot
 	rotateAfter int
 	// members returns the keys that are retired with a slot's key. If it is nil, only the key
@@ -22,6 +23,7 @@ type hotSlot struct {
 	last       keyState
 }
 
+// newHotSet returns hot keys under dir, whose states are unknown.
 func (c *Ctx) newHotSet(dir string) hotSet {
 	k := c.Knobs.withDefaults()
 	return hotSet{
@@ -31,7 +33,8 @@ func (c *Ctx) newHotSet(dir string) hotSet {
 }
 
 // hotKey returns the key of a slot's generation. Each generation lies in a different part of the
-// key space, and the slots stay evenly spread.
+// key space, and the slots stay evenly spread. For example, generation 1 of slot 0 under "/r" is
+// "k25/r/0/1".
 func (g grid) hotKey(dir string, slot, slots, generation int) string {
 	return g.key(g.slotBucket(slot, slots, generation), fmt.Sprintf("%s/%d/%d", dir, slot, generation))
 }
@@ -40,6 +43,7 @@ func (g grid) hotKey(dir string, slot, slots, generation int) string {
 // this client last saw the key. The caller updates that state.
 func (h *hotSet) use(i int) (key string, last *keyState) {
 	generation, rotated := h.Keys.advance(i, len(h.slots), h.rotateAfter)
+	// Only the client that causes a rotation retires the old key, so that it is retired once.
 	if rotated {
 		old := []string{h.grid.hotKey(h.dir, i, len(h.slots), generation-1)}
 		if h.members != nil {

@@ -92,9 +92,12 @@ func splitMix64(x uint64) uint64 {
 // similar speed still contend for the same keys, because key names depend only on the workload,
 // slot and generation.
 type KeySet struct {
-	slots   []slot
+	// slots holds the generation of each hot key or window. It grows on first use.
+	slots []slot
+	// retired holds the keys that no client chooses for new writes, oldest first.
 	retired []string
-	used    []string
+	// used holds the result of Used, and seen holds the same keys as a set.
+	used []string
 	// seen and groups are used only for lookups. Iterating over them would expose Go's random map
 	// order and make runs nondeterministic.
 	seen   map[string]struct{}
@@ -111,9 +114,9 @@ type KeySet struct {
 	revisions *revisionRun
 	// batches counts the atomicity checks of groups.
 	batches uint64
-	// partialReads counts the multi-key reads that were served in parts. reportedReadSkew is set
-	// once such a read was reported for observing two states of one region.
-	partialReads     uint64
+	// partialReads counts the multi-key reads that were served in parts.
+	partialReads uint64
+	// reportedReadSkew is set once such a read was reported for observing two states of one region.
 	reportedReadSkew bool
 	// reportedRejectedDelete is set once a deletion was reported for taking effect despite being rejected.
 	reportedRejectedDelete bool
@@ -127,13 +130,19 @@ func (s *KeySet) PartialReads() uint64 { return s.partialReads }
 
 // slot holds one hot key or group of keys, which changes with each generation.
 type slot struct {
-	generation, ops int
+	generation int
+	// ops counts the operations of this generation toward its retirement.
+	ops int
 }
 
 // NewKeySet returns an empty KeySet.
 func NewKeySet() *KeySet {
-	return &KeySet{seen: map[string]struct{}{}, groups: map[string]*atomicityTracker{}, acked: map[string]int64{},
-		outstanding: map[string]map[string]bool{}}
+	return &KeySet{
+		seen:        map[string]struct{}{},
+		groups:      map[string]*atomicityTracker{},
+		acked:       map[string]int64{},
+		outstanding: map[string]map[string]bool{},
+	}
 }
 
 // Used returns all keys that were ever used, in order of first use. The caller must not modify the
@@ -156,7 +165,8 @@ func (s *KeySet) advance(i, slots, rotateAfter int) (generation int, rotated boo
 	}
 	sl := &s.slots[i]
 	if sl.ops >= rotateAfter {
-		sl.ops, rotated = 0, true
+		rotated = true
+		sl.ops = 0
 		sl.generation++
 	}
 	sl.ops++

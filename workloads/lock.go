@@ -17,11 +17,13 @@ const (
 	lockTTL = 2 * time.Second
 	// lockValidity is how long a client relies on a lease. It is shorter than lockTTL to allow for
 	// clocks that run at different speeds.
-	lockValidity   = lockTTL * 9 / 10
+	lockValidity = lockTTL * 9 / 10
+	// lockRenewEvery lets several renewals fail before a holder stops relying on its lease.
 	lockRenewEvery = lockTTL / 5
 	// The first lock is held for up to lockShortMax, so that it changes holders often. The other
 	// locks are held for up to lockLongMax, so that faults occur while they are held.
-	lockShortMax, lockLongMax = 50 * time.Millisecond, 12 * lockTTL
+	lockShortMax = 50 * time.Millisecond
+	lockLongMax  = 12 * lockTTL
 	// lockAbandonPct is the percentage of holders that let their lease expire, like a crashed
 	// client.
 	lockAbandonPct = 3
@@ -34,7 +36,8 @@ const (
 // locks repeatedly acquires one of a few locks, renews its lease for a while, and releases it.
 func locks(c *Ctx) {
 	c.loop(func() {
-		lock, hold := c.Rand.IntN(max(2, c.Clients/lockClients)), lockLongMax
+		lock := c.Rand.IntN(max(2, c.Clients/lockClients))
+		hold := lockLongMax
 		if lock == 0 {
 			hold = lockShortMax
 		}
@@ -48,7 +51,8 @@ func locks(c *Ctx) {
 // finalLock checks that a lock can be taken after all faults.
 func finalLock(c *Ctx, name string) bool { return c.holdLock(name, 0, false) }
 
-// holdLock holds a lock for some time. It returns false if it did not get the lock.
+// holdLock holds a lock for some time. It returns false if it did not get the lock. If abandon is
+// set, it lets the lease expire instead of unlocking.
 func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
 	op := c.begin(checker.Op{Kind: checker.Acquire, Key: name})
 	fence, err := request(c, writing, func(ctx context.Context, l Locks) (int64, error) {
@@ -62,6 +66,7 @@ func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
 		return false
 	}
 	renew := func(ctx context.Context, l Locks) error { return l.Renew(ctx, name, lockTTL) }
+	// The system starts a lease at some time during the request, so count from the request's start.
 	trusted := op.Invoke.Add(lockValidity)
 	for end := c.Proc.Now().Add(hold); c.Proc.Now() < end && !c.Stop(); {
 		c.Proc.Sleep(min(lockRenewEvery, end.Sub(c.Proc.Now())))
@@ -72,6 +77,8 @@ func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
 	if abandon {
 		c.Proc.Sleep(max(0, trusted.Sub(c.Proc.Now())))
 	}
+	// The release is backdated if the lease ran out before it, since the lock may have had another
+	// holder since then.
 	release := c.Rec.Begin(checker.Op{Kind: checker.Release, Key: name}, min(trusted, c.Proc.Now()))
 	if !abandon {
 		// If this fails, the lease frees the lock.

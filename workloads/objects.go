@@ -40,6 +40,7 @@ const (
 // errContended is the error of an update whose compare-and-swap attempts all failed.
 var errContended = NoEffect(errors.New("too much contention: every compare-and-swap attempt failed"))
 
+// lists runs a client of the append workload, whose objects are lists of unique elements.
 func lists(c *Ctx) {
 	c.runObjectClient("/a", checker.Append, appendElement)
 }
@@ -51,6 +52,7 @@ func appendElement(old, element string) string {
 	return old + objectSeparator + element
 }
 
+// sets runs a client of the set workload. A set is stored sorted and without duplicates.
 func sets(c *Ctx) {
 	c.runObjectClient("/s", checker.Add, func(old, element string) string {
 		all := strings.Split(appendElement(old, element), objectSeparator)
@@ -59,6 +61,8 @@ func sets(c *Ctx) {
 	})
 }
 
+// counters runs a client of the counter workload. A counter is a decimal number, and an absent one
+// is 0.
 func counters(c *Ctx) {
 	c.runObjectClient("/n", checker.Increment, func(old, _ string) string {
 		n, err := strconv.ParseInt(old, 10, 64)
@@ -98,7 +102,9 @@ func (c *Ctx) runObjectClient(dir string, kind checker.OpKind, apply func(old, e
 	})
 }
 
-// swapUntilApplied reads an object and swaps it for its updated value, until a swap succeeds.
+// swapUntilApplied reads an object and swaps it for its updated value, until a swap succeeds. It
+// stops at the first error of a swap, because repeating one that may have succeeded could apply the
+// update twice.
 func (c *Ctx) swapUntilApplied(key, element string, apply func(old, element string) string) error {
 	old, err := c.requestGet(key)
 	for swaps := 0; err == nil; swaps++ {

@@ -13,10 +13,13 @@ var (
 	AtomicRegionReads = checker.Property{Title: "a multi-key read observes two states of one region",
 		Anomaly: readSkew, Text: "A multi-key read observes a single snapshot of each region."}
 
+	// rejectedDeletions is checked by every range deletion; see Ctx.deleteRange.
 	rejectedDeletions = checker.Property{Title: "a rejected range deletion partly takes effect",
 		Text: "An operation that is reported as not executed has no effect."}
+	// completeResponses is checked before the results of a transaction are recorded.
 	completeResponses = checker.Property{Title: "incomplete response to a transaction",
 		Text: "A transaction returns one value for each key that it reads."}
+	// consumerProgress is checked when a stream or a watch catches up at the end of a run.
 	consumerProgress = checker.Property{Title: "a consumer does not catch up", Follows: true,
 		Text: "After all faults have healed, a consumer receives every acknowledged record."}
 )

@@ -39,25 +39,30 @@ const (
 type heldMessage struct {
 	Message
 	queue string
-	due   time.Duration
+	// due is measured from the start of the run.
+	due time.Duration
 }
 
 // queues enqueues messages and takes them. It acknowledges most at once, and others out of order,
 // after their redelivery timeout, negatively or never.
 func queues(c *Ctx) {
-	abandonPct, releasePct, holdPct := c.Rand.IntN(queueHabitPctMax), c.Rand.IntN(queueHabitPctMax), c.Rand.IntN(queueHabitPctMax)
+	abandonPct := c.Rand.IntN(queueHabitPctMax)
+	releasePct := c.Rand.IntN(queueHabitPctMax)
+	holdPct := c.Rand.IntN(queueHabitPctMax)
 	enqueuePct := queueEnqueuePctMin + c.Rand.IntN(100-queueEnqueuePctMin)
 	_, releases := unwrap(c.Client).(Releases)
 	names := QueueNames()
 	var held []heldMessage
 	hold := func(queue string, m Message) {
-		held = append(held, heldMessage{m, queue, time.Duration(c.Proc.Now()) + c.randomDuration(queueHoldMax)})
+		due := time.Duration(c.Proc.Now()) + c.randomDuration(queueHoldMax)
+		held = append(held, heldMessage{Message: m, queue: queue, due: due})
 	}
 	c.loop(func() {
 		now := time.Duration(c.Proc.Now())
 		if i := slices.IndexFunc(held, func(h heldMessage) bool { return h.due <= now }); i >= 0 {
 			h := held[i]
-			if held = slices.Delete(held, i, i+1); !c.acknowledge(h.queue, h.Message) {
+			held = slices.Delete(held, i, i+1)
+			if !c.acknowledge(h.queue, h.Message) {
 				hold(h.queue, h.Message)
 			}
 			return
@@ -88,6 +93,8 @@ func (c *Ctx) outstanding(queue string) map[string]bool {
 	return c.Keys.outstanding[queue]
 }
 
+// enqueue adds a unique message. The message is outstanding before the request, because another
+// client may take and acknowledge it before the response arrives.
 func (c *Ctx) enqueue(queue string) {
 	value := c.newValue(0, 0)
 	c.outstanding(queue)[value] = true
@@ -137,7 +144,8 @@ func finalQueue(c *Ctx, queue string) bool {
 			continue
 		} else if !responded {
 			// The lost response may have held a message, which is now due a timeout later.
-			if polls -= drainPollsPerTimeout; polls < 0 {
+			polls -= drainPollsPerTimeout
+			if polls < 0 {
 				return false
 			}
 			continue
@@ -151,7 +159,8 @@ func finalQueue(c *Ctx, queue string) bool {
 			return q.Backlog(ctx, queue)
 		})
 		if err != nil {
-			if c.end(op, NoEffect(err)); polls == 0 {
+			c.end(op, NoEffect(err))
+			if polls == 0 {
 				return false
 			}
 			polls--
@@ -164,7 +173,8 @@ func finalQueue(c *Ctx, queue string) bool {
 		} else if left > 0 {
 			op.Found, op.Read = true, fmt.Sprint("a backlog of ", left)
 		}
-		if c.end(op, NoEffect(err)); done {
+		c.end(op, NoEffect(err))
+		if done {
 			return true
 		}
 		c.Proc.Sleep(drainPollInterval)

@@ -27,8 +27,10 @@ func CheckRate(rate int) error {
 // can take the next slot, so oversleeping does not accumulate, and the other clients continue while
 // one waits for a response.
 type RateLimiter struct {
+	// interval is the time between two slots.
 	interval time.Duration
-	next     world.Time
+	// next is the time of the first free slot. It is in the past while clients are behind.
+	next world.Time
 }
 
 // NewRateLimiter returns a RateLimiter for rate operations per second, or nil if rate is 0.
@@ -62,7 +64,8 @@ func (c *Ctx) waitForRateLimit() {
 	}
 	due := c.Pace.reserve(c.Proc.Now())
 	for wait := due.Sub(c.Proc.Now()); wait > 0; wait = due.Sub(c.Proc.Now()) {
-		if c.Proc.Sleep(min(wait, stopPollInterval)); c.Stop() {
+		c.Proc.Sleep(min(wait, stopPollInterval))
+		if c.Stop() {
 			return
 		}
 	}
@@ -72,10 +75,11 @@ func (c *Ctx) waitForRateLimit() {
 // once it reaches the operation limit. Clients therefore contend at any rate, and no key's history
 // is expensive to check.
 const (
-	hotRate        = 100
-	hotMin, hotMax = 2, 64
-	retireSeconds  = 10
-	retireMin      = 20
+	hotRate       = 100
+	hotMin        = 2
+	hotMax        = 64
+	retireSeconds = 10
+	retireMin     = 20
 )
 
 // hotKeys and rotateAfter return the defaults of the knobs for a rate.

@@ -19,7 +19,9 @@ func (p LogPosition) sameRange(q LogPosition) bool {
 
 // sameSnapshot reports whether all parts of a response come from one snapshot.
 func sameSnapshot(at []LogPosition) bool {
-	return len(at) == 0 || !slices.ContainsFunc(at[1:], func(p LogPosition) bool { return !p.sameRange(at[0]) || p.Index != at[0].Index })
+	return len(at) == 0 || !slices.ContainsFunc(at[1:], func(p LogPosition) bool {
+		return !p.sameRange(at[0]) || p.Index != at[0].Index
+	})
 }
 
 // checkSnapshot reports a read that observed two states of one region. At most one violation is
@@ -35,8 +37,9 @@ func (c *Ctx) checkSnapshot(what string, err error) {
 			if p.sameRange(q) && p.Index != q.Index && !c.Keys.reportedReadSkew {
 				c.Keys.reportedReadSkew = true
 				c.Fail(AtomicRegionReads,
-					"%s by client %d at %s observed two states of one region: %s, version %d, was read at index %d and "+
-						"at %d", what, c.ID, c.Proc.Now(), phrase.Region(p.Region), p.Epoch.Version, p.Index, q.Index)
+					"%s by client %d at %s observed two states of one region: "+
+						"%s, version %d, was read at index %d and at %d",
+					what, c.ID, c.Proc.Now(), phrase.Region(p.Region), p.Epoch.Version, p.Index, q.Index)
 			}
 		}
 	}

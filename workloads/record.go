@@ -17,6 +17,7 @@ type keyState struct {
 	value string
 }
 
+// absent is the state of a key that is known not to exist. The zero keyState is the unknown state.
 var absent = keyState{known: true}
 
 func present(value string) keyState { return keyState{known: true, found: true, value: value} }
@@ -42,7 +43,7 @@ func (c *Ctx) position() *LogPosition {
 // wasAtomic reports whether the last call succeeded and was atomic.
 func (c *Ctx) wasAtomic(err error) bool { return err == nil && sameSnapshot(c.positions()) }
 
-// begin records the invocation of an operation.
+// begin records the invocation of an operation. It adds the key to those that the run has used.
 func (c *Ctx) begin(op checker.Op) *checker.Op {
 	if op.Kind != checker.Scan {
 		c.Keys.use(op.Key)
@@ -54,7 +55,11 @@ func (c *Ctx) begin(op checker.Op) *checker.Op {
 // it succeeded.
 func (c *Ctx) end(op *checker.Op, err error) bool {
 	if at := c.position(); err == nil && at != nil {
-		op.Region, op.Epoch, op.Term, op.ApplyIndex, op.Store = at.Region, at.Epoch, at.Term, at.Index, at.Store
+		op.Region = at.Region
+		op.Epoch = at.Epoch
+		op.Term = at.Term
+		op.ApplyIndex = at.Index
+		op.Store = at.Store
 		op.Revision = at.Revision
 	}
 	return c.endAs(op, err)
@@ -114,7 +119,8 @@ func (c *Ctx) get(key string) keyState {
 
 func (c *Ctx) put(key, value string) keyState {
 	op := c.begin(checker.Op{Kind: checker.Put, Key: key, Value: short(value)})
-	return c.endIn(present(value), op, write(c, func(ctx context.Context, kv KV) error { return kv.Put(ctx, key, value) }))
+	err := write(c, func(ctx context.Context, kv KV) error { return kv.Put(ctx, key, value) })
+	return c.endIn(present(value), op, err)
 }
 
 func (c *Ctx) delete(key string) keyState {
@@ -138,6 +144,7 @@ func (c *Ctx) compareAndDelete(key, expect string) keyState {
 	return c.finishSwap(op, swap, err, absent)
 }
 
+// expectedValue returns checker.Op.Expect for a state, which is nil for an absent key.
 func expectedValue(s keyState) *string {
 	if !s.found {
 		return nil
@@ -145,15 +152,20 @@ func expectedValue(s keyState) *string {
 	return new(short(s.value))
 }
 
+// finishSwap records the outcome of a conditional write, and returns the key's state: after if the
+// write happened, and otherwise the value that it observed, if the client reports one.
 func (c *Ctx) finishSwap(op *checker.Op, swap Swap, err error, after keyState) keyState {
 	switch {
 	case err != nil:
 	case swap.Swapped:
 		op.Swapped = true
 	case swap.Seen == nil:
-		op.ReadUnknown, after = true, keyState{}
+		op.ReadUnknown = true
+		after = keyState{}
 	default:
-		op.Found, op.Read, after = swap.Seen.Found, short(swap.Seen.Value), stateOf(*swap.Seen)
+		op.Found = swap.Seen.Found
+		op.Read = short(swap.Seen.Value)
+		after = stateOf(*swap.Seen)
 	}
 	return c.endIn(after, op, err)
 }
@@ -171,7 +183,8 @@ func (c *Ctx) scan(start, end string, limit int, reverse bool) (seen []checker.K
 		return kv.Scan(ctx, start, end, limit, reverse)
 	})
 	if reverse {
-		if slices.Reverse(pairs); len(pairs) >= limit {
+		slices.Reverse(pairs)
+		if len(pairs) >= limit {
 			op.Start = pairs[0].Key
 		}
 	}

@@ -7,11 +7,13 @@ func register(c *Ctx) {
 	c.loop(r.step)
 }
 
+// registerClient is a client of the register workload.
 type registerClient struct {
 	hotSet
-	// currentSlot is the slot that a reader uses, and readsLeft is the number of reads before it chooses
-	// another.
-	currentSlot, readsLeft int
+	// currentSlot is the slot that a reader uses.
+	currentSlot int
+	// readsLeft is the number of reads before a reader chooses another slot.
+	readsLeft int
 }
 
 // coldKey returns a rarely used key in the given bucket.
@@ -47,7 +49,8 @@ func (r *registerClient) chooseSlot(slots int) int {
 		return r.Rand.IntN(slots)
 	}
 	if r.readsLeft == 0 {
-		r.currentSlot, r.readsLeft = r.Rand.IntN(slots), 1<<r.Rand.IntN(registerStayLog)
+		r.currentSlot = r.Rand.IntN(slots)
+		r.readsLeft = 1 << r.Rand.IntN(registerStayLog)
 	}
 	r.readsLeft--
 	return r.currentSlot

@@ -16,6 +16,8 @@ type Wrapper interface {
 	Request(timeout time.Duration, f func(context.Context) (wrote bool, err error)) error
 }
 
+// unwrap returns the client that performs the requests of kv. Use it only to test for optional
+// interfaces.
 func unwrap(kv KV) KV {
 	if w, ok := kv.(Wrapper); ok {
 		return w.Unwrap()
@@ -26,7 +28,10 @@ func unwrap(kv KV) KV {
 // access specifies whether a request changes the system.
 type access bool
 
-const reading, writing access = false, true
+const (
+	reading access = false
+	writing access = true
+)
 
 // request makes one request through the client's interface A. Workloads make all their requests
 // this way.
@@ -38,6 +43,7 @@ func request[A, R any](c *Ctx, a access, f func(context.Context, A) (R, error)) 
 	var result R
 	err := w.Request(c.timeout, func(ctx context.Context) (wrote bool, err error) {
 		result, err = f(ctx, w.Unwrap().(A))
+		// A conditional write whose comparison failed has changed nothing.
 		swap, compared := any(result).(Swap)
 		return a == writing && err == nil && (!compared || swap.Swapped), err
 	})
@@ -50,6 +56,7 @@ func write[A any](c *Ctx, f func(context.Context, A) error) error {
 	return err
 }
 
+// requestGet and requestSwap make a request without recording it.
 func (c *Ctx) requestGet(key string) (Value, error) {
 	return request(c, reading, func(ctx context.Context, kv KV) (Value, error) { return kv.Get(ctx, key) })
 }

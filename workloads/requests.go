@@ -42,16 +42,27 @@ const (
 type Step struct {
 	Kind checker.OpKind
 	// Key is the target or, if End is set, the start of the range [Key, End).
-	Key, End, Value string
-	// Revision is the revision to compact or to read; 0 reads the current state. Lease is the lease
-	// of a put, or 0. Limit is the maximum number of entries to read, or 0.
-	Revision, Lease, Limit int64
-	// KeysOnly, CountOnly and Descend modify a read. Local reads the node's own state, which may be
-	// stale.
-	KeysOnly, CountOnly, Descend, Local bool
-	// Previous requests the entries that a write replaces. Physical makes a compaction wait until
-	// the data is removed.
-	Previous, Physical bool
+	Key, End string
+	// Value is the value of a put.
+	Value string
+	// Revision is the revision to compact or to read; 0 reads the current state.
+	Revision int64
+	// Lease is the lease to grant or revoke. For a put, it is the key's lease, or 0.
+	Lease int64
+	// Limit is the maximum number of entries to read, or 0 for no limit.
+	Limit int64
+	// KeysOnly makes a read omit the values.
+	KeysOnly bool
+	// CountOnly makes a read return only Result.Count.
+	CountOnly bool
+	// Descend makes a read return the highest keys first.
+	Descend bool
+	// Local reads the node's own state, which may be stale.
+	Local bool
+	// Previous requests the entries that a write replaces.
+	Previous bool
+	// Physical makes a compaction wait until the data is removed.
+	Physical bool
 }
 
 // Entry is a key with its value, the revision of its last change and its version. In Request.If, it
@@ -65,6 +76,7 @@ type Entry struct {
 type Response struct {
 	// Revision is the revision of the store after the request.
 	Revision int64
+	// TookElse reports whether a condition of a transaction failed.
 	TookElse bool
 	Results  []Result
 }
@@ -90,12 +102,19 @@ type requestRecord struct {
 // execute performs a request and records it. keys must include all existing keys that the request
 // can delete.
 func (c *Ctx) execute(r Request, keys []string) (Response, error) {
-	rec := requestRecord{c, checker.Op{Invoke: c.Proc.Now()}}
-	steps, writes, others := r.Then, rec.beginWrites(r.Then, keys), rec.beginWrites(r.Else, keys)
+	rec := requestRecord{Ctx: c, base: checker.Op{Invoke: c.Proc.Now()}}
+	// The branch is unknown until the response, so the writes of both are invoked. steps and writes
+	// belong to the branch taken.
+	steps := r.Then
+	writes := rec.beginWrites(r.Then, keys)
+	others := rec.beginWrites(r.Else, keys)
 	changes := slices.ContainsFunc(slices.Concat(r.Then, r.Else), func(s Step) bool { return s.Kind.Writes() })
-	resp, err := request(c, access(changes), func(ctx context.Context, kv Requests) (Response, error) { return kv.Execute(ctx, r) })
+	resp, err := request(c, access(changes), func(ctx context.Context, kv Requests) (Response, error) {
+		return kv.Execute(ctx, r)
+	})
 	if resp.TookElse {
-		steps, writes, others = r.Else, others, writes
+		steps = r.Else
+		writes, others = others, writes
 	}
 	if err == nil && len(resp.Results) != len(steps) {
 		err = fmt.Errorf("a request with %d steps returned %d results", len(steps), len(resp.Results))
@@ -120,7 +139,13 @@ func (c *Ctx) execute(r Request, keys []string) (Response, error) {
 	}
 	for _, e := range r.If {
 		if !resp.TookElse || len(r.If) == 1 { // otherwise any of the conditions may be false
-			rec.add(checker.Op{Kind: checker.Compare, Key: e.Key, Swapped: !resp.TookElse, Revision: before, Detail: &checker.Detail{If: &e.Condition}})
+			rec.add(checker.Op{
+				Kind:     checker.Compare,
+				Key:      e.Key,
+				Swapped:  !resp.TookElse,
+				Revision: before,
+				Detail:   &checker.Detail{If: &e.Condition},
+			})
 		}
 	}
 	at := before
@@ -135,7 +160,9 @@ func (c *Ctx) execute(r Request, keys []string) (Response, error) {
 		}
 		at = resp.Revision
 		for _, op := range writes[i] {
-			op.Revision, op.Store = at, rec.base.Store
+			op.Revision = at
+			op.Store = rec.base.Store
+			// A delete found the key if it deleted every candidate, or if it returned the key.
 			op.Found = s.Kind == checker.Delete && (result.Count == int64(len(writes[i])) ||
 				slices.ContainsFunc(result.Entries, func(e Entry) bool { return e.Key == op.Key }))
 			c.endAs(op, nil)
@@ -144,11 +171,14 @@ func (c *Ctx) execute(r Request, keys []string) (Response, error) {
 	return resp, nil
 }
 
-// beginWrites records the invocation of the changes of each step.
+// beginWrites records the invocation of the changes of each step. A range deletion or a revocation
+// becomes a delete of each of keys that it may remove. The result is indexed like steps.
 func (r requestRecord) beginWrites(steps []Step, keys []string) [][]*checker.Op {
-	all, batch := make([][]*checker.Op, len(steps)), r.Rec.Len()+1
+	all := make([][]*checker.Op, len(steps))
+	batch := r.Rec.Len() + 1
 	for i, s := range steps {
-		op := checker.Op{Kind: s.Kind, Key: s.Key, Value: short(s.Value), Detail: &checker.Detail{Batch: batch, Lease: s.Lease}}
+		detail := &checker.Detail{Batch: batch, Lease: s.Lease}
+		op := checker.Op{Kind: s.Kind, Key: s.Key, Value: short(s.Value), Detail: detail}
 		switch s.Kind {
 		case checker.Put:
 			all[i] = append(all[i], r.begin(op))
@@ -157,7 +187,9 @@ func (r requestRecord) beginWrites(steps []Step, keys []string) [][]*checker.Op 
 			all[i] = append(all[i], r.Rec.Begin(op, r.base.Invoke))
 		case checker.Delete, Revoke:
 			for _, key := range keys {
-				if op.Kind, op.Key = checker.Delete, key; s.Kind == Revoke || s.Key <= key && key < s.end() {
+				op.Kind = checker.Delete
+				op.Key = key
+				if s.Kind == Revoke || s.Key <= key && key < s.end() {
 					all[i] = append(all[i], r.begin(op))
 				}
 			}
@@ -178,32 +210,49 @@ func (r requestRecord) endFailure(req Request, writes []*checker.Op, err error) 
 	reads := slices.DeleteFunc(slices.Concat(req.Then, req.Else), func(s Step) bool { return s.Kind != checker.Get })
 	if len(reads) > 0 {
 		s := slices.MaxFunc(reads, func(a, b Step) int { return int(a.Revision - b.Revision) })
-		op := checker.Op{Kind: checker.Get, Key: s.Key, Detail: &checker.Detail{AsOf: s.Revision, Future: future && s.Revision > 0 && !s.Local}}
+		detail := &checker.Detail{AsOf: s.Revision, Future: future && s.Revision > 0 && !s.Local}
+		op := checker.Op{Kind: checker.Get, Key: s.Key, Detail: detail}
 		r.endAs(r.Rec.Begin(op, r.base.Invoke), err)
 	}
 }
 
 // addRead records a read that was evaluated when the store had the given revision.
 func (r requestRecord) addRead(s Step, result Result, revision int64) {
-	d := &checker.Detail{AsOf: s.Revision, Local: s.Local, KeysOnly: s.KeysOnly, CountOnly: s.CountOnly, Count: &result.Count}
+	d := &checker.Detail{
+		AsOf:      s.Revision,
+		Local:     s.Local,
+		KeysOnly:  s.KeysOnly,
+		CountOnly: s.CountOnly,
+		Count:     &result.Count,
+	}
 	op := checker.Op{Kind: checker.Scan, Start: s.Key, End: s.end(), Limit: int(s.Limit), Revision: revision, Detail: d}
 	if s.Local {
-		d.AsOf, op.Revision = cmp.Or(s.Revision, revision), 0
+		// A local read may be stale, so its revision says what it saw but not when it took effect.
+		d.AsOf = cmp.Or(s.Revision, revision)
+		op.Revision = 0
 	}
 	entries := slices.Clone(result.Entries)
 	if s.Descend && !s.CountOnly {
 		// As in Ctx.scan, a truncated result is recorded as a complete scan of a smaller range.
-		if slices.Reverse(entries); s.Limit > 0 && len(entries) == op.Limit {
-			op.Start, op.Limit, d.Count = max(op.Start, entries[0].Key), 0, nil
+		slices.Reverse(entries)
+		if s.Limit > 0 && len(entries) == op.Limit {
+			op.Start = max(op.Start, entries[0].Key)
+			op.Limit = 0
+			d.Count = nil
 		}
 	}
 	for _, e := range entries {
-		op.Pairs, d.Seen = append(op.Pairs, checker.KV{Key: e.Key, Value: short(e.Value)}), append(d.Seen, e.Condition)
+		op.Pairs = append(op.Pairs, checker.KV{Key: e.Key, Value: short(e.Value)})
+		d.Seen = append(d.Seen, e.Condition)
 	}
+	// A read of one key is recorded as a get, unless its result is malformed, which only a scan can
+	// show.
 	if s.End == "" && !s.CountOnly && checker.ScanFormViolation(&op) == "" {
 		pairs := op.Pairs
-		op, d.Count = checker.Op{Kind: checker.Get, Key: s.Key, Revision: op.Revision, Detail: d}, nil
-		if op.Found = len(pairs) > 0; op.Found {
+		op = checker.Op{Kind: checker.Get, Key: s.Key, Revision: op.Revision, Detail: d}
+		d.Count = nil
+		op.Found = len(pairs) > 0
+		if op.Found {
 			op.Read = pairs[0].Value
 		}
 	}

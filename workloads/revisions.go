@@ -12,40 +12,66 @@ import (
 const (
 	// The clients share a group of up to revisionKeysMax keys, which is replaced after
 	// revisionRotateAfter requests.
-	revisionKeysMax, revisionRotateAfter = 8, 1000
+	revisionKeysMax     = 8
+	revisionRotateAfter = 1000
 	// revisionPastLog bounds the distance of a requested revision from the latest: it is less than
 	// 2^revisionPastLog.
 	revisionPastLog = 10
 	// In a run with idle phases, the clients write for up to revisionBusyMax, and then only read
 	// and compact for up to revisionIdleMax. A later write would hide damage to the last change.
-	revisionBusyMax, revisionIdleMax = 300 * time.Millisecond, 2 * time.Second
+	revisionBusyMax = 300 * time.Millisecond
+	revisionIdleMax = 2 * time.Second
 	// revisionIdleThink is the longest pause between two requests of a client in an idle phase.
 	revisionIdleThink = 40 * time.Millisecond
 )
 
 // revisionRun is the state that the clients of the revisions workload share.
 type revisionRun struct {
-	// The mix of the run, in percent. Any feature may be absent, so that a frequent bug does not
-	// fail every run (swarm testing). txnPastPct is pastPct for the reads of a transaction.
-	deletePct, rangePct, txnPct, pastPct, txnPastPct, compactPct, leasePct, localPct int
-	groupSize                                                                        int
-	// idleMax is the longest idle phase, or 0. The current phase lasts until phaseEnd.
-	idleMax  time.Duration
-	idle     bool
+	// The mix of the run. Any feature may be absent, so that a frequent bug does not fail every run
+	// (swarm testing).
+
+	// deletePct is the percentage of writes that are deletes.
+	deletePct int
+	// rangePct is the percentage of reads and deletes that cover a range.
+	rangePct int
+	// txnPct is the percentage of reads and writes that are sent as a transaction instead.
+	txnPct int
+	// pastPct is the percentage of single reads that request a revision.
+	pastPct int
+	// txnPastPct is pastPct for the reads of a transaction.
+	txnPastPct int
+	// compactPct is the percentage of requests that are compactions.
+	compactPct int
+	// leasePct is the percentage of puts that attach the client's lease.
+	leasePct int
+	// localPct is the percentage of single reads that are local.
+	localPct int
+	// groupSize is the number of keys in a group.
+	groupSize int
+	// idleMax is the longest idle phase, or 0 if there are none.
+	idleMax time.Duration
+
+	// idle is set during an idle phase.
+	idle bool
+	// phaseEnd is the end of the current busy or idle phase.
 	phaseEnd world.Time
-	// latest is the highest revision in any response, and deleted that of the last delete.
-	latest, deleted int64
+	// latest is the highest revision in any response.
+	latest int64
+	// deleted is the revision of the last delete.
+	deleted int64
 	// seen holds the last entry that was read of each key. It is used only for lookups.
 	seen map[string]checker.Condition
 }
 
+// revisionClient is one client of the revisions workload.
 type revisionClient struct {
 	*Ctx
 	*revisionRun
 	// keys is the current group, in ascending order.
 	keys []string
-	// lease is the client's lease, or 0. leased lists the keys that may have that lease.
-	lease  int64
+	// lease is the client's lease, or 0.
+	lease int64
+	// leased lists the keys that may have that lease.
 	leased []string
 	// puts counts the client's puts.
 	puts int
@@ -54,11 +80,22 @@ type revisionClient struct {
 // revisions sends requests whose fields are all chosen at random.
 func revisions(c *Ctx) {
 	if c.Keys.revisions == nil {
+		// share returns 0 in one of four runs, and otherwise a percentage from 1 to limit.
 		share := func(limit int) int { return min(1, c.Rand.IntN(4)) * (1 + c.Rand.IntN(limit)) }
-		c.Keys.revisions = &revisionRun{deletePct: share(70), rangePct: share(60), txnPct: share(50), pastPct: share(50),
-			txnPastPct: min(1, c.Rand.IntN(4)) * share(50), compactPct: share(6), leasePct: c.Rand.IntN(2) * share(40), localPct: share(30),
-			groupSize: 1 + c.Rand.IntN(revisionKeysMax), idleMax: time.Duration(c.Rand.IntN(2)) * c.randomDuration(revisionIdleMax),
-			latest: 1, seen: map[string]checker.Condition{}}
+		c.Keys.revisions = &revisionRun{
+			deletePct:  share(70),
+			rangePct:   share(60),
+			txnPct:     share(50),
+			pastPct:    share(50),
+			txnPastPct: min(1, c.Rand.IntN(4)) * share(50),
+			compactPct: share(6),
+			leasePct:   c.Rand.IntN(2) * share(40),
+			localPct:   share(30),
+			groupSize:  1 + c.Rand.IntN(revisionKeysMax),
+			idleMax:    time.Duration(c.Rand.IntN(2)) * c.randomDuration(revisionIdleMax),
+			latest:     1,
+			seen:       map[string]checker.Condition{},
+		}
 	}
 	r := &revisionClient{Ctx: c, revisionRun: c.Keys.revisions}
 	c.loop(r.step)
@@ -70,9 +107,12 @@ func finalRevision(c *Ctx, key string) bool {
 	return err == nil
 }
 
+// step sends one request, and keeps from its response what later requests are built from.
 func (r *revisionClient) step() {
 	if now := r.Proc.Now(); r.idleMax > 0 && now >= r.phaseEnd {
-		if r.idle, r.phaseEnd = !r.idle, now.Add(r.randomDuration(revisionBusyMax)); r.idle {
+		r.idle = !r.idle
+		r.phaseEnd = now.Add(r.randomDuration(revisionBusyMax))
+		if r.idle {
 			r.phaseEnd = now.Add(r.randomDuration(r.idleMax))
 		}
 	}
@@ -84,9 +124,12 @@ func (r *revisionClient) step() {
 	for i := range r.groupSize {
 		r.keys = append(r.keys, fmt.Sprintf("m/%d/%d", generation, i))
 	}
-	req, keys := r.generate(!r.idle && !r.isReadOnly()), r.keys
+	req := r.generate(!r.idle && !r.isReadOnly())
+	keys := r.keys
 	if req.Then[0].Kind == Revoke {
-		keys, r.lease, r.leased = r.leased, 0, nil
+		keys = r.leased
+		r.lease = 0
+		r.leased = nil
 	}
 	resp, err := r.execute(req, keys)
 	if err != nil {
@@ -143,9 +186,11 @@ func (r *revisionClient) branch(mayWrite bool) (steps []Step) {
 	for len(steps) == 0 {
 		for rest := r.keys; mayWrite && len(rest) > 0 && r.percent(60); {
 			n := 1 + r.Rand.IntN(len(rest))
-			steps, rest = append(steps, r.write(rest[:n])), rest[n:]
+			steps = append(steps, r.write(rest[:n]))
+			rest = rest[n:]
 		}
 		for r.percent(40) {
+			// A read goes before or after all writes.
 			steps = slices.Insert(steps, r.Rand.IntN(2)*len(steps), r.read(r.txnPastPct))
 		}
 	}
@@ -172,7 +217,8 @@ func (r *revisionClient) write(keys []string) (s Step) {
 		s = r.target(checker.Put, keys)
 		s.Value = pad(fmt.Sprintf("c%d-%d", r.ID, r.puts), r.Knobs.ValueMin)
 		if r.lease != 0 && r.percent(r.leasePct) {
-			if s.Lease = r.lease; !slices.Contains(r.leased, s.Key) {
+			s.Lease = r.lease
+			if !slices.Contains(r.leased, s.Key) {
 				r.leased = append(r.leased, s.Key)
 			}
 		}
@@ -184,9 +230,11 @@ func (r *revisionClient) write(keys []string) (s Step) {
 // read returns a read, which requests a revision in pastPct percent of the cases.
 func (r *revisionClient) read(pastPct int) Step {
 	s := r.target(checker.Get, r.keys)
-	s.KeysOnly, s.CountOnly = r.percent(10), r.percent(10)
+	s.KeysOnly = r.percent(10)
+	s.CountOnly = r.percent(10)
 	if s.End != "" {
-		s.Limit, s.Descend = int64(r.Rand.IntN(2)*r.Rand.IntN(len(r.keys)+1)), r.percent(20)
+		s.Limit = int64(r.Rand.IntN(2) * r.Rand.IntN(len(r.keys)+1))
+		s.Descend = r.percent(20)
 	}
 	if r.percent(pastPct) {
 		s.Revision = r.revision()
@@ -198,5 +246,6 @@ func (r *revisionClient) read(pastPct int) Step {
 // which may be compacted or in the future.
 func (r *revisionClient) revision() int64 {
 	distance := r.Rand.Int64N(1 << r.Rand.IntN(revisionPastLog+1))
-	return max(1, oneOf(r.Ctx, r.latest, r.latest, r.deleted, r.deleted-1, r.latest-distance, r.latest-distance, r.latest+1+distance))
+	return max(1, oneOf(r.Ctx, r.latest, r.latest, r.deleted, r.deleted-1,
+		r.latest-distance, r.latest-distance, r.latest+1+distance))
 }

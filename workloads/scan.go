@@ -27,12 +27,14 @@ func scanSetup(c *Ctx) {
 }
 
 const (
-	// windowsMax is the maximum number of windows. windowsMin is the number used for a single
-	// region, which may split later.
-	windowsMax, windowsMin = 16, 8
+	// windowsMax is the maximum number of windows.
+	windowsMax = 16
+	// windowsMin is the number used for a single region, which may split later.
+	windowsMin = 8
 	// windowShared is the number of shared keys on each side of a window.
 	windowShared = 4
-	sides        = 2
+	// sides is the number of sides of a boundary.
+	sides = 2
 	// generationsMax bounds the generations of a window. Higher numbers would not sort correctly.
 	generationsMax = 1_000_000
 )
@@ -41,13 +43,16 @@ const (
 type window struct {
 	grid grid
 	// bucket is the first bucket after the boundary.
-	bucket     int
+	bucket int
+	// generation is the latest generation that this client has seen; see KeySet.advance.
 	generation int
 	// seen holds the last observed state of each key. It is used only for lookups, because
 	// iterating over it would make runs nondeterministic.
 	seen map[string]keyState
 }
 
+// newWindows returns windows at evenly spaced boundaries of the given number of regions, in key
+// order.
 func newWindows(regions int) []window {
 	n := regions - 1
 	if n < 1 {
@@ -103,10 +108,13 @@ func (w *window) rotate(generation, clients int) (retired []string) {
 	for id := range clients {
 		retired = append(retired, w.privateKey(id))
 	}
-	w.generation, w.seen = generation, map[string]keyState{}
+	w.generation = generation
+	w.seen = map[string]keyState{}
 	return retired
 }
 
+// scanClient is a client of the scan workload. It has its own copy of the windows, and follows
+// their generations in the KeySet.
 type scanClient struct {
 	*Ctx
 	windows     []window
@@ -128,8 +136,10 @@ const (
 	scanReversePct = 25
 	// scanOwnPct is the percentage of single-key operations on the client's private key.
 	scanOwnPct = 40
-	// scanLimitMax bounds the limits of window scans, and scanWideLimit is the limit of wide scans.
-	scanLimitMax, scanWideLimit = 24, 30
+	// scanLimitMax bounds the limits of window scans.
+	scanLimitMax = 24
+	// scanWideLimit is the limit of wide scans.
+	scanWideLimit = 30
 	// scanWideBuckets bounds the width of wide scans, which would take seconds across many regions.
 	scanWideBuckets = 512
 )
@@ -183,7 +193,9 @@ func (s *scanClient) scanWindow(w *window) {
 		}
 		return edge
 	}
-	from, to := w.key(0, name("")), w.key(1, name("~"))
+	from := w.key(0, name(""))
+	to := w.key(1, name("~"))
+	// One scan in five stays on one side of the boundary.
 	switch s.Rand.IntN(10) {
 	case 0:
 		to = w.key(0, "~")

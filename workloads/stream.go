@@ -15,6 +15,7 @@ import (
 // client implements Feeds (feed.go).
 
 const (
+	// streamCount is the number of streams, or of watched keys.
 	streamCount = 2
 	// streamRate bounds the records per second of all clients, since the final read consumes them
 	// all.
@@ -38,16 +39,23 @@ const (
 // streamClient produces records for all streams, and consumes one. A is Streams or Watches.
 type streamClient[A any] struct {
 	*Ctx
-	prefix     string
+	// prefix and a stream's index form its key.
+	prefix string
+	// valueBytes is the size to which records are padded, or 0.
 	valueBytes int
 	// send and poll are the methods of the client's interface.
 	send func(to A, ctx context.Context, key, value string) (int64, error)
 	poll func(to A, ctx context.Context, key string, after int64, limit int) ([]Record, error)
-	// after is the offset of the last consumed record. rewindOffset is the offset that the next
-	// rewind returns to.
-	after, rewindOffset          int64
-	slow                         bool
-	phaseEnd, nextSend, nextPoll world.Time
+	// after is the offset of the last consumed record.
+	after int64
+	// rewindOffset is the offset that the next rewind returns to.
+	rewindOffset int64
+	// slow is set during a slow phase.
+	slow bool
+	// phaseEnd is the end of the current phase.
+	phaseEnd world.Time
+	// nextSend and nextPoll are when the next operation of each kind is due.
+	nextSend, nextPoll world.Time
 }
 
 func newStreamClient(c *Ctx) *streamClient[Streams] {
@@ -55,7 +63,13 @@ func newStreamClient(c *Ctx) *streamClient[Streams] {
 }
 
 func newWatchClient(c *Ctx) *streamClient[Watches] {
-	return &streamClient[Watches]{Ctx: c, prefix: "watch-", valueBytes: watchValueBytes, send: Watches.Change, poll: Watches.Watch}
+	return &streamClient[Watches]{
+		Ctx:        c,
+		prefix:     "watch-",
+		valueBytes: watchValueBytes,
+		send:       Watches.Change,
+		poll:       Watches.Watch,
+	}
 }
 
 func streams(c *Ctx) { newStreamClient(c).run() }
@@ -87,6 +101,8 @@ func finalWatch(c *Ctx, key string) bool {
 
 func (s *streamClient[A]) key(i int) string { return fmt.Sprint(s.prefix, i%streamCount) }
 
+// run alternates between producing and consuming, whichever is due first, and catches up with its
+// stream at the end.
 func (s *streamClient[A]) run() {
 	mine := s.key(s.ID)
 	sendEvery := time.Second * time.Duration(s.Clients) / streamRate
@@ -95,7 +111,8 @@ func (s *streamClient[A]) run() {
 		s.Proc.Sleep(max(0, min(s.nextSend, s.nextPoll).Sub(s.Proc.Now())))
 		now := s.Proc.Now()
 		if now >= s.phaseEnd {
-			s.slow, s.phaseEnd = !s.slow, now.Add(s.randomDuration(streamPhaseMax))
+			s.slow = !s.slow
+			s.phaseEnd = now.Add(s.randomDuration(streamPhaseMax))
 		}
 		switch {
 		case s.nextSend <= s.nextPoll:
@@ -115,6 +132,7 @@ func (s *streamClient[A]) run() {
 	s.catchUp(mine)
 }
 
+// produce appends a unique record, and reports whether it was acknowledged.
 func (s *streamClient[A]) produce(key string) bool {
 	value := s.newValue(s.valueBytes, 0)
 	op := s.begin(checker.Op{Kind: checker.Send, Key: key, Value: short(value)})
@@ -171,7 +189,8 @@ func (s *streamClient[A]) catchUp(key string) bool {
 func (c *Ctx) reportStall(source string, after, last int64) {
 	if !c.Keys.reportedStall {
 		c.Fail(consumerProgress,
-			"c%d received no records from %s after offset %d for %v after all faults were healed, although offset %d was acknowledged",
+			"c%d received no records from %s after offset %d for %v after all faults were healed, "+
+				"although offset %d was acknowledged",
 			c.ID, source, after, catchUpTimeout, last)
 	}
 	c.Keys.reportedStall = true

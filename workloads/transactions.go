@@ -28,13 +28,15 @@ type accountClient struct{ hotSet }
 
 func (a *accountClient) step() {
 	slots := len(a.slots)
-	first, n := a.Rand.IntN(slots), 1+a.Rand.IntN(min(accountsMax, slots))
+	first := a.Rand.IntN(slots)
+	n := 1 + a.Rand.IntN(min(accountsMax, slots))
 	d := a.roll()
 	if d.selects(accountRetiredPct) && len(a.Keys.retired) > 0 {
 		a.getRetired()
 		return
 	}
 	var keys []string
+	// The slots are evenly spaced, so that no account occurs twice.
 	for i := range n {
 		key, _ := a.use((first + i*slots/n) % slots)
 		keys = append(keys, key)
@@ -49,7 +51,8 @@ func (a *accountClient) step() {
 // transact runs one transaction that reads the lists in keys and appends an element to each list in
 // keys[:appends].
 func (c *Ctx) transact(keys []string, appends int) {
-	element, number := c.newValue(0, 0), c.Rec.Len()+1
+	element := c.newValue(0, 0)
+	number := c.Rec.Len() + 1 // ties the transaction's operations together
 	ops := c.beginAll(keys, checker.Op{Kind: checker.Get, Txn: number})
 	ops = append(ops, c.beginAll(keys[:appends], checker.Op{Kind: checker.Append, Value: element, Txn: number})...)
 	var change func([]Value) []checker.KV

@@ -30,6 +30,7 @@ func pad(tag string, size int) string {
 
 // short returns the abbreviated form of a value that is recorded in the history: intact padding is
 // replaced by its length. Corrupted values and values that no client wrote are returned unchanged.
+// For example, "c3-17+c3-17c3" becomes "c3-17+7".
 func short(value string) string {
 	tag, filling, padded := strings.Cut(value, "+")
 	if !padded || tag == "" || pad(tag, len(value)) != value {

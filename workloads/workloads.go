@@ -29,6 +29,7 @@ import (
 
 // Workload is one kind of client traffic.
 type Workload struct {
+	// Name is the value of -workload that selects the workload.
 	Name string
 	// Setup, if not nil, writes the initial data. One client runs it before the others start.
 	// Failed writes are recorded and not retried.
@@ -69,18 +70,56 @@ func (w Workload) Busy(k Knobs) []uint64 {
 func All() []Workload {
 	return []Workload{
 		{Name: "register", Client: register, initialBuckets: hotBuckets},
-		{Name: "scan", Setup: scanSetup, Client: scan, initialBuckets: windowBuckets, needs: []capability{rangesCapability}},
+		{
+			Name:           "scan",
+			Setup:          scanSetup,
+			Client:         scan,
+			initialBuckets: windowBuckets,
+			needs:          []capability{rangesCapability},
+		},
 		{Name: "churn", Client: churn, initialBuckets: churnBuckets},
-		{Name: "batch", Client: batch, initialBuckets: hotBuckets, needs: []capability{rangesCapability, batchesCapability}},
+		{
+			Name:           "batch",
+			Client:         batch,
+			initialBuckets: hotBuckets,
+			needs:          []capability{rangesCapability, batchesCapability},
+		},
 		{Name: "append", Client: lists, Model: modelAppend, initialBuckets: hotBuckets},
 		{Name: "set", Client: sets, Model: modelSet, initialBuckets: hotBuckets},
 		{Name: "counter", Client: counters, Model: modelCounter, initialBuckets: hotBuckets},
-		{Name: "txn", Client: accounts, Model: modelAppend, Transactions: true, initialBuckets: hotBuckets, needs: []capability{txnCapability}},
+		{
+			Name:           "txn",
+			Client:         accounts,
+			Model:          modelAppend,
+			Transactions:   true,
+			initialBuckets: hotBuckets,
+			needs:          []capability{txnCapability},
+		},
 		{Name: "queue", Client: queues, Final: finalQueue, Model: "work-queue", needs: []capability{queuesCapability}},
 		{Name: "stream", Client: streams, Final: finalStream, Model: "stream", needs: []capability{streamsCapability}},
-		{Name: "watch", Setup: watchSetup, Client: watches, Final: finalWatch, Model: "stream", needs: []capability{watchesCapability}},
-		{Name: "lock", Client: locks, Final: finalLock, Model: "mutex", Lease: lockTTL, needs: []capability{locksCapability}},
-		{Name: "revisions", Client: revisions, Final: finalRevision, Model: "revisions", needs: []capability{requestsCapability}},
+		{
+			Name:   "watch",
+			Setup:  watchSetup,
+			Client: watches,
+			Final:  finalWatch,
+			Model:  "stream",
+			needs:  []capability{watchesCapability},
+		},
+		{
+			Name:   "lock",
+			Client: locks,
+			Final:  finalLock,
+			Model:  "mutex",
+			Lease:  lockTTL,
+			needs:  []capability{locksCapability},
+		},
+		{
+			Name:   "revisions",
+			Client: revisions,
+			Final:  finalRevision,
+			Model:  "revisions",
+			needs:  []capability{requestsCapability},
+		},
 	}
 }
 
@@ -182,9 +221,11 @@ type Ctx struct {
 	Rec *checker.Recorder
 	// ID is the client's zero-based index, and Clients is the number of clients.
 	ID, Clients int
-	Rand        *rand.Rand
+	// Rand is the client's only source of randomness, so that a seed determines its operations.
+	Rand *rand.Rand
 	// Stop reports whether the client should return after its current operation.
-	Stop  func() bool
+	Stop func() bool
+	// Keys holds what the workload knows about its keys, such as those used and those retired.
 	Keys  *KeySet
 	Knobs Knobs
 	// Pace, Burst and Hold are shared by all clients. Each may be nil.
@@ -209,7 +250,8 @@ func (c *Ctx) isReadOnly() bool { return c.ID < c.Knobs.Readers }
 // instantPause is the pause after a step that took no time, so that virtual time advances.
 const instantPause = time.Millisecond
 
-// loop repeats step until Stop returns true.
+// loop repeats step until Stop returns true. It applies the shared pauses, bursts, holds and the
+// rate limit between steps, so workloads need not.
 func (c *Ctx) loop(step func()) {
 	for !c.Stop() {
 		c.sharedPause()
@@ -217,7 +259,8 @@ func (c *Ctx) loop(step func()) {
 		if c.stepIfHeld() {
 			continue
 		}
-		if c.waitForRateLimit(); c.Pace != nil && c.Stop() {
+		c.waitForRateLimit()
+		if c.Pace != nil && c.Stop() {
 			return
 		}
 		began := c.Proc.Now()

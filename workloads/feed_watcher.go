@@ -1,0 +1,228 @@
+package workloads
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+)
+
+// This file is the watching half of a feedClient. A watcher records each response as an operation,
+// and remembers the revision at which to resume each watch, as a client library would.
+
+// randomWatch returns a watch that is not open yet.
+func (f *feedClient) randomWatch() feedWatch {
+	i := f.Rand.IntN(f.keys)
+	filter := f.Rand.IntN(8)
+	w := feedWatch{Watch: checker.Watch{
+		Span: oneOf(f.Ctx, f.span(i, 1), f.span(i, 1+f.Rand.IntN(f.keys)), f.span(0, f.keys),
+			checker.Span{Key: feedPrefix, End: checker.Unbounded}),
+		NoPuts:    filter == 0,
+		NoDeletes: filter == 1,
+		Prev:      f.percent(40),
+		Progress:  f.percent(f.periodicPct),
+		Fragment:  f.percent(20),
+	}}
+	switch {
+	case f.percent(f.futurePct):
+		w.next = f.recent(0) + oneOf(f.Ctx, 1+int64(f.distance()), 1+f.Rand.Int64N(1<<feedDistanceLog), farFuture)
+	case !f.percent(f.pastPct): // revision 0 watches from now on
+	case f.compacted > 1 && f.percent(50):
+		// Start at or next to the compacted revision, where a watch is either just valid or just
+		// too old.
+		w.next = f.compacted + oneOf[int64](f.Ctx, -1, 0, 0, 0, 1)
+	default:
+		w.next = f.recent(f.distance())
+	}
+	return w
+}
+
+// watch performs one step of a watcher. A watch is resumed or replaced after at most lifetime,
+// sometimes on a new stream.
+func (f *feedClient) watch(lifetime time.Duration) {
+	now := f.Proc.Now()
+	if now >= f.phaseEnd {
+		f.slow = !f.slow && f.percent(f.slowPct)
+		f.phaseEnd = now.Add(f.randomDuration(feedPhaseMax))
+		if f.slow {
+			f.phaseEnd = f.phaseEnd.Add(f.randomDuration(oneOf(f.Ctx, feedPhaseMax, 2*feedPhaseMax, streamPhaseMax/2)))
+		}
+	}
+	for _, w := range f.watches {
+		if now < w.expiry {
+			continue
+		}
+		if f.percent(5) {
+			f.disconnect()
+		}
+		f.cancel(w)
+		if w.Key == "" || f.percent(70) {
+			*w = f.randomWatch()
+		}
+		w.expiry = now.Add(f.randomDuration(lifetime))
+	}
+	ok := f.open()
+	if ok && f.percent(f.requestPct) {
+		f.requested = append(f.requested, f.lastID)
+		ok = f.call(Feeds.RequestProgress)
+	}
+	if ok && f.slow {
+		f.Proc.Sleep(streamSlowEvery)
+		f.receive()
+		return
+	}
+	for n, end := 0, now.Add(f.randomDuration(2*feedStep)); ok && n < streamPollMax && f.Proc.Now() <= end; n++ {
+		ok = f.receive()
+	}
+}
+
+// call makes a request on the stream, and reports whether it succeeded. An error ends all watches.
+func (f *feedClient) call(do func(Feeds, context.Context) error) bool {
+	_, err := request(f.Ctx, reading, func(ctx context.Context, to Feeds) (any, error) { return nil, do(to, ctx) })
+	if err != nil {
+		op := f.begin(checker.Op{Kind: checker.Notify, Feed: &checker.Feed{Watch: f.watches[0].Watch}})
+		f.endAs(op, NoEffect(err))
+		f.disconnect()
+		f.Proc.Sleep(feedStep)
+	}
+	return err == nil
+}
+
+// disconnect closes the stream. The next call of open resumes all watches on a new one.
+func (f *feedClient) disconnect() {
+	// The request fails only if there is no client, and hence no stream.
+	_, _ = request(f.Ctx, reading, func(_ context.Context, to Feeds) (any, error) {
+		to.CloseWatches()
+		return nil, nil
+	})
+	for _, w := range f.watches {
+		w.ID = 0
+	}
+	f.requested = nil
+}
+
+// open starts the watches that are not open, and reports whether it succeeded.
+func (f *feedClient) open() bool {
+	for _, w := range f.watches {
+		if w.ID == 0 {
+			f.lastID++
+			w.ID = f.lastID
+			w.From = w.next
+			w.started = false
+			w.delivered = false
+			if !f.call(func(to Feeds, ctx context.Context) error { return to.StartWatch(ctx, w.Watch) }) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// cancel ends w if it is open. Its remaining responses are discarded.
+func (f *feedClient) cancel(w *feedWatch) {
+	if w.ID != 0 {
+		f.call(func(to Feeds, ctx context.Context) error { return to.CancelWatch(ctx, w.ID) })
+		w.ID = 0
+	}
+}
+
+// receive waits briefly for one response and records it. It returns false after an error.
+func (f *feedClient) receive() bool {
+	var id, covered int64
+	var n *checker.Notification
+	ok := f.call(func(to Feeds, ctx context.Context) (err error) {
+		id, n, err = to.NextNotification(ctx)
+		return err
+	})
+	if !ok || n == nil {
+		return ok
+	}
+	if id == AllWatches && len(f.requested) > 0 {
+		// If the server ignored a request, this is an earlier one, which covers fewer watches.
+		covered, f.requested = f.requested[0], f.requested[1:]
+	}
+	n.Events = shortChanges(n.Events)
+	for _, w := range f.watches {
+		// A notification for all watches applies only to those that the server must have known when
+		// it was sent.
+		if w.ID != 0 && (w.ID == id || id == AllWatches && w.started && (w.ID <= covered || w.delivered)) {
+			f.record(w, n)
+		}
+	}
+	return true
+}
+
+// record adds a response to the history and advances its watch.
+func (f *feedClient) record(w *feedWatch, n *checker.Notification) {
+	op := f.begin(checker.Op{Kind: checker.Notify, Feed: &checker.Feed{Watch: w.Watch, Notification: *n}})
+	f.end(op, nil)
+	op.Revision = n.Revision
+	w.started = true
+	if n.IsProgress() || n.Started && w.From == 0 {
+		w.next = max(w.next, n.Revision+1)
+	}
+	var lacksPrev *checker.Change
+	for _, e := range n.Events {
+		w.next = max(w.next, e.Revision+1)
+		w.delivered = true
+		if w.Prev && e.Prev == nil && (e.Deleted || e.Version > 1) && e.Revision > f.compacted {
+			lacksPrev = &e
+		}
+	}
+	if lacksPrev != nil && implements[Revisions](f.Client) {
+		// Only a compaction excuses the omission, so find out whether there was one.
+		read := f.begin(checker.Op{Kind: checker.GetAt, Value: fmt.Sprint(lacksPrev.Revision - 1)})
+		v, err := request(f.Ctx, reading, func(ctx context.Context, kv Revisions) (Value, error) {
+			return kv.GetAt(ctx, lacksPrev.Key, lacksPrev.Revision-1)
+		})
+		read.Found, read.Read = v.Found, short(v.Value)
+		f.end(read, err)
+	}
+	if n.Canceled {
+		w.next = max(w.next, n.Compacted)
+		f.cancel(w)
+	}
+}
+
+// catchUp adds a watch of all keys from a revision, and receives until every watch has delivered
+// the acknowledged changes. It returns false if the stream is broken. The new watch shows that the
+// stream works, so that a watch that then stays behind is a violation.
+func (f *feedClient) catchUp(from int64) bool {
+	defer f.disconnect()
+	probe := &feedWatch{Watch: checker.Watch{Span: f.span(0, f.keys), Prev: true}, next: from}
+	f.watches = append(slices.DeleteFunc(f.watches, func(w *feedWatch) bool { return w.Key == "" }), probe)
+	// goals holds the last acknowledged revision that each watch must deliver.
+	goals := make([]int64, len(f.watches))
+	for i, w := range f.watches {
+		for _, c := range f.acked {
+			if w.Matches(c) {
+				goals[i] = max(goals[i], c.Revision)
+			}
+		}
+	}
+	for since, reached := f.Proc.Now(), int64(0); f.open() && f.receive(); {
+		// sum grows whenever any watch advances, which restarts the timeouts.
+		behind, sum := -1, int64(0)
+		for i, w := range f.watches {
+			sum += w.next
+			if w.next <= goals[i] {
+				behind = i
+			}
+		}
+		switch silence := f.Proc.Now().Sub(since); {
+		case behind < 0:
+			return true
+		case sum > reached:
+			since, reached = f.Proc.Now(), sum
+		case !probe.started && silence > feedProbeTimeout:
+			return false
+		case silence > catchUpTimeout:
+			w := f.watches[behind]
+			f.reportStall(fmt.Sprintf("watch %d of %s", w.ID, w.Span), w.next-1, goals[behind])
+			return true
+		}
+	}
+	return false
+}
