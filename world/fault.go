@@ -63,9 +63,13 @@ type LinkEffects struct {
 
 // Add adds the counts of o to e.
 func (e *LinkEffects) Add(o LinkEffects) {
-	e.Lost, e.Duplicated = e.Lost+o.Lost, e.Duplicated+o.Duplicated
-	e.Reordered, e.Replayed = e.Reordered+o.Reordered, e.Replayed+o.Replayed
-	e.Delayed, e.Cut, e.Late = e.Delayed+o.Delayed, e.Cut+o.Cut, e.Late+o.Late
+	e.Lost += o.Lost
+	e.Duplicated += o.Duplicated
+	e.Reordered += o.Reordered
+	e.Replayed += o.Replayed
+	e.Delayed += o.Delayed
+	e.Cut += o.Cut
+	e.Late += o.Late
 }
 
 // FaultRecord is the outcome of one fault of a run. Summaries, reports and shrinking share it.

@@ -29,6 +29,7 @@ func TestClocksDriftWithinTheirBound(t *testing.T) {
 			}
 		}
 	}
-	require.True(t, slow && fast, "both extremes must occur")
+	require.True(t, slow, "the slow extreme must occur")
+	require.True(t, fast, "the fast extreme must occur")
 	require.Zero(t, newNodeClock(7, 1, 0).driftPPM)
 }
