@@ -7,10 +7,18 @@ import (
 )
 
 var batchSplits = Family{
-	Name: "batch-split", About: "regions are split at several keys at once", Weight: 2,
-	storesMin: 1, needs: []Capability{needRegions, needBatchSplits}, generate: randomBatchSplit,
-	forms: []form{{text: "batch-split region({Region}) keys({Keys}) {Right:left|right}", prototype: BatchSplit{},
-		about: "splits the region at KEYS keys at once; the resulting region on the given side keeps the original ID"}},
+	Name:      "batch-split",
+	About:     "regions are split at several keys at once",
+	Weight:    2,
+	storesMin: 1,
+	needs:     []Capability{needRegions, needBatchSplits},
+	generate:  randomBatchSplit,
+	forms: []form{{
+		text:      "batch-split region({Region}) keys({Keys}) {Right:left|right}",
+		prototype: BatchSplit{},
+		about: "splits the region at KEYS keys at once; the resulting region on the given side keeps the " +
+			"original ID",
+	}},
 }
 
 // BatchSplit splits a region at several keys at once.
@@ -38,7 +46,8 @@ func (f BatchSplit) apply(p world.Proc, t Target) (Evidence, error) {
 			return splitOutcome(p, t, before, fmt.Sprintf("%d keys", len(keys)), len(regions), err)
 		}
 	}
-	return Evidence{Skipped: fmt.Sprintf("no region at index %d or later has enough keys for a batch split", f.Region)}, nil
+	why := fmt.Sprintf("no region at index %d or later has enough keys for a batch split", f.Region)
+	return Evidence{Skipped: why}, nil
 }
 
 // batchKeysMax is the maximum number of keys in a generated batch split.

@@ -9,23 +9,61 @@ import (
 	"ordeal/world/phrase"
 )
 
+// A store notices corruption only when it reads the block, which may never happen under the
+// clients' load. The fault therefore has two halves. Injection corrupts one copy of data that has
+// enough other copies. Healing runs consistency checks, which read every replica, until the store
+// has quarantined the affected replicas. PD then replaces them.
+
 var bitRot = Family{
-	Name: "bit-rot", About: "a data block or the write-ahead log of a store is corrupted", Weight: 2,
-	storesMin: 3, traits: takesDisk | needsSpareStore, heal: healBitRot, needs: []Capability{needDiskDamage, needHealth}, generate: randomBitRot,
-	variant: &fileDamage,
+	Name:      "bit-rot",
+	About:     "a data block or the write-ahead log of a store is corrupted",
+	Weight:    2,
+	storesMin: 3,
+	traits:    takesDisk | needsSpareStore,
+	heal:      healBitRot,
+	needs:     []Capability{needDiskDamage, needHealth},
+	generate:  randomBitRot,
+	variant:   &fileDamage,
 	forms: []form{
-		{text: "bit-rot {Nodes} block({Block})", prototype: BitRot{},
-			about: "cuts a store's power, corrupts a data block, and restarts the store. Healing runs a consistency check, so that the corruption is detected"},
-		{text: "bit-rot {Nodes} block({Block}) sent", prototype: BitRot{Sent: true}, needs: []Capability{needTransfers, needJointMembers},
-			about: "the store then becomes leader of a region with data in that block, and must send a snapshot of the region to a new learner"},
-		{text: "bit-rot {Nodes} block({Block}) merged", prototype: BitRot{Merged: true},
-			needs: []Capability{needRegions, needSplits, needMerges, needStates, needDisks},
-			about: "a region with data in that block is merged while the store detects the corruption"},
-		{text: "bit-rot {Nodes} last-block", prototype: BitRot{Last: true}, about: "corrupts the last eligible block"},
-		{text: "bit-rot {Nodes} last-record({Record})", prototype: CorruptLog{Last: true}, needs: []Capability{needDecommissions},
-			traits: takesStore, about: "corrupts the last record of the write-ahead log, which must not be mistaken for a torn write"},
-		{text: "bit-rot {Nodes} log({Record})", prototype: CorruptLog{}, needs: []Capability{needDecommissions},
-			traits: takesStore, about: "corrupts a record of the write-ahead log: the store must refuse to start, and is permanently lost"},
+		{
+			text:      "bit-rot {Nodes} block({Block})",
+			prototype: BitRot{},
+			about: "cuts a store's power, corrupts a data block, and restarts the store. Healing runs a " +
+				"consistency check, so that the corruption is detected",
+		},
+		{
+			text:      "bit-rot {Nodes} block({Block}) sent",
+			prototype: BitRot{Sent: true},
+			needs:     []Capability{needTransfers, needJointMembers},
+			about: "the store then becomes leader of a region with data in that block, and must send a " +
+				"snapshot of the region to a new learner",
+		},
+		{
+			text:      "bit-rot {Nodes} block({Block}) merged",
+			prototype: BitRot{Merged: true},
+			needs:     []Capability{needRegions, needSplits, needMerges, needStates, needDisks},
+			about:     "a region with data in that block is merged while the store detects the corruption",
+		},
+		{
+			text:      "bit-rot {Nodes} last-block",
+			prototype: BitRot{Last: true},
+			about:     "corrupts the last eligible block",
+		},
+		{
+			text:      "bit-rot {Nodes} last-record({Record})",
+			prototype: CorruptLog{Last: true},
+			needs:     []Capability{needDecommissions},
+			traits:    takesStore,
+			about:     "corrupts the last record of the write-ahead log, which must not be mistaken for a torn write",
+		},
+		{
+			text:      "bit-rot {Nodes} log({Record})",
+			prototype: CorruptLog{},
+			needs:     []Capability{needDecommissions},
+			traits:    takesStore,
+			about: "corrupts a record of the write-ahead log: the store must refuse to start, and is " +
+				"permanently lost",
+		},
 	},
 }
 
@@ -33,11 +71,12 @@ var bitRot = Family{
 // if all stores are up, no store has unrepaired corruption, and the regions in the block have
 // enough healthy replicas.
 type BitRot struct {
+	// Nodes selects the store. If it selects several, the first is used.
 	Nodes Selector
-	// Block is an index into the eligible blocks, modulo their number. If Last is set, the last
-	// block is selected instead.
+	// Block is an index into the eligible blocks, modulo their number.
 	Block uint64
-	Last  bool
+	// Last selects the last eligible block instead of Block.
+	Last bool
 	// If Sent is set, the fault makes the store send the corrupted data in a snapshot. It makes the
 	// store the leader of a region with data in the block, and adds a learner on another store.
 	Sent bool
@@ -46,8 +85,8 @@ type BitRot struct {
 	Merged bool
 }
 
-// corruptionVotersMin is the minimum number of voters that a region needs to keep a quorum when one is
-// corrupted.
+// corruptionVotersMin is the minimum number of voters that a region needs to keep a quorum when one
+// is corrupted.
 const corruptionVotersMin = 3
 
 // apply cuts the power of the first selected store, corrupts its disk, and restarts it.
@@ -64,7 +103,8 @@ func (f BitRot) apply(p world.Proc, t Target) (Evidence, error) {
 	all := regionsOf(t)
 	for _, r := range all {
 		healthy := !r.Joint && len(r.voters()) >= corruptionVotersMin && unhealthy[r.ID] == ""
-		if _, _, mergeable := colocatedNeighbor(all, r.ID); healthy && slices.Contains(r.stores(), on) && (mergeable || !f.Merged) {
+		_, _, mergeable := colocatedNeighbor(all, r.ID)
+		if healthy && slices.Contains(r.stores(), on) && (mergeable || !f.Merged) {
 			regions = append(regions, r.ID)
 		}
 	}
@@ -90,8 +130,8 @@ func (f BitRot) apply(p world.Proc, t Target) (Evidence, error) {
 // whose snapshot it should send.
 const snapshotSendTimeout = time.Second
 
-// forceSnapshotSend adds a learner that needs the corrupted data. The store may detect the corruption first, or
-// may never become leader.
+// forceSnapshotSend adds a learner that needs the corrupted data. The store may detect the
+// corruption first, or may never become leader.
 func forceSnapshotSend(p world.Proc, t Target, on world.NodeID) Evidence {
 	damages := damagesOf(t)
 	regions := damages[len(damages)-1].Undetected
@@ -106,8 +146,10 @@ func forceSnapshotSend(p world.Proc, t Target, on world.NodeID) Evidence {
 			_ = capability[Transfers](t).TransferLeader(p, r.ID, on)
 			continue
 		}
-		if err := capability[JointMembers](t).ChangePeers(p, r.ID, []PeerChange{{MakeLearner, free[0]}}, false); err == nil {
-			return withoutEffect("s%d must receive a snapshot of %s from the corrupted store", free[0], phrase.Region(r.ID))
+		addLearner := []PeerChange{{Kind: MakeLearner, Store: free[0]}}
+		if err := capability[JointMembers](t).ChangePeers(p, r.ID, addLearner, false); err == nil {
+			return withoutEffect("s%d must receive a snapshot of %s from the corrupted store",
+				free[0], phrase.Region(r.ID))
 		}
 	}
 	return Evidence{Text: "no other store needs a snapshot of the corrupted data"}
@@ -190,8 +232,8 @@ func Repair(p world.Proc, t Target) error {
 	return undetectedCorruption(t)
 }
 
-// undetectedCorruption returns an error for each corruption that is still undetected after all replicas were
-// checked.
+// undetectedCorruption returns an error for each corruption that is still undetected after all
+// replicas were checked.
 func undetectedCorruption(t Target) (err error) {
 	for _, d := range unrepairedDamages(t) {
 		if len(d.Undetected) > 0 && !d.AwaitingSnapshot {
@@ -230,7 +272,8 @@ func randomBitRot(d *generator) Fault {
 		return f
 	}
 	f := BitRot{Nodes: d.leader(), Last: end == lastEnd}
-	if f.Sent = !f.Last && d.rng.IntN(2) == 0; end == noEnd {
+	f.Sent = !f.Last && d.rng.IntN(2) == 0
+	if end == noEnd {
 		f.Block = d.ordinal()
 	}
 	if d.rng.IntN(2) == 0 {
@@ -239,15 +282,17 @@ func randomBitRot(d *generator) Fault {
 	return f
 }
 
-// CorruptLog cuts a store's power and corrupts its write-ahead log. The log holds acknowledged votes
-// and entries of all its regions, so the store must refuse to start and is permanently lost, as
-// with Wipe.
+// CorruptLog cuts a store's power and corrupts its write-ahead log. The log holds acknowledged
+// votes and entries of all its regions, so the store must refuse to start and is permanently lost,
+// as with Wipe.
 type CorruptLog struct {
+	// Nodes selects the store: the first selected one that is not being decommissioned.
 	Nodes Selector
 	// Record is an index into the log's records, modulo their number, and also selects the bit to
-	// flip. If Last is set, the last record is selected instead.
+	// flip.
 	Record uint64
-	Last   bool
+	// Last selects the last record instead.
+	Last bool
 }
 
 // apply cuts the power of the first selected store, corrupts its log, and tries to restart it.
@@ -268,12 +313,12 @@ func (f CorruptLog) apply(p world.Proc, t Target) (Evidence, error) {
 	return r.merge(joined), err
 }
 
-// frozenSyncDelay is the extra fsync latency while a corrupted region is frozen, so that its store reads
-// the corruption before the merge commits.
+// frozenSyncDelay is the extra fsync latency while a corrupted region is frozen, so that its store
+// reads the corruption before the merge commits.
 const frozenSyncDelay = 200 * time.Millisecond
 
-// colocatedNeighbor returns the region with the given ID and a neighbor whose replicas are on the same
-// stores, and reports whether there is such a neighbor.
+// colocatedNeighbor returns the region with the given ID and a neighbor whose replicas are on the
+// same stores, and reports whether there is such a neighbor.
 func colocatedNeighbor(regions []Region, id uint64) (source, target Region, ok bool) {
 	at := slices.IndexFunc(regions, func(r Region) bool { return r.ID == id })
 	for _, i := range []int{at - 1, at + 1} {
@@ -284,8 +329,8 @@ func colocatedNeighbor(regions []Region, id uint64) (source, target Region, ok b
 	return Region{}, Region{}, false
 }
 
-// mergeCorruptedRegion merges the most recently corrupted region right after starting a consistency check,
-// so that the replicas apply the check, freeze, and only then read their data.
+// mergeCorruptedRegion merges the most recently corrupted region right after starting a consistency
+// check, so that the replicas apply the check, freeze, and only then read their data.
 func mergeCorruptedRegion(p world.Proc, t Target) Evidence {
 	damages := damagesOf(t)
 	hit := damages[len(damages)-1].Undetected

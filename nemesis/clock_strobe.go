@@ -8,10 +8,17 @@ import (
 )
 
 var clockStrobes = Family{
-	Name: "clock-strobe", About: "wall clocks repeatedly jump forward and back", Weight: 1,
-	storesMin: 1, needs: []Capability{needWallClock}, generate: randomClockStrobe,
-	forms: []form{{text: fmt.Sprintf("clock-strobe {Nodes} by {By:1ns..} times({Times:1..%d})", strobesMax), prototype: ClockStrobe{},
-		about: "moves the nodes' wall clocks forward by TIME and back again, several times in quick succession"}},
+	Name:      "clock-strobe",
+	About:     "wall clocks repeatedly jump forward and back",
+	Weight:    1,
+	storesMin: 1,
+	needs:     []Capability{needWallClock},
+	generate:  randomClockStrobe,
+	forms: []form{{
+		text:      fmt.Sprintf("clock-strobe {Nodes} by {By:1ns..} times({Times:1..%d})", strobesMax),
+		prototype: ClockStrobe{},
+		about:     "moves the nodes' wall clocks forward by TIME and back again, several times in quick succession",
+	}},
 }
 
 // ClockStrobe moves wall clocks forward and back repeatedly, like Jepsen's strobe nemesis. A lease
@@ -19,12 +26,14 @@ var clockStrobes = Family{
 // monotonic. The clocks end up with their original offsets.
 type ClockStrobe struct {
 	Nodes NodeSelector
-	By    time.Duration
+	// By is the size of each jump.
+	By time.Duration
+	// Times is the number of round trips, from 1 to strobesMax.
 	Times uint64
 }
 
-// strobeInterval is the time that a clock stays at each of the two offsets. Together with strobesMax,
-// it bounds the delay of the next fault.
+// strobeInterval is the time that a clock stays at each of the two offsets. Together with
+// strobesMax, it bounds the delay of the next fault.
 const (
 	strobeInterval = 10 * time.Millisecond
 	strobesMax     = 50
@@ -37,7 +46,8 @@ func (f ClockStrobe) apply(p world.Proc, t Target) (Evidence, error) {
 	for range f.Times {
 		for _, by := range []time.Duration{f.By, -f.By} {
 			var err error
-			reached, err = moveClocks(t, nodes, func(n world.NodeID) error { return capability[WallClocks](t).JumpWallClock(n, by) })
+			jump := func(n world.NodeID) error { return capability[WallClocks](t).JumpWallClock(n, by) }
+			reached, err = moveClocks(t, nodes, jump)
 			if err != nil {
 				return Evidence{}, err
 			}
@@ -47,9 +57,14 @@ func (f ClockStrobe) apply(p world.Proc, t Target) (Evidence, error) {
 	if len(reached) == 0 {
 		return withoutEffect("%v", ErrClockUnreachable), nil
 	}
-	return withEffect("clock of %s jumped by %s and back, %d times", f.Nodes.names(t, reached), formatSeconds(f.By), f.Times), nil
+	return withEffect("clock of %s jumped by %s and back, %d times",
+		f.Nodes.names(t, reached), formatSeconds(f.By), f.Times), nil
 }
 
 func randomClockStrobe(d *generator) Fault {
-	return ClockStrobe{Nodes: d.randomNodeSelector(4), By: d.logUniform(jumpMin, jumpMax), Times: 1 + d.rng.Uint64N(strobesMax)}
+	return ClockStrobe{
+		Nodes: d.randomNodeSelector(4),
+		By:    d.logUniform(jumpMin, jumpMax),
+		Times: 1 + d.rng.Uint64N(strobesMax),
+	}
 }

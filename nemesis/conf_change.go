@@ -8,17 +8,35 @@ import (
 )
 
 var confChanges = Family{
-	Name: "conf-change", About: "replicas are added, removed and replaced", Weight: 4,
-	storesMin: 2, needs: []Capability{needRegions, needMembers}, generate: randomConfChange,
+	Name:      "conf-change",
+	About:     "replicas are added, removed and replaced",
+	Weight:    4,
+	storesMin: 2,
+	needs:     []Capability{needRegions, needMembers},
+	generate:  randomConfChange,
 	forms: []form{
-		{text: "conf-change add region({Region}) on({To})", prototype: ConfChange{Kind: AddReplica},
-			traits: needsSpareStore, about: "adds a replica on store number TO, counting only stores without a replica of the region"},
-		{text: "conf-change remove region({Region}) from({From})", prototype: ConfChange{Kind: RemoveReplica},
-			about: "removes the region's replica at index FROM"},
-		{text: "conf-change replace region({Region}) {From}->{To}", prototype: ConfChange{Kind: ReplaceReplica},
-			traits: needsSpareStore, about: "adds a replica, then removes another"},
-		{text: "conf-change shrink region({Region})", prototype: ConfChange{Kind: ShrinkRegion},
-			about: "removes all replicas except the leader's"},
+		{
+			text:      "conf-change add region({Region}) on({To})",
+			prototype: ConfChange{Kind: AddReplica},
+			traits:    needsSpareStore,
+			about:     "adds a replica on store number TO, counting only stores without a replica of the region",
+		},
+		{
+			text:      "conf-change remove region({Region}) from({From})",
+			prototype: ConfChange{Kind: RemoveReplica},
+			about:     "removes the region's replica at index FROM",
+		},
+		{
+			text:      "conf-change replace region({Region}) {From}->{To}",
+			prototype: ConfChange{Kind: ReplaceReplica},
+			traits:    needsSpareStore,
+			about:     "adds a replica, then removes another",
+		},
+		{
+			text:      "conf-change shrink region({Region})",
+			prototype: ConfChange{Kind: ShrinkRegion},
+			about:     "removes all replicas except the leader's",
+		},
 	},
 }
 
@@ -57,7 +75,8 @@ func (f ConfChange) apply(p world.Proc, t Target) (Evidence, error) {
 	if f.Kind == ShrinkRegion {
 		return shrink(p, t, before)
 	}
-	from, left := pick(before.stores(), f.From), before.voters()
+	from := pick(before.stores(), f.From)
+	left := before.voters() // the voters after an addition, and before a removal
 	var to world.NodeID
 	if f.Kind != RemoveReplica {
 		to = selectSpareStore(t, before, f.To)
@@ -111,6 +130,8 @@ func shrink(p world.Proc, t Target, before Region) (Evidence, error) {
 	return membershipEvidence(p, t, before, uint64(len(away)), err == nil), err
 }
 
+// randomConfChange sets only the indexes that the kind uses, because the text form omits the
+// others.
 func randomConfChange(d *generator) Fault {
 	f := ConfChange{Kind: AddReplica + ConfChangeKind(d.rng.IntN(4)), Region: d.region()}
 	if f.Kind == RemoveReplica || f.Kind == ReplaceReplica {

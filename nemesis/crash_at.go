@@ -11,21 +11,49 @@ import (
 )
 
 var failpointFaults = Family{
-	Name: "crash-at", About: "power loss, a stall or an error at a failpoint in the code", Weight: 3,
-	storesMin: 3, anyStores: needServerFailpoints, heal: disarm, needs: []Capability{needFailpoints}, generate: randomCrashAt,
-	cause: func(_ *generator, f Fault) string { return familyForFailpoint(f.(CrashAt).Point) },
+	Name:      "crash-at",
+	About:     "power loss, a stall or an error at a failpoint in the code",
+	Weight:    3,
+	storesMin: 3,
+	anyStores: needServerFailpoints,
+	heal:      disarm,
+	needs:     []Capability{needFailpoints},
+	generate:  randomCrashAt,
+	cause:     func(_ *generator, f Fault) string { return familyForFailpoint(f.(CrashAt).Point) },
 	forms: []form{
-		{text: "crash-at {Point} {Nodes} [skip({Skip})] [process]", prototype: CrashAt{}, traits: takesPoint | needsSpareStore,
-			about: "the store loses power when it next reaches the failpoint"},
-		{text: fmt.Sprintf("delay-at {Point} {Nodes} by {By:1ns..%v} [skip({Skip})]", delayMax), prototype: CrashAt{Act: Act{Kind: ActDelay}},
-			traits: takesPoint | needsSpareStore, about: "the store stalls at the failpoint"},
-		{text: "error-at {Point} {Nodes}", prototype: CrashAt{Act: Act{Kind: ActError}}, traits: takesPoint | needsSpareStore,
-			about: "the operation fails at the failpoint, whose name must start with error"},
+		{
+			text:      "crash-at {Point} {Nodes} [skip({Skip})] [process]",
+			prototype: CrashAt{},
+			traits:    takesPoint | needsSpareStore,
+			about:     "the store loses power when it next reaches the failpoint",
+		},
+		{
+			text:      fmt.Sprintf("delay-at {Point} {Nodes} by {By:1ns..%v} [skip({Skip})]", delayMax),
+			prototype: CrashAt{Act: Act{Kind: ActDelay}},
+			traits:    takesPoint | needsSpareStore,
+			about:     "the store stalls at the failpoint",
+		},
+		{
+			text:      "error-at {Point} {Nodes}",
+			prototype: CrashAt{Act: Act{Kind: ActError}},
+			traits:    takesPoint | needsSpareStore,
+			about:     "the operation fails at the failpoint, whose name must start with error",
+		},
 		// These faults are long, and may overlap any other, because a store restarts immediately.
-		{text: "crash-at points({Points:0x1..}) {Nodes} rare({Rare:1ms..1h}) [process]", prototype: CrashAt{}, traits: outlastsTimeouts,
-			about: "a real server crashes at most once at each failpoint, preferably at those that it reaches less often than every TIME"},
-		{text: fmt.Sprintf("delay-at points({Points:0x1..}) {Nodes} rare({Rare:1ms..1h}) by {By:1ns..%v}", delayMax),
-			prototype: CrashAt{Act: Act{Kind: ActDelay}}, traits: outlastsTimeouts, about: "likewise, with repeated random stalls"},
+		{
+			text:      "crash-at points({Points:0x1..}) {Nodes} rare({Rare:1ms..1h}) [process]",
+			prototype: CrashAt{},
+			traits:    outlastsTimeouts,
+			about: "a real server crashes at most once at each failpoint, preferably at those that it " +
+				"reaches less often than every TIME",
+		},
+		{
+			text: fmt.Sprintf("delay-at points({Points:0x1..}) {Nodes} rare({Rare:1ms..1h}) by {By:1ns..%v}",
+				delayMax),
+			prototype: CrashAt{Act: Act{Kind: ActDelay}},
+			traits:    outlastsTimeouts,
+			about:     "likewise, with repeated random stalls",
+		},
 	},
 	precondition:     func(o Options) bool { return len(o.CrashPoints) > 0 || o.supports(needServerFailpoints) },
 	preconditionText: "crash points",
@@ -50,6 +78,7 @@ type Act struct {
 	Rare time.Duration
 }
 
+// needs returns the capabilities that the fields in use require. needsOf calls it.
 func (a Act) needs() []Capability {
 	if a.Process || a.Skip > 0 || a.Rare > 0 {
 		return []Capability{needServerFailpoints}
@@ -57,9 +86,9 @@ func (a Act) needs() []Capability {
 	return nil
 }
 
-// ServerFailpoints is implemented by targets that control the failpoints of a real server. Any of these
-// can crash or delay a node, whatever its name. They stay armed across restarts, and a node that
-// crashes at one restarts immediately.
+// ServerFailpoints is implemented by targets that control the failpoints of a real server. Any of
+// these can crash or delay a node, whatever its name. They stay armed across restarts, and a node
+// that crashes at one restarts immediately.
 type ServerFailpoints interface {
 	FailpointControl
 	// ArmAll is like Arm for several failpoints.
@@ -101,6 +130,7 @@ type CrashAt struct {
 	Act
 }
 
+// maxDelays implements latencyFault.
 func (f CrashAt) maxDelays() (stall, network time.Duration) { return f.Act.By, 0 }
 
 // apply arms the failpoint. Whether it was hit is only known when it is disarmed.
@@ -119,7 +149,8 @@ func (f CrashAt) apply(_ world.Proc, t Target) (Evidence, error) {
 	}
 	if f.Points != 0 {
 		points, _ := splitByMask(f.Points, failpointsOf(t))
-		return withoutEffect("%s armed on %s", Plural(uint64(len(points)), "failpoint"), where), capability[ServerFailpoints](t).ArmAll(points, n, f.Act)
+		err := capability[ServerFailpoints](t).ArmAll(points, n, f.Act)
+		return withoutEffect("%s armed on %s", Plural(uint64(len(points)), "failpoint"), where), err
 	}
 	err := capability[FailpointControl](t).Arm(f.Point, n, f.Act)
 	return withoutEffect("failpoint armed on %s", where).onlyIf(err == nil), wrapf(err, "arm %s on node %d", f.Point, n)
@@ -154,18 +185,22 @@ func (f CrashAt) ownEvidence(healed Evidence) Evidence {
 	if verdict.TookEffect {
 		verdict.Text = "failpoint reached"
 	} else if f.Points != 0 {
-		verdict = Evidence{TookEffect: len(healed.Hits) > 0, Text: "fired: " + cmp.Or(strings.Join(healed.Hits, ", "), "none")}
+		verdict.TookEffect = len(healed.Hits) > 0
+		verdict.Text = "fired: " + cmp.Or(strings.Join(healed.Hits, ", "), "none")
 	}
-	healed.TookEffect = false
+	healed.TookEffect = false // only a hit counts
 	return verdict.merge(healed)
 }
 
-// familyForFailpoint returns the fault family that drives stores to a failpoint, or "" if they reach it in
-// normal operation.
+// familyForFailpoint returns the fault family that drives stores to a failpoint, or "" if they
+// reach it in normal operation.
 func familyForFailpoint(point string) string {
 	for _, way := range []struct{ what, family string }{
-		{"Merge", "merge"}, {"Split", "batch-split"}, {"Snapshot", "replace"}, {"Destroy", "replace"},
-		{"ConfChange", "conf-change"},
+		{what: "Merge", family: "merge"},
+		{what: "Split", family: "batch-split"},
+		{what: "Snapshot", family: "replace"},
+		{what: "Destroy", family: "replace"},
+		{what: "ConfChange", family: "conf-change"},
 	} {
 		if strings.Contains(point, way.what) {
 			return way.family
@@ -189,13 +224,15 @@ func (g *generator) chooseAct(f *CrashAt) {
 		f.Act = Act{Kind: ActDelay, By: min(delayMax, g.logUniform(g.scaleRange(stallMin, stallMax)))}
 	case 2:
 		if n := len(g.opts.ErrorPoints); n > 0 {
-			f.Point, f.Act = g.opts.ErrorPoints[g.rng.IntN(n)], Act{Kind: ActError}
+			f.Point = g.opts.ErrorPoints[g.rng.IntN(n)]
+			f.Act = Act{Kind: ActError}
 		}
 	}
 }
 
 // randomServerPoints arms all, half or a quarter of a real server's failpoints. Most of them are
-// reached only during a snapshot, a compaction or the like, so arming one at a time would waste runs.
+// reached only during a snapshot, a compaction or the like, so arming one at a time would waste
+// runs.
 func (g *generator) randomServerPoints() Fault {
 	all := len(failpointsOf(g.opts.Target))
 	f := CrashAt{Points: ^uint64(0) >> max(0, 64-all), Nodes: g.store()}
@@ -206,15 +243,19 @@ func (g *generator) randomServerPoints() Fault {
 		f.Nodes = everyStore
 	}
 	if g.rng.IntN(2) == 0 {
-		f.Process, f.Rare = g.rng.IntN(2) == 0, g.logUniform(g.election()/4, 2*g.election())
+		f.Process = g.rng.IntN(2) == 0
+		f.Rare = g.logUniform(g.election()/4, 2*g.election())
 		return f
 	}
 	// With a shorter Rare, the frequent failpoints would stall the store permanently.
-	f.Kind, f.By = ActDelay, min(delayMax, g.logUniform(g.election()/8, g.election()))
+	f.Kind = ActDelay
+	f.By = min(delayMax, g.logUniform(g.election()/8, g.election()))
 	f.Rare = g.logUniform(f.By/2, 4*f.By)
 	return f
 }
 
+// randomCrashAt arms a set of a real server's failpoints, or a single failpoint of a simulated
+// store.
 func randomCrashAt(d *generator) Fault {
 	if d.opts.supports(needServerFailpoints) {
 		return d.randomServerPoints()

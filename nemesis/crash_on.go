@@ -5,11 +5,20 @@ import (
 )
 
 var targetedCrashes = Family{
-	Name: "crash-on", About: "a store crashes repeatedly, each time at a file operation or a leader change",
-	Weight: 3, storesMin: 1, traits: takesStore | outlastsTimeouts, needs: []Capability{needTargetedCrashes}, generate: randomCrashOn,
-	heal: endCrashOn,
-	forms: []form{{text: "crash-on {Event:sync|rename|snapshot|new-leader|file-op|admin-command} {Nodes} [process]", prototype: CrashOn{},
-		about: "each of STORES repeatedly loses power at the event and restarts immediately; with `process`, only its process is killed"}},
+	Name:      "crash-on",
+	About:     "a store crashes repeatedly, each time at a file operation or a leader change",
+	Weight:    3,
+	storesMin: 1,
+	traits:    takesStore | outlastsTimeouts,
+	needs:     []Capability{needTargetedCrashes},
+	generate:  randomCrashOn,
+	heal:      endCrashOn,
+	forms: []form{{
+		text:      "crash-on {Event:sync|rename|snapshot|new-leader|file-op|admin-command} {Nodes} [process]",
+		prototype: CrashOn{},
+		about: "each of STORES repeatedly loses power at the event and restarts immediately; with " +
+			"`process`, only its process is killed",
+	}},
 }
 
 // CrashEvent is an event that triggers a crash.
@@ -17,8 +26,9 @@ type CrashEvent uint8
 
 // The events that can trigger a crash.
 const (
-	// OnSync triggers at the start of a sync, when the data is written but not yet durable. In simulated
-	// time, every event that is a file operation triggers either before or after the operation.
+	// OnSync triggers at the start of a sync, when the data is written but not yet durable. In
+	// simulated time, every event that is a file operation triggers either before or after the
+	// operation.
 	OnSync CrashEvent = iota + 1
 	// OnRename triggers after a rename, which is durable.
 	OnRename
@@ -26,32 +36,35 @@ const (
 	OnSnapshot
 	// OnNewLeader triggers when a store reports that it is the leader.
 	OnNewLeader
-	// OnFileOp triggers at a sync or rename and, in simulated time, at a write, creation, truncation or
-	// removal.
+	// OnFileOp triggers at a sync or rename and, in simulated time, at a write, creation,
+	// truncation or removal.
 	OnFileOp
 	// OnAdminCommand runs admin commands on the store, and triggers at a file operation during one.
 	OnAdminCommand
 )
 
+// needs returns the capabilities required to observe or provoke the event. needsOf calls it.
 func (e CrashEvent) needs() []Capability {
 	return map[CrashEvent][]Capability{OnNewLeader: {needLeader}, OnAdminCommand: {needAdminCommands}}[e]
 }
 
 // TargetedCrashes is implemented by targets that can crash an unmodified process at a chosen event.
 type TargetedCrashes interface {
-	// StartTargetedCrashes repeatedly crashes a node at an event and restarts it immediately, so crashes hit
-	// recovery as well as normal operation. In the meantime the node may be throttled, or sent
-	// admin commands that provoke the event.
+	// StartTargetedCrashes repeatedly crashes a node at an event and restarts it immediately, so
+	// crashes hit recovery as well as normal operation. In the meantime the node may be throttled,
+	// or sent admin commands that provoke the event.
 	StartTargetedCrashes(n world.NodeID, on CrashEvent, powerLoss bool)
-	// EndTargetedCrashes stops crashing all nodes. It returns the number of crashes and the location
-	// of the last one.
+	// EndTargetedCrashes stops crashing all nodes. It returns the number of crashes and the
+	// location of the last one.
 	EndTargetedCrashes() (crashes uint64, last string)
 }
 
 // CrashOn crashes a real server in the middle of an update to its disk. Crashes at random times
 // rarely hit these windows.
 type CrashOn struct {
+	// Event triggers each crash.
 	Event CrashEvent
+	// Nodes selects the stores. Those that are down when the fault starts are left alone.
 	Nodes Selector
 	// Process kills only the process, so that unsynced writes survive.
 	Process bool
@@ -66,6 +79,7 @@ func (f CrashOn) apply(_ world.Proc, t Target) (Evidence, error) {
 	return Evidence{}, nil
 }
 
+// endCrashOn ends the crash loops of all stores. The fault takes effect if any store has crashed.
 func endCrashOn(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	crashes, last := capability[TargetedCrashes](t).EndTargetedCrashes()
 	if crashes == 0 {
@@ -76,9 +90,11 @@ func endCrashOn(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 
 // randomCrashOn favors the events that occur in every server and every run.
 func randomCrashOn(d *generator) Fault {
-	f := CrashOn{Event: OnSync + CrashEvent(d.weightedIndex([]float64{4, 1, 2, 1, 4, 3})), Process: d.rng.IntN(2) == 0}
-	if f.Nodes = d.store(); f.Event == OnNewLeader {
-		f.Nodes = everyStore
+	event := OnSync + CrashEvent(d.weightedIndex([]float64{4, 1, 2, 1, 4, 3}))
+	f := CrashOn{Event: event, Process: d.rng.IntN(2) == 0}
+	f.Nodes = d.store()
+	if f.Event == OnNewLeader {
+		f.Nodes = everyStore // any store may win the next election
 	} else {
 		f.Nodes = d.maybeLeader(3, f.Nodes)
 	}

@@ -19,7 +19,8 @@ const (
 	ZeroBlock
 	// WipeInPlace restarts the node with an empty directory, under its old identity.
 	WipeInPlace
-	// LoseDisk stops the node permanently. It is then removed from the cluster, and a new member is added.
+	// LoseDisk stops the node permanently. It is then removed from the cluster, and a new member is
+	// added.
 	LoseDisk
 )
 
@@ -28,8 +29,8 @@ const (
 type DataFaults interface {
 	// Tolerates reports whether the system claims to survive the fault on one of its nodes.
 	Tolerates(DataFault) bool
-	// InjectDataFault stops a node, injects the fault and restarts the node. choice selects the file
-	// and the position. It describes the damage, or returns "" if no file is eligible.
+	// InjectDataFault stops a node, injects the fault and restarts the node. choice selects the
+	// file and the position. It describes the damage, or returns "" if no file is eligible.
 	InjectDataFault(n world.NodeID, f DataFault, choice uint64) (what string, err error)
 	// Impaired returns the nodes that may lack data which they have acknowledged.
 	Impaired() []world.NodeID
@@ -45,58 +46,91 @@ func needTolerance(description string, faults ...DataFault) Capability {
 	}})
 }
 
+// needs restricts a fault to systems that claim to survive it. Any other system may lose data
+// without being wrong.
 func (f DataFault) needs() []Capability {
 	return []Capability{needTolerance("this kind of data loss (see tolerates in ordeal.yaml)", f)}
 }
 
+// fileDamage is the variant of bitRot for real servers, whose file formats are unknown.
 var fileDamage = Family{
-	Name: "bit-rot", storesMin: replaceMemberMin, traits: takesStore, heal: reportRepairs,
-	needs: []Capability{needTolerance("damaged files, unless tolerates in ordeal.yaml lists them", FlipBit, TruncateFile)},
-	forms: []form{{text: "bit-rot {Nodes} {How:flip|truncate|zero}({Choice})", prototype: DamageFile{},
-		about: "restarts a real server with a damaged file"}},
+	Name:      "bit-rot",
+	storesMin: replaceMemberMin,
+	traits:    takesStore,
+	heal:      reportRepairs,
+	needs: []Capability{
+		needTolerance("damaged files, unless tolerates in ordeal.yaml lists them", FlipBit, TruncateFile),
+	},
+	forms: []form{{
+		text:      "bit-rot {Nodes} {How:flip|truncate|zero}({Choice})",
+		prototype: DamageFile{},
+		about:     "restarts a real server with a damaged file",
+	}},
 }
 
+// nodeWipes is the variant of wipes for real servers.
 var nodeWipes = Family{
-	Name: "wipe", storesMin: replaceMemberMin, traits: takesStore, heal: reportRepairs,
-	needs: []Capability{needTolerance("member replacement, and tolerates in ordeal.yaml does not allow a wipe", WipeInPlace, LoseDisk)},
+	Name:      "wipe",
+	storesMin: replaceMemberMin,
+	traits:    takesStore,
+	heal:      reportRepairs,
+	needs: []Capability{
+		needTolerance("member replacement, and tolerates in ordeal.yaml does not allow a wipe", WipeInPlace, LoseDisk),
+	},
 	forms: []form{
-		{text: "wipe {Nodes} in-place", prototype: WipeNode{How: WipeInPlace}, about: "restarts a real server with an empty directory"},
-		{text: "wipe {Nodes} replace", prototype: WipeNode{How: LoseDisk}, about: "kills a real server, then replaces it during other faults"},
+		{
+			text:      "wipe {Nodes} in-place",
+			prototype: WipeNode{How: WipeInPlace},
+			about:     "restarts a real server with an empty directory",
+		},
+		{
+			text:      "wipe {Nodes} replace",
+			prototype: WipeNode{How: LoseDisk},
+			about:     "kills a real server, then replaces it during other faults",
+		},
 	},
 }
 
-// DamageFile restarts a real server with a damaged file. How is FlipBit, TruncateFile or ZeroBlock.
+// DamageFile restarts a real server with a damaged file.
 type DamageFile struct {
+	// Nodes selects the store, unless another one is already impaired; see selectNodeToImpair.
 	Nodes Selector
-	How   DataFault
+	// How is FlipBit, TruncateFile or ZeroBlock.
+	How DataFault
 	// Choice selects the file and the position in it.
 	Choice uint64
 }
 
-// WipeNode destroys all data of a real server. How is WipeInPlace or LoseDisk.
+// WipeNode destroys all data of a real server.
 type WipeNode struct {
+	// Nodes selects the store, unless another one is already impaired; see selectNodeToImpair.
 	Nodes Selector
-	How   DataFault
+	// How is WipeInPlace or LoseDisk.
+	How DataFault
 }
 
 func (f WipeNode) apply(p world.Proc, t Target) (Evidence, error) {
 	return DamageFile{Nodes: f.Nodes, How: f.How}.apply(p, t)
 }
 
+// apply injects the fault, and does not wait for the store to serve again. It takes effect if any
+// data was damaged.
 func (f DamageFile) apply(p world.Proc, t Target) (Evidence, error) {
 	n := selectNodeToImpair(p, t, f.Nodes)
 	what, err := capability[DataFaults](t).InjectDataFault(n, f.How, f.Choice)
-	if err = wrapf(err, "damage %s", nameOf(t, n)); what == "" {
+	err = wrapf(err, "damage %s", nameOf(t, n))
+	if what == "" {
 		return withoutEffect("%s was restarted, but has no eligible file", nameOf(t, n)), err
 	}
 	return withEffect("%s: %s", nameOf(t, n), what), err
 }
 
-// selectNodeToImpair returns the first selected store that is up. If a store is already impaired, it
-// returns that one, because two stores may be a majority of some data's replicas however large the
-// cluster is. It skips the fault unless all stores are serving.
+// selectNodeToImpair returns the first selected store that is up. If a store is already impaired,
+// it returns that one, because two stores may be a majority of some data's replicas however large
+// the cluster is. It skips the fault unless all stores are serving.
 func selectNodeToImpair(p world.Proc, t Target, sel Selector) world.NodeID {
-	n, stores := sel.resolveUp(t)[0], len(storesOf(t))
+	n := sel.resolveUp(t)[0]
+	stores := len(storesOf(t))
 	if stores < replaceMemberMin {
 		skipf("cannot risk the data of %s: the cluster has too few members (%d)", nameOf(t, n), stores)
 	}
@@ -109,6 +143,8 @@ func selectNodeToImpair(p world.Proc, t Target, sel Selector) world.NodeID {
 	return n
 }
 
+// reportRepairs is the heal of both variants. It undoes nothing, because the target repairs nodes
+// in the background.
 func reportRepairs(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	return Evidence{Text: capability[DataFaults](t).RepairStatus()}, nil
 }
@@ -117,5 +153,9 @@ func reportRepairs(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 const choiceLimit = 1 << 20
 
 func randomFileDamage(d *generator) Fault {
-	return DamageFile{Nodes: d.leaderOrStore(2), How: FlipBit + DataFault(d.weightedIndex([]float64{3, 2, 1})), Choice: d.rng.Uint64N(choiceLimit)}
+	return DamageFile{
+		Nodes:  d.leaderOrStore(2),
+		How:    FlipBit + DataFault(d.weightedIndex([]float64{3, 2, 1})),
+		Choice: d.rng.Uint64N(choiceLimit),
+	}
 }

@@ -9,15 +9,35 @@ import (
 )
 
 var delayedMessages = Family{
-	Name: "delay-messages", About: "some messages to a replica are delayed while its region changes", Weight: 4,
-	storesMin: 3, heal: releaseMessages, needs: []Capability{needRegions, needHeldMessages, needJointMembers}, generate: randomDelayMessages,
+	Name:      "delay-messages",
+	About:     "some messages to a replica are delayed while its region changes",
+	Weight:    4,
+	storesMin: 3,
+	heal:      releaseMessages,
+	needs:     []Capability{needRegions, needHeldMessages, needJointMembers},
+	generate:  randomDelayMessages,
 	forms: []form{
-		{text: "delay-messages log region({Region}) on({On}): {Fault:instant}", prototype: DelayMessages{What: HeldLog},
-			about: "delays log replication to one of the region's followers while FAULT is injected. FAULT must be instantaneous, such as split region(0); region indexes in FAULT are relative to this region"},
-		{text: "delay-messages snapshot region({Region}) on({On}) [renew]: {Fault:instant}", prototype: DelayMessages{What: HeldSnapshot},
-			about: "delays the snapshot for a new replica instead, and drops other snapshots to that store. With renew, that store's replicas of any regions created by FAULT are also replaced"},
-		{text: "delay-messages removal region({Region}) on({On})", prototype: DelayMessages{What: HeldVotes}, needs: []Capability{needStates, needMembers},
-			about: "isolates and removes a replica, and delays its vote requests until another replica has applied the removal"},
+		{
+			text:      "delay-messages log region({Region}) on({On}): {Fault:instant}",
+			prototype: DelayMessages{What: HeldLog},
+			about: "delays log replication to one of the region's followers while FAULT is injected. " +
+				"FAULT must be instantaneous, such as split region(0); region indexes in FAULT are " +
+				"relative to this region",
+		},
+		{
+			text:      "delay-messages snapshot region({Region}) on({On}) [renew]: {Fault:instant}",
+			prototype: DelayMessages{What: HeldSnapshot},
+			about: "delays the snapshot for a new replica instead, and drops other snapshots to that " +
+				"store. With renew, that store's replicas of any regions created by FAULT are also " +
+				"replaced",
+		},
+		{
+			text:      "delay-messages removal region({Region}) on({On})",
+			prototype: DelayMessages{What: HeldVotes},
+			needs:     []Capability{needStates, needMembers},
+			about: "isolates and removes a replica, and delays its vote requests until another replica " +
+				"has applied the removal",
+		},
 	},
 }
 
@@ -25,11 +45,13 @@ var delayedMessages = Family{
 // region changes. The held messages are delivered when the fault ends, and by then refer to an
 // obsolete state of the region.
 type DelayMessages struct {
+	// What is the kind of messages to hold.
 	What HeldKind
-	// Region is an index into the list of regions, and On is an index into the stores of that
-	// region's followers. Both wrap around. For HeldSnapshot, the selected follower's replica is
-	// moved.
-	Region, On uint64
+	// Region is an index into the list of regions, modulo its length.
+	Region uint64
+	// On is an index into the region's running followers, modulo their number. For HeldSnapshot,
+	// the selected follower's replica is moved.
+	On uint64
 	// Renew replaces the store's replicas of all regions created during the fault.
 	Renew bool
 	// Fault is an instantaneous fault that changes the region. It is unused for HeldVotes, which
@@ -54,13 +76,15 @@ func (f DelayMessages) apply(p world.Proc, t Target) (Evidence, error) {
 		return f.removeReplica(p, t, r, on)
 	case HeldSnapshot:
 		var err error
-		if on, err = f.moveReplica(p, t, r, on); err != nil || on == 0 {
+		on, err = f.moveReplica(p, t, r, on)
+		if err != nil || on == 0 {
 			return withoutEffect("no replica was added to %s", phrase.Region(r.ID)), err
 		}
 	default:
-		capability[HeldMessages](t).HoldMessages(MessageSelector{f.What, r.ID, on})
+		capability[HeldMessages](t).HoldMessages(MessageSelector{Kind: f.What, Region: r.ID, Store: on})
 	}
 	before := regionsOf(t)
+	// The match makes region(0) in the inner fault refer to this region.
 	done, err := Apply(p, matchTarget{t, Match{Store: on, Region: r.ID}}, f.Fault)
 	if f.Renew {
 		err = joinErrors(err, recreateNewReplicas(p, t, before, on))
@@ -68,8 +92,8 @@ func (f DelayMessages) apply(p world.Proc, t Target) (Evidence, error) {
 	return withoutEffect("%s on s%d: %s%s", phrase.Region(r.ID), on, done.Text, done.Skipped), err
 }
 
-// moveReplica removes a replica and holds the snapshot for the replacement that PD creates, on the same
-// store or another.
+// moveReplica removes a replica and holds the snapshot for the replacement that PD creates, on the
+// same store or another.
 func (f DelayMessages) moveReplica(p world.Proc, t Target, r Region, from world.NodeID) (to world.NodeID, err error) {
 	capability[HeldMessages](t).HoldMessages(MessageSelector{Kind: f.What, Region: r.ID})
 	if err := changePeer(p, t, r.ID, from, Drop); err != nil {
@@ -87,6 +111,7 @@ func recreateNewReplicas(p world.Proc, t Target, before []Region, on world.NodeI
 		old := slices.ContainsFunc(before, func(o Region) bool { return o.ID == r.ID })
 		if !old && slices.Contains(r.stores(), on) {
 			err = joinErrors(err, changePeer(p, t, r.ID, on, Drop))
+			// The removal and the addition by PD each increase ConfVer.
 			awaitRegion(p, t, r.ID, err == nil, func(now Region) bool { return now.ConfVer >= r.ConfVer+2 })
 		}
 	}
@@ -97,18 +122,19 @@ func recreateNewReplicas(p world.Proc, t Target, before []Region, on world.NodeI
 // releases the held vote requests of the removed replica.
 const removalApplied = "removal-applied"
 
-// removeReplica removes an isolated replica that is campaigning. Its vote requests are delivered right
-// after another replica has applied the removal, which may not be durable yet.
+// removeReplica removes an isolated replica that is campaigning. Its vote requests are delivered
+// right after another replica has applied the removal, which may not be durable yet.
 func (f DelayMessages) removeReplica(p world.Proc, t Target, r Region, on world.NodeID) (Evidence, error) {
 	held := capability[HeldMessages](t)
-	held.HoldMessages(MessageSelector{f.What, r.ID, on})
+	held.HoldMessages(MessageSelector{Kind: f.What, Region: r.ID, Store: on})
 	awaitHeld(p, t)
 	caught, _ := held.HeldCount()
 	if caught == 0 {
 		held.ReleaseMessages()
 		return withoutEffect("the replica of %s on s%d did not request votes", phrase.Region(r.ID), on), nil
 	}
-	_, err := capability[StateWatch](t).Await(Condition{State: removalApplied}, r.ID, func(world.Proc, Match) { held.ReleaseMessages() })
+	release := func(world.Proc, Match) { held.ReleaseMessages() }
+	_, err := capability[StateWatch](t).Await(Condition{State: removalApplied}, r.ID, release)
 	if err == nil {
 		err = removePeer(p, t, r.ID, on)
 	}
@@ -139,14 +165,24 @@ func randomDelayMessages(d *generator) Fault {
 	f := DelayMessages{What: HeldKind(1 + d.weightedIndex([]float64{2, 3, 1})), Region: d.region(), On: d.ordinal()}
 	switch f.What {
 	case HeldLog:
-		f.Fault = d.pickFault(BatchSplit{Keys: 2}, Split{}, Merge{Right: d.rng.IntN(2) == 0}, ConfChange{Kind: AddReplica})
+		f.Fault = d.pickFault(
+			BatchSplit{Keys: 2},
+			Split{},
+			Merge{Right: d.rng.IntN(2) == 0},
+			ConfChange{Kind: AddReplica},
+		)
 	case HeldSnapshot:
-		if f.Renew = d.rng.IntN(2) == 0; f.Renew {
+		f.Renew = d.rng.IntN(2) == 0
+		if f.Renew {
 			f.Fault = BatchSplit{Keys: 2, Right: d.rng.IntN(2) == 0}
 			break
 		}
-		f.Fault = d.pickFault(BatchSplit{Keys: 2}, ConfChange{Kind: AddReplica, To: d.ordinal()},
-			ConfChange{Kind: RemoveReplica, From: d.ordinal()}, ConfChange{Kind: ReplaceReplica, From: d.ordinal(), To: d.ordinal()})
+		f.Fault = d.pickFault(
+			BatchSplit{Keys: 2},
+			ConfChange{Kind: AddReplica, To: d.ordinal()},
+			ConfChange{Kind: RemoveReplica, From: d.ordinal()},
+			ConfChange{Kind: ReplaceReplica, From: d.ordinal(), To: d.ordinal()},
+		)
 	}
 	return f
 }

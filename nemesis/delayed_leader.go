@@ -8,12 +8,23 @@ import (
 )
 
 var delayedLeaders = Family{
-	Name: "delayed-leader", About: "a leader is deposed while it still receives delayed responses from its followers", Weight: 2,
-	storesMin: 3, traits: takesAll, needs: []Capability{needLatencies, needLeader}, generate: randomDelayedLeader,
-	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return endDelays(t), nil },
+	Name:      "delayed-leader",
+	About:     "a leader is deposed while it still receives delayed responses from its followers",
+	Weight:    2,
+	storesMin: 3,
+	traits:    takesAll,
+	needs:     []Capability{needLatencies, needLeader},
+	generate:  randomDelayedLeader,
+	heal:      func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return endDelays(t), nil },
 	forms: []form{{
-		text: fmt.Sprintf("delayed-leader first({First}) others({Others}) heard({Heard}) times({Times:1..%d})", delayRoundsMax), prototype: DelayedLeader{},
-		about: "repeatedly adds three message delays: a short one from one follower to the leader, a longer one from the other followers, and one from the leader that is long enough to trigger an election. The old leader keeps receiving stale responses and may still act as leader. Its clients wait for other clients to write, and then read the written keys"}},
+		text: fmt.Sprintf("delayed-leader first({First}) others({Others}) heard({Heard}) times({Times:1..%d})",
+			delayRoundsMax),
+		prototype: DelayedLeader{},
+		about: "repeatedly adds three message delays: a short one from one follower to the leader, a " +
+			"longer one from the other followers, and one from the leader that is long enough to " +
+			"trigger an election. The old leader keeps receiving stale responses and may still act as " +
+			"leader. Its clients wait for other clients to write, and then read the written keys",
+	}},
 }
 
 // DelayedLeader deposes a leader while that leader keeps receiving responses to old requests. The
@@ -25,9 +36,10 @@ var delayedLeaders = Family{
 // write, and must then read the written key. A harness that can control its clients in this way
 // implements [ClientControl].
 type DelayedLeader struct {
-	// First is the delay from one follower to the leader, and Others is the delay from the
-	// remaining followers.
-	First, Others time.Duration
+	// First is the delay from one follower to the leader.
+	First time.Duration
+	// Others is the delay from the remaining followers to the leader.
+	Others time.Duration
 	// Heard is the delay from the leader to its followers.
 	Heard time.Duration
 	// Times is the number of rounds. Each round waits for the system to be healthy, and applies the
@@ -39,16 +51,18 @@ type DelayedLeader struct {
 const (
 	// delayRoundsMax bounds the number of rounds, and thus the delay of the next fault.
 	delayRoundsMax = 20
-	// delayRoundDuration is long enough for the last stale response, and for the responses to clients.
+	// delayRoundDuration is long enough for the last stale response, and for the responses to
+	// clients.
 	delayRoundDuration = 3 * time.Second
-	// clientDrainTime is how long the leader's clients are suspended before a round, so that pending
-	// requests finish.
+	// clientDrainTime is how long the leader's clients are suspended before a round, so that
+	// pending requests finish.
 	clientDrainTime = 200 * time.Millisecond
-	// delayOnsetGap is the time between delaying messages to the leader and delaying messages from it.
-	// Requests sent in that window reach the followers, and their responses become the stale ones.
+	// delayOnsetGap is the time between delaying messages to the leader and delaying messages from
+	// it. Requests sent in that window reach the followers, and their responses become the stale
+	// ones.
 	delayOnsetGap = 10 * time.Millisecond
-	// idleLinkDelay is the delay between rounds. Starting or ending a delay breaks connections, which
-	// would lose the responses that should arrive late, so the delay never drops to zero.
+	// idleLinkDelay is the delay between rounds. Starting or ending a delay breaks connections,
+	// which would lose the responses that should arrive late, so the delay never drops to zero.
 	idleLinkDelay = time.Millisecond
 	// reconnectTime is the time that broken connections need to reconnect.
 	reconnectTime = time.Second
@@ -63,7 +77,8 @@ func (f DelayedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	_, why := awaitHealthy(p, t)
 	skipFor(why)
 	markBegin(p)
-	forEachPair(storesOf(t), storesOf(t), func(a, b world.NodeID) { capability[Latencies](t).Delay(a, b, idleLinkDelay) })
+	links := capability[Latencies](t)
+	forEachPair(storesOf(t), storesOf(t), func(a, b world.NodeID) { links.Delay(a, b, idleLinkDelay) })
 	p.Sleep(reconnectTime)
 	all := Evidence{}
 	for i := range f.Times {
@@ -155,10 +170,11 @@ func resumeClients(t Target) Evidence {
 
 // startDelay returns the time until the last round starts.
 func (f DelayedLeader) startDelay() time.Duration {
-	return reconnectTime + time.Duration(max(f.Times, 1)-1)*(delayRoundDuration+typicalRecoveryTime+clientDrainTime+delayOnsetGap)
+	const round = delayRoundDuration + typicalRecoveryTime + clientDrainTime + delayOnsetGap
+	return reconnectTime + time.Duration(max(f.Times, 1)-1)*round
 }
 
-// fit implements delayedFault.
+// fit implements delayedFault. It drops rounds until they fit, but always keeps one.
 func (f DelayedLeader) fit(_ *generator, room time.Duration) (Fault, bool) {
 	for f.Times > 1 && f.startDelay()+delayRoundDuration > room {
 		f.Times--
@@ -174,8 +190,10 @@ const (
 	firstDelayMin, firstDelayMax       = 850 * time.Millisecond, 980 * time.Millisecond
 	extraDelayMin, extraDelayMax       = 540 * time.Millisecond, 700 * time.Millisecond
 	outboundDelayMin, outboundDelayMax = 3600 * time.Millisecond, 4400 * time.Millisecond
-	delayRoundsMixed                   = 4
-	delayRoundsAlone                   = 10
+	// delayRoundsMixed is the maximum number of rounds if other families participate.
+	delayRoundsMixed = 4
+	// delayRoundsAlone is the number of rounds otherwise.
+	delayRoundsAlone = 10
 )
 
 func randomDelayedLeader(d *generator) Fault {

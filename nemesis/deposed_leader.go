@@ -10,34 +10,76 @@ import (
 )
 
 var deposedLeaders = Family{
-	Name: "deposed-leader", About: "a region elects a new leader while the old leader still acts as leader", Weight: 4,
-	storesMin: 3, traits: takesLinks, heal: healCuts, needs: []Capability{needLinks, needLeader}, generate: randomDeposedLeader,
+	Name:      "deposed-leader",
+	About:     "a region elects a new leader while the old leader still acts as leader",
+	Weight:    4,
+	storesMin: 3,
+	traits:    takesLinks,
+	heal:      healCuts,
+	needs:     []Capability{needLinks, needLeader},
+	generate:  randomDeposedLeader,
 	forms: []form{
-		{text: "deposed-leader restart region({Region}) clients={Clients:0x0..} after {After}", prototype: DeposedLeader{},
-			traits: alwaysEffective, about: "disconnects one follower from the leader for TIME, then isolates the leader from all stores and restarts the other followers. Only the clients in MASK can reach the leader"},
-		{text: "deposed-leader transfer region({Region})", prototype: DeposedLeader{Transfer: true},
-			needs: []Capability{needTransfers},
-			about: "starts a leadership transfer, and then drops all messages to the old leader"},
-		{text: "deposed-leader merge region({Region}) {Right:left|right}", prototype: DeposedLeader{Merge: true},
-			needs: mergeByTransfer,
-			about: "merges the region, and drops all messages to its leader once the region is frozen"},
-		{text: "deposed-leader merge region({Region}) {Right:left|right} after {After:1ns..}", prototype: DeposedLeader{Merge: true},
-			needs: mergeByTransfer,
-			about: "merges the region after a follower has been isolated for TIME"},
-		{text: "deposed-leader merge region({Region}) {Right:left|right} after {After} long",
-			prototype: DeposedLeader{Merge: true, Long: true}, needs: append(mergeByTransfer, needHealth),
-			about: "also grows the Raft log until the isolated follower needs a snapshot"},
-		{text: "deposed-leader late({Late:1ns..}) region({Region}) clients={Clients:0x0..} after {After}", prototype: DeposedLeader{},
-			needs:  []Capability{needLinkQuality},
-			traits: alwaysEffective, about: "delays all of the leader's messages by up to the first TIME. After the second TIME its outgoing messages are dropped, while stale responses still arrive"},
-		{text: "deposed-leader newcomer region({Region})", prototype: IsolatedNewVoter{},
-			needs:  []Capability{needRegions, needJointMembers},
-			traits: needsSpareStore | outlastsTimeouts, about: "isolates half of the followers while a new voter joins, then partitions those followers and the new voter from the rest of the region"},
-		{text: "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After}", prototype: DivergentLog{},
-			about: "isolates the leader together with the clients in MASK until a new leader is elected, then reconnects the old leader for TIME and restarts it"},
-		{text: "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After} asks", prototype: DivergentLog{Campaigns: true},
-			needs: []Capability{needHeldMessages, needHealth},
-			about: "instead reconnects the old leader to every store except the new leader, so that it campaigns with the longest log but the oldest last term"},
+		{
+			text:      "deposed-leader restart region({Region}) clients={Clients:0x0..} after {After}",
+			prototype: DeposedLeader{},
+			traits:    alwaysEffective,
+			about: "disconnects one follower from the leader for TIME, then isolates the leader from all " +
+				"stores and restarts the other followers. Only the clients in MASK can reach the " +
+				"leader",
+		},
+		{
+			text:      "deposed-leader transfer region({Region})",
+			prototype: DeposedLeader{Transfer: true},
+			needs:     []Capability{needTransfers},
+			about:     "starts a leadership transfer, and then drops all messages to the old leader",
+		},
+		{
+			text:      "deposed-leader merge region({Region}) {Right:left|right}",
+			prototype: DeposedLeader{Merge: true},
+			needs:     mergeByTransfer,
+			about:     "merges the region, and drops all messages to its leader once the region is frozen",
+		},
+		{
+			text:      "deposed-leader merge region({Region}) {Right:left|right} after {After:1ns..}",
+			prototype: DeposedLeader{Merge: true},
+			needs:     mergeByTransfer,
+			about:     "merges the region after a follower has been isolated for TIME",
+		},
+		{
+			text:      "deposed-leader merge region({Region}) {Right:left|right} after {After} long",
+			prototype: DeposedLeader{Merge: true, Long: true},
+			needs:     append(mergeByTransfer, needHealth),
+			about:     "also grows the Raft log until the isolated follower needs a snapshot",
+		},
+		{
+			text:      "deposed-leader late({Late:1ns..}) region({Region}) clients={Clients:0x0..} after {After}",
+			prototype: DeposedLeader{},
+			needs:     []Capability{needLinkQuality},
+			traits:    alwaysEffective,
+			about: "delays all of the leader's messages by up to the first TIME. After the second TIME " +
+				"its outgoing messages are dropped, while stale responses still arrive",
+		},
+		{
+			text:      "deposed-leader newcomer region({Region})",
+			prototype: IsolatedNewVoter{},
+			needs:     []Capability{needRegions, needJointMembers},
+			traits:    needsSpareStore | outlastsTimeouts,
+			about: "isolates half of the followers while a new voter joins, then partitions those " +
+				"followers and the new voter from the rest of the region",
+		},
+		{
+			text:      "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After}",
+			prototype: DivergentLog{},
+			about: "isolates the leader together with the clients in MASK until a new leader is elected, " +
+				"then reconnects the old leader for TIME and restarts it",
+		},
+		{
+			text:      "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After} asks",
+			prototype: DivergentLog{Campaigns: true},
+			needs:     []Capability{needHeldMessages, needHealth},
+			about: "instead reconnects the old leader to every store except the new leader, so that it " +
+				"campaigns with the longest log but the oldest last term",
+		},
 	},
 }
 
@@ -54,14 +96,16 @@ type DeposedLeader struct {
 	// If Transfer is set, the fault requests a leadership transfer and cuts the leader off as soon
 	// as the leader has accepted the request.
 	Transfer bool
-	// If Merge is set, the region is merged into a neighbor that another store leads. Right selects
-	// the right neighbor instead of the left one. Once the region is frozen, its leader can send
-	// but not receive messages, so it does not learn of the merge.
+	// If Merge is set, the region is merged into a neighbor that another store leads. Once the
+	// region is frozen, its leader can send but not receive messages, so it does not learn of the
+	// merge.
 	//
 	// If After is also set, a follower of both regions misses the merge instead of the leader. That
 	// follower is isolated for the duration After before the merge, so it lacks the last entries of
 	// both logs.
-	Merge, Right bool
+	Merge bool
+	// Right selects the right neighbor for a merge instead of the left one.
+	Right bool
 	// If Long is set, the fault grows the target region's log after a merge that a follower missed,
 	// so that the isolated follower needs a snapshot.
 	Long bool
@@ -83,6 +127,7 @@ type DeposedLeader struct {
 // replicationWait is the time allowed for the clients' last writes to reach every replica.
 const replicationWait = 50 * time.Millisecond
 
+// maxDelays implements latencyFault.
 func (f DeposedLeader) maxDelays() (stall, network time.Duration) { return 0, f.Late }
 
 // apply deposes the leader, which is still cut off when apply returns. PD stays connected to all
@@ -99,11 +144,12 @@ func (f DeposedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 	next := others[0]
 	if f.Transfer {
 		if err := capability[Transfers](t).TransferLeader(p, r.ID, next); err != nil {
-			return Evidence{Text: "the leader rejected the request"}, fmt.Errorf("transfer region %d from s%d to s%d: %w",
-				r.ID, r.Leader, next, err)
+			err = fmt.Errorf("transfer region %d from s%d to s%d: %w", r.ID, r.Leader, next, err)
+			return Evidence{Text: "the leader rejected the request"}, err
 		}
 		forEachPair(storesOf(t), []world.NodeID{r.Leader}, capability[Links](t).Cut)
-		return withoutEffect("started a leadership transfer of %s to s%d; dropping all messages to s%d", phrase.Region(r.ID), next, r.Leader), nil
+		return withoutEffect("started a leadership transfer of %s to s%d; dropping all messages to s%d",
+			phrase.Region(r.ID), next, r.Leader), nil
 	}
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(timeScaleOf(t).scale(replicationWait))
@@ -114,9 +160,9 @@ func (f DeposedLeader) apply(p world.Proc, t Target) (Evidence, error) {
 		_, err := t.Crash(n)
 		return err
 	})
-	_, e := restart(t, others[1:])
-	return withoutEffect("s%d is campaigning against s%d, the leader of %s; %s restarted", next, r.Leader, phrase.Region(r.ID), formatNodes(t, others[1:])),
-		joinErrors(err, e)
+	_, restartErr := restart(t, others[1:])
+	return withoutEffect("s%d is campaigning against s%d, the leader of %s; %s restarted",
+		next, r.Leader, phrase.Region(r.ID), formatNodes(t, others[1:])), joinErrors(err, restartErr)
 }
 
 // selectTwoFollowers returns the region's running followers. It skips the fault if there are fewer
@@ -144,10 +190,11 @@ func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 	if f.After > 0 {
 		return f.mergeWithIsolatedFollower(p, t, source, target)
 	}
+	// The store that is cut off below must not lead the target, which has to commit the merge.
 	if target.Leader == source.Leader {
 		if err := capability[Transfers](t).TransferLeader(p, target.ID, others[0]); err != nil {
-			return Evidence{Text: "the leadership transfer in the target region was rejected"}, fmt.Errorf("transfer region %d to s%d: %w",
-				target.ID, others[0], err)
+			err = fmt.Errorf("transfer region %d to s%d: %w", target.ID, others[0], err)
+			return Evidence{Text: "the leadership transfer in the target region was rejected"}, err
 		}
 		p.Sleep(replicationWait)
 	}
@@ -155,17 +202,19 @@ func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 		return Evidence{Text: "the leader rejected the request"}, err
 	}
 	forEachPair(storesOf(t), []world.NodeID{source.Leader}, capability[Links](t).Cut)
-	return withoutEffect("merging %s into %s; dropping all messages to s%d", phrase.Region(source.ID), phrase.Region(target.ID), source.Leader), nil
+	return withoutEffect("merging %s into %s; dropping all messages to s%d",
+		phrase.Region(source.ID), phrase.Region(target.ID), source.Leader), nil
 }
 
-// mergeWithIsolatedFollower merges a region while a store that leads neither the source nor the target has been
-// isolated for a while.
+// mergeWithIsolatedFollower merges a region while a store that leads neither the source nor the
+// target has been isolated for a while.
 func (f DeposedLeader) mergeWithIsolatedFollower(p world.Proc, t Target, source, target Region) (Evidence, error) {
 	away := nonEmpty(without(upOnly(t, source.stores()), []world.NodeID{source.Leader, target.Leader}),
 		"no store is a follower of both region %d and region %d", source.ID, target.ID)
 	cutAll(t, storesOf(t), away[:1])
 	p.Sleep(f.After)
-	merging := withoutEffect("merging %s into %s after isolating s%d for %s", phrase.Region(source.ID), phrase.Region(target.ID),
+	merging := withoutEffect("merging %s into %s after isolating s%d for %s",
+		phrase.Region(source.ID), phrase.Region(target.ID),
 		away[0], formatSeconds(f.After))
 	if err := retryChange(p, func() error { return requestMerge(p, t, source, target) }); err != nil {
 		return merging, err
@@ -176,8 +225,12 @@ func (f DeposedLeader) mergeWithIsolatedFollower(p world.Proc, t Target, source,
 	return merging, nil
 }
 
-// growLogEntriesMax is the maximum number of entries that growLog adds, and growLogTimeout is its timeout.
-const growLogEntriesMax, growLogTimeout = 64, 500 * time.Millisecond
+const (
+	// growLogEntriesMax is the maximum number of entries that growLog adds.
+	growLogEntriesMax = 64
+	// growLogTimeout is the time after which growLog adds no more.
+	growLogTimeout = 500 * time.Millisecond
+)
 
 // growLog appends entries without side effects to a region's log.
 func growLog(p world.Proc, t Target, region uint64) {
@@ -192,8 +245,8 @@ func growLog(p world.Proc, t Target, region uint64) {
 // delayRampSteps is the number of steps in which the delay is ramped up.
 const delayRampSteps = 10
 
-// delayLeaderMessages delays all of the leader's messages. Clients that are cut off from it write to the new
-// leader.
+// delayLeaderMessages delays all of the leader's messages. Clients that are cut off from it write
+// to the new leader.
 func (f DeposedLeader) delayLeaderMessages(p world.Proc, t Target, r Region) (Evidence, error) {
 	// Applying the whole delay at once would cause a silence long enough to trigger an election.
 	for i := time.Duration(1); i <= delayRampSteps; i++ {
@@ -207,8 +260,9 @@ func (f DeposedLeader) delayLeaderMessages(p world.Proc, t Target, r Region) (Ev
 	forEachPair([]world.NodeID{r.Leader}, storesOf(t), capability[Links](t).Cut)
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(f.Late) // responses can keep arriving for this long
-	return withoutEffect("messages of s%d, the leader of %s, were delayed, and its outgoing messages are now dropped (%d messages delayed)", r.Leader,
-		phrase.Region(r.ID), done.Delayed), nil
+	return withoutEffect("messages of s%d, the leader of %s, were delayed, "+
+		"and its outgoing messages are now dropped (%d messages delayed)",
+		r.Leader, phrase.Region(r.ID), done.Delayed), nil
 }
 
 // cutClients cuts a node off from the clients that are not in the mask.
@@ -230,6 +284,8 @@ const (
 	deposedTailMin, deposedTailMax = 500 * time.Microsecond, 20 * time.Millisecond
 )
 
+// randomDeposedLeader chooses among the variants. The one that restarts the followers is the
+// default, and also replaces IsolatedNewVoter if no store can take another replica.
 func randomDeposedLeader(d *generator) Fault {
 	switch d.rng.IntN(12) {
 	case 0:
@@ -280,10 +336,14 @@ func (f IsolatedNewVoter) apply(p world.Proc, t Target) (Evidence, error) {
 		skipf("cannot add a voter to region %d (joint: %v): %s running besides the leader, %s available", r.ID, r.Joint,
 			Plural(uint64(len(others)), "voter"), Plural(uint64(len(free)), "store"))
 	}
-	behind, leaving, joining := others[:quorum-1], others[quorum-1], free[0]
+	// The voters that stay behind form a quorum once the new voter is added to them.
+	behind := others[:quorum-1]
+	leaving := others[quorum-1]
+	joining := free[0]
 	skipFor(unsafeVotersReason(t, r, append(without(r.voters(), []world.NodeID{leaving}), joining)))
 	cutAll(t, behind, storesOf(t))
-	if err := (Joint{}).enterJoint(p, t, r.ID, []PeerChange{{MakeVoter, joining}, {MakeLearner, leaving}}); err != nil {
+	swap := []PeerChange{{Kind: MakeVoter, Store: joining}, {Kind: MakeLearner, Store: leaving}}
+	if err := (Joint{}).enterJoint(p, t, r.ID, swap); err != nil {
 		return Evidence{Text: formatNodes(t, behind) + " isolated"}, err
 	}
 	now, changed := awaitRegion(p, t, r.ID, true, func(r Region) bool { return !r.Joint && r.Leader != 0 })
@@ -295,6 +355,6 @@ func (f IsolatedNewVoter) apply(p world.Proc, t Target) (Evidence, error) {
 	left := append(behind, joining)
 	uncutAll(t, left, storesOf(t))
 	cutAll(t, left, without(now.stores(), left))
-	return withoutEffect("%s: partitioned %s from the other replicas; %s missed the addition of s%d", phrase.Region(r.ID), formatNodes(t, left), formatNodes(t, behind),
-		joining), nil
+	return withoutEffect("%s: partitioned %s from the other replicas; %s missed the addition of s%d",
+		phrase.Region(r.ID), formatNodes(t, left), formatNodes(t, behind), joining), nil
 }

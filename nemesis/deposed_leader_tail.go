@@ -28,13 +28,13 @@ type DivergentLog struct {
 }
 
 const (
-	// The wait for a new leader lasts newLeaderTimeout or newLeaderElections of the target's election
-	// times, whichever is longer. newLeaderPoll is the polling interval.
+	// The wait for a new leader lasts newLeaderTimeout or newLeaderElections of the target's
+	// election times, whichever is longer. newLeaderPoll is the polling interval.
 	newLeaderTimeout   = 4 * time.Second
 	newLeaderElections = 4
 	newLeaderPoll      = 5 * time.Millisecond
-	// conflictTimeout is the time to wait for the old leader's log conflict, and conflictPoll is the
-	// polling interval.
+	// conflictTimeout is the time to wait for the old leader's log conflict, and conflictPoll is
+	// the polling interval.
 	conflictTimeout = time.Second
 	conflictPoll    = 500 * time.Microsecond
 	// campaignTimeout is the time to wait for the old leader to campaign.
@@ -85,14 +85,16 @@ func (f DivergentLog) apply(p world.Proc, t Target) (Evidence, error) {
 		return Evidence{}, fmt.Errorf("crash s%d: %w", old, err)
 	}
 	_, err = restart(t, []world.NodeID{old})
-	return withoutEffect("leadership of %s moved to s%d; s%d restarted%s", phrase.Region(r.ID), next, old, lost.evidence()), err
+	return withoutEffect("leadership of %s moved to s%d; s%d restarted%s",
+		phrase.Region(r.ID), next, old, lost.evidence()), err
 }
 
-// unreplicatedEntries is the number of unreplicated entries added to the leader's log. Client writes would
-// not suffice, because they wait for each other.
+// unreplicatedEntries is the number of unreplicated entries added to the leader's log. Client
+// writes would not suffice, because they wait for each other.
 const unreplicatedEntries = 2
 
-// appendUnreplicated appends entries to the leader's log while replication, but not heartbeats, is held.
+// appendUnreplicated appends entries to the leader's log while replication, but not heartbeats, is
+// held.
 func (f DivergentLog) appendUnreplicated(p world.Proc, t Target, region uint64) {
 	capability[HeldMessages](t).HoldMessages(MessageSelector{Kind: HeldLog, Region: region})
 	for range unreplicatedEntries {
@@ -112,7 +114,8 @@ func (f DivergentLog) campaign(p world.Proc, t Target, region uint64, old, next 
 	})
 	healNetwork(t)
 	cutAll(t, []world.NodeID{next}, append(others, old))
-	return withoutEffect("leadership of %s moved to s%d, which is now isolated; s%d is campaigning", phrase.Region(region), next, old), nil
+	return withoutEffect("leadership of %s moved to s%d, which is now isolated; s%d is campaigning",
+		phrase.Region(region), next, old), nil
 }
 
 // awaitState runs the given function, and then waits until the region reaches the state or the

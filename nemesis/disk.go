@@ -7,19 +7,53 @@ import (
 )
 
 var diskFaults = Family{
-	Name: "disk", About: "fsyncs are slow, stall or fail; disks are full or unreadable", Weight: 3,
-	storesMin: 1, traits: takesDisk, heal: healDisks, needs: []Capability{needDisks}, generate: randomDisk,
+	Name:      "disk",
+	About:     "fsyncs are slow, stall or fail; disks are full or unreadable",
+	Weight:    3,
+	storesMin: 1,
+	traits:    takesDisk,
+	heal:      healDisks,
+	needs:     []Capability{needDisks},
+	generate:  randomDisk,
 	forms: []form{
-		{text: "disk {Nodes} slow({Slow})", prototype: Disk{}, about: "adds TIME to each fsync"},
-		{text: "disk {Nodes} stalls", prototype: Disk{DiskFault: DiskFault{Stalls: true}}, traits: outlastsTimeouts, about: "blocks every fsync until the fault ends"},
-		{text: "disk {Nodes} fails", prototype: Disk{DiskFault: DiskFault{Fails: true}},
-			traits: takesStore, about: "the next fsync fails and the node's process exits. As on Linux, the unwritten data stays readable until a power loss, and no later fsync writes it"},
-		{text: "disk {Nodes} low", prototype: Disk{DiskFault: DiskFault{Low: true}}, needs: []Capability{needStorage},
-			about: "fills the disk up to its reserved space; stores must reject further writes"},
-		{text: "disk {Nodes} full", prototype: Disk{DiskFault: DiskFault{Full: true}}, needs: []Capability{needStorage},
-			traits: takesStore, about: "all writes fail: the node exits, and cannot start until there is space"},
-		{text: "disk {Nodes} unreadable", prototype: Disk{DiskFault: DiskFault{Unreadable: true}}, needs: []Capability{needStorage},
-			traits: takesStore, about: "restarts the nodes and makes all tables unreadable: a node exits when it first reads a table"},
+		{
+			text:      "disk {Nodes} slow({Slow})",
+			prototype: Disk{},
+			about:     "adds TIME to each fsync",
+		},
+		{
+			text:      "disk {Nodes} stalls",
+			prototype: Disk{DiskFault: DiskFault{Stalls: true}},
+			traits:    outlastsTimeouts,
+			about:     "blocks every fsync until the fault ends",
+		},
+		{
+			text:      "disk {Nodes} fails",
+			prototype: Disk{DiskFault: DiskFault{Fails: true}},
+			traits:    takesStore,
+			about: "the next fsync fails and the node's process exits. As on Linux, the unwritten data " +
+				"stays readable until a power loss, and no later fsync writes it",
+		},
+		{
+			text:      "disk {Nodes} low",
+			prototype: Disk{DiskFault: DiskFault{Low: true}},
+			needs:     []Capability{needStorage},
+			about:     "fills the disk up to its reserved space; stores must reject further writes",
+		},
+		{
+			text:      "disk {Nodes} full",
+			prototype: Disk{DiskFault: DiskFault{Full: true}},
+			needs:     []Capability{needStorage},
+			traits:    takesStore,
+			about:     "all writes fail: the node exits, and cannot start until there is space",
+		},
+		{
+			text:      "disk {Nodes} unreadable",
+			prototype: Disk{DiskFault: DiskFault{Unreadable: true}},
+			needs:     []Capability{needStorage},
+			traits:    takesStore,
+			about:     "restarts the nodes and makes all tables unreadable: a node exits when it first reads a table",
+		},
 	},
 }
 
@@ -63,11 +97,13 @@ const fsyncMin, fsyncMax = time.Millisecond, 500 * time.Millisecond
 
 func randomDisk(d *generator) Fault {
 	f := Disk{Nodes: d.randomNodeSelector(4)}
-	kinds := []float64{3, 2, 2, 2, 1, 1}
+	// The zero value stands for a slow disk.
+	kinds := []DiskFault{{}, {Stalls: true}, {Low: true}, {Fails: true}, {Full: true}, {Unreadable: true}}
+	weights := []float64{3, 2, 2, 2, 1, 1}
 	if d.downMax() == 0 {
-		kinds = kinds[:3] // exclude the kinds that take the node down
+		weights = weights[:3] // exclude the kinds that take the node down
 	}
-	f.DiskFault = []DiskFault{{}, {Stalls: true}, {Low: true}, {Fails: true}, {Full: true}, {Unreadable: true}}[d.weightedIndex(kinds)]
+	f.DiskFault = kinds[d.weightedIndex(weights)]
 	if f.DiskFault == (DiskFault{}) {
 		f.Slow = d.logUniform(fsyncMin, d.pace.scale(fsyncMax))
 	}

@@ -8,12 +8,20 @@ import (
 )
 
 var evictions = Family{
-	Name: "evict-leader", About: "all leaders are temporarily evicted from a store", Weight: 1,
-	storesMin: 2, needs: []Capability{needPDOperators}, generate: randomEvictLeader,
+	Name:      "evict-leader",
+	About:     "all leaders are temporarily evicted from a store",
+	Weight:    1,
+	storesMin: 2,
+	needs:     []Capability{needPDOperators},
+	generate:  randomEvictLeader,
 	heal: func(_ Fault, p world.Proc, t Target) (Evidence, error) {
 		return allowLeaders(p, t, healTimeout)
 	},
-	forms: []form{{text: "evict-leader {Nodes}", prototype: EvictLeader{}, about: "PD moves all leaders off the store and assigns it no new ones"}},
+	forms: []form{{
+		text:      "evict-leader {Nodes}",
+		prototype: EvictLeader{},
+		about:     "PD moves all leaders off the store and assigns it no new ones",
+	}},
 }
 
 // EvictLeader instructs PD to move all leaders off a store, as operators do before an upgrade.

@@ -10,37 +10,61 @@ import (
 	"ordeal/world"
 )
 
+// A schedule is generated in one of two ways; see generator.plan.
+//
+// A target that implements Pace gets a sequence of episodes (generate_episodes.go), and blackouts
+// on top of them (generate_systems.go).
+//
+// Any other target, such as the simulated store, gets independent faults. The seed first chooses
+// the participating families, their rates and the mean gap, and faults then arrive as a Poisson
+// process. Scenarios (generate_scenarios.go) and removals of PD members are added on top.
+//
+// Either way, a rolling upgrade is generated last (generate_rollout.go).
+//
+// A seed must yield the same schedule in every build, as far as possible, because failures are
+// reported by seed. Adding, removing or reordering a call of the random generator changes all later
+// faults.
+
 // Parameters of schedule generation. Rates and durations are log-uniform, so that every order of
 // magnitude is equally likely.
 const (
-	faultDurationMin = 50 * time.Millisecond // duration of a fault
+	// faultDurationMin and faultDurationMax bound the duration of most faults.
+	faultDurationMin = 50 * time.Millisecond
 	faultDurationMax = 3 * time.Second
-	// longFaultMin and longFaultMax bound faults that must outlast timeouts, such as a disk stall or
-	// the loss of a leader.
-	longFaultMin, longFaultMax = 500 * time.Millisecond, 6 * time.Second
-	// mean gap between faults, chosen once per run
-	gapMin                       = 100 * time.Millisecond
-	gapMax                       = 1500 * time.Millisecond
-	builtinGapMin, builtinGapMax = 60 * time.Millisecond, time.Second // mean gap for Ordeal's own store
+	// longFaultMin and longFaultMax bound faults that must outlast timeouts, such as a disk stall
+	// or the loss of a leader.
+	longFaultMin = 500 * time.Millisecond
+	longFaultMax = 6 * time.Second
+	// gapMin and gapMax bound the mean time between faults, which is chosen once per run or
+	// episode.
+	gapMin = 100 * time.Millisecond
+	gapMax = 1500 * time.Millisecond
+	// builtinGapMin and builtinGapMax replace them for Ordeal's own store.
+	builtinGapMin = 60 * time.Millisecond
+	builtinGapMax = time.Second
 	// lightGap is the factor by which gaps are longer in a light schedule.
 	lightGap = 4
-	// expectedEntriesMax bounds the expected number of faults in a schedule. Long runs get larger gaps,
-	// so that faults continue to the end.
+	// expectedEntriesMax bounds the expected number of faults in a schedule. Long runs get larger
+	// gaps, so that faults continue to the end.
 	expectedEntriesMax = generatedMax * 3 / 4
 	// entryBatchMax is the maximum number of entries generated together: a conditional fault, the
 	// fault that causes its condition, and a fallback in case all others have no effect.
 	entryBatchMax = 3
-	skew          = 2 // a seed scales each family's weight by up to 2^skew in either direction
+	// A seed scales each family's weight by up to 2^skew in either direction.
+	skew = 2
+	// One in overlapOdds faults may overlap another of its family.
+	overlapOdds = 4
 
-	overlapOdds = 4 // one in n faults may overlap another of its family
-
-	// The chaos phase ends with a quiet period, so that recovery is also tested under load.
-	quietShare = 5 // 1/n of the phase
-	quietMax   = 2 * time.Second
+	// The chaos phase ends with a quiet period, so that recovery is also tested under load. It
+	// takes 1/quietShare of the phase.
+	quietShare = 5
+	// quietMax bounds the quiet period, at the pace of a simulated system.
+	quietMax = 2 * time.Second
 
 	// ordinalLimit is the exclusive upper bound on generated indexes. Indexes wrap around, so any
 	// value is valid.
-	ordinalLimit   = 64
+	ordinalLimit = 64
+	// clientsDefault is the default of Options.Clients.
 	clientsDefault = 8
 
 	// lastOrdinal is an index that selects the last item of any list with up to 22 items. This
@@ -55,17 +79,31 @@ const (
 
 // generator holds the state of schedule generation.
 type generator struct {
-	rng          *rand.Rand
-	stores       int
-	opts         Options
-	pace         timeScale     // the target's time scale
-	end          time.Duration // all faults end by this time
-	quiet        time.Duration // remainder of the phase after end
-	singleFamily bool          // only one family was requested
-	focus        extremity     // the region that most faults target
-	pinned       Selector      // if set, the result of store and leader
-	timedEntries []Entry       // the entries so far that have a duration
-	noExits      bool          // the run omits faults that end a process
+	// rng is the source of all choices. Scenarios and PD removals replace it with their own
+	// streams.
+	rng *rand.Rand
+	// stores is the number of stores at the start of the run.
+	stores int
+	// opts has its defaults filled in.
+	opts Options
+	// pace is the target's time scale.
+	pace timeScale
+	// end is the time by which all faults end. During an episode, it is the end of that episode.
+	end time.Duration
+	// quiet is the length of the quiet period at the end of the chaos phase.
+	quiet time.Duration
+	// singleFamily is set if independent faults come from only one family.
+	singleFamily bool
+	// focus selects the region that most faults target, if any.
+	focus extremity
+	// pinned, if set, is the result of store and leader. It lets faultOn aim any fault at one
+	// store.
+	pinned Selector
+	// timedEntries holds the entries so far that have a duration. New entries must be compatible
+	// with those that they overlap.
+	timedEntries []Entry
+	// noExits is set if the run omits the faults that end a process.
+	noExits bool
 }
 
 // Plan is a schedule together with the parameters from which it was generated.
@@ -124,12 +162,13 @@ func (g *generator) plan(enabled []Family) (plan Plan) {
 		g.focus = g.randomExtremity()
 	}
 	families := g.swarm(all)
-	rates, sum := g.rates(families), 0.0
+	rates := g.rates(families)
+	sum := 0.0
 	for _, r := range rates {
 		sum += r
 	}
 	for i, f := range families {
-		plan.Shares = append(plan.Shares, Share{f.Name, rates[i] / sum})
+		plan.Shares = append(plan.Shares, Share{Family: f.Name, Fraction: rates[i] / sum})
 	}
 	plan.Gap = g.meanGap()
 	plan.Schedule = g.schedule(families, all, rates, 0, plan.Gap)
@@ -157,6 +196,8 @@ func (g *generator) meanGap() time.Duration {
 	return max(gap, g.end/expectedEntriesMax)
 }
 
+// newGenerator returns a generator for a chaos phase of the given duration. It sorts the crash
+// points, so that their order does not affect the schedule.
 func newGenerator(rng *rand.Rand, duration time.Duration, stores int, opts Options) *generator {
 	opts.CrashPoints = slices.Sorted(slices.Values(opts.CrashPoints))
 	opts.Clients = cmp.Or(opts.Clients, clientsDefault)
@@ -196,8 +237,8 @@ func (g *generator) schedule(families, all []Family, rates []float64, from, gap 
 	return s
 }
 
-// matchingEntry generates a fault that satisfies the given predicate, halfway between from and the end.
-// It uses the first family that yields such a fault.
+// matchingEntry generates a fault that satisfies the given predicate, halfway between from and the
+// end. It uses the first family that yields such a fault.
 func (g *generator) matchingEntry(want func(Fault) bool, families []Family, from time.Duration) (Entry, bool) {
 	for range matchingEntryTries {
 		for _, f := range families {
@@ -225,6 +266,7 @@ func (g *generator) swarm(families []Family) []Family {
 	if g.rng.IntN(3) == 0 {
 		return families
 	}
+	// One family participates in any case, so that the result is not empty.
 	sure := g.rng.IntN(len(families))
 	var in []Family
 	for i, f := range families {
@@ -247,7 +289,8 @@ func (g *generator) entry(
 	}
 	remaining := g.end - at
 	if w, waits := e.Fault.(delayedFault); waits {
-		if e.Fault, ok = w.fit(g, remaining); !ok {
+		e.Fault, ok = w.fit(g, remaining)
+		if !ok {
 			return e, false
 		}
 		remaining -= startDelayOf(e.Fault)
@@ -278,7 +321,8 @@ const faultTries = 32
 // fault generates a fault of a family that the target supports, or returns nil.
 func (g *generator) fault(f Family) Fault {
 	for range faultTries {
-		if fault := f.generate(g); g.opts.unsupportedReason(fault) == "" && !(g.noExits && endsProcess(fault)) {
+		fault := f.generate(g)
+		if g.opts.unsupportedReason(fault) == "" && !(g.noExits && endsProcess(fault)) {
 			return fault
 		}
 	}
@@ -320,13 +364,15 @@ func (g *generator) weightedIndex(rates []float64) int {
 	}
 	x := g.rng.Float64() * sum
 	for i, r := range rates {
-		if x -= r; x < 0 {
+		x -= r
+		if x < 0 {
 			return i
 		}
 	}
-	return len(rates) - 1
+	return len(rates) - 1 // reached only through rounding
 }
 
+// ordinal returns a random index for a list whose length is unknown until the fault is injected.
 func (g *generator) ordinal() uint64 { return g.rng.Uint64N(ordinalLimit) }
 
 // extremity selects the first or last item of a sequence, or neither.

@@ -24,7 +24,7 @@ const (
 func FromBytes(data []byte, families []Family, duration time.Duration, stores int, opts Options) Schedule {
 	if opts.Target == nil {
 		// Families that simulated systems do not support must not use up byte values.
-		families = slices.DeleteFunc(slices.Clone(families), func(f Family) bool { return opts.missingCapability(f.minCapabilities()) != "" })
+		families = filter(families, func(f Family) bool { return opts.missingCapability(f.minCapabilities()) == "" })
 	}
 	// Omitting these families preserves the meaning of existing fuzz corpus entries.
 	families = slices.DeleteFunc(slices.Clone(families), isScenarioOnly)
@@ -42,6 +42,7 @@ func FromBytes(data []byte, families []Family, duration time.Duration, stores in
 			continue
 		}
 		d.rng = RandFromBytes(b[3:])
+		// The second byte places the duration in its range, on a logarithmic scale.
 		length := func(low, high, room time.Duration) time.Duration {
 			long := float64(low) * math.Pow(float64(high)/float64(low), float64(b[1])/math.MaxUint8)
 			return max(time.Millisecond, min(time.Duration(long), room).Truncate(time.Millisecond))
@@ -62,7 +63,9 @@ const (
 
 // byteSource implements rand.Source.
 type byteSource struct {
+	// data holds the bytes that have not been consumed yet.
 	data []byte
+	// rest supplies the values once data is exhausted.
 	rest *rand.PCG
 }
 

@@ -9,11 +9,11 @@ import (
 	"ordeal/world"
 )
 
-// The schedule of a real system is a sequence of episodes, each several elections long. A short run is
-// one episode. An episode has independent faults, a chain or a repetition. Independent faults come
-// from a random subset of the families (swarm testing, Groce et al. 2012), and are sometimes followed
-// by crashes of the recovering stores. Chains, opening faults and ambient faults use all families,
-// but some runs omit all faults that end a process; see omitExits.
+// The schedule of a real system is a sequence of episodes, each several elections long. A short run
+// is one episode. An episode has independent faults, a chain or a repetition. Independent faults
+// come from a random subset of the families (swarm testing, Groce et al. 2012), and are sometimes
+// followed by crashes of the recovering stores. Chains, opening faults and ambient faults use all
+// families, but some runs omit all faults that end a process; see omitExits.
 const (
 	// The range of the length of a run's episodes, in election times.
 	episodeElectionsMin, episodeElectionsMax = 4, 24
@@ -35,6 +35,7 @@ func (g *generator) episodes(all []Family) (s Schedule) {
 		// The faults of an episode end within it.
 		from := (end * i / n).Truncate(time.Millisecond)
 		g.end = (end * (i + 1) / n).Truncate(time.Millisecond)
+		// All episodes get equal shares of the entries, so that faults continue to the end.
 		entries := g.episode(all, from)
 		s = append(s, entries[:min(len(entries), expectedEntriesMax/int(n))]...)
 	}
@@ -44,14 +45,16 @@ func (g *generator) episodes(all []Family) (s Schedule) {
 // One in noExitOdds runs has no fault that ends a process.
 const noExitOdds = 4
 
-// omitExits makes some runs omit the faults that end a process, and returns the families that remain.
-// Those faults mask other bugs: a restart erases wrong state in memory and closes the clients'
-// streams.
+// omitExits makes some runs omit the faults that end a process, and returns the families that
+// remain. Those faults mask other bugs: a restart erases wrong state in memory and closes the
+// clients' streams.
 func (g *generator) omitExits(all []Family) []Family {
 	g.noExits = g.rng.IntN(noExitOdds) == 0
-	if rest := slices.DeleteFunc(slices.Clone(all), func(f Family) bool { return g.noExits && g.fault(f) == nil }); len(rest) > 0 {
-		return rest
+	remaining := filter(all, func(f Family) bool { return !g.noExits || g.fault(f) != nil })
+	if len(remaining) > 0 {
+		return remaining
 	}
+	// Every requested fault ends a process, and the run must not be empty.
 	g.noExits = false
 	return all
 }
@@ -85,8 +88,10 @@ func (g *generator) episode(all []Family, from time.Duration) Schedule {
 	if f := g.matchingFault(all, needsHealth); f != nil && g.rng.IntN(openingOdds) == 0 {
 		opening := Family{generate: func(*generator) Fault { return f }}
 		shortest := func(low, _, remaining time.Duration) time.Duration { return min(low, remaining) }
-		if e, ok := g.entry(opening, from+min(g.logUniform(g.election()/4, g.election()), (g.end-from)/2), shortest); ok {
-			first, from = append(first, e), e.end()
+		delay := min(g.logUniform(g.election()/4, g.election()), (g.end-from)/2)
+		if e, ok := g.entry(opening, from+delay, shortest); ok {
+			first = append(first, e)
+			from = e.end()
 		}
 	}
 	return append(first, g.pattern(all, from)...)
@@ -121,8 +126,8 @@ func (g *generator) pattern(all []Family, from time.Duration) (s Schedule) {
 	return s
 }
 
-// isAmbient reports whether stores can serve during a fault. Such a fault may last for a whole episode,
-// and so widens the races that the other faults start.
+// isAmbient reports whether stores can serve during a fault. Such a fault may last for a whole
+// episode, and so widens the races that the other faults start.
 func isAmbient(f Fault) bool {
 	switch f := f.(type) {
 	case CrashAt:
@@ -149,7 +154,8 @@ func (g *generator) subset(all []Family) (in []Family) {
 	all = slices.Clone(all)
 	for range int(math.Pow(float64(len(all)+1), g.rng.Float64())) {
 		i := g.rng.IntN(len(all))
-		in, all = append(in, all[i]), slices.Delete(all, i, i+1)
+		in = append(in, all[i])
+		all = slices.Delete(all, i, i+1)
 	}
 	return in
 }
@@ -157,21 +163,31 @@ func (g *generator) subset(all []Family) (in []Family) {
 // chain attacks the intersection of quorums. A minority of the stores is absent and falls behind.
 // Then it returns, and another minority leaves. The one store that belongs to both quorums must
 // carry all committed state across, and it crashes at about that moment. The roles then rotate.
+// With three stores, two steps look like this:
+//
+//	s1  absent--------|              crash
+//	s2              |absent----------|
+//	s3            crash            |absent--------
 func (g *generator) chain(all []Family, at time.Duration) (s Schedule) {
-	absent, ring, election := g.downMax(), g.rng.Perm(g.stores), g.election()
-	last := ""
+	absent := g.downMax()
+	ring := g.rng.Perm(g.stores) // the order in which the stores are absent
+	election := g.election()
+	last := "" // the family of the previous absence
+	// Healing a fault ends all faults of its family, so the families of consecutive absences
+	// differ.
+	isNewAbsence := func(f Fault) bool { return isAbsence(f) && healingFamily(f) != last }
 	for i := 0; absent > 0 && at+election/2 < g.end; i += absent {
-		// Healing a fault ends all faults of its family, so the families of consecutive absences differ.
 		lasts := min(g.logUniform(election/2, 2*election), g.end-at)
 		family := ""
 		for k := range absent {
-			f := g.faultOn(all, ring[(i+k)%g.stores], func(f Fault) bool { return isAbsence(f) && healingFamily(f) != last })
-			if f != nil {
-				s, family = append(s, Entry{At: at, For: lasts, Fault: f}), healingFamily(f)
+			if f := g.faultOn(all, ring[(i+k)%g.stores], isNewAbsence); f != nil {
+				s = append(s, Entry{At: at, For: lasts, Fault: f})
+				family = healingFamily(f)
 			}
 		}
+		last = family
 		// The next minority leaves shortly before this one returns.
-		last, at = family, at+lasts-g.logUniform(time.Millisecond, lasts/4)
+		at += lasts - g.logUniform(time.Millisecond, lasts/4)
 		if f := g.faultOn(all, ring[(i+2*absent)%g.stores], stopsStore); f != nil && g.rng.IntN(chainCrashOdds) > 0 {
 			before := g.logUniform(time.Millisecond, lasts/2)
 			s = append(s, Entry{At: at - before, For: min(g.randomShortLength(f), g.end-at+before), Fault: f})
@@ -209,7 +225,8 @@ func (g *generator) repetition(all, families []Family, at time.Duration) (s Sche
 
 // repeat returns up to n short injections of f after the given time, at regular intervals.
 func (g *generator) repeat(f Fault, at time.Duration, n int) (s Schedule) {
-	lasts, gap := g.randomShortLength(f), g.logUniform(g.election()/12, g.election()/5)
+	lasts := g.randomShortLength(f)
+	gap := g.logUniform(g.election()/12, g.election()/5)
 	if lasts == 0 { // the fault may take a while to inject
 		gap *= 4
 	}

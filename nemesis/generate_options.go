@@ -18,11 +18,12 @@ type Options struct {
 	// CrashPoints lists the failpoints at which a node can crash.
 	CrashPoints []string
 	// BusyRegions lists the indexes of the regions that clients will use. It is meant for clusters
-	// so large that random indexes would rarely hit those regions. Regions is the total number of
-	// regions. Half of the faults target a busy region, and half target any region. If the list is
-	// empty, region indexes are generated like all other indexes.
+	// so large that random indexes would rarely hit those regions. Half of the faults target a busy
+	// region, and half target any region. If the list is empty, region indexes are generated like
+	// all other indexes.
 	BusyRegions []uint64
-	Regions     uint64
+	// Regions is the total number of regions. It must be positive if BusyRegions is not empty.
+	Regions uint64
 	// Lease is the duration of the leases that clients hold, or 0 if they hold none. Some faults
 	// then outlast it.
 	Lease time.Duration
@@ -40,9 +41,11 @@ type Options struct {
 
 // TriggerState is a state that can trigger a fault.
 type TriggerState struct {
-	// State is the state's name. By is the fault family that can cause it, or "" if it occurs in
-	// normal operation.
-	State, By string
+	// State is the state's name, as in StateWatch.States.
+	State string
+	// By is the name of the fault family that can cause the state, or "" if it occurs in normal
+	// operation.
+	By string
 }
 
 // OptionsFor returns the options that describe t in its current state.
@@ -64,6 +67,7 @@ func isFullyReplicated(t Target) bool {
 // unsupportedReason describes a capability that f needs and the target lacks, or returns "".
 func (o Options) unsupportedReason(f Fault) string { return o.missingCapability(needsOf(f)) }
 
+// missingCapability describes the first of needs that the target lacks, or returns "".
 func (o Options) missingCapability(needs []Capability) string {
 	for _, p := range needs {
 		switch {

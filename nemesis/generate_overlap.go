@@ -1,6 +1,7 @@
 package nemesis
 
 // fits reports whether e may overlap the faults generated so far.
+// It may draw a random number, so the caller must not ask twice about the same entry.
 func (g *generator) fits(e Entry) bool {
 	// Healing one failpoint disarms all of them.
 	if !g.keepsMajority(e) || armsFailpoint(e.Fault) && g.countOverlaps(e, armsFailpoint) > 0 {

@@ -8,18 +8,20 @@ import (
 const (
 	// One in rollbackOdds rollouts includes rollbacks, if the system allows them.
 	rollbackOdds = 2
-	// One in staysMixedOdds rollouts leaves its last store to FinishUpgrade. The mixed cluster must then
-	// recover from the faults, and its leaders are switched even if the faults have prevented that. The
-	// other rollouts become final during the faults.
+	// One in staysMixedOdds rollouts leaves its last store to FinishUpgrade. The mixed cluster must
+	// then recover from the faults, and its leaders are switched even if the faults have prevented
+	// that. The other rollouts become final during the faults.
 	staysMixedOdds = 2
-	// If kills are enabled, one in hardEndingOdds steps does not stop its node gracefully, and one in
-	// firstStartCrashOdds steps is followed by a crash within firstStartMax, when the new process may
-	// still be converting its files.
-	hardEndingOdds, firstStartCrashOdds = 2, 4
-	firstStartMax                       = 300 * time.Millisecond
+	// If kills are enabled, one in hardEndingOdds steps does not stop its node gracefully, and one
+	// in firstStartCrashOdds steps is followed by a crash within firstStartMax, when the new
+	// process may still be converting its files.
+	hardEndingOdds      = 2
+	firstStartCrashOdds = 4
+	firstStartMax       = 300 * time.Millisecond
 	// switchesMax bounds the leader switches between two steps. Switches are half an election time
 	// apart, or restartSwitchElections election times if they restart the leader.
-	switchesMax, restartSwitchElections = 4, 3
+	switchesMax            = 4
+	restartSwitchElections = 3
 )
 
 // randomUpgrade returns the upgrade of a random store. Generated schedules use rollout instead.
@@ -36,6 +38,7 @@ func (g *generator) rollout(families []Family) (s Schedule) {
 	}
 	slot := g.end / time.Duration(len(steps))
 	for i, step := range steps {
+		// Each step falls in the second quarter of its slot.
 		jitter := time.Duration(g.rng.Float64() * float64(slot/4))
 		at := (slot*time.Duration(i) + slot/4 + jitter).Truncate(time.Millisecond)
 		crashes := includes(families, kills.Name)
@@ -82,12 +85,15 @@ func (g *generator) rolloutSteps() (steps []Upgrade) {
 		add(nodes, false)
 		return steps
 	}
+	// turn is the number of nodes that are upgraded before the rollbacks, at least half of those
+	// that may be.
 	turn := len(nodes)
 	if u.Rollbacks() == RollbackMixed {
 		turn--
 	}
 	turn -= g.rng.IntN(turn/2 + 1)
 	early, late := nodes[:turn], nodes[turn:]
+	// With RollbackMixed, a node can return only while another of its role has not been upgraded.
 	back := filter(early, func(n NodeVersion) bool {
 		return u.Rollbacks() == RollbackAlways ||
 			slices.ContainsFunc(late, func(o NodeVersion) bool { return o.Role == n.Role })

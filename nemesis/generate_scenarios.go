@@ -12,28 +12,32 @@ import (
 type scenario struct {
 	// families lists the families that must be enabled.
 	families []string
-	weight   float64
+	// weight is the scenario's frequency, relative to the other possible ones.
+	weight float64
 	// generate returns the faults, all of which end in time.
 	generate func(d *generator, at time.Duration) Schedule
 }
 
+// scenarios returns all scenarios. Seeds depend on their order. addScenarios falls back on the
+// first possible one if a schedule would otherwise be empty.
 func scenarios() []scenario {
 	return []scenario{
-		{[]string{"delay-messages"}, 4, delayedMessagesScenario},
-		{[]string{"delay-messages", "disk", "when", "restart"}, 2, unsyncedRemovalScenario},
-		{[]string{"disk", "merge"}, 2, slowLeaderMergeScenario},
-		{[]string{"deposed-leader"}, 2, longestLogScenario},
-		{[]string{"disk", "kill"}, 1, crashAfterFailedSync},
-		{[]string{"when", "restart"}, 1, crashBeforeSync},
-		{[]string{"bit-rot", "merge"}, 2, corruptedMergeScenario},
-		{[]string{"when", "restart", "conf-change", "disk"}, 2, removedLeaderScenario},
-		{[]string{"pd-kill", "pd-partition", "pd-leader-transfer"}, 2, pdLeaderChurn},
+		{families: []string{"delay-messages"}, weight: 4, generate: delayedMessagesScenario},
+		{families: []string{"delay-messages", "disk", "when", "restart"}, weight: 2, generate: unsyncedRemovalScenario},
+		{families: []string{"disk", "merge"}, weight: 2, generate: slowLeaderMergeScenario},
+		{families: []string{"deposed-leader"}, weight: 2, generate: longestLogScenario},
+		{families: []string{"disk", "kill"}, weight: 1, generate: crashAfterFailedSync},
+		{families: []string{"when", "restart"}, weight: 1, generate: crashBeforeSync},
+		{families: []string{"bit-rot", "merge"}, weight: 2, generate: corruptedMergeScenario},
+		{families: []string{"when", "restart", "conf-change", "disk"}, weight: 2, generate: removedLeaderScenario},
+		{families: []string{"pd-kill", "pd-partition", "pd-leader-transfer"}, weight: 2, generate: pdLeaderChurn},
 	}
 }
 
 const (
-	// scenarioGap is the mean time between scenarios. One run in scenarioOdds has none.
-	scenarioGap  = 2 * time.Second
+	// scenarioGap is the mean time between scenarios.
+	scenarioGap = 2 * time.Second
+	// One run in scenarioOdds has no scenarios.
 	scenarioOdds = 3
 	// expectedScenariosMax bounds the expected number of scenarios.
 	expectedScenariosMax = 500
@@ -44,14 +48,15 @@ const (
 // isScenarioOnly reports whether a family's faults are generated only in scenarios.
 func isScenarioOnly(f Family) bool { return f.Name == delayedMessages.Name }
 
-// addScenarios generates the scenarios that the enabled families allow. others is the number of other
-// faults in the schedule.
+// addScenarios generates the scenarios that the enabled families allow. others is the number of
+// other faults in the schedule.
 func (g *generator) addScenarios(enabled []Family, others int) (s Schedule) {
 	possible := slices.DeleteFunc(scenarios(), func(c scenario) bool { return !includes(enabled, c.families...) })
 	if len(possible) == 0 || g.downMax() == 0 || g.opts.Light || isPaced(g.opts.Target) {
 		return nil
 	}
 	g.rng = rand.New(rand.NewPCG(g.rng.Uint64(), scenarioStream))
+	// If the scenarios are all that was requested, the run must have at least one.
 	only := !slices.ContainsFunc(enabled, func(f Family) bool { return !isScenarioOnly(f) })
 	if !only && g.rng.IntN(scenarioOdds) == 0 {
 		return nil
@@ -75,7 +80,8 @@ func (g *generator) generateScenario(c scenario, at time.Duration) Schedule {
 	was := g.timedEntries
 	s := c.generate(g, at)
 	for _, e := range s {
-		if g.opts.unsupportedReason(e.Fault) != "" || g.awaitsUnknownState(e.Fault) || e.end() > g.end || !g.keepsMajority(e) {
+		unsupported := g.opts.unsupportedReason(e.Fault) != "" || g.awaitsUnknownState(e.Fault)
+		if unsupported || e.end() > g.end || !g.keepsMajority(e) {
 			g.timedEntries = was
 			return nil
 		}
@@ -107,24 +113,32 @@ func delayedMessagesScenario(d *generator, at time.Duration) Schedule {
 // scenarioWait is how long a scenario's conditional faults wait for their condition.
 const scenarioWait = 1500 * time.Millisecond
 
+// slowDisks returns an entry that adds a delay to the fsyncs of all stores for at least as long as
+// a conditional fault waits, if time allows. That widens the window between a write and its sync.
+func (g *generator) slowDisks(at, delay time.Duration) Entry {
+	f := Disk{Nodes: NodeSelector{Stores: everyStore}, DiskFault: DiskFault{Slow: delay}}
+	return g.timedEntry(at, scenarioWait, 2*scenarioWait, f)
+}
+
 // restartWhen returns a fault that waits for a state and then briefly cuts a store's power.
 func restartWhen(state string, who SelectorKind) Fault {
 	return When{Condition{State: state}, scenarioWait, Restart{Nodes: Selector{Kind: who}, Times: 1}}
 }
 
-// unsyncedRemovalScenario crashes a store that is about to notify a peer of its removal but has not synced
-// the removal.
+// unsyncedRemovalScenario crashes a store that is about to notify a peer of its removal but has not
+// synced the removal.
 func unsyncedRemovalScenario(d *generator, at time.Duration) Schedule {
 	slow := d.logUniform(20*time.Millisecond, 100*time.Millisecond)
 	return Schedule{
 		{At: at, Fault: restartWhen("removal-unsynced", SelectMatchedStore)},
-		d.timedEntry(at, scenarioWait, 2*scenarioWait, Disk{NodeSelector{Stores: Selector{Kind: SelectAll}}, DiskFault{Slow: slow}}),
-		d.timedEntry(at+time.Millisecond, 500*time.Millisecond, time.Second, DelayMessages{What: HeldVotes, Region: d.region(), On: d.ordinal()}),
+		d.slowDisks(at, slow),
+		d.timedEntry(at+time.Millisecond, 500*time.Millisecond, time.Second,
+			DelayMessages{What: HeldVotes, Region: d.region(), On: d.ordinal()}),
 	}
 }
 
-// slowLeaderMergeScenario crashes a leader after its followers have frozen the region for a merge, but
-// before its own disk has recorded that.
+// slowLeaderMergeScenario crashes a leader after its followers have frozen the region for a merge,
+// but before its own disk has recorded that.
 func slowLeaderMergeScenario(d *generator, at time.Duration) Schedule {
 	return Schedule{{At: at, Fault: Merge{Region: d.region(), Right: d.rng.IntN(2) == 0, Race: RaceDisk}}}
 }
@@ -138,14 +152,16 @@ func longestLogScenario(d *generator, at time.Duration) Schedule {
 // crashAfterFailedSync cuts a store's power after it has restarted from a failed fsync.
 func crashAfterFailedSync(d *generator, at time.Duration) Schedule {
 	n := d.store()
-	fails := d.timedEntry(at, 50*time.Millisecond, 500*time.Millisecond, Disk{NodeSelector{Stores: n}, DiskFault{Fails: true}})
-	return Schedule{fails,
-		d.timedEntry(fails.end()+d.logUniform(10*time.Millisecond, time.Second), 20*time.Millisecond, 300*time.Millisecond, Kill{n})}
+	disk := Disk{Nodes: NodeSelector{Stores: n}, DiskFault: DiskFault{Fails: true}}
+	fails := d.timedEntry(at, 50*time.Millisecond, 500*time.Millisecond, disk)
+	crashAt := fails.end() + d.logUniform(10*time.Millisecond, time.Second)
+	return Schedule{fails, d.timedEntry(crashAt, 20*time.Millisecond, 300*time.Millisecond, Kill{n})}
 }
 
 // crashBeforeSync crashes a store while a response or vote is waiting for its fsync.
 func crashBeforeSync(d *generator, at time.Duration) Schedule {
-	return Schedule{{At: at, Fault: restartWhen([]string{"response-unsynced", "vote-unsynced"}[d.rng.IntN(2)], SelectMatchedStore)}}
+	state := []string{"response-unsynced", "vote-unsynced"}[d.rng.IntN(2)]
+	return Schedule{{At: at, Fault: restartWhen(state, SelectMatchedStore)}}
 }
 
 // corruptedMergeScenario makes a replica detect corruption while its region is frozen for a merge.
@@ -163,7 +179,7 @@ func removedLeaderScenario(d *generator, at time.Duration) Schedule {
 	slow := d.logUniform(10*time.Millisecond, 50*time.Millisecond)
 	return Schedule{
 		{At: at, Fault: When{Condition{State: "second-voter-removing"}, scenarioWait, over}},
-		d.timedEntry(at, scenarioWait, 2*scenarioWait, Disk{NodeSelector{Stores: Selector{Kind: SelectAll}}, DiskFault{Slow: slow}}),
+		d.slowDisks(at, slow),
 		{At: at + time.Millisecond, Fault: ConfChange{Kind: ShrinkRegion, Region: d.region()}},
 	}
 }
@@ -182,7 +198,8 @@ func pdLeaderChurn(d *generator, at time.Duration) (s Schedule) {
 		case 1:
 			e = d.timedEntry(at, 20*time.Millisecond, 500*time.Millisecond, KillPD{d.randomPDSelector(3, 1, 1)})
 		default:
-			e = d.timedEntry(at, 200*time.Millisecond, time.Second, PDPartition{Nodes: d.randomPDSelector(3, 1, 0), Members: d.opts.PDs > 1, Stores: d.mask(d.stores)})
+			f := PDPartition{Nodes: d.randomPDSelector(3, 1, 0), Members: d.opts.PDs > 1, Stores: d.mask(d.stores)}
+			e = d.timedEntry(at, 200*time.Millisecond, time.Second, f)
 		}
 		if !d.fits(e) {
 			break

@@ -38,7 +38,8 @@ func (g *generator) blackout(families []Family) Schedule {
 	}
 	var s Schedule
 	for i := range time.Duration(earlyBlackouts) {
-		s = append(s, Entry{At: (g.end * (i + 1) / (earlyBlackouts + 1)).Truncate(time.Millisecond), For: blackoutDuration, Fault: all})
+		at := (g.end * (i + 1) / (earlyBlackouts + 1)).Truncate(time.Millisecond)
+		s = append(s, Entry{At: at, For: blackoutDuration, Fault: all})
 	}
 	return append(s, last)
 }
@@ -46,8 +47,8 @@ func (g *generator) blackout(families []Family) Schedule {
 const (
 	// blackoutDuration is the duration of a blackout.
 	blackoutDuration = 500 * time.Millisecond
-	// Runs whose fault phase lasts at least earlyBlackoutsPhaseMin have earlyBlackouts blackouts before the
-	// final one.
+	// Runs whose fault phase lasts at least earlyBlackoutsPhaseMin have earlyBlackouts blackouts
+	// before the final one.
 	earlyBlackouts         = 3
 	earlyBlackoutsPhaseMin = 15 * time.Second
 )
@@ -68,13 +69,16 @@ func (g *generator) withLeaseFaults(families []Family, generated Schedule) (s Sc
 	}, func(f Fault) bool {
 		return g.opts.unsupportedReason(f) != "" || !includes(families, FamilyOf(f))
 	})
-	lasts, at := 2*g.opts.Lease+g.election(), g.opts.Lease
-	for ; len(faults) > 0 && at < g.end/2 && at+lasts <= g.end && len(s) < leaseFaultsMax; at += lasts + 2*g.opts.Lease {
+	lasts := 2*g.opts.Lease + g.election()
+	at := g.opts.Lease
+	for len(faults) > 0 && at < g.end/2 && at+lasts <= g.end && len(s) < leaseFaultsMax {
 		s = append(s, Entry{At: at, For: lasts, Fault: faults[len(s)%len(faults)]})
+		at += lasts + 2*g.opts.Lease
 	}
 	if len(s) == 0 {
 		return generated
 	}
+	// The generated faults resume one lease after the last lease fault has ended.
 	return append(s, slices.DeleteFunc(generated, func(e Entry) bool { return e.At < at-g.opts.Lease })...)
 }
 

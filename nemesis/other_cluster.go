@@ -6,11 +6,18 @@ import (
 )
 
 var otherClusters = Family{
-	Name: "other-cluster", About: "a node of another cluster, with the same region IDs and higher peer IDs, sends messages to this one", Weight: 1,
-	storesMin: 1, needs: []Capability{needLeader, needOtherClusters},
-	generate: func(d *generator) Fault { return OtherCluster{Region: d.region()} },
-	forms: []form{{text: "other-cluster region({Region})", prototype: OtherCluster{},
-		about: "impersonates another cluster: sends the region's stores messages from newer peers and removal notices, and sends PD a heartbeat with a newer epoch"}},
+	Name:      "other-cluster",
+	About:     "a node of another cluster, with the same region IDs and higher peer IDs, sends messages to this one",
+	Weight:    1,
+	storesMin: 1,
+	needs:     []Capability{needLeader, needOtherClusters},
+	generate:  func(d *generator) Fault { return OtherCluster{Region: d.region()} },
+	forms: []form{{
+		text:      "other-cluster region({Region})",
+		prototype: OtherCluster{},
+		about: "impersonates another cluster: sends the region's stores messages from newer peers and " +
+			"removal notices, and sends PD a heartbeat with a newer epoch",
+	}},
 }
 
 // OtherClusters is implemented by targets that can send the messages of a foreign node which was

@@ -3,13 +3,25 @@ package nemesis
 import "ordeal/world"
 
 var pdKills = Family{
-	Name: "pd-kill", About: "the PD leader, one PD member or all PD members lose power", Weight: 1,
-	storesMin: 1, needs: []Capability{needPD}, generate: randomKillPD,
-	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return restartPDs(t) },
+	Name:      "pd-kill",
+	About:     "the PD leader, one PD member or all PD members lose power",
+	Weight:    1,
+	storesMin: 1,
+	needs:     []Capability{needPD},
+	generate:  randomKillPD,
+	heal:      func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return restartPDs(t) },
 	forms: []form{
-		{text: "kill pd [{Nodes}]", prototype: KillPD{}, about: "PD members lose power, and restart when the fault ends"},
-		{text: "wipe pd {Nodes}", prototype: WipePD{}, needs: []Capability{needPDFaults},
-			about: "wipes the disk of the first of MEMBERS, which must not rejoin the group afterward"},
+		{
+			text:      "kill pd [{Nodes}]",
+			prototype: KillPD{},
+			about:     "PD members lose power, and restart when the fault ends",
+		},
+		{
+			text:      "wipe pd {Nodes}",
+			prototype: WipePD{},
+			needs:     []Capability{needPDFaults},
+			about:     "wipes the disk of the first of MEMBERS, which must not rejoin the group afterward",
+		},
 	},
 }
 
@@ -34,6 +46,7 @@ func randomKillPD(d *generator) Fault {
 	return KillPD{d.randomPDSelector(3, 2, 1)}
 }
 
+// One in wipePDOdds faults of the family wipes a disk.
 const wipePDOdds = 6
 
 // WipePD restarts a PD member with an empty disk. The member has lost its votes, so it must no

@@ -10,16 +10,39 @@ import (
 )
 
 var pdTransfers = Family{
-	Name: "pd-leader-transfer", About: "PD's leadership is transferred, or its members are changed", Weight: 1,
-	storesMin: 1, needs: []Capability{needPD}, generate: randomTransferPD,
+	Name:      "pd-leader-transfer",
+	About:     "PD's leadership is transferred, or its members are changed",
+	Weight:    1,
+	storesMin: 1,
+	needs:     []Capability{needPD},
+	generate:  randomTransferPD,
 	forms: []form{
-		{text: "pd-leader-transfer to({To})", prototype: TransferPD{}, needs: []Capability{needPDMembers}, about: "transfers PD's leadership to another member"},
-		{text: "pd-leader-transfer to({To}) unheard", prototype: TransferPD{DropRequest: true}, needs: []Capability{needPDMembers, needLinks},
-			about: "drops the transfer request to the new leader, so that the transfer times out"},
-		{text: "replace-member pd {Nodes}", prototype: ReplacePDMember{}, needs: []Capability{needPDFaults},
-			about: "adds a new member, then permanently removes the first of MEMBERS"},
-		{text: "decommission pd {Nodes} [twice]", prototype: RemovePDMembers{}, needs: []Capability{needPDFaults},
-			about: "requests the removal of the first of MEMBERS even if others are down, and adds no replacement until all faults are healed. With twice, also requests the removal of the next member"},
+		{
+			text:      "pd-leader-transfer to({To})",
+			prototype: TransferPD{},
+			needs:     []Capability{needPDMembers},
+			about:     "transfers PD's leadership to another member",
+		},
+		{
+			text:      "pd-leader-transfer to({To}) unheard",
+			prototype: TransferPD{DropRequest: true},
+			needs:     []Capability{needPDMembers, needLinks},
+			about:     "drops the transfer request to the new leader, so that the transfer times out",
+		},
+		{
+			text:      "replace-member pd {Nodes}",
+			prototype: ReplacePDMember{},
+			needs:     []Capability{needPDFaults},
+			about:     "adds a new member, then permanently removes the first of MEMBERS",
+		},
+		{
+			text:      "decommission pd {Nodes} [twice]",
+			prototype: RemovePDMembers{},
+			needs:     []Capability{needPDFaults},
+			about: "requests the removal of the first of MEMBERS even if others are down, and adds no " +
+				"replacement until all faults are healed. With twice, also requests the removal of " +
+				"the next member",
+		},
 	},
 	precondition:     func(o Options) bool { return o.PDs > 1 },
 	preconditionText: "2 members of the placement driver, but there is only 1",
@@ -60,10 +83,13 @@ func (f TransferPD) apply(p world.Proc, t Target) (Evidence, error) {
 	return withEffect("PD leadership moved from %s to %s", from, pdNames(t, []world.NodeID{now})), err
 }
 
+// transferPD requests the transfer, and does not wait for it. from appears only in the error.
 func transferPD(p world.Proc, t Target, from, to world.NodeID) error {
 	return wrapf(capability[PDMembers](t).TransferPD(p, to), "transfer pd from node %d to node %d", from, to)
 }
 
+// transferWithDroppedRequest cuts the link from the leader to the transferee during a transfer. The
+// family has no heal, so the link is restored here.
 func transferWithDroppedRequest(p world.Proc, t Target, from, to world.NodeID) (Evidence, error) {
 	cut := messagesCut(t)
 	capability[Links](t).Cut(from, to)
@@ -76,6 +102,7 @@ func transferWithDroppedRequest(p world.Proc, t Target, from, to world.NodeID) (
 			pdNames(t, []world.NodeID{to}), Plural(lost, "message"))}, err
 }
 
+// One in replacePDOdds faults of the family replaces a member.
 const replacePDOdds = 3
 
 // randomTransferPD returns a transfer of PD's leadership. With probability 1/replacePDOdds it
@@ -134,7 +161,8 @@ func (f RemovePDMembers) apply(p world.Proc, t Target) (Evidence, error) {
 	if left == 0 {
 		return withoutEffect("removal of %s from the placement driver failed: %s", who, why), nil
 	}
-	return withEffect("requested the removal of %s from the placement driver; %s removed", who, Plural(uint64(left), "member")), nil
+	return withEffect("requested the removal of %s from the placement driver; %s removed",
+		who, Plural(uint64(left), "member")), nil
 }
 
 const (
@@ -167,13 +195,16 @@ func (g *generator) pdRemovals(enabled []Family, others int) (s Schedule) {
 	return s
 }
 
-// pdRemovalEntries generates a removal request and, usually, a fault that makes it dangerous by making another
-// member unavailable.
+// pdRemovalEntries generates a removal request and, usually, a fault that makes it dangerous by
+// making another member unavailable.
 func (g *generator) pdRemovalEntries(at time.Duration) (s Schedule) {
 	n := g.ordinal()
-	order := RemovePDMembers{PDSelector{PDAny, n + 1 + g.rng.Uint64N(2)}, g.rng.IntN(4) == 0}
-	one := PDSelector{PDAny, n}
-	outage := []Fault{nil, KillPD{one}, PDPartition{Nodes: one, Members: true}, WipePD{one}}[g.weightedIndex([]float64{1, 3, 1, 3})]
+	// The member to remove differs from the unavailable one, so that the quorum is at risk.
+	removed := PDSelector{Kind: PDAny, N: n + 1 + g.rng.Uint64N(2)}
+	order := RemovePDMembers{Nodes: removed, Twice: g.rng.IntN(4) == 0}
+	one := PDSelector{Kind: PDAny, N: n}
+	outages := []Fault{nil, KillPD{one}, PDPartition{Nodes: one, Members: true}, WipePD{one}}
+	outage := outages[g.weightedIndex([]float64{1, 3, 1, 3})]
 	if outage == nil {
 		return Schedule{{At: at, Fault: order}}
 	}

@@ -8,10 +8,18 @@ import (
 )
 
 var pdOperatorBursts = Family{
-	Name: "pd-operator-burst", About: "many operators are requested from PD at once", Weight: 1,
-	storesMin: 2, needs: []Capability{needPDOperators}, generate: randomPDOperatorBurst,
-	forms: []form{{text: fmt.Sprintf("pd-operator-burst orders({Orders:0..%d}) pick({Pick})", burstMax), prototype: PDOperatorBurst{},
-		about: "requests the given number of operators from PD at once; PICK is the seed that selects the operators"}},
+	Name:      "pd-operator-burst",
+	About:     "many operators are requested from PD at once",
+	Weight:    1,
+	storesMin: 2,
+	needs:     []Capability{needPDOperators},
+	generate:  randomPDOperatorBurst,
+	forms: []form{{
+		text:      fmt.Sprintf("pd-operator-burst orders({Orders:0..%d}) pick({Pick})", burstMax),
+		prototype: PDOperatorBurst{},
+		about: "requests the given number of operators from PD at once; PICK is the seed that selects " +
+			"the operators",
+	}},
 }
 
 // OperatorKind is a kind of PD operator.
@@ -28,26 +36,34 @@ const (
 	operatorKindCount
 )
 
-// OperatorRequest is a request for a PD operator on a region. Which other fields are used depends on Kind.
+// OperatorRequest is a request for a PD operator on a region. Which other fields are used depends
+// on Kind.
 type OperatorRequest struct {
 	Kind   OperatorKind
 	Region uint64
-	// To is the store that should become leader, or receive the peer that is on From.
-	From, To world.NodeID
+	// From is the store whose peer should move.
+	From world.NodeID
+	// To is the store that should become leader, or receive the peer.
+	To world.NodeID
 	// Into is the target region of a merge.
 	Into uint64
 }
 
 // PDOperatorBurst requests many PD operators at once.
 type PDOperatorBurst struct {
-	// Orders is the number of requests, and Pick seeds their content. Together they fully determine
-	// the burst.
-	Orders, Pick uint64
+	// Orders is the number of requests, at most burstMax.
+	Orders uint64
+	// Pick seeds the content of the requests, so that injecting the fault needs no randomness.
+	Pick uint64
 }
 
-// burstMax is the maximum number of requests in a burst. A burst is aborted after burstTimeoutsMax
-// timeouts.
-const burstMax, burstTimeoutsMax = 64, 2
+const (
+	// burstMax is the maximum number of requests in a burst.
+	burstMax = 64
+	// burstTimeoutsMax is the number of timeouts after which a burst is aborted, so that a PD
+	// without a leader does not delay the following faults for long.
+	burstTimeoutsMax = 2
+)
 
 // apply sends the requests. PD rejects those that are unsafe or conflict with others. The fault
 // takes effect if PD starts any operator.
@@ -59,11 +75,13 @@ func (f PDOperatorBurst) apply(p world.Proc, t Target) (Evidence, error) {
 	first := ""
 	var last error
 	for i := range f.Orders {
-		o, sentAt := f.requestAt(t, i), p.Now()
+		o := f.requestAt(t, i)
+		sentAt := p.Now()
 		what, err := capability[PDOperators](t).Order(p, o)
 		switch {
 		case err == nil && what != "":
-			begun, first = begun+1, cmp.Or(first, what)
+			begun++
+			first = cmp.Or(first, what)
 		case err != nil:
 			last = err
 			if p.Now().Sub(sentAt) >= settleInterval*settlePolls {
@@ -82,7 +100,8 @@ func (f PDOperatorBurst) apply(p world.Proc, t Target) (Evidence, error) {
 
 // requestAt returns the i-th request of the burst. It skips the fault if there can be none.
 func (f PDOperatorBurst) requestAt(t Target, i uint64) OperatorRequest {
-	regions, stores := regionsOf(t), without(storesOf(t), decommissionedStores(t))
+	regions := regionsOf(t)
+	stores := without(storesOf(t), decommissionedStores(t))
 	if len(regions) == 0 || len(stores) == 0 {
 		skipf("the cluster has no regions or no stores")
 	}
@@ -96,7 +115,11 @@ func (f PDOperatorBurst) requestAt(t Target, i uint64) OperatorRequest {
 	}
 	at := randN(len(regions))
 	r := regions[at]
-	o := OperatorRequest{Kind: OperatorKind(randN(int(operatorKindCount))), Region: r.ID, To: stores[randN(len(stores))]}
+	o := OperatorRequest{
+		Kind:   OperatorKind(randN(int(operatorKindCount))),
+		Region: r.ID,
+		To:     stores[randN(len(stores))],
+	}
 	switch o.Kind {
 	case OperatorTransferLeader:
 		if len(r.Peers) > 0 {

@@ -7,12 +7,27 @@ import (
 )
 
 var pdPartitions = Family{
-	Name: "pd-partition", About: "PD members are partitioned from each other or from stores", Weight: 1,
-	storesMin: 1, traits: takesLinks, heal: healCuts, needs: []Capability{needPD, needLinks}, generate: randomPDPartition,
+	Name:      "pd-partition",
+	About:     "PD members are partitioned from each other or from stores",
+	Weight:    1,
+	storesMin: 1,
+	traits:    takesLinks,
+	heal:      healCuts,
+	needs:     []Capability{needPD, needLinks},
+	generate:  randomPDPartition,
 	forms: []form{
-		{text: "pd-partition {Nodes} members [stores={Stores:0x0..}] [oneway]", prototype: PDPartition{Members: true},
-			about: "partitions MEMBERS from the other members and from the stores in MASK; \"all\" isolates every member from every other. With oneway, only messages from MEMBERS are dropped"},
-		{text: "pd-partition {Nodes} stores={Stores:0x1..} [oneway]", prototype: PDPartition{}, about: "separates MEMBERS from the stores in MASK"},
+		{
+			text:      "pd-partition {Nodes} members [stores={Stores:0x0..}] [oneway]",
+			prototype: PDPartition{Members: true},
+			about: "partitions MEMBERS from the other members and from the stores in MASK; \"all\" " +
+				"isolates every member from every other. With oneway, only messages from MEMBERS are " +
+				"dropped",
+		},
+		{
+			text:      "pd-partition {Nodes} stores={Stores:0x1..} [oneway]",
+			prototype: PDPartition{},
+			about:     "separates MEMBERS from the stores in MASK",
+		},
 	},
 }
 
@@ -35,7 +50,8 @@ func (f PDPartition) apply(_ world.Proc, t Target) (Evidence, error) {
 	nodes := f.Nodes.resolve(t)
 	var others []world.NodeID
 	if f.Members {
-		if others = pdsOf(t); f.Nodes.Kind != PDAll {
+		others = pdsOf(t)
+		if f.Nodes.Kind != PDAll {
 			others = without(others, nodes)
 		}
 	}
@@ -54,8 +70,8 @@ func (f PDPartition) apply(_ world.Proc, t Target) (Evidence, error) {
 	return Evidence{Text: text}, nil
 }
 
-// randomPDPartition usually separates the leader from the other members, so that it is deposed while
-// clients and some stores keep querying it.
+// randomPDPartition usually separates the leader from the other members, so that it is deposed
+// while clients and some stores keep querying it.
 func randomPDPartition(d *generator) Fault {
 	f := PDPartition{Nodes: d.randomPDSelector(4, 2, 1)}
 	f.Members = d.opts.PDs > 1 && d.rng.IntN(4) > 0

@@ -7,11 +7,21 @@ import (
 )
 
 var pdReplays = Family{
-	Name: "pd-replay", About: "messages between stores and PD are delayed, duplicated, reordered and replayed", Weight: 1,
-	storesMin: 1, needs: []Capability{needPDFaults}, generate: randomPDReplay, cause: maybeRestartFamily,
-	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return endTamper(t), nil },
-	forms: []form{{text: "pd-replay late({Reorder:0..100}) duplicate({Duplicate:0..100}) replay({Replay:0..100}) within {Delay:1ns..}", prototype: PDReplay{},
-		about: "reorders, duplicates or replays the given percentages of the messages between stores and PD, with delays of up to TIME"}},
+	Name:      "pd-replay",
+	About:     "messages between stores and PD are delayed, duplicated, reordered and replayed",
+	Weight:    1,
+	storesMin: 1,
+	needs:     []Capability{needPDFaults},
+	generate:  randomPDReplay,
+	cause:     maybeRestartFamily,
+	heal:      func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return endTamper(t), nil },
+	forms: []form{{
+		text: "pd-replay late({Reorder:0..100}) duplicate({Duplicate:0..100}) replay({Replay:0..100}) " +
+			"within {Delay:1ns..}",
+		prototype: PDReplay{},
+		about: "reorders, duplicates or replays the given percentages of the messages between stores and " +
+			"PD, with delays of up to TIME",
+	}},
 }
 
 // PDReplay tampers with the messages between stores and PD. Heartbeats arrive late, twice, out of
@@ -44,8 +54,8 @@ func randomPDReplay(d *generator) Fault {
 	return PDReplay{t}
 }
 
-// maybeRestartFamily adds a restart half of the time, because a store that has just started may mistake an
-// old message for a response.
+// maybeRestartFamily adds a restart half of the time, because a store that has just started may
+// mistake an old message for a response.
 func maybeRestartFamily(d *generator, _ Fault) string {
 	if d.rng.IntN(2) == 0 {
 		return "restart"

@@ -7,9 +7,17 @@ import (
 )
 
 var memberReplacements = Family{
-	Name: "replace-member", About: "a member is removed, wiped, and added back as a new member", Weight: 1,
-	storesMin: replaceMemberMin, needs: []Capability{needMemberReplacements}, generate: randomReplaceMember,
-	forms: []form{{text: "replace-member {Nodes}", prototype: ReplaceMember{}, about: "replaces the first of STORES that is up"}},
+	Name:      "replace-member",
+	About:     "a member is removed, wiped, and added back as a new member",
+	Weight:    1,
+	storesMin: replaceMemberMin,
+	needs:     []Capability{needMemberReplacements},
+	generate:  randomReplaceMember,
+	forms: []form{{
+		text:      "replace-member {Nodes}",
+		prototype: ReplaceMember{},
+		about:     "replaces the first of STORES that is up",
+	}},
 }
 
 // ReplaceMember removes a member, wipes its disk, and adds it back as a new member. No system

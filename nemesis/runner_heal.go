@@ -6,9 +6,9 @@ import (
 	"ordeal/world"
 )
 
-// Timeouts of the steps of healing that need the cluster to respond, and the pause between attempts.
-// A single heal gives up early, because other faults may be active. HealAll waits long enough for
-// regions and PD to elect leaders.
+// Timeouts of the steps of healing that need the cluster to respond, and the pause between
+// attempts. A single heal gives up early, because other faults may be active. HealAll waits long
+// enough for regions and PD to elect leaders.
 const (
 	healTimeout    = time.Second
 	healAllTimeout = 10 * time.Second
@@ -21,6 +21,7 @@ const (
 // disk corruption is detected and repaired. Steps for which the target lacks the capability are
 // skipped. HealAll is idempotent, and continues after a step fails.
 func HealAll(p world.Proc, t Target) (Evidence, error) {
+	// First end the faults of links, disks and processes, which needs no response from the cluster.
 	r := Evidence{Hits: callOptional(t, FailpointControl.Disarm), Text: endTamper(t).Text}
 	healNetwork(t)
 	if h, ok := As[HeldMessages](t); ok {
@@ -45,6 +46,7 @@ func HealAll(p world.Proc, t Target) (Evidence, error) {
 	r = r.merge(withoutEffect("pd restarted").onlyIf(len(up) > 0))
 	stores, err := restartStores(t)
 	stores = stores.merge(awaitAllServing(p, t))
+	// The remaining steps send commands, which can succeed now that all nodes are connected.
 	blanks, blankErr := destroyWiped(t)
 	joined, joinErr := decommissionLost(p, t, healAllTimeout)
 	led, ledErr := allowLeaders(p, t, healAllTimeout)

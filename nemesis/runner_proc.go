@@ -6,17 +6,23 @@ import (
 	"ordeal/world"
 )
 
-// overrunMax is how long after the end of the run a fault may still wait or remain active. A fault's
-// own timeouts do not suffice, because they add up and grow with the target's election time.
+// overrunMax is how long after the end of the run a fault may still wait or remain active. A
+// fault's own timeouts do not suffice, because they add up and grow with the target's election
+// time.
 const overrunMax = 20 * time.Second
 
 // faultProc is the proc on which the runner calls a fault's apply. It bounds all of the fault's
 // waits together, and records when the fault began.
 type faultProc struct {
 	world.Proc
-	began, deadline world.Time
-	// applying is set during apply, and interrupted once apply has reached the deadline.
-	applying, interrupted bool
+	// began becomes the AppliedAt of the fault's record; see markBegin.
+	began world.Time
+	// deadline is when a sleeping fault is interrupted.
+	deadline world.Time
+	// applying is set during apply.
+	applying bool
+	// interrupted is set once apply has reached the deadline.
+	interrupted bool
 }
 
 // Sleep implements world.Proc. If d extends past the deadline, it sleeps until then and unwinds
@@ -35,7 +41,8 @@ func (p *faultProc) Sleep(d time.Duration) {
 func (p *faultProc) apply(f Fault, t Target) (e Evidence, err error) {
 	p.applying = true
 	defer func() {
-		if p.applying = false; p.interrupted {
+		p.applying = false
+		if p.interrupted {
 			_ = recover()
 			e, err = restartStores(t)
 			e = withoutEffect("interrupted %v after the end of the run", overrunMax).merge(e)

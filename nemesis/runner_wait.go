@@ -10,10 +10,14 @@ import (
 
 // pendingFault is a fault whose condition is not true yet.
 type pendingFault struct {
+	// record is the fault's index in runner.records.
 	record int
-	// due is the deadline of the wait, and began is its start.
-	due, began world.Time
-	cancel     func()
+	// began is the start of the wait.
+	began world.Time
+	// due is the deadline of the wait, which is never after the end of the run.
+	due world.Time
+	// cancel makes the target stop watching for the condition.
+	cancel func()
 }
 
 // await arranges for a fault to be injected, in its own proc, when its condition becomes true.
@@ -21,7 +25,8 @@ func (r *runner) await(at int, f When) {
 	var only Region // ID 0 matches all regions
 	why := f.Cond.UnsupportedReason(r.t)
 	if why == "" && f.Cond.SingleRegion {
-		if only = regionAt(r.t, f.Cond.Region); only.ID == 0 {
+		only = regionAt(r.t, f.Cond.Region)
+		if only.ID == 0 {
 			why = "no region is known"
 		}
 	}
@@ -29,7 +34,8 @@ func (r *runner) await(at int, f When) {
 		r.skip(at, why)
 		return
 	}
-	cancel, err := capability[StateWatch](r.t).Await(f.Cond, only.ID, func(p world.Proc, seen Match) { r.onMatch(p, at, f, seen) })
+	onMatch := func(p world.Proc, seen Match) { r.onMatch(p, at, f, seen) }
+	cancel, err := capability[StateWatch](r.t).Await(f.Cond, only.ID, onMatch)
 	if err != nil {
 		r.skip(at, err.Error())
 		return
@@ -54,7 +60,8 @@ func (r *runner) skipTimedOut(w pendingFault) {
 	r.stopWaiting(w.record)
 	w.cancel()
 	f := r.records[w.record].Fault.(When)
-	r.skip(w.record, fmt.Sprintf("waited %s for %v, which did not occur", formatSeconds(r.p.Now().Sub(w.began)), f.Cond))
+	waited := r.p.Now().Sub(w.began)
+	r.skip(w.record, fmt.Sprintf("waited %s for %v, which did not occur", formatSeconds(waited), f.Cond))
 }
 
 // onMatch injects and later heals a conditional fault in its own proc p.

@@ -34,7 +34,11 @@ func (e Entry) String() string {
 func (e Entry) end() time.Duration { return e.At + startDelayOf(e.Fault) + e.For }
 
 // Schedule is the list of faults for one run. The order of entries matters only among those with
-// the same start time.
+// the same start time. In its text, each line has a start time, a duration unless the fault is
+// instantaneous, and the fault:
+//
+//	+1.250s for 0.800s partition isolate(leader(3))
+//	+1.400s split region(3)
 type Schedule []Entry
 
 // String returns the schedule's text, with one entry per line. It is the inverse of
@@ -47,7 +51,8 @@ func (s Schedule) String() string {
 	return b.String()
 }
 
-// formatSeconds formats a duration in seconds, with at least millisecond precision and without rounding.
+// formatSeconds formats a duration in seconds, with at least millisecond precision and without
+// rounding.
 func formatSeconds(d time.Duration) string {
 	text := fmt.Sprintf("%d.%09d", d/time.Second, d%time.Second)
 	millis := len(text) - 6
@@ -82,13 +87,15 @@ func (s *scanner) entry() (e Entry, err error) {
 	if !strings.HasPrefix(s.text[s.pos:], "+") {
 		return e, s.errorAt(s.pos, "want a time such as +1.250s, found %q", s.text[s.pos:])
 	}
-	if s.pos++; !s.time(&e.At, "") {
+	s.pos++
+	if !s.time(&e.At, "") {
 		return e, s.parseError()
 	}
 	s.skipSpace()
 	forAt := s.pos
 	if s.literal("for") {
-		if s.skipSpace(); !s.time(&e.For, "") {
+		s.skipSpace()
+		if !s.time(&e.For, "") {
 			return e, s.parseError()
 		}
 		if e.For == 0 {
@@ -96,7 +103,8 @@ func (s *scanner) entry() (e Entry, err error) {
 		}
 	}
 	var ok bool
-	switch e.Fault, ok = s.fault(); {
+	e.Fault, ok = s.fault()
+	switch {
 	case !ok:
 		return e, s.parseError()
 	case !hasDuration(e.Fault) && e.For > 0:
@@ -107,14 +115,19 @@ func (s *scanner) entry() (e Entry, err error) {
 	return e, nil
 }
 
+// latencyFault is a fault that can make messages between stores arrive late.
+type latencyFault interface {
+	// maxDelays returns how long the fault can stall a receiver, and how long it can keep a message
+	// in the network.
+	maxDelays() (stall, network time.Duration)
+}
+
 // MessageDelayMax returns the longest delay that the schedule's faults can add to a message between
 // stores: the largest network delay plus the longest stall of the receiver.
 func (s Schedule) MessageDelayMax() time.Duration {
 	stall, network := time.Duration(0), time.Duration(0)
 	for _, e := range s {
-		if f, ok := unwrapWhen(e.Fault).(interface {
-			maxDelays() (stall, network time.Duration)
-		}); ok {
+		if f, ok := unwrapWhen(e.Fault).(latencyFault); ok {
 			a, b := f.maxDelays()
 			stall, network = max(stall, a), max(network, b)
 		}

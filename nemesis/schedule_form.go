@@ -24,23 +24,33 @@ type form struct {
 	prototype Fault
 	// needs lists the capabilities that the form requires. Selectors and nested faults may require
 	// more.
-	needs  []Capability
+	needs []Capability
+	// traits is added to the family's traits.
 	traits faultTraits
 	// about describes the form for docs/faults.md.
 	about string
 
+	// family is the family or variant that declares the form. registerForms sets it.
 	family *Family
-	parts  []formToken
+	// parts is the tokenized text. registerForms sets it.
+	parts []formToken
 }
 
 // formToken is a token of a form's text.
 type formToken struct {
-	text  string
-	field []int       // index of the field to print, or of the boolean that enables the group
-	valid string      // valid values of the field
-	group []formToken // contents of an optional group
+	// text is the token as it appears in the form's text.
+	text string
+	// field is the index of the field to print, or of the boolean that enables the group, for
+	// reflect.Value.FieldByIndex. It is nil for a literal.
+	field []int
+	// valid describes the valid values of the field, such as 1..8 or left|right.
+	valid string
+	// group holds the contents of an optional group.
+	group []formToken
 }
 
+// tokenPattern matches one token of a form. Submatch 1 is the name of a field, 2 its valid values,
+// and 3 the contents of an optional group. A literal has no submatches.
 var tokenPattern = regexp.MustCompile(`\{([\w.]+):?([^}]*)\}|\[([^\]]+)\]|\w+(?:-\w+)*|->| |[^\w\s]`)
 
 // tokenizeForm tokenizes a form's text for faults of the given type.
@@ -61,13 +71,16 @@ func tokenizeForm(text string, of reflect.Type) (parts []formToken) {
 	return parts
 }
 
+// fieldIndex returns the index sequence of a field path such as First.N. It ignores case, so that
+// the word in [explicit] names the field Explicit. It panics if there is no such field.
 func fieldIndex(of reflect.Type, path string) (index []int) {
 	for _, name := range strings.Split(path, ".") {
 		f, ok := of.FieldByNameFunc(func(n string) bool { return strings.EqualFold(n, name) })
 		if !ok {
 			panic(fmt.Sprintf("nemesis: %v has no field %s", of, name))
 		}
-		index, of = append(index, f.Index...), f.Type
+		index = append(index, f.Index...)
+		of = f.Type
 	}
 	return index
 }
@@ -100,7 +113,8 @@ func formOf(f Fault) *form {
 func needsOf(f Fault) (needs []Capability) {
 	m := formOf(f)
 	needs = slices.Concat(m.family.needs, m.needs)
-	for v, i := reflect.ValueOf(f), 0; i < v.NumField(); i++ {
+	v := reflect.ValueOf(f)
+	for i := range v.NumField() {
 		switch part := v.Field(i).Interface().(type) {
 		case Fault:
 			needs = append(needs, needsOf(part)...)
@@ -133,13 +147,20 @@ func Text(f Fault) string {
 	return formatTokens(reflect.ValueOf(f), reflect.ValueOf(m.prototype), m.parts)
 }
 
-// formatTokens formats the given parts of a fault, omitting optional groups that equal the prototype.
+// formatTokens formats the given parts of a fault, omitting optional groups that equal the
+// prototype.
 func formatTokens(f, prototype reflect.Value, parts []formToken) (text string) {
 	for _, p := range parts {
 		switch {
 		case p.group != nil:
 			part := formatTokens(f, prototype, p.group)
-			if flag := p.field != nil; flag && !f.FieldByIndex(p.field).Bool() || !flag && part == formatTokens(prototype, prototype, p.group) {
+			var omitted bool
+			if p.field != nil {
+				omitted = !f.FieldByIndex(p.field).Bool()
+			} else {
+				omitted = part == formatTokens(prototype, prototype, p.group)
+			}
+			if omitted {
 				text = strings.TrimSuffix(text, " ")
 				continue
 			}
@@ -153,6 +174,8 @@ func formatTokens(f, prototype reflect.Value, parts []formToken) (text string) {
 	return text
 }
 
+// fieldText formats the value of a field. If valid lists words, a boolean selects the first word
+// for false and the second for true, and an enumeration's value 1 selects the first.
 func fieldText(v reflect.Value, valid string) string {
 	words := strings.Split(valid, "|")
 	switch x := v.Interface().(type) {
@@ -185,7 +208,8 @@ func (s *scanner) fault() (Fault, bool) {
 	body := s.pos
 	for _, family := range allFamilies {
 		for _, m := range family.forms {
-			if s.pos = body; m.parts[0].text != verb {
+			s.pos = body
+			if m.parts[0].text != verb {
 				s.recordExpected(start, m.parts[0].text)
 				continue
 			}
@@ -206,6 +230,7 @@ func (s *scanner) read(f reflect.Value, parts []formToken) bool {
 		switch {
 		case p.group != nil:
 			present := s.read(f, p.group)
+			// A group that has begun to match must match completely.
 			if !present && s.pos > start {
 				return false
 			}
@@ -213,7 +238,8 @@ func (s *scanner) read(f reflect.Value, parts []formToken) bool {
 				f.FieldByIndex(p.field).SetBool(true)
 			}
 		case p.field != nil:
-			if s.skipSpace(); !s.field(f.FieldByIndex(p.field), p.valid) {
+			s.skipSpace()
+			if !s.field(f.FieldByIndex(p.field), p.valid) {
 				return false
 			}
 		case p.text == " ":
@@ -257,7 +283,8 @@ func (s *scanner) field(v reflect.Value, valid string) bool {
 // nestedFault parses a fault within another. The nested fault must not be a When and, if the form
 // restricts the field, must be instantaneous.
 func (s *scanner) nestedFault(to *Fault, valid string) (ok bool) {
-	start, was := s.pos, s.nested
+	start := s.pos
+	was := s.nested
 	s.nested = true
 	*to, ok = s.fault()
 	s.nested = was

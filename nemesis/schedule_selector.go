@@ -29,26 +29,26 @@ const (
 	// SelectRest selects every store that is not in the other group of a partition.
 	SelectRest
 	// SelectMatchedStore selects the store on which a fault's condition became true.
-	// SelectItsLeader selects the leader of the matched region, and SelectOtherLeader selects the
-	// leader of the other region involved.
 	SelectMatchedStore
+	// SelectItsLeader selects the leader of the matched region.
 	SelectItsLeader
+	// SelectOtherLeader selects the leader of the other region involved in the match.
 	SelectOtherLeader
 )
 
 // selectorWords maps each kind to its keyword and the valid range of its argument, which is "" if
 // it takes none.
 var selectorWords = [...]struct{ word, valid string }{
-	SelectStore:        {"store", ordinalRange},
-	SelectAny:          {"any", ordinalRange},
-	SelectLeader:       {"leader", ordinalRange},
-	SelectMajority:     {"majority", ordinalRange},
-	SelectStores:       {"stores", "0x0.."},
-	SelectAll:          {"all", ""},
-	SelectRest:         {"rest", ""},
-	SelectMatchedStore: {"matched-store", ""},
-	SelectItsLeader:    {"its-leader", ""},
-	SelectOtherLeader:  {"other-leader", ""},
+	SelectStore:        {word: "store", valid: ordinalRange},
+	SelectAny:          {word: "any", valid: ordinalRange},
+	SelectLeader:       {word: "leader", valid: ordinalRange},
+	SelectMajority:     {word: "majority", valid: ordinalRange},
+	SelectStores:       {word: "stores", valid: "0x0.."},
+	SelectAll:          {word: "all"},
+	SelectRest:         {word: "rest"},
+	SelectMatchedStore: {word: "matched-store"},
+	SelectItsLeader:    {word: "its-leader"},
+	SelectOtherLeader:  {word: "other-leader"},
 }
 
 // The selectors that parse errors suggest, and the additional ones in a conditional fault.
@@ -60,7 +60,8 @@ var (
 // Selector selects the stores that a fault affects. It is resolved when the fault is injected.
 type Selector struct {
 	Kind SelectorKind
-	N    uint64
+	// N is a node ID, an index or a mask, depending on Kind. Indexes wrap around.
+	N uint64
 }
 
 var (
@@ -94,7 +95,10 @@ func (sel *Selector) read(s *scanner) bool {
 	start := s.pos
 	word := s.word()
 	for kind := SelectStore; kind <= SelectOtherLeader; kind++ {
-		if k := selectorWords[kind]; k.word == word && kind != SelectRest && (s.nested || kind < SelectRest) {
+		k := selectorWords[kind]
+		// The kinds after SelectRest refer to a match, which only a nested fault has.
+		allowed := kind < SelectRest || kind > SelectRest && s.nested
+		if k.word == word && allowed {
 			*sel = Selector{Kind: kind}
 			return k.valid == "" || s.argument(&sel.N, k.valid)
 		}
@@ -110,7 +114,8 @@ func (sel *Selector) read(s *scanner) bool {
 // fault if there is none.
 func (sel Selector) resolveInService(t Target) world.NodeID {
 	nodes := sel.resolve(t)
-	return nonEmpty(without(nodes, decommissionedStores(t)), "%s is already being decommissioned", formatNodes(t, nodes))[0]
+	inService := without(nodes, decommissionedStores(t))
+	return nonEmpty(inService, "%s is already being decommissioned", formatNodes(t, nodes))[0]
 }
 
 // resolve returns the selected stores in ascending order. It skips the fault if there are none.
@@ -196,9 +201,11 @@ func splitByMask[T any](mask uint64, nodes []T) (in, out []T) {
 
 // NodeSelector selects the nodes that a fault affects: either stores or PD members.
 type NodeSelector struct {
-	// Stores is used unless PD is set, in which case Members is used.
-	Stores  Selector
-	PD      bool
+	// Stores is used unless PD is set.
+	Stores Selector
+	// PD selects PD members instead of stores.
+	PD bool
+	// Members is used if PD is set.
 	Members PDSelector
 }
 
@@ -218,8 +225,10 @@ func (sel NodeSelector) needs() []Capability {
 	return nil
 }
 
+// read parses a store selector, or "pd" followed by a member selector.
 func (sel *NodeSelector) read(s *scanner) bool {
-	if *sel = (NodeSelector{}); s.literal("pd") {
+	*sel = NodeSelector{}
+	if s.literal("pd") {
 		s.skipSpace()
 		sel.PD = true
 		return sel.Members.read(s)

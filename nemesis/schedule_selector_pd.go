@@ -25,7 +25,8 @@ const (
 // injected. The zero value selects all members.
 type PDSelector struct {
 	Kind PDKind
-	N    uint64
+	// N is the index of the member for PDAny, modulo the number of members.
+	N uint64
 }
 
 // String returns the selector in schedule syntax.
@@ -39,6 +40,7 @@ func (sel PDSelector) String() string {
 	return "all"
 }
 
+// read parses "all", "leader" or "any(K)".
 func (sel *PDSelector) read(s *scanner) bool {
 	start := s.pos
 	kind := slices.Index([]string{PDAll: "all", PDLeader: "leader", PDAny: "any"}, s.word())
@@ -83,8 +85,8 @@ func pdNames(t Target, nodes []world.NodeID) string {
 	return strings.Join(words, " ")
 }
 
-// randomPDSelector returns a random PD selector with the given weights. With a single member it always
-// selects all.
+// randomPDSelector returns a random PD selector with the given weights. With a single member it
+// always selects all.
 func (g *generator) randomPDSelector(leader, one, all float64) PDSelector {
 	if g.opts.PDs < 2 {
 		return PDSelector{}

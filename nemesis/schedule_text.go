@@ -9,15 +9,21 @@ import (
 	"time"
 )
 
+// The parser backtracks: it tries each form of each family until one matches the whole line. A
+// method that fails records what it expected and where. If no form matches, the error lists the
+// expectations at the furthest position that any form reached, which is usually where the typo is.
+
 // scanner parses one line of a schedule.
 type scanner struct {
+	// text is the line without its comment.
 	text string
-	pos  int
+	// pos is the offset of the next byte to read.
+	pos int
 	// nested is true while parsing a fault within another, where selectors may refer to the match.
 	nested bool
-	// furthest is the furthest position that any attempt reached, and expected lists the tokens that are
-	// valid there.
+	// furthest is the furthest position that any attempt reached.
 	furthest int
+	// expected lists the tokens that are valid at that position.
 	expected []string
 	// nestedErr is the reason why a nested fault is invalid.
 	nestedErr error
@@ -118,7 +124,8 @@ const ordinalRange = "0..4294967295"
 
 // number parses a number within limits. It expects hexadecimal if limits is hexadecimal.
 func (s *scanner) number(to *uint64, limits string) bool {
-	start, base, want := s.pos, 10, "a number in "+limits
+	start := s.pos
+	base, want := 10, "a number in "+limits
 	text := s.take(numberPattern)
 	if limits == ordinalRange && text == lastWord {
 		*to = lastOrdinal
@@ -129,7 +136,8 @@ func (s *scanner) number(to *uint64, limits string) bool {
 		base, want = 16, "a mask of up to 64 nodes such as 0x15"
 	}
 	n, err := strconv.ParseUint(digits, base, 64)
-	if *to = n; err == nil && isMask == (base == 16) && inRange(n, limits) {
+	*to = n
+	if err == nil && isMask == (base == 16) && inRange(n, limits) {
 		return true
 	}
 	s.pos = start
@@ -143,13 +151,15 @@ func (s *scanner) argument(to *uint64, limits string) bool {
 
 // time parses a duration within limits, which may be empty.
 func (s *scanner) time(to *time.Duration, limits string) bool {
-	start, want := s.pos, "a time such as 1.250s"
+	start := s.pos
+	want := "a time such as 1.250s"
 	if limits != "" {
 		want = "a time in " + limits
 	}
 	text := s.take(timePattern)
 	d, err := time.ParseDuration(text)
-	if *to = d; err == nil && d >= 0 && text[0] != '+' && (limits == "" || inRange(uint64(d), limits)) {
+	*to = d
+	if err == nil && d >= 0 && text[0] != '+' && (limits == "" || inRange(uint64(d), limits)) {
 		return true
 	}
 	s.pos = start
@@ -163,6 +173,8 @@ func inRange(n uint64, limits string) bool {
 	return n >= parseLimit(low) && (high == "" || n <= parseLimit(high))
 }
 
+// parseLimit parses one end of a range. Limits come from forms rather than from users, so an
+// invalid one is a bug and panics.
 func parseLimit(text string) uint64 {
 	if d, err := time.ParseDuration(text); err == nil {
 		return uint64(d)

@@ -9,10 +9,20 @@ import (
 )
 
 var snapshotCrashes = Family{
-	Name: "snapshot-crash", About: "a store falls behind, and loses power while receiving a snapshot", Weight: 2,
-	storesMin: 3, traits: takesLinks | takesPoint | needsSpareStore, heal: healSnapshotCrash, needs: []Capability{needLinks, needFailpoints}, generate: randomSnapshotCrash,
-	forms: []form{{text: "snapshot-crash {Nodes} {Point}", prototype: SnapshotCrash{},
-		about: "isolates the store from the others. When the fault ends it is reconnected, and the first store to reach the failpoint loses power"}},
+	Name:      "snapshot-crash",
+	About:     "a store falls behind, and loses power while receiving a snapshot",
+	Weight:    2,
+	storesMin: 3,
+	traits:    takesLinks | takesPoint | needsSpareStore,
+	heal:      healSnapshotCrash,
+	needs:     []Capability{needLinks, needFailpoints},
+	generate:  randomSnapshotCrash,
+	forms: []form{{
+		text:      "snapshot-crash {Nodes} {Point}",
+		prototype: SnapshotCrash{},
+		about: "isolates the store from the others. When the fault ends it is reconnected, and the first " +
+			"store to reach the failpoint loses power",
+	}},
 	precondition:     func(o Options) bool { return len(snapshotPoints(o.CrashPoints)) > 0 },
 	preconditionText: "crash points in the snapshot path",
 }
@@ -21,13 +31,15 @@ var snapshotCrashes = Family{
 // loses power at a failpoint in the middle of a snapshot, which can corrupt data that the follower
 // already had.
 type SnapshotCrash struct {
+	// Nodes selects the store to isolate: the first selected one that is up.
 	Nodes Selector
 	// Point is one of the names returned by FailpointControl.Failpoints.
 	Point string
 }
 
-// While the store catches up, it is polled for the crash up to snapshotCrashPollsMax times at intervals of
-// snapshotCrashPoll, which bounds the delay of the next fault. It then stays down for snapshotCrashDowntime.
+// While the store catches up, it is polled for the crash up to snapshotCrashPollsMax times at
+// intervals of snapshotCrashPoll, which bounds the delay of the next fault. It then stays down for
+// snapshotCrashDowntime.
 const (
 	snapshotCrashPoll     = 20 * time.Millisecond
 	snapshotCrashPollsMax = 75

@@ -4,14 +4,17 @@ import "fmt"
 
 // Capability is a feature that a fault requires of a target, beyond crashing and restarting nodes.
 type Capability struct {
+	// description completes the sentence "this system does not support ...".
 	description string
+	// supportedBy reports whether a target, which is not nil, has the capability.
 	supportedBy func(Target) bool
 	// processOnly is true if only real processes have the capability.
 	processOnly bool
 }
 
 // CapabilityOf returns the capability that a target has if it implements the interface P. The
-// argument completes the sentence "this system has no ...", for example "network partitions".
+// argument completes the sentence "this system does not support ...", for example "network
+// partitions".
 func CapabilityOf[P any](words string) Capability {
 	return Capability{description: words, supportedBy: has[P]}
 }
@@ -58,14 +61,23 @@ var (
 	needLatencies          = processOnly(CapabilityOf[Latencies]("message delay injection"))
 	needMemberReplacements = processOnly(CapabilityOf[MemberReplacements]("member replacement"))
 	needWallClock          = processOnly(CapabilityOf[WallClocks]("wall clock changes"))
-	needAdminCommands      = processOnly(Capability{description: "maintenance commands", supportedBy: func(t Target) bool {
-		return len(callOptional(t, AdminCommands.AdminCommands)) > 0
-	}})
+	needAdminCommands      = processOnly(Capability{
+		description: "maintenance commands",
+		supportedBy: func(t Target) bool { return len(callOptional(t, AdminCommands.AdminCommands)) > 0 },
+	})
 
-	needClockJumps = Capability{description: "clock jumps", supportedBy: func(t Target) bool { return has[Clocks](t) || has[WallClocks](t) }}
-
-	needPD     = Capability{description: "PD faults", supportedBy: func(t Target) bool { return len(pdsOf(t)) > 0 }}
-	needLeader = Capability{description: "leader detection", supportedBy: func(t Target) bool { return has[Leaders](t) || has[RegionMap](t) }}
+	needClockJumps = Capability{
+		description: "clock jumps",
+		supportedBy: func(t Target) bool { return has[Clocks](t) || has[WallClocks](t) },
+	}
+	needPD = Capability{
+		description: "PD faults",
+		supportedBy: func(t Target) bool { return len(pdsOf(t)) > 0 },
+	}
+	needLeader = Capability{
+		description: "leader detection",
+		supportedBy: func(t Target) bool { return has[Leaders](t) || has[RegionMap](t) },
+	}
 )
 
 // Missing describes a capability that f needs and t lacks. It returns "" if t has them all.

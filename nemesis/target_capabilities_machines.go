@@ -54,9 +54,11 @@ type HeldMessages interface {
 
 // MessageSelector selects the messages to hold by kind, region and destination store.
 type MessageSelector struct {
-	Kind   HeldKind
+	Kind HeldKind
+	// Region is the ID of the region whose messages are held.
 	Region uint64
-	Store  world.NodeID
+	// Store is the affected store. Its meaning depends on Kind.
+	Store world.NodeID
 }
 
 // HeldKind is a kind of message that can be held.
@@ -86,6 +88,7 @@ type Pauses interface {
 
 // Disks is implemented by targets whose fsyncs can be made to slow down, stall or fail.
 type Disks interface {
+	// InjectDiskFault makes a node's disk misbehave until HealDisks is called.
 	InjectDiskFault(n world.NodeID, d DiskFault) error
 	// HealDisks clears all disk faults and returns the number of disk operations that they
 	// affected.

@@ -17,17 +17,28 @@ type RegionMap interface {
 	Regions() []Region
 }
 
-// Region is a target's view of a region. Leader is 0 if it is unknown.
+// Region is a target's view of a region.
 type Region struct {
-	ID               uint64
-	Start, End       []byte
-	ConfVer, Version uint64
-	Peers            []Peer
-	Leader           world.NodeID
-	Term             uint64
-	// Joint is true if the region is in a joint configuration. ExplicitLeave is true if it stays
-	// there until LeaveJoint is called.
-	Joint, ExplicitLeave bool
+	// ID is not 0.
+	ID uint64
+	// Start is the first key of the region.
+	Start []byte
+	// End is the first key after the region, or empty for the last region.
+	End []byte
+	// ConfVer increases with each membership change. Faults use it as their evidence.
+	ConfVer uint64
+	// Version increases with each split and merge, and serves as their evidence.
+	Version uint64
+	// Peers lists the replicas, including learners, in any order.
+	Peers []Peer
+	// Leader is the leader's store, or 0 if it is unknown.
+	Leader world.NodeID
+	// Term is the leader's Raft term, or 0 if the target does not report it.
+	Term uint64
+	// Joint is true if the region is in a joint configuration.
+	Joint bool
+	// ExplicitLeave is true if the region stays in that configuration until LeaveJoint is called.
+	ExplicitLeave bool
 }
 
 // Peer is one replica of a region.

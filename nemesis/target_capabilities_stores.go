@@ -59,8 +59,8 @@ type Damage struct {
 	// Lost is true if the store lost all its data. If the store is still running, all its regions
 	// are in Undetected.
 	Lost bool
-	// AwaitingSnapshot is true if a replica with undetected corruption is waiting for a snapshot, and so
-	// cannot apply a consistency check.
+	// AwaitingSnapshot is true if a replica with undetected corruption is waiting for a snapshot,
+	// and so cannot apply a consistency check.
 	AwaitingSnapshot bool
 }
 

@@ -92,7 +92,8 @@ type WallClocks interface {
 	JumpWallClock(n world.NodeID, by time.Duration) error
 }
 
-// ClientControl controls the clients. It is provided by the harness rather than by the system under test.
+// ClientControl controls the clients. It is provided by the harness rather than by the system under
+// test.
 type ClientControl interface {
 	// Hold suspends the clients of the given node.
 	Hold(of world.NodeID)

@@ -6,6 +6,10 @@ import (
 	"ordeal/world"
 )
 
+// The helpers in this file query regions. Each call takes a new snapshot from the target, and a
+// region may split, merge or move during any call that blocks. A fault therefore resolves its index
+// once, and refers to the region by ID from then on.
+
 // regionAt returns the k-th region by start key, wrapping around, or the zero Region if there is
 // none.
 func regionAt(t Target, k uint64) Region {

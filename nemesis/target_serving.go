@@ -26,13 +26,16 @@ func awaitServing(p world.Proc, t Target, n world.NodeID) bool {
 	return waitUntil(p, servingTimeout, servingPoll, func() bool { return s.Serves(p, n) })
 }
 
-// Before all nodes of a real system lose power, the nemesis waits up to workloadWaitTimeout for the system
-// to serve, and then lets it run for workloadDuration. A system with no recent writes has nothing to lose.
+// Before all nodes of a real system lose power, the nemesis waits up to workloadWaitTimeout for the
+// system to serve, and then lets it run for workloadDuration. A system with no recent writes has
+// nothing to lose.
 const (
 	workloadWaitTimeout = 5 * time.Second
 	workloadDuration    = 500 * time.Millisecond
 )
 
+// awaitWorkload lets the clients of a real system write before a blackout, and dates the fault to
+// the end of that wait.
 func awaitWorkload(p world.Proc, t Target) {
 	if !isPaced(t) {
 		return
@@ -60,8 +63,8 @@ func firstNotServing(p world.Proc, t Target) world.NodeID {
 	return 0
 }
 
-// awaitAllServing waits until all stores are serving, and restarts any that exit meanwhile, because a
-// process may only now notice a disk fault. A store that never recovers is not an error here; the
+// awaitAllServing waits until all stores are serving, and restarts any that exit meanwhile, because
+// a process may only now notice a disk fault. A store that never recovers is not an error here; the
 // clients and checkers detect that.
 func awaitAllServing(p world.Proc, t Target) (r Evidence) {
 	if _, ok := As[Serving](t); !ok {
@@ -69,7 +72,8 @@ func awaitAllServing(p world.Proc, t Target) (r Evidence) {
 	}
 	for end := p.Now().Add(servingTimeout); firstNotServing(p, t) != 0; p.Sleep(servingPoll) {
 		if p.Now() >= end {
-			return r.merge(withoutEffect("%s is not serving after %v", nameOf(t, firstNotServing(p, t)), servingTimeout))
+			name := nameOf(t, firstNotServing(p, t))
+			return r.merge(withoutEffect("%s is not serving after %v", name, servingTimeout))
 		}
 		again, _ := restartStores(t) // failures are retried
 		r = r.merge(again)

@@ -29,8 +29,8 @@ func (s timeScale) scale(d time.Duration) time.Duration {
 	return time.Duration(float64(d) * float64(s)).Truncate(time.Millisecond)
 }
 
-// scaledFaultsMin is the minimum number of faults that must fit in a slow system's schedule. It limits
-// the scaling of gaps and durations.
+// scaledFaultsMin is the minimum number of faults that must fit in a slow system's schedule. It
+// limits the scaling of gaps and durations.
 const scaledFaultsMin = 6
 
 // scaleRange scales a range of durations to the target's time scale.

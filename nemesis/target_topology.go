@@ -11,7 +11,8 @@ import (
 // The helpers in this file work on any target. If it lacks a capability, they return the result for
 // a system in which the corresponding faults never happen.
 
-// callOptional calls a capability's method, or returns the zero value if the target lacks the capability.
+// callOptional calls a capability's method, or returns the zero value if the target lacks the
+// capability.
 func callOptional[P, R any](t Target, method func(P) R) (result R) {
 	if p, ok := As[P](t); ok {
 		return method(p)
@@ -33,8 +34,8 @@ func storesOf(t Target) []world.NodeID  { return NodesOf(t, RoleStore) }
 func pdsOf(t Target) []world.NodeID     { return NodesOf(t, RolePD) }
 func clientsOf(t Target) []world.NodeID { return NodesOf(t, RoleClient) }
 
-// formatNodes formats nodes by name, using s1, s2 and so on for those that have no name or no longer
-// exist.
+// formatNodes formats nodes by name, using s1, s2 and so on for those that have no name or no
+// longer exist.
 func formatNodes(t Target, nodes []world.NodeID) string {
 	all := t.Nodes()
 	words := make([]string, len(nodes))

@@ -6,17 +6,26 @@ import (
 )
 
 var leaderTransfers = Family{
-	Name: "transfer-leader", About: "leadership is transferred to another replica", Weight: 4,
-	storesMin: 2, needs: []Capability{needLeader, needTransfers}, generate: randomTransferLeader,
-	forms: []form{{text: "transfer-leader region({Region}) to({To})", prototype: TransferLeader{},
-		about: "transfers leadership to the running follower at index TO"}},
+	Name:      "transfer-leader",
+	About:     "leadership is transferred to another replica",
+	Weight:    4,
+	storesMin: 2,
+	needs:     []Capability{needLeader, needTransfers},
+	generate:  randomTransferLeader,
+	forms: []form{{
+		text:      "transfer-leader region({Region}) to({To})",
+		prototype: TransferLeader{},
+		about:     "transfers leadership to the running follower at index TO",
+	}},
 }
 
 // TransferLeader transfers a region's leadership to another of its replicas.
 type TransferLeader struct {
-	// Region is an index into the list of regions, and To is an index into that region's running
-	// followers. Both wrap around.
-	Region, To uint64
+	// Region is an index into the list of regions, modulo its length. A region without a known
+	// leader is passed over.
+	Region uint64
+	// To is an index into the region's running followers, modulo their number.
+	To uint64
 }
 
 // apply requests the transfer and waits briefly for the new leader.
@@ -35,7 +44,8 @@ func transferLeader(p world.Proc, t Target, before Region, to world.NodeID) (Evi
 		return r.Leader != 0 && r.Leader != before.Leader && r.Term >= before.Term
 	})
 	if !moved {
-		return withoutEffect("leadership of %s did not move from %s", phrase.Region(before.ID), nameOf(t, before.Leader)), err
+		return withoutEffect("leadership of %s did not move from %s",
+			phrase.Region(before.ID), nameOf(t, before.Leader)), err
 	}
 	return withEffect("leadership of %s moved from %s to %s (term %d to %d)",
 		phrase.Region(before.ID), nameOf(t, before.Leader), nameOf(t, now.Leader), before.Term, now.Term), err

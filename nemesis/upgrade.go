@@ -10,19 +10,41 @@ import (
 )
 
 var upgrades = Family{
-	Name: "upgrade", About: "nodes restart with the version of -upgrade-to", Weight: 1,
-	storesMin: 1, needs: []Capability{needUpgrades}, generate: randomUpgrade,
+	Name:      "upgrade",
+	About:     "nodes restart with the version of -upgrade-to",
+	Weight:    1,
+	storesMin: 1,
+	needs:     []Capability{needUpgrades},
+	generate:  randomUpgrade,
 	forms: []form{
-		{text: "upgrade {Nodes}", prototype: Upgrade{},
-			about: "gracefully restarts the first old node"},
-		{text: "upgrade {Nodes} {How:process|power-loss}", prototype: Upgrade{},
-			about: "kills it instead"},
-		{text: "rollback {Nodes}", prototype: Upgrade{Rollback: true}, needs: []Capability{needRollbacks},
-			about: "undoes an upgrade, if ordeal.yaml allows that"},
-		{text: "rollback {Nodes} {How:process|power-loss}", prototype: Upgrade{Rollback: true},
-			needs: []Capability{needRollbacks}, about: "likewise"},
-		{text: "switch-leaders to({To})", prototype: SwitchLeaders{}, needs: []Capability{needLeader},
-			about: "moves leaders to the other version"},
+		{
+			text:      "upgrade {Nodes}",
+			prototype: Upgrade{},
+			about:     "gracefully restarts the first old node",
+		},
+		{
+			text:      "upgrade {Nodes} {How:process|power-loss}",
+			prototype: Upgrade{},
+			about:     "kills it instead",
+		},
+		{
+			text:      "rollback {Nodes}",
+			prototype: Upgrade{Rollback: true},
+			needs:     []Capability{needRollbacks},
+			about:     "undoes an upgrade, if ordeal.yaml allows that",
+		},
+		{
+			text:      "rollback {Nodes} {How:process|power-loss}",
+			prototype: Upgrade{Rollback: true},
+			needs:     []Capability{needRollbacks},
+			about:     "likewise",
+		},
+		{
+			text:      "switch-leaders to({To})",
+			prototype: SwitchLeaders{},
+			needs:     []Capability{needLeader},
+			about:     "moves leaders to the other version",
+		},
 	},
 }
 
@@ -33,8 +55,8 @@ type Rollbacks string
 const (
 	// RollbackNever is for a system whose old version may be unable to read the new version's data.
 	RollbackNever Rollbacks = "never"
-	// RollbackMixed is for a system that enables new formats once all members run the new version. A
-	// node is rolled back only while another one with its role is [NodeVersion.Original].
+	// RollbackMixed is for a system that enables new formats once all members run the new version.
+	// A node is rolled back only while another one with its role is [NodeVersion.Original].
 	RollbackMixed Rollbacks = "mixed"
 	// RollbackAlways also allows rollbacks after all nodes have run the new version.
 	RollbackAlways Rollbacks = "always"
@@ -45,13 +67,15 @@ type NodeVersion struct {
 	Node
 	// New is set if the node runs the new version, or will at its next start.
 	New bool
-	// Original is set if the node has been a member with the old version since the start of the run.
-	// Only such a node is certain to keep the system from enabling new formats. The system may have
-	// stale information about a node that was rolled back, and ignores one that is being replaced.
+	// Original is set if the node has been a member with the old version since the start of the
+	// run. Only such a node is certain to keep the system from enabling new formats. The system may
+	// have stale information about a node that was rolled back, and ignores one that is being
+	// replaced.
 	Original bool
 	// Unproven is set from a change of the node's version until the node serves with that version.
 	Unproven bool
-	// Failing is set if the node's process has exited on its own, and the node has not served since.
+	// Failing is set if the node's process has exited on its own, and the node has not served
+	// since.
 	Failing bool
 }
 
@@ -113,7 +137,8 @@ type Upgrade struct {
 	How Ending
 }
 
-// upgradeWait bounds the wait for the nodes that hold up a rollout, at the pace of a simulated system.
+// upgradeWait bounds the wait for the nodes that hold up a rollout, at the pace of a simulated
+// system.
 const upgradeWait = 2 * SimElectionTime
 
 // apply does not wait for the new process, so that other faults can hit its first start.
@@ -203,9 +228,9 @@ func (s Schedule) HasUpgrade() bool {
 	})
 }
 
-// Tracks divides the indexes of the entries between two concurrent calls of [Run]. rollout has those of
-// the upgrade family if t supports it, and faults has the rest. Some faults take many seconds to
-// inject, and a single call would perform no upgrade meanwhile.
+// Tracks divides the indexes of the entries between two concurrent calls of [Run]. rollout has
+// those of the upgrade family if t supports it, and faults has the rest. Some faults take many
+// seconds to inject, and a single call would perform no upgrade meanwhile.
 func (s Schedule) Tracks(t Target) (faults, rollout []int) {
 	upgradable := has[Upgrades](t)
 	for i, e := range s {
@@ -218,11 +243,11 @@ func (s Schedule) Tracks(t Target) (faults, rollout []int) {
 	return faults, rollout
 }
 
-// FinishUpgrade upgrades the remaining nodes of a healed target that implements [Upgrades], one at a
-// time. Before and after each upgrade, it waits until all nodes serve, and returns an error if that
-// takes longer than timeout. While versions are mixed, it also switches the leaders there and back. It
-// calls log with the record of each fault, whose Index is not set. The caller must restart nodes that
-// exit.
+// FinishUpgrade upgrades the remaining nodes of a healed target that implements [Upgrades], one at
+// a time. Before and after each upgrade, it waits until all nodes serve, and returns an error if
+// that takes longer than timeout. While versions are mixed, it also switches the leaders there and
+// back. It calls log with the record of each fault, whose Index is not set. The caller must restart
+// nodes that exit.
 func FinishUpgrade(p world.Proc, t Target, timeout time.Duration, log func(Record)) error {
 	u := capability[Upgrades](t)
 	inject := func(f Fault) {
@@ -255,9 +280,12 @@ func FinishUpgrade(p world.Proc, t Target, timeout time.Duration, log func(Recor
 	return errors.New("nodes keep exiting")
 }
 
-// FinishUpgrade switches the leaders finishSwitches times between two upgrades, and lets clients work
-// for finishPause after each switch, at the pace of a simulated system.
-const finishSwitches, finishPause = 2, SimElectionTime / 4
+const (
+	// finishSwitches is how often FinishUpgrade switches the leaders between two upgrades.
+	finishSwitches = 2
+	// finishPause is how long clients work after each switch, at the pace of a simulated system.
+	finishPause = SimElectionTime / 4
+)
 
 // awaitUpgradable waits until all nodes that take part in upgrades serve.
 func awaitUpgradable(p world.Proc, t Target, timeout time.Duration) (err error) {
@@ -294,6 +322,8 @@ type SwitchLeaders struct {
 // switchedRegionsMax bounds the regions whose leaders one fault moves.
 const switchedRegionsMax = 4
 
+// apply moves the leaders of up to switchedRegionsMax regions, and then PD's leader. It stops at
+// the first error.
 func (f SwitchLeaders) apply(p world.Proc, t Target) (r Evidence, err error) {
 	u := capability[Upgrades](t)
 	var newNodes, oldNodes []world.NodeID

@@ -10,10 +10,21 @@ import (
 )
 
 var conditionalFaults = Family{
-	Name: "when", About: "faults triggered by a region's state or by a failpoint", Weight: 4,
-	storesMin: 3, traits: needsSpareStore, needs: []Capability{needStates}, generate: randomWhen, cause: causeOfState,
-	forms: []form{{text: fmt.Sprintf("when {Cond} within {Within:1ns..%v}: {Fault}", whenMax), prototype: When{},
-		about: "injects FAULT when a store reaches the given state (such as merging) in any region, or, with \"at\", the given failpoint. Append region(N) to the state to restrict it to one region"}},
+	Name:      "when",
+	About:     "faults triggered by a region's state or by a failpoint",
+	Weight:    4,
+	storesMin: 3,
+	traits:    needsSpareStore,
+	needs:     []Capability{needStates},
+	generate:  randomWhen,
+	cause:     causeOfState,
+	forms: []form{{
+		text:      fmt.Sprintf("when {Cond} within {Within:1ns..%v}: {Fault}", whenMax),
+		prototype: When{},
+		about: "injects FAULT when a store reaches the given state (such as merging) in any region, or, " +
+			"with \"at\", the given failpoint. Append region(N) to the state to restrict it to one " +
+			"region",
+	}},
 	precondition:     func(o Options) bool { return len(o.States) > 0 },
 	preconditionText: "observable states, but there are none",
 }
@@ -23,12 +34,13 @@ var conditionalFaults = Family{
 type Condition struct {
 	// State is one of StateWatch.States or, if AtFailpoint is set, one of
 	// FailpointControl.Failpoints.
-	State       string
+	State string
+	// AtFailpoint makes State the name of a failpoint.
 	AtFailpoint bool
-	// If SingleRegion is set, the condition applies to only one region. Region is the index of that
-	// region, in order of start key, at the time when the wait begins.
+	// SingleRegion restricts the condition to one region.
 	SingleRegion bool
-	Region       uint64
+	// Region is the index of that region, in order of start key, at the time when the wait begins.
+	Region uint64
 }
 
 // String returns the condition in schedule syntax.
@@ -43,9 +55,11 @@ func (c Condition) String() string {
 	return text
 }
 
+// read parses a condition such as "merging", "merging region(2)" or "at POINT".
 func (c *Condition) read(s *scanner) bool {
 	start := s.pos
-	if c.State = s.word(); c.State == "at" {
+	c.State = s.word()
+	if c.State == "at" {
 		s.skipSpace()
 		start = s.pos
 		*c = Condition{State: s.word(), AtFailpoint: true}
@@ -77,9 +91,11 @@ func (c Condition) needs() []Capability {
 type Match struct {
 	// Store is the store that reached the state, or 0 if it was not a store.
 	Store world.NodeID
-	// Region is the region that reached the state. Other is a second region involved, such as the
-	// target of a merge or the child of a split. Each is 0 if there is none.
-	Region, Other uint64
+	// Region is the ID of the region that reached the state, or 0 if there is none.
+	Region uint64
+	// Other is the ID of a second region involved, such as the target of a merge or the child of a
+	// split, or 0 if there is none.
+	Other uint64
 }
 
 // String returns a phrase to follow the state's name, such as "of region 7 on s2", or "" for the
@@ -106,7 +122,8 @@ type When struct {
 	Cond Condition
 	// Within is the maximum time to wait.
 	Within time.Duration
-	Fault  Fault
+	// Fault must not be a When. Its duration starts when the condition becomes true.
+	Fault Fault
 }
 
 // whenMax is the upper bound on Within.
@@ -198,11 +215,12 @@ func randomWhen(d *generator) Fault {
 	return f
 }
 
-// pdStatePrefix is the prefix of PD's state names. These states involve no store, so their faults mostly
-// target PD.
+// pdStatePrefix is the prefix of PD's state names. These states involve no store, so their faults
+// mostly target PD.
 const pdStatePrefix = "pd-"
 
-// fit implements delayedFault.
+// fit implements delayedFault. The wait takes at most half of the time, so that the inner fault has
+// the rest.
 func (f When) fit(d *generator, room time.Duration) (Fault, bool) {
 	if room < 2*time.Millisecond {
 		return f, false
@@ -220,11 +238,12 @@ func causeOfState(d *generator, fault Fault) string {
 	if f.Cond.AtFailpoint {
 		return familyForFailpoint(f.Cond.State)
 	}
-	return d.opts.States[slices.IndexFunc(d.opts.States, func(a TriggerState) bool { return a.State == f.Cond.State })].By
+	i := slices.IndexFunc(d.opts.States, func(a TriggerState) bool { return a.State == f.Cond.State })
+	return d.opts.States[i].By
 }
 
-// triggeredFault generates the fault to inject when a condition becomes true, usually on a store involved
-// in the match.
+// triggeredFault generates the fault to inject when a condition becomes true, usually on a store
+// involved in the match.
 func (g *generator) triggeredFault() Fault {
 	near := g.rng.Uint64N(2) // the matched region or the next one, which may be involved
 	switch g.weightedIndex([]float64{5, 3, 2, 2, 2, 1, 1}) {

@@ -1,8 +1,8 @@
 package nemesis
 
 // formerStateNames maps the names that states had in earlier builds to their current names. The
-// parser accepts both, so that stored schedules still load, and a parsed schedule prints the current
-// name. A former name must never be given to another state.
+// parser accepts both, so that stored schedules still load, and a parsed schedule prints the
+// current name. A former name must never be given to another state.
 var formerStateNames = map[string]string{
 	"answer-waits":          "response-unsynced",
 	"change-by-deposed":     "conf-change-inherited",
