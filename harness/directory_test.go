@@ -95,8 +95,8 @@ func TestReportCountsSkippedFaults(t *testing.T) {
 	c := harness.Config{System: toy{}, Duration: time.Second, Clients: 1, Out: t.TempDir()}
 	s, err := harness.Run(c.WithSchedule("+0.1s for 0.5s kill store(2)\n+0.2s for 0.1s kill store(2)"))
 	require.NoError(t, err)
-	require.Contains(t, s.String(), "1 of 2 faults took effect")
+	require.Contains(t, s.String(), "1 of 1 faults took effect")
 	page, err := os.ReadFile(filepath.Join(c.Out, harness.ReportFile))
 	require.NoError(t, err)
-	require.Contains(t, string(page), "1 of 2 (1 skipped)")
+	require.Contains(t, string(page), "1 of 1 (1 more skipped)")
 }

@@ -305,9 +305,9 @@ func (v *view) addRunSummary(d *Data) {
 	if d.Events == 0 {
 		clock = "time" // the run was not simulated
 	}
-	effective := fmt.Sprintf("%d of %d", tookEffect, len(d.Faults)+d.SkippedFaults)
+	effective := fmt.Sprintf("%d of %d", tookEffect, len(d.Faults))
 	if d.SkippedFaults > 0 {
-		effective += fmt.Sprintf(" (%d skipped)", d.SkippedFaults)
+		effective += fmt.Sprintf(" (%d more skipped)", d.SkippedFaults)
 	}
 	v.Run = []pair{{"workload", d.Workload}, {"seed", strconv.FormatUint(d.Seed, 10)}}
 	v.Chips = slices.Concat(v.Run, []pair{{clock, fmt.Sprintf("%.1f s", d.Virtual.Seconds())}}, counts,

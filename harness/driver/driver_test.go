@@ -86,13 +86,13 @@ func TestOutputOfPassingRuns(t *testing.T) {
 	require.Equal(t, driver.ExitOK, code)
 	require.Equal(t, `200 runs in 0s: 200 OK
 operations: 1400 ok, 400 failed, 200 unknown, in 4000 s of test time
-faults: 200 of 600 took effect; never: split
+faults: 200 of 400 took effect, 200 more skipped; never: split
 states: 1 of 2 reached; never: merging
 reports for 2 runs: out/*/report.html
 verdict: OK
 `, text)
 	_, text, _ = passingExecutor.main(t, "-seeds=2", "-v")
-	require.Contains(t, text, "register seed 2: OK, 10 operations (1 unknown), 1 of 3 faults took effect")
+	require.Contains(t, text, "register seed 2: OK, 10 operations (1 unknown), 1 of 2 faults took effect")
 	require.Regexp(t, `\nkill +2 +4 +0 +cut cut .*…\nsplit +0 +0 +2 *\n`, text)
 	require.Regexp(t, `\nmerging +0 +a region is frozen\nsplit +2 *\n`, text, "the rarest state comes first")
 }

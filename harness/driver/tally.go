@@ -153,7 +153,7 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 	if d.Verbose {
 		tables.Init(w, 0, 0, 2, ' ', 0)
 	}
-	effective, all := 0, 0
+	var total FaultCount
 	var idle, unreached []string
 	for i, family := range slices.Sorted(maps.Keys(t.Faults)) {
 		if i == 0 {
@@ -161,7 +161,10 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 		}
 		n := t.Faults[family]
 		fmt.Fprintf(tables, "%s\t%d\t%d\t%d\t%s\n", family, n.TookEffect, n.Applied, n.Skipped, Clip(n.Example, evidenceMax))
-		if effective, all = effective+n.TookEffect, all+n.Applied+n.Skipped; n.TookEffect == 0 {
+		total.TookEffect += n.TookEffect
+		total.Applied += n.Applied
+		total.Skipped += n.Skipped
+		if n.TookEffect == 0 {
 			idle = append(idle, family)
 		}
 	}
@@ -183,7 +186,11 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 		}
 		fmt.Fprintln(w, Clip(line, lineWidth))
 	}
-	withNames(fmt.Sprintf("faults: %d of %d took effect", effective, all), "never", idle)
+	faults := fmt.Sprintf("faults: %d of %d took effect", total.TookEffect, total.Applied)
+	if total.Skipped > 0 {
+		faults += fmt.Sprintf(", %d more skipped", total.Skipped)
+	}
+	withNames(faults, "never", idle)
 	isPoint := func(state string) bool { return strings.HasPrefix(state, harness.FailpointPrefix) }
 	states, missed := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Reached)), isPoint), len(unreached)
 	if unreached = slices.DeleteFunc(unreached, isPoint); len(d.States) > 0 || len(states) > statesListedMax {
