@@ -13,9 +13,12 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// storeConn is a connection to a store.
+// storeConn is a connection to a store. It sends one request and returns the response, or an error
+// after a timeout.
 type storeConn func(wire.Call) (proto.Message, error)
 
+// newStoreConn returns a connection over c. If batched is set, all of its requests share one
+// BatchCommands stream, whose goroutines end only if the stream fails.
 func newStoreConn(c *grpc.ClientConn, batched bool) (storeConn, error) {
 	if !batched {
 		return unaryConn(c), nil
@@ -51,23 +54,32 @@ const (
 
 // batcher combines waiting requests into one message, as TiKV's client does.
 type batcher struct {
-	stream  grpc.ClientStream
-	calls   chan call
-	lastID  atomic.Uint64
-	pending sync.Map // request id -> chan *tikvpb.BatchCommandsResponse_Response
+	stream grpc.ClientStream
+	// calls holds the requests that wait to be sent.
+	calls  chan call
+	lastID atomic.Uint64
+	// pending maps the ID of each unanswered request to the channel for its response.
+	pending sync.Map
 }
 
+// call is a request with the ID that its response repeats.
 type call struct {
 	id  uint64
 	req *tikvpb.BatchCommandsRequest_Request
 }
 
+// send writes the waiting requests to the stream. It never waits for more, so batches grow only
+// under load.
 func (b *batcher) send() {
 	for first := range b.calls {
-		m := &tikvpb.BatchCommandsRequest{Requests: []*tikvpb.BatchCommandsRequest_Request{first.req}, RequestIds: []uint64{first.id}}
+		m := &tikvpb.BatchCommandsRequest{
+			Requests:   []*tikvpb.BatchCommandsRequest_Request{first.req},
+			RequestIds: []uint64{first.id},
+		}
 		for len(b.calls) > 0 && len(m.Requests) < batchMax {
 			one := <-b.calls
-			m.Requests, m.RequestIds = append(m.Requests, one.req), append(m.RequestIds, one.id)
+			m.Requests = append(m.Requests, one.req)
+			m.RequestIds = append(m.RequestIds, one.id)
 		}
 		if b.stream.SendMsg(m) != nil {
 			return // waiting callers time out
@@ -75,6 +87,8 @@ func (b *batcher) send() {
 	}
 }
 
+// receive passes each response to its caller until the stream fails. A message may answer requests
+// of several batches, in any order.
 func (b *batcher) receive() {
 	for {
 		m := &tikvpb.BatchCommandsResponse{}
@@ -89,10 +103,12 @@ func (b *batcher) receive() {
 	}
 }
 
+// roundTrip implements storeConn. It is safe for concurrent use.
 func (b *batcher) roundTrip(req wire.Call) (proto.Message, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
 	defer cancel()
-	id, respCh := b.lastID.Add(1), make(chan *tikvpb.BatchCommandsResponse_Response, 1)
+	id := b.lastID.Add(1)
+	respCh := make(chan *tikvpb.BatchCommandsResponse_Response, 1) // a late response must not block receive
 	b.pending.Store(id, respCh)
 	select {
 	case b.calls <- call{id, wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, req)}:

@@ -23,6 +23,7 @@ type side interface {
 	RunClient(i int, f func(conn) error) error
 	// Servers returns the PIDs of the side's server processes, or nil if it runs in this process.
 	Servers() []int
+	// Close stops the stores. It is also called after Start has failed.
 	Close() error
 }
 
@@ -31,7 +32,9 @@ type library interface {
 	side
 	// Leader returns the store that leads a region, or 0 if it is unknown.
 	Leader(region int) uint64
+	// Stop stops a running store and keeps its data.
 	Stop(store uint64) error
+	// Restart starts a stopped store from its data.
 	Restart(store uint64) error
 }
 
@@ -51,6 +54,7 @@ func runClients(s side, n int, f func(i int, c conn) error) error {
 	return parallel(n, func(i int) error { return s.RunClient(i, func(c conn) error { return f(i, c) }) })
 }
 
+// makeSide holds the constructor of each side by its name in -sides.
 var makeSide = map[string]func() side{
 	"ordeal":     func() side { return &ordeal{} },
 	"dragonboat": func() side { return &dragonboat{} },
@@ -69,24 +73,30 @@ func defaultSides(sc scenario) []string {
 	return []string{"ordeal", "dragonboat"}
 }
 
-// result holds the measurements of one run of one side.
+// result holds the measurements of one run of one side. The child process passes it to its parent
+// as JSON.
 type result struct {
 	Scenario, Side string
-	Pair           int
+	// Pair counts the pairs of a scenario from 1.
+	Pair int
 	// Figures are in display order.
 	Figures []metric
 	// Foreign is the number of cores that other programs used during the run.
 	Foreign float64
 	// StartS is the time to start the cluster, in seconds. It is not compared.
 	StartS float64
-	Note   string
+	// Note describes failed operations, or is "".
+	Note string
 }
 
+// metric is one figure of a run. Its name includes the unit.
 type metric struct {
 	Name  string
 	Value float64
 }
 
+// set appends a figure. All sides of a scenario must set the same figures in the same order,
+// because printMedians matches them by index.
 func (r *result) set(name string, v float64) { r.Figures = append(r.Figures, metric{name, v}) }
 
 // runChild runs one scenario for one side in this process.
@@ -101,7 +111,8 @@ func runChild(o options) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, begin := makeSide[o.side](), time.Now()
+	s := makeSide[o.side]()
+	begin := time.Now()
 	lib, isLibrary := s.(library)
 	if sc.stopsStores() && !isLibrary {
 		return nil, fmt.Errorf("%s: server processes cannot be stopped or restarted", o.side)
@@ -139,7 +150,8 @@ func runChild(o options) (*result, error) {
 // hibernate.
 const idleSettle = 20 * time.Second
 
-// measureIdle measures the CPU and memory usage of a cluster without clients.
+// measureIdle measures the CPU and memory usage of a cluster without clients. before is the RSS of
+// this process, in MiB, before the cluster started.
 func measureIdle(o options, sc scenario, before float64, r *result) error {
 	time.Sleep(idleSettle)
 	used, err := r.measureWindow(o, nil, func() { time.Sleep(o.window) })
@@ -161,6 +173,7 @@ func measureIdle(o options, sc scenario, before float64, r *result) error {
 // measureFailover stops the store with the most leaders and times the first write to each region that it
 // led.
 func measureFailover(sc scenario, s library, r *result) error {
+	// Index 0 collects the regions without a known leader.
 	var ledBy [stores + 1][]int
 	for region := range sc.Regions {
 		leader := s.Leader(region)
@@ -230,7 +243,8 @@ func timeFirstWrites(s side, r *result, regions []int, disrupt func() error) ([]
 			return err
 		}
 		return runClients(s, len(regions), func(i int, c conn) error {
-			if err := retry(func() error { return c.Put(regions[i], regionKey(regions[i], 0), make([]byte, valueBytes)) }); err != nil {
+			put := func() error { return c.Put(regions[i], regionKey(regions[i], 0), make([]byte, valueBytes)) }
+			if err := retry(put); err != nil {
 				return fmt.Errorf("write to region %d: %w", regions[i], err)
 			}
 			latencies[i] = time.Since(begin)
@@ -241,7 +255,9 @@ func timeFirstWrites(s side, r *result, regions []int, disrupt func() error) ([]
 	return latencies, used, err
 }
 
-// withProfile calls f, and profiles the call if -profile is set.
+// withProfile calls f, and profiles the call if -profile is set. It writes the files
+// SCENARIO-SIDE.cpu, .allocs and .block. The last two cover the process's whole life up to the end
+// of the call.
 func withProfile(o options, f func()) error {
 	if o.profile == "" {
 		f()

@@ -63,7 +63,9 @@ func compare(o options, chosen []scenario) (err error) {
 	return err
 }
 
-// runPairWithRetries runs a pair, and retries it if other programs used the machine or a side failed.
+// runPairWithRetries runs a pair, and retries it if other programs used the machine or a side
+// failed. After o.retries retries it returns the last error, or keeps the disturbed pair and says
+// so.
 func runPairWithRetries(o options, sc scenario, sides []string, pair int) ([]*result, error) {
 	for try := 0; ; try++ {
 		got, err := runPair(o, sc, sides, pair)
@@ -87,7 +89,8 @@ func runPairWithRetries(o options, sc scenario, sides []string, pair int) ([]*re
 	}
 }
 
-// runPair runs each side once, in order.
+// runPair runs each side once, in order. Alternating between the sides exposes both to the same
+// changes in the machine's speed.
 func runPair(o options, sc scenario, sides []string, pair int) (got []*result, err error) {
 	for _, s := range sides {
 		r, err := runSide(o, sc, s)
@@ -128,7 +131,8 @@ func runSide(o options, sc scenario, name string) (*result, error) {
 	time.Sleep(diskSettle)
 	cmd := exec.Command(program, "-child="+sc.Name, "-side="+side, "-dir="+dir, "-warm="+o.warmUp.String(),
 		"-window="+o.window.String(), "-profile="+o.profile)
-	cmd.Env = append(os.Environ(), fmt.Sprintf("GOMAXPROCS=%d", o.procs), fmt.Sprintf("GOGC=%d", o.gogc), profileDirEnv+"="+o.profile)
+	cmd.Env = append(os.Environ(), fmt.Sprintf("GOMAXPROCS=%d", o.procs), fmt.Sprintf("GOGC=%d", o.gogc),
+		profileDirEnv+"="+o.profile)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); err != nil {
@@ -144,6 +148,7 @@ func runSide(o options, sc scenario, name string) (*result, error) {
 	return r, os.RemoveAll(dir)
 }
 
+// line formats the result for the progress output.
 func (r *result) line() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%-10s", r.Side)
@@ -157,7 +162,8 @@ func (r *result) line() string {
 	return b.String()
 }
 
-// printMedians prints the medians of both sides and their ratio.
+// printMedians prints the medians of both sides and their ratio. The ratio is that of the first
+// side to the second, and is printed only if there are two.
 func printMedians(runs []*result, sides []string) {
 	fmt.Printf("  %-18s", "median")
 	for _, s := range sides {
@@ -188,6 +194,7 @@ func printMedians(runs []*result, sides []string) {
 	fmt.Println()
 }
 
+// median returns the median of v, which must not be empty. It sorts v.
 func median(v []float64) float64 {
 	slices.Sort(v)
 	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2

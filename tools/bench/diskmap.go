@@ -61,6 +61,7 @@ func (m *diskMap) dataKey(key []byte) []byte {
 	return append(append(make([]byte, 0, 1+len(key)), 1), key...)
 }
 
+// Open returns the index of the last applied entry, or 0 for a new shard.
 func (m *diskMap) Open(<-chan struct{}) (uint64, error) {
 	v, closer, err := m.db.Get(m.indexKey())
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -73,6 +74,8 @@ func (m *diskMap) Open(<-chan struct{}) (uint64, error) {
 	return binary.BigEndian.Uint64(v), nil
 }
 
+// Update applies puts in one batch with the applied index, so that the two stay consistent after a
+// crash. A command is the key's length in 4 bytes, the key and the value.
 func (m *diskMap) Update(entries []statemachine.Entry) ([]statemachine.Entry, error) {
 	b := m.db.NewBatch()
 	defer b.Close()
@@ -91,6 +94,8 @@ func (m *diskMap) Update(entries []statemachine.Entry) ([]statemachine.Entry, er
 	return entries, m.db.Apply(b, pebble.NoSync)
 }
 
+// Lookup returns a copy of the value of a key. An absent key is an error, since the benchmarks read
+// only preloaded keys.
 func (m *diskMap) Lookup(query any) (any, error) {
 	key, ok := query.([]byte)
 	if !ok {
@@ -104,6 +109,7 @@ func (m *diskMap) Lookup(query any) (any, error) {
 	return value, closer.Close()
 }
 
+// Sync makes all earlier updates durable by syncing an empty record of the write-ahead log.
 func (m *diskMap) Sync() error                   { return m.db.LogData(nil, pebble.Sync) }
 func (m *diskMap) PrepareSnapshot() (any, error) { return nil, errNoSnapshots }
 func (m *diskMap) Close() error                  { return nil }

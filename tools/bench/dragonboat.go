@@ -22,16 +22,19 @@ import (
 const (
 	tick          = 100 * time.Millisecond
 	electionTicks = 10
-	opTimeout     = 5 * time.Second
-	// balanceMax bounds the time to spread the leaders, and balanceStep is the polling interval.
-	balanceMax  = 120 * time.Second
+	// opTimeout bounds one operation, except in scenarios that stop stores; see retryTimeout.
+	opTimeout = 5 * time.Second
+	// balanceMax bounds the time to spread the leaders.
+	balanceMax = 120 * time.Second
+	// balanceStep is the polling interval meanwhile.
 	balanceStep = 100 * time.Millisecond
 )
 
 // dragonboat runs three NodeHosts of Dragonboat v4 in this process.
 type dragonboat struct {
-	dir   string
-	sc    scenario
+	dir string
+	sc  scenario
+	// addrs maps each replica ID to its host's Raft address. It is the membership of every shard.
 	addrs map[uint64]string
 	// hosts is indexed by replica ID, 1 to 3. A stopped host is nil.
 	hosts [stores + 1]atomic.Pointer[dragonHost]
@@ -52,7 +55,9 @@ func (d *dragonboat) Start(dir string, sc scenario) error {
 		"utils", "tests", "settings"} {
 		logger.GetLogger(name).SetLevel(logger.CRITICAL)
 	}
-	d.dir, d.sc, d.addrs = dir, sc, map[uint64]string{}
+	d.dir = dir
+	d.sc = sc
+	d.addrs = map[uint64]string{}
 	d.leaders = make([]atomic.Uint64, sc.Regions)
 	addrs, err := freeAddrs(stores)
 	if err != nil {
@@ -67,6 +72,7 @@ func (d *dragonboat) Start(dir string, sc scenario) error {
 	return balance(d.transferLeaders)
 }
 
+// Restart starts a host with a replica of every shard. It also serves for the first start.
 func (d *dragonboat) Restart(id uint64) error {
 	dir := filepath.Join(d.dir, fmt.Sprint(id))
 	data, err := openDiskMap(filepath.Join(dir, "data"))
@@ -121,6 +127,8 @@ func balance(transfer func() (missing int, err error)) error {
 	}
 }
 
+// transferLeaders starts a transfer for each misplaced leader. It returns the number of regions
+// whose leader is misplaced or unknown.
 func (d *dragonboat) transferLeaders() (missing int, _ error) {
 	for region := range d.sc.Regions {
 		leader := d.Leader(region)
@@ -137,7 +145,7 @@ func (d *dragonboat) transferLeaders() (missing int, _ error) {
 }
 
 // Leader queries the hosts for the leader of a region and caches it. It returns 0 if no host
-// reports a leader.
+// reports a leader. If the hosts disagree, the highest term wins.
 func (d *dragonboat) Leader(region int) uint64 {
 	best, bestTerm := uint64(0), uint64(0)
 	for id := range d.hosts {
@@ -152,6 +160,7 @@ func (d *dragonboat) Leader(region int) uint64 {
 	return best
 }
 
+// RunClient implements side. All clients share d, which calls the hosts directly.
 func (d *dragonboat) RunClient(_ int, f func(conn) error) error { return f(d) }
 
 func (*dragonboat) Servers() []int { return nil }
@@ -196,6 +205,7 @@ func (d *dragonboat) withLeader(region int, f func(context.Context, *dragonHost)
 // retryTimeout bounds one attempt in scenarios that stop stores.
 const retryTimeout = 500 * time.Millisecond
 
+// Put proposes a command in the format of diskMap.Update, and waits until it is applied.
 func (d *dragonboat) Put(region int, key, value []byte) error {
 	cmd := make([]byte, 0, 4+len(key)+len(value))
 	cmd = binary.BigEndian.AppendUint32(cmd, uint32(len(key)))

@@ -29,9 +29,11 @@ const connsMax = 9
 // etcdSide is a cluster of three etcd processes. All calls go to the leader, which saves a hop.
 type etcdSide struct {
 	processes []*exec.Cmd
-	conns     []*grpc.ClientConn
+	// conns holds connsMax connections to the member that was the leader at the start.
+	conns []*grpc.ClientConn
 }
 
+// Start implements side. etcd has one Raft group, so the scenario's regions do not apply.
 func (e *etcdSide) Start(dir string, sc scenario) error {
 	bin, err := e.build()
 	if err != nil {
@@ -41,13 +43,17 @@ func (e *etcdSide) Start(dir string, sc scenario) error {
 	if err != nil {
 		return err
 	}
+	// The first half of addrs is for clients, and the second half for peers.
 	var all []string
 	for i := range stores {
 		all = append(all, fmt.Sprintf("m%d=http://%s", i, addrs[stores+i]))
 	}
 	for i := range stores {
-		name, client, peer := fmt.Sprintf("m%d", i), "http://"+addrs[i], "http://"+addrs[stores+i]
-		err := e.start(filepath.Join(dir, name+".log"), exec.Command(bin, "--name", name, "--data-dir", filepath.Join(dir, name),
+		name := fmt.Sprintf("m%d", i)
+		client := "http://" + addrs[i]
+		peer := "http://" + addrs[stores+i]
+		err := e.start(filepath.Join(dir, name+".log"), exec.Command(bin,
+			"--name", name, "--data-dir", filepath.Join(dir, name),
 			"--listen-client-urls", client, "--advertise-client-urls", client,
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
 			"--initial-cluster", strings.Join(all, ","), "--log-level", "error"))
@@ -58,6 +64,8 @@ func (e *etcdSide) Start(dir string, sc scenario) error {
 	return retry(func() error { return e.connect(addrs[:stores]) })
 }
 
+// build returns the path of etcd's executable. The first call builds it from source into the user's
+// cache directory.
 func (e *etcdSide) build() (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
@@ -93,7 +101,8 @@ func (e *etcdSide) connect(addrs []string) error {
 	return errors.New("etcd has no leader")
 }
 
-// start starts a server and writes its output to the file at logPath.
+// start starts a server and writes its output to the file at logPath. The server is killed if this
+// process dies.
 func (e *etcdSide) start(logPath string, cmd *exec.Cmd) error {
 	out, err := os.Create(logPath)
 	if err != nil {
@@ -128,6 +137,7 @@ func (e *etcdSide) Close() error {
 	return nil
 }
 
+// etcdConn is a conn and a transactor that uses etcd's gRPC API. It ignores regions.
 type etcdConn struct{ kv pb.KVClient }
 
 func (c etcdConn) Put(_ int, key, value []byte) error {
@@ -152,7 +162,8 @@ func (c etcdConn) Transact(keys [][]byte, value []byte) error {
 	defer cancel()
 	req := &pb.TxnRequest{}
 	for _, key := range keys {
-		req.Success = append(req.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key, Value: value}}})
+		put := &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key, Value: value}}
+		req.Success = append(req.Success, &pb.RequestOp{Request: put})
 	}
 	_, err := c.kv.Txn(ctx, req)
 	return err

@@ -38,12 +38,16 @@ const errorsMax = 1000
 
 // load is a set of closed-loop clients that run until phaseEnd.
 type load struct {
-	sc     scenario
-	phase  atomic.Int32
+	sc scenario
+	// phase is the current phase. An operation is measured only if it starts and ends in
+	// phaseMeasure.
+	phase atomic.Int32
+	// failed counts the failed operations of all phases.
 	failed atomic.Int64
 	// firstErr is set by the client that counts the first failure.
 	firstErr error
 
+	// mu guards latencies, to which each client adds its own when it ends.
 	mu        sync.Mutex
 	latencies []time.Duration
 }
@@ -98,6 +102,7 @@ func (l *load) txnKeys(rnd *rand.Rand, client int) (keys [][]byte) {
 	return keys
 }
 
+// get reads a key and checks the value's size, so that a side cannot be fast by returning nothing.
 func (l *load) get(c conn, region int, key []byte) error {
 	v, err := c.Get(region, key)
 	if err == nil && len(v) != l.sc.valueSize() {
@@ -159,7 +164,10 @@ func runLoad(o options, sc scenario, s side, r *result) error {
 
 // preloadClients is the number of clients that preload the keys, and preloadTxnsMax bounds their
 // concurrent transactions.
-const preloadClients, preloadTxnsMax = 1024, 8
+const (
+	preloadClients = 1024
+	preloadTxnsMax = 8
+)
 
 // preloadKeys writes every key once.
 func preloadKeys(s side, sc scenario) error {
@@ -201,7 +209,8 @@ func retry(f func() error) error {
 	}
 }
 
-// regionKey returns the i-th key of a region.
+// regionKey returns the i-th key of a region. It has keyBytes bytes: the region's number, four zero
+// bytes and i, all big-endian.
 func regionKey(region, i int) []byte {
 	k := make([]byte, keyBytes)
 	binary.BigEndian.PutUint32(k, uint32(region))
@@ -212,6 +221,8 @@ func regionKey(region, i int) []byte {
 // regionStartKey returns the start key of a region.
 func regionStartKey(region int) []byte { return binary.BigEndian.AppendUint32(nil, uint32(region)) }
 
+// percentile returns the p-th percentile of a list that is sorted and not empty, without
+// interpolation.
 func percentile(sorted []time.Duration, p int) time.Duration {
 	return sorted[min(len(sorted)-1, len(sorted)*p/100)]
 }

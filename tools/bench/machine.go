@@ -13,9 +13,14 @@ import (
 
 // usage holds elapsed time and CPU times, in seconds.
 type usage struct {
-	// own is the CPU time of this process and its servers, servers is that of the servers alone,
-	// and machine is the busy time of the whole machine.
-	elapsed, own, servers, machine float64
+	// elapsed is the wall time. It is 0 in the result of sampleCPU.
+	elapsed float64
+	// own is the CPU time of this process and its servers.
+	own float64
+	// servers is the CPU time of the servers alone.
+	servers float64
+	// machine is the busy time of the whole machine, including time stolen by a hypervisor.
+	machine float64
 }
 
 // cores returns the mean number of cores that this process and its servers used.
@@ -27,7 +32,12 @@ func (r *result) measure(servers []int, f func() error) (usage, error) {
 	before, beforeErr := sampleCPU(servers)
 	err := f()
 	after, afterErr := sampleCPU(servers)
-	u := usage{time.Since(begin).Seconds(), after.own - before.own, after.servers - before.servers, after.machine - before.machine}
+	u := usage{
+		elapsed: time.Since(begin).Seconds(),
+		own:     after.own - before.own,
+		servers: after.servers - before.servers,
+		machine: after.machine - before.machine,
+	}
 	r.Foreign = max(0, (u.machine-u.own)/u.elapsed)
 	return u, cmp.Or(err, beforeErr, afterErr)
 }
@@ -80,7 +90,8 @@ func memoryMiB(pids ...int) (rss, pss float64, err error) {
 		if err != nil {
 			return 0, 0, fmt.Errorf("memory of process %d: %w", pid, err)
 		}
-		rss, pss = rss+float64(m.Rss)/(1<<20), pss+float64(m.Pss)/(1<<20)
+		rss += float64(m.Rss) / (1 << 20)
+		pss += float64(m.Pss) / (1 << 20)
 	}
 	return rss, pss, nil
 }

@@ -25,7 +25,7 @@ import (
 	"ordeal/cluster/daemon"
 )
 
-// options holds the command-line flags.
+// options holds the command-line flags. parseOptions describes each of them.
 type options struct {
 	pairs, retries         int
 	procs, gogc            int
@@ -53,7 +53,8 @@ func parseOptions() options {
 	flag.StringVar(&o.scenarios, "scenarios", "",
 		"comma-separated scenarios to run; a trailing * matches any suffix "+
 			"(default all)")
-	flag.StringVar(&o.sides, "sides", "", "comma-separated systems (sides) to compare; the first is the numerator of the ratio (default depends on the scenario)")
+	flag.StringVar(&o.sides, "sides", "", "comma-separated systems (sides) to compare; "+
+		"the first is the numerator of the ratio (default depends on the scenario)")
 	flag.StringVar(&o.dir, "dir", "",
 		"data directory (default a new temporary directory)")
 	flag.StringVar(&o.jsonPath, "json", "", "file to write each run to, as JSON lines")
@@ -73,8 +74,10 @@ func parseOptions() options {
 	return o
 }
 
+// main has three roles: the parent that compares, the child that runs one side (-child), and a
+// server of the side "served", whose first argument is its role.
 func main() {
-	err := error(nil)
+	var err error
 	if len(os.Args) > 1 && (os.Args[1] == string(daemon.Store) || os.Args[1] == string(daemon.RolePD)) {
 		err = serve(daemon.Role(os.Args[1]), os.Args[2:])
 	} else {

@@ -25,7 +25,8 @@ type ordeal struct{ routes }
 
 // routes holds the client side of a cluster, whose stores run in this process or in others.
 type routes struct {
-	sc     scenario
+	sc scenario
+	// remote is nil until the cluster has been created.
 	remote *cluster.Remote
 	// byRegion is indexed by region.
 	byRegion []atomic.Pointer[route]
@@ -41,7 +42,9 @@ type route struct {
 
 func newRoute(r *metapb.Region, leader *metapb.Peer) *route {
 	return &route{
-		region: r, leader: leader, ctx: &kvrpcpb.Context{RegionId: r.GetId(), RegionEpoch: r.GetRegionEpoch(), Peer: leader},
+		region: r,
+		leader: leader,
+		ctx:    &kvrpcpb.Context{RegionId: r.GetId(), RegionEpoch: r.GetRegionEpoch(), Peer: leader},
 	}
 }
 
@@ -51,7 +54,9 @@ const clientNode = cluster.FirstClient
 func (o *ordeal) Start(dir string, sc scenario) error {
 	cfg := cluster.DefaultRealConfig()
 	cfg.Stores, cfg.Replicas = stores, stores
-	cfg.Store.TickInterval, cfg.Store.ElectionTicks, cfg.Store.HeartbeatTicks = tick, electionTicks, 1
+	cfg.Store.TickInterval = tick
+	cfg.Store.ElectionTicks = electionTicks
+	cfg.Store.HeartbeatTicks = 1
 	cfg.Store.RegionSplitBytes = 0
 	cfg.Store.LeaseReads = sc.Lease
 	if !sc.Hibernate {
@@ -77,6 +82,7 @@ func (o *routes) createRegions() error {
 	var keys [][]byte
 	for i := 1; i < o.sc.Regions; i++ {
 		key := regionStartKey(i)
+		// The boundaries of transactional regions are encoded keys.
 		if o.sc.TxnKeys > 0 {
 			key = mvcc.Encode(key)
 		}
@@ -115,6 +121,8 @@ func (o *routes) transferLeaders(cl *kvclient.Client) (missing int, err error) {
 	return missing, nil
 }
 
+// Leader returns the cached leader, which is current unless leadership has moved since the last
+// request.
 func (o *ordeal) Leader(region int) uint64 { return o.byRegion[region].Load().leader.GetStoreId() }
 
 func (o *ordeal) RunClient(i int, f func(conn) error) error {
@@ -158,7 +166,9 @@ func (c routedConn) Get(n int, key []byte) ([]byte, error) {
 	return resp.GetValue(), c.check(n, r, err, ok, resp.GetRegionError(), resp.GetError())
 }
 
-// check converts a rejection into an error, and updates the route from it.
+// check converts a rejection into an error, and updates the route from it. r is the route of region
+// n that the request used, and matches reports whether the response had the expected type. The
+// route is replaced only if it is still r, so that many clients that fail together advance it once.
 func (c routedConn) check(n int, r *route, err error, matches bool, regionErr *errorpb.Error, reason string) error {
 	switch hint := regionErr.GetNotLeader().GetLeader(); {
 	case err != nil:

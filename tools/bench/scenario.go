@@ -25,16 +25,19 @@ const (
 )
 
 const (
-	keyBytes         = 16
+	keyBytes = 16
+	// valueBytes is the size of values for libraries, and servedValueBytes for server processes.
 	valueBytes       = 128
 	servedValueBytes = 256
 	// keysTotal is the number of keys, which are spread evenly over the regions.
 	keysTotal = 96_000
-	stores    = 3
+	// stores is the number of stores, and the replication factor.
+	stores = 3
 )
 
 // scenario is one row of the comparison.
 type scenario struct {
+	// Name selects the scenario in -scenarios.
 	Name             string
 	Kind             kind
 	Regions, Clients int
@@ -58,7 +61,8 @@ type callMode string
 const (
 	// callsBatched combines waiting requests into one message, as TiKV's client does.
 	callsBatched callMode = "batched where possible"
-	callsUnary   callMode = "one gRPC call each"
+	// callsUnary makes a separate gRPC call for each request.
+	callsUnary callMode = "one gRPC call each"
 )
 
 // stopsStores reports whether the scenario stops stores.
@@ -80,6 +84,8 @@ func (s scenario) valueSize() int {
 	return valueBytes
 }
 
+// scenarios lists all scenarios in the order in which they run. The numbers in a name are the
+// regions and the clients, where it has both.
 var scenarios = []scenario{
 	{Name: "write-48-1", Kind: kindLoad, Regions: 48, Clients: 1},
 	{Name: "write-48-8", Kind: kindLoad, Regions: 48, Clients: 8},
@@ -156,7 +162,9 @@ func (s scenario) description() string {
 	return fmt.Sprintf("%s, %s, %d clients", desc, regions, s.Clients)
 }
 
-// selectScenarios returns the scenarios that match a comma-separated list of names.
+// selectScenarios returns the scenarios that match a comma-separated list of names. A name that
+// ends in * matches by prefix, and an empty list selects all scenarios. A name without a match is
+// an error.
 func selectScenarios(names string) ([]scenario, error) {
 	if names == "" {
 		return scenarios, nil

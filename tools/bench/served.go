@@ -22,10 +22,12 @@ const gcLifeTime = 10 * time.Minute
 // gRPC.
 type serverSide struct {
 	routes
+	// cluster is nil until the processes have been started.
 	cluster *daemon.LocalCluster
 	// conns holds the connections to each store, which the clients share.
 	conns [stores + 1][]storeConn
-	open  []*grpc.ClientConn
+	// open holds the gRPC connections under conns, for Close.
+	open []*grpc.ClientConn
 	// client is used instead of conns unless the scenario sets Calls.
 	client *client.Client
 }

@@ -13,7 +13,9 @@ import (
 
 const (
 	// A space scenario writes spaceKeys values of spaceValueBytes each (156 MiB), spaceRounds times.
-	spaceKeys, spaceValueBytes, spaceRounds = 40_000, 4 << 10, 3
+	spaceKeys       = 40_000
+	spaceValueBytes = 4 << 10
+	spaceRounds     = 3
 	// restTime is how long the stores are idle before their resources are measured.
 	restTime = 60 * time.Second
 )

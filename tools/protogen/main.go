@@ -36,6 +36,7 @@ import (
 	"google.golang.org/protobuf/types/pluginpb"
 )
 
+// regenerate is the command that error messages recommend.
 const regenerate = "go -C tools run ./protogen"
 
 // namespace is the prefix of the .proto paths in imports and in the protobuf registry, which may
@@ -43,8 +44,10 @@ const regenerate = "go -C tools run ./protogen"
 const namespace = "ordeal/"
 
 func main() {
-	root := flag.String("proto", "../internal/proto", "directory of the .proto files, which import each other as "+namespace+"…")
-	check := flag.Bool("check", false, "check only: list the generated files that are out of date, and exit with status 1 if there are any")
+	root := flag.String("proto", "../internal/proto",
+		"directory of the .proto files, which import each other as "+namespace+"…")
+	check := flag.Bool("check", false,
+		"check only: list the generated files that are out of date, and exit with status 1 if there are any")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		fmt.Fprintf(os.Stderr, "protogen: unexpected argument %q (only flags are accepted; see -help)\n", flag.Arg(0))
@@ -56,6 +59,8 @@ func main() {
 	}
 }
 
+// run regenerates the code under root. With check, it changes nothing, and returns an error that
+// lists the files that are out of date.
 func run(root string, check bool) error {
 	sources, err := filesWithSuffix(root, ".proto")
 	if err != nil {
@@ -109,10 +114,11 @@ func filesWithSuffix(root, suffix string) ([]string, error) {
 
 // compile returns the descriptors of the sources and their transitive imports, in dependency order.
 func compile(root string, sources []string) ([]*descriptorpb.FileDescriptorProto, error) {
+	open := func(path string) (io.ReadCloser, error) {
+		return os.Open(filepath.Join(root, strings.TrimPrefix(path, namespace)))
+	}
 	compiler := protocompile.Compiler{
-		Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{Accessor: func(path string) (io.ReadCloser, error) {
-			return os.Open(filepath.Join(root, strings.TrimPrefix(path, namespace)))
-		}}),
+		Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{Accessor: open}),
 		// Comments become Go doc comments.
 		SourceInfoMode: protocompile.SourceInfoStandard,
 	}
@@ -120,6 +126,8 @@ func compile(root string, sources []string) ([]*descriptorpb.FileDescriptorProto
 	if err != nil {
 		return nil, fmt.Errorf("compile the .proto files under %s: %w", root, err)
 	}
+	// The plugin protocol requires that each file follows its imports, which a postorder walk
+	// ensures.
 	var ordered []*descriptorpb.FileDescriptorProto
 	seen := make(map[string]bool)
 	var visit func(file protoreflect.FileDescriptor)
@@ -161,7 +169,9 @@ func generate(sources []string, descriptors []*descriptorpb.FileDescriptorProto)
 	plugin := exec.Command("go", "tool", "protoc-gen-go")
 	plugin.Stdin, plugin.Stdout, plugin.Stderr = bytes.NewReader(request), &output, os.Stderr
 	if err := plugin.Run(); err != nil {
-		return nil, fmt.Errorf("`go tool protoc-gen-go`: %w: run protogen in the tools directory, whose go.mod pins that tool", err)
+		return nil, fmt.Errorf("`go tool protoc-gen-go`: %w: "+
+			"run protogen in the tools directory, whose go.mod pins that tool", err)
+
 	}
 	var response pluginpb.CodeGeneratorResponse
 	if err := proto.Unmarshal(output.Bytes(), &response); err != nil {
