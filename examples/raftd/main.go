@@ -36,6 +36,8 @@ const (
 // adapter implements process.Adapter.
 type adapter struct{}
 
+// Command returns the command that starts n. A server binds n.Listen and reaches its peers at their
+// Addr, which may differ so that the harness can intercept the traffic.
 func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	program, err := os.Executable() // use the path of your server
 	if err != nil {
@@ -50,12 +52,15 @@ func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
 		"-peers", strings.Join(peers, ",")), nil
 }
 
+// client implements process.Client for one server.
 type client struct {
 	url  string
 	http *http.Client
+	// read is the kind of request that Get sends.
 	read string
 }
 
+// Dial returns a client of n. Each client has its own connections.
 func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
 	read := "get"
 	if n.Settings.Read == "local" {
@@ -64,6 +69,8 @@ func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) 
 	return client{"http://" + n.Addr(clientPort), &http.Client{Transport: &http.Transport{}}, read}, nil
 }
 
+// do sends a request once. It marks an error with workloads.NoEffect only if the request cannot
+// have been executed; a wrong claim would make a correct server fail the test.
 func (c client) do(ctx context.Context, r request) (a response, err error) {
 	body, err := json.Marshal(r)
 	if err != nil {
@@ -105,7 +112,9 @@ func (c client) Delete(ctx context.Context, key string) error {
 	return err
 }
 
-func (c client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (c client) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
 	a, err := c.do(ctx, request{Kind: "cas", Key: key, Expect: old.Found, Old: []byte(old.Value), Value: []byte(value)})
 	return workloads.Swap{Swapped: a.Swapped, Seen: &workloads.Value{Found: a.Found, Value: string(a.Value)}}, err
 }

@@ -20,6 +20,8 @@ import (
 
 // request is a client request. It is also the payload of a log entry.
 type request struct {
+	// Kind is "get", "put", "delete" or "cas", which go through the log, or "peek" or "leads",
+	// which the server answers itself.
 	Kind, Key string
 	Value     []byte
 	// A cas writes Value if the key holds Old. If Expect is false, the key must be absent instead.
@@ -47,6 +49,7 @@ func (s *store) Apply(l *raft.Log) any {
 	return s.do(r)
 }
 
+// do executes a request. Any kind that is not a write only reads.
 func (s *store) do(r request) response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,7 +61,8 @@ func (s *store) do(r request) response {
 	case "delete":
 		delete(s.data, r.Key)
 	case "cas":
-		if a.Swapped = found == r.Expect && string(value) == string(r.Old); a.Swapped {
+		a.Swapped = found == r.Expect && string(value) == string(r.Old)
+		if a.Swapped {
 			s.data[r.Key] = r.Value
 		}
 	}
@@ -79,6 +83,7 @@ func (s *store) Restore(from io.ReadCloser) error {
 	return json.NewDecoder(from).Decode(&s.data)
 }
 
+// snapshot is the store's data as JSON.
 type snapshot []byte
 
 func (s snapshot) Persist(to raft.SnapshotSink) error {
@@ -101,6 +106,8 @@ type server struct {
 // applyTimeout bounds the time that a request waits to be enqueued for the log.
 const applyTimeout = 5 * time.Second
 
+// ServeHTTP responds with 503 or a redirect only if the request was not proposed. After 500, it may
+// still be committed.
 func (s *server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	body, err := io.ReadAll(req.Body)
 	if err != nil {
@@ -135,6 +142,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
+// serve runs one server until it fails.
 func serve(args []string) {
 	flags := flag.NewFlagSet("serve", flag.ExitOnError)
 	name := flags.String("name", "", "name of this server")

@@ -16,8 +16,9 @@ import (
 type operation struct {
 	ID               int
 	Kind, Key, Value string
-	Expect           *string
-	TimeoutMS        time.Duration `json:"timeout_ms"`
+	// Expect is the value that a cas expects, or nil if the key must be absent.
+	Expect    *string
+	TimeoutMS time.Duration `json:"timeout_ms"`
 }
 
 func main() {
