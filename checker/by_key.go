@@ -13,6 +13,8 @@ type (
 	step  = register.Step
 )
 
+// absent is the value of a key that does not exist. anything stands for a value that a step does
+// not constrain, such as the expected value of an unconditional write.
 const (
 	absent   = register.Absent
 	anything = register.Anything
@@ -21,9 +23,10 @@ const (
 // keyHistory holds the operations on one key.
 type keyHistory struct {
 	key string
-	// ops holds the history indexes of the operations on the key, and scans holds those of the
-	// scans that cover the key. Both are in ascending order.
-	ops, scans []int32
+	// ops holds the history indexes of the operations on the key, in ascending order.
+	ops []int32
+	// scans holds the history indexes of the scans that cover the key, in ascending order.
+	scans []int32
 	// writes is an upper bound on the number of values written to the key.
 	writes int
 	// values maps interned values to strings; values[absent] is unused. steps holds the key's steps
@@ -105,6 +108,8 @@ func split(h Operations, validate func(*Op) error) *splitter {
 		validate = (*Op).validateRegisterOp
 	}
 	var names interner
+	// The interner numbers keys from 1 in order of appearance, so the number of a key is its
+	// position in s.keys until that slice is sorted.
 	names.reset(64)
 	lookup := func(key string) *keyHistory {
 		n := int(names.intern(key))
@@ -120,6 +125,7 @@ func split(h Operations, validate func(*Op) error) *splitter {
 			return s
 		}
 		s.anySucceeded = s.anySucceeded || o.Outcome == Ok
+		// A silent operation neither changes a register nor reports its current value.
 		silent := o.Outcome == Failed || o.Outcome == Unknown && isRead(o) || o.Kind.Historical()
 		if !silent {
 			s.opsChecked++
@@ -137,6 +143,7 @@ func split(h Operations, validate func(*Op) error) *splitter {
 		}
 	}
 	slices.SortFunc(s.keys, func(a, b *keyHistory) int { return strings.Compare(a.key, b.key) })
+	// Scans are added last, because a scan also reads the keys that only later operations mention.
 	for _, i := range scans {
 		s.addScan(h.At(int(i), nil), i)
 	}
@@ -146,6 +153,8 @@ func split(h Operations, validate func(*Op) error) *splitter {
 // pointStep converts a single-key operation to a step. ok is false if the operation constrains
 // nothing.
 func pointStep(o *Op, index int32, intern func(string) value) (st step, ok bool) {
+	// A write of unknown outcome may take effect at any later time, even if its client has given
+	// up.
 	st = step{Call: o.Invoke, Ret: o.Return, Op: index, Expect: anything, Certain: o.Outcome == Ok}
 	if !st.Certain {
 		st.Ret = Never
@@ -161,6 +170,7 @@ func pointStep(o *Op, index int32, intern func(string) value) (st step, ok bool)
 		st.Kind, st.Value = register.Write, intern(o.Value)
 	case o.Kind == Delete:
 		st.Kind = register.Write
+		// A conditional write that did not swap is a read of the value that made it fail.
 	case o.Kind == Get, st.Certain && !o.Swapped:
 		st.Kind = register.Read
 		switch {

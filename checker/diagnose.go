@@ -14,18 +14,23 @@ import (
 
 // A diagnosis is the cause of a violation. The zero value means that a rule does not apply.
 type diagnosis struct {
-	anomaly, guarantee string
-	// wrong is the operation with the wrong response, and other is the operation that it
-	// contradicts. Either may be nil.
-	other, wrong *Op
+	// anomaly is a name from package anomaly, or one of the session violations below.
+	anomaly string
+	// guarantee states the property that was violated. It is "" for a session violation.
+	guarantee string
+	// other is the operation that wrong contradicts, or nil.
+	other *Op
+	// wrong is the operation with the wrong response, or nil.
+	wrong *Op
 }
 
 // A diagnoser holds a violation and the part of the history that concerns its key.
 type diagnoser struct {
 	*Violation
-	// shown points to the operations of the violation, in the order of their returns, and
-	// responses to those of them that observed the key.
-	shown, responses []*Op
+	// shown points to the operations of the violation, in the order of their returns.
+	shown []*Op
+	// responses holds the operations in shown that observed the key.
+	responses []*Op
 	// keyOps holds the operations on the key that succeeded or may have taken effect.
 	keyOps []*Op
 	// rejectedWrites holds the writes to the key that failed or did not swap.
@@ -35,14 +40,17 @@ type diagnoser struct {
 	// laterInLog holds, for each response, an operation that had returned from a later log position
 	// before the response was requested, or nil.
 	laterInLog []*Op
-	// isObject reports that the key is not a register. hasLogPositions reports that the responses
-	// have log positions.
-	isObject, hasLogPositions bool
+	// isObject reports that the key is not a register.
+	isObject bool
+	// hasLogPositions reports that the responses have log positions.
+	hasLogPositions bool
 	// shrunk reports that the operations come from the shrinker, and therefore include every write
 	// that could explain one of the responses.
 	shrunk bool
 }
 
+// newDiagnoser collects the evidence for v in one pass over h. The counterexample alone is not
+// enough: it omits the later reads that distinguish a lost write from a stale read.
 func newDiagnoser(v *Violation, h Operations) *diagnoser {
 	c := &diagnoser{Violation: v}
 	for _, o := range v.Ops {
@@ -63,10 +71,8 @@ func newDiagnoser(v *Violation, h Operations) *diagnoser {
 		switch {
 		case o.Kind.Historical():
 		case !o.covers(c.Key):
-			if o.Kind.Writes() &&
-				slices.ContainsFunc(c.responses, func(r *Op) bool {
-					return c.observedContent(r) == content{true, o.Value}
-				}) {
+			observedIt := func(r *Op) bool { return c.observedContent(r) == content{true, o.Value} }
+			if o.Kind.Writes() && slices.ContainsFunc(c.responses, observedIt) {
 				c.otherKeyWrites = append(c.otherKeyWrites, h.At(i, nil))
 			}
 		case o.Outcome == Ok || o.mayWrite():
@@ -82,6 +88,7 @@ func newDiagnoser(v *Violation, h Operations) *diagnoser {
 // isBetterEvidence reports whether o is better evidence than best, which may be nil. A write to the key is
 // best, then any operation on the key; of two equal ones, the later is better.
 func (dg *diagnoser) isBetterEvidence(o, best *Op) bool {
+	// rank is 0 for the best kind of evidence.
 	rank := func(o *Op) int {
 		return slices.Index([]bool{o.covers(dg.Key) && o.wrote(), o.covers(dg.Key), true}, true)
 	}
@@ -140,6 +147,8 @@ func (dg *diagnoser) readers(v content) []*Op {
 // operations come first: a value that was never written is not stale.
 func (dg *diagnoser) diagnose() diagnosis {
 	wrong := xslices.Find(dg.responses, func(o *Op) bool { return o.ID == dg.Wrong })
+	// The rules that use log positions precede matchOutdatedRead, which has only real time to go
+	// by.
 	rules := []func(*Op) diagnosis{
 		dg.matchUnwrittenValue, dg.matchMissedWrite, dg.matchLogRegression, dg.matchLostUpdate, dg.matchWrongRefusal,
 		dg.matchMissingInLog, dg.matchOutdatedRead,
@@ -205,6 +214,7 @@ func (dg *diagnoser) matchMissedWrite(o *Op) diagnosis {
 // diagnoseStaleRead returns the diagnosis for the read o, which did not observe the effect of the
 // preceding operation, earlier.
 func diagnoseStaleRead(earlier, o *Op) diagnosis {
+	// The log positions of the two responses suggest which mechanism of the store has failed.
 	guarantee := appliedReads
 	switch {
 	case earlier.Region != o.Region:
@@ -391,37 +401,4 @@ func (dg *diagnoser) matchLostElement(o, wrong *Op) diagnosis {
 		return diagnosis{anomaly.LostWrite, durability, w, o}
 	}
 	return diagnosis{anomaly.LostOrStale, linearizable, w, o}
-}
-
-// Violations of session guarantees. They only select a message.
-const (
-	divergentOrder   = "divergent order"
-	nonMonotonicRead = "non-monotonic read"
-	missedOwnWrite   = "missed own write"
-)
-
-// diagnoseSession diagnoses a violation of a weaker read level (see Reads). Real time does not
-// constrain such reads.
-func (dg *diagnoser) diagnoseSession() diagnosis {
-	o := xslices.Find(dg.responses, func(o *Op) bool { return o.ID == dg.Wrong })
-	if o == nil {
-		return diagnosis{anomaly: anomaly.Contradiction}
-	}
-	if d := dg.matchUnwrittenValue(o); d.anomaly != "" {
-		return d
-	}
-	others := xslices.Filter(dg.shown, func(r *Op) bool {
-		return r != o && r.Outcome == Ok && dg.contentAfter(r) != dg.observedContent(o)
-	})
-	slices.Reverse(others)
-	if r := xslices.Find(dg.responses, func(r *Op) bool { return isRead(r) && r.Client != o.Client }); r != nil {
-		return diagnosis{divergentOrder, "", r, o}
-	}
-	if r := xslices.Find(others, isRead); r != nil {
-		return diagnosis{nonMonotonicRead, "", r, o}
-	}
-	if w := xslices.Find(others, func(w *Op) bool { return w.Client == o.Client && w.wrote() }); w != nil {
-		return diagnosis{missedOwnWrite, "", w, o}
-	}
-	return diagnosis{anomaly: anomaly.Contradiction}
 }

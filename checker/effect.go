@@ -8,9 +8,10 @@ func (o *Op) isConditional() bool { return o.Kind == CAS || o.Kind == CAD }
 // observes reports whether the response of o depends on the state of a key.
 func (o *Op) observes() bool { return o.Outcome == Ok && (isRead(o) || o.isConditional()) }
 
-// wrote reports whether o certainly changed its key. mayWrite reports whether o may have changed
-// it.
-func (o *Op) wrote() bool    { return o.Outcome == Ok && o.Kind.Writes() && !o.Refused() }
+// wrote reports whether o certainly changed its key.
+func (o *Op) wrote() bool { return o.Outcome == Ok && o.Kind.Writes() && !o.Refused() }
+
+// mayWrite reports whether o may have changed its key.
 func (o *Op) mayWrite() bool { return o.wrote() || o.Outcome == Unknown && o.Kind.Writes() }
 
 // covers reports whether o is an operation on key, or a scan that reached key.
@@ -18,6 +19,7 @@ func (o *Op) covers(key string) bool {
 	if o.Kind != Scan {
 		return o.Key == key
 	}
+	// A scan that filled its limit proves nothing about keys after its last pair.
 	cut := o.Limit > 0 && len(o.Pairs) == o.Limit && o.Pairs[o.Limit-1].Key < key
 	return key >= o.Start && (o.End == "" || key < o.End) && !cut
 }
@@ -28,6 +30,7 @@ type content struct {
 	value string
 }
 
+// expectedContent returns the content that the conditional write o requires in order to swap.
 func (o *Op) expectedContent() content {
 	if o.Expect == nil {
 		return content{}

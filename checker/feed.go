@@ -37,12 +37,15 @@ func (s Span) String() string {
 // Change is a put or a delete in a store with revisions. Only a requested delete can have a range.
 type Change struct {
 	Span
-	Value    string `json:"value,omitempty"`
-	Deleted  bool   `json:"deleted,omitempty"`
-	Revision int64  `json:"revision,omitempty"`
+	Value   string `json:"value,omitempty"`
+	Deleted bool   `json:"deleted,omitempty"`
+	// Revision is the revision at which the change took effect. It is 0 in a request.
+	Revision int64 `json:"revision,omitempty"`
 	// Created is the revision that created the key, and Version the number of puts since then,
-	// including the first. Both are 0 for a delete.
+	// Created is the revision that created the key. It is 0 for a delete.
 	Created int64 `json:"create_revision,omitempty"`
+	// Version is the number of puts since the key was created, including the first. It is 0 for a
+	// delete.
 	Version int64 `json:"version,omitempty"`
 	// Prev is the put that the change replaced. It is nil if there was none or it is not reported.
 	Prev *Change `json:"prev,omitempty"`
@@ -67,13 +70,15 @@ type Watch struct {
 	Span
 	// From is the first revision to deliver, or 0 to start when the watch is created.
 	From int64 `json:"from,omitempty"`
-	// NoPuts and NoDeletes filter the events.
-	NoPuts    bool `json:"no_puts,omitempty"`
+	// NoPuts omits the events of puts.
+	NoPuts bool `json:"no_puts,omitempty"`
+	// NoDeletes omits the events of deletes.
 	NoDeletes bool `json:"no_deletes,omitempty"`
-	// Prev requests Change.Prev, and Progress requests periodic progress notifications. Fragment
-	// allows the server to send a large response in parts, which the client joins.
-	Prev     bool `json:"prev,omitempty"`
+	// Prev requests Change.Prev in each event.
+	Prev bool `json:"prev,omitempty"`
+	// Progress requests periodic progress notifications.
 	Progress bool `json:"progress,omitempty"`
+	// Fragment allows the server to send a large response in parts, which the client joins.
 	Fragment bool `json:"fragment,omitempty"`
 }
 
@@ -84,8 +89,9 @@ func (w Watch) Matches(c Change) bool {
 
 // Notification is one response to a watch.
 type Notification struct {
-	// Started is set in the first response, and Canceled in the last.
-	Started  bool `json:"started,omitempty"`
+	// Started is set in the first response of a watch.
+	Started bool `json:"started,omitempty"`
+	// Canceled is set in the last response of a watch.
 	Canceled bool `json:"canceled,omitempty"`
 	// Compacted is the oldest revision that the store retains, if that is why it canceled the watch.
 	Compacted int64 `json:"compacted,omitempty"`

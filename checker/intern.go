@@ -21,10 +21,13 @@ type interner struct {
 	recent [recentSize]uint32
 }
 
+// recentSize is the number of entries in interner.recent, which then takes 16 KiB.
 const recentSize = 1 << 12
 
 // reset removes all strings and reserves capacity for the given number.
 func (in *interner) reset(capacity int) {
+	// The size is a power of two, so that a mask selects the slot, and leaves a third of the slots
+	// free.
 	size := 1 << bits.Len(uint(max(capacity+capacity/2, 8)))
 	in.slots = slices.Grow(in.slots[:0], size)[:size]
 	clear(in.slots)
@@ -53,7 +56,8 @@ func (in *interner) find(s string, h uint64) uint32 {
 		}
 	}
 	id := uint32(len(in.names))
-	in.names, in.slots[i] = append(in.names, s), h>>32<<32|uint64(id)
+	in.names = append(in.names, s)
+	in.slots[i] = h>>32<<32 | uint64(id)
 	if all := in.names; 4*len(all) > 3*len(in.slots) {
 		// Inserting the strings into a larger table in the same order preserves their numbers.
 		in.names, in.slots = all[:1], make([]uint64, 2*len(in.slots))

@@ -20,8 +20,9 @@ type client struct {
 	// number is the client's number in the history; see numberClients.
 	number int
 	// open holds the operations that have not completed. There are several if the client abandoned
-	// an operation without recording a completion. latest is the operation that was invoked last.
-	open   []*call
+	// an operation without recording a completion.
+	open []*call
+	// latest is the operation that was invoked last.
 	latest *call
 	// last is the position of the most recent event.
 	last eventPos
@@ -38,8 +39,8 @@ func (r *reader) clientOf(process *value, typ string, op *word, line int) *clien
 		r.skip(line, Unchecked{What: "lines of ignored operations", Reason: "ignored as specified by -ops"})
 		return nil
 	case c != nil:
-		// -1 is jepsen.history's nemesis.
 	case name == "nemesis" || name == "-1" || name == "" || typ == typeInfo && !process.isNumber():
+		// Process -1 is the nemesis in jepsen.history.
 		u := Unchecked{What: "lines of process " + process.String(), Reason: "not client operations"}
 		if op.kind != "" && name != "nemesis" {
 			u.Reason = "they look like operations but have no client ID"
@@ -49,7 +50,8 @@ func (r *reader) clientOf(process *value, typ string, op *word, line int) *clien
 		r.skip(line, u)
 	default:
 		c = &client{clientName: clientName{r.file, strings.Clone(name)}}
-		r.clientsByName[c.clientName], r.clients = c, append(r.clients, c)
+		r.clientsByName[c.clientName] = c
+		r.clients = append(r.clients, c)
 	}
 	return c
 }
@@ -68,7 +70,9 @@ func (r *reader) numberClients() {
 			unnumbered = append(unnumbered, c)
 			continue
 		}
-		c.number, taken[n], free = n, true, max(free, n+1)
+		c.number = n
+		taken[n] = true
+		free = max(free, n+1)
 	}
 	var names []string
 	for i, c := range unnumbered {

@@ -11,15 +11,28 @@ import (
 	"ordeal/checker/revision"
 )
 
+// etcd's robustness tests record each request as a porcupine operation, in one file per client. The
+// input of an operation has a Type and a field for that type, such as Range or Txn. Its output has
+// the matching result, the Revision of the store, and possibly an error.
+//
+// A request may touch several keys. This file splits it into one call per key, all with the times
+// and the revision of the request, so that package revision can check that they took effect
+// together.
+
 // etcdRecord is an operation recorded by etcd's robustness tests.
 type etcdRecord struct {
-	call         *call
-	in, response *value
+	// call has the client and the times of the request. Each call derived from it is a copy.
+	call *call
+	// in is the Input field of the operation.
+	in *value
+	// response is the Output field of the operation, or a nil value.
+	response *value
 }
 
 // etcdRequestTypes lists the request types.
 var etcdRequestTypes = []string{"range", "txn", "leaseRevoke", "leaseGrant", "defragment", "compact"}
 
+// isEtcd reports whether the input of an operation is a request of etcd's robustness tests.
 func isEtcd(input *value) bool { return slices.Contains(etcdRequestTypes, input.at("Type").text) }
 
 // etcdLeases maps a lease ID to the puts attached to that lease.
@@ -31,7 +44,10 @@ func (r *reader) addEtcd() *Broken {
 		return nil
 	}
 	r.hasRevisions = true
-	leases, counted := etcdLeases{}, false
+	leases := etcdLeases{}
+	// counted is set once any read has returned a version above 1.
+	counted := false
+	// A revocation deletes the keys of puts in any file, so the leases are collected first.
 	for _, request := range r.etcd {
 		branch, _ := request.branch()
 		for n := range branch {
@@ -111,7 +127,11 @@ func (r *etcdRecord) branch() (ops []value, failed bool) {
 // newCall returns an operation of the request, with the outcome and revision of the response.
 func (r *etcdRecord) newCall(op *word, key, in *value) *call {
 	c := new(*r.call)
-	c.word, c.key, c.in, c.outcome, c.revision = op, key, orNilValue(in), checker.Ok, &revision.Op{}
+	c.word = op
+	c.key = key
+	c.in = orNilValue(in)
+	c.outcome = checker.Ok
+	c.revision = &revision.Op{}
 	if r.isIndeterminate() {
 		c.outcome, c.errValue = checker.Unknown, r.response.at("Error")
 	} else if n := r.response.at("Revision").integer(); n > 0 {
@@ -167,6 +187,7 @@ var noKey = &value{kind: kindString}
 // txnCalls returns the conditions, and the operations of the branch that was taken.
 func (r *etcdRecord) txnCalls() (all []*call, err error) {
 	ops, failed := r.branch()
+	// A request without a response has no results, so the list is padded with nil values.
 	results := append(r.response.at("Txn", "Results").items, make([]value, len(ops))...)
 	for i := range ops {
 		var c *call
@@ -184,12 +205,13 @@ func (r *etcdRecord) txnCalls() (all []*call, err error) {
 				c.revision.Found, c.revision.Count = true, new(results[i].at("Deleted").integer())
 			}
 		default:
-			return nil, fmt.Errorf(
-				"a transaction has the operation %.60s: want range-operation, put-operation or delete-operation",
-				op.at("Type"))
+			return nil, fmt.Errorf("a transaction has the operation %.60s: "+
+				"want range-operation, put-operation or delete-operation", op.at("Type"))
 		}
 		all = append(all, c)
 	}
+	// A condition that held is attached to a write of the same key, if there is one. Any other
+	// condition becomes a Compare operation.
 	var compares []*call
 	for _, condition := range r.in.at("Txn", "Conditions").items {
 		c := r.newRevisionCall(checker.Compare, condition.at("Key"))

@@ -14,65 +14,88 @@ import (
 type field uint8
 
 const (
+	// fieldUnknown is a field that is not in the table, or that has no meaning for its operation.
 	fieldUnknown field = iota
-	// fieldIgnored is a field that cannot change the verdict. fieldExpiry is an expiry time, which
-	// can change the verdict but is not supported by any model.
+	// fieldIgnored is a field that cannot change the verdict.
 	fieldIgnored
+	// fieldExpiry is an expiry time, which can change the verdict but is not supported by any
+	// model.
 	fieldExpiry
 	fieldClient
 	// fieldThread identifies the client if there is no client field.
 	fieldThread
+	// fieldKind is the name of the operation, such as Jepsen's :f.
 	fieldKind
 	fieldKey
+	// fieldValue is the argument, and also the result unless there is a fieldRead.
 	fieldValue
+	// fieldRead is a result that is recorded apart from the argument.
 	fieldRead
+	// fieldExpect is the expected value of a compare-and-set.
 	fieldExpect
+	// fieldNew is the value that a compare-and-set writes.
 	fieldNew
 	// fieldObserved is the value that a failed compare-and-set observed, in files written by WriteEDN.
 	fieldObserved
 	// fieldStart marks the initial state in files written by WriteEDN.
 	fieldStart
+	// fieldFound is a boolean that reports whether the key existed.
 	fieldFound
 	// fieldFence is the fencing token that a lock gives to its holder.
 	fieldFence
-	// fieldOffset is the offset of a record in a stream. fieldFinal marks reads after all replicas
-	// had time to converge.
+	// fieldOffset is the offset of a record in a stream.
 	fieldOffset
+	// fieldFinal marks a read that was issued after all replicas had time to converge.
 	fieldFinal
-	// fieldRevision is the store's revision, fieldModified is the revision of the key's last
-	// change, and fieldVersion counts the key's changes. fieldAsOf and fieldIfVersion are request
-	// arguments. Depending on the operation, they specify the past state to read, the condition of
-	// a write, or the revision up to which to compact.
+	// fieldRevision is the store's revision. Loops rely on the order of the fields from here to
+	// fieldIfVersion.
 	fieldRevision
+	// fieldModified is the revision of the key's last change.
 	fieldModified
+	// fieldVersion counts the key's changes.
 	fieldVersion
+	// fieldAsOf is a revision in a request. Depending on the operation, it specifies the past state
+	// to read, the condition of a write, or the revision up to which to compact.
 	fieldAsOf
+	// fieldIfVersion is like fieldAsOf for a version.
 	fieldIfVersion
-	// fieldOutcome is invoke, ok, fail, info or a synonym. fieldOk is a boolean.
+	// fieldOutcome is invoke, ok, fail, info or a synonym.
 	fieldOutcome
+	// fieldOk is a boolean that reports success.
 	fieldOk
 	fieldError
+	// fieldTime is the time of an event.
 	fieldTime
+	// fieldIndex is the sequence number of an event.
 	fieldIndex
+	// fieldCall is the invocation time of a whole operation. Its presence distinguishes a whole
+	// operation from an event.
 	fieldCall
+	// fieldReturn is the completion time of a whole operation.
 	fieldReturn
-	// fieldInput and fieldOutput are maps that hold more fields.
+	// fieldInput is the request of a whole operation: an argument, or a map of more fields.
 	fieldInput
+	// fieldOutput is the response: a result, an outcome, or a map of more fields.
 	fieldOutput
+	// fieldCount is the number of meanings.
 	fieldCount
 )
 
 // fieldRow is a row of fieldTable.
 type fieldRow struct {
-	// name is the meaning as spelled in -fields. aliases lists alternative names, in lower case and
-	// without _ and -. The name of a time field may end in its unit.
-	name, aliases string
+	// name is the meaning as spelled in -fields.
+	name string
+	// aliases lists alternative names, separated by spaces, in lower case and without _ and -. The
+	// name of a time field may end in its unit.
+	aliases string
 	// opKinds lists the operations that can have the field, or is nil for all.
 	opKinds []checker.OpKind
 }
 
+// swapKinds lists the conditional writes.
 var swapKinds = []checker.OpKind{checker.CAS, checker.CAD}
 
+// revisionKinds lists the operations that can have revisions or versions.
 var revisionKinds = []checker.OpKind{checker.Get, checker.Put, checker.Delete, checker.CAS, checker.Compact}
 
 // fieldTable maps the names of fields to their meanings.
@@ -81,8 +104,7 @@ var fieldTable = [fieldCount]fieldRow{
 		name: "ignore",
 		aliases: "id opid opindex requestid uuid host node server store region zone dc addr address ip port pid " +
 			"run test trace traceid span spanid latency duration elapsed took attempt attempts retry retries " +
-			"message msg " +
-			"logger source debug comment metadata confver applyindex",
+			"message msg logger source debug comment metadata confver applyindex",
 	},
 	fieldExpiry: {
 		name:    "expiry",
@@ -140,8 +162,20 @@ var fieldTable = [fieldCount]fieldRow{
 var timeSuffixes = []struct {
 	end  string
 	unit int64
-}{{"nanos", 1}, {"ns", 1}, {"micros", 1e3}, {"us", 1e3}, {"millis", 1e6}, {"ms", 1e6}, {"seconds", 1e9}, {"sec", 1e9},
-	{"time", 0}, {"timestamp", 0}, {"ts", 0}, {"at", 0}}
+}{
+	{end: "nanos", unit: 1},
+	{end: "ns", unit: 1},
+	{end: "micros", unit: 1e3},
+	{end: "us", unit: 1e3},
+	{end: "millis", unit: 1e6},
+	{end: "ms", unit: 1e6},
+	{end: "seconds", unit: 1e9},
+	{end: "sec", unit: 1e9},
+	{end: "time"},
+	{end: "timestamp"},
+	{end: "ts"},
+	{end: "at"},
+}
 
 // fieldName is a field with the name that it has in the file.
 type fieldName struct {
@@ -151,7 +185,9 @@ type fieldName struct {
 	name string
 }
 
-// fieldOf looks a name up in the table. reader.field caches the results.
+// fieldOf looks a name up in fieldTable, ignoring case and punctuation. The suffixes of a time are
+// removed one by one, so that "start_time_ms" is a fieldCall in milliseconds. The result is the
+// zero value for an unknown name. reader.lookupField caches the results.
 func fieldOf(name string) fieldName {
 	name = punctuationRemover.Replace(strings.ToLower(name))
 	for f, row := range fieldTable {
@@ -195,7 +231,9 @@ func (r *reader) lookupField(key *value) *fieldName {
 	if as == nil {
 		name := strings.Clone(strings.TrimPrefix(key.text, ":"))
 		found := fieldOf(name)
-		found.name, found.field, as = name, cmp.Or(r.declared[name], found.field), &found
+		found.name = name
+		found.field = cmp.Or(r.declared[name], found.field)
+		as = &found
 		r.fieldCache[strings.Clone(key.text)] = as
 		r.hasRevisions = r.hasRevisions || fieldRevision <= as.field && as.field <= fieldIfVersion
 		if r.declared[name] == fieldUnknown && slices.Contains(unscopedNames, plainWord(key)) {

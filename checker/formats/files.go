@@ -89,7 +89,9 @@ const (
 func openAndDetect(r io.Reader, format Format) (*bufio.Reader, Format, error) {
 	buf := bufio.NewReaderSize(r, peekBytes)
 	head, err := buf.Peek(4)
-	switch r = buf; {
+	r = buf
+	// The magic numbers are those of gzip (RFC 1952) and Zstandard (RFC 8878).
+	switch {
 	case bytes.HasPrefix(head, []byte{0x1f, 0x8b}):
 		r, err = gzip.NewReader(buf)
 	case bytes.HasPrefix(head, []byte{0x28, 0xb5, 0x2f, 0xfd}):
@@ -122,13 +124,19 @@ type signature struct {
 	format  Format
 }
 
-// signatures are tried in order.
+// signatures are tried in order, from the most specific to the most general.
 var signatures = []signature{
-	{regexp.MustCompile(`^[rw]\((-?\d+,){3}-?\d+\)`), Sessions},
-	{regexp.MustCompile(`^\{\s*"(params|info)"\s*:(?s:.*)"data"\s*:\s*\[|^\{\s*"data"\s*:\s*\[\s*\[(?s:.*)"events"`),
-		Sessions},
-	{regexp.MustCompile(`^\[?\s*\{[^}]*("kind"\s*:[^}]*"invoke_ns"|"invoke_ns"\s*:[^}]*"kind")\s*:`), JSONL},
-	{regexp.MustCompile(`^[\[(]?[\s,]*\{[\s,]*"`), JSON},
-	{regexp.MustCompile(`^(;|[\[(]?[\s,]*($|[\]){]|#\S))`), EDN},
-	{regexp.MustCompile(``), Log},
+	// PolySI's lines, such as r(1,2,0,7).
+	{pattern: regexp.MustCompile(`^[rw]\((-?\d+,){3}-?\d+\)`), format: Sessions},
+	// dbcop's JSON.
+	{pattern: regexp.MustCompile(`^\{\s*"(params|info)"\s*:(?s:.*)"data"\s*:\s*\[|` +
+		`^\{\s*"data"\s*:\s*\[\s*\[(?s:.*)"events"`), format: Sessions},
+	// A JSON object with both "kind" and "invoke_ns".
+	{pattern: regexp.MustCompile(`^\[?\s*\{[^}]*("kind"\s*:[^}]*"invoke_ns"|"invoke_ns"\s*:[^}]*"kind")\s*:`), format: JSONL},
+	// Any other map whose first key is a string.
+	{pattern: regexp.MustCompile(`^[\[(]?[\s,]*\{[\s,]*"`), format: JSON},
+	// A comment, a map, a tag, or an empty history.
+	{pattern: regexp.MustCompile(`^(;|[\[(]?[\s,]*($|[\]){]|#\S))`), format: EDN},
+	// The last signature matches every file.
+	{pattern: regexp.MustCompile(``), format: Log},
 }

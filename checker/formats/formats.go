@@ -52,8 +52,11 @@ func (b *Broken) Unwrap() error { return b.Err }
 // Options specifies properties of a history that its files do not state. With the zero value, all
 // of these properties are inferred.
 type Options struct {
+	// Format is the format of all files. "" means Auto.
 	Format Format
-	Order  Order
+	// Order is the field that orders the events. "" means ByAny.
+	Order Order
+	// Values is the shape of the values of register operations. "" means AnyValues.
 	Values Values
 	// Initial is the initial value of registers, "nil" for absent, "any" for whichever value each
 	// key is first seen to hold, or "" if it is unspecified. Sets and lists take "nil" and "any".
@@ -80,15 +83,17 @@ func oneOf[S ~string](flag string, value S, valid ...S) error {
 // File is a parsed history from one or more files.
 type File struct {
 	Options
-	// declared and renamed hold the pairs of Options.Fields and Options.Ops, by the names in the file.
+	// declared holds the pairs of Options.Fields, by the names in the file.
 	declared map[string]field
-	renamed  map[string]string
+	// renamed holds the pairs of Options.Ops, by the names in the file.
+	renamed map[string]string
 	// Broken is nil if the input was read completely.
 	Broken *Broken
 	// warnings holds warnings about how the input was interpreted.
 	warnings []string
 	// files holds the names of all input files.
-	files     []string
+	files []string
+	// unchecked counts the input that was excluded from the check, by kind. See skip.
 	unchecked []Unchecked
 	// initialInferred is set if reads showed undeclared initial values. In that case the keys can
 	// no longer be checked independently of each other.
@@ -101,34 +106,42 @@ type File struct {
 	versioned bool
 	// untimed is set if only the order of each client's transactions is known.
 	untimed bool
-	count   int
-	// rows counts the maps that were read. wholeOps is set if each map is a complete operation
-	// rather than an event.
-	rows     int
+	// count is the result of Len.
+	count int
+	// rows counts the maps that were read.
+	rows int
+	// wholeOps is set if each map is a complete operation rather than an event.
 	wholeOps bool
 	// exported is set if WriteEDN wrote the file.
 	exported bool
 	// revisionField is the name of a field that may count the changes of one key or of all keys,
 	// unless -fields declares which.
 	revisionField string
-	// model is the result of ModelFor. converted caches the result of history.
-	model     *Model
+	// model is the result of ModelFor.
+	model *Model
+	// converted caches the latest result of history.
 	converted map[*Model]checker.Operations
-	// ops holds the operations of a JSONL file. For all other formats, the operations are in the
-	// calls field. unsorted is set if the unread part of a broken file may contain operations that
-	// precede the ones that were read.
+	// ops holds the operations of a JSONL file. It is nil for all other formats.
 	ops *checker.Packed
-	// lineRuns has the lines of the operations in ops, and invoked is the latest invocation time.
+	// lineRuns has the lines of the operations in ops.
 	lineRuns []lineRun
-	invoked  world.Time
-	calls    []*call
+	// invoked is the latest invocation time.
+	invoked world.Time
+	// calls holds the operations of the other formats, sorted by invocation once reading has ended.
+	// The operation with ID n was converted from calls[n-1].
+	calls []*call
 	// txnHistory replaces the calls once they have been converted to transactions.
 	txnHistory *txn.History
-	unsorted   bool
+	// unsorted is set if the unread part of a broken file may contain operations that precede the
+	// ones that were read.
+	unsorted bool
 
-	names    interner
+	// names converts the file's values to the strings of the history.
+	names interner
+	// prefixes lets the list reads of transactions share memory.
 	prefixes prefixes
-	txns     txnsSeen
+	// txns records which kinds of micro-operations have occurred.
+	txns txnsSeen
 }
 
 // Len returns the number of operations read, or the number of transactions once they have been
@@ -155,9 +168,9 @@ type reader struct {
 	clients       []*client
 	clientsByName map[clientName]*client
 	pairing
-	// fieldCache caches the fields seen so far. outcomeInOutput is set if the output field holds the
-	// outcome.
-	fieldCache      map[string]*fieldName
+	// fieldCache caches the results of lookupField.
+	fieldCache map[string]*fieldName
+	// outcomeInOutput is set once an output field has held the outcome instead of a result.
 	outcomeInOutput bool
 	// wordCache caches the results of wordOf.
 	wordCache map[string]*word
@@ -168,10 +181,11 @@ type reader struct {
 	scalarCache
 	// etcd holds the requests of all files, since one client may depend on another's writes.
 	etcd []*etcdRecord
-	// packed holds the operations of a JSONL file. op is the operation being parsed, and opFields
-	// maps field names to the fields of op.
-	packed   checker.Packer
-	op       checker.Op
+	// packed holds the operations of a JSONL file.
+	packed checker.Packer
+	// op is the operation being parsed.
+	op checker.Op
+	// opFields maps field names to pointers to the fields of op.
 	opFields map[string]any
 }
 
@@ -225,6 +239,7 @@ func (r *reader) read(s Source, requested Format) error {
 	if err != nil {
 		return err
 	}
+	// The fast reader of Ordeal's own format supports neither renaming nor merging.
 	renames := slices.ContainsFunc(slices.Sorted(maps.Values(r.declared)), func(means field) bool {
 		return means != fieldIgnored
 	})
@@ -250,11 +265,11 @@ func (r *reader) read(s Source, requested Format) error {
 		r.Broken = newEDN(buf, format == JSON).each(r.parseRow)
 	default:
 		r.Broken = eachLine(buf, r.parseLogEvent)
+		// Detection falls back to Log, so a detected log without events is an unknown format.
 		if requested != Log && r.events == before && (r.Broken == nil || r.Broken.Truncated) {
-			return fmt.Errorf("unrecognized history format: file begins with %q; want Ordeal's JSON lines, "+
-				"EDN or JSON events, "+
-				"operations with Call and Return, or a Jepsen log with :invoke and :ok; specify it with -format=",
-				begin)
+			return fmt.Errorf("unrecognized history format: file begins with %q; "+
+				"want Ordeal's JSON lines, EDN or JSON events, operations with Call and Return, "+
+				"or a Jepsen log with :invoke and :ok; specify it with -format=", begin)
 		}
 	}
 	return nil

@@ -53,6 +53,7 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 		name, val := &v.items[i], &v.items[i+1]
 		switch to := r.opFields[name.text]; {
 		case val.kind == kindNil:
+			// These fields are nested and rare, so they are left to package json.
 		case name.text == "feed" || name.text == "detail":
 			var whole checker.Op
 			if err := json.Unmarshal([]byte(source), &whole); err != nil {
@@ -70,6 +71,7 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 				name.text, val, strings.TrimLeft(fmt.Sprintf("%T", to), "*"))
 		}
 	}
+	// A refused swap without "found" did not report the value that it saw.
 	o.ReadUnknown = slices.Contains(swapKinds, o.Kind) && o.Outcome == checker.Ok && !o.Swapped &&
 		v.at("found").kind == kindNil
 	if err := o.Validate(); err != nil {
@@ -79,10 +81,10 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 		return fmt.Errorf("missing invoke_ns in operation %s", quote(source))
 	}
 	if n := len(r.lineRuns); n == 0 || r.lineRuns[n-1].offset != line-r.count {
-		r.lineRuns = append(r.lineRuns, lineRun{r.count, line - r.count})
+		r.lineRuns = append(r.lineRuns, lineRun{first: r.count, offset: line - r.count})
 	}
 	r.packed.Add(o)
-	r.count = r.count + 1
+	r.count++
 	r.unsorted = r.unsorted || o.Invoke < r.invoked
 	r.invoked = max(r.invoked, o.Invoke)
 	return nil

@@ -13,8 +13,9 @@ import (
 
 // converter converts the calls of a file to operations of a model.
 type converter struct {
-	f      *File
-	model  *Model
+	f     *File
+	model *Model
+	// values is the shape of the arguments and results.
 	values Values
 	// lockNames is set if a bare value is the name of a lock.
 	lockNames bool
@@ -22,13 +23,14 @@ type converter struct {
 	fenced bool
 	// markersWritten caches whether any operation writes a value such as "" or :not-found.
 	markersWritten *bool
-	// offsets is set if the sends to a stream return offsets. unnumbered is set if a poll returned
-	// a record without an offset.
-	offsets, unnumbered bool
-	// storedKinds records the kinds of values written to registers. firstRead holds the first read of
-	// each kind.
+	// offsets is set if the sends to a stream return offsets.
+	offsets bool
+	// unnumbered is set if a poll returned a record without an offset.
+	unnumbered bool
+	// storedKinds records the kinds of values written to registers.
 	storedKinds [kindMap + 1]bool
-	firstRead   [kindMap + 1]*call
+	// firstRead holds the first read that returned each kind of value.
+	firstRead [kindMap + 1]*call
 }
 
 // wrapCallError prefixes err with the name and location of c.
@@ -83,13 +85,19 @@ func (cv *converter) convertOps() (h checker.Operations, err error) {
 		}
 		packer.Add(&op)
 	}
+	// A read of a map or a list that nothing wrote would be reported as a violation, but more
+	// likely means that the model or the shape is wrong.
 	if c := cv.firstRead[kindMap]; c != nil && !cv.storedKinds[kindMap] && cv.model == Registers {
 		return nil, f.wrapCallError(c, notUnderstood(
 			"result %.60s matches no written value\nif it holds the balances of accounts: %s",
 			c.out, f.command("-model=bank")))
 	}
 	if c := cv.firstRead[kindList]; c != nil && !cv.storedKinds[kindList] && cv.model == Registers {
-		return nil, f.shapeError(c, map[bool]Values{false: Versioned, true: KeyedVersioned}[cv.values.isKeyed()],
+		other := Versioned
+		if cv.values.isKeyed() {
+			other = KeyedVersioned
+		}
+		return nil, f.shapeError(c, other,
 			fmt.Sprintf("result %.60s matches no written value: a register holds a single value, not a list or a set",
 				c.out))
 	}
@@ -143,20 +151,27 @@ func (cv *converter) convertOp(c *call, op *checker.Op) error {
 	if cv.values.isVersioned() {
 		in, out = cv.splitVersion(c, in, out)
 	}
-	if c.outcome == checker.Ok && out.isBool() && out.text == "false" && !c.in.equal(out) &&
-		slices.Contains(falseMeansFailKinds, op.Kind) {
+	returnedFalse := c.outcome == checker.Ok && out.isBool() && out.text == "false" && !c.in.equal(out)
+	if returnedFalse && slices.Contains(falseMeansFailKinds, op.Kind) {
 		op.Outcome, out = checker.Failed, nilValue
 		if op.Kind == checker.CAS {
 			c.observed = cmp.Or(c.observed, somethingElse)
 		}
 	}
 	cv.skipUncheckedParts(c, op.Kind, in, out)
+	return cv.parseValues(c, in, out, op)
+}
+
+// parseValues fills in the argument and the result of op, whose kind and outcome are set. in
+// and out are those of c, without key and version. A write of nil becomes a delete.
+func (cv *converter) parseValues(c *call, in, out *value, op *checker.Op) (err error) {
 	text := cv.f.names.text
 	hasResult := op.Outcome == checker.Ok && out.kind != kindNil
 	switch op.Kind {
 	case checker.Get:
 		if op.Outcome == checker.Ok {
-			cv.firstRead[out.kind], err = cmp.Or(cv.firstRead[out.kind], c), cv.parseRead(out, op)
+			cv.firstRead[out.kind] = cmp.Or(cv.firstRead[out.kind], c)
+			err = cv.parseRead(out, op)
 		}
 	case checker.Put:
 		cv.storedKinds[in.kind] = true
@@ -213,7 +228,9 @@ func (cv *converter) parseRead(out *value, op *checker.Op) (err error) {
 	return err
 }
 
-// splitKey splits the key from an operation's argument and result.
+// splitKey splits the key from an operation's argument and result. The key comes from the key
+// field, from the name of a lock, or from a keyed value such as [key value]. It is "" if the
+// history has a single unnamed object.
 func (cv *converter) splitKey(c *call) (key string, in, out *value, err error) {
 	in, out = c.in, c.out
 	from := c.key
@@ -264,7 +281,8 @@ func (cv *converter) parseCAS(c *call, in *value, op *checker.Op) error {
 	if in.items[1].isAbsent() {
 		op.Kind, op.Value = checker.CAD, ""
 	}
-	op.Swapped, cv.storedKinds[in.items[1].kind] = op.Outcome == checker.Ok, true
+	op.Swapped = op.Outcome == checker.Ok
+	cv.storedKinds[in.items[1].kind] = true
 	if c.observed != nil && op.Outcome == checker.Failed {
 		op.Outcome = checker.Ok
 		op.ReadUnknown = c.observed.equal(somethingElse)
@@ -321,6 +339,7 @@ func (cv *converter) convertSingleOpTxn(c *call, op *checker.Op) error {
 	return nil
 }
 
+// parseElements parses the result of a read of a list or a set, or of a drain.
 func (cv *converter) parseElements(v *value) (_ []string, err error) {
 	if v.kind != kindList {
 		err = fmt.Errorf("invalid result %.60s: want a list of elements", v)
@@ -330,8 +349,11 @@ func (cv *converter) parseElements(v *value) (_ []string, err error) {
 
 // parseInteger parses an integer. A nil value means 1, the default increment.
 func parseInteger(v *value) (string, error) {
-	if n, ok := v.number(); ok || v.kind == kindNil {
-		return fmt.Sprint(map[bool]int64{true: n, false: 1}[ok]), nil
+	if v.kind == kindNil {
+		return "1", nil
+	}
+	if n, ok := v.number(); ok {
+		return fmt.Sprint(n), nil
 	}
 	return "", fmt.Errorf("invalid value %.60s: want an integer", v)
 }

@@ -12,7 +12,12 @@ import (
 // anonymousClient is the client of whole operations that have no client field.
 var anonymousClient = &value{kind: kindAtom, text: "0"}
 
-// parseOperation parses a whole operation, as in porcupine's format.
+// parseOperation parses a whole operation, as in porcupine's format:
+//
+//	{"ClientId": 0, "Input": {"op": "put", "key": "x", "value": 1}, "Call": 10, "Return": 25}
+//
+// It builds an invocation and a completion from the same row. The requests of etcd's tests are set
+// aside until all files have been read.
 func (r *reader) parseOperation(w *row) error {
 	client := r.clientOf(cmp.Or(w.values[fieldClient], anonymousClient), typeOK, w.word, int(w.line))
 	if client == nil {
@@ -31,11 +36,12 @@ func (r *reader) parseOperation(w *row) error {
 	if in := w.values[fieldInput]; in != nil && isEtcd(in) {
 		c := newCall(&began)
 		c.returnPos, c.hasUnchecked = end.eventPos, end.hasUnchecked
-		r.etcd = append(r.etcd, &etcdRecord{c, r.intern(in), r.intern(orNilValue(w.values[fieldOutput]))})
+		r.etcd = append(r.etcd, &etcdRecord{call: c, in: r.intern(in), response: r.intern(orNilValue(w.values[fieldOutput]))})
 		return nil
 	}
 	var err error
-	if end.typ, err = r.completionType(w, began.eventPos, &end); err == nil && w.kind != checker.Get {
+	end.typ, err = r.completionType(w, began.eventPos, &end)
+	if err == nil && w.kind != checker.Get {
 		err = r.parseBody(w, &began)
 	}
 	if err = cmp.Or(err, r.parseBody(w, &end)); err != nil {
@@ -78,6 +84,8 @@ func (r *reader) completionType(w *row, called eventPos, end *event) (string, er
 	if status != nil {
 		typ = r.wordOf(status).completionType()
 	}
+	// A negative response has "ok": false and no error. Depending on the operation, it may mean
+	// "did not swap", "not found" or "failed".
 	negative := typ == typeOK && w.hasText(fieldOk, "false") && !w.hasError()
 	switch {
 	case w.kind == checker.CAS && returned && typ != "" && !w.hasError() &&

@@ -13,8 +13,9 @@ import (
 // row is one map of a file, indexed by the meanings of its fields. Its values are valid until the
 // next map is read; see scalarCache.intern.
 type row struct {
-	// values holds the value for each meaning, or nil. fieldNames holds the field's name in the file.
-	values     [fieldCount]*value
+	// values holds the value for each meaning, or nil.
+	values [fieldCount]*value
+	// fieldNames holds the name that each of those fields has in the file.
 	fieldNames [fieldCount]*fieldName
 	// extra are the fields that no model checks.
 	extra []extraField
@@ -27,6 +28,8 @@ type row struct {
 	eventPos
 }
 
+// extraField is a field that no model checks. Its meaning is fieldUnknown, fieldIgnored or
+// fieldExpiry.
 type extraField struct {
 	name    string
 	meaning field
@@ -46,9 +49,12 @@ func (w *row) hasText(f field, text string) bool {
 	return w.values[f] != nil && w.values[f].text == text
 }
 
+// orNilValue returns v, or the nil value if v is a nil pointer, which stands for a missing field.
 func orNilValue(v *value) *value { return cmp.Or(v, nilValue) }
 
-// readRow reads a map through the table of fields.
+// readRow reads a map through the table of fields. It flattens the maps in the input, value and
+// output fields into the row, and marks as unknown any field that its operation cannot have. The
+// result is valid until the next call.
 func (r *reader) readRow(v *value, source string, line int) *row {
 	w := &r.row
 	*w = row{
@@ -83,11 +89,11 @@ func (r *reader) readRow(v *value, source string, line int) *row {
 		w.values[fieldKey] != nil {
 		w.word = deleteWord // it removes a key, not an element
 	}
-	// The value of an acquire may be its fence.
-	if w.values[fieldRead] != nil &&
-		(slices.Contains(observerKinds, w.kind) ||
-			w.kind == checker.Acquire && orNilValue(w.values[fieldValue]).isNumber()) ||
-		w.kind == checker.CAS && w.values[fieldNew] != nil {
+	// The value is unexplained if other fields already hold the result or the new value. The value
+	// of an acquire may be its fence.
+	valueIsResult := slices.Contains(observerKinds, w.kind) ||
+		w.kind == checker.Acquire && orNilValue(w.values[fieldValue]).isNumber()
+	if w.values[fieldRead] != nil && valueIsResult || w.kind == checker.CAS && w.values[fieldNew] != nil {
 		w.markUnknown(fieldValue)
 	}
 	for f, v := range &w.values {
@@ -119,6 +125,8 @@ func (r *reader) readOutput(w *row) {
 	case out == nil:
 		return
 	case out.kind == kindMap:
+		// A value in the output is the result, so the argument is set aside while the output is
+		// read.
 		value := w.values[fieldValue]
 		name := w.fieldNames[fieldValue]
 		ok := w.values[fieldOk]
@@ -162,6 +170,7 @@ func (r *reader) addFields(w *row, fields *value) {
 		case w.inRequest:
 			f = cmp.Or(requestFields[f], f)
 		}
+		// A nil field counts as missing, except where nil is a meaningful argument or result.
 		if v.kind != kindNil || fieldValue <= f && f <= fieldNew || f == fieldOutput {
 			w.set(f, as, v)
 		}
@@ -189,7 +198,8 @@ func (w *row) set(f field, as *fieldName, v *value) {
 // countRow counts a row and its unchecked fields, and reports whether any of those fields could
 // affect the verdict.
 func (r *reader) countRow(w *row) (doubtful bool) {
-	r.rows, r.hasUnknownOps = r.rows+1, r.hasUnknownOps || w.kind == ""
+	r.rows++
+	r.hasUnknownOps = r.hasUnknownOps || w.kind == ""
 	for _, x := range w.extra {
 		if w.values[fieldKey] == nil && w.kind != "" && strings.EqualFold(x.name, "id") &&
 			r.declared[x.name] == fieldUnknown {
@@ -229,6 +239,8 @@ func (r *reader) parseRow(v *value, source string, line int) error {
 	}
 	w := r.readRow(v, source, line)
 	typ := r.wordOf(w.values[fieldOutcome]).eventType
+	// A read that reports "not found" as its status or error has succeeded, and found the key
+	// absent.
 	if w.kind == checker.Get && (typ == typeOK || typ != typeInvoke && w.values[fieldCall] != nil) &&
 		(w.isNotFound(fieldOutcome) || w.isNotFound(fieldError)) {
 		w.values[fieldFound], w.values[fieldError], w.values[fieldOk] = falseValue, nil, nil
@@ -259,7 +271,11 @@ func (r *reader) parseEvent(w *row, typ string) error {
 	case outcome == nil:
 		return r.missingFieldError(w, fieldOutcome, (*value).isName, "missing :type, such as :invoke or :ok,")
 	case typ == "":
-		return r.unknownOutcomeError(outcome, map[bool]string{false: typeInvoke, true: typeOK}[r.events > 0])
+		likely := typeInvoke // the first event of a file
+		if r.events > 0 {
+			likely = typeOK
+		}
+		return r.unknownOutcomeError(outcome, likely)
 	}
 	w.markUnknown(fieldCall)
 	w.markUnknown(fieldReturn)
@@ -302,9 +318,12 @@ func (r *reader) unknownOutcomeError(v *value, likely string) error {
 // hasError reports whether the row has an error, rather than a value such as "" or "OK".
 func (w *row) hasError() bool {
 	v := w.values[fieldError]
-	return v != nil &&
-		(len(v.items) > 0 ||
-			!slices.Contains(nilWords, plainWord(v)) && !slices.Contains([]string{"false", "0", typeOK}, plainWord(v)))
+	if v == nil {
+		return false
+	}
+	text := plainWord(v)
+	noError := slices.Contains(nilWords, text) || slices.Contains([]string{"false", "0", typeOK}, text)
+	return len(v.items) > 0 || !noError
 }
 
 var falseValue = &value{kind: kindAtom, text: "false"}
@@ -340,7 +359,9 @@ func (r *reader) parseBody(w *row, e *event) error {
 	}
 	e.final = w.hasText(fieldFinal, "true")
 	err := r.parseMicroOps(e)
-	e.key, e.value, e.errValue = r.intern(w.values[fieldKey]), r.intern(e.value), r.intern(w.values[fieldError])
+	e.key = r.intern(w.values[fieldKey])
+	e.value = r.intern(e.value)
+	e.errValue = r.intern(w.values[fieldError])
 	e.observed = r.intern(cmp.Or(w.values[fieldObserved], w.values[fieldFence]))
 	if e.typ == typeFail && e.observed == nil && w.reportsMismatch() {
 		e.observed = somethingElse

@@ -16,6 +16,8 @@ import (
 // r(key,value,session,transaction) and w(…), in which transaction -1 is aborted. dbcop uses a JSON
 // list of sessions.
 
+// callLine matches one micro-operation. Its groups are r or w, the key, the value, the session and
+// the transaction.
 var callLine = regexp.MustCompile(`^([rw])\((-?\d+),(-?\d+),(-?\d+),(-?\d+)\)$`)
 
 // readCalls reads lines of calls.
@@ -28,13 +30,14 @@ func (r *reader) readCalls(buf io.Reader) *Broken {
 				strings.TrimSpace(line))
 		}
 		at := [2]string{m[4], m[5]}
+		// Aborted transactions all have the number -1, so each of their lines is a transaction of
+		// its own.
 		if txns[at] == nil || m[5] == "-1" {
 			txns[at] = r.addSessionTxn(m[4], n, m[5] != "-1")
 		}
-		txns[at].addMicroOp(m[1] == "w", r.names.text(&value{kind: kindAtom, text: m[2]}), r.names.text(&value{
-			kind: kindAtom,
-			text: m[3],
-		}))
+		key := r.names.text(&value{kind: kindAtom, text: m[2]})
+		val := r.names.text(&value{kind: kindAtom, text: m[3]})
+		txns[at].addMicroOp(m[1] == "w", key, val)
 		return nil
 	})
 }

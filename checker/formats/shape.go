@@ -18,9 +18,9 @@ const (
 	Plain Values = "plain"
 	// Keyed is [key value], as in jepsen.independent.
 	Keyed Values = "keyed"
-	// Versioned is [version value], and KeyedVersioned is [key [version value]], as in Jepsen's
-	// etcd test.
-	Versioned      Values = "versioned"
+	// Versioned is [version value], as in Jepsen's etcd test.
+	Versioned Values = "versioned"
+	// KeyedVersioned is [key [version value]].
 	KeyedVersioned Values = "keyed-versioned"
 )
 
@@ -85,6 +85,8 @@ func (f *File) shape() (Values, error) {
 	return want, nil
 }
 
+// hasShape reports whether the value of c follows the file's shape. Transactions and scans have
+// layouts of their own.
 func (c *call) hasShape() bool { return c.ops == nil && c.f != scanCall }
 
 // shapeError returns the error for a call whose value does not have the file's shape, and suggests

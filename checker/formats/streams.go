@@ -62,6 +62,8 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 				Reason: "an empty poll is valid because a consumer may lag",
 			})
 		}
+		// Found tells the model that a poll continues where the client's previous poll of the
+		// stream ended.
 		for n := range ops {
 			if o := &ops[n]; o.Kind == checker.Poll {
 				o.Found = !subscribed && slices.Contains(polled[o.Client], o.Key)
@@ -106,7 +108,9 @@ func (cv *converter) convertStreamCall(c *call, base checker.Op) (ops []checker.
 	return ops, nil
 }
 
-// convertRecords converts a send to one stream, or a poll of one or more streams.
+// convertRecords converts a send to one stream, or a poll of one or more streams. The result of a
+// poll is one record, a list of records, or a map from streams to such lists. A poll without
+// records yields no operation.
 func (cv *converter) convertRecords(kind checker.OpKind, key, in, out *value, op checker.Op) ([]checker.Op, error) {
 	op.Kind, op.Key = kind, cv.f.names.key(key)
 	switch {
@@ -137,7 +141,8 @@ func (cv *converter) convertRecords(kind checker.OpKind, key, in, out *value, op
 	for i := range out.items {
 		record := &out.items[i]
 		if record.isName() && !cv.offsets {
-			cv.unnumbered, op.Pairs = true, append(op.Pairs, checker.KV{Value: cv.f.names.text(record)})
+			cv.unnumbered = true
+			op.Pairs = append(op.Pairs, checker.KV{Value: cv.f.names.text(record)})
 			continue
 		}
 		n, ok := record.item(0).number()
@@ -151,14 +156,16 @@ func (cv *converter) convertRecords(kind checker.OpKind, key, in, out *value, op
 
 // record is a record of a stream that has no offsets.
 type record struct {
-	// invoked and returned are the times of the send that wrote the record. returned is
-	// checker.Never unless the send succeeded.
-	invoked, returned world.Time
-	// next is the record that consumers received after this one. hasPredecessor is set if the next
-	// field of another record points to this record.
-	next           *record
+	// invoked is the invocation time of the send that wrote the record.
+	invoked world.Time
+	// returned is the return time of that send, or checker.Never unless the send succeeded.
+	returned world.Time
+	// next is the record that consumers received after this one.
+	next *record
+	// hasPredecessor is set if the next field of another record points to this record.
 	hasPredecessor bool
-	offset         int
+	// offset is the position that orderRecords has assigned.
+	offset int
 }
 
 // assignOffsets assigns offsets to the records of a history that has none, so that the stream model can
@@ -179,6 +186,8 @@ func (cv *converter) assignOffsets(h *checker.History) error {
 			sent[o.Key] = append(sent[o.Key], rec)
 		}
 	}
+	// Link the records that a consumer received one after the other. last holds the latest record
+	// of each pair of a client and a stream.
 	last := map[clientName]*record{}
 	for i := range h.Ops {
 		o, consumer := &h.Ops[i], clientName{int32(h.Ops[i].Client), h.Ops[i].Key}
@@ -196,6 +205,7 @@ func (cv *converter) assignOffsets(h *checker.History) error {
 	for _, all := range sent {
 		orderRecords(all)
 	}
+	// A record that nothing sent gets the offset none.
 	offset := func(key, value string) string {
 		return strconv.Itoa(cmp.Or(records[checker.KV{Key: key, Value: value}], &record{offset: none}).offset)
 	}
@@ -216,9 +226,9 @@ func (cv *converter) assignOffsets(h *checker.History) error {
 // canBeAdjacent reports whether b can directly follow a, given the times of all sends, which are sorted
 // by invocation.
 func canBeAdjacent(all []*record, a, b *record) bool {
-	for i := sort.Search(len(all), func(i int) bool {
-		return all[i].invoked > a.returned
-	}); i < len(all) && all[i].invoked < b.invoked; i++ {
+	after := sort.Search(len(all), func(i int) bool { return all[i].invoked > a.returned })
+	// A send that ran entirely between the two must have its record between them.
+	for i := after; i < len(all) && all[i].invoked < b.invoked; i++ {
 		if all[i].returned < b.invoked {
 			return false
 		}
@@ -229,6 +239,7 @@ func canBeAdjacent(all []*record, a, b *record) bool {
 // orderRecords numbers the records of a stream. Chains of adjacent records are ordered like the zones of
 // Gibbons and Korach ("Testing Shared Memories", 1997).
 func orderRecords(all []*record) {
+	// A zone summarizes a chain by its latest invocation and its earliest return.
 	var zones []record
 	for _, head := range slices.DeleteFunc(all, func(r *record) bool { return r.hasPredecessor }) {
 		zone := record{returned: checker.Never, next: head}

@@ -29,10 +29,14 @@ type Unchecked struct {
 	keyLocal bool
 	// refusal, if set, is returned instead of a verdict that the items could change.
 	refusal error
-	// unknown is the name of a field that is not in fieldTable. sample is its first value, and text
-	// is the first line that contains it.
-	unknown, sample, text string
-	varies                bool
+	// unknown is the name of a field that is not in fieldTable, or "".
+	unknown string
+	// sample is the first value of that field.
+	sample string
+	// text is the first line that contains the field.
+	text string
+	// varies is set if the field has had a value other than sample.
+	varies bool
 }
 
 func (u Unchecked) String() string {
@@ -104,7 +108,8 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 		if u.unknown != "" { // a field that is constant on every line is neither a key nor a result
 			u.CouldHide = u.varies || u.Count < f.rows
 		}
-		if failed && u.CouldExplain && !(u.keyLocal && independent) || !failed && u.CouldHide {
+		explains := u.CouldExplain && !(u.keyLocal && independent)
+		if failed && explains || !failed && u.CouldHide {
 			causes = append(causes, u.What)
 			if u.Flag != "" {
 				flags = append(flags, u.Flag)
@@ -163,6 +168,8 @@ func notUnderstood(format string, args ...any) error {
 // unknownFieldError returns the error for an unknown field. The flags argument lists the
 // command-line flags that would ignore every unknown field that affects the verdict.
 func (f *File) unknownFieldError(u *Unchecked, flags []string) error {
+	// Guess the meaning to suggest: a fencing token if only some lines of a lock history have the
+	// field, a value if the calls already have keys or lack values, and a key otherwise.
 	means := fieldKey
 	switch {
 	case slices.ContainsFunc(f.calls, func(c *call) bool { return c.kind == checker.Acquire }) && u.Count < f.rows:

@@ -23,6 +23,7 @@ func (cv *converter) skipUncheckedParts(c *call, kind checker.OpKind, in, out *v
 		kind == checker.Acquire && isNumber && n != int64(c.client.number) && !cv.lockNames && cv.f.Values != Plain:
 		cv.f.skipPart(c, "argument", skipUnused)
 	}
+	// A result that only repeats the argument or confirms success carries no information.
 	echo := out.isEmpty() || out.equal(in) || c.out.equal(c.in) || out.text == "true"
 	switch {
 	case c.outcome != checker.Ok || kind == checker.Get || echo || outcomeWords[plainWord(out)] == typeOK:
@@ -78,7 +79,9 @@ const fencedLock = "fencedlock"
 // declares its meaning.
 func (cv *converter) inferLockValues() error {
 	var named, first *call
-	count, own, numbers := 0, true, map[string]bool{}
+	count := 0  // acquires that returned a number
+	own := true // each of those numbers is the client's own
+	numbers := map[string]bool{}
 	for _, c := range cv.f.calls {
 		if c.kind == checker.Acquire && c.key == nil && c.in.isName() {
 			named = cmp.Or(named, c)

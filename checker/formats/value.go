@@ -29,8 +29,10 @@ const (
 
 // value is an EDN value without its tags.
 type value struct {
-	kind  kind
-	text  string
+	kind kind
+	// text is the content of a scalar, without quotes or escapes.
+	text string
+	// items holds the elements of a list, or the keys and values of a map.
 	items []value
 }
 
@@ -54,9 +56,11 @@ func (v *value) isEmpty() bool { return v.text == "" && len(v.items) == 0 }
 
 // equal reports whether two values are the same.
 func (v *value) equal(o *value) bool {
-	return v == o ||
-		v.kind == o.kind && v.text == o.text &&
-			slices.EqualFunc(v.items, o.items, func(a, b value) bool { return a.equal(&b) })
+	if v == o {
+		return true
+	}
+	sameItem := func(a, b value) bool { return a.equal(&b) }
+	return v.kind == o.kind && v.text == o.text && slices.EqualFunc(v.items, o.items, sameItem)
 }
 
 // clone returns a copy that shares no memory with the ednReader.
@@ -150,6 +154,7 @@ func (v *value) String() string {
 		for pair := range slices.Chunk(v.items, 2) {
 			pairs = append(pairs, formatList("", pair, "", show))
 		}
+		// Sorting makes the text independent of the order of the fields.
 		return "{" + strings.Join(slices.Sorted(slices.Values(pairs)), " ") + "}"
 	}
 	return v.text
@@ -162,6 +167,7 @@ var escaper = strings.NewReplacer(`"`, `\"`, `\`, `\\`, "\n", `\n`, "\r", `\r`, 
 // Many stores keep only strings, and return "3" for 3 and "a" for :a. A string is therefore equal
 // to any other value with the same text.
 type interner struct {
+	// known maps a text to its first occurrence.
 	known map[string]internedText
 	// mixed is the first text that occurred with two different types.
 	mixed string
@@ -172,6 +178,7 @@ type interner struct {
 	detached bool
 }
 
+// internedText is the form in which a text is displayed, and the type with which it first occurred.
 type internedText struct {
 	shown string
 	kind  kind
@@ -190,6 +197,8 @@ func (v *value) bytes() string {
 	return v.text
 }
 
+// text returns the string that represents v in a history. The result does not point into the input
+// buffer. A collection is represented by its EDN text.
 func (n *interner) text(v *value) string {
 	s := v.bytes()
 	if !v.isName() {
@@ -200,10 +209,12 @@ func (n *interner) text(v *value) string {
 		if !n.detached {
 			s = strings.Clone(s)
 		}
-		t = (internedText{s, v.kind})
+		t = internedText{shown: s, kind: v.kind}
 		if v.kind == kindKeyword {
 			t.shown, n.hasKeywords = ":"+s, true
 		}
+		// Once there are keywords, an entry determines how equal values are displayed, so the limit
+		// no longer applies.
 		if len(n.known) < namesMax || n.hasKeywords {
 			n.known[s] = t
 		}

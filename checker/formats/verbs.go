@@ -62,28 +62,30 @@ var streamControlOps = []string{"assign", "subscribe", "crash", "seek", "debug-t
 
 // outcomeWords maps words for the type of an event or the outcome of an operation to the four types.
 var outcomeWords = map[string]string{
-	typeInvoke:      typeInvoke,
-	"invocation":    typeInvoke,
-	"invoked":       typeInvoke,
-	"call":          typeInvoke,
-	"start":         typeInvoke,
-	"begin":         typeInvoke,
-	typeOK:          typeOK,
-	"response":      typeOK,
-	"success":       typeOK,
-	"succeeded":     typeOK,
-	"successful":    typeOK,
-	"done":          typeOK,
-	"complete":      typeOK,
-	"completed":     typeOK,
-	"committed":     typeOK,
-	"found":         typeOK,
-	"notfound":      typeOK,
-	"return":        typeOK,
-	"end":           typeOK,
-	typeFail:        typeFail,
-	"failed":        typeFail,
-	"failure":       typeFail,
+	typeInvoke:   typeInvoke,
+	"invocation": typeInvoke,
+	"invoked":    typeInvoke,
+	"call":       typeInvoke,
+	"start":      typeInvoke,
+	"begin":      typeInvoke,
+	typeOK:       typeOK,
+	"response":   typeOK,
+	"success":    typeOK,
+	"succeeded":  typeOK,
+	"successful": typeOK,
+	"done":       typeOK,
+	"complete":   typeOK,
+	"completed":  typeOK,
+	"committed":  typeOK,
+	"found":      typeOK,
+	"notfound":   typeOK,
+	"return":     typeOK,
+	"end":        typeOK,
+	typeFail:     typeFail,
+	"failed":     typeFail,
+	"failure":    typeFail,
+	// A word counts as typeFail only if it guarantees that the operation had no effect. The words
+	// below do not, and an unknown outcome can never cause a false violation.
 	typeInfo:        typeInfo,
 	"unknown":       typeInfo,
 	"error":         typeInfo,
@@ -100,12 +102,11 @@ var outcomeWords = map[string]string{
 	"err":           typeInfo,
 }
 
-// nilWords lists the ways in which programs print nil. notFoundWords lists the statuses, errors and
-// results with which stores report an absent key.
-var (
-	nilWords      = []string{"", "nil", "<nil>", "(nil)", "null", "none"}
-	notFoundWords = []string{"notfound", "keynotfound", "nokey", "errnokey", "nosuchkey", "keydoesnotexist", "404"}
-)
+// nilWords lists the ways in which programs print nil.
+var nilWords = []string{"", "nil", "<nil>", "(nil)", "null", "none"}
+
+// notFoundWords lists the statuses, errors and results with which stores report an absent key.
+var notFoundWords = []string{"notfound", "keynotfound", "nokey", "errnokey", "nosuchkey", "keydoesnotexist", "404"}
 
 // isAbsentMarker reports whether v is a string or a keyword that may stand for an absent key.
 func (v *value) isAbsentMarker() bool {
@@ -138,11 +139,13 @@ var punctuationRemover = strings.NewReplacer("_", "", "-", "", "?", "", " ", "",
 // plainWord returns the text of a scalar in lower case and without punctuation.
 func plainWord(v *value) string { return punctuationRemover.Replace(strings.ToLower(v.text)) }
 
-// word is a name in a file, after applying -ops. kind and eventType are its meanings in
-// opKindsByName and outcomeWords, or "".
+// word is a name in a file, after applying -ops.
 type word struct {
-	f         string
-	kind      checker.OpKind
+	// f is the name itself, like Jepsen's :f.
+	f string
+	// kind is its meaning in opKindsByName, or "".
+	kind checker.OpKind
+	// eventType is its meaning in outcomeWords, or "".
 	eventType string
 }
 
@@ -150,8 +153,13 @@ func newWord(name string) *word { return &word{name, opKindsByName[name], outcom
 
 // Words that readers assign.
 var (
-	noWord, txnWord, scanWord                = newWord(""), newWord(txnCall), newWord(scanCall)
-	readWord, writeWord, casWord, deleteWord = newWord("read"), newWord("write"), newWord("cas"), newWord("delete")
+	noWord     = newWord("")
+	txnWord    = newWord(txnCall)
+	scanWord   = newWord(scanCall)
+	readWord   = newWord("read")
+	writeWord  = newWord("write")
+	casWord    = newWord("cas")
+	deleteWord = newWord("delete")
 )
 
 // needsArgument reports whether the operation is meaningless without an argument.
@@ -160,6 +168,7 @@ func (c *call) needsArgument() bool { return slices.Contains(argumentKinds, c.ki
 // observerKinds are the operations that have a result and no argument.
 var observerKinds = []checker.OpKind{checker.Get, checker.Dequeue, checker.Pop, checker.Drain}
 
+// argumentKinds lists the operations that need an argument.
 var argumentKinds = []checker.OpKind{checker.Put, checker.CAS, checker.Append, checker.Add, checker.Remove,
 	checker.Increment, checker.Enqueue, checker.Push, checker.Transfer, checker.Send}
 
@@ -194,9 +203,9 @@ func parseOps(text string) (map[string]string, error) {
 	ops := map[string]string{}
 	for pair := range strings.FieldsFuncSeq(text, isComma) {
 		name, means, _ := strings.Cut(pair, "=")
-		if name == "" ||
-			opKindsByName[means] == "" && outcomeWords[means] == "" && !slices.Contains(streamControlOps, means) &&
-				means != ignored && means != txnCall {
+		known := opKindsByName[means] != "" || outcomeWords[means] != "" || slices.Contains(streamControlOps, means) ||
+			means == ignored || means == txnCall
+		if name == "" || !known {
 			return nil, fmt.Errorf(
 				"-ops: invalid pair %q: want NAME=MEANING, such as publish=append (valid meanings: %s)",
 				pair, opNames())
@@ -243,8 +252,9 @@ func (f *File) rejectUnknownOps() error {
 			continue
 		}
 		if drop := "-ops=" + c.f + "=ignore"; len(dropped) < uncheckedMax && !slices.Contains(dropped, drop) {
-			first, mapped, dropped = cmp.Or(first, c), append(mapped,
-				"-ops="+c.f+"="+string(f.proposeKind(c.f))), append(dropped, drop)
+			first = cmp.Or(first, c)
+			mapped = append(mapped, "-ops="+c.f+"="+string(f.proposeKind(c.f)))
+			dropped = append(dropped, drop)
 		}
 	}
 	if first == nil {
@@ -263,7 +273,8 @@ func (f *File) proposeKind(name string) checker.OpKind {
 	var appends, advances bool
 	written, heads := map[string]bool{}, map[*client]*value{}
 	for _, c := range f.calls {
-		// Else it is the value of a read.
+		// In a whole operation, a value that occurred before is more likely a result than an
+		// argument.
 		if c.f == name && !c.in.isEmpty() && (!f.wholeOps || !c.in.isName() || !written[c.in.text]) {
 			arg = cmp.Or(arg, c.in)
 		}
@@ -272,15 +283,19 @@ func (f *File) proposeKind(name string) checker.OpKind {
 			continue
 		}
 		if head := c.out.item(0); head != nilValue { // reads of a list start alike, while polls of a stream advance
-			appends, advances, heads[c.client] = true, advances || !cmp.Or(heads[c.client], head).equal(head), head
+			appends = true
+			advances = advances || !cmp.Or(heads[c.client], head).equal(head)
+			heads[c.client] = head
 		} else if arg != nil && arg.kind == kindString && !written[c.out.text] &&
 			strings.Index(c.out.text, arg.text) > 0 {
 			appends = true
 		}
 	}
 	switch {
+	case advances && arg == nil:
+		return checker.Poll
 	case advances:
-		return map[bool]checker.OpKind{true: checker.Poll, false: checker.Send}[arg == nil]
+		return checker.Send
 	case arg == nil:
 		return checker.Get
 	case arg.isPair():

@@ -12,6 +12,10 @@ import (
 	"ordeal/checker/revision"
 )
 
+// A revision counts the changes of a whole store, as in etcd. A version counts the changes of one
+// key. Files use both words for both things, so this file infers the scope from the fields that
+// occur, and reports no violation that the other scope would explain.
+
 // requestFields maps a field to its meaning in a request, where that differs from its meaning in a
 // response.
 var requestFields = [fieldCount]field{fieldRevision: fieldAsOf, fieldModified: fieldAsOf, fieldVersion: fieldIfVersion}
@@ -36,6 +40,8 @@ func (w *row) revisions() (all map[field]int64) {
 // readRevisions sets the revisions of calls from their fields. If a file has only versions, they
 // are per key.
 func (r *reader) readRevisions() {
+	// varies stays false if every line has the same version and no other revision field. Such a
+	// field is more likely the version of the file format.
 	var compacts, varies bool
 	reported := map[field]bool{}
 	for _, c := range r.calls {
@@ -102,12 +108,14 @@ func (f *File) checkRevisions(ops []revision.Op, scope revision.Scope, opts chec
 // dropVersions makes the versions in seen unknown, and reports whether there were any.
 func dropVersions(seen []revision.Condition) (dropped bool) {
 	for i := range seen {
-		dropped, seen[i].Version = dropped || seen[i].Version > 0, 0
+		dropped = dropped || seen[i].Version > 0
+		seen[i].Version = 0
 	}
 	return dropped
 }
 
-// setRevision sets c.revision from the fields of the call.
+// setRevision sets c.revision from the fields of the call. store is set if the file has store-wide
+// revisions. Otherwise the version of a key serves as its revision.
 func (c *call) setRevision(store bool) {
 	n := map[field]int64{}
 	o := &revision.Op{}

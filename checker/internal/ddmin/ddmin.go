@@ -10,6 +10,8 @@ package ddmin
 // nil to skip the chunk.
 func Minimize[T any](items []T, without func(items []T, from, to int) []T, fails func([]T) bool) []T {
 	for size := (len(items) + 1) / 2; size >= 1; size /= 2 {
+		// Removing one item can make an earlier one removable, so the pass over single items
+		// repeats until it removes nothing.
 		for again := true; again; {
 			again = false
 			for from := 0; from < len(items); {

@@ -41,9 +41,11 @@ const (
 
 // Span is the interval in which an operation was open, including both ends.
 type Span struct {
-	// Ret is used only for the modes Certain and Reader.
-	Call, Ret world.Time
-	Mode      Mode
+	// Call is the time of the invocation.
+	Call world.Time
+	// Ret is the time of the response. It is used only for the modes Certain and Reader.
+	Ret  world.Time
+	Mode Mode
 	// Class, if positive, is shared by operations that the model cannot distinguish.
 	Class int32
 }
@@ -83,6 +85,7 @@ const OverlapMax = 128
 type Search[S comparable] struct {
 	Spans []Span
 	Step  Model[S]
+	// Start is the initial state.
 	Start S
 	// Hint, if not nil, reports whether op is worth trying in a state. It affects only the speed.
 	Hint func(state S, op int32) bool
