@@ -85,8 +85,8 @@ func newDiagnoser(v *Violation, h Operations) *diagnoser {
 	return c
 }
 
-// isBetterEvidence reports whether o is better evidence than best, which may be nil. A write to the key is
-// best, then any operation on the key; of two equal ones, the later is better.
+// isBetterEvidence reports whether o is better evidence than best, which may be nil. A write to the
+// key is best, then any operation on the key; of two equal ones, the later is better.
 func (dg *diagnoser) isBetterEvidence(o, best *Op) bool {
 	// rank is 0 for the best kind of evidence.
 	rank := func(o *Op) int {
@@ -190,7 +190,8 @@ func (dg *diagnoser) matchUnwrittenValue(o *Op) diagnosis {
 	return diagnosis{anomaly.FromNowhere, durability, xslices.Find(dg.otherKeyWrites, wroteIt), o}
 }
 
-// matchLogRegression matches a response from an earlier log position than one that had returned before.
+// matchLogRegression matches a response from an earlier log position than one that had returned
+// before.
 func (dg *diagnoser) matchLogRegression(o *Op) diagnosis {
 	switch earlier := dg.laterInLog[slices.Index(dg.responses, o)]; {
 	case earlier == nil:
@@ -202,7 +203,8 @@ func (dg *diagnoser) matchLogRegression(o *Op) diagnosis {
 	}
 }
 
-// matchMissedWrite is like matchLogRegression, but matches only responses that miss a write to the key.
+// matchMissedWrite is like matchLogRegression, but matches only responses that miss a write to the
+// key.
 func (dg *diagnoser) matchMissedWrite(o *Op) diagnosis {
 	if d := dg.matchLogRegression(o); d.other != nil && d.other.wrote() && d.other.Key == dg.Key &&
 		d.other.writtenContent() != dg.observedContent(o) {
@@ -227,7 +229,8 @@ func diagnoseStaleRead(earlier, o *Op) diagnosis {
 	return diagnosis{anomaly.StaleRead, guarantee, earlier, o}
 }
 
-// matchLostUpdate matches the second of two conditional writes that replaced a value written only once.
+// matchLostUpdate matches the second of two conditional writes that replaced a value written only
+// once.
 func (dg *diagnoser) matchLostUpdate(o *Op) diagnosis {
 	v := dg.observedContent(o)
 	first := xslices.Find(dg.responses, func(r *Op) bool { return r.wrote() && dg.observedContent(r) == v })
@@ -264,7 +267,8 @@ func (dg *diagnoser) matchMissingInLog(o *Op) diagnosis {
 	return dg.diagnoseLostWrite(last, o)
 }
 
-// diagnoseLostWrite returns the diagnosis of o missing the effect of w, which no other write can have replaced.
+// diagnoseLostWrite returns the diagnosis of o missing the effect of w, which no other write can
+// have replaced.
 func (dg *diagnoser) diagnoseLostWrite(w, o *Op) diagnosis {
 	d := diagnosis{anomaly.LostWrite, durability, w, o}
 	present := dg.observedContent(o).found
@@ -351,8 +355,8 @@ func (dg *diagnoser) newerStateSurvives(last, o *Op) bool {
 	})
 }
 
-// lastNewerOp returns the last of ops that proves that the content which o observed had been replaced
-// before o was invoked, or nil. writers are the possible sources of that content.
+// lastNewerOp returns the last of ops that proves that the content which o observed had been
+// replaced before o was invoked, or nil. writers are the possible sources of that content.
 func (dg *diagnoser) lastNewerOp(o *Op, ops, writers []*Op) (last *Op) {
 	v := dg.observedContent(o)
 	written := Beginning - 1 // the latest time at which v may have been written

@@ -93,7 +93,8 @@ type Notification struct {
 	Started bool `json:"started,omitempty"`
 	// Canceled is set in the last response of a watch.
 	Canceled bool `json:"canceled,omitempty"`
-	// Compacted is the oldest revision that the store retains, if that is why it canceled the watch.
+	// Compacted is the oldest revision that the store retains, if that is why it canceled the
+	// watch.
 	Compacted int64 `json:"compacted,omitempty"`
 	// Revision is the revision of the store.
 	Revision int64    `json:"revision,omitempty"`

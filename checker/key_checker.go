@@ -60,7 +60,8 @@ type keyChecker struct {
 	timeout time.Duration
 	// repeats allows a value to be written more than once.
 	repeats bool
-	// useNarrowLimits limits searches to a fraction of a second, unless porcupine was selected explicitly.
+	// useNarrowLimits limits searches to a fraction of a second, unless porcupine was selected
+	// explicitly.
 	useNarrowLimits bool
 
 	linear linear.Checker
@@ -87,7 +88,8 @@ func registerModel(initial value) porcupine.Model {
 	}
 }
 
-// checkKey checks the steps of one key without modifying them.
+// checkKey checks the steps of one key without modifying them. Every interned value in the steps
+// must be less than values.
 func (kc *keyChecker) checkKey(steps []step, values int) keyResult {
 	if kc.engine == Porcupine || kc.engine == Frontier {
 		return kc.searchReduced(steps, values)
@@ -125,13 +127,14 @@ func (kc *keyChecker) searchReduced(steps []step, values int) keyResult {
 		}
 		return searchFrontier(steps, unique, frontier.DefaultLimits)
 	}
+	// There is no tightener if a value is written twice.
 	t := newTightener(steps, values)
 	switch {
 	case t == nil && kc.repeats && kc.engine == Auto:
 		return kc.searchRepeats(steps)
 	case t == nil:
-		if result := search(steps, false); result == keyNotLinearizable || kc.repeats ||
-			kc.useNarrowLimits && result == tooWide {
+		result := search(steps, false)
+		if result == keyNotLinearizable || kc.repeats || kc.useNarrowLimits && result == tooWide {
 			return result
 		}
 		return duplicateValue
@@ -151,8 +154,8 @@ func (kc *keyChecker) searchRepeats(steps []step) keyResult {
 	if result := searchFrontier(steps, false, narrowLimits); result != tooWide || kc.useNarrowLimits {
 		return result
 	}
-	if result := kc.checkSegments(steps,
-		min(kc.timeout, firstTryTimeout)); result == keyLinearizable || result == keyNotLinearizable {
+	result := kc.checkSegments(steps, min(kc.timeout, firstTryTimeout))
+	if result == keyLinearizable || result == keyNotLinearizable {
 		return result
 	}
 	if result := searchFrontier(steps, false, frontier.DefaultLimits); result != tooWide {
@@ -191,10 +194,10 @@ func searchFrontier(steps []step, unique bool, limits frontier.Limits) keyResult
 	return resultOf(result == frontier.Linearizable)
 }
 
-// checkSegments checks steps, which are sorted by call, with porcupine. A step that overlaps no other
-// step determines the state of the key at that time, so the history is split after it and each
-// segment is checked separately. A segment of one step needs no search, so a key whose operations
-// never overlap is checked in linear time.
+// checkSegments checks steps, which are sorted by call, with porcupine. A step that overlaps no
+// other step determines the state of the key at that time, so the history is split after it and
+// each segment is checked separately. A segment of one step needs no search, so a key whose
+// operations never overlap is checked in linear time.
 func (kc *keyChecker) checkSegments(steps []step, timeout time.Duration) keyResult {
 	state := absent
 	from := 0

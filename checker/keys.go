@@ -48,6 +48,7 @@ func (o *Options) checkKeys(n int, worker func() KeyCheck) []*Result {
 			wide = append(wide, i)
 		}
 	}
+	// wide holds the keys whose search reached the narrow limits without finding a violation.
 	skip := slices.ContainsFunc(found, (*Result).failed)
 	if !skip {
 		var end atomic.Int64 // the index in wide of a key that fails
@@ -132,6 +133,7 @@ func (r *Result) merge(found []*Result, name func(i int) string) {
 		}
 	}
 	if n := len(r.Violations); n > 0 {
+		// A violation without a counterexample sorts last.
 		size := func(v Violation) int { return cmp.Or(len(v.Ops), math.MaxInt32) }
 		slices.SortStableFunc(r.Violations, func(a, b Violation) int { return size(a) - size(b) })
 		r.Violations = r.Violations[:min(n, violationsMax)]

@@ -28,14 +28,15 @@ func NewViolation(wrong *Op, evidence []*Op, format string, facts ...any) *Viola
 	for i, fact := range facts {
 		switch fact := fact.(type) {
 		case *Op:
-			ops, words[i] = append(ops, fact), fact.label()
+			ops = append(ops, fact)
+			words[i] = fact.label()
 		case world.Time:
 			words[i] = Clock(fact)
 		}
 	}
-	v := &Violation{Check: checkLinear, Key: wrong.Key, Wrong: wrong.ID,
-		Message: fmt.Sprintf("%s → %s %s%s",
-			wrong.label(), wrong.Response(), wrong.formatInterval(), fmt.Sprintf(format, words...))}
+	message := fmt.Sprintf("%s → %s %s%s",
+		wrong.label(), wrong.Response(), wrong.formatInterval(), fmt.Sprintf(format, words...))
+	v := &Violation{Check: checkLinear, Key: wrong.Key, Wrong: wrong.ID, Message: message}
 	slices.SortStableFunc(ops, func(a, b *Op) int {
 		return cmp.Or(cmp.Compare(a.Invoke, b.Invoke), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Client, b.Client))
 	})
@@ -58,8 +59,8 @@ func NewUnwrittenValue(wrong *Op, value string, write *Op) *Violation {
 	case write == nil:
 		return NewViolation(wrong, nil, ": %q was never written", value).Named(anomaly.FromNowhere)
 	case write.Outcome == Failed:
-		return NewViolation(wrong, nil, ": %q was returned, although %s failed", value, write).Named(
-			anomaly.AbortedRead)
+		v := NewViolation(wrong, nil, ": %q was returned, although %s failed", value, write)
+		return v.Named(anomaly.AbortedRead)
 	}
 	return NewViolation(wrong, nil, ": %q was returned, although %s was not invoked until %s",
 		value, write, write.Invoke).Named(anomaly.FromFuture)
@@ -103,8 +104,8 @@ func Explain(v *Violation, h Operations) {
 	}
 }
 
-// describeViolation sets the message of a violation that Check found at the given read level. The names of
-// anomalies presume linearizable reads, so they are not set for a weaker level.
+// describeViolation sets the message of a violation that Check found at the given read level. The
+// names of anomalies presume linearizable reads, so they are not set for a weaker level.
 func describeViolation(v *Violation, h Operations, level Reads) {
 	c := newDiagnoser(v, h)
 	c.shrunk = true
@@ -134,6 +135,8 @@ func (dg *diagnoser) annotate(d diagnosis) {
 	if d.wrong == nil {
 		return
 	}
+	// The events are the wrong response, the operation that it contradicts, and the write of the
+	// outdated value if that is unambiguous.
 	ops := []*Op{d.wrong}
 	if d.other != nil && d.anomaly != anomaly.FromNowhere && d.anomaly != anomaly.FromFuture {
 		ops = []*Op{d.other, d.wrong}
@@ -169,7 +172,8 @@ func (v *Violation) addOp(o *Op) {
 	}
 }
 
-// formatMessage states the wrong response and why it is wrong, with times and log positions if detailed.
+// formatMessage states the wrong response and why it is wrong, with times and log positions if
+// detailed.
 func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 	describe := func(o *Op) string {
 		if !detailed || o.Client == Start {
@@ -218,9 +222,10 @@ func (dg *diagnoser) formatMessage(d diagnosis, detailed bool) string {
 // those are known.
 func (dg *diagnoser) formatHeadline(d diagnosis) string {
 	earlier, o := d.other, d.wrong
-	if !slices.Contains([]string{
+	missesEarlier := []string{
 		anomaly.StaleRead, anomaly.LostWrite, anomaly.LostOrStale, anomaly.Resurrected, anomaly.IncompleteScan,
-	}, d.anomaly) {
+	}
+	if !slices.Contains(missesEarlier, d.anomaly) {
 		return dg.formatMessage(d, false)
 	}
 	kind, verb := "a "+earlier.Kind.String(), "served"
@@ -269,6 +274,7 @@ func (dg *diagnoser) formatEvent(o *Op) string {
 	return o.label() + " was acknowledged"
 }
 
+// label names the operation by its client and request, for example `c3's put x = "7"`.
 func (o *Op) label() string { return o.ClientName() + "'s " + o.Call() }
 
 func (dg *diagnoser) formatContent(v content) string { return v.format(dg.Key) }

@@ -15,8 +15,8 @@ import (
 // porcupine much memory and be unreadable.
 const pictureStepsMax = 100
 
-// confirmAndVisualize checks the unreduced steps with porcupine. If they are not linearizable, it also returns
-// porcupine's visualization; otherwise the page is nil.
+// confirmAndVisualize checks the unreduced steps with porcupine. If they are not linearizable, it
+// also returns porcupine's visualization; otherwise the page is nil.
 func confirmAndVisualize(
 	h Operations, k *keyHistory, steps []step, timeout time.Duration,
 ) (porcupine.CheckResult, []byte) {
@@ -77,9 +77,9 @@ type visualizedStep struct {
 	StateDescription string
 }
 
-// canonicalizePage makes porcupine's page deterministic and suitable for an iframe. Porcupine collects
-// partial linearizations in a map, so those of equal length appear in random order. A page in an
-// unexpected format is returned unchanged.
+// canonicalizePage makes porcupine's page deterministic and suitable for an iframe. Porcupine
+// collects partial linearizations in a map, so those of equal length appear in random order. A page
+// in an unexpected format is returned unchanged.
 func canonicalizePage(page []byte) []byte {
 	head, rest, ok := bytes.Cut(page, []byte(pictureData))
 	data, tail, ok2 := bytes.Cut(rest, []byte("\n"))
@@ -94,6 +94,8 @@ func canonicalizePage(page []byte) []byte {
 				return x.Index - y.Index
 			}))
 		})
+		// Largest maps each operation to the longest partial linearization that contains it, and
+		// must be computed again for the new order.
 		part.Largest = map[int]int{}
 		for i, order := range part.PartialLinearizations {
 			for _, s := range order {

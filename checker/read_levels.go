@@ -39,10 +39,10 @@ type readsLevel struct {
 
 // readsLevels holds the levels, the strongest first.
 var readsLevels = []readsLevel{
-	{"", 0, checkLinear},
-	{OwnWrites, reads.OwnWrites, "read your writes"},
-	{MonotonicReads, reads.Monotonic, "monotonic reads"},
-	{StaleReads, reads.Stale, "reads of written values"},
+	{name: "", property: checkLinear},
+	{name: OwnWrites, level: reads.OwnWrites, property: "read your writes"},
+	{name: MonotonicReads, level: reads.Monotonic, property: "monotonic reads"},
+	{name: StaleReads, level: reads.Stale, property: "reads of written values"},
 }
 
 // ParseReads returns the level with the given name, or an error that lists the valid names. It
@@ -77,6 +77,8 @@ func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 		return "", false
 	}
 	keys := s.keys
+	// A key that satisfies a level also satisfies the weaker ones, so each round checks only the
+	// keys that the previous round has left.
 	for _, l := range readsLevels {
 		c.opts.Reads = l.name
 		found := c.checkAll(keys)

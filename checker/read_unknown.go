@@ -49,6 +49,7 @@ func (kc *keyChecker) checkChains(steps []step, values int) (linearizable bool, 
 
 // gap is the position before a step in an order.
 type gap struct {
+	// state is the value of the key in the gap.
 	state value
 	// from and to bound the instants at which a step can take effect in the gap.
 	from, to world.Time
@@ -62,6 +63,8 @@ type gap struct {
 // other steps.
 func refusalsFit(steps []step, order []int32) bool {
 	gaps := make([]gap, len(order)+1)
+	// A forward pass finds the state and the earliest instant of each gap, and a backward pass
+	// finds its latest instant.
 	state, now := absent, Beginning
 	for n, i := range order {
 		gaps[n] = gap{state: state, from: now}
@@ -92,6 +95,7 @@ func refusalsFit(steps []step, order []int32) bool {
 		}
 		gaps[n].refusals = append(gaps[n].refusals, int32(i))
 	}
+	// Each refusal was placed by itself, so the verifier has to accept the combined order.
 	all := append(make([]int32, 0, len(steps)), gaps[0].refusals...)
 	for n, i := range order {
 		all = append(append(all, i), gaps[n+1].refusals...)

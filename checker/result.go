@@ -26,6 +26,7 @@ const (
 	FAIL Verdict = "FAIL"
 )
 
+// rank orders verdicts: a worse one has a higher rank.
 func (v Verdict) rank() int {
 	if i := slices.Index([]Verdict{OK, INCONCLUSIVE, UNKNOWN, FAIL}, v); i >= 0 {
 		return i
@@ -75,10 +76,10 @@ type Violation struct {
 	// Notes has one entry for each operation in Ops. If only part of an operation matters, its
 	// entry describes that part.
 	Notes []string `json:"notes,omitempty"`
-	// Wrong is the ID of the operation with the first wrong response. Count is the number of wrong
-	// responses on this key. Each is 0 if unknown. For an invariant, the Count field of the first
-	// violation holds the total number of violations.
+	// Wrong is the ID of the operation with the first wrong response, or 0 if it is unknown.
 	Wrong int `json:"wrong,omitempty"`
+	// Count is the number of wrong responses on this key, or 0 if it is unknown. In the first
+	// violation of an invariant, it is the total number of that invariant's violations.
 	Count int `json:"count,omitempty"`
 	// Arrows holds the ordering constraints among Ops if they form a cycle.
 	Arrows []Arrow `json:"arrows,omitempty"`
@@ -165,8 +166,8 @@ func (r *Result) failed() bool { return r != nil && len(r.Violations) > 0 }
 // verdicts on a key.
 const disagreementPrefix = "checkers disagree (this is a bug in one of them): "
 
-// Confirm takes porcupine's result for the counterexample of v. It returns v, unless porcupine found
-// a linearization. In that case it lowers the verdict to UNKNOWN and returns nil.
+// Confirm takes porcupine's result for the counterexample of v. It returns v, unless porcupine
+// found a linearization. In that case it lowers the verdict to UNKNOWN and returns nil.
 func (r *Result) Confirm(v *Violation, result porcupine.CheckResult) *Violation {
 	switch result {
 	case porcupine.Ok:

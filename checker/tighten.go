@@ -11,10 +11,13 @@ import (
 // it during one contiguous period that starts with that step.
 type tightener struct {
 	steps []step
-	// For each value, writer is the step that wrote the value. consumer is a step that certainly
-	// took effect and replaced the value. lastSeen is the last step, in call order, that certainly
-	// took effect and observed the value. Each entry is none if there is no such step.
-	writer, consumer, lastSeen []int32
+	// writer holds, for each value, the step that wrote it, or none.
+	writer []int32
+	// consumer holds, for each value, a step that certainly took effect and replaced it, or none.
+	consumer []int32
+	// lastSeen holds, for each value, the last step in call order that certainly took effect and
+	// observed it, or none.
+	lastSeen []int32
 	// dropped marks the steps that reduce has found to be redundant.
 	dropped []bool
 }
@@ -36,9 +39,9 @@ func indexWriters(steps []step, values int) []int32 {
 	return writer
 }
 
-// newTightener returns a tightener that modifies steps, or nil if a value is written twice. It marks
-// each write as certain if a certain step observed its value, and lowers the write's return time to
-// the earliest return time of those observers.
+// newTightener returns a tightener that modifies steps, or nil if a value is written twice. It
+// marks each write as certain if a certain step observed its value, and lowers the write's return
+// time to the earliest return time of those observers.
 func newTightener(steps []step, values int) *tightener {
 	writer := indexWriters(steps, values)
 	if writer == nil {
@@ -52,7 +55,9 @@ func newTightener(steps []step, values int) *tightener {
 			if w.Certain && w.Ret <= st.Ret {
 				break
 			}
-			w.Certain, w.Ret, st = true, min(w.Ret, st.Ret), w
+			w.Certain = true
+			w.Ret = min(w.Ret, st.Ret)
+			st = w
 		}
 	}
 	return &tightener{steps: steps, writer: writer}
@@ -62,10 +67,13 @@ func newTightener(steps []step, values int) *tightener {
 // swap.
 func isImpossible(st step) bool { return st.Kind == register.Read && st.Value == st.Expect }
 
-// refutes reports whether some step is impossible in any order.
+// refutes reports whether some step is impossible in any order: it observed a value that was never
+// written or was written only later, or it replaced a value that another swap had replaced. Unless
+// it returns true, it fills in t.consumer and t.lastSeen.
 func (t *tightener) refutes() bool {
 	steps := t.steps
-	t.consumer, t.lastSeen = slices.Repeat([]int32{none}, len(t.writer)), slices.Repeat([]int32{none}, len(t.writer))
+	t.consumer = slices.Repeat([]int32{none}, len(t.writer))
+	t.lastSeen = slices.Repeat([]int32{none}, len(t.writer))
 	for i := range steps {
 		st := &steps[i]
 		v := st.Observed()
@@ -98,6 +106,7 @@ func (t *tightener) reduce() (kept []step) {
 	t.dropIdleCondDeletes()
 	t.dropUnknownWrites()
 	t.dropUnknownDeletes()
+	// Dropping deletes may have made more writes redundant.
 	t.dropUnknownWrites()
 	for i, st := range t.steps {
 		if !t.dropped[i] {
@@ -163,7 +172,8 @@ func (t *tightener) dropUnknownWrites() {
 			continue
 		}
 		for v := st.Expect; !needed[v] && t.writer[v] != none && !t.steps[t.writer[v]].Certain; {
-			needed[v], v = true, t.steps[t.writer[v]].Observed()
+			needed[v] = true
+			v = t.steps[t.writer[v]].Observed()
 		}
 	}
 	for i, st := range t.steps {

@@ -18,9 +18,9 @@
 // may take effect at any later time.
 //
 // Nothing is skipped silently. Each stage reports the input that it drops to File.skip, and whether
-// that input could hide or explain a violation. File.adjustVerdict (unchecked.go) then keeps an OK only
-// if nothing could hide a violation, and a FAIL only if nothing could explain it. An operation that
-// is not in the tables is refused with a NotUnderstoodError, as is an unknown field or an
+// that input could hide or explain a violation. File.adjustVerdict (unchecked.go) then keeps an OK
+// only if nothing could hide a violation, and a FAIL only if nothing could explain it. An operation
+// that is not in the tables is refused with a NotUnderstoodError, as is an unknown field or an
 // undeclared initial value that could change the verdict.
 //
 // A malformed file is read up to the error (see Broken), and the rest is reported as unchecked. A

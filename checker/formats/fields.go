@@ -35,7 +35,8 @@ const (
 	fieldExpect
 	// fieldNew is the value that a compare-and-set writes.
 	fieldNew
-	// fieldObserved is the value that a failed compare-and-set observed, in files written by WriteEDN.
+	// fieldObserved is the value that a failed compare-and-set observed, in files written by
+	// WriteEDN.
 	fieldObserved
 	// fieldStart marks the initial state in files written by WriteEDN.
 	fieldStart
@@ -157,8 +158,8 @@ var fieldTable = [fieldCount]fieldRow{
 	fieldOutput:    {name: "output", aliases: "response result got returned answer"},
 }
 
-// timeSuffixes maps the suffixes of time field names to their units in nanoseconds. A unit of 0 marks a
-// suffix that only identifies the field as a time.
+// timeSuffixes maps the suffixes of time field names to their units in nanoseconds. A unit of 0
+// marks a suffix that only identifies the field as a time.
 var timeSuffixes = []struct {
 	end  string
 	unit int64

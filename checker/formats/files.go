@@ -132,7 +132,10 @@ var signatures = []signature{
 	{pattern: regexp.MustCompile(`^\{\s*"(params|info)"\s*:(?s:.*)"data"\s*:\s*\[|` +
 		`^\{\s*"data"\s*:\s*\[\s*\[(?s:.*)"events"`), format: Sessions},
 	// A JSON object with both "kind" and "invoke_ns".
-	{pattern: regexp.MustCompile(`^\[?\s*\{[^}]*("kind"\s*:[^}]*"invoke_ns"|"invoke_ns"\s*:[^}]*"kind")\s*:`), format: JSONL},
+	{
+		pattern: regexp.MustCompile(`^\[?\s*\{[^}]*("kind"\s*:[^}]*"invoke_ns"|"invoke_ns"\s*:[^}]*"kind")\s*:`),
+		format:  JSONL,
+	},
 	// Any other map whose first key is a string.
 	{pattern: regexp.MustCompile(`^[\[(]?[\s,]*\{[\s,]*"`), format: JSON},
 	// A comment, a map, a tag, or an empty history.

@@ -268,8 +268,8 @@ var falseMeansFailKinds = []checker.OpKind{
 	checker.CAS, checker.Acquire, checker.Release, checker.Enqueue, checker.Push, checker.Transfer,
 }
 
-// parseCAS parses [expected new]. A failed cas had no effect, but the value that it observed is checked
-// if the file records it.
+// parseCAS parses [expected new]. A failed cas had no effect, but the value that it observed is
+// checked if the file records it.
 func (cv *converter) parseCAS(c *call, in *value, op *checker.Op) error {
 	if !in.isPair() {
 		return fmt.Errorf("invalid value %.60s: want [expected new] or [key [expected new]]", in)

@@ -36,7 +36,11 @@ func (r *reader) parseOperation(w *row) error {
 	if in := w.values[fieldInput]; in != nil && isEtcd(in) {
 		c := newCall(&began)
 		c.returnPos, c.hasUnchecked = end.eventPos, end.hasUnchecked
-		r.etcd = append(r.etcd, &etcdRecord{call: c, in: r.intern(in), response: r.intern(orNilValue(w.values[fieldOutput]))})
+		r.etcd = append(r.etcd, &etcdRecord{
+			call:     c,
+			in:       r.intern(in),
+			response: r.intern(orNilValue(w.values[fieldOutput])),
+		})
 		return nil
 	}
 	var err error

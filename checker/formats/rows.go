@@ -333,8 +333,8 @@ func (w *row) isNotFound(f field) bool {
 	return w.values[f] != nil && slices.Contains(notFoundWords, plainWord(w.values[f]))
 }
 
-// parseBody reads the name of the operation, and its argument or result, into an event whose type is
-// set.
+// parseBody reads the name of the operation, and its argument or result, into an event whose type
+// is set.
 func (r *reader) parseBody(w *row, e *event) error {
 	e.word = w.word
 	if e.f == "" {

@@ -62,7 +62,8 @@ func (r *reader) addSessionTxn(name string, line int, committed bool) *call {
 	return c
 }
 
-// addMicroOp appends a read or a write to a transaction. A read of "" means that the key was absent.
+// addMicroOp appends a read or a write to a transaction. A read of "" means that the key was
+// absent.
 func (c *call) addMicroOp(wrote bool, key, val string) {
 	op := txn.Op{Kind: txn.Read, Key: key, Known: c.outcome == checker.Ok}
 	if wrote {

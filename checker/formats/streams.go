@@ -12,9 +12,9 @@ import (
 	"ordeal/world"
 )
 
-// isStreamOps reports whether a value is a list of stream operations, as in Jepsen's Kafka test: [[:send
-// key value] [:poll]], which completes as [[:send key [offset value]] [:poll {key [[offset value]
-// ...]}]].
+// isStreamOps reports whether a value is a list of stream operations, as in Jepsen's Kafka test:
+// [[:send key value] [:poll]], which completes as [[:send key [offset value]] [:poll {key [[offset
+// value] ...]}]].
 func (v *value) isStreamOps() bool {
 	other := func(step value) bool {
 		return !slices.Contains([]checker.OpKind{checker.Send, checker.Poll}, opKindsByName[plainWord(step.item(0))])
@@ -22,9 +22,9 @@ func (v *value) isStreamOps() bool {
 	return v.kind == kindList && len(v.items) > 0 && !slices.ContainsFunc(v.items, other)
 }
 
-// convertStreams converts each call to one operation per stream that it wrote or read. After a control
-// operation such as a seek, a client may poll from any offset. Once clients subscribe, another
-// consumer may take over a stream at any time.
+// convertStreams converts each call to one operation per stream that it wrote or read. After a
+// control operation such as a seek, a client may poll from any offset. Once clients subscribe,
+// another consumer may take over a stream at any time.
 func (cv *converter) convertStreams() (checker.Operations, error) {
 	polled, subscribed := map[int][]string{}, false // polled holds the streams of each client
 	h := &checker.History{}
@@ -168,8 +168,8 @@ type record struct {
 	offset int
 }
 
-// assignOffsets assigns offsets to the records of a history that has none, so that the stream model can
-// check it. If any order of the records is valid, the assigned order is valid too.
+// assignOffsets assigns offsets to the records of a history that has none, so that the stream model
+// can check it. If any order of the records is valid, the assigned order is valid too.
 func (cv *converter) assignOffsets(h *checker.History) error {
 	records, sent := map[checker.KV]*record{}, map[string][]*record{}
 	for i := range h.Ops {
@@ -223,8 +223,8 @@ func (cv *converter) assignOffsets(h *checker.History) error {
 	return nil
 }
 
-// canBeAdjacent reports whether b can directly follow a, given the times of all sends, which are sorted
-// by invocation.
+// canBeAdjacent reports whether b can directly follow a, given the times of all sends, which are
+// sorted by invocation.
 func canBeAdjacent(all []*record, a, b *record) bool {
 	after := sort.Search(len(all), func(i int) bool { return all[i].invoked > a.returned })
 	// A send that ran entirely between the two must have its record between them.
@@ -236,8 +236,8 @@ func canBeAdjacent(all []*record, a, b *record) bool {
 	return b.returned >= a.invoked
 }
 
-// orderRecords numbers the records of a stream. Chains of adjacent records are ordered like the zones of
-// Gibbons and Korach ("Testing Shared Memories", 1997).
+// orderRecords numbers the records of a stream. Chains of adjacent records are ordered like the
+// zones of Gibbons and Korach ("Testing Shared Memories", 1997).
 func orderRecords(all []*record) {
 	// A zone summarizes a chain by its latest invocation and its earliest return.
 	var zones []record

@@ -18,7 +18,8 @@ type Unchecked struct {
 	Count  int    `json:"count"`
 	// Line is the line of the first occurrence, or 0 if it is unknown.
 	Line int `json:"line,omitempty"`
-	// CouldHide is set if the items could hide a violation, and CouldExplain if they could explain one.
+	// CouldHide is set if the items could hide a violation, and CouldExplain if they could explain
+	// one.
 	CouldHide    bool `json:"could_hide,omitempty"`
 	CouldExplain bool `json:"could_explain,omitempty"`
 	// Flag is the flag of `ordeal check` that resolves the items, if there is one.
@@ -141,8 +142,8 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 	return nil
 }
 
-// hasIndependentViolation reports whether there is a violation on a key that no call with unchecked fields
-// accesses.
+// hasIndependentViolation reports whether there is a violation on a key that no call with unchecked
+// fields accesses.
 func (f *File) hasIndependentViolation(r *checker.Result, h checker.Operations) bool {
 	if h == nil || f.ops != nil || r.Verdict != checker.FAIL || f.initialInferred {
 		return false

@@ -8,8 +8,8 @@ import (
 	"ordeal/checker"
 )
 
-// skipUncheckedParts counts the parts of an operation that its model does not check. in and out are its
-// argument and result, without key and version.
+// skipUncheckedParts counts the parts of an operation that its model does not check. in and out are
+// its argument and result, without key and version.
 func (cv *converter) skipUncheckedParts(c *call, kind checker.OpKind, in, out *value) {
 	if c.lacksValue() {
 		u := skipMissing

@@ -171,8 +171,8 @@ type interner struct {
 	known map[string]internedText
 	// mixed is the first text that occurred with two different types.
 	mixed string
-	// hasKeywords is set once a keyword was seen. A keyword is displayed differently from the string that
-	// it equals.
+	// hasKeywords is set once a keyword was seen. A keyword is displayed differently from the
+	// string that it equals.
 	hasKeywords bool
 	// detached is set once reading has ended, after which no value points into the input buffer.
 	detached bool

@@ -11,8 +11,8 @@ import (
 	"ordeal/checker"
 )
 
-// opKindsByName maps operation names, in lower case and without _ and -, to their kinds. Add is used by
-// both sets and counters.
+// opKindsByName maps operation names, in lower case and without _ and -, to their kinds. Add is
+// used by both sets and counters.
 var opKindsByName = map[string]checker.OpKind{
 	"read":           checker.Get,
 	"get":            checker.Get,
@@ -60,7 +60,8 @@ var opKindsByName = map[string]checker.OpKind{
 // streamControlOps are the operations that change which records a consumer of a stream polls.
 var streamControlOps = []string{"assign", "subscribe", "crash", "seek", "debug-topic-partitions"}
 
-// outcomeWords maps words for the type of an event or the outcome of an operation to the four types.
+// outcomeWords maps words for the type of an event or the outcome of an operation to the four
+// types.
 var outcomeWords = map[string]string{
 	typeInvoke:   typeInvoke,
 	"invocation": typeInvoke,

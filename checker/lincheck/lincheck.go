@@ -50,6 +50,7 @@ type Result struct {
 	// linearizable by themselves.
 	Counterexample []porcupine.Operation
 
+	// describe is the model's DescribeOperation, or a default.
 	describe func(input, output any) string
 	// ops holds all operations. The operation with ID i in history corresponds to ops[i-1].
 	ops     []porcupine.Operation
@@ -71,9 +72,7 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 	r.convert(partitions)
 	var err error
 	cores := make([][]porcupine.Operation, len(r.ops)+1) // by the ID of the wrong operation
-	r.Result, err = checker.CheckObjects(&r.history, opts, validate, func(
-		ops []*checker.Op, limits frontier.Limits,
-	) checker.Result {
+	checkPartition := func(ops []*checker.Op, limits frontier.Limits) checker.Result {
 		s := search{model: model, ops: r.ops, timeout: cmp.Or(opts.KeyTimeout, checker.DefaultKeyTimeout)}
 		if limits != frontier.DefaultLimits {
 			// the first of two rounds: one hard partition must not delay the others
@@ -92,7 +91,8 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 				": no linearization of these %d operations allows this response", len(core)).Named("not linearizable"))
 		}
 		return found
-	})
+	}
+	r.Result, err = checker.CheckObjects(&r.history, opts, validate, checkPartition)
 	if err != nil {
 		r.Lower(checker.UNKNOWN, "malformed history: %v", err)
 	}

@@ -25,8 +25,10 @@ const (
 
 // search checks one partition.
 type search struct {
-	model   porcupine.Model
-	ops     []porcupine.Operation
+	model porcupine.Model
+	// ops holds the operations of all partitions, indexed by ID minus 1.
+	ops []porcupine.Operation
+	// timeout bounds each search, in wall-clock time.
 	timeout time.Duration
 	// stepsMax, unless it is 0, limits the steps of the model in each search.
 	stepsMax int
@@ -50,6 +52,8 @@ func (s *search) run(ops []*checker.Op) (core []*checker.Op, wrong *checker.Op, 
 	if result != porcupine.Illegal {
 		return nil, nil, result
 	}
+	// Once a prefix of the responses has no linearization, no longer prefix has one, so a binary
+	// search finds the first wrong response.
 	wrong = returns[sort.Search(last, func(i int) bool { return s.check(ops, returns[i], nil) == porcupine.Illegal })]
 	ops = slices.DeleteFunc(ops, func(o *checker.Op) bool { return o.Invoke > wrong.Return })
 	return s.shrink(ops, wrong), wrong, result
@@ -143,6 +147,8 @@ func (s *search) check(ops []*checker.Op, last *checker.Op, observe observer) po
 			history = append(history, porcupine.Operation{Input: o, Call: int64(o.Invoke), Return: int64(o.Return)})
 		}
 	}
+	// The wrapper accepts every step once the required operations have taken effect, so that the
+	// responses of pending operations cannot cause a failure.
 	model := porcupine.Model{
 		Init: func() any { return state{s.model.Init(), required} },
 		StepContext: func(ctx context.Context, before, input, _ any) (bool, any) {

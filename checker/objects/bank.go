@@ -57,6 +57,7 @@ func checkBank(k *keyed) *violation {
 		total = sum
 	}
 	v := bankModel(k.ops).search(k, k.ops)
+	// If the search gave up, its reason also notes that the simpler check has passed.
 	if k.Verdict != checker.OK {
 		k.Reasons[0] = fmt.Sprintf("every read observed the correct total %d, but there are %s", total, k.Reasons[0])
 	} else if v == nil && overdrawn != nil {
@@ -74,6 +75,7 @@ func parseAmount(text string) (int64, bool) {
 // bankModel returns a model with eight bytes of state for each account in ops. The initial balances
 // are unknown, so the state is empty until the first read.
 func bankModel(ops []*checker.Op) Model[string] {
+	// accounts maps each account to the offset of its balance in the state.
 	accounts, firstRead := map[string]int{}, checker.Never
 	for _, o := range ops {
 		if o.Kind == checker.Get {
@@ -84,6 +86,7 @@ func bankModel(ops []*checker.Op) Model[string] {
 				accounts[kv.Key] = 8 * len(accounts)
 			}
 		}
+		// Any read that may take effect first can reveal the balances.
 	}
 	learns := func(get *checker.Op) bool { return get.Invoke <= firstRead }
 	return Model[string]{
@@ -93,6 +96,8 @@ func bankModel(ops []*checker.Op) Model[string] {
 			if now == "" && o.Kind == checker.Transfer {
 				return now, true
 			}
+			// A transfer adds its amounts to the current balances. A read adds the balances that it
+			// observed to zeros, which yields the state that it requires.
 			next := make([]byte, 8*len(accounts))
 			if o.Kind == checker.Transfer {
 				copy(next, now)

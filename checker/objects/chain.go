@@ -25,9 +25,10 @@ import (
 type chain struct {
 	*keyed
 	model Model[string]
-	// isList reports that a read returns the elements in insertion order. In a set, only a read with
-	// more elements is known to be later than a read with fewer.
+	// isList reports that a read returns the elements in insertion order. In a set, only a read
+	// with more elements is known to be later than a read with fewer.
 	isList bool
+	// writer maps each element to the operation that inserted it.
 	writer map[string]*checker.Op
 	// reads is sorted by number of elements.
 	reads []*checker.Op
@@ -48,6 +49,8 @@ func newChain(k *keyed, m Model[string], isList bool) *chain {
 	return c
 }
 
+// check returns the first violation, or nil. It checks that each read has only written elements,
+// once each, that the reads form a chain, and that the resulting order respects real time.
 func (c *chain) check() *violation {
 	for _, r := range xslices.Filter(c.ops, isGet) {
 		seen := map[string]bool{}
@@ -70,6 +73,7 @@ func (c *chain) check() *violation {
 				has, lacks, a, a.Response()), has, lacks)
 		}
 	}
+	// latest is the operation with the latest invocation among those that precede o.
 	var latest *checker.Op
 	for _, o := range c.opsByRank() {
 		switch {
@@ -104,6 +108,7 @@ func (c *chain) firstDifference(a, b *checker.Op) int {
 
 // opsByRank returns the operations that took effect, ordered by rank.
 func (c *chain) opsByRank() []*checker.Op {
+	// A read of n elements has rank 2n. The odd ranks between the reads belong to the writes.
 	rank := map[string]int{} // of each observed element
 	for _, r := range c.reads {
 		for i, e := range r.Items {

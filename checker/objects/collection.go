@@ -51,11 +51,12 @@ func elementSet(reads ...*checker.Op) map[string]bool {
 // amountMax bounds the increments whose sums are compared, so that the sums do not overflow.
 const amountMax = 1 << 40
 
-// checkCounter checks a counter. If it only grows, a read must be at least the sum of the increments
-// acknowledged before its invocation, and at most the sum of those invoked before its return. These
-// bounds need no search and yield a simple message, but do not imply linearizability.
+// checkCounter checks a counter. If it only grows, a read must be at least the sum of the
+// increments acknowledged before its invocation, and at most the sum of those invoked before its
+// return. These bounds need no search and yield a simple message, but do not imply linearizability.
 func checkCounter(k *keyed) *violation {
 	m, begun := counterModel(), xslices.Filter(k.ops, isIncrement)
+	// The conversion to uint64 makes a negative amount exceed the limit too.
 	if slices.ContainsFunc(begun, func(o *checker.Op) bool { return uint64(parseValidatedInt(o.Value)) > amountMax }) {
 		return k.searchCollection(m)
 	}
@@ -63,6 +64,8 @@ func checkCounter(k *keyed) *violation {
 		return m.confirm(k, checker.NewViolation(o, increments, format, facts...), append(slices.Clone(increments), o))
 	}
 	acknowledged := completed(begun)
+	// most[i] is the sum of the first i increments by invocation, and least[i] the sum of the first
+	// i acknowledged increments by return.
 	most, least := prefixSums(begun), prefixSums(acknowledged)
 	for _, o := range xslices.Filter(k.ops, isGet) {
 		n, valid := counterValue(o)

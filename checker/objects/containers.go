@@ -16,11 +16,13 @@ import (
 // a code of codeSize bytes for each element. A model assigns codes to values on first use, so it
 // must not be shared between goroutines.
 
+// codeSize is the length of a code, in bytes. Codes are big-endian, so they sort as strings.
 const codeSize = 4
 
 // codes maps values to their codes.
 type codes map[string]string
 
+// codeFor returns the code of value, and assigns the next one if the value is new.
 func (c codes) codeFor(value string) string {
 	if c[value] == "" {
 		c[value] = string(binary.BigEndian.AppendUint32(nil, uint32(len(c))))
@@ -53,6 +55,7 @@ func listModel() Model[string] {
 // setModel returns the model of a set: add and remove succeed whether or not the value is present,
 // and get returns all values.
 func setModel() Model[string] {
+	// reads caches the state that each read requires.
 	c, reads := codes{}, map[*checker.Op]string{}
 	return Model[string]{clientIndependent: true, Step: func(now string, o *checker.Op) (string, bool) {
 		if o.Kind == checker.Get {

@@ -12,18 +12,22 @@ import (
 // element is a value that exactly one operation inserted into a queue or a stack.
 type element struct {
 	value string
-	// put inserted the element, and take removed it. take is nil if no operation is known to have
-	// removed it.
-	put, take *checker.Op
-	// in and out bound the times of insertion and removal. The element was certainly present
-	// between in.to and out.from.
-	in, out span
+	// put inserted the element.
+	put *checker.Op
+	// take removed the element. It is nil if no operation is known to have removed it.
+	take *checker.Op
+	// in bounds the time of insertion.
+	in span
+	// out bounds the time of removal. Both ends are Never if take is nil. The element was certainly
+	// present between in.to and out.from.
+	out span
 }
 
+// span is a closed interval of time.
 type span struct{ from, to world.Time }
 
-// wasCertainlyPresent reports whether there was a time at which the element was certainly present. Otherwise it
-// may have been removed immediately after its insertion.
+// wasCertainlyPresent reports whether there was a time at which the element was certainly present.
+// Otherwise it may have been removed immediately after its insertion.
 func (e *element) wasCertainlyPresent() bool { return e.in.to < e.out.from }
 
 func (e *element) insertedBy() world.Time { return e.in.to }
@@ -44,11 +48,11 @@ type content struct {
 	elements []*element
 	// emptyReads holds the operations that found the container empty.
 	emptyReads []*checker.Op
-	// unknownRemovals holds the sorted invocation times of the operations that may have removed an unknown
-	// element.
+	// unknownRemovals holds the sorted invocation times of the operations that may have removed an
+	// unknown element.
 	unknownRemovals []world.Time
-	// firstUnknownDrain is the invocation time of the first drain of unknown outcome, which may have removed any
-	// number of elements, or Never.
+	// firstUnknownDrain is the invocation time of the first drain of unknown outcome, which may
+	// have removed any number of elements, or Never.
 	firstUnknownDrain world.Time
 }
 
@@ -65,7 +69,8 @@ func (k *keyed) matchElements() (c *content, wrong *violation, twice bool) {
 		if o.Outcome == checker.Unknown {
 			e.in.to = checker.Never
 		}
-		c.elements, at[o.Value] = append(c.elements, e), e
+		c.elements = append(c.elements, e)
+		at[o.Value] = e
 	}
 	for _, o := range k.ops {
 		switch {

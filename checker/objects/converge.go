@@ -42,7 +42,10 @@ const sumsMax = 1 << 20
 // that could be due to increments that have not propagated yet. The result never is the first wrong
 // read that delayed propagation cannot explain; the check stops at that read. Either may be nil.
 func (k *keyed) checkFinalCounter() (never, late *violation) {
+	// sure is the sum of the acknowledged increments. Any subset of all increments has a sum
+	// between low and high.
 	var sure, low, high int64
+	// sums holds the sum of each subset of the increments of unknown outcome.
 	sums := map[int64]bool{0: true}
 	for _, o := range xslices.Filter(k.ops, isIncrement) {
 		n, err := strconv.ParseInt(o.Value, 10, 64)
@@ -77,8 +80,8 @@ func (k *keyed) checkFinalCounter() (never, late *violation) {
 	return nil, late
 }
 
-// checkFinalSet checks a set, with the same results as checkFinalCounter. Removed elements are not required
-// to be present, since the order of an add and a remove is unknown.
+// checkFinalSet checks a set, with the same results as checkFinalCounter. Removed elements are not
+// required to be present, since the order of an add and a remove is unknown.
 func (k *keyed) checkFinalSet() (never, late *violation) {
 	added, removed := map[string]bool{}, map[string]bool{}
 	for _, o := range k.ops {

@@ -12,6 +12,8 @@ import (
 // A lock is checked as a semaphore with one permit. The releasing client need not be the one that
 // acquired it.
 
+// checkMutex checks mutual exclusion, and then the fencing tokens. Lowering the verdict to OK only
+// adds a remark, such as a hint that another model would fit.
 func checkMutex(k *keyed) *violation {
 	if wrong, invoked := semaphoreModel(1).firstWrong(k, k.ops); wrong != nil {
 		if n := k.minPermits(); n > 1 && !wrong.Found { // a semaphore has no fencing tokens
@@ -36,15 +38,18 @@ func checkMutex(k *keyed) *violation {
 	return nil
 }
 
-// checkFencingTokens checks the fencing tokens of a lock, if it returns any. They must increase with each
-// holder, so that a resource can reject a previous holder.
+// checkFencingTokens checks the fencing tokens of a lock, if it returns any. They must increase
+// with each holder, so that a resource can reject a previous holder.
 func (k *keyed) checkFencingTokens() *violation {
 	fenced := xslices.Filter(k.ops, func(o *checker.Op) bool {
 		return isAcquire(o) && o.Outcome == checker.Ok && o.Found
 	})
 	highest, o := firstNotIncreasing(fenced)
-	if o == nil ||
-		slices.ContainsFunc(fenced, func(o *checker.Op) bool { _, valid := counterValue(o); return !valid }) {
+	notNumber := func(o *checker.Op) bool {
+		_, valid := counterValue(o)
+		return !valid
+	}
+	if o == nil || slices.ContainsFunc(fenced, notNumber) {
 		return nil
 	}
 	return checker.NewViolation(o, nil, ": the fencing token did not increase: %s had received %s by %s",
@@ -85,6 +90,8 @@ func (k *keyed) foreignRelease() *checker.Op {
 	return nil
 }
 
+// checkSemaphore checks a semaphore with k.initial permits. If that number is not given, the
+// verdict is at best INCONCLUSIVE, and its reason states the number that the history needs.
 func checkSemaphore(k *keyed) *violation {
 	n, err := strconv.Atoi(k.initial)
 	known := err == nil && n > 0
@@ -102,9 +109,10 @@ func checkSemaphore(k *keyed) *violation {
 	return nil
 }
 
-// minPermits returns the smallest number of permits for which the history is valid, or 0 if there is
-// none or the search is undecided.
+// minPermits returns the smallest number of permits for which the history is valid, or 0 if there
+// is none or the search is undecided.
 func (k *keyed) minPermits() int {
+	// The searches run on a copy, so that one that gives up does not lower the verdict of k.
 	all := k.truncateAt(checker.Never)
 	allows := func(more int) bool { return semaphoreModel(1+more).search(all, all.ops) == nil }
 	if !allows(len(k.ops)) || all.Verdict != checker.OK {
@@ -137,6 +145,7 @@ func permitViolation(n int, o *checker.Op, invoked []*checker.Op) *violation {
 			released = max(released, b.Return)
 		}
 	}
+	// A client certainly holds a permit if it was acquired after every release had returned.
 	holders := xslices.Filter(completed(invoked), func(b *checker.Op) bool {
 		return b != o && isAcquire(b) && b.Invoke > released && b.Return <= o.Return
 	})

@@ -19,16 +19,17 @@ import (
 // argument, and Read and Found the response. The only restriction is that a checker.Get must not
 // change the state.
 type Model[S comparable] struct {
+	// Start is the initial state of each key.
 	Start S
 	// Step returns the state that results from applying o to the given state. It returns false if o
 	// cannot have produced its response in that state. An operation of unknown outcome has no
 	// response, so Step must not reject it because of its outputs. Step must not modify o.
 	Step func(now S, o *checker.Op) (next S, ok bool)
-	// clientIndependent reports that Step depends only on an operation's kind, arguments and response, and
-	// not on its client or its times. The search can then exchange equal operations.
+	// clientIndependent reports that Step depends only on an operation's kind, arguments and
+	// response, and not on its client or its times. The search can then exchange equal operations.
 	clientIndependent bool
-	// revealsState, if not nil, reports whether a Get may change the state by revealing an unknown part
-	// of it.
+	// revealsState, if not nil, reports whether a Get may change the state by revealing an unknown
+	// part of it.
 	revealsState func(get *checker.Op) bool
 	// hint, if not nil, reports whether a step may lead to a linearization. Only the
 	// depth-first pass skips other steps, so a wrong hint costs time but never causes a wrong
@@ -71,6 +72,7 @@ func (m Model[S]) firstWrong(k *keyed, ops []*checker.Op) (wrong *checker.Op, in
 			span.Mode = frontier.Reader
 		}
 		if m.clientIndependent && span.Mode != frontier.Reader {
+			// Equal operations share a class, which is the 1-based index of the first of them.
 			signature := fmt.Sprintf("%q %q %q %t %q", o.Kind, o.Value, o.Read, o.Found, o.Pairs)
 			span.Class = cmp.Or(classes[signature], int32(i+1))
 			classes[signature] = span.Class

@@ -19,6 +19,7 @@ import (
 // A dequeue of unknown outcome can account for one value that must have left the queue but was
 // never returned, provided that the dequeue was invoked before the value had to leave.
 
+// checkQueue checks a FIFO queue. If only the order is wrong, it suggests the model of a bag.
 func checkQueue(k *keyed) *violation {
 	v := k.firstViolation((*keyed).checkQueueRules)
 	if v != nil && k.truncateAt(checker.Never).checkBagRules() == nil {
@@ -79,14 +80,15 @@ func (c *content) checkFIFO() *violation {
 	return nil
 }
 
+// overtakeViolation returns the violation that e was dequeued while front was still ahead of it.
 func overtakeViolation(front, e *element) *violation {
 	return checker.NewViolation(e.take, evidence(front),
 		": %q was removed, although %q was ahead of it: %s had returned at %s, before %s was invoked at %s, and %s",
 		e.value, front.value, front.put, front.in.to, e.put, e.in.from, front.presence())
 }
 
-// maxUnknownRemovals returns the maximum number of values removed by the operations of unknown outcome
-// that were invoked by the given time.
+// maxUnknownRemovals returns the maximum number of values removed by the operations of unknown
+// outcome that were invoked by the given time.
 func (c *content) maxUnknownRemovals(by world.Time) int {
 	if c.firstUnknownDrain <= by {
 		return len(c.elements)
@@ -95,8 +97,8 @@ func (c *content) maxUnknownRemovals(by world.Time) int {
 	return n
 }
 
-// checkEmptyReads returns a violation if an operation found the container empty although a value was present
-// at every instant.
+// checkEmptyReads returns a violation if an operation found the container empty although a value
+// was present at every instant.
 func (c *content) checkEmptyReads() *violation {
 	if len(c.emptyReads) == 0 {
 		return nil
@@ -116,7 +118,12 @@ func (c *content) checkEmptyReads() *violation {
 	slices.Sort(came)
 	slices.Sort(left)
 	slices.Sort(stayed)
-	before := func(times []world.Time, t world.Time) int { n, _ := slices.BinarySearch(times, t); return n }
+	// before counts the sorted times that are earlier than t.
+	before := func(times []world.Time, t world.Time) int {
+		n, _ := slices.BinarySearch(times, t)
+		return n
+	}
+	// nothing reports whether the container may have been empty at t.
 	nothing := func(t world.Time) bool {
 		return before(came, t) == before(left, t+1) && before(stayed, t) <= c.maxUnknownRemovals(t)
 	}
@@ -133,15 +140,14 @@ func (c *content) checkEmptyReads() *violation {
 	return nil
 }
 
-// emptyReadViolation returns the violation for o, listing the values that were present while o found the
-// container empty.
+// emptyReadViolation returns the violation for o, listing the values that were present while o
+// found the container empty.
 func (c *content) emptyReadViolation(o *checker.Op) *violation {
 	there := xslices.Filter(c.elements, func(e *element) bool {
 		return e.wasCertainlyPresent() && e.in.to <= o.Return && e.out.from >= o.Invoke
 	})
-	if e := xslices.Find(there, func(e *element) bool {
-		return e.in.to < o.Invoke && e.out.from > o.Return
-	}); e != nil {
+	throughout := func(e *element) bool { return e.in.to < o.Invoke && e.out.from > o.Return }
+	if e := xslices.Find(there, throughout); e != nil {
 		return checker.NewViolation(o, evidence(e),
 			": found empty, although %q was present: %s had returned at %s, and %s",
 			e.value, e.put, e.in.to, e.presence())

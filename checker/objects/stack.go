@@ -13,8 +13,8 @@ import (
 
 func checkStack(k *keyed) *violation { return k.firstViolation((*keyed).checkStackRules) }
 
-// checkStackRules applies the rules of a bag, which scale to any size, and then checks the order. That
-// requires a search if pops have unknown outcomes.
+// checkStackRules applies the rules of a bag, which scale to any size, and then checks the order.
+// That requires a search if pops have unknown outcomes.
 func (k *keyed) checkStackRules() *violation {
 	return k.checkContainer(stackModel(k.ops, codes{}), func(c *content) *violation {
 		if v := cmp.Or(c.checkEmptyReads(), c.checkLIFO()); v != nil || len(c.unknownRemovals) == 0 {
@@ -25,18 +25,17 @@ func (k *keyed) checkStackRules() *violation {
 		for _, e := range c.elements {
 			keep[e.put], keep[e.take] = e.wasCertainlyPresent(), e.wasCertainlyPresent()
 		}
-		ops, codes := xslices.Filter(k.ops, func(o *checker.Op) bool {
-			return !isPut(o) && !o.Found || keep[o]
-		}), codes{}
+		ops := xslices.Filter(k.ops, func(o *checker.Op) bool { return !isPut(o) && !o.Found || keep[o] })
+		codes := codes{}
 		m := stackModel(ops, codes)
 		m.hint = c.stackHint(codes)
 		return m.search(k, ops)
 	})
 }
 
-// findLIFOViolation decides whether unique values with known pushes and pops can form a stack. It returns nil
-// if they can, and otherwise a subset that cannot. It needs no search, but applies three
-// reductions, none of which changes the result:
+// findLIFOViolation decides whether unique values with known pushes and pops can form a stack. It
+// returns nil if they can, and otherwise a subset that cannot. It needs no search, but applies
+// three reductions, none of which changes the result:
 //   - A value that need not have been present at any instant is dropped.
 //   - At an instant at which no value was certainly present, the history splits in two.
 //   - A value that may have been pushed before all others and popped after them is dropped.
@@ -93,7 +92,9 @@ func (c *content) stackHint(codes codes) func(now string, o *checker.Op) bool {
 		}
 		return t
 	}
+	// earliest holds the earliest time at which the value of each push can leave the stack.
 	earliest := map[*checker.Op]world.Time{}
+	// latest holds, by code, the time by which each value must have been popped.
 	latest := map[string]world.Time{wildcard: checker.Never}
 	emptied := checker.Beginning
 	for i, e := range popped {
@@ -127,6 +128,8 @@ func (c *content) checkLIFO() *violation {
 	if bad == nil {
 		return nil
 	}
+	// Each candidate is replaced by its failing subset, or by nil if it has none. Minimize thus
+	// receives only failing candidates, and needs no further test.
 	failingRest := func(all []*element, from, to int) []*element {
 		return findLIFOViolation(slices.Concat(all[:from], all[to:]))
 	}

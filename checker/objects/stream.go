@@ -38,6 +38,8 @@ type record struct {
 // stream rather than a conflict between two records.
 const firstOffsets = 10
 
+// checkStream checks a stream by the rules above. A restart of the offsets is reported first, since
+// it would otherwise appear as a conflict between two records.
 func checkStream(k *keyed) *violation {
 	highest, o := firstNotIncreasing(xslices.Filter(k.ops, func(o *checker.Op) bool { return isPut(o) && o.Found }))
 	if o != nil && parseValidatedInt(o.Read) <= firstOffsets && parseValidatedInt(highest.Read) > 2*firstOffsets {
@@ -65,7 +67,7 @@ func checkStream(k *keyed) *violation {
 			delete(last, o.Client)
 		}
 		for _, pair := range o.Pairs {
-			r := record{parseValidatedInt(pair.Key), pair.Value, o}
+			r := record{offset: parseValidatedInt(pair.Key), value: pair.Value, observer: o}
 			if before, continues := last[o.Client]; continues {
 				if v := checkSuccessor(known, before, r); v != nil {
 					return v
@@ -80,6 +82,8 @@ func checkStream(k *keyed) *violation {
 // collectRecords returns the observed records, sorted by offset, or a violation if they conflict.
 func (k *keyed) collectRecords() (known []record, v *violation) {
 	sends := map[string][]*checker.Op{}
+	// at holds the first record seen at each offset, and of holds the latest new record of each
+	// value.
 	at := map[int64]record{}
 	of := map[string]record{}
 	for _, o := range xslices.Filter(k.ops, isPut) {
@@ -91,7 +95,7 @@ func (k *keyed) collectRecords() (known []record, v *violation) {
 			pairs = []checker.KV{{Key: o.Read, Value: o.Value}}
 		}
 		for _, pair := range pairs {
-			r := record{parseValidatedInt(pair.Key), pair.Value, o}
+			r := record{offset: parseValidatedInt(pair.Key), value: pair.Value, observer: o}
 			sent := sends[r.value]
 			other := at[r.offset]
 			twin := of[r.value]
@@ -122,9 +126,9 @@ func checkSuccessor(known []record, before, r record) *violation {
 		return checker.NewViolation(r.observer, []*checker.Op{before.observer}, ": offset %d came after offset %d",
 			r.offset, before.offset).Named("record out of order")
 	}
-	if next := known[sort.Search(len(known), func(i int) bool {
-		return known[i].offset > before.offset
-	})]; next.offset < r.offset {
+	// The search finds a record, since r itself is known and follows before.
+	i := sort.Search(len(known), func(i int) bool { return known[i].offset > before.offset })
+	if next := known[i]; next.offset < r.offset {
 		return checker.NewViolation(r.observer, []*checker.Op{next.observer, before.observer},
 			": %q at offset %d was skipped, between offsets %d and %d",
 			next.value, next.offset, before.offset, r.offset).Named("skipped record")

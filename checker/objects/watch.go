@@ -52,20 +52,23 @@ type changeLog struct {
 	changes map[changeID]knownChange
 	// sorted holds the changes in the order of their revisions, once all are known.
 	sorted []knownChange
-	// writers maps each put to its commit. commits and revisions relate commits to the revisions
-	// that they are known to have created.
-	writers   map[checker.KV]*checker.Op
-	commits   map[int64]*checker.Op
+	// writers maps each put to its commit.
+	writers map[checker.KV]*checker.Op
+	// commits maps a revision to the commit that is known to have created it.
+	commits map[int64]*checker.Op
+	// revisions is the inverse of commits.
 	revisions map[*checker.Op]int64
-	// indeterminate holds the commits of unknown outcome, and pastReads the linearizable reads of
-	// past revisions.
-	indeterminate, pastReads []*checker.Op
+	// indeterminate holds the commits of unknown outcome.
+	indeterminate []*checker.Op
+	// pastReads holds the linearizable reads of past revisions.
+	pastReads []*checker.Op
 }
 
 // checkWatches adds its violations to k.
 func checkWatches(k *keyed) *violation {
 	l := &changeLog{keyed: k, changes: map[changeID]knownChange{}, writers: map[checker.KV]*checker.Op{},
 		commits: map[int64]*checker.Op{}, revisions: map[*checker.Op]int64{}}
+	// watches holds the responses of each watch, by client and watch ID.
 	watches := map[[2]int64][]*checker.Op{}
 	for _, o := range slices.Concat(k.failed, k.ops) {
 		switch {
@@ -94,9 +97,8 @@ func checkWatches(k *keyed) *violation {
 		return cmp.Or(cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Key, b.Key))
 	})
 	l.checkPredecessors(responses)
-	for _, ops := range slices.SortedFunc(maps.Values(watches), func(a, b []*checker.Op) int {
-		return a[0].ID - b[0].ID
-	}) {
+	byFirstResponse := func(a, b []*checker.Op) int { return a[0].ID - b[0].ID }
+	for _, ops := range slices.SortedFunc(maps.Values(watches), byFirstResponse) {
 		l.checkWatch(ops)
 	}
 	return nil
@@ -114,6 +116,8 @@ func (l *changeLog) report(name, guarantee string, wrong, other *checker.Op, for
 	l.Add(v)
 }
 
+// addCommit records the writes of a commit, whatever its outcome, and the changes that its response
+// lists.
 func (l *changeLog) addCommit(o *checker.Op) {
 	for _, w := range o.Feed.Writes {
 		if !w.Deleted {
@@ -182,18 +186,20 @@ func (l *changeLog) checkPredecessors(responses []*checker.Op) {
 	}
 	for _, o := range responses {
 		for _, e := range o.Feed.Events {
-			switch p, isKnown := before[idOf(e)]; {
+			p, isKnown := before[idOf(e)]
+			wrongVersion := e.Prev != nil && !e.Deleted &&
+				(e.Version != e.Prev.Version+1 || e.Created != e.Prev.Created)
+			switch {
 			case !isKnown:
-			case e.Prev != nil &&
-				(idOf(*e.Prev) != idOf(p.Change) ||
-					!e.Deleted && (e.Version != e.Prev.Version+1 || e.Created != e.Prev.Created)):
+			case e.Prev != nil && idOf(*e.Prev) != idOf(p.Change), wrongVersion:
 				l.report("wrong previous value", faithful, o, p.observer,
 					"%s (version %d) claims to replace %s (version %d); the preceding change is %s",
 					e, e.Version, *e.Prev, e.Prev.Version, p.Change)
 			case e.Prev == nil && o.Feed.Watch.Prev && (e.Deleted || e.Version > 1):
-				if i := slices.IndexFunc(l.pastReads, func(r *checker.Op) bool {
+				showsAvailable := func(r *checker.Op) bool {
 					return r.Invoke >= o.Return && parseValidatedInt(r.Value) == e.Revision-1
-				}); i >= 0 {
+				}
+				if i := slices.IndexFunc(l.pastReads, showsAvailable); i >= 0 {
 					l.report("missing previous value", faithful, o, nil,
 						"%s lacks the requested previous value, although %s succeeded later", e, l.pastReads[i])
 				}
@@ -214,6 +220,8 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 	// from is the first revision that the watch must deliver. A watch without a start revision
 	// starts at the latest after the revision of its first response.
 	from := cmp.Or(w.From, math.MaxInt64)
+	// event and progress are the highest revisions that events and progress notifications have
+	// reached so far.
 	var event, progress position
 	for _, o := range ops {
 		switch n := o.Feed; {
@@ -284,16 +292,16 @@ func (l *changeLog) checkGaps(ops []*checker.Op, delivered map[changeID]*checker
 	}
 	revision, guarantee := gap[0].Revision, resumable
 	reaches := func(e checker.Change) bool { return e.Revision >= revision }
+	// The wrong response is the first one that went past the gap.
 	wrong := slices.IndexFunc(ops, func(o *checker.Op) bool { return slices.ContainsFunc(o.Feed.Events, reaches) })
+	precedes := func(o *checker.Op) bool { return len(o.Feed.Events) > 0 && !reaches(o.Feed.Events[0]) }
 	if wrong < 0 {
 		// No later event shows whether the change was lost or the notification was early.
 		wrong = slices.IndexFunc(ops, func(o *checker.Op) bool {
 			return o.Feed.IsProgress() && o.Feed.Revision >= revision
 		})
 		where, guarantee = "before a progress notification", bookmarkable
-	} else if slices.ContainsFunc(ops, func(o *checker.Op) bool {
-		return len(o.Feed.Events) > 0 && !reaches(o.Feed.Events[0])
-	}) {
+	} else if slices.ContainsFunc(ops, precedes) {
 		where, guarantee = "in the middle of a watch", reliable
 	}
 	l.report("missing "+what+" "+where, guarantee, ops[wrong], gap[0].observer,

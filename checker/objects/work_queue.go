@@ -15,7 +15,9 @@ import (
 //   - a message that was enqueued before a drain was invoked has an ack that was invoked before the
 //     drain returned, or at any time if the drain has found a backlog.
 func checkWorkQueue(k *keyed) *violation {
-	enqueued, acked, tried := map[string]*checker.Op{}, map[string]*checker.Op{}, map[string]*checker.Op{}
+	enqueued := map[string]*checker.Op{}
+	acked := map[string]*checker.Op{} // the successful ack that returned first
+	tried := map[string]*checker.Op{} // the first ack that may have taken effect
 	var drains []*checker.Op
 	for _, o := range k.ops {
 		switch {
@@ -42,9 +44,9 @@ func checkWorkQueue(k *keyed) *violation {
 			return k.unwritten(o, o.Read)
 		}
 		if ack := acked[o.Read]; ack != nil && ack.Return < o.Invoke {
-			return checker.NewViolation(o, []*checker.Op{put},
-				": the message was redelivered after %s had returned at %s", ack, ack.Return).Named(
-				"redelivery after ack")
+			v := checker.NewViolation(o, []*checker.Op{put},
+				": the message was redelivered after %s had returned at %s", ack, ack.Return)
+			return v.Named("redelivery after ack")
 		}
 	}
 	for _, drain := range drains {

@@ -33,8 +33,13 @@ const (
 
 // link is one step in the causal chain from a fault to the failure.
 type link struct {
-	at             world.Time
-	At, Kind, What string
+	// at is the time of the step, or 0 if it is unknown.
+	at world.Time
+	// At is that time as displayed, or "".
+	At string
+	// Kind is one of the kinds of links above.
+	Kind string
+	What string
 }
 
 // causalChain returns the causal chain of the first violation: the faults active at the time, any
@@ -58,6 +63,7 @@ func causalChain(d *Data) []link {
 			last = max(last, ops[i].Return)
 		}
 	}
+	// If clients kept trying without success, the chain shows when the outage began.
 	if len(v.Ops) == 0 && last > 0 && v.At.Sub(last) > outageMin && ops[len(ops)-1].Invoke > last {
 		all = insertByTime(all, link{at: last, Kind: linkEvent, What: "last successful operation"})
 	}

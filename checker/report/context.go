@@ -30,7 +30,7 @@ type timeRange struct{ from, to world.Time }
 // distance returns the distance of t from the range, or 0 if t is inside it.
 func (s timeRange) distance(t world.Time) time.Duration { return max(s.from.Sub(t), t.Sub(s.to), 0) }
 
-// span returns the time range of a violation. isTimed reports whether that range is known.
+// span returns the time range of a violation. The result is meaningful only if isTimed is true.
 func span(v *checker.Violation) timeRange {
 	if len(v.Ops) == 0 {
 		return timeRange{v.At, v.At}
@@ -56,8 +56,8 @@ func spanOfOps(ops []checker.Op) (s timeRange) {
 	return s
 }
 
-// violationContext describes the context of a violation: faults, and the leader and range changes of the
-// regions that served its operations.
+// violationContext describes the context of a violation: faults, and the leader and range changes
+// of the regions that served its operations.
 func violationContext(d *Data, v *checker.Violation) []string {
 	from, to := Span(v)
 	if to == 0 {
@@ -103,10 +103,10 @@ func storesOf(v *checker.Violation) []world.NodeID {
 	return all
 }
 
+// faultsAround describes the faults that were in force at any time in [from, to].
 func faultsAround(d *Data, from, to world.Time) []string {
-	return xslices.Select(d.Faults, func(f world.FaultRecord) bool { return f.During(from, to) }, func(
-		f world.FaultRecord,
-	) string {
+	during := func(f world.FaultRecord) bool { return f.During(from, to) }
+	return xslices.Select(d.Faults, during, func(f world.FaultRecord) string {
 		s := fmt.Sprintf("Fault %s, %s to %s", f.Fault, checker.Clock(f.From()), checker.Clock(f.To()))
 		if f.Evidence != "" {
 			s += ": " + f.Evidence
@@ -115,6 +115,7 @@ func faultsAround(d *Data, from, to world.Time) []string {
 	})
 }
 
+// leadersAround describes the leaders that the regions elected in [from, to].
 func leadersAround(d *Data, regions []uint64, from, to world.Time) []string {
 	var all []string
 	for i, l := range d.Leaders {
@@ -131,6 +132,7 @@ func leadersAround(d *Data, regions []uint64, from, to world.Time) []string {
 	return all
 }
 
+// rangesAround describes the key ranges that the regions took on in [from, to].
 func rangesAround(d *Data, regions []uint64, from, to world.Time) []string {
 	changes := xslices.Filter(d.Ranges, func(r Range) bool {
 		return r.From >= from && r.From <= to && slices.Contains(regions, r.Region)

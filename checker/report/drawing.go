@@ -34,18 +34,30 @@ type drawing struct {
 	Arrows []drawingArrow
 }
 
+// drawingLane is a row of a drawing.
 type drawingLane struct {
-	Name    string
-	Y, Text int
+	// Name is the name of the client. It is "" in the additional rows of a client.
+	Name string
+	// Y is the vertical center of the row.
+	Y int
+	// Text is the baseline of the name.
+	Text int
 }
 
-// drawingBox is the box of an operation. Open reports that it has no end.
+// drawingBox is the box of an operation. Coordinates are in pixels from the top left.
 type drawingBox struct {
-	X, Y, W              int
-	Call, Answer, Clock  string
-	Class                string
-	Open                 bool
-	TextX, Y1, Y2, Y3, H int
+	// X, Y, W and H are the left edge, the top edge, the width and the height.
+	X, Y, W, H int
+	// Call, Answer and Clock are the three lines of text: the request, the response and the times.
+	Call, Answer, Clock string
+	// TextX is the left edge of the text.
+	TextX int
+	// Y1, Y2 and Y3 are the baselines of the three lines.
+	Y1, Y2, Y3 int
+	// Class holds the CSS classes. The wrong operation has the class "subject".
+	Class string
+	// Open reports that the operation has no end, so the box extends to the right edge.
+	Open bool
 }
 
 // drawingArrow is an ordering constraint between two operations. Line is SVG path data.
@@ -165,6 +177,7 @@ func newArrow(from, to *drawingBox, i int, why string) drawingArrow {
 		bend2 = bend1
 		a.TextX = (x1+x2)/8 + bend1*3/4 + 4 // the apex of the curve
 	}
+	// The path is a cubic Bézier curve that leaves and enters the boxes horizontally.
 	a.Line = fmt.Sprintf("M%d %dC%d %d %d %d %d %d", x1, y1, bend1, y1, bend2, y2, x2, y2)
 	return a
 }
@@ -210,8 +223,8 @@ func isOpenEnded(o *checker.Op) bool {
 func textWidth(o *checker.Op) int {
 	letters := max(utf8.RuneCountInString(clipTo(o.Call(), boxTextMax)),
 		2+utf8.RuneCountInString(clipTo(o.Response(), boxTextMax)))
-	return int(max(float64(letters)*charWidth, float64(utf8.RuneCountInString(formatOpTimes(o)))*smallCharWidth)) +
-		boxPadding
+	clock := utf8.RuneCountInString(formatOpTimes(o))
+	return int(max(float64(letters)*charWidth, float64(clock)*smallCharWidth)) + boxPadding
 }
 
 func formatOpTimes(o *checker.Op) string {
@@ -222,6 +235,8 @@ func formatOpTimes(o *checker.Op) string {
 	return from + " – " + checker.Clock(o.Return)
 }
 
+// opClass returns the CSS class of an operation: its outcome unless it succeeded, and otherwise
+// "read" or "write".
 func opClass(o *checker.Op) string {
 	switch {
 	case o.Outcome != checker.Ok:

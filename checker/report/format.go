@@ -25,7 +25,8 @@ func distinct[T any, K comparable](items []T, key func(*T) K) (keys []K) {
 	seen := map[K]bool{}
 	for i := range items {
 		if k := key(&items[i]); !seen[k] {
-			keys, seen[k] = append(keys, k), true
+			keys = append(keys, k)
+			seen[k] = true
 		}
 	}
 	return keys
@@ -34,6 +35,7 @@ func distinct[T any, K comparable](items []T, key func(*T) K) (keys []K) {
 // clip truncates s to textMax bytes at a rune boundary.
 func clip(s string) string { return clipTo(s, textMax) }
 
+// clipTo truncates s to limit bytes at a rune boundary, and marks the cut with an ellipsis.
 func clipTo(s string, limit int) string {
 	if len(s) <= limit {
 		return s

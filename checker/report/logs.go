@@ -10,7 +10,6 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/xslices"
-	"ordeal/world"
 	"ordeal/world/nodelog"
 )
 
@@ -21,10 +20,10 @@ const (
 	logBytesMax = 3 << 20
 	// logLineMax bounds the text of one line, in bytes.
 	logLineMax = 300
-	// logAroundMax is the maximum number of log lines listed with a violation. logAround is the
-	// maximum time between such a line and the violation.
+	// logAroundMax is the maximum number of log lines listed with a violation.
 	logAroundMax = 25
-	logAround    = 5 * time.Second
+	// logAround is the maximum time between such a line and the violation.
+	logAround = 5 * time.Second
 )
 
 // logRow is a log line that is listed with a violation.
@@ -36,8 +35,9 @@ type logColumns struct {
 	All int `json:"all"`
 	// Nodes holds the names that Node indexes.
 	Nodes dictionary[string] `json:"nodes"`
-	At    []int64            `json:"at"`
-	Node  []int              `json:"node"`
+	// At is the time of each line, in microseconds since the start of the timeline.
+	At   []int64 `json:"at"`
+	Node []int   `json:"node"`
 	// Region is an index into timelineData.Regions, or -1 if the line has no region.
 	Region []int `json:"region"`
 	// Text holds the messages, one per line.
@@ -53,9 +53,9 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 	}
 	when := span(v)
 	regions := regionsOf(v)
-	nodes := []string(nil)
+	var nodes []string
 	if len(regions) == 0 {
-		nodes = xslices.Map(storesOf(v), func(id world.NodeID) string { return fmt.Sprintf("s%d", id) })
+		nodes = xslices.Map(storesOf(v), storeName)
 	}
 	var near, others []int
 	for i := range d.Logs {
@@ -82,8 +82,8 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 	return rows
 }
 
-// nearestLines returns at most limit of the given line indexes, preferring those nearest to any of the
-// ranges, sorted by time.
+// nearestLines returns at most limit of the given line indexes, preferring those nearest to any of
+// the ranges, sorted by time.
 func nearestLines(all []nodelog.Line, of []int, ranges []timeRange, limit int) []int {
 	if len(of) > limit {
 		distance := make([]time.Duration, len(all))
@@ -132,7 +132,8 @@ func (p *timelineData) packLogs(d *Data, limit int) {
 	var text strings.Builder
 	for _, i := range kept {
 		l := &d.Logs[i]
-		c.At, c.Node = append(c.At, micros(l.At-p.start)), append(c.Node, c.Nodes.index(clip(l.Node)))
+		c.At = append(c.At, micros(l.At-p.start))
+		c.Node = append(c.Node, c.Nodes.index(clip(l.Node)))
 		c.Region = append(c.Region, p.regions.index(l.Region))
 		text.WriteString(logText(l) + "\n")
 	}

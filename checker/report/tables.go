@@ -11,7 +11,8 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// formatQuantile formats the p-quantile (0 to 1) of sorted durations in seconds, in a suitable unit.
+// formatQuantile formats the p-quantile (0 to 1) of sorted durations in seconds, in a suitable
+// unit.
 func formatQuantile(sorted []float64, p float64) string {
 	if len(sorted) == 0 {
 		return "–"
@@ -31,17 +32,21 @@ type kindRow struct {
 	Kind, Total, Ok, Failed, Unknown, P50, P99, Max string
 }
 
-// kindRows counts operations by kind and outcome.
+// kindRows counts operations by kind and outcome. It returns a row for each standard kind that
+// occurs, and a last row for all operations.
 func kindRows(ops []checker.Op) (rows []kindRow) {
 	byKind, all := map[checker.OpKind][]*checker.Op{}, make([]*checker.Op, len(ops))
 	for i := range ops {
-		all[i], byKind[ops[i].Kind] = &ops[i], append(byKind[ops[i].Kind], &ops[i])
+		all[i] = &ops[i]
+		byKind[ops[i].Kind] = append(byKind[ops[i].Kind], &ops[i])
 	}
 	used := xslices.Filter(checker.Kinds[:], func(k checker.OpKind) bool { return byKind[k] != nil })
 	rows = xslices.Map(used, func(k checker.OpKind) kindRow { return newKindRow(string(k), byKind[k]) })
 	return append(rows, newKindRow("all", all))
 }
 
+// newKindRow summarizes ops. The latencies are those of the successful operations only, since the
+// time of any other may be that of a timeout.
 func newKindRow(kind string, ops []*checker.Op) kindRow {
 	var c checker.Counts
 	var took []float64 // the latencies of the successful operations, in seconds
@@ -75,6 +80,8 @@ func operatorRows(all []Operator) []operatorRow {
 	return xslices.Map(head(kinds, operatorRowsMax), func(k string) operatorRow { return newOperatorRow(k, byKind[k]) })
 }
 
+// newOperatorRow summarizes operators of one kind. all must not be empty. The median covers only
+// the finished operators.
 func newOperatorRow(kind string, all []*Operator) operatorRow {
 	others := map[string]int{}
 	var took []float64

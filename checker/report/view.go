@@ -16,14 +16,21 @@ import (
 
 // Limits on the contents of a page. Each list reports how many entries it omits.
 const (
+	// violationsMax is the maximum number of violated properties that are shown.
 	violationsMax = 10
 	// opsMax is the maximum number of operations listed for one violation.
-	opsMax          = 60
-	picturesMax     = 3
-	pictureMax      = 384 << 10 // bytes
-	faultRowsMax    = 400
-	regionRowsMax   = 400
-	reasonsMax      = 20
+	opsMax = 60
+	// picturesMax is the number of leading violations that can have porcupine's visualization.
+	picturesMax = 3
+	// pictureMax bounds one visualization, in bytes.
+	pictureMax = 384 << 10
+	// faultRowsMax bounds the table of faults.
+	faultRowsMax = 400
+	// regionRowsMax bounds the table of regions.
+	regionRowsMax = 400
+	// reasonsMax bounds the reasons below the headline.
+	reasonsMax = 20
+	// operatorRowsMax bounds the kinds in the table of operators.
 	operatorRowsMax = 30
 	// regionChoicesMax is the maximum number of regions in the filter.
 	regionChoicesMax = 500
@@ -42,37 +49,50 @@ type view struct {
 	CSS         template.CSS
 	Library, JS template.JS
 
-	Class, Headline, Lead string
-	// Chain is the causal chain of a failure, and DetectedBy names the check that found it.
-	Chain      []link
+	// Class is the CSS class of the verdict.
+	Class string
+	// Headline summarizes the outcome in one line.
+	Headline string
+	// Lead is the message of a diagnosed first violation that has no events, or "".
+	Lead string
+	// Chain is the causal chain of a failure.
+	Chain []link
+	// DetectedBy names the check that found the failure.
 	DetectedBy string
 	Reasons    []string
 	Replay     string
+	// Chips holds the few facts about the run that appear with the headline.
 	Chips      []pair
 	Violations []violation
 	// Further holds the violations after the first.
 	Further  []violation
 	MoreViol int
 
-	// Timeline is the packed timeline, or "" if there is nothing to draw. Drawn is a note on
-	// sampling, if operations were omitted.
-	Timeline, Drawn string
-	Clients         []int
-	Regions         []uint64
-	HasOps          bool
+	// Timeline is the packed timeline, or "" if there is nothing to draw.
+	Timeline string
+	// Drawn is a note on sampling, if operations were omitted.
+	Drawn string
+	// Clients and Regions hold the choices of the timeline's filters.
+	Clients []int
+	Regions []uint64
+	HasOps  bool
 	// LogsKept is a note on the omitted log lines, if any.
 	LogsKept string
 
-	Kinds      []kindRow
+	Kinds []kindRow
+	// Moves summarizes PD's operators by kind.
 	Moves      []operatorRow
 	Faults     []faultRow
 	MoreFaults int
-	Ends       []Region
-	MoreEnds   int
-	Run        []pair
-	// Checks lists the checked properties. Idle is the number of them that were never exercised.
+	// Ends lists the regions at the end of the run.
+	Ends     []Region
+	MoreEnds int
+	// Run lists the parameters that identify the run.
+	Run []pair
+	// Checks lists the checked properties.
 	Checks []checkRow
-	Idle   int
+	// Idle is the number of those properties that were never exercised.
+	Idle int
 	// Order is a sample linearization.
 	Order []opRow
 }
@@ -85,11 +105,15 @@ type violation struct {
 	// Times is the number of violations of this property, or "" if there is only one.
 	Times string
 	// Promise states the violated property.
-	Promise       string
-	Drawing       *drawing
-	Rows          []opRow
-	More          int
-	Noted, Traced bool
+	Promise string
+	Drawing *drawing
+	Rows    []opRow
+	// More is the number of operations that Rows omits.
+	More int
+	// Noted is set if any row has a note.
+	Noted bool
+	// Traced is set if any row has a log position.
+	Traced bool
 	// Around describes concurrent faults and cluster changes.
 	Around []string
 	Logs   []logRow
@@ -125,6 +149,7 @@ type checkRow struct {
 	Broken bool
 }
 
+// newView prepares everything that the template shows, within the given limits.
 func newView(d *Data, size pageLimits) (*view, error) {
 	v := &view{Data: d, CSS: template.CSS(styles), Library: template.JS(library), JS: template.JS(scripts),
 		Class: strings.ToLower(string(d.Verdict)), Headline: headline(d), Replay: strings.TrimSpace(d.Replay),
@@ -144,8 +169,8 @@ func newView(d *Data, size pageLimits) (*view, error) {
 	return v, v.addTimeline(d, size)
 }
 
-// addFailure fills in the top of the page: the causal chain of the first violation, and the check that
-// detected it.
+// addFailure fills in the top of the page: the causal chain of the first violation, and the check
+// that detected it.
 func (v *view) addFailure(d *Data) {
 	if len(d.Violations) == 0 {
 		return
@@ -160,6 +185,7 @@ func (v *view) addFailure(d *Data) {
 
 // addViolations adds the first violation of each property, with the number of occurrences.
 func (v *view) addViolations(d *Data, size pageLimits) {
+	// mark counts the timed violations, as newTimeline does when it assigns their marks.
 	mark, times := -1, map[string]int{}
 	for i := range d.Violations {
 		from := &d.Violations[i]
@@ -200,6 +226,7 @@ const spanMin = 100 * time.Microsecond
 // addTimeline packs the timeline data, if there is any.
 func (v *view) addTimeline(d *Data, size pageLimits) (err error) {
 	all, s := len(d.ops()), spanOfOps(d.ops())
+	// File positions, or times that are too close together, would give a meaningless time axis.
 	if _, timeless := checker.FilePosition(s.to); d.Source != "" && (timeless || s.to.Sub(s.from) < spanMin) {
 		return nil
 	}
@@ -239,6 +266,8 @@ func (v *view) addChecks(d *Data) {
 	v.Checks, v.Idle = slices.Concat(broken, idle, held), len(idle)
 }
 
+// newViolation returns the view of one violation. Unless picture is set, a note replaces
+// porcupine's visualization.
 func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 	v := violation{
 		Check:   cmp.Or(from.Anomaly, from.Check),
@@ -266,6 +295,7 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 	return v
 }
 
+// opRows returns the rows of the first opsMax operations of v, and marks the wrong one.
 func opRows(v *checker.Violation) []opRow {
 	var rows []opRow
 	for i := range head(v.Ops, opsMax) {
@@ -282,6 +312,7 @@ func opRows(v *checker.Violation) []opRow {
 	return rows
 }
 
+// faultRows gives each kind of fault a color, in order of first occurrence.
 func faultRows(faults []world.FaultRecord) []faultRow {
 	kinds := distinct(faults, func(f *world.FaultRecord) string { return kindOf(f.Fault) })
 	return xslices.Map(faults, func(f world.FaultRecord) faultRow {
@@ -289,6 +320,8 @@ func faultRows(faults []world.FaultRecord) []faultRow {
 	})
 }
 
+// addRunSummary fills in v.Run and v.Chips. An imported history has no seed, faults or clock, so
+// only its source and model are listed.
 func (v *view) addRunSummary(d *Data) {
 	var counts []pair
 	if d.History != nil {

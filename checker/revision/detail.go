@@ -14,6 +14,7 @@ func Detailed(ops []Op) bool {
 	return slices.ContainsFunc(ops, func(o Op) bool { return o.Detail != nil })
 }
 
+// noDetail stands in for the details of an operation that has none.
 var noDetail checker.Detail
 
 // detail returns the operation's details, or empty ones. The caller must not modify the result.
@@ -34,6 +35,7 @@ func (o *Op) reached() int64 {
 // read observed. The result is the first read that is malformed or that no put explains, or nil.
 func resolveWrites(ops []Op) (first *checker.Violation) {
 	type batch struct{ client, number int }
+	// batches holds the writes of unknown outcome that take effect together.
 	puts, batches := map[checker.KV]*checker.Op{}, map[batch][]*Op{}
 	for i := range ops {
 		o := &ops[i]

@@ -11,12 +11,13 @@ import (
 
 // state is the state of one key.
 type state struct {
+	// found reports whether the key exists. If it does, value is its value.
 	found bool
 	value string
-	// modified is the revision of the key's last change if exact is set, and a lower bound for that
-	// revision otherwise.
+	// modified is the revision of the key's last change, or a lower bound for it.
 	modified int64
-	exact    bool
+	// exact is set if modified is that revision itself.
+	exact bool
 	// version is the number of puts since the creation of the key; it is negative if unknown.
 	version int64
 	// lease is the lease of the last put, or 0.
@@ -57,8 +58,9 @@ func (s *state) satisfies(o *Op, result bool) bool {
 type key struct {
 	*clock
 	name string
+	ops  []*Op
 	// writes is the subsequence of ops that may change the key.
-	ops, writes []*Op
+	writes []*Op
 	// tracksVersion is set if a condition depends on the number of puts.
 	tracksVersion bool
 }
@@ -68,6 +70,8 @@ func (k *key) step(s state, i int) (state, bool) {
 	o := k.ops[i]
 	conditional := o.Kind == checker.CAS || o.Kind == checker.CAD
 	s.minRevision = max(s.minRevision, o.floor)
+	// Operations with a revision must take effect in the order of k.ops, and conditions must have
+	// the recorded result.
 	if o.known && s.done != i ||
 		o.If != nil && !s.satisfies(o, o.Kind != checker.Compare || o.Swapped) ||
 		conditional && o.writes() != (s.found == (o.Expect != nil) && (!s.found || s.value == *o.Expect)) {
@@ -84,8 +88,10 @@ func (k *key) step(s state, i int) (state, bool) {
 	}
 	s.unobserved = o.Outcome != checker.Ok
 	if o.known {
-		ok, s.done = ok && s.minRevision <= o.at, s.done+1
-		// A revocation that spared the key may be ordered before the delete that created its revision.
+		ok = ok && s.minRevision <= o.at
+		s.done++
+		// A revocation that spared the key may be ordered before the delete that created its
+		// revision.
 		s.minRevision = max(s.minRevision, o.at-1)
 		if o.Kind != checker.Delete || !s.found {
 			s.minRevision = o.at
@@ -94,6 +100,8 @@ func (k *key) step(s state, i int) (state, bool) {
 	return s, ok
 }
 
+// write applies the write o to s, and reports whether that is possible. A write without a known
+// revision gets the lowest revision that no other write is known to have created, as a lower bound.
 func (k *key) write(s *state, o *Op) bool {
 	put := o.Kind == checker.Put || o.Kind == checker.CAS
 	if !put && (!s.found || o.Lease != 0 && o.Lease != s.lease) {
@@ -172,13 +180,16 @@ func newKey(c *clock, name string, ops []*Op) *key {
 		return cmp.Or(cmp.Compare(a.at, b.at), rank(a)-rank(b), cmp.Compare(a.Invoke, b.Invoke))
 	})
 	ops = append(ops, others...)
-	return &key{c, name, ops, slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return !o.writes() }), counted}
+	writes := slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return !o.writes() })
+	return &key{clock: c, name: name, ops: ops, writes: writes, tracksVersion: counted}
 }
 
-// tryGreedyOrder tries the order given by the revisions, inserting a write of unknown outcome wherever the
-// next operation needs one. This avoids searching the many choices among writes of equal values. If
-// it returns false, another order may still exist.
+// tryGreedyOrder tries the order given by the revisions, inserting a write of unknown outcome
+// wherever the next operation needs one. This avoids searching the many choices among writes of
+// equal values. If it returns false, another order may still exist.
 func (k *key) tryGreedyOrder() bool {
+	// open holds the indexes of the writes of unknown outcome. An entry is -1 once it has been
+	// used.
 	var open, puts []int
 	s, now := state{minRevision: -1}, checker.Beginning
 	for i, o := range k.ops {
@@ -218,6 +229,7 @@ func (k *key) tryGreedyOrder() bool {
 	}
 	for i := 0; i < len(k.ops) && k.ops[i].known; i++ {
 		o, before := k.ops[i], s
+		// Try the fewest inserted writes first. Longer sequences are left to the search.
 		if !slices.ContainsFunc([]int{0, 1, 2, 3}, func(n int) bool { return reach(before, i, n, o.Return) }) {
 			return false
 		}
@@ -251,6 +263,7 @@ func (k *key) check(limits frontier.Limits) checker.Result {
 			spans[i].Mode = frontier.Optional
 		}
 	}
+	// passed marks the operations that the model has accepted in some state.
 	passed := make([]bool, len(k.ops))
 	result, _ := frontier.Search[state]{
 		Spans: spans,

@@ -29,9 +29,13 @@ import (
 
 // Anomalies that only a store with revisions has. %s stands for the scope.
 const (
-	decreased     = "%s decreased"
-	reused        = "%s reused"
-	notCompacted  = "read of a compacted %s"
+	// decreased is a response with a lower revision than one that had returned before.
+	decreased = "%s decreased"
+	// reused is a write that did not create a new revision.
+	reused = "%s reused"
+	// notCompacted is a read that succeeded after a compaction had discarded its revision.
+	notCompacted = "read of a compacted %s"
+	// wronglyDenied is a request that was refused because of a compaction that no client made.
 	wronglyDenied = "%s wrongly refused"
 	// inconsistent is any other response that contradicts the model.
 	inconsistent = "inconsistent %ss"
@@ -42,30 +46,35 @@ type Op struct {
 	checker.Op
 	// HasRevision reports whether Revision is known. The versions of a key may begin at 0.
 	HasRevision bool
-	// AsOf is the past revision that a read or compaction requested, or 0. Compacted is set if the
-	// store refused the request because it had discarded that revision.
+	// AsOf is the past revision that a read or compaction requested, or 0.
 	AsOf int64
+	// Compacted is set if the store refused the request because it had discarded that revision.
+	Compacted bool
 	// KeysOnly is set if a read did not request values.
-	Compacted, KeysOnly bool
+	KeysOnly bool
 	// Seen holds the revision and version of each key that a read returned. A value of 0 means
 	// unknown.
 	Seen []Condition
 	// Count is the number of keys in the range of a read, ignoring the read's limit. It is nil if
 	// the response has no count.
 	Count *int64
-	// If is the condition of a write or of a Compare operation, or nil. A Compare operation may set
-	// Several instead, to state that at least one of the listed conditions was false.
-	If      *Condition
+	// If is the condition of a write or of a Compare operation, or nil.
+	If *Condition
+	// Several replaces If in a Compare operation that has several conditions. It states that at
+	// least one of them was false.
 	Several []Op
 	// Lease is the lease of a put. A delete with a lease only removes a key that has that lease.
 	Lease int64
 
-	// at is the revision of the state that the operation read or created, and known reports whether
-	// that revision is known. floor is the highest revision that any client had seen when the
-	// operation was invoked. base is the offset that separateIncarnations added to the operation's
-	// version numbers.
-	at, floor, base int64
-	known           bool
+	// at is the revision of the state that the operation read or created.
+	at int64
+	// known reports whether that revision is known.
+	known bool
+	// floor is the highest revision that any client had seen when the operation was invoked, or -1
+	// if there is no such bound.
+	floor int64
+	// base is the offset that separateIncarnations added to the operation's version numbers.
+	base int64
 	// inferred is set if resolveWrites has determined the outcome.
 	inferred bool
 }
@@ -89,8 +98,8 @@ func (o *Op) writes() bool {
 	return o.Kind.Writes() && (!conditional || o.Swapped || o.Outcome != checker.Ok)
 }
 
-// createsRevision reports whether the operation certainly created its revision. A delete of an absent key
-// does not create one.
+// createsRevision reports whether the operation certainly created its revision. A delete of an
+// absent key does not create one.
 func (o *Op) createsRevision() bool {
 	return o.known && o.writes() && (o.Kind != checker.Delete || o.If != nil || o.Found)
 }
@@ -136,6 +145,7 @@ func FromHistory(h checker.Operations) []Op {
 // [checker.Detail], and leaves the others to [checker.Check].
 func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 	r := checker.Result{Verdict: checker.OK}
+	// Each group shares one sequence of revisions: all operations, or those on one key.
 	groups := map[string][]*Op{}
 	if Detailed(ops) {
 		ops = slices.Clone(ops)
@@ -170,6 +180,7 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 		c.checkMultiKeyResults(group, split)
 		r.KeysChecked += len(split)
 		r.Add(c.violation)
+		// The search relies on the order of the revisions, so it is skipped if that is broken.
 		if c.violation == nil {
 			keys = append(keys, split...)
 		}
@@ -189,7 +200,8 @@ type clock struct {
 	violation *checker.Violation
 }
 
-// nextUnusedRevision returns the first revision, at or after the given one, that no known write created.
+// nextUnusedRevision returns the first revision, at or after the given one, that no known write
+// created.
 func (c *clock) nextUnusedRevision(revision int64) int64 { return cmp.Or(c.unused[revision], revision) }
 
 // fail records a violation. The arguments are those of newViolation.
@@ -253,6 +265,7 @@ func (c *clock) formatRevision(o *Op) string {
 	return ""
 }
 
+// describe names an operation by its client, its request and its revision.
 func (c *clock) describe(o *Op) string {
 	return strings.TrimSpace(fmt.Sprintf("%s's %s %s", o.ClientName(), o.Call(), c.formatRevision(o)))
 }
@@ -295,7 +308,8 @@ func (c *clock) checkMonotonic(ops []*Op) {
 				highest = ended[0]
 			}
 		}
-		switch o.floor = highest.reached(); {
+		o.floor = highest.reached()
+		switch {
 		case o.detail().Future && o.AsOf <= o.floor:
 			c.fail(decreased, o, highest, " was refused as a future revision after %s had returned, by %s",
 				c.describe(highest), highest.Return)
@@ -345,6 +359,7 @@ func (c *clock) checkUnique(ops []*Op) {
 		}
 	}
 	c.unused = map[int64]int64{}
+	// Going from the highest revision down, each entry builds on that of its successor.
 	for _, at := range slices.Backward(slices.Sorted(maps.Keys(creators))) {
 		c.unused[at] = c.nextUnusedRevision(at + 1)
 	}
@@ -368,6 +383,8 @@ func (c *clock) checkMultiKeyResults(ops []*Op, keys []*key) {
 		if o.Several != nil && !slices.ContainsFunc(o.Several, canBeFalse) {
 			c.fail(inconsistent, o, nil, " failed, although all its conditions held")
 		}
+		// The count must include the keys that were returned or certainly existed (least), and may
+		// include those whose state is uncertain (open).
 		least, open := int64(len(o.Pairs)), int64(0)
 		if o.Found {
 			least++
@@ -408,6 +425,7 @@ func (c *clock) split(ops []*Op) []*key {
 		}
 	}
 	names := slices.Sorted(maps.Keys(byKey))
+	// A scan is also a read of absence for each key in its range that it did not return.
 	for _, o := range ops {
 		if o.Kind != checker.Scan || o.Compacted || o.detail().CountOnly {
 			continue

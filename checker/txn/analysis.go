@@ -24,11 +24,13 @@ type version struct{ txn, end int32 }
 
 // list holds the inferred version order of one key.
 type list struct {
-	// longest is the result of the longest read, and reader is its transaction.
+	// longest is the result of the longest read.
 	longest []string
-	reader  int32
+	// reader is the transaction of that read.
+	reader int32
 	// order holds the writes of the elements, in list order.
-	order    []int32
+	order []int32
+	// versions divides order by the transactions that appended.
 	versions []version
 	// at maps each index of order to its version.
 	at []int32
@@ -43,34 +45,38 @@ type analysis struct {
 	// seenBy is, for each committed transaction of unknown outcome, the index in ops of the first
 	// read that observed it.
 	seenBy []int32
-	lists  []list
-	// excluded marks the keys that are excluded from further checks, because they have an anomaly or
-	// repeated values.
+	// lists is indexed by key. It is nil for a history of registers.
+	lists []list
+	// excluded marks the keys that are excluded from further checks, because they have an anomaly
+	// or repeated values.
 	excluded []bool
-	// uses is sorted by transaction. The uses of transaction t are uses[usesOf[t]:usesOf[t+1]].
-	uses   []use
+	// uses is sorted by transaction.
+	uses []use
+	// usesOf delimits them: the uses of transaction t are uses[usesOf[t]:usesOf[t+1]].
 	usesOf []int32
-	found  []anomaly
+	// found holds the anomalies so far, at most sameNameMax of each name.
+	found []anomaly
 	// onlyInternal reports that read committed allows every anomaly in found.
 	onlyInternal bool
 	// rewrites is Options.Rewrites.
 	rewrites bool
-	// ambiguousKeys counts the keys that cannot be checked, and ambiguityReason is the reason for
-	// the first of them.
-	ambiguousKeys   int
+	// ambiguousKeys counts the keys that cannot be checked.
+	ambiguousKeys int
+	// ambiguityReason is the reason for the first of them.
 	ambiguityReason string
 	// accesses holds the last transaction that accessed each key.
 	accesses []keyAccess
 	// begins and ends cache the results of byTime.
 	begins, ends []int32
 	// newer holds the write orders inferred from visibility, which apply to causal consistency and
-	// all levels with session order. visibilityProof is the graph that they were inferred from.
-	// Both are used only for registers.
-	newer           []inferredEdge
+	// all levels with session order. It is used only for registers.
+	newer []inferredEdge
+	// visibilityProof is the graph that newer was inferred from.
 	visibilityProof *proof
-	// required is the required level, and limit bounds the steps of the search for it.
+	// required is the required level.
 	required Level
-	limit    int
+	// limit bounds the steps of the search for that level.
+	limit int
 	// writesOnly is the argument of analyze.
 	writesOnly bool
 }
@@ -118,6 +124,8 @@ func (an *analysis) markCommitted(visitRead func(t int32, i int, see func(int32)
 			see(int32(t))
 		}
 	}
+	// The queue grows during the loop: a transaction that was observed has committed, so its own
+	// reads count too.
 	for n := 0; n < len(queue); n++ {
 		t := queue[n]
 		for i, o := range an.txnOps(t) {
@@ -129,8 +137,8 @@ func (an *analysis) markCommitted(visitRead func(t int32, i int, see func(int32)
 	}
 }
 
-// collectUses finds the uses of all committed transactions. It calls read for each read with a known
-// result, which is operation i of transaction t.
+// collectUses finds the uses of all committed transactions. It calls read for each read with a
+// known result, which is operation i of transaction t.
 func (an *analysis) collectUses(read func(t int32, i int, c *keyAccess)) {
 	an.uses = make([]use, 0, len(an.ops))
 	an.usesOf = make([]int32, len(an.committed)+1)
@@ -157,9 +165,11 @@ func (an *analysis) usesBy(t int32) []use { return an.uses[an.usesOf[t]:an.usesO
 type keyAccess struct {
 	txn int32
 	// use is the 1-based index in analysis.uses of the transaction's first use of the key.
-	// writeCount is the number of the transaction's writes to the key, and last is the most recent
-	// of those writes.
-	use, writeCount, last int32
+	use int32
+	// writeCount is the number of the transaction's writes to the key.
+	writeCount int32
+	// last is the most recent of those writes, or none.
+	last int32
 }
 
 // trackAccess returns t's accesses to a key so far, creating a use for the first one.
@@ -186,10 +196,13 @@ func (an *analysis) recordRead(t int32, i int, c *keyAccess, version int32, miss
 	case !missing:
 		an.reportRead(defect{kind: unrepeatableRead, txn: t, op: i, other: t})
 	}
+	// A read of another version gets a use of its own, so that it still constrains the levels that
+	// allow this anomaly.
 	an.uses = append(an.uses, use{txn: t, key: u.key, readVersion: version})
 }
 
-// excludeAmbiguousKey excludes a key from the check, because the writer of an observed value is ambiguous.
+// excludeAmbiguousKey excludes a key from the check, because the writer of an observed value is
+// ambiguous.
 func (an *analysis) excludeAmbiguousKey(key int32, value string) {
 	an.excluded[key] = true
 	an.ambiguousKeys++

@@ -36,6 +36,8 @@ func (an *analysis) checkVisibility(l Level) (decision, *proof) {
 	case missed.from != none:
 		return no, &proof{graph: g, order: order, missed: &missed}
 	}
+	// No read has missed a visible write. It remains to check that the order of the writes is
+	// consistent with visibility: the graph must stay acyclic when those edges are added.
 	newer := newGraph(int(g.txns), false, len(s.newer)+len(g.out))
 	newer.nodes, newer.firstTimeNode = g.nodes, g.firstTimeNode
 	for v := range g.nodes {
@@ -73,14 +75,18 @@ func (an *analysis) checkVisibility(l Level) (decision, *proof) {
 type visibility struct {
 	*analysis
 	*graph
+	// order is a topological order of the graph.
 	order []int32
-	// Consecutive transactions of one client form a chain, so that observing one implies observing
-	// all its predecessors. chain holds the chain of each transaction, and position its 1-based
-	// position in that chain.
-	chain, position []int32
-	chains          int
+	// chain holds the chain of each transaction. Consecutive transactions of one client form a
+	// chain, so that observing one implies observing all its predecessors.
+	chain []int32
+	// position holds the 1-based position of each transaction in its chain.
+	position []int32
+	// chains is the number of chains, which is the length of a vector clock.
+	chains int
 	// seen holds a vector clock for each node: the last visible position in each chain.
-	seen  [][]int32
+	seen [][]int32
+	// newer collects the write orders that isNewer infers.
 	newer []inferredEdge
 }
 
@@ -95,8 +101,8 @@ type inferredEdge struct {
 // clockEntriesMax bounds the total size of the vector clocks, in 4-byte entries.
 const clockEntriesMax = 1 << 28
 
-// findMissedWrite returns a read that lacks a write that had to be visible to it. known is false if the
-// vector clocks would exceed clockEntriesMax.
+// findMissedWrite returns a read that lacks a write that had to be visible to it. known is false if
+// the vector clocks would exceed clockEntriesMax.
 func (s *visibility) findMissedWrite() (missed arc, known bool) {
 	s.buildChains()
 	if int(s.nodes)*s.chains > clockEntriesMax {
@@ -114,6 +120,8 @@ func (s *visibility) findMissedWrite() (missed arc, known bool) {
 			return cmp.Or(cmp.Compare(s.chain[a], s.chain[b]), cmp.Compare(s.position[a], s.position[b]))
 		})
 	}
+	// For each read, only the last visible writer of each chain needs checking, since it follows
+	// all others in that chain.
 	for i := range s.uses {
 		u := &s.uses[i]
 		for all := writers[u.key]; u.readVersion != none && len(all) > 0; {
@@ -138,7 +146,8 @@ func (s *visibility) findMissedWrite() (missed arc, known bool) {
 	return arc{from: none}, true
 }
 
-// buildChains partitions the transactions into chains.
+// buildChains partitions the transactions into chains. A client needs another chain if it begins a
+// transaction while none of its chains has ended, as after a transaction of unknown outcome.
 func (s *visibility) buildChains() {
 	s.chain = make([]int32, s.txns)
 	s.position = make([]int32, s.txns)
@@ -158,7 +167,8 @@ func (s *visibility) buildChains() {
 	}
 }
 
-// computeClocks computes the vector clocks.
+// computeClocks computes the vector clocks in topological order. The clock of a node is the
+// element-wise maximum of the clocks of its predecessors, advanced to the node's own position.
 func (s *visibility) computeClocks() {
 	s.seen = make([][]int32, s.nodes)
 	for _, v := range s.order {

@@ -55,8 +55,8 @@ func (an *analysis) findCycle(g *graph, order []int32, l Level) []int32 {
 	return best
 }
 
-// realTimeCycle returns a cycle for the first transaction that must precede one that ended before it
-// began, or nil. One time node represents the whole path between the two.
+// realTimeCycle returns a cycle for the first transaction that must precede one that ended before
+// it began, or nil. One time node represents the whole path between the two.
 func (an *analysis) realTimeCycle(g *graph, left []bool) []int32 {
 	steps := 0
 	for _, t := range an.begins {
@@ -91,14 +91,22 @@ func (an *analysis) endedBefore(a, b int32) bool {
 // cycleFinder searches for cycles through one node.
 type cycleFinder struct {
 	*graph
-	// For each node, seen is the stamp of the last walk that reached it, via is its predecessor,
-	// and length is its distance in transactions.
-	seen, via, length []int32
-	steps             int
+	// seen holds, for each node, the stamp of the last walk that reached it. Stamps save clearing
+	// the slices between walks.
+	seen []int32
+	// via holds the predecessor of each node in that walk.
+	via []int32
+	// length holds the distance of each node from the start, in transactions.
+	length []int32
+	// steps counts the edges that all walks have followed.
+	steps int
 }
 
-// shortestCycleThrough returns the cycle through start with the fewest transactions, if it has fewer than most.
+// shortestCycleThrough returns the cycle through start with the fewest transactions, if it has
+// fewer than most.
 func (w *cycleFinder) shortestCycleThrough(start, stamp, most int32) ([]int32, int32) {
+	// This is a breadth-first search with edge weights of 0 and 1. now holds the nodes at the
+	// current distance, and later holds those at the next.
 	now, later := []int32{start}, []int32(nil)
 	w.seen[start] = stamp
 	w.via[start] = none

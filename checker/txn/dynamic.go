@@ -19,30 +19,39 @@ type arc struct {
 // reverse order.
 type dynamic struct {
 	*graph
-	order, nodeIndex []int32
-	// added holds the edges added to the base graph. last is the 1-based index of the latest added
-	// edge from each node.
+	// order is the current topological order.
+	order []int32
+	// nodeIndex holds the position of each node in order.
+	nodeIndex []int32
+	// added holds the edges added to the base graph.
 	added []addedEdge
-	last  []int32
-	// For each node, seen is the number of the last search that reached the node, and via is the
-	// node's predecessor in that search. by is the 1-based index of the added edge that led to the
-	// node, or 0 for an edge of the base graph.
-	seen, via, by []int32
-	searches      int32
-	queue         []int32
-	steps         int
+	// last holds the 1-based index of the latest added edge from each node, or 0.
+	last []int32
+	// seen holds, for each node, the number of the last search that reached it.
+	seen []int32
+	// via holds the predecessor of each node in that search.
+	via []int32
+	// by holds the 1-based index of the added edge that led to each node, or 0 for an edge of the
+	// base graph.
+	by []int32
+	// searches is the number of the current search.
+	searches int32
+	queue    []int32
+	// steps is the work so far: the edges followed and the nodes moved.
+	steps int
 }
 
 // addedEdge is an edge that the search added.
 type addedEdge struct {
 	arc
-	// prev is the previous added edge from the same node.
+	// prev is the 1-based index of the previous added edge from the same node, or 0.
 	prev int32
-	// guess is set if the search chose this edge over the alternative edge, which is stored in the
-	// other field. If guess is not set, the edge is implied by the edges in causes, which are
-	// indexes into dynamic.added.
-	guess  bool
-	other  arc
+	// guess is set if the search chose this edge freely.
+	guess bool
+	// other is the alternative to a guess.
+	other arc
+	// causes holds the edges that imply this one unless it is a guess, as indexes into
+	// dynamic.added.
 	causes []int32
 	// txns holds the transactions on the paths that imply the edge.
 	txns []int32
@@ -82,6 +91,8 @@ func (d *dynamic) reaches(from, to int32) bool {
 	return d.seen[to] == d.searches
 }
 
+// visit follows the edge from v to w, unless w has been seen or lies after the position end. by is
+// as in dynamic.by.
 func (d *dynamic) visit(v, w, by, end int32) {
 	d.steps++
 	if d.nodeIndex[w] <= end && d.seen[w] != d.searches {
@@ -111,9 +122,11 @@ func (d *dynamic) path(to int32) (arcs []arc, added, txns []int32) {
 	return arcs, added, txns
 }
 
-// insertEdge adds an edge, which must not close a cycle, and repairs the order by moving the affected
-// nodes after its source. It first calls rewind with the earliest position that changes.
+// insertEdge adds an edge, which must not close a cycle, and repairs the order by moving the
+// affected nodes after its source. It first calls rewind with the earliest position that changes.
 func (d *dynamic) insertEdge(e addedEdge, rewind func(place int32)) {
+	// Only the nodes between the two ends can be out of order. Those that e.to reaches move behind
+	// the others, and both groups keep their relative order.
 	if first, last := d.nodeIndex[e.to], d.nodeIndex[e.from]; first < last {
 		d.reaches(e.to, e.from)
 		rewind(first)

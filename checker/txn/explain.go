@@ -86,6 +86,8 @@ func (an *analysis) explainConflict(l Level, p *proof) anomaly {
 	return a
 }
 
+// conflictNames holds, for each level that needs a search, the common name and Elle's name of a
+// conflict that has no more specific classification.
 var conflictNames = [levels][2]string{
 	StrictSerializable:             {"stale read", "G2-item-realtime"},
 	StrongSessionSerializable:      {"stale read", "G2-item-process"},
@@ -140,9 +142,9 @@ func (an *analysis) edges(g *graph, arcs []arc) []edge {
 		case a.key == none:
 			all = append(all, an.edge(g, from, a.to, moment))
 		case a.rw:
-			all = append(all, edge{int(g.txnOf(from)), int(t), readWrite, an.keys[a.key], false})
+			all = append(all, edge{From: int(g.txnOf(from)), To: int(t), Kind: readWrite, Key: an.keys[a.key]})
 		default:
-			all = append(all, edge{int(g.txnOf(from)), int(t), writeWrite, an.keys[a.key], false})
+			all = append(all, edge{From: int(g.txnOf(from)), To: int(t), Kind: writeWrite, Key: an.keys[a.key]})
 		}
 		from, moment = a.to, false
 	}
@@ -155,9 +157,9 @@ func (an *analysis) edge(g *graph, from, to int32, moment bool) edge {
 	a, b := g.txnOf(from), g.txnOf(to)
 	// With snapshots, only anti-dependencies start at the begin of a transaction.
 	readsOnly := g.splitNodes && from == g.begin(a)
-	for _, e := range []edge{
-		{Kind: writeRead}, {Kind: writeWrite}, {Kind: readWrite, bothWrote: true}, {Kind: readWrite},
-	} {
+	// The graph stores no labels, so the kind is derived again from the uses of both transactions.
+	kinds := []edge{{Kind: writeRead}, {Kind: writeWrite}, {Kind: readWrite, bothWrote: true}, {Kind: readWrite}}
+	for _, e := range kinds {
 		if e.isPureAntiDependency() && moment || !e.isPureAntiDependency() && readsOnly {
 			continue
 		}
@@ -175,7 +177,8 @@ func (an *analysis) edge(g *graph, from, to int32, moment bool) edge {
 	return edge{From: int(a), To: int(b), Kind: realTime}
 }
 
-// hasDependency reports whether there is a dependency of the given kind from a to b, two uses of one key.
+// hasDependency reports whether there is a dependency of the given kind from a to b, two uses of
+// one key.
 func (an *analysis) hasDependency(kind edgeKind, a, b use) bool {
 	if !an.h.Lists {
 		return kind == writeRead && b.readVersion == a.txn+1
@@ -194,8 +197,8 @@ func (an *analysis) hasDependency(kind edgeKind, a, b use) bool {
 	return i >= 0 && (i+1 < len(v) && v[i+1].txn == b.txn || i+1 == len(v) && b.wrote)
 }
 
-// shortenCycle removes intermediate appenders from a cycle: a read that misses one append also misses
-// the next, and a read that observes the next observes both.
+// shortenCycle removes intermediate appenders from a cycle: a read that misses one append also
+// misses the next, and a read that observes the next observes both.
 func (an *analysis) shortenCycle(cycle []edge) []edge {
 	for i := 0; an.h.Lists && len(cycle) > 2 && i < len(cycle); i++ {
 		next := (i + 1) % len(cycle)
@@ -214,6 +217,7 @@ func (an *analysis) shortenCycle(cycle []edge) []edge {
 			a.Kind = writeRead
 		}
 		cycle = slices.Delete(cycle, next, next+1)
+		// Start over, since the merged edge may merge with its predecessor.
 		i = -1
 	}
 	return cycle

@@ -7,18 +7,23 @@ import "ordeal/world/heap"
 // auxiliary nodes that reduce the number of edges: time nodes, and nodes between readers and
 // writers.
 type graph struct {
+	// txns is the number of transactions, including those that did not commit.
 	txns int32
 	// splitNodes reports that each transaction has two nodes.
 	splitNodes bool
-	nodes      int32
-	// firstTimeNode is the first time node.
+	// nodes is the number of nodes of all kinds.
+	nodes int32
+	// firstTimeNode is the first time node. All later nodes are time nodes too.
 	firstTimeNode int32
-	from, to      []int32
+	// from and to hold the ends of the edges until finalize.
+	from, to []int32
 	// out holds the edge targets grouped by source: the successors of node v are
 	// out[head[v]:head[v+1]].
 	head, out []int32
 }
 
+// newGraph returns a graph without edges. If two is set, each transaction has two nodes. size is
+// the expected number of edges.
 func newGraph(txns int, two bool, size int) *graph {
 	g := &graph{txns: int32(txns), splitNodes: two, nodes: int32(txns)}
 	g.from, g.to = make([]int32, 0, size), make([]int32, 0, size)
@@ -56,6 +61,8 @@ func (g *graph) addNode() int32 {
 	return g.nodes - 1
 }
 
+// add adds an edge. It ignores an edge from a node to itself, such as a read of a transaction's own
+// write.
 func (g *graph) add(from, to int32) {
 	if from != to {
 		g.from = append(g.from, from)
@@ -65,6 +72,8 @@ func (g *graph) add(from, to int32) {
 
 // finalize groups the edges by source. No edge may be added afterward.
 func (g *graph) finalize() {
+	// This is a counting sort. The counts are offset by two, so that head[v+1] first serves as the
+	// insertion point for the edges of v, and ends up at the start of the edges of v+1.
 	g.head = make([]int32, g.nodes+2)
 	for _, v := range g.from {
 		g.head[v+2]++
@@ -83,10 +92,12 @@ func (g *graph) finalize() {
 
 func (g *graph) successors(v int32) []int32 { return g.out[g.head[v]:g.head[v+1]] }
 
-// topologicalOrder returns a topological order. It omits the nodes in or reachable from a cycle, so the graph
-// has a cycle if and only if the order is shorter than nodes. If rank is not nil, the ready node
-// with the lowest rank comes first.
+// topologicalOrder returns a topological order. It omits the nodes in or reachable from a cycle, so
+// the graph has a cycle if and only if the order is shorter than nodes. If rank is not nil, the
+// ready node with the lowest rank comes first.
 func (g *graph) topologicalOrder(rank []int32) []int32 {
+	// This is Kahn's algorithm. before counts the predecessors of each node that are not in the
+	// order yet.
 	before := make([]int32, g.nodes)
 	for _, v := range g.out {
 		before[v]++

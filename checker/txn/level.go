@@ -21,6 +21,7 @@ const (
 	ReadAtomic
 	ReadCommitted
 	ReadUncommitted
+	// levels is the number of levels. No level implies an earlier one, which strongest relies on.
 	levels
 )
 
@@ -72,8 +73,8 @@ func (l Level) Implies(o Level) bool {
 // began, so that checking it requires the start and end times of transactions.
 func (l Level) RealTime() bool { return l == StrictSerializable || l == StrongSnapshotIsolation }
 
-// requiresSessionOrder reports whether the level requires a transaction to observe its client's earlier
-// transactions.
+// requiresSessionOrder reports whether the level requires a transaction to observe its client's
+// earlier transactions.
 func (l Level) requiresSessionOrder() bool {
 	return l == StrongSessionSerializable || l == StrongSessionSnapshotIsolation || l == Causal
 }

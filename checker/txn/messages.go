@@ -15,16 +15,38 @@ import (
 // defectTemplates holds the names of each kind of defect and a template of its message, in which
 // describe replaces the words in capitals.
 var defectTemplates = [...]struct{ name, elle, template string }{
-	unwrittenValue:   {"value from nowhere", "", "but VALUE was never written to it"},
-	abortedRead:      {"aborted read", "G1a", "but the WRITE by OTHER had failed"},
-	duplicateElement: {"duplicate element", "duplicate-elements", "which has VALUE twice, but OTHER appended it once"},
-	forkedList: {"incompatible order", incompatibleOrder,
-		"with VALUE where OTHER had read CONFLICT: neither list is a prefix of the other"},
-	intermediateRead: {"intermediate read", "G1b", "but OTHER wrote to it again later in the same transaction"},
-	futureRead:       {"future read", "future-read", "which it wrote only later in the same transaction"},
-	missedOwnWrite:   {"own write missing", "internal", "without its earlier write in the same transaction"},
-	unrepeatableRead: {"non-repeatable read", "internal",
-		"but had read a different version earlier in the same transaction"},
+	unwrittenValue: {name: "value from nowhere", template: "but VALUE was never written to it"},
+	abortedRead:    {name: "aborted read", elle: "G1a", template: "but the WRITE by OTHER had failed"},
+	duplicateElement: {
+		name:     "duplicate element",
+		elle:     "duplicate-elements",
+		template: "which has VALUE twice, but OTHER appended it once",
+	},
+	forkedList: {
+		name:     "incompatible order",
+		elle:     incompatibleOrder,
+		template: "with VALUE where OTHER had read CONFLICT: neither list is a prefix of the other",
+	},
+	intermediateRead: {
+		name:     "intermediate read",
+		elle:     "G1b",
+		template: "but OTHER wrote to it again later in the same transaction",
+	},
+	futureRead: {
+		name:     "future read",
+		elle:     "future-read",
+		template: "which it wrote only later in the same transaction",
+	},
+	missedOwnWrite: {
+		name:     "own write missing",
+		elle:     "internal",
+		template: "without its earlier write in the same transaction",
+	},
+	unrepeatableRead: {
+		name:     "non-repeatable read",
+		elle:     "internal",
+		template: "but had read a different version earlier in the same transaction",
+	},
 }
 
 const incompatibleOrder = "incompatible-order"
@@ -67,9 +89,11 @@ func (an *analysis) tornWriteAnomaly(key, writer, found, own int32) anomaly {
 // mention, and at every mention if another transaction of the same client is involved.
 type describer struct {
 	*analysis
+	// named holds the transactions that have been mentioned.
 	named []int
 }
 
+// name returns the text for the next mention of a transaction, and records the mention.
 func (d *describer) name(txn int) string {
 	busy := slices.ContainsFunc(d.named, func(other int) bool {
 		return other != txn && d.h.Txns[other].Client == d.h.Txns[txn].Client
@@ -159,9 +183,8 @@ func (d *describer) describeConflict(p *proof) string {
 
 // formatFirstRead formats a transaction's first read of a key.
 func (an *analysis) formatFirstRead(t int, key string) string {
-	if o := xslices.Find(an.h.Txns[t].Ops, func(o Op) bool {
-		return o.Kind == Read && o.Known && o.Key == key
-	}); o.Known {
+	readsKey := func(o Op) bool { return o.Kind == Read && o.Known && o.Key == key }
+	if o := xslices.Find(an.h.Txns[t].Ops, readsKey); o.Known {
 		return an.formatRead(key, o.Saw)
 	}
 	return checker.KeyName(key)

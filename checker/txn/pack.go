@@ -26,7 +26,8 @@ type write struct {
 
 // packed is a history in which keys and writes are interned as numbers.
 type packed struct {
-	h    *History
+	h *History
+	// keys maps the number of a key to its name.
 	keys []string
 	// The operations of transaction t are ops[first[t]:first[t+1]].
 	first []int32
@@ -45,6 +46,8 @@ type packedOp struct {
 	write int32
 }
 
+// pack numbers the keys and the writes of h in order of appearance. It counts them first, so that
+// the slices and the hash table never have to grow.
 func pack(h *History) *packed {
 	ops, writes := 0, 0
 	for i := range h.Txns {
@@ -96,6 +99,8 @@ func (p *packed) source(id int32) *Op {
 
 func (p *packed) failed(t int32) bool { return p.h.Txns[t].Outcome == checker.Failed }
 
+// hash mixes the hash of a value with the number of its key. The upper half of the result selects a
+// slot, and the lower half is stored in it.
 func hash(key int32, value string) uint64 {
 	return (xxhash.Sum64String(value) ^ uint64(key)) * 0x9e3779b97f4a7c15
 }

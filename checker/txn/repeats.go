@@ -48,14 +48,15 @@ func (an *analysis) checkRepeatedValues(decisions *decisions) {
 	}
 }
 
-// searchSerialOrder searches for a serial order, which must respect real time if inTime is set. If there is
-// none, at is the transaction at whose return the search failed.
+// searchSerialOrder searches for a serial order, which must respect real time if inTime is set. If
+// there is none, at is the transaction at whose return the search failed.
 func (an *analysis) searchSerialOrder(inTime bool) (a decision, at int) {
 	p := serialModel{an, map[content]uint32{}}
 	search := frontier.Search[string]{Start: string(make([]byte, 4*len(an.keys)))}
 	var txns []int32
 	for t, txn := range an.h.Txns {
 		span := frontier.Span{Call: txn.Invoke, Ret: txn.Return}
+		// Without real time, every transaction may begin at the start of the history.
 		if !inTime {
 			span.Call = checker.Beginning
 		}

@@ -6,9 +6,9 @@ import (
 	"ordeal/checker"
 )
 
-// checkReadUncommitted decides read uncommitted, Adya's PL-1: the writes of committed transactions have no
-// cycle (G0). It checks read committed on a copy of the history that keeps only the reads, or the
-// parts of reads, that reveal the order of those writes or a value that was never written.
+// checkReadUncommitted decides read uncommitted, Adya's PL-1: the writes of committed transactions
+// have no cycle (G0). It checks read committed on a copy of the history that keeps only the reads,
+// or the parts of reads, that reveal the order of those writes or a value that was never written.
 func (an *analysis) checkReadUncommitted() decision {
 	h := &History{Lists: an.h.Lists, Txns: slices.Clone(an.h.Txns)}
 	for t := range h.Txns {
@@ -37,6 +37,8 @@ func (an *analysis) checkReadUncommitted() decision {
 		cycle.finish()
 		found = append(found, cycle)
 	}
+	// These anomalies replace their counterparts at read committed, since a weaker level forbids
+	// them.
 	for _, a := range found {
 		an.found = slices.DeleteFunc(an.found, func(b anomaly) bool {
 			return b.Name == a.Name && b.Breaks == ReadCommitted

@@ -117,12 +117,16 @@ type schedule struct {
 	open [][]int32
 	// slots holds each operation's bit index in point.applied.
 	slots []uint8
-	// unknown holds the operations without a response, grouped by class. once holds the operations
-	// of mode Once. Each list is sorted by call time.
+	// unknown holds the operations without a response, grouped by class. Each group is sorted by
+	// call time.
 	unknown [][]int32
-	once    []int32
+	// once holds the operations of mode Once, sorted by call time.
+	once []int32
 }
 
+// newSchedule sweeps over the responses in time order. An operation with a response holds a slot
+// from its call to its return, after which the slot is reused. A call at the same instant as a
+// response counts as earlier, since the two operations are concurrent.
 func newSchedule(spans []Span) *schedule {
 	s := &schedule{slots: make([]uint8, len(spans))}
 	var calls, now []int32
@@ -136,6 +140,7 @@ func newSchedule(spans []Span) *schedule {
 	slices.SortStableFunc(calls, func(a, b int32) int { return cmp.Compare(spans[a].Call, spans[b].Call) })
 	slices.Sort(returns)
 	var busy [OverlapMax + 1]bool
+	// groups maps a class to its index in s.unknown, plus 1.
 	groups := map[int32]int{}
 	for _, ret := range returns {
 		for ; len(calls) > 0 && spans[calls[0]].Call <= ret; calls = calls[1:] {
@@ -143,12 +148,15 @@ func newSchedule(spans []Span) *schedule {
 			case Once:
 				s.once = append(s.once, op)
 			case Optional, Interchangeable:
+				// An operation without a class is alone in its group. The negative numbers cannot
+				// collide with a class.
 				class := cmp.Or(p.Class, -2-op)
 				if p.Mode == Interchangeable {
 					class = -1
 				}
 				if groups[class] == 0 {
-					s.unknown, groups[class] = append(s.unknown, nil), len(s.unknown)+1
+					s.unknown = append(s.unknown, nil)
+					groups[class] = len(s.unknown)
 				}
 				s.unknown[groups[class]-1] = append(s.unknown[groups[class]-1], op)
 			default:
@@ -156,6 +164,7 @@ func newSchedule(spans []Span) *schedule {
 				at, _ := slices.BinarySearchFunc(now, op, func(a, _ int32) int {
 					return cmp.Or(cmp.Compare(spans[a].Ret, p.Ret), -1)
 				})
+				// The list is copied, because the entries of s.open share the old one.
 				now = slices.Concat(now[:at], []int32{op}, now[at:])
 				busy[s.slots[op]] = true
 				if len(now) > OverlapMax {
@@ -164,7 +173,9 @@ func newSchedule(spans []Span) *schedule {
 				}
 			}
 		}
-		s.open, now, busy[s.slots[now[0]]] = append(s.open, now), now[1:], false
+		s.open = append(s.open, now)
+		busy[s.slots[now[0]]] = false
+		now = now[1:]
 	}
 	return s
 }

@@ -8,17 +8,20 @@ import (
 )
 
 const (
-	// memoryMax limits the memory of a pass, in bytes. The size of a configuration is estimated as
-	// configSize, plus the size of its counters of unknown operations, plus the length of its state
-	// if the state is a string.
-	memoryMax, configSize = 256 << 20, 256
+	// memoryMax limits the memory of a pass, in bytes.
+	memoryMax = 256 << 20
+	// configSize is the estimated size of a configuration in bytes, not counting its counters of
+	// unknown operations, or its state if that is a string.
+	configSize = 256
 	// backtrackDepth is the number of responses that a depth-first pass backtracks over before it
 	// applies another operation of unknown outcome. If a hint selects those operations, the pass
 	// backtracks over only one response.
 	backtrackDepth = 16
-	// stepCost is the cost of one step, in units of Limits.Work. A depth-first pass gives up once
-	// it has spent Limits.Work/stallShare units without linearizing another response.
-	stepCost, stallShare = 5, 20
+	// stepCost is the cost of one step, in units of Limits.Work.
+	stepCost = 5
+	// stallShare makes a depth-first pass give up once it has spent Limits.Work/stallShare units
+	// without linearizing another response.
+	stallShare = 20
 )
 
 // point is a state of the model, with a bit for each open operation that has taken effect.
@@ -34,9 +37,12 @@ func (p *point[S]) flip(slot uint8)     { p.applied[slot/8] ^= 1 << (slot % 8) }
 type config[S comparable] struct {
 	point[S]
 	// used holds, for each class, the number of operations of unknown outcome that have taken
-	// effect. cost is the sum of these numbers.
-	used            []int32
-	responses, cost int
+	// effect. Configurations share this slice, so it must be cloned before a change.
+	used []int32
+	// responses is the number of responses that have been linearized.
+	responses int
+	// cost counts the operations of unknown outcome that have taken effect.
+	cost int
 	// needsUnknownOp is set if the next operation to take effect must be one of unknown outcome.
 	// That operation is already counted in cost.
 	needsUnknownOp bool
@@ -51,14 +57,19 @@ type passState[S comparable] struct {
 	// configuration.
 	queue heap.Heap[int, config[S]]
 	// seen holds, for each response, the values of config.used with which each point was reached.
-	// sizes holds the bytes used for each response, and memoryBytes is their sum.
-	seen                       []map[point[S]][][]int32
-	sizes                      []int
-	memoryBytes, work, reached int
+	seen []map[point[S]][][]int32
+	// sizes holds the estimated bytes in each entry of seen.
+	sizes []int
+	// memoryBytes is the sum of the sizes of the entries that have not been freed.
+	memoryBytes int
+	// work is the work done so far, in units of Limits.Work.
+	work int
+	// reached is the largest number of responses that any configuration has linearized.
+	reached int
 }
 
-// runPass visits configurations until one covers all responses, none is left, or a limit is reached.
-// op is the first operation whose response it could not linearize.
+// runPass visits configurations until one covers all responses, none is left, or a limit is
+// reached. op is the first operation whose response it could not linearize.
 func (s Search[S]) runPass(sched *schedule, limits Limits, depthFirst bool) (result Result, op int32) {
 	open := sched.open
 	if !depthFirst {
@@ -76,8 +87,10 @@ func (s Search[S]) runPass(sched *schedule, limits Limits, depthFirst bool) (res
 			reached = w.reached
 			workMax = min(limits.Work, w.work+limits.Work/stallShare)
 		}
+		// A breadth-first pass never returns to an earlier response, so it frees those entries.
 		for ; !depthFirst && freed < c.responses; freed++ {
-			w.seen[freed], w.memoryBytes = nil, w.memoryBytes-w.sizes[freed]
+			w.seen[freed] = nil
+			w.memoryBytes -= w.sizes[freed]
 		}
 		if w.work > workMax || len(w.seen[c.responses]) > limits.Width || w.memoryBytes > memoryMax ||
 			len(open[c.responses]) > OverlapMax {
@@ -123,6 +136,8 @@ func (w *passState[S]) extend(c *config[S]) {
 		w.applyUnknownOps(c)
 		return
 	}
+	// Operations of unknown outcome are tried later and at a higher cost, since most responses can
+	// be linearized without them.
 	if len(w.unknown)+len(w.once) > 0 {
 		w.enqueue(config[S]{
 			point:          c.point,
@@ -149,7 +164,8 @@ func (w *passState[S]) extend(c *config[S]) {
 // add advances c past every response that c already satisfies. It then enqueues c, unless an equal
 // configuration was reached with a subset of the operations of unknown outcome.
 func (w *passState[S]) add(c config[S]) {
-	for w.work += stepCost; c.responses < len(w.open) && len(w.open[c.responses]) <= OverlapMax; c.responses++ {
+	w.work += stepCost
+	for ; c.responses < len(w.open) && len(w.open[c.responses]) <= OverlapMax; c.responses++ {
 		for _, op := range w.open[c.responses] {
 			if w.Spans[op].Mode == Reader && !c.has(w.slots[op]) {
 				if _, ok := w.Step(c.state, op); ok {
@@ -161,6 +177,7 @@ func (w *passState[S]) add(c config[S]) {
 		if !c.has(returning) {
 			break
 		}
+		// The slot is cleared for the next operation that uses it.
 		c.flip(returning)
 	}
 	w.reached = max(w.reached, c.responses)
@@ -174,12 +191,16 @@ func (w *passState[S]) add(c config[S]) {
 	if !slices.ContainsFunc(others, func(used []int32) bool { return isSubset(used, c.used) }) {
 		text, _ := any(c.state).(string)
 		size := configSize + len(text) + 4*len(c.used)
-		w.seen[c.responses][c.point], w.sizes[c.responses], w.memoryBytes = append(others,
-			c.used), w.sizes[c.responses]+size, w.memoryBytes+size
+		w.seen[c.responses][c.point] = append(others, c.used)
+		w.sizes[c.responses] += size
+		w.memoryBytes += size
 		w.enqueue(c)
 	}
 }
 
+// enqueue ranks c and adds it to the queue. A depth-first pass prefers the configuration that has
+// linearized the most responses, with a penalty for operations of unknown outcome. A breadth-first
+// pass takes the responses in order, and the cheapest configuration of each first.
 func (w *passState[S]) enqueue(c config[S]) {
 	rank := backtrackDepth*c.cost - c.responses
 	if !w.depthFirst {

@@ -18,8 +18,9 @@ type zone struct {
 	// Absent otherwise.
 	exitValue register.Value
 	// needsAbsent is set if the chain starts with a swap that expects the key to be absent.
+	needsAbsent bool
 	// leavesAbsent is set if the chain ends with a conditional delete.
-	needsAbsent, leavesAbsent bool
+	leavesAbsent bool
 }
 
 // class categorizes an item by the state that it requires and the state that it leaves.
@@ -36,6 +37,7 @@ const (
 	creator
 	// overwriter applies in any state and leaves a value.
 	overwriter
+	// classes is the number of classes.
 	classes = iota
 )
 
@@ -49,11 +51,14 @@ type item struct {
 	class     class
 }
 
-// chainSpan summarizes the steps of a chain so far. first is the earliest return time, last is the
-// latest call time, and at is the index of the step with that latest call.
+// chainSpan summarizes the steps of a chain so far.
 type chainSpan struct {
-	first, last world.Time
-	at          int32
+	// first is the earliest return time.
+	first world.Time
+	// last is the latest call time.
+	last world.Time
+	// at is the index of the step with that latest call.
+	at int32
 }
 
 // add extends the span by a group of steps. ret is the group's earliest return time, call is its
@@ -68,9 +73,9 @@ func (s *chainSpan) add(ret, call world.Time, at int32) bool {
 	return in
 }
 
-// buildChains converts all chains to zones and items. It returns false if a step of a chain returned
-// before a preceding step was invoked, or if swaps expect each other's values in an unreachable
-// cycle.
+// buildChains converts all chains to zones and items. It returns false if a step of a chain
+// returned before a preceding step was invoked, or if swaps expect each other's values in an
+// unreachable cycle.
 func (c *Checker) buildChains() bool {
 	walked := 0
 	for k := len(c.heads) - 1; k >= 0; k-- {
@@ -86,11 +91,14 @@ func (c *Checker) buildChains() bool {
 	return walked == c.appliedCount
 }
 
-// buildChain links and adds the chain that starts at step head, and returns the number of values in it.
+// buildChain links and adds the chain that starts at step head, and returns the number of values in
+// it.
 func (c *Checker) buildChain(head int32) (values int, ok bool) {
 	w := &c.steps[head]
-	all := chainSpan{w.Ret, w.Call, head}
+	all := chainSpan{first: w.Ret, last: w.Call, at: head}
 	v, end := w.Value, head
+	// Each iteration appends the reads of v and then the swap that replaced v. end is the last step
+	// that has been linked.
 	for {
 		values++
 		cl := &c.values[v]
@@ -122,7 +130,14 @@ func (c *Checker) buildChain(head int32) (values int, ok bool) {
 		}
 	}
 	if all.first < all.last {
-		c.zones = append(c.zones, zone{all.first, all.last, head, way, needsNil, leavesNil})
+		c.zones = append(c.zones, zone{
+			from:         all.first,
+			to:           all.last,
+			head:         head,
+			exitValue:    way,
+			needsAbsent:  needsNil,
+			leavesAbsent: leavesNil,
+		})
 		c.slots[all.at] = -int32(len(c.zones))
 		return values, true
 	}
@@ -135,7 +150,7 @@ func (c *Checker) buildChain(head int32) (values int, ok bool) {
 	case needsNil:
 		class = creator
 	}
-	c.addItem(all.at, item{all.last, all.first, -1 - head, way, class})
+	c.addItem(all.at, item{from: all.last, to: all.first, ref: -1 - head, exitValue: way, class: class})
 	return values, true
 }
 
@@ -204,6 +219,7 @@ func (c *Checker) mergeLate() {
 	slices.SortStableFunc(c.late, func(a, b item) int { return cmp.Compare(a.from, b.from) })
 	i, l := len(c.items)-1, len(c.late)-1
 	c.items = append(c.items, c.late...)
+	// Merging from the back needs no second buffer.
 	for to := len(c.items) - 1; l >= 0; to-- {
 		if i >= 0 && c.items[i].from > c.late[l].from {
 			c.items[to] = c.items[i]
@@ -216,8 +232,8 @@ func (c *Checker) mergeLate() {
 	c.late = c.late[:0]
 }
 
-// clampOutsideZones returns t, unless t lies inside a zone at index z or later. In that case it returns the
-// end (direction +1) or the start (direction -1) of that zone.
+// clampOutsideZones returns t, unless t lies inside a zone at index z or later. In that case it
+// returns the end (direction +1) or the start (direction -1) of that zone.
 func (c *Checker) clampOutsideZones(z int, t world.Time, direction int) world.Time {
 	k := c.zoneAfter(z, t)
 	switch {
@@ -238,6 +254,7 @@ func (c *Checker) zoneAfter(z int, t world.Time) int {
 			return z
 		}
 	}
+	// An exponential search bounds the distance, and a binary search finds the zone.
 	step := 1
 	for z+step <= len(c.zones) && c.zones[z+step-1].to <= t {
 		z, step = z+step, 2*step

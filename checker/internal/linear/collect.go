@@ -12,17 +12,21 @@ const none = -1
 
 // valueInfo holds the steps that concern one value.
 type valueInfo struct {
-	// writer is the step that wrote the value, and consumer the step that replaced it. Either may
-	// be none.
-	writer, consumer int32
-	// reads and lastRead are the first and the last read of the value, in call order. Checker.next
-	// links each read to the following read.
-	reads, lastRead int32
+	// writer is the step that wrote the value, or none.
+	writer int32
+	// consumer is the step that replaced the value, or none.
+	consumer int32
+	// reads is the first read of the value in call order, or none. Checker.next links each read to
+	// the following read.
+	reads int32
+	// lastRead is the last read of the value. It is valid only if there is a first one.
+	lastRead int32
 	// readRet is the earliest return of the reads.
 	readRet world.Time
 	// applied reports that the writer certainly took effect.
 	applied bool
-	// addedAsDeleter reports that the writer, whose outcome is unknown, has been added as a deleter.
+	// addedAsDeleter reports that the writer, whose outcome is unknown, has been added as a
+	// deleter.
 	addedAsDeleter bool
 }
 
@@ -32,6 +36,7 @@ type valueInfo struct {
 func (c *Checker) collect(values int) (sound, unique bool) {
 	c.reset(values)
 	sound = true
+	// The steps are visited backward, so that prepending each read keeps the lists in call order.
 	for i := int32(len(c.steps)) - 1; i >= 0; i-- {
 		s := &c.steps[i]
 		if s.Kind != register.Read && s.Value != register.Absent {
@@ -52,7 +57,7 @@ func (c *Checker) collect(values int) (sound, unique bool) {
 			sound = c.addRead(i, s) && sound
 		case s.Kind == register.Swap && s.Expect == register.Absent:
 			if s.Value == register.Absent && s.Certain {
-				c.addItem(i, item{s.Call, s.Ret, i, register.Absent, absentRead})
+				c.addItem(i, item{from: s.Call, to: s.Ret, ref: i, class: absentRead})
 			}
 		case s.Kind == register.Swap && s.Certain:
 			cl := &c.values[s.Expect]
@@ -61,7 +66,7 @@ func (c *Checker) collect(values int) (sound, unique bool) {
 		case s.Kind == register.Swap && s.Value == register.Absent:
 			c.unknownDeletes = append(c.unknownDeletes, i)
 		case s.Value == register.Absent:
-			c.addItem(i, item{s.Call, s.Ret, i, register.Absent, deleter})
+			c.addItem(i, item{from: s.Call, to: s.Ret, ref: i, class: deleter})
 		}
 	}
 	return sound, true
@@ -99,7 +104,7 @@ func (c *Checker) reset(values int) {
 // did not swap.
 func (c *Checker) addRead(i int32, s *register.Step) bool {
 	if s.Value == register.Absent {
-		c.addItem(i, item{s.Call, s.Ret, i, register.Absent, absentRead})
+		c.addItem(i, item{from: s.Call, to: s.Ret, ref: i, class: absentRead})
 		return s.Expect != s.Value
 	}
 	cl := &c.values[s.Value]

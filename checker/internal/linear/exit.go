@@ -13,8 +13,9 @@ import (
 type exit struct {
 	// from is the latest call on the path.
 	from world.Time
-	// step is the first step of the path. It writes the value next.
+	// step is the first step of the path.
 	step int32
+	// next is the value that step writes. The path continues with the exit of that value.
 	next register.Value
 }
 
@@ -27,14 +28,16 @@ func (c *Checker) findExits() {
 	}
 	for _, i := range c.unknownDeletes {
 		s := &c.steps[i]
-		way := exit{s.Call, i, register.Absent}
+		way := exit{from: s.Call, step: i, next: register.Absent}
+		// Extend the path backward through swaps that may or may not have taken effect.
 		for v := s.Expect; c.addExit(v, way); {
 			w := c.values[v].writer
 			s := &c.steps[w]
 			if c.values[v].applied || s.Kind != register.Swap || s.Expect == register.Absent {
 				break
 			}
-			v, way = s.Expect, exit{max(way.from, s.Call), w, v}
+			way = exit{from: max(way.from, s.Call), step: w, next: v}
+			v = s.Expect
 		}
 	}
 	for _, i := range c.unknownDeletes {
@@ -60,6 +63,7 @@ func (c *Checker) addExit(v register.Value, way exit) bool {
 // a deleter, at most once.
 func (c *Checker) addDeleters(loose int32) {
 	v := c.steps[loose].Expect
+	// The bound ends the walk if swaps expect each other's values in a cycle.
 	for hops := 0; hops < len(c.exits); hops++ {
 		way, ok := c.exits[v]
 		if !ok || c.values[v].applied {
@@ -70,7 +74,13 @@ func (c *Checker) addDeleters(loose int32) {
 		if w.Kind == register.Write {
 			if !c.values[v].addedAsDeleter {
 				c.values[v].addedAsDeleter = true
-				c.late = append(c.late, item{max(way.from, w.Call), register.Never, i, v, deleter})
+				c.late = append(c.late, item{
+					from:      max(way.from, w.Call),
+					to:        register.Never,
+					ref:       i,
+					exitValue: v,
+					class:     deleter,
+				})
 			}
 			return
 		}

@@ -45,8 +45,8 @@ var (
 	// ErrDuplicateValue means that two steps write the same value, so a read does not identify its
 	// writer.
 	ErrDuplicateValue = fmt.Errorf("%w: a value is written twice", ErrUndecided)
-	// ErrIndeterminateDelete means that the result depends on whether a conditional delete of unknown
-	// outcome took effect.
+	// ErrIndeterminateDelete means that the result depends on whether a conditional delete of
+	// unknown outcome took effect.
 	ErrIndeterminateDelete = fmt.Errorf("%w: result depends on a conditional delete with an unknown outcome",
 		ErrUndecided)
 )
@@ -54,7 +54,9 @@ var (
 // Checker checks one key at a time and reuses its buffers, which take 70 to 90 bytes per step. The
 // zero value is ready to use.
 type Checker struct {
-	steps  []register.Step
+	// steps is the input of the running Check, and nil between calls.
+	steps []register.Step
+	// values is indexed by interned value.
 	values []valueInfo
 	// heads holds the writes that depend on no value, including those of unknown outcome, in
 	// reverse step order.
@@ -71,15 +73,17 @@ type Checker struct {
 	// neither.
 	slots []int32
 	// late holds the items that have no entry in slots.
-	late       []item
+	late []item
+	// spareZones and spareItems are the buffers into which sort copies zones and items.
 	spareZones []zone
 	spareItems []item
-	order      []int32
-	verifier   register.Verifier
-	// unknownDeletes holds the conditional deletes of unknown outcome, and exits holds the paths to
-	// absent that they enable.
+	// order is the linearization so far, as indexes into steps.
+	order    []int32
+	verifier register.Verifier
+	// unknownDeletes holds the conditional deletes of unknown outcome.
 	unknownDeletes []int32
-	exits          map[register.Value]exit
+	// exits holds, for each value, the earliest path to absent that those deletes enable.
+	exits map[register.Value]exit
 	sweep
 }
 

@@ -6,7 +6,7 @@ import (
 	"ordeal/world/heap"
 )
 
-// entry is an item that has not been ordered yet.
+// entry is an item that has not been ordered yet. Its fields are copied from the item.
 type entry struct {
 	ref       int32
 	exitValue register.Value
@@ -32,6 +32,7 @@ func (c *Checker) orderItems() bool {
 	c.absent, c.exitValue = true, register.Absent
 	items, zones := c.items, c.zones
 	for {
+		// Find the pending window that ends first. due stays at classes if none ever ends.
 		when, due := register.Never, classes
 		for k := range c.pending {
 			if q := c.pending[k]; len(q) > 0 && q[0].Key < when {
@@ -108,9 +109,9 @@ func (c *Checker) emitZone(z zone) bool {
 	return true
 }
 
-// makeAbsent makes the key absent, or returns false. It prefers an exit from the current value, which
-// consumes no item. Otherwise it uses a deleter, preceded by all pending overwriters, whose values
-// are then never observed.
+// makeAbsent makes the key absent, or returns false. It prefers an exit from the current value,
+// which consumes no item. Otherwise it uses a deleter, preceded by all pending overwriters, whose
+// values are then never observed.
 func (c *Checker) makeAbsent(now world.Time) bool {
 	switch {
 	case c.tryExit(now):
@@ -123,6 +124,7 @@ func (c *Checker) makeAbsent(now world.Time) bool {
 	return true
 }
 
+// emitDeleter emits the pending deleter whose window ends first. There must be one.
 func (c *Checker) emitDeleter() {
 	c.takeExit(c.emit(c.pending[deleter].Pop()))
 	c.setAbsent()
@@ -141,8 +143,8 @@ func (c *Checker) setPresent(way register.Value) {
 	c.exitValue = way
 }
 
-// flushCreators emits pending creators while the key is absent or can take an exit. It is called before
-// the current state is overwritten.
+// flushCreators emits pending creators while the key is absent or can take an exit. It is called
+// before the current state is overwritten.
 func (c *Checker) flushCreators(now world.Time) {
 	c.tryExit(now)
 	for c.absent && len(c.pending[creator]) > 0 {
@@ -150,14 +152,15 @@ func (c *Checker) flushCreators(now world.Time) {
 	}
 }
 
-// emitCreator emits the first pending creator, and takes the exit from its value if one is available.
+// emitCreator emits the first pending creator, and takes the exit from its value if one is
+// available.
 func (c *Checker) emitCreator(now world.Time) {
 	c.setPresent(c.emit(c.pending[creator].Pop()))
 	c.tryExit(now)
 }
 
-// tryExit makes the key absent if an exit from its current value is available, and reports whether it
-// did.
+// tryExit makes the key absent if an exit from its current value is available, and reports whether
+// it did.
 func (c *Checker) tryExit(now world.Time) bool {
 	if c.absent || c.exitValue == register.Absent || c.exits[c.exitValue].from > now {
 		return false
@@ -167,6 +170,8 @@ func (c *Checker) tryExit(now world.Time) bool {
 	return true
 }
 
+// emitAll emits all pending items of class k, in no particular order. The caller must ensure that
+// the current state allows them, and must update that state.
 func (c *Checker) emitAll(k class) {
 	for _, e := range c.pending[k] {
 		if way := c.emit(e.Value); k == absentRead {
@@ -186,6 +191,7 @@ func (c *Checker) emit(e entry) (way register.Value) {
 	return e.exitValue
 }
 
+// emitChain appends the steps of the chain that starts at head to the order.
 func (c *Checker) emitChain(head int32) {
 	order := c.order
 	for i := head; i != none; i = c.next[i] {

@@ -20,18 +20,26 @@ type arrangement struct {
 	// applied marks the steps that take part in the order: the steps that certainly took effect
 	// and, transitively, the writes that those steps observed.
 	applied []bool
-	// For each write, next is the swap that replaced its value, head is its block, and depth is its
-	// position in the block.
-	next, head, depth []int32
-	// For each write, seen is the earliest return time among the write and the weak reads of its
-	// value. called is the latest call time among the write and the linearizable reads of its
-	// value.
-	seen, called []world.Time
-	// For each block, first is the latest time at which the block's first step can have taken
-	// effect, and last is the earliest time at which its last step can have taken effect.
-	first, last []world.Time
-	order       []int32
-	edges       []edge
+	// next holds, for each write, the swap that replaced its value, or none.
+	next []int32
+	// head holds the block of each write that took effect, and none for other steps.
+	head []int32
+	// depth holds the position of each write in its block.
+	depth []int32
+	// seen holds, for each write, the earliest return time among the write and the weak reads of
+	// its value.
+	seen []world.Time
+	// called holds, for each write, the latest call time among the write and the linearizable reads
+	// of its value.
+	called []world.Time
+	// first holds, for each block, the latest time at which its first step can have taken effect.
+	first []world.Time
+	// last holds, for each block, the earliest time at which its last step can have taken effect.
+	last []world.Time
+	// order is the order of the blocks that sort has found.
+	order []int32
+	// edges holds the constraints that the clients' sessions impose.
+	edges []edge
 }
 
 // edge requires one block to precede another.
@@ -73,6 +81,7 @@ func (s *search) groupBlocks() {
 	}
 }
 
+// root returns the representative of the block of step i, and halves the path to it.
 func (s *search) root(i int32) int32 {
 	for s.parent[i] != i {
 		s.parent[i] = s.parent[s.parent[i]]
@@ -92,8 +101,8 @@ func (s *search) guessesInBlock(root int32) guesses {
 	return why
 }
 
-// linkSwaps follows the swaps from the first write of each block. If a value was replaced twice or swaps
-// form a cycle, it returns a step of that block; otherwise it returns none.
+// linkSwaps follows the swaps from the first write of each block. If a value was replaced twice or
+// swaps form a cycle, it returns a step of that block; otherwise it returns none.
 func (s *search) linkSwaps() (bad int32) {
 	n := len(s.steps)
 	s.next = slices.Repeat([]int32{none}, n)
@@ -117,6 +126,7 @@ func (s *search) linkSwaps() (bad int32) {
 			s.head[w], s.depth[w] = int32(i), depth
 		}
 	}
+	// A write that no walk has reached is part of a cycle of swaps.
 	for i := range s.steps {
 		if s.applied[i] && s.steps[i].isWrite() && s.head[i] == none {
 			return int32(i)
@@ -125,8 +135,8 @@ func (s *search) linkSwaps() (bad int32) {
 	return none
 }
 
-// computeBounds computes the time bounds of the blocks. If the order within a block contradicts real time,
-// it returns a write of that block; otherwise it returns none.
+// computeBounds computes the time bounds of the blocks. If the order within a block contradicts
+// real time, it returns a write of that block; otherwise it returns none.
 func (s *search) computeBounds() (bad int32) {
 	n := len(s.steps)
 	s.seen, s.called = make([]world.Time, n), make([]world.Time, n)
@@ -165,8 +175,9 @@ func (s *search) computeBounds() (bad int32) {
 	return none
 }
 
-// addSessionEdges adds an edge for each pair of blocks that a client observed in succession. If a client
-// observed the writes of one block out of order, it returns one of them; otherwise it returns none.
+// addSessionEdges adds an edge for each pair of blocks that a client observed in succession. If a
+// client observed the writes of one block out of order, it returns one of them; otherwise it
+// returns none.
 func (s *search) addSessionEdges() (bad int32) {
 	s.edges = s.edges[:0]
 	for _, session := range s.sessions {
@@ -203,6 +214,7 @@ func (s *search) sort() (cycle []int32) {
 		}
 	}
 	slices.SortStableFunc(byFirst, func(a, b int32) int { return cmp.Compare(s.first[a], s.first[b]) })
+	// waits counts the explicit predecessors of each block that have not been ordered yet.
 	waits, followers := make([]int32, len(s.steps)), map[int32][]int32{}
 	for _, e := range s.edges {
 		waits[e.to]++

@@ -40,6 +40,7 @@ const (
 // Step is the effect of one client's operation on one key.
 type Step struct {
 	register.Step
+	// Client identifies the session whose program order the step belongs to.
 	Client int
 	// WeakRead marks a weak read, which only has to satisfy the Level.
 	WeakRead bool
@@ -72,14 +73,15 @@ type search struct {
 	// writers holds the writes of each value, in step order.
 	writers map[register.Value][]int32
 	// writerOf is the writer of the value that each step observed, or none if it is not yet known.
-	// guessed marks the steps with several candidates.
 	writerOf []int32
-	guessed  []bool
+	// guessed marks the steps with several candidates.
+	guessed []bool
 	// sessions holds each client's completed weak reads and, at level OwnWrites, its completed
 	// writes.
 	sessions [][]int32
 	// replaced is the result of register.ReplacedBefore.
 	replaced []world.Time
+	// workLeft is the rest of workMax. It is negative once the search has given up.
 	workLeft int
 	arrangement
 }

@@ -89,6 +89,8 @@ func (s *search) solve() (found bool, why guesses) {
 			return found, nil
 		}
 		s.writerOf[r] = none
+		// If the guess for r played no part in the conflict, no other candidate can resolve it. The
+		// search jumps back to a guess that did (conflict-directed backjumping).
 		if !blamed[r] {
 			return false, blamed
 		}
@@ -120,6 +122,9 @@ func (s *search) findUnsatisfied() int32 {
 // earliest suitable version. It returns a read that has no suitable version, or none if every read
 // was matched.
 func (s *search) replay() int32 {
+	// Each write creates a version. place holds the position of each write in the order, since
+	// holds the earliest time at which each position can have existed, and versions holds the
+	// positions of each value.
 	place := make([]int32, len(s.steps))
 	since := make([]world.Time, 0, len(s.steps))
 	versions := map[register.Value][]int32{}
@@ -133,6 +138,7 @@ func (s *search) replay() int32 {
 			now = max(now, s.called[w])
 		}
 	}
+	// sees returns the first position, at floor or later, that read r can have observed, or none.
 	sees := func(r, floor int32) int32 {
 		all := versions[s.steps[r].Value]
 		n, _ := slices.BinarySearch(all, floor)
@@ -150,6 +156,8 @@ func (s *search) replay() int32 {
 		return none
 	}
 	for _, session := range s.sessions {
+		// floor is the newest position that the client has observed. free is its latest read
+		// without a writer, which is to blame if a later step needs an older position.
 		floor, free := int32(0), int32(none)
 		for _, i := range session {
 			w := i

@@ -45,15 +45,20 @@ type Step struct {
 	// Call and Ret are inclusive bounds on the instant at which the step took effect.
 	Call, Ret world.Time
 	// Op is the index of the operation in the history.
-	Op            int32
-	Value, Expect Value
-	Kind          Kind
+	Op int32
+	// Value is the value that a read observed, or that a write or a swap stores.
+	Value Value
+	// Expect is the value that a conditional operation expected, and Anything for other steps.
+	Expect Value
+	Kind   Kind
 	// Certain reports that the step certainly took effect. Otherwise Ret is Never, so an order can
 	// place the step last to express that it had no observable effect.
 	Certain bool
-	// Open is set if shrinking removed the step's response, and Weak is set if shrinking removed
-	// its condition. These flags determine the note that the report shows for the step.
-	Open, Weak bool
+	// Open is set if shrinking removed the step's response. Like Weak, it determines the note that
+	// the report shows for the step.
+	Open bool
+	// Weak is set if shrinking removed the step's condition.
+	Weak bool
 }
 
 // Apply is the sequential specification. It returns the state after the step, or false if the step
@@ -75,8 +80,8 @@ func (s *Step) Apply(state Value) (ok bool, next Value) {
 // ValueUnknown reports whether s is a read whose value is only known to differ from Expect.
 func (s *Step) ValueUnknown() bool { return s.Kind == Read && s.Value == Anything }
 
-// Observed returns the value that the step observed if it took effect. It returns Absent if the step
-// observed an absent key, or no particular value.
+// Observed returns the value that the step observed if it took effect. It returns Absent if the
+// step observed an absent key, or no particular value.
 func (s *Step) Observed() Value {
 	switch {
 	case s.Kind == Read && s.Value != Anything:

@@ -32,6 +32,7 @@ var oracleModel = porcupine.Model{
 		case s.Kind == register.Write, matches:
 			return true, s.Value
 		default:
+			// A swap that does not match can only be one that never took effect.
 			return !s.Certain, holds
 		}
 	},

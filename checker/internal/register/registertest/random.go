@@ -17,7 +17,10 @@ import (
 
 // Shape holds the parameters of a random history.
 type Shape struct {
-	Ops, Clients int
+	// Ops is the number of operations to generate.
+	Ops int
+	// Clients is the number of sequential clients, which bounds the concurrency.
+	Clients int
 	// Span bounds the duration of a step and of the pause before it. Small values produce ties.
 	Span int
 	// Unknown is the fraction of writes whose outcome is unknown.
@@ -72,6 +75,7 @@ func Random(r *rand.Rand, s Shape) Steps {
 	sum := xslices.Sum(mix, func(weight int) int { return weight })
 	kinds := make([]int, s.Ops)
 	steps := make([]register.Step, s.Ops)
+	// free holds the earliest time at which each client can invoke its next operation.
 	free := make([]world.Time, s.Clients)
 	var acts []effect
 	for i := range steps {
@@ -110,7 +114,8 @@ func Random(r *rand.Rand, s Shape) Steps {
 	return Steps{steps, s.Ops + 1}
 }
 
-// applyStep applies a step to the register and fills in its arguments and result.
+// applyStep applies a step to the register and fills in its arguments and result. kind is an index
+// into Shape.Mix. state is the value of the register, and last is the highest value written so far.
 func applyStep(r *rand.Rand, st *register.Step, kind int, a effect, state, last *register.Value) {
 	acts := a.at != register.Never
 	expect := *state
