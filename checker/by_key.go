@@ -7,6 +7,16 @@ import (
 	"ordeal/checker/internal/register"
 )
 
+// Linearizability is local: a history is linearizable if and only if the history of each object is
+// (Herlihy and Wing, 1990). Each key can therefore be checked by itself, which keeps the searches
+// small and lets them run in parallel. This file groups the operations by key, and reduces the six
+// kinds of register operations to three kinds of steps:
+//
+//	get, scan              Read
+//	put, delete            Write
+//	cas or cad, swapped    Swap
+//	cas or cad, refused    Read, of a value other than the expected one
+
 // The engines represent a key's history as steps on interned values.
 type (
 	value = register.Value
@@ -38,8 +48,9 @@ type keyHistory struct {
 
 // loader builds the steps of one key at a time, reusing its buffers.
 type loader struct {
-	h        Operations
-	buf      OpBuffer
+	h   Operations
+	buf OpBuffer
+	// interner numbers the values of the current key. Each key has its own numbers.
 	interner interner
 	steps    []step
 }

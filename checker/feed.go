@@ -37,8 +37,9 @@ func (s Span) String() string {
 // Change is a put or a delete in a store with revisions. Only a requested delete can have a range.
 type Change struct {
 	Span
-	Value   string `json:"value,omitempty"`
-	Deleted bool   `json:"deleted,omitempty"`
+	Value string `json:"value,omitempty"`
+	// Deleted is set for a delete, which has no Value.
+	Deleted bool `json:"deleted,omitempty"`
 	// Revision is the revision at which the change took effect. It is 0 in a request.
 	Revision int64 `json:"revision,omitempty"`
 	// Created is the revision that created the key, and Version the number of puts since then,
@@ -97,8 +98,9 @@ type Notification struct {
 	// watch.
 	Compacted int64 `json:"compacted,omitempty"`
 	// Revision is the revision of the store.
-	Revision int64    `json:"revision,omitempty"`
-	Events   []Change `json:"events,omitempty"`
+	Revision int64 `json:"revision,omitempty"`
+	// Events holds the changes that the response delivers, in the order of their delivery.
+	Events []Change `json:"events,omitempty"`
 }
 
 // IsProgress reports whether n states that all events up to n.Revision have been delivered.

@@ -14,6 +14,16 @@ import (
 	"ordeal/world"
 )
 
+// This file chooses the algorithm for one key. With the engine Auto, it tries them from the
+// cheapest to the most general:
+//
+//	1. Package linear, which needs unique values and no search.
+//	2. Package frontier, on the steps that the tightener leaves.
+//	3. Porcupine, only if Options.Repeats is set and the frontier search is too wide.
+//
+// An algorithm that cannot decide a key reports the reason instead of a verdict, so that the
+// message can tell the user what to change.
+
 // The number of steps passed to porcupine at once is bounded, since its memory use is quadratic:
 // 10,000 steps with a concurrency of ten take 0.8 GB. The larger bound applies if porcupine was
 // selected explicitly. A key that exceeds the bound is UNKNOWN.

@@ -13,7 +13,8 @@ import (
 // that client's proc may use it.
 type Recorder struct {
 	client int
-	ops    []*Op
+	// ops holds pointers, so that the result of Begin stays valid when the slice grows.
+	ops []*Op
 	// lastOK is the return time of the latest successful operation.
 	lastOK world.Time
 }
@@ -75,6 +76,7 @@ func Merge(recs ...*Recorder) *History {
 	return h
 }
 
+// byInvocation is the order of History.Ops.
 func byInvocation(a, b Op) int {
 	return cmp.Or(cmp.Compare(a.Invoke, b.Invoke), cmp.Compare(a.Client, b.Client))
 }

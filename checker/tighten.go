@@ -6,6 +6,16 @@ import (
 	"ordeal/checker/internal/register"
 )
 
+// The cost of a search grows exponentially with the number of overlapping steps, and a write of
+// unknown outcome overlaps everything after its invocation. Unique values bound most of these
+// writes. For example, given
+//
+//	put 7      invoked at 10, outcome unknown
+//	get → 7    invoked at 20, returned at 25
+//
+// the put certainly took effect, and did so by time 25. Without any read of 7, it can be ordered
+// last, and is dropped.
+
 // tightener reduces the steps of one key to fewer and shorter ones without changing whether they
 // are linearizable. It relies on unique values: each value is written by one step, so the key holds
 // it during one contiguous period that starts with that step.

@@ -25,4 +25,20 @@
 //
 // A malformed file is read up to the error (see Broken), and the rest is reported as unchecked. A
 // truncated last line, as left by a crashed writer, does not prevent OK.
+//
+// # Events and whole operations
+//
+// Most files have one of two layouts. Jepsen records the invocation and the completion of an
+// operation as separate events, which are paired by their process:
+//
+//	{:process 0, :type :invoke, :f :write, :value 3}
+//	{:process 0, :type :ok,     :f :write, :value 3}
+//
+// Other tools record a whole operation on one line, with the times of its call and its return:
+//
+//	{"client": 0, "op": "put", "key": "x", "value": 3, "call": 10, "return": 25}
+//
+// Both become a call (event.go), so the stages after the third need not distinguish them. To
+// support another name for a field or an operation, add it to one of the tables instead of writing
+// a reader.
 package formats

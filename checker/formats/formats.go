@@ -41,7 +41,8 @@ type Broken struct {
 	Line int
 	// Truncated is true if only the last line is incomplete, as after a crash of the writer.
 	Truncated bool
-	Err       error
+	// Err describes the problem, without the line number.
+	Err error
 }
 
 func (b *Broken) Error() string { return fmt.Sprintf("line %d: %v", b.Line, b.Err) }
@@ -165,7 +166,8 @@ type reader struct {
 	// file is the index of the current file.
 	file int32
 	// clients holds the clients of all files, in order of first appearance.
-	clients       []*client
+	clients []*client
+	// clientsByName indexes clients. It is never iterated.
 	clientsByName map[clientName]*client
 	pairing
 	// fieldCache caches the results of lookupField.

@@ -10,6 +10,10 @@ import (
 	"ordeal/checker"
 )
 
+// checker.ReadJSONL also reads Ordeal's own format, but rejects any unknown field. This reader
+// counts such fields as unchecked input instead, and remembers the line of each operation for
+// messages.
+
 // nativeFields maps the names in Ordeal's own format to the fields of o.
 func nativeFields(o *checker.Op) map[string]any {
 	return map[string]any{

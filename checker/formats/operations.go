@@ -11,6 +11,15 @@ import (
 	"ordeal/internal/xslices"
 )
 
+// This file converts calls, whose arguments and results are still EDN values, to the typed
+// operations of a model. Keys and values become strings. For example, with keyed values, the call
+//
+//	:f :cas, :value [7 [1 2]]
+//
+// becomes a checker.CAS on the key "7" that expects "1" and writes "2". The conversion depends on
+// the model, because the same name can mean different things: :add inserts into a set, but
+// increments a counter.
+
 // converter converts the calls of a file to operations of a model.
 type converter struct {
 	f     *File

@@ -10,6 +10,15 @@ import (
 	"ordeal/checker"
 )
 
+// This file turns a parsed map into a row, and a row into an event. The same operation may be flat
+// or nested, so these two maps yield the same name, key and argument:
+//
+//	{"op": "put", "key": "x", "value": 1}
+//	{"input": {"op": "put", "key": "x", "value": 1}}
+//
+// A field that finds no place in the row is never dropped. It goes to row.extra, and is counted as
+// unchecked input.
+
 // row is one map of a file, indexed by the meanings of its fields. Its values are valid until the
 // next map is read; see scalarCache.intern.
 type row struct {

@@ -12,6 +12,11 @@ import (
 	"ordeal/world"
 )
 
+// The stream model checks records by their offsets, but not every file has them. If polls return
+// bare values, this file derives offsets: it links the records that a consumer received in
+// succession into chains, and orders the chains by the times of their sends. The model can then
+// check the history like any other.
+
 // isStreamOps reports whether a value is a list of stream operations, as in Jepsen's Kafka test:
 // [[:send key value] [:poll]], which completes as [[:send key [offset value]] [:poll {key [[offset
 // value] ...]}]].

@@ -9,6 +9,16 @@ import (
 	"ordeal/checker"
 )
 
+// A verdict covers only the input that was understood. This file keeps account of the rest. Each
+// kind of unchecked input answers two questions:
+//
+//	CouldHide     Could the history have a violation that the check did not see?
+//	CouldExplain  Could a violation that the check found be legitimate?
+//
+// An unknown field, for example, could do both. If it is the key, the operations that seem to share
+// a register are independent. If it is a result, nothing has checked it. A failed write can do
+// neither, because it had no effect.
+
 // Unchecked counts the operations, fields or lines of one kind that were excluded from the check.
 type Unchecked struct {
 	// What describes the items, such as `field "ttl"`, and Reason explains why they are not
@@ -40,6 +50,7 @@ type Unchecked struct {
 	varies bool
 }
 
+// String formats u as one line of output, with its count and the line of its first occurrence.
 func (u Unchecked) String() string {
 	if u.Line > 0 {
 		return fmt.Sprintf("unchecked: %s (%d, first in line %d): %s", u.What, u.Count, u.Line, u.Reason)
@@ -65,6 +76,7 @@ func (f *File) skip(line int, u Unchecked) *Unchecked {
 	return &f.unchecked[at]
 }
 
+// sameKind reports whether u and o are counted together.
 func (u *Unchecked) sameKind(o Unchecked) bool { return u.What == o.What && u.Reason == o.Reason }
 
 // Unchecked returns the input that was excluded from the last check.
@@ -162,6 +174,8 @@ func (f *File) hasIndependentViolation(r *checker.Result, h checker.Operations) 
 // which it occurs, and a command that maps it.
 type NotUnderstoodError struct{ error }
 
+// notUnderstood returns a NotUnderstoodError. The message should end with a command that resolves
+// the problem.
 func notUnderstood(format string, args ...any) error {
 	return &NotUnderstoodError{fmt.Errorf(format, args...)}
 }

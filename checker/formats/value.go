@@ -180,6 +180,7 @@ type interner struct {
 
 // internedText is the form in which a text is displayed, and the type with which it first occurred.
 type internedText struct {
+	// shown is the text in the history. A keyword has its colon.
 	shown string
 	kind  kind
 }

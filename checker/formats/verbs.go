@@ -218,6 +218,7 @@ func parseOps(text string) (map[string]string, error) {
 
 func isComma(r rune) bool { return r == ',' }
 
+// opNames lists the meanings of operations that -ops takes, for messages.
 func opNames() string {
 	return ignored + ", " + strings.Join(slices.Sorted(maps.Keys(opKindsByName)), ", ")
 }

@@ -14,6 +14,12 @@ import (
 	"ordeal/checker/internal/ddmin"
 )
 
+// Porcupine reports only whether a history is linearizable. This file derives a counterexample by
+// running it repeatedly: first on prefixes of the history, to find the first wrong response, and
+// then on subsets of the earlier operations. The model is opaque, so nothing shows which operations
+// depend on each other. The search instead observes the states in which the model rejects the wrong
+// operation, and accepts a subset only if it reaches the same states.
+
 const (
 	// shrinkBudget limits the total number of operations in the candidates for a counterexample.
 	shrinkBudget = 2_000_000

@@ -10,6 +10,15 @@ import (
 	"ordeal/internal/xslices"
 )
 
+// A bank is a set of accounts. A transfer changes several balances by amounts that sum to 0, and a
+// read returns all balances at once:
+//
+//	transfer {a -5, b 5}
+//	get → {a 95, b 105}
+//
+// A read with another total has observed only a part of a transfer, or a transfer that was applied
+// only in part. The initial balances are not recorded, so the first read defines the total.
+
 // balanceMax bounds amounts, so that sums do not overflow.
 const balanceMax = 1 << 50
 

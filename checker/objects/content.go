@@ -9,6 +9,11 @@ import (
 	"ordeal/world"
 )
 
+// If each value is inserted once, a removal identifies its insertion, and the history of a
+// container reduces to one interval per value. An enqueue during [1, 3] and a dequeue of the same
+// value during [7, 9] prove that the value was present throughout (3, 7). The rules for queues
+// (queue.go) and stacks (stack.go) compare these intervals, and need no search.
+
 // element is a value that exactly one operation inserted into a queue or a stack.
 type element struct {
 	value string

@@ -31,12 +31,15 @@ func checkQueue(k *keyed) *violation {
 
 func checkBag(k *keyed) *violation { return k.firstViolation((*keyed).checkBagRules) }
 
+// checkQueueRules checks the order and the empty reads of a queue. Unlike checkQueue, it returns
+// any violation, not necessarily the earliest.
 func (k *keyed) checkQueueRules() *violation {
 	return k.checkContainer(queueModel(), func(c *content) *violation {
 		return cmp.Or(c.checkFIFO(), c.checkEmptyReads())
 	})
 }
 
+// checkBagRules is like checkQueueRules without the order.
 func (k *keyed) checkBagRules() *violation {
 	return k.checkContainer(bagModel(), (*content).checkEmptyReads)
 }

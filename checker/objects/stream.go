@@ -29,8 +29,9 @@ func checkIDs(k *keyed) *violation {
 
 // record is a value at an offset, and the operation that observed it.
 type record struct {
-	offset   int64
-	value    string
+	offset int64
+	value  string
+	// observer is the send that was given this offset, or the poll that returned it.
 	observer *checker.Op
 }
 

@@ -49,6 +49,7 @@ type knownChange struct {
 // changeLog holds the known changes of a store.
 type changeLog struct {
 	*keyed
+	// changes holds every change that a response has revealed or implied.
 	changes map[changeID]knownChange
 	// sorted holds the changes in the order of their revisions, once all are known.
 	sorted []knownChange

@@ -12,6 +12,15 @@ import (
 	"ordeal/world"
 )
 
+// The causal chain at the top of a failed run's page leads from the fault to the symptom:
+//
+//	2.000 s  fault      kill store(2): s2 down
+//	5.000 s  invariant  Two leaders: in region 7
+//	6.000 s  event      store 1 acknowledged a put
+//	7.000 s  failure    store 2 served a read without it
+//
+// The faults are selected by time and by region only. They are likely causes, not proven ones.
+
 const (
 	// chainFaultsMax is the maximum number of faults in the causal chain. The latest ones are kept.
 	chainFaultsMax = 2

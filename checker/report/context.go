@@ -38,6 +38,7 @@ func span(v *checker.Violation) timeRange {
 	return spanOfOps(v.Ops)
 }
 
+// isTimed reports whether the time of a violation is known.
 func isTimed(v *checker.Violation) bool { return len(v.Ops) > 0 || v.At > 0 }
 
 // spanOfOps returns the time range of operations, or the zero range if there are none. An open

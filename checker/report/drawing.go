@@ -227,6 +227,7 @@ func textWidth(o *checker.Op) int {
 	return int(max(float64(letters)*charWidth, float64(clock)*smallCharWidth)) + boxPadding
 }
 
+// formatOpTimes formats the interval of an operation, as in "4.210 – 4.215 s".
 func formatOpTimes(o *checker.Op) string {
 	from := strings.TrimSuffix(checker.Clock(o.Invoke), " s")
 	if o.Return == checker.Never {

@@ -15,6 +15,7 @@ func formatBoundary(key []byte, none string) string {
 	return clip(strconv.Quote(string(key[:min(len(key), textMax)])))
 }
 
+// storeName returns the short name of a store, such as "s2". Its log lines have the same name.
 func storeName(n world.NodeID) string { return "s" + strconv.FormatUint(uint64(n), 10) }
 
 // head returns the first n items, or all of them if there are fewer.

@@ -9,6 +9,11 @@ import (
 	"ordeal/world"
 )
 
+// This file has the sequential model of one key. Its state holds what is known about the key, which
+// may be incomplete: after a write of unknown outcome, the revision of the last change is only a
+// lower bound. A later response that reports the revision makes it exact, and all further responses
+// must then agree.
+
 // state is the state of one key.
 type state struct {
 	// found reports whether the key exists. If it does, value is its value.

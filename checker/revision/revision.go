@@ -12,6 +12,11 @@
 // searches for a linearization of each key under the sequential model in model.go. Revisions fix
 // the order of most operations, so only those without one, such as writes of unknown outcome,
 // widen the search. A transaction on several keys is tied together only by its revision.
+//
+// For example, let put x = "a" return revision 5, and put x = "b" return revision 8. A read of x at
+// revision 6 or 7 must return "a", whenever it runs, until a compaction at revision 8 makes the
+// store refuse it. A read of the current state that begins after the second put has returned must
+// report at least revision 8.
 package revision
 
 import (

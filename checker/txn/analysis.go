@@ -6,6 +6,12 @@ import (
 	"ordeal/checker"
 )
 
+// The analysis reduces a history to what the dependency graphs need: which transactions committed,
+// and which version of each key each of them read or wrote. It runs once, and all levels share its
+// result. On the way it reports the anomalies that a single read reveals, such as a read of an
+// aborted write. Most of these exclude their key from the graphs, since its versions have no
+// meaningful order.
+
 // use is the externally visible access of one transaction to one key.
 type use struct {
 	txn, key int32

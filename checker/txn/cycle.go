@@ -5,6 +5,11 @@ import (
 	"slices"
 )
 
+// Any cycle proves a violation, but a reader can follow only a short one. A topological sort has
+// already shown that there is a cycle, and has ruled out the nodes that precede all cycles. This
+// file searches the other nodes for the cycle with the fewest transactions, within a bounded
+// effort.
+
 // cycleSteps bounds the search for a shorter cycle. The first cycle is found regardless of the
 // bound.
 const cycleSteps = 20_000_000

@@ -22,6 +22,18 @@
 // time after its invocation, or never. It counts as committed once a committed transaction observes
 // it, and its own reads are then checked too, if their results are known.
 //
+// # Example
+//
+// Two concurrent transactions each read the key that the other appends to:
+//
+//	T1: read x → [], append 1 to y
+//	T2: read y → [], append 2 to x
+//
+// T1 did not observe the append of T2, so it must precede T2. For the same reason, T2 must precede
+// T1. No serial order satisfies both, so the history is not serializable. It does satisfy snapshot
+// isolation, under which both transactions may read before either commits. This anomaly is write
+// skew, which Elle calls G2-item.
+//
 // # Lists
 //
 // Lists are checked exactly, in linear time and memory. The longest read of a key gives the order

@@ -9,6 +9,7 @@ import (
 // arc is an edge between nodes, labeled with a key. key is none if it can be derived from the
 // endpoints.
 type arc struct {
+	// from and to are nodes of the graph, unlike the ends of an edge, which are transactions.
 	from, to int32
 	key      int32
 	// rw marks an anti-dependency. Otherwise both transactions wrote the key.
@@ -57,6 +58,8 @@ type addedEdge struct {
 	txns []int32
 }
 
+// newDynamic returns g without added edges. order must be a complete topological order of g.
+// insertEdge changes it in place.
 func newDynamic(g *graph, order []int32) *dynamic {
 	d := &dynamic{graph: g, order: order, nodeIndex: make([]int32, g.nodes), last: make([]int32, g.nodes),
 		seen: make([]int32, g.nodes), via: make([]int32, g.nodes), by: make([]int32, g.nodes)}

@@ -8,6 +8,10 @@ import (
 	"ordeal/internal/xslices"
 )
 
+// A proof is a path through the nodes of a graph, many of which are auxiliary. This file converts
+// it to dependencies between transactions, labels each with its kind and key, and adds the
+// transactions that a reader needs in order to verify it. messages.go then words the result.
+
 // explain converts the proof of a violation of level l into an anomaly.
 func (an *analysis) explain(l Level, p *proof) anomaly {
 	if p.conflict != nil {

@@ -90,6 +90,8 @@ func (g *graph) finalize() {
 	g.from, g.to = nil, nil
 }
 
+// successors returns the targets of the edges from v. It requires finalize. The caller must not
+// modify the result.
 func (g *graph) successors(v int32) []int32 { return g.out[g.head[v]:g.head[v+1]] }
 
 // topologicalOrder returns a topological order. It omits the nodes in or reachable from a cycle, so

@@ -82,6 +82,7 @@ func (an *analysis) searchSerialOrder(inTime bool) (a decision, at int) {
 // its content, or 0 if it is absent.
 type serialModel struct {
 	*analysis
+	// ids numbers each distinct content from 1, so that equal lists have equal IDs.
 	ids map[content]uint32
 }
 

@@ -12,6 +12,12 @@
 //     their outcomes are unknown, the search tracks only how many of them have taken effect.
 //   - A configuration is dropped if another configuration is equal except that it has used only a
 //     subset of the operations with unknown outcome.
+//
+// For example, let put 1 and put 2 overlap on an absent key, and let put 1 return first. At that
+// response there are two configurations: the state 1 with put 2 still to come, and the state 1 with
+// put 2 already applied. When put 2 returns, the first becomes the state 2, and the second stays at
+// 1. A later read of either value keeps one of them. A read of any other value keeps none, which
+// proves that the history is not linearizable.
 package frontier
 
 import (
@@ -83,8 +89,10 @@ const OverlapMax = 128
 
 // Search is a history and its model. Operations are identified by their index in Spans.
 type Search[S comparable] struct {
+	// Spans holds the operations, in any order.
 	Spans []Span
-	Step  Model[S]
+	// Step must be deterministic. The search calls it many times for each operation.
+	Step Model[S]
 	// Start is the initial state.
 	Start S
 	// Hint, if not nil, reports whether op is worth trying in a state. It affects only the speed.

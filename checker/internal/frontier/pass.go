@@ -26,7 +26,8 @@ const (
 
 // point is a state of the model, with a bit for each open operation that has taken effect.
 type point[S comparable] struct {
-	state   S
+	state S
+	// applied is a bit set, indexed by schedule.slots.
 	applied [OverlapMax / 8]byte
 }
 

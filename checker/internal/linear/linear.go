@@ -23,6 +23,11 @@
 //     every combination. If the sweep fails and such a delete could matter, the history is
 //     undecided.
 //
+// For example, a put of 1 during [0, 2] and a read of 1 during [8, 9] form a chain with first = 2
+// and last = 8. The key must hold 1 throughout [2, 8], so the chain is a zone. A put of 2 during
+// [4, 5] would have to take effect inside that zone, and the history fails. A put of 2 during [4,
+// 12] is an item whose window is clipped to [8, 12].
+//
 // Zones are due to Gibbons and Korach. Chains of swaps are used by Rystsov's and Redpanda's
 // checkers. The treatment of deletes and unknown outcomes is specific to this package.
 //
@@ -65,7 +70,8 @@ type Checker struct {
 	appliedCount int
 	// next initially links each read of a value to the following read. After buildChains, it links
 	// each step of a chain to the following step.
-	next  []int32
+	next []int32
+	// zones and items are sorted by time once sortAndClip has run.
 	zones []zone
 	items []item
 	// slots maps each step to the item whose window starts at the step's call, or to the zone that

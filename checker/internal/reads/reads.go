@@ -12,6 +12,10 @@
 // A value that was written more than once, or the absence of a value, may have several possible
 // writers. The search then guesses one, and backtracks if the guess is part of a cycle (search.go).
 // The number of step visits is bounded; beyond the bound the history is undecided.
+//
+// For example, let put 1 return before put 2 is invoked. A client that later reads 1 satisfies
+// Stale. It also satisfies Monotonic, unless it has read 2 before, and OwnWrites, unless it has
+// read or written 2 before. A read of 3 satisfies no level.
 package reads
 
 import (
@@ -86,6 +90,8 @@ type search struct {
 	arrangement
 }
 
+// newSearch prepares a search on a copy of steps. It adds a write of the initial value before all
+// other steps, so that every read, including one of the initial state, needs a writer.
 func newSearch(steps []Step, start register.Value, level Level) *search {
 	s := &search{level: level, workLeft: workMax, writers: map[register.Value][]int32{}}
 	first := register.Step{
