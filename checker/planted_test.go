@@ -40,7 +40,7 @@ var plantedBugs = []testutil.PlantedBug{
 	{"internal/linear/sweep.go", "c.exits[c.exitValue].from > now {", "planted(N, c.exits[c.exitValue].from > now, false) {"},
 	{"internal/linear/sweep.go", "case len(c.pending[deleter]) == 0:", "case len(c.pending[deleter]) == planted(N, 0, 1):"},
 	{"internal/linear/exit.go", "cl.consumer == none && s.Call <= until {", "cl.consumer == none && planted(N, s.Call <= until, false) {"},
-	{"internal/linear/exit.go", "exit{max(way.from, s.Call), w, v}", "exit{planted(N, max(way.from, s.Call), way.from), w, v}"},
+	{"internal/linear/exit.go", "exit{from: max(way.from, s.Call),", "exit{from: planted(N, max(way.from, s.Call), way.from),"},
 	{"internal/linear/sweep.go", ".Push(it.to, 0, e)", ".Push(planted(N, it.to, -it.to), 0, e)"},
 	{"internal/frontier/pass.go", "w.Spans[op].Mode == Reader && !c.has(w.slots[op]) {", "planted(N, w.Spans[op].Mode == Reader, true) && !c.has(w.slots[op]) {"},
 	{"internal/frontier/pass.go", "w.step(c, op); ok {", "w.step(c, op); ok && planted(N, true, next.state != c.state) {"},
