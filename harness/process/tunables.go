@@ -1,6 +1,7 @@
 package process
 
 import (
+	"errors"
 	"fmt"
 	"hash/fnv"
 	"io/fs"
@@ -93,9 +94,16 @@ func (s Settings) choose(seed uint64, workload string) Settings {
 // tune sets s.Tunables to the adapter's settings, restricted by -set and -args. It must be
 // called once the executables are known.
 func (c *command) tune(s *Settings) error {
+	tuner, isTuner := As[Tuner](c.Adapter)
+	_, hasTunables := As[interface{ Tunables(Settings) []Tunable }](c.Adapter)
+	if hasTunables && !isTuner {
+		// Otherwise, every run would silently use the defaults.
+		return errors.New("the adapter has Tunables but does not implement process.Tuner: " +
+			"add the method Milestones, which may return nil")
+	}
 	var all []Tunable
-	if t, ok := As[Tuner](c.Adapter); ok {
-		all = t.Tunables(*s)
+	if isTuner {
+		all = tuner.Tunables(*s)
 	}
 	var names, missing []string
 	for i, t := range all {

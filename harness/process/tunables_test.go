@@ -28,6 +28,17 @@ func tuned(pins, args string) (Settings, error) {
 	return c.Settings, err
 }
 
+// incompleteTuner lacks the method Milestones.
+type incompleteTuner struct{ Adapter }
+
+func (incompleteTuner) Tunables(Settings) []Tunable { return nil }
+
+func TestIncompleteTunerIsRefused(t *testing.T) {
+	t.Parallel()
+	c := &command{Config: Config{Adapter: incompleteTuner{}}, status: io.Discard}
+	require.ErrorContains(t, c.tune(&c.Settings), "add the method Milestones")
+}
+
 func TestSeedsChooseSettings(t *testing.T) {
 	t.Parallel()
 	free, err := tuned("", "-v")
