@@ -17,7 +17,7 @@ import (
 //	GoProgram{Name: "etcd", Module: "go.etcd.io/etcd/server/v3", Version: "v3.5.4"}
 //	GoProgram{Name: "db", Dir: "/src/db", Package: "./cmd/db", Tags: []string{"debug"}, Cgo: true}
 //
-// `go doc ./harness/internal/build Program` describes all fields.
+// [build.Program] describes all fields.
 type GoProgram = build.Program
 
 // Constant names an integer or a duration in the source of a [GoProgram] that the build makes

@@ -1,5 +1,5 @@
 // Package setup holds the steps and the time limits with which both simulated and real clusters get
-// their initial regions.
+// their initial regions. Sharing them lets a workload start from the same state in both.
 package setup
 
 import (
