@@ -52,8 +52,10 @@ var frequentCalls = map[bool][]wire.Call{
 // The client is the only user of its keys. A write with an unknown outcome may take effect at any
 // later time, so the client then abandons its keys and begins a new generation of them.
 type Client struct {
+	// env is the run that the client belongs to.
 	env Env
-	p   world.Proc
+	// p makes the calls, and supplies all random numbers.
+	p world.Proc
 	// cl performs library calls, and queries PD for regions and timestamps.
 	cl *kvclient.Client
 	// app sends calls through TiKV's protocol.
@@ -253,8 +255,11 @@ func (c *Client) span() apimodel.Span {
 }
 
 // address fills in the context of the call, and reports whether it is deliberately wrong.
+// rpc is true if the call uses TiKV's protocol. A hostile call may get a stale or future version,
+// an unknown peer or, with that protocol, another cluster's ID. A store must reject each of these.
 func (c *Client) address(rpc bool) (wrong bool) {
-	ctx, peer := c.call.GetContext(), c.leader
+	ctx := c.call.GetContext()
+	peer := c.leader
 	if ctx.ReplicaRead && (c.hostile || apimodel.IsRead(c.call)) {
 		peer = apigen.OneOf(c.p.Rand(), c.region.GetPeers()...)
 	}
@@ -300,6 +305,7 @@ func (c *Client) callStore() bool {
 	} else if resp, err := caller.CallStore(world.Addr{Node: to}, c.call, apiCallTimeout); err == nil {
 		got, rejection, more = wire.Inner(resp), resp.GetError(), resp.GetMore()
 	}
+	// Without a response, a write may still take effect at any time.
 	if got == nil {
 		c.region = nil
 		return apimodel.IsRead(c.call)

@@ -24,12 +24,14 @@ func (c *Client) keyValues() cluster.KeyValues {
 
 // callLibrary performs the call, and reports whether the model is still accurate.
 func (c *Client) callLibrary() bool {
-	kv, model := c.keyValues(), c.model
+	kv := c.keyValues()
+	model := c.model
 	// Garbage collection may abort the scan of an old snapshot, but must not change its result.
 	if _, scan := c.call.(*kvrpcpb.RawScanRequest); scan && c.env.Transactions && c.oneIn(2) {
 		defer func(now *apimodel.Model) { c.model = now }(c.model)
 		i := c.p.Rand().IntN(len(c.timestamps))
-		kv, model = c.cl.Txn().At(c.timestamps[i]), c.snapshots[i]
+		kv = c.cl.Txn().At(c.timestamps[i])
+		model = c.snapshots[i]
 	}
 	got, err := c.libraryResponse(kv)
 	step := model.Step(c.call, c.span(), false)
@@ -71,10 +73,12 @@ func (c *Client) libraryResponse(kv cluster.KeyValues) (resp proto.Message, err 
 			return &kvrpcpb.RawDeleteRangeResponse{}, err
 		}
 	case *kvrpcpb.RawCASRequest:
-		got, found := &kvrpcpb.RawCASResponse{}, false
+		got := &kvrpcpb.RawCASResponse{}
+		found := false
 		r.Delete = r.Delete && raw
 		if r.Delete {
-			r.Value, r.PreviousNotExist = nil, false
+			r.Value = nil
+			r.PreviousNotExist = false
 			got.Succeed, got.PreviousValue, found, _, err = c.cl.CompareAndDelete(r.Key, r.PreviousValue)
 		} else {
 			got.Succeed, got.PreviousValue, found, _, err = kv.CompareAndSwap(
@@ -111,7 +115,8 @@ func (c *Client) libraryBatchGet(keys [][]byte) (_ proto.Message, err error) {
 
 // libraryScan performs a scan. Half of the forward scans fetch one page at a time.
 func (c *Client) libraryScan(kv cluster.KeyValues, r *kvrpcpb.RawScanRequest) (_ proto.Message, err error) {
-	got, limit := &kvrpcpb.RawScanResponse{}, int(r.Limit)
+	got := &kvrpcpb.RawScanResponse{}
+	limit := int(r.Limit)
 	switch {
 	case r.Reverse:
 		got.Kvs, _, err = c.cl.ReverseScan(r.EndKey, r.StartKey, limit)

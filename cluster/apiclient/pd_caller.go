@@ -31,6 +31,7 @@ const (
 // a model. PD trusts the requests of stores, so a forged one would corrupt its view. Such requests,
 // and those that the nemesis must know of, are generated in forms that PD must reject.
 type PDCaller struct {
+	// env is the run that the caller belongs to.
 	env Env
 	pdModel
 	// undo lists requests that revert the changes made so far.
@@ -119,6 +120,7 @@ func (c *PDCaller) pools(p world.Proc) []apigen.Pool {
 }
 
 // generate returns a request, and records how to undo it.
+// It requires that the initial policy is known.
 func (c *PDCaller) generate(gen *apigen.Generator) *ordealpb.PDRequest {
 	var req *ordealpb.PDRequest
 	// Favor the requests that change the state of the model.
@@ -157,6 +159,7 @@ func (c *PDCaller) generate(gen *apigen.Generator) *ordealpb.PDRequest {
 	return req
 }
 
+// policyRequest wraps req for PD. A request without a change reads the policy.
 func policyRequest(req *ordealpb.PolicyRequest) *ordealpb.PDRequest {
 	return wire.Wrap(&ordealpb.PDRequest{}, req)
 }

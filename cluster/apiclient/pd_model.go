@@ -44,6 +44,8 @@ type pdModel struct {
 // step applies a call to the model, and returns what is wrong with its response, or "". resp is
 // empty if no response arrived.
 func (m *pdModel) step(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) (problem string) {
+	// A member that redirects the caller has not executed the request, unless it was deposed while
+	// it held the request.
 	if resp.GetBody() == nil {
 		unknown := resp.GetNotLeader() == nil || resp.GetNotLeader().GetDeposed()
 		m.policyUnknown = m.policyUnknown || unknown && req.GetPolicy().GetChange() != nil
@@ -104,7 +106,8 @@ func (m *pdModel) checkPolicy(req *ordealpb.PolicyRequest, now *ordealpb.Placeme
 // checkSafePoints checks the safe points and barriers after a request that sets or deletes a
 // barrier. changed is nil if it does neither.
 func (m *pdModel) checkSafePoints(changed *pdpb.GCBarrierInfo, now *pdpb.GCState) string {
-	before, txn := m.points, now.GetTxnSafePoint()
+	before := m.points
+	txn := now.GetTxnSafePoint()
 	m.points = now
 	has := func(want *pdpb.GCBarrierInfo) bool {
 		return slices.ContainsFunc(now.GetGcBarriers(), func(b *pdpb.GCBarrierInfo) bool {
@@ -132,6 +135,7 @@ func (m *pdModel) checkSafePoints(changed *pdpb.GCBarrierInfo, now *pdpb.GCState
 }
 
 // checkLookup checks that a response describes the requested stores or regions.
+// It also remembers them, so that later requests can name stores and regions that exist.
 func (m *pdModel) checkLookup(req *ordealpb.PDRequest, resp *ordealpb.PDResponse) string {
 	if all := req.GetGetAllStores(); all != nil && !all.GetExcludeTombstoneStores() {
 		before := m.stores
@@ -143,7 +147,8 @@ func (m *pdModel) checkLookup(req *ordealpb.PDRequest, resp *ordealpb.PDResponse
 	if r := resp.GetGetRegion().GetRegion(); r != nil && !region.Contains(r, req.GetGetRegion().GetRegionKey()) {
 		return "the region does not contain the key"
 	}
-	scan, found := req.GetScanRegions(), resp.GetScanRegions().GetRegionMetas()
+	scan := req.GetScanRegions()
+	found := resp.GetScanRegions().GetRegionMetas()
 	for i, r := range found {
 		first := max(string(r.GetStartKey()), string(scan.GetStartKey()))
 		beforeStart := !region.Contains(r, []byte(first))

@@ -11,6 +11,11 @@ import (
 	"ordeal/internal/proto/region"
 )
 
+// Random bytes would almost never name an existing key, lock or transaction. Each pool therefore
+// matches fields by name, in all messages, and draws from a few values that earlier calls have
+// used. A new call or field of the API is covered without a change here if its name matches a pool,
+// and gets arbitrary values otherwise.
+
 // apiKeys are the suffixes of a generation's keys. Some are prefixes of others, which tests that a
 // scan does not skip the next key when it resumes after a key.
 var apiKeys = []string{"a", "a\x00", "a\x00b", "b", "b\xff"}

@@ -47,6 +47,7 @@ func (rs *runState) apiEnv(c *check) apiclient.Env {
 // them only in a transactional cluster, because raw workloads scan to the end of the key space. Raw
 // workloads check the common calls themselves, so most of their runs omit the client.
 func (cs *clients) callAPIDuringFaults() {
+	// The workload's keys begin with "k", so "a" lies before them and "z" after them.
 	rng := cs.cfg.rand(0xa91)
 	base := "a"
 	pauseMax := 60 * time.Millisecond
@@ -71,6 +72,7 @@ func (cs *clients) callAPIDuringFaults() {
 }
 
 // callHealedAPI makes calls in the first, the last and a random one of regions.
+// The list must not be empty, and no other client may delete ranges in them meanwhile.
 func (pr *prober) callHealedAPI(p world.Proc, regions []nemesis.Region) {
 	c := apiclient.New(p, pr.apiEnv(checkAPI), 0)
 	deadline := p.Now().Add(healedCallsTimeout)

@@ -48,6 +48,7 @@ func Bugs() (all []Bug) {
 }
 
 // parseBug parses the header and file names of a bug file. The worker's build validates the rest.
+// A header line has the form "key: value", such as "workload: txn".
 func parseBug(name, text string) Bug {
 	b := Bug{Name: name}
 	fields := map[string]*string{

@@ -59,6 +59,7 @@ func (b *bulk) fillRegions(rng *rand.Rand) {
 	b.countChecks(checkBulk, 1)
 	b.untilViolated(
 		func() { b.eachPair("written", pairs, b.writeBulkValue) },
+		// One scan covers all values of the first region, and so spans several pages.
 		func() { b.eachPair("scanned", pairs[:1], scanVerifier(pairs[:bulkValues[0]])) },
 		func() { b.injectBulkFaults(first) },
 		func() { b.eachPair("read", pairs, verifyValue) },
@@ -68,9 +69,11 @@ func (b *bulk) fillRegions(rng *rand.Rand) {
 
 // eachPair calls the given function for each pair. It retries each call until the call succeeds or
 // returns an incorrect result.
+// what is the participle for a violation, as in "cannot be written".
 func (b *bulk) eachPair(what string, pairs []checker.KV, do func(workloads.KV, *checker.KV) error) {
 	b.do("bulk", settleTimeout+drainTimeout, func(p world.Proc) {
-		kv, end := b.cluster.KV(p, kvclient.Leader), p.Now().Add(settleTimeout)
+		kv := b.cluster.KV(p, kvclient.Leader)
+		end := p.Now().Add(settleTimeout)
 		for i := range pairs {
 			pair := &pairs[i]
 			if err := retryUntil(p, end, func() error { return do(kv, pair) }); err != nil {
@@ -82,6 +85,7 @@ func (b *bulk) eachPair(what string, pairs []checker.KV, do func(workloads.KV, *
 }
 
 // writeBulkValue assigns a new unique value to p and writes it.
+// Each attempt has its own value, because an invariant treats a repeated value as a repeated write.
 func (b *bulk) writeBulkValue(kv workloads.KV, p *checker.KV) error {
 	word := fmt.Sprintf("%20d", b.w.Now())
 	p.Value = strings.Repeat(word, bulkValueBytes/len(word))
@@ -95,6 +99,7 @@ func verifyValue(kv workloads.KV, p *checker.KV) error {
 }
 
 // scanVerifier returns a function that verifies pairs by scanning in both directions.
+// The function starts at the key that it is given, and accepts any client that cannot scan.
 func scanVerifier(pairs []checker.KV) func(workloads.KV, *checker.KV) error {
 	return func(kv workloads.KV, from *checker.KV) error {
 		ranges, ok := kv.(workloads.Ranges)

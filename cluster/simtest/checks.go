@@ -20,6 +20,11 @@ type check struct {
 var checks []*check
 
 // phaseCheck declares a check. title names a violation, and text states the guarantee.
+// It must be called only to initialize a package variable, because it adds the check to a list that
+// all runs share. For example:
+//
+//	var checkCompaction = phaseCheck("log grows without bound",
+//		"A log is compacted even while a store is down.")
 func phaseCheck(title, text string) *check {
 	c := &check{Property: checker.Property{Title: title, Text: text}}
 	c.counter = c
@@ -70,6 +75,7 @@ func (rs *runState) countChecks(c *check, n int) { rs.checkCounts[c] += uint64(n
 // evaluated.
 func (r *run) listChecks() []checker.CheckCount {
 	all := append(r.observer.inv.CheckCounts(), r.logOrderCount)
+	// The observer counts these evaluations itself.
 	r.checkCounts[checkSafeOperators] = uint64(r.observer.placement.operators)
 	r.checkCounts[checkNewPDLeader] = uint64(r.observer.placement.leaders)
 	for _, c := range checks {

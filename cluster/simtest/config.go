@@ -4,6 +4,22 @@
 //
 // A run uses one goroutine, and the same configuration in the same binary produces the same trace.
 // Package runner distributes runs across worker processes.
+//
+// # The course of a run
+//
+// The harness drives a run, and calls system.Verify at each stage:
+//
+//  1. The seed selects the cluster's shape, the knobs (package knobs) and the fault schedule, and
+//     the cluster bootstraps.
+//  2. The workload runs under faults. Meanwhile, an observer checks the invariants of package
+//     invariants, and background procs observe PD, make generated calls (package apiclient) and
+//     collect garbage.
+//  3. The faults heal. Every region must then serve requests within a time limit.
+//  4. The history is checked. The cluster must become quiescent, and its replicas must agree.
+//  5. Scripted phases test the quiescent cluster, one after another; see phases.go.
+//
+// To read the package, start with type run in run.go, which lists the components, and then read
+// system.go.
 package simtest
 
 import (
@@ -40,7 +56,7 @@ type Config struct {
 	Duration time.Duration
 	// Clients is the number of the workload's clients, at most ClientsMax.
 	Clients int
-	// Unhealed is harness.Config.Unhealed.
+	// Unhealed ends the run after the faults, without healing or final reads.
 	Unhealed bool
 	// Schedule is a fault schedule in the format of nemesis.ParseSchedule. If it is empty, the
 	// schedule is generated from the seed.
@@ -115,6 +131,7 @@ func (c *Config) DefineOptions(fs *flag.FlagSet) {
 
 // Decode parses and checks the options of a run, and generates the numbers of stores and replicas
 // if they are not given. Every error is a usage error.
+// An option that h omits has the default value of its flag.
 func Decode(h harness.Config) (Config, error) {
 	families, err := nemesis.ParseFamilies(h.Nemesis)
 	if err != nil {
@@ -245,11 +262,14 @@ func withSimplerKnobs(c Config, n int) (all []Config) {
 	return all
 }
 
+// withFewerRegions returns the one candidate that has n fewer initial regions.
 func withFewerRegions(c Config, n int) []Config {
 	c.Regions -= n
 	return []Config{c}
 }
 
+// withFewerStores returns the one candidate that has n fewer stores. Passes bounds n, so that the
+// initial stores can still hold all replicas.
 func withFewerStores(c Config, n int) []Config {
 	c.Stores -= n
 	return []Config{c}
@@ -257,6 +277,8 @@ func withFewerStores(c Config, n int) []Config {
 
 // pass adapts a shrinking pass over Config to harness.Config. It ignores Decode errors, because the
 // configuration has already been run.
+// parts returns the number of things that the pass could remove from a configuration, and smaller
+// returns the candidates that lack n of them.
 func pass(parts func(Config) int, smaller func(Config, int) []Config) driver.ShrinkPass {
 	return driver.ShrinkPass{
 		Parts: func(h harness.Config) int {

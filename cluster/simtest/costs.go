@@ -98,6 +98,8 @@ type costMeter struct {
 
 // recordCost records a cost and fails the run if the cost exceeds its bound. The last argument
 // names the subject of the measurement.
+//
+// If the configuration is not bounded, the cost appears in the summary but is not checked.
 func (cm *costMeter) recordCost(c *cost, value float64, of string) {
 	cm.highest[c.name] = max(cm.highest[c.name], math.Round(value*100)/100)
 	if !cm.cfg.bounded() || cm.hasViolation() { // costs are meaningless after a violation

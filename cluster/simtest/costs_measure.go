@@ -40,7 +40,8 @@ func (cm *costMeter) measureWrites() {
 	}
 	var sent []float64
 	cm.do("costs", harness.RecoveryTimeout, func(p world.Proc) {
-		kv, key := cm.cluster.KV(p, kvclient.Leader), cm.cluster.FirstKey(regions[0])
+		kv := cm.cluster.KV(p, kvclient.Leader)
+		key := cm.cluster.FirstKey(regions[0])
 		nodes := slices.Concat(cm.cluster.Stores(), cm.cluster.PDs())
 		for i := range measuredWrites {
 			_, before := cm.trafficFrom(nodes...)
@@ -84,6 +85,7 @@ func (cm *costMeter) measureIdleDisks() {
 
 // largestIdleDisk returns the highest value of costIdleDisk among the stores, and a description.
 func (cm *costMeter) largestIdleDisk() (ratio float64, of string) {
+	// Allow each store an idle Raft log for every region.
 	logs := uint64(len(cm.cluster.Regions())) * cm.knobs.Store.LogIdleBytes * entryOverheadFactor
 	for _, d := range cm.cluster.Disks() {
 		files, pairs := d.Footprint()

@@ -19,6 +19,7 @@ import (
 // trafficMeter measures traffic in several time windows. For the traffic to stores and to PD, it
 // finds the busiest link in the quietest window. Traffic caused by a bug persists in all windows.
 type trafficMeter struct {
+	// costs receives the results.
 	costs *costMeter
 	// began is the start of the current window.
 	began world.Time
@@ -138,6 +139,7 @@ func (cm *costMeter) measureTimestamps() {
 }
 
 // trafficFrom returns the total traffic from the given nodes to stores and PD.
+// The counts are totals since the start of the run, so callers subtract two results.
 func (cm *costMeter) trafficFrom(nodes ...world.NodeID) (packets, bytes uint64) {
 	for _, to := range slices.Concat(cm.cluster.Stores(), cm.cluster.PDs()) {
 		for _, from := range nodes {

@@ -69,6 +69,8 @@ type disaster struct {
 func runDisaster(sc script, rng *rand.Rand) {
 	d := &disaster{script: sc, rng: rng, copyTime: sc.snapshotTime()}
 	d.ledger = newLedger(d)
+	// A third of the disasters lose PD, and a third of those lose stores as well. All others lose
+	// only stores.
 	d.losesPD = rng.IntN(3) == 0
 	if !d.losesPD || rng.IntN(3) == 0 {
 		d.failed = d.chooseStores()
@@ -82,13 +84,16 @@ func runDisaster(sc script, rng *rand.Rand) {
 		loss.prepare,
 		func() { awaitLoad = d.startLoad() },
 		d.awaitMoment,
+		// The disaster strikes PD and the stores at the same instant, while the load continues.
 		loss.strike,
 		d.failStores,
+		// The operator recovers. PD comes first, because the removal of stores goes through PD.
 		loss.restartMembers,
 		d.removeFailedStores,
 		loss.checkRebuild,
 		func() { awaitLoad() },
 		d.reviveFailedStores,
+		// The remaining steps check the result.
 		d.settleAfterDisaster,
 		d.ledger.readAll,
 	)

@@ -20,6 +20,11 @@ import (
 	"ordeal/world/phrase"
 )
 
+// A recovery from the loss of a majority may lose writes, so the history check does not apply. The
+// ledger checks two weaker guarantees instead:
+//   - In a range that an executed plan lists, a write remains if a surviving store had applied it.
+//   - In all other ranges, acknowledged writes remain and rejected writes never appear.
+
 var (
 	checkSurvivorWrites = phaseCheck("recovery loses a write that a survivor had applied",
 		"When failed stores are removed, every write that a surviving replica has applied remains.")
@@ -71,7 +76,8 @@ type ledgerEntry struct {
 type plannedLoss struct {
 	// attempt identifies the attempt of the recovery. Its plan counts only if it was executed.
 	attempt uint64
-	store   world.NodeID
+	// store is the store that has prepared the plan.
+	store world.NodeID
 	// applied is true if the store had applied the write.
 	applied bool
 }
@@ -154,7 +160,8 @@ func (l *ledger) recordPlan(store world.NodeID, plan *ordealpb.RecoveryPlan) {
 func (l *ledger) readAll() {
 	limit := harness.RecoveryTimeout + lockTTLMax + timestampStallMax
 	wait := l.spawn(cluster.ProbeNode, disasterProc, ledgerWriters, func(p world.Proc, reader int) {
-		kv, end := l.cluster.KV(p, kvclient.Leader), p.Now().Add(limit)
+		kv := l.cluster.KV(p, kvclient.Leader)
+		end := p.Now().Add(limit)
 		for i := reader; i < len(l.entries) && !l.hasViolation(); i += ledgerWriters {
 			e := l.entries[i]
 			var got workloads.Value

@@ -30,6 +30,10 @@ const (
 
 // pdLoss is the part of a disaster that loses PD's data. Its steps do nothing unless losesPD is
 // set.
+//
+// The new members start with empty disks and rebuild PD's state from the stores, which keep
+// checkpoints of it. pdLoss records what the old PD had promised to its clients, and checks that
+// the rebuilt PD keeps those promises.
 type pdLoss struct {
 	*disaster
 	// id is the last ID that the lost PD has allocated.
@@ -143,6 +147,8 @@ func (l *pdLoss) checkRebuild() {
 }
 
 // compare describes a difference between the rebuilt PD and the lost one, or returns "".
+// It returns an error if PD does not respond yet. The failed stores are not compared, because the
+// recovery changes their state.
 func (l *pdLoss) compare(cl *kvclient.Client) (problem string, err error) {
 	id, idErr := cl.AllocID()
 	timestamp, timestampErr := cl.Timestamp()

@@ -17,6 +17,10 @@ import (
 	"ordeal/world/phrase"
 )
 
+// This file holds the steps of a disaster that concern lost stores. The administrator removes them
+// with package recovery, as an operator's command does. The steps do nothing if the disaster loses
+// no store.
+
 var (
 	checkLiveStoreKept = phaseCheck("store is removed as failed although it is alive",
 		"A store that either PD or the administrator can reach is not removed as failed.")
@@ -123,6 +127,7 @@ func (d *disaster) crashDuringRemoval() (stop func()) {
 		crashesLeft--
 		crashesPD := d.rng.IntN(3) == 0
 		delay := time.Duration(d.rng.Int64N(int64(10 * ms)))
+		// The event is published in the middle of the store's step, which must finish first.
 		d.w.RunAfterStep(func() {
 			d.w.After(delay, func() {
 				if leader := d.cluster.PDLeader(); crashesPD && leader != 0 {
@@ -150,6 +155,7 @@ func (d *disaster) reviveFailedStores() {
 		d.partition(n, d.cluster.PDs()...)
 		d.must(d.cluster.ReviveStore(n), "start %s again", phrase.Store(n))
 	}
+	// A removed replica that follows a surviving leader has been let back into its region.
 	followsSurvivor := func(p event.Peer) bool {
 		return slices.Contains(d.failed, p.Store) && p.LeaderStore != 0 && !slices.Contains(d.failed, p.LeaderStore)
 	}

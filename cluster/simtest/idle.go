@@ -92,6 +92,7 @@ func (h *hibernation) awaitMostHibernate(when string) {
 }
 
 // awaitAllHibernate checks that all peers hibernate.
+// It allows idleTicksMax ticks, and requires that the knobs enable hibernation.
 func (h *hibernation) awaitAllHibernate() {
 	var awake []event.Peer
 	allHibernate := func() bool {
@@ -162,6 +163,7 @@ func (cm *costMeter) measureMemory() {
 }
 
 // awaitIdleReports waits until each region has sent a heartbeat to PD.
+// A region that stayed silent would keep a new PD leader from ever learning its state.
 func (h *hibernation) awaitIdleReports() {
 	reported := map[uint64]bool{}
 	h.observer.pds.RegionHeartbeat.On(func(e event.RegionReported) { reported[e.Region.GetId()] = true })

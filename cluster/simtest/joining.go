@@ -94,7 +94,8 @@ func (j *joining) addPDFaults(rng *rand.Rand, families []nemesis.Family) {
 // quiescent.
 func (j *joining) checkPlacement() {
 	p := j.observer.placement
-	regions, stores := j.cluster.Regions(), j.cluster.Stores()
+	regions := j.cluster.Regions()
+	stores := j.cluster.Stores()
 	b := &Balance{Moves: p.moves, Unfinished: p.unfinished, Others: p.others}
 	b.Peers, b.Leaders = countPeers(regions, int(slices.Max(stores)))
 	// The stores that joined have the highest IDs.
@@ -111,6 +112,7 @@ func (j *joining) checkPlacement() {
 }
 
 // countPeers returns the number of peers and of leaders on each store.
+// Store n has index n-1, and stores is the highest store ID.
 func countPeers(regions []nemesis.Region, stores int) (peers, leaders []int) {
 	peers, leaders = make([]int, stores), make([]int, stores)
 	for _, g := range regions {
@@ -127,8 +129,11 @@ func countPeers(regions []nemesis.Region, stores int) (peers, leaders []int) {
 // describeImbalance describes a store whose count is too far from the mean, or returns "". Stores
 // that have left the cluster are ignored. To avoid rounding, it multiplies each count by the number
 // of stores instead of dividing the sum.
+// n holds the count of each store, starting with store 1, and left lists the IDs of the stores to
+// ignore.
 func describeImbalance(n []int, left []world.NodeID) string {
-	sum, stores := total(n), len(n)-len(left)
+	sum := total(n)
+	stores := len(n) - len(left)
 	for i, x := range n {
 		far := x*stores - sum
 		allowed := max(sum*balancePercent/100, balanceSlackMin*stores)

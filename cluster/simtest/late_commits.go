@@ -14,6 +14,12 @@ import (
 	"ordeal/world"
 )
 
+// With a one-phase commit, the region's leader chooses the commit timestamp. It must choose one
+// above every timestamp at which the key has been read, or a reader would have missed a write that
+// precedes its snapshot. A leader that has just been elected, or whose region has just grown, has
+// not seen the reads that other leaders served. A late commit, which is the commit of a transaction
+// that started before those reads, shows whether the leader accounts for them.
+
 // lateCommitAge is the age of a late transaction, as a difference of timestamps: 150 ms.
 // A timestamp holds milliseconds above 18 bits of logical counter.
 const lateCommitAge = 150 << 18

@@ -89,6 +89,7 @@ func (mg *merges) missMergeRollback() {
 		return // the region would have no quorum without that store
 	}
 	mg.countChecks(checkRollback, 1)
+	// over is set once the phase no longer wants the links cut.
 	over := false
 	cancel := mg.onState("merging", source.ID, func(p world.Proc, _ nemesis.Match) {
 		// Wait until the store has seen the region become frozen.
@@ -120,6 +121,8 @@ func (mg *merges) startSplit(key []byte) {
 }
 
 // merge tries to merge two regions, and waits until the source is no longer frozen.
+// The merge may fail or be rolled back. If the source stays frozen, merge gives up and leaves the
+// report to the invariants.
 func (mg *merges) merge(source, target nemesis.Region) {
 	mg.do("merges", pdLeaderTimeout, func(p world.Proc) { _ = mg.cluster.Merge(p, source.ID, target.ID) })
 	// The target's leader must not choose a commit timestamp below the reads that the source has

@@ -34,7 +34,7 @@ const (
 
 // misdirected is a request that no store may execute.
 type misdirected struct {
-	// why completes the sentence "The store was asked ...".
+	// why completes the sentence "Store 1 received a request for region 2 ...".
 	why string
 	// call is the request, with its context.
 	call wire.Call

@@ -30,6 +30,7 @@ func (o *outages) crashWhileHibernating() {
 	for i := 0; i < 2 && on != 0 && len(o.cluster.Stores()) > 1 && !o.hasViolation(); i++ {
 		o.awaitHibernation()
 		restart := o.crash(on)
+		// Keep the store down for longer than the invariant allows its followers to sleep.
 		o.advance(o.knobs.WakeUpMax() + o.Schedule.MessageDelayMax() + 2*progressStep)
 		restart()
 	}

@@ -20,6 +20,9 @@ type plannedLoad struct {
 // all running operators finish, including this one, the source store must not have a lower load
 // than the target store. A scheduler that ignores running operators repeats the same moves until
 // their effect becomes visible.
+//
+// For example, let store 1 have six leaders and store 2 have two. Two transfers balance them. A
+// third that starts while those are still running would leave three and five.
 func overshootReason(o *schedule.Operator, s *core.Snapshot, all []*schedule.Operator) string {
 	// A move of a peer may also transfer leadership, which does not define the move's stores.
 	var from, to uint64

@@ -81,8 +81,10 @@ type pdObserver struct {
 
 // pdRegion is PD's view of a region: its epoch and the Raft term of its leader.
 type pdRegion struct {
+	// epoch grows with each split, merge and membership change.
 	epoch checker.Epoch
-	term  uint64
+	// term grows with each election, which leaves the epoch unchanged.
+	term uint64
 }
 
 // observePD starts the observer, which runs until the clients are stopped.
@@ -141,6 +143,7 @@ func (po *pdObserver) checkAllocations(p world.Proc, member world.NodeID) findin
 			return checkIDs.newFinding("ID %d was allocated, but the log reserves IDs only up to %d", last, promised)
 		}
 		for id := first; id <= last; id++ {
+			// The invariants check that no region or peer gets one of the observer's IDs.
 			po.observer.inv.RecordID(id, 0, 0)
 		}
 		po.id = last
@@ -194,6 +197,7 @@ func callMember(p world.Proc, member world.NodeID, req proto.Message) *ordealpb.
 
 // overdueOperator returns a finding for an operator that has exceeded its timeout or whose timeout
 // is too long.
+// usual is PD's configured timeout, which an operator may exceed by schedule.TimeoutFactorMax.
 func overdueOperator(m *pd.Member, usual time.Duration) finding {
 	if o, by := m.Overdue(); by > overdueMax {
 		return checkOperatorEnds.newFinding("an operator has exceeded its timeout by %v: %s", by, o)

@@ -17,6 +17,10 @@ import (
 	"ordeal/world/phrase"
 )
 
+// This file holds the phases that test PD's own Raft group on the healed cluster. Only the leader
+// serves requests, so a follower whose state is wrong goes unnoticed until it is elected. These
+// phases bring followers into difficult situations, and then make each member the leader.
+
 var (
 	checkStoreKept = phaseCheck("PD loses the cancellation of a store removal",
 		"A new PD leader retains the store states that were set under earlier leaders.")
@@ -167,6 +171,7 @@ func (pc *pdChecks) changePolicyWithLostResponses() {
 }
 
 // changePolicy raises the threshold of hot regions beyond any traffic.
+// This adds an entry to PD's log, and a change that PD must keep, without causing operators.
 func (pc *pdChecks) changePolicy() {
 	pc.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error {
 		return raiseHotBytes(cl, policy, 1<<50)

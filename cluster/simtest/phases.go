@@ -8,6 +8,12 @@ import (
 	"ordeal/system/store"
 )
 
+// To add a phase, declare its check with phaseCheck in the file of a component, write a method of
+// that component from the steps in script.go, and add a row to one of the tables below. A phase
+// must heal its faults, because the next phase assumes a healthy cluster. Wrap it in outage if it
+// takes a replica away. If it makes random choices, give it a new random stream, so that the
+// choices of the other phases stay the same.
+
 // A phase is a scripted scenario that runs on the healed, quiescent cluster: it injects faults,
 // waits, checks a property and heals the faults, using the steps in script.go. Phases cover
 // situations that random faults rarely produce or quickly mask, such as one long outage.

@@ -14,6 +14,14 @@ import (
 	"ordeal/world/phrase"
 )
 
+// This file checks PD's operators while they happen, in two ways.
+//
+// Safety is checked when an operator starts, against the view that PD itself had. That view may be
+// stale, so comparing an operator with the true state of the cluster would accuse a correct PD.
+//
+// Efficiency is checked against the changes that stores really apply, and only in runs in which
+// stores join; see joining.go.
+
 var (
 	checkSafeOperators = phaseCheck("unsafe PD operator",
 		"An operator relies only on stores that are up, and leaves every region a healthy quorum.")
@@ -29,6 +37,7 @@ var (
 // apply. It distinguishes balancing moves from all other changes. Balancing moves must be few and
 // must never be reversed.
 type placement struct {
+	// now returns the simulator's time.
 	now func() world.Time
 	// regions holds the newest descriptor of each region that any store has applied.
 	regions map[uint64]*metapb.Region
@@ -72,6 +81,8 @@ type startedOperator struct {
 	at world.Time
 }
 
+// newPlacement returns a tracker that checks operators at once, and counts moves only after
+// startCounting.
 func newPlacement(now func() world.Time) *placement {
 	return &placement{
 		now:             now,
@@ -280,6 +291,7 @@ func unsafeReason(o *schedule.Operator, s *core.Snapshot) string {
 		default:
 			continue
 		}
+		// at is nil if the step relies on a store that does not host the region yet.
 		at := region.FindPeer(r.Region, target)
 		store := s.Store(target)
 		if at == nil && (store == nil || store.State != core.StoreUp) {
@@ -336,6 +348,7 @@ func leadsEvictedStore(o *schedule.Operator, evicted []uint64) string {
 // underReplicates describes the first step after which a region has too few peers, or returns "".
 // Too few means fewer than the region has now and also fewer than the configured number. A new peer
 // must be added before the peer that it replaces is removed.
+// peers is the current number of peers, and wanted the configured number.
 func underReplicates(o *schedule.Operator, peers, wanted int) string {
 	least := min(peers, wanted)
 	for i, step := range o.Steps {

@@ -13,6 +13,21 @@ import (
 
 // Explain writes the plan of a run to w without executing it: the fault families that the seed
 // selects and their frequencies, all knobs, the phases, and the fault schedule.
+// It returns a usage error if h is invalid. The output looks like this:
+//
+//	register seed 1: 9 stores, 3 replicas, 4 regions, 8 clients, 10s under faults
+//
+//	faults, one every 187ms on average:
+//	  partition              4 %  one every 4.428s
+//
+//	knobs:
+//	  log-entries                  128
+//
+//	phases after healing:
+//	  time-to-hibernate
+//
+//	schedule, 51 faults:
+//	  +0.411s merge region(0) left
 func Explain(h harness.Config, w io.Writer) error {
 	cfg, err := Decode(h)
 	if err != nil {
@@ -20,8 +35,10 @@ func Explain(h harness.Config, w io.Writer) error {
 	}
 	cfg.Bug = "" // it does not affect the output, and may not be compiled in
 	r := newRun(cfg)
+	// Config does not hold the flags that override the generated traffic.
 	r.Knobs = h.Knobs
 	defer r.Close()
+	// Prepare generates the knobs and the schedule, but does not run the simulation.
 	if err := r.Prepare(); err != nil {
 		return err
 	}

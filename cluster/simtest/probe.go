@@ -32,6 +32,7 @@ const (
 
 // partitionRegions divides regions among concurrent probers. Each prober has one time limit for all
 // of its regions.
+// It returns at least one share, and each share is a run of adjacent regions.
 func partitionRegions(regions []nemesis.Region) [][]nemesis.Region {
 	n := min(max(len(regions)/probeShare, 1), knobs.ProbersMax)
 	shares := make([][]nemesis.Region, n)
@@ -47,6 +48,8 @@ type prober struct{ script }
 
 // probe writes and reads in every region of the healed cluster, and reports whether all regions
 // responded correctly within the time limit.
+// The limit grows with the number of regions. One prober then also makes generated calls, and all
+// of them send requests that must be rejected.
 func (pr *prober) probe() bool {
 	var failed finding
 	regions := pr.cluster.Regions()
@@ -58,7 +61,8 @@ func (pr *prober) probe() bool {
 	limit := harness.RecoveryTimeout + time.Duration(pr.cfg.Regions)*recoverTimePerRegion + excused
 	deadline := pr.w.Now().Add(limit)
 	wait := pr.spawn(cluster.ProbeNode, "probe", len(shares), func(p world.Proc, i int) {
-		share, kv := shares[i], pr.cluster.KV(p, kvclient.Leader)
+		share := shares[i]
+		kv := pr.cluster.KV(p, kvclient.Leader)
 		pr.countChecks(checkServes, len(share))
 		for _, g := range share {
 			if why := pr.probeRegion(p, kv, g, deadline); why.String() != "" {
@@ -168,6 +172,7 @@ func probeRanges(kv workloads.Ranges, first, end string) []probeStep {
 }
 
 // wrongResult is an incorrect result, which must not be retried.
+// A retry could return the right result and hide the violation.
 type wrongResult struct{ text string }
 
 func (w *wrongResult) Error() string { return w.text }

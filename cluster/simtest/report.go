@@ -22,6 +22,7 @@ func (sys system) AddToReport(d *report.Data) {
 		d.Hibernating = append(d.Hibernating, fmt.Sprintf("%d of %d peers (%s)", n.Hibernating, n.Peers, n.When))
 	}
 	d.Leaders = r.leaders()
+	// These are the regions at the end of the run. d.Ranges holds their history.
 	for _, g := range r.cluster.Regions() {
 		d.Regions = append(d.Regions, report.Region{
 			ID:      g.ID,

@@ -37,6 +37,8 @@ type runState struct {
 }
 
 // hasViolation reports whether a violation has been found so far.
+// Unlike Violated, it includes the violations of PD's operators, which the session learns of only
+// when the run concludes.
 func (rs *runState) hasViolation() bool {
 	return rs.Violated() || len(rs.observer.placement.violations) > 0
 }
@@ -51,6 +53,7 @@ func (rs *runState) snapshotTime() time.Duration {
 }
 
 // findRegion returns the current state of a region and its index, or the zero region and -1.
+// The index is the position in key order, by which faults address regions.
 func (rs *runState) findRegion(id uint64) (nemesis.Region, int) {
 	for i, g := range rs.cluster.Regions() {
 		if g.ID == id {

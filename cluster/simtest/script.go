@@ -70,6 +70,7 @@ func (sc script) settle(c *check, format string, args ...any) {
 }
 
 // crash powers off a node.
+// The node loses the writes that it has not synced.
 func (sc script) crash(n world.NodeID) (restart func()) {
 	_, err := sc.cluster.Crash(n)
 	sc.must(err, "power off node %d", n)
@@ -115,6 +116,7 @@ func (sc script) advance(d time.Duration) { sc.Await(func() bool { return true }
 
 // poll evaluates a condition at the given interval until the condition is true or the limit has
 // passed. It returns the condition's last value.
+// It evaluates the condition first, so it does not wait if the condition already holds.
 func (sc script) poll(limit, step time.Duration, done func() bool) bool {
 	for end := sc.w.Now().Add(limit); !done(); sc.advance(step) {
 		if sc.w.Now() >= end {
@@ -126,6 +128,7 @@ func (sc script) poll(limit, step time.Duration, done func() bool) bool {
 
 // spawn runs f in n procs on a node. The returned function waits for the procs, and reports whether
 // all of them have returned within its limit.
+// Each proc receives its index, from 0 to n-1.
 func (sc script) spawn(
 	on world.NodeID, name string, n int, f func(world.Proc, int),
 ) (wait func(limit time.Duration) bool) {
@@ -159,6 +162,8 @@ func (sc script) retry(name string, limit time.Duration, f func(world.Proc) erro
 
 // retryUntil repeats an operation until it succeeds, returns a wrongResult, or the time is past
 // end.
+// It makes at least one attempt, and returns the last error. Unlike the steps above, it must be
+// called from the proc p.
 func retryUntil(p world.Proc, end world.Time, do func() error) error {
 	for ; ; p.Sleep(probePause) {
 		if err := do(); err == nil || errors.As(err, new(*wrongResult)) || p.Now() >= end {
@@ -169,6 +174,7 @@ func retryUntil(p world.Proc, end world.Time, do func() error) error {
 
 // startWrites starts n writes to each of the regions. The returned function waits for the writes.
 // It returns a description of a write that did not succeed within the limit, or "".
+// The regions are written concurrently, each at its first key.
 func (sc script) startWrites(n int, limit time.Duration, regions ...nemesis.Region) (wait func() phrase.Text) {
 	end := sc.w.Now().Add(limit)
 	var problem phrase.Text
@@ -212,6 +218,7 @@ func (sc script) untilViolated(phases ...func()) {
 // awaitResolved calls the problem function once per idlePollInterval until that function returns
 // "". If the limit passes first, awaitResolved reports a violation of c. It returns whether the
 // problem was resolved. Unlike poll, it does not run the watchdog while it waits.
+// limit is a function because the time that a cluster needs may become known only while it works.
 func (sc script) awaitResolved(c *check, limit func() time.Duration, problem func() string) bool {
 	for began := sc.w.Now(); ; sc.w.Run(sc.w.Now().Add(idlePollInterval)) {
 		if why := problem(); why == "" || sc.w.Now().Sub(began) >= limit() {

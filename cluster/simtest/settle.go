@@ -42,9 +42,15 @@ const removalMax = 120 * time.Second
 type quiescence struct{ script }
 
 // settleAndCompare waits until the cluster is quiescent and compares its replicas.
+//
+// The comparison covers the data of the regions and of PD's members, each node's memory against its
+// disk, and the repair of damaged disks. Finally, no request may remain pending in a store or in
+// PD. Phases that disturb the cluster for long call settleAndCompare again.
 func (q *quiescence) settleAndCompare() {
 	q.ReportProgress()
 	limit := settleTimeout + q.snapshotTime()
+	// Let the replicas that were damaged receive their snapshots, and then repair the damage that
+	// no store has noticed.
 	behind := func(d nemesis.Damage) bool { return d.AwaitingSnapshot }
 	q.poll(limit, idlePollInterval, func() bool { return !slices.ContainsFunc(q.cluster.Damages(), behind) })
 	if slices.ContainsFunc(q.cluster.Damages(), func(d nemesis.Damage) bool { return len(d.Undetected) > 0 }) {
@@ -135,7 +141,8 @@ func (q *quiescence) awaitPDIdle() bool {
 			why = "PD's schedulers have stopped running"
 		}
 		if why != "" {
-			idle, lastTicks = 0, ticks
+			idle = 0
+			lastTicks = ticks
 		}
 		if q.w.Now() >= end {
 			q.violate(checkPDIdle, "PD is not idle %v"+harness.AfterHealing+": %s", limit, why)

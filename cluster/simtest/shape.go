@@ -24,6 +24,8 @@ const (
 )
 
 // randSeed returns the seed for all random choices of a run.
+// It mixes in the workload's name, so that the workloads of one seed explore different knobs and
+// faults.
 func (c Config) randSeed() uint64 { return harness.WorkloadSeed(c.Seed, c.Workload) }
 
 // rand returns one of the independent random streams of a run; see knobs.Params.Rand.

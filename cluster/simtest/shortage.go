@@ -62,8 +62,9 @@ type sustainedFault struct {
 
 // sustainedFaults lists the shortages. A seed selects one by its index.
 var sustainedFaults = []sustainedFault{
-	{description: "is partitioned",
-		unresponsive: true, begin: func(sh *shortages, g nemesis.Region) { sh.isolate(g.Leader) }},
+	{description: "is partitioned", unresponsive: true, begin: func(sh *shortages, g nemesis.Region) {
+		sh.isolate(g.Leader)
+	}},
 	{description: "has a full disk", diskFull: true, begin: func(sh *shortages, g nemesis.Region) {
 		sh.breakDisks(nemesis.DiskFault{Low: true}, g.Leader)
 	}},
@@ -160,6 +161,7 @@ func (sh *shortages) checkUnchanged(stores []world.NodeID, regions int, about ph
 // runClientsDuringFault starts a shortage and runs rounds in which one client writes to some
 // regions and another reads from them. Both clients have warm region caches. It returns the number
 // of requests that timed out after the first round.
+// It also returns the first violation, which ends the rounds. It does not heal the shortage.
 func (sh *shortages) runClientsDuringFault(
 	s *sustainedFault, regions []nemesis.Region, duration time.Duration,
 ) (timeouts int, wrong finding) {
@@ -184,13 +186,15 @@ func (sh *shortages) runClientsDuringFault(
 				began = p.Now()
 				s.begin(sh, regions[0])
 			}
+			// The rounds are spread evenly over the shortage.
 			p.Sleep(max(0, began.Add(duration*time.Duration(round)/shortageRounds).Sub(p.Now())))
 			if round > 0 {
 				meter.endWindow()
 			}
 			end := p.Now().Add(harness.RecoveryTimeout)
 			for i := 0; i < len(regions) && wrong.check == nil; i++ {
-				g, key := regions[i], sh.cluster.FirstKey(regions[i])
+				g := regions[i]
+				key := sh.cluster.FirstKey(regions[i])
 				if s.losesQuorum {
 					// meant to stay pending in the store
 					_ = writer.Put(context.Background(), key, uniqueValue(p))

@@ -14,6 +14,10 @@ import (
 	"ordeal/world/phrase"
 )
 
+// A region with one voter takes shortcuts: the voter elects itself, and commits entries and
+// confirms reads without any message. This phase reaches that state on purpose, through the removal
+// of a leader and the change from two voters to one, which has no quorum to spare.
+
 var (
 	checkLeaderRemoval = phaseCheck("leader cannot be removed",
 		"A leader that is being removed transfers leadership first.")

@@ -55,6 +55,7 @@ func (r *run) delaySnapshots() error {
 	}
 	applied := map[peerKey]world.Time{} // time of the last apply, which identifies the step
 	r.observer.stores.Applied.On(func(e event.Applied) { applied[peerKey{e.Store, e.Region}] = r.w.Now() })
+	// tries counts the consecutive refusals for each peer.
 	tries := map[peerKey]int{}
 	return r.cluster.RefuseSnapshots(func(on world.NodeID, region uint64) bool {
 		p := peerKey{on, region}

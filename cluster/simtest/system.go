@@ -22,6 +22,9 @@ import (
 
 // Execute performs a run of the store in this process. It is harness.Execute for a configuration
 // without a System.
+//
+// Runs in one process must not overlap if one of them has a planted bug, because failpoints are
+// global.
 func Execute(h harness.Config) (*harness.Summary, error) {
 	cfg, err := Decode(h)
 	if err != nil {
@@ -49,7 +52,8 @@ func (system) Isolation() txn.Level { return txn.StrongSnapshotIsolation }
 
 // Configure implements harness.Verifier. It generates the knobs.
 func (sys system) Configure(s *harness.Session, w *sim.Config) {
-	r, cfg := sys.r, sys.r.cfg
+	r := sys.r
+	cfg := r.cfg
 	r.Session = s
 	r.knobs = knobs.Generate(cfg.knobParams())
 	k := &r.knobs
@@ -93,9 +97,13 @@ func (sys system) Configure(s *harness.Session, w *sim.Config) {
 		States:          awaitedStates,
 		Light:           cfg.Join > 0,
 	}
+	// The store's failpoints let faults strike at chosen lines of its code.
 	opts.CrashPoints, opts.ErrorPoints = nemesis.SplitPoints(clustersim.Failpoints())
 	if cfg.Regions > knobs.ManyRegions {
-		opts.BusyRegions, opts.Regions = s.Load.Busy(k.Traffic), uint64(cfg.Regions)
+		// A fault that picks one of thousands of regions at random would rarely hit one that
+		// clients use.
+		opts.BusyRegions = s.Load.Busy(k.Traffic)
+		opts.Regions = uint64(cfg.Regions)
 	}
 	s.FaultOptions = &opts
 	s.FaultRand = cfg.rand(scheduleStream)
@@ -148,6 +156,7 @@ func (sys system) Start(*harness.Testbed) (err error) {
 }
 
 // finalizeSchedule completes and checks the schedule.
+// The harness calls it once it has generated or parsed the schedule.
 func (r *run) finalizeSchedule(families []nemesis.Family) error {
 	if r.cfg.Join > 0 && r.cfg.Schedule == "" {
 		r.joining.addPDFaults(r.FaultRand, families)
@@ -161,6 +170,7 @@ func (r *run) finalizeSchedule(families []nemesis.Family) error {
 }
 
 // Client implements harness.System.
+// Client i reads from the replicas, and uses the protocol, that the knobs select for it.
 func (sys system) Client(p world.Proc, i int) workloads.KV {
 	r := sys.r
 	cs := r.clients
@@ -196,6 +206,8 @@ func (sys system) Verify(phase harness.Phase) (proceed bool) {
 		// The time limits of the remaining checks assume a reliable network.
 		r.w.SetNet(knobs.QuietNet())
 	case harness.Healed:
+		// Healing restores nodes, links and disks, but not the members that faults have removed
+		// from PD.
 		if r.cluster.NeedsPDRepair() {
 			r.pd.completePD()
 		}

@@ -20,6 +20,7 @@ const (
 // timeline records the key ranges of regions and PD's operators over time, for the report. No
 // verdict depends on it.
 type timeline struct {
+	// now returns the simulator's time, which is the report's time axis.
 	now func() world.Time
 
 	// ranges is sorted by start time.
@@ -38,6 +39,7 @@ type timeline struct {
 	dropped int
 }
 
+// newTimeline returns an empty timeline for a cluster that starts with the given number of regions.
 func newTimeline(now func() world.Time, regions int) *timeline {
 	return &timeline{
 		now:       now,
@@ -51,7 +53,8 @@ func newTimeline(now func() world.Time, regions int) *timeline {
 // recordRange records the key range of a region that a store has applied. It uses the version to
 // ignore old ranges from lagging stores.
 func (tl *timeline) recordRange(r *metapb.Region) {
-	id, version := r.GetId(), r.GetRegionEpoch().GetVersion()
+	id := r.GetId()
+	version := r.GetRegionEpoch().GetVersion()
 	if version <= tl.version[id] || len(tl.ranges) >= tl.rangesMax {
 		return
 	}
@@ -80,6 +83,7 @@ func (tl *timeline) onMerged(source uint64) {
 		tl.ranges[i].To = tl.now()
 	}
 	delete(tl.last, source)
+	// No later report of a lagging replica may open the range again.
 	tl.version[source] = math.MaxUint64
 }
 
@@ -101,6 +105,7 @@ func (tl *timeline) onOperatorStarted(o *schedule.Operator) {
 	})
 }
 
+// onOperatorEnded closes an operator's interval, and records its outcome.
 func (tl *timeline) onOperatorEnded(e schedule.OperatorRecord) {
 	i, known := tl.open[e.Operator]
 	if !known {

@@ -137,6 +137,7 @@ func (tx *transactions) finishGarbage() {
 		cl := tx.collector(p, func() bool { return p.Now() >= end })
 		first := cl.CollectGarbage(ms)
 		points, err := cl.SafePoints(nil, nil)
+		// A pass that failed may leave garbage, so the check needs all of them to succeed.
 		if cmp.Or(first, err, cl.CollectGarbage(ms), cl.CollectGarbage(ms)) == nil {
 			tx.observer.inv.CheckCollected(points.GetGcSafePoint())
 		}

@@ -77,7 +77,9 @@ func newObserver(w *sim.World, regions int) *observer {
 }
 
 // subscribe subscribes to the events that the report and the phases need.
+// The invariants have subscribed before, so these handlers see their updated state.
 func (ob *observer) subscribe() {
+	// The invariants listen on the stores' bus, so forward the heartbeats that PD receives.
 	ob.pds.RegionHeartbeat.On(func(e event.RegionReported) {
 		if e.Store != apiclient.UnknownID { // forged by the pdCaller
 			ob.stores.RegionReported.Publish(e)
@@ -145,6 +147,7 @@ func (ob *observer) onMerged(region uint64) {
 }
 
 // comparePDMembers checks that PD members with the same applied index hold the same data.
+// Members that are down or have lost their disks are skipped.
 func (ob *observer) comparePDMembers(c *clustersim.Sim) {
 	if len(c.Regions()) > knobs.ManyRegions {
 		return // a snapshot may omit some regions

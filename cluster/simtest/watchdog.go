@@ -7,6 +7,7 @@ import "ordeal/cluster/simtest/knobs"
 func (r *run) pollInvariants() {
 	many := r.cfg.Regions > knobs.ManyRegions
 	if !many {
+		// Compare each node's memory with what it would load after a restart.
 		r.cluster.CompareMemory(false)
 	}
 	if !many && r.cfg.knobParams().AllowsProductionValues() { // reading fills the caches, which affects disk faults

@@ -166,6 +166,7 @@ func productionKnobs(cfg Params) Knobs {
 
 // Generate generates the knobs of a run. It applies the rows of the table in order, and then the
 // constraints between them.
+// The result depends only on cfg.
 func Generate(cfg Params) Knobs {
 	k := productionKnobs(cfg)
 	production := pickProductionSets(cfg)
@@ -199,6 +200,7 @@ func (k *Knobs) All() iter.Seq2[string, any] {
 }
 
 // resolve applies the knobs that override other knobs.
+// production lists the sets that have their production values.
 func (k *Knobs) resolve(cfg Params, production []string) {
 	s := &k.Store
 	if cfg.AllowsProductionValues() {
@@ -208,6 +210,7 @@ func (k *Knobs) resolve(cfg Params, production []string) {
 		k.Traffic.HotKeys = k.contendedKeys
 	}
 	s.Append.MessageBytes = min(s.Append.MessageBytes, s.Append.InflightBytes)
+	// A lease must end before another peer can be elected.
 	s.LeasePromise = min(s.LeasePromise, k.Ticks(s.ElectionTicks-1))
 	k.Traffic.PageBytes = s.ScanBytesMax
 	clear(k.ReadFrom[:k.Traffic.Readers]) // read-only clients read from leaders
@@ -229,7 +232,8 @@ func (k *Knobs) resolve(cfg Params, production []string) {
 
 // limitForSize overrides the knobs that a cluster with many regions cannot tolerate.
 func (k *Knobs) limitForSize(cfg Params) {
-	s, def := &k.Store, cluster.DefaultConfig()
+	s := &k.Store
+	def := cluster.DefaultConfig()
 	if cfg.Regions > fewRegions {
 		// Otherwise a store would receive almost no messages, and PD would take minutes to notice
 		// a missing replica.

@@ -51,6 +51,7 @@ func (k *Knobs) LivenessLimits() invariants.Limits {
 		l.Isolated = l.Isolated*uint64(asleep+d.HeartbeatTicks)/uint64(asleep) + uint64(d.HeartbeatTicks)
 		report = max(report, d.HibernateReportTicks) // a hibernating region reports rarely
 	}
+	// PD learns of a change once the region has a leader again and that leader has reported.
 	l.PDView = l.Late + k.Elections(invariants.LeaderlessMax) + k.Ticks(ReportsMax*report)
 	// The peer must first notice that it has no leader. The store then queries PD, which must be up
 	// to date, and then the region that PD names.

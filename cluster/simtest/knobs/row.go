@@ -49,7 +49,8 @@ func (p Params) AllowsProductionValues() bool { return slices.Contains(p.Default
 // row at the end of a stream, or in a new stream, does not change the other knobs of a seed.
 type knobStream struct {
 	// id is the argument of Params.Rand.
-	id   uint64
+	id uint64
+	// rows are applied in this order.
 	rows []row
 }
 
@@ -96,6 +97,7 @@ type generator[T any] func(rng *rand.Rand, fallback T) T
 type integer interface{ int | uint64 | time.Duration }
 
 // doubled returns a generator that doubles the given value i times, for a random i in [0, n).
+// For example, doubled(16, 3) yields 16, 32 or 64.
 func doubled[T integer](least T, n int) generator[T] {
 	return func(rng *rand.Rand, _ T) T { return least << rng.IntN(n) }
 }
@@ -119,6 +121,7 @@ func oneOf[T any](values ...T) generator[T] {
 func fixed[T any](v T) generator[T] { return func(*rand.Rand, T) T { return v } }
 
 // oneIn returns a generator that uses d with probability 1/n.
+// Otherwise it yields the fallback.
 func oneIn[T any](n int, d generator[T]) generator[T] {
 	return func(rng *rand.Rand, fallback T) T { return when(rng.IntN(n) == 0, d)(rng, fallback) }
 }
@@ -133,6 +136,7 @@ func when[T any](cond bool, d generator[T]) generator[T] {
 }
 
 // ifSet returns a generator that uses d if an earlier row has set its knob to a nonzero value.
+// It takes a pointer, because the table is built before any row is applied.
 func ifSet[K comparable, T any](earlier *K, d generator[T]) generator[T] {
 	return func(rng *rand.Rand, fallback T) T { return when(*earlier != *new(K), d)(rng, fallback) }
 }

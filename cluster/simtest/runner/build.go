@@ -39,8 +39,13 @@ func SourceTree() (string, error) {
 
 // tree is a source tree from which workers are built.
 type tree struct {
-	// cache is the directory for the tree's workers, in the user's cache.
-	root, goCommand, cache string
+	// root is the directory of the module's go.mod.
+	root string
+	// goCommand is the path of the go command.
+	goCommand string
+	// cache is the directory for the tree's workers, in the user's cache. Each tree has its own, so
+	// that several checkouts do not overwrite each other's workers.
+	cache string
 	// sources caches the result of readLines.
 	sources sync.Map
 }
@@ -61,6 +66,8 @@ func findTree(flag string) (*tree, error) {
 }
 
 // buildWithBugs builds the command with all planted bugs, and returns its path.
+// Each bug is compiled in behind a failpoint, so one binary serves all bugs. The binary is reused
+// until a source file changes.
 func buildWithBugs(ctx context.Context, console *driver.Console) (string, error) {
 	t, err := findTree("-bug")
 	if err != nil {
@@ -77,6 +84,7 @@ func buildWithBugs(ctx context.Context, console *driver.Console) (string, error)
 	})
 }
 
+// workerName is the file name of a worker in the tree's cache.
 const workerName = "ordeal-worker"
 
 // build builds the command with a feature that the flags enable, and returns its path. The source
@@ -88,6 +96,7 @@ func (t *tree) build(ctx context.Context, console *driver.Console, feature strin
 		return "", err
 	}
 	defer lock.Close()
+	// Closing the file releases the lock.
 	for syscall.Flock(int(lock.Fd()), syscall.LOCK_EX) == syscall.EINTR {
 	}
 	defer time.AfterFunc(buildNoticeDelay, func() { console.Line("building a worker with %s", feature) }).Stop()
@@ -95,8 +104,9 @@ func (t *tree) build(ctx context.Context, console *driver.Console, feature strin
 	if slices.Contains(flags, "-cover") {
 		worker += "-cover"
 	}
-	args := slices.Concat([]string{"build", "-buildvcs=false", "-ldflags=-w", "-o",
-		worker}, flags, []string{"./cmd/ordeal"})
+	args := []string{"build", "-buildvcs=false", "-ldflags=-w", "-o", worker}
+	args = append(args, flags...)
+	args = append(args, "./cmd/ordeal")
 	cmd := exec.CommandContext(ctx, t.goCommand, args...)
 	cmd.Dir = t.root
 	if out, err := cmd.CombinedOutput(); err != nil {

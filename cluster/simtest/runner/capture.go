@@ -14,14 +14,20 @@ const (
 	captureTailMax = 64 << 10
 )
 
-// capture is a writer that keeps the beginning and the end of its input.
+// capture is a writer that keeps the beginning and the end of its input. It is safe for
+// concurrent use, because package exec writes to it from another goroutine.
 type capture struct {
-	mu      sync.Mutex
-	head    []byte
-	tail    []byte
+	// mu guards all other fields.
+	mu sync.Mutex
+	// head holds the first captureHeadMax bytes.
+	head []byte
+	// tail holds the latest bytes after head.
+	tail []byte
+	// skipped counts the bytes that were dropped between head and tail.
 	skipped int
 }
 
+// Write implements io.Writer. It never fails.
 func (c *capture) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -35,6 +41,7 @@ func (c *capture) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// trimTail shortens the tail to captureTailMax bytes. The caller must hold mu.
 func (c *capture) trimTail() {
 	if over := len(c.tail) - captureTailMax; over > 0 {
 		c.skipped += over
@@ -42,12 +49,14 @@ func (c *capture) trimTail() {
 	}
 }
 
+// reset discards the captured text, so that a crash shows only the output of its own job.
 func (c *capture) reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.head, c.tail, c.skipped = nil, nil, 0
 }
 
+// String returns the captured text, with a line that marks any omission.
 func (c *capture) String() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

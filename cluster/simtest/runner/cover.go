@@ -24,19 +24,21 @@ var modulePrefix = strings.TrimSuffix(reflect.TypeFor[harness.Block]().PkgPath()
 // gets a new process.
 func (p *Pool) MeasureCoverage(ctx context.Context, console *driver.Console) (err error) {
 	p.jobsPerWorker = 1
-	if p.covered, err = findTree("-cover"); err == nil {
-		// A program writes counters only if its main package is instrumented too.
-		p.path, err = p.covered.build(ctx, console, "coverage", "-cover", "-covermode=set",
-			"-coverpkg=./cmd/ordeal,"+coveredPackages)
+	p.covered, err = findTree("-cover")
+	if err != nil {
+		return err
 	}
+	// A program writes counters only if its main package is instrumented too.
+	packages := "-coverpkg=./cmd/ordeal," + coveredPackages
+	p.path, err = p.covered.build(ctx, console, "coverage", "-cover", "-covermode=set", packages)
 	return err
 }
 
 // readCoverage returns the coverage of the one run whose worker wrote its counters to dir.
 func (t *tree) readCoverage(dir string) (harness.Coverage, error) {
 	file := filepath.Join(dir, harness.CoverageProfile)
-	cmd := exec.Command(t.goCommand, "tool", "covdata", "textfmt", "-pkg="+strings.ReplaceAll(coveredPackages, "./",
-		modulePrefix), "-i="+dir, "-o="+file)
+	packages := strings.ReplaceAll(coveredPackages, "./", modulePrefix)
+	cmd := exec.Command(t.goCommand, "tool", "covdata", "textfmt", "-pkg="+packages, "-i="+dir, "-o="+file)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return harness.Coverage{}, fmt.Errorf("read coverage (%s): %w\n%s", cmd, err, out)
 	}
@@ -48,6 +50,10 @@ func (t *tree) readCoverage(dir string) (harness.Coverage, error) {
 }
 
 // parseProfile parses the cover profile of one run, and adds the source lines from the tree.
+// After a line with the mode, each line describes a block by its file, the line and column of its
+// start and of its end, its number of statements, and whether it ran:
+//
+//	ordeal/raft/group.go:41.30,44.2 2 1
 func (t *tree) parseProfile(profile string) (harness.Coverage, error) {
 	c := harness.Coverage{Runs: 1}
 	_, profile, _ = strings.Cut(profile, "\n") // the mode
@@ -56,8 +62,8 @@ func (t *tree) parseProfile(profile string) (harness.Coverage, error) {
 		var first, last, column int
 		b.File, line, _ = strings.Cut(line, ":")
 		b.Range, _, _ = strings.Cut(line, " ")
-		if _, err := fmt.Sscanf(line, "%d.%d,%d.%d %d %d",
-			&first, &column, &last, &column, &b.Statements, &b.Runs); err != nil {
+		_, err := fmt.Sscanf(line, "%d.%d,%d.%d %d %d", &first, &column, &last, &column, &b.Statements, &b.Runs)
+		if err != nil {
 			return c, fmt.Errorf("invalid cover profile line %q: %w", line, err)
 		}
 		if lines := t.readLines(b.File); last <= len(lines) {

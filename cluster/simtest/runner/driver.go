@@ -19,9 +19,15 @@ import (
 const Program = "ordeal run"
 
 // Default flag values for Ordeal's store.
-const defaultSeeds, defaultClients = 5, 8
+const (
+	defaultSeeds   = 5
+	defaultClients = 8
+)
 
 // NewDriver returns the driver for Ordeal's store and adds its flags to fs.
+//
+// The driver's Prepare function checks the flags and creates the pool of workers. With -bug or
+// -cover, it first builds a worker from the source tree.
 func NewDriver(fs *flag.FlagSet) *driver.Driver {
 	var options simtest.Config
 	options.DefineOptions(fs)
@@ -30,12 +36,14 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 		Clients:  defaultClients,
 	})
 	d.SetDefault("seeds", defaultSeeds)
-	d.ReplayCommand, d.Passes, d.States = ReplayCommand, simtest.Passes, map[string]string{}
+	d.ReplayCommand = ReplayCommand
+	d.Passes = simtest.Passes
+	d.States = map[string]string{}
 	for _, s := range clustersim.States() {
 		d.States[s.Name] = s.About
 	}
-	cover := fs.Bool("cover",
-		false, "measure the statement coverage of the store, and write "+harness.CoveragePage+" to -out")
+	cover := fs.Bool("cover", false,
+		"measure the statement coverage of the store, and write "+harness.CoveragePage+" to -out")
 	d.Prepare = func(ctx context.Context) error {
 		if err := checkLists(d, options.Bug); err != nil || d.Nemesis == driver.ListValue {
 			return err
@@ -46,6 +54,7 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 		if d.Workload == "all" {
 			d.Workload = strings.Join(workloads.ForStore(), ",")
 		}
+		// Report invalid options now, before a worker is built or started.
 		for _, name := range d.Workloads() {
 			if _, err := simtest.Decode(d.ConfigFor(name, d.Seed)); err != nil {
 				return err
@@ -68,6 +77,7 @@ func NewDriver(fs *flag.FlagSet) *driver.Driver {
 // for -bug=list prints each planted bug with the flags that find it quickly.
 func checkLists(d *driver.Driver, bug string) error {
 	others := func(name string) []string {
+		// In a test, the flag set also holds the flags of package testing.
 		return slices.DeleteFunc(driver.FlagsExcept(d.FlagSet, name), func(n string) bool {
 			return strings.HasPrefix(n, "test.")
 		})

@@ -2,4 +2,5 @@
 
 package runner
 
+// adviseHugePages does nothing, because the advice exists only on Linux.
 func adviseHugePages([]byte) {}

@@ -19,9 +19,9 @@ const recycleAfter = 500
 type Pool struct {
 	// path is the path of the worker binary.
 	path string
-	// stallTimeout is how long a worker may go without reporting progress. jobsPerWorker is the
-	// number of runs after which a worker is replaced.
-	stallTimeout  time.Duration
+	// stallTimeout is how long a worker may go without reporting progress.
+	stallTimeout time.Duration
+	// jobsPerWorker is the number of runs after which a worker is replaced.
 	jobsPerWorker int
 	// covered is the source tree of a worker that measures coverage, or nil.
 	covered *tree
@@ -62,6 +62,9 @@ func (p *Pool) Close() error {
 // Run implements harness.Executor. The verdict is FAIL if the worker crashes, and UNKNOWN if it
 // hangs or the run returns an error. In these cases, the worker's output is written to
 // harness.CrashFile.
+//
+// Run waits until a worker is idle. It returns an error if ctx ends, if no worker can be started,
+// or if the configuration is invalid.
 func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, err error) {
 	var w *process
 	select {
@@ -69,6 +72,7 @@ func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, e
 		return nil, ctx.Err()
 	case w = <-p.idle:
 	}
+	// The slot goes back to the pool in any case. It is nil if its worker has been stopped.
 	defer func() { p.idle <- w }()
 	var counters string
 	if p.covered != nil {

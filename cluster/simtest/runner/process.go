@@ -30,7 +30,8 @@ const (
 type crashError struct {
 	// verdict is FAIL if the worker crashed by itself, and UNKNOWN otherwise.
 	verdict checker.Verdict
-	reason  string
+	// reason is one line for the summary.
+	reason string
 	// stderr is the worker's output during the job.
 	stderr string
 }
@@ -39,13 +40,17 @@ func (e *crashError) Error() string { return e.reason }
 
 // process is a worker process. It is not safe for concurrent use.
 type process struct {
-	cmd    *exec.Cmd
-	stdin  io.WriteCloser
+	cmd *exec.Cmd
+	// stdin carries the jobs. Closing it tells the worker to exit.
+	stdin io.WriteCloser
+	// stderr holds the worker's output during the current job.
 	stderr *capture
 	// reports is closed when the worker closes its output, usually by exiting.
 	reports chan report
+	// stopped is true once stop has been called.
 	stopped bool
-	jobs    int
+	// jobs counts the jobs sent to the worker, and so is the current job's ID.
+	jobs int
 }
 
 // startProcess starts a worker. An instrumented worker writes its coverage to the directory
@@ -75,6 +80,8 @@ func startProcess(path, counters string) (*process, error) {
 	return p, nil
 }
 
+// read forwards the worker's reports to p.reports until its output ends. A line that is not a
+// report becomes an error with an ID that no job has, which fails the current job.
 func (p *process) read(stdout io.Reader) {
 	defer close(p.reports)
 	lines := bufio.NewScanner(stdout)
@@ -92,7 +99,8 @@ func (p *process) read(stdout io.Reader) {
 func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.Duration) (*harness.Summary, error) {
 	p.jobs++
 	p.stderr.reset()
-	if err := json.NewEncoder(p.stdin).Encode(job{p.jobs, c, c.Out, c.Trace, c.Replay, c.FailedOnly}); err != nil {
+	j := job{ID: p.jobs, Config: c, Out: c.Out, Trace: c.Trace, Replay: c.Replay, FailedOnly: c.FailedOnly}
+	if err := json.NewEncoder(p.stdin).Encode(j); err != nil {
 		return nil, p.waitForCrash("before accepting the job")
 	}
 	stuck := time.NewTimer(stallTimeout)
@@ -108,7 +116,7 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 			case !ok:
 				return nil, p.waitForCrash("during the run")
 			case r.ID != p.jobs:
-				return nil, &crashError{checker.UNKNOWN, r.Err, p.stderr.String()}
+				return nil, p.inconclusive(r.Err)
 			case r.Progress != nil:
 				stuck.Reset(stallTimeout)
 				if c.OnProgress != nil {
@@ -119,7 +127,7 @@ func (p *process) run(ctx context.Context, c harness.Config, stallTimeout time.D
 			case r.Usage:
 				return nil, harness.Usagef("%s", r.Err)
 			default:
-				return nil, &crashError{checker.UNKNOWN, "execute run: " + r.Err, p.stderr.String()}
+				return nil, p.inconclusive("execute run: " + r.Err)
 			}
 		}
 	}
@@ -132,11 +140,13 @@ func (p *process) waitForCrash(when string) error {
 	stderr := p.stderr.String()
 	why := cmp.Or(panicLine(stderr), p.cmd.ProcessState.String())
 	verdict := checker.FAIL
-	if status, _ := p.cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signaled() && status.Signal() == syscall.SIGKILL {
+	status, _ := p.cmd.ProcessState.Sys().(syscall.WaitStatus)
+	if status.Signaled() && status.Signal() == syscall.SIGKILL {
 		// killed by the user or the OOM killer, which says nothing about the store
 		verdict = checker.UNKNOWN
 	}
-	return &crashError{verdict, fmt.Sprintf("the worker process died %s: %s", when, why), stderr}
+	reason := fmt.Sprintf("the worker process died %s: %s", when, why)
+	return &crashError{verdict: verdict, reason: reason, stderr: stderr}
 }
 
 // killWithStacks kills a hung worker in a way that makes it print its stacks.
@@ -154,8 +164,12 @@ func (p *process) killWithStacks(stallTimeout time.Duration) error {
 		}
 	}
 	p.stop()
-	return &crashError{checker.UNKNOWN, fmt.Sprintf("the run made no progress for %v and was killed",
-		stallTimeout), p.stderr.String()}
+	return p.inconclusive(fmt.Sprintf("the run made no progress for %v and was killed", stallTimeout))
+}
+
+// inconclusive returns the error for a job whose end is no evidence against the store.
+func (p *process) inconclusive(reason string) error {
+	return &crashError{verdict: checker.UNKNOWN, reason: reason, stderr: p.stderr.String()}
 }
 
 // stop terminates the worker and waits for it to exit. It does nothing if p is nil or already
@@ -172,6 +186,7 @@ func (p *process) stop() {
 		}
 	})
 	defer kill.Stop()
+	// Wait closes the pipe, so all output must be read first.
 	for range p.reports {
 	}
 	// The exit status is irrelevant at this point.

@@ -15,6 +15,16 @@ import (
 	"ordeal/harness/driver"
 )
 
+// The driver writes one job per line to a worker's standard input, and the worker writes one report
+// per line to its standard output. A worker has at most one job at a time:
+//
+//	driver: {"id":1,"config":{...}}
+//	worker: {"id":1,"progress":{...}}
+//	worker: {"id":1,"summary":{...}}
+//
+// The protocol has no version. A worker is either the driver's own binary or built from the source
+// tree on demand.
+
 const (
 	// lineMax bounds the length of a worker's report. It fits a summary with ten thousand faults.
 	lineMax = 64 << 20
@@ -24,20 +34,29 @@ const (
 
 // job is a request for a worker to execute one run.
 type job struct {
-	ID     int            `json:"id"`
+	// ID numbers the jobs of one worker, starting at 1.
+	ID int `json:"id"`
+	// Config describes the run.
 	Config harness.Config `json:"config"`
-	// The JSON of a Config omits these fields.
-	Out, Trace, Replay string
-	FailedOnly         bool
+
+	// The JSON of a Config omits its fields with these names.
+	Out        string
+	Trace      string
+	Replay     string
+	FailedOnly bool
 }
 
 // report is a worker's message about a job. A job yields any number of progress reports, followed
 // by a summary or an error.
 type report struct {
-	ID       int               `json:"id"`
+	// ID is the job's ID.
+	ID int `json:"id"`
+	// Progress is set while the run continues. It also shows that the worker is not stuck.
 	Progress *harness.Progress `json:"progress,omitempty"`
-	Summary  *harness.Summary  `json:"summary,omitempty"`
-	Err      string            `json:"err,omitempty"`
+	// Summary is set if the run has ended with a verdict.
+	Summary *harness.Summary `json:"summary,omitempty"`
+	// Err is set if the run could not be executed.
+	Err string `json:"err,omitempty"`
 	// Usage is true if Err is a usage error.
 	Usage bool `json:"usage,omitempty"`
 }
@@ -52,6 +71,8 @@ func Child() { child(simtest.Execute) }
 // executeFunc performs one run.
 type executeFunc func(harness.Config) (*harness.Summary, error)
 
+// child is Child with a replaceable function for the runs, so that tests can make a worker crash or
+// hang.
 func child(execute executeFunc) {
 	if os.Getenv(workerVariable) == "" {
 		return
@@ -71,11 +92,13 @@ func child(execute executeFunc) {
 func serve(in io.Reader, out io.Writer, run executeFunc, onEOF func()) error {
 	jobs := make(chan job)
 	var readErr error
+	// A separate goroutine reads the jobs, so that it notices the driver's exit during a run.
 	go func() {
 		defer close(jobs)
 		for dec := json.NewDecoder(in); readErr == nil; {
 			var j job
-			if readErr = dec.Decode(&j); readErr == nil {
+			readErr = dec.Decode(&j)
+			if readErr == nil {
 				jobs <- j
 			}
 		}
@@ -98,7 +121,10 @@ func serve(in io.Reader, out io.Writer, run executeFunc, onEOF func()) error {
 func runJob(j job, run executeFunc, enc *json.Encoder) report {
 	var last time.Time
 	c := j.Config
-	c.Out, c.Trace, c.Replay, c.FailedOnly = j.Out, j.Trace, j.Replay, j.FailedOnly
+	c.Out = j.Out
+	c.Trace = j.Trace
+	c.Replay = j.Replay
+	c.FailedOnly = j.FailedOnly
 	c.OnProgress = func(p harness.Progress) {
 		if now := time.Now(); now.Sub(last) >= progressEvery {
 			last = now

@@ -26,12 +26,15 @@ func watchSteps() {
 
 // stuckStep detects a stuck step from the step counter, which is sampled once per second.
 type stuckStep struct {
-	last    uint64
+	// last is the previous sample.
+	last uint64
+	// repeats counts the consecutive samples that found the same step running.
 	repeats int
 }
 
 // observe records a sample and reports whether the same step has been running for too long.
 func (s *stuckStep) observe(turns uint64) bool {
+	// The counter is odd while a step is running.
 	if turns%2 == 0 || turns != s.last {
 		s.last, s.repeats = turns, 0
 		return false
