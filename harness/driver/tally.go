@@ -84,7 +84,9 @@ func (t *Tally) Merge(o Tally) {
 			t.Runs[workload][v] += n
 		}
 	}
-	t.Ops = harness.Ops{t.Ops.OK + o.Ops.OK, t.Ops.Failed + o.Ops.Failed, t.Ops.Unknown + o.Ops.Unknown}
+	t.Ops.OK += o.Ops.OK
+	t.Ops.Failed += o.Ops.Failed
+	t.Ops.Unknown += o.Ops.Unknown
 	t.VirtualS += o.VirtualS
 	t.Coverage.Merge(o.Coverage)
 	t.Warned, t.Warning = t.Warned+o.Warned, cmp.Or(t.Warning, o.Warning)
