@@ -2,6 +2,7 @@ package checker
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -14,7 +15,7 @@ type Property struct {
 	// Title names a violation of the property: "two leaders in one term".
 	Title string `json:"title"`
 	// Text states the property: "A region has at most one leader in a term."
-	Text string `json:"promise"`
+	Text string `json:"guarantee"`
 	// Anomaly is the name of the client-visible anomaly that a violation represents. It is empty if
 	// the check does not observe such an anomaly directly.
 	Anomaly string `json:"-"`
@@ -30,12 +31,28 @@ type CheckCount struct {
 	Times uint64 `json:"times"`
 }
 
+// UnmarshalJSON implements json.Unmarshaler. It also accepts the key "promise", under which older
+// builds stored Text in the summary of a run.
+func (c *CheckCount) UnmarshalJSON(data []byte) error {
+	type fields CheckCount // has no methods, which ends the recursion
+	var stored struct {
+		fields
+		FormerText string `json:"promise"`
+	}
+	if err := json.Unmarshal(data, &stored); err != nil {
+		return err
+	}
+	*c = CheckCount(stored.fields)
+	c.Text = cmp.Or(c.Text, stored.FormerText)
+	return nil
+}
+
 // Event is one step in the sequence that led to a violation.
 type Event struct {
 	// At is the time of the event, or 0 if it is unknown.
 	At world.Time `json:"at_ns,omitempty"`
 	// Text describes the event: "store 3 became leader of region 7 in term 5".
-	Text string `json:"what"`
+	Text string `json:"text"`
 }
 
 // String returns the description of the event, preceded by its time if known.

@@ -52,7 +52,7 @@ type Violation struct {
 	Anomaly  string `json:"anomaly,omitempty"`
 	// Guarantee and Follows are copied from the violated Property. Guarantee is "" if the property
 	// is unknown.
-	Guarantee string `json:"promise,omitempty"`
+	Guarantee string `json:"guarantee,omitempty"`
 	Follows   bool   `json:"-"`
 	// Events lists the few events that constitute the violation, in order.
 	Events []Event `json:"events,omitempty"`
@@ -92,7 +92,7 @@ type Arrow struct {
 	From int `json:"from"`
 	To   int `json:"to"`
 	// Why is a short label for the constraint: "did not see".
-	Why string `json:"why"`
+	Why string `json:"reason"`
 }
 
 // Options configures [Check]. The zero value is valid.

@@ -23,7 +23,9 @@ import (
 // Subdirectories of a run's directory.
 const (
 	// ShrunkDir holds the shrunk run.
-	ShrunkDir = "small"
+	ShrunkDir = "shrunk"
+	// formerShrunkDir is the name that older builds gave to ShrunkDir.
+	formerShrunkDir = "small"
 	// ReplayDir holds the latest replay.
 	ReplayDir = "replay"
 	// LogsSuffix follows the name of a node in the directory that holds the node's own log files.
@@ -34,7 +36,20 @@ const (
 const partSuffix = ".part"
 
 // runFiles are the names that a run writes, in addition to logs.
-var runFiles = []string{SummaryFile, ScheduleFile, HistoryFile, ReportFile, CrashFile, ShrunkDir, ReplayDir}
+var runFiles = []string{SummaryFile, ScheduleFile, HistoryFile, ReportFile, CrashFile}
+
+// IsNestedRun reports whether name is that of a subdirectory in which a run keeps its shrunk run or
+// its replay.
+func IsNestedRun(name string) bool {
+	return name == ShrunkDir || name == formerShrunkDir || name == ReplayDir
+}
+
+// isRunFile reports whether a run may have written an entry of its directory.
+func isRunFile(e fs.DirEntry) bool {
+	ext := filepath.Ext(e.Name())
+	isLog := ext == ".log" || e.IsDir() && strings.HasSuffix(e.Name(), LogsSuffix)
+	return isLog || ext == partSuffix || slices.Contains(runFiles, e.Name()) || IsNestedRun(e.Name())
+}
 
 // RemoveRun removes the files of the run in dir, and dir itself unless it contains other files.
 // It returns a usage error if dir is neither missing, nor empty, nor the directory of a run.
@@ -49,8 +64,7 @@ func RemoveRun(dir string) error {
 		return Usagef("refusing to replace directory %s, which does not contain %s: move it or choose another -out", dir, SummaryFile)
 	}
 	for _, e := range entries {
-		if ext := filepath.Ext(e.Name()); slices.Contains(runFiles, e.Name()) || ext == ".log" || ext == partSuffix ||
-			e.IsDir() && strings.HasSuffix(e.Name(), LogsSuffix) {
+		if isRunFile(e) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
 		}
 	}

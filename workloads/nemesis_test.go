@@ -27,7 +27,7 @@ var short = map[string]string{"seeds": "1", "duration": "5s", "out": filepath.Jo
 
 // notInTests lists the flags of `ordeal run` that go test already defines, or that control a
 // search.
-var notInTests = []string{"until-fail", "known", "for", "shrink", "replay", "again", "v", "json", "junit"}
+var notInTests = []string{"until-fail", "known", "for", "shrink", "replay", "repeat", "v", "json", "junit"}
 
 func TestMain(m *testing.M) {
 	runner.Child()

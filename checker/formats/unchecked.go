@@ -23,7 +23,7 @@ import (
 type Unchecked struct {
 	// What describes the items, such as `field "ttl"`, and Reason explains why they are not
 	// checked.
-	What   string `json:"what"`
+	What   string `json:"text"`
 	Reason string `json:"reason"`
 	Count  int    `json:"count"`
 	// Line is the line of the first occurrence, or 0 if it is unknown.

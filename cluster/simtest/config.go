@@ -74,7 +74,7 @@ type Config struct {
 	// Bug is the planted bug to enable, "" for none.
 	Bug string
 	// Defaults lists the groups of knobs, from knobs.Groups, that get their simplest values. If it
-	// contains "drawn", the seed also gives some other knobs their production values.
+	// contains "random", the seed also gives some other knobs their production values.
 	Defaults []string
 	// Checker selects the history checker. The empty value means checker.Auto.
 	Checker checker.Engine
@@ -204,7 +204,7 @@ func (c Config) Encode() harness.Config {
 func numberOrRandom(to *int, hi uint64) func(string) error {
 	return func(text string) error {
 		*to = 0
-		if text == randomValue {
+		if cmp.Or(formerValues[text], text) == randomValue {
 			return nil
 		}
 		if err := driver.Number(to, 1, hi)(text); err != nil {
@@ -214,15 +214,21 @@ func numberOrRandom(to *int, hi uint64) func(string) error {
 	}
 }
 
+// formerValues maps the former spellings of option values, which stored runs contain, to the
+// current ones.
+var formerValues = map[string]string{"drawn": randomValue, "front": "rpc"}
+
 // setDefaults parses the value of -defaults.
 func (c *Config) setDefaults(list string) error {
 	valid := append([]string{randomValue}, knobs.Groups()...)
-	c.Defaults = strings.Split(strings.ReplaceAll(list, " ", ""), ",")
 	switch list {
 	case noNames:
 		c.Defaults = nil
 	case "all":
 		c.Defaults = valid
+	default:
+		names := strings.Split(strings.ReplaceAll(list, " ", ""), ",")
+		c.Defaults = xslices.Map(names, func(name string) string { return cmp.Or(formerValues[name], name) })
 	}
 	for _, name := range c.Defaults {
 		if !slices.Contains(valid, name) {

@@ -217,7 +217,7 @@ func TestGetsWaitForAStalledStore(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
 		Workload: "register", Seed: 50261245, SecondSeed: 11, Duration: 100 * time.Millisecond, Stores: 5, Replicas: 5, Regions: 4, Clients: 1,
-		Defaults: []string{"drawn", "pd", "hibernate", "front", "sizes"},
+		Defaults: []string{"random", "pd", "hibernate", "rpc", "sizes"},
 	})
 }
 

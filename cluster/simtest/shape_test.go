@@ -84,7 +84,7 @@ func TestScheduleWithUnknownState(t *testing.T) {
 
 func TestDefaultsFlagRoundTrip(t *testing.T) {
 	t.Parallel()
-	for list, want := range map[string][]string{"drawn": {"drawn"}, "none": nil, "pd": {"pd"}, "drawn,pd": {"drawn", "pd"}} {
+	for list, want := range map[string][]string{"random": {"random"}, "none": nil, "pd": {"pd"}, "random,pd": {"random", "pd"}} {
 		cfg, err := Decode(harness.Config{Workload: "register", Nemesis: "all", Options: map[string]string{"defaults": list}})
 		require.NoError(t, err)
 		require.Equal(t, want, cfg.Defaults, list)
@@ -92,4 +92,12 @@ func TestDefaultsFlagRoundTrip(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, cfg, again, list)
 	}
+}
+
+func TestFormerOptionValues(t *testing.T) {
+	t.Parallel()
+	options := map[string]string{"defaults": "drawn,front", "stores": "drawn"}
+	cfg, err := Decode(harness.Config{Workload: "register", Nemesis: "all", Options: options})
+	require.NoError(t, err)
+	require.Equal(t, []string{"random", "rpc"}, cfg.Defaults)
 }

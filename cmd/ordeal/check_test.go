@@ -76,7 +76,7 @@ func TestCheckPrintsACommandThatWorks(t *testing.T) {
 	}
 	code, stdout, stderr := ordeal(t, dir, args...)
 	require.Equal(t, driver.ExitFail, code, "%v: %s", args, stderr)
-	require.Regexp(t, `"unchecked":\s*\[\s*{\s*"what":\s*"field \\"rack`, stdout)
+	require.Regexp(t, `"unchecked":\s*\[\s*{\s*"text":\s*"field \\"rack`, stdout)
 }
 
 // TestCheckJSONAccountsForEveryOperation verifies that the checked and the unchecked operations add

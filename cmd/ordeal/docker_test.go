@@ -130,9 +130,9 @@ func TestImage(t *testing.T) {
 		require.Contains(t, d.read(victim, "nightly/index.html"), "Incomplete: shard 1 (died).")
 
 		d.wait(shard(1, "-runs=1"), driver.ExitOK)
-		require.Regexp(t, `session 1: \d+ runs; 3 of 3 shards finished`, d.wait(d.start("nightly -merge -out=nightly"), driver.ExitOK))
+		require.Regexp(t, `nightly run 1: \d+ runs; 3 of 3 shards finished`, d.wait(d.start("nightly -merge -out=nightly"), driver.ExitOK))
 		page := d.read(victim, "nightly/index.html")
-		require.Contains(t, page, `<span class="badge ok">OK</span> Nightly session 1`)
+		require.Contains(t, page, `<span class="badge ok">OK</span> Nightly run 1`)
 		require.Equal(t, 3, strings.Count(page, "<td>finished</td>"))
 		require.Contains(t, d.read(victim, "nightly/junit.xml"), `tests="3" failures="0" errors="0" skipped="0"`)
 	})

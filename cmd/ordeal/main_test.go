@@ -169,7 +169,7 @@ func TestInapplicableFlags(t *testing.T) {
 		"test etcd -schedule=faults.txt -nemesis=kill", "test postgres -simulated -isolation=serializable",
 		"run -schedule=faults.txt -nemesis=kill", "run -explain -junit=x.xml", "run -json -v", "run -json -shrink=1m",
 		"run -bug=list -seed=3", "run -bug=list -json", "run -nemesis=list -stores=3",
-		"hashes -out=x", "nightly -again=3", "nightly -merge -seed=3",
+		"hashes -out=x", "nightly -repeat=3", "nightly -merge -seed=3",
 		"up -gc-life-time=1m", "ctl get a -keys=3", "ctl bench -json", "ctl -at=127.0.0.1:1 stores -data=x", "ctl verify x -at=y",
 		"check txn.edn -checker=porcupine", "check set.log -checker=porcupine", "check h.jsonl -order=time",
 		"check h.jsonl -reads=stale -checker=fast",
@@ -367,7 +367,7 @@ func TestNightly(t *testing.T) {
 	}
 	page, err := os.ReadFile(filepath.Join(dir, "night", "index.html"))
 	require.NoError(t, err)
-	require.Contains(t, string(page), "</span> Nightly session 2: 3 runs")
+	require.Contains(t, string(page), "</span> Nightly run 2: 3 runs")
 }
 
 // TestCommandsShareFlags verifies that the help of each command that performs runs begins with the

@@ -21,10 +21,10 @@ var replayCommand = command{
 You can edit DIR/schedule.txt before a replay, in which case the traces will differ. A real-time run
 that failed is retried up to 5 times to reproduce the failure.`,
 	flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
-		fs.Duration("shrink", 0, "maximum `duration` of the search for a smaller run with the same failure, which is written to DIR/small")
+		fs.Duration("shrink", 0, "maximum `duration` of the search for a smaller run with the same failure, which is written to DIR/shrunk")
 		fs.Bool("v", false, "print the logs of the nodes")
 		fs.Bool("json", false, "print only the two summaries, as one JSON object")
-		fs.Int("again", 0, "maximum `number` of attempts to reproduce a failure (real-time runs only)")
+		fs.Int("repeat", 0, "maximum `number` of attempts to reproduce a failure (real-time runs only)")
 		fs.String("bin", "", "`path` of a server binary to use instead of the recorded one (only for runs recorded by ordeal test)")
 		fs.String("upgrade-to", "", "new `version` to use instead of the recorded one "+
 			"(only for runs recorded by ordeal test)")

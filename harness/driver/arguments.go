@@ -48,6 +48,9 @@ const undefinedFlag = "flag provided but not defined: "
 // negativeNumber matches the start of a negative number, which is not a flag.
 var negativeNumber = regexp.MustCompile(`^-\.?[0-9]`)
 
+// renamedFlags maps the former names of flags to the current ones.
+var renamedFlags = map[string]string{"-again": "-repeat"}
+
 // flagError rewrites an error from package flag. For an unknown flag it lists the valid ones.
 func flagError(fs *flag.FlagSet, err error) error {
 	if errors.Is(err, flag.ErrHelp) {
@@ -55,6 +58,9 @@ func flagError(fs *flag.FlagSet, err error) error {
 	}
 	text := err.Error()
 	if name, ok := strings.CutPrefix(text, undefinedFlag); ok {
+		if current := renamedFlags[name]; current != "" && fs.Lookup(current[1:]) != nil {
+			return fmt.Errorf("flag %s has been renamed; use %s", name, current)
+		}
 		var allowed []string
 		fs.VisitAll(func(f *flag.Flag) { allowed = append(allowed, "-"+f.Name) })
 		return fmt.Errorf("unknown flag %s (valid: %s)", name, strings.Join(allowed, " "))

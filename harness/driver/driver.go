@@ -101,7 +101,7 @@ func (d *Driver) Configs(yield func(harness.Config) bool) {
 				}
 				c := d.ConfigFor(workload, d.Seed+used[workload]-1)
 				if n > 0 && c.Out != "" {
-					c.Out, c.FailedOnly = fmt.Sprintf("%s-again-%d", c.Out, n+1), true
+					c.Out, c.FailedOnly = fmt.Sprintf("%s-repeat-%d", c.Out, n+1), true
 				}
 				if !yield(c) || d.For > 0 && time.Since(began) >= d.For {
 					return

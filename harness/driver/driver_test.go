@@ -291,7 +291,7 @@ func TestReplayInRealTime(t *testing.T) {
 		})
 		return d.Main(args), out.String()
 	}
-	code, text := run("-again=4", "-shrink=0")
+	code, text := run("-repeat=4", "-shrink=0")
 	require.Equal(t, driver.ExitFail, code)
 	require.Contains(t, text, ": 2 OK, 2 FAIL\n")
 	code, text = run("-replay=" + filepath.Join(dir, "register-1"))

@@ -22,7 +22,7 @@ import (
 // Bounds and defaults of the flags.
 const (
 	SeedsMax = 1_000_000
-	// searchMax bounds -for and -shrink, and repetitionsMax bounds -again.
+	// searchMax bounds -for and -shrink, and repetitionsMax bounds -repeat.
 	searchMax, repetitionsMax = 1000 * time.Hour, 1000
 	// defaultKeep limits the directories of passing runs, which take about 2 MB each.
 	defaultKeep = 100
@@ -61,7 +61,7 @@ type flagGroup struct {
 // commonFlags lists the flags of every Driver.
 var commonFlags = []flagGroup{
 	{"Runs", []string{"workload", "nemesis", "seed", "seeds", "duration", "clients"}},
-	{"Search, shrinking and replay", []string{"until-fail", "known", "for", "shrink", "replay", "again"}},
+	{"Search, shrinking and replay", []string{"until-fail", "known", "for", "shrink", "replay", "repeat"}},
 	{"Output", []string{"out", "keep", "v", "json", "junit"}},
 	{"Advanced run options", []string{"schedule", "second-seed", "no-heal", "rate", "readers", "reads", "consistency"}},
 }
@@ -95,7 +95,7 @@ func New(name string, fs *flag.FlagSet, c harness.Config) *Driver {
 	DefineFlag(fs, "for", time.Duration(0), "keep running seeds for this `duration` (at most -seeds, if set)", timeFlag(&d.For, 0, searchMax))
 	DefineFlag(fs, "shrink", defaultShrink, "maximum `time` to spend shrinking a failed run (0 disables shrinking)", timeFlag(&d.ShrinkBudget, 0, searchMax))
 	fs.StringVar(&d.ReplayPath, "replay", "", "replay the run recorded in this `directory`")
-	DefineFlag(fs, "again", 1, "`number` of times to run each seed with the same faults (real-time runs only)", Number(&d.Repetitions, 1, repetitionsMax))
+	DefineFlag(fs, "repeat", 1, "`number` of times to run each seed with the same faults (real-time runs only)", Number(&d.Repetitions, 1, repetitionsMax))
 
 	fs.StringVar(&d.Out, "out", cmp.Or(d.Out, harness.DefaultOut), "output `directory`")
 	DefineFlag(fs, "keep", defaultKeep, "`number` of seeds for which the output of passing runs is kept", Number(&d.Keep, 0, SeedsMax))
@@ -154,7 +154,7 @@ func (d *Driver) Open(ctx context.Context) error {
 		}
 	}
 	if d.Repetitions > 1 && !d.Wall {
-		return errors.Join(harness.Usagef("-again does not apply to simulated runs, which are deterministic; use -seeds=%d", d.Repetitions), d.Close())
+		return errors.Join(harness.Usagef("-repeat does not apply to simulated runs, which are deterministic; use -seeds=%d", d.Repetitions), d.Close())
 	}
 	return nil
 }
@@ -195,7 +195,7 @@ func (d *Driver) checkFlags() error {
 		transactions, keyValue = transactions || load.Transactions, keyValue || load.Final == nil
 	}
 	return cmp.Or(
-		RejectFlags(fs, d.ReplayPath != "", "to a replay, which uses the recorded settings", commonExcept("replay", "shrink", "again", "json", "v")...),
+		RejectFlags(fs, d.ReplayPath != "", "to a replay, which uses the recorded settings", commonExcept("replay", "shrink", "repeat", "json", "v")...),
 		RejectFlags(fs, d.Nemesis == ListValue, "with -nemesis=list", commonExcept("nemesis")...),
 		RejectFlags(fs, d.Schedule != "", "with -schedule, which already specifies the faults", "nemesis"),
 		RejectFlags(fs, d.JSON, "with -json", "v"),

@@ -17,7 +17,8 @@ func TestUsageExitCodes(t *testing.T) {
 		"-workload=scan":  "workload scan needs a client that scans",
 		"-schedule=/none": "open /none",
 		"-duration=soon":  "-duration=soon: want a duration",
-		"-again=2":        "use -seeds=2",
+		"-repeat=2":       "use -seeds=2",
+		"-again=2":        "flag -again has been renamed; use -repeat",
 		"more":            `unexpected argument "more"`,
 	} {
 		code, text := runMain(harness.Config{System: toy{}}, "-out=", argument)

@@ -99,7 +99,7 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	if d.ShrinkBudget > 0 && recorded.Verdict != checker.FAIL {
 		return "", harness.Usagef("-shrink: only failed runs can be shrunk, but the verdict was %s", recorded.Verdict)
 	}
-	if c.Out = filepath.Join(d.ReplayPath, harness.ReplayDir); c.Wall && recorded.Verdict == checker.FAIL && !IsSet(d.FlagSet, "again") {
+	if c.Out = filepath.Join(d.ReplayPath, harness.ReplayDir); c.Wall && recorded.Verdict == checker.FAIL && !IsSet(d.FlagSet, "repeat") {
 		tries = replayTries
 	}
 	var s *harness.Summary

@@ -3,7 +3,7 @@
 //
 // Shard i of n takes every n-th seed and writes only to the directory shard-i under -out, where it
 // holds a lock and saves its state. An interrupted shard resumes from that state. A finished one
-// starts the next nightly session with the following seeds. Each shard also refreshes the page and
+// starts the next nightly run with the following seeds. Each shard also refreshes the page and
 // the JUnit file of all visible shards, and -merge does so once at the end, with one exit code for
 // all shards. Package results reads and merges the states.
 package nightly
@@ -78,13 +78,13 @@ func Main(d *driver.Driver, args []string, inner bool) int {
 func (c *command) defineFlags(now time.Time) {
 	fs := c.FlagSet
 	driver.DefineFlag(fs, "shard", "0/1", "run shard `i/n` (i counts from 0); shards use disjoint seeds", c.setShard)
-	driver.DefineFlag(fs, "runs", 0, "maximum `number` of runs that this shard performs per session", driver.Number(&c.runs, 0, math.MaxInt32))
+	driver.DefineFlag(fs, "runs", 0, "maximum `number` of runs that this shard performs per nightly run", driver.Number(&c.runs, 0, math.MaxInt32))
 	fs.BoolVar(&c.merge, "merge", false, "merge the results of the shards under -out into one report, JUnit file and exit code, without running tests")
 	fs.StringVar(&c.notify, "notify", "", "shell `command` to run for each new kind of failure, with JSON on stdin "+
 		"and ORDEAL_KIND and ORDEAL_REPLAY in its environment")
 	year, month, day := now.UTC().Date()
 	c.SetDefault("seed", uint64(year*10_000+int(month)*100+day)*seedsPerDay)
-	fs.Lookup("seed").Usage = "first `seed` of the first session; the default is the date followed by nine zeros"
+	fs.Lookup("seed").Usage = "first `seed` of the first nightly run; the default is the date followed by nine zeros"
 	c.SetDefault("seeds", driver.SeedsMax)
 	c.SetDefault("for", defaultLength)
 	c.SetDefault("workload", "all")
@@ -109,7 +109,7 @@ func (c *command) open(inner bool) error {
 	c.root, c.name = c.Out, fmt.Sprint("shard-", c.index)
 	switch err := cmp.Or(
 		driver.RejectFlags(c.FlagSet, c.merge, "with -merge", driver.FlagsExcept(c.FlagSet, "merge", "out", "junit", "v")...),
-		driver.RejectFlags(c.FlagSet, true, "to a nightly run, which runs each seed once", "again"),
+		driver.RejectFlags(c.FlagSet, true, "to a nightly run, which runs each seed once", "repeat"),
 		driver.RejectFlags(c.FlagSet, true, "to a nightly run, which records the failures that it has seen", "known")); {
 	case err != nil:
 		return err
@@ -217,7 +217,7 @@ func (c *command) mergeShards() error {
 	if err := c.publish(p); err != nil {
 		return err
 	}
-	note := fmt.Sprintf("%s; %d of %d shards finished", describeSession(r.Latest()), len(r.Shards)-len(r.Incomplete()), len(r.Shards))
+	note := fmt.Sprintf("%s; %d of %d shards finished", describeNightlyRun(r.Latest()), len(r.Shards)-len(r.Incomplete()), len(r.Shards))
 	for _, s := range r.Incomplete() {
 		note += fmt.Sprintf("; shard %d: %s", s.Index, s.Status)
 	}
@@ -225,8 +225,8 @@ func (c *command) mergeShards() error {
 	return driver.Exit(driver.ExitCode(r.Verdict()))
 }
 
-func describeSession(n results.Session) string {
-	return fmt.Sprintf("session %d: %s", n.Number, nemesis.Plural(uint64(n.Runs), "run"))
+func describeNightlyRun(n results.NightlyRun) string {
+	return fmt.Sprintf("nightly run %d: %s", n.Number, nemesis.Plural(uint64(n.Runs), "run"))
 }
 
 // print prints a report in the form of any other series of runs.
@@ -244,8 +244,8 @@ func (c *command) print(r *results.Report, verdict checker.Verdict, notes ...str
 			Reasons: []string{"(" + r.Status(f) + ") " + f.Run.Reason}, RunDir: filepath.Join(c.root, f.Run.Dir), Replay: c.replayCommand(f.Run.Dir),
 		}})
 	}
-	if c.States = r.States; len(r.Sessions) > 1 {
-		notes = append([]string{"totals include earlier sessions"}, notes...)
+	if c.States = r.States; len(r.NightlyRuns) > 1 {
+		notes = append([]string{"totals include earlier nightly runs"}, notes...)
 	}
 	c.PrintTally(&r.Tally, r.Elapsed(), verdict, notes...)
 	open.Print(c.Stdout)

@@ -131,7 +131,7 @@ func TestShardsPartitionTheSeeds(t *testing.T) {
 		want = append(want, fmt.Sprint("register-", seed), fmt.Sprint("set-", seed))
 	}
 	require.ElementsMatch(t, want, s.performed)
-	require.Contains(t, s.main(driver.ExitOK, "-merge"), "session 1: 60 runs; 3 of 3 shards finished\n")
+	require.Contains(t, s.main(driver.ExitOK, "-merge"), "nightly run 1: 60 runs; 3 of 3 shards finished\n")
 }
 
 func TestShardsWithDifferentFirstSeedsDoNotOverlap(t *testing.T) {
@@ -143,9 +143,9 @@ func TestShardsWithDifferentFirstSeedsDoNotOverlap(t *testing.T) {
 	require.Contains(t, s.main(driver.ExitOK, "-shard=1/2 -runs=1"), "-seed is ignored")
 }
 
-// TestMergeMatchesSessionsByTime checks that sessions are matched by time, since machines with
+// TestMergeMatchesNightlyRunsByTime checks that nightly runs are matched by time, since machines with
 // separate directories may number them differently.
-func TestMergeMatchesSessionsByTime(t *testing.T) {
+func TestMergeMatchesNightlyRunsByTime(t *testing.T) {
 	t.Parallel()
 	all, a, b := newFixture(t, nil), newFixture(t, nil), newFixture(t, nil)
 	a.main(driver.ExitOK, "-shard=0/2 -runs=1")
@@ -153,7 +153,7 @@ func TestMergeMatchesSessionsByTime(t *testing.T) {
 	b.main(driver.ExitOK, "-shard=1/2 -runs=1")
 	require.NoError(t, os.CopyFS(all.dir, os.DirFS(a.dir)))
 	require.NoError(t, os.Symlink(filepath.Join(b.dir, "shard-1"), filepath.Join(all.dir, "shard-1")))
-	require.Contains(t, all.main(driver.ExitOK, "-merge"), "session 2: 2 runs; 2 of 2 shards finished\n")
+	require.Contains(t, all.main(driver.ExitOK, "-merge"), "nightly run 2: 2 runs; 2 of 2 shards finished\n")
 
 	// If no shard has started recently, old results must not be reported as current.
 	a.edit("shard-0", func(state *results.Shard) { state.Updated = time.Now().Add(-26 * time.Hour) })
@@ -213,12 +213,12 @@ func TestInterruptedShardResumes(t *testing.T) {
 	// Runs finish out of order. Simulate that the fourth has finished and the third has not.
 	s.edit("shard-0", func(state *results.Shard) { state.Next, state.Ahead = 2, []uint64{3} })
 	s.hook, s.performed = nil, nil
-	require.Contains(t, s.main(driver.ExitOK, "-runs=6"), "session 1: 6 runs")
+	require.Contains(t, s.main(driver.ExitOK, "-runs=6"), "nightly run 1: 6 runs")
 	require.Equal(t, []string{"register-102", "register-104", "register-105"}, s.performed)
 	require.Empty(t, s.report().Shards[0].Ahead)
 
-	require.Contains(t, s.main(driver.ExitOK, "-runs=1"), "session 2: 1 run;")
-	require.Equal(t, "register-106", s.performed[3], "the next session continues with the following seeds")
+	require.Contains(t, s.main(driver.ExitOK, "-runs=1"), "nightly run 2: 1 run;")
+	require.Equal(t, "register-106", s.performed[3], "the next nightly run continues with the following seeds")
 	r := s.report()
 	require.Equal(t, []string{"merging", "split"}, r.Tally.RarestStates())
 	require.Equal(t, 7, r.Tally.Reached["split"])
@@ -231,7 +231,7 @@ func TestFailuresBecomeKnownAndFixed(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t, map[uint64]string{100: "stale read", 102: "stale read"})
 	notified := filepath.Join(t.TempDir(), "told")
-	session := func(code, runs int, status string, notifications int) {
+	night := func(code, runs int, status string, notifications int) {
 		t.Helper()
 		s.main(code, fmt.Sprint("-runs=", runs), `-notify=echo "$ORDEAL_KIND" $(cat) >> `+harness.ShellQuote(notified))
 		text, err := os.ReadFile(notified)
@@ -240,18 +240,18 @@ func TestFailuresBecomeKnownAndFixed(t *testing.T) {
 		require.Equal(t, status, s.report().Status(s.report().Failures[0]))
 		require.Equal(t, notifications, strings.Count(string(text), "\n"))
 	}
-	session(driver.ExitFail, 100, "new", 1)
+	night(driver.ExitFail, 100, "new", 1)
 	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100"), "the run of the notification")
-	session(driver.ExitFail, 1, "known", 1)
+	night(driver.ExitFail, 1, "known", 1)
 	s.kinds = map[uint64]string{202: "stale read"}
-	session(driver.ExitOK, 1, "fixed", 1)
+	night(driver.ExitOK, 1, "fixed", 1)
 	require.Equal(t, "its saved run now passes", s.report().Failures[0].Fixed)
 	require.Contains(t, s.read(results.IndexFile), `<tr class="fixed">`)
-	session(driver.ExitFail, 1, "new", 2)
+	night(driver.ExitFail, 1, "new", 2)
 }
 
 // TestFailuresExpireInRealTime checks expiry for runs that cannot be replayed exactly. A failure
-// that took 40 runs to find counts as fixed after 120 runs without it, but not in the session in
+// that took 40 runs to find counts as fixed after 120 runs without it, but not in the nightly run in
 // which it occurred.
 func TestFailuresExpireInRealTime(t *testing.T) {
 	t.Parallel()
@@ -267,10 +267,10 @@ func TestStateIsBounded(t *testing.T) {
 	t.Parallel()
 	d, _ := newFixture(t, nil).driver()
 	s := &shard{Shard: &results.Shard{}, c: &command{Driver: d}}
-	for i := range results.SessionsMax + 5 {
-		s.startSession(i+1, time.Now())
+	for i := range results.NightlyRunsMax + 5 {
+		s.startNightlyRun(i+1, time.Now())
 	}
-	require.Len(t, s.Sessions, results.SessionsMax)
+	require.Len(t, s.NightlyRuns, results.NightlyRunsMax)
 	for i := range uint64(kindsMax + 12) {
 		sum := &harness.Summary{Verdict: checker.FAIL, Kind: fmt.Sprint("kind ", i), Config: harness.Config{Wall: true}}
 		s.addFailure(t.Context(), sum)
@@ -324,19 +324,19 @@ func TestMergeMarksIncompleteShards(t *testing.T) {
 	s.main(driver.ExitOK, "-shard=2/3 -runs=1")
 	s.main(driver.ExitOK, "-merge")
 
-	// A shard that skips the second session is missing, although it finished the first.
+	// A shard that skips the second nightly run is missing, although it finished the first.
 	s.main(driver.ExitOK, "-shard=0/3 -runs=1")
 	s.main(driver.ExitOK, "-shard=1/3 -runs=1")
-	require.Contains(t, s.main(driver.ExitUnknown, "-merge"), "session 2: 2 runs; 2 of 3 shards finished; shard 2: missing\n")
+	require.Contains(t, s.main(driver.ExitUnknown, "-merge"), "nightly run 2: 2 runs; 2 of 3 shards finished; shard 2: missing\n")
 
-	// A day later that shard starts first, and the others join its session.
+	// A day later that shard starts first, and the others join its nightly run.
 	for _, dir := range []string{"shard-0", "shard-1"} {
 		s.edit(dir, func(state *results.Shard) { state.Latest().Begun = time.Now().Add(-24 * time.Hour) })
 	}
 	for _, shard := range []int{2, 0, 1} {
 		s.main(driver.ExitOK, fmt.Sprintf("-shard=%d/3 -runs=1", shard))
 	}
-	require.Contains(t, s.main(driver.ExitOK, "-merge"), "session 3: 3 runs; 3 of 3 shards finished\n")
+	require.Contains(t, s.main(driver.ExitOK, "-merge"), "nightly run 3: 3 runs; 3 of 3 shards finished\n")
 }
 
 func TestSameShardTwice(t *testing.T) {
@@ -364,8 +364,8 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 		require.Equal(t, 1, strings.Count(text, "\n"), text)
 		require.Equal(t, before, s.files())
 	}
-	refused("-shard=0/3", "belongs to a nightly run with different flags")
-	refused("-shard=1/2 -nemesis=kill", "belongs to a nightly run with different flags")
+	refused("-shard=0/3", "belongs to a series of nightly runs with different flags")
+	refused("-shard=1/2 -nemesis=kill", "belongs to a series of nightly runs with different flags")
 	require.NoDirExists(t, filepath.Join(s.dir, "shard-1"))
 	good := s.read("shard-0/nightly.json")
 	for _, damaged := range []string{
@@ -426,4 +426,22 @@ func failureReport(t *testing.T) []byte {
 	var text bytes.Buffer
 	require.NoError(t, report.Write(&text, d))
 	return text.Bytes()
+}
+
+// TestShardWithFormerKeys checks that a shard continues from a state in format 2.
+func TestShardWithFormerKeys(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t, map[uint64]string{101: "stale read"})
+	s.main(driver.ExitFail, "-runs=3")
+	want := s.report()
+
+	file := filepath.Join("shard-0", results.StateFile)
+	former := strings.NewReplacer(`"format":3`, `"format":2`, `"nightly_runs"`, `"nights"`,
+		`"nightly_run"`, `"night"`, `"by_nightly_run"`, `"by_night"`).Replace(s.read(file))
+	require.NotContains(t, former, `nightly_run"`)
+	require.NoError(t, os.WriteFile(filepath.Join(s.dir, file), []byte(former), 0o644))
+	require.Equal(t, want, s.report())
+
+	require.Contains(t, s.main(driver.ExitFail, "-runs=1"), "nightly run 2: 1 run;")
+	require.Contains(t, s.read(file), `"by_nightly_run":{"1":1}`)
 }

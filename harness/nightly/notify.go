@@ -67,7 +67,7 @@ func (c *command) notifyAfter(since time.Time) (latest time.Time) {
 	return latest
 }
 
-// announce runs the -notify command. A failure is printed and does not end the session.
+// announce runs the -notify command. A failure is printed and does not end the nightly run.
 func (c *command) announce(f *results.Failure) {
 	dir := filepath.Join(c.name, f.Run.Dir)
 	input, _ := json.Marshal(map[string]any{ // cannot fail

@@ -25,11 +25,11 @@ const (
 	// saveInterval is how often the state is saved; after a crash, later runs are repeated.
 	// publishInterval is how often the page is refreshed, which reads the states of all shards.
 	saveInterval, publishInterval = 10 * time.Second, time.Minute
-	// sessionGap is the age at which an unfinished session is no longer resumed or joined.
-	sessionGap = 12 * time.Hour
+	// resumeWithin is the age at which an unfinished nightly run is no longer resumed or joined.
+	resumeWithin = 12 * time.Hour
 	// kindsMax bounds the kinds of failure of a shard; further ones are only counted.
 	kindsMax = 500
-	// retriesMax bounds the number of known failures that are rerun when a session starts.
+	// retriesMax bounds the number of known failures that are rerun when a nightly run starts.
 	retriesMax = 50
 	// A failure counts as fixed after fixedAfter times the number of runs that it took to find.
 	// That number is at least gapMin, because a failure may be found early by luck.
@@ -40,13 +40,13 @@ const (
 type shard struct {
 	*results.Shard
 	c *command
-	// resumed is the session's start time, shifted to exclude interruptions.
+	// resumed is the nightly run's start time, shifted to exclude interruptions.
 	resumed time.Time
 	// saved and published are the times of the latest writes.
 	saved, published time.Time
 }
 
-// load reads or creates the shard's state, and decides which session to run.
+// load reads or creates the shard's state, and decides which nightly run to run.
 func (c *command) load(now time.Time) (*shard, error) {
 	cfg, root := c.Config, os.DirFS(c.root)
 	cfg.Seed = 0
@@ -59,7 +59,7 @@ func (c *command) load(now time.Time) (*shard, error) {
 		err = fmt.Errorf("%s holds the state of shard %d", c.name, state.Index)
 	}
 	all, damaged := results.FindShards(root)
-	var latest results.Session
+	var latest results.NightlyRun
 	for _, s := range all {
 		if err = cmp.Or(err, s.Compatible(fresh)); s.Latest().Number > latest.Number {
 			latest = *s.Latest()
@@ -78,22 +78,22 @@ func (c *command) load(now time.Time) (*shard, error) {
 		c.Console.Line("-seed is ignored: this shard continues its existing sequence, which started at seed %d", state.Base)
 	}
 	s := &shard{Shard: state, c: c}
-	switch behind := len(s.Sessions) == 0 || s.Latest().Number < latest.Number; {
-	case behind && now.Sub(latest.Begun) < sessionGap:
-		s.startSession(latest.Number, now)
-	case behind || s.Status == results.Finished || now.Sub(s.Updated) >= sessionGap:
-		s.startSession(latest.Number+1, now)
+	switch behind := len(s.NightlyRuns) == 0 || s.Latest().Number < latest.Number; {
+	case behind && now.Sub(latest.Begun) < resumeWithin:
+		s.startNightlyRun(latest.Number, now)
+	case behind || s.Status == results.Finished || now.Sub(s.Updated) >= resumeWithin:
+		s.startNightlyRun(latest.Number+1, now)
 	}
 	s.States, s.Status, s.resumed = c.States, results.Running, now.Add(-s.Latest().Elapsed)
 	return s, nil
 }
 
-func (s *shard) startSession(number int, now time.Time) {
-	s.Sessions = append(s.Sessions[max(0, len(s.Sessions)-results.SessionsMax+1):], results.Session{Number: number, Begun: now})
+func (s *shard) startNightlyRun(number int, now time.Time) {
+	s.NightlyRuns = append(s.NightlyRuns[max(0, len(s.NightlyRuns)-results.NightlyRunsMax+1):], results.NightlyRun{Number: number, Begun: now})
 	s.Seen = map[string]bool{}
 }
 
-// run performs the shard's runs until the session is over or ctx ends.
+// run performs the shard's runs until the nightly run is over or ctx ends.
 func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 	s, err := c.load(time.Now())
 	if err != nil {
@@ -111,7 +111,7 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 		number := pending[i]
 		delete(pending, i)
 		saveErr = cmp.Or(c.PrintRun(sum), s.add(ctx, number, sum))
-		c.Console.Status(fmt.Sprintf("%s, %v of %v", describeSession(*s.Latest()), time.Since(s.resumed).Round(time.Second), c.For))
+		c.Console.Status(fmt.Sprintf("%s, %v of %v", describeNightlyRun(*s.Latest()), time.Since(s.resumed).Round(time.Second), c.For))
 		return saveErr == nil && !(c.UntilFail && sum.Verdict == checker.FAIL)
 	})
 	c.Console.Done()
@@ -127,12 +127,12 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
 	}
 	if !c.JSON {
-		c.print(r, verdict, fmt.Sprintf("%s; shard %d of %d: %s", describeSession(*s.Latest()), s.Index, s.Count, s.Status))
+		c.print(r, verdict, fmt.Sprintf("%s; shard %d of %d: %s", describeNightlyRun(*s.Latest()), s.Index, s.Count, s.Status))
 	}
 	return verdict, nil
 }
 
-// configs yields the unfinished runs until the session is over, and records their numbers in
+// configs yields the unfinished runs until the nightly run is over, and records their numbers in
 // pending.
 func (s *shard) configs(pending map[int]uint64) func(func(harness.Config) bool) {
 	return func(yield func(harness.Config) bool) {
@@ -216,8 +216,8 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 		s.Others++
 		return sum.RunDir
 	} else if f == nil {
-		// The bug may have been introduced today, so runs of earlier sessions do not count.
-		f = &results.Failure{Verdict: sum.Verdict, Kind: sum.Kind, BySession: map[int]int{}, Last: runs - 1 - n.Runs}
+		// The bug may have been introduced today, so runs of earlier nightly runs do not count.
+		f = &results.Failure{Verdict: sum.Verdict, Kind: sum.Kind, ByNightlyRun: map[int]int{}, Last: runs - 1 - n.Runs}
 		s.Failures = append(s.Failures, f)
 	}
 	isNew := f.Count == 0 || f.Fixed != ""
@@ -229,12 +229,12 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 		f.Run = s.keepRun(ctx, sum)
 	}
 	if isNew {
-		f.Found, f.Session, f.Revision, f.Fixed = time.Now(), n.Number, sum.Revision, ""
+		f.Found, f.NightlyRun, f.Revision, f.Fixed = time.Now(), n.Number, sum.Revision, ""
 	}
 	f.Count, f.Gap, f.Last = f.Count+1, max(f.Gap, gapMin, runs-f.Last), runs
 	f.Confirmed = n.Number
-	f.BySession[n.Number]++
-	maps.DeleteFunc(f.BySession, func(session, _ int) bool { return session <= n.Number-results.SessionsMax })
+	f.ByNightlyRun[n.Number]++
+	maps.DeleteFunc(f.ByNightlyRun, func(number, _ int) bool { return number <= n.Number-results.NightlyRunsMax })
 	return obsolete
 }
 
@@ -254,7 +254,7 @@ func (s *shard) keepRun(ctx context.Context, sum *harness.Summary) results.KeptR
 	return k
 }
 
-// rerunKnownFailures reruns the saved runs of known failures with the current code when a session starts. A
+// rerunKnownFailures reruns the saved runs of known failures with the current code when a nightly run starts. A
 // failure whose simulated run now passes is marked as fixed.
 func (s *shard) rerunKnownFailures(ctx context.Context) error {
 	var failures []*results.Failure

@@ -265,7 +265,7 @@ func (c *command) install(d *driver.Driver, box *sandbox.Sandbox) {
 
 // needsRealTime returns the reason why simulated time cannot be the default, or "".
 func (c *command) needsRealTime() string {
-	for _, name := range append([]string{"bin", "net", "no-disk", "again"}, c.adapterFlags...) {
+	for _, name := range append([]string{"bin", "net", "no-disk", "repeat"}, c.adapterFlags...) {
 		if driver.IsSet(c.flags, name) {
 			return "-" + name + " requires it"
 		}

@@ -28,10 +28,10 @@ type Report struct {
 	Shards []*Shard
 	// Flags is the command line of the runs.
 	Flags string
-	// Sessions lists the latest sessions, oldest first, with the runs of all shards.
-	Sessions []Session
-	Tally    driver.Tally
-	States   map[string]string
+	// NightlyRuns lists the latest nightly runs, oldest first, with the runs of all shards.
+	NightlyRuns []NightlyRun
+	Tally       driver.Tally
+	States      map[string]string
 	// Failures has each kind of failure once: new ones first, then known and fixed ones.
 	Failures []*Failure
 	Others   int
@@ -59,8 +59,8 @@ func FindShards(fsys fs.FS) (shards []*Shard, problems []error) {
 	return shards, problems
 }
 
-// Merge combines shards. It skips, with an error for each, those that belong to a different nightly
-// run than the first and those with a duplicate index. The report is nil if there are no shards.
+// Merge combines shards. It skips, with an error for each, those that belong to a different series
+// than the first and those with a duplicate index. The report is nil if there are no shards.
 func Merge(shards ...*Shard) (r *Report, problems []error) {
 	if len(shards) == 0 {
 		return nil, nil
@@ -73,15 +73,15 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 		} else if twin := r.Shards[s.Index]; twin != nil {
 			problems = append(problems, fmt.Errorf("%s and %s are both shard %d of %d", twin.Dir, s.Dir, s.Index, s.Count))
 		} else if s.Updated.After(latest.Begun) {
-			// The shard took part in the latest session, but may number it differently if it cannot
+			// The shard took part in the latest nightly run, but may number it differently if it cannot
 			// see the other shards.
 			r.add(s, latest.Number-s.Latest().Number)
 		} else {
 			r.add(s, 0)
 		}
 	}
-	slices.SortFunc(r.Sessions, func(a, b Session) int { return a.Number - b.Number })
-	r.Sessions = r.Sessions[max(0, len(r.Sessions)-SessionsMax):]
+	slices.SortFunc(r.NightlyRuns, func(a, b NightlyRun) int { return a.Number - b.Number })
+	r.NightlyRuns = r.NightlyRuns[max(0, len(r.NightlyRuns)-NightlyRunsMax):]
 	for i, s := range r.Shards {
 		if s == nil {
 			r.Shards[i] = &Shard{Index: i, Status: Missing}
@@ -97,29 +97,29 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 	return r, problems
 }
 
-// add adds a shard, increasing its session numbers by shift.
+// add adds a shard, increasing its nightly run numbers by shift.
 func (r *Report) add(s *Shard, shift int) {
 	s = new(*s)
-	r.Shards[s.Index], r.Others, s.Sessions = s, r.Others+s.Others, slices.Clone(s.Sessions)
+	r.Shards[s.Index], r.Others, s.NightlyRuns = s, r.Others+s.Others, slices.Clone(s.NightlyRuns)
 	r.Tally.Merge(s.Tally)
 	maps.Copy(r.States, s.States)
-	for j := range s.Sessions {
-		s.Sessions[j].Number += shift
-		n := s.Sessions[j]
-		i := slices.IndexFunc(r.Sessions, func(o Session) bool { return o.Number == n.Number })
+	for j := range s.NightlyRuns {
+		s.NightlyRuns[j].Number += shift
+		n := s.NightlyRuns[j]
+		i := slices.IndexFunc(r.NightlyRuns, func(o NightlyRun) bool { return o.Number == n.Number })
 		if i < 0 {
-			r.Sessions = append(r.Sessions, n)
+			r.NightlyRuns = append(r.NightlyRuns, n)
 			continue
 		}
-		sum := &r.Sessions[i]
+		sum := &r.NightlyRuns[i]
 		sum.Runs, sum.States, sum.Elapsed = sum.Runs+n.Runs, max(sum.States, n.States), max(sum.Elapsed, n.Elapsed)
 		sum.FirstFailure = min(cmp.Or(sum.FirstFailure, n.FirstFailure), cmp.Or(n.FirstFailure, sum.FirstFailure))
 	}
 	for _, own := range s.Failures {
 		f := *own
-		f.BySession, f.Session, f.Run.Dir = map[int]int{}, f.Session+shift, path.Join(s.Dir, f.Run.Dir)
-		for session, n := range own.BySession {
-			f.BySession[session+shift] = n
+		f.ByNightlyRun, f.NightlyRun, f.Run.Dir = map[int]int{}, f.NightlyRun+shift, path.Join(s.Dir, f.Run.Dir)
+		for number, n := range own.ByNightlyRun {
+			f.ByNightlyRun[number+shift] = n
 		}
 		if sum := Find(r.Failures, f.Verdict, f.Kind); sum != nil {
 			sum.merge(f)
@@ -140,46 +140,46 @@ func Find(all []*Failure, v checker.Verdict, kind string) *Failure {
 // merge adds the same failure from another shard. The result is fixed only if both are.
 func (f *Failure) merge(o Failure) {
 	if o.Fixed == "" && (f.Fixed != "" || o.Found.Before(f.Found)) {
-		f.Found, f.Session, f.Revision = o.Found, o.Session, o.Revision
+		f.Found, f.NightlyRun, f.Revision = o.Found, o.NightlyRun, o.Revision
 	}
 	if o.Fixed == "" && (f.Fixed != "" || f.Run.Differs == "" && (o.Run.Differs != "" || o.Run.WallS < f.Run.WallS)) {
 		f.Run, f.Fixed = o.Run, ""
 	}
 	f.Count += o.Count
-	for session, n := range o.BySession {
-		f.BySession[session] += n
+	for number, n := range o.ByNightlyRun {
+		f.ByNightlyRun[number] += n
 	}
 }
 
-// Latest returns the latest session.
-func (r *Report) Latest() Session { return r.Sessions[len(r.Sessions)-1] }
+// Latest returns the latest nightly run.
+func (r *Report) Latest() NightlyRun { return r.NightlyRuns[len(r.NightlyRuns)-1] }
 
-// Elapsed returns the total duration of the sessions.
+// Elapsed returns the total duration of the nightly runs.
 func (r *Report) Elapsed() (d time.Duration) {
-	for _, n := range r.Sessions {
+	for _, n := range r.NightlyRuns {
 		d += n.Elapsed
 	}
 	return d
 }
 
-// Status returns "new" for a failure that first appeared in the latest session, and otherwise
+// Status returns "new" for a failure that first appeared in the latest nightly run, and otherwise
 // "known" or "fixed".
 func (r *Report) Status(f *Failure) string {
 	if f.Fixed != "" {
 		return "fixed"
-	} else if f.Session == r.Latest().Number {
+	} else if f.NightlyRun == r.Latest().Number {
 		return "new"
 	}
 	return "known"
 }
 
-// Incomplete returns the shards that have not finished the latest session.
+// Incomplete returns the shards that have not finished the latest nightly run.
 func (r *Report) Incomplete() []*Shard {
 	return slices.DeleteFunc(slices.Clone(r.Shards), func(s *Shard) bool { return s.Status == Finished })
 }
 
 // Found returns the worst verdict of the failures that are not fixed, or INCONCLUSIVE if the latest
-// session had no runs.
+// nightly run had no runs.
 func (r *Report) Found() checker.Verdict {
 	v := checker.OK
 	if r.Others > 0 {

@@ -96,26 +96,26 @@ func (p *Page) Link(dir string) string {
 	return link.String()
 }
 
-// Trend is a bar chart with one value per session.
+// Trend is a bar chart with one value per nightly run.
 type Trend struct {
 	Name string
 	Bars []Bar
 }
 
-// Bar is one session of a Trend. Height is a percentage of the highest bar.
+// Bar is one nightly run of a Trend. Height is a percentage of the highest bar.
 type Bar struct {
 	Height    float64
 	Day, Text string
 }
 
-// Last returns the value of the latest session.
+// Last returns the value of the latest nightly run.
 func (t Trend) Last() string { return t.Bars[len(t.Bars)-1].Text }
 
 // Trends returns the charts of the page.
 func (r *Report) Trends() []Trend {
-	trend := func(name string, of func(Session) (float64, any)) Trend {
+	trend := func(name string, of func(NightlyRun) (float64, any)) Trend {
 		t, most := Trend{Name: name}, 1.0
-		for _, n := range r.Sessions {
+		for _, n := range r.NightlyRuns {
 			value, text := of(n)
 			t.Bars, most = append(t.Bars, Bar{value, n.Begun.UTC().Format(time.DateOnly), fmt.Sprint(text)}), max(most, value)
 		}
@@ -125,9 +125,9 @@ func (r *Report) Trends() []Trend {
 		return t
 	}
 	return []Trend{
-		trend("runs", func(n Session) (float64, any) { return float64(n.Runs), n.Runs }),
-		trend("states reached", func(n Session) (float64, any) { return float64(n.States), n.States }),
-		trend("time to the first failure", func(n Session) (float64, any) {
+		trend("runs", func(n NightlyRun) (float64, any) { return float64(n.Runs), n.Runs }),
+		trend("states reached", func(n NightlyRun) (float64, any) { return float64(n.States), n.States }),
+		trend("time to the first failure", func(n NightlyRun) (float64, any) {
 			if n.FirstFailure == 0 {
 				return 0, "none found"
 			}

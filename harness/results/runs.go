@@ -106,7 +106,7 @@ type failureGroup struct {
 // frequency. Shrunk and replayed runs are not counted.
 func groupFailures(all []Run) (groups []failureGroup) {
 	for _, r := range all {
-		if r.Verdict == checker.OK || r.Recorded || path.Base(r.Path) == harness.ShrunkDir || path.Base(r.Path) == harness.ReplayDir {
+		if r.Verdict == checker.OK || r.Recorded || harness.IsNestedRun(path.Base(r.Path)) {
 			continue
 		}
 		i := slices.IndexFunc(groups, func(g failureGroup) bool { return g.Verdict == r.Verdict && g.Kind == r.Kind })

@@ -32,11 +32,13 @@ const (
 
 const (
 	// Format is the version of StateFile.
-	Format = 2
+	Format = 3
+	// formerFormat differs from Format only in the names of three keys; see decodeShard.
+	formerFormat = 2
 	// ShardsMax bounds the number of shards.
 	ShardsMax = 10_000
-	// SessionsMax bounds the history of nightly runs in a shard's state and on the page.
-	SessionsMax = 30
+	// NightlyRunsMax bounds the history of nightly runs in a shard's state and on the page.
+	NightlyRunsMax = 30
 )
 
 // Statuses of a shard. It saves one of the first three; the others are inferred.
@@ -46,9 +48,9 @@ const (
 	Finished    = "finished"
 	// Died is the status of a running shard whose lock is not held.
 	Died = "died"
-	// Missing is the status of a shard that has no state or has not started the latest session.
+	// Missing is the status of a shard that has no state or has not started the latest nightly run.
 	Missing = "missing"
-	// Stale is the status of a finished shard that is too old for the final merge of a session.
+	// Stale is the status of a finished shard that is too old for the final merge of a nightly run.
 	Stale = "stale"
 )
 
@@ -69,11 +71,11 @@ type Shard struct {
 
 	Status  string    `json:"status"`
 	Updated time.Time `json:"updated"`
-	// Sessions lists the latest sessions, oldest first. Seen is the set of states reached in the
+	// NightlyRuns lists the latest nightly runs, oldest first. Seen is the set of states reached in the
 	// current one.
-	Sessions []Session       `json:"nights"`
-	Seen     map[string]bool `json:"seen"`
-	// Tally and Failures cover all sessions. Others counts the failed runs of new kinds after
+	NightlyRuns []NightlyRun    `json:"nightly_runs"`
+	Seen        map[string]bool `json:"seen"`
+	// Tally and Failures cover all nightly runs. Others counts the failed runs of new kinds after
 	// Failures became full. States describes the states in the tally.
 	Tally    driver.Tally      `json:"tally"`
 	Failures []*Failure        `json:"failures"`
@@ -84,8 +86,9 @@ type Shard struct {
 	Dir string `json:"-"`
 }
 
-// Session is one session of a nightly run. It may have been interrupted and resumed.
-type Session struct {
+// NightlyRun is one invocation of all shards, typically one night. It may have been interrupted and
+// resumed.
+type NightlyRun struct {
 	// Number counts from 1, and is the same in all shards.
 	Number   int           `json:"number"`
 	Begun    time.Time     `json:"begun"`
@@ -103,13 +106,13 @@ type Failure struct {
 	Verdict checker.Verdict `json:"verdict"`
 	Kind    string          `json:"kind"`
 	Count   int             `json:"count"`
-	// BySession counts the runs in each of the latest sessions, by session number.
-	BySession map[int]int `json:"by_night"`
-	// Found, Session and Revision record when the failure first appeared, or reappeared after a fix.
-	Found    time.Time `json:"found"`
-	Session  int       `json:"night"`
-	Revision string    `json:"revision,omitempty"`
-	// Confirmed is the latest session in which the failure occurred or its saved run still failed.
+	// ByNightlyRun counts the runs in each of the latest nightly runs, by nightly run number.
+	ByNightlyRun map[int]int `json:"by_nightly_run"`
+	// Found, NightlyRun and Revision record when the failure first appeared, or reappeared after a fix.
+	Found      time.Time `json:"found"`
+	NightlyRun int       `json:"nightly_run"`
+	Revision   string    `json:"revision,omitempty"`
+	// Confirmed is the latest nightly run in which the failure occurred or its saved run still failed.
 	Confirmed int `json:"confirmed"`
 	// Last is the shard's run count at the latest occurrence of the failure. Gap is the largest
 	// number of runs between two occurrences.
@@ -134,8 +137,8 @@ type KeptRun struct {
 	Differs string `json:"differs,omitempty"`
 }
 
-// Latest returns the shard's current session.
-func (s *Shard) Latest() *Session { return &s.Sessions[len(s.Sessions)-1] }
+// Latest returns the shard's current nightly run.
+func (s *Shard) Latest() *NightlyRun { return &s.NightlyRuns[len(s.NightlyRuns)-1] }
 
 // Flags returns the command line that all shards of a directory share.
 func (s *Shard) Flags() string {
@@ -143,10 +146,10 @@ func (s *Shard) Flags() string {
 	return fmt.Sprintf("%s %s (shards: %d)", s.Program, strings.Join(args, " "), s.Count)
 }
 
-// Compatible returns an error unless the shard belongs to the same nightly run as o.
+// Compatible returns an error unless the shard belongs to the same series of nightly runs as o.
 func (s *Shard) Compatible(o *Shard) error {
 	if s.Flags() != o.Flags() || s.Config.Schedule != o.Config.Schedule {
-		return fmt.Errorf("%s belongs to a nightly run with different flags (%s, not %s)", path.Join(s.Dir, StateFile), s.Flags(), o.Flags())
+		return fmt.Errorf("%s belongs to a series of nightly runs with different flags (%s, not %s)", path.Join(s.Dir, StateFile), s.Flags(), o.Flags())
 	}
 	return nil
 }
@@ -159,26 +162,70 @@ func ReadShard(fsys fs.FS, dir string) (*Shard, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, dec := &Shard{Dir: dir}, json.NewDecoder(bytes.NewReader(text))
-	dec.DisallowUnknownFields()
-	if err = dec.Decode(s); err == nil && dec.More() {
-		err = errors.New("unexpected data after the shard state")
-	} else if err == nil {
-		err = s.check()
-	}
+	s, err := decodeShard(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s is corrupt or from another version of Ordeal: %w", file, err)
 	}
+	s.Dir = dir
 	if s.Status == Running && !alive && !isLocked(fsys, path.Join(dir, LockFile)) {
 		s.Status = Died
 	}
 	return s, nil
 }
 
+// storedShard is a Shard with the additional keys of formerFormat.
+type storedShard struct {
+	Shard
+	// FormerRuns is Shard.NightlyRuns in formerFormat.
+	FormerRuns []NightlyRun `json:"nights"`
+	// Failures hides Shard.Failures.
+	Failures []*storedFailure `json:"failures"`
+}
+
+// storedFailure is a Failure with the additional keys of formerFormat.
+type storedFailure struct {
+	Failure
+	// FormerCounts is Failure.ByNightlyRun in formerFormat.
+	FormerCounts map[int]int `json:"by_night"`
+	// FormerRun is Failure.NightlyRun in formerFormat.
+	FormerRun int `json:"night"`
+}
+
+// decodeShard parses and checks the text of a StateFile. It converts formerFormat to Format, so the
+// shard's next save upgrades the file. An unknown key is an error, since that save would drop it.
+func decodeShard(text []byte) (*Shard, error) {
+	var stored storedShard
+	dec := json.NewDecoder(bytes.NewReader(text))
+	dec.DisallowUnknownFields()
+	if err := dec.Decode(&stored); err != nil {
+		return nil, err
+	}
+	if dec.More() {
+		return nil, errors.New("unexpected data after the shard state")
+	}
+	s := &stored.Shard
+	former := s.Format == formerFormat
+	if former {
+		s.Format = Format
+		s.NightlyRuns = stored.FormerRuns
+	}
+	for _, f := range stored.Failures {
+		if f == nil {
+			return nil, errors.New("invalid failure record")
+		}
+		if former {
+			f.ByNightlyRun = f.FormerCounts
+			f.NightlyRun = f.FormerRun
+		}
+		s.Failures = append(s.Failures, &f.Failure)
+	}
+	return s, s.check()
+}
+
 // check returns an error if the state is invalid.
 func (s *Shard) check() error {
 	invalid := func(f *Failure) bool {
-		return f == nil || f.BySession == nil || f.Verdict == checker.OK || !slices.Contains(harness.Verdicts, f.Verdict) ||
+		return f.ByNightlyRun == nil || f.Verdict == checker.OK || !slices.Contains(harness.Verdicts, f.Verdict) ||
 			path.Dir(f.Run.Dir) != RunsDir || !fs.ValidPath(f.Run.Dir)
 	}
 	switch {
@@ -188,7 +235,7 @@ func (s *Shard) check() error {
 		return fmt.Errorf("invalid shard %d/%d", s.Index, s.Count)
 	case !slices.Contains([]string{Running, Interrupted, Finished}, s.Status):
 		return fmt.Errorf("invalid status %q", s.Status)
-	case len(s.Sessions) == 0 || s.Seen == nil || s.Tally.Runs == nil || s.Tally.Faults == nil || s.Tally.Reached == nil:
+	case len(s.NightlyRuns) == 0 || s.Seen == nil || s.Tally.Runs == nil || s.Tally.Faults == nil || s.Tally.Reached == nil:
 		return errors.New("missing fields")
 	case slices.ContainsFunc(s.Failures, invalid):
 		return errors.New("invalid failure record")

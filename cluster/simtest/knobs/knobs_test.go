@@ -94,7 +94,7 @@ func TestFrontKnobs(t *testing.T) {
 	for seed := range uint64(300) {
 		cfg := Params{Seed: seed, Clients: 8, Regions: 4, Defaults: []string{Random}}
 		drawn += min(Generate(cfg).RPCClients, 1)
-		cfg.Defaults = append(cfg.Defaults, "front")
+		cfg.Defaults = append(cfg.Defaults, "rpc")
 		require.Zero(t, Generate(cfg).RPCClients)
 		require.Zero(t, Generate(cfg).RPCFaults)
 	}

@@ -10,11 +10,11 @@ import (
 // values. A failure is easier to understand once irrelevant conditions, such as an unreliable
 // network, are removed.
 func Groups() []string {
-	return []string{"net", "disk", "clocks", "hibernate", "reads", "front", "buffers", "sizes", "pd"}
+	return []string{"net", "disk", "clocks", "hibernate", "reads", "rpc", "buffers", "sizes", "pd"}
 }
 
 // Random is the element of Params.Defaults that lets the seed select production values.
-const Random = "drawn"
+const Random = "random"
 
 // productionSets names the sets of knobs that take their production values together. They are
 // sampled in this order, so add new ones at the end.

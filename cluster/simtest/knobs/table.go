@@ -95,9 +95,9 @@ func (k *Knobs) generalRows(cfg Params) []knobStream {
 		}},
 		// The other clients call stores directly, and learn the log position of each response.
 		{id: 0xf207, rows: []row{
-			knob("front.clients", "front", "", &k.RPCClients, when(cfg.AllowsProductionValues(),
+			knob("rpc.clients", "rpc", "", &k.RPCClients, when(cfg.AllowsProductionValues(),
 				oneIn(3, oneOf(cfg.Clients-cfg.Clients/2, cfg.Clients-cfg.Clients/4)))),
-			knob("front.faults", "front", "", &k.RPCFaults, when(faults, ifSet(&k.RPCClients, randomStreamFaults))),
+			knob("rpc.faults", "rpc", "", &k.RPCFaults, when(faults, ifSet(&k.RPCClients, randomStreamFaults))),
 		}},
 		// Faults start after the bootstrap, so without this knob the bootstrap would always have a
 		// reliable network.

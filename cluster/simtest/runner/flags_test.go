@@ -99,7 +99,7 @@ func TestInvalidFlags(t *testing.T) {
 		{"-workload=set,set", "set is listed twice"},
 		{"-defaults=foo", `unknown group "foo"`},
 		{"-no-heal=perhaps", `invalid boolean value "perhaps" for -no-heal`},
-		{"-foo", "unknown flag -foo (valid: -again -bug -checker -clients"},
+		{"-foo", "unknown flag -foo (valid: -bug -checker -clients"},
 		{"-seed", "flag needs an argument"},
 	} {
 		_, err := parse(t, strings.Fields(c.args)...)

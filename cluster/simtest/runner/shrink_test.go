@@ -87,7 +87,7 @@ func TestShrinkToMinimalConfig(t *testing.T) {
 	require.Equal(t, 1, c.Regions)
 	require.Equal(t, 3, c.Stores)
 	require.Less(t, c.Duration, 4*time.Second)
-	require.ElementsMatch(t, []string{"net", "clocks", "hibernate", "reads", "front", "buffers", "sizes", "pd"}, c.Defaults)
+	require.ElementsMatch(t, []string{"net", "clocks", "hibernate", "reads", "rpc", "buffers", "sizes", "pd"}, c.Defaults)
 	require.Zero(t, c.SecondSeed, "no other second seed was needed")
 }
 

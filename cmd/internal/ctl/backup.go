@@ -31,14 +31,14 @@ const (
 
 // newJob returns a backup or restore job that reports its progress, and that fails once it has
 // waited blockedTimeout for a region without a quorum.
-func (s *session) newJob(dir string, report *progress) (*backup.Job, error) {
-	txn, err := s.isTransactional()
+func (inv *invocation) newJob(dir string, report *progress) (*backup.Job, error) {
+	txn, err := inv.isTransactional()
 	if err != nil {
 		return nil, fmt.Errorf("%w; %s", err, doctorHint)
 	}
-	c := s.client(kvclient.Options{CallTimeout: pageTimeout, OpTimeout: pageTries * pageTimeout})
+	c := inv.client(kvclient.Options{CallTimeout: pageTimeout, OpTimeout: pageTries * pageTimeout})
 	j := &backup.Job{
-		Proc: s.p, Client: c, Dir: dir, Now: time.Now, Cluster: s.c.ClusterID(), ClusterNamed: s.Cluster != 0,
+		Proc: inv.p, Client: c, Dir: dir, Now: time.Now, Cluster: inv.c.ClusterID(), ClusterNamed: inv.Cluster != 0,
 	}
 	if txn {
 		j.Client = c.Txn()
@@ -57,7 +57,7 @@ func (s *session) newJob(dir string, report *progress) (*backup.Job, error) {
 	}
 	j.CheckProgress = j.Progress
 	j.OnRetry = func(stall backup.Stall) error {
-		why := s.explainStall(stall, txn)
+		why := inv.explainStall(stall, txn)
 		if why != "" && stall.Duration >= blockedTimeout {
 			return fmt.Errorf("no progress for %v: %s; %s", stall.Duration.Round(time.Second), why, doctorHint)
 		}
@@ -68,8 +68,8 @@ func (s *session) newJob(dir string, report *progress) (*backup.Job, error) {
 }
 
 // explainStall returns the reason why a stalled job cannot finish, or "" if PD's view shows none.
-func (s *session) explainStall(stall backup.Stall, txn bool) string {
-	v, err := s.status.View(s.ctx, s.Topology.PD, "")
+func (inv *invocation) explainStall(stall backup.Stall, txn bool) string {
+	v, err := inv.status.View(inv.ctx, inv.Topology.PD, "")
 	if err != nil {
 		return "" // the client may not need PD, and its own error tells whether it does
 	}
@@ -84,19 +84,19 @@ func (s *session) explainStall(stall backup.Stall, txn bool) string {
 
 // pinSnapshot makes a backup of a transactional cluster read at the current timestamp. Calling release
 // removes the GC barrier that protects the old versions.
-func (s *session) pinSnapshot(j *backup.Job) (release func(), err error) {
+func (inv *invocation) pinSnapshot(j *backup.Job) (release func(), err error) {
 	c, txn := j.Client.(*kvclient.TxnClient)
 	if !txn {
 		return func() {}, nil
 	}
-	now, err := s.c.Timestamp()
+	now, err := inv.c.Timestamp()
 	if err != nil {
 		return nil, err
 	}
 	barrier := &pdpb.GCBarrierInfo{
 		BarrierId: fmt.Sprintf("backup %d", now), BarrierTs: now, TtlSeconds: int64(barrierTTL.Seconds()),
 	}
-	if _, err := s.c.SafePoints(nil, barrier); err != nil {
+	if _, err := inv.c.SafePoints(nil, barrier); err != nil {
 		return nil, err
 	}
 	progress, last := j.Progress, time.Now()
@@ -105,10 +105,10 @@ func (s *session) pinSnapshot(j *backup.Job) (release func(), err error) {
 		if time.Since(last) > barrierRenewInterval {
 			last = time.Now()
 			// retried later; reads fail if versions were collected
-			_, _ = s.c.SafePoints(nil, barrier)
+			_, _ = inv.c.SafePoints(nil, barrier)
 		}
 	}
-	return func() { _, _ = s.c.SafePoints(nil, &pdpb.GCBarrierInfo{BarrierId: barrier.GetBarrierId()}) }, nil // on failure the barrier expires
+	return func() { _, _ = inv.c.SafePoints(nil, &pdpb.GCBarrierInfo{BarrierId: barrier.GetBarrierId()}) }, nil // on failure the barrier expires
 }
 
 func formatTotal(t backup.Total) string {
@@ -126,50 +126,50 @@ func withResumeHint(err error) error {
 	return err
 }
 
-func backUp(s *session, args []string) error {
-	report := newProgress(s.Progress)
-	j, err := s.newJob(args[0], report)
+func backUp(inv *invocation, args []string) error {
+	report := newProgress(inv.Progress)
+	j, err := inv.newJob(args[0], report)
 	if err != nil {
 		return err
 	}
-	release, err := s.pinSnapshot(j)
+	release, err := inv.pinSnapshot(j)
 	if err != nil {
 		return err
 	}
 	defer release()
 	from, to := keyRange(args[1:])
-	m, err := j.Backup(s.ctx, from, to)
+	m, err := j.Backup(inv.ctx, from, to)
 	report.erase()
 	if err != nil {
 		return withResumeHint(err)
 	}
-	return s.print(m, func() { fmt.Fprintf(s.Out, "backed up: %s, in %s\n", formatTotal(m.Total), args[0]) })
+	return inv.print(m, func() { fmt.Fprintf(inv.Out, "backed up: %s, in %s\n", formatTotal(m.Total), args[0]) })
 }
 
-func restore(s *session, args []string) error {
+func restore(inv *invocation, args []string) error {
 	replace := len(args) > 1
 	if replace && args[1] != "replace" {
 		return harness.Usagef("invalid argument %q (valid: replace)", args[1])
 	}
-	report := newProgress(s.Progress)
-	j, err := s.newJob(args[0], report)
+	report := newProgress(inv.Progress)
+	j, err := inv.newJob(args[0], report)
 	if err != nil {
 		return err
 	}
-	m, err := j.Restore(s.ctx, replace)
+	m, err := j.Restore(inv.ctx, replace)
 	report.erase()
 	if err != nil {
 		return withResumeHint(err)
 	}
-	return s.print(m, func() { fmt.Fprintf(s.Out, "restored: %s\n", formatTotal(m.Total)) })
+	return inv.print(m, func() { fmt.Fprintf(inv.Out, "restored: %s\n", formatTotal(m.Total)) })
 }
 
-func verify(s *session, args []string) error {
+func verify(inv *invocation, args []string) error {
 	m, err := backup.Verify(args[0])
 	if err != nil {
 		return err
 	}
-	return s.print(m, func() {
-		fmt.Fprintf(s.Out, "backup is intact: %s, taken between %s and %s\n", formatTotal(m.Total), m.Began.Format(time.DateTime), m.Ended.Format(time.TimeOnly))
+	return inv.print(m, func() {
+		fmt.Fprintf(inv.Out, "backup is intact: %s, taken between %s and %s\n", formatTotal(m.Total), m.Began.Format(time.DateTime), m.Ended.Format(time.TimeOnly))
 	})
 }

@@ -21,8 +21,8 @@ type compactionView struct {
 
 // compact compacts the given stores, or all of them. It takes one store at a time, so that at most
 // one replica of a region is slowed down. A failure does not stop the other stores.
-func compact(s *session, args []string) error {
-	chosen, err := s.selectStores(args)
+func compact(inv *invocation, args []string) error {
+	chosen, err := inv.selectStores(args)
 	if err != nil {
 		return err
 	}
@@ -30,23 +30,23 @@ func compact(s *session, args []string) error {
 	var failures []error
 	for _, st := range chosen {
 		at := daemon.StoreAddrs(st)
-		fmt.Fprintf(s.Progress, "compacting store %d\n", at.ID)
-		result, err := s.status.Compact(s.ctx, at.Clients)
+		fmt.Fprintf(inv.Progress, "compacting store %d\n", at.ID)
+		result, err := inv.status.Compact(inv.ctx, at.Clients)
 		if err != nil {
 			failures = append(failures, fmt.Errorf("compact store %d at %s: %w", at.ID, at.Clients, err))
 			continue
 		}
 		views = append(views, compactionView{Store: at.ID, Compaction: result})
 	}
-	err = printTable(s, views, []any{"store", "before", "after"}, func(v compactionView) []any {
+	err = printTable(inv, views, []any{"store", "before", "after"}, func(v compactionView) []any {
 		return []any{v.Store, humanize.IBytes(v.BeforeBytes), humanize.IBytes(v.AfterBytes)}
 	})
 	return errors.Join(append(failures, err)...)
 }
 
 // selectStores returns the stores with the given IDs, or without IDs, all that were not removed.
-func (s *session) selectStores(ids []string) ([]*metapb.Store, error) {
-	all, err := s.c.Stores()
+func (inv *invocation) selectStores(ids []string) ([]*metapb.Store, error) {
+	all, err := inv.c.Stores()
 	if err != nil {
 		return nil, err
 	}

@@ -60,7 +60,7 @@ type subcommand struct {
 	name, args, help string
 	// minArgs and maxArgs bound the number of arguments.
 	minArgs, maxArgs int
-	run              func(*session, []string) error
+	run              func(*invocation, []string) error
 }
 
 // subcommands lists the subcommands in the order in which the help shows them.
@@ -102,8 +102,8 @@ func SubcommandHelp() string {
 	})
 }
 
-// session holds the state of a running command.
-type session struct {
+// invocation holds the state of a running command.
+type invocation struct {
 	Options
 	ctx    context.Context
 	w      *real.World
@@ -136,11 +136,11 @@ func Run(ctx context.Context, o Options, args []string) error {
 		w.Go(cluster.ProbeNode, "reach", o.discoverStores(w))
 	}
 	w.Go(cluster.FirstClient, "ctl", func(p world.Proc) {
-		s := &session{Options: o, ctx: ctx, w: w, p: p, status: daemon.NewStatusClient(o.Identity)}
+		inv := &invocation{Options: o, ctx: ctx, w: w, p: p, status: daemon.NewStatusClient(o.Identity)}
 		if !IsOffline(args) {
-			s.c = s.client(kvclient.Options{CallTimeout: min(callTimeout, o.Timeout), WriteTimeout: o.Timeout, OpTimeout: o.Timeout})
+			inv.c = inv.client(kvclient.Options{CallTimeout: min(callTimeout, o.Timeout), WriteTimeout: o.Timeout, OpTimeout: o.Timeout})
 		}
-		ended <- v.run(s, args[1:])
+		ended <- v.run(inv, args[1:])
 	})
 	select {
 	case err = <-ended:
@@ -173,9 +173,9 @@ func reportAllRefused(members []world.Addr, report chan<- error) func(world.Node
 }
 
 // client returns a client that also discovers PD members that joined later.
-func (s *session) client(o kvclient.Options) *kvclient.Client {
-	o.PDChanged = func(list *ordealpb.PDMembers) { s.Topology = s.registerMembers(s.w, list) }
-	return kvclient.New(s.p, s.Topology.PDs(), o)
+func (inv *invocation) client(o kvclient.Options) *kvclient.Client {
+	o.PDChanged = func(list *ordealpb.PDMembers) { inv.Topology = inv.registerMembers(inv.w, list) }
+	return kvclient.New(inv.p, inv.Topology.PDs(), o)
 }
 
 // verifyCommand is the only subcommand that needs no cluster.
@@ -200,18 +200,18 @@ func findSubcommand(args []string) (subcommand, error) {
 }
 
 // print writes v as JSON if JSON output was requested, and otherwise calls plain.
-func (s *session) print(v any, plain func()) error {
-	if !s.JSON {
+func (inv *invocation) print(v any, plain func()) error {
+	if !inv.JSON {
 		plain()
 		return nil
 	}
-	return json.NewEncoder(s.Out).Encode(v)
+	return json.NewEncoder(inv.Out).Encode(v)
 }
 
 // printTable prints views as JSON, or as a table with the given header and one row for each view.
-func printTable[V any](s *session, views []V, header []any, row func(V) []any) error {
-	return s.print(views, func() {
-		w := tabwriter.NewWriter(s.Out, 0, 0, 2, ' ', 0)
+func printTable[V any](inv *invocation, views []V, header []any, row func(V) []any) error {
+	return inv.print(views, func() {
+		w := tabwriter.NewWriter(inv.Out, 0, 0, 2, ' ', 0)
 		for _, cells := range slices.Insert(xslices.Map(views, row), 0, header) {
 			fmt.Fprintf(w, strings.Repeat("%v\t", len(cells)-1)+"%v\n", cells...)
 		}

@@ -32,15 +32,15 @@ func formatBytes(b []byte) string {
 }
 
 // isTransactional reports whether the cluster serves the transactional API instead of the raw API.
-func (s *session) isTransactional() (bool, error) {
-	all, err := s.c.Stores()
+func (inv *invocation) isTransactional() (bool, error) {
+	all, err := inv.c.Stores()
 	return slices.ContainsFunc(all, daemon.ServesTxn), err
 }
 
 // regionKey returns key in the form used for region boundaries, which is MVCC-encoded in a
 // transactional cluster.
-func (s *session) regionKey(key string) ([]byte, error) {
-	txn, err := s.isTransactional()
+func (inv *invocation) regionKey(key string) ([]byte, error) {
+	txn, err := inv.isTransactional()
 	if txn {
 		return mvcc.Encode([]byte(key)), err
 	}
@@ -48,20 +48,20 @@ func (s *session) regionKey(key string) ([]byte, error) {
 }
 
 // withKVClient adapts run to use the raw or the transactional client, whichever the cluster serves.
-func withKVClient(run func(*session, cluster.KeyValues, []string) error) func(*session, []string) error {
-	return func(s *session, args []string) error {
-		txn, err := s.isTransactional()
+func withKVClient(run func(*invocation, cluster.KeyValues, []string) error) func(*invocation, []string) error {
+	return func(inv *invocation, args []string) error {
+		txn, err := inv.isTransactional()
 		if err != nil {
 			return err
 		}
 		if txn {
-			return run(s, s.c.Txn(), args)
+			return run(inv, inv.c.Txn(), args)
 		}
-		return run(s, s.c, args)
+		return run(inv, inv.c, args)
 	}
 }
 
-func get(s *session, c cluster.KeyValues, args []string) error {
+func get(inv *invocation, c cluster.KeyValues, args []string) error {
 	value, found, _, err := c.Get([]byte(args[0]))
 	if err != nil {
 		return err
@@ -69,25 +69,25 @@ func get(s *session, c cluster.KeyValues, args []string) error {
 	if !found {
 		return fmt.Errorf("%w: key %s not found", ErrNegative, formatBytes([]byte(args[0])))
 	}
-	return s.print(pair{[]byte(args[0]), value}, func() { fmt.Fprintln(s.Out, string(value)) })
+	return inv.print(pair{[]byte(args[0]), value}, func() { fmt.Fprintln(inv.Out, string(value)) })
 }
 
-func put(s *session, c cluster.KeyValues, args []string) error {
+func put(inv *invocation, c cluster.KeyValues, args []string) error {
 	_, err := c.Put([]byte(args[0]), []byte(args[1]))
-	return s.confirm(err)
+	return inv.confirm(err)
 }
 
-func remove(s *session, c cluster.KeyValues, args []string) error {
+func remove(inv *invocation, c cluster.KeyValues, args []string) error {
 	_, err := c.Delete([]byte(args[0]))
-	return s.confirm(err)
+	return inv.confirm(err)
 }
 
 // confirm prints that the command succeeded if err is nil, and otherwise returns err.
-func (s *session) confirm(err error) error {
+func (inv *invocation) confirm(err error) error {
 	if err != nil {
 		return err
 	}
-	return s.print(map[string]bool{"ok": true}, func() { fmt.Fprintln(s.Out, "OK") })
+	return inv.print(map[string]bool{"ok": true}, func() { fmt.Fprintln(inv.Out, "OK") })
 }
 
 // keyRange returns the range that the optional arguments FROM and TO select.
@@ -99,28 +99,28 @@ func keyRange(args []string) (from, to []byte) {
 	return bounds[0], bounds[1]
 }
 
-func scan(s *session, c cluster.KeyValues, args []string) error {
+func scan(inv *invocation, c cluster.KeyValues, args []string) error {
 	from, to := keyRange(args)
 	found, _, err := c.Scan(from, to, scanMax)
 	if err != nil {
 		return err
 	}
 	pairs := append([]pair{}, xslices.Map(found, func(kv *kvrpcpb.KvPair) pair { return pair{kv.GetKey(), kv.GetValue()} })...)
-	return s.print(pairs, func() {
+	return inv.print(pairs, func() {
 		for _, kv := range pairs {
-			fmt.Fprintf(s.Out, "%s\t%s\n", formatBytes(kv.Key), formatBytes(kv.Value))
+			fmt.Fprintf(inv.Out, "%s\t%s\n", formatBytes(kv.Key), formatBytes(kv.Value))
 		}
 		if len(pairs) == scanMax {
-			fmt.Fprintf(s.Out, "(%d pairs; more may follow after %s)\n", scanMax, formatBytes(pairs[scanMax-1].Key))
+			fmt.Fprintf(inv.Out, "(%d pairs; more may follow after %s)\n", scanMax, formatBytes(pairs[scanMax-1].Key))
 		}
 	})
 }
 
-func cas(s *session, c cluster.KeyValues, args []string) error {
+func cas(inv *invocation, c cluster.KeyValues, args []string) error {
 	absent := args[1] == "-"
 	swapped, seen, found, _, err := c.CompareAndSwap([]byte(args[0]), []byte(args[1]), absent, []byte(args[2]))
 	if err != nil || swapped {
-		return s.confirm(err)
+		return inv.confirm(err)
 	}
 	if !found {
 		return fmt.Errorf("%w: key %s not found", ErrNegative, formatBytes([]byte(args[0])))

@@ -23,39 +23,39 @@ const (
 
 // decommission takes a store offline and waits until it is a tombstone. PD does the work and
 // persists the store's state, so the command can be interrupted and repeated at any time.
-func decommission(s *session, args []string) error {
+func decommission(inv *invocation, args []string) error {
 	id, err := parseID("store", args[0])
 	if err != nil {
 		return err
 	}
-	state, err := s.storeState(id)
+	state, err := inv.storeState(id)
 	if err != nil {
 		return err
 	}
 	if state == metapb.StoreState_Up {
-		if err := s.c.RemoveStore(id, false); err != nil {
-			return s.withLostQuorum(err)
+		if err := inv.c.RemoveStore(id, false); err != nil {
+			return inv.withLostQuorum(err)
 		}
 	}
 	if state != metapb.StoreState_Tombstone {
-		if err := s.awaitTombstone(id); err != nil {
+		if err := inv.awaitTombstone(id); err != nil {
 			return err
 		}
 	}
-	return s.confirm(nil)
+	return inv.confirm(nil)
 }
 
-func recommission(s *session, args []string) error {
+func recommission(inv *invocation, args []string) error {
 	id, err := parseID("store", args[0])
 	if err != nil {
 		return err
 	}
-	return s.confirm(s.c.RemoveStore(id, true))
+	return inv.confirm(inv.c.RemoveStore(id, true))
 }
 
 // storeState returns the state that PD has persisted for a store.
-func (s *session) storeState(id uint64) (metapb.StoreState, error) {
-	all, err := s.c.Stores()
+func (inv *invocation) storeState(id uint64) (metapb.StoreState, error) {
+	all, err := inv.c.Stores()
 	if err != nil {
 		return 0, err
 	}
@@ -67,8 +67,8 @@ func (s *session) storeState(id uint64) (metapb.StoreState, error) {
 }
 
 // withLostQuorum adds to err that a region has no quorum, if that is so.
-func (s *session) withLostQuorum(err error) error {
-	v, viewErr := s.status.View(s.ctx, s.Topology.PD, "")
+func (inv *invocation) withLostQuorum(err error) error {
+	v, viewErr := inv.status.View(inv.ctx, inv.Topology.PD, "")
 	if viewErr != nil {
 		return err
 	}
@@ -79,15 +79,15 @@ func (s *session) withLostQuorum(err error) error {
 }
 
 // awaitTombstone waits until an offline store is a tombstone, and shows the replicas that remain.
-func (s *session) awaitTombstone(id uint64) error {
-	report := newProgress(s.Progress)
+func (inv *invocation) awaitTombstone(id uint64) error {
+	report := newProgress(inv.Progress)
 	defer report.erase()
 	hint := fmt.Sprintf("PD continues to drain the store: repeat this command to wait, or cancel with "+
 		"`ordeal ctl recommission %d`", id)
 	d := drain{store: id, lastProgress: time.Now(), lastUnblocked: time.Now()}
-	for ; ; s.p.Sleep(drainPollInterval) {
-		v, err := s.status.View(s.ctx, s.Topology.PD, "")
-		if s.ctx.Err() != nil {
+	for ; ; inv.p.Sleep(drainPollInterval) {
+		v, err := inv.status.View(inv.ctx, inv.Topology.PD, "")
+		if inv.ctx.Err() != nil {
 			return errors.New("interrupted; " + hint)
 		}
 		if err != nil {

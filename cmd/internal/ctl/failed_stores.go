@@ -27,10 +27,10 @@ type removalResult struct {
 }
 
 // removeFailedStores prints the plan for removing the stores, or executes it if Options.Yes is set.
-func removeFailedStores(s *session, args []string) error {
+func removeFailedStores(inv *invocation, args []string) error {
 	removal := &recovery.Removal{
-		Proc:   s.p,
-		Client: s.client(kvclient.Options{CallTimeout: min(removalCallTimeout, s.Timeout), OpTimeout: s.Timeout}),
+		Proc:   inv.p,
+		Client: inv.client(kvclient.Options{CallTimeout: min(removalCallTimeout, inv.Timeout), OpTimeout: inv.Timeout}),
 	}
 	for _, arg := range args {
 		id, err := parseID("store", arg)
@@ -40,7 +40,7 @@ func removeFailedStores(s *session, args []string) error {
 		removal.Failed = append(removal.Failed, id)
 	}
 	run := removal.Preview
-	if s.Yes {
+	if inv.Yes {
 		run = removal.Run
 	}
 	plan, err := run()
@@ -48,12 +48,12 @@ func removeFailedStores(s *session, args []string) error {
 		return err
 	}
 	// The plan's bounds are region boundaries, which a transactional cluster encodes.
-	if txn, _ := s.isTransactional(); txn { // without PD, the encoded keys are printed
+	if txn, _ := inv.isTransactional(); txn { // without PD, the encoded keys are printed
 		for i, r := range plan.Ranges {
 			plan.Ranges[i].Start, plan.Ranges[i].End = userKey(r.Start), userKey(r.End)
 		}
 	}
-	return errors.Join(s.print(removalResult{Plan: plan, Executed: s.Yes}, func() { s.printRemoval(plan) }), err)
+	return errors.Join(inv.print(removalResult{Plan: plan, Executed: inv.Yes}, func() { inv.printRemoval(plan) }), err)
 }
 
 // userKey decodes a region boundary of a transactional cluster.
@@ -65,31 +65,31 @@ func userKey(boundary []byte) []byte {
 }
 
 // printRemoval describes what a plan would do or, with Options.Yes, has done.
-func (s *session) printRemoval(plan *recovery.Plan) {
+func (inv *invocation) printRemoval(plan *recovery.Plan) {
 	if plan.IsEmpty() {
-		fmt.Fprintln(s.Out, "nothing to do: the stores are already removed, and every region has a quorum")
+		fmt.Fprintln(inv.Out, "nothing to do: the stores are already removed, and every region has a quorum")
 		return
 	}
 	hasReplica := func(r recovery.Range) bool { return r.SourceRegion != 0 }
-	s.printRanges("These ranges may lose recent writes:", xslices.Filter(plan.Ranges, hasReplica))
-	s.printRanges("These ranges have no replica left, and lose all their keys:",
+	inv.printRanges("These ranges may lose recent writes:", xslices.Filter(plan.Ranges, hasReplica))
+	inv.printRanges("These ranges have no replica left, and lose all their keys:",
 		slices.DeleteFunc(slices.Clone(plan.Ranges), hasReplica))
 	if len(plan.Ranges) == 0 {
-		fmt.Fprintln(s.Out, "Every region has a quorum, so no write is lost.")
+		fmt.Fprintln(inv.Out, "Every region has a quorum, so no write is lost.")
 	}
 	switch {
-	case !s.Yes:
-		fmt.Fprintln(s.Out, "Nothing was changed. Add -yes to do this; the stores can then never rejoin.")
+	case !inv.Yes:
+		fmt.Fprintln(inv.Out, "Nothing was changed. Add -yes to do this; the stores can then never rejoin.")
 	case len(plan.Stores) > 0:
-		fmt.Fprintf(s.Out, "Removed stores: %s. Add stores with new IDs to restore the replicas.\n",
+		fmt.Fprintf(inv.Out, "Removed stores: %s. Add stores with new IDs to restore the replicas.\n",
 			formatStoreList(plan.Stores))
 	}
 }
 
 // printRanges prints the ranges under a heading, unless there are none.
-func (s *session) printRanges(heading string, ranges []recovery.Range) {
+func (inv *invocation) printRanges(heading string, ranges []recovery.Range) {
 	if len(ranges) > 0 {
-		fmt.Fprintln(s.Out, heading)
+		fmt.Fprintln(inv.Out, heading)
 	}
 	for _, r := range ranges {
 		source := fmt.Sprintf("the replica of region %d on store %d", r.SourceRegion, r.Store)
@@ -99,6 +99,6 @@ func (s *session) printRanges(heading string, ranges []recovery.Range) {
 		if len(r.CorruptOn) > 0 {
 			source += fmt.Sprintf("; corrupt replicas are deleted (stores: %s)", formatStoreList(r.CorruptOn))
 		}
-		fmt.Fprintf(s.Out, "  %s: served by %s\n", formatRange(r.Start, r.End), source)
+		fmt.Fprintf(inv.Out, "  %s: served by %s\n", formatRange(r.Start, r.End), source)
 	}
 }

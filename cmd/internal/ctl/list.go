@@ -42,8 +42,8 @@ func viewOf(r *pdpb.Region) regionView {
 	return v
 }
 
-func (s *session) showRegions(all []regionView) error {
-	return printTable(s, all, []any{"region", "from", "to", "leader", "replicas", "epoch"}, regionView.row)
+func (inv *invocation) showRegions(all []regionView) error {
+	return printTable(inv, all, []any{"region", "from", "to", "leader", "replicas", "epoch"}, regionView.row)
 }
 
 func (v regionView) row() []any {
@@ -67,24 +67,24 @@ func formatStoreIDs(stores []uint64) string {
 	return xslices.Join(stores, " ", func(id uint64) string { return fmt.Sprint(id) })
 }
 
-func regions(s *session, _ []string) error {
-	all, err := s.c.Regions()
+func regions(inv *invocation, _ []string) error {
+	all, err := inv.c.Regions()
 	if err != nil {
 		return err
 	}
-	return s.showRegions(append([]regionView{}, xslices.Map(all, viewOf)...))
+	return inv.showRegions(append([]regionView{}, xslices.Map(all, viewOf)...))
 }
 
-func regionOf(s *session, args []string) error {
-	key, err := s.regionKey(args[0])
+func regionOf(inv *invocation, args []string) error {
+	key, err := inv.regionKey(args[0])
 	if err != nil {
 		return err
 	}
-	r, leader, err := s.c.LocateRegion(key)
+	r, leader, err := inv.c.LocateRegion(key)
 	if err != nil {
 		return err
 	}
-	return s.showRegions([]regionView{viewOf(&pdpb.Region{Region: r, Leader: leader})})
+	return inv.showRegions([]regionView{viewOf(&pdpb.Region{Region: r, Leader: leader})})
 }
 
 // storeView is the JSON representation of a store.
@@ -97,16 +97,16 @@ type storeView struct {
 	Versions version.Range `json:"versions"`
 }
 
-func stores(s *session, _ []string) error {
-	all, err := s.c.Stores()
+func stores(inv *invocation, _ []string) error {
+	all, err := inv.c.Stores()
 	if err != nil {
 		return err
 	}
-	held, err := s.c.Regions()
+	held, err := inv.c.Regions()
 	if err != nil {
 		return err
 	}
-	versions, err := s.c.Versions()
+	versions, err := inv.c.Versions()
 	if err != nil {
 		return err
 	}
@@ -122,6 +122,6 @@ func stores(s *session, _ []string) error {
 			Versions: wire.ReportedVersions(versions.GetStores(), st.GetId()),
 		}
 	}
-	return printTable(s, views, []any{"store", "state", "leaders", "replicas", "versions"},
+	return printTable(inv, views, []any{"store", "state", "leaders", "replicas", "versions"},
 		func(v storeView) []any { return []any{v.ID, v.State, v.Leaders, v.Replicas, v.Versions} })
 }

@@ -38,37 +38,37 @@ func (v memberView) role() string {
 	return "follower"
 }
 
-func members(s *session, _ []string) error {
-	all, leader, err := s.c.PDMembers()
+func members(inv *invocation, _ []string) error {
+	all, leader, err := inv.c.PDMembers()
 	if err != nil {
 		return err
 	}
 	var versions *ordealpb.VersionsResponse
 	if leader != 0 {
 		// Only the leader knows the versions, but the list is most needed when PD has no quorum.
-		versions, _ = s.c.Versions()
+		versions, _ = inv.c.Versions()
 	}
 	views := make([]memberView, len(all))
 	for i, node := range all {
 		id := daemon.PDMemberID(node)
-		at := xslices.Find(s.Topology.PD, func(at daemon.NodeAddrs) bool { return at.ID == id })
-		member := xslices.Find(s.c.ChangedPD().GetMembers(), func(m *ordealpb.PDMember) bool { return m.GetId() == node })
+		at := xslices.Find(inv.Topology.PD, func(at daemon.NodeAddrs) bool { return at.ID == id })
+		member := xslices.Find(inv.c.ChangedPD().GetMembers(), func(m *ordealpb.PDMember) bool { return m.GetId() == node })
 		views[i] = memberView{ID: id, Leader: node == leader, Learner: member.GetLearner(), Peers: at.Peers, Clients: at.Clients}
 		views[i].Versions = wire.ReportedVersions(versions.GetMembers(), node)
 	}
-	return printTable(s, views, []any{"member", "role", "clients", "nodes", "versions"},
+	return printTable(inv, views, []any{"member", "role", "clients", "nodes", "versions"},
 		func(v memberView) []any { return []any{memberName(v.ID), v.role(), v.Clients, v.Peers, v.Versions} })
 }
 
 func memberName(id uint64) string { return fmt.Sprintf("%s%d", daemon.RolePD, id) }
 
 // removeMember removes the PD member with the given name (such as pd3) or number.
-func removeMember(s *session, args []string) error {
+func removeMember(inv *invocation, args []string) error {
 	id, err := parseID("member", strings.TrimPrefix(args[0], string(daemon.RolePD)))
 	if err != nil {
 		return err
 	}
-	all, _, err := s.c.PDMembers()
+	all, _, err := inv.c.PDMembers()
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func removeMember(s *session, args []string) error {
 	if !slices.Contains(all, node) {
 		return fmt.Errorf("%w: member %s not found", ErrNegative, memberName(id))
 	}
-	return s.confirm(s.c.RemovePDMember(node))
+	return inv.confirm(inv.c.RemovePDMember(node))
 }
 
 // registerMembers registers the addresses of new members with w and returns the updated topology.

@@ -9,24 +9,24 @@ import (
 
 // clusterVersion optionally holds or releases the cluster version, and prints the versions of the
 // cluster and its nodes.
-func clusterVersion(s *session, args []string) error {
+func clusterVersion(inv *invocation, args []string) error {
 	if len(args) > 0 {
 		if args[0] != "hold" && args[0] != "release" {
 			return harness.Usagef("unknown argument %q; usage: ordeal ctl version [hold|release]", args[0])
 		}
-		if _, err := s.c.HoldVersion(args[0] == "hold"); err != nil {
+		if _, err := inv.c.HoldVersion(args[0] == "hold"); err != nil {
 			return err
 		}
 	}
-	view, err := s.status.View(s.ctx, s.Topology.PD, "")
+	view, err := inv.status.View(inv.ctx, inv.Topology.PD, "")
 	if err != nil {
 		return err
 	}
-	if s.JSON {
-		return s.print(view.Versions, nil)
+	if inv.JSON {
+		return inv.print(view.Versions, nil)
 	}
-	fmt.Fprintln(s.Out, "cluster", formatVersion(view.Versions))
-	return printTable(s, view.Versions.Nodes, []any{"node", "supports", "runs at"}, func(v daemon.NodeVersions) []any {
+	fmt.Fprintln(inv.Out, "cluster", formatVersion(view.Versions))
+	return printTable(inv, view.Versions.Nodes, []any{"node", "supports", "runs at"}, func(v daemon.NodeVersions) []any {
 		switch {
 		case v.Refused:
 			return []any{v.Name, v.Build(), "refused"}
