@@ -7,13 +7,24 @@ import (
 	"ordeal/nemesis"
 )
 
-// capabilities lists the optional capabilities that a System commonly implements. A method with the wrong
-// signature would silently disable its capability.
+// capabilities lists the optional capabilities that a System commonly implements. A missing
+// method or a wrong signature would silently disable its capability.
 var capabilities = []reflect.Type{
-	reflect.TypeFor[nemesis.Leaders](), reflect.TypeFor[nemesis.RegionMap](), reflect.TypeFor[nemesis.Transfers](),
-	reflect.TypeFor[nemesis.Members](), reflect.TypeFor[nemesis.JointMembers](), reflect.TypeFor[nemesis.Splits](),
-	reflect.TypeFor[nemesis.Merges](), reflect.TypeFor[nemesis.Links](), reflect.TypeFor[nemesis.Pauses](),
-	reflect.TypeFor[nemesis.Disks](), reflect.TypeFor[nemesis.Clocks](), reflect.TypeFor[nemesis.PDMembers](),
+	reflect.TypeFor[nemesis.Leaders](),
+	reflect.TypeFor[nemesis.RegionMap](),
+	reflect.TypeFor[nemesis.Transfers](),
+	reflect.TypeFor[nemesis.Members](),
+	reflect.TypeFor[nemesis.JointMembers](),
+	reflect.TypeFor[nemesis.Splits](),
+	reflect.TypeFor[nemesis.Merges](),
+	reflect.TypeFor[nemesis.Links](),
+	reflect.TypeFor[nemesis.Pauses](),
+	reflect.TypeFor[nemesis.Disks](),
+	reflect.TypeFor[nemesis.Clocks](),
+	reflect.TypeFor[nemesis.PDMembers](),
+	reflect.TypeFor[Reporter](),
+	reflect.TypeFor[SetupChecker](),
+	reflect.TypeFor[Supervised](),
 }
 
 // checkCapabilities returns an error if s implements only part of a capability or has a capability's
@@ -27,11 +38,11 @@ func checkCapabilities(s System) error {
 			switch {
 			case !have.IsValid():
 			case have.Type() != want.Type:
-				return fmt.Errorf("%v: method %s has type %v, but nemesis.%s requires %v; rename it or change its signature",
-					typ, want.Name, have.Type(), capability.Name(), want.Type)
+				return fmt.Errorf("%v: method %s has type %v, but %v requires %v; rename it or change its signature",
+					typ, want.Name, have.Type(), capability, want.Type)
 			case capability.NumMethod() > 1:
-				return fmt.Errorf("%v has method %s but does not fully implement nemesis.%s; see go doc %s %s",
-					typ, want.Name, capability.Name(), capability.PkgPath(), capability.Name())
+				return fmt.Errorf("%v has method %s but does not fully implement %v; see go doc %s %s",
+					typ, want.Name, capability, capability.PkgPath(), capability.Name())
 			}
 		}
 	}

@@ -11,14 +11,6 @@ import (
 	"ordeal/world"
 )
 
-// Monitored is implemented by a System whose nodes can crash, or fail assertions of their own,
-// without ending the run.
-type Monitored interface {
-	// Incidents is called after Stop, with the faults of the run. It returns the incidents, and the
-	// assertions that the nodes have declared or reached.
-	Incidents(faults []Fault) (incidents []Incident, assertions []checker.CheckCount)
-}
-
 // Incident is a crash, an exit, a failed assertion or a necessary restart of a node.
 type Incident struct {
 	At world.Time
@@ -43,7 +35,7 @@ const (
 // checkIncidents fails the run for each kind of incident that no fault explains, and counts the
 // others.
 func (s *Session) checkIncidents() {
-	system, ok := s.System.(Monitored)
+	system, ok := s.System.(Supervised)
 	if !ok {
 		return
 	}

@@ -8,7 +8,8 @@ import (
 	"ordeal/world"
 )
 
-// Supervised is implemented by a System whose nodes can exit on their own, as processes do.
+// Supervised is implemented by a System whose nodes can exit or fail assertions of their own
+// without ending the run, as processes do.
 type Supervised interface {
 	// Supervise restarts the nodes that have exited. It reports whether any node is in a crash
 	// loop.
@@ -17,6 +18,9 @@ type Supervised interface {
 	// nodes are serving. If nodes keep exiting, events holds the start and then the failure of the
 	// earliest process that failed to start.
 	Diagnose() (cause string, events []checker.Event)
+	// Incidents is called after Stop, with the faults of the run. It returns the incidents, and the
+	// assertions that the nodes have declared or reached.
+	Incidents(faults []Fault) (incidents []Incident, assertions []checker.CheckCount)
 }
 
 const (

@@ -26,6 +26,10 @@ func (s crashLoopSystem) Diagnose() (string, []checker.Event) {
 	return "n2 exited 10 times in a row", s.events
 }
 
+func (crashLoopSystem) Incidents([]harness.Fault) ([]harness.Incident, []checker.CheckCount) {
+	return nil, nil
+}
+
 func (crashLoopSystem) Documented(_, message string) string {
 	if strings.Contains(message, "n2") {
 		return "see its manual"

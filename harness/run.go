@@ -246,7 +246,7 @@ func (s *Session) setupError() error {
 	if s.unsupported != "" {
 		return errors.New(s.unsupported)
 	}
-	if system, ok := s.System.(Aborter); ok {
+	if system, ok := s.System.(SetupChecker); ok {
 		return system.Aborted()
 	}
 	return nil

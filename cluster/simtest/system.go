@@ -272,7 +272,7 @@ type Details struct {
 	Balance *Balance `json:"balance,omitempty"`
 }
 
-// AddToSummary implements harness.Summarizer.
+// AddToSummary implements harness.Reporter.
 func (sys system) AddToSummary(s *harness.Summary) {
 	r := sys.r
 	s.Reached = r.observer.reached

@@ -99,7 +99,7 @@ func (n *Node) StartClient(cmd *exec.Cmd) (*ClientProcess, error) {
 // fault rather than the system. Only the first call has an effect.
 func (n *Node) Abort(err error) { n.clients.aborted.CompareAndSwap(nil, &err) }
 
-// Aborted implements harness.Aborter.
+// Aborted implements harness.SetupChecker.
 func (s *System) Aborted() error { return *cmp.Or(s.clients.aborted.Load(), new(error)) }
 
 // stop stops all processes. The exits that it causes do not abort the run.

@@ -257,7 +257,7 @@ func plainWords(line string) string {
 	return strings.Join(words[:min(len(words), kindWordsMax)], " ")
 }
 
-// Incidents implements harness.Monitored. A node that depends on another kind of node may exit when
+// Incidents implements harness.Supervised. A node that depends on another kind of node may exit when
 // it loses contact, for example because its lease has expired. In a system with services, any
 // recent fault therefore explains an orderly exit.
 func (s *System) Incidents(faults []harness.Fault) (all []harness.Incident, assertions []checker.CheckCount) {

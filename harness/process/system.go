@@ -106,13 +106,11 @@ var _ interface {
 	harness.System
 	harness.Ready
 	harness.Stopper
-	harness.Aborter
 	harness.Supervised
-	harness.Monitored
 	harness.SetupChecker
 	harness.Replicated
 	harness.Documenter
-	harness.Summarizer
+	harness.Reporter
 	nemesis.Target
 } = (*System)(nil)
 

@@ -155,7 +155,7 @@ func (c *command) tune(s *Settings) error {
 	return nil
 }
 
-// AddToSummary implements harness.Summarizer. It adds the run's settings, failpoints and
+// AddToSummary implements harness.Reporter. It adds the run's settings, failpoints and
 // milestones.
 //
 // A milestone's count is the number of log lines and paths that match it. One that was never
