@@ -69,6 +69,9 @@ type Config struct {
 	Out string `json:"-"`
 	// FailedOnly removes the directory if the verdict is OK.
 	FailedOnly bool `json:"-"`
+	// DeferReport writes the data of the report but does not render it. The caller completes the
+	// data with UpdateReport.
+	DeferReport bool `json:"-"`
 	// Trace names a file that receives a line for every event of the simulated world; "" for none.
 	Trace string `json:"-"`
 	// Replay is the command that repeats the run, for its report. A Driver sets it.

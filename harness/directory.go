@@ -7,16 +7,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
-	"ordeal/checker"
-	"ordeal/checker/objects"
-	"ordeal/checker/report"
 	"ordeal/nemesis"
 )
 
@@ -36,7 +31,7 @@ const (
 const partSuffix = ".part"
 
 // runFiles are the names that a run writes, in addition to logs.
-var runFiles = []string{SummaryFile, ScheduleFile, HistoryFile, ReportFile, CrashFile}
+var runFiles = []string{SummaryFile, ScheduleFile, HistoryFile, ReportFile, ReportDataFile, CrashFile}
 
 // IsNestedRun reports whether name is that of a subdirectory in which a run keeps its shrunk run or
 // its replay.
@@ -142,50 +137,4 @@ func (c Config) writeFile(name, text string) error {
 		return nil
 	}
 	return os.WriteFile(filepath.Join(c.Out, name), []byte(text), 0o644)
-}
-
-// writeResults writes the history, the notes and the report.
-func (s *Session) writeResults(sum *Summary) (err error) {
-	if s.Notes != "" {
-		err = s.writeFile(CrashFile, s.Notes)
-	}
-	page := s.Page()
-	page.Seed, page.Flags, page.Replay = s.Seed, strings.Join(sum.Config.Args(), " "), s.Replay
-	page.Wall, page.Events, page.TraceHash = time.Duration(sum.WallS*float64(time.Second)), sum.Events, sum.TraceHash
-	for _, name := range slices.Sorted(maps.Keys(sum.Settings)) {
-		page.Settings = append(page.Settings, name+"="+sum.Settings[name])
-	}
-	if r, ok := s.System.(Reporter); ok {
-		r.AddToReport(&page)
-	}
-	return errors.Join(err,
-		ReplaceFile(filepath.Join(s.Out, HistoryFile), func(w io.Writer) error { return checker.WriteJSONL(w, s.history) }),
-		ReplaceFile(filepath.Join(s.Out, ReportFile), func(w io.Writer) error { return report.Write(w, page) }))
-}
-
-// Page returns the system-independent report data. A Reporter fills in the rest.
-func (s *Session) Page() report.Data {
-	d := report.Data{
-		Workload: s.Load.Name, Verdict: s.verdict, Reasons: s.reasons, Violations: s.Failures(), Checked: s.CheckCounts(),
-		Virtual: s.Runtime.Now().Sub(0), History: s.history, Explained: FormatCounts(s.explained),
-		Linearizable: !s.Load.Transactions && s.Reads == "" && objects.ByName(s.Load.Model) == nil,
-	}
-	if len(d.Violations) > 0 {
-		d.Cause, d.DetectedBy = s.cause(d.Violations), s.detectedBy(&d.Violations[0])
-	}
-	d.Faults = slices.DeleteFunc(s.faults(), func(f Fault) bool { return f.Skipped != "" })
-	d.SkippedFaults = len(s.Records) - len(d.Faults)
-	return d
-}
-
-// EditReport replaces the report in dir, if there is one, with the result of edit.
-func EditReport(dir string, edit func(page []byte) []byte) error {
-	name := filepath.Join(dir, ReportFile)
-	page, err := os.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the process exited before writing a report
-	} else if err != nil {
-		return err
-	}
-	return os.WriteFile(name, edit(page), 0o644)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness"
 )
 
@@ -116,4 +117,35 @@ func TestRunWithFormerNames(t *testing.T) {
 
 	require.NoError(t, harness.RemoveRun(dir))
 	require.NoDirExists(t, dir)
+}
+
+func TestUpdateReport(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	_, err := harness.Run(harness.Config{System: toy{AnyReads: true}, Nemesis: "partition", Duration: time.Second, Out: dir})
+	require.NoError(t, err)
+	read := func() string {
+		page, err := os.ReadFile(filepath.Join(dir, harness.ReportFile))
+		require.NoError(t, err)
+		return string(page)
+	}
+	original := read()
+	require.NoError(t, harness.UpdateReport(dir, func(*report.Data) {}))
+	require.Equal(t, original, read(), "the stored data is complete")
+
+	require.NoError(t, harness.UpdateReport(dir, func(d *report.Data) { d.Divergence = "first update" }))
+	require.NoError(t, harness.UpdateReport(dir, func(d *report.Data) { d.TraceHash = "second update" }))
+	require.Contains(t, read(), "first update")
+	require.Contains(t, read(), "second update")
+}
+
+func TestDeferredReportOfPassingRun(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	_, err := harness.Run(harness.Config{System: toy{}, Nemesis: "none", Duration: time.Second, Out: dir, DeferReport: true})
+	require.NoError(t, err)
+	require.NoFileExists(t, filepath.Join(dir, harness.ReportFile))
+	require.NoError(t, harness.UpdateReport(dir, func(*report.Data) {}))
+	require.FileExists(t, filepath.Join(dir, harness.ReportFile))
+	require.NoFileExists(t, filepath.Join(dir, harness.ReportDataFile))
 }

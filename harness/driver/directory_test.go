@@ -2,6 +2,7 @@ package driver_test
 
 import (
 	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/driver"
 )
@@ -42,7 +44,9 @@ func TestRealTimeFailuresAreNotOverwritten(t *testing.T) {
 		d.ReplayCommand = func(dir string) string { return "replay " + dir }
 		d.Executor = fakeExecutor(func(_ context.Context, c harness.Config, s *harness.Summary) error {
 			s.Verdict, s.TraceHash = v, traceHash
-			return os.WriteFile(filepath.Join(c.Out, harness.ReportFile), []byte(c.Replay), 0o644)
+			return harness.ReplaceFile(filepath.Join(c.Out, harness.ReportDataFile), func(w io.Writer) error {
+				return report.Encode(w, report.Data{Verdict: v, Replay: c.Replay})
+			})
 		})
 		d.Main([]string{"-shrink=0"})
 		return text.String()
@@ -58,6 +62,6 @@ func TestRealTimeFailuresAreNotOverwritten(t *testing.T) {
 		require.Equal(t, "replay "+dir, s.Replay)
 		page, err := os.ReadFile(filepath.Join(dir, harness.ReportFile))
 		require.NoError(t, err)
-		require.Equal(t, s.Replay, string(page))
+		require.Contains(t, string(page), dir)
 	}
 }

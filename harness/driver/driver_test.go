@@ -258,7 +258,7 @@ func TestDivergenceOfFailureIsReported(t *testing.T) {
 		if runs++; runs == 1 {
 			s.Verdict, s.TraceHash = checker.FAIL, "bad"
 		}
-		c.System, c.Duration, c.Nemesis = toy{}, time.Second, "none"
+		c.System, c.Duration, c.Nemesis = toy{AnyReads: true}, time.Second, "partition"
 		_, err := harness.Execute(c) // writes a report
 		return err
 	}).main(t, "-shrink=0")

@@ -80,7 +80,7 @@ func (d *Driver) CheckReplay(ctx context.Context, s *harness.Summary) error {
 		return harness.RemoveRun(c.Out)
 	}
 	return errors.Join(harness.WriteSummary(s.RunDir, s),
-		harness.EditReport(s.RunDir, func(page []byte) []byte { return report.WarnOfDivergence(page, s.DivergenceWarning()) }))
+		harness.UpdateReport(s.RunDir, func(page *report.Data) { page.Divergence = s.DivergenceWarning() }))
 }
 
 // Comparison is the output of -replay with -json.

@@ -1,7 +1,6 @@
 package driver
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness"
 )
 
@@ -161,9 +161,7 @@ func (d *Driver) preserveFailure(dir string) error {
 		return fmt.Errorf("keep the earlier failed run: %w", err)
 	}
 	d.Console.Line("moved the earlier run in %s, which failed in real time, to %s", dir, s.RunDir)
-	stale := s.Replay
-	s.Replay = strings.Replace(stale, dir, s.RunDir, 1)
-	return errors.Join(harness.WriteSummary(s.RunDir, s), harness.EditReport(s.RunDir, func(page []byte) []byte {
-		return bytes.ReplaceAll(page, []byte(stale), []byte(s.Replay))
-	}))
+	s.Replay = strings.Replace(s.Replay, dir, s.RunDir, 1)
+	return errors.Join(harness.WriteSummary(s.RunDir, s),
+		harness.UpdateReport(s.RunDir, func(page *report.Data) { page.Replay = s.Replay }))
 }

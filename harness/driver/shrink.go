@@ -46,8 +46,8 @@ func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Dur
 	}
 	small, err := d.confirm(ctx, budgetCtx, c, search.summary)
 	if err == nil && s.RunDir != "" {
-		err = harness.EditReport(s.RunDir, func(page []byte) []byte {
-			return report.LinkShrunk(page, harness.ShrunkDir+"/"+harness.ReportFile, sizeOf(small))
+		err = harness.UpdateReport(s.RunDir, func(page *report.Data) {
+			page.Shrunk = &report.Link{Address: harness.ShrunkDir + "/" + harness.ReportFile, Text: sizeOf(small)}
 		})
 	}
 	return small, err

@@ -41,6 +41,9 @@ func TestShrink(t *testing.T) {
 			for _, f := range []string{harness.SummaryFile, harness.ReportFile, harness.ScheduleFile} {
 				require.FileExists(t, filepath.Join(large.Out, harness.ShrunkDir, f))
 			}
+			page, err := os.ReadFile(filepath.Join(large.Out, harness.ReportFile))
+			require.NoError(t, err)
+			require.Contains(t, string(page), `Shrunk run: <a href="shrunk/report.html">`)
 			again, err := harness.Run(found.Config)
 			require.NoError(t, err)
 			require.Equal(t, found.TraceHash, again.TraceHash)

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"html"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"ordeal/checker"
+	"ordeal/checker/report"
 	"ordeal/harness"
 	"ordeal/harness/internal/sandbox"
 	"ordeal/harness/simproc"
@@ -187,19 +187,14 @@ func (s *simulator) createRunDir(ctx context.Context, plan []byte) (dir string, 
 // runDirPollInterval is the polling interval while an identical run is in progress.
 const runDirPollInterval = 100 * time.Millisecond
 
-// Placeholders in a simulated run's report, which are replaced after the run.
-const (
-	// replayPlaceholder stands for the replay command. It contains the user's output directory,
-	// which must not affect the guest.
-	replayPlaceholder = "ORDEAL-REPLAY-COMMAND"
-	// tracePlaceholder stands for the trace hash, which is known only after the guest has exited.
-	tracePlaceholder = "ORDEAL-TRACE-HASH"
-)
-
-// copyResults copies the run's files to the output directory.
+// copyResults renders the report, whose replay command and trace hash the run could not know, and
+// copies the run's files to the output directory.
 func (s *simulator) copyResults(dir string, t harness.Config, r *harness.Summary) error {
-	fill := strings.NewReplacer(replayPlaceholder, html.EscapeString(t.Replay), tracePlaceholder, r.TraceHash)
-	err := harness.EditReport(dir, func(page []byte) []byte { return []byte(fill.Replace(string(page))) })
+	err := harness.UpdateReport(dir, func(page *report.Data) {
+		page.Replay = t.Replay
+		page.Events = r.Events
+		page.TraceHash = r.TraceHash
+	})
 	if err := cmp.Or(err, os.Remove(filepath.Join(dir, harness.SummaryFile))); err != nil { // the driver writes the summary
 		return err
 	}

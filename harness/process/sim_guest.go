@@ -44,7 +44,7 @@ func runSimulated(a Adapter) error {
 	t.System = New(cfg)
 	t.Wall = true // the clock of this process is the simulated one
 	t.Out = reportDir
-	t.Replay = replayPlaceholder
+	t.DeferReport = true // the replay command names the output directory, which must not affect the guest
 	_, err = new(driver.Driver).Run(context.Background(), t)
 	return err
 }

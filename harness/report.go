@@ -1,0 +1,105 @@
+package harness
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/checker/objects"
+	"ordeal/checker/report"
+)
+
+// Some facts about a run are known only after its report is written, often in another process: the
+// shrunk run, a replay that diverged, or a new name of its directory. A run that is not OK therefore
+// keeps the input of its report in ReportDataFile, from which UpdateReport renders it again.
+
+// writeResults writes the history, the notes and the report.
+func (s *Session) writeResults(sum *Summary) error {
+	var errs []error
+	if s.Notes != "" {
+		errs = append(errs, s.writeFile(CrashFile, s.Notes))
+	}
+	errs = append(errs, ReplaceFile(filepath.Join(s.Out, HistoryFile), func(w io.Writer) error {
+		return checker.WriteJSONL(w, s.history)
+	}))
+	page := s.completePage(sum)
+	if s.DeferReport {
+		errs = append(errs, writeReportData(s.Out, page))
+	} else {
+		errs = append(errs, writeReport(s.Out, page))
+	}
+	return errors.Join(errs...)
+}
+
+// completePage returns Page with the parameters of the run and the additions of a Reporter.
+func (s *Session) completePage(sum *Summary) report.Data {
+	page := s.Page()
+	page.Seed = s.Seed
+	page.Flags = strings.Join(sum.Config.Args(), " ")
+	page.Replay = s.Replay
+	page.Wall = time.Duration(sum.WallS * float64(time.Second))
+	page.Events = sum.Events
+	page.TraceHash = sum.TraceHash
+	for _, name := range slices.Sorted(maps.Keys(sum.Settings)) {
+		page.Settings = append(page.Settings, name+"="+sum.Settings[name])
+	}
+	if r, ok := s.System.(Reporter); ok {
+		r.AddToReport(&page)
+	}
+	return page
+}
+
+// Page returns the system-independent report data. A Reporter fills in the rest.
+func (s *Session) Page() report.Data {
+	d := report.Data{
+		Workload: s.Load.Name, Verdict: s.verdict, Reasons: s.reasons, Violations: s.Failures(), Checked: s.CheckCounts(),
+		Virtual: s.Runtime.Now().Sub(0), History: s.history, Explained: FormatCounts(s.explained),
+		Linearizable: !s.Load.Transactions && s.Reads == "" && objects.ByName(s.Load.Model) == nil,
+	}
+	if len(d.Violations) > 0 {
+		d.Cause, d.DetectedBy = s.cause(d.Violations), s.detectedBy(&d.Violations[0])
+	}
+	d.Faults = slices.DeleteFunc(s.faults(), func(f Fault) bool { return f.Skipped != "" })
+	d.SkippedFaults = len(s.Records) - len(d.Faults)
+	return d
+}
+
+// writeReport renders the report in dir. It keeps the data only for a run that is not OK.
+func writeReport(dir string, d report.Data) error {
+	err := ReplaceFile(filepath.Join(dir, ReportFile), func(w io.Writer) error { return report.Write(w, d) })
+	if d.Verdict == checker.OK {
+		return errors.Join(err, os.RemoveAll(filepath.Join(dir, ReportDataFile)))
+	}
+	return errors.Join(err, writeReportData(dir, d))
+}
+
+func writeReportData(dir string, d report.Data) error {
+	return ReplaceFile(filepath.Join(dir, ReportDataFile), func(w io.Writer) error { return report.Encode(w, d) })
+}
+
+// UpdateReport applies update to the data of the report in dir, and renders the report again. Earlier
+// updates are kept. It does nothing if dir has no ReportDataFile, because the run was OK, its process
+// died, or an older build performed it.
+func UpdateReport(dir string, update func(*report.Data)) error {
+	f, err := os.Open(filepath.Join(dir, ReportDataFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer f.Close()
+	d, err := report.Decode(f)
+	if err != nil {
+		return fmt.Errorf("%s: %w", f.Name(), err)
+	}
+	update(&d)
+	return writeReport(dir, d)
+}
