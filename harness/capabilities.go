@@ -27,8 +27,8 @@ var capabilities = []reflect.Type{
 	reflect.TypeFor[Supervised](),
 }
 
-// checkCapabilities returns an error if s implements only part of a capability or has a capability's
-// method with the wrong signature.
+// checkCapabilities returns an error if s implements only part of a capability or has a
+// capability's method with the wrong signature.
 func checkCapabilities(s System) error {
 	typ := reflect.TypeOf(s)
 	for _, capability := range capabilities {

@@ -21,12 +21,15 @@ func (s *Session) recoverPanic() {
 	if recovered == nil {
 		return
 	}
-	message, stack := fmt.Sprint(recovered), string(debug.Stack())
+	message := fmt.Sprint(recovered)
+	stack := string(debug.Stack())
 	var in sim.ProcPanic
 	if err, ok := recovered.(error); ok && errors.As(err, &in) {
-		message, stack = fmt.Sprintf("%s: %v", in.Proc, in.Value), in.Stack
+		message = fmt.Sprintf("%s: %v", in.Proc, in.Value)
+		stack = in.Stack
 	}
-	s.panicked, s.stack = true, stack
+	s.panicked = true
+	s.stack = stack
 	if systemPanicked(stack) {
 		s.Violate(NoPanic, "%s", message)
 	} else {
@@ -49,6 +52,7 @@ func (s *Session) CheckHistory() (checker.Result, error) {
 			break // anomalies depend on the consistency model, and package txn names its own
 		}
 		v := &s.checkResult.Violations[i]
+		// Replace the checker's generic reason with the diagnosis.
 		was := v.Message
 		checker.Explain(v, s.history)
 		if at := slices.Index(s.checkResult.Reasons, was); at >= 0 {
@@ -58,6 +62,9 @@ func (s *Session) CheckHistory() (checker.Result, error) {
 	return s.checkResult, s.checkErr
 }
 
+// checkHistory merges the clients' records and passes them to the checker that the workload
+// requires: that of transactions, of an object model, or of registers. It sets s.history, s.counts
+// and s.checkResult.
 func (s *Session) checkHistory() (err error) {
 	s.history = checker.Merge(s.recs...)
 	s.counts = s.history.Count()
@@ -74,8 +81,11 @@ func (s *Session) checkHistory() (err error) {
 		return err
 	}
 	opts.Reads = s.Reads
+	// A history with revisions is first checked as plain registers, unless it has requests that
+	// only package revision understands.
 	ops := revision.FromHistory(s.history)
-	if s.checkResult.Verdict = checker.OK; !revision.Detailed(ops) {
+	s.checkResult.Verdict = checker.OK
+	if !revision.Detailed(ops) {
 		s.checkResult = checker.Check(s.history, opts)
 	}
 	if ops != nil && s.Reads == "" && s.checkResult.Verdict == checker.OK {
@@ -118,10 +128,12 @@ func (s *Session) Conclude(cut bool) {
 // Panicked reports whether a panic ended the run.
 func (s *Session) Panicked() bool { return s.panicked }
 
-// markInconclusive makes the verdict at best INCONCLUSIVE. cause, if not nil, is added to the reason.
+// markInconclusive makes the verdict at best INCONCLUSIVE. cause, if not nil, is added to the
+// reason.
 func (s *Session) markInconclusive(kind string, cause error) {
 	if s.verdict == checker.OK {
-		s.verdict, s.kind = checker.INCONCLUSIVE, kind
+		s.verdict = checker.INCONCLUSIVE
+		s.kind = kind
 	}
 	if cause != nil {
 		kind += ": " + cause.Error()

@@ -49,9 +49,9 @@ type Config struct {
 	// Unhealed ends the run after the fault phase, without healing or final reads.
 	Unhealed bool `json:"unhealed,omitempty"`
 	// Known lists known failures, as regular expressions that ignore case. Each is matched against
-	// the lines of a failure: its kind, its name, "NAME in WORKLOAD", its headline, its message and,
-	// if the system documents it, "documented". A known failure is still a FAIL, but others take
-	// precedence.
+	// the lines of a failure: its kind, its name, "NAME in WORKLOAD", its headline, its message
+	// and, if the system documents it, "documented". A known failure is still a FAIL, but others
+	// take precedence.
 	Known []string `json:"known,omitempty"`
 	// SetupOnly ends the run once the system is ready and, if it is a SetupChecker, has checked its
 	// setup.
@@ -60,8 +60,9 @@ type Config struct {
 	// Wall selects real time, which is not deterministic. System must then provide its own nodes,
 	// such as processes, and implement nemesis.Target.
 	Wall bool `json:"-"`
-	// Net and Disk configure the simulated world; the zero values select its defaults.
-	Net  sim.NetConfig  `json:"-"`
+	// Net configures the simulated network; the zero value selects its defaults.
+	Net sim.NetConfig `json:"-"`
+	// Disk configures the simulated disks; the zero value selects their defaults.
 	Disk sim.DiskConfig `json:"-"`
 
 	// Out is the directory for the run's files; "" writes none. It must be missing, empty, or the
@@ -82,10 +83,14 @@ type Config struct {
 
 // Defaults of a Config.
 const (
+	// DefaultWorkload reads and writes single keys, which every client can do.
 	DefaultWorkload = "register"
-	DefaultNemesis  = "all"
+	// DefaultNemesis selects every fault family that the system supports.
+	DefaultNemesis = "all"
+	// DefaultDuration is the length of the fault phase.
 	DefaultDuration = 10 * time.Second
-	DefaultClients  = 5
+	// DefaultClients is the number of concurrent clients.
+	DefaultClients = 5
 	// DefaultOut is the parent directory of the run directories that commands write.
 	DefaultOut = "out"
 )
@@ -98,15 +103,18 @@ const noFaults = "none"
 
 // WithDefaults returns c with the defaults in place of zero values.
 func (c Config) WithDefaults() Config {
-	c.Workload, c.Nemesis = cmp.Or(c.Workload, DefaultWorkload), cmp.Or(c.Nemesis, DefaultNemesis)
-	c.Duration, c.Clients = cmp.Or(c.Duration, DefaultDuration), cmp.Or(c.Clients, DefaultClients)
+	c.Workload = cmp.Or(c.Workload, DefaultWorkload)
+	c.Nemesis = cmp.Or(c.Nemesis, DefaultNemesis)
+	c.Duration = cmp.Or(c.Duration, DefaultDuration)
+	c.Clients = cmp.Or(c.Clients, DefaultClients)
 	c.Seed = cmp.Or(c.Seed, 1)
 	return c
 }
 
 // WithSchedule returns c with exactly the given faults, which may be none.
 func (c Config) WithSchedule(text string) Config {
-	if c.Schedule = text; text == "" {
+	c.Schedule = text
+	if text == "" {
 		c.Nemesis = noFaults
 	}
 	return c
@@ -114,6 +122,7 @@ func (c Config) WithSchedule(text string) Config {
 
 // Args returns the flags that select this run, apart from its schedule, quoted for a shell.
 func (c Config) Args() (args []string) {
+	// add appends a flag unless its value is omit.
 	add := func(name string, value, omit any) {
 		if value != omit {
 			args = append(args, "-"+name+"="+ShellQuote(fmt.Sprint(value)))
@@ -139,9 +148,9 @@ func (c Config) Args() (args []string) {
 
 // check returns the errors in c that can be found without starting the system.
 func (c Config) check() error {
-	_, workload := workloads.ByName(c.Workload)
-	_, families := nemesis.ParseFamilies(c.Nemesis)
-	_, schedule := nemesis.ParseSchedule(c.Schedule)
+	_, workloadErr := workloads.ByName(c.Workload)
+	_, familiesErr := nemesis.ParseFamilies(c.Nemesis)
+	_, scheduleErr := nemesis.ParseSchedule(c.Schedule)
 	for _, entry := range c.Known {
 		if _, err := CompileKnown(entry); err != nil {
 			return err
@@ -153,7 +162,7 @@ func (c Config) check() error {
 	case c.Clients < 0 || c.Clients > ClientsMax:
 		return fmt.Errorf("invalid number of clients %d: want 1 to %d", c.Clients, ClientsMax)
 	}
-	return cmp.Or(workload, families, schedule, workloads.CheckRate(c.Knobs.Rate))
+	return cmp.Or(workloadErr, familiesErr, scheduleErr, workloads.CheckRate(c.Knobs.Rate))
 }
 
 // checkSystem returns an error if the system cannot run in this process.
@@ -171,11 +180,13 @@ func (c Config) checkSystem() error {
 // workloads.
 const workloadStride = 1_000_000_007
 
-// WorkloadSeed returns the seed for a run's faults and settings. It depends on the workload, because
-// workloads with the same faults and settings would mostly find the same bugs.
+// WorkloadSeed returns the seed for a run's faults and settings. It depends on the workload,
+// because workloads with the same faults and settings would mostly find the same bugs.
 func WorkloadSeed(seed uint64, workload string) uint64 {
 	return seed + uint64(max(0, slices.Index(workloads.Names(), workload)))*workloadStride
 }
 
-// WorldSeed returns the seed of a run's simulated world.
+// WorldSeed returns the seed of a run's simulated world. A second seed of 0 leaves the seed
+// unchanged. Any other is multiplied by 2^64 divided by the golden ratio, so that small second
+// seeds do not lead to the worlds of neighboring seeds.
 func WorldSeed(seed, second uint64) uint64 { return seed ^ second*0x9e3779b97f4a7c15 }

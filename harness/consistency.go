@@ -10,9 +10,12 @@ import (
 
 // Isolated is implemented by a System whose transactions guarantee less than strict
 // serializability.
-type Isolated interface{ Isolation() txn.Level }
+type Isolated interface {
+	// Isolation returns the level that is checked unless Config.Consistency names another.
+	Isolation() txn.Level
+}
 
-// resolveConsistency normalizes t.Reads and returns the isolation level to check for transactions.
+// resolveConsistency normalizes c.Reads and returns the isolation level to check for transactions.
 func (c *Config) resolveConsistency(load workloads.Workload) (level txn.Level, err error) {
 	if c.Reads, err = checker.ParseReads(string(c.Reads)); err != nil {
 		return level, fmt.Errorf("reads: %w", err)

@@ -28,18 +28,21 @@ var coverageText string
 
 // Block is a basic block of Go code.
 type Block struct {
-	// File is the import path of the package, followed by the file name. Range has the form
-	// "line.column,line.column".
-	File       string `json:"file"`
-	Range      string `json:"range"`
-	Source     string `json:"source"`
-	Statements int    `json:"statements"`
+	// File is the import path of the package, followed by the file name.
+	File string `json:"file"`
+	// Range has the form "line.column,line.column".
+	Range string `json:"range"`
+	// Source is the source text that the page shows for the block.
+	Source string `json:"source"`
+	// Statements is the number of statements in the block.
+	Statements int `json:"statements"`
 	// Runs is the number of runs that entered the block.
 	Runs int `json:"runs"`
 }
 
 // Coverage is the statement coverage of a series of runs. The zero value is empty.
 type Coverage struct {
+	// Runs is the number of runs that were measured.
 	Runs int `json:"runs"`
 	// Blocks lists all blocks of the measured packages, ordered by package.
 	Blocks []Block `json:"blocks"`
@@ -54,15 +57,18 @@ func (c *Coverage) Merge(o Coverage) {
 			c.Blocks[i].Runs += b.Runs
 		}
 	} else if o.Runs > 0 {
-		*c = Coverage{o.Runs, slices.Clone(o.Blocks)}
+		*c = Coverage{Runs: o.Runs, Blocks: slices.Clone(o.Blocks)}
 	}
 }
 
 // PackageCoverage is the coverage of one package.
 type PackageCoverage struct {
+	// Path is the import path of the package.
 	Path string
+	// Statements counts all statements of the package.
+	Statements int
 	// Covered counts the statements that at least one run executed.
-	Statements, Covered int
+	Covered int
 	// Rare lists the blocks that fewer than 1% of the runs entered.
 	Rare []Block
 }
@@ -105,6 +111,10 @@ func (c Coverage) Write(dir string) error {
 			return err
 		}),
 		ReplaceFile(filepath.Join(dir, CoveragePage), func(w io.Writer) error {
-			return page.Execute(w, map[string]any{"CSS": template.CSS(report.BaseCSS()), "Runs": c.Runs, "Packages": c.Packages()})
+			return page.Execute(w, map[string]any{
+				"CSS":      template.CSS(report.BaseCSS()),
+				"Runs":     c.Runs,
+				"Packages": c.Packages(),
+			})
 		}))
 }

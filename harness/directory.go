@@ -1,7 +1,6 @@
 package harness
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -55,8 +54,11 @@ func RemoveRun(dir string) error {
 	} else if err != nil {
 		return Usagef("directory %s cannot be used: %v; choose another -out", dir, err)
 	}
-	if len(entries) > 0 && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), SummaryFile) }) {
-		return Usagef("refusing to replace directory %s, which does not contain %s: move it or choose another -out", dir, SummaryFile)
+	// A run that was killed while it wrote its first summary leaves only a partial file.
+	isSummary := func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), SummaryFile) }
+	if len(entries) > 0 && !slices.ContainsFunc(entries, isSummary) {
+		return Usagef("refusing to replace directory %s, which does not contain %s: move it or choose another -out",
+			dir, SummaryFile)
 	}
 	for _, e := range entries {
 		if isRunFile(e) {
@@ -67,7 +69,9 @@ func RemoveRun(dir string) error {
 	return err
 }
 
-// ReplaceFile replaces a file atomically. Several processes may do so at the same time.
+// ReplaceFile replaces a file atomically. Several processes may do so at the same time. Readers see
+// either the old or the new contents. The file is not synced, so it may be lost if the machine
+// loses power.
 func ReplaceFile(name string, write func(io.Writer) error) error {
 	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*"+partSuffix)
 	if err != nil {
@@ -90,6 +94,8 @@ func WriteSummary(dir string, s *Summary) error {
 // WriteJSON writes v as one line of JSON.
 func WriteJSON(w io.Writer, v any) error { return writeJSON(w, v, "") }
 
+// writeJSON writes v without escaping <, > and &, which are common in messages. An indent of ""
+// puts it on one line.
 func writeJSON(w io.Writer, v any, indent string) error {
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)
@@ -122,11 +128,15 @@ func ReadSummary(dir string) (*Summary, error) {
 	if text, err = os.ReadFile(file); errors.Is(err, fs.ErrNotExist) {
 		return s, nil // the run ended before it had a schedule
 	}
-	if _, invalid := nemesis.ParseSchedule(string(text)); cmp.Or(err, invalid) != nil {
-		return nil, Usagef("%s: %w", file, cmp.Or(err, invalid))
+	if err == nil {
+		_, err = nemesis.ParseSchedule(string(text))
+	}
+	if err != nil {
+		return nil, Usagef("%s: %w", file, err)
 	}
 	if string(text) != s.Schedule {
-		s.Config, s.Schedule = s.Config.WithSchedule(string(text)), string(text)
+		s.Config = s.Config.WithSchedule(string(text))
+		s.Schedule = string(text)
 	}
 	return s, nil
 }

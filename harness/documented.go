@@ -28,6 +28,7 @@ func (s *Session) noteDocumented(system System) {
 		return
 	}
 	var notes []string
+	// names holds the failures that each note covers, so that a note is cited only once.
 	names := map[string][]string{}
 	for _, v := range s.Failures() {
 		name := failureName(v)
@@ -40,7 +41,8 @@ func (s *Session) noteDocumented(system System) {
 		}
 	}
 	for _, note := range notes {
-		s.documented = append(s.documented, fmt.Sprintf(documentedPrefix+"%s): %s", strings.Join(names[note], ", "), note))
+		s.documented = append(s.documented,
+			fmt.Sprintf(documentedPrefix+"%s): %s", strings.Join(names[note], ", "), note))
 	}
 }
 

@@ -9,8 +9,10 @@ import (
 
 // clientHolds implements nemesis.Holds, which suspends the clients of a run.
 type clientHolds struct {
+	// session owns the hold that the clients share.
 	session *Session
-	locked  func(func())
+	// locked runs a function with access to the session; see Runtime.GoBlocking.
+	locked func(func())
 }
 
 // Hold implements nemesis.Holds.

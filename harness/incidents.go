@@ -13,14 +13,17 @@ import (
 
 // Incident is a crash, an exit, a failed assertion or a necessary restart of a node.
 type Incident struct {
+	// At is the time of the incident on the run's clock.
 	At world.Time
 	// Kind groups incidents. If Cause is "", it becomes Summary.Kind, and should distinguish bugs.
 	Kind string
 	// Cause names the kind of injected fault that explains the incident, such as "disk error". An
 	// incident without a cause fails the run.
 	Cause string
-	// Headline describes the incident in one line, and Details, which may be "", continues that line.
-	Headline, Details string
+	// Headline describes the incident in one line.
+	Headline string
+	// Details, which may be "", continues the line of Headline.
+	Details string
 	// Stack is the stack trace or the last output of a process that has exited. It is "" for other
 	// incidents.
 	Stack string
@@ -49,13 +52,20 @@ func (s *Session) checkIncidents() {
 			s.explained[in.Kind+" ("+in.Cause+")"]++
 			continue
 		}
-		v := checker.Violation{Check: in.Kind, Guarantee: noCrashText, Headline: in.Headline, Message: in.Headline + in.Details,
-			At: in.At, Stack: in.Stack}
+		v := checker.Violation{
+			Check:     in.Kind,
+			Guarantee: noCrashText,
+			Headline:  in.Headline,
+			Message:   in.Headline + in.Details,
+			At:        in.At,
+			Stack:     in.Stack,
+		}
 		if in.Stack == "" {
 			v.Guarantee = assertionText
 		}
 		v.SetEvents(checker.Event{At: v.At, Text: v.Message})
 		if i := slices.IndexFunc(found, func(f checker.Violation) bool { return f.Check == v.Check }); i >= 0 {
+			// Only the first incident of a kind is described. A Count of 0 stands for one.
 			found[i].Count = max(found[i].Count, 1) + 1
 			continue
 		}

@@ -16,14 +16,18 @@ import (
 // indeterminate in the journal, which is imprecise but sound. The complete history replaces the
 // journal when the run ends.
 type journal struct {
+	// file is HistoryFile in the run's directory.
 	file *os.File
-	out  *checker.Writer
-	// written counts each client's operations in the file, and total is their sum. lastFlush is the
-	// time of the last write.
-	written   []int
-	total     int
+	// out encodes operations to file.
+	out *checker.Writer
+	// written counts each client's operations in the file.
+	written []int
+	// total is the sum of written, and the ID of the last operation.
+	total int
+	// lastFlush is the time of the last write.
 	lastFlush world.Time
-	err       error
+	// err is the first write error, which ends the journal. It does not fail the run.
+	err error
 }
 
 // journalInterval is the interval between journal writes.
@@ -68,7 +72,8 @@ func (j *journal) write(ops []checker.Op) {
 	slices.SortStableFunc(ops, func(a, b checker.Op) int { return cmp.Compare(visible(a), visible(b)) })
 	for i := range ops {
 		j.total++
-		if ops[i].ID = j.total; j.err == nil {
+		ops[i].ID = j.total
+		if j.err == nil {
 			j.err = j.out.Write(&ops[i])
 		}
 	}

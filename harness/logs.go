@@ -9,7 +9,8 @@ import (
 	"ordeal/world/nodelog"
 )
 
-// ReadLogs returns the lines of all logs in a run's directory, ordered by time.
+// ReadLogs returns the lines of all logs in a run's directory, ordered by time. A line of NAME.log
+// belongs to the node NAME, while the lines of EventsFile name their own nodes.
 func ReadLogs(dir fs.FS) (all []nodelog.Line, err error) {
 	files, _ := fs.Glob(dir, "*.log") // the pattern is valid
 	for _, name := range files {

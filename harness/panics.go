@@ -40,8 +40,10 @@ func systemPanicked(stack string) bool {
 		switch top, _, _ := strings.Cut(f[1], "/"); {
 		case f[2] == "stepGuarded" || f[2] == "bootGuarded":
 			return true
+		// The user's program, a third-party library or a test.
 		case top == "main" || !ours && strings.Contains(top, ".") || strings.HasSuffix(f[1], "_test"):
 			external = true
+		// The standard library and the packages that only forward calls decide nothing.
 		case !ours || under("world", "internal/event"):
 		case under("harness", "workloads", "nemesis"): // they call the user's System and client
 			return external

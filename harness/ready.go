@@ -8,6 +8,8 @@ import (
 	"ordeal/world"
 )
 
+// awaitReady polls a system that implements Ready. It returns nil once the system is ready, and
+// otherwise its last error, either at once if that is Permanent or after StartTimeout.
 func (s *Session) awaitReady() error {
 	system, ok := s.System.(Ready)
 	if !ok {
@@ -16,8 +18,11 @@ func (s *Session) awaitReady() error {
 	err := errors.New("no response yet")
 	s.Runtime.GoBlocking(s.NodeIDs.Helper, "ready", func(p world.Proc, locked func(func())) {
 		for retry := true; retry; {
-			now := system.Ready(p)
-			locked(func() { err, retry = now, now != nil && !s.stop && !IsPermanent(now) })
+			result := system.Ready(p)
+			locked(func() {
+				err = result
+				retry = result != nil && !s.stop && !IsPermanent(result)
+			})
 			if retry {
 				p.Sleep(progressInterval)
 			}
@@ -41,7 +46,10 @@ func (s *Session) checkSetup() {
 	err := fmt.Errorf("no result after %v", setupCheckTimeout)
 	s.awaitProc("check", setupCheckTimeout, func(world.Proc) func() {
 		warnings, result := system.CheckSetup(!s.Unhealed)
-		return func() { s.warnings, err = warnings, result }
+		return func() {
+			s.warnings = warnings
+			err = result
+		}
 	})
 	if err != nil {
 		s.markInconclusive(KindInvalidSetup, err)

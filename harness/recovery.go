@@ -24,8 +24,8 @@ type Supervised interface {
 }
 
 const (
-	// superviseInterval is the interval for restarting exited nodes, from healing until the end of the
-	// run.
+	// superviseInterval is the interval for restarting exited nodes, from healing until the end of
+	// the run.
 	superviseInterval = 250 * time.Millisecond
 	// crashLoopWait is how long the final reads may continue once a node is in a crash loop.
 	crashLoopWait = 3 * time.Second
@@ -34,14 +34,16 @@ const (
 // supervise restarts the exited nodes of a healed system until the run ends.
 func (s *Session) supervise(system System) {
 	var ok bool
-	if s.supervised, ok = system.(Supervised); !ok {
+	s.supervised, ok = system.(Supervised)
+	if !ok {
 		return
 	}
 	s.Runtime.GoBlocking(s.NodeIDs.Helper, "supervisor", func(p world.Proc, locked func(func())) {
 		for ; ; p.Sleep(superviseInterval) {
 			loops := s.supervised.Supervise()
 			locked(func() {
-				if s.crashLoopDuration += superviseInterval; !loops {
+				s.crashLoopDuration += superviseInterval
+				if !loops {
 					s.crashLoopDuration = 0
 				}
 			})
@@ -63,6 +65,7 @@ func (s *Session) failRecovery(format string, args ...any) {
 	}
 	s.Fail("%s", message)
 	if v := &s.failures[len(s.failures)-1]; len(events) > 0 {
-		v.Events, v.At = events, events[len(events)-1].At
+		v.Events = events
+		v.At = events[len(events)-1].At
 	}
 }

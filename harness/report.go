@@ -18,8 +18,9 @@ import (
 )
 
 // Some facts about a run are known only after its report is written, often in another process: the
-// shrunk run, a replay that diverged, or a new name of its directory. A run that is not OK therefore
-// keeps the input of its report in ReportDataFile, from which UpdateReport renders it again.
+// shrunk run, a replay that diverged, or a new name of its directory. A run that is not OK
+// therefore keeps the input of its report in ReportDataFile, from which UpdateReport renders it
+// again.
 
 // writeResults writes the history, the notes and the report.
 func (s *Session) writeResults(sum *Summary) error {
@@ -60,12 +61,19 @@ func (s *Session) completePage(sum *Summary) report.Data {
 // Page returns the system-independent report data. A Reporter fills in the rest.
 func (s *Session) Page() report.Data {
 	d := report.Data{
-		Workload: s.Load.Name, Verdict: s.verdict, Reasons: s.reasons, Violations: s.Failures(), Checked: s.CheckCounts(),
-		Virtual: s.Runtime.Now().Sub(0), History: s.history, Explained: FormatCounts(s.explained),
+		Workload:     s.Load.Name,
+		Verdict:      s.verdict,
+		Reasons:      s.reasons,
+		Violations:   s.Failures(),
+		Checked:      s.CheckCounts(),
+		Virtual:      s.Runtime.Now().Sub(0),
+		History:      s.history,
+		Explained:    FormatCounts(s.explained),
 		Linearizable: !s.Load.Transactions && s.Reads == "" && objects.ByName(s.Load.Model) == nil,
 	}
 	if len(d.Violations) > 0 {
-		d.Cause, d.DetectedBy = s.cause(d.Violations), s.detectedBy(&d.Violations[0])
+		d.Cause = s.cause(d.Violations)
+		d.DetectedBy = s.detectedBy(&d.Violations[0])
 	}
 	d.Faults = slices.DeleteFunc(s.faults(), func(f Fault) bool { return f.Skipped != "" })
 	d.SkippedFaults = len(s.Records) - len(d.Faults)
@@ -85,9 +93,9 @@ func writeReportData(dir string, d report.Data) error {
 	return ReplaceFile(filepath.Join(dir, ReportDataFile), func(w io.Writer) error { return report.Encode(w, d) })
 }
 
-// UpdateReport applies update to the data of the report in dir, and renders the report again. Earlier
-// updates are kept. It does nothing if dir has no ReportDataFile, because the run was OK, its process
-// died, or an older build performed it.
+// UpdateReport applies update to the data of the report in dir, and renders the report again.
+// Earlier updates are kept. It does nothing if dir has no ReportDataFile, because the run was OK,
+// its process died, or an older build performed it.
 func UpdateReport(dir string, update func(*report.Data)) error {
 	f, err := os.Open(filepath.Join(dir, ReportDataFile))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -18,6 +18,13 @@ import (
 	"ordeal/world/sim"
 )
 
+// A run has four steps, which Execute calls in order. Prepare creates the world and starts the
+// system. Play runs the clients through the faults, the healing and the final reads. Finish checks
+// the history and writes the files, and Close releases the world.
+//
+// A misbehaving system never causes an error: it changes the verdict, and the later steps still
+// run, so that there is a report. Errors are reserved for usage errors and failures of the harness.
+
 const (
 	// StartTimeout is how long a system may take to become ready.
 	StartTimeout = 60 * time.Second
@@ -63,7 +70,8 @@ func (s *Session) Prepare() (err error) {
 		return err
 	}
 	defer s.recoverPanic()
-	s.testbed.Out, s.testbed.Workload = s.Out, s.Load
+	s.testbed.Out = s.Out
+	s.testbed.Workload = s.Load
 	switch err := s.System.Start(s.testbed); {
 	case errors.Is(err, errors.ErrUnsupported) || IsUsage(err):
 		return Usagef("%w", err)
@@ -100,9 +108,15 @@ func (s *Session) openSimulation() error {
 		closeTrace = func() error { return errors.Join(trace.Flush(), f.Close()) }
 	}
 	s.Sim = sim.New(cfg)
-	s.Runtime, s.testbed = Simulated(s.Sim), &Testbed{Seed: s.Seed, now: s.Sim.Now, sim: &simTarget{World: s.Sim}}
+	s.Runtime = Simulated(s.Sim)
+	// Clients are nodes of the target, so that partitions can separate them from the servers.
+	s.testbed = &Testbed{Seed: s.Seed, now: s.Sim.Now, sim: &simTarget{World: s.Sim}}
 	for i := range s.Clients {
-		s.testbed.sim.add(nemesis.Node{ID: defaultNodeIDs.FirstClient + world.NodeID(i), Name: fmt.Sprintf("c%d", i), Role: nemesis.RoleClient})
+		s.testbed.sim.add(nemesis.Node{
+			ID:   defaultNodeIDs.FirstClient + world.NodeID(i),
+			Name: fmt.Sprintf("c%d", i),
+			Role: nemesis.RoleClient,
+		})
 	}
 	s.close = func() error {
 		// errors of simulated disks do not matter, since nothing reads them again
@@ -129,6 +143,8 @@ func (s *Session) generateSchedule() (err error) {
 	return err
 }
 
+// generate generates the schedule from the requested families, and records those that the system
+// does not support. It returns an error if that leaves none.
 func (s *Session) generate(families []nemesis.Family) error {
 	opts := s.FaultOptions
 	if opts == nil {
@@ -156,8 +172,14 @@ func NewSession(c Config) *Session {
 		seed = WorkloadSeed(seed, c.Workload)
 	}
 	return &Session{
-		Config: c, original: c, NodeIDs: defaultNodeIDs, Keys: workloads.NewKeySet(), verdict: checker.OK, startTime: startWall(),
-		FaultRand: rand.New(rand.NewPCG(seed, scheduleStream)), close: func() error { return nil },
+		Config:    c,
+		original:  c,
+		NodeIDs:   defaultNodeIDs,
+		Keys:      workloads.NewKeySet(),
+		verdict:   checker.OK,
+		startTime: startWall(),
+		FaultRand: rand.New(rand.NewPCG(seed, scheduleStream)),
+		close:     func() error { return nil },
 	}
 }
 
@@ -187,13 +209,16 @@ func (s *Session) Play() {
 	}
 	if s.Wall {
 		s.Knobs.Readers = numReaders(s.Knobs.Readers, s.Clients, s.Stores, s.System)
-		if s.err = s.openJournal(); s.err != nil {
+		s.err = s.openJournal()
+		if s.err != nil {
 			return
 		}
 	}
 	s.StartClients()
 	s.enterPhase(ClientsStarted)
-	s.stoppedEarly = s.InjectFaults(func() bool { return s.setupError() != nil || s.Hooks.ShouldStop != nil && s.Hooks.ShouldStop() })
+	s.stoppedEarly = s.InjectFaults(func() bool {
+		return s.setupError() != nil || s.Hooks.ShouldStop != nil && s.Hooks.ShouldStop()
+	})
 	if s.stoppedEarly || s.Unhealed || !s.enterPhase(FaultsEnded) {
 		s.stop = true
 		return
@@ -202,7 +227,8 @@ func (s *Session) Play() {
 	s.supervise(s.System)
 	s.finishUpgrade()
 	s.enterPhase(Healed)
-	if s.Drain(); !s.enterPhase(Drained) {
+	s.Drain()
+	if !s.enterPhase(Drained) {
 		return
 	}
 	s.FinalReads()
@@ -210,7 +236,8 @@ func (s *Session) Play() {
 	s.enterPhase(Quiescent)
 }
 
-// Finish stops the system, checks the history, and writes the history and the report.
+// Finish stops the system, checks the history, and writes the history and the report. It must
+// follow Play. It writes no files for a run that is OK if FailedOnly is set.
 func (s *Session) Finish() (*Summary, error) {
 	if err := s.setupError(); err != nil {
 		return nil, Usagef("%w", err)
@@ -227,7 +254,8 @@ func (s *Session) Finish() (*Summary, error) {
 		s.Add(result)
 		s.checkIncidents()
 	}
-	if s.enterPhase(Checked); started {
+	s.enterPhase(Checked)
+	if started {
 		s.Conclude(s.stoppedEarly)
 	}
 	s.noteDocumented(s.System)

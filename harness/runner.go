@@ -54,8 +54,11 @@ func (r Runner) Run(ctx context.Context, c Config) (*Summary, error) {
 	}
 	s, err := r.execute(ctx, c)
 	passed := s != nil && c.FailedOnly && s.Verdict == checker.OK
-	if c.Out != "" && (passed || IsUsage(err) || s == nil && ctx.Err() != nil && r.Executor != nil) {
-		err, c.Out = errors.Join(err, RemoveRun(c.Out)), ""
+	// An abandoned run in this process keeps its directory, which has the history so far.
+	canceled := s == nil && ctx.Err() != nil && r.Executor != nil
+	if c.Out != "" && (passed || canceled || IsUsage(err)) {
+		err = errors.Join(err, RemoveRun(c.Out))
+		c.Out = ""
 	}
 	if s == nil {
 		return nil, err
@@ -84,16 +87,23 @@ func (r Runner) execute(ctx context.Context, c Config) (*Summary, error) {
 	}
 }
 
-// Record completes a summary with the run's configuration, and writes it.
+// Record completes a summary with the configuration and the origin of its run, and writes it to
+// c.Out unless that is "". Run calls it for every run.
 func (r Runner) Record(c Config, s *Summary) error {
-	s.Config, s.Workload, s.Seed, s.RunDir = c, c.Workload, c.Seed, c.Out
-	s.Program, s.Replay = r.Name, r.replayCommand(c)
-	s.Revision, s.Go = cmp.Or(s.Revision, Revision()), runtime.Version()
+	s.Config = c
+	s.Workload = c.Workload
+	s.Seed = c.Seed
+	s.RunDir = c.Out
+	s.Program = r.Name
+	s.Replay = r.replayCommand(c)
+	s.Revision = cmp.Or(s.Revision, Revision())
+	s.Go = runtime.Version()
 	if s.Kind == "" && s.Verdict != checker.OK {
 		s.Kind = cmp.Or(s.DetectedBy, KindUnfinished)
 	}
 	if s.Verdict == checker.FAIL && s.Known == "" && s.Unlisted == nil { // no session has classified the failure
-		if s.Matched = c.matchKnown(s.Kind, s.Headline, s.Reason()); s.Matched != nil {
+		s.Matched = c.matchKnown(s.Kind, s.Headline, s.Reason())
+		if s.Matched != nil {
 			s.Known = KnownListed
 		}
 	}
@@ -107,6 +117,8 @@ func (r Runner) Record(c Config, s *Summary) error {
 	return WriteSummary(c.Out, s)
 }
 
+// replayCommand returns the command that repeats a run. Without a directory to replay, it lists the
+// flags of the run instead.
 func (r Runner) replayCommand(c Config) string {
 	if c.Out == "" || r.ReplayCommand == nil {
 		return cmp.Or(c.Replay, cmp.Or(r.Name, "harness.Run with")+" "+strings.Join(c.Args(), " "))

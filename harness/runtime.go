@@ -20,12 +20,13 @@ type Runtime interface {
 	// GoBlocking starts a proc that runs concurrently with the others, for work that may block,
 	// such as starting a process. The proc must access shared state only inside functions that it
 	// passes to the locked callback.
-	GoBlocking(node world.NodeID, name string, f func(p world.Proc, turn func(func())))
+	GoBlocking(node world.NodeID, name string, f func(p world.Proc, locked func(func())))
 }
 
 // Simulated returns the Runtime of a simulated world.
 func Simulated(w *sim.World) Runtime { return simRuntime{w} }
 
+// simRuntime is the Runtime of a simulated world, which provides all methods but GoBlocking.
 type simRuntime struct{ *sim.World }
 
 // GoBlocking implements Runtime. Nothing blocks in a simulated world.

@@ -13,6 +13,7 @@ import (
 // that do not depend on the system under test.
 type simTarget struct {
 	*sim.World
+	// nodes lists the servers and the clients, ordered by ID.
 	nodes []nemesis.Node
 }
 
@@ -24,6 +25,7 @@ var _ interface {
 	nemesis.Clocks
 } = (*sim.World)(nil)
 
+// add makes a node visible to faults.
 func (t *simTarget) add(n nemesis.Node) {
 	t.nodes = append(t.nodes, n)
 	slices.SortFunc(t.nodes, func(a, b nemesis.Node) int { return cmp.Compare(a.ID, b.ID) })

@@ -8,8 +8,8 @@ import (
 )
 
 // finishUpgrade completes the rolling upgrade that the schedule has begun, while the clients still
-// run. Steps are skipped during other faults, but the final reads should test the new version. A node
-// that does not serve in a healed system fails the run.
+// run. Steps are skipped during other faults, but the final reads should test the new version. A
+// node that does not serve in a healed system fails the run.
 func (s *Session) finishUpgrade() {
 	u, ok := nemesis.As[nemesis.Upgrades](s.Target)
 	if !ok || !s.Schedule.HasUpgrade() {
@@ -18,6 +18,7 @@ func (s *Session) finishUpgrade() {
 	done := false
 	var err error
 	s.Runtime.GoBlocking(s.NodeIDs.Helper, "upgrade", func(p world.Proc, locked func(func())) {
+		// The additional steps are recorded as if they followed the schedule.
 		index := len(s.Schedule)
 		result := nemesis.FinishUpgrade(p, s.Target, RecoveryTimeout, func(r nemesis.Record) {
 			r.Index = index
@@ -29,6 +30,7 @@ func (s *Session) finishUpgrade() {
 			err = result
 		})
 	})
+	// The nodes are upgraded one after another, so their time limits add up.
 	limit := drainTimeout
 	for range u.Versions() {
 		limit += 2*RecoveryTimeout + drainTimeout

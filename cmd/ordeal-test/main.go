@@ -30,18 +30,26 @@ import (
 
 // systems maps the names of the built-in systems to their adapters.
 var systems = map[string]func() process.Adapter{
-	"etcd": etcd.New, "nats": nats.New, "redis": redis.New, "zookeeper": zookeeper.New,
-	"postgres": sqldb.NewPostgres,
+	"etcd":      etcd.New,
+	"nats":      nats.New,
+	"redis":     redis.New,
+	"zookeeper": zookeeper.New,
+	"postgres":  sqldb.NewPostgres,
 }
 
 // protocols holds the clients that an ordeal.yaml can select.
-var protocols = []spec.Protocol{etcd.Protocol, httpkv.Protocol, nats.Protocol, redis.Protocol, sqldb.Protocol, zookeeper.Protocol}
+var protocols = []spec.Protocol{
+	etcd.Protocol, httpkv.Protocol, nats.Protocol, redis.Protocol, sqldb.Protocol, zookeeper.Protocol,
+}
 
 func main() {
+	// The harness starts helper processes from this executable. In those, Child does not return.
 	process.Child()
 	os.Exit(driver.NewConsole(os.Stderr).Report(run(os.Args[1:])))
 }
 
+// run tests the system that args[0] names. The error is a driver.Exit unless the arguments are
+// invalid.
 func run(args []string) error {
 	if len(args) == 0 {
 		return harness.Usagef("ordeal-test is started by `ordeal test`; see `ordeal test -h`")
@@ -69,7 +77,8 @@ func newDriver(system string) (*driver.Driver, error) {
 		return process.NewDriver(a, version, usage.TestPrefix+system, []string{path}), err
 	}
 	if systems[name] == nil {
-		return nil, fmt.Errorf("unknown system %q: want %s, ordeal, a YAML file (see `ordeal init`), or a directory, such as ./mine",
+		return nil, fmt.Errorf("unknown system %q: want %s, ordeal, a YAML file (see `ordeal init`), or a "+
+			"directory, such as ./mine",
 			name, strings.Join(slices.Sorted(maps.Keys(systems)), ", "))
 	}
 	return process.NewDriver(systems[name](), version, usage.TestPrefix+system, []string{system}), nil

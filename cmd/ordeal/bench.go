@@ -21,24 +21,38 @@ import (
 	"ordeal/world/secure"
 )
 
-// The benchmark writes keys in the range [benchPrefix, benchEnd).
-const benchPrefix, benchEnd = "ordeal-bench/", "ordeal-bench0"
+const (
+	// benchPrefix starts every key that the benchmark writes.
+	benchPrefix = "ordeal-bench/"
+	// benchEnd is the first key above all keys with benchPrefix.
+	benchEnd = "ordeal-bench0"
+)
 
 // benchOptions configure the benchmark's load.
 type benchOptions struct {
-	duration             time.Duration
-	clients, keys, bytes int
-	reads                float64
+	// duration is the time after which no request starts.
+	duration time.Duration
+	// clients is the number of goroutines, each with one request in flight.
+	clients int
+	// keys is the number of keys, which are chosen uniformly.
+	keys int
+	// bytes is the size of each value.
+	bytes int
+	// reads is the fraction of requests that are gets; the others are puts.
+	reads float64
 }
 
 func (o *benchOptions) register(fs *flag.FlagSet) {
 	fs.DurationVar(&o.duration, "for", 10*time.Second, "bench: duration of the benchmark")
-	fs.IntVar(&o.clients, "clients", 32, "bench: `number` of concurrent clients; to measure write latency, use -clients=1 -reads=0")
+	fs.IntVar(&o.clients, "clients", 32,
+		"bench: `number` of concurrent clients; to measure write latency, use -clients=1 -reads=0")
 	fs.Float64Var(&o.reads, "reads", 0.5, "bench: `fraction` of operations that are reads, 0 to 1")
-	fs.IntVar(&o.keys, "keys", 100_000, "bench: `number` of keys; they have the prefix "+benchPrefix+" and are deleted afterwards")
+	fs.IntVar(&o.keys, "keys", 100_000,
+		"bench: `number` of keys; they have the prefix "+benchPrefix+" and are deleted afterwards")
 	fs.IntVar(&o.bytes, "bytes", 100, "bench: value `size` in bytes")
 }
 
+// validate returns a usage error for the first flag that is out of range.
 func (o benchOptions) validate() error {
 	switch {
 	case o.duration <= 0:
@@ -72,10 +86,11 @@ func (o benchOptions) run(ctx context.Context, topology daemon.Topology, id *sec
 	return errors.Join(bench(ctx, c, o, out), c.Close())
 }
 
-// histogram is a latency histogram in microseconds. Its buckets have a relative error of at most 3%, so
-// memory use does not grow with the duration of the benchmark.
+// histogram is a latency histogram in microseconds. Its buckets have a relative error of at most
+// 3%, so memory use does not grow with the duration of the benchmark.
 type histogram map[uint64]int
 
+// add counts a latency in the bucket of its six most significant bits.
 func (h histogram) add(d time.Duration) {
 	us := uint64(max(d.Microseconds(), 1))
 	const digits = 6 // significant bits
@@ -83,6 +98,7 @@ func (h histogram) add(d time.Duration) {
 	h[us>>rest<<rest]++
 }
 
+// count returns the number of latencies.
 func (h histogram) count() (n int) {
 	for _, some := range h {
 		n += some
@@ -90,12 +106,14 @@ func (h histogram) count() (n int) {
 	return n
 }
 
-// quantile returns the latency at the given quantile, in milliseconds.
+// quantile returns the latency at the given quantile, from 0 to 1, in milliseconds. It is the lower
+// bound of a bucket, or 0 if h is empty.
 func (h histogram) quantile(share float64) (ms float64) {
 	left := int(share * float64(h.count()))
 	var last uint64
 	for _, us := range slices.Sorted(maps.Keys(h)) {
-		if last = us; left < h[us] {
+		last = us
+		if left < h[us] {
 			break
 		}
 		left -= h[us]
@@ -105,10 +123,15 @@ func (h histogram) quantile(share float64) (ms float64) {
 
 // benchResult holds the latencies and errors that clients observed.
 type benchResult struct {
-	mu       sync.Mutex
-	took     map[string]histogram // by kind of request
+	// mu guards the histograms and the fields below.
+	mu sync.Mutex
+	// took holds the latencies of successful requests by kind, "get" or "put". The map itself never
+	// changes.
+	took map[string]histogram
+	// failures counts the failed requests, except for those that a signal canceled.
 	failures int
-	lastErr  error
+	// lastErr is the error of the last of them.
+	lastErr error
 }
 
 // bench generates load until the duration elapses or ctx is canceled, prints the results, and
@@ -126,7 +149,8 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	work.Wait()
 	lasted := time.Since(began)
 	rate := func(n int) float64 { return float64(n) / lasted.Seconds() }
-	fmt.Fprintf(out, "%.0f requests/s with %d clients in %v\n", rate(all.took["get"].count()+all.took["put"].count()), o.clients, lasted.Round(time.Millisecond))
+	total := all.took["get"].count() + all.took["put"].count()
+	fmt.Fprintf(out, "%.0f requests/s with %d clients in %v\n", rate(total), o.clients, lasted.Round(time.Millisecond))
 	for _, kind := range []string{"get", "put"} {
 		if h := all.took[kind]; len(h) > 0 {
 			fmt.Fprintf(out, "  %s %8.0f/s   p50 %.1f ms   p99 %.1f ms   max %.1f ms\n", kind, rate(h.count()),
@@ -139,7 +163,9 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	return c.DeleteRange(context.WithoutCancel(ctx), []byte(benchPrefix), []byte(benchEnd))
 }
 
-// runBenchClient runs one client until end and adds its measurements to m.
+// runBenchClient runs one client until end and adds its measurements to m. The load is a closed
+// loop: a slow response delays the next request, so the quantiles understate what clients with a
+// fixed rate would see.
 func runBenchClient(ctx context.Context, c *client.Client, o benchOptions, end time.Time, m *benchResult) {
 	value := make([]byte, o.bytes)
 	for began := time.Now(); ctx.Err() == nil && began.Before(end); began = time.Now() {

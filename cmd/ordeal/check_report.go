@@ -19,7 +19,8 @@ import (
 // linearizationOpsMax is the maximum number of operations of a linearization that a report shows.
 const linearizationOpsMax = 60
 
-// export writes the history to the new file that -out names, if any.
+// export writes the history to the new file that -out names, if any. It encodes the history first,
+// so that an error in the conversion leaves no file behind.
 func (c *checkArgs) export(f *formats.File) error {
 	var text bytes.Buffer
 	if c.out == "" {
@@ -40,11 +41,18 @@ func (c *checkArgs) encode(w io.Writer, f *formats.File) error {
 	if c.model == nil {
 		h, err := f.Transactions()
 		if err != nil || h.Untimed || filepath.Ext(c.out) != ".edn" {
-			return cmp.Or(err, errors.New("writing transactions requires a file name ending in .edn and a history with timestamps"))
+			return cmp.Or(err, errors.New("writing transactions requires a file name ending in .edn and a "+
+				"history with timestamps"))
 		}
 		return formats.WriteTransactions(w, h)
 	}
-	write := map[string]func(io.Writer, checker.Operations) error{".edn": formats.WriteEDN, ".jsonl": checker.WriteJSONL}[filepath.Ext(c.out)]
+	var write func(io.Writer, checker.Operations) error
+	switch filepath.Ext(c.out) {
+	case ".edn":
+		write = formats.WriteEDN
+	case ".jsonl":
+		write = checker.WriteJSONL
+	}
 	h, err := f.History(c.model)
 	if err != nil || write == nil {
 		return cmp.Or(err, errors.New("want a file name ending in .edn or .jsonl"))
@@ -66,7 +74,8 @@ func (c *checkArgs) timeline(f *formats.File) *checker.History {
 	return h
 }
 
-// writeReport writes the HTML report if one was requested.
+// writeReport writes the HTML report if one was requested. For a linearizable history of registers,
+// the report shows the start of a linearization as evidence.
 func (c *checkArgs) writeReport(f *formats.File, r *checkJSON) error {
 	if c.report == "" {
 		return nil
@@ -74,9 +83,17 @@ func (c *checkArgs) writeReport(f *formats.File, r *checkJSON) error {
 	if filepath.Ext(c.report) != ".html" {
 		return harness.Usagef("-report=%s: want a file name ending in .html", c.report)
 	}
-	d := report.Data{Workload: cmp.Or(r.Consistency, r.Model), Source: strings.Join(c.files, ", "), Verdict: r.Verdict, Reasons: r.remarks(),
-		Violations: r.Violations, History: c.timeline(f), Replay: formats.Command(c.read.Flags, c.files)}
-	if d.Linearizable = c.model == formats.Registers && c.opts.Reads == ""; r.Verdict == checker.OK && d.Linearizable {
+	d := report.Data{
+		Workload:   cmp.Or(r.Consistency, r.Model),
+		Source:     strings.Join(c.files, ", "),
+		Verdict:    r.Verdict,
+		Reasons:    r.remarks(),
+		Violations: r.Violations,
+		History:    c.timeline(f),
+		Replay:     formats.Command(c.read.Flags, c.files),
+	}
+	d.Linearizable = c.model == formats.Registers && c.opts.Reads == ""
+	if r.Verdict == checker.OK && d.Linearizable {
 		d.Order = f.Linearization(d.History)
 		d.OrderLost = max(0, len(d.Order)-linearizationOpsMax)
 		d.Order = d.Order[:len(d.Order)-d.OrderLost]
@@ -89,7 +106,8 @@ func (c *checkArgs) writeReport(f *formats.File, r *checkJSON) error {
 	return asFailure(errors.Join(report.Write(file, d), file.Close()))
 }
 
-// verdictFlags returns the flags that determine the verdict.
+// verdictFlags returns the flags that determine the verdict. The report shows them in the command
+// that repeats the check.
 func verdictFlags(fs *flag.FlagSet) (flags []string) {
 	fs.Visit(func(f *flag.Flag) {
 		if f.Name != "report" && f.Name != "out" {

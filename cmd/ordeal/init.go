@@ -22,9 +22,14 @@ import (
 //go:embed init.yaml
 var initTemplate string
 
+// pythonClient is the client program that -client=python writes.
+//
 //go:embed _client/client.py
 var pythonClient string
 
+// goClient is the client program that -client=go writes. The underscore hides its directory from
+// the go command.
+//
 //go:embed _client/main.go
 var goClient string
 
@@ -39,14 +44,19 @@ var initCommand = command{
 // writeTemplates writes ordeal.yaml, and a client program unless language is "". It writes nothing
 // if one of the files exists.
 func writeTemplates(ctx context.Context, language string) error {
-	files, client := map[string]string{}, "{protocol: etcd, port: 7000}"
+	files := map[string]string{}
+	client := "{protocol: etcd, port: 7000}"
 	switch language {
 	case "":
 	case "python":
-		files["client.py"], client = pythonClient, "{run: python3 client.py $HOST:7000}"
+		files["client.py"] = pythonClient
+		client = "{run: python3 client.py $HOST:7000}"
 	case "go":
-		files["testclient/main.go"], client = goClient, `{build: ./testclient, args: ["$HOST:7000"]}`
-		if module, _ := exec.CommandContext(ctx, "go", "env", "GOMOD").Output(); !strings.Contains(string(module), "go.mod") {
+		files["testclient/main.go"] = goClient
+		client = `{build: ./testclient, args: ["$HOST:7000"]}`
+		// Outside of a module, or without Go, the client needs a module of its own.
+		module, _ := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
+		if !strings.Contains(string(module), "go.mod") {
 			files["testclient/go.mod"] = "module testclient\n\ngo 1.26\n"
 		}
 	default:
@@ -60,7 +70,8 @@ func writeTemplates(ctx context.Context, language string) error {
 		}
 	}
 	for _, name := range names {
-		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(files[name]), 0o644)); err != nil {
+		err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, []byte(files[name]), 0o644))
+		if err != nil {
 			return asFailure(err)
 		}
 	}
@@ -92,7 +103,8 @@ func programKey(ctx context.Context) string {
 		return "bin: myserver # no Go program was found; name the executable, in PATH or relative to this file\n"
 	}
 	slices.SortStableFunc(packages, func(a, b string) int { return len(a) - len(b) })
-	i := max(0, slices.IndexFunc(packages, func(p string) bool { return p == "." || filepath.Base(p) == filepath.Base(here) }))
+	namedAfterDir := func(p string) bool { return p == "." || filepath.Base(p) == filepath.Base(here) }
+	i := max(0, slices.IndexFunc(packages, namedAfterDir))
 	key := "build: {package: " + packages[i] + "} # also: tags: [x], cgo: true, dir: PATH, or module: PATH@VERSION\n"
 	for _, other := range slices.Delete(packages, i, i+1) {
 		key += "# build: {package: " + other + "}\n"
@@ -103,7 +115,8 @@ func programKey(ctx context.Context) string {
 // mainDirs returns one line for the directory of each main package below dir, except for those in
 // nested modules. It returns "" if dir is not in a module.
 func mainDirs(ctx context.Context, dir string) string {
+	const format = `{{if eq .Name "main"}}{{.Dir}}{{end}}`
 	// On failure, no package is found.
-	out, _ := exec.CommandContext(ctx, "go", "-C", dir, "list", "-e", "-find", "-f", `{{if eq .Name "main"}}{{.Dir}}{{end}}`, "./...").Output()
+	out, _ := exec.CommandContext(ctx, "go", "-C", dir, "list", "-e", "-find", "-f", format, "./...").Output()
 	return string(out)
 }

@@ -22,35 +22,60 @@ import (
 // lesson is a topic of `ordeal explain`. It shows the node logs of a small simulated run, with an
 // explanation and a source location for each step.
 type lesson struct {
-	Name, About string
-	// regions and schedule configure the run. from and to name the events that delimit the excerpt.
-	// It starts at the first such event after the schedule has begun, and spans at most duration.
-	regions  int
+	// Name is the argument of `ordeal explain`.
+	Name string
+	// About describes the lesson in a clause.
+	About string
+	// regions is the initial number of regions.
+	regions int
+	// schedule holds the faults that cause the operation.
 	schedule string
-	from, to string
+	// from names the event that starts the excerpt: its first occurrence after faultsStart.
+	from string
+	// to names the event that ends the excerpt: its last occurrence within duration.
+	to string
+	// duration bounds the virtual time that the excerpt spans.
 	duration time.Duration
 }
 
+// lessons lists the topics. Their output is not stored: each one is run when it is requested, so
+// that it follows the code.
 var lessons = []lesson{
 	{
-		Name: "split", About: "a region splits in two",
-		regions: 1, schedule: "+0.300s split region(0)\n",
-		from: journal.SplitRequested, to: journal.Reported, duration: 100 * time.Millisecond,
+		Name:     "split",
+		About:    "a region splits in two",
+		regions:  1,
+		schedule: "+0.300s split region(0)\n",
+		from:     journal.SplitRequested,
+		to:       journal.Reported,
+		duration: 100 * time.Millisecond,
 	},
 	{
-		Name: "merge", About: "a region merges into its neighbor",
-		regions: 2, schedule: "+0.300s merge region(0) left\n",
-		from: journal.MergeProposed, to: journal.Reported, duration: 100 * time.Millisecond,
+		Name:     "merge",
+		About:    "a region merges into its neighbor",
+		regions:  2,
+		schedule: "+0.300s merge region(0) left\n",
+		from:     journal.MergeProposed,
+		to:       journal.Reported,
+		duration: 100 * time.Millisecond,
 	},
 	{
-		Name: "election", About: "the leader's machine crashes, and another replica is elected",
-		regions: 1, schedule: "+0.300s for 2.000s kill store(1)\n",
-		from: journal.Campaigned, to: journal.Elected, duration: time.Second,
+		Name:     "election",
+		About:    "the leader's machine crashes, and another replica is elected",
+		regions:  1,
+		schedule: "+0.300s for 2.000s kill store(1)\n",
+		from:     journal.Campaigned,
+		to:       journal.Elected,
+		duration: time.Second,
 	},
 	{
-		Name: "replace", About: "a machine stays down, and the placement driver replaces its replica",
-		regions: 1, schedule: "+0.300s for 5.000s kill store(1)\n",
-		from: journal.OperatorStarted, to: journal.OperatorEnded, duration: 4 * time.Second,
+		Name:     "replace",
+		About:    "a machine stays down, and the placement driver replaces its replica",
+		regions:  1,
+		schedule: "+0.300s for 5.000s kill store(1)\n",
+		from:     journal.OperatorStarted,
+		to:       journal.OperatorEnded,
+		duration: 4 * time.Second,
 	},
 }
 
@@ -72,7 +97,8 @@ func (l *lesson) config() simtest.Config {
 	}
 }
 
-// showLesson runs the named lesson and writes the annotated log to w.
+// showLesson runs the named lesson and writes the annotated log to w. Each event is explained only
+// before its first line.
 func showLesson(name string, w io.Writer) error {
 	i := slices.Index(lessonNames, name)
 	if i < 0 {
@@ -88,7 +114,8 @@ func showLesson(name string, w io.Writer) error {
 		return fmt.Errorf("explain %s: the run logged no %q event; the walkthrough is out of date", l.Name, l.from)
 	}
 	fmt.Fprintf(w, "%s: %s.\n"+
-		"The cluster has four simulated stores, s1 to s4, and the placement driver, pd. Times are virtual.\n", l.Name, l.About)
+		"The cluster has four simulated stores, s1 to s4, and the placement driver, pd. Times are virtual.\n", l.Name,
+		l.About)
 	explained := map[string]bool{}
 	for _, line := range shown {
 		if s, known := steps[line.Event]; known && !explained[line.Event] {
@@ -100,7 +127,8 @@ func showLesson(name string, w io.Writer) error {
 	return nil
 }
 
-// excerpt returns the excerpt of lines that the lesson shows.
+// excerpt returns the excerpt of lines that the lesson shows. It is empty if the run has not logged
+// the event l.from.
 func (l *lesson) excerpt(lines []nodelog.Line) []nodelog.Line {
 	first := slices.IndexFunc(lines, func(x nodelog.Line) bool {
 		return x.Event == l.from && time.Duration(x.At) > faultsStart

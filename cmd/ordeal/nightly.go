@@ -8,13 +8,16 @@ import (
 	"ordeal/harness/nightly"
 )
 
+// nightlyMain implements `ordeal nightly` and returns the exit code. It tests the simulated store
+// unless -system names a system of `ordeal test`.
 func nightlyMain(args []string) int {
 	// -system determines which other flags exist, so it is extracted before they are parsed.
 	for i, arg := range args {
 		if name, system, joined := strings.Cut(arg, "="); name == "-system" || name == "--system" {
 			rest := args[i+1:]
 			if !joined && len(rest) > 0 {
-				system, rest = rest[0], rest[1:]
+				system = rest[0]
+				rest = rest[1:]
 			}
 			return testSystem(system, slices.Concat([]string{"nightly"}, args[:i], rest))
 		}

@@ -12,6 +12,8 @@ import (
 	"ordeal/harness/driver"
 )
 
+// replayCommand is `ordeal replay`. It finds out which command recorded the run, and calls that
+// command with -replay. Its own flags are only passed on.
 var replayCommand = command{
 	name: "replay", args: "DIR", ownSignals: true,
 	short: "Replay a recorded run of any system and compare the traces; the new run is written to DIR/replay",
@@ -21,14 +23,17 @@ var replayCommand = command{
 You can edit DIR/schedule.txt before a replay, in which case the traces will differ. A real-time run
 that failed is retried up to 5 times to reproduce the failure.`,
 	flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
-		fs.Duration("shrink", 0, "maximum `duration` of the search for a smaller run with the same failure, which is written to DIR/shrunk")
+		fs.Duration("shrink", 0,
+			"maximum `duration` of the search for a smaller run with the same failure, which is written to DIR/shrunk")
 		fs.Bool("v", false, "print the logs of the nodes")
 		fs.Bool("json", false, "print only the two summaries, as one JSON object")
 		fs.Int("repeat", 0, "maximum `number` of attempts to reproduce a failure (real-time runs only)")
-		fs.String("bin", "", "`path` of a server binary to use instead of the recorded one (only for runs recorded by ordeal test)")
+		fs.String("bin", "",
+			"`path` of a server binary to use instead of the recorded one (only for runs recorded by ordeal test)")
 		fs.String("upgrade-to", "", "new `version` to use instead of the recorded one "+
 			"(only for runs recorded by ordeal test)")
-		fs.String("trace", "", "write one line per simulation event to this `file` (only for runs recorded by ordeal run)")
+		fs.String("trace", "",
+			"write one line per simulation event to this `file` (only for runs recorded by ordeal run)")
 		return func(_ context.Context, args []string) error {
 			dir, err := oneArgument("replay", "a run directory", args)
 			if err != nil {
@@ -44,9 +49,11 @@ that failed is retried up to 5 times to reproduce the failure.`,
 			if err := cmp.Or(driver.RejectFlags(fs, isTest, "to runs recorded by ordeal test", "trace"),
 				driver.RejectFlags(fs, !isTest, "to runs recorded by ordeal run", "bin", "upgrade-to")); err != nil {
 				return err
-			} else if isTest {
+			}
+			if isTest {
 				return driver.Exit(testMain(append([]string{system}, args...)))
-			} else if s.Program == runner.Program {
+			}
+			if s.Program == runner.Program {
 				return driver.Exit(runMain(args))
 			}
 			return harness.Usagef("%s was recorded by another program; replay it with: %s", dir, s.Replay)

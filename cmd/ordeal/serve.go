@@ -17,9 +17,10 @@ import (
 const (
 	// serveAddr is the default listen address, which is reachable only from this machine.
 	serveAddr = "127.0.0.1:7474"
-	// readHeaderTimeout is the timeout for reading a request header, and shutdownGrace is the shutdown grace
-	// period.
-	readHeaderTimeout, shutdownGrace = 10 * time.Second, 2 * time.Second
+	// readHeaderTimeout is the timeout for reading a request header.
+	readHeaderTimeout = 10 * time.Second
+	// shutdownGrace is how long responses in flight may take after a signal.
+	shutdownGrace = 2 * time.Second
 )
 
 var serveCommand = command{
@@ -42,6 +43,8 @@ var serveCommand = command{
 	},
 }
 
+// serveRuns serves the runs in dir until ctx ends. It prints the address first, since addr may have
+// port 0.
 func serveRuns(ctx context.Context, dir, addr string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {

@@ -21,6 +21,9 @@ import (
 	"ordeal/harness/simproc/toolchain"
 )
 
+// testMain implements `ordeal test` and returns the exit code. The system must be the first
+// argument, because it determines which flags exist. Without one, the system is that of
+// ./ordeal.yaml.
 func testMain(args []string) int {
 	switch {
 	case len(args) > 0 && !strings.HasPrefix(args[0], "-"):
@@ -31,7 +34,8 @@ func testMain(args []string) int {
 		fmt.Print(usage.Test)
 		return driver.ExitOK
 	}
-	return exitCode(fmt.Errorf("no %s in this directory: run `ordeal init`, or name a system; see `ordeal test -h`", usage.FileName))
+	return exitCode(fmt.Errorf("no %s in this directory: run `ordeal init`, or name a system; see `ordeal test -h`",
+		usage.FileName))
 }
 
 // testSystem tests a system and returns the exit code. This program tests only Ordeal's own store.
@@ -61,7 +65,9 @@ func testSystem(system string, args []string) int {
 // tester is the program that contains the clients of other systems.
 const tester = "ordeal-test"
 
-// execTester replaces this process with ordeal-test. It returns only if that fails.
+// execTester replaces this process with ordeal-test. It returns only if that fails. It prefers the
+// copy next to this executable, which must have the same revision, and otherwise builds one from
+// the source tree.
 func execTester(args []string) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -71,7 +77,8 @@ func execTester(args []string) error {
 	if _, err := os.Stat(bin); err != nil {
 		tree, err := runner.SourceTree()
 		if err != nil {
-			return fmt.Errorf("%s is missing; install it with `go install ./cmd/...` in Ordeal's source tree: %w", bin, err)
+			return fmt.Errorf("%s is missing; install it with `go install ./cmd/...` in Ordeal's source tree: %w",
+				bin, err)
 		}
 		if bin, err = buildProgram(filepath.Join(tree, "cmd", tester)); err != nil {
 			return err
@@ -90,14 +97,15 @@ func execTester(args []string) error {
 func checkRevision(bin, revision string) error {
 	info, err := buildinfo.ReadFile(bin)
 	if err == nil && info.Main.Version != revision {
-		return fmt.Errorf("%s has revision %s, but ordeal has %s: remove it, or run `go install ./cmd/...` in Ordeal's source tree",
+		return fmt.Errorf("%s has revision %s, but ordeal has %s: remove it, or run `go install ./cmd/...` "+
+			"in Ordeal's source tree",
 			bin, info.Main.Version, revision)
 	}
 	return err
 }
 
 // buildProgram builds the main package in dir and returns the path of the executable, which is in
-// the user's cache directory.
+// the user's cache directory. It skips the build if the sources have not changed.
 func buildProgram(dir string) (string, error) {
 	path, err := filepath.Abs(dir)
 	if err != nil {
@@ -107,9 +115,13 @@ func buildProgram(dir string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("locate cache directory: %w", err)
 	}
-	bin := filepath.Join(cache, "ordeal", "adapters", fmt.Sprintf("%s-%x", filepath.Base(path), xxhash.Sum64String(path)))
+	// The hash keeps directories of the same name apart.
+	name := fmt.Sprintf("%s-%x", filepath.Base(path), xxhash.Sum64String(path))
+	bin := filepath.Join(cache, "ordeal", "adapters", name)
 	build := exec.Command("go", "build", "-o", bin, ".")
-	build.Dir, build.Stdout, build.Stderr = path, os.Stderr, os.Stderr
+	build.Dir = path
+	build.Stdout = os.Stderr
+	build.Stderr = os.Stderr
 	if err := toolchain.IfChanged(toolchain.Options{Dir: path, Package: ".", Out: bin}, "", build.Run); err != nil {
 		return "", fmt.Errorf("build the program in %s: %w", dir, err)
 	}

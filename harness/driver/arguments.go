@@ -27,6 +27,7 @@ func ParseArgs(fs *flag.FlagSet, args []string) (rest []string, err error) {
 		// Package flag stops at the first positional argument, but more flags may follow it.
 		args = fs.Args()
 		switch {
+		// Package flag has consumed a negative number as an unknown flag.
 		case err != nil && strings.HasPrefix(err.Error(), undefinedFlag) && negativeNumber.MatchString(last):
 			rest = append(rest, last)
 			continue
@@ -38,7 +39,8 @@ func ParseArgs(fs *flag.FlagSet, args []string) (rest []string, err error) {
 		if len(args) == 0 {
 			return rest, nil
 		}
-		rest, args = append(rest, args[0]), args[1:]
+		rest = append(rest, args[0])
+		args = args[1:]
 	}
 }
 
@@ -73,8 +75,10 @@ var invalidValue = regexp.MustCompile(`^invalid value "(.*?)" for flag -(\S+): `
 
 // checkedFlag is a flag.Value that validates and stores its text by calling set.
 type checkedFlag struct {
+	// text is the last value that was set, even if it was invalid.
 	text string
-	set  func(text string) error
+	// set validates and stores a value.
+	set func(text string) error
 }
 
 func (v *checkedFlag) String() string { return v.text }
@@ -104,14 +108,16 @@ func Number[T int | uint64](to *T, lo, hi uint64) func(string) error {
 	}
 }
 
-// IsSet reports whether the named flag was set on the command line.
+// IsSet reports whether the named flag was set on the command line. A default from SetDefault does
+// not count.
 func IsSet(fs *flag.FlagSet, name string) (is bool) {
 	fs.Visit(func(f *flag.Flag) { is = is || f.Name == name })
 	return is
 }
 
 // RejectFlags returns an error if one of the named flags was given although the condition makes it
-// meaningless. The message is "-NAME does not apply " followed by context, such as "with -json".
+// meaningless. The message is "-NAME does not apply " followed by context, such as "with -json". It
+// returns nil if condition is false, so that a list of calls can be combined with cmp.Or.
 func RejectFlags(fs *flag.FlagSet, condition bool, context string, names ...string) (err error) {
 	fs.Visit(func(f *flag.Flag) {
 		if condition && err == nil && slices.Contains(names, f.Name) {

@@ -23,11 +23,16 @@ const (
 // Console displays progress. On a terminal it overwrites one status line; otherwise it prints a new
 // line periodically. It is safe for concurrent use.
 type Console struct {
-	mu       sync.Mutex
-	w        io.Writer
+	// mu guards the writes to w, and shown and last.
+	mu sync.Mutex
+	// w receives the output.
+	w io.Writer
+	// terminal is set if w can overwrite a line.
 	terminal bool
-	shown    int
-	last     time.Time
+	// shown is the number of characters in the visible status line, or 0 if there is none.
+	shown int
+	// last is when the last status was printed, if w is not a terminal.
+	last time.Time
 }
 
 // NewConsole returns a console that prints to w.
@@ -92,6 +97,7 @@ func (c *Console) Done() {
 	c.clear()
 }
 
+// clear erases the status line. The caller holds c.mu.
 func (c *Console) clear() {
 	if c.shown > 0 {
 		fmt.Fprintf(c.w, "\r%s\r", strings.Repeat(" ", c.shown))
@@ -107,8 +113,8 @@ func Clip(text string, width int) string {
 	return text
 }
 
-// Wrap breaks text between words into lines of at most width characters, and indents all lines
-// but the first.
+// Wrap breaks text between words into lines of at most width characters, and indents all lines but
+// the first. The indentation does not count toward the width, and a longer word is not broken.
 func Wrap(text string, width, indent int) string {
 	var lines []string
 	for word := range strings.FieldsSeq(text) {

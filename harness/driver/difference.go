@@ -14,13 +14,19 @@ import (
 	"ordeal/world/nodelog"
 )
 
+// A trace hash shows that two runs differ, but not where. To find the place, the logs, faults and
+// operations of each run are merged into one sequence of lines, and the two sequences are compared.
+
 const (
 	// operationsMax is the maximum number of operations per run that are compared.
 	operationsMax = 500_000
-	// beforeMax and afterMax are how many events are shown before and after the first difference.
-	beforeMax, afterMax = 8, 4
+	// beforeMax is the number of events that are shown before the first difference.
+	beforeMax = 8
+	// afterMax is the number of events of each run that are shown from the first difference on.
+	afterMax = 4
 )
 
+// sortEvents sorts lines by time, and keeps the order of simultaneous ones.
 func sortEvents(all []nodelog.Line) {
 	slices.SortStableFunc(all, func(a, b nodelog.Line) int { return cmp.Compare(a.At, b.At) })
 }
@@ -48,14 +54,17 @@ func readEvents(dir fs.FS) (all []nodelog.Line, err error) {
 	defer history.Close()
 	left := operationsMax
 	err = checker.EachJSONL(history, func(o checker.Op) {
-		if left--; left < 0 {
+		left--
+		if left < 0 {
 			return
 		}
 		at := o.Return
 		if at == checker.Never {
 			at = o.Invoke
 		}
-		all = append(all, nodelog.Line{At: at, Text: fmt.Sprintf("%s %s → %s, invoked at %s", o.ClientName(), o.Call(), o.Response(), checker.Clock(o.Invoke))})
+		text := fmt.Sprintf("%s %s → %s, invoked at %s", o.ClientName(), o.Call(),
+			o.Response(), checker.Clock(o.Invoke))
+		all = append(all, nodelog.Line{At: at, Text: text})
 	})
 	return all, err
 }

@@ -31,8 +31,9 @@ type Driver struct {
 	Name string
 	// Usage is printed by -h before the flags.
 	Usage string
-	// Stdout receives the results, and Console the progress and errors.
-	Stdout  io.Writer
+	// Stdout receives the results.
+	Stdout io.Writer
+	// Console receives the progress and errors.
 	Console *Console
 	// ReplayCommand returns the command that repeats the run in a directory. The default is Name
 	// with -replay.
@@ -56,17 +57,20 @@ type Driver struct {
 	// Suffix is appended to the names of the runs' directories.
 	Suffix string
 
-	// FlagSet holds all flags. Those named in options belong to the system, and defaults has their
-	// original defaults.
-	FlagSet           *flag.FlagSet
-	options, defaults []string
+	// FlagSet holds all flags: the system's, the common ones and the command's.
+	FlagSet *flag.FlagSet
+	// options names the flags that belong to the system.
+	options []string
+	// defaults has the original default of each of options.
+	defaults []string
 	// interrupted is closed when the program receives a signal.
 	interrupted <-chan struct{}
 	// recorded is the run that -replay names.
 	recorded *harness.Summary
-	// listedKinds holds the kinds of listed failures that a search has seen, and favored the workload
-	// that first showed each.
-	listedKinds, favored []string
+	// listedKinds holds the kinds of listed failures that a search has seen.
+	listedKinds []string
+	// favored has, for each of listedKinds, the workload that first showed it.
+	favored []string
 }
 
 // Close releases the Executor.
@@ -77,10 +81,13 @@ func (d *Driver) Close() error {
 	return nil
 }
 
-// ConfigFor returns the configuration of one run.
+// ConfigFor returns the configuration of one run. Its directory is a subdirectory of Out, such as
+// register-7. Only the first Keep seeds keep that directory if they pass.
 func (d *Driver) ConfigFor(workload string, seed uint64) harness.Config {
 	c := d.Config
-	c.Workload, c.Seed, c.FailedOnly = workload, seed, seed-d.Seed >= uint64(d.Keep)
+	c.Workload = workload
+	c.Seed = seed
+	c.FailedOnly = seed-d.Seed >= uint64(d.Keep)
 	if c.Out != "" {
 		c.Out = filepath.Join(c.Out, fmt.Sprintf("%s-%d%s", workload, seed, d.Suffix))
 	}
@@ -88,20 +95,27 @@ func (d *Driver) ConfigFor(workload string, seed uint64) harness.Config {
 }
 
 // Configs yields the runs that the flags select, until the -for duration has elapsed. It
-// interleaves the workloads, so that a bug that only one of them finds is found early.
-// Each round has one seed of each workload, plus its extra seeds.
+// interleaves the workloads, so that a bug that only one of them finds is found early. Each round
+// has one seed of each workload, plus its extra seeds. With -workload=register,scan -seeds=2, the
+// order is register-1, scan-1, register-2, scan-2.
 func (d *Driver) Configs(yield func(harness.Config) bool) {
-	began, used := time.Now(), map[string]uint64{}
+	// used counts the seeds that each workload has had.
+	began := time.Now()
+	used := map[string]uint64{}
 	for range d.Seeds {
 		for _, workload := range d.Workloads() {
-			extra := len(slices.DeleteFunc(slices.Clone(d.favored), func(w string) bool { return w != workload }))
+			isOther := func(w string) bool { return w != workload }
+			extra := len(slices.DeleteFunc(slices.Clone(d.favored), isOther))
 			for n := range d.Repetitions * (1 + min(extra, extraSeedsMax)) {
-				if n %= d.Repetitions; n == 0 {
+				n %= d.Repetitions
+				if n == 0 {
 					used[workload]++
 				}
 				c := d.ConfigFor(workload, d.Seed+used[workload]-1)
 				if n > 0 && c.Out != "" {
-					c.Out, c.FailedOnly = fmt.Sprintf("%s-repeat-%d", c.Out, n+1), true
+					// Repetitions of a seed keep their directories only if they fail.
+					c.Out = fmt.Sprintf("%s-repeat-%d", c.Out, n+1)
+					c.FailedOnly = true
 				}
 				if !yield(c) || d.For > 0 && time.Since(began) >= d.For {
 					return
@@ -118,7 +132,12 @@ func (d *Driver) Run(ctx context.Context, c harness.Config) (*harness.Summary, e
 
 // runner returns a Runner with the current fields of d, which Prepare may have changed.
 func (d *Driver) runner() harness.Runner {
-	return harness.Runner{Name: d.Name, ReplayCommand: d.ReplayCommand, Executor: d.Executor, Interrupted: d.interrupted}
+	return harness.Runner{
+		Name:          d.Name,
+		ReplayCommand: d.ReplayCommand,
+		Executor:      d.Executor,
+		Interrupted:   d.interrupted,
+	}
 }
 
 // errStopped cancels the remaining runs of Each.
@@ -128,7 +147,9 @@ var errStopped = errors.New("no more runs are needed")
 // configs, in completion order. When take returns false, the other runs are canceled. configs and
 // take are never called concurrently. Each returns the first error of a run. Cancellation of ctx is
 // not an error.
-func (d *Driver) Each(ctx context.Context, configs iter.Seq[harness.Config], take func(int, *harness.Summary) bool) error {
+func (d *Driver) Each(
+	ctx context.Context, configs iter.Seq[harness.Config], take func(int, *harness.Summary) bool,
+) error {
 	runCtx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	next, stop := iter.Pull(configs)
@@ -146,6 +167,8 @@ func (d *Driver) Each(ctx context.Context, configs iter.Seq[harness.Config], tak
 			i := started
 			started++
 			mu.Unlock()
+			// Once take has returned false, the results of the remaining runs are dropped. After an
+			// error or a signal, runs that still finish are passed to it.
 			s, err := d.Run(runCtx, c)
 			mu.Lock()
 			if err != nil {
@@ -155,6 +178,7 @@ func (d *Driver) Each(ctx context.Context, configs iter.Seq[harness.Config], tak
 			}
 		}
 	}
+	// The calling goroutine is one of the workers, and the only one without an Executor.
 	var wg sync.WaitGroup
 	for i := 1; d.Executor != nil && i < cmp.Or(d.Workers, Parallel()); i++ {
 		wg.Go(work)

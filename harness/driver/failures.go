@@ -17,6 +17,7 @@ import (
 // run.
 type Failure struct {
 	*harness.Summary
+	// Count is the number of runs in the group.
 	Count int
 }
 
@@ -30,9 +31,13 @@ func (all *Failures) Add(s *harness.Summary) (first bool) {
 	if s.Verdict == checker.OK {
 		return false
 	}
-	i := slices.IndexFunc(*all, func(f Failure) bool { return f.Verdict == s.Verdict && f.Kind == s.Kind && f.Known == s.Known })
-	if first = i < 0; first {
-		i, *all = len(*all), append(*all, Failure{Summary: s})
+	i := slices.IndexFunc(*all, func(f Failure) bool {
+		return f.Verdict == s.Verdict && f.Kind == s.Kind && f.Known == s.Known
+	})
+	first = i < 0
+	if first {
+		i = len(*all)
+		*all = append(*all, Failure{Summary: s})
 	}
 	(*all)[i].Count++
 	slices.SortStableFunc(*all, func(a, b Failure) int {
@@ -41,14 +46,17 @@ func (all *Failures) Add(s *harness.Summary) (first bool) {
 	return first
 }
 
-// Print prints each kind of failure, and then the replay command and the report of the first.
+// Print prints each kind of failure, and then the replay command and the report of the first. In
+// GitHub Actions, each kind also becomes an annotation.
 func (all Failures) Print(w io.Writer) {
 	for i, f := range all {
 		if i == failuresPrinted {
 			fmt.Fprintf(w, "and %d more kinds\n", len(all)-i)
 			break
 		}
-		text := Wrap(Clip(fmt.Sprintf("%s %d× %s: %s", f.Verdict, f.Count, f.Title(), cmp.Or(f.Headline, f.Reason())), headlineMax), lineWidth, 0)
+		text := fmt.Sprintf("%s %d× %s: %s", f.Verdict, f.Count, f.Title(), cmp.Or(f.Headline, f.Reason()))
+		text = Wrap(Clip(text, headlineMax), lineWidth, 0)
+		// The color is added last, since its escape codes would count toward the width.
 		fmt.Fprintln(w, strings.Replace(text, string(f.Verdict), Colored(w, f.Verdict), 1))
 		for _, reason := range f.Context() {
 			fmt.Fprintln(w, Wrap(reason, lineWidth, 2))
@@ -67,10 +75,13 @@ func (all Failures) Print(w io.Writer) {
 	}
 	fmt.Fprintln(w, "replay:", first.Replay)
 	if first.RunDir != "" {
-		label, file := "report:", filepath.Join(first.RunDir, harness.ReportFile)
+		// A run whose process crashed has no report, but may have left its stacks.
+		label := "report:"
+		file := filepath.Join(first.RunDir, harness.ReportFile)
 		if _, err := os.Stat(file); err != nil {
 			if _, err := os.Stat(filepath.Join(first.RunDir, harness.CrashFile)); err == nil {
-				label, file = "stacks:", filepath.Join(first.RunDir, harness.CrashFile) // the run's process crashed
+				label = "stacks:"
+				file = filepath.Join(first.RunDir, harness.CrashFile)
 			}
 		}
 		fmt.Fprintln(w, label, file)

@@ -21,9 +21,12 @@ import (
 
 // Bounds and defaults of the flags.
 const (
+	// SeedsMax bounds -seeds. It is also the number of seeds of an open-ended search.
 	SeedsMax = 1_000_000
-	// searchMax bounds -for and -shrink, and repetitionsMax bounds -repeat.
-	searchMax, repetitionsMax = 1000 * time.Hour, 1000
+	// searchMax bounds -for and -shrink.
+	searchMax = 1000 * time.Hour
+	// repetitionsMax bounds -repeat.
+	repetitionsMax = 1000
 	// defaultKeep limits the directories of passing runs, which take about 2 MB each.
 	defaultKeep = 100
 	// defaultShrink is the time limit for shrinking a simulated run. It is doubled for real-time
@@ -36,11 +39,14 @@ const ListValue = "list"
 
 // Flags holds the common flags that concern a series of runs. Config holds the others.
 type Flags struct {
-	// Seeds is the number of consecutive seeds, and Repetitions is the number of runs per seed.
-	Seeds, Repetitions int
-	// UntilFail stops at the first failure that is not known. For, if not 0, is the time after which no run starts.
+	// Seeds is the number of consecutive seeds.
+	Seeds int
+	// Repetitions is the number of runs per seed. More than 1 requires real time.
+	Repetitions int
+	// UntilFail stops at the first failure that is not known.
 	UntilFail bool
-	For       time.Duration
+	// For, if not 0, is the time after which no run starts.
+	For time.Duration
 	// ShrinkBudget is the time to spend on shrinking the first failure.
 	ShrinkBudget time.Duration
 	// ReplayPath is the directory of the run to repeat, "" for a search.
@@ -48,22 +54,39 @@ type Flags struct {
 	// Keep is the number of initial seeds whose passing runs keep their directories.
 	Keep int
 	// JUnit names the file for a JUnit report; "" writes none.
-	JUnit         string
-	JSON, Verbose bool
+	JUnit string
+	// JSON prints each summary as a line of JSON, and nothing else.
+	JSON bool
+	// Verbose prints a line for each run, and tables of faults and states.
+	Verbose bool
 }
 
 // flagGroup is a section of the help.
 type flagGroup struct {
+	// title is the heading of the section.
 	title string
+	// names lists its flags, without dashes.
 	names []string
 }
 
 // commonFlags lists the flags of every Driver.
 var commonFlags = []flagGroup{
-	{"Runs", []string{"workload", "nemesis", "seed", "seeds", "duration", "clients"}},
-	{"Search, shrinking and replay", []string{"until-fail", "known", "for", "shrink", "replay", "repeat"}},
-	{"Output", []string{"out", "keep", "v", "json", "junit"}},
-	{"Advanced run options", []string{"schedule", "second-seed", "no-heal", "rate", "readers", "reads", "consistency"}},
+	{
+		title: "Runs",
+		names: []string{"workload", "nemesis", "seed", "seeds", "duration", "clients"},
+	},
+	{
+		title: "Search, shrinking and replay",
+		names: []string{"until-fail", "known", "for", "shrink", "replay", "repeat"},
+	},
+	{
+		title: "Output",
+		names: []string{"out", "keep", "v", "json", "junit"},
+	},
+	{
+		title: "Advanced run options",
+		names: []string{"schedule", "second-seed", "no-heal", "rate", "readers", "reads", "consistency"},
+	},
 }
 
 // New returns a Driver for the command with the given name, and adds the common flags to fs,
@@ -71,20 +94,48 @@ var commonFlags = []flagGroup{
 // with each run. Flags that are added later belong to the command, and are not recorded.
 func New(name string, fs *flag.FlagSet, c harness.Config) *Driver {
 	d := &Driver{
-		Config: c.WithDefaults(), Name: name, Usage: "Usage:\n  " + name + " [flags]\n", FlagSet: fs, options: FlagsExcept(fs),
-		Stdout: os.Stdout, Console: NewConsole(os.Stderr),
+		Config:        c.WithDefaults(),
+		Name:          name,
+		Usage:         "Usage:\n  " + name + " [flags]\n",
+		FlagSet:       fs,
+		options:       FlagsExcept(fs),
+		Stdout:        os.Stdout,
+		Console:       NewConsole(os.Stderr),
 		ReplayCommand: func(dir string) string { return name + " -replay=" + harness.ShellQuote(dir) },
 	}
 	fs.VisitAll(func(f *flag.Flag) { d.defaults = append(d.defaults, f.DefValue) })
-	fs.StringVar(&d.Workload, "workload", d.Workload, "comma-separated workload `names` ("+strings.Join(workloads.Names(), ", ")+"), or \"all\" for every workload that the system supports")
-	DefineFlag(fs, "nemesis", d.Nemesis, "comma-separated `names` of fault families, or \"all\" or \"none\"; \"list\" prints the available families", d.setNemesis)
+	d.defineRunFlags(fs)
+	d.defineSearchFlags(fs)
+	d.defineOutputFlags(fs)
+	d.defineAdvancedFlags(fs)
+	if d.Wall {
+		d.SetDefault("shrink", 2*defaultShrink)
+	}
+	return d
+}
+
+// defineRunFlags defines the flags that select the runs. Like the functions below, it corresponds
+// to one group of commonFlags, which must list each of its flags.
+func (d *Driver) defineRunFlags(fs *flag.FlagSet) {
+	fs.StringVar(&d.Workload, "workload", d.Workload,
+		"comma-separated workload `names` ("+strings.Join(workloads.Names(), ", ")+
+			"), or \"all\" for every workload that the system supports")
+	DefineFlag(fs, "nemesis", d.Nemesis,
+		"comma-separated `names` of fault families, or \"all\" or \"none\"; \"list\" prints the available families",
+		d.setNemesis)
 	DefineFlag(fs, "seed", d.Seed, "first random `seed` to run", Number(&d.Seed, 0, math.MaxUint64))
 	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds to run", Number(&d.Seeds, 1, SeedsMax))
-	DefineFlag(fs, "duration", d.Duration, "`duration` of fault injection in each run", timeFlag(&d.Duration, DurationMin, harness.DurationMax))
+	DefineFlag(fs, "duration", d.Duration,
+		"`duration` of fault injection in each run", timeFlag(&d.Duration, DurationMin, harness.DurationMax))
 	DefineFlag(fs, "clients", d.Clients, "`number` of concurrent clients", Number(&d.Clients, 1, harness.ClientsMax))
+}
 
-	fs.BoolVar(&d.UntilFail, "until-fail", false, "run seeds until one has a failure that is neither known nor documented (at most -seeds, if set)")
-	fs.Func("known", "pass over failures whose kind or description matches this `regexp`, and exclude them from the exit code; may be repeated",
+func (d *Driver) defineSearchFlags(fs *flag.FlagSet) {
+	fs.BoolVar(&d.UntilFail, "until-fail", false,
+		"run seeds until one has a failure that is neither known nor documented (at most -seeds, if set)")
+	fs.Func("known",
+		"pass over failures whose kind or description matches this `regexp`, "+
+			"and exclude them from the exit code; may be repeated",
 		func(entry string) error {
 			_, err := harness.CompileKnown(entry)
 			if !slices.Contains(d.Known, entry) {
@@ -92,30 +143,41 @@ func New(name string, fs *flag.FlagSet, c harness.Config) *Driver {
 			}
 			return err
 		})
-	DefineFlag(fs, "for", time.Duration(0), "keep running seeds for this `duration` (at most -seeds, if set)", timeFlag(&d.For, 0, searchMax))
-	DefineFlag(fs, "shrink", defaultShrink, "maximum `time` to spend shrinking a failed run (0 disables shrinking)", timeFlag(&d.ShrinkBudget, 0, searchMax))
+	DefineFlag(fs, "for", time.Duration(0),
+		"keep running seeds for this `duration` (at most -seeds, if set)", timeFlag(&d.For, 0, searchMax))
+	DefineFlag(fs, "shrink", defaultShrink, "maximum `time` to spend shrinking a failed run (0 disables shrinking)",
+		timeFlag(&d.ShrinkBudget, 0, searchMax))
 	fs.StringVar(&d.ReplayPath, "replay", "", "replay the run recorded in this `directory`")
-	DefineFlag(fs, "repeat", 1, "`number` of times to run each seed with the same faults (real-time runs only)", Number(&d.Repetitions, 1, repetitionsMax))
+	DefineFlag(fs, "repeat", 1, "`number` of times to run each seed with the same faults (real-time runs only)",
+		Number(&d.Repetitions, 1, repetitionsMax))
+}
 
+func (d *Driver) defineOutputFlags(fs *flag.FlagSet) {
 	fs.StringVar(&d.Out, "out", cmp.Or(d.Out, harness.DefaultOut), "output `directory`")
-	DefineFlag(fs, "keep", defaultKeep, "`number` of seeds for which the output of passing runs is kept", Number(&d.Keep, 0, SeedsMax))
+	DefineFlag(fs, "keep", defaultKeep,
+		"`number` of seeds for which the output of passing runs is kept", Number(&d.Keep, 0, SeedsMax))
 	fs.BoolVar(&d.Verbose, "v", false, "print a line for each run, and tables of fault and state coverage")
 	fs.BoolVar(&d.JSON, "json", false, "print only each run's summary, as one JSON object per line")
 	fs.StringVar(&d.JUnit, "junit", "", "write a JUnit report to this `file`")
+}
 
-	fs.Var(&checkedFlag{set: d.readSchedule}, "schedule", "read the fault schedule from this `file`, such as the schedule.txt of an earlier run")
-	DefineFlag(fs, "second-seed", d.SecondSeed, "secondary `seed`, which varies all random choices except the configuration and the fault schedule",
+func (d *Driver) defineAdvancedFlags(fs *flag.FlagSet) {
+	fs.Var(&checkedFlag{set: d.readSchedule}, "schedule",
+		"read the fault schedule from this `file`, such as the schedule.txt of an earlier run")
+	DefineFlag(fs, "second-seed", d.SecondSeed,
+		"secondary `seed`, which varies all random choices except the configuration and the fault schedule",
 		Number(&d.SecondSeed, 0, math.MaxUint64))
-	fs.BoolVar(&d.Unhealed, "no-heal", d.Unhealed, "end each run after the fault phase, without checking that the system recovers")
-	fs.IntVar(&d.Knobs.Rate, "rate", d.Knobs.Rate, fmt.Sprintf("total `operations` per second across all clients, %d to %d (0 uses the system's default)",
-		workloads.RateMin, workloads.RateMax))
-	fs.IntVar(&d.Knobs.Readers, "readers", d.Knobs.Readers, "`number` of read-only clients (0 uses the system's default, -1 means none)")
-	fs.StringVar((*string)(&d.Reads), "reads", string(d.Reads), "consistency `guarantee` to check for register reads: linearizable, own-writes, monotonic or stale")
-	fs.StringVar(&d.Consistency, "consistency", d.Consistency, "isolation `level` to check instead of the level that the system declares: "+txn.LevelNames())
-	if d.Wall {
-		d.SetDefault("shrink", 2*defaultShrink)
-	}
-	return d
+	fs.BoolVar(&d.Unhealed, "no-heal", d.Unhealed,
+		"end each run after the fault phase, without checking that the system recovers")
+	fs.IntVar(&d.Knobs.Rate, "rate", d.Knobs.Rate,
+		fmt.Sprintf("total `operations` per second across all clients, %d to %d (0 uses the system's default)",
+			workloads.RateMin, workloads.RateMax))
+	fs.IntVar(&d.Knobs.Readers, "readers", d.Knobs.Readers,
+		"`number` of read-only clients (0 uses the system's default, -1 means none)")
+	fs.StringVar((*string)(&d.Reads), "reads", string(d.Reads),
+		"consistency `guarantee` to check for register reads: linearizable, own-writes, monotonic or stale")
+	fs.StringVar(&d.Consistency, "consistency", d.Consistency,
+		"isolation `level` to check instead of the level that the system declares: "+txn.LevelNames())
 }
 
 // SetDefault changes the default of a flag. It has no effect on a flag that the user has set.
@@ -129,7 +191,10 @@ func (d *Driver) SetDefault(name string, value any) {
 // Workloads returns the names that -workload selects.
 func (d *Driver) Workloads() []string { return workloads.Select(d.Workload) }
 
-// Open checks the parsed flags and calls Prepare. Close must be called unless Open fails.
+// Open checks the parsed flags and calls Prepare. Close must be called unless Open fails. In
+// between, it loads the run that -replay names and records the system's options in Options, so
+// Prepare sees both. Main calls Open; other callers need it only if they parse the flags
+// themselves.
 func (d *Driver) Open(ctx context.Context) error {
 	if err := d.checkFlags(); err != nil {
 		return harness.Usagef("%w", err)
@@ -139,6 +204,8 @@ func (d *Driver) Open(ctx context.Context) error {
 			return err
 		}
 	}
+	// Only options that differ from their original defaults are recorded. A default that SetDefault
+	// has changed therefore counts as a choice.
 	d.Options = map[string]string{}
 	for i, name := range d.options {
 		if value := d.FlagSet.Lookup(name).Value.String(); value != d.defaults[i] {
@@ -154,7 +221,9 @@ func (d *Driver) Open(ctx context.Context) error {
 		}
 	}
 	if d.Repetitions > 1 && !d.Wall {
-		return errors.Join(harness.Usagef("-repeat does not apply to simulated runs, which are deterministic; use -seeds=%d", d.Repetitions), d.Close())
+		err := harness.Usagef("-repeat does not apply to simulated runs, which are deterministic; use -seeds=%d",
+			d.Repetitions)
+		return errors.Join(err, d.Close())
 	}
 	return nil
 }
@@ -167,23 +236,28 @@ func commonExcept(except ...string) (names []string) {
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(except, name) })
 }
 
-// checkFlags validates the combination of flags. A search without -seeds uses SeedsMax seeds.
+// checkFlags validates the combination of flags. A search without -seeds uses SeedsMax seeds. A
+// flag that would have no effect is an error, so that no request is silently ignored.
 func (d *Driver) checkFlags() error {
 	fs := d.FlagSet
 	if (d.UntilFail || d.For > 0) && !IsSet(fs, "seeds") {
 		d.Seeds = int(min(SeedsMax-1, math.MaxUint64-d.Seed)) + 1
 	}
 	if d.Seed+uint64(d.Seeds-1) < d.Seed {
-		return fmt.Errorf("-seed=%d -seeds=%d: the last seed would be larger than %d", d.Seed, d.Seeds, uint64(math.MaxUint64))
+		return fmt.Errorf("-seed=%d -seeds=%d: the last seed would be larger than %d",
+			d.Seed, d.Seeds, uint64(math.MaxUint64))
 	}
-	if d.Workload = strings.ReplaceAll(d.Workload, " ", ""); d.JSON || d.ReplayPath != "" || d.Out == "" {
+	d.Workload = strings.ReplaceAll(d.Workload, " ", "")
+	// Shrinking prints text and needs a directory, and a replay shrinks only on request.
+	if d.JSON || d.ReplayPath != "" || d.Out == "" {
 		d.SetDefault("shrink", time.Duration(0))
 	}
 	if r := d.Knobs.Readers; r < -1 || r > d.Clients && IsSet(fs, "readers") {
 		return fmt.Errorf("-readers=%d: want -1 to %d (the number of clients)", r, d.Clients)
 	}
 	// "all" includes txn if the system supports it
-	transactions, keyValue := d.Workload == "all", false
+	transactions := d.Workload == "all"
+	keyValue := false
 	for i, name := range d.Workloads() {
 		load, err := workloads.ByName(name)
 		if err == nil && slices.Contains(d.Workloads()[:i], name) {
@@ -192,10 +266,12 @@ func (d *Driver) checkFlags() error {
 		if err != nil {
 			return fmt.Errorf("-workload=%s: %w", d.Workload, err)
 		}
-		transactions, keyValue = transactions || load.Transactions, keyValue || load.Final == nil
+		transactions = transactions || load.Transactions
+		keyValue = keyValue || load.Final == nil
 	}
 	return cmp.Or(
-		RejectFlags(fs, d.ReplayPath != "", "to a replay, which uses the recorded settings", commonExcept("replay", "shrink", "repeat", "json", "v")...),
+		RejectFlags(fs, d.ReplayPath != "", "to a replay, which uses the recorded settings",
+			commonExcept("replay", "shrink", "repeat", "json", "v")...),
 		RejectFlags(fs, d.Nemesis == ListValue, "with -nemesis=list", commonExcept("nemesis")...),
 		RejectFlags(fs, d.Schedule != "", "with -schedule, which already specifies the faults", "nemesis"),
 		RejectFlags(fs, d.JSON, "with -json", "v"),
@@ -206,19 +282,25 @@ func (d *Driver) checkFlags() error {
 		RejectFlags(fs, !keyValue, "to -workload="+d.Workload, "readers"))
 }
 
+// setNemesis parses the value of -nemesis.
 func (d *Driver) setNemesis(list string) (err error) {
-	if d.Nemesis = list; list != ListValue {
+	d.Nemesis = list
+	if list != ListValue {
 		_, err = nemesis.ParseFamilies(list)
 	}
 	return err
 }
 
+// readSchedule reads and validates the file that -schedule names. It rejects an empty file, because
+// an empty Schedule would generate the faults from the seed.
 func (d *Driver) readSchedule(file string) error {
-	if d.Schedule = ""; file == "" {
+	d.Schedule = ""
+	if file == "" {
 		return nil
 	}
 	text, err := os.ReadFile(file)
-	if d.Schedule = string(text); err == nil {
+	d.Schedule = string(text)
+	if err == nil {
 		_, err = nemesis.ParseSchedule(d.Schedule)
 	}
 	if err == nil && d.Schedule == "" {
@@ -227,6 +309,7 @@ func (d *Driver) readSchedule(file string) error {
 	return err
 }
 
+// timeFlag returns a set function for DefineFlag that parses a duration in [lo, hi] into *to.
 func timeFlag(to *time.Duration, lo, hi time.Duration) func(string) error {
 	return func(text string) (err error) {
 		if *to, err = time.ParseDuration(text); err != nil || *to < lo || *to > hi {
@@ -240,7 +323,10 @@ func timeFlag(to *time.Duration, lo, hi time.Duration) func(string) error {
 func (d *Driver) printHelp() {
 	fmt.Fprint(d.Stdout, d.Usage)
 	own := FlagsExcept(d.FlagSet, slices.Concat(commonExcept(), d.options)...)
-	for _, g := range append(slices.Clone(commonFlags), flagGroup{"Command options", own}, flagGroup{"System options", d.options}) {
+	groups := append(slices.Clone(commonFlags),
+		flagGroup{title: "Command options", names: own},
+		flagGroup{title: "System options", names: d.options})
+	for _, g := range groups {
 		for i, name := range g.names {
 			if i == 0 {
 				fmt.Fprintf(d.Stdout, "\n%s:\n", g.title)

@@ -13,46 +13,70 @@ import (
 
 // JUnit is a test report in the XML format that CI systems read.
 type JUnit struct {
-	XMLName  xml.Name    `xml:"testsuite"`
-	Name     string      `xml:"name,attr"`
-	Tests    int         `xml:"tests,attr"`
-	Failures int         `xml:"failures,attr"`
-	Errors   int         `xml:"errors,attr"`
-	Skipped  int         `xml:"skipped,attr"`
-	Time     string      `xml:"time,attr"`
-	Cases    []junitCase `xml:"testcase"`
-	seconds  float64
+	// XMLName names the root element.
+	XMLName xml.Name `xml:"testsuite"`
+	// Name is the name of the suite. It is the only field that callers set.
+	Name string `xml:"name,attr"`
+	// Tests counts all cases.
+	Tests int `xml:"tests,attr"`
+	// Failures counts the cases whose verdict is FAIL.
+	Failures int `xml:"failures,attr"`
+	// Errors counts the cases of AddError.
+	Errors int `xml:"errors,attr"`
+	// Skipped counts the cases that are UNKNOWN or INCONCLUSIVE.
+	Skipped int `xml:"skipped,attr"`
+	// Time is seconds as text. Write sets it.
+	Time string `xml:"time,attr"`
+	// Cases lists the cases in the order in which they were added.
+	Cases []junitCase `xml:"testcase"`
+	// seconds is the total duration of the cases.
+	seconds float64
 }
 
+// junitCase is one test case. At most one of its results is set, and none if it has passed.
 type junitCase struct {
-	Class   string       `xml:"classname,attr"`
-	Name    string       `xml:"name,attr"`
-	Time    string       `xml:"time,attr"`
+	// Class groups cases in the views of CI systems.
+	Class string `xml:"classname,attr"`
+	// Name identifies the case within its class.
+	Name string `xml:"name,attr"`
+	// Time is the duration in seconds.
+	Time string `xml:"time,attr"`
+	// Failure is set for a FAIL.
 	Failure *junitResult `xml:"failure"`
-	Error   *junitResult `xml:"error"`
+	// Error is set for work that was not completed.
+	Error *junitResult `xml:"error"`
+	// Skipped is set for UNKNOWN and INCONCLUSIVE.
 	Skipped *junitResult `xml:"skipped"`
 }
 
+// junitResult explains why a case has not passed.
 type junitResult struct {
+	// Message is the reason, in one line.
 	Message string `xml:"message,attr"`
-	Text    string `xml:",chardata"`
+	// Text is the body of the element, such as a replay command.
+	Text string `xml:",chardata"`
 }
 
 // Add adds a test case. FAIL is a failure; UNKNOWN and INCONCLUSIVE are skipped, with the reason.
 func (j *JUnit) Add(class, name string, seconds float64, v checker.Verdict, reason, text string) {
 	c := junitCase{Class: class, Name: name, Time: fmt.Sprintf("%.3f", seconds)}
 	if v == checker.FAIL {
-		j.Failures, c.Failure = j.Failures+1, &junitResult{reason, text}
+		j.Failures++
+		c.Failure = &junitResult{Message: reason, Text: text}
 	} else if v != checker.OK {
-		j.Skipped, c.Skipped = j.Skipped+1, &junitResult{string(v) + ": " + reason, text}
+		j.Skipped++
+		c.Skipped = &junitResult{Message: string(v) + ": " + reason, Text: text}
 	}
-	j.Tests, j.seconds, j.Cases = j.Tests+1, j.seconds+seconds, append(j.Cases, c)
+	j.Tests++
+	j.seconds += seconds
+	j.Cases = append(j.Cases, c)
 }
 
 // AddError adds a test case for work that was not completed.
 func (j *JUnit) AddError(class, name, reason string) {
 	j.Add(class, name, 0, checker.OK, "", "")
-	j.Errors, j.Cases[len(j.Cases)-1].Error = j.Errors+1, &junitResult{Message: reason}
+	j.Errors++
+	j.Cases[len(j.Cases)-1].Error = &junitResult{Message: reason}
 }
 
 // Write replaces a file with the report.
@@ -77,6 +101,7 @@ func annotate(w io.Writer, s *harness.Summary) {
 	if s.Verdict == checker.FAIL {
 		level = "error"
 	}
+	// A workflow command is one line, in which ":" and "," delimit the properties.
 	escape := strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A").Replace
 	title := strings.NewReplacer(":", "%3A", ",", "%2C").Replace(escape(s.Kind))
 	fmt.Fprintf(w, "::%s title=%s::%s\n", level, title, escape(s.Reason()+"\n"+s.Replay))

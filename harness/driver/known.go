@@ -15,21 +15,25 @@ type knownCounts map[string]int
 // add counts a run, and prints a line for the first occurrence of each known failure. To bound the
 // disk space, it removes the directory of a later occurrence as if the run had passed.
 func (counts knownCounts) add(d *Driver, s *harness.Summary) (err error) {
-	names, first := s.Matched, false
+	names := s.Matched
+	first := false
 	if s.Known == harness.KnownDocumented {
 		names = append(slices.Clone(names), "documented ("+s.Kind+")")
 	}
 	for _, name := range names {
-		if counts[name]++; counts[name] == 1 {
+		counts[name]++
+		if counts[name] == 1 {
 			first = true
-			d.Console.Line("known failure: %s: first in %s (%s)", name, s.Title(), filepath.Join(s.RunDir, harness.ReportFile))
+			d.Console.Line("known failure: %s: first in %s (%s)",
+				name, s.Title(), filepath.Join(s.RunDir, harness.ReportFile))
 		}
 	}
 	if first && s.Known == harness.KnownDocumented {
 		d.Console.Line("  %s", Wrap(Clip(s.Reason(), headlineMax), lineWidth, 2))
 	}
 	if s.Known != "" && !first && s.Config.FailedOnly && s.RunDir != "" {
-		err, s.RunDir = harness.RemoveRun(s.RunDir), ""
+		err = harness.RemoveRun(s.RunDir)
+		s.RunDir = ""
 	}
 	return err
 }

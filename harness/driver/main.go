@@ -18,9 +18,13 @@ import (
 
 // Exit codes, common to all commands.
 const (
+	// ExitOK means that every run passed, or that the command succeeded.
 	ExitOK = iota
+	// ExitFail means that a violation was found.
 	ExitFail
+	// ExitUsage means that the flags or the configuration are invalid.
 	ExitUsage
+	// ExitUnknown stands for UNKNOWN, INCONCLUSIVE and any other error.
 	ExitUnknown
 )
 
@@ -49,7 +53,8 @@ func (c *Console) Report(err error) int {
 	if code := Exit(ExitOK); err == nil || errors.As(err, &code) {
 		return int(code)
 	}
-	if c.Line("ordeal: %v", err); harness.IsUsage(err) {
+	c.Line("ordeal: %v", err)
+	if harness.IsUsage(err) {
 		return ExitUsage
 	}
 	return ExitUnknown
@@ -62,6 +67,7 @@ func Main(c harness.Config) { os.Exit(New(ProgramName(), flag.CommandLine, c).Ma
 // Main parses the arguments, performs the runs, prints the results and returns the exit code.
 func (d *Driver) Main(args []string) int { return d.Console.Report(d.main(args)) }
 
+// main implements Main. Once a job has run, the error is an Exit with the code of its verdict.
 func (d *Driver) main(args []string) (err error) {
 	defer harness.RecoverInternal(&err)
 	switch rest, err := ParseArgs(d.FlagSet, args); {
@@ -102,7 +108,11 @@ func (d *Driver) main(args []string) (err error) {
 // does not support it.
 func (d *Driver) listFamilies(ctx context.Context) (_ checker.Verdict, err error) {
 	c := d.Config
-	c.Workload, c.Nemesis, c.Out, c.Duration = harness.DefaultWorkload, harness.DefaultNemesis, "", time.Millisecond
+	c.Workload = harness.DefaultWorkload
+	c.Nemesis = harness.DefaultNemesis
+	c.Out = ""
+	c.Duration = time.Millisecond
+	// What a system supports is known only once it has started, so start it in a minimal run.
 	s := harness.NewSession(c)
 	if d.Executor != nil {
 		sum, err := d.Run(ctx, c)

@@ -26,20 +26,29 @@ func (d *Driver) loadRecorded() (err error) {
 		return err
 	}
 	if builtinSystem(d.recorded.Program) != builtinSystem(d.Name) {
-		return harness.Usagef("%s was recorded by %q; replay it with: %s", d.ReplayPath, d.recorded.Program, d.recorded.Replay)
+		return harness.Usagef("%s was recorded by %q; replay it with: %s",
+			d.ReplayPath, d.recorded.Program, d.recorded.Replay)
 	}
 	c := d.recorded.Config
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
 		if !slices.Contains(d.options, name) {
-			return harness.Usagef("%s uses the unknown option -%s; it was recorded by %q", d.ReplayPath, name, d.recorded.Program)
+			return harness.Usagef("%s uses the unknown option -%s; it was recorded by %q",
+				d.ReplayPath, name, d.recorded.Program)
 		}
 		if !IsSet(d.FlagSet, name) {
 			if err := d.FlagSet.Set(name, c.Options[name]); err != nil {
-				return harness.Usagef("%s: -%s=%s: %w", filepath.Join(d.ReplayPath, harness.SummaryFile), name, c.Options[name], err)
+				return harness.Usagef("%s: -%s=%s: %w", filepath.Join(d.ReplayPath, harness.SummaryFile),
+					name, c.Options[name], err)
 			}
 		}
 	}
-	c.System, c.Wall, c.Net, c.Disk, c.Trace, c.Out = d.System, d.Wall, d.Net, d.Disk, d.Trace, d.ReplayPath
+	// These fields are not recorded.
+	c.System = d.System
+	c.Wall = d.Wall
+	c.Net = d.Net
+	c.Disk = d.Disk
+	c.Trace = d.Trace
+	c.Out = d.ReplayPath
 	d.Config = c
 	return nil
 }
@@ -55,16 +64,18 @@ func builtinSystem(program string) string {
 	return name
 }
 
-// CheckReplay repeats the simulated run s, which Run must have returned. If the trace or the verdict
-// differs, it sets s.Divergence, adds that to the run's summary and report, and keeps the files of
-// the replay in the subdirectory ReplayDir. It does nothing for a run in real time or if ctx ends
-// first. It returns an error only if it cannot update the files.
+// CheckReplay repeats the simulated run s, which Run must have returned. If the trace or the
+// verdict differs, it sets s.Divergence, adds that to the run's summary and report, and keeps the
+// files of the replay in the subdirectory ReplayDir. It does nothing for a run in real time or if
+// ctx ends first. It returns an error only if it cannot update the files.
 func (d *Driver) CheckReplay(ctx context.Context, s *harness.Summary) error {
 	c := s.Config
 	if c.Wall {
 		return nil
 	}
-	if c.Trace, c.OnProgress = "", nil; c.Out != "" {
+	c.Trace = ""
+	c.OnProgress = nil
+	if c.Out != "" {
 		c.Out = filepath.Join(c.Out, harness.ReplayDir)
 	}
 	d.Console.Status("replaying " + s.Title())
@@ -72,7 +83,8 @@ func (d *Driver) CheckReplay(ctx context.Context, s *harness.Summary) error {
 	case err != nil && ctx.Err() == nil:
 		s.Divergence = err.Error()
 	case err == nil && (again.TraceHash != s.TraceHash || again.Verdict != s.Verdict):
-		s.Divergence = fmt.Sprintf("recorded trace %q (%s), replayed trace %q (%s)", s.TraceHash, s.Verdict, again.TraceHash, again.Verdict)
+		s.Divergence = fmt.Sprintf("recorded trace %q (%s), replayed trace %q (%s)",
+			s.TraceHash, s.Verdict, again.TraceHash, again.Verdict)
 	}
 	if c.Out == "" {
 		return nil
@@ -85,7 +97,9 @@ func (d *Driver) CheckReplay(ctx context.Context, s *harness.Summary) error {
 
 // Comparison is the output of -replay with -json.
 type Comparison struct {
+	// Recorded is the summary that was read from the directory.
 	Recorded *harness.Summary `json:"recorded"`
+	// Replayed is the summary of the last attempt to repeat the run.
 	Replayed *harness.Summary `json:"replayed"`
 	// Agree reports whether the trace hashes are equal. If the recorded run has none, because it
 	// ran in real time or its process died, Agree reports whether the verdicts are equal.
@@ -95,11 +109,14 @@ type Comparison struct {
 // replay repeats the recorded run, compares the two, and shrinks the run if -shrink is set. The
 // verdict is that of the new run, or UNKNOWN if the traces differ.
 func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
-	recorded, c, tries := d.recorded, d.Config, d.Repetitions
+	recorded := d.recorded
+	c := d.Config
+	tries := d.Repetitions
 	if d.ShrinkBudget > 0 && recorded.Verdict != checker.FAIL {
 		return "", harness.Usagef("-shrink: only failed runs can be shrunk, but the verdict was %s", recorded.Verdict)
 	}
-	if c.Out = filepath.Join(d.ReplayPath, harness.ReplayDir); c.Wall && recorded.Verdict == checker.FAIL && !IsSet(d.FlagSet, "repeat") {
+	c.Out = filepath.Join(d.ReplayPath, harness.ReplayDir)
+	if c.Wall && recorded.Verdict == checker.FAIL && !IsSet(d.FlagSet, "repeat") {
 		tries = replayTries
 	}
 	var s *harness.Summary
@@ -111,14 +128,22 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 		if s, err = d.Run(ctx, c); err != nil {
 			return "", err
 		}
+		// A change of the generator must not make old runs unrepeatable, so fall back to the
+		// recorded schedule.
 		if c.Schedule == "" && recorded.Schedule != "" && s.Schedule != recorded.Schedule {
 			d.Console.Line("the seed now generates different faults; replaying the recorded ones")
-			c.Schedule, s, try = recorded.Schedule, nil, try-1
-		} else if d.Console.Done(); !d.JSON {
+			c.Schedule = recorded.Schedule
+			s = nil
+			try-- // the attempt does not count
+			continue
+		}
+		d.Console.Done()
+		if !d.JSON {
 			fmt.Fprintln(d.Stdout, s)
 		}
 	}
-	result, verdict := Comparison{recorded, s, recorded.TraceHash == s.TraceHash}, s.Verdict
+	result := Comparison{Recorded: recorded, Replayed: s, Agree: recorded.TraceHash == s.TraceHash}
+	verdict := s.Verdict
 	if recorded.TraceHash == "" {
 		result.Agree = recorded.Verdict == s.Verdict
 	} else if !result.Agree {
@@ -135,8 +160,12 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	return verdict, nil
 }
 
+// printComparison prints the result of a replay and whether it agrees with the recorded run. With
+// -v, the logs of the nodes come first.
 func (d *Driver) printComparison(c Comparison) error {
-	w, recorded, s := d.Stdout, c.Recorded, c.Replayed
+	w := d.Stdout
+	recorded := c.Recorded
+	s := c.Replayed
 	if d.Verbose {
 		lines, err := harness.ReadLogs(os.DirFS(s.RunDir))
 		if err != nil {
@@ -153,12 +182,15 @@ func (d *Driver) printComparison(c Comparison) error {
 	failures.Print(w)
 	switch {
 	case recorded.TraceHash == "":
-		fmt.Fprintf(w, "the recorded verdict was %s; there is no trace to compare, because the run used real time or did not finish\n", recorded.Verdict)
+		fmt.Fprintf(w,
+			"the recorded verdict was %s; there is no trace to compare, because the run used real time or "+
+				"did not finish\n", recorded.Verdict)
 	case c.Agree:
 		fmt.Fprintln(w, "the traces agree: the replay is identical to the recorded run")
 	default:
 		fmt.Fprintf(w, "replay diverged: the recorded run had verdict %s and trace %s\n"+
-			"The code, Go version or schedule has changed, or the simulation is not deterministic.\n", recorded.Verdict, recorded.TraceHash)
+			"The code, Go version or schedule has changed, or the simulation is not deterministic.\n",
+			recorded.Verdict, recorded.TraceHash)
 		if err := printDifference(w, os.DirFS(d.ReplayPath), os.DirFS(s.RunDir)); err != nil {
 			fmt.Fprintf(w, "cannot find the first difference: %v\n", err)
 		}

@@ -20,18 +20,20 @@ import (
 const barWidth = 16
 
 // search performs the runs that the flags select, replays the first failure of each kind, prints
-// the results, and shrinks the most frequent of the worst failures. Failures that -known lists do not
-// affect the verdict.
+// the results, and shrinks the most frequent of the worst failures. Failures that -known lists do
+// not affect the verdict. After an error or a signal, it still reports the runs that have finished.
 func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
-	var tally, unlisted Tally // the latter counts a run with only listed failures as OK
-	known := knownCounts{}
-	var failures Failures
-	var unavailable []string // fault families that were unavailable in every run
-	junit := JUnit{Name: d.Name}
-	began, planned, kept := time.Now(), d.Seeds*len(d.Workloads())*d.Repetitions, 0
-	if d.Executor == nil || planned == 1 {
+	r := &searchResults{
+		known:   knownCounts{},
+		junit:   JUnit{Name: d.Name},
+		began:   time.Now(),
+		planned: d.Seeds * len(d.Workloads()) * d.Repetitions,
+	}
+	// The progress within a run is shown only if runs do not overlap.
+	if d.Executor == nil || r.planned == 1 {
 		d.OnProgress = func(p harness.Progress) {
-			d.Console.Status(fmt.Sprintf("run %d, %.0f s: %d operations, %d faults  %s", tally.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
+			d.Console.Status(fmt.Sprintf("run %d, %.0f s: %d operations, %d faults  %s",
+				r.tally.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
 		}
 	}
 	var reportErr, preserveErr error
@@ -42,49 +44,96 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 		})
 	}
 	err := d.Each(ctx, configs, func(_ int, s *harness.Summary) bool {
-		if tally.Add(s); tally.Count() == 1 {
-			unavailable = slices.Clone(s.Unavailable)
-		}
-		unavailable = slices.DeleteFunc(unavailable, func(why string) bool { return !slices.Contains(s.Unavailable, why) })
-		verdict := s.Verdict
-		if reportErr = known.add(d, s); s.Known == harness.KnownListed {
-			verdict = checker.OK
-		} else if failures.Add(s) && s.Verdict == checker.FAIL {
-			reportErr = cmp.Or(reportErr, d.CheckReplay(ctx, s))
-		}
-		unlisted.Add(&harness.Summary{Verdict: verdict})
-		if d.favorWorkload(s); s.RunDir != "" {
-			kept++
-		}
-		if d.JUnit != "" {
-			junit.Add(s.Workload, s.Title(), s.WallS, verdict, s.Reason(), s.Replay)
-		}
-		reportErr = cmp.Or(reportErr, d.PrintRun(s))
-		d.Console.Status(d.progress(&tally, planned, time.Since(began)))
-		return reportErr == nil && !(d.UntilFail && s.Verdict == checker.FAIL && s.Known == "")
+		reportErr = d.addRun(ctx, r, s)
+		found := s.Verdict == checker.FAIL && s.Known == ""
+		return reportErr == nil && !(d.UntilFail && found)
 	})
 	d.Console.Done()
-	if err = cmp.Or(err, reportErr, preserveErr); err != nil && tally.Count() == 0 {
+	err = cmp.Or(err, reportErr, preserveErr)
+	if err != nil && r.tally.Count() == 0 {
 		return "", err
 	}
-	verdict, notes := unlisted.Verdict(), slices.Concat(d.describeUnavailable(unavailable), known.notes(d, failures))
-	if left := planned - tally.Count(); left > 0 && (err != nil || ctx.Err() != nil && !d.UntilFail && d.For == 0) {
+	return d.finishSearch(ctx, r, err)
+}
+
+// searchResults accumulates the runs of a search.
+type searchResults struct {
+	// tally counts all runs.
+	tally Tally
+	// unlisted counts only verdicts, and takes a run with only listed failures as OK.
+	unlisted Tally
+	// known counts the runs with known failures.
+	known knownCounts
+	// failures groups the runs that are not OK in unlisted.
+	failures Failures
+	// unavailable has the reasons for the fault families that were unavailable in every run.
+	unavailable []string
+	// junit has a case for each run if -junit is set.
+	junit JUnit
+	// began is the start of the search.
+	began time.Time
+	// planned is the number of runs that the flags select.
+	planned int
+	// kept is the number of runs whose directories remain.
+	kept int
+}
+
+// addRun counts and prints a finished run, and replays it if it is the first failure of its kind.
+func (d *Driver) addRun(ctx context.Context, r *searchResults, s *harness.Summary) error {
+	r.tally.Add(s)
+	if r.tally.Count() == 1 {
+		r.unavailable = slices.Clone(s.Unavailable)
+	}
+	r.unavailable = slices.DeleteFunc(r.unavailable, func(why string) bool {
+		return !slices.Contains(s.Unavailable, why)
+	})
+	verdict := s.Verdict
+	err := r.known.add(d, s)
+	if s.Known == harness.KnownListed {
+		verdict = checker.OK
+	} else if first := r.failures.Add(s); first && s.Verdict == checker.FAIL {
+		err = cmp.Or(err, d.CheckReplay(ctx, s))
+	}
+	r.unlisted.Add(&harness.Summary{Verdict: verdict})
+	d.favorWorkload(s)
+	if s.RunDir != "" {
+		r.kept++
+	}
+	if d.JUnit != "" {
+		r.junit.Add(s.Workload, s.Title(), s.WallS, verdict, s.Reason(), s.Replay)
+	}
+	err = cmp.Or(err, d.PrintRun(s))
+	d.Console.Status(d.progress(&r.tally, r.planned, time.Since(r.began)))
+	return err
+}
+
+// finishSearch prints and writes the results, and shrinks the first of the failures. err is the
+// error that ended the search, or nil; it takes precedence over later errors.
+func (d *Driver) finishSearch(ctx context.Context, r *searchResults, err error) (checker.Verdict, error) {
+	verdict := r.unlisted.Verdict()
+	notes := slices.Concat(d.describeUnavailable(r.unavailable), r.known.notes(d, r.failures))
+	// A signal is a normal way to end an open-ended search, but it leaves a fixed one incomplete.
+	openEnded := d.UntilFail || d.For > 0
+	cutShort := err != nil || ctx.Err() != nil && !openEnded
+	if left := r.planned - r.tally.Count(); left > 0 && cutShort {
 		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
-		notes = append(notes, fmt.Sprintf("%d of %d runs did not finish", left, planned))
-		junit.AddError("runs", "unfinished", notes[len(notes)-1])
+		note := fmt.Sprintf("%d of %d runs did not finish", left, r.planned)
+		notes = append(notes, note)
+		r.junit.AddError("runs", "unfinished", note)
 	} else if ctx.Err() != nil {
 		notes = append(notes, "the search was interrupted")
 	}
-	notes, err = append(notes, d.describeFiles(&tally, failures, kept)...), cmp.Or(err, tally.Coverage.Write(d.Out))
+	notes = append(notes, d.describeFiles(&r.tally, r.failures, r.kept)...)
+	err = cmp.Or(err, r.tally.Coverage.Write(d.Out))
 	if !d.JSON {
-		d.PrintTally(&tally, time.Since(began), verdict, notes...)
-		failures.Print(d.Stdout)
+		d.PrintTally(&r.tally, time.Since(r.began), verdict, notes...)
+		r.failures.Print(d.Stdout)
 	}
 	if d.JUnit != "" {
-		err = cmp.Or(err, junit.Write(d.JUnit))
+		err = cmp.Or(err, r.junit.Write(d.JUnit))
 	}
 	if err == nil && verdict == checker.FAIL {
-		d.ShrinkAndPrint(ctx, failures[0].Summary)
+		d.ShrinkAndPrint(ctx, r.failures[0].Summary)
 	}
 	return verdict, err
 }
@@ -93,7 +142,8 @@ func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 // whose directories remain.
 func (d *Driver) describeFiles(t *Tally, failures Failures, kept int) (lines []string) {
 	if len(failures) == 0 && kept > 0 {
-		lines = append(lines, fmt.Sprintf("reports for %s: %s", plural(kept, "run"), filepath.Join(d.Out, "*", harness.ReportFile)))
+		pattern := filepath.Join(d.Out, "*", harness.ReportFile)
+		lines = append(lines, fmt.Sprintf("reports for %s: %s", plural(kept, "run"), pattern))
 	}
 	if t.Coverage.Runs > 0 && d.Out != "" {
 		lines = append(lines, "coverage: "+filepath.Join(d.Out, harness.CoveragePage))
@@ -105,11 +155,13 @@ func (d *Driver) describeFiles(t *Tally, failures Failures, kept int) (lines []s
 const extraSeedsMax = 6
 
 // favorWorkload gives a run's workload one more seed per round if the run has a new kind of listed
-// failure. Bugs cluster, so a search that passes over known failures spends more time on the part of
-// the API that has many. A search for a fixed number of seeds is not affected.
+// failure. Bugs cluster, so a search that passes over known failures spends more time on the part
+// of the API that has many. A search for a fixed number of seeds is not affected.
 func (d *Driver) favorWorkload(s *harness.Summary) {
-	if d.UntilFail && !IsSet(d.FlagSet, "seeds") && s.Known == harness.KnownListed && !slices.Contains(d.listedKinds, s.Kind) {
-		d.listedKinds, d.favored = append(d.listedKinds, s.Kind), append(d.favored, s.Workload)
+	openEnded := d.UntilFail && !IsSet(d.FlagSet, "seeds")
+	if openEnded && s.Known == harness.KnownListed && !slices.Contains(d.listedKinds, s.Kind) {
+		d.listedKinds = append(d.listedKinds, s.Kind)
+		d.favored = append(d.favored, s.Workload)
 	}
 }
 
@@ -125,7 +177,8 @@ func (d *Driver) PrintRun(s *harness.Summary) (err error) {
 	return err
 }
 
-// progress returns the status line of a search.
+// progress returns the status line of a search. It has a bar and an estimate of the remaining time,
+// unless the search has no fixed end. At least one run must have finished.
 func (d *Driver) progress(t *Tally, planned int, elapsed time.Duration) string {
 	share := float64(t.Count()) / float64(planned)
 	if d.For > 0 {
@@ -133,7 +186,8 @@ func (d *Driver) progress(t *Tally, planned int, elapsed time.Duration) string {
 	} else if d.UntilFail && !IsSet(d.FlagSet, "seeds") {
 		return t.Headline(elapsed)
 	}
-	bar, left := strings.Repeat("#", int(share*barWidth)), time.Duration(float64(elapsed)*(1-share)/share)
+	bar := strings.Repeat("#", int(share*barWidth))
+	left := time.Duration(float64(elapsed) * (1 - share) / share)
 	return fmt.Sprintf("[%-*s] %s; %v left", barWidth, bar, t.Headline(elapsed), left.Round(time.Second))
 }
 
@@ -146,8 +200,9 @@ func (d *Driver) describeUnavailable(reasons []string) []string {
 	return reasons
 }
 
-// preserveFailure renames dir if it holds a run that failed in real time, which cannot be reproduced
-// exactly. The new name is dir with the first unused suffix of the form "-failed-1".
+// preserveFailure renames dir if it holds a run that failed in real time, which cannot be
+// reproduced exactly. The new name is dir with the first unused suffix of the form "-failed-1". Any
+// other run in dir is left for the new run to replace.
 func (d *Driver) preserveFailure(dir string) error {
 	s, err := harness.ReadSummary(dir)
 	if dir == "" || err != nil || s.Verdict != checker.FAIL || s.TraceHash != "" || s.VirtualS == 0 {

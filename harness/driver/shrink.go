@@ -34,15 +34,26 @@ func (d *Driver) Shrink(ctx context.Context, s *harness.Summary, budget time.Dur
 	budgetCtx, cancel := context.WithTimeout(ctx, budget)
 	defer cancel()
 	c := s.Config
-	c.Out, c.Trace, c.Replay, c.OnProgress = "", "", "", nil
-	search := shrinker{driver: d, best: candidate{Config: c, faults: schedule}, summary: s,
-		overhead: time.Duration(s.WallS*float64(time.Second)) - c.Duration}
+	// Candidates write no files; confirm repeats the best one to do so.
+	c.Out = ""
+	c.Trace = ""
+	c.Replay = ""
+	c.OnProgress = nil
+	search := shrinker{
+		driver:   d,
+		best:     candidate{Config: c, faults: schedule},
+		summary:  s,
+		overhead: time.Duration(s.WallS*float64(time.Second)) - c.Duration,
+	}
 	search.shrink(budgetCtx)
-	if d.Console.Done(); search.err != nil || search.summary == s || ctx.Err() != nil {
+	d.Console.Done()
+	if search.err != nil || search.summary == s || ctx.Err() != nil {
 		return s, search.err
 	}
-	if c = search.best.Config; s.RunDir != "" {
-		c.Out, c.FailedOnly = filepath.Join(s.RunDir, harness.ShrunkDir), true
+	c = search.best.Config
+	if s.RunDir != "" {
+		c.Out = filepath.Join(s.RunDir, harness.ShrunkDir)
+		c.FailedOnly = true
 	}
 	small, err := d.confirm(ctx, budgetCtx, c, search.summary)
 	if err == nil && s.RunDir != "" {
@@ -62,22 +73,28 @@ func (s *shrinker) hasTimeFor(ctx context.Context, c harness.Config) bool {
 
 // confirm repeats the smallest run to write its files. In real time the failure may not recur
 // within the budget; the directory then gets the summary of the earlier failure, for replay.
-func (d *Driver) confirm(ctx, budget context.Context, c harness.Config, best *harness.Summary) (*harness.Summary, error) {
+func (d *Driver) confirm(
+	ctx, budget context.Context, c harness.Config, best *harness.Summary,
+) (*harness.Summary, error) {
 	for try := 0; try < wallTries && (try == 0 || budget.Err() == nil); try++ {
 		s, err := d.Run(ctx, c)
 		if err != nil || s.Verdict == checker.FAIL {
 			return s, err
 		}
 		if !c.Wall {
-			return nil, fmt.Errorf("a smaller run failed, but its verdict was %s when repeated: the system depends on something "+
-				"other than the seed, such as a clock, a goroutine, map order, or state from an earlier run", s.Verdict)
+			return nil, fmt.Errorf("a smaller run failed, but its verdict was %s when repeated: "+
+				"the system depends on something other than the seed, "+
+				"such as a clock, a goroutine, map order, or state from an earlier run", s.Verdict)
 		}
 	}
 	if c.Out == "" {
 		return best, nil
 	}
-	return best, errors.Join(harness.RemoveRun(c.Out), os.MkdirAll(c.Out, 0o755),
-		os.WriteFile(filepath.Join(c.Out, harness.ScheduleFile), []byte(c.Schedule), 0o644), d.runner().Record(c, best))
+	return best, errors.Join(
+		harness.RemoveRun(c.Out),
+		os.MkdirAll(c.Out, 0o755),
+		os.WriteFile(filepath.Join(c.Out, harness.ScheduleFile), []byte(c.Schedule), 0o644),
+		d.runner().Record(c, best))
 }
 
 // ShrinkAndPrint shrinks a failed run for the duration of -shrink and prints the result. It does
@@ -103,10 +120,11 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *harness.Summary) {
 	}
 }
 
-// sizeOf describes the size of a run.
+// sizeOf describes the size of a run, such as "40 operations of 1 client and 2 faults in 300ms".
 func sizeOf(s *harness.Summary) string {
 	return fmt.Sprintf("%s of %s and %s in %v", plural(s.Ops.All(), "operation"), plural(s.Config.Clients, "client"),
 		plural(len(s.Faults), "fault"), s.Config.Duration.Round(time.Millisecond))
 }
 
+// plural returns a count with its noun, such as "1 run" or "2 runs".
 func plural(n int, noun string) string { return nemesis.Plural(uint64(n), noun) }

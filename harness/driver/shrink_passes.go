@@ -8,6 +8,9 @@ import (
 	"ordeal/nemesis"
 )
 
+// Each pass proposes smaller variants of the best run, and never performs them. Where a pass takes
+// a number of parts, a larger number removes more; exhaust starts with the largest and halves it.
+
 // ShrinkPass shrinks a system-specific part of a configuration, such as the number of regions.
 type ShrinkPass struct {
 	// Parts returns the maximum number of parts that can be removed.
@@ -18,43 +21,49 @@ type ShrinkPass struct {
 
 // pass shrinks one dimension of a run.
 type pass struct {
-	parts   func() int
+	// parts returns the maximum number of parts that can be removed from the best run.
+	parts func() int
+	// smaller returns the candidates with n parts removed, for n from 1 to parts.
 	smaller func(n int) []candidate
 	// seeds is the maximum number of second seeds per candidate.
 	seeds int
 }
 
-// Numbers of second seeds per candidate and round: the default for important passes, and manySeeds
-// for those that are also cheap. Together, the seeds take at most seedsTime of virtual time.
 const (
+	// defaultSeeds is the number of second seeds per candidate and round for important passes.
 	defaultSeeds = 3
-	manySeeds    = 6
-	seedsTime    = 3 * time.Second
+	// manySeeds is that number for important passes that are also cheap.
+	manySeeds = 6
+	// seedsTime bounds the virtual time that the seeds of one candidate take together.
+	seedsTime = 3 * time.Second
 )
 
 // passes returns the main passes in order of benefit. Fewer clients and a shorter duration speed up
 // all later runs.
 func (s *shrinker) passes() []pass {
-	one := func() int { return 1 }
+	smallestSystems := func(int) []candidate { return s.inSmallestSystems(s.with(func(*candidate) {})) }
 	return []pass{
-		{one, s.truncatedAtFailure, 1},
-		{one, s.withoutIneffective, 1},
-		{one, func(int) []candidate { return s.inSmallestSystems(s.with(func(*candidate) {})) }, 1},
-		{func() int { return 2 }, s.fewerClients, manySeeds},
-		{func() int { return timeSteps }, s.shorterRuns, 1},
+		{parts: fixedParts(1), smaller: s.truncatedAtFailure, seeds: 1},
+		{parts: fixedParts(1), smaller: s.withoutIneffective, seeds: 1},
+		{parts: fixedParts(1), smaller: smallestSystems, seeds: 1},
+		{parts: fixedParts(2), smaller: s.fewerClients, seeds: manySeeds},
+		{parts: fixedParts(timeSteps), smaller: s.shorterRuns, seeds: 1},
 	}
 }
 
-// simplifyingPasses returns passes that mainly make a small run easier to read, so they are applied once. The
-// first restores the original second seed.
+// fixedParts returns pass.parts for a pass whose number of parts does not depend on the run.
+func fixedParts(n int) func() int { return func() int { return n } }
+
+// simplifyingPasses returns passes that mainly make a small run easier to read, so they are applied
+// once. The first restores the original second seed.
 func (s *shrinker) simplifyingPasses(secondSeed uint64) (all []pass) {
-	one := func() int { return 1 }
-	all = append(all, pass{one, func(int) []candidate {
+	restoreSeed := func(int) []candidate {
 		if s.best.SecondSeed == secondSeed {
 			return nil
 		}
 		return []candidate{s.with(func(c *candidate) { c.SecondSeed = secondSeed })}
-	}, 1})
+	}
+	all = append(all, pass{parts: fixedParts(1), smaller: restoreSeed, seeds: 1})
 	for _, p := range s.driver.Passes {
 		smaller := func(n int) (all []candidate) {
 			for _, config := range p.Smaller(s.best.Config, n) {
@@ -62,9 +71,9 @@ func (s *shrinker) simplifyingPasses(secondSeed uint64) (all []pass) {
 			}
 			return all
 		}
-		all = append(all, pass{func() int { return p.Parts(s.best.Config) }, smaller, 1})
+		all = append(all, pass{parts: func() int { return p.Parts(s.best.Config) }, smaller: smaller, seeds: 1})
 	}
-	return append(all, pass{func() int { return 2 }, s.shorterFaults, 1})
+	return append(all, pass{parts: fixedParts(2), smaller: s.shorterFaults, seeds: 1})
 }
 
 // timeSteps is the number of parts into which a duration is split. The largest cut leaves one part.
@@ -80,20 +89,24 @@ func (s *shrinker) with(change func(*candidate)) candidate {
 	return c
 }
 
-// withoutFaults returns very short runs without faults, in the original system and in the smallest systems.
-// Clients usually perform the fewest operations in the original one.
+// withoutFaults returns very short runs without faults, in the original system and in the smallest
+// systems. Clients usually perform the fewest operations in the original one.
 func (s *shrinker) withoutFaults() []candidate {
-	c := s.with(func(c *candidate) { c.faults, c.Duration = nil, min(c.Duration, noFaultsDuration) })
+	c := s.with(func(c *candidate) {
+		c.faults = nil
+		c.Duration = min(c.Duration, noFaultsDuration)
+	})
 	c.allowMoreOps = true
 	return append([]candidate{c}, s.inSmallestSystems(c)...)
 }
 
-// inSmallestSystems returns c in the smallest systems: first with all passes except the first applied, since
-// the first may matter, and then with all of them applied. It returns nil if there are no
-// system-specific passes.
+// inSmallestSystems returns c in the smallest systems: first with all passes except the first
+// applied, since the first may matter, and then with all of them applied. It returns nil if there
+// are no system-specific passes.
 func (s *shrinker) inSmallestSystems(c candidate) (all []candidate) {
 	for first := min(2, len(s.driver.Passes)) - 1; first >= 0; first-- {
-		small, parts := c, 0
+		small := c
+		parts := 0
 		for _, p := range s.driver.Passes[first:] {
 			if n := p.Parts(small.Config); n > 0 {
 				small.Config = p.Smaller(small.Config, n)[0]
@@ -146,7 +159,8 @@ func (s *shrinker) withoutUnstarted() []candidate {
 	})}
 }
 
-// effectiveFaults returns the faults that took effect in the best run.
+// effectiveFaults returns the faults that took effect in the best run. A summary identifies faults
+// only by their text, so among equal faults the earliest are kept.
 func (s *shrinker) effectiveFaults() nemesis.Schedule {
 	left := map[string]int{}
 	for _, f := range s.summary.Faults {
@@ -160,8 +174,8 @@ func (s *shrinker) effectiveFaults() nemesis.Schedule {
 	})
 }
 
-// shorterRuns returns runs without the end or without the beginning. With the same second seed, a run
-// is a prefix of the original, so in that case it is not cut off before its failure.
+// shorterRuns returns runs without the end or without the beginning. With the same second seed, a
+// run is a prefix of the original, so in that case it is not cut off before its failure.
 func (s *shrinker) shorterRuns(n int) (all []candidate) {
 	whole := s.best.Duration
 	d := (whole / timeSteps * time.Duration(timeSteps-n)).Truncate(time.Millisecond)

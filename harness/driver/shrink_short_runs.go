@@ -8,28 +8,29 @@ import (
 	"ordeal/nemesis"
 )
 
-// The shortest candidate runs have the duration sizeMin, and each further size is sizeStep times
-// longer.
 const (
-	sizeMin  = 300 * time.Millisecond
+	// sizeMin is the duration of the shortest candidate runs.
+	sizeMin = 300 * time.Millisecond
+	// sizeStep is the factor between the durations of successive sizes.
 	sizeStep = 3
 )
 
-// partsMax is the maximum number of candidates of each type and size. Each of the searchRounds rounds
-// uses different parts, systems and second seeds.
 const (
-	partsMax     = 12
+	// partsMax is the maximum number of candidates of each type and size.
+	partsMax = 12
+	// searchRounds is the number of rounds per size. Each uses different parts, systems and second
+	// seeds.
 	searchRounds = 3
 )
 
 // packGap is the gap between faults that are packed into a short run.
 const packGap = 60 * time.Millisecond
 
-// searchShortRuns searches for a short run that fails in the same way and is built from parts of the long one:
-// single faults, closely packed faults of one family, and time windows. It tries the shortest
-// first. These runs are not prefixes of the original. However, a long run mostly waits for the
-// right few faults to coincide, and a 300 ms run costs little more than its startup. All runs of
-// one size together therefore cost about as much as the original, and a hit is nearly minimal.
+// searchShortRuns searches for a short run that fails in the same way and is built from parts of
+// the long one: single faults, closely packed faults of one family, and time windows. It tries the
+// shortest first. These runs are not prefixes of the original. However, a long run mostly waits for
+// the right few faults to coincide, and a 300 ms run costs little more than its startup. All runs
+// of one size together therefore cost about as much as the original, and a hit is nearly minimal.
 func (s *shrinker) searchShortRuns(ctx context.Context) {
 	whole := s.best.Duration
 	for d := sizeMin; !s.best.Wall && 2*d <= whole && ctx.Err() == nil; d *= sizeStep {
@@ -39,7 +40,8 @@ func (s *shrinker) searchShortRuns(ctx context.Context) {
 			for i, c := range parts {
 				c.SecondSeed += uint64(round)
 				c.allowMoreOps = true
-				// Rotate among the smallest system, the smallest without the first pass applied, and the original.
+				// Rotate among the smallest system, the smallest without the first pass applied,
+				// and the original.
 				systems := append(s.inSmallestSystems(c), c)
 				all = append(all, systems[(i+round)%len(systems)])
 			}
@@ -50,8 +52,8 @@ func (s *shrinker) searchShortRuns(ctx context.Context) {
 	}
 }
 
-// singleFaultRuns returns runs with a single fault. It takes the last effective fault of each family in
-// round 0, the one before it in round 1, and so on.
+// singleFaultRuns returns runs with a single fault. It takes the last effective fault of each
+// family in round 0, the one before it in round 1, and so on.
 func (s *shrinker) singleFaultRuns(d time.Duration, round int) (all []candidate) {
 	for _, family := range s.byFamily() {
 		if round < len(family) && len(all) < partsMax {
@@ -61,11 +63,12 @@ func (s *shrinker) singleFaultRuns(d time.Duration, round int) (all []candidate)
 	return all
 }
 
-// familyRuns returns a run for each family with as many of its last faults as fit into d, if that is
-// more than one.
+// familyRuns returns a run for each family with as many of its last faults as fit into d, if that
+// is more than one.
 func (s *shrinker) familyRuns(d time.Duration) (all []candidate) {
 	for _, family := range s.byFamily() {
-		from, takes := len(family), packGap
+		from := len(family)
+		takes := packGap
 		for from > 0 && takes+family[from-1].For+packGap <= d {
 			from--
 			takes += family[from].For + packGap
@@ -80,9 +83,11 @@ func (s *shrinker) familyRuns(d time.Duration) (all []candidate) {
 // byFamily groups the effective faults by family, starting with the family that was injected last.
 func (s *shrinker) byFamily() (all []nemesis.Schedule) {
 	for _, e := range slices.Backward(s.effectiveFaults()) {
-		i := slices.IndexFunc(all, func(f nemesis.Schedule) bool { return nemesis.FamilyOf(f[0].Fault) == nemesis.FamilyOf(e.Fault) })
+		family := nemesis.FamilyOf(e.Fault)
+		i := slices.IndexFunc(all, func(f nemesis.Schedule) bool { return nemesis.FamilyOf(f[0].Fault) == family })
 		if i < 0 {
-			i, all = len(all), append(all, nil)
+			i = len(all)
+			all = append(all, nil)
 		}
 		all[i] = slices.Insert(all[i], 0, e)
 	}
@@ -91,13 +96,17 @@ func (s *shrinker) byFamily() (all []nemesis.Schedule) {
 
 // packedRun returns a run of duration d that injects the given faults one after another.
 func (s *shrinker) packedRun(d time.Duration, faults ...nemesis.Entry) candidate {
-	part, at := slices.Clone(faults), packGap
+	part := slices.Clone(faults)
+	at := packGap
 	for i := range part {
 		part[i].At = at
 		part[i].For = min(part[i].For, d-at-packGap)
 		at += part[i].For + packGap
 	}
-	return s.with(func(c *candidate) { c.faults, c.Duration = part, d })
+	return s.with(func(c *candidate) {
+		c.faults = part
+		c.Duration = d
+	})
 }
 
 // windowRuns returns time windows of duration d, the latest first, because the run ends right after
@@ -112,14 +121,16 @@ func (s *shrinker) windowRuns(d time.Duration, round int) (all []candidate) {
 	return all
 }
 
-// window returns the run restricted to the time between from and to, with times relative to from.
+// window returns the run restricted to the time between from and to, with times relative to from. A
+// fault that overlaps an end of the window is cut to fit.
 func (s *shrinker) window(from, to time.Duration) candidate {
 	c := candidate{Config: s.best.Config}
 	c.Duration = max(DurationMin, to-from)
 	for _, e := range s.best.faults {
 		if e.At < to && (e.At >= from || e.At+e.For > from) {
 			begins, ends := max(e.At, from), min(e.At+e.For, to)
-			e.At, e.For = begins-from, ends-begins
+			e.At = begins - from
+			e.For = ends - begins
 			c.faults = append(c.faults, e)
 		}
 	}

@@ -12,10 +12,10 @@ import (
 	"ordeal/nemesis"
 )
 
-// DurationMin is the shortest fault phase that is tried, and noFaultsDuration is the duration of a run
-// without faults.
 const (
-	DurationMin      = 20 * time.Millisecond
+	// DurationMin is the shortest fault phase that is tried, and the lower bound of -duration.
+	DurationMin = 20 * time.Millisecond
+	// noFaultsDuration is the duration of a run without faults.
 	noFaultsDuration = 100 * time.Millisecond
 )
 
@@ -34,13 +34,16 @@ const (
 // (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002) to each
 // dimension in turn, until a round gains little or time runs out.
 type shrinker struct {
+	// driver performs the runs.
 	driver *Driver
-	// best is the smallest failing run so far, and summary is its outcome.
-	best    candidate
+	// best is the smallest failing run so far.
+	best candidate
+	// summary is the outcome of best.
 	summary *harness.Summary
 	// overhead is the real time that a run takes in addition to its fault phase.
 	overhead time.Duration
-	runs     int
+	// runs counts the finished runs, for the status line.
+	runs int
 	// round counts the reduction rounds. Each uses different second seeds.
 	round int
 	// err is the first error of a run. No runs follow it.
@@ -54,13 +57,15 @@ type candidate struct {
 	faults nemesis.Schedule
 	// allowMoreOps is set for short runs, which may have more operations than the best run.
 	allowMoreOps bool
-	position     position
+	// position tells exhaust where to continue if the candidate is adopted.
+	position position
 }
 
 // shrink improves s.best until no further reduction is possible or ctx ends.
 func (s *shrinker) shrink(ctx context.Context) {
 	secondSeed := s.best.SecondSeed
-	// The largest reductions come first: a minimal run without faults, or truncation at the failure.
+	// The largest reductions come first: a minimal run without faults, or truncation at the
+	// failure.
 	if !s.tryCandidates(ctx, s.withoutFaults(), manySeeds) {
 		s.tryCandidates(ctx, s.truncatedAtFailure(0), 1)
 		s.halve(ctx)
@@ -71,15 +76,15 @@ func (s *shrinker) shrink(ctx context.Context) {
 	s.removeUnusedFaults(ctx)
 }
 
-// failedAfter returns the time from the start of the fault phase to the failure of the best run, or 0
-// if the failure appeared later.
+// failedAfter returns the time from the start of the fault phase to the failure of the best run, or
+// 0 if the failure appeared later.
 func (s *shrinker) failedAfter() time.Duration {
 	return time.Duration(s.summary.FailedS * float64(time.Second))
 }
 
-// removeUnusedFaults removes the faults that had no effect or never started. It runs even after the deadline,
-// because it takes only two runs and makes the schedule easier to read. In real time, where a run
-// may take minutes, it respects the deadline.
+// removeUnusedFaults removes the faults that had no effect or never started. It runs even after the
+// deadline, because it takes only two runs and makes the schedule easier to read. In real time,
+// where a run may take minutes, it respects the deadline.
 func (s *shrinker) removeUnusedFaults(ctx context.Context) {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return
@@ -95,16 +100,24 @@ func (s *shrinker) removeUnusedFaults(ctx context.Context) {
 // little.
 func (s *shrinker) reduce(ctx context.Context) {
 	for gained := true; gained && ctx.Err() == nil; s.round++ {
-		before, ops := s.best, s.summary.Ops.All()
+		before := s.best
+		ops := s.summary.Ops.All()
 		if !before.Unhealed {
 			// Healing dominates the run time, so first search for a part that fails without it.
 			s.searchShortRuns(ctx)
 		}
-		if s.exhaust(ctx, s.passes()...); before.Unhealed {
+		s.exhaust(ctx, s.passes()...)
+		if before.Unhealed {
 			s.searchShortRuns(ctx)
 		}
 		// Faults are removed last because there may be many.
-		s.exhaust(ctx, pass{func() int { return len(s.best.faults) }, s.fewerFaults, defaultSeeds})
+		s.exhaust(ctx, pass{
+			parts:   func() int { return len(s.best.faults) },
+			smaller: s.fewerFaults,
+			seeds:   defaultSeeds,
+		})
+		// A round has gained enough if it removed a fault, a client, or a quarter of the duration
+		// or of the operations.
 		gained = len(s.best.faults) < len(before.faults) || s.best.Clients < before.Clients ||
 			4*s.best.Duration < 3*before.Duration || 4*s.summary.Ops.All() < 3*ops
 	}
@@ -115,16 +128,21 @@ func (s *shrinker) reduce(ctx context.Context) {
 // second. A few halvings achieve most of the reduction before that search starts.
 func (s *shrinker) halve(ctx context.Context) {
 	for !s.best.Wall && s.failedAfter() == 0 && s.best.Duration >= 2*sizeMin {
-		half, whole := (s.best.Duration / 2).Truncate(time.Millisecond), s.best.Duration
+		half := (s.best.Duration / 2).Truncate(time.Millisecond)
+		whole := s.best.Duration
 		if !s.tryCandidates(ctx, []candidate{s.window(0, half), s.window(half, whole)}, defaultSeeds) {
 			return
 		}
 	}
 }
 
-// position is a candidate's position within a pass: index at among the candidates with that number of
-// parts removed.
-type position struct{ parts, at int }
+// position is a candidate's position within a pass.
+type position struct {
+	// parts is the number of parts that the candidate removes.
+	parts int
+	// at is its index among the candidates that remove as many.
+	at int
+}
 
 // exhaust applies each pass until it can remove nothing more, starting with large parts and halving
 // their size. It does not retry failed removals after a successful one.
@@ -134,20 +152,22 @@ func (s *shrinker) exhaust(ctx context.Context, passes ...pass) {
 			var all []candidate
 			for parts := min(from.parts, p.parts()); parts >= 1; parts /= 2 {
 				for at, c := range p.smaller(parts) {
-					if c.position = (position{parts, at}); parts < from.parts || at >= from.at {
+					c.position = position{parts: parts, at: at}
+					if parts < from.parts || at >= from.at {
 						all = append(all, c)
 					}
 				}
 			}
-			if !s.tryCandidates(ctx, all, min(max(int(seedsTime/s.best.Duration), 1), p.seeds)) {
+			affordable := max(int(seedsTime/s.best.Duration), 1)
+			if !s.tryCandidates(ctx, all, min(affordable, p.seeds)) {
 				break
 			}
 		}
 	}
 }
 
-// tryCandidates tries each candidate with the given number of second seeds. It adopts the first that
-// fails in the same way, and reports whether there is one.
+// tryCandidates tries each candidate with the given number of second seeds. It adopts the first
+// that fails in the same way, and reports whether there is one.
 func (s *shrinker) tryCandidates(ctx context.Context, all []candidate, seeds int) (found bool) {
 	if len(all) == 0 || s.err != nil {
 		return false
@@ -155,6 +175,8 @@ func (s *shrinker) tryCandidates(ctx context.Context, all []candidate, seeds int
 	if s.best.Wall {
 		seeds = wallTries
 	}
+	// tried lists the candidates in the order of configs, with the second seeds that they were
+	// given.
 	var tried []candidate
 	configs := func(yield func(harness.Config) bool) {
 		// Try all candidates with one second seed before moving on to the next.
@@ -165,14 +187,17 @@ func (s *shrinker) tryCandidates(ctx context.Context, all []candidate, seeds int
 			}
 			c.Config = c.WithSchedule(c.faults.String())
 			c.SecondSeed += uint64(s.round*seeds + i/len(all))
-			if tried = append(tried, c); !yield(c.Config) {
+			tried = append(tried, c)
+			if !yield(c.Config) {
 				return
 			}
 		}
 	}
 	s.err = s.driver.Each(ctx, configs, func(i int, sum *harness.Summary) bool {
-		if found = failsAlike(sum, s.summary) && (all[0].allowMoreOps || s.isSmaller(sum)); found {
-			s.best, s.summary = tried[i], sum
+		found = failsAlike(sum, s.summary) && (all[0].allowMoreOps || s.isSmaller(sum))
+		if found {
+			s.best = tried[i]
+			s.summary = sum
 		}
 		s.runs++
 		s.driver.Console.Status(fmt.Sprintf("shrinking, %d runs: %s", s.runs, sizeOf(s.summary)))
@@ -181,12 +206,13 @@ func (s *shrinker) tryCandidates(ctx context.Context, all []candidate, seeds int
 	return found
 }
 
-// failsAlike reports whether run a has failed in the same way as the failed run b. An unknown failure
-// must not shrink to a known one.
+// failsAlike reports whether run a has failed in the same way as the failed run b. An unknown
+// failure must not shrink to a known one.
 func failsAlike(a, b *harness.Summary) bool {
 	kind := func(s *harness.Summary) string {
 		if slices.Contains(s.Also, harness.KindNoRecovery) {
-			// Which liveness check detects a stuck system first varies between runs of the same bug.
+			// Which liveness check detects a stuck system first varies between runs of the same
+			// bug.
 			return harness.KindNoRecovery
 		}
 		return s.Kind
@@ -194,7 +220,8 @@ func failsAlike(a, b *harness.Summary) bool {
 	return a.Verdict == checker.FAIL && kind(a) == kind(b) && a.Known == b.Known
 }
 
-// isSmaller reports whether a run has fewer faults than the best one, or at most 10% more operations.
+// isSmaller reports whether a run has fewer faults than the best one, or at most 10% more
+// operations.
 func (s *shrinker) isSmaller(o *harness.Summary) bool {
 	return len(o.Faults) < len(s.summary.Faults) || o.Ops.All()*10 <= s.summary.Ops.All()*11
 }

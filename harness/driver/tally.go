@@ -17,18 +17,23 @@ import (
 const (
 	// failuresPrinted bounds the kinds of failure that are printed.
 	failuresPrinted = 20
-	// statesListedMax is the number of states without descriptions up to which each has its own line.
+	// statesListedMax is the number of states without descriptions up to which each has its own
+	// line.
 	statesListedMax = 12
-	// headlineMax bounds the description of a failure, and evidenceMax a cell of a table, in
-	// characters.
-	headlineMax, evidenceMax = 4 * lineWidth, 50
+	// headlineMax bounds the description of a failure, in characters.
+	headlineMax = 4 * lineWidth
+	// evidenceMax bounds a cell of a table, in characters.
+	evidenceMax = 50
 )
 
 // FaultCount counts the faults of a family.
 type FaultCount struct {
+	// TookEffect counts the applied faults that have evidence of an effect.
 	TookEffect int `json:"took_effect"`
-	Applied    int `json:"applied"`
-	Skipped    int `json:"skipped"`
+	// Applied counts the faults that were not skipped.
+	Applied int `json:"applied"`
+	// Skipped counts the faults that could not be injected.
+	Skipped int `json:"skipped"`
 	// Example is the evidence of a fault that took effect.
 	Example string `json:"example,omitempty"`
 }
@@ -36,9 +41,11 @@ type FaultCount struct {
 // Tally aggregates runs. Its size does not grow with their number. The zero value is empty.
 type Tally struct {
 	// Runs counts the runs by workload and verdict.
-	Runs     map[string]map[checker.Verdict]int `json:"runs"`
-	Ops      harness.Ops                        `json:"ops"`
-	VirtualS float64                            `json:"virtual_s"`
+	Runs map[string]map[checker.Verdict]int `json:"runs"`
+	// Ops is the sum of Summary.Ops.
+	Ops harness.Ops `json:"ops"`
+	// VirtualS is the total duration of the runs on their own clocks, in seconds.
+	VirtualS float64 `json:"virtual_s"`
 	// Faults are counted by family.
 	Faults map[string]FaultCount `json:"faults"`
 	// Reached is the number of runs that reached each declared state.
@@ -47,15 +54,23 @@ type Tally struct {
 	Coverage harness.Coverage `json:"coverage,omitzero"`
 	// Explained is the sum of Summary.Explained.
 	Explained map[string]int `json:"explained,omitempty"`
-	// Warned is the number of runs with warnings, and Warning is the first of those.
-	Warned  int    `json:"warned,omitempty"`
+	// Warned is the number of runs with warnings.
+	Warned int `json:"warned,omitempty"`
+	// Warning is the first warning of the first such run.
 	Warning string `json:"warning,omitempty"`
 }
 
 // Add counts a run.
 func (t *Tally) Add(s *harness.Summary) {
-	t.Merge(Tally{Runs: map[string]map[checker.Verdict]int{s.Workload: {s.Verdict: 1}}, Ops: s.Ops, VirtualS: s.VirtualS,
-		Explained: s.Explained, Warned: min(len(s.Warnings), 1), Warning: cmp.Or(s.Warnings...), Coverage: s.Coverage})
+	t.Merge(Tally{
+		Runs:      map[string]map[checker.Verdict]int{s.Workload: {s.Verdict: 1}},
+		Ops:       s.Ops,
+		VirtualS:  s.VirtualS,
+		Explained: s.Explained,
+		Warned:    min(len(s.Warnings), 1),
+		Warning:   cmp.Or(s.Warnings...),
+		Coverage:  s.Coverage,
+	})
 	for _, f := range s.Faults {
 		switch {
 		case f.Skipped != "":
@@ -71,10 +86,13 @@ func (t *Tally) Add(s *harness.Summary) {
 	}
 }
 
-// Merge adds the runs of another tally.
+// Merge adds the runs of another tally. It allocates the maps of an empty tally, even if o is empty
+// too.
 func (t *Tally) Merge(o Tally) {
 	if t.Runs == nil || t.Faults == nil || t.Reached == nil {
-		t.Runs, t.Faults, t.Reached = map[string]map[checker.Verdict]int{}, map[string]FaultCount{}, map[string]int{}
+		t.Runs = map[string]map[checker.Verdict]int{}
+		t.Faults = map[string]FaultCount{}
+		t.Reached = map[string]int{}
 	}
 	for workload, counts := range o.Runs {
 		if t.Runs[workload] == nil {
@@ -89,7 +107,8 @@ func (t *Tally) Merge(o Tally) {
 	t.Ops.Unknown += o.Ops.Unknown
 	t.VirtualS += o.VirtualS
 	t.Coverage.Merge(o.Coverage)
-	t.Warned, t.Warning = t.Warned+o.Warned, cmp.Or(t.Warning, o.Warning)
+	t.Warned += o.Warned
+	t.Warning = cmp.Or(t.Warning, o.Warning)
 	for family, n := range o.Faults {
 		t.addFaults(family, n)
 	}
@@ -104,9 +123,14 @@ func (t *Tally) Merge(o Tally) {
 	}
 }
 
+// addFaults adds n to the counts of a family, and keeps its first example.
 func (t *Tally) addFaults(family string, n FaultCount) {
 	c := t.Faults[family]
-	t.Faults[family] = FaultCount{c.TookEffect + n.TookEffect, c.Applied + n.Applied, c.Skipped + n.Skipped, cmp.Or(c.Example, n.Example)}
+	c.TookEffect += n.TookEffect
+	c.Applied += n.Applied
+	c.Skipped += n.Skipped
+	c.Example = cmp.Or(c.Example, n.Example)
+	t.Faults[family] = c
 }
 
 // Count returns the number of runs with the given verdicts, or of all runs if none is given.
@@ -139,19 +163,27 @@ func (t *Tally) Headline(elapsed time.Duration) string {
 			counts = append(counts, fmt.Sprint(n, " ", v))
 		}
 	}
-	return strings.TrimSuffix(fmt.Sprintf("%s in %v: %s", plural(t.Count(), "run"), elapsed.Round(time.Second), strings.Join(counts, ", ")), ": ")
+	line := fmt.Sprintf("%s in %v", plural(t.Count(), "run"), elapsed.Round(time.Second))
+	if len(counts) > 0 {
+		line += ": " + strings.Join(counts, ", ")
+	}
+	return line
 }
 
 // RarestStates returns the names of the declared states, ordered by the number of runs that reached
 // them.
 func (t *Tally) RarestStates() []string {
-	return slices.SortedFunc(maps.Keys(t.Reached), func(a, b string) int { return cmp.Or(t.Reached[a]-t.Reached[b], cmp.Compare(a, b)) })
+	return slices.SortedFunc(maps.Keys(t.Reached), func(a, b string) int {
+		return cmp.Or(t.Reached[a]-t.Reached[b], cmp.Compare(a, b))
+	})
 }
 
 // PrintTally prints a few lines about a series of runs, the notes, and the verdict. With -v, tables
 // of faults and states come first.
 func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Verdict, notes ...string) {
-	w, tables := d.Stdout, tabwriter.NewWriter(io.Discard, 0, 0, 2, ' ', 0)
+	w := d.Stdout
+	// Without -v, the tables are computed all the same, for their totals, and discarded.
+	tables := tabwriter.NewWriter(io.Discard, 0, 0, 2, ' ', 0)
 	if d.Verbose {
 		tables.Init(w, 0, 0, 2, ' ', 0)
 	}
@@ -162,7 +194,8 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 			fmt.Fprintln(tables, "\nfault\ttook effect\tapplied\tskipped\tevidence")
 		}
 		n := t.Faults[family]
-		fmt.Fprintf(tables, "%s\t%d\t%d\t%d\t%s\n", family, n.TookEffect, n.Applied, n.Skipped, Clip(n.Example, evidenceMax))
+		fmt.Fprintf(tables, "%s\t%d\t%d\t%d\t%s\n",
+			family, n.TookEffect, n.Applied, n.Skipped, Clip(n.Example, evidenceMax))
 		total.TookEffect += n.TookEffect
 		total.Applied += n.Applied
 		total.Skipped += n.Skipped
@@ -174,7 +207,8 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 		if i == 0 {
 			fmt.Fprintln(tables, "\nstate\truns\tdescription")
 		}
-		if fmt.Fprintf(tables, "%s\t%d\t%s\n", state, t.Reached[state], Clip(d.States[state], evidenceMax)); t.Reached[state] == 0 {
+		fmt.Fprintf(tables, "%s\t%d\t%s\n", state, t.Reached[state], Clip(d.States[state], evidenceMax))
+		if t.Reached[state] == 0 {
 			unreached = append(unreached, state)
 		}
 	}
@@ -182,29 +216,12 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 	_ = tables.Flush() // terminal write errors are ignored
 	fmt.Fprintf(w, "%s\noperations: %d ok, %d failed, %d unknown, in %.0f s of test time\n",
 		t.Headline(elapsed), t.Ops.OK, t.Ops.Failed, t.Ops.Unknown, t.VirtualS)
-	withNames := func(line, label string, names []string) {
-		if len(names) > 0 {
-			line += "; " + label + ": " + strings.Join(names, ", ")
-		}
-		fmt.Fprintln(w, Clip(line, lineWidth))
-	}
 	faults := fmt.Sprintf("faults: %d of %d took effect", total.TookEffect, total.Applied)
 	if total.Skipped > 0 {
 		faults += fmt.Sprintf(", %d more skipped", total.Skipped)
 	}
-	withNames(faults, "never", idle)
-	isPoint := func(state string) bool { return strings.HasPrefix(state, harness.FailpointPrefix) }
-	states, missed := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Reached)), isPoint), len(unreached)
-	if unreached = slices.DeleteFunc(unreached, isPoint); len(d.States) > 0 || len(states) > statesListedMax {
-		withNames(fmt.Sprintf("states: %d of %d reached", len(states)-len(unreached), len(states)), "never", unreached)
-	} else {
-		for _, state := range states {
-			fmt.Fprintf(w, "%s: %d of %s\n", state, t.Reached[state], plural(t.Count(), "run"))
-		}
-	}
-	if points := len(t.Reached) - len(states); points > 0 {
-		fmt.Fprintf(w, "failpoints: %d of %d reached\n", points-missed+len(unreached), points)
-	}
+	printWithNames(w, faults, "never", idle)
+	d.printStates(t, unreached)
 	for _, p := range t.Coverage.Packages() {
 		fmt.Fprintf(w, "coverage: %6s of %4d statements in %s\n", p.Percent(), p.Statements, p.Path)
 	}
@@ -218,4 +235,34 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 		fmt.Fprintln(w, note)
 	}
 	fmt.Fprintf(w, "verdict: %s\n", Colored(w, verdict))
+}
+
+// printStates prints how many states and failpoints the runs have reached. unreached names those of
+// both kinds that no run has. A few states without descriptions get one line each instead.
+func (d *Driver) printStates(t *Tally, unreached []string) {
+	w := d.Stdout
+	// Failpoints are counted like states, but get a line of their own.
+	isPoint := func(state string) bool { return strings.HasPrefix(state, harness.FailpointPrefix) }
+	states := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Reached)), isPoint)
+	missed := len(unreached)
+	unreached = slices.DeleteFunc(unreached, isPoint)
+	if len(d.States) > 0 || len(states) > statesListedMax {
+		printWithNames(w, fmt.Sprintf("states: %d of %d reached", len(states)-len(unreached), len(states)),
+			"never", unreached)
+	} else {
+		for _, state := range states {
+			fmt.Fprintf(w, "%s: %d of %s\n", state, t.Reached[state], plural(t.Count(), "run"))
+		}
+	}
+	if points := len(t.Reached) - len(states); points > 0 {
+		fmt.Fprintf(w, "failpoints: %d of %d reached\n", points-missed+len(unreached), points)
+	}
+}
+
+// printWithNames prints a line, followed by the label and as many of the names as fit.
+func printWithNames(w io.Writer, line, label string, names []string) {
+	if len(names) > 0 {
+		line += "; " + label + ": " + strings.Join(names, ", ")
+	}
+	fmt.Fprintln(w, Clip(line, lineWidth))
 }

@@ -33,7 +33,8 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 	}
 	command := fmt.Sprintf("go test -run '^%s$'", t.Name())
 	d := New(command, flag.NewFlagSet(FlagsVariable, flag.ContinueOnError), c)
-	d.Stdout, d.Console = t.Output(), NewConsole(t.Output())
+	d.Stdout = t.Output()
+	d.Console = NewConsole(t.Output())
 	d.ReplayCommand = func(dir string) string {
 		return FlagsVariable + "=" + harness.ShellQuote("-replay="+dir) + " " + command
 	}
@@ -47,7 +48,8 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 			if c.Workload != d.Workload { // several workloads are selected
 				name += "," + c.Workload
 			}
-			if !t.Run(name, func(t *testing.T) { d.test(t, c) }) && (d.UntilFail || ctx.Err() != nil) {
+			passed := t.Run(name, func(t *testing.T) { d.test(t, c) })
+			if !passed && (d.UntilFail || ctx.Err() != nil) {
 				break
 			}
 		}
@@ -61,7 +63,8 @@ func Test(t *testing.T, c harness.Config, seeds int) {
 	}
 }
 
-// test performs one run of Test.
+// test performs one run of Test. It clears ShrinkBudget after a failure, so that only the first one
+// is shrunk.
 func (d *Driver) test(t *testing.T, c harness.Config) {
 	s, err := d.Run(t.Context(), c)
 	if err == nil && s.Verdict == checker.FAIL {
@@ -70,7 +73,8 @@ func (d *Driver) test(t *testing.T, c harness.Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if t.Log(s); s.Err() != nil {
+	t.Log(s)
+	if s.Err() != nil {
 		t.Error(s.Err())
 	}
 	if s.Verdict == checker.FAIL {

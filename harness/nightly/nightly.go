@@ -31,25 +31,35 @@ import (
 )
 
 const (
+	// defaultLength is the default of -for.
 	defaultLength = 8 * time.Hour
 	// seedsPerDay is the distance between the default first seeds of two days.
 	seedsPerDay = 1_000_000_000
 	// staleAfter is the age at which -merge treats a shard's results as stale.
 	staleAfter = 24 * time.Hour
-	// lockTries and lockRetryInterval bound the wait for a shard's lock, which readers hold
-	// briefly.
-	lockTries, lockRetryInterval = 20, 50 * time.Millisecond
+	// lockTries bounds the attempts to take a shard's lock, which readers hold briefly.
+	lockTries = 20
+	// lockRetryInterval is the pause between those attempts.
+	lockRetryInterval = 50 * time.Millisecond
 )
 
 // command holds the state of one invocation.
 type command struct {
 	*driver.Driver
-	index, count int
-	runs         int
-	notify       string
-	merge        bool
-	// root is the parent directory of the shards, and name is this shard's directory.
-	root, name string
+	// index is the i of -shard=i/n.
+	index int
+	// count is the n of -shard=i/n.
+	count int
+	// runs bounds the runs of this shard in one nightly run; 0 means no bound.
+	runs int
+	// notify is the shell command of -notify, or "".
+	notify string
+	// merge is set by -merge.
+	merge bool
+	// root is the parent directory of the shards.
+	root string
+	// name is this shard's directory within root.
+	name string
 	// release stops the notifications and releases the lock.
 	release func()
 }
@@ -62,7 +72,8 @@ func Main(d *driver.Driver, args []string, inner bool) int {
 	defer func() { c.release() }()
 	c.defineFlags(time.Now())
 	prepare := d.Prepare
-	d.Job, d.Prepare = c.run, func(ctx context.Context) error {
+	d.Job = c.run
+	d.Prepare = func(ctx context.Context) error {
 		err := driver.RejectFlags(d.FlagSet, true, "to -replay or -nemesis=list", "shard", "runs", "merge", "notify")
 		if d.ReplayPath == "" && d.Nemesis != driver.ListValue {
 			err = c.open(inner)
@@ -75,11 +86,16 @@ func Main(d *driver.Driver, args []string, inner bool) int {
 	return d.Main(args)
 }
 
+// defineFlags adds the flags of a nightly run, and changes the defaults of the common ones. The
+// default seed of 1 March 2025 (UTC) is 20250301000000000, so that a series that starts on another
+// day tests other seeds.
 func (c *command) defineFlags(now time.Time) {
 	fs := c.FlagSet
 	driver.DefineFlag(fs, "shard", "0/1", "run shard `i/n` (i counts from 0); shards use disjoint seeds", c.setShard)
-	driver.DefineFlag(fs, "runs", 0, "maximum `number` of runs that this shard performs per nightly run", driver.Number(&c.runs, 0, math.MaxInt32))
-	fs.BoolVar(&c.merge, "merge", false, "merge the results of the shards under -out into one report, JUnit file and exit code, without running tests")
+	driver.DefineFlag(fs, "runs", 0, "maximum `number` of runs that this shard performs per nightly run",
+		driver.Number(&c.runs, 0, math.MaxInt32))
+	fs.BoolVar(&c.merge, "merge", false,
+		"merge the results of the shards under -out into one report, JUnit file and exit code, without running tests")
 	fs.StringVar(&c.notify, "notify", "", "shell `command` to run for each new kind of failure, with JSON on stdin "+
 		"and ORDEAL_KIND and ORDEAL_REPLAY in its environment")
 	year, month, day := now.UTC().Date()
@@ -93,6 +109,7 @@ func (c *command) defineFlags(now time.Time) {
 	c.SetDefault("shrink", time.Duration(0))
 }
 
+// setShard parses the value of -shard.
 func (c *command) setShard(text string) error {
 	first, second, _ := strings.Cut(text, "/")
 	var errIndex, errCount error
@@ -104,17 +121,23 @@ func (c *command) setShard(text string) error {
 	return nil
 }
 
-// open checks the flags, and then merges or takes the shard's lock.
+// open checks the flags, and then merges or takes the shard's lock. The lock comes before the
+// driver's own Prepare, so that a second process for the same shard fails before it builds
+// anything.
 func (c *command) open(inner bool) error {
-	c.root, c.name = c.Out, fmt.Sprint("shard-", c.index)
-	switch err := cmp.Or(
-		driver.RejectFlags(c.FlagSet, c.merge, "with -merge", driver.FlagsExcept(c.FlagSet, "merge", "out", "junit", "v")...),
+	c.root = c.Out
+	c.name = fmt.Sprint("shard-", c.index)
+	err := cmp.Or(
+		driver.RejectFlags(c.FlagSet, c.merge, "with -merge",
+			driver.FlagsExcept(c.FlagSet, "merge", "out", "junit", "v")...),
 		driver.RejectFlags(c.FlagSet, true, "to a nightly run, which runs each seed once", "repeat"),
-		driver.RejectFlags(c.FlagSet, true, "to a nightly run, which records the failures that it has seen", "known")); {
+		driver.RejectFlags(c.FlagSet, true, "to a nightly run, which records the failures that it has seen", "known"))
+	switch {
 	case err != nil:
 		return err
 	case c.root == "" || c.For == 0:
-		return harness.Usagef("-for=%v -out=%s: a nightly run requires a positive duration and a directory", c.For, c.root)
+		return harness.Usagef("-for=%v -out=%s: a nightly run requires a positive duration and a directory",
+			c.For, c.root)
 	case c.merge:
 		return c.mergeShards()
 	case inner:
@@ -142,7 +165,9 @@ func (c *command) open(inner bool) error {
 	return nil
 }
 
-// checkRoot returns an error if -out holds something other than a nightly run.
+// checkRoot returns an error if -out holds something other than a nightly run. An empty or missing
+// directory is fine. This keeps a mistyped -out from scattering shards over a directory of the
+// user's.
 func (c *command) checkRoot() error {
 	entries, err := os.ReadDir(c.root)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -151,9 +176,15 @@ func (c *command) checkRoot() error {
 	shards, problems := results.FindShards(os.DirFS(c.root))
 	for _, e := range entries {
 		if e.Name() == results.StateFile {
-			return harness.Usagef("%s is a shard directory, or was written by an older version: choose another -out", c.root)
-		} else if len(shards)+len(problems) == 0 && !strings.HasPrefix(e.Name(), "shard-") && e.Name() != "lost+found" {
-			return harness.Usagef("refusing to use directory %s, which contains no %s: move it or choose another -out", c.root, results.StateFile)
+			return harness.Usagef("%s is a shard directory, or was written by an older version: choose another -out",
+				c.root)
+		}
+		// A shard that is just starting has a directory but no state, and a new volume has
+		// lost+found.
+		foreign := !strings.HasPrefix(e.Name(), "shard-") && e.Name() != "lost+found"
+		if foreign && len(shards)+len(problems) == 0 {
+			return harness.Usagef("refusing to use directory %s, which contains no %s: move it or choose another -out",
+				c.root, results.StateFile)
 		}
 	}
 	return nil
@@ -173,7 +204,8 @@ func (c *command) lock() (*os.File, error) {
 		}
 		time.Sleep(lockRetryInterval)
 	}
-	if f.Close(); err == syscall.EWOULDBLOCK {
+	f.Close()
+	if err == syscall.EWOULDBLOCK {
 		return nil, harness.Usagef("shard %d is already running in %s: give each process its own -shard", c.index, dir)
 	}
 	return nil, fmt.Errorf("lock %s: %w", dir, err)
@@ -184,11 +216,13 @@ func (c *command) replayCommand(dir string) string {
 	return c.ReplayCommand(filepath.Join(c.root, dir))
 }
 
+// page reads the saved states of all shards below the root.
 func (c *command) page() *results.Page {
 	return results.NewPage(os.DirFS(c.root), c.root, c.replayCommand)
 }
 
-// publish writes the page and the JUnit files.
+// publish writes the page and the JUnit files. Each file is replaced atomically, so several shards
+// may do this at the same time.
 func (c *command) publish(p *results.Page) error {
 	junit := p.Nightly.JUnit(c.replayCommand)
 	err := errors.Join(harness.ReplaceFile(filepath.Join(c.root, results.IndexFile), p.Write),
@@ -200,13 +234,15 @@ func (c *command) publish(p *results.Page) error {
 }
 
 // mergeShards publishes and prints the result of all shards. It writes nothing if a state is
-// unusable.
+// unusable. On success it returns a driver.Exit with the code of the merged verdict.
 func (c *command) mergeShards() error {
 	p := c.page()
 	if len(p.Problems) > 0 {
-		return harness.Usagef("cannot merge the shards in %s: %v; move that shard's directory elsewhere to merge the others", c.root, p.Problems[0])
+		return harness.Usagef("cannot merge the shards in %s: %v; move that shard's directory elsewhere to "+
+			"merge the others", c.root, p.Problems[0])
 	} else if p.Nightly == nil {
-		return harness.Usagef("no %s found under %s: -out must be the directory that holds the shards", results.StateFile, c.root)
+		return harness.Usagef("no %s found under %s: -out must be the directory that holds the shards",
+			results.StateFile, c.root)
 	}
 	r := p.Nightly
 	for _, s := range r.Shards {
@@ -217,7 +253,8 @@ func (c *command) mergeShards() error {
 	if err := c.publish(p); err != nil {
 		return err
 	}
-	note := fmt.Sprintf("%s; %d of %d shards finished", describeNightlyRun(r.Latest()), len(r.Shards)-len(r.Incomplete()), len(r.Shards))
+	note := fmt.Sprintf("%s; %d of %d shards finished", describeNightlyRun(r.Latest()),
+		len(r.Shards)-len(r.Incomplete()), len(r.Shards))
 	for _, s := range r.Incomplete() {
 		note += fmt.Sprintf("; shard %d: %s", s.Index, s.Status)
 	}
@@ -225,11 +262,13 @@ func (c *command) mergeShards() error {
 	return driver.Exit(driver.ExitCode(r.Verdict()))
 }
 
+// describeNightlyRun returns a line such as "nightly run 3: 500 runs".
 func describeNightlyRun(n results.NightlyRun) string {
 	return fmt.Sprintf("nightly run %d: %s", n.Number, nemesis.Plural(uint64(n.Runs), "run"))
 }
 
-// print prints a report in the form of any other series of runs.
+// print prints a report in the form of any other series of runs. It leaves out the failures that
+// are fixed.
 func (c *command) print(r *results.Report, verdict checker.Verdict, notes ...string) {
 	var open driver.Failures
 	for _, f := range r.Failures {
@@ -240,11 +279,18 @@ func (c *command) print(r *results.Report, verdict checker.Verdict, notes ...str
 			notes = append(notes, fmt.Sprintf("the replay of %s differs: %s", f.Run.Dir, f.Run.Differs))
 		}
 		open = append(open, driver.Failure{Count: f.Count, Summary: &harness.Summary{
-			Verdict: f.Verdict, Kind: f.Kind, Workload: f.Run.Workload, Seed: f.Run.Seed, DetectedBy: f.Run.DetectedBy,
-			Reasons: []string{"(" + r.Status(f) + ") " + f.Run.Reason}, RunDir: filepath.Join(c.root, f.Run.Dir), Replay: c.replayCommand(f.Run.Dir),
+			Verdict:    f.Verdict,
+			Kind:       f.Kind,
+			Workload:   f.Run.Workload,
+			Seed:       f.Run.Seed,
+			DetectedBy: f.Run.DetectedBy,
+			Reasons:    []string{"(" + r.Status(f) + ") " + f.Run.Reason},
+			RunDir:     filepath.Join(c.root, f.Run.Dir),
+			Replay:     c.replayCommand(f.Run.Dir),
 		}})
 	}
-	if c.States = r.States; len(r.NightlyRuns) > 1 {
+	c.States = r.States
+	if len(r.NightlyRuns) > 1 {
 		notes = append([]string{"totals include earlier nightly runs"}, notes...)
 	}
 	c.PrintTally(&r.Tally, r.Elapsed(), verdict, notes...)

@@ -418,7 +418,7 @@ func TestBrowserPageLinksToViolation(t *testing.T) {
 // failureReport returns the report of a run in which region 7 had two leaders after 5 s.
 func failureReport(t *testing.T) []byte {
 	const at = 5e9 // nanoseconds
-	v := checker.Violation{Check: "two leaders in one term", At: at,
+	v := checker.Violation{Check: "two leaders in one term", At: at, Regions: []uint64{7},
 		Message: "store 1 and store 2 lead region 7 in term 5", Events: []checker.Event{{At: at, Text: "store 2 was elected"}}}
 	d := report.Data{Workload: "register", Verdict: checker.FAIL, Violations: []checker.Violation{v}, Virtual: 20 * time.Second,
 		Logs: []nodelog.Line{{Node: "s2", At: at, Region: 7, Text: "elected"}, {Node: "s2", At: at, Region: 8, Text: "split"},

@@ -14,10 +14,15 @@ import (
 	"ordeal/harness/results"
 )
 
+// Notifications are derived from the saved state instead of from the runs themselves. The runs may
+// be performed by an inner process without network access (see Main), and a failure is announced
+// only once its record is safely stored.
+
 const (
-	// notifyInterval is the interval for checking the state for new failures, and notifyTimeout is the
-	// command's timeout.
-	notifyInterval, notifyTimeout = 2 * time.Second, 30 * time.Second
+	// notifyInterval is the interval for checking the state for new failures.
+	notifyInterval = 2 * time.Second
+	// notifyTimeout is the timeout of the command.
+	notifyTimeout = 30 * time.Second
 	// outputMax is the maximum number of characters shown of a failed command's output.
 	outputMax = 300
 )
@@ -28,7 +33,9 @@ func (c *command) startNotifier() (stop func()) {
 	if c.notify == "" {
 		return func() {}
 	}
-	since, stopped, done := time.Now(), make(chan struct{}), make(chan struct{})
+	since := time.Now()
+	stopped := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		for last := false; !last; since = c.notifyAfter(since) {
@@ -39,7 +46,10 @@ func (c *command) startNotifier() (stop func()) {
 			}
 		}
 	}()
-	return func() { close(stopped); <-done }
+	return func() {
+		close(stopped)
+		<-done
+	}
 }
 
 // notifyAfter announces the failures that were found after since, and returns the time of the
@@ -67,17 +77,25 @@ func (c *command) notifyAfter(since time.Time) (latest time.Time) {
 	return latest
 }
 
-// announce runs the -notify command. A failure is printed and does not end the nightly run.
+// announce runs the -notify command. A failure is printed and does not end the nightly run. The
+// command gets a JSON object on stdin with the keys verdict, kind, reason, workload, seed, replay
+// and report.
 func (c *command) announce(f *results.Failure) {
 	dir := filepath.Join(c.name, f.Run.Dir)
 	input, _ := json.Marshal(map[string]any{ // cannot fail
-		"verdict": f.Verdict, "kind": f.Kind, "reason": f.Run.Reason, "workload": f.Run.Workload, "seed": f.Run.Seed,
-		"replay": c.replayCommand(dir), "report": filepath.Join(c.root, dir, harness.ReportFile),
+		"verdict":  f.Verdict,
+		"kind":     f.Kind,
+		"reason":   f.Run.Reason,
+		"workload": f.Run.Workload,
+		"seed":     f.Run.Seed,
+		"replay":   c.replayCommand(dir),
+		"report":   filepath.Join(c.root, dir, harness.ReportFile),
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), notifyTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", "-c", c.notify)
-	cmd.Stdin, cmd.WaitDelay = bytes.NewReader(input), time.Second
+	cmd.Stdin = bytes.NewReader(input)
+	cmd.WaitDelay = time.Second
 	cmd.Env = append(os.Environ(), "ORDEAL_KIND="+f.Kind, "ORDEAL_REPLAY="+c.replayCommand(dir))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		c.Console.Line("-notify failed: %v: %s", err, driver.Clip(string(out), outputMax))

@@ -21,47 +21,75 @@ import (
 	"ordeal/harness/results"
 )
 
+// The state of a shard is saved after each run that is not OK, and otherwise every saveInterval. It
+// never refers to a directory that has been removed, so a shard can be killed at any time: it then
+// repeats only the runs since its last save.
+//
+// A failure is new in the nightly run that first finds it, and known afterward. It becomes fixed if
+// its saved run passes with the current code (rerunKnownFailures), or if it has not occurred for
+// long enough (countRun). If it occurs again, it is new again.
+
 const (
 	// saveInterval is how often the state is saved; after a crash, later runs are repeated.
+	saveInterval = 10 * time.Second
 	// publishInterval is how often the page is refreshed, which reads the states of all shards.
-	saveInterval, publishInterval = 10 * time.Second, time.Minute
+	publishInterval = time.Minute
 	// resumeWithin is the age at which an unfinished nightly run is no longer resumed or joined.
 	resumeWithin = 12 * time.Hour
 	// kindsMax bounds the kinds of failure of a shard; further ones are only counted.
 	kindsMax = 500
 	// retriesMax bounds the number of known failures that are rerun when a nightly run starts.
 	retriesMax = 50
-	// A failure counts as fixed after fixedAfter times the number of runs that it took to find.
-	// That number is at least gapMin, because a failure may be found early by luck.
-	fixedAfter, gapMin = 3, 30
+	// fixedAfter is a factor: a failure counts as fixed after that many times the number of runs
+	// that it took to find.
+	fixedAfter = 3
+	// gapMin is the lower bound of that number of runs, because a failure may be found early by
+	// luck.
+	gapMin = 30
 )
 
 // shard is the state of a running shard.
 type shard struct {
 	*results.Shard
+	// c holds the flags and performs the runs.
 	c *command
 	// resumed is the nightly run's start time, shifted to exclude interruptions.
 	resumed time.Time
-	// saved and published are the times of the latest writes.
-	saved, published time.Time
+	// saved is when the state was last written.
+	saved time.Time
+	// published is when the page was last written.
+	published time.Time
 }
 
-// load reads or creates the shard's state, and decides which nightly run to run.
+// load reads or creates the shard's state, and decides which nightly run to run. It returns a usage
+// error, and changes nothing, if its own state is unusable or any shard belongs to a series with
+// other flags.
 func (c *command) load(now time.Time) (*shard, error) {
-	cfg, root := c.Config, os.DirFS(c.root)
+	cfg := c.Config
+	root := os.DirFS(c.root)
 	cfg.Seed = 0
-	fresh := &results.Shard{Format: results.Format, Program: c.Name, Config: cfg, Count: c.count, Index: c.index, Base: c.Seed, Dir: c.name}
-	fresh.Tally.Merge(driver.Tally{})
+	fresh := &results.Shard{
+		Format:  results.Format,
+		Program: c.Name,
+		Config:  cfg,
+		Count:   c.count,
+		Index:   c.index,
+		Base:    c.Seed,
+		Dir:     c.name,
+	}
+	fresh.Tally.Merge(driver.Tally{}) // allocates the maps, which a valid state must have
 	state, err := results.ReadShard(root, c.name)
 	if errors.Is(err, fs.ErrNotExist) {
-		state, err = fresh, nil
+		state = fresh
+		err = nil
 	} else if err == nil && state.Index != c.index {
 		err = fmt.Errorf("%s holds the state of shard %d", c.name, state.Index)
 	}
 	all, damaged := results.FindShards(root)
 	var latest results.NightlyRun
 	for _, s := range all {
-		if err = cmp.Or(err, s.Compatible(fresh)); s.Latest().Number > latest.Number {
+		err = cmp.Or(err, s.Compatible(fresh))
+		if s.Latest().Number > latest.Number {
 			latest = *s.Latest()
 		}
 		if s.Index == c.index && s.Dir != c.name {
@@ -69,31 +97,42 @@ func (c *command) load(now time.Time) (*shard, error) {
 		}
 	}
 	if err != nil {
-		return nil, harness.Usagef("in %s: %v; nothing was changed; move it elsewhere, or choose another -out", c.root, err)
+		return nil, harness.Usagef("in %s: %v; nothing was changed; move it elsewhere, or choose another -out",
+			c.root, err)
 	}
 	for _, err := range damaged { // errors in other shards must not stop this one
-		c.Console.Line("ordeal: in %s: %v; %s and %s will not be updated until it is moved elsewhere", c.root, err, results.IndexFile, results.JUnitFile)
+		c.Console.Line("ordeal: in %s: %v; %s and %s will not be updated until it is moved elsewhere",
+			c.root, err, results.IndexFile, results.JUnitFile)
 	}
 	if driver.IsSet(c.FlagSet, "seed") && c.Seed != state.Base {
-		c.Console.Line("-seed is ignored: this shard continues its existing sequence, which started at seed %d", state.Base)
+		c.Console.Line("-seed is ignored: this shard continues its existing sequence, which started at seed %d",
+			state.Base)
 	}
 	s := &shard{Shard: state, c: c}
+	// Join the nightly run that another shard has recently begun, or begin the next one. If neither
+	// case applies, the shard resumes its own interrupted run.
 	switch behind := len(s.NightlyRuns) == 0 || s.Latest().Number < latest.Number; {
 	case behind && now.Sub(latest.Begun) < resumeWithin:
 		s.startNightlyRun(latest.Number, now)
 	case behind || s.Status == results.Finished || now.Sub(s.Updated) >= resumeWithin:
 		s.startNightlyRun(latest.Number+1, now)
 	}
-	s.States, s.Status, s.resumed = c.States, results.Running, now.Add(-s.Latest().Elapsed)
+	s.States = c.States
+	s.Status = results.Running
+	s.resumed = now.Add(-s.Latest().Elapsed)
 	return s, nil
 }
 
+// startNightlyRun appends a nightly run to the history, and drops the oldest one beyond
+// results.NightlyRunsMax.
 func (s *shard) startNightlyRun(number int, now time.Time) {
-	s.NightlyRuns = append(s.NightlyRuns[max(0, len(s.NightlyRuns)-results.NightlyRunsMax+1):], results.NightlyRun{Number: number, Begun: now})
+	kept := s.NightlyRuns[max(0, len(s.NightlyRuns)-results.NightlyRunsMax+1):]
+	s.NightlyRuns = append(kept, results.NightlyRun{Number: number, Begun: now})
 	s.Seen = map[string]bool{}
 }
 
-// run performs the shard's runs until the nightly run is over or ctx ends.
+// run performs the shard's runs until the nightly run is over or ctx ends. The verdict covers the
+// open failures of this shard only; -merge gives that of all shards.
 func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 	s, err := c.load(time.Now())
 	if err != nil {
@@ -111,11 +150,13 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 		number := pending[i]
 		delete(pending, i)
 		saveErr = cmp.Or(c.PrintRun(sum), s.add(ctx, number, sum))
-		c.Console.Status(fmt.Sprintf("%s, %v of %v", describeNightlyRun(*s.Latest()), time.Since(s.resumed).Round(time.Second), c.For))
+		elapsed := time.Since(s.resumed).Round(time.Second)
+		c.Console.Status(fmt.Sprintf("%s, %v of %v", describeNightlyRun(*s.Latest()), elapsed, c.For))
 		return saveErr == nil && !(c.UntilFail && sum.Verdict == checker.FAIL)
 	})
 	c.Console.Done()
-	if s.Status = results.Finished; cmp.Or(err, saveErr, ctx.Err()) != nil {
+	s.Status = results.Finished
+	if cmp.Or(err, saveErr, ctx.Err()) != nil {
 		s.Status = results.Interrupted
 	}
 	if err := cmp.Or(err, saveErr, s.save(true)); err != nil {
@@ -127,7 +168,8 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
 	}
 	if !c.JSON {
-		c.print(r, verdict, fmt.Sprintf("%s; shard %d of %d: %s", describeNightlyRun(*s.Latest()), s.Index, s.Count, s.Status))
+		note := fmt.Sprintf("%s; shard %d of %d: %s", describeNightlyRun(*s.Latest()), s.Index, s.Count, s.Status)
+		c.print(r, verdict, note)
 	}
 	return verdict, nil
 }
@@ -142,17 +184,20 @@ func (s *shard) configs(pending map[int]uint64) func(func(harness.Config) bool) 
 		}
 		left -= s.Latest().Runs
 		for i, number := 0, s.Next; i < left && time.Since(s.resumed) < s.c.For; i, number = i+1, number+1 {
+			// Skip the runs that had finished before an interruption.
 			for number < s.Next || slices.Contains(s.Ahead, number) {
 				number++
 			}
-			if pending[i] = number; !yield(s.config(number)) {
+			pending[i] = number
+			if !yield(s.config(number)) {
 				return
 			}
 		}
 	}
 }
 
-// config returns the shard's run with the given number.
+// config returns the shard's run with the given number. Consecutive numbers cycle through the
+// workloads, and each cycle uses the shard's next seed.
 func (s *shard) config(number uint64) harness.Config {
 	names := s.c.Workloads()
 	round := number / uint64(len(names))
@@ -161,7 +206,8 @@ func (s *shard) config(number uint64) harness.Config {
 	count := uint64(s.Count)
 	first := s.Base + (count+uint64(s.Index)-s.Base%count)%count
 	cfg := s.c.ConfigFor(names[number%uint64(len(names))], first+round*count)
-	cfg.Out, cfg.FailedOnly = s.path(path.Join(results.RunsDir, filepath.Base(cfg.Out))), round >= uint64(s.c.Keep)
+	cfg.Out = s.path(path.Join(results.RunsDir, filepath.Base(cfg.Out)))
+	cfg.FailedOnly = round >= uint64(s.c.Keep)
 	return cfg
 }
 
@@ -187,9 +233,12 @@ func (s *shard) add(ctx context.Context, number uint64, sum *harness.Summary) (e
 
 // countRun marks a run as finished, and closes the failures that have not occurred for long enough.
 func (s *shard) countRun(number uint64, sum *harness.Summary) {
+	// Runs finish out of order. Next advances only over an unbroken sequence of finished ones.
 	s.Ahead = append(s.Ahead, number)
-	for slices.Sort(s.Ahead); len(s.Ahead) > 0 && s.Ahead[0] == s.Next; s.Next++ {
+	slices.Sort(s.Ahead)
+	for len(s.Ahead) > 0 && s.Ahead[0] == s.Next {
 		s.Ahead = s.Ahead[1:]
+		s.Next++
 	}
 	s.Tally.Add(sum)
 	for state, times := range sum.Reached {
@@ -198,7 +247,9 @@ func (s *shard) countRun(number uint64, sum *harness.Summary) {
 		}
 	}
 	n := s.Latest()
-	n.Runs, n.States, n.Revision = n.Runs+1, len(s.Seen), sum.Revision
+	n.Runs++
+	n.States = len(s.Seen)
+	n.Revision = sum.Revision
 	for _, f := range s.Failures {
 		if since := s.Tally.Count() - f.Last; f.Fixed == "" && f.Confirmed < n.Number && since >= fixedAfter*f.Gap {
 			f.Fixed = fmt.Sprintf("not seen in the last %d runs (it took %d runs to find)", since, f.Gap)
@@ -207,9 +258,11 @@ func (s *shard) countRun(number uint64, sum *harness.Summary) {
 }
 
 // addFailure counts a run that is not OK under its kind. It returns the directory of a run that is
-// no longer needed, or "".
+// no longer needed, or "". That is either sum's own directory, or that of the kept run that sum
+// replaces.
 func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete string) {
-	n, runs := s.Latest(), s.Tally.Count()+1
+	n := s.Latest()
+	runs := s.Tally.Count() + 1
 	n.FirstFailure = cmp.Or(n.FirstFailure, time.Since(s.resumed))
 	f := results.Find(s.Failures, sum.Verdict, sum.Kind)
 	if f == nil && len(s.Failures) >= kindsMax {
@@ -217,21 +270,35 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 		return sum.RunDir
 	} else if f == nil {
 		// The bug may have been introduced today, so runs of earlier nightly runs do not count.
-		f = &results.Failure{Verdict: sum.Verdict, Kind: sum.Kind, ByNightlyRun: map[int]int{}, Last: runs - 1 - n.Runs}
+		f = &results.Failure{
+			Verdict:      sum.Verdict,
+			Kind:         sum.Kind,
+			ByNightlyRun: map[int]int{},
+			Last:         runs - 1 - n.Runs,
+		}
 		s.Failures = append(s.Failures, f)
 	}
 	isNew := f.Count == 0 || f.Fixed != ""
 	// A run whose path was in a notification is not replaced by a faster one.
-	if obsolete = sum.RunDir; isNew || s.c.notify == "" && f.Run.Differs == "" && sum.WallS < f.Run.WallS {
-		if obsolete = ""; f.Count > 0 {
+	// Neither is a run whose replay diverged, which is the evidence of another bug.
+	replaceable := s.c.notify == "" && f.Run.Differs == ""
+	obsolete = sum.RunDir
+	if isNew || replaceable && sum.WallS < f.Run.WallS {
+		obsolete = ""
+		if f.Count > 0 {
 			obsolete = s.path(f.Run.Dir)
 		}
 		f.Run = s.keepRun(ctx, sum)
 	}
 	if isNew {
-		f.Found, f.NightlyRun, f.Revision, f.Fixed = time.Now(), n.Number, sum.Revision, ""
+		f.Found = time.Now()
+		f.NightlyRun = n.Number
+		f.Revision = sum.Revision
+		f.Fixed = ""
 	}
-	f.Count, f.Gap, f.Last = f.Count+1, max(f.Gap, gapMin, runs-f.Last), runs
+	f.Count++
+	f.Gap = max(f.Gap, gapMin, runs-f.Last)
+	f.Last = runs
 	f.Confirmed = n.Number
 	f.ByNightlyRun[n.Number]++
 	maps.DeleteFunc(f.ByNightlyRun, func(number, _ int) bool { return number <= n.Number-results.NightlyRunsMax })
@@ -243,8 +310,12 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 // set.
 func (s *shard) keepRun(ctx context.Context, sum *harness.Summary) results.KeptRun {
 	k := results.KeptRun{
-		Workload: sum.Workload, Seed: sum.Seed, WallS: sum.WallS, Reason: cmp.Or(sum.Headline, sum.Reason()),
-		DetectedBy: sum.DetectedBy, Dir: path.Join(results.RunsDir, filepath.Base(sum.RunDir)),
+		Workload:   sum.Workload,
+		Seed:       sum.Seed,
+		WallS:      sum.WallS,
+		Reason:     cmp.Or(sum.Headline, sum.Reason()),
+		DetectedBy: sum.DetectedBy,
+		Dir:        path.Join(results.RunsDir, filepath.Base(sum.RunDir)),
 	}
 	if err := s.c.CheckReplay(ctx, sum); err != nil {
 		s.c.Console.Line("%v", err) // the search continues, and the shard still records the divergence
@@ -254,8 +325,8 @@ func (s *shard) keepRun(ctx context.Context, sum *harness.Summary) results.KeptR
 	return k
 }
 
-// rerunKnownFailures reruns the saved runs of known failures with the current code when a nightly run starts. A
-// failure whose simulated run now passes is marked as fixed.
+// rerunKnownFailures reruns the saved runs of known failures with the current code when a nightly
+// run starts. A failure whose simulated run now passes is marked as fixed.
 func (s *shard) rerunKnownFailures(ctx context.Context) error {
 	var failures []*results.Failure
 	var configs []harness.Config
@@ -269,7 +340,8 @@ func (s *shard) rerunKnownFailures(ctx context.Context) error {
 			continue
 		}
 		sum.Config.System = s.c.System
-		failures, configs = append(failures, f), append(configs, sum.Config)
+		failures = append(failures, f)
+		configs = append(configs, sum.Config)
 	}
 	return s.c.Each(ctx, slices.Values(configs), func(i int, sum *harness.Summary) bool {
 		if sum.Verdict == checker.OK {
@@ -281,11 +353,15 @@ func (s *shard) rerunKnownFailures(ctx context.Context) error {
 	})
 }
 
-// save replaces the state file, and refreshes the page if that is due or requested.
+// save replaces the state file, and refreshes the page if that is due or requested. The page is
+// left alone while any state is unusable, so that it never shows a partial result as complete.
 func (s *shard) save(publish bool) error {
 	s.saved = time.Now()
-	s.Updated, s.Latest().Elapsed = s.saved, s.saved.Sub(s.resumed)
-	err := harness.ReplaceFile(s.path(results.StateFile), func(w io.Writer) error { return json.NewEncoder(w).Encode(s.Shard) })
+	s.Updated = s.saved
+	s.Latest().Elapsed = s.saved.Sub(s.resumed)
+	err := harness.ReplaceFile(s.path(results.StateFile), func(w io.Writer) error {
+		return json.NewEncoder(w).Encode(s.Shard)
+	})
 	if err != nil || !publish && time.Since(s.published) < publishInterval {
 		return err
 	}

@@ -14,8 +14,8 @@ import (
 // headMax is the number of bytes of a page that are searched for its title.
 const headMax = 4 << 10
 
-// readCheckedHistory describes a history checked by `ordeal check`, based on the report in a directory. ok is
-// false for any other directory, including that of a run, which has a summary.
+// readCheckedHistory describes a history checked by `ordeal check`, based on the report in a
+// directory. ok is false for any other directory, including that of a run, which has a summary.
 func readCheckedHistory(dir fs.FS, name string) (run Run, ok bool) {
 	if _, err := fs.Stat(dir, path.Join(name, harness.SummaryFile)); err == nil {
 		return Run{}, false
@@ -35,7 +35,8 @@ func readCheckedHistory(dir fs.FS, name string) (run Run, ok bool) {
 		return Run{}, false
 	}
 	s := &harness.Summary{}
-	s.Verdict, s.Workload = checker.Verdict(parts[0]), parts[1]
+	s.Verdict = checker.Verdict(parts[0])
+	s.Workload = parts[1]
 	s.Reasons = []string{"history " + strings.Join(parts[2:len(parts)-1], " · ")}
 	return Run{Summary: s, Path: name, At: info.ModTime(), HasReport: true, Recorded: true}, true
 }

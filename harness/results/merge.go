@@ -30,14 +30,18 @@ type Report struct {
 	Flags string
 	// NightlyRuns lists the latest nightly runs, oldest first, with the runs of all shards.
 	NightlyRuns []NightlyRun
-	Tally       driver.Tally
-	States      map[string]string
+	// Tally is the sum of the shards' tallies.
+	Tally driver.Tally
+	// States describes the states in Tally, by name.
+	States map[string]string
 	// Failures has each kind of failure once: new ones first, then known and fixed ones.
 	Failures []*Failure
-	Others   int
+	// Others is the sum of Shard.Others.
+	Others int
 }
 
-// FindShards returns the shards in a directory, and an error for each state that cannot be read.
+// FindShards returns the shards in a directory, and an error for each state that cannot be read. It
+// searches subdirectories down to shardDepthMax, but not those of a shard.
 func FindShards(fsys fs.FS) (shards []*Shard, problems []error) {
 	_ = fs.WalkDir(fsys, ".", func(name string, e fs.DirEntry, err error) error {
 		if err != nil || e.Type().IsRegular() {
@@ -66,15 +70,17 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 		return nil, nil
 	}
 	r = &Report{Shards: make([]*Shard, shards[0].Count), Flags: shards[0].Flags(), States: map[string]string{}}
-	latest := *slices.MaxFunc(shards, func(a, b *Shard) int { return a.Latest().Number - b.Latest().Number }).Latest()
+	newest := slices.MaxFunc(shards, func(a, b *Shard) int { return a.Latest().Number - b.Latest().Number })
+	latest := *newest.Latest()
 	for _, s := range shards {
 		if err := s.Compatible(shards[0]); err != nil {
 			problems = append(problems, err)
 		} else if twin := r.Shards[s.Index]; twin != nil {
-			problems = append(problems, fmt.Errorf("%s and %s are both shard %d of %d", twin.Dir, s.Dir, s.Index, s.Count))
+			problems = append(problems,
+				fmt.Errorf("%s and %s are both shard %d of %d", twin.Dir, s.Dir, s.Index, s.Count))
 		} else if s.Updated.After(latest.Begun) {
-			// The shard took part in the latest nightly run, but may number it differently if it cannot
-			// see the other shards.
+			// The shard took part in the latest nightly run, but may number it differently if it
+			// cannot see the other shards.
 			r.add(s, latest.Number-s.Latest().Number)
 		} else {
 			r.add(s, 0)
@@ -99,8 +105,10 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 
 // add adds a shard, increasing its nightly run numbers by shift.
 func (r *Report) add(s *Shard, shift int) {
-	s = new(*s)
-	r.Shards[s.Index], r.Others, s.NightlyRuns = s, r.Others+s.Others, slices.Clone(s.NightlyRuns)
+	s = new(*s) // the caller's shard must not change
+	r.Shards[s.Index] = s
+	r.Others += s.Others
+	s.NightlyRuns = slices.Clone(s.NightlyRuns)
 	r.Tally.Merge(s.Tally)
 	maps.Copy(r.States, s.States)
 	for j := range s.NightlyRuns {
@@ -111,13 +119,19 @@ func (r *Report) add(s *Shard, shift int) {
 			r.NightlyRuns = append(r.NightlyRuns, n)
 			continue
 		}
+		// Shards run side by side, so their times do not add up. They save only their numbers of
+		// states, of which the largest is a lower bound for the union.
 		sum := &r.NightlyRuns[i]
-		sum.Runs, sum.States, sum.Elapsed = sum.Runs+n.Runs, max(sum.States, n.States), max(sum.Elapsed, n.Elapsed)
+		sum.Runs += n.Runs
+		sum.States = max(sum.States, n.States)
+		sum.Elapsed = max(sum.Elapsed, n.Elapsed)
 		sum.FirstFailure = min(cmp.Or(sum.FirstFailure, n.FirstFailure), cmp.Or(n.FirstFailure, sum.FirstFailure))
 	}
 	for _, own := range s.Failures {
 		f := *own
-		f.ByNightlyRun, f.NightlyRun, f.Run.Dir = map[int]int{}, f.NightlyRun+shift, path.Join(s.Dir, f.Run.Dir)
+		f.ByNightlyRun = map[int]int{}
+		f.NightlyRun = f.NightlyRun + shift
+		f.Run.Dir = path.Join(s.Dir, f.Run.Dir)
 		for number, n := range own.ByNightlyRun {
 			f.ByNightlyRun[number+shift] = n
 		}
@@ -140,10 +154,15 @@ func Find(all []*Failure, v checker.Verdict, kind string) *Failure {
 // merge adds the same failure from another shard. The result is fixed only if both are.
 func (f *Failure) merge(o Failure) {
 	if o.Fixed == "" && (f.Fixed != "" || o.Found.Before(f.Found)) {
-		f.Found, f.NightlyRun, f.Revision = o.Found, o.NightlyRun, o.Revision
+		f.Found = o.Found
+		f.NightlyRun = o.NightlyRun
+		f.Revision = o.Revision
 	}
-	if o.Fixed == "" && (f.Fixed != "" || f.Run.Differs == "" && (o.Run.Differs != "" || o.Run.WallS < f.Run.WallS)) {
-		f.Run, f.Fixed = o.Run, ""
+	// Prefer a run whose replay diverged, and then the faster one.
+	betterRun := f.Run.Differs == "" && (o.Run.Differs != "" || o.Run.WallS < f.Run.WallS)
+	if o.Fixed == "" && (f.Fixed != "" || betterRun) {
+		f.Run = o.Run
+		f.Fixed = ""
 	}
 	f.Count += o.Count
 	for number, n := range o.ByNightlyRun {
@@ -179,7 +198,8 @@ func (r *Report) Incomplete() []*Shard {
 }
 
 // Found returns the worst verdict of the failures that are not fixed, or INCONCLUSIVE if the latest
-// nightly run had no runs.
+// nightly run had no runs. A replay that diverged makes it at best UNKNOWN, and failures beyond the
+// shards' limit of kinds make it FAIL.
 func (r *Report) Found() checker.Verdict {
 	v := checker.OK
 	if r.Others > 0 {
@@ -189,7 +209,8 @@ func (r *Report) Found() checker.Verdict {
 	}
 	for _, f := range r.Failures {
 		if f.Fixed == "" {
-			if v = checker.Worst(v, f.Verdict); f.Run.Differs != "" {
+			v = checker.Worst(v, f.Verdict)
+			if f.Run.Differs != "" {
 				v = checker.Worst(v, checker.UNKNOWN)
 			}
 		}
@@ -218,7 +239,8 @@ func (r *Report) JUnit(replay func(dir string) string) *driver.JUnit {
 	}
 	for _, f := range r.Failures {
 		if f.Fixed == "" {
-			j.Add("failures", f.Kind, 0, f.Verdict, fmt.Sprintf("%s, %d×: %s", r.Status(f), f.Count, f.Run.Reason), replay(f.Run.Dir))
+			reason := fmt.Sprintf("%s, %d×: %s", r.Status(f), f.Count, f.Run.Reason)
+			j.Add("failures", f.Kind, 0, f.Verdict, reason, replay(f.Run.Dir))
 		}
 	}
 	return j

@@ -41,11 +41,13 @@ type Page struct {
 	Problems []error
 	// Replay returns the command that repeats the run in a directory below the page's.
 	Replay func(dir string) string
-	// Served is set for a page that a server shows. It has a filter form, whose values are in
-	// Query, and its links to runs begin with /run/.
+	// Served is set for a page that a server shows. It has a filter form, and its links to runs
+	// begin with /run/.
 	Served bool
-	Query  url.Values
+	// Query holds the values of the filter form. If it is nil, all runs are listed.
+	Query url.Values
 
+	// fsys is the directory.
 	fsys fs.FS
 }
 
@@ -70,8 +72,13 @@ func (p *Page) Write(w io.Writer) error {
 		filters = append(filters, newFilter(name, all))
 	}
 	return pageTemplate.Execute(w, map[string]any{
-		"P": p, "All": len(all), "Found": len(found), "Broken": broken, "Filters": filters,
-		"Runs": found[:min(len(found), rowsMax)], "Failures": failures[:min(len(failures), rowsMax)],
+		"P":        p,
+		"All":      len(all),
+		"Found":    len(found),
+		"Broken":   broken,
+		"Filters":  filters,
+		"Runs":     found[:min(len(found), rowsMax)],
+		"Failures": failures[:min(len(failures), rowsMax)],
 	})
 }
 
@@ -82,7 +89,8 @@ func (p *Page) isInShard(r Run) bool {
 	})
 }
 
-// Link returns the address of the most informative file of the run in dir.
+// Link returns the address of the most informative file of the run in dir. That is the report if
+// there is one, else the crash file, else the summary.
 func (p *Page) Link(dir string) string {
 	link := url.URL{Path: dir + "/" + harness.SummaryFile}
 	for _, name := range []string{harness.CrashFile, harness.ReportFile} {
@@ -98,14 +106,20 @@ func (p *Page) Link(dir string) string {
 
 // Trend is a bar chart with one value per nightly run.
 type Trend struct {
+	// Name is the caption of the chart.
 	Name string
+	// Bars has at least one element, the oldest first.
 	Bars []Bar
 }
 
-// Bar is one nightly run of a Trend. Height is a percentage of the highest bar.
+// Bar is one nightly run of a Trend.
 type Bar struct {
-	Height    float64
-	Day, Text string
+	// Height is a percentage of the highest bar.
+	Height float64
+	// Day is the date on which the nightly run began, in UTC.
+	Day string
+	// Text is the value as it is displayed.
+	Text string
 }
 
 // Last returns the value of the latest nightly run.
@@ -114,10 +128,13 @@ func (t Trend) Last() string { return t.Bars[len(t.Bars)-1].Text }
 // Trends returns the charts of the page.
 func (r *Report) Trends() []Trend {
 	trend := func(name string, of func(NightlyRun) (float64, any)) Trend {
-		t, most := Trend{Name: name}, 1.0
+		t := Trend{Name: name}
+		most := 1.0
 		for _, n := range r.NightlyRuns {
 			value, text := of(n)
-			t.Bars, most = append(t.Bars, Bar{value, n.Begun.UTC().Format(time.DateOnly), fmt.Sprint(text)}), max(most, value)
+			day := n.Begun.UTC().Format(time.DateOnly)
+			t.Bars = append(t.Bars, Bar{Height: value, Day: day, Text: fmt.Sprint(text)})
+			most = max(most, value)
 		}
 		for i := range t.Bars {
 			t.Bars[i].Height *= 100 / most

@@ -18,11 +18,14 @@ import (
 )
 
 const (
-	// rowsMax is the maximum number of runs in a list, and summaryMax is the size limit of a
-	// summary in bytes. depthMax is the maximum nesting depth of a run, allowing for shrunk runs in
-	// subdirectories.
-	rowsMax, summaryMax, depthMax = 500, 16 << 20, shardDepthMax + 4
-	shownMax                      = 240
+	// rowsMax is the maximum number of runs in a list.
+	rowsMax = 500
+	// summaryMax is the size limit of a summary, in bytes.
+	summaryMax = 16 << 20
+	// depthMax is the maximum nesting depth of a run, allowing for shrunk runs in subdirectories.
+	depthMax = shardDepthMax + 4
+	// shownMax bounds the description of a failure, in characters.
+	shownMax = 240
 )
 
 // Run describes a run found in the directory.
@@ -30,7 +33,8 @@ type Run struct {
 	*harness.Summary
 	// Path is the run's directory, relative to the root.
 	Path string
-	At   time.Time
+	// At is when the summary, or the report of a checked history, was last written.
+	At time.Time
 	// HasReport is set if the run has an HTML report.
 	HasReport bool
 	// Recorded is set for a history checked by `ordeal check` rather than a run.
@@ -99,6 +103,7 @@ func (r Run) matches(q url.Values) bool {
 type failureGroup struct {
 	// Run is the group's fastest run that has a report.
 	Run
+	// Times is the number of runs in the group.
 	Times int
 }
 
@@ -111,9 +116,11 @@ func groupFailures(all []Run) (groups []failureGroup) {
 		}
 		i := slices.IndexFunc(groups, func(g failureGroup) bool { return g.Verdict == r.Verdict && g.Kind == r.Kind })
 		if i < 0 {
-			i, groups = len(groups), append(groups, failureGroup{Run: r})
+			i = len(groups)
+			groups = append(groups, failureGroup{Run: r})
 		}
-		if groups[i].Times++; r.HasReport && (!groups[i].HasReport || r.WallS < groups[i].WallS) {
+		groups[i].Times++
+		if r.HasReport && (!groups[i].HasReport || r.WallS < groups[i].WallS) {
 			groups[i].Run = r
 		}
 	}
@@ -152,12 +159,15 @@ func (r Run) values(filter string) (values []string) {
 
 // filter is a field of the form, with the number of runs that have each value.
 type filter struct {
-	Name   string
+	// Name is one of filterNames.
+	Name string
+	// Counts maps each value to its number of runs.
 	Counts map[string]int
 }
 
+// newFilter returns the filter with the given name. A run counts once for each distinct value.
 func newFilter(name string, all []Run) filter {
-	f := filter{name, map[string]int{}}
+	f := filter{Name: name, Counts: map[string]int{}}
 	for _, r := range all {
 		for _, value := range slices.Compact(slices.Sorted(slices.Values(r.values(name)))) {
 			f.Counts[value]++

@@ -19,14 +19,16 @@ import (
 
 // Files and directories of a nightly run.
 const (
-	// StateFile, LockFile and RunsDir are in the directory of a shard. The process of the shard
-	// holds an exclusive flock on LockFile.
+	// StateFile holds a Shard as JSON, in the directory of the shard.
 	StateFile = "nightly.json"
-	LockFile  = "lock"
-	RunsDir   = "runs"
+	// LockFile is next to StateFile. The process of the shard holds an exclusive flock on it.
+	LockFile = "lock"
+	// RunsDir is the subdirectory of a shard that holds its runs.
+	RunsDir = "runs"
 
-	// IndexFile and JUnitFile describe all shards. They are in the shards' parent directory.
+	// IndexFile is the page of all shards, in their parent directory.
 	IndexFile = "index.html"
+	// JUnitFile is the JUnit report of all shards, next to IndexFile.
 	JUnitFile = "junit.xml"
 )
 
@@ -43,9 +45,12 @@ const (
 
 // Statuses of a shard. It saves one of the first three; the others are inferred.
 const (
-	Running     = "running"
+	// Running is the status from the start of a shard until it stops.
+	Running = "running"
+	// Interrupted is the status after a signal or an error. The shard can resume.
 	Interrupted = "interrupted"
-	Finished    = "finished"
+	// Finished is the status of a shard that has used up its time or its runs.
+	Finished = "finished"
 	// Died is the status of a running shard whose lock is not held.
 	Died = "died"
 	// Missing is the status of a shard that has no state or has not started the latest nightly run.
@@ -56,31 +61,40 @@ const (
 
 // Shard is the saved state of one shard. Its size does not grow with the number of runs.
 type Shard struct {
+	// Format is the version of the file.
 	Format int `json:"format"`
-	// Program and Config describe the runs, and Count is the number of shards. All shards of a
-	// directory must agree on them. Config has a list of workloads and no seed.
-	Program string         `json:"program"`
-	Config  harness.Config `json:"config"`
-	Count   int            `json:"shards"`
-	Index   int            `json:"shard"`
-	// Base is the first seed. The shard's runs are numbered from 0; those below Next and those in
-	// Ahead have finished.
-	Base  uint64   `json:"base"`
-	Next  uint64   `json:"next"`
+	// Program is the command without flags. All shards of a directory must agree on Program, Config
+	// and Count.
+	Program string `json:"program"`
+	// Config is the template of the runs. It has a list of workloads and no seed.
+	Config harness.Config `json:"config"`
+	// Count is the number of shards.
+	Count int `json:"shards"`
+	// Index is the number of this shard, from 0 to Count-1.
+	Index int `json:"shard"`
+	// Base is the first seed of the series.
+	Base uint64 `json:"base"`
+	// Next is the number of the shard's first unfinished run. Runs are numbered from 0.
+	Next uint64 `json:"next"`
+	// Ahead lists the finished runs above Next, in ascending order.
 	Ahead []uint64 `json:"ahead"`
 
-	Status  string    `json:"status"`
+	// Status is Running, Interrupted or Finished in the file. Readers may infer another.
+	Status string `json:"status"`
+	// Updated is when the state was saved.
 	Updated time.Time `json:"updated"`
-	// NightlyRuns lists the latest nightly runs, oldest first. Seen is the set of states reached in the
-	// current one.
-	NightlyRuns []NightlyRun    `json:"nightly_runs"`
-	Seen        map[string]bool `json:"seen"`
-	// Tally and Failures cover all nightly runs. Others counts the failed runs of new kinds after
-	// Failures became full. States describes the states in the tally.
-	Tally    driver.Tally      `json:"tally"`
-	Failures []*Failure        `json:"failures"`
-	Others   int               `json:"others"`
-	States   map[string]string `json:"states"`
+	// NightlyRuns lists the latest nightly runs, oldest first. It is never empty in a saved state.
+	NightlyRuns []NightlyRun `json:"nightly_runs"`
+	// Seen is the set of states reached in the current nightly run.
+	Seen map[string]bool `json:"seen"`
+	// Tally covers all nightly runs.
+	Tally driver.Tally `json:"tally"`
+	// Failures has each kind of failure of all nightly runs.
+	Failures []*Failure `json:"failures"`
+	// Others counts the failed runs of new kinds after Failures became full.
+	Others int `json:"others"`
+	// States describes the states in Tally, by name.
+	States map[string]string `json:"states"`
 
 	// Dir is the shard's directory, relative to the one that was loaded.
 	Dir string `json:"-"`
@@ -90,11 +104,15 @@ type Shard struct {
 // resumed.
 type NightlyRun struct {
 	// Number counts from 1, and is the same in all shards.
-	Number   int           `json:"number"`
-	Begun    time.Time     `json:"begun"`
-	Elapsed  time.Duration `json:"elapsed_ns"`
-	Revision string        `json:"revision,omitempty"`
-	Runs     int           `json:"runs"`
+	Number int `json:"number"`
+	// Begun is when the nightly run started.
+	Begun time.Time `json:"begun"`
+	// Elapsed is its duration, without interruptions.
+	Elapsed time.Duration `json:"elapsed_ns"`
+	// Revision is the version of the code that performed its last run.
+	Revision string `json:"revision,omitempty"`
+	// Runs is the number of finished runs.
+	Runs int `json:"runs"`
 	// States is the number of declared states that were reached.
 	States int `json:"states"`
 	// FirstFailure is the time until the first run that was not OK; 0 if there was none.
@@ -103,21 +121,27 @@ type NightlyRun struct {
 
 // Failure describes the runs with the same verdict and kind.
 type Failure struct {
+	// Verdict is any verdict but OK.
 	Verdict checker.Verdict `json:"verdict"`
-	Kind    string          `json:"kind"`
-	Count   int             `json:"count"`
+	// Kind is the Summary.Kind of the runs.
+	Kind string `json:"kind"`
+	// Count is the number of such runs in all nightly runs.
+	Count int `json:"count"`
 	// ByNightlyRun counts the runs in each of the latest nightly runs, by nightly run number.
 	ByNightlyRun map[int]int `json:"by_nightly_run"`
-	// Found, NightlyRun and Revision record when the failure first appeared, or reappeared after a fix.
-	Found      time.Time `json:"found"`
-	NightlyRun int       `json:"nightly_run"`
-	Revision   string    `json:"revision,omitempty"`
-	// Confirmed is the latest nightly run in which the failure occurred or its saved run still failed.
+	// Found is when the failure first appeared, or reappeared after a fix.
+	Found time.Time `json:"found"`
+	// NightlyRun is the number of the nightly run at the time of Found.
+	NightlyRun int `json:"nightly_run"`
+	// Revision is the version of the code at the time of Found.
+	Revision string `json:"revision,omitempty"`
+	// Confirmed is the latest nightly run in which the failure occurred or its saved run still
+	// failed.
 	Confirmed int `json:"confirmed"`
-	// Last is the shard's run count at the latest occurrence of the failure. Gap is the largest
-	// number of runs between two occurrences.
+	// Last is the shard's run count at the latest occurrence of the failure.
 	Last int `json:"last"`
-	Gap  int `json:"gap"`
+	// Gap is the largest number of runs between two occurrences.
+	Gap int `json:"gap"`
 	// Fixed is the reason why the failure counts as fixed; "" if it does not.
 	Fixed string `json:"fixed,omitempty"`
 	// Run is the fastest of the runs, and the only one whose directory is kept.
@@ -126,11 +150,16 @@ type Failure struct {
 
 // KeptRun describes a run whose directory is kept.
 type KeptRun struct {
-	Workload   string  `json:"workload"`
-	Seed       uint64  `json:"seed"`
-	WallS      float64 `json:"wall_s"`
-	Reason     string  `json:"reason"`
-	DetectedBy string  `json:"detected_by,omitempty"`
+	// Workload is the name of the run's workload.
+	Workload string `json:"workload"`
+	// Seed is the run's seed.
+	Seed uint64 `json:"seed"`
+	// WallS is its real duration in seconds, by which the fastest run is chosen.
+	WallS float64 `json:"wall_s"`
+	// Reason is its headline, or else its first reasons.
+	Reason string `json:"reason"`
+	// DetectedBy names the check that found the failure, or is "".
+	DetectedBy string `json:"detected_by,omitempty"`
 	// Dir is relative to the directory of the shard; in a Report, to the one that was loaded.
 	Dir string `json:"dir"`
 	// Differs describes how a repetition of the run differed; "" if it did not.
@@ -149,7 +178,8 @@ func (s *Shard) Flags() string {
 // Compatible returns an error unless the shard belongs to the same series of nightly runs as o.
 func (s *Shard) Compatible(o *Shard) error {
 	if s.Flags() != o.Flags() || s.Config.Schedule != o.Config.Schedule {
-		return fmt.Errorf("%s belongs to a series of nightly runs with different flags (%s, not %s)", path.Join(s.Dir, StateFile), s.Flags(), o.Flags())
+		return fmt.Errorf("%s belongs to a series of nightly runs with different flags (%s, not %s)",
+			path.Join(s.Dir, StateFile), s.Flags(), o.Flags())
 	}
 	return nil
 }
@@ -157,7 +187,8 @@ func (s *Shard) Compatible(o *Shard) error {
 // ReadShard reads the state of the shard in dir. The error wraps fs.ErrNotExist if there is none.
 func ReadShard(fsys fs.FS, dir string) (*Shard, error) {
 	// The lock is tested first: a shard saves its final status before it releases the lock.
-	alive, file := isLocked(fsys, path.Join(dir, LockFile)), path.Join(dir, StateFile)
+	alive := isLocked(fsys, path.Join(dir, LockFile))
+	file := path.Join(dir, StateFile)
 	text, err := fs.ReadFile(fsys, file)
 	if err != nil {
 		return nil, err
@@ -228,6 +259,7 @@ func (s *Shard) check() error {
 		return f.ByNightlyRun == nil || f.Verdict == checker.OK || !slices.Contains(harness.Verdicts, f.Verdict) ||
 			path.Dir(f.Run.Dir) != RunsDir || !fs.ValidPath(f.Run.Dir)
 	}
+	hasTally := s.Tally.Runs != nil && s.Tally.Faults != nil && s.Tally.Reached != nil
 	switch {
 	case s.Format != Format:
 		return fmt.Errorf("unsupported format version %d, want %d", s.Format, Format)
@@ -235,7 +267,7 @@ func (s *Shard) check() error {
 		return fmt.Errorf("invalid shard %d/%d", s.Index, s.Count)
 	case !slices.Contains([]string{Running, Interrupted, Finished}, s.Status):
 		return fmt.Errorf("invalid status %q", s.Status)
-	case len(s.NightlyRuns) == 0 || s.Seen == nil || s.Tally.Runs == nil || s.Tally.Faults == nil || s.Tally.Reached == nil:
+	case len(s.NightlyRuns) == 0 || s.Seen == nil || !hasTally:
 		return errors.New("missing fields")
 	case slices.ContainsFunc(s.Failures, invalid):
 		return errors.New("invalid failure record")
@@ -243,7 +275,8 @@ func (s *Shard) check() error {
 	return nil
 }
 
-// isLocked reports whether a process holds an exclusive lock on a file.
+// isLocked reports whether a process holds an exclusive lock on a file. It tests this by taking a
+// shared lock for a moment, so a shard that is starting must retry.
 func isLocked(fsys fs.FS, name string) bool {
 	f, err := fsys.Open(name)
 	if err != nil {

@@ -24,7 +24,9 @@ func parseID(what, text string) (uint64, error) {
 
 // withRegionAndStore adapts run to a subcommand whose first two arguments are a region, which it
 // looks up, and the ID of a store.
-func withRegionAndStore(run func(inv *invocation, r *metapb.Region, store uint64, rest []string) error) func(*invocation, []string) error {
+func withRegionAndStore(
+	run func(inv *invocation, r *metapb.Region, store uint64, rest []string) error,
+) func(*invocation, []string) error {
 	return func(inv *invocation, args []string) error {
 		id, idErr := parseID("region", args[0])
 		store, storeErr := parseID("store", args[1])
@@ -42,6 +44,7 @@ func withRegionAndStore(run func(inv *invocation, r *metapb.Region, store uint64
 	}
 }
 
+// split splits the region that holds a key at that key, and prints the resulting regions.
 func split(inv *invocation, args []string) error {
 	key, err := inv.regionKey(args[0])
 	if err != nil {
@@ -62,6 +65,7 @@ func split(inv *invocation, args []string) error {
 	return inv.showRegions(views)
 }
 
+// transferLeader asks the leader of r to hand over to its replica on the store.
 func transferLeader(inv *invocation, r *metapb.Region, store uint64, _ []string) error {
 	to := region.FindPeer(r, store)
 	if to == nil {
@@ -70,6 +74,7 @@ func transferLeader(inv *invocation, r *metapb.Region, store uint64, _ []string)
 	return inv.confirm(inv.c.TransferLeader(r, to))
 }
 
+// addPeer adds a voter on the store, with a new peer ID from PD.
 func addPeer(inv *invocation, r *metapb.Region, store uint64, _ []string) error {
 	id, err := inv.c.AllocID()
 	if err != nil {
@@ -78,6 +83,7 @@ func addPeer(inv *invocation, r *metapb.Region, store uint64, _ []string) error 
 	return inv.changePeer(r, pdpb.ConfChangeType_AddNode, &metapb.Peer{Id: id, StoreId: store})
 }
 
+// removePeer removes the replica of r on the store. The result is negative if there is none.
 func removePeer(inv *invocation, r *metapb.Region, store uint64, _ []string) error {
 	m := region.FindPeer(r, store)
 	if m == nil {
@@ -86,12 +92,14 @@ func removePeer(inv *invocation, r *metapb.Region, store uint64, _ []string) err
 	return inv.changePeer(r, pdpb.ConfChangeType_RemoveNode, m)
 }
 
+// changePeer sends a membership change directly to the region, without an operator of PD.
 func (inv *invocation) changePeer(r *metapb.Region, how pdpb.ConfChangeType, m *metapb.Peer) error {
 	_, err := inv.c.ChangePeer(r, how, m)
 	return inv.confirm(err)
 }
 
-// startOperator asks PD to start an operator and prints its description.
+// startOperator asks PD to start an operator and prints its description. It does not wait for the
+// operator to finish.
 func (inv *invocation) startOperator(req *ordealpb.OperatorRequest) error {
 	what, err := inv.c.AddOperator(req)
 	if err != nil {
@@ -100,15 +108,20 @@ func (inv *invocation) startOperator(req *ordealpb.OperatorRequest) error {
 	return inv.print(map[string]string{"operator": what}, func() { fmt.Fprintln(inv.Out, "started:", what) })
 }
 
+// merge starts an operator that merges the region args[0] into the region args[1].
 func merge(inv *invocation, args []string) error {
 	from, fromErr := parseID("region", args[0])
 	into, intoErr := parseID("region", args[1])
 	if err := cmp.Or(fromErr, intoErr); err != nil {
 		return err
 	}
-	return inv.startOperator(&ordealpb.OperatorRequest{RegionId: from, What: &ordealpb.OperatorRequest_MergeInto{MergeInto: into}})
+	return inv.startOperator(&ordealpb.OperatorRequest{
+		RegionId: from,
+		What:     &ordealpb.OperatorRequest_MergeInto{MergeInto: into},
+	})
 }
 
+// movePeer starts an operator that moves the replica of r from one store to the store rest[0].
 func movePeer(inv *invocation, r *metapb.Region, from uint64, rest []string) error {
 	to, err := parseID("store", rest[0])
 	if err != nil {
@@ -119,6 +132,7 @@ func movePeer(inv *invocation, r *metapb.Region, from uint64, rest []string) err
 	}})
 }
 
+// schedulers optionally adds or removes a scheduler of PD, and prints the resulting list.
 func schedulers(inv *invocation, args []string) error {
 	req := &ordealpb.PolicyRequest{}
 	switch {

@@ -16,17 +16,20 @@ import (
 	"ordeal/system/mvcc"
 )
 
-// pageTimeout is the timeout for one page of a backup. The timeout of a whole operation is pageTries
-// times as long. The job retries the operation after that.
 const (
+	// pageTimeout is the timeout for one page of a backup.
 	pageTimeout = 5 * time.Second
-	pageTries   = 2
+	// pageTries is the timeout of a whole operation, in units of pageTimeout. The job retries the
+	// operation after that.
+	pageTries = 2
 )
 
 const (
-	// barrierTTL is the TTL of a backup's GC barrier, and barrierRenewInterval is the interval at
-	// which the backup renews it.
-	barrierTTL, barrierRenewInterval = 10 * time.Minute, time.Minute
+	// barrierTTL is the TTL of a backup's GC barrier, which bounds how long a killed backup holds
+	// up GC.
+	barrierTTL = 10 * time.Minute
+	// barrierRenewInterval is the interval at which the backup renews the barrier.
+	barrierRenewInterval = time.Minute
 )
 
 // newJob returns a backup or restore job that reports its progress, and that fails once it has
@@ -82,8 +85,8 @@ func (inv *invocation) explainStall(stall backup.Stall, txn bool) string {
 	return explainLostQuorum(v, boundary(stall.From), boundary(stall.To))
 }
 
-// pinSnapshot makes a backup of a transactional cluster read at the current timestamp. Calling release
-// removes the GC barrier that protects the old versions.
+// pinSnapshot makes a backup of a transactional cluster read at the current timestamp. Calling
+// release removes the GC barrier that protects the old versions.
 func (inv *invocation) pinSnapshot(j *backup.Job) (release func(), err error) {
 	c, txn := j.Client.(*kvclient.TxnClient)
 	if !txn {
@@ -99,8 +102,10 @@ func (inv *invocation) pinSnapshot(j *backup.Job) (release func(), err error) {
 	if _, err := inv.c.SafePoints(nil, barrier); err != nil {
 		return nil, err
 	}
-	progress, last := j.Progress, time.Now()
-	j.Client, j.Progress = c.At(now), func(t backup.Total, at []byte) {
+	progress := j.Progress
+	last := time.Now()
+	j.Client = c.At(now)
+	j.Progress = func(t backup.Total, at []byte) {
 		progress(t, at)
 		if time.Since(last) > barrierRenewInterval {
 			last = time.Now()
@@ -108,14 +113,20 @@ func (inv *invocation) pinSnapshot(j *backup.Job) (release func(), err error) {
 			_, _ = inv.c.SafePoints(nil, barrier)
 		}
 	}
-	return func() { _, _ = inv.c.SafePoints(nil, &pdpb.GCBarrierInfo{BarrierId: barrier.GetBarrierId()}) }, nil // on failure the barrier expires
+	release = func() {
+		// If this fails, the barrier expires.
+		_, _ = inv.c.SafePoints(nil, &pdpb.GCBarrierInfo{BarrierId: barrier.GetBarrierId()})
+	}
+	return release, nil
 }
 
+// formatTotal returns a text such as "keys: 1,200, size: 3.4 MiB".
 func formatTotal(t backup.Total) string {
 	return fmt.Sprintf("keys: %s, size: %s", humanize.Comma(t.Pairs), humanize.IBytes(uint64(t.Bytes)))
 }
 
-// withResumeHint adds instructions for resuming to the error of a job that was interrupted or stalled.
+// withResumeHint adds instructions for resuming to the error of a job that was interrupted or
+// stalled.
 func withResumeHint(err error) error {
 	if errors.Is(err, context.Canceled) {
 		return errors.New("interrupted: run the same command again to resume")
@@ -126,6 +137,8 @@ func withResumeHint(err error) error {
 	return err
 }
 
+// backUp writes the pairs in a range to the directory args[0], or resumes doing so, and prints the
+// manifest.
 func backUp(inv *invocation, args []string) error {
 	report := newProgress(inv.Progress)
 	j, err := inv.newJob(args[0], report)
@@ -146,6 +159,8 @@ func backUp(inv *invocation, args []string) error {
 	return inv.print(m, func() { fmt.Fprintf(inv.Out, "backed up: %s, in %s\n", formatTotal(m.Total), args[0]) })
 }
 
+// restore writes the backup in the directory args[0] to the cluster, or resumes doing so. With the
+// argument "replace", it first deletes all keys in the backup's range.
 func restore(inv *invocation, args []string) error {
 	replace := len(args) > 1
 	if replace && args[1] != "replace" {
@@ -164,12 +179,14 @@ func restore(inv *invocation, args []string) error {
 	return inv.print(m, func() { fmt.Fprintf(inv.Out, "restored: %s\n", formatTotal(m.Total)) })
 }
 
+// verify checks the files of the backup in the directory args[0]. It must not use the cluster.
 func verify(inv *invocation, args []string) error {
 	m, err := backup.Verify(args[0])
 	if err != nil {
 		return err
 	}
 	return inv.print(m, func() {
-		fmt.Fprintf(inv.Out, "backup is intact: %s, taken between %s and %s\n", formatTotal(m.Total), m.Began.Format(time.DateTime), m.Ended.Format(time.TimeOnly))
+		fmt.Fprintf(inv.Out, "backup is intact: %s, taken between %s and %s\n",
+			formatTotal(m.Total), m.Began.Format(time.DateTime), m.Ended.Format(time.TimeOnly))
 	})
 }

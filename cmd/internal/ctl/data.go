@@ -9,8 +9,6 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
-	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/xslices"
 	"ordeal/system/mvcc"
 )
 
@@ -61,6 +59,8 @@ func withKVClient(run func(*invocation, cluster.KeyValues, []string) error) func
 	}
 }
 
+// get prints the value of a key as it is, without quoting. The result is negative if the key is
+// absent.
 func get(inv *invocation, c cluster.KeyValues, args []string) error {
 	value, found, _, err := c.Get([]byte(args[0]))
 	if err != nil {
@@ -69,7 +69,7 @@ func get(inv *invocation, c cluster.KeyValues, args []string) error {
 	if !found {
 		return fmt.Errorf("%w: key %s not found", ErrNegative, formatBytes([]byte(args[0])))
 	}
-	return inv.print(pair{[]byte(args[0]), value}, func() { fmt.Fprintln(inv.Out, string(value)) })
+	return inv.print(pair{Key: []byte(args[0]), Value: value}, func() { fmt.Fprintln(inv.Out, string(value)) })
 }
 
 func put(inv *invocation, c cluster.KeyValues, args []string) error {
@@ -90,7 +90,8 @@ func (inv *invocation) confirm(err error) error {
 	return inv.print(map[string]bool{"ok": true}, func() { fmt.Fprintln(inv.Out, "OK") })
 }
 
-// keyRange returns the range that the optional arguments FROM and TO select.
+// keyRange returns the range that the optional arguments FROM and TO select. A missing bound is
+// nil, which means unbounded.
 func keyRange(args []string) (from, to []byte) {
 	var bounds [2][]byte
 	for i, key := range args {
@@ -99,13 +100,17 @@ func keyRange(args []string) (from, to []byte) {
 	return bounds[0], bounds[1]
 }
 
+// scan prints at most scanMax pairs of a range, with unprintable keys and values quoted.
 func scan(inv *invocation, c cluster.KeyValues, args []string) error {
 	from, to := keyRange(args)
 	found, _, err := c.Scan(from, to, scanMax)
 	if err != nil {
 		return err
 	}
-	pairs := append([]pair{}, xslices.Map(found, func(kv *kvrpcpb.KvPair) pair { return pair{kv.GetKey(), kv.GetValue()} })...)
+	pairs := []pair{} // JSON shows [] rather than null
+	for _, kv := range found {
+		pairs = append(pairs, pair{Key: kv.GetKey(), Value: kv.GetValue()})
+	}
 	return inv.print(pairs, func() {
 		for _, kv := range pairs {
 			fmt.Fprintf(inv.Out, "%s\t%s\n", formatBytes(kv.Key), formatBytes(kv.Value))
@@ -116,6 +121,8 @@ func scan(inv *invocation, c cluster.KeyValues, args []string) error {
 	})
 }
 
+// cas performs a compare-and-swap, in which "-" as the old value stands for an absent key. If it
+// does not swap, the result is negative and shows the current value.
 func cas(inv *invocation, c cluster.KeyValues, args []string) error {
 	absent := args[1] == "-"
 	swapped, seen, found, _, err := c.CompareAndSwap([]byte(args[0]), []byte(args[1]), absent, []byte(args[2]))

@@ -45,6 +45,7 @@ func decommission(inv *invocation, args []string) error {
 	return inv.confirm(nil)
 }
 
+// recommission cancels the decommissioning of a store that is not yet a tombstone.
 func recommission(inv *invocation, args []string) error {
 	id, err := parseID("store", args[0])
 	if err != nil {
@@ -144,7 +145,8 @@ func (d *drain) observe(v *daemon.View, now time.Time) {
 		d.lastProgress = now
 		d.lastUnblocked = now
 	}
-	// PD makes a store a tombstone only after all regions have reported, even those on other stores.
+	// PD makes a store a tombstone only after all regions have reported, even those on other
+	// stores.
 	d.obstacle = explainLostQuorum(v, nil, nil)
 	for i := 0; i < len(held) && d.obstacle == ""; i++ {
 		d.obstacle = explainNoTarget(v, held[i])

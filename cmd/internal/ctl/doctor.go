@@ -14,6 +14,7 @@ import (
 	"ordeal/world"
 )
 
+// operators prints PD's running operators, and then those that have recently ended.
 func operators(inv *invocation, _ []string) error {
 	v, err := inv.status.View(inv.ctx, inv.Topology.PD, "")
 	if err != nil {
@@ -35,7 +36,7 @@ func operators(inv *invocation, _ []string) error {
 // doctorCommand is the name of the subcommand doctor.
 const doctorCommand = "doctor"
 
-// doctor prints the cluster's problems, most severe first.
+// doctor prints the cluster's problems, most severe first. The result is negative if there are any.
 func doctor(inv *invocation, _ []string) error {
 	found, v := inv.status.Diagnose(inv.ctx, inv.Topology, inv.probe)
 	if v == nil && inv.hasPDLeader() {
@@ -65,7 +66,8 @@ const leaderProbeTimeout = time.Second
 
 // hasPDLeader reports whether PD serves requests at the members' peer addresses.
 func (inv *invocation) hasPDLeader() bool {
-	_, err := inv.client(kvclient.Options{CallTimeout: leaderProbeTimeout / 2, OpTimeout: leaderProbeTimeout}).Stores()
+	c := inv.client(kvclient.Options{CallTimeout: leaderProbeTimeout / 2, OpTimeout: leaderProbeTimeout})
+	_, err := c.Stores()
 	return err == nil
 }
 
@@ -77,15 +79,19 @@ const probesMax = 64
 // daemon.ErrNotProbed.
 func (inv *invocation) probe(regions []daemon.RegionView) map[uint64]error {
 	txn, _ := inv.isTransactional() // if PD is unreachable, the reads below report it
-	errs, next := slices.Repeat([]error{daemon.ErrNotProbed}, len(regions)), atomic.Int64{}
+	errs := slices.Repeat([]error{daemon.ErrNotProbed}, len(regions))
+	// next is the index of the next region. Only the proc that takes an index writes its error.
+	var next atomic.Int64
 	var probes sync.WaitGroup
 	for range min(probesMax, len(regions)) {
 		probes.Add(1)
 		inv.w.Go(cluster.FirstClient, "probe", func(p world.Proc) {
 			defer probes.Done()
-			c := kvclient.New(p, inv.Topology.PDs(), kvclient.Options{CallTimeout: min(callTimeout, inv.Timeout), OpTimeout: inv.Timeout})
+			options := kvclient.Options{CallTimeout: min(callTimeout, inv.Timeout), OpTimeout: inv.Timeout}
+			c := kvclient.New(p, inv.Topology.PDs(), options)
 			for i := next.Add(1) - 1; i < int64(len(regions)); i = next.Add(1) - 1 {
-				if errs[i] = c.Probe(regions[i].Start, txn); errs[i] != nil {
+				errs[i] = c.Probe(regions[i].Start, txn)
+				if errs[i] != nil {
 					return
 				}
 			}

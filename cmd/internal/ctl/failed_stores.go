@@ -50,7 +50,8 @@ func removeFailedStores(inv *invocation, args []string) error {
 	// The plan's bounds are region boundaries, which a transactional cluster encodes.
 	if txn, _ := inv.isTransactional(); txn { // without PD, the encoded keys are printed
 		for i, r := range plan.Ranges {
-			plan.Ranges[i].Start, plan.Ranges[i].End = userKey(r.Start), userKey(r.End)
+			plan.Ranges[i].Start = userKey(r.Start)
+			plan.Ranges[i].End = userKey(r.End)
 		}
 	}
 	return errors.Join(inv.print(removalResult{Plan: plan, Executed: inv.Yes}, func() { inv.printRemoval(plan) }), err)

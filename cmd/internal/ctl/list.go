@@ -15,21 +15,38 @@ import (
 
 // regionView is the JSON representation of a region.
 type regionView struct {
-	ID       uint64   `json:"id"`
-	Start    []byte   `json:"start"`
-	End      []byte   `json:"end"`
-	Leader   uint64   `json:"leader_store"`
-	Voters   []uint64 `json:"voters"`
+	// ID is the region's ID.
+	ID uint64 `json:"id"`
+	// Start is the first key of the range, MVCC-encoded in a transactional cluster.
+	Start []byte `json:"start"`
+	// End is the exclusive end of the range, encoded like Start. It is empty for the last region.
+	End []byte `json:"end"`
+	// Leader is the store of the leader, or 0 if none is known.
+	Leader uint64 `json:"leader_store"`
+	// Voters lists the stores of the replicas that are not learners, in ascending order.
+	Voters []uint64 `json:"voters"`
+	// Learners lists the stores of the learners.
 	Learners []uint64 `json:"learners,omitempty"`
-	Down     []uint64 `json:"down,omitempty"`
-	ConfVer  uint64   `json:"conf_ver"`
-	Version  uint64   `json:"version"`
+	// Down lists the stores of the replicas that the leader reports as down.
+	Down []uint64 `json:"down,omitempty"`
+	// ConfVer increases with each membership change.
+	ConfVer uint64 `json:"conf_ver"`
+	// Version increases with each split and merge.
+	Version uint64 `json:"version"`
 }
 
+// viewOf converts PD's description of a region. A region without a known leader has Leader 0.
 func viewOf(r *pdpb.Region) regionView {
 	m := r.GetRegion()
-	v := regionView{ID: m.GetId(), Start: m.GetStartKey(), End: m.GetEndKey(), Leader: r.GetLeader().GetStoreId(),
-		Voters: []uint64{}, ConfVer: m.GetRegionEpoch().GetConfVer(), Version: m.GetRegionEpoch().GetVersion()}
+	v := regionView{
+		ID:      m.GetId(),
+		Start:   m.GetStartKey(),
+		End:     m.GetEndKey(),
+		Leader:  r.GetLeader().GetStoreId(),
+		Voters:  []uint64{},
+		ConfVer: m.GetRegionEpoch().GetConfVer(),
+		Version: m.GetRegionEpoch().GetVersion(),
+	}
 	for _, p := range m.GetPeers() {
 		if p.GetRole() == metapb.PeerRole_Learner {
 			v.Learners = append(v.Learners, p.GetStoreId())
@@ -46,8 +63,12 @@ func (inv *invocation) showRegions(all []regionView) error {
 	return printTable(inv, all, []any{"region", "from", "to", "leader", "replicas", "epoch"}, regionView.row)
 }
 
+// row returns the cells of the region in the table of showRegions. The epoch has the form
+// ConfVer.Version.
 func (v regionView) row() []any {
-	from, to, replicas := formatBytes(v.Start), formatBytes(v.End), formatStoreIDs(v.Voters)
+	from := formatBytes(v.Start)
+	to := formatBytes(v.End)
+	replicas := formatStoreIDs(v.Voters)
 	if len(v.Start) == 0 {
 		from = "the beginning"
 	}
@@ -60,13 +81,15 @@ func (v regionView) row() []any {
 	if len(v.Down) > 0 {
 		replicas += ", down: " + formatStoreIDs(v.Down)
 	}
-	return []any{v.ID, from, to, fmt.Sprintf("store %d", v.Leader), replicas, fmt.Sprintf("%d.%d", v.ConfVer, v.Version)}
+	epoch := fmt.Sprintf("%d.%d", v.ConfVer, v.Version)
+	return []any{v.ID, from, to, fmt.Sprintf("store %d", v.Leader), replicas, epoch}
 }
 
 func formatStoreIDs(stores []uint64) string {
 	return xslices.Join(stores, " ", func(id uint64) string { return fmt.Sprint(id) })
 }
 
+// regions prints all regions, as PD knows them.
 func regions(inv *invocation, _ []string) error {
 	all, err := inv.c.Regions()
 	if err != nil {
@@ -75,6 +98,7 @@ func regions(inv *invocation, _ []string) error {
 	return inv.showRegions(append([]regionView{}, xslices.Map(all, viewOf)...))
 }
 
+// regionOf prints the region that holds a key.
 func regionOf(inv *invocation, args []string) error {
 	key, err := inv.regionKey(args[0])
 	if err != nil {
@@ -89,14 +113,20 @@ func regionOf(inv *invocation, args []string) error {
 
 // storeView is the JSON representation of a store.
 type storeView struct {
-	ID       uint64 `json:"id"`
-	State    string `json:"state"`
-	Leaders  int    `json:"leaders"`
-	Replicas int    `json:"replicas"`
+	// ID is the store's ID.
+	ID uint64 `json:"id"`
+	// State is the state that PD has persisted: up, offline or tombstone. It does not show whether
+	// the store is reachable.
+	State string `json:"state"`
+	// Leaders is the number of regions that the store leads, according to PD.
+	Leaders int `json:"leaders"`
+	// Replicas is the number of regions with a replica on the store, according to PD.
+	Replicas int `json:"replicas"`
 	// Versions are the cluster versions that the store supports, or zero if they are unknown.
 	Versions version.Range `json:"versions"`
 }
 
+// stores prints all stores with their numbers of leaders and replicas.
 func stores(inv *invocation, _ []string) error {
 	all, err := inv.c.Stores()
 	if err != nil {

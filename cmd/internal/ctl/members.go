@@ -18,11 +18,15 @@ import (
 
 // memberView is the JSON representation of a PD member.
 type memberView struct {
-	ID     uint64 `json:"id"`
-	Leader bool   `json:"leader"`
+	// ID is the number in the member's name, such as 3 for pd3.
+	ID uint64 `json:"id"`
+	// Leader is true for PD's current leader.
+	Leader bool `json:"leader"`
 	// Learner is true while the member is catching up and cannot vote.
-	Learner bool   `json:"learner"`
-	Peers   string `json:"peers"`
+	Learner bool `json:"learner"`
+	// Peers is the address at which other nodes reach the member.
+	Peers string `json:"peers"`
+	// Clients is the address at which clients reach the member.
 	Clients string `json:"clients"`
 	// Versions are the cluster versions that the member supports, or zero if they are unknown.
 	Versions version.Range `json:"versions"`
@@ -38,6 +42,7 @@ func (v memberView) role() string {
 	return "follower"
 }
 
+// members prints PD's members. It works even if PD has no leader, but then omits their versions.
 func members(inv *invocation, _ []string) error {
 	all, leader, err := inv.c.PDMembers()
 	if err != nil {
@@ -52,9 +57,16 @@ func members(inv *invocation, _ []string) error {
 	for i, node := range all {
 		id := daemon.PDMemberID(node)
 		at := xslices.Find(inv.Topology.PD, func(at daemon.NodeAddrs) bool { return at.ID == id })
-		member := xslices.Find(inv.c.ChangedPD().GetMembers(), func(m *ordealpb.PDMember) bool { return m.GetId() == node })
-		views[i] = memberView{ID: id, Leader: node == leader, Learner: member.GetLearner(), Peers: at.Peers, Clients: at.Clients}
-		views[i].Versions = wire.ReportedVersions(versions.GetMembers(), node)
+		isNode := func(m *ordealpb.PDMember) bool { return m.GetId() == node }
+		member := xslices.Find(inv.c.ChangedPD().GetMembers(), isNode)
+		views[i] = memberView{
+			ID:       id,
+			Leader:   node == leader,
+			Learner:  member.GetLearner(),
+			Peers:    at.Peers,
+			Clients:  at.Clients,
+			Versions: wire.ReportedVersions(versions.GetMembers(), node),
+		}
 	}
 	return printTable(inv, views, []any{"member", "role", "clients", "nodes", "versions"},
 		func(v memberView) []any { return []any{memberName(v.ID), v.role(), v.Clients, v.Peers, v.Versions} })

@@ -13,7 +13,8 @@ const (
 	logInterval = time.Second
 	// repeatInterval is the interval at which a log repeats a line that has not changed.
 	repeatInterval = 30 * time.Second
-	// updateColumnsMax limits an update on a terminal, because a wrapped line cannot be overwritten.
+	// updateColumnsMax limits an update on a terminal, because a wrapped line cannot be
+	// overwritten.
 	updateColumnsMax = 79
 	// eraseLine moves a terminal's cursor to the start of the line and erases the line.
 	eraseLine = "\r\x1b[K"
@@ -34,6 +35,7 @@ type progress struct {
 	lastText string
 }
 
+// newProgress returns a progress that writes to w, with times that count from now.
 func newProgress(w io.Writer) *progress {
 	return &progress{w: w, terminal: driver.IsTerminal(w), began: time.Now()}
 }
@@ -66,6 +68,7 @@ func (p *progress) erase() {
 	}
 }
 
+// withTime prefixes text with the elapsed time, as in "[1m5s] text".
 func (p *progress) withTime(text string) string {
 	return fmt.Sprintf("[%v] %s", time.Since(p.began).Round(time.Second), text)
 }

@@ -26,7 +26,8 @@ func clusterVersion(inv *invocation, args []string) error {
 		return inv.print(view.Versions, nil)
 	}
 	fmt.Fprintln(inv.Out, "cluster", formatVersion(view.Versions))
-	return printTable(inv, view.Versions.Nodes, []any{"node", "supports", "runs at"}, func(v daemon.NodeVersions) []any {
+	header := []any{"node", "supports", "runs at"}
+	return printTable(inv, view.Versions.Nodes, header, func(v daemon.NodeVersions) []any {
 		switch {
 		case v.Refused:
 			return []any{v.Name, v.Build(), "refused"}

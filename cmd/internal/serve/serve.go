@@ -24,22 +24,28 @@ var files embed.FS
 
 // contentTypes maps the names of servable run artifacts to their content types.
 var contentTypes = map[string]string{
-	harness.ReportFile: "text/html; charset=utf-8", harness.SummaryFile: "application/json",
+	harness.ReportFile:   "text/html; charset=utf-8",
+	harness.SummaryFile:  "application/json",
 	harness.ScheduleFile: "text/plain; charset=utf-8",
-	harness.HistoryFile:  "text/plain; charset=utf-8", harness.CrashFile: "text/plain; charset=utf-8",
-	harness.EventsFile: "text/plain; charset=utf-8", harness.CoveragePage: "text/html; charset=utf-8",
+	harness.HistoryFile:  "text/plain; charset=utf-8",
+	harness.CrashFile:    "text/plain; charset=utf-8",
+	harness.EventsFile:   "text/plain; charset=utf-8",
+	harness.CoveragePage: "text/html; charset=utf-8",
 }
 
 // server serves the runs under a directory.
 type server struct{ root *os.Root }
 
-// Handler returns a handler that serves the runs under root until root is closed.
+// Handler returns a handler that serves the runs under root until root is closed. It serves the
+// index at /, and the file NAME of the run in DIR at /run/DIR/NAME.
 func Handler(root *os.Root) http.Handler {
 	s := &server{root}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", s.serveList)
 	mux.HandleFunc("GET /run/{path...}", s.serveFile)
-	mux.HandleFunc("GET /update.js", func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, files, "update.js") })
+	mux.HandleFunc("GET /update.js", func(w http.ResponseWriter, r *http.Request) {
+		http.ServeFileFS(w, r, files, "update.js")
+	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
 		h.Set("X-Content-Type-Options", "nosniff")
@@ -51,10 +57,13 @@ func Handler(root *os.Root) http.Handler {
 
 // serveList renders the runs that match the query's filters.
 func (s *server) serveList(w http.ResponseWriter, r *http.Request) {
-	p := results.NewPage(s.root.FS(), s.root.Name(), func(dir string) string { return runner.ReplayCommand(path.Join(s.root.Name(), dir)) })
-	p.Served, p.Query = true, r.URL.Query()
+	replay := func(dir string) string { return runner.ReplayCommand(path.Join(s.root.Name(), dir)) }
+	p := results.NewPage(s.root.FS(), s.root.Name(), replay)
+	p.Served = true
+	p.Query = r.URL.Query()
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; script-src 'self'; connect-src 'self'; form-action 'self'")
+	w.Header().Set("Content-Security-Policy",
+		"default-src 'none'; style-src 'unsafe-inline'; script-src 'self'; connect-src 'self'; form-action 'self'")
 	if err := p.Write(w); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	}
@@ -93,7 +102,10 @@ func (s *server) serveFile(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	// The name in the report's heading becomes a link to the index.
-	report = bytes.Replace(report, []byte(`<p class="brand">Ordeal</p>`), []byte(`<p class="brand"><a href="/">Ordeal</a></p>`), 1)
+	// The name in the report's heading becomes a link to the index. Only runs that are not OK keep
+	// the data of their reports, so the page cannot be rendered again here.
+	const plain = `<p class="brand">Ordeal</p>`
+	const linked = `<p class="brand"><a href="/">Ordeal</a></p>`
+	report = bytes.Replace(report, []byte(plain), []byte(linked), 1)
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(report))
 }

@@ -25,8 +25,9 @@ func IsDirectory(system string) bool {
 	return strings.ContainsRune(system, os.PathSeparator) || system == "." || system == ".."
 }
 
-// SplitVersion splits the argument of `ordeal test` into the system and its version, which may be "".
-// The path of a system may itself contain an @.
+// SplitVersion splits the argument of `ordeal test` into the system and its version, which may be
+// "". The path of a system may itself contain an @. Therefore the longest prefix that names an
+// existing file is taken as the system, and only otherwise the text before the first @.
 func SplitVersion(argument string) (system, version string) {
 	if _, err := os.Stat(argument); err == nil {
 		return argument, ""
@@ -40,7 +41,9 @@ func SplitVersion(argument string) (system, version string) {
 	return system, version
 }
 
-// SystemFile returns the YAML file that the argument of `ordeal test` selects, or "".
+// SystemFile returns the YAML file that the argument of `ordeal test` selects, or "". That is the
+// argument itself if it ends in .yaml or .yml, or FileName in the directory that it names. A bare
+// name such as etcd is always a built-in system, even if such a directory exists.
 func SystemFile(system string) string {
 	if ext := filepath.Ext(system); ext == ".yaml" || ext == ".yml" {
 		return system

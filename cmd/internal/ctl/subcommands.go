@@ -1,0 +1,259 @@
+package ctl
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ordeal/cluster"
+	"ordeal/internal/xslices"
+
+	"ordeal/harness"
+)
+
+// subcommand is a subcommand of ctl.
+type subcommand struct {
+	// name is the word that selects the subcommand.
+	name string
+	// args describes the arguments, for the help and for usage errors.
+	args string
+	// help is the one-line description.
+	help string
+	// minArgs is the minimum number of arguments.
+	minArgs int
+	// maxArgs is the maximum number of arguments.
+	maxArgs int
+	// run is called in a proc, with a number of arguments that is within those bounds.
+	run func(*invocation, []string) error
+}
+
+// subcommands lists the subcommands in the order in which the help shows them.
+var subcommands = []subcommand{
+	{
+		name:    "get",
+		args:    "KEY",
+		help:    "print a value",
+		minArgs: 1,
+		maxArgs: 1,
+		run:     withKVClient(get),
+	},
+	{
+		name:    "put",
+		args:    "KEY VALUE",
+		help:    "write a value",
+		minArgs: 2,
+		maxArgs: 2,
+		run:     withKVClient(put),
+	},
+	{
+		name:    "delete",
+		args:    "KEY",
+		help:    "delete a key",
+		minArgs: 1,
+		maxArgs: 1,
+		run:     withKVClient(remove),
+	},
+	{
+		name:    "scan",
+		args:    "[FROM [TO]]",
+		help:    "print the pairs in [FROM, TO), at most " + fmt.Sprint(scanMax),
+		maxArgs: 2,
+		run:     withKVClient(scan),
+	},
+	{
+		name:    "cas",
+		args:    "KEY OLD NEW",
+		help:    "write NEW if the value is OLD; use - as OLD for an absent key",
+		minArgs: 3,
+		maxArgs: 3,
+		run:     withKVClient(cas),
+	},
+	{
+		name:    "backup",
+		args:    "DIR [FROM [TO]]",
+		help:    "back up the pairs in [FROM, TO) to DIR",
+		minArgs: 1,
+		maxArgs: 3,
+		run:     backUp,
+	},
+	{
+		name:    "restore",
+		args:    "DIR [replace]",
+		help:    "restore a backup; with replace, first delete all keys in its range",
+		minArgs: 1,
+		maxArgs: 2,
+		run:     restore,
+	},
+	{
+		name:    verifyCommand,
+		args:    "DIR",
+		help:    "verify the integrity of a backup (needs no cluster)",
+		minArgs: 1,
+		maxArgs: 1,
+		run:     verify,
+	},
+	{
+		name: "regions",
+		help: "show regions, their leaders and replicas",
+		run:  regions,
+	},
+	{
+		name:    "region",
+		args:    "KEY",
+		help:    "show the region that holds KEY",
+		minArgs: 1,
+		maxArgs: 1,
+		run:     regionOf,
+	},
+	{
+		name: "stores",
+		help: "show stores",
+		run:  stores,
+	},
+	{
+		name: "operators",
+		help: "show the placement driver's running and finished operators",
+		run:  operators,
+	},
+	{
+		name: doctorCommand,
+		help: "diagnose problems with the cluster",
+		run:  doctor,
+	},
+	{
+		name:    "version",
+		args:    "[hold|release]",
+		help:    "show the cluster version, or hold it during an upgrade",
+		maxArgs: 1,
+		run:     clusterVersion,
+	},
+	{
+		name: "members",
+		help: "show the members of the placement driver",
+		run:  members,
+	},
+	{
+		name:    "remove-member",
+		args:    "MEMBER",
+		help:    "permanently remove a member of the placement driver",
+		minArgs: 1,
+		maxArgs: 1,
+		run:     removeMember,
+	},
+	{
+		name:    "split",
+		args:    "KEY",
+		help:    "split a region at KEY",
+		minArgs: 1,
+		maxArgs: 1,
+		run:     split,
+	},
+	{
+		name:    "merge",
+		args:    "REGION INTO",
+		help:    "merge a region into its neighbor INTO",
+		minArgs: 2,
+		maxArgs: 2,
+		run:     merge,
+	},
+	{
+		name:    "transfer-leader",
+		args:    "REGION STORE",
+		help:    "transfer a region's leadership to STORE",
+		minArgs: 2,
+		maxArgs: 2,
+		run:     withRegionAndStore(transferLeader),
+	},
+	{
+		name:    "add-peer",
+		args:    "REGION STORE",
+		help:    "add a replica on STORE; PD later removes any excess replicas",
+		minArgs: 2,
+		maxArgs: 2,
+		run:     withRegionAndStore(addPeer),
+	},
+	{
+		name:    "remove-peer",
+		args:    "REGION STORE",
+		help:    "remove the replica on STORE; PD later replaces missing replicas",
+		minArgs: 2,
+		maxArgs: 2,
+		run:     withRegionAndStore(removePeer),
+	},
+	{
+		name:    "move-peer",
+		args:    "REGION FROM TO",
+		help:    "move a replica from one store to another",
+		minArgs: 3,
+		maxArgs: 3,
+		run:     withRegionAndStore(movePeer),
+	},
+	{
+		name:    "decommission",
+		args:    "STORE",
+		help:    "drain a store and wait until it is removed permanently",
+		minArgs: 1,
+		maxArgs: 1,
+		run:     decommission,
+	},
+	{
+		name:    "recommission",
+		args:    "STORE",
+		help:    "cancel decommissioning, unless the store is already drained",
+		minArgs: 1,
+		maxArgs: 1,
+		run:     recommission,
+	},
+	{
+		name:    "compact",
+		args:    "[STORE...]",
+		help:    "free the disk space of deleted data now, on all stores by default",
+		maxArgs: cluster.StoresMax,
+		run:     compact,
+	},
+	{
+		name:    RemoveFailedCommand,
+		args:    "STORE...",
+		help:    "recover from the permanent loss of stores; needs -yes, or only prints the plan",
+		minArgs: 1,
+		maxArgs: cluster.StoresMax,
+		run:     removeFailedStores,
+	},
+	{
+		name:    "schedulers",
+		args:    "[add|remove NAME]",
+		help:    "list, add or remove the placement driver's schedulers",
+		maxArgs: 2,
+		run:     schedulers,
+	},
+}
+
+// SubcommandHelp returns the help text for the subcommands, one per line.
+func SubcommandHelp() string {
+	return xslices.Join(subcommands, "", func(v subcommand) string {
+		return fmt.Sprintf("  %-32s %s\n", strings.TrimSpace(v.name+" "+v.args), v.help)
+	})
+}
+
+// verifyCommand is the only subcommand that needs no cluster.
+const verifyCommand = "verify"
+
+// IsOffline reports whether the subcommand in args runs without a cluster.
+func IsOffline(args []string) bool { return len(args) > 0 && args[0] == verifyCommand }
+
+// findSubcommand returns the subcommand that args[0] names. It returns a usage error if there is
+// none, or if the number of arguments is wrong.
+func findSubcommand(args []string) (subcommand, error) {
+	if len(args) == 0 {
+		return subcommand{}, harness.Usagef("missing subcommand; valid subcommands:\n%s", SubcommandHelp())
+	}
+	i := slices.IndexFunc(subcommands, func(v subcommand) bool { return v.name == args[0] })
+	if i < 0 {
+		return subcommand{}, harness.Usagef("unknown subcommand %q; valid subcommands:\n%s", args[0], SubcommandHelp())
+	}
+	v := subcommands[i]
+	if n := len(args) - 1; n < v.minArgs || n > v.maxArgs {
+		return v, harness.Usagef("usage: ordeal ctl %s %s", v.name, v.args)
+	}
+	return v, nil
+}
