@@ -49,6 +49,8 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 		s.destroyWithData(p, r, "peer was removed from its region")
 		return
 	}
+	// The library and the descriptor track the membership separately. A restart derives the
+	// configuration from the descriptor, so the two must agree.
 	is, want := raft.FormatConf(now), raft.FormatConf(confState(r, m, now.GetAutoLeave()))
 	s.assert(p, is == want, "raft configuration is %s, want %s", is, want)
 	p.meta = m
@@ -64,9 +66,10 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 // recordChange records the coverage states of a membership change that is about to be applied.
 // removed is set if the change removes this peer.
 func (s *membership) recordChange(p *peer, c *ordealpb.ChangePeerV2Request, cc raft.ConfChange, removed bool) {
-	if !removed && slices.ContainsFunc(c.GetChanges(), func(one *ordealpb.ChangePeerRequest) bool {
+	removesPeer := func(one *ordealpb.ChangePeerRequest) bool {
 		return one.GetChangeType() == pdpb.ConfChangeType_RemoveNode
-	}) {
+	}
+	if !removed && slices.ContainsFunc(c.GetChanges(), removesPeer) {
 		s.recordPeerState(p, stateRemovalApplied)
 	}
 	switch {
@@ -142,6 +145,7 @@ func (s *Store) createByMessage(m *ordealpb.RaftMessage, kind raft.Kind) *peer {
 		return nil
 	}
 	if to.GetId() <= s.tombstones[id] {
+		// The peer, or a later one, was destroyed here. The message is stale.
 		return nil
 	}
 	// A newer peer of the same region proves that the quarantined replica is obsolete.

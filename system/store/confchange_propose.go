@@ -62,6 +62,7 @@ func validateChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
 	case len(cc.Changes) > region.PeersMax:
 		return "too many changes at once"
 	}
+	// voting records whether any change concerns a current or future voter.
 	voting := false
 	for i, one := range c.GetChanges() {
 		for _, other := range c.GetChanges()[:i] {
@@ -154,9 +155,11 @@ func (s *membership) confChangeDelayReason(p *peer, c *ordealpb.ChangePeerV2Requ
 	return s.checkQuorumAfter(p, after, followers)
 }
 
-// checkQuorumAfter returns the reason that the region would lose its quorum after the change, or "".
+// checkQuorumAfter returns the reason that the region would lose its quorum after the change, or
+// "".
 func (s *membership) checkQuorumAfter(p *peer, after *metapb.Region, followers map[uint64]raft.PeerProgress) string {
 	cs := confState(after, p.meta, false)
+	// A joint configuration needs a majority of each half. Otherwise the second half is empty.
 	for _, half := range [][]uint64{cs.GetVoters(), cs.GetVotersOutgoing()} {
 		healthy := xslices.Count(half, func(id uint64) bool {
 			f, ok := followers[id]
@@ -209,7 +212,10 @@ const transferBackoffElections = 10
 // transferee records the target and tick of the last leader transfer. It is cleared once the target
 // becomes leader.
 type transferee struct {
-	peer, at uint64
+	// peer is the ID of the target.
+	peer uint64
+	// at is the tick at which the transfer started.
+	at uint64
 }
 
 // transferRecentlyFailed reports whether a recent transfer to peer id ended with p being reelected.
@@ -245,7 +251,7 @@ func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 	s.cfg.Events.LeaderTransferStarted.Publish(event.LeaderTransferStarted{
 		Store: s.id(), Region: p.region.GetId(), Term: p.group.Term(), Applied: p.applied.Index, Peer: m.GetId(),
 	})
-	p.transferee = transferee{m.GetId(), s.ticks}
+	p.transferee = transferee{peer: m.GetId(), at: s.ticks}
 	s.markReady(p)
 	return nil
 }

@@ -34,11 +34,13 @@ type failpoint struct {
 	gate *gofail.Failpoint
 }
 
+// newFailpoint registers a failpoint with gofail. It is called only to initialize package-level
+// variables.
 func newFailpoint(name string) failpoint { return failpoint{name, gofail.NewFailpoint(name)} }
 
-// evalFailpoint evaluates a failpoint for a region (0 for none), and reports whether the operation must fail.
-// It panics if the hook crashes the store, so the caller must hold no lock and must not be inside a
-// call from a library.
+// evalFailpoint evaluates a failpoint for a region (0 for none), and reports whether the operation
+// must fail. It panics if the hook crashes the store, so the caller must hold no lock and must not
+// be inside a call from a library.
 //
 // A store without Config.Failpoint never evaluates gofail's terms. Neither GOFAIL_FAILPOINTS nor
 // GOFAIL_HTTP can therefore make a production store panic or sleep.

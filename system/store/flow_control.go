@@ -21,7 +21,8 @@ const RegionShare = 8
 // load counts the pending requests of one region or of the whole store.
 type load struct {
 	requests int
-	bytes    uint64
+	// bytes is the sum of their costs; see requestCost.
+	bytes uint64
 }
 
 // Bytes charged to a request in addition to its own size: for bookkeeping, and for the response to
@@ -45,10 +46,11 @@ func (s *operations) tick() {
 }
 
 const (
-	// A store is nearly full if less than reclaimReserves × ReserveBytes or 1/reclaimDivisor of its capacity
-	// is available. It thus reclaims space before it has to reject writes, and while a compaction of
-	// its largest tables still fits.
-	reclaimReserves, reclaimDivisor = 2, 100
+	// A store is nearly full if less than reclaimReserves × ReserveBytes or 1/reclaimDivisor of its
+	// capacity is available. It thus reclaims space before it has to reject writes, and while a
+	// compaction of its largest tables still fits.
+	reclaimReserves = 2
+	reclaimDivisor  = 100
 	// fewRequestsPerTick is the average number of requests up to which a store needs no caches.
 	fewRequestsPerTick = 5
 )
@@ -110,10 +112,14 @@ func requestCost(body *ordealpb.Request, size int) uint64 {
 	return uint64(size) + requestOverhead
 }
 
-// checkOverload returns a ServerIsBusy error with a backoff hint if the request would exceed a limit.
+// checkOverload returns a ServerIsBusy error with a backoff hint if the request would exceed a
+// limit.
 func (s *operations) checkOverload(p *peer, cost uint64) *errorpb.Error {
+	regionFull := p.load.requests >= max(1, s.cfg.WaitingMax/RegionShare)
+	// A region may always have one request, however large.
+	regionTooLarge := p.load.requests > 0 && p.load.bytes+cost > s.cfg.WaitingBytesMax/RegionShare
 	switch {
-	case p.load.requests >= max(1, s.cfg.WaitingMax/RegionShare), p.load.requests > 0 && p.load.bytes+cost > s.cfg.WaitingBytesMax/RegionShare:
+	case regionFull || regionTooLarge:
 		return region.BusyWithBackoff("too many pending requests for the region", regionBackoff)
 	case s.load.requests >= s.cfg.WaitingMax || s.load.bytes+cost > s.cfg.WaitingBytesMax:
 		return region.BusyWithBackoff("too many pending requests in the store", storeBackoff)
@@ -133,7 +139,8 @@ func (req *request) release() {
 	req.chargedTo = [2]*load{}
 }
 
-// rejectWhileStalled handles an event while the disk is stalled.
+// rejectWhileStalled handles an event while the disk is stalled. It rejects client requests, keeps
+// the tick timer running, and drops all other events.
 func (s *operations) rejectWhileStalled(ev *world.Event) {
 	switch ev.Kind {
 	case world.EventRequest:

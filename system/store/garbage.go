@@ -20,12 +20,15 @@ import (
 type garbageState struct {
 	// safePoint is the timestamp before which versions may be missing.
 	safePoint uint64
-	// lastWriteTurn is the last turn that wrote to the region. scanStartTurn is the turn in which
-	// the current full scan started. foundGarbage is set if that scan has seen records that are
-	// garbage now or will be at a later safe point. scannedClean is set if the scan completed
-	// without seeing any such records.
-	lastWriteTurn, scanStartTurn uint64 `restart:"volatile"`
-	foundGarbage, scannedClean   bool   `restart:"volatile"`
+	// lastWriteTurn is the last turn that wrote to the region.
+	lastWriteTurn uint64 `restart:"volatile"`
+	// scanStartTurn is the turn in which the current full scan started.
+	scanStartTurn uint64 `restart:"volatile"`
+	// foundGarbage is set if that scan has seen records that are garbage now or will be at a later
+	// safe point.
+	foundGarbage bool `restart:"volatile"`
+	// scannedClean is set if the scan completed without seeing any such records.
+	scannedClean bool `restart:"volatile"`
 	// next is the resume key of the scan.
 	next []byte `restart:"volatile"`
 }
@@ -51,7 +54,8 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 	}
 	// The scan counts as a read: a lock that it misses must commit after LocksUntil.
 	if ts := c.GetLocksUntil(); ts > p.reads.scanTS {
-		p.reads.scanTS, p.reads.scanIndex = ts, p.observeRead(ts)
+		p.reads.scanTS = ts
+		p.reads.scanIndex = p.observeRead(ts)
 	}
 	if p.applied.Index < p.reads.scanIndex {
 		return regionError{region.ServerIsBusy("earlier prewrites are not yet applied")}
@@ -71,20 +75,28 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 }
 
 // findGarbage scans part of the region, unless an earlier scan showed that the region is clean.
+// next is the key at which to resume, or nil at the end of the region.
 func (s *operations) findGarbage(p *peer, c *ordealpb.CollectGarbageRequest) (found mvcc.Garbage, next []byte, err error) {
-	from, g := maxKey(c.GetStartKey(), p.region.GetStartKey()), &p.garbage
+	from := maxKey(c.GetStartKey(), p.region.GetStartKey())
+	g := &p.garbage
 	if bytes.Equal(from, p.region.GetStartKey()) {
 		if g.isClean() {
 			return found, nil, nil
 		}
-		g.scanStartTurn, g.foundGarbage, g.scannedClean, g.next = s.turns, false, false, from
+		g.scanStartTurn = s.turns
+		g.foundGarbage = false
+		g.scannedClean = false
+		g.next = from
 	}
 	found, next, err = mvcc.FindGarbage(mvcc.Region{
 		Snapshot: engineSnapshot{s.eng}, Start: p.region.GetStartKey(), End: p.region.GetEndKey(), BytesMax: s.cfg.GarbageBytesMax,
 	}, from, c.GetSafePoint(), c.GetLocksUntil())
 	if err == nil {
+		// A request that does not resume where the last one ended may skip records, so the scan
+		// cannot prove that the region is clean.
 		g.foundGarbage = g.foundGarbage || found.MoreLater || len(found.Ops) > 0 || !bytes.Equal(from, g.next)
-		g.scannedClean, g.next = next == nil && !g.foundGarbage, next
+		g.scannedClean = next == nil && !g.foundGarbage
+		g.next = next
 	}
 	return found, next, err
 }

@@ -16,6 +16,7 @@ func newLeases(cfg Config) *raft.Leases {
 	if cfg.LeasePromise > 0 {
 		promise = cfg.LeasePromise
 	}
+	// Shorten the lease so that it ends before the promise, even if the leader's clock is slow.
 	length := time.Duration(float64(promise) / (1 + cfg.ClockDrift))
 	if cfg.QuorumReads {
 		length = 0
@@ -23,8 +24,8 @@ func newLeases(cfg Config) *raft.Leases {
 	return &raft.Leases{Length: length, Promise: uint64(cfg.ElectionTicks)}
 }
 
-// maxLeasePromise returns the guaranteed time for which a peer withholds votes after responding to a
-// heartbeat.
+// maxLeasePromise returns the guaranteed time for which a peer withholds votes after responding to
+// a heartbeat.
 func (c Config) maxLeasePromise() time.Duration {
 	return time.Duration(c.ElectionTicks-1) * c.TickInterval
 }

@@ -25,13 +25,15 @@ func (s *merges) maybeMerge(p *peer) {
 	case z.smallChecks > 0 && z.bytes-min(z.bytes, z.smallBytes) > s.cfg.RegionMergeBytes/rescanDivisor:
 		z.smallChecks = 0 // the region is growing
 	}
-	if z.smallChecks++; z.smallChecks == 1 {
+	z.smallChecks++
+	if z.smallChecks == 1 {
 		z.smallBytes = z.bytes
 	}
 	if z.smallChecks < mergeChecks {
 		return
 	}
-	z.smallChecks, z.mergeChecked = 0, true
+	z.smallChecks = 0
+	z.mergeChecked = true
 	if !p.destroyed && p.isMember() && p.group.IsLeader() {
 		s.mergeIntoNeighbor(p)
 	}

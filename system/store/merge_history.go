@@ -66,6 +66,7 @@ func provenOutcome(
 	if changedByOtherMerge(m, target) {
 		return ordealpb.MergeAnswer_NOT_MERGED
 	}
+	// The record of this merge may have been evicted, so its absence proves nothing.
 	if target == nil || m.GetForgotten() >= mergedVersion(version, target.GetRegionEpoch().GetVersion()) {
 		return ordealpb.MergeAnswer_UNKNOWN
 	}

@@ -18,6 +18,7 @@ type outbox struct {
 	encoded []byte
 }
 
+// outPacket is a packet that is being filled for one store.
 type outPacket struct {
 	to   world.Addr
 	body *ordealpb.StorePacket
@@ -40,6 +41,7 @@ func (o *outbox) encode(msg *raft.Message) []byte {
 // exact size would cost a second pass over every message.
 const envelopeBytes = 64
 
+// add appends a Raft message to the packet for a store.
 func (o *outbox) add(to world.Addr, m *ordealpb.RaftMessage) {
 	p := o.packet(to, envelopeBytes+len(m.GetMessage())+len(m.GetStartKey())+len(m.GetEndKey()))
 	p.Raft = append(p.Raft, m)
@@ -84,6 +86,7 @@ func (o *outbox) take(sends []world.Send, header packetHeader) []world.Send {
 		p.body.ClusterVersion = uint32(header.clusterVersion)
 		p.body.Generation = header.generation
 		sends = append(sends, world.Send{To: p.to, Payload: wire.Marshal(p.body)})
+		// The payload is a copy, so the body and its slice of messages can be reused.
 		messages := p.body.GetRaft()
 		clear(messages)
 		p.body.Reset()
@@ -92,7 +95,8 @@ func (o *outbox) take(sends []world.Send, header packetHeader) []world.Send {
 	}
 	clear(o.packets)
 	o.packets = o.packets[:0]
-	if o.encoded = o.encoded[:0]; cap(o.encoded) > packetMax {
+	o.encoded = o.encoded[:0]
+	if cap(o.encoded) > packetMax {
 		o.encoded = nil // do not keep the memory of a burst
 	}
 	return sends

@@ -16,11 +16,13 @@ type overlay struct {
 	deleted []keyRange
 }
 
+// overlayValue is the result of a point write. The zero value is a deletion.
 type overlayValue struct {
 	value  []byte
 	exists bool
 }
 
+// keyRange is the range [start, end) of user keys. An empty end denotes the end of the key space.
 type keyRange struct{ start, end []byte }
 
 // resetOverlay empties the overlay and keeps its memory.
@@ -40,11 +42,13 @@ func (s *applier) read(key []byte) ([]byte, bool, error) {
 	return s.eng.ReadCached(engine.DataKey(key))
 }
 
+// put writes a user key to the batch and the overlay. value must not change before the next commit.
 func (s *applier) put(key, value []byte) {
 	s.overlay.values[string(key)] = overlayValue{value: value, exists: true}
 	s.batch.Put(engine.DataKey(key), value)
 }
 
+// del deletes a user key in the batch, and hides its committed value from read.
 func (s *applier) del(key []byte) {
 	s.overlay.values[string(key)] = overlayValue{}
 	s.batch.Delete(engine.DataKey(key))

@@ -20,7 +20,8 @@ const confirmationsMax = MaxPDCalls / 4
 // confirmLater queues a newly hibernating leader for confirmation.
 func (s *pdClient) confirmLater(p *peer) {
 	if !p.confirming && p.versionAtPD < p.region.GetRegionEpoch().GetVersion() {
-		p.confirming, s.unconfirmed = true, append(s.unconfirmed, p)
+		p.confirming = true
+		s.unconfirmed = append(s.unconfirmed, p)
 	}
 }
 

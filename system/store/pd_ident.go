@@ -41,6 +41,7 @@ func (s *pdClient) loadIdent() error {
 	return s.checkDiskVersion()
 }
 
+// saveIdent replaces the disk's identity and commits the batch. It does not wait for a sync.
 func (s *pdClient) saveIdent(id *ordealpb.StoreIdent) {
 	s.ident = id
 	s.batch.Put(engine.StoreIdentKey(), wire.Marshal(id))

@@ -23,6 +23,7 @@ func (s *pdClient) findLeader() {
 func (s *pdClient) onNotLeader(id uint64, notLeader *ordealpb.NotPDLeader) {
 	s.failCall(id)
 	if was := s.finder.Leader(); s.finder.Follow(notLeader.GetLeader()) && s.finder.Leader() != was {
-		s.lastResponse, s.heartbeatDue = s.ticks, true
+		s.lastResponse = s.ticks
+		s.heartbeatDue = true
 	}
 }

@@ -6,8 +6,8 @@ import (
 )
 
 // For one-phase and async commit, the leader chooses the commit timestamp. It must exceed the
-// timestamp of every read that has missed the transaction, or that read would not be repeatable. Three
-// rules ensure this:
+// timestamp of every read that has missed the transaction, or that read would not be repeatable.
+// Three rules ensure this:
 //
 //   - A leader records the timestamp of each read when the read arrives, and writes the maximum into
 //     each such prewrite. Followers send their reads' timestamps with their ReadIndex requests.
@@ -21,19 +21,28 @@ type readTimestamps struct {
 	max uint64
 	// lastChosen is the index of the last entry in which this peer, as leader, chose a timestamp.
 	lastChosen uint64
-	// round is the first request to PD whose timestamp exceeds the reads that this leader has missed.
-	// staleSince is the tick at which it began to need one.
-	round, staleSince uint64
-	// scanTS is the timestamp of the latest garbage scan, and scanIndex the value that lastChosen had
-	// when that scan was first requested.
-	scanTS, scanIndex uint64
+	// round is the first request to PD whose timestamp exceeds the reads that this leader has
+	// missed.
+	round uint64
+	// staleSince is the tick at which this leader began to need that timestamp.
+	staleSince uint64
+	// scanTS is the timestamp of the latest garbage scan.
+	scanTS uint64
+	// scanIndex is the value that lastChosen had when that scan was first requested.
+	scanIndex uint64
 }
 
 // timestampRounds tracks a store's timestamp requests to PD, which are numbered from 1. One request
 // serves all peers that are waiting when it is sent.
 type timestampRounds struct {
-	wanted, sent, done uint64
-	pending            bool
+	// wanted is the highest request that a peer is waiting for.
+	wanted uint64
+	// sent is the last request that was attempted.
+	sent uint64
+	// done is the last request that returned a timestamp.
+	done uint64
+	// pending is set while a request is outstanding. There is at most one.
+	pending bool
 	// ts is the timestamp that request done returned.
 	ts uint64
 }
@@ -41,6 +50,8 @@ type timestampRounds struct {
 // resyncMaxTimestamp keeps p from choosing commit timestamps until PD has returned a new timestamp.
 func (s *pdClient) resyncMaxTimestamp(p *peer) {
 	if s.cfg.Txn && p.group.IsLeader() {
+		// A request that is already outstanding may return a timestamp from before the missed
+		// reads.
 		s.rounds.wanted = s.rounds.sent + 1
 		p.reads.round, p.reads.staleSince = s.rounds.wanted, s.ticks
 		s.requestTimestamp()
@@ -64,7 +75,8 @@ func (s *pdClient) requestTimestamp() {
 	}, func() { r.pending = false })
 }
 
-// maxTimestamp returns a timestamp at or above every read of p's region, or 0 if p does not know one.
+// maxTimestamp returns a timestamp at or above every read of p's region, or 0 if p does not know
+// one.
 func (s *pdClient) maxTimestamp(p *peer) uint64 {
 	if s.rounds.done < p.reads.round {
 		return 0
@@ -75,16 +87,18 @@ func (s *pdClient) maxTimestamp(p *peer) uint64 {
 // highestTimestamp returns the highest timestamp that p knows from reads and from PD.
 func (s *pdClient) highestTimestamp(p *peer) uint64 { return max(p.reads.max, s.rounds.ts) }
 
-// expectsTimestamp reports whether p lacks its maximum timestamp but should have it shortly. Clients
-// then retry. If PD takes longer, they fall back to two phases, which keeps the region available.
+// expectsTimestamp reports whether p lacks its maximum timestamp but should have it shortly.
+// Clients then retry. If PD takes longer, they fall back to two phases, which keeps the region
+// available.
 func (s *pdClient) expectsTimestamp(p *peer) bool {
 	return s.rounds.done < p.reads.round && s.ticks < p.reads.staleSince+uint64(s.cfg.HeartbeatTicks)
 }
 
-// observeRead records the timestamp of a read, and returns the index that must be applied before the
-// read is served. A follower learns that index from the leader instead.
+// observeRead records the timestamp of a read, and returns the index that must be applied before
+// the read is served. A follower learns that index from the leader instead.
 func (p *peer) observeRead(ts uint64) (index uint64) {
-	if p.reads.max = max(p.reads.max, ts); ts == 0 || !p.group.IsLeader() {
+	p.reads.max = max(p.reads.max, ts)
+	if ts == 0 || !p.group.IsLeader() {
 		return 0
 	}
 	return p.reads.lastChosen

@@ -12,6 +12,8 @@ import (
 // ranges indexes the store's initialized regions by key range. It ensures that no two local regions
 // overlap: a split, snapshot or merge must first claim its range here.
 type ranges struct {
+	// byStart orders the regions by start key. Because they are disjoint, that also orders their
+	// ends.
 	byStart  *btree.BTreeG[*metapb.Region]
 	byRegion map[uint64]*metapb.Region
 }
@@ -48,6 +50,7 @@ func (idx *ranges) allOverlapping(id uint64, start, end []byte) []*metapb.Region
 		}
 		return len(end) == 0 || string(r.GetStartKey()) < string(end)
 	}
+	// The last region that starts before start may extend into the range.
 	if before, _ := idx.surrounding(start, nil); before != nil {
 		visit(before)
 	}
@@ -70,8 +73,8 @@ func (idx *ranges) neighbors(r *metapb.Region) (before, after *metapb.Region) {
 	return before, after
 }
 
-// surrounding returns the nearest local regions before start and at or after end. Either may be nil.
-// Every region that overlaps [start, end) must lie within it.
+// surrounding returns the nearest local regions before start and at or after end. Either may be
+// nil. Every region that overlaps [start, end) must lie within it.
 func (idx *ranges) surrounding(start, end []byte) (before, after *metapb.Region) {
 	idx.byStart.Descend(&metapb.Region{StartKey: start}, func(r *metapb.Region) bool {
 		if string(r.GetStartKey()) < string(start) {

@@ -74,6 +74,7 @@ func (s *recovery) saveDurably() {
 	s.turn.whenDurable(func() {})
 }
 
+// isRemovedIn reports whether a checkpoint lists this store as removed. c may be nil.
 func (s *recovery) isRemovedIn(c *ordealpb.PDCheckpoint) bool {
 	return slices.Contains(c.GetRecovery().GetRemovedStores(), s.cfg.StoreID)
 }
@@ -88,7 +89,8 @@ func (s *Store) Removed() bool { return s.recovery.removed }
 func (s *recovery) isSuspended() bool { return s.state.GetAttempt() != 0 || s.removed }
 
 // acceptsPacket reports whether the store may handle the messages that another store sent in pkt.
-// A packet of an earlier generation may be from a removed store, or concern a region that has ended.
+// A packet of an earlier generation may be from a removed store, or concern a region that has
+// ended.
 func (s *recovery) acceptsPacket(pkt *ordealpb.StorePacket) bool {
 	return !s.isSuspended() && pkt.GetGeneration() == s.generation()
 }
@@ -111,7 +113,8 @@ func (s *recovery) checkpointFor(req *ordealpb.PDRequest) *ordealpb.PDCheckpoint
 	}
 	report := proto.CloneOf(have)
 	report.TimestampBound = max(have.GetTimestampBound(), s.state.GetTimestampBound())
-	// A leader commits above the reads that it has served, so these must not be in the future either.
+	// A leader commits above the reads that it has served, so these must not be in the future
+	// either.
 	for _, p := range s.sortedPeers {
 		if physical := s.pd.highestTimestamp(p) >> logicalBits; physical < physicalYear2200 {
 			report.TimestampBound = max(report.GetTimestampBound(), physical)

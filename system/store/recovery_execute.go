@@ -44,7 +44,8 @@ func (s *recovery) validate(plan *ordealpb.RecoveryPlan) error {
 	return nil
 }
 
-// checkNewRegions returns an error unless each new region of plan is well formed and has its own ID.
+// checkNewRegions returns an error unless each new region of plan is well formed and has its own
+// ID.
 func checkNewRegions(plan *ordealpb.RecoveryPlan) error {
 	seen := map[uint64]bool{}
 	for _, recovered := range plan.GetRegions() {
@@ -63,6 +64,7 @@ func checkNewRegions(plan *ordealpb.RecoveryPlan) error {
 	return nil
 }
 
+// isLocal reports whether r has a peer on this store.
 func (s *recovery) isLocal(r *metapb.Region) bool { return region.FindPeer(r, s.cfg.StoreID) != nil }
 
 // covers reports whether outer contains every key of inner.

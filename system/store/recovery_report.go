@@ -19,6 +19,7 @@ func (s *recovery) report(req *ordealpb.ReportReplicasRequest) (*ordealpb.AdminR
 			return nil, err
 		}
 	}
+	// Tombstones are reported too, so the IDs come from both tables.
 	ids := slices.Concat(slices.Sorted(maps.Keys(s.peers)), slices.Sorted(maps.Keys(s.tombstones)))
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
@@ -55,6 +56,7 @@ func (s *recovery) reportReplica(id uint64) *ordealpb.ReplicaReport {
 	r.Applied = &ordealpb.LogPosition{Index: p.applied.Index, Term: p.applied.Term}
 	r.Merging = p.isMerging()
 
+	// Unapplied holds the last position of each term among the unapplied entries.
 	future := s.project(p)
 	for _, e := range p.unappliedEntries() {
 		if n := len(r.Unapplied); n == 0 || r.Unapplied[n-1].GetTerm() != e.GetTerm() {

@@ -14,10 +14,12 @@ type peerSnapshots struct {
 	lastApplied uint64 `restart:"volatile"`
 }
 
-// snapshotSource is the state from which a snapshot is read. Streams to several followers can share a
-// source.
+// snapshotSource is the state from which a snapshot is read. Streams to several followers can share
+// a source.
 type snapshotSource struct {
-	at   raft.ID
+	// at is the applied position that data and view reflect.
+	at raft.ID
+	// data is the replicated state other than the pairs, and the snapshot's ID.
 	data *ordealpb.SnapshotData
 	view *engine.View
 	// streams is the number of streams that read from this source.
@@ -41,14 +43,18 @@ const (
 type incomingSnapshot struct {
 	phase  incomingPhase
 	region uint64
+	// header is the Raft message, which is held back until all chunks have arrived.
 	header *ordealpb.RaftMessage
 	data   *ordealpb.SnapshotData
-	// term is the leader's term, and at is the snapshot's log position.
+	// term is the term of the leader that sends the snapshot.
 	term uint64
-	at   raft.ID
+	// at is the snapshot's log position.
+	at raft.ID
 	// next is the next expected sequence number.
-	next  uint32
-	sum   streamSum
+	next uint32
+	// sum covers the chunks accepted so far.
+	sum streamSum
+	// bytes is the size of their data, which MaxSnapshotBytes limits.
 	bytes int
 	// lastChunk is the tick at which the last chunk arrived.
 	lastChunk uint64

@@ -13,18 +13,21 @@ import (
 // overwrite, and a scan makes it exact again. Scans are expensive, so one runs only if the writes
 // since the last scan could change a decision; see isScanDue.
 type sizeState struct {
-	// bytes is the size of the keys and values, and keys is the number of keys. Each is the result
-	// of the last scan plus all later writes.
-	bytes, keys uint64
-	// known is set if the region has been scanned since its range last changed. scannedBytes and
-	// scannedKeys are the results of that scan. deleted counts the deletions since that scan.
-	known        bool
-	scannedBytes uint64
+	// bytes is the size of the keys and values: the result of the last scan plus all later writes.
+	bytes uint64
+	// keys is like bytes, for the number of keys.
+	keys uint64
+	// known is set if the region has been scanned since its range last changed.
+	known bool
 	// partial is set if the store has restarted since the last scan, so that bytes and keys cover
 	// only later writes.
-	partial     bool
+	partial bool
+	// scannedBytes is the size that the last scan found.
+	scannedBytes uint64
+	// scannedKeys is the number of keys that the last scan found.
 	scannedKeys uint64
-	deleted     uint64
+	// deleted counts the deletions since that scan.
+	deleted uint64
 	// expired is set if the estimate is due for a scan because of its age; see expire.
 	expired bool
 	// scan is a scan in progress.
@@ -35,18 +38,18 @@ type sizeState struct {
 	splitRequested bool
 	// idsRequestedAt is the tick of the last request for split IDs. Only one split runs at a time.
 	idsRequestedAt uint64
-	// smallChecks counts the consecutive checks at which the region was small, and smallBytes is
-	// the region's size at the first of those checks. mergeAfter is the earliest tick at which the
-	// region may be merged. See merge_check.go.
+	// smallChecks counts the consecutive checks at which the region was small; see merge_check.go.
 	smallChecks int
-	smallBytes  uint64
-	mergeAfter  uint64
+	// smallBytes is the region's size at the first of those checks.
+	smallBytes uint64
+	// mergeAfter is the earliest tick at which the region may be merged.
+	mergeAfter uint64
 	// mergeChecked is set if a small region has searched for a merge target since its last write.
 	mergeChecked bool
 }
 
-// recordOp adds an operation to the estimate. A range deletion invalidates the estimate until the next
-// scan.
+// recordOp adds an operation to the estimate. A range deletion invalidates the estimate until the
+// next scan.
 func (s *sizeState) recordOp(op *ordealpb.Op) {
 	s.mergeChecked = false
 	switch op.GetKind() {
@@ -103,6 +106,7 @@ func (s *sizeState) isScanDue(c *Config) bool {
 	if c.MeasureSizes && s.expired {
 		return true
 	}
+	// bytes and keys are the amounts written since the last scan.
 	bytes, keys := s.bytes-s.scannedBytes, s.keys-s.scannedKeys
 	if c.MeasureSizes && (bytes > max(s.scannedBytes, rescanBytes) || s.deleted > 0 && s.deleted >= s.scannedKeys/4) {
 		return true // the estimate may be off by half
@@ -139,26 +143,39 @@ func (c *Config) sizeTrackingEnabled() bool {
 // sizeScan is a scan of a region's data, which may span several turns. Concurrent writes are added
 // to the result, even if the scan also counted them.
 type sizeScan struct {
+	// version is the region's version. The scan starts over if it changes.
 	version uint64
 	// before is the peer's state when the scan began.
-	before      sizeState
-	next        []byte
-	bytes, keys uint64
-	// splitCandidates holds possible split keys, each with the size of the data before it.
+	before sizeState
+	// next is the user key at which the scan resumes.
+	next []byte
+	// bytes is the size of the keys and values read so far.
+	bytes uint64
+	// keys counts the keys read so far. All records of a transactional key count as one.
+	keys uint64
+	// splitCandidates holds possible split keys, in ascending order.
 	splitCandidates []splitCandidate
-	candidatesMax   int
-	// spacingBytes and spacingKeys are the minimum distance between two split candidates.
-	spacingBytes, spacingKeys uint64
-	last                      splitCandidate
+	// candidatesMax limits splitCandidates. Beyond it, every other one is dropped and the spacing
+	// doubles.
+	candidatesMax int
+	// spacingBytes is the amount of data after which the next key becomes a candidate.
+	spacingBytes uint64
+	// spacingKeys is like spacingBytes, in keys. Reaching either one suffices.
+	spacingKeys uint64
+	// last is the last key read, whether or not it is a candidate.
+	last splitCandidate
 }
 
+// splitCandidate is a possible split key, with the size and the number of the region's keys before
+// it.
 type splitCandidate struct {
 	key         []byte
 	bytes, keys uint64
 }
 
 const (
-	// candidatesPerRegion is the approximate number of split candidates in a region at the split limit.
+	// candidatesPerRegion is the approximate number of split candidates in a region at the split
+	// limit.
 	candidatesPerRegion = 32
 	// scanOverhead is the per-pair overhead, in bytes, charged to the scan budget.
 	scanOverhead = 64
@@ -203,19 +220,26 @@ func (s *splits) scanSize(p *peer) bool {
 		return false
 	}
 	z := &p.size
-	z.scan, z.known, z.partial = nil, true, false
+	z.scan = nil
+	z.known = true
+	z.partial = false
 	z.expired = false
 	z.scannedBytes, z.scannedKeys = l.bytes, l.keys
-	z.bytes, z.keys = z.scannedBytes+z.bytes-l.before.bytes, z.scannedKeys+z.keys-l.before.keys
+	// Keep the writes that were applied during the scan.
+	z.bytes = z.scannedBytes + z.bytes - l.before.bytes
+	z.keys = z.scannedKeys + z.keys - l.before.keys
 	z.deleted -= l.before.deleted
 	z.splitKeys = l.splitKeys(s.cfg.RegionSplitBytes, s.cfg.RegionSplitKeys)
 	if z.splitRequested && len(z.splitKeys) == 0 {
+		// Use the region's own size as the limit, which yields two halves.
 		z.splitKeys = l.splitKeys(l.bytes, 0)
 	}
 	z.splitRequested = false
 	return true
 }
 
+// candidateSpacing returns the distance between split candidates for a split limit. If the limit is
+// disabled, the distance is never reached.
 func candidateSpacing(bound uint64) uint64 {
 	if bound == 0 {
 		return math.MaxUint64
@@ -249,8 +273,8 @@ func (s *sizeScan) add(key []byte, size int) {
 	s.keys++
 }
 
-// splitKeys returns the split keys for a region, or nil if it is within both limits. Each part is about
-// half of the limit that is exceeded most.
+// splitKeys returns the split keys for a region, or nil if it is within both limits. Each part is
+// about half of the limit that is exceeded most.
 func (s *sizeScan) splitKeys(boundBytes, boundKeys uint64) [][]byte {
 	if s.keys < 2 {
 		return nil
@@ -265,6 +289,7 @@ func (s *sizeScan) splitKeys(boundBytes, boundKeys uint64) [][]byte {
 	marks := append(s.splitCandidates[:len(s.splitCandidates):len(s.splitCandidates)], s.last)
 	var keys [][]byte
 	at := 0
+	// For each ideal cut, take the nearest candidate. Several cuts may share one.
 	for i := uint64(1); i < parts; i++ {
 		want := total * i / parts
 		for at+1 < len(marks) && absDiff(by(marks[at+1]), want) <= absDiff(by(marks[at]), want) {
@@ -277,8 +302,8 @@ func (s *sizeScan) splitKeys(boundBytes, boundKeys uint64) [][]byte {
 	return keys
 }
 
-// numSplitParts returns the number of parts into which to split size n, or 1 if n is below bound or bound
-// is 0.
+// numSplitParts returns the number of parts into which to split size n, or 1 if n is below bound or
+// bound is 0.
 func numSplitParts(n, bound uint64) uint64 {
 	if !reachesLimit(n, bound) {
 		return 1
@@ -305,8 +330,8 @@ func (s *splits) checkSize(p *peer, due bool) {
 	s.merges.maybeMerge(p)
 }
 
-// splitByPDCommand handles PD's command to split a region at keys or, if there are none, in half after
-// a scan.
+// splitByPDCommand handles PD's command to split a region at keys or, if there are none, in half
+// after a scan.
 func (s *splits) splitByPDCommand(p *peer, keys [][]byte) {
 	if len(keys) == 0 {
 		// PD repeats the command until it sees the split, so the keys may already be known.
@@ -325,6 +350,7 @@ func (s *splits) splitBySize(p *peer) {
 		return
 	}
 	if err := s.requestSplit(p, p.size.splitKeys, s.cfg.RightDerive, nil); err.GetKeyNotInRegion() != nil {
+		// The range has changed since the scan, so the keys and the estimate are obsolete.
 		p.size = sizeState{mergeAfter: p.size.mergeAfter}
 	}
 	// After any other error, the next check retries.
