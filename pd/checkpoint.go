@@ -38,15 +38,15 @@ type checkpoints struct {
 	rebuiltAt uint64
 	// checkedIndex is the applied index at which current was last found to be up to date.
 	checkedIndex uint64
-	// overtakenRound is the first ReadIndex round after a store named a checkpoint beyond the applied
-	// index, or 0 if no store has.
+	// overtakenRound is the first ReadIndex round after a store named a checkpoint beyond the
+	// applied index, or 0 if no store has.
 	overtakenRound uint64
 }
 
-// checkNotOvertaken returns a retryable error from the moment that a store names a checkpoint beyond
-// the applied index. Either this leader was deposed, or the log has lost committed entries, because
-// members have voted with empty or restored disks. It would then allocate IDs and timestamps again.
-// Refused requests write nothing, so the log stays behind until PD is rebuilt.
+// checkNotOvertaken returns a retryable error from the moment that a store names a checkpoint
+// beyond the applied index. Either this leader was deposed, or the log has lost committed entries,
+// because members have voted with empty or restored disks. It would then allocate IDs and
+// timestamps again. Refused requests write nothing, so the log stays behind until PD is rebuilt.
 func (m *Member) checkNotOvertaken(req *ordealpb.PDRequest) error {
 	c := &m.checkpoints
 	if c.overtakenRound == 0 && req.GetCheckpoint().GetIndex() > m.rep.applied.Index {
@@ -60,8 +60,8 @@ func (m *Member) checkNotOvertaken(req *ordealpb.PDRequest) error {
 		"and must be rebuilt; see `ordeal ctl doctor`")
 }
 
-// Outdated reports whether the stores have seen a later state of PD than this leader has, although a
-// quorum has since confirmed its leadership. Such a PD serves no requests, and must be rebuilt.
+// Outdated reports whether the stores have seen a later state of PD than this leader has, although
+// a quorum has since confirmed its leadership. Such a PD serves no requests, and must be rebuilt.
 func (m *Member) Outdated() bool {
 	round := m.checkpoints.overtakenRound
 	return round != 0 && m.rep.confirmedRound >= round
@@ -109,6 +109,7 @@ func (m *Member) readCheckpoint() *ordealpb.PDCheckpoint {
 		}
 		return true
 	}
+	// Skip the regions, which a rebuilt PD learns from heartbeats.
 	start, end := engine.PDRange("")
 	regionsStart, regionsEnd := engine.PDRange(prefixRegion)
 	m.rep.eng.Scan(start, regionsStart, add)

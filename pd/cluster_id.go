@@ -16,7 +16,8 @@ import (
 // persist the ID and reject peers that present a different one, so two clusters cannot corrupt each
 // other even if a node is started with an address of the wrong cluster.
 
-// clusterIDsDiffer reports whether a and b identify different clusters. A zero ID matches any cluster.
+// clusterIDsDiffer reports whether a and b identify different clusters. A zero ID matches any
+// cluster.
 func clusterIDsDiffer(a, b uint64) bool { return a != 0 && b != 0 && a != b }
 
 // ClusterID returns the cluster ID. Until the member has learned the ID, it returns the part
@@ -26,7 +27,8 @@ func (m *Member) ClusterID() uint64 { return cmp.Or(m.rep.clusterID, uint64(m.cf
 // loadClusterID reads the cluster ID from disk, unless the configuration sets one. Clusters that
 // predate random IDs store it in their bootstrap record.
 func (r *replica) loadClusterID() {
-	if r.clusterID = r.cfg.ClusterID; r.clusterID != 0 {
+	r.clusterID = r.cfg.ClusterID
+	if r.clusterID != 0 {
 		return
 	}
 	if raw, ok := r.eng.Get(engine.PDKey(keyClusterID)); ok {
@@ -43,6 +45,7 @@ func (r *replica) proposeClusterID() {
 	if r.clusterID != 0 || !r.hasCaughtUp() || r.clusterIDProposalTerm == r.group.Term() {
 		return
 	}
+	// The nonce must not yield 0, which means that there is no ID.
 	id := max(r.nonce, 1)
 	if r.cfg.InitialCluster != 0 {
 		id = id<<32 | uint64(r.cfg.InitialCluster)

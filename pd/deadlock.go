@@ -24,11 +24,13 @@ const (
 // waitForGraph is the wait-for graph, keyed by the waiting transaction.
 type waitForGraph struct {
 	edges map[uint64][]waitEdge
+	// count is the total number of edges, which waitEdgesMax limits.
 	count int
 	// lastSweep is the time at which expired edges were last removed.
 	lastSweep world.Time
 }
 
+// waitEdge records that one transaction waits for another's lock on a key.
 type waitEdge struct {
 	*kvrpcpb.WaitForEntry
 	expiresAt world.Time
@@ -47,7 +49,8 @@ func (m *Member) waitFor(req *ordealpb.WaitForRequest) *ordealpb.WaitForResponse
 		return &ordealpb.WaitForResponse{Chain: append(path, e)}
 	}
 	if w.count < waitEdgesMax {
-		w.edges[e.GetTxn()] = append(w.edges[e.GetTxn()], waitEdge{e, m.now.Add(waitEdgeTTL)})
+		edge := waitEdge{WaitForEntry: e, expiresAt: m.now.Add(waitEdgeTTL)}
+		w.edges[e.GetTxn()] = append(w.edges[e.GetTxn()], edge)
 		w.count++
 	}
 	return &ordealpb.WaitForResponse{}
@@ -72,10 +75,12 @@ func (w *waitForGraph) sweep(now world.Time) {
 	}
 }
 
+// filterEdges keeps only those edges of a waiting transaction for which stays returns true.
 func (w *waitForGraph) filterEdges(txn uint64, stays func(waitEdge) bool) {
 	before := len(w.edges[txn])
 	left := slices.DeleteFunc(w.edges[txn], func(x waitEdge) bool { return !stays(x) })
-	if w.count -= before - len(left); len(left) > 0 {
+	w.count -= before - len(left)
+	if len(left) > 0 {
 		w.edges[txn] = left
 	} else {
 		delete(w.edges, txn)
@@ -86,12 +91,14 @@ func (w *waitForGraph) filterEdges(txn uint64, stays func(waitEdge) bool) {
 func (w *waitForGraph) findPath(from, to uint64, now world.Time) []*kvrpcpb.WaitForEntry {
 	type step struct {
 		txn uint64
-		// The field by is the edge that led to this transaction. The field before is the index of
-		// the previous step.
-		by     *kvrpcpb.WaitForEntry
+		// by is the edge that led to this transaction, or nil for the first step.
+		by *kvrpcpb.WaitForEntry
+		// before is the index of the previous step.
 		before int
 	}
-	steps, seen := []step{{txn: from}}, map[uint64]bool{from: true}
+	// Search breadth-first, so that the path is a shortest one. steps is the queue.
+	steps := []step{{txn: from}}
+	seen := map[uint64]bool{from: true}
 	for i := 0; i < len(steps); i++ {
 		if steps[i].txn == to {
 			var path []*kvrpcpb.WaitForEntry
@@ -104,7 +111,7 @@ func (w *waitForGraph) findPath(from, to uint64, now world.Time) []*kvrpcpb.Wait
 		for _, x := range w.edges[steps[i].txn] {
 			if next := x.GetWaitForTxn(); x.expiresAt > now && !seen[next] {
 				seen[next] = true
-				steps = append(steps, step{next, x.WaitForEntry, i})
+				steps = append(steps, step{txn: next, by: x.WaitForEntry, before: i})
 			}
 		}
 	}

@@ -22,9 +22,12 @@ type Events struct {
 	// Unfinished operators of the previous leader are dropped.
 	TookOver event.Topic[*core.Snapshot]
 	// StoreChanged is published when the leader changes the state of a store.
-	StoreChanged    event.Topic[core.StoreInfo]
+	StoreChanged event.Topic[core.StoreInfo]
+	// OperatorStarted is published when the leader accepts an operator.
 	OperatorStarted event.Topic[OperatorStarted]
-	OperatorEnded   event.Topic[OperatorEnded]
+	// OperatorEnded is published with an operator's outcome, but not for the operators that a
+	// deposed leader drops.
+	OperatorEnded event.Topic[OperatorEnded]
 }
 
 // OperatorStarted is published when an operator is accepted. Input is the input of the next
@@ -59,8 +62,8 @@ func groupRegion(list *ordealpb.PDMembers) *metapb.Region {
 	return r
 }
 
-// publishStart publishes the member's initial state. The most recent member lists may have been lost
-// in a crash.
+// publishStart publishes the member's initial state. The most recent member lists may have been
+// lost in a crash.
 func (r *replica) publishStart() {
 	if r.fenced {
 		r.cfg.Events.Fenced.Publish(event.Fenced{Store: r.id()})
@@ -108,8 +111,8 @@ func (r *replica) publishReady(rd *raft.Ready) {
 	}
 }
 
-// publishLeaderMessage publishes an event if m, which the member is about to step, comes from a current
-// leader.
+// publishLeaderMessage publishes an event if m, which the member is about to step, comes from a
+// current leader.
 func (r *replica) publishLeaderMessage(m *raft.Message) {
 	kind := raft.KindOf(m)
 	if kind != raft.KindOther && kind != raft.KindVote && m.GetTerm() >= r.group.Term() {

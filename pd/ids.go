@@ -8,8 +8,12 @@ const firstID = 1001
 // before the bound that covers it is committed. The outbox ensures this by holding each response
 // until the preceding log entries are committed.
 type idAllocator struct {
-	next         uint64 `restart:"volatile"`
-	bound, batch uint64
+	// next is the next ID to allocate.
+	next uint64 `restart:"volatile"`
+	// bound is the highest reserved ID.
+	bound uint64
+	// batch is the number of IDs that a reservation adds beyond those in use.
+	batch uint64
 }
 
 // allocate allocates n consecutive IDs and returns the first. It calls save with a new bound if the
@@ -27,6 +31,7 @@ func (a *idAllocator) skip(id uint64, save func(bound uint64)) {
 	a.extendBound(save)
 }
 
+// extendBound reserves another batch if an allocated ID exceeds the bound.
 func (a *idAllocator) extendBound(save func(bound uint64)) {
 	if a.next-1 > a.bound {
 		a.bound = a.next - 1 + a.batch

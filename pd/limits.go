@@ -10,9 +10,10 @@ const (
 	// allocCountMax is the maximum number of IDs allocated by one request.
 	allocCountMax = 10_000
 	// scanRegionsMax is the maximum number of regions that one scan returns, regardless of its
-	// limit. Since keys may be long, a scan also stops at about scanBytesMax bytes. Clients
-	// continue after the last region returned.
-	scanRegionsMax, scanBytesMax = 1 << 16, 8 << 20
+	// limit. Clients continue after the last region returned.
+	scanRegionsMax = 1 << 16
+	// scanBytesMax is the approximate size at which a scan also stops, since keys may be long.
+	scanBytesMax = 8 << 20
 	// heldMax is the maximum number of responses waiting for the log or a quorum. Further responses
 	// are dropped, and their clients retry.
 	heldMax = 1 << 16
@@ -24,12 +25,14 @@ const (
 	membersMax = 7
 	// changesMax is the maximum number of pending membership change requests.
 	changesMax = 16
-	// changeTimeoutTicks is how long a membership change waits for a majority, in ticks. It is shorter
-	// than the client timeout.
+	// changeTimeoutTicks is how long a membership change waits for a majority, in ticks. It is
+	// shorter than the client timeout.
 	changeTimeoutTicks = electionTicks / 2
 	// electionTicks is the minimum election timeout in ticks; the maximum is twice that. A leader
 	// that has no contact with a quorum for that long steps down.
-	electionTicks, heartbeatTicks = 10, 2
+	electionTicks = 10
+	// heartbeatTicks is the interval of the leader's Raft heartbeats.
+	heartbeatTicks = 2
 	// singleMemberTicks is the number of ticks per timer event if PD has a single member. It must
 	// stay well below electionTicks, because a member treats a gap of electionTicks between two
 	// steps as a sign that its process was paused.

@@ -26,6 +26,7 @@ func (ps *packets) getOrCreate(to uint64) *ordealpb.PDPacket {
 	return (*ps)[len(*ps)-1].body
 }
 
+// add appends a Raft message to the packet for its recipient.
 func (ps *packets) add(m *raft.Message) {
 	p := ps.getOrCreate(m.GetTo())
 	p.Raft = append(p.Raft, wire.Marshal(m))

@@ -21,29 +21,38 @@ import (
 // docs/decisions/0032-pd-quorum.md explains why a majority that has kept its disks always elects a
 // leader.
 
-// queryAfterElections is the number of election timeouts without a leader after which a member queries the
-// others.
+// queryAfterElections is the number of election timeouts without a leader after which a member
+// queries the others.
 const queryAfterElections = 2
 
 // quorum tracks the member list versions of the other members.
 type quorum struct {
-	// queryBase is one less than the number of this incarnation's first query. lastQuery is the
-	// number of the latest query.
-	queryBase, lastQuery uint64
+	// queryBase is one less than the number of this incarnation's first query.
+	queryBase uint64
+	// lastQuery is the number of the latest query.
+	lastQuery uint64
 	// responses holds each other member's latest response since the list last changed.
 	responses map[uint64]queryResponse
 	// durableVersion is the version of the list on this member's disk.
 	durableVersion uint64
-	// received is a newer member list that arrived in this step. adopted is a member list that the
-	// Raft group already uses although this member has not applied it. Both are normally nil.
-	received, adopted *ordealpb.PDMembers
+	// received is a newer member list that arrived in this step, or nil.
+	received *ordealpb.PDMembers
+	// adopted is a member list that the Raft group already uses although this member has not
+	// applied it. It is normally nil.
+	adopted *ordealpb.PDMembers
 	// lastLeaderTick is the last tick at which this member had a leader or queried the others.
 	lastLeaderTick uint64
 }
 
-// queryResponse is a response to a quorum query: the query's number, the list version on the sender's
-// disk, and the arrival tick.
-type queryResponse struct{ query, version, receivedTick uint64 }
+// queryResponse is a response to a quorum query.
+type queryResponse struct {
+	// query is the highest query number that the sender has responded to.
+	query uint64
+	// version is the version of the member list on the sender's disk.
+	version uint64
+	// receivedTick is the tick at which the response arrived.
+	receivedTick uint64
+}
 
 // newQuorum numbers queries from a random start, so that delayed responses to an earlier
 // incarnation are ignored.
@@ -82,9 +91,9 @@ func (r *replica) sendQuery() {
 	}
 }
 
-// respondToQuery responds to the query in p, if any. A removed member that still sends Raft messages gets
-// the newest list without a query. A member with an empty disk does not respond, since it may be a
-// voter that has lost its disk.
+// respondToQuery responds to the query in p, if any. A removed member that still sends Raft
+// messages gets the newest list without a query. A member with an empty disk does not respond,
+// since it may be a voter that has lost its disk.
 func (r *replica) respondToQuery(from uint64, p *ordealpb.PDPacket) {
 	if r.isEmpty() || p.GetQuestion() == 0 && (len(p.GetRaft()) == 0 || !r.wasRemoved(from)) {
 		return
@@ -122,6 +131,8 @@ func (r *replica) hasQuorum(list *ordealpb.PDMembers, since uint64) bool {
 	return confirmed > voters/2
 }
 
+// countConfirmations returns the number of voters in list that count toward hasQuorum, and the
+// number of all its voters. This member needs no response, only a sync of its own disk.
 func (r *replica) countConfirmations(list *ordealpb.PDMembers, since uint64) (confirmed, voters int) {
 	version := r.newestMembers().GetVersion()
 	ids := confState(list).GetVoters()

@@ -24,10 +24,12 @@ const (
 // exceeds the transaction safe point, since transactions may still read older versions, and neither
 // advances past a barrier.
 func (m *Member) advanceSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGCStateResponse, error) {
-	old, second := m.safePoints, int64(time.Duration(m.now.Add(m.cfg.ClockOrigin))/time.Second)
+	old := m.safePoints
+	second := int64(time.Duration(m.now.Add(m.cfg.ClockOrigin)) / time.Second)
 	ttlStart := second + 1 // exclude the current second, so that a barrier lasts its full TTL
 	now := &pdpb.GCState{TxnSafePoint: old.GetTxnSafePoint()}
 	limit := uint64(math.MaxUint64)
+	// Keep the barriers that have not expired and that the request does not replace or delete.
 	for _, b := range old.GetGcBarriers() {
 		if b.GetTtlSeconds() > second && b.GetBarrierId() != req.GetBarrier().GetBarrierId() {
 			now.GcBarriers = append(now.GcBarriers, b)
@@ -37,8 +39,10 @@ func (m *Member) advanceSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGC
 	if b := req.GetBarrier(); b.GetTtlSeconds() > 0 {
 		// A barrier without an ID would be deleted by the next request that has no barrier.
 		if b.GetBarrierId() == "" || b.GetBarrierTs() < old.GetTxnSafePoint() || len(now.GetGcBarriers()) >= gcBarriersMax {
-			return nil, requestErrorf(pdpb.ErrorType_INVALID_VALUE, "invalid GC barrier %q at %d: it must have an ID and be at or above the safe point %d, "+
-				"and at most %d barriers may exist", b.GetBarrierId(), b.GetBarrierTs(), old.GetTxnSafePoint(), gcBarriersMax)
+			return nil, requestErrorf(pdpb.ErrorType_INVALID_VALUE,
+				"invalid GC barrier %q at %d: it must have an ID and be at or above the safe point %d, "+
+					"and at most %d barriers may exist",
+				b.GetBarrierId(), b.GetBarrierTs(), old.GetTxnSafePoint(), gcBarriersMax)
 		}
 		b = proto.CloneOf(b)
 		b.TtlSeconds = ttlStart + min(b.GetTtlSeconds(), math.MaxInt64-ttlStart)
@@ -51,6 +55,7 @@ func (m *Member) advanceSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGC
 		m.safePoints = now
 		m.outbox.put(engine.PDKey(keySafePoints), wire.Marshal(now))
 	}
+	// The response has remaining lifetimes instead of expiry times.
 	result := proto.CloneOf(now)
 	for _, b := range result.GetGcBarriers() {
 		b.TtlSeconds -= ttlStart

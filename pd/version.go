@@ -18,10 +18,10 @@ import (
 	"ordeal/world"
 )
 
-// The cluster version is one of PD's keys. A new cluster starts at the oldest version that its first
-// leader supports. Stores and members report their supported versions continually, and the leader
-// raises the cluster version once all of them have recently reported a higher one. A node that is
-// down therefore holds the version back until it returns or is removed.
+// The cluster version is one of PD's keys. A new cluster starts at the oldest version that its
+// first leader supports. Stores and members report their supported versions continually, and the
+// leader raises the cluster version once all of them have recently reported a higher one. A node
+// that is down therefore holds the version back until it returns or is removed.
 //
 // The entry that raises the version precedes all entries that depend on it, and a snapshot includes
 // it. A member that does not support the version stops there, at the latest.
@@ -47,8 +47,8 @@ func (reports versionReports) list() (all []*ordealpb.VersionReport) {
 	return all
 }
 
-// ClusterVersion returns the cluster version as of the applied index, or 0 if there is none yet. The
-// member may propose and write the formats of that version. It is also valid on followers.
+// ClusterVersion returns the cluster version as of the applied index, or 0 if there is none yet.
+// The member may propose and write the formats of that version. It is also valid on followers.
 func (m *Member) ClusterVersion() version.Version { return m.rep.version }
 
 // Versions returns the cluster version and the nodes' last reports. Only the leader has them.
@@ -75,8 +75,8 @@ func (r *replica) loadVersion() error {
 	return r.cfg.Versions.Check("the member's disk", r.version)
 }
 
-// adoptVersion adopts the cluster version if w writes it. It stops the member if this build does not
-// support that version.
+// adoptVersion adopts the cluster version if w writes it. It stops the member if this build does
+// not support that version.
 func (r *replica) adoptVersion(w *ordealpb.PDWrites) {
 	key := engine.PDKey(keyVersion)
 	for _, write := range w.GetWrites() {
@@ -105,13 +105,15 @@ func (r *replica) versionReport() *ordealpb.NodeVersions {
 // that wait in the outbox may carry it.
 func (m *Member) leaderVersion() version.Version { return version.Version(m.version.GetVersion()) }
 
+// saveVersion adds the cluster version to this step's log entry. If held is set, the version is not
+// raised automatically.
 func (m *Member) saveVersion(v version.Version, held bool) {
 	m.version = &ordealpb.ClusterVersion{Version: uint32(v), Held: held}
 	m.outbox.put(engine.PDKey(keyVersion), wire.Marshal(m.version))
 }
 
-// initVersion runs on a new leader. It sets the version of a new cluster. A PD that is being rebuilt
-// gets the version from the stores instead.
+// initVersion runs on a new leader. It sets the version of a new cluster. A PD that is being
+// rebuilt gets the version from the stores instead.
 func (m *Member) initVersion() {
 	if m.leaderVersion() == 0 && m.rebuild == nil {
 		m.saveVersion(m.cfg.Versions.Oldest, false)

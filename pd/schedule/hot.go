@@ -22,10 +22,14 @@ func BalanceHot(in Input) *Operator {
 	return in.balanceWrites()
 }
 
+// readLoad returns the bytes per second that a store's leaders read once the running operators
+// finish.
 func (in Input) readLoad(s *core.StoreInfo) int64 {
 	return int64(s.Counts.ReadLoad) + in.Running.stores[s.ID()].read
 }
 
+// writeLoad returns the bytes per second that a store's peers write once the running operators
+// finish.
 func (in Input) writeLoad(s *core.StoreInfo) int64 {
 	return int64(s.Counts.WriteLoad) + in.Running.stores[s.ID()].write
 }
@@ -43,6 +47,8 @@ func (in Input) hotRegions(store uint64, roles []core.Role, load func(*core.Regi
 	return out
 }
 
+// balanceReads transfers the hottest leader that it can from the store with the highest read load
+// to the least loaded eligible store. It returns nil if no transfer improves the balance.
 func (in Input) balanceReads() *Operator {
 	read := func(r *core.RegionInfo) uint64 { return r.Load.ReadBytes }
 	targets := in.rankStores(in.readLoad, filterNotUp, filterTransferLimit, filterSlow, filterEvicting)
@@ -67,6 +73,8 @@ func (in Input) balanceReads() *Operator {
 	return nil
 }
 
+// balanceWrites is like balanceReads for the write load. It moves a peer, since a leader transfer
+// does not change which stores apply the writes.
 func (in Input) balanceWrites() *Operator {
 	written := func(r *core.RegionInfo) uint64 { return r.Load.WriteBytes }
 	targets := in.rankStores(in.writeLoad, balanceFilters...)

@@ -14,7 +14,8 @@ func EvictLeader(in Input, store uint64) *Operator {
 		if to == 0 || in.leaderPenalty(in.Snapshot.Store(to)) != 0 {
 			continue
 		}
-		if op := in.planTransfer(r, KindEvictLeader, store, to, fmt.Sprintf("s%d is evicting leaders", store)); op != nil {
+		reason := fmt.Sprintf("s%d is evicting leaders", store)
+		if op := in.planTransfer(r, KindEvictLeader, store, to, reason); op != nil {
 			return op
 		}
 	}
@@ -30,7 +31,8 @@ func GrantLeader(in Input, store uint64) *Operator {
 	}
 	regions := in.candidates(store, core.RoleFollower, func(r *core.RegionInfo) bool { return in.hasLiveLeader(r) })
 	for _, r := range regions {
-		if op := in.planTransfer(r, KindGrantLeader, r.LeaderStore(), store, fmt.Sprintf("s%d is granted leaders", store)); op != nil {
+		reason := fmt.Sprintf("s%d is granted leaders", store)
+		if op := in.planTransfer(r, KindGrantLeader, r.LeaderStore(), store, reason); op != nil {
 			return op
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"ordeal/pd/core"
 )
 
-// rangeChanger marks steps that change their region's range. For these, a higher version does not mean
-// that the operator is stale.
+// rangeChanger marks steps that change their region's range. For these, a higher version does not
+// mean that the operator is stale.
 type rangeChanger interface{ reshapes() }
 
 // SplitRegion is a step that splits a region at a key chosen by its leader. It is done when the
@@ -19,10 +19,12 @@ type rangeChanger interface{ reshapes() }
 type SplitRegion struct {
 	// Version is the region's version when the operator was created.
 	Version uint64
-	// BytesMin and KeysMin are the split thresholds. They are 0 if disabled or if the region is
-	// split for another reason. The reported size may be an overestimate; the step is canceled if
-	// the region turns out to be below the thresholds.
-	BytesMin, KeysMin uint64
+	// BytesMin is the size threshold, or 0 if it is disabled or the region is split for another
+	// reason. The reported size may be an overestimate; the step is canceled if the region turns
+	// out to be below both thresholds.
+	BytesMin uint64
+	// KeysMin is like BytesMin, for the key count.
+	KeysMin uint64
 }
 
 func (SplitRegion) reshapes() {}
@@ -62,7 +64,8 @@ type MergeInto struct {
 	// Version is the region's version when the operator was created. The version increases when the
 	// region is frozen for the merge (PrepareMerge), and again if the merge is rolled back.
 	Version uint64
-	Target  *metapb.Region
+	// Target is the neighbor as planned. The merge does not start if its epoch has changed.
+	Target *metapb.Region
 }
 
 func (MergeInto) reshapes() {}
@@ -94,6 +97,7 @@ func (m MergeInto) CheckInProgress(s *core.Snapshot, r *core.RegionInfo) string 
 	return ""
 }
 
+// hasStarted reports whether r's version has changed, which PrepareMerge does first.
 func (m MergeInto) hasStarted(r *core.RegionInfo) bool {
 	return r.Region.GetRegionEpoch().GetVersion() != m.Version
 }
@@ -104,6 +108,7 @@ func (m MergeInto) isRolledBack(r *core.RegionInfo) bool {
 	return r.Region.GetRegionEpoch().GetVersion() > m.Version+1
 }
 
+// confChanges always allows for the increment by PrepareMerge.
 func (MergeInto) confChanges(*core.RegionInfo) uint64 { return 1 }
 
 func (m MergeInto) writeCommand(r *core.RegionInfo, cmd *pdpb.RegionHeartbeatResponse) bool {

@@ -24,7 +24,8 @@ const (
 	fileBytesMax = 256 << 20
 	// retryTimeout is how long a backup or restore retries without progress before it fails.
 	retryTimeout = time.Minute
-	// retryDelay is the delay between two attempts, each of which includes the client's own retries.
+	// retryDelay is the delay between two attempts, each of which includes the client's own
+	// retries.
 	retryDelay = 100 * time.Millisecond
 	// progressInterval is the interval between progress reports.
 	progressInterval = 2 * time.Second
@@ -55,8 +56,8 @@ const (
 type Stall struct {
 	// From is the key at which the job is stalled.
 	From []byte
-	// To is the end of the job's range, or empty if it has no end. The job cannot finish without all
-	// regions in [From, To).
+	// To is the end of the job's range, or empty if it has no end. The job cannot finish without
+	// all regions in [From, To).
 	To []byte
 	// Duration is the time since the job last made progress.
 	Duration time.Duration
@@ -71,13 +72,15 @@ var ErrStalled = fmt.Errorf("no progress for %v", retryTimeout)
 type Job struct {
 	Proc   world.Proc
 	Client Client
-	// Cluster is the ID of Client's cluster. ClusterNamed indicates that the user selected the
-	// cluster explicitly by that ID.
-	Cluster      uint64
+	// Cluster is the ID of Client's cluster.
+	Cluster uint64
+	// ClusterNamed indicates that the user selected the cluster explicitly by that ID. Only then
+	// may a restore replace data with a backup of another cluster.
 	ClusterNamed bool
 	// Dir is the backup directory.
 	Dir string
-	// Progress, if not nil, is called periodically with the totals copied so far and the current key.
+	// Progress, if not nil, is called periodically with the totals copied so far and the current
+	// key.
 	Progress func(Total, []byte)
 	// CheckProgress is like Progress, for PhaseVerify and PhaseCompare, which copy nothing.
 	CheckProgress func(Total, []byte)
@@ -93,6 +96,7 @@ type Job struct {
 	// MiB.
 	FileBytesMax int64
 
+	// lastProgress is the time of the last progress report.
 	lastProgress world.Time
 }
 
@@ -156,6 +160,8 @@ func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 		j.beginPhase(PhaseBackUp, Total{})
 	}
 	for err == nil && m.Unfinished {
+		// The manifest lists a file only once that file is durable, so a crash loses at most one
+		// file.
 		if err = j.writeNextFile(ctx, &m); err == nil {
 			err = m.write(j.Dir)
 		}
@@ -188,11 +194,11 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 	case !m.Unfinished:
 		return m, fmt.Errorf("%s already contains a backup from %s; use another directory", j.Dir, m.Ended.Format(time.DateTime))
 	case j.isOtherCluster(m):
-		return m, fmt.Errorf("%s contains an unfinished backup of cluster %d, not %d; resume it on that cluster or use "+
-			"another directory", j.Dir, m.Cluster, j.Cluster)
+		return m, fmt.Errorf("%s contains an unfinished backup of cluster %d, not %d; "+
+			"resume it on that cluster or use another directory", j.Dir, m.Cluster, j.Cluster)
 	case !bytes.Equal(m.From, from) || !bytes.Equal(m.To, to):
-		return m, fmt.Errorf("%s contains an unfinished backup of another range, %s; specify that range or use another directory", j.Dir,
-			formatRange(m.From, m.To))
+		return m, fmt.Errorf("%s contains an unfinished backup of another range, %s; "+
+			"specify that range or use another directory", j.Dir, formatRange(m.From, m.To))
 	}
 	return m, removeTempFiles(j.Dir)
 }
@@ -202,7 +208,9 @@ func (j *Job) isOtherCluster(m Manifest) bool { return m.Cluster != 0 && m.Clust
 
 // removeTempFiles removes the temporary files of an interrupted backup.
 func removeTempFiles(dir string) error {
-	left, err := filepath.Glob(filepath.Join(strings.NewReplacer("*", `\*`, "?", `\?`, "[", `\[`).Replace(dir), "*.new"))
+	// The directory's name must not be taken for a pattern.
+	escaped := strings.NewReplacer("*", `\*`, "?", `\?`, "[", `\[`).Replace(dir)
+	left, err := filepath.Glob(filepath.Join(escaped, "*.new"))
 	for _, path := range left {
 		err = errors.Join(err, os.Remove(path))
 	}
@@ -254,7 +262,9 @@ func (j *Job) writeNextFile(ctx context.Context, m *Manifest) (err error) {
 	m.add(f.Total)
 	m.Next = next
 	if last {
-		m.Unfinished, m.Next, m.Ended = false, nil, j.Now().UTC()
+		m.Unfinished = false
+		m.Next = nil
+		m.Ended = j.Now().UTC()
 	}
 	return nil
 }

@@ -38,22 +38,27 @@ func (p pair) bytes() int64 { return int64(len(p.Key) + len(p.Value)) }
 
 // fileWriter writes one data file under a temporary name, and renames it when it is complete.
 type fileWriter struct {
-	dir        string
-	file       File
-	f          *os.File
+	dir string
+	// file is the manifest entry. Its size and checksum are set by finish.
+	file File
+	f    *os.File
+	// sum hashes the compressed bytes, so that sha256sum can verify the file.
 	sum        hash.Hash
 	compressor *zstd.Encoder
-	line       []byte
+	// line is a buffer that is reused for each pair.
+	line []byte
 }
 
+// newFileWriter creates the data file with the given index, counting from 0. The caller must call
+// finish or abort.
 func newFileWriter(dir string, number int) (*fileWriter, error) {
 	w := &fileWriter{dir: dir, file: File{Name: fileName(number)}, sum: sha256.New()}
 	var err error
 	if w.f, err = os.Create(filepath.Join(dir, w.file.Name+".new")); err != nil {
 		return nil, err
 	}
-	w.compressor, err = zstd.NewWriter(io.MultiWriter(w.f, w.sum), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-		zstd.WithWindowSize(windowBytesMax/2))
+	w.compressor, err = zstd.NewWriter(io.MultiWriter(w.f, w.sum),
+		zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(windowBytesMax/2))
 	return w, err
 }
 
@@ -68,7 +73,7 @@ func (w *fileWriter) write(pairs []*kvrpcpb.KvPair) error {
 		if _, err := w.compressor.Write(w.line); err != nil {
 			return err
 		}
-		w.file.add(Total{1, int64(len(p.GetKey()) + len(p.GetValue()))})
+		w.file.add(Total{Pairs: 1, Bytes: int64(len(p.GetKey()) + len(p.GetValue()))})
 	}
 	return nil
 }
@@ -111,6 +116,7 @@ func (want File) read(dir string, f func(pair) error) error {
 	if err != nil && !errors.As(err, new(*corruptionError)) {
 		return err
 	}
+	// Read to the end, so that the checksum covers any trailing bytes.
 	if _, errRest := io.Copy(io.Discard, compressed); err == nil {
 		err = errRest
 	}
@@ -145,7 +151,7 @@ func readPairs(r io.Reader, f func(pair) error) (got Total, err error) {
 		if err := f(p); err != nil {
 			return got, err
 		}
-		got.add(Total{1, p.bytes()})
+		got.add(Total{Pairs: 1, Bytes: p.bytes()})
 	}
 	if err := lines.Err(); err != nil {
 		return got, &corruptionError{err.Error()}

@@ -13,16 +13,17 @@ import (
 )
 
 const (
-	// kind and version identify the manifest format. The version increases whenever older programs
-	// can no longer read a backup.
-	kind, version = "ordeal backup", 2
-	manifestFile  = "manifest.json"
+	// kind identifies a file as a manifest.
+	kind = "ordeal backup"
+	// version increases whenever older programs can no longer read a backup.
+	version      = 2
+	manifestFile = "manifest.json"
 	// manifestBytesMax is the maximum size of a manifest. 4 MiB describe about 10,000 files of 256
 	// MiB each.
 	manifestBytesMax = 4 << 20
 	// consistency is the description of the backup's consistency that is stored in the manifest.
-	consistency = "Each page of up to 4 MiB is a snapshot of one region, taken between began and ended. Writes may occur " +
-		"between two pages."
+	consistency = "Each page of up to 4 MiB is a snapshot of one region, taken between began and ended. " +
+		"Writes may occur between two pages."
 )
 
 // Manifest describes the contents of a backup.
@@ -33,14 +34,19 @@ type Manifest struct {
 	// Cluster is the ID of the source cluster. It is 0 in version 1.
 	Cluster uint64 `json:"cluster_id,omitempty,string"`
 	// From and To delimit the key range [From, To). An empty To means no upper bound.
-	From  []byte    `json:"from"`
-	To    []byte    `json:"to"`
+	From []byte `json:"from"`
+	To   []byte `json:"to"`
+	// Began is the time at which the backup was first started, in UTC.
 	Began time.Time `json:"began"`
+	// Ended is the time at which it was completed, or zero while it is unfinished.
 	Ended time.Time `json:"ended"`
-	// Unfinished is set while the backup is incomplete. Next is the key at which it resumes.
-	Unfinished bool   `json:"unfinished,omitempty"`
-	Next       []byte `json:"next,omitempty"`
+	// Unfinished is set while the backup is incomplete.
+	Unfinished bool `json:"unfinished,omitempty"`
+	// Next is the key at which an unfinished backup resumes.
+	Next []byte `json:"next,omitempty"`
+	// Total is the sum over Files.
 	Total
+	// Files lists the complete data files, in key order.
 	Files []File `json:"files"`
 	// Sum is the SHA-256 of the manifest without this field.
 	Sum string `json:"sum,omitempty"`
@@ -61,8 +67,9 @@ func (t *Total) add(o Total) {
 type File struct {
 	Name string `json:"name"`
 	Total
-	// Size is the size of the compressed file in bytes, and SHA256 is its checksum.
-	Size   int64  `json:"size"`
+	// Size is the size of the compressed file in bytes.
+	Size int64 `json:"size"`
+	// SHA256 is the checksum of the compressed file, in hexadecimal.
 	SHA256 string `json:"sha256"`
 }
 
@@ -109,8 +116,8 @@ func commitFile(f *os.File, path string, err error) error {
 // ErrNotFound indicates that a directory contains no backup.
 var ErrNotFound = errors.New("no backup found")
 
-// Read returns the manifest in dir, which may describe an unfinished backup. It returns ErrNotFound if
-// there is no manifest.
+// Read returns the manifest in dir, which may describe an unfinished backup. It returns ErrNotFound
+// if there is no manifest.
 func Read(dir string) (Manifest, error) {
 	path := filepath.Join(dir, manifestFile)
 	info, err := os.Stat(path)
@@ -136,6 +143,7 @@ func Read(dir string) (Manifest, error) {
 
 // parse decodes and validates a manifest. Its error messages are meant to follow the file name.
 func parse(text []byte) (m Manifest, err error) {
+	// Check the version first, so that a newer format is not reported as corruption.
 	var begin struct {
 		Kind    string `json:"kind"`
 		Version int    `json:"version"`
@@ -150,6 +158,8 @@ func parse(text []byte) (m Manifest, err error) {
 	if err := json.Unmarshal(text, &m); err != nil || m.Sum != m.sum() {
 		return m, errors.New("is corrupt: checksum mismatch; use another copy of the backup")
 	}
+	// Accept only the expected names, so that a manifest cannot refer to files outside its
+	// directory.
 	for i, f := range m.Files {
 		if f.Name != fileName(i) {
 			return m, fmt.Errorf("lists file %q instead of %s; use another copy of the backup", f.Name, fileName(i))

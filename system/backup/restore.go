@@ -63,14 +63,16 @@ func (m Manifest) checkUnlistedFiles(dir string) error {
 		return err
 	}
 	for _, entry := range found {
-		if entry.Name() != manifestFile && !slices.ContainsFunc(m.Files, func(f File) bool { return f.Name == entry.Name() }) {
+		listed := slices.ContainsFunc(m.Files, func(f File) bool { return f.Name == entry.Name() })
+		if entry.Name() != manifestFile && !listed {
 			return fmt.Errorf("unexpected file %s in the backup directory; move it elsewhere", entry.Name())
 		}
 	}
 	return nil
 }
 
-// restoreRoundsMax is the number of times that a restore checks the cluster and writes the missing pairs.
+// restoreRoundsMax is the number of times that a restore checks the cluster and writes the missing
+// pairs.
 const restoreRoundsMax = 5
 
 // Restore verifies the backup in j.Dir and writes it to the cluster. The key range must contain no
@@ -90,8 +92,8 @@ func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 		return ctx.Err()
 	})
 	if err == nil && replace && j.isOtherCluster(m) && !j.ClusterNamed {
-		err = fmt.Errorf("the backup is from cluster %d, and replace would delete data in cluster %d; to confirm, add -cluster=%[2]d",
-			m.Cluster, j.Cluster)
+		err = fmt.Errorf("the backup is from cluster %d, and replace would delete data in cluster %d; "+
+			"to confirm, add -cluster=%[2]d", m.Cluster, j.Cluster)
 	}
 	if err == nil && replace {
 		err = j.clearRange(ctx, m)
@@ -128,7 +130,8 @@ func (j *Job) write(ctx context.Context, m Manifest, from int64) error {
 				err = j.writeBatch(ctx, batch, m.To, seen)
 				batch, batchBytes = batch[:0], 0
 			}
-			if seen.add(Total{1, p.bytes()}); seen.Pairs > from {
+			seen.add(Total{Pairs: 1, Bytes: p.bytes()})
+			if seen.Pairs > from {
 				batch = append(batch, &kvrpcpb.KvPair{Key: p.Key, Value: p.Value})
 				batchBytes += p.bytes()
 			}
@@ -162,7 +165,8 @@ func (j *Job) clearRange(ctx context.Context, m Manifest) (err error) {
 	for next, progressed := m.From, true; progressed && err == nil; {
 		err = j.retry(ctx, next, m.To, func() error {
 			done, _, err := j.Client.DeleteRange(next, m.To)
-			if progressed = err != nil && bytes.Compare(done, next) > 0; progressed {
+			progressed = err != nil && bytes.Compare(done, next) > 0
+			if progressed {
 				next = done
 				return nil
 			}
@@ -178,7 +182,10 @@ func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (prefix int64, err
 	j.beginPhase(PhaseCompare, m.Total)
 	var seen Total
 	var page []*kvrpcpb.KvPair // the cluster's next pairs
-	next, last, gap := m.From, false, false
+	next, last := m.From, false
+	// gap is set once a pair of the backup is missing. The comparison still continues, to find
+	// foreign data.
+	gap := false
 	// fill leaves the page empty only if the cluster has no more keys.
 	fill := func() (err error) {
 		for len(page) == 0 && !last && err == nil {
@@ -219,6 +226,7 @@ func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (prefix int64, err
 }
 
 func rangeNotEmptyError(m Manifest, key []byte) error {
-	return fmt.Errorf("the cluster contains other data in the backup's range (%s), such as key %s; specify replace to delete all keys "+
-		"in the range, or restore into an empty cluster", formatRange(m.From, m.To), region.FormatKey(key))
+	return fmt.Errorf("the cluster contains other data in the backup's range (%s), such as key %s; "+
+		"specify replace to delete all keys in the range, or restore into an empty cluster",
+		formatRange(m.From, m.To), region.FormatKey(key))
 }

@@ -94,6 +94,7 @@ func (c *Client) LeaveJoint(r *metapb.Region) (*metapb.Region, error) {
 	return c.changePeers(r, &ordealpb.ChangePeerV2Request{}, "leave joint configuration")
 }
 
+// changePeers sends a joint change. A body without changes leaves the joint configuration.
 func (c *Client) changePeers(r *metapb.Region, body *ordealpb.ChangePeerV2Request, label string) (*metapb.Region, error) {
 	req := &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeerV2{ChangePeerV2: body}}
 	return c.changeRegion(r, label+" in "+region.Format(r), req)
@@ -172,6 +173,7 @@ func (o *op) sendRegionChange(e *entry, req *ordealpb.AdminRequest) (*ordealpb.R
 	return resp, f
 }
 
+// sendAdmin makes one attempt of an admin request. It overwrites the request's context with e's.
 func (o *op) sendAdmin(e *entry, req *ordealpb.AdminRequest) (*ordealpb.Response, *failure) {
 	req.Context = e.context()
 	return o.send(e, req)

@@ -35,6 +35,7 @@ func (c *Client) BatchGet(keys [][]byte) ([]Value, []*ordealpb.ServedAt, error) 
 	for rest := keys; len(rest) > 0; {
 		var left [][]byte
 		resp, err := o.sendToKey(rest[0], func(e *entry) wire.Call {
+			// Divide the keys again for each attempt, since the region may have changed.
 			get := &kvrpcpb.RawBatchGetRequest{Context: o.context(e)}
 			left = nil
 			for _, k := range rest {

@@ -19,7 +19,10 @@ type Caller interface {
 	Now() world.Time
 	Rand() *rand.Rand
 	Sleep(time.Duration)
+	// CallStore sends one call to a store. A region error is part of the response. Only
+	// world.ErrRefused means that the call had no effect.
 	CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error)
+	// CallPD sends one request to a PD member, without following redirects.
 	CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error)
 }
 

@@ -58,12 +58,14 @@ type Options struct {
 	// operation fails with ErrNotExecuted instead of risking an unknown outcome. The default is
 	// 1/20 of the smaller of CallTimeout and OpTimeout, and it never exceeds either.
 	AttemptMin time.Duration
-	// BackoffMin and BackoffMax are the initial and maximum delay between attempts. The delay
-	// doubles each time, and is randomly reduced by up to half. The defaults are 2ms and 200ms.
-	BackoffMin, BackoffMax time.Duration
-	// ImmediateRetriesMax is the number of times that an operation retries without backoff after receiving
-	// new routing information. It keeps two stores that redirect to each other from causing a busy
-	// loop. The default is 3.
+	// BackoffMin is the initial delay between attempts. The delay doubles each time, and is
+	// randomly reduced by up to half. The default is 2ms.
+	BackoffMin time.Duration
+	// BackoffMax is the maximum delay between attempts. The default is 200ms.
+	BackoffMax time.Duration
+	// ImmediateRetriesMax is the number of times that an operation retries without backoff after
+	// receiving new routing information. It keeps two stores that redirect to each other from
+	// causing a busy loop. The default is 3.
 	ImmediateRetriesMax int
 	// ReadFrom selects the peers that serve reads. The default is Leader.
 	ReadFrom ReadFrom
@@ -87,6 +89,7 @@ const (
 // replicaTriesMax is the number of random peers that an AnyReplica read tries before the leader.
 const replicaTriesMax = 3
 
+// withDefaults returns o with defaults in place of zero and negative values.
 func (o Options) withDefaults() Options {
 	or := func(d *time.Duration, def time.Duration) {
 		if *d <= 0 {
@@ -111,10 +114,12 @@ type Client struct {
 	p    Caller
 	opts Options
 
+	// pd tracks PD's members and its presumed leader.
 	pd        pdleader.Finder
 	clusterID uint64
 
-	cache  cache
+	cache cache
+	// stores caches the addresses of stores, by ID.
 	stores map[uint64]storeAddr
 	// servedBy is the store that sent the last successful response.
 	servedBy uint64
@@ -213,6 +218,8 @@ func (c *Client) CompareAndDelete(key, expect []byte) (
 	return c.compare("compare-and-delete", &kvrpcpb.RawCASRequest{Key: key, PreviousValue: expect, Delete: true})
 }
 
+// compare executes a conditional write. Like any write, it is not retried if its outcome is
+// unknown, because a second attempt would compare against the result of the first.
 func (c *Client) compare(label string, req *kvrpcpb.RawCASRequest) (
 	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
 ) {

@@ -45,6 +45,8 @@ func (c *Client) CollectGarbage(keep time.Duration) error {
 			return err
 		}
 	}
+	// All locks before the transaction safe point are now resolved, so its versions may be
+	// collected.
 	if keep > 0 {
 		_, err = c.SafePoints(&pdpb.GCState{GcSafePoint: points.GetTxnSafePoint()}, nil)
 	}
@@ -67,7 +69,8 @@ func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (n
 	if err := c.resolveAll(got.GetLocks()); err != nil {
 		return nil, false, err
 	}
-	if next = got.GetNextKey(); len(next) == 0 && len(got.GetRegions()) > 0 {
+	next = got.GetNextKey()
+	if len(next) == 0 && len(got.GetRegions()) > 0 {
 		next = got.GetRegions()[0].GetEndKey()
 	}
 	if len(next) > 0 && bytes.Compare(next, from) <= 0 {

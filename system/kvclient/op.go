@@ -34,22 +34,30 @@ type failure struct {
 type op struct {
 	c     *Client
 	class opClass
+	// label and key describe the operation in errors, as in: get "a".
 	label string
 	key   []byte
-
-	start, deadline  world.Time
-	attempts, parts  int
-	timeouts         int
+	start world.Time
+	// deadline is the time at which the operation fails. A transaction may extend it.
+	deadline world.Time
+	// attempts counts the attempts of all parts.
+	attempts int
+	// parts counts the calls of run, such as one for each page of a scan.
+	parts int
+	// timeouts counts the attempts to which a store did not respond in time.
+	timeouts int
+	// immediateRetries counts the current part's retries without backoff.
 	immediateRetries int
-	// notFound counts RegionNotFound errors.
+	// notFound counts the current part's RegionNotFound errors.
 	notFound int
-	backoff  time.Duration
-	// replica is the peer that this attempt uses instead of the leader, or nil. replicas counts
-	// such attempts.
-	replica  *metapb.Peer
+	// backoff is the next delay, before jitter.
+	backoff time.Duration
+	// replica is the peer that this attempt uses instead of the leader, or nil.
+	replica *metapb.Peer
+	// replicas counts such attempts in the current part.
 	replicas int
-	// indeterminate is set if an earlier attempt of a retried request may have taken effect, or may still
-	// do so.
+	// indeterminate is set if an earlier attempt of a retried request may have taken effect, or may
+	// still do so.
 	indeterminate bool
 }
 
@@ -63,6 +71,7 @@ const busyTriesMax = 8
 // next heartbeat, which a hibernating region sends only once a minute.
 const notFoundMax = 3
 
+// newOp starts an operation, whose timeout runs from now. what and key appear in its errors.
 func (c *Client) newOp(cl opClass, what string, key []byte) *op {
 	now := c.p.Now()
 	c.last = &op{
@@ -104,18 +113,24 @@ func (o *op) run(attempt func() *failure) error {
 		if f == nil {
 			// The next part of the operation, if there is one, goes to another region and starts
 			// without a backoff.
-			o.immediateRetries, o.replicas, o.notFound, o.backoff = 0, 0, 0, o.c.opts.BackoffMin
+			o.immediateRetries = 0
+			o.replicas = 0
+			o.notFound = 0
+			o.backoff = o.c.opts.BackoffMin
 			return nil
 		}
-		if last = f; f.cause == timedOut {
+		last = f
+		if f.cause == timedOut {
 			o.timeouts++
 		}
 		act := f.cause.actions[o.class]
 		if f.cause == regionNotFound {
-			if o.notFound++; o.notFound > notFoundMax {
+			o.notFound++
+			if o.notFound > notFoundMax {
 				act = nextPeer
 			}
 		}
+		// The failure of a random replica is no reason to give up on the cached leader.
 		if o.replica == nil || act != nextPeer {
 			o.updateRoute(act, f.entry)
 		}
@@ -141,7 +156,10 @@ func (o *op) run(attempt func() *failure) error {
 func (o *op) countBusy(f *failure) {
 	if f.cause != serverIsBusy {
 		f.entry.busyErrors = 0
-	} else if f.entry.busyErrors++; f.entry.busyErrors == busyTriesMax {
+		return
+	}
+	f.entry.busyErrors++
+	if f.entry.busyErrors == busyTriesMax {
 		o.updateRoute(nextPeer, f.entry)
 	}
 }
@@ -189,6 +207,9 @@ func outOfTimeFailure(left time.Duration) *failure {
 	return &failure{cause: outOfTime, err: fmt.Errorf("only %v left for the next request", max(left, 0))}
 }
 
+// finalError returns the error with which the operation fails. It wraps the last failure and as,
+// which is ErrNotExecuted or ErrOutcomeUnknown. If an earlier attempt may have taken effect, the
+// outcome is unknown regardless of as.
 func (o *op) finalError(as error, last *failure) error {
 	what := o.label
 	if len(o.key) > 0 {
@@ -213,7 +234,8 @@ func (o *op) finalError(as error, last *failure) error {
 func (o *op) context(e *entry) *kvrpcpb.Context {
 	ctx := e.context()
 	peers := e.region.GetPeers()
-	if o.replica = nil; o.class != read || o.c.opts.ReadFrom != AnyReplica || o.replicas >= replicaTriesMax || len(peers) == 0 {
+	o.replica = nil
+	if o.class != read || o.c.opts.ReadFrom != AnyReplica || o.replicas >= replicaTriesMax || len(peers) == 0 {
 		return ctx
 	}
 	o.replicas++
@@ -267,11 +289,12 @@ func (o *op) send(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 	return resp, nil
 }
 
-// applyRegionError updates the cache with the regions and the leader in a region error from storeID. It
-// reports whether the next attempt will use another peer or epoch.
+// applyRegionError updates the cache with the regions and the leader in a region error from
+// storeID. It reports whether the next attempt will use another peer or epoch.
 func (c *Client) applyRegionError(e *entry, storeID uint64, regionErr *errorpb.Error) bool {
 	if hint := regionErr.GetNotLeader().GetLeader(); hint.GetStoreId() != 0 && hint.GetId() != e.leader.GetId() {
-		e.leader, e.busyErrors = hint, 0
+		e.leader = hint
+		e.busyErrors = 0
 		return true
 	}
 	if n := regionErr.GetStoreNotMatch(); n != nil {

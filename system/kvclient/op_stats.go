@@ -4,9 +4,10 @@ import "time"
 
 // OpStats describes the requests made by one operation.
 type OpStats struct {
-	// Attempts is the total number of attempts, and Parts is the number of sub-operations, such as
-	// the regions of a scan.
-	Attempts, Parts int
+	// Attempts is the total number of attempts.
+	Attempts int
+	// Parts is the number of sub-operations, such as the regions of a scan.
+	Parts int
 	// Timeouts is the number of attempts to which a store did not respond in time.
 	Timeouts int
 	Took     time.Duration

@@ -74,7 +74,8 @@ func (c *Client) PDMembers() (members []uint64, leader uint64, err error) {
 // means that the transfer has started.
 func (c *Client) TransferPDLeader(member uint64) error {
 	req := &ordealpb.TransferPDLeaderRequest{MemberId: member}
-	_, err := callPD[*ordealpb.TransferPDLeaderResponse](c, fmt.Sprintf("transfer placement driver leadership to member %d", member), req)
+	label := fmt.Sprintf("transfer placement driver leadership to member %d", member)
+	_, err := callPD[*ordealpb.TransferPDLeaderResponse](c, label, req)
 	return err
 }
 
@@ -102,8 +103,8 @@ func (c *Client) Versions() (*ordealpb.VersionsResponse, error) {
 	return callPD[*ordealpb.VersionsResponse](c, "list versions", &ordealpb.VersionsRequest{})
 }
 
-// HoldVersion suspends or resumes the raising of the cluster version, and returns the same result as
-// [Client.Versions]. While the version is held, any node can return to a build that supports it.
+// HoldVersion suspends or resumes the raising of the cluster version, and returns the same result
+// as [Client.Versions]. While the version is held, any node can return to a build that supports it.
 func (c *Client) HoldVersion(hold bool) (*ordealpb.VersionsResponse, error) {
 	req := &ordealpb.VersionsRequest{Change: &ordealpb.VersionsRequest_Hold{Hold: hold}}
 	return callPD[*ordealpb.VersionsResponse](c, "change the hold on the cluster version", req)
@@ -136,6 +137,8 @@ func (o *op) locate(key []byte) (*entry, *failure) {
 	return e, nil
 }
 
+// getRegion makes one attempt to look up the region of key in PD. A gap in PD's regions is a
+// retryable failure, since it closes with the next heartbeat.
 func (o *op) getRegion(key []byte) (*pdpb.GetRegionResponse, *failure) {
 	req := &pdpb.GetRegionRequest{RegionKey: key}
 	got, f := pdCall[*pdpb.GetRegionResponse](o, req)
@@ -198,7 +201,8 @@ func callPD[B pdBody](c *Client, label string, body proto.Message) (B, error) {
 	o := c.newOp(read, label, nil)
 	err := o.run(func() (f *failure) {
 		got, f = pdCall[B](o, body)
-		o.indeterminate = o.indeterminate || f != nil && (f.cause == pdNoResponse || f.deposed) && changesPD(wire.Wrap(&ordealpb.PDRequest{}, body))
+		unanswered := f != nil && (f.cause == pdNoResponse || f.deposed)
+		o.indeterminate = o.indeterminate || unanswered && changesPD(wire.Wrap(&ordealpb.PDRequest{}, body))
 		return f
 	})
 	return got, err

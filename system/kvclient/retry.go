@@ -46,6 +46,7 @@ type failureCause struct {
 	actions [4]retryAction
 }
 
+// newCause returns a distinct cause, even if another one has the same actions.
 func newCause(onRead, onWrite, onSplit, onAdmin retryAction) *failureCause {
 	return &failureCause{[4]retryAction{read: onRead, write: onWrite, split: onSplit, admin: onAdmin}}
 }
@@ -54,10 +55,13 @@ func newCause(onRead, onWrite, onSplit, onAdmin retryAction) *failureCause {
 // its last three actions must be unknown.
 var (
 	// Errors returned by the store; see errorpb.
-	notLeaderHinted       = newCause(retryNow, retryNow, retryNow, retryNow) // NotLeader with a leader hint
-	notLeader             = newCause(nextPeer, nextPeer, nextPeer, nextPeer)
-	epochLearned          = newCause(retryNow, retryNow, retryNow, giveUp) // the region has changed, and the cache was updated
-	epochUnknown          = newCause(nextPeer, nextPeer, nextPeer, giveUp) // the epochs differ, but the store returned no newer region
+	// notLeaderHinted is a NotLeader with a leader hint.
+	notLeaderHinted = newCause(retryNow, retryNow, retryNow, retryNow)
+	notLeader       = newCause(nextPeer, nextPeer, nextPeer, nextPeer)
+	// epochLearned means that the region has changed, and that the cache was updated.
+	epochLearned = newCause(retryNow, retryNow, retryNow, giveUp)
+	// epochUnknown means that the epochs differ, but that the store returned no newer region.
+	epochUnknown          = newCause(nextPeer, nextPeer, nextPeer, giveUp)
 	regionNotFound        = newCause(refresh, refresh, refresh, nextPeer)
 	regionNotInitialized  = newCause(nextPeer, nextPeer, nextPeer, nextPeer)
 	keyNotInRegion        = newCause(refresh, refresh, refresh, giveUp)
@@ -71,22 +75,34 @@ var (
 	maxTSNotSynced        = newCause(wait, wait, wait, wait)
 	diskFull              = newCause(wait, wait, wait, wait)
 	undetermined          = newCause(nextPeer, unknown, unknown, unknown)
-	unknownReason         = newCause(nextPeer, unknown, unknown, unknown) // a region error from a newer protocol version
-	rejected              = newCause(giveUp, giveUp, giveUp, giveUp)      // the request is invalid
+	// unknownReason is a region error from a newer protocol version.
+	unknownReason = newCause(nextPeer, unknown, unknown, unknown)
+	// rejected means that the request is invalid.
+	rejected = newCause(giveUp, giveUp, giveUp, giveUp)
 
 	// Transport failures.
-	refused   = newCause(nextPeer, nextPeer, nextPeer, nextPeer) // the store did not receive the request
-	timedOut  = newCause(nextPeer, unknown, unknown, unknown)    // the store may have received the request, or may still receive it
-	reset     = newCause(nextPeer, unknown, unknown, unknown)    // the store may have received the request
-	malformed = newCause(nextPeer, unknown, unknown, unknown)    // the response was not of the expected kind
+
+	// refused means that the store did not receive the request.
+	refused = newCause(nextPeer, nextPeer, nextPeer, nextPeer)
+	// timedOut means that the store may have received the request, or may still receive it.
+	timedOut = newCause(nextPeer, unknown, unknown, unknown)
+	// reset means that the store may have received the request.
+	reset = newCause(nextPeer, unknown, unknown, unknown)
+	// malformed means that the response was not of the expected kind.
+	malformed = newCause(nextPeer, unknown, unknown, unknown)
 
 	// PD failures.
+
 	pdNoResponse = newCause(wait, wait, wait, wait)
-	pdRedirected = newCause(retryNow, retryNow, retryNow, retryNow) // redirected to the leader, which the next call uses
-	pdNotLeader  = newCause(wait, wait, wait, wait)                 // the member does not know the leader
-	pdRetryable  = newCause(wait, wait, wait, wait)                 // a retryable error
-	pdRejected   = newCause(giveUp, giveUp, giveUp, giveUp)         // a permanent error
-	storeUnknown = newCause(refresh, refresh, refresh, nextPeer)    // PD does not know the leader's store
+	// pdRedirected means that the member named the leader, which the next call uses.
+	pdRedirected = newCause(retryNow, retryNow, retryNow, retryNow)
+	// pdNotLeader means that the member does not know the leader.
+	pdNotLeader = newCause(wait, wait, wait, wait)
+	// pdRetryable and pdRejected are errors in a response's header; see pdCause.
+	pdRetryable = newCause(wait, wait, wait, wait)
+	pdRejected  = newCause(giveUp, giveUp, giveUp, giveUp)
+	// storeUnknown means that PD does not know the leader's store.
+	storeUnknown = newCause(refresh, refresh, refresh, nextPeer)
 
 	// The operation timed out.
 	outOfTime = newCause(giveUp, giveUp, giveUp, giveUp)

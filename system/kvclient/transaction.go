@@ -28,31 +28,35 @@ import (
 type Txn struct {
 	o    *op
 	opts TxnOptions
-	// startTS is the start timestamp, which identifies the transaction. readTS is the snapshot
-	// timestamp.
-	startTS, readTS uint64
+	// startTS is the start timestamp, which identifies the transaction.
+	startTS uint64
+	// readTS is the snapshot timestamp. It equals startTS until Lock advances it.
+	readTS uint64
 	// primary is the key whose lock determines the transaction's outcome.
 	primary []byte
-	// locked are the keys with pessimistic locks, and forUpdateTS is their latest for_update_ts.
-	locked      [][]byte
+	// locked are the keys with pessimistic locks.
+	locked [][]byte
+	// forUpdateTS is their latest for_update_ts, or 0 in an optimistic transaction.
 	forUpdateTS uint64
 	// bypassed are the transactions whose locks reads may ignore, because they commit after readTS.
 	bypassed []uint64
 	// unanswered is set once an attempt of a command has had an unknown outcome.
 	unanswered bool
-	// commitTS is the commit timestamp, and uncommitted holds the keys that are still locked although
-	// the transaction is committed.
-	commitTS    uint64
+	// commitTS is the commit timestamp.
+	commitTS uint64
+	// uncommitted holds the keys that are still locked although the transaction is committed.
+	uncommitted [][]byte
 	uncommitted [][]byte
 }
 
-// Protocol selects how a transaction commits. A store may decline one-phase and async commit, and the
-// transaction then continues with two phases.
+// Protocol selects how a transaction commits. A store may decline one-phase and async commit, and
+// the transaction then continues with two phases.
 type Protocol uint8
 
 // The commit protocols.
 const (
-	// OnePhase commits with a single request if all keys are in one region, and is otherwise like Async.
+	// OnePhase commits with a single request if all keys are in one region, and is otherwise like
+	// Async.
 	OnePhase Protocol = iota
 	// Async commits as soon as all keys are locked. Like OnePhase, it is limited to 256 keys.
 	Async
@@ -140,7 +144,8 @@ func (t *Txn) send(keys [][]byte, command bool, build callBuilder) (p regionCall
 			}
 		}
 		if command {
-			t.o.replica, p.ctx = nil, e.context()
+			t.o.replica = nil
+			p.ctx = e.context()
 		}
 		p.Response, f = t.o.send(e, build(p))
 		t.o.indeterminate = command && f != nil && (t.o.indeterminate || f.cause.actions[write] == unknown)
@@ -150,8 +155,8 @@ func (t *Txn) send(keys [][]byte, command bool, build callBuilder) (p regionCall
 	return p, rest, err
 }
 
-// sendCommand sends a command for keys to each of their regions in sequence. It stops if the response
-// callback returns an error.
+// sendCommand sends a command for keys to each of their regions in sequence. It stops if the
+// response callback returns an error.
 func (t *Txn) sendCommand(keys [][]byte, build callBuilder, take func(proto.Message) error) error {
 	for len(keys) > 0 {
 		p, rest, err := t.send(keys, true, build)
@@ -195,7 +200,8 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 	// The keys must be distinct, because a truncated response names the key at which to resume.
 	for rest := slices.CompactFunc(slices.SortedFunc(slices.Values(keys), bytes.Compare), bytes.Equal); len(rest) > 0; {
 		p, others, err := t.send(rest, false, func(p regionCall) wire.Call {
-			if p.ctx.ResolvedLocks = t.bypassed; len(p.keys) == 1 {
+			p.ctx.ResolvedLocks = t.bypassed
+			if len(p.keys) == 1 {
 				return &kvrpcpb.GetRequest{Context: p.ctx, Key: p.keys[0], Version: t.readTS}
 			}
 			return &kvrpcpb.BatchGetRequest{Context: p.ctx, Keys: p.keys, Version: t.readTS}
@@ -209,7 +215,8 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 		}
 		rest = others
 		if p.GetMore() {
-			rest = append(rest, p.keys[slices.IndexFunc(p.keys, func(k []byte) bool { return string(k) == string(p.GetNextKey()) }):]...)
+			resume := slices.IndexFunc(p.keys, func(k []byte) bool { return string(k) == string(p.GetNextKey()) })
+			rest = append(rest, p.keys[resume:]...)
 		}
 		for _, pair := range pairs {
 			if pair.GetError() == nil {
@@ -219,6 +226,7 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 			if err := t.handleReadLock(pair.GetError()); err != nil {
 				return nil, err
 			}
+			// Read the key again, now that its lock is resolved, bypassed or older.
 			rest = append(rest, pair.GetError().GetLocked().GetKey())
 		}
 	}
@@ -261,7 +269,8 @@ func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, n
 	if p.GetMore() {
 		return pairs, slices.Clone(p.GetNextKey()), false, nil
 	}
-	if next = p.region.GetEndKey(); len(next) == 0 {
+	next = p.region.GetEndKey()
+	if len(next) == 0 {
 		return pairs, nil, true, nil
 	}
 	next = mvcc.Decode(next)
@@ -332,29 +341,34 @@ func (t *Txn) checkTxnStatus(l *kvrpcpb.LockInfo, reader, now uint64) (*kvrpcpb.
 		if err != nil || twoPhase || !primary.GetUseAsyncCommit() || !expired(primary) {
 			return status, err
 		}
+		// An async commit has expired, and its secondary keys decide the outcome. If one of them
+		// fell back to two phases, the next iteration lets the primary decide.
 		found, err := t.checkLocks(l.GetLockVersion(), primary.GetSecondaries(), primary.GetMinCommitTs())
 		if err != nil {
 			return nil, err
 		}
 		if !found.twoPhase {
-			return &kvrpcpb.CheckTxnStatusResponse{CommitVersion: found.commit}, t.resolveLocks(l.GetLockVersion(), found.commit, [][]byte{primary.GetKey()})
+			err := t.resolveLocks(l.GetLockVersion(), found.commit, [][]byte{primary.GetKey()})
+			return &kvrpcpb.CheckTxnStatusResponse{CommitVersion: found.commit}, err
 		}
 	}
 }
 
-// lockState is the state of a transaction that tried one-phase or async commit, as its keys show it.
+// lockState is the state of a transaction that tried one-phase or async commit, as its keys show
+// it.
 type lockState struct {
 	// twoPhase is set if all keys are locked, but a store has declined. The primary then decides.
 	twoPhase bool
 	// commit is otherwise the commit timestamp, or 0 if the transaction is rolled back.
 	commit uint64
-	// ended is set if a key has recorded the outcome. collected is set if a transaction that seems
-	// rolled back may have committed long ago.
-	ended, collected bool
+	// ended is set if a key has recorded the outcome.
+	ended bool
+	// collected is set if a transaction that seems rolled back may have committed long ago.
+	collected bool
 }
 
-// checkLocks decides a transaction that has locked all but the given keys. least is the lower bound on
-// its commit timestamp that those other locks have set.
+// checkLocks decides a transaction that has locked all but the given keys. least is the lower bound
+// on its commit timestamp that those other locks have set.
 func (t *Txn) checkLocks(start uint64, keys [][]byte, least uint64) (found lockState, err error) {
 	for found.commit = least; len(keys) > 0; {
 		var p regionCall
@@ -368,7 +382,8 @@ func (t *Txn) checkLocks(start uint64, keys [][]byte, least uint64) (found lockS
 			return lockState{commit: resp.GetCommitTs(), ended: true, collected: resp.GetError() != nil}, nil
 		}
 		for _, l := range resp.GetLocks() {
-			found.twoPhase, found.commit = found.twoPhase || !l.GetUseAsyncCommit(), max(found.commit, l.GetMinCommitTs())
+			found.twoPhase = found.twoPhase || !l.GetUseAsyncCommit()
+			found.commit = max(found.commit, l.GetMinCommitTs())
 		}
 	}
 	return found, nil

@@ -44,6 +44,7 @@ func mutations(op kvrpcpb.Op, keys [][]byte) []*kvrpcpb.Mutation {
 	return xslices.Map(keys, func(k []byte) *kvrpcpb.Mutation { return &kvrpcpb.Mutation{Op: op, Key: k} })
 }
 
+// ttl returns the lifetime of the transaction's locks in milliseconds.
 func (t *Txn) ttl() uint64 { return uint64(t.opts.LockTTL / time.Millisecond) }
 
 // write sends a command that locks keys, waiting for other transactions' locks. On a write
@@ -52,20 +53,23 @@ func (t *Txn) ttl() uint64 { return uint64(t.opts.LockTTL / time.Millisecond) }
 func (t *Txn) write(keys [][]byte, build callBuilder, onLocked func(regionCall), onConflict func() error) ([][]byte, error) {
 	holdsLocks := t.forUpdateTS != 0
 	for tries := 0; len(keys) > 0; {
-		var keyErrs []*kvrpcpb.KeyError
 		p, rest, err := t.send(keys, true, build)
 		if err != nil {
 			return keys, err
 		}
-		if keyErrs = p.GetTxn().GetPrewrite().GetErrors(); keyErrs == nil {
+		keyErrs := p.GetTxn().GetPrewrite().GetErrors()
+		if keyErrs == nil {
 			keyErrs = p.GetTxn().GetPessimisticLock().GetErrors()
 		}
 		if len(keyErrs) == 0 {
-			if keys, holdsLocks = rest, true; onLocked != nil {
+			keys = rest
+			holdsLocks = true
+			if onLocked != nil {
 				onLocked(p)
 			}
 			continue
 		}
+		// A transaction without locks cannot be part of a deadlock, so it waits until its deadline.
 		if holdsLocks {
 			tries++
 		}
@@ -119,29 +123,40 @@ func (t *Txn) Locks() []Lock {
 	})
 }
 
-// ReleaseMax is the number of locks that Client.Release puts into one call. They fit whatever their size.
+// ReleaseMax is the number of locks that Client.Release puts into one call. They fit whatever their
+// size.
 const ReleaseMax = region.BatchBytesMax / region.MaxKeySize
 
 // Release commits the locks of any number of transactions with one call per region, which is much
-// cheaper than a call per transaction. It visits the regions in sequence and stops at the first error,
-// or after the given time.
+// cheaper than a call per transaction. It visits the regions in sequence and stops at the first
+// error, or after the given time.
 func (c *Client) Release(locks []Lock, limit time.Duration) error {
 	t := &Txn{o: c.newOp(read, "release locks", nil)}
 	t.o.deadline = t.o.start.Add(limit)
 	for part := range slices.Chunk(locks, ReleaseMax) {
-		others := xslices.Map(part[1:], func(l Lock) *kvrpcpb.TxnInfo { return &kvrpcpb.TxnInfo{Txn: l.start, Status: l.commit} })
-		if err := t.sendCommand(xslices.Map(part, func(l Lock) []byte { return l.key }), func(p regionCall) wire.Call {
-			return &kvrpcpb.ResolveLockRequest{Context: p.ctx, Keys: p.keys, StartVersion: part[0].start, CommitVersion: part[0].commit, TxnInfos: others}
-		}, nil); err != nil {
+		others := xslices.Map(part[1:], func(l Lock) *kvrpcpb.TxnInfo {
+			return &kvrpcpb.TxnInfo{Txn: l.start, Status: l.commit}
+		})
+		build := func(p regionCall) wire.Call {
+			return &kvrpcpb.ResolveLockRequest{
+				Context:       p.ctx,
+				Keys:          p.keys,
+				StartVersion:  part[0].start,
+				CommitVersion: part[0].commit,
+				TxnInfos:      others,
+			}
+		}
+		keys := xslices.Map(part, func(l Lock) []byte { return l.key })
+		if err := t.sendCommand(keys, build, nil); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Release commits the locks that Decide has left. If it fails, or is never called, other transactions
-// resolve those locks, but may first have to wait for them to expire.
-// It takes at most the given time.
+// Release commits the locks that Decide has left. If it fails, or is never called, other
+// transactions resolve those locks, but may first have to wait for them to expire. It takes at most
+// the given time.
 func (t *Txn) Release(limit time.Duration) {
 	t.o.deadline = t.o.c.p.Now().Add(limit)
 	_ = t.commitAt(t.commitTS, t.uncommitted)
@@ -151,6 +166,7 @@ func (t *Txn) Release(limit time.Duration) {
 // Decide is like Commit, but returns as soon as the outcome is certain. The caller should then call
 // Release, or pass the result of Locks to Client.Release.
 func (t *Txn) Decide(writes []*kvrpcpb.Mutation) error {
+	// A key that was locked but not written still needs a mutation, which releases its lock.
 	byKey := map[string]*kvrpcpb.Mutation{}
 	for _, m := range slices.Concat(mutations(kvrpcpb.Op_Lock, t.locked), writes) {
 		byKey[string(m.GetKey())] = m
@@ -183,39 +199,55 @@ func (t *Txn) Decide(writes []*kvrpcpb.Mutation) error {
 }
 
 const (
-	// An async commit has at most asyncKeysMax keys, of asyncKeyBytesMax bytes in total, because its
-	// primary lock lists them. TiKV's client has the same limits.
-	asyncKeysMax, asyncKeyBytesMax = 256, 4 << 10
+	// asyncKeysMax limits the keys of an async commit, because its primary lock lists them. TiKV's
+	// client has the same limit.
+	asyncKeysMax = 256
+	// asyncKeyBytesMax is like asyncKeysMax, for the total size of the keys.
+	asyncKeyBytesMax = 4 << 10
 	// commitAheadDefault is the default for TxnOptions.CommitAheadMax.
 	commitAheadDefault = 2 * time.Second
 )
 
-// prewrite locks keys, the last of which is the primary. It sets commitTS after a one-phase commit. If
-// it fails, it rolls the transaction back, unless the error is ErrOutcomeUnknown.
+// prewrite locks keys, the last of which is the primary. It sets commitTS after a one-phase commit.
+// If it fails, it rolls the transaction back, unless the error is ErrOutcomeUnknown.
 func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found lockState, err error) {
-	found.twoPhase = t.opts.Protocol == TwoPhase || len(keys) > asyncKeysMax || xslices.Sum(keys, func(k []byte) int { return len(k) }) > asyncKeyBytesMax
-	onePhase, mayCommit := t.opts.Protocol == OnePhase && !found.twoPhase, !found.twoPhase
+	keyBytes := xslices.Sum(keys, func(k []byte) int { return len(k) })
+	found.twoPhase = t.opts.Protocol == TwoPhase || len(keys) > asyncKeysMax || keyBytes > asyncKeyBytesMax
+	onePhase := t.opts.Protocol == OnePhase && !found.twoPhase
+	// mayCommit is set if the prewrites alone can commit the transaction.
+	mayCommit := !found.twoPhase
 	t.unanswered = false
 	rest, err := t.write(keys, func(p regionCall) wire.Call {
 		onePhase = onePhase && len(p.keys) == len(keys)
-		req := &kvrpcpb.PrewriteRequest{Context: p.ctx, PrimaryLock: t.primary, StartVersion: t.startTS, LockTtl: t.ttl(),
-			MinCommitTs: max(t.readTS, t.forUpdateTS) + 1, ForUpdateTs: t.forUpdateTS, TryOnePc: onePhase, UseAsyncCommit: !found.twoPhase && !onePhase}
+		req := &kvrpcpb.PrewriteRequest{
+			Context:        p.ctx,
+			PrimaryLock:    t.primary,
+			StartVersion:   t.startTS,
+			LockTtl:        t.ttl(),
+			MinCommitTs:    max(t.readTS, t.forUpdateTS) + 1,
+			ForUpdateTs:    t.forUpdateTS,
+			TryOnePc:       onePhase,
+			UseAsyncCommit: !found.twoPhase && !onePhase,
+		}
 		if !found.twoPhase {
-			ahead := max(t.o.c.p.Now().Sub(t.o.start)+cmp.Or(t.opts.CommitAheadMax, commitAheadDefault), time.Millisecond)
+			elapsed := t.o.c.p.Now().Sub(t.o.start)
+			ahead := max(elapsed+cmp.Or(t.opts.CommitAheadMax, commitAheadDefault), time.Millisecond)
 			req.MaxCommitTs = t.startTS + uint64(ahead/time.Millisecond)<<logicalBits
 		}
 		if req.UseAsyncCommit && bytes.Equal(p.keys[len(p.keys)-1], t.primary) {
 			req.Secondaries = keys[:len(keys)-1]
 		}
 		for _, k := range p.keys {
-			if req.Mutations = append(req.Mutations, byKey[string(k)]); t.forUpdateTS != 0 {
+			req.Mutations = append(req.Mutations, byKey[string(k)])
+			if t.forUpdateTS != 0 {
 				req.PessimisticActions = append(req.PessimisticActions, kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK)
 			}
 		}
 		return req
 	}, func(p regionCall) {
 		resp := p.GetTxn().GetPrewrite()
-		t.commitTS, found.commit = resp.GetOnePcCommitTs(), max(found.commit, resp.GetMinCommitTs())
+		t.commitTS = resp.GetOnePcCommitTs()
+		found.commit = max(found.commit, resp.GetMinCommitTs())
 		found.twoPhase = t.commitTS == 0 && (found.twoPhase || resp.GetMinCommitTs() == 0)
 	}, nil)
 	if err == nil || !mayCommit || !t.unanswered || errors.Is(err, ErrConflict) {
@@ -234,8 +266,8 @@ func (t *Txn) prewrite(keys [][]byte, byKey map[string]*kvrpcpb.Mutation) (found
 	return state, nil
 }
 
-// extendDeadline allows one more call, even past the deadline. Other transactions would otherwise have
-// to wait for the locks to expire.
+// extendDeadline allows one more call, even past the deadline. Other transactions would otherwise
+// have to wait for the locks to expire.
 func (t *Txn) extendDeadline() {
 	t.o.deadline = max(t.o.deadline, t.o.c.p.Now().Add(t.o.c.opts.CallTimeout))
 }
@@ -255,10 +287,12 @@ func (t *Txn) commitPrimary(least uint64) (at uint64, err error) {
 	}
 }
 
-// errCommitTSExpired indicates that a commit timestamp was rejected because a key was read at a later
-// timestamp.
+// errCommitTSExpired indicates that a commit timestamp was rejected because a key was read at a
+// later timestamp.
 var errCommitTSExpired = errors.New("a key was read at a later timestamp")
 
+// commitAt commits the transaction's locks on keys at the given timestamp. It returns
+// errCommitTSExpired if a reader has pushed a lock's minimum commit timestamp beyond it.
 func (t *Txn) commitAt(at uint64, keys [][]byte) error {
 	return t.sendCommand(keys, func(p regionCall) wire.Call {
 		return &kvrpcpb.CommitRequest{Context: p.ctx, StartVersion: t.startTS, Keys: p.keys, CommitVersion: at}
@@ -273,7 +307,8 @@ func (t *Txn) commitAt(at uint64, keys [][]byte) error {
 	})
 }
 
-// rollback rolls back a transaction that failed with err, so that others need not wait for its locks.
+// rollback rolls back a transaction that failed with err, so that others need not wait for its
+// locks.
 func (t *Txn) rollback(err error, keys [][]byte) error {
 	if err == nil || errors.Is(err, ErrClientCrashed) {
 		return err

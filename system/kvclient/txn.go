@@ -124,7 +124,8 @@ func (t *TxnClient) CompareAndSwap(key, expect []byte, expectAbsent bool, value 
 			return err
 		}
 		seen, seenFound = got[0].Value, got[0].Found
-		if swapped = seenFound != expectAbsent && (!seenFound || bytes.Equal(seen, expect)); !swapped {
+		swapped = seenFound != expectAbsent && (!seenFound || bytes.Equal(seen, expect))
+		if !swapped {
 			return nil
 		}
 		return x.Commit([]*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Put, Key: key, Value: value}})
@@ -168,7 +169,8 @@ func (t *TxnClient) DeleteRange(start, end []byte) (done []byte, positions []*or
 	for last := false; !last; {
 		var to []byte
 		if err := x.sendCommand([][]byte{start}, func(p regionCall) wire.Call {
-			if to = nil; len(p.region.GetEndKey()) > 0 {
+			to = nil
+			if len(p.region.GetEndKey()) > 0 {
 				to = mvcc.Decode(p.region.GetEndKey())
 			}
 			to, last = clampEnd(end, to)

@@ -21,8 +21,8 @@ func IsRead(req proto.Message) bool {
 	return false
 }
 
-// ReadTimestamp returns the timestamp at which req reads, so that no later commit may be at or below
-// it. It returns 0 if there is none, as for a read of the latest version.
+// ReadTimestamp returns the timestamp at which req reads, so that no later commit may be at or
+// below it. It returns 0 if there is none, as for a read of the latest version.
 func ReadTimestamp(req proto.Message) (ts uint64) {
 	switch r := req.(type) {
 	case interface{ GetVersion() uint64 }:
@@ -30,11 +30,14 @@ func ReadTimestamp(req proto.Message) (ts uint64) {
 	case *kvrpcpb.ScanLockRequest: // garbage collection relies on having seen all earlier commits
 		ts = r.GetMaxVersion()
 	case *kvrpcpb.CheckTxnStatusRequest: // once a lock has expired, its other prewrites must fall back
-		if ts = r.GetCurrentTs(); ts == latestTS {
+		ts = r.GetCurrentTs()
+		if ts == latestTS {
 			ts = r.GetCallerStartTs()
 		}
 	case *kvrpcpb.PrewriteRequest:
-		if slices.ContainsFunc(r.GetMutations(), func(m *kvrpcpb.Mutation) bool { return m.GetOp() == kvrpcpb.Op_CheckNotExists }) {
+		// An existence check takes no lock, so it is a read at the start timestamp.
+		isCheck := func(m *kvrpcpb.Mutation) bool { return m.GetOp() == kvrpcpb.Op_CheckNotExists }
+		if slices.ContainsFunc(r.GetMutations(), isCheck) {
 			ts = r.GetStartVersion()
 		}
 	}
@@ -89,8 +92,8 @@ const (
 	// keysMax is the maximum number of keys in a request. TiKV's client fills batches up to 16 KiB,
 	// however small the keys are.
 	keysMax = 16 << 10
-	// requestSizeMax is the maximum request size in bytes. It leaves space in a log entry for a copy
-	// of the first key.
+	// requestSizeMax is the maximum request size in bytes. It leaves space in a log entry for a
+	// copy of the first key.
 	requestSizeMax = region.RaftEntrySizeMax - 2*region.MaxKeySize
 )
 
@@ -146,8 +149,8 @@ func Check(req proto.Message) error {
 			}
 		}
 	case *kvrpcpb.GetRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.PessimisticRollbackRequest,
-		*kvrpcpb.CommitRequest, *kvrpcpb.BatchRollbackRequest, *kvrpcpb.CheckTxnStatusRequest, *kvrpcpb.TxnHeartBeatRequest,
-		*kvrpcpb.ResolveLockRequest, *kvrpcpb.CheckSecondaryLocksRequest:
+		*kvrpcpb.CommitRequest, *kvrpcpb.BatchRollbackRequest, *kvrpcpb.CheckTxnStatusRequest,
+		*kvrpcpb.TxnHeartBeatRequest, *kvrpcpb.ResolveLockRequest, *kvrpcpb.CheckSecondaryLocksRequest:
 	default:
 		return fmt.Errorf("%T is %w", req, ErrNotTransactional)
 	}

@@ -56,12 +56,15 @@ func Execute(data Reader, req proto.Message) (proto.Message, []*ordealpb.Op, err
 
 // command holds the state of a command being evaluated.
 type command struct {
-	data   Reader
+	data Reader
+	// writes holds the command's writes, in order. Reads do not see them. A command that fails
+	// discards them, which makes it atomic.
 	writes []*ordealpb.Op
 	// err is the first read error. Evaluation continues as if the record were absent.
 	err error
 }
 
+// read returns a record and whether it exists. It saves a failure in c.err.
 func (c *command) read(key []byte) ([]byte, bool) {
 	v, ok, err := c.data.Read(key)
 	c.err = cmp.Or(c.err, err)
@@ -74,10 +77,15 @@ func (c *command) put(key, value []byte) {
 
 // record is a key with its state.
 type record struct {
-	key, encoded []byte
+	// key is the user key.
+	key []byte
+	// encoded is Encode(key), the prefix of all of the key's records.
+	encoded []byte
 	*ordealpb.TxnKey
 }
 
+// load returns a user key with its state, which is zero if the key has none. Changes to the state
+// take effect only with save.
 func (c *command) load(key []byte) record {
 	r := record{key: key, encoded: Encode(key), TxnKey: &ordealpb.TxnKey{}}
 	if b, ok := c.read(stateKey(r.encoded)); ok {
@@ -88,6 +96,8 @@ func (c *command) load(key []byte) record {
 
 func decodeState(b []byte) *ordealpb.TxnKey { return wire.MustDecode[ordealpb.TxnKey](b) }
 
+// save writes the state of a key. An empty state is deleted instead, so that a key that was only
+// locked leaves nothing behind.
 func (c *command) save(r record) {
 	if r.Lock == nil && r.CommitTs == 0 && r.EndedTs == 0 {
 		c.writes = append(c.writes, &ordealpb.Op{Kind: ordealpb.Op_DELETE, Key: stateKey(r.encoded)})
@@ -111,8 +121,8 @@ func (r record) lockInfo() *kvrpcpb.LockInfo {
 	return lock
 }
 
-// loadOutcome returns a transaction's commit timestamp at a key, or 0 if it was rolled back. ok is false
-// if no outcome is recorded.
+// loadOutcome returns a transaction's commit timestamp at a key, or 0 if it was rolled back. ok is
+// false if no outcome is recorded.
 func (c *command) loadOutcome(r record, start uint64) (commit uint64, ok bool) {
 	b, ok := c.read(timestampedKey(r.encoded, recordOutcome, start))
 	if !ok {
@@ -121,8 +131,8 @@ func (c *command) loadOutcome(r record, start uint64) (commit uint64, ok bool) {
 	return binary.BigEndian.Uint64(b), true
 }
 
-// loadRecentOutcome is like loadOutcome for a transaction that started at or after the safe point. It
-// usually needs no read.
+// loadRecentOutcome is like loadOutcome for a transaction that started at or after the safe point.
+// It usually needs no read.
 func (c *command) loadRecentOutcome(r record, start uint64) (commit uint64, ok bool) {
 	if start >= r.CommitTs && start > r.EndedTs {
 		return 0, false
@@ -130,9 +140,10 @@ func (c *command) loadRecentOutcome(r record, start uint64) (commit uint64, ok b
 	return c.loadOutcome(r, start)
 }
 
-// finishTxn records a transaction's outcome at a key and releases its lock, if it holds one. commit is 0
-// for a rollback.
+// finishTxn records a transaction's outcome at a key and releases its lock, if it holds one. commit
+// is 0 for a rollback.
 func (c *command) finishTxn(r record, start, commit uint64) {
+	// EndedTs tells loadRecentOutcome about outcomes that CommitTs does not reveal.
 	if commit == 0 || !r.isPrewrittenBy(start) {
 		r.EndedTs = max(r.EndedTs, start)
 	}
@@ -161,11 +172,14 @@ func (c *command) commitValue(r record, commit uint64) {
 	switch r.Lock.GetLockType() {
 	case kvrpcpb.Op_Put:
 		r.ValueTs = commit
-		if v.kind, v.value = versionPut, r.Value; r.ValueApart {
+		v.kind = versionPut
+		v.value = r.Value
+		if r.ValueApart {
 			v.kind = versionLongValue
 		}
 	case kvrpcpb.Op_Del:
-		r.ValueTs, v.kind = 0, versionDelete
+		r.ValueTs = 0
+		v.kind = versionDelete
 	default:
 		return // a lock without a write creates no version
 	}
@@ -230,6 +244,8 @@ func (c *command) batchRollback(req *kvrpcpb.BatchRollbackRequest) *kvrpcpb.Batc
 	return &kvrpcpb.BatchRollbackResponse{}
 }
 
+// heartbeat extends the TTL of a transaction's primary lock, so that other clients do not roll back
+// a long transaction. It never shortens the TTL.
 func (c *command) heartbeat(req *kvrpcpb.TxnHeartBeatRequest) *kvrpcpb.TxnHeartBeatResponse {
 	r := c.load(req.GetPrimaryLock())
 	if !r.isLockedBy(req.GetStartVersion()) {
@@ -260,6 +276,8 @@ func (c *command) resolveLock(req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveL
 	return &kvrpcpb.ResolveLockResponse{}
 }
 
+// deleteRange removes all records in a range, including locks and old versions. It is not
+// transactional: reads at earlier timestamps lose the data too.
 func (c *command) deleteRange(req *kvrpcpb.DeleteRangeRequest) *kvrpcpb.DeleteRangeResponse {
 	if !req.GetNotifyOnly() {
 		c.writes = append(c.writes, &ordealpb.Op{

@@ -58,12 +58,17 @@ const recordCost = 64
 // sweep holds the state of an ordered scan for garbage.
 type sweep struct {
 	Garbage
-	safePoint, locksUntil uint64
-	// encoded is the current key. foundVisible is set once the sweep has seen the key's newest
-	// version at or before the safe point. If that version is a deletion marker, the deletion field
-	// holds its record key.
-	encoded, deletion []byte
-	foundVisible      bool
+	// safePoint is the oldest timestamp at which transactions may still read.
+	safePoint uint64
+	// locksUntil is the highest start timestamp whose locks are reported.
+	locksUntil uint64
+	// encoded is the current key.
+	encoded []byte
+	// foundVisible is set once the sweep has seen the key's newest version at or before the safe
+	// point. All older versions are garbage.
+	foundVisible bool
+	// deletion is the record key of that version if it is a deletion marker, and nil otherwise.
+	deletion []byte
 }
 
 // resume restores the state that the sweep would have if it had started at the key's first record.
@@ -82,11 +87,14 @@ func (s *sweep) resume(r Region, from []byte) error {
 	})
 }
 
+// visit examines one record. Records must be visited in key order, which yields a key's state, then
+// its versions from the newest, and then its outcomes.
 func (s *sweep) visit(k, v []byte) {
 	encoded, kind, ts := splitRecord(k)
 	if !bytes.Equal(encoded, s.encoded) {
 		s.flushDeletion()
-		s.encoded, s.foundVisible = bytes.Clone(encoded), false
+		s.encoded = bytes.Clone(encoded)
+		s.foundVisible = false
 	}
 	switch kind {
 	case recordState:
@@ -101,7 +109,8 @@ func (s *sweep) visit(k, v []byte) {
 				s.remove(timestampedKey(encoded, recordValue, old.startTS))
 			}
 		default:
-			if s.foundVisible = true; decodeVersion(v).kind == versionDelete {
+			s.foundVisible = true
+			if decodeVersion(v).kind == versionDelete {
 				s.deletion = bytes.Clone(k)
 			}
 		}
@@ -115,6 +124,8 @@ func (s *sweep) visit(k, v []byte) {
 	}
 }
 
+// visitState reports an old lock, and removes the state of a key that has no value and no activity
+// after the safe point.
 func (s *sweep) visitState(k, v []byte) {
 	r := record{key: Decode(s.encoded), encoded: s.encoded, TxnKey: decodeState(v)}
 	switch {
@@ -132,8 +143,8 @@ func (s *sweep) visitState(k, v []byte) {
 	}
 }
 
-// flushDeletion removes a deletion marker after all the versions that it shadows. If the sweep stops
-// in between, the next sweep removes the marker.
+// flushDeletion removes a deletion marker after all the versions that it shadows. If the sweep
+// stops in between, the next sweep removes the marker.
 func (s *sweep) flushDeletion() {
 	if s.deletion != nil {
 		s.remove(s.deletion)
@@ -145,8 +156,8 @@ func (s *sweep) remove(k []byte) {
 	s.Ops = append(s.Ops, &ordealpb.Op{Kind: ordealpb.Op_DELETE, Key: bytes.Clone(k)})
 }
 
-// safePointError returns the error for a transaction that started before the safe point. The versions it
-// should read, and the records it would conflict with, may have been collected.
+// safePointError returns the error for a transaction that started before the safe point. The
+// versions it should read, and the records it would conflict with, may have been collected.
 func safePointError(start, safePoint uint64) *kvrpcpb.KeyError {
 	return &kvrpcpb.KeyError{Abort: fmt.Sprintf("transaction %d started before GC safe point %d: "+
 		"retry with a new transaction", start, safePoint)}

@@ -20,7 +20,10 @@ const (
 // region.MaxKeySize.
 const KeySizeMax = region.MaxKeySize/(groupSize+1)*groupSize - groupSize
 
-// Encode returns the order-preserving encoding of key.
+// Encode returns the order-preserving encoding of key. No encoded key is a prefix of another. For
+// example, "abc" becomes:
+//
+//	61 62 63 00 00 00 00 00 fa
 func Encode(key []byte) []byte {
 	b := make([]byte, 0, (len(key)/groupSize+1)*(groupSize+1))
 	for {
@@ -28,7 +31,8 @@ func Encode(key []byte) []byte {
 		b = append(b, key[:n]...)
 		b = append(b, make([]byte, groupSize-n)...)
 		b = append(b, byte(groupFull-(groupSize-n)))
-		if key = key[n:]; n < groupSize {
+		key = key[n:]
+		if n < groupSize {
 			return b
 		}
 	}
@@ -61,7 +65,8 @@ func encodedLen(b []byte) int {
 // EncodedPrefix returns the encoded-key prefix of a record key.
 func EncodedPrefix(record []byte) []byte { return record[:encodedLen(record)] }
 
-// IsEncodedKey reports whether b is a valid region boundary, that is, an encoded key with no suffix.
+// IsEncodedKey reports whether b is a valid region boundary, that is, an encoded key with no
+// suffix.
 func IsEncodedKey(b []byte) bool { return len(b) > 0 && encodedLen(b) == len(b) }
 
 // Decode reverses Encode. It panics if encoded does not start with an encoded key.
@@ -86,8 +91,11 @@ const (
 	recordValue   = 3
 )
 
+// stateKey returns the key of the state record. It never modifies the array of encoded.
 func stateKey(encoded []byte) []byte { return append(encoded[:len(encoded):len(encoded)], recordState) }
 
+// timestampedKey returns the key of a version, an outcome or a long value. The timestamp is
+// inverted, so that a scan from ts finds the newest record at or before ts.
 func timestampedKey(encoded []byte, kind byte, ts uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(encoded[:len(encoded):len(encoded)], kind), ^ts)
 }
@@ -98,7 +106,8 @@ func splitRecord(b []byte) (encoded []byte, kind byte, ts uint64) {
 		panic(fmt.Sprintf("mvcc: invalid record key %x", b))
 	}
 	n := encodedLen(b)
-	if encoded, kind = b[:n], b[n]; kind != recordState {
+	encoded, kind = b[:n], b[n]
+	if kind != recordState {
 		ts = ^binary.BigEndian.Uint64(b[n+1:])
 	}
 	return encoded, kind, ts
@@ -116,12 +125,14 @@ func IsRecord(b []byte) bool {
 
 // version is a committed write to a key.
 type version struct {
+	// startTS is the start timestamp of the writer. A long value is stored under it.
 	startTS uint64
 	// kind is the version type. Only versionPut stores its value inline.
 	kind  byte
 	value []byte
 }
 
+// Version kinds, stored in the byte after the start timestamp.
 const (
 	versionPut       = 'p'
 	versionLongValue = 'r'
@@ -131,6 +142,7 @@ const (
 // shortValueMax is the size in bytes of the largest value that is stored inline, as in TiKV.
 const shortValueMax = 255
 
+// marshal encodes v as its start timestamp (8 bytes, big-endian), its kind and its inline value.
 func (v version) marshal() []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 9+len(v.value)), v.startTS)
 	return append(append(b, v.kind), v.value...)
@@ -155,6 +167,8 @@ func readValue(data Reader, encoded []byte, v version) ([]byte, error) {
 	return v.value, nil
 }
 
+// readLongValue returns the value that a transaction stored separately. It panics if the value is
+// missing, because a value is only deleted together with its lock or version.
 func readLongValue(data Reader, encoded []byte, start uint64) ([]byte, error) {
 	value, ok, err := data.Read(timestampedKey(encoded, recordValue, start))
 	if err == nil && !ok {

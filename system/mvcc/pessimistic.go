@@ -10,7 +10,8 @@ import (
 // pessimisticLock atomically locks keys whose new values are not yet known. A pessimistic lock
 // blocks writers but not readers. It needs no outcome record, because nothing has been prewritten.
 func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.PessimisticLockResponse {
-	resp, size := &kvrpcpb.PessimisticLockResponse{}, 0
+	resp := &kvrpcpb.PessimisticLockResponse{}
+	size := 0
 	force := req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock
 	for _, m := range req.GetMutations() {
 		r := c.load(m.GetKey())
@@ -21,14 +22,18 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 		var value []byte
 		// With force, a conflicting key is locked at its last commit timestamp and its current
 		// value is returned.
-		conflict, forUpdate := r.CommitTs > req.GetForUpdateTs(), max(r.CommitTs, req.GetForUpdateTs())
-		if b, ok := c.read(timestampedKey(r.encoded, recordVersion, r.ValueTs)); ok && (conflict || req.GetReturnValues()) {
+		conflict := r.CommitTs > req.GetForUpdateTs()
+		forUpdate := max(r.CommitTs, req.GetForUpdateTs())
+		b, ok := c.read(timestampedKey(r.encoded, recordVersion, r.ValueTs))
+		if ok && (conflict || req.GetReturnValues()) {
 			var err error
-			if value, err = readValue(c.data, r.encoded, decodeVersion(b)); c.err == nil {
+			value, err = readValue(c.data, r.encoded, decodeVersion(b))
+			if c.err == nil {
 				c.err = err
 			}
 		}
-		if size += len(value); size > region.BatchBytesMax {
+		size += len(value)
+		if size > region.BatchBytesMax {
 			resp.Errors = []*kvrpcpb.KeyError{{
 				Abort: fmt.Sprintf("pessimistic lock: values exceed %d B; lock fewer keys at once", region.BatchBytesMax),
 			}}
@@ -43,7 +48,8 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 		} else if force {
 			resp.Results = append(resp.Results, &kvrpcpb.PessimisticLockKeyResult{Value: value, Existence: exists})
 		} else if req.GetReturnValues() || req.GetCheckExistence() {
-			resp.Values, resp.NotFounds = append(resp.Values, value), append(resp.NotFounds, !exists)
+			resp.Values = append(resp.Values, value)
+			resp.NotFounds = append(resp.NotFounds, !exists)
 		}
 		if !exists && req.GetLockOnlyIfExists() {
 			continue
@@ -66,8 +72,8 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 	return resp
 }
 
-// checkPessimisticLock returns the error that prevents a transaction from taking a pessimistic lock, or
-// nil.
+// checkPessimisticLock returns the error that prevents a transaction from taking a pessimistic
+// lock, or nil.
 func (c *command) checkPessimisticLock(r record, req *kvrpcpb.PessimisticLockRequest, m *kvrpcpb.Mutation) *kvrpcpb.KeyError {
 	start := req.GetStartVersion()
 	switch _, ended := c.loadRecentOutcome(r, start); {
@@ -83,6 +89,9 @@ func (c *command) checkPessimisticLock(r record, req *kvrpcpb.PessimisticLockReq
 	return nil
 }
 
+// pessimisticRollback releases a transaction's pessimistic locks. It keeps a lock that was
+// prewritten, or taken again with a later for_update_ts, since the request may be delayed. It
+// records no outcome, so the transaction may lock the keys again.
 func (c *command) pessimisticRollback(req *kvrpcpb.PessimisticRollbackRequest) *kvrpcpb.PessimisticRollbackResponse {
 	for _, key := range req.GetKeys() {
 		r := c.load(key)

@@ -8,21 +8,26 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 )
 
-// prewrite atomically locks the given keys, or commits them if the request is for a one-phase commit.
+// prewrite atomically locks the given keys, or commits them if the request is for a one-phase
+// commit.
 //
-// For one-phase and async commit, the store chooses the commit timestamp. The request's min_commit_ts
-// must then exceed every read of its keys; see ChooseAbove.
+// For one-phase and async commit, the store chooses the commit timestamp. The request's
+// min_commit_ts must then exceed every read of its keys; see ChooseAbove.
 func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteResponse {
 	start := req.GetStartVersion()
 	var errs, assertions []*kvrpcpb.KeyError
 	var fresh []record
-	// commit is the timestamp for the fresh locks, and least the bound that earlier locks have set.
-	commit, least := max(req.GetMinCommitTs(), start+1, req.GetForUpdateTs()+1), start+1
+	// commit is the timestamp for the fresh locks.
+	commit := max(req.GetMinCommitTs(), start+1, req.GetForUpdateTs()+1)
+	// least is the bound that earlier locks have set.
+	least := start + 1
 	onePhase, async := req.GetTryOnePc(), req.GetUseAsyncCommit()
 	for i, m := range req.GetMutations() {
 		r := c.load(m.GetKey())
 		if r.isPrewrittenBy(start) { // duplicate request
-			onePhase, async, least = false, async && r.Lock.GetUseAsyncCommit(), max(least, r.Lock.GetMinCommitTs())
+			onePhase = false
+			async = async && r.Lock.GetUseAsyncCommit()
+			least = max(least, r.Lock.GetMinCommitTs())
 			continue
 		}
 		committedAt, ended := c.loadRecentOutcome(r, start)
@@ -35,8 +40,10 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 		case why != nil:
 			errs = append(errs, why)
 		case m.GetOp() != kvrpcpb.Op_CheckNotExists:
-			r.Lock, r.Value = newLock(req, m, r.Lock), m.GetValue()
-			fresh, commit = append(fresh, r), max(commit, r.Lock.MinCommitTs, r.CommitTs+1)
+			r.Lock = newLock(req, m, r.Lock)
+			r.Value = m.GetValue()
+			fresh = append(fresh, r)
+			commit = max(commit, r.Lock.MinCommitTs, r.CommitTs+1)
 		}
 	}
 	// An assertion on one key may fail only because the lock on another was lost, so other errors
@@ -49,23 +56,30 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 	}
 	if len(fresh) > 0 {
 		allowed := req.GetMaxCommitTs() == 0 || commit <= req.GetMaxCommitTs()
-		onePhase, async, least = onePhase && allowed, async && allowed, max(least, commit)
+		onePhase = onePhase && allowed
+		async = async && allowed
+		least = max(least, commit)
 	}
 	written := map[string]bool{} // of two mutations of a key, the last counts
 	for _, r := range slices.Backward(fresh) {
 		if written[string(r.key)] {
 			continue
 		}
-		if written[string(r.key)] = true; onePhase {
+		written[string(r.key)] = true
+		if onePhase {
 			c.finishTxn(r, start, commit) // a long value stays in the version, since nothing copies it
 			continue
 		}
 		if async {
-			if r.Lock.UseAsyncCommit, r.Lock.MinCommitTs = true, commit; bytes.Equal(r.key, req.GetPrimaryLock()) {
+			r.Lock.UseAsyncCommit = true
+			r.Lock.MinCommitTs = commit
+			if bytes.Equal(r.key, req.GetPrimaryLock()) {
+				// A client that resolves the transaction finds its other locks through the primary.
 				r.Lock.Secondaries = req.GetSecondaries()
 			}
 		}
-		if r.ValueApart = len(r.Value) > shortValueMax; r.ValueApart {
+		r.ValueApart = len(r.Value) > shortValueMax
+		if r.ValueApart {
 			c.put(timestampedKey(r.encoded, recordValue, start), r.Value)
 			r.Value = nil
 		}
@@ -86,11 +100,12 @@ func prewriteResponse(req *kvrpcpb.PrewriteRequest, onePhase, async bool, ts uin
 	return &kvrpcpb.PrewriteResponse{}
 }
 
-// ChooseAbove prepares a prewrite for Execute, so that a commit timestamp chosen by the store exceeds
-// maxTS. If maxTS is 0 or too high, the store declines to choose one. The client then commits in two
-// phases, possibly below maxTS, so the locks must not get that bound.
+// ChooseAbove prepares a prewrite for Execute, so that a commit timestamp chosen by the store
+// exceeds maxTS. If maxTS is 0 or too high, the store declines to choose one. The client then
+// commits in two phases, possibly below maxTS, so the locks must not get that bound.
 func ChooseAbove(req *kvrpcpb.PrewriteRequest, maxTS uint64) {
 	if maxTS == 0 || req.GetMaxCommitTs() != 0 && maxTS >= req.GetMaxCommitTs() {
+		// Every commit timestamp exceeds 1, so this bound makes prewrite decline.
 		req.MaxCommitTs = 1
 	} else {
 		req.MinCommitTs = max(req.GetMinCommitTs(), maxTS+1)
@@ -115,8 +130,9 @@ func (r record) isPrewrittenBy(start uint64) bool {
 	return r.isLockedBy(start) && r.Lock.GetLockType() != kvrpcpb.Op_PessimisticLock
 }
 
-// checkSecondaryLocks returns an async commit's locks on the given keys, or its outcome. If a key is
-// not prewritten, the transaction is rolled back there, so that a delayed prewrite cannot complete it.
+// checkSecondaryLocks returns an async commit's locks on the given keys, or its outcome. If a key
+// is not prewritten, the transaction is rolled back there, so that a delayed prewrite cannot
+// complete it.
 func (c *command) checkSecondaryLocks(req *kvrpcpb.CheckSecondaryLocksRequest) *kvrpcpb.CheckSecondaryLocksResponse {
 	resp, start := &kvrpcpb.CheckSecondaryLocksResponse{}, req.GetStartVersion()
 	for _, key := range req.GetKeys() {
@@ -133,21 +149,26 @@ func (c *command) checkSecondaryLocks(req *kvrpcpb.CheckSecondaryLocksRequest) *
 	return resp
 }
 
-// lockNotFoundError returns the error for a transaction that has lost a pessimistic lock. Clients match the
-// prefix of the message.
+// lockNotFoundError returns the error for a transaction that has lost a pessimistic lock. Clients
+// match the prefix of the message.
 func lockNotFoundError(start uint64) *kvrpcpb.KeyError {
 	return &kvrpcpb.KeyError{Abort: fmt.Sprintf("pessimistic lock not found: transaction %d no longer holds the lock", start)}
 }
 
-// checkPrewrite returns the error that prevents a transaction from prewriting a mutation, or nil. The
-// transaction may hold a pessimistic lock on the key.
+// checkPrewrite returns the error that prevents a transaction from prewriting a mutation, or nil.
+// The transaction may hold a pessimistic lock on the key.
 func (c *command) checkPrewrite(r record, req *kvrpcpb.PrewriteRequest, mutation int, rolledBack bool) *kvrpcpb.KeyError {
-	start, m, action := req.GetStartVersion(), req.GetMutations()[mutation], kvrpcpb.PrewriteRequest_DO_CONSTRAINT_CHECK
+	start := req.GetStartVersion()
+	m := req.GetMutations()[mutation]
+	action := kvrpcpb.PrewriteRequest_DO_CONSTRAINT_CHECK
 	if req.GetForUpdateTs() != 0 {
 		action = req.GetPessimisticActions()[mutation]
 	}
 	for _, want := range req.GetForUpdateTsConstraints() {
-		if int(want.GetIndex()) == mutation && (!r.isLockedBy(start) || r.Lock.GetLockForUpdateTs() != want.GetExpectedForUpdateTs()) {
+		if int(want.GetIndex()) != mutation {
+			continue
+		}
+		if !r.isLockedBy(start) || r.Lock.GetLockForUpdateTs() != want.GetExpectedForUpdateTs() {
 			return lockNotFoundError(start) // another transaction may have committed between the two locks
 		}
 	}
@@ -176,8 +197,9 @@ func (c *command) checkPrewrite(r record, req *kvrpcpb.PrewriteRequest, mutation
 	if exists && (m.GetOp() == kvrpcpb.Op_Insert || m.GetOp() == kvrpcpb.Op_CheckNotExists) {
 		return &kvrpcpb.KeyError{AlreadyExist: &kvrpcpb.AlreadyExist{Key: m.GetKey()}}
 	}
-	if req.GetAssertionLevel() == kvrpcpb.AssertionLevel_Strict &&
-		(exists && m.GetAssertion() == kvrpcpb.Assertion_NotExist || !exists && m.GetAssertion() == kvrpcpb.Assertion_Exist) {
+	violated := exists && m.GetAssertion() == kvrpcpb.Assertion_NotExist ||
+		!exists && m.GetAssertion() == kvrpcpb.Assertion_Exist
+	if req.GetAssertionLevel() == kvrpcpb.AssertionLevel_Strict && violated {
 		return c.assertionFailed(r, start, m)
 	}
 	return nil
@@ -190,6 +212,8 @@ func (r record) writeConflictError(start uint64, primary []byte, why kvrpcpb.Wri
 	}}
 }
 
+// assertionFailed returns the error for a mutation whose assertion about the key's existence is
+// false. It names the transaction that wrote the current value, if there is one.
 func (c *command) assertionFailed(r record, start uint64, m *kvrpcpb.Mutation) *kvrpcpb.KeyError {
 	failed := &kvrpcpb.AssertionFailed{
 		StartTs: start, Key: m.GetKey(), Assertion: m.GetAssertion(), ExistingCommitTs: r.ValueTs,
@@ -231,7 +255,8 @@ func (c *command) checkTxnStatus(req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.Ch
 	}
 	resp := &kvrpcpb.CheckTxnStatusResponse{LockTtl: lock.GetLockTtl(), LockInfo: lock}
 	caller := req.GetCallerStartTs()
-	if minCommitTS := lock.GetMinCommitTs(); minCommitTS != 0 && caller != 0 && caller != latestTS && caller >= minCommitTS {
+	minCommitTS := lock.GetMinCommitTs()
+	if minCommitTS != 0 && caller != 0 && caller != latestTS && caller >= minCommitTS {
 		lock.MinCommitTs = max(caller+1, req.GetCurrentTs())
 		r.Lock.MinCommitTs = lock.MinCommitTs
 		c.save(r)

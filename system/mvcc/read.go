@@ -83,7 +83,8 @@ func Read(r Region, req proto.Message) (resp proto.Message, next Next, err error
 // snapshotRead is a read at a timestamp.
 type snapshotRead struct {
 	Region
-	ts      uint64
+	ts uint64
+	// context holds the isolation level, and the locks whose outcome the client already knows.
 	context *kvrpcpb.Context
 	// needCommitTS is set if the client requested commit timestamps.
 	needCommitTS bool
@@ -114,6 +115,7 @@ func (s *snapshotRead) getLoaded(r record) (*kvrpcpb.KvPair, error) {
 	if pair, done, err := s.checkLock(r); done || err != nil {
 		return pair, err
 	}
+	// The usual case is a read of the latest version, which the state names. It needs no seek.
 	if r.CommitTs <= s.ts {
 		if r.ValueTs == 0 {
 			return nil, nil
@@ -129,7 +131,10 @@ func (s *snapshotRead) getLoaded(r record) (*kvrpcpb.KvPair, error) {
 	}
 	var commit uint64
 	var stored []byte
-	err := s.Scan(timestampedKey(r.encoded, recordVersion, s.ts), timestampedKey(r.encoded, recordOutcome, latestTS), false, func(k, v []byte) bool {
+	// Seek to the newest version at or before the read's timestamp.
+	lo := timestampedKey(r.encoded, recordVersion, s.ts)
+	hi := timestampedKey(r.encoded, recordOutcome, latestTS)
+	err := s.Scan(lo, hi, false, func(k, v []byte) bool {
 		_, _, commit = splitRecord(k)
 		stored = bytes.Clone(v)
 		return false
@@ -178,6 +183,8 @@ func (s *snapshotRead) checkLock(r record) (pair *kvrpcpb.KvPair, done bool, err
 	return &kvrpcpb.KvPair{Key: r.key, Value: value}, true, err
 }
 
+// batchGet returns the keys that exist or are locked, in the order of the request. Beyond BytesMax,
+// it stops and returns the first key that it has not read.
 func (s *snapshotRead) batchGet(keys [][]byte) (pairs []*kvrpcpb.KvPair, next Next, err error) {
 	size := 0
 	for _, key := range keys {
@@ -209,12 +216,15 @@ func (r Region) clip(start, end []byte) (lo, hi []byte) {
 	return lo, hi
 }
 
+// scan returns the keys in q's range that exist or are locked, clipped to the region. In a reverse
+// scan, start_key is the exclusive upper bound.
 func (s *snapshotRead) scan(q *kvrpcpb.ScanRequest) (pairs []*kvrpcpb.KvPair, next Next, err error) {
 	lo, hi := s.clip(q.GetStartKey(), q.GetEndKey())
 	if q.GetReverse() {
 		lo, hi = s.clip(q.GetEndKey(), q.GetStartKey())
 	}
-	next, err = s.eachKey(lo, hi, q.GetReverse(), int(q.GetLimit()), func(r record) (size int, accepted bool, err error) {
+	limit := int(q.GetLimit())
+	next, err = s.eachKey(lo, hi, q.GetReverse(), limit, func(r record) (size int, accepted bool, err error) {
 		pair, err := s.getLoaded(r)
 		if pair == nil || err != nil {
 			return 0, false, err
@@ -264,10 +274,13 @@ func (r Region) eachKey(lo, hi []byte, reverse bool, limit int,
 		if err != nil {
 			return next, err
 		}
-		if size += n + len(encoded) + seekCost; ok {
+		size += n + len(encoded) + seekCost
+		if ok {
 			accepted++
 		}
-		if last = key.key; reverse {
+		// Narrow the range to exclude all records of this key.
+		last = key.key
+		if reverse {
 			hi = encoded
 		} else {
 			lo = append(encoded, recordValue+1)

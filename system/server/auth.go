@@ -33,12 +33,15 @@ func authorize(ctx context.Context, needs secure.Role) error {
 	return checkRole(secure.RoleOf(&tlsInfo.State), needs)
 }
 
+// checkRole returns a PermissionDenied error unless has includes needs. Roles are ordered, and each
+// includes the lower ones.
 func checkRole(has, needs secure.Role) error {
 	if has >= needs {
 		return nil
 	}
 	return status.Errorf(codes.PermissionDenied,
-		"the client certificate has role %s, but this call requires %s (the role is the certificate's organizational unit, OU)", has, needs)
+		"the client certificate has role %s, but this call requires %s "+
+			"(the role is the certificate's organizational unit, OU)", has, needs)
 }
 
 // requiredRole returns the role that a call requires.
@@ -79,7 +82,8 @@ func (c Config) withAccessControl(handler http.Handler) http.Handler {
 	})
 }
 
-// ownHosts returns the node's host names: c.Hosts and, for a PD member, the name that clients learn.
+// ownHosts returns the node's host names: c.Hosts and, for a PD member, the name that clients
+// learn.
 func (c Config) ownHosts() []string {
 	advertised, _, err := net.SplitHostPort(c.Members()[c.Node])
 	if err != nil {
@@ -91,6 +95,8 @@ func (c Config) ownHosts() []string {
 // stateKey is the context key for the TLS state of an HTTP request's connection.
 type stateKey struct{}
 
+// withState adds the connection's TLS state to the context of its HTTP requests. net/http does not
+// set Request.TLS, because protocolMux has already performed the handshake.
 func withState(ctx context.Context, c net.Conn) context.Context {
 	if c, ok := c.(*conn); ok && c.state != nil {
 		return context.WithValue(ctx, stateKey{}, c.state)
@@ -98,11 +104,13 @@ func withState(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// handshakeDoneCreds provides gRPC with the TLS state of a connection whose handshake has already completed.
+// handshakeDoneCreds provides gRPC with the TLS state of a connection whose handshake has already
+// completed.
 type handshakeDoneCreds struct {
 	credentials.TransportCredentials
 }
 
+// ServerHandshake implements credentials.TransportCredentials. It performs no I/O.
 func (handshakeDoneCreds) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	own, ok := c.(*conn)
 	if !ok || own.state == nil {
@@ -115,8 +123,8 @@ func (handshakeDoneCreds) ServerHandshake(c net.Conn) (net.Conn, credentials.Aut
 
 func (s handshakeDoneCreds) Clone() credentials.TransportCredentials { return s }
 
-// checkListenAddr returns an error if listening at the address would expose an unauthenticated server to
-// other machines.
+// checkListenAddr returns an error if listening at the address would expose an unauthenticated
+// server to other machines.
 func (c Config) checkListenAddr(at net.Addr) error {
 	tcp, ok := at.(*net.TCPAddr)
 	if c.Identity != nil || c.Insecure || !ok || tcp.IP.IsLoopback() {

@@ -22,6 +22,7 @@ import (
 // bodyBytesMax is the maximum size of a request body.
 const bodyBytesMax = 1 << 20
 
+// addOperatorRoute is the only route of this API that stores serve too.
 const addOperatorRoute = "POST /pd/api/v1/operators"
 
 // registerHTTP registers the HTTP API on mux.
@@ -50,11 +51,14 @@ func (svc *pdService) registerHTTP(mux *http.ServeMux) {
 		mux.HandleFunc(path, svc.jsonHandler(show))
 	}
 	mux.HandleFunc("/pd/", func(w http.ResponseWriter, r *http.Request) {
-		writeJSON(w, http.StatusNotFound, "unknown endpoint "+r.Method+" "+r.URL.Path+"; see docs/wire.md for the supported endpoints")
+		writeJSON(w, http.StatusNotFound,
+			"unknown endpoint "+r.Method+" "+r.URL.Path+"; see docs/wire.md for the supported endpoints")
 	})
 }
 
-// jsonHandler returns a handler that responds with the JSON encoding of show's result.
+// jsonHandler returns a handler that responds with the JSON encoding of show's result, or with an
+// empty body if the result is nil. An *httpError determines the status. Any other error means that
+// PD is unavailable. If there is an error, the result is ignored.
 func (svc *pdService) jsonHandler(show func(*http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, bodyBytesMax)
@@ -109,6 +113,7 @@ func withPathID[R any](show func(context.Context, uint64) (R, error)) func(*http
 	}
 }
 
+// showCluster returns the cluster ID, as {"id": 1}.
 func (svc *pdService) showCluster(r *http.Request) (any, error) {
 	got, err := svc.getMembers(r.Context(), &pdpb.GetMembersRequest{})
 	return map[string]any{"id": got.GetHeader().GetClusterId()}, err
@@ -118,6 +123,7 @@ func (svc *pdService) showMembers(r *http.Request) (any, error) {
 	return svc.getMembers(r.Context(), &pdpb.GetMembersRequest{})
 }
 
+// showLeader returns the leader that the local member knows. It does not confirm the leadership.
 func (svc *pdService) showLeader(r *http.Request) (any, error) {
 	got, err := svc.getMembers(r.Context(), &pdpb.GetMembersRequest{})
 	if err == nil && got.GetLeader() == nil {
@@ -126,6 +132,8 @@ func (svc *pdService) showLeader(r *http.Request) (any, error) {
 	return got.GetLeader(), err
 }
 
+// showHealth lists the members. A member is healthy if it responds to this one, whether or not
+// there is a leader.
 func (svc *pdService) showHealth(r *http.Request) (any, error) {
 	got, err := svc.getMembers(r.Context(), &pdpb.GetMembersRequest{})
 	all := []map[string]any{}
@@ -145,17 +153,21 @@ type storeJSON struct {
 	Status storeStatus `json:"status"`
 }
 
+// storeMeta is a store's descriptor, with its state also as a name such as "Up".
 type storeMeta struct {
 	*metapb.Store
 	StateName string `json:"state_name"`
 }
 
+// storeStatus holds the statistics of a store's last heartbeat. Sizes are in bytes.
 type storeStatus struct {
 	Capacity    uint64 `json:"capacity"`
 	Available   uint64 `json:"available"`
 	RegionCount uint32 `json:"region_count"`
 }
 
+// showStores lists all stores except tombstones. It needs one request per store for the statistics,
+// so the list is not a consistent snapshot.
 func (svc *pdService) showStores(r *http.Request) (any, error) {
 	got, err := svc.getAllStores(r.Context(), &pdpb.GetAllStoresRequest{ExcludeTombstoneStores: true})
 	if err != nil {
@@ -203,6 +215,8 @@ func newRegionJSON(r *metapb.Region, leader *metapb.Peer, down []*pdpb.PeerStats
 	}
 }
 
+// showRegions lists all regions in key order. It reads them in pages, between which regions may
+// split or merge.
 func (svc *pdService) showRegions(r *http.Request) (any, error) {
 	all := []*regionJSON{}
 	for next := []byte(nil); ; {
@@ -224,6 +238,8 @@ func (svc *pdService) showRegion(ctx context.Context, id uint64) (any, error) {
 	return regionResult(svc.getRegionByID(ctx, &pdpb.GetRegionByIDRequest{RegionId: id}))
 }
 
+// showRegionByKey returns the region that contains a key. The key is hexadecimal if the query has
+// format=hex.
 func (svc *pdService) showRegionByKey(r *http.Request) (any, error) {
 	key := []byte(r.PathValue("key"))
 	if r.URL.Query().Get("format") == "hex" {
@@ -235,6 +251,7 @@ func (svc *pdService) showRegionByKey(r *http.Request) (any, error) {
 	return regionResult(svc.getRegion(r.Context(), &pdpb.GetRegionRequest{RegionKey: key}))
 }
 
+// regionResult converts the result of a lookup to JSON. A missing region has status 404.
 func regionResult(got *pdpb.GetRegionResponse, err error) (any, error) {
 	if err := cmp.Or(err, headerError(got.GetHeader())); err != nil {
 		return nil, err

@@ -20,13 +20,19 @@ import (
 
 // operatorRequest is the body of a request to add an operator. Name determines which fields apply.
 type operatorRequest struct {
-	Name     string   `json:"name"`
-	Region   uint64   `json:"region_id"`
-	From     uint64   `json:"from_store_id"`
-	To       uint64   `json:"to_store_id"`
-	Source   uint64   `json:"source_region_id"`
-	Target   uint64   `json:"target_region_id"`
-	Policy   string   `json:"policy"`
+	Name string `json:"name"`
+	// Region is the region to change, for all operators except merge-region.
+	Region uint64 `json:"region_id"`
+	// From is the store that loses its peer in transfer-peer.
+	From uint64 `json:"from_store_id"`
+	// To is the destination of transfer-leader and transfer-peer.
+	To uint64 `json:"to_store_id"`
+	// Source is the region that merge-region merges into Target.
+	Source uint64 `json:"source_region_id"`
+	Target uint64 `json:"target_region_id"`
+	Policy string `json:"policy"`
+	// SplitKey holds the hexadecimal keys of split-region. Without keys, the region is split in
+	// half.
 	SplitKey []string `json:"keys"`
 }
 
@@ -43,7 +49,8 @@ func (svc *pdService) addOperator(r *http.Request) (any, error) {
 	case "transfer-peer":
 		req.What = &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: o.From, ToStore: o.To}}
 	case "merge-region":
-		req.RegionId, req.What = o.Source, &ordealpb.OperatorRequest_MergeInto{MergeInto: o.Target}
+		req.RegionId = o.Source
+		req.What = &ordealpb.OperatorRequest_MergeInto{MergeInto: o.Target}
 	case "scatter-region":
 		req.What = &ordealpb.OperatorRequest_Scatter{Scatter: true}
 	case "split-region":
@@ -58,6 +65,7 @@ func (svc *pdService) addOperator(r *http.Request) (any, error) {
 	return svc.operator(r.Context(), req)
 }
 
+// cancelOperator cancels the running operator of the region with the given ID, if any.
 func (svc *pdService) cancelOperator(ctx context.Context, id uint64) (any, error) {
 	req := &ordealpb.OperatorRequest{RegionId: id, What: &ordealpb.OperatorRequest_Cancel{Cancel: true}}
 	return svc.operator(ctx, req)
@@ -72,6 +80,8 @@ func (svc *pdService) command(ctx context.Context, req proto.Message) (*ordealpb
 	return resp, err
 }
 
+// operator sends an operator request and returns PD's description of the operator. It does not wait
+// for the operator to finish.
 func (svc *pdService) operator(ctx context.Context, req *ordealpb.OperatorRequest) (any, error) {
 	resp, err := svc.command(ctx, req)
 	return resp.GetOperator().GetOperator(), err
@@ -87,22 +97,27 @@ func (svc *pdService) splitAt(ctx context.Context, texts []string) (any, error) 
 		}
 	}
 	_, err := svc.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
-		_, err := kvclient.New(p, svc.pd.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderTimeout}).BatchSplit(keys, false)
+		c := kvclient.New(p, svc.pd.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderTimeout})
+		_, err := c.BatchSplit(keys, false)
 		return nil, err
 	})
 	return "split", err
 }
 
+// removeStore takes a store offline. It returns before the store's peers have moved.
 func (svc *pdService) removeStore(ctx context.Context, id uint64) (any, error) {
 	_, err := svc.command(ctx, &ordealpb.RemoveStoreRequest{StoreId: id})
 	return "the store is offline and its peers are being moved", err
 }
 
+// showSchedulers lists the enabled checkers and schedulers. An empty list is [], not null.
 func (svc *pdService) showSchedulers(r *http.Request) (any, error) {
 	resp, err := svc.command(r.Context(), &ordealpb.PolicyRequest{})
 	return append([]string{}, resp.GetPolicy().GetPolicy().GetSchedulers()...), err
 }
 
+// addScheduler enables a scheduler. It accepts the names of TiKV's PD: evict-leader-scheduler with
+// store_id 3 becomes evict-leader-3.
 func (svc *pdService) addScheduler(r *http.Request) (any, error) {
 	var s struct {
 		Name  string `json:"name"`
@@ -111,7 +126,8 @@ func (svc *pdService) addScheduler(r *http.Request) (any, error) {
 	if err := decode(r, &s); err != nil {
 		return nil, err
 	}
-	if s.Name = strings.TrimSuffix(s.Name, "-scheduler"); s.Store > 0 {
+	s.Name = strings.TrimSuffix(s.Name, "-scheduler")
+	if s.Store > 0 {
 		s.Name = fmt.Sprintf("%s-%d", s.Name, s.Store)
 	}
 	_, err := svc.command(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: s.Name}})
@@ -147,6 +163,7 @@ func (svc *pdService) transferLeader(r *http.Request) (any, error) {
 	return "leader transfer started", err
 }
 
+// decode parses the JSON body of r. Its error is an *httpError with status 400.
 func decode(r *http.Request, into any) error {
 	if err := json.NewDecoder(r.Body).Decode(into); err != nil {
 		return &httpError{http.StatusBadRequest, "invalid JSON body: " + err.Error()}

@@ -21,14 +21,19 @@ type pdClient struct {
 	cfg Config
 	// lastLeader is the node of the last known leader.
 	lastLeader atomic.Uint64
-	slots      chan struct{}
+	// slots is a semaphore with one element per request in progress; see pdRequestsMax.
+	slots chan struct{}
 }
 
+// newPDClient returns a client that looks for the leader at the local member first or, on a store,
+// at the member with the lowest ID.
 func newPDClient(cfg Config) *pdClient {
 	a := &pdClient{cfg: cfg, slots: make(chan struct{}, pdRequestsMax)}
-	if a.lastLeader.Store(uint64(cfg.Node)); cfg.IsStore {
-		a.lastLeader.Store(uint64(a.members()[0]))
+	first := cfg.Node
+	if cfg.IsStore {
+		first = a.members()[0]
 	}
+	a.lastLeader.Store(uint64(first))
 	return a
 }
 
@@ -56,7 +61,8 @@ var (
 	errShuttingDown = errors.New("this placement driver member is shutting down")
 )
 
-// run runs f as a proc and waits until it returns or ctx ends.
+// run runs f as a proc and waits until it returns or ctx ends. In the latter case, f keeps running
+// and keeps its slot. run returns errBusy without running f if no slot is free.
 func (c *pdClient) run(ctx context.Context, f func(world.Proc) (*ordealpb.PDResponse, error)) (*ordealpb.PDResponse, error) {
 	// f never runs if the world has stopped
 	ctx, cancel := context.WithTimeout(ctx, tikvrpc.LeaderTimeout+tikvrpc.MemberTimeout)
@@ -72,6 +78,7 @@ func (c *pdClient) run(ctx context.Context, f func(world.Proc) (*ordealpb.PDResp
 	}
 	ended := make(chan result, 1)
 	c.cfg.World.Go(c.cfg.Node, "client", func(p world.Proc) {
+		// This result stands if the proc is stopped before f returns.
 		r := result{err: errShuttingDown}
 		defer func() {
 			<-c.slots

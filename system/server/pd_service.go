@@ -29,11 +29,14 @@ type pdService struct {
 
 func newPDService(cfg Config) *pdService { return &pdService{cfg: cfg, pd: newPDClient(cfg)} }
 
+// register registers pdpb.PD and the etcd services. A handler without requireReadRole checks the
+// caller's role itself.
 func (svc *pdService) register(r grpc.ServiceRegistrar) {
 	tso := forwardingHandler[*pdpb.TsoRequest, *pdpb.TsoResponse](svc)
 	methods := []grpc.MethodDesc{
 		unary("GetMembers", requireReadRole(svc.getMembers)),
-		unary("IsBootstrapped", requireReadRole(forwardingHandler[*pdpb.IsBootstrappedRequest, *pdpb.IsBootstrappedResponse](svc))),
+		unary("IsBootstrapped",
+			requireReadRole(forwardingHandler[*pdpb.IsBootstrappedRequest, *pdpb.IsBootstrappedResponse](svc))),
 		unary("AllocID", requireReadRole(forwardingHandler[*pdpb.AllocIDRequest, *pdpb.AllocIDResponse](svc))),
 		unary("GetStore", requireReadRole(svc.getStore)),
 		unary("GetAllStores", requireReadRole(svc.getAllStores)),
@@ -189,6 +192,7 @@ func (svc *pdService) registerEtcd(r grpc.ServiceRegistrar) {
 	registerService(r, "meta_storagepb.MetaStorage", []grpc.MethodDesc{unary("Get", requireReadRole(svc.metaStorageGet))})
 }
 
+// memberList lists PD's members as the members of an etcd cluster.
 func (svc *pdService) memberList(ctx context.Context, _ *pdpb.MemberListRequest) (*pdpb.MemberListResponse, error) {
 	got, err := svc.getMembers(ctx, &pdpb.GetMembersRequest{})
 	if err != nil {
@@ -203,6 +207,7 @@ func (svc *pdService) memberList(ctx context.Context, _ *pdpb.MemberListRequest)
 	return resp, nil
 }
 
+// metaStorageGet reports that no setting is stored, whatever the key.
 func (svc *pdService) metaStorageGet(ctx context.Context, _ *pdpb.MetaStorageGetRequest) (*pdpb.MetaStorageGetResponse, error) {
 	got, err := svc.getMembers(ctx, &pdpb.GetMembersRequest{})
 	return &pdpb.MetaStorageGetResponse{Header: &pdpb.ResponseHeader{ClusterId: got.GetHeader().GetClusterId()}}, err

@@ -23,10 +23,12 @@ const acceptRetryDelay = 10 * time.Millisecond
 // protocolMux accepts the connections of one port and dispatches them to the gRPC or the HTTP
 // server.
 type protocolMux struct {
-	ln       net.Listener
+	ln net.Listener
+	// rpc and web receive the gRPC and the HTTP connections.
 	rpc, web *muxListener
 	// tls is nil if connections are not encrypted.
-	tls     *tls.Config
+	tls *tls.Config
+	// limiter bounds the open connections, including those whose protocol is not known yet.
 	limiter *real.ConnLimiter
 }
 
@@ -59,9 +61,11 @@ func (m *protocolMux) run() error {
 	}
 }
 
-// dispatch detects a connection's protocol from its first bytes and passes it to the matching server.
+// dispatch detects a connection's protocol from its first bytes and passes it to the matching
+// server.
 func (m *protocolMux) dispatch(c *conn) {
 	first := make([]byte, len(preface))
+	// The deadline covers the TLS handshake too, so that a silent client cannot hold its slot.
 	err := c.SetDeadline(time.Now().Add(protocolDetectTimeout))
 	if err == nil && m.tls != nil {
 		encrypted := tls.Server(c.Conn, m.tls)
@@ -95,16 +99,19 @@ func (m *protocolMux) dispatch(c *conn) {
 // conn is a connection whose first bytes have been read.
 type conn struct {
 	net.Conn
+	// peeked holds the bytes that identified the protocol. Read returns them first.
 	peeked []byte
 	// state is the TLS state, or nil for an unencrypted connection.
-	state   *tls.ConnectionState
+	state *tls.ConnectionState
+	// limited is the connection's slot in the limiter, which Close releases.
 	limited *real.LimitedConn
 	// ctx is canceled when the connection is closed.
 	ctx    context.Context
 	cancel context.CancelFunc
-	// unread is the total size of the unsent scan responses, in bytes. nextScan is a semaphore with
-	// one slot, held by the connection's scan that is waiting for admission.
-	unread   atomic.Int64
+	// unread is the total size of the unsent scan responses, in bytes.
+	unread atomic.Int64
+	// nextScan is a semaphore with one slot, held by the connection's scan that is waiting for
+	// admission.
 	nextScan chan struct{}
 }
 
@@ -115,6 +122,7 @@ type connAddr struct {
 	conn *conn
 }
 
+// RemoteAddr implements net.Conn. The result is always a connAddr.
 func (c *conn) RemoteAddr() net.Addr { return connAddr{c.Conn.RemoteAddr(), c} }
 
 func (c *conn) Read(b []byte) (int, error) {
@@ -135,6 +143,7 @@ func (c *conn) Close() error {
 // muxListener is the listener for one protocol. Either server may close it, which closes the port.
 type muxListener struct {
 	net.Listener
+	// conns is unbuffered, so no connection is left in it when the listener is closed.
 	conns  chan net.Conn
 	closed chan struct{}
 	once   sync.Once

@@ -54,12 +54,13 @@ func (svc *pdService) queryRegion(ctx context.Context, req *pdpb.QueryRegionRequ
 
 // regionQuery accumulates the response to one QueryRegion request.
 type regionQuery struct {
-	resp  *pdpb.QueryRegionResponse
+	resp *pdpb.QueryRegionResponse
+	// found holds the IDs of the regions in resp, each of which appears there once.
 	found map[uint64]bool
 }
 
-// findRegionID returns the ID of a region already in the response that contains key, or 0. The keys of a
-// batch usually fall into a few regions.
+// findRegionID returns the ID of a region already in the response that contains key, or 0. The keys
+// of a batch usually fall into a few regions.
 func (q *regionQuery) findRegionID(key []byte) uint64 {
 	return xslices.Find(q.resp.GetRegionsById(), func(e *pdpb.QueryRegionResponse_RegionsByIdEntry) bool {
 		return region.Contains(e.GetValue().GetRegion(), key)
@@ -68,15 +69,21 @@ func (q *regionQuery) findRegionID(key []byte) uint64 {
 
 // add adds the result of one lookup, and returns the region's ID, or 0 if there is none.
 func (q *regionQuery) add(got *pdpb.GetRegionResponse) uint64 {
+	// Keep the first error of the batch.
 	if q.resp.GetHeader().GetError() == nil {
 		q.resp.Header = got.GetHeader()
 	}
 	id := got.GetRegion().GetId()
 	if id != 0 && !q.found[id] {
 		q.found[id] = true
-		q.resp.RegionsById = append(q.resp.RegionsById, &pdpb.QueryRegionResponse_RegionsByIdEntry{Key: id, Value: &pdpb.RegionResponse{
-			Region: got.GetRegion(), Leader: got.GetLeader(), DownPeers: got.GetDownPeers(), PendingPeers: got.GetPendingPeers(),
-		}})
+		found := &pdpb.RegionResponse{
+			Region:       got.GetRegion(),
+			Leader:       got.GetLeader(),
+			DownPeers:    got.GetDownPeers(),
+			PendingPeers: got.GetPendingPeers(),
+		}
+		entry := &pdpb.QueryRegionResponse_RegionsByIdEntry{Key: id, Value: found}
+		q.resp.RegionsById = append(q.resp.RegionsById, entry)
 	}
 	return id
 }

@@ -16,6 +16,11 @@ import (
 	"ordeal/world/secure"
 )
 
+// TiKV's clients have used several APIs for garbage collection: a key in etcd, service safe points,
+// and GC barriers. This file maps all of them to one request to the PD leader, which keeps two
+// timestamps. No transaction may start before the transaction safe point. Versions before the GC
+// safe point, which never exceeds it, may be deleted.
+
 // savedSafePoint is the etcd key from which older clients read the transaction safe point, in
 // decimal.
 const savedSafePoint = "/tidb/store/gcworker/saved_safe_point"
@@ -26,6 +31,8 @@ func (svc *pdService) safePoints(ctx context.Context, header *pdpb.RequestHeader
 	return svc.updateSafePoints(ctx, &ordealpb.SafePointsRequest{Header: header, Raise: raise})
 }
 
+// updateSafePoints forwards req to the leader. A request that changes nothing needs only the read
+// role, and any other the write role.
 func (svc *pdService) updateSafePoints(ctx context.Context, req *ordealpb.SafePointsRequest) (*pdpb.GetGCStateResponse, error) {
 	role := secure.Write
 	if req.GetRaise() == nil && req.GetBarrier() == nil {
@@ -41,6 +48,9 @@ func (svc *pdService) getGCState(ctx context.Context, req *pdpb.GetGCStateReques
 	return svc.safePoints(ctx, req.GetHeader(), nil)
 }
 
+// advanceTxnSafePoint advances the transaction safe point as far toward the target as the barriers
+// allow. The old value comes from a separate request, so a concurrent call may have advanced it
+// too.
 func (svc *pdService) advanceTxnSafePoint(ctx context.Context, req *pdpb.AdvanceTxnSafePointRequest) (*pdpb.AdvanceTxnSafePointResponse, error) {
 	old, err := svc.safePoints(ctx, req.GetHeader(), nil)
 	if err != nil {
@@ -60,12 +70,15 @@ func (svc *pdService) updateGCSafePoint(ctx context.Context, req *pdpb.UpdateGCS
 	return &pdpb.UpdateGCSafePointResponse{Header: now.GetHeader(), NewSafePoint: now.GetGcState().GetGcSafePoint()}, err
 }
 
+// setGCBarrier sets or replaces a barrier. Its TTL is at least a second, because the leader treats
+// 0 as a deletion.
 func (svc *pdService) setGCBarrier(ctx context.Context, req *pdpb.SetGCBarrierRequest) (*pdpb.SetGCBarrierResponse, error) {
 	b := &pdpb.GCBarrierInfo{BarrierId: req.GetBarrierId(), BarrierTs: req.GetBarrierTs(), TtlSeconds: max(req.GetTtlSeconds(), 1)}
 	now, err := svc.updateSafePoints(ctx, &ordealpb.SafePointsRequest{Header: req.GetHeader(), Barrier: b})
 	return &pdpb.SetGCBarrierResponse{Header: now.GetHeader(), NewBarrierInfo: b}, err
 }
 
+// deleteGCBarrier deletes a barrier and returns it. A missing barrier is not an error.
 func (svc *pdService) deleteGCBarrier(ctx context.Context, req *pdpb.DeleteGCBarrierRequest) (*pdpb.DeleteGCBarrierResponse, error) {
 	old, err := svc.safePoints(ctx, req.GetHeader(), nil)
 	if err != nil {
@@ -82,9 +95,14 @@ func (svc *pdService) deleteGCBarrier(ctx context.Context, req *pdpb.DeleteGCBar
 // of setting a barrier.
 const gcWorker = "gc_worker"
 
-func (svc *pdService) updateServiceGCSafePoint(ctx context.Context, req *pdpb.UpdateServiceGCSafePointRequest) (
-	*pdpb.UpdateServiceGCSafePointResponse, error) {
-	update, id := &ordealpb.SafePointsRequest{Header: req.GetHeader()}, string(req.GetServiceId())
+// updateServiceGCSafePoint maps a service safe point to a barrier with the service's ID. A TTL of 0
+// or less deletes the barrier. A safe point below the transaction safe point is not set, which the
+// caller can detect from MinSafePoint.
+func (svc *pdService) updateServiceGCSafePoint(
+	ctx context.Context, req *pdpb.UpdateServiceGCSafePointRequest,
+) (*pdpb.UpdateServiceGCSafePointResponse, error) {
+	id := string(req.GetServiceId())
+	update := &ordealpb.SafePointsRequest{Header: req.GetHeader()}
 	now, err := svc.updateSafePoints(ctx, update)
 	if err != nil {
 		return nil, err
@@ -114,6 +132,7 @@ func (svc *pdService) etcdRange(ctx context.Context, req *pdpb.EtcdRangeRequest)
 	return resp, err
 }
 
+// etcdPut advances the transaction safe point. It rejects every key other than savedSafePoint.
 func (svc *pdService) etcdPut(ctx context.Context, req *pdpb.EtcdPutRequest) (*pdpb.EtcdPutResponse, error) {
 	ts, err := strconv.ParseUint(string(req.GetValue()), 10, 64)
 	if err != nil || string(req.GetKey()) != savedSafePoint {

@@ -20,12 +20,14 @@ import (
 const (
 	// scansMax is the maximum number of concurrent scans. Each may add 32 MiB of unread responses.
 	scansMax = 4
-	// unreadMax limits the total size of unread responses, in bytes. connUnreadMax is the same
-	// limit for a single connection.
-	unreadMax, connUnreadMax = 96 << 20, 8 << 20
+	// unreadMax limits the total size of unread responses, in bytes.
+	unreadMax = 96 << 20
+	// connUnreadMax is the same limit for a single connection.
+	connUnreadMax = 8 << 20
 	// heldBytesMin is the minimum size of a response that counts toward the limits.
 	heldBytesMin = 16 << 10
-	// responseReadTimeout is how long a client may take to read a response before its connection is closed.
+	// responseReadTimeout is how long a client may take to read a response before its connection is
+	// closed.
 	responseReadTimeout = 30 * time.Second
 	// admissionPollInterval is the interval at which a waiting scan polls the unread bytes.
 	admissionPollInterval = 2 * time.Millisecond
@@ -35,8 +37,10 @@ const (
 
 // scanLimiter performs admission control for a store's scans.
 type scanLimiter struct {
+	// running is a semaphore with one element per admitted scan.
 	running chan struct{}
-	unread  atomic.Int64
+	// unread is the total size of the held responses of all connections, in bytes.
+	unread atomic.Int64
 }
 
 func newScanLimiter() *scanLimiter { return &scanLimiter{running: make(chan struct{}, scansMax)} }
@@ -60,6 +64,8 @@ func (s *scanLimiter) Scan(ctx context.Context, req wire.Call, scan func() proto
 	}
 	s.unread.Add(size)
 	c.unread.Add(size)
+	// The bytes are freed once, by whichever comes first: gRPC has sent the response, the
+	// connection closes, or the call ends before gRPC has taken the response.
 	late := time.AfterFunc(responseReadTimeout, func() { c.Close() })
 	free := sync.OnceFunc(func() {
 		late.Stop()

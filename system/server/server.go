@@ -42,14 +42,20 @@ const (
 	headerBytesMax = 16 << 10
 	// protocolDetectTimeout is how long a new connection may take to identify its protocol.
 	protocolDetectTimeout = 5 * time.Second
-	// httpReadTimeout and httpWriteTimeout limit reading an HTTP request and writing its response.
-	httpReadTimeout, httpWriteTimeout = 10 * time.Second, time.Minute
-	// readBufferSize is the size of the buffer allocated for every connection, even an idle one. Longer
-	// messages bypass it.
+	// httpReadTimeout limits the time to read an HTTP request.
+	httpReadTimeout = 10 * time.Second
+	// httpWriteTimeout limits the time to handle an HTTP request and write its response.
+	httpWriteTimeout = time.Minute
+	// readBufferSize is the size of the buffer allocated for every connection, even an idle one.
+	// Longer messages bypass it.
 	readBufferSize = 4 << 10
-	// keepaliveInterval and keepaliveTimeout configure gRPC keepalive pings. pingIntervalMin is the
-	// minimum interval between a client's pings.
-	keepaliveInterval, keepaliveTimeout, pingIntervalMin = 30 * time.Second, 10 * time.Second, 2 * time.Second
+	// keepaliveInterval is the idle time after which the server pings a gRPC client.
+	keepaliveInterval = 30 * time.Second
+	// keepaliveTimeout is how long the server waits for the response before it closes the
+	// connection.
+	keepaliveTimeout = 10 * time.Second
+	// pingIntervalMin is the minimum interval between a client's pings.
+	pingIntervalMin = 2 * time.Second
 	// stopTimeout is how long Stop waits for calls in progress.
 	stopTimeout = 5 * time.Second
 )
@@ -70,6 +76,8 @@ type Config struct {
 	// Identity enables mutual TLS. Without it, the server listens only on loopback addresses,
 	// unless Insecure is set.
 	Identity *secure.Identity
+	// Insecure allows a server without Identity to listen on any address. Every caller then has all
+	// roles.
 	Insecure bool
 	// Hosts lists the names by which HTTP clients may address a node without TLS; see RequireHost.
 	Hosts []string

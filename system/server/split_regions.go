@@ -30,7 +30,8 @@ func (svc *pdService) splitRegions(ctx context.Context, req *pdpb.SplitRegionsRe
 	if len(keys) == 0 || len(keys) > splitKeysMax {
 		return nil, status.Errorf(codes.InvalidArgument, "invalid split key count %d (want 1 to %d)", len(keys), splitKeysMax)
 	}
-	resp, done := &pdpb.SplitRegionsResponse{Header: &pdpb.ResponseHeader{ClusterId: req.GetHeader().GetClusterId()}}, 0
+	resp := &pdpb.SplitRegionsResponse{Header: &pdpb.ResponseHeader{ClusterId: req.GetHeader().GetClusterId()}}
+	done := 0
 	_, err := svc.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
 		end := p.Now().Add(tikvrpc.LeaderTimeout)
 		c := kvclient.New(p, svc.pd.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderTimeout})
@@ -44,6 +45,7 @@ func (svc *pdService) splitRegions(ctx context.Context, req *pdpb.SplitRegionsRe
 			case err != nil && done == 0:
 				return nil, fmt.Errorf("split at %q: %w", key, err)
 			case err != nil:
+				// Earlier splits have taken effect, so report partial success instead of the error.
 				return nil, nil
 			case id != 0:
 				resp.RegionsId = append(resp.RegionsId, id)

@@ -34,8 +34,8 @@ func (c *Config) checkAPI(body *ordealpb.Request) error {
 	return nil
 }
 
-// findTxnKeyOutside returns an encoded key of a transactional request that lies outside r, if any. Range
-// reads are clipped to r instead.
+// findTxnKeyOutside returns an encoded key of a transactional request that lies outside r, if any.
+// Range reads are clipped to r instead.
 func findTxnKeyOutside(r *metapb.Region, call proto.Message) (key []byte, out bool) {
 	for _, k := range mvcc.Keys(call) {
 		if key := mvcc.Encode(k); !region.Contains(r, key) {
@@ -58,6 +58,7 @@ func txnLogOp(call *tikvpb.BatchCommandsRequest_Request) *ordealpb.Op {
 	if mvcc.IsRead(inner) {
 		return nil
 	}
+	// The operation's key serves only to check that the operation belongs to the region.
 	op := &ordealpb.Op{Kind: ordealpb.Op_TXN, Value: encodeKnown(call)}
 	if keys := mvcc.Keys(inner); len(keys) > 0 {
 		op.Key = mvcc.Encode(keys[0])
@@ -128,11 +129,14 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	return opResult{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, resp)}, nil
 }
 
-// outcomeMayBeCollected reports whether a commit may have failed only because it is a duplicate whose
-// outcome record has been garbage collected.
+// outcomeMayBeCollected reports whether a commit may have failed only because it is a duplicate
+// whose outcome record has been garbage collected.
 func outcomeMayBeCollected(call, resp proto.Message, safePoint uint64) bool {
 	c, ok := call.(*kvrpcpb.CommitRequest)
-	return ok && c.GetStartVersion() < safePoint && resp.(*kvrpcpb.CommitResponse).GetError().GetTxnLockNotFound() != nil
+	if !ok || c.GetStartVersion() >= safePoint {
+		return false
+	}
+	return resp.(*kvrpcpb.CommitResponse).GetError().GetTxnLockNotFound() != nil
 }
 
 // overlayReader is an mvcc.Reader that sees all earlier commands, including those of this turn.
@@ -173,7 +177,8 @@ func (e engineSnapshot) Scan(start, end []byte, reverse bool, fn func(key, value
 	return walk(lo, hi, func(k, v []byte) bool { return fn(engine.UserKey(k), v) })
 }
 
-// splitKeyFor returns the split key for a record, so that the records of one key stay in one region.
+// splitKeyFor returns the split key for a record, so that the records of one key stay in one
+// region.
 func (c *Config) splitKeyFor(record []byte) []byte {
 	if c.Txn {
 		return mvcc.EncodedPrefix(record)

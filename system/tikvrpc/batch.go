@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// batchResponsesMax is the maximum number of responses in one message, and batchBytesMax is the
-	// size at which a message accepts no more.
+	// batchResponsesMax is the maximum number of responses in one message.
 	batchResponsesMax = 256
-	batchBytesMax     = 4 << 20
+	// batchBytesMax is the size at which a message accepts no more.
+	batchBytesMax = 4 << 20
 	// sizeHintMax limits the capacity that is preallocated for a message based on the previous
 	// one.
 	sizeHintMax = 64 << 10
@@ -91,9 +91,12 @@ func (e *Encoder) Encode(responses []BatchResponse) (m *Encoded, n int) {
 	return m, n
 }
 
+// add appends one response. Concatenated protobuf messages decode as one message whose repeated
+// fields are joined, so each response can be encoded by itself.
 func (m *Encoded) add(a BatchResponse) {
 	if held, ok := a.Response.(*HeldResponse); ok {
-		a.Response, m.Holds = held.Message, append(m.Holds, held.Hold)
+		a.Response = held.Message
+		m.Holds = append(m.Holds, held.Hold)
 	}
 	// already wrapped if the call was unknown
 	resp, wrapped := a.Response.(*tikvpb.BatchCommandsResponse_Response)

@@ -25,7 +25,8 @@ const (
 // waiters, so nothing has to be transferred when the leader changes, and waiters acquire the lock
 // in arbitrary order. PD tracks them to detect deadlocks.
 func (s *Store) pessimisticLock(ctx context.Context, req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.PessimisticLockResponse {
-	wait, tag := lockWaitMax, req.GetContext().GetResourceGroupTag()
+	tag := req.GetContext().GetResourceGroupTag() // the first attempt strips it from the context
+	wait := lockWaitMax
 	if ms := req.GetWaitTimeout(); ms != 0 {
 		wait = min(wait, time.Duration(ms)*time.Millisecond)
 	}
@@ -60,13 +61,18 @@ func (s *Store) awaitLock(ctx context.Context, end time.Time, req *kvrpcpb.Pessi
 	w *kvrpcpb.WaitForEntry) *kvrpcpb.KeyError {
 	resp, err := s.Host.CallPD(ctx, newWaitForRequest(w, false), end.Sub(s.Host.Now()))
 	if cycle := resp.GetWaitFor().GetChain(); len(cycle) > 0 {
+		// The chain ends with this wait. The edge before it names a key that this transaction
+		// holds.
 		held := cycle[max(len(cycle)-2, 0)]
 		return &kvrpcpb.KeyError{Deadlock: &kvrpcpb.Deadlock{
 			LockTs: w.GetWaitForTxn(), LockKey: w.GetKey(), WaitChain: cycle, DeadlockKey: held.GetKey(), DeadlockKeyHash: held.GetKeyHash(),
 		}}
 	}
 	if err == nil {
-		defer s.Host.Go(func() { _, _ = s.Host.CallPD(context.WithoutCancel(ctx), newWaitForRequest(w, true), CallTimeout) })
+		// Remove the edge in the background, even if the client has disconnected.
+		defer s.Host.Go(func() {
+			_, _ = s.Host.CallPD(context.WithoutCancel(ctx), newWaitForRequest(w, true), CallTimeout)
+		})
 	}
 	if !s.waitForUnlock(ctx, end, req, lock) || isForceLock(req) {
 		return nil
@@ -77,11 +83,14 @@ func (s *Store) awaitLock(ctx context.Context, end time.Time, req *kvrpcpb.Pessi
 	}}
 }
 
-// isForceLock reports whether the client accepts locks on keys that have changed since for_update_ts.
+// isForceLock reports whether the client accepts locks on keys that have changed since
+// for_update_ts.
 func isForceLock(req *kvrpcpb.PessimisticLockRequest) bool {
 	return req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock
 }
 
+// newWaitForRequest returns the request that adds w to PD's wait-for graph or, if ended is set,
+// removes it.
 func newWaitForRequest(w *kvrpcpb.WaitForEntry, ended bool) *ordealpb.PDRequest {
 	return &ordealpb.PDRequest{Body: &ordealpb.PDRequest_WaitFor{WaitFor: &ordealpb.WaitForRequest{Entry: w, Ended: ended}}}
 }

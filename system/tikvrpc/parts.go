@@ -40,12 +40,16 @@ func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.
 		if !resp.GetMore() || len(kvs) == 0 {
 			break
 		}
-		if size += proto.Size(got); size > scanBytesMax {
+		size += proto.Size(got)
+		if size > scanBytesMax {
 			return &kvrpcpb.RawScanResponse{RegionError: region.Invalid(req.GetContext().GetRegionId(),
 				"scan result exceeds 32 MiB; use a lower limit")}
 		}
 		last := kvs[len(kvs)-1].GetKey()
-		if next.Limit -= min(next.Limit, uint32(len(kvs))); !next.GetReverse() {
+		next.Limit -= min(next.Limit, uint32(len(kvs)))
+		// A forward scan resumes at the successor of the last key. The start of a reverse scan is
+		// already exclusive.
+		if !next.GetReverse() {
 			last = append(bytes.Clone(last), 0)
 		}
 		next.StartKey = last
@@ -119,6 +123,8 @@ var crcTable = crc64.MakeTable(crc64.ECMA)
 // checksumPairs is the number of pairs read per request when computing a checksum.
 const checksumPairs = 1000
 
+// checksum returns the XOR of the CRC-64 of each pair in the ranges, as TiKV does. The result does
+// not depend on the order of the pairs, so clients can combine those of several regions.
 func (s *Store) checksum(ctx context.Context, req *kvrpcpb.RawChecksumRequest) *kvrpcpb.RawChecksumResponse {
 	sum := &kvrpcpb.RawChecksumResponse{}
 	for _, r := range req.GetRanges() {

@@ -26,7 +26,8 @@ func CallLeader(ctx context.Context, p world.Proc, first world.NodeID, members f
 	*ordealpb.PDResponse, world.NodeID, error,
 ) {
 	end := p.Now().Add(LeaderTimeout)
-	finder, tries := pdleader.New([]world.Addr{{Node: first}}), 0
+	finder := pdleader.New([]world.Addr{{Node: first}})
+	tries := 0
 	for {
 		at := finder.Leader().Node
 		resp, err := CallMember(p, at, req)
@@ -44,7 +45,8 @@ func CallLeader(ctx context.Context, p world.Proc, first world.NodeID, members f
 		if !finder.Follow(notLeader.GetLeader()) {
 			finder.Next(world.Addr{Node: at})
 		}
-		if tries++; tries%len(finder.Members()) == 0 {
+		tries++
+		if tries%len(finder.Members()) == 0 {
 			p.Sleep(RetryDelay)
 		}
 	}

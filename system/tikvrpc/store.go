@@ -23,12 +23,16 @@ const CallTimeout = 10 * time.Second
 // Host is the environment in which a Store runs. Sleep, Wait, CallPD and Scan block, and may be
 // called only from functions started with Go.
 type Host interface {
+	// Now returns the current time, on the clock that the deadlines of contexts refer to.
 	Now() time.Time
+	// ClusterID returns the ID of the store's cluster.
 	ClusterID() uint64
+	// IsOtherCluster reports whether a request with the given cluster ID must be rejected.
 	IsOtherCluster(id uint64) bool
 	// Start sends an *ordealpb.Request to the store's actor without waiting. The callback is called
 	// once, with an *ordealpb.Response or an error of world.Proc.Call, and must not block.
 	Start(to world.Addr, request any, timeout time.Duration, then func(reply any, err error))
+	// Go runs a function concurrently with the caller.
 	Go(func())
 	Sleep(time.Duration)
 	// Wait calls the start function, and returns once the callback that it passed to that function
@@ -59,13 +63,16 @@ func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Me
 			respond(resp)
 		}
 	}
+	// A call that needs several requests blocks between them, so it runs in Host.Go. All others are
+	// passed on directly.
 	switch r := req.(type) {
 	case *kvrpcpb.RawScanRequest:
 		s.Host.Go(func() { callback(s.Host.Scan(ctx, r, func() proto.Message { return s.scan(ctx, r) })) })
 	case *kvrpcpb.RawBatchGetRequest:
 		s.Host.Go(func() { callback(s.Host.Scan(ctx, r, func() proto.Message { return s.batchGet(ctx, r) })) })
 	case *kvrpcpb.ScanRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.ScanLockRequest:
-		s.Host.Go(func() { callback(s.Host.Scan(ctx, req, func() proto.Message { return s.executeInParts(ctx, req) })) })
+		execute := func() proto.Message { return s.executeInParts(ctx, req) }
+		s.Host.Go(func() { callback(s.Host.Scan(ctx, req, execute)) })
 	case *kvrpcpb.RawBatchDeleteRequest:
 		s.Host.Go(func() { callback(s.batchDelete(ctx, r)) })
 	case *kvrpcpb.RawChecksumRequest:
@@ -124,7 +131,10 @@ func (s *Store) send(ctx context.Context, call wire.Call, callback func(*ordealp
 func stripContext(c *kvrpcpb.Context) {
 	if c.GetMaxExecutionDurationMs()|c.GetTerm()|c.GetClusterId() != 0 || c.GetResourceGroupTag() != nil ||
 		len(c.ProtoReflect().GetUnknown()) > 0 {
-		c.MaxExecutionDurationMs, c.Term, c.ResourceGroupTag, c.ClusterId = 0, 0, nil, 0
+		c.MaxExecutionDurationMs = 0
+		c.Term = 0
+		c.ResourceGroupTag = nil
+		c.ClusterId = 0
 		c.ProtoReflect().SetUnknown(nil)
 	}
 }
@@ -137,7 +147,8 @@ func (s *Store) sendAndWait(ctx context.Context, call wire.Call) *ordealpb.Respo
 	return s.sendAllAndWait(ctx, call)[0]
 }
 
-// sendAllAndWait sends requests concurrently and returns their responses, which arrive within CallTimeout.
+// sendAllAndWait sends requests concurrently and returns their responses, which arrive within
+// CallTimeout.
 func (s *Store) sendAllAndWait(ctx context.Context, reqs ...wire.Call) []*ordealpb.Response {
 	responses := make([]*ordealpb.Response, len(reqs))
 	s.Host.Wait(len(reqs), func(done func()) {

@@ -31,7 +31,8 @@ func (s *Store) executeInParts(ctx context.Context, req wire.Call) proto.Message
 		all, next := &kvrpcpb.ScanResponse{}, proto.CloneOf(r)
 		all.RegionError = s.eachPart(ctx, next, func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool {
 			all.Pairs = append(all.Pairs, part.GetScan().GetPairs()...)
-			next.StartKey, next.Limit = from, r.GetLimit()-uint32(len(all.GetPairs()))
+			next.StartKey = from
+			next.Limit = r.GetLimit() - uint32(len(all.GetPairs()))
 			return next.GetLimit() > 0
 		})
 		return all
@@ -72,7 +73,8 @@ func (s *Store) eachPart(ctx context.Context, req wire.Call,
 		if err := wire.Inner(resp).(interface{ GetRegionError() *errorpb.Error }).GetRegionError(); err != nil {
 			return err
 		}
-		if size += proto.Size(resp); size > scanBytesMax {
+		size += proto.Size(resp)
+		if size > scanBytesMax {
 			return region.Invalid(req.GetContext().GetRegionId(), "response exceeds 32 MiB; request fewer keys")
 		}
 		if !resp.GetMore() {
@@ -111,7 +113,7 @@ func (s *Store) resolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest
 	}
 	ends := append(req.GetTxnInfos(), &kvrpcpb.TxnInfo{Txn: req.GetStartVersion(), Status: req.GetCommitVersion()})
 	all := &kvrpcpb.ScanLockRequest{Context: req.GetContext(), MaxVersion: math.MaxUint64}
-	return &kvrpcpb.ResolveLockResponse{RegionError: s.eachLock(ctx, all, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
+	regionErr := s.eachLock(ctx, all, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
 		for _, end := range ends {
 			err := s.forEachKeyBatch(locks, end.GetTxn(), func(keys [][]byte) *errorpb.Error {
 				return s.sendAndWait(ctx, &kvrpcpb.ResolveLockRequest{
@@ -123,7 +125,8 @@ func (s *Store) resolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest
 			}
 		}
 		return nil
-	})}
+	})
+	return &kvrpcpb.ResolveLockResponse{RegionError: regionErr}
 }
 
 // splitRegion splits a region at the request's keys, encoding them unless they are raw keys.
@@ -145,22 +148,25 @@ func (s *Store) splitRegion(ctx context.Context, req *kvrpcpb.SplitRegionRequest
 	return result
 }
 
+// pessimisticRollback releases a transaction's pessimistic locks, either on the request's keys or
+// in the whole region.
 func (s *Store) pessimisticRollback(ctx context.Context, req *kvrpcpb.PessimisticRollbackRequest) *kvrpcpb.PessimisticRollbackResponse {
 	if len(req.GetKeys()) > 0 {
 		return s.sendAndWait(ctx, req).GetTxn().GetPessimisticRollback()
 	}
 	all := &kvrpcpb.ScanLockRequest{Context: req.GetContext(), MaxVersion: req.GetStartVersion()}
-	return &kvrpcpb.PessimisticRollbackResponse{RegionError: s.eachLock(ctx, all, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
+	regionErr := s.eachLock(ctx, all, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
 		return s.forEachKeyBatch(locks, req.GetStartVersion(), func(keys [][]byte) *errorpb.Error {
 			return s.sendAndWait(ctx, &kvrpcpb.PessimisticRollbackRequest{
 				Context: req.GetContext(), StartVersion: req.GetStartVersion(), ForUpdateTs: req.GetForUpdateTs(), Keys: keys,
 			}).GetTxn().GetPessimisticRollback().GetRegionError()
 		})
-	})}
+	})
+	return &kvrpcpb.PessimisticRollbackResponse{RegionError: regionErr}
 }
 
-// forEachKeyBatch calls the callback with each batch of the keys locked by the transaction with the given
-// start timestamp.
+// forEachKeyBatch calls the callback with each batch of the keys locked by the transaction with the
+// given start timestamp.
 func (s *Store) forEachKeyBatch(locks []*kvrpcpb.LockInfo, start uint64, end func(keys [][]byte) *errorpb.Error) *errorpb.Error {
 	own := xslices.Filter(locks, func(l *kvrpcpb.LockInfo) bool { return l.GetLockVersion() == start })
 	keys := xslices.Map(own, (*kvrpcpb.LockInfo).GetKey)

@@ -7,8 +7,10 @@ import (
 
 // header is stored at the start of each segment.
 type header struct {
-	// number is the segment number, and first is the sequence number of its first record.
-	number, first uint64
+	// number is the segment number, counting from 1.
+	number uint64
+	// first is the sequence number of the segment's first record.
+	first uint64
 	// oldest is the oldest segment that was needed when this one was created.
 	oldest uint64
 }
@@ -19,6 +21,8 @@ const headerBytes = 64
 
 var magic = [8]byte{'t', 'u', 'r', 'n', 'l', 'o', 'g', '1'}
 
+// encode writes h to the start of b: the magic, the three fields (8 bytes each, little-endian), and
+// a CRC-32C of those 32 bytes.
 func (h header) encode(b []byte) {
 	copy(b, magic[:])
 	binary.LittleEndian.PutUint64(b[8:], h.number)
@@ -29,7 +33,10 @@ func (h header) encode(b []byte) {
 
 // decodeHeader decodes the header at the start of b and reports whether it is valid.
 func decodeHeader(b []byte) (h header, ok bool) {
-	if len(b) < headerBytes || [8]byte(b) != magic || crc32.Checksum(b[:32], castagnoli) != binary.LittleEndian.Uint32(b[32:]) {
+	if len(b) < headerBytes || [8]byte(b) != magic {
+		return h, false
+	}
+	if crc32.Checksum(b[:32], castagnoli) != binary.LittleEndian.Uint32(b[32:]) {
 		return h, false
 	}
 	h.number = binary.LittleEndian.Uint64(b[8:])

@@ -24,10 +24,14 @@ type Addr struct {
 
 // segment is a contiguous run of records in one file.
 type segment struct {
+	// number and first are as in the header.
 	number, first uint64
-	salt          uint32
-	// end is the offset of the next record, and size is the segment's capacity.
-	end, size int64
+	// salt is the initial value of the records' checksums; see segmentSalt.
+	salt uint32
+	// end is the offset of the next record.
+	end int64
+	// size is the segment's capacity. It is 0 for a recovered segment, which is never appended to.
+	size int64
 	// slot is nil until the first write.
 	slot *slot
 	// fileBytes is the size of the slot's file after the last write.
@@ -36,7 +40,8 @@ type segment struct {
 
 // chunk is a buffered part of a segment that has not been written yet.
 type chunk struct {
-	seg  *segment
+	seg *segment
+	// off is the offset of data in the segment. At offset 0, data starts with space for the header.
 	off  int64
 	data []byte
 }
@@ -50,21 +55,28 @@ type Log struct {
 	mu sync.Mutex
 	// writeDone is signaled when a write finishes.
 	writeDone sync.Cond
-	// segs holds the live segments, oldest first. Records are appended to the last segment, unless
-	// roll is set, in which case the next record starts a new segment.
+	// segs holds the live segments, oldest first. Records are appended to the last one.
 	segs []*segment
+	// roll is set if the next record must start a new segment instead.
 	roll bool
 	// releases holds the pending releases, each for a different segment.
 	releases []release
 	// newest is the highest segment number used so far.
 	newest uint64
-	// next is the sequence number of the next record. Records up to synced are durable.
-	next, synced uint64
-	// tail holds the chunks waiting to be written, and writing holds those being written.
-	tail, writing   []chunk
-	bufferedBytes   int
+	// next is the sequence number of the next record.
+	next uint64
+	// synced is the sequence number of the last durable record.
+	synced uint64
+	// tail holds the chunks waiting to be written.
+	tail []chunk
+	// writing holds the chunks that are being written. Read still finds their records there.
+	writing []chunk
+	// bufferedBytes is the size of the records in tail.
+	bufferedBytes int
+	// writeInProgress is set while a goroutine writes without holding mu.
 	writeInProgress bool
-	err             error
+	// err is the first write error. It is permanent, since the state of the files is then unknown.
+	err error
 	// spareBuffers holds the buffers of written chunks for reuse.
 	spareBuffers [][]byte
 	// free holds the files without a live segment.
@@ -103,7 +115,8 @@ func (l *Log) Append(parts ...[]byte) (seq uint64, body Addr) {
 		l.tail = append(l.tail, l.newChunk(s))
 	}
 	c := &l.tail[len(l.tail)-1]
-	seq, body = l.next, Addr{Segment: uint32(s.number), Offset: uint32(s.end + recordHeader)}
+	seq = l.next
+	body = Addr{Segment: uint32(s.number), Offset: uint32(s.end + recordHeader)}
 	if cap(c.data)-len(c.data) < int(n) {
 		c.data = slices.Grow(c.data, len(c.data)+int(n)) // append grows large slices by only 25%
 	}
@@ -132,7 +145,8 @@ func (l *Log) newChunk(s *segment) chunk {
 		c.data, l.spareBuffers = l.spareBuffers[n-1][:0], l.spareBuffers[:n-1]
 	}
 	if s.end == headerBytes {
-		c.off, c.data = 0, append(c.data, zeros[:headerBytes]...)
+		c.off = 0
+		c.data = append(c.data, zeros[:headerBytes]...)
 	}
 	return c
 }
@@ -153,6 +167,7 @@ func (l *Log) Read(at Addr, b []byte) error {
 		panic(fmt.Sprintf("wal: read from released segment %d", at.Segment))
 	}
 	off := int64(at.Offset)
+	// The record may not have reached its file yet.
 	for _, chunks := range [][]chunk{l.writing, l.tail} {
 		for _, c := range chunks {
 			if c.seg == s && c.off <= off && off+int64(len(b)) <= c.off+int64(len(c.data)) {
@@ -181,8 +196,9 @@ func (l *Log) segment(number uint64) *segment {
 // Segment describes a segment of the log.
 type Segment struct {
 	Number uint32
-	// Last is the sequence number of the segment's last record, and Bytes is its used size.
-	Last  uint64
+	// Last is the sequence number of the segment's last record.
+	Last uint64
+	// Bytes is the used size of the segment, including its header.
 	Bytes int64
 	// FileBytes is the size of the segment's file, which may have been preallocated or recycled.
 	FileBytes int64
@@ -218,8 +234,8 @@ func (l *Log) Release(before uint32) {
 // number release.after is durable.
 type release struct{ before, after uint64 }
 
-// freeReleased frees the files of released segments whose superseding records are durable. The caller must
-// hold the lock.
+// freeReleased frees the files of released segments whose superseding records are durable. The
+// caller must hold the lock.
 func (l *Log) freeReleased() {
 	for len(l.releases) > 0 && l.releases[0].after <= l.synced {
 		for len(l.segs) > 0 && l.segs[0].number < l.releases[0].before {

@@ -25,6 +25,7 @@ const (
 	markCopies = 2
 )
 
+// encode returns the two fields (8 bytes each, little-endian), followed by their CRC-32C.
 func (m mark) encode() []byte {
 	b := binary.LittleEndian.AppendUint64(make([]byte, 0, markBytes), m.synced)
 	b = binary.LittleEndian.AppendUint64(b, m.count)
@@ -63,6 +64,8 @@ func openMark(dir Dir) (m markWriter, err error) {
 	return m, nil
 }
 
+// write records that all records up to synced are durable. It overwrites the older of the two
+// marks, and does not sync the file.
 func (m *markWriter) write(synced uint64) error {
 	m.last = mark{synced: synced, count: m.last.count + 1}
 	if _, err := m.file.WriteAt(m.last.encode(), int64(m.last.count%markCopies*markBytes)); err != nil {

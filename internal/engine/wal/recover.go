@@ -61,6 +61,8 @@ func Scan(dir Dir, fn func(Record) error) error {
 	return l.closeFiles()
 }
 
+// recover loads the segments that the newest header needs, and passes their records to fn. The log
+// then continues in a new segment, so a torn tail is never appended to.
 func (l *Log) recover(persist func(*Log, *slot) error, fn func(Record) error) error {
 	if err := l.openSlots(); err != nil {
 		return err
@@ -77,7 +79,8 @@ func (l *Log) recover(persist func(*Log, *slot) error, fn func(Record) error) er
 		}
 		return nil
 	}
-	l.newest, l.oldestNeeded = newest.header.number, newest.header.oldest
+	l.newest = newest.header.number
+	l.oldestNeeded = newest.header.oldest
 	if err := l.loadSegments(newest); err != nil {
 		return err
 	}
@@ -116,8 +119,8 @@ func (l *Log) rewrite(s *slot) error {
 	return errors.Join(s.Sync(), l.dir.Sync())
 }
 
-// loadSegments loads the segments that the newest header refers to. It returns a *DamagedError if one is
-// missing.
+// loadSegments loads the segments that the newest header refers to. It returns a *DamagedError if
+// one is missing.
 func (l *Log) loadSegments(newest *slot) error {
 	in := map[uint64]*slot{}
 	for _, s := range l.free {
@@ -138,8 +141,8 @@ func (l *Log) loadSegments(newest *slot) error {
 	return nil
 }
 
-// readSegment reads the records of a segment. until is the first sequence number of the next segment, or 0
-// for the last segment.
+// readSegment reads the records of a segment. until is the first sequence number of the next
+// segment, or 0 for the last segment.
 func (l *Log) readSegment(s *segment, content []byte, until uint64, fn func(Record) error) error {
 	damaged := func(format string, args ...any) error {
 		return &DamagedError{File: s.slot.name, At: s.end, Reason: fmt.Sprintf(format, args...)}
@@ -163,6 +166,7 @@ func (l *Log) readSegment(s *segment, content []byte, until uint64, fn func(Reco
 		}
 		l.next++
 	}
+	// The records end here. That is a torn write, unless something proves that more were synced.
 	switch synced := l.mark.last.synced; {
 	case l.next < until:
 		return damaged("records up to %d were synced before the next segment", until-1)

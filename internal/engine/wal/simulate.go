@@ -23,7 +23,9 @@ func (l *Log) SimulateCrash(keep uint64, torn bool) error {
 func (l *Log) SyncUpTo(upTo uint64) error {
 	tail, next := l.tail, l.next
 	done := l.truncateTail(max(upTo, l.synced), false)
-	l.tail, l.next, l.synced = nil, next, max(upTo, l.synced)
+	l.tail = nil
+	l.next = next
+	l.synced = max(upTo, l.synced)
 	for i, c := range tail {
 		if i < len(done) {
 			n := len(done[i].data)
@@ -39,9 +41,9 @@ func (l *Log) SyncUpTo(upTo uint64) error {
 	return l.write(done, l.synced)
 }
 
-// SimulateFailedSync simulates a process that exits because syncing the records up to upTo failed. It writes
-// records until the first fsync, which must fail, and closes the files. It returns the sequence
-// number of the last readable record.
+// SimulateFailedSync simulates a process that exits because syncing the records up to upTo failed.
+// It writes records until the first fsync, which must fail, and closes the files. It returns the
+// sequence number of the last readable record.
 func (l *Log) SimulateFailedSync(upTo uint64) (last uint64, err error) {
 	remaining := l.truncateTail(upTo, false)
 	if len(remaining) > 1 {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// spareBuffersMax is the number of chunk buffers kept for reuse, and spareBufferBytesMax is the maximum
-// size of each.
+// spareBuffersMax is the number of chunk buffers kept for reuse, and spareBufferBytesMax is the
+// maximum size of each.
 const (
 	spareBuffersMax     = 4
 	spareBufferBytesMax = 8 << 20
@@ -31,7 +31,10 @@ func (l *Log) Sync() error {
 // the write.
 func (l *Log) writeTail() {
 	upTo := l.next - 1
-	l.writeInProgress, l.writing, l.tail, l.bufferedBytes = true, l.tail, nil, 0
+	l.writeInProgress = true
+	l.writing = l.tail
+	l.tail = nil
+	l.bufferedBytes = 0
 	err := l.writeUnlocked(upTo)
 	l.writeInProgress = false
 	if err != nil {
@@ -78,7 +81,8 @@ func (l *Log) write(chunks []chunk, upTo uint64) error {
 			}
 		}
 		l.mu.Lock()
-		c.seg.slot, l.oldestNeeded = s, s.header.oldest
+		c.seg.slot = s
+		l.oldestNeeded = s.header.oldest
 		c.seg.fileBytes = s.fileSize
 		l.mu.Unlock()
 	}
@@ -108,8 +112,8 @@ func (l *Log) oldestSegment() uint64 {
 	return l.segs[0].number
 }
 
-// acquireSlot returns a file for a new segment: one that the newest header on disk no longer needs, or
-// else a new one. It removes free files in excess of FreeMax.
+// acquireSlot returns a file for a new segment: one that the newest header on disk no longer needs,
+// or else a new one. It removes free files in excess of FreeMax.
 func (l *Log) acquireSlot() (found *slot, created bool, err error) {
 	l.mu.Lock()
 	var excess []*slot
@@ -151,6 +155,7 @@ func (l *Log) Close() error {
 	return errors.Join(err, l.mark.file.Sync(), l.closeFiles())
 }
 
+// closeFiles closes all files without syncing them. The log is unusable afterward.
 func (l *Log) closeFiles() (err error) {
 	for _, s := range l.segs {
 		if s.slot != nil {

@@ -28,7 +28,8 @@ import (
 type Caller struct {
 	net  *Network
 	rand *rand.Rand
-	ctx  context.Context
+	// ctx is the context of the current operation; see Begin.
+	ctx context.Context
 	// expired is set once the operation's context has been observed to be done. From then on, the
 	// Now method returns a time past the deadline.
 	expired bool
@@ -101,6 +102,7 @@ func (c *Caller) call(to world.Addr, timeout time.Duration, invoke func(context.
 	switch {
 	case err == nil:
 		return nil
+		// Only ErrRefused promises that the call had no effect.
 	case !sent.Load() || isRejection(err):
 		return fmt.Errorf("%w: %w", world.ErrRefused, err)
 	case status.Code(err) == codes.DeadlineExceeded || status.Code(err) == codes.Canceled:
@@ -146,25 +148,32 @@ func (c *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 
 // CallPD implements kvclient.Caller for regions, stores and timestamps.
 func (c *Caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
-	resp, header := &ordealpb.PDResponse{}, &pdpb.RequestHeader{ClusterId: c.net.clusterID.Load()}
+	resp := &ordealpb.PDResponse{}
+	header := &pdpb.RequestHeader{ClusterId: c.net.clusterID.Load()}
 	err := c.call(to, timeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 		var respHeader **pdpb.ResponseHeader
 		switch b := req.GetBody().(type) {
 		case *ordealpb.PDRequest_GetRegion:
 			got := &pdpb.GetRegionResponse{}
-			resp.Body, b.GetRegion.Header, respHeader = &ordealpb.PDResponse_GetRegion{GetRegion: got}, header, &got.Header
+			b.GetRegion.Header = header
+			resp.Body = &ordealpb.PDResponse_GetRegion{GetRegion: got}
+			respHeader = &got.Header
 			err = conn.Invoke(ctx, "/pdpb.PD/GetRegion", b.GetRegion, got)
 		case *ordealpb.PDRequest_GetStore:
 			got := &pdpb.GetStoreResponse{}
-			resp.Body, b.GetStore.Header, respHeader = &ordealpb.PDResponse_GetStore{GetStore: got}, header, &got.Header
+			b.GetStore.Header = header
+			resp.Body = &ordealpb.PDResponse_GetStore{GetStore: got}
+			respHeader = &got.Header
 			err = conn.Invoke(ctx, "/pdpb.PD/GetStore", b.GetStore, got)
 		case *ordealpb.PDRequest_Tso:
 			got := &pdpb.TsoResponse{}
-			resp.Body, respHeader = &ordealpb.PDResponse_Tso{Tso: got}, &got.Header
+			resp.Body = &ordealpb.PDResponse_Tso{Tso: got}
+			respHeader = &got.Header
 			err = c.net.timestampBatcherFor(to.Node).take(ctx, conn, header, got)
 		default:
 			panic(fmt.Sprintf("client: unsupported placement driver request %T", b))
 		}
+		// Retrying cannot help, so turn the failure into an error that the client treats as final.
 		if isRejection(err) || isCertificateError(err) {
 			*respHeader = &pdpb.ResponseHeader{Error: &pdpb.Error{Type: pdpb.ErrorType_INVALID_VALUE, Message: status.Convert(err).Message()}}
 			return nil
@@ -188,6 +197,7 @@ func isCertificateError(err error) bool {
 // sentHandler records whether any part of a call was sent. An unsent call had no effect.
 type sentHandler struct{}
 
+// sentKey is the context key of the *atomic.Bool that sentHandler sets for a call.
 type sentKey struct{}
 
 func (sentHandler) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context { return ctx }

@@ -16,18 +16,19 @@ import (
 // keeps working after all of its configured members have left.
 
 const (
-	// membersRefreshInterval is the interval between member list refreshes, and pdRequestTimeout is
-	// the timeout for one member's response.
+	// membersRefreshInterval is the interval between member list refreshes.
 	membersRefreshInterval = 10 * time.Second
-	pdRequestTimeout       = 2 * time.Second
+	// pdRequestTimeout is the timeout for one member's response.
+	pdRequestTimeout = 2 * time.Second
 )
 
 // members is a Network's view of the PD members.
 type members struct {
 	// configured are the members that the client was created with.
 	configured []world.Addr
-	// finder holds the members to call. version increases whenever that list changes.
-	finder  pdleader.Finder
+	// finder holds the members to call.
+	finder pdleader.Finder
+	// version increases whenever that list changes.
 	version int
 	// lastRefresh is the time of the last refresh, in nanoseconds since Network.startTime.
 	lastRefresh atomic.Int64
@@ -35,8 +36,11 @@ type members struct {
 
 // RefreshMembers queries the list of PD members in the background, unless it did so recently.
 func (n *Network) RefreshMembers() {
-	now, last := int64(time.Since(n.startTime)), n.members.lastRefresh.Load()
-	if last != 0 && time.Duration(now-last) < membersRefreshInterval || !n.members.lastRefresh.CompareAndSwap(last, now) {
+	now := int64(time.Since(n.startTime))
+	last := n.members.lastRefresh.Load()
+	recent := last != 0 && time.Duration(now-last) < membersRefreshInterval
+	// Of several concurrent callers, only one succeeds in updating the time.
+	if recent || !n.members.lastRefresh.CompareAndSwap(last, now) {
 		return
 	}
 	n.mu.Lock()
@@ -59,7 +63,8 @@ func (n *Network) queryMembers() {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), pdRequestTimeout)
 		got := &pdpb.GetMembersResponse{}
-		err = conn.Invoke(ctx, "/pdpb.PD/GetMembers", &pdpb.GetMembersRequest{Header: &pdpb.RequestHeader{ClusterId: n.clusterID.Load()}}, got)
+		req := &pdpb.GetMembersRequest{Header: &pdpb.RequestHeader{ClusterId: n.clusterID.Load()}}
+		err = conn.Invoke(ctx, "/pdpb.PD/GetMembers", req, got)
 		cancel()
 		if err == nil && got.GetHeader().GetError() == nil {
 			n.updateMembers(at, got)
@@ -97,7 +102,8 @@ func (n *Network) updateMembers(responder world.Addr, got *pdpb.GetMembersRespon
 // pdMember returns the node that represents a PD address. n.mu must be held.
 func (n *Network) pdMember(at string) world.Addr {
 	id := firstPDNode
-	for ; n.addrs[id] != "" && n.addrs[id] != at; id++ {
+	for n.addrs[id] != "" && n.addrs[id] != at {
+		id++
 	}
 	n.addrs[id] = at
 	return world.Addr{Node: id}

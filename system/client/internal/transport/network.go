@@ -22,8 +22,10 @@ import (
 )
 
 const (
-	// keepaliveInterval and keepaliveTimeout configure gRPC keepalive pings.
-	keepaliveInterval, keepaliveTimeout = 10 * time.Second, 3 * time.Second
+	// keepaliveInterval is the idle time after which the client pings a node.
+	keepaliveInterval = 10 * time.Second
+	// keepaliveTimeout is how long it waits for the response before it closes the connection.
+	keepaliveTimeout = 3 * time.Second
 	// messageBytesMax is the maximum size of a response.
 	messageBytesMax = 64 << 20
 	// firstPDNode is the first node ID assigned to PD addresses. Store IDs start at 1.
@@ -32,6 +34,7 @@ const (
 
 // Network holds the connections of a client, one for each node. It is safe for concurrent use.
 type Network struct {
+	// startTime is the origin of the clock that Caller.Now reports.
 	startTime time.Time
 	options   []grpc.DialOption
 	// refreshes tracks the member list refreshes in progress.
@@ -39,14 +42,18 @@ type Network struct {
 	// clusterID is sent with each request. Unless configured, it is 0 until PD first responds.
 	clusterID atomic.Uint64
 
-	mu         sync.Mutex
-	closed     bool
-	addrs      map[world.NodeID]string
-	conns      map[string]*grpc.ClientConn
+	// mu guards the fields below.
+	mu     sync.Mutex
+	closed bool
+	// addrs holds the host:port of each node. Stores have their own IDs, and PD addresses are
+	// numbered from firstPDNode.
+	addrs map[world.NodeID]string
+	// conns is keyed by address, so a store that has moved gets a new connection.
+	conns map[string]*grpc.ClientConn
+	// streams holds the latest BatchCommands stream of each connection, which may have ended.
 	streams    map[*grpc.ClientConn]*stream
 	timestamps map[world.NodeID]*timestampBatcher
-	// members is guarded by mu.
-	members members
+	members    members
 }
 
 // New returns a Network for the cluster with these PD members. If clusterID is 0, the first
@@ -60,6 +67,7 @@ func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 		startTime: time.Now(), addrs: map[world.NodeID]string{}, conns: map[string]*grpc.ClientConn{},
 		streams: map[*grpc.ClientConn]*stream{}, timestamps: map[world.NodeID]*timestampBatcher{},
 		options: []grpc.DialOption{
+			// Only package kvclient may retry, since it knows which calls are safe to repeat.
 			grpc.WithTransportCredentials(creds), grpc.WithDisableRetry(), grpc.WithStatsHandler(sentHandler{}),
 			grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(messageBytesMax)),
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: keepaliveInterval, Timeout: keepaliveTimeout}),
@@ -121,8 +129,8 @@ func (n *Network) timestampBatcherFor(id world.NodeID) *timestampBatcher {
 	return n.timestamps[id]
 }
 
-// registerStore records a store's client address, and replaces it in s with the node address format that
-// package kvclient expects.
+// registerStore records a store's client address, and replaces it in s with the node address format
+// that package kvclient expects.
 func (n *Network) registerStore(s *metapb.Store) {
 	if s == nil {
 		return

@@ -22,8 +22,10 @@ import (
 type stream struct {
 	// opened is closed once the stream has opened or failed.
 	opened chan struct{}
+	// notify signals the sender that calls are queued. Its capacity is 1.
 	notify chan struct{}
 
+	// mu guards calls.
 	mu    sync.Mutex
 	calls multiplex.Calls
 }
@@ -53,6 +55,7 @@ func (c *Caller) callBatched(to world.Addr, call wire.Call, timeout time.Duratio
 	}
 	c.timer.Reset(timeout)
 	defer c.timer.Stop()
+	// Check for an open stream first, since a select chooses at random among the ready cases.
 	select {
 	case <-s.opened:
 	default:
@@ -76,6 +79,8 @@ func (c *Caller) callBatched(to world.Addr, call wire.Call, timeout time.Duratio
 	case <-c.ctx.Done():
 	}
 	c.expired = c.ctx.Err() != nil
+	// Abandon completes the call unless its response has just arrived. Either way, the channel gets
+	// exactly one result, which must be consumed before the channel is reused.
 	s.mu.Lock()
 	s.calls.Abandon(id)
 	s.mu.Unlock()
@@ -126,6 +131,7 @@ func (s *stream) run(conn *grpc.ClientConn) {
 	}
 }
 
+// send sends the queued calls until the stream ends. It is the stream's only sender.
 func (s *stream) send(ctx context.Context, rpc grpc.ClientStream) {
 	for {
 		select {

@@ -15,6 +15,7 @@ type timestampBatcher struct {
 	// requestMu is held during a request.
 	requestMu sync.Mutex
 
+	// mu guards rounds.
 	mu     sync.Mutex
 	rounds multiplex.Timestamps[chan struct{}]
 }
@@ -36,6 +37,8 @@ func (t *timestampBatcher) take(ctx context.Context, conn *grpc.ClientConn, head
 	}
 }
 
+// request sends the next batch and wakes its callers. The batch keeps growing while an earlier
+// request is in progress. It has its own timeout, because it serves several callers.
 func (t *timestampBatcher) request(conn *grpc.ClientConn, header *pdpb.RequestHeader) {
 	t.requestMu.Lock()
 	defer t.requestMu.Unlock()
