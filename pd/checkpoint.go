@@ -95,7 +95,11 @@ func isWorthSaving(before, next *ordealpb.PDCheckpoint) bool {
 
 // readCheckpoint returns a checkpoint of the applied state.
 func (m *Member) readCheckpoint() *ordealpb.PDCheckpoint {
-	c := &ordealpb.PDCheckpoint{Index: m.rep.applied.Index, RebuiltAt: m.checkpoints.rebuiltAt, State: &ordealpb.PDWrites{}}
+	c := &ordealpb.PDCheckpoint{
+		Index:     m.rep.applied.Index,
+		RebuiltAt: m.checkpoints.rebuiltAt,
+		State:     &ordealpb.PDWrites{},
+	}
 	c.IdBound, _ = m.loadLimit(keyIDs, "ID")
 	c.TimestampBound, _ = m.loadLimit(keyTSO, "timestamp")
 	raw, _ := m.rep.eng.Get(engine.PDKey(keyRecovery)) // a missing key decodes as the zero record

@@ -71,7 +71,12 @@ func (r *replica) publishStart() {
 	}
 	h := r.group.HardState()
 	r.cfg.Events.Started.Publish(event.Started{
-		Store: r.id(), Region: &metapb.Region{Id: GroupID}, Applied: r.applied.Index, Term: h.Term, Vote: h.Vote, Commit: h.Commit,
+		Store:   r.id(),
+		Region:  &metapb.Region{Id: GroupID},
+		Applied: r.applied.Index,
+		Term:    h.Term,
+		Vote:    h.Vote,
+		Commit:  h.Commit,
 	})
 	if len(r.members.GetMembers()) > 0 {
 		r.cfg.Events.RegionChanged.Publish(event.RegionChanged{Store: r.id(), Region: groupRegion(r.members)})
@@ -104,7 +109,13 @@ func (r *replica) publishReady(rd *raft.Ready) {
 	}
 	if rd.HardStateChanged {
 		h := r.group.HardState()
-		events.HardState.Publish(event.HardState{Store: r.id(), Region: GroupID, Term: h.Term, Vote: h.Vote, Commit: h.Commit})
+		events.HardState.Publish(event.HardState{
+			Store:  r.id(),
+			Region: GroupID,
+			Term:   h.Term,
+			Vote:   h.Vote,
+			Commit: h.Commit,
+		})
 	}
 	if rd.LeaderChanged && r.group.IsLeader() {
 		events.Elected.Publish(event.Elected{Store: r.id(), Region: GroupID, Term: r.group.Term()})

@@ -117,7 +117,11 @@ func (r *replica) redirect(from uint64, p *ordealpb.PDPacket) {
 // recordResponse records the query response in p.
 func (r *replica) recordResponse(from uint64, p *ordealpb.PDPacket) {
 	if n := p.GetAnswer(); n > r.quorum.queryBase && n <= r.quorum.lastQuery {
-		r.quorum.responses[from] = queryResponse{query: max(n, r.quorum.responses[from].query), version: p.GetMembersVersion(), receivedTick: r.ticks}
+		r.quorum.responses[from] = queryResponse{
+			query:        max(n, r.quorum.responses[from].query),
+			version:      p.GetMembersVersion(),
+			receivedTick: r.ticks,
+		}
 	}
 	if p.GetMembers().GetVersion() > r.quorum.received.GetVersion() {
 		r.quorum.received = p.GetMembers()
@@ -185,7 +189,9 @@ func (r *replica) adoptMembers() {
 	}
 	for _, member := range old.GetMembers() {
 		if findMember(list, member.GetId()) == nil {
-			r.group.ApplyConfChange(raft.ConfChange{Changes: []raft.PeerChange{{Change: raft.Remove, Peer: member.GetId()}}})
+			r.group.ApplyConfChange(raft.ConfChange{
+				Changes: []raft.PeerChange{{Change: raft.Remove, Peer: member.GetId()}},
+			})
 		}
 	}
 }

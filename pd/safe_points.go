@@ -38,7 +38,8 @@ func (m *Member) advanceSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGC
 	}
 	if b := req.GetBarrier(); b.GetTtlSeconds() > 0 {
 		// A barrier without an ID would be deleted by the next request that has no barrier.
-		if b.GetBarrierId() == "" || b.GetBarrierTs() < old.GetTxnSafePoint() || len(now.GetGcBarriers()) >= gcBarriersMax {
+		if b.GetBarrierId() == "" || b.GetBarrierTs() < old.GetTxnSafePoint() ||
+			len(now.GetGcBarriers()) >= gcBarriersMax {
 			return nil, requestErrorf(pdpb.ErrorType_INVALID_VALUE,
 				"invalid GC barrier %q at %d: it must have an ID and be at or above the safe point %d, "+
 					"and at most %d barriers may exist",

@@ -69,7 +69,10 @@ func IsConfChange(e *Entry) bool { return e.GetType() != raftpb.EntryNormal }
 // DecodeConfChange returns the change in a committed entry.
 func DecodeConfChange(e *Entry) ConfChange {
 	v2 := wire.MustDecode[raftpb.ConfChangeV2](e.GetData())
-	c := ConfChange{ExplicitLeave: v2.GetTransition() == raftpb.ConfChangeTransitionJointExplicit, Context: v2.GetContext()}
+	c := ConfChange{
+		ExplicitLeave: v2.GetTransition() == raftpb.ConfChangeTransitionJointExplicit,
+		Context:       v2.GetContext(),
+	}
 	for _, change := range v2.GetChanges() {
 		c.Changes = append(c.Changes, PeerChange{Change: change.GetType(), Peer: change.GetNodeId()})
 	}

@@ -12,7 +12,8 @@ var (
 	stateReadBeforeOwnTerm = States.Declare("read-before-own-term", "a read waited for its new leader's first entry")
 	stateVoteWithheld      = States.Declare("vote-withheld", "a vote was withheld because of a leader's lease")
 	stateLeaseForbidden    = States.Declare("lease-revoked", "a valid lease was given up for a leader transfer")
-	stateLongOldLog        = States.Declare("longer-stale-log", "a candidate's log was longer than a voter's but ended in an earlier term")
+	stateLongOldLog        = States.Declare("longer-stale-log",
+		"a candidate's log was longer than a voter's but ended in an earlier term")
 )
 
 // recordState reports a state to the owner.

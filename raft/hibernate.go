@@ -8,7 +8,8 @@ import etcd "go.etcd.io/raft/v3"
 // monitored by other means.
 func (g *Group) CanHibernate() bool {
 	last := g.log.lastIndex()
-	if g.applied.Index != last || !g.hasAppliedCurrentTerm() || g.hasPendingWork() || len(g.log.conf.GetVotersOutgoing()) > 0 {
+	if g.applied.Index != last || !g.hasAppliedCurrentTerm() || g.hasPendingWork() ||
+		len(g.log.conf.GetVotersOutgoing()) > 0 {
 		return false
 	}
 	st := g.rn.BasicStatus()

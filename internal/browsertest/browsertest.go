@@ -101,7 +101,9 @@ func emulateScreen(t *testing.T, ctx context.Context, s Screen) {
 		chromedp.EmulateViewport(s.Width, s.Height, func(m *emulation.SetDeviceMetricsOverrideParams, touch *emulation.SetTouchEmulationEnabledParams) {
 			m.Mobile, touch.Enabled = s.Touch, s.Touch
 		}),
-		commandAction(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}),
+		commandAction(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
+			Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
+		}),
 	))
 }
 
@@ -121,8 +123,10 @@ func OnScreens(t *testing.T, ctx context.Context, name string, check func(Screen
 			require.NoError(t, os.MkdirAll(dir, 0o755))
 			require.NoError(t, os.WriteFile(filepath.Join(dir, name+"-"+s.Name+".png"), picture, 0o644))
 		}
-		require.LessOrEqual(t, Eval[int64](t, ctx, "document.documentElement.scrollWidth"), s.Width, "%s is wider than %s", name, s.Name)
-		light := Eval[bool](t, ctx, `getComputedStyle(document.body).backgroundColor.match(/\d+/g).every((n) => n > 127)`)
+		require.LessOrEqual(t, Eval[int64](t, ctx, "document.documentElement.scrollWidth"), s.Width,
+			"%s is wider than %s", name, s.Name)
+		light := Eval[bool](t, ctx,
+			`getComputedStyle(document.body).backgroundColor.match(/\d+/g).every((n) => n > 127)`)
 		require.Equal(t, !s.Dark, light, "background of %s on %s", name, s.Name)
 		if check != nil {
 			check(s)

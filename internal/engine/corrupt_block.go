@@ -38,7 +38,9 @@ func (b *Block) Overlaps(start, end []byte) bool {
 // corruption. It chooses the nth candidate, modulo their number, and returns it, or nil if there is
 // none. It first flushes the log to tables, and skips tables that were partly excised.
 func (d *SimDisk) CorruptBlock(n uint64, match func(*Block) bool) (*Block, error) {
-	found, err := d.findBlocks(func(e *Engine, b *Block) bool { return b.First[0] == spaceData && match(b) && e.hasAny(b.keys) })
+	found, err := d.findBlocks(func(e *Engine, b *Block) bool {
+		return b.First[0] == spaceData && match(b) && e.hasAny(b.keys)
+	})
 	if err != nil || len(found) == 0 {
 		return nil, err
 	}

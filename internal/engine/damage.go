@@ -53,7 +53,11 @@ func damageFromError(err error) Damage {
 	if at == nil {
 		return Damage{}
 	}
-	return Damage{table: filepath.Base(at.Path), start: slices.Clone(at.Bounds.Start), last: slices.Clone(at.Bounds.End.Key)}
+	return Damage{
+		table: filepath.Base(at.Path),
+		start: slices.Clone(at.Bounds.Start),
+		last:  slices.Clone(at.Bounds.End.Key),
+	}
 }
 
 // enqueue queues d for TakeDamages.

@@ -120,7 +120,8 @@ func (e *Engine) Commit(b *Batch) {
 	written := b.batch.Repr() // Pebble empties a large batch when it applies it
 	if err := e.log.commit(e.db, b); err != nil {
 		panic(&FailedError{
-			Op: fmt.Sprintf("commit %d of %d operations, %d bytes", e.committed.Load()+1, b.Count(), b.Size()), Cause: err,
+			Op:    fmt.Sprintf("commit %d of %d operations, %d bytes", e.committed.Load()+1, b.Count(), b.Size()),
+			Cause: err,
 		})
 	}
 	e.cache.update(written)

@@ -144,7 +144,10 @@ func openLog(fs vfs.FS, dirPath string, db database, sizes logSizes) (t *engineL
 		return nil, false, err
 	}
 	if last := t.log.Next() - 1; last < marker {
-		err := &LogDamagedError{File: "the log", Reason: fmt.Sprintf("last record is %d, but the tables contain record %d", last, marker)}
+		err := &LogDamagedError{
+			File:   "the log",
+			Reason: fmt.Sprintf("last record is %d, but the tables contain record %d", last, marker),
+		}
 		return nil, false, errors.Join(err, t.log.Close())
 	}
 	if segs := t.log.Segments(); len(segs) > 0 {
@@ -162,7 +165,11 @@ func splitRecord(body []byte) (ops, batch []byte) {
 // readMarker returns the marker in Pebble's tables, or 0 if there is none. A disk whose marker is
 // unreadable cannot be opened.
 func readMarker(db database) (marker uint64, err error) {
-	it, err := db.(*pebble.DB).NewIter(&pebble.IterOptions{LowerBound: markerKey, UpperBound: firstKey, OnlyReadGuaranteedDurable: true})
+	it, err := db.(*pebble.DB).NewIter(&pebble.IterOptions{
+		LowerBound:                markerKey,
+		UpperBound:                firstKey,
+		OnlyReadGuaranteedDurable: true,
+	})
 	if err != nil {
 		return 0, err
 	}

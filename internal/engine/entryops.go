@@ -69,7 +69,8 @@ func positionAtOrAfter(key []byte) position {
 
 // isRaftLogRange reports whether [start, end) can only contain Raft entries of a single region.
 func isRaftLogRange(start, end []byte) bool {
-	return len(start) >= raftKeyLen && len(end) >= raftKeyLen && start[0] == spaceRaft && start[raftKeyLen-1] == raftLog &&
+	return len(start) >= raftKeyLen && len(end) >= raftKeyLen && start[0] == spaceRaft &&
+		start[raftKeyLen-1] == raftLog &&
 		bytes.Equal(start[:raftKeyLen], end[:raftKeyLen])
 }
 

@@ -40,7 +40,10 @@ func (e *Engine) Excise(start, end []byte) error {
 	e.views.excise(start, end)
 	defer e.cache.clear()
 	e.damages.clearRecent()
-	panicIfFailed(e.db.(*pebble.DB).Excise(context.Background(), pebble.KeyRange{Start: start, End: end}), "excise [%x, %x)", start, end)
+	panicIfFailed(e.db.(*pebble.DB).Excise(context.Background(), pebble.KeyRange{
+		Start: start,
+		End:   end,
+	}), "excise [%x, %x)", start, end)
 	if e.flusher != nil {
 		e.flusher.waitAndReleaseLog()
 	} else {
@@ -100,7 +103,9 @@ func (e *Engine) checkSeek(t pebble.SSTableInfo, seek func(sstable.Iterator)) er
 
 // withTable opens a table, bypassing Pebble's cache, and calls read with an iterator over it. It
 // returns the error of read, or else that of the iterator.
-func withTable(fs vfs.FS, path string, bounds sstable.IterOptions, read func(*sstable.Reader, sstable.Iterator) error) error {
+func withTable(
+	fs vfs.FS, path string, bounds sstable.IterOptions, read func(*sstable.Reader, sstable.Iterator) error,
+) error {
 	f, err := fs.Open(path)
 	if err != nil {
 		return err

@@ -32,7 +32,11 @@ func (n *inode) markDirty(off, length int, syncsFail bool) {
 		case i >= 0:
 			n.lostPages[i].dirty = true
 		case syncsFail:
-			n.lostPages = append(n.lostPages, page{number: at, onDisk: n.data.read(at*pageBytes, pageBytes), dirty: true})
+			n.lostPages = append(n.lostPages, page{
+				number: at,
+				onDisk: n.data.read(at*pageBytes, pageBytes),
+				dirty:  true,
+			})
 		}
 	}
 }

@@ -81,10 +81,12 @@ func (s *flushScheduler) start(replayed bool) {
 
 // beforeCommit flushes the memtable if b might not fit.
 func (s *flushScheduler) beforeCommit(b *Batch) {
-	full := s.pendingBytes+reservedBytes(b) > flushBytes>>s.shrink || s.memTableBytes+b.pebbleBytes+(int(b.batch.Count())+1)*entryBytesMax > flushBytes
+	full := s.pendingBytes+reservedBytes(b) > flushBytes>>s.shrink ||
+		s.memTableBytes+b.pebbleBytes+(int(b.batch.Count())+1)*entryBytesMax > flushBytes
 	if s.pendingBytes > 0 && (full || isLargeBatch(b)) {
 		if n := s.flushesStarted.Load(); n != s.flushesRequested {
-			panic(fmt.Sprintf("engine: commit %d: unscheduled Pebble flush at %d bytes", s.committed.Load(), s.pendingBytes))
+			panic(fmt.Sprintf("engine: commit %d: unscheduled Pebble flush at %d bytes",
+				s.committed.Load(), s.pendingBytes))
 		}
 		s.flush()
 	}
@@ -112,7 +114,8 @@ func (s *flushScheduler) seqForCommit(commit uint64) uint64 {
 	if next := s.log.log.Next(); s.flushing {
 		return next - 1
 	} else if next-s.nextSeq != s.committed.Load()-s.flushed {
-		panic(fmt.Sprintf("engine: log records %d to %d do not match commits %d to %d", s.nextSeq, next-1, s.flushed+1, s.committed.Load()))
+		panic(fmt.Sprintf("engine: log records %d to %d do not match commits %d to %d",
+			s.nextSeq, next-1, s.flushed+1, s.committed.Load()))
 	}
 	return s.nextSeq - 1 + commit - s.flushed
 }

@@ -74,7 +74,11 @@ func (e *Engine) LastWriter(key []byte) string {
 // DescribeKey describes a key for a report.
 func DescribeKey(key []byte) string {
 	if region, ok := DecodeRaftKey(key); ok {
-		kinds := map[byte]string{raftLog: "an entry", raftHardState: "the hard state", raftApplyState: "the apply state"}
+		kinds := map[byte]string{
+			raftLog:        "an entry",
+			raftHardState:  "the hard state",
+			raftApplyState: "the apply state",
+		}
 		return fmt.Sprintf("%s of region %d (key %x)", kinds[key[raftKeyLen-1]], region, key)
 	}
 	if key[0] == spaceRegionState && len(key) == len(RegionStateKey(0)) {

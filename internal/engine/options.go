@@ -78,7 +78,10 @@ func simOptions(fs vfs.FS, tracker *damageTracker, flushesStarted *atomic.Uint64
 // in the tracker; by default Pebble would exit the process.
 func setCommonOptions(o *pebble.Options, tracker *damageTracker) {
 	o.DisableWAL = true // see engine_log.go
-	o.EventListener = &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}, CompactionEnd: tracker.onCompactionEnd}
+	o.EventListener = &pebble.EventListener{
+		DataCorruption: func(pebble.DataCorruptionInfo) {},
+		CompactionEnd:  tracker.onCompactionEnd,
+	}
 	o.Experimental.SpanPolicyFunc = separateDataPolicy
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)

@@ -225,7 +225,8 @@ func (r *reclaimer) releaseMemory() (err error) {
 		r.changed.Store(true)
 		err = r.renewMemTables()
 	}
-	if !r.changed.Load() && r.blocks.Size() <= idleCacheBytes && osmem.Retained() <= r.retained+r.retained/regrowthDivisor {
+	if !r.changed.Load() && r.blocks.Size() <= idleCacheBytes &&
+		osmem.Retained() <= r.retained+r.retained/regrowthDivisor {
 		return err
 	}
 	unreserve := r.blocks.Reserve(dirCacheBytes) // evicts all blocks

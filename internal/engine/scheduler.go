@@ -17,7 +17,9 @@ type compactionScheduler struct {
 func newScheduler() *compactionScheduler {
 	// Pebble intends this constructor for tests, because the scheduler that it returns never starts
 	// waiting compactions by itself. Here, afterSync starts them.
-	return &compactionScheduler{ConcurrencyLimitScheduler: pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()}
+	return &compactionScheduler{
+		ConcurrencyLimitScheduler: pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest(),
+	}
 }
 
 // UpdateGetAllowedWithoutPermission implements pebble.CompactionScheduler. The caller holds the

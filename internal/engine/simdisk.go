@@ -56,7 +56,13 @@ func (d *SimDisk) Open() (*Engine, error) {
 		return nil, &FailedError{Op: "open simulated disk", Cause: err} // recovery needs to write
 	}
 	tracker := &damageTracker{}
-	p := &flushScheduler{fs: d.fs, committed: &d.committed, flushes: &d.flushes, tableBytes: &d.tableBytes, flushesStarted: &atomic.Uint64{}}
+	p := &flushScheduler{
+		fs:             d.fs,
+		committed:      &d.committed,
+		flushes:        &d.flushes,
+		tableBytes:     &d.tableBytes,
+		flushesStarted: &atomic.Uint64{},
+	}
 	p.shrink = d.Shrink
 	db, err := pebble.Open(simDir, simOptions(d.fs, tracker, p.flushesStarted))
 	if err == nil {
@@ -68,8 +74,16 @@ func (d *SimDisk) Open() (*Engine, error) {
 	}
 	d.db, d.flusher, d.views = db, p, &viewSet{}
 	return &Engine{
-		db: db, log: p.log, fs: d.fs, dir: simDir, committed: &d.committed, flusher: p, views: d.views, damages: tracker,
-		writers: writers{}, cache: &readCache{bytesMax: simReadCacheBytes},
+		db:        db,
+		log:       p.log,
+		fs:        d.fs,
+		dir:       simDir,
+		committed: &d.committed,
+		flusher:   p,
+		views:     d.views,
+		damages:   tracker,
+		writers:   writers{},
+		cache:     &readCache{bytesMax: simReadCacheBytes},
 	}, nil
 }
 

@@ -66,7 +66,8 @@ func readBugs(root string) (map[string][]*hunk, error) {
 	for _, e := range entries {
 		file, name := path.Join(BugDir, e.Name()), bugFile.FindStringSubmatch(e.Name())
 		if name == nil {
-			return nil, fmt.Errorf("%s: invalid bug file name: want NAME.txt, with lowercase letters, digits and hyphens", file)
+			return nil, fmt.Errorf(
+				"%s: invalid bug file name: want NAME.txt, with lowercase letters, digits and hyphens", file)
 		}
 		text, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(file)))
 		if err != nil {
@@ -90,12 +91,18 @@ func parseBug(name, file, text string) (changes []*hunk, err error) {
 		switch {
 		case len(changes) == 0 && bugField.MatchString(line):
 		case line != "" && !strings.ContainsAny(line[:1], " \t+-"):
-			c = &hunk{point: bugPoint(name, len(changes)+1), bugPath: file, sourcePath: strings.TrimSpace(line), line: i + 1}
+			c = &hunk{
+				point:      bugPoint(name, len(changes)+1),
+				bugPath:    file,
+				sourcePath: strings.TrimSpace(line),
+				line:       i + 1,
+			}
 			changes = append(changes, c)
 		case len(changes) > 0:
 			err = c.addLine(line, i+1)
 		case strings.TrimSpace(line) != "":
-			err = c.errorf(i+1, "code outside a section: precede it with the path of a Go file, relative to the module root")
+			err = c.errorf(i+1,
+				"code outside a section: precede it with the path of a Go file, relative to the module root")
 		}
 		if err != nil {
 			return nil, err
@@ -148,7 +155,8 @@ func (h *hunk) validate() error {
 	if len(h.before)+len(h.removed)+len(h.after) == 0 {
 		return h.errorf(h.line, "section has no context: add the source line before or after the change")
 	}
-	body := fmt.Sprintf("package p\nfunc _() {\n//line %s:%d\n%s\n}", h.bugPath, h.firstChangedLine, strings.Join(h.added, "\n"))
+	body := fmt.Sprintf("package p\nfunc _() {\n//line %s:%d\n%s\n}",
+		h.bugPath, h.firstChangedLine, strings.Join(h.added, "\n"))
 	_, err := parser.ParseFile(token.NewFileSet(), "", body, parser.SkipObjectResolution)
 	return err
 }

@@ -59,7 +59,8 @@ func (h *hunk) find(lines []string) (from, to int, err error) {
 		}
 	}
 	if len(found) == 0 {
-		return 0, 0, h.errorf(h.line, "context not found in %s: update the section to match the current source", h.sourcePath)
+		return 0, 0, h.errorf(h.line, "context not found in %s: update the section to match the current source",
+			h.sourcePath)
 	}
 	if len(found) > 1 {
 		return 0, 0, h.errorf(h.line, "ambiguous context in %s (lines %d and %d): add more context lines",

@@ -49,7 +49,8 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (HeartbeatResult, error) {
 	if err := r.validate(); err != nil {
 		return HeartbeatResult{}, err
 	}
-	stale := old != nil && (region.IsEpochStale(r.Region.GetRegionEpoch(), old.Region.GetRegionEpoch()) || r.Term < old.Term)
+	stale := old != nil &&
+		(region.IsEpochStale(r.Region.GetRegionEpoch(), old.Region.GetRegionEpoch()) || r.Term < old.Term)
 	if stale {
 		return HeartbeatResult{}, staleError(r, old)
 	}

@@ -49,9 +49,14 @@ type Load struct {
 // caller must not modify them afterward.
 func FromHeartbeat(req *pdpb.RegionHeartbeatRequest) *RegionInfo {
 	return &RegionInfo{
-		Region: req.GetRegion(), Leader: req.GetLeader(), Term: req.GetTerm(),
-		Down: req.GetDownPeers(), Pending: req.GetPendingPeers(),
-		ApproximateSize: req.GetApproximateSize(), ApproximateKeys: req.GetApproximateKeys(), Load: loadFromHeartbeat(req),
+		Region:          req.GetRegion(),
+		Leader:          req.GetLeader(),
+		Term:            req.GetTerm(),
+		Down:            req.GetDownPeers(),
+		Pending:         req.GetPendingPeers(),
+		ApproximateSize: req.GetApproximateSize(),
+		ApproximateKeys: req.GetApproximateKeys(),
+		Load:            loadFromHeartbeat(req),
 	}
 }
 
@@ -129,7 +134,8 @@ func (r *RegionInfo) validate() error {
 		}
 		for _, q := range m.GetPeers()[:i] {
 			if p.GetStoreId() == q.GetStoreId() || p.GetId() == q.GetId() {
-				problem = fmt.Sprintf("peers %s and %s share an ID or a store", region.FormatPeer(q), region.FormatPeer(p))
+				problem = fmt.Sprintf("peers %s and %s share an ID or a store",
+					region.FormatPeer(q), region.FormatPeer(p))
 			}
 		}
 	}
@@ -149,7 +155,9 @@ func formatStores(name string, peers []*metapb.Peer) string {
 	if len(peers) == 0 {
 		return ""
 	}
-	return " " + name + "=" + xslices.Join(peers, ",", func(p *metapb.Peer) string { return fmt.Sprint(p.GetStoreId()) })
+	return " " + name + "=" + xslices.Join(peers, ",", func(p *metapb.Peer) string {
+		return fmt.Sprint(p.GetStoreId())
+	})
 }
 
 // formatCount formats n as " name=n", or returns "" if n is 0.

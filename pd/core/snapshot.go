@@ -51,5 +51,7 @@ func (s *Snapshot) rolesOf(id uint64) *roleTrees {
 }
 
 func (s *Snapshot) find(id uint64) (i int, found bool) {
-	return slices.BinarySearchFunc(s.stores, id, func(info StoreInfo, id uint64) int { return cmp.Compare(info.ID(), id) })
+	return slices.BinarySearchFunc(s.stores, id, func(info StoreInfo, id uint64) int {
+		return cmp.Compare(info.ID(), id)
+	})
 }

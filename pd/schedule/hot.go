@@ -64,7 +64,8 @@ func (in Input) balanceReads() *Operator {
 			if !in.isImbalanced(diff, int64(read(r)), slack) {
 				break
 			}
-			reason := fmt.Sprintf("read load %d B/s, s%d serves %d B/s more than s%d", read(r), from.ID(), diff, to.ID())
+			reason := fmt.Sprintf("read load %d B/s, s%d serves %d B/s more than s%d",
+				read(r), from.ID(), diff, to.ID())
 			if op := in.planTransfer(r, KindHotRegion, from.ID(), to.ID(), reason); op != nil {
 				return op
 			}
@@ -93,7 +94,8 @@ func (in Input) balanceWrites() *Operator {
 			if !in.canMovePeer(r, from.ID(), to.ID()) {
 				continue
 			}
-			reason := fmt.Sprintf("write load %d B/s, s%d serves %d B/s more than s%d", written(r), from.ID(), diff, to.ID())
+			reason := fmt.Sprintf("write load %d B/s, s%d serves %d B/s more than s%d",
+				written(r), from.ID(), diff, to.ID())
 			if op := in.planMove(r, KindHotRegion, reason, from.ID(), to.ID()); op != nil {
 				return op
 			}

@@ -31,7 +31,8 @@ func Scatter(in Input, r *core.RegionInfo) *Operator {
 		stores := in.Snapshot.Stores()
 		for i := range stores {
 			id := stores[i].ID()
-			if !slices.Contains(to, id) && in.canMovePeer(r, p.GetStoreId(), id) && rejectReason(in, &stores[i], balanceFilters...) == "" {
+			if !slices.Contains(to, id) && in.canMovePeer(r, p.GetStoreId(), id) &&
+				rejectReason(in, &stores[i], balanceFilters...) == "" {
 				open = append(open, id)
 			}
 		}

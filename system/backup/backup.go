@@ -141,7 +141,9 @@ func (j *Job) retry(ctx context.Context, from, to []byte, f func() error) error 
 }
 
 // readPage returns one page of a scan; see kvclient.Client.ScanPart.
-func (j *Job) readPage(ctx context.Context, from, to []byte) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
+func (j *Job) readPage(
+	ctx context.Context, from, to []byte,
+) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
 	err = j.retry(ctx, from, to, func() (err error) {
 		pairs, next, last, err = j.Client.ScanPart(from, to, region.ScanLimitMax)
 		return err
@@ -172,8 +174,15 @@ func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 // begin prepares the directory and returns the manifest from which to continue.
 func (j *Job) begin(from, to []byte) (Manifest, error) {
 	fresh := Manifest{
-		Kind: kind, Version: version, Consistency: consistency, From: from, To: to, Began: j.Now().UTC(), Unfinished: true, Next: from,
-		Cluster: j.Cluster,
+		Kind:        kind,
+		Version:     version,
+		Consistency: consistency,
+		From:        from,
+		To:          to,
+		Began:       j.Now().UTC(),
+		Unfinished:  true,
+		Next:        from,
+		Cluster:     j.Cluster,
 	}
 	if err := os.MkdirAll(j.Dir, 0o755); err != nil {
 		return fresh, err
@@ -192,7 +201,8 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 	case err != nil:
 		return m, err
 	case !m.Unfinished:
-		return m, fmt.Errorf("%s already contains a backup from %s; use another directory", j.Dir, m.Ended.Format(time.DateTime))
+		return m, fmt.Errorf("%s already contains a backup from %s; use another directory",
+			j.Dir, m.Ended.Format(time.DateTime))
 	case j.isOtherCluster(m):
 		return m, fmt.Errorf("%s contains an unfinished backup of cluster %d, not %d; "+
 			"resume it on that cluster or use another directory", j.Dir, m.Cluster, j.Cluster)

@@ -128,7 +128,8 @@ func Read(dir string) (Manifest, error) {
 		return Manifest{}, err
 	}
 	if info.Size() > manifestBytesMax {
-		return Manifest{}, fmt.Errorf("%s is not a backup manifest: its size of %d bytes exceeds the maximum of %d", path, info.Size(), manifestBytesMax)
+		return Manifest{}, fmt.Errorf("%s is not a backup manifest: its size of %d bytes exceeds the maximum of %d",
+			path, info.Size(), manifestBytesMax)
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {

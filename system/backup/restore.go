@@ -30,7 +30,8 @@ func verify(dir string, visit func(Total, []byte) error) (Manifest, error) {
 		return m, err
 	}
 	if m.Unfinished {
-		return m, fmt.Errorf("the backup in %s is unfinished; run the backup again with the same range to resume it", dir)
+		return m, fmt.Errorf("the backup in %s is unfinished; run the backup again with the same range to resume it",
+			dir)
 	}
 	if err := m.checkUnlistedFiles(dir); err != nil {
 		return m, err
@@ -40,7 +41,9 @@ func verify(dir string, visit func(Total, []byte) error) (Manifest, error) {
 	for _, f := range m.Files {
 		if err := f.read(dir, func(p pair) error {
 			if bytes.Compare(p.Key, last) <= 0 || !region.InRange(p.Key, m.From, m.To) {
-				return &corruptionError{fmt.Sprintf("key %s is out of order or outside the range", region.FormatKey(p.Key))}
+				return &corruptionError{
+					fmt.Sprintf("key %s is out of order or outside the range", region.FormatKey(p.Key)),
+				}
 			}
 			last = p.Key
 			seen.add(Total{Pairs: 1, Bytes: p.bytes()})
@@ -51,7 +54,9 @@ func verify(dir string, visit func(Total, []byte) error) (Manifest, error) {
 		total.add(f.Total)
 	}
 	if total != m.Total {
-		return m, fmt.Errorf("the files in %s contain %d pairs, but the manifest lists %d; use another copy of the backup", dir, total.Pairs, m.Pairs)
+		return m, fmt.Errorf(
+			"the files in %s contain %d pairs, but the manifest lists %d; use another copy of the backup",
+			dir, total.Pairs, m.Pairs)
 	}
 	return m, nil
 }
@@ -108,7 +113,8 @@ func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 		}
 		err = j.write(ctx, m, from)
 	}
-	return m, errors.Join(err, errors.New("restored keys keep disappearing; stop the client that deletes keys in this range"))
+	return m, errors.Join(err, errors.New(
+		"restored keys keep disappearing; stop the client that deletes keys in this range"))
 }
 
 // batchBytesMax keeps batches small, so that other clients' requests can run between them.

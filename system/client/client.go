@@ -106,8 +106,11 @@ func New(pdMembers []string, o Options) (*Client, error) {
 		o.CallsMax = CallsMaxDefault
 	}
 	return &Client{
-		net: transport.New(pdMembers, o.ClusterID, o.TLS), timeout: o.Timeout,
-		idle: make(chan *session, o.CallsMax), slots: make(chan struct{}, o.CallsMax), queuedLocks: map[uint64][]kvclient.Lock{},
+		net:         transport.New(pdMembers, o.ClusterID, o.TLS),
+		timeout:     o.Timeout,
+		idle:        make(chan *session, o.CallsMax),
+		slots:       make(chan struct{}, o.CallsMax),
+		queuedLocks: map[uint64][]kvclient.Lock{},
 	}, nil
 }
 
@@ -205,7 +208,9 @@ type Value = kvclient.Value
 
 // CompareAndSwap sets key to value if its current state equals old. seen is the state before the
 // call.
-func (c *Client) CompareAndSwap(ctx context.Context, key []byte, old Value, value []byte) (swapped bool, seen Value, err error) {
+func (c *Client) CompareAndSwap(
+	ctx context.Context, key []byte, old Value, value []byte,
+) (swapped bool, seen Value, err error) {
 	err = c.do(ctx, func(kv *kvclient.Client) (err error) {
 		swapped, seen.Value, seen.Found, _, err = kv.CompareAndSwap(key, old.Value, !old.Found, value)
 		return err

@@ -50,7 +50,9 @@ func (c *Client) BatchSplit(keys [][]byte, rightDerive bool) ([]*metapb.Region, 
 
 // splitsRegion reports whether every key is inside r and differs from its start key.
 func splitsRegion(r *metapb.Region, keys [][]byte) bool {
-	return !slices.ContainsFunc(keys, func(k []byte) bool { return !region.Contains(r, k) || bytes.Equal(k, r.GetStartKey()) })
+	return !slices.ContainsFunc(keys, func(k []byte) bool {
+		return !region.Contains(r, k) || bytes.Equal(k, r.GetStartKey())
+	})
 }
 
 // ChangePeer adds or removes one peer of r, which must still be at r's epoch. It returns the
@@ -80,7 +82,10 @@ func (c *Client) ChangePeers(r *metapb.Region, changes []*pdpb.ChangePeer, expli
 	body := &ordealpb.ChangePeerV2Request{ExplicitLeave: explicitLeave}
 	var label []string
 	for _, one := range changes {
-		body.Changes = append(body.Changes, &ordealpb.ChangePeerRequest{ChangeType: one.GetChangeType(), Peer: one.GetPeer()})
+		body.Changes = append(body.Changes, &ordealpb.ChangePeerRequest{
+			ChangeType: one.GetChangeType(),
+			Peer:       one.GetPeer(),
+		})
 		label = append(label, one.GetChangeType().String()+" "+region.FormatPeer(one.GetPeer()))
 	}
 	if len(label) == 0 {
@@ -95,7 +100,9 @@ func (c *Client) LeaveJoint(r *metapb.Region) (*metapb.Region, error) {
 }
 
 // changePeers sends a joint change. A body without changes leaves the joint configuration.
-func (c *Client) changePeers(r *metapb.Region, body *ordealpb.ChangePeerV2Request, label string) (*metapb.Region, error) {
+func (c *Client) changePeers(
+	r *metapb.Region, body *ordealpb.ChangePeerV2Request, label string,
+) (*metapb.Region, error) {
 	req := &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeerV2{ChangePeerV2: body}}
 	return c.changeRegion(r, label+" in "+region.Format(r), req)
 }

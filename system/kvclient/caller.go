@@ -36,7 +36,9 @@ func (c procCaller) CallStore(to world.Addr, call wire.Call, timeout time.Durati
 	return resp, c.roundTrip(to, wire.Wrap(&ordealpb.Request{}, call), resp, timeout)
 }
 
-func (c procCaller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
+func (c procCaller) CallPD(
+	to world.Addr, req *ordealpb.PDRequest, timeout time.Duration,
+) (*ordealpb.PDResponse, error) {
 	resp := &ordealpb.PDResponse{}
 	return resp, c.roundTrip(to, req, resp, timeout)
 }

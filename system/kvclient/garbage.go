@@ -16,7 +16,10 @@ import (
 // and returns their new values. The barrier is set if its ttl_seconds is positive, and deleted
 // otherwise. Both arguments may be nil.
 func (c *Client) SafePoints(raise *pdpb.GCState, barrier *pdpb.GCBarrierInfo) (*pdpb.GCState, error) {
-	resp, err := callPD[*pdpb.GetGCStateResponse](c, "raise safe points", &ordealpb.SafePointsRequest{Raise: raise, Barrier: barrier})
+	resp, err := callPD[*pdpb.GetGCStateResponse](c, "raise safe points", &ordealpb.SafePointsRequest{
+		Raise:   raise,
+		Barrier: barrier,
+	})
 	return resp.GetGcState(), err
 }
 
@@ -60,7 +63,10 @@ func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (n
 		req.LocksUntil = points.GetTxnSafePoint()
 	}
 	resp, err := c.newOp(read, "collect garbage from", from).sendToKey(from, func(e *entry) wire.Call {
-		return &ordealpb.AdminRequest{Context: e.context(), Body: &ordealpb.AdminRequest_CollectGarbage{CollectGarbage: req}}
+		return &ordealpb.AdminRequest{
+			Context: e.context(),
+			Body:    &ordealpb.AdminRequest_CollectGarbage{CollectGarbage: req},
+		}
 	})
 	if err != nil {
 		return nil, false, err

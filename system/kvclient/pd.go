@@ -255,7 +255,8 @@ func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 	got, _ = wire.Inner(resp).(B)
 	switch e := got.GetHeader().GetError(); {
 	case got == none:
-		return none, fail(pdNoResponse, fmt.Errorf("unexpected response %T to request %T", resp.GetBody(), req.GetBody()))
+		return none, fail(pdNoResponse, fmt.Errorf("unexpected response %T to request %T",
+			resp.GetBody(), req.GetBody()))
 	case e != nil && e.GetType() != pdpb.ErrorType_OK:
 		f := fail(pdCause(e), fmt.Errorf("rejected: %s: %s", e.GetType(), e.GetMessage()))
 		f.notFound = e.GetType() == pdpb.ErrorType_ENTRY_NOT_FOUND || e.GetType() == pdpb.ErrorType_STORE_TOMBSTONE

@@ -29,7 +29,13 @@ func (o *op) readReversePage(start, end []byte, limit int) (scanPage, error) {
 	resp, err := o.sendToKey(region.PrevKey(end), func(e *entry) wire.Call {
 		p.next = e.region.GetStartKey()
 		p.last = bytes.Compare(p.next, start) <= 0
-		return &kvrpcpb.RawScanRequest{Context: o.context(e), StartKey: end, EndKey: start, Limit: uint32(limit), Reverse: true}
+		return &kvrpcpb.RawScanRequest{
+			Context:  o.context(e),
+			StartKey: end,
+			EndKey:   start,
+			Limit:    uint32(limit),
+			Reverse:  true,
+		}
 	})
 	p.pairs, p.position = resp.GetScan().GetKvs(), resp.GetServedAt()
 	if resp.GetMore() && len(p.pairs) > 0 {

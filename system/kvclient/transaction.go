@@ -46,7 +46,6 @@ type Txn struct {
 	commitTS uint64
 	// uncommitted holds the keys that are still locked although the transaction is committed.
 	uncommitted [][]byte
-	uncommitted [][]byte
 }
 
 // Protocol selects how a transaction commits. A store may decline one-phase and async commit, and
@@ -176,9 +175,11 @@ func txnError(e *kvrpcpb.KeyError) error {
 	reason := "refused"
 	switch {
 	case e.GetConflict() != nil:
-		reason = fmt.Sprintf("%s was written at %d", region.FormatKey(e.GetConflict().GetKey()), e.GetConflict().GetConflictCommitTs())
+		reason = fmt.Sprintf("%s was written at %d",
+			region.FormatKey(e.GetConflict().GetKey()), e.GetConflict().GetConflictCommitTs())
 	case e.GetLocked() != nil:
-		reason = fmt.Sprintf("%s is locked by transaction %d", region.FormatKey(e.GetLocked().GetKey()), e.GetLocked().GetLockVersion())
+		reason = fmt.Sprintf("%s is locked by transaction %d",
+			region.FormatKey(e.GetLocked().GetKey()), e.GetLocked().GetLockVersion())
 	case e.GetTxnLockNotFound() != nil:
 		reason = "rolled back by another transaction"
 	case e.GetAbort() != "":
@@ -328,8 +329,13 @@ func (t *Txn) checkTxnStatus(l *kvrpcpb.LockInfo, reader, now uint64) (*kvrpcpb.
 	for twoPhase := false; ; twoPhase = true {
 		p, _, err := t.send([][]byte{l.GetPrimaryLock()}, true, func(p regionCall) wire.Call {
 			return &kvrpcpb.CheckTxnStatusRequest{
-				Context: p.ctx, PrimaryKey: l.GetPrimaryLock(), LockTs: l.GetLockVersion(), CallerStartTs: reader, CurrentTs: now,
-				RollbackIfNotExist: expired(l), ForceSyncCommit: twoPhase,
+				Context:                  p.ctx,
+				PrimaryKey:               l.GetPrimaryLock(),
+				LockTs:                   l.GetLockVersion(),
+				CallerStartTs:            reader,
+				CurrentTs:                now,
+				RollbackIfNotExist:       expired(l),
+				ForceSyncCommit:          twoPhase,
 				ResolvingPessimisticLock: l.GetLockType() == kvrpcpb.Op_PessimisticLock && now != latestTS,
 			}
 		})

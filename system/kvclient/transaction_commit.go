@@ -27,8 +27,13 @@ func (t *Txn) Lock(keys ...[]byte) error {
 	}
 	_, err = t.write(keys, func(p regionCall) wire.Call {
 		return &kvrpcpb.PessimisticLockRequest{
-			Context: p.ctx, Mutations: mutations(kvrpcpb.Op_PessimisticLock, p.keys), PrimaryLock: t.primary, StartVersion: t.startTS,
-			LockTtl: t.ttl(), ForUpdateTs: t.forUpdateTS, MinCommitTs: t.forUpdateTS + 1,
+			Context:      p.ctx,
+			Mutations:    mutations(kvrpcpb.Op_PessimisticLock, p.keys),
+			PrimaryLock:  t.primary,
+			StartVersion: t.startTS,
+			LockTtl:      t.ttl(),
+			ForUpdateTs:  t.forUpdateTS,
+			MinCommitTs:  t.forUpdateTS + 1,
 		}
 	}, nil, func() (err error) {
 		t.forUpdateTS, err = t.timestamp()
@@ -50,7 +55,9 @@ func (t *Txn) ttl() uint64 { return uint64(t.opts.LockTTL / time.Millisecond) }
 // write sends a command that locks keys, waiting for other transactions' locks. On a write
 // conflict, it calls onConflict and retries, unless onConflict is nil. It passes each
 // successful response to onLocked, if not nil, and returns the keys that may not be locked.
-func (t *Txn) write(keys [][]byte, build callBuilder, onLocked func(regionCall), onConflict func() error) ([][]byte, error) {
+func (t *Txn) write(
+	keys [][]byte, build callBuilder, onLocked func(regionCall), onConflict func() error,
+) ([][]byte, error) {
 	holdsLocks := t.forUpdateTS != 0
 	for tries := 0; len(keys) > 0; {
 		p, rest, err := t.send(keys, true, build)

@@ -143,7 +143,9 @@ func (t *TxnClient) beginScan(start []byte) (x *Txn, err error) {
 }
 
 // Scan returns up to limit pairs in [start, end) from a single snapshot.
-func (t *TxnClient) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, positions []*ordealpb.ServedAt, err error) {
+func (t *TxnClient) Scan(
+	start, end []byte, limit int,
+) (pairs []*kvrpcpb.KvPair, positions []*ordealpb.ServedAt, err error) {
 	x, err := t.beginScan(start)
 	if err == nil {
 		pairs, err = x.Scan(start, end, limit)
@@ -152,7 +154,9 @@ func (t *TxnClient) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair,
 }
 
 // ScanPart returns the first page of a Scan; see Client.ScanPart.
-func (t *TxnClient) ScanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
+func (t *TxnClient) ScanPart(
+	start, end []byte, limit int,
+) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
 	x, err := t.beginScan(start)
 	for next = start; err == nil && !last && len(pairs) == 0 && bytes.Equal(next, start); {
 		// Retry here if there is a lock at start, since only this transaction knows whether it may

@@ -101,14 +101,21 @@ const (
 var ErrNotTransactional = errors.New("not a transactional request")
 
 // prewriteOps lists the operations that can be prewritten.
-var prewriteOps = []kvrpcpb.Op{kvrpcpb.Op_Put, kvrpcpb.Op_Del, kvrpcpb.Op_Lock, kvrpcpb.Op_Insert, kvrpcpb.Op_CheckNotExists}
+var prewriteOps = []kvrpcpb.Op{
+	kvrpcpb.Op_Put,
+	kvrpcpb.Op_Del,
+	kvrpcpb.Op_Lock,
+	kvrpcpb.Op_Insert,
+	kvrpcpb.Op_CheckNotExists,
+}
 
 // Check validates a request independently of its region. It returns an error if the request type or
 // a mutation is unsupported, or if a size limit is exceeded.
 func Check(req proto.Message) error {
 	keys, size := Keys(req), 0
 	if n := proto.Size(req); len(keys) > keysMax || n > requestSizeMax {
-		return fmt.Errorf("request too large: %d keys and %d B (limit: %d keys and %d B)", len(keys), n, keysMax, requestSizeMax)
+		return fmt.Errorf("request too large: %d keys and %d B (limit: %d keys and %d B)",
+			len(keys), n, keysMax, requestSizeMax)
 	}
 	if r, ok := req.(interface{ GetPrimaryLock() []byte }); ok && len(r.GetPrimaryLock()) > KeySizeMax {
 		return fmt.Errorf("primary key too large: %d B (limit: %d B)", len(r.GetPrimaryLock()), KeySizeMax)
@@ -135,7 +142,8 @@ func Check(req proto.Message) error {
 		}
 		for _, m := range r.GetMutations() {
 			if !slices.Contains(prewriteOps, m.GetOp()) {
-				return fmt.Errorf("prewrite: unsupported mutation type %d (shared locks are not implemented)", m.GetOp())
+				return fmt.Errorf("prewrite: unsupported mutation type %d (shared locks are not implemented)",
+					m.GetOp())
 			}
 			if err := region.CheckValue(m.GetValue()); err != nil {
 				return err
@@ -145,7 +153,8 @@ func Check(req proto.Message) error {
 	case *kvrpcpb.PessimisticLockRequest:
 		for _, m := range r.GetMutations() {
 			if m.GetOp() != kvrpcpb.Op_PessimisticLock {
-				return fmt.Errorf("pessimistic lock: unsupported lock type %d (shared locks are not implemented)", m.GetOp())
+				return fmt.Errorf("pessimistic lock: unsupported lock type %d (shared locks are not implemented)",
+					m.GetOp())
 			}
 		}
 	case *kvrpcpb.GetRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.PessimisticRollbackRequest,
@@ -163,7 +172,8 @@ func Check(req proto.Message) error {
 		return errors.New("missing primary key")
 	}
 	if r, ok := req.(*kvrpcpb.CommitRequest); ok && r.GetCommitVersion() <= r.GetStartVersion() {
-		return fmt.Errorf("commit: timestamp %d is not after the start timestamp %d", r.GetCommitVersion(), r.GetStartVersion())
+		return fmt.Errorf("commit: timestamp %d is not after the start timestamp %d",
+			r.GetCommitVersion(), r.GetStartVersion())
 	}
 	return nil
 }

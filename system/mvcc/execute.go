@@ -153,7 +153,10 @@ func (c *command) finishTxn(r record, start, commit uint64) {
 		if commit != 0 {
 			c.commitValue(r, commit)
 		} else if r.ValueApart {
-			c.writes = append(c.writes, &ordealpb.Op{Kind: ordealpb.Op_DELETE, Key: timestampedKey(r.encoded, recordValue, start)})
+			c.writes = append(c.writes, &ordealpb.Op{
+				Kind: ordealpb.Op_DELETE,
+				Key:  timestampedKey(r.encoded, recordValue, start),
+			})
 		}
 		c.unlock(r)
 	}

@@ -137,7 +137,11 @@ func (s *sweep) visitState(k, v []byte) {
 	case r.ValueTs != 0:
 	case r.CommitTs <= s.safePoint && (r.EndedTs == 0 || r.EndedTs < s.safePoint):
 		// Another transaction may lock the key before this is applied.
-		s.Ops = append(s.Ops, &ordealpb.Op{Kind: ordealpb.Op_COMPARE_AND_DELETE, Key: bytes.Clone(k), Expect: bytes.Clone(v)})
+		s.Ops = append(s.Ops, &ordealpb.Op{
+			Kind:   ordealpb.Op_COMPARE_AND_DELETE,
+			Key:    bytes.Clone(k),
+			Expect: bytes.Clone(v),
+		})
 	default:
 		s.MoreLater = true
 	}
@@ -169,11 +173,15 @@ func CheckSafePoint(req proto.Message, safePoint uint64) proto.Message {
 	switch r := req.(type) {
 	case *kvrpcpb.PrewriteRequest:
 		if r.GetStartVersion() < safePoint {
-			return &kvrpcpb.PrewriteResponse{Errors: []*kvrpcpb.KeyError{safePointError(r.GetStartVersion(), safePoint)}}
+			return &kvrpcpb.PrewriteResponse{
+				Errors: []*kvrpcpb.KeyError{safePointError(r.GetStartVersion(), safePoint)},
+			}
 		}
 	case *kvrpcpb.PessimisticLockRequest:
 		if r.GetStartVersion() < safePoint {
-			return &kvrpcpb.PessimisticLockResponse{Errors: []*kvrpcpb.KeyError{safePointError(r.GetStartVersion(), safePoint)}}
+			return &kvrpcpb.PessimisticLockResponse{
+				Errors: []*kvrpcpb.KeyError{safePointError(r.GetStartVersion(), safePoint)},
+			}
 		}
 	}
 	return nil

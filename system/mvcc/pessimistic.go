@@ -35,14 +35,17 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 		size += len(value)
 		if size > region.BatchBytesMax {
 			resp.Errors = []*kvrpcpb.KeyError{{
-				Abort: fmt.Sprintf("pessimistic lock: values exceed %d B; lock fewer keys at once", region.BatchBytesMax),
+				Abort: fmt.Sprintf("pessimistic lock: values exceed %d B; lock fewer keys at once",
+					region.BatchBytesMax),
 			}}
 			break
 		}
 		exists := r.ValueTs != 0
 		if conflict {
 			resp.Results = append(resp.Results, &kvrpcpb.PessimisticLockKeyResult{
-				Type: kvrpcpb.PessimisticLockKeyResultType_LockResultLockedWithConflict, Value: value, Existence: exists,
+				Type:                 kvrpcpb.PessimisticLockKeyResultType_LockResultLockedWithConflict,
+				Value:                value,
+				Existence:            exists,
 				LockedWithConflictTs: forUpdate,
 			})
 		} else if force {
@@ -66,7 +69,9 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 		c.writes = nil
 		resp = &kvrpcpb.PessimisticLockResponse{Errors: resp.GetErrors()}
 		if force { // in this mode clients lock one key at a time and expect a result even on error
-			resp.Results = []*kvrpcpb.PessimisticLockKeyResult{{Type: kvrpcpb.PessimisticLockKeyResultType_LockResultFailed}}
+			resp.Results = []*kvrpcpb.PessimisticLockKeyResult{
+				{Type: kvrpcpb.PessimisticLockKeyResultType_LockResultFailed},
+			}
 		}
 	}
 	return resp
@@ -74,11 +79,15 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 
 // checkPessimisticLock returns the error that prevents a transaction from taking a pessimistic
 // lock, or nil.
-func (c *command) checkPessimisticLock(r record, req *kvrpcpb.PessimisticLockRequest, m *kvrpcpb.Mutation) *kvrpcpb.KeyError {
+func (c *command) checkPessimisticLock(
+	r record, req *kvrpcpb.PessimisticLockRequest, m *kvrpcpb.Mutation,
+) *kvrpcpb.KeyError {
 	start := req.GetStartVersion()
 	switch _, ended := c.loadRecentOutcome(r, start); {
 	case ended || r.isPrewrittenBy(start):
-		return &kvrpcpb.KeyError{Abort: fmt.Sprintf("pessimistic lock: transaction %d is already prewritten or finished", start)}
+		return &kvrpcpb.KeyError{
+			Abort: fmt.Sprintf("pessimistic lock: transaction %d is already prewritten or finished", start),
+		}
 	case r.Lock != nil && !r.isLockedBy(start):
 		return r.lockedError()
 	case r.CommitTs > req.GetForUpdateTs():

@@ -152,12 +152,16 @@ func (c *command) checkSecondaryLocks(req *kvrpcpb.CheckSecondaryLocksRequest) *
 // lockNotFoundError returns the error for a transaction that has lost a pessimistic lock. Clients
 // match the prefix of the message.
 func lockNotFoundError(start uint64) *kvrpcpb.KeyError {
-	return &kvrpcpb.KeyError{Abort: fmt.Sprintf("pessimistic lock not found: transaction %d no longer holds the lock", start)}
+	return &kvrpcpb.KeyError{
+		Abort: fmt.Sprintf("pessimistic lock not found: transaction %d no longer holds the lock", start),
+	}
 }
 
 // checkPrewrite returns the error that prevents a transaction from prewriting a mutation, or nil.
 // The transaction may hold a pessimistic lock on the key.
-func (c *command) checkPrewrite(r record, req *kvrpcpb.PrewriteRequest, mutation int, rolledBack bool) *kvrpcpb.KeyError {
+func (c *command) checkPrewrite(
+	r record, req *kvrpcpb.PrewriteRequest, mutation int, rolledBack bool,
+) *kvrpcpb.KeyError {
 	start := req.GetStartVersion()
 	m := req.GetMutations()[mutation]
 	action := kvrpcpb.PrewriteRequest_DO_CONSTRAINT_CHECK

@@ -58,17 +58,25 @@ func Read(r Region, req proto.Message) (resp proto.Message, next Next, err error
 		if pair == nil {
 			return &kvrpcpb.GetResponse{NotFound: true}, next, err
 		}
-		return &kvrpcpb.GetResponse{Error: pair.GetError(), Value: pair.GetValue(), CommitTs: pair.GetCommitTs()}, next, err
+		return &kvrpcpb.GetResponse{
+			Error:    pair.GetError(),
+			Value:    pair.GetValue(),
+			CommitTs: pair.GetCommitTs(),
+		}, next, err
 	case *kvrpcpb.BatchGetRequest:
 		if q.GetVersion() < r.SafePoint {
-			return &kvrpcpb.BatchGetResponse{Pairs: []*kvrpcpb.KvPair{{Error: safePointError(q.GetVersion(), r.SafePoint)}}}, next, nil
+			return &kvrpcpb.BatchGetResponse{
+				Pairs: []*kvrpcpb.KvPair{{Error: safePointError(q.GetVersion(), r.SafePoint)}},
+			}, next, nil
 		}
 		at := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext(), needCommitTS: q.GetNeedCommitTs()}
 		pairs, next, err := at.batchGet(q.GetKeys())
 		return &kvrpcpb.BatchGetResponse{Pairs: pairs}, next, err
 	case *kvrpcpb.ScanRequest:
 		if q.GetVersion() < r.SafePoint {
-			return &kvrpcpb.ScanResponse{Pairs: []*kvrpcpb.KvPair{{Error: safePointError(q.GetVersion(), r.SafePoint)}}}, next, nil
+			return &kvrpcpb.ScanResponse{
+				Pairs: []*kvrpcpb.KvPair{{Error: safePointError(q.GetVersion(), r.SafePoint)}},
+			}, next, nil
 		}
 		at := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext()}
 		pairs, next, err := at.scan(q)

@@ -90,7 +90,8 @@ func (r *Removal) Preview() (*Plan, error) {
 func (r *Removal) probe(stores []uint64) error {
 	for _, id := range stores {
 		if r.Client.Responds(id) {
-			return fmt.Errorf("store %d is alive: decommission it instead, or stop it first if it has lost its data", id)
+			return fmt.Errorf("store %d is alive: decommission it instead, or stop it first if it has lost its data",
+				id)
 		}
 	}
 	return nil

@@ -107,7 +107,10 @@ func withPathID[R any](show func(context.Context, uint64) (R, error)) func(*http
 	return func(r *http.Request) (any, error) {
 		id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
 		if err != nil {
-			return nil, &httpError{http.StatusBadRequest, strconv.Quote(r.PathValue("id")) + " is not a valid id: want a number"}
+			return nil, &httpError{
+				http.StatusBadRequest,
+				strconv.Quote(r.PathValue("id")) + " is not a valid id: want a number",
+			}
 		}
 		return show(r.Context(), id)
 	}
@@ -225,7 +228,8 @@ func (svc *pdService) showRegions(r *http.Request) (any, error) {
 			return nil, err
 		}
 		for _, one := range got.GetRegions() {
-			all = append(all, newRegionJSON(one.GetRegion(), one.GetLeader(), one.GetDownPeers(), one.GetPendingPeers()))
+			all = append(all,
+				newRegionJSON(one.GetRegion(), one.GetLeader(), one.GetDownPeers(), one.GetPendingPeers()))
 			next = one.GetRegion().GetEndKey()
 		}
 		if len(got.GetRegions()) == 0 || len(next) == 0 {

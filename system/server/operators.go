@@ -148,7 +148,10 @@ func (svc *pdService) pauseScheduler(r *http.Request) (any, error) {
 	if err := decode(r, &s); err != nil {
 		return nil, err
 	}
-	pause := &ordealpb.SchedulerPause{Name: strings.TrimSuffix(r.PathValue("name"), "-scheduler"), Milliseconds: 1000 * s.Delay}
+	pause := &ordealpb.SchedulerPause{
+		Name:         strings.TrimSuffix(r.PathValue("name"), "-scheduler"),
+		Milliseconds: 1000 * s.Delay,
+	}
 	_, err := svc.command(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
 	return "paused", err
 }
@@ -157,7 +160,10 @@ func (svc *pdService) pauseScheduler(r *http.Request) (any, error) {
 func (svc *pdService) transferLeader(r *http.Request) (any, error) {
 	var id uint64
 	if _, err := fmt.Sscanf(r.PathValue("name"), "pd-%d", &id); err != nil {
-		return nil, &httpError{http.StatusBadRequest, "invalid member name " + r.PathValue("name") + " (example: pd-100)"}
+		return nil, &httpError{
+			http.StatusBadRequest,
+			"invalid member name " + r.PathValue("name") + " (example: pd-100)",
+		}
 	}
 	_, err := svc.command(r.Context(), &ordealpb.TransferPDLeaderRequest{MemberId: id})
 	return "leader transfer started", err

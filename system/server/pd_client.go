@@ -41,7 +41,9 @@ func newPDClient(cfg Config) *pdClient {
 func (c *pdClient) members() []world.NodeID { return slices.Sorted(maps.Keys(c.cfg.Members())) }
 
 // callMember sends a request to one member.
-func (c *pdClient) callMember(ctx context.Context, id world.NodeID, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
+func (c *pdClient) callMember(
+	ctx context.Context, id world.NodeID, req *ordealpb.PDRequest,
+) (*ordealpb.PDResponse, error) {
 	return c.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) { return tikvrpc.CallMember(p, id, req) })
 }
 
@@ -63,7 +65,9 @@ var (
 
 // run runs f as a proc and waits until it returns or ctx ends. In the latter case, f keeps running
 // and keeps its slot. run returns errBusy without running f if no slot is free.
-func (c *pdClient) run(ctx context.Context, f func(world.Proc) (*ordealpb.PDResponse, error)) (*ordealpb.PDResponse, error) {
+func (c *pdClient) run(
+	ctx context.Context, f func(world.Proc) (*ordealpb.PDResponse, error),
+) (*ordealpb.PDResponse, error) {
 	// f never runs if the world has stopped
 	ctx, cancel := context.WithTimeout(ctx, tikvrpc.LeaderTimeout+tikvrpc.MemberTimeout)
 	defer cancel()

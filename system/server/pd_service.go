@@ -60,7 +60,9 @@ func (svc *pdService) register(r grpc.ServiceRegistrar) {
 
 // getMembers is served by the local member, since clients use it to find a live one.
 func (svc *pdService) getMembers(ctx context.Context, req *pdpb.GetMembersRequest) (*pdpb.GetMembersResponse, error) {
-	resp, err := svc.pd.callMember(ctx, svc.cfg.Node, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetMembers{GetMembers: req}})
+	resp, err := svc.pd.callMember(ctx, svc.cfg.Node, &ordealpb.PDRequest{
+		Body: &ordealpb.PDRequest_GetMembers{GetMembers: req},
+	})
 	if err != nil {
 		return nil, unavailable(err)
 	}
@@ -106,7 +108,9 @@ func (svc *pdService) getStore(ctx context.Context, req *pdpb.GetStoreRequest) (
 	return got, err
 }
 
-func (svc *pdService) getAllStores(ctx context.Context, req *pdpb.GetAllStoresRequest) (*pdpb.GetAllStoresResponse, error) {
+func (svc *pdService) getAllStores(
+	ctx context.Context, req *pdpb.GetAllStoresRequest,
+) (*pdpb.GetAllStoresResponse, error) {
 	got, err := forward[*pdpb.GetAllStoresResponse](ctx, svc, req)
 	for _, s := range got.GetStores() {
 		toClientView(s)
@@ -142,11 +146,15 @@ func (svc *pdService) getPrevRegion(ctx context.Context, req *pdpb.GetRegionRequ
 	return svc.getRegion(ctx, &pdpb.GetRegionRequest{Header: req.GetHeader(), RegionKey: region.PrevKey(start)})
 }
 
-func (svc *pdService) getRegionByID(ctx context.Context, req *pdpb.GetRegionByIDRequest) (*pdpb.GetRegionResponse, error) {
+func (svc *pdService) getRegionByID(
+	ctx context.Context, req *pdpb.GetRegionByIDRequest,
+) (*pdpb.GetRegionResponse, error) {
 	return forward[*pdpb.GetRegionResponse](ctx, svc, req)
 }
 
-func (svc *pdService) scanRegions(ctx context.Context, req *pdpb.ScanRegionsRequest) (*pdpb.ScanRegionsResponse, error) {
+func (svc *pdService) scanRegions(
+	ctx context.Context, req *pdpb.ScanRegionsRequest,
+) (*pdpb.ScanRegionsResponse, error) {
 	return forward[*pdpb.ScanRegionsResponse](ctx, svc, req)
 }
 
@@ -189,7 +197,9 @@ func unavailable(err error) error {
 func (svc *pdService) registerEtcd(r grpc.ServiceRegistrar) {
 	registerService(r, "etcdserverpb.Cluster", []grpc.MethodDesc{unary("MemberList", requireReadRole(svc.memberList))})
 	registerService(r, "etcdserverpb.KV", []grpc.MethodDesc{unary("Range", svc.etcdRange), unary("Put", svc.etcdPut)})
-	registerService(r, "meta_storagepb.MetaStorage", []grpc.MethodDesc{unary("Get", requireReadRole(svc.metaStorageGet))})
+	registerService(r, "meta_storagepb.MetaStorage", []grpc.MethodDesc{
+		unary("Get", requireReadRole(svc.metaStorageGet)),
+	})
 }
 
 // memberList lists PD's members as the members of an etcd cluster.
@@ -208,7 +218,9 @@ func (svc *pdService) memberList(ctx context.Context, _ *pdpb.MemberListRequest)
 }
 
 // metaStorageGet reports that no setting is stored, whatever the key.
-func (svc *pdService) metaStorageGet(ctx context.Context, _ *pdpb.MetaStorageGetRequest) (*pdpb.MetaStorageGetResponse, error) {
+func (svc *pdService) metaStorageGet(
+	ctx context.Context, _ *pdpb.MetaStorageGetRequest,
+) (*pdpb.MetaStorageGetResponse, error) {
 	got, err := svc.getMembers(ctx, &pdpb.GetMembersRequest{})
 	return &pdpb.MetaStorageGetResponse{Header: &pdpb.ResponseHeader{ClusterId: got.GetHeader().GetClusterId()}}, err
 }

@@ -16,7 +16,9 @@ import (
 const queryMax = 10_000
 
 // queryRegion serves a batch of region lookups. The results equal those of individual calls.
-func (svc *pdService) queryRegion(ctx context.Context, req *pdpb.QueryRegionRequest) (*pdpb.QueryRegionResponse, error) {
+func (svc *pdService) queryRegion(
+	ctx context.Context, req *pdpb.QueryRegionRequest,
+) (*pdpb.QueryRegionResponse, error) {
 	if n := len(req.GetIds()) + len(req.GetKeys()) + len(req.GetPrevKeys()); n > queryMax {
 		return nil, status.Errorf(codes.InvalidArgument, "too many region lookups: %d (maximum %d)", n, queryMax)
 	}

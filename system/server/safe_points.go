@@ -27,13 +27,17 @@ const savedSafePoint = "/tidb/store/gcworker/saved_safe_point"
 
 // safePoints advances the safe points, which requires the write role, and returns them. If raise is
 // nil, it only reads them.
-func (svc *pdService) safePoints(ctx context.Context, header *pdpb.RequestHeader, raise *pdpb.GCState) (*pdpb.GetGCStateResponse, error) {
+func (svc *pdService) safePoints(
+	ctx context.Context, header *pdpb.RequestHeader, raise *pdpb.GCState,
+) (*pdpb.GetGCStateResponse, error) {
 	return svc.updateSafePoints(ctx, &ordealpb.SafePointsRequest{Header: header, Raise: raise})
 }
 
 // updateSafePoints forwards req to the leader. A request that changes nothing needs only the read
 // role, and any other the write role.
-func (svc *pdService) updateSafePoints(ctx context.Context, req *ordealpb.SafePointsRequest) (*pdpb.GetGCStateResponse, error) {
+func (svc *pdService) updateSafePoints(
+	ctx context.Context, req *ordealpb.SafePointsRequest,
+) (*pdpb.GetGCStateResponse, error) {
 	role := secure.Write
 	if req.GetRaise() == nil && req.GetBarrier() == nil {
 		role = secure.Read
@@ -51,7 +55,9 @@ func (svc *pdService) getGCState(ctx context.Context, req *pdpb.GetGCStateReques
 // advanceTxnSafePoint advances the transaction safe point as far toward the target as the barriers
 // allow. The old value comes from a separate request, so a concurrent call may have advanced it
 // too.
-func (svc *pdService) advanceTxnSafePoint(ctx context.Context, req *pdpb.AdvanceTxnSafePointRequest) (*pdpb.AdvanceTxnSafePointResponse, error) {
+func (svc *pdService) advanceTxnSafePoint(
+	ctx context.Context, req *pdpb.AdvanceTxnSafePointRequest,
+) (*pdpb.AdvanceTxnSafePointResponse, error) {
 	old, err := svc.safePoints(ctx, req.GetHeader(), nil)
 	if err != nil {
 		return nil, err
@@ -64,27 +70,42 @@ func (svc *pdService) advanceTxnSafePoint(ctx context.Context, req *pdpb.Advance
 
 // updateGCSafePoint also advances the transaction safe point, since it is the only call that older
 // clients make for garbage collection.
-func (svc *pdService) updateGCSafePoint(ctx context.Context, req *pdpb.UpdateGCSafePointRequest) (*pdpb.UpdateGCSafePointResponse, error) {
+func (svc *pdService) updateGCSafePoint(
+	ctx context.Context, req *pdpb.UpdateGCSafePointRequest,
+) (*pdpb.UpdateGCSafePointResponse, error) {
 	ts := req.GetSafePoint()
 	now, err := svc.safePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: ts, GcSafePoint: ts})
-	return &pdpb.UpdateGCSafePointResponse{Header: now.GetHeader(), NewSafePoint: now.GetGcState().GetGcSafePoint()}, err
+	return &pdpb.UpdateGCSafePointResponse{
+		Header:       now.GetHeader(),
+		NewSafePoint: now.GetGcState().GetGcSafePoint(),
+	}, err
 }
 
 // setGCBarrier sets or replaces a barrier. Its TTL is at least a second, because the leader treats
 // 0 as a deletion.
-func (svc *pdService) setGCBarrier(ctx context.Context, req *pdpb.SetGCBarrierRequest) (*pdpb.SetGCBarrierResponse, error) {
-	b := &pdpb.GCBarrierInfo{BarrierId: req.GetBarrierId(), BarrierTs: req.GetBarrierTs(), TtlSeconds: max(req.GetTtlSeconds(), 1)}
+func (svc *pdService) setGCBarrier(
+	ctx context.Context, req *pdpb.SetGCBarrierRequest,
+) (*pdpb.SetGCBarrierResponse, error) {
+	b := &pdpb.GCBarrierInfo{
+		BarrierId:  req.GetBarrierId(),
+		BarrierTs:  req.GetBarrierTs(),
+		TtlSeconds: max(req.GetTtlSeconds(), 1),
+	}
 	now, err := svc.updateSafePoints(ctx, &ordealpb.SafePointsRequest{Header: req.GetHeader(), Barrier: b})
 	return &pdpb.SetGCBarrierResponse{Header: now.GetHeader(), NewBarrierInfo: b}, err
 }
 
 // deleteGCBarrier deletes a barrier and returns it. A missing barrier is not an error.
-func (svc *pdService) deleteGCBarrier(ctx context.Context, req *pdpb.DeleteGCBarrierRequest) (*pdpb.DeleteGCBarrierResponse, error) {
+func (svc *pdService) deleteGCBarrier(
+	ctx context.Context, req *pdpb.DeleteGCBarrierRequest,
+) (*pdpb.DeleteGCBarrierResponse, error) {
 	old, err := svc.safePoints(ctx, req.GetHeader(), nil)
 	if err != nil {
 		return nil, err
 	}
-	deleted := xslices.Find(old.GetGcState().GetGcBarriers(), func(b *pdpb.GCBarrierInfo) bool { return b.GetBarrierId() == req.GetBarrierId() })
+	deleted := xslices.Find(old.GetGcState().GetGcBarriers(), func(b *pdpb.GCBarrierInfo) bool {
+		return b.GetBarrierId() == req.GetBarrierId()
+	})
 	now, err := svc.updateSafePoints(ctx, &ordealpb.SafePointsRequest{
 		Header: req.GetHeader(), Barrier: &pdpb.GCBarrierInfo{BarrierId: req.GetBarrierId()},
 	})
@@ -117,7 +138,10 @@ func (svc *pdService) updateServiceGCSafePoint(
 	}
 	now, err = svc.updateSafePoints(ctx, update)
 	return &pdpb.UpdateServiceGCSafePointResponse{
-		Header: now.GetHeader(), ServiceId: []byte(gcWorker), TTL: math.MaxInt64, MinSafePoint: now.GetGcState().GetTxnSafePoint(),
+		Header:       now.GetHeader(),
+		ServiceId:    []byte(gcWorker),
+		TTL:          math.MaxInt64,
+		MinSafePoint: now.GetGcState().GetTxnSafePoint(),
 	}, err
 }
 
@@ -136,7 +160,8 @@ func (svc *pdService) etcdRange(ctx context.Context, req *pdpb.EtcdRangeRequest)
 func (svc *pdService) etcdPut(ctx context.Context, req *pdpb.EtcdPutRequest) (*pdpb.EtcdPutResponse, error) {
 	ts, err := strconv.ParseUint(string(req.GetValue()), 10, 64)
 	if err != nil || string(req.GetKey()) != savedSafePoint {
-		return nil, status.Errorf(codes.InvalidArgument, "unsupported put: the key must be %s and the value a timestamp", savedSafePoint)
+		return nil, status.Errorf(codes.InvalidArgument,
+			"unsupported put: the key must be %s and the value a timestamp", savedSafePoint)
 	}
 	now, err := svc.safePoints(ctx, nil, &pdpb.GCState{TxnSafePoint: ts})
 	return &pdpb.EtcdPutResponse{Header: svc.etcdHeader(now.GetHeader())}, err

@@ -77,7 +77,10 @@ func (s *scanLimiter) Scan(ctx context.Context, req wire.Call, scan func() proto
 		unwatch()
 		free()
 	}
-	return &tikvrpc.HeldResponse{Message: resp, Hold: &tikvrpc.Hold{Release: release, Keep: context.AfterFunc(ctx, release)}}
+	return &tikvrpc.HeldResponse{
+		Message: resp,
+		Hold:    &tikvrpc.Hold{Release: release, Keep: context.AfterFunc(ctx, release)},
+	}
 }
 
 // admit waits until a scan may run. Only one scan per connection competes at a time, which keeps

@@ -130,7 +130,10 @@ func New(cfg Config) (*Server, error) {
 		grpc.MaxHeaderListSize(headerBytesMax), grpc.ConnectionTimeout(protocolDetectTimeout),
 		grpc.ReadBufferSize(readBufferSize),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: keepaliveInterval, Timeout: keepaliveTimeout}),
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingIntervalMin, PermitWithoutStream: true}),
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{
+			MinTime:             pingIntervalMin,
+			PermitWithoutStream: true,
+		}),
 		grpc.UnknownServiceHandler(handleUnknownMethod),
 	)
 	grpc_health_v1.RegisterHealthServer(s.rpc, s.health)
@@ -147,9 +150,13 @@ func New(cfg Config) (*Server, error) {
 		d.registerHTTP(pages)
 	}
 	s.web = &http.Server{
-		Handler: cfg.withAccessControl(pages), ConnContext: withState,
-		ReadHeaderTimeout: protocolDetectTimeout, ReadTimeout: httpReadTimeout, WriteTimeout: httpWriteTimeout, IdleTimeout: time.Minute,
-		MaxHeaderBytes: headerBytesMax,
+		Handler:           cfg.withAccessControl(pages),
+		ConnContext:       withState,
+		ReadHeaderTimeout: protocolDetectTimeout,
+		ReadTimeout:       httpReadTimeout,
+		WriteTimeout:      httpWriteTimeout,
+		IdleTimeout:       time.Minute,
+		MaxHeaderBytes:    headerBytesMax,
 	}
 	return s, nil
 }

@@ -22,13 +22,16 @@ const splitKeysMax = 1024
 
 // splitRegions splits regions at arbitrary keys. It responds once PD knows the new regions, since
 // tools use their IDs next. Splits that do not complete in time reduce FinishedPercentage.
-func (svc *pdService) splitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest) (*pdpb.SplitRegionsResponse, error) {
+func (svc *pdService) splitRegions(
+	ctx context.Context, req *pdpb.SplitRegionsRequest,
+) (*pdpb.SplitRegionsResponse, error) {
 	if err := authorize(ctx, secure.Administer); err != nil {
 		return nil, err
 	}
 	keys := req.GetSplitKeys()
 	if len(keys) == 0 || len(keys) > splitKeysMax {
-		return nil, status.Errorf(codes.InvalidArgument, "invalid split key count %d (want 1 to %d)", len(keys), splitKeysMax)
+		return nil, status.Errorf(codes.InvalidArgument, "invalid split key count %d (want 1 to %d)",
+			len(keys), splitKeysMax)
 	}
 	resp := &pdpb.SplitRegionsResponse{Header: &pdpb.ResponseHeader{ClusterId: req.GetHeader().GetClusterId()}}
 	done := 0

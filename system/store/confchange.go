@@ -54,7 +54,10 @@ func confState(r *metapb.Region, self *metapb.Peer, autoLeave bool) *raft.ConfSt
 func toRaftConfChange(c *ordealpb.ChangePeerV2Request) raft.ConfChange {
 	cc := raft.ConfChange{ExplicitLeave: c.GetExplicitLeave()}
 	for _, one := range c.GetChanges() {
-		cc.Changes = append(cc.Changes, raft.PeerChange{Change: toRaftChangeType(one.GetChangeType()), Peer: one.GetPeer().GetId()})
+		cc.Changes = append(cc.Changes, raft.PeerChange{
+			Change: toRaftChangeType(one.GetChangeType()),
+			Peer:   one.GetPeer().GetId(),
+		})
 	}
 	return cc
 }

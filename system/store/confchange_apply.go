@@ -84,7 +84,9 @@ func (s *membership) recordChange(p *peer, c *ordealpb.ChangePeerV2Request, cc r
 // epoch. The auto-leave change that the Raft library writes has no epoch, and matches any joint
 // configuration. This is safe because the leader that wrote the change had applied that joint
 // configuration, and no other can be entered until that one has been left.
-func (s *membership) decodeChange(p *peer, e *raft.Entry) (cc raft.ConfChange, c *ordealpb.ChangePeerV2Request, fits bool) {
+func (s *membership) decodeChange(
+	p *peer, e *raft.Entry,
+) (cc raft.ConfChange, c *ordealpb.ChangePeerV2Request, fits bool) {
 	cc = raft.DecodeConfChange(e)
 	if cc.LeavesJoint() && len(cc.Context) == 0 {
 		return cc, &ordealpb.ChangePeerV2Request{}, region.IsJoint(p.region)

@@ -60,7 +60,12 @@ func (s *Store) publishReads(p *peer, rd *raft.Ready) {
 		s.cfg.Events.ReadIndexServed.Publish(event.ReadIndexServed{Store: s.id(), Region: id, Term: term, Index: index})
 	}
 	for _, c := range rd.Reads {
-		s.cfg.Events.ReadConfirmed.Publish(event.ReadConfirmed{Store: s.id(), Region: id, Token: c.Token, Index: c.Index})
+		s.cfg.Events.ReadConfirmed.Publish(event.ReadConfirmed{
+			Store:  s.id(),
+			Region: id,
+			Token:  c.Token,
+			Index:  c.Index,
+		})
 		if p.group.IsLeader() {
 			served(p.group.Term(), c.Index)
 		}

@@ -66,7 +66,13 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 		return regionError{region.ServerIsBusy("failed to read region data")}
 	}
 	s.cfg.Events.GarbageScanned.Publish(event.GarbageScanned{
-		Store: s.id(), Region: p.region, Index: p.applied.Index, Request: c, Next: next, Ops: found.Ops, Locks: found.Locks,
+		Store:   s.id(),
+		Region:  p.region,
+		Index:   p.applied.Index,
+		Request: c,
+		Next:    next,
+		Ops:     found.Ops,
+		Locks:   found.Locks,
 	})
 	collect := &ordealpb.CollectGarbageCommand{SafePoint: c.GetSafePoint(), Ops: found.Ops}
 	cmd := adminCommand(p.region.GetRegionEpoch(), collect)
@@ -76,7 +82,9 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 
 // findGarbage scans part of the region, unless an earlier scan showed that the region is clean.
 // next is the key at which to resume, or nil at the end of the region.
-func (s *operations) findGarbage(p *peer, c *ordealpb.CollectGarbageRequest) (found mvcc.Garbage, next []byte, err error) {
+func (s *operations) findGarbage(
+	p *peer, c *ordealpb.CollectGarbageRequest,
+) (found mvcc.Garbage, next []byte, err error) {
 	from := maxKey(c.GetStartKey(), p.region.GetStartKey())
 	g := &p.garbage
 	if bytes.Equal(from, p.region.GetStartKey()) {
@@ -89,7 +97,10 @@ func (s *operations) findGarbage(p *peer, c *ordealpb.CollectGarbageRequest) (fo
 		g.next = from
 	}
 	found, next, err = mvcc.FindGarbage(mvcc.Region{
-		Snapshot: engineSnapshot{s.eng}, Start: p.region.GetStartKey(), End: p.region.GetEndKey(), BytesMax: s.cfg.GarbageBytesMax,
+		Snapshot: engineSnapshot{s.eng},
+		Start:    p.region.GetStartKey(),
+		End:      p.region.GetEndKey(),
+		BytesMax: s.cfg.GarbageBytesMax,
 	}, from, c.GetSafePoint(), c.GetLocksUntil())
 	if err == nil {
 		// A request that does not resume where the last one ended may skip records, so the scan
@@ -119,7 +130,11 @@ func (s *applier) applyGarbage(p *peer, epoch *metapb.RegionEpoch, c *ordealpb.C
 			s.recordWrite(p, op)
 		}
 	}
-	s.cfg.Events.GarbageRemoved.Publish(event.GarbageRemoved{Region: p.region.GetId(), Index: p.applied.Index, SafePoint: p.garbage.safePoint})
+	s.cfg.Events.GarbageRemoved.Publish(event.GarbageRemoved{
+		Region:    p.region.GetId(),
+		Index:     p.applied.Index,
+		SafePoint: p.garbage.safePoint,
+	})
 	if pr != nil {
 		s.replyToProposal(p, pr, pr.response)
 	}

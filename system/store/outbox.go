@@ -76,7 +76,11 @@ type packetHeader struct {
 }
 
 func (s *Store) packetHeader() packetHeader {
-	return packetHeader{clusterID: s.ClusterID(), clusterVersion: s.ClusterVersion(), generation: s.recovery.generation()}
+	return packetHeader{
+		clusterID:      s.ClusterID(),
+		clusterVersion: s.ClusterVersion(),
+		generation:     s.recovery.generation(),
+	}
 }
 
 // take empties the outbox and appends its packets to sends.

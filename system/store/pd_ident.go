@@ -75,7 +75,8 @@ func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse) {
 	if bad := resp.GetHeader().GetError(); bad != nil {
 		s.stopIfIncompatible(bad)
 		s.retryRegistration = true
-		s.permanentlyRejected = bad.GetType() == pdpb.ErrorType_STORE_TOMBSTONE || bad.GetType() == pdpb.ErrorType_DUPLICATED_ENTRY
+		s.permanentlyRejected = bad.GetType() == pdpb.ErrorType_STORE_TOMBSTONE ||
+			bad.GetType() == pdpb.ErrorType_DUPLICATED_ENTRY
 		if !s.isAdmitted() {
 			s.cfg.Events.RegistrationRefused.Publish(event.RegistrationRefused{Store: s.id(), Reason: bad.GetMessage()})
 		}

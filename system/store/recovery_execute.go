@@ -22,7 +22,8 @@ func (s *recovery) validate(plan *ordealpb.RecoveryPlan) error {
 	var previous *metapb.Region
 	for _, recovered := range plan.GetRegions() {
 		r := recovered.GetRegion()
-		if previous != nil && (len(previous.GetEndKey()) == 0 || string(previous.GetEndKey()) > string(r.GetStartKey())) {
+		if previous != nil &&
+			(len(previous.GetEndKey()) == 0 || string(previous.GetEndKey()) > string(r.GetStartKey())) {
 			return fmt.Errorf("%s does not follow %s", region.Format(r), region.Format(previous))
 		}
 		previous = r

@@ -127,7 +127,8 @@ func (s *sizeState) isScanDue(c *Config) bool {
 
 // hasPendingWork reports whether size-related work is pending even without further writes.
 func (s *sizeState) hasPendingWork(c *Config) bool {
-	return s.scan != nil || len(s.splitKeys) > 0 || s.isScanDue(c) || (c.mergeEnabled() && s.isSmall(c) && !s.mergeChecked)
+	return s.scan != nil || len(s.splitKeys) > 0 || s.isScanDue(c) ||
+		(c.mergeEnabled() && s.isSmall(c) && !s.mergeChecked)
 }
 
 // reachesLimit reports whether n has reached bound. A bound of 0 means no limit.
@@ -191,9 +192,12 @@ func (s *splits) scanSize(p *peer) bool {
 	l := p.size.scan
 	if l == nil || l.version != version {
 		l = &sizeScan{
-			version: version, before: sizeState{bytes: p.size.bytes, keys: p.size.keys, deleted: p.size.deleted},
-			next: p.region.GetStartKey(), candidatesMax: s.cfg.SplitCandidatesMax,
-			spacingBytes: candidateSpacing(s.cfg.RegionSplitBytes), spacingKeys: candidateSpacing(s.cfg.RegionSplitKeys),
+			version:       version,
+			before:        sizeState{bytes: p.size.bytes, keys: p.size.keys, deleted: p.size.deleted},
+			next:          p.region.GetStartKey(),
+			candidatesMax: s.cfg.SplitCandidatesMax,
+			spacingBytes:  candidateSpacing(s.cfg.RegionSplitBytes),
+			spacingKeys:   candidateSpacing(s.cfg.RegionSplitKeys),
 		}
 		if p.size.splitRequested {
 			l.spacingBytes = min(l.spacingBytes, candidateSpacing(p.size.bytes))
@@ -260,7 +264,11 @@ func (s *sizeScan) add(key []byte, size int) {
 	}
 	far := s.bytes-before.bytes >= s.spacingBytes || s.keys-before.keys >= s.spacingKeys
 	if s.keys > 0 && (far || uint64(size) >= s.spacingBytes) {
-		s.splitCandidates = append(s.splitCandidates, splitCandidate{key: append([]byte(nil), key...), bytes: s.bytes, keys: s.keys})
+		s.splitCandidates = append(s.splitCandidates, splitCandidate{
+			key:   append([]byte(nil), key...),
+			bytes: s.bytes,
+			keys:  s.keys,
+		})
 	}
 	if len(s.splitCandidates) > s.candidatesMax {
 		s.spacingBytes, s.spacingKeys = 2*s.spacingBytes, 2*s.spacingKeys

@@ -29,7 +29,8 @@ func apiName(txn bool) string {
 // transactional clients cannot decode.
 func (c *Config) checkAPI(body *ordealpb.Request) error {
 	if txn := body.GetTxn() != nil; txn != c.Txn {
-		return fmt.Errorf("cluster was started with -api=%s, but the request requires -api=%s", apiName(c.Txn), apiName(txn))
+		return fmt.Errorf("cluster was started with -api=%s, but the request requires -api=%s",
+			apiName(c.Txn), apiName(txn))
 	}
 	return nil
 }
@@ -105,7 +106,12 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 		s.recovery.observeTimestamp(mvcc.WriteTimestamp(inner))
 	}
 	s.cfg.Events.TxnApplied.Publish(event.TxnApplied{
-		Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Request: inner, Response: resp, SafePoint: p.garbage.safePoint,
+		Store:     s.id(),
+		Region:    p.region.GetId(),
+		Index:     p.applied.Index,
+		Request:   inner,
+		Response:  resp,
+		SafePoint: p.garbage.safePoint,
 	})
 	if outcomeMayBeCollected(inner, resp, p.garbage.safePoint) {
 		resp = &kvrpcpb.CommitResponse{
@@ -149,7 +155,10 @@ func (c overlayReader) Read(key []byte) ([]byte, bool, error) {
 // readTxn serves a transactional read.
 func (s *operations) readTxn(p *peer, call *tikvpb.BatchCommandsRequest_Request) (*ordealpb.Response, error) {
 	resp, next, err := mvcc.Read(mvcc.Region{
-		Snapshot: engineSnapshot{s.eng}, Start: p.region.GetStartKey(), End: p.region.GetEndKey(), BytesMax: s.cfg.ScanBytesMax,
+		Snapshot:  engineSnapshot{s.eng},
+		Start:     p.region.GetStartKey(),
+		End:       p.region.GetEndKey(),
+		BytesMax:  s.cfg.ScanBytesMax,
 		SafePoint: p.garbage.safePoint,
 	}, wire.Inner(call))
 	if err == nil {

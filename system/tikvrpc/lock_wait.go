@@ -24,7 +24,9 @@ const (
 // pessimisticLock locks keys, waiting for other transactions' locks. The store does not track
 // waiters, so nothing has to be transferred when the leader changes, and waiters acquire the lock
 // in arbitrary order. PD tracks them to detect deadlocks.
-func (s *Store) pessimisticLock(ctx context.Context, req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.PessimisticLockResponse {
+func (s *Store) pessimisticLock(
+	ctx context.Context, req *kvrpcpb.PessimisticLockRequest,
+) *kvrpcpb.PessimisticLockResponse {
 	tag := req.GetContext().GetResourceGroupTag() // the first attempt strips it from the context
 	wait := lockWaitMax
 	if ms := req.GetWaitTimeout(); ms != 0 {
@@ -41,7 +43,10 @@ func (s *Store) pessimisticLock(ctx context.Context, req *kvrpcpb.PessimisticLoc
 			continue
 		}
 		keyErr := s.awaitLock(ctx, end, req, lock, &kvrpcpb.WaitForEntry{
-			Txn: req.GetStartVersion(), WaitForTxn: lock.GetLockVersion(), Key: lock.GetKey(), KeyHash: keyHash(lock.GetKey()),
+			Txn:              req.GetStartVersion(),
+			WaitForTxn:       lock.GetLockVersion(),
+			Key:              lock.GetKey(),
+			KeyHash:          keyHash(lock.GetKey()),
 			ResourceGroupTag: tag,
 		})
 		if keyErr != nil {
@@ -65,7 +70,11 @@ func (s *Store) awaitLock(ctx context.Context, end time.Time, req *kvrpcpb.Pessi
 		// holds.
 		held := cycle[max(len(cycle)-2, 0)]
 		return &kvrpcpb.KeyError{Deadlock: &kvrpcpb.Deadlock{
-			LockTs: w.GetWaitForTxn(), LockKey: w.GetKey(), WaitChain: cycle, DeadlockKey: held.GetKey(), DeadlockKeyHash: held.GetKeyHash(),
+			LockTs:          w.GetWaitForTxn(),
+			LockKey:         w.GetKey(),
+			WaitChain:       cycle,
+			DeadlockKey:     held.GetKey(),
+			DeadlockKeyHash: held.GetKeyHash(),
 		}}
 	}
 	if err == nil {
@@ -92,12 +101,16 @@ func isForceLock(req *kvrpcpb.PessimisticLockRequest) bool {
 // newWaitForRequest returns the request that adds w to PD's wait-for graph or, if ended is set,
 // removes it.
 func newWaitForRequest(w *kvrpcpb.WaitForEntry, ended bool) *ordealpb.PDRequest {
-	return &ordealpb.PDRequest{Body: &ordealpb.PDRequest_WaitFor{WaitFor: &ordealpb.WaitForRequest{Entry: w, Ended: ended}}}
+	return &ordealpb.PDRequest{
+		Body: &ordealpb.PDRequest_WaitFor{WaitFor: &ordealpb.WaitForRequest{Entry: w, Ended: ended}},
+	}
 }
 
 // waitForUnlock waits until a lock is released, and reports whether that happened before the
 // deadline.
-func (s *Store) waitForUnlock(ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo) bool {
+func (s *Store) waitForUnlock(
+	ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo,
+) bool {
 	for s.Host.Now().Before(end) && ctx.Err() == nil {
 		s.Host.Sleep(lockPollInterval)
 		now := s.sendAndWait(ctx, &kvrpcpb.ScanLockRequest{

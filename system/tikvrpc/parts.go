@@ -30,7 +30,9 @@ func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.
 		resp := s.sendAndWait(ctx, next)
 		got := resp.GetScan()
 		if resp.GetError() != "" {
-			return &kvrpcpb.RawScanResponse{RegionError: region.Invalid(req.GetContext().GetRegionId(), resp.GetError())}
+			return &kvrpcpb.RawScanResponse{
+				RegionError: region.Invalid(req.GetContext().GetRegionId(), resp.GetError()),
+			}
 		}
 		if got.GetRegionError() != nil {
 			return got
@@ -80,7 +82,9 @@ func (s *Store) batchGet(ctx context.Context, req *kvrpcpb.RawBatchGetRequest) *
 	}
 	half := len(req.GetKeys()) / 2
 	if half == 0 || region.CheckBatchGet(req.GetKeys()) != nil {
-		return &kvrpcpb.RawBatchGetResponse{RegionError: region.Invalid(req.GetContext().GetRegionId(), resp.GetError())}
+		return &kvrpcpb.RawBatchGetResponse{
+			RegionError: region.Invalid(req.GetContext().GetRegionId(), resp.GetError()),
+		}
 	}
 	part := func(keys [][]byte) *kvrpcpb.RawBatchGetResponse {
 		return s.batchGet(ctx, &kvrpcpb.RawBatchGetRequest{Context: req.GetContext(), Keys: keys, Cf: req.GetCf()})

@@ -81,7 +81,11 @@ func (s *Store) Start(ctx context.Context, req wire.Call, callback func(proto.Me
 		get := &kvrpcpb.RawGetRequest{Context: r.GetContext(), Key: r.GetKey(), Cf: r.GetCf()}
 		s.send(ctx, get, func(resp *ordealpb.Response) {
 			got := resp.GetGet() // keys never expire
-			callback(&kvrpcpb.RawGetKeyTTLResponse{RegionError: got.GetRegionError(), Error: got.GetError(), NotFound: got.GetNotFound()})
+			callback(&kvrpcpb.RawGetKeyTTLResponse{
+				RegionError: got.GetRegionError(),
+				Error:       got.GetError(),
+				NotFound:    got.GetNotFound(),
+			})
 		})
 	case *kvrpcpb.RawBatchPutRequest:
 		if !slices.ContainsFunc(r.GetTtls(), func(ttl uint64) bool { return ttl != 0 }) {
@@ -105,7 +109,8 @@ func (s *Store) send(ctx context.Context, call wire.Call, callback func(*ordealp
 	if id := reqCtx.GetClusterId(); s.Host.IsOtherCluster(id) {
 		// The caller has a stale address for its store. StoreNotMatch makes it query PD again.
 		wrong := region.StoreNotMatch(reqCtx.GetPeer().GetStoreId(), 0)
-		wrong.Message = fmt.Sprintf("cluster ID mismatch: the request is for cluster %d, this is a store of cluster %d", id, s.Host.ClusterID())
+		wrong.Message = fmt.Sprintf("cluster ID mismatch: the request is for cluster %d, this is a store of cluster %d",
+			id, s.Host.ClusterID())
 		callback(wire.RejectRequest(req, wrong, ""))
 		return
 	}

@@ -150,7 +150,9 @@ func (s *Store) splitRegion(ctx context.Context, req *kvrpcpb.SplitRegionRequest
 
 // pessimisticRollback releases a transaction's pessimistic locks, either on the request's keys or
 // in the whole region.
-func (s *Store) pessimisticRollback(ctx context.Context, req *kvrpcpb.PessimisticRollbackRequest) *kvrpcpb.PessimisticRollbackResponse {
+func (s *Store) pessimisticRollback(
+	ctx context.Context, req *kvrpcpb.PessimisticRollbackRequest,
+) *kvrpcpb.PessimisticRollbackResponse {
 	if len(req.GetKeys()) > 0 {
 		return s.sendAndWait(ctx, req).GetTxn().GetPessimisticRollback()
 	}
@@ -158,7 +160,10 @@ func (s *Store) pessimisticRollback(ctx context.Context, req *kvrpcpb.Pessimisti
 	regionErr := s.eachLock(ctx, all, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
 		return s.forEachKeyBatch(locks, req.GetStartVersion(), func(keys [][]byte) *errorpb.Error {
 			return s.sendAndWait(ctx, &kvrpcpb.PessimisticRollbackRequest{
-				Context: req.GetContext(), StartVersion: req.GetStartVersion(), ForUpdateTs: req.GetForUpdateTs(), Keys: keys,
+				Context:      req.GetContext(),
+				StartVersion: req.GetStartVersion(),
+				ForUpdateTs:  req.GetForUpdateTs(),
+				Keys:         keys,
 			}).GetTxn().GetPessimisticRollback().GetRegionError()
 		})
 	})
@@ -167,7 +172,9 @@ func (s *Store) pessimisticRollback(ctx context.Context, req *kvrpcpb.Pessimisti
 
 // forEachKeyBatch calls the callback with each batch of the keys locked by the transaction with the
 // given start timestamp.
-func (s *Store) forEachKeyBatch(locks []*kvrpcpb.LockInfo, start uint64, end func(keys [][]byte) *errorpb.Error) *errorpb.Error {
+func (s *Store) forEachKeyBatch(
+	locks []*kvrpcpb.LockInfo, start uint64, end func(keys [][]byte) *errorpb.Error,
+) *errorpb.Error {
 	own := xslices.Filter(locks, func(l *kvrpcpb.LockInfo) bool { return l.GetLockVersion() == start })
 	keys := xslices.Map(own, (*kvrpcpb.LockInfo).GetKey)
 	for chunk := range slices.Chunk(keys, region.BatchKeysMax) {

@@ -17,7 +17,8 @@ type DamagedError struct {
 
 // Error implements error.
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("log is corrupt: %s is readable up to byte %d, but %s; acknowledged writes were lost", e.File, e.At, e.Reason)
+	return fmt.Sprintf("log is corrupt: %s is readable up to byte %d, but %s; acknowledged writes were lost",
+		e.File, e.At, e.Reason)
 }
 
 // Record is a record found by recovery. Its Body is valid only during the callback.
@@ -129,7 +130,10 @@ func (l *Log) loadSegments(newest *slot) error {
 	for number := l.oldestNeeded; number <= l.newest; number++ {
 		s := in[number]
 		if s == nil {
-			return &DamagedError{File: fmt.Sprintf("segment %d", number), Reason: fmt.Sprintf("%s refers to it", newest.name)}
+			return &DamagedError{
+				File:   fmt.Sprintf("segment %d", number),
+				Reason: fmt.Sprintf("%s refers to it", newest.name),
+			}
 		}
 		l.segs = append(l.segs, &segment{
 			number: number, first: s.header.first, salt: segmentSalt(number), end: headerBytes,

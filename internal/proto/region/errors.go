@@ -131,7 +131,10 @@ func MismatchPeerID(requested, actual uint64) *errorpb.Error {
 // MaxTimestampNotSynced returns the error for a prewrite whose commit timestamp a new leader cannot
 // choose yet.
 func MaxTimestampNotSynced() *errorpb.Error {
-	return &errorpb.Error{Message: "leader is waiting for a timestamp from PD", MaxTimestampNotSynced: &errorpb.MaxTimestampNotSynced{}}
+	return &errorpb.Error{
+		Message:               "leader is waiting for a timestamp from PD",
+		MaxTimestampNotSynced: &errorpb.MaxTimestampNotSynced{},
+	}
 }
 
 // Invalid returns the error for an invalid request whose response has no other error field. It uses

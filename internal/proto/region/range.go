@@ -33,7 +33,8 @@ func EndsIn(r *metapb.Region, end []byte) bool {
 	if len(end) == 0 {
 		return len(r.GetEndKey()) == 0
 	}
-	return bytes.Compare(end, r.GetStartKey()) > 0 && (len(r.GetEndKey()) == 0 || bytes.Compare(end, r.GetEndKey()) <= 0)
+	return bytes.Compare(end, r.GetStartKey()) > 0 &&
+		(len(r.GetEndKey()) == 0 || bytes.Compare(end, r.GetEndKey()) <= 0)
 }
 
 // Overlaps reports whether [aStart, aEnd) and [bStart, bEnd) have a key in common. Adjacent ranges

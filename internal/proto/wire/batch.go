@@ -37,7 +37,8 @@ var unimplemented = map[protowire.Number]struct {
 func RejectUnimplemented(call *tikvpb.BatchCommandsRequest_Request) *tikvpb.BatchCommandsResponse_Response {
 	number, _, _ := protowire.ConsumeTag(call.ProtoReflect().GetUnknown())
 	kind, known := unimplemented[number]
-	why := fmt.Sprintf("Ordeal does not implement %s; see docs/wire.md", cmp.Or(kind.name, fmt.Sprintf("call %d of BatchCommands", number)))
+	why := fmt.Sprintf("Ordeal does not implement %s; see docs/wire.md",
+		cmp.Or(kind.name, fmt.Sprintf("call %d of BatchCommands", number)))
 	switch {
 	case !known: // its response may have no other error field
 		return batchResponse(number, regionErrorField, Marshal(region.Invalid(0, why)))
@@ -49,7 +50,9 @@ func RejectUnimplemented(call *tikvpb.BatchCommandsRequest_Request) *tikvpb.Batc
 
 // RejectBatchCall returns an error response for the given call. It carries regionErr or, if invalid is
 // not empty, that reason.
-func RejectBatchCall(call *tikvpb.BatchCommandsRequest_Request, regionErr *errorpb.Error, invalid string) *tikvpb.BatchCommandsResponse_Response {
+func RejectBatchCall(
+	call *tikvpb.BatchCommandsRequest_Request, regionErr *errorpb.Error, invalid string,
+) *tikvpb.BatchCommandsResponse_Response {
 	if c, ok := Inner(call).(Call); ok && slices.ContainsFunc(Kinds, func(k Kind) bool { return k.Call == c.ProtoReflect().Type() }) {
 		return Wrap(&tikvpb.BatchCommandsResponse_Response{}, Reject(c, regionErr, invalid))
 	}

@@ -83,7 +83,9 @@ func Reject(call Call, err *errorpb.Error, invalid string) proto.Message {
 	if f := fields.ByName("error"); f != nil && f.Kind() == protoreflect.StringKind {
 		resp.Set(f, protoreflect.ValueOfString(invalid))
 	} else if f := fields.ByName("errors"); f != nil && invalid != "" {
-		resp.Mutable(f).List().Append(protoreflect.ValueOfMessage((&kvrpcpb.KeyError{Abort: Refused + invalid}).ProtoReflect()))
+		resp.Mutable(f).List().Append(protoreflect.ValueOfMessage((&kvrpcpb.KeyError{
+			Abort: Refused + invalid,
+		}).ProtoReflect()))
 	} else if invalid != "" {
 		err = region.Invalid(call.GetContext().GetRegionId(), invalid)
 	}

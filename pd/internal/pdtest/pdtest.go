@@ -37,7 +37,9 @@ func Region(line string) (*core.RegionInfo, error) {
 		}
 		id, role, _ := strings.Cut(id, "(")
 		r.Region.Peers = append(r.Region.Peers, &metapb.Peer{
-			Id: number(id), StoreId: number(store), Role: metapb.PeerRole(metapb.PeerRole_value[strings.TrimSuffix(role, ")")]),
+			Id:      number(id),
+			StoreId: number(store),
+			Role:    metapb.PeerRole(metapb.PeerRole_value[strings.TrimSuffix(role, ")")]),
 		})
 	}
 	for _, attr := range strings.Fields(m[7]) {

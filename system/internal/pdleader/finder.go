@@ -47,7 +47,9 @@ func (f *Finder) UpdateMembers(list *ordealpb.PDMembers) bool {
 	}
 	f.latest = list
 	voters := xslices.Filter(list.GetMembers(), func(m *ordealpb.PDMember) bool { return !m.GetLearner() })
-	f.SetMembers(xslices.Map(voters, func(m *ordealpb.PDMember) world.Addr { return world.Addr{Node: world.NodeID(m.GetId())} }))
+	f.SetMembers(xslices.Map(voters, func(m *ordealpb.PDMember) world.Addr {
+		return world.Addr{Node: world.NodeID(m.GetId())}
+	}))
 	return true
 }
 

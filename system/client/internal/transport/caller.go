@@ -90,7 +90,9 @@ func (c *Caller) Sleep(d time.Duration) {
 
 // call runs the invoke function on the connection to a node, and converts the resulting error to
 // one of the errors defined in package world.
-func (c *Caller) call(to world.Addr, timeout time.Duration, invoke func(context.Context, *grpc.ClientConn) error) error {
+func (c *Caller) call(
+	to world.Addr, timeout time.Duration, invoke func(context.Context, *grpc.ClientConn) error,
+) error {
 	ctx, cancel := context.WithTimeout(c.ctx, timeout)
 	defer cancel()
 	var sent atomic.Bool
@@ -175,7 +177,9 @@ func (c *Caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 		}
 		// Retrying cannot help, so turn the failure into an error that the client treats as final.
 		if isRejection(err) || isCertificateError(err) {
-			*respHeader = &pdpb.ResponseHeader{Error: &pdpb.Error{Type: pdpb.ErrorType_INVALID_VALUE, Message: status.Convert(err).Message()}}
+			*respHeader = &pdpb.ResponseHeader{
+				Error: &pdpb.Error{Type: pdpb.ErrorType_INVALID_VALUE, Message: status.Convert(err).Message()},
+			}
 			return nil
 		}
 		c.net.clusterID.CompareAndSwap(0, (*respHeader).GetClusterId())
@@ -191,7 +195,8 @@ func (c *Caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 // isCertificateError reports whether either side rejected the other's TLS certificate. gRPC
 // preserves only the text of that error.
 func isCertificateError(err error) bool {
-	return err != nil && (strings.Contains(err.Error(), "x509: ") || strings.Contains(err.Error(), "remote error: tls: "))
+	return err != nil &&
+		(strings.Contains(err.Error(), "x509: ") || strings.Contains(err.Error(), "remote error: tls: "))
 }
 
 // sentHandler records whether any part of a call was sent. An unsent call had no effect.

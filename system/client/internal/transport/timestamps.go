@@ -21,7 +21,9 @@ type timestampBatcher struct {
 }
 
 // take obtains one timestamp and stores it in the given response.
-func (t *timestampBatcher) take(ctx context.Context, conn *grpc.ClientConn, header *pdpb.RequestHeader, into *pdpb.TsoResponse) error {
+func (t *timestampBatcher) take(
+	ctx context.Context, conn *grpc.ClientConn, header *pdpb.RequestHeader, into *pdpb.TsoResponse,
+) error {
 	t.mu.Lock()
 	r, before := t.rounds.Join()
 	if before == 0 {
