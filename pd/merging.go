@@ -13,8 +13,8 @@ import (
 // Merging is never persisted. The leader's configuration applies, whatever policy an earlier leader
 // has stored. See docs/decisions/0066-defaults.md.
 type Merging struct {
-	// RegionBytesMax is the size, in bytes of keys and values, up to which a region is merged into a
-	// neighbor. Zero disables merging.
+	// RegionBytesMax is the size, in bytes of keys and values, up to which a region is merged into
+	// a neighbor. Zero disables merging.
 	RegionBytesMax uint64
 	// RegionKeysMax is the number of keys up to which a region is merged. Zero disables merging.
 	RegionKeysMax uint64

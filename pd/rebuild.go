@@ -19,11 +19,11 @@ import (
 	"ordeal/raft"
 )
 
-// A PD that has lost its data is rebuilt from the checkpoints of the stores (checkpoint.go). The new
-// members start with empty disks and Config.Rebuild. Their leader allocates nothing at first, and
-// collects the checkpoints, which stores send when their heartbeats go unacknowledged. Once every
-// store in the newest checkpoint has reported, the leader writes that checkpoint to its log, with
-// higher bounds for IDs and timestamps. The stores then report their regions.
+// A PD that has lost its data is rebuilt from the checkpoints of the stores (checkpoint.go). The
+// new members start with empty disks and Config.Rebuild. Their leader allocates nothing at first,
+// and collects the checkpoints, which stores send when their heartbeats go unacknowledged. Once
+// every store in the newest checkpoint has reported, the leader writes that checkpoint to its log,
+// with higher bounds for IDs and timestamps. The stores then report their regions.
 //
 // The log of the new group starts at a higher index and term than the lost group can have reached.
 // A former member that still has its disk can therefore never lead the new group. If its ID is that
@@ -99,8 +99,8 @@ func (r *replica) initializeRebuild(memberIDs []uint64) {
 	r.batch.Put(engine.PDKey(keyRebuilding), binary.BigEndian.AppendUint64(nil, origin))
 }
 
-// checkRebuilt returns an error if a rebuild is configured, but the disk was not created by it or by
-// a later one.
+// checkRebuilt returns an error if a rebuild is configured, but the disk was not created by it or
+// by a later one.
 func (r *replica) checkRebuilt(id *ordealpb.PDIdentity) error {
 	if r.cfg.Rebuild == (Rebuild{}) {
 		return nil
@@ -110,7 +110,8 @@ func (r *replica) checkRebuilt(id *ordealpb.PDIdentity) error {
 	if r.clusterID == r.cfg.Rebuild.ClusterID && version >= r.cfg.Rebuild.origin() {
 		return nil
 	}
-	return fmt.Errorf("rebuild %s needs an empty data directory, but this one has data of an earlier placement driver: "+
+	return fmt.Errorf("rebuild %s needs an empty data directory, "+
+		"but this one has data of an earlier placement driver: "+
 		"move the directory away, or start the member without -rebuild", r.cfg.Rebuild)
 }
 
@@ -138,8 +139,8 @@ func (m *Member) loadRebuild() {
 	}
 }
 
-// Rebuilding reports whether this leader is rebuilding PD's state. If so, it returns the stores that
-// have yet to report, which are unknown until the first store has reported.
+// Rebuilding reports whether this leader is rebuilding PD's state. If so, it returns the stores
+// that have yet to report, which are unknown until the first store has reported.
 func (m *Member) Rebuilding() (rebuilding bool, awaited []uint64) {
 	if m.rebuild == nil {
 		return false, nil

@@ -2,10 +2,10 @@ package raft
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// appendCoalesced appends m to the messages of one Ready, or merges it into one of them. A leader that advances
-// its commit index and then appends sends two messages where one would do, and the follower
-// responds to both although the second response subsumes the first. Raft tolerates message loss, so
-// dropping the redundant message is safe.
+// appendCoalesced appends m to the messages of one Ready, or merges it into one of them. A leader
+// that advances its commit index and then appends sends two messages where one would do, and the
+// follower responds to both although the second response subsumes the first. Raft tolerates message
+// loss, so dropping the redundant message is safe.
 func appendCoalesced(messages []*raftpb.Message, m *raftpb.Message) []*raftpb.Message {
 	for i := len(messages) - 1; i >= 0; i-- {
 		before := messages[i]

@@ -96,9 +96,10 @@ func (g *Group) ProposeConfChange(token uint64, cc ConfChange) error {
 	return g.propose(token, &raftpb.Entry{Type: raftpb.EntryConfChangeV2.Enum(), Data: wire.Marshal(cc.encode())})
 }
 
-// hasPendingConfChange reports whether this leader has an unapplied conf change, including one that leaves
-// a joint configuration. The library would accept a second change but replace it with an empty
-// entry. Once an entry of the current term is applied, no change from an earlier term is pending.
+// hasPendingConfChange reports whether this leader has an unapplied conf change, including one that
+// leaves a joint configuration. The library would accept a second change but replace it with an
+// empty entry. Once an entry of the current term is applied, no change from an earlier term is
+// pending.
 func (g *Group) hasPendingConfChange() bool {
 	if slices.ContainsFunc(g.proposed, func(p proposal) bool { return p.isConfChange }) {
 		return true

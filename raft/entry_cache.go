@@ -15,7 +15,8 @@ type entryCache struct {
 	idleTicks int
 }
 
-// firstIndex returns the index of the first cached entry, or the next log index if the cache is empty.
+// firstIndex returns the index of the first cached entry, or the next log index if the cache is
+// empty.
 func (c *entryCache) firstIndex(l *log) uint64 { return l.lastIndex() + 1 - uint64(len(c.entries)) }
 
 // append adds entries, whose total encoded size is bytes.

@@ -26,22 +26,33 @@ var browserNames = []string{"chromium", "chromium-browser", "google-chrome-stabl
 // busy machine takes much longer.
 const Timeout = 2 * time.Minute
 
-// Screen describes an emulated display. Width and Height are in pixels.
+// Screen describes an emulated display.
 type Screen struct {
-	Name          string
+	// Name identifies the screen in failures and in the names of screenshots.
+	Name string
+	// Width and Height are in pixels.
 	Width, Height int64
-	Dark, Touch   bool
+	// Dark makes the browser prefer the dark color scheme.
+	Dark bool
+	// Touch emulates a mobile device with a touch screen.
+	Touch bool
 }
 
 // Desktop is the default screen.
-var Desktop = Screen{"1400", 1400, 900, false, false}
+var Desktop = Screen{Name: "1400", Width: 1400, Height: 900}
 
-// screens lists the screens on which every page is checked.
-var screens = []Screen{{"phone", 390, 844, false, true}, {"800", 800, 900, false, false}, {"800-dark", 800, 900, true, false},
-	{"1400-dark", 1400, 900, true, false}, Desktop}
+// screens lists the screens on which every page is checked. Short mode uses every other one, so
+// those must include each width and end with Desktop.
+var screens = []Screen{
+	{Name: "phone", Width: 390, Height: 844, Touch: true},
+	{Name: "800", Width: 800, Height: 900},
+	{Name: "800-dark", Width: 800, Height: 900, Dark: true},
+	{Name: "1400-dark", Width: 1400, Height: 900, Dark: true},
+	Desktop,
+}
 
-// sharedBrowser is the browser shared by all tests in the process, because starting one takes longer than
-// most tests.
+// sharedBrowser is the browser shared by all tests in the process, because starting one takes
+// longer than most tests.
 var sharedBrowser struct {
 	once sync.Once
 	ctx  context.Context
@@ -60,14 +71,17 @@ func Close() {
 func startBrowser(path string) {
 	// The browser's temporary files include sockets, whose paths must be short.
 	temp, err := os.MkdirTemp("", "page")
-	if sharedBrowser.err = err; err != nil {
+	if err != nil {
+		sharedBrowser.err = err
 		return
 	}
 	ctx, stop := chromedp.NewExecAllocator(context.Background(), append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU, chromedp.UserDataDir(filepath.Join(temp, "user")),
+		chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU,
+		chromedp.UserDataDir(filepath.Join(temp, "user")),
 		chromedp.Env("TMPDIR="+temp), chromedp.WSURLReadTimeout(Timeout))...)
 	ctx, cancel := chromedp.NewContext(ctx)
-	sharedBrowser.ctx, sharedBrowser.stop = ctx, func() {
+	sharedBrowser.ctx = ctx
+	sharedBrowser.stop = func() {
 		cancel()
 		stop()
 		_ = os.RemoveAll(temp) // a browser that is slow to exit may still write there
@@ -97,10 +111,12 @@ func emulateScreen(t *testing.T, ctx context.Context, s Screen) {
 	if s.Dark {
 		scheme = "dark"
 	}
+	setTouch := func(m *emulation.SetDeviceMetricsOverrideParams, touch *emulation.SetTouchEmulationEnabledParams) {
+		m.Mobile = s.Touch
+		touch.Enabled = s.Touch
+	}
 	require.NoError(t, chromedp.Do(ctx,
-		chromedp.EmulateViewport(s.Width, s.Height, func(m *emulation.SetDeviceMetricsOverrideParams, touch *emulation.SetTouchEmulationEnabledParams) {
-			m.Mobile, touch.Enabled = s.Touch, s.Touch
-		}),
+		chromedp.EmulateViewport(s.Width, s.Height, setTouch),
 		commandAction(emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 			Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}},
 		}),
@@ -116,7 +132,9 @@ func OnScreens(t *testing.T, ctx context.Context, name string, check func(Screen
 	for i := 0; i < len(screens); i += testutil.Size(2, 1) {
 		s := screens[i]
 		emulateScreen(t, ctx, s)
-		Eval[bool](t, ctx, "new Promise((f) => requestAnimationFrame(() => requestAnimationFrame(() => requestAnimationFrame(() => f(true)))))")
+		// Wait for three frames, so that the page has reacted to the new screen.
+		Eval[bool](t, ctx, "new Promise((f) => "+
+			"requestAnimationFrame(() => requestAnimationFrame(() => requestAnimationFrame(() => f(true)))))")
 		if dir := os.Getenv("ORDEAL_SCREENSHOTS"); dir != "" {
 			picture, err := chromedp.Run(ctx, chromedp.FullScreenshot(100))
 			require.NoError(t, err)
@@ -146,7 +164,8 @@ func Eval[T any](t *testing.T, ctx context.Context, expression string) T {
 // Await waits until a JavaScript expression is true, or until Timeout expires.
 func Await(t *testing.T, ctx context.Context, expression string) {
 	t.Helper()
-	_, err := chromedp.Run(ctx, chromedp.Poll[bool](expression, chromedp.WithPollingInterval(20*time.Millisecond), chromedp.WithPollingTimeout(0)))
+	_, err := chromedp.Run(ctx, chromedp.Poll[bool](expression,
+		chromedp.WithPollingInterval(20*time.Millisecond), chromedp.WithPollingTimeout(0)))
 	require.NoError(t, err, expression)
 }
 

@@ -17,10 +17,13 @@ type Batch struct {
 	count int
 	// dataOps is the number of puts and point deletions of user data.
 	dataOps int
-	// payloadBytes is the total size of keys and values. pebbleBytes is the part written to Pebble,
-	// which the flush scheduler needs.
-	payloadBytes, pebbleBytes int
-	writers                   writers
+	// payloadBytes is the total size of keys and values.
+	payloadBytes int
+	// pebbleBytes is the part of that size that is written to Pebble, which the flush scheduler
+	// needs.
+	pebbleBytes int
+	// writers records the callers of Put, for reports. It is nil on a real disk.
+	writers writers
 }
 
 // Put sets key to value.
@@ -56,6 +59,7 @@ func (b *Batch) DeleteRange(start, end []byte) {
 	if bytes.Compare(start, end) >= 0 {
 		return
 	}
+	// The range may cover Raft entries, keys in Pebble, or both.
 	if from, to := positionAtOrAfter(start), positionAtOrAfter(end); from.less(to) {
 		b.entries = appendRemove(b.entries, from, to)
 	}
@@ -99,6 +103,9 @@ func (b *Batch) Size() int { return b.batch.Len() + len(b.entries) }
 // Reset discards all operations added since the last commit.
 func (b *Batch) Reset() {
 	b.batch.Reset()
-	b.entries, b.count, b.payloadBytes, b.pebbleBytes = b.entries[:0], 0, 0, 0
+	b.entries = b.entries[:0]
+	b.count = 0
+	b.payloadBytes = 0
+	b.pebbleBytes = 0
 	b.dataOps = 0
 }

@@ -42,15 +42,20 @@ func (c *chunks) writeAt(p []byte, off int) {
 			// The first chunk grows on demand, because most files are small.
 			*c = append(*c, slices.Grow([]byte(nil), min(i, 1)*chunkBytes))
 		}
-		n, chunk := min(len(p), chunkBytes-at), (*c)[i]
-		(*c)[i] = append(chunk, p[copy(chunk[at:], p[:n]):n]...)
-		p, off = p[n:], off+n
+		// Overwrite what the chunk already has, and append the rest.
+		n := min(len(p), chunkBytes-at)
+		chunk := (*c)[i]
+		overwritten := copy(chunk[at:], p[:n])
+		(*c)[i] = append(chunk, p[overwritten:n]...)
+		p = p[n:]
+		off += n
 	}
 }
 
 // truncate shortens the file to n bytes, which must not exceed its size.
 func (c *chunks) truncate(n int) {
-	if *c = (*c)[:(n+chunkBytes-1)/chunkBytes]; n%chunkBytes > 0 {
+	*c = (*c)[:(n+chunkBytes-1)/chunkBytes]
+	if n%chunkBytes > 0 {
 		(*c)[n/chunkBytes] = (*c)[n/chunkBytes][:n%chunkBytes]
 	}
 }

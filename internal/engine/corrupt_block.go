@@ -18,11 +18,13 @@ import (
 type Block struct {
 	Table    string
 	From, To int
-	// First and Last are the block's first and last keys. After is the table's last key before the
-	// block, and Before is its first key after the block; each is nil if there is no such key.
-	// Reading any key between After and Before requires this block.
-	First, Last   []byte
-	After, Before []byte
+	// First and Last are the block's first and last keys.
+	First, Last []byte
+	// After is the table's last key before the block, or nil if there is none.
+	After []byte
+	// Before is the table's first key after the block, or nil if there is none. Reading any key
+	// between After and Before requires this block.
+	Before []byte
 	// keys holds all keys in the block.
 	keys [][]byte
 }
@@ -49,8 +51,8 @@ func (d *SimDisk) CorruptBlock(n uint64, match func(*Block) bool) (*Block, error
 	return b, nil
 }
 
-// HasBlock reports whether a live table still contains part of b, in which case a read may encounter it.
-// The disk must be open.
+// HasBlock reports whether a live table still contains part of b, in which case a read may
+// encounter it. The disk must be open.
 func (d *SimDisk) HasBlock(b *Block) bool {
 	levels, err := d.db.(*pebble.DB).SSTables()
 	if err != nil {
@@ -89,8 +91,8 @@ func (e *Engine) hasAny(keys [][]byte) bool {
 	})
 }
 
-// findBlocks returns the blocks that satisfy the predicate, ordered by level and key. The disk must be
-// closed.
+// findBlocks returns the blocks that satisfy the predicate, ordered by level and key. The disk must
+// be closed.
 func (d *SimDisk) findBlocks(match func(*Engine, *Block) bool) (found []*Block, err error) {
 	if d.db != nil {
 		return nil, errors.New("corrupt disk: simulated disk is open")
@@ -111,10 +113,12 @@ func (d *SimDisk) findBlocks(match func(*Engine, *Block) bool) (found []*Block, 
 				continue
 			}
 			var blocks []*Block
-			err := withTable(d.fs, simDir+"/"+tableName(t), sstable.IterOptions{}, func(r *sstable.Reader, it sstable.Iterator) (err error) {
+			path := simDir + "/" + tableName(t)
+			read := func(r *sstable.Reader, it sstable.Iterator) (err error) {
 				blocks, err = dataBlocks(tableName(t), r, it)
 				return err
-			})
+			}
+			err := withTable(d.fs, path, sstable.IterOptions{}, read)
 			if err != nil && !pebble.IsCorruptionError(err) {
 				return nil, fmt.Errorf("corrupt disk: table %s: %w", tableName(t), err)
 			}
@@ -155,7 +159,8 @@ func dataBlocks(table string, r *sstable.Reader, it sstable.Iterator) (found []*
 			b = next
 			found = append(found, b)
 		}
-		b.Last, b.keys = key, append(b.keys, key)
+		b.Last = key
+		b.keys = append(b.keys, key)
 	}
 	return found, nil
 }

@@ -17,7 +17,8 @@ func (d *SimDisk) CorruptLog(n uint64) (desc string, err error) {
 	}
 	var records []wal.Record
 	err = wal.Scan(logDir{d.fs, simDir}, func(r wal.Record) error {
-		if r.Body = nil; r.Seq >= d.firstUnflushed {
+		r.Body = nil // valid only during the call
+		if r.Seq >= d.firstUnflushed {
 			records = append(records, r)
 		}
 		return nil
@@ -25,7 +26,9 @@ func (d *SimDisk) CorruptLog(n uint64) (desc string, err error) {
 	if len(records) == 0 || err != nil {
 		return "", err
 	}
-	count, i := uint64(len(records)), world.Pick(n, len(records))
+	// n modulo the count selects the record, and the quotient selects the byte and the bit.
+	count := uint64(len(records))
+	i := world.Pick(n, len(records))
 	r := records[i]
 	at := int(r.From) + int(n/count%uint64(r.To-r.From))
 	d.fs.flipBit(r.File, at, uint(n/count%8))
@@ -37,7 +40,9 @@ func (d *SimDisk) Wipe() error {
 	if d.db != nil {
 		return errors.New("wipe: simulated disk is open")
 	}
-	d.fs, d.flushes, d.tableBytes = newCrashFS(), 0, 0
+	d.fs = newCrashFS()
+	d.flushes = 0
+	d.tableBytes = 0
 	d.synced = d.committed.Load()
 	return nil
 }

@@ -23,12 +23,16 @@ type crashFS struct {
 	// FS is nil. It stands for the methods that only ingestion, checkpoints and the WAL of Pebble
 	// call, none of which the engine uses.
 	vfs.FS
+	// mu guards the fields below and all inodes. Pebble's goroutines use the file system too.
 	mu sync.Mutex
-	// names holds the current directory entries; durable holds those that survive a crash.
-	names, durable map[string]*inode
+	// names holds the current directory entries.
+	names map[string]*inode
+	// durable holds the entries that survive a crash. The two maps share their inodes.
+	durable map[string]*inode
 	// frozen is set on power loss. Writes are then ignored, including those of a database that is
 	// being closed.
 	frozen bool
+	// locked is set while a database holds the directory's lock. A crash releases it.
 	locked bool
 	fault  diskFault
 	// syncsFail makes every sync fail without writing anything.
@@ -37,7 +41,8 @@ type crashFS struct {
 
 // inode is the content of a file. It is guarded by the mutex of its file system.
 type inode struct {
-	data   chunks
+	data chunks
+	// synced is the length of the prefix of data that survives a crash.
 	synced int
 	// lostPages are the pages that are visible to reads but never reached the disk.
 	lostPages []page
@@ -82,8 +87,8 @@ func (fs *crashFS) syncDir() {
 	}
 }
 
-// baseName returns the name of p within the directory. inside is false for the directory itself and for
-// paths outside it.
+// baseName returns the name of p within the directory. inside is false for the directory itself and
+// for paths outside it.
 func baseName(p string) (name string, inside bool) {
 	dir, name := path.Split(path.Clean(p))
 	return name, path.Clean(dir) == simDir
@@ -100,8 +105,8 @@ func (fs *crashFS) Create(p string, _ vfs.DiskWriteCategory) (vfs.File, error) {
 	return fs.linkInode("create", p, &inode{})
 }
 
-// linkInode links n into the directory. If the file system is frozen, the directory is unchanged but the
-// returned file is usable.
+// linkInode links n into the directory. If the file system is frozen, the directory is unchanged
+// but the returned file is usable.
 func (fs *crashFS) linkInode(op, p string, n *inode) (vfs.File, error) {
 	name, inside := baseName(p)
 	if !inside {
@@ -128,6 +133,8 @@ func (fs *crashFS) Open(p string, opts ...vfs.OpenOption) (vfs.File, error) {
 	return f, nil
 }
 
+// lookup returns the inode and the base name of path p. op names the operation in the error. The
+// caller must hold the mutex.
 func (fs *crashFS) lookup(op, p string) (*inode, string, error) {
 	name, inside := baseName(p)
 	n := fs.names[name]

@@ -14,8 +14,9 @@ import (
 // Damage identifies a table with a corrupt block. The block's keys are unknown, but
 // [Engine.Affects] reports whether it prevents reading a given range.
 type Damage struct {
-	// table is the table's file name. The table's keys range from start to last, both inclusive.
-	table       string
+	// table is the table's file name, or "" if it is unknown.
+	table string
+	// start and last are the bounds of the table's keys, both inclusive.
 	start, last []byte
 }
 
@@ -34,7 +35,9 @@ const maxDamages = 64
 
 // damageTracker tracks the corrupt tables found by compactions or reported by reads.
 type damageTracker struct {
-	mu     sync.Mutex
+	// mu guards the lists, because compactions report from Pebble's goroutines.
+	mu sync.Mutex
+	// queued holds the reports that TakeDamages has yet to return, at most one per table.
 	queued []Damage
 	// recent holds the latest maxDamages reports, whether or not they were taken.
 	recent []Damage
@@ -71,6 +74,8 @@ func (ds *damageTracker) enqueue(d Damage) {
 	}
 }
 
+// addRecent makes d the latest report. It replaces an earlier report of the same table, and evicts
+// the oldest one beyond maxDamages.
 func (ds *damageTracker) addRecent(d Damage) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
@@ -78,8 +83,8 @@ func (ds *damageTracker) addRecent(d Damage) {
 	ds.recent = append(ds.recent[max(0, len(ds.recent)+1-maxDamages):], d)
 }
 
-// clearRecent clears the known corruptions after an excision, because the remaining parts of a table
-// still refer to the corrupt file. Any corruption that remains is rediscovered.
+// clearRecent clears the known corruptions after an excision, because the remaining parts of a
+// table still refer to the corrupt file. Any corruption that remains is rediscovered.
 func (ds *damageTracker) clearRecent() {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
@@ -90,8 +95,8 @@ func (ds *damageTracker) clearRecent() {
 // queue the corruption for TakeDamages.
 func (e *Engine) RecordDamage(d Damage) { e.damages.addRecent(d) }
 
-// CheckDamage reports whether a corrupt block found since the last excision prevents reading [start,
-// end). It queues such a block for TakeDamages again, so that it is eventually excised.
+// CheckDamage reports whether a corrupt block found since the last excision prevents reading
+// [start, end). It queues such a block for TakeDamages again, so that it is eventually excised.
 func (e *Engine) CheckDamage(start, end []byte) bool {
 	e.damages.mu.Lock()
 	known := slices.Clone(e.damages.recent)
@@ -143,7 +148,9 @@ func (e *Engine) Affects(d Damage, start, end []byte) bool {
 
 // readTable reads the keys of a table in [start, end), bypassing Pebble's cache.
 func readTable(fs vfs.FS, path string, start, end []byte) error {
-	return withTable(fs, path, sstable.IterOptions{Lower: start, Upper: end}, func(_ *sstable.Reader, it sstable.Iterator) error {
+	bounds := sstable.IterOptions{Lower: start, Upper: end}
+	return withTable(fs, path, bounds, func(_ *sstable.Reader, it sstable.Iterator) error {
+		// Only the iterator's error matters, which withTable returns.
 		for kv := it.First(); kv != nil; kv = it.Next() {
 		}
 		return nil

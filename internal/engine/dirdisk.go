@@ -18,8 +18,8 @@ import (
 // DirDisk is a Disk in a directory of the real file system. Only one process can open it at a time.
 // Sync and Position may be called concurrently with reads and commits; Close must not be.
 type DirDisk struct {
-	// ReadsBeforeWrites tunes the disk for a node that reads most keys before it writes them, at the
-	// cost of memory. It must be set before Open.
+	// ReadsBeforeWrites tunes the disk for a node that reads most keys before it writes them, at
+	// the cost of memory. It must be set before Open.
 	ReadsBeforeWrites bool
 
 	path string
@@ -37,8 +37,8 @@ type DirDisk struct {
 	lock *pebble.Lock
 	// sizes configures the log.
 	sizes logSizes
-	// onDiskFull is called when a write fails with ENOSPC, before Pebble retries. It may run on any of
-	// Pebble's goroutines.
+	// onDiskFull is called when a write fails with ENOSPC, before Pebble retries. It may run on any
+	// of Pebble's goroutines.
 	onDiskFull func()
 	// baseFS is the underlying file system.
 	baseFS vfs.FS
@@ -87,12 +87,17 @@ func (d *DirDisk) acquire(tracker *damageTracker) (err error) {
 	o.Cache = pebble.NewCache(dirCacheBytes)
 	defer o.Cache.Unref() // the database has its own reference
 	if d.ReadsBeforeWrites {
-		o.MemTableSize, o.MemTableStopWritesThreshold = dirMemTableBytes*readMemTableFactor, dirMemTables/readMemTableFactor
+		// Fewer and larger memtables, so that their total size stays the same.
+		o.MemTableSize = dirMemTableBytes * readMemTableFactor
+		o.MemTableStopWritesThreshold = dirMemTables / readMemTableFactor
 	}
 	room := &roomFS{FS: vfs.OnDiskFull(d.baseFS, d.onDiskFull), dir: d.path, memTableBytes: o.MemTableSize}
 	fs := &orderedFS{FS: room}
 	d.compactions = newScheduler()
-	o.FS, o.Lock, o.Experimental.CompactionScheduler = fs, d.lock, d.compactions
+	o.FS = fs
+	o.Lock = d.lock
+	o.Experimental.CompactionScheduler = d.compactions
+	// The log is opened after the database, which may flush in the meantime.
 	var flushed atomic.Pointer[engineLog]
 	o.EventListener.FlushEnd = func(pebble.FlushInfo) {
 		if t := flushed.Load(); t != nil {
@@ -193,24 +198,24 @@ var dirLogSizes = logSizes{
 
 const (
 	dirCacheBytes = 64 << 20
-	// dirReadCacheBytes is the size of the cache of ReadCached, enough for the state of about 100,000
-	// transactional keys.
+	// dirReadCacheBytes is the size of the cache of ReadCached, enough for the state of about
+	// 100,000 transactional keys.
 	dirReadCacheBytes = 16 << 20
 	// dirMemTableBytes is the maximum memtable size. Pebble starts with a smaller memtable and
 	// doubles it as needed. Every write searches the memtable, which gets slower once it exceeds
 	// the CPU caches; see BenchmarkBusyDisk. For writes alone, twice this size is no faster.
 	dirMemTableBytes = 4 << 20
-	// readMemTableFactor enlarges the memtables for ReadsBeforeWrites. Each flush adds an L0 table that
-	// reads must search.
+	// readMemTableFactor enlarges the memtables for ReadsBeforeWrites. Each flush adds an L0 table
+	// that reads must search.
 	readMemTableFactor = 4
 	// dirMemTables is the number of memtables that may await a flush before commits stall.
 	dirMemTables = 16
 	// dirCompactions is the maximum number of concurrent compactions.
 	dirCompactions = 2
-	// dirL0Compact and dirL0Stop are the numbers of overlapping L0 tables that trigger a compaction
-	// and stall commits, respectively.
+	// dirL0Compact is the number of overlapping L0 tables that triggers a compaction.
 	dirL0Compact = 8
-	dirL0Stop    = 100
+	// dirL0Stop is the number of such tables at which commits stall.
+	dirL0Stop = 100
 )
 
 // dirOptions returns the Pebble options for a store that shares its machine with a few others. The

@@ -13,8 +13,9 @@ import (
 // panics with it, because a node that cannot read or write its disk cannot continue. All previously
 // acknowledged writes are on the disk.
 type FailedError struct {
-	// Op is the failed operation, and Cause is the disk's error.
-	Op    string
+	// Op describes the failed operation, such as "commit 17".
+	Op string
+	// Cause is the disk's error, such as syscall.ENOSPC.
 	Cause error
 }
 

@@ -13,7 +13,8 @@
 // Pebble stores everything except Raft entries, and its own WAL is disabled. The engine's log holds
 // all batches, and recovery replays those that Pebble had not flushed. Raft entries are stored only
 // in that log and located through an in-memory index (engine_log.go, release.go). Callers see a
-// single key space. [Engine.Reclaim] returns the space and memory that an idle engine does not need.
+// single key space. [Engine.Reclaim] returns the space and memory that an idle engine does not
+// need.
 //
 // # Disks
 //
@@ -70,11 +71,15 @@ type Engine struct {
 	// writtenAtReclaim is the value of engineLog.writtenBytes at the last call of Reclaim.
 	writtenAtReclaim int64
 	// views are closed with the disk.
-	views   *viewSet
+	views *viewSet
+	// damages tracks the corrupt tables that are known; see damage.go.
 	damages *damageTracker
-	cache   *readCache
-	// writers is nil on a real disk, and claimed is nil unless the engine is inert; see inert.go.
+	// cache serves ReadCached. Commit keeps it up to date.
+	cache *readCache
+	// writers records the function that last wrote each key. It is nil on a real disk.
 	writers writers
+	// claimed holds the [start, end) ranges that have an owner. It is nil unless the engine is
+	// inert; see inert.go.
 	claimed *[][2][]byte
 }
 

@@ -21,12 +21,14 @@ import (
 type engineLog struct {
 	log   *wal.Log
 	sizes logSizes
-	// checkReadable injects read faults, and is set only on simulated disks. It is consulted for
-	// reads from the segments up to lastRecoveredSegment, which were written by earlier
-	// incarnations.
-	checkReadable        func() error
+	// checkReadable injects read faults, and is set only on simulated disks.
+	checkReadable func() error
+	// lastRecoveredSegment is the last segment that an earlier incarnation wrote. Only reads up to
+	// that segment consult checkReadable.
 	lastRecoveredSegment uint32
 
+	// mu guards entries and applying. It is held during an append, so that the index changes in the
+	// order of the records.
 	mu      sync.RWMutex
 	entries *entries
 	// applying holds the sequence numbers, in ascending order, of the records whose batches are
@@ -34,30 +36,33 @@ type engineLog struct {
 	applying []uint64
 
 	// flushed is set after a Pebble flush, when parts of the log may have become obsolete.
-	// unflushedBytes is the size of the part of the log that Pebble has not flushed. flushRequested
-	// is set once a flush of that part has been requested.
-	flushed, flushRequested atomic.Bool
-	unflushedBytes          atomic.Int64
+	flushed atomic.Bool
+	// unflushedBytes is the size of the part of the log that Pebble has not flushed.
+	unflushedBytes atomic.Int64
+	// flushRequested is set once a flush of that part has been requested.
+	flushRequested atomic.Bool
 	// writtenBytes is the total size of the batches that were committed or replayed.
 	writtenBytes atomic.Int64
-	// unflushedDataOps is the approximate number of writes of user data that Pebble has not flushed.
-	// Only real disks reset it.
+	// unflushedDataOps is the approximate number of writes of user data that Pebble has not
+	// flushed. Only real disks reset it.
 	unflushedDataOps atomic.Int64
 }
 
 // logSizes configures an engine's log. All sizes are in bytes.
 type logSizes struct {
 	wal.Options
-	// GarbageBytes is the amount of garbage allowed in old segments, on top of an amount equal to the live
-	// data.
+	// GarbageBytes is the amount of garbage allowed in old segments, on top of an amount equal to
+	// the live data.
 	GarbageBytes int64
 	// IdleBytes is the amount of garbage that is not worth a flush of an idle engine.
 	IdleBytes int64
 	// MoveBytes bounds the amount of live data copied forward in one step, to limit latency.
 	MoveBytes int64
-	// FlushBytes is the unflushed log size that triggers a Pebble flush, and BufferBytes limits the data
-	// buffered in memory. Zero means no limit; simulated disks schedule their own flushes.
-	FlushBytes  int64
+	// FlushBytes is the unflushed log size that triggers a Pebble flush. Zero means no limit;
+	// simulated disks schedule their own flushes.
+	FlushBytes int64
+	// BufferBytes is the amount of data buffered in memory beyond which a commit syncs the log.
+	// Zero means no limit.
 	BufferBytes int
 }
 
@@ -128,6 +133,8 @@ func openLog(fs vfs.FS, dirPath string, db database, sizes logSizes) (t *engineL
 	t.log, err = wal.Open(logDir{fs, dirPath}, sizes.Options, func(r wal.Record) error {
 		ops, batch := splitRecord(r.Body)
 		r.At.Offset += opsOffset
+		// Every record rebuilds the index of entries, but only those after the marker are applied
+		// to Pebble.
 		t.entries.apply(ops, r.At)
 		if r.Seq <= marker || len(batch) == 0 {
 			return nil

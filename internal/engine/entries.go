@@ -9,9 +9,14 @@ import (
 
 // entry locates a Raft entry in the engine's log.
 type entry struct {
-	index          uint64
-	at             wal.Addr
-	size, checksum uint32
+	index uint64
+	// at is the address of the entry's value.
+	at wal.Addr
+	// size is the length of the value in bytes.
+	size uint32
+	// checksum is the CRC-32C of the value. A read cannot use the record's checksum, which covers
+	// the whole commit.
+	checksum uint32
 }
 
 // bytes returns the space that the entry occupies in the log.
@@ -20,9 +25,10 @@ func (e entry) bytes() int64 { return opPutBytes + int64(e.size) }
 // entries is the in-memory index of all Raft entries. The values stay in the log, and callers do
 // their own caching.
 type entries struct {
-	// byRegion holds each region's entries, sorted by index. regions holds the keys of that map, sorted.
+	// byRegion holds each region's entries, sorted by index. No slice is empty.
 	byRegion map[uint64][]entry
-	regions  []uint64
+	// regions holds the keys of that map, sorted.
+	regions []uint64
 	// liveBytes maps each log segment to the total size of its live entries.
 	liveBytes map[uint32]int64
 	// readers is the number of iterators that hold a region's slice of entries. While it is
@@ -50,6 +56,8 @@ func (es *entries) apply(ops []byte, at wal.Addr) {
 	}
 }
 
+// put adds an entry to the index, or replaces the one with the same index. The usual case is an
+// append to the region's log, which needs neither a search nor a copy.
 func (es *entries) put(region uint64, e entry) {
 	all := es.byRegion[region]
 	es.liveBytes[e.at.Segment] += e.bytes()
@@ -98,6 +106,8 @@ func (es *entries) remove(from, to position) {
 		es.untrack(r.entries)
 		all := es.byRegion[r.region]
 		i := searchEntries(all, r.entries[0].index)
+		// before has no spare capacity, so a later append cannot overwrite entries that a reader
+		// holds.
 		before, after := all[:i:i], all[i+len(r.entries):]
 		switch {
 		case len(before)+len(after) == 0:

@@ -70,8 +70,7 @@ func positionAtOrAfter(key []byte) position {
 // isRaftLogRange reports whether [start, end) can only contain Raft entries of a single region.
 func isRaftLogRange(start, end []byte) bool {
 	return len(start) >= raftKeyLen && len(end) >= raftKeyLen && start[0] == spaceRaft &&
-		start[raftKeyLen-1] == raftLog &&
-		bytes.Equal(start[:raftKeyLen], end[:raftKeyLen])
+		start[raftKeyLen-1] == raftLog && bytes.Equal(start[:raftKeyLen], end[:raftKeyLen])
 }
 
 // appendPut appends the operation that sets an entry.
@@ -87,6 +86,7 @@ func appendPut(ops []byte, at position, value []byte) []byte {
 	return append(ops, value...)
 }
 
+// appendRemove appends the operation that removes the entries in [from, to).
 func appendRemove(ops []byte, from, to position) []byte {
 	ops = append(ops, opRemove)
 	for _, n := range []uint64{from.region, from.index, to.region, to.index} {
@@ -95,14 +95,19 @@ func appendRemove(ops []byte, from, to position) []byte {
 	return ops
 }
 
-// entryOp is a decoded operation. For a put, offset is the offset of value within the encoded
-// operations.
+// entryOp is a decoded operation.
 type entryOp struct {
-	from, to position
-	put      bool
+	// from is the entry that a put sets, or the first one that a removal covers.
+	from position
+	// to is the exclusive end of a removal.
+	to position
+	// put is set for a put. Only then are the fields below valid.
+	put bool
+	// offset is the offset of value within the encoded operations.
 	offset   int
 	checksum uint32
-	value    []byte
+	// value aliases the encoded operations.
+	value []byte
 }
 
 // nextOp decodes the operation at offset at and returns the offset of the next one. It panics on
@@ -116,7 +121,9 @@ func nextOp(ops []byte, at int) (op entryOp, next int) {
 		return op, at + opRemoveBytes
 	}
 	size := int(binary.LittleEndian.Uint32(b[17:]))
-	op.put, op.checksum, op.offset = true, binary.LittleEndian.Uint32(b[21:]), at+opPutBytes
+	op.put = true
+	op.checksum = binary.LittleEndian.Uint32(b[21:])
+	op.offset = at + opPutBytes
 	op.value = b[opPutBytes : opPutBytes+size]
 	return op, at + opPutBytes + size
 }

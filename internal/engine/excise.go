@@ -40,10 +40,8 @@ func (e *Engine) Excise(start, end []byte) error {
 	e.views.excise(start, end)
 	defer e.cache.clear()
 	e.damages.clearRecent()
-	panicIfFailed(e.db.(*pebble.DB).Excise(context.Background(), pebble.KeyRange{
-		Start: start,
-		End:   end,
-	}), "excise [%x, %x)", start, end)
+	err = e.db.(*pebble.DB).Excise(context.Background(), pebble.KeyRange{Start: start, End: end})
+	panicIfFailed(err, "excise [%x, %x)", start, end)
 	if e.flusher != nil {
 		e.flusher.waitAndReleaseLog()
 	} else {
@@ -54,9 +52,9 @@ func (e *Engine) Excise(start, end []byte) error {
 	return nil
 }
 
-// checkExciseBounds reads the keys that Pebble needs to split tables at the bounds: the last key before
-// start and the first key at or after end. Pebble would mistake a corrupt block for the end of the
-// table and drop everything after it.
+// checkExciseBounds reads the keys that Pebble needs to split tables at the bounds: the last key
+// before start and the first key at or after end. Pebble would mistake a corrupt block for the end
+// of the table and drop everything after it.
 func (e *Engine) checkExciseBounds(start, end []byte) (Damage, error) {
 	levels, err := e.db.(*pebble.DB).SSTables()
 	if err != nil {
@@ -95,7 +93,8 @@ func tableName(t pebble.SSTableInfo) string { return fmt.Sprintf("%v.sst", t.Bac
 
 // checkSeek runs seek on a table and returns the iterator's error.
 func (e *Engine) checkSeek(t pebble.SSTableInfo, seek func(sstable.Iterator)) error {
-	return withTable(e.fs, e.fs.PathJoin(e.dir, tableName(t)), sstable.IterOptions{}, func(_ *sstable.Reader, it sstable.Iterator) error {
+	path := e.fs.PathJoin(e.dir, tableName(t))
+	return withTable(e.fs, path, sstable.IterOptions{}, func(_ *sstable.Reader, it sstable.Iterator) error {
 		seek(it)
 		return nil
 	})

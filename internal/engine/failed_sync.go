@@ -16,6 +16,7 @@ const pageBytes = 4096
 
 // page is a page whose content on disk differs from its content in the page cache.
 type page struct {
+	// number is the page's offset in its file, divided by pageBytes.
 	number int
 	// onDisk is the content on disk. It is shorter than a page at the end of a file.
 	onDisk []byte
@@ -23,8 +24,8 @@ type page struct {
 	dirty bool
 }
 
-// markDirty must be called before writing length bytes at off. While syncs fail, it saves the on-disk
-// content of the affected pages. Pages that were lost earlier become dirty again.
+// markDirty must be called before writing length bytes at off. While syncs fail, it saves the
+// on-disk content of the affected pages. Pages that were lost earlier become dirty again.
 func (n *inode) markDirty(off, length int, syncsFail bool) {
 	for at := off / pageBytes; at*pageBytes < off+length; at++ {
 		i := slices.IndexFunc(n.lostPages, func(p page) bool { return p.number == at })

@@ -41,17 +41,21 @@ type flushScheduler struct {
 	fs        *crashFS
 	log       *engineLog
 	committed *atomic.Uint64
-	// flushed is the number of commits that are durable in tables. nextSeq is the log sequence
-	// number of the following commit.
-	flushed, nextSeq uint64
-	// flushesStarted counts all flushes that Pebble has started, and flushesRequested counts those that the
-	// scheduler requested.
-	flushesStarted   *atomic.Uint64
+	// flushed is the number of commits that are durable in tables.
+	flushed uint64
+	// nextSeq is the log sequence number of the following commit.
+	nextSeq uint64
+	// flushesStarted counts all flushes that Pebble has started.
+	flushesStarted *atomic.Uint64
+	// flushesRequested counts those that the scheduler requested. If the counts differ, Pebble has
+	// flushed on its own, and the disk is no longer deterministic.
 	flushesRequested uint64
-	// pendingBytes is the number of bytes committed since the last flush, including entryBytes per entry.
+	// pendingBytes is the number of bytes committed since the last flush, including entryBytes per
+	// entry.
+	pendingBytes int
 	// memTableBytes is the memtable's share: everything except Raft entries, plus one marker per
 	// commit.
-	pendingBytes, memTableBytes int
+	memTableBytes int
 	// flushes counts flushes since the last compaction. The counter belongs to the disk so that it
 	// survives crashes: recovery also flushes, and a disk that crashes often must not accumulate
 	// small tables.
@@ -64,8 +68,8 @@ type flushScheduler struct {
 	shrink int
 	// reclaimed is set if nothing was committed since reclaim compacted the tables.
 	reclaimed bool
-	// flushing is set from when a flush has synced the log until it ends. If the node exits in between,
-	// because it cannot read its disk, all commits are durable.
+	// flushing is set from when a flush has synced the log until it ends. If the node exits in
+	// between, because it cannot read its disk, all commits are durable.
 	flushing bool
 }
 
@@ -102,14 +106,14 @@ func (s *flushScheduler) afterCommit(b *Batch) {
 	}
 }
 
-// reservedBytes returns the memtable space that Pebble would reserve for b if it also stored the Raft
-// entries.
+// reservedBytes returns the memtable space that Pebble would reserve for b if it also stored the
+// Raft entries.
 func reservedBytes(b *Batch) int { return b.payloadBytes + b.Count()*entryBytesMax }
 
 func isLargeBatch(b *Batch) bool { return reservedBytes(b) > largeBatchBytes }
 
-// seqForCommit returns the log sequence number of a commit, which must be the last flushed commit or a
-// later one.
+// seqForCommit returns the log sequence number of a commit, which must be the last flushed commit
+// or a later one.
 func (s *flushScheduler) seqForCommit(commit uint64) uint64 {
 	if next := s.log.log.Next(); s.flushing {
 		return next - 1
@@ -181,6 +185,10 @@ func (s *flushScheduler) waitAndReleaseLog() {
 		}
 		panicIfFailed(err, "release log before commit %d", s.committed.Load())
 	}
-	s.pendingBytes, s.memTableBytes, s.flushing = 0, 0, false
-	s.flushed, s.nextSeq, s.flushesRequested = s.committed.Load(), s.log.log.Next(), s.flushesStarted.Load()
+	s.pendingBytes = 0
+	s.memTableBytes = 0
+	s.flushing = false
+	s.flushed = s.committed.Load()
+	s.nextSeq = s.log.log.Next()
+	s.flushesRequested = s.flushesStarted.Load()
 }

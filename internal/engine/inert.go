@@ -24,6 +24,8 @@ func (e *Engine) Claim(start, end []byte) { *e.claimed = append(*e.claimed, [2][
 // FirstUnclaimed returns the first key that is neither claimed nor exempt, or nil. It misses keys
 // in and after corrupt blocks. The engine must be inert.
 func (e *Engine) FirstUnclaimed(exempt func(key []byte) bool) (first []byte) {
+	// Search the gaps between the claimed ranges, which may overlap. An empty range at keysEnd
+	// closes the last gap.
 	slices.SortFunc(*e.claimed, func(a, b [2][]byte) int { return bytes.Compare(a[0], b[0]) })
 	from := firstKey
 	for _, r := range append(*e.claimed, [2][]byte{keysEnd, keysEnd}) {

@@ -153,6 +153,8 @@ func DecodeRaftKey(key []byte) (region uint64, ok bool) {
 	return binary.BigEndian.Uint64(key[1:]), true
 }
 
+// raftKey returns the key, or for raftLog the key prefix, of one kind of a region's Raft state. The
+// result has spare capacity for an index.
 func raftKey(region uint64, suffix byte) []byte {
 	k := append(make([]byte, 0, raftLogKeyLen), spaceRaft)
 	return append(binary.BigEndian.AppendUint64(k, region), suffix)

@@ -56,6 +56,7 @@ func (f logFile) Sync() error { return f.SyncData() }
 // apply state without the entries it refers to.
 type orderedFS struct {
 	vfs.FS
+	// log is nil until the engine's log has been opened.
 	log atomic.Pointer[wal.Log]
 }
 
@@ -71,6 +72,7 @@ func (fs *orderedFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, err
 	return &manifest{File: f, fs: fs}, nil
 }
 
+// manifest is Pebble's manifest file, whose writes first sync the engine's log.
 type manifest struct {
 	vfs.File
 	fs *orderedFS

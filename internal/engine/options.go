@@ -34,8 +34,8 @@ const (
 	simFiles = 64
 )
 
-// SimIdleBytes is the size of the log, beyond twice its live entries, that [Engine.Reclaim] leaves on a
-// simulated disk.
+// SimIdleBytes is the size of the log, beyond twice its live entries, that [Engine.Reclaim] leaves
+// on a simulated disk.
 const SimIdleBytes = 16 << 10
 
 // simLogSizes configures the log of a simulated disk. The sizes are small, so that runs use many
@@ -73,9 +73,9 @@ func simOptions(fs vfs.FS, tracker *damageTracker, flushesStarted *atomic.Uint64
 	return o
 }
 
-// setCommonOptions sets the options shared by both kinds of disk: Bloom filters and a corruption listener.
-// With the listener, reading a corrupt block returns an error and failed compactions are recorded
-// in the tracker; by default Pebble would exit the process.
+// setCommonOptions sets the options shared by both kinds of disk: Bloom filters and a corruption
+// listener. With the listener, reading a corrupt block returns an error and failed compactions are
+// recorded in the tracker; by default Pebble would exit the process.
 func setCommonOptions(o *pebble.Options, tracker *damageTracker) {
 	o.DisableWAL = true // see engine_log.go
 	o.EventListener = &pebble.EventListener{
@@ -88,9 +88,9 @@ func setCommonOptions(o *pebble.Options, tracker *damageTracker) {
 	}
 }
 
-// separateDataPolicy splits tables between metadata and user data. A read may load the next block of a table
-// regardless of its bounds. If that were a corrupt block of user data, reading metadata would fail
-// and the whole store would be lost.
+// separateDataPolicy splits tables between metadata and user data. A read may load the next block
+// of a table regardless of its bounds. If that were a corrupt block of user data, reading metadata
+// would fail and the whole store would be lost.
 func separateDataPolicy(start []byte) (p pebble.SpanPolicy, end []byte, err error) {
 	if data := []byte{spaceData}; bytes.Compare(start, data) < 0 {
 		end = data
@@ -98,8 +98,8 @@ func separateDataPolicy(start []byte) (p pebble.SpanPolicy, end []byte, err erro
 	return p, end, nil
 }
 
-// immediateScheduler grants every compaction immediately. Pebble's default scheduler runs a ticker goroutine
-// for each database.
+// immediateScheduler grants every compaction immediately. Pebble's default scheduler runs a ticker
+// goroutine for each database.
 type immediateScheduler struct{}
 
 // Register implements pebble.CompactionScheduler.

@@ -69,7 +69,11 @@ func (e *Engine) ReadMany(keys [][]byte, fn func(i int, value []byte, ok bool) b
 // it panics on any disk error.
 func (e *Engine) Scan(start, end []byte, fn func(key, value []byte) bool) {
 	more := true
-	if err := e.scan(start, end, false, func(k, v []byte) bool { more = fn(k, v); return more }); err != nil {
+	visit := func(k, v []byte) bool {
+		more = fn(k, v)
+		return more
+	}
+	if err := e.scan(start, end, false, visit); err != nil {
 		panic(err)
 	}
 	if more && e.claimed != nil {
@@ -108,7 +112,10 @@ func (e *Engine) ReverseReadRange(start, end []byte, fn func(key, value []byte) 
 		rest = append(rest, [2][]byte{bytes.Clone(key), bytes.Clone(value)})
 		return true
 	})
-	for i := len(rest) - 1; err == nil && i >= 0 && fn(rest[i][0], rest[i][1]); i-- {
+	for i := len(rest) - 1; err == nil && i >= 0; i-- {
+		if !fn(rest[i][0], rest[i][1]) {
+			break
+		}
 	}
 	return err
 }
@@ -129,7 +136,8 @@ func (e *Engine) scan(start, end []byte, reverse bool, fn func(key, value []byte
 	// entriesUpTo visits the entries that precede limit, or all of them if limit is nil.
 	entriesUpTo := func(limit []byte) bool {
 		for more && err == nil && key != nil && (limit == nil || (bytes.Compare(key, limit) < 0) != reverse) {
-			if more = fn(key, value); more {
+			more = fn(key, value)
+			if more {
 				key, value, err = next()
 			}
 		}
@@ -193,12 +201,13 @@ func iterBounds(start, end []byte) (lower, upper []byte) {
 
 // CorruptError reports a checksum mismatch in a table block or Raft entry.
 type CorruptError struct {
-	// Op is the failed read, and Cause is the underlying error.
-	Op    string
+	// Op describes the failed read, such as "entry 12 of region 7".
+	Op string
+	// Cause is the underlying error.
 	Cause error
-	// Damage is the corrupt table, if known. The block may be outside the range that was read, because
-	// Pebble seeks to the end of a range tombstone in lower-level tables. [Engine.Affects] reports
-	// whether the block overlaps a range.
+	// Damage is the corrupt table, if known. The block may be outside the range that was read,
+	// because Pebble seeks to the end of a range tombstone in lower-level tables. [Engine.Affects]
+	// reports whether the block overlaps a range.
 	Damage Damage
 }
 
@@ -210,8 +219,8 @@ func (e *CorruptError) Error() string {
 // Unwrap returns the underlying error.
 func (e *CorruptError) Unwrap() error { return e.Cause }
 
-// corruptionOrPanic converts a Pebble corruption error, which affects only a known range, to a *CorruptError.
-// It panics with a *FailedError on any other error.
+// corruptionOrPanic converts a Pebble corruption error, which affects only a known range, to a
+// *CorruptError. It panics with a *FailedError on any other error.
 func corruptionOrPanic(err error, format string, args ...any) *CorruptError {
 	if pebble.IsCorruptionError(err) {
 		return &CorruptError{Op: fmt.Sprintf(format, args...), Cause: err, Damage: damageFromError(err)}

@@ -7,23 +7,25 @@ import (
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 )
 
-// readCache holds the committed values of the keys that ReadCached has read. It is emptied when it is
-// full, which keeps it deterministic.
+// readCache holds the committed values of the keys that ReadCached has read. It is emptied when it
+// is full, which keeps it deterministic.
 type readCache struct {
 	mu sync.Mutex
 	// values holds nil for a key that does not exist.
 	values map[string][]byte
-	// bytes is the approximate memory use, and bytesMax its limit.
-	bytes, bytesMax int
+	// bytes is the approximate memory use. It is meaningless while values is nil.
+	bytes int
+	// bytesMax is the size beyond which the cache is emptied.
+	bytesMax int
 }
 
 // cacheEntryBytes is the memory that a cached key needs in addition to its key and value.
 const cacheEntryBytes = 64
 
-// ReadCached is like Read, but keeps the key in a cache that later commits update. It suits keys that
-// are read before each write, since a cached read avoids a search of every memtable and table. It does
-// not find Raft entries. The caller must not modify the value, and two goroutines must not commit
-// writes of the key concurrently.
+// ReadCached is like Read, but keeps the key in a cache that later commits update. It suits keys
+// that are read before each write, since a cached read avoids a search of every memtable and table.
+// It does not find Raft entries. The caller must not modify the value, and two goroutines must not
+// commit writes of the key concurrently.
 func (e *Engine) ReadCached(key []byte) (value []byte, ok bool, err error) {
 	c := e.cache
 	c.mu.Lock()
@@ -44,7 +46,8 @@ func (e *Engine) ReadCached(key []byte) (value []byte, ok bool, err error) {
 // set stores a value. The caller must hold the lock.
 func (c *readCache) set(key, value []byte) {
 	c.bytes += len(value) - len(c.values[string(key)])
-	if c.values[string(key)] = value; c.bytes > c.bytesMax {
+	c.values[string(key)] = value
+	if c.bytes > c.bytesMax {
 		c.values = nil
 	}
 }
@@ -57,6 +60,7 @@ func (c *readCache) update(batch []byte) {
 		kind, key, value, _, _ := r.Next() // Pebble has just applied the batch, so it is valid
 		switch _, cached := c.values[string(key)]; {
 		case kind == pebble.InternalKeyKindRangeDelete:
+			// A range deletion is rare, so empty the cache instead of searching it.
 			c.values = nil
 		case cached && kind == pebble.InternalKeyKindSet:
 			c.set(key, append([]byte{}, value...))

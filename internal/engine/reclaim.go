@@ -12,8 +12,8 @@ import "ordeal/internal/engine/wal"
 //  3. Tables are compacted where that frees enough to justify the rewrite (reclaim_tables.go).
 //  4. Caches and free memory are returned to the operating system (reclaim_real.go).
 //
-// Each step decides from the state on the disk, so it resumes after a restart, and does nothing when
-// it is repeated.
+// Each step decides from the state on the disk, so it resumes after a restart, and does nothing
+// when it is repeated.
 
 // quietFactor defines a quiet engine: between two calls of Reclaim, it commits at most
 // quietFactor × logSizes.IdleBytes bytes.
@@ -21,8 +21,8 @@ const quietFactor = 4
 
 // Demand describes the state of the node that calls Reclaim.
 type Demand struct {
-	// LowSpace is set if the disk is nearly full. Space is then reclaimed even from a busy engine, and
-	// at a higher cost.
+	// LowSpace is set if the disk is nearly full. Space is then reclaimed even from a busy engine,
+	// and at a higher cost.
 	LowSpace bool
 	// FewReads is set if the node has too few requests to need caches.
 	FewReads bool
@@ -66,8 +66,8 @@ func (l *engineLog) isOversized() bool {
 	return l.log.FileBytes() > allowed
 }
 
-// shrink flushes Pebble and removes the log's existing segments, oldest first, until the rest are at
-// least half live. It may run concurrently with commits. It calls hasRoom before each step that
+// shrink flushes Pebble and removes the log's existing segments, oldest first, until the rest are
+// at least half live. It may run concurrently with commits. It calls hasRoom before each step that
 // copies entries, and stops copying if that returns false.
 func (l *engineLog) shrink(db database, hasRoom func() bool) error {
 	l.mu.Lock()

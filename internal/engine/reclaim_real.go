@@ -82,7 +82,8 @@ func (r *reclaimer) request(p pass) {
 	}
 }
 
-// runAndUnlock runs a pass or one of its steps, logs a failure, and releases the lock that it needs.
+// runAndUnlock runs a pass or one of its steps, logs a failure, and releases the lock that it
+// needs.
 func (r *reclaimer) runAndUnlock(held *sync.Mutex, run func(pass) error, p pass) {
 	defer held.Unlock()
 	if err := run(p); err != nil && r.ctx.Err() == nil {
@@ -128,6 +129,7 @@ func (r *reclaimer) shrinkLog(p pass) error {
 	if err != nil {
 		return err
 	}
+	// Estimate the space in the tables that the unflushed writes may have made obsolete.
 	superseded := r.log.unflushedDataOps.Load() * dataEntryBytes(levels)
 	if !p.all && !r.log.isOversized() && superseded < r.log.sizes.IdleBytes {
 		return nil
@@ -204,7 +206,8 @@ func (r *reclaimer) tableBytes() uint64 {
 	return r.db.(*pebble.DB).Metrics().Table.Local.LiveSize
 }
 
-// compact merges all tables of a span into the bottom level, and waits until the old files are gone.
+// compact merges all tables of a span into the bottom level, and waits until the old files are
+// gone.
 func (r *reclaimer) compact(s span) error {
 	if !r.hasRoom() {
 		return errNoRoom

@@ -11,12 +11,15 @@ import (
 // Overwritten and deleted values disappear when the tables of the upper levels are merged into the
 // bottom level. A pass merges a span of keys only if the upper levels may supersede a large enough
 // share of it. Afterward the span has no upper tables, so each committed entry pays for rewriting a
-// bounded number of others, once. Pebble keeps the upper levels of a large store near a ninth of the
-// bottom level, so a store that merely becomes idle is not rewritten.
+// bounded number of others, once. Pebble keeps the upper levels of a large store near a ninth of
+// the bottom level, so a store that merely becomes idle is not rewritten.
 
-// A span is compacted if at least 1/idleDivisor of it may be garbage, or 1/lowSpaceDivisor if the disk
-// is nearly full.
-const idleDivisor, lowSpaceDivisor = 4, 16
+// A span is compacted if at least 1/idleDivisor of it may be garbage, or 1/lowSpaceDivisor if the
+// disk is nearly full.
+const (
+	idleDivisor     = 4
+	lowSpaceDivisor = 16
+)
 
 // span is the key range from the start of one table of the bottom level to the start of the next.
 type span struct {
@@ -24,13 +27,13 @@ type span struct {
 	start, last []byte
 	// bytes and entries are the size of the bottom table.
 	bytes, entries float64
-	// garbage is the number of bytes that the upper levels may supersede, or 0 if they do not overlap
-	// the span.
+	// garbage is the number of bytes that the upper levels may supersede, or 0 if they do not
+	// overlap the span.
 	garbage float64
 }
 
-// findSpans returns the spans of the tables in levels, in key order. If the bottom level is empty, it
-// returns a single span.
+// findSpans returns the spans of the tables in levels, in key order. If the bottom level is empty,
+// it returns a single span.
 func findSpans(levels [][]pebble.SSTableInfo) []span {
 	bottom, upper := levels[len(levels)-1], slices.Concat(levels[:len(levels)-1]...)
 	spans := make([]span, max(len(bottom), 1))
@@ -40,6 +43,7 @@ func findSpans(levels [][]pebble.SSTableInfo) []span {
 			bytes: float64(t.Size), entries: float64(t.TableStats.NumEntries),
 		}
 	}
+	// The first span starts at the lowest key, so that every key belongs to a span.
 	spans[0].start = markerKey
 	spanOf := func(key []byte) int {
 		return sort.Search(len(spans), func(i int) bool { return bytes.Compare(spans[i].start, key) > 0 }) - 1

@@ -19,8 +19,8 @@ import (
 // plus a few segments that are free or being written (wal.Options.FreeMax). An idle engine keeps
 // less; see reclaim.go.
 
-// unflushedFactorMax bounds the unflushed part of the log, as a multiple of FlushBytes. Beyond it, commits
-// block.
+// unflushedFactorMax bounds the unflushed part of the log, as a multiple of FlushBytes. Beyond it,
+// commits block.
 const unflushedFactorMax = 3
 
 // release frees obsolete segments and, if necessary, copies about MoveBytes bytes of live
@@ -91,14 +91,15 @@ func (l *engineLog) afterSync(db database) error {
 	return err
 }
 
-// enforceLimits limits the size of the log: it syncs if too much is buffered in memory, and triggers a
-// Pebble flush if too much is unflushed.
+// enforceLimits limits the size of the log: it syncs if too much is buffered in memory, and
+// triggers a Pebble flush if too much is unflushed.
 func (l *engineLog) enforceLimits(db database) error {
 	if l.sizes.BufferBytes > 0 && l.log.BufferedBytes() > l.sizes.BufferBytes {
 		if err := l.log.Sync(); err != nil {
 			return err
 		}
 	}
+	// Beyond the limit, a flush starts in the background. Far beyond it, the commit waits for one.
 	grown, limit := l.unflushedBytes.Load(), l.sizes.FlushBytes
 	switch {
 	case limit == 0 || grown < limit:

@@ -15,10 +15,11 @@ var errNoRoom = errors.New("too little free space to rewrite the data; delete mo
 const (
 	// compactionWrites is the category of the tables that Pebble's compactions write.
 	compactionWrites vfs.DiskWriteCategory = "pebble-compaction"
-	// roomCheckBytes is the amount that a compaction writes to a table before each check of the free
-	// space. A smaller table is always written: it may be all that is left of deleted data.
+	// roomCheckBytes is the amount that a compaction writes to a table before each check of the
+	// free space. A smaller table is always written: it may be all that is left of deleted data.
 	roomCheckBytes = 256 << 10
-	// floorMemTables is the free space that compactions leave for flushes and the log, in memtables.
+	// floorMemTables is the free space that compactions leave for flushes and the log, in
+	// memtables.
 	floorMemTables = 3
 	// noRoomPause delays the compaction after one that did not fit, because Pebble retries at once.
 	noRoomPause = time.Second

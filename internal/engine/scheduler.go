@@ -6,9 +6,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// compactionScheduler is Pebble's compaction scheduler without its ticker, which wakes an idle process ten
-// times per second to check whether more compactions may run. The limit only changes after a flush,
-// which is soon followed by a sync.
+// compactionScheduler is Pebble's compaction scheduler without its ticker, which wakes an idle
+// process ten times per second to check whether more compactions may run. The limit only changes
+// after a flush, which is soon followed by a sync.
 type compactionScheduler struct {
 	*pebble.ConcurrencyLimitScheduler
 	flushed atomic.Bool

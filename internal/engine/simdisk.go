@@ -32,8 +32,8 @@ type SimDisk struct {
 	flushes int
 	// tableBytes is the approximate size of all tables in bytes.
 	tableBytes int
-	// firstUnflushed is the sequence number of the first log record that was not flushed when the last
-	// incarnation ended.
+	// firstUnflushed is the sequence number of the first log record that was not flushed when the
+	// last incarnation ended.
 	firstUnflushed uint64
 }
 
@@ -72,7 +72,9 @@ func (d *SimDisk) Open() (*Engine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open simulated disk after %d commits: %w", d.committed.Load(), err)
 	}
-	d.db, d.flusher, d.views = db, p, &viewSet{}
+	d.db = db
+	d.flusher = p
+	d.views = &viewSet{}
 	return &Engine{
 		db:        db,
 		log:       p.log,
@@ -102,8 +104,10 @@ func (d *SimDisk) recover(p *flushScheduler) (err error) {
 			err = errors.Join(err, p.db.Close())
 		}
 	}()
-	replayed, sizes := false, simLogSizes
-	sizes.GarbageBytes, sizes.MoveBytes = sizes.GarbageBytes>>d.Shrink, sizes.MoveBytes>>d.Shrink
+	sizes := simLogSizes
+	sizes.GarbageBytes >>= d.Shrink
+	sizes.MoveBytes >>= d.Shrink
+	var replayed bool
 	if p.log, replayed, err = openLog(d.fs, simDir, p.db, sizes); err != nil {
 		return err
 	}
@@ -165,7 +169,9 @@ func (d *SimDisk) abort(surviving uint64, resetFS func()) {
 		panic(fmt.Sprintf("engine: crash: operation in progress or iterator still open: %v", err))
 	}
 	resetFS()
-	d.db, d.flusher, d.firstUnflushed = nil, nil, d.flusher.nextSeq
+	d.firstUnflushed = d.flusher.nextSeq
+	d.db = nil
+	d.flusher = nil
 	d.committed.Store(surviving)
 }
 
@@ -175,7 +181,9 @@ func (d *SimDisk) Close() error {
 		return nil
 	}
 	db, log := d.db, d.flusher.log.log
-	d.db, d.flusher, d.firstUnflushed = nil, nil, d.flusher.nextSeq
+	d.firstUnflushed = d.flusher.nextSeq
+	d.db = nil
+	d.flusher = nil
 	d.views.closeAll()
 	if err := errors.Join(log.Close(), db.Close()); err != nil {
 		return fmt.Errorf("close simulated disk after %d commits: %w", d.committed.Load(), err)

@@ -16,7 +16,8 @@ func (d *SimDisk) Usage() (used, live uint64) {
 		used += uint64(s.Bytes)
 	}
 	_ = scan(d.db, nil, nil, false, func(k, v []byte) bool {
-		if used += uint64(len(k) + len(v)); k[0] == spaceData {
+		used += uint64(len(k) + len(v))
+		if k[0] == spaceData {
 			live += uint64(len(k) + len(v))
 		}
 		return true
@@ -24,8 +25,8 @@ func (d *SimDisk) Usage() (used, live uint64) {
 	return used, live
 }
 
-// pairOverheadBytes is the allowance for the space that a table needs for a pair, in addition to the
-// key and the value: a sequence number, offsets, and a share of the index and the filter.
+// pairOverheadBytes is the allowance for the space that a table needs for a pair, in addition to
+// the key and the value: a sequence number, offsets, and a share of the index and the filter.
 const pairOverheadBytes = 16
 
 // Footprint returns two sizes of an open disk, in bytes: files is the size of all tables and log

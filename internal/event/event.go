@@ -18,8 +18,8 @@ func (t *Topic[E]) Publish(e E) {
 	}
 }
 
-// HasSubscribers reports whether the topic has subscribers. Publishers use it to skip building expensive
-// events.
+// HasSubscribers reports whether the topic has subscribers. Publishers use it to skip building
+// expensive events.
 func (t *Topic[E]) HasSubscribers() bool { return len(t.subscribers) > 0 }
 
 // Bus holds the topics of all stores, or of all PD members. PD's Raft group publishes the same

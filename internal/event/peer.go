@@ -91,7 +91,8 @@ type VersionAdopted struct {
 // further work, and cannot be started again.
 type StoreRemoved struct{ Store world.NodeID }
 
-// Suspended reports that the store has suspended its replicas for an attempt to remove failed stores.
+// Suspended reports that the store has suspended its replicas for an attempt to remove failed
+// stores.
 type Suspended struct {
 	Store   world.NodeID
 	Attempt uint64

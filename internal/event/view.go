@@ -24,8 +24,9 @@ type View interface {
 	// links. LinksHealthy reports the same for links only.
 	Healthy() bool
 	LinksHealthy() bool
-	// CanDeliver reports whether m, if sent now, could get from one node to the other. It is false if
-	// a fault drops or holds all such messages. Random loss and delay are reported by LinksHealthy.
+	// CanDeliver reports whether m, if sent now, could get from one node to the other. It is false
+	// if a fault drops or holds all such messages. Random loss and delay are reported by
+	// LinksHealthy.
 	CanDeliver(from, to world.NodeID, m Message) bool
 	// MayReadCorruption reports whether reading a region on a store may hit a block that a fault
 	// corrupted.
@@ -59,8 +60,8 @@ const (
 
 // Machine is the state of a store's machine.
 type Machine struct {
-	// Uptime is the time since the machine started. ResponsiveFor is the time since it was last paused
-	// or blocked.
+	// Uptime is the time since the machine started. ResponsiveFor is the time since it was last
+	// paused or blocked.
 	Uptime, ResponsiveFor time.Duration
 	// Healthy is true if the machine has no current or recent fault.
 	Healthy bool
@@ -88,8 +89,8 @@ type Peer struct {
 	Merging     bool
 	MergeTarget uint64
 	Merged      []uint64
-	// TicksSinceQuorum is the number of ticks since a non-hibernating leader was last in contact with
-	// a majority of voters.
+	// TicksSinceQuorum is the number of ticks since a non-hibernating leader was last in contact
+	// with a majority of voters.
 	TicksSinceQuorum uint64
 	// Hibernating is true if the peer hibernates and receives no ticks. LeaderStore is the store
 	// that the peer considers to be the leader.

@@ -24,7 +24,8 @@ var (
 	bugField = regexp.MustCompile(`^[a-z]+: `)
 )
 
-// BugPoints returns the failpoints in points that belong to a planted bug, one per section of its file.
+// BugPoints returns the failpoints in points that belong to a planted bug, one per section of its
+// file.
 func BugPoints(bug string, points []string) (own []string) {
 	for slices.Contains(points, bugPoint(bug, len(own)+1)) {
 		own = append(own, bugPoint(bug, len(own)+1))
@@ -39,12 +40,17 @@ func bugPoint(bug string, nth int) string {
 
 // hunk is one section of a bug file: an edit at a single location.
 type hunk struct {
+	// point is the name of the failpoint that enables the edit; see bugPoint.
 	point string
-	// bugPath is the path of the bug file, and sourcePath is the path of the file to edit. Both are
-	// relative to the module root.
-	bugPath, sourcePath string
-	// line and firstChangedLine are line numbers in the bug file. line is the start of the section.
-	line, firstChangedLine int
+	// bugPath is the path of the bug file, relative to the module root.
+	bugPath string
+	// sourcePath is the path of the file to edit, also relative to the module root.
+	sourcePath string
+	// line is the line of the bug file at which the section starts, counting from 1.
+	line int
+	// firstChangedLine is the line of the first added line or, if there is none, of the first
+	// removed one. Compiler errors are reported relative to it.
+	firstChangedLine int
 	// before and after are the context around the lines that the bug removes. All three must be
 	// consecutive in the source, ignoring indentation, comments and blank lines.
 	before, removed, after []string

@@ -39,7 +39,8 @@ func Build(moduleRoot, cacheDir string) (overlayJSON string, points []string, er
 	}
 	o := overlay{Replace: map[string]string{}}
 	for _, source := range slices.Sorted(maps.Keys(bySource)) {
-		changes, file := bySource[source], filepath.Join(root, filepath.FromSlash(source))
+		changes := bySource[source]
+		file := filepath.Join(root, filepath.FromSlash(source))
 		text, err := os.ReadFile(file)
 		if errors.Is(err, fs.ErrNotExist) || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
 			c := changes[0]
@@ -51,7 +52,8 @@ func Build(moduleRoot, cacheDir string) (overlayJSON string, points []string, er
 		if text, err = plant(root, file, text, changes); err != nil {
 			return "", nil, err
 		}
-		if o.Replace[file], err = writeCached(cacheDir, filepath.Base(file), text); err != nil {
+		o.Replace[file], err = writeCached(cacheDir, filepath.Base(file), text)
+		if err != nil {
 			return "", nil, err
 		}
 		for _, c := range changes {

@@ -76,14 +76,26 @@ func (h *hunk) find(lines []string) (from, to int, err error) {
 	return numbers[at], to, nil
 }
 
-// guardedCode returns the statement that executes the change while its failpoint is enabled.
+// guardedCode returns the statement that executes the change while its failpoint is enabled. The
+// removed lines stay in the file, and the statement jumps over them:
+//
+//	if _, bug_off := POINT.Acquire(); bug_off == nil {
+//		ADDED LINES
+//		goto behind_POINT
+//	}
+//	REMOVED LINES
+//	behind_POINT:
+//
+// Go forbids a goto that skips a variable declaration, which is why removed lines must not have
+// one.
 func (h *hunk) guardedCode(root string) string {
 	var skip string
 	if len(h.removed) > 0 {
 		skip = "goto " + h.label()
 	}
+	bugFile := filepath.Join(root, filepath.FromSlash(h.bugPath))
 	return fmt.Sprintf("//line %s:%d\nif _, bug_off := %s.Acquire(); bug_off == nil {\n%s\n%s}\n",
-		filepath.Join(root, filepath.FromSlash(h.bugPath)), h.firstChangedLine-1, h.point, strings.Join(h.added, "\n"), skip)
+		bugFile, h.firstChangedLine-1, h.point, strings.Join(h.added, "\n"), skip)
 }
 
 // label returns the name of the label that follows the removed lines.

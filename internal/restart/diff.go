@@ -8,11 +8,14 @@ import (
 	"strings"
 )
 
-// difference is a value that a restart would change. id is the outermost numeric map key on the
-// path to the value, or 0.
+// difference is a value that a restart would change.
 type difference struct {
-	path, live, loaded string
-	id                 uint64
+	// path leads from the root to the value, such as ".peers[7].applied.Index".
+	path string
+	// live and loaded describe the value in the node and in its twin.
+	live, loaded string
+	// id is the outermost numeric map key on the path, which is usually a region ID, or 0.
+	id uint64
 }
 
 // comparer holds the pairs of pointers that were already compared, which breaks cycles.
@@ -51,6 +54,8 @@ func (c comparer) compare(a, b reflect.Value, tag string) (all []difference) {
 	return all
 }
 
+// compareLists compares two slices or arrays. A byte slice counts as one value, and lists of
+// different lengths are not compared further.
 func (c comparer) compareLists(a, b reflect.Value, tag string) (all []difference) {
 	switch {
 	case a.Type() == reflect.TypeFor[[]byte]():
@@ -76,6 +81,7 @@ func (c comparer) compareLists(a, b reflect.Value, tag string) (all []difference
 
 var presence = map[bool]string{true: "present", false: "absent"}
 
+// compareMaps compares two maps in key order, so that the first difference is deterministic.
 func (c comparer) compareMaps(a, b reflect.Value, tag string) (all []difference) {
 	keys := append(a.MapKeys(), b.MapKeys()...)
 	slices.SortFunc(keys, order)
@@ -94,6 +100,7 @@ func (c comparer) compareMaps(a, b reflect.Value, tag string) (all []difference)
 	return all
 }
 
+// differ returns a single difference with an empty path. format is applied to each of the values.
 func differ(format string, live, loaded any) []difference {
 	return []difference{{live: fmt.Sprintf(format, live), loaded: fmt.Sprintf(format, loaded)}}
 }

@@ -15,8 +15,10 @@ import (
 
 // field is a struct field that holds state.
 type field struct {
-	index     int
-	name, tag string
+	index int
+	name  string
+	// tag is the value of the field's restart tag, or "".
+	tag string
 	// qualified is "type.field". It is empty in a protobuf message, which counts as one value.
 	qualified string
 }

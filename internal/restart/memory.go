@@ -20,10 +20,14 @@ type usage struct{ elements, bytes int }
 
 // meter measures the memory that is reachable from a node.
 type meter struct {
-	limits  map[string]int
-	seen    map[uintptr]bool
+	// limits is Twin.Limits. Everything below a field with a limit is charged to that field.
+	limits map[string]int
+	// seen holds the pointers that were followed, so that shared memory counts once.
+	seen map[uintptr]bool
+	// byField is keyed by "type.field".
 	byField map[string]usage
-	views   int
+	// views counts the engine views that are reachable.
+	views int
 }
 
 func measure(root any, limits map[string]int) *meter {
@@ -71,9 +75,11 @@ func (m *meter) walk(v reflect.Value, owner string, nested bool) {
 	}
 }
 
+// charge adds to the usage of a field. Elements inside one of its records add only to its size.
 func (m *meter) charge(owner string, elements, bytes int, nested bool) {
 	u := m.byField[owner]
-	if u.bytes += bytes; !nested {
+	u.bytes += bytes
+	if !nested {
 		u.elements += elements
 	}
 	m.byField[owner] = u
@@ -84,8 +90,8 @@ func (m *meter) charge(owner string, elements, bytes int, nested bool) {
 //
 // An idle node has no work in progress. In addition to the state of its twin, a field may therefore
 // hold only one record per member of a region, one per node for each direction of traffic, and the
-// elements that Limits allows. Every open view must also be reachable, because an open view prevents
-// the engine from reclaiming overwritten data.
+// elements that Limits allows. Every open view must also be reachable, because an open view
+// prevents the engine from reclaiming overwritten data.
 func (t *Twin) Leak(nodes int) (leak string) {
 	live, loaded := measure(t.Live, t.Limits), measure(t.Loaded, t.Limits)
 	if open := t.Disk.OpenViews(); open > live.views {
@@ -93,7 +99,8 @@ func (t *Twin) Leak(nodes int) (leak string) {
 	}
 	largest := 0
 	for _, name := range slices.Sorted(maps.Keys(live.byField)) {
-		is, base, limit := live.byField[name], loaded.byField[name], t.Members+2*nodes+t.Limits[name]
+		is, base := live.byField[name], loaded.byField[name]
+		limit := t.Members + 2*nodes + t.Limits[name]
 		most := usage{base.elements + limit, base.bytes + limit*recordBytesMax}
 		if (is.elements > most.elements || is.bytes > most.bytes) && is.bytes >= largest {
 			largest = is.bytes

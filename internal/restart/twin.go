@@ -40,7 +40,8 @@ func (t *Twin) Diff() (diff string) {
 		region = cmp.Or(region, d.id)
 		diff = cmp.Or(diff, fmt.Sprintf("%s is %s in memory, but %s after a restart", d.path[1:], d.live, d.loaded))
 	}
-	for _, key := range [][]byte{engine.RegionStateKey(region), engine.ApplyStateKey(region), engine.HardStateKey(region)} {
+	keys := [][]byte{engine.RegionStateKey(region), engine.ApplyStateKey(region), engine.HardStateKey(region)}
+	for _, key := range keys {
 		if by := t.Disk.LastWriter(key); diff != "" && by != "" {
 			diff += "; " + engine.DescribeKey(key) + by
 		}

@@ -55,8 +55,8 @@ func BuildPlanted(t *testing.T, bugs []PlantedBug, packages map[string]string) P
 		}
 		require.Equal(t, 1, strings.Count(texts[m.File], m.Original), "bug %d: %q must occur exactly once in %s", n,
 			m.Original, m.File)
-		texts[m.File] = strings.Replace(texts[m.File], m.Original, strings.ReplaceAll(m.Planted, "(N,", fmt.Sprintf(
-			"(%d,", n)), 1)
+		planted := strings.ReplaceAll(m.Planted, "(N,", fmt.Sprintf("(%d,", n))
+		texts[m.File] = strings.Replace(texts[m.File], m.Original, planted, 1)
 	}
 	for pkgDir, name := range packages {
 		texts[pkgDir+"planted_choice.go"] = fmt.Sprintf(selectorSource, name, plantedBugEnv)
@@ -70,8 +70,9 @@ func BuildPlanted(t *testing.T, bugs []PlantedBug, packages map[string]string) P
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o600))
 	program := filepath.Join(dir, "planted.test")
-	out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay="+filepath.Join(dir, "overlay.json"), "-o",
-		program, ".").CombinedOutput()
+	build := exec.Command("go", "test", "-c", "-vet=off", "-overlay="+filepath.Join(dir, "overlay.json"),
+		"-o", program, ".")
+	out, err := build.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	return PlantedProgram(program)
 }

@@ -96,7 +96,8 @@ func coversRange(outer, inner *metapb.Region) bool {
 	return len(inner.GetEndKey()) > 0 && bytes.Compare(inner.GetEndKey(), outer.GetEndKey()) <= 0
 }
 
-// findOverlaps returns the older regions that r overlaps, or ErrStale if one of them is newer than r.
+// findOverlaps returns the older regions that r overlaps, or ErrStale if one of them is newer than
+// r.
 func (c *Cluster) findOverlaps(r *RegionInfo) ([]*RegionInfo, error) {
 	var evicted []*RegionInfo
 	var newer *RegionInfo
@@ -125,10 +126,11 @@ func staleError(r, known *RegionInfo) error {
 	return fmt.Errorf("%w: got %s, have %s", ErrStale, r, known)
 }
 
-// LastHeartbeat returns the time of a region's last heartbeat since this PD leader was elected, or 0 if
-// there was none.
+// LastHeartbeat returns the time of a region's last heartbeat since this PD leader was elected, or
+// 0 if there was none.
 func (c *Cluster) LastHeartbeat(id uint64) world.Time { return c.lastHeartbeat[id] }
 
+// recordHeartbeatTime updates LastHeartbeat, unless r was loaded from disk or bootstrapped.
 func (c *Cluster) recordHeartbeatTime(r *RegionInfo) {
 	if r.Reported != 0 {
 		c.lastHeartbeat[r.ID()] = r.Reported

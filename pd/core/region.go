@@ -27,6 +27,7 @@ type RegionInfo struct {
 	Pending []*metapb.Peer `restart:"volatile"`
 	// ApproximateSize is the size in bytes, or 0 if unknown.
 	ApproximateSize uint64 `restart:"volatile"`
+	// ApproximateKeys is the number of keys. It is meaningful only if the size is known.
 	ApproximateKeys uint64 `restart:"volatile"`
 	// Load is the client traffic of the region.
 	Load Load `restart:"volatile"`
@@ -60,8 +61,8 @@ func FromHeartbeat(req *pdpb.RegionHeartbeatRequest) *RegionInfo {
 	}
 }
 
-// loadFromHeartbeat returns the traffic rates over the heartbeat's interval, or zero if the interval is
-// missing or empty.
+// loadFromHeartbeat returns the traffic rates over the heartbeat's interval, or zero if the
+// interval is missing or empty.
 func loadFromHeartbeat(req *pdpb.RegionHeartbeatRequest) Load {
 	from, to := req.GetInterval().GetStartTimestamp(), req.GetInterval().GetEndTimestamp()
 	if to <= from {
@@ -145,6 +146,7 @@ func (r *RegionInfo) validate() error {
 	return nil
 }
 
+// isPeer reports whether m has a peer with p's ID on p's store. It ignores p's role.
 func isPeer(m *metapb.Region, p *metapb.Peer) bool {
 	q := region.FindPeerByID(m, p.GetId())
 	return q != nil && q.GetStoreId() == p.GetStoreId()

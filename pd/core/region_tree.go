@@ -16,6 +16,7 @@ type regionTree struct {
 	byID  IDMap[*RegionInfo]
 }
 
+// treeItem is an element of a keyTree. Only start takes part in comparisons.
 type treeItem struct {
 	start []byte
 	id    uint64
@@ -78,6 +79,7 @@ func (t regionTree) At(i int) *RegionInfo {
 	return t.Region(it.id)
 }
 
+// insert adds a region. The caller must have removed all regions that overlap it.
 func (t regionTree) insert(r *RegionInfo) {
 	t.byKey.Set(treeItem{start: r.Region.GetStartKey(), id: r.ID()})
 	t.byID.Set(r.ID(), r)
@@ -87,6 +89,7 @@ func (t regionTree) insert(r *RegionInfo) {
 // key.
 func (t regionTree) replace(r *RegionInfo) { t.byID.Set(r.ID(), r) }
 
+// remove removes a region. r must be the state in the tree, because its start key locates it.
 func (t regionTree) remove(r *RegionInfo) {
 	t.byKey.Delete(treeItem{start: r.Region.GetStartKey()})
 	t.byID.Delete(r.ID())

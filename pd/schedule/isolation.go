@@ -11,9 +11,9 @@ import (
 // a region.
 const isolationBase = 100
 
-// isolationScore returns a score for the distance between a store and the stores of r's other peers. The
-// last argument is a store whose peer is ignored, or 0. A missing label counts as equal to any
-// value.
+// isolationScore returns a score for the distance between a store and the stores of r's other
+// peers. The last argument is a store whose peer is ignored, or 0. A missing label counts as equal
+// to any value.
 func (in Input) isolationScore(r *core.RegionInfo, store, without uint64) int {
 	labels := in.Rules.LocationLabels
 	s := in.Snapshot.Store(store)

@@ -153,8 +153,8 @@ func parse(text []byte) (m Manifest, err error) {
 		return m, errors.New("is not a backup manifest or is corrupt; use another directory or copy")
 	}
 	if begin.Version < 1 || begin.Version > version {
-		return m, fmt.Errorf("has unsupported version %d (latest supported: %d); use the program that wrote it or a newer one",
-			begin.Version, version)
+		return m, fmt.Errorf("has unsupported version %d (latest supported: %d); "+
+			"use the program that wrote it or a newer one", begin.Version, version)
 	}
 	if err := json.Unmarshal(text, &m); err != nil || m.Sum != m.sum() {
 		return m, errors.New("is corrupt: checksum mismatch; use another copy of the backup")

@@ -75,12 +75,15 @@ type Options struct {
 type Client struct {
 	net     *transport.Network
 	timeout time.Duration
-	// idle holds unused sessions. slots is a semaphore with one element per call in progress.
-	idle  chan *session
+	// idle holds unused sessions, whose region caches later calls reuse.
+	idle chan *session
+	// slots is a semaphore with one element per call in progress.
 	slots chan struct{}
+
+	// mu guards queuedLocks.
+	mu sync.Mutex
 	// queuedLocks holds the locks of committed transactions by region. A region is present while a
-	// goroutine releases its locks. mu guards the map.
-	mu          sync.Mutex
+	// goroutine releases its locks.
 	queuedLocks map[uint64][]kvclient.Lock
 }
 
@@ -148,6 +151,8 @@ func (c *Client) withSession(ctx context.Context, f func(*kvclient.Client) error
 	case s = <-c.idle:
 	default:
 		s = &session{caller: c.net.NewCaller(), pdMembers: version}
+		// A write waits for its response until the context ends, since giving up only makes its
+		// outcome unknown.
 		s.kv = kvclient.NewCaller(s.caller, pdMembers, kvclient.Options{WriteTimeout: transport.Forever})
 	}
 	if version != s.pdMembers {
@@ -162,6 +167,8 @@ func (c *Client) withSession(ctx context.Context, f func(*kvclient.Client) error
 	return err
 }
 
+// run runs f with the deadline of ctx as its timeout. If ctx has ended by then, the error wraps the
+// context's error in addition to the outcome.
 func (s *session) run(ctx context.Context, f func(*kvclient.Client) error) error {
 	end, _ := ctx.Deadline()
 	left := time.Until(end)

@@ -34,7 +34,8 @@ func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Valu
 		}
 		var writes []*kvrpcpb.Mutation
 		for _, w := range change(read) {
-			m := &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: bytes.Clone(w.Key), Value: w.Value} // the key outlives the call
+			// The key is copied because its lock is released after the call has returned.
+			m := &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: bytes.Clone(w.Key), Value: w.Value}
 			if w.Delete {
 				m.Op, m.Value = kvrpcpb.Op_Del, nil
 			}
@@ -49,13 +50,13 @@ func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Valu
 const (
 	// releaseTimeout bounds the time to release one batch of locks.
 	releaseTimeout = time.Second
-	// queuedLocksMax bounds the locks that wait for their release in one region. Further locks remain until
-	// another transaction resolves them.
+	// queuedLocksMax bounds the locks that wait for their release in one region. Further locks
+	// remain until another transaction resolves them.
 	queuedLocksMax = 1 << 16
 )
 
-// queueLocks releases locks in the background. Each region has one call in flight, and the locks that
-// arrive meanwhile share the next call.
+// queueLocks releases locks in the background. Each region has one call in flight, and the locks
+// that arrive meanwhile share the next call.
 func (c *Client) queueLocks(locks []kvclient.Lock) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -75,18 +76,21 @@ func (c *Client) queueLocks(locks []kvclient.Lock) {
 func (c *Client) releaseLocks(region uint64) {
 	for locks := c.takeLocks(region); len(locks) > 0; locks = c.takeLocks(region) {
 		ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
-		_ = c.withSession(ctx, func(kv *kvclient.Client) error { return kv.Release(locks, releaseTimeout) }) // others resolve the rest
+		// After a failure, other transactions resolve the remaining locks.
+		_ = c.withSession(ctx, func(kv *kvclient.Client) error { return kv.Release(locks, releaseTimeout) })
 		cancel()
 	}
 }
 
-// takeLocks removes the next batch from a region's queue. If there is none, the region becomes inactive.
+// takeLocks removes the next batch from a region's queue. If there is none, the region becomes
+// inactive.
 func (c *Client) takeLocks(region uint64) []kvclient.Lock {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	queue := c.queuedLocks[region]
 	n := min(len(queue), kvclient.ReleaseMax)
-	if c.queuedLocks[region] = queue[n:]; n == 0 {
+	c.queuedLocks[region] = queue[n:]
+	if n == 0 {
 		delete(c.queuedLocks, region)
 	}
 	return queue[:n]

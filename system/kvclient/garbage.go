@@ -80,8 +80,8 @@ func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (n
 		next = got.GetRegions()[0].GetEndKey()
 	}
 	if len(next) > 0 && bytes.Compare(next, from) <= 0 {
-		return nil, false, fmt.Errorf("%w: collect garbage from %s: no progress, the response ends at %s", ErrNotExecuted,
-			region.FormatKey(from), region.FormatKey(next))
+		return nil, false, fmt.Errorf("%w: collect garbage from %s: no progress, the response ends at %s",
+			ErrNotExecuted, region.FormatKey(from), region.FormatKey(next))
 	}
 	return next, len(next) > 0, nil
 }

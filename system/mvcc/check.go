@@ -164,8 +164,8 @@ func Check(req proto.Message) error {
 		return fmt.Errorf("%T is %w", req, ErrNotTransactional)
 	}
 	if len(keys) == 0 || size > region.BatchBytesMax {
-		return fmt.Errorf("invalid request size: %d keys and %d B of keys and values (want at least one key and at most %d B)",
-			len(keys), size, region.BatchBytesMax)
+		return fmt.Errorf("invalid request size: %d keys and %d B of keys and values "+
+			"(want at least one key and at most %d B)", len(keys), size, region.BatchBytesMax)
 	}
 	// Nobody could resolve a lock without a primary key, so it would block garbage collection.
 	if r, ok := req.(interface{ GetPrimaryLock() []byte }); ok && len(r.GetPrimaryLock()) == 0 {

@@ -8,8 +8,8 @@
 //
 // With async commit, a transaction is committed once all of its keys are locked. Each lock holds a
 // lower bound, chosen by its store, and the highest bound is the commit timestamp. With one-phase
-// commit, a single prewrite commits all keys. A store may decline both, and the client then continues
-// with two phases.
+// commit, a single prewrite commits all keys. A store may decline both, and the client then
+// continues with two phases.
 //
 // # Data layout
 //

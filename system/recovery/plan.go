@@ -55,7 +55,8 @@ type segment struct {
 	linked bool
 	// regions lists the regions whose replicas have their first keys here.
 	regions []uint64
-	// uninitialized lists the regions that have only uninitialized replicas, which await these keys.
+	// uninitialized lists the regions that have only uninitialized replicas, which await these
+	// keys.
 	uninitialized []uint64
 }
 
@@ -168,6 +169,7 @@ func (s *survey) linkSegments(space keySpace) {
 				continue
 			}
 			from, to := space.span(r.GetRegion())
+			// The merge may involve either neighbor, so include one segment on each side.
 			if r.GetMerging() || space.supersedes(r) {
 				from, to = max(from-1, 0), min(to+1, len(space)-1)
 			}
@@ -243,8 +245,8 @@ func (s *survey) countReplicas() map[uint64]int {
 	return load
 }
 
-// emptiestStore returns the store with the fewest replicas. It prefers the stores that are not being
-// decommissioned.
+// emptiestStore returns the store with the fewest replicas. It prefers the stores that are not
+// being decommissioned.
 func (s *survey) emptiestStore(load map[uint64]int) uint64 {
 	return slices.MinFunc(s.stores, func(a, b *metapb.Store) int {
 		return cmp.Or(cmp.Compare(a.GetState(), b.GetState()), cmp.Compare(load[a.GetId()], load[b.GetId()]))

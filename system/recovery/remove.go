@@ -20,9 +20,10 @@ const (
 	rangeOverhead = 64
 	// rangesPerAllocation is the number of new regions whose IDs one request allocates.
 	rangesPerAllocation = 1000
-	// awaitTimeout bounds each wait for the cluster to catch up with a commit, and pollInterval is the
-	// polling interval.
-	awaitTimeout, pollInterval = 15 * time.Second, 50 * time.Millisecond
+	// awaitTimeout bounds each wait for the cluster to catch up with a commit.
+	awaitTimeout = 15 * time.Second
+	// pollInterval is the polling interval during such a wait.
+	pollInterval = 50 * time.Millisecond
 )
 
 // Removal removes failed stores from a cluster.
@@ -34,8 +35,8 @@ type Removal struct {
 	Client *kvclient.Client
 	// Failed lists the stores to remove. It may include stores that are already removed.
 	Failed []uint64
-	// MessageBytes is the approximate size of one page of a report, and of one plan. If a plan would
-	// be larger, several attempts each recover a part. Zero means MessageBytesDefault.
+	// MessageBytes is the approximate size of one page of a report, and of one plan. If a plan
+	// would be larger, several attempts each recover a part. Zero means MessageBytesDefault.
 	MessageBytes int
 }
 
@@ -64,7 +65,8 @@ func (r *Removal) Preview() (*Plan, error) {
 			plan.Stores = append(plan.Stores, s.GetId())
 		}
 	}
-	// The first probe spares the wait for PD's refusal. The second finds a store that cannot reach PD.
+	// The first probe spares the wait for PD's refusal. The second finds a store that cannot reach
+	// PD.
 	if err := r.probe(plan.Stores); err != nil {
 		return nil, err
 	}
@@ -98,8 +100,8 @@ func (r *Removal) probe(stores []uint64) error {
 }
 
 // Run removes the failed stores, and returns once the new regions serve. It returns what was done,
-// also together with an error. After an error or an interruption, it is safe to call Run again, with
-// the same or with more failed stores.
+// also together with an error. After an error or an interruption, it is safe to call Run again,
+// with the same or with more failed stores.
 func (r *Removal) Run() (*Plan, error) {
 	done := &Plan{}
 	preview, err := r.Preview()
@@ -122,8 +124,8 @@ func (r *Removal) Run() (*Plan, error) {
 	return done, nil
 }
 
-// attempt makes one attempt, and returns the committed plan and its ranges. more is true if the plan
-// omits lost regions because of its size.
+// attempt makes one attempt, and returns the committed plan and its ranges. more is true if the
+// plan omits lost regions because of its size.
 func (r *Removal) attempt() (plan *ordealpb.RecoveryPlan, ranges []Range, more bool, err error) {
 	begin := &ordealpb.RecoveryRequest_Begin{Begin: &ordealpb.StoreIDs{Ids: r.Failed}}
 	state, err := r.Client.Recovery(&ordealpb.RecoveryRequest{Step: begin})
@@ -206,7 +208,8 @@ func (r *Removal) commit(plan *ordealpb.RecoveryPlan, stores []*metapb.Store) er
 	return err
 }
 
-// survey collects the replicas of all remaining stores. Unless attempt is 0, it suspends the stores.
+// survey collects the replicas of all remaining stores. Unless attempt is 0, it suspends the
+// stores.
 func (r *Removal) survey(attempt uint64, state *ordealpb.RecoveryResponse) (*survey, error) {
 	all, err := r.Client.Stores()
 	if err != nil {
@@ -274,8 +277,8 @@ func (r *Removal) awaitRegions(plan *ordealpb.RecoveryPlan) error {
 				break
 			}
 			if r.Proc.Now() >= deadline {
-				return fmt.Errorf("the stores are removed, but the new region %d on store %d has not reported to PD within %v",
-					want.GetId(), want.GetPeers()[0].GetStoreId(), awaitTimeout)
+				return fmt.Errorf("the stores are removed, but the new region %d on store %d "+
+					"has not reported to PD within %v", want.GetId(), want.GetPeers()[0].GetStoreId(), awaitTimeout)
 			}
 		}
 	}

@@ -39,6 +39,8 @@ func (r replica) hasEntry(at *ordealpb.LogPosition) bool {
 	if at.GetIndex() <= r.GetApplied().GetIndex() {
 		return true
 	}
+	// Unapplied lists the last entry of each term, so the first one at or after the index has the
+	// term of that index.
 	for _, termEnd := range r.GetUnapplied() {
 		if at.GetIndex() <= termEnd.GetIndex() {
 			return at.GetTerm() == termEnd.GetTerm()

@@ -97,9 +97,9 @@ func headerError(header *pdpb.ResponseHeader) error {
 	case pdpb.ErrorType_OK:
 		return nil
 	case pdpb.ErrorType_ENTRY_NOT_FOUND, pdpb.ErrorType_REGION_NOT_FOUND:
-		return &httpError{http.StatusNotFound, e.GetMessage()}
+		return &httpError{status: http.StatusNotFound, text: e.GetMessage()}
 	}
-	return &httpError{http.StatusBadRequest, e.GetMessage()}
+	return &httpError{status: http.StatusBadRequest, text: e.GetMessage()}
 }
 
 // withPathID returns a handler that passes the number in the path's {id} to show.
@@ -108,8 +108,8 @@ func withPathID[R any](show func(context.Context, uint64) (R, error)) func(*http
 		id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
 		if err != nil {
 			return nil, &httpError{
-				http.StatusBadRequest,
-				strconv.Quote(r.PathValue("id")) + " is not a valid id: want a number",
+				status: http.StatusBadRequest,
+				text:   strconv.Quote(r.PathValue("id")) + " is not a valid id: want a number",
 			}
 		}
 		return show(r.Context(), id)
@@ -249,7 +249,7 @@ func (svc *pdService) showRegionByKey(r *http.Request) (any, error) {
 	if r.URL.Query().Get("format") == "hex" {
 		var err error
 		if key, err = hex.DecodeString(string(key)); err != nil {
-			return nil, &httpError{http.StatusBadRequest, "invalid hexadecimal key: " + err.Error()}
+			return nil, &httpError{status: http.StatusBadRequest, text: "invalid hexadecimal key: " + err.Error()}
 		}
 	}
 	return regionResult(svc.getRegion(r.Context(), &pdpb.GetRegionRequest{RegionKey: key}))
@@ -261,7 +261,7 @@ func regionResult(got *pdpb.GetRegionResponse, err error) (any, error) {
 		return nil, err
 	}
 	if got.GetRegion() == nil {
-		return nil, &httpError{http.StatusNotFound, "region not found"}
+		return nil, &httpError{status: http.StatusNotFound, text: "region not found"}
 	}
 	return newRegionJSON(got.GetRegion(), got.GetLeader(), got.GetDownPeers(), got.GetPendingPeers()), nil
 }

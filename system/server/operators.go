@@ -59,8 +59,11 @@ func (svc *pdService) addOperator(r *http.Request) (any, error) {
 		}
 		req.What = &ordealpb.OperatorRequest_Split{Split: true}
 	default:
-		return nil, &httpError{http.StatusBadRequest, fmt.Sprintf("unknown operator %q (valid: transfer-leader, "+
-			"transfer-peer, merge-region, scatter-region, split-region)", o.Name)}
+		return nil, &httpError{
+			status: http.StatusBadRequest,
+			text: fmt.Sprintf("unknown operator %q (valid: transfer-leader, "+
+				"transfer-peer, merge-region, scatter-region, split-region)", o.Name),
+		}
 	}
 	return svc.operator(r.Context(), req)
 }
@@ -92,8 +95,12 @@ func (svc *pdService) splitAt(ctx context.Context, texts []string) (any, error) 
 	keys := make([][]byte, len(texts))
 	for i, text := range texts {
 		var err error
-		if keys[i], err = hex.DecodeString(text); err != nil {
-			return nil, &httpError{http.StatusBadRequest, fmt.Sprintf("invalid hexadecimal key %q: %v", text, err)}
+		keys[i], err = hex.DecodeString(text)
+		if err != nil {
+			return nil, &httpError{
+				status: http.StatusBadRequest,
+				text:   fmt.Sprintf("invalid hexadecimal key %q: %v", text, err),
+			}
 		}
 	}
 	_, err := svc.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
@@ -161,8 +168,8 @@ func (svc *pdService) transferLeader(r *http.Request) (any, error) {
 	var id uint64
 	if _, err := fmt.Sscanf(r.PathValue("name"), "pd-%d", &id); err != nil {
 		return nil, &httpError{
-			http.StatusBadRequest,
-			"invalid member name " + r.PathValue("name") + " (example: pd-100)",
+			status: http.StatusBadRequest,
+			text:   "invalid member name " + r.PathValue("name") + " (example: pd-100)",
 		}
 	}
 	_, err := svc.command(r.Context(), &ordealpb.TransferPDLeaderRequest{MemberId: id})
@@ -172,7 +179,7 @@ func (svc *pdService) transferLeader(r *http.Request) (any, error) {
 // decode parses the JSON body of r. Its error is an *httpError with status 400.
 func decode(r *http.Request, into any) error {
 	if err := json.NewDecoder(r.Body).Decode(into); err != nil {
-		return &httpError{http.StatusBadRequest, "invalid JSON body: " + err.Error()}
+		return &httpError{status: http.StatusBadRequest, text: "invalid JSON body: " + err.Error()}
 	}
 	return nil
 }

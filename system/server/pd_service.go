@@ -54,7 +54,9 @@ func (svc *pdService) register(r grpc.ServiceRegistrar) {
 	}
 	registerService(r, "pdpb.PD", methods,
 		bidirectional("Tso", func(stream grpc.ServerStream) error { return serveEach(stream, tso) }),
-		bidirectional("QueryRegion", func(stream grpc.ServerStream) error { return serveEach(stream, svc.queryRegion) }))
+		bidirectional("QueryRegion", func(stream grpc.ServerStream) error {
+			return serveEach(stream, svc.queryRegion)
+		}))
 	svc.registerEtcd(r)
 }
 

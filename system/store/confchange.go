@@ -62,7 +62,8 @@ func toRaftConfChange(c *ordealpb.ChangePeerV2Request) raft.ConfChange {
 	return cc
 }
 
-// toRaftChangeType converts a change type. The protocol and the library number the types differently.
+// toRaftChangeType converts a change type. The protocol and the library number the types
+// differently.
 func toRaftChangeType(t pdpb.ConfChangeType) raft.Change {
 	switch t {
 	case pdpb.ConfChangeType_RemoveNode:
@@ -73,7 +74,8 @@ func toRaftChangeType(t pdpb.ConfChangeType) raft.Change {
 	return raft.AddVoter
 }
 
-// regionAfterChange returns a copy of r with c applied. validateChanges must have accepted c at r's epoch.
+// regionAfterChange returns a copy of r with c applied. validateChanges must have accepted c at r's
+// epoch.
 func regionAfterChange(r *metapb.Region, c *ordealpb.ChangePeerV2Request) *metapb.Region {
 	if len(c.GetChanges()) == 0 {
 		return regionAfterLeaveJoint(r)

@@ -137,8 +137,8 @@ func (s *Store) publishWrites(p *peer, op *ordealpb.Op) {
 	}
 }
 
-// publishStateHash publishes the hash of a peer's data at its applied index. The batch must have been
-// committed.
+// publishStateHash publishes the hash of a peer's data at its applied index. The batch must have
+// been committed.
 func (s *Store) publishStateHash(p *peer) {
 	if s.cfg.Events.StateHash.HasSubscribers() {
 		hash, pairs, err := s.HashRegion(p.region)

@@ -115,7 +115,8 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (opResult, error) {
 	})
 	if outcomeMayBeCollected(inner, resp, p.garbage.safePoint) {
 		resp = &kvrpcpb.CommitResponse{
-			RegionError: region.UndeterminedResult("transaction has finished, and its outcome may have been garbage collected"),
+			RegionError: region.UndeterminedResult(
+				"transaction has finished, and its outcome may have been garbage collected"),
 		}
 	}
 	if r, ok := resp.(*kvrpcpb.CheckSecondaryLocksResponse); ok && len(r.GetLocks()) == 0 && r.GetCommitTs() == 0 &&

@@ -62,8 +62,10 @@ func (s *Store) pessimisticLock(
 // caller should not retry, for one of two reasons: there is a deadlock, or the client must first
 // observe the other transaction's write. As in TiKV, the second reason does not apply if the client
 // accepts a lock on a key that has changed.
-func (s *Store) awaitLock(ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo,
-	w *kvrpcpb.WaitForEntry) *kvrpcpb.KeyError {
+func (s *Store) awaitLock(
+	ctx context.Context, end time.Time,
+	req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo, w *kvrpcpb.WaitForEntry,
+) *kvrpcpb.KeyError {
 	resp, err := s.Host.CallPD(ctx, newWaitForRequest(w, false), end.Sub(s.Host.Now()))
 	if cycle := resp.GetWaitFor().GetChain(); len(cycle) > 0 {
 		// The chain ends with this wait. The edge before it names a key that this transaction

@@ -22,9 +22,9 @@ const (
 
 // CallLeader sends a request to the PD leader, and returns the response and the leader's node. It
 // starts with the given member, and searches for the leader for up to LeaderTimeout.
-func CallLeader(ctx context.Context, p world.Proc, first world.NodeID, members func() []world.Addr, req *ordealpb.PDRequest) (
-	*ordealpb.PDResponse, world.NodeID, error,
-) {
+func CallLeader(
+	ctx context.Context, p world.Proc, first world.NodeID, members func() []world.Addr, req *ordealpb.PDRequest,
+) (*ordealpb.PDResponse, world.NodeID, error) {
 	end := p.Now().Add(LeaderTimeout)
 	finder := pdleader.New([]world.Addr{{Node: first}})
 	tries := 0

@@ -19,8 +19,9 @@ import "C"
 const largeBytes = 512 << 10
 
 // MapLargeAllocations makes the C library give each large allocation its own mapping, which uses no
-// memory until it is written and is returned when it is freed. By default, glibc stops doing so once
-// such an allocation has been freed, and then keeps twice its size in the arena of each thread.
+// memory until it is written and is returned when it is freed. By default, glibc stops doing so
+// once such an allocation has been freed, and then keeps twice its size in the arena of each
+// thread.
 func MapLargeAllocations() { C.map_from(largeBytes) }
 
 func trimCHeap() { C.trim() }

@@ -13,28 +13,37 @@ import (
 	"ordeal/internal/proto/tikvpb"
 )
 
-// Refused begins the message of a key error that rejects an invalid or unsupported transactional call.
+// Refused begins the message of a key error that rejects an invalid or unsupported transactional
+// call.
 const Refused = "refused: "
 
 // regionErrorField is the number of the region error in a response.
 const regionErrorField = 1
 
-// unimplemented describes the calls of TiKV's batches that a store does not implement, by their field
-// number in BatchCommands. errorField is the field of the response that makes a client fail without a
-// retry. It holds a KeyError if keyError is set, and otherwise a string.
+// unimplemented describes the calls of TiKV's batches that a store does not implement, by their
+// field number in BatchCommands.
 var unimplemented = map[protowire.Number]struct {
-	name       string
+	name string
+	// errorField is the field of the response that makes a client fail without a retry.
 	errorField protowire.Number
-	keyError   bool
+	// keyError is set if that field holds a KeyError. Otherwise it holds a string.
+	keyError bool
 }{
-	5: {"Import", 2, false}, 6: {"Cleanup", 2, true}, 11: {"GC", 2, true}, 22: {"Coprocessor", 4, false},
-	34: {"RawCoprocessor", 2, false}, 35: {"FlashbackToVersion", 2, false}, 36: {"PrepareFlashbackToVersion", 2, false},
-	37: {"Flush (pipelined writes)", 2, true}, 38: {"BufferBatchGet (pipelined writes)", 2, true},
+	5:  {name: "Import", errorField: 2},
+	6:  {name: "Cleanup", errorField: 2, keyError: true},
+	11: {name: "GC", errorField: 2, keyError: true},
+	22: {name: "Coprocessor", errorField: 4},
+	34: {name: "RawCoprocessor", errorField: 2},
+	35: {name: "FlashbackToVersion", errorField: 2},
+	36: {name: "PrepareFlashbackToVersion", errorField: 2},
+	37: {name: "Flush (pipelined writes)", errorField: 2, keyError: true},
+	38: {name: "BufferBatchGet (pipelined writes)", errorField: 2, keyError: true},
 }
 
-// RejectUnimplemented returns the response to a call of an unknown kind. A gRPC status would end the
-// stream and all other calls on it, so the error is in the call's own response.
+// RejectUnimplemented returns the response to a call of an unknown kind. A gRPC status would end
+// the stream and all other calls on it, so the error is in the call's own response.
 func RejectUnimplemented(call *tikvpb.BatchCommandsRequest_Request) *tikvpb.BatchCommandsResponse_Response {
+	// This build's schema lacks the call, so its number is that of the first unknown field.
 	number, _, _ := protowire.ConsumeTag(call.ProtoReflect().GetUnknown())
 	kind, known := unimplemented[number]
 	why := fmt.Sprintf("Ordeal does not implement %s; see docs/wire.md",
@@ -48,12 +57,13 @@ func RejectUnimplemented(call *tikvpb.BatchCommandsRequest_Request) *tikvpb.Batc
 	return batchResponse(number, kind.errorField, []byte(why))
 }
 
-// RejectBatchCall returns an error response for the given call. It carries regionErr or, if invalid is
-// not empty, that reason.
+// RejectBatchCall returns an error response for the given call. It carries regionErr or, if invalid
+// is not empty, that reason.
 func RejectBatchCall(
 	call *tikvpb.BatchCommandsRequest_Request, regionErr *errorpb.Error, invalid string,
 ) *tikvpb.BatchCommandsResponse_Response {
-	if c, ok := Inner(call).(Call); ok && slices.ContainsFunc(Kinds, func(k Kind) bool { return k.Call == c.ProtoReflect().Type() }) {
+	c, ok := Inner(call).(Call)
+	if ok && slices.ContainsFunc(Kinds, func(k Kind) bool { return k.Call == c.ProtoReflect().Type() }) {
 		return Wrap(&tikvpb.BatchCommandsResponse_Response{}, Reject(c, regionErr, invalid))
 	}
 	return RejectUnimplemented(call)
@@ -64,7 +74,8 @@ func batchResponse(number, field protowire.Number, value []byte) *tikvpb.BatchCo
 	resp := &tikvpb.BatchCommandsResponse_Response{}
 	if number >= protowire.MinValidNumber { // otherwise the request is empty
 		body := protowire.AppendBytes(protowire.AppendTag(nil, field, protowire.BytesType), value)
-		resp.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), body))
+		tag := protowire.AppendTag(nil, number, protowire.BytesType)
+		resp.ProtoReflect().SetUnknown(protowire.AppendBytes(tag, body))
 	}
 	return resp
 }

@@ -33,6 +33,8 @@ type Kind struct {
 // Kinds lists the kinds of calls: admin requests, and the unary methods in tikvpb.proto.
 var Kinds = listKinds()
 
+// listKinds derives Kinds from the service's descriptor, so that a method that is added to the
+// .proto file needs no registration.
 func listKinds() []Kind {
 	typeOf := func(d protoreflect.MessageDescriptor) protoreflect.MessageType {
 		t, err := protoregistry.GlobalTypes.FindMessageByName(d.FullName())
@@ -49,7 +51,7 @@ func listKinds() []Kind {
 	methods := file.Services().ByName("Tikv").Methods()
 	for i := range methods.Len() {
 		if m := methods.Get(i); !m.IsStreamingClient() {
-			kinds = append(kinds, Kind{string(m.Name()), typeOf(m.Input()), typeOf(m.Output())})
+			kinds = append(kinds, Kind{Method: string(m.Name()), Call: typeOf(m.Input()), Response: typeOf(m.Output())})
 		}
 	}
 	return kinds
@@ -83,9 +85,8 @@ func Reject(call Call, err *errorpb.Error, invalid string) proto.Message {
 	if f := fields.ByName("error"); f != nil && f.Kind() == protoreflect.StringKind {
 		resp.Set(f, protoreflect.ValueOfString(invalid))
 	} else if f := fields.ByName("errors"); f != nil && invalid != "" {
-		resp.Mutable(f).List().Append(protoreflect.ValueOfMessage((&kvrpcpb.KeyError{
-			Abort: Refused + invalid,
-		}).ProtoReflect()))
+		refusal := &kvrpcpb.KeyError{Abort: Refused + invalid}
+		resp.Mutable(f).List().Append(protoreflect.ValueOfMessage(refusal.ProtoReflect()))
 	} else if invalid != "" {
 		err = region.Invalid(call.GetContext().GetRegionId(), invalid)
 	}
@@ -95,13 +96,14 @@ func Reject(call Call, err *errorpb.Error, invalid string) proto.Message {
 	return resp.Interface()
 }
 
-// RejectRequest is like Reject, but for a call in its envelope. It accepts any request, even an empty
-// one.
+// RejectRequest is like Reject, but for a call in its envelope. It accepts any request, even an
+// empty one.
 func RejectRequest(req *ordealpb.Request, err *errorpb.Error, invalid string) *ordealpb.Response {
 	switch b := req.GetBody().(type) {
 	case nil:
 		return &ordealpb.Response{Error: invalid}
 	case *ordealpb.Request_Scan, *ordealpb.Request_BatchGet:
+		// These responses have no error field, so the envelope carries the reason.
 		return Wrap(&ordealpb.Response{Error: invalid}, Reject(Inner(req).(Call), err, ""))
 	case *ordealpb.Request_Txn:
 		return Wrap(&ordealpb.Response{}, RejectBatchCall(b.Txn, err, invalid))

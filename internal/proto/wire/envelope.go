@@ -10,8 +10,8 @@ import (
 // An envelope is a message whose only oneof has a field for each kind of request or response:
 // ordealpb.Request and PDRequest, an element of a BatchCommands message, and their responses.
 
-// nestedEnvelopeField is the field of ordealpb.Request and Response that holds transactional calls. Its value is
-// another envelope, an element of BatchCommands.
+// nestedEnvelopeField is the field of ordealpb.Request and Response that holds transactional calls.
+// Its value is another envelope, an element of BatchCommands.
 const nestedEnvelopeField = "txn"
 
 // Inner returns the message in an envelope, or nil if the envelope is empty or the kind is unknown.

@@ -31,7 +31,8 @@ func (f *Finder) Leader() world.Addr { return f.members[f.leaderIndex] }
 // Members returns the members that can be the leader, in the order in which they are tried.
 func (f *Finder) Members() []world.Addr { return f.members }
 
-// LatestMembers returns the newest member list from any response, or nil if the membership never changed.
+// LatestMembers returns the newest member list from any response, or nil if the membership never
+// changed.
 func (f *Finder) LatestMembers() *ordealpb.PDMembers { return f.latest }
 
 // SetMembers replaces the members. The presumed leader is kept if it is still a member.
@@ -39,8 +40,8 @@ func (f *Finder) SetMembers(members []world.Addr) {
 	f.leaderIndex, f.members = max(0, slices.Index(members, f.Leader())), members
 }
 
-// UpdateMembers adopts the member list from a response if it is newer, and reports whether it was. Learners
-// are skipped, since they cannot be the leader.
+// UpdateMembers adopts the member list from a response if it is newer, and reports whether it was.
+// Learners are skipped, since they cannot be the leader.
 func (f *Finder) UpdateMembers(list *ordealpb.PDMembers) bool {
 	if list.GetVersion() <= f.latest.GetVersion() {
 		return false

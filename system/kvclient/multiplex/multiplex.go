@@ -14,8 +14,8 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// IsUnary reports whether a call needs its own gRPC call instead of the shared stream. BatchCommands
-// has no compare-and-swap, and large messages would delay subsequent calls.
+// IsUnary reports whether a call needs its own gRPC call instead of the shared stream.
+// BatchCommands has no compare-and-swap, and large messages would delay subsequent calls.
 func IsUnary(call wire.Call) bool {
 	switch call.(type) {
 	case *kvrpcpb.RawCASRequest, *kvrpcpb.RawScanRequest, *kvrpcpb.RawDeleteRangeRequest,

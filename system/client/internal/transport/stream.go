@@ -110,8 +110,8 @@ func (s *stream) isEnded() bool {
 func (s *stream) run(conn *grpc.ClientConn) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	rpc, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, "/tikvpb.Tikv/BatchCommands",
-		grpc.ForceCodec(encodedCodec{}))
+	rpc, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true},
+		"/tikvpb.Tikv/BatchCommands", grpc.ForceCodec(encodedCodec{}))
 	if err != nil {
 		s.end(err)
 		close(s.opened)
