@@ -8,7 +8,9 @@ import "go.etcd.io/raft/v3/raftpb"
 type entryCache struct {
 	entries []*raftpb.Entry
 	// bytes is the encoded size of entries.
-	bytes, maxBytes uint64
+	bytes uint64
+	// maxBytes is Config.CacheBytes.
+	maxBytes uint64
 	// stable is the index up to which entries are durable, and so can be read from the disk.
 	stable uint64
 	// idleTicks counts the ticks since the last append.
