@@ -7,8 +7,8 @@ import (
 	"ordeal/world"
 )
 
-// stoppingActor wraps a store or a PD member, and turns its panic at an incompatible version into an
-// error. Other panics continue.
+// stoppingActor wraps a store or a PD member, and turns its panic at an incompatible version into
+// an error. Other panics continue.
 type stoppingActor struct {
 	world.Actor
 	// onStop receives the error.

@@ -18,14 +18,20 @@ import (
 type CreateFunc[C, A any] = func(C, world.Env, *engine.Engine) (A, error)
 
 // NewPDNode returns the node of one member of PD.
-func NewPDNode[A world.Actor](c Config, id world.NodeID, disk engine.Disk, create CreateFunc[pd.Config, A]) world.Node {
+// Each start of the node opens the disk and calls create.
+func NewPDNode[A world.Actor](
+	c Config, id world.NodeID, disk engine.Disk, create CreateFunc[pd.Config, A],
+) world.Node {
 	config := func() pd.Config { return c.pdConfig(id) }
 	boot := bootActor(c, PDName(id), disk, config, create)
 	return world.Node{ID: id, Name: PDName(id), Disk: disk, Actors: 1, Boot: boot}
 }
 
 // NewStoreNode returns the node of one store.
-func NewStoreNode[A world.Actor](c Config, id world.NodeID, disk engine.Disk, create CreateFunc[store.Config, A]) world.Node {
+// Each start of the node opens the disk and calls create.
+func NewStoreNode[A world.Actor](
+	c Config, id world.NodeID, disk engine.Disk, create CreateFunc[store.Config, A],
+) world.Node {
 	config := func() store.Config { return c.storeConfig(id) }
 	boot := bootActor(c, fmt.Sprintf("store %d", id), disk, config, create)
 	return world.Node{ID: id, Name: view.StoreName(id), Disk: disk, Actors: 1, Boot: boot}
@@ -77,7 +83,9 @@ func nodesFrom(first world.NodeID, n int) []world.NodeID {
 
 // TargetNodes describes the given stores, the PD members and the clients for a nemesis.
 func (c Config) TargetNodes(stores []world.NodeID) []nemesis.Node {
-	all := xslices.Map(stores, func(n world.NodeID) nemesis.Node { return nemesis.Node{ID: n, Name: view.StoreName(n)} })
+	all := xslices.Map(stores, func(n world.NodeID) nemesis.Node {
+		return nemesis.Node{ID: n, Name: view.StoreName(n)}
+	})
 	for _, n := range c.PDIDs() {
 		all = append(all, nemesis.Node{ID: n, Name: PDName(n), Role: nemesis.RolePD})
 	}

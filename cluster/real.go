@@ -57,10 +57,12 @@ func NewReal(cfg Config, dir string) (*Real, error) {
 	c := &Real{Remote: newRemote(cfg, w, w.Up)}
 	var nodes []world.Node
 	for _, id := range cfg.PDIDs() {
-		nodes = append(nodes, NewPDNode(cfg, id, engine.NewDirDisk(filepath.Join(dir, PDName(id))), pd.New))
+		disk := engine.NewDirDisk(filepath.Join(dir, PDName(id)))
+		nodes = append(nodes, NewPDNode(cfg, id, disk, pd.New))
 	}
 	for _, id := range cfg.StoreIDs() {
-		nodes = append(nodes, NewStoreNode(cfg, id, engine.NewDirDisk(filepath.Join(dir, view.StoreName(id))), store.New))
+		disk := engine.NewDirDisk(filepath.Join(dir, view.StoreName(id)))
+		nodes = append(nodes, NewStoreNode(cfg, id, disk, store.New))
 	}
 	for _, n := range nodes {
 		if err := c.World.AddNode(n); err != nil {

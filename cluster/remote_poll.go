@@ -23,7 +23,8 @@ const statusTimeout = 300 * time.Millisecond
 // poll fetches the regions from PD and then queries each peer for its state. If PD is unreachable,
 // it returns the result of the last poll and an error.
 func (c *Remote) poll(p world.Proc) ([]view.Store, error) {
-	regions, err := []*pdpb.Region(nil), errors.New("PD is down")
+	var regions []*pdpb.Region
+	err := errors.New("PD is down")
 	if slices.ContainsFunc(c.cfg.PDIDs(), c.isUp) {
 		regions, err = c.AdminClient(p).Regions()
 	}

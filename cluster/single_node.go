@@ -17,17 +17,20 @@ const EngineDir = "data"
 // SingleNode is one node of a cluster whose other nodes run in other processes. To stop it, shut
 // down its World.
 type SingleNode struct {
+	// World runs the node and its connections.
 	World *real.World
 	// Disk holds the node's data.
-	Disk  *engine.DirDisk
+	Disk *engine.DirDisk
+	// store is the node's current incarnation if the node is a store, and nil otherwise.
 	store *store.Store
-	pd    *pd.Member
+	// pd is the same for a PD member.
+	pd *pd.Member
 	// inspections carries functions to run between two steps of the node.
 	inspections chan func()
 }
 
-// inspectableActor wraps an actor so that it can be inspected. It also passes the cluster ID to the world
-// before the step's messages are sent.
+// inspectableActor wraps an actor so that it can be inspected. It also passes the cluster ID to the
+// world before the step's messages are sent.
 type inspectableActor struct {
 	world.Actor
 	node *SingleNode
@@ -62,8 +65,10 @@ func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (
 
 // inspectable wraps create so that it saves the actor in a field of sn and makes it inspectable.
 func inspectable[C any, A world.Actor](sn *SingleNode, field *A, create CreateFunc[C, A]) CreateFunc[C, world.Actor] {
-	return func(cfg C, env world.Env, eng *engine.Engine) (_ world.Actor, err error) {
-		if *field, err = create(cfg, env, eng); err != nil {
+	return func(cfg C, env world.Env, eng *engine.Engine) (world.Actor, error) {
+		actor, err := create(cfg, env, eng)
+		*field = actor
+		if err != nil {
 			return nil, err
 		}
 		sn.World.SetClusterID(sn.clusterID())

@@ -39,7 +39,8 @@ type KV struct {
 	onStats func(kvclient.OpStats)
 }
 
-// NewKV returns a KV that uses c. If onStats is not nil, it receives the statistics of each operation.
+// NewKV returns a KV that uses c. If onStats is not nil, it receives the statistics of each
+// operation.
 func NewKV(c *kvclient.Client, onStats func(kvclient.OpStats)) *KV {
 	return &KV{c: c, onStats: onStats}
 }
@@ -140,13 +141,17 @@ func (k *KV) DeleteRange(_ context.Context, start, end string) (string, error) {
 // BatchGet implements workloads.Batches.
 func (k *KV) BatchGet(_ context.Context, keys []string) ([]workloads.Value, error) {
 	values, positions, err := k.c.BatchGet(toBytes(keys))
-	seen := xslices.Map(values, func(v kvclient.Value) workloads.Value { return workloads.Value{Found: v.Found, Value: string(v.Value)} })
+	seen := xslices.Map(values, func(v kvclient.Value) workloads.Value {
+		return workloads.Value{Found: v.Found, Value: string(v.Value)}
+	})
 	return seen, k.recordResponse(err, positions...)
 }
 
 // BatchPut implements workloads.Batches.
 func (k *KV) BatchPut(_ context.Context, pairs []checker.KV) error {
-	raw := xslices.Map(pairs, func(p checker.KV) *kvrpcpb.KvPair { return &kvrpcpb.KvPair{Key: []byte(p.Key), Value: []byte(p.Value)} })
+	raw := xslices.Map(pairs, func(p checker.KV) *kvrpcpb.KvPair {
+		return &kvrpcpb.KvPair{Key: []byte(p.Key), Value: []byte(p.Value)}
+	})
 	w, err := k.c.BatchPut(raw)
 	return k.recordResponse(err, w)
 }

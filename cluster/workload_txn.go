@@ -40,16 +40,19 @@ const (
 	// A client crashes before a call with probability 1/crashEvery.
 	crashEvery = 200
 	// One transaction in fragileEvery exercises recovery: it crashes with probability
-	// 1/fragileCrashEvery, and its locks expire at once. Half of those also make some stores decline to
-	// choose a commit timestamp.
-	fragileEvery, fragileCrashEvery = 4, 10
+	// 1/fragileCrashEvery, and its locks expire at once. Half of those also make some stores
+	// decline to choose a commit timestamp.
+	fragileEvery = 4
+	// fragileCrashEvery replaces crashEvery in such a transaction.
+	fragileCrashEvery = 10
 	// A write transaction locks its keys before reading them with probability 1/pessimisticEvery.
 	pessimisticEvery = 3
 	// A read uses a scan with probability 1/scansEvery.
 	scansEvery = 4
 	// A client that may crash reads back a write with probability 1/readBackEvery.
 	readBackEvery = 32
-	// A transaction releases its locks together with earlier ones with probability 1/sharedReleaseEvery.
+	// A transaction releases its locks together with earlier ones with probability
+	// 1/sharedReleaseEvery.
 	sharedReleaseEvery = 4
 	// releaseTimeout bounds the time that a committed transaction spends on its remaining locks.
 	releaseTimeout = time.Second
@@ -106,9 +109,9 @@ func (k *TxnKV) release(t *kvclient.Txn) {
 	t.Release(releaseTimeout)
 }
 
-// readBack reads a key at the maximum timestamp while a committed write may still be locked, and panics
-// if it gets the value that the write has replaced. The history cannot hold such a read, because it is
-// ordered only with the writes of its own key.
+// readBack reads a key at the maximum timestamp while a committed write may still be locked, and
+// panics if it gets the value that the write has replaced. The history cannot hold such a read,
+// because it is ordered only with the writes of its own key.
 func (k *TxnKV) readBack(write *kvrpcpb.Mutation, old workloads.Value) {
 	got, err := k.c.Latest().Get(write.Key)
 	if err == nil && old.Found && string(got[0].Value) == old.Value && old.Value != string(write.Value) {
@@ -116,6 +119,7 @@ func (k *TxnKV) readBack(write *kvrpcpb.Mutation, old workloads.Value) {
 	}
 }
 
+// begin starts a transaction with a random lock TTL and commit protocol.
 func (k *TxnKV) begin() (*kvclient.Txn, error) {
 	odds := crashEvery
 	opts := kvclient.TxnOptions{
@@ -123,7 +127,8 @@ func (k *TxnKV) begin() (*kvclient.Txn, error) {
 		Crash: func() bool { return k.mayCrash && k.rand.IntN(odds) == 0 },
 	}
 	if k.mayCrash && k.rand.IntN(fragileEvery) == 0 {
-		odds, opts.LockTTL = fragileCrashEvery, time.Millisecond
+		odds = fragileCrashEvery
+		opts.LockTTL = time.Millisecond
 		if k.rand.IntN(2) == 1 {
 			opts.CommitAheadMax = -time.Hour
 		}
@@ -184,6 +189,7 @@ func (k *TxnKV) Delete(_ context.Context, key string) error {
 }
 
 // CompareAndSwap implements workloads.KV.
+// It always fails, because workloads of a transactional cluster use Transact instead.
 func (k *TxnKV) CompareAndSwap(context.Context, string, workloads.Value, string) (workloads.Swap, error) {
 	return workloads.Swap{}, workloads.NoEffect(errors.ErrUnsupported)
 }

@@ -56,7 +56,8 @@ func activeStores(m *pd.Member) []core.StoreInfo {
 	return slices.DeleteFunc(m.Stores(), func(s core.StoreInfo) bool { return s.State > core.StoreDown })
 }
 
-// canMovePeer reports whether a peer could move from hi to lo without reducing its region's isolation.
+// canMovePeer reports whether a peer could move from hi to lo without reducing its region's
+// isolation.
 func canMovePeer(m *pd.Member, stores []core.StoreInfo, hi, lo *core.StoreInfo, labels []string) bool {
 	return slices.ContainsFunc(m.Regions(), func(r *core.RegionInfo) bool {
 		p := region.FindPeer(r.Region, hi.ID())

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"ordeal/internal/event"
 	"ordeal/nemesis"
 	"ordeal/world"
 )
@@ -8,6 +9,7 @@ import (
 // A simulated cluster has every nemesis capability except nemesis.Leaders, because its leaders are
 // per region.
 var (
+	_ event.View               = (*Sim)(nil)
 	_ nemesis.Target           = (*Sim)(nil)
 	_ nemesis.Links            = (*Sim)(nil)
 	_ nemesis.LinkQuality      = (*Sim)(nil)

@@ -15,21 +15,32 @@ import (
 // States returns the coverage states that a run of a cluster can reach.
 func States() []coverage.State { return slices.Concat(store.States(), pd.States) }
 
+// conditions is the component of [Sim] that lets faults wait for a coverage state or a failpoint.
+type conditions struct {
+	sim *Sim
+	// waiters holds the conditions that faults are waiting for, in the order in which they are
+	// notified.
+	waiters []*conditionWaiter
+}
+
 // conditionWaiter is a condition that a fault is waiting for.
 type conditionWaiter struct {
-	cond    nemesis.Condition
-	region  uint64 // 0 matches any region
+	// cond is the coverage state or failpoint to wait for.
+	cond nemesis.Condition
+	// region restricts the wait to one region. Zero matches any region.
+	region uint64
+	// onMatch is called at most once, in a proc of its own.
 	onMatch func(world.Proc, nemesis.Match)
 }
 
 // States implements nemesis.StateWatch.
-func (c *Sim) States() []string {
+func (cs *conditions) States() []string {
 	return xslices.Map(States(), func(s coverage.State) string { return s.Name })
 }
 
 // Await implements nemesis.StateWatch. States are observed in the middle of a scheduler step. The
 // callback runs in a new proc right after that step, before any event that the step caused.
-func (c *Sim) Await(
+func (cs *conditions) Await(
 	cond nemesis.Condition, region uint64, then func(world.Proc, nemesis.Match),
 ) (cancel func(), err error) {
 	if cond.AtFailpoint {
@@ -38,23 +49,25 @@ func (c *Sim) Await(
 		}
 	}
 	w := &conditionWaiter{cond: cond, region: region, onMatch: then}
-	c.waiters = append(c.waiters, w)
-	return func() { c.removeWaiter(w) }, nil
+	cs.waiters = append(cs.waiters, w)
+	return func() { cs.removeWaiter(w) }, nil
 }
 
-func (c *Sim) removeWaiter(w *conditionWaiter) {
-	c.waiters = slices.DeleteFunc(c.waiters, func(x *conditionWaiter) bool { return x == w })
+func (cs *conditions) removeWaiter(w *conditionWaiter) {
+	cs.waiters = slices.DeleteFunc(cs.waiters, func(x *conditionWaiter) bool { return x == w })
 }
 
 // notifyWaiters notifies the waiters of a condition that it holds.
-func (c *Sim) notifyWaiters(cond nemesis.Condition, seen nemesis.Match) {
-	for _, w := range slices.Clone(c.waiters) {
-		if w.cond.AtFailpoint != cond.AtFailpoint || w.cond.State != cond.State || (w.region != 0 && w.region != seen.Region) {
+func (cs *conditions) notifyWaiters(cond nemesis.Condition, seen nemesis.Match) {
+	for _, w := range slices.Clone(cs.waiters) {
+		sameState := w.cond.AtFailpoint == cond.AtFailpoint && w.cond.State == cond.State
+		sameRegion := w.region == 0 || w.region == seen.Region
+		if !sameState || !sameRegion {
 			continue
 		}
-		c.removeWaiter(w)
-		c.World.RunAfterStep(func() {
-			c.World.Go(cluster.NemesisNode, "when", func(p world.Proc) { w.onMatch(p, seen) })
+		cs.removeWaiter(w)
+		cs.sim.World.RunAfterStep(func() {
+			cs.sim.World.Go(cluster.NemesisNode, "when", func(p world.Proc) { w.onMatch(p, seen) })
 		})
 	}
 }

@@ -2,14 +2,12 @@ package sim
 
 import (
 	"fmt"
-	"slices"
 
 	"ordeal/internal/engine"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
-	"ordeal/pd"
 	"ordeal/system/mvcc"
 	"ordeal/world"
 )
@@ -26,35 +24,18 @@ func (c *Sim) FailStore(n world.NodeID) error {
 	return nil
 }
 
-// ReviveStore starts a store after FailStore, as if its machine had unexpectedly returned. The store
-// still counts as lost. It returns the store's error if the store refuses to start.
+// ReviveStore starts a store after FailStore, as if its machine had unexpectedly returned. The
+// store still counts as lost. It returns the store's error if the store refuses to start.
 func (c *Sim) ReviveStore(n world.NodeID) error { return c.World.Restart(n) }
 
 // KnowsRemoval reports whether a running store has learned that it was removed as failed.
 func (c *Sim) KnowsRemoval(n world.NodeID) bool { return c.store(n).store.Removed() }
 
-// LosePD powers off all PD members and wipes their disks, except for the member spared, which may be
-// 0. Once restarted, the wiped members rebuild PD. The spared member keeps its data and its settings.
-func (c *Sim) LosePD(spared world.NodeID) error {
-	c.pdRebuild = pd.NextRebuild(c.PD().ClusterID(), c.PD().Members().GetVersion())
-	c.rebuiltPDs = slices.DeleteFunc(slices.Clone(c.PDs()), func(n world.NodeID) bool { return n == spared })
-	for _, n := range c.rebuiltPDs {
-		delete(c.fencedPDs, n)
-		if err := c.wipe(n); err != nil {
-			return err
-		}
-	}
-	if spared == 0 {
-		return nil
-	}
-	_, err := c.Crash(spared)
-	return err
-}
-
 // FindKey returns the replica on a running store that holds a user key, if the store has applied a
 // write that created the key. In a transactional cluster, that write is the commit.
 func (c *Sim) FindKey(n world.NodeID, key []byte) (holder event.Peer, found bool) {
-	s, record := c.store(n), c.Boundary(key)
+	s := c.store(n)
+	record := c.Boundary(key)
 	if c.cfg.Store.Txn {
 		record = mvcc.StateKey(key)
 	}

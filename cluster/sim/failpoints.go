@@ -14,23 +14,31 @@ import (
 // failpoint is therefore enabled when a simulation first needs it, and is never disabled. Each
 // simulation decides in onFailpoint whether the failpoint affects one of its own stores.
 
-// failpointState tracks the armed and the triggered failpoints.
-type failpointState struct {
-	armed     []armedFailpoint
+// failpoints is the component of [Sim] that decides what happens when a store reaches a failpoint.
+type failpoints struct {
+	sim *Sim
+	// armed holds at most one action per failpoint. A crash or a delay disarms its failpoint, and
+	// an error does not.
+	armed []armedFailpoint
+	// triggered lists the failpoints that have taken effect since the last Disarm.
 	triggered []string
-	// refuseSnapshot, if not nil, reports whether snapshot generation should fail now, independently of the
-	// armed failpoints.
+	// refuseSnapshot, if not nil, reports whether snapshot generation should fail now,
+	// independently of the armed failpoints.
 	refuseSnapshot func(on world.NodeID, region uint64) bool
 }
 
+// armedFailpoint is the action that awaits a store at a failpoint.
 type armedFailpoint struct {
+	// point is the name of the failpoint.
 	point string
-	node  world.NodeID
-	act   nemesis.Act
+	// node is the affected store, or nemesis.AnyNode.
+	node world.NodeID
+	// act is a crash, a delay or an error.
+	act nemesis.Act
 }
 
 // Failpoints implements nemesis.FailpointControl.
-func (c *Sim) Failpoints() []string { return Failpoints() }
+func (fp *failpoints) Failpoints() []string { return Failpoints() }
 
 // Failpoints returns the sorted names of the store's failpoints, which exclude planted bugs.
 func Failpoints() []string {
@@ -43,22 +51,24 @@ const snapshotFailpoint = "errorBuildSnapshot"
 
 // RefuseSnapshots installs a hook that makes snapshot generation fail whenever the hook returns
 // true; the leader retries later. The hook is unaffected by Arm and Disarm.
-func (c *Sim) RefuseSnapshots(refuse func(on world.NodeID, region uint64) bool) error {
-	c.failpoints.refuseSnapshot = refuse
+func (fp *failpoints) RefuseSnapshots(refuse func(on world.NodeID, region uint64) bool) error {
+	fp.refuseSnapshot = refuse
 	return enableFailpoint(snapshotFailpoint)
 }
 
 // Arm implements nemesis.FailpointControl. A failpoint has one action at a time: a later call
 // replaces the earlier action.
-func (c *Sim) Arm(point string, n world.NodeID, act nemesis.Act) error {
+func (fp *failpoints) Arm(point string, n world.NodeID, act nemesis.Act) error {
 	if err := enableFailpoint(point); err != nil {
 		return err
 	}
-	c.failpoints.armed = slices.DeleteFunc(c.failpoints.armed, func(a armedFailpoint) bool { return a.point == point })
-	c.failpoints.armed = append(c.failpoints.armed, armedFailpoint{point, n, act})
+	fp.armed = slices.DeleteFunc(fp.armed, func(a armedFailpoint) bool { return a.point == point })
+	fp.armed = append(fp.armed, armedFailpoint{point: point, node: n, act: act})
 	return nil
 }
 
+// enableFailpoint makes every store in the process call its onFailpoint at the point. It fails if
+// the build has no such failpoint.
 func enableFailpoint(point string) error {
 	if err := gofail.Enable(point, "return"); err != nil {
 		return fmt.Errorf("enable failpoint %s: %w", point, err)
@@ -67,31 +77,32 @@ func enableFailpoint(point string) error {
 }
 
 // Disarm implements nemesis.FailpointControl.
-func (c *Sim) Disarm() []string {
-	hit := c.failpoints.triggered
-	c.failpoints.triggered, c.failpoints.armed = nil, nil
+func (fp *failpoints) Disarm() []string {
+	hit := fp.triggered
+	fp.triggered = nil
+	fp.armed = nil
 	return hit
 }
 
-// onFailpoint is called when a store reaches an enabled failpoint, and reports whether the operation
-// should fail. It may also crash or stall the store.
-func (c *Sim) onFailpoint(n world.NodeID, point string, region uint64) (fail bool) {
-	c.notifyWaiters(nemesis.Condition{State: point, AtFailpoint: true}, nemesis.Match{Store: n, Region: region})
-	i := slices.IndexFunc(c.failpoints.armed, func(a armedFailpoint) bool {
+// onFailpoint is called when a store reaches an enabled failpoint, and reports whether the
+// operation should fail. It may also crash or stall the store.
+func (fp *failpoints) onFailpoint(n world.NodeID, point string, region uint64) (fail bool) {
+	fp.sim.notifyWaiters(nemesis.Condition{State: point, AtFailpoint: true}, nemesis.Match{Store: n, Region: region})
+	i := slices.IndexFunc(fp.armed, func(a armedFailpoint) bool {
 		return a.point == point && (a.node == nemesis.AnyNode || a.node == n)
 	})
 	if i < 0 {
-		return point == snapshotFailpoint && c.failpoints.refuseSnapshot != nil && c.failpoints.refuseSnapshot(n, region)
+		return point == snapshotFailpoint && fp.refuseSnapshot != nil && fp.refuseSnapshot(n, region)
 	}
-	switch act := c.failpoints.armed[i].act; act.Kind {
+	switch act := fp.armed[i].act; act.Kind {
 	case nemesis.ActCrash:
-		panic(world.Crash{Node: n, Point: point}) // onCrash does the rest
+		panic(world.Crash{Node: n, Point: point}) // Sim.onCrash does the rest
 	case nemesis.ActDelay:
-		c.World.Stall(n, act.By)
-		c.markTriggered(point)
+		fp.sim.World.Stall(n, act.By)
+		fp.markTriggered(point)
 	case nemesis.ActError:
-		if !slices.Contains(c.failpoints.triggered, point) {
-			c.failpoints.triggered = append(c.failpoints.triggered, point)
+		if !slices.Contains(fp.triggered, point) {
+			fp.triggered = append(fp.triggered, point)
 		}
 		return true
 	}
@@ -99,27 +110,22 @@ func (c *Sim) onFailpoint(n world.NodeID, point string, region uint64) (fail boo
 }
 
 // hasErrorFailpoint reports whether a failpoint is armed to return errors on store n.
-func (c *Sim) hasErrorFailpoint(n world.NodeID) bool {
-	return slices.ContainsFunc(c.failpoints.armed, func(a armedFailpoint) bool {
+func (fp *failpoints) hasErrorFailpoint(n world.NodeID) bool {
+	return slices.ContainsFunc(fp.armed, func(a armedFailpoint) bool {
 		return a.act.Kind == nemesis.ActError && (a.node == nemesis.AnyNode || a.node == n)
 	})
 }
 
 // markTriggered records that a one-shot failpoint has triggered, and disarms it.
-func (c *Sim) markTriggered(point string) {
-	c.failpoints.triggered = append(c.failpoints.triggered, point)
-	c.failpoints.armed = slices.DeleteFunc(c.failpoints.armed, func(a armedFailpoint) bool { return a.point == point })
+func (fp *failpoints) markTriggered(point string) {
+	fp.triggered = append(fp.triggered, point)
+	fp.armed = slices.DeleteFunc(fp.armed, func(a armedFailpoint) bool { return a.point == point })
 }
 
-// onCrash is called when a failpoint or a disk failure has brought a node down.
-func (c *Sim) onCrash(n world.NodeID, crash *world.Crash) {
-	if slices.ContainsFunc(c.failpoints.armed, func(a armedFailpoint) bool { return a.point == crash.Point }) {
-		c.markTriggered(crash.Point) // a failpoint, not a disk failure
-	}
-	if s := c.store(n); s != nil {
-		s.downSince = c.World.Now()
-		if s.store != nil { // nil during the first start
-			s.lastPeers = s.store.Peers()
-		}
+// recordCrashPoint disarms the failpoint at which a node has crashed. It ignores points that are
+// not armed, such as those of disk failures.
+func (fp *failpoints) recordCrashPoint(point string) {
+	if slices.ContainsFunc(fp.armed, func(a armedFailpoint) bool { return a.point == point }) {
+		fp.markTriggered(point)
 	}
 }

@@ -37,25 +37,35 @@ func (c *Sim) ClientWith(caller kvclient.Caller, opts kvclient.Options, habits H
 type habitCaller struct {
 	kvclient.Caller
 	Habits
-	admin  *admin.Admin
+	admin *admin.Admin
+	// client is the client that makes its calls through this caller.
 	client *kvclient.Client
 }
 
 // CallStore implements kvclient.Caller.
 func (h *habitCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
-	if h.Cold != nil && slices.ContainsFunc(keysOfCall(call), func(key []byte) bool { return h.Cold(h.admin.Boundary(key)) }) {
+	isCold := func(key []byte) bool { return h.Cold(h.admin.Boundary(key)) }
+	if h.Cold != nil && slices.ContainsFunc(keysOfCall(call), isCold) {
 		resp := multiplex.Result(call, wire.KindOf(call).Response.New().Interface())
 		resp.Error = "not sent: the test keeps this key range cold"
 		return resp, nil
 	}
-	return withDeadline(h, timeout, func(d time.Duration) (*ordealpb.Response, error) { return h.Caller.CallStore(to, call, d) })
+	return withDeadline(h, timeout, func(d time.Duration) (*ordealpb.Response, error) {
+		return h.Caller.CallStore(to, call, d)
+	})
 }
 
 // CallPD implements kvclient.Caller.
-func (h *habitCaller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
-	return withDeadline(h, timeout, func(d time.Duration) (*ordealpb.PDResponse, error) { return h.Caller.CallPD(to, req, d) })
+func (h *habitCaller) CallPD(
+	to world.Addr, req *ordealpb.PDRequest, timeout time.Duration,
+) (*ordealpb.PDResponse, error) {
+	return withDeadline(h, timeout, func(d time.Duration) (*ordealpb.PDResponse, error) {
+		return h.Caller.CallPD(to, req, d)
+	})
 }
 
+// withDeadline makes a call with the timeout that h.Deadline chooses, and abandons the client's
+// operation if that is asked for and the call times out.
 func withDeadline[R any](h *habitCaller, timeout time.Duration, call func(time.Duration) (R, error)) (R, error) {
 	abandon := false
 	if h.Deadline != nil {

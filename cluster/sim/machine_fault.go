@@ -10,133 +10,167 @@ import (
 	"ordeal/world"
 )
 
+// machineFaults is the component of [Sim] that injects pauses and faults of disks, clocks and
+// links. It records when they are active, because invariants about progress hold only on healthy
+// machines.
+type machineFaults struct {
+	sim *Sim
+	// faults holds the faults of individual machines, and their union under the key wholeCluster.
+	faults map[world.NodeID]faultState
+	// resumedAt is when nodes were last resumed.
+	resumedAt world.Time
+	// linksHealthyFrom is when the effects of past link faults end.
+	linksHealthyFrom world.Time
+}
+
 // machines returns all nodes that have their own power and disk: stores and PD members. It includes
 // removed PD members, which keep running and may still have active faults.
-func (c *Sim) machines() []world.NodeID { return slices.Concat(c.Stores(), c.PDs(), c.retired) }
+func (mf *machineFaults) machines() []world.NodeID {
+	return slices.Concat(mf.sim.Stores(), mf.sim.pdMachines())
+}
+
+// lastResume returns the time at which paused nodes were last resumed.
+func (mf *machineFaults) lastResume() world.Time { return mf.resumedAt }
 
 // healthyAfter is how long the effects of a fault can last after it has ended.
 const healthyAfter = time.Second
 
 // Healthy reports whether the cluster has been free of pauses, disk faults, degraded links and
 // clock jumps for at least one second.
-func (c *Sim) Healthy() bool { return c.isHealthy(wholeCluster) }
+func (mf *machineFaults) Healthy() bool { return mf.isHealthy(wholeCluster) }
 
 // faultKind is a set of faults that make a cluster unhealthy.
 type faultKind uint8
 
 const (
+	// faultPause is active while a node is paused.
 	faultPause faultKind = 1 << iota
+	// faultLinks is active while links are degraded. Partitions do not count.
 	faultLinks
+	// faultDisk is active while a disk has an injected fault.
 	faultDisk
 )
 
-// faultState holds the active faults of a machine, and the time at which the effects of its past
-// faults end.
+// faultState describes the faults of one machine, or of the whole cluster.
 type faultState struct {
-	active      faultKind
+	// active holds the faults that have not been healed.
+	active faultKind
+	// healthyFrom is when the effects of past faults end.
 	healthyFrom world.Time
 }
 
-// wholeCluster is the key under which Sim.faults holds the faults of all machines and links.
+// wholeCluster is the key of machineFaults.faults that stands for all machines and links.
 const wholeCluster world.NodeID = 0
 
 // beginFault marks a fault as active on machine n and on the cluster.
-func (c *Sim) beginFault(n world.NodeID, t faultKind) {
+func (mf *machineFaults) beginFault(n world.NodeID, t faultKind) {
 	for _, on := range []world.NodeID{n, wholeCluster} {
-		c.faults[on] = faultState{c.faults[on].active | t, c.faults[on].healthyFrom}
+		f := mf.faults[on]
+		f.active |= t
+		mf.faults[on] = f
 	}
 }
 
-func (c *Sim) endFault(t faultKind) {
+// endFault marks a kind of fault as healed on all machines and on the cluster.
+func (mf *machineFaults) endFault(t faultKind) {
 	//tidy:maporder all of them are healed alike
-	for n, f := range c.faults {
+	for n, f := range mf.faults {
 		if f.active&t != 0 {
-			c.faults[n] = faultState{f.active &^ t, c.World.Now().Add(healthyAfter)}
+			mf.faults[n] = faultState{active: f.active &^ t, healthyFrom: mf.sim.World.Now().Add(healthyAfter)}
 		}
 	}
 }
 
 // isHealthy is like Healthy for a single machine.
-func (c *Sim) isHealthy(n world.NodeID) bool {
-	return c.faults[n].active == 0 && c.World.Now() >= c.faults[n].healthyFrom
+func (mf *machineFaults) isHealthy(n world.NodeID) bool {
+	return mf.faults[n].active == 0 && mf.sim.World.Now() >= mf.faults[n].healthyFrom
 }
 
 // Pause implements nemesis.Pauses.
-func (c *Sim) Pause(n world.NodeID) error {
-	c.beginFault(n, faultPause)
-	return c.World.Pause(n)
+func (mf *machineFaults) Pause(n world.NodeID) error {
+	mf.beginFault(n, faultPause)
+	return mf.sim.World.Pause(n)
 }
 
 // Resume implements nemesis.Pauses.
-func (c *Sim) Resume() uint64 {
-	if c.faults[wholeCluster].active&faultPause != 0 {
-		c.resumedAt = c.World.Now()
+func (mf *machineFaults) Resume() uint64 {
+	if mf.faults[wholeCluster].active&faultPause != 0 {
+		mf.resumedAt = mf.sim.World.Now()
 	}
-	c.endFault(faultPause)
-	return uint64(xslices.Sum(c.machines(), c.World.ResumeNode))
+	mf.endFault(faultPause)
+	return uint64(xslices.Sum(mf.machines(), mf.sim.World.ResumeNode))
 }
 
 // InjectDiskFault implements nemesis.Disks.
-func (c *Sim) InjectDiskFault(n world.NodeID, d nemesis.DiskFault) error {
-	c.beginFault(n, faultDisk)
-	disk := c.disk(n)
+func (mf *machineFaults) InjectDiskFault(n world.NodeID, d nemesis.DiskFault) error {
+	mf.beginFault(n, faultDisk)
+	disk := mf.sim.disk(n)
 	if disk == nil {
 		return fmt.Errorf("node %d has no disk", n)
 	}
-	if s := c.store(n); s != nil {
+	if s := mf.sim.store(n); s != nil {
 		s.diskFault = d
 	}
 	disk.InjectFault(d)
-	return c.World.InjectDiskFault(n, d)
+	return mf.sim.World.InjectDiskFault(n, d)
 }
 
 // SupportsStorageFaults implements nemesis.Storage.
-func (c *Sim) SupportsStorageFaults() {}
+func (mf *machineFaults) SupportsStorageFaults() {}
 
 // HealDisks implements nemesis.Disks.
-func (c *Sim) HealDisks() uint64 {
-	c.endFault(faultDisk)
-	for _, s := range c.stores {
+func (mf *machineFaults) HealDisks() uint64 {
+	mf.endFault(faultDisk)
+	for _, s := range mf.sim.allStores() {
 		s.diskFault = nemesis.DiskFault{}
 	}
-	return xslices.Sum(c.machines(), func(n world.NodeID) uint64 { return c.World.HealDisk(n) + c.disk(n).ClearFaults() })
+	return xslices.Sum(mf.machines(), func(n world.NodeID) uint64 {
+		return mf.sim.World.HealDisk(n) + mf.sim.disk(n).ClearFaults()
+	})
 }
 
 // JumpClock implements nemesis.Clocks.
-func (c *Sim) JumpClock(n world.NodeID, by time.Duration) error {
+func (mf *machineFaults) JumpClock(n world.NodeID, by time.Duration) error {
 	for _, on := range []world.NodeID{n, wholeCluster} {
-		c.faults[on] = faultState{c.faults[on].active, c.World.Now().Add(healthyAfter)}
+		f := mf.faults[on]
+		f.healthyFrom = mf.sim.World.Now().Add(healthyAfter)
+		mf.faults[on] = f
 	}
-	return c.World.JumpClock(n, by)
+	return mf.sim.World.JumpClock(n, by)
 }
 
 // DegradeLinks implements nemesis.LinkQuality.
-func (c *Sim) DegradeLinks(family string, n world.NodeID, f nemesis.LinkFault) error {
-	c.beginFault(wholeCluster, faultLinks)
-	return c.World.DegradeLinks(family, n, f)
+func (mf *machineFaults) DegradeLinks(family string, n world.NodeID, f nemesis.LinkFault) error {
+	mf.beginFault(wholeCluster, faultLinks)
+	return mf.sim.World.DegradeLinks(family, n, f)
 }
 
 // RestoreLinks implements nemesis.LinkQuality.
-func (c *Sim) RestoreLinks(family string) nemesis.LinkEffects {
-	done := c.World.RestoreLinks(family)
-	if !c.World.LinksDegraded() {
-		c.endFault(faultLinks)
-		c.linksHealthyFrom = c.faults[wholeCluster].healthyFrom
+func (mf *machineFaults) RestoreLinks(family string) nemesis.LinkEffects {
+	done := mf.sim.World.RestoreLinks(family)
+	if !mf.sim.World.LinksDegraded() {
+		mf.endFault(faultLinks)
+		mf.linksHealthyFrom = mf.faults[wholeCluster].healthyFrom
 	}
 	return done
 }
 
 // Tamper implements nemesis.PDFaults.
-func (c *Sim) Tamper(f nemesis.LinkFault) {
-	for _, n := range c.PDs() {
-		c.World.Tamper(n, f)
+func (mf *machineFaults) Tamper(f nemesis.LinkFault) {
+	for _, n := range mf.sim.PDs() {
+		mf.sim.World.Tamper(n, f)
 	}
 }
 
 // EndTamper implements nemesis.PDFaults.
-func (c *Sim) EndTamper() (done nemesis.LinkEffects) {
-	for _, n := range c.PDs() {
-		done.Add(c.World.EndTamper(n))
+func (mf *machineFaults) EndTamper() (done nemesis.LinkEffects) {
+	for _, n := range mf.sim.PDs() {
+		done.Add(mf.sim.World.EndTamper(n))
 	}
 	return done
+}
+
+// LinksHealthy implements event.View.
+func (mf *machineFaults) LinksHealthy() bool {
+	return mf.faults[wholeCluster].active&faultLinks == 0 && mf.sim.World.Now() >= mf.linksHealthyFrom
 }

@@ -9,73 +9,93 @@ import (
 	"ordeal/world"
 )
 
+// messageHolds is the component of [Sim] that holds back chosen messages between stores, to deliver
+// them later.
+type messageHolds struct {
+	sim *Sim
+	// holds lists the active holds. Each sees only the messages that the earlier ones let pass.
+	holds []*messageHold
+}
+
 // messageHold is an active message hold and the packets that it has caught.
 type messageHold struct {
+	// spec selects the messages. A hold on a snapshot learns its store from the first snapshot
+	// seen.
 	spec nemesis.MessageSelector
 	// stream identifies the first snapshot seen.
-	stream  uint64
+	stream uint64
+	// packets holds the caught packets, in the order in which they were sent.
 	packets []heldPacket
 }
 
 // heldPacket is a packet that is being held back.
 type heldPacket struct {
-	from, to world.Addr
-	payload  []byte
+	// from is the sender.
+	from world.Addr
+	// to is the receiver.
+	to world.Addr
+	// payload holds only the held messages of the original packet.
+	payload []byte
 }
 
 // HoldMessages implements nemesis.HeldMessages.
-func (c *Sim) HoldMessages(what nemesis.MessageSelector) {
-	c.holds = append(c.holds, &messageHold{spec: what})
-	c.World.SetMessageFilter(c.filterPacket)
+func (mh *messageHolds) HoldMessages(what nemesis.MessageSelector) {
+	mh.holds = append(mh.holds, &messageHold{spec: what})
+	mh.sim.World.SetMessageFilter(mh.filterPacket)
 }
 
 // HeldCount implements nemesis.HeldMessages.
-func (c *Sim) HeldCount() (n uint64, to world.NodeID) {
-	for _, h := range c.holds {
+func (mh *messageHolds) HeldCount() (n uint64, to world.NodeID) {
+	for _, h := range mh.holds {
 		for _, l := range h.packets {
-			n, to = n+1, l.to.Node
+			n++
+			to = l.to.Node
 		}
 	}
 	return n, to
 }
 
 // ReleaseMessages implements nemesis.HeldMessages.
-func (c *Sim) ReleaseMessages() {
-	c.World.SetMessageFilter(nil)
-	for _, h := range c.holds {
+func (mh *messageHolds) ReleaseMessages() {
+	mh.sim.World.SetMessageFilter(nil)
+	for _, h := range mh.holds {
 		for _, l := range h.packets {
-			c.World.Forward(l.from, l.to, l.payload)
+			mh.sim.World.Forward(l.from, l.to, l.payload)
 		}
 	}
-	c.holds = nil
+	mh.holds = nil
 }
 
 // CanDeliver implements event.View. It applies the rules that drop and hold real messages: those of
 // the network and those of filterPacket.
-func (c *Sim) CanDeliver(from, to world.NodeID, m event.Message) bool {
+func (mh *messageHolds) CanDeliver(from, to world.NodeID, m event.Message) bool {
 	blocks := func(h *messageHold) bool { return h.action(from, to, m) != store.FilterPass }
-	return c.World.Delivers(from, to) && !(c.isFilteredLink(from, to) && slices.ContainsFunc(c.holds, blocks))
+	return mh.sim.World.Delivers(from, to) && !(mh.isFilteredLink(from, to) && slices.ContainsFunc(mh.holds, blocks))
 }
 
-// isFilteredLink reports whether holds apply to the link. They apply only between two different stores.
-func (c *Sim) isFilteredLink(from, to world.NodeID) bool {
-	return from != to && c.store(from) != nil && c.store(to) != nil
+// isFilteredLink reports whether holds apply to the link. They apply only between two different
+// stores.
+func (mh *messageHolds) isFilteredLink(from, to world.NodeID) bool {
+	return from != to && mh.sim.store(from) != nil && mh.sim.store(to) != nil
 }
 
 // filterPacket removes the held and dropped messages from a packet. It returns nil if none is left.
-func (c *Sim) filterPacket(from, to world.Addr, payload []byte) []byte {
-	for _, h := range c.holds {
-		if payload == nil || !c.isFilteredLink(from.Node, to.Node) {
+func (mh *messageHolds) filterPacket(from, to world.Addr, payload []byte) []byte {
+	for _, h := range mh.holds {
+		if payload == nil || !mh.isFilteredLink(from.Node, to.Node) {
 			break
 		}
 		sent, kept := store.FilterPacket(payload, func(m event.Message) store.FilterAction {
-			if h.spec.Kind == nemesis.HeldSnapshot && h.stream == 0 && m.Region == h.spec.Region && m.Kind == event.MessageSnapshot {
-				h.stream, h.spec.Store = m.Stream, to.Node
+			awaitsSnapshot := h.spec.Kind == nemesis.HeldSnapshot && h.stream == 0
+			if awaitsSnapshot && m.Region == h.spec.Region && m.Kind == event.MessageSnapshot {
+				h.stream = m.Stream
+				h.spec.Store = to.Node
 			}
 			return h.action(from.Node, to.Node, m)
 		})
-		if payload = sent; kept != nil {
-			h.packets = append(h.packets, heldPacket{from, to, slices.Clip(kept)})
+		payload = sent
+		if kept != nil {
+			h.packets = append(h.packets, heldPacket{from: from, to: to, payload: slices.Clip(kept)})
 		}
 	}
 	return payload

@@ -5,9 +5,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// KindOf returns a hash that classifies a message between nodes, for worldsim.Config.KindOf. The hash
-// depends on which top-level fields are set, and on which fields are set within the nested Raft and
-// PD messages.
+// KindOf returns a hash that classifies a message between nodes, for worldsim.Config.KindOf. The
+// hash depends on which top-level fields are set, and on which fields are set within the nested
+// Raft and PD messages.
 func KindOf(payload []byte) uint64 {
 	// covers StorePacket.raft and StorePacket.pd; other fields with these numbers only add kinds
 	const nestedMax = 2

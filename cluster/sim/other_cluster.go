@@ -19,7 +19,8 @@ const otherClusterOffset = 1 << 20
 // SendAsOtherCluster implements nemesis.OtherClusters. If the messages came from this cluster, each
 // of them would destroy a replica or replace the region in PD.
 func (c *Sim) SendAsOtherCluster(r nemesis.Region) (sent int) {
-	id, ours := c.cfg.Store.ClusterID+1, c.region(r.ID)
+	id := c.cfg.Store.ClusterID + 1
+	ours := c.region(r.ID)
 	theirs := proto.CloneOf(ours)
 	theirs.RegionEpoch.ConfVer += otherClusterOffset
 	theirs.RegionEpoch.Version += otherClusterOffset
@@ -32,18 +33,28 @@ func (c *Sim) SendAsOtherCluster(r nemesis.Region) (sent int) {
 		sent++
 	}
 	for i, p := range ours.GetPeers() {
-		m := &ordealpb.RaftMessage{RegionId: r.ID, RegionEpoch: theirs.GetRegionEpoch(), FromPeer: leader, ToPeer: p, IsTombstone: true}
+		// Half of the peers are told that they were removed. The others receive a message for a
+		// newer peer on their store.
+		m := &ordealpb.RaftMessage{RegionId: r.ID, RegionEpoch: theirs.GetRegionEpoch(), FromPeer: leader}
 		if i%2 == 0 {
-			m.ToPeer, m.IsTombstone, m.Message = theirs.GetPeers()[i], false, wire.Marshal(&raft.Message{})
+			m.ToPeer = theirs.GetPeers()[i]
+			m.Message = wire.Marshal(&raft.Message{})
+		} else {
+			m.ToPeer = p
+			m.IsTombstone = true
 		}
 		if to := world.NodeID(p.GetStoreId()); c.store(to) != nil {
 			send(to, &ordealpb.StorePacket{ClusterId: id, Raft: []*ordealpb.RaftMessage{m}})
 		}
 	}
 	if to := c.PDLeader(); to != 0 {
-		send(to, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_RegionHeartbeat{RegionHeartbeat: &pdpb.RegionHeartbeatRequest{
-			Header: &pdpb.RequestHeader{ClusterId: id}, Region: theirs, Leader: leader, Term: r.Term + otherClusterOffset,
-		}}})
+		heartbeat := &pdpb.RegionHeartbeatRequest{
+			Header: &pdpb.RequestHeader{ClusterId: id},
+			Region: theirs,
+			Leader: leader,
+			Term:   r.Term + otherClusterOffset,
+		}
+		send(to, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_RegionHeartbeat{RegionHeartbeat: heartbeat}})
 	}
 	return sent
 }

@@ -23,35 +23,36 @@ const (
 )
 
 // RemovePDMembers implements nemesis.PDFaults.
-func (c *Sim) RemovePDMembers(p world.Proc, members []world.NodeID) (left int, why string) {
-	before := len(c.PDs())
+// It awaits only the response for the first member, so that the removals race with each other.
+func (g *pdGroup) RemovePDMembers(p world.Proc, members []world.NodeID) (left int, why string) {
+	before := len(g.PDs())
 	noWait := kvclient.Options{CallTimeout: noWaitTimeout, OpTimeout: noWaitTimeout}
 	for end := p.Now().Add(pdRemovalTimeout); p.Now() < end && left < len(members); p.Sleep(pdRetryInterval) {
 		for i, n := range members {
-			if !slices.Contains(c.pendingPDRemovals, n) && slices.Contains(c.PDs(), n) {
-				c.pendingPDRemovals = append(c.pendingPDRemovals, n)
+			if !slices.Contains(g.pendingPDRemovals, n) && slices.Contains(g.PDs(), n) {
+				g.pendingPDRemovals = append(g.pendingPDRemovals, n)
 			}
 			if i > 0 {
 				// The outcome is checked below.
-				_ = kvclient.New(p, c.pdMembersLeaderFirst(), noWait).RemovePDMember(uint64(n))
+				_ = kvclient.New(p, g.pdMembersLeaderFirst(), noWait).RemovePDMember(uint64(n))
 			}
 		}
-		why = fmt.Sprint(c.AdminClient(p).RemovePDMember(uint64(members[0])))
-		left = before - len(c.PDs())
+		why = fmt.Sprint(g.sim.AdminClient(p).RemovePDMember(uint64(members[0])))
+		left = before - len(g.PDs())
 	}
 	return left, why
 }
 
 // recordCompletedRemovals records the pending member removals that have completed.
-func (c *Sim) recordCompletedRemovals() {
-	if len(c.pendingPDRemovals) == 0 {
+func (g *pdGroup) recordCompletedRemovals() {
+	if len(g.pendingPDRemovals) == 0 {
 		return
 	}
-	list := c.pdMembers()
-	for _, n := range c.pendingPDRemovals {
+	list := g.pdMembers()
+	for _, n := range g.pendingPDRemovals {
 		isMember := func(m *ordealpb.PDMember) bool { return m.GetId() == uint64(n) }
 		if uint64(n) <= list.GetLastId() && !slices.ContainsFunc(list.GetMembers(), isMember) {
-			c.markPDMemberRemoved(n)
+			g.markPDMemberRemoved(n)
 		}
 	}
 }
@@ -59,14 +60,14 @@ func (c *Sim) recordCompletedRemovals() {
 // pdMembers returns the newest PD member list that is durable on a majority of its voters. Until a
 // list is durable on a majority, the change may need the votes of the members that it removes, so
 // none of those members may be shut down.
-func (c *Sim) pdMembers() *ordealpb.PDMembers {
+func (g *pdGroup) pdMembers() *ordealpb.PDMembers {
 	newest := &ordealpb.PDMembers{}
-	for _, m := range c.pds {
+	for _, m := range g.pds {
 		list := m.Members()
 		voters := xslices.Filter(list.GetMembers(), func(one *ordealpb.PDMember) bool { return !one.GetLearner() })
 		hasList := func(one *ordealpb.PDMember) bool {
 			n := world.NodeID(one.GetId())
-			return !c.fencedPDs[n] && c.pds[n-cluster.PDNode].DurableMembersVersion() >= list.GetVersion()
+			return !g.fencedPDs[n] && g.pds[n-cluster.PDNode].DurableMembersVersion() >= list.GetVersion()
 		}
 		if list.GetVersion() >= newest.GetVersion() && xslices.Count(voters, hasList) > len(voters)/2 {
 			newest = list
@@ -75,43 +76,45 @@ func (c *Sim) pdMembers() *ordealpb.PDMembers {
 	return newest
 }
 
-// markPDMemberRemoved records that member n was removed; 0 means no member. A member that has lost its disk is
-// not added to the retired members, because it never learns of its removal.
-func (c *Sim) markPDMemberRemoved(n world.NodeID) {
-	c.cfg.PDNodes = slices.DeleteFunc(slices.Clone(c.cfg.PDIDs()), func(o world.NodeID) bool { return o == n })
-	c.pendingPDRemovals = slices.DeleteFunc(slices.Clone(c.pendingPDRemovals), func(o world.NodeID) bool { return o == n })
-	if n != 0 && !c.fencedPDs[n] && !slices.Contains(c.retired, n) {
-		c.retired = append(c.retired, n)
+// markPDMemberRemoved records that member n was removed; 0 means no member. A member that has lost
+// its disk is not added to the retired members, because it never learns of its removal.
+func (g *pdGroup) markPDMemberRemoved(n world.NodeID) {
+	isRemoved := func(o world.NodeID) bool { return o == n }
+	// Both lists are copied, because callers may be iterating over them.
+	g.sim.cfg.PDNodes = slices.DeleteFunc(slices.Clone(g.sim.cfg.PDIDs()), isRemoved)
+	g.pendingPDRemovals = slices.DeleteFunc(slices.Clone(g.pendingPDRemovals), isRemoved)
+	if n != 0 && !g.fencedPDs[n] && !slices.Contains(g.retired, n) {
+		g.retired = append(g.retired, n)
 	}
-	delete(c.fencedPDs, n)
+	delete(g.fencedPDs, n)
 }
 
 // NeedsPDRepair reports whether PD's member count differs from the configured one, or a membership
 // change is pending.
-func (c *Sim) NeedsPDRepair() bool {
-	return c.pdReplacement != nil || len(c.pendingPDRemovals) > 0 || len(c.PDs()) != max(c.cfg.PDs, 1)
+func (g *pdGroup) NeedsPDRepair() bool {
+	return g.pdReplacement != nil || len(g.pendingPDRemovals) > 0 || len(g.PDs()) != max(g.sim.cfg.PDs, 1)
 }
 
-// RestorePDMembership finishes pending PD membership changes and adds members until the configured count is
-// reached. It returns "" on success, or the reason why it did not finish within limit.
-func (c *Sim) RestorePDMembership(p world.Proc, limit time.Duration) (why string) {
+// RestorePDMembership finishes pending PD membership changes and adds members until the configured
+// count is reached. It returns "" on success, or the reason why it did not finish within limit.
+func (g *pdGroup) RestorePDMembership(p world.Proc, limit time.Duration) (why string) {
 	end := p.Now().Add(limit)
 	// Wait for a response from the leader, which shows that it has applied the entries left by
 	// earlier leaders.
-	for _, err := c.AdminClient(p).AllocID(); err != nil; _, err = c.AdminClient(p).AllocID() {
+	for _, err := g.sim.AdminClient(p).AllocID(); err != nil; _, err = g.sim.AdminClient(p).AllocID() {
 		if p.Now() >= end {
 			return err.Error()
 		}
 		p.Sleep(pdRetryInterval)
 	}
-	for why == "" && (c.pdReplacement != nil || len(c.PDs()) < c.cfg.PDs) {
-		if c.pdReplacement == nil {
-			if err := c.joinPD(0); err != nil {
+	for why == "" && (g.pdReplacement != nil || len(g.PDs()) < g.sim.cfg.PDs) {
+		if g.pdReplacement == nil {
+			if err := g.joinPD(0); err != nil {
 				return err.Error()
 			}
 		}
-		why = c.FinishPDReplacement(p, end.Sub(p.Now()))
+		why = g.FinishPDReplacement(p, end.Sub(p.Now()))
 	}
-	c.pendingPDRemovals = nil
+	g.pendingPDRemovals = nil
 	return why
 }

@@ -13,60 +13,65 @@ import (
 )
 
 const (
-	// pdReplaceTimeout is how long a nemesis waits for a PD membership change, and pdRetryInterval is the
-	// retry interval.
-	pdReplaceTimeout, pdRetryInterval = 2 * time.Second, 50 * time.Millisecond
+	// pdReplaceTimeout is how long a nemesis waits for a PD membership change.
+	pdReplaceTimeout = 2 * time.Second
+	// pdRetryInterval is the pause between two attempts at a PD membership change.
+	pdRetryInterval = 50 * time.Millisecond
 	// pdsCreatedMax bounds the total number of PD members created during a run.
 	pdsCreatedMax = int(cluster.FirstClient-cluster.PDNode) / 2
 )
 
-// memberReplacement describes the replacement of an old PD member by a new one. If the old field is
-// 0, the new member is added and no member is removed.
-type memberReplacement struct{ old, next world.NodeID }
+// memberReplacement describes the replacement of an old PD member by a new one.
+type memberReplacement struct {
+	// old is the member to remove. If it is 0, the new member is only added.
+	old world.NodeID
+	// next is the new member.
+	next world.NodeID
+}
 
 // ReplacePDMember implements nemesis.PDFaults. The new member counts as a member immediately.
 // The old member keeps counting as one until its removal is confirmed. If PD has too few members,
 // the old member is not removed.
-func (c *Sim) ReplacePDMember(p world.Proc, old world.NodeID) (added world.NodeID, why string, err error) {
-	switch all := c.PDs(); {
-	case c.pdReplacement != nil:
+func (g *pdGroup) ReplacePDMember(p world.Proc, old world.NodeID) (added world.NodeID, why string, err error) {
+	switch all := g.PDs(); {
+	case g.pdReplacement != nil:
 		return 0, "another member is being replaced", nil
-	case len(all) >= cluster.PDsMax || len(c.pds) >= pdsCreatedMax:
-		return 0, fmt.Sprintf("member limit reached: %d current, %d in total", len(all), len(c.pds)), nil
-	case len(c.fencedPDs) > 0:
+	case len(all) >= cluster.PDsMax || len(g.pds) >= pdsCreatedMax:
+		return 0, fmt.Sprintf("member limit reached: %d current, %d in total", len(all), len(g.pds)), nil
+	case len(g.fencedPDs) > 0:
 		return 0, "a member has lost its disk, so no other member can be removed", nil
 	}
-	if len(c.PDs()) < c.cfg.PDs {
+	if len(g.PDs()) < g.sim.cfg.PDs {
 		old = 0 // other members were removed without replacement
 	}
-	if err := c.joinPD(old); err != nil {
+	if err := g.joinPD(old); err != nil {
 		return 0, "", err
 	}
-	next := c.pdReplacement.next
-	return next, c.FinishPDReplacement(p, pdReplaceTimeout), nil
+	next := g.pdReplacement.next
+	return next, g.FinishPDReplacement(p, pdReplaceTimeout), nil
 }
 
 // joinPD starts a new member to replace the given member. If the argument is 0, no member is
 // replaced.
-func (c *Sim) joinPD(old world.NodeID) error {
-	next := cluster.PDNode + world.NodeID(len(c.pds))
-	c.cfg.PDNodes = append(slices.Clone(c.PDs()), next)
-	c.pdReplacement = &memberReplacement{old: old, next: next}
-	return c.addPD(next, true)
+func (g *pdGroup) joinPD(old world.NodeID) error {
+	next := cluster.PDNode + world.NodeID(len(g.pds))
+	g.sim.cfg.PDNodes = append(slices.Clone(g.PDs()), next)
+	g.pdReplacement = &memberReplacement{old: old, next: next}
+	return g.addPD(next, true)
 }
 
-// FinishPDReplacement continues the PD member replacement in progress, if any. It returns "" on success,
-// or the reason why it did not finish within limit.
-func (c *Sim) FinishPDReplacement(p world.Proc, limit time.Duration) (why string) {
-	for end := p.Now().Add(limit); c.pdReplacement != nil; p.Sleep(pdRetryInterval) {
-		if !slices.Contains(c.PDs(), c.pdReplacement.next) {
-			c.pdReplacement = nil // the new member was removed in the meantime
+// FinishPDReplacement continues the PD member replacement in progress, if any. It returns "" on
+// success, or the reason why it did not finish within limit.
+func (g *pdGroup) FinishPDReplacement(p world.Proc, limit time.Duration) (why string) {
+	for end := p.Now().Add(limit); g.pdReplacement != nil; p.Sleep(pdRetryInterval) {
+		if !slices.Contains(g.PDs(), g.pdReplacement.next) {
+			g.pdReplacement = nil // the new member was removed in the meantime
 			return ""
 		}
-		err := c.advancePDReplacement(p)
+		err := g.advancePDReplacement(p)
 		if err == nil {
-			c.markPDMemberRemoved(c.pdReplacement.old)
-			c.pdReplacement = nil
+			g.markPDMemberRemoved(g.pdReplacement.old)
+			g.pdReplacement = nil
 			return ""
 		}
 		if p.Now() >= end {
@@ -76,39 +81,41 @@ func (c *Sim) FinishPDReplacement(p world.Proc, limit time.Duration) (why string
 	return ""
 }
 
-func (c *Sim) advancePDReplacement(p world.Proc) error {
-	cl := c.AdminClient(p)
-	if err := cl.AddPDMember(uint64(c.pdReplacement.next), "", ""); err != nil {
+// advancePDReplacement makes one attempt at the replacement in progress, and returns nil if it is
+// complete. The old member is removed only once the new one is durably a voter.
+func (g *pdGroup) advancePDReplacement(p world.Proc) error {
+	cl := g.sim.AdminClient(p)
+	if err := cl.AddPDMember(uint64(g.pdReplacement.next), "", ""); err != nil {
 		return err
 	}
-	for _, m := range c.pdMembers().GetMembers() {
-		if m.GetId() == uint64(c.pdReplacement.next) && !m.GetLearner() {
-			if c.pdReplacement.old == 0 {
+	for _, m := range g.pdMembers().GetMembers() {
+		if m.GetId() == uint64(g.pdReplacement.next) && !m.GetLearner() {
+			if g.pdReplacement.old == 0 {
 				return nil
 			}
-			return cl.RemovePDMember(uint64(c.pdReplacement.old))
+			return cl.RemovePDMember(uint64(g.pdReplacement.old))
 		}
 	}
 	return errors.New("the new member has not caught up")
 }
 
 // Retired returns the current incarnations of the removed PD members that are still running.
-func (c *Sim) Retired() []*pd.Member {
-	return xslices.Map(xslices.Filter(c.retired, c.World.Up), c.PDMember)
+func (g *pdGroup) Retired() []*pd.Member {
+	return xslices.Map(xslices.Filter(g.retired, g.sim.World.Up), g.PDMember)
 }
 
 // IsStranded reports whether the retired member m has no way to find PD. To find PD, m must know
 // either a current member that has kept its disk, or a removed member that is still running and has
 // a newer member list. A member can become stranded because removed members do not start again
 // after a crash.
-func (c *Sim) IsStranded(m *pd.Member) bool {
+func (g *pdGroup) IsStranded(m *pd.Member) bool {
 	known := m.Contacts()
 	for _, one := range known.GetMembers() {
 		n := world.NodeID(one.GetId())
-		if slices.Contains(c.PDs(), n) && !c.IsFenced(n) {
+		if slices.Contains(g.PDs(), n) && !g.IsFenced(n) {
 			return false
 		}
-		other := c.PDMember(n)
+		other := g.PDMember(n)
 		if other != nil && other.Removed() && other.Contacts().GetVersion() > known.GetVersion() {
 			return false
 		}

@@ -14,15 +14,18 @@ func (c *Sim) PDViewDiff() string {
 	if c.PDLeader() == 0 {
 		return "PD has no leader"
 	}
-	actual, inPD := c.Regions(), c.PD().Regions()
+	// Both lists are sorted by start key.
+	actual := c.Regions()
+	inPD := c.PD().Regions()
 	if len(actual) != len(inPD) {
 		return fmt.Sprintf("PD has %d regions, want %d", len(inPD), len(actual))
 	}
 	for i, t := range actual {
 		b := inPD[i]
 		e := b.Region.GetRegionEpoch()
+		sameRange := bytes.Equal(t.Start, b.Region.GetStartKey()) && bytes.Equal(t.End, b.Region.GetEndKey())
 		switch {
-		case t.ID != b.ID() || !bytes.Equal(t.Start, b.Region.GetStartKey()) || !bytes.Equal(t.End, b.Region.GetEndKey()):
+		case t.ID != b.ID() || !sameRange:
 			return fmt.Sprintf("PD has %s, want region %d [%s,%s)", b, t.ID,
 				region.FormatKey(t.Start), region.FormatKey(t.End))
 		case t.Version != e.GetVersion() || t.ConfVer != e.GetConfVer():

@@ -13,17 +13,20 @@ import (
 // misreport it.
 type watchedPD struct {
 	*pd.Member
-	c  *Sim
+	// c supplies the world's clock, which does not drift or jump, and the event bus.
+	c *Sim
+	// id is the member's node.
 	id world.NodeID
 	// pending holds the requests that the member has not responded to. Call IDs are unique in a
 	// simulated world.
 	pending map[world.CallID]pendingRequest
 }
 
-// pendingRequest records when a member received a request, and the member's term as leader at that
-// time.
+// pendingRequest describes the moment at which a member received a request.
 type pendingRequest struct {
-	at   world.Time
+	// at is the time on the world's clock.
+	at world.Time
+	// term is the member's term as leader, or 0 if it did not lead.
 	term uint64
 }
 
@@ -31,7 +34,7 @@ type pendingRequest struct {
 func (w *watchedPD) Step(now world.Time, in []world.Event, out *world.Effects) {
 	for i := range in {
 		if ev := &in[i]; ev.Kind == world.EventRequest {
-			w.pending[ev.Call] = pendingRequest{w.c.World.Now(), w.Term()}
+			w.pending[ev.Call] = pendingRequest{at: w.c.World.Now(), term: w.Term()}
 		}
 	}
 	w.Member.Step(now, in, out)

@@ -23,7 +23,9 @@ func (c *Sim) publishRecovered(s *simStore) {
 }
 
 // publishData publishes the data of each peer that is an initialized member of its region.
-func (s *simStore) publishData(to *event.Topic[event.Data], scan func(start, end []byte, fn func(key, value []byte) bool) error) {
+func (s *simStore) publishData(
+	to *event.Topic[event.Data], scan func(start, end []byte, fn func(key, value []byte) bool) error,
+) {
 	for _, v := range s.store.Peers() {
 		if v.Initialized && region.FindPeerByID(v.Region, v.Peer) != nil {
 			to.Publish(event.Data{Store: s.id, Region: v.Region.GetId(), Index: v.Applied,
@@ -40,10 +42,12 @@ const inspectEvery = 10
 // for an inspection. Stores with corrupt blocks are skipped, since they must find those themselves.
 func (c *Sim) InspectData() {
 	for _, s := range c.runningStores() {
-		if s.inspectIn--; s.inspectIn > 0 || s.disk.Position() == s.inspectedAt || c.hasCorruption(s.id) {
+		s.inspectIn--
+		if s.inspectIn > 0 || s.disk.Position() == s.inspectedAt || c.hasCorruption(s.id) {
 			continue
 		}
-		s.inspectIn, s.inspectedAt = inspectEvery, s.disk.Position()
+		s.inspectIn = inspectEvery
+		s.inspectedAt = s.disk.Position()
 		view := s.engine.View()
 		s.disk.WithoutFaults(func() { s.publishData(&c.cfg.Store.Events.DataInspected, view.Scan) })
 		view.Close()

@@ -15,8 +15,8 @@ import (
 // storeViews returns the state of every store that is not lost. For a store that is down, it
 // returns the last known state.
 func (c *Sim) storeViews() []view.Store {
-	all := make([]view.Store, 0, len(c.stores))
-	for _, s := range c.stores {
+	all := make([]view.Store, 0, len(c.allStores()))
+	for _, s := range c.allStores() {
 		if s.lost {
 			continue
 		}
@@ -47,7 +47,9 @@ func (c *Sim) Replicas() (all []invariants.ReplicaHash) {
 			}
 			// An error is undetected corruption, which Damages reports.
 			if h, n, err := s.hash(v.Region); err == nil {
-				all = append(all, invariants.ReplicaHash{Store: s.id, Region: v.Region.GetId(), Index: v.Applied, Hash: h, Pairs: n})
+				all = append(all, invariants.ReplicaHash{
+					Store: s.id, Region: v.Region.GetId(), Index: v.Applied, Hash: h, Pairs: n,
+				})
 			}
 		}
 	}

@@ -11,20 +11,30 @@ import (
 	"ordeal/world"
 )
 
+// replacements is the component of [Sim] that tracks the stores that are decommissioned and the
+// stores that take their places.
+type replacements struct {
+	sim *Sim
+	// decommissioned lists the stores whose removal PD has accepted.
+	decommissioned []world.NodeID
+	// joined lists their replacements, in the same order.
+	joined []world.NodeID
+}
+
 // Decommission implements nemesis.Decommissions, and records the store if PD accepts the request.
-func (c *Sim) Decommission(p world.Proc, n world.NodeID) error {
-	err := c.AdminClient(p).RemoveStore(uint64(n), false)
-	if err == nil && !slices.Contains(c.decommissioned, n) {
-		c.decommissioned = append(c.decommissioned, n)
+func (rp *replacements) Decommission(p world.Proc, n world.NodeID) error {
+	err := rp.sim.AdminClient(p).RemoveStore(uint64(n), false)
+	if err == nil && !slices.Contains(rp.decommissioned, n) {
+		rp.decommissioned = append(rp.decommissioned, n)
 	}
 	return err
 }
 
 // Decommissioning implements nemesis.Decommissions. It includes stores whose removal PD accepted
 // even though the response was lost.
-func (c *Sim) Decommissioning() []world.NodeID {
-	out := slices.Clone(c.decommissioned)
-	for _, s := range c.PD().Stores() {
+func (rp *replacements) Decommissioning() []world.NodeID {
+	out := slices.Clone(rp.decommissioned)
+	for _, s := range rp.sim.PD().Stores() {
 		if n := world.NodeID(s.ID()); s.State >= core.StoreOffline && !slices.Contains(out, n) {
 			out = append(out, n)
 		}
@@ -34,73 +44,72 @@ func (c *Sim) Decommissioning() []world.NodeID {
 }
 
 // Join implements nemesis.Decommissions.
-func (c *Sim) Join(world.Proc) (world.NodeID, error) {
-	n, err := c.AddEmptyStore()
+func (rp *replacements) Join(world.Proc) (world.NodeID, error) {
+	n, err := rp.sim.AddEmptyStore()
 	if err == nil {
-		c.joined = append(c.joined, n)
+		rp.joined = append(rp.joined, n)
 	}
 	return n, err
 }
 
 // Joined implements nemesis.Decommissions.
-func (c *Sim) Joined() int { return len(c.joined) }
+func (rp *replacements) Joined() int { return len(rp.joined) }
 
-// keptTombstonesMax is the number of removed stores that keep running, to test that delayed messages do not
-// revive them.
+// keptTombstonesMax is the number of removed stores that keep running, to test that delayed
+// messages do not revive them.
 const keptTombstonesMax = 3
 
 // DiscardOldStores implements nemesis.Decommissions. It keeps a long run from accumulating unused
 // machines.
-func (c *Sim) DiscardOldStores() int {
-	pdStores := c.PD().Stores()
+// It returns the number of stores that can still be added.
+func (rp *replacements) DiscardOldStores() int {
+	pdStores := rp.sim.PD().Stores()
 	for _, s := range pdStores {
 		// PD accepted the removal, but no client received the response. Stores that are merely
 		// offline are skipped, because the offline state may exist only in the PD leader's memory.
-		if n := world.NodeID(s.ID()); s.State == core.StoreTombstone && !slices.Contains(c.decommissioned, n) {
-			c.decommissioned = append(c.decommissioned, n)
+		if n := world.NodeID(s.ID()); s.State == core.StoreTombstone && !slices.Contains(rp.decommissioned, n) {
+			rp.decommissioned = append(rp.decommissioned, n)
 		}
 	}
-	tombstones := xslices.Filter(c.decommissioned, func(n world.NodeID) bool {
-		return c.store(n) != nil && c.removalBlocker(n, pdStores) == ""
+	tombstones := xslices.Filter(rp.decommissioned, func(n world.NodeID) bool {
+		return rp.sim.store(n) != nil && rp.removalBlocker(n, pdStores) == ""
 	})
 	for _, n := range tombstones[:max(len(tombstones)-keptTombstonesMax, 0)] {
-		c.removeMachine(n)
+		rp.removeMachine(n)
 	}
-	return cluster.StoresMax - len(c.stores)
+	return cluster.StoresMax - len(rp.sim.allStores())
 }
 
 // removeMachine removes the machine of a decommissioned store.
-func (c *Sim) removeMachine(n world.NodeID) {
-	if err := c.World.RemoveNode(n); err != nil {
+func (rp *replacements) removeMachine(n world.NodeID) {
+	if err := rp.sim.World.RemoveNode(n); err != nil {
 		panic(fmt.Sprintf("cluster: %v", err)) // the node is known to exist
 	}
-	c.stores = slices.DeleteFunc(c.stores, func(s *simStore) bool { return s.id == n })
-	for _, r := range c.corruptions {
-		r.repaired = r.repaired || r.storeID == n
-	}
+	rp.sim.forgetStore(n)
+	rp.sim.markCorruptionsRepaired(n)
 }
 
 // ReplacementOf implements nemesis.Decommissions.
-func (c *Sim) ReplacementOf(n world.NodeID) world.NodeID {
+func (rp *replacements) ReplacementOf(n world.NodeID) world.NodeID {
 	// A new store has a higher ID than all existing ones, so chains of replacements have no cycles.
-	for i := slices.Index(c.decommissioned, n); i >= 0 && i < len(c.joined); i++ {
-		if c.joined[i] > n {
-			return c.joined[i]
+	for i := slices.Index(rp.decommissioned, n); i >= 0 && i < len(rp.joined); i++ {
+		if rp.joined[i] > n {
+			return rp.joined[i]
 		}
 	}
 	return 0
 }
 
 // ReplicasWanted implements nemesis.Decommissions.
-func (c *Sim) ReplicasWanted() int { return c.cfg.Replicas }
+func (rp *replacements) ReplicasWanted() int { return rp.sim.cfg.Replicas }
 
 // UnfinishedRemovals describes the first decommissioned store whose removal is incomplete, or
 // returns "" if there is none. A removal is complete when PD lists the store as a tombstone and the
 // store holds no peers or data.
-func (c *Sim) UnfinishedRemovals() string {
-	pdStores := c.PD().Stores()
-	for _, n := range c.Decommissioning() {
-		if why := c.removalBlocker(n, pdStores); why != "" {
+func (rp *replacements) UnfinishedRemovals() string {
+	pdStores := rp.sim.PD().Stores()
+	for _, n := range rp.Decommissioning() {
+		if why := rp.removalBlocker(n, pdStores); why != "" {
 			return why
 		}
 	}
@@ -109,10 +118,10 @@ func (c *Sim) UnfinishedRemovals() string {
 
 // removalBlocker returns the reason why the removal of store n is incomplete, or "". The last
 // argument is PD's list of stores.
-func (c *Sim) removalBlocker(n world.NodeID, pdStores []core.StoreInfo) string {
+func (rp *replacements) removalBlocker(n world.NodeID, pdStores []core.StoreInfo) string {
 	state := storeInfo(pdStores, uint64(n)).State // up, if PD does not know the store
-	if s := c.store(n); s != nil && !s.lost {
-		if !c.World.Up(n) {
+	if s := rp.sim.store(n); s != nil && !s.lost {
+		if !rp.sim.World.Up(n) {
 			return view.StoreName(n) + " is down"
 		}
 		// A corrupt block that belongs to no peer may remain, because it is never read.
@@ -121,8 +130,9 @@ func (c *Sim) removalBlocker(n world.NodeID, pdStores []core.StoreInfo) string {
 		s.disk.WithoutFaults(func() { peers, pairs, err = s.store.CountPeersAndPairs() })
 		switch {
 		case peers > 0 || pairs > 0:
-			return fmt.Sprintf("decommissioned store %s has %d peers and %d key-value pairs", view.StoreName(n), peers, pairs)
-		case err != nil && !c.hasCorruption(n):
+			return fmt.Sprintf("decommissioned store %s has %d peers and %d key-value pairs",
+				view.StoreName(n), peers, pairs)
+		case err != nil && !rp.sim.hasCorruption(n):
 			return fmt.Sprintf("decommissioned store %s is unreadable: %v", view.StoreName(n), err)
 		}
 	}

@@ -24,7 +24,8 @@ func (c *Sim) Start() error {
 
 // splitAll calls setup.SplitAt concurrently, in one proc of the given name per list of keys.
 func (c *Sim) splitAll(name string, batched bool, lists ...[][]byte) (failed error) {
-	remaining, limit := len(lists), setup.SplitLimit(len(c.cfg.SplitKeys), batched)
+	remaining := len(lists)
+	limit := setup.SplitLimit(len(c.cfg.SplitKeys), batched)
 	for _, keys := range lists {
 		c.World.Go(cluster.SetupNode, name, func(p world.Proc) {
 			failed = cmp.Or(setup.SplitAt(p, c.cfg.PDAddrs(), keys, batched, limit), failed)

@@ -21,11 +21,11 @@ const (
 	// firstParts is the approximate number of parts in the first generation: few enough to be
 	// spread quickly, but enough for the final regions to be balanced.
 	firstParts = region.SplitKeysMax
-	// balanceTolerance is the difference in leader or replica counts up to which two stores count as
-	// balanced. PD tolerates the same difference.
+	// balanceTolerance is the difference in leader or replica counts up to which two stores count
+	// as balanced. PD tolerates the same difference.
 	balanceTolerance = 2
-	// balanceTimeout bounds the wait for the first generation to become balanced. A timeout only leaves
-	// the regions less balanced.
+	// balanceTimeout bounds the wait for the first generation to become balanced. A timeout only
+	// leaves the regions less balanced.
 	balanceTimeout = 30 * time.Second
 )
 
@@ -34,12 +34,12 @@ func (c *Sim) startManyRegions() error {
 	if err := setup.CheckReady(c.WaitQuiescent(setup.Timeout)); err != nil {
 		return err
 	}
-	first, rest := splitKeyGenerations(c.cfg.SplitKeys, len(c.stores))
+	first, rest := splitKeyGenerations(c.cfg.SplitKeys, len(c.allStores()))
 	if err := c.splitAll("cut", true, first); err != nil {
 		return err
 	}
 	c.runUntil(balanceTimeout, func() bool {
-		return c.QuiescenceBlocker() == "" && isBalanced(view.Regions(c.storeViews()), len(c.stores))
+		return c.QuiescenceBlocker() == "" && isBalanced(view.Regions(c.storeViews()), len(c.allStores()))
 	})
 	if err := c.splitAll("cut", true, rest...); err != nil {
 		return err

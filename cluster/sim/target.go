@@ -3,36 +3,18 @@ package sim
 import (
 	"fmt"
 
-	"ordeal/cluster"
-	"ordeal/cluster/simrpc"
-	"ordeal/internal/xslices"
 	"ordeal/nemesis"
-	"ordeal/system/kvclient"
-	"ordeal/workloads"
 	"ordeal/world"
 )
 
 // Nodes implements nemesis.Target.
 func (c *Sim) Nodes() []nemesis.Node { return c.cfg.TargetNodes(c.Stores()) }
 
-// Stores returns all store nodes that are not lost, whether up or down, in ascending order.
-func (c *Sim) Stores() []world.NodeID { return c.storeIDs(false) }
-
-// storeIDs returns either the stores that are lost or the other stores, in ascending order.
-func (c *Sim) storeIDs(lost bool) []world.NodeID {
-	return xslices.Select(c.stores, func(s *simStore) bool { return s.lost == lost }, func(s *simStore) world.NodeID { return s.id })
-}
-
-// PDs returns the PD nodes in ascending order.
-func (c *Sim) PDs() []world.NodeID {
-	c.recordCompletedRemovals()
-	return c.cfg.PDIDs()
-}
-
 // Crash implements nemesis.Target.
 func (c *Sim) Crash(n world.NodeID) (nemesis.LostWrites, error) {
 	if s := c.store(n); s != nil && c.World.Up(n) {
-		s.lastPeers, s.downSince = s.store.Peers(), c.World.Now()
+		s.lastPeers = s.store.Peers()
+		s.downSince = c.World.Now()
 	}
 	lost, err := c.World.CrashNode(n)
 	return nemesis.LostWrites{Count: lost, Unit: "commit"}, err
@@ -46,53 +28,12 @@ func (c *Sim) Restart(n world.NodeID) error {
 	return c.World.Restart(n)
 }
 
-// Client returns a client of the cluster.
-func (c *Sim) Client(p world.Proc) *kvclient.Client {
-	return kvclient.New(p, c.cfg.PDAddrs(), c.cfg.Client)
-}
-
-// KV returns a workload client that reads from the given kind of replica.
-func (c *Sim) KV(p world.Proc, from kvclient.ReadFrom) workloads.KV {
-	opts := c.cfg.Client
-	opts.ReadFrom = from
-	cl := kvclient.New(p, c.cfg.PDAddrs(), opts)
-	if c.cfg.Store.Txn {
-		return cluster.NewTxnKV(cl, p.Rand(), false, nil)
+// wipe crashes a machine if it is up, and wipes its disk.
+func (c *Sim) wipe(n world.NodeID) error {
+	if c.World.Up(n) {
+		if _, err := c.Crash(n); err != nil {
+			return err
+		}
 	}
-	return cluster.NewKV(cl, nil)
-}
-
-// WorkloadKV is like KV for a client of the workload under test. In a transactional cluster, the
-// client may crash at any point. The callback receives the statistics of each operation. If app is
-// not nil, the client uses its connections. The habits apply to every call.
-func (c *Sim) WorkloadKV(p world.Proc, app *simrpc.App, from kvclient.ReadFrom, habits Habits, onStats func(kvclient.OpStats)) workloads.KV {
-	opts, caller := c.cfg.Client, kvclient.ProcCaller(p)
-	if opts.ReadFrom = from; app != nil {
-		caller = app.Caller(p)
-	}
-	cl := c.ClientWith(caller, opts, habits)
-	if c.cfg.Store.Txn {
-		return cluster.NewTxnKV(cl, p.Rand(), true, onStats)
-	}
-	kv := cluster.NewKV(cl, onStats)
-	kv.PageBytes = c.cfg.Store.ScanBytesMax
-	return kv
-}
-
-// NewApp returns an application whose clients use TiKV's protocol. Its connections suffer faults
-// until healed returns true.
-func (c *Sim) NewApp(node world.NodeID, seed uint64, faults simrpc.Faults, healed func() bool) *simrpc.App {
-	return simrpc.New(c.World, node, seed, simrpc.Config{
-		ClusterID: c.cfg.Store.ClusterID, Faults: faults, Healed: healed,
-		PD: func() []world.Addr { return c.cfg.PDAddrs() }, // members may be replaced
-	})
-}
-
-// FirstKey returns the smallest key after the region's start key, or the start key if the region has
-// no other. No workload uses it.
-func (c *Sim) FirstKey(r nemesis.Region) string {
-	if key := string(c.UserKey(r.Start)) + "\x00"; key != string(c.UserKey(r.End)) {
-		return key
-	}
-	return string(c.UserKey(r.Start))
+	return c.disk(n).Wipe()
 }

@@ -21,12 +21,16 @@ func (c *Sim) Peers(all []event.Peer) []event.Peer {
 
 // Machine implements event.View.
 func (c *Sim) Machine(on world.NodeID) event.Machine {
-	s, now := c.store(on), c.World.Now()
+	s := c.store(on)
+	now := c.World.Now()
 	m := event.Machine{
-		Uptime: now.Sub(s.upSince), Healthy: c.isHealthy(on) && !c.hasErrorFailpoint(on), Blocked: s.diskStalled, DiskLow: s.diskFault.Low,
+		Uptime:  now.Sub(s.upSince),
+		Healthy: c.isHealthy(on) && !c.hasErrorFailpoint(on),
+		Blocked: s.diskStalled,
+		DiskLow: s.diskFault.Low,
 	}
 	if !m.Blocked && !c.World.Paused(on) {
-		m.ResponsiveFor = now.Sub(max(c.resumedAt, s.responsiveSince))
+		m.ResponsiveFor = now.Sub(max(c.lastResume(), s.responsiveSince))
 	}
 	return m
 }
@@ -34,7 +38,7 @@ func (c *Sim) Machine(on world.NodeID) event.Machine {
 // Down implements event.View.
 func (c *Sim) Down() map[world.NodeID]time.Duration {
 	down := map[world.NodeID]time.Duration{}
-	for _, s := range c.stores {
+	for _, s := range c.allStores() {
 		if !c.World.Up(s.id) {
 			down[s.id] = c.World.Now().Sub(s.downSince)
 		}
@@ -44,18 +48,14 @@ func (c *Sim) Down() map[world.NodeID]time.Duration {
 
 // PDRegions implements event.View.
 func (c *Sim) PDRegions() (leader world.NodeID, regions []uint64) {
-	if leader = c.PDLeader(); leader == 0 || !c.isHealthy(leader) {
+	leader = c.PDLeader()
+	if leader == 0 || !c.isHealthy(leader) {
 		return 0, nil
 	}
 	if rebuilding, _ := c.PDMember(leader).Rebuilding(); rebuilding {
 		return 0, nil
 	}
 	return leader, xslices.Map(c.PDMember(leader).Regions(), (*core.RegionInfo).ID)
-}
-
-// LinksHealthy implements event.View.
-func (c *Sim) LinksHealthy() bool {
-	return c.faults[wholeCluster].active&faultLinks == 0 && c.World.Now() >= c.linksHealthyFrom
 }
 
 // Merging reports whether any running peer of a region is frozen for a merge.
@@ -82,17 +82,6 @@ func (c *Sim) PendingWrites(on world.NodeID, region uint64) int {
 	return 0
 }
 
-// recordDiskStall records whether a store ignores messages because its disk is stalled.
-func (c *Sim) recordDiskStall(e event.Load) {
-	switch s := c.store(e.Store); {
-	case e.DiskStalled:
-		s.diskStalled = true
-	case s.diskStalled:
-		s.diskStalled = false
-		s.responsiveSince = c.World.Now()
-	}
-}
-
 // CountHibernating returns the number of hibernating peers and the total number of peers on running
 // stores.
 func (c *Sim) CountHibernating() (hibernating, all int) {
@@ -100,8 +89,9 @@ func (c *Sim) CountHibernating() (hibernating, all int) {
 	return xslices.Count(peers, func(p event.Peer) bool { return p.Hibernating }), len(peers)
 }
 
-// UnfinishedSizeChecks describes a region that its leader still has to measure, split or merge because
-// of its size, or returns "". In an idle cluster, every region must eventually finish this work.
+// UnfinishedSizeChecks describes a region that its leader still has to measure, split or merge
+// because of its size, or returns "". In an idle cluster, every region must eventually finish this
+// work.
 func (c *Sim) UnfinishedSizeChecks() string {
 	if p := xslices.Find(c.Peers(nil), func(p event.Peer) bool { return p.SizeCheckPending }); p.SizeCheckPending {
 		return fmt.Sprintf("region %d still has a pending size check, split or merge", p.Region.GetId())

@@ -1,5 +1,5 @@
-// Package admin executes a nemesis's commands through a client, as an operator would. It works alike
-// on simulated and real clusters.
+// Package admin executes a nemesis's commands through a client, as an operator would. It works
+// alike on simulated and real clusters.
 package admin
 
 import (
@@ -53,8 +53,8 @@ func New(cfg Config) *Admin {
 	return &Admin{cfg: cfg, explicitJoint: map[uint64]bool{}}
 }
 
-// StaysJoint reports whether a region was asked to stay in a joint configuration and is not known to
-// have left it.
+// StaysJoint reports whether a region was asked to stay in a joint configuration and is not known
+// to have left it.
 func (a *Admin) StaysJoint(id uint64) bool { return a.explicitJoint[id] }
 
 // UserKey returns the user key of a region boundary. It is the inverse of [Admin.Boundary].
@@ -203,16 +203,19 @@ func (a *Admin) BatchSplit(p world.Proc, keys [][]byte, right bool) error {
 	return err
 }
 
-// The search for split keys scans up to splitScanPairsMax pairs, splitScanBatch per request, and
-// sends no further request after splitScanTimeout. The time limit is needed because a store may
-// return a single pair per response.
+// Split keys are chosen from the first pairs of a region, which a scan finds.
 const (
+	// splitScanPairsMax bounds the pairs from which split keys are chosen.
 	splitScanPairsMax = 64
-	splitScanBatch    = 8
-	splitScanTimeout  = 50 * time.Millisecond
+	// splitScanBatch is the number of pairs per request.
+	splitScanBatch = 8
+	// splitScanTimeout is the time after which no further request is sent. It is needed because a
+	// store may return a single pair per response.
+	splitScanTimeout = 50 * time.Millisecond
 )
 
-// SplitKey implements nemesis.Splits.
+// SplitKey implements nemesis.Splits. It returns the median of the region's first pairs, or nil if
+// the region has too little data and Config.SplitEmpty is false.
 func (a *Admin) SplitKey(p world.Proc, id uint64) []byte {
 	keys := a.dataKeys(p, a.cfg.FindRegion(p, id), 1)
 	if len(keys) == 0 && a.cfg.SplitEmpty {
@@ -239,21 +242,23 @@ func (a *Admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
 	}
 	for i := len(keys); i < n; i++ {
 		key := append(bytes.Clone(a.UserKey(last)), emptySplitSuffix...)
-		if key = a.Boundary(append(key, byte('a'+i))); region.Contains(r, key) {
+		key = a.Boundary(append(key, byte('a'+i)))
+		if region.Contains(r, key) {
 			keys = append(keys, key)
 		}
 	}
 	return keys
 }
 
-// emptySplitSuffix is part of the split keys generated for ranges without data. No workload key contains
-// it.
+// emptySplitSuffix is part of the split keys generated for ranges without data. No workload key
+// contains it.
 const emptySplitSuffix = "~cut"
 
 // scanHead returns the first pairs of a region, within the limits splitScanPairsMax and
 // splitScanTimeout.
 func (a *Admin) scanHead(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPair) {
-	cl, start := a.AdminClient(p), r.GetStartKey()
+	cl := a.AdminClient(p)
+	start := r.GetStartKey()
 	if a.cfg.Txn {
 		if t, err := cl.Begin(kvclient.TxnOptions{}); err == nil {
 			pairs, _ = t.Scan(append(bytes.Clone(a.UserKey(start)), 0), a.UserKey(r.GetEndKey()), splitScanPairsMax)
@@ -262,7 +267,8 @@ func (a *Admin) scanHead(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPai
 	}
 	for end := p.Now().Add(splitScanTimeout); len(pairs) < splitScanPairsMax && (len(pairs) == 0 || p.Now() < end); {
 		piece, _, err := cl.Scan(start, r.GetEndKey(), splitScanBatch)
-		if pairs = append(pairs, piece...); err != nil || len(piece) < splitScanBatch {
+		pairs = append(pairs, piece...)
+		if err != nil || len(piece) < splitScanBatch {
 			break
 		}
 		start = append(bytes.Clone(piece[len(piece)-1].GetKey()), 0)

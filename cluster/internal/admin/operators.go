@@ -36,7 +36,8 @@ func (a *Admin) EvictLeaders(p world.Proc, n world.NodeID) error {
 	if !slices.Contains(a.evictedStores, n) {
 		a.evictedStores = append(a.evictedStores, n) // PD may accept the request even if the response is lost
 	}
-	_, err := a.AdminClient(p).Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: evictSchedulerName(n)}})
+	add := &ordealpb.PolicyRequest_Add{Add: evictSchedulerName(n)}
+	_, err := a.AdminClient(p).Policy(&ordealpb.PolicyRequest{Change: add})
 	return err
 }
 
@@ -47,11 +48,13 @@ const evictPause = time.Minute
 // cautious operator would.
 func (a *Admin) AllowLeaders(p world.Proc) (stores []world.NodeID, err error) {
 	for _, n := range a.evictedStores {
-		name, cl := evictSchedulerName(n), a.AdminClient(p)
+		name := evictSchedulerName(n)
+		cl := a.AdminClient(p)
 		pause := &ordealpb.SchedulerPause{Name: name, Milliseconds: uint64(evictPause / time.Millisecond)}
 		// fails if the scheduler does not exist
 		_, _ = cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
-		if _, err := cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: name}}); err != nil {
+		remove := &ordealpb.PolicyRequest_Remove{Remove: name}
+		if _, err := cl.Policy(&ordealpb.PolicyRequest{Change: remove}); err != nil {
 			return stores, err
 		}
 		stores = append(stores, n)

@@ -17,8 +17,8 @@ const (
 	Timeout = 120 * time.Second
 	// PollInterval is the polling interval while waiting for quiescence.
 	PollInterval = 50 * time.Millisecond
-	// timeoutPerSplit is the additional time allowed per split, because splits run sequentially over
-	// a lossy network.
+	// timeoutPerSplit is the additional time allowed per split, because splits run sequentially
+	// over a lossy network.
 	timeoutPerSplit = 2 * time.Second
 )
 

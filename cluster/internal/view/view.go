@@ -17,18 +17,23 @@ import (
 
 // Region is the state of a region according to its most up-to-date peer.
 type Region struct {
+	// Region is the descriptor with the highest epoch.
 	Region *metapb.Region
 	// Leader is the store of the leader with the highest term, or 0 if there is no leader.
 	Leader world.NodeID
-	Term   uint64
+	// Term is the term of that leader.
+	Term uint64
 	// Frozen is true if the leader has frozen the region for a merge.
 	Frozen bool
 }
 
 // Store is the state of one store's peers.
 type Store struct {
-	ID    world.NodeID
-	Up    bool
+	// ID is the store's node.
+	ID world.NodeID
+	// Up is true if the store is running.
+	Up bool
+	// Peers holds the store's peers. If the store is down, it holds their last known state, if any.
 	Peers []event.Peer
 	// Quarantined lists the regions whose peers on the store are quarantined.
 	Quarantined []uint64
@@ -64,11 +69,15 @@ func Regions(all []Store) []Region {
 				r.Region = v.Region
 			}
 			if k.Up && v.Leader && v.Term > r.Term {
-				r.Leader, r.Term, r.Frozen = k.ID, v.Term, v.Merging
+				r.Leader = k.ID
+				r.Term = v.Term
+				r.Frozen = v.Merging
 			}
 		}
 	}
-	slices.SortStableFunc(out, func(a, b Region) int { return bytes.Compare(a.Region.GetStartKey(), b.Region.GetStartKey()) })
+	slices.SortStableFunc(out, func(a, b Region) int {
+		return bytes.Compare(a.Region.GetStartKey(), b.Region.GetStartKey())
+	})
 	return out
 }
 
@@ -77,9 +86,15 @@ func Regions(all []Store) []Region {
 func ForNemesis(all []Region, staysJoint func(id uint64) bool) []nemesis.Region {
 	return xslices.Map(all, func(r Region) nemesis.Region {
 		n := nemesis.Region{
-			ID: r.Region.GetId(), Start: r.Region.GetStartKey(), End: r.Region.GetEndKey(),
-			ConfVer: r.Region.GetRegionEpoch().GetConfVer(), Version: r.Region.GetRegionEpoch().GetVersion(),
-			Leader: r.Leader, Term: r.Term, Joint: region.IsJoint(r.Region), ExplicitLeave: staysJoint(r.Region.GetId()),
+			ID:            r.Region.GetId(),
+			Start:         r.Region.GetStartKey(),
+			End:           r.Region.GetEndKey(),
+			ConfVer:       r.Region.GetRegionEpoch().GetConfVer(),
+			Version:       r.Region.GetRegionEpoch().GetVersion(),
+			Leader:        r.Leader,
+			Term:          r.Term,
+			Joint:         region.IsJoint(r.Region),
+			ExplicitLeave: staysJoint(r.Region.GetId()),
 		}
 		for _, m := range r.Region.GetPeers() {
 			n.Peers = append(n.Peers, nemesis.Peer{
@@ -115,7 +130,8 @@ func QuiescenceBlocker(all []Store, replicas int) string {
 		if r.Leader == 0 {
 			return region.Format(r.Region) + " has no leader"
 		}
-		if len(r.Region.GetPeers()) != replicas || region.CountVoters(r.Region) != replicas || region.IsJoint(r.Region) {
+		replicated := len(r.Region.GetPeers()) == replicas && region.CountVoters(r.Region) == replicas
+		if !replicated || region.IsJoint(r.Region) {
 			return region.Format(r.Region) + " does not have the configured replicas"
 		}
 		if r.Frozen {
@@ -135,13 +151,16 @@ func QuiescenceBlocker(all []Store, replicas int) string {
 			r := regions[id]
 			switch {
 			case !v.Initialized:
-				return fmt.Sprintf("%s has uninitialized peer %d of region %d, %s", StoreName(k.ID), v.Peer, id, region.Format(r))
+				return fmt.Sprintf("%s has uninitialized peer %d of region %d, %s",
+					StoreName(k.ID), v.Peer, id, region.Format(r))
 			case region.FindPeerByID(r, v.Peer) == nil:
-				return fmt.Sprintf("%s has peer %d, which was removed from %s", StoreName(k.ID), v.Peer, region.Format(r))
+				return fmt.Sprintf("%s has peer %d, which was removed from %s",
+					StoreName(k.ID), v.Peer, region.Format(r))
 			case !region.SameEpoch(v.Region.GetRegionEpoch(), r.GetRegionEpoch()):
 				return fmt.Sprintf("peer %d on %s lags behind %s", v.Peer, StoreName(k.ID), region.Format(r))
 			}
-			if count[id]++; count[id] > 1 && applied[id] != v.Applied {
+			count[id]++
+			if count[id] > 1 && applied[id] != v.Applied {
 				return "peers have different applied indexes in " + region.Format(r)
 			}
 			applied[id] = v.Applied

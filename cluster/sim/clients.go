@@ -1,0 +1,65 @@
+package sim
+
+import (
+	"ordeal/cluster"
+	"ordeal/cluster/simrpc"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// Client returns a client of the cluster.
+func (c *Sim) Client(p world.Proc) *kvclient.Client {
+	return kvclient.New(p, c.cfg.PDAddrs(), c.cfg.Client)
+}
+
+// KV returns a workload client that reads from the given kind of replica.
+func (c *Sim) KV(p world.Proc, from kvclient.ReadFrom) workloads.KV {
+	opts := c.cfg.Client
+	opts.ReadFrom = from
+	cl := kvclient.New(p, c.cfg.PDAddrs(), opts)
+	if c.cfg.Store.Txn {
+		return cluster.NewTxnKV(cl, p.Rand(), false, nil)
+	}
+	return cluster.NewKV(cl, nil)
+}
+
+// WorkloadKV is like KV for a client of the workload under test. In a transactional cluster, the
+// client may crash at any point. The callback receives the statistics of each operation. If app is
+// not nil, the client uses its connections. The habits apply to every call.
+func (c *Sim) WorkloadKV(
+	p world.Proc, app *simrpc.App, from kvclient.ReadFrom, habits Habits, onStats func(kvclient.OpStats),
+) workloads.KV {
+	opts := c.cfg.Client
+	opts.ReadFrom = from
+	caller := kvclient.ProcCaller(p)
+	if app != nil {
+		caller = app.Caller(p)
+	}
+	cl := c.ClientWith(caller, opts, habits)
+	if c.cfg.Store.Txn {
+		return cluster.NewTxnKV(cl, p.Rand(), true, onStats)
+	}
+	kv := cluster.NewKV(cl, onStats)
+	kv.PageBytes = c.cfg.Store.ScanBytesMax
+	return kv
+}
+
+// NewApp returns an application whose clients use TiKV's protocol. Its connections suffer faults
+// until healed returns true.
+func (c *Sim) NewApp(node world.NodeID, seed uint64, faults simrpc.Faults, healed func() bool) *simrpc.App {
+	return simrpc.New(c.World, node, seed, simrpc.Config{
+		ClusterID: c.cfg.Store.ClusterID, Faults: faults, Healed: healed,
+		PD: func() []world.Addr { return c.cfg.PDAddrs() }, // members may be replaced
+	})
+}
+
+// FirstKey returns the smallest key after the region's start key, or the start key if the region
+// has no other. No workload uses it.
+func (c *Sim) FirstKey(r nemesis.Region) string {
+	if key := string(c.UserKey(r.Start)) + "\x00"; key != string(c.UserKey(r.End)) {
+		return key
+	}
+	return string(c.UserKey(r.Start))
+}

@@ -1,0 +1,85 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"ordeal/cluster/internal/view"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/region"
+	"ordeal/pd/core"
+	"ordeal/world"
+)
+
+// A fault that destroys a replica must not cost a region its quorum. The checks in this file tell a
+// nemesis whether the regions can afford such a loss now.
+
+// Unhealthy implements nemesis.Health.
+func (c *Sim) Unhealthy() map[uint64]string {
+	unhealthy := map[uint64]string{}
+	for _, r := range view.Regions(c.storeViews()) {
+		if why := c.unhealthyReason(r); why != "" {
+			unhealthy[r.Region.GetId()] = why
+		}
+	}
+	return unhealthy
+}
+
+// UnhealthyOn implements nemesis.Health.
+func (c *Sim) UnhealthyOn(n world.NodeID) string {
+	if !slices.ContainsFunc(c.PD().Stores(), func(s core.StoreInfo) bool { return s.ID() == uint64(n) }) {
+		return fmt.Sprintf("%s has not registered with PD yet, so its loss cannot be reported", view.StoreName(n))
+	}
+	// A peer that has applied its removal is kept while the last voter may still need its vote.
+	var held []event.Peer
+	if s := c.store(n); s != nil {
+		held = c.peersOf(s)
+	}
+	for _, r := range view.Regions(c.storeViews()) {
+		isMember := region.FindPeer(r.Region, uint64(n)) != nil
+		hasPeer := slices.ContainsFunc(held, func(p event.Peer) bool { return p.Region.GetId() == r.Region.GetId() })
+		if !isMember && !hasPeer {
+			continue
+		}
+		if why := c.unhealthyReason(r); why != "" {
+			return fmt.Sprintf("region %d: %s", r.Region.GetId(), why)
+		}
+	}
+	return ""
+}
+
+// unhealthyReason returns the reason why a region cannot afford to lose a replica, or "". A healthy
+// region has a leader and exactly the configured replicas, all of which are readable voters on
+// running stores, and no membership change or merge is under way.
+func (c *Sim) unhealthyReason(r view.Region) string {
+	id := r.Region.GetId()
+	if r.Leader == 0 || r.Frozen {
+		return "no leader, or merge in progress"
+	}
+	if c.hasPendingConfChange(id) {
+		return "membership change pending"
+	}
+	// A surplus replica is removed soon, and the removed replica may be a healthy one.
+	if n := len(r.Region.GetPeers()); n != c.cfg.Replicas {
+		return fmt.Sprintf("%d replicas, want %d", n, c.cfg.Replicas)
+	}
+	for _, m := range r.Region.GetPeers() {
+		s := c.store(world.NodeID(m.GetStoreId()))
+		if s == nil || !c.World.Up(s.id) {
+			return view.StoreName(world.NodeID(m.GetStoreId())) + " is down"
+		}
+		pending := false
+		s.disk.WithoutFaults(func() { pending = s.store.ChangePending(id) }) // may read the log
+		if !region.IsVoter(m) || pending {
+			return "membership change pending"
+		}
+		v, ok := s.store.Peer(id) // avoid Peers, which is too slow with thousands of regions
+		if !ok || v.Peer != m.GetId() || !v.Initialized {
+			return view.StoreName(s.id) + " has no initialized replica"
+		}
+		if _, _, err := s.hash(v.Region); err != nil {
+			return fmt.Sprintf("%s: %v", view.StoreName(s.id), err)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,179 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"ordeal/cluster"
+	"ordeal/internal/engine"
+	"ordeal/pd"
+	"ordeal/world"
+	"ordeal/world/raftjitter"
+)
+
+// pdGroup is the component of [Sim] that creates the PD members and tracks their membership. It
+// keeps Config.PDNodes equal to the current members. Replacements are in pd_replacement.go, and
+// removals in pd_removal.go.
+type pdGroup struct {
+	sim *Sim
+	// pds holds the latest incarnation of every member ever created, including removed ones. The
+	// member with node ID n has the index n-cluster.PDNode.
+	pds []*pd.Member
+	// pdDisks holds the disk of each element of pds.
+	pdDisks []*engine.SimDisk
+	// fencedPDs holds the members that have lost their disks.
+	fencedPDs map[world.NodeID]bool
+	// pdReplacement is the member replacement in progress, or nil.
+	pdReplacement *memberReplacement
+	// retired lists the removed members that have kept their disks.
+	retired []world.NodeID
+	// pendingPDRemovals lists the members whose removal was requested and may still take effect.
+	pendingPDRemovals []world.NodeID
+	// pdRebuild is the latest rebuild of PD; see LosePD.
+	pdRebuild pd.Rebuild
+	// rebuiltPDs lists the members that take part in pdRebuild.
+	rebuiltPDs []world.NodeID
+}
+
+// addPD adds and starts a PD member, whose ID must follow that of the last member created. If join
+// is true, the member joins the running members. Otherwise it is one of the initial members.
+func (g *pdGroup) addPD(id world.NodeID, join bool) error {
+	i := len(g.pds)
+	g.pds = append(g.pds, nil)
+	g.pdDisks = append(g.pdDisks, engine.NewSimDisk())
+	boot := func(cfg pd.Config, env world.Env, eng *engine.Engine) (world.Actor, error) {
+		jitter := env.Rand.Uint64()
+		cfg.Jitter = func(member, term uint64) int { return int(raftjitter.Hash(jitter, member, term) >> 1) }
+		cfg.DiskReplaced = g.fencedPDs[id]
+		cfg.Join = join
+		rebuilt := slices.Contains(g.rebuiltPDs, id)
+		if rebuilt {
+			cfg.Rebuild = g.pdRebuild
+			cfg.Members = g.sim.cfg.PDAddrs()
+			cfg.Join = false
+		}
+		if g.sim.cfg.Store.Txn || rebuilt {
+			// Locks expire by timestamp, and timestamps would stall for hours if a previous
+			// leader's clock had been ahead. A rebuilt PD runs on new machines.
+			cfg.ClockOrigin -= g.sim.World.ClockAhead(id)
+		}
+		m, err := pd.New(cfg, env, eng)
+		if err != nil {
+			return nil, err
+		}
+		g.pds[i] = m
+		if !cfg.Events.LeaderReplied.HasSubscribers() {
+			return m, nil
+		}
+		return &watchedPD{Member: m, c: g.sim, id: id, pending: map[world.CallID]pendingRequest{}}, nil
+	}
+	return g.sim.World.AddNode(cluster.NewPDNode(g.sim.cfg, id, g.pdDisks[i], boot))
+}
+
+// createdPDs returns the nodes of all members ever created, in ascending order.
+func (g *pdGroup) createdPDs() []world.NodeID {
+	nodes := make([]world.NodeID, len(g.pds))
+	for i := range nodes {
+		nodes[i] = cluster.PDNode + world.NodeID(i)
+	}
+	return nodes
+}
+
+// pdMachines returns the current members, followed by the retired ones.
+func (g *pdGroup) pdMachines() []world.NodeID {
+	current := g.PDs() // may retire members
+	return slices.Concat(current, g.retired)
+}
+
+// pdDisk returns the disk of a PD member, or nil if n never was one.
+func (g *pdGroup) pdDisk(n world.NodeID) *engine.SimDisk {
+	if n < cluster.PDNode || int(n-cluster.PDNode) >= len(g.pdDisks) {
+		return nil
+	}
+	return g.pdDisks[n-cluster.PDNode]
+}
+
+// PDs returns the PD nodes in ascending order.
+func (g *pdGroup) PDs() []world.NodeID {
+	g.recordCompletedRemovals()
+	return g.sim.cfg.PDIDs()
+}
+
+// PD returns the current PD leader, or the first member if there is no leader.
+func (g *pdGroup) PD() *pd.Member { return g.pds[cmp.Or(g.PDLeader(), cluster.PDNode)-cluster.PDNode] }
+
+// IsFenced reports whether a PD member has lost its disk and no longer participates.
+func (g *pdGroup) IsFenced(n world.NodeID) bool { return g.fencedPDs[n] }
+
+// PDMember returns the current incarnation of a PD member, or nil if it is down.
+func (g *pdGroup) PDMember(n world.NodeID) *pd.Member {
+	if !g.sim.World.Up(n) {
+		return nil
+	}
+	return g.pds[n-cluster.PDNode]
+}
+
+// PDLeader implements nemesis.PDMembers. It returns the running member that leads in the highest
+// term, or 0 if none leads.
+func (g *pdGroup) PDLeader() world.NodeID {
+	var leader world.NodeID
+	var term uint64
+	for i, m := range g.pds {
+		n := cluster.PDNode + world.NodeID(i)
+		if g.sim.World.Up(n) && m.Term() > term { // a deposed leader may not know it yet
+			leader, term = n, m.Term()
+		}
+	}
+	return leader
+}
+
+// pdMembersLeaderFirst returns the addresses of the PD members, with the leader first.
+func (g *pdGroup) pdMembersLeaderFirst() []world.Addr {
+	all := g.sim.cfg.PDAddrs()
+	if i := slices.Index(all, world.Addr{Node: g.PDLeader()}); i > 0 {
+		all[0], all[i] = all[i], all[0]
+	}
+	return all
+}
+
+// WipePD implements nemesis.PDFaults. It refuses, with a reason, if PD's membership is changing or
+// the members that keep their disks would not be a majority.
+func (g *pdGroup) WipePD(n world.NodeID) (why string, err error) {
+	all := g.PDs()
+	if g.pdReplacement != nil {
+		return "a member replacement is in progress and needs the other members", nil
+	}
+	if len(g.pendingPDRemovals) > 0 {
+		return "a member removal is pending", nil
+	}
+	left := len(all) - len(g.fencedPDs) - 1
+	if g.fencedPDs[n] || left <= len(all)/2 {
+		return fmt.Sprintf("too few PD members would remain: %d members, of which %d have lost their disks",
+			len(all), len(g.fencedPDs)), nil
+	}
+	if err := g.sim.wipe(n); err != nil {
+		return "", err
+	}
+	g.fencedPDs[n] = true
+	return "", g.sim.Restart(n)
+}
+
+// LosePD powers off all PD members and wipes their disks, except for the member spared, which may
+// be 0. Once restarted, the wiped members rebuild PD. The spared member keeps its data and its
+// settings.
+func (g *pdGroup) LosePD(spared world.NodeID) error {
+	g.pdRebuild = pd.NextRebuild(g.PD().ClusterID(), g.PD().Members().GetVersion())
+	g.rebuiltPDs = slices.DeleteFunc(slices.Clone(g.PDs()), func(n world.NodeID) bool { return n == spared })
+	for _, n := range g.rebuiltPDs {
+		delete(g.fencedPDs, n)
+		if err := g.sim.wipe(n); err != nil {
+			return err
+		}
+	}
+	if spared == 0 {
+		return nil
+	}
+	_, err := g.sim.Crash(spared)
+	return err
+}

@@ -1,0 +1,169 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"ordeal/cluster"
+	"ordeal/internal/engine"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/xslices"
+	"ordeal/nemesis"
+	"ordeal/system/store"
+	"ordeal/world"
+	"ordeal/world/raftjitter"
+)
+
+// storeSet is the component of [Sim] that creates the stores and finds them by ID.
+type storeSet struct {
+	sim *Sim
+	// stores holds the existing stores, sorted by ID. It includes those that are down or lost.
+	stores []*simStore
+	// storesCreated counts all stores ever created.
+	storesCreated int
+}
+
+// simStore is the machine of one store. It outlives the store's incarnations.
+type simStore struct {
+	// id is both the node ID and the store ID.
+	id world.NodeID
+	// disk holds the data that survives a crash.
+	disk *engine.SimDisk
+	// store is the latest incarnation. It is nil until the first start has completed, and stale
+	// while the node is down.
+	store *store.Store
+	// engine is the engine of that incarnation.
+	engine *engine.Engine
+	// lastPeers is the state that the store's peers had when the store went down.
+	lastPeers []event.Peer
+	// downSince is when the store last went down.
+	downSince world.Time
+	// upSince is when the store was last started.
+	upSince world.Time
+	// diskStalled is true while the store ignores messages because its disk is stalled.
+	diskStalled bool
+	// responsiveSince is when the last such stall ended.
+	responsiveSince world.Time
+	// diskFault is the active fault of the store's disk.
+	diskFault nemesis.DiskFault
+	// inspectedAt is the commit count at the last inspection of the store's data.
+	inspectedAt uint64
+	// inspectIn counts the calls of InspectData down to the next inspection.
+	inspectIn int
+	// lost is true if the store has lost its disk or has failed for good. Restart refuses such a
+	// store.
+	lost bool
+}
+
+// AddEmptyStore adds a new, empty store to the cluster, starts it and returns its ID. It fails if
+// cluster.StoresMax stores exist.
+func (ss *storeSet) AddEmptyStore() (world.NodeID, error) {
+	if len(ss.stores) >= cluster.StoresMax {
+		return 0, fmt.Errorf("cluster: cannot add a store: %d exist, and the limit is %d",
+			len(ss.stores), cluster.StoresMax)
+	}
+	s := &simStore{id: ss.allocStoreID(), disk: engine.NewSimDisk()}
+	s.disk.Shrink = ss.sim.cfg.DiskShrink
+	ss.stores = append(ss.stores, s)
+	boot := func(cfg store.Config, env world.Env, eng *engine.Engine) (*store.Store, error) {
+		return ss.bootStore(s, cfg, env, eng)
+	}
+	return s.id, ss.sim.World.AddNode(cluster.NewStoreNode(ss.sim.cfg, s.id, s.disk, boot))
+}
+
+// bootStore creates the next incarnation of s.
+func (ss *storeSet) bootStore(s *simStore, cfg store.Config, env world.Env, eng *engine.Engine) (*store.Store, error) {
+	// The Raft library's own election jitter does not depend on the run's seed.
+	jitter := env.Rand.Uint64()
+	ticks := uint64(cfg.ElectionTicks)
+	cfg.Jitter = func(peer, term uint64) int { return int(raftjitter.Hash(jitter, peer, term) % ticks) }
+	cfg.PD = ss.sim.cfg.PDAddrs() // members may have been replaced since the store was created
+	cfg.Failpoint = func(point string, region uint64) bool { return ss.sim.onFailpoint(s.id, point, region) }
+	n, err := store.New(cfg, env, eng)
+	if err != nil {
+		return nil, err
+	}
+	s.store = n
+	s.engine = eng
+	s.upSince = ss.sim.World.Now()
+	ss.sim.publishRecovered(s)
+	return n, nil
+}
+
+// allStores returns the existing stores, sorted by ID. The caller must not modify the slice.
+func (ss *storeSet) allStores() []*simStore { return ss.stores }
+
+// createdStores returns the number of stores ever created.
+func (ss *storeSet) createdStores() int { return ss.storesCreated }
+
+// forgetStore drops a store whose node has been removed from the world.
+func (ss *storeSet) forgetStore(n world.NodeID) {
+	ss.stores = slices.DeleteFunc(ss.stores, func(s *simStore) bool { return s.id == n })
+}
+
+// recordStoreCrash remembers the last state of node n, if it is a store, after it has crashed by
+// itself.
+func (ss *storeSet) recordStoreCrash(n world.NodeID) {
+	s := ss.store(n)
+	if s == nil {
+		return
+	}
+	s.downSince = ss.sim.World.Now()
+	if s.store != nil { // nil during the first start
+		s.lastPeers = s.store.Peers()
+	}
+}
+
+// allocStoreID allocates a store ID that has never been used.
+func (ss *storeSet) allocStoreID() world.NodeID {
+	ss.storesCreated++
+	if ss.storesCreated <= cluster.StoresMax {
+		return world.NodeID(ss.storesCreated)
+	}
+	return cluster.FirstOverflowStore + world.NodeID(ss.storesCreated-cluster.StoresMax-1)
+}
+
+// store returns the store with the given ID, or nil.
+func (ss *storeSet) store(id world.NodeID) *simStore {
+	return xslices.Find(ss.stores, func(s *simStore) bool { return s.id == id })
+}
+
+// peersOf returns the state of a store's peers, or their last known state if the store is down.
+func (ss *storeSet) peersOf(s *simStore) []event.Peer {
+	if ss.sim.World.Up(s.id) {
+		return s.store.Peers()
+	}
+	return s.lastPeers
+}
+
+// runningStores returns the stores that are up.
+func (ss *storeSet) runningStores() []*simStore {
+	return xslices.Filter(ss.stores, func(s *simStore) bool { return ss.sim.World.Up(s.id) })
+}
+
+// hash calls HashRegion on the store with disk faults disabled.
+func (s *simStore) hash(r *metapb.Region) (hash uint64, pairs int, err error) {
+	s.disk.WithoutFaults(func() { hash, pairs, err = s.store.HashRegion(r) })
+	return hash, pairs, err
+}
+
+// Stores returns all store nodes that are not lost, whether up or down, in ascending order.
+func (ss *storeSet) Stores() []world.NodeID { return ss.storeIDs(false) }
+
+// storeIDs returns either the stores that are lost or the other stores, in ascending order.
+func (ss *storeSet) storeIDs(lost bool) []world.NodeID {
+	matches := func(s *simStore) bool { return s.lost == lost }
+	return xslices.Select(ss.stores, matches, func(s *simStore) world.NodeID { return s.id })
+}
+
+// recordDiskStall records whether a store ignores messages because its disk is stalled.
+func (ss *storeSet) recordDiskStall(e event.Load) {
+	switch s := ss.store(e.Store); {
+	case e.DiskStalled:
+		s.diskStalled = true
+	case s.diskStalled:
+		s.diskStalled = false
+		s.responsiveSince = ss.sim.World.Now()
+	}
+}
