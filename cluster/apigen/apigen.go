@@ -31,8 +31,8 @@ type Pool struct {
 }
 
 const (
-	// One field in disabledOdds is never set by a Generator. The others are left unset in one request
-	// in unsetOdds.
+	// One field in disabledOdds is never set by a Generator. The others are left unset in one
+	// request in unsetOdds.
 	disabledOdds, unsetOdds = 4, 4
 	// One value in specialOdds is extreme, and one list in specialOdds is empty.
 	specialOdds = 16
@@ -57,8 +57,8 @@ func New(rng *rand.Rand, pools ...Pool) *Generator {
 // OneOf returns a random element of values, which must not be empty.
 func OneOf[T any](rng *rand.Rand, values ...T) T { return values[rng.IntN(len(values))] }
 
-// Fill sets random fields of m, which should be empty. It sets at most one member of each oneof, and
-// no maps or floating-point numbers.
+// Fill sets random fields of m, which should be empty. It sets at most one member of each oneof,
+// and no maps or floating-point numbers.
 func (g *Generator) Fill(m proto.Message) { g.fill(m.ProtoReflect(), depthMax) }
 
 func (g *Generator) fill(m protoreflect.Message, depth int) {
@@ -102,7 +102,9 @@ func (g *Generator) poolOf(f protoreflect.FieldDescriptor) *Pool {
 }
 
 // value returns a value for f of the same type as zero.
-func (g *Generator) value(f protoreflect.FieldDescriptor, pool *Pool, zero protoreflect.Value, depth int) protoreflect.Value {
+func (g *Generator) value(
+	f protoreflect.FieldDescriptor, pool *Pool, zero protoreflect.Value, depth int,
+) protoreflect.Value {
 	var drawn any
 	if pool.Draw != nil {
 		drawn = pool.Draw()

@@ -2,6 +2,10 @@
 // plain maps, shares no logic with the store, and predicts the response to any call of a single
 // client that owns the keys with a certain prefix.
 //
+// For each call, the client gets a prediction from [Model.Step], sends the call unless it is
+// [Step.Forbidden], and passes the response to [Step.Check]. If the call was executed, the client
+// continues with [Step.Next].
+//
 // To model a new call, add a case to Step.raw or Step.transactional. Read the state with Step.key,
 // which also validates the key, and write the new state to Step.Next.
 package apimodel
@@ -27,12 +31,16 @@ const Marker = "/api/"
 
 // Model is the state of the keys with one prefix. It is immutable.
 type Model struct {
+	// prefix starts every key that the client owns.
 	prefix string
-	txn    bool
-	keys   map[string]keyState
-	// commits holds the commit timestamp of each transaction that has committed any key, and
-	// lastCommit is the highest of them.
-	commits    map[uint64]uint64
+	// txn is true if the cluster serves the transactional API, and false for the raw API.
+	txn bool
+	// keys holds the keys that have been written, locked or rolled back.
+	keys map[string]keyState
+	// commits holds the commit timestamp of each transaction that has committed any key, by start
+	// timestamp.
+	commits map[uint64]uint64
+	// lastCommit is the highest of those commit timestamps.
 	lastCommit uint64
 }
 
@@ -42,15 +50,21 @@ type keyState struct {
 	versions []version
 	// committedAt is the timestamp of the last commit, even of one that only locked the key.
 	committedAt uint64
-	lock        *kv.LockInfo
-	pending     []byte
+	// lock is the key's lock, or nil.
+	lock *kv.LockInfo
+	// pending is the value that the lock's transaction will write.
+	pending []byte
 	// outcomes holds the commit timestamp of each finished transaction, or 0 for a rollback.
 	outcomes map[uint64]uint64
 }
 
+// version is one committed write of a key.
 type version struct {
-	ts     uint64
-	value  []byte
+	// ts is the commit timestamp. It is 0 for a raw key.
+	ts uint64
+	// value is the value written.
+	value []byte
+	// exists is false if the write is a deletion.
 	exists bool
 }
 
@@ -73,16 +87,22 @@ func New(prefix string, txn bool) *Model {
 func (m *Model) Value(key string) []byte { return m.keys[key].at(latest).value }
 
 // Span is the range of unencoded keys [Start, End). An empty End means no upper bound.
-type Span struct{ Start, End string }
+type Span struct {
+	// Start is the inclusive lower bound.
+	Start string
+	// End is the exclusive upper bound.
+	End string
+}
 
 // Has reports whether key lies in s.
 func (s Span) Has(key string) bool { return key >= s.Start && (s.End == "" || key < s.End) }
 
+// clip returns the intersection of two spans. If they are disjoint, the result contains no key.
 func (s Span) clip(to Span) Span {
 	if s.End == "" || to.End != "" && to.End < s.End {
 		s.End = to.End
 	}
-	return Span{max(s.Start, to.Start), s.End}
+	return Span{Start: max(s.Start, to.Start), End: s.End}
 }
 
 // Step is the prediction for one call.
@@ -95,24 +115,43 @@ type Step struct {
 	// InParts is set if a rejected call may have had a partial effect.
 	InParts bool
 
+	// before is the state before the call.
 	before *Model
-	call   wire.Call
-	want   proto.Message
-	// region is the range of the addressed region, and scanned is the range of a scan.
-	region, scanned Span
-	// A store must reject an invalid call, unless the call touches no keys. It may reject an
-	// optional call, or one that touches no keys.
-	invalid, optional, touches bool
+	// call is the request.
+	call wire.Call
+	// want is the predicted response, if the store executes the call.
+	want proto.Message
+	// region is the range of the addressed region.
+	region Span
+	// scanned is the last range that the call covers. It is empty if the call has no range.
+	scanned Span
+	// invalid is set if the store must reject the call.
+	invalid bool
+	// optional is set if the store may reject the call although it is valid.
+	optional bool
+	// touches is set if the call has a key or a nonempty range. A store may accept or reject a call
+	// that has neither, whatever else is wrong with it.
+	touches bool
 }
 
 // Step predicts the result of a call to the region with the given range. If misaddressed is true,
 // the call has the wrong epoch, peer or cluster.
 func (m *Model) Step(call wire.Call, region Span, misaddressed bool) *Step {
 	next := *m
-	next.keys, next.commits = maps.Clone(m.keys), maps.Clone(m.commits)
-	s := &Step{Next: &next, before: m, call: call, region: region, invalid: misaddressed, scanned: Span{m.prefix, m.prefix}}
+	next.keys = maps.Clone(m.keys)
+	next.commits = maps.Clone(m.commits)
+	s := &Step{
+		Next:    &next,
+		before:  m,
+		call:    call,
+		region:  region,
+		scanned: Span{Start: m.prefix, End: m.prefix},
+		invalid: misaddressed,
+	}
 	s.want = s.raw()
-	if s.require(m.txn == (s.want == nil)); s.want == nil {
+	isTxnCall := s.want == nil
+	s.require(m.txn == isTxnCall) // a cluster serves only one API
+	if isTxnCall {
 		s.want = s.transactional()
 	}
 	s.invalid = s.invalid && s.touches
@@ -149,25 +188,30 @@ func (s *Step) require(ok bool) { s.invalid = s.invalid || !ok }
 // key validates a key of the call, and returns its state before the call.
 func (s *Step) key(key []byte) keyState {
 	s.require(s.isValidKey(key) && s.region.Has(string(key)))
-	s.touches, s.Forbidden = true, s.Forbidden || !strings.HasPrefix(string(key), s.before.prefix)
+	s.touches = true
+	s.Forbidden = s.Forbidden || !strings.HasPrefix(string(key), s.before.prefix)
 	return s.before.keys[string(key)]
 }
 
+// isValidKey reports whether the size of a key is within the limits of the cluster's API.
 func (s *Step) isValidKey(key []byte) bool {
 	return len(key) > 0 && len(key) <= region.MaxKeySize && (!s.before.txn || len(key) <= mvcc.KeySizeMax)
 }
 
 // keysIn returns the existing keys that lie in both span and the region, in order.
 func (s *Step) keysIn(span Span) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.before.keys)), func(k string) bool { return !span.Has(k) || !s.region.Has(k) })
+	outside := func(k string) bool { return !span.Has(k) || !s.region.Has(k) }
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.before.keys)), outside)
 }
 
 // Check returns an error if a response differs from the prediction, and reports whether the call
-// was executed. The envelope's error and its flag for a truncated result are passed as rejection and
-// more. Check modifies got.
+// was executed. The envelope's error and its flag for a truncated result are passed as rejection
+// and more. Check modifies got.
 func (s *Step) Check(got proto.Message, rejection string, more bool) (executed bool, err error) {
 	rejection += wire.Rejection(got)
 	regionErr := got.(interface{ GetRegionError() *errorpb.Error }).GetRegionError()
+	// These two region errors reject the call itself. The others, such as a change of leader, may
+	// answer any call.
 	if regionErr.GetRaftEntryTooLarge() != nil || regionErr.GetKeyNotInRegion() != nil {
 		rejection += regionErr.GetMessage()
 	}
@@ -179,7 +223,8 @@ func (s *Step) Check(got proto.Message, rejection string, more bool) (executed b
 	case s.invalid:
 		return true, fmt.Errorf("a call that must be rejected returned {%.300v}", got)
 	}
-	if s.normalize(got, more); !proto.Equal(got, s.want) {
+	s.normalize(got, more)
+	if !proto.Equal(got, s.want) {
 		return true, fmt.Errorf("got {%.400v}, want {%.400v}", got, s.want)
 	}
 	return true, nil
@@ -199,8 +244,9 @@ func (s *Step) normalize(got proto.Message, more bool) {
 		align(s, &g.Pairs, &s.want.(*kv.BatchGetResponse).Pairs, more)
 	case *kv.PessimisticLockResponse:
 		// A call that waits for a lock reports only why the wait ended.
-		if want := s.want.(*kv.PessimisticLockResponse).Errors; len(want) > 0 && want[0].Locked != nil && len(g.Errors) == 1 &&
-			(g.Errors[0].Deadlock != nil || g.Errors[0].Conflict != nil) {
+		want := s.want.(*kv.PessimisticLockResponse).Errors
+		mayWait := len(want) > 0 && want[0].Locked != nil
+		if mayWait && len(g.Errors) == 1 && (g.Errors[0].Deadlock != nil || g.Errors[0].Conflict != nil) {
 			g.Errors = want
 			return
 		}
@@ -240,9 +286,11 @@ func distinct(pairs []*kv.KvPair) (first []*kv.KvPair) {
 func failure(field string) *kv.KeyError { return &kv.KeyError{Abort: field} }
 
 // summarize replaces key errors other than locks with the result of failure.
+// The model thus predicts the kind of an error, but not its details.
 func summarize(errs ...*kv.KeyError) {
 	for _, e := range errs {
-		m, last := e.ProtoReflect(), ""
+		m := e.ProtoReflect()
+		last := ""
 		for i, fields := 0, m.Descriptor().Fields(); e != nil && e.Locked == nil && i < fields.Len(); i++ {
 			if f := fields.Get(i); m.Has(f) {
 				m.Clear(f)

@@ -45,9 +45,13 @@ func (s *Step) raw() proto.Message {
 		return &kv.RawDeleteRangeResponse{}
 	case *kv.RawCASRequest:
 		was := s.key(r.Key).at(latest)
-		matches := !was.exists && r.PreviousNotExist || was.exists && !r.PreviousNotExist && bytes.Equal(was.value, r.PreviousValue)
+		bothAbsent := !was.exists && r.PreviousNotExist
+		bothEqual := was.exists && !r.PreviousNotExist && bytes.Equal(was.value, r.PreviousValue)
+		matches := bothAbsent || bothEqual
 		s.require(len(r.PreviousValue) <= region.MaxValueSize)
-		if s.put(r.Key, r.Value, r.Ttl); !matches {
+		// The new value must be valid even if the comparison fails.
+		s.put(r.Key, r.Value, r.Ttl)
+		if !matches {
 			s.Next = s.before
 		} else if r.Delete {
 			s.remove(r.Key)
@@ -61,12 +65,14 @@ func (s *Step) raw() proto.Message {
 	return nil
 }
 
+// put replaces the value of a raw key. The store does not support TTLs, so any but 0 is invalid.
 func (s *Step) put(key, value []byte, ttl uint64) {
 	s.key(key)
 	s.require(len(value) <= region.MaxValueSize && ttl == 0)
 	s.Next.keys[string(key)] = keyState{versions: []version{{value: value, exists: true}}}
 }
 
+// remove drops the whole state of the keys, including their locks and old versions.
 func (s *Step) remove(keys ...[]byte) {
 	for _, key := range keys {
 		s.key(key)
@@ -77,9 +83,10 @@ func (s *Step) remove(keys ...[]byte) {
 // keyRange validates a range, and returns the keys in it. The range must begin in the region if
 // begins is true, and end in the region if ends is true.
 func (s *Step) keyRange(start, end []byte, begins, ends bool) (keys [][]byte) {
-	s.scanned = Span{string(start), string(end)}
+	s.scanned = Span{Start: string(start), End: string(end)}
 	empty := len(end) > 0 && bytes.Compare(start, end) >= 0
-	if s.optional = s.optional || empty || max(len(start), len(end)) > region.MaxKeySize; empty {
+	s.optional = s.optional || empty || max(len(start), len(end)) > region.MaxKeySize
+	if empty {
 		return nil
 	}
 	inside := s.scanned.clip(s.region)
@@ -101,9 +108,12 @@ func (s *Step) wholeRange(start, end []byte) [][]byte {
 
 // forbidOthersKeys forbids the call if its last range extends beyond the model's prefix.
 func (s *Step) forbidOthersKeys() {
-	s.Forbidden = s.Forbidden || s.scanned.clip(Span{s.before.prefix, s.before.prefix + "\xff"}) != s.scanned
+	own := Span{Start: s.before.prefix, End: s.before.prefix + "\xff"}
+	s.Forbidden = s.Forbidden || s.scanned.clip(own) != s.scanned
 }
 
+// scanRequest has the methods that raw and transactional scans share. The start key of a reverse
+// scan is its upper bound.
 type scanRequest interface {
 	GetContext() *kv.Context
 	GetStartKey() []byte
@@ -132,6 +142,8 @@ func (s *Step) scan(r scanRequest, ts uint64) []*kv.KvPair {
 	return pairs[:min(len(pairs), int(r.GetLimit()))]
 }
 
+// checksum returns the XOR of the CRC-64 of each key and its value. A pair that lies in several
+// ranges counts once for each.
 func (s *Step) checksum(r *kv.RawChecksumRequest) *kv.RawChecksumResponse {
 	sum := &kv.RawChecksumResponse{}
 	for _, each := range r.Ranges {

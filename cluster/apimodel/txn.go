@@ -11,8 +11,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	kv "ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/region"
 )
+
+// This file models TiKV's variant of Percolator (Peng and Dabek, "Large-scale Incremental
+// Processing Using Distributed Transactions and Notifications", OSDI 2010). A transaction is
+// identified by its start timestamp. It locks its keys, with a prewrite and possibly a pessimistic
+// lock before that, and then commits or rolls back each key. The state of its primary key decides
+// the outcome for all others.
 
 // latest is the timestamp that reads the newest version.
 const latest = math.MaxUint64
@@ -29,13 +34,7 @@ func (s *Step) transactional() proto.Message {
 	case *kv.ScanRequest:
 		return &kv.ScanResponse{Pairs: s.scan(r, r.Version)}
 	case *kv.ScanLockRequest:
-		resp := &kv.ScanLockResponse{}
-		for _, key := range s.keyRange(r.StartKey, r.EndKey, false, false) {
-			if l := s.key(key).lock; l != nil && l.LockVersion <= r.MaxVersion && (r.Limit == 0 || len(resp.Locks) < int(r.Limit)) {
-				resp.Locks = append(resp.Locks, l)
-			}
-		}
-		return resp
+		return s.scanLock(r)
 	case *kv.DeleteRangeRequest:
 		if keys := s.wholeRange(r.StartKey, r.EndKey); !r.NotifyOnly {
 			s.remove(keys...)
@@ -47,7 +46,8 @@ func (s *Step) transactional() proto.Message {
 		return s.pessimisticLock(r)
 	case *kv.PessimisticRollbackRequest:
 		for _, key := range s.keysOrRegion(r.Keys) {
-			if k := s.key(key); k.isLockedBy(r.StartVersion) && k.isPessimistic() && k.lock.LockForUpdateTs <= r.ForUpdateTs {
+			k := s.key(key)
+			if k.isLockedBy(r.StartVersion) && k.isPessimistic() && k.lock.LockForUpdateTs <= r.ForUpdateTs {
 				s.setLock(key, nil, nil)
 			}
 		}
@@ -57,7 +57,8 @@ func (s *Step) transactional() proto.Message {
 	case *kv.BatchRollbackRequest:
 		resp := &kv.BatchRollbackResponse{}
 		for _, key := range r.Keys {
-			if s.finish(key, r.StartVersion, 0); s.key(key).outcomes[r.StartVersion] != 0 {
+			s.finish(key, r.StartVersion, 0)
+			if s.key(key).outcomes[r.StartVersion] != 0 { // already committed
 				resp.Error = failure("abort")
 			}
 		}
@@ -82,8 +83,25 @@ func (s *Step) transactional() proto.Message {
 	panic(fmt.Sprintf("apimodel: no model of %T", s.call))
 }
 
+// scanLock returns the locks in a range whose transactions started at or before r.MaxVersion. A
+// limit of 0 means no limit.
+func (s *Step) scanLock(r *kv.ScanLockRequest) *kv.ScanLockResponse {
+	resp := &kv.ScanLockResponse{}
+	for _, key := range s.keyRange(r.StartKey, r.EndKey, false, false) {
+		l := s.key(key).lock
+		belowLimit := r.Limit == 0 || len(resp.Locks) < int(r.Limit)
+		if l != nil && l.LockVersion <= r.MaxVersion && belowLimit {
+			resp.Locks = append(resp.Locks, l)
+		}
+	}
+	return resp
+}
+
+// isLockedBy reports whether the transaction with the given start timestamp holds the key's lock.
 func (k keyState) isLockedBy(start uint64) bool { return k.lock != nil && k.lock.LockVersion == start }
-func (k keyState) isPessimistic() bool          { return k.lock.GetLockType() == kv.Op_PessimisticLock }
+
+// isPessimistic reports whether the key has a lock that no prewrite has replaced yet.
+func (k keyState) isPessimistic() bool { return k.lock.GetLockType() == kv.Op_PessimisticLock }
 
 // writes reports whether committing the key's lock creates a version.
 func (k keyState) writes() bool {
@@ -103,7 +121,8 @@ func (s *Step) keysOrRegion(keys [][]byte) [][]byte {
 	if len(keys) > 0 {
 		return keys
 	}
-	s.optional, s.InParts = true, true
+	s.optional = true
+	s.InParts = true
 	return s.keyRange(nil, nil, false, false)
 }
 
@@ -111,14 +130,20 @@ func (s *Step) keysOrRegion(keys [][]byte) [][]byte {
 func (s *Step) read(keys [][]byte, ts uint64, c *kv.Context, needCommitTS bool) (pairs []*kv.KvPair) {
 	for _, key := range keys {
 		k := s.key(key)
-		v, start := k.at(ts), k.lock.GetLockVersion()
-		mayCommitFirst := k.writes() && max(start, k.lock.MinCommitTs) <= ts && !slices.Contains(c.GetResolvedLocks(), start) &&
+		v := k.at(ts)
+		start := k.lock.GetLockVersion()
+		// A lock matters if its transaction may still commit at or before ts. A read of the latest
+		// version ignores the lock of a primary key, which shows that the transaction has not
+		// committed.
+		mayCommitFirst := k.writes() && max(start, k.lock.MinCommitTs) <= ts &&
+			!slices.Contains(c.GetResolvedLocks(), start) &&
 			(ts != latest || !bytes.Equal(k.lock.PrimaryLock, key))
 		if mayCommitFirst && c.GetIsolationLevel() != kv.IsolationLevel_RC {
 			if !slices.Contains(c.GetCommittedLocks(), start) {
 				pairs = append(pairs, &kv.KvPair{Key: key, Error: &kv.KeyError{Locked: k.lock}})
 				continue
 			}
+			// The client knows that the transaction has committed, so it reads through the lock.
 			v = version{value: k.pending, exists: k.lock.LockType == kv.Op_Put}
 		}
 		if !needCommitTS {
@@ -131,86 +156,62 @@ func (s *Step) read(keys [][]byte, ts uint64, c *kv.Context, needCommitTS bool) 
 	return pairs
 }
 
+// setLock replaces the lock of a key and its pending value. A nil lock unlocks the key.
 func (s *Step) setLock(key []byte, lock *kv.LockInfo, pending []byte) {
 	k := s.key(key)
-	k.lock, k.pending = lock, pending
+	k.lock = lock
+	k.pending = pending
 	s.Next.keys[string(key)] = k
 }
 
 // finish records a transaction's outcome at a key, and commits or removes its lock.
+// A commit timestamp of 0 means a rollback.
 func (s *Step) finish(key []byte, start, commit uint64) {
-	k, outcomes := s.key(key), map[uint64]uint64{}
+	k := s.key(key)
+	// The old map belongs to the state before the call.
+	outcomes := map[uint64]uint64{}
 	maps.Copy(outcomes, k.outcomes)
-	k.outcomes, outcomes[start] = outcomes, commit
+	outcomes[start] = commit
+	k.outcomes = outcomes
 	if commit != 0 {
 		// A client obtains its commit timestamp after it has locked all keys.
 		s.Forbidden = s.Forbidden || commit <= max(start, s.before.lastCommit) && commit != s.before.commits[start]
-		s.Next.commits[start], s.Next.lastCommit = commit, max(commit, s.Next.lastCommit)
+		s.Next.commits[start] = commit
+		s.Next.lastCommit = max(commit, s.Next.lastCommit)
 	}
 	if k.isLockedBy(start) {
 		if commit != 0 && k.writes() {
 			v := version{ts: commit}
 			if k.lock.LockType == kv.Op_Put {
-				v = version{commit, k.pending, true}
+				v = version{ts: commit, value: k.pending, exists: true}
 			}
 			k.versions = append(slices.Clip(k.versions), v)
 		}
 		if commit != 0 && !k.isPessimistic() {
 			k.committedAt = commit
 		}
-		k.lock, k.pending = nil, nil
+		k.lock = nil
+		k.pending = nil
 	}
 	s.Next.keys[string(key)] = k
 }
 
-func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
-	s.require(s.isValidKey(r.PrimaryLock) && (r.ForUpdateTs == 0 || len(r.PessimisticActions) == len(r.Mutations)))
-	var errs, assertions []*kv.KeyError
-	committed := false
-	for i, m := range r.Mutations {
-		k, op := s.key(m.Key), m.Op
-		s.require(len(m.Value) <= region.MaxValueSize && op != kv.Op_PessimisticLock && kv.Op_name[int32(op)] != "")
-		if op == kv.Op_Insert {
-			op = kv.Op_Put
-		}
-		exists := k.at(latest).exists
-		switch err := checkPrewrite(r, i, k); {
-		case k.isLockedBy(r.StartVersion) && !k.isPessimistic():
-		case k.outcomes[r.StartVersion] != 0:
-			committed = true
-		case err != nil:
-			errs = append(errs, err)
-		case exists && (m.Op == kv.Op_Insert || m.Op == kv.Op_CheckNotExists):
-			errs = append(errs, failure("already_exist"))
-		case r.AssertionLevel == kv.AssertionLevel_Strict &&
-			(exists && m.Assertion == kv.Assertion_NotExist || !exists && m.Assertion == kv.Assertion_Exist):
-			assertions = append(assertions, failure("assertion_failed"))
-		case op != kv.Op_CheckNotExists:
-			s.Forbidden = s.Forbidden || s.before.commits[r.StartVersion] != 0
-			s.setLock(m.Key, &kv.LockInfo{
-				Key: m.Key, PrimaryLock: r.PrimaryLock, LockVersion: r.StartVersion, LockType: op, TxnSize: r.TxnSize, LockForUpdateTs: r.ForUpdateTs,
-				LockTtl: max(r.LockTtl, k.lock.GetLockTtl()), MinCommitTs: max(r.MinCommitTs, k.lock.GetMinCommitTs()),
-			}, m.Value)
-		}
-	}
-	if errs == nil {
-		errs = assertions
-	}
-	if s.undoIf(errs != nil || committed); committed {
-		errs = nil
-	}
-	return &kv.PrewriteResponse{Errors: errs}
-}
-
+// checkSecondaryLocks returns the transaction's locks if it has prewritten all keys. Otherwise the
+// first key without such a lock decides: the response has the commit timestamp of that key, or the
+// key is rolled back so that a late prewrite fails.
 func (s *Step) checkSecondaryLocks(r *kv.CheckSecondaryLocksRequest) *kv.CheckSecondaryLocksResponse {
-	resp, ended := &kv.CheckSecondaryLocksResponse{}, false
+	resp := &kv.CheckSecondaryLocksResponse{}
+	ended := false
 	for _, key := range r.Keys {
 		switch k := s.key(key); {
 		case ended:
 		case k.isLockedBy(r.StartVersion) && !k.isPessimistic():
 			resp.Locks = append(resp.Locks, k.lock)
 		default:
-			if resp.Locks, resp.CommitTs, ended = nil, k.outcomes[r.StartVersion], true; resp.CommitTs == 0 {
+			ended = true
+			resp.Locks = nil
+			resp.CommitTs = k.outcomes[r.StartVersion]
+			if resp.CommitTs == 0 {
 				s.finish(key, r.StartVersion, 0)
 			}
 		}
@@ -218,79 +219,9 @@ func (s *Step) checkSecondaryLocks(r *kv.CheckSecondaryLocksRequest) *kv.CheckSe
 	return resp
 }
 
-// checkPrewrite returns the error that keeps a transaction from locking the key of a mutation, or
-// nil.
-func checkPrewrite(r *kv.PrewriteRequest, mutation int, k keyState) *kv.KeyError {
-	action, held := kv.PrewriteRequest_DO_CONSTRAINT_CHECK, k.isLockedBy(r.StartVersion)
-	if r.ForUpdateTs != 0 && mutation < len(r.PessimisticActions) {
-		action = r.PessimisticActions[mutation]
-	}
-	_, finished := k.outcomes[r.StartVersion]
-	switch changed := k.committedAt > r.StartVersion; {
-	case slices.ContainsFunc(r.ForUpdateTsConstraints, func(c *kv.PrewriteRequest_ForUpdateTSConstraint) bool {
-		return int(c.Index) == mutation && (!held || k.lock.LockForUpdateTs != c.ExpectedForUpdateTs)
-	}):
-		return failure("abort")
-	case held:
-	case action == kv.PrewriteRequest_DO_PESSIMISTIC_CHECK && (k.lock != nil || changed):
-		return failure("abort")
-	case k.lock != nil:
-		lock := proto.CloneOf(k.lock)
-		if r.ForUpdateTs != 0 {
-			lock.LockTtl = 0
-		}
-		return &kv.KeyError{Locked: lock}
-	case action == kv.PrewriteRequest_DO_CONSTRAINT_CHECK && changed, finished:
-		return failure("conflict")
-	}
-	return nil
-}
-
-func (s *Step) pessimisticLock(r *kv.PessimisticLockRequest) *kv.PessimisticLockResponse {
-	s.require(s.isValidKey(r.PrimaryLock))
-	resp, failed := &kv.PessimisticLockResponse{}, &kv.PessimisticLockResponse{}
-	force := r.WakeUpMode == kv.PessimisticLockWakeUpMode_WakeUpModeForceLock
-	for _, m := range r.Mutations {
-		k := s.key(m.Key)
-		s.require(m.Op == kv.Op_PessimisticLock)
-		_, finished := k.outcomes[r.StartVersion]
-		v, conflict := k.at(latest), k.committedAt > r.ForUpdateTs
-		result := &kv.PessimisticLockKeyResult{Existence: v.exists}
-		if r.ReturnValues || conflict {
-			result.Value = v.value
-		}
-		switch {
-		case finished || k.isLockedBy(r.StartVersion) && !k.isPessimistic():
-			failed.Errors = append(failed.Errors, failure("abort"))
-		case k.lock != nil && !k.isLockedBy(r.StartVersion):
-			failed.Errors = append(failed.Errors, &kv.KeyError{Locked: k.lock})
-		case conflict && !force:
-			failed.Errors = append(failed.Errors, failure("conflict"))
-		case conflict:
-			result.Type, result.LockedWithConflictTs = kv.PessimisticLockKeyResultType_LockResultLockedWithConflict, k.committedAt
-		case v.exists && m.Assertion == kv.Assertion_NotExist:
-			failed.Errors = append(failed.Errors, failure("already_exist"))
-		}
-		if force {
-			resp.Results = append(resp.Results, result)
-			failed.Results = []*kv.PessimisticLockKeyResult{{Type: kv.PessimisticLockKeyResultType_LockResultFailed}}
-		} else if r.ReturnValues || r.CheckExistence {
-			resp.Values, resp.NotFounds = append(resp.Values, result.Value), append(resp.NotFounds, !v.exists)
-		}
-		if v.exists || !r.LockOnlyIfExists {
-			s.setLock(m.Key, &kv.LockInfo{
-				Key: m.Key, PrimaryLock: r.PrimaryLock, LockVersion: r.StartVersion, LockType: kv.Op_PessimisticLock,
-				LockTtl: max(r.LockTtl, k.lock.GetLockTtl()), MinCommitTs: max(r.MinCommitTs, k.lock.GetMinCommitTs()),
-				LockForUpdateTs: max(r.ForUpdateTs, k.committedAt, k.lock.GetLockForUpdateTs()),
-			}, nil)
-		}
-	}
-	if s.undoIf(failed.Errors != nil); failed.Errors != nil {
-		return failed
-	}
-	return resp
-}
-
+// commit commits all keys of the request or none, and reports the first error. Keys that the
+// transaction has already committed are no error. If there are only such keys, the response has the
+// earlier commit timestamp.
 func (s *Step) commit(r *kv.CommitRequest) *kv.CommitResponse {
 	s.require(r.CommitVersion > r.StartVersion)
 	var err *kv.KeyError
@@ -308,12 +239,15 @@ func (s *Step) commit(r *kv.CommitRequest) *kv.CommitResponse {
 			earlier = k.outcomes[r.StartVersion]
 		}
 	}
-	if s.undoIf(err != nil); err != nil {
+	s.undoIf(err != nil)
+	if err != nil {
 		return &kv.CommitResponse{Error: err}
 	}
 	return &kv.CommitResponse{CommitVersion: cmp.Or(now, earlier)}
 }
 
+// resolveLock commits or rolls back the locks of the listed transactions, and leaves other keys
+// unchanged. A status is a commit timestamp, or 0 for a rollback.
 func (s *Step) resolveLock(r *kv.ResolveLockRequest) *kv.ResolveLockResponse {
 	ends := append(slices.Clone(r.TxnInfos), &kv.TxnInfo{Txn: r.StartVersion, Status: r.CommitVersion})
 	for _, key := range s.keysOrRegion(r.Keys) {
@@ -325,11 +259,16 @@ func (s *Step) resolveLock(r *kv.ResolveLockRequest) *kv.ResolveLockResponse {
 	return &kv.ResolveLockResponse{}
 }
 
+// checkTxnStatus returns the state of a transaction according to its primary key. It rolls back a
+// transaction whose lock has expired or, if the request allows it, is missing. A live transaction
+// is made to commit after the caller's start, so that the caller can read past its locks.
 func (s *Step) checkTxnStatus(r *kv.CheckTxnStatusRequest) *kv.CheckTxnStatusResponse {
+	// A timestamp without its logical bits is in milliseconds, like a TTL.
 	const logicalBits = 18
 	k := s.key(r.PrimaryKey)
 	commit, finished := k.outcomes[r.LockTs]
-	held, expired := k.isLockedBy(r.LockTs), r.LockTs>>logicalBits+k.lock.GetLockTtl() < r.CurrentTs>>logicalBits
+	held := k.isLockedBy(r.LockTs)
+	expired := r.LockTs>>logicalBits+k.lock.GetLockTtl() < r.CurrentTs>>logicalBits
 	switch {
 	case !held && finished:
 		return &kv.CheckTxnStatusResponse{CommitVersion: commit}

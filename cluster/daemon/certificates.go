@@ -14,8 +14,8 @@ type Certificates struct{ secure.Files }
 
 // Register adds the flags for the TLS files to fs.
 func (c *Certificates) Register(fs *flag.FlagSet) {
-	fs.StringVar(&c.Authority, "authority", "", "`file` with the certificate of the CA dedicated to this cluster; enables "+
-		"mutual TLS on all connections")
+	fs.StringVar(&c.Authority, "authority", "", "`file` with the certificate of the CA dedicated to this cluster; "+
+		"enables mutual TLS on all connections")
 	fs.StringVar(&c.Cert, "cert", "", "`file` with the TLS certificate; its organizational unit (OU) must be node, "+
 		"or administer for ctl")
 	fs.StringVar(&c.Key, "key", "", "`file` with the TLS private key; all three files are reloaded when they change")

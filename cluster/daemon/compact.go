@@ -10,12 +10,12 @@ import (
 	"ordeal/system/store"
 )
 
-// compactPath is the HTTP path at which a store compacts its disk. It accepts only POST, which needs
-// the role administer.
+// compactPath is the HTTP path at which a store compacts its disk. It accepts only POST, which
+// needs the role administer.
 const compactPath = "/compact"
 
-// logWaitElections is the number of election timeouts for which a compaction waits until leaders have
-// compacted their Raft logs, which they do after one timeout without writes.
+// logWaitElections is the number of election timeouts for which a compaction waits until leaders
+// have compacted their Raft logs, which they do after one timeout without writes.
 const logWaitElections = 3
 
 // Compaction is the result of compacting a store.

@@ -3,4 +3,16 @@
 //
 // A cluster needs no topology file. Every node is configured with the addresses of the PD members,
 // in the same order. Stores register their addresses with PD, and other nodes discover them there.
+//
+// [Run] runs one node with the given [Settings]. The node listens for other nodes on its peer
+// address, and serves clients, the status page and monitoring on its client address. Its data
+// directory holds:
+//
+//	data/          the storage engine
+//	identity.json  the node's role and ID, and the highest cluster version that it has learned
+//	places.json    the last known PD members, once they have changed; only a cache
+//	lock           a lock file with the ID of the process that uses the directory
+//
+// [StatusClient] queries and diagnoses running nodes, and [StartLocal] starts a whole cluster of
+// processes on one machine.
 package daemon

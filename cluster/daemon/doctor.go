@@ -17,11 +17,14 @@ var ErrNotProbed = errors.New("not probed")
 // Diagnose returns the problems of a cluster, most severe first, and PD's view, which is nil if PD
 // has no leader. The view can be several seconds old, so Diagnose also queries each node. If probe
 // is not nil, it must read from each region and return the errors by region ID.
-func (c *StatusClient) Diagnose(ctx context.Context, nodes Topology, probe func([]RegionView) map[uint64]error) ([]string, *View) {
+func (c *StatusClient) Diagnose(
+	ctx context.Context, nodes Topology, probe func([]RegionView) map[uint64]error,
+) ([]string, *View) {
 	v, err := c.View(ctx, nodes.PD, "")
 	if err != nil {
 		problem := "PD has no reachable leader, so clients cannot locate uncached regions. " +
-			"PD needs a majority of its members: start the members that are down, or correct -pd-clients if they run. " +
+			"PD needs a majority of its members: start the members that are down, " +
+			"or correct -pd-clients if they run. " +
 			"If the data of half of them or more is lost, " + adviseRebuild(c.nextRebuild(ctx, nodes))
 		return append(c.checkNodes(ctx, nodes).down, problem), nil
 	}
@@ -39,9 +42,9 @@ func (c *StatusClient) Diagnose(ctx context.Context, nodes Topology, probe func(
 
 // findings holds the results of Diagnose's own checks.
 type findings struct {
-	// down has one description for each unreachable node. downStores holds the IDs of the
-	// unreachable stores.
-	down       []string
+	// down has one description for each unreachable node.
+	down []string
+	// downStores holds the IDs of the unreachable stores.
 	downStores []uint64
 	// readErrors holds the read errors by region ID. It is nil if no region was probed.
 	readErrors map[uint64]error
@@ -63,7 +66,8 @@ func (c *StatusClient) checkNodes(ctx context.Context, nodes Topology) (seen fin
 		}
 		role := "Member pd"
 		if i >= len(nodes.PD) {
-			role, seen.downStores = "Store ", append(seen.downStores, at.ID)
+			role = "Store "
+			seen.downStores = append(seen.downStores, at.ID)
 		}
 		seen.down = append(seen.down,
 			fmt.Sprintf("%s%d is unreachable at %s: %v. Start it, or check its log.", role, at.ID, at.Clients, errs[i]))
@@ -74,7 +78,10 @@ func (c *StatusClient) checkNodes(ctx context.Context, nodes Topology) (seen fin
 // examplesMax is the maximum number of region IDs listed in a finding.
 const examplesMax = 5
 
-// diagnose describes the problems of the regions and stores in v.
+// diagnose describes the problems of the regions and stores in v. Each region is reported under the
+// most severe problem of its availability, and separately if it lacks replicas. A region counts as
+// lost only if at least half of its voters have failed; an unreadable region with a healthy
+// majority points to another cause, which the removal of stores would not fix.
 func diagnose(v *View, seen findings) (found []string) {
 	var lost, stuck, unknown, few, lags, missing []uint64
 	// A store that has lost its data may be running, but PD accepts no heartbeats from it.
@@ -85,7 +92,7 @@ func diagnose(v *View, seen findings) (found []string) {
 		}
 	}
 	for _, r := range v.Regions {
-		alive := len(slices.DeleteFunc(slices.Clone(r.Voters), func(id uint64) bool { return slices.Contains(seen.downStores, id) }))
+		alive := xslices.Count(r.Voters, func(id uint64) bool { return !slices.Contains(seen.downStores, id) })
 		failedVoters := xslices.Count(r.Voters, func(id uint64) bool { return slices.Contains(failed, id) })
 		switch err := seen.readErrors[r.ID]; {
 		case err != nil && 2*failedVoters >= len(r.Voters), seen.readErrors == nil && 2*alive <= len(r.Voters):
@@ -111,8 +118,8 @@ func diagnose(v *View, seen findings) (found []string) {
 	add(lost, "unavailable because at least half of the replicas are on stores that are down. Start those stores. "+
 		"If they are lost permanently, "+adviseRemoval(failed))
 	if len(stuck) > 0 {
-		add(stuck, fmt.Sprintf("unreadable although a majority of the replicas are on stores that are up. Check the stores' logs and "+
-			"the network between them. First error: %v", seen.readErrors[stuck[0]]))
+		add(stuck, fmt.Sprintf("unreadable although a majority of the replicas are on stores that are up. "+
+			"Check the stores' logs and the network between them. First error: %v", seen.readErrors[stuck[0]]))
 	}
 	add(unknown, "not checked because too many other regions are unreadable.")
 	if problem := diagnoseGaps(v, seen.downStores); problem != "" {
@@ -121,17 +128,18 @@ func diagnose(v *View, seen findings) (found []string) {
 	found = append(found, seen.down...)
 	found = append(found, v.Versions.problems()...)
 	add(few, "available, with a replica on a store that is down. If the store stays down, the replica is replaced.")
-	add(missing, fmt.Sprintf("fewer than %d replicas. Check that a store without a replica is available to host one.", v.Replicas))
+	add(missing, fmt.Sprintf("fewer than %d replicas. Check that a store without a replica is available to host one.",
+		v.Replicas))
 	add(lags, "available, with a replica that lags far behind. If this persists, its store is too slow "+
 		"or unreachable from the leader.")
 	for _, s := range v.Stores {
 		if !s.Alive && !slices.Contains(seen.downStores, s.ID) {
-			found = append(found, fmt.Sprintf("Store %d is up, but PD has received no recent heartbeat from it. If this "+
-				"persists, check its log and its connection to PD.", s.ID))
+			found = append(found, fmt.Sprintf("Store %d is up, but PD has received no recent heartbeat from it. "+
+				"If this persists, check its log and its connection to PD.", s.ID))
 		}
 		if s.LowSpace {
-			found = append(found, fmt.Sprintf("Store %d is low on space and receives no new regions. Free some space, or add a store.",
-				s.ID))
+			found = append(found, fmt.Sprintf("Store %d is low on space and receives no new regions. "+
+				"Free some space, or add a store.", s.ID))
 		}
 	}
 	return found
@@ -145,7 +153,8 @@ func formatRegions(regions []uint64) string {
 	}
 	more := ""
 	if len(regions) > examplesMax {
-		regions, more = regions[:examplesMax], " …"
+		regions = regions[:examplesMax]
+		more = " …"
 	}
 	return fmt.Sprintf("%s (%s%s)", text, strings.Trim(fmt.Sprint(regions), "[]"), more)
 }

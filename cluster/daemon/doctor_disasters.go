@@ -12,8 +12,8 @@ import (
 	"ordeal/pd"
 )
 
-// diagnoseLostPD describes a PD that has a leader but lacks the cluster's state, or returns "". v is
-// that leader's view.
+// diagnoseLostPD describes a PD that has a leader but lacks the cluster's state, or returns "". v
+// is that leader's view.
 func (c *StatusClient) diagnoseLostPD(ctx context.Context, nodes Topology, v *View) string {
 	if len(v.Regions) > 0 && nodes.Cluster>>32 != 0 && nodes.Cluster != v.Cluster {
 		return fmt.Sprintf("PD belongs to cluster %d, not to cluster %d. Check -data, -at and the nodes' -pd. "+
@@ -29,13 +29,14 @@ func (c *StatusClient) diagnoseLostPD(ctx context.Context, nodes Topology, v *Vi
 		return ""
 	}
 	if len(v.AwaitedStores) > 0 {
-		return fmt.Sprintf("PD is being rebuilt, and waits for the stores %s. Start them. If they are lost permanently, %s",
-			formatIDs(v.AwaitedStores), adviseRemoval(v.AwaitedStores))
+		return fmt.Sprintf("PD is being rebuilt, and waits for the stores %s. Start them. "+
+			"If they are lost permanently, %s", formatIDs(v.AwaitedStores), adviseRemoval(v.AwaitedStores))
 	}
 	next := c.nextRebuild(ctx, nodes)
 	if next.ClusterID != 0 && next.ClusterID != v.Cluster {
 		return fmt.Sprintf("The stores belong to cluster %d, but PD is empty and belongs to cluster %d. "+
-			"Check the members' data directories. If PD's data is lost, %s", next.ClusterID, v.Cluster, adviseRebuild(next))
+			"Check the members' data directories. If PD's data is lost, %s",
+			next.ClusterID, v.Cluster, adviseRebuild(next))
 	}
 	if v.Rebuilding {
 		return "PD is being rebuilt, but no store has reported yet. Start the stores with PD's addresses in -pd. " +
@@ -80,9 +81,10 @@ func firstGap(regions []RegionView) (start []byte, found bool) {
 	return start, true
 }
 
-// nextRebuild returns the value with which PD would have to be rebuilt, according to the stores that
-// respond, or else according to nodes. Its cluster ID is 0 if that is unknown. Stores that have lost
-// their data may have joined another cluster, so that of nodes wins if any store belongs to it.
+// nextRebuild returns the value with which PD would have to be rebuilt, according to the stores
+// that respond, or else according to nodes. Its cluster ID is 0 if that is unknown. Stores that
+// have lost their data may have joined another cluster, so that of nodes wins if any store belongs
+// to it.
 func (c *StatusClient) nextRebuild(ctx context.Context, nodes Topology) pd.Rebuild {
 	var clusterID uint64
 	membersVersions := map[uint64]uint64{} // by cluster

@@ -18,25 +18,34 @@ import (
 const (
 	// defaultGCLifeTime is how long old versions are retained. The value is TiDB's default.
 	defaultGCLifeTime = 10 * time.Minute
-	// The interval between garbage collections is the GC life time, clamped to [gcIntervalMin,
-	// gcIntervalMax]. The first collection starts after at most gcFirstDelayMax.
-	gcIntervalMin, gcIntervalMax, gcFirstDelayMax = time.Second, 10 * time.Minute, 10 * time.Second
+	// gcIntervalMin is the shortest interval between garbage collections. Within its bounds, the
+	// interval equals the GC life time.
+	gcIntervalMin = time.Second
+	// gcIntervalMax is the longest interval.
+	gcIntervalMax = 10 * time.Minute
+	// gcFirstDelayMax bounds the time until the first collection.
+	gcFirstDelayMax = 10 * time.Second
 	// gcPollInterval is the interval at which PD polls the safe point when only clients advance it.
 	gcPollInterval = time.Minute
-	// gcCallTimeout bounds one GC request, and gcOpTimeout bounds a request including its retries.
-	gcCallTimeout, gcOpTimeout = 5 * time.Second, 30 * time.Second
+	// gcCallTimeout bounds one GC request.
+	gcCallTimeout = 5 * time.Second
+	// gcOpTimeout bounds a GC request including its retries.
+	gcOpTimeout = 30 * time.Second
 )
 
 // RegisterGC adds the -gc-life-time flag to fs.
 func RegisterGC(fs *flag.FlagSet, life *time.Duration) {
-	fs.DurationVar(life, "gc-life-time", defaultGCLifeTime, "how long a transactional cluster retains old versions; transactions "+
-		"that run longer are rolled back (0: only clients advance the safe point)")
+	fs.DurationVar(life, "gc-life-time", defaultGCLifeTime, "how long a transactional cluster retains old versions; "+
+		"transactions that run longer are rolled back (0: only clients advance the safe point)")
 }
 
 // collectGarbage periodically removes old versions from a transactional cluster while this member
 // is the PD leader.
 func (n *node) collectGarbage(p world.Proc) {
-	c, done := n.client(p, kvclient.Options{CallTimeout: gcCallTimeout, OpTimeout: gcOpTimeout}), uint64(0)
+	c := n.client(p, kvclient.Options{CallTimeout: gcCallTimeout, OpTimeout: gcOpTimeout})
+	// done is the safe point seen before the last successful collection. If only clients advance
+	// the safe point, there is nothing to collect until it changes.
+	var done uint64
 	pause := min(max(n.GCLifeTime, gcIntervalMin), gcIntervalMax)
 	if n.GCLifeTime == 0 {
 		pause = gcPollInterval

@@ -9,8 +9,10 @@ import (
 const (
 	// heatInterval is the sampling interval. It equals the interval at which stores report traffic.
 	heatInterval = 10 * time.Second
-	// heatSamplesMax bounds the number of samples, and heatRangesMax the key ranges per sample.
-	heatSamplesMax, heatRangesMax = 180, 64
+	// heatSamplesMax bounds the number of samples. The oldest are dropped.
+	heatSamplesMax = 180
+	// heatRangesMax bounds the number of key ranges per sample.
+	heatRangesMax = 64
 	// heatKeyMax is the length in bytes to which keys are truncated.
 	heatKeyMax = 48
 )
@@ -20,36 +22,43 @@ type heatMap struct {
 	Samples []heatSample `json:"samples"`
 }
 
+// heatSample is the traffic of the whole key space at one time.
 type heatSample struct {
+	// At is the wall-clock time of the sample.
 	At time.Time `json:"at"`
 	// Ranges are sorted by key. Each range ends where the next begins.
 	Ranges []heatRange `json:"ranges"`
 }
 
+// heatRange is the total traffic of one or more adjacent regions.
 type heatRange struct {
+	// Start is the start key of the first of them, truncated to heatKeyMax bytes.
 	Start []byte `json:"start"`
 	Traffic
 }
 
-// withSample returns a copy of the map with one more sample. If there are too many regions, adjacent
-// regions share a range.
+// withSample returns a copy of the map with one more sample. If there are too many regions,
+// adjacent regions share a range. The receiver may be nil.
 func (h *heatMap) withSample(at time.Time, regions []RegionView) *heatMap {
 	sample := heatSample{At: at, Ranges: []heatRange{}}
 	each := (len(regions) + heatRangesMax - 1) / heatRangesMax
 	for i, r := range regions {
 		start := r.Start[:min(len(r.Start), heatKeyMax)]
+		// Truncation can make start keys equal. Such regions stay in the current range.
 		if i == 0 || i%each == 0 && string(start) != string(sample.Ranges[len(sample.Ranges)-1].Start) {
 			sample.Ranges = append(sample.Ranges, heatRange{Start: append([]byte{}, start...)})
 		}
 		sum := &sample.Ranges[len(sample.Ranges)-1]
-		sum.ReadBytes, sum.WriteBytes = sum.ReadBytes+r.ReadBytes, sum.WriteBytes+r.WriteBytes
-		sum.ReadKeys, sum.WriteKeys = sum.ReadKeys+r.ReadKeys, sum.WriteKeys+r.WriteKeys
+		sum.ReadBytes += r.ReadBytes
+		sum.WriteBytes += r.WriteBytes
+		sum.ReadKeys += r.ReadKeys
+		sum.WriteKeys += r.WriteKeys
 	}
 	var kept []heatSample
 	if h != nil {
 		kept = append(kept, h.Samples[max(0, len(h.Samples)+1-heatSamplesMax):]...)
 	}
-	return &heatMap{append(kept, sample)}
+	return &heatMap{Samples: append(kept, sample)}
 }
 
 // sampleTraffic updates the heat map while this member is the PD leader. A new leader starts with

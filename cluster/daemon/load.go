@@ -75,6 +75,7 @@ func loadFile(fs *flag.FlagSet, path string, set map[string]bool) error {
 }
 
 // flagValue formats a TOML value as a flag value.
+// An array becomes a comma-separated list.
 func flagValue(value any) string {
 	list, ok := value.([]any)
 	if !ok {

@@ -32,10 +32,10 @@ const (
 	localNodeCount = 3
 	// localTick gives an election timeout of 0.5 s to 1 s.
 	localTick = 50 * time.Millisecond
-	// readyTimeout bounds the wait for a cluster to become ready. stopTimeout is how long a process may
-	// take to stop before it is killed.
+	// readyTimeout bounds the wait for a cluster to become ready.
 	readyTimeout = time.Minute
-	stopTimeout  = 10 * time.Second
+	// stopTimeout is how long a process may take to stop before it is killed.
+	stopTimeout = 10 * time.Second
 	// progressInterval is the interval between progress messages while waiting for a cluster.
 	progressInterval = 5 * time.Second
 )
@@ -67,9 +67,13 @@ type LocalOptions struct {
 // process. Processes that exit are not restarted, so users can kill one and watch the cluster
 // continue.
 type LocalCluster struct {
-	Topology  Topology
-	replicas  int
-	lock      *os.File
+	// Topology lists the nodes and their addresses, as written to TopologyFile.
+	Topology Topology
+	// replicas is the number of replicas per region.
+	replicas int
+	// lock is the lock on the cluster's directory, which Stop releases.
+	lock *os.File
+	// processes holds the started processes, PD members first.
 	processes []*process
 	// degraded is true if a store has lost its data, so that the cluster may need a recovery.
 	degraded bool
@@ -77,20 +81,9 @@ type LocalCluster struct {
 	exits chan *process
 }
 
-// process is the operating system process of one node.
-type process struct {
-	name    string
-	args    []string
-	addrs   NodeAddrs
-	logPath string
-	cmd     *exec.Cmd
-	stdin   io.Closer
-	exited  chan struct{}
-	err     error
-}
-
 // StartLocal starts the processes of a local cluster. If o.Dir holds the data of an earlier
-// cluster, that cluster is resumed.
+// cluster, that cluster is resumed. It does not wait for the cluster; see [LocalCluster.Ready].
+// After a success, the caller must call [LocalCluster.Stop].
 func StartLocal(o LocalOptions) (*LocalCluster, error) {
 	for id := range uint64(localNodeCount) {
 		for _, role := range []Role{RolePD, Store} {
@@ -115,8 +108,9 @@ func StartLocal(o LocalOptions) (*LocalCluster, error) {
 			"replacements with `ordeal pd`, and the stores with `ordeal store`", o.Dir), lock.Close())
 	}
 	var settings struct{ Replicas int }
-	text, _ := os.ReadFile(filepath.Join(o.Dir, fmt.Sprintf("%s%d.toml", RolePD, c.Topology.PD[0].ID))) // a new cluster has none
-	_ = toml.Unmarshal(text, &settings)                                                                 // the file is about to be replaced
+	// Errors are ignored: a new cluster has no such file, and the file is about to be replaced.
+	text, _ := os.ReadFile(filepath.Join(o.Dir, RolePD.nodeName(c.Topology.PD[0].ID)+".toml"))
+	_ = toml.Unmarshal(text, &settings)
 	c.replicas = cmp.Or(o.Replicas, settings.Replicas, localNodeCount)
 	if err := c.resume(o); err != nil {
 		return nil, errors.Join(err, lock.Close())
@@ -140,8 +134,8 @@ func StartLocal(o LocalOptions) (*LocalCluster, error) {
 // is in use. Zero selects a free port.
 //
 // A port that was merely closed could be given to any program that asks for a free one. ReservePort
-// therefore leaves a connection to it in the TIME_WAIT state, during which (one minute) Linux grants
-// the port only to listeners that name it and set SO_REUSEADDR, as Go's do.
+// therefore leaves a connection to it in the TIME_WAIT state, during which (one minute) Linux
+// grants the port only to listeners that name it and set SO_REUSEADDR, as Go's do.
 func ReservePort(port int) (string, error) {
 	l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
 	if err != nil {
@@ -162,7 +156,8 @@ func ReservePort(port int) (string, error) {
 
 // choosePorts assigns each node a client port above the given first port, and a peer port that is
 // 50 higher than the client port. If any of these ports is in use, all nodes get free ports
-// instead.
+// instead. For example, a first port of 7400 gives the PD members the client ports 7401 to 7403,
+// and the stores 7411 to 7413.
 func choosePorts(first int) (Topology, error) {
 	var p Topology
 	for i := range 2 * localNodeCount {
@@ -194,12 +189,19 @@ func choosePorts(first int) (Topology, error) {
 func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 	name := role.nodeName(at.ID)
 	peerAddr := func(p NodeAddrs) string { return fmt.Sprintf("%d=%s", p.ID, p.Peers) }
-	pdMembers, stores := xslices.Map(c.Topology.PD, peerAddr), xslices.Map(c.Topology.Stores, peerAddr)
+	pdMembers := xslices.Map(c.Topology.PD, peerAddr)
+	stores := xslices.Map(c.Topology.Stores, peerAddr)
 	clients := xslices.Map(c.Topology.PD, func(p NodeAddrs) string { return p.Clients })
 	config := filepath.Join(o.Dir, name+".toml")
 	settings := map[string]any{
-		"id": at.ID, "data": filepath.Join(o.Dir, name), "listen": at.Peers, "clients": at.Clients,
-		"pd": pdMembers, "pd-clients": clients, "stores": stores, "tick": localTick.String(),
+		"id":         at.ID,
+		"data":       filepath.Join(o.Dir, name),
+		"listen":     at.Peers,
+		"clients":    at.Clients,
+		"pd":         pdMembers,
+		"pd-clients": clients,
+		"stores":     stores,
+		"tick":       localTick.String(),
 	}
 	if role == Store && o.API != "" {
 		settings["api"] = o.API
@@ -217,17 +219,25 @@ func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 		settings["gc-life-time"] = o.GCLifeTime.String()
 	}
 	text, _ := toml.Marshal(settings) // numbers and strings always marshal
-	if err := os.WriteFile(config, append([]byte("# Generated by `ordeal up`, which overwrites this file.\n"), text...), 0o644); err != nil {
+	text = append([]byte("# Generated by `ordeal up`, which overwrites this file.\n"), text...)
+	if err := os.WriteFile(config, text, 0o644); err != nil {
 		return fmt.Errorf("write settings of %s: %w", name, err)
 	}
-	p := &process{name: name, args: []string{string(role), "-config=" + config}, addrs: at, logPath: filepath.Join(o.Dir, name+".log")}
+	p := &process{
+		name:    name,
+		args:    []string{string(role), "-config=" + config},
+		addrs:   at,
+		logPath: filepath.Join(o.Dir, name+".log"),
+		exited:  make(chan struct{}),
+	}
 	log, err := os.OpenFile(p.logPath, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		return fmt.Errorf("open log of %s: %w", p.name, err)
 	}
 	defer log.Close() // the child has its own descriptor
-	p.cmd, p.exited = exec.Command(o.Program, append(p.args, "-parent")...), make(chan struct{})
-	p.cmd.Stdout, p.cmd.Stderr = log, log
+	p.cmd = exec.Command(o.Program, append(p.args, "-parent")...)
+	p.cmd.Stdout = log
+	p.cmd.Stderr = log
 	// Use a separate process group: Ctrl-C signals the terminal's whole group, but nodes must stop
 	// in order.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -250,13 +260,15 @@ func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 // ready. Such a cluster should keep running, because only a running cluster can be recovered.
 var ErrDegraded = errors.New("the cluster is running, but not ready")
 
-// Ready waits until every region has all its replicas.
+// Ready waits until every region has all its replicas. It gives up after readyTimeout, when ctx is
+// done, or when a node exits, unless that node is a removed PD member.
 func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 	if c.degraded {
 		return fmt.Errorf("%w: a store has lost its data", ErrDegraded)
 	}
 	cfg := cluster.DefaultConfig()
-	cfg.Stores, cfg.Replicas = localNodeCount, c.replicas
+	cfg.Stores = localNodeCount
+	cfg.Replicas = c.replicas
 	cfg.PDNodes = c.Topology.pdNodes()
 	cfg.StoreNodes = xslices.Map(c.Topology.Stores, func(at NodeAddrs) world.NodeID { return StoreNode(at.ID) })
 	remote := cluster.NewRemote(cfg, c.Topology.Listen(), func(world.NodeID) bool { return true })
@@ -268,7 +280,8 @@ func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 	go func() {
 		why := ""
 		for end := time.Now().Add(readyTimeout); time.Now().Before(end); {
-			if why = remote.WaitQuiescent(progressInterval); why == "" || ctx.Err() != nil {
+			why = remote.WaitQuiescent(progressInterval)
+			if why == "" || ctx.Err() != nil {
 				break
 			}
 			fmt.Fprintf(o.Out, "still waiting: %s\n", why)
@@ -324,39 +337,6 @@ func (c *LocalCluster) Stop() error {
 		wg.Wait()
 	}
 	return c.lock.Close()
-}
-
-func (p *process) isStore() bool { return strings.HasPrefix(p.name, string(Store)) }
-
-// describeRemoval explains the exit of a process for which isRemoved is true.
-func (p *process) describeRemoval() string {
-	if p.isStore() {
-		return "removed as failed; the next `ordeal up` starts a new store in its place"
-	}
-	return "removed from PD"
-}
-
-// isRemoved reports whether the process is a node that was removed.
-func (p *process) isRemoved() bool { return IsRemoved(filepath.Join(filepath.Dir(p.logPath), p.name)) }
-
-// lastLogLine returns the last log line of a process that has exited.
-func (p *process) lastLogLine() string {
-	text, err := os.ReadFile(p.logPath)
-	if err != nil {
-		return p.err.Error()
-	}
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	return strings.TrimPrefix(lines[len(lines)-1], "ordeal: ")
-}
-
-func (p *process) stop() {
-	p.stdin.Close()
-	select {
-	case <-p.exited:
-	case <-time.After(stopTimeout):
-		_ = p.cmd.Process.Kill() // it may have exited already
-		<-p.exited
-	}
 }
 
 // Describe writes the name, process ID and address of each node to w.

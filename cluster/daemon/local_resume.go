@@ -44,6 +44,8 @@ func hasData(dir string, role Role, id uint64) bool {
 	return err == nil
 }
 
+// hasPDMajority reports whether more than half of the PD members have their data directories in
+// dir.
 func (c *LocalCluster) hasPDMajority(dir string) bool {
 	left := xslices.Count(c.Topology.PD, func(at NodeAddrs) bool { return hasData(dir, RolePD, at.ID) })
 	return 2*left > len(c.Topology.PD)
@@ -53,7 +55,8 @@ func (c *LocalCluster) hasPDMajority(dir string) bool {
 func (c *LocalCluster) resumePD(o LocalOptions, earlier Topology) error {
 	var membersVersion uint64
 	for _, at := range earlier.Stores {
-		cached, _ := ReadTopology(filepath.Join(o.Dir, Store.nodeName(at.ID), topologyCacheFile)) // missing at version 0
+		// The file is missing while the member list has version 0.
+		cached, _ := ReadTopology(filepath.Join(o.Dir, Store.nodeName(at.ID), topologyCacheFile))
 		membersVersion = max(membersVersion, cached.Version)
 	}
 	next := pd.NextRebuild(earlier.Cluster, membersVersion)
@@ -66,6 +69,7 @@ func (c *LocalCluster) resumePD(o LocalOptions, earlier Topology) error {
 		return fmt.Errorf("-rebuild=%s is finished or for another cluster: omit the flag, or use -rebuild=%s if PD's "+
 			"data is lost", o.Rebuild, next)
 	}
+	// The old directories are kept, in case the rebuild was a mistake.
 	aside := ""
 	for _, at := range c.Topology.PD {
 		name := RolePD.nodeName(at.ID)
@@ -84,8 +88,8 @@ func (c *LocalCluster) resumePD(o LocalOptions, earlier Topology) error {
 	return nil
 }
 
-// resumeStore gives the store at the given addresses its earlier ID. If that store has lost its data
-// or was removed, a new store takes its place, on other ports.
+// resumeStore gives the store at the given addresses its earlier ID. If that store has lost its
+// data or was removed, a new store takes its place, on other ports.
 func (c *LocalCluster) resumeStore(o LocalOptions, at *NodeAddrs, id uint64) error {
 	name := Store.nodeName(id)
 	problem := ""

@@ -35,8 +35,8 @@ func Lock(dir string, timeout time.Duration) (*os.File, error) {
 		if time.Now().After(end) {
 			holder, _ := os.ReadFile(f.Name())
 			f.Close()
-			return nil, fmt.Errorf("directory %s is in use by process %s: stop that process, or use another directory", dir,
-				strings.TrimSpace(string(holder)))
+			return nil, fmt.Errorf("directory %s is in use by process %s: stop that process, or use another directory",
+				dir, strings.TrimSpace(string(holder)))
 		}
 	}
 	// The process ID is only used in error messages, so write errors are ignored.

@@ -61,6 +61,7 @@ func addMergeSettings(settings map[string]any, m pd.Merging) {
 // byteSize is a flag value that holds a number of bytes, written with a unit, such as 20MiB.
 type byteSize uint64
 
+// String implements flag.Value.
 func (b *byteSize) String() string { return humanize.IBytes(uint64(*b)) }
 
 // Set rejects a nonzero number without a unit, which means MiB in TiKV but bytes in -capacity.

@@ -20,10 +20,12 @@ var (
 // lets the user start operators.
 var page = strings.NewReplacer("/* base */", webstyle.CSS, "/* script */", pageScript).Replace(pageText)
 
+// servePage serves the status page.
 func servePage(w http.ResponseWriter, _ *http.Request) {
 	// Other sites must not embed the page in a frame, where they could trick a user into clicking a
 	// button.
 	w.Header().Set("Content-Security-Policy",
-		"default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'; frame-ancestors 'none'")
+		"default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; "+
+			"connect-src 'self'; frame-ancestors 'none'")
 	_, _ = io.WriteString(w, page) // the client may have disconnected
 }

@@ -21,34 +21,50 @@ import (
 )
 
 const (
-	// inspectTimeout bounds a status query to the node's event loop. A normal iteration is much shorter.
+	// inspectTimeout bounds a status query to the node's event loop. A normal iteration is much
+	// shorter.
 	inspectTimeout = time.Second
-	// headerTimeout and headerBytesMax bound the read time and size of a monitoring request's header.
-	headerTimeout, headerBytesMax = 5 * time.Second, 16 << 10
-	// monitorConnsMax bounds the connections to the monitoring listener, and monitorTimeout the
-	// duration of one request.
-	monitorConnsMax, monitorTimeout = 256, 10 * time.Second
+	// headerTimeout bounds the time to read the header of a monitoring request.
+	headerTimeout = 5 * time.Second
+	// headerBytesMax bounds the size of that header.
+	headerBytesMax = 16 << 10
+	// monitorConnsMax bounds the connections to the monitoring listener.
+	monitorConnsMax = 256
+	// monitorTimeout bounds the time to read a monitoring request, and the time to respond.
+	monitorTimeout = 10 * time.Second
 	// reservedFiles is the number of file descriptors reserved for storage and peer connections.
 	reservedFiles = 4096
 )
 
-// These are the HTTP paths at which every node serves the cluster's View, Topology, heat map and
-// diagnosis.
+// Every node serves these HTTP paths on its client address.
 const (
-	ViewPath     = "/cluster.json"
+	// ViewPath serves the PD leader's [View].
+	ViewPath = "/cluster.json"
+	// TopologyPath serves the [Topology] that the node knows.
 	TopologyPath = "/places.json"
-	heatPath     = "/heat.json"
-	doctorPath   = "/doctor.json"
+	// heatPath serves the PD leader's heat map.
+	heatPath = "/heat.json"
+	// doctorPath serves the cluster's problems, as an array of strings.
+	doctorPath = "/doctor.json"
 	// noForwardQuery tells a node not to forward the request to other nodes.
 	noForwardQuery = "?here=1"
 )
 
 // serve starts the client, web and monitoring listeners. They run until stop is called.
 func (n *node) serve() (stop func(), err error) {
-	cfg := server.Config{World: n.instance.World, Node: n.id(), HTTP: n.httpHandler(), Identity: n.identity, Insecure: n.Insecure,
-		ConnsMax: clientsMax(), Members: n.pdMembersForClients, Hosts: n.hostNames()}
+	cfg := server.Config{
+		World:    n.instance.World,
+		Node:     n.id(),
+		HTTP:     n.httpHandler(),
+		Identity: n.identity,
+		Insecure: n.Insecure,
+		ConnsMax: clientsMax(),
+		Members:  n.pdMembersForClients,
+		Hosts:    n.hostNames(),
+	}
 	if n.Role == Store {
-		cfg.IsStore, cfg.OnResponse = true, n.counts.recordCall
+		cfg.IsStore = true
+		cfg.OnResponse = n.counts.recordCall
 	}
 	s, err := server.New(cfg)
 	if err != nil {
@@ -74,16 +90,24 @@ func (n *node) serve() (stop func(), err error) {
 	mux := http.NewServeMux()
 	n.registerMonitoring(mux)
 	web := &http.Server{
-		Handler: server.RequireHost(cfg.Hosts, mux), ReadHeaderTimeout: headerTimeout, ReadTimeout: monitorTimeout,
-		WriteTimeout: monitorTimeout, MaxHeaderBytes: headerBytesMax, IdleTimeout: time.Minute,
+		Handler:           server.RequireHost(cfg.Hosts, mux),
+		ReadHeaderTimeout: headerTimeout,
+		ReadTimeout:       monitorTimeout,
+		WriteTimeout:      monitorTimeout,
+		MaxHeaderBytes:    headerBytesMax,
+		IdleTimeout:       time.Minute,
 	}
 	// returns when the server is closed
 	go func() { _ = web.Serve(real.LimitListener(plain, monitorConnsMax)) }()
-	return func() { s.Stop(); web.Close() }, nil
+	return func() {
+		s.Stop()
+		web.Close()
+	}, nil
 }
 
 // clientsMax returns the maximum number of client connections, given the process's file descriptor
-// limit.
+// limit. Clients get what remains after reservedFiles, but at least half of the limit and at most
+// server.ConnsMaxDefault.
 func clientsMax() int {
 	var files syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {
@@ -98,7 +122,9 @@ func (n *node) registerMonitoring(mux *http.ServeMux) {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) {
 		writeStatus(w, n.inspect(r.Context(), func(*store.Store, *pd.Member) {}))
 	})
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { writeStatus(w, n.checkReady(r.Context())) })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
+		writeStatus(w, n.checkReady(r.Context()))
+	})
 	mux.Handle("GET /metrics", n.metrics())
 }
 
@@ -164,7 +190,8 @@ func (n *node) inspect(ctx context.Context, f func(*store.Store, *pd.Member)) er
 }
 
 // checkReady returns an error unless the node can serve clients. Once the node is ready, it is safe
-// to stop another node.
+// to stop another node. A store is ready if each of its replicas is initialized and knows a leader,
+// and a PD member if it is a voter. Both also need a reachable PD leader.
 func (n *node) checkReady(ctx context.Context) error {
 	if n.stopping.Load() {
 		return errors.New("shutting down")
@@ -206,6 +233,7 @@ func (n *node) checkPDLeader(ctx context.Context) error {
 	}
 }
 
+// errNotLeader is the response of a node that is not the PD leader to a forwarded request.
 var errNotLeader = errors.New("node is not the PD leader")
 
 // view returns the PD leader's view of the cluster. If another node is the leader and the last
@@ -218,7 +246,8 @@ func (n *node) view(ctx context.Context, others bool) (*View, error) {
 		}
 	})
 	if v != nil {
-		v.Leader, v.Replicas = n.name(), n.Replicas
+		v.Leader = n.name()
+		v.Replicas = n.Replicas
 		return v, nil
 	}
 	if !others {

@@ -144,11 +144,13 @@ const unversionedFor = 10 * time.Second
 // unversionedNodes tracks the stores and PD members whose builds have version 0. They are refused
 // when they connect, so PD never gets a report from them.
 type unversionedNodes struct {
+	// mu guards refusedAt.
 	mu sync.Mutex
 	// refusedAt holds the time of each node's last refusal.
 	refusedAt map[world.NodeID]time.Time
 }
 
+// add records that a node was refused just now.
 func (u *unversionedNodes) add(id world.NodeID) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -178,8 +180,8 @@ func checkClusterVersion(versions *ordealpb.VersionsResponse) error {
 }
 
 // awaitAdmission stops a new store if PD refuses its version. PD cannot send the refusal, because
-// it learns only the addresses of registered stores. The store runs until PD has its report, so that
-// doctor can show the refusal.
+// it learns only the addresses of registered stores. The store runs until PD has its report, so
+// that doctor can show the refusal.
 func (n *node) awaitAdmission(p world.Proc) {
 	c := n.client(p, kvclient.Options{CallTimeout: discoveryInterval, OpTimeout: discoveryTimeout})
 	for ; n.instance.World.ClusterID() == 0; p.Sleep(discoveryInterval) {

@@ -12,22 +12,27 @@ import (
 	"ordeal/world"
 )
 
-// View is the state of a cluster as seen by the PD leader.
+// View is the state of a cluster as seen by the PD leader. It is built from heartbeats, so it can
+// be several seconds old.
 type View struct {
-	// Leader is the name of the member that produced the view. The view omits tombstone stores.
-	Leader  string       `json:"leader"`
-	Stores  []StoreView  `json:"stores"`
+	// Leader is the name of the member that produced the view.
+	Leader string `json:"leader"`
+	// Stores lists the stores other than tombstones.
+	Stores []StoreView `json:"stores"`
+	// Regions lists the regions in key order.
 	Regions []RegionView `json:"regions"`
 	// Replicas is the configured number of replicas per region.
 	Replicas int `json:"replicas"`
-	// Operators lists the running operators, and Ended the recently ended ones, newest first.
+	// Operators lists the running operators.
 	Operators []OperatorView `json:"operators"`
-	Ended     []OperatorView `json:"ended"`
+	// Ended lists up to endedOperatorsMax operators that have ended, newest first.
+	Ended []OperatorView `json:"ended"`
 	// Versions describes the versions of the cluster and its nodes.
 	Versions VersionsView `json:"versions"`
 	// Cluster is the ID of PD's cluster.
 	Cluster uint64 `json:"cluster_id,string"`
-	// Outdated is true if PD has lost data that the stores have seen, and therefore refuses requests.
+	// Outdated is true if PD has lost data that the stores have seen, and therefore refuses
+	// requests.
 	Outdated bool `json:"outdated,omitempty"`
 	// Rebuilding is true while PD is being rebuilt from the stores.
 	Rebuilding bool `json:"rebuilding,omitempty"`
@@ -37,19 +42,26 @@ type View struct {
 
 // OperatorView describes a PD operator: a leader transfer, a replica move, a split or a merge.
 type OperatorView struct {
-	Region uint64    `json:"region"`
-	Kind   string    `json:"kind"`
-	Reason string    `json:"reason"`
-	Steps  string    `json:"steps"`
-	Began  time.Time `json:"began"`
-	// Ended and Outcome are zero while the operator runs.
-	Ended   time.Time `json:"ended,omitzero"`
-	Outcome string    `json:"outcome,omitempty"`
+	// Region is the ID of the region on which the operator works.
+	Region uint64 `json:"region"`
+	// Kind is the operator's schedule.Operator.Kind.
+	Kind string `json:"kind"`
+	// Reason explains why the operator was created.
+	Reason string `json:"reason"`
+	// Steps describes the operator's steps, for people.
+	Steps string `json:"steps"`
+	// Began is when the operator started, on the PD leader's clock.
+	Began time.Time `json:"began"`
+	// Ended is zero while the operator runs.
+	Ended time.Time `json:"ended,omitzero"`
+	// Outcome is empty while the operator runs. It may end with a reason in parentheses.
+	Outcome string `json:"outcome,omitempty"`
 }
 
 // String formats the operator as a single line.
 func (o OperatorView) String() string {
-	text := fmt.Sprintf("%s r%d %s (%s): %s", o.Began.Local().Format(time.TimeOnly), o.Region, o.Kind, o.Reason, o.Steps)
+	began := o.Began.Local().Format(time.TimeOnly)
+	text := fmt.Sprintf("%s r%d %s (%s): %s", began, o.Region, o.Kind, o.Reason, o.Steps)
 	if o.Outcome != "" {
 		text += fmt.Sprintf(": %s after %v", o.Outcome, o.Ended.Sub(o.Began).Round(time.Millisecond))
 	}
@@ -58,15 +70,23 @@ func (o OperatorView) String() string {
 
 // StoreView describes one store. Sizes are in bytes.
 type StoreView struct {
-	ID      uint64 `json:"id"`
+	// ID is the store ID.
+	ID uint64 `json:"id"`
+	// Clients is the client address that the store advertises.
 	Clients string `json:"clients"`
-	// State is the store's state in PD, such as up or down. Alive is true if it sends heartbeats.
-	State     string `json:"state"`
-	Alive     bool   `json:"alive"`
-	Leaders   int    `json:"leaders"`
-	Replicas  int    `json:"replicas"`
-	Size      uint64 `json:"size"`
-	Capacity  uint64 `json:"capacity"`
+	// State is the store's state in PD, such as up or down.
+	State string `json:"state"`
+	// Alive is true if the store sends heartbeats.
+	Alive bool `json:"alive"`
+	// Leaders is the number of regions that the store leads.
+	Leaders int `json:"leaders"`
+	// Replicas is the number of regions with a replica on the store.
+	Replicas int `json:"replicas"`
+	// Size is the approximate size of the keys and values in those replicas.
+	Size uint64 `json:"size"`
+	// Capacity is the size of the disk, or the store's configured capacity.
+	Capacity uint64 `json:"capacity"`
+	// Available is the part of the capacity that is free.
 	Available uint64 `json:"available"`
 	// LowSpace is true if the store is too full to receive new replicas.
 	LowSpace bool `json:"low_space"`
@@ -74,18 +94,26 @@ type StoreView struct {
 
 // RegionView describes one region. Replicas are identified by their store IDs.
 type RegionView struct {
-	ID    uint64 `json:"id"`
+	// ID is the region ID.
+	ID uint64 `json:"id"`
+	// Start is the inclusive start key. In a transactional cluster, both keys are encoded.
 	Start []byte `json:"start"`
-	End   []byte `json:"end"`
+	// End is the exclusive end key. It is empty for the last region.
+	End []byte `json:"end"`
 	// Leader is 0 if no leader has reported yet.
-	Leader   uint64   `json:"leader"`
-	Voters   []uint64 `json:"voters"`
+	Leader uint64 `json:"leader"`
+	// Voters lists all replicas other than learners, including those of a joint configuration.
+	Voters []uint64 `json:"voters"`
+	// Learners lists the replicas that do not vote.
 	Learners []uint64 `json:"learners"`
-	// Down lists the unresponsive replicas, and Pending those that lag far behind.
-	Down    []uint64 `json:"down"`
+	// Down lists the unresponsive replicas.
+	Down []uint64 `json:"down"`
+	// Pending lists the replicas that lag far behind.
 	Pending []uint64 `json:"pending"`
-	Size    uint64   `json:"size"`
-	Keys    uint64   `json:"keys"`
+	// Size is the approximate size in bytes.
+	Size uint64 `json:"size"`
+	// Keys is the approximate number of keys.
+	Keys uint64 `json:"keys"`
 	Traffic
 }
 
@@ -103,17 +131,26 @@ const endedOperatorsMax = 20
 // viewOf returns the PD member's view of the cluster. It must be called between two steps of that
 // member.
 func (n *node) viewOf(m *pd.Member) *View {
+	// The world's time counts from the start of the node.
 	zero := time.Now().Add(-n.instance.World.Now().Sub(0))
 	wall := func(t world.Time) time.Time { return zero.Add(t.Sub(0)).Round(time.Millisecond) }
+	// The slices are not nil, so that they are encoded as [] instead of null.
 	v := &View{Stores: []StoreView{}, Regions: []RegionView{}, Operators: []OperatorView{}, Ended: []OperatorView{}}
 	for _, s := range m.Stores() {
 		if s.State == core.StoreTombstone {
 			continue
 		}
 		v.Stores = append(v.Stores, StoreView{
-			ID: s.ID(), Clients: StoreAddrs(s.Meta).Clients, State: s.State.String(), Alive: s.Alive,
-			Leaders: s.Counts.Leaders, Replicas: s.Counts.Regions, Size: s.Counts.Size,
-			Capacity: s.Stats.GetCapacity(), Available: s.Stats.GetAvailable(), LowSpace: s.IsLowSpace(),
+			ID:        s.ID(),
+			Clients:   StoreAddrs(s.Meta).Clients,
+			State:     s.State.String(),
+			Alive:     s.Alive,
+			Leaders:   s.Counts.Leaders,
+			Replicas:  s.Counts.Regions,
+			Size:      s.Counts.Size,
+			Capacity:  s.Stats.GetCapacity(),
+			Available: s.Stats.GetAvailable(),
+			LowSpace:  s.IsLowSpace(),
 		})
 	}
 	v.Versions = n.versionsOf(m)
@@ -128,7 +165,9 @@ func (n *node) viewOf(m *pd.Member) *View {
 	for i := len(ends) - 1; i >= 0 && len(v.Ended) < endedOperatorsMax; i-- {
 		e := ends[i]
 		o := operatorView(e.Operator, wall(e.Operator.Start))
-		if o.Ended, o.Outcome = wall(e.At), fmt.Sprint(e.Outcome); e.Reason != "" {
+		o.Ended = wall(e.At)
+		o.Outcome = fmt.Sprint(e.Outcome)
+		if e.Reason != "" {
 			o.Outcome += " (" + e.Reason + ")"
 		}
 		v.Ended = append(v.Ended, o)
@@ -136,15 +175,25 @@ func (n *node) viewOf(m *pd.Member) *View {
 	return v
 }
 
+// operatorView describes an operator as if it were still running.
 func operatorView(o *schedule.Operator, began time.Time) OperatorView {
 	return OperatorView{Region: o.Region, Kind: string(o.Kind), Reason: o.Reason, Steps: o.StepsText(), Began: began}
 }
 
+// regionView describes a region. Its lists of replicas are never nil.
 func regionView(r *core.RegionInfo) RegionView {
 	v := RegionView{
-		ID: r.ID(), Start: r.Region.GetStartKey(), End: r.Region.GetEndKey(), Leader: r.LeaderStore(),
-		Voters: []uint64{}, Learners: []uint64{}, Down: []uint64{}, Pending: []uint64{},
-		Size: r.ApproximateSize, Keys: r.ApproximateKeys, Traffic: Traffic(r.Load),
+		ID:       r.ID(),
+		Start:    r.Region.GetStartKey(),
+		End:      r.Region.GetEndKey(),
+		Leader:   r.LeaderStore(),
+		Voters:   []uint64{},
+		Learners: []uint64{},
+		Down:     []uint64{},
+		Pending:  []uint64{},
+		Size:     r.ApproximateSize,
+		Keys:     r.ApproximateKeys,
+		Traffic:  Traffic(r.Load),
 	}
 	for _, p := range r.Region.GetPeers() {
 		if p.GetRole() == metapb.PeerRole_Learner {

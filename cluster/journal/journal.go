@@ -14,6 +14,7 @@ import (
 
 // Journal logs the events of one cluster's nodes. It is not safe for concurrent use.
 type Journal struct {
+	// now returns the time of a line.
 	now func() world.Time
 	// log receives each line.
 	log func(nodelog.Line)
@@ -21,33 +22,51 @@ type Journal struct {
 	// lastLogged records when each state was last logged, to rate-limit repeated states.
 	lastLogged map[stateKey]world.Time
 	// campaigns holds the last term in which each peer campaigned. It filters out duplicates,
-	// because stores publish a campaign more than once. reports holds each region's newest epoch
-	// that was reported to PD.
+	// because stores publish a campaign more than once.
 	campaigns map[peer]uint64
-	reports   map[uint64]epoch
+	// reports holds each region's newest epoch that was reported to PD.
+	reports map[uint64]epoch
 }
 
+// stateKey identifies the lines about a coverage state that count as repetitions of each other.
 type stateKey struct {
-	node, event   string
-	region, other uint64
+	// node is the name of the node.
+	node string
+	// event is the name of the state.
+	event string
+	// region is the region in that state, or 0.
+	region uint64
+	// other is a second region that is involved, or 0.
+	other uint64
 }
 
+// peer identifies the replica of a region on a store.
 type peer struct {
 	store  world.NodeID
 	region uint64
 }
 
-type epoch struct{ version, confVer uint64 }
+// epoch holds the highest parts of a region's epochs.
+type epoch struct {
+	// version rises with splits and merges.
+	version uint64
+	// confVer rises with membership changes.
+	confVer uint64
+}
 
 // New returns a journal that passes each line to log. The Event of a line is one of this package's
 // constants, or the name of a declared state.
 func New(now func() world.Time, log func(nodelog.Line)) *Journal {
 	return &Journal{
-		now: now, log: log,
-		lastLogged: map[stateKey]world.Time{}, campaigns: map[peer]uint64{}, reports: map[uint64]epoch{},
+		now:        now,
+		log:        log,
+		lastLogged: map[stateKey]world.Time{},
+		campaigns:  map[peer]uint64{},
+		reports:    map[uint64]epoch{},
 	}
 }
 
+// write logs one line. The region is 0 if the event concerns the whole node.
 func (j *Journal) write(node string, region uint64, event, format string, args ...any) {
 	j.log(nodelog.Line{At: j.now(), Node: node, Region: region, Event: event, Text: fmt.Sprintf(format, args...)})
 }
@@ -71,7 +90,7 @@ const stateLogInterval = world.Time(1e9)
 // logState logs that a node reached a coverage state, with the state's description. It ignores a
 // state without a description.
 func (j *Journal) logState(node, name, about string, region, other uint64) {
-	key := stateKey{node, name, region, other}
+	key := stateKey{node: node, event: name, region: region, other: other}
 	if last, before := j.lastLogged[key]; about == "" || before && j.now() < last+stateLogInterval {
 		return
 	}

@@ -27,18 +27,24 @@ import (
 )
 
 const (
-	// port is a node's default peer port, and clientsPort its default client port.
-	port, clientsPort = 7451, 7401
-	// tick gives an election timeout of 0.2 s to 0.4 s, and downAfter is short enough for stores to
-	// be replaced within a run.
-	tick, downAfter = 20 * time.Millisecond, 10 * time.Second
+	// port is a node's default peer port.
+	port = 7451
+	// clientsPort is its default client port.
+	clientsPort = 7401
+	// tick gives an election timeout of 0.2 s to 0.4 s.
+	tick = 20 * time.Millisecond
+	// downAfter is short enough for stores to be replaced within a run.
+	downAfter = 10 * time.Second
 )
 
 // New returns the adapter.
 func New() process.Adapter { return &adapter{} }
 
+// adapter holds the state of the current run. Reach resets it.
 type adapter struct {
-	mu     sync.Mutex
+	// mu guards remote, pdMembers and txn.
+	mu sync.Mutex
+	// remote queries and administers the cluster.
 	remote *cluster.Remote
 	// pdMembers are the nodes of PD.
 	pdMembers []*process.Node
@@ -52,6 +58,7 @@ type adapter struct {
 }
 
 // Helpers implements process.Helpers.
+// PD has three members, or one if there are fewer than three stores.
 func (*adapter) Helpers(stores int) (all []process.Helper) {
 	members := 3
 	if stores < 3 {
@@ -77,26 +84,40 @@ func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	role, id := daemon.Store, idOf(n)
+	role := daemon.Store
+	id := idOf(n)
 	if id >= cluster.PDNode {
-		role, id = daemon.RolePD, id-cluster.PDNode+1
+		role = daemon.RolePD
+		id = id - cluster.PDNode + 1
 	}
 	var pdMembers, clients, stores []string
 	for _, m := range n.All {
 		if m.Role == nemesis.RoleStore {
 			stores = append(stores, fmt.Sprintf("%d=%s", m.ID, m.Addr(port)))
 		} else {
-			pdMembers, clients = append(pdMembers, m.Addr(port)), append(clients, m.Addr(clientsPort))
+			pdMembers = append(pdMembers, m.Addr(port))
+			clients = append(clients, m.Addr(clientsPort))
 		}
 	}
-	args := []string{string(role), fmt.Sprintf("-id=%d", id), "-data=" + n.Dir, "-insecure", "-tick=" + tick.String(),
-		"-listen=" + n.Listen(port), "-advertise=" + n.Addr(port),
-		"-clients=" + n.Listen(clientsPort), "-advertise-clients=" + n.Addr(clientsPort),
-		"-pd=" + strings.Join(pdMembers, ","), "-pd-clients=" + strings.Join(clients, ","), "-stores=" + strings.Join(stores, ",")}
+	args := []string{
+		string(role),
+		fmt.Sprintf("-id=%d", id),
+		"-data=" + n.Dir,
+		"-insecure",
+		"-tick=" + tick.String(),
+		"-listen=" + n.Listen(port),
+		"-advertise=" + n.Addr(port),
+		"-clients=" + n.Listen(clientsPort),
+		"-advertise-clients=" + n.Addr(clientsPort),
+		"-pd=" + strings.Join(pdMembers, ","),
+		"-pd-clients=" + strings.Join(clients, ","),
+		"-stores=" + strings.Join(stores, ","),
+	}
 	if role == daemon.RolePD {
 		args = append(args, fmt.Sprintf("-replicas=%d", min(len(stores), 3)), "-down-after="+downAfter.String())
 	}
-	if a.mu.Lock(); a.txn && role == daemon.Store {
+	a.mu.Lock()
+	if a.txn && role == daemon.Store {
 		args = append(args, "-api=txn")
 	}
 	a.mu.Unlock()
@@ -110,24 +131,29 @@ func (a *adapter) Reach(nodes []*process.Node, testbed *harness.Testbed) {
 	if a.remote != nil {
 		_ = a.remote.Close() // left over from the previous run
 	}
-	listen, by := map[world.NodeID]string{}, map[world.NodeID]*process.Node{}
-	a.pdMembers, a.txn = nil, testbed.Workload.Transactions
+	listen := map[world.NodeID]string{}
+	by := map[world.NodeID]*process.Node{}
+	a.pdMembers = nil
+	a.txn = testbed.Workload.Transactions
 	a.settled.Store(false)
 	for _, n := range nodes {
 		id := idOf(n)
-		listen[id], by[id] = n.Addr(port), n
+		listen[id] = n.Addr(port)
+		by[id] = n
 		testbed.Reach(id, n.Addr(port))
 		if n.Role != nemesis.RoleStore {
 			a.pdMembers = append(a.pdMembers, n)
 		}
 	}
 	cfg := cluster.DefaultRealConfig()
-	cfg.Stores, cfg.PDs = len(nodes)-len(a.pdMembers), len(a.pdMembers)
+	cfg.Stores = len(nodes) - len(a.pdMembers)
+	cfg.PDs = len(a.pdMembers)
 	cfg.Replicas = min(cfg.Stores, 3)
 	cfg.Store.Txn = a.txn
 	a.remote = cluster.NewRemote(cfg, listen, func(id world.NodeID) bool { return by[id].Up() })
 }
 
+// cluster returns the handle to the current run's cluster, or nil before Reach.
 func (a *adapter) cluster() *cluster.Remote {
 	a.mu.Lock()
 	defer a.mu.Unlock()

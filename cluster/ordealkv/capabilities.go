@@ -6,8 +6,8 @@ import (
 	"ordeal/world"
 )
 
-// adminCommands provides the nemesis with the cluster's admin commands and queries, in addition to the
-// faults that apply to any process.
+// adminCommands provides the nemesis with the cluster's admin commands and queries, in addition to
+// the faults that apply to any process.
 type adminCommands struct {
 	*cluster.Remote
 	a *adapter
@@ -50,7 +50,8 @@ func (c adminCommands) LeaveJoint(p world.Proc, id uint64) error {
 	return c.Remote.LeaveJoint(p, id)
 }
 
-// PDLeader implements nemesis.PDMembers.
+// PDLeader implements nemesis.PDMembers. It converts the cluster's node ID to the harness's, which
+// numbers the PD members after the stores.
 func (c adminCommands) PDLeader() world.NodeID {
 	leader := c.Remote.PDLeader()
 	for _, n := range c.a.pdMembers {

@@ -28,6 +28,7 @@ func valueOf(v client.Value) workloads.Value {
 	return workloads.Value{Value: string(v.Value), Found: v.Found}
 }
 
+// rawClient adapts a client.Client to workloads.KV. Its errors pass through cluster.Classify.
 type rawClient struct{ c *client.Client }
 
 func (r rawClient) Get(ctx context.Context, key string) (workloads.Value, error) {
@@ -43,8 +44,11 @@ func (r rawClient) Delete(ctx context.Context, key string) error {
 	return cluster.Classify(r.c.Delete(ctx, []byte(key)))
 }
 
-func (r rawClient) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
-	swapped, seen, err := r.c.CompareAndSwap(ctx, []byte(key), client.Value{Value: []byte(old.Value), Found: old.Found}, []byte(value))
+func (r rawClient) CompareAndSwap(
+	ctx context.Context, key string, old workloads.Value, value string,
+) (workloads.Swap, error) {
+	expected := client.Value{Value: []byte(old.Value), Found: old.Found}
+	swapped, seen, err := r.c.CompareAndSwap(ctx, []byte(key), expected, []byte(value))
 	return workloads.Swap{Swapped: swapped, Seen: new(valueOf(seen))}, cluster.Classify(err)
 }
 
@@ -54,18 +58,23 @@ func (r rawClient) Close() { _ = r.c.Close() } // only closes connections
 type txnClient struct{ rawClient }
 
 // Transact implements workloads.Transactions.
-func (t txnClient) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) (seen []workloads.Value, err error) {
+func (t txnClient) Transact(
+	ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV,
+) (seen []workloads.Value, err error) {
 	raw := xslices.Map(keys, func(key string) []byte { return []byte(key) })
 	err = t.c.Transact(ctx, raw, func(values []client.Value) []client.Write {
 		seen = append(seen, xslices.Map(values, valueOf)...)
 		if change == nil {
 			return nil
 		}
-		return xslices.Map(change(seen), func(w checker.KV) client.Write { return client.Write{Key: []byte(w.Key), Value: []byte(w.Value)} })
+		return xslices.Map(change(seen), func(w checker.KV) client.Write {
+			return client.Write{Key: []byte(w.Key), Value: []byte(w.Value)}
+		})
 	})
 	return seen, cluster.Classify(err)
 }
 
+// Get implements workloads.KV with a read-only transaction.
 func (t txnClient) Get(ctx context.Context, key string) (workloads.Value, error) {
 	seen, err := t.Transact(ctx, []string{key}, nil)
 	if err != nil {

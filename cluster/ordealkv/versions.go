@@ -34,8 +34,8 @@ func usesCgo() bool {
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "CGO_ENABLED", Value: "1"})
 }
 
-// Rollbacks implements process.Reversible. The cluster's version rises once all nodes support the new
-// one, and never falls.
+// Rollbacks implements process.Reversible. The cluster's version rises once all nodes support the
+// new one, and never falls.
 func (*adapter) Rollbacks() nemesis.Rollbacks { return nemesis.RollbackMixed }
 
 // alarms holds the store's last defenses against a change that lacks a version.
@@ -45,5 +45,6 @@ var alarms = map[string]*regexp.Regexp{
 }
 
 // Alarms implements process.Alarms. Clients may never notice either condition: the cluster replaces
-// a replica that differs, and a snapshot can take an old node past an entry at which it has stopped.
+// a replica that differs, and a snapshot can take an old node past an entry at which it has
+// stopped.
 func (*adapter) Alarms() map[string]*regexp.Regexp { return alarms }

@@ -19,8 +19,9 @@ import (
 // Cluster is a running cluster of three stores and one PD member.
 type Cluster struct {
 	*cluster.Real
-	// PDs and Stores hold the client addresses of the nodes.
-	PDs    []string
+	// PDs holds the client address of the PD member.
+	PDs []string
+	// Stores holds the client addresses of the stores, by store ID.
 	Stores map[world.NodeID]string
 }
 
@@ -48,9 +49,14 @@ func StartListening(t testing.TB, listen func(network, addr string) (net.Listene
 	return start(t, cluster.DefaultRealConfig(), nil, listen)
 }
 
-func start(t testing.TB, cfg cluster.Config, change func(*server.Config), listen func(network, addr string) (net.Listener, error)) *Cluster {
+// start starts the nodes and one server for each, and waits until the cluster is quiescent.
+func start(
+	t testing.TB, cfg cluster.Config, change func(*server.Config),
+	listen func(network, addr string) (net.Listener, error),
+) *Cluster {
 	t.Helper()
 	c := &Cluster{Stores: map[world.NodeID]string{}}
+	// Listen first, because the stores advertise their client addresses when they start.
 	listeners := map[world.NodeID]net.Listener{}
 	for _, id := range []world.NodeID{1, 2, 3, cluster.PDNode} {
 		ln, err := listen("tcp", "127.0.0.1:0")
@@ -69,10 +75,9 @@ func start(t testing.TB, cfg cluster.Config, change func(*server.Config), listen
 	c.Real, err = cluster.NewReal(cfg, t.TempDir())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
+	members := func() map[world.NodeID]string { return map[world.NodeID]string{cluster.PDNode: c.PDs[0]} }
 	for id, ln := range listeners {
-		sc := server.Config{World: c.World, Node: id, IsStore: id != cluster.PDNode, Members: func() map[world.NodeID]string {
-			return map[world.NodeID]string{cluster.PDNode: c.PDs[0]}
-		}}
+		sc := server.Config{World: c.World, Node: id, IsStore: id != cluster.PDNode, Members: members}
 		if change != nil {
 			change(&sc)
 		}

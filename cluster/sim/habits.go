@@ -37,6 +37,7 @@ func (c *Sim) ClientWith(caller kvclient.Caller, opts kvclient.Options, habits H
 type habitCaller struct {
 	kvclient.Caller
 	Habits
+	// admin converts user keys to region boundaries.
 	admin *admin.Admin
 	// client is the client that makes its calls through this caller.
 	client *kvclient.Client

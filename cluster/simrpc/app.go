@@ -27,16 +27,19 @@ type Faults struct {
 	// BreakEvery is the mean number of messages after which a connection breaks. Zero disables
 	// breaks.
 	BreakEvery int
-	// One in SlowEvery messages is delayed by up to SlowMax. Zero disables delays.
+	// SlowEvery is the mean number of messages per delayed message. Zero disables delays.
 	SlowEvery int
-	SlowMax   time.Duration
+	// SlowMax bounds such a delay.
+	SlowMax time.Duration
 }
 
 // Config describes an App and its cluster.
 type Config struct {
+	// ClusterID is sent with each call, and is the ID that the servers expect.
 	ClusterID uint64
 	// PD returns the current addresses of the PD members.
-	PD     func() []world.Addr
+	PD func() []world.Addr
+	// Faults applies to all connections until Healed returns true.
 	Faults Faults
 	// Healed reports whether fault injection has ended.
 	Healed func() bool
@@ -44,21 +47,33 @@ type Config struct {
 
 // App is an application on one node.
 type App struct {
-	w    *sim.World
-	cfg  Config
+	// w runs the clients and the servers.
+	w   *sim.World
+	cfg Config
+	// node is the node on which the clients run.
 	node world.NodeID
+	// rand determines latencies and faults, independently of the world's other random choices.
 	rand *rand.Rand
-	// These maps are keyed by node and never iterated.
-	conns      map[world.NodeID]*conn
-	idle       map[world.NodeID][]*worker
+	// conns holds the open connection to each node.
+	conns map[world.NodeID]*conn
+	// idle holds the workers of each node that wait for a job.
+	idle map[world.NodeID][]*worker
+	// timestamps holds the batcher for each PD member.
 	timestamps map[world.NodeID]*timestampBatcher
 }
 
 // New returns an application on the given node, with no clients yet. The seed determines its
 // latencies and faults.
 func New(w *sim.World, node world.NodeID, seed uint64, cfg Config) *App {
-	return &App{w: w, cfg: cfg, node: node, rand: rand.New(rand.NewPCG(seed, uint64(node))),
-		conns: map[world.NodeID]*conn{}, idle: map[world.NodeID][]*worker{}, timestamps: map[world.NodeID]*timestampBatcher{}}
+	return &App{
+		w:          w,
+		cfg:        cfg,
+		node:       node,
+		rand:       rand.New(rand.NewPCG(seed, uint64(node))),
+		conns:      map[world.NodeID]*conn{},
+		idle:       map[world.NodeID][]*worker{},
+		timestamps: map[world.NodeID]*timestampBatcher{},
+	}
 }
 
 // shouldInject reports whether to inject a fault now. The probability is one divided by the
@@ -67,12 +82,15 @@ func (a *App) shouldInject(every int) bool {
 	return every > 0 && !a.cfg.Healed() && a.rand.IntN(every) == 0
 }
 
+// randDuration returns a uniformly random duration from 0 to d, inclusive.
 func (a *App) randDuration(d time.Duration) time.Duration {
 	return time.Duration(a.rand.Int64N(int64(d) + 1))
 }
 
 // Caller returns the kvclient.Caller for a client that runs in p.
-func (a *App) Caller(p world.Proc) kvclient.Caller { return &caller{kvclient.ProcCaller(p), a} }
+func (a *App) Caller(p world.Proc) kvclient.Caller {
+	return &caller{Caller: kvclient.ProcCaller(p), app: a}
+}
 
 // caller sends the calls of one client over the connections of its App.
 type caller struct {
@@ -81,7 +99,8 @@ type caller struct {
 }
 
 // connect returns the connection to a node, and the part of the timeout that is left after
-// connecting.
+// connecting. Opening a connection blocks the current proc for a round trip, or for the whole
+// timeout if the node is unreachable. The error wraps world.ErrRefused, since nothing was sent.
 func (a *App) connect(to world.NodeID, timeout time.Duration) (*conn, time.Duration, error) {
 	if a.conns[to] == nil {
 		took := min(a.latency()+a.latency(), timeout)
@@ -89,7 +108,8 @@ func (a *App) connect(to world.NodeID, timeout time.Duration) (*conn, time.Durat
 			took = timeout
 		}
 		a.w.Current().Sleep(took)
-		if timeout -= took; timeout == 0 || !a.w.Up(to) {
+		timeout -= took
+		if timeout == 0 || !a.w.Up(to) {
 			return nil, 0, fmt.Errorf("%w: no connection after %v", world.ErrRefused, took)
 		}
 	}
@@ -101,20 +121,26 @@ func (a *App) connect(to world.NodeID, timeout time.Duration) (*conn, time.Durat
 
 // pendingCall is a call that a client is waiting for.
 type pendingCall struct {
-	w    *sim.World
+	w *sim.World
+	// proc is the waiting client.
 	proc world.Proc
+	// done is set by the first completion. Later ones are ignored.
 	done bool
 	// batched is the response to a call on the batch stream.
 	batched proto.Message
-	err     error
+	// err is the error of that completion.
+	err error
 }
 
+// newPending returns a call for which the current proc will wait.
 func (a *App) newPending() *pendingCall { return &pendingCall{w: a.w, proc: a.w.Current()} }
 
 // Complete implements multiplex.Caller.
 func (p *pendingCall) Complete(resp proto.Message, err error) {
 	if !p.done {
-		p.batched, p.err, p.done = resp, err, true
+		p.batched = resp
+		p.err = err
+		p.done = true
 		p.w.Wake(p.proc)
 	}
 }
@@ -150,8 +176,8 @@ func (c *caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 	return multiplex.Result(call, p.batched), p.err
 }
 
-// Invoke sends a call of any kind to a store as a unary call, and returns the response, or nil and an
-// error. Unlike a Caller, it does not set the cluster ID.
+// Invoke sends a call of any kind to a store as a unary call, and returns the response, or nil and
+// an error. Unlike a Caller, it does not set the cluster ID.
 func (a *App) Invoke(to world.NodeID, call wire.Call, timeout time.Duration) (proto.Message, error) {
 	conn, timeout, err := a.connect(to, timeout)
 	if err != nil {

@@ -18,21 +18,30 @@ import (
 
 // conn models both ends of a connection, which carries one batch stream and unary calls.
 type conn struct {
-	app      *App
-	node     world.NodeID
-	up, down pipe
+	app *App
+	// node is the server's node.
+	node world.NodeID
+	// up carries messages to the server.
+	up pipe
+	// down carries messages to the client.
+	down pipe
 
-	// Client side.
+	// calls holds the client's calls on the batch stream.
 	calls multiplex.Calls
+	// unary holds the client's unary calls that await a response.
 	unary []*pendingCall
 
-	// Server side, tied to one incarnation of the node.
+	// incarnation is the incarnation of the node to which the server side belongs.
 	incarnation uint64
-	ctx         context.Context
-	cancel      context.CancelFunc
-	store       tikvrpc.Store
-	encoder     tikvrpc.Encoder
-	responses   []tikvrpc.BatchResponse
+	// ctx is canceled when the server side ends.
+	ctx    context.Context
+	cancel context.CancelFunc
+	// store executes calls as a real server would.
+	store tikvrpc.Store
+	// encoder packs responses into messages.
+	encoder tikvrpc.Encoder
+	// responses holds the stream's responses that have not been sent yet.
+	responses []tikvrpc.BatchResponse
 	// open counts the stream's calls that have started but whose responses have not been sent.
 	open int
 	// stopping is true once the server no longer starts new calls.
@@ -41,21 +50,31 @@ type conn struct {
 	pdLeader world.NodeID
 }
 
+// These are the reasons for which a connection ends. Only errStopped is graceful.
 var (
 	errBroken    = errors.New("stream broken")
 	errKeepalive = errors.New("keepalive timed out")
 	errStopped   = errors.New("server stopped")
 )
 
+// newConn returns an open connection to the current incarnation of a node. The server's first guess
+// of the PD leader is random.
 func newConn(a *App, node world.NodeID) *conn {
 	members := a.cfg.PD()
-	c := &conn{app: a, node: node, incarnation: a.w.Incarnation(node), pdLeader: members[a.rand.IntN(len(members))].Node}
-	c.up, c.down = pipe{conn: c, fill: c.sendCalls}, pipe{conn: c, fill: c.sendResponses}
+	c := &conn{
+		app:         a,
+		node:        node,
+		incarnation: a.w.Incarnation(node),
+		pdLeader:    members[a.rand.IntN(len(members))].Node,
+	}
+	c.up = pipe{conn: c, fill: c.sendCalls}
+	c.down = pipe{conn: c, fill: c.sendResponses}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.store = tikvrpc.Store{Host: host{c}, Node: node}
 	return c
 }
 
+// sendCalls sends the queued calls of the batch stream. The server starts them in order.
 func (c *conn) sendCalls() {
 	for _, m := range c.calls.Take() {
 		c.toServer(func() {
@@ -72,10 +91,13 @@ func (c *conn) sendCalls() {
 	}
 }
 
+// sendResponses sends the queued responses of the batch stream, and completes a graceful stop once
+// no call is open.
 func (c *conn) sendResponses() {
 	for len(c.responses) > 0 {
 		m, n := c.encoder.Encode(c.responses)
-		c.responses, c.open = c.responses[n:], c.open-n
+		c.responses = c.responses[n:]
+		c.open -= n
 		c.toClient(func() {
 			batch := &tikvpb.BatchCommandsResponse{}
 			must(proto.Unmarshal(m.Bytes, batch))
@@ -89,8 +111,13 @@ func (c *conn) sendResponses() {
 
 // invoke makes a unary call. The last argument is the function that executes the call on the server
 // side.
-func (c *conn) invoke(call, response proto.Message, timeout time.Duration, serve func(proto.Message, func(proto.Message, error))) error {
-	p, sent, got := c.app.newPending(), wire.Marshal(call), call.ProtoReflect().New().Interface()
+func (c *conn) invoke(
+	call, response proto.Message, timeout time.Duration, serve func(proto.Message, func(proto.Message, error)),
+) error {
+	p := c.app.newPending()
+	// Both messages are encoded, so that client and server share no memory.
+	sent := wire.Marshal(call)
+	got := call.ProtoReflect().New().Interface()
 	var reply []byte
 	c.unary = append(c.unary, p)
 	c.toServer(func() {
@@ -111,14 +138,17 @@ func (c *conn) invoke(call, response proto.Message, timeout time.Duration, serve
 // invokeStore makes a unary call to the store. The response is nil if there is an error.
 func (c *conn) invokeStore(call wire.Call, timeout time.Duration) (proto.Message, error) {
 	body := wire.KindOf(call).Response.New().Interface()
-	if err := c.invoke(call, body, timeout, func(got proto.Message, then func(proto.Message, error)) {
+	serve := func(got proto.Message, then func(proto.Message, error)) {
 		c.store.Start(c.ctx, got.(wire.Call), func(resp proto.Message) { then(resp, nil) })
-	}); err != nil {
+	}
+	if err := c.invoke(call, body, timeout, serve); err != nil {
 		return nil, err
 	}
 	return body, nil
 }
 
+// toServer sends a message, for which read runs on arrival unless the server has ended or is
+// stopping by then.
 func (c *conn) toServer(read func()) {
 	c.up.send(func() {
 		if c.isServing() && !c.stopping {
@@ -128,6 +158,8 @@ func (c *conn) toServer(read func()) {
 	c.maybeBreak()
 }
 
+// toClient sends a message, for which read runs on arrival. It does nothing if the server has
+// ended.
 func (c *conn) toClient(read func()) {
 	if c.isServing() {
 		c.down.send(read)
@@ -160,6 +192,8 @@ func (c *conn) maybeBreak() {
 	}
 }
 
+// endClient fails the client's open calls, and notifies the server after the messages in flight.
+// The next call opens a new connection. It is idempotent.
 func (c *conn) endClient(why error) {
 	if c.calls.Ended() {
 		return
@@ -172,6 +206,8 @@ func (c *conn) endClient(why error) {
 	c.up.send(func() { c.endServer(why) })
 }
 
+// endServer cancels the server's work, and notifies the client after the messages in flight. It is
+// idempotent.
 func (c *conn) endServer(why error) {
 	if c.ctx.Err() == nil {
 		c.cancel()

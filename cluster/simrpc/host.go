@@ -20,33 +20,44 @@ type host struct{ *conn }
 // worker is a pooled proc that runs jobs in place of goroutines. The pool grows to the peak
 // concurrency.
 type worker struct {
+	// proc is parked while the worker is idle.
 	proc world.Proc
-	job  func()
+	// job is the function to run when the proc wakes up.
+	job func()
 }
 
+// forever is the timeout of a proc that only Wake can resume.
 const forever = time.Duration(math.MaxInt64)
 
+// Go implements tikvrpc.Host.
 func (h host) Go(job func()) { h.app.spawn(h.node, job) }
 
+// spawn runs job in a proc on the given node. It reuses the most recently idle worker.
 func (a *App) spawn(node world.NodeID, job func()) {
 	if n := len(a.idle[node]); n > 0 {
 		w := a.idle[node][n-1]
-		a.idle[node], w.job = a.idle[node][:n-1], job
+		a.idle[node] = a.idle[node][:n-1]
+		w.job = job
 		a.w.Wake(w.proc)
 		return
 	}
 	a.w.Go(node, "front", func(p world.Proc) {
-		for w := (&worker{p, job}); ; a.w.Park(forever) {
+		w := &worker{proc: p, job: job}
+		for {
 			w.job()
 			a.idle[node] = append(a.idle[node], w)
+			a.w.Park(forever)
 		}
 	})
 }
 
+// Wait implements tikvrpc.Host. It blocks the current proc until done has been called n times.
 func (h host) Wait(n int, start func(done func())) {
-	w, p := h.app.w, h.app.w.Current()
+	w := h.app.w
+	p := w.Current()
 	start(func() {
-		if n--; n == 0 {
+		n--
+		if n == 0 {
 			w.Wake(p)
 		}
 	})
@@ -71,7 +82,10 @@ func (h host) Start(to world.Addr, request any, timeout time.Duration, then func
 	})
 }
 
-func (h host) CallPD(ctx context.Context, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
+// CallPD implements tikvrpc.Host. After a timeout, the request continues in its own proc.
+func (h host) CallPD(
+	ctx context.Context, req *ordealpb.PDRequest, timeout time.Duration,
+) (*ordealpb.PDResponse, error) {
 	p := h.app.newPending()
 	var resp *ordealpb.PDResponse
 	h.Go(func() {
@@ -83,6 +97,8 @@ func (h host) CallPD(ctx context.Context, req *ordealpb.PDRequest, timeout time.
 	return resp, err
 }
 
+// callPDLeader finds the PD leader and sends it a request. It remembers the leader for the next
+// call.
 func (c *conn) callPDLeader(ctx context.Context, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
 	resp, at, err := tikvrpc.CallLeader(ctx, c.app.w.Current(), c.pdLeader, c.app.cfg.PD, req)
 	if err == nil {
@@ -96,6 +112,7 @@ func (h host) Sleep(d time.Duration)         { h.app.w.Current().Sleep(d) }
 func (h host) ClusterID() uint64             { return h.app.cfg.ClusterID }
 func (h host) IsOtherCluster(id uint64) bool { return id != 0 && id != h.ClusterID() }
 
+// Scan implements tikvrpc.Host. It runs the scan at once.
 func (h host) Scan(_ context.Context, _ wire.Call, scan func() proto.Message) proto.Message {
 	return scan()
 }

@@ -7,16 +7,19 @@ import (
 )
 
 const (
-	// A message takes between latencyMin and latencyMax, as in sim.DefaultNet.
-	latencyMin, latencyMax = 200 * time.Microsecond, time.Millisecond
+	// latencyMin is the least time that a message takes, as in sim.DefaultNet.
+	latencyMin = 200 * time.Microsecond
+	// latencyMax is the most time that a message takes without a fault, as in sim.DefaultNet.
+	latencyMax = time.Millisecond
 	// lingerMax bounds the delay before a sender wakes up. Calls that arrive in the meantime are
 	// batched into one message.
 	lingerMax = 400 * time.Microsecond
 	// windowMax is the number of unread messages at which the sender of a stream blocks.
 	windowMax = 2
-	// resendInterval is the retransmission interval while a link is cut, and keepaliveTimeout is the
-	// time after which the connection fails.
-	resendInterval, keepaliveTimeout = 40 * time.Millisecond, 3 * time.Second
+	// resendInterval is the retransmission interval while a link is cut.
+	resendInterval = 40 * time.Millisecond
+	// keepaliveTimeout is how long a message may be overdue before the connection fails.
+	keepaliveTimeout = 3 * time.Second
 )
 
 func (a *App) latency() time.Duration { return latencyMin + a.randDuration(latencyMax-latencyMin) }
@@ -29,27 +32,35 @@ func (a *App) canReach(n world.NodeID) bool {
 
 // pipe is one direction of a connection.
 type pipe struct {
-	conn   *conn
+	conn *conn
+	// unread holds the messages in flight, oldest first.
 	unread []message
-	// The fill function sends the stream's pending data. hasData records whether there is such
-	// data, and fillScheduled whether a call to that function is scheduled.
-	fill                   func()
-	hasData, fillScheduled bool
+	// fill sends the stream's pending data.
+	fill func()
+	// hasData is true if there is such data.
+	hasData bool
+	// fillScheduled is true if a call of fill is scheduled.
+	fillScheduled bool
 }
 
+// message is a message in flight.
 type message struct {
-	due  world.Time
+	// due is the earliest time of arrival. An earlier message or a cut link can delay it.
+	due world.Time
+	// read runs at the receiver on arrival.
 	read func()
 }
 
 // notify schedules a call of fill, or defers it until the window has space.
 func (p *pipe) notify() {
-	if p.hasData = true; p.fillScheduled || len(p.unread) >= windowMax {
+	p.hasData = true
+	if p.fillScheduled || len(p.unread) >= windowMax {
 		return
 	}
 	p.fillScheduled = true
 	p.conn.app.w.After(p.conn.app.randDuration(lingerMax), func() {
-		p.hasData, p.fillScheduled = false, false
+		p.hasData = false
+		p.fillScheduled = false
 		p.fill()
 	})
 }
@@ -62,7 +73,8 @@ func (p *pipe) send(read func()) {
 	if a.shouldInject(a.cfg.Faults.SlowEvery) {
 		takes += a.randDuration(a.cfg.Faults.SlowMax)
 	}
-	if p.unread = append(p.unread, message{a.w.Now().Add(takes), read}); len(p.unread) == 1 {
+	p.unread = append(p.unread, message{due: a.w.Now().Add(takes), read: read})
+	if len(p.unread) == 1 {
 		a.w.After(takes, p.deliver)
 	}
 }
@@ -70,7 +82,9 @@ func (p *pipe) send(read func()) {
 // deliver delivers the first unread message. Whenever the pipe is not empty, a call to deliver is
 // scheduled.
 func (p *pipe) deliver() {
-	c, w, first := p.conn, p.conn.app.w, p.unread[0]
+	c := p.conn
+	w := c.app.w
+	first := p.unread[0]
 	if !c.app.canReach(c.node) {
 		if w.Now().Sub(first.due) < keepaliveTimeout {
 			w.After(resendInterval, p.deliver)
@@ -81,10 +95,12 @@ func (p *pipe) deliver() {
 		p.unread = nil
 		return
 	}
-	if p.unread = p.unread[1:]; len(p.unread) > 0 {
+	p.unread = p.unread[1:]
+	if len(p.unread) > 0 {
 		w.After(p.unread[0].due.Sub(w.Now()), p.deliver)
 	}
-	if first.read(); p.hasData {
+	first.read()
+	if p.hasData { // the window may have space now
 		p.notify()
 	}
 }

@@ -17,6 +17,7 @@ const roundTimeout = 2 * time.Second
 // timestampBatcher batches the timestamp requests to one PD member into sequential rounds.
 type timestampBatcher struct {
 	multiplex.Timestamps[[]*pendingCall]
+	// inFlight is true while runRounds runs.
 	inFlight bool
 }
 
@@ -30,9 +31,11 @@ func (c *caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 	if a.timestamps[to.Node] == nil {
 		a.timestamps[to.Node] = &timestampBatcher{}
 	}
-	t, p := a.timestamps[to.Node], a.newPending()
+	t := a.timestamps[to.Node]
+	p := a.newPending()
 	r, before := t.Join()
-	if r.Waiting = append(r.Waiting, p); !t.inFlight {
+	r.Waiting = append(r.Waiting, p)
+	if !t.inFlight {
 		t.inFlight = true
 		a.spawn(a.node, func() { a.runRounds(to.Node, t) })
 	}
@@ -43,14 +46,18 @@ func (c *caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 	return &ordealpb.PDResponse{Body: &ordealpb.PDResponse_Tso{Tso: got}}, r.Share(before, got)
 }
 
+// runRounds sends one round after the other, until no client is waiting. Clients that arrive during
+// a round join the next one.
 func (a *App) runRounds(member world.NodeID, t *timestampBatcher) {
 	for {
 		r, req := t.Begin(&pdpb.RequestHeader{ClusterId: a.cfg.ClusterID})
-		if t.inFlight = r != nil; !t.inFlight {
+		if r == nil {
+			t.inFlight = false
 			return
 		}
 		conn, timeout, err := a.connect(member, roundTimeout)
-		if r.Err = err; err == nil {
+		r.Err = err
+		if err == nil {
 			r.Err = conn.invoke(req, &r.Resp, timeout, conn.serveTso)
 		}
 		for _, p := range r.Waiting {
@@ -62,7 +69,8 @@ func (a *App) runRounds(member world.NodeID, t *timestampBatcher) {
 // serveTso forwards a timestamp request to the PD leader.
 func (c *conn) serveTso(call proto.Message, then func(proto.Message, error)) {
 	c.app.spawn(c.node, func() {
-		resp, err := c.callPDLeader(c.ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: call.(*pdpb.TsoRequest)}})
+		req := &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: call.(*pdpb.TsoRequest)}}
+		resp, err := c.callPDLeader(c.ctx, req)
 		then(resp.GetTso(), err)
 	})
 }

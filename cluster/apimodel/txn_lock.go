@@ -1,0 +1,144 @@
+package apimodel
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	kv "ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/region"
+)
+
+// prewrite locks all keys of the request or none. Failed assertions are reported only if there is
+// no other error. If the transaction has already committed one of the keys, the call succeeds
+// without an effect.
+func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
+	s.require(s.isValidKey(r.PrimaryLock) && (r.ForUpdateTs == 0 || len(r.PessimisticActions) == len(r.Mutations)))
+	var errs, assertions []*kv.KeyError
+	committed := false
+	for i, m := range r.Mutations {
+		k, op := s.key(m.Key), m.Op
+		s.require(len(m.Value) <= region.MaxValueSize && op != kv.Op_PessimisticLock && kv.Op_name[int32(op)] != "")
+		if op == kv.Op_Insert {
+			op = kv.Op_Put
+		}
+		exists := k.at(latest).exists
+		switch err := checkPrewrite(r, i, k); {
+		case k.isLockedBy(r.StartVersion) && !k.isPessimistic():
+			// The key was already prewritten.
+		case k.outcomes[r.StartVersion] != 0:
+			committed = true
+		case err != nil:
+			errs = append(errs, err)
+		case exists && (m.Op == kv.Op_Insert || m.Op == kv.Op_CheckNotExists):
+			errs = append(errs, failure("already_exist"))
+		case r.AssertionLevel == kv.AssertionLevel_Strict &&
+			(exists && m.Assertion == kv.Assertion_NotExist || !exists && m.Assertion == kv.Assertion_Exist):
+			assertions = append(assertions, failure("assertion_failed"))
+		case op != kv.Op_CheckNotExists:
+			s.Forbidden = s.Forbidden || s.before.commits[r.StartVersion] != 0
+			s.setLock(m.Key, &kv.LockInfo{
+				Key:             m.Key,
+				PrimaryLock:     r.PrimaryLock,
+				LockVersion:     r.StartVersion,
+				LockType:        op,
+				TxnSize:         r.TxnSize,
+				LockForUpdateTs: r.ForUpdateTs,
+				LockTtl:         max(r.LockTtl, k.lock.GetLockTtl()),
+				MinCommitTs:     max(r.MinCommitTs, k.lock.GetMinCommitTs()),
+			}, m.Value)
+		}
+	}
+	if errs == nil {
+		errs = assertions
+	}
+	s.undoIf(errs != nil || committed)
+	if committed {
+		errs = nil
+	}
+	return &kv.PrewriteResponse{Errors: errs}
+}
+
+// checkPrewrite returns the error that keeps a transaction from locking the key of a mutation, or
+// nil.
+func checkPrewrite(r *kv.PrewriteRequest, mutation int, k keyState) *kv.KeyError {
+	held := k.isLockedBy(r.StartVersion)
+	action := kv.PrewriteRequest_DO_CONSTRAINT_CHECK
+	if r.ForUpdateTs != 0 && mutation < len(r.PessimisticActions) {
+		action = r.PessimisticActions[mutation]
+	}
+	_, finished := k.outcomes[r.StartVersion]
+	switch changed := k.committedAt > r.StartVersion; {
+	case slices.ContainsFunc(r.ForUpdateTsConstraints, func(c *kv.PrewriteRequest_ForUpdateTSConstraint) bool {
+		return int(c.Index) == mutation && (!held || k.lock.LockForUpdateTs != c.ExpectedForUpdateTs)
+	}):
+		return failure("abort")
+	case held:
+	case action == kv.PrewriteRequest_DO_PESSIMISTIC_CHECK && (k.lock != nil || changed):
+		return failure("abort")
+	case k.lock != nil:
+		lock := proto.CloneOf(k.lock)
+		if r.ForUpdateTs != 0 {
+			lock.LockTtl = 0
+		}
+		return &kv.KeyError{Locked: lock}
+	case action == kv.PrewriteRequest_DO_CONSTRAINT_CHECK && changed, finished:
+		return failure("conflict")
+	}
+	return nil
+}
+
+// pessimisticLock locks all keys of the request or none. A commit after r.ForUpdateTs is a
+// conflict, unless the request forces the lock, in which case the result reports that commit.
+func (s *Step) pessimisticLock(r *kv.PessimisticLockRequest) *kv.PessimisticLockResponse {
+	s.require(s.isValidKey(r.PrimaryLock))
+	resp, failed := &kv.PessimisticLockResponse{}, &kv.PessimisticLockResponse{}
+	force := r.WakeUpMode == kv.PessimisticLockWakeUpMode_WakeUpModeForceLock
+	for _, m := range r.Mutations {
+		k := s.key(m.Key)
+		s.require(m.Op == kv.Op_PessimisticLock)
+		_, finished := k.outcomes[r.StartVersion]
+		v := k.at(latest)
+		conflict := k.committedAt > r.ForUpdateTs
+		result := &kv.PessimisticLockKeyResult{Existence: v.exists}
+		if r.ReturnValues || conflict {
+			result.Value = v.value
+		}
+		switch {
+		case finished || k.isLockedBy(r.StartVersion) && !k.isPessimistic():
+			failed.Errors = append(failed.Errors, failure("abort"))
+		case k.lock != nil && !k.isLockedBy(r.StartVersion):
+			failed.Errors = append(failed.Errors, &kv.KeyError{Locked: k.lock})
+		case conflict && !force:
+			failed.Errors = append(failed.Errors, failure("conflict"))
+		case conflict:
+			result.Type = kv.PessimisticLockKeyResultType_LockResultLockedWithConflict
+			result.LockedWithConflictTs = k.committedAt
+		case v.exists && m.Assertion == kv.Assertion_NotExist:
+			failed.Errors = append(failed.Errors, failure("already_exist"))
+		}
+		if force {
+			resp.Results = append(resp.Results, result)
+			failed.Results = []*kv.PessimisticLockKeyResult{{Type: kv.PessimisticLockKeyResultType_LockResultFailed}}
+		} else if r.ReturnValues || r.CheckExistence {
+			resp.Values = append(resp.Values, result.Value)
+			resp.NotFounds = append(resp.NotFounds, !v.exists)
+		}
+		if v.exists || !r.LockOnlyIfExists {
+			s.setLock(m.Key, &kv.LockInfo{
+				Key:             m.Key,
+				PrimaryLock:     r.PrimaryLock,
+				LockVersion:     r.StartVersion,
+				LockType:        kv.Op_PessimisticLock,
+				LockTtl:         max(r.LockTtl, k.lock.GetLockTtl()),
+				MinCommitTs:     max(r.MinCommitTs, k.lock.GetMinCommitTs()),
+				LockForUpdateTs: max(r.ForUpdateTs, k.committedAt, k.lock.GetLockForUpdateTs()),
+			}, nil)
+		}
+	}
+	s.undoIf(failed.Errors != nil)
+	if failed.Errors != nil {
+		return failed
+	}
+	return resp
+}
