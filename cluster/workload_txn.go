@@ -20,7 +20,8 @@ import (
 // It randomizes how each transaction runs: whether it locks its keys first, and how it reads them.
 // After a simulated crash, it continues as a new client.
 type TxnKV struct {
-	c    *kvclient.Client
+	c *kvclient.Client
+	// rand makes all random choices, so its seed determines them.
 	rand *rand.Rand
 	// onStats, if not nil, receives the statistics of each transaction.
 	onStats func(kvclient.OpStats)
@@ -67,7 +68,8 @@ var lockTTLs = []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, ti
 // protocols are the commit protocols to choose from.
 var protocols = []kvclient.Protocol{kvclient.OnePhase, kvclient.OnePhase, kvclient.Async, kvclient.TwoPhase}
 
-// Transact implements workloads.Transactions.
+// Transact implements workloads.Transactions. It reads the keys and, unless change is nil, commits
+// the writes that change returns. An error before the commit has had no effect.
 func (k *TxnKV) Transact(
 	_ context.Context, keys []string, change func([]workloads.Value) []checker.KV,
 ) (seen []workloads.Value, err error) {

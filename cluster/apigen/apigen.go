@@ -31,19 +31,23 @@ type Pool struct {
 }
 
 const (
-	// One field in disabledOdds is never set by a Generator. The others are left unset in one
-	// request in unsetOdds.
-	disabledOdds, unsetOdds = 4, 4
+	// One field in disabledOdds is never set by a Generator.
+	disabledOdds = 4
+	// The other fields are left unset in one request in unsetOdds.
+	unsetOdds = 4
 	// One value in specialOdds is extreme, and one list in specialOdds is empty.
 	specialOdds = 16
-	// listMax is the maximum length of a repeated field, and depthMax the maximum message depth.
-	listMax, depthMax = 3, 6
+	// listMax is the maximum length of a repeated field.
+	listMax = 3
+	// depthMax is the maximum depth of nested messages.
+	depthMax = 6
 )
 
 // Generator fills messages with random values. Its output depends only on its source of randomness
 // and on its pools.
 type Generator struct {
-	rand  *rand.Rand
+	rand *rand.Rand
+	// pools supplies the values. A field uses the first pool that matches it.
 	pools []Pool
 	// fields caches each field's pool, or nil if the field is never set. It is never iterated.
 	fields map[protoreflect.FieldDescriptor]*Pool
@@ -61,6 +65,7 @@ func OneOf[T any](rng *rand.Rand, values ...T) T { return values[rng.IntN(len(va
 // and no maps or floating-point numbers.
 func (g *Generator) Fill(m proto.Message) { g.fill(m.ProtoReflect(), depthMax) }
 
+// fill sets random fields of m. depth is the number of levels of messages that may still be filled.
 func (g *Generator) fill(m protoreflect.Message, depth int) {
 	fields := m.Descriptor().Fields()
 	for i := 0; i < fields.Len() && depth > 0; i++ {

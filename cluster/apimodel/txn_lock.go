@@ -17,7 +17,8 @@ func (s *Step) prewrite(r *kv.PrewriteRequest) *kv.PrewriteResponse {
 	var errs, assertions []*kv.KeyError
 	committed := false
 	for i, m := range r.Mutations {
-		k, op := s.key(m.Key), m.Op
+		k := s.key(m.Key)
+		op := m.Op
 		s.require(len(m.Value) <= region.MaxValueSize && op != kv.Op_PessimisticLock && kv.Op_name[int32(op)] != "")
 		if op == kv.Op_Insert {
 			op = kv.Op_Put
@@ -92,7 +93,9 @@ func checkPrewrite(r *kv.PrewriteRequest, mutation int, k keyState) *kv.KeyError
 // conflict, unless the request forces the lock, in which case the result reports that commit.
 func (s *Step) pessimisticLock(r *kv.PessimisticLockRequest) *kv.PessimisticLockResponse {
 	s.require(s.isValidKey(r.PrimaryLock))
-	resp, failed := &kv.PessimisticLockResponse{}, &kv.PessimisticLockResponse{}
+	// Both responses are built, because any later key may still fail the call.
+	resp := &kv.PessimisticLockResponse{}
+	failed := &kv.PessimisticLockResponse{}
 	force := r.WakeUpMode == kv.PessimisticLockWakeUpMode_WakeUpModeForceLock
 	for _, m := range r.Mutations {
 		k := s.key(m.Key)

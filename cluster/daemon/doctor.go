@@ -17,6 +17,7 @@ var ErrNotProbed = errors.New("not probed")
 // Diagnose returns the problems of a cluster, most severe first, and PD's view, which is nil if PD
 // has no leader. The view can be several seconds old, so Diagnose also queries each node. If probe
 // is not nil, it must read from each region and return the errors by region ID.
+// Each problem is a text for the user that includes the remedy. A healthy cluster has none.
 func (c *StatusClient) Diagnose(
 	ctx context.Context, nodes Topology, probe func([]RegionView) map[uint64]error,
 ) ([]string, *View) {

@@ -25,6 +25,7 @@ func (s *Settings) checkAllowedHosts() error {
 
 // hostNames returns the names by which unencrypted HTTP requests may address the node: those in
 // -allowed-hosts, those in the settings for its own addresses, and the name of the machine.
+// Other names are refused, so that a web page cannot reach the node through DNS rebinding.
 func (s *Settings) hostNames() []string {
 	addrs := []string{s.Listen, s.Advertise, s.Clients, s.AdvertiseClients, s.Monitor}
 	topology := s.configuredTopology()

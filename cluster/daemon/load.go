@@ -20,7 +20,9 @@ const envPrefix = "ORDEAL_"
 
 // Load sets the flags of fs from the environment and from the TOML file at path, which may be
 // empty. The command line takes precedence over the environment, and the environment over the file.
-// The flag set must already be parsed.
+// The flag set must already be parsed. The keys of the file are the names of the flags, and an
+// array stands for a comma-separated list. An unknown key is an error. Load returns all errors, not
+// only the first.
 func Load(fs *flag.FlagSet, path string, env func(string) (string, bool)) error {
 	set := map[string]bool{}
 	fs.Visit(func(f *flag.Flag) { set[f.Name] = true })

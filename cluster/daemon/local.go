@@ -25,6 +25,15 @@ import (
 	"ordeal/world"
 )
 
+// The directory of a local cluster holds TopologyFile and, for each node, such as store2:
+//
+//	store2/      the data directory
+//	store2.toml  the settings, which each start overwrites
+//	store2.log   the output of the process, to which each start appends
+//
+// A node is an ordinary `ordeal store` or `ordeal pd` process, so a user can kill it and start it
+// again by hand.
+
 const (
 	// TopologyFile is the file in a cluster's directory that lists the addresses of its nodes.
 	TopologyFile = "cluster.json"

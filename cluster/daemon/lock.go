@@ -15,6 +15,7 @@ const lockRetryInterval = 20 * time.Millisecond
 
 // Lock creates dir if necessary and locks it exclusively until the returned file is closed or the
 // process exits. If another process holds the lock, Lock waits up to timeout.
+// The lock is advisory, and the kernel releases it, so a crash leaves no stale lock.
 func Lock(dir string, timeout time.Duration) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create data directory: %w", err)

@@ -20,6 +20,21 @@ import (
 	"ordeal/world/real"
 )
 
+// A node answers HTTP requests on its client address:
+//
+//	GET  /              the status page
+//	GET  /healthz       200 if the event loop makes progress; otherwise restart the node
+//	GET  /readyz        200 if the node can serve clients; then another node may be stopped
+//	GET  /metrics       Prometheus metrics
+//	GET  /places.json   the nodes that this node knows
+//	GET  /cluster.json  the PD leader's view of the stores and regions
+//	GET  /heat.json     the PD leader's history of traffic
+//	GET  /doctor.json   the problems of the cluster
+//	POST /compact       compacts the disk (stores only)
+//
+// Any node serves the PD leader's data, by fetching it if necessary. The listener of -monitor
+// serves only /healthz, /readyz and /metrics, which reveal no keys.
+
 const (
 	// inspectTimeout bounds a status query to the node's event loop. A normal iteration is much
 	// shorter.

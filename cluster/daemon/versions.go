@@ -46,6 +46,7 @@ type NodeVersions struct {
 }
 
 // Build formats the versions that the node's build supports.
+// A refused node that has reported no range has version 0.
 func (v NodeVersions) Build() string {
 	if v.Refused && !v.Supports.IsValid() {
 		return "0"

@@ -119,10 +119,14 @@ type RegionView struct {
 
 // Traffic is the client load per second, averaged over the stores' traffic interval.
 type Traffic struct {
-	ReadBytes  uint64 `json:"read_bytes"`
+	// ReadBytes is the number of bytes read per second.
+	ReadBytes uint64 `json:"read_bytes"`
+	// WriteBytes is the number of bytes written per second.
 	WriteBytes uint64 `json:"write_bytes"`
-	ReadKeys   uint64 `json:"read_keys"`
-	WriteKeys  uint64 `json:"write_keys"`
+	// ReadKeys is the number of keys read per second.
+	ReadKeys uint64 `json:"read_keys"`
+	// WriteKeys is the number of keys written per second.
+	WriteKeys uint64 `json:"write_keys"`
 }
 
 // endedOperatorsMax is the maximum number of ended operators in a View.

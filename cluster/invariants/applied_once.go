@@ -21,9 +21,14 @@ const writesMax = 1 << 16
 
 // writeLocation identifies the log entry that wrote a value.
 type writeLocation struct {
-	region, index uint64
+	// region is the region whose log holds the entry.
+	region uint64
+	// index is the entry's index. All replicas report a write at the same location.
+	index uint64
 }
 
+// watchAppliedOnce checks that no two log entries write the same value to the same key. It checks
+// only clusters that serve the raw API.
 func watchAppliedOnce(v *Observer) {
 	known := map[uint64]writeLocation{} // the most recent writes, by the hash of key and value
 	var order []uint64                  // the keys of known, oldest first
@@ -33,18 +38,20 @@ func watchAppliedOnce(v *Observer) {
 		if len(e.Value) == 0 || transactional {
 			return // such values can be written more than once
 		}
-		at := writeLocation{e.Region, e.Index}
+		at := writeLocation{region: e.Region, index: e.Index}
 		v.countCheck(checkAppliedOnce)
 		hash := 31*xxhash.Sum64(e.Key) + xxhash.Sum64(e.Value)
 		if first, ok := known[hash]; !ok {
-			known[hash], order = at, append(order, hash)
+			known[hash] = at
+			order = append(order, hash)
 			if len(order) > writesMax {
 				delete(known, order[0])
 				order = order[1:]
 			}
 		} else if first != at {
 			v.fail(checkAppliedOnce,
-				untimedEvent("entry %d of %s wrote %s", first.index, phrase.Region(first.region), checker.KeyName(string(e.Key))),
+				untimedEvent("entry %d of %s wrote %s",
+					first.index, phrase.Region(first.region), checker.KeyName(string(e.Key))),
 				v.eventNow("entry %d of %s wrote the same value again: a client or %s repeated a "+
 					"write that had taken effect", e.Index, phrase.Region(e.Region), phrase.Store(e.Store)))
 		}

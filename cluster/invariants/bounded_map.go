@@ -9,8 +9,11 @@ import (
 // boundedMap is a sorted map that keeps only its highest keys, such as the leaders of the latest
 // terms. It also records when each value was inserted.
 type boundedMap[T any] struct {
-	keys       []uint64
-	values     []T
+	// keys is sorted in ascending order.
+	keys []uint64
+	// values holds the value of each key.
+	values []T
+	// insertedAt holds the time at which each key was inserted.
 	insertedAt []world.Time
 }
 
@@ -19,6 +22,7 @@ func (m *boundedMap[T]) find(n uint64) (int, bool) { return slices.BinarySearch(
 
 // put returns the value of key n and its insertion time, inserting v if n is absent. The keep
 // argument is the maximum number of keys that the map retains.
+// An existing value is never replaced, so callers compare the result with v to detect a conflict.
 func (m *boundedMap[T]) put(n uint64, v T, keep int, now world.Time) (T, world.Time) {
 	i, found := m.find(n)
 	if found {
@@ -27,9 +31,13 @@ func (m *boundedMap[T]) put(n uint64, v T, keep int, now world.Time) (T, world.T
 	if i == 0 && len(m.keys) >= keep {
 		return v, now // older than every retained key
 	}
-	m.keys, m.values, m.insertedAt = slices.Insert(m.keys, i, n), slices.Insert(m.values, i, v), slices.Insert(m.insertedAt, i, now)
+	m.keys = slices.Insert(m.keys, i, n)
+	m.values = slices.Insert(m.values, i, v)
+	m.insertedAt = slices.Insert(m.insertedAt, i, now)
 	if len(m.keys) > keep {
-		m.keys, m.values, m.insertedAt = slices.Delete(m.keys, 0, 1), slices.Delete(m.values, 0, 1), slices.Delete(m.insertedAt, 0, 1)
+		m.keys = slices.Delete(m.keys, 0, 1)
+		m.values = slices.Delete(m.values, 0, 1)
+		m.insertedAt = slices.Delete(m.insertedAt, 0, 1)
 	}
 	return v, now
 }

@@ -13,10 +13,12 @@ import (
 var checkMajorityDurable = newCheck("committed entry not durable on a majority",
 	"An entry is committed only after it is durable on a majority.")
 
-// logRun is a sequence of a peer's log entries. It holds the last index of the sequence and the
-// engine commit that writes the entries to disk.
+// logRun is a sequence of a peer's log entries that reach the disk together.
 type logRun struct {
-	last, commit uint64
+	// last is the index of the last entry.
+	last uint64
+	// commit is the number of the engine commit that writes the entries.
+	commit uint64
 }
 
 // storedLog tracks the part of a region's log that is on a peer's disk. It outlives the peer,
@@ -24,11 +26,12 @@ type logRun struct {
 type storedLog struct {
 	// durableIndex is the last durable index. The entries after it are not synced yet.
 	durableIndex uint64
-	unsynced     []logRun
+	// unsynced holds the entries after durableIndex, in log order.
+	unsynced []logRun
 }
 
-// lostDiskLog is the log of a peer that is missing after its store restarted. If the disk was wiped,
-// the peer may have had any entry.
+// lostDiskLog is the log of a peer that is missing after its store restarted. If the disk was
+// wiped, the peer may have had any entry.
 var lostDiskLog = storedLog{durableIndex: math.MaxUint64}
 
 // put records that the given engine commit writes the entry at index. The entry replaces all
@@ -40,8 +43,9 @@ func (l *storedLog) put(index, commit uint64) {
 		n--
 	}
 	if n < len(l.unsynced) { // a replaced run may start before index
-		part := logRun{index - 1, l.unsynced[n].commit}
-		if l.unsynced = l.unsynced[:n]; index-1 > l.lastIndex() {
+		part := logRun{last: index - 1, commit: l.unsynced[n].commit}
+		l.unsynced = l.unsynced[:n]
+		if part.last > l.lastIndex() {
 			l.unsynced = append(l.unsynced, part)
 		}
 	}
@@ -49,7 +53,7 @@ func (l *storedLog) put(index, commit uint64) {
 		l.unsynced[n-1].last = index
 		return
 	}
-	l.unsynced = append(l.unsynced, logRun{index, commit})
+	l.unsynced = append(l.unsynced, logRun{last: index, commit: commit})
 }
 
 // lastIndex returns the last index of the log.
@@ -70,6 +74,8 @@ func (l *storedLog) sync(durable uint64) {
 	l.unsynced = slices.Delete(l.unsynced, 0, n)
 }
 
+// watchDurableLogs tracks which entries of each peer would survive a crash, and checks each entry
+// when it is first known to be committed. It needs [Observer.WatchDisks], but no actual crash.
 func watchDurableLogs(v *Observer) {
 	v.Appended.On(func(e event.Appended) { v.recordLogWrite(1, e.Store, v.peer(e.Store, e.Region), e.Index) })
 	v.SnapshotApplied.On(func(e event.SnapshotApplied) {
@@ -102,15 +108,16 @@ func (ob *Observer) recordLogWrite(ahead uint64, store world.NodeID, p *peerStat
 	p.log.put(index, made+ahead)
 }
 
-// checkDurableOnMajority checks that an entry is durable on a majority when it is first applied. A store
-// that has since lost its disk counts as having the entry.
+// checkDurableOnMajority checks that an entry is durable on a majority when it is first applied. A
+// store that has since lost its disk counts as having the entry.
 func (ob *Observer) checkDurableOnMajority(e entryCommitted) {
 	r := ob.region(e.region)
 	if ob.commits == nil || len(r.members.keys) == 0 {
 		return
 	}
 	ob.countCheck(checkMajorityDurable)
-	need, have := r.majority(), xslices.Count(r.peers, func(p storePeer) bool {
+	need := r.majority()
+	have := xslices.Count(r.peers, func(p storePeer) bool {
 		made, durable := ob.commits(p.store)
 		p.state.log.sync(durable)
 		return made == 0 || p.state.log.durableIndex >= e.index

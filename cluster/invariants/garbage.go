@@ -29,15 +29,32 @@ var checkGarbageInvisible = newCheck("garbage collection is visible",
 var checkGarbageComplete = newCheck("garbage collection misses a record",
 	"A garbage scan reports every old lock and all garbage in the range that it covers.")
 
-// The suffixes of an encoded key, by kind of record. All but the first are followed by a timestamp.
-const stateSuffix, versionSuffix, outcomeSuffix, valueSuffix, endSuffix = "\x00", "\x01", "\x02", "\x03", "\x04"
+// These are the suffixes of an encoded key, by kind of record.
+const (
+	// stateSuffix marks the state of a key, which includes its lock.
+	stateSuffix = "\x00"
+	// versionSuffix marks a committed version. The commit timestamp follows.
+	versionSuffix = "\x01"
+	// outcomeSuffix marks the outcome of a transaction. The start timestamp follows.
+	outcomeSuffix = "\x02"
+	// valueSuffix marks a long value. The start timestamp of its transaction follows.
+	valueSuffix = "\x03"
+	// endSuffix sorts after all records of the key.
+	endSuffix = "\x04"
+)
 
+// encodedKey returns the encoded key to which a record belongs.
 func encodedKey(record string) string { return string(mvcc.EncodedPrefix([]byte(record))) }
 
+// timestampOf decodes the big-endian timestamp in the first 8 bytes of s. A timestamp from a
+// record's key must be inverted afterward.
 func timestampOf(s string) uint64 { return binary.BigEndian.Uint64([]byte(s[:8])) }
 
+// timestampSuffix encodes a timestamp for a record's key. It is inverted, so that newer records
+// sort first.
 func timestampSuffix(ts uint64) string { return string(binary.BigEndian.AppendUint64(nil, ^ts)) }
 
+// decodeState decodes the state of a key. An empty value gives an empty state.
 func decodeState(value string) *ordealpb.TxnKey {
 	state := &ordealpb.TxnKey{}
 	_ = proto.Unmarshal([]byte(value), state) // the store panics on an invalid state
@@ -48,21 +65,32 @@ func decodeState(value string) *ordealpb.TxnKey {
 // Each garbage record comes with the record at which a scan must notice it. A deletion that hides
 // older versions is in neither result: a scan that stops inside the key may leave it.
 func (ob *Observer) divide(key string, safePoint uint64, deleted map[string]pair) (live []string, garbage [][2]string) {
-	records, _ := ob.pairsIn(keyRange{key, key + endSuffix})
+	records, _ := ob.pairsIn(keyRange{start: key, end: key + endSuffix})
 	records = append(records, slices.Sorted(maps.Keys(deleted))...)
 	slices.Sort(records)
+	// Versions sort from newest to oldest. The first one at or before the safe point hides all that
+	// follow.
 	hidden := false
 	for _, record := range slices.DeleteFunc(records, func(r string) bool { return r < key || r >= key+endSuffix }) {
 		p, _ := ob.pairs.Get(record)
-		value, suffix, needed, owned := cmp.Or(p.value, deleted[record].value), record[len(key):], false, []string{record}
+		value := cmp.Or(p.value, deleted[record].value)
+		suffix := record[len(key):]
+		needed := false
+		// owned holds the record and its long value, if any, which share the record's fate.
+		owned := []string{record}
 		switch suffix[:1] {
 		case stateSuffix:
 			s := decodeState(value)
-			if needed = s.GetLock() != nil || s.GetValueTs() != 0 || s.GetCommitTs() > safePoint || s.GetEndedTs() >= max(safePoint, 1); s.GetValueApart() {
+			needed = s.GetLock() != nil || s.GetValueTs() != 0 || s.GetCommitTs() > safePoint ||
+				s.GetEndedTs() >= max(safePoint, 1)
+			if s.GetValueApart() {
 				owned = append(owned, key+valueSuffix+timestampSuffix(s.GetLock().GetLockVersion()))
 			}
 		case versionSuffix:
-			needed, hidden = !hidden, ^timestampOf(suffix[1:]) <= safePoint
+			needed = !hidden
+			hidden = ^timestampOf(suffix[1:]) <= safePoint
+			// The kind of a version follows its start timestamp: 'd' for a deletion, and 'r' for a
+			// reference to a long value.
 			if needed && hidden && value[8] == 'd' {
 				continue
 			} else if value[8] == 'r' {
@@ -84,6 +112,8 @@ func (ob *Observer) divide(key string, safePoint uint64, deleted map[string]pair
 	return live, garbage
 }
 
+// watchGarbage checks each removal of garbage and each scan for it, as long as the tracked data is
+// at the same index as the store's.
 func watchGarbage(v *Observer) {
 	// Whichever region holds a key after splits, merges, snapshots and restarts must still reject
 	// the transactions that need its collected records.
@@ -91,13 +121,17 @@ func watchGarbage(v *Observer) {
 	// A range deletion removes outcomes too, so a delayed prewrite may then lock a key again.
 	rangeDeleted := false
 	v.TxnApplied.On(func(e event.TxnApplied) {
-		if r, ok := e.Request.(*kvrpcpb.DeleteRangeRequest); ok && !bytes.Contains(r.GetStartKey(), []byte(apimodel.Marker)) {
+		r, ok := e.Request.(*kvrpcpb.DeleteRangeRequest)
+		if ok && !bytes.Contains(r.GetStartKey(), []byte(apimodel.Marker)) {
 			rangeDeleted = true
 		}
 		for _, key := range mvcc.Keys(e.Request) {
-			if at := collectedAt[string(mvcc.Encode(key))]; e.SafePoint < at && e.Index == v.region(e.Region).data.applied {
-				v.fail(checkGarbageInvisible, untimedEvent("records of key %q were collected at safe point %d", key, at),
-					v.eventNow("%s serves the key in %s with the earlier safe point %d", phrase.Store(e.Store), phrase.Region(e.Region), e.SafePoint))
+			at := collectedAt[string(mvcc.Encode(key))]
+			if e.SafePoint < at && e.Index == v.region(e.Region).data.applied {
+				v.fail(checkGarbageInvisible,
+					untimedEvent("records of key %q were collected at safe point %d", key, at),
+					v.eventNow("%s serves the key in %s with the earlier safe point %d",
+						phrase.Store(e.Store), phrase.Region(e.Region), e.SafePoint))
 			}
 		}
 	})
@@ -111,13 +145,16 @@ func watchGarbage(v *Observer) {
 			before, _ := v.divide(key, e.SafePoint, h.deleted)
 			v.countCheck(checkGarbageInvisible)
 			if after, _ := v.divide(key, e.SafePoint, nil); !slices.Equal(before, after) {
-				v.fail(checkGarbageInvisible, untimedEvent("at safe point %d, clients could observe the records %q", e.SafePoint, before),
-					v.eventNow("entry %d of %s collected garbage, and they now observe %q", e.Index, phrase.Region(e.Region), after))
+				v.fail(checkGarbageInvisible,
+					untimedEvent("at safe point %d, clients could observe the records %q", e.SafePoint, before),
+					v.eventNow("entry %d of %s collected garbage, and they now observe %q",
+						e.Index, phrase.Region(e.Region), after))
 			}
 		}
 		if lock := v.orphanedLock(h.deleted); lock != "" && !rangeDeleted {
 			v.fail(checkGarbageInvisible, untimedEvent("the key %q is still locked by a committed transaction", lock),
-				v.eventNow("entry %d of %s collected a record of that commit, at safe point %d", e.Index, phrase.Region(e.Region), e.SafePoint))
+				v.eventNow("entry %d of %s collected a record of that commit, at safe point %d",
+					e.Index, phrase.Region(e.Region), e.SafePoint))
 		}
 		clear(h.deleted) // other stores apply the entry too
 	})
@@ -125,8 +162,10 @@ func watchGarbage(v *Observer) {
 		keys := keysOf(e.Region)
 		keys = keyRange{max(keys.start, string(e.Request.GetStartKey())), cmp.Or(string(e.Next), keys.end)}
 		if missed := v.missedRecord(keys, e); missed != "" && v.tracksDataAt(e.Region, e.Index) {
-			v.fail(checkGarbageComplete, untimedEvent("%s scanned %s at safe point %d, and for locks until %d", phrase.Store(e.Store), keys,
-				e.Request.GetSafePoint(), e.Request.GetLocksUntil()), v.eventNow("it did not report the record %q", missed))
+			v.fail(checkGarbageComplete,
+				untimedEvent("%s scanned %s at safe point %d, and for locks until %d",
+					phrase.Store(e.Store), keys, e.Request.GetSafePoint(), e.Request.GetLocksUntil()),
+				v.eventNow("it did not report the record %q", missed))
 		}
 	})
 }
@@ -144,13 +183,15 @@ func (ob *Observer) orphanedLock(deleted map[string]pair) (key string) {
 	ob.pairs.Scan(func(record string, p pair) bool {
 		if strings.HasSuffix(record, stateSuffix) && mvcc.IsEncodedKey([]byte(record[:len(record)-1])) {
 			lock := decodeState(p.value).GetLock()
-			if committed[lock.GetLockVersion()] && lock.GetLockType() != kvrpcpb.Op_PessimisticLock && !isGenerated(record) {
+			prewritten := lock.GetLockType() != kvrpcpb.Op_PessimisticLock
+			if committed[lock.GetLockVersion()] && prewritten && !isGenerated(record) {
 				key = string(mvcc.Decode([]byte(record)))
 			}
 		}
 		return key == "" && len(committed) > 0
 	})
-	if key != "" && slices.ContainsFunc(slices.Sorted(maps.Keys(ob.regions)), func(id uint64) bool { return ob.regions[id].data.lost }) {
+	isLost := func(id uint64) bool { return ob.regions[id].data.lost }
+	if key != "" && slices.ContainsFunc(slices.Sorted(maps.Keys(ob.regions)), isLost) {
 		return "" // the tracked lock may be out of date
 	}
 	return key
@@ -176,7 +217,8 @@ func (ob *Observer) missedRecord(keys keyRange, e event.GarbageScanned) string {
 	for _, key := range slices.Compact(xslices.Map(records, encodedKey)) {
 		_, due := ob.divide(key, e.Request.GetSafePoint(), nil)
 		state, _ := ob.pairs.Get(key + stateSuffix)
-		if lock := decodeState(state.value).GetLock(); lock != nil && lock.GetLockVersion() <= e.Request.GetLocksUntil() {
+		lock := decodeState(state.value).GetLock()
+		if lock != nil && lock.GetLockVersion() <= e.Request.GetLocksUntil() {
 			due = append(due, [2]string{key + stateSuffix, key + stateSuffix})
 		}
 		for _, d := range due {

@@ -14,28 +14,36 @@ var checkHardState = newCheck("hard state regressed",
 
 // hardState is the state that Raft must persist.
 type hardState struct {
-	term, vote, commit uint64
+	// term is the latest term that the peer has seen.
+	term uint64
+	// vote is the ID of the peer for which it voted in that term, or 0.
+	vote uint64
+	// commit is the highest index that it knows to be committed.
+	commit uint64
 }
 
 func (h hardState) String() string {
 	return fmt.Sprintf("term %d, vote %d, commit %d", h.term, h.vote, h.commit)
 }
 
+// watchHardStates checks the hard state in memory and the durable one separately. A crash may
+// revert the former, but only as far as the latter.
 func watchHardStates(v *Observer) {
 	v.HardState.On(func(e event.HardState) {
-		v.checkHardStateOrder(e.Store, e.Region, "had", v.peer(e.Store, e.Region).hard, hardState{e.Term, e.Vote, e.Commit})
+		next := hardState{term: e.Term, vote: e.Vote, commit: e.Commit}
+		v.checkHardStateOrder(e.Store, e.Region, "had", v.peer(e.Store, e.Region).hard, next)
 	})
 	v.HardStateDurable.On(func(e event.HardStateDurable) {
 		p := v.peer(e.Store, e.Region)
 		e.Commit = cmp.Or(e.Commit, p.durable.commit)
-		next := hardState{e.Term, e.Vote, e.Commit}
+		next := hardState{term: e.Term, vote: e.Vote, commit: e.Commit}
 		v.checkHardStateOrder(e.Store, e.Region, "had persisted", p.durable, next)
 		p.durable = next
 	})
 	v.Started.On(func(e event.Started) { // state that was not durable may be lost
 		id := e.Region.GetId()
 		v.checkHardStateOrder(e.Store, id, "restarted after persisting", v.peer(e.Store, id).durable,
-			hardState{e.Term, e.Vote, e.Commit})
+			hardState{term: e.Term, vote: e.Vote, commit: e.Commit})
 	})
 }
 

@@ -26,10 +26,14 @@ type ReplicaHash event.StateHash
 
 // indexHash holds the first hash that was computed at an index, and all stores that computed one.
 type indexHash struct {
-	first  ReplicaHash
+	// first is the hash with which all later ones are compared.
+	first ReplicaHash
+	// stores lists the stores that have computed a hash. It may contain duplicates.
 	stores []world.NodeID
 }
 
+// watchHashes compares the hashes that stores compute for consistency checks. It also fails if a
+// store finds a mismatch itself.
 func watchHashes(v *Observer) {
 	v.StateHash.On(func(e event.StateHash) {
 		has := ReplicaHash(e)
@@ -42,7 +46,8 @@ func watchHashes(v *Observer) {
 	v.Inconsistent.On(func(e event.Inconsistent) {
 		v.countCheck(checkHashes)
 		v.fail(checkHashes, untimedEvent("all replicas of %s applied entry %d", phrase.Region(e.Region), e.Index),
-			v.eventNow("%s found that the majority's hash %016x differs from its own (%016x)", phrase.Store(e.Store), e.Majority, e.Hash))
+			v.eventNow("%s found that the majority's hash %016x differs from its own (%016x)",
+				phrase.Store(e.Store), e.Majority, e.Hash))
 	})
 	v.HashAgreed.On(v.checkHashMajority)
 }
@@ -61,7 +66,8 @@ func (ob *Observer) checkHashMajority(e event.HashAgreed) {
 	ob.countCheck(checkMajority)
 	if n <= len(voters)/2 {
 		ob.fail(checkMajority,
-			eventAt(hashed.insertedAt[i], "only stores %v had computed the hash of %s at index %d", hashed.values[i].stores,
+			eventAt(hashed.insertedAt[i], "only stores %v had computed the hash of %s at index %d",
+				hashed.values[i].stores,
 				phrase.Region(e.Region.GetId()), e.Index),
 			ob.eventNow("%s treated their responses as a majority of stores %v", phrase.Store(e.Store), voters))
 	}
@@ -81,7 +87,8 @@ func (ob *Observer) CheckHashes(hashes []ReplicaHash) {
 		ob.countCheck(checkHashes)
 		if a.Hash != b.Hash || a.Pairs != b.Pairs {
 			ob.fail(checkHashes,
-				untimedEvent("%s had %d keys in %s at applied index %d", phrase.Store(a.Store), a.Pairs, phrase.Region(a.Region), a.Index),
+				untimedEvent("%s had %d keys in %s at applied index %d",
+					phrase.Store(a.Store), a.Pairs, phrase.Region(a.Region), a.Index),
 				ob.eventNow("%s has %d keys and a different hash at that index", phrase.Store(b.Store), b.Pairs))
 		}
 	}

@@ -14,8 +14,10 @@ const idsMax = 1 << 17
 // idOwner identifies what an ID is used for: a region, or a region's peer on a store. The zero
 // value means that the ID was allocated but is unused.
 type idOwner struct {
+	// region is the ID of the region.
 	region uint64
-	store  world.NodeID
+	// store is the store of the peer, or 0 if the ID is that of the region itself.
+	store world.NodeID
 }
 
 // describe returns the use of the ID, as in "used by region 7".
@@ -29,6 +31,8 @@ func (o idOwner) describe() phrase.Text {
 	return phrase.Format("used by the peer of %s on %s", phrase.Region(o.region), phrase.Store(o.store))
 }
 
+// watchIDs records the ID of each region and peer that a store reports. Regions and peers share one
+// sequence of IDs.
 func watchIDs(v *Observer) {
 	v.RegionChanged.On(func(e event.RegionChanged) {
 		for _, m := range e.Region.GetPeers() {
@@ -38,10 +42,10 @@ func watchIDs(v *Observer) {
 	})
 }
 
-// RecordID records that id belongs to a region's peer on a store, or to the region itself if store is
-// zero. A zero region means that the ID was allocated but is unused.
+// RecordID records that id belongs to a region's peer on a store, or to the region itself if store
+// is zero. A zero region means that the ID was allocated but is unused.
 func (ob *Observer) RecordID(id, region uint64, store world.NodeID) {
-	is := idOwner{region, store}
+	is := idOwner{region: region, store: store}
 	ob.countCheck(checkIDs)
 	if first, since := ob.ids.put(id, is, idsMax, ob.clock()); first != is {
 		ob.fail(checkIDs,

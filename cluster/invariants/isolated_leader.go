@@ -13,6 +13,8 @@ var checkIsolatedLeader = newCheck("leader without a quorum does not step down",
 // call CheckQuorum. A region receives no messages while it hibernates, so this check measures a
 // leader's silence from the poll that first observes the silence.
 
+// watchIsolatedLeaders checks that no leader is without a majority for more than Limits.Isolated
+// ticks. It counts the leader's own ticks, so that a paused store is not accused.
 func watchIsolatedLeaders(v *Observer) {
 	// The key includes confVer because a membership change can form a new majority of previously
 	// silent peers.
@@ -20,7 +22,8 @@ func watchIsolatedLeaders(v *Observer) {
 		store                 world.NodeID
 		region, confVer, term uint64
 	}
-	type silence struct{ first, last uint64 } // first and last observed value, in ticks
+	// silence holds the first and the last observed value of TicksSinceQuorum.
+	type silence struct{ first, last uint64 }
 	all := map[leadership]silence{}
 	v.polled.On(func(c *pollState) {
 		next := map[leadership]silence{}
@@ -28,12 +31,13 @@ func watchIsolatedLeaders(v *Observer) {
 			if p.TicksSinceQuorum == 0 {
 				continue
 			}
-			key := leadership{p.Store, p.Region.GetId(), p.Region.GetRegionEpoch().GetConfVer(), p.Term}
+			confVer := p.Region.GetRegionEpoch().GetConfVer()
+			key := leadership{store: p.Store, region: p.Region.GetId(), confVer: confVer, term: p.Term}
 			was, known := all[key]
 			if !known || p.TicksSinceQuorum < was.last {
 				was.first = p.TicksSinceQuorum
 			}
-			next[key] = silence{was.first, p.TicksSinceQuorum}
+			next[key] = silence{first: was.first, last: p.TicksSinceQuorum}
 			v.countCheck(checkIsolatedLeader)
 			if ticks := p.TicksSinceQuorum - was.first; ticks > v.Limits.Isolated {
 				v.fail(checkIsolatedLeader,

@@ -20,10 +20,14 @@ type regionKeys struct {
 	epoch  checker.Epoch
 }
 
+// describe formats the region with its range and epoch, for a violation.
 func (r regionKeys) describe() phrase.Text {
 	return phrase.Format("%s %s (%s)", phrase.Region(r.region), r.keys, r.epoch)
 }
 
+// watchKeySpace tracks the newest range of each region that any store has applied, and checks the
+// whole key space after the first report of each split and merge. A single store may lag, so its
+// own ranges may well have gaps.
 func watchKeySpace(v *Observer) {
 	regions := map[uint64]regionKeys{} // applied changes are committed, so they never revert
 	var starting *metapb.Region
@@ -32,7 +36,7 @@ func watchKeySpace(v *Observer) {
 		if old, ok := regions[id]; v.MergeTarget(id) != 0 || ok && old.epoch.Version >= epoch.Version {
 			return false
 		}
-		regions[id] = regionKeys{id, keysOf(r), epoch}
+		regions[id] = regionKeys{region: id, keys: keysOf(r), epoch: epoch}
 		return true
 	}
 	end := func(region, into uint64) {
@@ -75,24 +79,29 @@ func (ob *Observer) MergeTarget(region uint64) uint64 { return ob.mergeTargets[r
 func (ob *Observer) compareKeys(regions map[uint64]regionKeys) {
 	ob.countCheck(checkKeySpace)
 	changed := untimedEvent("a region was split or merged")
-	next, ended := "", false // keys before next are covered; all keys if ended
+	next := ""     // the keys before next are covered
+	ended := false // all keys are covered
 	var before regionKeys
-	for _, r := range slices.SortedFunc(maps.Values(regions), func(a, b regionKeys) int {
+	byStart := func(a, b regionKeys) int {
 		return cmp.Or(cmp.Compare(a.keys.start, b.keys.start), cmp.Compare(a.region, b.region))
-	}) {
+	}
+	for _, r := range slices.SortedFunc(maps.Values(regions), byStart) {
 		switch {
 		case ended || r.keys.start < next:
 			ob.fail(checkKeySpace, changed, ob.eventNow("%s and %s overlap", before.describe(), r.describe()))
 		case r.keys.start > next:
-			ob.fail(checkKeySpace, changed, ob.eventNow("no region covers %s", keyRange{next, r.keys.start}))
+			ob.fail(checkKeySpace,
+				changed, ob.eventNow("no region covers %s", keyRange{start: next, end: r.keys.start}))
 		}
 		if r.keys.end == "" {
-			ended, before = true, r
+			ended = true
+			before = r
 		} else if !ended && r.keys.end > next {
-			next, before = r.keys.end, r
+			next = r.keys.end
+			before = r
 		}
 	}
 	if !ended {
-		ob.fail(checkKeySpace, changed, ob.eventNow("no region covers %s", keyRange{next, ""}))
+		ob.fail(checkKeySpace, changed, ob.eventNow("no region covers %s", keyRange{start: next, end: ""}))
 	}
 }

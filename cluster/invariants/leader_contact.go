@@ -22,11 +22,16 @@ const leaderContactsMax = 64
 // leaderContact records when a store last accepted a message from the leader of a term. The record
 // stays valid even if the store later loses its disk.
 type leaderContact struct {
+	// store is the follower's store.
 	store world.NodeID
-	term  uint64
-	at    world.Time
+	// term is the leader's term.
+	term uint64
+	// at is the time of the latest accepted message.
+	at world.Time
 }
 
+// watchLeaderContact checks, for each response, that a majority has accepted a message of the
+// leader's term since the request arrived.
 func watchLeaderContact(v *Observer) {
 	v.LeaderMessage.On(func(e event.LeaderMessage) {
 		r := v.region(e.Region)
@@ -35,7 +40,8 @@ func watchLeaderContact(v *Observer) {
 			r.contacts[i].at = v.clock()
 			return
 		}
-		r.contacts = appendBounded(r.contacts, leaderContact{e.Store, e.Term, v.clock()}, leaderContactsMax)
+		contact := leaderContact{store: e.Store, term: e.Term, at: v.clock()}
+		r.contacts = appendBounded(r.contacts, contact, leaderContactsMax)
 	})
 	v.LeaderReplied.On(func(e event.LeaderReplied) {
 		v.countCheck(checkConfirmed)
@@ -48,9 +54,10 @@ func watchLeaderContact(v *Observer) {
 		}
 		if need := r.majority(); follow < need {
 			v.fail(checkConfirmed,
-				eventAt(e.ReceivedAt, "%s received a request as leader of %s in term %d", phrase.Store(e.Store), phrase.Region(e.Region), e.Term),
-				v.eventNow("the store responded when only %d voters had confirmed its leadership since the request arrived; %d "+
-					"are required", follow, need))
+				eventAt(e.ReceivedAt, "%s received a request as leader of %s in term %d",
+					phrase.Store(e.Store), phrase.Region(e.Region), e.Term),
+				v.eventNow("the store responded when only %d voters had confirmed its leadership "+
+					"since the request arrived; %d are required", follow, need))
 		}
 	})
 }

@@ -13,10 +13,12 @@ var checkLeaderless = newCheck("region without a leader",
 	"A region elects a leader promptly whenever a majority of its voters is available.")
 
 // LeaderlessMax is the number of election timeouts that a region may remain without a leader. A
-// peer waits up to two timeouts before it campaigns, and may need several campaigns. The count starts
-// after Limits.Late.
+// peer waits up to two timeouts before it campaigns, and may need several campaigns. The count
+// starts after Limits.Late.
 const LeaderlessMax = 10
 
+// watchLeaderless checks that a region does not stay without a leader while the cluster is healthy
+// and one of its peers would win an election.
 func watchLeaderless(v *Observer) {
 	since := durationTracker[uint64]{}
 	v.polled.On(func(c *pollState) {
@@ -28,10 +30,12 @@ func watchLeaderless(v *Observer) {
 				continue
 			}
 			// a restart resets a peer's election timer
-			candidate, up := world.NodeID(0), time.Duration(0)
+			var candidate world.NodeID
+			var up time.Duration
 			for _, p := range g.peers {
 				if d := c.Machine(p.Store).Uptime; d > up && c.wouldWin(p, g.peers, c.mayVote) {
-					candidate, up = p.Store, d
+					candidate = p.Store
+					up = d
 				}
 			}
 			if candidate == 0 {
@@ -40,8 +44,10 @@ func watchLeaderless(v *Observer) {
 			v.countCheck(checkLeaderless)
 			if elapsed := min(since.observe(c, g.region), up); elapsed > v.Limits.Late+LeaderlessMax*v.Limits.Election {
 				v.fail(checkLeaderless,
-					eventAt(v.timeAgo(elapsed), "%s lost its leader, although a majority could elect another", phrase.Region(g.region)),
-					v.eventNow("the region still has no leader after %v; %s could be elected", elapsed, phrase.Store(candidate)))
+					eventAt(v.timeAgo(elapsed), "%s lost its leader, although a majority could elect another",
+						phrase.Region(g.region)),
+					v.eventNow("the region still has no leader after %v; %s could be elected",
+						elapsed, phrase.Store(candidate)))
 			}
 		}
 	})

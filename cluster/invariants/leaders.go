@@ -11,13 +11,16 @@ var checkLeader = newCheck("two leaders in one term",
 // termsMax is the number of recent terms whose leaders are remembered per region.
 const termsMax = 256
 
+// watchLeaders checks Raft's Election Safety property.
 func watchLeaders(v *Observer) {
 	v.Elected.On(func(e event.Elected) {
 		v.countCheck(checkLeader)
 		if first, since := v.region(e.Region).leaders.put(e.Term, e.Store, termsMax, v.clock()); first != e.Store {
 			v.fail(checkLeader,
-				eventAt(since, "%s was elected leader of %s in term %d", phrase.Store(first), phrase.Region(e.Region), e.Term),
-				v.eventNow("%s was also elected leader of %s in term %d", phrase.Store(e.Store), phrase.Region(e.Region), e.Term))
+				eventAt(since, "%s was elected leader of %s in term %d",
+					phrase.Store(first), phrase.Region(e.Region), e.Term),
+				v.eventNow("%s was also elected leader of %s in term %d",
+					phrase.Store(e.Store), phrase.Region(e.Region), e.Term))
 		}
 	})
 }

@@ -15,6 +15,8 @@ var checkLease = newCheck("lease read by a former leader",
 var checkPromise = newCheck("lease without a majority's promise",
 	"While a leader serves lease reads, a majority has promised not to elect another leader.")
 
+// watchLeases checks each read that is served under a lease. checkLease fails if the lease has
+// actually been superseded, and checkPromise as soon as it could have been.
 func watchLeases(v *Observer) {
 	transferred := map[uint64]uint64{} // the latest term with a leader transfer, by region
 	v.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) {
@@ -25,20 +27,25 @@ func watchLeases(v *Observer) {
 		v.countCheck(checkPromise)
 		v.countCheck(checkLease)
 		readEvent := func() step {
-			return v.eventNow("%s served reads of %s under its lease of term %d", phrase.Store(e.Store), phrase.Region(id), e.Term)
+			return v.eventNow("%s served reads of %s under its lease of term %d",
+				phrase.Store(e.Store), phrase.Region(id), e.Term)
 		}
 		// The lease is unsafe if a majority would vote for another peer now, even if none has
 		// campaigned.
 		if free, voters := v.freeVoters(e), region.CountVoters(e.Region); free > voters/2 {
-			v.fail(checkPromise, untimedEvent("%d of %d voters were not bound by the lease and could elect another leader", free, voters),
+			v.fail(checkPromise,
+				untimedEvent("%d of %d voters were not bound by the lease and could elect another leader",
+					free, voters),
 				readEvent())
 		}
 		// Voters may elect the target of a leader transfer despite their promise to the old leader,
 		// and the transfer message may arrive late.
 		if transferred[id] == e.Term {
-			v.fail(checkPromise, untimedEvent("%s began to transfer leadership in term %d", phrase.Store(e.Store), e.Term), readEvent())
+			v.fail(checkPromise,
+				untimedEvent("%s began to transfer leadership in term %d", phrase.Store(e.Store), e.Term), readEvent())
 		}
-		leaders, merge := &v.region(id).leaders, &v.region(id).merge
+		leaders := &v.region(id).leaders
+		merge := &v.region(id).merge
 		if n := len(leaders.keys); n > 0 && leaders.keys[n-1] > e.Term {
 			v.fail(checkLease, eventAt(leaders.insertedAt[n-1], "%s was elected leader of %s in term %d",
 				phrase.Store(leaders.values[n-1]), phrase.Region(id), leaders.keys[n-1]), readEvent())
@@ -51,7 +58,10 @@ func watchLeases(v *Observer) {
 
 // freeVoters returns the number of other voters that would vote for a different leader right now.
 func (ob *Observer) freeVoters(e event.LeaseRead) int {
+	if ob.View == nil {
+		return 0
+	}
 	return xslices.Count(e.Region.GetPeers(), func(m *metapb.Peer) bool {
-		return ob.View != nil && world.NodeID(m.GetStoreId()) != e.Store && region.IsVoter(m) && ob.View.CanVote(e.Region.GetId(), m)
+		return world.NodeID(m.GetStoreId()) != e.Store && region.IsVoter(m) && ob.View.CanVote(e.Region.GetId(), m)
 	})
 }

@@ -2,57 +2,59 @@ package invariants
 
 import "ordeal/checker"
 
-// registry lists the invariants in report order. To add one, write a file like removal.go and add a line
-// here.
+// registry lists the invariants in report order. To add one, write a file like removal.go and add a
+// line here. The order is also that of the subscribers to each event.
 var registry = []struct {
-	watch  func(*Observer)
+	// watch subscribes to the events of a new Observer.
+	watch func(*Observer)
+	// checks lists the invariants that the row adds to the report.
 	checks []*check
 }{
-	{watchLeaders, []*check{checkLeader}},
-	{watchLeases, []*check{checkLease, checkPromise}},
-	{watchLeaderContact, []*check{checkConfirmed}},
-	{watchConfChanges, []*check{checkTransferDuringChange}},
-	{watchPersistedConfChanges, []*check{checkChangePersisted}},
-	{watchPromotions, []*check{checkPromoted}},
-	{watchLogs, []*check{checkLogMatch, checkCommitted, checkOrder}},
-	{watchDurableLogs, []*check{checkMajorityDurable}},
-	{watchVotes, []*check{checkElected}},
-	{watchLeaderCompleteness, []*check{checkLeaderCompleteness}},
-	{watchHardStates, []*check{checkHardState}},
-	{watchTombstones, []*check{checkTombstone}},
-	{watchRegions, []*check{checkEpoch, checkRange, checkMembers}},
-	{watchRemovals, []*check{checkRemoved}},
-	{watchReportedEarly, []*check{checkReportedEarly}},
-	{watchReporters, []*check{checkReporter}},
-	{watchIDs, []*check{checkIDs}},
-	{watchKeySpace, []*check{checkKeySpace}},
-	{watchAppliedOnce, []*check{checkAppliedOnce}},
-	{watchTransactions, []*check{checkOneOutcome}},
+	{watch: watchLeaders, checks: []*check{checkLeader}},
+	{watch: watchLeases, checks: []*check{checkLease, checkPromise}},
+	{watch: watchLeaderContact, checks: []*check{checkConfirmed}},
+	{watch: watchConfChanges, checks: []*check{checkTransferDuringChange}},
+	{watch: watchPersistedConfChanges, checks: []*check{checkChangePersisted}},
+	{watch: watchPromotions, checks: []*check{checkPromoted}},
+	{watch: watchLogs, checks: []*check{checkLogMatch, checkCommitted, checkOrder}},
+	{watch: watchDurableLogs, checks: []*check{checkMajorityDurable}},
+	{watch: watchVotes, checks: []*check{checkElected}},
+	{watch: watchLeaderCompleteness, checks: []*check{checkLeaderCompleteness}},
+	{watch: watchHardStates, checks: []*check{checkHardState}},
+	{watch: watchTombstones, checks: []*check{checkTombstone}},
+	{watch: watchRegions, checks: []*check{checkEpoch, checkRange, checkMembers}},
+	{watch: watchRemovals, checks: []*check{checkRemoved}},
+	{watch: watchReportedEarly, checks: []*check{checkReportedEarly}},
+	{watch: watchReporters, checks: []*check{checkReporter}},
+	{watch: watchIDs, checks: []*check{checkIDs}},
+	{watch: watchKeySpace, checks: []*check{checkKeySpace}},
+	{watch: watchAppliedOnce, checks: []*check{checkAppliedOnce}},
+	{watch: watchTransactions, checks: []*check{checkOneOutcome}},
 	// before watchRegionData, which records the write
-	{watchReadTimestamps, []*check{checkCommitAboveReads}},
-	{watchNotExecuted, []*check{checkNotExecuted}},
-	{watchNothing, []*check{checkMisdirected}},
-	{watchHashes, []*check{checkHashes, checkMajority}},
-	{watchRegionData, []*check{checkRecovered, checkSnapshot, checkLiveData}},
-	{watchGarbage, []*check{checkGarbageInvisible, checkGarbageComplete}},
-	{watchRegionStates, []*check{checkState}},
-	{watchQueues, []*check{checkQueues}},
-	{watchLongLogs, nil}, // reported as checkQueues
-	{watchQuarantines, []*check{checkIntact, checkRepaired}},
-	{watchAdminReplies, []*check{checkAdminReply}},
-	{watchIsolatedLeaders, []*check{checkIsolatedLeader}},
-	{watchLeaderless, []*check{checkLeaderless}},
-	{watchStalledWrites, []*check{checkStalledWrites}},
-	{watchStaleHibernation, []*check{checkStaleHibernation}},
-	{trackMerges, nil},
-	{watchMergeLogs, []*check{checkMergeLog}},
-	{watchMergeEnds, []*check{checkMergeEnds}},
-	{watchStaleViews, []*check{checkStaleView}},
-	{watchMergeHistory, []*check{checkMergeHistory}},
-	{watchMemory, []*check{checkMemoryMatchesDisk, checkLeftoverData}},
-	{watchReads, []*check{checkReadIndex, checkOwnTerm}},
-	{watchPDRequests, []*check{checkRequestID}},
-	{watchStaleWaiters, []*check{checkStaleWaiters}},
+	{watch: watchReadTimestamps, checks: []*check{checkCommitAboveReads}},
+	{watch: watchNotExecuted, checks: []*check{checkNotExecuted}},
+	{watch: watchNothing, checks: []*check{checkMisdirected}},
+	{watch: watchHashes, checks: []*check{checkHashes, checkMajority}},
+	{watch: watchRegionData, checks: []*check{checkRecovered, checkSnapshot, checkLiveData}},
+	{watch: watchGarbage, checks: []*check{checkGarbageInvisible, checkGarbageComplete}},
+	{watch: watchRegionStates, checks: []*check{checkState}},
+	{watch: watchQueues, checks: []*check{checkQueues}},
+	{watch: watchLongLogs}, // reported as checkQueues
+	{watch: watchQuarantines, checks: []*check{checkIntact, checkRepaired}},
+	{watch: watchAdminReplies, checks: []*check{checkAdminReply}},
+	{watch: watchIsolatedLeaders, checks: []*check{checkIsolatedLeader}},
+	{watch: watchLeaderless, checks: []*check{checkLeaderless}},
+	{watch: watchStalledWrites, checks: []*check{checkStalledWrites}},
+	{watch: watchStaleHibernation, checks: []*check{checkStaleHibernation}},
+	{watch: trackMerges},
+	{watch: watchMergeLogs, checks: []*check{checkMergeLog}},
+	{watch: watchMergeEnds, checks: []*check{checkMergeEnds}},
+	{watch: watchStaleViews, checks: []*check{checkStaleView}},
+	{watch: watchMergeHistory, checks: []*check{checkMergeHistory}},
+	{watch: watchMemory, checks: []*check{checkMemoryMatchesDisk, checkLeftoverData}},
+	{watch: watchReads, checks: []*check{checkReadIndex, checkOwnTerm}},
+	{watch: watchPDRequests, checks: []*check{checkRequestID}},
+	{watch: watchStaleWaiters, checks: []*check{checkStaleWaiters}},
 }
 
 // watchNothing is the watcher for invariants that are checked only on request.
@@ -61,6 +63,7 @@ func watchNothing(*Observer) {}
 // check is an invariant together with its index in an Observer's counters.
 type check struct {
 	checker.Property
+	// index is the position in Observer.checkCounts.
 	index int
 }
 
@@ -70,7 +73,7 @@ var numChecks int
 // newCheck declares an invariant. title names a violation, and text states the guarantee.
 func newCheck(title, text string) *check {
 	numChecks++
-	return &check{checker.Property{Title: title, Text: text}, numChecks - 1}
+	return &check{Property: checker.Property{Title: title, Text: text}, index: numChecks - 1}
 }
 
 // markSecondary marks the invariant as secondary. A secondary invariant can also be violated as a

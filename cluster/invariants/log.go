@@ -28,42 +28,51 @@ const (
 
 // entry identifies a log entry by its term and the hash of its content.
 type entry struct {
-	term, hash uint64
+	// term is the term in which a leader created the entry.
+	term uint64
+	// hash covers the entry's content.
+	hash uint64
 }
 
 func (e entry) String() string { return fmt.Sprintf("(term %d, hash %016x)", e.term, e.hash) }
 
 // logSlot holds the observations for one index of a region's log.
 type logSlot struct {
-	// committed is the first entry observed as committed. The next two fields record which store
-	// reported it, and when.
-	committed   entry
+	// committed is the first entry observed as committed. It is valid only if known is true.
+	committed entry
+	// committedBy is the store that reported it.
 	committedBy world.NodeID
-	at          world.Time
-	// These fields hold the entries appended at this index, one per term. There is rarely more than
-	// one such entry.
-	seen   entry
+	// at is the time of that report.
+	at world.Time
+	// seen is the first entry that was appended at this index.
+	seen entry
+	// others holds the appended entries of other terms, one per term. It is usually empty.
 	others []entry
-	known  bool
-	// sum is the checksum of the region's data as of this index. It is valid only if hasSum is
-	// true.
+	// known is true once an entry is known to be committed at this index.
+	known bool
+	// hasSum is true if sum is valid.
 	hasSum bool
-	sum    uint64
+	// sum is the checksum of the region's data as of this index.
+	sum uint64
 }
 
 // regionLog remembers a window of a region's log.
 type regionLog struct {
-	first uint64 // index of slots[0]
+	// first is the index of slots[0].
+	first uint64
+	// slots holds one slot for each consecutive index.
 	slots []logSlot
 	// pruneAt is the length at which the window is pruned next.
 	pruneAt int
 }
 
 // slot returns the slot of an index, or nil if it has been forgotten.
+// It extends the window as needed. An index that is far ahead starts a new window.
 func (l *regionLog) slot(index uint64) *logSlot {
 	switch {
 	case len(l.slots) == 0, index >= l.first+uint64(len(l.slots))+logMax:
-		l.first, l.slots = index, append(l.slots[:0], logSlot{})
+		l.first = index
+		l.slots = append(l.slots[:0], logSlot{})
 	case index < l.first:
 		return nil
 	}
@@ -74,6 +83,7 @@ func (l *regionLog) slot(index uint64) *logSlot {
 }
 
 // prune discards the entries that no peer can apply again.
+// It works only after the window has grown by logKeep entries, which spreads the cost of copying.
 func (r *regionModel) prune() {
 	l := &r.log
 	if len(l.slots) < max(l.pruneAt, 2*logKeep) {
@@ -96,6 +106,8 @@ func (r *regionModel) prune() {
 // entryCommitted is an entry that is known to be committed.
 type entryCommitted struct{ region, index, term uint64 }
 
+// watchLogs checks Raft's Log Matching and State Machine Safety properties. An entry counts as
+// committed once any store has applied it.
 func watchLogs(v *Observer) {
 	v.Appended.On(v.onAppended)
 	v.Applied.On(v.onApplied)
@@ -105,20 +117,24 @@ func watchLogs(v *Observer) {
 // onAppended checks an entry that a store appended. The entry's index and term must identify a
 // unique entry, and the entry must not replace one that the store has committed.
 func (ob *Observer) onAppended(e event.Appended) {
-	r, p := ob.region(e.Region), ob.peer(e.Store, e.Region)
+	r := ob.region(e.Region)
+	p := ob.peer(e.Store, e.Region)
 	s := r.log.slot(e.Index)
 	if s == nil {
 		return
 	}
-	put := entry{e.Term, e.Hash}
+	put := entry{term: e.Term, hash: e.Hash}
 	ob.countCheck(checkLogMatch)
 	if other, differs := s.observe(put); differs {
-		ob.fail(checkLogMatch, untimedEvent("the log of %s had %s at index %d", phrase.Region(e.Region), other, e.Index),
-			ob.eventNow("%s appended %s at that index, a different entry with the same term", phrase.Store(e.Store), put))
+		ob.fail(checkLogMatch,
+			untimedEvent("the log of %s had %s at index %d", phrase.Region(e.Region), other, e.Index),
+			ob.eventNow("%s appended %s at that index, a different entry with the same term",
+				phrase.Store(e.Store), put))
 	}
 	if e.Index <= p.commit && s.known && s.committed != put {
 		ob.fail(checkCommitted,
-			eventAt(s.at, "%s had committed %s at index %d of %s", phrase.Store(s.committedBy), s.committed, e.Index, phrase.Region(e.Region)),
+			eventAt(s.at, "%s had committed %s at index %d of %s",
+				phrase.Store(s.committedBy), s.committed, e.Index, phrase.Region(e.Region)),
 			ob.eventNow("%s replaced it with %s", phrase.Store(e.Store), put))
 	}
 	r.prune()
@@ -162,20 +178,25 @@ func (ob *Observer) onApplied(e event.Applied) {
 
 // checkSameCommitted checks that all stores commit the same entry at an index.
 func (ob *Observer) checkSameCommitted(e event.Applied) {
-	s, one := ob.region(e.Region).log.slot(e.Index), entry{e.Term, e.Hash}
+	s := ob.region(e.Region).log.slot(e.Index)
+	one := entry{term: e.Term, hash: e.Hash}
 	if s == nil {
 		return
 	}
 	if !s.known {
-		s.known, s.committed, s.committedBy, s.at = true, one, e.Store, ob.clock()
+		s.known = true
+		s.committed = one
+		s.committedBy = e.Store
+		s.at = ob.clock()
 		s.others = nil
-		ob.committed.Publish(entryCommitted{e.Region, e.Index, e.Term})
+		ob.committed.Publish(entryCommitted{region: e.Region, index: e.Index, term: e.Term})
 		return
 	}
 	ob.countCheck(checkCommitted)
 	if s.committed != one {
 		ob.fail(checkCommitted,
-			eventAt(s.at, "%s had committed %s at index %d of %s", phrase.Store(s.committedBy), s.committed, e.Index, phrase.Region(e.Region)),
+			eventAt(s.at, "%s had committed %s at index %d of %s",
+				phrase.Store(s.committedBy), s.committed, e.Index, phrase.Region(e.Region)),
 			ob.eventNow("%s applied %s at that index", phrase.Store(e.Store), one))
 	}
 }
@@ -184,7 +205,8 @@ func (ob *Observer) checkSameCommitted(e event.Applied) {
 // committed entry.
 func (ob *Observer) onSnapshotApplied(e event.SnapshotApplied) {
 	region := e.Region.GetId()
-	r, p := ob.region(region), ob.peer(e.Store, region)
+	r := ob.region(region)
+	p := ob.peer(e.Store, region)
 	if p.appliedKnown && e.Index < p.applied {
 		ob.fail(checkOrder,
 			untimedEvent("%s had applied %s up to index %d", phrase.Store(e.Store), phrase.Region(region), p.applied),
@@ -192,7 +214,8 @@ func (ob *Observer) onSnapshotApplied(e event.SnapshotApplied) {
 	}
 	if s := r.log.peek(e.Index); s != nil && s.known && s.committed.term != e.Term {
 		ob.fail(checkCommitted,
-			eventAt(s.at, "%s had committed %s at index %d of %s", phrase.Store(s.committedBy), s.committed, e.Index, phrase.Region(region)),
+			eventAt(s.at, "%s had committed %s at index %d of %s",
+				phrase.Store(s.committedBy), s.committed, e.Index, phrase.Region(region)),
 			ob.eventNow("%s applied a snapshot that ends at that index with term %d", phrase.Store(e.Store), e.Term))
 	}
 }

@@ -31,8 +31,10 @@ type logOrder struct {
 	latest map[uint64]*checker.Op
 	// observer is the observer of the stores. It may be nil.
 	observer *Observer
-	found    []checker.Violation
-	total    int
+	// found holds the first repeatsMax violations.
+	found []checker.Violation
+	// total counts all violations.
+	total int
 	// checked is the number of responses that could be checked.
 	checked uint64
 }
@@ -46,7 +48,8 @@ func CheckLogOrder(h *checker.History, observer *Observer) (checker.Result, chec
 	for i := range h.Ops {
 		w.check(&h.Ops[i])
 	}
-	return newResult(w.found, w.total, "stale responses"), checker.CheckCount{Property: checkLogOrder.Property, Times: w.checked}
+	count := checker.CheckCount{Property: checkLogOrder.Property, Times: w.checked}
+	return newResult(w.found, w.total, "stale responses"), count
 }
 
 // check checks one operation. Operations must be passed in invocation order.
@@ -54,6 +57,7 @@ func (lo *logOrder) check(o *checker.Op) {
 	if o.Outcome != checker.Ok || o.Region == 0 {
 		return
 	}
+	// Only operations that returned before o was invoked constrain it.
 	for len(lo.open) > 0 && lo.open[0].Key < o.Invoke {
 		e := lo.open.Pop()
 		if last := lo.latest[e.Region]; last == nil || e.ApplyIndex > last.ApplyIndex {
@@ -66,8 +70,8 @@ func (lo *logOrder) check(o *checker.Op) {
 		lo.checked++
 	}
 	if early != nil && isStale(o, early.ApplyIndex) {
-		first := eventAt(early.Return, "%s served %s's %s (%s, term %d, index %d)", serverName(early), early.ClientName(),
-			early.Call(),
+		first := eventAt(early.Return, "%s served %s's %s (%s, term %d, index %d)",
+			serverName(early), early.ClientName(), early.Call(),
 			phrase.Region(early.Region), early.Term, early.ApplyIndex)
 		lo.fail(o, early.ApplyIndex, fmt.Sprintf("when %s's %s returned at %s, before", early.ClientName(), early.Kind,
 			checker.Clock(early.Return)), first, *early, *o)
@@ -78,7 +82,8 @@ func (lo *logOrder) check(o *checker.Op) {
 	}
 	if r := lo.observer.appliedBefore(o.Region, o.Invoke); isStale(o, r.index) {
 		lo.fail(o, r.index, "on some store before",
-			eventAt(r.at, "%s had applied %s up to index %d", phrase.Store(r.store), phrase.Region(o.Region), r.index), *o)
+			eventAt(r.at, "%s had applied %s up to index %d", phrase.Store(r.store), phrase.Region(o.Region), r.index),
+			*o)
 	}
 	if m := lo.observer.region(o.Region).merge; m.into != 0 && o.ApplyIndex >= m.commit {
 		lo.add(o, m.mergedEvent(o.Region), fmt.Sprintf("it had been merged into region %d", m.into),
@@ -106,7 +111,8 @@ func (lo *logOrder) fail(o *checker.Op, index uint64, earlier string, first step
 // add records that o was served from a superseded state. The argument named first is the event that
 // superseded the state. The argument named ended summarizes that event for the headline.
 func (lo *logOrder) add(o *checker.Op, first step, ended, message string, shown ...checker.Op) {
-	if lo.total++; len(lo.found) < repeatsMax {
+	lo.total++
+	if len(lo.found) < repeatsMax {
 		found := checker.Violation{Key: o.Key, Message: message, Ops: shown, Wrong: o.ID}
 		found.Headline = fmt.Sprintf("Stale read: %s served index %d of region %d after %s", serverName(o),
 			o.ApplyIndex, o.Region, ended)

@@ -13,15 +13,17 @@ const CompactMax = 6
 
 // A log that keeps growing beyond these limits without being compacted is considered unbounded.
 
+// watchLongLogs checks the logs of leaders. It accuses only a log that is still growing.
 func watchLongLogs(v *Observer) {
+	// A compaction changes the truncated index, and so starts a new observation.
 	type log struct {
 		leader                  world.NodeID
 		region, term, truncated uint64
 	}
 	type growth struct {
-		// The since field records when the log first exceeded the limit, and the entries field
-		// holds the log's length at that time.
-		since   world.Time
+		// since is when the log first exceeded the limit.
+		since world.Time
+		// entries is the log's length at that time.
 		entries uint64
 	}
 	all := map[log]growth{}
@@ -32,10 +34,10 @@ func watchLongLogs(v *Observer) {
 			if !p.Leader || n <= LongLogFactor*v.Limits.LogEntries {
 				continue
 			}
-			one := log{p.Store, p.Region.GetId(), p.Term, p.Truncated}
+			one := log{leader: p.Store, region: p.Region.GetId(), term: p.Term, truncated: p.Truncated}
 			was, known := all[one]
 			if !known {
-				was = growth{c.at, n}
+				was = growth{since: c.at, entries: n}
 			}
 			next[one] = was
 			if c.at.Sub(was.since) > CompactMax*v.Limits.Election && n > was.entries {

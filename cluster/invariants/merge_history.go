@@ -14,11 +14,16 @@ var checkMergeHistory = newCheck("merge missing from the merge history",
 // mergesMax is the number of recent merges that are checked against the regions' merge histories.
 const mergesMax = 64
 
-// mergeRecord is a merge that regions must remember. It holds the IDs of the source and the target,
-// and the version and key range that the target had after the merge.
+// mergeRecord is a merge that regions must remember.
 type mergeRecord struct {
-	source, into, version uint64
-	keys                  keyRange
+	// source is the ID of the region that ended.
+	source uint64
+	// into is the ID of the target.
+	into uint64
+	// version is the target's version after the merge.
+	version uint64
+	// keys is the target's range after the merge.
+	keys keyRange
 }
 
 // The version increases whenever a key moves to another region. A region that holds one of a
@@ -26,10 +31,17 @@ type mergeRecord struct {
 // Comparing replicas is not enough, because all of them may have lost the record in the same way. A
 // store that was offline would then conclude that the merge never happened.
 
+// watchMergeHistory checks each history that a store publishes against the last mergesMax merges,
+// except those that the history declares to have forgotten.
 func watchMergeHistory(v *Observer) {
 	var merges []mergeRecord
 	v.MergeCommitted.On(func(e event.MergeCommitted) {
-		one := mergeRecord{e.Source.GetId(), e.Region.GetId(), e.Region.GetRegionEpoch().GetVersion(), keysOf(e.Region)}
+		one := mergeRecord{
+			source:  e.Source.GetId(),
+			into:    e.Region.GetId(),
+			version: e.Region.GetRegionEpoch().GetVersion(),
+			keys:    keysOf(e.Region),
+		}
 		if !slices.ContainsFunc(merges, func(s mergeRecord) bool { return s.source == one.source }) {
 			merges = appendBounded(merges, one, mergesMax)
 		}
@@ -44,7 +56,8 @@ func watchMergeHistory(v *Observer) {
 			if version >= s.version && e.Merged.GetForgotten() < s.version && keys.overlaps(s.keys) &&
 				!slices.ContainsFunc(e.Merged.GetRegions(), knows) {
 				v.fail(checkMergeHistory,
-					untimedEvent("%s was merged into %s at version %d, with range %s", phrase.Region(s.source), phrase.Region(s.into), s.version, s.keys),
+					untimedEvent("%s was merged into %s at version %d, with range %s",
+						phrase.Region(s.source), phrase.Region(s.into), s.version, s.keys),
 					v.eventNow("%s has the descendant %s at version %d, which has no record of the merge",
 						phrase.Store(e.Store), phrase.Region(e.Region.GetId()), version))
 				return

@@ -17,11 +17,14 @@ const firstIndex = 5
 // recover them, because the source region ceases to exist. PrepareMerge records the index up to
 // which all source peers have the log, and CommitMerge carries the entries after that index.
 
+// watchMergeLogs checks both proposals of a merge. It needs [Observer.WatchDisks].
 func watchMergeLogs(v *Observer) {
 	v.Proposed.On(func(e event.Proposed) {
-		source, required := e.Region, e.Command.GetPrepareMerge().GetMinIndex()
+		source := e.Region
+		required := e.Command.GetPrepareMerge().GetMinIndex()
 		if c := e.Command.GetCommitMerge(); c != nil {
-			source, required = c.GetSource(), c.GetCommitIndex()-uint64(len(c.GetEntries()))
+			source = c.GetSource()
+			required = c.GetCommitIndex() - uint64(len(c.GetEntries()))
 		}
 		if required > firstIndex && v.commits != nil {
 			v.checkMergeLog(e.Store, source, required)
@@ -34,17 +37,20 @@ func (ob *Observer) checkMergeLog(leader world.NodeID, source *metapb.Region, in
 	ob.countCheck(checkMergeLog)
 	for _, m := range source.GetPeers() {
 		s := world.NodeID(m.GetStoreId())
-		p := ob.peers[peerKey{s, source.GetId()}]
+		p := ob.peers[peerKey{store: s, region: source.GetId()}]
 		made, durable := ob.commits(s)
 		if p == nil || p.destroyed || made == 0 {
 			continue // the peer was lost with its disk
 		}
-		if p.log.sync(durable); p.log.durableIndex >= index {
+		p.log.sync(durable)
+		if p.log.durableIndex >= index {
 			continue
 		}
 		ob.fail(checkMergeLog,
-			untimedEvent("%s had persisted the log of %s up to index %d", phrase.Store(s), phrase.Region(source.GetId()), p.log.durableIndex),
-			ob.eventNow("%s proceeded with a merge of that region that requires all stores to have index %d", phrase.Store(leader), index))
+			untimedEvent("%s had persisted the log of %s up to index %d",
+				phrase.Store(s), phrase.Region(source.GetId()), p.log.durableIndex),
+			ob.eventNow("%s proceeded with a merge of that region that requires all stores to have index %d",
+				phrase.Store(leader), index))
 		return
 	}
 }

@@ -36,7 +36,8 @@ func (ob *Observer) onNotExecuted(e event.WriteNotExecuted) {
 	default:
 		if last, known := l.committed(p.applied); known && last.term <= e.Term {
 			ob.fail(checkNotExecuted, denied(),
-				untimedEvent("the log is committed up to index %d, term %d, so that entry may still commit", p.applied, last.term))
+				untimedEvent("the log is committed up to index %d, term %d, so that entry may still commit",
+					p.applied, last.term))
 		}
 	}
 }

@@ -39,20 +39,24 @@ type Observer struct {
 	commits func(world.NodeID) (made, durable uint64)
 	// checkCounts counts how often each invariant was evaluated.
 	checkCounts []uint64
-	violations  []checker.Violation
-	count       int
+	// violations holds up to repeatsMax violations of each invariant.
+	violations []checker.Violation
+	// count is the number of all violations.
+	count int
 	// enforced, if not nil, lists the only invariants whose violations are still recorded.
 	enforced []*check
-	// If parent is not nil, it receives this observer's violations. Their messages use names for the
-	// regions and stores.
+	// parent, if not nil, receives this observer's violations.
 	parent *Observer
-	names  phrase.Names
+	// names replaces the names of regions and stores in the violations that parent receives.
+	names phrase.Names
 
-	// regions and peers hold the state that the invariants share.
+	// regions holds the state of each region that the invariants share.
 	regions map[uint64]*regionModel
-	peers   map[peerKey]*peerState
+	// peers holds the shared state of each peer.
+	peers map[peerKey]*peerState
 	// last caches the result of the most recent peer lookup.
-	last    *peerState
+	last *peerState
+	// lastKey is the key of that lookup.
 	lastKey peerKey
 	// regionsByStore lists the regions that each store has ever reported.
 	regionsByStore map[world.NodeID][]uint64
@@ -64,10 +68,13 @@ type Observer struct {
 	mergeTargets map[uint64]uint64
 	// ids maps each allocated ID to its user.
 	ids boundedMap[idOwner]
-	// polled publishes each full poll. anyPolled publishes every poll, including the partial polls
-	// of runs with many regions. lastPoll is the latest poll.
-	polled, anyPolled event.Topic[*pollState]
-	lastPoll          pollState
+	// polled publishes each full poll.
+	polled event.Topic[*pollState]
+	// anyPolled publishes every poll, including the partial polls of runs with many regions. Its
+	// subscribers must not use the poll's peers and groups, which are not up to date.
+	anyPolled event.Topic[*pollState]
+	// lastPoll is the latest poll. The next poll reuses its memory.
+	lastPoll pollState
 	// pairs holds every existing key-value pair, by key.
 	pairs btree.Map[string, pair]
 }
@@ -75,8 +82,15 @@ type Observer struct {
 // New returns an Observer that subscribes to the events of all stores. The now function timestamps
 // violations and may be nil.
 func New(now func() world.Time, stores *event.Bus) *Observer {
-	v := &Observer{Bus: stores, now: now, checkCounts: make([]uint64, numChecks), regions: map[uint64]*regionModel{},
-		peers: map[peerKey]*peerState{}, regionsByStore: map[world.NodeID][]uint64{}, mergeTargets: map[uint64]uint64{}}
+	v := &Observer{
+		Bus:            stores,
+		now:            now,
+		checkCounts:    make([]uint64, numChecks),
+		regions:        map[uint64]*regionModel{},
+		peers:          map[peerKey]*peerState{},
+		regionsByStore: map[world.NodeID][]uint64{},
+		mergeTargets:   map[uint64]uint64{},
+	}
 	for _, one := range registry {
 		one.watch(v)
 	}
@@ -112,8 +126,8 @@ func (ob *Observer) AllowLostHistory() {
 	}
 }
 
-// AllowRestartedGroups prepares the observer for groups that start over under their old IDs, as PD's
-// does when it is rebuilt. From then on, it only compares the state of nodes.
+// AllowRestartedGroups prepares the observer for groups that start over under their old IDs, as
+// PD's does when it is rebuilt. From then on, it only compares the state of nodes.
 func (ob *Observer) AllowRestartedGroups() {
 	ob.enforced = []*check{checkHashes, checkMemoryMatchesDisk, checkLeftoverData}
 }
@@ -156,12 +170,13 @@ func (ob *Observer) CheckCounts() []checker.CheckCount {
 // countCheck counts one evaluation of an invariant.
 func (ob *Observer) countCheck(c *check) { ob.checkCounts[c.index]++ }
 
-// fail records a violation with the events that led to it.
+// fail records a violation with the events that led to it. The events are in chronological order.
+// The first violation of each invariant also counts the later ones.
 func (ob *Observer) fail(c *check, events ...step) {
 	if ob.enforced != nil && !slices.Contains(ob.enforced, c) {
 		return
 	}
-	to, about := ob, ""
+	to := ob
 	if ob.parent != nil {
 		to = ob.parent
 		for i := range events {
@@ -169,8 +184,10 @@ func (ob *Observer) fail(c *check, events ...step) {
 		}
 	}
 	to.count++
-	if first := slices.IndexFunc(to.violations, func(v checker.Violation) bool { return v.Check == c.Title }); first >= 0 {
-		if to.violations[first].Count++; to.violations[first].Count > repeatsMax {
+	first := slices.IndexFunc(to.violations, func(v checker.Violation) bool { return v.Check == c.Title })
+	if first >= 0 {
+		to.violations[first].Count++
+		if to.violations[first].Count > repeatsMax {
 			return
 		}
 	}
@@ -178,6 +195,7 @@ func (ob *Observer) fail(c *check, events ...step) {
 	found.SetProperty(c.Property)
 	setEvents(&found, events...)
 	texts := xslices.Map(found.Events, func(e checker.Event) string { return e.Text })
+	about := ""
 	if found.At != 0 {
 		about = "at " + checker.Clock(found.At) + ": "
 	}

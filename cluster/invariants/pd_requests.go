@@ -26,6 +26,7 @@ func watchPDRequests(v *Observer) {
 	v.PDRequestSent.On(func(e event.PDRequestSent) {
 		v.countCheck(checkRequestID)
 		ranges := all[e.Store]
+		// An ID that does not follow the previous one starts the range of a new incarnation.
 		if n := len(ranges); n > 0 && ranges[n-1].last+1 == e.ID {
 			ranges[n-1].last = e.ID
 			return
@@ -33,8 +34,9 @@ func watchPDRequests(v *Observer) {
 		if slices.ContainsFunc(ranges, func(q requestIDRange) bool { return q.first <= e.ID && e.ID <= q.last }) {
 			v.fail(checkRequestID,
 				untimedEvent("%s sent PD a request with ID %d and restarted", phrase.Store(e.Store), e.ID),
-				v.eventNow("the store reused the ID for a new request, so it would accept a late response to the old request"))
+				v.eventNow("the store reused the ID for a new request, "+
+					"so it would accept a late response to the old request"))
 		}
-		all[e.Store] = appendBounded(ranges, requestIDRange{e.ID, e.ID}, incarnationsMax)
+		all[e.Store] = appendBounded(ranges, requestIDRange{first: e.ID, last: e.ID}, incarnationsMax)
 	})
 }

@@ -18,22 +18,30 @@ type peerKey struct {
 
 // regionModel holds the state of one region that all stores must agree on.
 type regionModel struct {
+	// leaders holds the store of the leader of each recent term.
 	leaders boundedMap[world.NodeID]
-	ranges  boundedMap[keyRange]
+	// ranges holds the key range at each recent version.
+	ranges boundedMap[keyRange]
+	// members holds the peers at each recent conf_ver, sorted by ID.
 	members boundedMap[[]RegionPeer]
-	hashes  boundedMap[*indexHash]
+	// hashes holds the data hashes of consistency checks, by applied index.
+	hashes boundedMap[*indexHash]
+	// regions holds the region's state after each recent change, by log index.
 	regions boundedMap[regionState]
-	log     regionLog
+	// log holds the recent log entries.
+	log regionLog
 	// lastCommitted is the last entry that any store has reported as committed.
 	lastCommitted logPosition
-	data          regionData
+	// data tracks the checksum of the region's key-value pairs.
+	data regionData
 	// applyProgress records when each index was first applied.
 	applyProgress []applyRecord
 	// peers holds the region's peers, sorted by store ID.
 	peers []storePeer
 	// contacts records when each store last acknowledged each recent leader.
 	contacts []leaderContact
-	merge    mergeModel
+	// merge records the merge in which the region ended, if any.
+	merge mergeModel
 }
 
 // storePeer is an element of a region's peer list.
@@ -44,28 +52,36 @@ type storePeer struct {
 
 // peerState holds the state that one store has reported for its peer of one region.
 type peerState struct {
-	hard, durable hardState
+	// hard is the latest hard state, which may not be durable yet.
+	hard hardState
+	// durable is the latest hard state that survives a crash.
+	durable hardState
 	// commit is the highest index that the store has reported as committed since it started.
 	commit uint64
-	// applied is the last applied index. It is valid only if the flag below is true.
-	applied      uint64
+	// applied is the last applied index.
+	applied uint64
+	// appliedKnown is true if applied is valid.
 	appliedKnown bool
 	// effects counts the writes and deletions of the entry that the peer is applying.
 	effects int
-	// epoch is the region's newest epoch. initialEpoch is the epoch that the region had when the
-	// peer was created. A crash can revert the peer to that epoch.
-	epoch, initialEpoch checker.Epoch
+	// epoch is the region's newest epoch.
+	epoch checker.Epoch
+	// initialEpoch is the epoch that the region had when the peer was created. A crash can revert
+	// the peer to that epoch.
+	initialEpoch checker.Epoch
 	// tombstone is the highest ID among the region's peers that were destroyed on the store.
+	tombstone uint64
 	// durableTombstone is the highest ID among those whose destruction is durable.
-	tombstone, durableTombstone uint64
-	destroyed                   bool
+	durableTombstone uint64
+	// destroyed is true while the store has no peer of the region, after it has had one.
+	destroyed bool
 	// removed is true if the peer was removed from the region but still follows its log.
 	removed bool
 	// epochWrites holds the latest region changes, oldest first. They may not be durable yet.
 	epochWrites []epochWrite
-	// The log field tracks the region's log on the store's disk. The votes field holds the latest
-	// votes that this store cast in the region.
-	log   storedLog
+	// log tracks the region's log on the store's disk.
+	log storedLog
+	// votes holds the latest votes that this store cast in the region.
 	votes []voteRecord
 	// confChangeIndex is the log index of the last membership change, or 0 if it was overwritten.
 	confChangeIndex uint64
@@ -74,6 +90,7 @@ type peerState struct {
 	reads []readBound
 }
 
+// region returns the state of a region, creating it if necessary.
 func (ob *Observer) region(id uint64) *regionModel {
 	r := ob.regions[id]
 	if r == nil {
@@ -85,7 +102,7 @@ func (ob *Observer) region(id uint64) *regionModel {
 
 // peer returns the state of a peer, creating it and adding it to its region if necessary.
 func (ob *Observer) peer(store world.NodeID, region uint64) *peerState {
-	k := peerKey{store, region}
+	k := peerKey{store: store, region: region}
 	if k == ob.lastKey {
 		return ob.last
 	}
@@ -97,9 +114,10 @@ func (ob *Observer) peer(store world.NodeID, region uint64) *peerState {
 		r := ob.region(region)
 		i, _ := slices.BinarySearchFunc(r.peers, store,
 			func(p storePeer, s world.NodeID) int { return cmp.Compare(p.store, s) })
-		r.peers = slices.Insert(r.peers, i, storePeer{store, p})
+		r.peers = slices.Insert(r.peers, i, storePeer{store: store, state: p})
 	}
-	ob.last, ob.lastKey = p, k
+	ob.last = p
+	ob.lastKey = k
 	return p
 }
 
@@ -107,21 +125,35 @@ func (ob *Observer) peer(store world.NodeID, region uint64) *peerState {
 // compare each event with the previous state.
 func (ob *Observer) trackPeers() {
 	ob.Started.On(func(e event.Started) {
-		p, h := ob.peer(e.Store, e.Region.GetId()), hardState{e.Term, e.Vote, e.Commit}
-		p.hard, p.durable, p.commit, p.destroyed, p.epochWrites, p.reads = h, h, 0, false, nil, nil
-		p.applied, p.appliedKnown = e.Applied, true
+		// A restart resets the peer to the state on its disk.
+		p := ob.peer(e.Store, e.Region.GetId())
+		p.hard = hardState{term: e.Term, vote: e.Vote, commit: e.Commit}
+		p.durable = p.hard
+		p.commit = 0
+		p.destroyed = false
+		p.epochWrites = nil
+		p.reads = nil
+		p.applied = e.Applied
+		p.appliedKnown = true
 		p.epoch = epochOf(e.Region)
 	})
-	ob.HardState.On(func(e event.HardState) { ob.peer(e.Store, e.Region).hard = hardState{e.Term, e.Vote, e.Commit} })
+	ob.HardState.On(func(e event.HardState) {
+		ob.peer(e.Store, e.Region).hard = hardState{term: e.Term, vote: e.Vote, commit: e.Commit}
+	})
 	ob.Applied.On(func(e event.Applied) {
-		p, r := ob.peer(e.Store, e.Region), ob.region(e.Region)
-		p.applied, p.appliedKnown, p.commit = e.Index, true, max(p.commit, e.Index)
+		p := ob.peer(e.Store, e.Region)
+		r := ob.region(e.Region)
+		p.applied = e.Index
+		p.appliedKnown = true
+		p.commit = max(p.commit, e.Index)
 		ob.recordApplied(r, e.Store, e.Index)
 		r.prune()
 	})
 	ob.SnapshotApplied.On(func(e event.SnapshotApplied) {
 		p := ob.peer(e.Store, e.Region.GetId())
-		p.applied, p.appliedKnown, p.destroyed = e.Index, true, false
+		p.applied = e.Index
+		p.appliedKnown = true
+		p.destroyed = false
 		p.commit = max(p.commit, e.Index)
 	})
 	ob.RegionChanged.On(func(e event.RegionChanged) {
@@ -131,13 +163,28 @@ func (ob *Observer) trackPeers() {
 	})
 	ob.PeerCreated.On(func(e event.PeerCreated) {
 		p := ob.peer(e.Store, e.Region)
-		*p = peerState{tombstone: max(p.tombstone, e.Peer-1), durableTombstone: p.durableTombstone, epoch: p.epoch,
-			initialEpoch: p.epoch, votes: p.votes}
+		// A new peer supersedes all peers with lower IDs on its store.
+		*p = peerState{
+			tombstone:        max(p.tombstone, e.Peer-1),
+			durableTombstone: p.durableTombstone,
+			epoch:            p.epoch,
+			initialEpoch:     p.epoch,
+			votes:            p.votes,
+		}
 	})
 	ob.PeerDestroyed.On(func(e event.PeerDestroyed) {
 		p := ob.peer(e.Store, e.Region)
-		was, dead := p.destroyed, max(p.tombstone, e.Peer)
-		*p = peerState{tombstone: dead, durableTombstone: dead, epoch: p.epoch, destroyed: true, log: p.log, votes: p.votes}
+		was := p.destroyed
+		dead := max(p.tombstone, e.Peer)
+		// The log and the votes are kept, because they may have counted toward a majority.
+		*p = peerState{
+			tombstone:        dead,
+			durableTombstone: dead,
+			epoch:            p.epoch,
+			destroyed:        true,
+			log:              p.log,
+			votes:            p.votes,
+		}
 		if !was {
 			ob.onPeerGone(e.Region)
 		}
@@ -153,8 +200,13 @@ func (ob *Observer) onLoaded(e event.Loaded) {
 		p := ob.peer(e.Store, id)
 		p.tombstone = p.durableTombstone
 		if _, there := slices.BinarySearch(e.Regions, id); !there && !p.destroyed {
-			*p = peerState{tombstone: p.durableTombstone, durableTombstone: p.durableTombstone, epoch: p.initialEpoch,
-				destroyed: true, log: lostDiskLog}
+			*p = peerState{
+				tombstone:        p.durableTombstone,
+				durableTombstone: p.durableTombstone,
+				epoch:            p.initialEpoch,
+				destroyed:        true,
+				log:              lostDiskLog,
+			}
 			ob.onPeerGone(id)
 		}
 	}
@@ -183,7 +235,8 @@ func (ob *Observer) onPeerGone(region uint64) {
 	if !ob.region(region).allPeersGone() {
 		return
 	}
-	if ob.endedRegions = append(ob.endedRegions, region); len(ob.endedRegions) <= endedMax {
+	ob.endedRegions = append(ob.endedRegions, region)
+	if len(ob.endedRegions) <= endedMax {
 		return
 	}
 	if r := ob.region(ob.endedRegions[0]); r.allPeersGone() {

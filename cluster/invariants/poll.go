@@ -20,28 +20,33 @@ import (
 type Limits struct {
 	// Election is the election timeout.
 	Election time.Duration
-	// Late is how long after a message the network may deliver a duplicate of it. Each duplicate from
-	// a former leader restarts a follower's election timeout.
+	// Late is how long after a message the network may deliver a duplicate of it. Each duplicate
+	// from a former leader restarts a follower's election timeout.
 	Late time.Duration
 	// Isolated is the number of ticks that a leader may remain leader without contact with a
 	// majority.
 	Isolated uint64
 	// WakeUp is how long a peer may keep hibernating while a store that it relies on is down.
 	WakeUp time.Duration
-	// PDView is how long PD may list a region that no longer exists. StalePeer is how long a store
-	// may keep a peer for such a region.
-	PDView, StalePeer time.Duration
+	// PDView is how long PD may list a region that no longer exists.
+	PDView time.Duration
+	// StalePeer is how long a store may keep a peer for such a region.
+	StalePeer time.Duration
 	// LogEntries is the configured maximum number of entries in a log.
 	LogEntries uint64
 }
 
-// pollState is the state of the cluster at one poll, with the times of this poll and the previous
-// one.
+// pollState is the state of the cluster at one poll. Subscribers must not retain it.
 type pollState struct {
 	event.View
-	at, previousAt world.Time
-	peers          []event.Peer
-	groups         []group
+	// at is the time of this poll.
+	at world.Time
+	// previousAt is the time of the poll before it.
+	previousAt world.Time
+	// peers holds the peers on all stores that are up.
+	peers []event.Peer
+	// groups holds the same peers by region, except those of merged regions.
+	groups []group
 }
 
 // group holds a region's peers on the stores that are up.
@@ -54,7 +59,9 @@ type group struct {
 // regions that a full poll would dominate the run time. Poll then checks only the cheap invariants.
 func (ob *Observer) Poll(many bool) {
 	c := &ob.lastPoll
-	c.View, c.previousAt, c.at = ob.View, c.at, ob.clock()
+	c.View = ob.View
+	c.previousAt = c.at
+	c.at = ob.clock()
 	ob.anyPolled.Publish(c)
 	if !many {
 		c.peers = c.Peers(c.peers[:0])
@@ -66,7 +73,8 @@ func (ob *Observer) Poll(many bool) {
 // groupsOf groups peers by region, sorted by ID, and omits regions that are known to be merged. It
 // reuses the memory of its second argument, the result of an earlier call.
 func groupsOf(peers []event.Peer, earlier []group) []group {
-	all, merged := earlier[:0], map[uint64]bool{}
+	all := earlier[:0]
+	merged := map[uint64]bool{}
 	for i := range peers {
 		for _, id := range peers[i].Merged {
 			merged[id] = true
@@ -79,6 +87,7 @@ func groupsOf(peers []event.Peer, earlier []group) []group {
 		}
 		i, known := slices.BinarySearchFunc(all, id, func(g group, id uint64) int { return cmp.Compare(g.region, id) })
 		if !known {
+			// Take over the memory of the earlier group that lies just beyond the end of the slice.
 			spare := slices.Grow(all, 1)[:len(all)+1][len(all)].peers[:0]
 			all = slices.Insert(all, i, group{region: id, peers: spare})
 		}
@@ -90,9 +99,11 @@ func groupsOf(peers []event.Peer, earlier []group) []group {
 // durationTracker tracks, for each key, the span of consecutive polls in which it was seen.
 type durationTracker[K comparable] map[K]timeSpan
 
+// timeSpan holds the times of the first and the last poll in which a key was seen.
 type timeSpan struct{ first, last world.Time }
 
-// observe records that k is present at this poll and returns how long it has been continuously present.
+// observe records that k is present at this poll and returns how long it has been continuously
+// present.
 func (l durationTracker[K]) observe(c *pollState, k K) time.Duration {
 	s, known := l[k]
 	if !known || s.last < c.previousAt {
@@ -122,10 +133,11 @@ func (ps *pollState) canRoundTrip(from, to world.NodeID, region uint64, kind eve
 		ps.CanDeliver(to, from, event.Message{Region: region})
 }
 
-// availableLeader returns a region's leader, and reports whether it can exchange messages with a majority
-// of voters that need no snapshot.
+// availableLeader returns a region's leader, and reports whether it can exchange messages with a
+// majority of voters that need no snapshot.
 func (ps *pollState) availableLeader(g group) (leader event.Peer, ok bool) {
-	if leader, ok = g.leader(); !ok || region.IsJoint(leader.Region) {
+	leader, ok = g.leader()
+	if !ok || region.IsJoint(leader.Region) {
 		return leader, false
 	}
 	reachable := xslices.Count(g.peers, func(p event.Peer) bool {
@@ -149,8 +161,11 @@ func (ps *pollState) wouldWin(p event.Peer, all []event.Peer, canVote func(event
 	}
 	votes := xslices.Count(all, func(q event.Peer) bool {
 		m := region.FindPeerByID(p.Region, q.Peer)
-		return m != nil && region.IsVoter(m) && canVote(q, m) && ps.canRoundTrip(p.Store, q.Store, p.Region.GetId(), event.MessageVote) &&
-			cmp.Or(cmp.Compare(q.LastTerm, p.LastTerm), cmp.Compare(q.Last, p.Last)) <= 0
+		if m == nil || !region.IsVoter(m) || !canVote(q, m) {
+			return false
+		}
+		isAhead := cmp.Or(cmp.Compare(q.LastTerm, p.LastTerm), cmp.Compare(q.Last, p.Last)) > 0
+		return ps.canRoundTrip(p.Store, q.Store, p.Region.GetId(), event.MessageVote) && !isAhead
 	})
 	return votes > region.CountVoters(p.Region)/2
 }

@@ -14,6 +14,8 @@ var checkPromoted = newCheck("lagging learner promoted",
 // Promoting a lagging learner could make the region's quorum depend on a voter that has no data
 // yet.
 
+// watchPromotions compares the end of a learner's log with the leader's applied index when the
+// promotion is proposed. It needs [Observer.WatchDisks].
 func watchPromotions(v *Observer) {
 	v.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
 		for _, m := range e.After.GetPeers() {
@@ -22,11 +24,14 @@ func watchPromotions(v *Observer) {
 				continue
 			}
 			v.countCheck(checkPromoted)
-			id, on := e.Before.GetId(), world.NodeID(m.GetStoreId())
+			id := e.Before.GetId()
+			on := world.NodeID(m.GetStoreId())
 			if end := v.peer(on, id).log.lastIndex(); end < e.Applied && e.Applied-end > e.PromoteLagMax {
 				v.fail(checkPromoted,
-					untimedEvent("the learner of %s on %s had the log up to index %d", phrase.Region(id), phrase.Store(on), end),
-					v.eventNow("%s, at applied index %d, proposed to promote the learner", phrase.Store(e.Store), e.Applied))
+					untimedEvent("the learner of %s on %s had the log up to index %d",
+						phrase.Region(id), phrase.Store(on), end),
+					v.eventNow("%s, at applied index %d, proposed to promote the learner",
+						phrase.Store(e.Store), e.Applied))
 			}
 		}
 	})

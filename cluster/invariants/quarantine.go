@@ -12,12 +12,15 @@ var checkIntact = newCheck("replica quarantined on a healthy disk",
 var checkRepaired = newCheck("disk corruption not repaired",
 	"A store detects disk corruption and replaces the lost data.")
 
+// watchQuarantines checks that a store quarantines a replica only if a fault has corrupted a block
+// in the replica's range. Otherwise a quarantine would hide a bug by replacing its traces.
 func watchQuarantines(v *Observer) {
 	v.Quarantined.On(func(e event.Quarantined) {
 		id := e.Region.GetId()
 		v.countCheck(checkIntact)
 		if v.View != nil && !v.View.MayReadCorruption(e.Store, e.Region) {
-			v.fail(checkIntact, untimedEvent("no fault had corrupted the data of %s in %s", phrase.Store(e.Store), phrase.Region(id)),
+			v.fail(checkIntact,
+				untimedEvent("no fault had corrupted the data of %s in %s", phrase.Store(e.Store), phrase.Region(id)),
 				v.eventNow("the store quarantined its peer %d: %s", e.Peer, e.Reason))
 		}
 	})

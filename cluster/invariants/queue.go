@@ -9,6 +9,8 @@ import (
 var checkQueues = newCheck("queue exceeds its bound",
 	"Every queue in a store is bounded.").markSecondary()
 
+// watchQueues checks the queue lengths that a store reports against the bounds that it reports with
+// them.
 func watchQueues(v *Observer) {
 	v.Load.On(func(e event.Load) {
 		v.CheckQueue(e.Store, "client requests", e.Requests, e.RequestsMax)

@@ -11,15 +11,18 @@ import (
 const (
 	// progressResolution is the time resolution at which a region's apply progress is recorded.
 	progressResolution = world.Time(time.Millisecond)
-	// progressRecordsMax is the number of progress records kept per region. Operations invoked before the
-	// oldest record cannot be checked.
+	// progressRecordsMax is the number of progress records kept per region. Operations invoked
+	// before the oldest record cannot be checked.
 	progressRecordsMax = 1 << 16
 )
 
 // applyRecord records which store first applied a region's log up to an index, and when it did so.
 type applyRecord struct {
-	at    world.Time
+	// at is the time at which the entry was applied.
+	at world.Time
+	// index is the highest index that any store had applied by then.
 	index uint64
+	// store is the store that applied it.
 	store world.NodeID
 }
 
@@ -29,7 +32,9 @@ func (ob *Observer) recordApplied(r *regionModel, store world.NodeID, index uint
 	if ob.now == nil || last >= 0 && index <= r.applyProgress[last].index {
 		return
 	}
-	next := applyRecord{ob.now(), index, store}
+	next := applyRecord{at: ob.now(), index: index, store: store}
+	// Keep only the last record of each interval. That can only delay the time of an index, which
+	// never makes a correct response look stale.
 	if last >= 0 && next.at/progressResolution == r.applyProgress[last].at/progressResolution {
 		r.applyProgress[last] = next
 		return

@@ -25,18 +25,23 @@ const readBoundsMax = 64
 // readBound records the index that had been applied when a peer received a read. It covers the read
 // with the given token and the reads that follow.
 type readBound struct {
+	// token identifies the first read that the record covers. Later reads have higher tokens.
 	token uint64
 	applyRecord
 }
 
+// watchReads notes the highest applied index of a region when a read arrives, and compares it with
+// the read index once that is confirmed.
 func watchReads(v *Observer) {
 	v.ReadReceived.On(func(e event.ReadReceived) {
-		r, p := v.region(e.Region), v.peer(e.Store, e.Region)
-		last, n := len(r.applyProgress)-1, len(p.reads)
+		r := v.region(e.Region)
+		p := v.peer(e.Store, e.Region)
+		last := len(r.applyProgress) - 1
+		n := len(p.reads)
 		if last < 0 || n > 0 && p.reads[n-1].index == r.applyProgress[last].index {
 			return
 		}
-		p.reads = appendBounded(p.reads, readBound{e.Token, r.applyProgress[last]}, readBoundsMax)
+		p.reads = appendBounded(p.reads, readBound{token: e.Token, applyRecord: r.applyProgress[last]}, readBoundsMax)
 	})
 	v.ReadConfirmed.On(func(e event.ReadConfirmed) {
 		p := v.peer(e.Store, e.Region)
@@ -47,7 +52,8 @@ func watchReads(v *Observer) {
 		v.countCheck(checkReadIndex)
 		if was := p.reads[i-1]; e.Index < was.index {
 			v.fail(checkReadIndex,
-				eventAt(was.at, "%s had applied %s up to index %d", phrase.Store(was.store), phrase.Region(e.Region), was.index),
+				eventAt(was.at, "%s had applied %s up to index %d",
+					phrase.Store(was.store), phrase.Region(e.Region), was.index),
 				v.eventNow("%s served a later read with the lower read index %d", phrase.Store(e.Store), e.Index))
 		}
 	})
@@ -60,8 +66,8 @@ func watchReads(v *Observer) {
 		v.countCheck(checkOwnTerm)
 		if !s.mayHaveTerm(e.Term) {
 			v.fail(checkOwnTerm,
-				untimedEvent("%s became leader of %s in term %d, and its first entry was not yet committed", phrase.Store(e.Store),
-					phrase.Region(e.Region), e.Term),
+				untimedEvent("%s became leader of %s in term %d, and its first entry was not yet committed",
+					phrase.Store(e.Store), phrase.Region(e.Region), e.Term),
 				v.eventNow("the leader allowed reads at index %d, which belongs to an earlier term", e.Index))
 		}
 	})

@@ -45,12 +45,14 @@ func (r keyRange) String() string {
 
 // keysOf returns the key range of a region.
 func keysOf(r *metapb.Region) keyRange {
-	return keyRange{string(r.GetStartKey()), string(r.GetEndKey())}
+	return keyRange{start: string(r.GetStartKey()), end: string(r.GetEndKey())}
 }
 
 // RegionPeer is a voter or learner of a region.
 type RegionPeer struct {
-	ID    uint64
+	// ID is the peer ID.
+	ID uint64
+	// Votes is true for a voter.
 	Votes bool
 }
 
@@ -62,6 +64,8 @@ func (p RegionPeer) String() string {
 	return fmt.Sprintf("%d(learner)", p.ID)
 }
 
+// watchRegions checks each descriptor that a store adopts. The version counts splits and merges,
+// and conf_ver counts membership changes, so each must identify one range or one set of peers.
 func watchRegions(v *Observer) {
 	v.RegionChanged.On(func(e event.RegionChanged) {
 		if isInitialized(e.Region) {
@@ -73,8 +77,11 @@ func watchRegions(v *Observer) {
 // compareRegion compares a region with this store's previous state, and with the state of other
 // stores at the same epoch.
 func (ob *Observer) compareRegion(store world.NodeID, now *metapb.Region) {
-	id, next, keys := now.GetId(), epochOf(now), keysOf(now)
-	r, p := ob.region(id), ob.peer(store, id)
+	id := now.GetId()
+	next := epochOf(now)
+	keys := keysOf(now)
+	r := ob.region(id)
+	p := ob.peer(store, id)
 	ob.countCheck(checkEpoch)
 	if next.Before(p.epoch) {
 		ob.fail(checkEpoch, untimedEvent("%s had %s at epoch (%s)", phrase.Store(store), phrase.Region(id), p.epoch),
@@ -85,7 +92,9 @@ func (ob *Observer) compareRegion(store world.NodeID, now *metapb.Region) {
 		ob.fail(checkRange, eventAt(since, "%s had range %s at version %d", phrase.Region(id), has, next.Version),
 			ob.eventNow("%s has range %s at the same version", phrase.Store(store), keys))
 	}
-	members := xslices.Map(now.GetPeers(), func(m *metapb.Peer) RegionPeer { return RegionPeer{ID: m.GetId(), Votes: region.IsVoter(m)} })
+	members := xslices.Map(now.GetPeers(), func(m *metapb.Peer) RegionPeer {
+		return RegionPeer{ID: m.GetId(), Votes: region.IsVoter(m)}
+	})
 	slices.SortFunc(members, func(a, b RegionPeer) int { return cmp.Compare(a.ID, b.ID) })
 	ob.countCheck(checkMembers)
 	if has, since := r.members.put(next.ConfVer, members, versionsMax, ob.clock()); !slices.Equal(has, members) {

@@ -14,8 +14,8 @@ import (
 // A store that recovers from a crash replays entries, which may repair its data before any
 // comparison sees the damage. This file therefore tracks each region's data entry by entry, as
 // reported by the first store to apply each entry. The data that a store finds at startup must
-// match the tracked data at the store's applied index. So must the data of a running store, whatever
-// splits, merges, snapshots, compactions and deletions of other peers it has performed.
+// match the tracked data at the store's applied index. So must the data of a running store,
+// whatever splits, merges, snapshots, compactions and deletions of other peers it has performed.
 
 var checkRecovered = newCheck("recovered data differs from the applied index",
 	"The data on a store's disk matches its applied index before the store replays any entry.")
@@ -28,24 +28,28 @@ var checkLiveData = newCheck("data changed without a write",
 
 // pair is a tracked key-value pair. Its value is kept only if it is a record of package mvcc.
 type pair struct {
+	// hash is the result of hashPair.
 	hash  uint64
 	value string
 }
 
 // regionData is a region's data as of the latest entry that any store has applied.
 type regionData struct {
-	keys    keyRange
+	// keys is the region's newest range.
+	keys keyRange
+	// version is the version of that range, or 0 if no range is known yet.
 	version uint64
-	// applied is the index of the latest applied entry, or 0 if there is none yet. sum is the
-	// checksum of all key-value pairs.
-	applied, sum uint64
+	// applied is the index of the latest applied entry, or 0 if there is none yet.
+	applied uint64
+	// sum is the sum of the hashes of all pairs, so that a write can update it in constant time.
+	sum uint64
 	// initial is the region's initial data, at the index before its first entry.
 	initial checksumAtIndex
 	// lost is true if entries were missed, so that the data is no longer known.
 	lost bool
-	// effects counts the recorded writes and deletions of the latest entry, and deleted holds the
-	// pairs that it deleted.
+	// effects counts the recorded writes and deletions of the latest entry.
 	effects int
+	// deleted holds the pairs that the entry has deleted.
 	deleted map[string]pair
 }
 
@@ -56,6 +60,9 @@ type checksumAtIndex struct{ index, sum uint64 }
 // if the sets differ only by values swapped between keys.
 func hashPair(key, value []byte) uint64 { return xxhash.Sum64(key) * (xxhash.Sum64(value) | 1) }
 
+// watchRegionData replays the writes and deletions of applied entries on Observer.pairs, and
+// compares the result with each copy of a region's data that a store publishes. All regions share
+// those pairs, so a split or merge moves nothing and only recomputes a checksum.
 func watchRegionData(v *Observer) {
 	v.Started.On(func(e event.Started) { v.recordKeyRange(e.Store, e.Region) })
 	v.RegionChanged.On(func(e event.RegionChanged) { v.recordKeyRange(e.Store, e.Region) })
@@ -79,6 +86,7 @@ func watchRegionData(v *Observer) {
 
 // compareData returns a subscriber that compares pairs with their region's data at the same index,
 // if that is known. It ignores read errors, because the store itself must detect corrupt blocks.
+// did is a format that takes the store, the region and the index.
 func (ob *Observer) compareData(c *check, did string) func(event.Data) {
 	return func(e event.Data) {
 		want, known := ob.region(e.Region).checksumAt(e.Index)
@@ -89,15 +97,18 @@ func (ob *Observer) compareData(c *check, did string) func(event.Data) {
 		ob.countCheck(c)
 		if sum != want {
 			ob.fail(c, untimedEvent(did, phrase.Store(e.Store), phrase.Region(e.Region), e.Index),
-				ob.eventNow("the data differs from the result of the log up to that index: its hash is %016x, want %016x", sum, want))
+				ob.eventNow("the data differs from the result of the log up to that index: "+
+					"its hash is %016x, want %016x", sum, want))
 		}
 	}
 }
 
-// recordKeyRange records the key range of a store's peer. A removed peer follows the log for a while but
-// writes nothing.
+// recordKeyRange records the key range of a store's peer. A removed peer follows the log for a
+// while but writes nothing.
 func (ob *Observer) recordKeyRange(store world.NodeID, now *metapb.Region) {
-	r, version, member := ob.region(now.GetId()), now.GetRegionEpoch().GetVersion(), region.FindPeer(now, uint64(store)) != nil
+	r := ob.region(now.GetId())
+	version := now.GetRegionEpoch().GetVersion()
+	member := region.FindPeer(now, uint64(store)) != nil
 	ob.peer(store, now.GetId()).removed = !member
 	if !member || version <= r.data.version || r.merge.into != 0 {
 		return
@@ -115,7 +126,8 @@ func (ob *Observer) pairsIn(keys keyRange) (found []string, sum uint64) {
 		if keys.end != "" && key >= keys.end {
 			return false
 		}
-		found, sum = append(found, key), sum+p.hash
+		found = append(found, key)
+		sum += p.hash
 		return true
 	})
 	return found, sum
@@ -133,27 +145,33 @@ func (ob *Observer) tracksDataAt(r *metapb.Region, index uint64) bool {
 // for the previous index is complete.
 func (r *regionModel) advanceData(p *peerState, index uint64) {
 	h := &r.data
-	switch p.effects = 0; {
+	p.effects = 0
+	switch {
 	case p.removed || h.version == 0 || index <= h.applied:
 		return
 	case h.applied == 0:
-		h.initial = checksumAtIndex{index - 1, h.sum}
+		h.initial = checksumAtIndex{index: index - 1, sum: h.sum}
 	case index != h.applied+1:
 		h.lost = true
 	default:
 		if s := r.log.slot(h.applied); s != nil {
-			s.hasSum, s.sum = true, h.sum
+			s.hasSum = true
+			s.sum = h.sum
 		}
 	}
-	h.applied, h.effects, h.deleted = index, 0, map[string]pair{}
+	h.applied = index
+	h.effects = 0
+	h.deleted = map[string]pair{}
 }
 
 // shouldRecordEffects reports whether the next effect of a peer's entry at index must be recorded.
 // Each effect of the latest entry is recorded from the first store that reaches it, because any
 // store may crash halfway through the entry.
 func (ob *Observer) shouldRecordEffects(store world.NodeID, region, index uint64) bool {
-	h, p := &ob.region(region).data, ob.peer(store, region)
-	if p.effects++; index != h.applied || p.removed || p.effects <= h.effects {
+	h := &ob.region(region).data
+	p := ob.peer(store, region)
+	p.effects++
+	if index != h.applied || p.removed || p.effects <= h.effects {
 		return false
 	}
 	h.effects = p.effects
@@ -167,7 +185,7 @@ func (ob *Observer) onDeleted(e event.Deleted) {
 		return
 	}
 	h := &ob.region(e.Region).data
-	gone, sum := ob.pairsIn(keyRange{string(e.Start), string(e.End)})
+	gone, sum := ob.pairsIn(keyRange{start: string(e.Start), end: string(e.End)})
 	for _, key := range gone {
 		h.deleted[key], _ = ob.pairs.Delete(key)
 	}

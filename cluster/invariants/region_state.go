@@ -14,6 +14,7 @@ var checkState = newCheck("region states differ at one applied index",
 // regionState is a region's state and the first store that reported it.
 type regionState struct {
 	store world.NodeID
+	// state is a text that is equal for equal states.
 	state string
 }
 

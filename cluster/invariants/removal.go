@@ -8,12 +8,15 @@ import (
 var checkRemoved = newCheck("peer destroyed because of a stale epoch",
 	"A peer is destroyed only if the epoch that removes it is at least as new as its own.")
 
+// watchRemovals checks that a delayed notice of an earlier removal does not destroy a peer that has
+// joined the region since.
 func watchRemovals(v *Observer) {
 	v.PeerRemoved.On(func(e event.PeerRemoved) {
 		v.countCheck(checkRemoved)
 		if p := v.peer(e.Store, e.Region); e.ConfVer < p.epoch.ConfVer {
 			v.fail(checkRemoved,
-				untimedEvent("%s had its peer of %s at epoch (%s)", phrase.Store(e.Store), phrase.Region(e.Region), p.epoch),
+				untimedEvent("%s had its peer of %s at epoch (%s)",
+					phrase.Store(e.Store), phrase.Region(e.Region), p.epoch),
 				untimedEvent("the store learned that the peer was not a member at the older conf_ver %d", e.ConfVer),
 				v.eventNow("the store destroyed the peer"))
 		}

@@ -19,16 +19,20 @@ var checkReportedEarly = newCheck("region reported before it was durable",
 
 // epochWrite is a region epoch and the engine commit that writes it to disk.
 type epochWrite struct {
-	epoch  checker.Epoch
+	epoch checker.Epoch
+	// commit is durable once the disk's count of durable commits has reached it.
 	commit uint64
 }
 
 // writtenMax is the number of recent region changes that are remembered per peer.
 const writtenMax = 16
 
+// watchReportedEarly records which engine commit writes each new epoch, and checks that this commit
+// is durable when PD receives the epoch.
 func watchReportedEarly(v *Observer) {
 	v.RegionChanged.On(func(e event.RegionChanged) {
-		p, epoch := v.peer(e.Store, e.Region.GetId()), epochOf(e.Region)
+		p := v.peer(e.Store, e.Region.GetId())
+		epoch := epochOf(e.Region)
 		if v.commits == nil || epoch == p.epoch || !isInitialized(e.Region) {
 			return
 		}
@@ -36,11 +40,14 @@ func watchReportedEarly(v *Observer) {
 		p.epochWrites = appendBounded(p.epochWrites, epochWrite{epoch: epoch, commit: made + 1}, writtenMax)
 	})
 	v.RegionReported.On(func(e event.RegionReported) {
-		p, epoch := v.peers[peerKey{e.Store, e.Region.GetId()}], epochOf(e.Region)
+		p := v.peers[peerKey{store: e.Store, region: e.Region.GetId()}]
+		epoch := epochOf(e.Region)
 		v.countCheck(checkReportedEarly)
-		if v.commits != nil && p != nil && !v.isDurable(e.Store, p, func(has checker.Epoch) bool { return has == epoch }) {
+		isReported := func(has checker.Epoch) bool { return has == epoch }
+		if v.commits != nil && p != nil && !v.isDurable(e.Store, p, isReported) {
 			v.fail(checkReportedEarly,
-				untimedEvent("%s reached epoch (%s) on %s, which had not synced it", phrase.Region(e.Region.GetId()), epoch, phrase.Store(e.Store)),
+				untimedEvent("%s reached epoch (%s) on %s, which had not synced it",
+					phrase.Region(e.Region.GetId()), epoch, phrase.Store(e.Store)),
 				v.eventNow("PD received a heartbeat with that epoch, which a crash can still undo"))
 		}
 	})
@@ -62,7 +69,10 @@ func (ob *Observer) isDurable(store world.NodeID, p *peerState, had func(checker
 func (ob *Observer) checkSecondVoterRemoval(store world.NodeID, region, peerID uint64) {
 	r := ob.region(region)
 	n := len(r.members.keys)
-	if ob.commits == nil || n < 2 || r.merge.into != 0 || !removesSecondVoter(peerID, r.members.values[n-2], r.members.values[n-1]) {
+	if ob.commits == nil || n < 2 || r.merge.into != 0 {
+		return
+	}
+	if !removesSecondVoter(peerID, r.members.values[n-2], r.members.values[n-1]) {
 		return
 	}
 	alone := func(e checker.Epoch) bool { return e.ConfVer >= r.members.keys[n-1] }
@@ -72,15 +82,19 @@ func (ob *Observer) checkSecondVoterRemoval(store world.NodeID, region, peerID u
 		}
 	}
 	ob.fail(checkReportedEarly,
-		untimedEvent("one of the two voters of %s was removed, and the other had not synced the removal", phrase.Region(region)),
-		ob.eventNow("%s destroyed the removed voter, whose vote may still be needed after a crash", phrase.Store(store)))
+		untimedEvent("one of the two voters of %s was removed, and the other had not synced the removal",
+			phrase.Region(region)),
+		ob.eventNow("%s destroyed the removed voter, whose vote may still be needed after a crash",
+			phrase.Store(store)))
 }
 
-// removesSecondVoter reports whether a change removed the peer and thereby reduced two voters to one.
+// removesSecondVoter reports whether a change removed the peer and thereby reduced two voters to
+// one.
 func removesSecondVoter(peerID uint64, before, after []RegionPeer) bool {
 	is := func(p RegionPeer) bool { return p.ID == peerID }
 	i := slices.IndexFunc(before, is)
-	return i >= 0 && before[i].Votes && countVoters(before) == 2 && countVoters(after) == 1 && !slices.ContainsFunc(after, is)
+	removedVoter := i >= 0 && before[i].Votes && !slices.ContainsFunc(after, is)
+	return removedVoter && countVoters(before) == 2 && countVoters(after) == 1
 }
 
 // countVoters returns the number of voters among peers.

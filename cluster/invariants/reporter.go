@@ -9,11 +9,14 @@ import (
 var checkReporter = newCheck("region reported by a non-member",
 	"Only a current member of a region reports it to PD.")
 
+// watchReporters checks that the descriptor in each heartbeat has a peer on the sending store.
 func watchReporters(v *Observer) {
 	v.RegionReported.On(func(e event.RegionReported) {
 		v.countCheck(checkReporter)
 		if region.FindPeer(e.Region, uint64(e.Store)) == nil {
-			v.fail(checkReporter, untimedEvent("%s was leader of %s and was removed from it", phrase.Store(e.Store), phrase.Region(e.Region.GetId())),
+			v.fail(checkReporter,
+				untimedEvent("%s was leader of %s and was removed from it",
+					phrase.Store(e.Store), phrase.Region(e.Region.GetId())),
 				v.eventNow("the store sent PD a heartbeat for that region"))
 		}
 	})

@@ -11,6 +11,8 @@ import (
 var checkStaleHibernation = newCheck("peer hibernates although its leader is down",
 	"A hibernating peer wakes up when its leader's store is down.")
 
+// watchStaleHibernation checks that a peer does not keep hibernating while a store on which it
+// depends is down. Only the time for which the peer's own store was responsive counts.
 func watchStaleHibernation(v *Observer) {
 	var peers []event.Peer // reused
 	v.anyPolled.On(func(c *pollState) {
@@ -31,8 +33,10 @@ func watchStaleHibernation(v *Observer) {
 				v.countCheck(checkStaleHibernation)
 				if lasts := min(since, c.Machine(p.Store).ResponsiveFor); lasts > v.Limits.WakeUp {
 					v.fail(checkStaleHibernation,
-						eventAt(v.timeAgo(lasts), "%s, which hosts the leader or a follower of %s, went down", phrase.Store(gone), phrase.Region(p.Region.GetId())),
-						v.eventNow("the peer on %s is still hibernating and has not started an election", phrase.Store(p.Store)))
+						eventAt(v.timeAgo(lasts), "%s, which hosts the leader or a follower of %s, went down",
+							phrase.Store(gone), phrase.Region(p.Region.GetId())),
+						v.eventNow("the peer on %s is still hibernating and has not started an election",
+							phrase.Store(p.Store)))
 				}
 			}
 		}

@@ -16,6 +16,9 @@ var checkStaleView = newCheck("store missed a merge or removal",
 // A store with a stale view takes part in elections that no peer can win. If PD has a stale view,
 // it sends clients to a region that no longer exists.
 
+// watchStaleViews checks that PD and the stores drop a merged region or a removed peer within
+// Limits.PDView and Limits.StalePeer. Time counts only while the links are healthy and the region
+// that holds the keys now has an available leader that can reach PD.
 func watchStaleViews(v *Observer) {
 	// staleView identifies a node that still has a merged region or a removed peer. For a removed
 	// peer, the into and region fields are equal.
@@ -30,7 +33,9 @@ func watchStaleViews(v *Observer) {
 			return
 		}
 		leaders := c.availableLeaders()
-		maps.DeleteFunc(leaders, func(id uint64, p event.Peer) bool { return !c.canRoundTrip(p.Store, pd, id, event.MessageOther) })
+		maps.DeleteFunc(leaders, func(id uint64, p event.Peer) bool {
+			return !c.canRoundTrip(p.Store, pd, id, event.MessageOther)
+		})
 		check := func(s staleView, limit time.Duration) {
 			v.countCheck(checkStaleView)
 			elapsed := since.observe(c, s)
@@ -50,7 +55,7 @@ func watchStaleViews(v *Observer) {
 		}
 		for _, id := range known {
 			if into := v.lastMergeTarget(id); into != id && leaders[into].Leader {
-				check(staleView{pd, id, into}, v.Limits.PDView)
+				check(staleView{node: pd, region: id, into: into}, v.Limits.PDView)
 			}
 		}
 		for _, p := range c.peers {
@@ -58,9 +63,13 @@ func watchStaleViews(v *Observer) {
 			into := v.lastMergeTarget(id)
 			leader := leaders[into]
 			over := into != id || region.FindPeerByID(leader.Region, p.Peer) == nil
-			if leader.Leader && over && c.Machine(p.Store).Healthy && c.canRoundTrip(p.Store, pd, id, event.MessageOther) &&
+			if !leader.Leader || !over || !c.Machine(p.Store).Healthy {
+				continue
+			}
+			// The store may need both PD and the leader to learn what it has missed.
+			if c.canRoundTrip(p.Store, pd, id, event.MessageOther) &&
 				c.canRoundTrip(p.Store, leader.Store, id, event.MessageVote) {
-				check(staleView{p.Store, id, into}, v.Limits.StalePeer)
+				check(staleView{node: p.Store, region: id, into: into}, v.Limits.StalePeer)
 			}
 		}
 	})

@@ -20,8 +20,10 @@ func watchStaleWaiters(v *Observer) {
 		v.countCheck(checkStaleWaiters)
 		id := e.Region.GetId()
 		if writes := v.View.PendingWrites(e.Store, id); writes > 0 {
-			v.fail(checkStaleWaiters, untimedEvent("%s accepted writes as leader of %s", phrase.Store(e.Store), phrase.Region(id)),
-				v.eventNow("a snapshot replaced the region's log, but %d writes are still waiting for their entries", writes))
+			v.fail(checkStaleWaiters,
+				untimedEvent("%s accepted writes as leader of %s", phrase.Store(e.Store), phrase.Region(id)),
+				v.eventNow("a snapshot replaced the region's log, but %d writes are still waiting for their entries",
+					writes))
 		}
 	})
 }

@@ -27,23 +27,30 @@ const (
 // A region may have a leader and still be unavailable, because the leader rejects writes or leaves
 // them pending.
 
+// watchStalledWrites checks that a writable region completes some write while clients want one:
+// that is, while its leader has pending writes or has recently rejected one as busy.
 func watchStalledWrites(v *Observer) {
-	// The wanted type records when a region began to have unserved writes, and the time and reason
-	// of the last rejection.
+	// wanted describes the unserved writes of a region.
 	type wanted struct {
-		since, refused world.Time
-		why            string
+		// since is when the region began to have unserved writes.
+		since world.Time
+		// refused is the time of the last rejection, or 0.
+		refused world.Time
+		// why is the reason for that rejection.
+		why string
 	}
 	all := map[uint64]wanted{}
 	v.WriteReplied.On(func(e event.WriteReplied) {
 		if e.RegionError == nil {
 			delete(all, e.Region)
-		} else if e.RegionError.GetServerIsBusy() != nil { // other errors mean that the client chose the wrong store
+		} else if e.RegionError.GetServerIsBusy() != nil {
+			// Other errors mean that the client chose the wrong store.
 			w, known := all[e.Region]
 			if !known {
 				w.since = v.clock()
 			}
-			w.refused, w.why = v.clock(), e.RegionError.GetMessage()
+			w.refused = v.clock()
+			w.why = e.RegionError.GetMessage()
 			all[e.Region] = w
 		}
 	})
@@ -61,7 +68,9 @@ func watchStalledWrites(v *Observer) {
 			next[g.region] = w
 			v.countCheck(checkStalledWrites)
 			if elapsed := c.at.Sub(w.since); elapsed > v.Limits.Late+stalledWritesMax*v.Limits.Election {
-				v.fail(checkStalledWrites, eventAt(v.timeAgo(elapsed), "%s had pending writes and a connected majority", phrase.Region(g.region)),
+				v.fail(checkStalledWrites,
+					eventAt(v.timeAgo(elapsed), "%s had pending writes and a connected majority",
+						phrase.Region(g.region)),
 					v.eventNow("no write has been committed since then: %s", stallReason(leader, w.why)))
 			}
 		}
@@ -69,6 +78,7 @@ func watchStalledWrites(v *Observer) {
 	})
 }
 
+// stallReason describes a stalled region's leader and its last rejection, which may be empty.
 func stallReason(leader event.Peer, refusal string) phrase.Text {
 	now := phrase.Format("the region has no leader")
 	if leader.Leader {
@@ -86,7 +96,8 @@ func (ps *pollState) isWritable(g group) (leader event.Peer, able bool) {
 	if !ps.LinksHealthy() || slices.ContainsFunc(g.peers, func(p event.Peer) bool { return p.Merging }) {
 		return leader, false
 	}
-	if leader, able = ps.availableLeader(g); able {
+	leader, able = ps.availableLeader(g)
+	if able {
 		return leader, !ps.Machine(leader.Store).DiskLow
 	}
 	return event.Peer{}, slices.ContainsFunc(g.peers, func(p event.Peer) bool {

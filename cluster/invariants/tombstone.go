@@ -8,6 +8,8 @@ import (
 var checkTombstone = newCheck("destroyed peer recreated",
 	"A destroyed peer is never recreated, even by delayed messages.")
 
+// watchTombstones checks that each new peer has a higher ID than every peer of its region that the
+// store has destroyed.
 func watchTombstones(v *Observer) {
 	// Creating a peer implies that all peers with lower IDs are destroyed. The store publishes no
 	// event for a peer that was replaced in the same step.
@@ -18,7 +20,8 @@ func watchTombstones(v *Observer) {
 		}
 		v.countCheck(checkTombstone)
 		if e.Peer <= dead {
-			v.fail(checkTombstone, untimedEvent("%s destroyed peer %d of %s", phrase.Store(e.Store), dead, phrase.Region(e.Region)),
+			v.fail(checkTombstone,
+				untimedEvent("%s destroyed peer %d of %s", phrase.Store(e.Store), dead, phrase.Region(e.Region)),
 				v.eventNow("the store created peer %d of the same region, although that peer ID is not higher", e.Peer))
 		}
 	})

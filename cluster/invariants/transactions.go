@@ -22,8 +22,8 @@ var checkOneOutcome = newCheck("transaction with two outcomes",
 // txnOutcomesMax is the number of recent transactions that are remembered.
 const txnOutcomesMax = 1 << 12
 
-// txnOutcome reports whether a command ended a transaction or found it ended, and returns its start and
-// commit timestamps. The commit timestamp is 0 for a rollback.
+// txnOutcome reports whether a command ended a transaction or found it ended, and returns its start
+// and commit timestamps. The commit timestamp is 0 for a rollback.
 func txnOutcome(call, response proto.Message) (start, commit uint64, ended bool) {
 	switch r := call.(type) {
 	case *kvrpcpb.CommitRequest:
@@ -43,7 +43,8 @@ func txnOutcome(call, response proto.Message) (start, commit uint64, ended bool)
 		return r.GetStartVersion(), r.GetCommitVersion(), true
 	case *kvrpcpb.CheckTxnStatusRequest:
 		status := response.(*kvrpcpb.CheckTxnStatusResponse)
-		open := status.GetError() != nil || status.GetLockTtl() > 0 || status.GetAction() == kvrpcpb.Action_LockNotExistDoNothing ||
+		open := status.GetError() != nil || status.GetLockTtl() > 0 ||
+			status.GetAction() == kvrpcpb.Action_LockNotExistDoNothing ||
 			status.GetAction() == kvrpcpb.Action_TTLExpirePessimisticRollback
 		return r.GetLockTs(), status.GetCommitVersion(), !open
 	}
@@ -62,15 +63,22 @@ func primaryPrewritten(call, response proto.Message) uint64 {
 	return r.GetStartVersion()
 }
 
+// watchTransactions checks that all commands that end a transaction, or find it ended, agree on its
+// outcome, in whichever regions they are applied.
 func watchTransactions(v *Observer) {
+	// end is a transaction's outcome, and the log entry that showed it.
 	type end struct {
-		commit, region, index uint64
-		by                    string
+		// commit is the commit timestamp, or 0 for a rollback.
+		commit uint64
+		// region and index locate the entry.
+		region, index uint64
+		// by is the name of the entry's request type.
+		by string
 		// prewritten is the index of a later successful prewrite of the primary key, or 0.
 		prewritten uint64
 	}
-	var ends boundedMap[end]
-	var safePoint uint64 // the maximum over all regions, since the primary's may be ahead
+	var ends boundedMap[end] // by start timestamp
+	var safePoint uint64     // the maximum over all regions, since the primary's may be ahead
 	describe := func(e end) phrase.Text {
 		what := fmt.Sprintf("committed it at timestamp %d", e.commit)
 		if e.commit == 0 {
@@ -86,7 +94,8 @@ func watchTransactions(v *Observer) {
 			return // a transaction whose record was collected is rolled back with no effect
 		}
 		v.countCheck(checkOneOutcome)
-		now := end{commit, e.Region, e.Index, strings.TrimPrefix(fmt.Sprintf("%T", e.Request), "*kvrpcpb."), 0}
+		by := strings.TrimPrefix(fmt.Sprintf("%T", e.Request), "*kvrpcpb.")
+		now := end{commit: commit, region: e.Region, index: e.Index, by: by}
 		if first, at := ends.put(start, now, txnOutcomesMax, v.clock()); first.commit != commit {
 			v.fail(checkOneOutcome,
 				eventAt(at, "transaction %d: %s", start, describe(first)), v.eventNow("%s", describe(now)))

@@ -11,14 +11,21 @@ import (
 var checkElected = newCheck("leader's votes not durable on a majority",
 	"A voter persists its vote before sending it to the candidate.")
 
-// voteRecord is a peer's vote in a term (0 for none) and the engine commit that writes it to disk.
+// voteRecord is a change of a peer's term or vote.
 type voteRecord struct {
-	term, vote, commit uint64
+	// term is the peer's term.
+	term uint64
+	// vote is the ID of the peer for which it voted, or 0.
+	vote uint64
+	// commit is the number of the engine commit that writes the change to disk.
+	commit uint64
 }
 
 // votesMax is the number of recent votes that are remembered per peer.
 const votesMax = 16
 
+// watchVotes tracks which votes would survive a crash, and checks them at each election. It needs
+// [Observer.WatchDisks].
 func watchVotes(v *Observer) {
 	v.HardState.On(func(e event.HardState) {
 		p := v.peer(e.Store, e.Region)
@@ -26,7 +33,7 @@ func watchVotes(v *Observer) {
 			return
 		}
 		made, _ := v.commits(e.Store)
-		p.votes = appendBounded(p.votes, voteRecord{e.Term, e.Vote, made + 1}, votesMax)
+		p.votes = appendBounded(p.votes, voteRecord{term: e.Term, vote: e.Vote, commit: made + 1}, votesMax)
 	})
 	v.Started.On(func(e event.Started) {
 		if v.commits != nil { // votes that were not durable are lost
@@ -43,7 +50,8 @@ func watchVotes(v *Observer) {
 // later term cannot do so, and its vote therefore counts as durable. The vote of a store that has
 // lost its disk also counts as durable.
 func (ob *Observer) checkVotes(e event.Elected) {
-	r, own := ob.region(e.Region), uint64(0)
+	r := ob.region(e.Region)
+	var own uint64 // the leader's peer ID, known from its vote for itself
 	for _, b := range ob.peer(e.Store, e.Region).votes {
 		if b.term == e.Term {
 			own = b.vote
@@ -58,11 +66,13 @@ func (ob *Observer) checkVotes(e event.Elected) {
 		voted := func(b voteRecord) bool {
 			return b.commit <= durable && (b.term > e.Term || b.term == e.Term && b.vote == own)
 		}
-		return made == 0 || p.state.log.durableIndex == lostDiskLog.durableIndex || slices.ContainsFunc(p.state.votes, voted)
+		lostDisk := made == 0 || p.state.log.durableIndex == lostDiskLog.durableIndex
+		return lostDisk || slices.ContainsFunc(p.state.votes, voted)
 	})
 	if have < r.majority() {
 		ob.fail(checkElected,
-			untimedEvent("voters of %s granted their votes to %s in term %d", phrase.Region(e.Region), phrase.Store(e.Store), e.Term),
+			untimedEvent("voters of %s granted their votes to %s in term %d",
+				phrase.Region(e.Region), phrase.Store(e.Store), e.Term),
 			ob.eventNow("the store became leader with only %d of these votes synced, so a crash could allow "+
 				"a second leader", have))
 	}

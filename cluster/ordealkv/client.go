@@ -31,19 +31,23 @@ func valueOf(v client.Value) workloads.Value {
 // rawClient adapts a client.Client to workloads.KV. Its errors pass through cluster.Classify.
 type rawClient struct{ c *client.Client }
 
+// Get implements workloads.KV.
 func (r rawClient) Get(ctx context.Context, key string) (workloads.Value, error) {
 	value, found, err := r.c.Get(ctx, []byte(key))
 	return valueOf(client.Value{Value: value, Found: found}), cluster.Classify(err)
 }
 
+// Put implements workloads.KV.
 func (r rawClient) Put(ctx context.Context, key, value string) error {
 	return cluster.Classify(r.c.Put(ctx, []byte(key), []byte(value)))
 }
 
+// Delete implements workloads.KV.
 func (r rawClient) Delete(ctx context.Context, key string) error {
 	return cluster.Classify(r.c.Delete(ctx, []byte(key)))
 }
 
+// CompareAndSwap implements workloads.KV.
 func (r rawClient) CompareAndSwap(
 	ctx context.Context, key string, old workloads.Value, value string,
 ) (workloads.Swap, error) {

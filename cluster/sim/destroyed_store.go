@@ -27,6 +27,7 @@ type destroyedStore struct {
 }
 
 // DestroyStore implements nemesis.DiskDamage.
+// The store stays down for good.
 func (dm *damage) DestroyStore(n world.NodeID) error {
 	if err := dm.wipeStore(n); err != nil {
 		return err
@@ -79,6 +80,7 @@ func (dm *damage) onRegistrationRefused(e event.RegistrationRefused) {
 }
 
 // FailDisk implements nemesis.DiskDamage.
+// The store keeps running until it notices the failure.
 func (dm *damage) FailDisk(n world.NodeID) error {
 	s := dm.sim.store(n)
 	if s == nil || s.lost {
@@ -124,7 +126,9 @@ func (dm *damage) RestartFailed(n world.NodeID) (refused string, err error) {
 	return err.Error(), s.disk.Wipe()
 }
 
-// CorruptLog implements nemesis.DiskDamage.
+// CorruptLog implements nemesis.DiskDamage. It crashes the store, corrupts its log and restarts it.
+// If nothing could be corrupted, what is empty. Otherwise the store must refuse to start: it
+// becomes lost, and refused holds its error.
 func (dm *damage) CorruptLog(n world.NodeID, record uint64) (what, refused string, err error) {
 	s := dm.sim.store(n)
 	if s == nil || s.lost {

@@ -77,6 +77,7 @@ func enableFailpoint(point string) error {
 }
 
 // Disarm implements nemesis.FailpointControl.
+// It disarms all failpoints, and returns those that have triggered since the last call.
 func (fp *failpoints) Disarm() []string {
 	hit := fp.triggered
 	fp.triggered = nil

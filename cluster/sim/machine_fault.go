@@ -93,6 +93,7 @@ func (mf *machineFaults) Pause(n world.NodeID) error {
 }
 
 // Resume implements nemesis.Pauses.
+// It resumes all machines.
 func (mf *machineFaults) Resume() uint64 {
 	if mf.faults[wholeCluster].active&faultPause != 0 {
 		mf.resumedAt = mf.sim.World.Now()
@@ -130,6 +131,7 @@ func (mf *machineFaults) HealDisks() uint64 {
 }
 
 // JumpClock implements nemesis.Clocks.
+// A jump has no end to wait for, so the machine counts as unhealthy for healthyAfter.
 func (mf *machineFaults) JumpClock(n world.NodeID, by time.Duration) error {
 	for _, on := range []world.NodeID{n, wholeCluster} {
 		f := mf.faults[on]
@@ -146,6 +148,7 @@ func (mf *machineFaults) DegradeLinks(family string, n world.NodeID, f nemesis.L
 }
 
 // RestoreLinks implements nemesis.LinkQuality.
+// The links count as degraded until every family has restored its own.
 func (mf *machineFaults) RestoreLinks(family string) nemesis.LinkEffects {
 	done := mf.sim.World.RestoreLinks(family)
 	if !mf.sim.World.LinksDegraded() {

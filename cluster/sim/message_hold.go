@@ -45,6 +45,7 @@ func (mh *messageHolds) HoldMessages(what nemesis.MessageSelector) {
 }
 
 // HeldCount implements nemesis.HeldMessages.
+// It returns the number of held packets, and the receiver of the last one.
 func (mh *messageHolds) HeldCount() (n uint64, to world.NodeID) {
 	for _, h := range mh.holds {
 		for _, l := range h.packets {
@@ -56,6 +57,7 @@ func (mh *messageHolds) HeldCount() (n uint64, to world.NodeID) {
 }
 
 // ReleaseMessages implements nemesis.HeldMessages.
+// It ends all holds, and forwards the packets of each in their original order.
 func (mh *messageHolds) ReleaseMessages() {
 	mh.sim.World.SetMessageFilter(nil)
 	for _, h := range mh.holds {

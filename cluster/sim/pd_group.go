@@ -122,7 +122,8 @@ func (g *pdGroup) PDLeader() world.NodeID {
 	for i, m := range g.pds {
 		n := cluster.PDNode + world.NodeID(i)
 		if g.sim.World.Up(n) && m.Term() > term { // a deposed leader may not know it yet
-			leader, term = n, m.Term()
+			leader = n
+			term = m.Term()
 		}
 	}
 	return leader

@@ -40,7 +40,8 @@ func (cc *confChanges) hasPendingConfChange(region uint64) bool {
 	return cc.inFlight[region] > 0 || cc.sim.World.Now() < cc.expires[region]
 }
 
-// AddPeer implements nemesis.Members.
+// AddPeer implements nemesis.Members. Like RemovePeer and ChangePeers, it overrides the method of
+// admin.Admin in order to track the command.
 func (cc *confChanges) AddPeer(p world.Proc, region uint64, on world.NodeID) error {
 	return cc.trackConfChange(p, region, func() error { return cc.sim.Admin.AddPeer(p, region, on) })
 }

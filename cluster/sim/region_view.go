@@ -29,7 +29,8 @@ func (c *Sim) storeViews() []view.Store {
 	return all
 }
 
-// Regions implements nemesis.RegionMap.
+// Regions implements nemesis.RegionMap. It reads the stores directly, so the result may be ahead of
+// PD's. It is sorted by start key. A region whose stores are all down is listed without a leader.
 func (c *Sim) Regions() []nemesis.Region {
 	return view.ForNemesis(view.Regions(c.storeViews()), c.StaysJoint)
 }

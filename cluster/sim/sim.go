@@ -49,7 +49,9 @@ type base struct {
 	*admin.Admin
 }
 
-// New adds the nodes of a cluster to w. Call [Sim.Start] to bootstrap the cluster.
+// New adds the nodes of a cluster to w. Call [Sim.Start] to bootstrap the cluster. The cluster
+// subscribes to cfg's event buses, which it creates if they are nil. Subscribers that were added
+// earlier see each event first.
 func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -92,7 +94,8 @@ func New(w *worldsim.World, cfg cluster.Config) (*Sim, error) {
 func (c *Sim) subscribe() {
 	c.cfg.Store.Events = cmp.Or(c.cfg.Store.Events, &event.Bus{})
 	c.cfg.PD.Events = cmp.Or(c.cfg.PD.Events, &pd.Events{})
-	stores, pds := c.cfg.Store.Events, c.cfg.PD.Events
+	stores := c.cfg.Store.Events
+	pds := c.cfg.PD.Events
 	if c.cfg.Journal != nil {
 		c.cfg.Journal.Listen(stores, pds, cluster.PDName)
 	}

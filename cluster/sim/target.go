@@ -10,7 +10,9 @@ import (
 // Nodes implements nemesis.Target.
 func (c *Sim) Nodes() []nemesis.Node { return c.cfg.TargetNodes(c.Stores()) }
 
-// Crash implements nemesis.Target.
+// Crash implements nemesis.Target. It cuts the power of a store or a PD member, which may lose the
+// commits that are not durable. The last state of a store's peers stays visible in Regions and
+// Describe.
 func (c *Sim) Crash(n world.NodeID) (nemesis.LostWrites, error) {
 	if s := c.store(n); s != nil && c.World.Up(n) {
 		s.lastPeers = s.store.Peers()
@@ -21,6 +23,7 @@ func (c *Sim) Crash(n world.NodeID) (nemesis.LostWrites, error) {
 }
 
 // Restart implements nemesis.Target.
+// It fails for a store that is lost.
 func (c *Sim) Restart(n world.NodeID) error {
 	if s := c.store(n); s != nil && s.lost {
 		return fmt.Errorf("store %d has lost its disk", n)

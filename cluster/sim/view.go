@@ -20,6 +20,7 @@ func (c *Sim) Peers(all []event.Peer) []event.Peer {
 }
 
 // Machine implements event.View.
+// The node must be an existing store.
 func (c *Sim) Machine(on world.NodeID) event.Machine {
 	s := c.store(on)
 	now := c.World.Now()
@@ -46,7 +47,8 @@ func (c *Sim) Down() map[world.NodeID]time.Duration {
 	return down
 }
 
-// PDRegions implements event.View.
+// PDRegions implements event.View. It returns no leader while PD has none, the leader's machine is
+// unhealthy or PD is being rebuilt, because PD's view need not converge then.
 func (c *Sim) PDRegions() (leader world.NodeID, regions []uint64) {
 	leader = c.PDLeader()
 	if leader == 0 || !c.isHealthy(leader) {

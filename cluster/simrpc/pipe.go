@@ -22,6 +22,7 @@ const (
 	keepaliveTimeout = 3 * time.Second
 )
 
+// latency returns the random travel time of one message.
 func (a *App) latency() time.Duration { return latencyMin + a.randDuration(latencyMax-latencyMin) }
 
 // canReach reports whether messages can pass between the application and node n. TCP needs both

@@ -103,6 +103,7 @@ func (a *Admin) TransferLeader(p world.Proc, id uint64, to world.NodeID) error {
 }
 
 // AddPeer implements nemesis.Members.
+// It allocates a peer ID from PD, and adds the peer as a voter.
 func (a *Admin) AddPeer(p world.Proc, id uint64, on world.NodeID) error {
 	r := a.cfg.FindRegion(p, id)
 	if r == nil {
@@ -126,7 +127,9 @@ func (a *Admin) RemovePeer(p world.Proc, id uint64, from world.NodeID) error {
 	return a.publishRegion(a.AdminClient(p).ChangePeer(r, pdpb.ConfChangeType_RemoveNode, m))
 }
 
-// ChangePeers implements nemesis.JointMembers.
+// ChangePeers implements nemesis.JointMembers. A change for a store without a peer gets a new peer
+// ID. If explicitLeave is true, the region is recorded as staying joint even if the call fails,
+// because the request may still take effect.
 func (a *Admin) ChangePeers(p world.Proc, id uint64, changes []nemesis.PeerChange, explicitLeave bool) error {
 	r := a.cfg.FindRegion(p, id)
 	if r == nil {
