@@ -53,7 +53,7 @@ func (t *tree) readCoverage(dir string) (harness.Coverage, error) {
 // After a line with the mode, each line describes a block by its file, the line and column of its
 // start and of its end, its number of statements, and whether it ran:
 //
-//	ordeal/raft/group.go:41.30,44.2 2 1
+//	MODULE/raft/group.go:41.30,44.2 2 1
 func (t *tree) parseProfile(profile string) (harness.Coverage, error) {
 	c := harness.Coverage{Runs: 1}
 	_, profile, _ = strings.Cut(profile, "\n") // the mode
