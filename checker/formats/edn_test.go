@@ -3,6 +3,7 @@ package formats
 import (
 	"bytes"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -31,6 +32,16 @@ func TestEDNValues(t *testing.T) {
 		require.Zero(t, closing, text)
 		require.Equal(t, want, v.String(), text)
 	}
+}
+
+// TestEDNDiscardsDoNotNest checks that consecutive discarded values need no stack. It is not
+// parallel, because the limit of the stack applies to the whole process.
+func TestEDNDiscardsDoNotNest(t *testing.T) {
+	defer debug.SetMaxStack(debug.SetMaxStack(4 << 20))
+	text := strings.Repeat("#_1 ", 100_000) + "2"
+	v, _, err := newEDNFromString(text, false).next()
+	require.NoError(t, err)
+	require.Equal(t, "2", v.String())
 }
 
 // registerKinds lists the register operations.

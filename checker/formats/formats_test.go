@@ -133,6 +133,7 @@ func TestMalformedFiles(t *testing.T) {
 		{good + "{:process 0 :type :inv\n\n", 3, true, "truncated"},
 		{good + "{:process 0 :type :invoke :f (\n" + good + good, 3, false, "truncated"},
 		{good + "\n}", 4, false, `unmatched '}'`},
+		{"[" + good + "}", 3, false, `unmatched '}'`},
 		{"[" + good + "] 1", 3, false, "after the list"},
 		{good + "{:process (0]}", 3, false, `unexpected ']': want ')'`},
 		{good + "{:process}", 3, false, "key :process has no value"},
