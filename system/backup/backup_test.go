@@ -239,3 +239,31 @@ func TestOtherCluster(t *testing.T) {
 		require.Equal(t, all, contents(t, j))
 	})
 }
+
+// TestRestoreChecksItsLastWrite deletes a key before each comparison. A restore writes at most five
+// times, and fails only if the key is still missing afterward.
+func TestRestoreChecksItsLastWrite(t *testing.T) {
+	t.Parallel()
+	runJob(t, newCluster(t, 1, 3), func(j *backup.Job) {
+		all := fill(t, j)
+		_, err := j.Backup(t.Context(), nil, nil)
+		require.NoError(t, err)
+		deletions := 0
+		j.OnPhase = func(phase backup.Phase, _ backup.Total) {
+			if phase == backup.PhaseCompare && deletions > 0 {
+				deletions--
+				_, _, err := j.Client.DeleteRange(key(keys-1), nil)
+				require.NoError(t, err)
+			}
+		}
+
+		deletions = 6
+		_, err = j.Restore(t.Context(), false)
+		require.ErrorContains(t, err, "keep disappearing")
+
+		deletions = 5
+		_, err = j.Restore(t.Context(), false)
+		require.NoError(t, err)
+		require.Equal(t, all, contents(t, j))
+	})
+}

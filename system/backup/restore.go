@@ -23,7 +23,8 @@ func Verify(dir string) (Manifest, error) {
 }
 
 // verify implements Verify. It calls visit with the running total and the key of each pair, and
-// stops if visit returns an error.
+// stops if visit returns an error. Keys must be strictly increasing across all files and within the
+// manifest's range, and the files' totals must add up to the manifest's.
 func verify(dir string, visit func(Total, []byte) error) (Manifest, error) {
 	m, err := Read(dir)
 	if err != nil {
@@ -103,24 +104,25 @@ func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 	if err == nil && replace {
 		err = j.clearRange(ctx, m)
 	}
-	for range restoreRoundsMax {
-		if err != nil {
-			return m, err
-		}
+	for writes := 0; err == nil; writes++ {
 		var from int64
 		if from, err = j.restoredPrefix(ctx, m); err != nil || from == m.Pairs {
 			return m, err
 		}
+		if writes == restoreRoundsMax {
+			return m, errors.New("restored keys keep disappearing; stop the client that deletes keys in this range")
+		}
 		err = j.write(ctx, m, from)
 	}
-	return m, errors.Join(err, errors.New(
-		"restored keys keep disappearing; stop the client that deletes keys in this range"))
+	return m, err
 }
 
 // batchBytesMax keeps batches small, so that other clients' requests can run between them.
 const batchBytesMax = region.BatchBytesMax / 4
 
-// write writes the backup's pairs to the cluster, skipping the given number of leading pairs.
+// write writes the backup's pairs to the cluster, skipping the given number of leading pairs. A
+// batch has at most region.BatchKeysMax pairs and batchBytesMax bytes, unless a single pair is
+// larger.
 func (j *Job) write(ctx context.Context, m Manifest, from int64) error {
 	j.beginPhase(PhaseWrite, m.Total)
 	var batch []*kvrpcpb.KvPair
@@ -183,7 +185,8 @@ func (j *Job) clearRange(ctx context.Context, m Manifest) (err error) {
 }
 
 // restoredPrefix returns how many of the backup's leading pairs the cluster already contains. It
-// returns an error if the range contains data that is not in the backup.
+// returns an error if the range contains data that is not in the backup. A key whose value differs
+// from the backup counts as such data.
 func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (prefix int64, err error) {
 	j.beginPhase(PhaseCompare, m.Total)
 	var seen Total
