@@ -23,6 +23,8 @@ const (
 	shutdownGrace = 2 * time.Second
 )
 
+// serveCommand is `ordeal serve`. The server has neither TLS nor authentication, so any client that
+// can reach -addr can read the runs.
 var serveCommand = command{
 	name: "serve", args: "[DIR]",
 	short: "Browse the runs in a directory (default out)",
@@ -57,7 +59,9 @@ func serveRuns(ctx context.Context, dir, addr string) error {
 	}
 	fmt.Printf("serving runs in %s at http://%s\n", dir, l.Addr())
 	server := &http.Server{Handler: serve.Handler(root), ReadHeaderTimeout: readHeaderTimeout}
+	stopped := make(chan struct{})
 	context.AfterFunc(ctx, func() {
+		defer close(stopped)
 		end, cancel := context.WithTimeout(context.Background(), shutdownGrace)
 		defer cancel()
 		_ = server.Shutdown(end) // responses still in flight after the grace period are dropped
@@ -65,5 +69,6 @@ func serveRuns(ctx context.Context, dir, addr string) error {
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return asFailure(err)
 	}
+	<-stopped // Serve returns as soon as the shutdown begins
 	return nil
 }
