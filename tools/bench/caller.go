@@ -56,7 +56,8 @@ const (
 type batcher struct {
 	stream grpc.ClientStream
 	// calls holds the requests that wait to be sent.
-	calls  chan call
+	calls chan call
+	// lastID is the ID of the latest request. IDs start at 1 and are never reused.
 	lastID atomic.Uint64
 	// pending maps the ID of each unanswered request to the channel for its response.
 	pending sync.Map

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -173,17 +174,11 @@ func printMedians(runs []*result, sides []string) {
 		fmt.Printf(" %8s", "ratio")
 	}
 	fmt.Println()
-	for i, f := range runs[0].Figures {
+	for _, f := range runs[0].Figures {
 		fmt.Printf("  %-18s", f.Name)
 		var m []float64
 		for _, s := range sides {
-			var all []float64
-			for _, r := range runs {
-				if r.Side == s {
-					all = append(all, r.Figures[i].Value)
-				}
-			}
-			m = append(m, median(all))
+			m = append(m, medianOfFigure(runs, s, f.Name))
 			fmt.Printf(" %12s", format(m[len(m)-1]))
 		}
 		if len(m) == 2 {
@@ -192,6 +187,22 @@ func printMedians(runs []*result, sides []string) {
 		fmt.Println()
 	}
 	fmt.Println()
+}
+
+// medianOfFigure returns the median of the named figure in the runs of one side, or NaN if that side
+// does not report it. Servers have figures that libraries lack.
+func medianOfFigure(runs []*result, side, name string) float64 {
+	var all []float64
+	for _, r := range runs {
+		i := slices.IndexFunc(r.Figures, func(f metric) bool { return f.Name == name })
+		if r.Side == side && i >= 0 {
+			all = append(all, r.Figures[i].Value)
+		}
+	}
+	if len(all) == 0 {
+		return math.NaN()
+	}
+	return median(all)
 }
 
 // median returns the median of v, which must not be empty. It sorts v.

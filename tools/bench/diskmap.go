@@ -57,6 +57,8 @@ func (quietLogger) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format, v
 // keys the prefix 1.
 func (m *diskMap) indexKey() []byte { return binary.BigEndian.AppendUint64([]byte{0}, m.shard) }
 
+// dataKey returns the database key for a client's key. It needs no shard ID, because the keys of
+// different regions are distinct; see regionKey.
 func (m *diskMap) dataKey(key []byte) []byte {
 	return append(append(make([]byte, 0, 1+len(key)), 1), key...)
 }

@@ -50,6 +50,7 @@ type dragonHost struct {
 	sessions []*client.Session
 }
 
+// Start implements side. It also sets Dragonboat's process-wide loggers to the critical level.
 func (d *dragonboat) Start(dir string, sc scenario) error {
 	for _, name := range []string{"raft", "rsm", "transport", "grpc", "dragonboat", "logdb", "config", "raftpb",
 		"utils", "tests", "settings"} {
@@ -165,6 +166,8 @@ func (d *dragonboat) RunClient(_ int, f func(conn) error) error { return f(d) }
 
 func (*dragonboat) Servers() []int { return nil }
 
+// Stop implements library, and panics if the store is not running. It closes the host before the
+// database, which the host's state machines use.
 func (d *dragonboat) Stop(store uint64) error {
 	h := d.hosts[store].Swap(nil)
 	h.host.Close()
@@ -216,6 +219,8 @@ func (d *dragonboat) Put(region int, key, value []byte) error {
 	})
 }
 
+// Get implements conn with a linearizable read on the leader's host. An absent key is an error; see
+// diskMap.Lookup.
 func (d *dragonboat) Get(region int, key []byte) (value []byte, err error) {
 	err = d.withLeader(region, func(ctx context.Context, h *dragonHost) error {
 		v, err := h.host.SyncRead(ctx, shardID(region), key)

@@ -28,6 +28,8 @@ const connsMax = 9
 
 // etcdSide is a cluster of three etcd processes. All calls go to the leader, which saves a hop.
 type etcdSide struct {
+	// processes holds the servers that have started, so that Close can clean up after a failed
+	// Start.
 	processes []*exec.Cmd
 	// conns holds connsMax connections to the member that was the leader at the start.
 	conns []*grpc.ClientConn
@@ -122,6 +124,7 @@ func (e *etcdSide) Servers() []int {
 	return xslices.Map(e.processes, func(cmd *exec.Cmd) int { return cmd.Process.Pid })
 }
 
+// RunClient implements side. Clients are assigned to the connections round-robin.
 func (e *etcdSide) RunClient(i int, f func(conn) error) error {
 	return f(etcdConn{pb.NewKVClient(e.conns[i%len(e.conns)])})
 }
@@ -147,6 +150,8 @@ func (c etcdConn) Put(_ int, key, value []byte) error {
 	return err
 }
 
+// Get implements conn with a range request, which is linearizable by default. It returns nil for an
+// absent key.
 func (c etcdConn) Get(_ int, key []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
 	defer cancel()
@@ -157,6 +162,7 @@ func (c etcdConn) Get(_ int, key []byte) ([]byte, error) {
 	return resp.Kvs[0].Value, nil
 }
 
+// Transact implements transactor. The transaction has no comparisons, so it never conflicts.
 func (c etcdConn) Transact(keys [][]byte, value []byte) error {
 	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
 	defer cancel()

@@ -227,4 +227,5 @@ func percentile(sorted []time.Duration, p int) time.Duration {
 	return sorted[min(len(sorted)-1, len(sorted)*p/100)]
 }
 
+// ms keeps fractions of a millisecond, unlike time.Duration.Milliseconds.
 func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

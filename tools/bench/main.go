@@ -40,6 +40,8 @@ type options struct {
 	child, side string
 }
 
+// parseOptions exits the process on -help or a malformed flag. It leaves the validation of values
+// to run.
 func parseOptions() options {
 	var o options
 	flag.IntVar(&o.pairs, "pairs", 5, "number of paired runs per scenario")
@@ -89,6 +91,8 @@ func main() {
 	}
 }
 
+// run lists the scenarios, runs one side as the child, or runs the comparison as the parent. The
+// child prints its result as one line of JSON, which runSide reads.
 func run(o options) error {
 	if flag.NArg() > 0 {
 		return fmt.Errorf("unexpected arguments %q; see -help", flag.Args())

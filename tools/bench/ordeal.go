@@ -40,6 +40,8 @@ type route struct {
 	ctx    *kvrpcpb.Context
 }
 
+// newRoute builds the request context once. All requests on the route share it, so they must not
+// modify it.
 func newRoute(r *metapb.Region, leader *metapb.Peer) *route {
 	return &route{
 		region: r,
@@ -51,6 +53,8 @@ func newRoute(r *metapb.Region, leader *metapb.Peer) *route {
 // clientNode is the node of the benchmark's own procs.
 const clientNode = cluster.FirstClient
 
+// Start implements side. It uses the same Raft timing as the Dragonboat side, and disables
+// size-based splits and PD's schedulers, so that regions and leaders stay where they are placed.
 func (o *ordeal) Start(dir string, sc scenario) error {
 	cfg := cluster.DefaultRealConfig()
 	cfg.Stores, cfg.Replicas = stores, stores
@@ -125,6 +129,8 @@ func (o *routes) transferLeaders(cl *kvclient.Client) (missing int, err error) {
 // request.
 func (o *ordeal) Leader(region int) uint64 { return o.byRegion[region].Load().leader.GetStoreId() }
 
+// RunClient implements side. Each client runs in its own proc on clientNode. Its connection is not
+// a transactor.
 func (o *ordeal) RunClient(i int, f func(conn) error) error {
 	return o.remote.Do(clientNode, fmt.Sprintf("client %d", i), func(p world.Proc) error {
 		c := procConn(p, o.sc.timeout())
@@ -134,6 +140,8 @@ func (o *ordeal) RunClient(i int, f func(conn) error) error {
 
 func (*ordeal) Servers() []int { return nil }
 
+// Stop implements library by crashing the store's node, whereas the Dragonboat side closes its
+// host.
 func (o *ordeal) Stop(store uint64) error { return o.remote.World.Crash(world.NodeID(store)) }
 
 func (o *ordeal) Restart(store uint64) error { return o.remote.World.Restart(world.NodeID(store)) }
@@ -152,6 +160,7 @@ type routedConn struct {
 	connTo func(*route) storeConn
 }
 
+// Put implements conn for region n. It makes one attempt, and leaves retries to the caller.
 func (c routedConn) Put(n int, key, value []byte) error {
 	r := c.byRegion[n].Load()
 	body, err := c.connTo(r)(&kvrpcpb.RawPutRequest{Context: r.ctx, Key: key, Value: value})
@@ -159,6 +168,7 @@ func (c routedConn) Put(n int, key, value []byte) error {
 	return c.check(n, r, err, ok, resp.GetRegionError(), resp.GetError())
 }
 
+// Get implements conn for region n. It makes one attempt. An absent key is not an error.
 func (c routedConn) Get(n int, key []byte) ([]byte, error) {
 	r := c.byRegion[n].Load()
 	body, err := c.connTo(r)(&kvrpcpb.RawGetRequest{Context: r.ctx, Key: key})

@@ -175,7 +175,8 @@ func selectScenarios(names string) ([]scenario, error) {
 		prefix, several := strings.CutSuffix(name, "*")
 		for _, s := range scenarios {
 			if s.Name == name || several && strings.HasPrefix(s.Name, prefix) {
-				chosen, found = append(chosen, s), true
+				chosen = append(chosen, s)
+				found = true
 			}
 		}
 		if !found {

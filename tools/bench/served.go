@@ -32,6 +32,8 @@ type serverSide struct {
 	client *client.Client
 }
 
+// Start implements side. The servers are copies of this executable; see serve. They serve the
+// transactional API if the scenario sets TxnKeys, and the raw API otherwise.
 func (s *serverSide) Start(dir string, sc scenario) (err error) {
 	s.sc = sc
 	self, err := os.Executable()
@@ -75,8 +77,12 @@ func (s *serverSide) Start(dir string, sc scenario) (err error) {
 	return nil
 }
 
+// Servers implements side. The result includes the PD members, so their CPU time and memory count
+// toward the figures of a load.
 func (s *serverSide) Servers() []int { return s.cluster.PIDs() }
 
+// RunClient implements side. If the scenario sets Calls, requests go directly to the cached leader,
+// and the connection is not a transactor. Otherwise all clients share s.client.
 func (s *serverSide) RunClient(i int, f func(conn) error) error {
 	if s.client != nil {
 		return f(clientConn{s.client})
@@ -87,6 +93,7 @@ func (s *serverSide) RunClient(i int, f func(conn) error) error {
 	}})
 }
 
+// Close implements side. It reports only an error from stopping the processes.
 func (s *serverSide) Close() error {
 	closeConns(s.open)
 	if s.client != nil {
@@ -102,12 +109,14 @@ func (s *serverSide) Close() error {
 // clientConn is a conn that uses package client.
 type clientConn struct{ c *client.Client }
 
+// Put implements conn. It ignores the region, because package client routes by key.
 func (c clientConn) Put(_ int, key, value []byte) error {
 	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
 	defer cancel()
 	return c.c.Put(ctx, key, value)
 }
 
+// Get implements conn. An absent key is not an error.
 func (c clientConn) Get(_ int, key []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
 	defer cancel()
@@ -115,6 +124,7 @@ func (c clientConn) Get(_ int, key []byte) ([]byte, error) {
 	return value, err
 }
 
+// Transact implements transactor. The transaction reads no keys, like that of etcdConn.
 func (c clientConn) Transact(keys [][]byte, value []byte) error {
 	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
 	defer cancel()
