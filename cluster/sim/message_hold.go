@@ -48,9 +48,9 @@ func (mh *messageHolds) HoldMessages(what nemesis.MessageSelector) {
 // It returns the number of held packets, and the receiver of the last one.
 func (mh *messageHolds) HeldCount() (n uint64, to world.NodeID) {
 	for _, h := range mh.holds {
-		for _, l := range h.packets {
+		for _, p := range h.packets {
 			n++
-			to = l.to.Node
+			to = p.to.Node
 		}
 	}
 	return n, to
@@ -61,8 +61,8 @@ func (mh *messageHolds) HeldCount() (n uint64, to world.NodeID) {
 func (mh *messageHolds) ReleaseMessages() {
 	mh.sim.World.SetMessageFilter(nil)
 	for _, h := range mh.holds {
-		for _, l := range h.packets {
-			mh.sim.World.Forward(l.from, l.to, l.payload)
+		for _, p := range h.packets {
+			mh.sim.World.Forward(p.from, p.to, p.payload)
 		}
 	}
 	mh.holds = nil
@@ -104,24 +104,24 @@ func (mh *messageHolds) filterPacket(from, to world.Addr, payload []byte) []byte
 }
 
 // action returns what the hold does with a message. It has no side effects.
-func (h *messageHold) action(from, to world.NodeID, l event.Message) store.FilterAction {
-	of := l.Region == h.spec.Region
+func (h *messageHold) action(from, to world.NodeID, m event.Message) store.FilterAction {
+	inRegion := m.Region == h.spec.Region
 	switch h.spec.Kind {
 	case nemesis.HeldLog:
-		if of && (to == h.spec.Store || h.spec.Store == 0) && l.Kind == event.MessageLog {
+		if inRegion && (to == h.spec.Store || h.spec.Store == 0) && m.Kind == event.MessageLog {
 			return store.FilterHold
 		}
 	case nemesis.HeldVotes:
 		switch {
-		case of && from == h.spec.Store && l.Kind == event.MessageVote:
+		case inRegion && from == h.spec.Store && m.Kind == event.MessageVote:
 			return store.FilterHold
-		case of && to == h.spec.Store:
+		case inRegion && to == h.spec.Store:
 			return store.FilterDrop
 		}
 	case nemesis.HeldSnapshot:
 		switch {
-		case to != h.spec.Store || l.Kind != event.MessageSnapshot:
-		case l.Stream == h.stream:
+		case to != h.spec.Store || m.Kind != event.MessageSnapshot:
+		case m.Stream == h.stream:
 			return store.FilterHold
 		default:
 			return store.FilterDrop // a later snapshot would supersede the held one

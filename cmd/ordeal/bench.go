@@ -42,6 +42,8 @@ type benchOptions struct {
 	reads float64
 }
 
+// register adds the flags to those of `ordeal ctl`. A new flag must also be listed in ctlCommand,
+// which rejects these flags for other subcommands.
 func (o *benchOptions) register(fs *flag.FlagSet) {
 	fs.DurationVar(&o.duration, "for", 10*time.Second, "bench: duration of the benchmark")
 	fs.IntVar(&o.clients, "clients", 32,

@@ -33,6 +33,7 @@ var pythonClient string
 //go:embed _client/main.go
 var goClient string
 
+// initCommand is `ordeal init`. It writes to the current directory and never overwrites a file.
 var initCommand = command{
 	name: "init", short: "Write an ordeal.yaml that describes the server in this directory, for ordeal test",
 	flags: func(fs *flag.FlagSet) func(context.Context, []string) error {

@@ -145,6 +145,8 @@ func (l *lesson) excerpt(lines []nodelog.Line) []nodelog.Line {
 	return lines[first : last+1]
 }
 
+// explainCommand is `ordeal explain`. It takes exactly one of lessonNames and needs no running
+// cluster. It is unrelated to `ordeal run -explain`, which prints fault schedules.
 var explainCommand = command{
 	name: "explain", args: strings.Join(lessonNames, "|"),
 	short: "Walk through a cluster operation in a small simulated run, step by step, with pointers to the source",

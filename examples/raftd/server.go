@@ -37,10 +37,14 @@ type response struct {
 
 // store is the replicated state machine.
 type store struct {
+	// mu guards data, which a "peek" request reads while Raft applies entries.
 	mu   sync.Mutex
 	data map[string][]byte
 }
 
+// Apply implements raft.FSM. It returns a response, which reaches ServeHTTP on the server that
+// proposed the entry. ServeHTTP proposes only requests that it has decoded, so a malformed entry
+// causes a panic.
 func (s *store) Apply(l *raft.Log) any {
 	var r request
 	if err := json.Unmarshal(l.Data, &r); err != nil {
@@ -69,6 +73,8 @@ func (s *store) do(r request) response {
 	return a
 }
 
+// Snapshot implements raft.FSM. It encodes the data at once, so that later writes cannot change the
+// snapshot while it is persisted.
 func (s *store) Snapshot() (raft.FSMSnapshot, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,6 +82,8 @@ func (s *store) Snapshot() (raft.FSMSnapshot, error) {
 	return snapshot(data), err
 }
 
+// Restore implements raft.FSM. It starts from an empty map, because decoding into the old one would
+// keep the keys that the snapshot lacks.
 func (s *store) Restore(from io.ReadCloser) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,6 +94,8 @@ func (s *store) Restore(from io.ReadCloser) error {
 // snapshot is the store's data as JSON.
 type snapshot []byte
 
+// Persist implements raft.FSMSnapshot. A failed write cancels the sink, which discards the partial
+// snapshot.
 func (s snapshot) Persist(to raft.SnapshotSink) error {
 	if _, err := to.Write(s); err != nil {
 		return errors.Join(err, to.Cancel())
@@ -176,6 +186,7 @@ func serve(args []string) {
 	log.Fatal(http.ListenAndServe(*listen, s))
 }
 
+// must returns v, or logs err and exits the process if err is not nil.
 func must[T any](v T, err error) T {
 	if err != nil {
 		log.Fatal(err)

@@ -191,6 +191,8 @@ func (c *command) checkRoot() error {
 }
 
 // lock takes the lock of the shard. The kernel releases it when the process ends.
+// Closing the returned file also releases it. If another process still holds the lock after
+// lockTries attempts, lock returns a usage error.
 func (c *command) lock() (*os.File, error) {
 	dir := filepath.Join(c.root, c.name)
 	made := os.MkdirAll(dir, 0o755)

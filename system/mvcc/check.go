@@ -71,7 +71,7 @@ func WriteTimestamp(req proto.Message) (ts uint64) {
 }
 
 // Keys returns the unencoded keys of a request, all of which must be in the region. Range bounds
-// are not included.
+// are not included. The result may alias the request, so callers must not modify it.
 func Keys(req proto.Message) [][]byte {
 	switch r := req.(type) {
 	case *kvrpcpb.GetRequest:
@@ -110,7 +110,9 @@ var prewriteOps = []kvrpcpb.Op{
 }
 
 // Check validates a request independently of its region. It returns an error if the request type or
-// a mutation is unsupported, or if a size limit is exceeded.
+// a mutation is unsupported, or if a size limit is exceeded. It also rejects an empty key, a
+// missing primary key, and a commit timestamp that is not after the start timestamp. Every request
+// except a scan or a range deletion needs at least one key.
 func Check(req proto.Message) error {
 	keys, size := Keys(req), 0
 	if n := proto.Size(req); len(keys) > keysMax || n > requestSizeMax {

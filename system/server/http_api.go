@@ -25,7 +25,8 @@ const bodyBytesMax = 1 << 20
 // addOperatorRoute is the only route of this API that stores serve too.
 const addOperatorRoute = "POST /pd/api/v1/operators"
 
-// registerHTTP registers the HTTP API on mux.
+// registerHTTP registers the HTTP API on mux. Any other request under /pd/ gets status 404 with a
+// JSON message.
 func (svc *pdService) registerHTTP(mux *http.ServeMux) {
 	for path, show := range map[string]func(*http.Request) (any, error){
 		"GET /pd/api/v1/ping":                    func(*http.Request) (any, error) { return nil, nil },
@@ -90,7 +91,8 @@ type httpError struct {
 
 func (e *httpError) Error() string { return e.text }
 
-// headerError returns the error in a PD response header as an *httpError, or nil.
+// headerError returns the error in a PD response header as an *httpError, or nil. A missing entry
+// or region has status 404, and every other error has status 400.
 func headerError(header *pdpb.ResponseHeader) error {
 	e := header.GetError()
 	switch e.GetType() {
@@ -102,7 +104,8 @@ func headerError(header *pdpb.ResponseHeader) error {
 	return &httpError{status: http.StatusBadRequest, text: e.GetMessage()}
 }
 
-// withPathID returns a handler that passes the number in the path's {id} to show.
+// withPathID returns a handler that passes the number in the path's {id} to show. An ID that is not
+// an unsigned decimal number yields status 400.
 func withPathID[R any](show func(context.Context, uint64) (R, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
@@ -187,6 +190,8 @@ func (svc *pdService) showStores(r *http.Request) (any, error) {
 	return map[string]any{"count": len(all), "stores": all}, nil
 }
 
+// store returns a store's descriptor and statistics. An error in PD's response header is returned
+// as an *httpError.
 func (svc *pdService) store(ctx context.Context, id uint64) (*storeJSON, error) {
 	got, err := svc.getStore(ctx, &pdpb.GetStoreRequest{StoreId: id})
 	if err := cmp.Or(err, headerError(got.GetHeader())); err != nil {

@@ -79,7 +79,8 @@ func (svc *pdService) getMembers(ctx context.Context, req *pdpb.GetMembersReques
 	return got, nil
 }
 
-// setClientURL sets the client URL of a member.
+// setClientURL sets the client URL of a member. The scheme is https if this node has an identity. A
+// member with no known address gets no URL.
 func (svc *pdService) setClientURL(m *pdpb.Member) {
 	m.ClientUrls = nil
 	if at := svc.cfg.Members()[world.NodeID(m.GetMemberId())]; at != "" {
@@ -104,12 +105,15 @@ func forwardingHandler[Q, R proto.Message](d *pdService) func(context.Context, Q
 	return func(ctx context.Context, req Q) (R, error) { return forward[R](ctx, d, req) }
 }
 
+// getStore returns a store as clients see it; see toClientView. PD's own errors, such as an unknown
+// ID, are in the response header.
 func (svc *pdService) getStore(ctx context.Context, req *pdpb.GetStoreRequest) (*pdpb.GetStoreResponse, error) {
 	got, err := forward[*pdpb.GetStoreResponse](ctx, svc, req)
 	toClientView(got.GetStore())
 	return got, err
 }
 
+// getAllStores returns the stores as clients see them; see toClientView.
 func (svc *pdService) getAllStores(
 	ctx context.Context, req *pdpb.GetAllStoresRequest,
 ) (*pdpb.GetAllStoresResponse, error) {
@@ -121,6 +125,8 @@ func (svc *pdService) getAllStores(
 }
 
 // toClientView replaces a store's address with its client address, and removes the internal labels.
+// The original address moves to PeerAddress. Address is empty if the store has no client label. s
+// may be nil.
 func toClientView(s *metapb.Store) {
 	if s == nil {
 		return
@@ -138,7 +144,8 @@ func (svc *pdService) getRegion(ctx context.Context, req *pdpb.GetRegionRequest)
 	return forward[*pdpb.GetRegionResponse](ctx, svc, req)
 }
 
-// getPrevRegion returns the region that precedes the one containing the key.
+// getPrevRegion returns the region that precedes the one containing the key. The response has no
+// region if the key is in the first region. The two lookups are not atomic.
 func (svc *pdService) getPrevRegion(ctx context.Context, req *pdpb.GetRegionRequest) (*pdpb.GetRegionResponse, error) {
 	got, err := svc.getRegion(ctx, req)
 	start := got.GetRegion().GetStartKey()
@@ -160,7 +167,8 @@ func (svc *pdService) scanRegions(
 	return forward[*pdpb.ScanRegionsResponse](ctx, svc, req)
 }
 
-// serveEach serves the requests of a stream sequentially. It requires the read role.
+// serveEach serves the requests of a stream sequentially. It requires the read role. The role is
+// checked only once, when the stream opens. The first error ends the stream.
 func serveEach[Q, R any](stream grpc.ServerStream, serve func(context.Context, *Q) (R, error)) error {
 	if err := authorize(stream.Context(), secure.Read); err != nil {
 		return err

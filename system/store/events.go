@@ -19,7 +19,9 @@ import (
 // id returns the store ID in the type that events use.
 func (s *Store) id() world.NodeID { return world.NodeID(s.cfg.StoreID) }
 
-// publishPersisting publishes the entries and hard state that a group is writing.
+// publishPersisting publishes the entries and hard state that a group is writing. HardStateDurable
+// follows once the turn is durable, unless the peer has been destroyed by then. Its Commit is 0 if
+// rd did not write the hard state.
 func (s *Store) publishPersisting(p *peer, rd *raft.Ready) {
 	id, bus := p.region.GetId(), s.cfg.Events
 	if bus.Appended.HasSubscribers() {
@@ -109,7 +111,9 @@ func (s *Store) publishApplied(p *peer, e *raft.Entry) {
 	}
 }
 
-// publishWrites publishes the writes and deletions of an operation.
+// publishWrites publishes the writes and deletions of an operation. Deletions are half-open ranges:
+// a single key ends at its successor, and a range is clipped to the region. It does not evaluate
+// the condition of a compare-and-swap.
 func (s *Store) publishWrites(p *peer, op *ordealpb.Op) {
 	wrote := func(key, value []byte) {
 		s.cfg.Events.Wrote.Publish(event.Wrote{
@@ -152,7 +156,8 @@ func (s *Store) publishStateHash(p *peer) {
 	}
 }
 
-// publishRegionState publishes a peer's replicated state other than its data.
+// publishRegionState publishes a peer's replicated state other than its data. The state is a string
+// that covers the descriptor, auto-leave, any prepared merge and the merge history.
 func (s *Store) publishRegionState(p *peer, changed bool) {
 	s.cfg.Events.MergeHistory.Publish(event.MergeHistory{Store: s.id(), Region: p.region, Merged: p.merge.history})
 	if !s.cfg.Events.RegionState.HasSubscribers() {

@@ -34,7 +34,9 @@ func addsData(body *ordealpb.Request) bool {
 		body.GetTxn().GetPrewrite() != nil
 }
 
-// validateRequest validates a data request independently of its region.
+// validateRequest validates a data request independently of its region. It rejects non-default
+// column families, TTLs, and invalid keys, values and ranges. A reverse scan has its upper bound in
+// StartKey.
 func validateRequest(body *ordealpb.Request) error {
 	if r, ok := wire.Inner(body).(interface{ GetCf() string }); ok && r.GetCf() != "" && r.GetCf() != "default" {
 		return fmt.Errorf("unknown column family %q (only the default is supported)", r.GetCf())
@@ -101,7 +103,8 @@ func findKeyOutside(r *metapb.Region, body *ordealpb.Request) (key []byte, out b
 	return key, !region.Contains(r, key)
 }
 
-// logOp returns the log operation for a request, or nil for a read.
+// logOp returns the log operation for a request, or nil for a read. A DELETE_RANGE operation
+// carries its end key in Value. The result shares its keys and values with the request.
 func logOp(body *ordealpb.Request) *ordealpb.Op {
 	switch b := body.GetBody().(type) {
 	case *ordealpb.Request_Put:
@@ -133,7 +136,8 @@ func logOp(body *ordealpb.Request) *ordealpb.Op {
 	return nil
 }
 
-// findOpKeyOutside returns a key that an operation would write and that is not in r.
+// findOpKeyOutside returns a key that an operation would write and that is not in r. The key is
+// meaningful only if out is true. For a range deletion, it may be the exclusive end key.
 func findOpKeyOutside(r *metapb.Region, op *ordealpb.Op) (key []byte, out bool) {
 	switch op.GetKind() {
 	case ordealpb.Op_BATCH_PUT:

@@ -24,7 +24,9 @@ import (
 // requests run at different times, but reads at a fixed timestamp always see the same data. Reads
 // of the latest version (MaxUint64) do not: their parts may straddle a commit.
 
-// executeInParts executes a transactional call that needs several requests.
+// executeInParts executes a transactional call that needs several requests. A scan or batch read
+// that fails midway returns the results so far along with the region error. It panics for an
+// unsupported call type.
 func (s *Store) executeInParts(ctx context.Context, req wire.Call) proto.Message {
 	switch r := req.(type) {
 	case *kvrpcpb.ScanRequest:
@@ -65,7 +67,9 @@ func (s *Store) executeInParts(ctx context.Context, req wire.Call) proto.Message
 }
 
 // eachPart requests the parts of a call in sequence. It passes each part and the continuation key
-// to fn, which updates req for the next part, or returns false to stop.
+// to fn, which updates req for the next part, or returns false to stop. The key is nil for the last
+// part. eachPart returns the first region error, and fails once the responses total more than
+// scanBytesMax bytes.
 func (s *Store) eachPart(ctx context.Context, req wire.Call,
 	fn func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool) *errorpb.Error {
 	for size := 0; ; {
@@ -87,7 +91,8 @@ func (s *Store) eachPart(ctx context.Context, req wire.Call,
 	}
 }
 
-// eachLock calls fn with each batch of the locks that req finds.
+// eachLock calls fn with each batch of the locks that req finds. A limit of 0 means no limit. It
+// overwrites the start key and limit of req, and stops at the first error from the scan or from fn.
 func (s *Store) eachLock(ctx context.Context, req *kvrpcpb.ScanLockRequest,
 	fn func([]*kvrpcpb.LockInfo) *errorpb.Error) *errorpb.Error {
 	left := cmp.Or(req.GetLimit(), math.MaxUint32)
@@ -106,7 +111,8 @@ func (s *Store) eachLock(ctx context.Context, req *kvrpcpb.ScanLockRequest,
 }
 
 // resolveLock resolves the locks of the given transactions, either on the request's keys or in the
-// whole region.
+// whole region. Resolving a whole region is not atomic: after an error, earlier batches remain
+// resolved.
 func (s *Store) resolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveLockResponse {
 	if len(req.GetKeys()) > 0 {
 		return s.sendAndWait(ctx, req).GetTxn().GetResolveLock()
@@ -171,7 +177,7 @@ func (s *Store) pessimisticRollback(
 }
 
 // forEachKeyBatch calls the callback with each batch of the keys locked by the transaction with the
-// given start timestamp.
+// given start timestamp. A batch has at most region.BatchKeysMax keys. It stops at the first error.
 func (s *Store) forEachKeyBatch(
 	locks []*kvrpcpb.LockInfo, start uint64, end func(keys [][]byte) *errorpb.Error,
 ) *errorpb.Error {

@@ -14,6 +14,8 @@ import (
 )
 
 // parseID parses the ID of a region, store or member.
+// It returns a usage error unless text is a positive decimal number. what plus "s" must be the
+// subcommand that lists such IDs, because the error refers to it.
 func parseID(what, text string) (uint64, error) {
 	id, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || id == 0 {
@@ -24,6 +26,8 @@ func parseID(what, text string) (uint64, error) {
 
 // withRegionAndStore adapts run to a subcommand whose first two arguments are a region, which it
 // looks up, and the ID of a store.
+// The result is negative if PD does not list the region. The store is not looked up. rest holds the
+// arguments after those two.
 func withRegionAndStore(
 	run func(inv *invocation, r *metapb.Region, store uint64, rest []string) error,
 ) func(*invocation, []string) error {
@@ -66,6 +70,7 @@ func split(inv *invocation, args []string) error {
 }
 
 // transferLeader asks the leader of r to hand over to its replica on the store.
+// The result is negative if r has no replica there.
 func transferLeader(inv *invocation, r *metapb.Region, store uint64, _ []string) error {
 	to := region.FindPeer(r, store)
 	if to == nil {

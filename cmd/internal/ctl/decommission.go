@@ -168,6 +168,7 @@ func (d *drain) checkTimeouts(now time.Time) error {
 	return nil
 }
 
+// hasReplica reports whether the store holds a voter or a learner of r.
 func hasReplica(r daemon.RegionView, store uint64) bool {
 	return slices.Contains(r.Voters, store) || slices.Contains(r.Learners, store)
 }

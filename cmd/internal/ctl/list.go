@@ -59,6 +59,7 @@ func viewOf(r *pdpb.Region) regionView {
 	return v
 }
 
+// showRegions prints the regions in the given order. all should not be nil; see printTable.
 func (inv *invocation) showRegions(all []regionView) error {
 	return printTable(inv, all, []any{"region", "from", "to", "leader", "replicas", "epoch"}, regionView.row)
 }
@@ -85,6 +86,8 @@ func (v regionView) row() []any {
 	return []any{v.ID, from, to, fmt.Sprintf("store %d", v.Leader), replicas, epoch}
 }
 
+// formatStoreIDs separates the IDs with spaces, because commas separate the groups of replicas in a
+// table cell. Sentences use formatStoreList.
 func formatStoreIDs(stores []uint64) string {
 	return xslices.Join(stores, " ", func(id uint64) string { return fmt.Sprint(id) })
 }

@@ -32,6 +32,7 @@ type memberView struct {
 	Versions version.Range `json:"versions"`
 }
 
+// role returns the text of the column "role", which shows a learner as "joining".
 func (v memberView) role() string {
 	switch {
 	case v.Leader:
@@ -72,6 +73,7 @@ func members(inv *invocation, _ []string) error {
 		func(v memberView) []any { return []any{memberName(v.ID), v.role(), v.Clients, v.Peers, v.Versions} })
 }
 
+// memberName returns a name such as "pd3". id is the member's number, not its node ID.
 func memberName(id uint64) string { return fmt.Sprintf("%s%d", daemon.RolePD, id) }
 
 // removeMember removes the PD member with the given name (such as pd3) or number.

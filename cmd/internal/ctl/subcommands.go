@@ -239,6 +239,7 @@ func SubcommandHelp() string {
 const verifyCommand = "verify"
 
 // IsOffline reports whether the subcommand in args runs without a cluster.
+// Such a subcommand must not use invocation.c, which is nil.
 func IsOffline(args []string) bool { return len(args) > 0 && args[0] == verifyCommand }
 
 // findSubcommand returns the subcommand that args[0] names. It returns a usage error if there is

@@ -33,7 +33,8 @@ type Record struct {
 
 // Open opens the log in dir and calls fn, in order, for each record that may still be needed. It
 // returns a *DamagedError if synced records are missing, and discards unsynced data after the last
-// complete record.
+// complete record. An error from fn stops the recovery and is returned. fn may already have
+// received records when Open fails.
 func Open(dir Dir, opts Options, fn func(Record) error) (*Log, error) {
 	return openWith(dir, opts, (*Log).rewrite, fn)
 }
@@ -121,7 +122,8 @@ func (l *Log) rewrite(s *slot) error {
 }
 
 // loadSegments loads the segments that the newest header refers to. It returns a *DamagedError if
-// one is missing.
+// one is missing. It moves their files from l.free to l.segs, and sets l.next to the first record
+// of the oldest segment.
 func (l *Log) loadSegments(newest *slot) error {
 	in := map[uint64]*slot{}
 	for _, s := range l.free {
@@ -146,7 +148,8 @@ func (l *Log) loadSegments(newest *slot) error {
 }
 
 // readSegment reads the records of a segment. until is the first sequence number of the next
-// segment, or 0 for the last segment.
+// segment, or 0 for the last segment. It advances l.next and s.end past each record, and returns a
+// *DamagedError if the records end before one that is known to have been synced.
 func (l *Log) readSegment(s *segment, content []byte, until uint64, fn func(Record) error) error {
 	damaged := func(format string, args ...any) error {
 		return &DamagedError{File: s.slot.name, At: s.end, Reason: fmt.Sprintf(format, args...)}
@@ -183,11 +186,14 @@ func (l *Log) readSegment(s *segment, content []byte, until uint64, fn func(Reco
 	return nil
 }
 
+// slotPrefix begins the name of every segment file. The number that follows identifies the file,
+// not the segment, because files are reused.
 const slotPrefix = "turns-"
 
 func slotName(n int) string { return fmt.Sprintf(slotPrefix+"%04d", n) }
 
-// openSlots opens all segment files and initially treats them as free.
+// openSlots opens all segment files and initially treats them as free. A file without a valid
+// header keeps segment number 0. Files with other names are ignored.
 func (l *Log) openSlots() error {
 	names, err := l.dir.List()
 	if err != nil {

@@ -28,7 +28,8 @@ func (l *Log) Sync() error {
 }
 
 // writeTail writes the buffered records. The caller must hold the lock, which is released during
-// the write.
+// the write. No other write may be in progress. A failure is recorded in l.err. Waiters are woken
+// in either case.
 func (l *Log) writeTail() {
 	upTo := l.next - 1
 	l.writeInProgress = true
@@ -60,7 +61,9 @@ func (l *Log) writeUnlocked(upTo uint64) error {
 	return l.write(l.writing, upTo)
 }
 
-// write writes and syncs each chunk in order, then writes the mark.
+// write writes and syncs each chunk in order, then writes the mark. It assigns a file to each
+// segment that has none, and syncs the directory if that file is new. upTo is the last record's
+// sequence number. The caller must not hold the lock.
 func (l *Log) write(chunks []chunk, upTo uint64) error {
 	for _, c := range chunks {
 		s, created := c.seg.slot, false
@@ -90,6 +93,7 @@ func (l *Log) write(chunks []chunk, upTo uint64) error {
 }
 
 // writeChunk writes and syncs a chunk, preallocating more of the file if the chunk extends it.
+// Preallocation rounds up to a multiple of PreallocBytes, but not beyond the segment's size.
 func (l *Log) writeChunk(s *slot, c chunk) error {
 	end := c.off + int64(len(c.data))
 	if _, err := s.WriteAt(c.data, c.off); err != nil {
@@ -106,6 +110,7 @@ func (l *Log) writeChunk(s *slot, c chunk) error {
 	return s.Sync()
 }
 
+// oldestSegment returns the number of the oldest live segment. The caller must not hold the lock.
 func (l *Log) oldestSegment() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -113,7 +118,8 @@ func (l *Log) oldestSegment() uint64 {
 }
 
 // acquireSlot returns a file for a new segment: one that the newest header on disk no longer needs,
-// or else a new one. It removes free files in excess of FreeMax.
+// or else a new one. It removes free files in excess of FreeMax. If created is true, the caller
+// must sync the directory. The caller must not hold the lock.
 func (l *Log) acquireSlot() (found *slot, created bool, err error) {
 	l.mu.Lock()
 	var excess []*slot

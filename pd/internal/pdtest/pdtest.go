@@ -15,9 +15,12 @@ import (
 	"ordeal/pd/core"
 )
 
+// regionLine matches a line such as "r1001 [a,m) v2 c3 {s1:1002,s2:1003} leader=1". Its groups are
+// the ID, start key, end key, version, conf version, peers and attributes.
 var regionLine = regexp.MustCompile(`^r(\d+) \[([^,]*),([^)]*)\) v(\d+) c(\d+) \{([^}]*)\}(.*)$`)
 
-// Region parses the output of core.RegionInfo.String. Keys that need escaping are not supported.
+// Region parses the output of core.RegionInfo.String. Keys that need escaping are not supported. A
+// malformed number in a peer or an attribute is read as 0, and an unknown role as a voter.
 func Region(line string) (*core.RegionInfo, error) {
 	m := regionLine.FindStringSubmatch(strings.TrimSpace(line))
 	if m == nil {
@@ -50,6 +53,8 @@ func Region(line string) (*core.RegionInfo, error) {
 	return r, nil
 }
 
+// set applies one name=value attribute to r, whose peers must already be parsed. The values of
+// leader, pending and down are store IDs, not peer IDs.
 func set(r *core.RegionInfo, attr string) error {
 	name, value, _ := strings.Cut(attr, "=")
 	switch name {
@@ -108,7 +113,8 @@ func Store(id uint64) *metapb.Store {
 	return &metapb.Store{Id: id, Address: fmt.Sprintf("%d/0", id)}
 }
 
-// FormatCommand formats the command in a heartbeat response on one line.
+// FormatCommand formats the command in a heartbeat response on one line. A response without a
+// command is shown as "nothing".
 func FormatCommand(cmd *pdpb.RegionHeartbeatResponse) string {
 	desc := "nothing"
 	switch {

@@ -38,6 +38,7 @@ func (ch responseChan) Complete(resp proto.Message, err error) {
 	ch <- batchResponse{resp, err}
 }
 
+// batchResponse is the outcome of one call, not of a whole batch.
 type batchResponse struct {
 	resp proto.Message
 	err  error
@@ -47,7 +48,10 @@ func newStream() *stream {
 	return &stream{opened: make(chan struct{}), notify: make(chan struct{}, 1)}
 }
 
-// callBatched sends a call on the stream to a store and waits for the response.
+// callBatched sends a call on the stream to a store and waits for the response. The timeout covers
+// both opening the stream and waiting. If it expires before the stream opens, the call was not
+// sent, and the error wraps world.ErrRefused. Calls on one Caller must not overlap, since they
+// share its timer and response channel.
 func (c *Caller) callBatched(to world.Addr, call wire.Call, timeout time.Duration) (proto.Message, error) {
 	s, err := c.net.stream(to.Node)
 	if err != nil {
@@ -88,7 +92,8 @@ func (c *Caller) callBatched(to world.Addr, call wire.Call, timeout time.Duratio
 	return got.resp, got.err
 }
 
-// add queues a call.
+// add queues a call. It also wakes the sender, without blocking. The ID lets the caller abandon the
+// call.
 func (s *stream) add(call wire.Call, respCh responseChan) (id uint64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -107,6 +112,8 @@ func (s *stream) isEnded() bool {
 }
 
 // run opens the stream and receives responses until the stream breaks or the connection is closed.
+// It starts the sender. If the stream cannot be opened, run ends it before closing s.opened, so
+// that waiting callers see the failure.
 func (s *stream) run(conn *grpc.ClientConn) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -159,7 +166,8 @@ func (s *stream) end(err error) {
 	s.calls.End(err, status.Code(err) == codes.Aborted)
 }
 
-// encodedCodec is a gRPC codec that sends already encoded messages.
+// encodedCodec is a gRPC codec that sends already encoded messages. Marshal panics unless it is
+// given a []byte. Responses are decoded as ordinary protocol buffers.
 type encodedCodec struct{}
 
 func (encodedCodec) Name() string                  { return "proto" }
