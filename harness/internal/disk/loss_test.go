@@ -171,6 +171,31 @@ func TestPowerLossDropsUnsyncedData(t *testing.T) {
 	}
 }
 
+// TestRestoredDirectoryKeepsOwnerAndMode checks that a server that runs as another user can still
+// write to a directory whose removal was reverted.
+func TestRestoredDirectoryKeepsOwnerAndMode(t *testing.T) {
+	t.Parallel()
+	const otherID = 12345
+	path := filepath.Join(t.TempDir(), "sub")
+	require.NoError(t, os.Mkdir(path, 0o700))
+	require.NoError(t, os.Chmod(path, 0o777)) // includes bits that the usual umask clears
+	if err := os.Chown(path, otherID, otherID); err != nil {
+		t.Logf("only the mode is tested: %v", err)
+	}
+	var before, after unix.Stat_t
+	require.NoError(t, unix.Stat(path, &before))
+
+	var undo undoLog
+	require.NoError(t, undo.remove(path, unix.AT_REMOVEDIR))
+	_, err := undo.revert()
+	require.NoError(t, err)
+
+	require.NoError(t, unix.Stat(path, &after))
+	require.Equal(t, before.Uid, after.Uid)
+	require.Equal(t, before.Gid, after.Gid)
+	require.Equal(t, before.Mode, after.Mode)
+}
+
 func TestKillLosesNothing(t *testing.T) {
 	t.Parallel()
 	d, dir := newDisk(t)

@@ -236,13 +236,27 @@ func (u *undoLog) restoreStep(path string) (undoStep, error) {
 			removedInode: inodeOf(&st),
 		}, nil
 	case unix.S_IFDIR:
-		return undoStep{revert: func() error { return unix.Mkdir(path, st.Mode&0o7777) }}, nil
+		return undoStep{revert: func() error { return restoreDir(path, &st) }}, nil
 	case unix.S_IFLNK:
 		target, err := os.Readlink(path)
 		return undoStep{revert: func() error { return os.Symlink(target, path) }}, err
 	default: // sockets and pipes need not be restored
 		return undoStep{revert: func() error { return nil }}, nil
 	}
+}
+
+// restoreDir recreates an empty directory with the owner and the mode in st. The mode is set
+// separately, because mkdir would apply the umask of this process to it.
+func restoreDir(path string, st *unix.Stat_t) error {
+	if err := unix.Mkdir(path, 0o700); err != nil {
+		return err
+	}
+	if int(st.Uid) != os.Geteuid() {
+		if err := unix.Chown(path, int(st.Uid), int(st.Gid)); err != nil {
+			return err
+		}
+	}
+	return unix.Chmod(path, st.Mode&0o7777)
 }
 
 // restoreFile recreates a file by copying the unlinked original, because Linux cannot relink it.
