@@ -146,3 +146,28 @@ func FuzzRecovery(f *testing.F) {
 		})
 	})
 }
+
+// TestScanCreatesNoFile checks that Scan treats a missing mark as empty instead of creating it.
+func TestScanCreatesNoFile(t *testing.T) {
+	t.Parallel()
+	const records = 10
+	dir := newMemDir()
+	l, _ := open(t, dir)
+	write(l, records)
+	require.NoError(t, l.Close())
+	require.NoError(t, dir.Remove(markName))
+	before, err := dir.List()
+	require.NoError(t, err)
+
+	scanned := 0
+	require.NoError(t, Scan(dir, func(Record) error {
+		scanned++
+		return nil
+	}))
+	require.Equal(t, records, scanned)
+
+	after, err := dir.List()
+	require.NoError(t, err)
+	require.Equal(t, before, after)
+	require.Zero(t, dir.openHandles())
+}

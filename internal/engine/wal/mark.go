@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 )
 
 // markName is the name of the file that holds the mark.
@@ -46,11 +47,14 @@ func decodeMark(content []byte) (latest mark) {
 
 // markWriter writes marks.
 type markWriter struct {
+	// file is nil if the log is only being scanned and has no mark file.
 	file File
+	// last is the latest mark that was read or written.
 	last mark
 }
 
-// openMark opens the mark file in dir and reads the latest mark. The file stays open.
+// openMark opens the mark file in dir, creating it if necessary, and reads the latest mark. The
+// file stays open.
 func openMark(dir Dir) (m markWriter, err error) {
 	if m.file, err = dir.Open(markName); err != nil {
 		return m, err
@@ -62,6 +66,27 @@ func openMark(dir Dir) (m markWriter, err error) {
 	}
 	m.last = decodeMark(content[:n])
 	return m, nil
+}
+
+// openExistingMark is like openMark, but does not create the file. A missing file proves nothing
+// about the synced records, just like an empty one.
+func openExistingMark(dir Dir) (markWriter, error) {
+	names, err := dir.List()
+	if err != nil {
+		return markWriter{}, fmt.Errorf("wal: list files: %w", err)
+	}
+	if !slices.Contains(names, markName) {
+		return markWriter{}, nil
+	}
+	return openMark(dir)
+}
+
+// close closes the file, if there is one, without syncing it.
+func (m *markWriter) close() error {
+	if m.file == nil {
+		return nil
+	}
+	return m.file.Close()
 }
 
 // write records that all records up to synced are durable. It overwrites the older of the two

@@ -36,18 +36,20 @@ type Record struct {
 // complete record. An error from fn stops the recovery and is returned. fn may already have
 // received records when Open fails.
 func Open(dir Dir, opts Options, fn func(Record) error) (*Log, error) {
-	return openWith(dir, opts, (*Log).rewrite, fn)
+	mark, err := openMark(dir)
+	if err != nil {
+		return nil, err
+	}
+	return openWith(dir, opts, mark, (*Log).rewrite, fn)
 }
 
 // openWith is like Open, but uses persist to make the recovered records durable before passing them
-// to fn.
-func openWith(dir Dir, opts Options, persist func(*Log, *slot) error, fn func(Record) error) (*Log, error) {
-	l := &Log{dir: dir, opts: opts, roll: true, next: 1}
+// to fn. It takes ownership of mark, and closes it on failure.
+func openWith(
+	dir Dir, opts Options, mark markWriter, persist func(*Log, *slot) error, fn func(Record) error,
+) (*Log, error) {
+	l := &Log{dir: dir, opts: opts, roll: true, next: 1, mark: mark}
 	l.writeDone.L = &l.mu
-	var err error
-	if l.mark, err = openMark(dir); err != nil {
-		return nil, err
-	}
 	if err := l.recover(persist, fn); err != nil {
 		return nil, errors.Join(err, l.closeFiles())
 	}
@@ -56,7 +58,12 @@ func openWith(dir Dir, opts Options, persist func(*Log, *slot) error, fn func(Re
 
 // Scan calls fn for the records of a closed log, like Open, but does not modify the log.
 func Scan(dir Dir, fn func(Record) error) error {
-	l, err := openWith(dir, Options{}, func(*Log, *slot) error { return nil }, fn)
+	mark, err := openExistingMark(dir)
+	if err != nil {
+		return err
+	}
+	skipPersist := func(*Log, *slot) error { return nil }
+	l, err := openWith(dir, Options{}, mark, skipPersist, fn)
 	if err != nil {
 		return err
 	}

@@ -172,5 +172,5 @@ func (l *Log) closeFiles() (err error) {
 		err = errors.Join(err, s.Close())
 	}
 	l.segs, l.free = nil, nil
-	return errors.Join(err, l.mark.file.Close())
+	return errors.Join(err, l.mark.close())
 }
