@@ -29,15 +29,13 @@ func (c *Remote) poll(p world.Proc) ([]view.Store, error) {
 		regions, err = c.AdminClient(p).Regions()
 	}
 	if err != nil {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		return c.lastViews, err
+		return c.lastPoll(), err
 	}
 	all := xslices.Map(c.cfg.StoreIDs(), func(id world.NodeID) view.Store { return view.Store{ID: id, Up: c.isUp(id)} })
 	cl := kvclient.New(p, c.cfg.PDAddrs(), kvclient.Options{CallTimeout: statusTimeout, OpTimeout: statusTimeout})
 	// Locate the PD leader first, because Status tries each node only once.
 	if _, err := cl.Stores(); err != nil {
-		return nil, err
+		return c.lastPoll(), err
 	}
 	timedOut := map[uint64]bool{}
 	for _, info := range regions {
@@ -69,6 +67,13 @@ func (c *Remote) poll(p world.Proc) ([]view.Store, error) {
 	defer c.mu.Unlock()
 	c.lastViews = all
 	return all, nil
+}
+
+// lastPoll returns the result of the last successful poll, or nil if there has been none.
+func (c *Remote) lastPoll() []view.Store {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lastViews
 }
 
 // checkQuiescent polls the cluster, and returns an error with the reason if it is not quiescent.
