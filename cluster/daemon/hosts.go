@@ -12,13 +12,19 @@ import (
 // allowedHost matches an element of -allowed-hosts.
 var allowedHost = regexp.MustCompile(`^(\*\.)?[\w-]+(\.[\w-]+)*\.?$`)
 
+// CheckAllowedHost returns an error if an element of -allowed-hosts could never match.
+func CheckAllowedHost(name string) error {
+	if !allowedHost.MatchString(name) {
+		return fmt.Errorf("allowed-hosts: %q: want NAME or *.DOMAIN, without a scheme or port", name)
+	}
+	return nil
+}
+
 // checkAllowedHosts returns an error for each element of -allowed-hosts that could never match.
 func (s *Settings) checkAllowedHosts() error {
 	var errs []error
 	for _, name := range s.AllowedHosts {
-		if !allowedHost.MatchString(name) {
-			errs = append(errs, fmt.Errorf("allowed-hosts: %q: want NAME or *.DOMAIN, without a scheme or port", name))
-		}
+		errs = append(errs, CheckAllowedHost(name))
 	}
 	return errors.Join(errs...)
 }

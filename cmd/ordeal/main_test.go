@@ -112,6 +112,7 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 		{"serve gone", []string{"directory gone", "out"}},
 		{"serve a b", []string{"serve takes one argument"}},
 		{"serve -addr=nowhere:1:2 out", []string{"-addr=nowhere:1:2", "127.0.0.1:7474"}},
+		{"serve -allowed-hosts=runs.example:7474 out", []string{"allowed-hosts", "without a scheme or port"}},
 		{"check", []string{"want the files of one history", "missing argument"}},
 		{"check gone.jsonl", []string{"gone.jsonl", "want the files of one history"}},
 		{"check bad", []string{"no history in directory bad", "history.jsonl"}},

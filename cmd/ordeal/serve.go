@@ -8,8 +8,10 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strings"
 	"time"
 
+	"ordeal/cluster/daemon"
 	"ordeal/cmd/internal/serve"
 	"ordeal/harness"
 )
@@ -32,6 +34,8 @@ var serveCommand = command{
   ordeal serve -addr=127.0.0.1:0 nightly/out`,
 	flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
 		addr := fs.String("addr", serveAddr, "`address` to listen on; port 0 picks a free port")
+		allowedHosts := fs.String("allowed-hosts", "", "comma-separated host `names`, as NAME or *.DOMAIN, that "+
+			"requests may use in addition to IP addresses, localhost, the machine's name and the name in -addr")
 		return func(ctx context.Context, args []string) error {
 			dir := "out"
 			if len(args) > 0 {
@@ -40,14 +44,37 @@ var serveCommand = command{
 					return err
 				}
 			}
-			return serveRuns(ctx, dir, *addr)
+			hostNames, err := serveHostNames(*addr, *allowedHosts)
+			if err != nil {
+				return err
+			}
+			return serveRuns(ctx, dir, *addr, hostNames)
 		}
 	},
 }
 
+// serveHostNames returns the names by which requests may address the server, given the values of
+// -addr and -allowed-hosts. Like a node, the server also accepts the name of its machine.
+func serveHostNames(addr, allowedHosts string) ([]string, error) {
+	names := strings.Fields(strings.ReplaceAll(allowedHosts, ",", " "))
+	for _, name := range names {
+		if err := daemon.CheckAllowedHost(name); err != nil {
+			return nil, harness.Usagef("%v", err)
+		}
+	}
+	// A malformed address is reported by the attempt to listen on it.
+	if host, _, err := net.SplitHostPort(addr); err == nil && host != "" {
+		names = append(names, host)
+	}
+	if machine, err := os.Hostname(); err == nil {
+		names = append(names, machine)
+	}
+	return names, nil
+}
+
 // serveRuns serves the runs in dir until ctx ends. It prints the address first, since addr may have
 // port 0.
-func serveRuns(ctx context.Context, dir, addr string) error {
+func serveRuns(ctx context.Context, dir, addr string, hostNames []string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return harness.Usagef("open directory %s: %v; want a directory of runs, such as out", dir, err)
@@ -58,7 +85,7 @@ func serveRuns(ctx context.Context, dir, addr string) error {
 		return harness.Usagef("-addr=%s: %v; want an address and a free port, such as %s", addr, err, serveAddr)
 	}
 	fmt.Printf("serving runs in %s at http://%s\n", dir, l.Addr())
-	server := &http.Server{Handler: serve.Handler(root), ReadHeaderTimeout: readHeaderTimeout}
+	server := &http.Server{Handler: serve.Handler(root, hostNames), ReadHeaderTimeout: readHeaderTimeout}
 	stopped := make(chan struct{})
 	context.AfterFunc(ctx, func() {
 		defer close(stopped)

@@ -17,6 +17,7 @@ import (
 	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
 	"ordeal/harness/results"
+	"ordeal/system/server"
 )
 
 //go:embed update.js
@@ -33,30 +34,34 @@ var contentTypes = map[string]string{
 	harness.CoveragePage: "text/html; charset=utf-8",
 }
 
-// server serves the runs under a directory.
-type server struct{ root *os.Root }
+// runServer serves the runs under a directory.
+type runServer struct{ root *os.Root }
 
 // Handler returns a handler that serves the runs under root until root is closed. It serves the
 // index at /, and the file NAME of the run in DIR at /run/DIR/NAME.
-func Handler(root *os.Root) http.Handler {
-	s := &server{root}
+//
+// A request must address the server by an IP address, a loopback name or one of hostNames.
+// Otherwise any web page could read the runs through DNS rebinding; see [server.RequireHost].
+func Handler(root *os.Root, hostNames []string) http.Handler {
+	s := &runServer{root: root}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", s.serveList)
 	mux.HandleFunc("GET /run/{path...}", s.serveFile)
 	mux.HandleFunc("GET /update.js", func(w http.ResponseWriter, r *http.Request) {
 		http.ServeFileFS(w, r, files, "update.js")
 	})
+	guarded := server.RequireHost(hostNames, mux)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cache-Control", "no-cache")
-		mux.ServeHTTP(w, r)
+		guarded.ServeHTTP(w, r)
 	})
 }
 
 // serveList renders the runs that match the query's filters.
-func (s *server) serveList(w http.ResponseWriter, r *http.Request) {
+func (s *runServer) serveList(w http.ResponseWriter, r *http.Request) {
 	replay := func(dir string) string { return runner.ReplayCommand(path.Join(s.root.Name(), dir)) }
 	p := results.NewPage(s.root.FS(), s.root.Name(), replay)
 	p.Served = true
@@ -70,7 +75,7 @@ func (s *server) serveList(w http.ResponseWriter, r *http.Request) {
 }
 
 // serveFile serves one artifact of a run.
-func (s *server) serveFile(w http.ResponseWriter, r *http.Request) {
+func (s *runServer) serveFile(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("path")
 	kind, allowed := contentTypes[path.Base(name)]
 	if !allowed || !fs.ValidPath(name) {

@@ -46,7 +46,7 @@ func serveRuns(t *testing.T) (server *httptest.Server, dir string) {
 	root, err := os.OpenRoot(dir)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, root.Close()) })
-	server = httptest.NewServer(Handler(root))
+	server = httptest.NewServer(Handler(root, []string{"runs.example"}))
 	t.Cleanup(server.Close)
 	return server, dir
 }
@@ -86,6 +86,27 @@ func TestListIsNewestFirstAndFiltered(t *testing.T) {
 		"option=bug%3Dstale-read": "1 of 3", "q=STALE": "1 of 3", "q=register": "2 of 3", "verdict=FAIL&workload=scan": "0 of 3", "verdict=none": "0 of 3"} {
 		_, body := get(t, s, "/?"+query)
 		require.Contains(t, body, want, query)
+	}
+}
+
+// TestOtherHostsAreRejected checks that neither the index nor an artifact is served under a name
+// that the user has not allowed.
+func TestOtherHostsAreRejected(t *testing.T) {
+	t.Parallel()
+	s, _ := serveRuns(t)
+	for host, want := range map[string]int{
+		"127.0.0.1:7474":     http.StatusOK,
+		"localhost:7474":     http.StatusOK,
+		"runs.example:7474":  http.StatusOK,
+		"other.example:7474": http.StatusForbidden,
+	} {
+		for _, path := range []string{"/", "/run/register-7/report.html"} {
+			req := httptest.NewRequest(http.MethodGet, path, nil)
+			req.Host = host
+			resp := httptest.NewRecorder()
+			s.Config.Handler.ServeHTTP(resp, req)
+			require.Equal(t, want, resp.Code, "%s%s", host, path)
+		}
 	}
 }
 
