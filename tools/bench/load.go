@@ -52,8 +52,14 @@ type load struct {
 	latencies []time.Duration
 }
 
-// client runs one client's loop. Its number determines its keys. Failures are only counted.
+// client runs one client's loop. Its number determines its keys. Failed operations are only
+// counted. It returns an error if the scenario needs transactions and c does not support them.
 func (l *load) client(number int, c conn) error {
+	txnConn, canTransact := c.(transactor)
+	if l.sc.TxnKeys > 0 && !canTransact {
+		return errors.New("this side does not support transactions")
+	}
+
 	rnd := rand.New(rand.NewPCG(uint64(number), 1))
 	value := make([]byte, l.sc.valueSize())
 	took := make([]time.Duration, 0, 1<<12)
@@ -72,7 +78,7 @@ func (l *load) client(number int, c conn) error {
 		case read:
 			err = l.get(c, region, key)
 		case l.sc.TxnKeys > 0:
-			err = c.(transactor).Transact(l.txnKeys(rnd, number), value)
+			err = txnConn.Transact(l.txnKeys(rnd, number), value)
 		default:
 			err = c.Put(region, key, value)
 		}
