@@ -237,6 +237,27 @@ func TestReplay(t *testing.T) {
 	require.Contains(t, text, "replay diverged")
 }
 
+// TestReplayComparesParsedSchedules checks that a replay falls back to the recorded schedule only if
+// the seed generates other faults, and not if a state has merely been renamed.
+func TestReplayComparesParsedSchedules(t *testing.T) {
+	t.Parallel()
+	const warning = "the seed now generates different faults"
+	run := func(state string, args ...string) string {
+		d, out := newDriver(harness.Config{})
+		d.Executor = fakeExecutor(func(_ context.Context, _ harness.Config, s *harness.Summary) error {
+			s.Schedule = "+1s for 1s when " + state + " region(3) within 1s: partition isolate(matched-store)\n"
+			return nil
+		})
+		require.Equal(t, driver.ExitOK, d.Main(args), out.String())
+		return out.String()
+	}
+	out := t.TempDir()
+	run("lease-forbidden", "-out="+out) // the former name of lease-revoked
+	replay := "-replay=" + filepath.Join(out, "register-1")
+	require.NotContains(t, run("lease-revoked", replay), warning)
+	require.Contains(t, run("response-unsynced", replay), warning)
+}
+
 // TestFailureIsReplayedOnce checks that the first failure of a kind is replayed, and that an exact
 // replay leaves no trace.
 func TestFailureIsReplayedOnce(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/report"
 	"ordeal/harness"
+	"ordeal/nemesis"
 )
 
 // replayTries is the default number of attempts to reproduce a failure in real time, where the
@@ -130,7 +131,7 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 		}
 		// A change of the generator must not make old runs unrepeatable, so fall back to the
 		// recorded schedule.
-		if c.Schedule == "" && recorded.Schedule != "" && s.Schedule != recorded.Schedule {
+		if c.Schedule == "" && recorded.Schedule != "" && !sameSchedule(s.Schedule, recorded.Schedule) {
 			d.Console.Line("the seed now generates different faults; replaying the recorded ones")
 			c.Schedule = recorded.Schedule
 			s = nil
@@ -158,6 +159,18 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	s.RunDir = d.ReplayPath // store the shrunk run under the recorded one
 	d.ShrinkAndPrint(ctx, s)
 	return verdict, nil
+}
+
+// sameSchedule reports whether two texts describe the same faults. They may still differ as text,
+// because a stored schedule can refer to a state by its former name. A text that does not parse
+// equals only itself.
+func sameSchedule(a, b string) bool {
+	parsedA, errA := nemesis.ParseSchedule(a)
+	parsedB, errB := nemesis.ParseSchedule(b)
+	if errA != nil || errB != nil {
+		return a == b
+	}
+	return parsedA.String() == parsedB.String()
 }
 
 // printComparison prints the result of a replay and whether it agrees with the recorded run. With
