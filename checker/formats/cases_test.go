@@ -68,16 +68,29 @@ func loadUserCases(t *testing.T) []*userCase {
 func (c *userCase) check(t *testing.T) (verdict, output string) {
 	t.Helper()
 	fs := flag.NewFlagSet("check", flag.ContinueOnError)
-	initial, values, order, fields := fs.String("initial", "", ""), fs.String("values", "auto", ""), fs.String("order", "auto", ""), fs.String("fields", "", "")
-	reads, level := fs.String("reads", "", ""), fs.String("consistency", "", "")
-	ops, separator := fs.String("ops", "", ""), fs.String("separator", "", "")
+	initial := fs.String("initial", "", "")
+	values := fs.String("values", "auto", "")
+	order := fs.String("order", "auto", "")
+	fields := fs.String("fields", "", "")
+	reads := fs.String("reads", "", "")
+	level := fs.String("consistency", "", "")
+	ops := fs.String("ops", "", "")
+	separator := fs.String("separator", "", "")
 	require.NoError(t, fs.Parse(strings.Fields(c.args)))
-	opts := Options{Initial: *initial, Flags: strings.Fields(c.args), Ops: *ops, Separator: *separator, Values: Values(*values), Order: Order(*order), Fields: *fields}
+	opts := Options{
+		Initial:   *initial,
+		Flags:     strings.Fields(c.args),
+		Ops:       *ops,
+		Separator: *separator,
+		Values:    Values(*values),
+		Order:     Order(*order),
+		Fields:    *fields,
+	}
 	as, err := checker.ParseReads(*reads)
 	require.NoError(t, err)
 	var sources []Source
 	for _, name := range c.files {
-		sources = append(sources, Source{name, strings.NewReader(c.texts[name])})
+		sources = append(sources, Source{Name: name, Reader: strings.NewReader(c.texts[name])})
 	}
 	f, err := ReadAll(sources, opts)
 	if err != nil {
@@ -155,8 +168,26 @@ func TestCompressedFilesAndDirectories(t *testing.T) {
 		file    string
 		content []byte
 	}{
-		{"history.txt", text}, {"history.txt.gz", zipped.Bytes()}, {"history.txt.zst", z.EncodeAll(text, nil)}, {"jepsen.log", text},
-		{"client-1/operations.json", []byte(`{"ClientId":0,"Input":{"Op":"get","Key":"x"},"Call":1,"Return":2}` + "\n" + `{"ClientId":0,"Input":{"Op":"get","Key":"x"},"Call":3,"Return":4}`)},
+		{
+			file:    "history.txt",
+			content: text,
+		},
+		{
+			file:    "history.txt.gz",
+			content: zipped.Bytes(),
+		},
+		{
+			file:    "history.txt.zst",
+			content: z.EncodeAll(text, nil),
+		},
+		{
+			file:    "jepsen.log",
+			content: text,
+		},
+		{
+			file:    "client-1/operations.json",
+			content: []byte(`{"ClientId":0,"Input":{"Op":"get","Key":"x"},"Call":1,"Return":2}` + "\n" + `{"ClientId":0,"Input":{"Op":"get","Key":"x"},"Call":3,"Return":4}`),
+		},
 	} {
 		dir := t.TempDir()
 		at := filepath.Join(dir, c.file)

@@ -33,14 +33,17 @@ type client struct {
 // nil.
 func (r *reader) clientOf(process *value, typ string, op *word, line int) *client {
 	name := process.text
-	c := r.clientsByName[clientName{r.file, name}]
+	c := r.clientsByName[clientName{file: r.file, name: name}]
+	// A process without a number whose first line is :info is a nemesis under another name. Process
+	// -1 is the nemesis in jepsen.history.
+	onlyReports := typ == typeInfo && !process.isNumber()
+	notClient := name == "nemesis" || name == "-1" || name == "" || onlyReports
 	switch {
 	case op.f == ignored:
 		r.skip(line, Unchecked{What: "lines of ignored operations", Reason: "ignored as specified by -ops"})
 		return nil
 	case c != nil:
-	case name == "nemesis" || name == "-1" || name == "" || typ == typeInfo && !process.isNumber():
-		// Process -1 is the nemesis in jepsen.history.
+	case notClient:
 		u := Unchecked{What: "lines of process " + process.String(), Reason: "not client operations"}
 		if op.kind != "" && name != "nemesis" {
 			u.Reason = "they look like operations but have no client ID"
@@ -49,7 +52,7 @@ func (r *reader) clientOf(process *value, typ string, op *word, line int) *clien
 		}
 		r.skip(line, u)
 	default:
-		c = &client{clientName: clientName{r.file, strings.Clone(name)}}
+		c = &client{clientName: clientName{file: r.file, name: strings.Clone(name)}}
 		r.clientsByName[c.clientName] = c
 		r.clients = append(r.clients, c)
 	}
@@ -63,10 +66,13 @@ const renamedMax = 20
 // has a name instead of a number, or if a client in an earlier file has the same number.
 func (r *reader) numberClients() {
 	var unnumbered []*client
-	taken, free := map[int]bool{}, 0
+	taken := map[int]bool{}
+	free := 0
 	for _, c := range r.clients {
 		n, err := strconv.Atoi(strings.TrimPrefix(c.name, "c"))
-		if err != nil || taken[n] || n < 0 || n > processMax-len(r.clients) { // such as a thread ID
+		// A number that is too large, such as a thread ID, leaves no room for the unused numbers.
+		inRange := err == nil && n >= 0 && n <= processMax-len(r.clients)
+		if !inRange || taken[n] {
 			unnumbered = append(unnumbered, c)
 			continue
 		}
@@ -74,11 +80,13 @@ func (r *reader) numberClients() {
 		taken[n] = true
 		free = max(free, n+1)
 	}
+
 	var names []string
 	for i, c := range unnumbered {
 		c.number = free + i
 		names = append(names, fmt.Sprintf("c%d is %s%s", c.number, c.name, r.ofFile(c.file)))
 	}
+
 	if more := len(names) - renamedMax; more > 0 {
 		names = slices.Replace(names, renamedMax, len(names), fmt.Sprintf("and %d more", more))
 	}

@@ -7,8 +7,8 @@
 //     parses EDN and JSON.
 //  2. Two tables map names to meanings: fields.go for fields, and verbs.go for operations and
 //     outcomes. The flags -fields and -ops add rows. rows.go applies the tables to a map, which is
-//     an event or a whole operation (records.go). log.go turns each line of a log into such a
-//     map. native.go, etcd.go and sessions.go read the formats with a fixed layout.
+//     an event (row_events.go) or a whole operation (records.go). log.go turns each line of a log
+//     into such a map. native.go, etcd.go and sessions.go read the formats with a fixed layout.
 //  3. order.go pairs the events and orders them by index, else by time, else by line.
 //  4. shape.go splits values into keys and versions, based on the form of the invocations.
 //  5. operations.go, streams.go and transactions.go build the history for a Model or for package

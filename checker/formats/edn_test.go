@@ -22,10 +22,15 @@ import (
 func TestEDNValues(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"nil": "nil", "-12": "-12", "1.5e3": "1.5e3", "true": "true", ":a/b": ":a/b", "sym": "sym", `\c`: `\c`, `\newline`: `\newline`,
-		`"a\n\"\\\u00e9"`: "\"a\\n\\\"\\\\é\"", "(1, 2)": "[1 2]", "#{1}": "[1]", "{:a [1 {:b nil}]}": "{:a [1 {:b nil}]}",
-		"##NaN": "##NaN", `#inst "x"`: `"x"`, "#a #b 3": "3", "#_1 2": "2", "#_ #_ 1 2 3": "3", "; c\n4": "4", "[#_1]": "[]", "\\( ": `\(`,
-		`"\ud83d\ude00"`: `"😀"`, "1N": "1", "+1": "1", "-1N": "-1", "+": "+", "-": "-", "N": "N", "+a": "+a", "1.5M": "1.5M", "9999999999999999999999N": "9999999999999999999999",
+		"nil": "nil", "-12": "-12", "1.5e3": "1.5e3", "true": "true", ":a/b": ":a/b", "sym": "sym", `\c`: `\c`,
+		`\newline`:        `\newline`,
+		`"a\n\"\\\u00e9"`: "\"a\\n\\\"\\\\é\"", "(1, 2)": "[1 2]", "#{1}": "[1]",
+		"{:a [1 {:b nil}]}": "{:a [1 {:b nil}]}",
+		"##NaN":             "##NaN", `#inst "x"`: `"x"`, "#a #b 3": "3", "#_1 2": "2", "#_ #_ 1 2 3": "3",
+		"; c\n4": "4",
+		"[#_1]":  "[]", "\\( ": `\(`,
+		`"\ud83d\ude00"`: `"😀"`, "1N": "1", "+1": "1", "-1N": "-1", "+": "+", "-": "-", "N": "N", "+a": "+a",
+		"1.5M": "1.5M", "9999999999999999999999N": "9999999999999999999999",
 	} {
 		v, closing, err := newEDN(strings.NewReader(text), false).next()
 		require.NoError(t, err, text)
@@ -99,7 +104,8 @@ func genOutputs(t *rapid.T, o *checker.Op, text func(string) string, kinds []che
 	}
 	switch {
 	case o.Kind == checker.Get && slices.Contains(kinds, checker.Increment):
-		if o.Found = rapid.Bool().Draw(t, "found"); o.Found {
+		o.Found = rapid.Bool().Draw(t, "found")
+		if o.Found {
 			o.Read = fmt.Sprint(rapid.IntRange(-1, 3).Draw(t, "count"))
 		}
 	case o.Kind == checker.Get && !slices.Contains(kinds, checker.Put):
@@ -109,7 +115,8 @@ func genOutputs(t *rapid.T, o *checker.Op, text func(string) string, kinds []che
 	case o.Kind == checker.Scan && rapid.Bool().Draw(t, "pair"):
 		o.Pairs = []checker.KV{{Key: "k", Value: text("pair")}}
 	case o.Kind == checker.Get, (o.Kind == checker.CAS || o.Kind == checker.CAD) && !o.Swapped:
-		if o.Found = rapid.Bool().Draw(t, "found"); o.Found {
+		o.Found = rapid.Bool().Draw(t, "found")
+		if o.Found {
 			o.Read = text("read")
 		}
 	}
@@ -129,7 +136,8 @@ func TestEDNRoundTrip(t *testing.T) {
 		again, err := f.history(Registers)
 		require.NoError(t, err, b.String())
 		opts := checker.Options{Repeats: true, KeyTimeout: time.Minute}
-		want, got := checker.Check(h, opts), checker.Check(again, opts)
+		want := checker.Check(h, opts)
+		got := checker.Check(again, opts)
 		require.Equal(t, want.Verdict, got.Verdict, "%s%v\n%v", b.String(), want.Reasons, got.Reasons)
 		require.Equal(t, want.OpsChecked, got.OpsChecked, b.String())
 		require.Equal(t, h.Count(), countOutcomes(again), b.String())
@@ -143,11 +151,13 @@ func TestEDNRoundTrip(t *testing.T) {
 func TestEDNRoundTripOfObjects(t *testing.T) {
 	t.Parallel()
 	for name, kinds := range map[string][]checker.OpKind{
-		"append": {checker.Append, checker.Get}, "set": {checker.Add, checker.Remove, checker.Get}, "counter": {checker.Increment, checker.Get},
+		"append": {checker.Append, checker.Get}, "set": {checker.Add, checker.Remove, checker.Get},
+		"counter": {checker.Increment, checker.Get},
 	} {
 		verdicts := map[checker.Verdict]int{}
 		rapid.Check(t, func(t *rapid.T) {
-			h, m := genHistory(t, kinds), objects.ByName(name)
+			h := genHistory(t, kinds)
+			m := objects.ByName(name)
 			want, err := m.Check(h, "", checker.Options{})
 			require.NoError(t, err)
 			var b, lines bytes.Buffer
@@ -193,7 +203,8 @@ func TestKVAgreesWithPorcupine(t *testing.T) {
 	model := porcupine.Model{
 		Init: func() any { return "" },
 		Step: func(state, in, out any) (bool, any) {
-			switch i := in.(input); i.f {
+			i := in.(input)
+			switch i.f {
 			case "get":
 				return state == out, state
 			case "put":
@@ -215,19 +226,42 @@ func TestKVAgreesWithPorcupine(t *testing.T) {
 			from := int64(rapid.IntRange(0, 9).Draw(t, "from"))*100 + int64(2*i)
 			to := from + int64(rapid.IntRange(0, 6).Draw(t, "takes"))*100 + 1
 			sure := f == "get" || rapid.IntRange(0, 3).Draw(t, "sure") > 0
-			c := &call{word: newWord(f), client: &client{}, key: &value{kind: kindString, text: "k"}, outcome: checker.Ok, invokePos: eventPos{time: from}, returnPos: eventPos{time: to}}
+			c := &call{
+				word:      newWord(f),
+				client:    &client{},
+				key:       &value{kind: kindString, text: "k"},
+				outcome:   checker.Ok,
+				invokePos: eventPos{time: from},
+				returnPos: eventPos{time: to},
+			}
 			c.in = &value{kind: kindString, text: text}
 			c.out = c.in
 			if !sure {
-				c.outcome, to = checker.Unknown, 1<<40+int64(i)
+				c.outcome = checker.Unknown
+				to = 1<<40 + int64(i)
 			}
 			calls = append(calls, c)
-			ops = append(ops, porcupine.Operation{ClientId: i, Input: input{f, text}, Call: from, Output: text, Return: to})
+			ops = append(ops, porcupine.Operation{
+				ClientId: i,
+				Input: input{
+					f:    f,
+					text: text,
+				},
+				Call:   from,
+				Output: text,
+				Return: to,
+			})
 		}
 		want := porcupine.CheckOperations(model, ops)
 		strings, err := ParseModel(kv)
 		require.NoError(t, err)
-		r, err := Check(&File{Options: Options{Format: EDN}, model: strings, calls: calls, names: interner{known: map[string]internedText{}}}, strings, checker.Options{})
+		r, err := Check(&File{
+			Options: Options{Format: EDN},
+			model:   strings,
+			calls:   calls,
+			names:   interner{known: map[string]internedText{}},
+		},
+			strings, checker.Options{})
 		require.NoError(t, err)
 		require.Equal(t, want, r.Verdict != checker.FAIL, "%v", r.Reasons)
 		results[want]++
@@ -239,7 +273,10 @@ func TestKVAgreesWithPorcupine(t *testing.T) {
 // FuzzEDN checks that arbitrary input is either refused or checked without a panic, and that a
 // round trip preserves the verdict.
 func FuzzEDN(f *testing.F) {
-	for _, text := range []string{logOf("3"), ednOf("1"), kvOf("ab"), "[{:process 0 :type :inv", listOf("1 2"), setOf("2"), counterOf("2"), "#{#_#a \\c \"\\u00e9\" ##NaN}"} {
+	for _, text := range []string{
+		logOf("3"), ednOf("1"), kvOf("ab"), "[{:process 0 :type :inv", listOf("1 2"),
+		setOf("2"), counterOf("2"), "#{#_#a \\c \"\\u00e9\" ##NaN}",
+	} {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {

@@ -45,24 +45,29 @@ func (r *reader) addEtcd() *Broken {
 	}
 	r.hasRevisions = true
 	leases := etcdLeases{}
-	// counted is set once any read has returned a version above 1.
-	counted := false
+
 	// A revocation deletes the keys of puts in any file, so the leases are collected first.
 	for _, request := range r.etcd {
 		branch, _ := request.branch()
 		for n := range branch {
-			if put := branch[n].at("Put"); put.at("LeaseID").integer() != 0 {
-				leases[put.at("LeaseID").text] = append(leases[put.at("LeaseID").text], put)
+			put := branch[n].at("Put")
+			if lease := put.at("LeaseID"); lease.integer() != 0 {
+				leases[lease.text] = append(leases[lease.text], put)
 			}
 		}
 	}
+
+	// counted is set once any read has returned a version above 1.
+	counted := false
+	isCounted := func(seen revision.Condition) bool { return seen.Version > 1 }
 	for _, request := range r.etcd {
 		calls, err := request.calls(leases)
 		if err != nil {
 			return &Broken{Line: request.call.line(), Err: err}
 		}
-		if refusal := request.response.at("ClientError").text; len(calls) == 0 {
-			// the rejection itself may have been incorrect
+		if len(calls) == 0 {
+			// A rejection may itself have been incorrect.
+			refusal := request.response.at("ClientError").text
 			r.skip(request.call.line(), Unchecked{
 				What:      cmp.Or(refusal, "requests that touch no key"),
 				Reason:    "they had no effect on keys",
@@ -74,18 +79,29 @@ func (r *reader) addEtcd() *Broken {
 			if orNilValue(c.key).text != orNilValue(calls[0].key).text {
 				r.warn("the operations of a multi-key request are checked separately, except for their common revision")
 			}
-			counted = counted ||
-				slices.ContainsFunc(c.revision.Seen, func(seen revision.Condition) bool { return seen.Version > 1 })
+			counted = counted || slices.ContainsFunc(c.revision.Seen, isCounted)
 		}
 	}
-	// Histories that are built with etcd's test helpers have 1 as a placeholder for every version.
+
+	if !counted && r.declared["Version"] != fieldVersion {
+		r.dropPlaceholderVersions()
+	}
+	return nil
+}
+
+// dropPlaceholderVersions excludes all versions from the check. Histories that are built with
+// etcd's test helpers have 1 as a placeholder for every version.
+func (r *reader) dropPlaceholderVersions() {
 	reason := "it is always 1 and is treated as a placeholder; to check it: " + r.command("-fields=version=Version")
 	for _, c := range r.calls {
-		if !counted && r.declared["Version"] != fieldVersion && c.revision != nil && dropVersions(c.revision.Seen) {
+		if c.revision == nil {
+			continue
+		}
+		dropped := dropVersions(c.revision.Seen)
+		if dropped {
 			r.skip(c.line(), Unchecked{What: `field "Version"`, Reason: reason})
 		}
 	}
-	return nil
 }
 
 // integer returns the value as a number, or 0.
@@ -107,7 +123,10 @@ func etcdValue(v *value) *value {
 
 // isIndeterminate reports whether the outcome of the request is indeterminate.
 func (r *etcdRecord) isIndeterminate() bool {
-	return r.call.returnPos.line == 0 || r.response.at("Error").text != "" || r.response.at("Persisted").text == "true"
+	if r.call.returnPos.line == 0 {
+		return true
+	}
+	return r.response.at("Error").text != "" || r.response.at("Persisted").text == "true"
 }
 
 // branch returns the operations that a transaction executed or may have executed. failed reports
@@ -116,9 +135,12 @@ func (r *etcdRecord) branch() (ops []value, failed bool) {
 	success := r.in.at("Txn", "OperationsOnSuccess").items
 	failure := r.in.at("Txn", "OperationsOnFailure").items
 	if r.isIndeterminate() {
-		reads := func(op value) bool { return op.at("Type").text == "range-operation" }
-		return slices.Concat(success, slices.DeleteFunc(slices.Clone(failure), reads)), false
-	} else if r.response.at("Txn", "Failure").text == "true" {
+		// Either branch may have run, so the writes of both may have taken effect.
+		isRead := func(op value) bool { return op.at("Type").text == "range-operation" }
+		failureWrites := slices.DeleteFunc(slices.Clone(failure), isRead)
+		return slices.Concat(success, failureWrites), false
+	}
+	if r.response.at("Txn", "Failure").text == "true" {
 		return failure, true
 	}
 	return success, false
@@ -133,9 +155,11 @@ func (r *etcdRecord) newCall(op *word, key, in *value) *call {
 	c.outcome = checker.Ok
 	c.revision = &revision.Op{}
 	if r.isIndeterminate() {
-		c.outcome, c.errValue = checker.Unknown, r.response.at("Error")
+		c.outcome = checker.Unknown
+		c.errValue = r.response.at("Error")
 	} else if n := r.response.at("Revision").integer(); n > 0 {
-		c.revision.Revision, c.revision.HasRevision = n, true
+		c.revision.Revision = n
+		c.revision.HasRevision = true
 	}
 	return c
 }
@@ -153,14 +177,17 @@ func (r *etcdRecord) calls(leases etcdLeases) (all []*call, err error) {
 	typ := r.in.at("Type").text
 	refusal := r.response.at("ClientError").text
 	asOf := max(0, r.in.at("Range", "Revision").integer(), r.in.at("Compact", "Revision").integer())
+	// A refusal has no effect, but one that reports a compacted revision can be checked.
+	compacted := asOf != 0 && strings.Contains(refusal, "compacted")
 	switch {
-	case refusal != "" && (asOf == 0 || !strings.Contains(refusal, "compacted")): // it had no effect
+	case refusal != "" && !compacted:
 	case typ == "range" || typ == "compact":
 		c := r.newRevisionCall(checker.Compact, noKey)
 		if typ == "range" {
 			c = r.newReadCall(r.in.at("Range"), r.response.at("Range"))
 		}
-		c.revision.AsOf, c.revision.Compacted = asOf, refusal != ""
+		c.revision.AsOf = asOf
+		c.revision.Compacted = refusal != ""
 		if asOf == 0 && r.response.at("Revision").text == "-1" {
 			c.outcome = checker.Unknown // the read may be stale
 		}
@@ -191,7 +218,9 @@ func (r *etcdRecord) txnCalls() (all []*call, err error) {
 	results := append(r.response.at("Txn", "Results").items, make([]value, len(ops))...)
 	for i := range ops {
 		var c *call
-		switch op, deleted := &ops[i], results[i].at("Deleted").text; op.at("Type").text {
+		op := &ops[i]
+		deleted := results[i].at("Deleted").text
+		switch op.at("Type").text {
 		case "range-operation":
 			c = r.newReadCall(op.at("Range"), &results[i])
 		case "put-operation":
@@ -202,7 +231,8 @@ func (r *etcdRecord) txnCalls() (all []*call, err error) {
 			if deleted == "0" && !r.isIndeterminate() {
 				c.word = readWord // it found the key absent
 			} else if deleted != "" {
-				c.revision.Found, c.revision.Count = true, new(results[i].at("Deleted").integer())
+				c.revision.Found = true
+				c.revision.Count = new(results[i].at("Deleted").integer())
 			}
 		default:
 			return nil, fmt.Errorf("a transaction has the operation %.60s: "+
@@ -210,13 +240,24 @@ func (r *etcdRecord) txnCalls() (all []*call, err error) {
 		}
 		all = append(all, c)
 	}
-	// A condition that held is attached to a write of the same key, if there is one. Any other
-	// condition becomes a Compare operation.
-	var compares []*call
+
+	compares := r.attachConditions(all, failed)
+	all = append(compares, all...)
+	backdateReads(all)
+	return all, nil
+}
+
+// attachConditions attaches each condition that held to a write of the same key in all, if there
+// is one. It returns the other conditions as Compare operations. failed is set if a condition was
+// false.
+func (r *etcdRecord) attachConditions(all []*call, failed bool) (compares []*call) {
+	// If the outcome is indeterminate, all ends with writes of the failure branch.
+	successOps := len(r.in.at("Txn", "OperationsOnSuccess").items)
 	for _, condition := range r.in.at("Txn", "Conditions").items {
 		c := r.newRevisionCall(checker.Compare, condition.at("Key"))
 		o := c.revision
-		o.Key, o.Swapped = c.key.bytes(), !failed
+		o.Key = c.key.bytes()
+		o.Swapped = !failed
 		o.If = &revision.Condition{
 			Modified: condition.at("ExpectedRevision").integer(),
 			Version:  condition.at("ExpectedVersion").integer(),
@@ -229,31 +270,38 @@ func (r *etcdRecord) txnCalls() (all []*call, err error) {
 			first := compares[0].revision
 			first.Several = append(first.Several, *o)
 			if first.If != nil {
-				first.Several, first.If = append(first.Several, *first), nil
+				first.Several = append(first.Several, *first)
+				first.If = nil
 			}
-		case failed || n < 0 || n >= len(r.in.at("Txn", "OperationsOnSuccess").items):
+		case failed || n < 0 || n >= successOps:
 			compares = append(compares, c)
 		case *o.If == revision.Condition{} && all[n].f == "write": // the key must be absent
-			all[n].word, all[n].in = casWord, pairOf(nilValue, all[n].in)
+			all[n].word = casWord
+			all[n].in = pairOf(nilValue, all[n].in)
 			fallthrough
 		default:
 			all[n].revision.If = o.If
 		}
 	}
-	// If the transaction reads a key and later writes it, the read observes the revision that
-	// precedes the revision in the response.
-	all = append(compares, all...)
+	return compares
+}
+
+// backdateReads corrects the revision of each call of a transaction that precedes a write of its
+// key. Such a call observes the revision before the one in the response.
+func backdateReads(all []*call) {
 	for i, c := range all {
 		changes := func(w *call) bool {
 			return w.kind.Writes() && (c.f == scanCall || c.revision.Several != nil || w.key.text == c.key.text)
 		}
 		if n := slices.IndexFunc(all[i:], changes); n > 0 {
+			// Deleting an absent key creates no revision, and after an earlier write the call
+			// observes a state that has none.
 			creates := all[i+n].f != "delete" || all[i+n].revision.Found
+			followsWrite := slices.ContainsFunc(all[:i], changes)
 			c.revision.Revision--
-			c.revision.HasRevision = c.revision.HasRevision && creates && !slices.ContainsFunc(all[:i], changes)
+			c.revision.HasRevision = c.revision.HasRevision && creates && !followsWrite
 		}
 	}
-	return all, nil
 }
 
 // newReadCall returns a read of one key or of a range, given the request and its result.
@@ -267,11 +315,13 @@ func (r *etcdRecord) newReadCall(request, result *value) *call {
 		})
 		pairs = append(pairs, *pairOf(kv.at("Key"), etcdValue(kv.at("Value"))))
 	}
+
 	c.revision.KeysOnly = request.at("KeysOnly").text == "true"
 	if result.at("Count").text != "" {
 		c.revision.Count = new(result.at("Count").integer())
 	}
-	start, end := request.at("Start"), request.at("End")
+	start := request.at("Start")
+	end := request.at("End")
 	if end.text == "" {
 		c.key = start
 		if len(pairs) > 0 {
@@ -279,9 +329,10 @@ func (r *etcdRecord) newReadCall(request, result *value) *call {
 		}
 		return c
 	}
+
 	limit := value{kind: kindAtom, text: cmp.Or(request.at("Limit").text, "0")}
 	c.word = scanWord
-	if end.text == "\x00" {
+	if end.text == "\x00" { // etcd's notation for a range without an upper bound
 		end = noKey
 	}
 	c.in = mapOf(stringOf("start"), *start, stringOf("end"), *end, stringOf("limit"), limit)

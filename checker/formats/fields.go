@@ -82,6 +82,9 @@ const (
 	fieldCount
 )
 
+// isRevision reports whether f is one of the fields for revisions and versions.
+func (f field) isRevision() bool { return fieldRevision <= f && f <= fieldIfVersion }
+
 // fieldRow is a row of fieldTable.
 type fieldRow struct {
 	// name is the meaning as spelled in -fields.
@@ -143,9 +146,12 @@ var fieldTable = [fieldCount]fieldRow{
 		opKinds: revisionKinds,
 	},
 	fieldVersion: {name: "version", aliases: "ver", opKinds: revisionKinds},
-	fieldAsOf: {name: "asof", aliases: "asofrevision atrevision atrev readrevision requestedrevision compactrevision " +
-		"ifrevision ifrev ifmodrevision expectrevision expectedrevision expectedrev expectedmodrevision",
-		opKinds: revisionKinds},
+	fieldAsOf: {
+		name: "asof",
+		aliases: "asofrevision atrevision atrev readrevision requestedrevision compactrevision " +
+			"ifrevision ifrev ifmodrevision expectrevision expectedrevision expectedrev expectedmodrevision",
+		opKinds: revisionKinds,
+	},
 	fieldIfVersion: {name: "ifversion", aliases: "expectversion expectedversion atversion", opKinds: revisionKinds},
 	fieldOutcome:   {name: "outcome", aliases: "type status event phase state"},
 	fieldOk:        {name: "ok", aliases: "swapped success succeeded"},
@@ -183,6 +189,7 @@ type fieldName struct {
 	field
 	// unit is the unit of a time in nanoseconds, or 0 if the name does not specify one.
 	unit int64
+	// name is the name in the file, without a leading colon.
 	name string
 }
 
@@ -198,7 +205,8 @@ func fieldOf(name string) fieldName {
 	}
 	for _, u := range timeSuffixes {
 		if short, has := strings.CutSuffix(name, u.end); has && short != "" {
-			switch f := fieldOf(short); f.field {
+			f := fieldOf(short)
+			switch f.field {
 			case fieldTime, fieldCall, fieldReturn, fieldExpiry, fieldIgnored:
 				return fieldName{field: f.field, unit: max(f.unit, u.unit)}
 			}
@@ -226,22 +234,24 @@ func parseFields(text string) (map[string]field, error) {
 // unscopedNames lists the aliases that do not show whether they count per key or across keys.
 var unscopedNames = []string{"revision", "rev", "version", "ver"}
 
-// lookupField returns the meaning of a field, taking -fields into account.
+// lookupField returns the meaning of a field, taking -fields into account. The first occurrence of
+// a revision field also sets r.hasRevisions and, if its scope is unclear, r.revisionField.
 func (r *reader) lookupField(key *value) *fieldName {
-	as := r.fieldCache[key.text]
-	if as == nil {
-		name := strings.Clone(strings.TrimPrefix(key.text, ":"))
-		found := fieldOf(name)
-		found.name = name
-		found.field = cmp.Or(r.declared[name], found.field)
-		as = &found
-		r.fieldCache[strings.Clone(key.text)] = as
-		r.hasRevisions = r.hasRevisions || fieldRevision <= as.field && as.field <= fieldIfVersion
-		if r.declared[name] == fieldUnknown && slices.Contains(unscopedNames, plainWord(key)) {
-			r.revisionField = name
-		}
+	if cached := r.fieldCache[key.text]; cached != nil {
+		return cached
 	}
-	return as
+
+	name := strings.Clone(strings.TrimPrefix(key.text, ":"))
+	found := fieldOf(name)
+	found.name = name
+	found.field = cmp.Or(r.declared[name], found.field)
+	r.fieldCache[strings.Clone(key.text)] = &found
+
+	r.hasRevisions = r.hasRevisions || found.isRevision()
+	if r.declared[name] == fieldUnknown && slices.Contains(unscopedNames, plainWord(key)) {
+		r.revisionField = name
+	}
+	return &found
 }
 
 // fieldNames lists the meanings that -fields takes.

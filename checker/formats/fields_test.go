@@ -18,28 +18,43 @@ import (
 	"ordeal/world"
 )
 
-var mutatedHistories = flag.Int("misread", testutil.Size(500, 20_000), "number of valid histories to check with renamed, dropped and added fields")
+var mutatedHistories = flag.Int("misread", testutil.Size(500, 20_000),
+	"number of valid histories to check with renamed, dropped and added fields")
 
 // validHistory returns a linearizable history of a few registers, in which each operation takes
 // effect at its invocation.
 func validHistory(r *rand.Rand) *checker.History {
-	h, held := &checker.History{}, map[string]string{}
+	h := &checker.History{}
+	held := map[string]string{}
 	for i := range 4 + r.IntN(12) {
 		at := world.Time(100 * (i + 1))
-		o := checker.Op{ID: i + 1, Client: r.IntN(3), Key: string(rune('a' + r.IntN(3))), Invoke: at, Return: at + 50, Outcome: checker.Ok}
+		o := checker.Op{
+			ID:      i + 1,
+			Client:  r.IntN(3),
+			Key:     string(rune('a' + r.IntN(3))),
+			Invoke:  at,
+			Return:  at + 50,
+			Outcome: checker.Ok,
+		}
 		now, some := held[o.Key]
 		switch r.IntN(6) {
 		case 0, 1:
-			o.Kind, o.Value = checker.Put, fmt.Sprint("v", i)
+			o.Kind = checker.Put
+			o.Value = fmt.Sprint("v", i)
 			held[o.Key] = o.Value
 		case 2:
-			o.Kind, o.Value, o.Expect = checker.CAS, fmt.Sprint("v", i), &now
+			o.Kind = checker.CAS
+			o.Value = fmt.Sprint("v", i)
+			o.Expect = &now
 			if !some {
 				o.Expect = nil
 			}
-			o.Swapped, held[o.Key] = true, o.Value
+			o.Swapped = true
+			held[o.Key] = o.Value
 		default:
-			o.Kind, o.Found, o.Read = checker.Get, some, now
+			o.Kind = checker.Get
+			o.Found = some
+			o.Read = now
 		}
 		h.Ops = append(h.Ops, o)
 	}
@@ -56,7 +71,7 @@ func (l *jsonLine) add(name string, v any) {
 	*l = append(*l, struct {
 		name string
 		v    any
-	}{name, v})
+	}{name: name, v: v})
 }
 
 func (l jsonLine) String() string {
@@ -77,7 +92,8 @@ var layouts = []func(h *checker.History) []jsonLine{
 				l := jsonLine{}
 				l.add("process", o.Client)
 				l.add("type", typ)
-				l.add("f", map[checker.OpKind]string{checker.Get: "read", checker.Put: "write", checker.CAS: "cas"}[o.Kind])
+				l.add("f",
+					map[checker.OpKind]string{checker.Get: "read", checker.Put: "write", checker.CAS: "cas"}[o.Kind])
 				l.add("key", o.Key)
 				switch {
 				case o.Kind == checker.CAS:
@@ -97,7 +113,8 @@ var layouts = []func(h *checker.History) []jsonLine{
 	},
 	func(h *checker.History) (all []jsonLine) { // whole operations
 		for i := range h.Ops {
-			o, l := &h.Ops[i], jsonLine{}
+			o := &h.Ops[i]
+			l := jsonLine{}
 			l.add("client", o.Client)
 			l.add("op", o.Kind)
 			l.add("key", o.Key)
@@ -123,7 +140,8 @@ var layouts = []func(h *checker.History) []jsonLine{
 		var b bytes.Buffer
 		_ = checker.WriteJSONL(&b, h) // writing to a buffer cannot fail
 		for text := range strings.Lines(b.String()) {
-			dec, l := json.NewDecoder(strings.NewReader(text)), jsonLine{}
+			dec := json.NewDecoder(strings.NewReader(text))
+			l := jsonLine{}
 			_, _ = dec.Token()
 			for dec.More() {
 				name, _ := dec.Token()
@@ -139,7 +157,10 @@ var layouts = []func(h *checker.History) []jsonLine{
 
 // unknownNames are nonstandard field names. Added fields use only the first addedNames entries,
 // which have no meaning in fieldTable.
-var unknownNames = []string{"account", "object_id", "what", "x", "extra", "who", "tx", "mode", "shard", "flag", "result", "state", "seen", "ts", "got", "v"}
+var unknownNames = []string{
+	"account", "object_id", "what", "x", "extra", "who", "tx", "mode", "shard", "flag",
+	"result", "state", "seen", "ts", "got", "v",
+}
 
 const addedNames = 10
 
@@ -150,8 +171,10 @@ const addedNames = 10
 // It also returns the entries of -fields that describe the changes correctly.
 func mutateFields(r *rand.Rand, all []jsonLine, ours bool) (what string, correctFlags []string) {
 	l := all[r.IntN(len(all))]
-	name, other := l[r.IntN(len(l))].name, unknownNames[r.IntN(len(unknownNames))]
-	one, act := r.IntN(len(all)), []string{"rename", "drop", "drop one", "rename"}[r.IntN(4)]
+	name := l[r.IntN(len(l))].name
+	other := unknownNames[r.IntN(len(unknownNames))]
+	one := r.IntN(len(all))
+	act := []string{"rename", "drop", "drop one", "rename"}[r.IntN(4)]
 	if ours || name == "key" && act == "drop" {
 		act = "rename"
 	}

@@ -35,7 +35,7 @@ func ReadFiles(names []string, stdin io.Reader, opts Options) (*File, error) {
 	var sources []Source
 	for _, name := range names {
 		if name == "-" {
-			sources = append(sources, Source{stdinName, stdin})
+			sources = append(sources, Source{Name: stdinName, Reader: stdin})
 			continue
 		}
 		found, err := findHistoryFiles(name)
@@ -49,7 +49,7 @@ func ReadFiles(names []string, stdin io.Reader, opts Options) (*File, error) {
 				return nil, err
 			}
 			defer file.Close() //nolint:revive // the files stay open until all have been read
-			sources = append(sources, Source{path, file})
+			sources = append(sources, Source{Name: path, Reader: file})
 		}
 	}
 	return ReadAll(sources, opts)
@@ -64,8 +64,9 @@ func findHistoryFiles(name string) ([]string, error) {
 		for _, suffix := range []string{"", ".gz", ".zst"} {
 			found, _ := fs.Glob(os.DirFS(name), pattern+suffix) // the patterns are valid
 			found = xslices.Map(found, func(path string) string { return filepath.Join(name, path) })
+			// Shorter names come first, so that client-9 precedes client-10.
 			slices.SortStableFunc(found, func(a, b string) int { return len(a) - len(b) })
-			if found != nil { // client-9 before client-10
+			if found != nil {
 				return found, nil
 			}
 		}
@@ -84,21 +85,27 @@ const (
 	quotedBytesMax = 40
 )
 
+// The magic numbers of gzip (RFC 1952) and Zstandard (RFC 8878).
+var (
+	gzipMagic = []byte{0x1f, 0x8b}
+	zstdMagic = []byte{0x28, 0xb5, 0x2f, 0xfd}
+)
+
 // openAndDetect decompresses the input if it is compressed, and skips a byte order mark. If format
 // is Auto, it detects the format by matching the start of the input against the known signatures.
 func openAndDetect(r io.Reader, format Format) (*bufio.Reader, Format, error) {
 	buf := bufio.NewReaderSize(r, peekBytes)
-	head, err := buf.Peek(4)
+	head, err := buf.Peek(len(zstdMagic))
 	r = buf
-	// The magic numbers are those of gzip (RFC 1952) and Zstandard (RFC 8878).
 	switch {
-	case bytes.HasPrefix(head, []byte{0x1f, 0x8b}):
+	case bytes.HasPrefix(head, gzipMagic):
 		r, err = gzip.NewReader(buf)
-	case bytes.HasPrefix(head, []byte{0x28, 0xb5, 0x2f, 0xfd}):
+	case bytes.HasPrefix(head, zstdMagic):
 		r, err = zstd.NewReader(buf, zstd.WithDecoderConcurrency(1))
 	case errors.Is(err, io.EOF):
 		err = nil
 	}
+
 	if err != nil {
 		return nil, format, err
 	}
@@ -109,7 +116,9 @@ func openAndDetect(r io.Reader, format Format) (*bufio.Reader, Format, error) {
 	if format != Auto && format != "" {
 		return buf, format, nil
 	}
-	if head, err = buf.Peek(peekBytes); errors.Is(err, io.EOF) {
+
+	head, err = buf.Peek(peekBytes)
+	if errors.Is(err, io.EOF) {
 		err = nil
 	}
 	at := slices.IndexFunc(signatures, func(s signature) bool {
@@ -129,8 +138,11 @@ var signatures = []signature{
 	// PolySI's lines, such as r(1,2,0,7).
 	{pattern: regexp.MustCompile(`^[rw]\((-?\d+,){3}-?\d+\)`), format: Sessions},
 	// dbcop's JSON.
-	{pattern: regexp.MustCompile(`^\{\s*"(params|info)"\s*:(?s:.*)"data"\s*:\s*\[|` +
-		`^\{\s*"data"\s*:\s*\[\s*\[(?s:.*)"events"`), format: Sessions},
+	{
+		pattern: regexp.MustCompile(`^\{\s*"(params|info)"\s*:(?s:.*)"data"\s*:\s*\[|` +
+			`^\{\s*"data"\s*:\s*\[\s*\[(?s:.*)"events"`),
+		format: Sessions,
+	},
 	// A JSON object with both "kind" and "invoke_ns".
 	{
 		pattern: regexp.MustCompile(`^\[?\s*\{[^}]*("kind"\s*:[^}]*"invoke_ns"|"invoke_ns"\s*:[^}]*"kind")\s*:`),

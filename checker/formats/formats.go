@@ -157,7 +157,7 @@ type Source struct {
 
 // Read reads a history from a single input, with default options. See ReadAll.
 func Read(r io.Reader, format Format) (*File, error) {
-	return ReadAll([]Source{{"the file", r}}, Options{Format: format})
+	return ReadAll([]Source{{Name: "the file", Reader: r}}, Options{Format: format})
 }
 
 // reader reads the files of one history.
@@ -180,6 +180,7 @@ type reader struct {
 	hasUnknownOps bool
 	// row is the current map.
 	row row
+	// scalarCache clones the values that outlive the current map.
 	scalarCache
 	// etcd holds the requests of all files, since one client may depend on another's writes.
 	etcd []*etcdRecord
@@ -197,9 +198,14 @@ type reader struct {
 func ReadAll(sources []Source, opts Options) (*File, error) {
 	fields, invalidFields := parseFields(opts.Fields)
 	words, invalidOps := parseOps(opts.Ops)
-	err := cmp.Or(oneOf("format", opts.Format, Auto, JSONL, EDN, JSON, Records, Log, Sessions),
+	err := cmp.Or(
+		oneOf("format", opts.Format, Auto, JSONL, EDN, JSON, Records, Log, Sessions),
 		oneOf("order", opts.Order, ByAny, ByIndex, ByTime, ByLine),
-		oneOf("values", opts.Values, AnyValues, Plain, Keyed, Versioned, KeyedVersioned), invalidFields, invalidOps)
+		oneOf("values", opts.Values, AnyValues, Plain, Keyed, Versioned, KeyedVersioned),
+		invalidFields,
+		invalidOps,
+	)
+
 	if err != nil {
 		return nil, err
 	}
@@ -210,12 +216,14 @@ func ReadAll(sources []Source, opts Options) (*File, error) {
 		names:    interner{known: map[string]internedText{}},
 		prefixes: prefixes{},
 	}
+
 	r := &reader{
 		File:          f,
 		fieldCache:    map[string]*fieldName{},
 		wordCache:     map[string]*word{},
 		clientsByName: map[clientName]*client{},
 	}
+
 	f.files = xslices.Map(sources, func(s Source) string { return s.Name })
 	for ; int(r.file) < len(sources) && f.Broken == nil; r.file++ {
 		if err := r.read(sources[r.file], opts.Format); err != nil {
@@ -242,19 +250,22 @@ func (r *reader) read(s Source, requested Format) error {
 		return err
 	}
 	// The fast reader of Ordeal's own format supports neither renaming nor merging.
-	renames := slices.ContainsFunc(slices.Sorted(maps.Values(r.declared)), func(means field) bool {
+	renames := r.Ops != "" || slices.ContainsFunc(slices.Sorted(maps.Values(r.declared)), func(means field) bool {
 		return means != fieldIgnored
 	})
-	if format == Records || format == JSONL && (renames || r.Ops != "" || len(r.files) > 1) {
+	needsTables := format == JSONL && (renames || len(r.files) > 1)
+	if format == Records || needsTables {
 		format = JSON // each line shows whether it is an event or a whole operation
 	}
 	if format != r.Format && r.events+len(r.etcd) > 0 {
 		return fmt.Errorf("format is %s, but %s has format %s: all files must have the same format",
 			format, r.files[0], r.Format)
 	}
+
 	r.Format = format
 	head, _ := buf.Peek(quotedBytesMax)
-	begin, before := string(head), r.events
+	begin := string(head)
+	before := r.events
 	switch {
 	case format == JSONL:
 		r.opFields = nativeFields(&r.op)
@@ -280,10 +291,13 @@ func (r *reader) read(s Source, requested Format) error {
 // finish pairs and orders the operations after all input has been read.
 func (r *reader) finish() error {
 	if r.Format == JSONL {
-		r.ops, r.rows = r.packed.Packed(), r.count
+		r.ops = r.packed.Packed()
+		r.rows = r.count
 		return nil
 	}
-	r.Broken = cmp.Or(r.Broken, r.addEtcd())
+
+	broken := r.addEtcd()
+	r.Broken = cmp.Or(r.Broken, broken)
 	if err := r.orderCalls(); err != nil {
 		return err
 	}
@@ -291,6 +305,7 @@ func (r *reader) finish() error {
 	if r.wholeOps && r.Format == JSON {
 		r.Format = Records
 	}
+
 	r.numberClients()
 	r.names.detached = true
 	if r.hasRevisions {

@@ -86,19 +86,31 @@ func TestForeignHistories(t *testing.T) {
 		want       checker.Verdict
 		ops        int
 	}{
-		{"log", logOf("3"), Log, checker.OK, 6},
-		{"log, indeterminate cas took effect", logOf("4"), Log, checker.OK, 6},
-		{"log, failed cas has no effect", logOf("1"), Log, checker.FAIL, 6},
-		{"log, lost write", logOf("nil"), Log, checker.FAIL, 6},
-		{"history.txt", lines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :read nil", "0 :ok :read 1"), Log, checker.OK, 2},
-		{"history.txt, no reads", lines("0 :invoke :write 1", "0 :ok :write 1"), Log, checker.INCONCLUSIVE, 1},
-		{"edn", ednOf("1"), EDN, checker.OK, 3},
-		{"edn, the value of another key", ednOf("2"), EDN, checker.FAIL, 3},
-		{"edn, absent", ednOf("nil"), EDN, checker.FAIL, 3},
-		{"kv", kvOf("ab"), EDN, checker.OK, 4},
-		{"kv, the other order", kvOf("ba"), EDN, checker.OK, 4},
-		{"kv, a lost append", kvOf("b"), EDN, checker.FAIL, 4},
-		{"kv, appended twice", kvOf("abb"), EDN, checker.FAIL, 4},
+		{name: "log", text: logOf("3"), format: Log, want: checker.OK, ops: 6},
+		{name: "log, indeterminate cas took effect", text: logOf("4"), format: Log, want: checker.OK, ops: 6},
+		{name: "log, failed cas has no effect", text: logOf("1"), format: Log, want: checker.FAIL, ops: 6},
+		{name: "log, lost write", text: logOf("nil"), format: Log, want: checker.FAIL, ops: 6},
+		{
+			name:   "history.txt",
+			text:   lines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :read nil", "0 :ok :read 1"),
+			format: Log,
+			want:   checker.OK,
+			ops:    2,
+		},
+		{
+			name:   "history.txt, no reads",
+			text:   lines("0 :invoke :write 1", "0 :ok :write 1"),
+			format: Log,
+			want:   checker.INCONCLUSIVE,
+			ops:    1,
+		},
+		{name: "edn", text: ednOf("1"), format: EDN, want: checker.OK, ops: 3},
+		{name: "edn, the value of another key", text: ednOf("2"), format: EDN, want: checker.FAIL, ops: 3},
+		{name: "edn, absent", text: ednOf("nil"), format: EDN, want: checker.FAIL, ops: 3},
+		{name: "kv", text: kvOf("ab"), format: EDN, want: checker.OK, ops: 4},
+		{name: "kv, the other order", text: kvOf("ba"), format: EDN, want: checker.OK, ops: 4},
+		{name: "kv, a lost append", text: kvOf("b"), format: EDN, want: checker.FAIL, ops: 4},
+		{name: "kv, appended twice", text: kvOf("abb"), format: EDN, want: checker.FAIL, ops: 4},
 	} {
 		f, r := checkText(t, c.text)
 		require.Equal(t, c.format, f.Format, c.name)
@@ -126,43 +138,88 @@ func TestMalformedFiles(t *testing.T) {
 		cut  bool
 		what string
 	}{
-		{good + "{:process 0 :type :inv", 3, true, "truncated"},
-		{good + "{:process 0 :value \"a", 3, true, "truncated"},
-		{good + "#tag", 3, true, "truncated"},
-		{"[" + good, 2, true, "not closed"},
-		{good + "{:process 0 :type :inv\n\n", 3, true, "truncated"},
-		{good + "{:process 0 :type :invoke :f (\n" + good + good, 3, false, "truncated"},
-		{good + "\n}", 4, false, `unmatched '}'`},
-		{"[" + good + "}", 3, false, `unmatched '}'`},
-		{"[" + good + "] 1", 3, false, "after the list"},
-		{good + "{:process (0]}", 3, false, `unexpected ']': want ')'`},
-		{good + "{:process}", 3, false, "key :process has no value"},
-		{good + "[" + strings.Repeat("[", ednDepthMax), 3, false, "nested more than 64"},
-		{good + `{:process "\q"}`, 3, false, `invalid escape \q`},
-		{good + `{:process "\u12g4"}`, 3, false, `\u12g4`},
-		{good + `{:process "\ud83d!"}`, 3, false, `invalid escape \ud83d`},
-		{good + `{:process "\ud83d\u0020"}`, 3, false, `invalid escape`},
-		{good + "\x00", 3, false, "invalid EDN token"},
-		{good + "7", 3, false, "want a map, got 7"},
-		{good + "{:type :ok}", 3, false, "missing :process"},
-		{good + "{:process 2147483648 :type :ok}", 3, false, "missing operation name"},
-		{good + "{:process 0 :type :did}", 3, false, "unknown :type :did: want :invoke"},
-		{good + "{:process 0 :type :ok :f [1]}", 3, false, "missing operation name"},
-		{good + "{:process 0 :type :ok :f :read}", 3, false, "completion without an invocation"},
-		{good + "{:process 0 :type :ok :f :read :time :now}", 3, false, "invalid :time :now: want non-negative nanoseconds"},
-		{good + "{:process 0 :type :ok :f :read :time 9223372036854775807}", 3, false, "time is out of range"},
-		{good + "{:process 1 :type :invoke :f :read}\n{:process 1 :type :invoke :f :cas :value [1 2]}\n{:process 1 :type :ok :f :write}", 5, false, "the :cas invoked in line 4"},
-		{good + "{:process 1 :type :invoke :f :read}\n{:process 1 :type :ok :f :write}", 4, false, "the :read invoked in line 3"},
-		{strings.ReplaceAll(good, ":f", ":key 1 :f") + "{:process 1 :type :invoke :f :read :key 1}\n{:process 1 :type :ok :f :read :key 2}", 4, false, "on key 2"},
-		{good + "{:process 1 :type :invoke :f :txn :value [[:r 1 nil]]}\n{:process 1 :type :ok :f :txn :value [[:r 2 nil]]}", 4, false, "does not match the micro-operation invoked"},
-		{"1 :invoke :write 1\n1 :ok :write 1\n1 :inv", 3, true, "missing newline"},
-		{"1 :invoke :write 1\n1 :ok :write 1\n1 :invoke :write 12", 3, true, "missing newline"},
-		{"1 :invoke :write 1\n1 :ok :write 1\n1 :invoke\n", 3, false, "missing function or value"},
-		{"1 :invoke :write 1\n1 :ok :write 1\n1 :invoke 5 6\n", 3, false, "(function 5)"},
-		{"1 :invoke :write 1\n1 :ok :write 1\n1 :invoke :write [\n", 3, false, "truncated"},
-		{op + op[:20], 2, true, "truncated"},
-		{op + op[:20] + "\n" + op, 2, false, "truncated"},
-		{op + `{"kind":"fly"}` + "\n", 2, false, "unknown kind"},
+		{text: good + "{:process 0 :type :inv", line: 3, cut: true, what: "truncated"},
+		{text: good + "{:process 0 :value \"a", line: 3, cut: true, what: "truncated"},
+		{text: good + "#tag", line: 3, cut: true, what: "truncated"},
+		{text: "[" + good, line: 2, cut: true, what: "not closed"},
+		{text: good + "{:process 0 :type :inv\n\n", line: 3, cut: true, what: "truncated"},
+		{text: good + "{:process 0 :type :invoke :f (\n" + good + good, line: 3, cut: false, what: "truncated"},
+		{text: good + "\n}", line: 4, cut: false, what: `unmatched '}'`},
+		{text: "[" + good + "}", line: 3, cut: false, what: `unmatched '}'`},
+		{text: "[" + good + "] 1", line: 3, cut: false, what: "after the list"},
+		{text: good + "{:process (0]}", line: 3, cut: false, what: `unexpected ']': want ')'`},
+		{text: good + "{:process}", line: 3, cut: false, what: "key :process has no value"},
+		{text: good + "[" + strings.Repeat("[", ednDepthMax), line: 3, cut: false, what: "nested more than 64"},
+		{text: good + `{:process "\q"}`, line: 3, cut: false, what: `invalid escape \q`},
+		{text: good + `{:process "\u12g4"}`, line: 3, cut: false, what: `\u12g4`},
+		{text: good + `{:process "\ud83d!"}`, line: 3, cut: false, what: `invalid escape \ud83d`},
+		{text: good + `{:process "\ud83d\u0020"}`, line: 3, cut: false, what: `invalid escape`},
+		{text: good + "\x00", line: 3, cut: false, what: "invalid EDN token"},
+		{text: good + "7", line: 3, cut: false, what: "want a map, got 7"},
+		{text: good + "{:type :ok}", line: 3, cut: false, what: "missing :process"},
+		{text: good + "{:process 2147483648 :type :ok}", line: 3, cut: false, what: "missing operation name"},
+		{text: good + "{:process 0 :type :did}", line: 3, cut: false, what: "unknown :type :did: want :invoke"},
+		{text: good + "{:process 0 :type :ok :f [1]}", line: 3, cut: false, what: "missing operation name"},
+		{
+			text: good + "{:process 0 :type :ok :f :read}",
+			line: 3,
+			cut:  false,
+			what: "completion without an invocation",
+		},
+		{
+			text: good + "{:process 0 :type :ok :f :read :time :now}",
+			line: 3,
+			cut:  false,
+			what: "invalid :time :now: want non-negative nanoseconds",
+		},
+		{
+			text: good + "{:process 0 :type :ok :f :read :time 9223372036854775807}",
+			line: 3,
+			cut:  false,
+			what: "time is out of range",
+		},
+		{
+			text: good + "{:process 1 :type :invoke :f :read}\n{:process 1 :type :invoke :f :cas :value [1 2]}\n{:process 1 :type :ok :f :write}",
+			line: 5,
+			cut:  false,
+			what: "the :cas invoked in line 4",
+		},
+		{
+			text: good + "{:process 1 :type :invoke :f :read}\n{:process 1 :type :ok :f :write}",
+			line: 4,
+			cut:  false,
+			what: "the :read invoked in line 3",
+		},
+		{
+			text: strings.ReplaceAll(good, ":f", ":key 1 :f") + "{:process 1 :type :invoke :f :read :key 1}\n{:process 1 :type :ok :f :read :key 2}",
+			line: 4,
+			cut:  false,
+			what: "on key 2",
+		},
+		{
+			text: good + "{:process 1 :type :invoke :f :txn :value [[:r 1 nil]]}\n{:process 1 :type :ok :f :txn :value [[:r 2 nil]]}",
+			line: 4,
+			cut:  false,
+			what: "does not match the micro-operation invoked",
+		},
+		{text: "1 :invoke :write 1\n1 :ok :write 1\n1 :inv", line: 3, cut: true, what: "missing newline"},
+		{
+			text: "1 :invoke :write 1\n1 :ok :write 1\n1 :invoke :write 12",
+			line: 3,
+			cut:  true,
+			what: "missing newline",
+		},
+		{
+			text: "1 :invoke :write 1\n1 :ok :write 1\n1 :invoke\n",
+			line: 3,
+			cut:  false,
+			what: "missing function or value",
+		},
+		{text: "1 :invoke :write 1\n1 :ok :write 1\n1 :invoke 5 6\n", line: 3, cut: false, what: "(function 5)"},
+		{text: "1 :invoke :write 1\n1 :ok :write 1\n1 :invoke :write [\n", line: 3, cut: false, what: "truncated"},
+		{text: op + op[:20], line: 2, cut: true, what: "truncated"},
+		{text: op + op[:20] + "\n" + op, line: 2, cut: false, what: "truncated"},
+		{text: op + `{"kind":"fly"}` + "\n", line: 2, cut: false, what: "unknown kind"},
 	} {
 		f := read(t, c.text)
 		require.NotNil(t, f.Broken, c.text)
@@ -197,7 +254,12 @@ func TestJepsenConventions(t *testing.T) {
 			`{:process 0, :type :ok, :f :txn, :value [[:r 7 ` + saw + `]]}`,
 		}, "\r\n")
 	}
-	for saw, want := range map[string]checker.Verdict{"1": checker.OK, "+1": checker.OK, "2": checker.FAIL, "nil": checker.FAIL} {
+	for saw, want := range map[string]checker.Verdict{
+		"1":   checker.OK,
+		"+1":  checker.OK,
+		"2":   checker.FAIL,
+		"nil": checker.FAIL,
+	} {
 		f, r := checkText(t, text(saw))
 		require.Nil(t, f.Broken)
 		require.Equal(t, "register", ModelFor(f).Name)
@@ -226,17 +288,42 @@ func TestForeignJSONL(t *testing.T) {
 func TestUnsupportedOperations(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ model, invoke, end, want string }{
-		{"register", ":f :append :value 1", "", ":append of line 1: unsupported by model register: want one of :read"},
-		{"register", ":f :txn :value [[:r 1 nil] [:w 2 3]]", "", ":txn of line 1: multi-operation transaction"},
-		{"register", ":f :txn :value [[:append 1 2]]", "", "unsupported by model register"},
-		{"register", ":f :cas :value 1", "", "want [expected new]"},
-		{"register", ":f :read :value [1 nil]", ":f :read :value [2 5]", "with key 1"},
-		{"register", ":f :read :value nil} {:process 1 :type :invoke :f :read :value [1 nil]", "", "is keyed, but that of the :read of line 1 is plain"},
-		{"register", ":f :scan :value 1", "", "want a map"},
-		{"register", ":f :scan :value {:limit -1}", "", ":limit is -1"},
-		{"register", ":f :scan :value {}", ":f :scan :value {:pairs [1]}", "invalid pair 1"},
-		{"kv", ":f :cas :key \"a\" :value [1 2]", "", ":cas of line 1: unsupported by model kv"},
-		{"kv", ":f :append :key \"a\" :value 1", "", "invalid value 1: want a string"},
+		{
+			model:  "register",
+			invoke: ":f :append :value 1",
+			end:    "",
+			want:   ":append of line 1: unsupported by model register: want one of :read",
+		},
+		{
+			model:  "register",
+			invoke: ":f :txn :value [[:r 1 nil] [:w 2 3]]",
+			end:    "",
+			want:   ":txn of line 1: multi-operation transaction",
+		},
+		{model: "register", invoke: ":f :txn :value [[:append 1 2]]", end: "", want: "unsupported by model register"},
+		{model: "register", invoke: ":f :cas :value 1", end: "", want: "want [expected new]"},
+		{model: "register", invoke: ":f :read :value [1 nil]", end: ":f :read :value [2 5]", want: "with key 1"},
+		{
+			model:  "register",
+			invoke: ":f :read :value nil} {:process 1 :type :invoke :f :read :value [1 nil]",
+			end:    "",
+			want:   "is keyed, but that of the :read of line 1 is plain",
+		},
+		{model: "register", invoke: ":f :scan :value 1", end: "", want: "want a map"},
+		{model: "register", invoke: ":f :scan :value {:limit -1}", end: "", want: ":limit is -1"},
+		{
+			model:  "register",
+			invoke: ":f :scan :value {}",
+			end:    ":f :scan :value {:pairs [1]}",
+			want:   "invalid pair 1",
+		},
+		{
+			model:  "kv",
+			invoke: ":f :cas :key \"a\" :value [1 2]",
+			end:    "",
+			want:   ":cas of line 1: unsupported by model kv",
+		},
+		{model: "kv", invoke: ":f :append :key \"a\" :value 1", end: "", want: "invalid value 1: want a string"},
 	} {
 		text := "{:process 0 :type :invoke " + c.invoke + "}\n"
 		if c.end != "" {
@@ -263,10 +350,36 @@ func TestNumbersEqualStrings(t *testing.T) {
 		wrote, read string
 		want        checker.Verdict
 	}{
-		{"1", `"1"`, checker.OK}, {`"1"`, "1", checker.OK}, {":a", `"a"`, checker.OK}, {`"a"`, ":a", checker.OK}, {"1.0", `"1"`, checker.OK},
-		{"1", `"2"`, checker.FAIL}, {"1", "nil", checker.FAIL}, {`"nil"`, "nil", checker.FAIL},
+		{
+			wrote: "1",
+			read:  `"1"`,
+			want:  checker.OK,
+		},
+		{
+			wrote: `"1"`,
+			read:  "1",
+			want:  checker.OK,
+		},
+		{
+			wrote: ":a",
+			read:  `"a"`,
+			want:  checker.OK,
+		},
+		{
+			wrote: `"a"`,
+			read:  ":a",
+			want:  checker.OK,
+		},
+		{
+			wrote: "1.0",
+			read:  `"1"`,
+			want:  checker.OK,
+		},
+		{wrote: "1", read: `"2"`, want: checker.FAIL}, {wrote: "1", read: "nil", want: checker.FAIL},
+		{wrote: `"nil"`, read: "nil", want: checker.FAIL},
 	} {
-		f, r := checkText(t, lines("0 :invoke :write "+c.wrote, "0 :ok :write "+c.wrote, "0 :invoke :read nil", "0 :ok :read "+c.read))
+		f, r := checkText(t,
+			lines("0 :invoke :write "+c.wrote, "0 :ok :write "+c.wrote, "0 :invoke :read nil", "0 :ok :read "+c.read))
 		require.Equal(t, c.want, r.Verdict, "%s, %s: %v", c.wrote, c.read, r.Reasons)
 		if c.want == checker.OK {
 			require.Contains(t, strings.Join(f.Warnings(), "\n"), "occurs both as a string and as another type")
@@ -281,8 +394,28 @@ func TestTruncatedFiles(t *testing.T) {
 	history := func(read string) string {
 		h := &checker.History{Ops: []checker.Op{
 			{ID: 1, Client: 1, Kind: checker.Put, Key: "k", Value: "v1", Invoke: 1, Return: 2, Outcome: checker.Ok},
-			{ID: 2, Client: 2, Kind: checker.Get, Key: "k", Found: true, Read: read, Invoke: 3, Return: 9, Outcome: checker.Ok},
-			{ID: 3, Client: 1, Kind: checker.Get, Key: "k", Found: true, Read: "v1", Invoke: 4, Return: 5, Outcome: checker.Ok},
+			{
+				ID:      2,
+				Client:  2,
+				Kind:    checker.Get,
+				Key:     "k",
+				Found:   true,
+				Read:    read,
+				Invoke:  3,
+				Return:  9,
+				Outcome: checker.Ok,
+			},
+			{
+				ID:      3,
+				Client:  1,
+				Kind:    checker.Get,
+				Key:     "k",
+				Found:   true,
+				Read:    "v1",
+				Invoke:  4,
+				Return:  5,
+				Outcome: checker.Ok,
+			},
 			{ID: 4, Client: 1, Kind: checker.Put, Key: "k", Value: "v2", Invoke: 6, Return: 8, Outcome: checker.Ok},
 			{ID: 5, Client: 3, Kind: checker.Get, Key: "j", Invoke: 11, Return: 12, Outcome: checker.Ok},
 		}}
@@ -303,7 +436,8 @@ func TestTruncatedFiles(t *testing.T) {
 	f, r := checkText(t, cutIn(history("v2"), 4))
 	require.Equal(t, 3, f.Len())
 	require.Equal(t, checker.OK, r.Verdict, "the write of v2 is missing: %v", r.Reasons)
-	require.Contains(t, r.Reasons[0], "line 4: the file is truncated in the middle of a value; the 3 operations before it were checked")
+	require.Contains(t, r.Reasons[0],
+		"line 4: the file is truncated in the middle of a value; the 3 operations before it were checked")
 	_, r = checkText(t, cutIn(history("v3"), 5))
 	require.Equal(t, checker.OK, r.Verdict, "a missing operation may have written v3")
 	late := strings.Replace(history("v3"), `"invoke_ns":11,"return_ns":12`, `"invoke_ns":13,"return_ns":14`, 1)

@@ -58,13 +58,22 @@ func checkLikeKnossos(t require.TestingT, text []byte) bool {
 		typ := v.at("type")
 		if typ.text == typeInvoke {
 			open[process.text] = len(ops)
-			ops = append(ops, porcupine.Operation{ClientId: len(ops), Input: &knossosOp{v.clone(), false}, Call: at, Return: math.MaxInt64})
+			ops = append(ops, porcupine.Operation{
+				ClientId: len(ops),
+				Input: &knossosOp{
+					value:     v.clone(),
+					completed: false,
+				},
+				Call:   at,
+				Return: math.MaxInt64,
+			})
 			continue
 		}
 		i := open[process.text]
 		switch typ.text {
 		case typeOK:
-			ops[i].Input, ops[i].Return = &knossosOp{v.clone(), true}, at
+			ops[i].Input = &knossosOp{value: v.clone(), completed: true}
+			ops[i].Return = at
 		case typeFail:
 			failures[i] = true
 		}
@@ -96,7 +105,8 @@ func TestKnossosAgrees(t *testing.T) {
 		var b bytes.Buffer
 		require.NoError(t, WriteEDN(&b, h))
 		want := checker.Check(h, checker.Options{Repeats: true})
-		require.Equal(t, want.Verdict != checker.FAIL, checkLikeKnossos(t, b.Bytes()), "%v\n%s", want.Reasons, b.String())
+		require.Equal(t, want.Verdict != checker.FAIL, checkLikeKnossos(t, b.Bytes()), "%v\n%s", want.Reasons,
+			b.String())
 		verdicts[want.Verdict]++
 	})
 	require.Positive(t, verdicts[checker.OK])
@@ -109,7 +119,17 @@ func TestElleReadsLists(t *testing.T) {
 	t.Parallel()
 	h := &checker.History{Ops: []checker.Op{
 		{ID: 1, Client: 1, Kind: checker.Append, Key: "k", Value: "a", Invoke: 1, Return: 2, Outcome: checker.Ok},
-		{ID: 2, Client: 2, Kind: checker.Get, Key: "k", Found: true, Items: []string{"a"}, Invoke: 3, Return: 4, Outcome: checker.Ok},
+		{
+			ID:      2,
+			Client:  2,
+			Kind:    checker.Get,
+			Key:     "k",
+			Found:   true,
+			Items:   []string{"a"},
+			Invoke:  3,
+			Return:  4,
+			Outcome: checker.Ok,
+		},
 	}}
 	var b bytes.Buffer
 	require.NoError(t, WriteEDN(&b, h))

@@ -12,8 +12,12 @@ import (
 func (f *File) locate(r *checker.Result) {
 	for i := range r.Violations {
 		v := &r.Violations[i]
+		// The message also appears among the reasons, which must be kept in sync.
 		reason := slices.Index(r.Reasons, v.Message)
-		v.Notes = append(v.Notes, make([]string, max(0, len(v.Ops)-len(v.Notes)))...)
+		// Notes is parallel to Ops, but may be shorter.
+		for len(v.Notes) < len(v.Ops) {
+			v.Notes = append(v.Notes, "")
+		}
 		for n, o := range v.Ops {
 			if o.Client == checker.Start {
 				continue
@@ -38,23 +42,30 @@ func (f *File) locate(r *checker.Result) {
 
 // position formats the line and the index of the last event of an operation.
 func (f *File) position(o *checker.Op) string {
-	var buf checker.OpBuffer
-	for i := 0; f.ops != nil && i < f.ops.Len(); i++ {
-		at := (max(o.ID-1, 0) + i) % f.ops.Len() // IDs usually number the lines of Ordeal's format
-		if got := f.ops.At(at, &buf); got.ID == o.ID && got.Client == o.Client && got.Invoke == o.Invoke &&
-			got.Key == o.Key {
-			next, _ := slices.BinarySearchFunc(f.lineRuns, at+1, func(run lineRun, index int) int {
-				return run.first - index
-			})
-			return fmt.Sprintf("line %d", at+f.lineRuns[next-1].offset)
-		}
-	}
 	if f.ops != nil {
-		return "an unknown line"
+		return f.nativePosition(o)
 	}
 	last := f.calls[o.ID-1].lastPos()
 	if last.index == none {
 		return fmt.Sprintf("line %d%s", last.line, f.ofFile(last.file))
 	}
 	return fmt.Sprintf("line %d%s (:index %d)", last.line, f.ofFile(last.file), last.index)
+}
+
+// nativePosition formats the line of an operation in a file of Ordeal's own format.
+func (f *File) nativePosition(o *checker.Op) string {
+	var buf checker.OpBuffer
+	for i := range f.ops.Len() {
+		// IDs usually number the lines, so the search starts there and wraps around.
+		at := (max(o.ID-1, 0) + i) % f.ops.Len()
+		got := f.ops.At(at, &buf)
+		if got.ID != o.ID || got.Client != o.Client || got.Invoke != o.Invoke || got.Key != o.Key {
+			continue
+		}
+		next, _ := slices.BinarySearchFunc(f.lineRuns, at+1, func(run lineRun, index int) int {
+			return run.first - index
+		})
+		return fmt.Sprintf("line %d", at+f.lineRuns[next-1].offset)
+	}
+	return "an unknown line"
 }

@@ -29,18 +29,58 @@ func TestLocksQueuesAndBanks(t *testing.T) {
 		model, lines string
 		want         checker.Verdict
 	}{
-		{"mutex", "0 invoke acquire nil\n0 ok acquire {:fence 3}\n1 invoke acquire nil\n0 invoke release nil\n0 ok release nil\n1 ok acquire nil", checker.OK},
-		{"mutex", "0 invoke acquire nil\n0 info acquire nil\n1 invoke acquire nil\n1 ok acquire nil\n2 invoke lock nil\n2 ok lock nil", checker.FAIL},
-		{"mutex", "0 invoke acquire [:a nil]\n0 ok acquire [:a nil]\n1 invoke acquire [:b nil]\n1 ok acquire [:b nil]", checker.OK},
-		{"queue", "0 invoke enqueue 1\n0 ok enqueue 1\n0 invoke enqueue 2\n0 ok enqueue 2\n1 invoke dequeue nil\n1 ok dequeue 1\n1 invoke drain nil\n1 ok drain [2]", checker.OK},
-		{"queue", "0 invoke enqueue 1\n0 ok enqueue 1\n0 invoke enqueue 2\n0 ok enqueue 2\n1 invoke drain nil\n1 ok drain [2]", checker.FAIL},
-		{"queue", "0 invoke enqueue 1\n0 ok enqueue 1\n1 invoke dequeue nil\n1 fail dequeue nil\n1 invoke dequeue nil\n1 ok dequeue nil", checker.FAIL},
-		{"stack", "0 invoke push 1\n0 ok push 1\n0 invoke push 2\n0 ok push 2\n1 invoke pop nil\n1 ok pop 2", checker.OK},
-		{"stack", "0 invoke push 1\n0 ok push 1\n0 invoke push 2\n0 ok push 2\n1 invoke pop nil\n1 ok pop 1", checker.FAIL},
-		{"bank", "0 invoke read nil\n0 ok read {0 10, 1 0}\n0 invoke transfer {:from 0, :to 1, :amount 4}\n0 ok transfer {:from 0, :to 1, :amount 4}\n" +
-			"1 invoke read nil\n1 ok read {0 6, 1 4}", checker.OK},
-		{"bank", "0 invoke read nil\n0 ok read {0 10, 1 0}\n0 invoke transfer {:from 0, :to 1, :amount 4}\n0 ok transfer {:from 0, :to 1, :amount 4}\n" +
-			"1 invoke read nil\n1 ok read {0 6, 1 0}", checker.FAIL},
+		{
+			model: "mutex",
+			lines: "0 invoke acquire nil\n0 ok acquire {:fence 3}\n1 invoke acquire nil\n0 invoke release nil\n0 ok release nil\n1 ok acquire nil",
+			want:  checker.OK,
+		},
+		{
+			model: "mutex",
+			lines: "0 invoke acquire nil\n0 info acquire nil\n1 invoke acquire nil\n1 ok acquire nil\n2 invoke lock nil\n2 ok lock nil",
+			want:  checker.FAIL,
+		},
+		{
+			model: "mutex",
+			lines: "0 invoke acquire [:a nil]\n0 ok acquire [:a nil]\n1 invoke acquire [:b nil]\n1 ok acquire [:b nil]",
+			want:  checker.OK,
+		},
+		{
+			model: "queue",
+			lines: "0 invoke enqueue 1\n0 ok enqueue 1\n0 invoke enqueue 2\n0 ok enqueue 2\n1 invoke dequeue nil\n1 ok dequeue 1\n1 invoke drain nil\n1 ok drain [2]",
+			want:  checker.OK,
+		},
+		{
+			model: "queue",
+			lines: "0 invoke enqueue 1\n0 ok enqueue 1\n0 invoke enqueue 2\n0 ok enqueue 2\n1 invoke drain nil\n1 ok drain [2]",
+			want:  checker.FAIL,
+		},
+		{
+			model: "queue",
+			lines: "0 invoke enqueue 1\n0 ok enqueue 1\n1 invoke dequeue nil\n1 fail dequeue nil\n1 invoke dequeue nil\n1 ok dequeue nil",
+			want:  checker.FAIL,
+		},
+		{
+			model: "stack",
+			lines: "0 invoke push 1\n0 ok push 1\n0 invoke push 2\n0 ok push 2\n1 invoke pop nil\n1 ok pop 2",
+			want:  checker.OK,
+		},
+		{
+			model: "stack",
+			lines: "0 invoke push 1\n0 ok push 1\n0 invoke push 2\n0 ok push 2\n1 invoke pop nil\n1 ok pop 1",
+			want:  checker.FAIL,
+		},
+		{
+			model: "bank",
+			lines: "0 invoke read nil\n0 ok read {0 10, 1 0}\n0 invoke transfer {:from 0, :to 1, :amount 4}\n0 ok transfer {:from 0, :to 1, :amount 4}\n" +
+				"1 invoke read nil\n1 ok read {0 6, 1 4}",
+			want: checker.OK,
+		},
+		{
+			model: "bank",
+			lines: "0 invoke read nil\n0 ok read {0 10, 1 0}\n0 invoke transfer {:from 0, :to 1, :amount 4}\n0 ok transfer {:from 0, :to 1, :amount 4}\n" +
+				"1 invoke read nil\n1 ok read {0 6, 1 0}",
+			want: checker.FAIL,
+		},
 	} {
 		f, r := checkText(t, eventsOf(c.lines))
 		m := ModelFor(f)
@@ -67,19 +107,27 @@ func TestLockNames(t *testing.T) {
 	t.Parallel()
 	const two = "0 invoke acquire :a\n0 ok acquire :a\n1 invoke acquire :b\n1 ok acquire :b"
 	_, err := Check(read(t, eventsOf(two)), ModelFor(read(t, eventsOf(two))), checker.Options{})
-	require.ErrorContains(t, err, "the :acquire of line 3: value :b may name a different lock than :a in line 1\nif values are keyed: ordeal check -values=keyed")
+	require.ErrorContains(t, err,
+		"the :acquire of line 3: value :b may name a different lock than :a in line 1\nif values are keyed: ordeal check -values=keyed")
 	for _, c := range []struct {
 		lines  string
 		values Values
 		want   checker.Verdict
 	}{
-		{two, Keyed, checker.OK},
-		{two, Plain, checker.FAIL},
-		{strings.ReplaceAll(two, ":b", ":a"), Keyed, checker.FAIL},
-		{strings.ReplaceAll(two, ":b", ":a"), AnyValues, checker.FAIL},
-		{"0 invoke acquire nil\n0 ok acquire 7\n0 invoke release 7\n0 ok release 7\n1 invoke acquire nil\n1 ok acquire 8\n1 invoke release 8\n1 ok release 8", AnyValues, checker.OK},
+		{lines: two, values: Keyed, want: checker.OK},
+		{lines: two, values: Plain, want: checker.FAIL},
+		{lines: strings.ReplaceAll(two, ":b", ":a"), values: Keyed, want: checker.FAIL},
+		{lines: strings.ReplaceAll(two, ":b", ":a"), values: AnyValues, want: checker.FAIL},
+		{
+			lines:  "0 invoke acquire nil\n0 ok acquire 7\n0 invoke release 7\n0 ok release 7\n1 invoke acquire nil\n1 ok acquire 8\n1 invoke release 8\n1 ok release 8",
+			values: AnyValues,
+			want:   checker.OK,
+		},
 	} {
-		f, err := ReadAll([]Source{{"h", strings.NewReader(eventsOf(c.lines))}}, Options{Values: c.values})
+		f, err := ReadAll([]Source{{
+			Name:   "h",
+			Reader: strings.NewReader(eventsOf(c.lines)),
+		}}, Options{Values: c.values})
 		require.NoError(t, err)
 		r, err := Check(f, ModelFor(f), checker.Options{})
 		require.NoError(t, err)
@@ -91,16 +139,25 @@ func TestLockNames(t *testing.T) {
 // constant result requires a flag.
 func TestFences(t *testing.T) {
 	t.Parallel()
-	for second, want := range map[string]checker.Verdict{"8": checker.OK, "7": checker.UNKNOWN, "6": checker.FAIL, "{:fence 6}": checker.FAIL, "\"lease 6\"": checker.OK} {
-		_, r := checkText(t, eventsOf("3 invoke acquire nil\n3 ok acquire 7\n3 invoke release nil\n3 ok release nil\n1 invoke acquire nil\n1 ok acquire "+second))
+	for second, want := range map[string]checker.Verdict{
+		"8":           checker.OK,
+		"7":           checker.UNKNOWN,
+		"6":           checker.FAIL,
+		"{:fence 6}":  checker.FAIL,
+		"\"lease 6\"": checker.OK,
+	} {
+		_, r := checkText(t,
+			eventsOf("3 invoke acquire nil\n3 ok acquire 7\n3 invoke release nil\n3 ok release nil\n1 invoke acquire nil\n1 ok acquire "+second))
 		require.Equal(t, want, r.Verdict, second)
 		if want == checker.UNKNOWN {
 			require.Contains(t, strings.Join(r.Reasons, "\n"), "ordeal check -ops=acquire=fencedlock")
 		}
 	}
-	_, r := checkText(t, eventsOf("3 invoke acquire nil\n3 ok acquire 7\n3 invoke release nil\n3 ok release nil\n1 invoke acquire nil\n1 ok acquire 8\n1 invoke release nil\n1 ok release nil\n3 invoke acquire nil\n3 ok acquire 8"))
+	_, r := checkText(t,
+		eventsOf("3 invoke acquire nil\n3 ok acquire 7\n3 invoke release nil\n3 ok release nil\n1 invoke acquire nil\n1 ok acquire 8\n1 invoke release nil\n1 ok release nil\n3 invoke acquire nil\n3 ok acquire 8"))
 	require.Equal(t, checker.FAIL, r.Verdict, "a fencing token was issued twice")
-	_, r = checkText(t, eventsOf("3 invoke acquire nil\n3 ok acquire 3\n3 invoke release nil\n3 ok release nil\n1 invoke acquire nil\n1 ok acquire 1"))
+	_, r = checkText(t,
+		eventsOf("3 invoke acquire nil\n3 ok acquire 3\n3 invoke release nil\n3 ok release nil\n1 invoke acquire nil\n1 ok acquire 1"))
 	require.Equal(t, checker.OK, r.Verdict)
 }
 
@@ -108,12 +165,24 @@ func TestFences(t *testing.T) {
 func TestInvalidQueueAndBankOperations(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ model, lines, want string }{
-		{"queue", "0 invoke push 1\n0 ok push 1", "the :push of line 1: unsupported by model queue: want one of :enqueue, :dequeue, :drain"},
-		{"queue", "0 invoke drain nil\n0 ok drain 1", "invalid result 1: want a list of elements"},
-		{"bank", "0 invoke transfer 5\n0 ok transfer 5", "want {:from account, :to account, :amount n}"},
-		{"bank", "0 invoke read nil\n0 ok read 5", "want the balances of all accounts"},
-		{"bank", "0 invoke enqueue 5\n0 ok enqueue 5", "want one of :transfer, :read"},
-		{"register", "0 invoke enqueue 5\n0 ok enqueue 5", "model queue supports it"},
+		{
+			model: "queue",
+			lines: "0 invoke push 1\n0 ok push 1",
+			want:  "the :push of line 1: unsupported by model queue: want one of :enqueue, :dequeue, :drain",
+		},
+		{
+			model: "queue",
+			lines: "0 invoke drain nil\n0 ok drain 1",
+			want:  "invalid result 1: want a list of elements",
+		},
+		{
+			model: "bank",
+			lines: "0 invoke transfer 5\n0 ok transfer 5",
+			want:  "want {:from account, :to account, :amount n}",
+		},
+		{model: "bank", lines: "0 invoke read nil\n0 ok read 5", want: "want the balances of all accounts"},
+		{model: "bank", lines: "0 invoke enqueue 5\n0 ok enqueue 5", want: "want one of :transfer, :read"},
+		{model: "register", lines: "0 invoke enqueue 5\n0 ok enqueue 5", want: "model queue supports it"},
 	} {
 		m, err := ParseModel(c.model)
 		require.NoError(t, err)

@@ -20,9 +20,13 @@ import (
 func plantStaleRead(h *checker.History) (before int) {
 	before = len(h.Ops)
 	for i, o := range []checker.Op{
-		{Kind: checker.Put, Value: "old"}, {Kind: checker.Put, Value: "new"}, {Kind: checker.Get, Found: true, Read: "old"},
+		{Kind: checker.Put, Value: "old"}, {Kind: checker.Put, Value: "new"},
+		{Kind: checker.Get, Found: true, Read: "old"},
 	} {
-		o.ID, o.Client, o.Key, o.Outcome = before+i+1, i, "a", checker.Ok
+		o.ID = before + i + 1
+		o.Client = i
+		o.Key = "a"
+		o.Outcome = checker.Ok
 		o.Invoke = world.Time(100 * o.ID)
 		o.Return = o.Invoke + 50
 		h.Ops = append(h.Ops, o)
@@ -46,17 +50,17 @@ type workload struct {
 // collection is a workload that adds elements with one operation and observes them with another.
 func collection(add, observe string, result func(held *[]int) any) workload {
 	return workload{
-		func(write bool, i int, held *[]int) step {
+		next: func(write bool, i int, held *[]int) step {
 			if write || i == 0 {
 				*held = append(*held, i+2)
-				return step{add, i + 2, i + 2}
+				return step{f: add, in: i + 2, out: i + 2}
 			}
-			return step{observe, nil, result(held)}
+			return step{f: observe, in: nil, out: result(held)}
 		},
-		func(held []int) []step { // the new element is lost
-			steps := []step{{add, 100, 100}}
+		violation: func(held []int) []step { // the new element is lost
+			steps := []step{{f: add, in: 100, out: 100}}
 			for range len(held) + 1 {
-				steps = append(steps, step{observe, nil, result(&held)})
+				steps = append(steps, step{f: observe, in: nil, out: result(&held)})
 			}
 			return steps
 		},
@@ -82,10 +86,10 @@ func removeFunc(last bool) func(held *[]int) any {
 func transactions(write string, result func(held *[]int) any) workload {
 	both := func(f string, v any) any { return [][]any{{f, "x", v}, {f, "y", v}} }
 	single := collection(write, "r", result)
-	wrap := func(s step) step { return step{txnCall, both(s.f, s.in), both(s.f, s.out)} }
+	wrap := func(s step) step { return step{f: txnCall, in: both(s.f, s.in), out: both(s.f, s.out)} }
 	return workload{
-		func(write bool, i int, held *[]int) step { return wrap(single.next(write, i, held)) },
-		func(held []int) []step {
+		next: func(write bool, i int, held *[]int) step { return wrap(single.next(write, i, held)) },
+		violation: func(held []int) []step {
 			old := single.next(true, 90, &held)
 			steps := single.violation(held)
 			return []step{wrap(old), wrap(steps[0]), wrap(steps[1])}
@@ -106,10 +110,12 @@ var workloads = map[string]workload{
 		return sum
 	}),
 	"mutex": {
-		func(_ bool, i int, _ *[]int) step {
-			return []step{{"acquire", nil, 10 + i}, {"release", nil, nil}}[i%2]
+		next: func(_ bool, i int, _ *[]int) step {
+			return []step{{f: "acquire", in: nil, out: 10 + i}, {f: "release", in: nil, out: nil}}[i%2]
 		},
-		func([]int) []step { return []step{{"acquire", nil, 100}, {"acquire", nil, 101}} },
+		violation: func([]int) []step {
+			return []step{{f: "acquire", in: nil, out: 100}, {f: "acquire", in: nil, out: 101}}
+		},
 	},
 	"list transactions":     transactions("append", elementsOf),
 	"register transactions": transactions("w", func(held *[]int) any { return (*held)[len(*held)-1] }),
@@ -122,7 +128,8 @@ func (w workload) generate(t *rapid.T, valid bool) (m mutant) {
 	for i := range 2 * rapid.IntRange(1, 5).Draw(t, "pairs") {
 		steps = append(steps, w.next(rapid.Bool().Draw(t, "write"), i, &held))
 	}
-	if m.violationStart = len(steps); !valid {
+	m.violationStart = len(steps)
+	if !valid {
 		steps = append(steps, w.violation(held)...)
 	}
 	whole := rapid.Bool().Draw(t, "whole")
@@ -133,7 +140,8 @@ func (w workload) generate(t *rapid.T, valid bool) (m mutant) {
 		}
 		var start jsonLine
 		start.add("process", client)
-		if start.add("f", s.f); s.f != txnCall {
+		start.add("f", s.f)
+		if s.f != txnCall {
 			start.add("key", "a")
 		}
 		lines := []jsonLine{slices.Clone(start), start}
@@ -190,9 +198,12 @@ type mutant struct {
 }
 
 var (
-	unknownFields = []string{"account", "object_id", "what", "x", "extra", "who", "mode", "ttl", "epoch", "result", "state", "ts", "id"}
-	unknownOps    = []any{"touch", "fetch-and-add", "expire", 0, 1, 2}
-	opFields      = []string{"f", "op", "kind"}
+	unknownFields = []string{
+		"account", "object_id", "what", "x", "extra", "who", "mode", "ttl", "epoch", "result",
+		"state", "ts", "id",
+	}
+	unknownOps = []any{"touch", "fetch-and-add", "expire", 0, 1, 2}
+	opFields   = []string{"f", "op", "kind"}
 )
 
 // forEachField calls change for every line that has one of the named fields, in one random operation or in
@@ -222,7 +233,8 @@ func (m *mutant) mutate(t *rapid.T) {
 	op := rapid.IntRange(0, len(m.ops)-1).Draw(t, "op")
 	sample := m.ops[op][0]
 	name := sample[rapid.IntRange(0, len(sample)-1).Draw(t, "field")].name
-	switch rapid.SampledFrom([]string{"rename field", "drop field", "add field", "rename op", "drop op", "add op"}).Draw(t, "mutation") {
+	switch rapid.SampledFrom([]string{"rename field", "drop field", "add field", "rename op", "drop op", "add op"}).Draw(t,
+		"mutation") {
 	case "rename field":
 		to := rapid.SampledFrom(unknownFields).Draw(t, "to")
 		m.forEachField(t, []string{name}, func(l *jsonLine, at, _ int) { (*l)[at].name = to })
@@ -233,22 +245,27 @@ func (m *mutant) mutate(t *rapid.T) {
 		}
 		m.forEachField(t, []string{name}, func(l *jsonLine, at, op int) {
 			*l = slices.Delete(slices.Clone(*l), at, at+1)
-			open := len(m.ops[op]) == 1 && !strings.Contains(l.String(), `"return"`) && !strings.Contains(l.String(), `"status"`)
+			open := len(m.ops[op]) == 1 && !strings.Contains(l.String(), `"return"`) && !strings.Contains(l.String(),
+				`"status"`)
 			m.removed = m.removed || (name == "value" || open) && op >= m.violationStart || open && removesElement(*l)
 		})
 	case "add field":
-		added, kind := rapid.SampledFrom(unknownFields).Draw(t, "name"), rapid.IntRange(0, 2).Draw(t, "values")
-		m.forEachField(t, opFields, func(l *jsonLine, _, op int) { l.add(added, []any{op, "same", fmt.Sprint("v", op)}[kind]) })
+		added := rapid.SampledFrom(unknownFields).Draw(t, "name")
+		kind := rapid.IntRange(0, 2).Draw(t, "values")
+		m.forEachField(t, opFields,
+			func(l *jsonLine, _, op int) { l.add(added, []any{op, "same", fmt.Sprint("v", op)}[kind]) })
 	case "rename op":
 		to := rapid.SampledFrom(unknownOps).Draw(t, "to")
 		m.forEachField(t, opFields, func(l *jsonLine, at, _ int) { (*l)[at].v = to })
 	case "drop op": // a read entirely, or the completion of any operation
-		switch text := sample.String(); {
+		text := sample.String()
+		switch {
 		case len(m.ops[op]) == 2:
 			m.ops[op] = m.ops[op][:1]
 		case len(m.ops) > 1 && (strings.Contains(text, `:"get"`) || strings.Contains(text, `:"read"`)):
 			m.removed = m.removed || op >= m.violationStart
-			if m.ops = slices.Delete(m.ops, op, op+1); op < m.violationStart {
+			m.ops = slices.Delete(m.ops, op, op+1)
+			if op < m.violationStart {
 				m.violationStart--
 			}
 			return
@@ -293,7 +310,8 @@ func TestMutationsNeverFlipTheVerdict(t *testing.T) {
 				m := generate(rt, valid)
 				if verdict, details := m.verdict(t); verdict != checker.INCONCLUSIVE || !valid {
 					// the history may contain no reads
-					require.Equal(rt, map[bool]checker.Verdict{true: checker.OK, false: checker.FAIL}[valid], verdict, details)
+					require.Equal(rt, map[bool]checker.Verdict{true: checker.OK, false: checker.FAIL}[valid], verdict,
+						details)
 				}
 				for range rapid.IntRange(1, 2).Draw(rt, "mutations") {
 					m.mutate(rt)

@@ -54,8 +54,10 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 	o := &r.op
 	*o = checker.Op{ID: r.count + 1, Return: checker.Never} // a diagnosis tells operations apart by ID
 	for i := 0; i < len(v.items); i += 2 {
-		name, val := &v.items[i], &v.items[i+1]
-		switch to := r.opFields[name.text]; {
+		name := &v.items[i]
+		val := &v.items[i+1]
+		to := r.opFields[name.text]
+		switch {
 		case val.kind == kindNil:
 			// These fields are nested and rare, so they are left to package json.
 		case name.text == "feed" || name.text == "detail":
@@ -63,29 +65,36 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 			if err := json.Unmarshal([]byte(source), &whole); err != nil {
 				return err
 			}
-			o.Feed, o.Detail = whole.Feed, whole.Detail
+			o.Feed = whole.Feed
+			o.Detail = whole.Detail
 		case to == nil || r.declared[name.text] == fieldIgnored:
 			as := *r.lookupField(name)
 			if as.field > fieldExpiry { // an alias of a field that the line may have as well
 				as.field = fieldUnknown
 			}
 			r.skipField(as.name, as.field, val, line, source)
-		case !decode(val, to):
-			return fmt.Errorf("invalid field %q: got %.60s, want type %s",
-				name.text, val, strings.TrimLeft(fmt.Sprintf("%T", to), "*"))
+		default:
+			ok := decode(val, to)
+			if !ok {
+				return fmt.Errorf("invalid field %q: got %.60s, want type %s",
+					name.text, val, strings.TrimLeft(fmt.Sprintf("%T", to), "*"))
+			}
 		}
 	}
+
 	// A refused swap without "found" did not report the value that it saw.
-	o.ReadUnknown = slices.Contains(swapKinds, o.Kind) && o.Outcome == checker.Ok && !o.Swapped &&
-		v.at("found").kind == kindNil
+	refusedSwap := slices.Contains(swapKinds, o.Kind) && o.Outcome == checker.Ok && !o.Swapped
+	o.ReadUnknown = refusedSwap && v.at("found").kind == kindNil
 	if err := o.Validate(); err != nil {
 		return err
 	}
 	if o.Invoke == 0 && v.at("invoke_ns").kind == kindNil {
 		return fmt.Errorf("missing invoke_ns in operation %s", quote(source))
 	}
-	if n := len(r.lineRuns); n == 0 || r.lineRuns[n-1].offset != line-r.count {
-		r.lineRuns = append(r.lineRuns, lineRun{first: r.count, offset: line - r.count})
+
+	offset := line - r.count
+	if n := len(r.lineRuns); n == 0 || r.lineRuns[n-1].offset != offset {
+		r.lineRuns = append(r.lineRuns, lineRun{first: r.count, offset: offset})
 	}
 	r.packed.Add(o)
 	r.count++
@@ -96,35 +105,45 @@ func (r *reader) readNativeOp(v *value, source string, line int) error {
 
 // lineRun describes operations on consecutive lines. From the index first onward, the line of an
 // operation is its index plus offset.
-type lineRun struct{ first, offset int }
+type lineRun struct {
+	first  int
+	offset int
+}
 
 // decode stores v in a field from nativeFields, and reports whether v has the type of the field.
 func decode(v *value, to any) (ok bool) {
 	switch to := to.(type) {
 	case *string:
-		*to, ok = strings.Clone(v.bytes()), v.isName()
+		*to = strings.Clone(v.bytes())
+		ok = v.isName()
 	case **string:
 		*to = new(string)
 		return decode(v, *to)
 	case *bool:
-		*to, ok = v.text == "true", v.isBool()
+		*to = v.text == "true"
+		ok = v.isBool()
 	case *int64:
 		*to, ok = v.number()
 	case *int:
 		n, isNumber := v.number()
-		*to, ok = int(n), isNumber
+		*to = int(n)
+		ok = isNumber
 	case *uint64: // log positions are only used in messages, so errors are ignored
 		*to, _ = strconv.ParseUint(v.text, 10, 64)
 		return true
 	case *[]string:
-		*to, ok = make([]string, len(v.items)), v.kind == kindList
+		*to = make([]string, len(v.items))
+		ok = v.kind == kindList
 		for i := range v.items {
 			ok = ok && decode(&v.items[i], &(*to)[i])
 		}
 	case *[]checker.KV:
-		*to, ok = make([]checker.KV, len(v.items)), v.kind == kindList
+		pairs := make([]checker.KV, len(v.items))
+		*to = pairs
+		ok = v.kind == kindList
 		for i := range v.items {
-			ok = ok && decode(v.items[i].at("key"), &(*to)[i].Key) && decode(v.items[i].at("value"), &(*to)[i].Value)
+			ok = ok && decode(v.items[i].at("key"), &pairs[i].Key)
+			ok = ok && decode(v.items[i].at("value"), &pairs[i].Value)
 		}
 	}
 	return ok

@@ -15,7 +15,8 @@ import (
 func TestNativeFormatAgreesWithEncodingJSON(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		h := genHistory(t, rapid.SampledFrom([][]checker.OpKind{registerKinds, {checker.Append, checker.Get}}).Draw(t, "kinds"))
+		h := genHistory(t,
+			rapid.SampledFrom([][]checker.OpKind{registerKinds, {checker.Append, checker.Get}}).Draw(t, "kinds"))
 		number := func() uint64 { return rapid.Uint64().Draw(t, "position") }
 		for i := range h.Ops {
 			o := &h.Ops[i]
@@ -39,7 +40,10 @@ func TestNativeFormatAgreesWithEncodingJSON(t *testing.T) {
 // TestNativeFormatRejectsWrongTypes verifies that parsing stops at a value of the wrong type.
 func TestNativeFormatRejectsWrongTypes(t *testing.T) {
 	t.Parallel()
-	for _, field := range []string{`"id":1.5`, `"id":"x"`, `"found":1`, `"key":[]`, `"items":"a"`, `"pairs":[1]`, `"return_ns":1e3`} {
+	for _, field := range []string{
+		`"id":1.5`, `"id":"x"`, `"found":1`, `"key":[]`, `"items":"a"`, `"pairs":[1]`,
+		`"return_ns":1e3`,
+	} {
 		f := read(t, `{"kind":"get","invoke_ns":1,"outcome":"unknown",`+field+"}\n")
 		require.ErrorContains(t, f.Broken, "line 1: invalid field", field)
 	}

@@ -71,22 +71,70 @@ func TestForeignObjectHistories(t *testing.T) {
 		want              checker.Verdict
 		words             string
 	}{
-		{"list, indeterminate append took effect", listOf("1 2"), "append", checker.OK, ""},
-		{"list, indeterminate append came first", listOf("2 1"), "append", checker.OK, ""},
-		{"list, indeterminate append had no effect", listOf("1"), "append", checker.OK, ""},
-		{"list, a lost append", listOf("2"), "append", checker.FAIL, `["2"] at [70 ns, 80 ns] is missing "1"`},
-		{"list, appended twice", listOf("1 2 2"), "append", checker.FAIL, `"2" twice`},
-		{"append", appendOf("2 1"), "append", checker.OK, ""},
-		{"append, lost element", appendOf(""), "append", checker.FAIL, `is missing "1"`},
-		{"append, element never written", appendOf("1 3"), "append", checker.FAIL, "never written"},
-		{"kv", kvOf("ab"), kv, checker.OK, ""},
-		{"set", setOf("1"), "set", checker.OK, ""},
-		{"set, indeterminate add took effect", setOf("2 1"), "set", checker.OK, ""},
-		{"set, a lost element", setOf("2"), "set", checker.FAIL, `is missing "1"`},
-		{"set, failed add is visible", setOf("1 3"), "set", checker.FAIL, "failed"},
-		{"counter, one of two", counterOf("1"), "counter", checker.OK, ""},
-		{"counter, both", counterOf("3"), "counter", checker.OK, ""},
-		{"counter, only the indeterminate add", counterOf("2"), "counter", checker.FAIL, "not linearizable"},
+		{
+			name:  "list, indeterminate append took effect",
+			text:  listOf("1 2"),
+			model: "append",
+			want:  checker.OK,
+			words: "",
+		},
+		{
+			name:  "list, indeterminate append came first",
+			text:  listOf("2 1"),
+			model: "append",
+			want:  checker.OK,
+			words: "",
+		},
+		{
+			name:  "list, indeterminate append had no effect",
+			text:  listOf("1"),
+			model: "append",
+			want:  checker.OK,
+			words: "",
+		},
+		{
+			name:  "list, a lost append",
+			text:  listOf("2"),
+			model: "append",
+			want:  checker.FAIL,
+			words: `["2"] at [70 ns, 80 ns] is missing "1"`,
+		},
+		{
+			name:  "list, appended twice",
+			text:  listOf("1 2 2"),
+			model: "append",
+			want:  checker.FAIL,
+			words: `"2" twice`,
+		},
+		{name: "append", text: appendOf("2 1"), model: "append", want: checker.OK, words: ""},
+		{
+			name:  "append, lost element",
+			text:  appendOf(""),
+			model: "append",
+			want:  checker.FAIL,
+			words: `is missing "1"`,
+		},
+		{
+			name:  "append, element never written",
+			text:  appendOf("1 3"),
+			model: "append",
+			want:  checker.FAIL,
+			words: "never written",
+		},
+		{name: "kv", text: kvOf("ab"), model: kv, want: checker.OK, words: ""},
+		{name: "set", text: setOf("1"), model: "set", want: checker.OK, words: ""},
+		{name: "set, indeterminate add took effect", text: setOf("2 1"), model: "set", want: checker.OK, words: ""},
+		{name: "set, a lost element", text: setOf("2"), model: "set", want: checker.FAIL, words: `is missing "1"`},
+		{name: "set, failed add is visible", text: setOf("1 3"), model: "set", want: checker.FAIL, words: "failed"},
+		{name: "counter, one of two", text: counterOf("1"), model: "counter", want: checker.OK, words: ""},
+		{name: "counter, both", text: counterOf("3"), model: "counter", want: checker.OK, words: ""},
+		{
+			name:  "counter, only the indeterminate add",
+			text:  counterOf("2"),
+			model: "counter",
+			want:  checker.FAIL,
+			words: "not linearizable",
+		},
 	} {
 		f, r := checkText(t, c.text)
 		require.Nil(t, f.Broken, c.name)
@@ -107,18 +155,34 @@ func TestInvalidCollectionOperations(t *testing.T) {
 	}
 	ours := `{"id":3,"client":1,"kind":"append","key":"k","value":"v","invoke_ns":1,"return_ns":2,"outcome":"ok"}` + "\n"
 	for _, c := range []struct{ model, text, want string }{
-		{"append", op("enqueue", "1", "1"), "the :enqueue of line 1: unsupported by model append: want one of :append,"},
-		{"append", op("write", "1", "1"), "unsupported by model append"},
-		{"set", op("append", "1", "1"), "the :append of line 1: unsupported by model set: want one of :add, :remove"},
-		{"counter", op("remove", "1", "1"), "unsupported by model counter: want one of :add, :read"},
-		{"counter", op("add", "1.5", "1.5"), "invalid value 1.5: want an integer"},
-		{"counter", op("read", "nil", "[1]"), "invalid value [1]: want an integer"},
-		{"set", op("read", "nil", "7"), "invalid result 7: want a list of elements"},
-		{"append", op("txn", "[[:append 1 2] [:r 1 nil]]", "nil"), "multi-operation transaction"},
-		{"append", op("add", "1", "1") + op("append", "[1 2]", "[1 2]"), "the :add of line 1"},
-		{"set", ours, "operation 3: unsupported kind append (valid: add, remove, get) for model set"},
-		{"register", ours, "it appears to need model append"},
-		{kv, ours, "it appears to need model append"},
+		{
+			model: "append",
+			text:  op("enqueue", "1", "1"),
+			want:  "the :enqueue of line 1: unsupported by model append: want one of :append,",
+		},
+		{model: "append", text: op("write", "1", "1"), want: "unsupported by model append"},
+		{
+			model: "set",
+			text:  op("append", "1", "1"),
+			want:  "the :append of line 1: unsupported by model set: want one of :add, :remove",
+		},
+		{
+			model: "counter",
+			text:  op("remove", "1", "1"),
+			want:  "unsupported by model counter: want one of :add, :read",
+		},
+		{model: "counter", text: op("add", "1.5", "1.5"), want: "invalid value 1.5: want an integer"},
+		{model: "counter", text: op("read", "nil", "[1]"), want: "invalid value [1]: want an integer"},
+		{model: "set", text: op("read", "nil", "7"), want: "invalid result 7: want a list of elements"},
+		{model: "append", text: op("txn", "[[:append 1 2] [:r 1 nil]]", "nil"), want: "multi-operation transaction"},
+		{model: "append", text: op("add", "1", "1") + op("append", "[1 2]", "[1 2]"), want: "the :add of line 1"},
+		{
+			model: "set",
+			text:  ours,
+			want:  "operation 3: unsupported kind append (valid: add, remove, get) for model set",
+		},
+		{model: "register", text: ours, want: "it appears to need model append"},
+		{model: kv, text: ours, want: "it appears to need model append"},
 	} {
 		m, err := ParseModel(c.model)
 		require.NoError(t, err)
@@ -140,10 +204,25 @@ func TestTruncatedCollections(t *testing.T) {
 		want       checker.Verdict
 		words      string
 	}{
-		{"last line truncated", first + good + third[:40], checker.OK, "line 3"},
-		{"broken before the last line", first + good + third[:40] + "\n" + third, checker.UNKNOWN, "line 3"},
-		{"violation before the truncation", first + second + third + third[:40], checker.FAIL, "line 4"},
-		{"the truncated line may be the missing append", first + second + third[:40], checker.OK, "line 3"},
+		{name: "last line truncated", text: first + good + third[:40], want: checker.OK, words: "line 3"},
+		{
+			name:  "broken before the last line",
+			text:  first + good + third[:40] + "\n" + third,
+			want:  checker.UNKNOWN,
+			words: "line 3",
+		},
+		{
+			name:  "violation before the truncation",
+			text:  first + second + third + third[:40],
+			want:  checker.FAIL,
+			words: "line 4",
+		},
+		{
+			name:  "the truncated line may be the missing append",
+			text:  first + second + third[:40],
+			want:  checker.OK,
+			words: "line 3",
+		},
 	} {
 		f, r := checkText(t, c.text)
 		require.NotNil(t, f.Broken, c.name)

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/internal/xslices"
 )
 
 // This file converts calls, whose arguments and results are still EDN values, to the typed
@@ -56,10 +55,10 @@ func (f *File) history(m *Model) (checker.Operations, error) {
 	if h := f.converted[m]; h != nil {
 		return h, nil
 	}
-	r := converter{f: f, model: m, values: Plain}
-	build := r.convertOps
+	cv := converter{f: f, model: m, values: Plain}
+	build := cv.convertOps
 	if m.Name == "stream" {
-		build = r.convertStreams
+		build = cv.convertStreams
 	}
 	h, err := build()
 	if err == nil {
@@ -73,13 +72,19 @@ func (cv *converter) convertOps() (h checker.Operations, err error) {
 	f := cv.f
 	if cv.model.Name != "bank" {
 		cv.values, err = f.shape()
+		if err != nil {
+			return nil, err
+		}
 	}
-	if err == nil && slices.Contains(cv.model.Kinds, checker.Acquire) {
-		err = cv.inferLockValues()
+	if slices.Contains(cv.model.Kinds, checker.Acquire) {
+		if err := cv.inferLockValues(); err != nil {
+			return nil, err
+		}
 	}
-	if err = cmp.Or(err, f.txns.checkKeyTypes()); err != nil {
+	if err := f.txns.checkKeyTypes(); err != nil {
 		return nil, err
 	}
+
 	var packer checker.Packer
 	var op checker.Op
 	for i, c := range f.calls {
@@ -94,6 +99,7 @@ func (cv *converter) convertOps() (h checker.Operations, err error) {
 		}
 		packer.Add(&op)
 	}
+
 	// A read of a map or a list that nothing wrote would be reported as a violation, but more
 	// likely means that the model or the shape is wrong.
 	if c := cv.firstRead[kindMap]; c != nil && !cv.storedKinds[kindMap] && cv.model == Registers {
@@ -152,6 +158,7 @@ func (cv *converter) convertOp(c *call, op *checker.Op) error {
 	if op.Kind == checker.Scan {
 		return cv.parseScan(c, op)
 	}
+
 	key, in, out, err := cv.splitKey(c)
 	if err != nil {
 		return err
@@ -160,9 +167,11 @@ func (cv *converter) convertOp(c *call, op *checker.Op) error {
 	if cv.values.isVersioned() {
 		in, out = cv.splitVersion(c, in, out)
 	}
+
 	returnedFalse := c.outcome == checker.Ok && out.isBool() && out.text == "false" && !c.in.equal(out)
 	if returnedFalse && slices.Contains(falseMeansFailKinds, op.Kind) {
-		op.Outcome, out = checker.Failed, nilValue
+		op.Outcome = checker.Failed
+		out = nilValue
 		if op.Kind == checker.CAS {
 			c.observed = cmp.Or(c.observed, somethingElse)
 		}
@@ -186,7 +195,8 @@ func (cv *converter) parseValues(c *call, in, out *value, op *checker.Op) (err e
 		cv.storedKinds[in.kind] = true
 		op.Value = text(in)
 		if in.isAbsent() {
-			op.Kind, op.Value = checker.Delete, ""
+			op.Kind = checker.Delete
+			op.Value = ""
 		}
 	case checker.CAS:
 		err = cv.parseCAS(c, in, op)
@@ -200,16 +210,19 @@ func (cv *converter) parseValues(c *call, in, out *value, op *checker.Op) (err e
 		}
 	case checker.Dequeue, checker.Pop, checker.Generate:
 		if hasResult && !out.isEmptyMarker() {
-			op.Found, op.Read = true, text(out)
+			op.Found = true
+			op.Read = text(out)
 		}
 	case checker.Acquire:
 		if fence, named := fenceOf(c, in, out); fence != nil && (named || cv.fenced) {
-			op.Found, op.Read = true, fence.text
+			op.Found = true
+			op.Read = fence.text
 		}
 	case checker.Delete, checker.Release:
 	default:
 		op.Value = text(in)
 	}
+
 	if cv.model.Name == kv && op.Kind != checker.Get && in.kind != kindString {
 		err = fmt.Errorf("invalid value %.60s: want a string", in)
 	}
@@ -241,7 +254,8 @@ func (cv *converter) parseRead(out *value, op *checker.Op) (err error) {
 // field, from the name of a lock, or from a keyed value such as [key value]. It is "" if the
 // history has a single unnamed object.
 func (cv *converter) splitKey(c *call) (key string, in, out *value, err error) {
-	in, out = c.in, c.out
+	in = c.in
+	out = c.out
 	from := c.key
 	if cv.lockNames && from == nil && in.isName() {
 		from = in
@@ -253,15 +267,18 @@ func (cv *converter) splitKey(c *call) (key string, in, out *value, err error) {
 		}
 		switch {
 		case c.kind == checker.CAS && tuple.isTriple():
-			from, in = &tuple.items[0], &value{kind: kindList, items: tuple.items[1:]}
+			from = &tuple.items[0]
+			in = &value{kind: kindList, items: tuple.items[1:]}
 		case tuple.isPair():
-			from, in = &tuple.items[0], &tuple.items[1]
+			from = &tuple.items[0]
+			in = &tuple.items[1]
 		default:
 			return "", nil, nil, fmt.Errorf(
 				"missing key in value %.60s, but other operations have one: want [key value]", tuple)
 		}
 		if c.outcome == checker.Ok && out.kind != kindNil && !out.isBool() {
-			if !out.isPair() && (!out.isTriple() || c.kind != checker.CAS) || out.items[0].String() != from.String() {
+			wellFormed := out.isPair() || out.isTriple() && c.kind == checker.CAS
+			if !wellFormed || out.items[0].String() != from.String() {
 				return "", nil, nil, fmt.Errorf(
 					"invalid result %.60s: want [key value] with key %.60s, as in the invocation", out, from)
 			}
@@ -288,15 +305,19 @@ func (cv *converter) parseCAS(c *call, in *value, op *checker.Op) error {
 	}
 	op.Value = cv.f.names.text(&in.items[1])
 	if in.items[1].isAbsent() {
-		op.Kind, op.Value = checker.CAD, ""
+		op.Kind = checker.CAD
+		op.Value = ""
 	}
+
 	op.Swapped = op.Outcome == checker.Ok
 	cv.storedKinds[in.items[1].kind] = true
 	if c.observed != nil && op.Outcome == checker.Failed {
+		// A mismatch is a result, so the operation succeeded without swapping.
 		op.Outcome = checker.Ok
 		op.ReadUnknown = c.observed.equal(somethingElse)
 		if !op.ReadUnknown && !cv.isAbsent(c.observed) {
-			op.Found, op.Read = true, cv.f.names.text(c.observed)
+			op.Found = true
+			op.Read = cv.f.names.text(c.observed)
 		}
 	}
 	return nil
@@ -305,11 +326,13 @@ func (cv *converter) parseCAS(c *call, in *value, op *checker.Op) error {
 // parseScan parses a scan in the form that WriteEDN writes.
 func (cv *converter) parseScan(c *call, op *checker.Op) error {
 	limit, ok := c.in.at("limit").number()
-	if c.in.kind != kindMap || !ok && c.in.at("limit").kind != kindNil || limit < 0 || limit > math.MaxInt32 {
+	validLimit := (ok || c.in.at("limit").kind == kindNil) && limit >= 0 && limit <= math.MaxInt32
+	if c.in.kind != kindMap || !validLimit {
 		return fmt.Errorf(
 			"invalid value %.60s (:limit is %.60s): want a map with :start, :end and a non-negative :limit",
 			c.in, c.in.at("limit"))
 	}
+
 	op.Start = cv.f.names.key(c.in.at("start"))
 	op.End = cv.f.names.key(c.in.at("end"))
 	op.Limit = int(limit)
@@ -346,51 +369,4 @@ func (cv *converter) convertSingleOpTxn(c *call, op *checker.Op) error {
 		op.Read = step.Saw[0]
 	}
 	return nil
-}
-
-// parseElements parses the result of a read of a list or a set, or of a drain.
-func (cv *converter) parseElements(v *value) (_ []string, err error) {
-	if v.kind != kindList {
-		err = fmt.Errorf("invalid result %.60s: want a list of elements", v)
-	}
-	return xslices.Map(v.items, func(item value) string { return cv.f.names.text(&item) }), err
-}
-
-// parseInteger parses an integer. A nil value means 1, the default increment.
-func parseInteger(v *value) (string, error) {
-	if v.kind == kindNil {
-		return "1", nil
-	}
-	if n, ok := v.number(); ok {
-		return fmt.Sprint(n), nil
-	}
-	return "", fmt.Errorf("invalid value %.60s: want an integer", v)
-}
-
-// parseTransfer parses {:from account, :to account, :amount n}.
-func (cv *converter) parseTransfer(v *value) ([]checker.KV, error) {
-	if changes := v.at("changes"); changes.kind != kindNil {
-		return cv.parseBalances(changes)
-	}
-	n, ok := v.at("amount").number()
-	if !ok || v.at("from").kind == kindNil || v.at("to").kind == kindNil {
-		return nil, fmt.Errorf(
-			"invalid value %.60s: want {:from account, :to account, :amount n} with an integer amount", v)
-	}
-	return []checker.KV{
-		{Key: cv.f.names.text(v.at("from")), Value: fmt.Sprint(-n)},
-		{Key: cv.f.names.text(v.at("to")), Value: fmt.Sprint(n)},
-	}, nil
-}
-
-// parseBalances parses {account n, account n}.
-func (cv *converter) parseBalances(v *value) ([]checker.KV, error) {
-	if v.kind != kindMap || len(v.items) == 0 {
-		return nil, fmt.Errorf("invalid result %.60s: want the balances of all accounts, {account n, account n}", v)
-	}
-	var all []checker.KV
-	for i := 0; i+1 < len(v.items); i += 2 {
-		all = append(all, checker.KV{Key: cv.f.names.text(&v.items[i]), Value: cv.f.names.text(&v.items[i+1])})
-	}
-	return all, nil
 }

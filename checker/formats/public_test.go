@@ -28,7 +28,8 @@ func TestPublicHistories(t *testing.T) {
 	root := strings.TrimSpace(string(dir))
 	tests, err := os.ReadFile(filepath.Join(root, "porcupine_test.go"))
 	require.NoError(t, err)
-	checked, undecided := map[string]bool{}, 0
+	checked := map[string]bool{}
+	undecided := 0
 	for _, m := range expectedVerdictPattern.FindAllStringSubmatch(string(tests), -1) {
 		name := filepath.Join("kv", m[3]+".txt")
 		if m[1] == "Jepsen" {

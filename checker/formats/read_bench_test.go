@@ -25,17 +25,20 @@ func txnLines(txns int) string {
 			if r.IntN(2) == 0 {
 				lists[k] = append(lists[k], fmt.Sprint(len(lists[k])+1))
 				op := fmt.Sprintf("[:append %d %s]", key, lists[k][len(lists[k])-1])
-				in, out = append(in, op), append(out, op)
+				in = append(in, op)
+				out = append(out, op)
 				continue
 			}
-			in, out = append(in, fmt.Sprintf("[:r %d nil]", key)), append(out, fmt.Sprintf("[:r %d [%s]]", key, strings.Join(lists[k], " ")))
+			in = append(in, fmt.Sprintf("[:r %d nil]", key))
+			out = append(out, fmt.Sprintf("[:r %d [%s]]", key, strings.Join(lists[k], " ")))
 		}
 		for n, ops := range [][]string{in, out} {
 			fmt.Fprintf(&b, "{:index %d, :time %d, :type :%s, :process %d, :f :txn, :value [%s]}\n",
 				2*i+n, 1000*(2*i+n), []string{typeInvoke, typeOK}[n], i%20, strings.Join(ops, " "))
 		}
 		if i%150 == 149 {
-			lists, base = [10][]string{}, base+10
+			lists = [10][]string{}
+			base = base + 10
 		}
 	}
 	return b.String()
@@ -49,7 +52,8 @@ func TestWindowBoundaries(t *testing.T) {
 	same := func(text string) {
 		f, err := Read(strings.NewReader(text), EDN)
 		slow, errSlow := Read(strings.NewReader(strings.Repeat(" ", peekBytes-r.IntN(500))+text), EDN)
-		if require.Equal(t, err, errSlow, text); err != nil {
+		require.Equal(t, err, errSlow, text)
+		if err != nil {
 			return
 		}
 		require.Equal(t, slow.Broken, f.Broken, text)
@@ -61,7 +65,10 @@ func TestWindowBoundaries(t *testing.T) {
 	}
 	text := txnLines(2000)
 	same(text)
-	pieces := []string{" ", "[", "]", "nil", ":ok", ":info", ":fail", "[]", "[:r 3 [1 2]]", "[:r 3 2]", "[:w 3 2]", "[:append :x \"a\"]", "1", "-2", "+3", "4N", "5.0", ",", "\n", "}", "{", "#{1}", "x", ":x", "\r"}
+	pieces := []string{
+		" ", "[", "]", "nil", ":ok", ":info", ":fail", "[]", "[:r 3 [1 2]]", "[:r 3 2]", "[:w 3 2]",
+		"[:append :x \"a\"]", "1", "-2", "+3", "4N", "5.0", ",", "\n", "}", "{", "#{1}", "x", ":x", "\r",
+	}
 	short := txnLines(6)
 	for range 2_000 {
 		at := r.IntN(len(short))
@@ -77,9 +84,12 @@ func TestStringsDoNotAliasBuffer(t *testing.T) {
 	var events, own strings.Builder
 	for i := range 4000 {
 		for _, typ := range []string{typeInvoke, typeOK} {
-			fmt.Fprintf(&events, `{"process":"p%d","type":%q,"f":"write","key":"k%d","value":"v%d","x":7}`+"\n", i%3, typ, i%5, i)
+			fmt.Fprintf(&events, `{"process":"p%d","type":%q,"f":"write","key":"k%d","value":"v%d","x":7}`+"\n", i%3,
+				typ, i%5, i)
 		}
-		fmt.Fprintf(&own, `{"kind":"put","key":"k%d","value":"v%d","txn":1,"invoke_ns":%[2]d,"return_ns":%[2]d,"outcome":"ok","x":7}`+"\n", i%5, i)
+		fmt.Fprintf(&own,
+			`{"kind":"put","key":"k%d","value":"v%d","txn":1,"invoke_ns":%[2]d,"return_ns":%[2]d,"outcome":"ok","x":7}`+"\n",
+			i%5, i)
 	}
 	for _, text := range []string{events.String(), own.String()} {
 		f := read(t, text)
@@ -87,7 +97,8 @@ func TestStringsDoNotAliasBuffer(t *testing.T) {
 		require.NoError(t, err)
 		for i := range h.Len() {
 			o := h.At(i, nil)
-			require.Equal(t, fmt.Sprintf("put k%d v%d ok", i%5, i), fmt.Sprint(string(o.Kind), " ", o.Key, " ", o.Value, " ", o.Outcome))
+			require.Equal(t, fmt.Sprintf("put k%d v%d ok", i%5, i),
+				fmt.Sprint(string(o.Kind), " ", o.Key, " ", o.Value, " ", o.Outcome))
 		}
 		require.Len(t, f.Unchecked(), 1)
 		require.False(t, f.Unchecked()[0].varies)
@@ -112,9 +123,11 @@ func BenchmarkCheckRecords(b *testing.B) {
 	const ops, keys = 1_000_000, 1000
 	var text strings.Builder
 	for i := range ops {
-		in, out := fmt.Sprintf(`"put","Value":"v%d"`, i), ""
+		in := fmt.Sprintf(`"put","Value":"v%d"`, i)
+		out := ""
 		if i/keys%2 == 1 {
-			in, out = `"get"`, fmt.Sprintf(`"Value":"v%d"`, i-keys)
+			in = `"get"`
+			out = fmt.Sprintf(`"Value":"v%d"`, i-keys)
 		}
 		fmt.Fprintf(&text, `{"ClientId":%d,"Input":{"Key":"k%d","Op":%s},"Call":%d,"Output":{%s},"Return":%d}`+"\n",
 			i%10, i%keys, in, 100*i+i%3*150, out, 100*i+500)

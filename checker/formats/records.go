@@ -31,11 +31,13 @@ func (r *reader) parseOperation(w *row) error {
 	if at := w.values[fieldTime]; at != nil && (!isTime(at) || w.values[fieldReturn] == nil) {
 		w.markUnknown(fieldTime) // the field may be the return time under another name
 	}
+
 	end.revisions = w.revisions()
 	end.hasUnchecked = r.countRow(w)
 	if in := w.values[fieldInput]; in != nil && isEtcd(in) {
 		c := newCall(&began)
-		c.returnPos, c.hasUnchecked = end.eventPos, end.hasUnchecked
+		c.returnPos = end.eventPos
+		c.hasUnchecked = end.hasUnchecked
 		r.etcd = append(r.etcd, &etcdRecord{
 			call:     c,
 			in:       r.intern(in),
@@ -43,14 +45,18 @@ func (r *reader) parseOperation(w *row) error {
 		})
 		return nil
 	}
+
 	var err error
 	end.typ, err = r.completionType(w, began.eventPos, &end)
-	if err == nil && w.kind != checker.Get {
+	if err == nil && w.kind != checker.Get { // the value of a read is its result
 		err = r.parseBody(w, &began)
 	}
-	if err = cmp.Or(err, r.parseBody(w, &end)); err != nil {
+	endErr := r.parseBody(w, &end)
+	if err := cmp.Or(err, endErr); err != nil {
 		return err
 	}
+
+	// Both events come from one row, and call.complete discards an observed value that they share.
 	began.observed = nil
 	c := newCall(&began)
 	c.complete(&end)
@@ -64,11 +70,14 @@ func (w *row) parseTimes(called, returned *eventPos) error {
 	if err := called.parseTime(w.values[fieldCall], w.fieldNames[fieldCall].unit); err != nil {
 		return fmt.Errorf("invalid call time %.60s: %w", w.values[fieldCall], err)
 	}
-	ret, ended := w.values[fieldReturn], w.eventPos
+	ret := w.values[fieldReturn]
 	if ret == nil {
 		return nil
 	}
-	switch err := ended.parseTime(ret, w.fieldNames[fieldReturn].unit); {
+
+	ended := w.eventPos
+	err := ended.parseTime(ret, w.fieldNames[fieldReturn].unit)
+	switch {
 	case errors.Is(err, errNoTime):
 		return fmt.Errorf("invalid return time %.60s: %w", ret, err)
 	case err == nil && ended.compare(called) >= 0:
@@ -88,20 +97,25 @@ func (r *reader) completionType(w *row, called eventPos, end *event) (string, er
 	if status != nil {
 		typ = r.wordOf(status).completionType()
 	}
+
 	// A negative response has "ok": false and no error. Depending on the operation, it may mean
 	// "did not swap", "not found" or "failed".
 	negative := typ == typeOK && w.hasText(fieldOk, "false") && !w.hasError()
+	// A cas that reports only whether it found the key did not swap either.
+	notSwapped := w.hasText(fieldOk, "false") || w.values[fieldOk] == nil && w.values[fieldFound] != nil
+	// An error such as a timeout overrides the status "failed".
+	failed := typ == typeFail && outcomeWords[plainWord(orNilValue(w.values[fieldError]))] != typeInfo
+	hasResult := w.kind == checker.Get && !orNilValue(cmp.Or(w.values[fieldRead], w.values[fieldValue])).isEmpty()
+
 	switch {
-	case w.kind == checker.CAS && returned && typ != "" && !w.hasError() &&
-		(w.hasText(fieldOk, "false") || w.values[fieldOk] == nil && w.values[fieldFound] != nil):
-		return typeFail, nil // it did not swap
+	case w.kind == checker.CAS && returned && typ != "" && !w.hasError() && notSwapped:
+		return typeFail, nil
 	case negative && returned && slices.Contains(observerKinds, w.kind):
 		if !orNilValue(w.values[fieldValue]).isPair() { // a pair also has the key
 			w.values[fieldFound] = falseValue
 		}
 		return r.failureType(w, end, "notfound"), nil
-	case w.kind != checker.Get &&
-		(negative || typ == typeFail && outcomeWords[plainWord(orNilValue(w.values[fieldError]))] != typeInfo):
+	case w.kind != checker.Get && (negative || failed):
 		if !returned { // a failure may be recorded without a return time
 			end.eventPos = called
 		}
@@ -110,9 +124,7 @@ func (r *reader) completionType(w *row, called eventPos, end *event) (string, er
 		return typeInfo, nil
 	case typ == "":
 		return "", r.unknownOutcomeError(status, typeInfo)
-	case !returned && typ == typeOK &&
-		(status != nil ||
-			w.kind == checker.Get && !orNilValue(cmp.Or(w.values[fieldRead], w.values[fieldValue])).isEmpty()):
+	case !returned && typ == typeOK && (status != nil || hasResult):
 		r.skip(int(w.line), Unchecked{
 			What:      "successful operations without a return time",
 			Reason:    "checked as if they had not returned",

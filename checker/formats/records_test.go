@@ -30,9 +30,23 @@ func etcdLines(saw string) (one, other string) {
 
 func TestEtcdRequests(t *testing.T) {
 	t.Parallel()
-	for saw, want := range map[string]checker.Verdict{"1": checker.FAIL, "2": checker.OK, "3": checker.OK, "4": checker.FAIL} {
+	for saw, want := range map[string]checker.Verdict{
+		"1": checker.FAIL,
+		"2": checker.OK,
+		"3": checker.OK,
+		"4": checker.FAIL,
+	} {
 		one, other := etcdLines(saw)
-		f, err := ReadAll([]Source{{"client-2", strings.NewReader(other)}, {"client-1", strings.NewReader(one)}}, Options{})
+		f, err := ReadAll([]Source{
+			{
+				Name:   "client-2",
+				Reader: strings.NewReader(other),
+			},
+			{
+				Name:   "client-1",
+				Reader: strings.NewReader(one),
+			},
+		}, Options{})
 		require.NoError(t, err)
 		require.Nil(t, f.Broken)
 		require.Equal(t, Records, f.Format)
@@ -60,17 +74,52 @@ func TestEtcdConditions(t *testing.T) {
 		last string
 		want checker.Verdict
 	}{
-		{"current revision", record("50", "60", cas("3", "c"), done("4")), checker.OK},
-		{"outdated revision", record("50", "60", cas("2", "c"), done("4")), checker.FAIL},
-		{"expects absent, but key exists", record("50", "60", cas("0", "c"), done("4")), checker.FAIL},
-		{"rejected, then read", record("50", "60", cas("2", "c"), `{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},"Revision":3}`), checker.OK},
-		{"rejected although the key is unchanged", record("50", "60", cas("3", "c"), `{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},"Revision":3}`), checker.FAIL},
-		{"expects absent and is rejected", record("50", "60", cas("0", "c"), `{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},"Revision":3}`), checker.OK},
-		{"rejected, with a stale read", record("50", "60", cas("2", "c"), `{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"a"},"ModRevision":2}]}]},"Revision":3}`), checker.FAIL},
-		{"scan misses the key", record("50", "60", `{"Type":"range","Range":{"Start":"a","End":"z"}}`, `{"Range":{"KVs":[],"Count":0},"Revision":3}`), checker.FAIL},
-		{"read of a past revision", record("50", "60", `{"Type":"range","Range":{"Start":"k","End":"","Revision":1}}`, `{"Range":{"KVs":[],"Count":0},"Revision":3}`), checker.OK},
+		{name: "current revision", last: record("50", "60", cas("3", "c"), done("4")), want: checker.OK},
+		{name: "outdated revision", last: record("50", "60", cas("2", "c"), done("4")), want: checker.FAIL},
+		{
+			name: "expects absent, but key exists",
+			last: record("50", "60", cas("0", "c"), done("4")),
+			want: checker.FAIL,
+		},
+		{
+			name: "rejected, then read",
+			last: record("50", "60", cas("2", "c"),
+				`{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},"Revision":3}`),
+			want: checker.OK,
+		},
+		{
+			name: "rejected although the key is unchanged",
+			last: record("50", "60", cas("3", "c"),
+				`{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},"Revision":3}`),
+			want: checker.FAIL,
+		},
+		{
+			name: "expects absent and is rejected",
+			last: record("50", "60", cas("0", "c"),
+				`{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},"Revision":3}`),
+			want: checker.OK,
+		},
+		{
+			name: "rejected, with a stale read",
+			last: record("50", "60", cas("2", "c"),
+				`{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"a"},"ModRevision":2}]}]},"Revision":3}`),
+			want: checker.FAIL,
+		},
+		{
+			name: "scan misses the key",
+			last: record("50", "60", `{"Type":"range","Range":{"Start":"a","End":"z"}}`,
+				`{"Range":{"KVs":[],"Count":0},"Revision":3}`),
+			want: checker.FAIL,
+		},
+		{
+			name: "read of a past revision",
+			last: record("50", "60", `{"Type":"range","Range":{"Start":"k","End":"","Revision":1}}`,
+				`{"Range":{"KVs":[],"Count":0},"Revision":3}`),
+			want: checker.OK,
+		},
 	} {
-		_, r := checkText(t, lines(record("10", "20", cas("0", "a"), done("2")), record("30", "40", cas("2", "b"), done("3")), c.last))
+		_, r := checkText(t,
+			lines(record("10", "20", cas("0", "a"), done("2")), record("30", "40", cas("2", "b"), done("3")), c.last))
 		require.Equal(t, c.want, r.Verdict, "%s: %v", c.name, r.Reasons)
 	}
 }
@@ -93,19 +142,29 @@ func TestEtcdRevisions(t *testing.T) {
 		name, last string
 		want       checker.Verdict
 	}{
-		{"latest revision", read("50", "0", "3"), checker.OK},
-		{"stale revision", read("50", "0", "2"), checker.FAIL},
-		{"older revision, concurrent with the write", read("40", "0", "2"), checker.OK},
-		{"past revision requested", lines(read("50", "2", "2"), read("50", "0", "3")), checker.OK},
-		{"rejected although the key is unchanged", refused, checker.FAIL},
+		{name: "latest revision", last: read("50", "0", "3"), want: checker.OK},
+		{name: "stale revision", last: read("50", "0", "2"), want: checker.FAIL},
+		{name: "older revision, concurrent with the write", last: read("40", "0", "2"), want: checker.OK},
+		{name: "past revision requested", last: lines(read("50", "2", "2"), read("50", "0", "3")), want: checker.OK},
+		{name: "rejected although the key is unchanged", last: refused, want: checker.FAIL},
 	} {
-		f, err := ReadAll([]Source{{"client-2", strings.NewReader(c.last)}, {"client-1", strings.NewReader(lines(put("a", "10", "20", "2"), put("b", "30", "40", "3")))}}, Options{})
+		f, err := ReadAll([]Source{
+			{
+				Name:   "client-2",
+				Reader: strings.NewReader(c.last),
+			},
+			{
+				Name:   "client-1",
+				Reader: strings.NewReader(lines(put("a", "10", "20", "2"), put("b", "30", "40", "3"))),
+			},
+		}, Options{})
 		require.NoError(t, err)
 		r, err := Check(f, ModelFor(f), checker.Options{})
 		require.NoError(t, err)
 		require.Equal(t, c.want, r.Verdict, "%s: %v", c.name, r.Reasons)
 		if c.name == "stale revision" {
-			require.Contains(t, r.Violations[0].Message, "at revision 2 began after c1's put b = \"b1\" at revision 3 had returned, by 40 ns. The first invalid result is in line 1 of client-2")
+			require.Contains(t, r.Violations[0].Message,
+				"at revision 2 began after c1's put b = \"b1\" at revision 3 had returned, by 40 ns. The first invalid result is in line 1 of client-2")
 		}
 	}
 }
@@ -115,36 +174,61 @@ func TestEtcdPastRevisions(t *testing.T) {
 	t.Parallel()
 	type request struct{ input, output string }
 	put := func(conditions, value, revision string) request {
-		return request{`{"Type":"txn","Txn":{"Conditions":[` + conditions + `],"OperationsOnSuccess":[{"Type":"put-operation",` +
-			`"Put":{"Key":"k","Value":{"Value":"` + value + `"}}}]}}`, `{"Txn":{"Results":[{}]},"Revision":` + revision + `}`}
+		return request{
+			input: `{"Type":"txn","Txn":{"Conditions":[` + conditions + `],"OperationsOnSuccess":[{"Type":"put-operation",` +
+				`"Put":{"Key":"k","Value":{"Value":"` + value + `"}}}]}}`,
+			output: `{"Txn":{"Results":[{}]},"Revision":` + revision + `}`,
+		}
 	}
 	read := func(end, asOf, value, modified string) request {
-		return request{`{"Type":"range","Range":{"Start":"k","End":"` + end + `","Revision":` + asOf + `}}`,
-			`{"Range":{"KVs":[{"Key":"k","Value":{"Value":"` + value + `"},"ModRevision":` + modified + `}]},"Revision":4}`}
+		return request{
+			input:  `{"Type":"range","Range":{"Start":"k","End":"` + end + `","Revision":` + asOf + `}}`,
+			output: `{"Range":{"KVs":[{"Key":"k","Value":{"Value":"` + value + `"},"ModRevision":` + modified + `}]},"Revision":4}`,
+		}
 	}
-	compact := request{`{"Type":"compact","Compact":{"Revision":3}}`, `{"Compact":{},"Revision":-1}`}
-	refused := request{read("", "2", "", "0").input, `{"ClientError":"mvcc: required revision has been compacted"}`}
+	compact := request{input: `{"Type":"compact","Compact":{"Revision":3}}`, output: `{"Compact":{},"Revision":-1}`}
+	refused := request{
+		input:  read("", "2", "", "0").input,
+		output: `{"ClientError":"mvcc: required revision has been compacted"}`,
+	}
 	for name, c := range map[string]struct {
 		then []request
 		want checker.Verdict
 	}{
-		"past value":            {[]request{read("", "3", "b", "3"), read("z", "2", "a", "2")}, checker.OK},
-		"wrong past value":      {[]request{read("", "3", "a", "2")}, checker.FAIL},
-		"wrong past range":      {[]request{read("z", "2", "b", "3")}, checker.FAIL},
-		"future revision":       {[]request{read("", "5", "a", "4")}, checker.FAIL},
-		"old mod revision":      {[]request{read("", "0", "a", "2")}, checker.FAIL},
-		"compacted":             {[]request{compact, refused, read("", "3", "b", "3")}, checker.OK},
-		"read after compaction": {[]request{compact, read("", "2", "a", "2")}, checker.FAIL},
-		"refused too early":     {[]request{refused, compact}, checker.FAIL},
-		"same value, too old":   {[]request{put(`{"Key":"k","ExpectedRevision":2}`, "c", "5")}, checker.FAIL},
-		"current version":       {[]request{put(`{"Key":"k","ExpectedVersion":3}`, "c", "5")}, checker.OK},
-		"old version":           {[]request{put(`{"Key":"k","ExpectedVersion":2}`, "c", "5")}, checker.FAIL},
-		"another key":           {[]request{put(`{"Key":"j","ExpectedRevision":4}`, "c", "5")}, checker.FAIL},
+		"past value": {
+			then: []request{read("", "3", "b", "3"), read("z", "2", "a", "2")},
+			want: checker.OK,
+		},
+		"wrong past value":      {then: []request{read("", "3", "a", "2")}, want: checker.FAIL},
+		"wrong past range":      {then: []request{read("z", "2", "b", "3")}, want: checker.FAIL},
+		"future revision":       {then: []request{read("", "5", "a", "4")}, want: checker.FAIL},
+		"old mod revision":      {then: []request{read("", "0", "a", "2")}, want: checker.FAIL},
+		"compacted":             {then: []request{compact, refused, read("", "3", "b", "3")}, want: checker.OK},
+		"read after compaction": {then: []request{compact, read("", "2", "a", "2")}, want: checker.FAIL},
+		"refused too early":     {then: []request{refused, compact}, want: checker.FAIL},
+		"same value, too old": {
+			then: []request{put(`{"Key":"k","ExpectedRevision":2}`, "c", "5")},
+			want: checker.FAIL,
+		},
+		"current version": {
+			then: []request{put(`{"Key":"k","ExpectedVersion":3}`, "c", "5")},
+			want: checker.OK,
+		},
+		"old version": {
+			then: []request{put(`{"Key":"k","ExpectedVersion":2}`, "c", "5")},
+			want: checker.FAIL,
+		},
+		"another key": {
+			then: []request{put(`{"Key":"j","ExpectedRevision":4}`, "c", "5")},
+			want: checker.FAIL,
+		},
 	} {
 		var text []string
 		start := []request{put("", "a", "2"), put("", "b", "3"), put("", "a", "4"), read("", "0", "a", "4")}
 		for i, r := range append(start, c.then...) {
-			text = append(text, fmt.Sprintf(`{"ClientId":0,"Input":%s,"Call":%d,"Output":%s,"Return":%d}`, r.input, 10*i+1, r.output, 10*i+5))
+			text = append(text,
+				fmt.Sprintf(`{"ClientId":0,"Input":%s,"Call":%d,"Output":%s,"Return":%d}`, r.input, 10*i+1, r.output,
+					10*i+5))
 		}
 		_, r := checkText(t, lines(text...))
 		require.Equal(t, c.want, r.Verdict, "%s: %v", name, r.Reasons)
@@ -176,10 +260,16 @@ func TestInvalidRecords(t *testing.T) {
 	t.Parallel()
 	const good = `{"ClientId":0,"Input":{"Op":"put","Key":"x","Value":"1"},"Call":1,"Return":2}` + "\n"
 	for _, c := range []struct{ text, want string }{
-		{`{"ClientId":0,"Input":{"Op":"put"},"Return":2}`, "line 2: missing call time"},
-		{`{"ClientId":0,"Input":{"Key":"x"},"Call":3,"Return":4}`, "missing operation name"},
-		{`{"ClientId":0,"Input":{"Op":"put","Key":"x"},"Call":"soon","Return":4}`, `invalid call time "soon": want non-negative nanoseconds`},
-		{`{"ClientId":0,"Input":{"Op":"put","Key":"x"},"Call":3,"Return":1}`, "return time 1 precedes call time 3"},
+		{text: `{"ClientId":0,"Input":{"Op":"put"},"Return":2}`, want: "line 2: missing call time"},
+		{text: `{"ClientId":0,"Input":{"Key":"x"},"Call":3,"Return":4}`, want: "missing operation name"},
+		{
+			text: `{"ClientId":0,"Input":{"Op":"put","Key":"x"},"Call":"soon","Return":4}`,
+			want: `invalid call time "soon": want non-negative nanoseconds`,
+		},
+		{
+			text: `{"ClientId":0,"Input":{"Op":"put","Key":"x"},"Call":3,"Return":1}`,
+			want: "return time 1 precedes call time 3",
+		},
 	} {
 		f := read(t, good+c.text+"\n")
 		require.ErrorContains(t, f.Broken, c.want, c.text)

@@ -3,15 +3,14 @@ package formats
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
 	"ordeal/checker"
 )
 
-// This file turns a parsed map into a row, and a row into an event. The same operation may be flat
-// or nested, so these two maps yield the same name, key and argument:
+// This file turns a parsed map into a row. The same operation may be flat or nested, so these two
+// maps yield the same name, key and argument:
 //
 //	{"op": "put", "key": "x", "value": 1}
 //	{"input": {"op": "put", "key": "x", "value": 1}}
@@ -48,7 +47,7 @@ type extraField struct {
 // markUnknown marks a field as unknown because it has no meaning for this operation.
 func (w *row) markUnknown(f field) {
 	if v := w.values[f]; v != nil && (v.kind != kindString || v.text != "") {
-		w.extra = append(w.extra, extraField{w.fieldNames[f].name, fieldUnknown, v})
+		w.extra = append(w.extra, extraField{name: w.fieldNames[f].name, meaning: fieldUnknown, value: v})
 	}
 	w.values[f] = nil
 }
@@ -72,19 +71,24 @@ func (r *reader) readRow(v *value, source string, line int) *row {
 		extra:    w.extra[:0],
 		eventPos: eventPos{time: none, line: int32(line), index: none, file: r.file},
 	}
+
 	r.addFields(w, v)
 	w.values[fieldClient] = cmp.Or(w.values[fieldClient], w.values[fieldThread])
-	if in := w.values[fieldInput]; in != nil && isEtcd(in) {
-		return w
-	} else if in != nil && in.kind == kindMap {
+	in := w.values[fieldInput]
+	if in != nil && isEtcd(in) {
+		return w // etcd.go interprets the request
+	}
+	if in != nil && in.kind == kindMap {
 		w.inRequest = true
 		r.addFields(w, in)
 		w.inRequest = false
 	} else if w.values[fieldValue] == nil {
-		w.values[fieldValue], w.fieldNames[fieldValue] = in, w.fieldNames[fieldInput]
+		w.values[fieldValue] = in
+		w.fieldNames[fieldValue] = w.fieldNames[fieldInput]
 	} else {
 		w.markUnknown(fieldInput)
 	}
+
 	w.word = r.wordOf(w.values[fieldKind])
 	if w.word == noWord && orNilValue(w.values[fieldValue]).isMicroOps() {
 		w.word = txnWord // Elle does not require :f
@@ -93,11 +97,13 @@ func (r *reader) readRow(v *value, source string, line int) *row {
 		w.values[fieldValue] = nil
 		r.addFields(w, val)
 	}
+
 	r.readOutput(w)
-	if w.kind == checker.Remove && w.values[fieldCall] != nil && orNilValue(w.values[fieldValue]).isEmpty() &&
-		w.values[fieldKey] != nil {
+	hasOnlyKey := w.values[fieldKey] != nil && orNilValue(w.values[fieldValue]).isEmpty()
+	if w.kind == checker.Remove && w.values[fieldCall] != nil && hasOnlyKey {
 		w.word = deleteWord // it removes a key, not an element
 	}
+
 	// The value is unexplained if other fields already hold the result or the new value. The value
 	// of an acquire may be its fence.
 	valueIsResult := slices.Contains(observerKinds, w.kind) ||
@@ -105,6 +111,7 @@ func (r *reader) readRow(v *value, source string, line int) *row {
 	if w.values[fieldRead] != nil && valueIsResult || w.kind == checker.CAS && w.values[fieldNew] != nil {
 		w.markUnknown(fieldValue)
 	}
+
 	for f, v := range &w.values {
 		if v != nil && fieldTable[f].opKinds != nil && !slices.Contains(fieldTable[f].opKinds, w.kind) {
 			w.markUnknown(field(f))
@@ -118,9 +125,16 @@ func (r *reader) readRow(v *value, source string, line int) *row {
 // if the map has a key, an expiry or a revision.
 func (r *reader) hasNestedFields(w *row, val *value) bool {
 	for i := 0; i < len(val.items); i += 2 {
-		if f := r.lookupField(&val.items[i]).field; f == fieldExpiry || f == fieldKey && w.values[fieldKey] == nil ||
-			fieldRevision <= f && f <= fieldIfVersion &&
-				(f != fieldVersion || val.at("value") != nilValue || val.at(":value") != nilValue) {
+		f := r.lookupField(&val.items[i]).field
+		switch {
+		case f == fieldExpiry, f == fieldKey && w.values[fieldKey] == nil:
+			return true
+		case f == fieldVersion:
+			// User data may have a version too, so it counts only next to a value.
+			if val.at("value") != nilValue || val.at(":value") != nilValue {
+				return true
+			}
+		case f.isRevision():
 			return true
 		}
 	}
@@ -129,42 +143,59 @@ func (r *reader) hasNestedFields(w *row, val *value) bool {
 
 // readOutput reads the output field: a map of more fields, the outcome, or the result.
 func (r *reader) readOutput(w *row) {
-	out, as := w.values[fieldOutput], fieldRead
+	out := w.values[fieldOutput]
+	if out == nil {
+		return
+	}
+	if out.kind == kindMap {
+		r.addOutputFields(w, out)
+		return
+	}
+
+	// A read may return a word such as "ok" as data, so the output of a read is its outcome only if
+	// the result has another field, or if the output of an earlier operation was one.
+	mayBeOutcome := r.outcomeInOutput || w.values[fieldValue] != nil || w.kind != checker.Get
+	as := fieldRead
 	switch {
-	case out == nil:
-		return
-	case out.kind == kindMap:
-		// A value in the output is the result, so the argument is set aside while the output is
-		// read.
-		value := w.values[fieldValue]
-		name := w.fieldNames[fieldValue]
-		ok := w.values[fieldOk]
-		w.values[fieldValue], w.values[fieldOk] = nil, nil
-		r.addFields(w, out)
-		if w.values[fieldRead] == nil {
-			w.values[fieldRead], w.values[fieldValue] = w.values[fieldValue], nil
-		}
-		w.markUnknown(fieldValue)
-		w.values[fieldValue], w.fieldNames[fieldValue] = value, name
-		if w.kind == checker.Get { // ok means found
-			w.values[fieldFound], w.values[fieldOk] = cmp.Or(w.values[fieldFound], w.values[fieldOk]), nil
-		}
-		w.values[fieldOk] = cmp.Or(w.values[fieldOk], ok)
-		return
 	case out.isBool() && w.kind != checker.Get:
 		as = fieldOk
-	case w.values[fieldOutcome] == nil &&
-		(r.outcomeInOutput || w.values[fieldValue] != nil || w.kind != checker.Get) &&
-		outcomeWords[plainWord(out)] != "":
-		r.outcomeInOutput, as = true, fieldOutcome
+	case w.values[fieldOutcome] == nil && mayBeOutcome && outcomeWords[plainWord(out)] != "":
+		r.outcomeInOutput = true
+		as = fieldOutcome
 	}
 	w.set(as, w.fieldNames[fieldOutput], out)
+}
+
+// addOutputFields adds the fields of the map in the output field to the row.
+func (r *reader) addOutputFields(w *row, out *value) {
+	// A value in the output is the result, so the argument is set aside while the output is read.
+	argument := w.values[fieldValue]
+	argumentName := w.fieldNames[fieldValue]
+	ok := w.values[fieldOk]
+	w.values[fieldValue] = nil
+	w.values[fieldOk] = nil
+
+	r.addFields(w, out)
+	if w.values[fieldRead] == nil {
+		w.values[fieldRead] = w.values[fieldValue]
+		w.values[fieldValue] = nil
+	}
+	w.markUnknown(fieldValue)
+	if w.kind == checker.Get { // ok means found
+		w.values[fieldFound] = cmp.Or(w.values[fieldFound], w.values[fieldOk])
+		w.values[fieldOk] = nil
+	}
+
+	w.values[fieldValue] = argument
+	w.fieldNames[fieldValue] = argumentName
+	w.values[fieldOk] = cmp.Or(w.values[fieldOk], ok)
 }
 
 // addFields adds the fields of a map to the row.
 func (r *reader) addFields(w *row, fields *value) {
 	for i := 0; i+1 < len(fields.items); i += 2 {
-		as, v := r.lookupField(&fields.items[i]), &fields.items[i+1]
+		as := r.lookupField(&fields.items[i])
+		v := &fields.items[i+1]
 		f := as.field
 		// Some names have two meanings, which their values distinguish.
 		switch {
@@ -180,7 +211,8 @@ func (r *reader) addFields(w *row, fields *value) {
 			f = cmp.Or(requestFields[f], f)
 		}
 		// A nil field counts as missing, except where nil is a meaningful argument or result.
-		if v.kind != kindNil || fieldValue <= f && f <= fieldNew || f == fieldOutput {
+		nilIsMeaningful := fieldValue <= f && f <= fieldNew || f == fieldOutput
+		if v.kind != kindNil || nilIsMeaningful {
 			w.set(f, as, v)
 		}
 	}
@@ -191,16 +223,18 @@ func (r *reader) addFields(w *row, fields *value) {
 func (w *row) set(f field, as *fieldName, v *value) {
 	switch {
 	case f <= fieldExpiry:
-		w.extra = append(w.extra, extraField{as.name, f, v})
+		w.extra = append(w.extra, extraField{name: as.name, meaning: f, value: v})
 	case w.values[f] == nil:
-		w.values[f], w.fieldNames[f] = v, as
+		w.values[f] = v
+		w.fieldNames[f] = as
 	case f == fieldError: // Jepsen records both :error and :exception
-		w.extra = append(w.extra, extraField{as.name, fieldIgnored, v})
+		w.extra = append(w.extra, extraField{name: as.name, meaning: fieldIgnored, value: v})
 		if !w.hasError() {
-			w.values[f], w.fieldNames[f] = v, as
+			w.values[f] = v
+			w.fieldNames[f] = as
 		}
 	case !w.values[f].equal(v):
-		w.extra = append(w.extra, extraField{as.name, fieldUnknown, v})
+		w.extra = append(w.extra, extraField{name: as.name, meaning: fieldUnknown, value: v})
 	}
 }
 
@@ -210,18 +244,20 @@ func (r *reader) countRow(w *row) (doubtful bool) {
 	r.rows++
 	r.hasUnknownOps = r.hasUnknownOps || w.kind == ""
 	for _, x := range w.extra {
-		if w.values[fieldKey] == nil && w.kind != "" && strings.EqualFold(x.name, "id") &&
-			r.declared[x.name] == fieldUnknown {
+		keyless := w.values[fieldKey] == nil && w.kind != ""
+		if keyless && strings.EqualFold(x.name, "id") && r.declared[x.name] == fieldUnknown {
 			x.meaning = fieldUnknown // it may name the object rather than the request
 		}
-		doubtful = r.skipField(x.name, x.meaning, x.value, int(w.line), w.source) || doubtful
+		affects := r.skipField(x.name, x.meaning, x.value, int(w.line), w.source)
+		doubtful = doubtful || affects
 	}
 	return doubtful
 }
 
 // quote returns the start of the text of a map, on one line.
 func quote(source string) string {
-	return fmt.Sprintf("%.300s", strings.TrimLeft(strings.Join(strings.Fields(source), " "), ", "))
+	oneLine := strings.Join(strings.Fields(source), " ")
+	return fmt.Sprintf("%.300s", strings.TrimLeft(oneLine, ", "))
 }
 
 // missingFieldError returns the error for a row that lacks the required field f. If the row has an
@@ -239,153 +275,5 @@ func (r *reader) missingFieldError(w *row, f field, fits func(*value) bool, prob
 	return err
 }
 
+// isTime reports whether v is a valid time.
 func isTime(v *value) bool { return new(eventPos).parseTime(v, 1) == nil }
-
-// parseRow parses one map: an event, or a whole operation with call and return times.
-func (r *reader) parseRow(v *value, source string, line int) error {
-	if v.kind != kindMap {
-		return fmt.Errorf("invalid event: want a map, got %.60s", v)
-	}
-	w := r.readRow(v, source, line)
-	typ := r.wordOf(w.values[fieldOutcome]).eventType
-	// A read that reports "not found" as its status or error has succeeded, and found the key
-	// absent.
-	if w.kind == checker.Get && (typ == typeOK || typ != typeInvoke && w.values[fieldCall] != nil) &&
-		(w.isNotFound(fieldOutcome) || w.isNotFound(fieldError)) {
-		w.values[fieldFound], w.values[fieldError], w.values[fieldOk] = falseValue, nil, nil
-		w.values[fieldOutcome] = new(stringOf(typeOK))
-	}
-	switch {
-	case w.values[fieldCall] != nil && typ != typeInvoke:
-		return r.parseOperation(w)
-	case w.values[fieldReturn] != nil && w.values[fieldOutcome] == nil:
-		return r.missingFieldError(w, fieldCall, isTime, "missing call time")
-	case w.values[fieldStart] != nil &&
-		(orNilValue(w.values[fieldValue]).isAbsent() || w.values[fieldValue].item(1).kind == kindKeyword):
-		r.exported = true
-		return nil // WriteEDN emits this for other checkers, to mark a register as initially empty
-	}
-	return r.parseEvent(w, typ)
-}
-
-// parseEvent reads the invocation or the completion of an operation.
-func (r *reader) parseEvent(w *row, typ string) error {
-	if w.values[fieldClient] == nil {
-		return r.missingFieldError(w, fieldClient, (*value).isName, "missing :process")
-	}
-	client := r.clientOf(w.values[fieldClient], typ, w.word, int(w.line))
-	switch outcome := w.values[fieldOutcome]; {
-	case client == nil:
-		return nil
-	case outcome == nil:
-		return r.missingFieldError(w, fieldOutcome, (*value).isName, "missing :type, such as :invoke or :ok,")
-	case typ == "":
-		likely := typeInvoke // the first event of a file
-		if r.events > 0 {
-			likely = typeOK
-		}
-		return r.unknownOutcomeError(outcome, likely)
-	}
-	w.markUnknown(fieldCall)
-	w.markUnknown(fieldReturn)
-	if typ == typeOK && w.hasText(fieldOk, "false") && (w.kind == checker.CAS || w.kind == checker.Acquire) {
-		typ = typeFail
-	} else if typ == typeOK && w.hasText(fieldOk, "false") {
-		w.markUnknown(fieldOk)
-	}
-	if typ == typeOK && w.hasError() {
-		w.markUnknown(fieldError)
-	}
-	e := event{eventPos: w.eventPos, client: client, typ: typ, revisions: w.revisions()}
-	if at := w.values[fieldTime]; at != nil && at.text != "-1" { // jepsen.history's value for no time
-		if err := e.parseTime(at, w.fieldNames[fieldTime].unit); err != nil {
-			return fmt.Errorf("invalid :time %.60s: %w", at, err)
-		}
-	}
-	if n, ok := orNilValue(w.values[fieldIndex]).number(); ok && n >= 0 && n <= math.MaxInt32 {
-		e.index = int32(n)
-	} else if !w.hasText(fieldIndex, "-1") {
-		w.markUnknown(fieldIndex)
-	}
-	if err := r.parseBody(w, &e); err != nil {
-		return err
-	}
-	for i := 0; i < len(w.extra) && (typ == typeInfo || typ == typeFail); i++ {
-		w.extra[i].meaning = fieldIgnored // the invocation has the arguments, and there is no result
-	}
-	e.hasUnchecked = r.countRow(w)
-	return r.add(&e)
-}
-
-// unknownOutcomeError returns the error for an event type or outcome that is not in the table, and
-// suggests a meaning.
-func (r *reader) unknownOutcomeError(v *value, likely string) error {
-	return notUnderstood("unknown :type %.60s: want :invoke, :ok, :fail or :info\nif it means %s: %s",
-		v, likely, r.command("-ops="+r.wordOf(v).f+"="+likely))
-}
-
-// hasError reports whether the row has an error, rather than a value such as "" or "OK".
-func (w *row) hasError() bool {
-	v := w.values[fieldError]
-	if v == nil {
-		return false
-	}
-	text := plainWord(v)
-	noError := slices.Contains(nilWords, text) || slices.Contains([]string{"false", "0", typeOK}, text)
-	return len(v.items) > 0 || !noError
-}
-
-var falseValue = &value{kind: kindAtom, text: "false"}
-
-// isNotFound reports whether a field reports that the key was absent.
-func (w *row) isNotFound(f field) bool {
-	return w.values[f] != nil && slices.Contains(notFoundWords, plainWord(w.values[f]))
-}
-
-// parseBody reads the name of the operation, and its argument or result, into an event whose type
-// is set.
-func (r *reader) parseBody(w *row, e *event) error {
-	e.word = w.word
-	if e.f == "" {
-		return r.missingFieldError(w, fieldKind, (*value).isName, "missing operation name, such as :f :read,")
-	}
-	e.value = orNilValue(w.values[fieldValue])
-	e.noValue = w.values[fieldValue] == nil && w.values[fieldFound] == nil
-	if w.values[fieldExpect] != nil || w.values[fieldNew] != nil {
-		from := w.values[fieldExpect]
-		to := cmp.Or(w.values[fieldNew], w.values[fieldValue])
-		e.value = pairOf(orNilValue(from), orNilValue(to))
-		e.noValue = from == nil || to == nil
-	}
-	if found := w.values[fieldRead]; found != nil && e.typ != typeInvoke {
-		e.value, e.noValue = found, false
-	}
-	if w.hasText(fieldFound, "false") && w.kind != checker.CAS {
-		e.value = nilValue
-	}
-	if at := w.values[fieldOffset]; at != nil && e.typ != typeInvoke {
-		e.value = pairOf(at, e.value)
-	}
-	e.final = w.hasText(fieldFinal, "true")
-	err := r.parseMicroOps(e)
-	e.key = r.intern(w.values[fieldKey])
-	e.value = r.intern(e.value)
-	e.errValue = r.intern(w.values[fieldError])
-	e.observed = r.intern(cmp.Or(w.values[fieldObserved], w.values[fieldFence]))
-	if e.typ == typeFail && e.observed == nil && w.reportsMismatch() {
-		e.observed = somethingElse
-	}
-	return err
-}
-
-// somethingElse is the observed value of a cas that only reports that it did not swap.
-var somethingElse = &value{kind: kindKeyword, text: unknownWord}
-
-// reportsMismatch reports whether a cas has the result false. Without a separate outcome or
-// output, a field such as "success" may instead mean that the request failed.
-func (w *row) reportsMismatch() bool {
-	return w.kind == checker.CAS && w.hasText(fieldOk, "false") && !w.hasError() &&
-		(w.values[fieldOutput] != nil || outcomeWords[plainWord(orNilValue(w.values[fieldOutcome]))] == typeOK)
-}
-
-func pairOf(a, b *value) *value { return &value{kind: kindList, items: []value{*a, *b}} }

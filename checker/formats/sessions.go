@@ -22,39 +22,46 @@ var callLine = regexp.MustCompile(`^([rw])\((-?\d+),(-?\d+),(-?\d+),(-?\d+)\)$`)
 
 // readCalls reads lines of calls.
 func (r *reader) readCalls(buf io.Reader) *Broken {
-	txns := map[[2]string]*call{} // by session and transaction
+	type txnID struct {
+		session string
+		number  string
+	}
+	txns := map[txnID]*call{}
 	return eachLine(buf, func(line string, n int) error {
 		m := callLine.FindStringSubmatch(strings.TrimSpace(line))
 		if m == nil {
 			return fmt.Errorf("invalid line %.60q: want r(key,value,session,transaction) or w(…)",
 				strings.TrimSpace(line))
 		}
-		at := [2]string{m[4], m[5]}
+		id := txnID{session: m[4], number: m[5]}
 		// Aborted transactions all have the number -1, so each of their lines is a transaction of
 		// its own.
-		if txns[at] == nil || m[5] == "-1" {
-			txns[at] = r.addSessionTxn(m[4], n, m[5] != "-1")
+		aborted := id.number == "-1"
+		if txns[id] == nil || aborted {
+			txns[id] = r.addSessionTxn(id.session, n, !aborted)
 		}
 		key := r.names.text(&value{kind: kindAtom, text: m[2]})
 		val := r.names.text(&value{kind: kindAtom, text: m[3]})
-		txns[at].addMicroOp(m[1] == "w", key, val)
+		txns[id].addMicroOp(m[1] == "w", key, val)
 		return nil
 	})
 }
 
 // addSessionTxn appends a transaction to the named session.
 func (r *reader) addSessionTxn(name string, line int, committed bool) *call {
+	client := r.clientOf(new(stringOf("c"+name)), typeInvoke, txnWord, line)
 	c := newCall(&event{
 		word:     txnWord,
-		client:   r.clientOf(new(stringOf("c"+name)), typeInvoke, txnWord, line),
+		client:   client,
 		value:    nilValue,
 		ops:      []txn.Op{},
 		eventPos: eventPos{time: none, index: int32(r.events), line: int32(line), file: r.file},
 	})
-	c.returnPos = c.invokePos
-	c.outcome = checker.Ok
+	// The indexes only preserve the order of the file. They do not imply a real-time order.
 	r.untimed = true
+	c.returnPos = c.invokePos
 	c.returnPos.index++
+	c.outcome = checker.Ok
 	if !committed {
 		c.outcome = checker.Failed
 	}
@@ -85,17 +92,17 @@ func (r *reader) readSessions(v *value, _ string, line int) error {
 			}
 			c := r.addSessionTxn(fmt.Sprint(s), line, committed.text == "true")
 			for _, e := range t.at("events").items {
-				// older versions have a field "write" instead
-				did := cmp.Or(e.get("Read"), e.get("Write"), &e)
-				key := did.get("variable")
-				val := cmp.Or(did.get("version"), did.get("value"))
+				// Older versions of dbcop have a flat event with a boolean field "write".
+				access := cmp.Or(e.get("Read"), e.get("Write"), &e)
+				key := access.get("variable")
+				val := cmp.Or(access.get("version"), access.get("value"))
 				if key == nil || val == nil {
 					return fmt.Errorf(
 						`invalid event %.80s: want {"Read":{"variable":0,"version":1}} or the same with "Write"`, &e)
 				}
-				if did.at("success").text != "false" {
-					c.addMicroOp(e.get("Write") != nil || e.at("write").text == "true", r.names.text(key),
-						r.names.key(val))
+				if access.at("success").text != "false" {
+					wrote := e.get("Write") != nil || e.at("write").text == "true"
+					c.addMicroOp(wrote, r.names.text(key), r.names.key(val))
 				}
 			}
 		}

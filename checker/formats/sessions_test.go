@@ -18,7 +18,8 @@ func TestSerializableWithSessionOrderOnly(t *testing.T) {
 	t.Parallel()
 	const sessions, each, size, keys = 20, 200, 15, 10_000
 	r := rand.New(rand.NewPCG(11, 0))
-	held, done := map[int]int{}, make([][]string, sessions)
+	held := map[int]int{}
+	done := make([][]string, sessions)
 	for made := 0; made < sessions*each; {
 		s := r.IntN(sessions)
 		if len(done[s]) == each {

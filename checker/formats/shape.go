@@ -42,10 +42,11 @@ func (v *value) isTriple() bool { return v.kind == kindList && len(v.items) == 3
 func shapeOf(c *call) Values {
 	wraps := func(v *value) bool { return v.isPair() && (c.kind != checker.CAS || v.items[1].isPair()) }
 	versioned := func(v *value) bool { return wraps(v) && v.items[0].kind == kindNil }
+	flatCAS := c.kind == checker.CAS && c.in.isTriple()
 	switch {
 	case versioned(c.in):
 		return Versioned
-	case c.key != nil || !wraps(c.in) && (!c.in.isTriple() || c.kind != checker.CAS):
+	case c.key != nil || !wraps(c.in) && !flatCAS:
 		return Plain
 	case versioned(&c.in.items[1]):
 		return KeyedVersioned
@@ -60,8 +61,10 @@ func (f *File) shape() (Values, error) {
 	if cmp.Or(f.Values, AnyValues) != AnyValues {
 		return f.Values, nil
 	}
+	// A read is the best example, since its argument is nothing but the shape. Without reads, the
+	// first operation serves.
 	first := &call{word: noWord, in: nilValue}
-	for _, c := range f.calls { // the first read, if any
+	for _, c := range f.calls {
 		if c.hasShape() && (first.word == noWord || !c.needsArgument()) {
 			first = c
 			if !c.needsArgument() {
@@ -69,15 +72,21 @@ func (f *File) shape() (Values, error) {
 			}
 		}
 	}
+
 	want := shapeOf(first)
 	for _, c := range f.calls {
-		switch got := shapeOf(c); {
+		got := shapeOf(c)
+		switch {
 		case !c.hasShape():
 		case (c.key == nil) != (first.key == nil):
 			return "", f.wrapCallError(c, fmt.Errorf("this operation and the :%s in line %d differ in whether they "+
 				"have a key: want a key for all operations or for none", first.f, first.line()))
 		case got != want && (want != Plain || !c.needsArgument() || f.model == Registers):
-			return "", f.shapeError(c, cmp.Or(map[Values]Values{Plain: want}[got], got),
+			other := got
+			if got == Plain {
+				other = want
+			}
+			return "", f.shapeError(c, other,
 				fmt.Sprintf("value %.60s is %s, but that of the :%s of line %d is %s",
 					c.in, got, first.f, first.line(), want))
 		}

@@ -22,7 +22,8 @@ import (
 // value] ...]}]].
 func (v *value) isStreamOps() bool {
 	other := func(step value) bool {
-		return !slices.Contains([]checker.OpKind{checker.Send, checker.Poll}, opKindsByName[plainWord(step.item(0))])
+		kind := opKindsByName[plainWord(step.item(0))]
+		return kind != checker.Send && kind != checker.Poll
 	}
 	return v.kind == kindList && len(v.items) > 0 && !slices.ContainsFunc(v.items, other)
 }
@@ -31,11 +32,13 @@ func (v *value) isStreamOps() bool {
 // control operation such as a seek, a client may poll from any offset. Once clients subscribe,
 // another consumer may take over a stream at any time.
 func (cv *converter) convertStreams() (checker.Operations, error) {
-	polled, subscribed := map[int][]string{}, false // polled holds the streams of each client
+	// polled holds the streams that each client has polled since its last control operation.
+	polled := map[int][]string{}
+	subscribed := false
 	h := &checker.History{}
 	cv.offsets = slices.ContainsFunc(cv.f.calls, func(c *call) bool {
-		return c.in.isStreamOps() ||
-			c.kind == checker.Send && !c.out.equal(c.in) && (c.out.isPair() || c.out.isNumber())
+		returnsOffset := c.kind == checker.Send && !c.out.equal(c.in) && (c.out.isPair() || c.out.isNumber())
+		return returnsOffset || c.in.isStreamOps()
 	})
 	for i, c := range cv.f.calls {
 		base := c.op(i + 1)
@@ -59,7 +62,8 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 			})
 		}
 		if slices.Contains(streamControlOps, c.f) {
-			subscribed, polled[base.Client] = subscribed || c.f == "subscribe", nil
+			subscribed = subscribed || c.f == "subscribe"
+			polled[base.Client] = nil
 			cv.f.skip(c.line(), Unchecked{What: ":" + c.f, Reason: "the client may poll from any offset afterward"})
 		} else if len(ops) == 0 {
 			cv.f.skip(c.line(), Unchecked{
@@ -79,8 +83,10 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 		}
 		h.Ops = append(h.Ops, ops...)
 	}
+
 	if cv.unnumbered {
-		return h, cv.assignOffsets(h)
+		err := cv.assignOffsets(h)
+		return h, err
 	}
 	return h, nil
 }
@@ -88,21 +94,27 @@ func (cv *converter) convertStreams() (checker.Operations, error) {
 // convertStreamCall converts a call to stream operations.
 func (cv *converter) convertStreamCall(c *call, base checker.Op) (ops []checker.Op, err error) {
 	if !c.in.isStreamOps() {
-		key, in := orNilValue(c.key), c.in
+		key := orNilValue(c.key)
+		in := c.in
 		if c.key == nil && in.isPair() && c.kind == checker.Send {
-			key, in = &in.items[0], &in.items[1]
+			key = &in.items[0]
+			in = &in.items[1]
 		}
 		return cv.convertRecords(c.kind, key, in, c.out, base)
 	}
+
 	for i := range c.in.items {
-		in, out := &c.in.items[i], nilValue
+		in := &c.in.items[i]
+		out := nilValue
 		if c.outcome == checker.Ok && len(c.out.items) == len(c.in.items) {
 			out = &c.out.items[i]
 		}
-		key, found := nilValue, out.item(1)
+		key := nilValue
+		found := out.item(1)
 		kind := opKindsByName[plainWord(in.item(0))]
 		if kind == checker.Send {
-			key, found = in.item(1), out.item(2)
+			key = in.item(1)
+			found = out.item(2)
 		}
 		more, err := cv.convertRecords(kind, key, in.item(2), found, base)
 		if err != nil {
@@ -117,15 +129,18 @@ func (cv *converter) convertStreamCall(c *call, base checker.Op) (ops []checker.
 // poll is one record, a list of records, or a map from streams to such lists. A poll without
 // records yields no operation.
 func (cv *converter) convertRecords(kind checker.OpKind, key, in, out *value, op checker.Op) ([]checker.Op, error) {
-	op.Kind, op.Key = kind, cv.f.names.key(key)
+	op.Kind = kind
+	op.Key = cv.f.names.key(key)
 	switch {
 	case kind == checker.Send:
 		op.Value = cv.f.names.text(in)
 		if out.isPair() {
 			out = &out.items[0]
 		}
-		if n, isOffset := out.number(); isOffset && op.Outcome == checker.Ok && (out.String() != in.String()) {
-			op.Found, op.Read = true, fmt.Sprint(n)
+		// A number that only echoes the value is not an offset.
+		if n, isOffset := out.number(); isOffset && op.Outcome == checker.Ok && out.String() != in.String() {
+			op.Found = true
+			op.Read = fmt.Sprint(n)
 		}
 		return []checker.Op{op}, nil
 	case kind != checker.Poll || op.Outcome != checker.Ok || out.isEmpty() || out.isEmptyMarker():
@@ -141,8 +156,10 @@ func (cv *converter) convertRecords(kind checker.OpKind, key, in, out *value, op
 		}
 		return all, nil
 	case out.isName(), cv.offsets && out.isPair() && out.items[0].kind != kindList:
+		// The result is a single record, so it is wrapped in a list.
 		out = &value{kind: kindList, items: []value{*out}}
 	}
+
 	for i := range out.items {
 		record := &out.items[i]
 		if record.isName() && !cv.offsets {
@@ -176,7 +193,8 @@ type record struct {
 // assignOffsets assigns offsets to the records of a history that has none, so that the stream model
 // can check it. If any order of the records is valid, the assigned order is valid too.
 func (cv *converter) assignOffsets(h *checker.History) error {
-	records, sent := map[checker.KV]*record{}, map[string][]*record{}
+	records := map[checker.KV]*record{}
+	sent := map[string][]*record{}
 	for i := range h.Ops {
 		if o := &h.Ops[i]; o.Kind == checker.Send && o.Outcome != checker.Failed {
 			if records[checker.KV{Key: o.Key, Value: o.Value}] != nil {
@@ -191,33 +209,26 @@ func (cv *converter) assignOffsets(h *checker.History) error {
 			sent[o.Key] = append(sent[o.Key], rec)
 		}
 	}
-	// Link the records that a consumer received one after the other. last holds the latest record
-	// of each pair of a client and a stream.
-	last := map[clientName]*record{}
-	for i := range h.Ops {
-		o, consumer := &h.Ops[i], clientName{int32(h.Ops[i].Client), h.Ops[i].Key}
-		for n, p := range o.Pairs {
-			before := last[consumer]
-			rec := records[checker.KV{Key: o.Key, Value: p.Value}]
-			if (n > 0 || o.Found) && before != nil && rec != nil && before.next == nil && !rec.hasPredecessor &&
-				canBeAdjacent(sent[o.Key], before, rec) {
-				before.next, rec.hasPredecessor = rec, true
-			}
-			last[consumer] = rec
-		}
-	}
+
+	linkRecords(h, records, sent)
 	//tidy:maporder streams are independent
 	for _, all := range sent {
 		orderRecords(all)
 	}
+
 	// A record that nothing sent gets the offset none.
 	offset := func(key, value string) string {
-		return strconv.Itoa(cmp.Or(records[checker.KV{Key: key, Value: value}], &record{offset: none}).offset)
+		if rec := records[checker.KV{Key: key, Value: value}]; rec != nil {
+			return strconv.Itoa(rec.offset)
+		}
+		return strconv.Itoa(none)
 	}
+
 	for i := range h.Ops {
 		o := &h.Ops[i]
 		if o.Kind == checker.Send && o.Outcome == checker.Ok {
-			o.Found, o.Read = true, offset(o.Key, o.Value)
+			o.Found = true
+			o.Read = offset(o.Key, o.Value)
 		}
 		for n, p := range o.Pairs {
 			o.Pairs[n].Key = offset(o.Key, p.Value)
@@ -226,6 +237,34 @@ func (cv *converter) assignOffsets(h *checker.History) error {
 	cv.f.warn(
 		"the records have no offsets; offsets were derived from the order of the polls and the times of the sends")
 	return nil
+}
+
+// linkRecords links the records that a consumer received one after the other. records holds the
+// records by stream and value, and sent holds those of each stream in order of invocation.
+func linkRecords(h *checker.History, records map[checker.KV]*record, sent map[string][]*record) {
+	type consumer struct {
+		client int
+		stream string
+	}
+	last := map[consumer]*record{} // the latest record that each consumer received
+	for i := range h.Ops {
+		o := &h.Ops[i]
+		by := consumer{client: o.Client, stream: o.Key}
+		for n, p := range o.Pairs {
+			before := last[by]
+			rec := records[checker.KV{Key: o.Key, Value: p.Value}]
+			last[by] = rec
+
+			continues := n > 0 || o.Found
+			if !continues || before == nil || rec == nil {
+				continue
+			}
+			if before.next == nil && !rec.hasPredecessor && canBeAdjacent(sent[o.Key], before, rec) {
+				before.next = rec
+				rec.hasPredecessor = true
+			}
+		}
+	}
 }
 
 // canBeAdjacent reports whether b can directly follow a, given the times of all sends, which are
@@ -246,7 +285,8 @@ func canBeAdjacent(all []*record, a, b *record) bool {
 func orderRecords(all []*record) {
 	// A zone summarizes a chain by its latest invocation and its earliest return.
 	var zones []record
-	for _, head := range slices.DeleteFunc(all, func(r *record) bool { return r.hasPredecessor }) {
+	heads := slices.DeleteFunc(all, func(r *record) bool { return r.hasPredecessor })
+	for _, head := range heads {
 		zone := record{returned: checker.Never, next: head}
 		for rec := head; rec != nil; rec = rec.next {
 			zone.invoked = max(zone.invoked, rec.invoked)
@@ -254,14 +294,16 @@ func orderRecords(all []*record) {
 		}
 		zones = append(zones, zone)
 	}
+
 	slices.SortStableFunc(zones, func(a, b record) int {
 		return cmp.Or(cmp.Compare(min(a.returned, a.invoked), min(b.returned, b.invoked)),
 			cmp.Compare(a.invoked, b.invoked))
 	})
 	offset := 0
 	for _, zone := range zones {
-		for rec := zone.next; rec != nil; rec, offset = rec.next, offset+1 {
+		for rec := zone.next; rec != nil; rec = rec.next {
 			rec.offset = offset
+			offset++
 		}
 	}
 }

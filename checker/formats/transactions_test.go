@@ -25,10 +25,25 @@ func TestTransactions(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, h.Lists)
 	require.Equal(t, []txn.Txn{
-		{Client: "c0", Invoke: 10, Return: 30, Outcome: checker.Unknown, Line: 3, Index: 2, Err: ":timeout",
-			Ops: []txn.Op{{Kind: txn.Append, Key: ":x", Value: "1"}, {Kind: txn.Read, Key: ":y"}}},
-		{Client: "c1", Invoke: 20, Return: 40, Outcome: checker.Ok, Line: 4, Index: 3,
-			Ops: []txn.Op{{Kind: txn.Read, Key: ":x", Known: true, Saw: []string{"1"}}}},
+		{
+			Client:  "c0",
+			Invoke:  10,
+			Return:  30,
+			Outcome: checker.Unknown,
+			Line:    3,
+			Index:   2,
+			Err:     ":timeout",
+			Ops:     []txn.Op{{Kind: txn.Append, Key: ":x", Value: "1"}, {Kind: txn.Read, Key: ":y"}},
+		},
+		{
+			Client:  "c1",
+			Invoke:  20,
+			Return:  40,
+			Outcome: checker.Ok,
+			Line:    4,
+			Index:   3,
+			Ops:     []txn.Op{{Kind: txn.Read, Key: ":x", Known: true, Saw: []string{"1"}}},
+		},
 		{Client: "c1", Invoke: 50, Return: checker.Never, Outcome: checker.Unknown, Line: 5, Index: 4, Ops: []txn.Op{}},
 	}, h.Txns)
 }
@@ -66,7 +81,9 @@ func TestTransactionsOfRegisters(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, h.Lists)
 	require.Len(t, h.Txns, 2)
-	require.Equal(t, []txn.Op{{Kind: txn.Read, Key: "x", Known: true, Saw: []string{"1"}}, {Kind: txn.Read, Key: "z", Known: true}}, h.Txns[1].Ops)
+	require.Equal(t,
+		[]txn.Op{{Kind: txn.Read, Key: "x", Known: true, Saw: []string{"1"}}, {Kind: txn.Read, Key: "z", Known: true}},
+		h.Txns[1].Ops)
 	require.Equal(t, checker.AtLine(3), h.Txns[1].Invoke, "the file has no times")
 }
 
@@ -78,9 +95,18 @@ func TestMixedListsAndRegisters(t *testing.T) {
 		return "{:process 0 :type :invoke :f :txn :value " + in + "}\n{:process 0 :type :ok :f :txn :value " + out + "}\n"
 	}
 	for _, c := range []struct{ text, want string }{
-		{txnOf("[[:append 1 2] [:w 1 2]]", "[[:append 1 2] [:w 1 2]]"), "append in line 1 and write in line 1"},
-		{txnOf("[[:append 1 2] [:r 1 nil]]", "[[:append 1 2] [:r 1 2]]"), "reads a single value in line 2, but keys are lists"},
-		{txnOf("[[:w 1 2] [:r 1 nil]]", "[[:w 1 2] [:r 1 [2]]]"), "reads a list in line 2, but keys are registers"},
+		{
+			text: txnOf("[[:append 1 2] [:w 1 2]]", "[[:append 1 2] [:w 1 2]]"),
+			want: "append in line 1 and write in line 1",
+		},
+		{
+			text: txnOf("[[:append 1 2] [:r 1 nil]]", "[[:append 1 2] [:r 1 2]]"),
+			want: "reads a single value in line 2, but keys are lists",
+		},
+		{
+			text: txnOf("[[:w 1 2] [:r 1 nil]]", "[[:w 1 2] [:r 1 [2]]]"),
+			want: "reads a list in line 2, but keys are registers",
+		},
 	} {
 		_, err := read(t, c.text).Transactions()
 		require.ErrorContains(t, err, c.want, c.text)
@@ -92,7 +118,8 @@ func TestMixedListsAndRegisters(t *testing.T) {
 // TestListsShareMemory checks lists that are, or are not, a prefix of the longest list read.
 func TestListsShareMemory(t *testing.T) {
 	t.Parallel()
-	n, p := interner{known: map[string]internedText{}}, prefixes{}
+	n := interner{known: map[string]internedText{}}
+	p := prefixes{}
 	for _, text := range []string{"1 2 3", "1", "1 2 3 4 5", "", "1 2 4", "1 2 3 4 6", "1 2 3 4 5 6", "7"} {
 		edn := value{kind: kindList}
 		for _, item := range strings.Fields(text) {
@@ -108,13 +135,15 @@ func TestListsShareMemory(t *testing.T) {
 func TestPlainOperationsAsTransactions(t *testing.T) {
 	t.Parallel()
 	f := read(t, lines(
-		"0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :ok :cas [1 2]", "0 :invoke :read nil", "0 :ok :read 2", "0 :invoke :delete nil"))
+		"0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :ok :cas [1 2]", "0 :invoke :read nil",
+		"0 :ok :read 2", "0 :invoke :delete nil"))
 	_, err := f.Transactions()
 	require.ErrorContains(t, err, "the :delete of line 7: unsupported in a history of transactions")
 	f.calls = f.calls[:3]
 	h, err := f.Transactions()
 	require.NoError(t, err)
-	require.Equal(t, []txn.Op{{Kind: txn.Read, Known: true, Saw: []string{"1"}}, {Kind: txn.Write, Value: "2"}}, h.Txns[1].Ops)
+	require.Equal(t, []txn.Op{{Kind: txn.Read, Known: true, Saw: []string{"1"}}, {Kind: txn.Write, Value: "2"}},
+		h.Txns[1].Ops)
 	require.Equal(t, []txn.Op{{Kind: txn.Read, Known: true, Saw: []string{"2"}}}, h.Txns[2].Ops)
 
 	h, err = read(t, appendOf("1 2")).Transactions()
@@ -134,8 +163,10 @@ func TestTransactionInitialValues(t *testing.T) {
 	f := read(t, text)
 	h, err := f.Transactions()
 	require.NoError(t, err)
-	require.Equal(t, []txn.Op{{Kind: txn.Write, Key: ":x", Value: "0"}, {Kind: txn.Write, Key: ":y", Value: "0"}}, h.Txns[0].Ops)
-	require.ErrorContains(t, f.Unchecked()[0].refusal, "line 1: no operation wrote \"0\" before it was read\nif it is the initial value: ordeal check -initial=0")
+	require.Equal(t, []txn.Op{{Kind: txn.Write, Key: ":x", Value: "0"}, {Kind: txn.Write, Key: ":y", Value: "0"}},
+		h.Txns[0].Ops)
+	require.ErrorContains(t, f.Unchecked()[0].refusal,
+		"line 1: no operation wrote \"0\" before it was read\nif it is the initial value: ordeal check -initial=0")
 	f = read(t, text)
 	f.Initial = "nil"
 	h, err = f.Transactions()
@@ -165,8 +196,11 @@ func TestTransactionsRoundTrip(t *testing.T) {
 		got, err := read(t, b.String()).Transactions()
 		require.NoError(t, err)
 		for i := range want.Txns {
-			want.Txns[i].Index, want.Txns[i].Err = i, ""
-			got.Txns[i].Index, got.Txns[i].Err = i, "" // errors are quoted on export
+			want.Txns[i].Index = i
+			want.Txns[i].Err = ""
+			// errors are quoted on export
+			got.Txns[i].Index = i
+			got.Txns[i].Err = ""
 		}
 		require.Equal(t, want, got, b.String())
 	}

@@ -21,16 +21,17 @@ import (
 
 // Unchecked counts the operations, fields or lines of one kind that were excluded from the check.
 type Unchecked struct {
-	// What describes the items, such as `field "ttl"`, and Reason explains why they are not
-	// checked.
-	What   string `json:"text"`
+	// What describes the items, such as `field "ttl"`.
+	What string `json:"text"`
+	// Reason explains why the items are not checked.
 	Reason string `json:"reason"`
-	Count  int    `json:"count"`
+	// Count is the number of occurrences.
+	Count int `json:"count"`
 	// Line is the line of the first occurrence, or 0 if it is unknown.
 	Line int `json:"line,omitempty"`
-	// CouldHide is set if the items could hide a violation, and CouldExplain if they could explain
-	// one.
-	CouldHide    bool `json:"could_hide,omitempty"`
+	// CouldHide is set if the items could hide a violation.
+	CouldHide bool `json:"could_hide,omitempty"`
+	// CouldExplain is set if the items could explain a violation.
 	CouldExplain bool `json:"could_explain,omitempty"`
 	// Flag is the flag of `ordeal check` that resolves the items, if there is one.
 	Flag string `json:"flag,omitempty"`
@@ -69,7 +70,8 @@ func (f *File) skip(line int, u Unchecked) *Unchecked {
 	}
 	at := slices.IndexFunc(f.unchecked, u.sameKind)
 	if at < 0 {
-		at, u.Line = len(f.unchecked), line
+		at = len(f.unchecked)
+		u.Line = line
 		f.unchecked = append(f.unchecked, u)
 	}
 	f.unchecked[at].Count++
@@ -83,8 +85,11 @@ func (u *Unchecked) sameKind(o Unchecked) bool { return u.What == o.What && u.Re
 func (f *File) Unchecked() []Unchecked { return f.unchecked }
 
 // fieldReasons has the reason for each kind of field that is not checked.
-var fieldReasons = [...]string{fieldUnknown: "its meaning is unknown", fieldIgnored: "irrelevant",
-	fieldExpiry: "it makes values expire, which no model supports"}
+var fieldReasons = [...]string{
+	fieldUnknown: "its meaning is unknown",
+	fieldIgnored: "irrelevant",
+	fieldExpiry:  "it makes values expire, which no model supports",
+}
 
 // skipField counts a field that no model checks, and reports whether the field could affect the
 // verdict.
@@ -99,7 +104,9 @@ func (f *File) skipField(name string, means field, v *value, line int, source st
 	total := f.skip(line, u)
 	if means == fieldUnknown {
 		if total.Count == 1 {
-			total.unknown, total.sample, total.text = strings.Clone(name), strings.Clone(v.String()), quote(source)
+			total.unknown = strings.Clone(name)
+			total.sample = strings.Clone(v.String())
+			total.text = quote(source)
 		}
 		total.varies = total.varies || v.String() != total.sample
 	}
@@ -133,6 +140,7 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 			}
 		}
 	}
+
 	switch {
 	case unknown != nil:
 		return f.unknownFieldError(unknown, flags)
@@ -148,6 +156,7 @@ func (f *File) adjustVerdict(r *checker.Result, h checker.Operations) error {
 		r.Lower(checker.UNKNOWN, "no violation was found, but unchecked input could hide one: %s",
 			strings.Join(causes, ", "))
 	}
+
 	if flags != nil {
 		r.Reasons = append(r.Reasons, "to settle it: "+f.command(flags...))
 	}
@@ -166,8 +175,10 @@ func (f *File) hasIndependentViolation(r *checker.Result, h checker.Operations) 
 			doubtful[o.Key] = true
 		}
 	}
-	return !doubtful[""] &&
-		slices.ContainsFunc(r.Violations, func(v checker.Violation) bool { return v.Key != "" && !doubtful[v.Key] })
+	if doubtful[""] { // the unchecked field may be the missing key
+		return false
+	}
+	return slices.ContainsFunc(r.Violations, func(v checker.Violation) bool { return v.Key != "" && !doubtful[v.Key] })
 }
 
 // NotUnderstoodError reports an unknown field or operation. The message gives the first line on
@@ -177,7 +188,7 @@ type NotUnderstoodError struct{ error }
 // notUnderstood returns a NotUnderstoodError. The message should end with a command that resolves
 // the problem.
 func notUnderstood(format string, args ...any) error {
-	return &NotUnderstoodError{fmt.Errorf(format, args...)}
+	return &NotUnderstoodError{error: fmt.Errorf(format, args...)}
 }
 
 // unknownFieldError returns the error for an unknown field. The flags argument lists the
@@ -185,11 +196,12 @@ func notUnderstood(format string, args ...any) error {
 func (f *File) unknownFieldError(u *Unchecked, flags []string) error {
 	// Guess the meaning to suggest: a fencing token if only some lines of a lock history have the
 	// field, a value if the calls already have keys or lack values, and a key otherwise.
+	partial := u.Count < f.rows
 	means := fieldKey
 	switch {
-	case slices.ContainsFunc(f.calls, func(c *call) bool { return c.kind == checker.Acquire }) && u.Count < f.rows:
+	case partial && slices.ContainsFunc(f.calls, func(c *call) bool { return c.kind == checker.Acquire }):
 		means = fieldFence
-	case slices.ContainsFunc(f.calls, func(c *call) bool { return c.key != nil || c.lacksValue() && u.Count < f.rows }):
+	case slices.ContainsFunc(f.calls, func(c *call) bool { return c.key != nil || partial && c.lacksValue() }):
 		means = fieldValue
 	}
 	name := fieldTable[means].name
@@ -232,17 +244,19 @@ func Command(flags, files []string) string {
 // skipRest counts the part of a broken file that was not read. earlier is set if that part may hold
 // operations that precede those that were read.
 func (f *File) skipRest(r *checker.Result, earlier bool) {
-	if b := f.Broken; b != nil {
-		text := "%v; only the %d operations before it were checked"
-		if b.Truncated {
-			text = "%v; the %d operations before it were checked, treating incomplete ones as indeterminate"
-		}
-		r.Reasons = append(r.Reasons, fmt.Sprintf(text, b, f.Len()))
-		f.skip(b.Line, Unchecked{
-			What:         "the rest of the file",
-			Reason:       "it could not be read",
-			CouldHide:    !b.Truncated,
-			CouldExplain: earlier,
-		})
+	b := f.Broken
+	if b == nil {
+		return
 	}
+	text := "%v; only the %d operations before it were checked"
+	if b.Truncated {
+		text = "%v; the %d operations before it were checked, treating incomplete ones as indeterminate"
+	}
+	r.Reasons = append(r.Reasons, fmt.Sprintf(text, b, f.Len()))
+	f.skip(b.Line, Unchecked{
+		What:         "the rest of the file",
+		Reason:       "it could not be read",
+		CouldHide:    !b.Truncated,
+		CouldExplain: earlier,
+	})
 }

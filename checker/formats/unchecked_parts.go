@@ -16,13 +16,10 @@ func (cv *converter) skipUncheckedParts(c *call, kind checker.OpKind, in, out *v
 		u.CouldHide = c.needsArgument() && kind != checker.CAS // a cas may omit an expected nil
 		cv.f.skipPart(c, "value", u)
 	}
-	n, isNumber := in.number()
-	switch {
-	case in.isEmpty() || slices.Contains(argumentKinds, kind):
-	case in.kind == kindMap && !(kind == checker.Get && in.equal(out)), kind == checker.Delete && !in.isAbsent(),
-		kind == checker.Acquire && isNumber && n != int64(c.client.number) && !cv.lockNames && cv.f.Values != Plain:
+	if cv.hasUnusedArgument(c, kind, in, out) {
 		cv.f.skipPart(c, "argument", skipUnused)
 	}
+
 	// A result that only repeats the argument or confirms success carries no information.
 	echo := out.isEmpty() || out.equal(in) || c.out.equal(c.in) || out.text == "true"
 	switch {
@@ -32,6 +29,24 @@ func (cv *converter) skipUncheckedParts(c *call, kind checker.OpKind, in, out *v
 	case (kind == checker.Acquire || kind == checker.Release) && !out.isNumber(): // such as :busy
 		cv.f.skipPart(c, "result", Unchecked{Reason: skipUnused.Reason, CouldExplain: true})
 	}
+}
+
+// hasUnusedArgument reports whether an operation that needs no argument has one that may matter.
+func (cv *converter) hasUnusedArgument(c *call, kind checker.OpKind, in, out *value) bool {
+	switch {
+	case in.isEmpty() || slices.Contains(argumentKinds, kind):
+		return false
+	case in.kind == kindMap:
+		// A read may repeat its result as its argument.
+		return kind != checker.Get || !in.equal(out)
+	case kind == checker.Delete:
+		return !in.isAbsent()
+	case kind == checker.Acquire && !cv.lockNames && cv.f.Values != Plain:
+		// The client's own number only identifies the holder.
+		n, isNumber := in.number()
+		return isNumber && n != int64(c.client.number)
+	}
+	return false
 }
 
 // Common reasons for skipPart.
@@ -58,7 +73,8 @@ func (f *File) skipPart(c *call, part string, u Unchecked) {
 // explicitly declares the number to be a fencing token.
 func fenceOf(c *call, in, out *value) (fence *value, named bool) {
 	if c.observed != nil {
-		out, named = c.observed, true
+		out = c.observed
+		named = true
 	}
 	if !out.isNumber() || c.outcome != checker.Ok || !named && out.equal(in) {
 		return nil, false
@@ -100,9 +116,11 @@ func (cv *converter) inferLockValues() error {
 			}
 		}
 	}
+
 	switch {
 	case count > 1 && (own || cv.f.declared[first.f+".result"] == fieldIgnored):
-		cv.f.skip(first.line(), Unchecked{What: first.f + ".result", Reason: "not a fencing token"}).Count = count
+		u := cv.f.skip(first.line(), Unchecked{What: first.f + ".result", Reason: "not a fencing token"})
+		u.Count = count
 	case count > 1 && len(numbers) == 1:
 		name := first.f + ".result"
 		cv.f.skip(first.line(), Unchecked{

@@ -65,15 +65,20 @@ func (v *value) equal(o *value) bool {
 
 // clone returns a copy that shares no memory with the ednReader.
 func (v *value) clone() value {
-	c := value{kind: v.kind, text: strings.Clone(v.text), items: append([]value(nil), v.items...)}
+	c := value{kind: v.kind, text: strings.Clone(v.text)}
+	c.items = append(c.items, v.items...)
 	for i := range v.items {
 		c.items[i] = v.items[i].clone()
 	}
 	return c
 }
 
-// scalarCache is a cache of cloned scalars: most keys and results repeat a recent one.
-type scalarCache [1 << 12]struct {
+// scalarCacheSlots is the capacity of a scalarCache.
+const scalarCacheSlots = 1 << 12
+
+// scalarCache is a direct-mapped cache of cloned scalars: most keys and results repeat a recent
+// one.
+type scalarCache [scalarCacheSlots]struct {
 	// hash is compared first, so that a miss does not load the value.
 	hash uint64
 	kept *value
@@ -90,7 +95,8 @@ func (c *scalarCache) intern(v *value) *value {
 	hash := xxhash.Sum64String(v.text)
 	slot := &c[hash%uint64(len(c))]
 	if slot.hash != hash || slot.kept == nil || !slot.kept.equal(v) {
-		slot.hash, slot.kept = hash, new(v.clone())
+		slot.hash = hash
+		slot.kept = new(v.clone())
 	}
 	return slot.kept
 }
@@ -130,7 +136,11 @@ func (v *value) isNumber() bool {
 
 // number parses an integer, or a string that contains one.
 func (v *value) number() (int64, bool) {
-	if v.kind != kindAtom && v.kind != kindString || v.text == "" || v.text[0] > '9' {
+	if v.kind != kindAtom && v.kind != kindString {
+		return 0, false
+	}
+	// Words are rejected early, because a failed ParseInt allocates an error.
+	if v.text == "" || v.text[0] > '9' {
 		return 0, false
 	}
 	n, err := strconv.ParseInt(v.text, 10, 64)
@@ -155,7 +165,8 @@ func (v *value) String() string {
 			pairs = append(pairs, formatList("", pair, "", show))
 		}
 		// Sorting makes the text independent of the order of the fields.
-		return "{" + strings.Join(slices.Sorted(slices.Values(pairs)), " ") + "}"
+		slices.Sort(pairs)
+		return "{" + strings.Join(pairs, " ") + "}"
 	}
 	return v.text
 }
@@ -212,7 +223,8 @@ func (n *interner) text(v *value) string {
 		}
 		t = internedText{shown: s, kind: v.kind}
 		if v.kind == kindKeyword {
-			t.shown, n.hasKeywords = ":"+s, true
+			t.shown = ":" + s
+			n.hasKeywords = true
 		}
 		// Once there are keywords, an entry determines how equal values are displayed, so the limit
 		// no longer applies.

@@ -115,7 +115,9 @@ func (v *value) isAbsentMarker() bool {
 		return false
 	}
 	plain := plainWord(v)
-	return (plain != "" || v.text == "") && slices.Contains(nilWords, plain) || slices.Contains(notFoundWords, plain)
+	// Text that consists only of punctuation, such as "-", is data.
+	isNil := slices.Contains(nilWords, plain) && (plain != "" || v.text == "")
+	return isNil || slices.Contains(notFoundWords, plain)
 }
 
 // eventWords lists the words that denote an event type even if they appear in the operation name
@@ -150,7 +152,9 @@ type word struct {
 	eventType string
 }
 
-func newWord(name string) *word { return &word{name, opKindsByName[name], outcomeWords[name]} }
+func newWord(name string) *word {
+	return &word{f: name, kind: opKindsByName[name], eventType: outcomeWords[name]}
+}
 
 // Words that readers assign.
 var (
@@ -170,8 +174,10 @@ func (c *call) needsArgument() bool { return slices.Contains(argumentKinds, c.ki
 var observerKinds = []checker.OpKind{checker.Get, checker.Dequeue, checker.Pop, checker.Drain}
 
 // argumentKinds lists the operations that need an argument.
-var argumentKinds = []checker.OpKind{checker.Put, checker.CAS, checker.Append, checker.Add, checker.Remove,
-	checker.Increment, checker.Enqueue, checker.Push, checker.Transfer, checker.Send}
+var argumentKinds = []checker.OpKind{
+	checker.Put, checker.CAS, checker.Append, checker.Add, checker.Remove,
+	checker.Increment, checker.Enqueue, checker.Push, checker.Transfer, checker.Send,
+}
 
 // jepsenNames maps an operation kind to its name in Jepsen's files, if the two differ.
 var jepsenNames = map[checker.OpKind]string{checker.Get: "read", checker.Put: "write", checker.Increment: "add"}
@@ -231,7 +237,8 @@ func (r *reader) wordOf(v *value) *word {
 	}
 	w := r.wordCache[v.text]
 	if w == nil {
-		name, plain := strings.TrimPrefix(v.text, ":"), plainWord(v)
+		name := strings.TrimPrefix(v.text, ":")
+		plain := plainWord(v)
 		if means := cmp.Or(r.renamed[name], r.renamed[plain]); means != "" {
 			name = means
 		} else if opKindsByName[plain] != "" || outcomeWords[plain] != "" || plain == txnCall {
@@ -249,8 +256,8 @@ func (f *File) rejectUnknownOps() error {
 	var first *call
 	var mapped, dropped []string
 	for _, c := range f.calls {
-		if c.kind != "" || c.f == txnCall || c.ops != nil || c.in.isStreamOps() ||
-			slices.Contains(streamControlOps, c.f) {
+		named := c.kind != "" || c.f == txnCall || slices.Contains(streamControlOps, c.f)
+		if named || c.ops != nil || c.in.isStreamOps() {
 			continue
 		}
 		if drop := "-ops=" + c.f + "=ignore"; len(dropped) < uncheckedMax && !slices.Contains(dropped, drop) {
@@ -259,6 +266,7 @@ func (f *File) rejectUnknownOps() error {
 			dropped = append(dropped, drop)
 		}
 	}
+
 	if first == nil {
 		return nil
 	}
@@ -271,13 +279,19 @@ func (f *File) rejectUnknownOps() error {
 // proposeKind returns a likely meaning of an operation, from the arguments and results in the file.
 // The proposal only appears in a message: the user has to confirm it.
 func (f *File) proposeKind(name string) checker.OpKind {
+	// arg is the first argument of the operation.
 	var arg *value
-	var appends, advances bool
-	written, heads := map[string]bool{}, map[*client]*value{}
+	// appends is set if some result seems to accumulate arguments.
+	appends := false
+	// advances is set if a client's results begin with different items.
+	advances := false
+	written := map[string]bool{}
+	heads := map[*client]*value{}
 	for _, c := range f.calls {
 		// In a whole operation, a value that occurred before is more likely a result than an
 		// argument.
-		if c.f == name && !c.in.isEmpty() && (!f.wholeOps || !c.in.isName() || !written[c.in.text]) {
+		likelyResult := f.wholeOps && c.in.isName() && written[c.in.text]
+		if c.f == name && !c.in.isEmpty() && !likelyResult {
 			arg = cmp.Or(arg, c.in)
 		}
 		written[c.in.text] = true
@@ -293,6 +307,7 @@ func (f *File) proposeKind(name string) checker.OpKind {
 			appends = true
 		}
 	}
+
 	switch {
 	case advances && arg == nil:
 		return checker.Poll

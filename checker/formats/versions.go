@@ -26,13 +26,19 @@ func (w *row) revisions() (all map[field]int64) {
 	for f := fieldRevision; f <= fieldIfVersion; f++ {
 		if w.values[f] == nil {
 			continue
-		} else if n, err := strconv.ParseInt(w.values[f].text, 10, 64); err != nil {
-			w.markUnknown(f)
-		} else if n >= 0 && all == nil {
-			all = map[field]int64{f: n}
-		} else if n >= 0 {
-			all[f] = n
 		}
+		n, err := strconv.ParseInt(w.values[f].text, 10, 64)
+		if err != nil {
+			w.markUnknown(f)
+			continue
+		}
+		if n < 0 {
+			continue
+		}
+		if all == nil {
+			all = map[field]int64{}
+		}
+		all[f] = n
 	}
 	return all
 }
@@ -42,7 +48,8 @@ func (w *row) revisions() (all map[field]int64) {
 func (r *reader) readRevisions() {
 	// varies stays false if every line has the same version and no other revision field. Such a
 	// field is more likely the version of the file format.
-	var compacts, varies bool
+	varies := false
+	compacts := false
 	reported := map[field]bool{}
 	for _, c := range r.calls {
 		for f := fieldRevision; f <= fieldVersion && c.responseRevisions != nil; f++ {
@@ -51,10 +58,12 @@ func (r *reader) readRevisions() {
 			}
 		}
 		compacts = compacts || c.kind == checker.Compact
-		varies = varies || len(c.responseRevisions) != 1 ||
-			c.responseRevisions[fieldVersion] != r.calls[0].responseRevisions[fieldVersion] ||
-			!r.wholeOps && !maps.Equal(c.requestRevisions, c.responseRevisions)
+		sameVersion := len(c.responseRevisions) == 1 &&
+			c.responseRevisions[fieldVersion] == r.calls[0].responseRevisions[fieldVersion]
+		echoed := r.wholeOps || maps.Equal(c.requestRevisions, c.responseRevisions)
+		varies = varies || !sameVersion || !echoed
 	}
+
 	if len(reported) != 1 || compacts { // these fix the scope of the numbers
 		r.revisionField = ""
 	}
@@ -62,7 +71,8 @@ func (r *reader) readRevisions() {
 	for _, c := range r.calls {
 		if c.requestRevisions == nil && c.responseRevisions == nil && c.kind != checker.Compact {
 			continue
-		} else if !varies && reported[fieldVersion] {
+		}
+		if !varies && reported[fieldVersion] {
 			r.skip(c.line(), Unchecked{
 				What:   "versions",
 				Reason: "the value is identical on all lines, so it is not a per-key version",
@@ -91,7 +101,11 @@ func (f *File) checkRevisions(ops []revision.Op, scope revision.Scope, opts chec
 	for i := range ops {
 		dropVersions(ops[i].Seen)
 	}
-	other := map[revision.Scope]revision.Scope{revision.Store: revision.Key, revision.Key: revision.Store}[scope]
+
+	other := revision.Store
+	if scope == revision.Store {
+		other = revision.Key
+	}
 	if revision.Check(ops, other, opts).Verdict != checker.FAIL {
 		flag := func(s revision.Scope) string { return fmt.Sprintf("-fields=%s=%s", s, f.revisionField) }
 		f.skip(0, Unchecked{
@@ -117,35 +131,34 @@ func dropVersions(seen []revision.Condition) (dropped bool) {
 // setRevision sets c.revision from the fields of the call. store is set if the file has store-wide
 // revisions. Otherwise the version of a key serves as its revision.
 func (c *call) setRevision(store bool) {
-	n := map[field]int64{}
-	o := &revision.Op{}
+	numbers := c.mergeRevisions()
 	kind := c.kind
-	maps.Copy(n, c.responseRevisions)
-	for f := fieldRevision; f <= fieldIfVersion; f++ {
-		// If the response to a put only echoes the number in the request, the client chose the
-		// version to write. In all other cases, a number in the request refers to an existing
-		// state.
-		if v, ok := c.requestRevisions[f]; ok && (v != n[f] || v == 0 || kind != checker.Put) {
-			maps.DeleteFunc(n, func(g field, w int64) bool { return g == f && w == v })
-			n[cmp.Or(requestFields[f], f)] = v
-		}
-	}
-	c.revision, o.Revision = o, n[fieldRevision]
-	asOf := cmp.Or(n[fieldAsOf], n[fieldIfVersion])
-	if _, ok := n[fieldVersion]; !store {
-		o.Revision = n[fieldVersion]
-		o.HasRevision = ok && (n[fieldVersion] > 0 || !c.out.isAbsent())
+	o := &revision.Op{}
+	c.revision = o
+
+	o.Revision = numbers[fieldRevision]
+	if !store {
+		// Version 0 counts only with a value, since it also stands for an absent key.
+		version, ok := numbers[fieldVersion]
+		o.Revision = version
+		o.HasRevision = ok && (version > 0 || !c.out.isAbsent())
 	} else if kind.Writes() {
-		o.Revision = cmp.Or(o.Revision, n[fieldModified])
+		o.Revision = cmp.Or(o.Revision, numbers[fieldModified])
 	}
+
 	o.HasRevision = o.HasRevision || o.Revision > 0
-	o.Seen = []revision.Condition{{Modified: n[fieldModified], Version: n[fieldVersion]}}
-	_, onRevision := n[fieldAsOf]
-	_, onVersion := n[fieldIfVersion]
+	o.Seen = []revision.Condition{{Modified: numbers[fieldModified], Version: numbers[fieldVersion]}}
+
+	asOf := cmp.Or(numbers[fieldAsOf], numbers[fieldIfVersion])
+	_, onRevision := numbers[fieldAsOf]
+	_, onVersion := numbers[fieldIfVersion]
 	switch {
 	case kind == checker.Compact: // it takes the form of a scan, which needs no key
-		o.Kind, o.AsOf = kind, cmp.Or(asOf, c.in.integer(), o.Revision)
-		c.word, c.key, c.in = scanWord, nil, mapOf()
+		o.Kind = kind
+		o.AsOf = cmp.Or(asOf, c.in.integer(), o.Revision)
+		c.word = scanWord
+		c.key = nil
+		c.in = mapOf()
 	case !kind.Writes():
 		o.AsOf = asOf
 	case onVersion && store:
@@ -156,6 +169,31 @@ func (c *call) setRevision(store bool) {
 	if o.If != nil && kind == checker.CAS && !c.in.isPair() {
 		c.word = writeWord // it has no expected value
 	}
+}
+
+// mergeRevisions returns the revision fields of the response, together with those of the request
+// under their meanings in requestFields.
+func (c *call) mergeRevisions() map[field]int64 {
+	numbers := map[field]int64{}
+	maps.Copy(numbers, c.responseRevisions)
+	for f := fieldRevision; f <= fieldIfVersion; f++ {
+		requested, ok := c.requestRevisions[f]
+		if !ok {
+			continue
+		}
+		// If the response to a put only echoes the number in the request, the client chose the
+		// version to write. In all other cases, a number in the request refers to an existing
+		// state.
+		echoed := requested == numbers[f]
+		if echoed && requested != 0 && c.kind == checker.Put {
+			continue
+		}
+		if echoed {
+			delete(numbers, f)
+		}
+		numbers[cmp.Or(requestFields[f], f)] = requested
+	}
+	return numbers
 }
 
 // revisions returns the operations of h with their revisions, and the scope of those revisions. h
@@ -171,9 +209,11 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 	} else if !f.hasRevisions || !slices.ContainsFunc(f.calls, func(c *call) bool { return c.revision != nil }) {
 		return nil, scope
 	}
+
 	ops := make([]revision.Op, h.Len())
 	for i := range ops {
-		o, plain := &ops[i], *h.At(i, nil)
+		o := &ops[i]
+		plain := *h.At(i, nil)
 		o.Op = plain
 		if plain.Client == checker.Start || f.calls[plain.ID-1].revision == nil {
 			continue
@@ -184,11 +224,12 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 		o.Revision = c.revision.Revision
 		o.Found = plain.Found || c.revision.Found
 		if !c.revision.Current() && plain.Return != checker.Never {
-			// File.history replaced the outcome with Unknown
+			// File.history replaced the outcome with Unknown.
 			o.Outcome = c.outcome
 		}
 		if c.revision.Kind != "" {
-			o.Kind, o.Swapped = c.revision.Kind, c.revision.Swapped
+			o.Kind = c.revision.Kind
+			o.Swapped = c.revision.Swapped
 		}
 	}
 	return ops, scope
@@ -199,10 +240,12 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 func (cv *converter) splitVersion(c *call, in, out *value) (_, _ *value) {
 	version := nilValue
 	if in.isPair() {
-		version, in = in.item(0), in.item(1)
+		version = in.item(0)
+		in = in.item(1)
 	}
 	if out.isPair() {
-		version, out = out.item(0), out.item(1)
+		version = out.item(0)
+		out = out.item(1)
 	}
 	if n, ok := version.number(); ok && n >= 0 && c.outcome == checker.Ok && c.revision == nil {
 		c.revision = &revision.Op{Op: checker.Op{Revision: n}, HasRevision: true}

@@ -23,26 +23,34 @@ func sequentialOps(fields ...string) string {
 func TestRevisionFields(t *testing.T) {
 	t.Parallel()
 	store := func(then ...string) string {
-		return sequentialOps(append([]string{`"op":"put","key":"k","value":"a","revision":2`,
+		return sequentialOps(append([]string{
+			`"op":"put","key":"k","value":"a","revision":2`,
 			`"op":"put","key":"k","value":"b","revision":3`, `"op":"put","key":"j","value":"c","revision":4`,
-			`"op":"get","key":"j","value":"c","revision":4`}, then...)...)
+			`"op":"get","key":"j","value":"c","revision":4`,
+		}, then...)...)
 	}
 	storeWide := strings.NewReplacer(`"revision"`, `"store_revision"`).Replace
 	keys := func(then ...string) string {
-		return sequentialOps(append([]string{`"op":"put","key":"k","value":"a","version":0`,
+		return sequentialOps(append([]string{
+			`"op":"put","key":"k","value":"a","version":0`,
 			`"op":"put","key":"k","value":"b","version":1`, `"op":"put","key":"j","value":"c","version":0`,
-			`"op":"get","key":"j","value":"c","version":0`}, then...)...)
+			`"op":"get","key":"j","value":"c","version":0`,
+		}, then...)...)
 	}
 	events := func(invoke, end string) string {
-		return lines(`{:process 0 :type :invoke :f :write :value 1}`, `{:process 0 :type :ok :f :write :value 1 :rev 2}`,
+		return lines(`{:process 0 :type :invoke :f :write :value 1}`,
+			`{:process 0 :type :ok :f :write :value 1 :rev 2}`,
 			`{:process 0 :type :invoke :f :write :value 2}`, `{:process 0 :type :ok :f :write :value 2 :rev 3}`,
 			`{:process 0 :type :invoke `+invoke+`}`, `{:process 0 :type :ok `+end+`}`)
 	}
 	own := func(then ...string) string {
-		all := append([]string{`"kind":"put","key":"k","value":"a","store_revision":2`,
-			`"kind":"put","key":"k","value":"b","store_revision":3`}, then...)
+		all := append([]string{
+			`"kind":"put","key":"k","value":"a","store_revision":2`,
+			`"kind":"put","key":"k","value":"b","store_revision":3`,
+		}, then...)
 		for i := range all {
-			all[i] = fmt.Sprintf(`{"id":%d,"client":0,%s,"invoke_ns":%d,"return_ns":%d,"outcome":"ok"}`, i+1, all[i], 10*i, 10*i+5)
+			all[i] = fmt.Sprintf(`{"id":%d,"client":0,%s,"invoke_ns":%d,"return_ns":%d,"outcome":"ok"}`, i+1, all[i],
+				10*i, 10*i+5)
 		}
 		return lines(all...)
 	}
@@ -61,7 +69,8 @@ func TestRevisionFields(t *testing.T) {
 			"compacted by store": store(refused),
 			"condition":          store(`"op":"cas","key":"k","value":"d","expected_revision":3,"ok":true,"revision":5`),
 			"versions":           keys(`"op":"put","key":"j","value":"d","if_version":0,"version":1`),
-			"version of a file":  sequentialOps(`"op":"put","value":1,"version":1`, `"op":"put","value":2,"version":1`, `"op":"get","value":2,"version":1`),
+			"version of a file": sequentialOps(`"op":"put","value":1,"version":1`, `"op":"put","value":2,"version":1`,
+				`"op":"get","value":2,"version":1`),
 			"after a delete": keys(`"op":"delete","key":"k"`, `"op":"put","key":"k","value":"d","version":0`,
 				`"op":"put","key":"k","value":"e","if_version":0,"version":1`),
 			"past event":     events(`:f :read :rev 2`, `:f :read :value 1 :rev 3`),
@@ -103,7 +112,8 @@ func TestEtcdResults(t *testing.T) {
 			`],"OperationsOnFailure":[`+failure+`]}}`, output)
 	}
 	put := func(key, value string, lease int) string {
-		return fmt.Sprintf(`{"Type":"put-operation","Put":{"Key":%q,"Value":{"Value":%q},"LeaseID":%d}}`, key, value, lease)
+		return fmt.Sprintf(`{"Type":"put-operation","Put":{"Key":%q,"Value":{"Value":%q},"LeaseID":%d}}`, key, value,
+			lease)
 	}
 	at := func(revision int) string { return fmt.Sprintf(`{"Txn":{"Results":[{}]},"Revision":%d}`, revision) }
 	del := func(key string, deleted, revision int) string {
@@ -115,7 +125,8 @@ func TestEtcdResults(t *testing.T) {
 			fmt.Sprintf(`{"Range":{"KVs":[%s],"Count":%d},"Revision":%d}`, kvs, count, revision))
 	}
 	failed := func(a, b int) string {
-		return txn(fmt.Sprintf(`{"Key":"a","ExpectedRevision":%d},{"Key":"b","ExpectedVersion":%d}`, a, b), "", put("a", "3", 0),
+		return txn(fmt.Sprintf(`{"Key":"a","ExpectedRevision":%d},{"Key":"b","ExpectedVersion":%d}`, a, b), "",
+			put("a", "3", 0),
 			`{"Txn":{"Failure":true,"Results":[{}]},"Revision":4}`)
 	}
 	compact := func(output string) string { return request(`{"Type":"compact","Compact":{"Revision":2}}`, output) }
@@ -128,22 +139,38 @@ func TestEtcdResults(t *testing.T) {
 	revoke := request(`{"Type":"leaseRevoke","LeaseRevoke":{"LeaseID":7}}`, `{"Revision":4}`)
 	for want, cases := range map[checker.Verdict]map[string][]string{
 		checker.OK: {
-			"count":            {read(first, a, 2, 3), del("b", 1, 4), read(first, a, 1, 4), read(first+`,"Revision":3`, a, 2, 4)},
+			"count": {
+				read(first, a, 2, 3), del("b", 1, 4), read(first, a, 1, 4),
+				read(first+`,"Revision":3`, a, 2, 4),
+			},
 			"count after loss": {txn("", put("c", "3", 0), "", lost), read(first, a, 3, 4)},
 			"keys only":        {read(first+`,"KeysOnly":true`, `{"Key":"a","ModRevision":2}`, 2, 3)},
 			"deleted nothing":  {del("c", 0, 3)},
 			"deleted lost put": {txn("", put("c", "3", 0), "", lost), del("c", 1, 5)},
-			"lost put ends lease": {txn("", put("b", "3", 0), "", lost), txn("", put("c", "4", 0), "", at(5)),
-				strings.Replace(revoke, ":4", ":5", 1), read(first, a, 3, 5)},
-			"version after loss": {txn("", put("a", "3", 0), "", lost), txn("", put("a", "4", 0), "", at(5)),
-				read(`"Start":"a"`, `{"Value":{"Value":"4"},"Version":3}`, 1, 5)},
-			"placeholder version": {txn("", put("a", "1", 0), "", at(4)), read(`"Start":"a"`, `{"Value":{"Value":"1"},"Version":1}`, 1, 4)},
-			"first false":         {failed(1, 1)},
-			"second false":        {failed(2, 2)},
-			"lost else":           {txn(`{"Key":"a"}`, "", put("b", "3", 0), lost), read(`"Start":"b"`, `{"Value":{"Value":"3"}}`, 1, 4)},
-			"revoked":             {revoke, read(`"Start":"b"`, "", 0, 4)},
-			"lease replaced":      {txn("", put("b", "3", 0), "", at(4)), revoke, read(`"Start":"b"`, `{"Value":{"Value":"3"}}`, 1, 4)},
-			"compacted twice":     {compact(`{"Revision":-1}`), compact(compacted)},
+			"lost put ends lease": {
+				txn("", put("b", "3", 0), "", lost), txn("", put("c", "4", 0), "", at(5)),
+				strings.Replace(revoke, ":4", ":5", 1), read(first, a, 3, 5),
+			},
+			"version after loss": {
+				txn("", put("a", "3", 0), "", lost), txn("", put("a", "4", 0), "", at(5)),
+				read(`"Start":"a"`, `{"Value":{"Value":"4"},"Version":3}`, 1, 5),
+			},
+			"placeholder version": {
+				txn("", put("a", "1", 0), "", at(4)),
+				read(`"Start":"a"`, `{"Value":{"Value":"1"},"Version":1}`, 1, 4),
+			},
+			"first false":  {failed(1, 1)},
+			"second false": {failed(2, 2)},
+			"lost else": {
+				txn(`{"Key":"a"}`, "", put("b", "3", 0), lost),
+				read(`"Start":"b"`, `{"Value":{"Value":"3"}}`, 1, 4),
+			},
+			"revoked": {revoke, read(`"Start":"b"`, "", 0, 4)},
+			"lease replaced": {
+				txn("", put("b", "3", 0), "", at(4)), revoke,
+				read(`"Start":"b"`, `{"Value":{"Value":"3"}}`, 1, 4),
+			},
+			"compacted twice": {compact(`{"Revision":-1}`), compact(compacted)},
 		},
 		checker.FAIL: {
 			"count too low":    {read(first, a, 1, 3)},
@@ -161,7 +188,10 @@ func TestEtcdResults(t *testing.T) {
 		checker.UNKNOWN: {"other refusal": {compact(`{"ClientError":"future revision"}`)}},
 	} {
 		for name, then := range cases {
-			start := []string{txn("", put("a", "1", 0), "", at(2)), txn("", put("b", "2", 7), "", at(3)), read(`"Start":"a"`, a, 1, 3)}
+			start := []string{
+				txn("", put("a", "1", 0), "", at(2)), txn("", put("b", "2", 7), "", at(3)),
+				read(`"Start":"a"`, a, 1, 3),
+			}
 			_, r := checkText(t, sequentialOps(append(start, then...)...))
 			require.Equal(t, want, r.Verdict, "%s: %v", name, r.Reasons)
 		}

@@ -1,0 +1,179 @@
+package formats
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"ordeal/checker"
+)
+
+// This file turns a row (rows.go) into an event. records.go does the same for whole operations.
+
+// parseRow parses one map: an event, or a whole operation with call and return times.
+func (r *reader) parseRow(v *value, source string, line int) error {
+	if v.kind != kindMap {
+		return fmt.Errorf("invalid event: want a map, got %.60s", v)
+	}
+	w := r.readRow(v, source, line)
+	typ := r.wordOf(w.values[fieldOutcome]).eventType
+
+	// A read that reports "not found" as its status or error has succeeded, and found the key
+	// absent.
+	whole := w.values[fieldCall] != nil && typ != typeInvoke
+	if w.kind == checker.Get && (typ == typeOK || whole) && (w.isNotFound(fieldOutcome) || w.isNotFound(fieldError)) {
+		w.values[fieldFound] = falseValue
+		w.values[fieldError] = nil
+		w.values[fieldOk] = nil
+		w.values[fieldOutcome] = new(stringOf(typeOK))
+	}
+
+	switch {
+	case whole:
+		return r.parseOperation(w)
+	case w.values[fieldReturn] != nil && w.values[fieldOutcome] == nil:
+		return r.missingFieldError(w, fieldCall, isTime, "missing call time")
+	case w.values[fieldStart] != nil &&
+		(orNilValue(w.values[fieldValue]).isAbsent() || w.values[fieldValue].item(1).kind == kindKeyword):
+		r.exported = true
+		return nil // WriteEDN emits this for other checkers, to mark a register as initially empty
+	}
+	return r.parseEvent(w, typ)
+}
+
+// parseEvent reads the invocation or the completion of an operation.
+func (r *reader) parseEvent(w *row, typ string) error {
+	if w.values[fieldClient] == nil {
+		return r.missingFieldError(w, fieldClient, (*value).isName, "missing :process")
+	}
+	client := r.clientOf(w.values[fieldClient], typ, w.word, int(w.line))
+	outcome := w.values[fieldOutcome]
+	switch {
+	case client == nil:
+		return nil
+	case outcome == nil:
+		return r.missingFieldError(w, fieldOutcome, (*value).isName, "missing :type, such as :invoke or :ok,")
+	case typ == "":
+		likely := typeInvoke // the first event of a file
+		if r.events > 0 {
+			likely = typeOK
+		}
+		return r.unknownOutcomeError(outcome, likely)
+	}
+
+	// Fields that belong to whole operations, or that contradict the type, are not understood.
+	w.markUnknown(fieldCall)
+	w.markUnknown(fieldReturn)
+	if typ == typeOK && w.hasText(fieldOk, "false") && (w.kind == checker.CAS || w.kind == checker.Acquire) {
+		typ = typeFail
+	} else if typ == typeOK && w.hasText(fieldOk, "false") {
+		w.markUnknown(fieldOk)
+	}
+	if typ == typeOK && w.hasError() {
+		w.markUnknown(fieldError)
+	}
+
+	e := event{eventPos: w.eventPos, client: client, typ: typ, revisions: w.revisions()}
+	if at := w.values[fieldTime]; at != nil && at.text != "-1" { // jepsen.history's value for no time
+		if err := e.parseTime(at, w.fieldNames[fieldTime].unit); err != nil {
+			return fmt.Errorf("invalid :time %.60s: %w", at, err)
+		}
+	}
+	if n, ok := orNilValue(w.values[fieldIndex]).number(); ok && n >= 0 && n <= math.MaxInt32 {
+		e.index = int32(n)
+	} else if !w.hasText(fieldIndex, "-1") {
+		w.markUnknown(fieldIndex)
+	}
+	if err := r.parseBody(w, &e); err != nil {
+		return err
+	}
+	if typ == typeInfo || typ == typeFail {
+		// The invocation has the arguments, and there is no result.
+		for i := range w.extra {
+			w.extra[i].meaning = fieldIgnored
+		}
+	}
+	e.hasUnchecked = r.countRow(w)
+	return r.add(&e)
+}
+
+// unknownOutcomeError returns the error for an event type or outcome that is not in the table, and
+// suggests a meaning.
+func (r *reader) unknownOutcomeError(v *value, likely string) error {
+	return notUnderstood("unknown :type %.60s: want :invoke, :ok, :fail or :info\nif it means %s: %s",
+		v, likely, r.command("-ops="+r.wordOf(v).f+"="+likely))
+}
+
+// hasError reports whether the row has an error, rather than a value such as "" or "OK".
+func (w *row) hasError() bool {
+	v := w.values[fieldError]
+	if v == nil {
+		return false
+	}
+	text := plainWord(v)
+	noError := slices.Contains(nilWords, text) || slices.Contains([]string{"false", "0", typeOK}, text)
+	return len(v.items) > 0 || !noError
+}
+
+var falseValue = &value{kind: kindAtom, text: "false"}
+
+// isNotFound reports whether a field reports that the key was absent.
+func (w *row) isNotFound(f field) bool {
+	return w.values[f] != nil && slices.Contains(notFoundWords, plainWord(w.values[f]))
+}
+
+// parseBody reads the name of the operation, and its argument or result, into an event whose type
+// is set.
+func (r *reader) parseBody(w *row, e *event) error {
+	e.word = w.word
+	if e.f == "" {
+		return r.missingFieldError(w, fieldKind, (*value).isName, "missing operation name, such as :f :read,")
+	}
+	e.value = orNilValue(w.values[fieldValue])
+	e.noValue = w.values[fieldValue] == nil && w.values[fieldFound] == nil
+	if w.values[fieldExpect] != nil || w.values[fieldNew] != nil {
+		from := w.values[fieldExpect]
+		to := cmp.Or(w.values[fieldNew], w.values[fieldValue])
+		e.value = pairOf(orNilValue(from), orNilValue(to))
+		e.noValue = from == nil || to == nil
+	}
+	if found := w.values[fieldRead]; found != nil && e.typ != typeInvoke {
+		e.value = found
+		e.noValue = false
+	}
+	if w.hasText(fieldFound, "false") && w.kind != checker.CAS {
+		e.value = nilValue
+	}
+	if at := w.values[fieldOffset]; at != nil && e.typ != typeInvoke {
+		e.value = pairOf(at, e.value)
+	}
+
+	e.final = w.hasText(fieldFinal, "true")
+
+	// The values point into the input buffer, so those that the event keeps are cloned.
+	err := r.parseMicroOps(e)
+	e.key = r.intern(w.values[fieldKey])
+	e.value = r.intern(e.value)
+	e.errValue = r.intern(w.values[fieldError])
+	e.observed = r.intern(cmp.Or(w.values[fieldObserved], w.values[fieldFence]))
+	if e.typ == typeFail && e.observed == nil && w.reportsMismatch() {
+		e.observed = somethingElse
+	}
+	return err
+}
+
+// somethingElse is the observed value of a cas that only reports that it did not swap.
+var somethingElse = &value{kind: kindKeyword, text: unknownWord}
+
+// reportsMismatch reports whether a cas has the result false. Without a separate outcome or
+// output, a field such as "success" may instead mean that the request failed.
+func (w *row) reportsMismatch() bool {
+	if w.kind != checker.CAS {
+		return false
+	}
+	hasOutcome := w.values[fieldOutput] != nil || outcomeWords[plainWord(orNilValue(w.values[fieldOutcome]))] == typeOK
+	return w.hasText(fieldOk, "false") && !w.hasError() && hasOutcome
+}
+
+func pairOf(a, b *value) *value { return &value{kind: kindList, items: []value{*a, *b}} }
