@@ -44,7 +44,8 @@ func validateTransfer(o *checker.Op) error {
 // for a linearization.
 func checkBank(k *keyed) *violation {
 	var overdrawn *checker.Op
-	reads, total := xslices.Filter(k.ops, isGet), int64(0)
+	reads := xslices.Filter(k.ops, isGet)
+	total := int64(0)
 	for i, o := range reads {
 		sum := int64(0)
 		for _, kv := range o.Pairs {
@@ -65,6 +66,7 @@ func checkBank(k *keyed) *violation {
 		}
 		total = sum
 	}
+
 	v := bankModel(k.ops).search(k, k.ops)
 	// If the search gave up, its reason also notes that the simpler check has passed.
 	if k.Verdict != checker.OK {
@@ -81,22 +83,27 @@ func parseAmount(text string) (int64, bool) {
 	return n, err == nil && n <= balanceMax && n >= -balanceMax
 }
 
-// bankModel returns a model with eight bytes of state for each account in ops. The initial balances
+// balanceSize is the size of one balance in the state of bankModel, in bytes.
+const balanceSize = 8
+
+// bankModel returns a model whose state has a balance for each account in ops. The initial balances
 // are unknown, so the state is empty until the first read.
 func bankModel(ops []*checker.Op) Model[string] {
 	// accounts maps each account to the offset of its balance in the state.
-	accounts, firstRead := map[string]int{}, checker.Never
+	accounts := map[string]int{}
+	firstRead := checker.Never
 	for _, o := range ops {
 		if o.Kind == checker.Get {
 			firstRead = min(firstRead, o.Return)
 		}
 		for _, kv := range o.Pairs {
 			if _, known := accounts[kv.Key]; !known {
-				accounts[kv.Key] = 8 * len(accounts)
+				accounts[kv.Key] = balanceSize * len(accounts)
 			}
 		}
-		// Any read that may take effect first can reveal the balances.
 	}
+
+	// Any read that may take effect first can reveal the balances.
 	learns := func(get *checker.Op) bool { return get.Invoke <= firstRead }
 	return Model[string]{
 		clientIndependent: true,
@@ -107,14 +114,14 @@ func bankModel(ops []*checker.Op) Model[string] {
 			}
 			// A transfer adds its amounts to the current balances. A read adds the balances that it
 			// observed to zeros, which yields the state that it requires.
-			next := make([]byte, 8*len(accounts))
+			next := make([]byte, balanceSize*len(accounts))
 			if o.Kind == checker.Transfer {
 				copy(next, now)
 			}
 			for _, kv := range o.Pairs {
 				balance := next[accounts[kv.Key]:]
-				binary.BigEndian.PutUint64(balance,
-					binary.BigEndian.Uint64(balance)+uint64(parseValidatedInt(kv.Value)))
+				sum := binary.BigEndian.Uint64(balance) + uint64(parseValidatedInt(kv.Value))
+				binary.BigEndian.PutUint64(balance, sum)
 			}
 			return string(next), o.Kind == checker.Transfer || now == "" || now == string(next)
 		},

@@ -57,22 +57,26 @@ func (c *chain) check() *violation {
 		for _, e := range r.Items {
 			if c.writer[e] == nil {
 				return c.confirm(c.unwritten(r, e), e)
-			} else if seen[e] {
-				return c.confirm(
-					checker.NewViolation(r, c.writers(e), " contains %q twice, although it was written once", e), e)
+			}
+			if seen[e] {
+				v := checker.NewViolation(r, c.writers(e), " contains %q twice, although it was written once", e)
+				return c.confirm(v, e)
 			}
 			seen[e] = true
 		}
 	}
+
 	for i := 1; i < len(c.reads); i++ {
-		if a, b := c.reads[i-1], c.reads[i]; c.firstDifference(a, b) >= 0 {
+		a, b := c.reads[i-1], c.reads[i]
+		if c.firstDifference(a, b) >= 0 {
 			has := b.Items[c.firstDifference(b, a)]
 			lacks := a.Items[c.firstDifference(a, b)]
-			return c.confirm(checker.NewViolation(b, c.writers(has, lacks),
-				" contains %q instead of %q, which is inconsistent with %s → %s",
-				has, lacks, a, a.Response()), has, lacks)
+			v := checker.NewViolation(b, c.writers(has, lacks),
+				" contains %q instead of %q, which is inconsistent with %s → %s", has, lacks, a, a.Response())
+			return c.confirm(v, has, lacks)
 		}
 	}
+
 	// latest is the operation with the latest invocation among those that precede o.
 	var latest *checker.Op
 	for _, o := range c.opsByRank() {
@@ -112,14 +116,18 @@ func (c *chain) opsByRank() []*checker.Op {
 	rank := map[string]int{} // of each observed element
 	for _, r := range c.reads {
 		for i, e := range r.Items {
+			if rank[e] != 0 {
+				continue
+			}
 			// The write follows all smaller reads and, in a list, the preceding elements.
-			if rank[e] == 0 && c.isList {
+			if c.isList {
 				rank[e] = 2*i + 1
-			} else if rank[e] == 0 {
+			} else {
 				rank[e] = 2*len(r.Items) - 1
 			}
 		}
 	}
+
 	ops := xslices.Filter(c.ops, func(o *checker.Op) bool { return o.Outcome == checker.Ok || rank[o.Value] != 0 })
 	return sortedBy(ops, func(o *checker.Op) int {
 		if isGet(o) {
@@ -135,14 +143,18 @@ func (c *chain) orderViolation(first, second *checker.Op) *violation {
 	switch {
 	case isGet(first) && isGet(second):
 		gone := second.Items[c.firstDifference(second, first)]
-		return c.confirm(checker.NewViolation(first, c.writers(gone), " is missing %q, which %s had returned by %s",
-			gone, second, second.Return), gone)
+		v := checker.NewViolation(first, c.writers(gone), " is missing %q, which %s had returned by %s",
+			gone, second, second.Return)
+		return c.confirm(v, gone)
 	case isGet(first):
-		return c.confirm(checker.NewViolation(first, nil, " is missing %q, although %s had been acknowledged at %s",
-			second.Value, second, second.Return), second.Value)
+		v := checker.NewViolation(first, nil, " is missing %q, although %s had been acknowledged at %s",
+			second.Value, second, second.Return)
+		return c.confirm(v, second.Value)
 	case isGet(second):
-		return c.confirm(checker.NewUnwrittenValue(second, first.Value, first), first.Value)
+		v := checker.NewUnwrittenValue(second, first.Value, first)
+		return c.confirm(v, first.Value)
 	}
+
 	// Find the read that proves the order of the two writes. For a list, it is the longest read.
 	// For a set, it is the earliest read that contains the element of the first write, and that
 	// therefore lacks the element of the second write.
@@ -150,9 +162,11 @@ func (c *chain) orderViolation(first, second *checker.Op) *violation {
 	if c.isList {
 		i = len(c.reads) - 1
 	}
-	return c.confirm(checker.NewViolation(c.reads[i], nil,
+
+	v := checker.NewViolation(c.reads[i], nil,
 		" contains %q without %q before it, although %s had been acknowledged at %s, before %s was invoked",
-		first.Value, second.Value, second, second.Return, first), second.Value, first.Value)
+		first.Value, second.Value, second, second.Return, first)
+	return c.confirm(v, second.Value, first.Value)
 }
 
 // confirm has porcupine confirm a violation that concerns only some elements. It checks the

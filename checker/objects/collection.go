@@ -28,9 +28,10 @@ func (k *keyed) checkElements(m Model[string], isList bool) *violation {
 // element unless the element was removed first, in which case the insertion makes no difference.
 func (k *keyed) searchCollection(m Model[string]) *violation {
 	seen := elementSet(k.ops...)
-	wrong, invoked := m.firstWrong(k, xslices.Filter(k.ops, func(o *checker.Op) bool {
+	ops := xslices.Filter(k.ops, func(o *checker.Op) bool {
 		return o.Outcome == checker.Ok || !isPut(o) || seen[o.Value]
-	}))
+	})
+	wrong, invoked := m.firstWrong(k, ops)
 	if wrong == nil {
 		return nil
 	}
@@ -55,18 +56,23 @@ const amountMax = 1 << 40
 // increments acknowledged before its invocation, and at most the sum of those invoked before its
 // return. These bounds need no search and yield a simple message, but do not imply linearizability.
 func checkCounter(k *keyed) *violation {
-	m, begun := counterModel(), xslices.Filter(k.ops, isIncrement)
+	m := counterModel()
+	begun := xslices.Filter(k.ops, isIncrement)
 	// The conversion to uint64 makes a negative amount exceed the limit too.
 	if slices.ContainsFunc(begun, func(o *checker.Op) bool { return uint64(parseValidatedInt(o.Value)) > amountMax }) {
 		return k.searchCollection(m)
 	}
 	outOfBounds := func(o *checker.Op, increments []*checker.Op, format string, facts ...any) *violation {
-		return m.confirm(k, checker.NewViolation(o, increments, format, facts...), append(slices.Clone(increments), o))
+		v := checker.NewViolation(o, increments, format, facts...)
+		ops := append(slices.Clone(increments), o)
+		return m.confirm(k, v, ops)
 	}
+
 	acknowledged := completed(begun)
 	// most[i] is the sum of the first i increments by invocation, and least[i] the sum of the first
 	// i acknowledged increments by return.
-	most, least := prefixSums(begun), prefixSums(acknowledged)
+	most := prefixSums(begun)
+	least := prefixSums(acknowledged)
 	for _, o := range xslices.Filter(k.ops, isGet) {
 		n, valid := counterValue(o)
 		done := sort.Search(len(acknowledged), func(i int) bool { return acknowledged[i].Return >= o.Invoke })

@@ -21,7 +21,8 @@ func TestUndecidedCollectionVerdicts(t *testing.T) {
 	t.Parallel()
 	var h checker.History
 	for i := range 200 {
-		h.Ops = append(h.Ops, checker.Op{Kind: checker.Increment, Value: fmt.Sprint(1 << (i % 60)), Return: 10, Outcome: checker.Ok})
+		h.Ops = append(h.Ops,
+			checker.Op{Kind: checker.Increment, Value: fmt.Sprint(1 << (i % 60)), Return: 10, Outcome: checker.Ok})
 	}
 	h.Ops = append(h.Ops, checker.Op{Kind: checker.Get, Invoke: 20, Return: 21, Outcome: checker.Ok})
 	r, err := ByName("counter").Check(&h, "", checker.Options{})
@@ -29,7 +30,8 @@ func TestUndecidedCollectionVerdicts(t *testing.T) {
 	require.Equal(t, checker.UNKNOWN, r.Verdict)
 	require.Contains(t, r.Reasons[0], "too many ways")
 
-	r, err = ByName("set").Check(&checker.History{Ops: []checker.Op{{Kind: checker.Add, Outcome: checker.Unknown}}}, "", checker.Options{})
+	r, err = ByName("set").Check(&checker.History{Ops: []checker.Op{{Kind: checker.Add, Outcome: checker.Unknown}}},
+		"", checker.Options{})
 	require.NoError(t, err)
 	require.Equal(t, checker.INCONCLUSIVE, r.Verdict)
 
@@ -38,11 +40,27 @@ func TestUndecidedCollectionVerdicts(t *testing.T) {
 		model, problem string
 		op             checker.Op
 	}{
-		{"set", "operation 7: unsupported kind append (valid: add, remove, get) for model set", checker.Op{ID: 7, Kind: checker.Append, Outcome: checker.Ok}},
-		{"append", "unsupported kind put (valid: append, get) for model append", checker.Op{Kind: checker.Put, Outcome: checker.Ok}},
-		{"counter", `increment "1.5" is not a 64-bit integer`, checker.Op{Kind: checker.Increment, Value: "1.5", Outcome: checker.Ok}},
-		{"set", "before it was invoked", checker.Op{Kind: checker.Add, Invoke: 3, Return: 1, Outcome: checker.Ok}},
-		{"set", `unknown outcome "maybe"`, checker.Op{Kind: checker.Add, Outcome: "maybe"}},
+		{
+			model:   "set",
+			problem: "operation 7: unsupported kind append (valid: add, remove, get) for model set",
+			op:      checker.Op{ID: 7, Kind: checker.Append, Outcome: checker.Ok},
+		},
+		{
+			model:   "append",
+			problem: "unsupported kind put (valid: append, get) for model append",
+			op:      checker.Op{Kind: checker.Put, Outcome: checker.Ok},
+		},
+		{
+			model:   "counter",
+			problem: `increment "1.5" is not a 64-bit integer`,
+			op:      checker.Op{Kind: checker.Increment, Value: "1.5", Outcome: checker.Ok},
+		},
+		{
+			model:   "set",
+			problem: "before it was invoked",
+			op:      checker.Op{Kind: checker.Add, Invoke: 3, Return: 1, Outcome: checker.Ok},
+		},
+		{model: "set", problem: `unknown outcome "maybe"`, op: checker.Op{Kind: checker.Add, Outcome: "maybe"}},
 	} {
 		_, err = ByName(c.model).Check(&checker.History{Ops: []checker.Op{c.op}}, "", checker.Options{})
 		require.ErrorContains(t, err, c.problem)
@@ -83,7 +101,8 @@ func referenceModel(model string) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return refState{} },
 		Step: func(before, input, _ any) (bool, any) {
-			s, o := before.(refState), input.(checker.Op)
+			s := before.(refState)
+			o := input.(checker.Op)
 			has := strings.Fields(s.list)
 			switch {
 			case o.Kind == checker.Get && model == "counter":
@@ -119,14 +138,18 @@ func TestCollectionsAgreeWithPorcupine(t *testing.T) {
 	for i := range collections() {
 		m := collections()[i]
 		for _, unique := range []bool{true, false} {
-			r, legal, n := rand.New(rand.NewPCG(*historiesSeed, uint64(i))), 0, *histories
+			r := rand.New(rand.NewPCG(*historiesSeed, uint64(i)))
+			legal := 0
+			n := *histories
 			for range n {
 				h := randomCollection(r, m.Name, unique)
 				want := porcupine.CheckOperations(referenceModel(m.Name), porcupineOps(h.Ops))
 				got, err := m.Check(h, "", checker.Options{})
 				require.NoError(t, err)
-				require.Equal(t, want, got.Verdict == checker.OK || got.Verdict == checker.INCONCLUSIVE, "%s: %q\n%v", m.Name, got.Reasons, formatHistory(h))
-				require.Equal(t, !want, got.Verdict == checker.FAIL, "%s: %q\n%v", m.Name, got.Reasons, formatHistory(h))
+				require.Equal(t, want, got.Verdict == checker.OK || got.Verdict == checker.INCONCLUSIVE, "%s: %q\n%v",
+					m.Name, got.Reasons, formatHistory(h))
+				require.Equal(t, !want, got.Verdict == checker.FAIL, "%s: %q\n%v", m.Name, got.Reasons,
+					formatHistory(h))
 				if want {
 					legal++
 				}
@@ -155,17 +178,26 @@ func porcupineOps(ops []checker.Op) []porcupine.Operation {
 // randomCollection executes random operations on an object, each taking effect between its call and
 // its return. If unique is set, elements are written once and never removed.
 func randomCollection(r *rand.Rand, model string, unique bool) *checker.History {
-	step, s := referenceModel(model).Step, any(refState{})
+	step := referenceModel(model).Step
+	s := any(refState{})
 	past := []refState{{}}
 	h := &checker.History{}
 	gap := []int{3, 12}[r.IntN(2)]
 	for i := range 2 + r.IntN(9) {
 		at := int64(20 + gap*i)
-		o := checker.Op{ID: i + 1, Client: i, Key: "x", Outcome: checker.Ok,
-			Invoke: world.Time(at - r.Int64N(9)), Return: world.Time(at + r.Int64N(9))}
+		o := checker.Op{
+			ID:      i + 1,
+			Client:  i,
+			Key:     "x",
+			Outcome: checker.Ok,
+			Invoke:  world.Time(at - r.Int64N(9)),
+			Return:  world.Time(at + r.Int64N(9)),
+		}
 		makeWrite(r, &o, model, i, unique)
 		if r.IntN(3) == 0 {
-			o.Kind, o.Value, o.Found = checker.Get, "", true
+			o.Kind = checker.Get
+			o.Value = ""
+			o.Found = true
 			saw := s.(refState)
 			if r.IntN(2) == 0 {
 				saw = past[r.IntN(len(past))]
@@ -175,7 +207,8 @@ func randomCollection(r *rand.Rand, model string, unique bool) *checker.History 
 				mutateRead(r, &o)
 			}
 			if model == "counter" {
-				o.Items, o.Read = nil, fmt.Sprint(saw.n)
+				o.Items = nil
+				o.Read = fmt.Sprint(saw.n)
 			}
 		}
 		acts := true
@@ -196,7 +229,8 @@ func randomCollection(r *rand.Rand, model string, unique bool) *checker.History 
 
 // mutateRead changes the result of a read.
 func mutateRead(r *rand.Rand, o *checker.Op) {
-	switch i := r.IntN(len(o.Items)); r.IntN(3) {
+	i := r.IntN(len(o.Items))
+	switch r.IntN(3) {
 	case 0:
 		o.Items = append(o.Items, "v9")
 	case 1:
@@ -214,14 +248,17 @@ func makeWrite(r *rand.Rand, o *checker.Op, model string, i int, unique bool) {
 	}
 	switch model {
 	case "append":
-		o.Kind, o.Value = checker.Append, element
+		o.Kind = checker.Append
+		o.Value = element
 	case "set":
-		o.Kind, o.Value = checker.Add, element
+		o.Kind = checker.Add
+		o.Value = element
 		if !unique && r.IntN(2) == 0 {
 			o.Kind = checker.Remove
 		}
 	default:
-		o.Kind, o.Value = checker.Increment, "1"
+		o.Kind = checker.Increment
+		o.Value = "1"
 		if !unique {
 			o.Value = fmt.Sprint(r.IntN(4) - 1)
 		}

@@ -55,8 +55,9 @@ func listModel() Model[string] {
 // setModel returns the model of a set: add and remove succeed whether or not the value is present,
 // and get returns all values.
 func setModel() Model[string] {
+	c := codes{}
 	// reads caches the state that each read requires.
-	c, reads := codes{}, map[*checker.Op]string{}
+	reads := map[*checker.Op]string{}
 	return Model[string]{clientIndependent: true, Step: func(now string, o *checker.Op) (string, bool) {
 		if o.Kind == checker.Get {
 			if reads[o] == "" {
@@ -66,13 +67,15 @@ func setModel() Model[string] {
 			}
 			return now, now == reads[o]
 		}
-		switch at, found := findCode(now, c.codeFor(o.Value)); {
-		case found == (o.Kind == checker.Add):
+		code := c.codeFor(o.Value)
+		at, found := findCode(now, code)
+		switch {
+		case found == (o.Kind == checker.Add): // the set is already as requested
 			return now, true
 		case found:
 			return now[:at] + now[at+codeSize:], true
 		default:
-			return now[:at] + c.codeFor(o.Value) + now[at:], true
+			return now[:at] + code + now[at:], true
 		}
 	}}
 }
@@ -136,11 +139,14 @@ func bagModel() Model[string] {
 	return Model[string]{clientIndependent: true, Step: func(now string, o *checker.Op) (string, bool) {
 		switch {
 		case isPut(o):
-			at, _ := findCode(now, c.codeFor(o.Value))
-			return now[:at] + c.codeFor(o.Value) + now[at:], true
+			code := c.codeFor(o.Value)
+			at, _ := findCode(now, code)
+			return now[:at] + code + now[at:], true
 		case o.Outcome == checker.Unknown:
 			return now + wildcard, true
 		case !o.Found:
+			// The values precede the wildcards. The bag can be empty if each value has a wildcard,
+			// and the state keeps the wildcards that are left over.
 			values, _ := findCode(now, wildcard)
 			return now[min(2*values, len(now)):], 2*values <= len(now)
 		}
@@ -169,7 +175,8 @@ func (k *keyed) searchContainer(m Model[string]) *violation {
 		empty.Items = nil
 		for _, value := range o.Items {
 			one := empty
-			one.Found, one.Read = true, value
+			one.Found = true
+			one.Read = value
 			single = append(single, &one)
 		}
 		single = append(single, &empty)

@@ -29,14 +29,20 @@ type element struct {
 }
 
 // span is a closed interval of time.
-type span struct{ from, to world.Time }
+type span struct {
+	from world.Time
+	to   world.Time
+}
 
 // wasCertainlyPresent reports whether there was a time at which the element was certainly present.
 // Otherwise it may have been removed immediately after its insertion.
 func (e *element) wasCertainlyPresent() bool { return e.in.to < e.out.from }
 
+// insertedBy returns the latest time at which the element can have been inserted.
 func (e *element) insertedBy() world.Time { return e.in.to }
-func (e *element) wasRemoved() bool       { return e.take != nil }
+
+// wasRemoved reports whether an operation is known to have removed the element.
+func (e *element) wasRemoved() bool { return e.take != nil }
 
 // presence describes until when the element was certainly present.
 func (e *element) presence() string {
@@ -70,13 +76,19 @@ func (k *keyed) matchElements() (c *content, wrong *violation, twice bool) {
 		if at[o.Value] != nil {
 			return nil, nil, true
 		}
-		e := &element{value: o.Value, put: o, in: span{o.Invoke, o.Return}, out: span{checker.Never, checker.Never}}
+		e := &element{
+			value: o.Value,
+			put:   o,
+			in:    span{from: o.Invoke, to: o.Return},
+			out:   span{from: checker.Never, to: checker.Never},
+		}
 		if o.Outcome == checker.Unknown {
 			e.in.to = checker.Never
 		}
 		c.elements = append(c.elements, e)
 		at[o.Value] = e
 	}
+
 	for _, o := range k.ops {
 		switch {
 		case isPut(o):
@@ -89,17 +101,21 @@ func (k *keyed) matchElements() (c *content, wrong *violation, twice bool) {
 				e := at[value]
 				if e == nil || o.Return < e.put.Invoke {
 					return nil, k.unwritten(o, value), false
-				} else if e.take != nil {
-					return nil, checker.NewViolation(o, evidence(e),
-						": %q was inserted once but removed twice, also by %s", value, e.take), false
 				}
-				e.take, e.out = o, span{o.Invoke, o.Return}
+				if e.take != nil {
+					wrong = checker.NewViolation(o, evidence(e),
+						": %q was inserted once but removed twice, also by %s", value, e.take)
+					return nil, wrong, false
+				}
+				e.take = o
+				e.out = span{from: o.Invoke, to: o.Return}
 			}
 			if o.Kind == checker.Drain || !o.Found {
 				c.emptyReads = append(c.emptyReads, o)
 			}
 		}
 	}
+
 	// An element that was never removed and may never have been inserted is irrelevant.
 	c.elements = slices.DeleteFunc(c.elements, func(e *element) bool {
 		return e.take == nil && e.put.Outcome == checker.Unknown

@@ -27,7 +27,8 @@ func Converged(h checker.Operations, marked bool, opts checker.Options) (checker
 		never, late := checkReads()
 		if marked {
 			return cmp.Or(late, never) // the missing update occurs first in the history
-		} else if never == nil && late != nil {
+		}
+		if never == nil && late != nil {
 			k.Lower(checker.INCONCLUSIVE,
 				"%s; replicas may not have converged yet: mark the final reads with :final? true", late.Message)
 		}
@@ -53,11 +54,13 @@ func (k *keyed) checkFinalCounter() (never, late *violation) {
 			k.Lower(checker.UNKNOWN, "%s: increment is not an integer", o)
 			return nil, nil
 		}
-		low, high = low+min(n, 0), high+max(n, 0)
+		low += min(n, 0)
+		high += max(n, 0)
 		if o.Outcome == checker.Ok {
 			sure += n
 			continue
 		}
+		// The keys are copied, because the loop adds to the map.
 		for _, sum := range slices.Sorted(maps.Keys(sums)) {
 			sums[sum+n] = true
 		}
@@ -66,6 +69,7 @@ func (k *keyed) checkFinalCounter() (never, late *violation) {
 			return nil, nil
 		}
 	}
+
 	for _, o := range xslices.Filter(k.ops, isGet) {
 		read, valid := counterValue(o)
 		if valid && sums[read-sure] {
@@ -83,18 +87,21 @@ func (k *keyed) checkFinalCounter() (never, late *violation) {
 // checkFinalSet checks a set, with the same results as checkFinalCounter. Removed elements are not
 // required to be present, since the order of an add and a remove is unknown.
 func (k *keyed) checkFinalSet() (never, late *violation) {
-	added, removed := map[string]bool{}, map[string]bool{}
+	added := map[string]bool{}
+	removed := map[string]bool{}
 	for _, o := range k.ops {
 		added[o.Value] = added[o.Value] || o.Kind == checker.Add
 		removed[o.Value] = removed[o.Value] || o.Kind == checker.Remove
 	}
+
 	for _, o := range xslices.Filter(k.ops, isGet) {
 		if i := slices.IndexFunc(o.Items, func(e string) bool { return !added[e] }); i >= 0 {
 			return k.unwritten(o, o.Items[i]), late
 		}
 		has := elementSet(o)
 		for _, a := range k.ops {
-			if late == nil && a.Kind == checker.Add && a.Outcome == checker.Ok && !removed[a.Value] && !has[a.Value] {
+			required := a.Kind == checker.Add && a.Outcome == checker.Ok && !removed[a.Value]
+			if late == nil && required && !has[a.Value] {
 				late = checker.NewViolation(o, nil,
 					": the final read is missing %q, although %s had been acknowledged", a.Value, a)
 			}

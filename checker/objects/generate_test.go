@@ -39,7 +39,10 @@ func TestGenerated(t *testing.T) {
 			g.write(&reject, "reject", fmt.Sprintf("%d: %s", n+1, about), ops)
 		}
 	}
-	for path, text := range map[string]string{"testdata/generated_accept.txt": accept.String(), "testdata/generated_reject.txt": reject.String()} {
+	for path, text := range map[string]string{
+		"testdata/generated_accept.txt": accept.String(),
+		"testdata/generated_reject.txt": reject.String(),
+	} {
 		if *rewriteGenerated {
 			require.NoError(t, os.WriteFile(path, []byte(text), 0o644))
 		}
@@ -76,7 +79,8 @@ func (g *generator) invalidHistory(n int) ([]checker.Op, string) {
 	m := kinds[n%len(kinds)]
 	for {
 		ops := g.generateOps(n/len(kinds)%2 == 0)
-		if i := g.r.IntN(len(ops)); referenceAcceptsCollection(g.model, ops) && m.do(g.r, ops, i) && !referenceAcceptsCollection(g.model, ops) && g.addIfNew(ops) {
+		if i := g.r.IntN(len(ops)); referenceAcceptsCollection(g.model, ops) && m.do(g.r, ops, i) && !referenceAcceptsCollection(g.model,
+			ops) && g.addIfNew(ops) {
 			return ops, m.name
 		}
 	}
@@ -91,7 +95,9 @@ func (g *generator) addIfNew(ops []checker.Op) bool {
 }
 
 func (g *generator) summarize(ops []checker.Op) string {
-	clients, unknown, failed := 0, 0, 0
+	clients := 0
+	unknown := 0
+	failed := 0
 	for _, o := range ops {
 		clients = max(clients, o.Client)
 		switch o.Outcome {
@@ -101,7 +107,8 @@ func (g *generator) summarize(ops []checker.Op) string {
 			failed++
 		}
 	}
-	return fmt.Sprintf("%d operations of %d clients, %d of unknown outcome, %d that failed", len(ops), clients, unknown, failed)
+	return fmt.Sprintf("%d operations of %d clients, %d of unknown outcome, %d that failed", len(ops), clients,
+		unknown, failed)
 }
 
 func (g *generator) write(to *strings.Builder, verdict, title string, ops []checker.Op) {
@@ -109,12 +116,18 @@ func (g *generator) write(to *strings.Builder, verdict, title string, ops []chec
 }
 
 func (g *generator) generateOps(unique bool) []checker.Op {
-	step, s := referenceModel(g.model).Step, any(refState{})
+	step := referenceModel(g.model).Step
+	s := any(refState{})
 	spread := []int{8, 20, 40}[g.r.IntN(3)]
 	var ops []checker.Op
 	for i := range 4 + g.r.IntN(9) {
 		at := 50 + 10*i
-		o := checker.Op{Key: "x", Outcome: checker.Ok, Invoke: ms(at - g.r.IntN(spread)), Return: ms(at + g.r.IntN(spread))}
+		o := checker.Op{
+			Key:     "x",
+			Outcome: checker.Ok,
+			Invoke:  ms(at - g.r.IntN(spread)),
+			Return:  ms(at + g.r.IntN(spread)),
+		}
 		makeWrite(g.r, &o, g.model, i, unique)
 		acts := true
 		switch g.r.IntN(10) {
@@ -123,7 +136,8 @@ func (g *generator) generateOps(unique bool) []checker.Op {
 		case 4:
 			o.Outcome, o.Return, acts = checker.Unknown, checker.Never, g.r.IntN(2) == 0
 		case 5:
-			o.Outcome, acts = checker.Failed, false
+			o.Outcome = checker.Failed
+			acts = false
 		}
 		if acts {
 			_, s = step(s, o, nil)
@@ -139,7 +153,8 @@ func ms(n int) world.Time { return world.Time(n) * 1_000_000 }
 
 // makeRead makes o a read that observes the state s.
 func makeRead(o *checker.Op, model string, s refState) {
-	o.Kind, o.Value = checker.Get, ""
+	o.Kind = checker.Get
+	o.Value = ""
 	if model == "counter" {
 		o.Found, o.Read = true, strconv.FormatInt(s.n, 10)
 		return
@@ -171,39 +186,61 @@ type mutation struct {
 
 func mutationsOf(model string) []mutation {
 	all := []mutation{
-		{"a read returns the result of another read", copyOtherRead},
-		{"an applied write is reported as failed", markWriteFailed},
-		{"a read is delayed by about 40 ms", delayRead},
+		{name: "a read returns the result of another read", do: copyOtherRead},
+		{name: "an applied write is reported as failed", do: markWriteFailed},
+		{name: "a read is delayed by about 40 ms", do: delayRead},
 	}
 	if model == "counter" {
 		return append(all,
-			mutation{"a read is too low by 1", readMutation(func(r *rand.Rand, o *checker.Op) { o.Read = addToDecimal(o.Read, -1) })},
-			mutation{"a read is too high by 1", readMutation(func(r *rand.Rand, o *checker.Op) { o.Read = addToDecimal(o.Read, 1) })},
-			mutation{"a read is far too high", readMutation(func(r *rand.Rand, o *checker.Op) { o.Read = addToDecimal(o.Read, 5+r.Int64N(90)) })})
+			mutation{
+				name: "a read is too low by 1",
+				do:   readMutation(func(r *rand.Rand, o *checker.Op) { o.Read = addToDecimal(o.Read, -1) }),
+			},
+			mutation{
+				name: "a read is too high by 1",
+				do:   readMutation(func(r *rand.Rand, o *checker.Op) { o.Read = addToDecimal(o.Read, 1) }),
+			},
+			mutation{
+				name: "a read is far too high",
+				do:   readMutation(func(r *rand.Rand, o *checker.Op) { o.Read = addToDecimal(o.Read, 5+r.Int64N(90)) }),
+			})
 	}
 	all = append(all,
-		mutation{"a read lacks an element", readMutation(func(r *rand.Rand, o *checker.Op) {
-			if n := len(o.Items); n > 0 {
-				i := r.IntN(n)
-				o.Items = slices.Delete(o.Items, i, i+1)
-			}
-			o.Found = len(o.Items) > 0
-		})},
-		mutation{"a read has an element that was never written", readMutation(func(r *rand.Rand, o *checker.Op) {
-			o.Items, o.Found = slices.Insert(o.Items, r.IntN(len(o.Items)+1), "w"), true
-		})},
-		mutation{"a read has a duplicate element", readMutation(func(r *rand.Rand, o *checker.Op) {
-			if n := len(o.Items); n > 0 {
-				o.Items = append(o.Items, o.Items[r.IntN(n)])
-			}
-		})})
+		mutation{
+			name: "a read lacks an element",
+			do: readMutation(func(r *rand.Rand, o *checker.Op) {
+				if n := len(o.Items); n > 0 {
+					i := r.IntN(n)
+					o.Items = slices.Delete(o.Items, i, i+1)
+				}
+				o.Found = len(o.Items) > 0
+			}),
+		},
+		mutation{
+			name: "a read has an element that was never written",
+			do: readMutation(func(r *rand.Rand, o *checker.Op) {
+				o.Items = slices.Insert(o.Items, r.IntN(len(o.Items)+1), "w")
+				o.Found = true
+			}),
+		},
+		mutation{
+			name: "a read has a duplicate element",
+			do: readMutation(func(r *rand.Rand, o *checker.Op) {
+				if n := len(o.Items); n > 0 {
+					o.Items = append(o.Items, o.Items[r.IntN(n)])
+				}
+			}),
+		})
 	if model == "append" {
-		all = append(all, mutation{"a read has two elements in the wrong order", readMutation(func(r *rand.Rand, o *checker.Op) {
-			if n := len(o.Items); n > 1 {
-				i := r.IntN(n - 1)
-				o.Items[i], o.Items[i+1] = o.Items[i+1], o.Items[i]
-			}
-		})})
+		all = append(all, mutation{
+			name: "a read has two elements in the wrong order",
+			do: readMutation(func(r *rand.Rand, o *checker.Op) {
+				if n := len(o.Items); n > 1 {
+					i := r.IntN(n - 1)
+					o.Items[i], o.Items[i+1] = o.Items[i+1], o.Items[i]
+				}
+			}),
+		})
 	}
 	return all
 }
@@ -229,7 +266,9 @@ func copyOtherRead(r *rand.Rand, ops []checker.Op, i int) bool {
 	if ops[i].Kind != checker.Get || from.Kind != checker.Get {
 		return false
 	}
-	ops[i].Read, ops[i].Items, ops[i].Found = from.Read, from.Items, from.Found
+	ops[i].Read = from.Read
+	ops[i].Items = from.Items
+	ops[i].Found = from.Found
 	return true
 }
 
@@ -246,7 +285,8 @@ func delayRead(r *rand.Rand, ops []checker.Op, i int) bool {
 		return false
 	}
 	by := ms(30 + r.IntN(20))
-	ops[i].Invoke, ops[i].Return = ops[i].Invoke+by, ops[i].Return+by
+	ops[i].Invoke = ops[i].Invoke + by
+	ops[i].Return = ops[i].Return + by
 	slices.SortStableFunc(ops, func(a, b checker.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
 	assignClients(ops)
 	return true

@@ -36,7 +36,10 @@ func longHistory(seed uint64, name string, ops, clients, lost int) *checker.Hist
 		if !ok {
 			o.Outcome = checker.Failed
 		} else if r.IntN(lost) == 0 && o.Kind != checker.Get {
-			o.Outcome, o.Return, o.Found, o.Read = checker.Unknown, checker.Never, false, ""
+			o.Outcome = checker.Unknown
+			o.Return = checker.Never
+			o.Found = false
+			o.Read = ""
 			ok = r.IntN(2) == 0
 		}
 		if ok {
@@ -123,8 +126,11 @@ func TestSearchLimitsExceeded(t *testing.T) {
 
 // corrupt corrupts one response in the middle of the history.
 func corrupt(h *checker.History, name string) {
-	kind := map[string]checker.OpKind{"mutex": checker.Release, "semaphore": checker.Release, "queue": checker.Dequeue, "bag": checker.Dequeue,
-		"stack": checker.Pop, "bank": checker.Get}[name]
+	kind := map[string]checker.OpKind{
+		"mutex": checker.Release, "semaphore": checker.Release, "queue": checker.Dequeue,
+		"bag":   checker.Dequeue,
+		"stack": checker.Pop, "bank": checker.Get,
+	}[name]
 	var last *checker.Op
 	for i := len(h.Ops) / 2; ; i++ {
 		o := &h.Ops[i]
@@ -135,7 +141,8 @@ func corrupt(h *checker.History, name string) {
 		case name == "bank":
 			n, _ := strconv.Atoi(o.Pairs[0].Value)
 			m, _ := strconv.Atoi(o.Pairs[1].Value)
-			o.Pairs[0].Value, o.Pairs[1].Value = fmt.Sprint(n+100), fmt.Sprint(m-100)
+			o.Pairs[0].Value = fmt.Sprint(n + 100)
+			o.Pairs[1].Value = fmt.Sprint(m - 100)
 		case kind == checker.Release:
 			o.Kind = checker.Acquire
 		case !o.Found:

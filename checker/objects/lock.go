@@ -15,7 +15,8 @@ import (
 // checkMutex checks mutual exclusion, and then the fencing tokens. Lowering the verdict to OK only
 // adds a remark, such as a hint that another model would fit.
 func checkMutex(k *keyed) *violation {
-	if wrong, invoked := semaphoreModel(1).firstWrong(k, k.ops); wrong != nil {
+	wrong, invoked := semaphoreModel(1).firstWrong(k, k.ops)
+	if wrong != nil {
 		if n := k.minPermits(); n > 1 && !wrong.Found { // a semaphore has no fencing tokens
 			k.Lower(checker.OK, "the history is valid for a semaphore with %d permits: -model=semaphore -initial=%d",
 				n, n)
@@ -98,7 +99,8 @@ func checkSemaphore(k *keyed) *violation {
 	if !known {
 		n = len(k.ops) + 1 // fails only if there are more releases than acquisitions
 	}
-	if wrong, invoked := semaphoreModel(n).firstWrong(k, k.ops); wrong != nil {
+	wrong, invoked := semaphoreModel(n).firstWrong(k, k.ops)
+	if wrong != nil {
 		return permitViolation(n, wrong, invoked)
 	}
 	if !known && k.Verdict == checker.OK {
@@ -145,6 +147,7 @@ func permitViolation(n int, o *checker.Op, invoked []*checker.Op) *violation {
 			released = max(released, b.Return)
 		}
 	}
+
 	// A client certainly holds a permit if it was acquired after every release had returned.
 	holders := xslices.Filter(completed(invoked), func(b *checker.Op) bool {
 		return b != o && isAcquire(b) && b.Invoke > released && b.Return <= o.Return

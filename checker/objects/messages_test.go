@@ -13,11 +13,13 @@ import (
 func op(client int, kind checker.OpKind, value string, from, to world.Time) checker.Op {
 	o := checker.Op{Client: client, Kind: kind, Invoke: from * 1e6, Return: to * 1e6, Outcome: checker.Ok}
 	if to == 0 {
-		o.Outcome, o.Return = checker.Unknown, checker.Never
+		o.Outcome = checker.Unknown
+		o.Return = checker.Never
 	}
 	switch kind {
 	case checker.Dequeue, checker.Pop:
-		o.Found, o.Read = value != "", value
+		o.Found = value != ""
+		o.Read = value
 	default:
 		o.Value = value
 	}
@@ -37,22 +39,95 @@ func TestViolationMessages(t *testing.T) {
 		wrong, shown  int
 		ops           []checker.Op
 	}{
-		{"mutex", "c0 had held the lock since 0.002 s at the latest, and no release had been invoked", 2, 2,
-			[]checker.Op{op(0, acq, "", 1, 2), op(1, acq, "", 3, 4), op(0, rel, "", 5, 6)}},
-		{"mutex", "released a permit that was not held", 1, 1, []checker.Op{op(0, rel, "", 1, 2), op(1, acq, "", 3, 4)}},
-		{"semaphore", "all 2 permits were held", 3, 3, []checker.Op{op(0, acq, "", 1, 2), op(1, acq, "", 1, 4), op(2, acq, "", 5, 6)}},
-		{"queue", `"b" was removed, although "a" was ahead of it: c0's enqueue of "a" had returned at 0.002 s, before c0's enqueue of "b" was invoked at 0.003 s`, 3, 3,
-			[]checker.Op{op(0, enq, "a", 1, 2), op(0, enq, "b", 3, 4), op(1, deq, "b", 5, 6), op(1, deq, "a", 7, 8)}},
-		{"queue", `found empty, although "a" was present`, 2, 2, []checker.Op{op(0, enq, "a", 1, 2), op(1, deq, "", 3, 4), op(1, deq, "a", 5, 6)}},
-		{"queue", `"a" was inserted once but removed twice`, 3, 3, []checker.Op{op(0, enq, "a", 1, 0), op(1, deq, "a", 3, 4), op(2, deq, "a", 5, 6)}},
-		{"queue", `"a" was returned, although c0's enqueue of "a" was not invoked until 0.005 s`, 1, 2, []checker.Op{op(1, deq, "a", 3, 4), op(0, enq, "a", 5, 6)}},
-		{"bag", `"a" was never written`, 1, 1, []checker.Op{op(1, deq, "a", 3, 4), op(0, enq, "b", 5, 6)}},
-		{"bag", "at least one of 2 values was present throughout the operation", 5, 4,
-			[]checker.Op{op(0, enq, "a", 1, 2), op(0, enq, "b", 3, 4), op(1, deq, "a", 6, 7), op(2, deq, "b", 11, 12), op(3, deq, "", 3, 10)}},
-		{"stack", `"a" was removed, although "b" was on top of it`, 3, 3,
-			[]checker.Op{op(0, push, "a", 1, 2), op(0, push, "b", 3, 4), op(1, pop, "a", 5, 6), op(1, pop, "b", 7, 8)}},
-		{"queue", "the 4 operations up to this response are not linearizable", 4, 4,
-			[]checker.Op{op(0, enq, "a", 1, 2), op(0, enq, "b", 3, 4), op(0, enq, "a", 5, 6), op(1, deq, "b", 7, 8)}},
+		{
+			object: "mutex",
+			words:  "c0 had held the lock since 0.002 s at the latest, and no release had been invoked",
+			wrong:  2,
+			shown:  2,
+			ops:    []checker.Op{op(0, acq, "", 1, 2), op(1, acq, "", 3, 4), op(0, rel, "", 5, 6)},
+		},
+		{
+			object: "mutex",
+			words:  "released a permit that was not held",
+			wrong:  1,
+			shown:  1,
+			ops:    []checker.Op{op(0, rel, "", 1, 2), op(1, acq, "", 3, 4)},
+		},
+		{
+			object: "semaphore",
+			words:  "all 2 permits were held",
+			wrong:  3,
+			shown:  3,
+			ops:    []checker.Op{op(0, acq, "", 1, 2), op(1, acq, "", 1, 4), op(2, acq, "", 5, 6)},
+		},
+		{
+			object: "queue",
+			words:  `"b" was removed, although "a" was ahead of it: c0's enqueue of "a" had returned at 0.002 s, before c0's enqueue of "b" was invoked at 0.003 s`,
+			wrong:  3,
+			shown:  3,
+			ops: []checker.Op{
+				op(0, enq, "a", 1, 2), op(0, enq, "b", 3, 4), op(1, deq, "b", 5, 6),
+				op(1, deq, "a", 7, 8),
+			},
+		},
+		{
+			object: "queue",
+			words:  `found empty, although "a" was present`,
+			wrong:  2,
+			shown:  2,
+			ops:    []checker.Op{op(0, enq, "a", 1, 2), op(1, deq, "", 3, 4), op(1, deq, "a", 5, 6)},
+		},
+		{
+			object: "queue",
+			words:  `"a" was inserted once but removed twice`,
+			wrong:  3,
+			shown:  3,
+			ops:    []checker.Op{op(0, enq, "a", 1, 0), op(1, deq, "a", 3, 4), op(2, deq, "a", 5, 6)},
+		},
+		{
+			object: "queue",
+			words:  `"a" was returned, although c0's enqueue of "a" was not invoked until 0.005 s`,
+			wrong:  1,
+			shown:  2,
+			ops:    []checker.Op{op(1, deq, "a", 3, 4), op(0, enq, "a", 5, 6)},
+		},
+		{
+			object: "bag",
+			words:  `"a" was never written`,
+			wrong:  1,
+			shown:  1,
+			ops:    []checker.Op{op(1, deq, "a", 3, 4), op(0, enq, "b", 5, 6)},
+		},
+		{
+			object: "bag",
+			words:  "at least one of 2 values was present throughout the operation",
+			wrong:  5,
+			shown:  4,
+			ops: []checker.Op{
+				op(0, enq, "a", 1, 2), op(0, enq, "b", 3, 4), op(1, deq, "a", 6, 7),
+				op(2, deq, "b", 11, 12), op(3, deq, "", 3, 10),
+			},
+		},
+		{
+			object: "stack",
+			words:  `"a" was removed, although "b" was on top of it`,
+			wrong:  3,
+			shown:  3,
+			ops: []checker.Op{
+				op(0, push, "a", 1, 2), op(0, push, "b", 3, 4), op(1, pop, "a", 5, 6),
+				op(1, pop, "b", 7, 8),
+			},
+		},
+		{
+			object: "queue",
+			words:  "the 4 operations up to this response are not linearizable",
+			wrong:  4,
+			shown:  4,
+			ops: []checker.Op{
+				op(0, enq, "a", 1, 2), op(0, enq, "b", 3, 4), op(0, enq, "a", 5, 6),
+				op(1, deq, "b", 7, 8),
+			},
+		},
 	} {
 		for i := range c.ops {
 			c.ops[i].ID = i + 1
@@ -77,9 +152,13 @@ func TestForeignRelease(t *testing.T) {
 		require.Equal(t, checker.OK, r.Verdict)
 		require.Len(t, r.Reasons, notes)
 	}
-	r, err := ByName("mutex").Check(&checker.History{Ops: []checker.Op{op(0, checker.Acquire, "", 1, 2), op(1, checker.Release, "", 3, 4)}}, "", checker.Options{})
+	r, err := ByName("mutex").Check(&checker.History{
+		Ops: []checker.Op{op(0, checker.Acquire, "", 1, 2), op(1, checker.Release, "", 3, 4)},
+	},
+		"", checker.Options{})
 	require.NoError(t, err)
-	require.Contains(t, r.Reasons[0], "at 0.004 s, c1 released a lock that it had not acquired; lock ownership is not checked")
+	require.Contains(t, r.Reasons[0],
+		"at 0.004 s, c1 released a lock that it had not acquired; lock ownership is not checked")
 }
 
 // balances returns a read of two accounts.
@@ -98,13 +177,26 @@ func TestBankMessages(t *testing.T) {
 		verdict checker.Verdict
 		words   string
 	}{
-		{balances(1, "7", "3", 7, 8), checker.OK, ""},
-		{balances(1, "-7", "17", 7, 8), checker.FAIL, "{a -7, b 17} at [0.007 s, 0.008 s]: the 3 operations up to this response"},
-		{balances(1, "10", "0", 7, 8), checker.FAIL, "c1's get it → {a 10, b 0} at [0.007 s, 0.008 s]: the 3 operations"},
-		{balances(1, "10", "3", 7, 8), checker.FAIL, "the total was 13, but c1 had observed 10"},
-		{balances(1, "10", "nil", 7, 8), checker.FAIL, `account b held "nil"`},
+		{last: balances(1, "7", "3", 7, 8), verdict: checker.OK, words: ""},
+		{
+			last:    balances(1, "-7", "17", 7, 8),
+			verdict: checker.FAIL,
+			words:   "{a -7, b 17} at [0.007 s, 0.008 s]: the 3 operations up to this response",
+		},
+		{
+			last:    balances(1, "10", "0", 7, 8),
+			verdict: checker.FAIL,
+			words:   "c1's get it → {a 10, b 0} at [0.007 s, 0.008 s]: the 3 operations",
+		},
+		{
+			last:    balances(1, "10", "3", 7, 8),
+			verdict: checker.FAIL,
+			words:   "the total was 13, but c1 had observed 10",
+		},
+		{last: balances(1, "10", "nil", 7, 8), verdict: checker.FAIL, words: `account b held "nil"`},
 	} {
-		r, err := ByName("bank").Check(&checker.History{Ops: []checker.Op{balances(1, "10", "0", 1, 2), move, c.last}}, "", checker.Options{})
+		r, err := ByName("bank").Check(&checker.History{Ops: []checker.Op{balances(1, "10", "0", 1, 2), move, c.last}},
+			"", checker.Options{})
 		require.NoError(t, err)
 		require.Equal(t, c.verdict, r.Verdict, r.Reasons)
 		if c.words != "" {
@@ -140,6 +232,7 @@ func TestUndecidedVerdicts(t *testing.T) {
 	require.Equal(t, checker.INCONCLUSIVE, r.Verdict)
 	require.Contains(t, r.Reasons[0], "requires at least 2")
 
-	_, err = ByName("mutex").Check(&checker.History{Ops: []checker.Op{op(0, checker.Push, "a", 1, 2)}}, "", checker.Options{})
+	_, err = ByName("mutex").Check(&checker.History{Ops: []checker.Op{op(0, checker.Push, "a", 1, 2)}}, "",
+		checker.Options{})
 	require.ErrorContains(t, err, "(valid: acquire, release) for model mutex")
 }

@@ -79,7 +79,9 @@ func (m Model[S]) firstWrong(k *keyed, ops []*checker.Op) (wrong *checker.Op, in
 		}
 		s.Spans = append(s.Spans, span)
 	}
-	switch result, at := s.Run(k.limits); result {
+
+	result, at := s.Run(k.limits)
+	switch result {
 	case frontier.NotLinearizable:
 		return ops[at], xslices.Filter(ops, func(o *checker.Op) bool { return o.Invoke <= ops[at].Return })
 	case frontier.TooWide:
@@ -91,7 +93,8 @@ func (m Model[S]) firstWrong(k *keyed, ops []*checker.Op) (wrong *checker.Op, in
 
 // search is like firstWrong, but returns a violation or nil.
 func (m Model[S]) search(k *keyed, ops []*checker.Op) *violation {
-	return noLinearization(m.firstWrong(k, ops))
+	wrong, invoked := m.firstWrong(k, ops)
+	return noLinearization(wrong, invoked)
 }
 
 // noLinearization returns the violation for the results of firstWrong, or nil.
@@ -113,11 +116,13 @@ func (m Model[S]) confirm(k *keyed, v *violation, ops []*checker.Op) *violation 
 		}
 		all = append(all, porcupine.Operation{Input: o, Call: int64(o.Invoke), Return: int64(ret)})
 	}
-	return k.Confirm(v, porcupine.CheckOperationsTimeout(porcupine.Model{
+	model := porcupine.Model{
 		Init: func() any { return m.Start },
 		Step: func(state, input, _ any) (bool, any) {
 			next, ok := m.Step(state.(S), input.(*checker.Op))
 			return ok, next
 		},
-	}, all, k.timeout))
+	}
+	result := porcupine.CheckOperationsTimeout(model, all, k.timeout)
+	return k.Confirm(v, result)
 }

@@ -50,7 +50,8 @@ func (k *keyed) checkContainer(m Model[string], rule func(*content) *violation) 
 	c, wrong, twice := k.matchElements()
 	if twice {
 		return k.searchContainer(m)
-	} else if wrong != nil {
+	}
+	if wrong != nil {
 		return wrong
 	}
 	return rule(c)
@@ -71,10 +72,11 @@ func (c *content) checkFIFO() *violation {
 			return overtakeViolation(front, e)
 		}
 	}
+
 	// A value that was never returned must have left before any later value was dequeued, and each
 	// such value needs its own operation of unknown outcome.
-	left := sortedBy(xslices.Filter(c.elements, func(e *element) bool { return !e.wasRemoved() }),
-		(*element).insertedBy)
+	unreturned := xslices.Filter(c.elements, func(e *element) bool { return !e.wasRemoved() })
+	left := sortedBy(unreturned, (*element).insertedBy)
 	for _, e := range sortedBy(removed, func(e *element) world.Time { return e.out.to }) {
 		if n := c.maxUnknownRemovals(e.out.to); n < len(left) && left[n].in.to < e.in.from {
 			return overtakeViolation(left[n], e)
@@ -115,9 +117,11 @@ func (c *content) checkEmptyReads() *violation {
 		case e.out.from == checker.Never:
 			stayed = append(stayed, e.in.to)
 		case e.wasCertainlyPresent():
-			came, left = append(came, e.in.to), append(left, e.out.from)
+			came = append(came, e.in.to)
+			left = append(left, e.out.from)
 		}
 	}
+
 	slices.Sort(came)
 	slices.Sort(left)
 	slices.Sort(stayed)
@@ -126,17 +130,18 @@ func (c *content) checkEmptyReads() *violation {
 		n, _ := slices.BinarySearch(times, t)
 		return n
 	}
-	// nothing reports whether the container may have been empty at t.
-	nothing := func(t world.Time) bool {
+
+	// mayBeEmpty reports whether the container may have been empty at t.
+	mayBeEmpty := func(t world.Time) bool {
 		return before(came, t) == before(left, t+1) && before(stayed, t) <= c.maxUnknownRemovals(t)
 	}
 	// The container can become empty only when a value is removed.
 	removals := slices.Concat(left, c.unknownRemovals, []world.Time{c.firstUnknownDrain})
-	moments := xslices.Filter(removals, func(t world.Time) bool { return t != checker.Never && nothing(t) })
+	moments := xslices.Filter(removals, func(t world.Time) bool { return t != checker.Never && mayBeEmpty(t) })
 	slices.Sort(moments)
 	for _, o := range c.emptyReads {
 		next, _ := slices.BinarySearch(moments, o.Invoke)
-		if !nothing(o.Invoke) && (next == len(moments) || moments[next] > o.Return) {
+		if !mayBeEmpty(o.Invoke) && (next == len(moments) || moments[next] > o.Return) {
 			return c.emptyReadViolation(o)
 		}
 	}

@@ -18,7 +18,8 @@ import (
 )
 
 var (
-	histories     = flag.Int("histories", testutil.Size(800, 30_000), "`number` of random histories to check for each kind of object")
+	histories = flag.Int("histories", testutil.Size(800, 30_000),
+		"`number` of random histories to check for each kind of object")
 	historiesSeed = flag.Uint64("histories.seed", 5, "`seed` of random histories")
 )
 
@@ -128,24 +129,35 @@ func initialState(name string) string {
 func randomHistory(r *rand.Rand, name string, unique bool) *checker.History {
 	h := &checker.History{}
 	state := initialState(name)
-	gap, spread := []int{2, 5, 12}[r.IntN(3)], []int64{3, 9, 25}[r.IntN(3)]
+	gap := []int{2, 5, 12}[r.IntN(3)]
+	spread := []int64{3, 9, 25}[r.IntN(3)]
 	most := 9
 	if name == "bag" { // porcupine is very slow on bags with unknown outcomes
 		most = 7
 	}
 	for i := range 2 + r.IntN(most) {
 		at := int64(40 + gap*i)
-		o := checker.Op{ID: i + 1, Client: i, Outcome: checker.Ok, Invoke: world.Time(at - r.Int64N(spread)), Return: world.Time(at + r.Int64N(spread))}
+		o := checker.Op{
+			ID:      i + 1,
+			Client:  i,
+			Outcome: checker.Ok,
+			Invoke:  world.Time(at - r.Int64N(spread)),
+			Return:  world.Time(at + r.Int64N(spread)),
+		}
 		randomOp(r, &o, name, state, i, unique)
 		next, ok := refStep(name, state, o)
 		switch {
 		case !ok && r.IntN(3) > 0:
 			continue
 		case o.Kind != checker.Get && r.IntN(5) == 0:
-			o.Outcome, o.Return, o.Found, o.Read = checker.Unknown, checker.Never, false, ""
+			o.Outcome = checker.Unknown
+			o.Return = checker.Never
+			o.Found = false
+			o.Read = ""
 			ok = ok && r.IntN(2) == 0
 		case r.IntN(20) == 0:
-			o.Outcome, ok = checker.Failed, false
+			o.Outcome = checker.Failed
+			ok = false
 		}
 		if ok {
 			state = next
@@ -154,7 +166,8 @@ func randomHistory(r *rand.Rand, name string, unique bool) *checker.History {
 	}
 	if i, j := r.IntN(len(h.Ops)+1), r.IntN(len(h.Ops)+1); r.IntN(3) == 0 && max(i, j) < len(h.Ops) && h.Ops[i].Outcome == checker.Ok && h.Ops[j].Outcome == checker.Ok {
 		// mergeIntoDrain may merge the two
-		h.Ops[i].Invoke, h.Ops[i].Return = h.Ops[j].Invoke, h.Ops[j].Return
+		h.Ops[i].Invoke = h.Ops[j].Invoke
+		h.Ops[i].Return = h.Ops[j].Return
 	}
 	for range r.IntN(5) {
 		if len(h.Ops) > 0 {
@@ -174,14 +187,22 @@ func randomOp(r *rand.Rand, o *checker.Op, name, state string, i int, unique boo
 	first := r.IntN(2) == 0
 	switch name {
 	case "mutex", "semaphore":
-		if o.Kind = checker.Release; first {
+		o.Kind = checker.Release
+		if first {
 			o.Kind = checker.Acquire
 		}
 	case "bank":
-		from, to, n := r.IntN(3), r.IntN(3), 1+r.IntN(3)
-		o.Kind, o.Pairs = checker.Transfer, []checker.KV{{Key: refAccounts[from], Value: fmt.Sprint(-n)}, {Key: refAccounts[to], Value: fmt.Sprint(n)}}
+		from := r.IntN(3)
+		to := r.IntN(3)
+		n := 1 + r.IntN(3)
+		o.Kind = checker.Transfer
+		o.Pairs = []checker.KV{
+			{Key: refAccounts[from], Value: fmt.Sprint(-n)},
+			{Key: refAccounts[to], Value: fmt.Sprint(n)},
+		}
 		if first {
-			o.Kind, o.Pairs = checker.Get, nil
+			o.Kind = checker.Get
+			o.Pairs = nil
 			for at, n := range has {
 				o.Pairs = append(o.Pairs, checker.KV{Key: refAccounts[at], Value: n})
 			}
@@ -191,12 +212,17 @@ func randomOp(r *rand.Rand, o *checker.Op, name, state string, i int, unique boo
 		if name == "stack" {
 			kinds = []checker.OpKind{checker.Push, checker.Pop}
 		}
-		if o.Kind, o.Value = kinds[0], value; !first {
+		o.Kind = kinds[0]
+		o.Value = value
+		if !first {
 			return
 		}
-		o.Kind, o.Value = kinds[1], ""
-		if o.Found = len(has) > 0; o.Found {
-			if o.Read = has[0]; name == "stack" {
+		o.Kind = kinds[1]
+		o.Value = ""
+		o.Found = len(has) > 0
+		if o.Found {
+			o.Read = has[0]
+			if name == "stack" {
 				o.Read = has[len(has)-1]
 			}
 		}
@@ -230,7 +256,8 @@ func TestAgreesWithPorcupine(t *testing.T) {
 		for _, unique := range []bool{true, false} {
 			t.Run(fmt.Sprint(object.Name, unique), func(t *testing.T) {
 				t.Parallel()
-				r, legal := rand.New(rand.NewPCG(*historiesSeed, uint64(i))), 0
+				r := rand.New(rand.NewPCG(*historiesSeed, uint64(i)))
+				legal := 0
 				for range *histories {
 					h := randomHistory(r, object.Name, unique)
 					want := requireAgreement(t, object, h)
@@ -254,7 +281,8 @@ func requireAgreement(t *testing.T, object *Object, h *checker.History) bool {
 	}
 	got, err := object.Check(h, "2", checker.Options{})
 	require.NoError(t, err)
-	require.Equal(t, want, got.Verdict == checker.OK || got.Verdict == checker.INCONCLUSIVE, "%s: %q\n%v", object.Name, got.Reasons, formatHistory(h))
+	require.Equal(t, want, got.Verdict == checker.OK || got.Verdict == checker.INCONCLUSIVE, "%s: %q\n%v", object.Name,
+		got.Reasons, formatHistory(h))
 	require.Equal(t, !want, got.Verdict == checker.FAIL, "%s: %q\n%v", object.Name, got.Reasons, formatHistory(h))
 	return want
 }
@@ -297,7 +325,8 @@ func acceptsAnyInitialBalances(ops []checker.Op) bool {
 				if some&(1<<i) == 0 {
 					continue
 				}
-				if possible = o.Kind == checker.Transfer && o.Outcome != checker.Failed && o.Invoke <= read.Return; !possible {
+				possible = o.Kind == checker.Transfer && o.Outcome != checker.Failed && o.Invoke <= read.Return
+				if !possible {
 					break
 				}
 				for _, kv := range o.Pairs {

@@ -43,7 +43,8 @@ func readScripts(t *testing.T, path string) []script {
 			continue
 		}
 		if words[0] == "accept" || words[0] == "reject" {
-			all = append(all, script{model: words[1], title: strings.Join(words[2:], " "), reject: words[0] == "reject"})
+			all = append(all,
+				script{model: words[1], title: strings.Join(words[2:], " "), reject: words[0] == "reject"})
 			continue
 		}
 		s := &all[len(all)-1]
@@ -66,7 +67,8 @@ func readScripts(t *testing.T, path string) []script {
 func parseOp(model string, words []string) (checker.Op, error) {
 	o := checker.Op{Key: "x", Outcome: checker.Ok, Kind: checker.OpKind(words[1])}
 	if words[len(words)-1] == "failed" {
-		o.Outcome, words = checker.Failed, words[:len(words)-1]
+		o.Outcome = checker.Failed
+		words = words[:len(words)-1]
 	}
 	if _, err := fmt.Sscanf(words[0], "c%d", &o.Client); err != nil {
 		return o, err
@@ -76,11 +78,13 @@ func parseOp(model string, words []string) (checker.Op, error) {
 	case o.Kind != checker.Get:
 		o.Value = args[0]
 	case model == "counter":
-		if o.Found = len(args) > 0; o.Found {
+		o.Found = len(args) > 0
+		if o.Found {
 			o.Read = args[0]
 		}
 	default:
-		if o.Found = len(args) > 0; o.Found {
+		o.Found = len(args) > 0
+		if o.Found {
 			o.Items = args
 		}
 	}
@@ -91,7 +95,8 @@ func parseOp(model string, words []string) (checker.Op, error) {
 	}
 	o.Invoke = world.Time(at) * 1_000_000
 	if to == "?" {
-		o.Outcome, o.Return = checker.Unknown, checker.Never
+		o.Outcome = checker.Unknown
+		o.Return = checker.Never
 		return o, nil
 	}
 	at, err = strconv.Atoi(to)
@@ -100,7 +105,10 @@ func parseOp(model string, words []string) (checker.Op, error) {
 }
 
 // scriptFiles lists the handwritten histories and those from generate_test.go.
-var scriptFiles = []string{"testdata/accept.txt", "testdata/reject.txt", "testdata/generated_accept.txt", "testdata/generated_reject.txt"}
+var scriptFiles = []string{
+	"testdata/accept.txt", "testdata/reject.txt", "testdata/generated_accept.txt",
+	"testdata/generated_reject.txt",
+}
 
 func allScripts(t *testing.T) []script {
 	var all []script
@@ -115,13 +123,17 @@ func allScripts(t *testing.T) []script {
 // orders of the unobserved appends.
 func referenceAcceptsCollection(model string, ops []checker.Op) bool {
 	known := slices.DeleteFunc(slices.Clone(ops), func(o checker.Op) bool { return o.Outcome == checker.Unknown })
-	return porcupine.CheckOperations(referenceModel(model), porcupineOps(known)) || porcupine.CheckOperations(referenceModel(model), porcupineOps(ops))
+	return porcupine.CheckOperations(referenceModel(model), porcupineOps(known)) || porcupine.CheckOperations(referenceModel(model),
+		porcupineOps(ops))
 }
 
 // loadOnlyKey returns the only key of a history.
 func loadOnlyKey(t *testing.T, m *Object, h *checker.History) *keyed {
 	var k *keyed
-	_, err := check(h, "", checker.Options{}, m.validate, func(only *keyed) *violation { k = only; return nil })
+	_, err := check(h, "", checker.Options{}, m.validate, func(only *keyed) *violation {
+		k = only
+		return nil
+	})
 	require.NoError(t, err)
 	k.limits = frontier.DefaultLimits
 	return k
@@ -175,7 +187,9 @@ const scriptsMin = 60
 // that no history or title is duplicated.
 func TestScriptCoverage(t *testing.T) {
 	t.Parallel()
-	count, names, histories := map[string]int{}, map[string]bool{}, map[string]string{}
+	count := map[string]int{}
+	names := map[string]bool{}
+	histories := map[string]string{}
 	for _, s := range allScripts(t) {
 		which := s.model + " to accept"
 		if s.reject {

@@ -23,7 +23,8 @@ func (k *keyed) checkStackRules() *violation {
 		// An overlapping push and pop of one value can take effect back to back in any state.
 		keep := map[*checker.Op]bool{}
 		for _, e := range c.elements {
-			keep[e.put], keep[e.take] = e.wasCertainlyPresent(), e.wasCertainlyPresent()
+			keep[e.put] = e.wasCertainlyPresent()
+			keep[e.take] = e.wasCertainlyPresent()
 		}
 		ops := xslices.Filter(k.ops, func(o *checker.Op) bool { return !isPut(o) && !o.Found || keep[o] })
 		codes := codes{}
@@ -43,7 +44,8 @@ func (k *keyed) checkStackRules() *violation {
 // If none applies, the stack was never empty, yet no value can have been at its bottom.
 func findLIFOViolation(elements []*element) []*element {
 	elements = sortedBy(xslices.Filter(elements, (*element).wasCertainlyPresent), (*element).insertedBy)
-	for parts := [][]*element{elements}; len(parts) > 0; {
+	parts := [][]*element{elements} // the parts that remain to be reduced
+	for len(parts) > 0 {
 		part := parts[len(parts)-1]
 		parts = parts[:len(parts)-1]
 		if len(part) < 2 {
@@ -54,11 +56,13 @@ func findLIFOViolation(elements []*element) []*element {
 		from := 0
 		for i, e := range part {
 			if i > 0 && e.in.to >= last { // the stack may have been empty
-				parts, from = append(parts, part[from:i]), i
+				parts = append(parts, part[from:i])
+				from = i
 			}
 			last = max(last, e.out.from)
 		}
 		rest := part[from:]
+		// If the part did not split, drop the values that may have been at the bottom throughout.
 		if from == 0 {
 			rest = slices.DeleteFunc(slices.Clone(part), func(e *element) bool {
 				return e.in.from <= first && e.out.to >= last
@@ -79,9 +83,8 @@ func findLIFOViolation(elements []*element) []*element {
 //     outcome.
 //   - A pop of unknown outcome does not remove a value that another pop returned.
 func (c *content) stackHint(codes codes) func(now string, o *checker.Op) bool {
-	popped := sortedBy(
-		xslices.Filter(c.elements, func(e *element) bool { return e.wasRemoved() && e.wasCertainlyPresent() }),
-		(*element).insertedBy)
+	popped := xslices.Filter(c.elements, func(e *element) bool { return e.wasRemoved() && e.wasCertainlyPresent() })
+	popped = sortedBy(popped, (*element).insertedBy)
 	// gone returns the earliest time, at or after t, at which none of the values pushed after the
 	// time since is certainly on the stack.
 	gone := func(values []*element, since, t world.Time) world.Time {
@@ -92,15 +95,17 @@ func (c *content) stackHint(codes codes) func(now string, o *checker.Op) bool {
 		}
 		return t
 	}
+
 	// earliest holds the earliest time at which the value of each push can leave the stack.
 	earliest := map[*checker.Op]world.Time{}
 	// latest holds, by code, the time by which each value must have been popped.
 	latest := map[string]world.Time{wildcard: checker.Never}
-	emptied := checker.Beginning
 	for i, e := range popped {
 		earliest[e.put] = gone(popped[i:], e.in.to, e.out.from)
 		latest[codes[e.value]] = e.out.to
 	}
+
+	emptied := checker.Beginning // the latest invocation that found the stack empty
 	for _, o := range c.emptyReads {
 		emptied = max(emptied, o.Invoke)
 	}
@@ -110,9 +115,12 @@ func (c *content) stackHint(codes codes) func(now string, o *checker.Op) bool {
 		}
 	}
 	return func(now string, o *checker.Op) bool {
-		for t, at := earliest[o], 0; isPut(o) && at < len(now); at += codeSize {
-			if latest[now[at:at+codeSize]] < t {
-				return false
+		if isPut(o) {
+			leaves := earliest[o]
+			for at := 0; at < len(now); at += codeSize {
+				if latest[now[at:at+codeSize]] < leaves {
+					return false
+				}
 			}
 		}
 		return o.Outcome == checker.Ok || strings.HasPrefix(now, wildcard)
@@ -122,9 +130,8 @@ func (c *content) stackHint(codes codes) func(now string, o *checker.Op) bool {
 // checkLIFO returns a violation of the order of a stack, or nil. It ignores the values that a pop
 // of unknown outcome may have taken.
 func (c *content) checkLIFO() *violation {
-	bad := findLIFOViolation(xslices.Filter(c.elements, func(e *element) bool {
-		return e.wasRemoved() || len(c.unknownRemovals) == 0
-	}))
+	known := xslices.Filter(c.elements, func(e *element) bool { return e.wasRemoved() || len(c.unknownRemovals) == 0 })
+	bad := findLIFOViolation(known)
 	if bad == nil {
 		return nil
 	}

@@ -42,7 +42,8 @@ const firstOffsets = 10
 // checkStream checks a stream by the rules above. A restart of the offsets is reported first, since
 // it would otherwise appear as a conflict between two records.
 func checkStream(k *keyed) *violation {
-	highest, o := firstNotIncreasing(xslices.Filter(k.ops, func(o *checker.Op) bool { return isPut(o) && o.Found }))
+	numbered := xslices.Filter(k.ops, func(o *checker.Op) bool { return isPut(o) && o.Found })
+	highest, o := firstNotIncreasing(numbered)
 	if o != nil && parseValidatedInt(o.Read) <= firstOffsets && parseValidatedInt(highest.Read) > 2*firstOffsets {
 		return checker.NewViolation(o, nil,
 			": the offsets begin again, although %s at offset %s had been acknowledged by %s",
@@ -57,11 +58,18 @@ func checkStream(k *keyed) *violation {
 			": the offset does not exceed that of %s at offset %s, which had been acknowledged by %s",
 			highest, highest.Read, highest.Return).Named("non-increasing offset")
 	}
+	return k.checkConsumers(known)
+}
+
+// checkConsumers checks that each consumer receives the known records in order, without skipping
+// any. known is sorted by offset.
+func (k *keyed) checkConsumers(known []record) *violation {
 	last := map[int]record{} // the last record of each client
 	for _, o := range k.ops {
 		if o.Kind != checker.Poll || o.Outcome != checker.Ok || len(o.Pairs) == 0 {
 			continue
 		}
+		// A poll starts after a given offset, continues the previous poll, or starts anywhere.
 		if o.Value != "" {
 			last[o.Client] = record{offset: parseValidatedInt(o.Value), observer: o}
 		} else if !o.Found {
@@ -83,13 +91,12 @@ func checkStream(k *keyed) *violation {
 // collectRecords returns the observed records, sorted by offset, or a violation if they conflict.
 func (k *keyed) collectRecords() (known []record, v *violation) {
 	sends := map[string][]*checker.Op{}
-	// at holds the first record seen at each offset, and of holds the latest new record of each
-	// value.
-	at := map[int64]record{}
-	of := map[string]record{}
+	atOffset := map[int64]record{} // the first record seen at each offset
+	ofValue := map[string]record{} // the latest new record of each value
 	for _, o := range xslices.Filter(k.ops, isPut) {
 		sends[o.Value] = append(sends[o.Value], o)
 	}
+
 	for _, o := range completed(k.ops) {
 		pairs := o.Pairs
 		if isPut(o) && o.Found {
@@ -98,21 +105,22 @@ func (k *keyed) collectRecords() (known []record, v *violation) {
 		for _, pair := range pairs {
 			r := record{offset: parseValidatedInt(pair.Key), value: pair.Value, observer: o}
 			sent := sends[r.value]
-			other := at[r.offset]
-			twin := of[r.value]
+			other := atOffset[r.offset]
+			twin := ofValue[r.value]
+			sentOnce := len(sent) == 1 && sent[0].Outcome == checker.Ok
 			switch {
 			case len(sent) == 0:
 				return nil, k.unwritten(o, r.value)
 			case other.observer != nil && other.value != r.value:
 				return nil, checker.NewViolation(o, nil, ": offset %d holds %q, but %s had found %q there",
 					r.offset, r.value, other.observer, other.value).Named("two records at one offset")
-			case twin.observer != nil && twin.offset != r.offset && len(sent) == 1 && sent[0].Outcome == checker.Ok:
+			case twin.observer != nil && twin.offset != r.offset && sentOnce:
 				return nil, checker.NewViolation(o, append(sent, twin.observer),
 					": %q is at offsets %d and %d, but was sent once",
 					r.value, twin.offset, r.offset).Named("duplicate record")
 			case other.observer == nil:
-				at[r.offset] = r
-				of[r.value] = r
+				atOffset[r.offset] = r
+				ofValue[r.value] = r
 				known = append(known, r)
 			}
 		}

@@ -17,7 +17,8 @@ import (
 func randomStreamHistory(r *rand.Rand) *checker.History {
 	h := &checker.History{}
 	var records []checker.KV
-	position, offset := map[int]int{}, 0
+	position := map[int]int{}
+	offset := 0
 	for i := range 5 + r.IntN(40) {
 		at := world.Time(100 * (i + 1))
 		o := checker.Op{ID: i + 1, Client: r.IntN(3), Outcome: checker.Ok, Invoke: at, Return: at + 1}
@@ -25,19 +26,28 @@ func randomStreamHistory(r *rand.Rand) *checker.History {
 			offset += 1 + r.IntN(2)
 			o.Client += 3 // producers may be slow and overlap other operations
 			o.Invoke, o.Return = at-world.Time(r.IntN(90)), at+world.Time(r.IntN(9))
-			o.Kind, o.Value, o.Found, o.Read = checker.Send, fmt.Sprint("v", i), true, fmt.Sprint(offset)
+			o.Kind = checker.Send
+			o.Value = fmt.Sprint("v", i)
+			o.Found = true
+			o.Read = fmt.Sprint(offset)
 			records = append(records, checker.KV{Key: o.Read, Value: o.Value})
 			if r.IntN(6) == 0 {
-				o.Outcome, o.Return, o.Found, o.Read = checker.Unknown, checker.Never, false, ""
+				o.Outcome = checker.Unknown
+				o.Return = checker.Never
+				o.Found = false
+				o.Read = ""
 			}
 		} else {
 			from, known := position[o.Client]
-			if o.Kind, o.Found = checker.Poll, known; r.IntN(5) == 0 {
+			o.Kind = checker.Poll
+			o.Found = known
+			if r.IntN(5) == 0 {
 				o.Found, from = false, r.IntN(len(records)+1)
 			}
 			to := min(len(records), from+r.IntN(4))
 			o.Pairs = slices.Clone(records[from:to])
-			if position[o.Client] = to; to == from {
+			position[o.Client] = to
+			if to == from {
 				delete(position, o.Client)
 			}
 		}
@@ -68,10 +78,12 @@ func TestStreams(t *testing.T) {
 			}
 			whole := o.Pairs
 			for _, wrong := range [][]checker.KV{
-				{whole[0], whole[2]}, {whole[1], whole[0]}, {whole[0], whole[0]}, {whole[0], {Key: whole[1].Key, Value: "unsent"}},
+				{whole[0], whole[2]}, {whole[1], whole[0]}, {whole[0], whole[0]},
+				{whole[0], {Key: whole[1].Key, Value: "unsent"}},
 			} {
 				o.Pairs = wrong
-				known := slices.ContainsFunc(h.Ops, func(s checker.Op) bool { return s.Found && s.Value == whole[1].Value })
+				known := slices.ContainsFunc(h.Ops,
+					func(s checker.Op) bool { return s.Found && s.Value == whole[1].Value })
 				if known || wrong[1] != whole[2] {
 					require.Equal(t, checker.FAIL, checkKey(h).Verdict, "%d: %v\n%s", o.ID, wrong, formatHistory(h))
 					corrupted++
@@ -90,7 +102,16 @@ func TestIDs(t *testing.T) {
 	for id, want := range map[string]checker.Verdict{"7": checker.FAIL, "8": checker.OK} {
 		h := &checker.History{Ops: []checker.Op{
 			{ID: 1, Kind: checker.Generate, Found: true, Read: "7", Invoke: 1, Return: 2, Outcome: checker.Ok},
-			{ID: 2, Client: 1, Kind: checker.Generate, Found: true, Read: id, Invoke: 1, Return: 3, Outcome: checker.Ok},
+			{
+				ID:      2,
+				Client:  1,
+				Kind:    checker.Generate,
+				Found:   true,
+				Read:    id,
+				Invoke:  1,
+				Return:  3,
+				Outcome: checker.Ok,
+			},
 		}}
 		r, err := ByName("ids").Check(h, "", checker.Options{})
 		require.NoError(t, err)

@@ -38,7 +38,7 @@ type changeID struct {
 	key      string
 }
 
-func idOf(c checker.Change) changeID { return changeID{c.Revision, c.Key} }
+func idOf(c checker.Change) changeID { return changeID{revision: c.Revision, key: c.Key} }
 
 // knownChange is a change, and the operation that revealed it.
 type knownChange struct {
@@ -65,23 +65,36 @@ type changeLog struct {
 	pastReads []*checker.Op
 }
 
-// checkWatches adds its violations to k.
+// watchID identifies a watch. Its number is unique only among the watches of its client.
+type watchID struct {
+	client int
+	number int64
+}
+
+// checkWatches adds its violations to k. It always returns nil, since there may be several.
 func checkWatches(k *keyed) *violation {
-	l := &changeLog{keyed: k, changes: map[changeID]knownChange{}, writers: map[checker.KV]*checker.Op{},
-		commits: map[int64]*checker.Op{}, revisions: map[*checker.Op]int64{}}
-	// watches holds the responses of each watch, by client and watch ID.
-	watches := map[[2]int64][]*checker.Op{}
+	l := &changeLog{
+		keyed:     k,
+		changes:   map[changeID]knownChange{},
+		writers:   map[checker.KV]*checker.Op{},
+		commits:   map[int64]*checker.Op{},
+		revisions: map[*checker.Op]int64{},
+	}
+
+	// watches holds the responses of each watch.
+	watches := map[watchID][]*checker.Op{}
 	for _, o := range slices.Concat(k.failed, k.ops) {
 		switch {
 		case o.Kind == checker.Commit:
 			l.addCommit(o)
 		case o.Kind == checker.Notify && o.Outcome == checker.Ok:
-			id := [2]int64{int64(o.Client), o.Feed.Watch.ID}
+			id := watchID{client: o.Client, number: o.Feed.Watch.ID}
 			watches[id] = append(watches[id], o)
 		case o.Kind == checker.GetAt && o.Outcome == checker.Ok && o.Revision != 0:
 			l.pastReads = append(l.pastReads, o)
 		}
 	}
+
 	if len(k.Violations) > 0 {
 		return nil // the store has no single sequence of changes to compare watches with
 	}
@@ -94,6 +107,7 @@ func checkWatches(k *keyed) *violation {
 			}
 		}
 	}
+
 	l.sorted = slices.SortedFunc(maps.Values(l.changes), func(a, b knownChange) int {
 		return cmp.Or(cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Key, b.Key))
 	})
@@ -113,7 +127,9 @@ func (l *changeLog) report(name, guarantee string, wrong, other *checker.Op, for
 		return
 	}
 	v := checker.NewViolation(wrong, []*checker.Op{cmp.Or(other, wrong)}, ": "+format, facts...).Named(name)
-	v.Check, v.Guarantee, v.Count = name, guarantee, 1
+	v.Check = name
+	v.Guarantee = guarantee
+	v.Count = 1
 	l.Add(v)
 }
 
@@ -135,7 +151,7 @@ func (l *changeLog) addCommit(o *checker.Op) {
 		}
 		l.commits[e.Revision] = o
 		l.revisions[o] = e.Revision
-		l.changes[idOf(e)] = knownChange{e, o}
+		l.changes[idOf(e)] = knownChange{Change: e, observer: o}
 	}
 }
 
@@ -146,14 +162,20 @@ func (l *changeLog) observe(o *checker.Op, c checker.Change) {
 	creator := l.commits[c.Revision]
 	writer := l.writers[checker.KV{Key: c.Key, Value: c.Value}]
 	mayHaveDeleted := func(w *checker.Op) bool {
-		return (creator == nil || creator == w) && w.Invoke <= o.Return &&
-			slices.ContainsFunc(w.Feed.Writes, func(d checker.Change) bool { return d.Deleted && d.Contains(c.Key) })
+		deletesKey := func(d checker.Change) bool { return d.Deleted && d.Contains(c.Key) }
+		mayHaveCreated := (creator == nil || creator == w) && w.Invoke <= o.Return
+		return mayHaveCreated && slices.ContainsFunc(w.Feed.Writes, deletesKey)
 	}
+
+	unwritten := writer == nil || writer.Outcome == checker.Failed || writer.Invoke > o.Return
+	// The revision may be known to have another commit, or the commit to have another revision.
+	otherCreator := creator != nil && creator != writer
+	otherRevision := l.revisions[writer] != 0 && l.revisions[writer] != c.Revision
+
 	switch {
-	case c.Deleted && !had.Deleted && !slices.ContainsFunc(l.indeterminate, mayHaveDeleted),
-		!c.Deleted && (writer == nil || writer.Outcome == checker.Failed || writer.Invoke > o.Return):
+	case c.Deleted && !had.Deleted && !slices.ContainsFunc(l.indeterminate, mayHaveDeleted), !c.Deleted && unwritten:
 		l.report("event without a write", faithful, o, cmp.Or(writer, creator), "no commit can have caused %s", c)
-	case !c.Deleted && (cmp.Or(creator, writer) != writer || cmp.Or(l.revisions[writer], c.Revision) != c.Revision):
+	case !c.Deleted && (otherCreator || otherRevision):
 		l.report("event at the wrong revision", faithful, o, creator,
 			"%s was written by %s, which did not create that revision", c, writer)
 	case isKnown && had.Deleted != c.Deleted,
@@ -163,16 +185,17 @@ func (l *changeLog) observe(o *checker.Op, c checker.Change) {
 			c, c.Version, c.Created, had.Version, had.Created)
 	case !isKnown && !c.Deleted:
 		// The commit took effect, and so did its other puts. Their versions remain unknown.
-		l.commits[c.Revision], l.revisions[writer] = writer, c.Revision
+		l.commits[c.Revision] = writer
+		l.revisions[writer] = c.Revision
 		for _, w := range writer.Feed.Writes {
 			w.Revision = c.Revision
 			if !w.Deleted {
-				l.changes[idOf(w)] = knownChange{w, o}
+				l.changes[idOf(w)] = knownChange{Change: w, observer: o}
 			}
 		}
 		fallthrough
 	case !isKnown || !c.Deleted && had.Version == 0:
-		l.changes[idOf(c)] = knownChange{c, o}
+		l.changes[idOf(c)] = knownChange{Change: c, observer: o}
 	}
 }
 
@@ -181,10 +204,13 @@ func (l *changeLog) observe(o *checker.Op, c checker.Change) {
 // may omit it after a compaction, which faults cause without a record. An omission therefore counts
 // only if a later read shows that the revision was still available.
 func (l *changeLog) checkPredecessors(responses []*checker.Op) {
-	before, latest := map[changeID]knownChange{}, map[string]knownChange{}
+	before := map[changeID]knownChange{}
+	latest := map[string]knownChange{}
 	for _, c := range l.sorted {
-		before[idOf(c.Change)], latest[c.Key] = latest[c.Key], c
+		before[idOf(c.Change)] = latest[c.Key]
+		latest[c.Key] = c
 	}
+
 	for _, o := range responses {
 		for _, e := range o.Feed.Events {
 			p, isKnown := before[idOf(e)]
@@ -217,15 +243,18 @@ type position struct {
 
 // checkWatch checks the responses of one watch, in the order of their arrival.
 func (l *changeLog) checkWatch(ops []*checker.Op) {
-	w, delivered := ops[0].Feed.Watch, map[changeID]*checker.Op{}
+	w := ops[0].Feed.Watch
+	delivered := map[changeID]*checker.Op{}
 	// from is the first revision that the watch must deliver. A watch without a start revision
 	// starts at the latest after the revision of its first response.
 	from := cmp.Or(w.From, math.MaxInt64)
+
 	// event and progress are the highest revisions that events and progress notifications have
 	// reached so far.
 	var event, progress position
 	for _, o := range ops {
-		switch n := o.Feed; {
+		n := o.Feed
+		switch {
 		case n.Started && w.From == 0:
 			from = min(from, n.Revision+1)
 		case n.Compacted != 0 && n.Compacted <= max(w.From, event.revision+1):
@@ -240,10 +269,11 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 			l.report("progress notification goes back", bookmarkable, o, event.op, "the watch had reached revision %d",
 				max(event.revision, progress.revision))
 		case n.Revision > progress.revision:
-			progress = position{n.Revision, o}
+			progress = position{revision: n.Revision, op: o}
 		}
 		for _, e := range o.Feed.Events {
-			switch first := delivered[idOf(e)]; {
+			first := delivered[idOf(e)]
+			switch {
 			case !w.Matches(e):
 				l.report("event that does not match the watch", faithful, o, nil, "the span or a filter excludes %s", e)
 			case e.Revision < w.From:
@@ -264,7 +294,7 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 			}
 			delivered[idOf(e)] = o
 			if e.Revision > event.revision {
-				event = position{e.Revision, o}
+				event = position{revision: e.Revision, op: o}
 			}
 		}
 	}
@@ -275,8 +305,10 @@ func (l *changeLog) checkWatch(ops []*checker.Op) {
 // delivered. The anomaly is a missing delete if the run has only deletes.
 func (l *changeLog) checkGaps(ops []*checker.Op, delivered map[changeID]*checker.Op, from, to int64) {
 	var gap []knownChange
-	what, where := "delete", "at the start of a watch"
-	for _, c := range l.sorted[sort.Search(len(l.sorted), func(i int) bool { return l.sorted[i].Revision >= from }):] {
+	what := "delete"
+	where := "at the start of a watch"
+	first := sort.Search(len(l.sorted), func(i int) bool { return l.sorted[i].Revision >= from })
+	for _, c := range l.sorted[first:] {
 		arrived := delivered[idOf(c.Change)] != nil
 		if c.Revision > to || arrived && len(gap) > 0 && c.Revision > gap[0].Revision {
 			break
@@ -288,11 +320,14 @@ func (l *changeLog) checkGaps(ops []*checker.Op, delivered map[changeID]*checker
 			}
 		}
 	}
+
 	if len(gap) == 0 {
 		return
 	}
-	revision, guarantee := gap[0].Revision, resumable
+	revision := gap[0].Revision
+	guarantee := resumable
 	reaches := func(e checker.Change) bool { return e.Revision >= revision }
+
 	// The wrong response is the first one that went past the gap.
 	wrong := slices.IndexFunc(ops, func(o *checker.Op) bool { return slices.ContainsFunc(o.Feed.Events, reaches) })
 	precedes := func(o *checker.Op) bool { return len(o.Feed.Events) > 0 && !reaches(o.Feed.Events[0]) }
@@ -301,9 +336,11 @@ func (l *changeLog) checkGaps(ops []*checker.Op, delivered map[changeID]*checker
 		wrong = slices.IndexFunc(ops, func(o *checker.Op) bool {
 			return o.Feed.IsProgress() && o.Feed.Revision >= revision
 		})
-		where, guarantee = "before a progress notification", bookmarkable
+		where = "before a progress notification"
+		guarantee = bookmarkable
 	} else if slices.ContainsFunc(ops, precedes) {
-		where, guarantee = "in the middle of a watch", reliable
+		where = "in the middle of a watch"
+		guarantee = reliable
 	}
 	l.report("missing "+what+" "+where, guarantee, ops[wrong], gap[0].observer,
 		"%s was skipped (consecutive missing events: %d)", gap[0].Change, len(gap))

@@ -35,6 +35,7 @@ func checkWorkQueue(k *keyed) *violation {
 			}
 		}
 	}
+
 	for _, o := range k.ops {
 		if o.Kind != checker.Dequeue || o.Outcome != checker.Ok || !o.Found {
 			continue
@@ -49,9 +50,11 @@ func checkWorkQueue(k *keyed) *violation {
 			return v.Named("redelivery after ack")
 		}
 	}
+
 	for _, drain := range drains {
 		for _, o := range k.ops {
-			switch ack := tried[o.Value]; {
+			ack := tried[o.Value]
+			switch {
 			case o.Kind != checker.Enqueue || o.Outcome != checker.Ok || o.Return >= drain.Invoke:
 			case drain.Found && ack == nil:
 				return checker.NewViolation(drain, nil,
@@ -63,6 +66,7 @@ func checkWorkQueue(k *keyed) *violation {
 			}
 		}
 	}
+
 	if len(drains) == 0 {
 		k.Lower(checker.INCONCLUSIVE, "the queue was never drained, so a lost message would go undetected")
 	}

@@ -28,10 +28,18 @@ func TestWorkQueues(t *testing.T) {
 		h := &checker.History{}
 		for i, word := range strings.Fields(text) {
 			kind := strings.TrimRight(word, "?!")
-			o := checker.Op{ID: i + 1, Kind: checker.OpKind(kind), Value: "m", Invoke: world.Time(10 * i), Return: world.Time(10*i + 5),
-				Outcome: map[string]checker.Outcome{"": checker.Ok, "?": checker.Unknown, "!": checker.Failed}[word[len(kind):]]}
+			o := checker.Op{
+				ID:      i + 1,
+				Kind:    checker.OpKind(kind),
+				Value:   "m",
+				Invoke:  world.Time(10 * i),
+				Return:  world.Time(10*i + 5),
+				Outcome: map[string]checker.Outcome{"": checker.Ok, "?": checker.Unknown, "!": checker.Failed}[word[len(kind):]],
+			}
 			if o.Kind == checker.Dequeue {
-				o.Value, o.Found, o.Read = "", true, "m"
+				o.Value = ""
+				o.Found = true
+				o.Read = "m"
 			}
 			h.Ops = append(h.Ops, o)
 		}

@@ -34,20 +34,28 @@ func (o *Op) reached() int64 {
 // reports, and is changed to a successful one. The search is then left with only the writes that no
 // read observed. The result is the first read that is malformed or that no put explains, or nil.
 func resolveWrites(ops []Op) (first *checker.Violation) {
-	type batch struct{ client, number int }
+	type batch struct {
+		client int
+		number int
+	}
+	puts := map[checker.KV]*checker.Op{}
+
 	// batches holds the writes of unknown outcome that take effect together.
-	puts, batches := map[checker.KV]*checker.Op{}, map[batch][]*Op{}
+	batches := map[batch][]*Op{}
 	for i := range ops {
 		o := &ops[i]
-		if b := (batch{o.Client, o.detail().Batch}); o.writes() && o.Outcome == checker.Unknown && b.number != 0 {
+		b := batch{client: o.Client, number: o.detail().Batch}
+		if o.writes() && o.Outcome == checker.Unknown && b.number != 0 {
 			batches[b] = append(batches[b], o)
 		}
 		if o.Kind == checker.Put {
 			puts[checker.KV{Key: o.Key, Value: o.Value}] = &o.Op
 		}
 	}
+
 	for i := range ops {
-		o, pairs := &ops[i], ops[i].Pairs
+		o := &ops[i]
+		pairs := o.Pairs
 		if problem := checker.ScanFormViolation(&o.Op); problem != "" && first == nil {
 			first = checker.NewViolation(&o.Op, nil, " %s", problem).Named(anomaly.MalformedScan)
 		}
@@ -55,14 +63,15 @@ func resolveWrites(ops []Op) (first *checker.Violation) {
 			pairs = []checker.KV{{Key: o.Key, Value: o.Read}}
 		}
 		for n, pair := range pairs[:min(len(pairs), len(o.Seen))] {
-			switch put := puts[pair]; {
+			put := puts[pair]
+			switch {
 			case o.KeysOnly:
 			case put == nil || put.Outcome == checker.Failed || put.Invoke > o.Return:
 				if first == nil {
 					first = checker.NewUnwrittenValue(&o.Op, pair.Value, put)
 				}
 			case put.Outcome == checker.Unknown && put.Detail != nil:
-				for _, w := range batches[batch{put.Client, put.Detail.Batch}] {
+				for _, w := range batches[batch{client: put.Client, number: put.Detail.Batch}] {
 					w.Outcome = checker.Ok
 					w.Return = o.Return
 					w.Revision = o.Seen[n].Modified
@@ -72,6 +81,7 @@ func resolveWrites(ops []Op) (first *checker.Violation) {
 			}
 		}
 	}
+
 	if first != nil {
 		first.Check = string(Store) + "s"
 	}

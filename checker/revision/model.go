@@ -45,9 +45,11 @@ func (s *state) constrainModified(revision int64) bool {
 	return ok
 }
 
-// satisfies reports whether the condition of o can have evaluated to result.
+// satisfies reports whether the condition of o can have evaluated to result. A condition that held
+// may make s.modified exact.
 func (s *state) satisfies(o *Op, result bool) bool {
-	switch c := o.If; {
+	c := o.If
+	switch {
 	case !s.found:
 		return result == (*c == Condition{})
 	case c.Version > 0:
@@ -55,7 +57,7 @@ func (s *state) satisfies(o *Op, result bool) bool {
 	case result:
 		return s.constrainModified(o.base + c.Modified)
 	}
-	return !s.exact || s.modified != o.base+o.If.Modified
+	return !s.exact || s.modified != o.base+c.Modified
 }
 
 // A key holds the operations on one key. The operations that have a revision come first, in the
@@ -73,24 +75,40 @@ type key struct {
 // step is the sequential model: it applies operation i, and reports whether its result is possible.
 func (k *key) step(s state, i int) (state, bool) {
 	o := k.ops[i]
-	conditional := o.Kind == checker.CAS || o.Kind == checker.CAD
 	s.minRevision = max(s.minRevision, o.floor)
-	// Operations with a revision must take effect in the order of k.ops, and conditions must have
-	// the recorded result.
-	if o.known && s.done != i ||
-		o.If != nil && !s.satisfies(o, o.Kind != checker.Compare || o.Swapped) ||
-		conditional && o.writes() != (s.found == (o.Expect != nil) && (!s.found || s.value == *o.Expect)) {
+
+	// Operations with a revision must take effect in the order of k.ops.
+	if o.known && s.done != i {
 		return s, false
 	}
+
+	// Conditions must have the recorded result.
+	if o.If != nil {
+		held := o.Kind != checker.Compare || o.Swapped
+		if ok := s.satisfies(o, held); !ok {
+			return s, false
+		}
+	}
+	if o.Kind == checker.CAS || o.Kind == checker.CAD {
+		matches := s.found == (o.Expect != nil) && (!s.found || s.value == *o.Expect)
+		if o.writes() != matches {
+			return s, false
+		}
+	}
+
 	// A write of unknown outcome that is overwritten without being observed is equivalent to one
 	// that never happened. Rejecting that order keeps the search narrow.
-	blind := o.If == nil && (o.Kind == checker.Put || o.Kind == checker.Delete && s.found && !o.Found && o.Lease == 0)
+	blindDelete := o.Kind == checker.Delete && s.found && !o.Found && o.Lease == 0
+	blind := o.If == nil && (o.Kind == checker.Put || blindDelete)
 	ok := !s.unobserved || !blind || k.tracksVersion
 	if o.writes() {
-		ok = k.write(&s, o) && ok && k.matchesResponse(&s, o)
+		possible := k.write(&s, o)
+		ok = ok && possible && k.matchesResponse(&s, o)
 	} else if o.Kind != checker.Compare && !o.ReadUnknown {
-		ok = s.found == o.Found && (!s.found || o.KeysOnly || s.value == o.Read) && k.matchesResponse(&s, o)
+		sameValue := s.found == o.Found && (!s.found || o.KeysOnly || s.value == o.Read)
+		ok = sameValue && k.matchesResponse(&s, o)
 	}
+
 	s.unobserved = o.Outcome != checker.Ok
 	if o.known {
 		ok = ok && s.minRevision <= o.at
@@ -110,7 +128,7 @@ func (k *key) step(s state, i int) (state, bool) {
 func (k *key) write(s *state, o *Op) bool {
 	put := o.Kind == checker.Put || o.Kind == checker.CAS
 	if !put && (!s.found || o.Lease != 0 && o.Lease != s.lease) {
-		// no change; one of unknown outcome need not be tried
+		// Nothing changes, so a delete of unknown outcome need not be tried.
 		return o.Outcome == checker.Ok && !o.Found
 	}
 	next := state{found: put, exact: o.known, done: s.done, minRevision: s.minRevision + 1}
@@ -124,6 +142,7 @@ func (k *key) write(s *state, o *Op) bool {
 		next.version = s.version + 1
 		next.lease = o.Lease
 	}
+
 	// Unless the key's version is tracked, the search omits writes that were overwritten without
 	// being observed.
 	omitted := !k.tracksVersion &&
@@ -135,7 +154,8 @@ func (k *key) write(s *state, o *Op) bool {
 	return true
 }
 
-// matchesResponse reports whether the key can have the revision and version in the response to o.
+// matchesResponse reports whether the key can have the revision and version in the response to o,
+// and records them in s.
 func (k *key) matchesResponse(s *state, o *Op) bool {
 	if !s.found || len(o.Seen) == 0 {
 		return true
@@ -174,9 +194,17 @@ func (k *key) stateAt(o *Op) (s state, certain bool) {
 // revision, and then the other operations in order of invocation.
 func newKey(c *clock, name string, ops []*Op) *key {
 	rank := func(o *Op) int {
-		// A delete whose revision had already been seen changed nothing.
-		return slices.Index([]bool{o.createsRevision(), o.writes() && o.floor < o.at, o.AsOf != 0, true}, true)
+		switch {
+		case o.createsRevision():
+			return 0
+		case o.writes() && o.floor < o.at: // a delete whose revision had already been seen changed nothing
+			return 1
+		case o.AsOf != 0:
+			return 2
+		}
+		return 3
 	}
+
 	// With details, values are unique and identify the writes, so no search needs to count them.
 	counted := slices.ContainsFunc(ops, func(o *Op) bool { return o.If != nil && o.If.Version > 0 && o.Detail == nil })
 	others := slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return o.known })
@@ -189,6 +217,10 @@ func newKey(c *clock, name string, ops []*Op) *key {
 	return &key{clock: c, name: name, ops: ops, writes: writes, tracksVersion: counted}
 }
 
+// insertedWritesMax is the maximum number of writes of unknown outcome that tryGreedyOrder inserts
+// before one operation. Longer sequences are left to the search.
+const insertedWritesMax = 3
+
 // tryGreedyOrder tries the order given by the revisions, inserting a write of unknown outcome
 // wherever the next operation needs one. This avoids searching the many choices among writes of
 // equal values. If it returns false, another order may still exist.
@@ -196,24 +228,28 @@ func (k *key) tryGreedyOrder() bool {
 	// open holds the indexes of the writes of unknown outcome. An entry is -1 once it has been
 	// used.
 	var open, puts []int
-	s, now := state{minRevision: -1}, checker.Beginning
+	s := state{minRevision: -1}
+	now := checker.Beginning
 	for i, o := range k.ops {
-		if o.Client == checker.Start {
+		switch {
+		case o.Client == checker.Start:
 			s, _ = k.step(s, i)
-		} else if o.Outcome == checker.Unknown && o.Kind == checker.Put {
+		case o.Outcome == checker.Unknown && o.Kind == checker.Put:
 			puts = append(puts, i)
-		} else if o.Outcome == checker.Unknown {
+		case o.Outcome == checker.Unknown:
 			open = append(open, i)
-		} else if !o.known {
+		case !o.known:
 			return false
 		}
 	}
+
 	open = append(open, puts...) // a put applies in any state, so it is tried last
 	// reach applies operation i after at most n writes that were invoked by the deadline.
 	var reach func(from state, i, n int, deadline world.Time) bool
 	reach = func(from state, i, n int, deadline world.Time) (ok bool) {
 		if n == 0 {
-			if from, ok = k.step(from, i); ok {
+			from, ok = k.step(from, i)
+			if ok {
 				s = from
 			}
 			return ok
@@ -232,10 +268,16 @@ func (k *key) tryGreedyOrder() bool {
 		}
 		return false
 	}
+
 	for i := 0; i < len(k.ops) && k.ops[i].known; i++ {
-		o, before := k.ops[i], s
-		// Try the fewest inserted writes first. Longer sequences are left to the search.
-		if !slices.ContainsFunc([]int{0, 1, 2, 3}, func(n int) bool { return reach(before, i, n, o.Return) }) {
+		o := k.ops[i]
+		before := s
+		// Try the fewest inserted writes first.
+		reached := false
+		for n := 0; n <= insertedWritesMax && !reached; n++ {
+			reached = reach(before, i, n, o.Return)
+		}
+		if !reached {
 			return false
 		}
 		if o.AsOf == 0 {
@@ -254,7 +296,8 @@ func (k *key) check(limits frontier.Limits) checker.Result {
 	if k.tryGreedyOrder() {
 		return r
 	}
-	spans, call := make([]frontier.Span, len(k.ops)), checker.Beginning
+	spans := make([]frontier.Span, len(k.ops))
+	call := checker.Beginning
 	for i, o := range k.ops {
 		spans[i] = frontier.Span{Call: o.Invoke, Ret: o.Return}
 		switch {
@@ -263,14 +306,16 @@ func (k *key) check(limits frontier.Limits) checker.Result {
 		case o.known:
 			call = o.Invoke
 		case o.Outcome == checker.Unknown && o.Kind == checker.Delete && o.If == nil && o.Lease == 0:
-			spans[i].Mode, o.floor = frontier.Interchangeable, -1
+			spans[i].Mode = frontier.Interchangeable
+			o.floor = -1
 		case o.Outcome == checker.Unknown:
 			spans[i].Mode = frontier.Optional
 		}
 	}
+
 	// passed marks the operations that the model has accepted in some state.
 	passed := make([]bool, len(k.ops))
-	result, _ := frontier.Search[state]{
+	search := frontier.Search[state]{
 		Spans: spans,
 		Start: state{minRevision: -1},
 		Step: func(s state, i int32) (state, bool) {
@@ -278,20 +323,27 @@ func (k *key) check(limits frontier.Limits) checker.Result {
 			passed[i] = passed[i] || ok
 			return next, ok
 		},
-	}.Run(limits)
+	}
+
+	result, _ := search.Run(limits)
 	if result == frontier.TooWide {
 		r.GiveUp("too many possible orders of the operations without a %s", k.scope)
 	}
 	if result != frontier.NotLinearizable {
 		return r
 	}
+
 	// Blame the first operation that has a revision and that the model never accepted. If an
 	// operation without a revision was never accepted either and returned earlier, blame that
 	// operation instead.
 	wrong := len(k.ops) - 1
 	for i, o := range slices.Backward(k.ops) {
-		if w := k.ops[wrong]; o.Outcome == checker.Ok && (w.Outcome != checker.Ok ||
-			!passed[i] && (passed[wrong] || w.known || o.Return <= w.Return)) {
+		if o.Outcome != checker.Ok {
+			continue
+		}
+		blamed := k.ops[wrong]
+		betterSuspect := !passed[i] && (passed[wrong] || blamed.known || o.Return <= blamed.Return)
+		if blamed.Outcome != checker.Ok || betterSuspect {
 			wrong = i
 		}
 	}

@@ -21,11 +21,9 @@ package revision
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"ordeal/checker"
 	"ordeal/checker/internal/frontier"
@@ -90,8 +88,13 @@ type Condition = checker.Condition
 // Current reports whether the operation reads or writes the current value of a register. All other
 // operations must be excluded from a linearizability check.
 func (o *Op) Current() bool {
-	return o.AsOf == 0 && !o.KeysOnly && o.Kind != checker.Compact && o.Kind != checker.Compare &&
-		(o.Kind != checker.Delete || o.Lease == 0)
+	switch {
+	case o.AsOf != 0 || o.KeysOnly:
+		return false
+	case o.Kind == checker.Delete:
+		return o.Lease == 0
+	}
+	return o.Kind != checker.Compact && o.Kind != checker.Compare
 }
 
 // writes reports whether the operation changed its key, or may have.
@@ -126,11 +129,16 @@ func FromHistory(h checker.Operations) []Op {
 	for _, o := range checker.Each(h) {
 		found = found || o.Revision != 0 || o.Kind.Historical() || o.Detail != nil
 	}
-	var ops []Op
-	for i := 0; found && i < h.Len(); i++ {
+	if !found {
+		return nil
+	}
+
+	ops := make([]Op, h.Len())
+	for i := range ops {
 		o := h.At(i, nil)
-		ops = append(ops, Op{Op: *o, HasRevision: o.Revision != 0})
-		if d, op := o.Detail, &ops[i]; d != nil {
+		op := &ops[i]
+		*op = Op{Op: *o, HasRevision: o.Revision != 0}
+		if d := o.Detail; d != nil {
 			op.AsOf = d.AsOf
 			op.KeysOnly = d.KeysOnly
 			op.Seen = d.Seen
@@ -139,8 +147,8 @@ func FromHistory(h checker.Operations) []Op {
 			op.Lease = d.Lease
 		}
 		if o.Kind == checker.GetAt || o.Kind == checker.Compact {
-			// an invalid value yields 0, the current revision
-			ops[i].AsOf, _ = strconv.ParseInt(o.Value, 10, 64)
+			// An invalid value yields 0, the current revision.
+			op.AsOf, _ = strconv.ParseInt(o.Value, 10, 64)
 		}
 	}
 	return ops
@@ -154,11 +162,15 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 	groups := map[string][]*Op{}
 	if Detailed(ops) {
 		ops = slices.Clone(ops)
-		r.Add(resolveWrites(ops))
+		v := resolveWrites(ops)
+		r.Add(v)
 	}
+
 	for _, o := range ops {
-		if o.Outcome == checker.Failed && !o.detail().Future ||
-			o.Outcome == checker.Unknown && !o.writes() && o.Kind != checker.Compact {
+		// Omit the operations that neither have a result nor can have had an effect.
+		failed := o.Outcome == checker.Failed && !o.detail().Future
+		lostRead := o.Outcome == checker.Unknown && !o.writes() && o.Kind != checker.Compact
+		if failed || lostRead {
 			continue
 		}
 		o.at = cmp.Or(o.AsOf, o.Revision)
@@ -172,9 +184,11 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 			r.OpsChecked++
 		}
 	}
+
 	var keys []*key
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
-		c, group := &clock{scope: scope}, groups[name]
+		c := &clock{scope: scope}
+		group := groups[name]
 		if scope == Key {
 			separateIncarnations(group)
 		}
@@ -209,71 +223,8 @@ type clock struct {
 // created.
 func (c *clock) nextUnusedRevision(revision int64) int64 { return cmp.Or(c.unused[revision], revision) }
 
-// fail records a violation. The arguments are those of newViolation.
-func (c *clock) fail(name string, wrong, other *Op, format string, facts ...any) {
-	if c.violation == nil {
-		c.violation = c.newViolation(name, wrong, other, format, facts...)
-	}
-	c.violation.Count++
-}
-
-// newViolation returns the violation that wrong contradicts other, which may be nil. It is like
-// checker.NewViolation, but also shows the revisions of both operations. name is the anomaly.
-func (c *clock) newViolation(name string, wrong, other *Op, format string, facts ...any) *checker.Violation {
-	var evidence []*checker.Op
-	if other != nil {
-		evidence = append(evidence, &other.Op)
-	}
-	v := checker.NewViolation(&wrong.Op, evidence, strings.TrimSuffix(" "+c.formatRevision(wrong), " ")+format,
-		facts...)
-	for _, o := range v.Ops {
-		if other != nil && o.ID == other.ID && o.Invoke == other.Invoke {
-			v.Notes = append(v.Notes, c.formatRevision(other))
-		} else {
-			v.Notes = append(v.Notes, c.formatRevision(wrong))
-		}
-	}
-	v.Check = string(c.scope) + "s"
-	return v.Named(fmt.Sprintf(name, c.scope))
-}
-
-// explain returns the violation for operation i, together with the last change of the key that
-// precedes the operation.
-func (k *key) explain(i int) *checker.Violation {
-	wrong := k.ops[i]
-	text := " is inconsistent with the write history of " + checker.KeyName(k.name)
-	if wrong.If != nil {
-		text = fmt.Sprintf(", with the condition %+v,%s", *wrong.If, text)
-	} else if wrong.Kind == checker.Scan && wrong.Found {
-		text = fmt.Sprintf(" returned %q, which%s", wrong.Read, text)
-	}
-	for _, o := range slices.Backward(k.ops[:i]) {
-		if o.known && o.writes() && (wrong.known || o.Return < wrong.Invoke) {
-			return k.newViolation(inconsistent, wrong, o, "%s; the last known change is %s", text, k.describe(o))
-		}
-	}
-	return k.newViolation(inconsistent, wrong, nil, "%s", text)
-}
-
-// formatRevision formats the revision of an operation, or returns "" if it has none.
-func (c *clock) formatRevision(o *Op) string {
-	switch {
-	case o.inferred:
-		return fmt.Sprintf("at %s %d (according to a read; the response was lost)", c.scope, o.Revision)
-	case o.AsOf != 0 && o.Detail != nil && o.HasRevision:
-		return fmt.Sprintf("as of %s %d, at %[1]s %[3]d", c.scope, o.AsOf, o.Revision)
-	case o.AsOf != 0:
-		return fmt.Sprintf("as of %s %d", c.scope, o.AsOf)
-	case o.HasRevision:
-		return fmt.Sprintf("at %s %d", c.scope, o.Revision)
-	}
-	return ""
-}
-
-// describe names an operation by its client, its request and its revision.
-func (c *clock) describe(o *Op) string {
-	return strings.TrimSpace(fmt.Sprintf("%s's %s %s", o.ClientName(), o.Call(), c.formatRevision(o)))
-}
+// incarnationStride separates the versions of successive incarnations of a key.
+const incarnationStride = 1 << 40
 
 // separateIncarnations makes the versions of one key comparable across deletes, by storing the
 // number of earlier deletes in the high bits of each version. The version of an operation that
@@ -286,12 +237,15 @@ func separateIncarnations(ops []*Op) {
 		}
 		for _, o := range ops {
 			if d.Outcome == checker.Ok && d.Return < o.Invoke && o.AsOf == 0 {
-				o.at, o.base = o.at+1<<40, o.base+1<<40
+				o.at += incarnationStride
+				o.base += incarnationStride
 			} else if d.Invoke <= o.Return {
-				o.known, o.If = false, nil
+				o.known = false
+				o.If = nil
 			}
 		}
 	}
+
 	for _, o := range ops {
 		o.Seen = nil
 		if o.known && o.AsOf == 0 {
@@ -357,9 +311,13 @@ func (c *clock) checkCompactions(ops []*Op) {
 func (c *clock) checkUnique(ops []*Op) {
 	creators := map[int64]*Op{}
 	for _, o := range ops {
-		if other := creators[o.at]; o.createsRevision() && other != nil && other.Client != o.Client {
+		if !o.createsRevision() {
+			continue
+		}
+		// The writes of one transaction share a revision, so only different clients conflict.
+		if other := creators[o.at]; other != nil && other.Client != o.Client {
 			c.fail(reused, o, other, " created the same %s as %s", c.scope, c.describe(other))
-		} else if o.createsRevision() {
+		} else {
 			creators[o.at] = o
 		}
 	}
@@ -379,7 +337,8 @@ func (c *clock) checkMultiKeyResults(ops []*Op, keys []*key) {
 			continue
 		}
 		canBeFalse := func(part Op) bool {
-			s, certain := state{}, true
+			s := state{}
+			certain := true
 			if i := slices.IndexFunc(keys, func(k *key) bool { return k.name == part.Key }); i >= 0 {
 				s, certain = keys[i].stateAt(o)
 			}
@@ -390,17 +349,20 @@ func (c *clock) checkMultiKeyResults(ops []*Op, keys []*key) {
 		}
 		// The count must include the keys that were returned or certainly existed (least), and may
 		// include those whose state is uncertain (open).
-		least, open := int64(len(o.Pairs)), int64(0)
+		least := int64(len(o.Pairs))
+		open := int64(0)
 		if o.Found {
 			least++
 		}
 		for _, k := range keys {
 			// The search checks the keys up to the limit.
-			omitted := o.detail().CountOnly && k.name >= o.Start ||
-				o.Limit > 0 && len(o.Pairs) == o.Limit && k.name > o.Pairs[o.Limit-1].Key
-			if !omitted || o.End != "" && k.name >= o.End {
+			countOnly := o.detail().CountOnly && k.name >= o.Start
+			pastLimit := o.Limit > 0 && len(o.Pairs) == o.Limit && k.name > o.Pairs[o.Limit-1].Key
+			pastEnd := o.End != "" && k.name >= o.End
+			if !countOnly && !pastLimit || pastEnd {
 				continue
-			} else if s, certain := k.stateAt(o); !certain {
+			}
+			if s, certain := k.stateAt(o); !certain {
 				open++
 			} else if s.found {
 				least++
@@ -429,6 +391,7 @@ func (c *clock) split(ops []*Op) []*key {
 			byKey[p.Key] = append(byKey[p.Key], &read)
 		}
 	}
+
 	names := slices.Sorted(maps.Keys(byKey))
 	// A scan is also a read of absence for each key in its range that it did not return.
 	for _, o := range ops {
@@ -439,9 +402,13 @@ func (c *clock) split(ops []*Op) []*key {
 		if o.Limit > 0 && len(o.Pairs) >= o.Limit {
 			end = o.Pairs[len(o.Pairs)-1].Key
 		}
-		for i, _ := slices.BinarySearch(names, o.Start); i < len(names) && (end == "" || names[i] < end); i++ {
-			if !slices.ContainsFunc(o.Pairs, func(p checker.KV) bool { return p.Key == names[i] }) {
-				byKey[names[i]] = append(byKey[names[i]], o)
+		first, _ := slices.BinarySearch(names, o.Start)
+		for _, name := range names[first:] {
+			if end != "" && name >= end {
+				break
+			}
+			if !slices.ContainsFunc(o.Pairs, func(p checker.KV) bool { return p.Key == name }) {
+				byKey[name] = append(byKey[name], o)
 			}
 		}
 	}

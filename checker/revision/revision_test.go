@@ -33,13 +33,18 @@ type versionedOp struct {
 func (v *versionedOp) op(i int) Op {
 	o := Op{Op: checker.Op{ID: i + 1, Client: i, Kind: v.kind, Invoke: v.call, Return: v.ret, Outcome: checker.Unknown}}
 	if v.certain {
-		o.Outcome, o.Swapped = checker.Ok, v.kind == checker.CAS
+		o.Outcome = checker.Ok
+		o.Swapped = v.kind == checker.CAS
 	}
 	if v.version != anyVersion {
-		o.Revision, o.HasRevision = v.version, true
+		o.Revision = v.version
+		o.HasRevision = true
 	}
-	if o.Value = v.value.text; v.kind == checker.Get {
-		o.Value, o.Found, o.Read = "", v.value.present, v.value.text
+	o.Value = v.value.text
+	if v.kind == checker.Get {
+		o.Value = ""
+		o.Found = v.value.present
+		o.Read = v.value.text
 	}
 	if v.expect.present {
 		o.Expect = &v.expect.text
@@ -66,7 +71,8 @@ var versionModel = porcupine.NondeterministicModel{
 		return all
 	},
 	Step: func(state, input, _ any) (next []any) {
-		s, o := state.(versionedState), input.(*versionedOp)
+		s := state.(versionedState)
+		o := input.(*versionedOp)
 		if o.kind == checker.Get {
 			if o.value == s.value && (o.version == anyVersion || o.version == s.version) {
 				return []any{s}
@@ -81,7 +87,7 @@ var versionModel = porcupine.NondeterministicModel{
 		}
 		for v := s.version + 1; v <= 2*versionsMax; v++ {
 			if o.version == anyVersion || o.version == v {
-				next = append(next, versionedState{v, o.value})
+				next = append(next, versionedState{version: v, value: o.value})
 			}
 		}
 		return next
@@ -94,17 +100,27 @@ func randomVersions(r *rand.Rand) (ops []versionedOp) {
 	state := versionedState{}
 	for i := range 2 + r.IntN(6) {
 		at := world.Time(10 * (i + 1))
-		o := versionedOp{version: anyVersion, call: at - world.Time(r.IntN(25)), ret: at + world.Time(r.IntN(25)), certain: r.IntN(6) > 0}
-		value := content{true, string(rune('a' + r.IntN(3)))}
+		o := versionedOp{
+			version: anyVersion,
+			call:    at - world.Time(r.IntN(25)),
+			ret:     at + world.Time(r.IntN(25)),
+			certain: r.IntN(6) > 0,
+		}
+		value := content{present: true, text: string(rune('a' + r.IntN(3)))}
 		switch r.IntN(4) {
 		case 0, 1:
-			o.kind, o.value, o.certain = checker.Get, state.value, true
+			o.kind = checker.Get
+			o.value = state.value
+			o.certain = true
 		case 2:
-			o.kind, o.value = checker.Put, value
-			state = versionedState{state.version + 1, value}
+			o.kind = checker.Put
+			o.value = value
+			state = versionedState{version: state.version + 1, value: value}
 		default:
-			o.kind, o.expect, o.value = checker.CAS, state.value, value
-			state = versionedState{state.version + 1, value}
+			o.kind = checker.CAS
+			o.expect = state.value
+			o.value = value
+			state = versionedState{version: state.version + 1, value: value}
 		}
 		if o.certain && r.IntN(8) > 0 {
 			o.version = state.version
@@ -135,10 +151,12 @@ func TestVersionsAgreeWithPorcupine(t *testing.T) {
 		var ops []Op
 		for i := range history {
 			v := &history[i]
-			reference = append(reference, porcupine.Operation{ClientId: i, Input: v, Call: int64(v.call), Return: int64(v.ret)})
+			reference = append(reference,
+				porcupine.Operation{ClientId: i, Input: v, Call: int64(v.call), Return: int64(v.ret)})
 			ops = append(ops, v.op(i))
 		}
-		want, got := porcupine.CheckOperations(model, reference), Check(ops, Key, checker.Options{})
+		want := porcupine.CheckOperations(model, reference)
+		got := Check(ops, Key, checker.Options{})
 		require.Equal(t, want, got.Verdict == checker.OK, "%v %+v", got.Reasons, history)
 		if !want {
 			illegal++
@@ -162,38 +180,49 @@ type entry struct {
 
 // execute executes a random operation. A write of unknown outcome may have no effect.
 func (s *simulatedStore) execute(o *Op) {
-	r, k := s.r, s.r.IntN(2)
+	r := s.r
+	k := s.r.IntN(2)
 	now := int64(len(s.past) - 1)
 	state := s.past[now]
 	o.Key = string(rune('a' + k))
-	o.Kind = []checker.OpKind{checker.Get, checker.Scan, checker.Put, checker.Put, checker.Put, checker.Delete, checker.Compact}[r.IntN(7)]
+	o.Kind = []checker.OpKind{
+		checker.Get, checker.Scan, checker.Put, checker.Put, checker.Put, checker.Delete,
+		checker.Compact,
+	}[r.IntN(7)]
 	switch o.Kind {
 	case checker.Compact:
 		o.AsOf = 1 + r.Int64N(now)
 		s.compacted = max(s.compacted, o.AsOf)
 	case checker.Get, checker.Scan:
-		if o.Limit = r.IntN(2); r.IntN(2) == 0 {
+		o.Limit = r.IntN(2)
+		if r.IntN(2) == 0 {
 			o.AsOf = 1 + r.Int64N(now)
-			state, o.Compacted = s.past[o.AsOf], o.AsOf < s.compacted
+			state = s.past[o.AsOf]
+			o.Compacted = o.AsOf < s.compacted
 		}
 		for i, e := range state {
 			if e.version == 0 || o.Compacted {
 				continue
 			}
 			if o.Kind == checker.Get && i == k {
-				o.Found, o.Read, o.Seen = true, e.value, []Condition{{Modified: e.modified, Version: e.version}}
+				o.Found = true
+				o.Read = e.value
+				o.Seen = []Condition{{Modified: e.modified, Version: e.version}}
 			} else if o.Kind == checker.Scan && (o.Limit == 0 || len(o.Pairs) == 0) {
 				o.Pairs = append(o.Pairs, checker.KV{Key: string(rune('a' + i)), Value: e.value})
 				o.Seen = append(o.Seen, Condition{Modified: e.modified, Version: e.version})
 			}
 		}
 	default:
-		old, holds := s.past[max(1, now-r.Int64N(3))][k], true
+		old := s.past[max(1, now-r.Int64N(3))][k]
+		holds := true
 		switch r.IntN(4) {
 		case 0:
-			o.If, holds = &Condition{Modified: old.modified}, old.modified == state[k].modified
+			o.If = &Condition{Modified: old.modified}
+			holds = old.modified == state[k].modified
 		case 1:
-			o.If, holds = &Condition{Version: old.version}, old.version == state[k].version
+			o.If = &Condition{Version: old.version}
+			holds = old.version == state[k].version
 		}
 		if r.IntN(4) == 0 {
 			o.Outcome, holds = checker.Unknown, holds && r.IntN(2) == 0
@@ -203,7 +232,7 @@ func (s *simulatedStore) execute(o *Op) {
 		next := entry{}
 		if o.Kind == checker.Put {
 			o.Value = string(rune('x' + r.IntN(3)))
-			next = entry{o.Value, now + 1, state[k].version + 1}
+			next = entry{value: o.Value, modified: now + 1, version: state[k].version + 1}
 		}
 		if holds && next != state[k] {
 			state[k] = next
@@ -218,20 +247,42 @@ func (s *simulatedStore) execute(o *Op) {
 func TestStore(t *testing.T) {
 	t.Parallel()
 	falsify := map[string]func(o *Op) bool{
-		"past value": func(o *Op) bool { o.Read += "?"; return o.AsOf != 0 && o.Found },
-		"past scan":  func(o *Op) bool { had := len(o.Pairs) > 0; o.Pairs = nil; return o.AsOf != 0 && had },
-		"revision":   func(o *Op) bool { o.Revision -= 3; return o.HasRevision && o.AsOf == 0 && o.Outcome == checker.Ok },
-		"condition":  func(o *Op) bool { o.Swapped = true; return o.Kind == checker.Compare && o.HasRevision },
-		"compaction": func(o *Op) bool { o.Compacted = !o.Compacted; return o.AsOf != 0 && o.Kind != checker.Compact },
+		"past value": func(o *Op) bool {
+			o.Read += "?"
+			return o.AsOf != 0 && o.Found
+		},
+		"past scan": func(o *Op) bool {
+			had := len(o.Pairs) > 0
+			o.Pairs = nil
+			return o.AsOf != 0 && had
+		},
+		"revision": func(o *Op) bool {
+			o.Revision -= 3
+			return o.HasRevision && o.AsOf == 0 && o.Outcome == checker.Ok
+		},
+		"condition": func(o *Op) bool {
+			o.Swapped = true
+			return o.Kind == checker.Compare && o.HasRevision
+		},
+		"compaction": func(o *Op) bool {
+			o.Compacted = !o.Compacted
+			return o.AsOf != 0 && o.Kind != checker.Compact
+		},
 	}
-	tried, found := map[string]int{}, map[string]int{}
+	tried := map[string]int{}
+	found := map[string]int{}
 	for seed := range uint64(3000) {
 		s := simulatedStore{r: rand.New(rand.NewPCG(seed, 5)), past: make([][2]entry, 2)}
 		ops := make([]Op, 14)
 		for i := range ops {
 			at := world.Time(10*i + 50)
-			ops[i].Op = checker.Op{ID: i + 1, Client: i, Outcome: checker.Ok,
-				Invoke: at - world.Time(s.r.IntN(25)), Return: at + world.Time(s.r.IntN(25))}
+			ops[i].Op = checker.Op{
+				ID:      i + 1,
+				Client:  i,
+				Outcome: checker.Ok,
+				Invoke:  at - world.Time(s.r.IntN(25)),
+				Return:  at + world.Time(s.r.IntN(25)),
+			}
 			s.execute(&ops[i])
 		}
 		r := Check(ops, Store, checker.Options{})
@@ -239,7 +290,8 @@ func TestStore(t *testing.T) {
 		i := s.r.IntN(len(ops))
 		for name, change := range falsify {
 			if wrong := slices.Clone(ops); change(&wrong[i]) {
-				if tried[name]++; Check(wrong, Store, checker.Options{}).Verdict == checker.FAIL {
+				tried[name]++
+				if Check(wrong, Store, checker.Options{}).Verdict == checker.FAIL {
 					found[name]++
 				}
 			}
@@ -258,9 +310,21 @@ func TestManyUnknownWrites(t *testing.T) {
 	var ops []Op
 	for i := range 600 {
 		at := world.Time(10 * i)
-		v := versionedOp{kind: checker.Put, version: anyVersion, value: content{true, string(rune('a' + i/3%3))}, call: at, ret: checker.Never}
+		v := versionedOp{
+			kind:    checker.Put,
+			version: anyVersion,
+			value: content{
+				present: true,
+				text:    string(rune('a' + i/3%3)),
+			},
+			call: at,
+			ret:  checker.Never,
+		}
 		if i%3 == 2 {
-			v.kind, v.version, v.ret, v.certain = checker.Get, int64(i/3+1), at+5, true
+			v.kind = checker.Get
+			v.version = int64(i/3 + 1)
+			v.ret = at + 5
+			v.certain = true
 		}
 		ops = append(ops, v.op(i))
 	}
